@@ -79,14 +79,18 @@ func parseAddress(typed string, port int) (string, error) {
 		port = int(n)
 	}
 	if ip, zone, hasZone := strings.Cut(host, "%"); isIPv6(host) {
-		if host = strings.ToLower(ip); hasZone {
+		host = strings.ToLower(ip)
+		if hasZone {
 			if escaped, ok := strings.CutPrefix(zone, "25"); ok && isURL && escaped != "" {
 				zone = escaped
 			}
 			host += "%" + zone
 		}
-	} else if host = strings.ToLower(host); !isHost(host) {
-		return wrong("a host: a name or an IP address")
+	} else {
+		host = strings.ToLower(host)
+		if !isHost(host) {
+			return wrong("a host: a name or an IP address")
+		}
 	}
 	return net.JoinHostPort(host, strconv.Itoa(port)), nil
 }

@@ -169,7 +169,8 @@ func TestScan(t *testing.T) {
 					if e.Version != uint64(at) {
 						t.Fatalf("%+v: version %d, want %d", o, e.Version, at)
 					}
-					if at++; o.Backwards {
+					at++
+					if o.Backwards {
 						at -= 2
 					}
 				}

@@ -34,7 +34,8 @@ func BenchmarkFollow(b *testing.B) {
 		var burst []byte
 		for v := range b.N {
 			for i, part := range parts {
-				if burst = append(burst, part...); i < len(parts)-1 {
+				burst = append(burst, part...)
+				if i < len(parts)-1 {
 					burst = strconv.AppendInt(burst, int64(v), 10)
 				}
 			}
@@ -58,7 +59,8 @@ func BenchmarkFollow(b *testing.B) {
 		if err != nil {
 			b.Fatal(err)
 		}
-		if n++; n == b.N {
+		n++
+		if n == b.N {
 			break
 		}
 	}

@@ -59,7 +59,8 @@ func TestFollow_BoundedMemory(t *testing.T) {
 				t.Errorf("%d bytes were read ahead of the loop", ahead)
 			}
 		}
-		if got++; got == n {
+		got++
+		if got == n {
 			break
 		}
 	}

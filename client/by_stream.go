@@ -65,7 +65,8 @@ func (c *Client) subscribeUntilEnd(
 		if err = cmp.Or(err, what.passed(position)); err != nil {
 			return err
 		}
-		if maps.DeleteFunc(last, func(s source, _ uint64) bool { _, has := left[s]; return !has }); len(last) == 0 {
+		maps.DeleteFunc(last, func(s source, _ uint64) bool { _, has := left[s]; return !has })
+		if len(last) == 0 {
 			return io.EOF
 		}
 		return nil
@@ -81,7 +82,8 @@ func (c *Client) subscribeUntilEnd(
 		if src := (source{stream: e.Stream, key: e.PartitionKey}); e.Version >= last[src] {
 			delete(last, src)
 		}
-		if e.More = len(last) > 0; !yield(e, nil) {
+		e.More = len(last) > 0
+		if !yield(e, nil) {
 			break
 		}
 	}

@@ -193,7 +193,8 @@ func (n *conn) writeLoop() {
 			n.fail(err)
 			return
 		}
-		if spare = out; cap(spare) > keptMax {
+		spare = out
+		if cap(spare) > keptMax {
 			spare = nil
 		}
 	}
@@ -320,7 +321,8 @@ func (n *conn) complete(c *call, r result) {
 
 // retire closes the connection once all its commands have their replies.
 func (n *conn) retire() {
-	if n.retired.Store(true); n.load.Load() == 0 {
+	n.retired.Store(true)
+	if n.load.Load() == 0 {
 		n.fail(errLeft)
 	}
 }

@@ -104,7 +104,8 @@ func TestConn_Retries(t *testing.T) {
 			if id != "" && id != cmd[4] {
 				t.Errorf("before %s the id was %s, now it is %s", code, id, cmd[4])
 			}
-			if id = cmd[4]; code == "" {
+			id = cmd[4]
+			if code == "" {
 				c.placed(cmd, 3)
 				break
 			}

@@ -123,7 +123,8 @@ func (c *Client) Decide(
 		}
 		from = found.NextSequence
 		placed, position, err := c.AppendUnless(ctx, key, q, from, decision...)
-		if attempts++; attempts == decisionAttempts || !errors.Is(err, ErrMatched) && !errors.Is(err, ErrTooLarge) {
+		attempts++
+		if attempts == decisionAttempts || !errors.Is(err, ErrMatched) && !errors.Is(err, ErrTooLarge) {
 			return placed, position, err
 		}
 		if round == 0 {

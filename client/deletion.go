@@ -94,7 +94,8 @@ func (c *Client) Deleted(ctx context.Context, position string, now bool) (Deleti
 	for _, elem := range r.get("nodes").Elems {
 		n := fieldReader{v: elem}
 		reason, _ := elem.Get("reason")
-		if d.Nodes = append(d.Nodes, NodeDeletion{int(n.count("node")), n.flag("done"), reason.Text()}); n.err != nil {
+		d.Nodes = append(d.Nodes, NodeDeletion{int(n.count("node")), n.flag("done"), reason.Text()})
+		if n.err != nil {
 			return Deletion{}, n.err
 		}
 	}

@@ -28,7 +28,8 @@ func appendInTurns(t *testing.T, db *client.Client) (ids []uuid.UUID) {
 	t.Helper()
 	for i := range 10 {
 		a, err := db.Append(t.Context(), client.NewEvent{Stream: []string{"a{1}", "b{1}"}[i%2], Name: "E"})
-		if noError(t, err); i%2 == 0 {
+		noError(t, err)
+		if i%2 == 0 {
 			ids = append(ids, a.ID)
 		}
 	}
@@ -93,7 +94,8 @@ func TestFollow_OverTrimmedEvents(t *testing.T) {
 		})
 		more := false
 		for e, err := range db.Follow(ctx, what, client.Start) {
-			if end = err; err == nil {
+			end = err
+			if err == nil {
 				got, more = append(got, e.Sequence), e.More
 			}
 		}
@@ -120,7 +122,8 @@ func TestFollow_UntilAnEndThatIsTrimmed(t *testing.T) {
 	}
 	got := 0
 	for _, err := range db.Follow(ctx, client.Streams("a", "b").UntilEnd(), client.Start) {
-		if got++; got == 1 && err == nil {
+		got++
+		if got == 1 && err == nil {
 			_, err = db.Trim(ctx, client.StreamID{ID: "a"}, 0)
 		}
 		noError(t, err)

@@ -226,7 +226,8 @@ func (s *Subscription) Positions() []Position {
 	for i := range positions {
 		p := &positions[i]
 		src := p.source()
-		if p.Next = s.feed.next[src]; s.open != nil && *s.open == src {
+		p.Next = s.feed.next[src]
+		if s.open != nil && *s.open == src {
 			p.Next--
 		}
 	}
@@ -304,7 +305,8 @@ func (s *Subscription) resolve(ctx context.Context, n *conn) error {
 		if _, known := next[src]; known {
 			continue
 		}
-		if next[src] = rest; from.rest != Latest {
+		next[src] = rest
+		if from.rest != Latest {
 			continue
 		}
 		cmd := newCommand("EPSEQ", p.Partition.selector())
@@ -362,7 +364,8 @@ func (s *Subscription) command(ctx context.Context, n *conn) (*command, error) {
 	}
 	cmd, ids := newCommand("ESUB"), make([]string, len(s.sources))
 	for i, p := range s.sources {
-		if ids[i] = p.Stream; p.Stream == "" {
+		ids[i] = p.Stream
+		if p.Stream == "" {
 			ids[i] = p.Partition.selector()
 		} else {
 			cmd.word(p.Stream).key(p.PartitionKey)

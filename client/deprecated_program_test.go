@@ -81,7 +81,8 @@ func TestSubscription_Program(t *testing.T) {
 			}
 			table.Sums[e.Stream] += amount
 			counted++
-			if n++; counted == 300 {
+			n++
+			if counted == 300 {
 				sub.Ack()
 				break
 			}

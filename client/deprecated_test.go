@@ -23,7 +23,8 @@ func finish(t *testing.T, sub *client.Subscription, n int) []client.Event {
 		if err != nil {
 			t.Fatalf("behind %d events: %v", len(got), err)
 		}
-		if got = append(got, e); len(got) == n {
+		got = append(got, e)
+		if len(got) == n {
 			sub.Ack()
 			return got
 		}
@@ -263,7 +264,8 @@ func TestSubscription_Gap(t *testing.T) {
 			if err != nil {
 				return got, err
 			}
-			if got = append(got, e.Version); len(got) == 2 {
+			got = append(got, e.Version)
+			if len(got) == 2 {
 				break
 			}
 		}
@@ -444,7 +446,8 @@ func TestSubscription_Loops(t *testing.T) {
 	}
 	var last error
 	for _, err := range sub.Events(within(t)) {
-		if last = err; err != nil {
+		last = err
+		if err != nil {
 			break
 		}
 		for _, err := range sub.Events(within(t)) {

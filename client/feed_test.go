@@ -38,7 +38,8 @@ func collect(t *testing.T, c *client.Client, what client.Selection, position str
 		if err != nil {
 			t.Fatalf("after %d events: %v", len(got), err)
 		}
-		if got = append(got, e); len(got) == n {
+		got = append(got, e)
+		if len(got) == n {
 			break
 		}
 	}
@@ -97,7 +98,8 @@ func TestFollow_ResumesBehindTheLastEvent(t *testing.T) {
 func TestFollow_LatestIsOnePlace(t *testing.T) {
 	one, key := route.PartitionOf(route.KeyOf("a"), fakePartitions), uuid.Nil
 	for i := range 100 {
-		if key = route.KeyOf(fmt.Sprint(i)); route.PartitionOf(key, fakePartitions) != one {
+		key = route.KeyOf(fmt.Sprint(i))
+		if route.PartitionOf(key, fakePartitions) != one {
 			break
 		}
 	}
@@ -218,7 +220,8 @@ func TestFollow_Gap(t *testing.T) {
 			if err != nil {
 				return got, err
 			}
-			if got = append(got, e.Version); len(got) == 2 {
+			got = append(got, e.Version)
+			if len(got) == 2 {
 				break
 			}
 		}
@@ -242,7 +245,8 @@ func TestFollow_Ends(t *testing.T) {
 		n := 0
 		var last error
 		for _, err := range c.Follow(within(t), what, client.Start) {
-			if last = err; err == nil {
+			last = err
+			if err == nil {
 				n++
 			}
 		}
@@ -306,7 +310,8 @@ func TestFollow_Closed(t *testing.T) {
 	}
 	var last error
 	for _, err := range c.Follow(within(t), client.Streams("s"), behind(0)) {
-		if last = err; err == nil {
+		last = err
+		if err == nil {
 			go c.Close()
 		}
 	}
@@ -329,7 +334,8 @@ func TestFollow_LeavesSilentNode(t *testing.T) {
 	c := open(t, a.addr+","+b.addr, func(o *client.Options) { o.ReplyTimeout = patience / 10 })
 	got := 0
 	for e, err := range c.Follow(within(t), client.Streams("s"), behind(0)) {
-		if got++; err != nil {
+		got++
+		if err != nil {
 			t.Errorf("got %v, %v", e, err)
 		}
 		break

@@ -55,7 +55,8 @@ func TestFollow_Filter(t *testing.T) {
 			var got []uint64
 			var end error
 			for e, err := range db.Follow(within(t), what, c.from) {
-				if end = err; err == nil {
+				end = err
+				if err == nil {
 					got = append(got, e.Version)
 				}
 				if reached, _ := client.Reached(e.Position, last); reached || err == nil && e.Stream != "order-{1}" {

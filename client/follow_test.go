@@ -46,7 +46,8 @@ func TestFollow(t *testing.T) {
 				}
 				got[e.Name]++
 				last[e.Stream], position = e.Version+1, e.Position
-				if n, left = n+1, left-1; n == 7*loops || left == 0 {
+				n, left = n+1, left-1
+				if n == 7*loops || left == 0 {
 					break
 				}
 			}
@@ -157,7 +158,8 @@ func TestFollow_CloseEndsIt(t *testing.T) {
 	}
 	n := 0
 	for _, err := range db.Follow(within(t), client.All(), client.Start) {
-		if n++; n == 1 {
+		n++
+		if n == 1 {
 			db.Close()
 		} else if n > 2 || !errors.Is(err, client.ErrClosed) {
 			t.Fatalf("event %d after Close, %v", n, err)

@@ -77,7 +77,8 @@ func (w *working) handle(jobs []Job) error {
 		}
 		var err error
 		why := w.Handle(leased, *j)
-		if b.end(j, why == nil); why != nil {
+		b.end(j, why == nil)
+		if why != nil {
 			if leased.Err() != nil && !errors.Is(why, ErrLeaseLost) { // "context canceled" would explain nothing
 				why = fmt.Errorf("%w: %w", ErrLeaseLost, why)
 			}
@@ -146,7 +147,8 @@ func (b *batch) end(j *Job, isDone bool) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	b.began, b.interrupt = time.Time{}, nil
-	if b.watch(); isDone {
+	b.watch()
+	if isDone {
 		b.done = append(b.done, j.Receipt)
 	}
 }

@@ -33,13 +33,16 @@ func (o *Options) takeLogin() error {
 		if strings.Contains(place, "@") || err != nil && strings.Contains(rest, "@") {
 			return errUnreadable
 		}
-		if login = cmp.Or(login, own); own != "" && own != login {
+		login = cmp.Or(login, own)
+		if own != "" && own != login {
 			return errors.New("the addresses have different credentials: expected the same for all nodes")
 		}
-		if schemes[scheme] = true; scheme == "rediss://" {
+		schemes[scheme] = true
+		if scheme == "rediss://" {
 			scheme = "redis://"
 		}
-		if place, _, _ = strings.Cut(place, "?"); scheme+place != "" {
+		place, _, _ = strings.Cut(place, "?")
+		if scheme+place != "" {
 			addresses = append(addresses, scheme+place)
 		}
 	}

@@ -37,7 +37,8 @@ func (r *messageReader) read(b []byte) (m message, n int) {
 	m.id = r.fixed(len("5e0e8400-e29b-41d4-a716-446655440000"))
 	m.delivery.cursor = r.number("\r\n:")
 	r.event(e)
-	if e.Position = string(r.bulk("$")); r.failed || bytes.IndexByte(m.id, '\r') >= 0 || bytes.IndexByte(m.id, '\n') >= 0 {
+	e.Position = string(r.bulk("$"))
+	if r.failed || bytes.IndexByte(m.id, '\r') >= 0 || bytes.IndexByte(m.id, '\n') >= 0 {
 		return message{}, 0
 	}
 	m.size = len(e.Metadata) + len(e.Payload)
@@ -51,7 +52,8 @@ func (r *messageReader) readPage(reply []byte, p *Page) bool {
 	fields, first := r.number("%"), uint64(0)
 	r.skip("+has_more\r\n#")
 	more := string(r.fixed(1))
-	if r.skip("\r\n"); r.has("+first_version") {
+	r.skip("\r\n")
+	if r.has("+first_version") {
 		first, fields = r.number("+first_version\r\n:"), fields-1
 	}
 	position, fields := r.position(fields)
@@ -61,7 +63,8 @@ func (r *messageReader) readPage(reply []byte, p *Page) bool {
 	}
 	events := make([]Event, n)
 	for i := range events {
-		if r.event(&events[i]); r.failed {
+		r.event(&events[i])
+		if r.failed {
 			return false
 		}
 	}
@@ -117,7 +120,8 @@ func (r *messageReader) event(e *Event) {
 	if fields == 12 {
 		e.Tags = r.tags()
 	}
-	if r.failed = r.failed || fields != 11 && fields != 12 || partition > 1<<16-1; r.failed {
+	r.failed = r.failed || fields != 11 && fields != 12 || partition > 1<<16-1
+	if r.failed {
 		return
 	}
 	if r.stream != string(stream) {

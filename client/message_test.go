@@ -105,7 +105,8 @@ func TestMessageReader_Takes(t *testing.T) {
 	allocs := testing.AllocsPerRun(100, func() {
 		var r messageReader
 		var n int
-		if m, n = r.read(b); n != len(b) {
+		m, n = r.read(b)
+		if n != len(b) {
 			t.Fatalf("read %d of %d bytes", n, len(b))
 		}
 	})

@@ -55,7 +55,8 @@ func TestNodes_FollowGoesOnElsewhere(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if got += string(e.Payload); len(got) == 2 {
+		got += string(e.Payload)
+		if len(got) == 2 {
 			break
 		}
 	}

@@ -118,7 +118,8 @@ func (b *pageBuilder) add(e Event, _ error) bool {
 
 // passed takes a position that a subscription has reached without an event.
 func (b *pageBuilder) passed(position string) error {
-	if b.end = position; !b.flush(false) {
+	b.end = position
+	if !b.flush(false) {
 		return errLoopEnded
 	}
 	return nil

@@ -66,7 +66,8 @@ func TestPages_SameEventsAsASubscription(t *testing.T) {
 		for e, err := range db.Follow(within(t), c.what, client.Start) {
 			noError(t, err)
 			e.More, e.Position = false, ""
-			if want = append(want, e); len(want) == c.n {
+			want = append(want, e)
+			if len(want) == c.n {
 				break
 			}
 		}
@@ -96,7 +97,8 @@ func TestPages_ResumesAndFollows(t *testing.T) {
 			t.Helper()
 			noError(t, err)
 			for _, e := range p.Events {
-				if next[e.Stream]++; e.Version+1 != next[e.Stream] || e.Position != "" {
+				next[e.Stream]++
+				if e.Version+1 != next[e.Stream] || e.Position != "" {
 					t.Fatalf("got %+v, want version %d and no position", e, next[e.Stream]-1)
 				}
 			}
@@ -115,8 +117,10 @@ func TestPages_ResumesAndFollows(t *testing.T) {
 		appendOne()
 		for p, err := range db.Pages(within(t), what, at) {
 			before := next["s-1"]
-			if take(p, err); next["s-1"] > before {
-				if appendOne(); next["s-1"] == 503 {
+			take(p, err)
+			if next["s-1"] > before {
+				appendOne()
+				if next["s-1"] == 503 {
 					break
 				}
 			}
@@ -137,7 +141,8 @@ func TestPages_EmptyPageMovesThePosition(t *testing.T) {
 		}
 		if last != "" {
 			reached, err := client.Reached(p.Position, last)
-			if noError(t, err); reached {
+			noError(t, err)
+			if reached {
 				break
 			}
 			continue

@@ -15,7 +15,8 @@ func (c *Client) Parked(ctx context.Context, name string) iter.Seq2[Job, error] 
 			r := fieldReader{v: v, err: err}
 			jobs := r.jobs()
 			more, _ = r.get("has_more").Bool()
-			if next = r.count("next"); r.err != nil {
+			next = r.count("next")
+			if r.err != nil {
 				yield(Job{}, r.err)
 				return
 			}

@@ -93,7 +93,8 @@ func (c *Client) pipeline(
 		if err == nil && v.IsError() {
 			v, err = Value{}, parseError(v.Text())
 		}
-		if take(i, v, err); err != nil {
+		take(i, v, err)
+		if err != nil {
 			c.nodes.leaveAfter(err, n)
 		}
 	}

@@ -135,7 +135,8 @@ func (s *slot) get(ctx context.Context, c *Client) (*conn, error) {
 	}
 	n, err := c.dial(ctx, nil)
 	if err != nil {
-		if s.dialErr = nil; errors.Is(err, ErrConnection) {
+		s.dialErr = nil
+		if errors.Is(err, ErrConnection) {
 			pause, _ := s.backoff.next()
 			s.dialErr, s.retryAt = err, time.Now().Add(pause)
 		}

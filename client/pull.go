@@ -67,7 +67,8 @@ func (p *puller) pages(ctx context.Context, at string) iter.Seq2[Page, error] {
 // begin replaces Start, Latest or a time by its position, which a lost connection then can't move.
 func (p *puller) begin(ctx context.Context, at string) (string, error) {
 	node, err := p.c.Hello(ctx)
-	if p.partitions = node.Partitions; err != nil || !isOpen(at) {
+	p.partitions = node.Partitions
+	if err != nil || !isOpen(at) {
 		return at, err
 	}
 	v, err := p.ask(ctx, p.what.edge(p.partitions, at))
@@ -100,7 +101,8 @@ func (p *puller) request(ctx context.Context, at string) (r pulled) {
 	cmd.word("COUNT").number(pageDefault).word("BLOCK").number(1)
 	plain := new(Page)
 	cmd.read = plain.read
-	if cmd.packed = cmd.clone().word("PACKED"); p.positions {
+	cmd.packed = cmd.clone().word("PACKED")
+	if p.positions {
 		cmd.packed.word("WITHPOSITIONS")
 	}
 	v, err := p.ask(ctx, cmd)

@@ -50,7 +50,8 @@ func TestFollow_ThroughRestarts(t *testing.T) {
 		}
 		next[e.Partition]++
 		versions[e.Stream]++
-		if n++; n == streams*each {
+		n++
+		if n == streams*each {
 			break
 		}
 		if n%200 == 0 {

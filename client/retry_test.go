@@ -19,7 +19,8 @@ func TestBackoff(t *testing.T) {
 		b.reset()
 	}
 	r.For = 4 * time.Millisecond
-	if b = r.begin(); b.until.IsZero() {
+	b = r.begin()
+	if b.until.IsZero() {
 		t.Error("it has no end")
 	}
 	b.next()

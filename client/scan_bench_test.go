@@ -36,7 +36,8 @@ func scanStream(b *testing.B, size int) {
 		if err != nil {
 			b.Fatal(err)
 		}
-		if n++; n == b.N {
+		n++
+		if n == b.N {
 			break
 		}
 	}

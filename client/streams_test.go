@@ -37,7 +37,8 @@ func TestStreams(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if got = append(got, s.ID); seen[s.StreamID] || s.Version != 0 {
+		got = append(got, s.ID)
+		if seen[s.StreamID] || s.Version != 0 {
 			t.Errorf("%+v is listed again, or has another version than 0", s)
 		}
 		seen[s.StreamID] = true

@@ -49,7 +49,8 @@ func TestWork(t *testing.T) {
 		handle := func(_ context.Context, j client.Job) error {
 			mu.Lock()
 			defer mu.Unlock()
-			if seen[j.Stream], count = append(seen[j.Stream], j.Version), count-1; count == 0 {
+			seen[j.Stream], count = append(seen[j.Stream], j.Version), count-1
+			if count == 0 {
 				cancel()
 			}
 			if j.Stream == fails && j.Version == 2 {
@@ -122,7 +123,8 @@ func TestWork_OrderlyStopCostsNoTry(t *testing.T) {
 			n.stop()
 			n.start()
 		}
-		if seen[j.Stream] = true; len(seen) == events {
+		seen[j.Stream] = true
+		if len(seen) == events {
 			cancel()
 		}
 		return nil
@@ -164,7 +166,8 @@ func TestWork_LeasesOutlastAChangeOfNodes(t *testing.T) {
 			t.Error(err)
 		}
 		state, _ := direct.GroupState(ctx, "billing")
-		if parked = append(parked, state.Parked); len(parked) == 3 || state.Lag == 0 {
+		parked = append(parked, state.Parked)
+		if len(parked) == 3 || state.Lag == 0 {
 			stop()
 		}
 		return client.ErrPark // which is told at once, through the other node

@@ -21,14 +21,16 @@ func (c *client) parseKill(a *Args) {
 		}
 		return unsafeString(w)
 	}
-	if c.byAddress = a.Left() < 2; c.byAddress {
+	c.byAddress = a.Left() < 2
+	if c.byAddress {
 		c.kill.Address = word("address")
 		return
 	}
 	for a.Option(killOptions) {
 		switch a.Keyword {
 		case "ID":
-			if c.kill.ID = uint32(a.number("id", math.MaxUint32)); c.kill.ID == 0 && a.err == nil {
+			c.kill.ID = uint32(a.number("id", math.MaxUint32))
+			if c.kill.ID == 0 && a.err == nil {
 				a.invalid("id", "one that CLIENT LIST shows", []byte("0"))
 			}
 		case "ADDR":
@@ -50,7 +52,8 @@ func (c *client) Done(call *Call) {
 	case c.sub == "LIST":
 		var text []byte
 		for i := range clients {
-			if text = appendClient(text, &clients[i], call.Env().Now); clients[i].IsConsumer() {
+			text = appendClient(text, &clients[i], call.Env().Now)
+			if clients[i].IsConsumer() {
 				text = fmt.Appendf(text, " lag=%d", clients[i].Behind)
 			}
 			text = append(text, '\n')

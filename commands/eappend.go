@@ -100,7 +100,8 @@ var eappendOptions = Keywords{
 
 // option moves to the next option, and reads the tags before it.
 func (c *eappend) option(a *Args) bool {
-	if a.eventTags(&c.ev[0]); a.Word(unlessWord) != "" {
+	a.eventTags(&c.ev[0])
+	if a.Word(unlessWord) != "" {
 		a.badUsage("unexpected UNLESS, only ETAPPEND takes a condition")
 	}
 	return a.Option(eappendOptions)

@@ -127,7 +127,8 @@ func nodeLine(c *event.Cluster, node int, outlook *event.Outlook) string {
 	default:
 		line += fmt.Sprintf("%s, last contact %s ago", n.Condition, shortTime(n.Heard)) + inParentheses(n.Reason)
 	}
-	if line += roleText(c, node, outlook); n.Condition == event.Up && n.Free > 0 {
+	line += roleText(c, node, outlook)
+	if n.Condition == event.Up && n.Free > 0 {
 		line += ", " + sizeText(n.Free) + " free"
 	}
 	if n.Address != "" {
@@ -146,7 +147,8 @@ func nodeLine(c *event.Cluster, node int, outlook *event.Outlook) string {
 	if n.Holes > 0 {
 		line += fmt.Sprintf(", corrupt ranges found: %d", n.Holes)
 	}
-	if line += ", version " + n.Version; isOlder(c, n) {
+	line += ", version " + n.Version
+	if isOlder(c, n) {
 		line += ", older than others"
 	}
 	return line
@@ -194,7 +196,8 @@ func bucketLine(c *event.Cluster, bucket int) string {
 		case stateLeaving:
 			line += fmt.Sprintf("; node %d is giving up its replica", node)
 		case stateVoteless:
-			if line += fmt.Sprintf("; node %d has no vote yet", node); c.Nodes[node].Buckets[bucket].Absent {
+			line += fmt.Sprintf("; node %d has no vote yet", node)
+			if c.Nodes[node].Buckets[bucket].Absent {
 				line += ", and is copying files" + progressText(c, bucket, node)
 			}
 		case stateRepairing:

@@ -225,7 +225,8 @@ func replicasOn(c *event.Cluster, node int) (replicas int, bytes int64) {
 	n := &c.Nodes[node]
 	for b := range c.Leaders {
 		if c.Holds(b, node) {
-			if replicas++; len(n.Buckets) > 0 {
+			replicas++
+			if len(n.Buckets) > 0 {
 				bytes += n.Buckets[b].OnDisk()
 			}
 		}

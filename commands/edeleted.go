@@ -91,7 +91,8 @@ func (c *edeleted) Done(call *Call) {
 			call.Int(int64(n.Node))
 			call.Simple("done")
 			call.Bool(n.Left == "")
-			if call.Simple("reason"); n.Left == "" {
+			call.Simple("reason")
+			if n.Left == "" {
 				call.Null()
 			} else {
 				call.BulkString(n.Left)

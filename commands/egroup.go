@@ -105,7 +105,8 @@ func (c *egroup) Parse(a *Args) error {
 	c.from = pullCommand{}
 	c.sub = a.Choice("subcommand", egroupSubs)
 	op := egroupOps[c.sub]
-	if c.init(op); op != event.ListGroups {
+	c.init(op)
+	if op != event.ListGroups {
 		c.req.Group.Name = a.groupName("group")
 	}
 	switch g := &c.req.Group; op {
@@ -113,7 +114,8 @@ func (c *egroup) Parse(a *Args) error {
 		g.Name, g.Timeout, g.Tries = strings.Clone(g.Name), 30*actor.Second, 5
 		c.parseSettings(a, createOptions)
 	case event.UpdateGroup:
-		if c.parseSettings(a, updateOptions); g.Timeout == 0 && g.Tries == 0 && !a.More() {
+		c.parseSettings(a, updateOptions)
+		if g.Timeout == 0 && g.Tries == 0 && !a.More() {
 			a.Choice("TIMEOUT or TRIES", updateOptions)
 		}
 	case event.ReplayParked, event.DiscardParked:
@@ -137,7 +139,8 @@ func (c *egroup) parseSettings(a *Args, options Keywords) {
 		switch a.Keyword {
 		case "FROM":
 			const want = "0, LATEST, TIME or a position"
-			if c.from.parseFrom(a, "position", want); c.from.req.From > 0 {
+			c.from.parseFrom(a, "position", want)
+			if c.from.req.From > 0 {
 				a.invalid("FROM", want, a.words[a.next-1])
 			}
 		case "TIMEOUT":
@@ -146,7 +149,8 @@ func (c *egroup) parseSettings(a *Args, options Keywords) {
 			g.Tries = a.positive("tries", event.TriesMax)
 		case "PREFIX":
 			a.hasPrefix = true
-			if g.Filter.Prefix = a.prefix(); strings.HasSuffix(g.Filter.Prefix, "*") { // else it would idle, and look healthy
+			g.Filter.Prefix = a.prefix()
+			if strings.HasSuffix(g.Filter.Prefix, "*") { // else it would idle, and look healthy
 				a.Fail(errWildcard)
 			}
 		case "EVENTS":
@@ -173,7 +177,8 @@ func (c *egroup) Run(call *Call) {
 		for p := range pull.Sources {
 			pull.Sources[p].Partition = event.PartitionID(p)
 		}
-		if c.query.Pull = pull; c.from.position != nil && !call.position(&pull.At, c.from.position) {
+		c.query.Pull = pull
+		if c.from.position != nil && !call.position(&pull.At, c.from.position) {
 			return
 		}
 	case event.ListParked:
@@ -239,7 +244,8 @@ func (c *Call) group(g *event.Group, more int) {
 	c.BulkString(g.Name)
 	c.Simple("prefix")
 	c.BulkString(g.Filter.Prefix)
-	if c.Simple("events"); g.Filter.Names == nil {
+	c.Simple("events")
+	if g.Filter.Names == nil {
 		c.Null()
 	} else {
 		c.Array(len(g.Filter.Names))
@@ -268,7 +274,8 @@ func (c *Call) groupState(r *event.GroupRequest) {
 		c.BulkString(consumer.Name)
 		c.count("pending", consumer.Pending)
 	}
-	if c.Simple("position"); r.Position == nil {
+	c.Simple("position")
+	if r.Position == nil {
 		c.Null()
 	} else {
 		c.BulkString(r.Position.String())

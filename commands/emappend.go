@@ -116,7 +116,8 @@ func (c *emappend) Parse(a *Args) error {
 // option moves to the next option of an event, and reads the tags before it.
 func (c *emappend) option(a *Args, ev *event.NewEvent) bool {
 	if c.tagged {
-		if a.eventTags(ev); a.Word(unlessWord) != "" {
+		a.eventTags(ev)
+		if a.Word(unlessWord) != "" {
 			a.badUsage("unexpected UNLESS, the condition comes before the partition key")
 		}
 	}

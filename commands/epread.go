@@ -83,7 +83,8 @@ func (c *epread) Parse(a *Args) error {
 		}
 		c.parseFrom(a, "sequence", want)
 		if c.numbered && !single {
-			if c.numbered = false; c.req.From > 0 {
+			c.numbered = false
+			if c.req.From > 0 {
 				a.invalid("FROM", want, a.words[a.next-1])
 			}
 		}

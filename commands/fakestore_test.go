@@ -97,7 +97,8 @@ func (f *fakeStore) Deliver(_ *actor.Env, ev *actor.Event) (*event.Append, *even
 	switch b := ev.Body.(type) {
 	case *event.Append:
 		f.fail = nil
-		if b.Err = fail; fail == nil {
+		b.Err = fail
+		if fail == nil {
 			f.commit(b)
 		}
 		for _, fo := range f.follows {
@@ -269,7 +270,8 @@ func (f *fakeStore) deleteEvents(q *event.Query) {
 	d.Partition, d.Place = q.Partition, event.Place{Segment: 1, Offset: 144, CRC: 9}
 	switch d.Kind {
 	case event.TrimToLength, event.TrimToVersion:
-		if d.Trimmed = min(d.Number, length); d.Kind == event.TrimToLength {
+		d.Trimmed = min(d.Number, length)
+		if d.Kind == event.TrimToLength {
 			d.Trimmed = length - d.Trimmed
 		}
 		q.Found, d.Version = length > 0, event.Version(d.Trimmed)
@@ -283,7 +285,8 @@ func (f *fakeStore) deleteEvents(q *event.Query) {
 		others := slices.DeleteFunc(slices.Clone(f.rules), func(r event.ShownRule) bool {
 			return r.CompareScope(d.Rule) == 0
 		})
-		if q.Found, f.rules = d.Rule.Limits() || len(others) < len(f.rules), others; d.Rule.Limits() {
+		q.Found, f.rules = d.Rule.Limits() || len(others) < len(f.rules), others
+		if d.Rule.Limits() {
 			f.rules = append(f.rules, event.ShownRule{Rule: d.Rule, Complete: true})
 		}
 	case event.ShowRules:
@@ -294,7 +297,8 @@ func (f *fakeStore) deleteEvents(q *event.Query) {
 		d.Rules = f.rules
 		d.DryRun = event.DryRun{Matched: 3, Streams: 2, Events: 9, Examples: []string{"a", "b", "c"}, Complete: true}
 	case event.ProveCompacted:
-		if d.Nodes = []event.CompactedNode{{Node: 0}, {Node: 1}}; !d.Hurry {
+		d.Nodes = []event.CompactedNode{{Node: 0}, {Node: 1}}
+		if !d.Hurry {
 			d.Nodes[1].Left = "bucket 2: segments to sweep: 1"
 		}
 	}
@@ -337,7 +341,8 @@ func scanFake(q *event.Query, list []*event.Event) {
 func answerGroup(q *event.Query) {
 	r := q.Group
 	g := &event.Group{Name: cmp.Or(r.Group.Name, "billing"), Filter: event.Filter{Prefix: "order-"}, Timeout: actor.Second}
-	if q.Err = r.Refusal(g.Filter.Prefix); q.Err != nil {
+	q.Err = r.Refusal(g.Filter.Prefix)
+	if q.Err != nil {
 		return
 	}
 	r.Groups, r.Count, r.Dealt, q.Next = []*event.Group{g}, uint64(len(r.Receipts)), event.Dealt{Tries: 2}, 1

@@ -131,7 +131,8 @@ func (a *Args) endFilter(f *event.Filter) {
 // filteredOption is [Args.Option] for a command with a filter, whose parts it reads by itself. k includes filterWords,
 // so that an error lists them.
 func (a *Args) filteredOption(k Keywords, f **event.Filter) bool {
-	if a.filterParts(f); a.Option(k) {
+	a.filterParts(f)
+	if a.Option(k) {
 		return true
 	}
 	a.endFilter(*f)

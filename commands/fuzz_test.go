@@ -50,7 +50,8 @@ func FuzzCommands(f *testing.F) {
 		if reply == "" && len(h.store.waits) == 1 {
 			h.step(actor.Event{Kind: actor.Stop}) // it waits for events: the node that stops ends that
 			h.settle()
-			if reply = h.take(); !h.closed {
+			reply = h.take()
+			if !h.closed {
 				t.Fatalf("%q: still open when the node stops", w)
 			}
 			h.closed = false

@@ -63,7 +63,8 @@ func appendDealt(b []byte, p resp3.Proto, ev *event.Event, d *event.Dealt) []byt
 	}
 	var room [event.ReceiptLen]byte
 	b = resp3.AppendBulk(append(resp3.AppendMap(b, p, pairs), "+receipt\r\n"...), d.Receipt.Append(room[:0]))
-	if b = resp3.AppendInt(append(b, "+tries\r\n"...), int64(d.Tries)); d.Lease == 0 {
+	b = resp3.AppendInt(append(b, "+tries\r\n"...), int64(d.Tries))
+	if d.Lease == 0 {
 		b = appendTextOrNull(append(b, "+cause\r\n"...), p, d.Cause.String())
 		b = appendTextOrNull(append(b, "+reason\r\n"...), p, d.Reason)
 	}

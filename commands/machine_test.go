@@ -238,7 +238,8 @@ func (m *machine) vanish(t *rapid.T) {
 // ends the connection; last says that there is such a one.
 func (m *machine) complete() (n int, last bool) {
 	for n < len(m.said) && m.said[n].end <= m.fed {
-		if n++; m.said[n-1].kind == saysQuit || m.said[n-1].kind == saysGarbage {
+		n++
+		if m.said[n-1].kind == saysQuit || m.said[n-1].kind == saysGarbage {
 			return n, true
 		}
 	}

@@ -76,7 +76,8 @@ func (m *model) draw(t *rapid.T, kinds []saying) *said {
 	}
 	switch c.kind {
 	case saysPing:
-		if c.wire = onWire("PING"); rapid.Bool().Draw(t, "inline") {
+		c.wire = onWire("PING")
+		if rapid.Bool().Draw(t, "inline") {
 			c.wire = "ping\r\n"
 		}
 	case saysEcho:
@@ -99,7 +100,8 @@ func (m *model) draw(t *rapid.T, kinds []saying) *said {
 		if c.kind == saysPartition {
 			words = []string{"EPSCAN", key(c.stream), "-", "+"}
 		}
-		if c.count = rapid.IntRange(0, 4).Draw(t, "count"); c.count > 0 {
+		c.count = rapid.IntRange(0, 4).Draw(t, "count")
+		if c.count > 0 {
 			words = append(words, "COUNT", fmt.Sprint(c.count))
 		}
 		c.wire = onWire(words...)

@@ -82,7 +82,8 @@ func (p *packing) add(b []byte, ev *event.Event, pull *event.Pull) []byte {
 	c[columnHeads] = le.AppendUint16(le.AppendUint16(h, uint16(ev.Partition)), uint16(ev.Tags.Len()))
 
 	t := append(appendUUID(c[columnTexts], ev.ID), 0)
-	if t = append(appendUUID(t, ev.Key), 0); ev.Transaction != ev.ID {
+	t = append(appendUUID(t, ev.Key), 0)
+	if ev.Transaction != ev.ID {
 		t = appendUUID(t, ev.Transaction)
 	}
 	t = append(append(t, 0), ev.Stream...)

@@ -30,7 +30,8 @@ func TestPacked_ColumnsAreBorrowedAndFreed(t *testing.T) {
 	h := newHarness(t, Builtin(), store, Options{Budget: true, FreeBytes: 8 << 10})
 	h.input(readPacked)
 	page := h.s.at(h.s.head).page
-	if h.settle(); len(h.loans) != 1 || len(h.out) > 0 {
+	h.settle()
+	if len(h.loans) != 1 || len(h.out) > 0 {
 		t.Fatalf("the session asks for %d loans and sends %d bytes, want one loan first", len(h.loans), len(h.out))
 	}
 	if size := page.packed.size(); size != packedFraming {
@@ -38,7 +39,8 @@ func TestPacked_ColumnsAreBorrowedAndFreed(t *testing.T) {
 	}
 	h.loans[0].Granted = h.loans[0].Most
 	h.step(actor.Event{Kind: event.LoanReply, Body: h.loans[0]})
-	if h.settle(); string(h.out) != string(unlimited.out) {
+	h.settle()
+	if string(h.out) != string(unlimited.out) {
 		t.Errorf("the reply after the loan has %d bytes, and differs from that without a limit, which has %d",
 			len(h.out), len(unlimited.out))
 	}

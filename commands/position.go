@@ -31,7 +31,8 @@ var startWords = Keywords{"LATEST", "TIME"}
 
 // parseFrom reads the value of FROM. unit is "version" or "sequence", want says what it may be.
 func (c *pullCommand) parseFrom(a *Args, unit, want string) {
-	switch c.hasFrom = true; a.Word(startWords) {
+	c.hasFrom = true
+	switch a.Word(startWords) {
 	case "LATEST":
 		c.latest = true
 		return
@@ -47,7 +48,8 @@ func (c *pullCommand) parseFrom(a *Args, unit, want string) {
 		c.position = w
 		return
 	}
-	if c.req.From, c.numbered = parseUint(w); !c.numbered {
+	c.req.From, c.numbered = parseUint(w)
+	if !c.numbered {
 		a.invalid("FROM", want, w)
 	}
 }

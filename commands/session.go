@@ -72,7 +72,8 @@ func NewSession(set *Set, store Store, o Options) *Session {
 		spare:  make([][]Command, len(set.modules)),
 	}
 	s.conn.reset(&s.o)
-	if s.limited = s.o.Budget; s.limited {
+	s.limited = s.o.Budget
+	if s.limited {
 		s.reader.Allow(s.commandFree())
 	}
 	s.setRoom()

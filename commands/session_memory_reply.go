@@ -87,7 +87,8 @@ func (s *Session) holdBack(c *Call) {
 	s.env.Hooks.Sometimes("commands/reply-waits-for-memory")
 	switch before := c.req.before; {
 	case c.requests > 1 && c.code == "":
-		if c.buf = c.buf[:min(before.length, len(c.buf))]; c.page != nil {
+		c.buf = c.buf[:min(before.length, len(c.buf))]
+		if c.page != nil {
 			c.page.events, c.page.cutByBytes = before.events, before.cut
 		}
 	case c.page != nil:

@@ -50,10 +50,12 @@ func TestSession_RecalledWhileItWaits(t *testing.T) {
 	recall(10)
 	h.stuck = true
 	h.answer(0)
-	if recall(1); h.aborted {
+	recall(1)
+	if h.aborted {
 		t.Fatal("the connection ended when its reply was just made")
 	}
-	if recall(5); !h.aborted {
+	recall(5)
+	if !h.aborted {
 		t.Error("a client that reads nothing keeps what others wait for")
 	}
 }
@@ -100,7 +102,8 @@ func TestSession_PushWaitsForItsLoan(t *testing.T) {
 	}
 	h.loans[0].Granted = h.loans[0].Most
 	h.step(actor.Event{Kind: event.LoanReply, Body: h.loans[0]})
-	if h.settle(); len(h.frames()) != 2 {
+	h.settle()
+	if len(h.frames()) != 2 {
 		t.Error("the events are not pushed when the loan is granted")
 	}
 }
@@ -114,7 +117,8 @@ func TestSession_RecalledWithFreshOutput(t *testing.T) {
 	s.recall()
 	s.env.Now += 10 * actor.Second
 	s.pushWritten([]byte("+OK\r\n"))
-	if s.recall(); s.env.Out.Abort {
+	s.recall()
+	if s.env.Out.Abort {
 		t.Error("the connection ends for a reply that was never sent")
 	}
 }
@@ -147,7 +151,8 @@ func TestSession_SmallPushPassesWaitingOne(t *testing.T) {
 	if got := h.frames(); len(got) != 1 || !strings.Contains(got[0], "other") {
 		t.Errorf("pushed while the large event waits: %q", got)
 	}
-	if h.lend(h.loans[0].Least, true); len(h.frames()) != 1 || len(h.loans) != 1 {
+	h.lend(h.loans[0].Least, true)
+	if len(h.frames()) != 1 || len(h.loans) != 1 {
 		t.Error("the large event is not pushed with its loan")
 	}
 }
@@ -156,13 +161,16 @@ func TestSession_SmallPushPassesWaitingOne(t *testing.T) {
 func TestSession_UnsubscribingWithdrawsTheLoan(t *testing.T) {
 	h, id := waitingPush(t, 5000)
 	h.elsewhere("EAPPEND", "other", "Made", "PAYLOAD", strings.Repeat("x", 5000))
-	if h.do("EUNSUB", id); h.withdrawals != 1 {
+	h.do("EUNSUB", id)
+	if h.withdrawals != 1 {
 		t.Fatalf("%d withdrawals, expected 1", h.withdrawals)
 	}
-	if h.lend(0, true); len(h.loans) != 2 || h.take() != "" {
+	h.lend(0, true)
+	if len(h.loans) != 2 || h.take() != "" {
 		t.Fatalf("%d loans are asked for, expected a second one before any push", len(h.loans))
 	}
-	if h.lend(h.loans[1].Least, true); len(h.frames()) != 1 {
+	h.lend(h.loans[1].Least, true)
+	if len(h.frames()) != 1 {
 		t.Error("the other subscription does not go on")
 	}
 }
@@ -182,10 +190,12 @@ func TestSession_GrantedPushIsRead(t *testing.T) {
 func TestSession_PushAsksAgainWhenGranted(t *testing.T) {
 	h, _ := waitingPush(t, 5000)
 	h.s.pushSize, h.loans[0].Least = 2000, 500 // as if a smaller event had been next
-	if h.lend(500, false); len(h.loans) != 2 || h.s.pushFor == nil {
+	h.lend(500, false)
+	if len(h.loans) != 2 || h.s.pushFor == nil {
 		t.Fatalf("%d loans are asked for; for a subscription: %v", len(h.loans), h.s.pushFor != nil)
 	}
-	if h.lend(h.loans[1].Least, true); len(h.frames()) != 1 {
+	h.lend(h.loans[1].Least, true)
+	if len(h.frames()) != 1 {
 		t.Error("the event is not pushed with the second loan")
 	}
 }

@@ -20,7 +20,8 @@ func newOpenRequests(buckets int) openRequests {
 
 // count adds n requests like r.
 func (t *openRequests) count(r *request, n int) {
-	switch t.all += n; {
+	t.all += n
+	switch {
 	case r.goesAlone():
 		t.alone += n
 	case r.append != nil:

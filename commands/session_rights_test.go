@@ -104,7 +104,8 @@ func TestLogin(t *testing.T) {
 	h.wantBegin("ECHO "+strings.Repeat("x", 17<<10), "$17408")
 	h.wantBegin("RESET", "+RESET")
 	h.wantBegin("ESVER a", "-NOAUTH")
-	if h.setPolicy(usersOf(t, "other #")); !h.closed {
+	h.setPolicy(usersOf(t, "other #"))
+	if !h.closed {
 		t.Error("RESET lets a connection outlive its user")
 	}
 }
@@ -127,7 +128,8 @@ func TestRights_PositionWithoutEvents(t *testing.T) {
 func TestLogin_LimitsBefore(t *testing.T) {
 	for _, input := range []string{"*11\r\n", "*2\r\n$4\r\nAUTH\r\n$16385\r\n", strings.Repeat("x", 17<<10)} {
 		h := guarded(t, Builtin(), usersOf(t, "app #"))
-		if h.input(input); !h.closed || !strings.HasPrefix(string(h.out), "-NOAUTH") {
+		h.input(input)
+		if !h.closed || !strings.HasPrefix(string(h.out), "-NOAUTH") {
 			t.Errorf("%.30q: %q, closed: %t", input, h.out, h.closed)
 		}
 	}
@@ -138,7 +140,8 @@ func TestLogin_Revoked(t *testing.T) {
 	h.do("HELLO", "3", "AUTH", "app", "pw")
 	h.do("ESUB", "a")
 	h.input(lines("EREAD a FROM 0 BLOCK 0\nEAPPEND a Late"))
-	if h.setPolicy(usersOf(t, "app # read=* write=a\nnew #")); h.closed || len(h.out) > 0 {
+	h.setPolicy(usersOf(t, "app # read=* write=a\nnew #"))
+	if h.closed || len(h.out) > 0 {
 		t.Fatalf("more rights end something: %q", h.out)
 	}
 	h.setPolicy(usersOf(t, "app # write=a"))
@@ -155,7 +158,8 @@ func TestPolicy_Undecided(t *testing.T) {
 		h.wantBegin("ECLUSTER", "*")
 		early := h.do("EAPPEND", "a", "Early")
 		p.Users = access.Everybody
-		if h.setPolicy(p); early != "" || !strings.HasPrefix(string(h.out), want) {
+		h.setPolicy(p)
+		if early != "" || !strings.HasPrefix(string(h.out), want) {
 			t.Errorf("an append gets %q and then %q, want %s", early, h.out, want)
 		}
 	}

@@ -172,7 +172,8 @@ func TestSequential_KeepsItsReplyWhileItWaitsForMemory(t *testing.T) {
 	first, second := scanOf("small", &page), scanOf("large", &page)
 	requests := 0
 	h := withLittleMemory(t, scripted("X", Sequential, func(c *Call) { page.Begin(c); c.Query(first) }, func(c *Call) {
-		if requests++; requests == 1 {
+		requests++
+		if requests == 1 {
 			c.Query(second)
 		} else {
 			page.End(second)
@@ -196,7 +197,8 @@ func TestSequential_AppendsAfterItsReplyLackedMemory(t *testing.T) {
 	requests := 0
 	h := withLittleMemory(t, scripted("X", Sequential, func(c *Call) { c.Query(scanOf("small", discard{})) },
 		func(c *Call) {
-			if requests++; requests == 1 {
+			requests++
+			if requests == 1 {
 				page.Begin(c)
 				page.Event(&event.Event{Payload: make([]byte, 9000)})
 				c.Append(appendOf("small"))

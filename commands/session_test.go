@@ -214,7 +214,8 @@ func TestSession_ScansBeginInOrder(t *testing.T) {
 		if answered >= 0 {
 			h.answer(answered)
 		}
-		if want = append(want, more...); !slices.Equal(h.store.started, want) {
+		want = append(want, more...)
+		if !slices.Equal(h.store.started, want) {
 			t.Fatalf("started %q, want %q", h.store.started, want)
 		}
 	}

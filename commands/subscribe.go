@@ -156,7 +156,8 @@ func (c *subscribeCommand) run(call *Call, sources []event.Source, next []uint64
 	s := call.s
 	var behind *event.Position
 	if c.from.kind == startBehind {
-		if behind = new(event.Position); c.from.position != nil && !call.position(behind, c.from.position) {
+		behind = new(event.Position)
+		if c.from.position != nil && !call.position(behind, c.from.position) {
 			return
 		}
 	}

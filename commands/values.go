@@ -193,7 +193,8 @@ func parseUint(w []byte) (uint64, bool) {
 			return 0, false
 		}
 		d := uint64(c - '0')
-		if n = n * 10; n > math.MaxUint64-d {
+		n = n * 10
+		if n > math.MaxUint64-d {
 			return 0, false
 		}
 		n += d
@@ -238,7 +239,8 @@ func (a *Args) Bounds(unit string, s *event.Selection) {
 	if fromOpen != 0 && fromOpen == toOpen {
 		a.Fail(Errorf(InvalidArg, "start and end %s cannot both be '%c'", unit, toOpen))
 	}
-	if s.Reverse = fromOpen == '+' || toOpen == '-'; s.Reverse {
+	s.Reverse = fromOpen == '+' || toOpen == '-'
+	if s.Reverse {
 		from, to = to, from
 	}
 	// No event has a number above NoVersion, but clients may ask for up to 2^64-1.

@@ -36,7 +36,8 @@ func TestOpen_Founding(t *testing.T) {
 			t.Fatal(err)
 		}
 		fs.PowerCut(actor.NewRand(1), vfs.CutLosesAll)
-		if s = open(t, fs, o); !s.Formed() {
+		s = open(t, fs, o)
+		if !s.Formed() {
 			t.Errorf("node %d has forgotten that it is formed", node)
 		}
 	}

@@ -46,7 +46,8 @@ func (s *Store) openJournal() error {
 	if err = left.redo(s.o.Hooks, s.marks()); err == nil {
 		err = f.dropJournal()
 	}
-	if s.identity = f.id; err == nil && s.o.JournalSize > 0 {
+	s.identity = f.id
+	if err == nil && s.o.JournalSize > 0 {
 		s.prepareJournal()
 	}
 	return err
@@ -126,7 +127,8 @@ func readUnnamedJournal(fs vfs.FS, id identity) (*LeftJournal, error) {
 		return nil, err
 	}
 	c := left.content
-	if c.Corruption, c.Torn = nil, false; c.Empty() {
+	c.Corruption, c.Torn = nil, false
+	if c.Empty() {
 		return &LeftJournal{Files: fs, fs: fs}, nil
 	}
 	inPlace, err := c.IsInPlace(fs)

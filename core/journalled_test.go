@@ -16,7 +16,8 @@ import (
 
 func journalled(nodes int) Options {
 	o := settings(1)
-	if o.JournalSize = journal.SizeMin; nodes > 1 {
+	o.JournalSize = journal.SizeMin
+	if nodes > 1 {
 		o.Founding = NewFounding(actor.NewRand(9), nodes)
 	}
 	return o
@@ -171,7 +172,8 @@ func TestJournal_LostBatchIsAmnesiaInACluster(t *testing.T) {
 	for name, lose := range lossesOfAJournal {
 		for _, repaired := range []bool{false, true} {
 			fs := cutOff(t, journalled(3))
-			if lose(t, fs); repaired && RedoJournal(fs, true) != nil {
+			lose(t, fs)
+			if repaired && RedoJournal(fs, true) != nil {
 				t.Fatalf("%s: the loss is not accepted", name)
 			}
 			s := open(t, fs, journalled(3))
@@ -209,7 +211,8 @@ func TestJournal_OlderSlotIsRewritten(t *testing.T) {
 	if err := errors.Join(err, RedoJournal(fs, false), fs.Corrupt(stateName, 0, older)); err != nil {
 		t.Fatal(err)
 	}
-	if open(t, fs, settings(1)); formatOf(t, fs) != formatWhole {
+	open(t, fs, settings(1))
+	if formatOf(t, fs) != formatWhole {
 		t.Errorf("format %d", formatOf(t, fs))
 	}
 }
@@ -264,7 +267,8 @@ func TestJournal_StaysRemovedAfterATool(t *testing.T) {
 			}
 		}
 		err := RedoJournal(fs, false)
-		if fs.PowerCut(nil, vfs.CutLosesAll); err != nil || slices.Contains(fs.Names(), journal.Name) {
+		fs.PowerCut(nil, vfs.CutLosesAll)
+		if err != nil || slices.Contains(fs.Names(), journal.Name) {
 			t.Errorf("killed %t: %v, files %q", killed, err, fs.Names())
 		}
 	}

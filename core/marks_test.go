@@ -17,7 +17,8 @@ func TestMarks_AreVoidAfterAnOlderProgram(t *testing.T) {
 		if err == nil {
 			err = b.SaveState(segment.State{Term: 1}, true)
 		}
-		if fs.Kill(); err == nil && older {
+		fs.Kill()
+		if err == nil && older {
 			f := newIdentityFile(fs, nil)
 			if err = f.load(o, vfs.Write); err == nil {
 				f.id.series = 0 // it writes the slots as far as it knows them

@@ -145,7 +145,8 @@ func (s *Store) loadReplica(b event.BucketID) error {
 	if err == nil && !s.o.ReadOnly {
 		s.unmarkAwaited(b)
 	}
-	switch s.replicas[b] = c; {
+	s.replicas[b] = c
+	switch {
 	case s.o.ReadOnly:
 	case errors.Is(err, ErrNoReplica):
 		if names, _ := s.fs.List(bucketDir(b)); !isTransfer(names) {

@@ -22,12 +22,14 @@ func outcomeOf(t *testing.T, fs *vfs.Mem) (o outcome) {
 	t.Helper()
 	s := open(t, fs, settings(3))
 	if m := s.Map(); m != nil {
-		if o.number = m.Number; !reflect.DeepEqual(m, numbered(m.Number)) {
+		o.number = m.Number
+		if !reflect.DeepEqual(m, numbered(m.Number)) {
 			t.Fatalf("the map is %+v", m)
 		}
 	}
 	for b := range event.BucketID(3) {
-		if o.buckets[b] = contentOf(t, s, b); o.buckets[b] == (content{}) && len(filesOf(fs, b)) > 0 {
+		o.buckets[b] = contentOf(t, s, b)
+		if o.buckets[b] == (content{}) && len(filesOf(fs, b)) > 0 {
 			t.Fatalf("%q are left of a copy", filesOf(fs, b))
 		}
 	}
@@ -114,7 +116,8 @@ func TestReplicas_Crashes(t *testing.T) {
 			for _, when := range []vfs.Moment{vfs.MidOp, vfs.AfterOp} {
 				for n, done := 1, false; !done; n++ {
 					fs, s, _ := c.begin(t, vfs.On().Crash(n, when, crashed{}))
-					if done = survives(func() { must(t, c.do(s)) }); done && n < 7 {
+					done = survives(func() { must(t, c.do(s)) })
+					if done && n < 7 {
 						t.Fatalf("it takes only %d operations", n-1)
 					}
 					c.check(t, r, fs, done, fmt.Sprintf("crash %v operation %d", when, n))
@@ -140,7 +143,8 @@ func TestReplicas_Errors(t *testing.T) {
 					fs, s, g := c.begin(t, fault)
 					err := c.do(s)
 					c.check(t, r, fs, err == nil, fmt.Sprint(fault))
-					if g.Injector = vfs.All(); err != nil {
+					g.Injector = vfs.All()
+					if err != nil {
 						must(t, c.do(s))
 						c.check(t, r, fs, true, fmt.Sprint("another try after ", fault))
 					}
@@ -177,7 +181,8 @@ func TestOpen_JoiningCrashes(t *testing.T) {
 			exists, err := Exists(disk)
 			must(t, err)
 			o, want := joining(), numbered(5)
-			if o.Map = numbered(5); exists {
+			o.Map = numbered(5)
+			if exists {
 				want = numbered(4)
 			}
 			if s := open(t, disk, o); !reflect.DeepEqual(s.Map(), want) || done && !exists {

@@ -241,7 +241,8 @@ func TestOpen_MemberLost(t *testing.T) {
 			t.Errorf("%s: warnings %q", what, s.Warnings)
 		}
 		fs.PowerCut(actor.NewRand(1), vfs.CutLosesAll)
-		if s = open(t, fs, settings(3)); contentOf(t, s, 1) != got || len(s.Warnings) > 0 {
+		s = open(t, fs, settings(3))
+		if contentOf(t, s, 1) != got || len(s.Warnings) > 0 {
 			t.Errorf("%s: %+v after %+v, warnings %q", what, contentOf(t, s, 1), got, s.Warnings)
 		}
 	}

@@ -182,7 +182,8 @@ func (s *Store) open(fs vfs.FS, o Options) error {
 	if err := s.openJournal(); err != nil {
 		return err
 	}
-	if s.raised = s.identity.placed; s.raised {
+	s.raised = s.identity.placed
+	if s.raised {
 		if err := s.loadMap(); err != nil {
 			return err
 		}
@@ -199,7 +200,8 @@ func (s *Store) open(fs vfs.FS, o Options) error {
 	s.buckets, s.errs, s.replicas = make([]*bucket.Bucket, n), make([]error, n), make([]ReplicaInfo, n)
 	for i := range n {
 		id := event.BucketID(i)
-		if s.errs[i] = s.loadReplica(id); s.errs[i] == nil {
+		s.errs[i] = s.loadReplica(id)
+		if s.errs[i] == nil {
 			s.buckets[i], s.errs[i] = s.openBucket(id, s.identity.bucketsMade)
 		}
 	}

@@ -92,7 +92,8 @@ func TestOpen_EveryStateBit(t *testing.T) {
 				t.Fatalf("slot at %d, bit %d: %+v, warnings %q", slot, bit, s.identity, s.Warnings)
 			}
 			c.Kill()
-			if s = open(t, c, settings(2)); len(s.Warnings) != 0 {
+			s = open(t, c, settings(2))
+			if len(s.Warnings) != 0 {
 				t.Fatalf("slot at %d, bit %d: not mended: %q", slot, bit, s.Warnings)
 			}
 		}

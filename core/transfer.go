@@ -104,7 +104,8 @@ func (t *Transfer) begin() error {
 	if err != nil && !errors.Is(err, vfs.ErrNotExist) {
 		return err
 	}
-	if t.next = t.beginRound; !isTransfer(names) {
+	t.next = t.beginRound
+	if !isTransfer(names) {
 		return nil
 	}
 	for slices.Contains(names, bucket.SegmentName(t.log.number+1)) {
@@ -114,7 +115,8 @@ func (t *Transfer) begin() error {
 		switch n, isSegment := bucket.SegmentNumber(name); {
 		case isSegment && n <= t.log.number:
 			size, err := sizeOf(t.fs, t.path(name))
-			if t.kept += size; err != nil {
+			t.kept += size
+			if err != nil {
 				return err
 			}
 		case name != transferName && name != removedName && name[len(name)-1] != '/':

@@ -43,7 +43,8 @@ func (o *output) write(b []byte) error {
 		}
 	}
 	o.received += int64(len(b))
-	if o.size += int64(len(b)); len(b) >= outputBytes {
+	o.size += int64(len(b))
+	if len(b) >= outputBytes {
 		return o.writeEnd(b)
 	}
 	o.buf = append(o.buf, b...)
@@ -103,7 +104,8 @@ func (t *Transfer) copyFile(name string, then func() error) error {
 		piece = slices.Grow(piece[:0], size)[:size]
 		n, err := f.ReadAt(piece, t.out.size)
 		ended := errors.Is(err, io.EOF)
-		if t.spent += int64(n); err == nil || ended {
+		t.spent += int64(n)
+		if err == nil || ended {
 			err = t.out.write(piece[:n])
 		}
 		if err != nil || !ended {

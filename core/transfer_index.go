@@ -24,7 +24,8 @@ type transferredIndexes struct {
 // nextIndexFile lists the other node's files anew each time, since a merge replaces some of them.
 func (t *Transfer) nextIndexFile() error {
 	x := &t.indexes
-	if t.next, x.copying = t.checkIndexFiles, true; t.from == nil || x.failures == indexFailuresMax {
+	t.next, x.copying = t.checkIndexFiles, true
+	if t.from == nil || x.failures == indexFailuresMax {
 		return nil
 	}
 	names, err := t.from.List(bucketDir(t.bucket))
@@ -41,7 +42,8 @@ func (t *Transfer) nextIndexFile() error {
 	return t.copyFile(name, func() error {
 		t.store.o.Hooks.Sometimes("transfer: index file")
 		err := t.fs.Rename(x.temp, name)
-		if t.next = t.nextIndexFile; err == nil {
+		t.next = t.nextIndexFile
+		if err == nil {
 			x.names = append(x.names, chain[i])
 		}
 		return err
@@ -56,7 +58,8 @@ func (t *Transfer) retryIndexFiles() {
 	x := &t.indexes
 	t.log.closeSource()
 	t.out.abandon()
-	if x.failures, t.out.size, t.next = x.failures+1, 0, t.nextIndexFile; x.temp != "" {
+	x.failures, t.out.size, t.next = x.failures+1, 0, t.nextIndexFile
+	if x.temp != "" {
 		_ = t.fs.Remove(x.temp) // else recovery does
 	}
 }
@@ -74,7 +77,8 @@ func (t *Transfer) checkIndexFiles() error {
 			return nil
 		}
 		done, err := x.checks[0].Step()
-		if t.spent += index.CheckBytes; done || err != nil {
+		t.spent += index.CheckBytes
+		if done || err != nil {
 			x.checks = x.checks[1:]
 		}
 		if !errors.Is(err, event.ErrCorrupt) {

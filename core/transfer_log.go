@@ -56,7 +56,8 @@ func (l *transferredLog) closeSource() {
 // open begins to read a segment, and returns its header with the offset of its first frame.
 func (t *Transfer) open(fs vfs.FS, name string, number uint64) (h segment.Header, start int64, flaw, err error) {
 	l := &t.log
-	if l.closeSource(); fs == t.fs {
+	l.closeSource()
+	if fs == t.fs {
 		if err := evict(fs, name); err != nil { // the cache may have what a failed sync has not written
 			return h, 0, nil, err
 		}
@@ -86,7 +87,8 @@ func (t *Transfer) take(last uint64, keep func(frame []byte) error) (ended bool,
 			return true, nil
 		}
 		if needs := segment.FormatOf(f.Entry); needs > format {
-			if format, err = needs, t.store.RaiseFormat(needs); err != nil {
+			format, err = needs, t.store.RaiseFormat(needs)
+			if err != nil {
 				return false, err
 			}
 		}
@@ -124,7 +126,8 @@ func (t *Transfer) resume() error {
 			}
 		}
 		whole := flaw == nil && l.end > start && (!l.isPacked || l.end == l.scan.Size())
-		switch l.closeSource(); {
+		l.closeSource()
+		switch {
 		case !whole:
 			l.number, t.next = l.number-1, t.resume
 			return inTurn(t.fs.Remove(name), func() error { return t.fs.SyncDir(bucketDir(t.bucket)) })
@@ -141,7 +144,8 @@ func (t *Transfer) resume() error {
 // beginRound asks the other node how far its log is committed. What is read of its frames after that is final.
 func (t *Transfer) beginRound() (err error) {
 	l := &t.log
-	if l.closeSource(); t.from == nil {
+	l.closeSource()
+	if t.from == nil {
 		return t.endLog()
 	}
 	if l.commit, err = t.commitOf(t.from); err != nil {
@@ -150,7 +154,8 @@ func (t *Transfer) beginRound() (err error) {
 	if t.leader != nil {
 		known, _ := t.commitOf(t.leader) // without an answer, nothing shows that the other node lags
 		hangUp(t.leader)
-		if t.leader = nil; l.commit+lagMin < known-known/lagShare {
+		t.leader = nil
+		if l.commit+lagMin < known-known/lagShare {
 			return fmt.Errorf("the other node has only %d of %d entries", l.commit, known)
 		}
 	}
@@ -193,7 +198,8 @@ func (t *Transfer) nextSegment() error {
 	if err = inTurn(err, t.closeOutput, func() error { return t.fs.SyncDir(bucketDir(t.bucket)) }); err != nil {
 		return err
 	}
-	if l.number, l.end, l.isPacked = l.number+1, start, packed.Is(l.source); l.isPacked {
+	l.number, l.end, l.isPacked = l.number+1, start, packed.Is(l.source)
+	if l.isPacked {
 		l.closeSource()
 		return t.copyFile(name, func() error { return t.checkPacked(name) })
 	}
@@ -228,7 +234,8 @@ func (t *Transfer) checkPacked(name string) error {
 			return fmt.Errorf("%s after entry %d: %w", name, l.last.index, errOtherLog)
 		}
 		t.store.o.Hooks.Sometimes("transfer: packed segment")
-		if l.closeSource(); l.last.index < l.commit {
+		l.closeSource()
+		if l.last.index < l.commit {
 			t.next = t.nextSegment
 		} else {
 			t.next = t.endRound
@@ -247,7 +254,8 @@ func (t *Transfer) endRound() error {
 }
 
 func (t *Transfer) endLog() error {
-	if t.log.closeSource(); t.log.last.index == 0 {
+	t.log.closeSource()
+	if t.log.last.index == 0 {
 		return ErrNothingToTransfer
 	}
 	t.next = t.nextIndexFile

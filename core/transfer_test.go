@@ -118,7 +118,8 @@ func TestTransfer_CopiesWhatIsCommittedAsItIsStored(t *testing.T) {
 	s := r.open(t, r.empty)
 	check(t, transfer(s, r.source))
 	b, err := s.Bucket(0)
-	if check(t, err); b.HardState().Amnesia != 0 || !s.Upgraded() || b.Scrub() == nil {
+	check(t, err)
+	if b.HardState().Amnesia != 0 || !s.Upgraded() || b.Scrub() == nil {
 		t.Errorf("state %+v, format 5: %t, index files used: %t", b.HardState(), s.Upgraded(), b.Scrub() != nil)
 	}
 	check(t, s.Close(), r.finish(t, r.empty))
@@ -149,7 +150,8 @@ type killed struct{}
 func isKilled(f func()) (is bool) {
 	defer func() {
 		p := recover()
-		if is = p != nil; is && p != (killed{}) {
+		is = p != nil
+		if is && p != (killed{}) {
 			panic(p)
 		}
 	}()
@@ -168,7 +170,8 @@ func crashStates(t testing.TB, every int) error {
 			s := r.open(t, vfs.Inject(fs, fault))
 			fault.Injector = vfs.On().Crash(n, when, killed{})
 			var err error
-			if more = isKilled(func() { err = transfer(s, r.source) }); err != nil {
+			more = isKilled(func() { err = transfer(s, r.source) })
+			if err != nil {
 				return err
 			}
 			for mode := range vfs.CutModes + 1 {
@@ -214,7 +217,8 @@ func TestTransfer_ContinuesAfterErrors(t *testing.T) {
 			s := r.open(t, here)
 			fault.Injector = vfs.All(count, vfs.On().Nth(n, vfs.Verdict{Err: vfs.ErrIO, Short: 10, Drop: true}))
 			err := transfer(s, there)
-			if reached, fault.Injector = count.Ops >= n, vfs.All(); err != nil {
+			reached, fault.Injector = count.Ops >= n, vfs.All()
+			if err != nil {
 				err = transfer(s, there)
 			}
 			fs.PowerCut(actor.NewRand(1), vfs.CutLosesAll)
@@ -268,7 +272,8 @@ func TestTransfer_LeavesOutCorruptIndexFiles(t *testing.T) {
 	names := r.source.Names()
 	check(t, r.source.Corrupt(names[slices.IndexFunc(names, isIndex)], 20, []byte("damage")))
 	s := r.open(t, r.empty)
-	if check(t, transfer(s, r.source)); slices.ContainsFunc(r.empty.Names(), isIndex) {
+	check(t, transfer(s, r.source))
+	if slices.ContainsFunc(r.empty.Names(), isIndex) {
 		t.Error("a damaged index file is kept")
 	}
 	check(t, s.Close(), r.finish(t, r.empty))

@@ -86,10 +86,12 @@ func TestCondition_LongSearch(t *testing.T) {
 
 func TestTags_RaiseTheFormat(t *testing.T) {
 	c := openReleased(t, 2)
-	if c.want("", "ETAPPEND UNLESS TAG a {k} k Made"); c.db.node.Store().Upgraded() {
+	c.want("", "ETAPPEND UNLESS TAG a {k} k Made")
+	if c.db.node.Store().Upgraded() {
 		t.Error("a condition, which is not stored, has raised the format")
 	}
-	if c.want("", "EAPPEND k Made TAG a"); !c.db.node.Store().Upgraded() {
+	c.want("", "EAPPEND k Made TAG a")
+	if !c.db.node.Store().Upgraded() {
 		t.Error("the store has a tag, and not format 5")
 	}
 	c.want("MATCHED the event with sequence 1 ", "ETAPPEND UNLESS TAG a {k} k Made")

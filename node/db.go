@@ -194,7 +194,8 @@ func (db *DB) repair(buckets []event.BucketID, hooks *eventLogger) {
 		}
 		// A try reads the whole bucket, so a long wait for another node must not keep the disk busy.
 		wait := pause
-		if pause = min(2*pause, time.Second); time.Since(began) > repairFor {
+		pause = min(2*pause, time.Second)
+		if time.Since(began) > repairFor {
 			wait = min(max(wait, 10*time.Since(tried)), repairFor)
 		}
 		select {

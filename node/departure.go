@@ -90,7 +90,8 @@ func (d *departure) answered(env *actor.Env, s *stop) {
 	leads := slices.ContainsFunc(s.query.Buckets, func(b event.BucketState) bool {
 		return b.Leader == d.node.o.Node && len(b.Members) > 1
 	})
-	if s.query = nil; leads {
+	s.query = nil
+	if leads {
 		env.Hooks.Sometimes("node: stop waits for other leaders")
 	} else {
 		d.endStage(env, s)

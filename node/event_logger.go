@@ -209,7 +209,8 @@ func (j *eventLogger) loginRefused(f *event.LoginRefused, now time.Time) {
 	if now.Sub(j.loginsSince) >= loginsEvery {
 		j.loginsSince, j.logins = now, 0
 	}
-	if j.logins++; j.logins > loginsMax {
+	j.logins++
+	if j.logins > loginsMax {
 		j.loginsUnlogged++
 		return
 	}

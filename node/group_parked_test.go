@@ -114,7 +114,8 @@ func TestGroup_ManyParked(t *testing.T) {
 	const events = 2100
 	words := []string{"EMAPPEND", "{t}"}
 	for i := range events {
-		if words = append(words, strconv.Itoa(i)+"{t}", "Made"); i%100 == 99 {
+		words = append(words, strconv.Itoa(i)+"{t}", "Made")
+		if i%100 == 99 {
 			c.do(words...)
 			words = words[:2]
 		}
@@ -136,11 +137,13 @@ func TestGroup_ManyParked(t *testing.T) {
 	for i := 1; i < events; i += 2 {
 		words = append(words, receipts[strconv.Itoa(i)+"{t}"])
 	}
-	if c.send(words...); !strings.HasPrefix(c.next().Text(), "TOOLARGE") {
+	c.send(words...)
+	if !strings.HasPrefix(c.next().Text(), "TOOLARGE") {
 		t.Fatal("a list has more gaps than a progress can name")
 	}
 	c.wantCount(100, append(words[:3:3], words[len(words)-100:]...)...)
-	if _, list = c.parked(); len(list) != events-100 {
+	_, list = c.parked()
+	if len(list) != events-100 {
 		t.Errorf("%d events are listed", len(list))
 	}
 	for from, left := "0", int64(events-100); left > 0; { // each page goes on behind the events that are gone

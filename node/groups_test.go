@@ -78,7 +78,8 @@ func TestGroup_Pipeline(t *testing.T) {
 	if !slices.Equal(got, want) {
 		t.Fatalf("replies: %q", got)
 	}
-	if c.send("EGACK", "g", receipts[0]); !strings.HasPrefix(c.next().Text(), "NOTFOUND") {
+	c.send("EGACK", "g", receipts[0])
+	if !strings.HasPrefix(c.next().Text(), "NOTFOUND") {
 		t.Error("a receipt of the earlier group is taken")
 	}
 	other := connect(t, c.db)

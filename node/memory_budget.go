@@ -212,7 +212,8 @@ func (m *MemoryBudget) takeTurn() int {
 			large = i
 		}
 	}
-	if m.passed = !m.passed && large >= 0 && large != oldest; m.passed {
+	m.passed = !m.passed && large >= 0 && large != oldest
+	if m.passed {
 		return large
 	}
 	return oldest

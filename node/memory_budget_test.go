@@ -102,7 +102,8 @@ func TestMemoryBudget_WriterPassesReaders(t *testing.T) {
 		t.Error("the writer waits, although there is memory for it")
 	}
 	m.ask(1001, 16, 0)
-	if m.tell(extra, event.SessionEnded, nil); readers[extra+1].Granted == 0 {
+	m.tell(extra, event.SessionEnded, nil)
+	if readers[extra+1].Granted == 0 {
 		t.Error("a writer has taken the turn of the oldest reader")
 	}
 }
@@ -122,7 +123,8 @@ func TestMemoryBudget_OneLargeCommand(t *testing.T) {
 		if next.Granted > 0 || len(m.line) != 4-i {
 			t.Fatalf("before turn %d: %d bytes are granted, and %d wait", i, next.Granted, len(m.line))
 		}
-		if m.tell(m.extra.N, event.SessionEnded, nil); next.Granted == 0 {
+		m.tell(m.extra.N, event.SessionEnded, nil)
+		if next.Granted == 0 {
 			t.Fatalf("turn %d went to session %d", i, m.extra.N)
 		}
 	}

@@ -174,7 +174,8 @@ func (n *Node) addActors(gateways []*gateway.Gateway) {
 			DataMax: bucket.DataMax(n.store.SegmentSize()), Timeout: actor.Instant(o.Timeout),
 			Memory: shares.PerBucket(o.Memory, shares.Groups, o.Buckets, min(o.Memory, 1)),
 		}))
-		if host.Add(replica.ID(id), h); open {
+		host.Add(replica.ID(id), h)
+		if open {
 			host.Add(remote.ReadServerID(id), &remote.ReadServer{Bucket: id, Partitions: o.Partitions, Share: o.QueueBytes})
 		}
 	}
@@ -216,10 +217,12 @@ func (n *Node) makeGateways() ([]*gateway.Gateway, error) {
 			return nil, err
 		}
 		r := h.Replica()
-		if gateways[i] = h; r == nil {
+		gateways[i] = h
+		if r == nil {
 			continue
 		}
-		if logged = logged || r.LoggedMap() != nil; !logged && r.Voters() > n.nodes() {
+		logged = logged || r.LoggedMap() != nil
+		if !logged && r.Voters() > n.nodes() {
 			return nil, fmt.Errorf("%w: this data directory belongs to a %d-node cluster and cannot run as a single node: "+
 				"start it with --node-count %d", event.ErrInvalid, r.Voters(), r.Voters())
 		}

@@ -169,7 +169,8 @@ func TestPage_EndLost(t *testing.T) {
 	c.do("EAPPEND", in[":1"], "Happened")
 	var events resp3.Value
 	page = c.do("EPREAD", "*", "FROM", position.Text())
-	if events, _ = page.Get("events"); len(events.Elems) != 1 {
+	events, _ = page.Get("events")
+	if len(events.Elems) != 1 {
 		t.Errorf("the page has %d events", len(events.Elems))
 	}
 }

@@ -53,7 +53,8 @@ func TestFilter_Pages(t *testing.T) {
 		stream, name, payload := "sensor-"+strconv.Itoa(i%50), "Paid", ""
 		if i%50 == 7 {
 			stream, payload = "order-"+strconv.Itoa(i%9), strconv.Itoa(i)+strings.Repeat(" ", 40000)
-			if want = append(want, strconv.Itoa(i)); i%150 == 7 {
+			want = append(want, strconv.Itoa(i))
+			if i%150 == 7 {
 				name, want = "Placed", want[:len(want)-1]
 			}
 		}
@@ -65,7 +66,8 @@ func TestFilter_Pages(t *testing.T) {
 	slices.Sort(want)
 	for _, count := range []string{"1", "7", "1000"} {
 		got, _, at := c.readAll(t, []string{"0"}, "PREFIX", "order-", "EVENTS", "Refunded,Paid", "COUNT", count)
-		if slices.Sort(got); !slices.Equal(got, want) {
+		slices.Sort(got)
+		if !slices.Equal(got, want) {
 			t.Errorf("COUNT %s finds %q, expected %q", count, got, want)
 		}
 		c.do("EPREAD", "*", "FROM", at, "EVENTS", "Paid,Refunded", "PREFIX", "order-")
@@ -151,7 +153,8 @@ func TestFromTime(t *testing.T) {
 		}
 		got, _, _ := c.readAll(t, []string{"TIME", strconv.Itoa(since)}, "COUNT", "9")
 		slices.Sort(got)
-		if slices.Sort(want); !slices.Equal(got, want) {
+		slices.Sort(want)
+		if !slices.Equal(got, want) {
 			t.Errorf("from %d on: %q, expected %q", since, got, want)
 		}
 	}

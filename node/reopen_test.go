@@ -60,7 +60,8 @@ func (o *outage) Flush(*actor.Env)                   {}
 func (o *outage) run(events ...actor.Event) {
 	for {
 		synctest.Wait()
-		if events, o.inbox = append(events, o.inbox...), nil; len(events) == 0 {
+		events, o.inbox = append(events, o.inbox...), nil
+		if len(events) == 0 {
 			return
 		}
 		for _, ev := range events {

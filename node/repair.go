@@ -165,7 +165,8 @@ func (m *repairer) repair(id event.BucketID) (again bool, err error) {
 	endLost := false
 	repairing := event.Repairing{Bucket: id}
 	progress := func(n int64) {
-		if repairing.Bytes += n; repairing.Bytes/reportEach > (repairing.Bytes-n)/reportEach {
+		repairing.Bytes += n
+		if repairing.Bytes/reportEach > (repairing.Bytes-n)/reportEach {
 			m.hooks.Observe(&repairing)
 		}
 	}
@@ -187,7 +188,8 @@ func (m *repairer) repair(id event.BucketID) (again bool, err error) {
 		if err := m.discardStaleState(id, attempt); err != nil {
 			return true, err
 		}
-		if p = attempt; len(p.Actions) > 0 {
+		p = attempt
+		if len(p.Actions) > 0 {
 			if err = m.store.Reopen(id, func() error { return m.apply(id, p) }); err != nil {
 				again, failed = true, err
 				continue // the other node may be gone

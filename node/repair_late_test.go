@@ -189,7 +189,8 @@ func TestRepair_GoneHalfway(t *testing.T) {
 			}
 			n := repairing(s, disk, actor.NoHooks{}, &dying{FS: m.peer, reads: reads}, m.lose(t, 20, 20))
 			n.host, n.o = noActors{}, Options{Buckets: 1, Partitions: 4, Nodes: 3}.withDefaults()
-			if served = n.Repair(0, false); served && n.repairer.isCorrupt(0) {
+			served = n.Repair(0, false)
+			if served && n.repairer.isCorrupt(0) {
 				t.Errorf("the first node answers %d times, and the replica serves with %v", reads, n.repairer.corruption(0))
 			}
 			if err := s.Close(); err != nil {

@@ -40,7 +40,8 @@ func newRepairable(t *testing.T) repairable {
 	}
 	m := repairable{peer: s.FS.Clone()}
 	id, _, err := core.ReadIdentity(m.peer)
-	if id.Node = uuid.New(); err == nil {
+	id.Node = uuid.New()
+	if err == nil {
 		err = core.WriteIdentity(m.peer, id)
 	}
 	if err != nil {
@@ -396,7 +397,8 @@ type dyingFile struct {
 }
 
 func (f dyingFile) ReadAt(p []byte, off int64) (int, error) {
-	if f.node.reads--; f.node.reads < 0 {
+	f.node.reads--
+	if f.node.reads < 0 {
 		return 0, vfs.ErrIO
 	}
 	return f.File.ReadAt(p, off)

@@ -148,7 +148,8 @@ func (r *reporter) Step(env *actor.Env, ev *actor.Event) {
 			r.noteWaiting(env)
 			r.noteVotes(env)
 			r.send(env)
-			if r.review(env); r.again {
+			r.review(env)
+			if r.again {
 				r.again = false
 				r.report(env)
 			}

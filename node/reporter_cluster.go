@@ -75,7 +75,8 @@ func (r *reporter) cluster(env *actor.Env) *event.Cluster {
 			continue
 		}
 		n.Silent = now - h.seen
-		if n.Condition = h.condition(now); n.Condition != event.Stopped {
+		n.Condition = h.condition(now)
+		if n.Condition != event.Stopped {
 			n.Reason = h.reason(now)
 		}
 		if n.Condition == event.Unheard {

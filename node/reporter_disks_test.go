@@ -36,7 +36,8 @@ func TestReporter_Disks(t *testing.T) {
 				got += fmt.Sprint(tell.To, " ", *tell.Ev.Body.(*replica.Disks))
 			}
 		}
-		if env.Out.Reset(); got != want {
+		env.Out.Reset()
+		if got != want {
 			t.Errorf("after %v: %s, expected %s", err, got, want)
 		}
 	}

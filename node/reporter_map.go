@@ -98,14 +98,16 @@ func (r *reporter) isBusy() bool {
 
 // review tells the planner how the cluster is, unless it is still busy with the last time (rule S21).
 func (r *reporter) review(env *actor.Env) {
-	if r.reviewAgain = r.reviewing; !r.reviewing {
+	r.reviewAgain = r.reviewing
+	if !r.reviewing {
 		r.reviewing = true
 		env.Tell(event.Planner, actor.Event{Kind: planner.Review, Body: router.WithOwn(r.cluster(env), r.self.Buckets)})
 	}
 }
 
 func (r *reporter) reviewed(env *actor.Env, free int64) {
-	if r.reviewing, r.self.Free = false, free; r.reviewAgain {
+	r.reviewing, r.self.Free = false, free
+	if r.reviewAgain {
 		r.review(env)
 	}
 }

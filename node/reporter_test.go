@@ -91,7 +91,8 @@ func TestReporter_Conditions(t *testing.T) {
 		t.Errorf("it is heard, but can't be reached, and the reason is %q", why)
 	}
 	r.Step(env, &actor.Event{Kind: actor.PeerUnreached, Token: 1})
-	if r.Step(env, &actor.Event{Kind: actor.PeerLost, Token: 1}); r.cluster(env).Nodes[1].Reason != "" {
+	r.Step(env, &actor.Event{Kind: actor.PeerLost, Token: 1})
+	if r.cluster(env).Nodes[1].Reason != "" {
 		t.Error("an old reason is given again")
 	}
 	env.Now += silentMax + 1
@@ -184,7 +185,8 @@ func TestReporter_Joined(t *testing.T) {
 		{true, false, false}} {
 		facts = nil
 		r.self.Buckets = []event.BucketState{{Served: true}, {Bucket: 1, Served: step.served, Voteless: step.voteless}}
-		if r.noteVotes(env); len(facts) > 0 != step.told {
+		r.noteVotes(env)
+		if len(facts) > 0 != step.told {
 			t.Errorf("step %d: %+v is told", i, facts)
 		}
 	}

@@ -71,15 +71,18 @@ func (r *roster) described(env *actor.Env, c *event.Client, asked bool) {
 		return
 	}
 	first := s.client.Proto == 0
-	if s.client = c; asked || first {
+	s.client = c
+	if asked || first {
 		r.answered(env, s)
 	}
 }
 
 func (r *roster) answered(env *actor.Env, s *rostered) {
 	awaited := s.askedIn == r.round && r.unanswered > 0
-	if s.askedIn = 0; awaited {
-		if r.unanswered--; r.unanswered == 0 {
+	s.askedIn = 0
+	if awaited {
+		r.unanswered--
+		if r.unanswered == 0 {
 			r.measure(env)
 		}
 	}
@@ -87,7 +90,8 @@ func (r *roster) answered(env *actor.Env, s *rostered) {
 
 // query takes a query about clients.
 func (r *roster) query(env *actor.Env, from actor.ID, q *event.Query) {
-	if q.Clients = nil; q.Kind == event.KillClients {
+	q.Clients = nil
+	if q.Kind == event.KillClients {
 		r.kill(env, from, q)
 		return
 	}
@@ -202,7 +206,8 @@ func (r *roster) measureMore(env *actor.Env, m *measurement) {
 		env.Tell(replica.ID(m.bucket), actor.Event{Kind: replica.SurveyRequest, Body: request})
 		return
 	}
-	if r.unmeasured--; r.unmeasured > 0 {
+	r.unmeasured--
+	if r.unmeasured > 0 {
 		return
 	}
 	for _, a := range r.askers {

@@ -36,7 +36,8 @@ func (s *subscriptionMemory) admit(env *actor.Env, ev *actor.Event) {
 // release takes back up to n bytes of a session.
 func (s *subscriptionMemory) release(session actor.ID, n int64) {
 	held := s.bySession[session]
-	if s.sum -= min(n, held); n < held {
+	s.sum -= min(n, held)
+	if n < held {
 		s.bySession[session] = held - n
 	} else {
 		delete(s.bySession, session)

@@ -28,7 +28,8 @@ type countingStore struct {
 // Query implements [commands.Store].
 func (s *countingStore) Query(env *actor.Env, q *event.Query) {
 	if q.Wait {
-		if s.blocking++; s.blocking == 1 {
+		s.blocking++
+		if s.blocking == 1 {
 			s.usage.blocked.Add(1)
 		}
 	}
@@ -39,7 +40,8 @@ func (s *countingStore) Query(env *actor.Env, q *event.Query) {
 func (s *countingStore) Deliver(env *actor.Env, ev *actor.Event) (*event.Append, *event.Query) {
 	a, q := s.Router.Deliver(env, ev)
 	if q != nil && q.Wait {
-		if s.blocking--; s.blocking == 0 {
+		s.blocking--
+		if s.blocking == 0 {
 			s.usage.blocked.Add(-1)
 		}
 	}

@@ -29,10 +29,12 @@ func (w *runner) writeChain() {
 		if w.Healed || w.ChainLeft == 0 {
 			return
 		}
-		if w.Sched.After(w.Knobs.SyncMax/4+200*actor.Microsecond+w.Sched.Now()/1000, next); !c.Done() {
+		w.Sched.After(w.Knobs.SyncMax/4+200*actor.Microsecond+w.Sched.Now()/1000, next)
+		if !c.Done() {
 			return
 		}
-		if w.ChainLeft--; c.Rand.Chance(1, 2) {
+		w.ChainLeft--
+		if c.Rand.Chance(1, 2) {
 			c = world.Choose(c.Rand, writers...)
 		}
 		c.Queue = []*world.Request{appendLink(&c.Gen, c.Rand.Intn(w.Knobs.Buckets))}

@@ -398,7 +398,8 @@ func playScene(t *testing.T, seed uint64, setting setting, play func(*stage)) *m
 	if !s.Over() {
 		play(s)
 	}
-	if s.heal(nil); !s.Over() && !s.ended && s.healAll() && s.demandService(s.Members) {
+	s.heal(nil)
+	if !s.Over() && !s.ended && s.healAll() && s.demandService(s.Members) {
 		s.readEverything(s.AddClient(s.AnyMachine().Index))
 	}
 	return s.Violation

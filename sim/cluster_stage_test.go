@@ -38,7 +38,8 @@ func newStage(t *testing.T, seed uint64, s setting) *stage {
 	k.Buckets, k.Partitions, k.SegmentSize, k.AppendTimeout = 3, 3, 16<<10, cmp.Or(s.timeout, 10*actor.Second)
 	k.Requests, k.Retries, k.NeverReads, k.LinkDropOneIn, k.LinkLateOneIn, k.LinkInOrder = 0, 0, false, 0, 0, true
 	k.QueueBytes, k.Inflight, k.InflightBytes, k.OutputMax, k.MemoryBudget = 64<<20, 1024, 8<<20, 1<<20, 0
-	if k.Depth = 16; s.replicas > 0 {
+	k.Depth = 16
+	if s.replicas > 0 {
 		k.Founders, k.RepairAfter = s.founders, 6*actor.Second
 	}
 	o := options(t)

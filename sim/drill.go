@@ -45,7 +45,8 @@ func (w *runner) replaceCorrupt(c *world.Client) bool {
 	for _, m := range w.Members {
 		if len(w.Machines) > 1 && w.Plan.Corrupts(m.Index) {
 			m.LoseDisk()
-			if m.BeginAnew(); !w.AwaitWell(c) || !w.AwaitStart() {
+			m.BeginAnew()
+			if !w.AwaitWell(c) || !w.AwaitStart() {
 				return false
 			}
 		}
@@ -97,7 +98,8 @@ func (w *runner) flipBitOfIndex(m *world.Machine) {
 // everything must be there.
 func (w *runner) flipBitAtRest(m *world.Machine) {
 	m.BackUpNow()
-	if m.Kill("to flip a bit at rest"); m.Rand.Chance(1, 2) {
+	m.Kill("to flip a bit at rest")
+	if m.Rand.Chance(1, 2) {
 		// Without what was only cached: then frames are the only evidence of what is
 		// committed.
 		m.Disk.PowerCut(m.Rand, vfs.CutLosesAll)

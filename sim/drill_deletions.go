@@ -69,7 +69,8 @@ func (w *runner) deleteForGood(c *world.Client) bool {
 			return false
 		}
 	}
-	if m.RollsSlowly = false; !w.BeyondRepair && w.Rand.Chance(1, 3) && !w.deleteByRule(c) {
+	m.RollsSlowly = false
+	if !w.BeyondRepair && w.Rand.Chance(1, 3) && !w.deleteByRule(c) {
 		return false
 	}
 	if !w.BeyondRepair && w.Rand.Chance(1, 3) && !w.deleteOnFullDisks(c) {

@@ -33,7 +33,8 @@ func (w *runner) fillDisks(c *world.Client) bool {
 	bucket := w.Rand.Intn(w.Knobs.Buckets)
 	refused := false
 	for range 40 {
-		if refused = w.followAnswers(c, bucket); refused || w.Over() {
+		refused = w.followAnswers(c, bucket)
+		if refused || w.Over() {
 			break
 		}
 	}
@@ -62,7 +63,8 @@ func (w *runner) followAnswers(c *world.Client, bucket int) (refused bool) {
 			return false
 		}
 		code := req.Code()
-		if codes = append(codes, code); code == "" || code == "DISKFULL" {
+		codes = append(codes, code)
+		if code == "" || code == "DISKFULL" {
 			return code != ""
 		}
 		if !slices.Contains([]string{"UNAVAILABLE", "TIMEOUT", "BUSY"}, code) {
@@ -184,8 +186,11 @@ func (w *runner) corruptCompacted(c *world.Client, m *world.Machine, bucket int)
 	w.Counters.Add("wounds of swept segments", 1)
 	if live {
 		m.Evict(bucket, secret.Append.Landed[0])
-	} else if m.Boot(); !w.AwaitStart() {
-		return false
+	} else {
+		m.Boot()
+		if !w.AwaitStart() {
+			return false
+		}
 	}
 	c.At = m.Index
 	if !w.awaitHealed(c, m, bucket, func() bool { m.Disk.Review(); return !m.Disk.IsCorrupt(bucket) }) ||

@@ -233,7 +233,8 @@ func (w *runner) spoilLinks() bool {
 		}
 	}
 	w.checkChanges(&bad, began)
-	if w.Checked("D8 bad links"); bad.serves && !w.demandService(w.Members) {
+	w.Checked("D8 bad links")
+	if bad.serves && !w.demandService(w.Members) {
 		return false
 	}
 	w.Net.Heal()

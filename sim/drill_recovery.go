@@ -71,7 +71,8 @@ func (w *runner) refuseRecovery(holders, majority []*world.Machine) bool {
 	c.Queue = []*world.Request{req}
 	c.Wake(0)
 	w.RunUntil(w.Sched.Now()+world.ChangeMax+world.ServeMax, c.Finished)
-	if w.Checked("S28 recovery"); req.Code() != "INVALIDARG" || !strings.Contains(req.Reply.Text(), reason) ||
+	w.Checked("S28 recovery")
+	if req.Code() != "INVALIDARG" || !strings.Contains(req.Reply.Text(), reason) ||
 		w.Placed != before {
 		w.Violate(model.Violated("S28 recovery", "%s is answered %s while %d nodes are down, and the map is %d; expected a "+
 			"refusal with %q, and map %d", req, &req.Reply, len(down), w.Placed.Number, reason, before.Number))
@@ -100,13 +101,15 @@ func (w *runner) abandon(c *world.Client, lost []*world.Machine) bool {
 	w.Net.Heal()
 	w.Pass(world.HeardWithin + w.Net.Longest())
 	for try := range 5 {
-		if c.Disconnect(); try > 0 || w.Machines[c.At].Off {
+		c.Disconnect()
+		if try > 0 || w.Machines[c.At].Off {
 			c.At = w.AnyMachine().Index
 		}
 		req := recoverRequest(lost)
 		c.Queue = []*world.Request{req}
 		c.Wake(0)
-		if w.RunUntil(w.Sched.Now()+world.ChangeMax+world.ServeMax, c.Finished); w.Over() {
+		w.RunUntil(w.Sched.Now()+world.ChangeMax+world.ServeMax, c.Finished)
+		if w.Over() {
 			return false
 		}
 		if req.Outcome == model.Done {
@@ -159,7 +162,8 @@ func (w *runner) acceptLoss(m, leader *world.Machine, bucket int, known uint64) 
 		if !w.Insist(c, req) {
 			return false
 		}
-		if w.Checked("D8 waits"); !slices.ContainsFunc(req.Reply.Elems, func(line resp3.Value) bool {
+		w.Checked("D8 waits")
+		if !slices.ContainsFunc(req.Reply.Elems, func(line resp3.Value) bool {
 			return strings.Contains(line.Text(), want)
 		}) {
 			w.Violate(model.Violated("D8 waits", "%s is answered %s, expected %q", req, &req.Reply, want))

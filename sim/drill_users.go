@@ -74,7 +74,8 @@ func (w *runner) changeUsers() {
 		}
 		w.Pass(world.Choose(w.Rand, 0, actor.Millisecond, 50*actor.Millisecond))
 	}
-	if w.Pass(actor.Second); w.Over() {
+	w.Pass(actor.Second)
+	if w.Over() {
 		return
 	}
 	if m, o := w.AnyMachine(), w.AnyMachine(); w.Rand.Chance(1, 2) {
@@ -111,7 +112,8 @@ func (w *runner) startWithoutUsers() {
 	}
 	m := w.AnyMachine()
 	m.Kill("to start without users")
-	if m.LacksFile = true; w.Rand.Chance(1, 4) {
+	m.LacksFile = true
+	if w.Rand.Chance(1, 4) {
 		w.Net.Isolate(m.Index, w.Sched.Now()+world.UndecidedMax+m.Downtime())
 	}
 	m.Boot()
@@ -119,7 +121,8 @@ func (w *runner) startWithoutUsers() {
 		c := world.Choose(w.Rand, w.appendVisit(0), command("ESVER", rights.Streams[0]))
 		v := m.Visit()
 		v.Send(c)
-		if w.RunUntil(end, func() bool { return len(v.Waiting) == 0 || v.Closed }); c.Code() == "DENIED" {
+		w.RunUntil(end, func() bool { return len(v.Waiting) == 0 || v.Closed })
+		if c.Code() == "DENIED" {
 			return
 		}
 		if w.Sched.Now() >= end {
@@ -286,11 +289,13 @@ func (w *runner) watchConsumers() {
 		w.Violate(model.Violated("S27 lag", "CLIENT LIST has the lags %q, expected %q:\n%s", lags, want, list))
 	}
 	ask(admin, command("CLIENT", "KILL", "ID", fmt.Sprint(subscriber.ID.N)))
-	if w.RunUntil(w.Sched.Now()+world.ServeMax, func() bool { return subscriber.Closed }); !subscriber.Closed ||
+	w.RunUntil(w.Sched.Now()+world.ServeMax, func() bool { return subscriber.Closed })
+	if !subscriber.Closed ||
 		len(m.Visitors) != 3 {
 		w.Violate(model.Violated("S27 lag", "CLIENT KILL of %s leaves %d of 4 connections", subscriber.ID, len(m.Visitors)))
 	}
-	if w.Checked("S27 counts"); !maps.Equal(m.Counted, answered) {
+	w.Checked("S27 counts")
+	if !maps.Equal(m.Counted, answered) {
 		w.Violate(model.Violated("S27 counts", "the metrics have %v, clients got %v", m.Counted, answered))
 	}
 }
@@ -320,7 +325,8 @@ func (w *runner) awaitReady() {
 	}
 	v, began := visitAsRoot(m), w.Sched.Now()
 	for !strings.Contains(v.Ask(command("INFO", "replication")).Reply.Text(), "caught_up:1") && !w.Over() {
-		if w.Pass(actor.Millisecond + (w.Sched.Now()-began)/16); w.Sched.Now() > began+world.JoinMax {
+		w.Pass(actor.Millisecond + (w.Sched.Now()-began)/16)
+		if w.Sched.Now() > began+world.JoinMax {
 			w.Violate(model.Violated("S27 ready", "node %d has not caught up %s after its start", m.Index,
 				model.Seconds(world.JoinMax)))
 		}

@@ -25,7 +25,8 @@ type outage struct {
 
 var outages = []outage{
 	{"is down", func(m *world.Machine, until actor.Instant) {
-		if m.GoneUntil = until; m.Process.Alive() {
+		m.GoneUntil = until
+		if m.Process.Alive() {
 			m.Kill("for good")
 		}
 	}},
@@ -75,7 +76,8 @@ func (w *runner) demandLiveness() bool {
 	if !w.demandService(w.Healthy()) {
 		return false
 	}
-	if w.FinishSubscriptions(true); len(minority) > 0 && w.Rand.Chance(1, 3) && !w.crashInMajority() {
+	w.FinishSubscriptions(true)
+	if len(minority) > 0 && w.Rand.Chance(1, 3) && !w.crashInMajority() {
 		return false
 	}
 	w.team.DemandProgress()

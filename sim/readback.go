@@ -22,7 +22,8 @@ func (w *runner) heal(minority []*world.Machine) {
 	w.Logf("the faults end")
 	w.LiftDeletionLimit()
 	for _, m := range w.Machines {
-		if m.Faulty, m.CutAfterBoot = slices.Contains(minority, m), nil; !m.Faulty {
+		m.Faulty, m.CutAfterBoot = slices.Contains(minority, m), nil
+		if !m.Faulty {
 			m.Heal()
 		}
 	}
@@ -174,7 +175,8 @@ func readBackRequests(g *world.Gen) []*world.Request {
 			if seen[name] {
 				continue
 			}
-			if seen[name] = true; !g.World.Knobs.Drills && len(seen) > 2 && g.Chance(3, 4) {
+			seen[name] = true
+			if !g.World.Knobs.Drills && len(seen) > 2 && g.Chance(3, 4) {
 				continue
 			}
 			ops = append(ops, g.Esver(name, true))
@@ -345,7 +347,8 @@ func (w *runner) compareReadings() bool {
 	}
 	for _, r := range second {
 		if i, ok := places[r]; ok { // a rule may have deleted events in between
-			if w.Checked("D13 same"); i < last {
+			w.Checked("D13 same")
+			if i < last {
 				w.Violate(model.Violated("D13 same", "one reading from 0 has %s before %s, another one after it",
 					r.Append, first[last].Append))
 			}
@@ -361,10 +364,12 @@ func (w *runner) readInOrder(node, count int, before uint64) (records []*model.R
 	for from, more := "0", true; more && !w.Over(); {
 		req := c.Gen.NewRead("EPREAD", event.Selection{Kind: event.PullEvents, Limit: count},
 			world.Argv("EPREAD", "*", "FROM", from, "COUNT", strconv.Itoa(count))...)
-		if req.Pulled, req.NoExcuse = (&world.Pulled{}), true; from != "0" {
+		req.Pulled, req.NoExcuse = (&world.Pulled{}), true
+		if from != "0" {
 			req.Pulled.From, req.Pulled.Text = w.Positions.Best(from), from
 		}
-		if c.Queue = []*world.Request{req}; !w.RunClient(c, "D8 liveness", "a page is not answered") || !req.Succeeded() {
+		c.Queue = []*world.Request{req}
+		if !w.RunClient(c, "D8 liveness", "a page is not answered") || !req.Succeeded() {
 			break
 		}
 		records = append(records, slices.DeleteFunc(req.Pulled.Got, func(r *model.Record) bool {

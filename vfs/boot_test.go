@@ -10,10 +10,12 @@ import (
 func TestBoot_ChangesWithThePageCache(t *testing.T) {
 	fs := vfs.NewMem(vfs.MemOptions{})
 	first := vfs.Boot(fs)
-	if fs.Kill(); first == "" || vfs.Boot(fs) != first {
+	fs.Kill()
+	if first == "" || vfs.Boot(fs) != first {
 		t.Errorf("%q, and %q after the end of a process", first, vfs.Boot(fs))
 	}
-	if fs.PowerCut(nil, vfs.CutLosesAll); vfs.Boot(fs) == first {
+	fs.PowerCut(nil, vfs.CutLosesAll)
+	if vfs.Boot(fs) == first {
 		t.Errorf("%q before and after a power cut", first)
 	}
 }

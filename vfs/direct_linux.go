@@ -61,7 +61,8 @@ func (f *osFile) setDirect(on bool) error {
 		if err != nil {
 			return err
 		}
-		if flags &^= unix.O_DIRECT; on {
+		flags &^= unix.O_DIRECT
+		if on {
 			flags |= unix.O_DIRECT
 		}
 		_, err = unix.FcntlInt(uintptr(fd), unix.F_SETFL, flags)

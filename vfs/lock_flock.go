@@ -21,7 +21,8 @@ func control(f *os.File, call func(fd int) error) error {
 	var callErr error
 	err = conn.Control(func(fd uintptr) {
 		for {
-			if callErr = call(int(fd)); callErr != unix.EINTR {
+			callErr = call(int(fd))
+			if callErr != unix.EINTR {
 				return
 			}
 		}

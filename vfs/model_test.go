@@ -101,7 +101,8 @@ func (w *twins) read(t *rapid.T) {
 	w.compare(t, f, off, n)
 	rn, rerr := f.real.Size()
 	mn, merr := f.mem.Size()
-	if w.same(t, "size", rerr, merr); rn != mn {
+	w.same(t, "size", rerr, merr)
+	if rn != mn {
 		t.Fatalf("size: disk %d, memory %d", rn, mn)
 	}
 }
@@ -120,7 +121,8 @@ func (w *twins) write(t *rapid.T) {
 	f, off, p := w.file(t), genSize.Draw(t, "offset"), genText.Draw(t, "text")
 	rn, rerr := f.real.WriteAt(p, off)
 	mn, merr := f.mem.WriteAt(p, off)
-	if w.same(t, "write", rerr, merr); rn != mn {
+	w.same(t, "write", rerr, merr)
+	if rn != mn {
 		t.Fatalf("write: disk %d bytes, memory %d", rn, mn)
 	}
 }
@@ -148,7 +150,8 @@ func (w *twins) rename(t *rapid.T) {
 func (w *twins) list(t *rapid.T, dir string) []string {
 	r, rerr := w.real.List(dir)
 	m, merr := w.mem.List(dir)
-	if w.same(t, "list "+dir, rerr, merr); !slices.Equal(r, m) {
+	w.same(t, "list "+dir, rerr, merr)
+	if !slices.Equal(r, m) {
 		t.Fatalf("list %q: disk %q, memory %q", dir, r, m)
 	}
 	return r

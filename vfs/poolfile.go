@@ -204,7 +204,8 @@ func (f *poolFile) beginSync() (file File, end func(synced bool), err error) {
 	}
 	return file, func(synced bool) {
 		f.mu.Lock()
-		if f.failed = !synced; synced && f.unsynced && f.changes == covered {
+		f.failed = !synced
+		if synced && f.unsynced && f.changes == covered {
 			f.unsynced = false
 			f.release()
 		}
@@ -224,7 +225,8 @@ func (f *poolFile) syncEarly() bool {
 	if !f.unsynced || f.failed || f.state.Load() != isOpen+1 {
 		return false
 	}
-	if f.earlyErr = f.file.Sync(); f.earlyErr != nil {
+	f.earlyErr = f.file.Sync()
+	if f.earlyErr != nil {
 		f.failed = true
 		return false
 	}

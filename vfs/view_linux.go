@@ -151,7 +151,8 @@ func (v *view) mapFile(f *os.File) {
 			return err
 		})
 	}
-	if v.faults = majorFaults(); v.mapped == nil {
+	v.faults = majorFaults()
+	if v.mapped == nil {
 		views.Add(-1)
 		v.reset()
 		v.off = true

@@ -74,7 +74,8 @@ func TestView_OnlyPagesThatWereRead(t *testing.T) {
 func TestView_Ends(t *testing.T) {
 	for name, end := range map[string]func(vfs.File) error{"evict": vfs.File.Evict, "close": vfs.File.Close} {
 		f, path, _ := viewed(t)
-		if warm(t, f, 200_000); !isMapped(t, path) {
+		warm(t, f, 200_000)
+		if !isMapped(t, path) {
 			t.Fatal("the file is not mapped")
 		}
 		if err := end(f); err != nil || isMapped(t, path) || vfs.ReadCached(f, make([]byte, 1), 200_000) {
@@ -135,7 +136,8 @@ func TestView_ReadsLikeTheSystem(t *testing.T) {
 				copy(model[off:], p)
 			},
 			"truncate": func(t *rapid.T) {
-				if resize(place.Draw(t, "size")); f.Truncate(int64(len(model))) != nil {
+				resize(place.Draw(t, "size"))
+				if f.Truncate(int64(len(model))) != nil {
 					t.Fatal("truncate failed")
 				}
 			},

@@ -29,7 +29,8 @@ func TestNew(t *testing.T) {
 		if err != nil || e.Version != next || e.Name != fmt.Sprint(next) {
 			t.Fatalf("event %d is %d %q, %v", next, e.Version, e.Name, err)
 		}
-		if next++; next == 100 {
+		next++
+		if next == 100 {
 			break
 		}
 	}

@@ -26,7 +26,8 @@ func (a *appendsDrawn) batch(dst []byte, n int) []byte {
 	c := a.subject.contents
 	for range n {
 		stream := c.StreamOf(a.chance.Intn(c.Events()))
-		if stream += a.conn - stream%a.of; stream >= c.Streams() {
+		stream += a.conn - stream%a.of
+		if stream >= c.Streams() {
 			stream -= a.of
 		}
 		version := &a.subject.next[stream]

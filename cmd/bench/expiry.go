@@ -155,7 +155,8 @@ func (e *expiry) atRest(when string, want int) error {
 	appends, scans, chance := new(histogram), new(histogram), actor.NewRand(1)
 	for range min(quietAppends, e.events) {
 		_, took, err := e.ask("ESCAN", "order-"+strconv.Itoa(chance.Intn(min(orders, e.events/10))), "-", "+", "COUNT", "1")
-		if scans.record(took); err == nil {
+		scans.record(took)
+		if err == nil {
 			err = e.append(appends)
 		}
 		if err != nil {

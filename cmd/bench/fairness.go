@@ -102,7 +102,8 @@ func (b *bench) fairness(ctx context.Context, where string) (_ string, err error
 		for turn := range b.rounds * len(ways) {
 			who := (turn + turn/len(ways)) % len(ways)
 			s, err := b.beside(ctx, servers[who], n)
-			if r.add(who, s, err); r.problems[who] != "" {
+			r.add(who, s, err)
+			if r.problems[who] != "" {
 				return "", fmt.Errorf("beside %s: %s", n.name, r.problems[who])
 			}
 		}

@@ -58,7 +58,8 @@ func (h *histogram) quantile(q float64) time.Duration {
 	want = min(max(want, 1), h.n)
 	var seen uint64
 	for i, n := range h.counts {
-		if seen += n; n > 0 && seen >= want {
+		seen += n
+		if n > 0 && seen >= want {
 			return min(stepEnd(i), h.max)
 		}
 	}

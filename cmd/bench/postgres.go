@@ -119,7 +119,8 @@ func (p *postgres) stop() error {
 		return nil
 	}
 	if p.Process != nil {
-		if p.Signal(syscall.SIGQUIT); !p.Ended(stopMax) { // without the checkpoint that nobody needs
+		p.Signal(syscall.SIGQUIT)
+		if !p.Ended(stopMax) { // without the checkpoint that nobody needs
 			p.Kill()
 		}
 	}
@@ -199,7 +200,8 @@ func sampleOfLog(log string, warm, window time.Duration) (*sample, error) {
 		if _, err := fmt.Sscan(line, &client, &number, &micros, &script, &second, &micro); err != nil {
 			return nil, fmt.Errorf("pgbench has logged %q: %w", line, err)
 		}
-		if end = time.Unix(second, 1000*micro); from.IsZero() {
+		end = time.Unix(second, 1000*micro)
+		if from.IsZero() {
 			from = end.Add(warm)
 		}
 		if !end.Before(from) && end.Before(from.Add(window)) {

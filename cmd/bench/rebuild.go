@@ -177,7 +177,8 @@ func (r *rebuild) replicas(ctx context.Context) (in, out *sample, err error) {
 // timeTool runs a program that handles each event once. pid is that of its server, or 0.
 func (r *rebuild) timeTool(cmd *exec.Cmd, pid int) (*sample, error) {
 	var complaints strings.Builder
-	if cmd.Stderr = &complaints; cmd.Env == nil {
+	cmd.Stderr = &complaints
+	if cmd.Env == nil {
 		cmd.Env = process.Environ()
 	}
 	name := filepath.Base(cmd.Path) + " " + cmd.Args[1]

@@ -111,7 +111,8 @@ func (c *cluster) await(ctx context.Context, n *server, want func(*process.Clust
 				return nil, fmt.Errorf("node %d has ended: %s", i, n.LastWords())
 			}
 		}
-		if wait(ctx, 100*time.Millisecond); ctx.Err() != nil {
+		wait(ctx, 100*time.Millisecond)
+		if ctx.Err() != nil {
 			return nil, fmt.Errorf("%w: %w\n%s", ctx.Err(), err, process.Describe(n.addr))
 		}
 	}

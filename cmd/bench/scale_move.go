@@ -161,7 +161,8 @@ func (s *scaling) replaceNode(ctx context.Context, c *cluster, lostNode int) (m 
 			})
 		})
 	})
-	if m.took = time.Since(began); err == nil {
+	m.took = time.Since(began)
+	if err == nil {
 		err = until("the new node has reported its size", func(state *process.Cluster) bool {
 			return state.Nodes[newNode].Bytes >= state.Nodes[0].Bytes*9/10
 		})

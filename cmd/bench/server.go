@@ -134,7 +134,8 @@ func (s *server) awaitIdle(ctx context.Context) {
 	const step = 250 * time.Millisecond
 	for end := time.Now().Add(5 * time.Minute); ctx.Err() == nil && time.Now().Before(end); {
 		before := cpuTime(s.pid())
-		if wait(ctx, step); cpuBetween(before, cpuTime(s.pid())) < step/10 {
+		wait(ctx, step)
+		if cpuBetween(before, cpuTime(s.pid())) < step/10 {
 			return
 		}
 	}

@@ -99,7 +99,8 @@ func TestTable_Scan(t *testing.T) {
 
 func compare(t *testing.T, got, want string) {
 	t.Helper()
-	if want = strings.TrimPrefix(want, "\n"); got != want {
+	want = strings.TrimPrefix(want, "\n")
+	if got != want {
 		t.Errorf("got\n%swant\n%s", got, want)
 	}
 }

@@ -36,7 +36,8 @@ func TestCluster_Isolate(t *testing.T) {
 	c := newClient(r, 0)
 	defer c.disconnect()
 	op := attempt(r.history.newAppend(r.keys[0], []event.NewEvent{c.event("orders", false)}))
-	if c.do(op); op.Outcome == linear.Done {
+	c.do(op)
+	if op.Outcome == linear.Done {
 		t.Errorf("a node that is cut off took an append: %s", op)
 	}
 }

@@ -110,7 +110,8 @@ func seconds(tick uint64) string { return fmt.Sprintf("%.4f", time.Duration(tick
 func (op *operation) String() string {
 	args := make([]string, len(op.args))
 	for i, a := range op.args {
-		if args[i] = a; len(a) > 60 {
+		args[i] = a
+		if len(a) > 60 {
 			args[i] = fmt.Sprintf("(%d bytes)", len(a))
 		}
 	}

@@ -174,7 +174,8 @@ func (o *options) takeScale(f *pflag.FlagSet) error {
 		return fmt.Errorf("--scale must start at most %d nodes in all, got %v", nodesMax, o.scale)
 	}
 	o.without = append(o.without, "disk-full") // the small disk is too small for many buckets
-	if o.nodes = o.scale[0]; !f.Changed("buckets") {
+	o.nodes = o.scale[0]
+	if !f.Changed("buckets") {
 		o.buckets = 32
 	}
 	if !f.Changed("clients") {

@@ -36,7 +36,8 @@ func (r *round) awaitAppends(ctx context.Context, since time.Time, nodes []int) 
 	every := min(len(nodes), (len(took)+probesMax-1)/probesMax)
 	for n, node := range nodes {
 		for b := range buckets {
-			if took[n*buckets+b] = -1; (n+b)%every == 0 {
+			took[n*buckets+b] = -1
+			if (n+b)%every == 0 {
 				probes.Go(func() { took[n*buckets+b] = r.probe(ctx, since, node, b) })
 			}
 		}

@@ -115,7 +115,8 @@ func (r *round) run(ctx context.Context, lasts time.Duration) error {
 	} else {
 		err = r.trouble(ctx, lasts)
 	}
-	if stop(); err != nil && ctx.Err() == nil {
+	stop()
+	if err != nil && ctx.Err() == nil {
 		r.violate("%v", err)
 	}
 	if err := errors.Join(r.cluster.died(), r.cluster.heal()); err != nil {

@@ -51,7 +51,8 @@ func (r *round) resize(ctx context.Context) error {
 		r.history.note("from %d to %d nodes", s.from, s.to)
 		err := r.take(ctx, s)
 		s.end = r.history.now()
-		if r.steps = append(r.steps, s); err != nil {
+		r.steps = append(r.steps, s)
+		if err != nil {
 			return fmt.Errorf("from %d to %d nodes: %w", s.from, s.to, err)
 		}
 	}

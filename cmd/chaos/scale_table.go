@@ -39,13 +39,15 @@ func (r *round) toll(s *step) (t toll) {
 		if during(since) {
 			t.pause = max(t.pause, time.Duration(op.Return-since))
 		}
-		if waiting[op.Client] = since; op.served() {
+		waiting[op.Client] = since
+		if op.served() {
 			delete(waiting, op.Client)
 		}
 		if !during(op.Call) {
 			continue
 		}
-		if t.requests++; !op.served() {
+		t.requests++
+		if !op.served() {
 			t.failed = append(t.failed, op.String())
 		}
 	}

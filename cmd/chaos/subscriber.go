@@ -142,7 +142,8 @@ func (s *subscriber) follow(ctx context.Context) error {
 				s.r.violate("%s: %v", s, err)
 				return err
 			}
-			if got++; s.window > 0 && got%16 == 0 {
+			got++
+			if s.window > 0 && got%16 == 0 {
 				c.Add("EACK", id.Text(), strconv.FormatInt(v.Elems[2].Int, 10))
 				if err := c.Flush(); err != nil {
 					return err

@@ -70,7 +70,8 @@ func TestProcess(t *testing.T) {
 func TestFreeAddresses_Differ(t *testing.T) {
 	free, err := FreeAddresses(50)
 	more, err2 := FreeAddresses(50)
-	if free = append(free, more...); err != nil || err2 != nil || len(free) != 100 {
+	free = append(free, more...)
+	if err != nil || err2 != nil || len(free) != 100 {
 		t.Fatalf("%d addresses, %v, %v", len(free), err, err2)
 	}
 	slices.Sort(free)

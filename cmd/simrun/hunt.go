@@ -74,7 +74,8 @@ func huntOrder(first, last uint64) (next func() (uint64, bool)) {
 		if plain <= size && (first+plain)%every == 0 {
 			plain++
 		}
-		if turn++; drilled <= size && (turn%3 == 0 || plain > size) {
+		turn++
+		if drilled <= size && (turn%3 == 0 || plain > size) {
 			drilled += every
 			return first + drilled - every, true
 		}

@@ -103,7 +103,8 @@ func (l *long) run(ctx context.Context) (found []report, err error) {
 	era := l.state.era(l.commit, began.UTC().Truncate(time.Second))
 	next, claimed := l.state.seeds(), uint64(0)
 	err = l.fleet.eachOf(func() (uint64, bool) {
-		if claimed++; ctx.Err() != nil || l.limit > 0 && claimed > l.limit {
+		claimed++
+		if ctx.Err() != nil || l.limit > 0 && claimed > l.limit {
 			return 0, false
 		}
 		return next(), true

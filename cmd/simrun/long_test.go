@@ -104,7 +104,8 @@ func TestLong_Findings(t *testing.T) {
 	}
 	text, err := os.ReadFile(filepath.Join(dir, foundDir, "seed-3.plan"))
 	want := sim.NewClusterPlan(3, 0)
-	if want.AddJournal(); err != nil || !bytes.Equal(text, want.Text()) {
+	want.AddJournal()
+	if err != nil || !bytes.Equal(text, want.Text()) {
 		t.Errorf("%v: the plan is not that of the seed: %s", err, text)
 	}
 	l, _ = longFor(t, dir, "c2", 3, f)

@@ -150,7 +150,8 @@ func (t *tally) print(out io.Writer, took time.Duration) {
 	properties := map[string]int{}
 	var names []string
 	for _, r := range t.failed {
-		if properties[r.Property]++; properties[r.Property] == 1 {
+		properties[r.Property]++
+		if properties[r.Property] == 1 {
 			names = append(names, r.Property)
 		}
 	}

@@ -129,7 +129,8 @@ func (w *workerLoop) run(j job) report {
 	if j.To > 0 {
 		n := uint64(0)
 		o.Record = func(hash uint64) {
-			if n++; n > j.After && n <= j.To {
+			n++
+			if n > j.After && n <= j.To {
 				window = append(window, record{Hash: hash})
 			}
 		}

@@ -201,7 +201,8 @@ func (r *Reader) more() bool {
 		}
 	}
 	r.b = append(r.b, r.src[:need]...)
-	if r.src = r.src[need:]; len(r.src) == 0 {
+	r.src = r.src[need:]
+	if len(r.src) == 0 {
 		r.src = nil // an empty slice would keep the chunk in memory
 	}
 	return true

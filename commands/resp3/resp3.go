@@ -75,7 +75,8 @@ func (n *number) read(b []byte) (took int, done, bad bool) {
 		case n.cr:
 			return i + 1, c == '\n', c != '\n'
 		case c >= '0' && c <= '9':
-			if n.digits++; n.digits > maxDigits {
+			n.digits++
+			if n.digits > maxDigits {
 				return i, false, true
 			}
 			d := uint64(c - '0')

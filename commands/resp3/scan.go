@@ -109,7 +109,8 @@ func shortLine(b []byte) int {
 	for at := 0; at < longest && at+8 < len(b); at += 8 {
 		word := binary.LittleEndian.Uint64(b[at:])
 		if low := (word - ('\r'+1)*each) &^ word & (0x80 * each); low != 0 {
-			if at += bits.TrailingZeros64(low) / 8; b[at] != '\r' || b[at+1] != '\n' {
+			at += bits.TrailingZeros64(low) / 8
+			if b[at] != '\r' || b[at+1] != '\n' {
 				return 0
 			}
 			return at
@@ -120,7 +121,8 @@ func shortLine(b []byte) int {
 
 // header parses the line that a value begins with. s.pos is already after it.
 func (s *scanner) header(line []byte) error {
-	if s.frames++; s.frames > MaxElements {
+	s.frames++
+	if s.frames > MaxElements {
 		return fmt.Errorf("%w: more than %d frames", ErrReplyLimit, MaxElements)
 	}
 	kind, text := line[0], line[1:]
@@ -254,7 +256,8 @@ func parseShort(text []byte) (n int64, ok bool) {
 		return 0, false
 	}
 	for _, c := range text {
-		if c -= '0'; c > 9 {
+		c -= '0'
+		if c > 9 {
 			return 0, false
 		}
 		n = n*10 + int64(c)

@@ -63,7 +63,8 @@ func build(b []byte) (v Value, rest []byte) {
 	switch v.Kind {
 	case KindArray, KindSet, KindPush, KindMap:
 		var n int
-		if n, b = header(b); n < 0 {
+		n, b = header(b)
+		if n < 0 {
 			return v, b
 		}
 		if v.Kind == KindMap {
@@ -72,7 +73,8 @@ func build(b []byte) (v Value, rest []byte) {
 		v.Elems, b = buildAll(make([]Value, 0, n), b, n)
 	case KindBulk, KindBulkError, KindVerbatim:
 		var n int
-		if n, b = header(b); n < 0 {
+		n, b = header(b)
+		if n < 0 {
 			return v, b
 		}
 		v.Str, b = b[:n:n], b[n+len("\r\n"):]

@@ -44,7 +44,8 @@ func Parse(text string) (*Users, error) {
 			return nil, l.mistake(len(text),
 				"expected a line feed: end the last line with Enter, or the file looks half written")
 		}
-		if l.skipBlanks(); l.rest() == "" || l.rest()[0] == '#' {
+		l.skipBlanks()
+		if l.rest() == "" || l.rest()[0] == '#' {
 			continue
 		}
 		begin := l.at
@@ -170,7 +171,8 @@ func (l *line) right(u *User, at int, name string) (err error) {
 		}
 	case hasValue && name == "admin":
 		value := strings.ToLower(l.word(""))
-		if u.Admin = value == "yes"; !u.Admin && value != "no" {
+		u.Admin = value == "yes"
+		if !u.Admin && value != "no" {
 			err = l.mistake(at, "expected admin=yes or admin=no")
 		}
 	default:
@@ -213,7 +215,8 @@ func (l *line) quoted() (string, error) {
 		if strings.HasPrefix(l.rest(), `*"`) {
 			return "", l.mistake(l.at, `write * behind the quotes for all names that begin so, or \* for the sign itself`)
 		}
-		if l.accept(`\`); l.rest() == "" {
+		l.accept(`\`)
+		if l.rest() == "" {
 			return "", l.mistake(begin, "expected a closing quote")
 		}
 		text = append(text, l.text[l.at])

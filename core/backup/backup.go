@@ -202,7 +202,8 @@ func (c *Copy) begin(id event.BucketID) (err error) {
 	if err := errors.Join(makeBucketDir(c.to, id), removeUnfinished(c.to, id)); err != nil {
 		return err
 	}
-	switch b.Holding = c.look.Holding; {
+	b.Holding = c.look.Holding
+	switch {
 	case c.from == nil: // its loss is accepted
 		return writeState(c.to, c.Identity, id, segment.State{Term: c.Identity.RestoredAt()})
 	case c.plan == nil && b.Holding != inspect.ReplicaWhole:
@@ -220,7 +221,8 @@ func (c *Copy) begin(id event.BucketID) (err error) {
 		return err
 	}
 	commit, why, err := c.checkHistory(id)
-	if b.Err = why; err != nil || why != nil {
+	b.Err = why
+	if err != nil || why != nil {
 		return err
 	}
 	if !c.again { // the first reading may have added segments to the backup
@@ -249,7 +251,8 @@ func (c *Copy) checkHistory(id event.BucketID) (commit uint64, why, err error) {
 		named, err = inspect.Committed(c.to, c.Identity, id)
 		old.Commit = max(old.Commit, named)
 	}
-	if c.older = old.Commit; err != nil || old.Commit == 0 {
+	c.older = old.Commit
+	if err != nil || old.Commit == 0 {
 		return 0, nil, err
 	}
 	accepted, err := bucket.ReadAccepted(c.to, core.BucketDir(id), segment.Seed(c.Identity.Salt, id, 0))
@@ -343,7 +346,8 @@ func (c *Copy) end(b *Bucket, log *inspect.Log) error {
 		}
 	}
 	last, term, _ := log.Last()
-	if b.Entries = last; c.plan != nil {
+	b.Entries = last
+	if c.plan != nil {
 		c.plan.Choices[b.ID].Stored = log.Stored
 	}
 	st := segment.State{Term: max(term, log.State.Term, c.Identity.RestoredAt()), Commit: log.Commit}

@@ -115,7 +115,8 @@ func TestCopy_Incomplete(t *testing.T) {
 	id, _, err := core.ReadIdentity(s.FS)
 	out := vfs.NewMem(vfs.MemOptions{})
 	for _, complete := range []bool{false, true} {
-		if id.Complete = complete; err == nil {
+		id.Complete = complete
+		if err == nil {
 			err = core.WriteIdentity(s.FS, id)
 		}
 		run(t, s.FS, out, backup.Options{}, nil)
@@ -410,7 +411,8 @@ func TestCopy_OlderStateCorrupt(t *testing.T) {
 	if got, _ := out.ReadFile(name); b.Err == nil || !reflect.DeepEqual(got, want) {
 		t.Errorf("the last copy of the entries is kept: %t, %+v", reflect.DeepEqual(got, want), b)
 	}
-	if b = run(t, s.FS, out, backup.Options{}, nil).Buckets[0]; b.Err != nil || len(entries(t, out)[0]) != 6 {
+	b = run(t, s.FS, out, backup.Options{}, nil).Buckets[0]
+	if b.Err != nil || len(entries(t, out)[0]) != 6 {
 		t.Errorf("a whole store does not mend the backup: %+v", b)
 	}
 }

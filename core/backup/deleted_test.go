@@ -95,7 +95,8 @@ func TestCopy_DeletedContentLeaves(t *testing.T) {
 		var deleted []storetest.Written
 		step := 0
 		run(t, s.FS, out, backup.Options{}, func() (err error) {
-			if readLogs(t, out); step == moment {
+			readLogs(t, out)
+			if step == moment {
 				_, deleted, err = s.DeleteSome()
 				err = errors.Join(err, s.Append(60, 300), s.Compact())
 			}
@@ -158,7 +159,8 @@ func TestRestore_RebucketKeepsDeletions(t *testing.T) {
 		}
 		logs, got := readLogs(t, to), make(map[deletion.Numbered]withCommitTimes)
 		for _, l := range logs {
-			if maps.Copy(got, l.events); !slices.Equal(l.Rules(), []event.Rule{rule, exact}) {
+			maps.Copy(got, l.events)
+			if !slices.Equal(l.Rules(), []event.Rule{rule, exact}) {
 				t.Errorf("rules: %v", l.Rules())
 			}
 			if l.id.Format != segment.Format6 {

@@ -55,7 +55,8 @@ func (o *oldLog) survey() error {
 	o.deletions = inspect.NewDeletions(o.identity)
 	var first deletion.Mark
 	err := o.walk(func(at event.Place, e *segment.Entry) error {
-		if o.last = e.Index; e.Kind != segment.Transaction {
+		o.last = e.Index
+		if e.Kind != segment.Transaction {
 			return nil
 		}
 		body, err := segment.DecodeBody(e.Index, e.Data)
@@ -89,7 +90,8 @@ func (o *oldLog) frames(keys *segment.KeyCache) iter.Seq2[*oldFrame, error] {
 			if f.body, err = segment.DecodeBodyWith(e.Index, e.Data, keys); err != nil {
 				return err
 			}
-			if f.at, f.time = at, o.timeline.Time(deletion.MarkOf(at), f.body.Stored); !yield(&f, nil) {
+			f.at, f.time = at, o.timeline.Time(deletion.MarkOf(at), f.body.Stored)
+			if !yield(&f, nil) {
 				stopped = true
 				return errEnough
 			}
@@ -174,7 +176,8 @@ func (g *gapless) Corruption(corruption *inspect.Corruption) error {
 
 // Frame implements [inspect.Visitor].
 func (g *gapless) Frame(off int64, f *segment.Frame) error {
-	if g.last++; f.Entry.Index != g.last {
+	g.last++
+	if f.Entry.Index != g.last {
 		return &LossError{Choice: g.log.Choice}
 	}
 	return g.each(event.Place{Segment: g.segment, Offset: off}, &f.Entry)

@@ -81,7 +81,8 @@ func (l *newLog) write() error {
 			return err
 		}
 	}
-	if l.unsynced += int64(len(l.data)); l.unsynced >= l.segmentSize { // a file stays open until it is synced
+	l.unsynced += int64(len(l.data))
+	if l.unsynced >= l.segmentSize { // a file stays open until it is synced
 		if err := l.sync(); err != nil {
 			return err
 		}

@@ -35,7 +35,8 @@ func carriedRules(logs []*oldLog) (rules []event.Rule, left []string) {
 func firstCommitTime(all, ofNewLog []*oldLog) (commitTime int64) {
 	var earliest, latest int64
 	for _, o := range all {
-		if latest = max(latest, o.Stored); o.first > 0 && (earliest == 0 || o.first < earliest) {
+		latest = max(latest, o.Stored)
+		if o.first > 0 && (earliest == 0 || o.first < earliest) {
 			earliest = o.first
 		}
 	}
@@ -60,7 +61,8 @@ func (l *newLog) commitTimeOf(f *oldFrame, now int64) segment.CommitTime {
 	}
 	s := l.nextCommitTime(stored)
 	l.tick = max(l.tick, f.body.Tick) // ticks may descend behind corruption
-	if s.Tick = l.tick; s.Tick > 0 || s.Stored > 0 {
+	s.Tick = l.tick
+	if s.Tick > 0 || s.Stored > 0 {
 		s.Noise = uint32(l.rand.Uint64())
 	}
 	return s
@@ -141,7 +143,8 @@ func (l *newLog) addRecords(rules []event.Rule) error {
 	const recordMax = 64 << 10
 	each := int(min(recordMax, l.segmentSize/2)) / (deletion.FirstMax + event.StreamMax)
 	for firsts := range slices.Chunk(l.firsts, each) {
-		if l.addRecord(&deletion.Record{Kind: deletion.Trim, Firsts: firsts}); l.isDue() {
+		l.addRecord(&deletion.Record{Kind: deletion.Trim, Firsts: firsts})
+		if l.isDue() {
 			if err := l.write(); err != nil {
 				return err
 			}

@@ -184,7 +184,8 @@ func TestCopy_CorruptionBeyondOlder(t *testing.T) {
 		d := run(t, s.store, out, backup.Options{}, nil).Buckets[0].Corruption[0]
 		got, err := out.ReadFile(second)
 		want := slices.Clone(whole)
-		if clear(want[lostFrom:lostTo]); err != nil || !slices.Equal(got, want) || d.Right != right || d.OlderKept {
+		clear(want[lostFrom:lostTo])
+		if err != nil || !slices.Equal(got, want) || d.Right != right || d.OlderKept {
 			t.Errorf("the second segment is right: %t (%v), and the backup reports %+v", slices.Equal(got, want), err, d)
 		}
 		return d.Corruption

@@ -28,7 +28,8 @@ func ticksOf(t *testing.T, fs vfs.FS) (ticks map[uuid.UUID]int64, ascend bool) {
 			}
 			body, err := segment.DecodeBody(e.Index, e.Data)
 			must(t, err)
-			if all = append(all, body.Tick); !event.IsOwn(body.Partition, 8) {
+			all = append(all, body.Tick)
+			if !event.IsOwn(body.Partition, 8) {
 				ticks[body.Transaction] = body.Tick
 			}
 		}

@@ -88,7 +88,8 @@ func (c *Copy) leaveOut(b *Bucket) error {
 		return err
 	}
 	files, err := inspect.Segments(c.to, b.ID) // an interrupted backup leaves them without a raft.state
-	if b.Outdated = older.Exists || len(files) > 0; err != nil {
+	b.Outdated = older.Exists || len(files) > 0
+	if err != nil {
 		return err
 	}
 	return vfs.WriteFile(c.to, inspect.ElsewherePath(b.ID), nil)

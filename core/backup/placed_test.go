@@ -41,7 +41,8 @@ func verified(t *testing.T, fs vfs.FS) (buckets []string) {
 	must(t, err)
 	for b := range id.Buckets {
 		r, err := inspect.Verify(fs, id, event.BucketID(b), nil)
-		if must(t, err); len(r.Corruption) > 0 {
+		must(t, err)
+		if len(r.Corruption) > 0 {
 			t.Fatalf("bucket %d is damaged: %+v", b, r.Corruption)
 		}
 		buckets = append(buckets, fmt.Sprint(r.Holding, r.Entries))

@@ -107,7 +107,8 @@ func NewPlan(from []Source, o PlanOptions) (*Plan, error) {
 		if err != nil {
 			return nil, fmt.Errorf("bucket %d: %w", b, err)
 		}
-		if p.Choices = append(p.Choices, c); c.Lossy {
+		p.Choices = append(p.Choices, c)
+		if c.Lossy {
 			missing = append(missing, b)
 		}
 	}

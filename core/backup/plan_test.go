@@ -131,7 +131,8 @@ func TestRestore_Missing(t *testing.T) {
 	}
 	_, to := restore(t, backup.PlanOptions{AcceptLoss: true}, sources...)
 	want := [][]segment.Entry{c.Logs[0], c.Logs[1][:9], c.Logs[2][:5], nil, c.Logs[4]}
-	if verified(t, to); !reflect.DeepEqual(entries(t, to), want) {
+	verified(t, to)
+	if !reflect.DeepEqual(entries(t, to), want) {
 		t.Errorf("with the loss accepted, the store has %q", verified(t, to))
 	}
 	_, to = restore(t, backup.PlanOptions{}, append(sources, backUp(t, c.Nodes[2:]...)...)...)

@@ -160,7 +160,8 @@ func (d *distributor) deal(f *oldFrame) error {
 	d.events, d.assigned, d.fates = d.events[:0], d.assigned[:0], fates{body.First, d.fates.of[:0]}
 	var ev event.Event
 	for body.Next(&ev) {
-		if ev.Meet(f.log.deletions.Fate(&ev, f.at)); ev.Fate != event.Kept {
+		ev.Meet(f.log.deletions.Fate(&ev, f.at))
+		if ev.Fate != event.Kept {
 			// No name is shorter, so the entry fits a segment if it did. The tombstone keeps the day of the time.
 			ev.Name, ev.Timestamp = "-", body.Latest()
 		}
@@ -173,7 +174,8 @@ func (d *distributor) deal(f *oldFrame) error {
 		d.fates.of = append(d.fates.of, ev.Fate)
 	}
 	txn := event.Transaction{ID: body.Transaction, Key: body.Key, Partition: body.Partition, Events: d.events}
-	if l.add(l.commitTimeOf(f, d.plan.now), &txn, body.First, d.assigned); d.fates.Any() {
+	l.add(l.commitTimeOf(f, d.plan.now), &txn, body.First, d.assigned)
+	if d.fates.Any() {
 		if err := l.compactLast(&d.fates); err != nil {
 			return err
 		}

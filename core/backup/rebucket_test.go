@@ -46,7 +46,8 @@ func drawStore(t *rapid.T, buckets, partitions int) *vfs.Mem {
 			r.Read(ev.Payload)
 			txn.Events = append(txn.Events, ev)
 		}
-		if txn.Key = route.HomeOf(txn.Events[0].Stream); rapid.Bool().Draw(t, "own key") {
+		txn.Key = route.HomeOf(txn.Events[0].Stream)
+		if rapid.Bool().Draw(t, "own key") {
 			txn.Key = route.KeyOf(fmt.Sprint(r.Intn(20)))
 		}
 		txn.ID, txn.Partition = event.NewTransactionID(r), route.PartitionOf(txn.Key, partitions)
@@ -54,7 +55,8 @@ func drawStore(t *rapid.T, buckets, partitions int) *vfs.Mem {
 		e := segment.Entry{Kind: rapid.SampledFrom([]segment.EntryKind{
 			segment.Transaction, segment.Transaction, segment.Transaction, segment.Empty, segment.ConfChange,
 		}).Draw(t, "kind"), Term: term, Index: b.LastIndex() + 1}
-		if term += uint64(r.Intn(2)); e.Kind == segment.Transaction {
+		term += uint64(r.Intn(2))
+		if e.Kind == segment.Transaction {
 			var assigned []event.Assigned
 			for _, ev := range txn.Events {
 				name := event.StreamKey{Key: txn.Key, ID: ev.Stream}
@@ -177,7 +179,8 @@ func TestRestore_OtherBucketCountIsOtherStore(t *testing.T) {
 			core.IsProtected(id.Cluster) != (version == 8) || id.Salt == old.Salt || id.HasPeers() || !id.Complete {
 			t.Errorf("the identity is %+v, %v; it was %+v", id, err, old)
 		}
-		if verified(t, to); fmt.Sprint(openCopy(t, to, nil)) != "[true true]" {
+		verified(t, to)
+		if fmt.Sprint(openCopy(t, to, nil)) != "[true true]" {
 			t.Error("a bucket has no index")
 		}
 	}
@@ -221,7 +224,8 @@ func TestRestore_OtherBucketCountOfCorruption(t *testing.T) {
 		return loss
 	}
 	fs, name := s.FS.Clone(), inspect.SegmentPath(1, 2)
-	if must(t, fs.FlipBit(name, 30, 1)); f("a header", fs) != nil {
+	must(t, fs.FlipBit(name, 30, 1))
+	if f("a header", fs) != nil {
 		t.Error("a damaged header costs no event")
 	}
 	fs = s.FS.Clone()

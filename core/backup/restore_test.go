@@ -50,13 +50,17 @@ func TestRestore_PowerCut(t *testing.T) {
 					s, err := core.Open(left, core.Options{Buckets: p.Buckets, Partitions: 8, Rand: actor.NewRand(1)})
 					if err != nil {
 						refused++
-					} else if must(t, s.Close()); had > 0 {
-						t.Fatalf("%d buckets, before operation %d: a new store is made among %d files", p.Buckets, op, had)
+					} else {
+						must(t, s.Close())
+						if had > 0 {
+							t.Fatalf("%d buckets, before operation %d: a new store is made among %d files", p.Buckets, op, had)
+						}
 					}
 				}
 			})
 			_, _, err := p.Restore(to, actor.NewRand(1), nil)
-			if must(t, err); !reached() {
+			must(t, err)
+			if !reached() {
 				break
 			}
 		}
@@ -78,7 +82,8 @@ func TestRestore_Fails(t *testing.T) {
 			t.Helper()
 			_, _, err := p.Restore(to, actor.NewRand(1), nil)
 			left, listErr := disk.List(".")
-			if must(t, listErr); err == nil && !reflect.DeepEqual(entries(t, disk), want) ||
+			must(t, listErr)
+			if err == nil && !reflect.DeepEqual(entries(t, disk), want) ||
 				err != nil && (!errors.Is(err, cause) || len(left) > 0) {
 				t.Fatalf("%d buckets: %v, and there are %q", p.Buckets, err, disk.Names())
 			}

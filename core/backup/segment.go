@@ -42,7 +42,8 @@ func (w *segmentWriter) Segment(s *inspect.Segment) error {
 		return err
 	}
 	if head := w.copy.head; head.segment == s.Number {
-		if w.worse = head.keep; head.to > 0 {
+		w.worse = head.keep
+		if head.to > 0 {
 			err = w.copyOlder(olderRun{to: min(head.to, s.Start)})
 		}
 		return cmp.Or(err, w.copyTo(s.Start))
@@ -76,7 +77,8 @@ func (w *segmentWriter) findHead(d inspect.Corruption, older olderFrames) (head 
 	if err != nil || d.To == 0 || !slices.Contains(files, d.Next) {
 		return head, err
 	}
-	if head.segment = d.Next; older.last.Segment == d.Next {
+	head.segment = d.Next
+	if older.last.Segment == d.Next {
 		head.to = older.last.To
 	} else if older.whole { // only the header is corrupt
 		next := inspect.Want{Segment: d.Next, First: d.Last + 1, Last: d.Last + 1, PrevCRC: d.NextCRC}
@@ -104,7 +106,8 @@ func (w *segmentWriter) unpack() error {
 // Frame implements [inspect.Visitor].
 func (w *segmentWriter) Frame(off int64, f *segment.Frame) error {
 	w.copy.grown = w.copy.grown || f.Entry.Kind == segment.ConfChange && f.Entry.Term > w.copy.Identity.RestoredAt()
-	if w.format = max(w.format, segment.FormatOf(f.Entry)); w.packed {
+	w.format = max(w.format, segment.FormatOf(f.Entry))
+	if w.packed {
 		w.end = off + f.Size
 		return nil
 	}
@@ -121,7 +124,8 @@ func (w *segmentWriter) Corruption(d *inspect.Corruption) error {
 		return nil
 	}
 	older, err := w.findOlder(*d)
-	if corruption.Right = older.whole; err != nil {
+	corruption.Right = older.whole
+	if err != nil {
 		return err
 	}
 	if d.Next > d.Segment {
@@ -188,14 +192,16 @@ func (w *segmentWriter) findOlder(d inspect.Corruption) (o olderFrames, err erro
 		if err != nil {
 			return o, err
 		}
-		if o.whole = there.IsWhole(parts); !o.whole {
+		o.whole = there.IsWhole(parts)
+		if !o.whole {
 			if parts, err = w.committedParts(&there, parts); err != nil {
 				return o, err
 			}
 		}
 		p, displaced := parts[0], there.From-d.From
 		o.runs, o.goesOn = append(o.runs, olderRun{p.To - displaced, displaced}), len(parts) > 1
-		if o.last = parts[len(parts)-1]; o.whole || o.goesOn {
+		o.last = parts[len(parts)-1]
+		if o.whole || o.goesOn {
 			return o, nil
 		}
 		if p.To == p.From {
@@ -230,7 +236,8 @@ func (w *segmentWriter) olderParts(d inspect.Corruption) (inspect.Corruption, []
 	if err != nil || by == 0 {
 		return d, parts, err
 	}
-	if d.From += by; d.Next == d.Segment {
+	d.From += by
+	if d.Next == d.Segment {
 		d.To += by
 	}
 	parts, err = inspect.ReadParts(to, id, w.bucket.ID, &d)

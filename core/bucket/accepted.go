@@ -53,7 +53,8 @@ func (b *Bucket) IsGivenUp(pos segment.Position) bool {
 		if i < 0 {
 			return false
 		}
-		if entry = b.accepted[i].Last + 1; b.segmentOf(entry) > n {
+		entry = b.accepted[i].Last + 1
+		if b.segmentOf(entry) > n {
 			return true
 		}
 		from := at

@@ -149,7 +149,8 @@ func (b *Bucket) syncedState() segment.State {
 // and may fail: without the note, that start asks them.
 func (b *Bucket) noteClosed() {
 	st, allSynced := b.state.state, segment.Batch{First: b.lastIndex + 1}
-	if st.Mark = b.opts.Marks.Closed; st.Mark != 0 && b.state.current && b.failed == nil && st.Batch == allSynced {
+	st.Mark = b.opts.Marks.Closed
+	if st.Mark != 0 && b.state.current && b.failed == nil && st.Batch == allSynced {
 		_ = b.state.write(st)
 	}
 }

@@ -150,7 +150,8 @@ func TestAmnesia_ShowsUnnotedSync(t *testing.T) {
 	e.corruption()
 	e.fs.Kill()
 	b, err := bucket.Open(e.fs, dir, ofThree())
-	if must(t, err); verdictOf(b) == "frozen" {
+	must(t, err)
+	if verdictOf(b) == "frozen" {
 		t.Error("the planted bug is not found")
 	}
 }

@@ -133,7 +133,8 @@ func (b *Bucket) Unwrite(first uint64) error {
 	if err := b.takeBack(first); err != nil {
 		return b.poison(fmt.Errorf("undo in bucket %d: %w", b.opts.Bucket, err))
 	}
-	if b.opts.Hooks.Sometimes("append: a sync found no space"); len(b.segs) > 0 {
+	b.opts.Hooks.Sometimes("append: a sync found no space")
+	if len(b.segs) > 0 {
 		b.segs[len(b.segs)-1].dirty = true
 	}
 	b.dirDirty, b.unsynced = true, first // after a crash, any of it may be there
@@ -181,7 +182,8 @@ func (b *Bucket) validate(entries []segment.Entry) (commit uint64, err error) {
 func (b *Bucket) write(entries []segment.Entry) error {
 	buf := b.buf[:0]
 	defer func() {
-		if b.buf = buf; int64(cap(buf)) > min(cmp.Or(b.opts.QueueBytes, bufKeepMax), bufKeepMax) {
+		b.buf = buf
+		if int64(cap(buf)) > min(cmp.Or(b.opts.QueueBytes, bufKeepMax), bufKeepMax) {
 			b.buf = nil
 		}
 	}()

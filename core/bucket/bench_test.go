@@ -164,7 +164,8 @@ func BenchmarkRecover(b *testing.B) {
 	f := newFeed(10_000)
 	var batch []segment.Entry
 	for i := uint64(1); i <= n; i++ {
-		if batch = append(batch, f.entry(i)); len(batch) == len(f.bufs) || i == n {
+		batch = append(batch, f.entry(i))
+		if len(batch) == len(f.bufs) || i == n {
 			if err := bk.Append(batch); err != nil {
 				b.Fatal(err)
 			}

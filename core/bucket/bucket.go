@@ -356,7 +356,8 @@ func (b *Bucket) Apply(e segment.Entry) error {
 		b.changes = append(b.changes, e)
 	}
 	b.appliedCRC, b.stored = b.unapplied[b.unappliedFrom].crc, cmp.Or(b.unapplied[b.unappliedFrom].stored, b.stored)
-	if b.unappliedFrom++; b.unappliedFrom == len(b.unapplied) {
+	b.unappliedFrom++
+	if b.unappliedFrom == len(b.unapplied) {
 		b.unapplied, b.unappliedFrom, b.recovered = b.unapplied[:0], 0, nil
 	}
 	b.applyRecord(&e)

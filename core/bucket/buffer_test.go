@@ -20,7 +20,8 @@ func TestUseBuffer(t *testing.T) {
 		t.Error("the frame was made in other memory")
 	}
 	got, err := b.Entries(nil, 1, 2, 1<<20)
-	if must(t, err); !bytes.Equal(got[0].Data, log[0].Data) {
+	must(t, err)
+	if !bytes.Equal(got[0].Data, log[0].Data) {
 		t.Error("the entry is not read as it was written")
 	}
 }

@@ -32,7 +32,8 @@ func logWithCommitTimes(t *testing.T) (*deletingLog, segment.Position) {
 func TestStored_BehindCorruption(t *testing.T) {
 	f, at := logWithCommitTimes(t)
 	must(t, f.fs.Corrupt(at.Segment.Name(), at.Offset+40, []byte("rotten")))
-	if f.Bucket = openIndexed(t, f.fs); f.Stored() != 2000 {
+	f.Bucket = openIndexed(t, f.fs)
+	if f.Stored() != 2000 {
 		t.Errorf("the latest stamp is %d, expected that of the last whole entry", f.Stored())
 	}
 }
@@ -45,7 +46,8 @@ func TestStored_BehindCorruptionOfAReplica(t *testing.T) {
 	o := options
 	o.TableEvents, o.Voters = 1000, 3
 	b, err := bucket.Open(f.fs, dir, o)
-	if must(t, err); len(b.CorruptRanges()) != 1 {
+	must(t, err)
+	if len(b.CorruptRanges()) != 1 {
 		t.Errorf("the latest stamp is %d, and the holes are %+v", b.Stored(), b.CorruptRanges())
 	}
 	must(t, b.Close())

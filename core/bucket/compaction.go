@@ -63,7 +63,8 @@ func (b *Bucket) NextWork(wall, patience int64) deletion.Work {
 		d.work = b.nextReindex(wall, patience)
 		return d.work
 	}
-	if b.wantReserve(); d.left != "" {
+	b.wantReserve()
+	if d.left != "" {
 		d.left = Leftovers(b.fs, b.dir)
 	}
 	// A repair must find the files as they were.
@@ -71,14 +72,17 @@ func (b *Bucket) NextWork(wall, patience int64) deletion.Work {
 		return nil
 	}
 	if !b.opts.Reserve.IsShort() { // that file only saves time, and its failure would delay compaction
-		if d.work = b.nextSaving(); d.work != nil {
+		d.work = b.nextSaving()
+		if d.work != nil {
 			return d.work
 		}
 	}
 	// Each segment has its turn, also if one fails again and again or always has new debts. So has the index.
 	for range len(d.debts) + 1 {
-		if d.turn = (d.turn + 1) % (len(d.debts) + 1); d.turn == len(d.debts) {
-			if d.work = b.nextReindex(wall, patience); d.work != nil {
+		d.turn = (d.turn + 1) % (len(d.debts) + 1)
+		if d.turn == len(d.debts) {
+			d.work = b.nextReindex(wall, patience)
+			if d.work != nil {
 				return d.work
 			}
 			continue
@@ -97,7 +101,8 @@ func (b *Bucket) NextWork(wall, patience int64) deletion.Work {
 			return d.work
 		}
 	}
-	if b.opts.Reserve.Refill(); d.probed {
+	b.opts.Reserve.Refill()
+	if d.probed {
 		d.probed, d.unsaved = false, d.unsaved+unsavedMin // else a start would read those segments again
 	}
 	return nil
@@ -126,7 +131,8 @@ func (b *Bucket) WorkDone(w deletion.Work, failed error) (next deletion.Work, er
 		}
 	case *reindex:
 		outdated := b.index.Outdated()
-		if failed = cmp.Or(failed, b.index.Done(w.job)); b.index.Outdated() < outdated {
+		failed = cmp.Or(failed, b.index.Done(w.job))
+		if b.index.Outdated() < outdated {
 			b.opts.Hooks.Observe(&event.IndexUpgraded{Bucket: b.opts.Bucket, Left: b.index.Outdated()})
 		}
 	case *retire:
@@ -134,7 +140,8 @@ func (b *Bucket) WorkDone(w deletion.Work, failed error) (next deletion.Work, er
 			b.settle(w.segment, w.through, w.replaced)
 		}
 	}
-	if d.work, d.failed = next, failed; next == nil {
+	d.work, d.failed = next, failed
+	if next == nil {
 		b.returnReserve()
 	}
 	return next, failed
@@ -171,7 +178,8 @@ func (b *Bucket) settle(s *logFile, through deletion.Mark, replaced bool) {
 	} else {
 		b.deletions.probed = true
 	}
-	if o.restart(through); o.first > 0 {
+	o.restart(through)
+	if o.first > 0 {
 		o.since = b.stored // it was deleted while the segment was copied
 	}
 }

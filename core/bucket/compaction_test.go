@@ -140,7 +140,8 @@ func TestCompaction_FewEventsOfLongTransactions(t *testing.T) {
 	must(t, err)
 	f.record(deletion.Record{Kind: deletion.Trim, Firsts: []deletion.First{{Partition: 2, Stream: keyOf("c"),
 		Version: 106}}})
-	if f.wantCompacted(1000, 0); before != 1 {
+	f.wantCompacted(1000, 0)
+	if before != 1 {
 		t.Errorf("%d segments were swept for one transaction", before)
 	}
 }
@@ -153,7 +154,8 @@ func TestCompaction_AgainAfterRepairing(t *testing.T) {
 	must(t, f.fs.Corrupt(firstFile, 300, []byte("rotten")))
 	for range len(f.log) {
 		entry, err := f.FindRepairRange(&event.CorruptionError{File: firstFile})
-		if must(t, err); entry == 0 {
+		must(t, err)
+		if entry == 0 {
 			break
 		}
 		_, _, err = f.Repair(f.log[entry-1:])
@@ -172,7 +174,8 @@ func TestCompaction_MisreadBlockIsNotKept(t *testing.T) {
 	whole, err := f.fs.ReadFile(firstFile)
 	must(t, errors.Join(err, f.fs.Corrupt(firstFile, 300, []byte("rotten"))))
 	entry, err := f.FindRepairRange(&event.CorruptionError{File: firstFile, Offset: f.PositionOf(5).Offset})
-	if must(t, err); entry != 1 || !f.IsRepairRangePacked() {
+	must(t, err)
+	if entry != 1 || !f.IsRepairRangePacked() {
 		t.Fatalf("the wound is at entry %d; packed: %t", entry, f.IsRepairRangePacked())
 	}
 	must(t, f.fs.Corrupt(firstFile, 300, whole[300:306]))
@@ -181,7 +184,8 @@ func TestCompaction_MisreadBlockIsNotKept(t *testing.T) {
 	}
 	must(t, f.fs.Corrupt(firstFile, 300, []byte("rotten")))
 	_, _, err = f.Repair(f.log)
-	if must(t, err); f.IsRepairRangePacked() {
+	must(t, err)
+	if f.IsRepairRangePacked() {
 		t.Error("a wound is left")
 	}
 	f.reopen()
@@ -277,7 +281,8 @@ func (g garbler) Open(name string, flag vfs.Flag) (vfs.File, error) {
 }
 
 func (g garbled) WriteAt(p []byte, off int64) (int, error) {
-	if p = bytes.Clone(p); len(p) > 300 {
+	p = bytes.Clone(p)
+	if len(p) > 300 {
 		p[300]++
 	}
 	return g.File.WriteAt(p, off)
@@ -414,7 +419,8 @@ func TestCompaction_LogGoesOnInAPackedSegment(t *testing.T) {
 	f.Bucket = open(t, f.fs)
 	last := f.LastIndex()
 	must(t, f.Append([]segment.Entry{{Kind: segment.Empty, Term: 1, Index: last + 1}}))
-	if f.reopen(); f.LastIndex() != last+1 || f.inFiles("a", 0) {
+	f.reopen()
+	if f.LastIndex() != last+1 || f.inFiles("a", 0) {
 		t.Errorf("the log ends at %d, want %d", f.LastIndex(), last+1)
 	}
 }

@@ -261,7 +261,8 @@ func TestCorruption_State(t *testing.T) {
 	}
 	must(t, b.Close())
 	c.PowerCut(nil, vfs.CutLosesAll)
-	if b = prefix(t, c, log, 30); b.HardState().Term != 3 || b.Report().StateRebuilt {
+	b = prefix(t, c, log, 30)
+	if b.HardState().Term != 3 || b.Report().StateRebuilt {
 		t.Fatalf("after a power cut: state %+v, report %+v", b.HardState(), b.Report())
 	}
 	must(t, b.Close())

@@ -69,7 +69,8 @@ func (m *machine) finish(t *rapid.T) {
 func (m *machine) end(t *rapid.T) {
 	mode := rapid.IntRange(-2, int(vfs.CutModes)-1).Draw(t, "power")
 	if mode < 0 {
-		if m.disk.trouble = nil; mode < -1 {
+		m.disk.trouble = nil
+		if mode < -1 {
 			m.b.Close() // after a crash in the middle of it, a mere try
 		}
 		m.fs.Kill()

@@ -152,7 +152,8 @@ func (b *Bucket) oweReasons(r *appliedRecord, subjects uint64) {
 func (b *Bucket) oweSegment(r *appliedRecord, number uint64) *debt {
 	o, at := b.debtOf(number), deletion.MarkOf(r.at)
 	b.index.Learn(r.at)
-	if o.last = at; at <= b.segs[number-1].compacted {
+	o.last = at
+	if at <= b.segs[number-1].compacted {
 		b.index.Owe(number, index.Debt{First: at}, at) // a file that recovery has made is due, but not overdue
 		return nil
 	}
@@ -281,7 +282,8 @@ func (r *recovery) loadDeletions() error {
 	if err := b.readDeletions(); err != nil {
 		return err
 	}
-	if b.oweIndex(); b.opts.ReadOnly {
+	b.oweIndex()
+	if b.opts.ReadOnly {
 		_, d.left = findLeftovers(b.fs, b.dir)
 	} else {
 		d.left = Leftovers(b.fs, b.dir)

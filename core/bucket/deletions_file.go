@@ -150,7 +150,8 @@ func (b *Bucket) adoptDeletions(data []byte) bool {
 
 // restart says what a segment owes whose file is another one now, and compacted up to a record.
 func (o *debt) restart(compacted deletion.Mark) {
-	if *o = (debt{last: o.last}); o.last > compacted {
+	*o = debt{last: o.last}
+	if o.last > compacted {
 		o.first = compacted + 1
 	}
 }

@@ -66,7 +66,8 @@ func (b *Bucket) locateBy(nearest func(uint64) (uint64, index.Location, error), 
 		if err != nil {
 			return nil, 0, err
 		}
-		if at = (place{s.base, s, s.start}); entry > s.base {
+		at = place{s.base, s, s.start}
+		if entry > s.base {
 			at.entry, at.off = entry, near.Offset
 		}
 	}

@@ -66,7 +66,8 @@ func (b *Bucket) mayCompact() bool {
 	if b.opts.Reserve == nil || !b.opts.Reserve.IsShort() && !errors.Is(b.deletions.failed, vfs.ErrNoSpace) {
 		return true
 	}
-	if b.deletions.claims = b.opts.Reserve.Claim(); b.deletions.claims {
+	b.deletions.claims = b.opts.Reserve.Claim()
+	if b.deletions.claims {
 		b.opts.Hooks.Sometimes("reserve: claimed for a compaction")
 	}
 	return b.deletions.claims

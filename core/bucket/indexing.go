@@ -59,7 +59,8 @@ func (r *recovery) openIndex() error {
 		b.opts.Hooks.Sometimes("recovery: index file unusable")
 		b.report.IndexFlaws = append(b.report.IndexFlaws, err)
 	}
-	if b.covered = b.index.Sealed().Entry; b.covered > 0 {
+	b.covered = b.index.Sealed().Entry
+	if b.covered > 0 {
 		b.opts.Hooks.Sometimes("recovery: index files used")
 	}
 	return nil
@@ -272,7 +273,8 @@ func (b *Bucket) NextIndexJob(merges bool) *index.Job {
 func (b *Bucket) reread(before index.Checkpoint) index.Reread {
 	behind := before.Entry
 	log := b.walk(b.segs[b.segmentOf(behind+1) : b.appliedSeg+1])
-	if log.headless = true; log.files[0].base <= behind {
+	log.headless = true
+	if log.files[0].base <= behind {
 		log.behind = &before
 	}
 	var state *deletion.State

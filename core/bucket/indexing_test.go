@@ -36,7 +36,8 @@ func doJobs(b *bucket.Bucket) (n int, errs error) {
 				return n, errs
 			}
 		}
-		if n++; b.IndexJobDone(j) != nil {
+		n++
+		if b.IndexJobDone(j) != nil {
 			return n, errors.New("a job that is done can't be taken back")
 		}
 	}
@@ -136,7 +137,8 @@ func TestIndex_Hopeless(t *testing.T) {
 		t.Errorf("the index files are %v now, not %v", after, files)
 	}
 	must(t, b.Close())
-	if b = open(t, fs); len(b.CorruptRanges()) != 1 {
+	b = open(t, fs)
+	if len(b.CorruptRanges()) != 1 {
 		t.Errorf("the next start found the holes %v, want one", b.CorruptRanges())
 	}
 }

@@ -121,7 +121,8 @@ func (d *deletions) noteRound(r *appliedRecord) {
 	case !open && r.Rule.Limits():
 		d.rounds = append(d.rounds, round{at, deletion.Never})
 	case open && r.Kind == deletion.Applied:
-		if d.rounds[n-1].to = at; d.hurry >= d.rounds[n-1].from {
+		d.rounds[n-1].to = at
+		if d.hurry >= d.rounds[n-1].from {
 			d.hurry = at
 		}
 	}

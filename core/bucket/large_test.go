@@ -73,7 +73,8 @@ func TestAppend_RefusesBrokenSequence(t *testing.T) {
 	s.txn(1, 4, 3, 2, 10) // never appended: what follows has a gap
 	last := uint64(3)
 	for b.Append([]segment.Entry{s.txn(1, last+1, 3, 1, 10)}) == nil { // until the partition with the gap comes
-		if last++; last > 100 {
+		last++
+		if last > 100 {
 			t.Fatal("an entry whose sequence leaves a gap was appended")
 		}
 	}

@@ -238,7 +238,8 @@ func (m *machine) write(t *rapid.T, batch []segment.Entry, bytes int64) {
 	case !alive:
 	case err == nil:
 		m.announced = m.unsynced
-		if m.room.entries -= len(batch); first <= uint64(len(m.log)) {
+		m.room.entries -= len(batch)
+		if first <= uint64(len(m.log)) {
 			m.room.entries = 0
 		}
 		m.room.bytes -= bytes
@@ -246,7 +247,8 @@ func (m *machine) write(t *rapid.T, batch []segment.Entry, bytes int64) {
 	case promised:
 		t.Fatalf("%d entries with %d bytes were reserved: %v", len(batch), bytes, err)
 	case errors.Is(err, vfs.ErrNoSpace):
-		if m.room.entries = 0; first <= uint64(len(m.log)) && m.b.LastIndex() == first-1 {
+		m.room.entries = 0
+		if first <= uint64(len(m.log)) && m.b.LastIndex() == first-1 {
 			m.log = m.log[:first-1] // what was to be replaced is gone
 		} else {
 			m.floor = was // the log is as it was
@@ -295,7 +297,8 @@ func (m *machine) conflict(t *rapid.T) {
 	}
 	first := rapid.Uint64Range(known+1, uint64(len(m.log))).Draw(t, "first")
 	term := m.term
-	if m.campaign(t); m.term > term && first <= uint64(len(m.log)) && first > m.commit {
+	m.campaign(t)
+	if m.term > term && first <= uint64(len(m.log)) && first > m.commit {
 		m.append(t, first)
 	}
 }
@@ -341,7 +344,8 @@ func (m *machine) save(t *rapid.T, st segment.State, sync bool) (done bool) {
 		}
 		return false
 	}
-	if m.hinted = st.Commit; sync {
+	m.hinted = st.Commit
+	if sync {
 		m.saved, m.tried = st, nil
 	}
 	return true

@@ -394,7 +394,8 @@ func misplace(t tester, fs *vfs.Mem, r *actor.Rand, before map[string][]byte) st
 		if from == to {
 			continue
 		}
-		if from &^= 7; r.Chance(1, 2) { // one sector of it
+		from &^= 7
+		if r.Chance(1, 2) { // one sector of it
 			from = max(from, (from+r.Intn(to-from))/sector*sector)
 			to = min(to, from/sector*sector+sector)
 		}

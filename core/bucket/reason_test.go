@@ -53,7 +53,8 @@ func TestCompaction_Reasons(t *testing.T) {
 }
 
 func TestCompaction_ReasonsPlantedBug(t *testing.T) {
-	if mutants.Plant(t, "reason-is-not-swept"); !keepsReason(t, trim("a", 1), false) {
+	mutants.Plant(t, "reason-is-not-swept")
+	if !keepsReason(t, trim("a", 1), false) {
 		t.Error("the bug is not found")
 	}
 }

@@ -70,7 +70,8 @@ func (b *Bucket) recover(from indexSource) error {
 	}
 	b.recovered = r.uncommitted
 	b.report.Segments, b.report.Entries = len(b.segs), b.lastIndex
-	if b.closeCorruptRanges(); len(b.corruptRanges) == 0 {
+	b.closeCorruptRanges()
+	if len(b.corruptRanges) == 0 {
 		b.index.AllowFiles()
 	}
 	if err := r.findCommitTimes(); err != nil {
@@ -258,7 +259,8 @@ func (r *recovery) readSegment(s *logFile) (adopted bool, err error) {
 	if err != nil {
 		return false, err
 	}
-	if flaw = r.continues(s, f, flaw); flaw != nil {
+	flaw = r.continues(s, f, flaw)
+	if flaw != nil {
 		r.end = logEnd{file: name, offset: s.end, reason: flaw, blank: isBlank(flaw)}
 		return false, nil
 	}
@@ -279,7 +281,8 @@ func (r *recovery) readFrames(s *logFile, scan *segment.Scanner) error {
 		if err != nil {
 			return err
 		}
-		if flaw = r.continues(s, f, flaw); flaw != nil {
+		flaw = r.continues(s, f, flaw)
+		if flaw != nil {
 			r.end = logEnd{file: s.reader.Name(), offset: s.end, reason: flaw, blank: isBlank(flaw)}
 			r.zerosAtEnd = flaw == segment.ErrZeros
 			return nil
@@ -342,7 +345,8 @@ func (r *recovery) adoptFrame(s *logFile, f segment.Frame) error {
 	}
 	s.end += f.Size
 	s.allocated = s.end
-	if b.report.Bytes += f.Size; b.report.Bytes/readingEvery > (b.report.Bytes-f.Size)/readingEvery {
+	b.report.Bytes += f.Size
+	if b.report.Bytes/readingEvery > (b.report.Bytes-f.Size)/readingEvery {
 		b.opts.Hooks.Observe(&event.Reading{Bucket: b.opts.Bucket, Bytes: b.report.Bytes})
 	}
 	if e.Kind == segment.Transaction {

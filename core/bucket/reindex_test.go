@@ -79,7 +79,8 @@ func TestReindex(t *testing.T) {
 	for _, behind := range []int{0, 15, 90} { // the event is in memory, in a file, and in a merged file
 		f := newTagged(t, behind)
 		f.record(eraseSecret, seal, deletion.Record{Kind: deletion.Applied})
-		if f.settle(2000); behind > 0 && !f.hasSecret() {
+		f.settle(2000)
+		if behind > 0 && !f.hasSecret() {
 			t.Fatal("an index file is rebuilt before that is due")
 		}
 		f.settle(week)
@@ -128,7 +129,8 @@ func TestStoredBytes_CountsNewIndexFiles(t *testing.T) {
 	f := newTagged(t, 90)
 	must(t, f.Finish())
 	written := f.StoredBytes()
-	if f.reopenIndexed(); f.StoredBytes() != written {
+	f.reopenIndexed()
+	if f.StoredBytes() != written {
 		t.Errorf("the bucket had %d bytes, and has %d after a restart", written, f.StoredBytes())
 	}
 }
@@ -144,7 +146,8 @@ func TestReindex_AfterRestart(t *testing.T) {
 		!strings.HasPrefix(why, "index files to rebuild") {
 		t.Fatalf("with the old index files it says %q", why)
 	}
-	if f.settle(2000); f.hasSecret() {
+	f.settle(2000)
+	if f.hasSecret() {
 		t.Fatal("the term is left")
 	}
 }
@@ -157,10 +160,12 @@ func TestReindex_LogLacksDeletion(t *testing.T) {
 	f.settle(2000)
 	later := f.fs
 	f.fs = backup
-	if f.takeIndexOf(later); f.hasSecret() || !slices.Contains(f.candidates("secret"), secretAt) {
+	f.takeIndexOf(later)
+	if f.hasSecret() || !slices.Contains(f.candidates("secret"), secretAt) {
 		t.Fatalf("the candidates are %v", f.candidates("secret"))
 	}
-	if f.settle(0); !slices.Equal(f.candidates("secret"), []uint64{secretAt}) {
+	f.settle(0)
+	if !slices.Equal(f.candidates("secret"), []uint64{secretAt}) {
 		t.Fatalf("after the rebuild the candidates are %v", f.candidates("secret"))
 	}
 }

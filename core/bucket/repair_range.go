@@ -220,7 +220,8 @@ func (b *Bucket) Repair(entries []segment.Entry) (n int, end int64, err error) {
 		if err != nil {
 			return 0, 0, fmt.Errorf("%w: %v", event.ErrInvalid, err)
 		}
-		if whole = flaw == nil; whole && next.PrevCRC != crc {
+		whole = flaw == nil
+		if whole && next.PrevCRC != crc {
 			return 0, 0, fmt.Errorf("%w: the log does not go on as entry %d of another node does", event.ErrInvalid, e.Index)
 		}
 	}

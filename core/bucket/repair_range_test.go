@@ -95,7 +95,8 @@ func TestRepair_Headless(t *testing.T) {
 		corruptEntry(t, fs, first)
 		_, found := b.Entry(first.Index)
 		i, err := b.FindRepairRange(found)
-		if must(t, err); i != first.Index {
+		must(t, err)
+		if i != first.Index {
 			t.Fatalf("%s: entry %d is damaged, want %d", name, i, first.Index)
 		}
 		must(t, repair(b, first))
@@ -150,7 +151,8 @@ func TestRepair_Misread(t *testing.T) {
 	disk.by = 0
 	for _, e := range log[first : first+2] {
 		i, err := b.FindRepairRange(found)
-		if must(t, err); i != e.Index {
+		must(t, err)
+		if i != e.Index {
 			t.Fatalf("entry %d is damaged, want %d", i, e.Index)
 		}
 		must(t, repair(b, e))
@@ -193,7 +195,8 @@ func TestRepair_Run(t *testing.T) {
 		must(t, f.Close())
 		_, found := b.Entry(last.Index) // in the midst of them
 		i, err := b.FindRepairRange(found)
-		if must(t, err); i != first.Index {
+		must(t, err)
+		if i != first.Index {
 			t.Fatalf("%s: entry %d is damaged, want %d", what, i, first.Index)
 		}
 		if corruption != nil { // else no whole entry follows that could tell
@@ -205,7 +208,8 @@ func TestRepair_Run(t *testing.T) {
 			}
 		}
 		n, end, err := b.Repair(log[i-1:])
-		if must(t, err); end < to {
+		must(t, err)
+		if end < to {
 			t.Errorf("%s: %d entries were mended, up to offset %d, want %d", what, n, end, to)
 		}
 		if i, err := b.FindRepairRange(found); i != 0 || err != nil {

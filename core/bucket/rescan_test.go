@@ -116,7 +116,8 @@ func (m *machine) layout() (first []uint64) {
 	var size int64
 	for _, e := range m.log {
 		n := segment.FrameSize(len(e.Data))
-		if size += n; len(first) == 0 || size > m.o.SegmentSize {
+		size += n
+		if len(first) == 0 || size > m.o.SegmentSize {
 			first, size = append(first, e.Index), segment.HeaderSize+n
 		}
 	}

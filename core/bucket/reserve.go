@@ -156,7 +156,8 @@ func (b *Bucket) releaseReserved() error {
 // preallocate makes sure that s has space up to offset size, and reserves some more in steps,
 // up to sizeMax.
 func (b *Bucket) preallocate(s *logFile, size, sizeMax int64) error {
-	if size = min(size, sizeMax); size <= s.allocated {
+	size = min(size, sizeMax)
+	if size <= s.allocated {
 		return nil
 	}
 	// Take the largest step for which the disk has room.

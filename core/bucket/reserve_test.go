@@ -37,11 +37,13 @@ func TestRecheckSpace_EndsAShortageWithoutAnAppend(t *testing.T) {
 	must(t, b.Append([]segment.Entry{{Kind: segment.Empty, Term: 1, Index: 1}}))
 	fs.SetCapacity(fs.Used() + 140<<10)
 	must(t, b.Reserve(1, 130<<10))
-	if b.RecheckSpace(); !b.LowOnSpace() {
+	b.RecheckSpace()
+	if !b.LowOnSpace() {
 		t.Fatal("a full disk is not low on space")
 	}
 	fs.SetCapacity(0)
-	if b.RecheckSpace(); b.LowOnSpace() {
+	b.RecheckSpace()
+	if b.LowOnSpace() {
 		t.Error("a disk with room is low on space")
 	}
 	must(t, b.Close())

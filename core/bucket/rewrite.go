@@ -142,7 +142,8 @@ func (w *rewrite) write(n int64) error {
 		if err != nil {
 			return err
 		}
-		if w.frame, w.crc = segment.AppendFrame(w.frame[:0], w.seed, f.PrevCRC, e); w.crc != f.CRC {
+		w.frame, w.crc = segment.AppendFrame(w.frame[:0], w.seed, f.PrevCRC, e)
+		if w.crc != f.CRC {
 			return fmt.Errorf("entry %d would get another checksum", e.Index)
 		}
 		if err := w.writer.Write(w.frame); err != nil {

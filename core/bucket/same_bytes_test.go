@@ -83,7 +83,8 @@ func replicate(t *rapid.T, log []segment.Entry) map[string][]byte {
 	for _, name := range fs.Names() {
 		data, err := fs.ReadFile(name)
 		must(t, err)
-		if data = bytes.TrimRight(data, "\x00"); name != state && len(data) > 0 {
+		data = bytes.TrimRight(data, "\x00")
+		if name != state && len(data) > 0 {
 			files[name] = data
 		}
 	}

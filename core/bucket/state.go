@@ -51,7 +51,8 @@ func (f *stateFile) load() (found, torn bool, err error) {
 		torn, f.bothValid = torn || !ok && !segment.Blank(slot), f.bothValid && ok
 	}
 	f.slotsDiffer = !samePromise(states[0], states[1])
-	if f.stored = f.state; !f.bothValid {
+	f.stored = f.state
+	if !f.bothValid {
 		f.stored.Mark = 0
 	}
 	return f.syncedSlot >= 0, torn, nil
@@ -130,7 +131,8 @@ func (f *stateFile) sync() error {
 	if err == nil {
 		return nil
 	}
-	if f.current, f.state.Mark = false, 0; f.stored.Mark != 0 {
+	f.current, f.state.Mark = false, 0
+	if f.stored.Mark != 0 {
 		st := f.state
 		f.stored.Mark = 0
 		_ = f.write(f.stored) // nothing else is left to try

@@ -49,11 +49,13 @@ func (r *recovery) stepOver() (over bool, err error) {
 		if err != nil {
 			return false, err
 		}
-		if proven = max(proven, again); proven > r.commitIndex {
+		proven = max(proven, again)
+		if proven > r.commitIndex {
 			r.commitIndex = proven // more frames qualify now, so the search begins again
 			return true, nil
 		}
-		if s.moved = s.moved || off > s.end && f.Entry.Index == b.lastIndex+1; s.moved && b.several() {
+		s.moved = s.moved || off > s.end && f.Entry.Index == b.lastIndex+1
+		if s.moved && b.several() {
 			// Nothing is lost, but the frame belongs before its place: nothing from there on would stand where it does on other
 			// nodes.
 			b.opts.Hooks.Sometimes("recovery: entry out of place")
@@ -201,7 +203,8 @@ func (r *recovery) skipToSegment(number uint64) (over bool, err error) {
 		if !whole && segment.Foreign(flaw) {
 			return false, errors.Join(corrupt(s.reader.Name(), 0, flaw.Error()), s.file.Close())
 		}
-		if size = s.start; whole {
+		size = s.start
+		if whole {
 			b.report.Derived = append(b.report.Derived, s.reader.Name())
 		} else {
 			size, s.full = segment.HeaderSize+segment.TableSize(0), true

@@ -255,7 +255,8 @@ func TestVoters_Grown(t *testing.T) {
 	f(1, batch(6)...)
 	must(t, b.Close())
 	must(t, disk.Remove(state))
-	if b = open(t, fs); b.Frozen() == nil {
+	b = open(t, fs)
+	if b.Frozen() == nil {
 		t.Error("it may vote again although its vote is lost")
 	}
 }

@@ -21,7 +21,8 @@ var (
 )
 
 func drawRecord(t *rapid.T) (r Record) {
-	switch r.Kind = rapid.SampledFrom([]Kind{Trim, Erase, Expire, Keep, Seal}).Draw(t, "kind"); r.Kind {
+	r.Kind = rapid.SampledFrom([]Kind{Trim, Erase, Expire, Keep, Seal}).Draw(t, "kind")
+	switch r.Kind {
 	case Trim:
 		for range rapid.IntRange(1, 2).Draw(t, "streams") {
 			r.Firsts = append(r.Firsts, First{anyPartition.Draw(t, "partition"), event.StreamKey{ID: anyID.Draw(t, "id")},

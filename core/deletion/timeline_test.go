@@ -14,11 +14,13 @@ func TestTimeline_Model(t *testing.T) {
 		var storedTimes, want []int64
 		stored, held := int64(1000), false
 		for _, kind := range rapid.SliceOf(rapid.SampledFrom([]Kind{"", "", Hold, Clock, Accept, Rewind})).Draw(t, "log") {
-			if stored += rapid.Int64Range(0, 5).Draw(t, "step"); kind == Rewind {
+			stored += rapid.Int64Range(0, 5).Draw(t, "step")
+			if kind == Rewind {
 				stored -= rapid.Int64Range(0, 9).Draw(t, "back")
 			}
 			held = kind == Hold || held && !kind.SetsTime()
-			if storedTimes, want = append(storedTimes, stored), append(want, stored); held {
+			storedTimes, want = append(storedTimes, stored), append(want, stored)
+			if held {
 				want[len(want)-1] = Unknown
 			}
 			for i := 0; kind.SetsTime() && i < len(want); i++ {
@@ -26,7 +28,8 @@ func TestTimeline_Model(t *testing.T) {
 			}
 			before := s.Timeline()
 			kept := slices.Clone(before)
-			if s.Correct(kind, Mark(len(storedTimes)), stored); !slices.Equal(before, kept) {
+			s.Correct(kind, Mark(len(storedTimes)), stored)
+			if !slices.Equal(before, kept) {
 				t.Fatalf("a %s record has changed a timeline that others may read", kind)
 			}
 		}

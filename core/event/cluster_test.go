@@ -61,7 +61,8 @@ func TestCluster_LacksVote(t *testing.T) {
 	if !strings.Contains(c.Lacks(), "no vote") {
 		t.Fatalf("it lacks %q", c.Lacks())
 	}
-	if mutants.Plant(t, "ready-without-vote"); c.Lacks() != "" {
+	mutants.Plant(t, "ready-without-vote")
+	if c.Lacks() != "" {
 		t.Error("the planted bug is not found")
 	}
 }
@@ -79,7 +80,8 @@ func TestCluster_View(t *testing.T) {
 		"is full":        func(c *Cluster) { c.Nodes[2].Buckets[0].Err = ErrDiskFull },
 	} {
 		c := fourNodes()
-		if change(c); !c.View(4).Buckets[0].Weak {
+		change(c)
+		if !c.View(4).Buckets[0].Weak {
 			t.Errorf("the bucket is not weak though a voter %s", what)
 		}
 	}

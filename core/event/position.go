@@ -53,7 +53,8 @@ func (p *Position) OnlyBuckets(count int) (only []BucketID) {
 		only = append(only, route.BucketOf(partition, count))
 	}
 	slices.Sort(only)
-	if only = slices.Compact(only); len(only) == count {
+	only = slices.Compact(only)
+	if len(only) == count {
 		return nil
 	}
 	return only
@@ -116,7 +117,8 @@ func (p *Position) Append(dst []byte) []byte {
 }
 
 func appendPlace(b []byte, at Place) []byte {
-	if b = binary.AppendUvarint(b, at.Segment); at.Segment == 0 {
+	b = binary.AppendUvarint(b, at.Segment)
+	if at.Segment == 0 {
 		return b
 	}
 	offset := uint64(at.Offset) / 8 * 2

@@ -67,7 +67,8 @@ func decodePosition(text []byte, buckets, partitions int) (p Position, appended 
 	}
 	r := positionReader{varint.Reader{Rest: b[1:]}}
 	p.Cluster = r.word()
-	if appended = b[0] == appendedVersion; appended {
+	appended = b[0] == appendedVersion
+	if appended {
 		p.Partitions, buckets = []PartitionID{PartitionID(r.AtMost(uint64(partitions - 1)))}, 1
 	} else {
 		r.selection(&p, partitions)
@@ -98,14 +99,16 @@ func (r *positionReader) word() (n uint32) {
 func (r *positionReader) selection(p *Position, partitions int) {
 	named := r.AtMost(2*uint64(partitions) + 1)
 	if named%2 > 0 {
-		if p.Streams = r.word(); p.Streams == 0 {
+		p.Streams = r.word()
+		if p.Streams == 0 {
 			r.Fail()
 		}
 	}
 	last := uint64(0)
 	for i := uint64(0); i < named/2 && !r.Bad; i++ {
 		d := r.AtMost(uint64(partitions))
-		if last += d; last >= uint64(partitions) || i > 0 && d == 0 {
+		last += d
+		if last >= uint64(partitions) || i > 0 && d == 0 {
 			r.Fail()
 		}
 		p.Partitions = append(p.Partitions, PartitionID(last))
@@ -116,7 +119,8 @@ func (r *positionReader) place() Place {
 	at := Place{Segment: r.AtMost(1 << 40)}
 	if at.Segment > 0 {
 		offset := r.AtMost(1 << 40)
-		if at.Offset = int64(offset/2) * 8; offset%2 > 0 {
+		at.Offset = int64(offset/2) * 8
+		if offset%2 > 0 {
 			at.Item = uint16(r.AtMost(1<<16 - 1))
 		}
 		at.CRC = r.word()

@@ -34,7 +34,8 @@ func NewTags(tags ...string) (Tags, error) {
 		if Tags(set.String()).Has(tag) {
 			continue
 		}
-		if count++; count > TagsMax {
+		count++
+		if count > TagsMax {
 			return "", errManyTags
 		}
 		set.WriteByte(byte(len(tag)))
@@ -102,7 +103,8 @@ func (t Tags) Check() error {
 		if err := CheckTag(string(t[at+1 : end])); err != nil {
 			return err
 		}
-		if at = end; n == TagsMax {
+		at = end
+		if n == TagsMax {
 			return errManyTags
 		}
 	}

@@ -42,7 +42,8 @@ func (w *blockWriter) block(b []byte) error {
 	w.buf = slices.Grow(w.buf, blockRoom+4) // in one step
 	w.buf = append(append(w.buf, b...), make([]byte, blockRoom-len(b))...)
 	w.buf = binary.LittleEndian.AppendUint32(w.buf, blockSum(w.seed, w.next, w.buf[at:]))
-	if w.next++; len(w.buf) >= writeSize {
+	w.next++
+	if len(w.buf) >= writeSize {
 		return w.flush()
 	}
 	return nil

@@ -15,7 +15,8 @@ func TestTableIsFullByItsBytes(t *testing.T) {
 	for n := 0; !x.IsFull(false); n++ {
 		ev := event.Event{Stream: fmt.Sprint("stream-", n), Sequence: event.Sequence(n)}
 		ev.Key = route.HomeOf(ev.Stream)
-		if ev.ID = ev.Key; x.Add(&ev, Location{}) != nil {
+		ev.ID = ev.Key
+		if x.Add(&ev, Location{}) != nil {
 			t.Fatal("an event is refused")
 		}
 	}

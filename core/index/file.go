@@ -274,7 +274,8 @@ func (f *file) find(
 		if err != nil || !found || !bytes.HasPrefix(f.key, id) || !any && !bytes.Equal(f.key, *key) {
 			return at, partition, ok, err
 		}
-		if p = event.PartitionID(binary.BigEndian.Uint16(f.key[len(id):])); p < least {
+		p = event.PartitionID(binary.BigEndian.Uint16(f.key[len(id):]))
+		if p < least {
 			return at, partition, ok, nil
 		}
 		list, err := decodeLocations(f.one[:0], f.value, 1)

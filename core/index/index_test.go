@@ -91,7 +91,8 @@ func TestFiles_LongStreams(t *testing.T) {
 		if err := x.Add(&ev, where); err != nil {
 			t.Fatal(err)
 		}
-		if at[s] = append(at[s], where); x.IsFull(false) {
+		at[s] = append(at[s], where)
+		if x.IsFull(false) {
 			x.Seal(Checkpoint{Entry: uint64(i + 1)})
 		}
 		for j := x.nextJob(); j != nil; j = x.nextJob() {

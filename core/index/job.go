@@ -64,7 +64,8 @@ func (x *Index) newJob(table *memtable, files []*file) *Job {
 			j.facts.next = j.facts.next[:o.Partitions]
 		}
 		in := &tableInput{t: table}
-		if table.onDisk = true; table.stale {
+		table.onDisk = true
+		if table.stale {
 			state := o.Deletions()
 			in.purge = func() *memtable { return table.purged(state, o.Partitions) }
 		}
@@ -84,7 +85,8 @@ func (x *Index) newJob(table *memtable, files []*file) *Job {
 // UseFormat1 lets a job that has not begun write the file that an older release would, and reports whether it can: such
 // a release merges no terms and knows no tags. It is for tests and the simulator.
 func (j *Job) UseFormat1() bool {
-	if j.format1 = j.table != nil && !j.table.hasTags; j.format1 {
+	j.format1 = j.table != nil && !j.table.hasTags
+	if j.format1 {
 		j.facts.terms, j.facts.postings, j.facts.clean, j.facts.learned = 0, 0, 0, event.Place{}
 	}
 	return j.format1
@@ -137,7 +139,8 @@ func (j *Job) Step(n int) (done bool, err error) {
 func (j *Job) failed(err error) error { return fmt.Errorf("write %s: %w", j.name, err) }
 
 func (j *Job) begin() (err error) {
-	if j.out.blocks.seed = j.footerSeed(); !j.format1 {
+	j.out.blocks.seed = j.footerSeed()
+	if !j.format1 {
 		j.out.blocks.seed = blockSum(j.footerSeed(), 0, appendFacts(nil, &j.facts))
 	}
 	bits, probes := bloom.EstimateParameters(uint(max(1, j.facts.events+j.facts.streams+j.facts.terms)), falseRate)

@@ -56,7 +56,8 @@ func appendStreamKey(dst []byte, s *streamKey) []byte {
 
 func appendEscaped(dst []byte, id string) []byte {
 	for i := range len(id) {
-		if dst = append(dst, id[i]); id[i] == 0 {
+		dst = append(dst, id[i])
+		if id[i] == 0 {
 			dst = append(dst, 255)
 		}
 	}
@@ -106,7 +107,8 @@ func appendLocations(dst []byte, list []Location) []byte {
 		if further == 0 {
 			offset -= uint64(last.Offset) / 8
 		}
-		if further *= 2; at.Item > 0 {
+		further *= 2
+		if at.Item > 0 {
 			further++
 		}
 		dst = binary.AppendUvarint(binary.AppendUvarint(dst, further), offset)

@@ -203,7 +203,8 @@ func (x *Index) mergeable() []*file {
 			first, events = i, 0
 		}
 		size := max(f.events, f.postings/postingsEach)
-		if events += size; events > fileEventsMax {
+		events += size
+		if events > fileEventsMax {
 			first, events = i, size
 		}
 		if i-first+1 == fanIn {

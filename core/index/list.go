@@ -60,7 +60,8 @@ func (m *lists) take(dst []uint32, l *list, first, n uint64, reverse bool) []uin
 		part := min(uint64(2)<<k-i, hi-lo+1)
 		dst = append(dst, m.words[uint64(at)+i:][:part]...)
 		lo += part
-		if i += part; i == 2<<k && lo <= hi {
+		i += part
+		if i == 2<<k && lo <= hi {
 			at = m.words[at+2<<k]
 			k, i = k+1, 0
 		}

@@ -61,7 +61,8 @@ func (x *Index) Lose(p event.PartitionID, next event.Sequence, corrupt int) {
 	if x.lost == nil {
 		x.lost, x.missed = make(map[event.PartitionID]int), make(map[event.PartitionID]int)
 	}
-	if x.lost[p] = corrupt; !x.corruptRanges[corrupt].accepted {
+	x.lost[p] = corrupt
+	if !x.corruptRanges[corrupt].accepted {
 		x.missed[p] = corrupt
 	}
 	x.active.lose(&x.active.byPartition[p], uint64(next), corrupt)

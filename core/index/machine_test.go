@@ -244,7 +244,8 @@ func (m *machine) append(t *rapid.T, e indexed) {
 	for i := range name {
 		name[i] = '?' // the index keeps nothing that the event points to
 	}
-	if m.log = append(m.log, e); m.x.IsFull(false) {
+	m.log = append(m.log, e)
+	if m.x.IsFull(false) {
 		n := uint64(len(m.log))
 		m.x.Seal(Checkpoint{Entry: n, CRC: uint32(n), Segments: slices.Clone(m.segmentsUpTo(n)[len(m.x.Sealed().Segments):])})
 	}
@@ -337,7 +338,8 @@ func (m *machine) listKept(t *rapid.T, prefix string, after event.StreamKey, lim
 		want = slices.DeleteFunc(want, func(s event.StreamEnd) bool { return keyOf(s).compare(keyOf(got[limit-1])) > 0 })
 	}
 	isGone := func(s event.StreamEnd) bool { return !live[keyOf(s)] }
-	if got, want = slices.DeleteFunc(got, isGone), slices.DeleteFunc(want, isGone); !slices.Equal(got, want) {
+	got, want = slices.DeleteFunc(got, isGone), slices.DeleteFunc(want, isGone)
+	if !slices.Equal(got, want) {
 		t.Fatalf("streams with prefix %q and an event from number %d on: %v, want %v", prefix, cut, got, want)
 	}
 }

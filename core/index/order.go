@@ -52,7 +52,8 @@ func (t *memtable) sortStreams(n int) bool {
 		o.tree.ReplaceOrInsert(s)
 	}
 	clear(o.unsorted[left:])
-	if o.unsorted = o.unsorted[:left]; left == 0 {
+	o.unsorted = o.unsorted[:left]
+	if left == 0 {
 		o.unsorted = nil
 	}
 	return left == 0
@@ -163,12 +164,14 @@ func (f *file) listStreams(dst []event.StreamEnd, l *listing) ([]event.StreamEnd
 			if err != nil {
 				return dst, f.corruption(in.from-1, err.Error())
 			}
-			if endStream(); len(dst)-had == l.limit || !l.goesTo(s) {
+			endStream()
+			if len(dst)-had == l.limit || !l.goesTo(s) {
 				return dst, nil
 			}
 			dst, last = append(dst, event.StreamEnd{Stream: s.key, Partition: s.partition}), append(last[:0], source...)
 		}
-		if dst[len(dst)-1].Last = event.Version(first + count - 1); l.gone != nil {
+		dst[len(dst)-1].Last = event.Version(first + count - 1)
+		if l.gone != nil {
 			_, value = in.record()
 			_, size = binary.Uvarint(value)
 			if run, err = decodeLocations(run[:0], value[max(size, 0):], count); err != nil {
@@ -212,7 +215,8 @@ func (x *Index) KeptStreams(
 		if more {
 			after = dst[len(dst)-1].Stream
 		}
-		if dst = dst[:before+len(slices.DeleteFunc(dst[before:], own))]; !more || len(dst)-had >= limit {
+		dst = dst[:before+len(slices.DeleteFunc(dst[before:], own))]
+		if !more || len(dst)-had >= limit {
 			return dst[:had+min(len(dst)-had, limit)], nil
 		}
 	}

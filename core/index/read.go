@@ -52,7 +52,8 @@ func ReadFile(o Options, name string, each func(*Record) error) (s Summary, err 
 		return s, err
 	}
 	s = Summary{First: f.first, Last: f.Entry, Events: f.events, Streams: f.streams, Terms: f.terms, Level: f.level}
-	if s.Format = fileFormat; f.outdated {
+	s.Format = fileFormat
+	if f.outdated {
 		s.Format = 1
 	}
 	if s.Size, err = f.file.Size(); err != nil {
@@ -117,7 +118,8 @@ func (r *Record) decode(key, value []byte) (err error) {
 			return err
 		}
 		size := 0
-		if count, size = binary.Uvarint(value); size <= 0 || count > runLength {
+		count, size = binary.Uvarint(value)
+		if size <= 0 || count > runLength {
 			return errRecord
 		}
 		value = value[size:]

@@ -53,7 +53,8 @@ func (x *Index) IsCorrupt() bool {
 // first.
 func (x *Index) Corrupt() (before Checkpoint, found bool) {
 	for i, f := range x.files {
-		if f.corrupt = f.corrupt || f.namesCorrupt.Load(); f.corrupt && x.merge == nil && x.remakeOf(f) == nil {
+		f.corrupt = f.corrupt || f.namesCorrupt.Load()
+		if f.corrupt && x.merge == nil && x.remakeOf(f) == nil {
 			return x.before(i), true
 		}
 	}
@@ -179,7 +180,8 @@ func (x *Index) remade(r *remake) error {
 		}
 		r.made.removeNames()
 		for _, f := range r.made.files {
-			if errs = append(errs, x.o.Names.closeFile(f)); !isNew(f) {
+			errs = append(errs, x.o.Names.closeFile(f))
+			if !isNew(f) {
 				errs = append(errs, x.o.FS.Remove(f.name))
 			}
 		}

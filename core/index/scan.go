@@ -93,7 +93,8 @@ func (x *Index) run(
 	}
 	i, step := len(x.files)-1, -1
 	if *file >= 0 { // they are not far away
-		if i = *file; !reverse {
+		i = *file
+		if !reverse {
 			step = 1
 		}
 	}

@@ -26,7 +26,8 @@ func (x *Index) Candidates(
 				lowest = it
 			}
 		}
-		switch next = lowest.at; {
+		next = lowest.at
+		switch {
 		case next >= s.end || len(dst) >= limit:
 			return dst, next, nil
 		case lowest.agrees():
@@ -135,7 +136,8 @@ func (s *search) addTerm(kind TermKind, text string) {
 }
 
 func (s *search) finish() {
-	if s.lookups = nil; len(s.cursors) > cursorsKept || len(s.items) > cursorsKept {
+	s.lookups = nil
+	if len(s.cursors) > cursorsKept || len(s.items) > cursorsKept {
 		*s = search{}
 	}
 }
@@ -151,7 +153,8 @@ func (s *search) advance(it *searchItem) error {
 			}
 			lowest = min(lowest, n)
 		}
-		if it.agreed, it.turn = it.agreed+1, (it.turn+1)%it.count; lowest > it.at {
+		it.agreed, it.turn = it.agreed+1, (it.turn+1)%it.count
+		if lowest > it.at {
 			it.at, it.agreed = lowest, 1
 		}
 	}
@@ -210,7 +213,8 @@ func (s *search) read(c *cursor, from uint64) ([]uint64, error) {
 		return run, nil
 	}
 	x.key = appendNumber(appendTermKey(x.key[:0], c.hash, s.p), from)
-	if s.probe(); !f.mayHave(x.key[:termKeySize]) {
+	s.probe()
+	if !f.mayHave(x.key[:termKeySize]) {
 		return run, nil
 	}
 	*s.lookups--
@@ -225,7 +229,8 @@ func (s *search) read(c *cursor, from uint64) ([]uint64, error) {
 }
 
 func (s *search) probe() {
-	if s.probes++; s.probes == probesEach {
+	s.probes++
+	if s.probes == probesEach {
 		s.probes = 0
 		*s.lookups--
 	}

@@ -30,7 +30,8 @@ func newTagged(t rapid.TB, tableEvents int) *tagged {
 }
 
 func (x *tagged) must(err error) {
-	if x.t.Helper(); err != nil {
+	x.t.Helper()
+	if err != nil {
 		x.t.Fatal(err)
 	}
 }
@@ -185,7 +186,8 @@ func TestCandidates_Format1(t *testing.T) {
 	}
 	x.must(x.Close())
 	var flaws []error
-	if x.Index, flaws = Open(x.o, healthy(x.fs.List("b")), 100); len(flaws) > 0 || len(x.files) != fanIn {
+	x.Index, flaws = Open(x.o, healthy(x.fs.List("b")), 100)
+	if len(flaws) > 0 || len(x.files) != fanIn {
 		t.Fatalf("%d files: %v", len(x.files), flaws)
 	}
 	want := func(f *event.Filter, want ...uint64) {
@@ -214,7 +216,8 @@ func TestRebuild_CorruptFileWithADebt(t *testing.T) {
 	if _, again := x.Corrupt(); j == nil || again {
 		t.Fatalf("the rebuild is %v; a second job would make the file anew: %t", j, again)
 	}
-	if x.do(j); x.IsCorrupt() || len(slices.Collect(x.Debts())) > 0 {
+	x.do(j)
+	if x.IsCorrupt() || len(slices.Collect(x.Debts())) > 0 {
 		t.Errorf("damaged: %t, debts: %v", x.IsCorrupt(), slices.Collect(x.Debts()))
 	}
 }

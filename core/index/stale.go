@@ -68,7 +68,8 @@ func (x *Index) Owe(segment uint64, d Debt, last deletion.Mark) {
 		if len(c.Segments) > 0 && c.Segments[0].Base == first {
 			from++
 		}
-		if before = deletion.MarkOf(event.Place{Segment: to, Offset: c.Offset}); c.Entry == 0 { // the active table
+		before = deletion.MarkOf(event.Place{Segment: to, Offset: c.Offset})
+		if c.Entry == 0 { // the active table
 			to = segment
 		}
 		if !hasTerms || segment < from || segment > to || last <= clean {
@@ -85,7 +86,8 @@ func (x *Index) Owe(segment uint64, d Debt, last deletion.Mark) {
 	}
 	for _, t := range append(slices.Clip(x.sealed), x.active) {
 		more := owed(t.first, &t.end, 0, t.postings > 0)
-		if t.stale = t.stale || more.First > 0; t.onDisk {
+		t.stale = t.stale || more.First > 0
+		if t.onDisk {
 			t.debt = t.debt.and(more)
 		}
 	}

@@ -165,7 +165,8 @@ func (in *tableInput) nextPostings() bool {
 	last := in.postings[len(in.postings)-1]
 	in.key = appendNumber(appendTermKey(in.key[:0], next.hash, next.partition), last)
 	in.value = appendPostings(in.value[:0], in.postings)
-	if in.posted = last + 1; last == start+uint64(t.lists.last(&next.list)) {
+	in.posted = last + 1
+	if last == start+uint64(t.lists.last(&next.list)) {
 		in.terms, in.posted = in.terms[1:], 0
 	}
 	return true

@@ -112,7 +112,8 @@ func (f *finder) Frame(off int64, frame *segment.Frame) error {
 		if !ofClient || deletions.Fate(ev, at) == event.Kept {
 			continue
 		}
-		if f.deleted.add(frame.Entry.Index, ev); ev.Fate == event.Kept {
+		f.deleted.add(frame.Entry.Index, ev)
+		if ev.Fate == event.Kept {
 			f.found[f.segment.Name]++
 		}
 	}
@@ -132,7 +133,8 @@ func (f *finder) remnants(fs vfs.FS) (list []Remnant, err error) {
 	names, err := fs.List(core.BucketDir(r.Bucket))
 	for _, name := range names {
 		file := Remnant{File: path.Join(core.BucketDir(r.Bucket), name)}
-		switch file.Events = f.found[file.File]; {
+		file.Events = f.found[file.File]
+		switch {
 		case strings.Contains(name, index.Ext):
 			if file.Reason, err = f.deleted.judge(name); err != nil {
 				return nil, err

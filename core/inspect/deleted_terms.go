@@ -31,7 +31,8 @@ func newDeletedEvents(o index.Options) *deletedEvents {
 }
 
 func (d *deletedEvents) add(entry uint64, ev *event.Event) {
-	if d.last = entry; d.first == 0 {
+	d.last = entry
+	if d.first == 0 {
 		d.first = entry
 	}
 	d.words[sequenceWord{ev.Partition, uint64(ev.Sequence / 64)}] |= 1 << (ev.Sequence % 64)

@@ -313,7 +313,8 @@ func zerosFrom(fs vfs.FS, name string, off int64) (n int64, err error) {
 		if len(bytes.Trim(b[:got], "\x00")) > 0 {
 			return -1, nil
 		}
-		if n += int64(got); errors.Is(err, io.EOF) || got == 0 {
+		n += int64(got)
+		if errors.Is(err, io.EOF) || got == 0 {
 			return n, nil
 		}
 		if err != nil {

@@ -45,7 +45,8 @@ func ReadRun(fs vfs.FS, id core.Identity, b event.BucketID, w Want) (run Run, er
 		if err != nil || flaw != nil || h.Base != w.First || h.PrevCRC != w.PrevCRC {
 			return run, err
 		}
-		if off = size; w.Last == w.First-1 {
+		off = size
+		if w.Last == w.First-1 {
 			run.To = off // only the header is wanted
 		}
 	}
@@ -74,7 +75,8 @@ type Part struct {
 func ReadParts(fs vfs.FS, id core.Identity, b event.BucketID, d *Corruption) (parts []Part, err error) {
 	w := Want{Segment: d.Segment, From: d.From, First: d.First, Last: d.Last, PrevCRC: d.PrevCRC}
 	for {
-		if w.To = 0; d.Next == w.Segment {
+		w.To = 0
+		if d.Next == w.Segment {
 			w.To = d.To
 		}
 		run, err := ReadRun(fs, id, b, w)

@@ -37,7 +37,8 @@ func KeptStreams(
 	events = x.Events() + t.events
 	give := func(s *tailStream) error {
 		first, err := s.first(x, t.deletions)
-		if events -= min(events, uint64(first)); err == nil && first <= s.Last {
+		events -= min(events, uint64(first))
+		if err == nil && first <= s.Last {
 			each(s.StreamEnd, first)
 		}
 		return err

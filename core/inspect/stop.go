@@ -71,7 +71,8 @@ func (l *Log) stop(v Visitor, s, at *Segment, off int64, flaw error) (again bool
 		d.File, d.Offset, d.Reason = SegmentPath(l.Bucket, at.Number+1), 0, errMissing.Error()
 	}
 	given := d.Next > 0 && d.Missing() > 0 && l.accepted.Has(d.First, d.Last)
-	if l.givenUp = given && (l.givenUp || !l.corruptRanges); !given {
+	l.givenUp = given && (l.givenUp || !l.corruptRanges)
+	if !given {
 		if err := v.Corruption(d); err != nil {
 			return false, err
 		}

@@ -48,7 +48,8 @@ func Verify(fs vfs.FS, id core.Identity, b event.BucketID, progress func(bytes i
 }
 
 func (r *reporter) verify(fs vfs.FS, id core.Identity) error {
-	if r.deletions = NewDeletions(id); r.Holding == ReplicaLost {
+	r.deletions = NewDeletions(id)
+	if r.Holding == ReplicaLost {
 		r.Report.Corruption = []Corruption{LostReplica(r.Bucket)}
 	}
 	if !r.Holding.HasLog() {
@@ -106,7 +107,8 @@ type reporter struct {
 
 // Segment implements [Visitor].
 func (r *reporter) Segment(s *Segment) error {
-	if r.Segments, r.segment = r.Segments+1, s.Number; s.Packed == nil {
+	r.Segments, r.segment = r.Segments+1, s.Number
+	if s.Packed == nil {
 		return nil
 	}
 	whole, err := s.Packed.IsWhole()
@@ -126,7 +128,8 @@ func (r *reporter) Frame(off int64, f *segment.Frame) error {
 	if f.Entry.Kind == segment.Transaction {
 		r.count(&f.Entry)
 	}
-	if r.unstated += f.Size; r.unstated >= segment.Lookahead && r.progress != nil {
+	r.unstated += f.Size
+	if r.unstated >= segment.Lookahead && r.progress != nil {
 		r.progress(r.unstated)
 		r.unstated = 0
 	}
@@ -147,10 +150,12 @@ func (r *reporter) count(e *segment.Entry) {
 	if h.Tick < r.tick {
 		r.TicksBack, r.FirstTickBack = r.TicksBack+1, cmp.Or(r.FirstTickBack, e.Index)
 	}
-	if r.tick = h.Tick; event.IsOwn(h.Partition, r.deletions.partitions) {
+	r.tick = h.Tick
+	if event.IsOwn(h.Partition, r.deletions.partitions) {
 		return
 	}
-	if r.Events += uint64(h.Count); !e.HasTombstones() {
+	r.Events += uint64(h.Count)
+	if !e.HasTombstones() {
 		return
 	}
 	body, _ := segment.DecodeBodyWith(e.Index, e.Data, r.keys)

@@ -62,7 +62,8 @@ func (l *Log) read(v Visitor, f vfs.File, s *Segment) error {
 		if err != nil {
 			return err
 		}
-		if flaw = l.continues(&fr, flaw); flaw != nil {
+		flaw = l.continues(&fr, flaw)
+		if flaw != nil {
 			if err := l.rescan(f, s); err != nil {
 				return err
 			}

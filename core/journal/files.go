@@ -154,7 +154,8 @@ func (f *segmentFile) Truncate(size int64) error {
 		return err
 	}
 	err := f.File.Truncate(size)
-	if f.ownSync, f.length = true, min(f.length, size); err == nil {
+	f.ownSync, f.length = true, min(f.length, size)
+	if err == nil {
 		f.length = size
 	}
 	return err
@@ -163,7 +164,8 @@ func (f *segmentFile) Truncate(size int64) error {
 // Preallocate implements [vfs.File].
 func (f *segmentFile) Preallocate(size int64) error {
 	err := f.File.Preallocate(size)
-	if f.ownSync = true; err == nil {
+	f.ownSync = true
+	if err == nil {
 		f.length = max(f.length, size)
 	}
 	return err
@@ -182,7 +184,8 @@ func (f *segmentFile) Sync() (err error) {
 	defer func() {
 		j.mu.Lock()
 		defer j.mu.Unlock()
-		if j.syncing[f.name]--; j.syncing[f.name] == 0 {
+		j.syncing[f.name]--
+		if j.syncing[f.name] == 0 {
 			delete(j.syncing, f.name)
 			j.synced.Broadcast()
 		}

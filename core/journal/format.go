@@ -54,7 +54,8 @@ func appendWrite(b []byte, w write) []byte {
 func decodeWrites(b []byte) (writes []write) {
 	for len(b) >= writeHead {
 		off, size, name := int64(le.Uint64(b)), int64(le.Uint32(b[8:])), int64(b[12])
-		if b = b[writeHead:]; off < 0 || name+size > int64(len(b)) {
+		b = b[writeHead:]
+		if off < 0 || name+size > int64(len(b)) {
 			break
 		}
 		writes = append(writes, write{string(b[:name]), off, b[name : name+size]})
@@ -134,12 +135,14 @@ func (c *Content) Empty() bool { return len(c.writes) == 0 && c.Corruption == ni
 
 func decode(file []byte, store, id uint32) *Content {
 	c := &Content{store: store, slot: newestSlot(file, store)}
-	if id = cmp.Or(id, c.slot.id); id != c.slot.id {
+	id = cmp.Or(id, c.slot.id)
+	if id != c.slot.id {
 		c.slot = slot{}
 	}
 	seed := seedOf(store, id)
 	first, _, ok := batchAt(file, seed, start)
-	if c.generation = c.slot.generation; ok { // the disk may have lost the writes of both slots
+	c.generation = c.slot.generation
+	if ok { // the disk may have lost the writes of both slots
 		c.generation = max(c.generation, first)
 	}
 	switch {

@@ -146,7 +146,8 @@ func (j *Journal) nextGeneration(f vfs.File, wipe bool) error {
 		return err
 	}
 	rest := append(head.encode(j.store, slotSize), make([]byte, slotSize-slotUsed)...)
-	if rest = appendBatch(rest, j.seed, start, next, nil); wipe {
+	rest = appendBatch(rest, j.seed, start, next, nil)
+	if wipe {
 		rest = append(rest, make([]byte, max(j.reached-start-batchHead, 0))...)
 	}
 	if err := put(rest, slotSize); err != nil {
@@ -155,7 +156,8 @@ func (j *Journal) nextGeneration(f vfs.File, wipe bool) error {
 	if err := f.Sync(); err != nil {
 		return err
 	}
-	if j.generation, j.at = next, start; wipe {
+	j.generation, j.at = next, start
+	if wipe {
 		j.reached = start
 	}
 	return nil
@@ -177,12 +179,14 @@ func (j *Journal) Share(b actor.Barrier) Ticket {
 	}
 	j.mu.Lock()
 	defer j.mu.Unlock()
-	if j.crowded = max(j.crowded-1, 0); j.open > 0 || j.hooks.Buggify("journal/crowded") {
+	j.crowded = max(j.crowded-1, 0)
+	if j.open > 0 || j.hooks.Buggify("journal/crowded") {
 		j.crowded = crowdedFor
 	}
 	var f *segmentFile
 	for _, file := range b.Files {
-		if f, _ = file.(*segmentFile); f != nil {
+		f, _ = file.(*segmentFile)
+		if f != nil {
 			f.setOpen(true)
 			defer f.reset()
 		}
@@ -336,7 +340,8 @@ func (j *Journal) drainStep(wipe bool) (done bool, err error) {
 	if !j.draining && !j.beginDrain() {
 		return true, nil
 	}
-	if done = len(j.undrained) == 0; done {
+	done = len(j.undrained) == 0
+	if done {
 		err = j.endDrain(wipe)
 	} else {
 		err = j.redoNoting(j.undrained[0])
@@ -401,7 +406,8 @@ func (j *Journal) endDrain(wipe bool) error {
 	j.writes, j.batched, j.room, j.paused = j.writes[:0], 0, j.size-start-batchHead, false
 	j.dropped, j.redoDue = false, false
 	for name := range j.ends { //det:ok each is treated alike
-		if j.ends[name] = 0; wipe {
+		j.ends[name] = 0
+		if wipe {
 			delete(j.ends, name)
 		}
 	}

@@ -116,7 +116,8 @@ func TestWanted_OnceBucketsMeet(t *testing.T) {
 	for _, named := range []error{nil, vfs.ErrIO} {
 		r := newRigBefore(t, named)
 		r.write(0, "alone")
-		if r.share(0); r.j.Wanted() {
+		r.share(0)
+		if r.j.Wanted() {
 			t.Error("one barrier wants a journal")
 		}
 		r.write(1, "second")
@@ -160,7 +161,8 @@ func TestWriter_OneSyncForAllThatWait(t *testing.T) {
 	if len(failed.Tells) != 2 || failed.Tells[0].Ev.Kind != Refused || failed.Tells[1].Ev.Kind != Refused {
 		t.Errorf("after a failed sync: %+v, want both refused", failed)
 	}
-	if r.write(0, "never"); r.share(0) != 0 {
+	r.write(0, "never")
+	if r.share(0) != 0 {
 		t.Error("a journal whose sync has failed takes a barrier")
 	}
 }
@@ -183,7 +185,8 @@ func (r *rig) drainStep() bool {
 func beginDrain(t *testing.T) (r *rig, takes bool) {
 	r = newRig(t)
 	r.commit(1, "kept, cut")
-	if r.fill(); !r.drainStep() {
+	r.fill()
+	if !r.drainStep() {
 		t.Fatal("two files are drained in one turn")
 	}
 	r.write(0, "late")
@@ -252,7 +255,8 @@ func TestRead_EachFlippedBit(t *testing.T) {
 	if must(Read(disk, testSeed+1, testID)).Corruption == nil || must(Read(disk, testSeed, testID+1)).Corruption == nil {
 		t.Error("the journal of another store or life is taken for this one")
 	}
-	if check(must(disk.Open(Name, vfs.Write)).Truncate(last)); must(Read(disk, testSeed, testID)).Corruption == nil {
+	check(must(disk.Open(Name, vfs.Write)).Truncate(last))
+	if must(Read(disk, testSeed, testID)).Corruption == nil {
 		t.Error("a journal that is cut off is taken for one that a crash has torn")
 	}
 }
@@ -296,7 +300,8 @@ func TestRename_LeavesNoBytesInTheJournal(t *testing.T) {
 }
 
 func TestRename_FindsBug(t *testing.T) {
-	if mutants.Plant(t, "void-is-not-wiped"); !keepsSecret(t) {
+	mutants.Plant(t, "void-is-not-wiped")
+	if !keepsSecret(t) {
 		t.Error("nothing shows it")
 	}
 }
@@ -334,7 +339,8 @@ func TestDrain_FailedSyncFailsTheBarrierBesideIt(t *testing.T) {
 	r.commit(0, "acknowledged")
 	r.write(0, "in flight")
 	barrier := r.disk.BeginSync(r.files[:1], nil)
-	if r.j.FS = (droppingFS{r.disk}); r.j.Drain() == nil {
+	r.j.FS = droppingFS{r.disk}
+	if r.j.Drain() == nil {
 		t.Fatal("the drain succeeds")
 	}
 	if err := r.j.Ended(r.files[:1], barrier.Complete()); !errors.Is(err, vfs.ErrIO) {
@@ -441,7 +447,8 @@ func TestDrain_WaitsForASyncInFlight(t *testing.T) {
 		go func() { synced <- segment.Sync() }()
 		synctest.Wait()
 		go func() { drained <- r.j.Drain() }()
-		if synctest.Wait(); len(drained) > 0 {
+		synctest.Wait()
+		if len(drained) > 0 {
 			t.Error("the drain ends while the bucket's sync is in flight")
 		}
 		close(held.goOn)
@@ -474,7 +481,8 @@ func TestEnded_FailedSyncLeavesWritesReadable(t *testing.T) {
 }
 
 func TestEnded_FindsBug(t *testing.T) {
-	if mutants.Plant(t, "dropped-pages-unnoticed"); readsAfterFailedSync(t) != [2]string{} {
+	mutants.Plant(t, "dropped-pages-unnoticed")
+	if readsAfterFailedSync(t) != [2]string{} {
 		t.Error("nothing shows it")
 	}
 }

@@ -60,7 +60,8 @@ func redoFile(fs vfs.FS, name string, writes []write) error {
 	}
 	size, err := f.Size()
 	for w := (write{}); err == nil && len(writes) > 0; {
-		if w, writes = join(w.data, writes); w.end() <= size {
+		w, writes = join(w.data, writes)
+		if w.end() <= size {
 			_, err = f.WriteAt(w.data, w.off)
 		}
 	}

@@ -53,7 +53,8 @@ func (w *Writer) Step(env *actor.Env, ev *actor.Event) {
 		} else {
 			w.durable = w.covered
 		}
-		if w.covered = 0; w.Journal.pauseIfFull(false) {
+		w.covered = 0
+		if w.Journal.pauseIfFull(false) {
 			env.Tell(DrainerID, actor.Event{Kind: full})
 		}
 	}
@@ -61,7 +62,8 @@ func (w *Writer) Step(env *actor.Env, ev *actor.Event) {
 
 // Flush implements [actor.Actor].
 func (w *Writer) Flush(env *actor.Env) {
-	if w.answer(env, w.durable, actor.BarrierDone); len(w.waiting) == 0 || w.covered > 0 {
+	w.answer(env, w.durable, actor.BarrierDone)
+	if len(w.waiting) == 0 || w.covered > 0 {
 		return
 	}
 	switch file, last, err := w.Journal.writeBatch(); {
@@ -72,7 +74,8 @@ func (w *Writer) Flush(env *actor.Env) {
 		w.durable = last
 		w.answer(env, last, actor.BarrierDone)
 	default:
-		if w.covered = last; last > w.durable+1 {
+		w.covered = last
+		if last > w.durable+1 {
 			env.Hooks.Sometimes("journal: buckets share a sync")
 		}
 		env.Out.Barriers = append(env.Out.Barriers, actor.Barrier{Files: []vfs.File{file}})

@@ -108,7 +108,8 @@ func (s *stepCounts) run(t *rapid.T, start Start) {
 		actions[name] = func(t *rapid.T) {
 			// Rapid gives up after 100 actions in a row that skip and draw nothing, and the
 			// fuzzer soon produces such inputs.
-			if skipped++; skipped%50 == 0 {
+			skipped++
+			if skipped%50 == 0 {
 				rapid.Bool().Draw(t, "nothing fits")
 			}
 			s.lastRun = append(s.lastRun, name)

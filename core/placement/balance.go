@@ -139,7 +139,8 @@ func (p *planning) balance() (busy bool) {
 				if len(takers) == 0 || !slices.Contains(sources, from) {
 					continue
 				}
-				if busy = true; settled && p.mayBegin(b) {
+				busy = true
+				if settled && p.mayBegin(b) {
 					p.consider(&best, b, from, Balance, takers)
 				}
 			}

@@ -72,7 +72,8 @@ func (m *Map) With(c *Change, v *View) (*Map, error) {
 	case Join:
 		return next, next.join(c, len(v.Nodes))
 	case SetFactor:
-		if next.Factor = c.Factor; c.Factor != 1 && c.Factor != 3 && c.Factor != 5 {
+		next.Factor = c.Factor
+		if c.Factor != 1 && c.Factor != 3 && c.Factor != 5 {
 			return nil, fmt.Errorf("the factor must be 1, 3 or 5, got %d", c.Factor)
 		}
 		return next, nil

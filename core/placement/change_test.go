@@ -113,7 +113,8 @@ func TestChange_RemovedByTheLogs(t *testing.T) {
 		t.Fatal(err)
 	}
 	wantRefused(t, c, Change{Kind: Join, Nodes: []int{3}, ID: uuid.New()}, "no index is given twice")
-	if c.join(1); c.m.State(4) != Joining {
+	c.join(1)
+	if c.m.State(4) != Joining {
 		t.Errorf("the next node is not number 4: %+v", c.m.Nodes)
 	}
 }

@@ -32,7 +32,8 @@ func (m *Map) Append(dst []byte) []byte {
 	dst = binary.AppendUvarint(dst, m.Number)
 	put(m.Factor, len(m.Nodes))
 	for _, n := range m.Nodes {
-		if put(int(n.State)); n.State == Joining {
+		put(int(n.State))
+		if n.State == Joining {
 			dst = append(dst, n.ID[:]...)
 		}
 	}
@@ -41,7 +42,8 @@ func (m *Map) Append(dst []byte) []byte {
 		put(len(b.Homes))
 		put(b.Homes...)
 		dst = binary.AppendUvarint(dst, b.Since)
-		if put(int(b.Move.Why)); b.Move.Why != NoMove {
+		put(int(b.Move.Why))
+		if b.Move.Why != NoMove {
 			put(b.Move.From, b.Move.To)
 		}
 	}
@@ -67,7 +69,8 @@ func Decode(b []byte) (*Map, error) {
 	m.Nodes = make([]Node, d.within(1, min(NodesMax, len(d.Rest))))
 	for i := range m.Nodes {
 		n := &m.Nodes[i]
-		if n.State = State(d.within(0, int(Removed))); n.State == Joining {
+		n.State = State(d.within(0, int(Removed)))
+		if n.State == Joining {
 			copy(n.ID[:], d.Take(uint64(len(n.ID))))
 		}
 	}
@@ -83,7 +86,8 @@ func Decode(b []byte) (*Map, error) {
 			k.Homes = append(k.Homes, home)
 		}
 		k.Since = d.Uint()
-		if k.Move.Why = Reason(d.within(0, int(Shortage))); k.Move.Why != NoMove {
+		k.Move.Why = Reason(d.within(0, int(Shortage)))
+		if k.Move.Why != NoMove {
 			k.Move.From, k.Move.To = d.within(0, last), d.within(0, last)
 		}
 	}

@@ -64,7 +64,8 @@ func Plan(m *Map, v *View) (next *Map, held []string) {
 		}
 	}
 	needed := p.replace()
-	switch needed = p.addReplicas() || needed; {
+	needed = p.addReplicas() || needed
+	switch {
 	case needed:
 	case !p.isCalm():
 		p.holdBalance()
@@ -247,7 +248,8 @@ func (p *planning) leaving() (why []Reason) {
 			lost = i
 			fallthrough
 		default:
-			if nodes++; p.view.Nodes[i].Away && p.loads[i] > 0 {
+			nodes++
+			if p.view.Nodes[i].Away && p.loads[i] > 0 {
 				silent++
 			}
 		}
@@ -286,8 +288,11 @@ func (p *planning) replace() (needed bool) {
 				targets := p.targets(b)
 				if len(targets) == 0 {
 					p.hold("replicas of node %d have nowhere to go: %s", from, p.lack(b))
-				} else if needed = true; p.mayBegin(b) {
-					p.consider(&best, b, from, why[from], targets)
+				} else {
+					needed = true
+					if p.mayBegin(b) {
+						p.consider(&best, b, from, why[from], targets)
+					}
 				}
 			}
 		}
@@ -312,10 +317,14 @@ func (p *planning) addReplicas() (needed bool) {
 		targets := p.targets(b)
 		if len(targets) == 0 {
 			p.hold("buckets lack replicas: %s", p.lack(b))
-		} else if needed = true; p.mayBegin(b) {
-			var best choice
-			if p.consider(&best, b, 0, Shortage, targets); best.begins() {
-				p.begin(b, best.move)
+		} else {
+			needed = true
+			if p.mayBegin(b) {
+				var best choice
+				p.consider(&best, b, 0, Shortage, targets)
+				if best.begins() {
+					p.begin(b, best.move)
+				}
 			}
 		}
 	}

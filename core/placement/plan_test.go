@@ -44,7 +44,8 @@ func (c *cluster) follow() {
 func (c *cluster) change(change Change) error {
 	next, err := c.m.With(&change, &c.v)
 	if err == nil {
-		if c.m = next; !next.Shows(&change) {
+		c.m = next
+		if !next.Shows(&change) {
 			c.t.Fatalf("the map does not show %+v", change)
 		}
 	}
@@ -63,7 +64,8 @@ func (c *cluster) join(nodes int) {
 // plan makes one step, without following it.
 func (c *cluster) plan() (begun [][3]int, changed bool) {
 	next, held := Plan(c.m, &c.v)
-	if c.held = held; next == nil {
+	c.held = held
+	if next == nil {
 		return nil, false
 	}
 	decoded, err := Decode(next.Append(nil))
@@ -93,7 +95,8 @@ func (c *cluster) settle() int {
 	for range 10_000 {
 		c.follow()
 		begun, changed := c.plan()
-		if c.moves = append(c.moves, begun...); !changed {
+		c.moves = append(c.moves, begun...)
+		if !changed {
 			return len(c.moves)
 		}
 	}
@@ -257,7 +260,8 @@ func TestPlan_Cancels(t *testing.T) {
 		begun, _ := c.plan()
 		move := begun[0]
 		meanwhile(c, move)
-		if c.plan(); c.m.IsHome(move[0], move[2]) || !c.m.IsHome(move[0], 2) {
+		c.plan()
+		if c.m.IsHome(move[0], move[2]) || !c.m.IsHome(move[0], 2) {
 			t.Errorf("%s: bucket %d has the homes %v after its move to node %d", name, move[0],
 				c.m.Buckets[move[0]].Homes, move[2])
 		}
@@ -300,7 +304,8 @@ func TestPlan_SeveralReplicasAtOnce(t *testing.T) {
 		for _, move := range begun {
 			got = append(got, move[2])
 		}
-		if slices.Sort(got); !slices.Equal(got, want) {
+		slices.Sort(got)
+		if !slices.Equal(got, want) {
 			t.Errorf("%s: copies go to %v, expected %v", what, got, want)
 		}
 	}

@@ -43,7 +43,8 @@ func (p *Plan) readIdentity() error {
 		if err != nil {
 			return err
 		}
-		if id.Placed = id.Placed || placed; !placed {
+		id.Placed = id.Placed || placed
+		if !placed {
 			if known, err := p.provesIdentity(id); err != nil || !known {
 				return cmp.Or(err, ErrOtherStore)
 			}
@@ -65,7 +66,8 @@ func (p *Plan) raiseFormat() {
 	if p.Format <= p.identity.Format {
 		return
 	}
-	if p.identity.Format = p.Format; p.view.files[identityFile] == nil {
+	p.identity.Format = p.Format
+	if p.view.files[identityFile] == nil {
 		p.Actions = append(p.Actions, Action{How: "from the log",
 			CorruptionError: event.CorruptionError{File: identityFile, Reason: "its format is older than that of the log"}})
 	}

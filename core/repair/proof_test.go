@@ -89,7 +89,8 @@ func TestRepair_Proof(t *testing.T) {
 	}
 	const most = 1 << 20
 	want, lost := kept(t, whole, most), p.Left[0].First
-	if delete(want, lost); !reflect.DeepEqual(kept(t, corrupt, most), want) {
+	delete(want, lost)
+	if !reflect.DeepEqual(kept(t, corrupt, most), want) {
 		t.Errorf("entry %d is damaged in both, and others are missing or wrong", lost)
 	}
 	if p := apply(t, corrupt, whole); len(p.Left) > 0 || !reflect.DeepEqual(kept(t, corrupt, most), kept(t, whole, most)) {

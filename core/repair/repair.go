@@ -85,7 +85,8 @@ func New(fs vfs.FS, o Options) (*Plan, error) {
 		if err != nil {
 			return nil, err
 		}
-		if p.Holdings = append(p.Holdings, look.Holding); look.Holding == inspect.ReplicaLost {
+		p.Holdings = append(p.Holdings, look.Holding)
+		if look.Holding == inspect.ReplicaLost {
 			// The log of a backup would be that of a member which has forgotten its votes.
 			p.Left = append(p.Left, inspect.LostReplica(b))
 		}
@@ -156,10 +157,12 @@ func (p *Plan) bucket(b event.BucketID, h inspect.Holding) error {
 		if err := log.Walk(m); err != nil {
 			return err
 		}
-		if _, p.LastTerm, _ = log.Last(); first {
+		_, p.LastTerm, _ = log.Last()
+		if first {
 			p.OwnTerm, readable = p.LastTerm, m.read
 		}
-		if p.Commit = log.Commit; m.repaired {
+		p.Commit = log.Commit
+		if m.repaired {
 			continue // what is right again may help with the rest
 		}
 		if i := slices.IndexFunc(readable, m.lacks); i >= 0 && !p.o.Peer { // a peer has these entries, too
@@ -242,7 +245,8 @@ func (p *Plan) hasPeers(log *inspect.Log) bool {
 // was put in its place once, and the numbers of later events were given again.
 func (p *Plan) compareHistory(b event.BucketID, log *inspect.Log, commit uint64) error {
 	last, _, _ := log.Last()
-	if commit = min(commit, last); p.source.Node != p.identity.Node || commit == 0 {
+	commit = min(commit, last)
+	if p.source.Node != p.identity.Node || commit == 0 {
 		return nil
 	}
 	theirs, ok, err := inspect.FrameCRC(p.o.From, p.identity, b, commit)
@@ -316,7 +320,8 @@ func (p *Plan) apply(names []string) error {
 	}()
 	for _, name := range names {
 		had, err := p.keep(name)
-		if kept = kept || had; err != nil {
+		kept = kept || had
+		if err != nil {
 			return err
 		}
 		if p.view.files[name].isGone() {

@@ -53,7 +53,8 @@ type place struct {
 
 // Segment implements [inspect.Visitor].
 func (m *repairer) Segment(s *inspect.Segment) error {
-	if m.segment = s.Number; s.Packed == nil {
+	m.segment = s.Number
+	if s.Packed == nil {
 		return nil
 	}
 	whole, err := s.Packed.IsWhole()
@@ -113,13 +114,15 @@ func (m *repairer) Corruption(d *inspect.Corruption) error {
 	if how == "" && m.isSpared(d) {
 		d.Reason += "; the copy is not used here: later entries stand in this place, and would be lost"
 	} else if how == "" && m.o.From != nil {
-		if ok, err := m.fromCopy(d, &a); err != nil {
+		ok, err := m.fromCopy(d, &a)
+		switch {
+		case err != nil:
 			return err
-		} else if how = "from the copy"; !ok {
-			how = ""
-		} else if m.o.Peer {
+		case ok && m.o.Peer:
 			how = "from another node"
 			m.EndRepaired = m.EndRepaired || d.Next == 0
+		case ok:
+			how = "from the copy"
 		}
 	}
 	if how == "" {

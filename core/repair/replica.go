@@ -27,7 +27,8 @@ func (p *Plan) placeToCut(b event.BucketID, log *inspect.Log, left []inspect.Cor
 		return nil, nil
 	}
 	rest := left[0]
-	if rest.Next, rest.To, rest.Last = 0, 0, log.Commit; rest.First > rest.Last {
+	rest.Next, rest.To, rest.Last = 0, 0, log.Commit
+	if rest.First > rest.Last {
 		return nil, nil // a start cuts what is not known to be committed
 	}
 	parts, err := inspect.ReadParts(p.o.From, p.identity, b, &rest)

@@ -118,7 +118,8 @@ func (v *view) List(dir string) ([]string, error) {
 		if parent != dir {
 			continue
 		}
-		if names = slices.DeleteFunc(names, func(n string) bool { return n == base }); !m.isGone() {
+		names = slices.DeleteFunc(names, func(n string) bool { return n == base })
+		if !m.isGone() {
 			names = append(names, base)
 		}
 	}

@@ -182,7 +182,8 @@ func decodeHead(index uint64, data []byte) (Body, error) {
 		b.Stored, off = int64(get48(data[off:])), off+6
 	}
 	if flags&(bodyCommitTime|bodyTicked) != 0 {
-		if b.noiseStart, off = off, off+noiseSize; off > len(data) {
+		b.noiseStart, off = off, off+noiseSize
+		if off > len(data) {
 			return Body{}, flawBodyEnd
 		}
 	}
@@ -190,13 +191,15 @@ func decodeHead(index uint64, data []byte) (Body, error) {
 		if len(data)-off < tickSize {
 			return Body{}, flawBodyEnd
 		}
-		if b.Tick, off = int64(binary.LittleEndian.Uint64(data[off:])), off+tickSize; b.Tick <= 0 {
+		b.Tick, off = int64(binary.LittleEndian.Uint64(data[off:])), off+tickSize
+		if b.Tick <= 0 {
 			return Body{}, flawBodyTick
 		}
 	}
 	if !b.single {
 		var count uint64
-		if count, off = uvarint(data, off); off < 0 || count < 2 || count > event.EventsMax {
+		count, off = uvarint(data, off)
+		if off < 0 || count < 2 || count > event.EventsMax {
 			return Body{}, flawBodyCount
 		}
 		b.Count = int(count)
@@ -264,7 +267,8 @@ func (b *Body) eventAt(off int) (h eventHead, err error) {
 	h.end = len(data)
 	if !b.single {
 		var n uint64
-		if n, off = uvarint(data, off); off < 0 {
+		n, off = uvarint(data, off)
+		if off < 0 {
 			return h, flawBodyNumber
 		}
 		if n > uint64(len(data)-off) {
@@ -276,7 +280,8 @@ func (b *Body) eventAt(off int) (h eventHead, err error) {
 	if h.end-off < 25 { // the least that id, timestamp, version and two lengths take
 		return h, flawBodyEnd
 	}
-	if h.version, off = uvarint(data[:h.end], off+22); off < 0 || h.version >= event.NoVersion {
+	h.version, off = uvarint(data[:h.end], off+22)
+	if off < 0 || h.version >= event.NoVersion {
 		return h, flawBodyNumber
 	}
 	if h.end-off < 2 {
@@ -343,7 +348,8 @@ func (b *Body) Next(ev *event.Event) bool {
 	payload := metadata + h.metadata
 	ev.Stream = text(d[h.streamStart:name])
 	ev.Name = text(d[name:metadata])
-	if ev.Tags = ""; h.tagsStart > 0 {
+	ev.Tags = ""
+	if h.tagsStart > 0 {
 		metadata = h.tagsStart + h.tags
 		ev.Tags = event.Tags(text(d[h.tagsStart:metadata]))
 	}

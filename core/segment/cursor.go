@@ -227,7 +227,8 @@ func (c *Cursor) loadBlock(pos Position, id frameID, o *outline) (ok bool, err e
 	if size > Lookahead && c.BeforeLarge != nil {
 		c.BeforeLarge(int64(size))
 	}
-	if c.buf = c.buf[:0]; cap(c.buf) <= size { // it stays empty, since it does not stand for a range of the file
+	c.buf = c.buf[:0]
+	if cap(c.buf) <= size { // it stays empty, since it does not stand for a range of the file
 		c.buf = make([]byte, 0, size+firstRead)
 	}
 	data := c.buf[:1+size]
@@ -308,7 +309,8 @@ func (c *Cursor) complete(pos Position, b []byte) ([]byte, error) {
 // fill reads the beginning of the frame at pos into buf, with planned frames that are close to it.
 func (c *Cursor) fill(pos Position) error {
 	c.reader = pos.Segment
-	if c.cover(pos, cachedGap, min(c.frameSize+cachedSlack, cachedGap)); c.reader.readCached(c.buf, c.bufStart) {
+	c.cover(pos, cachedGap, min(c.frameSize+cachedSlack, cachedGap))
+	if c.reader.readCached(c.buf, c.bufStart) {
 		return nil
 	}
 	c.cover(pos, gapMax, firstRead)

@@ -283,7 +283,8 @@ func TestCursor_PlanDropsTheLastFrame(t *testing.T) {
 	if err := c.Event(pos[0], new(event.Event)); err != nil {
 		t.Fatal(err)
 	}
-	if c.Plan(nil); c.body.data != nil {
+	c.Plan(nil)
+	if c.body.data != nil {
 		t.Error("the cursor still refers to the frame")
 	}
 }

@@ -139,7 +139,8 @@ func TestAccepted_EveryBit(t *testing.T) {
 	}
 	for i := range len(b) * 8 {
 		c := bytes.Clone(b)
-		if c[i/8] ^= 1 << (i % 8); DecodeAccepted(1, c) != nil || DecodeAccepted(1, b[:i/8]) != nil {
+		c[i/8] ^= 1 << (i % 8)
+		if DecodeAccepted(1, c) != nil || DecodeAccepted(1, b[:i/8]) != nil {
 			t.Fatalf("bit %d flipped, or all from its byte on cut, and accepted", i)
 		}
 	}

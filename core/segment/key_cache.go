@@ -49,7 +49,8 @@ const missesMax = 8
 func (c *KeyCache) keyOf(stream []byte) uuid.UUID {
 	e := &c.entries[crc32.Checksum(stream, castagnoli)%uint32(len(c.entries))]
 	if len(e.stream) == 0 || !bytes.Equal(e.stream, stream) {
-		if c.misses++; c.misses > missesMax*len(c.entries) && len(c.entries) < c.entriesMax {
+		c.misses++
+		if c.misses > missesMax*len(c.entries) && len(c.entries) < c.entriesMax {
 			c.grow()
 			return c.keyOf(stream)
 		}

@@ -283,7 +283,8 @@ func (m *machine) read(t *rapid.T) {
 	}
 	w := rapid.SampledFrom(m.log).Draw(t, "frame")
 	e, buf, err := m.r.ReadFrame(w.off, m.buf)
-	if m.buf = buf; err != nil || !same(e, w.Entry) {
+	m.buf = buf
+	if err != nil || !same(e, w.Entry) {
 		t.Fatalf("frame at %d is %+v, %v; want %+v", w.off, e, err, w.Entry)
 	}
 }

@@ -113,7 +113,8 @@ func newOutline(frame []byte, b *Body, crc uint32, blockSize int) *outline {
 	first, start, end := 0, b.eventsStart, b.eventsStart
 	for next := 1; next <= b.Count; next++ {
 		length, off := uvarint(b.data, end) // DecodeBody has checked every event
-		if end = off + int(length); end-start >= blockSize || next == b.Count {
+		end = off + int(length)
+		if end-start >= blockSize || next == b.Count {
 			this := block{item: uint32(first), start: uint32(start)}
 			this.crc = crc32.Checksum(frame[FrameHead+start-this.lead():FrameHead+end], castagnoli)
 			o.blocks = append(o.blocks, this)

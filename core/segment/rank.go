@@ -68,7 +68,8 @@ type Preview struct {
 func (c *Cursor) Preview(pos Position, size int64) *Preview {
 	defer func(span int64) { c.Span = span }(c.Span)
 	var ev event.Event
-	if c.Span = size; c.Event(pos, &ev) != ErrLarge {
+	c.Span = size
+	if c.Event(pos, &ev) != ErrLarge {
 		return nil
 	}
 	return &Preview{pos.Place(0), c.body.Partition, c.body.First + event.Sequence(pos.Item), c.body.rank}

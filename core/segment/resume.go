@@ -53,7 +53,8 @@ func (s *Scanner) Resume(
 			passed = found.end
 			return err == nil
 		}
-		if next, at, best, after = f, off, found, 0; wentOn {
+		next, at, best, after = f, off, found, 0
+		if wentOn {
 			return false
 		}
 		return best.last-best.first < runMax
@@ -144,7 +145,8 @@ func (s *Scanner) hasZeros(from, to, n int64) (bool, error) {
 			return false, err
 		}
 		for _, c := range b {
-			if zeros++; c != 0 {
+			zeros++
+			if c != 0 {
 				zeros = 0
 			}
 			if zeros == n {

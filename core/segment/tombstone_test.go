@@ -59,7 +59,8 @@ func TestCompact(t *testing.T) {
 			for i := range want {
 				judge[i] = event.Fate(rapid.IntRange(0, 2).Draw(t, "fate"))
 				changes = changes || judge[i] > want[i].Fate
-				if want[i].Meet(judge[i]); want[i].Fate == event.Kept {
+				want[i].Meet(judge[i])
+				if want[i].Fate == event.Kept {
 					kept++
 				}
 			}

@@ -98,7 +98,8 @@ type meanwhile struct {
 }
 
 func (m *meanwhile) Before(vfs.Op) vfs.Verdict {
-	if m.left--; m.left == 0 {
+	m.left--
+	if m.left == 0 {
 		m.change()
 	}
 	return vfs.Verdict{}

@@ -113,7 +113,8 @@ func (s *Store) rewrite(
 	_, off, flaw := segment.DecodeHeader(seed, number, data)
 	for out = slices.Clone(data[:off]); flaw == nil; off = int64(len(out)) {
 		var f segment.Frame
-		if f, flaw = segment.DecodeFrame(seed, data[off:]); flaw == nil {
+		f, flaw = segment.DecodeFrame(seed, data[off:])
+		if flaw == nil {
 			change(&f, event.Place{Segment: number, Offset: off})
 			out, _ = segment.AppendFrame(out, seed, f.PrevCRC, f.Entry)
 		}

@@ -29,7 +29,8 @@ type Pool struct {
 
 // Grant answers a request.
 func (p *Pool) Grant(session actor.ID, q *Request) {
-	if p.End(session); p.bySession == nil {
+	p.End(session)
+	if p.bySession == nil {
 		p.bySession = make(map[actor.ID]int64)
 	}
 	q.Granted = 0

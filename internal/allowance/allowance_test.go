@@ -39,7 +39,8 @@ func TestOnlyOneLargeEventExceedsTheLimit(t *testing.T) {
 			t.Errorf("session %d gets %d bytes, want %d", session, n, want)
 		}
 	}
-	if grant(&p, 0, 0); grant(&p, 1, 2*Max) != Max {
+	grant(&p, 0, 0)
+	if grant(&p, 1, 2*Max) != Max {
 		t.Errorf("after the first has delivered its event, all have %d bytes", p.Sum())
 	}
 }

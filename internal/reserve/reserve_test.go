@@ -17,11 +17,13 @@ func keep(r *Reserve, bytes, stored int64) {
 func fullDisk(t *testing.T) (*vfs.Mem, *Reserve) {
 	fs := vfs.NewMem(vfs.MemOptions{})
 	r := New(fs)
-	if keep(r, size, 0); r.IsShort() || fs.Used() != size {
+	keep(r, size, 0)
+	if r.IsShort() || fs.Used() != size {
 		t.Fatalf("%d bytes are reserved on a large disk, which is short of space: %t", fs.Used(), r.IsShort())
 	}
 	fs.SetCapacity(fs.Used())
-	if keep(r, size, 0); !r.IsShort() {
+	keep(r, size, 0)
+	if !r.IsShort() {
 		t.Fatal("a full disk is not short of space")
 	}
 	return fs, r
@@ -29,7 +31,8 @@ func fullDisk(t *testing.T) (*vfs.Mem, *Reserve) {
 
 func TestWant_TakesATwentiethAtMost(t *testing.T) {
 	fs := vfs.NewMem(vfs.MemOptions{Capacity: 10 * size})
-	if keep(New(fs), 100*size, 10*size); fs.Used() != size {
+	keep(New(fs), 100*size, 10*size)
+	if fs.Used() != size {
 		t.Errorf("%d bytes are reserved, want %d", fs.Used(), size)
 	}
 }
@@ -42,10 +45,12 @@ func TestSpend_LeavesAPartAndIsTakenBack(t *testing.T) {
 	if err := vfs.WriteFile(fs, "record", make([]byte, page)); err != nil {
 		t.Fatal(err)
 	}
-	if keep(r, size, 0); fs.Used() != size || r.Allows(1) {
+	keep(r, size, 0)
+	if fs.Used() != size || r.Allows(1) {
 		t.Errorf("%d bytes are used, and a client may append: %t", fs.Used(), r.Allows(1))
 	}
-	if fs.SetCapacity(size + 3*page); !r.Allows(2*page) || r.Allows(2*page+1) {
+	fs.SetCapacity(size + 3*page)
+	if !r.Allows(2*page) || r.Allows(2*page+1) {
 		t.Error("a client does not get exactly the space that the reserve does not lack")
 	}
 }
@@ -55,11 +60,13 @@ func TestClaim_IsForOneCompaction(t *testing.T) {
 	if !r.Claim() || r.Claim() {
 		t.Fatal("not exactly one compaction gets the reserve")
 	}
-	if keep(r, size, 0); fs.Used() != 0 {
+	keep(r, size, 0)
+	if fs.Used() != 0 {
 		t.Error("the space is taken back from a compaction")
 	}
 	r.Return()
-	if keep(New(fs), size, 100*size); fs.Used() != size || !r.Claim() {
+	keep(New(fs), size, 100*size)
+	if fs.Used() != size || !r.Claim() {
 		t.Errorf("afterwards the file has %d bytes", fs.Used())
 	}
 }

@@ -56,7 +56,8 @@ func (c *Clock) Read(now actor.Instant) int64 { return max(c.last.Load(), int64(
 // Hear sets the clock forward to the tick of another node. now must be read after the tick has arrived, or the clock
 // would gain.
 func (c *Clock) Hear(now actor.Instant, tick int64) {
-	if c.Resume(now, tick); !c.heard.Load() {
+	c.Resume(now, tick)
+	if !c.heard.Load() {
 		c.heard.Store(true)
 	}
 }

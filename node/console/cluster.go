@@ -67,7 +67,8 @@ func (p *clusterPage) load(ctx context.Context, v *visit) error {
 		return err
 	}
 	*p = clusterPage{NoAdmin: p.NoAdmin}
-	if p.rank(c); p.NoAdmin {
+	p.rank(c)
+	if p.NoAdmin {
 		return nil
 	}
 	ctx, cancel := context.WithTimeout(ctx, turnTime)
@@ -102,7 +103,8 @@ func (p *clusterPage) rank(c client.Cluster) {
 		return cmp.Or(oneIf(a.State == "up")-oneIf(b.State == "up"), len(b.Unwell)-len(a.Unwell), b.Entries-a.Entries)
 	})
 	for _, b := range c.Buckets {
-		if p.Led += oneIf(b.Leader >= 0); b.Move != nil {
+		p.Led += oneIf(b.Leader >= 0)
+		if b.Move != nil {
 			p.Moves = append(p.Moves, b)
 		}
 	}
@@ -119,7 +121,8 @@ func (p *clusterPage) rank(c client.Cluster) {
 }
 
 func (n *nodeRow) add(r client.ClusterReplica) {
-	if n.Unknown = n.Unknown || r.EntriesBehind < 0; r.EntriesBehind > 0 {
+	n.Unknown = n.Unknown || r.EntriesBehind < 0
+	if r.EntriesBehind > 0 {
 		n.Entries, n.Behind = n.Entries+r.EntriesBehind, max(n.Behind, r.Behind)
 	}
 	if r.State != "ok" {

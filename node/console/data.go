@@ -55,7 +55,8 @@ func (d *data) show(b []byte, event string) {
 		} else if d.Format == "json" {
 			d.Note = "This is not valid JSON."
 		}
-		if d.Format = "text"; !isText(b[:runeStart(b, textMax)]) {
+		d.Format = "text"
+		if !isText(b[:runeStart(b, textMax)]) {
 			d.Format = "hex"
 		}
 	}
@@ -63,7 +64,8 @@ func (d *data) show(b []byte, event string) {
 	if d.Format == "hex" {
 		step = hexMax
 	}
-	if d.To = min(d.From+step, len(b)); d.Format == "hex" {
+	d.To = min(d.From+step, len(b))
+	if d.Format == "hex" {
 		d.HTML = dump(b[d.From:d.To], d.From)
 	} else {
 		d.HTML = template.HTML(markup(string(b[runeStart(b, d.From):runeStart(b, d.To)]), "\n\t"))
@@ -127,7 +129,8 @@ func indent(b []byte) (_ template.HTML, ok bool) {
 	}
 	depth := 0
 	for _, c := range jsonToken.ReplaceAll(b, nil) {
-		if depth += oneIf(c == '[' || c == '{') - oneIf(c == ']' || c == '}'); depth > depthMax {
+		depth += oneIf(c == '[' || c == '{') - oneIf(c == ']' || c == '}')
+		if depth > depthMax {
 			return "", false
 		}
 	}

@@ -122,7 +122,8 @@ type groupPage struct {
 
 func parseGroup(q *query) page {
 	p := &groupPage{name: q.name("name")}
-	if p.From, _ = q.number("from"); p.name == "" {
+	p.From, _ = q.number("from")
+	if p.name == "" {
 		q.expected("name", "the name of a group")
 	}
 	return p

@@ -54,7 +54,8 @@ func (p *streamsPage) IsID() bool { return uuid.Validate(strings.TrimSpace(p.Pre
 
 func (p *streamsPage) load(ctx context.Context, v *visit) (err error) {
 	p.Streams, err = v.streams(ctx, strings.TrimSuffix(p.Prefix, "*"), p.After, rowsMax+1) // as rights are written
-	if p.Limits, p.Next = v.limits(), ""; len(p.Streams) > rowsMax {
+	p.Limits, p.Next = v.limits(), ""
+	if len(p.Streams) > rowsMax {
 		p.Streams = p.Streams[:rowsMax]
 		last := p.Streams[rowsMax-1].Stream
 		p.Next = link("./", "prefix", p.Prefix, "after", last.ID, "key", last.PartitionKey)
@@ -118,7 +119,8 @@ func (p *streamPage) load(ctx context.Context, v *visit) error {
 		}
 		p.Rows, p.window, p.readAt = rows, o, time.Now()
 	}
-	if p.Stream, p.Length, p.Newer, p.Older = s.Stream, s.Length, "", ""; len(p.Rows) == 0 {
+	p.Stream, p.Length, p.Newer, p.Older = s.Stream, s.Length, "", ""
+	if len(p.Rows) == 0 {
 		return nil
 	}
 	if next := p.Rows[0].Version + 1; next < s.Length {
@@ -172,7 +174,8 @@ func (p *latestPage) load(ctx context.Context, v *visit) error {
 		if err := p.read(ctx, v, s, p.before[p.next]); err != nil {
 			return err
 		}
-		if p.lengths[p.next] = s.Length; v.spent() {
+		p.lengths[p.next] = s.Length
+		if v.spent() {
 			p.Limits, p.Reading = v.limits(), true
 			return p.mergeFresh(ctx, v)
 		}

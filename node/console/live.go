@@ -57,7 +57,8 @@ func (e *endpoint) follow(w http.ResponseWriter, r *http.Request, v *visit, f fr
 		default:
 			err = send("content", string(content))
 		}
-		if shown = content; err != nil {
+		shown = content
+		if err != nil {
 			return
 		}
 		select {

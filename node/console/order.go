@@ -141,7 +141,8 @@ func (o *ordering[R]) receive(ctx context.Context, v *visit, c *pushConn, window
 				return err
 			}
 			s, version := stream{field(e, "stream_id").Text(), key}, uint64(field(e, "stream_version").Int)
-			if o.dropBefore(s, version); len(o.pending[s]) > 0 && versionOf(o.pending[s][0]) == version {
+			o.dropBefore(s, version)
+			if len(o.pending[s]) > 0 && versionOf(o.pending[s][0]) == version {
 				o.done = append(o.done, o.pending[s][0])
 				o.dropBefore(s, version+1)
 			}
@@ -207,7 +208,8 @@ func (c *pushConn) next(deadline time.Time) (client.Value, error) {
 		}
 		n, err := c.conn.Read(c.buffer)
 		c.read += n
-		if c.decoder.Feed(c.buffer[:n]); err != nil {
+		c.decoder.Feed(c.buffer[:n])
+		if err != nil {
 			return v, err
 		}
 	}

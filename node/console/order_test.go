@@ -59,7 +59,8 @@ func TestInOrder_OddRows(t *testing.T) {
 	}
 	v := &visit{db: s.db, options: client.Options{Dial: s.dial, User: "admin", Password: "secret"}}
 	got, err := inOrder(t.Context(), v, slices.Concat(rows[1:4], rows[:5]))
-	if check(t, err); !slices.Equal(got, rows[1:4]) {
+	check(t, err)
+	if !slices.Equal(got, rows[1:4]) {
 		t.Errorf("got %v, want %v", got, rows[1:4])
 	}
 	if got, err = inOrder(t.Context(), v, []row{rows[5], rows[2], rows[1]}); err != nil || len(got) != 3 {

@@ -55,7 +55,8 @@ func TestBelowPath(t *testing.T) {
 			if !strings.Contains(next, "order-") { // one of the many others stands for all
 				kind = s.user + " " + to.Path + strings.Join(found(next, `[?&]([^=]*)`), " ")
 			}
-			if next = "/" + next; next != path && !seen[kind] {
+			next = "/" + next
+			if next != path && !seen[kind] {
 				seen[kind], seen[to.Path] = true, true
 				if next == "/login" && s.user == "" {
 					visit(s, next, 401)

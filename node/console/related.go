@@ -89,7 +89,8 @@ func (p *relatedPage) search(ctx context.Context, v *visit, s source) (whole boo
 	if p.from == 0 {
 		p.from, p.Skipped = first, p.Skipped+first
 	}
-	if whole = p.from >= end; !whole {
+	whole = p.from >= end
+	if !whole {
 		whole, err = v.scan(ctx, s, client.ScanOptions{From: p.from, Before: end}, func(e *client.Event, n uint64) bool {
 			if relation := p.relationOf(e); relation != "" {
 				p.Rows = append(p.Rows, relatedRow{rowOf(e), relation})

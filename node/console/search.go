@@ -73,7 +73,8 @@ func (p *searchPage) load(ctx context.Context, v *visit) error {
 	if _, err := v.rights(); err != nil {
 		return err
 	}
-	if p.Limits = v.limits(); p.IsOpen() {
+	p.Limits = v.limits()
+	if p.IsOpen() {
 		return nil
 	}
 	stop := func(position string) {
@@ -93,7 +94,8 @@ func (p *searchPage) load(ctx context.Context, v *visit) error {
 			return err
 		}
 		v.size += len(e.Payload) + len(e.Metadata)
-		if p.Rows = append(p.Rows, rowOf(&e)); len(p.Rows) == rowsMax || v.spent() {
+		p.Rows = append(p.Rows, rowOf(&e))
+		if len(p.Rows) == rowsMax || v.spent() {
 			stop(e.Position)
 			break
 		}

@@ -82,7 +82,8 @@ func (s site) open(path, accept string) *http.Response {
 	address := s.url + "/" + strings.TrimLeft(path, "./") // it may be a link
 	r, err := http.NewRequestWithContext(s.t.Context(), http.MethodGet, address, nil)
 	check(s.t, err)
-	if r.Header.Set("Accept", accept); s.user != "" {
+	r.Header.Set("Accept", accept)
+	if s.user != "" {
 		r.SetBasicAuth(s.user, "secret")
 	}
 	answer, err := (&http.Client{Timeout: 3 * time.Minute}).Do(r)

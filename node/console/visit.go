@@ -111,7 +111,8 @@ func (v *visit) find(ctx context.Context, s stream) (source, error) {
 			last, found, err = v.db.KeyedStreamVersion(ctx, s.ID, s.PartitionKey)
 		}
 	}
-	if s.PartitionKey = cmp.Or(s.PartitionKey, route.HomeOf(s.ID)); !found {
+	s.PartitionKey = cmp.Or(s.PartitionKey, route.HomeOf(s.ID))
+	if !found {
 		return source{Stream: s}, err
 	}
 	return source{Stream: s, Length: last + 1}, nil
@@ -207,7 +208,8 @@ func (v *visit) sources(ctx context.Context, prefix string, from source) iter.Se
 				yield(source{}, err)
 			}
 			for _, s := range list {
-				if after = s.Stream; !yield(s, nil) {
+				after = s.Stream
+				if !yield(s, nil) {
 					return
 				}
 			}

@@ -65,7 +65,8 @@ func (d *Coordinator) editCatalog(env *actor.Env, from actor.ID, c *Catalog, dea
 	}
 	d.readCatalog(env, func(env *actor.Env, groups []*event.Group, next uint64, err error) {
 		changed := false
-		if c.Groups, c.Version = groups, next; err == nil {
+		c.Groups, c.Version = groups, next
+		if err == nil {
 			changed, err = c.edit(env)
 		}
 		if !changed {

@@ -32,7 +32,8 @@ type outbox struct {
 
 func (o *outbox) added(number uint64, items, text int) {
 	o.message.Numbers = append(o.message.Numbers, number)
-	if o.bytes += 64 + 32*items + text; o.bytes >= messageBytes {
+	o.bytes += 64 + 32*items + text
+	if o.bytes >= messageBytes {
 		o.seal()
 	}
 }
@@ -120,7 +121,8 @@ func (d *Coordinator) receive(env *actor.Env, node uint32, t *wire.Talk) {
 		d.inbounds = append(d.inbounds, &inbound{outbox: box, asks: make(map[uint64]*Request), term: t.Term})
 	}
 	in := d.inbounds[i]
-	if in.heard = env.Now; t.Floor > in.floor {
+	in.heard = env.Now
+	if t.Floor > in.floor {
 		in.floor, in.next = t.Floor, max(in.next, t.Floor)
 		maps.DeleteFunc(in.asks, func(n uint64, _ *Request) bool { return n < in.floor })
 	}

@@ -141,7 +141,8 @@ func (d *Coordinator) take(env *actor.Env, from actor.ID, e *Request) {
 
 // answer sends a request back to who has asked.
 func (d *Coordinator) answer(env *actor.Env, e *Request, err error) {
-	if e.answered = true; err != nil {
+	e.answered = true
+	if err != nil {
 		e.Answer = wire.GroupAnswer{Err: err}
 	}
 	if e.inbound != nil {
@@ -201,7 +202,8 @@ func (d *Coordinator) Flush(env *actor.Env) {
 		return
 	}
 	d.timed = true
-	if env.After(tickEvery, tickToken); !d.known {
+	env.After(tickEvery, tickToken)
+	if !d.known {
 		d.survey(env)
 	}
 }
@@ -258,7 +260,8 @@ func (d *Coordinator) tick(env *actor.Env) {
 		t.tick(env)
 	}
 	d.checkCatalog(env)
-	if d.known = d.known && d.isBusy(); d.known {
+	d.known = d.known && d.isBusy()
+	if d.known {
 		d.survey(env)
 	} else {
 		d.cursor = segment.Cursor{}

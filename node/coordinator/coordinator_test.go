@@ -218,7 +218,8 @@ func TestTable_FindsOutThatItsGroupIsDropped(t *testing.T) {
 	r := newRig(t)
 	r.deal(0, 1, 2)
 	r.tell(ID(0), CatalogRequest, &Catalog{Drop: r.group.ID})
-	if r.pass(checkEvery); !r.ask(dealing(1)).Answer.Gone {
+	r.pass(checkEvery)
+	if !r.ask(dealing(1)).Answer.Gone {
 		t.Error("the group is still served")
 	}
 }
@@ -228,11 +229,13 @@ func TestSave_BeforeAStop(t *testing.T) {
 	r.ask(about(wire.OpAck, r.deal(0, 1, 2)[1]))
 	stop := &Request{Owner: r}
 	r.slow = true
-	if r.tell(ID(0), SaveRequest, stop); stop.answered {
+	r.tell(ID(0), SaveRequest, stop)
+	if stop.answered {
 		t.Fatal("the node may stop before the progress is stored")
 	}
 	r.slow = false
-	if r.run(r.unsynced...); !stop.answered {
+	r.run(r.unsynced...)
+	if !stop.answered {
 		t.Fatal("the node has to wait though the progress is stored")
 	}
 	r.startCoordinator(ID(0))
@@ -290,7 +293,8 @@ func TestVisit_AskIsNotRepeatedInALaterTerm(t *testing.T) {
 	fail := about(wire.OpFail, r.deal(0, 1, 2)[0])
 	fail.Group = r.group.ID
 	talk := wire.Talk{Conversation: 7, Floor: 1, Numbers: []uint64{1}, Asks: []wire.GroupAsk{fail}, Term: 4}
-	if r.tell(ID(0), actor.Received, talk.Encode()); len(r.sent) != 1 {
+	r.tell(ID(0), actor.Received, talk.Encode())
+	if len(r.sent) != 1 {
 		t.Fatalf("answered %+v, want one answer", r.sent)
 	}
 	r.pass(2 * saveEvery)
@@ -306,13 +310,15 @@ func TestCall_ToALeaderThatIsSilent(t *testing.T) {
 	r := newRig(t)
 	r.gateway.Leader, r.gateway.Term = 1, 4
 	deal, ack := r.ask(dealing(1)), r.ask(about(wire.OpAck, event.Dealt{}))
-	if r.pass(resendEvery + tickEvery); len(r.sent) != 3 || !slices.Equal(r.sent[2].Numbers, []uint64{1, 2}) {
+	r.pass(resendEvery + tickEvery)
+	if len(r.sent) != 3 || !slices.Equal(r.sent[2].Numbers, []uint64{1, 2}) {
 		t.Errorf("sent %+v, want each ask, and then both again", r.sent)
 	}
 	if r.sent[0].Term != 4 {
 		t.Errorf("sent %+v, want it to name the term", r.sent[0])
 	}
-	if r.pass(timeout); !errors.Is(deal.Answer.Err, event.ErrUnavailable) || !errors.Is(ack.Answer.Err, event.ErrTimeout) {
+	r.pass(timeout)
+	if !errors.Is(deal.Answer.Err, event.ErrUnavailable) || !errors.Is(ack.Answer.Err, event.ErrTimeout) {
 		t.Errorf("answered %v and %v, want the outcome of the acknowledgement unknown", deal.Answer.Err, ack.Answer.Err)
 	}
 }
@@ -321,7 +327,8 @@ func TestCall_ExtensionWaitsBriefly(t *testing.T) {
 	r := newRig(t)
 	r.gateway.Leader, r.actors[ID(0)].(*Coordinator).o.Timeout = 1, 10*extendMax
 	extend := r.ask(about(wire.OpExtend, event.Dealt{}))
-	if r.pass(extendMax + tickEvery); !errors.Is(extend.Answer.Err, event.ErrTimeout) {
+	r.pass(extendMax + tickEvery)
+	if !errors.Is(extend.Answer.Err, event.ErrTimeout) {
 		t.Errorf("answered %v, want a time-out", extend.Answer.Err)
 	}
 }
@@ -330,11 +337,13 @@ func TestRoute_WithoutALeader(t *testing.T) {
 	r := newRig(t)
 	r.gateway.Leader = -1
 	ack := r.ask(about(wire.OpAck, event.Dealt{}))
-	if r.pass(tickEvery); ack.answered {
+	r.pass(tickEvery)
+	if ack.answered {
 		t.Fatalf("it does not wait for an election: %v", ack.Answer.Err)
 	}
 	r.gateway.For = leaderlessMax
-	if r.pass(tickEvery); !errors.Is(ack.Answer.Err, event.ErrUnavailable) || len(r.sent) > 0 {
+	r.pass(tickEvery)
+	if !errors.Is(ack.Answer.Err, event.ErrUnavailable) || len(r.sent) > 0 {
 		t.Errorf("answered %v, want it refused as not done", ack.Answer.Err)
 	}
 }

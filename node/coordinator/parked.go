@@ -147,7 +147,8 @@ func (t *table) listParked(env *actor.Env, e *Request) {
 				own := event.Ref{Partition: event.PartitionID(t.o.Partitions), Sequence: event.Sequence(p.Reason - 1)}
 				stored, with = append(stored, own), append(with, len(dealt))
 			}
-			if dealt = append(dealt, d); p.Reason > 0 || d.Reason != "" {
+			dealt = append(dealt, d)
+			if p.Reason > 0 || d.Reason != "" {
 				reasons++
 			}
 		}, func(env *actor.Env, _ uint64) {

@@ -132,7 +132,8 @@ func (t *table) subscribe(env *actor.Env) {
 	}
 	t.asking = true
 	lookUp(env, t.o.Bucket, l, func(env *actor.Env, l *replica.Lookup) {
-		switch t.asking, t.subscriber = false, l.Subscriber; {
+		t.asking, t.subscriber = false, l.Subscriber
+		switch {
 		case t.closed:
 			t.unsubscribe(env)
 		case errors.Is(l.Err, event.ErrWrongPosition) && atStart && !t.byTime:
@@ -164,13 +165,15 @@ func (t *table) fetch(env *actor.Env) {
 		f.Limit = 1
 	}
 	f.Owner = afterFetch(func(env *actor.Env, f *feed.Fetch) {
-		if t.asking = false; t.closed {
+		t.asking = false
+		if t.closed {
 			return
 		}
 		for i := range f.Events {
 			f.Events[i].Recent = nil // it would be kept in memory while the group is full
 		}
-		if t.fetched, t.caughtUp = f.Events, f.HasAll(); f.Err != nil {
+		t.fetched, t.caughtUp = f.Events, f.HasAll()
+		if f.Err != nil {
 			t.unsubscribe(env)
 			if !errors.Is(f.Err, event.ErrUnavailable) { // else the next subscription says whether that lasts
 				t.pause(env, f.Err)
@@ -197,7 +200,8 @@ func (t *table) offer(env *actor.Env) {
 			return t.sources[f.Source].Has(&stored, t.next[f.Source]+f.Skipped)
 		})
 		if err != nil {
-			if t.unsubscribe(env); !errors.Is(err, vfs.ErrClosed) { // else the events are elsewhere now
+			t.unsubscribe(env)
+			if !errors.Is(err, vfs.ErrClosed) { // else the events are elsewhere now
 				replica.ReportUnreadable(env, t.o.Bucket, err)
 				t.pause(env, err)
 			}
@@ -232,7 +236,8 @@ func (t *table) refill(env *actor.Env) {
 		return !refused
 	}, func(env *actor.Env, l *replica.Lookup) {
 		t.refilling = false
-		if t.pause(env, l.Err); l.Err != nil || l.EndLost != nil { // corruption may hide later events of the stream
+		t.pause(env, l.Err)
+		if l.Err != nil || l.EndLost != nil { // corruption may hide later events of the stream
 			return
 		}
 		if !refused && (len(l.Positions) == 0 || next > l.Last) {

@@ -14,7 +14,8 @@ func (r *rig) appendTo(stream string) {
 	a := &event.Append{Transaction: event.Transaction{ID: event.NewTransactionID(r.env.Rand), Events: []event.NewEvent{
 		{ID: event.NewTransactionID(r.env.Rand), Stream: stream, Name: "e"},
 	}}}
-	if r.tell(replica.ID(0), event.AppendRequest, a); a.Err != nil {
+	r.tell(replica.ID(0), event.AppendRequest, a)
+	if a.Err != nil {
 		r.Fatal(a.Err)
 	}
 }
@@ -38,7 +39,8 @@ func TestRead_OneStreamStopsNoOtherWithoutMemory(t *testing.T) {
 			r.ask(fail)
 		}
 		r.deal(3 + 4*aheadMin)
-		if d.countQueued(); d.queued > aheadMin {
+		d.countQueued()
+		if d.queued > aheadMin {
 			t.Errorf("without memory, the group keeps %d events", d.queued)
 		}
 	}
@@ -64,13 +66,15 @@ func TestRead_GroupsShareTheMemory(t *testing.T) {
 			t.Fatalf("group %s has a lag of %d, %v", r.group.Name, a.State.Lag, a.Err)
 		}
 	}
-	if d.countQueued(); d.queued > most/2+groups*aheadMin {
+	d.countQueued()
+	if d.queued > most/2+groups*aheadMin {
 		t.Errorf("groups without consumers have %d events in memory", d.queued)
 	}
 	for _, r.group = range all {
 		for done := 0; done < events; {
 			a := r.ask(dealing(50)).Answer
-			if d.countQueued(); a.Err != nil || len(a.Dealt) == 0 || d.queued > most+groups*aheadMin+len(a.Dealt) {
+			d.countQueued()
+			if a.Err != nil || len(a.Dealt) == 0 || d.queued > most+groups*aheadMin+len(a.Dealt) {
 				t.Fatalf("after %d events, group %s gets %d, %v; %d are in memory", done, r.group.Name, len(a.Dealt), a.Err,
 					d.queued)
 			}
@@ -102,7 +106,8 @@ func TestRead_EndOfAStreamIsLost(t *testing.T) {
 			got = append(got, dealt.Sequence)
 			r.ask(about(wire.OpAck, dealt))
 		}
-		if r.pass(saveEvery); len(got) == 4 {
+		r.pass(saveEvery)
+		if len(got) == 4 {
 			r.gateway.lostFrom = 0
 		}
 	}

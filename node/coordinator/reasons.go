@@ -23,7 +23,8 @@ const (
 
 // fitReason returns what the table keeps of a reason: what fits a transaction, and nothing if too many wait.
 func (t *table) fitReason(text string) string {
-	if t.unstored += len(text); int64(t.unstored) > max(t.o.Memory, reasonsMin) {
+	t.unstored += len(text)
+	if int64(t.unstored) > max(t.o.Memory, reasonsMin) {
 		return ""
 	}
 	return event.CutText(text, t.o.DataMax-2*reasonAround)
@@ -33,7 +34,8 @@ func (t *table) fitReason(text string) string {
 func (t *table) storeReasons(env *actor.Env) {
 	t.writing = true
 	t.askGateway(env, nil, func(env *actor.Env, s *replica.Survey) {
-		if t.writing, t.upgraded = false, s.Upgraded; t.closed {
+		t.writing, t.upgraded = false, s.Upgraded
+		if t.closed {
 			return
 		}
 		if !s.Upgraded {
@@ -47,7 +49,8 @@ func (t *table) storeReasons(env *actor.Env) {
 			if !s.Upgraded || t.refused >= reasonTries || r.Subject.IsDeletedIn(s.Deletions.Fate) {
 				t.g.Settled(r.Number, 0)
 			} else if of := deletion.ReasonStream(r.Subject.At.Segment()); len(events) == 0 || of == stream {
-				if room -= reasonAround + len(r.Text); room < 0 {
+				room -= reasonAround + len(r.Text)
+				if room < 0 {
 					break
 				}
 				stream, numbers = of, append(numbers, r.Number)
@@ -61,7 +64,8 @@ func (t *table) storeReasons(env *actor.Env) {
 		t.writing = true
 		t.appendEvents(env, t.o.Bucket, stream.ID, event.NewTransactionID(env.Rand), events,
 			func(env *actor.Env, a *event.Append) {
-				if t.writing = false; a.Err != nil {
+				t.writing = false
+				if a.Err != nil {
 					t.refused, t.reasonsAt = t.refused+1, env.Now+retryAfter
 					return
 				}

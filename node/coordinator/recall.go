@@ -37,11 +37,14 @@ func (c *Recall) Ask(env *actor.Env, owner any) {
 		if number := uint64(ref.Sequence); known && c.lookups[n].To+1 == number {
 			c.lookups[n].To++
 			c.lookups[n].Limit++
-		} else if n = len(c.lookups); n < lookupsMax {
-			s := event.Selection{Kind: event.RecallEvents, Partition: ref.Partition, From: number, To: number, Limit: 1}
-			c.lookups, last[ref.Partition] = append(c.lookups, replica.Lookup{Owner: owner, Selection: s}), n
 		} else {
-			break
+			n = len(c.lookups)
+			if n < lookupsMax {
+				s := event.Selection{Kind: event.RecallEvents, Partition: ref.Partition, From: number, To: number, Limit: 1}
+				c.lookups, last[ref.Partition] = append(c.lookups, replica.Lookup{Owner: owner, Selection: s}), n
+			} else {
+				break
+			}
 		}
 		c.asked = append(c.asked, n)
 	}

@@ -62,7 +62,8 @@ func (t *table) save(env *actor.Env) {
 			moved && since >= passEvery || parked && since >= parkEvery || len(t.replays) > 0
 		// A progress waits for the reasons of its parked events, but not for ever if new ones keep coming.
 		if len(t.g.Reasons()) > 0 && !(due && t.reasoned && (since >= saveEvery || t.hurried)) {
-			if t.reasoned = true; env.Now >= t.reasonsAt {
+			t.reasoned = true
+			if env.Now >= t.reasonsAt {
 				t.storeReasons(env)
 			}
 			return
@@ -128,7 +129,8 @@ func (t *table) record(env *actor.Env, first uint64, list []group.Parked) {
 			env.Hooks.Sometimes("dealer: parked events were recorded before")
 			next, err = uint64(wrong.Next), nil
 		}
-		if t.written(env, err); err == nil && !t.closed && !t.g.Recorded(next) {
+		t.written(env, err)
+		if err == nil && !t.closed && !t.g.Recorded(next) {
 			t.reopen(env)
 		}
 	})

@@ -106,7 +106,8 @@ func (t *table) resume(env *actor.Env, payload []byte, next uint64, err error) {
 		o.Window = 4
 	}
 	g, p := group.New(o, t.def.Start[t.o.Bucket]), new(group.Progress)
-	if t.version = next; err == nil && next > 0 {
+	t.version = next
+	if err == nil && next > 0 {
 		if p, err = group.DecodeProgress(payload); err == nil {
 			g = group.Resume(o, p)
 		}
@@ -173,7 +174,8 @@ func (t *table) fail(env *actor.Env, a wire.GroupAnswer) {
 }
 
 func (t *table) tick(env *actor.Env) {
-	if t.woken = 0; t.closed {
+	t.woken = 0
+	if t.closed {
 		return
 	}
 	for _, list := range []*[]*Request{&t.queue, &t.replays, &t.savedFor, &t.searches} {
@@ -195,7 +197,8 @@ func (t *table) work(env *actor.Env) {
 	}
 	t.g.Expire(env.Now)
 	t.read(env)
-	if t.begun = t.begun || t.hasReadAhead() || env.Now-t.loaded >= patience; !t.begun {
+	t.begun = t.begun || t.hasReadAhead() || env.Now-t.loaded >= patience
+	if !t.begun {
 		return
 	}
 	for _, e := range t.queue {
@@ -217,7 +220,8 @@ func (t *table) carryOut(env *actor.Env, e *Request) {
 		t.patient = append(t.patient, e)
 		return
 	case wire.OpWatch:
-		if t.watches = append(t.watches, e); e.Time < WatchMax {
+		t.watches = append(t.watches, e)
+		if e.Time < WatchMax {
 			env.After(max(e.came+e.Time-env.Now, 1), 0)
 		}
 		return

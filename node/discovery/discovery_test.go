@@ -461,7 +461,8 @@ func TestMulticast(t *testing.T) {
 			if err != nil {
 				t.Skipf("this machine has no multicast: %v", err)
 			}
-			if slices.Sort(got); slices.Equal(got, want) {
+			slices.Sort(got)
+			if slices.Equal(got, want) {
 				break
 			}
 			if time.Now().After(late) {

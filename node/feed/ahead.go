@@ -130,7 +130,8 @@ func (f *Feed) goOn(sub *Subscriber) FetchedEvent {
 		s.next, a.lookups = a.sequences[a.passed], 0
 	}
 	sub.sources[a.source].next++
-	if a.passed++; a.passed < len(a.places) {
+	a.passed++
+	if a.passed < len(a.places) {
 		a.at = a.places[a.passed].Place(0)
 	} else if !f.lookAhead(sub, a) {
 		f.watchFirst(sub)

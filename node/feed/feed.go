@@ -121,7 +121,8 @@ func (f *Feed) Applied(e segment.Entry) {
 		panic("feed: an entry was applied and can't be decoded: " + err.Error())
 	}
 	f.recent.add(e, head.Count, f.log.PositionOf(e.Index), f.log.End().CRC)
-	if f.watches.mark(f.watches.partitions[head.Partition]); len(f.watches.streams) == 0 {
+	f.watches.mark(f.watches.partitions[head.Partition])
+	if len(f.watches.streams) == 0 {
 		return
 	}
 	body, err := segment.DecodeBody(e.Index, e.Data)
@@ -136,7 +137,8 @@ func (f *Feed) Applied(e segment.Entry) {
 
 // Wake fires the watches for what was applied, and answers the fetches of their subscribers.
 func (f *Feed) Wake(env *actor.Env) {
-	if f.applied = env.NextTick(); len(f.watches.marked) == 0 {
+	f.applied = env.NextTick()
+	if len(f.watches.marked) == 0 {
 		return
 	}
 	f.lookups = lookupsMax

@@ -74,7 +74,8 @@ func (f *Feed) Fetch(env *actor.Env, q *Fetch, over error) {
 	}
 	sub.fetch = q
 	f.lookups = lookupsMax
-	if f.serveFetch(env, sub); over != nil {
+	f.serveFetch(env, sub)
+	if over != nil {
 		sub.end(env, over)
 	}
 }
@@ -120,11 +121,13 @@ func (f *Feed) fill(env *actor.Env, sub *Subscriber, q *Fetch) bool {
 	clear(q.Events)
 	q.Events, q.Err, q.Behind, q.Broken, q.Seen = q.Events[:0], nil, event.Place{}, false, f.applied
 	for len(sub.ready) > 0 && len(q.Events) < q.Limit {
-		if q.Broken = len(q.Events) == limit || f.lookups <= 0 && len(q.Events) > 0; q.Broken {
+		q.Broken = len(q.Events) == limit || f.lookups <= 0 && len(q.Events) > 0
+		if q.Broken {
 			break
 		}
 		if first := sub.ready[0]; first.lost != nil {
-			if q.Broken = len(q.Events) > 0; q.Broken {
+			q.Broken = len(q.Events) > 0
+			if q.Broken {
 				break
 			}
 			// The lost event may have been repaired since: then it has its place among the others, or there was none.
@@ -132,7 +135,8 @@ func (f *Feed) fill(env *actor.Env, sub *Subscriber, q *Fetch) bool {
 				f.watchFirst(sub)
 				continue
 			}
-			if q.Err = first.lost; q.Err != nil {
+			q.Err = first.lost
+			if q.Err != nil {
 				q.Behind = first.at
 				f.corrupt(env, q.Err)
 				break

@@ -58,11 +58,13 @@ func TestFetch_NothingWasLost(t *testing.T) {
 	log, env := &partitionLog{corruptRange: errors.New("damaged")}, &actor.Env{Hooks: actor.NoHooks{}}
 	f, sub := subscribe(t, log, env, 1, 2)
 	q := &Fetch{Subscriber: sub, Limit: 10}
-	if f.Fetch(env, q, nil); len(env.Out.Tells) != 1 || q.Err == nil {
+	f.Fetch(env, q, nil)
+	if len(env.Out.Tells) != 1 || q.Err == nil {
 		t.Fatalf("with a hole: %+v", q)
 	}
 	log.corruptRange = nil
-	if f.Fetch(env, q, nil); len(env.Out.Tells) != 1 {
+	f.Fetch(env, q, nil)
+	if len(env.Out.Tells) != 1 {
 		t.Errorf("with nothing to tell: %+v", q)
 	}
 	if n := len(sub.ready); n != 0 || f.Watches() != 2 {
@@ -75,10 +77,12 @@ func TestFetch_BeforeALostEvent(t *testing.T) {
 	log, env := &partitionLog{corruptRange: errors.New("damaged"), next: 1}, &actor.Env{Hooks: actor.NoHooks{}}
 	f, sub := subscribe(t, log, env, 1)
 	q := &Fetch{Subscriber: sub, Limit: 10}
-	if f.Fetch(env, q, nil); len(q.Events) != 1 || q.Err != nil || !q.Broken {
+	f.Fetch(env, q, nil)
+	if len(q.Events) != 1 || q.Err != nil || !q.Broken {
 		t.Errorf("the first fetch: %+v", q)
 	}
-	if f.Fetch(env, q, nil); len(q.Events) != 0 || q.Err == nil || q.Broken {
+	f.Fetch(env, q, nil)
+	if len(q.Events) != 0 || q.Err == nil || q.Broken {
 		t.Errorf("the second fetch: %+v", q)
 	}
 }
@@ -89,7 +93,8 @@ func TestFeed_Ends(t *testing.T) {
 	f, sub := subscribe(t, &partitionLog{}, env, 1)
 	q := &Fetch{Subscriber: sub, Limit: 10}
 	f.Fetch(env, q, nil)
-	if f.End(env, over); q.Err != over || len(env.Out.Tells) != 1 {
+	f.End(env, over)
+	if q.Err != over || len(env.Out.Tells) != 1 {
 		t.Errorf("a fetch that waits: %+v", q)
 	}
 	f.End(env, over)
@@ -97,13 +102,16 @@ func TestFeed_Ends(t *testing.T) {
 		t.Error("a fetch is answered twice")
 	}
 	late := &Fetch{Subscriber: sub, Limit: 10}
-	if f.Fetch(env, late, over); late.Err != over {
+	f.Fetch(env, late, over)
+	if late.Err != over {
 		t.Errorf("a late fetch: %+v", late)
 	}
-	if f.CloseSession(actor.ID{Role: actor.Session, N: 1}); f.Watches() != 0 || len(f.subscribers) != 0 {
+	f.CloseSession(actor.ID{Role: actor.Session, N: 1})
+	if f.Watches() != 0 || len(f.subscribers) != 0 {
 		t.Errorf("%d watches and %d sessions are left of one that is gone", f.Watches(), len(f.subscribers))
 	}
-	if f.Fetch(env, late, nil); len(env.Out.Tells) != 2 {
+	f.Fetch(env, late, nil)
+	if len(env.Out.Tells) != 2 {
 		t.Error("a subscriber that is gone gets an answer")
 	}
 }
@@ -116,7 +124,8 @@ func TestFetch_SubscribersShareTheMemory(t *testing.T) {
 	fetch := func() *Fetch {
 		sub, _ := f.Subscribe(env, actor.ID{}, &Subscription{Sources: []event.Source{{}}, Next: []uint64{0}})
 		q := &Fetch{Subscriber: sub, Limit: 512}
-		if f.Fetch(env, q, nil); len(q.Events) < locatedMin || q.HasAll() {
+		f.Fetch(env, q, nil)
+		if len(q.Events) < locatedMin || q.HasAll() {
 			t.Fatalf("a fetch has %d events, and says that they are all: %v", len(q.Events), q.HasAll())
 		}
 		return q
@@ -128,7 +137,8 @@ func TestFetch_SubscribersShareTheMemory(t *testing.T) {
 	if most := memory/2/locatedBytes + subscribers*locatedMin; held > most {
 		t.Errorf("%d events are held, want at most %d", held, most)
 	}
-	if f.CloseSession(actor.ID{}); len(fetch().Events) != 512 {
+	f.CloseSession(actor.ID{})
+	if len(fetch().Events) != 512 {
 		t.Error("subscribers that are gone still count")
 	}
 }

@@ -32,7 +32,8 @@ const (
 // WithDeleted returns a filter that also lets the index name the deleted events, which have lost their names. It is for
 // a subscriber that counts them.
 func WithDeleted(f *event.Filter) *event.Filter {
-	if f = f.Clone(); f.Names != nil {
+	f = f.Clone()
+	if f.Names != nil {
 		f.Names = slices.Insert(f.Names, 0, index.DeletedName)
 	}
 	return f
@@ -84,7 +85,8 @@ func (f *Feed) locateCandidates(sub *Subscriber, a *ahead, end uint64, limit int
 		}
 		rest = rest[n:]
 	}
-	if clear(f.span); err != nil { // the events may be readable all the same
+	clear(f.span)
+	if err != nil { // the events may be readable all the same
 		if errors.Is(err, event.ErrCorrupt) {
 			f.indexCorruption = err
 		}

@@ -42,12 +42,14 @@ func fetchAll(t *testing.T, log *searchedLog, corrupt func(*actor.Env, error)) (
 	for next := uint64(0); next < uint64(log.next); {
 		q := &Fetch{Subscriber: sub, Limit: 512, AtOnce: true}
 		before := log.lookups
-		if f.Fetch(env, q, nil); len(q.Events) == 0 {
+		f.Fetch(env, q, nil)
+		if len(q.Events) == 0 {
 			t.Fatalf("no event comes after %v: %v", got, q.Err)
 		}
 		most = max(most, log.lookups-before)
 		for _, e := range q.Events {
-			if next += e.Skipped; e.Position.Offset != int64(next) {
+			next += e.Skipped
+			if e.Position.Offset != int64(next) {
 				t.Fatalf("event %d comes as number %d", e.Position.Offset, next)
 			}
 			got, next = append(got, next), next+1
@@ -72,7 +74,8 @@ func TestSkip_LongSearchTakesSeveralAnswers(t *testing.T) {
 
 func TestSkip_SlowSearchGivesWayToAScan(t *testing.T) {
 	log := &searchedLog{partitionLog: partitionLog{next: 200000}, pace: 1}
-	if fetchAll(t, log, nil); log.lookups > int(log.next)/scannedEach+lookupsMax {
+	fetchAll(t, log, nil)
+	if log.lookups > int(log.next)/scannedEach+lookupsMax {
 		t.Errorf("%d lookups for %d events", log.lookups, log.next)
 	}
 }
@@ -99,7 +102,8 @@ func TestSkip_CommitHasOneBudget(t *testing.T) {
 		}
 		log.next = events
 		f.watches.mark(f.watches.partitions[0])
-		if f.Wake(env); log.lookups > most || len(env.Out.Tells) != 2000 {
+		f.Wake(env)
+		if log.lookups > most || len(env.Out.Tells) != 2000 {
 			t.Errorf("%d new events: %d lookups, %d answers", events, log.lookups, len(env.Out.Tells))
 		}
 	}

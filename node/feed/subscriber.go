@@ -78,7 +78,8 @@ func (f *Feed) Subscribe(env *actor.Env, session actor.ID, want *Subscription) (
 		latest := want.Next[i] == event.Latest
 		if latest {
 			next, lost := f.NextNumber(src)
-			if want.Next[i] = next; lost != nil && !f.mayHaveLost(src.Partition) { // what is lost is none of the latest events
+			want.Next[i] = next
+			if lost != nil && !f.mayHaveLost(src.Partition) { // what is lost is none of the latest events
 				return nil, lost
 			}
 		}
@@ -87,7 +88,8 @@ func (f *Feed) Subscribe(env *actor.Env, session actor.ID, want *Subscription) (
 			return nil, err
 		}
 		want.Skipped += want.First - min(want.First, want.Next[i])
-		if want.Next[i] = max(want.Next[i], want.First); want.Behind != nil {
+		want.Next[i] = max(want.Next[i], want.First)
+		if want.Behind != nil {
 			latest = f.nothingLost(src, *want.Behind)
 		}
 		sub.sources[i] = subscribedSource{partition: src.Partition, stream: src.Stream, next: want.Next[i], latest: latest}
@@ -115,7 +117,8 @@ func (f *Feed) Subscribe(env *actor.Env, session actor.ID, want *Subscription) (
 
 // register adds a subscriber to those of its session.
 func (f *Feed) register(session actor.ID, sub *Subscriber) {
-	if sub.session, sub.next = session, f.subscribers[session]; sub.next != nil {
+	sub.session, sub.next = session, f.subscribers[session]
+	if sub.next != nil {
 		sub.next.prev = sub
 	}
 	f.subscribers[session] = sub
@@ -172,7 +175,8 @@ func (f *Feed) Unsubscribe(sub *Subscriber) {
 	if sub.next != nil {
 		sub.next.prev = sub.prev
 	}
-	if sub.gone = true; sub.fetch != nil {
+	sub.gone = true
+	if sub.fetch != nil {
 		sub.fetch.at.Store(answered) // it must not count as waiting at a Feed that no longer looks at it
 	}
 	f.locatable += int(sub.located)

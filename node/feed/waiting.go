@@ -42,7 +42,8 @@ func (q *Fetch) Progress() (p Progress, current int64) {
 		return Sent, 0
 	}
 	// The tick is read first. Otherwise it could count an entry that has woken the Fetch since it was seen waiting.
-	if current = at.tick.Load(); q.at.Load() == answered {
+	current = at.tick.Load()
+	if q.at.Load() == answered {
 		return Answered, 0
 	}
 	return Parked, current

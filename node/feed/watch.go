@@ -51,7 +51,8 @@ func (l *watchList) pop() watch {
 // remove notes that the subscriber of one watch is gone. Such watches are dropped
 // together, once they are half of the list.
 func (l *watchList) remove() {
-	if l.gone++; 2*l.gone < len(l.heap) {
+	l.gone++
+	if 2*l.gone < len(l.heap) {
 		return
 	}
 	kept := l.heap[:0]

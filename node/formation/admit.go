@@ -174,7 +174,8 @@ func Answered(answer []byte, id uuid.UUID, r *actor.Rand) (w Welcome, index int,
 
 // welcome returns what a message of the kind "found" says. A node that joins needs a Raft id that nobody ever had.
 func (m *message) welcome(r *actor.Rand) (w Welcome, ok bool) {
-	if w.Founding, w.Settings = m.Founding, m.Settings; m.Joins {
+	w.Founding, w.Settings = m.Founding, m.Settings
+	if m.Joins {
 		w.RaftID = core.NewRaftID(r)
 	}
 	var err error

@@ -82,8 +82,11 @@ func TestFounder_Founders(t *testing.T) {
 		for _, p := range w.processes {
 			if p.node < c.founders {
 				expect(t, what, p, "founder")
-			} else if expect(t, what, p, "joins by the map"); p.store.placed.State(p.node) != placement.Joining {
-				t.Errorf("%s: node %d is not in its own map", what, p.node)
+			} else {
+				expect(t, what, p, "joins by the map")
+				if p.store.placed.State(p.node) != placement.Joining {
+					t.Errorf("%s: node %d is not in its own map", what, p.node)
+				}
 			}
 			if got := len(p.store.founding.Members); got != c.founders {
 				t.Errorf("%s: node %d knows %d founders, want %d", what, p.node, got, c.founders)

@@ -51,7 +51,8 @@ func hearsTwice(t *rapid.T) string {
 		letters := w.letters
 		w.letters = nil
 		for _, l := range letters {
-			if w.deliver(l); int(l.to) == p.node {
+			w.deliver(l)
+			if int(l.to) == p.node {
 				sent = append(sent, l)
 			}
 		}
@@ -126,7 +127,8 @@ func TestFounder_Joins(t *testing.T) {
 		w.calm()
 		cluster := w.processes[0].store.founding.Cluster
 		p := w.processes[rapid.IntRange(0, 2).Draw(t, "lost")]
-		if w.newDisk(p); p.node == 0 || len(w.processes[0].store.founding.Members) > 1 {
+		w.newDisk(p)
+		if p.node == 0 || len(w.processes[0].store.founding.Members) > 1 {
 			p.replaces = true
 		}
 		w.start(p)

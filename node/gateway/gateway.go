@@ -174,7 +174,8 @@ func (h *Gateway) note(env *actor.Env, ev *actor.Event) bool {
 		env.Tell(ev.From, actor.Event{Kind: replica.TransferProgress})
 		return false
 	case replica.Remap:
-		if h.remap(env); !h.hasReplica() && h.local.pause == 0 {
+		h.remap(env)
+		if !h.hasReplica() && h.local.pause == 0 {
 			h.tickReplica(env)
 		}
 		return false
@@ -237,7 +238,8 @@ func (h *Gateway) Flush(env *actor.Env) {
 	if h.replica != nil {
 		h.replica.Flush(env)
 	}
-	if h.chooseSide(env); h.relay != nil {
+	h.chooseSide(env)
+	if h.relay != nil {
 		h.relay.Flush(env)
 	}
 	if len(h.held) > 0 {
@@ -258,7 +260,8 @@ func (h *Gateway) tick(env *actor.Env) {
 	h.ticks++
 	if h.relay != nil {
 		h.relay.Tick(env, h.reader.Busy())
-		if h.reader.Tick(env); !h.away && h.relay.QueuedBytes() == 0 {
+		h.reader.Tick(env)
+		if !h.away && h.relay.QueuedBytes() == 0 {
 			h.relay, h.reader = nil, nil
 		}
 	}

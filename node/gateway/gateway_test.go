@@ -96,16 +96,19 @@ func TestReplica_OnlyTheLeaderLetsItGo(t *testing.T) {
 		t.Fatalf("after a map without it, the copy asks to leave: %t; it is deleted: %t", asks, r.replicaID() != id)
 	}
 	r.receive(2, wire.Removed{Replica: id + 1}.Encode())
-	if r.pass(2); r.replicaID() != id {
+	r.pass(2)
+	if r.replicaID() != id {
 		t.Fatal("the copy is deleted when another one was removed")
 	}
 	r.change(func(m *placement.Map) { m.Nodes[3].State = placement.Removed })
 	r.receive(3, wire.Removed{Replica: id}.Encode())
-	if r.pass(2); r.replicaID() != id {
+	r.pass(2)
+	if r.replicaID() != id {
 		t.Fatal("the copy is deleted at the word of a node that is removed")
 	}
 	r.receive(2, wire.Removed{Replica: id}.Encode())
-	if r.pass(2); r.replicaID() != 0 || r.Replica() != nil {
+	r.pass(2)
+	if r.replicaID() != 0 || r.Replica() != nil {
 		t.Error("the copy stays after its leader has removed it")
 	}
 }
@@ -114,11 +117,13 @@ func TestReplica_StaysWhileItsFilesAreInUse(t *testing.T) {
 	for _, repairing := range []bool{true, false} {
 		r := newRig(t, 1, repairing)
 		id := r.replicaID()
-		if r.moveTo(0, 2, 3); !repairing {
+		r.moveTo(0, 2, 3)
+		if !repairing {
 			r.step(actor.Event{Kind: actor.Stop})
 		}
 		r.receive(2, wire.Removed{Replica: id}.Encode())
-		if r.pass(2); r.replicaID() != id {
+		r.pass(2)
+		if r.replicaID() != id {
 			t.Errorf("the copy is deleted while it is mended (%t), or else while the store is closed", repairing)
 		}
 	}
@@ -139,11 +144,13 @@ func TestReplica_IsMadeWhenThereIsRoom(t *testing.T) {
 	r := newRig(t, 0, false)
 	r.node.FS.SetCapacity(r.node.FS.Used())
 	r.moveTo(0, 2, 3)
-	if r.pass(2); r.Replica() != nil {
+	r.pass(2)
+	if r.Replica() != nil {
 		t.Fatal("a copy is made on a full disk")
 	}
 	r.node.FS.SetCapacity(0)
-	if r.pass(failedTicks); r.Replica() == nil || !r.node.Replica(1).Filling || !r.Away() {
+	r.pass(failedTicks)
+	if r.Replica() == nil || !r.node.Replica(1).Filling || !r.Away() {
 		t.Errorf("replica: %t, copy %+v, sessions go to other nodes: %t", r.Replica() != nil, r.node.Replica(1), r.Away())
 	}
 }

@@ -66,7 +66,8 @@ func (h *Gateway) replicaNeedsTicks() bool {
 // tickReplica does what is next.
 func (h *Gateway) tickReplica(env *actor.Env) {
 	c := &h.local
-	switch c.pause = max(0, c.pause-1); {
+	c.pause = max(0, c.pause-1)
+	switch {
 	case !h.o.Map.Known() || c.stopping || c.dropping || h.repairing:
 	case c.transfer.running:
 		if !h.isAssigned() || h.isRemoved() {
@@ -104,7 +105,8 @@ func (h *Gateway) makeReplica(env *actor.Env) {
 	if err == nil {
 		h.replica, err = NewReplica(h.store, h.o)
 	}
-	if h.local.litter = err != nil; h.local.litter {
+	h.local.litter = err != nil
+	if h.local.litter {
 		h.local.pause = failedTicks
 		env.Hooks.Observe(&event.ReplicaFailed{Bucket: h.o.Bucket, Err: err})
 		return
@@ -115,7 +117,8 @@ func (h *Gateway) makeReplica(env *actor.Env) {
 // noteFilled stores that the copy has caught up, so that backups take it. After an error that is tried again.
 func (h *Gateway) noteFilled() {
 	if c := h.store.Replica(h.o.Bucket); c.Filling && h.local.pause == 0 && h.replica != nil && h.replica.IsMember() {
-		if c.Filling = false; h.store.SaveReplica(h.o.Bucket, c) != nil {
+		c.Filling = false
+		if h.store.SaveReplica(h.o.Bucket, c) != nil {
 			h.local.pause = failedTicks
 		}
 	}
@@ -166,7 +169,8 @@ func (h *Gateway) drop(env *actor.Env) {
 		if h.replica.Syncs() {
 			return
 		}
-		if h.local.renewed = h.isAssigned() && !h.replica.Halted() && !h.replica.Refuted(); h.local.renewed {
+		h.local.renewed = h.isAssigned() && !h.replica.Halted() && !h.replica.Refuted()
+		if h.local.renewed {
 			id := core.NewRaftID(env.Rand)
 			work = func() error { return store.RenewReplica(b, id) }
 		}
@@ -185,7 +189,8 @@ func (h *Gateway) discarded(env *actor.Env, err error) {
 	if c.removed && !c.renewed {
 		env.Hooks.Observe(&event.ReplicaDropped{Bucket: h.o.Bucket, Err: err})
 	}
-	if c.removed, c.dropping, c.litter = false, false, err != nil && !c.renewed; c.litter {
+	c.removed, c.dropping, c.litter = false, false, err != nil && !c.renewed
+	if c.litter {
 		c.pause = failedTicks
 	}
 }
@@ -197,7 +202,8 @@ func (h *Gateway) resume(env *actor.Env) {
 	if err == nil && log.IsWhole() && log.Frozen() == nil {
 		h.replica, _ = NewReplica(h.store, h.o)
 	}
-	if h.local.removed = h.replica == nil; !h.local.removed {
+	h.local.removed = h.replica == nil
+	if !h.local.removed {
 		env.Hooks.Sometimes("home: a copy joins anew with its log")
 		h.replica.Step(env, &actor.Event{Kind: actor.Start})
 	}
@@ -205,7 +211,8 @@ func (h *Gateway) resume(env *actor.Env) {
 
 // arrived puts the replica of a repaired copy to work.
 func (h *Gateway) arrived(env *actor.Env, ev *actor.Event) {
-	if h.repairing, h.broken = false, ev.Err; ev.Err != nil {
+	h.repairing, h.broken = false, ev.Err
+	if ev.Err != nil {
 		return
 	}
 	h.replica = ev.Body.(*replica.Replica)
@@ -218,7 +225,8 @@ func (h *Gateway) arrived(env *actor.Env, ev *actor.Event) {
 
 // remap goes by the node's newest map.
 func (h *Gateway) remap(env *actor.Env) {
-	if h.o.Map = h.maps.Get(); h.replica != nil {
+	h.o.Map = h.maps.Get()
+	if h.replica != nil {
 		h.replica.Step(env, &actor.Event{Kind: replica.Remap, Body: h.o.Map})
 	}
 }

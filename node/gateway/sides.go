@@ -106,7 +106,8 @@ func (h *Gateway) release(env *actor.Env) {
 	if len(h.held) == before {
 		return
 	}
-	if h.flushReplica(env); h.relay != nil {
+	h.flushReplica(env)
+	if h.relay != nil {
 		h.relay.Flush(env)
 	}
 }
@@ -181,21 +182,24 @@ func (h *Gateway) survey(env *actor.Env, ev *actor.Event) {
 	switch {
 	case h.replica != nil:
 		s.Deletions, s.Upgraded = h.replica.Deletions(), h.replica.Upgraded()
-		if *state, s.Time = h.replica.State(env.Now), h.replica.Time(env); h.isRemoved() {
+		*state, s.Time = h.replica.State(env.Now), h.replica.Time(env)
+		if h.isRemoved() {
 			state.Err = nil // the replica has ended, but nothing has failed, and others serve until the node stops
 		}
 	case h.broken == nil:
 		state.Served, state.Absent, state.Stored = true, true, h.local.transfer.bytes
 		if c := &h.local; !c.clean || c.litter || c.dropping || c.renewed {
 			state.Unswept = cmp.Or(c.left, "files of an earlier copy may be left")
-			if state.SweepOverdue = c.left != ""; c.transfer.running {
+			state.SweepOverdue = c.left != ""
+			if c.transfer.running {
 				state.Unswept = replica.BeingTransferred
 			}
 		} else {
 			state.Swept = uint64(deletion.Never)
 		}
 	default:
-		if state.Err = h.broken; h.repairing || errors.Is(h.broken, event.ErrCorrupt) {
+		state.Err = h.broken
+		if h.repairing || errors.Is(h.broken, event.ErrCorrupt) {
 			state.Damaged = (h.o.Partitions - int(h.o.Bucket) + h.o.Buckets - 1) / h.o.Buckets
 		}
 	}
@@ -204,7 +208,8 @@ func (h *Gateway) survey(env *actor.Env, ev *actor.Event) {
 		state.AppendsWait, state.ReadsWait = appendsWait, h.reader.Waits(env.Now)
 		state.QueueBytes += h.relay.QueuedBytes()
 		if h.replica == nil || state.Leader < 0 && !h.replica.Halted() && leadership.Leader >= 0 {
-			if state.Leadership = leadership; errors.Is(state.Err, replica.ErrLeaderless) {
+			state.Leadership = leadership
+			if errors.Is(state.Err, replica.ErrLeaderless) {
 				state.Err = nil
 			}
 		}
@@ -215,7 +220,8 @@ func (h *Gateway) survey(env *actor.Env, ev *actor.Event) {
 	if h.repairing && (len(h.wait.Silent) > 0 || h.wait.Lacks) && state.Leader < 0 && state.For >= replica.WaitingAfter {
 		state.Waiting, state.Reason = true, replica.WaitReason(h.o.Node, h.wait.Silent)
 	}
-	if state.Waiting = state.Waiting && state.Leader < 0; state.Waiting && s.AcceptLoss {
+	state.Waiting = state.Waiting && state.Leader < 0
+	if state.Waiting && s.AcceptLoss {
 		env.Hooks.Observe(&event.LossAccepted{Bucket: h.o.Bucket, Reason: state.Reason, Mending: h.repairing})
 		h.wait, h.lossAccepted = RepairingWait{}, h.repairing
 		if h.replica != nil {

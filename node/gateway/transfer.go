@@ -45,7 +45,8 @@ func (h *Gateway) beginReplica(env *actor.Env) {
 	var from, leader vfs.FS
 	if len(hosts) > 0 && t.failures < triesEach*len(hosts)+int(min(t.bytes/tryEach, triesMore)) {
 		i := t.tries % len(hosts)
-		if from = h.o.FilesOf(int(hosts[i])); i < len(hosts)-1 {
+		from = h.o.FilesOf(int(hosts[i]))
+		if i < len(hosts)-1 {
 			leader = h.o.FilesOf(int(hosts[len(hosts)-1]))
 		}
 	}
@@ -65,7 +66,8 @@ func (h *Gateway) cancelTransfer(env *actor.Env) {
 }
 
 func (t *transferState) progress(bytes int64) {
-	if t.bytes = max(t.bytes, bytes); t.bytes >= t.grown+tryEach {
+	t.bytes = max(t.bytes, bytes)
+	if t.bytes >= t.grown+tryEach {
 		t.grown, t.failures = t.bytes, 0
 	}
 }
@@ -91,7 +93,8 @@ func (h *Gateway) transferred(env *actor.Env, err error) {
 	case h.Seeks(): // without a leader, Raft would bring nothing either
 		c.pause = tryTicks
 	default:
-		if t.failures, c.pause = t.failures+1, tryTicks; t.failures == triesEach {
+		t.failures, c.pause = t.failures+1, tryTicks
+		if t.failures == triesEach {
 			env.Hooks.Observe(&event.ReplicaFailed{Bucket: h.o.Bucket, Err: err})
 		}
 	}
@@ -99,7 +102,8 @@ func (h *Gateway) transferred(env *actor.Env, err error) {
 
 // dropRefuted deletes a transferred copy whose log is not the leader's.
 func (h *Gateway) dropRefuted(env *actor.Env) {
-	if h.drop(env); h.replica == nil {
+	h.drop(env)
+	if h.replica == nil {
 		h.local.transfer.hopeless, h.local.pause = true, retiredTicks
 	}
 }

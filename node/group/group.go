@@ -137,7 +137,8 @@ func (g *Group) wants(ev *event.Event) bool { return ev.Fate != event.Trimmed &&
 func (g *Group) Offer(ev Event) {
 	g.head, g.moved = ev.Place, true
 	g.miss(g.skipped, ev.Place)
-	if g.skipped = 0; !g.wants(ev.Event) {
+	g.skipped = 0
+	if !g.wants(ev.Event) {
 		if ev.Fate != event.Trimmed || !strings.HasPrefix(ev.Stream, g.o.Filter.Prefix) {
 			return
 		}
@@ -190,7 +191,8 @@ func (g *Group) add(s *stream, at int, ev Event) *item {
 
 // finish notes that an event is done or parked. The caller takes it out of its queue.
 func (g *Group) finish(it *item) {
-	if delete(g.open, it.Ref); it.replayed {
+	delete(g.open, it.Ref)
+	if it.replayed {
 		g.parking.open--
 	}
 	g.passed(it)
@@ -208,7 +210,8 @@ func (g *Group) passed(it *item) {
 }
 
 func (g *Group) touch(at event.Place) {
-	if g.changed = true; at.Compare(g.touched) > 0 {
+	g.changed = true
+	if at.Compare(g.touched) > 0 {
 		g.touched = at
 	}
 }

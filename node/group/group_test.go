@@ -132,9 +132,11 @@ func (w *world) save(t *rapid.T, record bool) {
 		t.Fatalf("a progress of %d entries with a window of %d", n, w.o.Window)
 	}
 	w.saved = p.Encode()
-	if w.g.Stored(p); record {
+	w.g.Stored(p)
+	if record {
 		first, list := w.g.Unrecorded()
-		if w.parks = append(w.parks[:first], list...); !w.g.Recorded(uint64(len(w.parks))) {
+		w.parks = append(w.parks[:first], list...)
+		if !w.g.Recorded(uint64(len(w.parks))) {
 			t.Fatal("the group does not know what it has parked")
 		}
 	}
@@ -145,7 +147,8 @@ func (w *world) changeLeader(t *rapid.T) {
 		r.until = 0
 	}
 	w.o.Lease += 1 << 16
-	if w.g = group.New(w.o, event.Place{}); w.saved == nil {
+	w.g = group.New(w.o, event.Place{})
+	if w.saved == nil {
 		return
 	}
 	p, err := group.DecodeProgress(w.saved)
@@ -179,7 +182,8 @@ func (w *world) actions() map[string]func(*rapid.T) {
 		"append": func(t *rapid.T) {
 			for _, n := range rapid.SliceOfN(rapid.IntRange(0, 11), 1, 8).Draw(t, "events") {
 				ev := event.Event{Sequence: event.Sequence(len(w.log)), Stream: fmt.Sprint(n % 3), Name: "wanted"}
-				if ev.Version = versions[ev.Stream]; n > 9 {
+				ev.Version = versions[ev.Stream]
+				if n > 9 {
 					ev.Name = "other"
 				}
 				versions[ev.Stream]++

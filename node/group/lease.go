@@ -19,7 +19,8 @@ type Demand struct {
 // Deal hands out events, those of the oldest streams first. alone says that the consumer must not get others with them,
 // see isSingle.
 func (g *Group) Deal(w Demand, now actor.Instant) (dealt []event.Dealt, alone bool) {
-	if g.o.Lease++; g.o.Lease == 0 {
+	g.o.Lease++
+	if g.o.Lease == 0 {
 		g.o.Lease++
 	}
 	var given []*item
@@ -68,7 +69,8 @@ func (it *item) follows(o *item) bool {
 // find returns the open event of a receipt and its index in its queue, or nil. current says that the consumer who got
 // the receipt still has it; else the receipt is late.
 func (g *Group) find(r event.Receipt) (it *item, at int, current bool) {
-	if it = g.open[r.Ref]; it == nil || r.Group != g.o.ID || r.CRC != it.place.CRC {
+	it = g.open[r.Ref]
+	if it == nil || r.Group != g.o.ID || r.CRC != it.place.CRC {
 		return nil, 0, false
 	}
 	s := it.stream
@@ -97,7 +99,8 @@ func (g *Group) Ack(r event.Receipt, now actor.Instant) (done int) {
 	switch {
 	case current:
 		for range at + 1 {
-			if g.finish(s.items[0]); !s.items[0].done {
+			g.finish(s.items[0])
+			if !s.items[0].done {
 				done++
 			}
 			s.items[0], s.items, s.out = nil, s.items[1:], s.out-1
@@ -153,7 +156,8 @@ func (g *Group) Pass(r event.Receipt) {
 		if !it.done {
 			g.missed++
 		}
-		if g.finish(it); current {
+		g.finish(it)
+		if current {
 			s.out--
 		}
 		s.items = slices.Delete(s.items, at, at+1)
@@ -187,7 +191,8 @@ func (g *Group) lose(s *stream, cause event.Cause) {
 	for _, it := range s.items[:s.out] {
 		it.suspect = true
 	}
-	if g.takeBack(s, 0, 1); !first.done && first.tries >= g.o.Tries {
+	g.takeBack(s, 0, 1)
+	if !first.done && first.tries >= g.o.Tries {
 		g.park(first, cause, "")
 	}
 	g.put(s)

@@ -55,7 +55,8 @@ func (p *parking) skipRemoved() {
 	}
 	first := &p.removed[0]
 	first.From = min(first.To, p.recorded)
-	if p.replayed, p.replayTo = first.From, max(p.replayTo, first.From); first.From == first.To {
+	p.replayed, p.replayTo = first.From, max(p.replayTo, first.From)
+	if first.From == first.To {
 		p.removed = p.removed[1:]
 	}
 }
@@ -191,7 +192,8 @@ func (g *Group) Unpark(numbers ...uint64) bool {
 	for _, n := range numbers {
 		p.removed = p.removed.with(Span{n, n + 1})
 	}
-	if p.skipRemoved(); len(p.removed) > max(g.SpansMax(), len(g.parking.removed)) {
+	p.skipRemoved()
+	if len(p.removed) > max(g.SpansMax(), len(g.parking.removed)) {
 		return false
 	}
 	g.parking, g.changed = p, true
@@ -247,7 +249,8 @@ func (g *Group) Revive(ev Event) {
 // Reopen takes an event that is parked no more. It gets all tries anew, before the later events of its stream that
 // nobody has had.
 func (g *Group) Reopen(ev Event) {
-	if g.changed = true; ev.Fate == event.Trimmed {
+	g.changed = true
+	if ev.Fate == event.Trimmed {
 		g.missed++
 		return
 	}

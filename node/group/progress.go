@@ -58,7 +58,8 @@ func (g *Group) Progress(now actor.Instant, wall int64) *Progress {
 			switch {
 			case it.done:
 			case it.place.Compare(g.touched) > 0:
-				if p.Head = g.touched; it.version < rest.From {
+				p.Head = g.touched
+				if it.version < rest.From {
 					rest.Ref, rest.From = it.Ref, it.version
 				}
 			default:
@@ -112,7 +113,8 @@ func (g *Group) Restore(o *Open, ev Event, now, ago actor.Instant) {
 		if o.Replayed {
 			g.parking.open++
 		}
-		if it.tries, it.replayed, it.suspect = o.Tries, o.Replayed, o.Suspect; o.Delay > ago {
+		it.tries, it.replayed, it.suspect = o.Tries, o.Replayed, o.Suspect
+		if o.Delay > ago {
 			it.notBefore = now + o.Delay - ago
 		}
 	}

@@ -101,7 +101,8 @@ func (g *Group) Refill(ev Event) bool {
 		g.endRest(s)
 		return false
 	}
-	if g.miss(uint64(ev.Version-min(ev.Version, s.rest.from)), ev.Place); ev.Fate == event.Trimmed {
+	g.miss(uint64(ev.Version-min(ev.Version, s.rest.from)), ev.Place)
+	if ev.Fate == event.Trimmed {
 		g.miss(1, ev.Place)
 	}
 	s.rest.from = ev.Version + 1
@@ -115,7 +116,8 @@ func (g *Group) Refill(ev Event) bool {
 // Refilled says that the group has got all events of a stream below a version, and that it had no others a moment ago.
 func (g *Group) Refilled(key event.StreamKey, next event.Version) {
 	if s := g.streams[key]; s != nil && s.rest != nil {
-		if g.passRest(s, next); s.rest.from >= s.rest.end {
+		g.passRest(s, next)
+		if s.rest.from >= s.rest.end {
 			g.endRest(s)
 		}
 	}

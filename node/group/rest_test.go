@@ -18,7 +18,8 @@ func TestGroup_LagAfterResume(t *testing.T) {
 	if len(streams) != 1 || lag() != 1 {
 		t.Fatalf("the lag is %d, and the group asks for the length of %v", lag(), streams)
 	}
-	if w.g.Measured(*streams[0].Stream, 4); lag() != 3 || w.g.Unmeasured() != nil {
+	w.g.Measured(*streams[0].Stream, 4)
+	if lag() != 3 || w.g.Unmeasured() != nil {
 		t.Errorf("the lag is %d, expected 3", lag())
 	}
 }

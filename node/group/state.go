@@ -16,7 +16,8 @@ func (g *Group) Prune(fate func(*event.Event, event.Place) event.Fate) {
 		ev := event.Event{Partition: s.partition, Key: s.key.Key, Stream: s.key.ID}
 		kept := s.items[:s.out:s.out]
 		for _, it := range s.items[s.out:] {
-			if ev.Version, ev.Sequence = it.version, it.Sequence; fate(&ev, it.place) == event.Trimmed {
+			ev.Version, ev.Sequence = it.version, it.Sequence
+			if fate(&ev, it.place) == event.Trimmed {
 				g.missed++
 				g.finish(it)
 			} else {
@@ -73,14 +74,16 @@ func (g *Group) State(age func(event.Place, int64) int64) event.GroupState {
 			if it.done {
 				continue
 			}
-			if st.Lag++; i < s.out {
+			st.Lag++
+			if i < s.out {
 				pending++
 			}
 			if it.time != 0 {
 				st.Oldest, st.Age = min(cmp.Or(st.Oldest, it.time), it.time), max(st.Age, age(it.place, it.time))
 			}
 		}
-		if st.Pending += pending; pending > 0 {
+		st.Pending += pending
+		if pending > 0 {
 			st.AddConsumer(event.Consumer{Name: s.consumer, Pending: pending})
 		}
 	}

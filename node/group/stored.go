@@ -65,7 +65,8 @@ func (p *Progress) Encode() []byte {
 				flags |= 1 << bit
 			}
 		}
-		if b = varint.Append(b, uint64(o.Partition), uint64(o.Sequence), flags); o.Rest {
+		b = varint.Append(b, uint64(o.Partition), uint64(o.Sequence), flags)
+		if o.Rest {
 			b = varint.Append(b, uint64(o.From))
 		} else if millis > 0 {
 			b = varint.Append(b, millis)
@@ -95,7 +96,8 @@ func DecodeProgress(b []byte) (*Progress, error) {
 	for range d.Count(1) {
 		o, flags := Open{Ref: d.ref()}, d.AtMost(math.MaxInt32)
 		o.Tries, o.Replayed, o.Suspect = int(flags>>flagBits), flags&isReplayed != 0, flags&isSuspect != 0
-		if o.Gap, o.Rest = flags&hasGap != 0, flags&isRest != 0; o.Rest {
+		o.Gap, o.Rest = flags&hasGap != 0, flags&isRest != 0
+		if o.Rest {
 			o.From = event.Version(d.AtMost(event.NoVersion))
 		} else if flags&isDelayed != 0 {
 			o.Delay = d.millis()

@@ -227,7 +227,8 @@ func (q *queue) push(t Task) { q.tasks = append(q.tasks, t) }
 
 func (q *queue) pop() Task {
 	t := q.tasks[q.head]
-	if q.head++; q.head >= q.len() {
+	q.head++
+	if q.head >= q.len() {
 		n := copy(q.tasks, q.tasks[q.head:])
 		clear(q.tasks[n:])
 		q.tasks, q.head = q.tasks[:n], 0

@@ -66,7 +66,8 @@ func TestLoop_GoesOnWithoutATask(t *testing.T) {
 				l.Post(taskFunc(func(turn Turn) {
 					defer done.Done()
 					if leaves {
-						if turn.Leave(); turn.Loop() != nil {
+						turn.Leave()
+						if turn.Loop() != nil {
 							t.Error("a task that has left has the loop")
 						}
 					}

@@ -52,7 +52,8 @@ func (p *poller) open() (err error) {
 		return err
 	}
 	err = errors.Join(unix.SetNonblock(porch, true), unix.EpollCtl(porch, unix.EPOLL_CTL_ADD, p.epoll, &unix.EpollEvent{}))
-	if p.porch = os.NewFile(uintptr(porch), "epoll"); err == nil {
+	p.porch = os.NewFile(uintptr(porch), "epoll")
+	if err == nil {
 		err = p.porch.SetDeadline(time.Time{}) // which fails unless the runtime watches it
 	}
 	if err == nil {
@@ -87,7 +88,8 @@ func (p *poller) wait(block bool) bool {
 	if block && !p.quiet {
 		timeout = briefWait
 	}
-	if p.look(timeout); block && len(p.ready) == 0 {
+	p.look(timeout)
+	if block && len(p.ready) == 0 {
 		began := time.Now()
 		p.park()
 		p.quiet = time.Since(began) >= briefWait

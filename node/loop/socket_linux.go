@@ -69,8 +69,10 @@ func (s *Socket) ready(events uint32, scratch []byte) {
 		events = unix.EPOLLIN | unix.EPOLLOUT
 	}
 	n, taker := 0, s.taker
-	if events &= s.watched; events&unix.EPOLLIN != 0 && taker != nil && taker.Wants() {
-		if n = s.read(scratch); s.ended == nil {
+	events &= s.watched
+	if events&unix.EPOLLIN != 0 && taker != nil && taker.Wants() {
+		n = s.read(scratch)
+		if s.ended == nil {
 			events &^= unix.EPOLLIN
 		}
 	}

@@ -29,10 +29,12 @@ func (w *watch) run(l *Loop) {
 		time.Sleep(pause)
 		turnsBefore, blocksBefore := turns, blocks
 		turns, blocks = l.turns.Load(), blocksRead()
-		if w.cold.Store(max(w.cold.Load()-1, 0)); blocks != blocksBefore {
+		w.cold.Store(max(w.cold.Load()-1, 0))
+		if blocks != blocksBefore {
 			w.cold.Store(coldLooks)
 		}
-		if pause = calmPause; turns%2 == 1 || turns-turnsBefore > busyTurns {
+		pause = calmPause
+		if turns%2 == 1 || turns-turnsBefore > busyTurns {
 			pause = patience
 		}
 		switch {
@@ -41,7 +43,8 @@ func (w *watch) run(l *Loop) {
 			Turn{l, turns}.Leave()
 		default:
 			// A task that has begun just now may have found the watch running.
-			if w.running.Store(false); l.turns.Load() == turns || w.running.Swap(true) {
+			w.running.Store(false)
+			if l.turns.Load() == turns || w.running.Swap(true) {
 				return
 			}
 		}

@@ -76,7 +76,8 @@ func (t *Transport) serveFiles(c net.Conn) {
 		status := byte(answerDone)
 		if err != nil {
 			b = append(buf, err.Error()...)
-			if status = answerFailed; errors.Is(err, vfs.ErrNotExist) {
+			status = answerFailed
+			if errors.Is(err, vfs.ErrNotExist) {
 				status = answerNone
 			}
 		}

@@ -134,7 +134,8 @@ func (r *frameReader) next() (frame, error) {
 		return frame{}, fmt.Errorf("a frame has %d where zero belongs", head[11])
 	case f.kind == kindMessage:
 	case f.kind == kindTicked:
-		if f.kind, f.tick = kindMessage, int64(le.Uint64(head[frameHead:])); f.tick <= 0 {
+		f.kind, f.tick = kindMessage, int64(le.Uint64(head[frameHead:]))
+		if f.tick <= 0 {
 			return frame{}, fmt.Errorf("a frame has the tick %d; 1 to 2^63-1 are allowed", uint64(f.tick))
 		}
 	case f.kind != kindKeepAlive:

@@ -62,7 +62,8 @@ func TestKnock_Refusals(t *testing.T) {
 	if _, err := Knock(t.Context(), newcomer(), door.address, make([]byte, knockMax+1)); err == nil {
 		t.Error("a question that is too long is answered")
 	}
-	if door.Close(); asked.Load() > 0 {
+	door.Close()
+	if asked.Load() > 0 {
 		t.Errorf("%d questions were passed on", asked.Load())
 	}
 }

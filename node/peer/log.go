@@ -46,7 +46,8 @@ func (l *limitedLog) warnNode(node uint32, message, reason string, args ...any) 
 // connection logs that the connection to a node is there or not any more. Of several changes within a second only the
 // last counts, so that the last word is always true.
 func (l *limitedLog) connection(node uint32, message, reason string, args ...any) {
-	if args = append(args, "node", node); reason != "" {
+	args = append(args, "node", node)
+	if reason != "" {
 		args = append(args, "reason", reason)
 	}
 	l.mu.Lock()

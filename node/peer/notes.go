@@ -65,12 +65,14 @@ func (t *Transport) met(n Node, address string) {
 			return false
 		}
 		if moved {
-			if next.Addresses = maps.Clone(next.Addresses); next.Addresses == nil {
+			next.Addresses = maps.Clone(next.Addresses)
+			if next.Addresses == nil {
 				next.Addresses = make(map[uint32]string)
 			}
 			next.Addresses[n.Index] = address
 		}
-		if next.Met = maps.Clone(next.Met); next.Met == nil {
+		next.Met = maps.Clone(next.Met)
+		if next.Met == nil {
 			next.Met = make(map[uuid.UUID]life)
 		}
 		next.Met[n.ID] = l

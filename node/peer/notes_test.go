@@ -51,7 +51,8 @@ func TestNotes_OldCopy(t *testing.T) {
 		_, err = New(Options{
 			Self: again, Nodes: 3, Listener: ln, Inbox: b.inbox, Files: its, Logger: slog.New(slog.DiscardHandler),
 		})
-		if ln.Close(); err == nil || !strings.Contains(err.Error(), old.why) {
+		ln.Close()
+		if err == nil || !strings.Contains(err.Error(), old.why) {
 			t.Errorf("the same directory is started again: %v", err)
 		}
 	}

@@ -63,7 +63,8 @@ func (r *RemoteFiles) hearNextPart(window int) bool {
 	}
 	q := question{into: a.spare()}
 	err := r.send(questions)
-	if a.pending--; err == nil {
+	a.pending--
+	if err == nil {
 		err = r.hear(&q)
 	}
 	if err != nil {

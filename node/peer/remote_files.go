@@ -150,7 +150,8 @@ func (r *RemoteFiles) hear(q *question) error {
 	}
 	n := int(binary.LittleEndian.Uint32(head[4:]))
 	isPart := q.into != nil && head[0] == answerDone
-	switch q.status = head[0]; {
+	q.status = head[0]
+	switch {
 	case n > namesMax || isPart && n > len(q.into):
 		return fmt.Errorf("an answer has %d bytes", n)
 	case isPart:
@@ -249,7 +250,8 @@ func (f *remoteFile) ReadAt(p []byte, off int64) (n int, err error) {
 			return n, err
 		}
 		for _, q := range parts {
-			if n += len(q.answer); len(q.answer) < len(q.into) {
+			n += len(q.answer)
+			if len(q.answer) < len(q.into) {
 				return n, io.EOF
 			}
 		}

@@ -172,7 +172,8 @@ func (s *sender) run() {
 			began := time.Now()
 			s.serve(c)
 			s.reset(true, s.purpose == bulk) // entries may have been on their way
-			if last = c.node; !c.inbound {
+			last = c.node
+			if !c.inbound {
 				try, blocked = 0, nil
 			}
 			if time.Since(began) > pauseMax {
@@ -259,7 +260,8 @@ func (s *sender) write(c *conn) error {
 			if f.since > c.node.speaks {
 				continue
 			}
-			if f.body = f.bodyFor(c.node.speaks); clock != nil && c.node.speaks >= wire.Ticking {
+			f.body = f.bodyFor(c.node.speaks)
+			if clock != nil && c.node.speaks >= wire.Ticking {
 				f.tick = clock.ReadTick()
 			}
 			head = f.appendHead(head[:0], c.seed)

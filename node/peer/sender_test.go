@@ -33,7 +33,8 @@ func TestSender_ReportsOncePerLoss(t *testing.T) {
 	f(41, true) // too many bytes
 	f(0, false) // fits
 	f(0, true)  // too many messages
-	if batch = s.take(batch); len(batch) != 3 || s.bytes != 80 {
+	batch = s.take(batch)
+	if len(batch) != 3 || s.bytes != 80 {
 		t.Errorf("%d messages of %d bytes were taken, want 3 of 80", len(batch), s.bytes)
 	}
 	s.open = false

@@ -169,7 +169,8 @@ func (p *Planner) decide(env *actor.Env, from int, req *wire.ChangeRequest) {
 	switch {
 	case err != nil:
 	case m.Shows(&req.Change):
-		if v.Number = m.Number; req.Base < m.Number && from != p.o.Node {
+		v.Number = m.Number
+		if req.Base < m.Number && from != p.o.Node {
 			SendMap(env, from, m)
 		}
 	case req.Change.Kind == placement.Join && p.hasHeard(req.Change.ID):

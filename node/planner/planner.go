@@ -191,7 +191,8 @@ func (p *Planner) review(env *actor.Env, c *event.Cluster) {
 	first := p.cluster == nil
 	p.cluster = c
 	free, err := p.o.Disk.Free()
-	if free = min(max(free, 1), 1<<62); err != nil {
+	free = min(max(free, 1), 1<<62)
+	if err != nil {
 		free = 0
 	}
 	env.Tell(event.Reporter, actor.Event{Kind: Reviewed, Token: free})

@@ -105,16 +105,19 @@ func TestAdopt_FullDisk(t *testing.T) {
 	r.diskErr = vfs.ErrNoSpace
 	drained := r.stored.Next()
 	drained.Nodes[0].State = placement.Draining
-	if r.step(replica.MapLogged, drained); r.o.Current.Get() != drained {
+	r.step(replica.MapLogged, drained)
+	if r.o.Current.Get() != drained {
 		t.Fatal("a node whose disk is full does not hear that its copies move away")
 	}
 	grown := drained.Next()
 	grown.Nodes = append(grown.Nodes, placement.Node{State: placement.Active})
-	if r.step(replica.MapLogged, grown); r.o.Current.Get() != drained {
+	r.step(replica.MapLogged, grown)
+	if r.o.Current.Get() != drained {
 		t.Fatal("it goes by a map with a new node, which it has not stored")
 	}
 	r.diskErr = nil
-	if r.review(); r.o.Current.Get() != grown || r.stored != grown {
+	r.review()
+	if r.o.Current.Get() != grown || r.stored != grown {
 		t.Errorf("with room again it goes by map %d and has stored %d", r.o.Current.Get().Number, r.stored.Number)
 	}
 }
@@ -160,10 +163,12 @@ func TestChangeRequest_AnsweredWhenTheOwnMapShowsIt(t *testing.T) {
 	q := r.changeRequest(placement.Change{Kind: placement.SetFactor, Factor: 1})
 	next := r.stored.Next()
 	next.Factor = 1
-	if r.step(actor.Received, (&wire.Verdict{Nonce: r.requests[0].nonce, Number: next.Number}).Encode()); q.Map != nil {
+	r.step(actor.Received, (&wire.Verdict{Nonce: r.requests[0].nonce, Number: next.Number}).Encode())
+	if q.Map != nil {
 		t.Fatal("it is answered before this node goes by the new map")
 	}
-	if r.step(replica.MapLogged, next); q.Err != nil || q.Map != next {
+	r.step(replica.MapLogged, next)
+	if q.Err != nil || q.Map != next {
 		t.Errorf("answered %v with map %v", q.Err, q.Map)
 	}
 }
@@ -177,7 +182,8 @@ func TestChangeRequest_GetsNoSecondIndex(t *testing.T) {
 		q := r.changeRequest(placement.Change{Kind: placement.Join, ID: [16]byte{1}})
 		next := r.stored.Next()
 		next.Nodes = append(next.Nodes, placement.Node{State: state})
-		if r.step(replica.MapLogged, next); errors.Is(q.Err, event.ErrUnavailable) != ends || (len(r.requests) == 0) != ends {
+		r.step(replica.MapLogged, next)
+		if errors.Is(q.Err, event.ErrUnavailable) != ends || (len(r.requests) == 0) != ends {
 			t.Errorf("a new node is %v: the answer is %v, and %d wishes are repeated", state, q.Err, len(r.requests))
 		}
 	}
@@ -190,7 +196,8 @@ func TestChangeRequest_TimesOut(t *testing.T) {
 	if out := r.tick(requestMax - 1); !slices.ContainsFunc(out.Tells, repeats) || q.Err != nil {
 		t.Errorf("before its time is up: %v, %+v", q.Err, out)
 	}
-	if r.tick(1); !errors.Is(q.Err, event.ErrTimeout) {
+	r.tick(1)
+	if !errors.Is(q.Err, event.ErrTimeout) {
 		t.Errorf("answered %v, want an unknown outcome", q.Err)
 	}
 }

@@ -42,7 +42,8 @@ func (p *Planner) recover(env *actor.Env, req *changeRequest, removed bool) {
 	if err != nil && env.Now < req.deadline-recoverMax+freshAfter {
 		err = fmt.Errorf("%w: %v", placement.ErrNotYet, err)
 	}
-	if req.later = ""; err != nil {
+	req.later = ""
+	if err != nil {
 		p.putOff(env, req, err)
 		return
 	}
@@ -50,7 +51,8 @@ func (p *Planner) recover(env *actor.Env, req *changeRequest, removed bool) {
 		r.reported = make([]uint64, p.o.Buckets)
 		for i := range c.Nodes {
 			for b, state := range c.Nodes[i].Buckets {
-				if r.reported[b] = max(r.reported[b], state.Events); c.Nodes[i].Condition == event.Up {
+				r.reported[b] = max(r.reported[b], state.Events)
+				if c.Nodes[i].Condition == event.Up {
 					r.reported[b] = max(r.reported[b], state.Reported)
 				}
 			}

@@ -47,7 +47,8 @@ func TestRecover_Refusals(t *testing.T) {
 		r := newRig()
 		befall(r)
 		before, q := r.stored, r.changeRequest(placement.Change{Kind: placement.Abandon, Nodes: named})
-		if r.tick(freshAfter - 1); q.Err != nil {
+		r.tick(freshAfter - 1)
+		if q.Err != nil {
 			t.Errorf("%q: refused by reports that may be older than the command: %v", text, q.Err)
 		}
 		for q.Err == nil && r.env.Now < 2*recoverMax {
@@ -82,7 +83,8 @@ func TestRecover_RefusalShowsBug(t *testing.T) {
 	r := newRig()
 	r.lose(stuckAfter, 1, 2)
 	q := r.changeRequest(placement.Change{Kind: placement.Abandon, Nodes: []int{2}})
-	if r.tick(freshAfter + resendEvery); q.Err != nil {
+	r.tick(freshAfter + resendEvery)
+	if q.Err != nil {
 		t.Errorf("the planted bug is not found: %v", q.Err)
 	}
 }
@@ -93,12 +95,14 @@ func TestRecover_BesideACopyThatWaits(t *testing.T) {
 	r.lose(stuckAfter, 2)
 	r.cluster.Nodes[0].Buckets[1] = event.BucketState{Waiting: true}
 	q := r.changeRequest(placement.Change{Kind: placement.Abandon, Nodes: []int{2}})
-	if r.tick(freshAfter + resendEvery); r.stored.State(2) != placement.Removed {
+	r.tick(freshAfter + resendEvery)
+	if r.stored.State(2) != placement.Removed {
 		t.Errorf("node 2 is not removed: %v", q.Err)
 	}
 	r.cluster.Nodes[0].Placed, r.cluster.Nodes[1].Placed = r.stored.Number, r.stored.Number
 	r.tick(resendEvery)
-	if r.tick(recoverMax); q.Err == nil || !strings.Contains(q.Err.Error(), "send ECLUSTER ACCEPT-LOSS there") {
+	r.tick(recoverMax)
+	if q.Err == nil || !strings.Contains(q.Err.Error(), "send ECLUSTER ACCEPT-LOSS there") {
 		t.Errorf("the copy still waits, and the answer is %v", q.Err)
 	}
 }
@@ -138,7 +142,8 @@ func TestRecover_WaitsForACopyThatCannotBeUsed(t *testing.T) {
 	if _, goesOn := forced(r.tick(resendEvery))[1]; goesOn {
 		t.Error("bucket 1 goes on without a copy that may be the best")
 	}
-	if r.tick(recoverMax); q.Err == nil || !strings.Contains(q.Err.Error(), "bucket 1 on node 1 may be the best") {
+	r.tick(recoverMax)
+	if q.Err == nil || !strings.Contains(q.Err.Error(), "bucket 1 on node 1 may be the best") {
 		t.Errorf("answered %v", q.Err)
 	}
 }

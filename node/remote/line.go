@@ -71,7 +71,8 @@ func (l *line) take(env *actor.Env, p *wire.Packet) (bodies [][]byte) {
 		l.unackedBytes -= len(l.unacked[0])
 		l.unacked[0], l.unacked = nil, l.unacked[1:]
 	}
-	if l.shown = max(l.shown, p.Number); len(p.Body) > 0 && p.Number > l.got && p.Number-l.got <= earlyMax {
+	l.shown = max(l.shown, p.Number)
+	if len(p.Body) > 0 && p.Number > l.got && p.Number-l.got <= earlyMax {
 		if l.early == nil {
 			l.early = make(map[uint64][]byte)
 		}

@@ -115,12 +115,14 @@ func (g *ReadServer) receive(env *actor.Env, node uint32, p *wire.Packet) {
 	}
 	in := g.inbounds[i]
 	if p.Over || p.Acked > in.sent {
-		if g.end(env, in); !p.Over {
+		g.end(env, in)
+		if !p.Over {
 			in.end(env)
 		}
 		return
 	}
-	if in.heard = env.Now; g.asked >= askedMax {
+	in.heard = env.Now
+	if g.asked >= askedMax {
 		p.Body = nil // as if it were lost: the reader sends it again, or goes to another node
 	}
 	for _, body := range in.take(env, p) {
@@ -145,7 +147,8 @@ func (g *ReadServer) end(env *actor.Env, in *inbound) {
 func (g *ReadServer) dropSubscriber(env *actor.Env, in *inbound, id uint64) {
 	if s := in.subscribers[id]; s != nil {
 		delete(in.subscribers, id)
-		if s.gone = true; s.Subscriber != nil {
+		s.gone = true
+		if s.Subscriber != nil {
 			env.Tell(replica.ID(g.Bucket), actor.Event{Kind: feed.Unsubscribe, Body: s.Subscriber})
 		}
 	}
@@ -178,7 +181,8 @@ func (g *ReadServer) ask(env *actor.Env, in *inbound, a *wire.Ask) {
 		}
 		if a.Selection.Kind == event.Subscribe {
 			req.subscriber = new(subscriber)
-			if in.subscribers[a.ID] = req.subscriber; a.Fetches {
+			in.subscribers[a.ID] = req.subscriber
+			if a.Fetches {
 				l.Fetch = &feed.Fetch{Limit: a.FetchLimit}
 			}
 		}
@@ -215,7 +219,8 @@ func Moved(b event.BucketID) error {
 func (g *ReadServer) lookedUp(env *actor.Env, l *replica.Lookup) {
 	req := l.Owner.(*request)
 	if l.Subscriber != nil {
-		if req.subscriber.Subscriber = l.Subscriber; req.subscriber.gone {
+		req.subscriber.Subscriber = l.Subscriber
+		if req.subscriber.gone {
 			env.Tell(replica.ID(g.Bucket), actor.Event{Kind: feed.Unsubscribe, Body: l.Subscriber})
 			return
 		}
@@ -261,7 +266,8 @@ func (in *inbound) waiting() int { return len(in.lookups) + len(in.answered) }
 // next takes the request whose reply is sent next.
 func (in *inbound) next() *request {
 	queue := &in.answered
-	if in.lookupsTurn = len(in.lookups) > 0 && (!in.lookupsTurn || len(in.answered) == 0); in.lookupsTurn {
+	in.lookupsTurn = len(in.lookups) > 0 && (!in.lookupsTurn || len(in.answered) == 0)
+	if in.lookupsTurn {
 		queue = &in.lookups
 	}
 	req := (*queue)[0]

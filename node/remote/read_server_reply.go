@@ -66,7 +66,8 @@ func (g *ReadServer) readEvents(env *actor.Env, req *request, most int) []byte {
 			}
 			var err error
 			if located.Frame, err = g.cursor.Frame(p); err != nil {
-				if req.keep(req.events[i:]); i == 0 {
+				req.keep(req.events[i:])
+				if i == 0 {
 					req.fail(g.unreadable(env, err))
 				}
 				break

@@ -106,7 +106,8 @@ func (q *question) isHurried() bool { return q.fetch == nil || q.fetch.AtOnce }
 func (r *Reader) add(env *actor.Env, q *question) (id uint64) {
 	r.lastID++
 	r.questions[r.lastID] = q
-	if r.count(q.from, 1); q.isHurried() {
+	r.count(q.from, 1)
+	if q.isHurried() {
 		r.hurried++
 	}
 	if r.line != nil {
@@ -119,7 +120,8 @@ func (r *Reader) remove(id uint64) *question {
 	q := r.questions[id]
 	if q != nil {
 		delete(r.questions, id)
-		if r.count(q.from, -1); q.isHurried() {
+		r.count(q.from, -1)
+		if q.isHurried() {
 			r.hurried--
 		}
 	}
@@ -127,7 +129,8 @@ func (r *Reader) remove(id uint64) *question {
 }
 
 func (r *Reader) count(session actor.ID, n int) {
-	if r.sessions[session] += n; r.sessions[session] == 0 {
+	r.sessions[session] += n
+	if r.sessions[session] == 0 {
 		delete(r.sessions, session)
 	}
 }
@@ -150,7 +153,8 @@ func (r *Reader) askOf(id uint64, q *question) *wire.Ask {
 		ID: id, Kind: wire.AskLookup, Selection: l.Selection, AllPartitions: l.AllPartitions, Sources: l.Sources,
 		Next: l.Next, Behind: l.Behind, Known: l.Known, AtEnd: l.AtEnd, Since: l.Since, Filter: l.Filter,
 	}
-	if a.Fetches = l.Fetch != nil; a.Fetches {
+	a.Fetches = l.Fetch != nil
+	if a.Fetches {
 		a.FetchLimit, a.FetchBytes, a.PreviewAbove = l.Fetch.Limit, int(l.Fetch.BytesMax), int(l.Fetch.PreviewAbove)
 	}
 	return a
@@ -159,7 +163,8 @@ func (r *Reader) askOf(id uint64, q *question) *wire.Ask {
 // say adds an ask to the next packet.
 func (r *Reader) say(env *actor.Env, a *wire.Ask) {
 	var room [128]byte
-	if r.asks = wire.AppendItem(r.asks, wire.AppendAsk(room[:0], a)); len(r.asks) >= packetBytes {
+	r.asks = wire.AppendItem(r.asks, wire.AppendAsk(room[:0], a))
+	if len(r.asks) >= packetBytes {
 		r.send(env)
 	}
 }

@@ -41,7 +41,8 @@ func (r *Reader) hosts() []uint32 {
 // begin begins a conversation with the next host, and asks all that has no answer.
 func (r *Reader) begin(env *actor.Env) {
 	hosts := slices.DeleteFunc(r.hosts(), func(n uint32) bool { return slices.Contains(r.failed, n) })
-	if r.resting = len(hosts) == 0; r.resting {
+	r.resting = len(hosts) == 0
+	if r.resting {
 		r.failed = r.failed[:0]
 		return
 	}
@@ -124,7 +125,8 @@ func (r *Reader) Tick(env *actor.Env) {
 	if r.hurried > 0 || r.line.lacks() || len(r.line.unacked) > 0 {
 		every = hurriedTicks
 	}
-	switch r.quiet++; {
+	r.quiet++
+	switch {
 	case r.quiet >= silentTicks<<r.patience:
 		r.patience = min(r.patience+1, 2) // a large reply may need longer on a thin link
 		r.leave(env)

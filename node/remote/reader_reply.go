@@ -39,7 +39,8 @@ func (r *Reader) Receive(env *actor.Env, node uint32, body []byte) {
 			if len(items) > 1 {
 				item = bytes.Clone(item) // a session that keeps its frames would keep those of all others
 			}
-			if r.takeReply(env, item); r.line != l {
+			r.takeReply(env, item)
+			if r.line != l {
 				return
 			}
 		}
@@ -90,7 +91,8 @@ func (r *Reader) fits(q *question, m *wire.Reply) bool {
 	case q.fetch != nil:
 		sources = r.subscribers[q.fetch.Subscriber].sources
 	case q.lookup.Kind == event.Subscribe:
-		if sources = len(q.lookup.Sources); len(m.Next) != sources {
+		sources = len(q.lookup.Sources)
+		if len(m.Next) != sources {
 			return false
 		}
 	case q.lookup.Kind == event.GetEvent && m.Found && len(m.Events) != 1:
@@ -132,7 +134,8 @@ func (r *Reader) answer(env *actor.Env, q *question, m *wire.Reply, size int) {
 		l.Subscriber = new(feed.Subscriber)
 		r.subscribers[l.Subscriber] = &subscription{id: m.ID, session: q.from, sources: len(l.Sources)}
 		r.count(q.from, 1)
-		if copy(l.Next, m.Next); l.Behind != nil {
+		copy(l.Next, m.Next)
+		if l.Behind != nil {
 			*l.Behind = m.Behind
 		}
 		if l.Fetch != nil {

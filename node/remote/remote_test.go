@@ -77,7 +77,8 @@ func (r *rig) answer(err error, events ...feed.FetchedEvent) (asks int) {
 	for _, t := range take(&r.there.Out.Tells) {
 		switch body := t.Ev.Body.(type) {
 		case *replica.Lookup:
-			if body.Err = err; body.Fetch != nil {
+			body.Err = err
+			if body.Fetch != nil {
 				body.Subscriber, body.Fetch.Events = new(feed.Subscriber), events
 			}
 			r.stepReadServer(replica.LookupReply, body)
@@ -178,7 +179,8 @@ func TestReader_LeavesAHost(t *testing.T) {
 		r.reader.Fetch(&r.here, waiting)
 		cause(r)
 		r.lookUp()
-		if r.toReadServer(); r.host != 2 || !errors.Is(waiting.Err, event.ErrUnavailable) || r.reader.Subscribers() != 0 {
+		r.toReadServer()
+		if r.host != 2 || !errors.Is(waiting.Err, event.ErrUnavailable) || r.reader.Subscribers() != 0 {
 			t.Errorf("a host %s: the next is node %d, and the fetch that waited is answered %v", name, r.host, waiting.Err)
 		}
 	}
@@ -207,7 +209,8 @@ func TestReader_RefusesAReplyThatDoesNotFit(t *testing.T) {
 	r.subscribe()
 	events := eventsAt(8)
 	events[0].Source = 1 // the session has one source
-	if r.roundTrip(nil, events...); len(r.here.Out.Tells) > 0 || r.reader.line != nil {
+	r.roundTrip(nil, events...)
+	if len(r.here.Out.Tells) > 0 || r.reader.line != nil {
 		t.Errorf("the session gets %+v", r.here.Out.Tells)
 	}
 }
@@ -281,14 +284,16 @@ func TestReadServer_LookupsDoNotWaitForAllFetches(t *testing.T) {
 func TestReadServer_ReportsADamagedFrame(t *testing.T) {
 	r := newRig()
 	l := r.subscribe()
-	if r.roundTrip(nil, eventsAt(8, 0)...); !slices.Equal(offsetsOf(l.Fetch), []int64{8}) || !l.Fetch.Broken {
+	r.roundTrip(nil, eventsAt(8, 0)...)
+	if !slices.Equal(offsetsOf(l.Fetch), []int64{8}) || !l.Fetch.Broken {
 		t.Fatalf("before the damage the subscriber gets %+v", l.Fetch)
 	}
 	f := &feed.Fetch{Subscriber: l.Subscriber, Limit: 10}
 	r.reader.Fetch(&r.here, f)
 	r.toReadServer()
 	told := slices.ContainsFunc(r.there.Out.Tells, func(t actor.Tell) bool { return t.Ev.Kind == replica.CorruptionFound })
-	if r.toReader(); !told || !errors.Is(f.Err, event.ErrCorrupt) || r.reader.line != nil {
+	r.toReader()
+	if !told || !errors.Is(f.Err, event.ErrCorrupt) || r.reader.line != nil {
 		t.Errorf("the replica is told: %t; the fetch is answered %v; the host is left: %t", told, f.Err, r.reader.line == nil)
 	}
 }
@@ -298,7 +303,8 @@ func TestReadServer_DropsASilentReader(t *testing.T) {
 	r.subscribe()
 	r.roundTrip(nil)
 	r.there.Now += inboundIdleMax
-	if r.stepReadServer(actor.Tick, nil); len(r.there.Out.Tells) != 1 || r.there.Out.Tells[0].Ev.Kind != feed.Unsubscribe {
+	r.stepReadServer(actor.Tick, nil)
+	if len(r.there.Out.Tells) != 1 || r.there.Out.Tells[0].Ev.Kind != feed.Unsubscribe {
 		t.Fatalf("the replica is told %+v", r.there.Out.Tells)
 	}
 	r.lookUp()
@@ -340,7 +346,8 @@ func TestReadServer_BoundsTheMailOfItsReplica(t *testing.T) {
 	r.toReadServer()
 	r.there.Out.Tells = r.there.Out.Tells[:1]
 	r.answer(nil)
-	if r.toReader(); r.roundTrip(nil) != 1 || len(r.here.Out.Tells) != 1 {
+	r.toReader()
+	if r.roundTrip(nil) != 1 || len(r.here.Out.Tells) != 1 {
 		t.Error("a lookup that came meanwhile is not answered when the replica goes on")
 	}
 }
@@ -352,7 +359,8 @@ func TestRemote_FindsBugs(t *testing.T) {
 		"guest-asks-without-limit":  func() bool { return mailOfHungReplica(newRig()) > askedMax },
 	} {
 		t.Run(bug, func(t *testing.T) {
-			if mutants.Plant(t, bug); !shows() {
+			mutants.Plant(t, bug)
+			if !shows() {
 				t.Error("nothing shows it")
 			}
 		})

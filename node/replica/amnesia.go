@@ -150,7 +150,8 @@ func (r *Replica) tickAmnesia(env *actor.Env) {
 		return
 	}
 	// While nobody is heard, a vote would be of no use, and those who come next may be able to tell.
-	if a.waited++; r.leader != 0 || !r.group.onlyVoter() && !slices.ContainsFunc(a.answers, r.isRecent) {
+	a.waited++
+	if r.leader != 0 || !r.group.onlyVoter() && !slices.ContainsFunc(a.answers, r.isRecent) {
 		a.waited = 0
 	}
 	if a.last != r.lastIndex {
@@ -240,7 +241,8 @@ func (r *Replica) AcceptLoss(env *actor.Env) {
 	if a == nil {
 		return
 	}
-	if a.accepted = a.waited < precautionTicks; a.accepted {
+	a.accepted = a.waited < precautionTicks
+	if a.accepted {
 		return
 	}
 	a.answers = slices.DeleteFunc(a.answers, func(x endAnswer) bool { return !r.isRecent(x) })

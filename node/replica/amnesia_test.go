@@ -274,7 +274,8 @@ func wantWayOut(t *testing.T, c *cluster, awaited ...int) {
 		t.Fatalf("node 0 waits for %v, and its state is %+v", n.replica.awaited(), s)
 	}
 	n.replica.AcceptLoss(n.env)
-	if c.pass(10 * electTicks); !n.replica.isLeader {
+	c.pass(10 * electTicks)
+	if !n.replica.isLeader {
 		t.Errorf("node 0 does not lead after ACCEPT-LOSS: %+v", n.replica.State(n.env.Now))
 	}
 }
@@ -295,7 +296,8 @@ func TestAmnesia_OnlyVoterBesideFormerVoter(t *testing.T) {
 	r := c.nodes[0].replica
 	end := wire.End{Nonce: r.readNonce, Replica: c.nodes[2].replica.ID(), Term: 1, Index: 1}
 	c.turn(0, actor.Event{Kind: actor.Received, Token: 2, Body: end.Encode()})
-	if c.pass(10 * electTicks); !r.isLeader {
+	c.pass(10 * electTicks)
+	if !r.isLeader {
 		t.Errorf("node 0 does not lead: %+v", r.State(c.nodes[0].env.Now))
 	}
 }
@@ -309,7 +311,8 @@ func TestAmnesia_PrecautionEndsBesideAStarvingLeader(t *testing.T) {
 		r, env := c.nodes[1].replica, c.nodes[1].env
 		r.disk.saved.Precaution, r.leader = precaution, c.nodes[0].replica.ID()
 		for tick := range restingTicks + 1 {
-			if r.tickAmnesia(env); r.amnesia == nil && tick < precautionTicks {
+			r.tickAmnesia(env)
+			if r.amnesia == nil && tick < precautionTicks {
 				t.Fatalf("the replica has waited for its leader's entries for %d ticks only", tick)
 			}
 		}
@@ -379,7 +382,8 @@ func TestAmnesia_TwoVotersAndALearner(t *testing.T) {
 		if votes := r.mayVote(partner.logEnd()); votes != (name == "") || !votes && !slices.Equal(r.awaited(), []int{0}) {
 			t.Errorf("with the doubt %q, node 1 votes for node 2: %t, and waits for %v", name, votes, r.awaited())
 		}
-		if r.AcceptLoss(env); !r.mayVote(partner.logEnd()) {
+		r.AcceptLoss(env)
+		if !r.mayVote(partner.logEnd()) {
 			t.Errorf("with the doubt %q, node 1 still waits after ACCEPT-LOSS", name)
 		}
 	}

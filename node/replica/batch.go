@@ -68,7 +68,8 @@ func (r *Replica) propose(env *actor.Env) {
 			continue
 		}
 		// Full disks have a reserve for records, which are the only way to free them.
-		if done++; full != nil && (r.disk.full || r.recordKind(&q.append.Transaction) == "") {
+		done++
+		if full != nil && (r.disk.full || r.recordKind(&q.append.Transaction) == "") {
 			// A retry of an append that is stored, or that waits for space itself, needs
 			// no space.
 			if !r.answerRetry(env, q) {

@@ -75,7 +75,8 @@ func (g *group) decodeChange(e segment.Entry) (change, error) {
 	}
 	if len(context) == memberSize {
 		m := event.Member{ID: binary.LittleEndian.Uint64(context), Node: binary.LittleEndian.Uint32(context[8:])}
-		if g.learn(m); sole {
+		g.learn(m)
+		if sole {
 			c.sole = m.ID
 		}
 	}
@@ -115,7 +116,8 @@ func (r *Replica) applyChange(env *actor.Env, e segment.Entry) error {
 	}
 	c, err := g.decodeChange(e)
 	if err == nil && g.forced && c.placed == nil {
-		if g.forced = c.sole != g.self; g.forced {
+		g.forced = c.sole != g.self
+		if g.forced {
 			g.leaveOut(c)
 			return nil
 		}

@@ -290,7 +290,8 @@ func (c *cluster) deliver(from, to int, s actor.Send) {
 // settle delivers and syncs until nothing is under way, but for one node, if that is not -1.
 func (c *cluster) settle(without int) {
 	for round, busy := 0, true; busy; round++ {
-		if busy = false; round > 1000 {
+		busy = false
+		if round > 1000 {
 			c.fail("endless: nodes keep each other busy")
 		}
 		for i, n := range c.nodes {
@@ -319,7 +320,8 @@ func (c *cluster) sync(i int, err error) {
 		return
 	}
 	token := n.barrier[0].Token
-	if n.barrier = nil; err == nil {
+	n.barrier = nil
+	if err == nil {
 		n.durable = n.pending
 	}
 	c.turn(i, actor.Event{Kind: actor.BarrierDone, Token: token, Err: err})
@@ -383,7 +385,8 @@ func (c *cluster) finish() {
 			c.fail("no convergence: logs differ after %d ticks without faults", round)
 		}
 		for i, n := range c.nodes {
-			if c.tick(i, 1); diskLost && n.replica.Waits() { // for a replica that will never answer
+			c.tick(i, 1)
+			if diskLost && n.replica.Waits() { // for a replica that will never answer
 				n.replica.AcceptLoss(n.env)
 			}
 		}

@@ -35,7 +35,8 @@ func TestHold_CorruptionRefusesAppendsInDoubt(t *testing.T) {
 }
 
 func TestHold_CorruptionShowsBug(t *testing.T) {
-	if mutants.Plant(t, "unheld-beside-damage"); appendBesideCorruption(t, 40*day) != nil {
+	mutants.Plant(t, "unheld-beside-damage")
+	if appendBesideCorruption(t, 40*day) != nil {
 		t.Error("the planted bug is not found")
 	}
 }

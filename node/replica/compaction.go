@@ -43,7 +43,8 @@ func (r *Replica) stepWorked(env *actor.Env, w deletion.Work, failed error) {
 	}
 	env.Hooks.Sometimes("sweep: failed")
 	r.compactionRetry = min(max(compactionRetryTicks, 2*r.compactionRetry), compactionRetryMax)
-	if r.compactionAt = r.ticks + r.compactionRetry; errors.Is(err, event.ErrCorrupt) {
+	r.compactionAt = r.ticks + r.compactionRetry
+	if errors.Is(err, event.ErrCorrupt) {
 		r.unreadable(env, err)
 	} else if r.halted == "" {
 		env.Hooks.Observe(&event.CompactionFailed{Bucket: r.o.Bucket, Err: err})

@@ -91,11 +91,13 @@ func (r *Replica) checkCondition(
 			event.ErrWrongPosition, c.From, p, next)
 	}
 	s := &r.search
-	if s.lookups = conditionLookups; env.Hooks.Buggify("replica/short-search") {
+	s.lookups = conditionLookups
+	if env.Hooks.Buggify("replica/short-search") {
 		s.lookups = 3
 	}
 	budget := s.lookups
-	if refusal = r.searchLog(env, p, c, applied); refusal == nil {
+	refusal = r.searchLog(env, p, c, applied)
+	if refusal == nil {
 		dependsOn, refusal = r.searchProposed(env, p, c)
 	}
 	s.spent += budget - s.lookups
@@ -192,7 +194,8 @@ func (r *Replica) searchProposed(
 	cost, comparisons := costOf(&c.Filter), 0
 	defer func() { r.search.lookups -= comparisons / comparisonsPerLookup }()
 	for i := range events {
-		if comparisons += cost.with(events[i].tags); comparisons > conditionLookups*comparisonsPerLookup {
+		comparisons += cost.with(events[i].tags)
+		if comparisons > conditionLookups*comparisonsPerLookup {
 			return 0, fmt.Errorf("bucket %d: %w: the condition would have to be compared with %d events that are not "+
 				"committed yet", r.o.Bucket, event.ErrBusy, len(events))
 		}

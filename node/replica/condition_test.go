@@ -76,7 +76,8 @@ func TestCondition_ManyUncommitted(t *testing.T) {
 	if err := check(long); !errors.Is(err, event.ErrBusy) {
 		t.Errorf("many prefixes: %v", err)
 	}
-	if long.Tags = []string{"b"}; check(long) != nil {
+	long.Tags = []string{"b"}
+	if check(long) != nil {
 		t.Errorf("many prefixes and a tag that no event has: %v", check(long))
 	}
 	many := event.Filter{Prefix: "x", Tags: slices.Repeat([]string{"a"}, event.FilterTermsMax)}
@@ -102,7 +103,8 @@ func TestProposedEvents(t *testing.T) {
 	if has("a") || !has("b") || has("c") || q.lastIndex() != 8 {
 		t.Errorf("only entry 8 should be left: %+v", q)
 	}
-	if q.dropUpTo(8); len(q.list)+len(q.names)+len(q.tags) > 0 {
+	q.dropUpTo(8)
+	if len(q.list)+len(q.names)+len(q.tags) > 0 {
 		t.Errorf("nothing should be left: %+v", q)
 	}
 }
@@ -123,7 +125,8 @@ func TestTags_OlderNode(t *testing.T) {
 			t.Errorf("the leader answers %+v with %v", a.Transaction, err)
 		}
 	}
-	if n.env.Peers[1] = 1; r.o.knownOlder(n.env) != 2 {
+	n.env.Peers[1] = 1
+	if r.o.knownOlder(n.env) != 2 {
 		t.Errorf("node %d counts as older, though node 1 was never met", r.o.knownOlder(n.env))
 	}
 	n.env.Peers[1] = wire.Tagging

@@ -292,7 +292,8 @@ func lastIndexOf(app *pb.Message) uint64 { return app.GetIndex() + uint64(len(ap
 func (r *Replica) saveApplied() error {
 	// Not Raft's commit index: the entry that it names may wait to replace another one that is on the disk.
 	st := r.disk.saved
-	if st.Commit = r.log.Applied(); st.Commit <= r.disk.saved.Commit {
+	st.Commit = r.log.Applied()
+	if st.Commit <= r.disk.saved.Commit {
 		return nil
 	}
 	if err := r.log.SaveState(st, true); vfs.IsShortage(err) {

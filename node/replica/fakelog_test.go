@@ -88,7 +88,8 @@ func (l *fakeLog) Repair(entries []segment.Entry) (int, int64, error) {
 	if l.corrupt == 0 {
 		return n, 0, nil
 	}
-	if l.firstCorrupt, l.corrupt = l.firstCorrupt+uint64(n), l.corrupt-n; l.corrupt == 0 {
+	l.firstCorrupt, l.corrupt = l.firstCorrupt+uint64(n), l.corrupt-n
+	if l.corrupt == 0 {
 		l.firstCorrupt = 0
 	}
 	return n, int64(l.firstCorrupt), nil
@@ -105,7 +106,8 @@ func (l *fakeLog) HardState() segment.State { return l.state }
 func (l *fakeLog) WasUnmarked() bool { return false }
 func (l *fakeLog) SaveState(st segment.State, sync bool) error {
 	l.state = st
-	if l.saves++; sync {
+	l.saves++
+	if sync {
 		l.synced = st.Commit
 	}
 	return nil
@@ -127,7 +129,8 @@ func (l *fakeLog) Entries(dst []segment.Entry, lo, hi uint64, maxBytes int64) ([
 		return dst, l.entriesErr
 	}
 	for i, e := range l.entries[lo-1 : hi-1] {
-		if maxBytes -= segment.FrameSize(len(e.Data)); maxBytes < 0 && i > 0 {
+		maxBytes -= segment.FrameSize(len(e.Data))
+		if maxBytes < 0 && i > 0 {
 			break
 		}
 		dst = append(dst, e)

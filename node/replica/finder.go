@@ -76,7 +76,8 @@ func (d *finder) hear(env *actor.Env, node uint32, m wire.Leader) {
 // lose forgets the word of a node. If that is the leader, the others may only be repeating what it said.
 func (d *finder) lose(env *actor.Env, node uint32) {
 	if at, found := d.find(node); found {
-		if d.heard = slices.Delete(d.heard, at, at+1); node == d.leader {
+		d.heard = slices.Delete(d.heard, at, at+1)
+		if node == d.leader {
 			d.heard = d.heard[:0]
 		}
 		d.choose(env)

@@ -80,7 +80,8 @@ const resendTicks = 2
 // resendForwarded sends everything again if the leader has been silent: a message may be lost.
 func (r *Replica) resendForwarded(env *actor.Env) {
 	f := &r.forwarded
-	if f.quiet++; f.left == 0 || f.quiet < max(resendTicks, r.takeover.appends.ticks/2) &&
+	f.quiet++
+	if f.left == 0 || f.quiet < max(resendTicks, r.takeover.appends.ticks/2) &&
 		!env.Hooks.Buggify("replica/resend") || !r.followsLeader() || f.term != r.term {
 		return
 	}
@@ -237,7 +238,8 @@ func (r *Replica) surrender() {
 			r.queuedBytes -= w.size
 			return
 		}
-		if w.append.Err = w.refusal; w.refusal == errReevaluate {
+		w.append.Err = w.refusal
+		if w.refusal == errReevaluate {
 			w.append.Err = nil
 		}
 		own = append(own, w.request)

@@ -94,7 +94,8 @@ func (f *follower) keepEarly(q request, bytesMax int64) {
 	at, found := slices.BinarySearchFunc(f.early, q.origin.number, func(e request, number uint64) int {
 		return cmp.Compare(e.origin.number, number)
 	})
-	if q.size = sizeOf(q.append); found || f.earlyBytes+q.size > bytesMax {
+	q.size = sizeOf(q.append)
+	if found || f.earlyBytes+q.size > bytesMax {
 		return
 	}
 	f.earlyBytes += q.size

@@ -23,7 +23,8 @@ func TestStop_HaltsForAFailureAndNotForAShortage(t *testing.T) {
 		b.turn(appending(appendTo("s", event.Expected{})))
 		b.syncAll()
 		b.r.log = unsavable{b.log, err}
-		if b.turn(actor.Event{Kind: actor.Stop}); b.r.Halted() != halts {
+		b.turn(actor.Event{Kind: actor.Stop})
+		if b.r.Halted() != halts {
 			t.Errorf("%v: halted %t, want %t", err, b.r.Halted(), halts)
 		}
 	}

@@ -153,7 +153,8 @@ func (c *cluster) do(s step) {
 			return // elect lets a node lead that may have forgotten a voter, and another one must not know more than it
 		}
 		log := c.nodes[s.a].log
-		if log.reserveErr, log.appendErr = nil, nil; s.n%3 > 0 {
+		log.reserveErr, log.appendErr = nil, nil
+		if s.n%3 > 0 {
 			log.reserveErr = vfs.ErrNoSpace
 		}
 		if s.n%3 > 1 {

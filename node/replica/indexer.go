@@ -208,7 +208,8 @@ func (r *Replica) stepIndexed(env *actor.Env, j *index.Job, failure error) {
 		if errors.Is(failure, event.ErrCorrupt) { // of a file that was to be merged
 			r.unreadable(env, failure)
 		}
-		if r.mergePause = r.ticks + indexRetryTicks; !j.IsMerge() {
+		r.mergePause = r.ticks + indexRetryTicks
+		if !j.IsMerge() {
 			r.indexPause = r.mergePause
 		}
 		return

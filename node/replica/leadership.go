@@ -124,16 +124,19 @@ func (r *Replica) tickLeadership(env *actor.Env) {
 	case r.group.single() || r.group.alone() && !r.isLeader:
 	case r.isLeader:
 		l.leaderless = 0
-		if l.short++; r.disk.shortage == nil {
+		l.short++
+		if r.disk.shortage == nil {
 			l.short = 0
 		}
 		r.measureLags(env.Now)
-		if l.leading++; l.leading%moveTicks == 0 || r.isUnfit() && l.leading%shortageTicks == 0 {
+		l.leading++
+		if l.leading%moveTicks == 0 || r.isUnfit() && l.leading%shortageTicks == 0 {
 			r.moveLeadership(env)
 		}
 	case r.leader == 0:
 		l.leading, l.short = 0, 0
-		if l.leaderless++; l.leaderless >= leaderlessTicks {
+		l.leaderless++
+		if l.leaderless >= leaderlessTicks {
 			r.endSubscriptions(env)
 		}
 		if l.leaderless >= unheardTicks { // there may be one that only others hear
@@ -152,7 +155,8 @@ func (r *Replica) tickLeadership(env *actor.Env) {
 // tickStranger gives up a silent leader where Raft does not: in a replica without a vote, which may have been removed,
 // and in one that knows no other voter though there may be some. Raft's clock would make that one lead at once.
 func (r *Replica) tickStranger() {
-	if r.leadership.unheard++; r.leadership.unheard >= electTicks {
+	r.leadership.unheard++
+	if r.leadership.unheard >= electTicks {
 		_ = r.raft.ForgetLeader() // see leaderLost
 	}
 }

@@ -98,7 +98,8 @@ func TestLeadership_ReliefEndsRests(t *testing.T) {
 		}
 		c.append(0, "a", event.Expected{}, false)
 		leader.barrier = nil // it never ends
-		if c.pass(hangTicks - 1); c.leader() != 0 {
+		c.pass(hangTicks - 1)
+		if c.leader() != 0 {
 			t.Errorf("sync hangs %t: node %d leads before that is needed", hangs, c.leader())
 		}
 		c.leaderWithin(t, 3*declinedTicks, func(node int) bool { return node != 0 })
@@ -173,11 +174,13 @@ func TestLeadership_ComesBackAfterReadError(t *testing.T) {
 	c.pass(2)
 	n := c.nodes[0]
 	n.log.entriesErr, n.replica.storage.unreadable = vfs.ErrIO, 1
-	if c.pass(20 * rereadTicks); c.leader() <= 0 {
+	c.pass(20 * rereadTicks)
+	if c.leader() <= 0 {
 		t.Fatalf("node %d leads while node 0 can't read", c.leader())
 	}
 	n.log.entriesErr = nil
-	if c.pass(20 * rereadTicks); c.leader() != 0 {
+	c.pass(20 * rereadTicks)
+	if c.leader() != 0 {
 		t.Errorf("node %d leads, though node 0 reads again", c.leader())
 	}
 }

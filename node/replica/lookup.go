@@ -285,7 +285,8 @@ func (r *Replica) lookUp(env *actor.Env, from actor.ID, l *Lookup) {
 		l.Streams, l.Err = r.log.Streams(l.Streams[:0], l.Prefix, l.Stream, l.Limit)
 		for i, s := range l.Streams {
 			first, err := r.log.FirstVersion(s.Partition, s.Stream, s.Last+1)
-			if l.Err = cmp.Or(l.Err, err); first > s.Last {
+			l.Err = cmp.Or(l.Err, err)
+			if first > s.Last {
 				l.Streams[i].Last = event.NoVersion // left out here, it would take any time to fill the list
 			}
 		}
@@ -303,7 +304,8 @@ func (r *Replica) lookUp(env *actor.Env, from actor.ID, l *Lookup) {
 		return
 	case event.GetEvent:
 		pos, ok, err := r.log.Find(l.ID, l.Partition, l.AllPartitions)
-		if l.Found, l.Err = ok, err; ok {
+		l.Found, l.Err = ok, err
+		if ok {
 			l.Positions = append(l.Positions, pos)
 		}
 		return
@@ -317,12 +319,14 @@ func (r *Replica) lookUp(env *actor.Env, from actor.ID, l *Lookup) {
 		l.end(r.feed.NextNumber(event.Source{Partition: l.Partition, Stream: &l.Stream}))
 		if l.Found {
 			first, err := r.log.FirstVersion(l.Partition, l.Stream, event.Version(l.Last+1))
-			if l.First, l.Err = uint64(first), err; err != nil {
+			l.First, l.Err = uint64(first), err
+			if err != nil {
 				return
 			}
 		}
 		if l.Home && !l.Found && l.EndLost == nil {
-			if l.Err = r.elsewhere(l.Stream.ID); l.Err != nil {
+			l.Err = r.elsewhere(l.Stream.ID)
+			if l.Err != nil {
 				return
 			}
 		}
@@ -360,7 +364,8 @@ func (r *Replica) lookUp(env *actor.Env, from actor.ID, l *Lookup) {
 // be numbered, lost why there may be more.
 func (l *Lookup) end(next uint64, lost error) {
 	l.EndLost = lost
-	if l.Found = next > 0; l.Found {
+	l.Found = next > 0
+	if l.Found {
 		l.Last = next - 1
 	}
 }

@@ -172,7 +172,8 @@ func TestReplica_Votes(t *testing.T) {
 		{"one with amnesia", group{conf: &pb.ConfState{Voters: []uint64{1, 2, 3}}}, true, false},
 	} {
 		r := &Replica{group: c.group}
-		if r.group.self = 1; c.lost {
+		r.group.self = 1
+		if c.lost {
 			r.amnesia = new(amnesia)
 		}
 		if r.Votes() != c.want {

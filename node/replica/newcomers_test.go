@@ -114,7 +114,8 @@ func TestNewcomers_TwoHaveAmnesia(t *testing.T) {
 		if i == 0 {
 			d.entries = d.entries[:1]
 		}
-		if d.state.Commit = min(d.state.Commit, uint64(len(d.entries))); i < 2 {
+		d.state.Commit = min(d.state.Commit, uint64(len(d.entries)))
+		if i < 2 {
 			d.state.Term += later
 			d.state.Amnesia, d.state.Lost = d.state.Term, true
 		}
@@ -156,7 +157,8 @@ func TestNewcomers_PowerCut(t *testing.T) {
 	c := newGrown(t)
 	for i := range c.nodes {
 		d := &c.nodes[i].durable
-		if d.state.Commit = c.nodes[i].log.synced; i == 0 { // what was not synced is lost
+		d.state.Commit = c.nodes[i].log.synced
+		if i == 0 { // what was not synced is lost
 			d.entries, d.state.Commit, d.state.Amnesia = d.entries[:1], 1, d.state.Term
 		}
 		c.crash(i, true, false)
@@ -198,7 +200,8 @@ func TestNewcomers_LearnerGivesUp(t *testing.T) {
 	if r.Votes() || !r.KnowsLeader() {
 		t.Fatalf("members %v, leader %d", r.group.conf, r.leader)
 	}
-	if c.tick(1, electTicks+1); r.KnowsLeader() {
+	c.tick(1, electTicks+1)
+	if r.KnowsLeader() {
 		t.Error("it still knows a leader")
 	}
 }

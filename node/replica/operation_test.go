@@ -89,14 +89,16 @@ func (o *operation) String() string {
 // check compares an answer with the log at the time it arrives.
 func (c *cluster) check(o *operation) {
 	if o.lookup != nil {
-		if o.err = o.lookup.Err; o.err != nil {
+		o.err = o.lookup.Err
+		if o.err != nil {
 			return
 		}
 		seen := uint64(0)
 		if o.lookup.Found {
 			seen = o.lookup.Last + 1
 		}
-		if o.first = event.Sequence(seen); seen < o.known {
+		o.first = event.Sequence(seen)
+		if seen < o.known {
 			c.fail("stale read: client %d sees %d events, %d had been seen before it asked", o.client, seen, o.known)
 		}
 		c.known = max(c.known, seen)

@@ -22,7 +22,8 @@ func compactFor(buckets int, step actor.Instant) []countedWork {
 		env.Now += step
 		for len(env.Out.Tells) > 0 {
 			told := env.Out.Tells[0]
-			if env.Out.Tells = env.Out.Tells[1:]; told.To == CompactionPacerID {
+			env.Out.Tells = env.Out.Tells[1:]
+			if told.To == CompactionPacerID {
 				pacer.Step(env, &told.Ev)
 			} else {
 				due[i] = env.Now + actor.Instant(told.Ev.Token)

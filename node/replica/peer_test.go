@@ -100,7 +100,8 @@ func TestReceived_ManyAtOnce(t *testing.T) {
 					}
 					events = append(events, actor.Event{Kind: actor.Received, Token: uint64(from), Body: s.Body})
 				}
-				if c.links[from][to] = nil; len(events) > 0 {
+				c.links[from][to] = nil
+				if len(events) > 0 {
 					c.turn(to, events...)
 				}
 			}
@@ -132,7 +133,8 @@ func TestSend_AppendsKeepOrder(t *testing.T) {
 					for _, s := range all {
 						m := new(pb.Message)
 						if s.Body[0] == wire.KindRaft && proto.Unmarshal(s.Body[1:], m) == nil && m.GetType() == pb.MsgAppResp {
-							if answers++; m.GetReject() {
+							answers++
+							if m.GetReject() {
 								t.Fatalf("node %d refuses what follows entry %d: it has %d", from, m.GetIndex(), m.GetRejectHint())
 							}
 						}
@@ -166,11 +168,13 @@ func TestReceived_CommitAhead(t *testing.T) {
 	for _, s := range slices.Backward(c.links[0][2]) {
 		events = append(events, actor.Event{Kind: actor.Received, Token: 0, Body: s.Body})
 	}
-	if c.links[0][2] = nil; len(events) < 2 {
+	c.links[0][2] = nil
+	if len(events) < 2 {
 		t.Fatalf("%d messages, expected an entry and that it is committed", len(events))
 	}
 	last := c.nodes[2].replica.lastIndex
-	if c.turn(2, events...); c.nodes[2].replica.lastIndex != last+1 {
+	c.turn(2, events...)
+	if c.nodes[2].replica.lastIndex != last+1 {
 		t.Errorf("the last entry is %d, expected %d", c.nodes[2].replica.lastIndex, last+1)
 	}
 }

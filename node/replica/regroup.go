@@ -34,7 +34,8 @@ func (r *Replica) shouldVote(node uint32) bool {
 // remap goes by a new map. If that wants another leader, it gets the leadership at once.
 func (r *Replica) remap(env *actor.Env, m *placement.Map) {
 	before := r.preferredLeader()
-	if r.o.Map = m; r.halted == "" && r.preferredLeader() != before {
+	r.o.Map = m
+	if r.halted == "" && r.preferredLeader() != before {
 		r.moveLeadership(env)
 	}
 }
@@ -45,7 +46,8 @@ func (r *Replica) regroup(env *actor.Env) {
 	if r.o.Map != nil && !r.o.Map.Known() || r.o.Map == nil && len(g.conf.Learners) == 0 {
 		return
 	}
-	if r.leadership.homeless++; r.shouldVote(r.o.Node) {
+	r.leadership.homeless++
+	if r.shouldVote(r.o.Node) {
 		r.leadership.homeless = 0
 	}
 	if changes := r.nextVotes(env); changes != nil {

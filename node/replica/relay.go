@@ -194,7 +194,8 @@ func (y *Relay) resend(env *actor.Env) {
 func (y *Relay) Tick(env *actor.Env, busy bool) {
 	f := &y.given
 	// An append that was given up hands its time on to the next one: else a short time-out would hide a stall.
-	if y.stalled++; f.left == 0 && (y.unserved.since == 0 || env.Now-y.unserved.failed > RoundTripMax) {
+	y.stalled++
+	if f.left == 0 && (y.unserved.since == 0 || env.Now-y.unserved.failed > RoundTripMax) {
 		y.stalled = 0
 	}
 	// Small messages may pass where appends get lost.
@@ -202,7 +203,8 @@ func (y *Relay) Tick(env *actor.Env, busy bool) {
 	if y.stalled > 0 && y.stalled%unheardTicks == 0 {
 		y.finder.detour(env)
 	}
-	if f.quiet++; f.left > 0 && y.finder.known && f.quiet >= max(resendTicks, min(y.stalled/2, roundTripTicks)) {
+	f.quiet++
+	if f.left > 0 && y.finder.known && f.quiet >= max(resendTicks, min(y.stalled/2, roundTripTicks)) {
 		y.resend(env)
 	}
 	f.each(func(number uint64, q *request) {

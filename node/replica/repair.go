@@ -155,12 +155,14 @@ const rereadTicks = 50
 func (r *Replica) tickRepair(env *actor.Env) {
 	if lo := r.storage.unreadable; lo > 0 && !r.isLeader && len(r.repairs.found) == 0 && r.ticks%rereadTicks == 0 {
 		// Nothing else reads it here, and until a read succeeds this replica does not lead again.
-		if r.storage.unreadable = 0; lo <= r.log.Applied() {
+		r.storage.unreadable = 0
+		if lo <= r.log.Applied() {
 			_, _ = r.storage.Entries(lo, r.log.Applied()+1, catchUpMessage) // it notes a failure itself
 		}
 	}
 	if err := r.storage.failure; err != nil {
-		if r.storage.failure = nil; errors.Is(err, event.ErrCorrupt) && len(r.repairs.found) == 0 {
+		r.storage.failure = nil
+		if errors.Is(err, event.ErrCorrupt) && len(r.repairs.found) == 0 {
 			env.Hooks.Observe(&event.Unreadable{Err: err})
 		}
 		r.corruptionFound(env, err)

@@ -62,7 +62,8 @@ func TestRepair_PackedAtOnce(t *testing.T) {
 	c, n := corrupted(t)
 	n.log.packed = true
 	c.turn(1, actor.Event{Kind: CorruptionFound, Err: &event.CorruptionError{File: "1.seg"}})
-	if c.settle(-1); n.log.corrupt > 0 || n.log.repairs != 1 {
+	c.settle(-1)
+	if n.log.corrupt > 0 || n.log.repairs != 1 {
 		t.Errorf("%d entries are still damaged after %d answers, want none after 1", n.log.corrupt, n.log.repairs)
 	}
 }
@@ -75,7 +76,8 @@ func TestRepair_FromLeavingVoter(t *testing.T) {
 	conf.Voters = slices.DeleteFunc(slices.Clone(conf.Voters), func(id uint64) bool { return id == leaving })
 	c.cut[1][2] = true
 	c.turn(1, actor.Event{Kind: CorruptionFound, Err: &event.CorruptionError{File: "1.seg"}})
-	if c.settle(-1); n.log.corrupt > 0 {
+	c.settle(-1)
+	if n.log.corrupt > 0 {
 		t.Errorf("%d entries are still damaged", n.log.corrupt)
 	}
 }
@@ -95,7 +97,8 @@ func TestRepair_NodeAway(t *testing.T) {
 	}
 	n.log.firstCorrupt, n.log.corrupt = 2, 25
 	c.turn(1, actor.Event{Kind: CorruptionFound, Err: &event.CorruptionError{File: "1.seg"}})
-	if c.settle(-1); n.log.corrupt > 0 {
+	c.settle(-1)
+	if n.log.corrupt > 0 {
 		t.Errorf("%d entries wait for a node that is away", n.log.corrupt)
 	}
 }
@@ -105,7 +108,8 @@ func TestRepair_EarlierSegmentFirst(t *testing.T) {
 	c, n := corrupted(t)
 	n.log.blocker = &event.CorruptionError{File: "1.seg"}
 	c.turn(1, actor.Event{Kind: CorruptionFound, Err: &event.CorruptionError{File: "2.seg"}})
-	if c.settle(-1); n.log.corrupt > 0 || n.replica.State(0).Mending {
+	c.settle(-1)
+	if n.log.corrupt > 0 || n.replica.State(0).Mending {
 		t.Errorf("%d entries are still damaged; to be repaired: %v", n.log.corrupt, n.replica.repairs.found)
 	}
 }

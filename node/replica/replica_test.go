@@ -153,7 +153,8 @@ func TestAppend_RefusalWaitsForWhatItRestsOn(t *testing.T) {
 		t.Fatalf("first %v, second %v; want success and a wrong version", first.Err, second.Err)
 	}
 	var wrong *event.VersionError
-	if errors.As(second.Err, &wrong); wrong.Current() != "0" {
+	errors.As(second.Err, &wrong)
+	if wrong.Current() != "0" {
 		t.Fatalf("the refusal says %q, want version 0", wrong.Current())
 	}
 	third := appendTo("s", event.At(5))

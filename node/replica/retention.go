@@ -205,7 +205,8 @@ func (r *Replica) recordAppend(env *actor.Env, record *deletion.Record) *event.A
 	next, _ := r.log.NextVersion(own, deletion.Stream) // with an error, the append is refused
 	ev := &t.Events[0]
 	ev.ID, ev.Timestamp, ev.Expected = t.ID, r.log.Stored(), event.Expected{Kind: event.Empty}
-	if next = max(next, r.uncommitted.streams[streamRef{own, deletion.Stream}].next); next > 0 {
+	next = max(next, r.uncommitted.streams[streamRef{own, deletion.Stream}].next)
+	if next > 0 {
 		ev.Expected = event.At(next - 1)
 	}
 	return a
@@ -217,7 +218,8 @@ func (r *Replica) stepKept(env *actor.Env, a *event.Append) {
 	if a != k.sent {
 		return
 	}
-	if k.sent = nil; a.Err != nil {
+	k.sent = nil
+	if a.Err != nil {
 		k.sentFor = k.tasks[0]
 		k.sentFor.at = max(k.sentFor.at, env.Now+retryEvery)
 	} else {

@@ -139,7 +139,8 @@ const unseenTicks = 5
 // forwarded may be done, but that would be seen in this log only. Subscriptions would miss events without a word.
 func (r *Replica) endUnseen(env *actor.Env) {
 	d := &r.disk
-	if d.fullTicks++; !d.full || r.group.alone() {
+	d.fullTicks++
+	if !d.full || r.group.alone() {
 		d.fullTicks = 0
 	}
 	if d.fullTicks >= unseenTicks {

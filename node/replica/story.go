@@ -76,7 +76,8 @@ func (r *Replica) noteLeader(env *actor.Env, leader uint64) {
 		s.gone = env.Now
 		if last, known := r.group.nodeOf(s.leader); known && r.term == s.term && s.next == "" {
 			// Nobody else asked for a vote: Raft lost patience.
-			if s.why(whySilent, last); r.isLeader {
+			s.why(whySilent, last)
+			if r.isLeader {
 				s.why(whyNoMajority, last)
 			}
 		}
@@ -131,7 +132,8 @@ func (r *Replica) measureLags(now actor.Instant) {
 		if i := slices.IndexFunc(l.lags, func(g lag) bool { return g.id == id }); i >= 0 {
 			g = l.lags[i]
 		}
-		if g.match = p.Match; g.match >= g.mark {
+		g.match = p.Match
+		if g.match >= g.mark {
 			g.since, g.mark, g.markAt = g.markAt, r.disk.commit, now
 		}
 		l.spareLags = append(l.spareLags, g)
@@ -169,7 +171,8 @@ func (r *Replica) followersAt(now actor.Instant) []event.Follower {
 		}
 		g, f := &r.leadership.lags[i], event.Follower{Node: int(m.Node)}
 		if g.match < r.disk.commit {
-			if f.Behind, f.For = int64(r.disk.commit-g.match), now-g.since; g.match == 0 {
+			f.Behind, f.For = int64(r.disk.commit-g.match), now-g.since
+			if g.match == 0 {
 				f.Behind = -1 // it has not answered this leader yet
 			}
 		}

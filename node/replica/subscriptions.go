@@ -23,7 +23,8 @@ func (r *Replica) subscribe(env *actor.Env, from actor.ID, l *Lookup) {
 			continue
 		}
 		if next, lost := r.feed.NextNumber(src); next == 0 && lost == nil {
-			if l.Err = r.elsewhere(src.Stream.ID); l.Err != nil {
+			l.Err = r.elsewhere(src.Stream.ID)
+			if l.Err != nil {
 				return
 			}
 		}

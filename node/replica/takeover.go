@@ -78,7 +78,8 @@ type delay struct {
 // measure is called with each tick. A request that was given up hands its time on to the next one, and the client's
 // pause between them counts, too: else a short time-out would hide that the leader answers nothing.
 func (d *delay) measure(number uint64, u *Unserved) int {
-	if d.idle++; number != 0 {
+	d.idle++
+	if number != 0 {
 		if d.ticks > 0 {
 			d.ticks += d.idle - 1
 		}

@@ -154,7 +154,8 @@ func restsAfterTakeover(t *testing.T) bool {
 	c.pass(2)
 	c.cut[0][1] = true
 	c.pass(2*electTicks + 2*deafTicks + 2*rankTicks)
-	if c.cut[0][1] = false; c.leader() != 2 {
+	c.cut[0][1] = false
+	if c.leader() != 2 {
 		t.Fatalf("node %d leads", c.leader())
 	}
 	c.pass(2)
@@ -182,7 +183,8 @@ func TestLeadership_Rules(t *testing.T) {
 			if !holds(t) {
 				t.Fatal("the rule is broken without the planted bug")
 			}
-			if mutants.Plant(t, bug); holds(t) {
+			mutants.Plant(t, bug)
+			if holds(t) {
 				t.Error("the planted bug is not found")
 			}
 		})

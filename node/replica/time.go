@@ -70,7 +70,8 @@ func (r *Replica) Time(env *actor.Env) Time {
 	if !r.group.onlyVoter() {
 		t.Earliest, t.Latest, t.Doubt = r.askVoters(env, wall)
 	} else if r.hasAgeRule() { // without one, a jump ahead deletes nothing
-		if expected = max(expected, k.expected+now); wall-expected > r.o.clockJump() {
+		expected = max(expected, k.expected+now)
+		if wall-expected > r.o.clockJump() {
 			t.Doubt = event.ClockJumped
 		}
 	}
@@ -118,7 +119,8 @@ func (r *Replica) askVoters(env *actor.Env, own int64) (earliest, latest int64, 
 			return clocks[i-others], clocks[i], event.ClockTrusted
 		}
 	}
-	if latest = own; len(clocks) > others {
+	latest = own
+	if len(clocks) > others {
 		earliest, latest = clocks[len(clocks)-1-others], clocks[len(clocks)-1]
 	}
 	return earliest, latest, event.ClocksDisagree
@@ -144,7 +146,8 @@ func (r *Replica) tickTime(env *actor.Env) {
 	if t.Doubt == event.ClocksDisagree && k.disagreeTicks < disagreeTicksMax {
 		return
 	}
-	if k.ahead = max(r.lastCommitTime()-t.Latest, 0); t.Doubt != k.shown {
+	k.ahead = max(r.lastCommitTime()-t.Latest, 0)
+	if t.Doubt != k.shown {
 		k.shown = t.Doubt
 		env.Hooks.Observe(&event.ClockDoubted{
 			Bucket: r.o.Bucket, Doubt: t.Doubt, Clock: env.Wall, Expected: max(t.Earliest, r.lastCommitTime()),

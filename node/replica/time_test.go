@@ -219,7 +219,8 @@ func TestUpgrade(t *testing.T) {
 	b.r.o.Nodes = 2
 	for _, speaks := range []uint8{wire.Rewinding - 1, wire.Rewinding} {
 		b.env.Peers = actor.Versions{wire.Version, speaks}
-		if b.must(b.record(deletion.Record{Kind: deletion.Upgrade})); b.r.Upgraded() != (speaks == wire.Rewinding) {
+		b.must(b.record(deletion.Record{Kind: deletion.Upgrade}))
+		if b.r.Upgraded() != (speaks == wire.Rewinding) {
 			t.Errorf("beside a node of version %d, the store is of format 5: %v", speaks, b.r.Upgraded())
 		}
 	}

@@ -55,7 +55,8 @@ func TestTransfers_OnlyCopiedBytesCount(t *testing.T) {
 	x.Step(env, &actor.Event{Kind: TransferRequest, Body: work})
 	for env.Now < 5*actor.Second-creditMax {
 		told := env.Out.Tells[0]
-		if env.Out.Tells = env.Out.Tells[1:]; told.To == TransferPacerID {
+		env.Out.Tells = env.Out.Tells[1:]
+		if told.To == TransferPacerID {
 			pacer.Step(env, &told.Ev)
 		} else if told.Ev.Kind == turnRequest {
 			env.Now += actor.Instant(told.Ev.Token)
@@ -80,7 +81,8 @@ func TestTransfers_TakeTurns(t *testing.T) {
 		indexers[i].Step(env, &actor.Event{Kind: TransferRequest, Body: body})
 		for len(env.Out.Tells) > 0 {
 			told := env.Out.Tells[0]
-			switch env.Out.Tells, told.Ev.From = env.Out.Tells[1:], (actor.ID{Role: actor.Indexer, N: i}); {
+			env.Out.Tells, told.Ev.From = env.Out.Tells[1:], (actor.ID{Role: actor.Indexer, N: i})
+			switch {
 			case told.To == TransferPacerID:
 				pacer.Step(env, &told.Ev)
 			case told.Ev.Kind == turnRequest:

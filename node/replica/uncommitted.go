@@ -90,7 +90,8 @@ func (t *uncommitted) assignSequences(p event.PartitionID, n int, next event.Seq
 func (t *uncommitted) undoSequences() {
 	n := len(t.sequenceUndo) - 1
 	c := t.sequenceUndo[n]
-	if t.sequenceUndo = t.sequenceUndo[:n]; c.had {
+	t.sequenceUndo = t.sequenceUndo[:n]
+	if c.had {
 		t.sequences[c.partition] = c.old
 	} else {
 		delete(t.sequences, c.partition)

@@ -43,7 +43,8 @@ func TestApply_OneWakeUp(t *testing.T) {
 		b.turn(actor.Event{Kind: resume})
 		b.syncAll()
 	}
-	if count(); answered != 6 {
+	count()
+	if answered != 6 {
 		t.Errorf("%d of 6 appends are answered", answered)
 	}
 }

@@ -89,7 +89,8 @@ func (s *Server) warn(message string, nc net.Conn, attrs ...any) {
 	s.log.mu.Lock()
 	defer s.log.mu.Unlock()
 	w := s.log.last[message]
-	if w.since++; time.Since(w.at) >= warnEvery {
+	w.since++
+	if time.Since(w.at) >= warnEvery {
 		s.o.Logger.Warn(message, append(attrs, "remote", nc.RemoteAddr().String(), "refused", w.since)...)
 		w = warned{at: time.Now()}
 	}

@@ -89,7 +89,8 @@ func TestLoops_AdoptPlainConnections(t *testing.T) {
 		if c.secured {
 			client = client.secured(trust)
 		}
-		if client.want("PING", "PONG"); (s.all()[0].Socket() != nil) != c.has {
+		client.want("PING", "PONG")
+		if (s.all()[0].Socket() != nil) != c.has {
 			t.Errorf("%d loops, TLS %t: the connection is on a loop: %t", c.loops, c.secured, !c.has)
 		}
 	}

@@ -100,7 +100,8 @@ func (c *conn) admit(n int, long bool) bool {
 	for c.waiting > 0 && !c.closed {
 		c.room.Wait()
 	}
-	if c.waiting, c.long = c.waiting+n, max(c.long-1, 0); long {
+	c.waiting, c.long = c.waiting+n, max(c.long-1, 0)
+	if long {
 		c.long = longFor
 	}
 	return !c.closed
@@ -165,7 +166,8 @@ func (c *conn) write(p []byte, due time.Time) error {
 			return err
 		}
 		n, err := c.raw.Write(p[:min(len(p), writeMax)])
-		if p = p[n:]; n > 0 {
+		p = p[n:]
+		if n > 0 {
 			progress = now
 		}
 		switch silent := now.Sub(progress); {

@@ -162,7 +162,8 @@ func (w way) anonymousLockNobodyOut(t *testing.T) {
 		var anonymous []*client
 		for range 2 * spareMax {
 			c := dial(t, addr)
-			if anonymous = append(anonymous, c); begin == "PING" {
+			anonymous = append(anonymous, c)
+			if begin == "PING" {
 				c.want(begin, "NOAUTH")
 			} else {
 				c.send(begin)
@@ -217,7 +218,8 @@ func TestTLS_SlowReader(t *testing.T) {
 	c.send(command("ECHO", strings.Repeat("x", largeReply)))
 	for got, buf := 0, make([]byte, 1<<20); got < largeReply; {
 		n, err := c.nc.Read(buf)
-		if got += n; err != nil {
+		got += n
+		if err != nil {
 			t.Fatalf("after %d bytes: %v", got, err)
 		}
 		s.all()[0].raw.SetWriteDeadline(time.Now())

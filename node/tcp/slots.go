@@ -88,7 +88,8 @@ func (s *Server) advance(c *conn, to stage) bool {
 	}
 	s.count[c.stage]--
 	s.count[to]++
-	if c.stage = to; to == loggedIn {
+	c.stage = to
+	if to == loggedIn {
 		s.endVisit(c)
 	}
 	return true
@@ -156,7 +157,8 @@ func (s *Server) seat(c *conn, db *node.DB, id actor.ID) bool {
 		s.warn(fullMessage, c.raw, "limit", s.o.MaxConnections)
 		return false
 	}
-	if c.db, c.id = db, id; needsLogin(db) {
+	c.db, c.id = db, id
+	if needsLogin(db) {
 		return s.advance(c, anonymous)
 	}
 	return s.advance(c, loggedIn)

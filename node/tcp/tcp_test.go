@@ -278,7 +278,8 @@ func (w way) slowReaderIsServed(t *testing.T) {
 		}
 		n, err := c.nc.Read(piece)
 		last = time.Now()
-		if got += n; err != nil && longest > timeout/2 {
+		got += n
+		if err != nil && longest > timeout/2 {
 			t.Skipf("the machine kept the client from reading for %v", longest)
 		} else if err != nil {
 			t.Fatalf("cut off after %d bytes: %v", got, err)

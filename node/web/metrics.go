@@ -80,7 +80,8 @@ func (m *Metrics) Served(c *event.Served) {
 		found, _ = m.series.LoadOrStore(outcome{c.Command, c.Code}, s)
 	}
 	s := found.(*series)
-	if s.duration.Observe(time.Duration(c.Took).Seconds()); s.errors != nil {
+	s.duration.Observe(time.Duration(c.Took).Seconds())
+	if s.errors != nil {
 		s.errors.Inc()
 	}
 }

@@ -136,7 +136,8 @@ func TestGroups_AreHidden(t *testing.T) {
 		r := s.send("AUTH " + user + " pw\r\n" + commands + "PING\r\n")
 		for !strings.HasSuffix(text, "+PONG\r\n") {
 			line, err := r.ReadString('\n')
-			if text += line; err != nil {
+			text += line
+			if err != nil {
 				t.Fatal(err)
 			}
 		}

@@ -62,7 +62,8 @@ func (e *Error) Unwrap() error { return e.Cause }
 
 // AppendPlaced appends an answer to dst. A node of version 1 gets the first basic bytes of the result; 0: all.
 func AppendPlaced(dst []byte, a *Answer) (_ []byte, basic int) {
-	if dst = AppendAnswer(dst, a); a.Err != nil {
+	dst = AppendAnswer(dst, a)
+	if a.Err != nil {
 		return dst, 0
 	}
 	return appendPlace(dst, a.Place), len(dst)

@@ -39,7 +39,8 @@ func (r *reader) filter() *event.Filter {
 		r.Fail()
 		return f
 	}
-	if f.Prefix = prefixes[0]; len(prefixes) > 1 {
+	f.Prefix = prefixes[0]
+	if len(prefixes) > 1 {
 		f.OtherPrefixes = prefixes[1:]
 	}
 	for i := range items {

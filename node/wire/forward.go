@@ -94,7 +94,8 @@ func AppendNumbered(dst []byte, number uint64, left actor.Instant, t *event.Tran
 	dst = binary.AppendUvarint(dst, uint64(len(t.Events)))
 	for i := range t.Events {
 		flags := len(dst)
-		if dst = appendEvent(dst, &t.Events[i]); i == 0 && t.Unless != nil {
+		dst = appendEvent(dst, &t.Events[i])
+		if i == 0 && t.Unless != nil {
 			dst[flags] |= eventUnless
 			dst = appendFilter(varint.Append(dst, uint64(t.Unless.From)), &t.Unless.Filter)
 		}

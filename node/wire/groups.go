@@ -80,7 +80,8 @@ func (t *Talk) Encode() []byte {
 	b := varint.Append([]byte{flags(t.IsAnswer)}, t.Conversation, t.Floor, uint64(len(t.Numbers)))
 	var item []byte
 	for i, n := range t.Numbers {
-		if item = varint.Append(item[:0], n); t.IsAnswer {
+		item = varint.Append(item[:0], n)
+		if t.IsAnswer {
 			item = appendGroupAnswer(item, &t.Answers[i])
 		} else {
 			item = appendGroupAsk(item, &t.Asks[i])
@@ -100,7 +101,8 @@ func DecodeTalk(b []byte) (t Talk, err error) {
 	t.Conversation, t.Floor = r.Uint(), r.Uint()
 	for range r.Count(10) {
 		item := readerOf(r.Bytes())
-		if t.Numbers = append(t.Numbers, item.Uint()); t.IsAnswer {
+		t.Numbers = append(t.Numbers, item.Uint())
+		if t.IsAnswer {
 			t.Answers = append(t.Answers, item.groupAnswer())
 		} else {
 			t.Asks = append(t.Asks, item.groupAsk())

@@ -89,7 +89,8 @@ func (m End) Encode() []byte {
 	if !m.Unsure && len(m.Voters) == 0 {
 		return b
 	}
-	if b = append(b, flags(m.Unsure, len(m.Voters) > 0)); len(m.Voters) > 0 {
+	b = append(b, flags(m.Unsure, len(m.Voters) > 0))
+	if len(m.Voters) > 0 {
 		b = append(b, byte(len(m.Voters)))
 	}
 	for _, set := range m.Voters {
@@ -149,10 +150,12 @@ func DecodeEnd(b []byte) (End, error) {
 		return m, r.end()
 	}
 	has := r.byte()
-	if m.Unsure = has&endUnsure != 0; has&endHasVoters == 0 {
+	m.Unsure = has&endUnsure != 0
+	if has&endHasVoters == 0 {
 		return m, r.end()
 	}
-	if m.Voters = make([][]event.Member, r.byte()); len(m.Voters) == 0 {
+	m.Voters = make([][]event.Member, r.byte())
+	if len(m.Voters) == 0 {
 		r.Fail()
 	}
 	for i := range m.Voters {

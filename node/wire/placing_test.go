@@ -241,7 +241,8 @@ func TestReads_OwnTheirMemory(t *testing.T) {
 		}
 		b := m.encode(m.message)
 		got, err := m.decode(b)
-		if clear(b); err != nil || !reflect.DeepEqual(got, m.message) {
+		clear(b)
+		if err != nil || !reflect.DeepEqual(got, m.message) {
 			t.Errorf("%s has become %+v, %v", m.name, got, err)
 		}
 	}

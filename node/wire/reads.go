@@ -111,18 +111,21 @@ func AppendAsk(dst []byte, a *Ask) []byte {
 	s := &a.Selection
 	dst = varint.Append(dst, a.ID, uint64(a.Kind), a.Subscriber)
 	dst = append(dst, flags(a.AllPartitions, a.Known, a.AtEnd, a.Fetches, a.AtOnce, s.Home, s.Reverse, a.Behind != nil))
-	if dst = varint.Append(dst, uint64(a.FetchLimit)); a.Kind == AskFetch || a.Kind == AskDrop {
+	dst = varint.Append(dst, uint64(a.FetchLimit))
+	if a.Kind == AskFetch || a.Kind == AskDrop {
 		return a.appendFetchBytes(dst)
 	}
 	dst = varint.Append(dst, uint64(s.Kind), uint64(s.Partition), s.From, s.To, uint64(max(0, s.Limit)))
 	dst = varint.AppendBytes(appendKey(append(dst, s.ID[:]...), s.Stream), s.Prefix)
 	dst = varint.Append(dst, uint64(len(a.Sources)))
 	for _, src := range a.Sources {
-		if dst = append(varint.Append(dst, uint64(src.Partition)), flags(src.Home, src.Stream != nil)); src.Stream != nil {
+		dst = append(varint.Append(dst, uint64(src.Partition)), flags(src.Home, src.Stream != nil))
+		if src.Stream != nil {
 			dst = appendKey(dst, *src.Stream)
 		}
 	}
-	if dst = appendList(dst, a.Next); a.Behind != nil {
+	dst = appendList(dst, a.Next)
+	if a.Behind != nil {
 		dst = appendPlace(dst, *a.Behind)
 	}
 	if a.Filter != nil {
@@ -138,7 +141,8 @@ func (a *Ask) appendFetchBytes(dst []byte) []byte {
 	if a.FetchBytes == 0 {
 		return dst
 	}
-	if dst = varint.Append(dst, uint64(a.FetchBytes)); a.PreviewAbove == 0 {
+	dst = varint.Append(dst, uint64(a.FetchBytes))
+	if a.PreviewAbove == 0 {
 		return dst
 	}
 	return varint.Append(dst, uint64(a.PreviewAbove))
@@ -157,7 +161,8 @@ func DecodeAsk(b []byte) (Ask, error) {
 	a := Ask{ID: r.Uint(), Kind: AskKind(r.AtMost(math.MaxUint8)), Subscriber: r.Uint()}
 	s, behind := &a.Selection, false
 	r.flags(&a.AllPartitions, &a.Known, &a.AtEnd, &a.Fetches, &a.AtOnce, &s.Home, &s.Reverse, &behind)
-	if a.FetchLimit = int(r.AtMost(LocatedMax)); a.Kind == AskFetch || a.Kind == AskDrop {
+	a.FetchLimit = int(r.AtMost(LocatedMax))
+	if a.Kind == AskFetch || a.Kind == AskDrop {
 		a.FetchBytes, a.PreviewAbove = r.fetchBytes(), r.fetchBytes()
 		return a, r.end()
 	}
@@ -166,22 +171,26 @@ func DecodeAsk(b []byte) (Ask, error) {
 	s.ID, s.Stream, s.Prefix = r.id(), r.key(), string(r.Bytes())
 	for range r.Count(2) {
 		src, stream := event.Source{Partition: r.partition()}, false
-		if r.flags(&src.Home, &stream); stream {
+		r.flags(&src.Home, &stream)
+		if stream {
 			key := r.key()
 			src.Stream = &key
 		}
-		if a.Sources = append(a.Sources, src); src.Home && !stream {
+		a.Sources = append(a.Sources, src)
+		if src.Home && !stream {
 			r.Fail()
 		}
 	}
-	if a.Next = r.list(); behind {
+	a.Next = r.list()
+	if behind {
 		place := r.place()
 		a.Behind = &place
 	}
 	if len(r.Rest) > 0 {
 		a.Since = int64(r.AtMost(event.TimestampMax))
 	}
-	if a.FetchBytes, a.PreviewAbove = r.fetchBytes(), r.fetchBytes(); len(r.Rest) > 0 && !r.goesOnWith(0) {
+	a.FetchBytes, a.PreviewAbove = r.fetchBytes(), r.fetchBytes()
+	if len(r.Rest) > 0 && !r.goesOnWith(0) {
 		a.Filter = r.filter()
 	}
 	if s.Kind == event.Subscribe && len(a.Next) != len(a.Sources) {
@@ -293,7 +302,8 @@ func DecodeReply(b []byte, m *Reply) error {
 			Segment: segment, Offset: int64(r.AtMost(1 << 40)), Item: uint16(r.AtMost(math.MaxUint16)),
 			Source: int32(r.AtMost(math.MaxInt32)), Frame: r.Bytes(),
 		}
-		if m.Events = append(m.Events, e); len(m.Events) > LocatedMax {
+		m.Events = append(m.Events, e)
+		if len(m.Events) > LocatedMax {
 			r.Fail()
 		}
 	}

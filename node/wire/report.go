@@ -122,7 +122,8 @@ func AppendReport(dst []byte, m *Report) (report []byte, basic int) {
 }
 
 func appendReplica(dst []byte, b *event.BucketState) []byte {
-	if dst = appendFlag(dst, !b.Absent); b.Absent {
+	dst = appendFlag(dst, !b.Absent)
+	if b.Absent {
 		return dst
 	}
 	dst = varint.Append(dst, uint64(b.Bytes), b.LastTerm, b.LastIndex, b.Placed, uint64(len(b.Members)))
@@ -133,7 +134,8 @@ func appendReplica(dst []byte, b *event.BucketState) []byte {
 }
 
 func (r *reader) replica(b *event.BucketState) {
-	if b.Absent = r.byte() == 0; b.Absent {
+	b.Absent = r.byte() == 0
+	if b.Absent {
 		return
 	}
 	b.Bytes, b.LastTerm, b.LastIndex, b.Placed = int64(r.AtMost(1<<62)), r.Uint(), r.Uint(), r.Uint()

@@ -159,7 +159,8 @@ func TestSubsets(t *testing.T) {
 	rests[2].Needs = []int{1}
 	n := 0
 	subsets(rests, Quick, func(keep []bool) {
-		if n++; keep[2] && !keep[1] {
+		n++
+		if keep[2] && !keep[1] {
 			t.Errorf("subset %v keeps a part without what it rests upon", keep)
 		}
 	})

@@ -99,7 +99,8 @@ func (l *life) share() {
 	ticket := j.Share(actor.Barrier{Files: files, Dirs: dirs})
 	w, env := journal.Writer{Journal: j}, actor.Env{Hooks: actor.NoHooks{}}
 	w.Step(&env, &actor.Event{Kind: journal.Await, Body: ticket})
-	if w.Flush(&env); ticket == 0 || len(env.Out.Barriers) != 1 {
+	w.Flush(&env)
+	if ticket == 0 || len(env.Out.Barriers) != 1 {
 		l.check("share", errors.New("the journal does not take the barrier"))
 	}
 	l.check("share", syncAll(l.fs, env.Out.Barriers[0].Files, nil))

@@ -67,7 +67,8 @@ func settings(seed uint64) core.Options {
 func wholeStore(voters int, journalled bool) system {
 	return func(fs vfs.FS, seed uint64) (*openBucket, error) {
 		o := settings(seed)
-		if o.Boot = vfs.Boot(fs); journalled && seed == scriptSeed {
+		o.Boot = vfs.Boot(fs)
+		if journalled && seed == scriptSeed {
 			o.JournalSize = journal.SizeMin
 		}
 		if voters > 1 {

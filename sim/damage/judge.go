@@ -57,7 +57,8 @@ func (d *Disk) WatchRepair() (findStray func(saved func(file string) ([]byte, er
 			off := strayByte(after[file], before[file], right[file])
 			if off >= 0 && saved != nil {
 				data, err := saved(file)
-				if data, _ = Unpacked(data); err == nil && strayByte(after[file], data, right[file]) < 0 {
+				data, _ = Unpacked(data)
+				if err == nil && strayByte(after[file], data, right[file]) < 0 {
 					continue
 				}
 			}

@@ -41,7 +41,8 @@ func TestChanged_State(t *testing.T) {
 		}
 		write(segment.State{Term: 1, Commit: 40, Mark: 7})
 		d.flip(d.name, d.at)
-		if write(st); d.Changed(0) != want {
+		write(st)
+		if d.Changed(0) != want {
 			t.Errorf("with %+v the bucket has changed: %v, expected %v", st, !want, want)
 		}
 	}

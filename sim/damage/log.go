@@ -75,7 +75,8 @@ func (d *Disk) unpacked(name string, data []byte) (plain []byte, isPacked bool) 
 	if known, ok := d.inflated[name]; ok && bytes.Equal(known.packed, data) {
 		return known.plain, true
 	}
-	if plain, isPacked = Unpacked(data); isPacked {
+	plain, isPacked = Unpacked(data)
+	if isPacked {
 		d.inflated[name] = inflated{data, plain}
 	}
 	return plain, isPacked

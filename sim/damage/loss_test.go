@@ -91,10 +91,12 @@ func TestMustKeep_BehindIndex(t *testing.T) {
 		t.Fatal("the corruptions overlap")
 	}
 	d.Review()
-	if d.NoteSkipped(0, indexed.Entry.Index); d.loss.MustKeep >= lost.Entry.Index {
+	d.NoteSkipped(0, indexed.Entry.Index)
+	if d.loss.MustKeep >= lost.Entry.Index {
 		t.Errorf("a start behind the index files must keep %d entries of %d", d.loss.MustKeep, d.last)
 	}
-	if d.NoteSkipped(0, 0); d.loss.MustKeep != lost.Entry.Index {
+	d.NoteSkipped(0, 0)
+	if d.loss.MustKeep != lost.Entry.Index {
 		t.Errorf("a start that reads the whole log must keep %d entries of %d", d.loss.MustKeep, d.last)
 	}
 }

@@ -42,7 +42,8 @@ func filterOf(events []event.Event, rand *actor.Rand) *event.Filter {
 	}
 	ev, f := draw(), new(event.Filter)
 	if rand.Chance(1, 2) {
-		if f.Prefix = ev.Stream; rand.Chance(1, 2) {
+		f.Prefix = ev.Stream
+		if rand.Chance(1, 2) {
 			f.OtherPrefixes = []string{draw().Stream}
 		}
 		if rand.Chance(1, 2) {

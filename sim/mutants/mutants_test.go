@@ -33,7 +33,8 @@ func TestAll(t *testing.T) {
 	}
 	slices.Sort(names)
 	slices.Sort(switches)
-	if switches = slices.Compact(switches); !slices.Equal(names, switches) || len(names) < 90 {
+	switches = slices.Compact(switches)
+	if !slices.Equal(names, switches) || len(names) < 90 {
 		t.Errorf("%d bugs: %v\n%d switches: %v", len(names), names, len(switches), switches)
 	}
 }
@@ -63,7 +64,8 @@ func TestApply(t *testing.T) {
 		if err != nil {
 			got = err.Error()
 		}
-		if got = strings.ReplaceAll(got, "\n", " "); strings.TrimSpace(got) != want {
+		got = strings.ReplaceAll(got, "\n", " ")
+		if strings.TrimSpace(got) != want {
 			t.Errorf("%v gives %q, want %q", edits, got, want)
 		}
 	}

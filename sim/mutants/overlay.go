@@ -84,7 +84,8 @@ func apply(source string, edits []edit) (string, error) {
 			case mark == '+':
 				before[at] = append(before[at], text)
 			default:
-				if replaces = mark == '-'; replaces && gone[at] {
+				replaces = mark == '-'
+				if replaces && gone[at] {
 					return "", fmt.Errorf("two edits change the line %q", text)
 				}
 				gone[at] = gone[at] || replaces

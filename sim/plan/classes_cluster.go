@@ -181,7 +181,8 @@ func (p *Plan) drawClusterFaults(d faultGen, corrupt int) {
 			if f.Kind == Amnesia {
 				f.Node = corrupt
 			}
-			if f.Class = class.Name; keep || p.Mode == "all" {
+			f.Class = class.Name
+			if keep || p.Mode == "all" {
 				p.Faults = append(p.Faults, f)
 			}
 		}

@@ -19,7 +19,8 @@ var clockClass = FaultClass{"wrong-clock", "the clocks of a minority are off by 
 		for range 2 {
 			f.At += f.For + d.duration(500)
 			f.For, f.Arg = d.duration(4000), -f.Arg
-			if out = append(out, f); n >= 5 && d.k.Copies == 0 {
+			out = append(out, f)
+			if n >= 5 && d.k.Copies == 0 {
 				other := f
 				other.Node = (f.Node + 1) % n
 				out = append(out, other)

@@ -30,7 +30,8 @@ var compactionClass = FaultClass{"in-sweep", "a crash or an error at the n-th fi
 	func(d faultGen) []Fault {
 		return d.upTo(6*min(3, d.k.NodeCount()), func() Fault {
 			f := Fault{Node: d.Intn(d.k.NodeCount()), InSweep: true, Op: d.Range(1, choose(d.Rand, 25, 100))}
-			if f.Kind = choose(d.Rand, PowerAtOp, PowerAtOp, KillAtOp, WriteError, ReadError); f.Kind == PowerAtOp {
+			f.Kind = choose(d.Rand, PowerAtOp, PowerAtOp, KillAtOp, WriteError, ReadError)
+			if f.Kind == PowerAtOp {
 				f.Cut = d.cut()
 			}
 			if faultKinds[f.Kind].killsProcess {

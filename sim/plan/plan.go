@@ -59,7 +59,8 @@ func New(seed uint64, shares []Share, nodes int) *Plan {
 		return draw(seed, shares, nodes, 0)
 	}
 	r := actor.NewRand(actor.Mix(seed) + 0x40de5)
-	if nodes = choose(r, 1, 1, 1, 1, 3, 3, 3, 5); nodes == 5 && r.Chance(2, 3) {
+	nodes = choose(r, 1, 1, 1, 1, 3, 3, 3, 5)
+	if nodes == 5 && r.Chance(2, 3) {
 		return NewSpread(seed, shares, nodes, 3)
 	}
 	return draw(seed, shares, nodes, 0)

@@ -68,7 +68,8 @@ var spreadClasses = []FaultClass{
 		func(d faultGen) []Fault {
 			return d.upTo(1, func() Fault {
 				f := Fault{Kind: StarveReplica, Op: d.Range(1, 3), For: d.duration(3000)}
-				if f.Drop = d.Chance(1, 2); f.Drop {
+				f.Drop = d.Chance(1, 2)
+				if f.Drop {
 					f.For += d.k.RepairAfter
 				}
 				return f
@@ -92,7 +93,8 @@ func (p *Plan) drawSpreadFaults(d faultGen, corrupt int) {
 			if f.Kind == Lose && p.HasAmnesia() {
 				f.Node = corrupt
 			}
-			if f.Class = class.Name; keep {
+			f.Class = class.Name
+			if keep {
 				p.Faults = append(p.Faults, f)
 			}
 		}

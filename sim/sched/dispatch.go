@@ -92,7 +92,8 @@ func (p *Process) Guard(f func()) bool { return p.s.guard(p, actor.ID{}, f) }
 func (s *Sched) guard(m *Process, id actor.ID, f func()) (ok bool) {
 	s.running = id
 	defer func() {
-		if s.running = (actor.ID{}); ok {
+		s.running = actor.ID{}
+		if ok {
 			return
 		}
 		p := recover()

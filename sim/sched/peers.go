@@ -18,7 +18,8 @@ func PeerID(node int) actor.ID { return actor.ID{N: uint32(node) + 1} }
 
 // meetNobody begins a life that knows of no other node what it speaks.
 func (p *Process) meetNobody() {
-	if p.peers = nil; len(p.s.processes) > 1 {
+	p.peers = nil
+	if len(p.s.processes) > 1 {
 		p.peers = slices.Repeat(actor.Versions{1}, len(p.s.processes))
 		p.peers[p.Node()] = p.Speaks
 	}

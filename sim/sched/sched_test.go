@@ -141,7 +141,8 @@ func TestSched_OrderOfPairs(t *testing.T) {
 					t.Fatalf("from %s: got %d, want %d", ev.From, ev.Token, next[ev.From])
 				}
 				next[ev.From]++
-				if steps++; steps-flushed > k.BatchMax {
+				steps++
+				if steps-flushed > k.BatchMax {
 					t.Fatalf("%d events without Flush, at most %d wanted", steps-flushed, k.BatchMax)
 				}
 			},

@@ -309,7 +309,8 @@ func (s *Shrinker) simplifyKnobs() {
 	} {
 		before := s.best.Knobs
 		after := before
-		if simple(&after); !reflect.DeepEqual(before, after) {
+		simple(&after)
+		if !reflect.DeepEqual(before, after) {
 			s.try(func(p *plan.Plan) { p.Knobs = after })
 		}
 	}

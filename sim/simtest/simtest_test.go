@@ -37,7 +37,8 @@ func (c *ticket) Parse(a *commands.Args) error {
 func (c *ticket) Run(call *commands.Call) { call.Query(&c.read) }
 
 func (c *ticket) Done(call *commands.Call) {
-	switch c.steps++; {
+	c.steps++
+	switch {
 	case c.flaw == "panics":
 		panic("out of tickets")
 	case c.flaw == "undeclared":

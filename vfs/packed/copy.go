@@ -65,7 +65,8 @@ func (p *File) CopyTo(to vfs.File) (whole bool, err error) {
 			}
 			rest = rest[p.table.length(number):]
 		}
-		if w.out.Write(piece); w.out.Len() >= writeSize {
+		w.out.Write(piece)
+		if w.out.Len() >= writeSize {
 			w.flush()
 		}
 	}

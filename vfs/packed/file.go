@@ -59,7 +59,8 @@ func (p *File) ReadAt(b []byte, off int64) (n int, err error) {
 	there := b[:max(0, min(int64(len(b)), p.summary.size-off))]
 	for n < len(there) {
 		got, err := p.readSome(there[n:], off+int64(n))
-		if n += got; err != nil {
+		n += got
+		if err != nil {
 			return n, err
 		}
 	}

@@ -72,7 +72,8 @@ func (p *File) loadEnd(atHead bool) (found bool, err error) {
 	if s.blocksStart() > p.stored {
 		return true, nil
 	}
-	if off = summarySize; !atHead {
+	off = summarySize
+	if !atHead {
 		off = p.stored - s.blocksStart()
 	}
 	lengths, err := p.readStored(make([]byte, s.tableSize()), off)

@@ -35,7 +35,8 @@ func (p *File) flipBack(number int64, stored []byte) bool {
 	// What a bit does to a CRC is a 1 that has passed through the register once for itself and each bit behind it.
 	change := uint32(1)
 	for bit := 8*end - 1; bit >= 0; bit-- {
-		if change = change>>1 ^ change&1*polynomial; change == difference {
+		change = change>>1 ^ change&1*polynomial
+		if change == difference {
 			stored[bit/8] ^= 1 << (bit % 8)
 			return true
 		}

@@ -45,12 +45,14 @@ func NewWriter(f vfs.File, size int64, label Label) *Writer {
 
 // Write takes the next bytes of the plain file. After an error, the writer is of no use.
 func (w *Writer) Write(b []byte) error {
-	if w.taken += int64(len(b)); w.err == nil && w.taken > w.summary.size {
+	w.taken += int64(len(b))
+	if w.err == nil && w.taken > w.summary.size {
 		w.err = fmt.Errorf("a packed file of %d bytes was given %d", w.summary.size, w.taken)
 	}
 	for len(b) > 0 && w.err == nil {
 		n := min(len(b), blockSize-len(w.block))
-		if w.block, b = append(w.block, b[:n]...), b[n:]; len(w.block) == blockSize {
+		w.block, b = append(w.block, b[:n]...), b[n:]
+		if len(w.block) == blockSize {
 			w.packBlock()
 		}
 		if w.out.Len() >= writeSize {

@@ -52,7 +52,8 @@ func (t *table) save() error {
 
 // apply adds an event to the balances.
 func (t *table) apply(e *client.Event) error {
-	if t.Position = e.Position; e.Name == "MoneyMoved" {
+	t.Position = e.Position
+	if e.Name == "MoneyMoved" {
 		var m struct {
 			Amount int `json:"amount"`
 		}

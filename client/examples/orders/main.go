@@ -51,7 +51,8 @@ func take(ctx context.Context, db *client.Client, lines int) error {
 			if err != nil {
 				return err
 			}
-			if delete(last, order); found {
+			delete(last, order)
+			if found {
 				last[order] = client.Exactly(version)
 			}
 		}
@@ -90,7 +91,8 @@ func count(ctx context.Context, db *client.Client, file string) error {
 		if err != nil {
 			return err
 		}
-		if c.Position = e.Position; strings.HasPrefix(e.Stream, "order-") {
+		c.Position = e.Position
+		if strings.HasPrefix(e.Stream, "order-") {
 			c.Lines[e.Stream]++
 		}
 		if !e.More || time.Since(saved) > 50*time.Millisecond { // the last event of a burst may be the last one for hours

@@ -171,7 +171,8 @@ func measure(ctx context.Context, c *cluster, n, depth int, window time.Duration
 		running.Go(func() {
 			for ctx.Err() == nil {
 				begin := time.Now()
-				if failed[i] = c.append(depth); failed[i] != nil {
+				failed[i] = c.append(depth)
+				if failed[i] != nil {
 					return
 				}
 				end := time.Now()

@@ -90,7 +90,8 @@ func (w *worker) exchange(commands int) (sum int) {
 func (w *worker) fill(events int) {
 	payload := strings.Repeat("x", 256)
 	for i := range events {
-		if w.Add("EAPPEND", "order-"+strconv.Itoa(i%streams), "Placed", "PAYLOAD", payload); i%500 == 499 {
+		w.Add("EAPPEND", "order-"+strconv.Itoa(i%streams), "Placed", "PAYLOAD", payload)
+		if i%500 == 499 {
 			w.exchange(500)
 		}
 	}
@@ -129,7 +130,8 @@ func (w *worker) take() (receipts []string) {
 	for len(receipts) < rate && w.err == nil {
 		reply, err := w.Do("EGREAD", "g", "w", "COUNT", strconv.Itoa(min(100, rate-len(receipts))))
 		events, _ := reply.Get("events")
-		if w.err = err; err == nil && len(events.Elems) == 0 {
+		w.err = err
+		if err == nil && len(events.Elems) == 0 {
 			w.err = fmt.Errorf("the group has handed out only %d events", len(receipts))
 		}
 		for _, ev := range events.Elems {
@@ -144,7 +146,8 @@ func (w *worker) take() (receipts []string) {
 func (w *worker) pace(commands, pipeline int, add func(i int)) (sum int) {
 	began := time.Now()
 	for i := range commands {
-		if add(i); (i+1)%pipeline == 0 {
+		add(i)
+		if (i+1)%pipeline == 0 {
 			sum += w.exchange(pipeline)
 			time.Sleep(time.Until(began.Add(time.Second * time.Duration(i+1) / time.Duration(commands))))
 		}

@@ -41,7 +41,8 @@ func TestListenAtFirst(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if ln.Close(); !strings.Contains(log.String(), taken.Addr().String()+": address already in use") {
+	ln.Close()
+	if !strings.Contains(log.String(), taken.Addr().String()+": address already in use") {
 		t.Errorf("the log does not say why another port is taken: %s", &log)
 	}
 }

@@ -27,7 +27,8 @@ func TestUnchangedUsersAreNotParsedAgain(t *testing.T) {
 	reload := func() { err = k.reloadUsers(func(*access.Users) { t.Error("the users have changed") }) }
 	reload()
 	parsed := k.seen.users
-	if reload(); err != nil || k.seen.users != parsed {
+	reload()
+	if err != nil || k.seen.users != parsed {
 		t.Errorf("the same bytes were parsed again: %v", err)
 	}
 }

@@ -95,7 +95,8 @@ func (s *serverRun) knock(ctx context.Context) error {
 		}
 	}
 	o := c.nodeOptions()
-	if o.Logger = s.log; !c.isSet("bucket.count") {
+	o.Logger = s.log
+	if !c.isSet("bucket.count") {
 		o.Buckets = 0
 	}
 	if !c.isSet("partition.count") {

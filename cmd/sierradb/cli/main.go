@@ -126,7 +126,8 @@ func load(in *invocation, env []string) (*config, []problem) {
 	entries, problems = append(entries, more...), append(problems, wrong...)
 	entries, problems = append(entries, in.entries...), append(problems, in.problems...)
 	c, wrong := newConfig(entries)
-	if problems = append(problems, wrong...); len(problems) > 0 {
+	problems = append(problems, wrong...)
+	if len(problems) > 0 {
 		return nil, sortProblems(problems)
 	}
 	c.File = file

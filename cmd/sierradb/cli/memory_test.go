@@ -40,7 +40,8 @@ func TestDivideMemory_Deletions(t *testing.T) {
 	for _, row := range [][3]int64{{0, 6 << 30, 2 << 30}, {3 << 30, 6 << 30, 1 << 30}, {0, 0, memoryUnknown / 3}} {
 		c.Limits.Memory = row[0]
 		m, o := c.divideMemory(row[1]), c.nodeOptions()
-		if m.apply(&o); o.MemoryDeletions != row[2] {
+		m.apply(&o)
+		if o.MemoryDeletions != row[2] {
 			t.Errorf("%d set, the machine has %d: deletions may take %d, want %d", row[0], row[1], o.MemoryDeletions, row[2])
 		}
 	}
@@ -57,7 +58,8 @@ func TestLargestCommandIsTheSameWithLittleMemory(t *testing.T) {
 	at(t)
 	c := mustLoad(t, nil)
 	m, o := c.divideMemory(512<<20), c.nodeOptions()
-	if m.apply(&o); o.Session.Limits.Command != 64<<20 {
+	m.apply(&o)
+	if o.Session.Limits.Command != 64<<20 {
 		t.Errorf("commands of %d bytes, want 64 MiB", o.Session.Limits.Command)
 	}
 }

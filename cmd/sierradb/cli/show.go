@@ -33,7 +33,8 @@ func showConfig(c *config, named bool, stdout, stderr io.Writer) int {
 			"To keep the settings of a file, write to another file and rename that\n", c.File)
 	}
 	out := &cmdline.Output{To: stdout}
-	if writeConfig(out, c); out.Err != nil {
+	writeConfig(out, c)
+	if out.Err != nil {
 		fmt.Fprintln(stderr, "sierradb config:", out.Err)
 		return cmdline.ExitError
 	}

@@ -41,7 +41,8 @@ func (s *caseStep) runInGroup(t *testing.T, db *client.Client) (any, error) {
 	case "work", "fail":
 		var versions []uint64
 		err := db.Work(ctx, client.Worker{Group: "g", Handle: func(_ context.Context, j client.Job) error {
-			if versions = append(versions, j.Version); len(versions) == s.Count {
+			versions = append(versions, j.Version)
+			if len(versions) == s.Count {
 				stop()
 			}
 			if s.Do == "work" {

@@ -39,7 +39,8 @@ func (s *caseStep) runWithQuery(t *testing.T, db *client.Client) (any, error) {
 				return nil, err
 			}
 		}
-		if seen = append(seen, uint64(len(matching))); s.Count > 0 && len(matching) >= s.Count {
+		seen = append(seen, uint64(len(matching)))
+		if s.Count > 0 && len(matching) >= s.Count {
 			return nil, nil
 		}
 		return s.toAppend(), nil
@@ -61,7 +62,8 @@ func losingFirstAppend(t *testing.T, address string, strict bool) *client.Client
 		t.Fatal(err)
 	}
 	t.Cleanup(func() {
-		if db.Close(); !used.Load() {
+		db.Close()
+		if !used.Load() {
 			t.Error("no reply was lost")
 		}
 	})

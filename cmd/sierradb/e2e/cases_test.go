@@ -38,7 +38,8 @@ func (c *caseText) UnmarshalJSON(b []byte) error {
 	dec := json.NewDecoder(bytes.NewReader(b))
 	dec.DisallowUnknownFields()
 	err := dec.Decode(&long)
-	if *c = caseText(strings.Repeat(long.Repeat, long.Times)); err == nil && long.Hex != "" {
+	*c = caseText(strings.Repeat(long.Repeat, long.Times))
+	if err == nil && long.Hex != "" {
 		*c, err = hex.DecodeString(long.Hex)
 	}
 	return err

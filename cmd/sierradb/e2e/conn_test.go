@@ -71,8 +71,11 @@ func storedFrom(v resp3.Value) (stored, error) {
 		}
 		if f.str != nil {
 			*f.str = field.Text()
-		} else if *f.num = field.Int; field.Kind != resp3.KindInt {
-			return e, fmt.Errorf("%s is %v, not a number", f.key, field)
+		} else {
+			*f.num = field.Int
+			if field.Kind != resp3.KindInt {
+				return e, fmt.Errorf("%s is %v, not a number", f.key, field)
+			}
 		}
 	}
 	return e, nil

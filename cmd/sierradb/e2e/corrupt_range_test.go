@@ -125,7 +125,8 @@ func TestCorruption_Projection(t *testing.T) {
 			}
 			if v.IsError() {
 				_, after, _ := strings.Cut(v.Text(), ", go on from ")
-				if at, _, _ = strings.Cut(after, ":"); !strings.HasPrefix(v.Text(), "READERR ") || at == "" {
+				at, _, _ = strings.Cut(after, ":")
+				if !strings.HasPrefix(v.Text(), "READERR ") || at == "" {
 					t.Fatalf("a page is refused with %s", v.Text())
 				}
 				refused++

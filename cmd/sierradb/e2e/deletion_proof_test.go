@@ -63,7 +63,8 @@ func TestDelete_FirstErasureLeavesNoChecksum(t *testing.T) {
 	c = dial(t, s.restart(t).addr)
 	position := erase(t, c, id.String())
 	awaitDeleted(t, c, position, "NOW")
-	if wantSecretIn(t, s.dir, position); hasNoise() {
+	wantSecretIn(t, s.dir, position)
+	if hasNoise() {
 		t.Error("the noise outlives the erasure")
 	}
 }
@@ -139,7 +140,8 @@ func TestDelete_Manual(t *testing.T) {
 	}
 	last := ""
 	for _, block := range regexp.MustCompile("(?s)```redis\n(.*?)\n```").FindAllStringSubmatch(string(text), -1) {
-		if last = typeInto(t, cli, s, block[1]); strings.Contains(last, "(error)") {
+		last = typeInto(t, cli, s, block[1])
+		if strings.Contains(last, "(error)") {
 			t.Errorf("%s\n%s", block[1], last)
 		}
 	}

@@ -157,7 +157,8 @@ func TestSubscribe_Forms(t *testing.T) {
 			for _, form := range forms() {
 				f := &followed{form: form, next: map[source]int64{}}
 				for src, at := range form.starts {
-					if f.next[src] = at; at == latest {
+					f.next[src] = at
+					if at == latest {
 						f.next[src] = l.counts[src]
 					}
 				}

@@ -128,7 +128,8 @@ func TestLogin_GoRedis(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			if o.ReadTimeout = patience; o.TLSConfig != nil {
+			o.ReadTimeout = patience
+			if o.TLSConfig != nil {
 				o.TLSConfig.RootCAs = authorityIn(t, s.ca)
 			}
 			c := redis.NewClient(o)

@@ -63,7 +63,8 @@ func TestLog_NobodyReads(t *testing.T) {
 		c := dial(t, s.addr)
 		full = append(full, c)
 		v, err := c.Do("PING")
-		if refused = strings.Contains(v.String(), "max number of clients"); err != nil || len(full) > 5 && !refused {
+		refused = strings.Contains(v.String(), "max number of clients")
+		if err != nil || len(full) > 5 && !refused {
 			t.Fatalf("client %d got %v, %v, want a refusal of the sixth", len(full), v, err)
 		}
 	}

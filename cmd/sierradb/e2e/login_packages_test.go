@@ -263,7 +263,8 @@ func (g *goSteps) take(ctx context.Context, s loginStep) (any, error) {
 	switch s.Do {
 	case "open":
 		o := client.Options{Addr: s.URL, Name: s.Name, User: s.User, Password: s.Password}
-		if o.Retry.For = time.Hour; s.CA != "" {
+		o.Retry.For = time.Hour
+		if s.CA != "" {
 			o.TLS = &tls.Config{RootCAs: authorityIn(g.t, s.CA)}
 		}
 		db, err := client.New(o)
@@ -326,7 +327,8 @@ func TestLogin_SeveralStreams(t *testing.T) {
 	want(client.Start, 20)
 	want(client.Latest, 0)
 	for e, err := range db.Follow(ctx, what, client.Start) {
-		if left, last = left-1, e.Position; err != nil || e.More != (left > 0) {
+		left, last = left-1, e.Position
+		if err != nil || e.More != (left > 0) {
 			t.Fatalf("with %d events left: More is %v, error %v", left, e.More, err)
 		}
 		want(last, left)

@@ -52,7 +52,8 @@ func followPage(t *testing.T, path string) {
 		if language != "sh" && language != "python" {
 			t.Fatalf("this block is neither commands nor their output:\n%s", script)
 		}
-		if blocks = blocks[1:]; len(blocks) > 0 && blocks[0][1] == "text" {
+		blocks = blocks[1:]
+		if len(blocks) > 0 && blocks[0][1] == "text" {
 			shown, blocks = blocks[0][2], blocks[1:]
 		}
 		if language == "python" {

@@ -21,7 +21,8 @@ func TestREADME(t *testing.T) {
 	}
 	var languages, scripts []string
 	for _, block := range codeBlock.FindAllStringSubmatch(string(text), -1) {
-		if languages = append(languages, block[1]); block[1] == "sh" {
+		languages = append(languages, block[1])
+		if block[1] == "sh" {
 			scripts = append(scripts, block[2])
 		}
 	}

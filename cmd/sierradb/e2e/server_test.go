@@ -51,10 +51,12 @@ func binary(t *testing.T) string {
 	t.Helper()
 	built.once.Do(func() {
 		// Another binary shows what an older version made of the same trouble.
-		if built.path = os.Getenv("SIERRADB_E2E_BINARY"); built.path != "" {
+		built.path = os.Getenv("SIERRADB_E2E_BINARY")
+		if built.path != "" {
 			return
 		}
-		if built.dir, built.err = os.MkdirTemp("", "sierradb-e2e-"); built.err != nil {
+		built.dir, built.err = os.MkdirTemp("", "sierradb-e2e-")
+		if built.err != nil {
 			return
 		}
 		built.path = filepath.Join(built.dir, "sierradb")

@@ -90,7 +90,8 @@ func TestSIGTERM_Twice(t *testing.T) {
 	// The first signal is heard when nobody new is let in.
 	for refused := false; !refused; {
 		probe, err := dialTo(s.addr)
-		if refused = err != nil; !refused {
+		refused = err != nil
+		if !refused {
 			probe.Close()
 		}
 	}

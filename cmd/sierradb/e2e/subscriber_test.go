@@ -141,7 +141,8 @@ func (u *subscriber) closed(t *testing.T) (id string, cursor int64, reason strin
 // connection comes in order.
 func (u *subscriber) silent(t *testing.T) {
 	t.Helper()
-	if u.ask(t, "PING"); len(u.pushes) > 0 {
+	u.ask(t, "PING")
+	if len(u.pushes) > 0 {
 		t.Fatalf("%d pushes came, want none: %v", len(u.pushes), u.pushes[0])
 	}
 }

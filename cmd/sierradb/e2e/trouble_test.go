@@ -143,7 +143,8 @@ func TestFewFiles(t *testing.T) {
 			t.Errorf("%d events can be read, %d were acknowledged", n, acked)
 		}
 		n, codes := fill(t, c, 1<<11)
-		if acked += n; len(codes) > 0 {
+		acked += n
+		if len(codes) > 0 {
 			t.Errorf("after %d events appends got %v", acked, codes)
 		}
 		for p := range defaultPartitions {

@@ -29,7 +29,8 @@ func startFollower(t *testing.T, c *cluster) *follower {
 	running.Go(func() {
 		for e, err := range db.Follow(t.Context(), client.All(), client.Start) {
 			f.mu.Lock()
-			if f.err = err; strings.HasPrefix(e.Stream, appendsPrefix) {
+			f.err = err
+			if strings.HasPrefix(e.Stream, appendsPrefix) {
 				f.events = append(f.events, e)
 			}
 			f.mu.Unlock()

@@ -50,7 +50,8 @@ func TestUpgrade(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			if db.Close(); db.Report().Protected != want {
+			db.Close()
+			if db.Report().Protected != want {
 				t.Errorf("%s is protected: %t", dir, !want)
 			}
 		}

@@ -43,7 +43,8 @@ func (w *writer) run(more func() bool) {
 			if err != nil {
 				return // the server was killed; the rest has an unknown fate
 			}
-			if w.err = acknowledge(records, v); w.err != nil {
+			w.err = acknowledge(records, v)
+			if w.err != nil {
 				return
 			}
 		}

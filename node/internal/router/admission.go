@@ -49,7 +49,8 @@ func (r *Router) admit(env *actor.Env, sub *subscription) {
 	if r.o.HasBudget {
 		sub.bytes = r.sizeOf(env, sub)
 	}
-	if sub.charged = r.subscribed+sub.bytes > subscribedFree; sub.charged {
+	sub.charged = r.subscribed+sub.bytes > subscribedFree
+	if sub.charged {
 		env.Tell(event.MemoryBudget, actor.Event{Kind: AdmitRequest, Token: uint64(sub.bytes), Body: sub})
 		return
 	}

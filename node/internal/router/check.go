@@ -35,7 +35,8 @@ func (m *merge) othersAreClear(of *bucketCursor) bool {
 			c.cleared = of.seen
 			continue
 		}
-		switch all = false; {
+		all = false
+		switch {
 		case c.asking || progress == feed.Answered:
 		case progress == feed.Parked:
 			if shared == nil {
@@ -99,7 +100,8 @@ func (r *Router) checked(env *actor.Env, s *sharedCheck) *event.Query {
 // endCheck lets a cursor be checked again. After a failure it subscribes anew: that finds another copy of the bucket,
 // or the error for the client.
 func (r *Router) endCheck(env *actor.Env, c *bucketCursor, failed bool) {
-	if c.asking = false; failed && c.covered {
+	c.asking = false
+	if failed && c.covered {
 		r.reopen(env, c)
 	}
 }

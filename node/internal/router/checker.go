@@ -60,8 +60,11 @@ func (k *Checker) add(s *sharedCheck, id event.BucketID) {
 	b := &k.buckets[id]
 	if len(b.asked) > 0 && b.began > s.seen {
 		b.asked = append(b.asked, s)
-	} else if b.next = append(b.next, s); len(b.asked) == 0 && len(b.next) == 1 {
-		k.due = append(k.due, id)
+	} else {
+		b.next = append(b.next, s)
+		if len(b.asked) == 0 && len(b.next) == 1 {
+			k.due = append(k.due, id)
+		}
 	}
 }
 
@@ -71,11 +74,13 @@ func (k *Checker) answered(env *actor.Env, id event.BucketID, err error) {
 		if err != nil {
 			s.failed = append(s.failed, id)
 		}
-		if s.left--; s.left == 0 {
+		s.left--
+		if s.left == 0 {
 			env.Tell(s.session, actor.Event{Kind: checkRequest, Body: s})
 		}
 	}
-	if b.asked = nil; len(b.next) > 0 {
+	b.asked = nil
+	if len(b.next) > 0 {
 		k.due = append(k.due, id)
 	}
 }

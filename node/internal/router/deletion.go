@@ -128,22 +128,25 @@ func (f *deleting) lookedUp(r *Router, env *actor.Env, l *replica.Lookup) *event
 		default:
 			r.listedRules(env, f)
 		}
-	} else if f.Found = l.Found; f.Found && f.Err == nil {
-		d, next := f.Deletion, l.Last+1
-		first := d.Number
-		if d.Kind == event.TrimToLength {
-			first = next - min(d.Number, next)
-		} else if first > next { // a slip must not delete everything
-			f.Err = fmt.Errorf("%w: MINVERSION must be at most %d, the next version of the stream, got %d",
-				event.ErrInvalid, next, first)
-			return f.Query
+	} else {
+		f.Found = l.Found
+		if f.Found && f.Err == nil {
+			d, next := f.Deletion, l.Last+1
+			first := d.Number
+			if d.Kind == event.TrimToLength {
+				first = next - min(d.Number, next)
+			} else if first > next { // a slip must not delete everything
+				f.Err = fmt.Errorf("%w: MINVERSION must be at most %d, the next version of the stream, got %d",
+					event.ErrInvalid, next, first)
+				return f.Query
+			}
+			first = max(first, l.First)
+			d.Version, d.Trimmed, d.Partition = event.Version(first), first-l.First, l.Partition
+			// Also if nothing goes: who repeats the command needs a position that stands behind the first try.
+			r.appendRecord(env, f, &deletion.Record{
+				Kind: deletion.Trim, Firsts: []deletion.First{{Partition: l.Partition, Stream: l.Stream, Version: d.Version}},
+			}, r.Bucket(l.Partition))
 		}
-		first = max(first, l.First)
-		d.Version, d.Trimmed, d.Partition = event.Version(first), first-l.First, l.Partition
-		// Also if nothing goes: who repeats the command needs a position that stands behind the first try.
-		r.appendRecord(env, f, &deletion.Record{
-			Kind: deletion.Trim, Firsts: []deletion.First{{Partition: l.Partition, Stream: l.Stream, Version: d.Version}},
-		}, r.Bucket(l.Partition))
 	}
 	return f.ifDone()
 }
@@ -194,7 +197,8 @@ func (r *Router) appendRecord(env *actor.Env, f *deleting, record *deletion.Reco
 
 // recorded takes the answer to that.
 func (f *deleting) recorded(a *event.Append) {
-	if f.unanswered--; a.Err != nil {
+	f.unanswered--
+	if a.Err != nil {
 		if f.Err == nil || errors.Is(a.Err, event.ErrTimeout) { // it may land, whatever other buckets have refused
 			f.Err = ofOlderNode(a.Err)
 		}

@@ -66,7 +66,8 @@ func (m *merge) read(c *bucketCursor, h *reader, whole bool) (segment.Rank, erro
 	}
 	if err == segment.ErrLarge {
 		m.env.Hooks.Sometimes("subscription: large frame ranked")
-		if h.large, h.planned = frame, nil; !whole && c.beginsNext(&h.Cursor) {
+		h.large, h.planned = frame, nil
+		if !whole && c.beginsNext(&h.Cursor) {
 			return h.Rank(), nil
 		}
 		from = &m.r.cursor

@@ -50,7 +50,8 @@ const firstCursor = 1 << 52
 func (r *Router) beginRead(env *actor.Env, c *groupCall) {
 	if c.req.Op == event.ListParked {
 		first, buckets := 0, uint64(r.o.Buckets)
-		if c.skip, c.Next, c.numbered = c.From, c.From, c.From >= firstCursor; c.numbered {
+		c.skip, c.Next, c.numbered = c.From, c.From, c.From >= firstCursor
+		if c.numbered {
 			c.skip, c.number, first = 0, (c.From-firstCursor)/buckets, int((c.From-firstCursor)%buckets)
 		}
 		r.beginRound(env, c, first, r.o.Buckets-first)
@@ -68,14 +69,16 @@ func (r *Router) beginRound(env *actor.Env, c *groupCall, first, buckets int) {
 
 func (r *Router) askBucket(env *actor.Env, c *groupCall) {
 	ask := wire.GroupAsk{Op: wire.OpParked, Count: c.Limit - len(c.dealt), Skip: c.skip, Call: c.number}
-	if c.number = 0; len(c.dealt) == 0 {
+	c.number = 0
+	if len(c.dealt) == 0 {
 		c.began = env.Now
 	}
 	if c.req.Op == event.ReadGroup {
 		ask.Op, ask.Consumer, ask.First = wire.OpDeal, c.req.Consumer, len(c.dealt) == 0
 		ask.Bytes = min(c.req.Bytes, dealBytesMax)
 	}
-	if c.asked = r.askCoordinator(env, c, c.bucket, ask, true); c.roundEnd() != 0 {
+	c.asked = r.askCoordinator(env, c, c.bucket, ask, true)
+	if c.roundEnd() != 0 {
 		r.setTimer(env)
 	}
 }
@@ -125,7 +128,8 @@ func (r *Router) coordinatorAnswered(env *actor.Env, c *groupCall, e *coordinato
 			return
 		}
 		r.unwatch(env, c, e.Bucket)
-		if c.left, c.round = 0, 0; a.Count > 0 && !c.canceled {
+		c.left, c.round = 0, 0
+		if a.Count > 0 && !c.canceled {
 			r.beginRound(env, c, e.Bucket, 1)
 			return
 		}
@@ -152,7 +156,8 @@ func (r *Router) coordinatorAnswered(env *actor.Env, c *groupCall, e *coordinato
 	}
 	c.dealt = append(c.dealt, a.Dealt...)
 	if c.req.Op == event.ListParked {
-		if c.more = a.Count > c.skip+uint64(len(a.Dealt)); c.more {
+		c.more = a.Count > c.skip+uint64(len(a.Dealt))
+		if c.more {
 			c.left = 0
 		}
 		c.skip, c.numbered = c.skip-min(c.skip, a.Count), c.numbered || a.Upgraded
@@ -202,17 +207,22 @@ func (c *groupCall) lookedUp(r *Router, env *actor.Env, _ *replica.Lookup) *even
 	var trimmed []event.Receipt
 	err := c.recall.Read(env, &r.cursor, func(ev group.Event) bool {
 		d := &c.req.Dealt
-		if *d = c.dealt[c.at]; c.req.Op == event.ListParked {
-			if d.Group, d.CRC = c.def.ID, ev.Place.CRC; ev.Fate != event.Kept {
+		*d = c.dealt[c.at]
+		if c.req.Op == event.ListParked {
+			d.Group, d.CRC = c.def.ID, ev.Place.CRC
+			if ev.Fate != event.Kept {
 				d.Reason = "" // it may not have been stored yet, or was read before the deletion
 			}
 		}
 		if ev.Fate == event.Trimmed {
 			trimmed = append(trimmed, d.Receipt)
-		} else if full = !c.Sink.Event(ev.Event); full {
-			return false
 		} else {
-			c.taken++
+			full = !c.Sink.Event(ev.Event)
+			if full {
+				return false
+			} else {
+				c.taken++
+			}
 		}
 		c.at++
 		return true
@@ -297,7 +307,8 @@ func (r *Router) unwatch(env *actor.Env, c *groupCall, but int) {
 // cancelGroupReads ends the waits for events of groups, or lets them not begin.
 func (r *Router) cancelGroupReads(env *actor.Env) {
 	for _, c := range slices.Clone(r.groups.running()) {
-		if c.canceled = true; c.round != 0 && c.asked == nil {
+		c.canceled = true
+		if c.round != 0 && c.asked == nil {
 			r.unwatch(env, c, -1)
 			c.round = 0
 			r.endRead(env, c)

@@ -76,8 +76,10 @@ func (r *Router) startGroup(env *actor.Env, q *event.Query) {
 		return
 	}
 	c := &groupCall{Query: q, req: q.Group}
-	if q.Group.Owner = c; c.req.Op == event.ReadGroup {
-		if r.groups.reads = append(r.groups.reads, c); q.Wait && q.Timeout > 0 {
+	q.Group.Owner = c
+	if c.req.Op == event.ReadGroup {
+		r.groups.reads = append(r.groups.reads, c)
+		if q.Wait && q.Timeout > 0 {
 			c.deadline = env.Now + q.Timeout
 		}
 	}
@@ -91,7 +93,8 @@ func (r *Router) beginGroupCall(env *actor.Env) {
 	for len(u.queue) > 0 && !u.queue[0].begun {
 		c := u.queue[0]
 		c.begun = true
-		switch c.def, _ = coordinator.Find(u.known, c.req.Group.Name); {
+		c.def, _ = coordinator.Find(u.known, c.req.Group.Name)
+		switch {
 		case c.req.Op == event.SaveGroups:
 			r.askAll(env, c, coordinator.SaveRequest, wire.GroupAsk{})
 		case c.req.Op == event.CreateGroup:
@@ -209,7 +212,8 @@ func (r *Router) catalogRead(env *actor.Env, c *groupCall, answer *coordinator.C
 		r.askAll(env, c, coordinator.AskRequest, wire.GroupAsk{Op: wire.OpDropped})
 		return
 	}
-	if c.def, _ = coordinator.Find(answer.Groups, name); c.def == nil ||
+	c.def, _ = coordinator.Find(answer.Groups, name)
+	if c.def == nil ||
 		answer.Update != nil && answer.Update.ID != c.def.ID {
 		r.finishGroupCall(env, c, noGroup(name))
 		return
@@ -274,7 +278,8 @@ func (r *Router) askCoordinator(
 	env *actor.Env, c *groupCall, b int, ask wire.GroupAsk, wanted bool,
 ) *coordinator.Request {
 	e := &coordinator.Request{GroupAsk: ask, Bucket: b}
-	if e.Group = c.def.ID; wanted {
+	e.Group = c.def.ID
+	if wanted {
 		e.Owner = c
 	}
 	env.Tell(coordinator.ID(event.BucketID(b)), actor.Event{Kind: coordinator.AskRequest, Body: e})
@@ -325,7 +330,8 @@ func (r *Router) sumUp(env *actor.Env, c *groupCall, e *coordinator.Request) {
 		c.Err = fmt.Errorf("%v; %w", a.Err, event.ErrPartly)
 	case a.Err != nil:
 		// Other buckets may have done their part.
-		if c.Err = a.Err; c.req.Op != event.DescribeGroup && (c.several || c.unanswered > 1) {
+		c.Err = a.Err
+		if c.req.Op != event.DescribeGroup && (c.several || c.unanswered > 1) {
 			c.Err = fmt.Errorf("%w: repeat it: %v", event.ErrTimeout, a.Err)
 		}
 	case c.req.Op == event.ExtendLeases:
@@ -342,7 +348,8 @@ func (r *Router) sumUp(env *actor.Env, c *groupCall, e *coordinator.Request) {
 		a.State.Age = a.State.LagMillis(env.Wall)
 		c.req.State.Add(&a.State)
 	}
-	if c.unanswered--; c.unanswered == 0 {
+	c.unanswered--
+	if c.unanswered == 0 {
 		r.finishGroupCall(env, c, c.Err)
 	}
 	c.several = true

@@ -10,7 +10,8 @@ import (
 
 func TestGroupCall_ExtendedByAnOlderLeader(t *testing.T) {
 	c := &groupCall{Query: new(event.Query), req: new(event.GroupRequest)}
-	if c.extended(new(coordinator.Request)); !errors.Is(c.Err, event.ErrOlderLeader) {
+	c.extended(new(coordinator.Request))
+	if !errors.Is(c.Err, event.ErrOlderLeader) {
 		t.Errorf("the empty answer of a dealer that does not know the request gives %v", c.Err)
 	}
 }

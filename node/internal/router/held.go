@@ -27,7 +27,8 @@ const (
 // for other subscriptions. A merge needs only the preview of a large event until that event comes next.
 func (c *bucketCursor) setShare(r *Router, f *feed.Fetch, mayWait bool) {
 	room, merges := r.fetchRoom(), len(c.sub.cursors) > 1
-	if f.BytesMax, f.PreviewAbove, f.Preview = 0, 0, nil; !merges && room == allowance.Max {
+	f.BytesMax, f.PreviewAbove, f.Preview = 0, 0, nil
+	if !merges && room == allowance.Max {
 		return
 	}
 	if r.o.HasBudget && r.allowed == nil {
@@ -43,12 +44,14 @@ func (c *bucketCursor) setShare(r *Router, f *feed.Fetch, mayWait bool) {
 // has to show what is wrong.
 func (c *bucketCursor) takePreview(r *Router, env *actor.Env, f *feed.Fetch) {
 	p := f.Preview
-	if c.wantsFrame, f.Preview = false, nil; p == nil {
+	c.wantsFrame, f.Preview = false, nil
+	if p == nil {
 		return
 	}
 	env.Hooks.Sometimes("subscription: preview")
 	r.useAllowance(env) // it may be large enough for such frames
-	if c.wantsFrame = !c.isNext(f.PreviewSource, f.PreviewSkipped, p.Partition, p.Sequence); !c.wantsFrame {
+	c.wantsFrame = !c.isNext(f.PreviewSource, f.PreviewSkipped, p.Partition, p.Sequence)
+	if !c.wantsFrame {
 		frame := deletion.MarkOf(p.Place)
 		c.noteRank(p.Rank, frame, frame, f.Seen)
 		c.passable, c.dropped = false, true
@@ -89,7 +92,8 @@ func (c *bucketCursor) countHeld(r *Router) {
 
 // limitHeld gives up the events of a cursor if the session keeps too many.
 func (c *bucketCursor) limitHeld(r *Router, env *actor.Env) {
-	if c.countHeld(r); c.held == 0 {
+	c.countHeld(r)
+	if c.held == 0 {
 		return
 	}
 	if env.Hooks.Buggify("subscription/keep-nothing") ||
@@ -104,7 +108,8 @@ func (c *bucketCursor) limitHeld(r *Router, env *actor.Env) {
 // giveUp drops the events of a cursor. The cursor keeps the rank of the next one, and fetches them again when that is
 // the lowest.
 func (c *bucketCursor) giveUp(r *Router, env *actor.Env) {
-	if c.advance(); !c.ranked && c.remaining() > 0 {
+	c.advance()
+	if !c.ranked && c.remaining() > 0 {
 		m := merge{r: r, env: env, sub: c.sub}
 		_ = m.look(c, false) // the error comes again with the frame
 		m.giveBack()

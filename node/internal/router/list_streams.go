@@ -18,7 +18,8 @@ func (r *Router) listStreams(env *actor.Env, q *activeQuery) {
 
 // listed takes the answer of a bucket. Once all have answered, it merges them, and reports that the query is done.
 func (r *Router) listed(env *actor.Env, q *activeQuery) bool {
-	if q.unanswered--; q.unanswered > 0 {
+	q.unanswered--
+	if q.unanswered > 0 {
 		return false
 	}
 	answers := q.searches[:r.o.Buckets]

@@ -132,7 +132,8 @@ func (m *merge) mayGo(c *bucketCursor) bool {
 func (m *merge) withhold() bool {
 	for i := range m.sub.cursors {
 		c := &m.sub.cursors[i]
-		if m.sub.withheld += int32(c.remaining()); c.ahead != nil {
+		m.sub.withheld += int32(c.remaining())
+		if c.ahead != nil {
 			m.sub.withheld += int32(len(c.ahead.Events))
 		}
 	}
@@ -196,7 +197,8 @@ func (m *merge) deliver(c *bucketCursor, h *reader) bool {
 	// The number of a source stays before the events that were skipped. After a new subscription from those numbers,
 	// another copy may send such events, which stand before the position.
 	if at := sub.Behind; at != nil {
-		if before = at.Places[c.bucket]; sub.filter == nil || behind.Compare(before) > 0 {
+		before = at.Places[c.bucket]
+		if sub.filter == nil || behind.Compare(before) > 0 {
 			at.Places[c.bucket] = behind
 		} else {
 			m.env.Hooks.Sometimes("subscription: skipped event comes after all")
@@ -208,7 +210,8 @@ func (m *merge) deliver(c *bucketCursor, h *reader) bool {
 		}
 		return false
 	}
-	if sub.Next[source] += f.Skipped + 1; sub.page != nil {
+	sub.Next[source] += f.Skipped + 1
+	if sub.page != nil {
 		sub.page.passed += lookupBytes * int(f.Lookups)
 	}
 	if f.Skipped > 0 {

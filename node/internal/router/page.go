@@ -79,7 +79,8 @@ func (r *Router) beginBehind(sub *subscription, p *event.Pull) {
 	sub.Sources, sub.Next, sub.Behind = p.Sources, make([]uint64, len(p.Sources)), &p.Next
 	p.Next = r.positionOf(sub)
 	if !p.Latest {
-		if sub.openErr = r.checkPosition(&p.At, sub); sub.openErr == nil {
+		sub.openErr = r.checkPosition(&p.At, sub)
+		if sub.openErr == nil {
 			copy(p.Next.Places, p.At.Places)
 		}
 	}
@@ -91,7 +92,8 @@ func (r *Router) beginBehind(sub *subscription, p *event.Pull) {
 // beginPage delivers what the buckets have sent with their answers.
 func (r *Router) beginPage(env *actor.Env, sub *subscription) *event.Query {
 	p := sub.page
-	if p.err, p.began = sub.openErr, env.Now; p.err == nil {
+	p.err, p.began = sub.openErr, env.Now
+	if p.err == nil {
 		if p.Pull != nil && (p.Pull.Latest || p.Pull.Since != 0) {
 			// If the reply lacks memory, the query comes again, and must not leave out what has come meanwhile.
 			p.Pull.Latest, p.Pull.Since, p.Pull.At = false, 0, p.Pull.Next
@@ -198,7 +200,8 @@ func (r *Router) endNextPage(env *actor.Env) {
 // endWait ends a page that has waited long enough. One that got events meanwhile ends by itself, once the buckets have
 // said whether there are more.
 func (r *Router) endWait(env *actor.Env, sub *subscription) (done *event.Query) {
-	if r.endingPage = false; !sub.ended && sub.page.waiting {
+	r.endingPage = false
+	if !sub.ended && sub.page.waiting {
 		done = r.endPage(env, sub)
 	}
 	r.endNextPage(env)
@@ -216,7 +219,8 @@ func (r *Router) endPage(env *actor.Env, sub *subscription) *event.Query {
 	moved := p.hasMoved()
 	q.Next = sub.Next[0]
 	q.More = p.full && (q.Pull != nil || q.Next <= q.To) || p.err != nil && moved
-	if r.reached = (reached{}); p.err != nil && !moved {
+	r.reached = reached{}
+	if p.err != nil && !moved {
 		q.Err = p.err
 	} else if q.Pull != nil {
 		q.Pull.Numbers = sub.Next

@@ -95,7 +95,8 @@ func (r *Router) tellPassed(env *actor.Env) {
 	for _, sub := range passing {
 		sub.passing = false
 		sink, listens := sub.Sink.(event.PassingSink)
-		if sub.untold = sub.untold && listens && !sub.ended && !sink.Passed(); sub.untold {
+		sub.untold = sub.untold && listens && !sub.ended && !sink.Passed()
+		if sub.untold {
 			r.tellLater(env, sub)
 		}
 	}

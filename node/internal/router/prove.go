@@ -29,7 +29,8 @@ func (r *Router) askPlaces(env *actor.Env, f *deleting) {
 	places := f.Deletion.Position.Places
 	f.proofs = make([]proof, len(places))
 	for b, at := range places {
-		if f.proofs[b] = (proof{deleting: f, mark: deletion.MarkOf(at)}); at.Segment > 0 {
+		f.proofs[b] = proof{deleting: f, mark: deletion.MarkOf(at)}
+		if at.Segment > 0 {
 			l := &replica.Lookup{Owner: &f.proofs[b], Selection: event.Selection{Kind: event.AskDeletions}}
 			l.Behind = &at
 			f.unanswered++
@@ -49,7 +50,8 @@ func (r *Router) askNodes(env *actor.Env, f *deleting) {
 
 // lookedUp takes the answer of a bucket.
 func (p *proof) lookedUp(r *Router, env *actor.Env, l *replica.Lookup) *event.Query {
-	switch p.hurried = deletion.Mark(l.Last) >= p.mark; { // a hurry holds for the rest of its round
+	p.hurried = deletion.Mark(l.Last) >= p.mark
+	switch { // a hurry holds for the rest of its round
 	case errors.Is(l.Err, event.ErrWrongPosition):
 		p.Err = fmt.Errorf("%w: the log was another one at this position, and may have lost the deletion: "+
 			"delete again, which returns a new one", event.ErrWrongPosition)
@@ -83,7 +85,8 @@ func (r *Router) prove(env *actor.Env, f *deleting, c *event.Cluster) {
 	}
 	for b, p := range f.proofs {
 		if waits[b] && d.Hurry && !p.hurried && f.Err == nil {
-			if f.Err = p.err; p.err == nil {
+			f.Err = p.err
+			if p.err == nil {
 				r.appendRecord(env, f, &deletion.Record{Kind: deletion.Hurry}, event.BucketID(b))
 			}
 		}

@@ -189,7 +189,8 @@ func (r *Router) read(env *actor.Env, q *activeQuery, positions []segment.Positi
 		if err == nil && !q.isNext(&ev) {
 			err = pos.Misplaced()
 		}
-		if q.moved = errors.Is(err, vfs.ErrClosed); q.moved {
+		q.moved = errors.Is(err, vfs.ErrClosed)
+		if q.moved {
 			return false
 		}
 		if err != nil {
@@ -211,7 +212,8 @@ func (r *Router) read(env *actor.Env, q *activeQuery, positions []segment.Positi
 		if !q.Sink.Event(&ev) {
 			return true
 		}
-		if q.delivered++; q.delivered == q.Limit {
+		q.delivered++
+		if q.delivered == q.Limit {
 			return true
 		}
 	}
@@ -283,15 +285,18 @@ func (r *Router) locatedEvent(env *actor.Env, q *activeQuery, l *replica.Lookup)
 	if l == &q.lookup {
 		if l.Err == nil && l.Found {
 			q.Found, q.foundIn = true, l.Partition
-			if r.read(env, q, l.Positions); !q.moved && q.passed == 0 {
+			r.read(env, q, l.Positions)
+			if !q.moved && q.passed == 0 {
 				return true
 			}
 		}
 	} else {
-		if q.unanswered--; q.unanswered > 0 {
+		q.unanswered--
+		if q.unanswered > 0 {
 			return false
 		}
-		if r.finishSearch(env, q); !q.moved {
+		r.finishSearch(env, q)
+		if !q.moved {
 			return q.unanswered == 0
 		}
 	}
@@ -344,7 +349,8 @@ func (r *Router) finishSearch(env *actor.Env, q *activeQuery) {
 		if err == nil && ev.ID != q.ID {
 			err = l.Positions[0].Misplaced()
 		}
-		if q.moved = errors.Is(err, vfs.ErrClosed); q.moved {
+		q.moved = errors.Is(err, vfs.ErrClosed)
+		if q.moved {
 			return
 		}
 		if err != nil {

@@ -15,7 +15,8 @@ func TestQuery_Recycled(t *testing.T) {
 	q := &activeQuery{
 		lookup: replica.Lookup{Positions: positions[:1]}, searches: []*replica.Lookup{{Positions: positions[1:]}},
 	}
-	if new(Router).recycle(q); positions[0].Offset != 0 || positions[1].Offset != 0 {
+	new(Router).recycle(q)
+	if positions[0].Offset != 0 || positions[1].Offset != 0 {
 		t.Errorf("%v are kept", positions)
 	}
 }

@@ -96,7 +96,8 @@ func (r *Router) Append(env *actor.Env, a *event.Append) {
 func (r *Router) appendTo(env *actor.Env, a *event.Append, b event.BucketID) {
 	t := &a.Transaction
 	// Ticks that are taken on arrival keep a pipeline in order. But a node that has heard no other may be far behind.
-	if t.Tick = 0; len(env.Peers) <= 1 || env.Clock != nil && env.Clock.HasHeard() {
+	t.Tick = 0
+	if len(env.Peers) <= 1 || env.Clock != nil && env.Clock.HasHeard() {
 		t.Tick = env.NextTick()
 	}
 	wall := min(max(env.Wall, 0), event.TimestampMax)

@@ -67,7 +67,8 @@ func (r *Router) subscribe(env *actor.Env, q *event.Query) {
 	sub := &subscription{Subscription: q.Subscription, filter: q.Filter, opening: q}
 	q.Subscription.Owner = sub
 	if at := sub.Behind; at != nil {
-		if sub.openErr = r.checkPosition(at, sub); sub.openErr != nil {
+		sub.openErr = r.checkPosition(at, sub)
+		if sub.openErr != nil {
 			*at = event.Position{}
 		}
 		next := r.positionOf(sub)
@@ -117,7 +118,8 @@ func (r *Router) cursorsOf(sub *subscription) []bucketCursor {
 	buckets := 0
 	for i := range sub.Sources {
 		b := r.Bucket(sub.Sources[i].Partition)
-		if counts[b]++; counts[b] == 1 {
+		counts[b]++
+		if counts[b] == 1 {
 			buckets++
 		}
 	}
@@ -177,7 +179,8 @@ func (c *bucketCursor) lookedUp(r *Router, env *actor.Env, l *replica.Lookup) *e
 			c.limitHeld(r, env)
 		}
 	}
-	if sub.unopened--; sub.unopened > 0 {
+	sub.unopened--
+	if sub.unopened > 0 {
 		return nil
 	}
 	if sub.page != nil {
@@ -185,7 +188,8 @@ func (c *bucketCursor) lookedUp(r *Router, env *actor.Env, l *replica.Lookup) *e
 	}
 	q := sub.opening
 	sub.opening = nil
-	if q.Err = sub.openErr; q.Err != nil || sub.ended {
+	q.Err = sub.openErr
+	if q.Err != nil || sub.ended {
 		r.release(env, sub)
 	}
 	return q
@@ -200,7 +204,8 @@ func (r *Router) Resume(env *actor.Env, s *event.Subscription) {
 // Unsubscribe gives a subscription up. Its sink is not called any more.
 func (r *Router) Unsubscribe(env *actor.Env, s *event.Subscription) {
 	sub := s.Owner.(*subscription)
-	if sub.ended = true; sub.opening == nil {
+	sub.ended = true
+	if sub.opening == nil {
 		r.release(env, sub)
 	} // else the last bucket's answer does it
 }
@@ -220,7 +225,8 @@ func (c *bucketCursor) fetched(r *Router, env *actor.Env, f *feed.Fetch) *event.
 		return nil
 	}
 	c.requested, c.covered, c.spare, c.ahead = false, false, nil, f
-	if c.arrived(env, f); c.remaining() == 0 {
+	c.arrived(env, f)
+	if c.remaining() == 0 {
 		c.ranked = false // what it had dropped may have been trimmed since
 	}
 	c.takePreview(r, env, f)
@@ -235,7 +241,8 @@ func (c *bucketCursor) fetched(r *Router, env *actor.Env, f *feed.Fetch) *event.
 
 // arrived notes what the answer to a fetch says beside its events.
 func (c *bucketCursor) arrived(env *actor.Env, f *feed.Fetch) {
-	if f.Came, c.caughtUp = env.Now, f.HasAll(); f.Bytes > 0 {
+	f.Came, c.caughtUp = env.Now, f.HasAll()
+	if f.Bytes > 0 {
 		f.Seen = env.NextTick() // another node has sent it
 	}
 }
@@ -244,7 +251,8 @@ func (c *bucketCursor) arrived(env *actor.Env, f *feed.Fetch) {
 // it has ended, or its sink is full.
 func (r *Router) refill(env *actor.Env, c *bucketCursor) bool {
 	c.advance()
-	if c.countHeld(r); c.remaining() > 0 || c.fetch == nil || c.fetch.Err == nil {
+	c.countHeld(r)
+	if c.remaining() > 0 || c.fetch == nil || c.fetch.Err == nil {
 		c.drained = c.drained || c.caughtUp && c.remaining() == 0
 		return r.fetchMore(env, c)
 	}
@@ -318,7 +326,8 @@ func (r *Router) fetchMore(env *actor.Env, c *bucketCursor) bool {
 	} else if c.sub.page != nil && remaining > 0 && remaining*len(c.sub.cursors) >= room {
 		return true // the other buckets will probably fill the page first, and what is located in vain is lost with it
 	}
-	if room -= remaining; room <= 0 {
+	room -= remaining
+	if room <= 0 {
 		return remaining > 0
 	}
 	if c.caughtUp {

@@ -51,7 +51,8 @@ func (s *survey) surveyed(state *event.BucketState) *event.Query {
 	if state != nil {
 		s.query.Buckets[state.Bucket] = *state
 	}
-	if s.unanswered--; s.unanswered > 0 {
+	s.unanswered--
+	if s.unanswered > 0 {
 		return nil
 	}
 	if s.cluster != nil {

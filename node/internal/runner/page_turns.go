@@ -40,7 +40,8 @@ func eventsToRead(answers []actor.Event) (all, most int) {
 		switch ev := &answers[i]; ev.Kind {
 		case replica.LookupReply:
 			l := ev.Body.(*replica.Lookup)
-			if n, owner = len(l.Positions), l.Owner; l.Fetch != nil {
+			n, owner = len(l.Positions), l.Owner
+			if l.Fetch != nil {
 				n = max(n, len(l.Fetch.Events))
 			}
 		case feed.FetchReply:
@@ -74,7 +75,8 @@ func (w *worker) beforeLarge(size int64) {
 
 // take waits for room for the next frame, which replaces the one before it.
 func (t *frameTurn) take(size int64) {
-	if size = min(size, largeFramesMax); size > t.held {
+	size = min(size, largeFramesMax)
+	if size > t.held {
 		t.end()
 		t.all.Acquire(context.Background(), size)
 		t.held = size

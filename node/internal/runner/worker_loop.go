@@ -112,7 +112,8 @@ func (w *worker) yields(turn loop.Turn, batches int) bool {
 // write sends the output of a session, and leaves the loop if it has to wait for the client.
 func (w *worker) write(p []byte) error {
 	if w.socket != nil {
-		if p = p[w.socket.WriteNow(p):]; len(p) == 0 {
+		p = p[w.socket.WriteNow(p):]
+		if len(p) == 0 {
 			return nil
 		}
 		w.turn.Leave()

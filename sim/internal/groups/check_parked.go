@@ -108,7 +108,8 @@ func (t *Team) checkMissed(g *groupModel, asked uint64, missed int) *model.Viola
 			if !r.Trimmed.Happened() || !all && !g.wants(r) {
 				continue
 			}
-			if most++; g.left[r.StreamKey()] || g.delayed[r.StreamKey()] || all && t.w.Knobs.MemoryBudget > 0 {
+			most++
+			if g.left[r.StreamKey()] || g.delayed[r.StreamKey()] || all && t.w.Knobs.MemoryBudget > 0 {
 				most++
 			} else if f := g.fate(r); g.wants(r) && r.Trimmed.Step < asked && !f.mayBeDone() && !f.mayBeParked() {
 				least++
@@ -130,7 +131,8 @@ func (t *Team) acknowledgeParked(g *groupModel, p parkedEvent) {
 	late.Lease = 1
 	o := l.Send(nil, "EGACK", g.Name, string(late.Append(nil)))
 	t.w.RunUntil(t.w.Sched.Now()+drainMax, func() bool { return o.Done || l.Lost() })
-	if l.Close(); !o.Succeeded() {
+	l.Close()
+	if !o.Succeeded() {
 		return
 	}
 	isListed := func() bool {
@@ -174,7 +176,8 @@ func (k *worker) meddle(l *world.Line) {
 		text, how := world.FieldText(&events[k.rand.Intn(len(events))], "receipt"), world.Choose(k.rand, "REPLAY", "DISCARD")
 		receipt, _ := event.ParseReceipt([]byte(text))
 		g := k.groups[receipt.Group]
-		if k.parkedIn(g, &page, asked, nil); how == "DISCARD" {
+		k.parkedIn(g, &page, asked, nil)
+		if how == "DISCARD" {
 			g.fate(k.w.Model.RecordOf(receipt.Ref)).processed = true
 		}
 		l.Send(nil, "EGROUP", how, name, text)

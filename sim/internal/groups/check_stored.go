@@ -48,7 +48,8 @@ func (t *Team) checkStored(bucket int, r *model.Record) *model.Violation {
 		switch r.Stream {
 		case stored.ProgressStream(g.Group):
 			p, err := stored.DecodeProgress(r.Payload)
-			if g.progress[bucket] = append(g.progress[bucket], p); err != nil {
+			g.progress[bucket] = append(g.progress[bucket], p)
+			if err != nil {
 				return undecodable(r, err)
 			}
 			return cmp.Or(t.checkProgress(g, bucket, p), t.checkRunningTries(g, bucket, p))
@@ -160,7 +161,8 @@ func (t *Team) upTo(bucket int, head event.Place) (records []*model.Record) {
 	known := false
 	for i, e := range slices.Backward(t.w.Model.Buckets[bucket].Entries) {
 		at, placed := t.places[[2]int{bucket, i + 1}]
-		if known = known || placed && at.Compare(head) <= 0; !known || e.Append == nil {
+		known = known || placed && at.Compare(head) <= 0
+		if !known || e.Append == nil {
 			continue
 		}
 		if at.Segment == head.Segment && at.Offset == head.Offset {

@@ -176,10 +176,12 @@ func (t *Team) opened(g *groupModel, m *world.Machine, f *coordinator.Opened) {
 		bucket: b, saved: int(f.Saved), leases: make(map[event.StreamKey]*lease), last: make(map[event.Ref]*handed),
 		stored: make(map[event.Ref]storedTries), delays: make(map[event.Ref]delay),
 	}
-	if table.term = f.Term; g.newest[b] != nil && f.Term < g.newest[b].term {
+	table.term = f.Term
+	if g.newest[b] != nil && f.Term < g.newest[b].term {
 		table.term, table.deposed = g.newest[b].term, true
 	}
-	if g.tables[[2]int{m.Index, b}], g.newest[b] = table, table; f.Saved == 0 {
+	g.tables[[2]int{m.Index, b}], g.newest[b] = table, table
+	if f.Saved == 0 {
 		return
 	}
 	p, seen := g.progress[b][f.Saved-1], make(map[event.StreamKey]bool)
@@ -201,12 +203,14 @@ func (t *Team) opened(g *groupModel, m *world.Machine, f *coordinator.Opened) {
 func (t *groupTable) triesOf(r *model.Record, fate *groupFate) (least, most int) {
 	least, most = t.stored[r.Ref()].least+1, t.stored[r.Ref()].most+1
 	if h := t.last[r.Ref()]; h != nil {
-		if least, most = 1, h.tries; h.mayHaveCost() {
+		least, most = 1, h.tries
+		if h.mayHaveCost() {
 			most++
 		}
 		// It has failed, so it is parked if that was its last try.
 		if h.nth == 0 && h.receipt != "" && !h.untried && !h.lease.line.Stopped {
-			if least = most; h.tries >= fate.g.Tries {
+			least = most
+			if h.tries >= fate.g.Tries {
 				most = 1
 			}
 		}
@@ -252,7 +256,8 @@ func (t *Team) checkDeal(g *groupModel, m *world.Machine, f *coordinator.Dealing
 		if l == nil {
 			l = &lease{table: table, at: w.Sched.Now(), until: w.Sched.Now() + g.Timeout}
 			if before := table.leases[r.StreamKey()]; before != nil {
-				if before.next = l; before.overlaps() {
+				before.next = l
+				if before.overlaps() {
 					return before.violation(g)
 				}
 			}
@@ -273,7 +278,8 @@ func (t *Team) checkDeal(g *groupModel, m *world.Machine, f *coordinator.Dealing
 			return v
 		}
 		h := &handed{Record: r, fate: fate, lease: l, nth: len(l.events), tries: d.Tries}
-		if l.events, table.last[d.Ref] = append(l.events, h), h; d.Tries >= g.Tries {
+		l.events, table.last[d.Ref] = append(l.events, h), h
+		if d.Tries >= g.Tries {
 			fate.exhausted = append(fate.exhausted, h)
 		}
 		g.leases[d.Receipt] = l
@@ -309,7 +315,8 @@ func (t *Team) received(
 				words, world.Shorten(ev.String()), h.Name)
 		}
 		l.line, h.held, h.receipt, got = on, true, text, append(got, h)
-		if w.Checked("D12 one consumer"); l.overlaps() {
+		w.Checked("D12 one consumer")
+		if l.overlaps() {
 			return nil, l.violation(g)
 		}
 	}

@@ -130,7 +130,8 @@ func (t *Team) Drill() bool {
 	if w.Net != nil {
 		w.Net.Heal()
 	}
-	if t.reliable = true; !w.Over() && w.AwaitStart() {
+	t.reliable = true
+	if !w.Over() && w.AwaitStart() {
 		t.finish()
 	}
 	t.End()
@@ -180,7 +181,8 @@ func (t *Team) strike() {
 	switch how := t.rand.Intn(4); {
 	case !m.Up():
 	case how == 0 && t.rand.Chance(1, 2):
-		if m = world.Choose(t.rand, w.Members...); !m.Stopping {
+		m = world.Choose(t.rand, w.Members...)
+		if !m.Stopping {
 			m.Stop()
 		}
 	case len(w.Machines) == 1 || how == 0:
@@ -258,7 +260,8 @@ func (t *Team) ask(words ...string) resp3.Value {
 		l := t.dial()
 		o := l.Send(nil, words...)
 		w.RunUntil(end, func() bool { return o.Done || l.Lost() })
-		if l.Close(); o.Succeeded() || o.Code() == "NOTFOUND" || o.MeetsParkedLimit() {
+		l.Close()
+		if o.Succeeded() || o.Code() == "NOTFOUND" || o.MeetsParkedLimit() {
 			return o.Reply
 		}
 		if w.Sched.Now() >= end {

@@ -26,11 +26,13 @@ func (k *worker) connect() {
 		k.line.Close()
 		return
 	}
-	if k.w.Sched.After(100*actor.Millisecond, k.connect); !k.line.Lost() {
+	k.w.Sched.After(100*actor.Millisecond, k.connect)
+	if !k.line.Lost() {
 		return
 	}
 	l := k.dial()
-	if k.line = l; k.upgrades {
+	k.line = l
+	if k.upgrades {
 		k.upgradeSent = k.upgradeSent || !l.Lost()
 		l.Send(func(reply resp3.Value) { k.upgrades = k.upgrades && reply.IsError() }, "ECLUSTER", "UPGRADE")
 	}
@@ -61,7 +63,8 @@ func (k *worker) goOn(l *world.Line, failed bool) {
 	l.Send(func(reply resp3.Value) {
 		got, v := k.received(l, words, asked, &reply)
 		pause := actor.Instant(k.rand.Uint64n(uint64(10 * actor.Millisecond)))
-		if k.w.Violate(v); len(got) == 0 {
+		k.w.Violate(v)
+		if len(got) == 0 {
 			pause *= 20
 		} else if k.careless(15) {
 			pause = min(k.group.timeout, actor.Second) * 3 / 2
@@ -95,7 +98,8 @@ func (k *worker) renew(l *world.Line, got []*handed) []*handed {
 		o := k.ack(l, got[0])
 		confirm := o.Then
 		o.Then = func(reply resp3.Value) {
-			if confirm(reply); reply.Int > 0 {
+			confirm(reply)
+			if reply.Int > 0 {
 				got[0].renewed(sent, k.w.Sched.Now())
 			}
 		}
@@ -134,7 +138,8 @@ func (k *worker) process(l *world.Line, got []*handed) {
 			l.Close()
 			return
 		default:
-			if h.fate.processed = true; lastOnly {
+			h.fate.processed = true
+			if lastOnly {
 				done = slices.DeleteFunc(done, func(o *handed) bool { return o.lease == h.lease })
 			}
 			done = append(done, h)

@@ -117,10 +117,12 @@ func (m *Model) checkTick(b *BucketLog, r *Record) *Violation {
 	if least == 0 || m.orderLost {
 		return nil
 	}
-	if m.Checked("D13 ticks"); r.Rank >= least {
+	m.Checked("D13 ticks")
+	if r.Rank >= least {
 		return nil
 	}
-	if m.orderLost = m.WasCorrupt != nil && m.WasCorrupt() && m.Excuse("tick hidden by damage"); m.orderLost {
+	m.orderLost = m.WasCorrupt != nil && m.WasCorrupt() && m.Excuse("tick hidden by damage")
+	if m.orderLost {
 		return nil
 	}
 	return Violated("D13 ticks", "entry %d has the tick %d, expected at least %d", r.Index, r.Rank, least)
@@ -147,7 +149,8 @@ func (b *BucketLog) landTime(records []*Record) {
 	}
 	b.held = kind == deletion.Hold || b.held && !kind.SetsTime()
 	for _, r := range records {
-		if r.Commit = r.Stored; b.held {
+		r.Commit = r.Stored
+		if b.held {
 			r.Commit = math.MaxInt64
 		}
 	}

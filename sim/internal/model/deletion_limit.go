@@ -53,7 +53,8 @@ func (m *Model) countDeletion(bucket int, by *Record, rec *deletion.Record) {
 		}
 	}
 	if left, full := l.late[rec.Kind]; full && ofClients {
-		if l.late[rec.Kind] = left - 1; left == 0 && l.Exceeded == nil {
+		l.late[rec.Kind] = left - 1
+		if left == 0 && l.Exceeded == nil {
 			l.Exceeded = by
 		}
 	}

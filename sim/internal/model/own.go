@@ -121,7 +121,8 @@ func (m *Model) landReason(b *BucketLog, r *Record) *Violation {
 		return nil
 	}
 	s, _ := deletion.DecodeSubject(r.Metadata)
-	if r.Subject = m.RecordOf(event.Ref(s.Numbered)); r.Subject == nil || r.Subject.Erased.Holds() ||
+	r.Subject = m.RecordOf(event.Ref(s.Numbered))
+	if r.Subject == nil || r.Subject.Erased.Holds() ||
 		r.Subject.Trimmed.Holds() {
 		return Violated("D11 swept", "entry %d has a reason for %v, which is deleted or no event", r.Index, s.Numbered)
 	}

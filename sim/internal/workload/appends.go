@@ -297,7 +297,8 @@ func checkAppendPosition(w *world.World, req *world.Request) *model.Violation {
 			text, ap.Position)
 	}
 	w.Checked("D3 positions")
-	if ap.Position = text; ap.N%4 == 0 { // most readers go on from positions of other readers
+	ap.Position = text
+	if ap.N%4 == 0 { // most readers go on from positions of other readers
 		at := &world.PullPosition{
 			Partitions: []event.PartitionID{ap.Partition}, Places: make([]world.PlaceRange, w.Knobs.Buckets),
 		}

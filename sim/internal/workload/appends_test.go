@@ -112,7 +112,8 @@ func TestVary(t *testing.T) {
 			t.Errorf("of 1,000 variants %d differ by %s: %v", kinds[kind], kind, kinds)
 		}
 	}
-	if delete(kinds, "none"); len(kinds) != 7 { // the tags that are drawn may be those that the event has
+	delete(kinds, "none")
+	if len(kinds) != 7 { // the tags that are drawn may be those that the event has
 		t.Errorf("variants are of other kinds: %v", kinds)
 	}
 }

@@ -109,7 +109,8 @@ var clientWork = &world.Workload{
 			cn.Name = string(req.Args[2])
 		case "SETINFO":
 			original := string(req.Args[3]) == "redis-rs"
-			if cn.Waits = cn.Waits || original; original && !cn.Greeted {
+			cn.Waits = cn.Waits || original
+			if original && !cn.Greeted {
 				cn.Proto = resp3.RESP3
 			}
 		}

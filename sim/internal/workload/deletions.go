@@ -237,7 +237,8 @@ func checkDone(w *world.World, req *world.Request) *model.Violation {
 		if v := world.WantMap(req, n, 3); v != nil {
 			return v
 		}
-		if all = all && done; done != (world.FieldText(n, "reason") == "") || done && index >= uint64(len(w.Machines)) {
+		all = all && done
+		if done != (world.FieldText(n, "reason") == "") || done && index >= uint64(len(w.Machines)) {
 			return model.Violated("replies", "%s is answered %s, expected a reason exactly for the nodes that are not done", req,
 				n)
 		}

@@ -84,7 +84,8 @@ func newRace(g *world.Gen) *race {
 }
 
 func (r *race) Next(g *world.Gen) *world.Request {
-	if r.requestsLeft--; r.requestsLeft < 0 {
+	r.requestsLeft--
+	if r.requestsLeft < 0 {
 		return nil
 	}
 	if !r.known {
@@ -248,7 +249,8 @@ func newDecision(g *world.Gen) *decision {
 }
 
 func (d *decision) Next(g *world.Gen) *world.Request {
-	if d.requestsLeft--; d.requestsLeft < 0 {
+	d.requestsLeft--
+	if d.requestsLeft < 0 {
 		return nil
 	}
 	if d.atEnd {

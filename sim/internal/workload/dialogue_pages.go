@@ -46,7 +46,8 @@ func newPagedRead(g *world.Gen) *pagedRead {
 
 // turned makes every other walk one backwards.
 func (p *pagedRead) turned(g *world.Gen) *pagedRead {
-	if p.selection.Reverse = len(g.World.Model.Appends)%2 == 1; p.selection.Reverse {
+	p.selection.Reverse = len(g.World.Model.Appends)%2 == 1
+	if p.selection.Reverse {
 		p.at = event.NoVersion
 	}
 	return p
@@ -103,7 +104,8 @@ func (p *pagedRead) Answered(w *world.World, req *world.Request) *model.Violatio
 		return nil
 	}
 	p.done = true
-	if w.Counters.Add("walks to the end", 1); p.gaps {
+	w.Counters.Add("walks to the end", 1)
+	if p.gaps {
 		return nil
 	}
 	return p.checkAll(w, req)

@@ -66,7 +66,8 @@ var ereadWork = &world.Workload{
 func pollOptions(g *world.Gen, req *world.Request, n int) (opts [][2]string) {
 	a := &req.Selection
 	a.To, a.Limit = event.NoVersion, g.Knobs.ScanCount
-	if a.From = g.Uint64n(uint64(n) + 2); g.Chance(1, 2) {
+	a.From = g.Uint64n(uint64(n) + 2)
+	if g.Chance(1, 2) {
 		a.From = uint64(n) // after the last event
 	}
 	opts = append(opts, [2]string{"FROM", strconv.FormatUint(a.From, 10)})

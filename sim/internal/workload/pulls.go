@@ -51,7 +51,8 @@ func drawPull(g *world.Gen) *world.Request {
 		if at.Streams {
 			break
 		}
-		if from, p.From, p.Text = text, at, text; at.Partitions != nil {
+		from, p.From, p.Text = text, at, text
+		if at.Partitions != nil {
 			p.Partitions = at.Partitions
 			selector = listOf(at.Partitions)
 		}
@@ -147,7 +148,8 @@ func listOf(partitions []event.PartitionID) string {
 // partitionsOf returns what a selector of EPSUB or EPREAD names, ascending; nil for all, or if it is malformed.
 func partitionsOf(selector string, partitions int) (list []event.PartitionID) {
 	var sub world.Subscription
-	if sub.SelectPartitions(selector, partitions); len(sub.Sources) == partitions {
+	sub.SelectPartitions(selector, partitions)
+	if len(sub.Sources) == partitions {
 		return nil
 	}
 	for _, s := range sub.Sources {
@@ -169,7 +171,8 @@ func readPull(req *world.Request, partitions int) bool {
 	}
 	args := inPairs(req.Args)
 	for i := 2; i+1 < len(args); i += 2 {
-		if p.Filter, _ = world.FilterWith(p.Filter, args[i], args[i+1]); !world.IsOption(args[i], "FROM") {
+		p.Filter, _ = world.FilterWith(p.Filter, args[i], args[i+1])
+		if !world.IsOption(args[i], "FROM") {
 			continue
 		}
 		n, err := strconv.ParseUint(string(args[i+1]), 10, 64)

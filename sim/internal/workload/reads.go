@@ -264,7 +264,8 @@ func checkGet(w *world.World, req *world.Request) *model.Violation {
 		if r.Step >= iv.To || len(records) > 1 && !isRecord(r, &req.Reply) {
 			continue
 		}
-		if last = world.WantEvent(req, &req.Reply, r).About("D3 reads"); last == nil {
+		last = world.WantEvent(req, &req.Reply, r).About("D3 reads")
+		if last == nil {
 			return checkFirst(w, req, records, r)
 		}
 	}

@@ -189,13 +189,15 @@ func checkSurvey(w *world.World, req *world.Request, info string) *model.Violati
 		}
 		if len(w.Machines) > 1 {
 			b, records := w.Model.BucketOf(event.PartitionID(p)), w.Model.Partitions[p].Records
-			if most += len(model.RecordsUpTo(records, m.Log(b).VisibleAt(req.Return))); !m.HadCorruptRanges(b, req.CallAt) {
+			most += len(model.RecordsUpTo(records, m.Log(b).VisibleAt(req.Return)))
+			if !m.HadCorruptRanges(b, req.CallAt) {
 				least += len(model.RecordsUpTo(records, m.Log(b).VisibleAt(req.Call)))
 			}
 			continue
 		}
 		lengths := world.LengthsIn(w.Model.Partitions[p].Records, world.StepRange{From: req.Call, To: req.Return + 1})
-		if most += lengths[len(lengths)-1]; !m.HadCorruptRanges(w.Model.BucketOf(event.PartitionID(p)), req.CallAt) {
+		most += lengths[len(lengths)-1]
+		if !m.HadCorruptRanges(w.Model.BucketOf(event.PartitionID(p)), req.CallAt) {
 			least += lengths[0] // where the end of a log is corrupt, nobody knows how many are lost
 		}
 	}

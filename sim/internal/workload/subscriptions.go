@@ -14,7 +14,8 @@ import (
 
 // readSubscription reads ESUB and EPSUB.
 func readSubscription(req *world.Request, k *plan.Knobs) error {
-	if req.Sub = world.SubscriptionOf(req.Args, k.Partitions); req.Sub == nil || req.Sub.From != "" {
+	req.Sub = world.SubscriptionOf(req.Args, k.Partitions)
+	if req.Sub == nil || req.Sub.From != "" {
 		return errors.New("it is no well-formed subscription, or its position is one of another run")
 	}
 	return nil

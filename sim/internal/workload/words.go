@@ -66,7 +66,8 @@ func readPartition(req *world.Request, k *plan.Knobs, kind event.QueryKind, skip
 
 // readRange reads the bounds of ESCAN and EPSCAN.
 func readRange(s *event.Selection, from, to []byte) {
-	if s.Reverse = string(from) == "+" || string(to) == "-"; s.Reverse {
+	s.Reverse = string(from) == "+" || string(to) == "-"
+	if s.Reverse {
 		from, to = to, from
 	}
 	if string(from) != "-" {

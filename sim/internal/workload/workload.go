@@ -39,7 +39,8 @@ func drawRequest(g *world.Gen) *world.Request {
 	}
 	at := g.Intn(total)
 	for i, n := range g.Knobs.Weights {
-		if at -= n; at < 0 {
+		at -= n
+		if at < 0 {
 			if req := g.World.Traffic.Workloads[i].Gen(g); req != nil {
 				return req
 			}

@@ -93,7 +93,8 @@ func (m *Machine) CheckCompacted(req *Request) *model.Violation {
 	cut.PowerCut(actor.NewRand(0), vfs.CutLosesAll)
 	left := cmp.Or(m.findDeleted(m.Disk.Mem, upTo, secrets), m.findTerms(m.Disk.Mem, terms))
 	if left == "" {
-		if left = cmp.Or(m.findDeleted(cut, upTo, secrets), m.findTerms(cut, terms)); left != "" {
+		left = cmp.Or(m.findDeleted(cut, upTo, secrets), m.findTerms(cut, terms))
+		if left != "" {
 			left += " after a power cut"
 		}
 	}

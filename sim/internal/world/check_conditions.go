@@ -19,7 +19,8 @@ func (w *World) checkCondition(ap *model.Append) (v *model.Violation) {
 		if req.Outcome == model.NotDone {
 			continue
 		}
-		if v = w.checkConditionOf(req); v == nil {
+		v = w.checkConditionOf(req)
+		if v == nil {
 			return nil
 		}
 	}

@@ -106,7 +106,8 @@ func (m *Machine) checkSkip(
 ) (text string, v *model.Violation) {
 	w := m.World
 	_, text, _ = strings.Cut(reason, ", go on from ")
-	if text, _, _ = strings.Cut(text, ":"); !strings.HasPrefix(text, string(event.PositionBegins)) || w.Model.LostAny() {
+	text, _, _ = strings.Cut(text, ":")
+	if !strings.HasPrefix(text, string(event.PositionBegins)) || w.Model.LostAny() {
 		return "", nil
 	}
 	w.Checked("D3 positions")

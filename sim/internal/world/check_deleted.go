@@ -100,7 +100,8 @@ func (req *Request) asShown(name string, r *model.Record) (*model.Record, *model
 	if name != model.ErasedName {
 		return r, nil
 	}
-	if req.Conn.w.Checked("D11 kept"); !r.Erased.Happened() {
+	req.Conn.w.Checked("D11 kept")
+	if !r.Erased.Happened() {
 		return nil, model.Violated("D11 kept", "%s gets %s without its content, which nobody has erased", req, r)
 	}
 	return r.Tombstone(), nil
@@ -116,7 +117,8 @@ func (req *Request) FirstVersions(name event.StreamKey) (lo, hi uint64) {
 	for i, r := range s.Records {
 		if r.Trimmed.Happened() {
 			hidden = hidden || w.mayLack(req, w.Model.BucketOf(s.Partition), r.Index)
-			if hi = uint64(i) + 1; !hidden && req.HorizonOf(s.Partition).Sees(r.Trimmed) {
+			hi = uint64(i) + 1
+			if !hidden && req.HorizonOf(s.Partition).Sees(r.Trimmed) {
 				lo = hi
 			}
 		}
@@ -226,7 +228,8 @@ func (w *World) LiftDeletionLimit() {
 		}
 	}
 	if len(w.Machines) == 1 && w.Knobs.Buckets == 1 && !w.Machines[0].wasCorrupt() {
-		if w.Checked("D7 limits"); l.Exceeded != nil {
+		w.Checked("D7 limits")
+		if l.Exceeded != nil {
 			w.Violate(model.Violated("D7 limits", "deletions had reached their limit of %d bytes, and %s has taken more",
 				l.Limit, l.Exceeded))
 		}

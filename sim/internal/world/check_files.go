@@ -76,7 +76,8 @@ func (m *Machine) checkRemade(bucket int) {
 			m.checkRemade(bucket) // the old file is in use until the new one is durable
 			return
 		}
-		if m.Disk.Review(); !m.Disk.IsCorrupt(bucket) && !m.CorruptBuckets[bucket] {
+		m.Disk.Review()
+		if !m.Disk.IsCorrupt(bucket) && !m.CorruptBuckets[bucket] {
 			w.Counters.Add("remade indexes checked", 1)
 			w.Violate(m.CheckBucket(m.Disk.Clone(), event.BucketID(bucket), "the process", b,
 				actor.NewRand(actor.Mix(w.Plan.Seed^w.Sched.Steps()))))

@@ -245,7 +245,8 @@ func (m *Machine) noteReplies(ev *actor.Event) {
 	}
 	p, _ := wire.DecodePacket(body[1:])
 	c := m.conversations[p.Conversation]
-	if c.readServer = cmp.Or(c.readServer, p.ReadServer); c.readServer != p.ReadServer {
+	c.readServer = cmp.Or(c.readServer, p.ReadServer)
+	if c.readServer != p.ReadServer {
 		c.mixedAt = cmp.Or(c.mixedAt, m.World.Sched.Steps())
 	}
 	m.conversations[p.Conversation] = c

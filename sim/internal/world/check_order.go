@@ -44,11 +44,13 @@ func (w *World) CheckMerge(req *Request, got, next *model.Record, begun uint64) 
 	if w.Model.MayHaveLostOrder() || len(w.Machines) == 1 && w.CorruptRangesFor(req) { // next may be in the corrupt range
 		return nil
 	}
-	if w.Checked("D13 whole"); next.Index == begun {
+	w.Checked("D13 whole")
+	if next.Index == begun {
 		return model.Violated("D13 whole", "%s gets %s in the middle of %s", req, got.Append, next.Append)
 	}
 	// This is more than D13 promises, and what the promise rests on: it holds for concurrent appends and any clocks.
-	if w.Checked("D13 merge"); next.Rank > 0 && next.Rank < got.Rank && next.Step < got.Step && w.Model.BeginsEntry(got) {
+	w.Checked("D13 merge")
+	if next.Rank > 0 && next.Rank < got.Rank && next.Step < got.Step && w.Model.BeginsEntry(got) {
 		return model.Violated("D13 merge", "%s gets %s before %s, which has a lower tick and was committed first",
 			req, got, next)
 	}
@@ -76,7 +78,8 @@ func (m *Machine) checkClockPassed(f *event.Applied) *model.Violation {
 	if err != nil || segment.EntryKind(f.Kind) != segment.Transaction || m.Node == nil || m.Renews || m.wasCorrupt() {
 		return nil
 	}
-	if m.World.Checked("D13 ticks"); m.Process.ClockShows() < head.Tick {
+	m.World.Checked("D13 ticks")
+	if m.Process.ClockShows() < head.Tick {
 		return model.Violated("D13 ticks",
 			"node %d has applied entry %d of bucket %d with the tick %d, and its clock shows %d",
 			m.Index, f.Index, f.Bucket, head.Tick, m.Process.ClockShows())

@@ -50,7 +50,8 @@ func (w *World) checkMap(m *Machine, f *event.Remapped) *model.Violation {
 			return nil
 		}
 	}
-	if w.Maps = append(w.Maps, f.Map); w.settled != nil && !w.Recovered {
+	w.Maps = append(w.Maps, f.Map)
+	if w.settled != nil && !w.Recovered {
 		return model.Violated("S28 settled", "a settled cluster goes on from map %v to %v", w.settled, f.Map)
 	}
 	for b := range f.Map.Buckets {
@@ -176,7 +177,8 @@ func (w *World) Unsettled() string {
 	}
 	p, nodes, missed := w.Placed, 0, slices.IndexFunc(w.Machines, (*Machine).IsMissed)
 	for _, m := range w.Members {
-		if nodes++; !m.Up() || p.State(m.Index) != placement.Active {
+		nodes++
+		if !m.Up() || p.State(m.Index) != placement.Active {
 			return fmt.Sprintf("node %d is not up, or is %s", m.Index, p.State(m.Index))
 		}
 	}

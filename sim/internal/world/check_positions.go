@@ -144,7 +144,8 @@ func (w *World) timeRange(req *Request, bucket int, since int64, until uint64) (
 		unsure := r.Stored == 0 && slices.ContainsFunc(landed, (*model.Record).IsDeleted)
 		unsure = unsure || r.CorrectedAt > req.Call ||
 			r.Commit != r.Stored && req.Conn.Machine.hadCorruptRange[bucket] // the record that corrects it may be lost
-		if reached = reached || !older || unsure || r.Step > max(req.Call, req.Conn.AckedStep[bucket]); !reached {
+		reached = reached || !older || unsure || r.Step > max(req.Call, req.Conn.AckedStep[bucket])
+		if !reached {
 			from.Lo = PlaceBehind(r)
 		}
 		if older || unsure {

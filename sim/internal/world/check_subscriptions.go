@@ -303,7 +303,8 @@ func (w *World) mayClose(sub *Subscription, code string) bool {
 		return false
 	}
 	req := *sub.Request
-	if req.ReturnAt = w.Sched.Now(); w.undisturbed() {
+	req.ReturnAt = w.Sched.Now()
+	if w.undisturbed() {
 		return w.failsUntilRepaired(&req, code)
 	}
 	switch code {

@@ -234,7 +234,8 @@ func TestCheck_Window(t *testing.T) {
 			if s.World.Violation != nil {
 				break
 			}
-			if s.out(s.event(i, uint64(i))); cursor >= 0 {
+			s.out(s.event(i, uint64(i)))
+			if cursor >= 0 {
 				s.acks(uint64(cursor))
 			}
 		}

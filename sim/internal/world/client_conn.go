@@ -165,7 +165,8 @@ func (cn *Conn) queueSend() {
 		if chunk := cn.w.Knobs.ChunkMax; chunk > 0 && !cn.client.Rand.Chance(1, 10) {
 			n = min(n, 1+cn.client.Rand.Intn(chunk))
 		}
-		if cn.stallsNext = stalls && !cn.stallsNext; cn.stallsNext {
+		cn.stallsNext = stalls && !cn.stallsNext
+		if cn.stallsNext {
 			n = 1 + cn.client.Rand.Intn(n)
 		}
 		piece := append([]byte(nil), cn.out[:n]...)

@@ -341,7 +341,8 @@ func unpackEvents(page *resp3.Value, withPositions bool) ([]resp3.Value, error) 
 	names := []string{"data", "heads", "texts", "tags", "positions"}
 	for i, name := range names {
 		v, ok := page.Get(name)
-		if columns[i].rest = v.Str; ok != (name != "positions" || withPositions) {
+		columns[i].rest = v.Str
+		if ok != (name != "positions" || withPositions) {
 			return nil, fmt.Errorf("%s is missing, or was not asked for", name)
 		}
 	}

@@ -70,7 +70,8 @@ func (w *World) Dial(r *actor.Rand) *Line {
 	}
 	l := m.openLine()
 	w.dialled[session{m.Process, m.Process.Life, l.ID}] = true
-	if w.lines = append(slices.DeleteFunc(w.lines, (*Line).Lost), l); r.Chance(1, 2) {
+	w.lines = append(slices.DeleteFunc(w.lines, (*Line).Lost), l)
+	if r.Chance(1, 2) {
 		l.Send(nil, "HELLO", "3")
 	}
 	return l

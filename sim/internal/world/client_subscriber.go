@@ -114,7 +114,8 @@ func (c *Client) pushArrived(f *frame) {
 		if !sub.ackQueued {
 			sub.ackQueued = true
 			w.Sched.After(actor.Instant(c.Rand.Uint64n(uint64(w.ackDelayMax()))), func() {
-				if sub.ackQueued = false; sub.Conn == c.Conn {
+				sub.ackQueued = false
+				if sub.Conn == c.Conn {
 					c.queueAck(sub)
 				}
 			})
@@ -170,7 +171,8 @@ func (c *Client) nextAck() *Request {
 	}
 	for len(c.Resubscribe) > 0 {
 		args := c.Resubscribe[0]
-		if c.Resubscribe = c.Resubscribe[1:]; c.World.Positions.haveMoved(c.World.Model, args) {
+		c.Resubscribe = c.Resubscribe[1:]
+		if c.World.Positions.haveMoved(c.World.Model, args) {
 			continue
 		}
 		c.Gen.SpeakRESP3()

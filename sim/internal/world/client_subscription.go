@@ -221,7 +221,8 @@ func (sub *Subscription) beginAt(at *PullPosition, m *model.Model) {
 	for _, s := range sub.Sources {
 		starts := s.startsIn(at.Places[m.BucketOf(s.Partition)], m)
 		s.next = uint64(slices.Max(starts))
-		if s.from = s.next; len(starts) > 1 { // behind corruption: what was lost next to it may be back
+		s.from = s.next
+		if len(starts) > 1 { // behind corruption: what was lost next to it may be back
 			s.starts = starts
 		}
 	}

@@ -26,7 +26,8 @@ func (w *World) connectMachines() {
 	for i := range k.NodeCount() {
 		w.Machines = append(w.Machines, newMachine(w, i))
 	}
-	if w.Members = w.Machines; len(w.Machines) == 1 {
+	w.Members = w.Machines
+	if len(w.Machines) == 1 {
 		return
 	}
 	w.founding = w.newFounding(w.Rand.Fork(12), len(w.Machines))
@@ -60,7 +61,8 @@ func (w *World) Nodes() int {
 
 // Send implements [sched.Environment].
 func (w *World) Send(p *sched.Process, id actor.ID, m *actor.Send) (*sched.Process, []actor.Instant) {
-	if w.Counters.Add("messages between nodes", 1); int(m.Node) >= len(w.Machines) {
+	w.Counters.Add("messages between nodes", 1)
+	if int(m.Node) >= len(w.Machines) {
 		return nil, nil // an index was given out, and no machine has heard of it
 	}
 	w.Violate(w.checkForwarding(w.machineOf(p), id, m.Body))
@@ -337,7 +339,8 @@ func (w *World) awaitRepaired() {
 	}
 	hurt := func() int { return slices.IndexFunc(w.Members, (*Machine).IsHurt) }
 	w.RunUntil(w.Sched.Now()+ServeMax, func() bool { return hurt() < 0 })
-	if w.Checked("D6 damage is mended"); hurt() >= 0 {
+	w.Checked("D6 damage is mended")
+	if hurt() >= 0 {
 		w.Violate(model.Violated("D6 damage is mended",
 			"node %d has not mended its buckets within %s, which all others have whole",
 			w.Members[hurt()].Index, model.Seconds(ServeMax)))

@@ -137,7 +137,8 @@ func (w *World) AwaitWell(c *Client) bool {
 		w.Pass(100 * actor.Millisecond)
 		c.Queue = []*Request{{Workload: w.WorkloadOf("ECLUSTER"), Args: Argv("ECLUSTER", "STATE"), NoExcuse: true,
 			WantReply: func(r *resp3.Value) bool {
-				if wrong = w.WrongInCluster(r, nil); slices.ContainsFunc(FieldList(r, "nodes"), w.isOfEarlierLife) {
+				wrong = w.WrongInCluster(r, nil)
+				if slices.ContainsFunc(FieldList(r, "nodes"), w.isOfEarlierLife) {
 					wrong = "a node is known from before its start only"
 				}
 				return true

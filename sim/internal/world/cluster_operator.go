@@ -85,7 +85,8 @@ func (w *World) operate() {
 		}
 		c := o.clients[i]
 		c.Disconnect()
-		if c.At = c.Rand.Intn(len(w.Machines)); words[0] == "ACCEPT-LOSS" {
+		c.At = c.Rand.Intn(len(w.Machines))
+		if words[0] == "ACCEPT-LOSS" {
 			c.At = i
 		}
 		c.Queue = []*Request{{Workload: ChangeWork, Args: Argv(append([]string{"ECLUSTER"}, words...)...)}}
@@ -188,7 +189,8 @@ func (w *World) welcome(id uuid.UUID, placed *placement.Map) {
 	// An index that nobody has used for long is given up. No machine will have it.
 	for w.Checked("S28 map"); m.Index < index && w.Placed.State(m.Index) == placement.Removed; {
 		m.IsSpare = false
-		if m = w.NextToJoin(); m == nil {
+		m = w.NextToJoin()
+		if m == nil {
 			return
 		}
 	}

@@ -43,7 +43,8 @@ func (w *World) Found() {
 	}
 	w.Groups, w.inMove = make([]RaftGroup, k.Buckets), make(map[int]*plan.Fault)
 	w.starving = make(map[int]*plan.Fault)
-	if w.founding = w.newFounding(w.Rand.Fork(14), k.Founders); k.Founders == 1 {
+	w.founding = w.newFounding(w.Rand.Fork(14), k.Founders)
+	if k.Founders == 1 {
 		w.founding.Members[0].ID = 1 // as that of every node that was made alone
 	}
 	w.Members = w.Members[:k.Founders:k.Founders]
@@ -80,7 +81,8 @@ func (w *World) addMember(m *Machine) {
 
 // SwitchOff ends a machine for good.
 func (m *Machine) SwitchOff() {
-	if m.leave(); m.Process.Alive() {
+	m.leave()
+	if m.Process.Alive() {
 		m.Kill("it is switched off")
 	}
 }
@@ -117,7 +119,8 @@ func (w *World) remapped(m *Machine, f *event.Remapped) {
 func (w *World) retire(m *Machine) {
 	w.Counters.Add("nodes removed", 1)
 	m.leave()
-	if m.Off = w.Plan.Mode != "calm" && w.Rand.Chance(1, 2) && !m.Lingers; m.Off {
+	m.Off = w.Plan.Mode != "calm" && w.Rand.Chance(1, 2) && !m.Lingers
+	if m.Off {
 		w.Sched.After(0, m.SwitchOff)
 	}
 }
@@ -141,7 +144,8 @@ func (m *Machine) dropReplica(bucket int) {
 
 // stepOfMove is called when a node has done something for a move.
 func (w *World) stepOfMove(m *Machine) {
-	if w.SettledAt = 0; !w.Begun || w.Healed {
+	w.SettledAt = 0
+	if !w.Begun || w.Healed {
 		return
 	}
 	if w.Plan.Mode == "calm" {
@@ -225,7 +229,8 @@ func (w *World) AwaitSettled() bool {
 	began, wrong := w.Sched.Now(), ""
 	w.Checked("S28 settled")
 	for calm, last := 0, w.Placed; calm < calmLooks && !w.Over(); w.Pass(500 * actor.Millisecond) {
-		if calm++; w.Placed != last {
+		calm++
+		if w.Placed != last {
 			calm, last, wrong = 0, w.Placed, "the map still changes"
 		} else if now := w.Unsettled(); now != "" {
 			calm, wrong = 0, now
@@ -250,7 +255,8 @@ func (w *World) Settle() bool {
 	}
 	if i := slices.IndexFunc(w.Machines, (*Machine).IsMissed); i >= 0 {
 		w.Counters.Add("clusters that healed by themselves", 1)
-		if o.Leaves[i] = true; !w.AwaitSettled() {
+		o.Leaves[i] = true
+		if !w.AwaitSettled() {
 			return false
 		}
 	}

@@ -108,7 +108,8 @@ func (m *Machine) Spoil(name string, off, size int64, leavesZeros bool, why stri
 	}
 	wrong := bytes.Clone(data[off:min(int64(len(data)), off+size)])
 	for i := range wrong {
-		if wrong[i] ^= 0xff; leavesZeros {
+		wrong[i] ^= 0xff
+		if leavesZeros {
 			wrong[i] = 0
 		}
 	}

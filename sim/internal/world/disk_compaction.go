@@ -42,12 +42,14 @@ func (m *Machine) noteCompaction(op vfs.Op) bool {
 	if !ofReplica && (op.Kind != vfs.OpSyncDir || !m.renamedIn[op.Name]) {
 		return true
 	}
-	switch m.compactionOps++; op.Kind {
+	m.compactionOps++
+	switch op.Kind {
 	case vfs.OpTruncate:
 		w.Sched.After(0, func() { m.eraseIn(name) })
 	case vfs.OpRename:
 		m.renamedIn[path.Dir(name)] = true
-		if w.Checked("D11 barriers"); slices.Contains(m.syncing, name) {
+		w.Checked("D11 barriers")
+		if slices.Contains(m.syncing, name) {
 			w.Violate(model.Violated("D11 barriers", "node %d replaces %s, which a sync in flight covers", m.Index, name))
 		}
 	case vfs.OpSyncDir:
@@ -90,9 +92,10 @@ func (m *Machine) eraseIn(file string) {
 			kept = append(kept, entries[f.Entry.Index-1].Records...)
 		}
 	}
-	if kept = slices.DeleteFunc(kept, func(r *model.Record) bool {
+	kept = slices.DeleteFunc(kept, func(r *model.Record) bool {
 		return r.Append == nil || r.IsDeleted()
-	}); len(kept) == 0 {
+	})
+	if len(kept) == 0 {
 		return
 	}
 	w.erasedInCompactions++

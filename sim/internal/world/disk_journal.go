@@ -91,7 +91,8 @@ func (m *Machine) redoJournal(backup vfs.FS) error {
 		m.World.Violate(model.Violated("D6 repair",
 			"a power cut would bring the journal back, after the repair has changed segments"))
 	}
-	if m.Disk.Review(); err != nil && !m.Disk.IsCorrupt(-1) {
+	m.Disk.Review()
+	if err != nil && !m.Disk.IsCorrupt(-1) {
 		m.World.Violate(model.Violated("D6 repair", "the journal can't be redone: %v", err))
 	}
 	return err

@@ -240,7 +240,8 @@ func (m *Machine) misplace(f *plan.Fault, writes []unsyncedWrite) {
 	}
 	old, moved := wr.old[from-wr.off:to-wr.off], wr.new[from-wr.off:to-wr.off]
 	m.World.recorder.faultStruck(f)
-	if m.keepNotes(); !m.Disk.Inject(wr.name, from, old, "a write is lost") {
+	m.keepNotes()
+	if !m.Disk.Inject(wr.name, from, old, "a write is lost") {
 		return
 	}
 	if f.Kind == plan.LostWrite {

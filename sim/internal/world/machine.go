@@ -239,7 +239,8 @@ func (m *Machine) options() node.Options {
 	if !m.World.Healed {
 		o.MemoryDeletions = k.DeletionMemory
 	}
-	if o.Factor = m.Factor; m.World.IsSpread() {
+	o.Factor = m.Factor
+	if m.World.IsSpread() {
 		o.Joinable, o.Factor, o.RepairAfter = true, k.Copies, time.Duration(k.RepairAfter)
 		if m.World.settled != nil {
 			o.RepairAfter = 0 // the last phase has nodes down for long
@@ -321,7 +322,8 @@ func (m *Machine) restartLater() {
 		if m.Process.Life != life || !m.Process.Alive() || !alone && !unopened {
 			return
 		}
-		if m.Kill("an operator restarts it"); alone {
+		m.Kill("an operator restarts it")
+		if alone {
 			m.repair("damaged")
 		}
 		m.RebootIn(m.Downtime())
@@ -336,7 +338,8 @@ func (m *Machine) checkRecovered(i int) (corrupt int) {
 		m.dropReplica(i)
 		return 0
 	}
-	if m.CorruptBuckets[i] = err != nil; err != nil {
+	m.CorruptBuckets[i] = err != nil
+	if err != nil {
 		corrupt++
 		w.recorder.corrupt(m, i, err)
 		m.Logf("bucket %d is not served: %v", i, err)
@@ -345,7 +348,8 @@ func (m *Machine) checkRecovered(i int) (corrupt int) {
 		delete(m.halfRepaired, i)
 	}
 	w.Violate(m.checkVote(i))
-	if w.Violate(m.checkCorruptRanges(i)); m.HasCorruptRanges(i) {
+	w.Violate(m.checkCorruptRanges(i))
+	if m.HasCorruptRanges(i) {
 		corrupt++
 	}
 	if b := m.Served(i); b != nil && b.Frozen() == nil && len(w.Machines) == 1 {

@@ -383,7 +383,8 @@ func restore(r *actor.Rand, o backup.PlanOptions, from ...*vfs.Mem) (logs []rest
 		}
 		for index := uint64(1); log.err == nil && index <= b.LastIndex(); index++ {
 			var e segment.Entry
-			if e, log.err = b.Entry(index); log.err == nil {
+			e, log.err = b.Entry(index)
+			if log.err == nil {
 				log.entries = append(log.entries, e)
 			}
 		}

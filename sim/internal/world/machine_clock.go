@@ -152,7 +152,8 @@ func (w *World) WatchClocks() {
 		if w.Healed {
 			return
 		}
-		switch w.Sched.After(200*actor.Millisecond, next); {
+		w.Sched.After(200*actor.Millisecond, next)
+		switch {
 		case !c.Done():
 			return
 		case rule == nil || rule.Outcome != model.Done:
@@ -193,7 +194,8 @@ func (w *World) scheduleClockFaults(c *Client) {
 				return
 			}
 			w.recorder.faultStruck(f)
-			if w.Counters.Add("faults "+string(f.Kind), 1); f.Kind == plan.WrongClock {
+			w.Counters.Add("faults "+string(f.Kind), 1)
+			if f.Kind == plan.WrongClock {
 				m.setClock(w.TrueTime(w.Sched.Now()) + f.Arg)
 				w.Sched.After(f.For, func() { m.setClock(w.TrueTime(w.Sched.Now())) })
 				return

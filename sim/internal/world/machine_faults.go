@@ -148,7 +148,8 @@ func (m *Machine) injectIntoProcess(f *plan.Fault) {
 			m.CorruptAtRest(f)
 			return
 		}
-		if m.Kill("killed for damage at rest"); m.Rand.Chance(1, 2) {
+		m.Kill("killed for damage at rest")
+		if m.Rand.Chance(1, 2) {
 			// Without what was only cached: then frames are the only evidence of what
 			// is committed.
 			m.Disk.PowerCut(m.Rand, vfs.CutLosesAll)
@@ -178,7 +179,8 @@ func (m *Machine) hold(f *plan.Fault, states *int, begins, ends string) {
 	m.noteSpace()
 	m.Logf("%s for %s", begins, model.Seconds(f.For))
 	w.Sched.After(f.For, func() {
-		if *states--; *states == 0 {
+		*states--
+		if *states == 0 {
 			m.Logf("%s", ends)
 		}
 		m.noteSpace()
@@ -216,7 +218,8 @@ func (m *Machine) FillDisk() {
 
 // EmptyDisk gives a full disk room again.
 func (m *Machine) EmptyDisk() {
-	if m.Disk.SetCapacity(0); m.SpaceShort { // errors because of it may still be on the way
+	m.Disk.SetCapacity(0)
+	if m.SpaceShort { // errors because of it may still be on the way
 		m.SpaceShort, m.spaceShortAt = false, m.World.Sched.Now()
 		m.Logf("the disk has room again")
 	}

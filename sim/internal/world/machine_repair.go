@@ -80,7 +80,8 @@ func (m *Machine) filesOf() func(node int) vfs.FS {
 // dialFiles returns the disk of another machine as a transfer reads it. Nodes of older releases unpack their segments.
 func (m *Machine) dialFiles(node int) vfs.FS {
 	d := &remoteDisk{machine: m.World.Machines[node], reader: m, rand: m.Process.Rand().Fork(4)}
-	if d.dial(m); !d.silent && d.machine.Process.Speaks < wire.Transferring {
+	d.dial(m)
+	if !d.silent && d.machine.Process.Speaks < wire.Transferring {
 		d.FS = packed.FS(d.FS)
 	}
 	m.transfers = append(slices.DeleteFunc(m.transfers, func(o *remoteDisk) bool { return o.closed }), d)
@@ -131,7 +132,8 @@ func (d *remoteDisk) hangUp() {
 // dial draws whether the other machine answers m this time.
 func (d *remoteDisk) dial(m *Machine) {
 	d.FS = d.machine.Disk // maybe a new one
-	if d.silent = d.isCut(m) || !m.World.Healed && d.rand.Chance(1, 8); !d.silent {
+	d.silent = d.isCut(m) || !m.World.Healed && d.rand.Chance(1, 8)
+	if !d.silent {
 		d.life = d.machine.Process.Life
 	}
 	d.flaky = !m.World.Healed && d.rand.Chance(1, 4)
@@ -190,7 +192,8 @@ func (f remoteFile) Evict() error { return nil }
 
 // reopened is called when the node recovers a bucket once more, maybe since it has repaired its files.
 func (m *Machine) reopened(bucket int, changed bool) {
-	if m.Renews = !m.Booting; m.Renews {
+	m.Renews = !m.Booting
+	if m.Renews {
 		m.Booting = true // until the step of the indexer ends
 		m.Disk.Review()
 		m.dropReplica(bucket)

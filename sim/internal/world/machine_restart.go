@@ -192,13 +192,15 @@ func (m *Machine) Heal() {
 func (w *World) AwaitStart() bool {
 	allUp := func() bool { return !slices.ContainsFunc(w.Members, func(m *Machine) bool { return !m.Up() }) }
 	w.RunUntil(w.Sched.Now()+ServeMax, allUp)
-	if w.Checked("D8 liveness"); !allUp() {
+	w.Checked("D8 liveness")
+	if !allUp() {
 		w.Violate(model.Violated("D8 liveness", "the node does not start within %s", model.Seconds(ServeMax)))
 	}
 	w.awaitRepaired()
 	w.AwaitLeaders()
 	if m := w.Machines[0]; len(w.Machines) == 1 && m.IsHurt() && !w.Over() {
-		if w.BeyondRepair, m.Neglected = true, true; !w.Excuse("damage beyond repair") {
+		w.BeyondRepair, m.Neglected = true, true
+		if !w.Excuse("damage beyond repair") {
 			w.Violate(model.Violated("D8 recovery", "a bucket is not whole, though nothing is wrong with the disk"))
 		}
 	}

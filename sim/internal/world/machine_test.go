@@ -21,7 +21,8 @@ func TestMachine_LastWords(t *testing.T) {
 	m := w.Machines[0]
 	heard := 0
 	wl := &Workload{Name: "PING", Check: func(_ *World, req *Request) *model.Violation {
-		if heard++; m.Served(0) == nil {
+		heard++
+		if m.Served(0) == nil {
 			return model.Violated("test", "the node is gone before its answer is judged")
 		}
 		return nil

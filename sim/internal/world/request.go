@@ -184,7 +184,8 @@ func (req *Request) NotFoundIsRight() bool {
 
 // ReadPosition returns the words of an append without the WITHPOSITION that it may have at a place.
 func (req *Request) ReadPosition(at int) [][]byte {
-	if req.WithPosition = at < len(req.Args) && IsOption(req.Args[at], "WITHPOSITION"); req.WithPosition {
+	req.WithPosition = at < len(req.Args) && IsOption(req.Args[at], "WITHPOSITION")
+	if req.WithPosition {
 		return slices.Delete(slices.Clone(req.Args), at, at+1)
 	}
 	return req.Args

@@ -32,7 +32,8 @@ func (g *Gen) Attempt(ap *model.Append) *Request {
 
 // askPosition mostly puts WITHPOSITION among the words of an append.
 func (g *Gen) askPosition(req *Request, at int) *Request {
-	if req.WithPosition = g.Chance(3, 4); req.WithPosition {
+	req.WithPosition = g.Chance(3, 4)
+	if req.WithPosition {
 		req.Args = slices.Insert(req.Args, at, []byte(g.MixCase("WITHPOSITION")))
 	}
 	return req
@@ -141,7 +142,8 @@ func FilterWith(f *model.Filter, option, value []byte) (*model.Filter, bool) {
 // FilterWords returns the arguments that ask for a filter.
 func FilterWords(f *model.Filter) (words [][]byte) {
 	for _, o := range f.Options() {
-		if words = append(words, []byte(o[0])); !IsOption([]byte(o[0]), "OR") {
+		words = append(words, []byte(o[0]))
+		if !IsOption([]byte(o[0]), "OR") {
 			words = append(words, []byte(o[1]))
 		}
 	}
@@ -192,7 +194,8 @@ func (w *World) Insist(c *Client, req *Request) bool {
 		if !w.RunClient(c, "D8 liveness", string(req.Args[0])+" is not answered") {
 			return false
 		}
-		if *req = sent; req.Outcome == model.Done || req.Code() == "NOTFOUND" {
+		*req = sent
+		if req.Outcome == model.Done || req.Code() == "NOTFOUND" {
 			return true // NOTFOUND: an earlier try has ended the rule
 		}
 		if w.rewindHasToWait(req) {

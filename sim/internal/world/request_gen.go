@@ -128,7 +128,8 @@ func RangeUpwards(from, to uint64) ScanRange {
 
 // MayTurn makes every other range one that is read backwards. It needs no draw.
 func (r *ScanRange) MayTurn(g *Gen) {
-	if r.Reverse = len(g.World.Model.Appends)%2 == 1; r.Reverse {
+	r.Reverse = len(g.World.Model.Appends)%2 == 1
+	if r.Reverse {
 		slices.Reverse(r.Words[:])
 	}
 }

@@ -104,7 +104,8 @@ func (h *HandedOut) Note(text string, at *PullPosition) {
 	if h.Known[text] == nil {
 		h.Texts = append(h.Texts, text)
 	}
-	if h.Known[text] = at; at.IsExact() {
+	h.Known[text] = at
+	if at.IsExact() {
 		h.exact[text] = at
 	}
 }

@@ -47,11 +47,13 @@ func TestHandedOut_KeepsExactPlaces(t *testing.T) {
 	exact := &PullPosition{Places: []PlaceRange{{at, at}}}
 	vague := &PullPosition{Places: []PlaceRange{{Hi: LogPlace{Entry: 28, next: 25}}}}
 	var h HandedOut
-	if h.Note("p", vague); h.Best("p") != vague {
+	h.Note("p", vague)
+	if h.Best("p") != vague {
 		t.Errorf("all that is known is lost: %v", h.Best("p"))
 	}
 	h.Note("p", exact)
-	if h.Note("p", vague); h.Best("p") != exact {
+	h.Note("p", vague)
+	if h.Best("p") != exact {
 		t.Errorf("the places are %v, and were known to be %v", h.Best("p").Places, exact.Places)
 	}
 }

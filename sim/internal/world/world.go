@@ -309,7 +309,8 @@ func (w *World) sessionStepped(p *sched.Process, id actor.ID, ev *actor.Event) {
 	if h, ok := p.Actor(id).(*gateway.Gateway); ok {
 		w.machineOf(p).noteReplies(ev)
 		w.Violate(w.machineOf(p).checkAbsentIsEmpty(ev))
-		if w.machineOf(p).noteSide(int(id.N), h); ev.Kind == actor.Stop {
+		w.machineOf(p).noteSide(int(id.N), h)
+		if ev.Kind == actor.Stop {
 			w.Violate(w.machineOf(p).checkStopped(int(id.N), h.Replica()))
 		}
 	}
@@ -442,7 +443,8 @@ func (w *World) Observe(p *sched.Process, fact any) {
 	case *event.Unreadable:
 		w.Violate(w.checkUnreadable(m, f.Err))
 	case *event.Skipped:
-		if w.Violate(w.Model.Skip(p.Node(), f)); m.Booting {
+		w.Violate(w.Model.Skip(p.Node(), f))
+		if m.Booting {
 			m.Disk.NoteSkipped(int(f.Bucket), f.Last)
 		}
 	case *event.EntriesLost:
@@ -458,7 +460,8 @@ func (w *World) Observe(p *sched.Process, fact any) {
 	case *event.Remapped:
 		w.remapped(m, f)
 	case *event.Regrouped:
-		if w.Violate(w.checkRegrouped(f)); w.IsSpread() && f.Index == w.Groups[f.Bucket].Last.Index {
+		w.Violate(w.checkRegrouped(f))
+		if w.IsSpread() && f.Index == w.Groups[f.Bucket].Last.Index {
 			w.stepOfMove(m)
 		}
 	case *event.Forced:

@@ -27,7 +27,8 @@ func checkAccounts(h *sim.History) error {
 	balances, stored := map[string]int{}, map[string]bool{}
 	for _, ev := range h.Events {
 		stored[ev.ID.String()] = true
-		if balances[ev.Stream] += change(&ev); balances[ev.Stream] < 0 {
+		balances[ev.Stream] += change(&ev)
+		if balances[ev.Stream] < 0 {
 			return fmt.Errorf("%s is overdrawn at version %d", ev.Stream, ev.Version)
 		}
 	}

@@ -67,7 +67,8 @@ func (r *utf16Reader) decode() error {
 	c, err := r.unit()
 	if err == nil && utf16.IsSurrogate(c) {
 		second, _ := r.unit()
-		if c = utf16.DecodeRune(c, second); c == utf8.RuneError {
+		c = utf16.DecodeRune(c, second)
+		if c == utf8.RuneError {
 			err = errors.New("the file begins as UTF-16 and continues in another encoding")
 		}
 	}

@@ -113,7 +113,8 @@ func leftOut(buckets []backup.Bucket, to string) (notes []string) {
 	var has holdings
 	for i := range buckets {
 		b := &buckets[i]
-		if has = append(has, b.Holding); b.Outdated && b.Holding == inspect.ReplicaAbsent {
+		has = append(has, b.Holding)
+		if b.Outdated && b.Holding == inspect.ReplicaAbsent {
 			notes = append(notes, fmt.Sprintf("%s is an outdated replica: delete it once the backup of "+
 				"another node has bucket %d", filepath.Join(to, core.BucketDir(b.ID)), b.ID))
 		}

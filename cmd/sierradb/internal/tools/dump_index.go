@@ -91,7 +91,8 @@ func (*toolCall) encodeRecord(w *bufio.Writer, r *index.Record) error {
 	case r.ID != uuid.Nil:
 		d.Event, d.Partition = r.ID.String(), &r.Partition
 	default:
-		if d.Partition, d.First = &r.Partition, &r.First; d.Stream != "" {
+		d.Partition, d.First = &r.Partition, &r.First
+		if d.Stream != "" {
 			d.Key = r.Stream.Key.String()
 		}
 	}

@@ -186,7 +186,8 @@ func lineTags(v json.RawMessage) (tags []string, err error) {
 	for i := 0; i < len(v); i++ {
 		if v[i] == '"' {
 			s, halfPair := stringAt(v[i:])
-			if i += len(s) - 1; halfPair {
+			i += len(s) - 1
+			if halfPair {
 				return nil, fmt.Errorf("%.60s has half of a surrogate pair, which is no text", s)
 			}
 		}

@@ -17,7 +17,8 @@ func decodePlainLine(text []byte) (l eventLine, ok bool) {
 	for i := 0; i < last; {
 		nameAt := skipBlanks(text, i+1)
 		nameEnd := skipString(text, nameAt)
-		if i = skipBlanks(text, nameEnd); !hasByteAt(text, i, ':') {
+		i = skipBlanks(text, nameEnd)
+		if !hasByteAt(text, i, ':') {
 			return l, false
 		}
 		start := skipBlanks(text, i+1)
@@ -26,7 +27,8 @@ func decodePlainLine(text []byte) (l eventLine, ok bool) {
 			return l, false
 		}
 		field, ok := l.setPlain(text[nameAt+1:nameEnd-1], text[start:end:end])
-		if i = skipBlanks(text, end); !ok || seen&(1<<field) != 0 || i != last && !hasByteAt(text, i, ',') {
+		i = skipBlanks(text, end)
+		if !ok || seen&(1<<field) != 0 || i != last && !hasByteAt(text, i, ',') {
 			return l, false
 		}
 		seen |= 1 << field
@@ -72,7 +74,8 @@ func setPlainString(to *string, v []byte) bool {
 }
 
 func setPlainRaw(to *json.RawMessage, v []byte) bool {
-	if *to = v; v[0] != '"' || isPlainString(v) {
+	*to = v
+	if v[0] != '"' || isPlainString(v) {
 		return true
 	}
 	_, halfPair := stringAt(v)

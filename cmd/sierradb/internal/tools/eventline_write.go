@@ -21,7 +21,8 @@ func appendLine(b []byte, e *client.Event) []byte {
 	b = appendString(append(b, `{"stream":`...), e.Stream)
 	b = appendString(append(b, `,"name":`...), e.Name)
 	b = appendUUID(append(b, `,"id":`...), e.ID)
-	if b = append(b, `,"time":`...); e.Time.UTC().Year() > 9999 {
+	b = append(b, `,"time":`...)
+	if e.Time.UTC().Year() > 9999 {
 		b = strconv.AppendInt(b, e.Time.UnixMilli(), 10)
 	} else {
 		b = append(appendTime(append(b, '"'), e.Time), '"')
@@ -66,7 +67,8 @@ func appendValue(b []byte, name string, v []byte) []byte {
 	if !utf8.Valid(v) {
 		return append(base64.StdEncoding.AppendEncode(append(b, `_base64":"`...), v), '"')
 	}
-	if b = append(b, `":`...); (v[0] == '{' || v[0] == '[') && skipValue(v, 0, nestedMax) == len(v) {
+	b = append(b, `":`...)
+	if (v[0] == '{' || v[0] == '[') && skipValue(v, 0, nestedMax) == len(v) {
 		return append(b, v...)
 	}
 	return appendString(b, string(v))

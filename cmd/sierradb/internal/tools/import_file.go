@@ -149,7 +149,8 @@ func inBatches(all iter.Seq2[*lineGroup, error]) iter.Seq2[[]*lineGroup, error] 
 				}
 			}
 			for g, err := range all {
-				if b.err = err; err != nil {
+				b.err = err
+				if err != nil {
 					break
 				}
 				b.groups, b.size = append(b.groups, g), b.size+g.size
@@ -174,7 +175,8 @@ func (g *lineGroup) add(e client.NewEvent, size int) error {
 	if len(g.events) > 0 && strings.EqualFold(e.Stream, "TAG") {
 		g.tagStream = e.Stream
 	}
-	switch g.size, g.tagged = g.size+size, g.tagged || len(e.Tags) > 0; {
+	g.size, g.tagged = g.size+size, g.tagged || len(e.Tags) > 0
+	switch {
 	case g.tagged && g.tagStream != "":
 		return fmt.Errorf("in a transaction with tags, stream %q can only be that of the first event", g.tagStream)
 	case len(g.events) > 0 && e.PartitionKey != g.events[0].PartitionKey:

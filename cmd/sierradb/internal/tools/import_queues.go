@@ -64,7 +64,8 @@ func (q *queueRoom) shrink(pipeline []*lineGroup) {
 // regrow doubles the room after many pipelines without BUSY, since other clients may have filled a queue only briefly.
 func (q *queueRoom) regrow() {
 	const pipelines = 256
-	if q.fitted++; q.fitted == pipelines {
+	q.fitted++
+	if q.fitted == pipelines {
 		q.bytes, q.fitted = min(2*q.bytes, q.estimate), 0
 	}
 }

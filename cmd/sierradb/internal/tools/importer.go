@@ -117,7 +117,8 @@ func (im *importer) store(ctx context.Context, groups []*lineGroup) error {
 		} else {
 			im.queues.regrow()
 		}
-		if groups = append(failed, rest...); im.repeats != repeats {
+		groups = append(failed, rest...)
+		if im.repeats != repeats {
 			groups, err = im.withoutStored(ctx, groups)
 			continue
 		}
@@ -126,7 +127,8 @@ func (im *importer) store(ctx context.Context, groups []*lineGroup) error {
 		}
 		g := groups[0]
 		im.expect(groups[:1])
-		if im.sendAlone(ctx, g); errors.Is(g.refusal, client.ErrWrongVersion) {
+		im.sendAlone(ctx, g)
+		if errors.Is(g.refusal, client.ErrWrongVersion) {
 			return fmt.Errorf("line %d: another client is appending to its stream: %w", g.line, g.refusal)
 		} else if g.refusal != nil {
 			return fmt.Errorf("line %d: %w", g.line, g.refusal)
@@ -169,7 +171,8 @@ func (im *importer) learnLengths(ctx context.Context, groups []*lineGroup) error
 		g.streams = make([]*importedStream, len(g.events))
 		for i := range g.events {
 			id := client.StreamID{ID: g.events[i].Stream, PartitionKey: g.events[i].PartitionKey}
-			if g.streams[i] = im.streams[id]; g.streams[i] == nil {
+			g.streams[i] = im.streams[id]
+			if g.streams[i] == nil {
 				g.streams[i] = new(importedStream)
 				im.streams[id] = g.streams[i]
 				ids, commands = append(ids, id), append(commands, []any{"ESVER", id.ID, "PARTITION_KEY", id.PartitionKey})
@@ -207,7 +210,8 @@ func (im *importer) learnEnds(ctx context.Context, ids []client.StreamID) error 
 	}
 	for i, r := range im.db.Pipeline(ctx, commands...) {
 		if r.Err != nil {
-			if r.Value, r.Err = im.db.Do(ctx, commands[i]...); r.Err != nil {
+			r.Value, r.Err = im.db.Do(ctx, commands[i]...)
+			if r.Err != nil {
 				return fmt.Errorf("the end of stream %q: %w", ids[i].ID, r.Err)
 			}
 		}
@@ -245,7 +249,8 @@ func (im *importer) expect(groups []*lineGroup) {
 		}
 		for i, s := range g.streams {
 			e := &g.events[i]
-			if e.Expected = client.Empty; s.planned > 0 {
+			e.Expected = client.Empty
+			if s.planned > 0 {
 				e.Expected = client.Exactly(s.planned - 1)
 			}
 			s.planned++
@@ -265,7 +270,8 @@ func (im *importer) send(ctx context.Context, groups []*lineGroup) (failed []*li
 		transactions[i] = g.events
 	}
 	for i, r := range im.db.PipelineAppends(ctx, transactions...) {
-		if groups[i].refusal = r.Err; r.Err != nil {
+		groups[i].refusal = r.Err
+		if r.Err != nil {
 			failed = append(failed, groups[i])
 		}
 		for j := range r.Events {

@@ -59,13 +59,16 @@ func skipElements(b []byte, i int, closing byte, levels int) int {
 		return next + 1
 	}
 	for {
-		if i = skipBlanks(b, i+1); closing == '}' {
-			if i = skipBlanks(b, skipString(b, i)); !hasByteAt(b, i, ':') {
+		i = skipBlanks(b, i+1)
+		if closing == '}' {
+			i = skipBlanks(b, skipString(b, i))
+			if !hasByteAt(b, i, ':') {
 				return notJSON
 			}
 			i = skipBlanks(b, i+1)
 		}
-		switch i = skipBlanks(b, skipValue(b, i, levels-1)); {
+		i = skipBlanks(b, skipValue(b, i, levels-1))
+		switch {
 		case hasByteAt(b, i, closing):
 			return i + 1
 		case !hasByteAt(b, i, ','):
@@ -118,7 +121,8 @@ func skipNumber(b []byte, i int) int {
 		i = skipDigits(b, i+1)
 	}
 	if hasByteAt(b, i, 'e') || hasByteAt(b, i, 'E') {
-		if i++; hasByteAt(b, i, '+') || hasByteAt(b, i, '-') {
+		i++
+		if hasByteAt(b, i, '+') || hasByteAt(b, i, '-') {
 			i++
 		}
 		i = skipDigits(b, i)

@@ -233,7 +233,8 @@ func TestMarkOvertaken_UnknownOutcome(t *testing.T) {
 
 func TestQueueRoom_Regrows(t *testing.T) {
 	q := queueRoom{buckets: 1, partitions: 1, bytes: 1 << 20, estimate: 1 << 20}
-	if q.shrink(nil); q.bytes != queueBytesMin {
+	q.shrink(nil)
+	if q.bytes != queueBytesMin {
 		t.Fatalf("after BUSY, there is room for %d bytes", q.bytes)
 	}
 	for range 10_000 {

@@ -76,7 +76,8 @@ func (c *statsCall) run() (int, error) {
 	for b := range id.Buckets {
 		var of bucketStats
 		err := inspect.Steadily(fs, id, event.BucketID(b), func(h inspect.Holding) (err error) {
-			if of = (bucketStats{holding: h, lengths: lengths}); h.HasLog() {
+			of = bucketStats{holding: h, lengths: lengths}
+			if h.HasLog() {
 				of.events, of.corruption, err = inspect.KeptStreams(fs, id, event.BucketID(b), of.add)
 			}
 			return err
@@ -85,7 +86,8 @@ func (c *statsCall) run() (int, error) {
 			return 0, storeError(c.dir, err)
 		}
 		has, lengths, longest = append(has, of.holding), of.lengths, keepLongest(append(longest, of.longest...))
-		if r.Events += of.events; len(of.corruption) > 0 || of.holding == inspect.ReplicaLost {
+		r.Events += of.events
+		if len(of.corruption) > 0 || of.holding == inspect.ReplicaLost {
 			code = cmdline.ExitCorruption
 		}
 	}
@@ -93,7 +95,8 @@ func (c *statsCall) run() (int, error) {
 	for _, s := range longest {
 		r.Longest = append(r.Longest, measuredStream{s.Stream.ID, s.Stream.Key.String(), s.Partition, s.events})
 	}
-	if r.Streams = len(lengths); r.Streams > 0 {
+	r.Streams = len(lengths)
+	if r.Streams > 0 {
 		slices.Sort(lengths)
 		r.Lengths = streamLengths{lengths[r.Streams/2], lengths[r.Streams*99/100], lengths[r.Streams-1]}
 	}
@@ -135,7 +138,8 @@ type countedStream struct {
 func (b *bucketStats) add(end event.StreamEnd, first event.Version) {
 	s := countedStream{end, uint64(end.Last-first) + 1}
 	b.lengths = append(b.lengths, s.events)
-	if b.longest = append(b.longest, s); len(b.longest) == 100*longestShown {
+	b.longest = append(b.longest, s)
+	if len(b.longest) == 100*longestShown {
 		b.longest = keepLongest(b.longest)
 	}
 }

@@ -133,7 +133,8 @@ func (c *statusCall) askStatus(db *client.Client, digest string, last bool) (int
 		differences = usersDifferences(state, c.users, digest)
 	}
 	if len(differences) > 0 || !isWhole(state) || c.wait > 0 && !isRecent(state) {
-		if code = cmdline.ExitCorruption; !last {
+		code = cmdline.ExitCorruption
+		if !last {
 			return code, nil
 		}
 	}

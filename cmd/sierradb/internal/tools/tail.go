@@ -140,7 +140,8 @@ func tail(ctx context.Context, args []string, stdout, stderr io.Writer) int {
 		default:
 			return tailFailed(stderr, err)
 		}
-		if n++; n == f.count {
+		n++
+		if n == f.count {
 			break
 		}
 	}
