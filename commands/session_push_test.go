@@ -99,12 +99,12 @@ func TestPush_Protocol(t *testing.T) {
 		!strings.HasPrefix(frames[2], "*24") {
 		t.Errorf("around HELLO 2 come %.40q", frames)
 	}
-	shell := newHarness(t, Builtin(), newFakeStore(), Options{})
-	shell.do("COMMAND", "DOCS")
-	if _, rest := shell.subscribed("ESUB", "a"); rest != "" {
+	cli := newHarness(t, Builtin(), newFakeStore(), Options{})
+	cli.do("COMMAND", "DOCS")
+	if _, rest := cli.subscribed("ESUB", "a"); rest != "" {
 		t.Errorf("after the confirmation comes %q", rest)
 	}
-	for _, f := range shell.framesOf(shell.do("EAPPEND", "a", "Made")) {
+	for _, f := range cli.framesOf(shell.do("EAPPEND", "a", "Made")) {
 		if strings.Contains(f, "+message") && !strings.HasPrefix(f, ">4") {
 			t.Errorf("redis-cli gets %.20q", f)
 		}

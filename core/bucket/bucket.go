@@ -163,10 +163,10 @@ type Report struct {
 	Cut      int64  // bytes cut off after the last frame, because a crash tore them
 	Removed  int    // segment files removed, because they held no valid frame
 
-	Holes        []event.CorruptRange // committed entries that can't be read, in the order of the log
-	Derived      []string             // segment files whose header is corrupt; the log before them says the same
-	StateRebuilt bool                 // raft.state was lost or corrupt, and the log proved what it has to say
-	IndexFlaws   []error              // why index files could not be used: what they had was read from the log
+	CorruptRanges []event.CorruptRange // committed entries that can't be read, in the order of the log
+	Derived       []string             // segment files whose header is corrupt; the log before them says the same
+	StateRebuilt  bool                 // raft.state was lost or corrupt, and the log proved what it has to say
+	IndexFlaws    []error              // why index files could not be used: what they had was read from the log
 	// IndexedTo is the last entry of an index file that goes beyond the log of an only copy, or 0. Only committed entries
 	// are indexed, so the disk has probably lost synced writes.
 	IndexedTo uint64

@@ -193,7 +193,7 @@ func TestCompaction_MisreadBlockIsNotKept(t *testing.T) {
 }
 
 // A loss that was accepted must not keep the space of all other segments for ever.
-func TestCompaction_AroundAHole(t *testing.T) {
+func TestCompaction_AroundACorruptRange(t *testing.T) {
 	f := newDeletingLog(t)
 	f.record(trim("a", eachStream), hurry, seal)
 	const lost = 2*eachStream - 4
@@ -252,7 +252,7 @@ func TestFirstVersion_FailedRead(t *testing.T) {
 }
 
 // Corruption to an expired event must not bring back the versions between it and the first one that is kept.
-func TestFirstVersion_BehindAHole(t *testing.T) {
+func TestFirstVersion_BehindACorruptRange(t *testing.T) {
 	const kept = 30
 	for lost := range uint64(kept - 1) {
 		f := newDeletingLog(t)

@@ -170,7 +170,7 @@ func (r *rig) lookUp(from actor.ID) (*replica.Lookup, actor.Effects) {
 	return l, r.step(actor.Event{From: from, Kind: replica.LookupRequest, Body: l})
 }
 
-func TestLookUp_OfAGuestGoesToNoThirdNode(t *testing.T) {
+func TestLookUp_OfAReadServerGoesToNoThirdNode(t *testing.T) {
 	r := newRig(t, 0, false)
 	if l, out := r.lookUp(remote.ReadServerID(1)); !errors.Is(l.Err, event.ErrUnavailable) || askedHost(out) != 0 {
 		t.Errorf("the guest is answered %v, and node %d is asked", l.Err, askedHost(out))

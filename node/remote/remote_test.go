@@ -281,7 +281,7 @@ func TestReadServer_LookupsDoNotWaitForAllFetches(t *testing.T) {
 	}
 }
 
-func TestReadServer_ReportsADamagedFrame(t *testing.T) {
+func TestReadServer_ReportsACorruptFrame(t *testing.T) {
 	r := newRig()
 	l := r.subscribe()
 	r.roundTrip(nil, eventsAt(8, 0)...)

@@ -44,9 +44,9 @@ type config struct {
 		Count      int
 		QueueBytes int64
 	}
-	Partition struct{ Count int }
-	Segment   struct{ SizeBytes int64 }
-	Sweep     struct {
+	Partition  struct{ Count int }
+	Segment    struct{ SizeBytes int64 }
+	Compaction struct {
 		Days           float64
 		BytesPerSecond int64
 	}
@@ -366,8 +366,8 @@ func (c *config) nodeOptions() node.Options {
 		Factor:       factor,
 		RepairAfter:  c.Replication.RepairAfter,
 		TransferRate: c.Replication.TransferRate,
-		SweepAfter:   max(time.Duration(c.Sweep.Days*float64(24*time.Hour)), time.Nanosecond), // 0 is the default there
-		SweepRate:    c.Sweep.BytesPerSecond,
+		SweepAfter:   max(time.Duration(c.Compaction.Days*float64(24*time.Hour)), time.Nanosecond), // 0 is the default there
+		SweepRate:    c.Compaction.BytesPerSecond,
 		KeepPaused:   c.Keep.Paused,
 		ClockJump:    c.Keep.ClockJump,
 		Joinable:     c.isJoinable(),

@@ -162,11 +162,11 @@ var keys = []key{
 		about: "Compaction starts within this many days of a deletion; 0 means immediately, and 0.25 six hours. " +
 			"Compaction rewrites every segment that has deleted events, so a longer delay handles more deletions in one " +
 			"pass.",
-		field: func(c *config) any { return &c.Sweep.Days }},
+		field: func(c *config) any { return &c.Compaction.Days }},
 	{name: "sweep.bytes_per_second", kind: size, def: "48MiB", min: 256 << 10, max: 16 << 30,
 		about: "How fast all buckets of this node together compact segments. Compressing takes processor time, so lower " +
 			"this if compaction slows appends down. Reading without rewriting counts a quarter.",
-		field: func(c *config) any { return &c.Sweep.BytesPerSecond }},
+		field: func(c *config) any { return &c.Compaction.BytesPerSecond }},
 	{name: "keep.paused", kind: boolean, def: "false",
 		about: "Do not apply retention policies in the buckets that this node leads. Use this for a restored store, " +
 			"whose policies would immediately delete the events that have expired since the backup.",

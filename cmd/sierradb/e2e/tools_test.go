@@ -291,27 +291,30 @@ func TestTools_JSON(t *testing.T) {
 	}
 	code, stdout, _ := runTool(t, "verify", "--dir", s.dir, "--json")
 	var report struct {
-		Buckets []struct{ Events int }
-		Damage  []struct {
+		Buckets    []struct{ Events int }
+		Corruption []struct {
 			File   string
 			Offset int64
-		}
+		} `json:"damage"`
 		Lost []struct {
 			Partition int `json:"partition_id"`
 		}
 	}
-	if err := json.Unmarshal([]byte(stdout), &report); err != nil || code != 3 || len(report.Damage) != 1 ||
-		report.Damage[0].File != "buckets/00000/0000000001.seg" || len(report.Lost) != 1 || report.Buckets[0].Events == 0 {
+	if err := json.Unmarshal([]byte(stdout), &report); err != nil || code != 3 || len(report.Corruption) != 1 ||
+		report.Corruption[0].File != "buckets/00000/0000000001.seg" || len(report.Lost) != 1 ||
+		report.Buckets[0].Events == 0 {
 		t.Errorf("exit code %d, %v: %s", code, err, stdout)
 	}
 	code, stdout, _ = runTool(t, "dump", file, "--json")
 	lines, corrupt := strings.Split(strings.TrimSpace(stdout), "\n"), 0
 	for _, line := range lines {
-		var v struct{ Damage string }
+		var v struct {
+			Corruption string `json:"damage"`
+		}
 		if err := json.Unmarshal([]byte(line), &v); err != nil {
 			t.Fatalf("%v: %s", err, line)
 		}
-		if v.Damage != "" {
+		if v.Corruption != "" {
 			corrupt++
 		}
 	}

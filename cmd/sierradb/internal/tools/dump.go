@@ -130,7 +130,7 @@ func (c *toolCall) dumpIdentity(id core.Identity) error {
 			Members     []uint64            `json:"raft_ids"`
 			Formed      bool                `json:"formed"`
 			Placed      bool                `json:"placed"`
-			Stamped     bool                `json:"stamped,omitempty"`
+			CommitTimes bool                `json:"stamped,omitempty"`
 			Format      segment.StoreFormat `json:"log_format,omitempty"`
 		}{id.Cluster, id.Node, id.Buckets, id.Partitions, id.SegmentSize, id.Complete, id.Index(), members, id.Formed(),
 			id.Placed, id.HasCommitTimes(), id.Format})

@@ -146,8 +146,10 @@ func (c *verifyCall) run() (int, error) {
 		corruption, has = append(corruption, harmless(ofIndex)...), append(has, r.Holding)
 		for _, l := range r.Lost {
 			if event.IsOwn(l.Partition, id.Partitions) {
-				corruption = append(corruption, inspect.Corruption{CorruptionError: event.CorruptionError{File: core.BucketDir(r.Bucket),
-					Reason: "deletions or the progress of consumer groups are among the corrupt entries"}})
+				corruption = append(corruption, inspect.Corruption{CorruptionError: event.CorruptionError{
+					File:   core.BucketDir(r.Bucket),
+					Reason: "deletions or the progress of consumer groups are among the corrupt entries",
+				}})
 			} else {
 				result.Lost = append(result.Lost, jsonLost(l))
 			}
