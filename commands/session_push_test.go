@@ -104,7 +104,7 @@ func TestPush_Protocol(t *testing.T) {
 	if _, rest := cli.subscribed("ESUB", "a"); rest != "" {
 		t.Errorf("after the confirmation comes %q", rest)
 	}
-	for _, f := range cli.framesOf(shell.do("EAPPEND", "a", "Made")) {
+	for _, f := range cli.framesOf(cli.do("EAPPEND", "a", "Made")) {
 		if strings.Contains(f, "+message") && !strings.HasPrefix(f, ">4") {
 			t.Errorf("redis-cli gets %.20q", f)
 		}

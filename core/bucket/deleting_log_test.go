@@ -68,7 +68,7 @@ func (f *deletingLog) commit(txn event.Transaction, commitTime segment.CommitTim
 }
 
 // record commits records, at the time 1000.
-func (f *deletingLog) record(records ...forget.Record) {
+func (f *deletingLog) record(records ...deletion.Record) {
 	for _, r := range records {
 		f.commit(r.Transaction(partitions), segment.CommitTime{Stored: 1000})
 	}

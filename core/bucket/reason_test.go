@@ -47,7 +47,7 @@ func TestCompaction_Reasons(t *testing.T) {
 		{Kind: deletion.Expire, Expiry: deletion.Expiry{Prefix: "a", Through: deletion.MarkOf(event.Place{Segment: 2})}},
 	} {
 		if keepsReason(t, record, false) || keepsReason(t, record, true) {
-			t.Errorf("a reason stays in the files after the record %q has deleted its event", deletion.Kind)
+			t.Errorf("a reason stays in the files after the record %q has deleted its event", record.Kind)
 		}
 	}
 }

@@ -38,7 +38,7 @@ type BucketState struct {
 	Leadership
 	// Reported is the most events that the node had heard of from nodes that are silent now.
 	Reported uint64
-	// Swept is the forget.Mark up to which all deletions are out of the node's files. Uncompacted says what is left.
+	// Swept is the deletion.Mark up to which all deletions are out of the node's files. Uncompacted says what is left.
 	Swept   uint64
 	Unswept string
 	// SweepOverdue says that this takes longer than it may, or needs an operator. A node says that only of itself.

@@ -124,7 +124,7 @@ func (w *World) checkMerged(sub *Subscription, got *model.Record) *model.Violati
 	return nil
 }
 
-// Commit times, and what the true time says of them (rule S29). The model does not use forget.Timeline.
+// Commit times, and what the true time says of them (rule S29). The model does not use deletion.Timeline.
 
 // checkTrueCommitTime checks that no wrong clock has put a commit time ahead.
 func (w *World) checkTrueCommitTime(r *model.Record) *model.Violation {
