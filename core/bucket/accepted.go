@@ -13,7 +13,7 @@ import (
 // AcceptedName is the name of the file that names the lost entries which an operator has given up.
 const AcceptedName = "accepted"
 
-// ReadAccepted reads that file of the bucket in dir. seed is that of raft.state.
+// ReadAccepted reads the file AcceptedName of the bucket in dir. seed is the checksum seed of raft.state.
 func ReadAccepted(fs vfs.FS, dir string, seed uint32) (segment.Accepted, error) {
 	f, err := fs.Open(path.Join(dir, AcceptedName), vfs.Read)
 	if errors.Is(err, vfs.ErrNotExist) {

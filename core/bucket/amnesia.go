@@ -8,11 +8,14 @@ import (
 	"sierradb/vfs"
 )
 
-// A replica of several must know at each start whether it may have lost entries that it confirmed to others.
+// Amnesia is the state of a replica that may have lost entries which it had confirmed to other replicas. Raft assumes
+// that this never happens, so the replica has to ask the others before it takes part as usual. Each start must
+// therefore find out whether entries may be lost. The problem is described by Alagappan and others, Protocol-Aware
+// Recovery for Consensus-Based Storage, 2018.
 //
-// It notes the beginning and the end of each batch in raft.state, without a sync, together with a mark of the page
-// cache that holds the note. If the next start finds the same mark, the note is the newest one, and says exactly what
-// was confirmed. With another mark it may be seconds old.
+// The replica notes the beginning and the end of each batch in raft.state, without a sync. This batch note carries a
+// mark, which identifies the page cache that holds the note. If the next start finds the same mark, the page cache has
+// survived: the note is the newest, and says exactly what was confirmed. With another mark the note may be seconds old.
 
 // Marks are the values of [segment.State.Mark] that a start can rely on. The zero value relies on none.
 type Marks struct {
@@ -20,19 +23,19 @@ type Marks struct {
 	Closed  uint64 // the bucket was closed after the note, with all of its log synced
 }
 
-// Evidence is what a start has found of a loss at the end of a log.
+// Evidence says what a start has found out about a loss at the end of a log.
 type Evidence int
 
 const (
 	// NoEvidence says that nothing is cut or missing.
 	NoEvidence Evidence = iota
-	// Torn says that a write is not whole. A crash may have torn it before its sync, or corruption after it.
+	// Torn says that a write is incomplete. Either a crash tore it before its sync, or it was corrupted afterwards.
 	Torn
-	// Lost says that a write is gone which was synced.
+	// Lost says that a synced write is gone.
 	Lost
 )
 
-// withAmnesia returns a state that notes what its replica may have forgotten.
+// withAmnesia returns st with a note that confirmed entries up to its term may be lost, and how certain that is.
 func withAmnesia(st segment.State, e Evidence) segment.State {
 	if st.Term == 0 {
 		return st // it has confirmed nothing
@@ -42,16 +45,17 @@ func withAmnesia(st segment.State, e Evidence) segment.State {
 	return st
 }
 
-// hasMark says whether the newest note has a mark. If a slot is not valid, that may have held a newer note.
+// hasMark says whether the newest batch note is known to have a mark. If a slot is invalid, the answer is false,
+// because that slot may have held a newer note.
 func (f *stateFile) hasMark(mark uint64) bool {
 	return mark != 0 && f.state.Mark == mark && f.bothValid
 }
 
-// lacksNote says whether a slot is torn or corrupt. It may have held the only note of a batch that is gone as well.
+// lacksNote says whether a slot is torn or corrupt. The slot may have held the only note of a batch that is gone, too.
 func (f *stateFile) lacksNote() bool { return !f.bothValid && f.state.Term > 0 }
 
-// noteAmnesia notes in raft.state, before anything is cut, that entries may be lost which this replica has confirmed.
-// The replica clears the note once it knows more.
+// noteAmnesia records in raft.state that entries which this replica has confirmed may be lost. It runs before anything
+// is cut off, because the cut destroys the evidence. The replica ends the amnesia once it knows more.
 func (r *recovery) noteAmnesia() error {
 	b, saved := r.b, r.savedState
 	if !b.several() || !r.stateFound || b.opts.ReadOnly {
@@ -78,7 +82,7 @@ func (r *recovery) noteAmnesia() error {
 	} else {
 		b.opts.Hooks.Sometimes("recovery: amnesia")
 	}
-	// After the end of a process, the slot that was read may be in the page cache only.
+	// If only the process has died, the slot that was read may still be in the page cache alone.
 	if err := f.sync(); err != nil {
 		return err
 	}
@@ -88,14 +92,15 @@ func (r *recovery) noteAmnesia() error {
 	return err
 }
 
-// WasUnmarked says whether raft.state had no mark at all when the bucket was opened. Releases before 0.2.0 write none,
-// so that their orderly stop looks like a loss of power.
+// WasUnmarked says whether raft.state had no mark at all when the bucket was opened. Releases before 0.2.0 write no
+// mark, so their orderly stop looks like a loss of power.
 func (b *Bucket) WasUnmarked() bool { return b.unmarked }
 
-// NoteAmnesia notes what the journal of a store shows of a loss in the raft.state of a bucket that is not open.
+// NoteAmnesia records a loss that the store's journal has shown in the raft.state of a bucket that is not open.
 //
-// A bucket without a valid slot needs no note: it is new, or will be frozen. Neither does one whose process died
-// without its machine: its segments have all that was written, and its recovery knows what was confirmed.
+// A bucket without a valid slot needs no such note: the bucket is new, or recovery will freeze it. Nor is the note
+// needed if the process died while the machine kept running: then the segments have all that was written, and recovery
+// knows what was confirmed.
 func NoteAmnesia(fs vfs.FS, dir string, seed uint32, marks Marks, e Evidence) error {
 	f := stateFile{name: path.Join(dir, stateName), seed: seed}
 	var err error
@@ -129,8 +134,9 @@ func NoteAmnesia(fs vfs.FS, dir string, seed uint32, marks Marks, e Evidence) er
 	return errors.Join(err, f.close())
 }
 
-// NoteSynced notes that all entries are durable. The replica must not confirm them to others before this has
-// succeeded. After a shortage (vfs.IsShortage) it may be called again; after any other error the bucket is read-only.
+// NoteSynced notes in raft.state that all entries are durable. The replica must not confirm the entries to others
+// before NoteSynced has succeeded. After a shortage (vfs.IsShortage) it may be called again; after any other error the
+// bucket is read-only.
 func (b *Bucket) NoteSynced() error {
 	if err := b.writable("note a sync"); err != nil || !b.several() {
 		return err
@@ -138,15 +144,16 @@ func (b *Bucket) NoteSynced() error {
 	return b.saved(b.state.write(b.syncedState()))
 }
 
-// syncedState returns the state of a bucket of several whose entries are all durable.
+// syncedState returns the state with a batch note which says that all entries of the log are durable.
 func (b *Bucket) syncedState() segment.State {
 	st := b.state.state
 	st.Batch, st.Mark = segment.Batch{First: b.lastIndex + 1}, b.opts.Marks.Running
 	return st
 }
 
-// noteClosed saves the next start the questions to other nodes, also after a restart of the machine. It needs no sync
-// and may fail: without the note, that start asks them.
+// noteClosed marks raft.state as closed in good order, so that the next start need not ask other nodes whether entries
+// are lost, even after a restart of the machine. The write needs no sync and may fail: without the mark, the next start
+// asks.
 func (b *Bucket) noteClosed() {
 	st, allSynced := b.state.state, segment.Batch{First: b.lastIndex + 1}
 	st.Mark = b.opts.Marks.Closed

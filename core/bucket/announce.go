@@ -2,18 +2,18 @@ package bucket
 
 import "sierradb/core/segment"
 
-// several says whether the bucket's Raft group has, or had, other voters, to whom this replica has
-// made promises. A group of one that grows has a change of members in its log.
+// replicated says whether the bucket's Raft group has, or had, other voters, who rely on what this replica has
+// confirmed. If a group of one voter has grown, its log has a change of members.
 func (b *Bucket) several() bool { return b.opts.Voters > 1 || b.grown }
 
-// announce notes in raft.state that the entries first to last will be written. commit is the
-// highest commit index that they name.
+// announce writes the batch note: it notes in raft.state that the entries first to last are about to be written. commit
+// is the highest commit index that these entries name.
 //
-// Other replicas may have committed an entry that this one gets only now. If a later entry of the
-// same batch says so, and a crash tears the first one, recovery would take that for corruption. So the
-// note must be durable before such a batch is written. It must also be if the note on the disk
-// promises entries that are now replaced. Otherwise it only helps to tell corruption from a crash, and
-// is worth no sync. A group of one commits nothing that it has not synced, and does without.
+// Other replicas may have committed an entry that this replica receives only now. If a later entry of the same batch
+// says so, and a crash tears the earlier entry, recovery would mistake the tear for corruption. So the note must be
+// durable before such a batch is written. The note must also be durable if the old note on the disk vouches for entries
+// that are now replaced. In all other cases the note only helps to tell corruption from a crash, and is not worth a
+// sync. A single voter commits nothing that it has not synced, and needs no note.
 func (b *Bucket) announce(first, last, commit uint64) error {
 	if !b.several() {
 		return nil

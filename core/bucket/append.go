@@ -18,18 +18,20 @@ const bufKeepMax = 4 << 20
 // segment.
 func (b *Bucket) DataMax() int { return DataMax(b.opts.SegmentSize) }
 
-// DataMax returns the same for any size of segments.
+// DataMax is [Bucket.DataMax] for any segment size.
 func DataMax(segmentSize int64) int {
 	room := (segmentSize - segment.HeaderSize) &^ (segment.FrameAlign - 1)
 	return int(min(room-segment.FrameHead, segment.DataMax))
 }
 
-// Append writes entries. The first one either continues the log or replaces the entries from
-// its index on, which must not be applied. An entry that does not fit into the last segment
-// starts a new one. After a shortage (vfs.IsShortage) the log is as it was before, but without the entries that
-// were to be replaced; after any other error
-// the bucket is read-only. Append keeps no reference to the entries. With several voters, no barrier
-// may be in flight: what Unsynced returned before is synced by now.
+// Append writes entries, without syncing them. The first entry either continues the log or replaces the entries from
+// its index on, which must not be applied. An entry that does not fit into the last segment starts a new segment.
+// Append keeps no reference to the entries.
+//
+// After a shortage (vfs.IsShortage) the log is as it was before, but without the entries that were to be replaced.
+// After any other error the bucket is read-only.
+//
+// With several voters, no barrier may be in flight: the files that Unsynced returned earlier must be synced by now.
 func (b *Bucket) Append(entries []segment.Entry) error {
 	if err := b.writable("append"); err != nil || len(entries) == 0 {
 		return err
@@ -47,13 +49,14 @@ func (b *Bucket) Append(entries []segment.Entry) error {
 	return nil
 }
 
-// UseBuffer takes memory for the frames of the next Append. The caller must not use it any more.
+// UseBuffer gives the bucket memory for the frames of the next Append. The caller must not use buf any more.
 func (b *Bucket) UseBuffer(buf []byte) {
 	if cap(buf) > cap(b.buf) {
 		b.buf = buf
 	}
 }
 
+// append is one attempt of Append. After a shortage it takes back what it has written.
 func (b *Bucket) append(entries []segment.Entry) error {
 	commit, err := b.validate(entries)
 	if err != nil {
@@ -96,9 +99,9 @@ func (b *Bucket) append(entries []segment.Entry) error {
 	return err
 }
 
-// syncCut makes it durable that replaced frames are gone, before others are written in their place. If the disk then
-// loses or misplaces the new ones, it can be seen that they are missing. Otherwise the old ones would still stand
-// there, whole, and would count as committed because later frames say that their numbers are.
+// syncCut makes the removal of replaced frames durable before new frames are written in their place. If the disk then
+// loses or misplaces the new frames, recovery sees that they are missing. Without the sync the old frames would still
+// be there, intact, and would count as committed because later frames say that their indexes are.
 func (b *Bucket) syncCut() error {
 	if n := len(b.segs); b.replacing && n > 0 {
 		if err := b.segs[n-1].file.Sync(); err != nil {
@@ -110,8 +113,8 @@ func (b *Bucket) syncCut() error {
 	return nil
 }
 
-// takeBack removes the entries from index first on. What a shortage keeps from being deleted is deleted before anything
-// else is written.
+// takeBack removes the entries from index first on. If a shortage prevents their deletion from the disk, the next
+// append deletes them before it writes anything.
 func (b *Bucket) takeBack(first uint64) error {
 	err := b.truncateFrom(first)
 	if err == nil {
@@ -123,9 +126,9 @@ func (b *Bucket) takeBack(first uint64) error {
 	return err
 }
 
-// Unwrite removes the entries from index first on after the sync of them has failed with a shortage, as on NFS, where
-// only that finds out that there is no space. The kernel may have dropped any of their bytes and takes the rest for
-// written (rule D9), so they have to be appended again.
+// Unwrite removes the entries from index first on after their sync has failed with a shortage. That happens on NFS,
+// where only the sync finds out that the disk is full. The kernel may have dropped any of their bytes, and regards the
+// rest as written (rule D9), so the entries have to be appended again.
 func (b *Bucket) Unwrite(first uint64) error {
 	if err := b.writable("undo a write"); err != nil {
 		return err
@@ -141,8 +144,8 @@ func (b *Bucket) Unwrite(first uint64) error {
 	return nil
 }
 
-// validate returns an error for entries that can't be part of the log. Nothing has been
-// written by then. commit is the highest commit index that an entry names.
+// validate returns an error for entries that can't be part of the log. It runs before anything is written. commit is
+// the highest commit index that an entry names.
 func (b *Bucket) validate(entries []segment.Entry) (commit uint64, err error) {
 	first := entries[0].Index
 	if first <= b.applied || first > b.lastIndex+1 {
@@ -226,8 +229,8 @@ func (b *Bucket) write(entries []segment.Entry) error {
 	return nil
 }
 
-// rollsEarly says whether an entry begins a segment although s is not full: it is a seal, or the simulator wants it. By
-// then s must hold a frame, counting the unwritten bytes. All replicas of the bucket decide alike.
+// rollsEarly says whether e begins a new segment although s is not full: either e is a seal, or the simulator asks for
+// it. s must hold at least one frame, counting the unwritten bytes. All replicas of the bucket decide alike.
 func (b *Bucket) rollsEarly(s *logFile, unwritten int, e *segment.Entry) bool {
 	return s.end+int64(unwritten) > s.start &&
 		(b.opts.Hooks.BuggifyFor("bucket/early-roll", uint64(b.opts.Bucket)<<48^e.Index) || b.isSeal(e))
@@ -261,15 +264,14 @@ const (
 	// space. Syncing bytes that overwrite others is cheaper than syncing the first write to
 	// reserved space, for which the file system has to update its metadata.
 	zeroWindow = 256 << 10
-	// zeroBatch is the largest batch in bytes for which this pays off. Larger ones are
-	// dominated by the cost of their own bytes.
+	// zeroBatch is the largest batch in bytes for which writing zeros ahead pays off. The sync of a larger batch is
+	// dominated by the cost of its own bytes.
 	zeroBatch = 64 << 10
 )
 
 var zeros [zeroWindow]byte
 
-// zeroAhead writes the next window of zeros after the frames, once small batches have used up
-// the last one.
+// zeroAhead writes the next window of zeros after the frames, once small batches have used up the previous window.
 func (s *logFile) zeroAhead(batch int) error {
 	n := min(s.allocated-s.end, zeroWindow)
 	if s.end <= s.zeroed || batch > zeroBatch || n <= 0 || s.stale {
@@ -295,8 +297,8 @@ func (b *Bucket) trimLastSegment() error {
 	return s.resize(s.end)
 }
 
-// trimStale deletes what is on the disk behind the log: files that could not be deleted before, and other bytes than
-// zeros after the last frame.
+// trimStale deletes what the disk holds beyond the end of the log: files that could not be deleted earlier, and bytes
+// other than zeros after the last frame.
 func (b *Bucket) trimStale() error {
 	if err := b.removeDoomed(); err != nil {
 		return err
@@ -307,9 +309,8 @@ func (b *Bucket) trimStale() error {
 	return b.trimLastSegment()
 }
 
-// noteAppended updates the state in memory for an entry added at the end of the log. It
-// refuses a transaction whose sequences do not continue its partition: it could never be
-// applied.
+// noteAppended updates the state in memory for an entry that was added at the end of the log. It refuses a transaction
+// whose sequences do not continue its partition, because Apply could never index that transaction.
 func (b *Bucket) noteAppended(s *logFile, e segment.Entry, off int64, crc uint32) error {
 	p := unappliedEntry{crc: crc}
 	if e.Kind == segment.Transaction {
@@ -337,7 +338,8 @@ func (b *Bucket) noteAppended(s *logFile, e segment.Entry, off int64, crc uint32
 // frames.
 func (b *Bucket) roll() (*logFile, error) {
 	if b.several() && slices.ContainsFunc(b.suspects, func(n int32) bool { return n > 0 }) {
-		// Its table would be another one than on other nodes, and all behind it would stand elsewhere.
+		// The new segment's table of sequences would differ from that on other nodes, and so would all offsets after
+		// it.
 		return nil,
 			errors.New("no segment can begin while events of this node may be lost: a new start gets them from the others")
 	}
@@ -373,10 +375,10 @@ func (b *Bucket) header(s *logFile) segment.Header {
 	return h
 }
 
-// truncateFrom removes the entries from index first on, none of which may be applied. It
-// deletes the segments that start there or later, newest first. The bytes in the remaining
-// segment are stale until they are overwritten or trimmed. After an error the entries are gone from memory only, and
-// trimStale goes on.
+// truncateFrom removes the entries from index first on, none of which may be applied. It deletes the segments that
+// start there or later, newest first. The removed frames of the remaining segment stay in its file, marked as stale,
+// until they are overwritten or trimmed. After an error the entries are gone from memory only, and trimStale finishes
+// the work.
 func (b *Bucket) truncateFrom(first uint64) error {
 	b.doomPrepared()
 	for n := len(b.segs) - 1; n >= 0 && b.segs[n].base >= first; n-- {

@@ -1,14 +1,31 @@
-// Package bucket stores one bucket: a Raft log in segment files, an index of its committed
-// events, and the Raft state in raft.state.
+// Package bucket stores one bucket: a Raft log in segment files, an index of its committed events, and the Raft state
+// in raft.state.
 //
-// An entry is written by Append, becomes durable with a sync of the files that Unsynced
-// returns, is committed by Raft, and becomes visible with Apply. Open recovers the bucket
-// after a crash. It cuts off a write that the crash tore. Corruption to acknowledged bytes is a corrupt range:
-// it stays on the disk, and everything else is served. docs/internals/format.md specifies the files and
-// the rules of recovery.
+// The store (package core) calls [Open] for each bucket that the node has, in Store.openBucket, and hands the result to
+// the bucket's replica (package node/replica). From then on only that replica uses the Bucket, in its Step and Flush.
+// The positions that a Bucket returns can be read by any goroutine at any time.
 //
-// A Bucket belongs to one replica and is used only in its Step and Flush. The positions that
-// it returns can be read by any goroutine at any time.
+// An entry is written by Append, becomes durable with a sync of the files that Unsynced returns, is committed by Raft,
+// and becomes visible with Apply.
+//
+// Open recovers the bucket after a crash (recover.go). Recovery cuts off a write that the crash tore. Acknowledged
+// entries that can't be read are never cut off: they become a corrupt range, which stays on the disk while everything
+// else is served. docs/internals/format.md specifies the files and the rules of recovery.
+//
+// Words that this package uses:
+//
+//   - The table of a segment follows its header, and lists the next sequence of each partition. The part of the index
+//     that is in memory is the memtable; package index calls that a table, too.
+//   - The own partition is an extra partition in which the bucket stores events of its own. A record is such an event
+//     that deletes events, sets a retention policy or corrects commit times (package deletion).
+//   - A seal is a record that begins a new segment, so that the previous segment can be compacted. To seal a memtable is
+//     something else: the memtable takes no more events, and waits to be written to an index file.
+//   - To reserve space is to preallocate it in a segment file (reserve.go). The reserve is disk space that the store
+//     holds back, so that deletions and compaction still work on a full disk (full_disk.go).
+//   - A slot is one of the two places in raft.state that hold the state (state.go).
+//   - A packed segment is a compacted and compressed one. Its label names the last record that it reflects.
+//   - A flaw is the reason why bytes that were read are invalid, as opposed to an error of the read itself.
+//   - A misfiled segment is an intact file that belongs to another bucket, segment number or store.
 package bucket
 
 import (
@@ -35,19 +52,19 @@ import (
 type Options struct {
 	Bucket      event.BucketID
 	Partitions  int   // number of partitions in the whole store
-	SegmentSize int64 // in bytes, without the table; segment.SizeMin to segment.SizeMax
+	SegmentSize int64 // in bytes, without the table of sequences; segment.SizeMin to segment.SizeMax
 	Salt        uint64
-	// Voters is the number of voters in the bucket's Raft group; 0 is 1. Of several, a replica has
-	// promised to others what it synced, and how it voted: recovery then takes no loss of that for
-	// a crash, and freezes the bucket instead.
+	// Voters is the number of voters in the bucket's Raft group; 0 means 1. With several voters, other replicas rely on
+	// the entries that this replica has synced, and on its vote. Recovery then does not explain the loss of either as a
+	// crash, and freezes the bucket instead.
 	Voters int
 	Marks  Marks // with several voters
-	// TableEvents is how many events the index keeps in memory before it writes them to a file. 0: all
+	// TableEvents is how many events the memtable takes before it is written to an index file; 0 means no limit.
 	TableEvents int
-	TableBytes  int64        // it writes them earlier if they take so much memory; 0: it does not
-	QueueBytes  int64        // its share of memory for appends, of which it keeps no more between two batches; 0: any
-	RestoredAt  uint64       // changes of members in this term or before don't count: they are of a cluster that is lost
-	Names       *index.Names // gets the streams that live under a key of their own; nil: nobody wants to know
+	TableBytes  int64        // the memtable is also written when it takes so much memory; 0: no limit
+	QueueBytes  int64        // the bucket's share of memory for appends; it limits the buffer that is kept; 0: none
+	RestoredAt  uint64       // changes of members up to this term don't count: they belong to a lost cluster
+	Names       *index.Names // collects the streams that are not under their default partition key; may be nil
 	// DeletionMemory counts the memory of deletions, together with that of the other buckets; it may be nil.
 	DeletionMemory *deletion.Memory
 	Hooks          actor.Hooks // nil: none
@@ -57,8 +74,8 @@ type Options struct {
 
 	Outlines *segment.Outlines // of the store; nil: large transactions are always read whole
 
-	// Format is what the store allows of frames. RaiseFormat raises it, durably, before the first frame is written that
-	// needs more; nil: there is no store.
+	// Format is the store's format, which says what frames may contain. RaiseFormat raises the format, durably, before
+	// the first frame is written that needs a higher one; it is nil if there is no store.
 	Format      segment.StoreFormat
 	RaiseFormat func(segment.StoreFormat) error
 	// CurrentFormat returns the format of the store, which any bucket may have raised since; it may be nil.
@@ -70,12 +87,12 @@ type Options struct {
 	// ReadOnly changes nothing on disk: bytes that recovery would cut are only ignored, and
 	// nothing can be appended.
 	ReadOnly   bool
-	Journalled bool // its barriers may go through a journal
+	Journalled bool // the bucket's barriers may go through a journal
 }
 
-// Bucket is an open bucket. It implements the replica's log.
+// Bucket is an open bucket. It implements the log that a replica needs.
 //
-// What the comments of the fields promise holds between two calls, as long as failed is nil; the tests check it.
+// The invariants in the comments of the fields hold between calls, as long as failed is nil. The tests check them.
 type Bucket struct {
 	fs     vfs.FS
 	dir    string
@@ -87,22 +104,22 @@ type Bucket struct {
 
 	unmarked bool // see WasUnmarked
 
-	// The files of the log. segs[i] has number i+1, and prepared goes on behind the last one. Each segment but the last
-	// ends with its last frame; only the last one is written.
+	// The files of the log. segs[i] has number i+1, and the numbers of prepared follow. Only the last segment is
+	// written; every other segment ends with its last frame.
 	segs       []*logFile // in order
 	prepared   []*logFile // empty segments that Reserve has created
 	doomed     []*logFile // segments that are to be deleted before anything else is written, see removeDoomed
 	replacing  bool       // entries were cut off to be replaced, and that is not synced yet
 	lowOnSpace bool       // see LowOnSpace
-	spending   bool       // space may come from the reserve
+	spending   bool       // space may come from the store's reserve for deletions
 	dirDirty   bool       // a file was created or removed since the last call of Unsynced
 	unsynced   uint64     // index of the first entry written since the last call of Unsynced, 0 for none
 
-	// The end of the log. applied <= lastIndex, and unapplied has what is between them, from unappliedFrom on.
+	// The end of the log. applied <= lastIndex, and unapplied[unappliedFrom:] describes the entries between the two.
 	lastIndex     uint64           // index of the last entry
 	lastTerm      uint64           // of the last entry; that of the last run in terms
 	lastCRC       uint32           // of the last frame; the next frame refers to it
-	stored        int64            // the commit time of the last applied entry that has one
+	stored        int64            // the stored time of the last applied entry that has one
 	tick          int64            // the highest tick of any entry that was appended
 	terms         []termRun        // in the order of the log; a term begins where the one before it ends
 	nextSequences []event.Sequence // by partition, counting all appended entries: never below that of index
@@ -110,7 +127,7 @@ type Bucket struct {
 	unappliedFrom int
 	recovered     []segment.Entry // entries that recovery read but did not apply; nil once all of them are applied
 
-	// What is visible: entries up to applied. The last one is in segs[appliedSeg], at appliedOff.
+	// What readers see: the entries up to applied. The frame of that entry is in segs[appliedSeg], at appliedOff.
 	applied    uint64
 	appliedSeg int
 	appliedOff int64
@@ -120,24 +137,25 @@ type Bucket struct {
 
 	index     *index.Index
 	deletions deletions
-	// covered is the last entry that index files had when the bucket was opened, if the log is read again all the same.
+	// covered is the last entry that the index files had at Open, if recovery reads the whole log nevertheless. Entries
+	// up to covered are not indexed again.
 	covered  uint64
-	unsealed int64 // bytes of the entries whose events the table in memory has
+	unsealed int64 // bytes of the entries that the active memtable covers
 
 	// What is corrupt. Without corrupt ranges, indexCorruptRanges and suspects are nil.
 	accepted           segment.Accepted     // lost entries that an operator has given up
 	corruptRanges      []event.CorruptRange // entries that recovery stepped over, in the order of the log
 	indexCorruptRanges []int                // by corrupt range: its number in index
-	// by partition: number + 1 of the corrupt range that may have taken its latest events, 0 for none
+	// suspects has, by partition, 1 + the number of the corrupt range that may hold its latest events, or 0.
 	suspects    []int32
 	scrub       *scrub      // nil if recovery has read everything
 	suspected   bool        // see SuspectName
 	repairRange repairRange // see FindRepairRange
 
-	// Memory that is used again.
+	// Buffers and caches that are reused between calls.
 	buf         []byte // of Append
 	locations   []index.Location
-	behind      place // the entry after the last one that was read and whose place memory does not have
+	behind      place // the frame after the last one that was read without a known offset; see locate
 	keys        *segment.KeyCache
 	appliedFact event.Applied // of Apply, for the hooks
 }
@@ -148,7 +166,7 @@ type unappliedEntry struct {
 	partition     event.PartitionID
 	isTransaction bool           // partition and first are set
 	first         event.Sequence // of the transaction
-	stored        int64          // its commit time, 0 if it has none
+	stored        int64          // its stored time, 0 if it has none
 }
 
 // termRun says that the entries from index first on have a term.
@@ -164,17 +182,20 @@ type Report struct {
 	Removed  int    // segment files removed, because they held no valid frame
 
 	CorruptRanges []event.CorruptRange // committed entries that can't be read, in the order of the log
-	Derived       []string             // segment files whose header is corrupt; the log before them says the same
-	StateRebuilt  bool                 // raft.state was lost or corrupt, and the log proved what it has to say
+	Derived       []string             // segment files whose header is corrupt; it was derived from the log before
+	StateRebuilt  bool                 // raft.state was lost or corrupt, and was rebuilt from the log
 	IndexFlaws    []error              // why index files could not be used: what they had was read from the log
-	// IndexedTo is the last entry of an index file that goes beyond the log of an only copy, or 0. Only committed entries
-	// are indexed, so the disk has probably lost synced writes.
+	// IndexedTo is the last entry of an index file that reaches beyond the log of a bucket's only replica, or 0. Only
+	// committed entries are indexed, so the disk has probably lost synced writes.
 	IndexedTo uint64
 }
 
-// Open opens and recovers the bucket in a directory, which is created if it is missing. Corruption
-// that leaves something to read is listed in Report. If nothing can be served, it is returned as
-// a *event.CorruptionError; nothing on disk has changed then.
+// Open opens and recovers the bucket in a directory, which is created if it is missing. Corruption that leaves
+// something to read is listed in Report. If nothing can be served, Open returns a *event.CorruptionError, and has
+// changed nothing on disk.
+//
+// Recovery first relies on the index files. If they don't match the log, or the log is corrupt, it starts again with
+// the next indexSource.
 func Open(fs vfs.FS, dir string, o Options) (*Bucket, error) {
 	if o.SegmentSize < segment.SizeMin || o.SegmentSize > segment.SizeMax {
 		return nil, fmt.Errorf("%w: segment size must be %d to %d bytes, got %d",
@@ -198,6 +219,7 @@ func Open(fs vfs.FS, dir string, o Options) (*Bucket, error) {
 // keyCacheSize returns for how many streams keys are cached. A transaction takes at least 64 bytes.
 func keyCacheSize(o Options) int { return int(min(4096, o.SegmentSize/64)) }
 
+// open is one attempt of Open, with one source for the index.
 func open(fs vfs.FS, dir string, o Options, from indexSource) (*Bucket, error) {
 	b := &Bucket{
 		fs: fs, dir: dir, opts: o,
@@ -216,8 +238,8 @@ func open(fs vfs.FS, dir string, o Options, from indexSource) (*Bucket, error) {
 	return b, nil
 }
 
-// Close closes the files. It does not sync: everything that was acknowledged has been synced. So it does not matter if
-// there is no space for the rest.
+// Close closes the files. It does not sync, because everything that was acknowledged is synced already. For the same
+// reason it ignores a lack of space for the rest.
 func (b *Bucket) Close() error {
 	var errs []error
 	add := func(err error) {
@@ -270,13 +292,13 @@ func (b *Bucket) StoredBytes() int64 {
 	return n
 }
 
-// IndexParts returns of how many tables and files the index consists.
+// IndexParts returns the number of memtables and files in the index.
 func (b *Bucket) IndexParts() int { return b.index.Parts() }
 
-// RemakesIndex says whether a corrupt file of the index is being made anew.
+// RemakesIndex says whether a corrupt index file is being rebuilt.
 func (b *Bucket) RemakesIndex() bool { return b.index.Remakes() }
 
-// IndexCorrupt says whether a file of the index can't be used until it is made anew.
+// IndexCorrupt says whether an index file can't be used until it is rebuilt.
 func (b *Bucket) IndexCorrupt() bool { return b.index.IsCorrupt() }
 
 // LastIndex returns the index of the last appended entry, or 0 if there is none.
@@ -288,21 +310,21 @@ func (b *Bucket) Applied() uint64 { return b.applied }
 // Changes returns the changes of members of the Raft group among the applied entries, in order.
 func (b *Bucket) Changes() []segment.Entry { return b.changes }
 
-// isGrowth says whether an entry shows that the log is one of several.
+// isGrowth says whether an entry changes the members of the Raft group, and so shows that the log has other replicas.
 func (b *Bucket) isGrowth(e *segment.Entry) bool {
 	return e.Kind == segment.ConfChange && e.Term > b.opts.RestoredAt
 }
 
-// HadOthers says whether the log was ever written as one of several, so that other nodes may have all of it.
+// HadOthers says whether the log ever had other replicas, so that other nodes may have all of it.
 func (b *Bucket) HadOthers() bool { return b.grown }
 
 // Unapplied returns the entries that recovery read but did not apply, in order. Applying or
 // replacing an entry removes it. The slice belongs to the bucket.
 func (b *Bucket) Unapplied() []segment.Entry { return b.recovered }
 
-// Term returns the term of entry i, which is 0 for i = 0. It returns false if i is above LastIndex, or if nobody can
-// tell: the entry is lost, and the term changed somewhere in the corrupt range. A leader that guessed could take a
-// follower's old entry for the one that is committed.
+// Term returns the term of entry i, which is 0 for i = 0. It returns false if i is above LastIndex, or if the term is
+// unknown because the entry lies in a corrupt range within which the term changed. A leader that guessed the term could
+// mistake a follower's old entry for the committed one.
 func (b *Bucket) Term(i uint64) (uint64, bool) {
 	if i == 0 || i > b.lastIndex {
 		return 0, i == 0
@@ -317,7 +339,7 @@ func (b *Bucket) Term(i uint64) (uint64, bool) {
 	return b.termOf(i), true
 }
 
-// termOf returns the term of an entry that is not lost, or the last one.
+// termOf returns the term of entry i, which must be the last entry or lie outside all corrupt ranges.
 func (b *Bucket) termOf(i uint64) uint64 {
 	if i == 0 {
 		return 0
@@ -377,8 +399,8 @@ func (b *Bucket) addEvents(e segment.Entry) error {
 	return indexEntry(b.index, e, at, b.keys, nil)
 }
 
-// indexEntry adds the events of an entry of the log to an index. Those that are deleted by a state, which may be nil,
-// get no terms for their names and tags.
+// indexEntry adds the events of a log entry to an index. Events that state says are deleted get no index terms for
+// their names and tags. state may be nil.
 func indexEntry(
 	x *index.Index, e segment.Entry, at index.Location, keys *segment.KeyCache, state *deletion.State,
 ) error {

@@ -9,8 +9,8 @@ import (
 	"sierradb/vfs"
 )
 
-// classifyEnd decides why the log ends at X: because a crash tore what follows, or because
-// acknowledged bytes are corrupt.
+// classifyEnd decides why the log ends at X (see recovery): because a crash tore what follows, or because acknowledged
+// bytes are corrupt.
 func (r *recovery) classifyEnd() (corrupt bool, err error) {
 	next := r.b.lastIndex + 1
 	r.misfiled = nil
@@ -20,24 +20,27 @@ func (r *recovery) classifyEnd() (corrupt bool, err error) {
 	return r.wasDurable(next) || r.misfiledNext(), err
 }
 
-// misfiledNext says whether the next segment file is that of another bucket, number or store, which no crash puts
-// there. One that comes later says nothing: the log has not got that far if a file before it is only reserved. Neither
-// does it once raft.state notes that the end of the log is lost: other replicas make up for that.
+// nextIsMisfiled says whether the first segment file after the log belongs to another bucket, segment number or store.
+// No crash puts such a file there, so it is a sign of corruption, with two exceptions.
+//
+// A misfiled segment further on does not count: the file before it holds only reserved space, so the log never reached
+// the misfiled file. And no misfiled segment counts once raft.state records that the end of the log is lost, because
+// the other replicas then supply the missing entries.
 func (r *recovery) misfiledNext() bool {
 	noted := r.b.several() && r.savedState.Lost && r.savedState.Amnesia == r.savedState.Term
 	return len(r.misfiled) > 0 && r.misfiled[0] == r.leftoverFiles()[0] && !noted
 }
 
-// wasDurable says whether entry i is known to have been durable here: it was committed, or an
-// entry after it was written in a later batch.
+// wasDurable says whether entry i is known to have been durable on this node: the entry is committed, or the batch note
+// in raft.state says that all entries up to a later one were synced.
 func (r *recovery) wasDurable(i uint64) bool {
 	return i <= r.commitIndex || i < r.savedState.Batch.First
 }
 
-// findCommitIndex looks after X for valid frames that name a commit index of at least X's
-// index. They prove that the entry at X was committed, and durable here unless it was written in
-// the same batch. A frame counts only if there is room for all entries between X and it. The
-// search ends when all entries between X and the first such frame are known to be committed.
+// findCommitIndex searches after X for valid frames that name a commit index of at least X's index. Such a frame proves
+// that the entry at X was committed, and that the entry was durable on this node unless both were written in the same
+// batch. A frame counts only if there is room for all entries between X and the frame. The search ends when all entries
+// between X and the first valid frame are known to be committed.
 func (r *recovery) findCommitIndex() error {
 	b := r.b
 	next := b.lastIndex + 1
@@ -87,7 +90,8 @@ func (r *recovery) findCommitIndex() error {
 	return nil
 }
 
-// searchSegment runs search on a segment file that is not part of the log, and closes it.
+// searchSegment runs search on a segment file that is not part of the log, and closes the file. A misfiled segment is
+// added to r.misfiled instead.
 func (r *recovery) searchSegment(s *logFile, search func(*segment.Scanner) error) error {
 	err := s.file.Evict()
 	if err == nil {
@@ -108,7 +112,7 @@ func (r *recovery) searchSegment(s *logFile, search func(*segment.Scanner) error
 	return errors.Join(err, s.file.Close())
 }
 
-// leftoverFiles returns the numbers of the segment files that are not part of the log.
+// filesAfterLog returns the numbers of the segment files that are not, or not yet, part of the log.
 func (r *recovery) leftoverFiles() []uint64 {
 	i, _ := slices.BinarySearch(r.files, uint64(len(r.b.segs))+1)
 	return r.files[i:]

@@ -9,7 +9,8 @@ import (
 	"sierradb/core/segment"
 )
 
-// Stored returns the commit time of the last applied transaction, 0 if it has none.
+// Stored returns the stored time of the last applied transaction, 0 if it has none. The stored time is the commit time
+// as the frame has it, before any record corrects it (see Timeline).
 func (b *Bucket) Stored() int64 { return b.stored }
 
 // LastTick returns a tick that no transaction of the log exceeds, unless corruption hides it; 0 if none has a tick.
@@ -29,11 +30,11 @@ func (b *Bucket) Format() segment.StoreFormat {
 	return max(b.opts.Format, b.opts.CurrentFormat())
 }
 
-// Upgraded says whether the store is of format 5 or later. Events without ticks rank below all others, so a bucket that
-// went on without them after another bucket has begun them would put its effects before their causes.
+// Upgraded says whether the store is of format 5 or later. Events without ticks rank below all others. So once any
+// bucket writes ticks, all buckets must, or an effect could be ordered before its cause.
 func (b *Bucket) Upgraded() bool { return b.Format() >= segment.FormatUpgraded }
 
-// raiseFormat raises the store to a format, unless it has that.
+// raiseFormat raises the store to a format, unless the store has that format already.
 func (b *Bucket) raiseFormat(to segment.StoreFormat) error {
 	if to > b.opts.Format && b.opts.RaiseFormat != nil {
 		if err := b.opts.RaiseFormat(to); err != nil {
@@ -44,14 +45,16 @@ func (b *Bucket) raiseFormat(to segment.StoreFormat) error {
 	return nil
 }
 
-// own returns the bucket's own partition, and whether that has any event, applied or not.
+// own returns the bucket's own partition, which holds the bucket's records and no events of clients. used says whether
+// the partition has any event, applied or not.
 func (b *Bucket) own() (p event.PartitionID, used bool) {
 	p, err := event.OwnPartition(b.opts.Partitions)
 	return p, err == nil && b.nextSequences[p] > 0
 }
 
-// findCommitTimes ends the recovery of a log that may have commit times or ticks. Its store may not say so yet, if the
-// files were brought from elsewhere; and its latest commit time and tick may stand in what recovery has skipped.
+// findCommitTimes finds the latest stored time and tick, which may be in the part of the log that recovery has skipped.
+// It also raises the store's format to what the log needs: the format may be too low if the files were brought from
+// elsewhere.
 func (r *recovery) findCommitTimes() error {
 	b := r.b
 	_, used := b.own()
@@ -69,11 +72,12 @@ func (r *recovery) findCommitTimes() error {
 			break
 		}
 		if errors.Is(err, event.ErrCorrupt) && b.several() && len(b.corruptRanges) == 0 && r.from < indexInMemory {
-			// a recovery that reads all finds the corrupt range, and the other replicas fill it before it leads
+			// A recovery that reads the whole log finds the corrupt range, which the other replicas repair before this
+			// replica leads.
 			return errIndexUnfit
 		}
-		// Corruption is reported to whoever needs the entry. An earlier one is better than none, and a corrupt range may be
-		// long.
+		// The corruption is reported to whoever needs the entry. The time of an earlier entry is better than none. The
+		// steps grow, since a corrupt range may be long.
 		step = max((b.applied-i)/2, 1)
 	}
 	switch {
@@ -86,7 +90,7 @@ func (r *recovery) findCommitTimes() error {
 	return nil
 }
 
-// recordOf returns the record that an entry is, if it is one.
+// recordOf decodes the record in an entry. ok is false if the entry holds no record.
 func (b *Bucket) recordOf(e *segment.Entry) (r deletion.Record, ev event.Event, stored int64, ok bool) {
 	if p, ok := e.Partition(); !ok || !event.IsOwn(p, b.opts.Partitions) {
 		return r, ev, 0, false
@@ -98,7 +102,8 @@ func (b *Bucket) recordOf(e *segment.Entry) (r deletion.Record, ev event.Event, 
 	return deletion.Decode(&ev), ev, body.Stored, true
 }
 
-// isSeal says whether an entry is to begin a segment.
+// isSeal says whether an entry is a seal: a record that begins a new segment, so that the previous segment can be
+// compacted.
 func (b *Bucket) isSeal(e *segment.Entry) bool {
 	r, _, _, _ := b.recordOf(e)
 	return r.Kind == deletion.Seal

@@ -38,7 +38,7 @@ func TestStored_BehindCorruption(t *testing.T) {
 	}
 }
 
-// TestStored_BehindCorruptionOfAReplica: a replica of several must not lead with an earlier commit time, so it finds
+// TestStored_BehindCorruptionOfAReplica: a replica with peers must not lead with an earlier commit time, so it finds
 // the corrupt range.
 func TestStored_BehindCorruptionOfAReplica(t *testing.T) {
 	f, at := logWithCommitTimes(t)

@@ -11,23 +11,26 @@ import (
 	"sierradb/vfs/packed"
 )
 
-// When segments are compacted, and what is known of that. A compaction has four parts, by turns on the goroutine of the
-// bucket and on another one, which does all that takes long:
+// This file decides when segments are compacted, and tracks how far compaction has got. A compaction alternates between
+// the bucket's goroutine and another goroutine, which does the slow steps (indented):
 //
 //	NextWork     chooses the segment
-//	  rewrite    copies it with tombstones, packs it, syncs it, and reads it back; or finds that it loses nothing
-//	WorkDone     gives the copy the segment's name, and has all readers go on with it
+//	  rewrite    copies it with tombstones, packs and syncs the copy, and reads it back; or finds nothing to remove
+//	WorkDone     gives the copy the segment's name, and switches all readers to the copy
 //	  retire     syncs the directory, and closes the old file
-//	WorkDone     settles the debt
+//	WorkDone     settles the segment's debt: the deletions that its file did not reflect yet
 
-// isDue says whether what a segment owes has to go now. patience is how long deleted content may stay.
+// isDue says whether a segment with debt o has to be compacted now. wall is the present time, and patience how long
+// deleted content may stay in the files, both in milliseconds.
 func (b *Bucket) isDue(o *debt, wall, patience int64) bool {
-	// The compaction takes some of that time, too. If the commit time is ahead by more, nobody knows how long it has been.
+	// The compaction itself needs some of that time, the slack. If the deletion's commit time is further ahead of the
+	// clock than the slack, its age is unknown, and it counts as due.
 	age, slack := wall-o.since, patience/8
 	return o.first > 0 && (o.first <= b.deletions.hurry || age >= patience-slack || age < -slack)
 }
 
-// Overdue says whether something deleted is in the files for longer than it may be, or stays until somebody helps.
+// Overdue says whether deleted content has been in the files for longer than patience, or will stay there until an
+// operator acts.
 func (b *Bucket) Overdue(wall, patience int64) bool {
 	d := &b.deletions
 	late := func(o debt) bool { return o.first > 0 && (d.failed != nil || o.since > 0 && wall-o.since > patience) }
@@ -39,8 +42,9 @@ func (b *Bucket) Overdue(wall, patience int64) bool {
 	return d.state.Any() && (!b.IsWhole() || d.left != "" && d.left != notLooked || slices.ContainsFunc(d.debts, late))
 }
 
-// NeedsSeal says whether the last segment has to be compacted, which can't be while it is that. After a hurry it may
-// have to on another replica, whose index could not say where a deletion is. Times are in milliseconds.
+// NeedsSeal says whether the last segment has to be compacted. The last segment is never compacted, so a seal has to
+// begin a new segment first. If the last segment holds a hurry record, the answer is true even without a debt: another
+// replica, whose index could not locate a deletion, may have to compact the segment. Times are in milliseconds.
 func (b *Bucket) NeedsSeal(wall, patience int64) bool {
 	d, n := &b.deletions, len(b.segs)
 	return n > 0 && len(b.CorruptRanges()) == 0 &&
@@ -48,9 +52,12 @@ func (b *Bucket) NeedsSeal(wall, patience int64) bool {
 			(b.isDue(&d.debts[n-1], wall, patience) || d.debts[n-1].first > 0 && b.sealFreesSpace()))
 }
 
-// NextWork returns what deletions need next, nil if there is nothing or something is under way. The work is to be given
-// back with WorkDone, done or not. All applied entries must be durable, since no file may name a record that a crash
-// can take. Raft hands out for applying only what the replica has synced.
+// NextWork returns the next background work for deletions: a compaction, the rebuild of an index file, or saving the
+// file DeletionsName. It returns nil if nothing is needed or other work is under way. The caller must give the work
+// back with WorkDone, finished or not.
+//
+// All applied entries must be durable, since no file may name a record that a crash can still take away. Raft ensures
+// that: it hands out for applying only what the replica has synced.
 func (b *Bucket) NextWork(wall, patience int64) deletion.Work {
 	d := &b.deletions
 	if d.records == 0 && NamesMisfiled(d.left) && !b.opts.ReadOnly {
@@ -71,13 +78,14 @@ func (b *Bucket) NextWork(wall, patience int64) deletion.Work {
 	if len(b.CorruptRanges()) > 0 {
 		return nil
 	}
-	if !b.opts.Reserve.IsShort() { // that file only saves time, and its failure would delay compaction
+	if !b.opts.Reserve.IsShort() { // the file DeletionsName only saves time, and its failure would delay compaction
 		d.work = b.nextSaving()
 		if d.work != nil {
 			return d.work
 		}
 	}
-	// Each segment has its turn, also if one fails again and again or always has new debts. So has the index.
+	// The segments and the index take turns, so that a segment which keeps failing, or always has new debts, does not
+	// starve the others.
 	for range len(d.debts) + 1 {
 		d.turn = (d.turn + 1) % (len(d.debts) + 1)
 		if d.turn == len(d.debts) {
@@ -87,7 +95,7 @@ func (b *Bucket) NextWork(wall, patience int64) deletion.Work {
 			}
 			continue
 		}
-		// Once the next segment has a durable entry, no barrier covers this one, and nothing cuts it.
+		// Once the next segment has a durable entry, no barrier covers this segment, and Raft never truncates it.
 		if d.turn+1 == len(b.segs) || b.segs[d.turn+1].base > b.applied {
 			continue
 		}
@@ -115,11 +123,12 @@ func (b *Bucket) touchesCorruptRange(i int) bool {
 	})
 }
 
-// WorkDone takes work back, with the error that has ended it. It returns what follows, which is under way then.
+// WorkDone takes work back, with the error that ended it, if any. It returns the next step of the same compaction, or
+// nil. That step counts as under way.
 func (b *Bucket) WorkDone(w deletion.Work, failed error) (next deletion.Work, err error) {
 	d := &b.deletions
 	if w != d.work {
-		return nil, nil // it is that of an earlier copy of the bucket
+		return nil, nil // the work belongs to an earlier replica of the bucket
 	}
 	switch w := w.(type) {
 	case *rewrite:
@@ -147,7 +156,7 @@ func (b *Bucket) WorkDone(w deletion.Work, failed error) (next deletion.Work, er
 	return next, failed
 }
 
-// replace puts the copy of a segment in its place.
+// replace puts the compacted copy of a segment in the segment's place.
 func (b *Bucket) replace(w *rewrite) (deletion.Work, error) {
 	if err := b.writable("sweep"); err != nil {
 		return nil, err
@@ -169,7 +178,8 @@ func (b *Bucket) replace(w *rewrite) (deletion.Work, error) {
 	return next, nil
 }
 
-// settle notes that a segment shows the records up to a mark, durably. Only a file that was replaced says so itself.
+// settle notes that a segment's file durably reflects all records up to through. Only a file that was replaced says so
+// in its label. For a segment that had nothing to remove, the file DeletionsName has to remember it.
 func (b *Bucket) settle(s *logFile, through deletion.Mark, replaced bool) {
 	b.opts.Hooks.Sometimes("sweep: done")
 	o := b.debtOf(s.number)
@@ -180,16 +190,16 @@ func (b *Bucket) settle(s *logFile, through deletion.Mark, replaced bool) {
 	}
 	o.restart(through)
 	if o.first > 0 {
-		o.since = b.stored // it was deleted while the segment was copied
+		o.since = b.stored // events were deleted while the segment was copied
 	}
 }
 
-// retire is the work that ends a compaction.
+// retire is the last step of a compaction: it makes the rename durable, and closes the old file.
 type retire struct {
 	fs        vfs.FS
 	dir       string
 	old, file vfs.File
-	segment   *logFile // only for the bucket
+	segment   *logFile // only for the bucket's goroutine
 	through   deletion.Mark
 	replaced  bool
 }
@@ -208,7 +218,8 @@ func (w *retire) Abandon() {
 	}
 }
 
-// unpack makes a segment a plain file, which can be written. That has no label, so it is compacted again.
+// unpack turns a packed segment into a plain file, which can be written. A plain file has no label that says how far it
+// was compacted, so the segment will be compacted again.
 func (b *Bucket) unpack(s *logFile, patches ...packed.Patch) error {
 	if !packed.Is(s.file) {
 		return nil
@@ -228,7 +239,8 @@ func (b *Bucket) unpack(s *logFile, patches ...packed.Patch) error {
 	return old.Close()
 }
 
-// unpackCut unpacks what recovery is about to cut or to go on with: the segments behind it are lost.
+// unpackCut unpacks the segments that recovery is about to truncate or that appends will continue. Such a segment is
+// packed only if the segments after it are lost.
 func (r *recovery) unpackCut() error {
 	for i, s := range r.b.segs {
 		if !r.b.opts.ReadOnly && (i == len(r.b.segs)-1 || s.length != s.end) {
@@ -240,8 +252,8 @@ func (r *recovery) unpackCut() error {
 	return nil
 }
 
-// Compacted returns up to which place of the log all deletions are out of the bucket's files. If that is not its end,
-// why says what is left.
+// Compacted returns the place in the log up to which all deletions have been removed from the bucket's files. If that
+// place is not the end of the log, why says what is left.
 func (b *Bucket) Compacted() (through deletion.Mark, why string) {
 	d := &b.deletions
 	through = deletion.MarkOf(b.End())

@@ -251,7 +251,7 @@ func TestFirstVersion_FailedRead(t *testing.T) {
 	}
 }
 
-// Corruption to an expired event must not bring back the versions between it and the first one that is kept.
+// Corruption of an expired event must not bring back the versions between it and the first one that is kept.
 func TestFirstVersion_BehindACorruptRange(t *testing.T) {
 	const kept = 30
 	for lost := range uint64(kept - 1) {

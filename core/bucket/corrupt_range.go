@@ -8,30 +8,29 @@ import (
 	"sierradb/core/segment"
 )
 
-// A corrupt range is a run of committed entries that can't be read. Recovery steps over it, and then
-// finds out what was lost: the next frame of a partition, or the table of the next segment, says
-// with which sequence the partition goes on. A partition without such a proof is suspect: its
-// latest events may be lost. Partitions that lost events, or are suspect, take no appends,
-// because the next sequence, a version or the id of a retried event may be in the corrupt range.
+// A corrupt range is a run of committed entries that can't be read. Recovery steps over the range, and then finds out
+// which events were lost: the next frame of a partition, or the next segment's table of sequences, says with which
+// sequence the partition continues. A partition without such a proof is suspect: its latest events may be lost.
+// Partitions that lost events, or are suspect, take no appends, because the next sequence, a version or the id of a
+// retried event may be in the corrupt range.
 
-//
-// An operator can give up the lost entries. Their partitions then go on like any other.
+// An operator can accept the loss, which gives up the entries. Their partitions then take appends again.
 
-// CorruptRanges returns the corrupt places that recovery stepped over, in the order of the log, without those that
-// are given up.
+// CorruptRanges returns the corrupt ranges that recovery stepped over, in the order of the log, except those whose loss
+// an operator has accepted.
 func (b *Bucket) CorruptRanges() []event.CorruptRange {
 	return slices.DeleteFunc(slices.Clone(b.corruptRanges), func(h event.CorruptRange) bool { return h.Accepted })
 }
 
-// IsWhole says whether no entry is lost, given up or not.
+// IsWhole says whether the log has no corrupt range, not even an accepted one.
 func (b *Bucket) IsWhole() bool { return len(b.corruptRanges) == 0 }
 
-// Frozen returns why the bucket takes no appends until its files are repaired, or nil. Nothing is
-// written then; what was applied can be read.
+// Frozen returns why the bucket takes no appends until its files are repaired, or nil. A frozen bucket writes nothing,
+// but its applied entries can be read.
 func (b *Bucket) Frozen() error { return b.frozen }
 
-// CorruptRange returns the corruption that cost partition p events, or may have; nil if it has all of them.
-// atEnd says that events may be missing after the last known one.
+// CorruptRange returns the corruption in which partition p has lost events, or may have lost some; nil if p has all its
+// events. atEnd says that events may be missing after the last known event.
 func (b *Bucket) CorruptRange(p event.PartitionID) (corruption error, atEnd bool) {
 	if len(b.corruptRanges) == 0 {
 		return nil, false
@@ -44,7 +43,8 @@ func (b *Bucket) suspect(p event.PartitionID) bool {
 	return b.suspects != nil && b.suspects[p] != 0
 }
 
-// addCorruptRange notes that the entries up to last are lost. All entries before them are applied.
+// addCorruptRange notes a range of lost entries, and makes the partitions suspect. All entries before the range must be
+// applied.
 func (b *Bucket) addCorruptRange(h event.CorruptRange) {
 	b.corruptRanges = append(b.corruptRanges, h)
 	b.indexCorruptRanges = append(b.indexCorruptRanges, b.index.AddCorruptRange(h.Corruption(), h.Accepted))
@@ -53,7 +53,7 @@ func (b *Bucket) addCorruptRange(h event.CorruptRange) {
 	}
 	for p, n := range b.suspects {
 		if p == b.opts.Partitions && !b.hasCommitTimes() {
-			continue // it never had an event, and older programs must not find it in a table
+			continue // the own partition is unused, and older releases must not find it in a table of sequences
 		}
 		if n == 0 || !h.Accepted && b.corruptRanges[n-1].Accepted { // else events are missing since an earlier one
 			b.suspects[p] = int32(len(b.corruptRanges))
@@ -61,8 +61,8 @@ func (b *Bucket) addCorruptRange(h event.CorruptRange) {
 	}
 }
 
-// severalCorruptRanges is the error of events that were lost in one of several corrupt ranges: the first is that of the
-// error.
+// severalCorruptRanges is the error for events that were lost in one of several corrupt ranges, without telling in
+// which. The embedded error describes the first of these ranges, and last is the number of the last.
 type severalCorruptRanges struct {
 	*event.CorruptionError
 	last int
@@ -70,15 +70,15 @@ type severalCorruptRanges struct {
 
 func (e *severalCorruptRanges) Unwrap() error { return e.CorruptionError }
 
-// corruptRangesFrom returns how the index names the corrupt ranges from one on, up to the last so far.
+// corruptRangesFrom returns the number by which the index knows the corrupt ranges from first to the latest, together.
 func (b *Bucket) corruptRangesFrom(first int) int {
 	last := len(b.corruptRanges) - 1
 	return b.index.JoinCorruptRanges(b.indexCorruptRanges[first], b.indexCorruptRanges[last],
 		&severalCorruptRanges{b.corruptRanges[first].Corruption(), last})
 }
 
-// goesOnWith says whether the next event of p can have sequence next. If p is suspect, this is
-// the proof of what it lost.
+// goesOnWith says whether the next event of p can have sequence next. If p is suspect, next proves which events p has
+// lost: goesOnWith records them, and p is no longer suspect.
 func (b *Bucket) goesOnWith(p event.PartitionID, next event.Sequence) bool {
 	have := b.nextSequences[p]
 	if next == have {
@@ -98,8 +98,8 @@ func (b *Bucket) goesOnWith(p event.PartitionID, next event.Sequence) bool {
 	return true
 }
 
-// tableContinues says whether the table of a segment can follow the log as it is now. With
-// adopt set, it is also the proof of what suspect partitions lost.
+// sequencesContinue says whether a segment's table of sequences can follow the log as it is now. With adopt set, the
+// table is also taken as the proof of what suspect partitions have lost.
 func (b *Bucket) tableContinues(table []segment.NextSequence, adopt bool) bool {
 	for p, have := range b.nextSequences {
 		p := event.PartitionID(p)
@@ -142,7 +142,7 @@ func (b *Bucket) freeze(why error) {
 	b.opts.Hooks.Sometimes("recovery: bucket frozen")
 }
 
-// errFrozen is what appends to a frozen bucket are told.
+// errFrozen returns the error for appends to a frozen bucket.
 func errFrozen(h *event.CorruptRange) error {
 	return fmt.Errorf("the log can't be continued before it is repaired: %w", h.Corruption())
 }

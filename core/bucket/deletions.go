@@ -13,7 +13,7 @@ import (
 	"sierradb/core/segment"
 )
 
-// deletions is what the records in the bucket's own partition say, and which segments don't show that yet.
+// deletions holds what the records in the bucket's own partition have deleted, and which segments still contain it.
 type deletions struct {
 	state   *deletion.State
 	current *deletion.Current                    // a snapshot of state, for all who read frames
@@ -21,7 +21,7 @@ type deletions struct {
 	loaded  bool                                 // records count from now on: recovery is over
 	records uint64                               // how many of them state has
 	last    event.Place                          // of the last one
-	hurry   deletion.Mark                        // of the last record that says so
+	hurry   deletion.Mark                        // of the last record that asks for compaction at once
 	clients deletion.Mark                        // no event of a client stands behind it
 	firsts  map[event.PartitionID]event.Sequence // what FirstSequence has found since the last expiry
 	rounds  []round                              // in the order of the log
@@ -31,15 +31,15 @@ type deletions struct {
 	failed  error                                // why the last work has failed, until some succeeds
 	turn    int                                  // the segment that was looked at last
 	work    deletion.Work                        // that is under way
-	claims  bool                                 // it has the reserve
+	claims  bool                                 // work has claimed the store's reserve
 	probed  bool                                 // a segment had nothing to remove, and that is not saved
 }
 
-// debt says which deletions concern a segment.
+// debt says which deletions a segment's file does not reflect yet. A compaction settles the debt.
 type debt struct {
 	first   deletion.Mark // no record before it has deleted anything that is still in the file; 0: none has at all
 	last    deletion.Mark // the last record that has deleted any of its events, compacted or not
-	since   int64         // commit time of first; 0 if it is overdue
+	since   int64         // stored time of first; 0 if it is overdue
 	dead    uint64        // events that were trimmed since it was compacted
 	expired bool          // an expiry has passed all of it since then
 }
@@ -53,10 +53,10 @@ type appliedRecord struct {
 	owed     []uint64 // the segments whose reasons were looked for, in order
 }
 
-// searchesMax is how many of them a record may take, while appends wait.
+// searchesMax limits the searches in the index for one record, because appends wait meanwhile.
 const searchesMax = 64
 
-// applyRecord takes an entry that was just applied, which may be a record.
+// applyRecord updates the deletions for an entry that was just applied, which may hold a record.
 func (b *Bucket) applyRecord(e *segment.Entry) {
 	d := &b.deletions
 	p, ok := e.Partition()
@@ -112,7 +112,7 @@ func (b *Bucket) delete(r *appliedRecord) {
 	d.last, d.unsaved = r.at, d.unsaved+1+len(r.Firsts)+10*r.searches
 }
 
-// debtOf returns that of a segment.
+// debtOf returns the debt of the segment with a number.
 func (b *Bucket) debtOf(number uint64) *debt {
 	d := &b.deletions
 	for uint64(len(d.debts)) < number {
@@ -121,8 +121,8 @@ func (b *Bucket) debtOf(number uint64) *debt {
 	return &d.debts[number-1]
 }
 
-// owe notes that a record deletes something in a segment, and so perhaps reasons in later ones. It returns nil if the
-// segment is compacted already.
+// owe notes that a record deletes something in a segment, and so perhaps the reasons for those events in later
+// segments. It returns the segment's debt, or nil if the segment's file reflects the record already.
 func (b *Bucket) owe(r *appliedRecord, number uint64) *debt {
 	if i, found := slices.BinarySearch(r.owed, number); !found {
 		r.owed = slices.Insert(r.owed, i, number)
@@ -164,7 +164,7 @@ func (b *Bucket) oweSegment(r *appliedRecord, number uint64) *debt {
 	return o
 }
 
-// oweAll is for a record of which the index can't say where it deletes.
+// oweAll gives a debt to every segment up to a record, when the index can't say where the record deletes.
 func (b *Bucket) oweAll(r *appliedRecord) {
 	b.opts.Hooks.Sometimes("deletion: place unknown")
 	for n := range r.at.Segment {
@@ -185,9 +185,9 @@ func (b *Bucket) oweErasure(r *appliedRecord) {
 	}
 }
 
-// oweTrim finds the segments of the events that a stream loses. Once the record has taken its searches, all segments
-// between the first and the last count alike. What the bucket keeps for itself has nothing that must go: it only counts
-// as dead.
+// oweTrim gives a debt to the segments with the events that a stream loses. Once the record has used up its searches,
+// all segments between the first and the last of these events count alike. Events of the own partition have no deadline
+// for their removal: they only count as dead.
 func (b *Bucket) oweTrim(r *appliedRecord, f deletion.First) {
 	own := event.IsOwn(f.Partition, b.opts.Partitions)
 	lose := func(number, events uint64) {
@@ -302,7 +302,7 @@ func (r *recovery) loadDeletions() error {
 	return err
 }
 
-// replayRecords adds the records that the state lacks, but for those that are lost in a corrupt range.
+// replayRecords adds the records that the state lacks, except those that are lost in a corrupt range.
 func (b *Bucket) replayRecords(own event.PartitionID) error {
 	d := &b.deletions
 	next, err := b.NextVersion(own, deletion.Stream)

@@ -14,8 +14,8 @@ import (
 	"sierradb/vfs/packed"
 )
 
-// DeletionsName is the file that says what the records up to one of them add up to, so that a start need not read them
-// all. Like an index file it may be lost, or be of another log.
+// DeletionsName is the file with a snapshot of the deletions up to some record, so that a start need not read all
+// records. Like an index file, it may be lost or belong to another log.
 const DeletionsName = "deletions"
 
 // Behind its magic come numbers of 8 bytes, little endian:
@@ -24,7 +24,7 @@ const DeletionsName = "deletions"
 //	for each round: from | to
 //	for each segment: compacted | first | last | since | dead | expired
 //
-// Then the state as package forget encodes it, and a crc of 4 bytes over all of that, seeded like raft.state.
+// Then the state as package deletion encodes it, and a crc of 4 bytes over all of that, seeded like raft.state.
 const (
 	deletionsMagic = "SIERRADL"
 	deletionsHead  = 6
@@ -45,7 +45,7 @@ type saving struct {
 	state   *deletion.State
 }
 
-// nextSaving returns that work if enough is unsaved, else nil.
+// nextSaving returns the work of writing the file DeletionsName if enough is unsaved, else nil.
 func (b *Bucket) nextSaving() deletion.Work {
 	d := &b.deletions
 	if d.unsaved == 0 || d.unsaved < max(unsavedMin, d.state.Len()/32) && !b.opts.Hooks.Buggify("bucket/save-deletions") {
@@ -148,7 +148,7 @@ func (b *Bucket) adoptDeletions(data []byte) bool {
 	return state != nil
 }
 
-// restart says what a segment owes whose file is another one now, and compacted up to a record.
+// restart resets the debt of a segment whose file now reflects the records up to compacted.
 func (o *debt) restart(compacted deletion.Mark) {
 	*o = debt{last: o.last}
 	if o.last > compacted {
@@ -156,7 +156,8 @@ func (o *debt) restart(compacted deletion.Mark) {
 	}
 }
 
-// The label of a packed segment names the last record that it shows: its mark (u64), and the crc of its frame (u32).
+// The label is a field of a packed file that its writer fills. That of a segment names the last record that the file
+// reflects: the record's mark (u64), and the crc of its frame (u32).
 
 func labelOf(at event.Place) (l packed.Label) {
 	binary.LittleEndian.PutUint64(l[:], uint64(deletion.MarkOf(at)))

@@ -14,7 +14,7 @@ func (b *Bucket) Entry(i uint64) (segment.Entry, error) {
 	return e, err
 }
 
-// entry also returns the place of the entry's first event.
+// entry is Entry, and also returns the place of the entry's first event.
 func (b *Bucket) entry(i uint64) (e segment.Entry, at event.Place, err error) {
 	if i == 0 || i > b.lastIndex {
 		return e, at, fmt.Errorf("entry %d: the log holds 1 to %d", i, b.lastIndex)
@@ -48,11 +48,11 @@ type place struct {
 	off   int64
 }
 
-// nearMax is how many entries are read to find another one, before the index is asked for a closer place.
+// nearMax is how many frames locate reads on from the last read, at most, before it asks the index for a closer place.
 const nearMax = 64
 
-// locate returns where the frame of entry i is. Memory has only those of the latest entries: for others, it reads the
-// frames from the last place on that the index knows.
+// locate returns where the frame of entry i is. Only the offsets of the latest entries are in memory. For an older
+// entry, locate reads frames forward from the nearest place that the index knows.
 func (b *Bucket) locate(i uint64) (*logFile, int64, error) { return b.locateBy(b.index.Near, i) }
 
 func (b *Bucket) locateBy(nearest func(uint64) (uint64, index.Location, error), i uint64) (*logFile, int64, error) {
@@ -91,7 +91,7 @@ func (b *Bucket) locateBy(nearest func(uint64) (uint64, index.Location, error), 
 	return s, at.off, nil
 }
 
-// search finds the frame of entry i behind one that is corrupt.
+// search finds the frame of entry i after a corrupt frame.
 func (b *Bucket) search(scan *segment.Scanner, corrupt place, i uint64) (*logFile, int64, error) {
 	s, off := corrupt.file, int64(0)
 	_, err := scan.Search(corrupt.off, func(at int64, index uint64) bool {
@@ -111,11 +111,10 @@ func (b *Bucket) search(scan *segment.Scanner, corrupt place, i uint64) (*logFil
 // readMax is the most bytes that Entries reads at once, unless a single frame is larger.
 const readMax = 4 << 20
 
-// Entries appends to dst the entries from lo up to, but not including, hi, as far as their frames
-// have at most maxBytes together, but at least one. It reads whole runs at once, for replicas that
-// lag behind. The caller owns the data of the entries, which may share memory. If an entry can't be
-// read, the result ends before it; if that is lo, the error says why, and a *event.CorruptionError
-// names file and offset.
+// Entries appends to dst the entries from lo up to, but not including, hi, as far as their frames have at most maxBytes
+// together, but at least one entry. It reads many frames at once, for replicas that lag behind. The caller owns the
+// data of the entries, which may share memory. If an entry can't be read, the result ends before that entry. If entry
+// lo can't be read, the error says why, and a *event.CorruptionError names file and offset.
 func (b *Bucket) Entries(dst []segment.Entry, lo, hi uint64, maxBytes int64) ([]segment.Entry, error) {
 	if lo == 0 || lo >= hi || hi > b.lastIndex+1 {
 		return dst, fmt.Errorf("%w: entries from %d up to %d: the log holds 1 to %d", event.ErrInvalid, lo, hi, b.lastIndex)

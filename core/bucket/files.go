@@ -29,10 +29,11 @@ type logFile struct {
 	dirty     bool          // changed since the last call of Unsynced
 	full      bool          // takes no more frames: its header is corrupt, and start is a guess
 	moved     bool          // the disk has put some of its frames into wrong places, and they are used there
-	compacted deletion.Mark // the last record that the file shows, durably
+	compacted deletion.Mark // the last record that the file reflects, durably
 }
 
-// misfiledSuffix ends the name of a file that is kept although it is not part of the log.
+// misfiledSuffix is appended to the name of a segment file that belongs to another bucket, segment number or store.
+// Recovery sets such a file aside and does not delete it.
 const misfiledSuffix = ".misfiled"
 
 func segmentName(number uint64) string { return fmt.Sprintf("%010d.seg", number) }
@@ -67,7 +68,7 @@ func (b *Bucket) openSegment(number uint64, flag vfs.Flag) (*logFile, error) {
 	return s, nil
 }
 
-// use has everybody go on with another file, which has every frame in the same place.
+// use switches the bucket and all readers to another file, which has every frame at the same offset.
 func (s *logFile) use(file vfs.File) {
 	s.file = file
 	s.reader.Replace(file)
@@ -119,7 +120,7 @@ func (b *Bucket) removeDoomed() error {
 	return nil
 }
 
-// eventsBefore returns how many events the segments before the one with a header have.
+// eventsBefore returns the number of events in all segments before the segment with header h.
 func eventsBefore(h segment.Header) (n uint64) {
 	for _, next := range h.NextSequences {
 		n += uint64(next.Sequence)

@@ -9,7 +9,8 @@ import (
 	"sierradb/vfs"
 )
 
-// How a bucket with deletions uses the store's reserve, so that a full disk can free itself.
+// The reserve is disk space that the store holds back from appends. This file says how a bucket with deletions uses the
+// reserve, so that deleting can free a full disk.
 
 const (
 	// Beside the copy of a segment or of an index file, the reserve has room for records and seals: as much as a segment

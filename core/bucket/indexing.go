@@ -13,17 +13,17 @@ import (
 	"sierradb/vfs"
 )
 
-// indexSource says from what recovery makes the index. It tries one after the other.
+// indexSource says from what recovery builds the index. Open tries the sources in this order.
 type indexSource int
 
 const (
-	indexFromFiles indexSource = iota // and from the log behind them
-	indexFromLog                      // tables that are full are written to files again
-	indexInMemory                     // from the log, and all of it stays in memory: only then it can tell what is lost
+	indexFromFiles indexSource = iota // from the index files, and from the log after them
+	indexFromLog                      // from the whole log; full memtables are written to files again
+	indexInMemory                     // from the whole log, kept in memory: only such an index can tell what is lost
 )
 
-// errIndexUnfit says that the index files don't go with the log, or that the log is corrupt and the index isn't in
-// memory.
+// errIndexMismatch makes Open start again with the next indexSource. Either the index files don't match the log, or the
+// log is corrupt, which requires the whole index in memory.
 var errIndexUnfit = errors.New("the index does not fit the log")
 
 func (b *Bucket) indexOptions() index.Options {
@@ -66,8 +66,9 @@ func (r *recovery) openIndex() error {
 	return nil
 }
 
-// indexedBeyondLog returns Report.IndexedTo. The file is no proof of corruption, because an interrupted backup may
-// leave one of another history. One of several voters may index an entry before its own write of it is synced.
+// indexedBeyondLog returns Report.IndexedTo. Such an index file is no proof of corruption, because an interrupted
+// backup may leave a file of another history. A replica with other voters may index an entry before its own write of
+// the entry is synced.
 func (r *recovery) indexedBeyondLog() (entry uint64) {
 	for _, name := range r.indexFiles {
 		if _, last, ok := index.ParseName(name); ok && last > r.b.lastIndex && !r.b.several() {
@@ -77,11 +78,11 @@ func (r *recovery) indexedBeyondLog() (entry uint64) {
 	return entry
 }
 
-// skipIndexed lets recovery begin behind the entries that the index files have. They say what the log has up to there;
-// its last frame and the names of the segments show that it is the same log. What is corrupt there is found when it is
-// read.
+// skipIndexed lets recovery begin after the entries that the index files cover. Their checkpoint describes the log up
+// to there; the last covered frame and the headers of the segments show that it is the same log. Corruption in the
+// skipped part is found later, by a read or by the scrub.
 //
-// A reader that changes nothing is there to find corruption, so it reads everything.
+// A bucket that is opened read-only is there to find corruption, so it skips nothing.
 func (r *recovery) skipIndexed() error {
 	b, c := r.b, r.b.index.Sealed()
 	if c.Entry == 0 || b.opts.ReadOnly || b.opts.Hooks.Buggify("recovery/read-all") {
@@ -144,8 +145,8 @@ func (r *recovery) skipIndexed() error {
 	return nil
 }
 
-// checkEnds compares the last entry of each index file with the log, since a file can be one of another history: a
-// backup that was interrupted may leave it. An entry that is corrupt says nothing.
+// checkEnds compares the last entry of each index file with the log, since an interrupted backup may leave a file of
+// another history. A corrupt entry proves nothing either way.
 func (b *Bucket) checkEnds() error {
 	ends, segments := b.index.Ends()
 	for i, end := range ends {
@@ -174,8 +175,8 @@ func (s *logFile) beginsAs(known index.Segment) (bool, error) {
 	return flaw == nil && size == known.Start && h.Base == known.Base, nil
 }
 
-// endIndexed is called once an entry is applied. When that is the last one that the index files have, it compares them
-// with the log. A table with enough events is sealed.
+// endIndexed is called after each applied entry. If the entry is the last that the index files cover, it compares the
+// files with the log. It also seals the memtable when that is full.
 func (b *Bucket) endIndexed() error {
 	if b.applied == b.covered && !b.isAsIndexed() {
 		return errIndexUnfit
@@ -198,8 +199,8 @@ func (b *Bucket) Finish() error {
 	return errors.Join(b.flushSealed(), b.releaseReserved())
 }
 
-// sealedMax is how many sealed tables may wait in memory while recovery reads a log that has no index files. What waits
-// at the end is written when clients are served.
+// sealedMax is how many sealed memtables may wait while recovery reads a log that has no index files. Those that still
+// wait at the end are written while clients are served.
 const sealedMax = 2
 
 func (b *Bucket) flushSealed() error {
@@ -217,10 +218,10 @@ func (b *Bucket) flushSealed() error {
 	return nil
 }
 
-// unsealedMax is how many bytes of entries a table in memory covers at most: so many a start reads again.
+// unsealedMax is the most bytes of entries that a memtable covers. It bounds what a start has to read again.
 const unsealedMax = 256 << 20
 
-// sealIndex ends the table in memory.
+// sealIndex seals the memtable: it takes no more events, and waits to be written to an index file.
 func (b *Bucket) sealIndex() {
 	b.unsealed = 0
 	have := b.index.Sealed()
@@ -239,8 +240,8 @@ func (b *Bucket) sealIndex() {
 	b.index.Seal(c)
 }
 
-// isAsIndexed says whether the log up to the last applied entry is that which the index files were made of. The frames
-// are chained, so their bytes are the same; they stand in the same places if the segments begin as they did.
+// isAsIndexed says whether the log up to the last applied entry is the log from which the index files were made. The
+// frames are chained, so equal checksums mean equal frames; their offsets are equal if the segments begin as they did.
 func (b *Bucket) isAsIndexed() bool {
 	c := b.index.Sealed()
 	return b.appliedCRC == c.CRC &&
@@ -249,9 +250,8 @@ func (b *Bucket) isAsIndexed() bool {
 		})
 }
 
-// NextIndexJob returns work on index files that is to be done, nil if there is none. merges says whether that may be
-// something that can wait: files are merged, and one that is corrupt is made anew. Another goroutine can do it; then it
-// is given back with IndexJobDone.
+// NextIndexJob returns the next work on index files, or nil. merges allows work that can wait: merging files, and
+// rebuilding a corrupt file. Another goroutine can do the job, which must then be given back with IndexJobDone.
 func (b *Bucket) NextIndexJob(merges bool) *index.Job {
 	if b.failed != nil || b.opts.ReadOnly {
 		return nil
@@ -269,7 +269,7 @@ func (b *Bucket) NextIndexJob(merges bool) *index.Job {
 	return b.index.NextMerge()
 }
 
-// reread returns what adds the entries behind a checkpoint to an index again, as they are after all deletions so far.
+// reread returns a function that adds the entries after a checkpoint to an index again, with all deletions so far.
 func (b *Bucket) reread(before index.Checkpoint) index.Reread {
 	behind := before.Entry
 	log := b.walk(b.segs[b.segmentOf(behind+1) : b.appliedSeg+1])

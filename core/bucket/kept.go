@@ -13,7 +13,7 @@ import (
 	"sierradb/vfs"
 )
 
-// What readers, and the leader that applies rules, ask about deletions.
+// What readers, and the leader that applies retention policies, ask about deletions.
 
 // FirstVersion returns the first version of a stream that is kept, or next, which is that of its next event. It may
 // be lower with an error, and beside a corrupt range, which hides whether an event has expired.
@@ -80,7 +80,7 @@ func (b *Bucket) FirstSequence(p event.PartitionID) (_ event.Sequence, failed er
 	return first, failed
 }
 
-// Rules returns the rules in the order of [event.Rule.CompareScope]. Nobody may change them.
+// Rules returns the retention policies in the order of [event.Rule.CompareScope]. Nobody may change them.
 func (b *Bucket) Rules() []event.Rule { return b.deletions.state.Rules() }
 
 // DeletionBytes estimates the memory that deletions take.
@@ -109,12 +109,12 @@ func (b *Bucket) AllStreams(
 	return b.index.AllStreams(dst, prefix, after, limit)
 }
 
-// round is the part of the log in which new rules are applied for the first time. Who has set one takes what it deletes
-// there for a part of that, and so does the proof for a position in it.
-// Until it is over, its end is deletion.Never.
+// round is the part of the log in which new retention policies are applied for the first time. What a policy deletes
+// during the round counts as part of setting the policy, also in the proof of deletion for a position in the round.
+// Until the round is over, to is deletion.Never.
 type round struct{ from, to deletion.Mark }
 
-// noteRound takes a record that sets a rule, or says that all have been applied.
+// noteRound takes a record that sets a retention policy, or says that all policies have been applied.
 func (d *deletions) noteRound(r *appliedRecord) {
 	at, n := deletion.MarkOf(r.at), len(d.rounds)
 	switch open := n > 0 && d.rounds[n-1].to == deletion.Never; {

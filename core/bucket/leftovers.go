@@ -12,9 +12,9 @@ import (
 // its own, under their names.
 const ReplacedDir = "replaced"
 
-// Leftovers says which file may have deleted events of the bucket in dir although it is no part of its log, "" if
-// there is none. Such files come while the bucket is closed, outlive its copy, and go only when an operator removes
-// them. If there is none, no power cut brings one back.
+// Leftovers names a file that may hold deleted events of the bucket in dir although it is no part of the log, or
+// returns "". Such files appear while the bucket is closed, outlive the replica, and go only when an operator removes
+// them. After the answer "", no power cut brings such a file back.
 func Leftovers(fs vfs.FS, dir string) (why string) {
 	dirs, why := findLeftovers(fs, dir)
 	if why != "" {

@@ -41,7 +41,7 @@ func (b *Bucket) StreamPositions(
 	return b.positions(dst), err
 }
 
-// PartitionPositions does the same for the sequences of a partition.
+// PartitionPositions is StreamPositions for the sequences of a partition.
 func (b *Bucket) PartitionPositions(
 	dst []segment.Position, p event.PartitionID, from, to uint64, limit int, reverse bool,
 ) (_ []segment.Position, err error) {
@@ -59,9 +59,9 @@ func (b *Bucket) Candidates(
 // SortStreams makes the list of streams ready for Streams, in steps of n streams. It returns true once that is done.
 func (b *Bucket) SortStreams(n int) bool { return b.index.SortStreams(n) }
 
-// Streams appends to dst the next streams behind one whose ids begin with prefix, in the order of ids and then
-// keys, with their last versions: at most limit. It leaves out most of those that have no event left. SortStreams must
-// have returned true, with nothing applied since.
+// Streams appends to dst at most limit streams that come after the stream after and whose ids begin with prefix, in the
+// order of ids and then keys, with their last versions. It leaves out most streams that have no event left. SortStreams
+// must have returned true, with nothing applied since.
 func (b *Bucket) Streams(
 	dst []event.StreamEnd, prefix string, after event.StreamKey, limit int,
 ) ([]event.StreamEnd, error) {

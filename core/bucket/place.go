@@ -48,8 +48,8 @@ func (b *Bucket) Behind(lost error, reader event.Place) (event.Place, bool) {
 	return b.corruptRanges[i].Behind, true
 }
 
-// CheckPlace returns an error that wraps [event.ErrWrongPosition] if the log was another one when somebody had read it
-// up to a place.
+// CheckPlace returns an error that wraps [event.ErrWrongPosition] if a reader's place comes from another history of the
+// log, for example from before a restore.
 func (b *Bucket) CheckPlace(p event.Place) error {
 	if p.Segment == 0 {
 		return nil
@@ -66,8 +66,8 @@ func (b *Bucket) CheckPlace(p event.Place) error {
 		"backup: restore what you have made of them too, or begin with FROM 0", event.ErrWrongPosition)
 }
 
-// hasFrame says whether the frame at a place has the checksum of the place. If it is corrupt, nobody can tell any more,
-// and it counts as if it had.
+// hasFrame says whether the frame at a place has the place's checksum. A corrupt frame can't be compared, and counts as
+// a match.
 func (b *Bucket) hasFrame(p event.Place) (bool, error) {
 	s := b.segs[p.Segment-1]
 	if s.file == nil || p.CRC == 0 {
@@ -99,8 +99,8 @@ func (b *Bucket) hasFrame(p event.Place) (bool, error) {
 	return same, err
 }
 
-// leadsTo reads frames from the medium, from that of an entry at an offset on, and says whether one of them is at a
-// place and has its checksum.
+// leadsTo reads frames from the medium, beginning with that of entry at off. It says whether a frame begins at p and
+// has the checksum of p.
 func (b *Bucket) leadsTo(p event.Place, entry uint64, off int64) (bool, error) {
 	s := b.segs[p.Segment-1]
 	if err := s.file.Evict(); err != nil {

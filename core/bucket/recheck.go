@@ -8,9 +8,9 @@ import (
 	"sierradb/core/segment"
 )
 
-// rereadEnd reads the bytes at X again, from the medium. A read can return wrong bytes
-// although the right ones are stored. Reporting them as corruption would make an operator restore
-// a backup for nothing, and cutting the log there would lose acknowledged entries.
+// rereadEnd reads the bytes at X (see recovery) again, from the medium. A read can return wrong bytes although the
+// right bytes are stored. Reporting corruption then would make an operator restore a backup for nothing, and cutting
+// the log would lose acknowledged entries.
 func (r *recovery) rereadEnd() error {
 	b := r.b
 	if n := len(b.segs); n > 0 {

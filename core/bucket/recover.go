@@ -13,16 +13,21 @@ import (
 	"sierradb/vfs"
 )
 
-// recovery turns the files that a crash left into a log that can be appended to. It first
-// reads everything, then decides, and only then changes the disk. Whatever makes it report
-// corruption or cut bytes is read twice. docs/internals/format.md numbers the rules.
+// recovery turns the files that a crash left into a log that can be appended to. It first reads everything, then
+// decides, and only then changes the disk. Any bytes that make it report corruption or cut the log are read twice
+// (recheck.go). Section 8 of docs/internals/format.md numbers the rules.
+//
+// X is the first place where no valid frame continues the log. The central question is what happened at X
+// (classify.go). If nothing proves that the entry at X was ever durable, a crash tore the write, and everything from X
+// on is cut off. Otherwise the entry is corrupt: recovery steps over it and reads on to the next X, or freezes the
+// bucket if the log can't be continued (stepover.go).
 type recovery struct {
 	b              *Bucket
 	files          []uint64 // numbers of the existing segment files, ascending
 	unfinished     []string // names of files that are not needed once the log was read
 	indexFiles     []string // names
 	from           indexSource
-	suspect        bool // there is a file SuspectName
+	suspect        bool // the file SuspectName exists, so the index files are not used
 	flushFailed    bool // no index file could be written
 	savedState     segment.State
 	stateFound     bool             // raft.state has a valid slot, savedState
@@ -30,7 +35,7 @@ type recovery struct {
 	uncommitted    []segment.Entry  // entries that are not known to be committed; their data is cloned
 	end            logEnd           // X: the first place where no valid frame continues the log
 	framesAfterEnd bool             // valid frames were found after X
-	misfiled       []uint64         // segment files after X that are those of another bucket, number or store
+	misfiled       []uint64         // segment files after X that belong to another bucket, number or store
 	setAside       bool             // there is a file with misfiledSuffix
 	scanner        *segment.Scanner // of the last segment of the log
 	dirtyEnd       int64            // in that segment, the end of the bytes after the last frame that are not zero
@@ -48,6 +53,7 @@ type logEnd struct {
 	blank  bool // only zeros or the end of the file follow: there is no trace of a frame
 }
 
+// recover runs the steps of recovery in order. It skips the remaining steps once one of them has frozen the bucket.
 func (b *Bucket) recover(from indexSource) error {
 	r := &recovery{b: b, from: from}
 	for _, step := range []func() error{
@@ -56,9 +62,9 @@ func (b *Bucket) recover(from indexSource) error {
 	} {
 		err := step()
 		if (b.frozen != nil || errors.Is(err, event.ErrCorrupt)) && !b.opts.ReadOnly {
-			// Nothing on the disk may change. But what proves that entries are missing may be in the page cache only,
-			// and after a power cut the next start would take the corruption for a torn write. A sync that fails must not
-			// hide the corruption.
+			// The files must stay as they are. But the proof that entries are missing may be in the page cache only,
+			// and after a power cut the next start would mistake the corruption for a torn write. So the files are
+			// synced. An error of that sync must not hide the corruption.
 			_ = r.syncFound()
 		}
 		if err != nil {
@@ -80,7 +86,7 @@ func (b *Bucket) recover(from indexSource) error {
 	return r.loadDeletions()
 }
 
-// readLog reads the whole log, and steps over what is corrupt.
+// readLog reads the log to its end, and steps over corrupt ranges.
 func (r *recovery) readLog() error {
 	for {
 		if err := r.readSegments(); err != nil {
@@ -141,6 +147,7 @@ func (r *recovery) openFlag() vfs.Flag {
 	return vfs.Write
 }
 
+// loadState reads raft.state, twice. checkState decides later what a missing or invalid file means.
 func (r *recovery) loadState() error {
 	b := r.b
 	f := &b.state
@@ -167,12 +174,11 @@ func (r *recovery) loadState() error {
 		err = f.recheck()
 	}
 	r.stateFound, r.savedState, r.commitIndex = found, f.state, f.state.Commit
-	b.grown = f.state.Batch.First > 0 // only noted with several voters; the change itself may be corrupt
+	b.grown = f.state.Batch.First > 0 // only replicas with other voters note batches; their change may be unreadable
 	return err
 }
 
-// readSegments reads frames in index order from where the log ends now, up to the first place
-// where no valid frame continues it.
+// readSegments reads frames in index order, from the present end of the log up to the next X.
 func (r *recovery) readSegments() error {
 	b := r.b
 	missing := func() logEnd {
@@ -207,7 +213,8 @@ func (r *recovery) readSegments() error {
 	return nil
 }
 
-// readSegment reads one segment, which becomes part of the log if its first frame is valid.
+// readSegment reads one segment file. The segment is adopted, which means that it becomes part of the log, if its
+// header and its first frame continue the log.
 func (r *recovery) readSegment(s *logFile) (adopted bool, err error) {
 	b, name := r.b, s.reader.Name()
 	scan, err := r.rescan(s)
@@ -246,7 +253,7 @@ func (r *recovery) readSegment(s *logFile) (adopted bool, err error) {
 	}
 	if flaw != nil && !derived {
 		if segment.Foreign(flaw) && flaw != segment.ErrForeign {
-			return false, corrupt(name, 0, flaw.Error()) // of a newer version
+			return false, corrupt(name, 0, flaw.Error()) // written by a newer release
 		}
 		if r.end.blank || flaw == segment.ErrForeign {
 			r.end = logEnd{file: name, reason: flaw}
@@ -274,7 +281,7 @@ func (r *recovery) readSegment(s *logFile) (adopted bool, err error) {
 	return true, r.readFrames(s, scan)
 }
 
-// readFrames reads the frames of the last segment from its end on.
+// readFrames adds the frames from s.end on to the log, as long as they continue it. s is the last segment.
 func (r *recovery) readFrames(s *logFile, scan *segment.Scanner) error {
 	for {
 		f, flaw, err := scan.Frame(s.end)
@@ -293,12 +300,11 @@ func (r *recovery) readFrames(s *logFile, scan *segment.Scanner) error {
 	}
 }
 
-// isBlank says whether nothing shows that there was ever a frame.
+// isBlank says whether a flaw is just zeros or the end of the file, without any trace of a frame.
 func isBlank(flaw error) bool { return flaw == segment.ErrZeros || flaw == segment.ErrEnd }
 
-// headerIsDerivable says whether a segment whose header is corrupt continues the log all the
-// same: its first frame stands where the header that belongs there would end. A header says
-// nothing that the log before it does not say.
+// headerIsDerivable says whether a segment with a corrupt header continues the log nevertheless: its first frame stands
+// where the correct header would end. The header can be derived, because it only repeats what the log before it says.
 func (r *recovery) headerIsDerivable(s *logFile, scan *segment.Scanner) (bool, error) {
 	size := r.b.headerSize(s)
 	f, flaw, err := scan.Frame(size)
@@ -332,12 +338,12 @@ func (r *recovery) continues(s *logFile, f segment.Frame, flaw error) error {
 	return nil
 }
 
-// readingEvery is after how many bytes each a start says that it still reads.
+// readingEvery is the number of bytes between two reports of recovery's progress.
 const readingEvery = 1 << 30
 
-// adoptFrame adds a frame to the log and applies the entries that are known to be committed. A
-// frame names the commit index of the leader that wrote it. Because the frames are chained,
-// the entries up to that index are the ones that this leader saw committed.
+// adoptFrame adds a frame to the log and applies the entries that are known to be committed. A frame names the commit
+// index of the leader that wrote it. Because the frames are chained by their checksums, the entries up to that index
+// are the very entries that this leader saw committed.
 func (r *recovery) adoptFrame(s *logFile, f segment.Frame) error {
 	b, e := r.b, f.Entry
 	if err := b.noteAppended(s, e, s.end, f.CRC); err != nil {
@@ -376,6 +382,7 @@ func (r *recovery) applyCommitted() error {
 	return nil
 }
 
+// apply applies a committed entry, and writes index files when too many sealed memtables wait.
 func (r *recovery) apply(e segment.Entry) error {
 	b := r.b
 	if err := b.Apply(e); errors.Is(err, errIndexUnfit) {
@@ -389,19 +396,19 @@ func (r *recovery) apply(e segment.Entry) error {
 		b.report.Events += uint64(h.Count)
 	}
 	if b.index.Waiting() > sealedMax && !b.opts.ReadOnly && !r.flushFailed {
-		r.flushFailed = b.flushSealed() != nil // then they stay in memory
+		r.flushFailed = b.flushSealed() != nil // after a failure the memtables stay in memory
 	}
 	return nil
 }
 
-// cutsBytes says whether more than zeros follow the log.
+// cutsBytes says whether bytes other than zeros follow the log, which truncate will cut off.
 func (r *recovery) cutsBytes() bool {
 	segs := r.b.segs
 	return len(segs) > 0 && r.dirtyEnd > segs[len(segs)-1].end || r.bytesLater
 }
 
-// truncate removes what a crash tore. Another crash may end it at any step; recovery then
-// decides the same again.
+// truncate removes what a crash tore, and files that are no longer needed. Another crash may interrupt it at any step;
+// the next recovery then comes to the same decision.
 func (r *recovery) truncate() error {
 	b := r.b
 	rest := r.leftoverFiles()
@@ -420,7 +427,7 @@ func (r *recovery) truncate() error {
 	}
 	for i := len(rest) - 1; i >= 0; i-- {
 		name := b.name(segmentName(rest[i]))
-		if slices.Contains(r.misfiled, rest[i]) { // somebody may miss it
+		if slices.Contains(r.misfiled, rest[i]) { // it may be the only file with the events of another log
 			if err := b.fs.Rename(name, name+misfiledSuffix); err != nil {
 				return err
 			}

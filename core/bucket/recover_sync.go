@@ -9,8 +9,8 @@ import (
 	"sierradb/vfs"
 )
 
-// syncAll syncs everything that was read. After a process was killed, part of it may be only
-// in the page cache, and Raft relies on it from now on.
+// syncAll syncs everything that recovery has read, because Raft relies on it from now on. After a process was killed,
+// some of its writes may be in the page cache only.
 func (r *recovery) syncAll() error {
 	b := r.b
 	if b.opts.ReadOnly {
@@ -28,10 +28,9 @@ func (r *recovery) syncAll() error {
 		return fmt.Errorf("reserve %s: %w", f.name, err)
 	}
 	for i, s := range b.segs {
-		// The saved commit index names the first entry of the next segment. That entry was
-		// synced, and with it this segment and the truncation that ended it. (If the
-		// truncation were lost, a replaced frame would reappear after the last one, and it
-		// could continue the log.)
+		// An older segment needs no sync if the saved commit index covers the first entry of the next segment. That
+		// entry was synced, and with it this segment and the truncation that ended this segment. (If the truncation
+		// were lost, a replaced frame would reappear after the last frame, and could continue the log.)
 		if s.file == nil || i < len(b.segs)-2 && s.nextIndex() <= r.savedState.Commit && !s.dirty {
 			continue
 		}
@@ -65,9 +64,13 @@ func (r *recovery) syncAll() error {
 	return nil
 }
 
-// renewNote notes that all of the log is synced, since the replica confirms all of it from now on. The note must be
-// durable if a power cut could bring back one that saves the next start its questions, and if a crash has interrupted
-// saveInBoth.
+// renewNote writes a batch note which says that the whole log is synced, since the replica confirms all of it from now
+// on.
+//
+// The note is synced in two cases. First, the old note may say that nothing can be lost: it comes from an orderly
+// close, or names no batch. If a power cut brought that note back, the next start would trust it, and would not ask the
+// other replicas about entries lost since. Second, the slots may differ, or one may be invalid, because a crash
+// interrupted saveInBoth.
 func (r *recovery) renewNote() (err error) {
 	f, st := &r.b.state, r.b.syncedState()
 	reassures := f.state.Batch.First == 0 || f.state.Mark != 0 && f.state.Mark == r.b.opts.Marks.Closed
@@ -78,12 +81,13 @@ func (r *recovery) renewNote() (err error) {
 	return err
 }
 
-// keepProof saves the commit index before a torn write is cut off a corrupt log. A frame of that write may be all that
-// proves the corruption, and without it the next start would cut the log there.
+// keepProof saves the commit index before a torn write is cut off a corrupt log. A frame of the torn write may be the
+// only proof that the corrupt entries were committed. Without that proof, the next start would cut the log at the
+// corruption.
 func (r *recovery) keepProof() error {
 	b := r.b
 	corrupt := len(b.corruptRanges) > 0 || len(b.report.Derived) > 0
-	// A raft.state that is lost is rebuilt only if no frame is cut off.
+	// A lost raft.state needs no proof: it is rebuilt only if no frame is cut off.
 	unsaved := !r.stateLost && b.state.state.Commit > r.savedState.Commit
 	if !corrupt || !unsaved || !r.cutsBytes() || b.opts.ReadOnly {
 		return nil
@@ -95,8 +99,8 @@ func (r *recovery) keepProof() error {
 	return b.state.save(b.state.state, true)
 }
 
-// syncFound makes raft.state and all segments durable as they are, also those behind the end of the log. It goes on
-// after an error, since any one of them may be what proves corruption.
+// syncFound makes raft.state and all segment files durable as they are, including the files after the end of the log.
+// It continues after an error, since any of the files may hold the proof of corruption.
 func (r *recovery) syncFound() (err error) {
 	b := r.b
 	if b.state.file != nil {
@@ -112,7 +116,7 @@ func (r *recovery) syncFound() (err error) {
 	return errors.Join(err, r.syncNames())
 }
 
-// syncNames syncs the bucket's directory and, if that may be new, all directories above it.
+// syncNames syncs the bucket's directory and, if the bucket may be new, all directories above it.
 func (r *recovery) syncNames() error {
 	for dir := r.b.dir; ; dir = path.Dir(dir) {
 		if err := r.b.fs.SyncDir(dir); err != nil {

@@ -14,23 +14,25 @@ import (
 	"sierradb/vfs/packed"
 )
 
-// repairRange begins at a corrupt frame of an applied entry, behind one that is whole.
+// repairRange is a run of corrupt frames that was found while the bucket is served, and that Repair overwrites with
+// entries from another replica. It begins at the frame of an applied entry, right after an intact frame.
 type repairRange struct {
 	file  *logFile
 	entry uint64 // 0: there is none
-	last  uint64 // entry that was applied when scan began: later ones may be there by now, and scan does not know
+	last  uint64 // the last applied entry when scan was made; scan does not see later frames
 	off   int64
 	prev  uint32 // crc of the frame before it
 	scan  *segment.Scanner
 	head  []packed.Patch // the header of a packed segment, if that is corrupt, too
 }
 
-// lookBehind is how many bytes behind corruption are read, too: more of it may be there, and a Scanner has them anyway.
+// lookBehind is how many bytes after the corruption are checked, too: they may be corrupt as well, and a Scanner has
+// read them anyway.
 const lookBehind = segment.Lookahead
 
-// FindRepairRange returns the first entry that can't be read between a place of the log that is known to be whole and
-// the one that found names, or a little behind it in the same segment. It returns 0 if all is whole, or if Repair could
-// not help.
+// FindRepairRange returns the first unreadable entry near the corruption that the error found reports, and remembers
+// the place for Repair. It reads from an intact frame before the reported offset until a little after that offset,
+// within one segment. It returns 0 if all these frames are intact, or if Repair could not help.
 func (b *Bucket) FindRepairRange(found error) (entry uint64, err error) {
 	b.repairRange = repairRange{}
 	var d *event.CorruptionError
@@ -84,15 +86,15 @@ func (b *Bucket) FindRepairRange(found error) (entry uint64, err error) {
 	return 0, err
 }
 
-// IsRepairRangePacked says whether the entry that FindRepairRange has returned is in a packed segment. Then those
-// behind it are corrupt, too, and Repair should get them all at once: what it does not get is lost here, also if it was
-// only misread.
+// IsRepairRangePacked says whether the entry that FindRepairRange has returned is in a packed segment. Then the
+// following entries of its compressed block are corrupt, too, and Repair should get them all at once: an entry that
+// Repair does not get is lost on this node, even if the block was only misread.
 func (b *Bucket) IsRepairRangePacked() bool {
 	return b.repairRange.entry > 0 && packed.Is(b.repairRange.file.file)
 }
 
-// openHeadless is walk.open for a segment whose header is corrupt: what that says stands before it, too. The next start
-// makes it anew.
+// openHeadless is walk.open for a segment whose header is corrupt. It takes the checksum that the header would name
+// from the last frame of the previous segment. The next start derives the header again.
 func (b *Bucket) openHeadless(log *walk, s *logFile) (err error) {
 	log.off, log.entry, log.prev = s.start, s.base, 0
 	if s.base > 1 {
@@ -117,9 +119,9 @@ func (b *Bucket) openHeadless(log *walk, s *logFile) (err error) {
 	return err
 }
 
-// repairHeader writes the header of a segment anew, since a compaction can't wait for the next start. log is at its
-// first frame. That of a packed segment is returned instead: its block has frames, too, which another node has to send
-// first.
+// repairHeader rewrites the header of a segment, since a compaction can't wait for the next start. log stands at the
+// segment's first frame. The header of a packed segment is not written but returned as a patch: its compressed block
+// also holds frames, which another node has to send first.
 func (b *Bucket) repairHeader(s *logFile, log *walk) (later []packed.Patch, err error) {
 	h := segment.Header{Seed: s.seed, Number: s.number, Base: s.base, PrevTerm: b.termOf(s.base - 1), PrevCRC: log.prev}
 	for p := range b.nextSequences {
@@ -147,8 +149,8 @@ func (b *Bucket) repairHeader(s *logFile, log *walk) (later []packed.Patch, err 
 	return nil, err
 }
 
-// overwrite writes over corrupt bytes of a segment, and syncs it. After a shortage they stay corrupt, after any other
-// error the bucket is read-only.
+// overwrite writes over corrupt bytes of a segment, and syncs the file. After a shortage the bytes stay corrupt; after
+// any other error the bucket is read-only.
 func (b *Bucket) overwrite(s *logFile, data []byte, off int64) error {
 	_, err := s.file.WriteAt(data, off)
 	if err == nil {
@@ -172,8 +174,8 @@ func (b *Bucket) nearIfWhole(entry uint64) (uint64, index.Location, error) {
 	return near, at, err
 }
 
-// lastBefore returns an applied entry of a segment whose frame begins before an offset, and where: the last one that
-// memory or the index knows, or else the first one.
+// lastBefore returns an applied entry of a segment whose frame begins before off, and the frame's offset. It is the
+// last such entry whose offset memory or the index knows, or else the segment's first entry.
 func (b *Bucket) lastBefore(segment int, off int64) (entry uint64, at int64, err error) {
 	s, end := b.segs[segment], b.applied+1
 	if segment+1 < len(b.segs) {
@@ -200,10 +202,13 @@ func (b *Bucket) lastBefore(segment int, off int64) (entry uint64, at int64, err
 	return entry, at, err
 }
 
-// Repair writes entries again, from the one on that FindRepairRange has returned, and syncs them. They are those of
-// another replica: what is committed is the same everywhere. It ends before the first one that is whole here, or does
-// not belong there, and returns how many it has written and the offset behind them. After event.ErrInvalid or a
-// shortage (vfs.IsShortage) it may be tried again, after any other error the bucket is read-only.
+// Repair overwrites corrupt frames with entries from another replica, and syncs them: committed entries are the same on
+// all replicas. entries must begin with the entry that FindRepairRange has returned. Repair stops before the first
+// entry that is intact here or does not belong here. It returns how many entries it has written, and the offset after
+// them.
+//
+// After event.ErrInvalid or a shortage (vfs.IsShortage) Repair may be tried again; after any other error the bucket is
+// read-only.
 func (b *Bucket) Repair(entries []segment.Entry) (n int, end int64, err error) {
 	w := b.repairRange
 	var frames []byte

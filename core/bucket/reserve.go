@@ -40,8 +40,8 @@ func reservedFor(n int, data int64) int64 {
 	return data + int64(n)*(segment.FrameSize(0)+segment.FrameAlign)
 }
 
-// reserveAhead reserves space for entries that another replica has proposed, as that one did
-// before: syncing them is then as cheap. If there is not enough, they may still fit.
+// reserveAhead reserves space for entries that another replica has proposed, as the proposer did in Reserve, so that
+// their sync is equally cheap. A shortage is usually no error, because the entries themselves may still fit.
 func (b *Bucket) reserveAhead(entries []segment.Entry) error {
 	if !b.several() {
 		return nil

@@ -13,7 +13,8 @@ import (
 	"sierradb/vfs/packed"
 )
 
-// compactedSuffix ends the name of a segment's copy until it takes its place. A start removes it.
+// compactedSuffix ends the name of a segment's compacted copy until the copy replaces the segment. Recovery removes
+// such files.
 const compactedSuffix = ".swept" + vfs.TempSuffix
 
 // rewrite is the work of copying a segment with tombstones in place of the events that are deleted. It first reads the
@@ -21,7 +22,7 @@ const compactedSuffix = ".swept" + vfs.TempSuffix
 type rewrite struct {
 	fs      vfs.FS
 	temp    string
-	segment *logFile // only for the bucket
+	segment *logFile // only for the bucket's goroutine
 	file    vfs.File // that the segment had at the beginning
 	seed    uint32
 	source  walked

@@ -47,9 +47,8 @@ func (s *scrub) step(n int64) (done bool, err error) {
 	return false, nil
 }
 
-// Distrust notes that a file is corrupt, if found names one of the index: it is made anew, see NextIndexJob. Corruption
-// of the log changes nothing here: the index knows the numbers and ids of lost events, so that the next ones can be
-// appended.
+// Distrust marks an index file as corrupt if the error found names one; NextIndexJob then rebuilds the file. Corruption
+// of the log changes nothing here: the index knows the numbers and ids of the lost events, so appends can continue.
 func (b *Bucket) Distrust(found error) {
 	var d *event.CorruptionError
 	if errors.As(found, &d) {
@@ -57,8 +56,8 @@ func (b *Bucket) Distrust(found error) {
 	}
 }
 
-// SuspectName is the name of an empty file which says that an index file is corrupt, and can't be made anew because the
-// log is, too. The next start reads all of the log then, as if there were no index files.
+// SuspectName is the name of an empty file which says that an index file is corrupt, and can't be rebuilt because the
+// log is corrupt, too. The next start then reads the whole log, as if there were no index files.
 const SuspectName = "suspect"
 
 func (b *Bucket) markSuspect() error {

@@ -15,7 +15,8 @@ func (b *Bucket) Before(millis int64) (event.Place, error) {
 	return older, err
 }
 
-// StoredBefore does the same by commit times alone, which clients can't choose. What has none is as old as the first.
+// StoredBefore is Before by commit times alone, which clients can't choose. Transactions without a commit time count as
+// being as old as the first transaction that has one.
 func (b *Bucket) StoredBefore(millis int64) (event.Place, error) {
 	older, stored, err := b.lastOlder(millis, func(*segment.Body) int64 { return 0 })
 	if stored == 0 {
@@ -24,8 +25,8 @@ func (b *Bucket) StoredBefore(millis int64) (event.Place, error) {
 	return older, err
 }
 
-// lastOlder returns the place behind the last transaction that is older than a time, and its commit time. guess returns
-// the time of one without a commit time.
+// lastOlder returns the place behind the last transaction that is older than a time, and that transaction's stored
+// time. guess returns the time of a transaction without a commit time.
 func (b *Bucket) lastOlder(millis int64, guess func(*segment.Body) int64) (older event.Place, stored int64, _ error) {
 	for lo, hi := uint64(1), b.applied+1; lo < hi; {
 		mid := lo + (hi-lo)/2

@@ -12,9 +12,9 @@ import (
 
 const stateName = "raft.state"
 
-// stateFile is raft.state. It has two slots. The slot with the newest synced write is never
-// written: every write goes to the other one. Whatever a crash does to a write, the newest
-// term and vote that were promised to another node stay readable.
+// stateFile is raft.state. The file has two slots, each of which holds a complete state with a checksum and a write
+// number. The slot with the newest synced write is never overwritten: every write goes to the other slot. So whatever a
+// crash does to a write, the newest term and vote that were promised to another node stay readable.
 type stateFile struct {
 	file        vfs.File
 	name        string
@@ -23,10 +23,11 @@ type stateFile struct {
 	syncedSlot  int    // the slot with the newest synced write, -1 if there is none
 	state       segment.State
 	slotsDiffer bool // when loaded, the slots held different promises
-	bothValid   bool // when loaded, both slots were
+	bothValid   bool // when loaded, both slots were valid
 	current     bool // recovery has renewed the note of the last batch, and no sync has failed since
 	buf         []byte
-	// stored is what was loaded or written last, with a mark only if that counts. Recovery changes state without a write.
+	// stored is the state that was loaded or written last; it has a mark only if the mark can be trusted. The field
+	// state may differ, because recovery changes state without a write.
 	stored segment.State
 }
 
@@ -88,8 +89,8 @@ func (f *stateFile) save(st segment.State, sync bool) error {
 	if err := f.writeSynced(st); err != nil {
 		return err
 	}
-	// Write a copy to the other slot, in case a bit of this one rots later. It need not be
-	// durable, and st is saved even if there is no space for it.
+	// Write the same to the other slot, in case a bit of the first slot flips later. This write need not be durable,
+	// and st is saved even if there is no space for it.
 	if err := f.write(st); !vfs.IsShortage(err) {
 		return err
 	}
@@ -124,8 +125,8 @@ func (f *stateFile) writeSynced(st segment.State) error {
 	return nil
 }
 
-// sync syncs the file. If that fails, the kernel may drop the newest note and show an older one with the same mark, so
-// what the file has is written once more without a mark.
+// sync syncs the file. After a failed sync, the kernel may drop the newest batch note and show an older note with the
+// same mark. So the stored state is then written once more, without a mark.
 func (f *stateFile) sync() error {
 	err := f.file.Sync()
 	if err == nil {
@@ -195,7 +196,7 @@ func (b *Bucket) SaveState(st segment.State, sync bool) error {
 	return b.saved(b.state.save(st, sync))
 }
 
-// saved takes the result of a write of raft.state.
+// saved wraps the error of a write to raft.state. Any error but a shortage makes the bucket read-only.
 func (b *Bucket) saved(err error) error {
 	if vfs.IsShortage(err) {
 		return fmt.Errorf("bucket %d: %w", b.opts.Bucket, err)

@@ -39,7 +39,7 @@ func TestState_SlotAndEndLost(t *testing.T) {
 	wantStateInEachSlot(t, fs, segment.State{Term: 4, Vote: 1, Amnesia: 4})
 }
 
-// TestState_SlotLost: a replica that forgot its vote could elect a second leader in the same term.
+// TestState_SlotLost: a replica that lost its vote could elect a second leader in the same term.
 func TestState_SlotLost(t *testing.T) {
 	for _, st := range []segment.State{{Term: 5}, {Term: 4, Vote: 1}, {Term: 4, Amnesia: 4}} {
 		fs := vfs.NewMem(vfs.MemOptions{})

@@ -11,9 +11,11 @@ import (
 	"sierradb/vfs"
 )
 
-// stepOver goes on after corruption: at the next whole frame of the segment, or in the next file.
-// Entries are given up only if they were committed, since nobody may be told later that they
-// never were. If the log can't go on, the bucket is frozen.
+// stepOver moves the end of the log past the corruption at X: to the next valid frame of the segment, or else to the
+// next segment file. over says that reading can continue.
+//
+// Entries are declared lost only if they are known to be committed, since nobody may be told later that they never
+// were. If the log can't be continued, stepOver freezes the bucket.
 func (r *recovery) stepOver() (over bool, err error) {
 	b := r.b
 	if !b.index.KeepWhole() {
@@ -38,7 +40,7 @@ func (r *recovery) stepOver() (over bool, err error) {
 		if err != nil {
 			return false, err
 		}
-		// A bad read must not make the corrupt range larger, nor hide what the corrupt bytes prove.
+		// Read again: a bad read must not enlarge the corrupt range, nor hide what the corrupt bytes prove.
 		if r.scanner, err = r.rescan(s); err != nil {
 			return false, err
 		}
@@ -56,8 +58,8 @@ func (r *recovery) stepOver() (over bool, err error) {
 		}
 		s.moved = s.moved || off > s.end && f.Entry.Index == b.lastIndex+1
 		if s.moved && b.several() {
-			// Nothing is lost, but the frame belongs before its place: nothing from there on would stand where it does on other
-			// nodes.
+			// No entry is lost, but the frame stands later in the file than it should. All frames from here on would
+			// have other offsets than on the other nodes.
 			b.opts.Hooks.Sometimes("recovery: entry out of place")
 			return false, r.giveUp()
 		}
@@ -78,15 +80,16 @@ func (r *recovery) stepOver() (over bool, err error) {
 		if !foreign {
 			return r.skipToSegment(rest[0])
 		}
-		// As if it were missing: it stays as it is, and costs the entries that belong in its place.
+		// A misfiled segment counts as missing: the file stays as it is, and the entries that belong in its place are
+		// lost.
 		at := len(r.files) - len(rest)
 		r.files = slices.Delete(r.files, at, at+1)
 	}
 	return false, r.giveUp()
 }
 
-// isForeign says whether a segment file belongs to another bucket, store or number. It reads
-// twice, since a bad read must not make the corrupt range larger.
+// isMisfiled says whether a segment file belongs to another bucket, segment number or store. It reads twice, since a
+// bad read must not enlarge the corrupt range.
 func (r *recovery) isForeign(number uint64) (foreign bool, err error) {
 	s, err := r.b.openSegment(number, vfs.Read)
 	if err != nil {
@@ -111,8 +114,8 @@ func (r *recovery) isForeign(number uint64) (foreign bool, err error) {
 	return foreign, nil
 }
 
-// nextFrame returns the first whole frame after the corruption in the last segment, and its offset, or 0 if
-// there is none.
+// nextFrame returns the valid frame with which the log continues after the corruption in the last segment, and the
+// frame's offset. The offset is 0 if there is no such frame.
 func (r *recovery) nextFrame(s *logFile) (next segment.Frame, at int64, err error) {
 	want := r.b.lastIndex + 1
 	resume := func(commit uint64) (segment.Frame, int64, error) {
@@ -124,15 +127,17 @@ func (r *recovery) nextFrame(s *logFile) (next segment.Frame, at int64, err erro
 	if next, at, err = resume(r.commitIndex); err != nil || at == 0 || next.Entry.Index == want {
 		return next, at, err
 	}
-	// A later start knows a higher commit index. If that makes it go on elsewhere, it cuts off what this one writes.
+	// A later start will know a higher commit index. If that made it continue at another frame, it would cut off what
+	// is appended from now on. So the frame counts only if every commit index leads to it.
 	if _, later, err := resume(math.MaxUint64); err != nil || later != at {
 		return segment.Frame{}, 0, err
 	}
 	return next, at, nil
 }
 
-// provenBefore returns up to which entry the corrupt bytes before offset next of the last segment, or up to
-// its end if that is 0, prove that entries were durable. The disk may have put the end of the log there.
+// provenBefore returns the highest entry that valid frames among the corrupt bytes prove to have been durable: the disk
+// may have misdirected the last writes of the log to that place. The corrupt bytes end at offset next of the last
+// segment, or at the end of the file if next is 0.
 func (r *recovery) provenBefore(s *logFile, next int64) (uint64, error) {
 	from := s.end
 	if len(s.offsets) == 0 {
@@ -144,8 +149,9 @@ func (r *recovery) provenBefore(s *logFile, next int64) (uint64, error) {
 	return r.scanner.Proven(from, next, r.savedState.Batch)
 }
 
-// lose gives up the entries up to last. The next one has the term given and refers to the frame
-// with checksum crc. The lost frames stood before the offset end of the last segment.
+// lose records the entries after the end of the log, up to last, as a corrupt range, and moves the end past them. The
+// entry after last has the given term, and names crc as the checksum of its predecessor. The lost frames stood before
+// offset end of the last segment.
 func (r *recovery) lose(last uint64, crc uint32, term uint64, end int64) {
 	b := r.b
 	first := b.lastIndex + 1
@@ -170,7 +176,7 @@ func (r *recovery) lose(last uint64, crc uint32, term uint64, end int64) {
 	r.corruptRange = nil
 }
 
-// skipToSegment goes on in the next file, whose header says what comes before it.
+// skipToSegment continues the log in a later segment file, whose header says how many entries come before it.
 func (r *recovery) skipToSegment(number uint64) (over bool, err error) {
 	b := r.b
 	s, err := b.openSegment(number, r.openFlag())
@@ -211,7 +217,7 @@ func (r *recovery) skipToSegment(number uint64) (over bool, err error) {
 		}
 	} else {
 		if h.Base > b.lastIndex+1 {
-			// The file before may be cut or gone, and readers may have positions in the part that it lacks.
+			// The previous file may be truncated or gone, and readers may hold positions in its missing part.
 			r.lose(h.Base-1, h.PrevCRC, h.PrevTerm, size+b.opts.SegmentSize)
 		}
 		if !b.tableContinues(h.NextSequences, false) {
@@ -235,8 +241,8 @@ func (b *Bucket) addMissingSegment() {
 		reader: segment.NewReader(nil, b.name(segmentName(number)), number, seed)})
 }
 
-// giveUp freezes the bucket: acknowledged entries are missing at the end of the log, and nobody
-// knows how many.
+// freezeAtEnd freezes the bucket because its log can't be continued safely: acknowledged entries may be missing at the
+// end, and their number is unknown. If no entry can be served at all, it returns the corruption as an error.
 func (r *recovery) giveUp() error {
 	b := r.b
 	if !b.index.KeepWhole() {
@@ -256,12 +262,12 @@ func (r *recovery) giveUp() error {
 	return nil
 }
 
-// checkState decides what to do if raft.state is lost, or older than the log. One of several
-// voters can't go on without it: it would vote a second time in the same term. One voter needs
-// from it no more than the log can tell: the term of the last frame, and a commit index. Its vote
-// binds nobody. But raft.state is also a witness for the end of the log, so that is only done if
-// the log ends with reserved space: the last segment has some, and all others end with their last
-// frame.
+// checkState decides what to do if raft.state is lost, or is older than the log.
+//
+// A replica with other voters can't continue without raft.state, because it could vote twice in one term. The vote of a
+// single voter binds nobody, and the log supplies the rest: the term of the last frame, and a commit index. But
+// raft.state is also a witness of where the log ends. So it is rebuilt only if the log ends with reserved space, which
+// proves that no later segment is missing: all segments but the last end with their last frame.
 func (r *recovery) checkState() error {
 	b := r.b
 	f := &b.state
@@ -273,7 +279,7 @@ func (r *recovery) checkState() error {
 		}
 		return nil // a new bucket
 	case b.several() && len(b.segs) > 0 && b.segs[len(b.segs)-1].full:
-		// The next segment would begin early, and no frame after that would be as on other replicas.
+		// The next segment would begin early, and all later frames would have other places than on the other replicas.
 		r.corruptRange = &logEnd{
 			file:   b.segs[len(b.segs)-1].reader.Name(),
 			reason: errors.New("header and first frame are damaged, and nobody knows how much room is left in the segment"),

@@ -34,7 +34,7 @@ type walked struct {
 	base       uint64
 }
 
-// walk returns one over some of the bucket's segments, from the first one's start up to what they have now.
+// walk returns a walk over some of the bucket's segments, from the start of the first to their present end.
 func (b *Bucket) walk(segs []*logFile) walk {
 	w := walk{limit: int64(segment.FrameHead + b.DataMax())}
 	for _, s := range segs {

@@ -1,17 +1,16 @@
-// Package index finds the events of a bucket: by sequence in a partition, by version in a
-// stream, and by event id. These answers are exact. For a filter it names candidates, among which are all events that
-// match.
+// Package index finds the events of a bucket: by sequence in a partition, by version in a stream, and by event id.
+// These answers are exact. For a filter the index returns candidates, which include all events that match.
 //
-// It is a log-structured merge tree. The newest events are in a table in memory. A full table is written to an index
-// file, and neighbouring files of one size are merged into a larger one. So each event is in one place, and the newest
-// place that has a stream knows its last version. Only committed events are added, so no event is ever removed. The
-// files can be lost: the log says it all again. The design follows O'Neil and others, The Log-Structured Merge-Tree,
-// 1996.
+// The index is a log-structured merge tree (O'Neil and others, The Log-Structured Merge-Tree, 1996). The newest events
+// are in a memtable, which this package also calls a table. A full memtable is sealed, so that it takes no more events,
+// and is then written to an index file. Neighbouring files of similar size are merged into a larger file. So each event
+// is in one place, and the newest place that has a stream knows the stream's last version. Only committed events are
+// added, so no event is ever removed. The files may be lost, because they can be rebuilt from the log.
 //
-// Where the log is corrupt, numbers of events are missing. The index knows which ones, and
-// answers with an error where the answer may be among them. It keeps everything in memory then.
+// Where the log is corrupt, sequences and versions are missing. The index knows which, and returns an error if the
+// answer may be among the missing events. The whole index then stays in memory.
 //
-// An Index must be used by one goroutine at a time. It writes nothing: that is what a [Job] is for. Its answer is a
+// An Index must be used by one goroutine at a time. It writes no files itself: a [Job] does that. A lookup returns a
 // [Location], which is the number of a segment and an offset.
 package index
 
@@ -43,13 +42,13 @@ type Options struct {
 	Partitions int    // in the whole store, without the own partition of buckets
 	Salt       uint64 // seeds the hash of event ids, so that clients can't choose ids that collide
 	Seed       uint32 // of the checksums in files
-	// Names gets the streams that live under a key of their own; nil: nobody wants to know
+	// Names collects the streams whose partition key is not their default partition key; it may be nil.
 	Names *Names
 	// Deletions returns a snapshot of all deletions that Owe was told of. It may be nil if Owe is never called.
 	Deletions func() *deletion.State
-	// TableEvents is how many events a table in memory takes before it is written to a file. 0: any number
+	// TableEvents is how many events a memtable takes before it is written to a file; 0 means no limit.
 	TableEvents int
-	// TableBytes is how much memory it takes before that at most, unless TableEvents is 0. 0: any amount
+	// TableBytes is the most memory that a memtable takes; 0 means no limit. It is ignored if TableEvents is 0.
 	TableBytes int64
 }
 
@@ -57,11 +56,11 @@ type Options struct {
 type Index struct {
 	o      Options
 	active *memtable
-	sealed []*memtable // full, oldest first
+	sealed []*memtable // full memtables that wait to be written to files, oldest first
 	files  []*file     // oldest first
 
 	flush   *Job // writes the oldest sealed table
-	merge   *Job // or makes a corrupt file anew
+	merge   *Job // merges files, or rebuilds a corrupt file
 	rebuild *Job // see NextRebuild
 	turn    int  // the file that NextRebuild has looked at last
 
@@ -87,9 +86,9 @@ func New(o Options) *Index {
 	return x
 }
 
-// Add indexes an event of the log. Its sequence and version must be the next ones of its partition and stream;
-// otherwise nothing changes and the error says what was expected. (Who appended it has compared the version of a stream
-// that is not in memory.) The index keeps no reference to the memory of ev.
+// Add indexes an event of the log. The event's sequence and version must be the next of its partition and stream;
+// otherwise nothing changes and the error says what was expected. (The version of a stream that is not in memory is not
+// checked here: the leader did that before the append.) The index keeps no reference to the memory of ev.
 func (x *Index) Add(ev *event.Event, at Location) error {
 	if int(ev.Partition) >= event.WithOwn(x.o.Partitions) {
 		return fmt.Errorf("event %s: partition %d is not below the count of %d", ev.ID, ev.Partition, x.o.Partitions)
@@ -131,8 +130,8 @@ func (x *Index) Add(ev *event.Event, at Location) error {
 	return nil
 }
 
-// nextInMemory returns the version that the next event of a stream has, as far as tables in memory know. stream is what
-// the active one has of it.
+// nextInMemory returns the version of a stream's next event, as far as the memtables know it. stream is the stream's
+// part in the active memtable, or nil.
 func (x *Index) nextInMemory(key streamKey, stream *source) (next uint64, known bool) {
 	if stream != nil {
 		return stream.next(), true

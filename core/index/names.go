@@ -141,7 +141,7 @@ func (n *Names) addFile(f *file) {
 	n.some.Store(true)
 }
 
-// removeTable forgets the streams of a table.
+// removeTable drops the streams of a memtable from memory.
 func (n *Names) removeTable(t *memtable) {
 	if n == nil {
 		return

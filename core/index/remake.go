@@ -69,7 +69,8 @@ func (x *Index) before(i int) Checkpoint {
 	return x.files[i-1].Checkpoint
 }
 
-// Remake returns the work of making that file anew. read begins with the entry behind what Damaged returned.
+// Remake returns the work of rebuilding the oldest corrupt file. read must begin with the entry after the checkpoint
+// that Corrupt returned.
 func (x *Index) Remake(read Reread) *Job {
 	i := slices.IndexFunc(x.files, func(f *file) bool { return f.corrupt && x.remakeOf(f) == nil })
 	x.merge = x.newRemake(i, read)

@@ -9,7 +9,7 @@ import (
 	"sierradb/vfs"
 )
 
-// What the journal sees of the buckets' files.
+// The journal as a file system: it records the buckets' writes to segments, and is drained before they are changed.
 
 // Open implements [vfs.FS].
 func (j *Journal) Open(name string, flag vfs.Flag) (vfs.File, error) {
@@ -45,7 +45,8 @@ func (j *Journal) Remove(name string) error {
 	return j.FS.Remove(name)
 }
 
-// release drains the journal if it has any bytes of these files, even void ones: they may be of erased events.
+// release drains and wipes the journal if it holds any bytes of the named files, even in void batches: the bytes may
+// belong to erased events.
 func (j *Journal) release(names ...string) error {
 	j.mu.Lock()
 	has := false
@@ -68,17 +69,17 @@ type segmentFile struct {
 	name   string
 	length int64
 
-	// What has happened since its last barrier.
+	// What has happened to the file since its last barrier.
 	writes  []byte // encoded
 	end     int64  // of the furthest of them
-	ownSync bool   // something that the journal can't stand in for, such as a new length
+	ownSync bool   // the file needs its own sync, for example because its length has changed
 
 	// Journal.mu guards these.
 	open bool        // a barrier waits for it
-	told *failedSync // the last one of a drain that its owner knows of, or that came before it was opened
+	told *failedSync // the last failed sync of a drain that was reported here, or that preceded Open
 }
 
-// Unwrap returns the file below, for a simulated disk that syncs it.
+// Unwrap returns the underlying file, for a simulated disk that syncs it.
 func (f *segmentFile) Unwrap() vfs.File { return f.File }
 
 // Name returns the file's name.
@@ -98,8 +99,8 @@ func (f *segmentFile) setOpen(open bool) {
 	f.open = open
 }
 
-// noteSync notes how a sync of the file has ended. It returns that error, or that of a drain's sync since the last
-// one. The caller holds Journal.mu.
+// noteSync notes how a sync of the file has ended. It returns err or, if err is nil, the error of a drain's sync that
+// has failed since the previous call. The caller holds Journal.mu.
 func (f *segmentFile) noteSync(err error) error {
 	if failed := f.j.failedSyncs[f.name]; failed != f.told {
 		f.told, err = failed, cmp.Or(err, failed.error)
@@ -110,7 +111,7 @@ func (f *segmentFile) noteSync(err error) error {
 	return err
 }
 
-// reset begins the time after a barrier.
+// reset clears what was recorded since the last barrier.
 func (f *segmentFile) reset() { f.writes, f.end, f.ownSync = f.writes[:0], 0, false }
 
 // willChange drains the journal if it has bytes of the file from an offset on.
@@ -125,8 +126,8 @@ func (f *segmentFile) willChange(from int64) error {
 	return f.j.drain(false)
 }
 
-// WriteAt implements [vfs.File]. Nothing but zeros is written only ahead of a log, where there are zeros already: that
-// need not be durable.
+// WriteAt implements [vfs.File]. A write of only zeros is not recorded: a bucket writes zeros only ahead of its log,
+// where the file has zeros already, so they need not be durable.
 func (f *segmentFile) WriteAt(p []byte, off int64) (int, error) {
 	if err := f.willChange(off); err != nil {
 		return 0, err
@@ -145,7 +146,8 @@ func (f *segmentFile) WriteAt(p []byte, off int64) (int, error) {
 	return n, err
 }
 
-// isZero compares each byte with the next, which is done many at a time.
+// isZero says whether p has only zeros. It compares p with itself, shifted by one byte, because bytes.Equal compares
+// many bytes at a time.
 func isZero(p []byte) bool { return len(p) == 0 || p[0] == 0 && bytes.Equal(p[1:], p[:len(p)-1]) }
 
 // Truncate implements [vfs.File].
@@ -171,8 +173,8 @@ func (f *segmentFile) Preallocate(size int64) error {
 	return err
 }
 
-// Sync implements [vfs.File]. It never overlaps the drain of the same file: a sync that fails may drop what the other
-// one is to write, and not every system reports that to both handles.
+// Sync implements [vfs.File]. It never overlaps a drain of the same file: a failed sync may drop pages that the other
+// sync is meant to write, and not every system reports that to both handles.
 func (f *segmentFile) Sync() (err error) {
 	j := f.j
 	j.mu.Lock()
@@ -194,8 +196,8 @@ func (f *segmentFile) Sync() (err error) {
 	return f.File.Sync()
 }
 
-// Evict implements [vfs.File]. It leaves the page cache alone while that may have the only copy of a write, apart from
-// the journal's.
+// Evict implements [vfs.File]. After a failed sync it leaves the page cache alone, because a write may then exist only
+// there and in the journal.
 func (f *segmentFile) Evict() error {
 	f.j.mu.Lock()
 	keep := f.j.dropped && f.j.ends[f.name] > 0

@@ -1,10 +1,11 @@
-// Package journal lets the buckets of a store share their syncs. Small writes to several segments are also written to
-// one file, and only that is synced. After a crash they are written to their places again, before anything else reads
-// the segments.
+// Package journal lets the buckets of a store share their syncs: it is group commit across files, by a physical redo
+// log. Small writes to several segments are also written to one journal file, and only that file is synced. After a
+// crash the writes are redone in their segments, before anything else reads the segments.
 //
-// A [Journal] is the file system of the buckets, which know nothing of it. It sees what they write. Before they change
-// bytes that it has, or remove or replace such a file, it is *drained*: all that it has is synced in its place, and it
-// begins a new generation. So nothing older is ever redone over something newer.
+// A [Journal] is the file system of the buckets, which know nothing of it, and so it sees what they write. Before a
+// bucket changes bytes that the journal holds, or removes or replaces a file with such bytes, the journal is drained (a
+// checkpoint, in other databases): all its writes are synced in their segments, and a new generation begins, which
+// voids the old batches. So an older write is never redone over a newer one.
 package journal
 
 import (
@@ -29,32 +30,32 @@ type Journal struct {
 	name            func() error
 
 	io         sync.Mutex // taken before mu; held while the file is written, and guards the fields below
-	file       vfs.File   // nil until it has begun
+	file       vfs.File   // nil until the journal has begun
 	generation uint64
 	at         int64 // where the next batch goes
 	reached    int64 // behind this the file has only zeros
 	buf        []byte
 	draining   bool      // a drain has begun, and not ended
-	undrained  [][]write // what that has yet to sync, by file
+	undrained  [][]write // what the drain has yet to sync, by file
 
 	mu      sync.Mutex       // guards the fields below, and those that say so in each segmentFile
 	writes  []byte           // of this generation, encoded
-	batched int              // so many bytes of them are in the file
-	room    int64            // bytes of the file that no write is promised
+	batched int              // how many bytes of writes are in the file already
+	room    int64            // bytes of the file that are still free for further barriers
 	ends    map[string]int64 // by file: where its writes end; 0 if they are of earlier generations
-	// failedSyncs has the last sync of each file that has failed in a drain.
+	// failedSyncs has, by file, the last sync that failed during a drain.
 	failedSyncs map[string]*failedSync
 	syncing     map[string]int // by file: the syncs of its owners that are in flight
 	redoing     string         // the file that a drain is syncing
 	synced      sync.Cond      // on mu; the sync of a drain or of an owner has ended
 
 	last    Ticket
-	asked   bool  // to begin
-	begun   bool  // it has
-	paused  bool  // it is about to be drained
-	failed  error // since this it takes nothing more
-	dropped bool  // a sync has failed, so the page cache may have writes of it that the kernel no longer means to store
-	redoDue bool  // these are to be written again as soon as a sync succeeds
+	asked   bool  // Wanted has returned true, or the journal has begun
+	begun   bool  // Begin has succeeded
+	paused  bool  // a drain is due or under way, so no barriers are taken
+	failed  error // the error that has ended the sharing
+	dropped bool  // a sync has failed, so the kernel may never store some journalled writes in their segments
+	redoDue bool  // those writes are to be redone as soon as a sync succeeds
 	open    int   // files that a barrier waits for
 	crowded int   // for so many more barriers, several buckets count as busy
 }
@@ -62,7 +63,7 @@ type Journal struct {
 // A Ticket numbers a barrier that the journal has taken, from 1.
 type Ticket uint64
 
-// CheckSize says whether a journal can have so many bytes. With 0 there is none.
+// CheckSize returns an error unless a journal can have size bytes. A size of 0 means no journal.
 func CheckSize(size int64) error {
 	if size != 0 && (size < SizeMin || size > SizeMax) {
 		return fmt.Errorf("%w: journal.size_bytes must be %d to %d, got %d", event.ErrInvalid, SizeMin, SizeMax, size)
@@ -70,8 +71,9 @@ func CheckSize(size int64) error {
 	return nil
 }
 
-// New returns a journal of so many bytes, which has no file and takes nothing before [Journal.Begin]. store is the seed
-// of its store, and id one that no earlier journal of that had. name makes durable that the store has it.
+// New returns a journal of size bytes, which has no file and takes no barriers before [Journal.Begin]. store is the
+// checksum seed of the store, and id must differ from the ids of the store's earlier journals. register records durably
+// in the store that the journal exists.
 func New(fs vfs.FS, store, id uint32, size int64, hooks actor.Hooks, name func() error) *Journal {
 	j := &Journal{
 		FS: fs, store: store, id: id, seed: seedOf(store, id), size: size &^ (align - 1), hooks: hooks, name: name,
@@ -81,7 +83,7 @@ func New(fs vfs.FS, store, id uint32, size int64, hooks actor.Hooks, name func()
 	return j
 }
 
-// Wanted reports, once, that barriers meet and the journal should begin.
+// Wanted reports, once, that barriers have overlapped, so that the journal should begin.
 func (j *Journal) Wanted() bool {
 	if j == nil {
 		return false
@@ -93,15 +95,16 @@ func (j *Journal) Wanted() bool {
 	return wanted
 }
 
-// Begun is observed when a journal has begun: older programs refuse its store until that is closed.
+// Begun is observed when a journal has begun. Older releases refuse the store until it has been closed.
 type Begun struct{}
 
-// Begin makes the file, and has the store name it. It may be called once. After an error the buckets do without.
+// Begin creates the journal's file, and registers the journal with the store. It may be called once. After an error
+// each bucket keeps syncing for itself.
 func (j *Journal) Begin() error {
 	j.io.Lock()
 	defer j.io.Unlock()
 	if err := j.create(); err != nil {
-		_ = j.FS.Remove(Name) // else the store does, when it is closed or opened
+		_ = j.FS.Remove(Name) // if this fails, the store removes the file when it is closed or opened
 		return j.fail(err)
 	}
 	if err := j.name(); err != nil {
@@ -130,8 +133,9 @@ func (j *Journal) create() error {
 	return nil
 }
 
-// nextGeneration begins that in f, which voids all batches. Each slot is synced by itself, so that a crash leaves
-// one. With wipe, the batches are overwritten, too.
+// nextGeneration begins the next generation in f, which voids all batches. The generation is stored twice, in the two
+// slots at the start of the file. Each slot is synced separately, so that a crash leaves one of them valid. With wipe,
+// the batches are also overwritten with zeros.
 func (j *Journal) nextGeneration(f vfs.File, wipe bool) error {
 	next := j.generation + 1
 	head := slot{next, j.id, uint32(j.size)}
@@ -164,15 +168,17 @@ func (j *Journal) nextGeneration(f vfs.File, wipe bool) error {
 }
 
 const (
-	// crowdedFor is how many barriers the journal takes after one that has met another. Without it, the first bucket of
-	// each round would sync for itself.
+	// crowdedFor is how many barriers the journal takes after two barriers have overlapped. Without this memory, the
+	// first bucket of each round would sync for itself.
 	crowdedFor = 8
-	// shareMax is the most bytes of a barrier that the journal takes. Larger ones cost more by being written twice.
+	// shareMax is the most bytes of a barrier that the journal takes. For a larger barrier, writing the bytes twice
+	// costs more than the shared sync saves.
 	shareMax = 32 << 10
 )
 
 // Share is called for each barrier of a log. If it returns a ticket, the journal has taken the barrier's writes, and
-// its [Writer] says when they are durable. With 0 the caller has to sync the files. Either way it calls Ended then.
+// the [Writer] says when they are durable. If it returns 0, the caller has to sync the files. In both cases the caller
+// calls Ended afterwards.
 func (j *Journal) Share(b actor.Barrier) Ticket {
 	if j == nil {
 		return 0
@@ -205,11 +211,12 @@ func (j *Journal) Share(b actor.Barrier) Ticket {
 	return j.last
 }
 
-// Ended is called when a barrier has ended, with its error. It returns the error that counts: a drain whose sync has
-// failed may have dropped the barrier's writes, and not every system tells that to all handles of the file.
+// Ended is called when a barrier has ended, with the barrier's error. It returns the error that the caller must act on,
+// which may come from a drain: a drain's failed sync may have dropped the barrier's writes, and not every system
+// reports that to all handles of the file.
 //
-// A failed sync may also have dropped earlier writes to its files, which only the journal has made durable. They would
-// be read as zeros once they leave the page cache, so the journal is drained when the disk works again.
+// A failed sync may also have dropped earlier writes to the same files, which are durable only in the journal. Those
+// writes would be read as zeros once they leave the page cache, so the journal is drained when the disk works again.
 func (j *Journal) Ended(files []vfs.File, err error) error {
 	if j == nil {
 		return err
@@ -226,7 +233,7 @@ func (j *Journal) Ended(files []vfs.File, err error) error {
 	j.mu.Unlock()
 	if due {
 		j.hooks.Sometimes("journal: drained after a failed sync")
-		_ = j.drain(false) // a failure is observed
+		_ = j.drain(false) // drainStep reports a failure to the hooks
 	}
 	return err
 }
@@ -234,8 +241,9 @@ func (j *Journal) Ended(files []vfs.File, err error) error {
 // errBusy is why a batch is not written while the journal is drained.
 var errBusy = errors.New("the journal is being drained")
 
-// writeBatch writes all that was shared up to a ticket. That is durable once the file is synced, or at once if it
-// returns none. No earlier sync may be in flight.
+// writeBatch writes all shared writes that are not in the file yet as one batch, and returns the last ticket among
+// them. The writes are durable once the returned file is synced, or already if the file is nil. No earlier sync may be
+// in flight.
 func (j *Journal) writeBatch() (vfs.File, Ticket, error) {
 	if !j.io.TryLock() {
 		return nil, 0, errBusy
@@ -262,7 +270,7 @@ func (j *Journal) writeBatch() (vfs.File, Ticket, error) {
 	return j.file, last, nil
 }
 
-// fail ends the sharing until the next start: nobody knows what is in the file (rule D9).
+// fail ends the sharing until the next start, because the content of the file is unknown after an error (rule D9).
 func (j *Journal) fail(err error) error {
 	j.mu.Lock()
 	defer j.mu.Unlock()
@@ -286,8 +294,8 @@ func (j *Journal) State() (begun, failed bool) {
 	return j.begun, j.failed != nil
 }
 
-// pauseIfFull reports whether the journal has to be drained, once. It takes nothing until then. With early it counts as
-// full.
+// pauseIfFull reports, once for each drain, that the journal is full and has to be drained. The journal takes no
+// barriers until the drain has ended. With early, the journal counts as full whatever room it has.
 func (j *Journal) pauseIfFull(early bool) bool {
 	j.mu.Lock()
 	defer j.mu.Unlock()
@@ -298,8 +306,8 @@ func (j *Journal) pauseIfFull(early bool) bool {
 
 func (j *Journal) shareMax() int { return int(min(shareMax, (j.size-start)/8)) }
 
-// Drain syncs in their places all writes that the journal has, and leaves nothing of them in its file. After an error
-// it still has them.
+// Drain syncs all writes of the journal in their segments, and wipes them from the journal's file. After an error the
+// journal still has the writes.
 func (j *Journal) Drain() error {
 	if j == nil {
 		return nil
@@ -329,13 +337,13 @@ func (j *Journal) drainFull() (done bool) {
 	full := j.paused && j.failed == nil
 	j.mu.Unlock()
 	if full {
-		done, _ = j.drainStep(false) // a failure is observed
+		done, _ = j.drainStep(false) // drainStep reports a failure to the hooks
 	}
 	return done || !full
 }
 
-// drainStep syncs the writes of one file in their place or, when none is left, begins the next generation. The caller
-// holds j.io.
+// drainStep redoes and syncs the writes of one segment or, when no segment is left, begins the next generation. The
+// caller holds j.io.
 func (j *Journal) drainStep(wipe bool) (done bool, err error) {
 	if !j.draining && !j.beginDrain() {
 		return true, nil
@@ -359,7 +367,8 @@ func (j *Journal) drainStep(wipe bool) (done bool, err error) {
 	return done, err
 }
 
-// redoNoting syncs the writes of one file in their place, and notes a failure for the file's other handles.
+// redoNoting redoes and syncs the writes of one segment, and notes a failed sync for the file's other handles. It first
+// waits for the bucket's own syncs of the file: see segmentFile.Sync.
 func (j *Journal) redoNoting(writes []write) (err error) {
 	j.mu.Lock()
 	for j.redoing = writes[0].name; j.syncing[j.redoing] > 0; {
@@ -378,7 +387,7 @@ func (j *Journal) redoNoting(writes []write) (err error) {
 	return redo(j.FS, writes)
 }
 
-// beginDrain pauses the journal and notes what has to be synced. It returns false if the journal has nothing.
+// beginDrain pauses the journal and lists the writes to redo. It returns false if there is nothing to drain.
 func (j *Journal) beginDrain() bool {
 	j.mu.Lock()
 	writes, clean := j.writes, len(j.ends) == 0
@@ -416,7 +425,8 @@ func (j *Journal) endDrain(wipe bool) error {
 
 var errRemoved = errors.New("somebody has removed the file " + Name)
 
-// void has a handle of its own: a sync that is in flight must not take away the news that this write has failed.
+// void begins the next generation through a file handle of its own. With the shared handle, a sync in flight could
+// consume the error that reports the failure of this write.
 func (j *Journal) void(wipe bool) error {
 	f, err := j.FS.Open(Name, vfs.Write)
 	if errors.Is(err, vfs.ErrNotExist) {
@@ -437,7 +447,7 @@ func (j *Journal) Close() error {
 		err = nil // all that it had is synced in its place
 	}
 	if j.file != nil {
-		_ = j.file.Close() // no write of it is needed any more, or all stay where they are
+		_ = j.file.Close() // its writes are either drained, or stay in the file for the next start
 	}
 	return err
 }

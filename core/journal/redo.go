@@ -20,7 +20,8 @@ func byFile(writes []write) map[string][]write {
 	return files
 }
 
-// join copies the first writes into buf, as long as they follow each other, and returns that as one and the others.
+// join merges the leading writes that are adjacent in the file into one write, whose data is in buf. rest has the
+// remaining writes.
 func join(buf []byte, writes []write) (joined write, rest []write) {
 	n := 1
 	for n < len(writes) && writes[n].off == writes[n-1].end() {
@@ -34,11 +35,11 @@ func join(buf []byte, writes []write) (joined write, rest []write) {
 	return joined, writes[n:]
 }
 
-// Redo writes the content to its files and syncs them. It may be interrupted and repeated.
+// Redo writes the journal's content to the segments and syncs them. It may be interrupted and repeated.
 func (c *Content) Redo(fs vfs.FS) error { return redo(fs, c.writes) }
 
-// redo writes also what the page cache seems to have. After a failed sync, whoever asked for it, that may never reach
-// the disk otherwise (rule D9).
+// redo repeats all writes, even those that the page cache seems to have. After a failed sync, through whichever handle,
+// the cached bytes might otherwise never reach the disk (rule D9).
 func redo(fs vfs.FS, writes []write) error {
 	files := byFile(writes)
 	for _, name := range slices.Sorted(maps.Keys(files)) {
@@ -49,8 +50,9 @@ func redo(fs vfs.FS, writes []write) error {
 	return nil
 }
 
-// redoFile leaves out what has no place. Each write had one that was synced, so somebody has removed or cut the file:
-// recovery will find that.
+// redoFile repeats the writes of one file and syncs it. It skips writes beyond the end of the file, or to a missing
+// file. The journal takes only writes within a file's synced length, so somebody has cut or removed the file, and the
+// bucket's recovery will find that.
 func redoFile(fs vfs.FS, name string, writes []write) error {
 	f, err := fs.Open(name, vfs.Write)
 	if errors.Is(err, vfs.ErrNotExist) {
@@ -109,7 +111,8 @@ func hasWrites(fs vfs.FS, name string, writes []write) (bool, error) {
 	return true, nil
 }
 
-// Over returns fs as it would be after Redo, for those who must change nothing. A server may run meanwhile.
+// Over returns a view of fs as it would be after Redo, for readers that must change nothing. A server may run
+// meanwhile.
 func (c *Content) Over(fs vfs.FS) vfs.FS {
 	if len(c.writes) == 0 {
 		return fs
@@ -140,8 +143,8 @@ func (o *overlay) Open(name string, flag vfs.Flag) (vfs.File, error) {
 	return &overlaid{f, o, o.files[name]}, nil
 }
 
-// isCurrent says whether the journal is still of the content's generation. If not, the files have all of that, and may
-// have changed since.
+// isCurrent says whether the journal on disk is still of the content's generation. If not, the segments have all of the
+// content, and may have changed since.
 func (o *overlay) isCurrent() (bool, error) {
 	head, err := vfs.ReadFile(o.FS, Name, start)
 	if errors.Is(err, vfs.ErrNotExist) {

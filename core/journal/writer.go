@@ -13,17 +13,17 @@ var (
 
 // The events of a [Writer], and of a [Drainer].
 const (
-	// Await asks for an answer once what was shared is durable. Body is its Ticket. The answer has the same Token, and
-	// is an actor.BarrierDone or a Refused.
+	// Await asks for an answer once the writes of a barrier are durable. Body is the barrier's Ticket. The answer has
+	// the same Token, and is an actor.BarrierDone or a Refused.
 	Await actor.Kind = 124 + iota
-	// Refused says that the journal can't make it durable: the asker has to sync its files after all.
+	// Refused says that the journal can't make the writes durable: the sender of Await has to sync its files after all.
 	Refused
 	full
 	// Begin asks the Drainer to begin the journal.
 	Begin
 )
 
-// Writer is the actor that writes and syncs the journal. All barriers that are shared while it syncs make its next
+// Writer is the actor that writes and syncs the journal. All barriers that are shared during one sync form the next
 // batch.
 type Writer struct {
 	Journal *Journal
@@ -82,7 +82,7 @@ func (w *Writer) Flush(env *actor.Env) {
 	}
 }
 
-// answer answers those who wait for tickets up to one.
+// answer sends an event of a kind to all actors that wait for a ticket up to upTo.
 func (w *Writer) answer(env *actor.Env, upTo Ticket, kind actor.Kind) {
 	left := w.waiting[:0]
 	for _, a := range w.waiting {
@@ -95,9 +95,9 @@ func (w *Writer) answer(env *actor.Env, upTo Ticket, kind actor.Kind) {
 	w.waiting = left
 }
 
-// Drainer is the actor that begins a journal, and drains one that is full. Both take long, and meanwhile each bucket
-// syncs for itself. It drains one file in each turn, so that the simulator can run the other actors in between. A
-// failure is observed, and ends the sharing.
+// Drainer is the actor that begins the journal, and drains it when it is full. Both take long, and meanwhile each
+// bucket syncs for itself. The Drainer drains one file in each step, so that the simulator can run the other actors in
+// between. A failure is reported to the hooks, and ends the sharing.
 type Drainer struct{ Journal *Journal }
 
 // Step implements [actor.Actor].

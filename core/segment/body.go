@@ -51,21 +51,23 @@ const (
 	bodyTagged                 // some events have tags
 
 	// bodyFormat6 says that the store has to be of format 6. No bit is left for that, but format 5 never combines these
-	// two: it sets bodyUpgraded only in own partitions, whose events have no tags.
+	// two flags: it sets bodyUpgraded only in a bucket's own partition, which holds the bucket's records and has no
+	// tags.
 	bodyFormat6 = bodyUpgraded | bodyTagged
 )
 
-// CommitTime is what a transaction of a later format has beyond one of format 1. It may have a commit time, a tick, or
-// both.
+// CommitTime holds the fields that later formats add to a transaction of format 1. A transaction may have a stored
+// time, a tick, or both. The stored time is the commit time as the frame has it; a hold or rewind record may correct it
+// later (package deletion).
 type CommitTime struct {
-	Stored int64 // when the leader took it, in milliseconds since 1970; 0: there is no commit time
-	// Tick orders the transaction among those of all buckets, and does not descend in a log; 0: there is none.
+	Stored int64 // when the leader accepted the transaction, in milliseconds since 1970; 0: no stored time
+	// Tick orders the transaction among those of all buckets, and never decreases within a log; 0: there is no tick.
 	Tick int64
-	// Noise is random, and goes with the first event that is deleted. Else the crc of the frame, which stays, would tell
-	// which of some likely contents that had.
+	// Noise is random, and is removed together with the first deleted event. The frame's crc survives a deletion, and
+	// without the noise anybody could test guesses of the deleted content against the crc.
 	Noise uint32
-	// Format is the format that a transaction of an own partition needs, or begins. Only from format 5 on may Stored be
-	// lower than in earlier entries.
+	// Format is the store format that a transaction of a bucket's own partition needs, or introduces. Only from format
+	// 5 on may Stored be lower than in earlier entries.
 	Format StoreFormat
 }
 
@@ -91,8 +93,8 @@ type Body struct {
 	single      bool
 }
 
-// What can be wrong with bodies. Since a body is covered by the checksum of its frame, this
-// means that whoever wrote it made a mistake.
+// What can be wrong with bodies. The checksum of the frame covers the body, so these flaws are mistakes of the writer
+// and not of the disk.
 const (
 	flawBodyEnd    flaw = "transaction body: it ends too early"
 	flawBodyFlags  flaw = "transaction body: the flags contradict each other"
@@ -221,7 +223,7 @@ func decodeHead(index uint64, data []byte) (Body, error) {
 	return b, nil
 }
 
-// uuidAt is like uvarint.
+// uuidAt decodes the UUID at off and returns the offset after it, or -1 if b is too short or off is -1 already.
 func uuidAt(b []byte, off int) (uuid.UUID, int) {
 	if off < 0 || len(b)-off < 16 {
 		return uuid.Nil, -1
@@ -391,7 +393,7 @@ func uvarintSize(v uint64) int {
 	return n
 }
 
-// Partition returns that of an entry which is a transaction.
+// Partition returns the partition of a transaction's entry. ok is false for other entries.
 func (e *Entry) Partition() (p event.PartitionID, ok bool) {
 	if e.Kind != Transaction || len(e.Data) < 3 {
 		return 0, false
@@ -399,13 +401,13 @@ func (e *Entry) Partition() (p event.PartitionID, ok bool) {
 	return event.PartitionID(binary.LittleEndian.Uint16(e.Data[1:])), true
 }
 
-// StoreFormat is the format of a store that the frames in its logs need. Zero stands for frames that each
-// version reads.
+// StoreFormat is the format that a store must have for the frames in its logs. Zero stands for frames that every
+// release can read.
 type StoreFormat uint8
 
-// The formats that have brought new frames.
+// The formats that introduced new kinds of frames.
 const (
-	FormatCommitTimes StoreFormat = 3 // stamps, tombstones, own partitions and packed segments
+	FormatCommitTimes StoreFormat = 3 // commit times, tombstones, own partitions and packed segments
 	FormatUpgraded    StoreFormat = 5 // ticks, tags, commit times that go back, reasons, and gaps among parked events
 	Format6           StoreFormat = 6 // retention policies for one stream
 )

@@ -20,7 +20,7 @@ func AppendBody(
 	return CommitTime{}.AppendBody(dst, txn, first, assigned, index, commit)
 }
 
-// AppendBody does the same with a commit time.
+// AppendBody is the function [AppendBody] for a transaction with the fields of a CommitTime.
 func (s CommitTime) AppendBody(
 	dst []byte, txn *event.Transaction, first event.Sequence, assigned []event.Assigned, index, commit uint64,
 ) []byte {

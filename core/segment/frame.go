@@ -92,15 +92,16 @@ type Frame struct {
 	Entry   Entry // Data aliases the bytes that were decoded
 	Size    int64 // in the file, including padding
 	PrevCRC uint32
-	CRC     uint32 // by which the log knows it: with tombstones, the former one
+	CRC     uint32 // as the next frame names it: for a frame with tombstones, the crc from before compaction
 }
 
-// flaw is a reason to reject bytes that were read.
+// flaw is the reason why bytes that were read successfully are invalid. Functions that read return a flaw apart from
+// the error of the read, because a flaw may be just the end of the log.
 type flaw string
 
 func (f flaw) Error() string { return string(f) }
 
-// The flaws without any trace of a frame. The end of a log normally looks like this.
+// The flaws that show no trace of a frame. The end of a log normally looks like this.
 const (
 	ErrEnd   = flawEnd
 	ErrZeros = flawZeros

@@ -55,8 +55,8 @@ func (s *Scanner) Bytes(off int64, n int) ([]byte, error) {
 	return s.buf[off-s.bufStart:][:n], nil
 }
 
-// Header reads the file's header and table and returns their size. flaw says what is wrong
-// with them; err is a failed read.
+// Header reads the file's header and its table of sequences, and returns their size. flaw says why they are invalid;
+// err is a failed read.
 func (s *Scanner) Header() (h Header, size int64, flaw, err error) {
 	b, err := s.Bytes(0, HeaderSize+tableHead)
 	if err != nil {
@@ -70,7 +70,8 @@ func (s *Scanner) Header() (h Header, size int64, flaw, err error) {
 	}
 	h, size, flaw = DecodeHeader(s.reader.seed, s.reader.number, b)
 	if flaw == ErrForeign {
-		// A disk may have put the header of another segment here. Frames tell whose file it is.
+		// The disk may have misdirected the header of another segment to this file. A valid frame shows that the file
+		// itself is the right one.
 		_, err = s.Search(HeaderSize, func(int64, uint64) bool { return true }, func(int64, Frame) bool {
 			flaw = flawOther
 			return false
@@ -100,8 +101,8 @@ func (s *Scanner) Frame(off int64) (f Frame, flaw, err error) {
 	return f, flaw, nil
 }
 
-// FrameOf is Frame for that of a certain entry. What does not begin like it is not read any further: a length among
-// corrupt bytes can be that of the whole file.
+// FrameOf is Frame for the entry with a known index and term. If the head names another entry, FrameOf reads no
+// further: a length among corrupt bytes can be as large as the whole file.
 func (s *Scanner) FrameOf(off int64, index, term uint64) (f Frame, flaw, err error) {
 	head, err := s.Bytes(off, FrameHead)
 	if err != nil {
@@ -113,11 +114,10 @@ func (s *Scanner) FrameOf(off int64, index, term uint64) (f Frame, flaw, err err
 	return s.Frame(off)
 }
 
-// Search looks for valid frames at every multiple of 8 from off on, even after bytes that are
-// not part of any frame, and passes them to found until it returns false. likely filters
-// candidates by offset and index, before their checksums are computed. Search returns the end
-// of the last bytes that are not zero, or off if there are none; the result is exact only if
-// found never returned false.
+// Search looks for valid frames at every multiple of 8 from off on, even after bytes that are not part of any frame,
+// and passes them to found until found returns false. likely filters candidates by offset and index, before their
+// checksums are computed. Search returns the end of the last bytes that are not zero, or off if all are zero; the
+// result is exact only if found never returned false.
 func (s *Scanner) Search(
 	off int64, likely func(off int64, index uint64) bool, found func(off int64, f Frame) bool,
 ) (end int64, err error) {

@@ -1,7 +1,10 @@
-// Package segment encodes and decodes what a bucket stores: frames, segment files, the slots
-// of raft.state, and the bodies of transactions. A segment is a run of frames in one
-// append-only file; the segments of a bucket, one after another, are its Raft log.
-// docs/internals/format.md describes every byte.
+// Package segment encodes and decodes what a bucket stores. A segment is an append-only file: a header, a table with
+// the next sequence of each partition, and a run of frames. A frame is one Raft log entry with its checksum, and the
+// data of a transaction's entry is a body, which holds the events. The segments of a bucket, one after another, are its
+// Raft log. The package also encodes the two slots of raft.state, each of which holds a complete [State].
+//
+// A [Scanner] reads a file sequentially, for recovery and repair; a [Cursor] reads the events at known positions.
+// Package bucket writes the files. docs/internals/format.md describes every byte.
 package segment
 
 import "sierradb/core/event"
@@ -36,7 +39,7 @@ type State struct {
 	// Precaution says that nothing shows a loss: the amnesia is noted only because the machine has restarted.
 	Precaution bool
 
-	// The rest is the bucket's own; who saves a term, vote or commit index leaves it out.
+	// Only package bucket sets the remaining fields; a caller that saves a term, vote or commit index leaves them out.
 	Batch Batch
 	Mark  uint64 // says whether a start can rely on Batch being the newest; 0: it can't
 }

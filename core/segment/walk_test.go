@@ -12,7 +12,7 @@ import (
 )
 
 // scan begins to read events in a drawn order, planned or not. What is left of
-// the scan before is forgotten.
+// the scan before is dropped.
 func (m *machine) scan(t *rapid.T) {
 	var all []Position
 	for _, w := range m.log {
