@@ -41,7 +41,8 @@ func withAmnesia(st segment.State, e Evidence) segment.State {
 		return st // it has confirmed nothing
 	}
 	st.Precaution = e == NoEvidence && (st.Amnesia == 0 || st.Precaution)
-	st.Amnesia, st.Lost = st.Term, st.Lost || e == Lost
+	st.Amnesia = st.Term
+	st.Lost = st.Lost || e == Lost
 	return st
 }
 
@@ -58,19 +59,22 @@ func (f *stateFile) lacksNote() bool { return !f.bothValid && f.state.Term > 0 }
 // is cut off, because the cut destroys the evidence. The replica ends the amnesia once it knows more.
 func (r *recovery) noteAmnesia() error {
 	b, saved := r.b, r.savedState
-	if !b.several() || !r.stateFound || b.opts.ReadOnly {
+	if !b.replicated() || !r.stateFound || b.opts.ReadOnly {
 		return nil
 	}
-	f, marks, evidence := &b.state, b.opts.Marks, NoEvidence
+	f := &b.state
+	marks := b.opts.Marks
+	evidence := NoEvidence
 	b.unmarked = saved.Mark == 0
 	if r.cutsBytes() || saved.Batch.First+uint64(saved.Batch.Count) > b.lastIndex+1 || f.lacksNote() {
 		evidence = Torn
 	}
+	noteIsNewest := f.hasMark(marks.Running) || f.hasMark(marks.Closed)
 	switch {
 	case evidence == Torn && f.hasMark(marks.Running) && saved.Batch.Count > 0:
 		b.opts.Hooks.Sometimes("recovery: an unconfirmed batch is cut")
 		return nil
-	case evidence == NoEvidence && (f.hasMark(marks.Running) || f.hasMark(marks.Closed) || !b.grown):
+	case evidence == NoEvidence && (noteIsNewest || !b.grown):
 		return nil
 	}
 	st := withAmnesia(saved, evidence)
@@ -138,7 +142,7 @@ func NoteAmnesia(fs vfs.FS, dir string, seed uint32, marks Marks, e Evidence) er
 // before NoteSynced has succeeded. After a shortage (vfs.IsShortage) it may be called again; after any other error the
 // bucket is read-only.
 func (b *Bucket) NoteSynced() error {
-	if err := b.writable("note a sync"); err != nil || !b.several() {
+	if err := b.writable("note a sync"); err != nil || !b.replicated() {
 		return err
 	}
 	return b.saved(b.state.write(b.syncedState()))
@@ -155,9 +159,11 @@ func (b *Bucket) syncedState() segment.State {
 // are lost, even after a restart of the machine. The write needs no sync and may fail: without the mark, the next start
 // asks.
 func (b *Bucket) noteClosed() {
-	st, allSynced := b.state.state, segment.Batch{First: b.lastIndex + 1}
+	st := b.state.state
+	allSynced := segment.Batch{First: b.lastIndex + 1}
 	st.Mark = b.opts.Marks.Closed
-	if st.Mark != 0 && b.state.current && b.failed == nil && st.Batch == allSynced {
+	inOrder := b.state.current && b.failed == nil && st.Batch == allSynced
+	if st.Mark != 0 && inOrder {
 		_ = b.state.write(st)
 	}
 }

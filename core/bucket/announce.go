@@ -4,7 +4,7 @@ import "sierradb/core/segment"
 
 // replicated says whether the bucket's Raft group has, or had, other voters, who rely on what this replica has
 // confirmed. If a group of one voter has grown, its log has a change of members.
-func (b *Bucket) several() bool { return b.opts.Voters > 1 || b.grown }
+func (b *Bucket) replicated() bool { return b.opts.Voters > 1 || b.grown }
 
 // announce writes the batch note: it notes in raft.state that the entries first to last are about to be written. commit
 // is the highest commit index that these entries name.
@@ -15,7 +15,7 @@ func (b *Bucket) several() bool { return b.opts.Voters > 1 || b.grown }
 // that are now replaced. In all other cases the note only helps to tell corruption from a crash, and is not worth a
 // sync. A single voter commits nothing that it has not synced, and needs no note.
 func (b *Bucket) announce(first, last, commit uint64) error {
-	if !b.several() {
+	if !b.replicated() {
 		return nil
 	}
 	st := b.state.state

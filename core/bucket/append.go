@@ -65,7 +65,8 @@ func (b *Bucket) append(entries []segment.Entry) error {
 	if err := b.raiseFormat(segment.FormatOf(entries...)); err != nil {
 		return err
 	}
-	first, replaces := entries[0].Index, entries[0].Index <= b.lastIndex
+	first := entries[0].Index
+	replaces := first <= b.lastIndex
 	if replaces {
 		if err := b.reserveForReplacement(entries); err != nil {
 			return err
@@ -211,7 +212,8 @@ func (b *Bucket) write(entries []segment.Entry) error {
 			}
 			s = next
 			buf = segment.AppendHeader(buf[:0], b.header(s))
-			s.start, s.before = int64(len(buf)), eventsBefore(b.header(s))
+			s.start = int64(len(buf))
+			s.before = eventsBefore(b.header(s))
 		}
 		off := s.end + int64(len(buf))
 		var crc uint32
@@ -274,7 +276,9 @@ var zeros [zeroWindow]byte
 // zeroAhead writes the next window of zeros after the frames, once small batches have used up the previous window.
 func (s *logFile) zeroAhead(batch int) error {
 	n := min(s.allocated-s.end, zeroWindow)
-	if s.end <= s.zeroed || batch > zeroBatch || n <= 0 || s.stale {
+	windowUsedUp := s.end > s.zeroed
+	hasRoom := n > 0 && !s.stale
+	if !windowUsedUp || !hasRoom || batch > zeroBatch {
 		return nil
 	}
 	if _, err := s.file.WriteAt(zeros[:n], s.end); err != nil {
@@ -321,8 +325,12 @@ func (b *Bucket) noteAppended(s *logFile, e segment.Entry, off int64, crc uint32
 		if int(h.Partition) >= len(b.nextSequences) || !b.goesOnWith(h.Partition, h.First) {
 			return fmt.Errorf("entry %d does not continue partition %d: its first sequence is %d", e.Index, h.Partition, h.First)
 		}
-		p.isTransaction, p.partition, p.first, p.stored = true, h.Partition, h.First, h.Stored
-		b.nextSequences[h.Partition], b.tick = h.First+event.Sequence(h.Count), max(b.tick, h.Tick)
+		p.isTransaction = true
+		p.partition = h.Partition
+		p.first = h.First
+		p.stored = h.Stored
+		b.nextSequences[h.Partition] = h.First + event.Sequence(h.Count)
+		b.tick = max(b.tick, h.Tick)
 	}
 	b.grown = b.grown || b.isGrowth(&e)
 	s.offsets = append(s.offsets, uint32(off/segment.FrameAlign))
@@ -337,7 +345,7 @@ func (b *Bucket) noteAppended(s *logFile, e segment.Entry, off int64, crc uint32
 // roll starts the next segment of the log. Its header is written together with its first
 // frames.
 func (b *Bucket) roll() (*logFile, error) {
-	if b.several() && slices.ContainsFunc(b.suspects, func(n int32) bool { return n > 0 }) {
+	if b.replicated() && slices.ContainsFunc(b.suspects, func(n int32) bool { return n > 0 }) {
 		// The new segment's table of sequences would differ from that on other nodes, and so would all offsets after
 		// it.
 		return nil,
@@ -403,7 +411,9 @@ func (b *Bucket) truncateFrom(first uint64) error {
 	for len(b.terms) > 0 && b.terms[len(b.terms)-1].first >= first {
 		b.terms = b.terms[:len(b.terms)-1]
 	}
-	b.lastIndex, b.lastTerm, b.lastCRC = first-1, 0, b.appliedCRC
+	b.lastIndex = first - 1
+	b.lastTerm = 0
+	b.lastCRC = b.appliedCRC
 	if n := len(b.terms); n > 0 {
 		b.lastTerm = b.terms[n-1].term
 	}

@@ -8,9 +8,9 @@
 // An entry is written by Append, becomes durable with a sync of the files that Unsynced returns, is committed by Raft,
 // and becomes visible with Apply.
 //
-// Open recovers the bucket after a crash (recover.go). Recovery cuts off a write that the crash tore. Acknowledged
-// entries that can't be read are never cut off: they become a corrupt range, which stays on the disk while everything
-// else is served. docs/internals/format.md specifies the files and the rules of recovery.
+// Open recovers the bucket after a crash (recover.go). Recovery cuts off a write that the crash tore. Unreadable
+// entries that are known to have been durable are not cut off: they become a corrupt range, which stays on the disk
+// while everything else is served. docs/internals/format.md specifies the files and the rules of recovery.
 //
 // Words that this package uses:
 //
@@ -18,8 +18,8 @@
 //     that is in memory is the memtable; package index calls that a table, too.
 //   - The own partition is an extra partition in which the bucket stores events of its own. A record is such an event
 //     that deletes events, sets a retention policy or corrects commit times (package deletion).
-//   - A seal is a record that begins a new segment, so that the previous segment can be compacted. To seal a memtable is
-//     something else: the memtable takes no more events, and waits to be written to an index file.
+//   - A seal is a record that begins a new segment, so that the previous segment can be compacted. To seal a memtable
+//     is something else: the memtable takes no more events, and waits to be written to an index file.
 //   - To reserve space is to preallocate it in a segment file (reserve.go). The reserve is disk space that the store
 //     holds back, so that deletions and compaction still work on a full disk (full_disk.go).
 //   - A slot is one of the two places in raft.state that hold the state (state.go).
@@ -62,7 +62,7 @@ type Options struct {
 	// TableEvents is how many events the memtable takes before it is written to an index file; 0 means no limit.
 	TableEvents int
 	TableBytes  int64        // the memtable is also written when it takes so much memory; 0: no limit
-	QueueBytes  int64        // the bucket's share of memory for appends; it limits the buffer that is kept; 0: none
+	QueueBytes  int64        // the bucket's share of memory for appends; it limits the buffer that is kept; 0: any
 	RestoredAt  uint64       // changes of members up to this term don't count: they belong to a lost cluster
 	Names       *index.Names // collects the streams that are not under their default partition key; may be nil
 	// DeletionMemory counts the memory of deletions, together with that of the other buckets; it may be nil.
@@ -208,7 +208,7 @@ func Open(fs vfs.FS, dir string, o Options) (*Bucket, error) {
 		o.Hooks = actor.NoHooks{}
 	}
 	b, err := open(fs, dir, o, indexFromFiles)
-	for how := indexFromLog; errors.Is(err, errIndexUnfit); how++ {
+	for how := indexFromLog; errors.Is(err, errIndexMismatch); how++ {
 		o.Hooks.Sometimes("recovery: index made anew")
 		o.Hooks.Observe(&event.Reopened{Bucket: o.Bucket})
 		b, err = open(fs, dir, o, how)
@@ -329,10 +329,10 @@ func (b *Bucket) Term(i uint64) (uint64, bool) {
 	if i == 0 || i > b.lastIndex {
 		return 0, i == 0
 	}
-	if h := b.corruptRangeAt(i); h != nil && i < b.lastIndex {
-		before, after := b.termOf(h.First-1), b.lastTerm
-		if h.Last < b.lastIndex {
-			after = b.termOf(h.Last + 1)
+	if cr := b.corruptRangeAt(i); cr != nil && i < b.lastIndex {
+		before, after := b.termOf(cr.First-1), b.lastTerm
+		if cr.Last < b.lastIndex {
+			after = b.termOf(cr.Last + 1)
 		}
 		return after, before == after
 	}
@@ -377,10 +377,13 @@ func (b *Bucket) Apply(e segment.Entry) error {
 		e.Data = bytes.Clone(e.Data)
 		b.changes = append(b.changes, e)
 	}
-	b.appliedCRC, b.stored = b.unapplied[b.unappliedFrom].crc, cmp.Or(b.unapplied[b.unappliedFrom].stored, b.stored)
+	b.appliedCRC = b.unapplied[b.unappliedFrom].crc
+	b.stored = cmp.Or(b.unapplied[b.unappliedFrom].stored, b.stored)
 	b.unappliedFrom++
 	if b.unappliedFrom == len(b.unapplied) {
-		b.unapplied, b.unappliedFrom, b.recovered = b.unapplied[:0], 0, nil
+		b.unapplied = b.unapplied[:0]
+		b.unappliedFrom = 0
+		b.recovered = nil
 	}
 	b.applyRecord(&e)
 	return b.endIndexed()

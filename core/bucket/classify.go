@@ -17,7 +17,7 @@ func (r *recovery) classifyEnd() (corrupt bool, err error) {
 	if r.commitIndex < next {
 		err = r.findCommitIndex()
 	}
-	return r.wasDurable(next) || r.misfiledNext(), err
+	return r.wasDurable(next) || r.nextIsMisfiled(), err
 }
 
 // nextIsMisfiled says whether the first segment file after the log belongs to another bucket, segment number or store.
@@ -26,9 +26,9 @@ func (r *recovery) classifyEnd() (corrupt bool, err error) {
 // A misfiled segment further on does not count: the file before it holds only reserved space, so the log never reached
 // the misfiled file. And no misfiled segment counts once raft.state records that the end of the log is lost, because
 // the other replicas then supply the missing entries.
-func (r *recovery) misfiledNext() bool {
-	noted := r.b.several() && r.savedState.Lost && r.savedState.Amnesia == r.savedState.Term
-	return len(r.misfiled) > 0 && r.misfiled[0] == r.leftoverFiles()[0] && !noted
+func (r *recovery) nextIsMisfiled() bool {
+	noted := r.b.replicated() && r.savedState.Lost && r.savedState.Amnesia == r.savedState.Term
+	return len(r.misfiled) > 0 && r.misfiled[0] == r.filesAfterLog()[0] && !noted
 }
 
 // wasDurable says whether entry i is known to have been durable on this node: the entry is committed, or the batch note
@@ -73,7 +73,7 @@ func (r *recovery) findCommitIndex() error {
 		r.dirtyEnd = max(r.dirtyEnd, end) // the second search may see less
 		entriesBefore = framesIn(b.opts.SegmentSize + s.start - s.end)
 	}
-	for _, number := range r.leftoverFiles() {
+	for _, number := range r.filesAfterLog() {
 		s, err := b.openSegment(number, vfs.Read)
 		if err != nil {
 			return err
@@ -113,7 +113,7 @@ func (r *recovery) searchSegment(s *logFile, search func(*segment.Scanner) error
 }
 
 // filesAfterLog returns the numbers of the segment files that are not, or not yet, part of the log.
-func (r *recovery) leftoverFiles() []uint64 {
+func (r *recovery) filesAfterLog() []uint64 {
 	i, _ := slices.BinarySearch(r.files, uint64(len(r.b.segs))+1)
 	return r.files[i:]
 }

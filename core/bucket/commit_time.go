@@ -58,7 +58,8 @@ func (b *Bucket) own() (p event.PartitionID, used bool) {
 func (r *recovery) findCommitTimes() error {
 	b := r.b
 	_, used := b.own()
-	lacks := used && b.stored == 0 || b.Upgraded() && b.tick == 0
+	lacksStored := used && b.stored == 0
+	lacks := lacksStored || b.Upgraded() && b.tick == 0
 	for i, step := b.applied, uint64(1); i > 0 && lacks; i -= min(i, step) {
 		e, err := b.Entry(i)
 		if err != nil { // a bad read must not make commit times go back
@@ -71,10 +72,11 @@ func (r *recovery) findCommitTimes() error {
 			b.stored, b.tick = cmp.Or(b.stored, h.Stored), max(b.tick, h.Tick)
 			break
 		}
-		if errors.Is(err, event.ErrCorrupt) && b.several() && len(b.corruptRanges) == 0 && r.from < indexInMemory {
+		mayHaveSkipped := len(b.corruptRanges) == 0 && r.from < indexInMemory
+		if errors.Is(err, event.ErrCorrupt) && b.replicated() && mayHaveSkipped {
 			// A recovery that reads the whole log finds the corrupt range, which the other replicas repair before this
 			// replica leads.
-			return errIndexUnfit
+			return errIndexMismatch
 		}
 		// The corruption is reported to whoever needs the entry. The time of an earlier entry is better than none. The
 		// steps grow, since a corrupt range may be long.

@@ -33,13 +33,18 @@ func (b *Bucket) isDue(o *debt, wall, patience int64) bool {
 // operator acts.
 func (b *Bucket) Overdue(wall, patience int64) bool {
 	d := &b.deletions
-	late := func(o debt) bool { return o.first > 0 && (d.failed != nil || o.since > 0 && wall-o.since > patience) }
+	late := func(o debt) bool {
+		tooOld := o.since > 0 && wall-o.since > patience
+		return o.first > 0 && (d.failed != nil || tooOld)
+	}
 	for o := range b.index.Debts() {
 		if late(debt{first: o.First, since: o.Since}) {
 			return true
 		}
 	}
-	return d.state.Any() && (!b.IsWhole() || d.left != "" && d.left != notLooked || slices.ContainsFunc(d.debts, late))
+	hasLeftovers := d.left != "" && d.left != notLooked
+	needsOperator := !b.IsWhole() || hasLeftovers
+	return d.state.Any() && (needsOperator || slices.ContainsFunc(d.debts, late))
 }
 
 // NeedsSeal says whether the last segment has to be compacted. The last segment is never compacted, so a seal has to
@@ -47,9 +52,16 @@ func (b *Bucket) Overdue(wall, patience int64) bool {
 // replica, whose index could not locate a deletion, may have to compact the segment. Times are in milliseconds.
 func (b *Bucket) NeedsSeal(wall, patience int64) bool {
 	d, n := &b.deletions, len(b.segs)
-	return n > 0 && len(b.CorruptRanges()) == 0 &&
-		(d.hurry.Segment() == uint64(n) || len(d.debts) == n &&
-			(b.isDue(&d.debts[n-1], wall, patience) || d.debts[n-1].first > 0 && b.sealFreesSpace()))
+	switch {
+	case n == 0 || len(b.CorruptRanges()) > 0:
+		return false
+	case d.hurry.Segment() == uint64(n):
+		return true
+	case len(d.debts) != n:
+		return false
+	}
+	last := &d.debts[n-1]
+	return b.isDue(last, wall, patience) || last.first > 0 && b.sealFreesSpace()
 }
 
 // NextWork returns the next background work for deletions: a compaction, the rebuild of an index file, or saving the
@@ -99,10 +111,8 @@ func (b *Bucket) NextWork(wall, patience int64) deletion.Work {
 		if d.turn+1 == len(b.segs) || b.segs[d.turn+1].base > b.applied {
 			continue
 		}
-		o, s := &d.debts[d.turn], b.segs[d.turn]
-		if !s.dirty && !b.touchesCorruptRange(d.turn) &&
-			(b.isDue(o, wall, patience) || o.expired || 2*o.dead > b.segs[d.turn+1].before-s.before ||
-				o.first > 0 && b.opts.Reserve.IsShort()) {
+		s := b.segs[d.turn]
+		if !s.dirty && !b.touchesCorruptRange(d.turn) && b.needsCompaction(d.turn, wall, patience) {
 			if b.mayCompact() {
 				d.work = b.newRewrite(s)
 			}
@@ -111,15 +121,26 @@ func (b *Bucket) NextWork(wall, patience int64) deletion.Work {
 	}
 	b.opts.Reserve.Refill()
 	if d.probed {
-		d.probed, d.unsaved = false, d.unsaved+unsavedMin // else a start would read those segments again
+		d.probed = false
+		d.unsaved += unsavedMin // else a start would read those segments again
 	}
 	return nil
 }
 
+// needsCompaction says whether segs[i], which is not the last segment, is worth compacting now.
+func (b *Bucket) needsCompaction(i int, wall, patience int64) bool {
+	o := &b.deletions.debts[i]
+	mostlyDead := 2*o.dead > b.segs[i+1].before-b.segs[i].before
+	if b.isDue(o, wall, patience) || o.expired || mostlyDead {
+		return true
+	}
+	return o.first > 0 && b.opts.Reserve.IsShort()
+}
+
 // touchesCorruptRange says whether corrupt bytes may stand in a full segment, before, between or behind its entries.
 func (b *Bucket) touchesCorruptRange(i int) bool {
-	return slices.ContainsFunc(b.corruptRanges, func(h event.CorruptRange) bool {
-		return h.First <= b.segs[i+1].base && h.Last+1 >= b.segs[i].base
+	return slices.ContainsFunc(b.corruptRanges, func(cr event.CorruptRange) bool {
+		return cr.First <= b.segs[i+1].base && cr.Last+1 >= b.segs[i].base
 	})
 }
 
@@ -170,7 +191,9 @@ func (b *Bucket) replace(w *rewrite) (deletion.Work, error) {
 	if err := b.fs.Rename(w.temp, s.reader.Name()); err != nil {
 		return nil, err
 	}
-	next.old, next.file, next.replaced = s.file, w.copy, true
+	next.old = s.file
+	next.file = w.copy
+	next.replaced = true
 	s.use(w.copy)
 	if w.judge.removed > 0 {
 		b.opts.Hooks.Observe(&event.Compacted{Bucket: b.opts.Bucket, Segment: s.number, Events: w.judge.removed})

@@ -19,7 +19,7 @@ import (
 // CorruptRanges returns the corrupt ranges that recovery stepped over, in the order of the log, except those whose loss
 // an operator has accepted.
 func (b *Bucket) CorruptRanges() []event.CorruptRange {
-	return slices.DeleteFunc(slices.Clone(b.corruptRanges), func(h event.CorruptRange) bool { return h.Accepted })
+	return slices.DeleteFunc(slices.Clone(b.corruptRanges), func(cr event.CorruptRange) bool { return cr.Accepted })
 }
 
 // IsWhole says whether the log has no corrupt range, not even an accepted one.
@@ -45,9 +45,9 @@ func (b *Bucket) suspect(p event.PartitionID) bool {
 
 // addCorruptRange notes a range of lost entries, and makes the partitions suspect. All entries before the range must be
 // applied.
-func (b *Bucket) addCorruptRange(h event.CorruptRange) {
-	b.corruptRanges = append(b.corruptRanges, h)
-	b.indexCorruptRanges = append(b.indexCorruptRanges, b.index.AddCorruptRange(h.Corruption(), h.Accepted))
+func (b *Bucket) addCorruptRange(cr event.CorruptRange) {
+	b.corruptRanges = append(b.corruptRanges, cr)
+	b.indexCorruptRanges = append(b.indexCorruptRanges, b.index.AddCorruptRange(cr.Corruption(), cr.Accepted))
 	if b.suspects == nil {
 		b.suspects = make([]int32, len(b.nextSequences))
 	}
@@ -55,7 +55,7 @@ func (b *Bucket) addCorruptRange(h event.CorruptRange) {
 		if p == b.opts.Partitions && !b.hasCommitTimes() {
 			continue // the own partition is unused, and older releases must not find it in a table of sequences
 		}
-		if n == 0 || !h.Accepted && b.corruptRanges[n-1].Accepted { // else events are missing since an earlier one
+		if n == 0 || !cr.Accepted && b.corruptRanges[n-1].Accepted { // else events are missing since an earlier one
 			b.suspects[p] = int32(len(b.corruptRanges))
 		}
 	}
@@ -90,17 +90,17 @@ func (b *Bucket) goesOnWith(p event.PartitionID, next event.Sequence) bool {
 	if next < have || !b.suspect(p) {
 		return false
 	}
-	h := int(b.suspects[p]) - 1
+	n := int(b.suspects[p]) - 1
 	b.suspects[p] = 0
-	b.corruptRanges[h].Lost = append(b.corruptRanges[h].Lost, event.LostEvents{Partition: p, First: have, Last: next - 1})
-	b.index.Lose(p, next, b.corruptRangesFrom(h))
+	b.corruptRanges[n].Lost = append(b.corruptRanges[n].Lost, event.LostEvents{Partition: p, First: have, Last: next - 1})
+	b.index.Lose(p, next, b.corruptRangesFrom(n))
 	b.nextSequences[p] = next
 	return true
 }
 
 // sequencesContinue says whether a segment's table of sequences can follow the log as it is now. With adopt set, the
 // table is also taken as the proof of what suspect partitions have lost.
-func (b *Bucket) tableContinues(table []segment.NextSequence, adopt bool) bool {
+func (b *Bucket) sequencesContinue(table []segment.NextSequence, adopt bool) bool {
 	for p, have := range b.nextSequences {
 		p := event.PartitionID(p)
 		said := segment.NextSequence{Partition: p}
@@ -125,10 +125,10 @@ func (b *Bucket) closeCorruptRanges() {
 		if n == 0 {
 			continue
 		}
-		if h := &b.corruptRanges[n-1]; h.Accepted {
+		if cr := &b.corruptRanges[n-1]; cr.Accepted {
 			b.suspects[p] = 0
 		} else {
-			h.Unsure = append(h.Unsure, event.PartitionID(p))
+			cr.Unsure = append(cr.Unsure, event.PartitionID(p))
 			b.index.Lose(event.PartitionID(p), 0, b.corruptRangesFrom(int(n)-1))
 		}
 	}
@@ -143,6 +143,6 @@ func (b *Bucket) freeze(why error) {
 }
 
 // errFrozen returns the error for appends to a frozen bucket.
-func errFrozen(h *event.CorruptRange) error {
-	return fmt.Errorf("the log can't be continued before it is repaired: %w", h.Corruption())
+func errFrozen(cr *event.CorruptRange) error {
+	return fmt.Errorf("the log can't be continued before it is repaired: %w", cr.Corruption())
 }

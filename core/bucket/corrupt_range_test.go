@@ -25,14 +25,14 @@ func TestReserve_CorruptRange(t *testing.T) {
 	must(t, b.Append([]segment.Entry{fill}))
 	syncAll(t, fs, b)
 	must(t, b.Append(newScript(2, nil).batch(2, 1, 400)))
-	corruptRanges := 0
+	sparse := 0
 	for seed := range uint64(100) {
 		c := fs.Clone()
 		c.PowerCut(actor.NewRand(seed), vfs.CutKeepsSubset)
 		b, err := bucket.Open(c, dir, o)
 		must(t, err)
 		if data, err := c.ReadFile(seg1); err == nil && b.LastIndex() == 1 && len(data) > 4200 {
-			corruptRanges++
+			sparse++
 		}
 		must(t, b.Reserve(1, 200))
 		c.SetCapacity(c.Used())
@@ -44,8 +44,8 @@ func TestReserve_CorruptRange(t *testing.T) {
 			t.Fatalf("seed %d: %v", seed, err)
 		}
 	}
-	if corruptRanges < 5 {
-		t.Fatalf("only %d files are longer than their space", corruptRanges)
+	if sparse < 5 {
+		t.Fatalf("only %d files are longer than their space", sparse)
 	}
 }
 

@@ -274,7 +274,7 @@ func TestCorruption_State(t *testing.T) {
 			break
 		}
 	}
-	if h := holed(t, c, log, true); h.File != state {
+	if h := openWithCorruptRange(t, c, log, true); h.File != state {
 		t.Fatalf("raft.state and the last segment are lost: %+v", h)
 	}
 }

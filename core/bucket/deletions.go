@@ -109,7 +109,8 @@ func (b *Bucket) delete(r *appliedRecord) {
 	}
 	d.state.Apply(&r.Record)
 	d.state.Correct(r.Kind, deletion.MarkOf(r.at), r.stored)
-	d.last, d.unsaved = r.at, d.unsaved+1+len(r.Firsts)+10*r.searches
+	d.last = r.at
+	d.unsaved += 1 + len(r.Firsts) + 10*r.searches
 }
 
 // debtOf returns the debt of the segment with a number.
@@ -270,7 +271,9 @@ func (b *Bucket) firstBelow(p event.PartitionID, key event.StreamKey, limit even
 func (r *recovery) loadDeletions() error {
 	b := r.b
 	d := &b.deletions
-	d.loaded, d.clients, d.left = true, deletion.MarkOf(b.End()), notLooked
+	d.loaded = true
+	d.clients = deletion.MarkOf(b.End())
+	d.left = notLooked
 	b.verifyIndex()
 	own, used := b.own()
 	if !used {
@@ -291,7 +294,7 @@ func (r *recovery) loadDeletions() error {
 	err := b.replayRecords(own)
 	switch {
 	case errors.Is(err, event.ErrCorrupt) && r.from < indexInMemory:
-		return errIndexUnfit // only a recovery that reads all of the log can step over corruption
+		return errIndexMismatch // only a recovery that reads all of the log can step over corruption
 	case errors.Is(err, event.ErrCorrupt):
 		return fmt.Errorf("%w: the disk, its cable or the memory is failing: %v", event.ErrUnavailable, err)
 	}

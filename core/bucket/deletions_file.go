@@ -124,10 +124,14 @@ func (b *Bucket) adoptDeletions(data []byte) bool {
 		n, data = le.Uint64(data), data[8:]
 		return n
 	}
-	records, last := number(), deletion.Mark(number()).Place(uint32(number()))
-	hurry, nRounds, nDebts := deletion.Mark(number()), number(), number()
-	if room := uint64(len(data) / 8); nRounds > room || nDebts > uint64(len(b.segs)) ||
-		2*nRounds+debtNumbers*nDebts > room || !b.hasRecord(last) {
+	records := number()
+	last := deletion.Mark(number()).Place(uint32(number()))
+	hurry := deletion.Mark(number())
+	nRounds := number()
+	nDebts := number()
+	room := uint64(len(data) / 8)
+	countsFit := nRounds <= room && nDebts <= uint64(len(b.segs)) && 2*nRounds+debtNumbers*nDebts <= room
+	if !countsFit || !b.hasRecord(last) {
 		return false
 	}
 	rounds, debts := make([]round, nRounds), make([]debt, nDebts)
@@ -143,7 +147,12 @@ func (b *Bucket) adoptDeletions(data []byte) bool {
 	}
 	state := deletion.DecodeState(slices.Clip(data), b.opts.Partitions)
 	if d := &b.deletions; state != nil {
-		d.state, d.records, d.last, d.hurry, d.rounds, d.debts = state, records, last, hurry, rounds, debts
+		d.state = state
+		d.records = records
+		d.last = last
+		d.hurry = hurry
+		d.rounds = rounds
+		d.debts = debts
 	}
 	return state != nil
 }

@@ -19,8 +19,8 @@ func (b *Bucket) entry(i uint64) (e segment.Entry, at event.Place, err error) {
 	if i == 0 || i > b.lastIndex {
 		return e, at, fmt.Errorf("entry %d: the log holds 1 to %d", i, b.lastIndex)
 	}
-	if h := b.corruptRangeAt(i); h != nil {
-		return e, at, h.Corruption()
+	if cr := b.corruptRangeAt(i); cr != nil {
+		return e, at, cr.Corruption()
 	}
 	s, off, err := b.locate(i)
 	if err != nil {
@@ -146,7 +146,9 @@ func (b *Bucket) Entries(dst []segment.Entry, lo, hi uint64, maxBytes int64) ([]
 			for _, e := range dst[from:] {
 				at.entry, at.off = at.entry+1, at.off+segment.FrameSize(len(e.Data))
 			}
-			b.behind, i, maxBytes = at, at.entry, maxBytes-(at.off-off)
+			b.behind = at
+			i = at.entry
+			maxBytes -= at.off - off
 			continue
 		}
 		next, size := s.run(i, hi, min(maxBytes, atOnce))
@@ -189,8 +191,8 @@ func (s *logFile) run(i, hi uint64, sizeMax int64) (next uint64, size int64) {
 // corruptRangeAt returns the corrupt range that entry i is lost in, or nil.
 func (b *Bucket) corruptRangeAt(i uint64) *event.CorruptRange {
 	for n := range b.corruptRanges {
-		if h := &b.corruptRanges[n]; h.First <= i && i <= h.Last {
-			return h
+		if cr := &b.corruptRanges[n]; cr.First <= i && i <= cr.Last {
+			return cr
 		}
 	}
 	return nil

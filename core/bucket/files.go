@@ -95,7 +95,10 @@ func (s *logFile) resize(size int64) error {
 	if err := s.file.Truncate(size); err != nil {
 		return fmt.Errorf("cut %s at %d: %w", s.reader.Name(), size, err)
 	}
-	s.length, s.allocated, s.zeroed, s.dirty = size, min(s.allocated, size), min(s.zeroed, size), true
+	s.length = size
+	s.allocated = min(s.allocated, size)
+	s.zeroed = min(s.zeroed, size)
+	s.dirty = true
 	if size <= s.end {
 		s.stale = false
 	}

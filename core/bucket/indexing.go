@@ -24,11 +24,13 @@ const (
 
 // errIndexMismatch makes Open start again with the next indexSource. Either the index files don't match the log, or the
 // log is corrupt, which requires the whole index in memory.
-var errIndexUnfit = errors.New("the index does not fit the log")
+var errIndexMismatch = errors.New("the index does not fit the log")
 
 func (b *Bucket) indexOptions() index.Options {
 	o := IndexOptions(b.fs, b.dir, b.opts.Salt, b.opts.Bucket, b.opts.Partitions)
-	o.TableEvents, o.TableBytes, o.Names = b.opts.TableEvents, b.opts.TableBytes, b.opts.Names
+	o.TableEvents = b.opts.TableEvents
+	o.TableBytes = b.opts.TableBytes
+	o.Names = b.opts.Names
 	o.Deletions = func() *deletion.State {
 		b.opts.Hooks.Sometimes("index: a table is written without deleted terms")
 		return b.deletions.state.Snapshot()
@@ -71,7 +73,7 @@ func (r *recovery) openIndex() error {
 // the entry is synced.
 func (r *recovery) indexedBeyondLog() (entry uint64) {
 	for _, name := range r.indexFiles {
-		if _, last, ok := index.ParseName(name); ok && last > r.b.lastIndex && !r.b.several() {
+		if _, last, ok := index.ParseName(name); ok && last > r.b.lastIndex && !r.b.replicated() {
 			entry = max(entry, last)
 		}
 	}
@@ -90,7 +92,7 @@ func (r *recovery) skipIndexed() error {
 	}
 	for i, known := range c.Segments {
 		if i >= len(r.files) || r.files[i] != uint64(i)+1 {
-			return errIndexUnfit
+			return errIndexMismatch
 		}
 		s, err := b.openSegment(uint64(i)+1, r.openFlag())
 		if err != nil {
@@ -102,9 +104,13 @@ func (r *recovery) skipIndexed() error {
 			return err
 		}
 		if ok, err := s.beginsAs(known); err != nil || !ok {
-			return errors.Join(err, errIndexUnfit)
+			return errors.Join(err, errIndexMismatch)
 		}
-		s.base, s.start, s.end, s.length, s.known = known.Base, known.Start, size, size, c.Entry+1
+		s.base = known.Base
+		s.start = known.Start
+		s.end = size
+		s.length = size
+		s.known = c.Entry + 1
 		if i+1 < len(c.Segments) {
 			s.known = c.Segments[i+1].Base
 		}
@@ -122,12 +128,16 @@ func (r *recovery) skipIndexed() error {
 		return err
 	}
 	if flaw != nil || f.Entry.Index != c.Entry || f.CRC != c.CRC {
-		return errIndexUnfit
+		return errIndexMismatch
 	}
 	s.end = c.Offset + f.Size
 	r.scanner = scan
 	b.lastIndex, b.lastTerm, b.lastCRC = c.Entry, f.Entry.Term, c.CRC
-	b.applied, b.appliedSeg, b.appliedOff, b.appliedCRC, b.covered = c.Entry, len(b.segs)-1, c.Offset, c.CRC, 0
+	b.applied = c.Entry
+	b.appliedSeg = len(b.segs) - 1
+	b.appliedOff = c.Offset
+	b.appliedCRC = c.CRC
+	b.covered = 0
 	for p := range b.nextSequences {
 		b.nextSequences[p] = b.index.NextSequence(event.PartitionID(p))
 	}
@@ -136,7 +146,8 @@ func (r *recovery) skipIndexed() error {
 	}
 	for _, e := range c.Changes {
 		change := segment.Entry{Kind: segment.ConfChange, Term: e.Term, Index: e.Index, Data: e.Data}
-		b.changes, b.grown = append(b.changes, change), b.grown || b.isGrowth(&change)
+		b.changes = append(b.changes, change)
+		b.grown = b.grown || b.isGrowth(&change)
 	}
 	b.report.Events = b.index.Events()
 	b.scrub = b.newScrub()
@@ -152,7 +163,7 @@ func (b *Bucket) checkEnds() error {
 	for i, end := range ends {
 		crc, err := b.segs[segments[i]].reader.CRC(end.Offset)
 		if err == nil && crc != end.CRC {
-			return errIndexUnfit
+			return errIndexMismatch
 		}
 		if err != nil && !errors.Is(err, event.ErrCorrupt) {
 			return err
@@ -179,7 +190,7 @@ func (s *logFile) beginsAs(known index.Segment) (bool, error) {
 // files with the log. It also seals the memtable when that is full.
 func (b *Bucket) endIndexed() error {
 	if b.applied == b.covered && !b.isAsIndexed() {
-		return errIndexUnfit
+		return errIndexMismatch
 	}
 	if b.index.IsFull(b.unsealed > unsealedMax || b.opts.Hooks.Buggify("bucket/early-seal")) {
 		b.sealIndex()
@@ -300,7 +311,7 @@ func (b *Bucket) reread(before index.Checkpoint) index.Reread {
 // raft.state says that its entries are committed.
 func (b *Bucket) IndexJobDone(j *index.Job) error {
 	err := b.index.Done(j)
-	if j.Hopeless() && !b.several() { // else another replica has what is corrupt, and the next try may succeed
+	if j.Hopeless() && !b.replicated() { // else another replica has what is corrupt, and the next try may succeed
 		err = errors.Join(err, b.markSuspect())
 	}
 	written := b.index.Written()

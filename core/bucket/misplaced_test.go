@@ -312,7 +312,7 @@ func TestCorruption_HeaderOfAnother(t *testing.T) {
 	data, err := fs.ReadFile(seg1)
 	must(t, err)
 	must(t, fs.Corrupt(seg2, 0, data[:segment.HeaderSize+100]))
-	if h := holed(t, fs, log, false); h.File != seg2 || h.First != h.Last {
+	if h := openWithCorruptRange(t, fs, log, false); h.File != seg2 || h.First != h.Last {
 		t.Errorf("the hole is %+v, expected the first entry of %s", h, seg2)
 	}
 }

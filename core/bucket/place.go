@@ -30,12 +30,13 @@ func beforeFrame(s *logFile, off int64) event.Place {
 // Events that are not lost come before that place if they come before those entries. If nobody knows in which of
 // several corrupt ranges an event was lost, it is the first one that ends behind a reader's place.
 func (b *Bucket) Behind(lost error, reader event.Place) (event.Place, bool) {
-	var d *event.CorruptionError
-	if len(b.corruptRanges) == 0 || !errors.As(lost, &d) {
+	var corruption *event.CorruptionError
+	if len(b.corruptRanges) == 0 || !errors.As(lost, &corruption) {
 		return event.Place{}, false
 	}
-	i := slices.IndexFunc(b.corruptRanges, func(h event.CorruptRange) bool {
-		return h.File == d.File && h.Offset == d.Offset && *h.Corruption() == *d // several may begin at the same place
+	i := slices.IndexFunc(b.corruptRanges, func(cr event.CorruptRange) bool {
+		// Several ranges may begin at the same place.
+		return cr.File == corruption.File && cr.Offset == corruption.Offset && *cr.Corruption() == *corruption
 	})
 	if i < 0 {
 		return event.Place{}, false
@@ -82,8 +83,8 @@ func (b *Bucket) hasFrame(p event.Place) (bool, error) {
 		return false, corrupt(s.reader.Name(), p.Offset, "frames stand in wrong places, so the position is not found")
 	}
 	if p.Offset >= s.end { // the log went on there before it was lost, or in another history
-		return slices.ContainsFunc(b.corruptRanges, func(h event.CorruptRange) bool { return h.Behind.Segment == p.Segment }),
-			nil
+		endsHere := func(cr event.CorruptRange) bool { return cr.Behind.Segment == p.Segment }
+		return slices.ContainsFunc(b.corruptRanges, endsHere), nil
 	}
 	entry, off, err := b.lastBefore(int(p.Segment)-1, p.Offset+1)
 	if err != nil || off > p.Offset {

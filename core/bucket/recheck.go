@@ -28,7 +28,7 @@ func (r *recovery) rereadEnd() error {
 		}
 		r.scanner = scan
 	}
-	if rest := r.leftoverFiles(); len(rest) > 0 && rest[0] == uint64(len(b.segs))+1 {
+	if rest := r.filesAfterLog(); len(rest) > 0 && rest[0] == uint64(len(b.segs))+1 {
 		return r.recheckNextSegment(rest[0])
 	}
 	return nil
@@ -47,7 +47,7 @@ func (r *recovery) recheck() error {
 	if err := r.findCommitIndex(); err != nil {
 		return err
 	}
-	if r.commitIndex > r.b.lastIndex || r.misfiledNext() {
+	if r.commitIndex > r.b.lastIndex || r.nextIsMisfiled() {
 		return unstableRead(r.end.file, r.end.offset) // the first search saw no proof
 	}
 	return nil
@@ -70,8 +70,7 @@ func (r *recovery) recheckNextSegment(number uint64) (err error) {
 	if err != nil || flaw != nil {
 		return err
 	}
-	if h.Base != b.lastIndex+1 || h.PrevTerm != b.lastTerm || h.PrevCRC != b.lastCRC ||
-		!b.tableContinues(h.NextSequences, false) {
+	if !b.headerContinues(&h) || !b.sequencesContinue(h.NextSequences, false) {
 		return nil
 	}
 	s.start, s.end = size, size

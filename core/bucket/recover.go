@@ -151,7 +151,9 @@ func (r *recovery) openFlag() vfs.Flag {
 func (r *recovery) loadState() error {
 	b := r.b
 	f := &b.state
-	f.name, f.seed, f.syncedSlot = b.name(stateName), segment.Seed(b.opts.Salt, b.opts.Bucket, 0), -1
+	f.name = b.name(stateName)
+	f.seed = segment.Seed(b.opts.Salt, b.opts.Bucket, 0)
+	f.syncedSlot = -1
 	file, err := b.fs.Open(f.name, r.openFlag())
 	if errors.Is(err, vfs.ErrNotExist) {
 		if b.opts.Existing && len(r.files) == 0 {
@@ -173,7 +175,9 @@ func (r *recovery) loadState() error {
 	if err == nil {
 		err = f.recheck()
 	}
-	r.stateFound, r.savedState, r.commitIndex = found, f.state, f.state.Commit
+	r.stateFound = found
+	r.savedState = f.state
+	r.commitIndex = f.state.Commit
 	b.grown = f.state.Batch.First > 0 // only replicas with other voters note batches; their change may be unreadable
 	return err
 }
@@ -191,7 +195,7 @@ func (r *recovery) readSegments() error {
 	} else if err := r.readFrames(b.segs[n-1], r.scanner); err != nil {
 		return err
 	}
-	for _, number := range r.leftoverFiles() {
+	for _, number := range r.filesAfterLog() {
 		if number != uint64(len(b.segs))+1 {
 			if r.end.blank {
 				r.end = missing()
@@ -225,10 +229,10 @@ func (r *recovery) readSegment(s *logFile) (adopted bool, err error) {
 	if err != nil {
 		return false, err
 	}
-	if flaw == nil && (h.Base != b.lastIndex+1 || h.PrevTerm != b.lastTerm || h.PrevCRC != b.lastCRC) {
+	if flaw == nil && !b.headerContinues(&h) {
 		flaw = errors.New("the segment's header does not continue the log")
 	}
-	if flaw == nil && !b.tableContinues(h.NextSequences, false) {
+	if flaw == nil && !b.sequencesContinue(h.NextSequences, false) {
 		flaw = errors.New("the segment's table of sequences does not continue the log")
 	}
 	derived := false
@@ -261,7 +265,9 @@ func (r *recovery) readSegment(s *logFile) (adopted bool, err error) {
 		return false, nil
 	}
 	s.begin(b.lastIndex + 1)
-	s.start, s.end, s.length = size, size, scan.Size()
+	s.start = size
+	s.end = size
+	s.length = scan.Size()
 	f, flaw, err := scan.Frame(s.end)
 	if err != nil {
 		return false, err
@@ -274,11 +280,17 @@ func (r *recovery) readSegment(s *logFile) (adopted bool, err error) {
 	if derived {
 		b.report.Derived = append(b.report.Derived, name)
 	} else {
-		b.tableContinues(h.NextSequences, true)
+		b.sequencesContinue(h.NextSequences, true)
 	}
 	s.before = eventsBefore(b.header(s))
-	b.segs, r.scanner = append(b.segs, s), scan
+	b.segs = append(b.segs, s)
+	r.scanner = scan
 	return true, r.readFrames(s, scan)
+}
+
+// headerContinues says whether a segment's header names the last entry of the log as its predecessor.
+func (b *Bucket) headerContinues(h *segment.Header) bool {
+	return h.Base == b.lastIndex+1 && h.PrevTerm == b.lastTerm && h.PrevCRC == b.lastCRC
 }
 
 // readFrames adds the frames from s.end on to the log, as long as they continue it. s is the last segment.
@@ -385,7 +397,7 @@ func (r *recovery) applyCommitted() error {
 // apply applies a committed entry, and writes index files when too many sealed memtables wait.
 func (r *recovery) apply(e segment.Entry) error {
 	b := r.b
-	if err := b.Apply(e); errors.Is(err, errIndexUnfit) {
+	if err := b.Apply(e); errors.Is(err, errIndexMismatch) {
 		return err
 	} else if err != nil {
 		s := b.segs[b.segmentOf(e.Index)]
@@ -411,11 +423,12 @@ func (r *recovery) cutsBytes() bool {
 // the next recovery then comes to the same decision.
 func (r *recovery) truncate() error {
 	b := r.b
-	rest := r.leftoverFiles()
+	rest := r.filesAfterLog()
 	if n := len(b.segs); n > 0 && r.dirtyEnd > b.segs[n-1].end {
 		b.report.Cut = r.dirtyEnd - b.segs[n-1].end
 	}
-	b.report.Removed, b.report.IndexedTo = len(rest), r.indexedBeyondLog()
+	b.report.Removed = len(rest)
+	b.report.IndexedTo = r.indexedBeyondLog()
 	if b.opts.ReadOnly {
 		return nil
 	}

@@ -31,7 +31,8 @@ func (r *recovery) syncAll() error {
 		// An older segment needs no sync if the saved commit index covers the first entry of the next segment. That
 		// entry was synced, and with it this segment and the truncation that ended this segment. (If the truncation
 		// were lost, a replaced frame would reappear after the last frame, and could continue the log.)
-		if s.file == nil || i < len(b.segs)-2 && s.nextIndex() <= r.savedState.Commit && !s.dirty {
+		synced := i < len(b.segs)-2 && s.nextIndex() <= r.savedState.Commit && !s.dirty
+		if s.file == nil || synced {
 			continue
 		}
 		if err := s.file.Sync(); err != nil {
@@ -52,7 +53,7 @@ func (r *recovery) syncAll() error {
 	}
 	b.dirDirty = false
 	b.report.StateRebuilt = r.stateLost
-	if b.several() {
+	if b.replicated() {
 		return r.renewNote()
 	}
 	if r.stateLost || !r.stateFound { // a bucket that is alone now may have others at the next start
@@ -72,9 +73,12 @@ func (r *recovery) syncAll() error {
 // other replicas about entries lost since. Second, the slots may differ, or one may be invalid, because a crash
 // interrupted saveInBoth.
 func (r *recovery) renewNote() (err error) {
-	f, st := &r.b.state, r.b.syncedState()
-	reassures := f.state.Batch.First == 0 || f.state.Mark != 0 && f.state.Mark == r.b.opts.Marks.Closed
-	if sync := reassures || f.slotsDiffer || !f.bothValid; sync || st != r.savedState {
+	f := &r.b.state
+	st := r.b.syncedState()
+	wasClosed := f.state.Mark != 0 && f.state.Mark == r.b.opts.Marks.Closed
+	deniesLoss := f.state.Batch.First == 0 || wasClosed
+	sync := deniesLoss || f.slotsDiffer || !f.bothValid
+	if sync || st != r.savedState {
 		err = f.save(st, sync)
 	}
 	f.current = err == nil
@@ -89,7 +93,8 @@ func (r *recovery) keepProof() error {
 	corrupt := len(b.corruptRanges) > 0 || len(b.report.Derived) > 0
 	// A lost raft.state needs no proof: it is rebuilt only if no frame is cut off.
 	unsaved := !r.stateLost && b.state.state.Commit > r.savedState.Commit
-	if !corrupt || !unsaved || !r.cutsBytes() || b.opts.ReadOnly {
+	cutsProof := corrupt && unsaved && r.cutsBytes()
+	if !cutsProof || b.opts.ReadOnly {
 		return nil
 	}
 	// The commit index must not name an entry that is in the page cache only.

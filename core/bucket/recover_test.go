@@ -77,9 +77,9 @@ func refused(t tester, fs *vfs.Mem, file string) {
 	}
 }
 
-// holed opens a corrupt bucket, which must serve everything else, and returns its only corrupt range. If
+// openWithCorruptRange opens a corrupt bucket, which must serve everything else, and returns its only corrupt range. If
 // the bucket is frozen, nothing on disk may change.
-func holed(t tester, fs *vfs.Mem, log []segment.Entry, frozen bool) event.CorruptRange {
+func openWithCorruptRange(t tester, fs *vfs.Mem, log []segment.Entry, frozen bool) event.CorruptRange {
 	t.Helper()
 	before := image(fs)
 	b := open(t, fs)
@@ -238,7 +238,7 @@ func everyBit(t tester, hint uint64, naming bool, named uint64) {
 		if hit > 1 {
 			want = ends[hit-2]
 		}
-		h := holed(t, c2, log, hit == 6)
+		h := openWithCorruptRange(t, c2, log, hit == 6)
 		if h.File != seg1 || h.Offset != want || h.First != hit || h.Last != hit%6 {
 			t.Fatalf("bit %d: %+v, want entry %d at %d", bit, h, hit, want)
 		}
@@ -282,7 +282,7 @@ func TestRecover_Corruption(t *testing.T) {
 		t.Helper()
 		fs, log := fresh()
 		must(t, fs.Remove(name))
-		if h := holed(t, fs, log, frozen); !frozen && (h.File != name || h.Offset != 0) {
+		if h := openWithCorruptRange(t, fs, log, frozen); !frozen && (h.File != name || h.Offset != 0) {
 			t.Fatalf("%s is missing: %+v", name, h)
 		}
 	}
@@ -300,7 +300,7 @@ func TestRecover_Corruption(t *testing.T) {
 		must(t, fs.Rename(seg2, seg1))
 		must(t, fs.Rename(dir+"/x", seg2))
 		before, _ := fs.ReadFile(seg1)
-		if h := holed(t, fs, log, false); h.File != seg1 || h.First != 1 {
+		if h := openWithCorruptRange(t, fs, log, false); h.File != seg1 || h.First != 1 {
 			t.Fatalf("the first two segments are swapped: %+v", h)
 		}
 		if after, err := fs.ReadFile(seg1); err != nil || !slices.Equal(after, before) {
@@ -318,7 +318,7 @@ func TestRecover_Corruption(t *testing.T) {
 		_, err = f.WriteAt(data, 0)
 		must(t, err)
 		must(t, f.Close())
-		if h := holed(t, fs, log, true); h.First != n+1 {
+		if h := openWithCorruptRange(t, fs, log, true); h.First != n+1 {
 			t.Fatalf("a segment of another number after the last one: %+v", h)
 		}
 		must(t, fs.Rename(dir+"/0000000077.seg", dir+"/unknown.file"))
@@ -332,7 +332,7 @@ func TestRecover_Corruption(t *testing.T) {
 	// The last segment ends with its last frame: there may have been another one.
 	stateLost := func(fs *vfs.Mem) {
 		t.Helper()
-		if h := holed(t, fs, log, true); h.File != state {
+		if h := openWithCorruptRange(t, fs, log, true); h.File != state {
 			t.Fatalf("raft.state is lost: %+v", h)
 		}
 	}
@@ -353,7 +353,7 @@ func TestRecover_Corruption(t *testing.T) {
 		return fs
 	}
 	stateLost(setState(segment.State{Term: 0, Vote: 1, Commit: n}))
-	if h := holed(t, setState(segment.State{Term: 1, Vote: 1, Commit: n + 1}), log, true); h.File != last ||
+	if h := openWithCorruptRange(t, setState(segment.State{Term: 1, Vote: 1, Commit: n + 1}), log, true); h.File != last ||
 		h.Offset == 0 || h.First != n+1 {
 		t.Fatalf("the end of the log is lost: %+v", h)
 	}

@@ -35,11 +35,12 @@ const lookBehind = segment.Lookahead
 // within one segment. It returns 0 if all these frames are intact, or if Repair could not help.
 func (b *Bucket) FindRepairRange(found error) (entry uint64, err error) {
 	b.repairRange = repairRange{}
-	var d *event.CorruptionError
-	if !errors.As(found, &d) || b.failed != nil || b.opts.ReadOnly || len(b.corruptRanges) > 0 {
+	var corruption *event.CorruptionError
+	canRepair := b.failed == nil && !b.opts.ReadOnly && b.IsWhole()
+	if !errors.As(found, &corruption) || !canRepair {
 		return 0, nil
 	}
-	i := slices.IndexFunc(b.segs, func(s *logFile) bool { return s.reader.Name() == d.File })
+	i := slices.IndexFunc(b.segs, func(s *logFile) bool { return s.reader.Name() == corruption.File })
 	if i < 0 {
 		return 0, nil
 	}
@@ -55,7 +56,7 @@ func (b *Bucket) FindRepairRange(found error) (entry uint64, err error) {
 	if err != nil {
 		return 0, err
 	}
-	for off, back := d.Offset, int64(0); off > log.off && head == nil; back = 2*back + lookBehind {
+	for off, back := corruption.Offset, int64(0); off > log.off && head == nil; back = 2*back + lookBehind {
 		entry, at, err := b.lastBefore(i, off)
 		if err != nil {
 			return 0, err
@@ -70,7 +71,7 @@ func (b *Bucket) FindRepairRange(found error) (entry uint64, err error) {
 		}
 		off = at - back
 	}
-	for log.off < min(d.Offset+lookBehind, b.segs[i].end) && log.entry <= b.applied {
+	for log.off < min(corruption.Offset+lookBehind, b.segs[i].end) && log.entry <= b.applied {
 		f, err := log.read()
 		if errors.Is(err, event.ErrCorrupt) {
 			b.repairRange = repairRange{b.segs[i], log.entry, b.applied, log.off, log.prev, log.scan, head}
@@ -210,18 +211,18 @@ func (b *Bucket) lastBefore(segment int, off int64) (entry uint64, at int64, err
 // After event.ErrInvalid or a shortage (vfs.IsShortage) Repair may be tried again; after any other error the bucket is
 // read-only.
 func (b *Bucket) Repair(entries []segment.Entry) (n int, end int64, err error) {
-	w := b.repairRange
+	rr := b.repairRange
 	var frames []byte
-	crc, whole := w.prev, false
-	for end = w.off; n < len(entries) && !whole && b.isLost(entries[n], w.entry+uint64(n)); n++ {
+	crc, whole := rr.prev, false
+	for end = rr.off; n < len(entries) && !whole && b.isLost(entries[n], rr.entry+uint64(n)); n++ {
 		e := entries[n]
-		if end+segment.FrameSize(len(e.Data)) > w.file.end {
+		if end+segment.FrameSize(len(e.Data)) > rr.file.end {
 			break
 		}
-		frames, crc = segment.AppendFrame(frames, w.file.seed, crc, e)
-		end = w.off + int64(len(frames))
+		frames, crc = segment.AppendFrame(frames, rr.file.seed, crc, e)
+		end = rr.off + int64(len(frames))
 		term, _ := b.Term(e.Index + 1)
-		next, flaw, err := w.scan.FrameOf(end, e.Index+1, term)
+		next, flaw, err := rr.scan.FrameOf(end, e.Index+1, term)
 		if err != nil {
 			return 0, 0, fmt.Errorf("%w: %v", event.ErrInvalid, err)
 		}
@@ -231,15 +232,15 @@ func (b *Bucket) Repair(entries []segment.Entry) (n int, end int64, err error) {
 		}
 	}
 	if n == 0 {
-		return 0, 0, fmt.Errorf("%w: what another node has sent is not the damaged entry %d", event.ErrInvalid, w.entry)
+		return 0, 0, fmt.Errorf("%w: what another node has sent is not the damaged entry %d", event.ErrInvalid, rr.entry)
 	}
 	if err = b.raiseFormat(segment.FormatOf(entries[:n]...)); err == nil {
-		err = b.unpack(w.file, append(w.head, packed.Patch{Offset: w.off, Data: frames})...)
+		err = b.unpack(rr.file, append(rr.head, packed.Patch{Offset: rr.off, Data: frames})...)
 	}
 	if err != nil {
 		return 0, 0, fmt.Errorf("%w: %v", event.ErrInvalid, err)
 	}
-	if err := b.overwrite(w.file, frames, w.off); err != nil { // an earlier try may have unpacked it without them
+	if err := b.overwrite(rr.file, frames, rr.off); err != nil { // an earlier try may have unpacked it without them
 		return 0, 0, err
 	}
 	b.repairRange = repairRange{}
@@ -249,6 +250,8 @@ func (b *Bucket) Repair(entries []segment.Entry) (n int, end int64, err error) {
 // isLost says whether e can be the corrupt entry at an index.
 func (b *Bucket) isLost(e segment.Entry, index uint64) bool {
 	term, _ := b.Term(index)
-	return b.repairRange.entry > 0 && e.Index == index && index <= b.repairRange.last && e.Term == term &&
-		e.Kind.Known() && len(e.Data) <= b.DataMax()
+	inRange := b.repairRange.entry > 0 && index <= b.repairRange.last
+	matches := e.Index == index && e.Term == term
+	valid := e.Kind.Known() && len(e.Data) <= b.DataMax()
+	return inRange && matches && valid
 }

@@ -43,7 +43,7 @@ func reservedFor(n int, data int64) int64 {
 // reserveAhead reserves space for entries that another replica has proposed, as the proposer did in Reserve, so that
 // their sync is equally cheap. A shortage is usually no error, because the entries themselves may still fit.
 func (b *Bucket) reserveAhead(entries []segment.Entry) error {
-	if !b.several() {
+	if !b.replicated() {
 		return nil
 	}
 	var data int64
@@ -76,7 +76,9 @@ func (b *Bucket) RecheckSpace() {
 	step := b.firstStep(s)
 	want := min((s.allocated/step+1)*step, s.start-segment.HeaderSize+b.opts.SegmentSize)
 	if want <= s.allocated || b.opts.Reserve.Allows(want-s.allocated) && s.file.Preallocate(want) == nil {
-		s.length, s.allocated, b.lowOnSpace = max(s.length, want), max(s.allocated, want), false
+		s.length = max(s.length, want)
+		s.allocated = max(s.allocated, want)
+		b.lowOnSpace = false
 	}
 }
 

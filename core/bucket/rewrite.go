@@ -101,7 +101,8 @@ func (w *rewrite) probe(n int64) (done bool, err error) {
 		if err != nil {
 			return false, err
 		}
-		w.needed, n = changed || f.Entry.HasTombstones() && !packed.Is(w.file), n-f.Size
+		w.needed = changed || f.Entry.HasTombstones() && !packed.Is(w.file)
+		n -= f.Size
 	}
 	if w.needed {
 		w.log = walk{limit: w.log.limit, files: []walked{w.source}}
@@ -168,7 +169,9 @@ func (w *rewrite) finish() error {
 		return err
 	}
 	err = w.copy.Close()
-	w.copy, w.writer, w.frame = file, nil, nil
+	w.copy = file
+	w.writer = nil
+	w.frame = nil
 	back := w.source
 	back.reader = segment.NewReader(file, w.temp, back.reader.Number(), w.seed)
 	w.log = walk{limit: w.log.limit, files: []walked{back}}

@@ -50,9 +50,9 @@ func (s *scrub) step(n int64) (done bool, err error) {
 // Distrust marks an index file as corrupt if the error found names one; NextIndexJob then rebuilds the file. Corruption
 // of the log changes nothing here: the index knows the numbers and ids of the lost events, so appends can continue.
 func (b *Bucket) Distrust(found error) {
-	var d *event.CorruptionError
-	if errors.As(found, &d) {
-		b.index.Distrust(d.File)
+	var corruption *event.CorruptionError
+	if errors.As(found, &corruption) {
+		b.index.Distrust(corruption.File)
 	}
 }
 

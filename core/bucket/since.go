@@ -39,7 +39,8 @@ func (b *Bucket) lastOlder(millis int64, guess func(*segment.Body) int64) (older
 			at = guess(&body)
 		}
 		if i < hi && at < millis {
-			older, stored, lo = behind, body.Stored, i+1
+			older, stored = behind, body.Stored
+			lo = i + 1
 		} else {
 			hi = mid
 		}
@@ -51,8 +52,8 @@ func (b *Bucket) lastOlder(millis int64, guess func(*segment.Body) int64) (older
 // it. If there is none below hi, i is not below it.
 func (b *Bucket) firstTransaction(lo, hi uint64) (i uint64, body segment.Body, behind event.Place, err error) {
 	for i = lo; i < hi; i++ {
-		if h := b.corruptRangeAt(i); h != nil {
-			i = min(h.Last, hi)
+		if cr := b.corruptRangeAt(i); cr != nil {
+			i = min(cr.Last, hi)
 			continue
 		}
 		e, at, err := b.entry(i)

@@ -47,9 +47,12 @@ func (f *stateFile) load() (found, torn bool, err error) {
 		seq, st, ok := segment.DecodeSlot(f.seed, slot)
 		states[i] = st
 		if ok && seq > f.seq {
-			f.seq, f.state, f.syncedSlot = seq, st, i
+			f.seq = seq
+			f.state = st
+			f.syncedSlot = i
 		}
-		torn, f.bothValid = torn || !ok && !segment.Blank(slot), f.bothValid && ok
+		torn = torn || !ok && !segment.Blank(slot)
+		f.bothValid = f.bothValid && ok
 	}
 	f.slotsDiffer = !samePromise(states[0], states[1])
 	f.stored = f.state
@@ -113,7 +116,8 @@ func (f *stateFile) saveInBoth(st segment.State) error {
 
 // writeSynced makes st durable in the writable slot. From then on the other slot is the writable one.
 func (f *stateFile) writeSynced(st segment.State) error {
-	slot, before, stored := f.writableSlot(), f.state, f.stored
+	slot := f.writableSlot()
+	before, stored := f.state, f.stored
 	if err := f.write(st); err != nil {
 		return err
 	}
@@ -121,7 +125,8 @@ func (f *stateFile) writeSynced(st segment.State) error {
 	if err := f.sync(); err != nil {
 		return err
 	}
-	f.syncedSlot, f.state, f.stored = slot, st, st
+	f.syncedSlot = slot
+	f.state, f.stored = st, st
 	return nil
 }
 
@@ -190,7 +195,7 @@ func (b *Bucket) SaveState(st segment.State, sync bool) error {
 			event.ErrInvalid, st, b.opts.Bucket, b.state.state, b.lastIndex)
 	}
 	st.Batch, st.Mark = b.state.state.Batch, b.state.state.Mark
-	if sync && b.several() && !samePromise(st, b.state.state) {
+	if sync && b.replicated() && !samePromise(st, b.state.state) {
 		return b.saved(b.state.saveInBoth(st))
 	}
 	return b.saved(b.state.save(st, sync))

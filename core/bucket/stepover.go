@@ -19,7 +19,7 @@ import (
 func (r *recovery) stepOver() (over bool, err error) {
 	b := r.b
 	if !b.index.KeepWhole() {
-		return false, errIndexUnfit
+		return false, errIndexMismatch
 	}
 	if err := r.applyCommitted(); err != nil {
 		return false, err
@@ -28,7 +28,7 @@ func (r *recovery) stepOver() (over bool, err error) {
 		r.corruptRange = &logEnd{file: r.end.file, offset: r.end.offset, reason: r.end.reason}
 	}
 	if r.commitIndex <= b.lastIndex {
-		return false, r.giveUp() // a leader may have counted on the entry, and it may be committed by now
+		return false, r.freezeAtEnd() // a leader may have counted on the entry, and it may be committed by now
 	}
 	if n := len(b.segs); n > 0 {
 		s := b.segs[n-1]
@@ -57,11 +57,11 @@ func (r *recovery) stepOver() (over bool, err error) {
 			return true, nil
 		}
 		s.moved = s.moved || off > s.end && f.Entry.Index == b.lastIndex+1
-		if s.moved && b.several() {
+		if s.moved && b.replicated() {
 			// No entry is lost, but the frame stands later in the file than it should. All frames from here on would
 			// have other offsets than on the other nodes.
 			b.opts.Hooks.Sometimes("recovery: entry out of place")
-			return false, r.giveUp()
+			return false, r.freezeAtEnd()
 		}
 		if off > 0 {
 			if s.full && len(s.offsets) == 0 {
@@ -72,8 +72,8 @@ func (r *recovery) stepOver() (over bool, err error) {
 			return true, nil
 		}
 	}
-	for rest := r.leftoverFiles(); len(rest) > 0; rest = r.leftoverFiles() {
-		foreign, err := r.isForeign(rest[0])
+	for rest := r.filesAfterLog(); len(rest) > 0; rest = r.filesAfterLog() {
+		foreign, err := r.isMisfiled(rest[0])
 		if err != nil {
 			return false, err
 		}
@@ -85,12 +85,12 @@ func (r *recovery) stepOver() (over bool, err error) {
 		at := len(r.files) - len(rest)
 		r.files = slices.Delete(r.files, at, at+1)
 	}
-	return false, r.giveUp()
+	return false, r.freezeAtEnd()
 }
 
 // isMisfiled says whether a segment file belongs to another bucket, segment number or store. It reads twice, since a
 // bad read must not enlarge the corrupt range.
-func (r *recovery) isForeign(number uint64) (foreign bool, err error) {
+func (r *recovery) isMisfiled(number uint64) (foreign bool, err error) {
 	s, err := r.b.openSegment(number, vfs.Read)
 	if err != nil {
 		return false, err
@@ -192,8 +192,10 @@ func (r *recovery) skipToSegment(number uint64) (over bool, err error) {
 		return false, errors.Join(err, s.file.Close())
 	}
 	s.length = scan.Size()
-	if flaw == nil && (h.Base <= b.lastIndex || h.Base-1 > r.commitIndex || h.PrevTerm < b.lastTerm) {
-		return false, errors.Join(r.giveUp(), s.file.Close())
+	goesBack := h.Base <= b.lastIndex || h.PrevTerm < b.lastTerm
+	skipsUncommitted := h.Base-1 > r.commitIndex
+	if flaw == nil && (goesBack || skipsUncommitted) {
+		return false, errors.Join(r.freezeAtEnd(), s.file.Close())
 	}
 	if n := len(b.segs); n > 0 {
 		b.segs[n-1].end = b.segs[n-1].length // what is corrupt there stays as it is
@@ -213,23 +215,25 @@ func (r *recovery) skipToSegment(number uint64) (over bool, err error) {
 		if whole {
 			b.report.Derived = append(b.report.Derived, s.reader.Name())
 		} else {
-			size, s.full = segment.HeaderSize+segment.TableSize(0), true
+			size = segment.HeaderSize + segment.TableSize(0)
+			s.full = true
 		}
 	} else {
 		if h.Base > b.lastIndex+1 {
 			// The previous file may be truncated or gone, and readers may hold positions in its missing part.
 			r.lose(h.Base-1, h.PrevCRC, h.PrevTerm, size+b.opts.SegmentSize)
 		}
-		if !b.tableContinues(h.NextSequences, false) {
+		if !b.sequencesContinue(h.NextSequences, false) {
 			return false, errors.Join(corrupt(s.reader.Name(), 0, "the segment's table of sequences does not continue the log"),
 				s.file.Close())
 		}
-		b.tableContinues(h.NextSequences, true)
+		b.sequencesContinue(h.NextSequences, true)
 		r.corruptRange, b.lastTerm = nil, h.PrevTerm
 	}
 	s.begin(b.lastIndex + 1)
 	s.start, s.end = size, size
-	b.segs, r.scanner = append(b.segs, s), scan
+	b.segs = append(b.segs, s)
+	r.scanner = scan
 	return true, nil
 }
 
@@ -243,22 +247,22 @@ func (b *Bucket) addMissingSegment() {
 
 // freezeAtEnd freezes the bucket because its log can't be continued safely: acknowledged entries may be missing at the
 // end, and their number is unknown. If no entry can be served at all, it returns the corruption as an error.
-func (r *recovery) giveUp() error {
+func (r *recovery) freezeAtEnd() error {
 	b := r.b
 	if !b.index.KeepWhole() {
-		return errIndexUnfit
+		return errIndexMismatch
 	}
-	h := event.CorruptRange{
+	cr := event.CorruptRange{
 		Bucket: b.opts.Bucket, File: r.corruptRange.file, Offset: r.corruptRange.offset,
 		Reason: r.corruptRange.reason.Error(),
 		First:  b.lastIndex + 1, Behind: b.End(),
 	}
 	if b.applied == 0 {
-		return h.Corruption() // there is nothing to serve
+		return cr.Corruption() // there is nothing to serve
 	}
-	b.addCorruptRange(h)
+	b.addCorruptRange(cr)
 	b.state.state.Commit = b.applied
-	b.freeze(errFrozen(&h))
+	b.freeze(errFrozen(&cr))
 	return nil
 }
 
@@ -274,17 +278,17 @@ func (r *recovery) checkState() error {
 	var why string
 	switch {
 	case !r.stateFound && b.lastIndex == 0 && !r.framesAfterEnd:
-		if b.several() && b.opts.Existing {
+		if b.replicated() && b.opts.Existing {
 			return corrupt(f.name, 0, "no slot is valid, and the replica may have voted")
 		}
 		return nil // a new bucket
-	case b.several() && len(b.segs) > 0 && b.segs[len(b.segs)-1].full:
+	case b.replicated() && len(b.segs) > 0 && b.segs[len(b.segs)-1].full:
 		// The next segment would begin early, and all later frames would have other places than on the other replicas.
 		r.corruptRange = &logEnd{
 			file:   b.segs[len(b.segs)-1].reader.Name(),
 			reason: errors.New("header and first frame are damaged, and nobody knows how much room is left in the segment"),
 		}
-		return r.giveUp()
+		return r.freezeAtEnd()
 	case !r.stateFound:
 		why = "no slot is valid, but the log has entries"
 	case r.savedState.Term < b.lastTerm:
@@ -293,9 +297,9 @@ func (r *recovery) checkState() error {
 		f.state.Commit = min(max(r.savedState.Commit, r.commitIndex), b.lastIndex)
 		return nil
 	}
-	if b.several() {
+	if b.replicated() {
 		r.corruptRange = &logEnd{file: f.name, reason: fmt.Errorf("%s, and the replica must not vote again", why)}
-		return r.giveUp()
+		return r.freezeAtEnd()
 	}
 	if r.zerosAtEnd && !r.framesAfterEnd && r.dirtyEnd <= b.segs[len(b.segs)-1].end {
 		r.stateLost = true
@@ -304,5 +308,5 @@ func (r *recovery) checkState() error {
 		return nil
 	}
 	r.corruptRange = &logEnd{file: f.name, reason: fmt.Errorf("%s, and nothing else proves where the log ends", why)}
-	return r.giveUp()
+	return r.freezeAtEnd()
 }

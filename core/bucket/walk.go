@@ -62,7 +62,9 @@ func (w *walk) next() (f segment.Frame, at index.Location, err error) {
 			}
 		}
 		if errors.Is(err, event.ErrCorrupt) {
-			w.files, w.scan, w.entry = w.files[1:], nil, 0
+			w.files = w.files[1:]
+			w.scan = nil
+			w.entry = 0
 		}
 		if err != nil {
 			return f, at, err

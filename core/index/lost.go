@@ -104,13 +104,13 @@ func (x *Index) lostAfter(lost map[event.PartitionID]int, p event.PartitionID, s
 	if !ok {
 		return nil
 	}
-	h := &x.corruptRanges[n]
+	cr := &x.corruptRanges[n]
 	if s != nil && s.count > 0 {
-		if last := x.active.lists.last(&s.list); last&lostBit == 0 && last >= h.before {
+		if last := x.active.lists.last(&s.list); last&lostBit == 0 && last >= cr.before {
 			return nil
 		}
 	}
-	return fmt.Errorf("later events may be lost: %w", h.why)
+	return fmt.Errorf("later events may be lost: %w", cr.why)
 }
 
 // lostIn returns the error of a corrupt range that may hide an event of partition p or, if any is set,

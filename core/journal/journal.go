@@ -27,7 +27,7 @@ type Journal struct {
 	store, id, seed uint32
 	size            int64
 	hooks           actor.Hooks
-	name            func() error
+	register        func() error // see New
 
 	io         sync.Mutex // taken before mu; held while the file is written, and guards the fields below
 	file       vfs.File   // nil until the journal has begun
@@ -74,10 +74,11 @@ func CheckSize(size int64) error {
 // New returns a journal of size bytes, which has no file and takes no barriers before [Journal.Begin]. store is the
 // checksum seed of the store, and id must differ from the ids of the store's earlier journals. register records durably
 // in the store that the journal exists.
-func New(fs vfs.FS, store, id uint32, size int64, hooks actor.Hooks, name func() error) *Journal {
+func New(fs vfs.FS, store, id uint32, size int64, hooks actor.Hooks, register func() error) *Journal {
 	j := &Journal{
-		FS: fs, store: store, id: id, seed: seedOf(store, id), size: size &^ (align - 1), hooks: hooks, name: name,
-		ends: make(map[string]int64), failedSyncs: make(map[string]*failedSync), syncing: make(map[string]int),
+		FS: fs, store: store, id: id, seed: seedOf(store, id), size: size &^ (align - 1), hooks: hooks,
+		register: register,
+		ends:     make(map[string]int64), failedSyncs: make(map[string]*failedSync), syncing: make(map[string]int),
 	}
 	j.synced.L = &j.mu
 	return j
@@ -107,7 +108,7 @@ func (j *Journal) Begin() error {
 		_ = j.FS.Remove(Name) // if this fails, the store removes the file when it is closed or opened
 		return j.fail(err)
 	}
-	if err := j.name(); err != nil {
+	if err := j.register(); err != nil {
 		return j.fail(err)
 	}
 	j.hooks.Observe(&Begun{})
