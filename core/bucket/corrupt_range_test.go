@@ -10,9 +10,9 @@ import (
 	"sierradb/vfs"
 )
 
-// TestReserve_CorruptRange: after a power cut a file may be longer than the space that
+// TestReserve_SparseFile: after a power cut a file may be longer than the space that
 // it has. What Reserve promises can be written all the same.
-func TestReserve_CorruptRange(t *testing.T) {
+func TestReserve_SparseFile(t *testing.T) {
 	fs := vfs.NewMem(vfs.MemOptions{})
 	o := options
 	o.SegmentSize = 64 << 10
