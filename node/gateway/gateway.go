@@ -63,134 +63,134 @@ const (
 // New returns the home of a bucket, with the replica of the store's copy if that can be used. With repairing it waits
 // for Arrived instead.
 func New(store *core.Store, maps *placement.Current, o replica.Options, repairing bool) (*Gateway, error) {
-	h := &Gateway{o: o, store: store, maps: maps, repairing: repairing}
+	g := &Gateway{o: o, store: store, maps: maps, repairing: repairing}
 	switch _, err := store.Bucket(o.Bucket); {
 	case repairing:
-		h.broken = beingRepaired(o.Bucket)
+		g.broken = beingRepaired(o.Bucket)
 	case err == nil:
-		h.replica, err = NewReplica(store, o)
-		return h, err
+		g.replica, err = NewReplica(store, o)
+		return g, err
 	case err == core.ErrNoReplica:
-		h.local.litter = true
+		g.local.litter = true
 	default:
-		h.broken = NotServed(o.Bucket, err)
+		g.broken = NotServed(o.Bucket, err)
 	}
-	return h, nil
+	return g, nil
 }
 
 // Replica returns the node's replica, nil if it has none.
-func (h *Gateway) Replica() *replica.Replica { return h.replica }
+func (g *Gateway) Replica() *replica.Replica { return g.replica }
 
 // Away says whether sessions are served by other nodes.
-func (h *Gateway) Away() bool { return h.away }
+func (g *Gateway) Away() bool { return g.away }
 
 // Seeks says whether the side that serves them knows of no node to turn to.
-func (h *Gateway) Seeks() bool {
-	if !h.away {
-		return h.replica != nil && !h.replica.Halted() && !h.replica.KnowsLeader()
+func (g *Gateway) Seeks() bool {
+	if !g.away {
+		return g.replica != nil && !g.replica.Halted() && !g.replica.KnowsLeader()
 	}
-	_, known := h.relay.Contact()
+	_, known := g.relay.Contact()
 	return !known
 }
 
 // Usage returns what is held for sessions beside the replica: bytes of appends, and subscribers.
-func (h *Gateway) Usage() (queued int64, subscribers int) {
-	if h.relay == nil {
+func (g *Gateway) Usage() (queued int64, subscribers int) {
+	if g.relay == nil {
 		return 0, 0
 	}
-	return h.relay.QueuedBytes(), h.reader.Subscribers()
+	return g.relay.QueuedBytes(), g.reader.Subscribers()
 }
 
 // Step takes one event.
-func (h *Gateway) Step(env *actor.Env, ev *actor.Event) {
+func (g *Gateway) Step(env *actor.Env, ev *actor.Event) {
 	switch ev.Kind {
 	case event.AppendRequest:
-		if len(h.held) > 0 || h.otherSideWaits() {
-			h.held = append(h.held, *ev)
+		if len(g.held) > 0 || g.otherSideWaits() {
+			g.held = append(g.held, *ev)
 		} else {
-			h.append(env, ev)
+			g.append(env, ev)
 		}
 		return
 	case replica.LookupRequest:
-		h.lookUp(env, ev)
+		g.lookUp(env, ev)
 		return
 	case feed.FetchRequest:
-		h.fetch(env, ev)
+		g.fetch(env, ev)
 		return
 	case replica.SurveyRequest:
-		h.survey(env, ev)
+		g.survey(env, ev)
 		return
 	case actor.Received:
-		if body, _ := ev.Body.([]byte); len(body) == 0 || !h.receive(env, uint32(ev.Token), body) {
+		if body, _ := ev.Body.([]byte); len(body) == 0 || !g.receive(env, uint32(ev.Token), body) {
 			return
 		}
 	case feed.Unsubscribe:
 		if sub := ev.Body.(*feed.Subscriber); !sub.Fed() {
-			if h.reader != nil {
-				h.reader.Unsubscribe(env, sub)
+			if g.reader != nil {
+				g.reader.Unsubscribe(env, sub)
 			}
 			return
 		}
 	default:
-		if !h.note(env, ev) {
+		if !g.stepOther(env, ev) {
 			return
 		}
 	}
-	if h.replica != nil {
-		h.replica.Step(env, ev)
+	if g.replica != nil {
+		g.replica.Step(env, ev)
 	}
 }
 
-// note takes an event that is no request. It returns false if that is not for the replica, too.
-func (h *Gateway) note(env *actor.Env, ev *actor.Event) bool {
+// stepOther takes an event that is no request. It returns false if that is not for the replica, too.
+func (g *Gateway) stepOther(env *actor.Env, ev *actor.Event) bool {
 	switch ev.Kind {
 	case actor.Start:
-		h.since = env.Now
-		h.remap(env) // the planner may have been faster
-		h.chooseSide(env)
+		g.since = env.Now
+		g.remap(env) // the planner may have been faster
+		g.chooseSide(env)
 	case actor.Tick:
 		if ev.Token == tickToken {
-			h.tick(env)
+			g.tick(env)
 			return false
 		}
 	case actor.Stop:
-		h.local.stopping = true
-		h.cancelTransfer(env)
+		g.local.stopping = true
+		g.cancelTransfer(env)
 	case Arrived:
-		h.arrived(env, ev)
+		g.arrived(env, ev)
 		return false
 	case Unanswered:
-		h.wait = ev.Body.(RepairingWait)
+		g.wait = ev.Body.(RepairingWait)
 		return false
 	case replica.Discarded:
-		h.discarded(env, ev.Err)
+		g.discarded(env, ev.Err)
 		return false
 	case replica.TransferRequest:
-		h.local.transfer.progress(int64(ev.Token))
-		h.transferred(env, ev.Err)
+		g.local.transfer.progress(int64(ev.Token))
+		g.transferred(env, ev.Err)
 		return false
 	case replica.TransferProgress:
-		h.local.transfer.progress(int64(ev.Token))
+		g.local.transfer.progress(int64(ev.Token))
 		env.Tell(ev.From, actor.Event{Kind: replica.TransferProgress})
 		return false
 	case replica.Remap:
-		h.remap(env)
-		if !h.hasReplica() && h.local.pause == 0 {
-			h.tickReplica(env)
+		g.remap(env)
+		if !g.hasReplica() && g.local.pause == 0 {
+			g.tickReplica(env)
 		}
 		return false
 	case feed.SessionClosed:
-		if h.reader != nil {
-			h.reader.CloseSession(env, ev.From)
+		if g.reader != nil {
+			g.reader.CloseSession(env, ev.From)
 		}
 	case actor.PeerLost:
-		if h.relay != nil {
-			h.relay.Lost(env, uint32(ev.Token))
-			h.reader.Lost(env, uint32(ev.Token))
+		if g.relay != nil {
+			g.relay.Lost(env, uint32(ev.Token))
+			g.reader.Lost(env, uint32(ev.Token))
 		}
 	case replica.CorruptionFound:
-		if h.away && ev.From.Role != actor.ReadServer && ev.From.Role != actor.Indexer {
-			h.reader.Distrust(env)
+		if g.away && ev.From.Role != actor.ReadServer && ev.From.Role != actor.Indexer {
+			g.reader.Distrust(env)
 			return false
 		}
 	}
@@ -198,84 +198,84 @@ func (h *Gateway) note(env *actor.Env, ev *actor.Event) bool {
 }
 
 // receive takes a message of another node. It returns true if that is for the replica.
-func (h *Gateway) receive(env *actor.Env, node uint32, body []byte) bool {
+func (g *Gateway) receive(env *actor.Env, node uint32, body []byte) bool {
 	switch body[0] {
 	case wire.KindAnswers:
 		if s, err := wire.DecodeStream(body[1:]); err == nil {
-			if to, _ := s.Relay(); to != h.o.Node { // its relay has sent the appends through this node
+			if to, _ := s.Relay(); to != g.o.Node { // its relay has sent the appends through this node
 				env.Send(actor.Send{Node: to, To: env.Self, Body: body, Since: wire.Placing})
-				if h.replica != nil {
-					h.replica.RelayAnswered()
+				if g.replica != nil {
+					g.replica.RelayAnswered()
 				}
 				return false
 			}
 		}
 		fallthrough
 	case wire.KindLeader, wire.KindFates:
-		if h.relay != nil {
-			h.relay.Receive(env, node, body)
+		if g.relay != nil {
+			g.relay.Receive(env, node, body)
 		}
 		return false
 	case wire.KindReplies:
-		if h.reader != nil {
-			h.reader.Receive(env, node, body[1:])
+		if g.reader != nil {
+			g.reader.Receive(env, node, body[1:])
 		}
 		return false
 	case wire.KindStopped:
-		if h.relay != nil {
-			h.relay.Lost(env, node)
+		if g.relay != nil {
+			g.relay.Lost(env, node)
 		}
 	}
-	if h.o.Map.State(int(node)) == placement.Removed {
+	if g.o.Map.State(int(node)) == placement.Removed {
 		// It may have votes in a history that the others have given up.
 		return replica.IsForRelays(body[0])
 	}
-	return h.receiveForReplica(env, node, body)
+	return g.receiveForReplica(env, node, body)
 }
 
 // Flush ends a batch of events.
-func (h *Gateway) Flush(env *actor.Env) {
-	if h.replica != nil {
-		h.replica.Flush(env)
+func (g *Gateway) Flush(env *actor.Env) {
+	if g.replica != nil {
+		g.replica.Flush(env)
 	}
-	h.chooseSide(env)
-	if h.relay != nil {
-		h.relay.Flush(env)
+	g.chooseSide(env)
+	if g.relay != nil {
+		g.relay.Flush(env)
 	}
-	if len(h.held) > 0 {
-		h.release(env)
+	if len(g.held) > 0 {
+		g.release(env)
 	}
-	if h.relay != nil {
-		h.reader.Flush(env)
-		h.loopBack(env)
+	if g.relay != nil {
+		g.reader.Flush(env)
+		g.loopBack(env)
 	}
-	if !h.timed && (h.relay != nil || h.replicaNeedsTicks()) {
-		h.timed = true
+	if !g.timed && (g.relay != nil || g.replicaNeedsTicks()) {
+		g.timed = true
 		env.After(tickEvery, tickToken)
 	}
 }
 
-func (h *Gateway) tick(env *actor.Env) {
-	h.timed = false
-	h.ticks++
-	if h.relay != nil {
-		h.relay.Tick(env, h.reader.Busy())
-		h.reader.Tick(env)
-		if !h.away && h.relay.QueuedBytes() == 0 {
-			h.relay, h.reader = nil, nil
+func (g *Gateway) tick(env *actor.Env) {
+	g.timed = false
+	g.ticks++
+	if g.relay != nil {
+		g.relay.Tick(env, g.reader.Busy())
+		g.reader.Tick(env)
+		if !g.away && g.relay.QueuedBytes() == 0 {
+			g.relay, g.reader = nil, nil
 		}
 	}
-	h.tickReplica(env)
+	g.tickReplica(env)
 }
 
 // loopBack delivers what relay and replica say to each other: the replica may begin to lead while the relay has
 // appends.
-func (h *Gateway) loopBack(env *actor.Env) {
+func (g *Gateway) loopBack(env *actor.Env) {
 	kept := env.Out.Sends[:0]
 	for _, s := range env.Out.Sends {
-		if s.Node != h.o.Node {
+		if s.Node != g.o.Node {
 			kept = append(kept, s)
-		} else if h.replica != nil {
+		} else if g.replica != nil {
 			env.Tell(env.Self, actor.Event{Kind: actor.Received, Token: uint64(s.Node), Body: s.Body})
 		}
 	}

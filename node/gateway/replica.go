@@ -41,118 +41,121 @@ func NewReplica(store *core.Store, o replica.Options) (*replica.Replica, error) 
 	if err != nil {
 		return nil, err
 	}
-	c := store.Replica(o.Bucket)
-	o.ID, o.Sole = c.ID, !c.Shared
-	o.SetSole = func(sole bool) error { return store.SaveReplica(o.Bucket, core.ReplicaInfo{ID: c.ID, Shared: !sole}) }
-	if c.Unconfirmed {
+	info := store.Replica(o.Bucket)
+	o.ID, o.Sole = info.ID, !info.Shared
+	o.SetSole = func(sole bool) error {
+		return store.SaveReplica(o.Bucket, core.ReplicaInfo{ID: info.ID, Shared: !sole})
+	}
+	if info.Unconfirmed {
 		o.Confirm = func() error {
-			return store.SaveReplica(o.Bucket, core.ReplicaInfo{ID: c.ID, Filling: true, Shared: true})
+			return store.SaveReplica(o.Bucket, core.ReplicaInfo{ID: info.ID, Filling: true, Shared: true})
 		}
 	}
 	return replica.New(log, o)
 }
 
-func (h *Gateway) hasReplica() bool { return h.replica != nil || h.broken != nil }
+func (g *Gateway) hasReplica() bool { return g.replica != nil || g.broken != nil }
 
-func (h *Gateway) isAssigned() bool { return h.o.Map.IsHome(int(h.o.Bucket), int(h.o.Node)) }
+func (g *Gateway) isAssigned() bool { return g.o.Map.IsHome(int(g.o.Bucket), int(g.o.Node)) }
 
 // replicaNeedsTicks says whether anything may have to be done about the copy.
-func (h *Gateway) replicaNeedsTicks() bool {
-	return h.o.Map.Known() && !h.local.stopping &&
-		(h.replica == nil || !h.isAssigned() || !h.replica.KnowsLeader() || h.local.removed ||
-			h.store.Replica(h.o.Bucket).Filling)
+func (g *Gateway) replicaNeedsTicks() bool {
+	return g.o.Map.Known() && !g.local.stopping &&
+		(g.replica == nil || !g.isAssigned() || !g.replica.KnowsLeader() || g.local.removed ||
+			g.store.Replica(g.o.Bucket).Filling)
 }
 
 // tickReplica does what is next.
-func (h *Gateway) tickReplica(env *actor.Env) {
-	c := &h.local
-	c.pause = max(0, c.pause-1)
+func (g *Gateway) tickReplica(env *actor.Env) {
+	local := &g.local
+	local.pause = max(0, local.pause-1)
 	switch {
-	case !h.o.Map.Known() || c.stopping || c.dropping || h.repairing:
-	case c.transfer.running:
-		if !h.isAssigned() || h.isRemoved() {
-			h.cancelTransfer(env)
+	case !g.o.Map.Known() || local.stopping || local.dropping || g.repairing:
+	case local.transfer.running:
+		if !g.isAssigned() || g.isRemoved() {
+			g.cancelTransfer(env)
 		}
-	case h.isRemoved():
-		if h.replica != nil {
-			h.replica.Retire(env)
+	case g.isRemoved():
+		if g.replica != nil {
+			g.replica.Retire(env)
 		}
-	case c.removed:
-		h.drop(env)
-	case h.replica != nil && h.replica.Refuted():
-		h.dropRefuted(env)
-	case h.hasReplica():
-		h.askToLeave(env)
-		h.noteFilled()
-	case c.pause > 0:
-	case c.renewed:
-		h.resume(env)
-	case h.isAssigned():
-		h.beginReplica(env)
-	case c.litter:
-		c.transfer = transferState{}
-		h.drop(env)
-	case !c.clean && h.ticks%askTicks == 0:
-		c.left = h.store.Leftovers(h.o.Bucket)
-		c.clean = c.left == ""
+	case local.removed:
+		g.drop(env)
+	case g.replica != nil && g.replica.Refuted():
+		g.dropRefuted(env)
+	case g.hasReplica():
+		g.askToLeave(env)
+		g.noteFilled()
+	case local.pause > 0:
+	case local.renewed:
+		g.resume(env)
+	case g.isAssigned():
+		g.beginReplica(env)
+	case local.litter:
+		local.transfer = transferState{}
+		g.drop(env)
+	case !local.clean && g.ticks%askTicks == 0:
+		local.left = g.store.Leftovers(g.o.Bucket)
+		local.clean = local.left == ""
 	}
 }
 
 // makeReplica begins an empty copy, under an id that nobody ever had. Its replica asks the others to join.
-func (h *Gateway) makeReplica(env *actor.Env) {
-	h.local.clean, h.local.transfer = false, transferState{}
-	err := h.store.MakeReplica(h.o.Bucket, core.NewRaftID(env.Rand))
+func (g *Gateway) makeReplica(env *actor.Env) {
+	g.local.clean, g.local.transfer = false, transferState{}
+	err := g.store.MakeReplica(g.o.Bucket, core.NewRaftID(env.Rand))
 	if err == nil {
-		h.replica, err = NewReplica(h.store, h.o)
+		g.replica, err = NewReplica(g.store, g.o)
 	}
-	h.local.litter = err != nil
-	if h.local.litter {
-		h.local.pause = failedTicks
-		env.Hooks.Observe(&event.ReplicaFailed{Bucket: h.o.Bucket, Err: err})
+	g.local.litter = err != nil
+	if g.local.litter {
+		g.local.pause = failedTicks
+		env.Hooks.Observe(&event.ReplicaFailed{Bucket: g.o.Bucket, Err: err})
 		return
 	}
-	h.replica.Step(env, &actor.Event{Kind: actor.Start})
+	g.replica.Step(env, &actor.Event{Kind: actor.Start})
 }
 
 // noteFilled stores that the copy has caught up, so that backups take it. After an error that is tried again.
-func (h *Gateway) noteFilled() {
-	if c := h.store.Replica(h.o.Bucket); c.Filling && h.local.pause == 0 && h.replica != nil && h.replica.IsMember() {
-		c.Filling = false
-		if h.store.SaveReplica(h.o.Bucket, c) != nil {
-			h.local.pause = failedTicks
+func (g *Gateway) noteFilled() {
+	if info := g.store.Replica(g.o.Bucket); info.Filling && g.local.pause == 0 && g.replica != nil &&
+		g.replica.IsMember() {
+		info.Filling = false
+		if g.store.SaveReplica(g.o.Bucket, info) != nil {
+			g.local.pause = failedTicks
 		}
 	}
 }
 
 // askToLeave asks whether the copy is still a member, if the map or the leader's silence gives cause to doubt that. All
 // nodes are asked: those that its own log names may be long gone.
-func (h *Gateway) askToLeave(env *actor.Env) {
-	if h.isAssigned() && h.replica != nil && h.replica.KnowsLeader() {
+func (g *Gateway) askToLeave(env *actor.Env) {
+	if g.isAssigned() && g.replica != nil && g.replica.KnowsLeader() {
 		return
 	}
-	m := wire.Leave{Replica: h.store.Replica(h.o.Bucket).ID, Ready: !h.isAssigned() && h.away}
-	if h.replica != nil {
-		h.replica.Waiting(func(actor.ID, bool) { m.Ready = false })
+	m := wire.Leave{Replica: g.store.Replica(g.o.Bucket).ID, Ready: !g.isAssigned() && g.away}
+	if g.replica != nil {
+		g.replica.Waiting(func(actor.ID, bool) { m.Ready = false })
 	}
-	if h.ticks%askTicks == 0 || m.Ready && !h.local.ready {
-		for node := range h.o.Others() {
+	if g.ticks%askTicks == 0 || m.Ready && !g.local.ready {
+		for node := range g.o.Others() {
 			env.Send(actor.Send{Node: node, To: env.Self, Body: m.Encode(), Since: wire.Placing})
 		}
 	}
-	h.local.ready = m.Ready
+	g.local.ready = m.Ready
 }
 
 // receiveForReplica takes what others say about the node's copy. It returns true if the message is for the replica.
-func (h *Gateway) receiveForReplica(env *actor.Env, node uint32, body []byte) bool {
+func (g *Gateway) receiveForReplica(env *actor.Env, node uint32, body []byte) bool {
 	switch {
-	case h.o.Map == nil:
+	case g.o.Map == nil:
 	case body[0] == wire.KindRemoved:
 		m, err := wire.DecodeRemoved(body[1:])
-		if err == nil && h.hasReplica() && !h.repairing && m.Replica == h.store.Replica(h.o.Bucket).ID {
-			h.local.removed = true
+		if err == nil && g.hasReplica() && !g.repairing && m.Replica == g.store.Replica(g.o.Bucket).ID {
+			g.local.removed = true
 		}
 		return false
-	case body[0] == wire.KindAskVotes && !h.hasReplica():
+	case body[0] == wire.KindAskVotes && !g.hasReplica():
 		if m, err := wire.DecodeAskVotes(body[1:]); err == nil {
 			env.Send(actor.Send{Node: node, To: env.Self, Body: wire.Join{Nonce: m.Nonce}.Encode()})
 		}
@@ -162,71 +165,71 @@ func (h *Gateway) receiveForReplica(env *actor.Env, node uint32, body []byte) bo
 
 // drop ends the replica, and has the indexer delete the copy. One that the node should have keeps its log, and joins
 // anew under another id: after the loss of a majority it may be the only one beside the leader's, which may be corrupt.
-func (h *Gateway) drop(env *actor.Env) {
-	store, b := h.store, h.o.Bucket
+func (g *Gateway) drop(env *actor.Env) {
+	store, b := g.store, g.o.Bucket
 	work := func() error { return store.DropReplica(b) }
-	if h.replica != nil {
-		if h.replica.Syncs() {
+	if g.replica != nil {
+		if g.replica.Syncs() {
 			return
 		}
-		h.local.renewed = h.isAssigned() && !h.replica.Halted() && !h.replica.Refuted()
-		if h.local.renewed {
+		g.local.renewed = g.isAssigned() && !g.replica.Halted() && !g.replica.Refuted()
+		if g.local.renewed {
 			id := core.NewRaftID(env.Rand)
 			work = func() error { return store.RenewReplica(b, id) }
 		}
-		h.replica.Retire(env)
-		h.replica.Feed().Close()
+		g.replica.Retire(env)
+		g.replica.Feed().Close()
 	}
-	h.replica, h.broken, h.local.dropping, h.local.ready = nil, nil, true, false
+	g.replica, g.broken, g.local.dropping, g.local.ready = nil, nil, true, false
 	env.Tell(replica.IndexerID(b), actor.Event{Kind: replica.Discard, Body: work})
 }
 
-func (h *Gateway) discarded(env *actor.Env, err error) {
-	c := &h.local
-	if c.removed {
-		c.pause = retiredTicks
+func (g *Gateway) discarded(env *actor.Env, err error) {
+	local := &g.local
+	if local.removed {
+		local.pause = retiredTicks
 	}
-	if c.removed && !c.renewed {
-		env.Hooks.Observe(&event.ReplicaDropped{Bucket: h.o.Bucket, Err: err})
+	if local.removed && !local.renewed {
+		env.Hooks.Observe(&event.ReplicaDropped{Bucket: g.o.Bucket, Err: err})
 	}
-	c.removed, c.dropping, c.litter = false, false, err != nil && !c.renewed
-	if c.litter {
-		c.pause = failedTicks
+	local.removed, local.dropping, local.litter = false, false, err != nil && !local.renewed
+	if local.litter {
+		local.pause = failedTicks
 	}
 }
 
 // resume puts the replica of a renewed copy to work. If its log is not whole, the copy is deleted after all.
-func (h *Gateway) resume(env *actor.Env) {
-	h.local.renewed = false
-	log, err := h.store.Bucket(h.o.Bucket)
+func (g *Gateway) resume(env *actor.Env) {
+	g.local.renewed = false
+	log, err := g.store.Bucket(g.o.Bucket)
 	if err == nil && log.IsWhole() && log.Frozen() == nil {
-		h.replica, _ = NewReplica(h.store, h.o)
+		g.replica, _ = NewReplica(g.store, g.o)
 	}
-	h.local.removed = h.replica == nil
-	if !h.local.removed {
+	g.local.removed = g.replica == nil
+	if !g.local.removed {
 		env.Hooks.Sometimes("home: a copy joins anew with its log")
-		h.replica.Step(env, &actor.Event{Kind: actor.Start})
+		g.replica.Step(env, &actor.Event{Kind: actor.Start})
 	}
 }
 
 // arrived puts the replica of a repaired copy to work.
-func (h *Gateway) arrived(env *actor.Env, ev *actor.Event) {
-	h.repairing, h.broken = false, ev.Err
+func (g *Gateway) arrived(env *actor.Env, ev *actor.Event) {
+	g.repairing, g.broken = false, ev.Err
 	if ev.Err != nil {
 		return
 	}
-	h.replica = ev.Body.(*replica.Replica)
-	h.remap(env)
-	h.replica.Step(env, &actor.Event{Kind: actor.Start})
-	if h.lossAccepted && !h.replica.Halted() {
-		h.replica.AcceptLoss(env)
+	g.replica = ev.Body.(*replica.Replica)
+	g.remap(env)
+	g.replica.Step(env, &actor.Event{Kind: actor.Start})
+	if g.lossAccepted && !g.replica.Halted() {
+		g.replica.AcceptLoss(env)
 	}
 }
 
 // remap goes by the node's newest map.
-func (h *Gateway) remap(env *actor.Env) {
-	h.o.Map = h.maps.Get()
-	if h.replica != nil {
-		h.replica.Step(env, &actor.Event{Kind: replica.Remap, Body: h.o.Map})
+func (g *Gateway) remap(env *actor.Env) {
+	g.o.Map = g.maps.Get()
+	if g.replica != nil {
+		g.replica.Step(env, &actor.Event{Kind: replica.Remap, Body: g.o.Map})
 	}
 }

@@ -21,140 +21,140 @@ import (
 // othersMayServe says whether other nodes have the bucket, and read what this one would send them. Without a map,
 // this node and a majority must be known to read it, not all: one that has been down since this one started passes for
 // an old one.
-func (h *Gateway) othersMayServe(env *actor.Env) bool {
-	m := h.o.Map
+func (g *Gateway) othersMayServe(env *actor.Env) bool {
+	m := g.o.Map
 	if m == nil {
 		older := 0
-		for node, speaks := range env.Peers.Of(h.o.Nodes) {
-			if speaks < wire.Placing && node == int(h.o.Node) {
+		for node, speaks := range env.Peers.Of(g.o.Nodes) {
+			if speaks < wire.Placing && node == int(g.o.Node) {
 				return false
 			} else if speaks < wire.Placing {
 				older++
 			}
 		}
-		return h.o.Nodes > 1 && 2*older < h.o.Nodes
+		return g.o.Nodes > 1 && 2*older < g.o.Nodes
 	}
-	return h.broken == nil || h.repairing || !m.Known() || !slices.Equal(m.Buckets[h.o.Bucket].Homes, []int{int(h.o.Node)})
+	return g.broken == nil || g.repairing || !m.Known() || !slices.Equal(m.Buckets[g.o.Bucket].Homes, []int{int(g.o.Node)})
 }
 
 // chooseSide changes sides if the replica has begun or ceased to do its part.
-func (h *Gateway) chooseSide(env *actor.Env) {
-	away := !h.ownServes() && h.othersMayServe(env)
-	if away == h.away {
+func (g *Gateway) chooseSide(env *actor.Env) {
+	away := !g.localServes() && g.othersMayServe(env)
+	if away == g.away {
 		return
 	}
-	h.away = away
-	if h.replica != nil {
+	g.away = away
+	if g.replica != nil {
 		env.Hooks.Sometimes("home: sessions change sides")
 	}
 	if !away {
-		h.reader.Close(env, func(ev actor.Event) { h.Step(env, &ev) })
-		h.flushReplica(env)
+		g.reader.Close(env, func(ev actor.Event) { g.Step(env, &ev) })
+		g.flushReplica(env)
 		return
 	}
-	if h.relay == nil {
-		h.relay = replica.NewRelay(env, &h.o)
-		h.reader = remote.NewReader(&h.o, h.relay, h.store.Salt())
+	if g.relay == nil {
+		g.relay = replica.NewRelay(env, &g.o)
+		g.reader = remote.NewReader(&g.o, g.relay, g.store.Salt())
 	}
-	if h.replica != nil {
-		h.replica.Feed().End(env, remote.Moved(h.o.Bucket))
+	if g.replica != nil {
+		g.replica.Feed().End(env, remote.Moved(g.o.Bucket))
 	}
 }
 
-// ownServes says whether the node's replica does its part. One that should go, and hears no leader, may have lost its
+// localServes says whether the node's replica does its part. One that should go, and hears no leader, may have lost its
 // place without knowing.
-func (h *Gateway) ownServes() bool {
-	return h.replica != nil && h.replica.Serves() && !h.isRemoved() &&
-		(!h.o.Map.Known() || h.isAssigned() || h.replica.KnowsLeader())
+func (g *Gateway) localServes() bool {
+	return g.replica != nil && g.replica.Serves() && !g.isRemoved() &&
+		(!g.o.Map.Known() || g.isAssigned() || g.replica.KnowsLeader())
 }
 
-func (h *Gateway) isRemoved() bool { return h.o.Map.State(int(h.o.Node)) == placement.Removed }
+func (g *Gateway) isRemoved() bool { return g.o.Map.State(int(g.o.Node)) == placement.Removed }
 
-func (h *Gateway) flushReplica(env *actor.Env) {
-	if h.replica != nil {
-		h.replica.Flush(env)
+func (g *Gateway) flushReplica(env *actor.Env) {
+	if g.replica != nil {
+		g.replica.Flush(env)
 	}
 }
 
 // otherSideWaits says whether the side that takes no new appends may still have some.
-func (h *Gateway) otherSideWaits() bool {
-	if h.away {
-		return h.replica != nil && h.replica.QueuedBytes() > 0
+func (g *Gateway) otherSideWaits() bool {
+	if g.away {
+		return g.replica != nil && g.replica.QueuedBytes() > 0
 	}
-	return h.relay != nil && h.relay.QueuedBytes() > 0
+	return g.relay != nil && g.relay.QueuedBytes() > 0
 }
 
 // release passes on the held appends of sessions that have none left on the other side: none may overtake an earlier
 // one.
-func (h *Gateway) release(env *actor.Env) {
+func (g *Gateway) release(env *actor.Env) {
 	waits := make(map[actor.ID]bool)
 	note := func(from actor.ID, isAppend bool) { waits[from] = waits[from] || isAppend }
-	if h.away && h.replica != nil {
-		h.replica.Waiting(note)
-	} else if !h.away && h.relay != nil {
-		h.relay.Waiting(note)
+	if g.away && g.replica != nil {
+		g.replica.Waiting(note)
+	} else if !g.away && g.relay != nil {
+		g.relay.Waiting(note)
 	}
-	before := len(h.held)
-	h.held = slices.DeleteFunc(h.held, func(ev actor.Event) bool {
+	before := len(g.held)
+	g.held = slices.DeleteFunc(g.held, func(ev actor.Event) bool {
 		if waits[ev.From] {
 			env.Hooks.Sometimes("home: append waits for the other side")
 			return false
 		}
-		h.append(env, &ev)
+		g.append(env, &ev)
 		return true
 	})
-	if len(h.held) == before {
+	if len(g.held) == before {
 		return
 	}
-	h.flushReplica(env)
-	if h.relay != nil {
-		h.relay.Flush(env)
+	g.flushReplica(env)
+	if g.relay != nil {
+		g.relay.Flush(env)
 	}
 }
 
-func (h *Gateway) append(env *actor.Env, ev *actor.Event) {
+func (g *Gateway) append(env *actor.Env, ev *actor.Event) {
 	switch a := ev.Body.(*event.Append); {
-	case h.away:
-		h.relay.Append(env, ev.From, a)
-	case h.replica != nil:
-		h.replica.Step(env, ev)
+	case g.away:
+		g.relay.Append(env, ev.From, a)
+	case g.replica != nil:
+		g.replica.Step(env, ev)
 	default:
-		a.Err = h.refusal()
+		a.Err = g.refusal()
 		env.Tell(ev.From, actor.Event{Kind: event.AppendReply, Token: a.Token, Body: a})
 	}
 }
 
 // lookUp passes a lookup on. That of a read server never goes to a third node: its own node knows whom to ask.
-func (h *Gateway) lookUp(env *actor.Env, ev *actor.Event) {
+func (g *Gateway) lookUp(env *actor.Env, ev *actor.Event) {
 	l := ev.Body.(*replica.Lookup)
 	switch {
-	case !h.away && h.replica != nil:
-		h.replica.Step(env, ev)
-	case h.away && ev.From.Role != actor.ReadServer:
-		h.reader.Lookup(env, ev.From, l)
+	case !g.away && g.replica != nil:
+		g.replica.Step(env, ev)
+	case g.away && ev.From.Role != actor.ReadServer:
+		g.reader.Lookup(env, ev.From, l)
 	default:
-		l.Err = h.refusal()
+		l.Err = g.refusal()
 		env.Tell(ev.From, actor.Event{Kind: replica.LookupReply, Body: l})
 	}
 }
 
-func (h *Gateway) fetch(env *actor.Env, ev *actor.Event) {
+func (g *Gateway) fetch(env *actor.Env, ev *actor.Event) {
 	f := ev.Body.(*feed.Fetch)
 	switch {
-	case !h.away && f.Subscriber.Fed():
-		h.replica.Step(env, ev)
-	case h.away && h.reader.Fetch(env, f):
+	case !g.away && f.Subscriber.Fed():
+		g.replica.Step(env, ev)
+	case g.away && g.reader.Fetch(env, f):
 	default:
-		remote.RefuseFetch(env, ev.From, f, remote.Moved(h.o.Bucket))
+		remote.RefuseFetch(env, ev.From, f, remote.Moved(g.o.Bucket))
 	}
 }
 
 // refusal says why this node's copy can't serve.
-func (h *Gateway) refusal() error {
-	if h.broken != nil && !h.away {
-		return h.broken
+func (g *Gateway) refusal() error {
+	if g.broken != nil && !g.away {
+		return g.broken
 	}
-	return fmt.Errorf("bucket %d: %w: no node that was asked has a copy that can serve", h.o.Bucket, event.ErrUnavailable)
+	return fmt.Errorf("bucket %d: %w: no node that was asked has a copy that can serve", g.o.Bucket, event.ErrUnavailable)
 }
 
 // NotServed is the answer to requests for a bucket whose copy could not be opened.
@@ -175,66 +175,66 @@ func beingRepaired(b event.BucketID) error {
 const leaderlessMax = 13 * tickEvery
 
 // survey says how the node's copy is, and how its clients are served.
-func (h *Gateway) survey(env *actor.Env, ev *actor.Event) {
+func (g *Gateway) survey(env *actor.Env, ev *actor.Event) {
 	s := ev.Body.(*replica.Survey)
-	s.State = event.BucketState{Bucket: h.o.Bucket, Leadership: event.Leadership{Leader: -1, For: env.Now - h.since}}
+	s.State = event.BucketState{Bucket: g.o.Bucket, Leadership: event.Leadership{Leader: -1, For: env.Now - g.since}}
 	state := &s.State
 	switch {
-	case h.replica != nil:
-		s.Deletions, s.Upgraded = h.replica.Deletions(), h.replica.Upgraded()
-		*state, s.Time = h.replica.State(env.Now), h.replica.Time(env)
-		if h.isRemoved() {
+	case g.replica != nil:
+		s.Deletions, s.Upgraded = g.replica.Deletions(), g.replica.Upgraded()
+		*state, s.Time = g.replica.State(env.Now), g.replica.Time(env)
+		if g.isRemoved() {
 			state.Err = nil // the replica has ended, but nothing has failed, and others serve until the node stops
 		}
-	case h.broken == nil:
-		state.Served, state.Absent, state.Stored = true, true, h.local.transfer.bytes
-		if c := &h.local; !c.clean || c.litter || c.dropping || c.renewed {
-			state.Unswept = cmp.Or(c.left, "files of an earlier copy may be left")
-			state.SweepOverdue = c.left != ""
-			if c.transfer.running {
+	case g.broken == nil:
+		state.Served, state.Absent, state.Stored = true, true, g.local.transfer.bytes
+		if local := &g.local; !local.clean || local.litter || local.dropping || local.renewed {
+			state.Unswept = cmp.Or(local.left, "files of an earlier copy may be left")
+			state.SweepOverdue = local.left != ""
+			if local.transfer.running {
 				state.Unswept = replica.BeingTransferred
 			}
 		} else {
 			state.Swept = uint64(deletion.Never)
 		}
 	default:
-		state.Err = h.broken
-		if h.repairing || errors.Is(h.broken, event.ErrCorrupt) {
-			state.Damaged = (h.o.Partitions - int(h.o.Bucket) + h.o.Buckets - 1) / h.o.Buckets
+		state.Err = g.broken
+		if g.repairing || errors.Is(g.broken, event.ErrCorrupt) {
+			state.Damaged = (g.o.Partitions - int(g.o.Bucket) + g.o.Buckets - 1) / g.o.Buckets
 		}
 	}
-	if h.away {
-		leadership, appendsWait := h.relay.Survey(env.Now)
-		state.AppendsWait, state.ReadsWait = appendsWait, h.reader.Waits(env.Now)
-		state.QueueBytes += h.relay.QueuedBytes()
-		if h.replica == nil || state.Leader < 0 && !h.replica.Halted() && leadership.Leader >= 0 {
+	if g.away {
+		leadership, appendsWait := g.relay.Survey(env.Now)
+		state.AppendsWait, state.ReadsWait = appendsWait, g.reader.Waits(env.Now)
+		state.QueueBytes += g.relay.QueuedBytes()
+		if g.replica == nil || state.Leader < 0 && !g.replica.Halted() && leadership.Leader >= 0 {
 			state.Leadership = leadership
 			if errors.Is(state.Err, replica.ErrLeaderless) {
 				state.Err = nil
 			}
 		}
 		if state.Absent && state.Leader < 0 && state.For >= leaderlessMax {
-			state.Err = fmt.Errorf("bucket %d: %w", h.o.Bucket, replica.ErrLeaderless)
+			state.Err = fmt.Errorf("bucket %d: %w", g.o.Bucket, replica.ErrLeaderless)
 		}
 	}
-	if h.repairing && (len(h.wait.Silent) > 0 || h.wait.Lacks) && state.Leader < 0 && state.For >= replica.WaitingAfter {
-		state.Waiting, state.Reason = true, replica.WaitReason(h.o.Node, h.wait.Silent)
+	if g.repairing && (len(g.wait.Silent) > 0 || g.wait.Lacks) && state.Leader < 0 && state.For >= replica.WaitingAfter {
+		state.Waiting, state.Reason = true, replica.WaitReason(g.o.Node, g.wait.Silent)
 	}
 	state.Waiting = state.Waiting && state.Leader < 0
 	if state.Waiting && s.AcceptLoss {
-		env.Hooks.Observe(&event.LossAccepted{Bucket: h.o.Bucket, Reason: state.Reason, Mending: h.repairing})
-		h.wait, h.lossAccepted = RepairingWait{}, h.repairing
-		if h.replica != nil {
-			h.replica.AcceptLoss(env)
+		env.Hooks.Observe(&event.LossAccepted{Bucket: g.o.Bucket, Reason: state.Reason, Mending: g.repairing})
+		g.wait, g.lossAccepted = RepairingWait{}, g.repairing
+		if g.replica != nil {
+			g.replica.AcceptLoss(env)
 		}
 	}
 	switch {
-	case len(s.Sources) > 0 && h.away && ev.From.Role != actor.ReadServer:
-		h.reader.Numbers(env, ev.From, s)
+	case len(s.Sources) > 0 && g.away && ev.From.Role != actor.ReadServer:
+		g.reader.Numbers(env, ev.From, s)
 		return
-	case h.replica != nil:
+	case g.replica != nil:
 		for _, source := range s.Sources {
-			next, _ := h.replica.Feed().NextNumber(source) // nobody will get what corruption hides
+			next, _ := g.replica.Feed().NextNumber(source) // nobody will get what corruption hides
 			s.Next = append(s.Next, next)
 		}
 	}

@@ -33,36 +33,36 @@ const (
 )
 
 // beginReplica tries the next way to make a copy. The first home leads, so it is asked last.
-func (h *Gateway) beginReplica(env *actor.Env) {
-	t, hosts := &h.local.transfer, h.o.Hosts()
-	if h.o.FilesOf == nil || t.hopeless {
-		h.makeReplica(env)
+func (g *Gateway) beginReplica(env *actor.Env) {
+	t, hosts := &g.local.transfer, g.o.Hosts()
+	if g.o.FilesOf == nil || t.hopeless {
+		g.makeReplica(env)
 		return
 	}
-	if i := slices.Index(hosts, uint32(h.o.Map.Buckets[h.o.Bucket].Homes[0])); i >= 0 {
+	if i := slices.Index(hosts, uint32(g.o.Map.Buckets[g.o.Bucket].Homes[0])); i >= 0 {
 		hosts = slices.Concat(hosts[i+1:], hosts[:i+1])
 	}
 	var from, leader vfs.FS
 	if len(hosts) > 0 && t.failures < triesEach*len(hosts)+int(min(t.bytes/tryEach, triesMore)) {
 		i := t.tries % len(hosts)
-		from = h.o.FilesOf(int(hosts[i]))
+		from = g.o.FilesOf(int(hosts[i]))
 		if i < len(hosts)-1 {
-			leader = h.o.FilesOf(int(hosts[len(hosts)-1]))
+			leader = g.o.FilesOf(int(hosts[len(hosts)-1]))
 		}
 	}
 	t.tries++
-	t.running, t.hopeless, h.local.clean = true, from == nil, false
-	work := h.store.NewTransfer(h.o.Bucket, core.NewRaftID(env.Rand), from, leader)
-	env.Tell(replica.IndexerID(h.o.Bucket), actor.Event{Kind: replica.TransferRequest, Body: work})
+	t.running, t.hopeless, g.local.clean = true, from == nil, false
+	work := g.store.NewTransfer(g.o.Bucket, core.NewRaftID(env.Rand), from, leader)
+	env.Tell(replica.IndexerID(g.o.Bucket), actor.Event{Kind: replica.TransferRequest, Body: work})
 }
 
 // cancelTransfer ends the transfer, if one is running. Its segments stay until the copy is dropped.
-func (h *Gateway) cancelTransfer(env *actor.Env) {
-	if !h.local.transfer.running {
+func (g *Gateway) cancelTransfer(env *actor.Env) {
+	if !g.local.transfer.running {
 		return
 	}
 	env.Hooks.Sometimes("home: transfer canceled")
-	env.Tell(replica.IndexerID(h.o.Bucket), actor.Event{Kind: replica.TransferRequest})
+	env.Tell(replica.IndexerID(g.o.Bucket), actor.Event{Kind: replica.TransferRequest})
 }
 
 func (t *transferState) progress(bytes int64) {
@@ -73,37 +73,37 @@ func (t *transferState) progress(bytes int64) {
 }
 
 // transferred puts the replica of a transferred copy to work. It asks to join, as an empty one does.
-func (h *Gateway) transferred(env *actor.Env, err error) {
-	c, t := &h.local, &h.local.transfer
-	t.running, c.litter = false, err != nil
+func (g *Gateway) transferred(env *actor.Env, err error) {
+	local, t := &g.local, &g.local.transfer
+	t.running, local.litter = false, err != nil
 	switch {
-	case c.stopping:
+	case local.stopping:
 	case err == nil:
 		env.Hooks.Sometimes("home: a copy is transferred")
 		*t = transferState{}
-		if h.replica, err = NewReplica(h.store, h.o); err != nil {
+		if g.replica, err = NewReplica(g.store, g.o); err != nil {
 			t.hopeless = true
-			h.drop(env)
+			g.drop(env)
 			return
 		}
-		h.replica.Step(env, &actor.Event{Kind: actor.Start})
+		g.replica.Step(env, &actor.Event{Kind: actor.Start})
 	case errors.Is(err, replica.ErrCanceled):
 	case errors.Is(err, core.ErrNothingToTransfer):
 		t.failures++
-	case h.Seeks(): // without a leader, Raft would bring nothing either
-		c.pause = tryTicks
+	case g.Seeks(): // without a leader, Raft would bring nothing either
+		local.pause = tryTicks
 	default:
-		t.failures, c.pause = t.failures+1, tryTicks
+		t.failures, local.pause = t.failures+1, tryTicks
 		if t.failures == triesEach {
-			env.Hooks.Observe(&event.ReplicaFailed{Bucket: h.o.Bucket, Err: err})
+			env.Hooks.Observe(&event.ReplicaFailed{Bucket: g.o.Bucket, Err: err})
 		}
 	}
 }
 
 // dropRefuted deletes a transferred copy whose log is not the leader's.
-func (h *Gateway) dropRefuted(env *actor.Env) {
-	h.drop(env)
-	if h.replica == nil {
-		h.local.transfer.hopeless, h.local.pause = true, retiredTicks
+func (g *Gateway) dropRefuted(env *actor.Env) {
+	g.drop(env)
+	if g.replica == nil {
+		g.local.transfer.hopeless, g.local.pause = true, retiredTicks
 	}
 }

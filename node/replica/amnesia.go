@@ -92,10 +92,10 @@ func (r *Replica) startAmnesia(env *actor.Env) {
 	}
 }
 
-// remember takes a heartbeat that this replica can't accept. If its leader counts on more entries than there are, this
-// replica has confirmed them in this term and lost them since, together with the raft.state that knew of the term:
-// nothing else could tell. Without a new term, that leader would never send them again.
-func (r *Replica) remember(env *actor.Env, m *pb.Message) {
+// detectLostEntries takes a heartbeat that this replica can't accept. If its leader counts on more entries than there
+// are, this replica has confirmed them in this term and lost them since, together with the raft.state that knew of the
+// term: nothing else could tell. Without a new term, that leader would never send them again.
+func (r *Replica) detectLostEntries(env *actor.Env, m *pb.Message) {
 	st := r.disk.saved
 	if m.GetTo() != r.group.self || m.GetCommit() <= r.lastIndex {
 		return
@@ -114,7 +114,8 @@ func (r *Replica) remember(env *actor.Env, m *pb.Message) {
 		r.halt(env, fmt.Errorf("save state: %w", err))
 		return
 	}
-	r.disk.saved, r.amnesia = st, newAmnesia(st)
+	r.disk.saved = st
+	r.amnesia = newAmnesia(st)
 	r.startAmnesia(env)
 }
 
@@ -160,7 +161,8 @@ func (r *Replica) tickAmnesia(env *actor.Env) {
 		a.starved++
 	}
 	// A leader whose entries never arrive is no more help than one that is away, and another replica has to take over.
-	if r.disk.saved.Precaution && (a.waited >= precautionTicks || a.starved >= restingTicks) && !r.isOutrun() {
+	waitedEnough := a.waited >= precautionTicks || a.starved >= restingTicks
+	if r.disk.saved.Precaution && waitedEnough && !r.isOutrun() {
 		r.group.hadOthers = r.group.hadOthers && !r.log.IsWhole()
 		r.endAmnesia(env, false)
 		return
@@ -192,15 +194,16 @@ func (r *Replica) isOverdue() bool {
 // lostOnlyReplica says whether the replica has lost synced entries, and knows no other voter that would have them. Then
 // no answer shows that nothing acknowledged is missing.
 func (r *Replica) lostOnlyReplica() bool {
-	return r.amnesia != nil && r.disk.saved.Lost && r.group.onlyVoter() && r.logEnd().term <= r.disk.saved.Amnesia
+	hasLoss := r.amnesia != nil && r.disk.saved.Lost
+	return hasLoss && r.group.onlyVoter() && r.logEnd().term <= r.disk.saved.Amnesia
 }
 
 // silentOthers returns the nodes that may have a vote of which this replica knows nothing, and don't answer.
 func (r *Replica) silentOthers() (nodes []uint32) {
 	for node := range r.o.Others() {
 		answers := func(x endAnswer) bool { return x.node == node && r.isRecent(x) }
-		if (r.group.mayHaveOthers() && r.mayHaveVote(node) || r.mayHideVote(node)) &&
-			!slices.ContainsFunc(r.amnesia.answers, answers) {
+		mayBeVoter := r.group.mayHaveOthers() && r.mayHaveVote(node) || r.mayHideVote(node)
+		if mayBeVoter && !slices.ContainsFunc(r.amnesia.answers, answers) {
 			nodes = append(nodes, node)
 		}
 	}
@@ -222,8 +225,8 @@ func (r *Replica) awaited() (nodes []int) {
 		}
 	}
 	for _, answer := range a.answers {
-		if !g.votes(answer.replica) && (g.onlyVoter() || r.votersAreHidden()) && r.isAhead(answer) ||
-			r.isAwaitedLearner(answer) {
+		mayBeUnknownVoter := !g.votes(answer.replica) && (g.onlyVoter() || r.votersAreHidden())
+		if mayBeUnknownVoter && r.isAhead(answer) || r.isAwaitedLearner(answer) {
 			nodes = append(nodes, int(answer.node))
 		}
 	}
@@ -247,9 +250,12 @@ func (r *Replica) AcceptLoss(env *actor.Env) {
 	}
 	a.answers = slices.DeleteFunc(a.answers, func(x endAnswer) bool { return !r.isRecent(x) })
 	// If waiting for the longest log has brought no leader, that is the log of a learner.
-	hidden, voters, before := r.votersAreHidden(), idsOf(slices.Concat(r.possibleVoters()...)), len(a.givenUp)
+	hidden := r.votersAreHidden()
+	voters := idsOf(slices.Concat(r.possibleVoters()...))
+	before := len(a.givenUp)
 	for _, x := range a.answers {
-		if hidden && x.end == a.lostUpTo && !slices.Contains(voters, x.replica) || r.isOverdue() && r.isAwaitedLearner(x) {
+		isAwaitedNonVoter := hidden && x.end == a.lostUpTo && !slices.Contains(voters, x.replica)
+		if isAwaitedNonVoter || r.isOverdue() && r.isAwaitedLearner(x) {
 			a.givenUp = append(a.givenUp, x.replica)
 		}
 	}
@@ -257,7 +263,8 @@ func (r *Replica) AcceptLoss(env *actor.Env) {
 		a.answers = slices.DeleteFunc(a.answers, func(x endAnswer) bool { return slices.Contains(a.givenUp, x.replica) })
 	}
 	// With five voters, a majority can be found without the one that has answered with the longest log.
-	a.lostUpTo, a.waited = r.longestAnswer(), 0
+	a.lostUpTo = r.longestAnswer()
+	a.waited = 0
 	switch g := &r.group; {
 	case g.onlyVoter():
 		g.newcomers = append(g.newcomers, r.silentOthers()...)
@@ -270,7 +277,8 @@ func (r *Replica) AcceptLoss(env *actor.Env) {
 
 // longestAnswer returns where the longest log ends of those that have answered and may be elected.
 func (r *Replica) longestAnswer() (end position) {
-	voters, anyone := idsOf(slices.Concat(r.possibleVoters()...)), r.group.onlyVoter() || r.votersAreHidden()
+	voters := idsOf(slices.Concat(r.possibleVoters()...))
+	anyone := r.group.onlyVoter() || r.votersAreHidden()
 	for _, x := range r.amnesia.answers {
 		if end.isBefore(x.end) && (anyone || slices.Contains(voters, x.replica)) {
 			end = x.end
@@ -404,7 +412,7 @@ func (r *Replica) stepEnd(env *actor.Env, node uint32, m *wire.End) {
 		// That node holds no change that was lost here. It may lack the one that took its vote, and never say so.
 		r.noteNewcomer(env, node, 0)
 	}
-	r.recall(env)
+	r.endAmnesiaIfCaughtUp(env)
 }
 
 // enoughAnswers says whether one of those that have answered has each entry that was committed with this replica.
@@ -416,7 +424,8 @@ func (r *Replica) enoughAnswers() bool {
 	}
 	for node := range r.o.Others() { // it may have lost the change that gave any of them a vote
 		answered := slices.ContainsFunc(r.amnesia.answers, func(x endAnswer) bool { return x.node == node })
-		if !answered && !slices.Contains(g.newcomers, node) && (g.onlyVoter() || r.mayHideVote(node)) {
+		isSilent := !answered && !slices.Contains(g.newcomers, node)
+		if isSilent && (g.onlyVoter() || r.mayHideVote(node)) {
 			return false
 		}
 	}
@@ -439,9 +448,12 @@ func (r *Replica) enoughOf(voters []uint64) bool {
 	return silent == 0 || silent+unsure < len(voters)/2
 }
 
-// recall ends the amnesia if all of the log is durable, and has what was forgotten.
-func (r *Replica) recall(env *actor.Env) {
-	if r.amnesia != nil && !r.disk.barrierInFlight && r.mayVote(r.logEnd()) && !r.lostOnlyReplica() {
+// endAmnesiaIfCaughtUp ends the amnesia if all of the log is durable, and has what was forgotten.
+func (r *Replica) endAmnesiaIfCaughtUp(env *actor.Env) {
+	if r.amnesia == nil || r.disk.barrierInFlight {
+		return
+	}
+	if r.mayVote(r.logEnd()) && !r.lostOnlyReplica() {
 		r.endAmnesia(env, true)
 	}
 }

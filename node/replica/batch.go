@@ -15,13 +15,13 @@ import (
 
 // batch is the proposal that one Flush puts together. Raft copies the entries, so all of the memory is reused.
 type batch struct {
-	waiters     []waiter      // appends of the batch, and requests that wait for one of its entries
-	data        []byte        // of the entries, one after another
-	ends        []int         // where the data of each entry ends
-	entries     []*pb.Entry   // as Raft is given them
-	commitTimes proposedTimes // of the replica before the batch
-	time        Time          // that its transactions are stamped by; At is negative until that is needed
-	held        []request     // appends that are left to the next leader
+	waiters      []waiter      // appends of the batch, and requests that wait for one of its entries
+	data         []byte        // of the entries, one after another
+	ends         []int         // where the data of each entry ends
+	entries      []*pb.Entry   // as Raft is given them
+	commitTimes  proposedTimes // of the replica before the batch
+	time         Time          // that its transactions are stamped by; At is negative until that is needed
+	forSuccessor []request     // appends that are left to the next leader
 }
 
 // batchKeep is the most memory of a large batch that is kept for the next.
@@ -41,21 +41,27 @@ func (b *batch) add(data []byte) {
 // propose evaluates the queued appends in order, and proposes those that are
 // accepted as one batch.
 func (r *Replica) propose(env *actor.Env) {
-	if len(r.queue) == 0 || r.transfer || r.forwarded.term != r.term ||
-		!r.canAppend() && !(r.disk.full && r.group.alone()) {
+	if len(r.queue) == 0 || r.stopProposing || r.forwarded.term != r.term {
+		return
+	}
+	// A group of one on a full disk may not get to apply the first entry of its term, but has to refuse its appends.
+	aloneAndFull := r.disk.full && r.group.alone()
+	if !r.canAppend() && !aloneAndFull {
 		return
 	}
 	if r.group.onlyVoter() && r.changeIndex > r.log.Applied() {
 		// Nothing is proposed before the change is applied. Otherwise another node could have later entries and not
 		// know yet that the change, which gives it a vote, is committed. If this node then lost those entries, the
 		// other one would refuse to vote for it.
-		r.transfer = true
+		r.stopProposing = true
 		return
 	}
 	b := &r.batch
 	b.reset()
-	b.commitTimes, b.time.At = r.commitTimes, -1
-	done, full := 0, r.fullEverywhere()
+	b.commitTimes = r.commitTimes
+	b.time.At = -1
+	done := 0
+	full := r.fullEverywhere()
 	if full != nil {
 		env.Hooks.Sometimes("replica: too many disks full")
 	} else if r.disk.full {
@@ -64,7 +70,7 @@ func (r *Replica) propose(env *actor.Env) {
 	for _, q := range r.queue {
 		if r.isForSuccessor(q) {
 			done++
-			b.held = append(b.held, q)
+			b.forSuccessor = append(b.forSuccessor, q)
 			continue
 		}
 		// Full disks have a reserve for records, which are the only way to free them.
@@ -85,7 +91,7 @@ func (r *Replica) propose(env *actor.Env) {
 			break
 		}
 		if r.search.spent >= turnLookups || r.search.spent > 0 && env.Hooks.Buggify("replica/short-turn") {
-			r.transfer = true
+			r.stopProposing = true
 			r.scheduleResume(env) // heartbeats and reads come first
 			break
 		}
@@ -96,10 +102,11 @@ func (r *Replica) propose(env *actor.Env) {
 	left := copy(r.queue, r.queue[done:])
 	clear(r.queue[left:])
 	r.queue = r.queue[:left]
-	if len(b.held) > 0 {
-		r.queue = slices.Insert(r.queue, 0, b.held...)
-		clear(b.held)
-		b.held, r.transfer = b.held[:0], true
+	if len(b.forSuccessor) > 0 {
+		r.queue = slices.Insert(r.queue, 0, b.forSuccessor...)
+		clear(b.forSuccessor)
+		b.forSuccessor = b.forSuccessor[:0]
+		r.stopProposing = true
 	}
 	switch {
 	case len(b.waiters) > 0 && r.reserveErr != nil:
@@ -131,7 +138,7 @@ func (r *Replica) proposeBatch(env *actor.Env) {
 	if len(b.ends) > 0 {
 		err := r.stepRaft(&pb.Message{Type: pb.MsgProp.Enum(), From: ptr(r.group.self), Entries: b.entries[:len(b.ends)]})
 		if errors.Is(err, raft.ErrProposalDropped) {
-			r.transfer = true
+			r.stopProposing = true
 			r.dropBatch(env, nil)
 			return
 		}

@@ -157,7 +157,8 @@ func (r *Replica) noteRegrouped(env *actor.Env, index uint64, before *pb.ConfSta
 	})
 	voted := slices.Contains(before.Voters, g.self) &&
 		(len(before.VotersOutgoing) == 0 || slices.Contains(before.VotersOutgoing, g.self))
-	if r.o.Map != nil && (r.isLeader || r.Votes() && !voted) {
+	gainedVote := r.Votes() && !voted
+	if r.o.Map != nil && (r.isLeader || gainedVote) {
 		env.Tell(event.Reporter, actor.Event{Kind: Regrouped})
 	}
 	if !r.isLeader || r.o.Map == nil {

@@ -66,11 +66,14 @@ func (r *Replica) admitTime(env *actor.Env, t *event.Transaction) error {
 	return nil
 }
 
-// hold adds a hold record to the batch if an append needs one before it. If that fails, it answers the append and
-// returns false.
-func (r *Replica) hold(env *actor.Env, q request) bool {
+// ensureHoldRecord adds a hold record to the batch if an append needs one before it. If that fails, it answers the
+// append and returns false.
+func (r *Replica) ensureHoldRecord(env *actor.Env, q request) bool {
 	t, own := &q.append.Transaction, event.PartitionID(r.o.Partitions)
-	if r.commitTimes.holding || r.batchTime(env).Doubt == event.ClockTrusted || t.Partition != own && !r.hasCommitTimes() {
+	if r.commitTimes.holding || r.batchTime(env).Doubt == event.ClockTrusted {
+		return true
+	}
+	if t.Partition != own && !r.hasCommitTimes() {
 		return true
 	}
 	if kind := r.recordKind(t); kind == deletion.Hold || kind.SetsTime() {
@@ -86,7 +89,8 @@ func (r *Replica) hold(env *actor.Env, q request) bool {
 	}
 	a := r.recordAppend(env, &deletion.Record{Kind: deletion.Hold})
 	a.Transaction.Events[0].Expected = event.Expected{} // after a failed read it would be a wrong one
-	mark, index := len(r.uncommitted.versionUndo), r.lastIndex+uint64(len(r.batch.ends))+1
+	mark := len(r.uncommitted.versionUndo)
+	index := r.lastIndex + uint64(len(r.batch.ends)) + 1
 	if _, err := r.assignVersions(a, index); err != nil { // the index can't be read
 		r.unreadable(env, err)
 		r.delayRefusal(env, q, err, 0)
@@ -104,7 +108,7 @@ func (r *Replica) hold(env *actor.Env, q request) bool {
 // nextCommitTime returns that of the next transaction, whose sequences are assigned. Only a rewind record lets it go
 // back: else one event that seems old would let all before it expire.
 func (r *Replica) nextCommitTime(env *actor.Env, t *event.Transaction) segment.CommitTime {
-	s := segment.CommitTime{Tick: r.tick(env, t)}
+	s := segment.CommitTime{Tick: r.assignTick(env, t)}
 	if s.Tick > 0 || r.hasCommitTimes() {
 		s.Noise = r.noise.next(env)
 	}
@@ -153,6 +157,8 @@ func (r *Replica) noteCommitTime(env *actor.Env, t *event.Transaction, s segment
 	if kind := r.recordKind(t); kind == deletion.Hold {
 		r.commitTimes.holding = true
 	} else if kind.SetsTime() {
-		r.commitTimes.holding, r.time.expected, r.batch.time.At = false, s.Stored-millis(env.Now), -1
+		r.commitTimes.holding = false
+		r.time.expected = s.Stored - millis(env.Now)
+		r.batch.time.At = -1
 	}
 }

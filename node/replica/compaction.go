@@ -22,7 +22,8 @@ const (
 // tickCompaction looks for work now and then.
 func (r *Replica) tickCompaction(env *actor.Env) {
 	if r.ticks >= r.compactionAt {
-		r.compactionAt, r.overdue = r.ticks+compactionTicks, r.log.Overdue(env.Wall, r.o.patience())
+		r.compactionAt = r.ticks + compactionTicks
+		r.compactionOverdue = r.log.Overdue(env.Wall, r.o.patience())
 		r.sendWork(env, r.log.NextWork(env.Wall, r.o.patience()))
 	}
 }

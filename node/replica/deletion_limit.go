@@ -15,7 +15,8 @@ import (
 func (r *Replica) admitDeletion(env *actor.Env, a *event.Append) error {
 	t, memory := &a.Transaction, r.o.DeletionMemory
 	kind := r.recordKind(t)
-	if kind != deletion.Trim && kind != deletion.Erase || !memory.IsFull(kind) || a == r.retention.sent {
+	deletes := kind == deletion.Trim || kind == deletion.Erase
+	if !deletes || !memory.IsFull(kind) || a == r.retention.sent {
 		return nil
 	}
 	record := deletion.Decode(&event.Event{Name: t.Events[0].Name, Payload: t.Events[0].Payload})

@@ -65,7 +65,9 @@ func (r *Replica) writeLog(env *actor.Env) {
 		r.halt(env, err)
 		return
 	}
-	d.full, d.waitingEntries, d.waitingBytes = false, 0, 0
+	d.full = false
+	d.waitingEntries = 0
+	d.waitingBytes = 0
 	d.syncing, d.appends = d.appends, d.syncing[:0]
 	if !needsBarrier {
 		r.entriesSynced(env, d.synced)
@@ -73,7 +75,9 @@ func (r *Replica) writeLog(env *actor.Env) {
 	}
 	d.files, d.dirs = r.log.Unsynced(d.files[:0], d.dirs[:0])
 	d.token++
-	d.barrierInFlight, d.covered, d.syncTicks = true, d.written, 0
+	d.barrierInFlight = true
+	d.covered = d.written
+	d.syncTicks = 0
 	if ticket := r.o.Journal.Share(d.barrier()); ticket > 0 {
 		env.Tell(journal.WriterID, actor.Event{Kind: journal.Await, Token: d.token, Body: ticket})
 		return
@@ -93,6 +97,8 @@ func (r *Replica) othersReadJournal(env *actor.Env) bool {
 	}
 	return true
 }
+
+func (d *disk) canWrite() bool { return !d.barrierInFlight && (!d.full || d.retryWrite) }
 
 func (d *disk) barrier() actor.Barrier {
 	return actor.Barrier{Files: d.files, Dirs: d.dirs, Token: d.token}
@@ -176,7 +182,9 @@ func (r *Replica) noteSynced(env *actor.Env) {
 	case err != nil:
 		r.halt(env, fmt.Errorf("note a sync: %w", err))
 	default:
-		d.barrierInFlight, d.unnoted, d.full = false, false, false
+		d.barrierInFlight = false
+		d.unnoted = false
+		d.full = false
 		r.entriesSynced(env, d.covered)
 	}
 }
@@ -196,7 +204,8 @@ func (r *Replica) unwrite(env *actor.Env, shortage error) {
 		return
 	}
 	r.storage.cut(first)
-	d.written, d.full = r.log.LastIndex(), true
+	d.written = r.log.LastIndex()
+	d.full = true
 	r.setShortage(env, shortage)
 }
 
@@ -247,7 +256,7 @@ func (r *Replica) noteWaiting(m *pb.Message) {
 func (r *Replica) entriesSynced(env *actor.Env, synced uint64) {
 	d := &r.disk
 	d.synced = max(d.synced, synced)
-	r.recall(env)
+	r.endAmnesiaIfCaughtUp(env)
 	r.sendHeld(env)
 	for _, m := range d.syncing {
 		for _, resp := range m.GetResponses() {
@@ -266,7 +275,11 @@ func (r *Replica) entriesSynced(env *actor.Env, synced uint64) {
 // for learners, and so a learner with a longer log than the voter's proves that the voter has lost synced entries.
 func (r *Replica) holdBack(m *pb.Message) bool {
 	d := &r.disk
-	if m.GetType() != pb.MsgApp || len(d.held) == 0 && (!r.group.onlyVoter() || lastIndexOf(m) <= d.synced) {
+	if m.GetType() != pb.MsgApp {
+		return false
+	}
+	needsSync := r.group.onlyVoter() && lastIndexOf(m) > d.synced
+	if !needsSync && len(d.held) == 0 {
 		return false
 	}
 	if len(d.held) < heldMax { // Raft repeats what is dropped
@@ -310,8 +323,8 @@ func (r *Replica) saveApplied() error {
 // (rule S1), and it never names an entry that is not durable (rule S2).
 func (r *Replica) saveCommit(env *actor.Env) {
 	d := &r.disk
-	if d.barrierInFlight || len(d.appends) > 0 || d.commit <= d.saved.Commit ||
-		env.Hooks.Buggify("replica/commit-unsaved") {
+	isBusy := d.barrierInFlight || len(d.appends) > 0
+	if isBusy || d.commit <= d.saved.Commit || env.Hooks.Buggify("replica/commit-unsaved") {
 		return
 	}
 	st := d.saved

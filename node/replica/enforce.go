@@ -82,7 +82,8 @@ func (r *Replica) endRound(env *actor.Env, t *task) {
 	if t.failed {
 		every = min(every, failedEvery)
 	}
-	once := t.once || !t.failed && !t.waits && !t.partial
+	completed := !t.failed && !t.waits && !t.partial
+	once := t.once || completed
 	*t = task{Rule: t.Rule, own: t.own, once: once, waits: t.waits, at: env.Now + every}
 }
 

@@ -21,7 +21,7 @@ func (r *Replica) evaluate(env *actor.Env, q request) {
 		r.replyAppend(env, q, err)
 		return
 	}
-	if err := r.gate(env, t); err != nil {
+	if err := r.format3Gate(env, t); err != nil {
 		r.replyAppend(env, q, err)
 		return
 	}
@@ -40,7 +40,7 @@ func (r *Replica) evaluate(env *actor.Env, q request) {
 		r.replyAppend(env, q, err)
 		return
 	}
-	if !r.admitCondition(env, q) || !r.hold(env, q) {
+	if !r.admitCondition(env, q) || !r.ensureHoldRecord(env, q) {
 		return
 	}
 	b := &r.batch
@@ -138,7 +138,7 @@ func (r *Replica) assignVersions(a *event.Append, index uint64) (dependsOn uint6
 			stream = uncommittedVersion{next: next}
 		}
 		if stream.next == 0 && t.Home {
-			if err := r.elsewhere(ev.Stream); err != nil {
+			if err := r.checkNoOtherKey(ev.Stream); err != nil {
 				return 0, err
 			}
 		}
@@ -156,8 +156,8 @@ func (r *Replica) assignVersions(a *event.Append, index uint64) (dependsOn uint6
 	return 0, nil
 }
 
-// elsewhere refuses to take a stream for empty that was named without a key, if it lives under one.
-func (r *Replica) elsewhere(stream string) error {
+// checkNoOtherKey refuses to take a stream for empty that was named without a key, if it lives under one.
+func (r *Replica) checkNoOtherKey(stream string) error {
 	switch key, ok, err := r.o.Names.Find(stream); {
 	case ok:
 		return &event.ElsewhereError{Stream: strings.Clone(stream), Key: key}

@@ -61,14 +61,19 @@ func (d *finder) hear(env *actor.Env, node uint32, m wire.Leader) {
 		d.lose(env, node)
 		return
 	case m.Term > d.term:
-		d.term, d.leader, d.heard, d.since, d.avoided = m.Term, uint32(m.Node), d.heard[:0], env.Now, 0
+		d.term = m.Term
+		d.leader = uint32(m.Node)
+		d.heard = d.heard[:0]
+		d.since = env.Now
+		d.avoided = 0
 	}
 	if at, found := d.find(node); found {
 		d.heard[at].tick = d.ticks
 	} else {
 		d.heard = slices.Insert(d.heard, at, witness{node, d.ticks})
 	}
-	if !d.known || !d.isFresh(d.contact) || node == d.leader && d.ticks >= d.avoided {
+	isPreferred := node == d.leader && d.ticks >= d.avoided
+	if !d.known || !d.isFresh(d.contact) || isPreferred {
 		d.contact, d.known = node, true
 	}
 }
@@ -92,7 +97,9 @@ func (d *finder) choose(env *actor.Env) {
 	if len(d.heard) > 0 {
 		d.contact = d.heard[0].node
 	} else if d.known {
-		d.known, d.gone, d.lostAt = false, env.Now, d.ticks
+		d.known = false
+		d.gone = env.Now
+		d.lostAt = d.ticks
 	}
 }
 
@@ -111,7 +118,8 @@ func (d *finder) tick(env *actor.Env, busy, doubt bool) {
 	d.choose(env)
 	doubt = doubt || !d.known || !d.isFresh(d.contact)
 	every := askIdleTicks
-	if busy || doubt && (d.known || d.ticks-d.lostAt < leaderlessTicks) {
+	knownLately := d.known || d.ticks-d.lostAt < leaderlessTicks
+	if busy || doubt && knownLately {
 		every = askBusyTicks
 	}
 	if d.ticks-d.askedAt >= every {

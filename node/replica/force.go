@@ -30,14 +30,20 @@ func (r *Replica) stepForce(env *actor.Env, m *wire.Force) {
 			return r.amnesia != nil
 		}
 		return r.o.Map.State(int(node)) == placement.Removed || slices.Contains(m.Absent, int(node)) ||
-			r.ticks < r.strangers[node] || node == r.o.Node
+			r.ticks < r.replacedDisks[node] || node == r.o.Node
 	}
 	isStuck := func(voters []uint64) bool {
 		left := slices.DeleteFunc(slices.Clone(voters), isGone)
 		return len(voters) > 0 && len(left) <= len(voters)/2
 	}
-	if !r.o.Map.Known() || r.leader != 0 || g.forced || r.logEnd() != (position{m.LastTerm, m.LastIndex}) ||
-		!isStuck(g.conf.Voters) && !isStuck(g.conf.VotersOutgoing) || r.term+ForceTerms > segment.TermMax || !r.confirm() {
+	if !r.o.Map.Known() || r.leader != 0 || g.forced {
+		return
+	}
+	if r.logEnd() != (position{m.LastTerm, m.LastIndex}) {
+		return
+	}
+	lacksMajority := isStuck(g.conf.Voters) || isStuck(g.conf.VotersOutgoing)
+	if !lacksMajority || r.term+ForceTerms > segment.TermMax || !r.confirm() {
 		return
 	}
 	env.Hooks.Observe(&event.Forced{Bucket: r.o.Bucket, Last: m.LastIndex})

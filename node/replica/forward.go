@@ -81,8 +81,11 @@ const resendTicks = 2
 func (r *Replica) resendForwarded(env *actor.Env) {
 	f := &r.forwarded
 	f.quiet++
-	if f.left == 0 || f.quiet < max(resendTicks, r.takeover.appends.ticks/2) &&
-		!env.Hooks.Buggify("replica/resend") || !r.followsLeader() || f.term != r.term {
+	if f.left == 0 {
+		return
+	}
+	isDue := f.quiet >= max(resendTicks, r.takeover.appends.ticks/2) || env.Hooks.Buggify("replica/resend")
+	if !isDue || !r.followsLeader() || f.term != r.term {
 		return
 	}
 	env.Hooks.Sometimes("replica: appends forwarded again")
@@ -103,7 +106,8 @@ func (r *Replica) takeAnswer(env *actor.Env, a *wire.Answer) {
 	if len(a.Assigned) != len(q.append.Transaction.Events) {
 		a.Err = fmt.Errorf("bucket %d: %w: the leader's answer is malformed", r.o.Bucket, event.ErrTimeout)
 	}
-	q.append.First, q.append.Assigned, q.append.Place, q.append.Repeated = a.First, a.Assigned, a.Place, true
+	q.append.First, q.append.Assigned, q.append.Place = a.First, a.Assigned, a.Place
+	q.append.Repeated = true
 	r.replyAppend(env, q, a.Err)
 }
 
@@ -168,7 +172,7 @@ func (r *Replica) resolveForwarded(env *actor.Env) {
 	if f.left > 0 {
 		env.Hooks.Sometimes("replica: appends of an earlier leader resolved")
 	}
-	lost, refused := f.sortOut()
+	lost, refused := f.splitLostAndRefused()
 	for _, q := range refused {
 		if !r.answerStored(env, q) {
 			r.replyAppend(env, q, q.refusal(r.o.Bucket))

@@ -120,7 +120,8 @@ func (f *forwarding) send(env *actor.Env, node uint32, kind byte, s wire.Stream,
 			b = wire.AppendForward([]byte{kind}, s, f.first)
 		}
 		t := &q.append.Transaction
-		b, ticks = wire.AppendNumbered(b, number, q.deadline-env.Now, t), append(ticks, uint64(tickOf(env, t)))
+		b = wire.AppendNumbered(b, number, q.deadline-env.Now, t)
+		ticks = append(ticks, uint64(tickOf(env, t)))
 		if len(b) >= forwardMax || env.Hooks.Buggify("replica/forward-in-pieces") {
 			send()
 		}
@@ -160,9 +161,9 @@ func (f *forwarding) answerRefused(env *actor.Env, to replier) {
 	clear(f.waiting)
 }
 
-// sortOut removes all appends, none of which has become an entry or ever will. Those that came before one that has were
-// refused; the others are lost, and have to be sent again.
-func (f *forwarding) sortOut() (lost, refused []request) {
+// splitLostAndRefused removes all appends, none of which has become an entry or ever will. Those that came before one
+// that has were refused; the others are lost, and have to be sent again.
+func (f *forwarding) splitLostAndRefused() (lost, refused []request) {
 	f.each(func(number uint64, _ *request) {
 		if q := f.remove(number); q.arrival > f.landed {
 			q.append.Err = nil

@@ -18,13 +18,16 @@ import (
 // corruption hides them, a commit time of another event tells.
 func (r *Replica) hasCommitTimes() bool {
 	own := event.PartitionID(r.o.Partitions)
-	return event.IsOwn(own, r.o.Partitions) &&
-		(r.log.NextSequence(own) > 0 || r.uncommitted.sequences[own] > 0 || !r.log.IsWhole() && r.log.Stored() > 0)
+	if !event.IsOwn(own, r.o.Partitions) {
+		return false
+	}
+	hasEvent := r.log.NextSequence(own) > 0 || r.uncommitted.sequences[own] > 0
+	return hasEvent || !r.log.IsWhole() && r.log.Stored() > 0
 }
 
-// gate refuses that first event while some node could not read it. The progress of a group does not wait for a node
-// that is away: all nodes read format 3 when the group was created.
-func (r *Replica) gate(env *actor.Env, t *event.Transaction) error {
+// format3Gate refuses that first event while some node could not read it. The progress of a group does not wait for a
+// node that is away: all nodes read format 3 when the group was created.
+func (r *Replica) format3Gate(env *actor.Env, t *event.Transaction) error {
 	if !event.IsOwn(t.Partition, r.o.Partitions) || r.hasCommitTimes() {
 		return nil
 	}

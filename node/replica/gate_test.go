@@ -26,7 +26,7 @@ func TestGate_ProgressOfAGroup(t *testing.T) {
 	} {
 		env := &actor.Env{Hooks: actor.NoHooks{}, Peers: actor.Versions{wire.Version, tc.connected, tc.away}}
 		own := &event.Transaction{Partition: event.PartitionID(r.o.Partitions), Events: []event.NewEvent{{Stream: tc.stream}}}
-		if err := r.gate(env, own); (err == nil) != tc.passes {
+		if err := r.format3Gate(env, own); (err == nil) != tc.passes {
 			t.Errorf("%+v: %v", tc, err)
 		}
 	}

@@ -63,7 +63,9 @@ func (r *Replica) end(env *actor.Env, why error) {
 		return true
 	})
 	r.waiters.reset()
-	r.disk.appends, r.disk.syncing, r.disk.barrierInFlight = nil, nil, false
+	r.disk.appends = nil
+	r.disk.syncing = nil
+	r.disk.barrierInFlight = false
 	r.sendStopped(env)
 	if !r.group.alone() {
 		r.endSubscriptions(env) // others go on

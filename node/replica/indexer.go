@@ -108,12 +108,14 @@ func (x *Indexer) Step(env *actor.Env, ev *actor.Event) {
 		}
 	case TransferProgress:
 		x.progressTold = false
-	case turnRequest:
+	case turnReply:
 		x.awaitTurn(env, actor.Instant(ev.Token), ev.Body.(uint64))
 	case resume:
 		x.awake = false
 	case actor.Stop: // the next start does what is left
-		x.jobs, x.work, x.stopped = nil, nil, true
+		x.jobs = nil
+		x.work = nil
+		x.stopped = true
 		x.endTransfer(env, ErrCanceled)
 	case Discard:
 		for _, j := range x.jobs {

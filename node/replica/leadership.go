@@ -46,7 +46,7 @@ type leadership struct {
 	led        uint64 // the last term in which it led, in this life
 	announced  uint64 // the last term that it has told the nodes without a vote of
 	regrouped  int    // the tick at which it began to lead, or the members changed
-	homeless   int    // ticks that it has led though it should have no vote
+	unassigned int    // ticks that it has led though it should have no vote
 	leaderless int    // ticks without a known leader
 	unheard    int    // ticks since any leader was heard
 	leaving    bool   // the node is about to stop
@@ -62,7 +62,9 @@ type leadership struct {
 // leaderLost is called when the replica on a node can't be reached any more, or has stopped. If it
 // leads, the others elect at once.
 func (r *Replica) leaderLost(env *actor.Env, node uint32, why string) {
-	if leads, ok := r.group.nodeOf(r.leader); !ok || leads != node || r.isLeader || r.halted != "" {
+	leads, ok := r.group.nodeOf(r.leader)
+	wasLeader := ok && leads == node
+	if !wasLeader || r.isLeader || r.halted != "" {
 		return
 	}
 	env.Hooks.Sometimes("replica: leader lost")
@@ -101,8 +103,12 @@ func (r *Replica) scheduleCampaign(env *actor.Env) {
 // stepCampaign stands for election if there is still no leader.
 func (r *Replica) stepCampaign(env *actor.Env) {
 	r.leadership.scheduled = false
-	if r.halted != "" || r.leader != 0 || r.isLeader || r.leadership.leaving || r.leadership.tries == campaignTries ||
-		!r.mayVote(r.logEnd()) || r.group.mayHaveOthers() {
+	hasLeader := r.leader != 0 || r.isLeader
+	hasGivenUp := r.halted != "" || r.leadership.leaving || r.leadership.tries == campaignTries
+	if hasLeader || hasGivenUp {
+		return
+	}
+	if !r.mayVote(r.logEnd()) || r.group.mayHaveOthers() {
 		return
 	}
 	r.leadership.tries++
@@ -143,7 +149,9 @@ func (r *Replica) tickLeadership(env *actor.Env) {
 			r.complain(env)
 		}
 	default:
-		l.leading, l.short, l.leaderless = 0, 0, 0
+		l.leading = 0
+		l.short = 0
+		l.leaderless = 0
 		node, ok := r.group.nodeOf(r.leader)
 		if ok && r.ticks%declineTicks == 0 && (r.isImpaired() || !r.hasSpaceToLead() || r.rests()) {
 			env.Send(actor.Send{Node: node, To: env.Self, Body: []byte{wire.KindDeclined}})
@@ -172,9 +180,9 @@ func (r *Replica) isImpaired() bool { return r.isFaulty() || !r.shouldVote(r.o.N
 
 // isFaulty is isImpaired for all reasons but that the replica is being moved to another node.
 func (r *Replica) isFaulty() bool {
-	return r.leadership.leaving || r.storage.unreadable > 0 || r.hasCorruptRange || r.log.IndexCorrupt() ||
-		r.amnesia != nil ||
-		r.group.mayHaveOthers() || r.syncHangs()
+	isCorrupt := r.storage.unreadable > 0 || r.hasCorruptRange || r.log.IndexCorrupt()
+	mayLackEntries := r.amnesia != nil || r.group.mayHaveOthers()
+	return r.leadership.leaving || isCorrupt || mayLackEntries || r.syncHangs()
 }
 
 func (r *Replica) syncHangs() bool { return r.disk.barrierInFlight && r.disk.syncTicks >= hangTicks }
@@ -193,11 +201,14 @@ func (r *Replica) moveLeadership(env *actor.Env) {
 	}
 	best, match := uint64(0), uint64(0)
 	r.raft.WithProgress(func(id uint64, _ raft.ProgressType, p tracker.Progress) {
-		if id == r.group.self || p.IsLearner || !p.RecentActive || p.State != tracker.StateReplicate || r.hasDeclined(id) {
+		isOtherVoter := id != r.group.self && !p.IsLearner
+		keepsUp := p.RecentActive && p.State == tracker.StateReplicate
+		if !isOtherVoter || !keepsUp || r.hasDeclined(id) {
 			return
 		}
-		if unfit && (best == 0 || p.Match > match || p.Match == match && id == preferred) ||
-			!unfit && id == preferred && p.Match+behind >= r.lastIndex {
+		isBestSoFar := best == 0 || p.Match > match || p.Match == match && id == preferred
+		preferredIsReady := id == preferred && p.Match+behind >= r.lastIndex
+		if unfit && isBestSoFar || !unfit && preferredIsReady {
 			best, match = id, p.Match
 		}
 	})

@@ -70,7 +70,8 @@ func (r *Replica) stepLookup(env *actor.Env, from actor.ID, l *Lookup, waited ac
 
 // continuesScan says whether the block asks for no events but those that its last answer knew of, and they are here.
 func (r *Replica) continuesScan(l *Lookup) bool {
-	if l.Kind != event.ScanStream && l.Kind != event.ScanPartition || !l.Found || l.To > l.Last {
+	isScan := l.Kind == event.ScanStream || l.Kind == event.ScanPartition
+	if !isScan || !l.Found || l.To > l.Last {
 		return false
 	}
 	return l.By == r
@@ -80,8 +81,10 @@ func (r *Replica) canRequestReadIndex() bool { return len(r.pendingReads) > 0 &&
 
 // canReadIndex says whether somebody may know a read index.
 func (r *Replica) canReadIndex() bool {
-	if g := &r.group; r.isLeader && g.onlyVoter() && (g.hadOthers || len(g.newcomers) > 0 || len(g.left) > 0) &&
-		!r.canAppend() {
+	g := &r.group
+	leadsAlone := r.isLeader && g.onlyVoter()
+	wasNotAlone := g.hadOthers || len(g.newcomers) > 0 || len(g.left) > 0
+	if leadsAlone && wasNotAlone && !r.canAppend() {
 		return false // Raft would answer at once, and may not know yet all that is committed
 	}
 	return r.isLeader || r.followsLeader()
@@ -272,7 +275,11 @@ func (r *Replica) answerLookup(env *actor.Env, q request) {
 
 // lookUp answers from the applied state.
 func (r *Replica) lookUp(env *actor.Env, from actor.ID, l *Lookup) {
-	l.Err, l.Found, l.Last, l.EndLost, l.By = nil, false, 0, nil, r
+	l.Err = nil
+	l.Found = false
+	l.Last = 0
+	l.EndLost = nil
+	l.By = r
 	clear(l.Positions)
 	l.Positions, l.First = l.Positions[:0], 0
 	switch l.Kind {
@@ -297,9 +304,12 @@ func (r *Replica) lookUp(env *actor.Env, from actor.ID, l *Lookup) {
 	case event.AskDeletions:
 		l.Format6 = r.log.Format() >= segment.Format6
 		_, left := r.log.Compacted() // corruption may hide all of its records
-		l.Rules, l.Found, l.Last = r.log.Rules(), r.log.Stored() > 0 || left != "", uint64(r.log.Hurried())
+		l.Rules = r.log.Rules()
+		l.Found = r.log.Stored() > 0 || left != ""
+		l.Last = uint64(r.log.Hurried())
 		if l.Behind != nil {
-			l.First, l.Err = uint64(r.log.EndOfRound(deletion.MarkOf(*l.Behind))), r.log.CheckPlace(*l.Behind)
+			l.First = uint64(r.log.EndOfRound(deletion.MarkOf(*l.Behind)))
+			l.Err = r.log.CheckPlace(*l.Behind)
 		}
 		return
 	case event.GetEvent:
@@ -325,7 +335,7 @@ func (r *Replica) lookUp(env *actor.Env, from actor.ID, l *Lookup) {
 			}
 		}
 		if l.Home && !l.Found && l.EndLost == nil {
-			l.Err = r.elsewhere(l.Stream.ID)
+			l.Err = r.checkNoOtherKey(l.Stream.ID)
 			if l.Err != nil {
 				return
 			}

@@ -50,8 +50,8 @@ func (r *Replica) askVotes(env *actor.Env) {
 // loss.
 func (r *Replica) noteNewcomer(env *actor.Env, node uint32, last uint64) {
 	g := &r.group
-	if !g.mayHaveOthers() || slices.Contains(g.newcomers, node) ||
-		last > r.log.LastIndex() && (r.amnesia != nil || !r.log.IsWhole()) {
+	mayHaveLostEntries := last > r.log.LastIndex() && (r.amnesia != nil || !r.log.IsWhole())
+	if !g.mayHaveOthers() || slices.Contains(g.newcomers, node) || mayHaveLostEntries {
 		return
 	}
 	g.newcomers = append(g.newcomers, node)
@@ -151,7 +151,12 @@ func (r *Replica) tickMembership(env *actor.Env) {
 		r.recordForce()
 	case !g.votes(g.self):
 		// Without a map, the others tell from these requests which disks were replaced.
-		if r.o.Map == nil && due || r.o.Map != nil && (due || r.ticks == 1) && (!g.learns(g.self) || r.leader == 0) {
+		asks := due
+		if r.o.Map != nil {
+			isLedLearner := g.learns(g.self) && r.leader != 0
+			asks = (due || r.ticks == 1) && !isLedLearner
+		}
+		if asks {
 			r.askToJoin(env)
 		}
 	case !r.canAppend() || r.changeIndex > r.log.Applied():

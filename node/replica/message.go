@@ -41,7 +41,10 @@ func (r *Replica) sendRaft(env *actor.Env, m *pb.Message) {
 // stepReceived takes a message of another replica of the bucket. Whatever can't be meant is
 // dropped: Raft panics on some of it, and a peer may be of another version or lie.
 func (r *Replica) stepReceived(env *actor.Env, node uint32, body []byte) {
-	if r.halted != "" || len(body) == 0 || node == r.o.Node && !IsForRelays(body[0]) && body[0] != wire.KindForce {
+	if r.halted != "" || len(body) == 0 {
+		return
+	}
+	if node == r.o.Node && !IsForRelays(body[0]) && body[0] != wire.KindForce {
 		return
 	}
 	switch body[0] {
@@ -54,7 +57,7 @@ func (r *Replica) stepReceived(env *actor.Env, node uint32, body []byte) {
 		if err != nil || !r.isPlausible(m, node) {
 			env.Hooks.Sometimes("replica: message refused")
 			if err == nil && m.GetType() == pb.MsgHeartbeat {
-				r.remember(env, m)
+				r.detectLostEntries(env, m)
 			}
 			if err == nil && r.isContradicted(m) {
 				r.halt(env, errors.New("the leader has other events than this node acknowledged: "+
@@ -225,7 +228,8 @@ func (r *Replica) isPlausible(m *pb.Message, node uint32) bool {
 func (r *Replica) entriesArePlausible(m *pb.Message) bool {
 	term, next := m.GetLogTerm(), m.GetIndex()+1
 	for _, e := range m.GetEntries() {
-		if e.GetIndex() != next || e.GetTerm() < term || e.GetTerm() > m.GetTerm() || len(e.GetData()) > r.log.DataMax() {
+		termFits := term <= e.GetTerm() && e.GetTerm() <= m.GetTerm()
+		if e.GetIndex() != next || !termFits || len(e.GetData()) > r.log.DataMax() {
 			return false
 		}
 		if e.GetIndex() <= max(r.disk.commit, r.heardCommit) {
@@ -241,7 +245,8 @@ func (r *Replica) entriesArePlausible(m *pb.Message) bool {
 // isContradicted says whether the leader sends another entry in place of one that is committed here. That can't
 // happen unless a majority has forgotten it.
 func (r *Replica) isContradicted(m *pb.Message) bool {
-	if m.GetType() != pb.MsgApp || m.GetTerm() != r.term || m.GetFrom() != r.leader || r.leader == 0 {
+	isFromLeader := r.leader != 0 && m.GetFrom() == r.leader && m.GetTerm() == r.term
+	if m.GetType() != pb.MsgApp || !isFromLeader {
 		return false
 	}
 	for _, e := range m.GetEntries() {

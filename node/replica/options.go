@@ -67,7 +67,8 @@ func (o *Options) Others() iter.Seq[uint32] {
 			nodes = len(o.Map.Nodes)
 		}
 		for node := range nodes {
-			if (!o.Map.Known() || o.Map.State(node).Belongs()) && uint32(node) != o.Node && !yield(uint32(node)) {
+			belongs := !o.Map.Known() || o.Map.State(node).Belongs()
+			if belongs && uint32(node) != o.Node && !yield(uint32(node)) {
 				return
 			}
 		}
@@ -79,8 +80,11 @@ func (o *Options) Hosts() (hosts []uint32) {
 	for node := range o.Others() {
 		if !o.Map.Known() {
 			hosts = append(hosts, node)
-		} else if move := o.Map.Buckets[o.Bucket].Move; o.Map.IsHome(int(o.Bucket), int(node)) ||
-			move.Why != placement.NoMove && move.Why != placement.Shortage && move.From == int(node) {
+			continue
+		}
+		move := o.Map.Buckets[o.Bucket].Move
+		movesAway := move.Why != placement.NoMove && move.Why != placement.Shortage && move.From == int(node)
+		if o.Map.IsHome(int(o.Bucket), int(node)) || movesAway {
 			hosts = append(hosts, node)
 		}
 	}

@@ -20,6 +20,10 @@ const (
 	turnsEnded
 	// turnTaken says that a step which could not know its bytes beforehand has taken Token of them.
 	turnTaken actor.Kind = 93
+
+	// turnReply answers a turnRequest: Token is the time until the step may begin, and Body is that of the request. The
+	// two can share a number, because only pacers get requests and only indexers get replies.
+	turnReply = turnRequest
 )
 
 // creditMax is how long before its end a step of unknown size may count as begun.
@@ -62,7 +66,7 @@ func (p *Pacer) grant(env *actor.Env, q *actor.Event) bool {
 	if q.Token > 0 {
 		p.next = turn + p.timeFor(q.Token)
 	}
-	env.Tell(q.From, actor.Event{Kind: turnRequest, Token: uint64(turn - env.Now), Body: q.Body})
+	env.Tell(q.From, actor.Event{Kind: turnReply, Token: uint64(turn - env.Now), Body: q.Body})
 	return true
 }
 

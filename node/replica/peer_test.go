@@ -179,9 +179,9 @@ func TestReceived_CommitAhead(t *testing.T) {
 	}
 }
 
-// TestRemember_Another: a node has a new disk, and its leader still sends heartbeats to the replica that was there
-// before. The new one has forgotten nothing.
-func TestRemember_Another(t *testing.T) {
+// TestDetectLostEntries_Another: a node has a new disk, and its leader still sends heartbeats to the replica that was
+// there before. The new one has forgotten nothing.
+func TestDetectLostEntries_Another(t *testing.T) {
 	c := newCluster(roomy, func(string, ...any) {})
 	c.elect(0)
 	appendLarge(c, 20, -1)

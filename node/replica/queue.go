@@ -80,7 +80,8 @@ func (r *Replica) isCutOff(now actor.Instant) bool {
 
 // expireRequests gives up what waited too long, and what nobody has taken while no leader is known.
 func (r *Replica) expireRequests(env *actor.Env) {
-	cutOff, nowhere := r.isCutOff(env.Now), r.fullEverywhere()
+	cutOff := r.isCutOff(env.Now)
+	nowhere := r.fullEverywhere()
 	r.filterRequests(func(in list, q *request) bool {
 		switch {
 		case in == inQueue && nowhere != nil: // not even the first entry of a new leader can be stored

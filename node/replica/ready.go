@@ -14,7 +14,7 @@ func (r *Replica) process(env *actor.Env) {
 		switch {
 		case r.raft.HasReady():
 			r.handleReady(env, r.raft.Ready())
-		case len(d.appends) > 0 && !d.barrierInFlight && (!d.full || d.retryWrite):
+		case len(d.appends) > 0 && d.canWrite():
 			if env.Hooks.Buggify("replica/delay-write") {
 				r.scheduleResume(env)
 				return
@@ -88,11 +88,16 @@ func (r *Replica) setLeader(env *actor.Env, leader uint64, self bool) {
 		r.surrender()
 	}
 	if r.isLeader != self {
-		r.termStart, r.changeIndex, r.commitTimes, r.disk.held = 0, 0, proposedTimes{}, nil
+		r.termStart = 0
+		r.changeIndex = 0
+		r.commitTimes = proposedTimes{}
+		r.disk.held = nil
 		r.uncommitted.reset()
 	}
 	if self {
-		r.leadership.led, r.leadership.regrouped, r.leadership.homeless = r.term, r.ticks, 0
+		r.leadership.led = r.term
+		r.leadership.regrouped = r.ticks
+		r.leadership.unassigned = 0
 	}
 	r.noteLeader(env, leader)
 	r.leader, r.isLeader = leader, self

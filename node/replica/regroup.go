@@ -22,8 +22,8 @@ import (
 const (
 	// silentTicks is after how many ticks without an answer a learner is removed that nobody wants.
 	silentTicks = 50
-	// homelessTicks is how long a leader that should have no vote tries to hand over, before it gives its vote away.
-	homelessTicks = 100
+	// unassignedTicks is how long a leader that should have no vote tries to hand over, before it gives its vote away.
+	unassignedTicks = 100
 )
 
 // shouldVote says whether the replica on a node should have a vote. Who knows no map lets all have one.
@@ -46,9 +46,9 @@ func (r *Replica) regroup(env *actor.Env) {
 	if r.o.Map != nil && !r.o.Map.Known() || r.o.Map == nil && len(g.conf.Learners) == 0 {
 		return
 	}
-	r.leadership.homeless++
+	r.leadership.unassigned++
 	if r.shouldVote(r.o.Node) {
-		r.leadership.homeless = 0
+		r.leadership.unassigned = 0
 	}
 	if changes := r.nextVotes(env); changes != nil {
 		if r.setSole(false) {
@@ -144,7 +144,7 @@ func (r *Replica) sortVoters() (surplus []*pb.ConfChangeSingle, staying int) {
 	slices.SortStableFunc(surplus, func(a, b *pb.ConfChangeSingle) int {
 		return l.answered[a.GetNodeId()] - l.answered[b.GetNodeId()]
 	})
-	if l.homeless >= homelessTicks {
+	if l.unassigned >= unassignedTicks {
 		surplus = append(surplus, noVote(g.self))
 	}
 	return surplus, staying

@@ -135,7 +135,10 @@ func (y *Relay) landed(env *actor.Env, a *wire.Answer) {
 	if len(a.Assigned) != len(q.append.Transaction.Events) {
 		err = fmt.Errorf("bucket %d: %w: the leader's answer is malformed", y.o.Bucket, event.ErrTimeout)
 	}
-	q.append.First, q.append.Assigned, q.append.Place, q.append.Repeated = a.First, a.Assigned, a.Place, a.Repeated
+	q.append.First = a.First
+	q.append.Assigned = a.Assigned
+	q.append.Place = a.Place
+	q.append.Repeated = a.Repeated
 	y.replyAppend(env, q, err)
 }
 
@@ -171,7 +174,7 @@ func (y *Relay) resolve(env *actor.Env) bool {
 	if f.left > 0 {
 		env.Hooks.Sometimes("relay: appends of an earlier leader resolved")
 	}
-	lost, refused := f.sortOut()
+	lost, refused := f.splitLostAndRefused()
 	for _, q := range refused {
 		y.replyAppend(env, q, q.refusal(y.o.Bucket))
 	}

@@ -65,7 +65,10 @@ func (r *Replica) tellRelays(env *actor.Env) {
 // come back this way, and the bucket's home passes them on.
 func (r *Replica) passToLeader(env *actor.Env, from uint32, s wire.Stream, body []byte) {
 	origin, relayed := s.Relay()
-	if leader, ok := r.group.nodeOf(r.leader); relayed && origin == from && ok && r.followsLeader() && s.Term == r.term {
+	leader, ok := r.group.nodeOf(r.leader)
+	isFromRelay := relayed && origin == from
+	isForLeader := ok && r.followsLeader() && s.Term == r.term
+	if isFromRelay && isForLeader {
 		env.Hooks.Sometimes("replica: appends passed on")
 		sendPlacing(env, leader, body, true)
 		r.notePassed()

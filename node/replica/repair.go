@@ -52,6 +52,9 @@ type repairState struct {
 	end      int64          // of its frame in the file
 }
 
+// resetProgress prepares for the repair of another place.
+func (s *repairState) resetProgress() { s.repaired, s.last, s.end = 0, 0, 0 }
+
 // corruptPlace is a place in a file that somebody has failed to read.
 type corruptPlace struct {
 	*event.CorruptionError
@@ -68,69 +71,74 @@ const (
 // corruptionFound looks after corruption that somebody has found in the files of the bucket.
 func (r *Replica) corruptionFound(env *actor.Env, found error) {
 	r.log.Distrust(found)
-	var d *event.CorruptionError
-	if !errors.As(found, &d) || r.group.single() || r.halted != "" || len(r.repairs.found) >= repairRangesMax ||
-		slices.ContainsFunc(r.repairs.found,
-			func(f corruptPlace) bool { return f.File == d.File && f.Offset == d.Offset }) {
+	var corrupt *event.CorruptionError
+	if !errors.As(found, &corrupt) || r.group.single() || r.halted != "" {
 		return
 	}
-	r.repairs.found = append(r.repairs.found, corruptPlace{CorruptionError: d})
+	samePlace := func(f corruptPlace) bool { return f.File == corrupt.File && f.Offset == corrupt.Offset }
+	if len(r.repairs.found) >= repairRangesMax || slices.ContainsFunc(r.repairs.found, samePlace) {
+		return
+	}
+	r.repairs.found = append(r.repairs.found, corruptPlace{CorruptionError: corrupt})
 	r.requestRepair(env)
 }
 
 // repair asks for the next corrupt entries, unless some are on their way.
 func (r *Replica) requestRepair(env *actor.Env) {
-	h := &r.repairs
-	for len(h.found) > 0 && h.entry == 0 {
-		d := *h.found[0].CorruptionError
-		d.Offset = max(d.Offset, h.end) // behind repaired entries there may be more
-		entry, err := r.log.FindRepairRange(&d)
+	state := &r.repairs
+	for len(state.found) > 0 && state.entry == 0 {
+		corrupt := *state.found[0].CorruptionError
+		corrupt.Offset = max(corrupt.Offset, state.end) // behind repaired entries there may be more
+		entry, err := r.log.FindRepairRange(&corrupt)
 		if err != nil {
 			env.Hooks.Observe(&event.Unreadable{Err: err})
 		}
 		// The repair of a segment's header needs the end of the segment before it, which no reader may ever ask for.
-		if other := (*event.CorruptionError)(nil); errors.As(err, &other) && other.File != d.File && !h.found[0].postponed {
+		if other := (*event.CorruptionError)(nil); errors.As(err, &other) && other.File != corrupt.File &&
+			!state.found[0].postponed {
 			r.log.Distrust(other)
-			h.found[0].postponed, h.repaired, h.last, h.end = true, 0, 0, 0
-			h.found = slices.Insert(h.found, 0, corruptPlace{CorruptionError: other})
+			state.found[0].postponed = true
+			state.resetProgress()
+			state.found = slices.Insert(state.found, 0, corruptPlace{CorruptionError: other})
 			continue
 		}
-		if entry > h.last {
-			h.entry = entry
+		if entry > state.last {
+			state.entry = entry
 			r.askForEntries(env)
 			return
 		}
 		if entry > 0 { // who needs it asks again, and not as fast as the other nodes answer
 			env.Hooks.Observe(&event.Unreadable{
-				Err: fmt.Errorf("entry %d of bucket %d was written again, and can't be read: %w", entry, r.o.Bucket, &d),
+				Err: fmt.Errorf("entry %d of bucket %d was written again, and can't be read: %w", entry, r.o.Bucket, &corrupt),
 			})
-		} else if h.repaired > 0 {
+		} else if state.repaired > 0 {
 			env.Hooks.Observe(&event.Repaired{
-				Bucket: r.o.Bucket, What: fmt.Sprintf("%v; %d entries mended from the other nodes", h.found[0], h.repaired),
+				Bucket: r.o.Bucket, What: fmt.Sprintf("%v; %d entries mended from the other nodes", state.found[0], state.repaired),
 			})
 			r.mergePause = r.ticks // an index file may have waited for that
 		}
-		h.found, h.repaired, h.last, h.end = h.found[1:], 0, 0, 0
+		state.found = state.found[1:]
+		state.resetProgress()
 	}
 }
 
 // askForEntries asks a node for the corrupt entry. In a packed segment, or if the one before it was corrupt, too, many
 // may be: then it is asked for those behind it as well.
 func (r *Replica) askForEntries(env *actor.Env) {
-	h := &r.repairs
-	if h.asked == r.o.Node || !r.group.hasVoteOn(h.asked) {
-		h.asked = r.nextToAsk()
+	state := &r.repairs
+	if state.asked == r.o.Node || !r.group.hasVoteOn(state.asked) {
+		state.asked = r.nextToAsk()
 	}
 	size := uint32(1)
 	if r.log.IsRepairRangePacked() {
 		size = wire.EntriesBytesMax
-	} else if h.repaired > 0 && h.entry == h.last+1 {
+	} else if state.repaired > 0 && state.entry == state.last+1 {
 		size = wire.EntriesBytesMax
 		if env.Hooks.Buggify("replica/heal-in-pieces") {
 			size = fewBytes
 		}
 	}
-	env.Send(actor.Send{Node: h.asked, To: env.Self, Body: wire.AskEntries{First: h.entry, Bytes: size}.Encode()})
+	env.Send(actor.Send{Node: state.asked, To: env.Self, Body: wire.AskEntries{First: state.entry, Bytes: size}.Encode()})
 }
 
 // nextToAsk returns the node after the one that was asked last. Only if the replica knows no other voter, it tries
@@ -153,7 +161,8 @@ const rereadTicks = 50
 
 // tickRepair asks the next node, and looks after what another member could not be sent.
 func (r *Replica) tickRepair(env *actor.Env) {
-	if lo := r.storage.unreadable; lo > 0 && !r.isLeader && len(r.repairs.found) == 0 && r.ticks%rereadTicks == 0 {
+	rereadIsDue := !r.isLeader && len(r.repairs.found) == 0 && r.ticks%rereadTicks == 0
+	if lo := r.storage.unreadable; lo > 0 && rereadIsDue {
 		// Nothing else reads it here, and until a read succeeds this replica does not lead again.
 		r.storage.unreadable = 0
 		if lo <= r.log.Applied() {
@@ -189,15 +198,15 @@ func (r *Replica) stepAskEntries(env *actor.Env, node uint32, m *wire.AskEntries
 
 // stepEntries takes entries that were lost here.
 func (r *Replica) stepEntries(env *actor.Env, entries []segment.Entry) {
-	h := &r.repairs
-	if entries[0].Index != h.entry {
+	state := &r.repairs
+	if entries[0].Index != state.entry {
 		return // they came twice
 	}
 	n, end, err := r.log.Repair(entries)
 	if vfs.IsShortage(err) {
 		return // they are asked for again
 	} else if errors.Is(err, event.ErrInvalid) {
-		env.Hooks.Observe(&event.Unreadable{Err: fmt.Errorf("mend entry %d of bucket %d: %w", h.entry, r.o.Bucket, err)})
+		env.Hooks.Observe(&event.Unreadable{Err: fmt.Errorf("mend entry %d of bucket %d: %w", state.entry, r.o.Bucket, err)})
 		return // another node is asked
 	} else if err != nil {
 		r.halt(env, err)
@@ -207,7 +216,10 @@ func (r *Replica) stepEntries(env *actor.Env, entries []segment.Entry) {
 	if n > 1 {
 		env.Hooks.Sometimes("replica: damaged entries mended at once")
 	}
-	h.repaired += uint64(n)
-	h.last, h.end, h.entry, r.storage.unreadable = h.entry+uint64(n)-1, end, 0, 0
+	state.repaired += uint64(n)
+	state.last = state.entry + uint64(n) - 1
+	state.end = end
+	state.entry = 0
+	r.storage.unreadable = 0
 	r.requestRepair(env)
 }

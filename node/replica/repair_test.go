@@ -27,7 +27,7 @@ func TestRepair_StaysCorrupt(t *testing.T) {
 	}
 }
 
-// wounded returns a cluster of which node 1 has 25 corrupt entries in a row.
+// newCorruptCluster returns a cluster of which node 1 has 25 corrupt entries in a row.
 func corrupted(t *testing.T) (*cluster, *testNode) {
 	c := newTestCluster(t)
 	c.elect(0)

@@ -123,16 +123,16 @@ type Replica struct {
 	heardCommit, heardLast uint64
 
 	// queuedBytes is the sum of the sizes of all requests in queue, forwarded, waiters, pendingReads and readBatches.
-	queuedBytes int64
-	queue       []request   // appends to evaluate or to forward, in order of arrival
-	arrivals    uint64      // appends that came into the queue so far
-	forwarded   forwarding  // appends that were given to a leader of this term or an earlier one
-	followers   []*follower // who forwards appends to this replica
-	outbox      []relayed   // answers to relays that Flush has not sent yet
-	batch       batch       // scratch of propose
-	transfer    bool        // nothing more is proposed in this Flush, mostly since leadership is being handed over
-	search      search      // for the events that match conditions
-	reserveErr  error       // why no space can be reserved any more; the replica halts
+	queuedBytes   int64
+	queue         []request   // appends to evaluate or to forward, in order of arrival
+	arrivals      uint64      // appends that came into the queue so far
+	forwarded     forwarding  // appends that were given to a leader of this term or an earlier one
+	followers     []*follower // who forwards appends to this replica
+	outbox        []relayed   // answers to relays that Flush has not sent yet
+	batch         batch       // scratch of propose
+	stopProposing bool        // nothing more is proposed in this Flush, mostly since leadership is being handed over
+	search        search      // for the events that match conditions
+	reserveErr    error       // why no space can be reserved any more; the replica halts
 
 	// Lookups, and refusals of appends, need a read index. pendingReads have not asked for one; readBatches have, each
 	// with a later attempt than the batch before it, up to readID.
@@ -151,20 +151,20 @@ type Replica struct {
 	hasCorruptRange bool     // recovery found that committed events are lost
 	amnesia         *amnesia // nil if this replica has all that it confirmed
 	repairs         repairState
-	strangers       map[uint32]int // by node: up to which tick it counts that its disk was replaced
+	replacedDisks   map[uint32]int // by node: up to which tick it counts that its disk was replaced
 	disks           Disks          // of the other nodes
 
 	time  timekeeping
 	noise noise
 
-	ticks           int       // of the clock, in this life
-	marks           [2]uint64 // the last entry one period of joinTicks ago, and at the beginning of this one
-	indexPause      int       // up to this tick, no work on the index is begun
-	mergePause      int       // up to this tick, no index files are merged
-	compactionAt    int       // from this tick on, the log is asked what deletions need
-	compactionRetry int       // ticks that it has waited after the last failure of that
-	overdue         bool      // what the log has said of that last
-	resumePending   bool      // a resume event is on its way
+	ticks             int       // of the clock, in this life
+	marks             [2]uint64 // the last entry one period of joinTicks ago, and at the beginning of this one
+	indexPause        int       // up to this tick, no work on the index is begun
+	mergePause        int       // up to this tick, no index files are merged
+	compactionAt      int       // from this tick on, the log is asked what deletions need
+	compactionRetry   int       // ticks that it has waited after the last failure of that
+	compactionOverdue bool      // what the log has said of that last
+	resumePending     bool      // a resume event is on its way
 
 	unservedAppends, unservedReads Unserved
 }
@@ -200,7 +200,9 @@ func New(log Log, o Options) (*Replica, error) {
 	st := log.HardState()
 	last := log.LastIndex()
 	// Only a replica with others notes amnesia.
-	group.hadOthers = (st.Amnesia > 0 || !log.IsWhole() && (o.Nodes > 1 || o.Map != nil)) && !o.Sole
+	inCluster := o.Nodes > 1 || o.Map != nil
+	mayLackChanges := st.Amnesia > 0 || !log.IsWhole() && inCluster
+	group.hadOthers = mayLackChanges && !o.Sole
 	group.startTerm = st.Term
 	st.Commit = max(st.Commit, provenByChanges(log.Unapplied()))
 	if log.Frozen() == nil && (group.alone() || group.onlyVoter() && log.IsWhole()) {
@@ -350,7 +352,8 @@ func (r *Replica) Step(env *actor.Env, ev *actor.Event) {
 // Flush ends a batch of events: everything they asked for is proposed, written
 // and answered together.
 func (r *Replica) Flush(env *actor.Env) {
-	r.transfer, r.search.spent = false, 0
+	r.stopProposing = false
+	r.search.spent = 0
 	for r.halted == "" {
 		r.resolveForwarded(env)
 		r.propose(env)
@@ -382,7 +385,11 @@ func (r *Replica) canGoOn() bool {
 	if r.forwarded.term != r.term {
 		return r.canResolve()
 	}
-	return len(r.queue) > 0 && (r.canAppend() && !r.transfer && !r.isStalled() || r.followsLeader())
+	if len(r.queue) == 0 {
+		return false
+	}
+	canPropose := r.canAppend() && !r.stopProposing && !r.isStalled()
+	return canPropose || r.followsLeader()
 }
 
 func (r *Replica) stepTick(env *actor.Env) {

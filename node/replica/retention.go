@@ -98,7 +98,8 @@ const (
 func (r *Replica) tickRetention(env *actor.Env) {
 	k := r.retention.enter(r.term)
 	k.reportRounds(env, r.isLeader)
-	if !r.canAppend() || r.log.Stored() == 0 || k.sent != nil || k.ruleEntry > r.log.Applied() {
+	awaitsRecord := k.sent != nil || k.ruleEntry > r.log.Applied()
+	if !r.canAppend() || r.log.Stored() == 0 || awaitsRecord {
 		return
 	}
 	k.follow(r.log.Rules())
@@ -122,7 +123,8 @@ func (r *Replica) tickRetention(env *actor.Env) {
 		return
 	}
 	i := slices.IndexFunc(k.tasks, func(t task) bool {
-		return (t.at <= env.Now || t.waits && now.Doubt == event.ClockTrusted) && (t.own || !r.o.KeepPaused)
+		isDue := t.at <= env.Now || t.waits && now.Doubt == event.ClockTrusted
+		return isDue && (t.own || !r.o.KeepPaused)
 	})
 	if i < 0 {
 		return
@@ -204,7 +206,9 @@ func (r *Replica) recordAppend(env *actor.Env, record *deletion.Record) *event.A
 	t.ID = event.NewID(env.Rand, r.log.Stored(), t.Key)
 	next, _ := r.log.NextVersion(own, deletion.Stream) // with an error, the append is refused
 	ev := &t.Events[0]
-	ev.ID, ev.Timestamp, ev.Expected = t.ID, r.log.Stored(), event.Expected{Kind: event.Empty}
+	ev.ID = t.ID
+	ev.Timestamp = r.log.Stored()
+	ev.Expected = event.Expected{Kind: event.Empty}
 	next = max(next, r.uncommitted.streams[streamRef{own, deletion.Stream}].next)
 	if next > 0 {
 		ev.Expected = event.At(next - 1)

@@ -95,7 +95,9 @@ func (r *Replica) retryOfCommitted(env *actor.Env, q request, id [16]byte, pos s
 		return &event.IDConflictError{ID: id}
 	}
 	env.Hooks.Sometimes("replica: retry finds its original")
-	a.First, a.Place, a.Repeated = stored.First, stored.Behind, true
+	a.First = stored.First
+	a.Place = stored.Behind
+	a.Repeated = true
 	r.replyAppend(env, q, nil)
 	return nil
 }

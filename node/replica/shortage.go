@@ -21,7 +21,7 @@ func (r *Replica) reserveFailed(env *actor.Env, q request, err error) {
 		r.setShortage(env, err)
 		if r.isForSuccessor(q) {
 			env.Hooks.Sometimes("replica: append left to the next leader")
-			r.batch.held = append(r.batch.held, q)
+			r.batch.forSuccessor = append(r.batch.forSuccessor, q)
 			return
 		}
 		r.replyAppend(env, q, r.refusalFor(err))
@@ -43,7 +43,7 @@ func (r *Replica) awaitsSuccessor() bool {
 // isForSuccessor says whether an append waits until another replica leads: then its node sends it there. If one waits,
 // all that other nodes have forwarded after it do, even if there is space again: none may overtake an earlier one.
 func (r *Replica) isForSuccessor(q request) bool {
-	return q.origin != nil && (len(r.batch.held) > 0 || r.awaitsSuccessor())
+	return q.origin != nil && (len(r.batch.forSuccessor) > 0 || r.awaitsSuccessor())
 }
 
 // refusalFor is the answer to an append that a shortage keeps from being stored.

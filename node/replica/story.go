@@ -101,7 +101,11 @@ func (r *Replica) noteLeader(env *actor.Env, leader uint64) {
 	default:
 		reason = whyStarted
 	}
-	s.leader, s.term, s.since, s.reason, s.next = leader, r.term, env.Now, reason, ""
+	s.leader = leader
+	s.term = r.term
+	s.since = env.Now
+	s.reason = reason
+	s.next = ""
 	r.leadership.lags = r.leadership.lags[:0]
 }
 
@@ -134,7 +138,8 @@ func (r *Replica) measureLags(now actor.Instant) {
 		}
 		g.match = p.Match
 		if g.match >= g.mark {
-			g.since, g.mark, g.markAt = g.markAt, r.disk.commit, now
+			g.since = g.markAt
+			g.mark, g.markAt = r.disk.commit, now
 		}
 		l.spareLags = append(l.spareLags, g)
 	})

@@ -23,7 +23,7 @@ func (r *Replica) subscribe(env *actor.Env, from actor.ID, l *Lookup) {
 			continue
 		}
 		if next, lost := r.feed.NextNumber(src); next == 0 && lost == nil {
-			l.Err = r.elsewhere(src.Stream.ID)
+			l.Err = r.checkNoOtherKey(src.Stream.ID)
 			if l.Err != nil {
 				return
 			}
@@ -59,7 +59,9 @@ func (r *Replica) endSubscriptions(env *actor.Env) {
 func (r *Replica) closeSession(session actor.ID) {
 	r.filterRequests(func(_ list, q *request) bool {
 		if q.from == session && q.lookup != nil && q.lookup.Kind == event.Subscribe {
-			q.lookup.Sources, q.lookup.Next, q.from = nil, nil, sessionGone
+			q.lookup.Sources = nil
+			q.lookup.Next = nil
+			q.from = sessionGone
 		}
 		return false
 	})

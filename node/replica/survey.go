@@ -66,7 +66,9 @@ func (r *Replica) State(now actor.Instant) event.BucketState {
 	if r.o.Confirm != nil { // its places may be those of another history
 		compacted, left = 0, BeingTransferred
 	}
-	s.Swept, s.Unswept, s.SweepOverdue = uint64(compacted), left, r.overdue
+	s.Swept = uint64(compacted)
+	s.Unswept = left
+	s.SweepOverdue = r.compactionOverdue
 	s.Clock, s.CommitsAhead = r.time.shown, r.time.ahead
 	s.AppendsWait, s.ReadsWait = r.waitsAt(now)
 	if lost := r.lostMajority(); lost != "" {

@@ -85,7 +85,8 @@ func (d *delay) measure(number uint64, u *Unserved) int {
 		}
 		d.ticks, d.idle = d.ticks+1, 0
 	}
-	if u.since == 0 && (d.number != number || number == 0) || d.idle > roundTripTicks {
+	isOver := u.since == 0 && (d.number != number || number == 0)
+	if isOver || d.idle > roundTripTicks {
 		d.ticks = 0
 	}
 	d.number = number
@@ -146,7 +147,10 @@ func (r *Replica) RelayAnswered() { r.takeover.passed = span{} }
 // leaderKnown forgets what was found out under an earlier leader.
 func (r *Replica) leaderKnown() {
 	t := &r.takeover
-	t.appends, t.reads, t.passed, t.contacts = delay{}, delay{}, span{}, nil
+	t.appends = delay{}
+	t.reads = delay{}
+	t.passed = span{}
+	t.contacts = nil
 	clear(t.deaf)
 	if t.stall.complained {
 		t.stall.complained, t.stall.quiet = false, r.ticks+restTicks

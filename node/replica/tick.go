@@ -11,10 +11,10 @@ import (
 // cluster reads. A replica raises its store before it writes an entry with a tick, so every later leader goes on.
 // The first tag raises an older store, so ticks begin with it.
 
-// tick returns the tick of the next transaction, or 0 if it gets none. That is the one it came with, unless the log has
-// passed it. An own event repeats the last tick: no reader merges those, and a higher tick could push the next append
-// of a pipeline behind its successor in another bucket.
-func (r *Replica) tick(env *actor.Env, t *event.Transaction) int64 {
+// assignTick returns the tick of the next transaction, or 0 if it gets none. That is the one it came with, unless the
+// log has passed it. An own event repeats the last tick: no reader merges those, and a higher tick could push the next
+// append of a pipeline behind its successor in another bucket.
+func (r *Replica) assignTick(env *actor.Env, t *event.Transaction) int64 {
 	if !r.log.Upgraded() && r.commitTimes.tick == 0 && !t.HasTags() {
 		return 0
 	}

@@ -25,7 +25,9 @@ type Time struct {
 // Later returns the time at a later instant.
 func (t Time) Later(now actor.Instant) Time {
 	passed := millis(now - t.At)
-	t.At, t.Earliest, t.Latest = now, t.Earliest+passed, t.Latest+passed
+	t.At = now
+	t.Earliest = t.Earliest + passed
+	t.Latest = t.Latest + passed
 	return t
 }
 
@@ -59,7 +61,9 @@ const (
 
 // Time returns the time of the bucket.
 func (r *Replica) Time(env *actor.Env) Time {
-	k, now, wall := &r.time, millis(env.Now), min(max(env.Wall, 0), event.TimestampMax)
+	k := &r.time
+	now := millis(env.Now)
+	wall := min(max(env.Wall, 0), event.TimestampMax)
 	if moved := wall - now - k.own; k.own != 0 && max(moved, -moved) > millis(event.ClockOffMax) {
 		// The machine may have been suspended: then what it has heard is old, and so are the reports on their way.
 		k.steadyAt = env.Now + 2*RoundTripMax

@@ -50,7 +50,9 @@ var ErrCanceled = errors.New("the transfer was canceled")
 func (x *Indexer) transferToken() uint64 { return compactionToken + x.transfers }
 
 func (x *Indexer) beginTransfer(env *actor.Env, t Transfer) {
-	x.transfer, x.transfers, x.slowSteps = t, x.transfers+1, 0
+	x.transfer = t
+	x.transfers = x.transfers + 1
+	x.slowSteps = 0
 	for range slowStepsMax {
 		if env.Hooks.Buggify("indexer/slow-transfer") {
 			x.slowSteps++

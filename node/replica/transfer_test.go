@@ -58,7 +58,7 @@ func TestTransfers_OnlyCopiedBytesCount(t *testing.T) {
 		env.Out.Tells = env.Out.Tells[1:]
 		if told.To == TransferPacerID {
 			pacer.Step(env, &told.Ev)
-		} else if told.Ev.Kind == turnRequest {
+		} else if told.Ev.Kind == turnReply {
 			env.Now += actor.Instant(told.Ev.Token)
 			x.Step(env, &actor.Event{Kind: actor.Tick, Token: x.transferToken()})
 		} else if told.Ev.Kind == TransferProgress {
@@ -85,7 +85,7 @@ func TestTransfers_TakeTurns(t *testing.T) {
 			switch {
 			case told.To == TransferPacerID:
 				pacer.Step(env, &told.Ev)
-			case told.Ev.Kind == turnRequest:
+			case told.Ev.Kind == turnReply:
 				turns = append(turns, told.To.N)
 			case errors.Is(told.Ev.Err, ErrCanceled):
 				canceled++

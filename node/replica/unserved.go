@@ -76,10 +76,10 @@ func (r *Replica) noteStranger(m event.Member) {
 	if voter := r.group.voterOn(m.Node); voter == 0 || voter == m.ID || m.ID == 0 {
 		return
 	}
-	if r.strangers == nil {
-		r.strangers = make(map[uint32]int)
+	if r.replacedDisks == nil {
+		r.replacedDisks = make(map[uint32]int)
 	}
-	r.strangers[m.Node] = r.ticks + strangerTicks
+	r.replacedDisks[m.Node] = r.ticks + strangerTicks
 }
 
 // lostMajority says which nodes were replaced before the others had given them a vote, if too few voters are left to do
@@ -88,7 +88,7 @@ func (r *Replica) lostMajority() string {
 	var lost []string
 	for _, id := range r.group.conf.Voters {
 		node, _ := r.group.nodeOf(id)
-		if r.ticks < r.strangers[node] || node == r.o.Node && id != r.group.self {
+		if r.ticks < r.replacedDisks[node] || node == r.o.Node && id != r.group.self {
 			lost = append(lost, fmt.Sprint(node))
 		}
 	}

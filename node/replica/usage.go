@@ -34,8 +34,9 @@ func (r *Replica) Halted() bool { return r.halted != "" }
 func (r *Replica) Votes() bool {
 	g := &r.group
 	// While members change, those before have to agree, too.
-	return g.votes(g.self) && (len(g.conf.VotersOutgoing) == 0 || slices.Contains(g.conf.VotersOutgoing, g.self)) &&
-		r.amnesia == nil && !g.mayHaveOthers()
+	votedBefore := len(g.conf.VotersOutgoing) == 0 || slices.Contains(g.conf.VotersOutgoing, g.self)
+	mayLackEntries := r.amnesia != nil || g.mayHaveOthers()
+	return g.votes(g.self) && votedBefore && !mayLackEntries
 }
 
 // Serves says whether the sessions of its node are better off with this replica than with those of other nodes.
@@ -44,7 +45,8 @@ func (r *Replica) Serves() bool {
 	if r.disk.full {
 		keepsUp = r.fullEverywhere() != nil
 	}
-	return r.group.alone() || r.halted == "" && (r.isLeader || r.group.votes(r.group.self) && keepsUp)
+	takesPart := r.isLeader || r.group.votes(r.group.self) && keepsUp
+	return r.group.alone() || r.halted == "" && takesPart
 }
 
 // IsMember says whether the applied log names the replica: it has caught up since it joined.
