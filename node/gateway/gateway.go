@@ -1,12 +1,16 @@
 // Package gateway is a node's gateway to a bucket: the actor that its sessions talk to, whether the node has a replica
 // of the bucket or not.
 //
-// Behind it stands a replica, or a relay for appends and a reader for reads, which go to other nodes. A [Home] uses
-// its replica while that does its part, and else the others: when the node has no copy, or one that is still filling,
-// halted, out of space or being repaired. Sessions don't notice a change of sides. Their appends wait until the earlier
-// ones have their answers, and their subscribers are told to subscribe anew.
+// A [Gateway] has two sides to which it can give a request. The local side is the node's replica. The remote side is a
+// relay for appends and a reader for reads, which send them to other nodes. The gateway uses the replica while that can
+// serve. It uses the remote side when the node has no replica, or when the replica is still filling (catching up after
+// it was created), halted, out of space or being repaired.
 //
-// A Home also makes the node's copy when the map says so, and deletes it when the bucket's leader says so (replica.go).
+// Clients don't notice a change of sides. A session's appends wait until its earlier appends on the other side are
+// answered, and its subscribers are told to subscribe again (sides.go).
+//
+// The gateway also creates the node's replica when the map assigns the bucket to the node (transfer.go), and deletes
+// the replica when the bucket's leader says so (replica.go).
 package gateway
 
 import (
@@ -20,48 +24,49 @@ import (
 	"sierradb/node/wire"
 )
 
-// Arrived is the event that ends the repairing of a copy. Body is its *replica.Replica, or Err says why there is none.
+// Arrived is the event that ends the repair of a replica's files at the node's start. Body is the *replica.Replica, or
+// Err says why there is none.
 const Arrived actor.Kind = 88
 
-// Unanswered says that the repairing of a copy waits for other nodes. Body is a RepairingWait.
+// Unanswered says that this repair waits for other nodes. Body is a RepairingWait.
 const Unanswered actor.Kind = 87
 
-// RepairingWait says why a copy is not repaired yet.
+// RepairingWait says why a replica is not repaired yet.
 type RepairingWait struct {
 	Silent []int // the nodes that have not answered
-	Lacks  bool  // those that have answered don't have what the copy needs to take part
+	Lacks  bool  // the nodes that have answered lack what the replica needs to take part
 }
 
-// Gateway is the actor. It has the id replica.ID.
+// Gateway is the actor. It runs under the id replica.ID, and calls the Step and Flush of its replica itself.
 type Gateway struct {
 	o     replica.Options // with the newest map
 	store *core.Store
 	maps  *placement.Current
 
-	// The node's copy. With neither a replica nor a reason against one, there is none.
+	// The local side. If both replica and broken are nil, the node has no replica of the bucket.
 	replica      *replica.Replica
-	broken       error // why the copy has no replica
-	repairing    bool  // somebody else uses its files until Arrived
+	broken       error // why the replica's files exist but can't be used
+	repairing    bool  // the repair owns the replica's files until Arrived
 	wait         RepairingWait
-	lossAccepted bool // an operator has ended that wait, and with it that of the replica to come
+	lossAccepted bool // an operator has ended that wait; the order also holds for the repaired replica
 	since        actor.Instant
 	local        replicaState
 
-	relay  *replica.Relay // nil, like reader, until other nodes are needed
+	relay  *replica.Relay // the remote side; nil, like reader, while other nodes are not needed
 	reader *remote.Reader
-	away   bool          // new requests go to other nodes
-	held   []actor.Event // appends that wait for earlier ones on the other side, or behind one that does
+	away   bool          // new requests go to the remote side
+	held   []actor.Event // appends that wait for earlier ones on the other side, or behind a held one
 	timed  bool          // the timer is set
 	ticks  int
 }
 
 const (
 	tickEvery = 100 * actor.Millisecond
-	tickToken = 3 // the replica has the lower ones
+	tickToken = 3 // the replica's timers have the lower tokens
 )
 
-// New returns the home of a bucket, with the replica of the store's copy if that can be used. With repairing it waits
-// for Arrived instead.
+// New returns the gateway of a bucket. It opens the store's replica, if there is a usable one. With repairing set, it
+// waits for Arrived instead.
 func New(store *core.Store, maps *placement.Current, o replica.Options, repairing bool) (*Gateway, error) {
 	g := &Gateway{o: o, store: store, maps: maps, repairing: repairing}
 	switch _, err := store.Bucket(o.Bucket); {
@@ -84,7 +89,7 @@ func (g *Gateway) Replica() *replica.Replica { return g.replica }
 // Away says whether sessions are served by other nodes.
 func (g *Gateway) Away() bool { return g.away }
 
-// Seeks says whether the side that serves them knows of no node to turn to.
+// Seeks says whether the side that serves the sessions is looking for a leader, or for a node that knows one.
 func (g *Gateway) Seeks() bool {
 	if !g.away {
 		return g.replica != nil && !g.replica.Halted() && !g.replica.KnowsLeader()
@@ -93,7 +98,7 @@ func (g *Gateway) Seeks() bool {
 	return !known
 }
 
-// Usage returns what is held for sessions beside the replica: bytes of appends, and subscribers.
+// Usage returns what the remote side holds for sessions: bytes of appends, and subscribers.
 func (g *Gateway) Usage() (queued int64, subscribers int) {
 	if g.relay == nil {
 		return 0, 0
@@ -101,7 +106,7 @@ func (g *Gateway) Usage() (queued int64, subscribers int) {
 	return g.relay.QueuedBytes(), g.reader.Subscribers()
 }
 
-// Step takes one event.
+// Step gives a request to one of the two sides. Other events are handled here, passed on to the replica, or both.
 func (g *Gateway) Step(env *actor.Env, ev *actor.Event) {
 	switch ev.Kind {
 	case event.AppendRequest:
@@ -141,7 +146,8 @@ func (g *Gateway) Step(env *actor.Env, ev *actor.Event) {
 	}
 }
 
-// stepOther takes an event that is no request. It returns false if that is not for the replica, too.
+// stepOther handles an event that is neither a request nor a message. It returns true if the replica has to get the
+// event, too.
 func (g *Gateway) stepOther(env *actor.Env, ev *actor.Event) bool {
 	switch ev.Kind {
 	case actor.Start:
@@ -197,12 +203,12 @@ func (g *Gateway) stepOther(env *actor.Env, ev *actor.Event) bool {
 	return true
 }
 
-// receive takes a message of another node. It returns true if that is for the replica.
+// receive handles a message from another node. It returns true if the message is for the replica.
 func (g *Gateway) receive(env *actor.Env, node uint32, body []byte) bool {
 	switch body[0] {
 	case wire.KindAnswers:
 		if s, err := wire.DecodeStream(body[1:]); err == nil {
-			if to, _ := s.Relay(); to != g.o.Node { // its relay has sent the appends through this node
+			if to, _ := s.Relay(); to != g.o.Node { // the relay of node to has sent its appends through here
 				env.Send(actor.Send{Node: to, To: env.Self, Body: body, Since: wire.Placing})
 				if g.replica != nil {
 					g.replica.RelayAnswered()
@@ -227,13 +233,13 @@ func (g *Gateway) receive(env *actor.Env, node uint32, body []byte) bool {
 		}
 	}
 	if g.o.Map.State(int(node)) == placement.Removed {
-		// It may have votes in a history that the others have given up.
+		// A removed node may still have votes in a history that the others have given up, so Raft must not hear it.
 		return replica.IsForRelays(body[0])
 	}
 	return g.receiveForReplica(env, node, body)
 }
 
-// Flush ends a batch of events.
+// Flush ends a batch of events. It flushes both sides, changes sides if necessary, and releases held appends.
 func (g *Gateway) Flush(env *actor.Env) {
 	if g.replica != nil {
 		g.replica.Flush(env)
@@ -255,6 +261,8 @@ func (g *Gateway) Flush(env *actor.Env) {
 	}
 }
 
+// tick handles the gateway's timer, which runs only while there is a remote side or work on the replica's files. A
+// remote side that is no longer needed is dropped.
 func (g *Gateway) tick(env *actor.Env) {
 	g.timed = false
 	g.ticks++
@@ -268,8 +276,8 @@ func (g *Gateway) tick(env *actor.Env) {
 	g.tickReplica(env)
 }
 
-// loopBack delivers what relay and replica say to each other: the replica may begin to lead while the relay has
-// appends.
+// loopBack delivers the messages that are addressed to this node itself. The relay and the replica exchange such
+// messages when the replica begins to lead while the relay still has appends.
 func (g *Gateway) loopBack(env *actor.Env) {
 	kept := env.Out.Sends[:0]
 	for _, s := range env.Out.Sends {

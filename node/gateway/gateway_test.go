@@ -15,7 +15,7 @@ import (
 	"sierradb/node/wire"
 )
 
-// rig is the home of bucket 1 on one of four nodes. Nodes 1 to 3 have a copy of it.
+// rig is the gateway of bucket 1 on one of four nodes. Nodes 1 to 3 have a replica of it.
 type rig struct {
 	*Gateway
 	node *storetest.Node
@@ -43,7 +43,7 @@ func newRig(t *testing.T, node int, repairing bool) *rig {
 	return r
 }
 
-// step gives the home an event, and returns what it wants.
+// step gives the gateway an event, and returns what it wants.
 func (r *rig) step(ev actor.Event) actor.Effects {
 	r.env.Out = actor.Effects{}
 	r.Step(&r.env, &ev)
@@ -55,7 +55,7 @@ func (r *rig) receive(from int, body []byte) actor.Effects {
 	return r.step(actor.Event{Kind: actor.Received, Token: uint64(from), Body: body})
 }
 
-// pass lets ticks pass, does the indexer's work on the copy, and returns what is sent meanwhile.
+// pass lets ticks pass, does the indexer's work on the replica, and returns what is sent meanwhile.
 func (r *rig) pass(ticks int) (sends []actor.Send) {
 	for range ticks {
 		r.env.Now += tickEvery
@@ -79,7 +79,7 @@ func (r *rig) change(edit func(*placement.Map)) {
 
 func (r *rig) moveTo(homes ...int) { r.change(func(m *placement.Map) { m.Buckets[1].Homes = homes }) }
 
-// replicaID returns the Raft id of the node's copy, 0 if it has none.
+// replicaID returns the Raft id of the node's replica, 0 if it has none.
 func (r *rig) replicaID() uint64 {
 	if _, err := r.node.Bucket(1); errors.Is(err, core.ErrNoReplica) {
 		return 0

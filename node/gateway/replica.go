@@ -8,34 +8,36 @@ import (
 	"sierradb/node/wire"
 )
 
-// How the node's copy comes and goes. The map says when one is made. It never says when one is deleted, since it may be
-// old, and the others may not have caught up: only the bucket's leader does, once its log has let the copy go.
+// How the node's replica is created and deleted. The map says when a replica is created. The map never causes a
+// deletion, because it may be outdated, and the other replicas may not have caught up. Only the bucket's leader does,
+// once a change of members in its log has removed the replica.
 
-// replicaState is what a home has under way with its copy.
+// replicaState is the progress of creating or deleting the node's replica.
 type replicaState struct {
-	removed  bool   // the leader has said so
-	dropping bool   // the indexer deletes it
-	renewed  bool   // the indexer gives it a new id instead, or has done so
-	litter   bool   // files of an earlier copy may be left
-	clean    bool   // there is no copy, and no repair has kept a file of one
-	left     string // else what Store.Leftovers has said last
-	pause    int    // ticks before files are touched again
+	removed  bool   // the leader has said that the replica is no member any more
+	dropping bool   // the indexer is deleting the replica
+	renewed  bool   // the indexer gives the replica a new Raft id instead, or has done so
+	litter   bool   // files of an earlier replica may be left
+	clean    bool   // there is no replica, and no repair has kept a file of one
+	left     string // unless clean: the last result of Store.Leftovers
+	pause    int    // timer ticks before files are touched again
 	stopping bool   // the node is about to close its store
-	ready    bool   // the last question to the leader said that the copy is needed no more
+	ready    bool   // the last Leave message said that the replica is no longer needed
 
 	transfer transferState
 }
 
 const (
-	// retiredTicks is how long the timers of a replica may still fire, which the next one must not take for its own.
+	// retiredTicks is the pause after a replica has ended. Its timers may still fire for so long, and the next replica
+	// must not take them for its own.
 	retiredTicks = 15
-	// failedTicks is after how many ticks it is tried again to make a copy.
+	// failedTicks is the pause after a failure to create, update or delete a replica.
 	failedTicks = 30
-	// askTicks is how often a copy asks whether it is still a member.
+	// askTicks is how often a replica asks whether it is still a member.
 	askTicks = 10
 )
 
-// NewReplica makes the replica of a store's copy.
+// NewReplica makes the actor for a store's replica of a bucket, and lets it save its state in the store's ReplicaInfo.
 func NewReplica(store *core.Store, o replica.Options) (*replica.Replica, error) {
 	log, err := store.Bucket(o.Bucket)
 	if err != nil {
@@ -54,18 +56,21 @@ func NewReplica(store *core.Store, o replica.Options) (*replica.Replica, error) 
 	return replica.New(log, o)
 }
 
+// hasReplica says whether the node has a replica, working or not.
 func (g *Gateway) hasReplica() bool { return g.replica != nil || g.broken != nil }
 
+// isAssigned says whether the map assigns the bucket to this node.
 func (g *Gateway) isAssigned() bool { return g.o.Map.IsHome(int(g.o.Bucket), int(g.o.Node)) }
 
-// replicaNeedsTicks says whether anything may have to be done about the copy.
+// replicaNeedsTicks says whether tickReplica may have anything to do.
 func (g *Gateway) replicaNeedsTicks() bool {
 	return g.o.Map.Known() && !g.local.stopping &&
 		(g.replica == nil || !g.isAssigned() || !g.replica.KnowsLeader() || g.local.removed ||
 			g.store.Replica(g.o.Bucket).Filling)
 }
 
-// tickReplica does what is next.
+// tickReplica takes the next step towards what the map and the leader want: it creates, renews or deletes the replica,
+// or looks for leftover files.
 func (g *Gateway) tickReplica(env *actor.Env) {
 	local := &g.local
 	local.pause = max(0, local.pause-1)
@@ -100,7 +105,7 @@ func (g *Gateway) tickReplica(env *actor.Env) {
 	}
 }
 
-// makeReplica begins an empty copy, under an id that nobody ever had. Its replica asks the others to join.
+// makeReplica creates an empty replica under a Raft id that was never used. The replica then asks to join the group.
 func (g *Gateway) makeReplica(env *actor.Env) {
 	g.local.clean, g.local.transfer = false, transferState{}
 	err := g.store.MakeReplica(g.o.Bucket, core.NewRaftID(env.Rand))
@@ -116,7 +121,8 @@ func (g *Gateway) makeReplica(env *actor.Env) {
 	g.replica.Step(env, &actor.Event{Kind: actor.Start})
 }
 
-// noteFilled stores that the copy has caught up, so that backups take it. After an error that is tried again.
+// noteFilled stores that the replica has caught up and is no longer filling, so that backups include it. After an
+// error, a later tick tries again.
 func (g *Gateway) noteFilled() {
 	if info := g.store.Replica(g.o.Bucket); info.Filling && g.local.pause == 0 && g.replica != nil &&
 		g.replica.IsMember() {
@@ -127,8 +133,8 @@ func (g *Gateway) noteFilled() {
 	}
 }
 
-// askToLeave asks whether the copy is still a member, if the map or the leader's silence gives cause to doubt that. All
-// nodes are asked: those that its own log names may be long gone.
+// askToLeave asks whether the replica is still a member, if the map no longer assigns the bucket to this node or no
+// leader is heard. It asks all nodes, because the members that the replica's own log names may be long gone.
 func (g *Gateway) askToLeave(env *actor.Env) {
 	if g.isAssigned() && g.replica != nil && g.replica.KnowsLeader() {
 		return
@@ -145,7 +151,8 @@ func (g *Gateway) askToLeave(env *actor.Env) {
 	g.local.ready = m.Ready
 }
 
-// receiveForReplica takes what others say about the node's copy. It returns true if the message is for the replica.
+// receiveForReplica handles the messages about the replica's membership that need no running replica. It returns true
+// if the message is for the replica.
 func (g *Gateway) receiveForReplica(env *actor.Env, node uint32, body []byte) bool {
 	switch {
 	case g.o.Map == nil:
@@ -163,8 +170,11 @@ func (g *Gateway) receiveForReplica(env *actor.Env, node uint32, body []byte) bo
 	return true
 }
 
-// drop ends the replica, and has the indexer delete the copy. One that the node should have keeps its log, and joins
-// anew under another id: after the loss of a majority it may be the only one beside the leader's, which may be corrupt.
+// drop ends the replica, and has the indexer delete its files. While a sync is in flight it does nothing, and is called
+// again.
+//
+// A working replica that the map still assigns to this node is renewed instead: it keeps its log, and joins again under
+// a new Raft id. After the loss of a majority, its log may be the only one beside the leader's, which may be corrupt.
 func (g *Gateway) drop(env *actor.Env) {
 	store, b := g.store, g.o.Bucket
 	work := func() error { return store.DropReplica(b) }
@@ -184,6 +194,7 @@ func (g *Gateway) drop(env *actor.Env) {
 	env.Tell(replica.IndexerID(b), actor.Event{Kind: replica.Discard, Body: work})
 }
 
+// discarded handles the indexer's answer to drop.
 func (g *Gateway) discarded(env *actor.Env, err error) {
 	local := &g.local
 	if local.removed {
@@ -198,7 +209,7 @@ func (g *Gateway) discarded(env *actor.Env, err error) {
 	}
 }
 
-// resume puts the replica of a renewed copy to work. If its log is not whole, the copy is deleted after all.
+// resume starts a renewed replica. If its log has corruption, the replica is deleted after all.
 func (g *Gateway) resume(env *actor.Env) {
 	g.local.renewed = false
 	log, err := g.store.Bucket(g.o.Bucket)
@@ -212,7 +223,7 @@ func (g *Gateway) resume(env *actor.Env) {
 	}
 }
 
-// arrived puts the replica of a repaired copy to work.
+// arrived starts a replica whose files have been repaired.
 func (g *Gateway) arrived(env *actor.Env, ev *actor.Event) {
 	g.repairing, g.broken = false, ev.Err
 	if ev.Err != nil {
@@ -226,7 +237,7 @@ func (g *Gateway) arrived(env *actor.Env, ev *actor.Event) {
 	}
 }
 
-// remap goes by the node's newest map.
+// remap adopts the node's newest map, and passes it on to the replica.
 func (g *Gateway) remap(env *actor.Env) {
 	g.o.Map = g.maps.Get()
 	if g.replica != nil {

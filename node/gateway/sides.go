@@ -16,11 +16,11 @@ import (
 	"sierradb/node/wire"
 )
 
-// Which side a request goes to.
+// Which side a request goes to: the node's own replica, or the relay and reader that use other nodes.
 
-// othersMayServe says whether other nodes have the bucket, and read what this one would send them. Without a map,
-// this node and a majority must be known to read it, not all: one that has been down since this one started passes for
-// an old one.
+// othersMayServe says whether other nodes may have the bucket, and understand what the remote side would send them.
+// Without a map, this node and a majority must be known to understand it. Asking that of all nodes would be too much,
+// because a node that has been down since this one started counts as an old release.
 func (g *Gateway) othersMayServe(env *actor.Env) bool {
 	m := g.o.Map
 	if m == nil {
@@ -37,7 +37,9 @@ func (g *Gateway) othersMayServe(env *actor.Env) bool {
 	return g.broken == nil || g.repairing || !m.Known() || !slices.Equal(m.Buckets[g.o.Bucket].Homes, []int{int(g.o.Node)})
 }
 
-// chooseSide changes sides if the replica has begun or ceased to do its part.
+// chooseSide changes sides if the replica has become able or unable to serve. On a change to the local side, the
+// reader's open requests are given to the replica. On a change to the remote side, the replica's subscribers are told
+// to subscribe again.
 func (g *Gateway) chooseSide(env *actor.Env) {
 	away := !g.localServes() && g.othersMayServe(env)
 	if away == g.away {
@@ -61,13 +63,14 @@ func (g *Gateway) chooseSide(env *actor.Env) {
 	}
 }
 
-// localServes says whether the node's replica does its part. One that should go, and hears no leader, may have lost its
-// place without knowing.
+// localServes says whether the node's replica can serve. A replica that the map no longer wants and that hears no
+// leader does not count, because it may have been removed without knowing.
 func (g *Gateway) localServes() bool {
 	return g.replica != nil && g.replica.Serves() && !g.isRemoved() &&
 		(!g.o.Map.Known() || g.isAssigned() || g.replica.KnowsLeader())
 }
 
+// isRemoved says whether this whole node has been removed from the cluster.
 func (g *Gateway) isRemoved() bool { return g.o.Map.State(int(g.o.Node)) == placement.Removed }
 
 func (g *Gateway) flushReplica(env *actor.Env) {
@@ -84,8 +87,8 @@ func (g *Gateway) otherSideWaits() bool {
 	return g.relay != nil && g.relay.QueuedBytes() > 0
 }
 
-// release passes on the held appends of sessions that have none left on the other side: none may overtake an earlier
-// one.
+// release passes on the held appends of those sessions that have no append left on the other side. An append must not
+// overtake an earlier append of its session.
 func (g *Gateway) release(env *actor.Env) {
 	waits := make(map[actor.ID]bool)
 	note := func(from actor.ID, isAppend bool) { waits[from] = waits[from] || isAppend }
@@ -112,6 +115,7 @@ func (g *Gateway) release(env *actor.Env) {
 	}
 }
 
+// append gives an append to the current side, or refuses it if neither side can serve.
 func (g *Gateway) append(env *actor.Env, ev *actor.Event) {
 	switch a := ev.Body.(*event.Append); {
 	case g.away:
@@ -124,7 +128,8 @@ func (g *Gateway) append(env *actor.Env, ev *actor.Event) {
 	}
 }
 
-// lookUp passes a lookup on. That of a read server never goes to a third node: its own node knows whom to ask.
+// lookUp gives a lookup to the current side. A lookup from a read server, which asks on behalf of another node, never
+// goes on to a third node: the asking node knows itself whom to try next.
 func (g *Gateway) lookUp(env *actor.Env, ev *actor.Event) {
 	l := ev.Body.(*replica.Lookup)
 	switch {
@@ -138,6 +143,8 @@ func (g *Gateway) lookUp(env *actor.Env, ev *actor.Event) {
 	}
 }
 
+// fetch gives a fetch to the current side. If its subscriber belongs to the other side, the session is told to
+// subscribe again.
 func (g *Gateway) fetch(env *actor.Env, ev *actor.Event) {
 	f := ev.Body.(*feed.Fetch)
 	switch {
@@ -149,7 +156,7 @@ func (g *Gateway) fetch(env *actor.Env, ev *actor.Event) {
 	}
 }
 
-// refusal says why this node's copy can't serve.
+// refusal says why this node's replica can't serve.
 func (g *Gateway) refusal() error {
 	if g.broken != nil && !g.away {
 		return g.broken
@@ -157,12 +164,12 @@ func (g *Gateway) refusal() error {
 	return fmt.Errorf("bucket %d: %w: no node that was asked has a copy that can serve", g.o.Bucket, event.ErrUnavailable)
 }
 
-// NotServed is the answer to requests for a bucket whose copy could not be opened.
+// NotServed is the answer to requests for a bucket whose replica could not be opened.
 func NotServed(b event.BucketID, err error) error {
 	if errors.Is(err, event.ErrCorrupt) {
 		return fmt.Errorf("bucket %d is not served: %w", b, err)
 	}
-	// Its files could not be opened or made: that may be better at the next start.
+	// The files could not be opened or created, which may succeed at the next start.
 	return fmt.Errorf("bucket %d is not served: %w: %w", b, event.ErrUnavailable, err)
 }
 
@@ -174,7 +181,8 @@ func beingRepaired(b event.BucketID) error {
 // leaderlessMax is how long a node may know no leader before its state says so. A change of leaders takes less.
 const leaderlessMax = 13 * tickEvery
 
-// survey says how the node's copy is, and how its clients are served.
+// survey reports the state of the node's replica and of the side that serves its sessions. It also carries out an
+// operator's order to accept a loss.
 func (g *Gateway) survey(env *actor.Env, ev *actor.Event) {
 	s := ev.Body.(*replica.Survey)
 	s.State = event.BucketState{Bucket: g.o.Bucket, Leadership: event.Leadership{Leader: -1, For: env.Now - g.since}}

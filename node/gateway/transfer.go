@@ -11,17 +11,17 @@ import (
 	"sierradb/vfs"
 )
 
-// How a new copy gets the files of another node. If no node gives them, the copy begins with the segments that have
-// arrived, or empty, and Raft brings the rest.
+// How a new replica gets its log: the indexer copies the files of another node, which is called a transfer. If no node
+// delivers them, the replica begins with the segments that have arrived, or empty, and Raft brings the rest.
 
-// transferState is what a home knows of that.
+// transferState is the progress of the transfers for one new replica.
 type transferState struct {
 	running  bool
-	tries    int   // so far; they go to the hosts in turn
-	failures int   // since the files have last grown by tryEach
-	grown    int64 // their bytes then
-	bytes    int64 // the most that they have had
-	hopeless bool  // the next copy begins empty
+	tries    int   // so far; they go round the nodes that have the bucket
+	failures int   // since the files last grew by tryEach bytes
+	grown    int64 // the size of the files at that time
+	bytes    int64 // the largest size that the files have had
+	hopeless bool  // no further transfer is tried: the next replica begins empty
 }
 
 const (
@@ -32,7 +32,8 @@ const (
 	tryTicks = 5
 )
 
-// beginReplica tries the next way to make a copy. The first home leads, so it is asked last.
+// beginReplica starts the next try to create the replica, by a transfer if possible. The first assigned node normally
+// leads, so it is asked last.
 func (g *Gateway) beginReplica(env *actor.Env) {
 	t, hosts := &g.local.transfer, g.o.Hosts()
 	if g.o.FilesOf == nil || t.hopeless {
@@ -56,7 +57,7 @@ func (g *Gateway) beginReplica(env *actor.Env) {
 	env.Tell(replica.IndexerID(g.o.Bucket), actor.Event{Kind: replica.TransferRequest, Body: work})
 }
 
-// cancelTransfer ends the transfer, if one is running. Its segments stay until the copy is dropped.
+// cancelTransfer ends the transfer, if one is running. Its segments stay until the replica is dropped.
 func (g *Gateway) cancelTransfer(env *actor.Env) {
 	if !g.local.transfer.running {
 		return
@@ -65,6 +66,7 @@ func (g *Gateway) cancelTransfer(env *actor.Env) {
 	env.Tell(replica.IndexerID(g.o.Bucket), actor.Event{Kind: replica.TransferRequest})
 }
 
+// progress notes the size of the files. A transfer that has advanced by tryEach bytes has its failures forgiven.
 func (t *transferState) progress(bytes int64) {
 	t.bytes = max(t.bytes, bytes)
 	if t.bytes >= t.grown+tryEach {
@@ -72,7 +74,8 @@ func (t *transferState) progress(bytes int64) {
 	}
 }
 
-// transferred puts the replica of a transferred copy to work. It asks to join, as an empty one does.
+// transferred handles the end of a transfer. After a success it starts the replica, which asks to join the group as an
+// empty replica does.
 func (g *Gateway) transferred(env *actor.Env, err error) {
 	local, t := &g.local, &g.local.transfer
 	t.running, local.litter = false, err != nil
@@ -100,7 +103,7 @@ func (g *Gateway) transferred(env *actor.Env, err error) {
 	}
 }
 
-// dropRefuted deletes a transferred copy whose log is not the leader's.
+// dropRefuted deletes a transferred replica whose log is not the leader's.
 func (g *Gateway) dropRefuted(env *actor.Env) {
 	g.drop(env)
 	if g.replica == nil {

@@ -14,18 +14,19 @@ import (
 	"sierradb/vfs"
 )
 
-// Corruption to the last entries of a log looks like a write that a crash tore, and recovery cuts both. So a
-// replica whose log was cut may have forgotten entries that it confirmed, and that a leader then took for
-// committed. If it voted as if nothing had happened, it could help a replica to lead that lacks them, too.
+// Corruption of the last entries of a log looks like a write that a crash tore, and recovery cuts off both. So a
+// replica whose log was cut may have lost entries that it confirmed, and that a leader then took for committed. This
+// state is called amnesia. If the replica voted as if nothing had happened, it could help to elect a leader that lacks
+// those entries, too.
 //
-// It goes on with amnesia: it stores and confirms what it gets, but it neither stands for election nor votes
-// for a log that may lack what it forgot. That ends when its own log has an entry of a leader that was elected
-// without it (Chandra and others, Paxos Made Live, 2007, 5.1). If there is no such leader, because all nodes lost power
-// at once, the members tell each other where their logs end, like the recovering replicas of Liskov and Cowling,
+// A replica with amnesia stores and confirms the entries that it gets, but it neither stands for election nor votes for
+// a log that may lack what it has lost. The amnesia ends when its own log has an entry of a leader that was elected
+// without its vote (Chandra and others, Paxos Made Live, 2007, 5.1). If there is no such leader, because all nodes lost
+// power at once, the members tell each other where their logs end, like the recovering replicas of Liskov and Cowling,
 // Viewstamped Replication Revisited, 2012, 4.3.
 //
-// If too few of them answer, the bucket waits, since a silent one may have the only copy of an acknowledged event. Only
-// an operator ends that wait. core/bucket/amnesia.go decides which starts begin with amnesia.
+// If too few members answer, the bucket waits, since a silent member may have the only copy of an acknowledged event.
+// Only an operator ends that wait. core/bucket/amnesia.go decides which starts begin with amnesia.
 
 // position is the place of an entry in the order in which Raft compares logs.
 type position struct{ term, index uint64 }
@@ -34,18 +35,18 @@ func (p position) isBefore(q position) bool {
 	return p.term < q.term || p.term == q.term && p.index < q.index
 }
 
-// amnesia is what a replica knows of what it may have forgotten.
+// amnesia is what a replica knows about the confirmed entries that it may have lost.
 type amnesia struct {
-	term uint64 // the first in which this replica has confirmed nothing that it lacks
-	// forgotten is where the entries end that it may have forgotten.
+	term uint64 // the first term in which this replica has confirmed no entry that it lacks
+	// lostUpTo is an upper bound for the entries that may be lost. The answers of other replicas lower it.
 	lostUpTo position
-	answers  []endAnswer // the last one of each other replica
-	waited   int         // ticks without a leader, in which other replicas could be heard
-	starved  int         // ticks with a leader since the log has got its last entry
-	last     uint64      // the index of that
+	answers  []endAnswer // the last answer of each other replica
+	waited   int         // timer ticks without a leader, in which other replicas could be heard
+	starved  int         // timer ticks with a leader since the log got its last entry
+	last     uint64      // the index of that entry
 	accepted bool        // an operator has accepted a loss before the others could answer
 
-	// For the time in which the voters are hidden:
+	// These matter while it is unknown who votes: see votersAreHidden.
 	withoutReplica []uint32 // the nodes that have said that they have no replica
 	givenUp        []uint64 // the replicas whose logs an operator has given up
 }
@@ -56,19 +57,19 @@ type endAnswer struct {
 	node    uint32
 	end     position
 	voters  [][]event.Member // see voterSets; nil from a node of an earlier release
-	unsure  bool             // it has found evidence of a loss, too
-	tick    int              // at which it arrived
+	unsure  bool             // that replica has found evidence of a loss, too
+	tick    int              // the timer tick at which the answer arrived
 }
 
 const (
-	// precautionTicks is after how many ticks a replica votes that has found no evidence of a loss, and waits only since
-	// its machine has restarted. With evidence, no timer ends the wait.
+	// precautionTicks is how long a replica withholds its vote if its amnesia is only a precaution: its machine has
+	// restarted, but nothing shows a loss. With evidence of a loss, no timer ends the wait.
 	precautionTicks = 3 * roundTripTicks
-	// WaitingAfter is after which time the wait is reported, and an operator may end it.
+	// WaitingAfter is how long a replica waits for silent nodes before it reports that, and an operator may end the wait.
 	WaitingAfter = actor.Instant(precautionTicks+roundTripTicks) * tickEvery
 )
 
-// newAmnesia returns that of a replica that starts with a state, nil if it has forgotten nothing.
+// newAmnesia returns the amnesia that raft.state notes, or nil if the replica has lost nothing.
 func newAmnesia(st segment.State) *amnesia {
 	if st.Amnesia == 0 {
 		return nil
@@ -76,7 +77,8 @@ func newAmnesia(st segment.State) *amnesia {
 	return &amnesia{term: st.Term + 1, lostUpTo: position{st.Amnesia, math.MaxUint64}}
 }
 
-// startAmnesia begins a term of its own: a leader that counts on what this replica had must give up.
+// startAmnesia moves a replica with amnesia to a new term, which makes a leader step down that still counts on the lost
+// entries.
 func (r *Replica) startAmnesia(env *actor.Env) {
 	if r.amnesia == nil {
 		return
@@ -92,15 +94,16 @@ func (r *Replica) startAmnesia(env *actor.Env) {
 	}
 }
 
-// detectLostEntries takes a heartbeat that this replica can't accept. If its leader counts on more entries than there
-// are, this replica has confirmed them in this term and lost them since, together with the raft.state that knew of the
-// term: nothing else could tell. Without a new term, that leader would never send them again.
+// detectLostEntries handles a heartbeat whose commit index lies beyond this log. Such a heartbeat shows that this
+// replica confirmed entries in the leader's term and has lost them since, together with the raft.state that knew of the
+// term, so recovery could not notice. The replica begins amnesia, and with it a new term: in the old term, the leader
+// would never send these entries again.
 func (r *Replica) detectLostEntries(env *actor.Env, m *pb.Message) {
 	st := r.disk.saved
 	if m.GetTo() != r.group.self || m.GetCommit() <= r.lastIndex {
 		return
 	}
-	if r.term < m.GetTerm() && m.GetTerm() <= segment.TermMax { // in an idle bucket, no other message would bring it
+	if r.term < m.GetTerm() && m.GetTerm() <= segment.TermMax { // in an idle bucket, nothing else brings the term
 		r.takeTerm(m.GetFrom(), m.GetTerm())
 	}
 	if m.GetTerm() != r.term || st.Term != r.term || r.disk.barrierInFlight {
@@ -119,16 +122,16 @@ func (r *Replica) detectLostEntries(env *actor.Env, m *pb.Message) {
 	r.startAmnesia(env)
 }
 
-// takeTerm lets Raft take over a term that another member is in. There is no message for that: Raft ignores what
-// this one says, but not its term.
+// takeTerm makes Raft advance to a term, in the name of another member. Raft has no call for that, so takeTerm makes up
+// a message whose content Raft ignores, but whose term it adopts.
 func (r *Replica) takeTerm(member, term uint64) {
 	m := &pb.Message{Type: pb.MsgHeartbeatResp.Enum(), From: ptr(member), To: ptr(r.group.self), Term: ptr(term)}
 	if !r.group.votes(member) && r.lastIndex > 0 {
-		// This replica may have lost the change that added the member, and Raft takes only requests from strangers. It
-		// refuses this one, since it comes from an empty log.
+		// This replica may have lost the change that added the member, and Raft accepts only requests, not responses, from
+		// unknown senders. Raft denies this request for a vote, since it claims an empty log.
 		m.Type = pb.MsgVote.Enum()
 	}
-	// An error says that this is no member.
+	// An error only says that the sender is no member.
 	_ = r.raft.Step(m)
 }
 
@@ -144,13 +147,15 @@ func (r *Replica) logEnd() position {
 	return position{term, last}
 }
 
-// tickAmnesia asks the other members where their logs end.
+// tickAmnesia asks the other members where their logs end, and ends a precautionary amnesia that has lasted long
+// enough.
 func (r *Replica) tickAmnesia(env *actor.Env) {
 	a := r.amnesia
 	if a == nil {
 		return
 	}
-	// While nobody is heard, a vote would be of no use, and those who come next may be able to tell.
+	// The wait counts only while other replicas answer. Until then a vote would be of no use, and the replicas that
+	// return may know what was lost.
 	a.waited++
 	if r.leader != 0 || !r.group.onlyVoter() && !slices.ContainsFunc(a.answers, r.isRecent) {
 		a.waited = 0
@@ -160,7 +165,8 @@ func (r *Replica) tickAmnesia(env *actor.Env) {
 	} else if r.leader != 0 {
 		a.starved++
 	}
-	// A leader whose entries never arrive is no more help than one that is away, and another replica has to take over.
+	// A leader whose entries never arrive is no more help than a leader that is away, and another replica has to take
+	// over.
 	waitedEnough := a.waited >= precautionTicks || a.starved >= restingTicks
 	if r.disk.saved.Precaution && waitedEnough && !r.isOutrun() {
 		r.group.hadOthers = r.group.hadOthers && !r.log.IsWhole()
@@ -186,7 +192,7 @@ func (r *Replica) isOutrun() bool {
 
 func (r *Replica) isAhead(a endAnswer) bool { return r.logEnd().isBefore(a.end) }
 
-// isOverdue says whether the amnesia has kept the bucket without a leader for a while.
+// isOverdue says whether the amnesia has kept the bucket without a leader for WaitingAfter.
 func (r *Replica) isOverdue() bool {
 	return r.amnesia != nil && r.amnesia.waited >= int(WaitingAfter/tickEvery) && r.halted == ""
 }
@@ -198,7 +204,7 @@ func (r *Replica) lostOnlyReplica() bool {
 	return hasLoss && r.group.onlyVoter() && r.logEnd().term <= r.disk.saved.Amnesia
 }
 
-// silentOthers returns the nodes that may have a vote of which this replica knows nothing, and don't answer.
+// silentOthers returns the nodes that don't answer, and that may have a vote without this replica knowing.
 func (r *Replica) silentOthers() (nodes []uint32) {
 	for node := range r.o.Others() {
 		answers := func(x endAnswer) bool { return x.node == node && r.isRecent(x) }
@@ -210,7 +216,7 @@ func (r *Replica) silentOthers() (nodes []uint32) {
 	return nodes
 }
 
-// awaited returns the nodes for which this replica withholds its vote, if that is overdue.
+// awaited returns the nodes that this replica waits for before it votes. It returns nil until the wait is overdue.
 func (r *Replica) awaited() (nodes []int) {
 	a, g := r.amnesia, &r.group
 	if !r.isOverdue() {
@@ -234,11 +240,11 @@ func (r *Replica) awaited() (nodes []int) {
 	return slices.Compact(nodes)
 }
 
-// Waits says whether the state of the replica is Waiting.
+// Waits says whether the replica reports the state Waiting, which an operator can end with AcceptLoss.
 func (r *Replica) Waits() bool { return len(r.awaited()) > 0 || r.isOverdue() && r.lostOnlyReplica() }
 
-// AcceptLoss makes a replica do without the nodes that are silent, as an operator has ordered. Its bucket then goes on
-// without the entries that only they have. A replica that has just started listens for the others first.
+// AcceptLoss makes a replica stop waiting for silent nodes, on an operator's order. Its bucket then goes on without the
+// entries that only those nodes have. A replica that has just started first gives the others time to answer.
 func (r *Replica) AcceptLoss(env *actor.Env) {
 	a := r.amnesia
 	if a == nil {
@@ -249,7 +255,7 @@ func (r *Replica) AcceptLoss(env *actor.Env) {
 		return
 	}
 	a.answers = slices.DeleteFunc(a.answers, func(x endAnswer) bool { return !r.isRecent(x) })
-	// If waiting for the longest log has brought no leader, that is the log of a learner.
+	// If waiting for the longest log has brought no leader, that log belongs to a learner, which can't be elected.
 	hidden := r.votersAreHidden()
 	voters := idsOf(slices.Concat(r.possibleVoters()...))
 	before := len(a.givenUp)
@@ -275,7 +281,7 @@ func (r *Replica) AcceptLoss(env *actor.Env) {
 	}
 }
 
-// longestAnswer returns where the longest log ends of those that have answered and may be elected.
+// longestAnswer returns the end of the longest log among the replicas that have answered and may be elected.
 func (r *Replica) longestAnswer() (end position) {
 	voters := idsOf(slices.Concat(r.possibleVoters()...))
 	anyone := r.group.onlyVoter() || r.votersAreHidden()
@@ -298,8 +304,8 @@ func (r *Replica) longestLog() position {
 	return longest
 }
 
-// votersAreHidden says whether only nodes of an earlier release have the longest log. They don't name its voters, so
-// any node may be one.
+// votersAreHidden says whether only nodes of an earlier release have the longest log. Their answers don't name that
+// log's voters, so any node may be one.
 func (r *Replica) votersAreHidden() bool {
 	longest := r.longestLog()
 	namesVoters := func(x endAnswer) bool { return x.end == longest && len(x.voters) > 0 }
@@ -311,15 +317,15 @@ func (r *Replica) mayHideVote(node uint32) bool {
 	return r.votersAreHidden() && r.mayHaveVote(node) && !slices.Contains(r.amnesia.withoutReplica, node)
 }
 
-// noteWithoutReplica takes the answer of a node that it has no replica.
+// noteWithoutReplica notes that a node has said that it has no replica, and therefore no vote.
 func (a *amnesia) noteWithoutReplica(node uint32) {
 	if a != nil && !slices.Contains(a.withoutReplica, node) {
 		a.withoutReplica = append(a.withoutReplica, node)
 	}
 }
 
-// possibleVoters returns the sets of voters whose quorums may have committed forgotten entries. The replica may have
-// forgotten changes of members, too, so the voters of the longest logs count beside those that it knows.
+// possibleVoters returns the sets of voters whose quorums may have committed lost entries. The replica may have lost
+// changes of members, too, so the voters of the longest logs count beside the voters that it knows.
 func (r *Replica) possibleVoters() [][]event.Member {
 	longest := r.longestLog()
 	sets := r.group.voterSets()
@@ -365,8 +371,9 @@ func (r *Replica) askEnds(env *actor.Env, term uint64) {
 	r.sendToOthers(env, wire.AskEnd{Nonce: r.readNonce, Replica: r.group.self, Term: term}.Encode())
 }
 
-// stepAskEnd tells another replica where this log ends. From then on, this one must confirm nothing to
-// leaders of earlier terms than it names: they may count what the other replica has confirmed and forgotten, too.
+// stepAskEnd tells another replica where this log ends. Before it answers, this replica has to be durably in the term
+// that the question names. It must confirm nothing more to leaders of earlier terms, because they may also count
+// entries that the asker has confirmed and lost.
 func (r *Replica) stepAskEnd(env *actor.Env, node uint32, m *wire.AskEnd) {
 	switch {
 	case r.term < m.Term && m.Term <= segment.TermMax:
@@ -382,7 +389,7 @@ func (r *Replica) stepAskEnd(env *actor.Env, node uint32, m *wire.AskEnd) {
 	}
 }
 
-// stepEnd takes the answer of another replica.
+// stepEnd handles another replica's answer to askEnds. Once the answers bound what may be lost, it lowers lostUpTo.
 func (r *Replica) stepEnd(env *actor.Env, node uint32, m *wire.End) {
 	a, end := r.amnesia, position{m.Term, m.Index}
 	switch {
@@ -409,20 +416,22 @@ func (r *Replica) stepEnd(env *actor.Env, node uint32, m *wire.End) {
 		a.lostUpTo = r.longestAnswer()
 	}
 	if r.log.IsWhole() && r.log.Applied() == r.log.LastIndex() && !r.logEnd().isBefore(end) {
-		// That node holds no change that was lost here. It may lack the one that took its vote, and never say so.
+		// That node has no change of members that was lost here. It may lack the change that took away its vote, and then
+		// would never say that it has none.
 		r.noteNewcomer(env, node, 0)
 	}
 	r.endAmnesiaIfCaughtUp(env)
 }
 
-// enoughAnswers says whether one of those that have answered has each entry that was committed with this replica.
+// enoughAnswers says whether each entry that was committed with this replica's confirmation is in the log of some
+// replica that has answered.
 func (r *Replica) enoughAnswers() bool {
 	g := &r.group
 	if !g.onlyVoter() &&
 		slices.ContainsFunc(r.possibleVoters(), func(set []event.Member) bool { return !r.enoughOf(idsOf(set)) }) {
 		return false
 	}
-	for node := range r.o.Others() { // it may have lost the change that gave any of them a vote
+	for node := range r.o.Others() { // this replica may have lost the change that gave any of them a vote
 		answered := slices.ContainsFunc(r.amnesia.answers, func(x endAnswer) bool { return x.node == node })
 		isSilent := !answered && !slices.Contains(g.newcomers, node)
 		if isSilent && (g.onlyVoter() || r.mayHideVote(node)) {
@@ -432,8 +441,8 @@ func (r *Replica) enoughAnswers() bool {
 	return true
 }
 
-// enoughOf says the same of one set of voters. It is false if this replica, those that are silent and those that may
-// have lost entries themselves make a majority: then a silent one may have the only copy.
+// enoughOf is enoughAnswers for one set of voters. It is false if this replica, the silent voters and the voters that
+// may have lost entries themselves make a majority, because then a silent voter may have the only copy of an entry.
 func (r *Replica) enoughOf(voters []uint64) bool {
 	silent, unsure := 0, 0
 	for _, id := range voters {
@@ -448,7 +457,8 @@ func (r *Replica) enoughOf(voters []uint64) bool {
 	return silent == 0 || silent+unsure < len(voters)/2
 }
 
-// endAmnesiaIfCaughtUp ends the amnesia if all of the log is durable, and has what was forgotten.
+// endAmnesiaIfCaughtUp ends the amnesia if the whole log is durable and reaches as far as anything that may have been
+// lost.
 func (r *Replica) endAmnesiaIfCaughtUp(env *actor.Env) {
 	if r.amnesia == nil || r.disk.barrierInFlight {
 		return
@@ -458,6 +468,7 @@ func (r *Replica) endAmnesiaIfCaughtUp(env *actor.Env) {
 	}
 }
 
+// endAmnesia reports the end of the amnesia, and clears it. known is false if a precaution has merely timed out.
 func (r *Replica) endAmnesia(env *actor.Env, known bool) {
 	env.Hooks.Observe(&event.Amnesia{Bucket: r.o.Bucket, Precaution: r.disk.saved.Precaution, Over: true, Known: known})
 	r.clearAmnesia(env)

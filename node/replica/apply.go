@@ -10,9 +10,11 @@ import (
 	"sierradb/core/segment"
 )
 
-// apply makes committed entries visible and answers those who wait for them.
+// apply adds committed entries to the index, which makes their events visible. It answers the appends that wait for
+// these entries, and wakes subscriptions.
 func (r *Replica) apply(env *actor.Env, m *pb.Message) {
-	env.PassTick(r.log.LastTick()) // before an answer of any kind tells of these entries
+	// The node's logical clock must pass these entries before any answer tells of them (contract D13).
+	env.PassTick(r.log.LastTick())
 	for _, e := range m.GetEntries() {
 		entry := toLog(e)
 		err := r.log.Apply(entry)
@@ -20,7 +22,7 @@ func (r *Replica) apply(env *actor.Env, m *pb.Message) {
 			err = r.applyChange(env, entry)
 		}
 		if err != nil {
-			// The same entry would end every replica, so it must not end the process.
+			// The same entry would fail on every replica, so a panic would take down all nodes. Only the bucket halts.
 			r.halt(env, fmt.Errorf("apply entry %d: %w", entry.Index, err))
 			return
 		}
@@ -39,13 +41,14 @@ func (r *Replica) apply(env *actor.Env, m *pb.Message) {
 	}
 }
 
-// dropUncommitted drops what the applied log knows now.
+// dropUncommitted removes the versions and event ids of an applied entry from r.uncommitted, since the index has them
+// now.
 func (r *Replica) dropUncommitted(e segment.Entry) {
 	if e.Kind != segment.Transaction || len(r.uncommitted.streams)+len(r.uncommitted.ids) == 0 {
 		return
 	}
 	if w := r.waiters.find(e.Index); w != nil && w.append != nil && w.refusal == nil {
-		// It is the append that made the entry, so there is no need to decode it.
+		// The waiter has the append that made the entry, so the entry need not be decoded.
 		t := &w.append.Transaction
 		for i := range t.Events {
 			r.uncommitted.drop(e.Index, t.Partition, event.StreamKey{Key: t.Key, ID: t.Events[i].Stream}, t.Events[i].ID)

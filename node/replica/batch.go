@@ -18,28 +18,29 @@ type batch struct {
 	waiters      []waiter      // appends of the batch, and requests that wait for one of its entries
 	data         []byte        // of the entries, one after another
 	ends         []int         // where the data of each entry ends
-	entries      []*pb.Entry   // as Raft is given them
-	commitTimes  proposedTimes // of the replica before the batch
-	time         Time          // that its transactions are stamped by; At is negative until that is needed
+	entries      []*pb.Entry   // the same entries, in the form that Raft takes
+	commitTimes  proposedTimes // Replica.commitTimes before the batch, for dropBatch
+	time         Time          // the source of the batch's commit times; At is negative until it is needed
 	forSuccessor []request     // appends that are left to the next leader
 }
 
-// batchKeep is the most memory of a large batch that is kept for the next.
+// batchKeep is the size of the largest buffer that is kept for the next batch.
 const batchKeep = 4 << 20
 
-// frameRoom is what a batch has to spare, so that the log can put its frames into the same memory.
+// frameRoom is the spare capacity of a batch's buffer, so that the log can build its frames in the same memory.
 const frameRoom = 4 << 10
 
 func (b *batch) reset() { b.waiters, b.data, b.ends = b.waiters[:0], b.data[:0], b.ends[:0] }
 
-// add makes an entry of what data is longer than b.data.
+// add adds an entry to the batch. data is b.data with the bytes of the new entry appended.
 func (b *batch) add(data []byte) {
 	b.data = data
 	b.ends = append(b.ends, len(data))
 }
 
-// propose evaluates the queued appends in order, and proposes those that are
-// accepted as one batch.
+// propose evaluates the queued appends in order, and proposes the accepted ones as one batch. Appends stay in the queue
+// if they are left to the next leader, if a condition has to wait for a deletion, or if conditions have used up the
+// lookups of this turn.
 func (r *Replica) propose(env *actor.Env) {
 	if len(r.queue) == 0 || r.stopProposing || r.forwarded.term != r.term {
 		return
@@ -50,9 +51,9 @@ func (r *Replica) propose(env *actor.Env) {
 		return
 	}
 	if r.group.onlyVoter() && r.changeIndex > r.log.Applied() {
-		// Nothing is proposed before the change is applied. Otherwise another node could have later entries and not
-		// know yet that the change, which gives it a vote, is committed. If this node then lost those entries, the
-		// other one would refuse to vote for it.
+		// A sole voter proposes nothing until its change of members is applied. Otherwise another node could have later
+		// entries without knowing yet that the change, which gives it a vote, is committed. If this node then lost those
+		// entries, the other node would refuse to vote for it.
 		r.stopProposing = true
 		return
 	}
@@ -73,11 +74,11 @@ func (r *Replica) propose(env *actor.Env) {
 			b.forSuccessor = append(b.forSuccessor, q)
 			continue
 		}
-		// Full disks have a reserve for records, which are the only way to free them.
+		// While too many disks are full, records still pass, because deletions are the only way to free space. Each disk
+		// keeps a reserve for them.
 		done++
 		if full != nil && (r.disk.full || r.recordKind(&q.append.Transaction) == "") {
-			// A retry of an append that is stored, or that waits for space itself, needs
-			// no space.
+			// A retry needs no space if its first attempt is stored, or is itself waiting for space.
 			if !r.answerRetry(env, q) {
 				r.replyAppend(env, q, full)
 			}
@@ -110,7 +111,7 @@ func (r *Replica) propose(env *actor.Env) {
 	}
 	switch {
 	case len(b.waiters) > 0 && r.reserveErr != nil:
-		// Nothing can be written any more, so nothing of it is proposed.
+		// Nothing can be written any more, so no part of the batch is proposed.
 		r.dropBatch(env, fmt.Errorf("bucket %d: %w: %v", r.o.Bucket, event.ErrReadOnly, r.reserveErr))
 	case len(b.waiters) > 0:
 		r.proposeBatch(env)
@@ -143,7 +144,9 @@ func (r *Replica) proposeBatch(env *actor.Env) {
 			return
 		}
 	}
-	if len(b.data) > batchKeep { // Raft has its copy, and a further one would be made before this one is collected
+	// Raft has copied the data. The log reuses the large buffer, or it would allocate another before this one is
+	// collected.
+	if len(b.data) > batchKeep {
 		r.log.UseBuffer(b.data)
 		b.data, b.entries = nil, nil
 	}
@@ -155,7 +158,8 @@ func (r *Replica) proposeBatch(env *actor.Env) {
 	clear(b.waiters)
 }
 
-// dropBatch answers a batch that is not proposed, or puts it back into the queue if err is nil.
+// dropBatch undoes a batch that is not proposed. Its appends are answered with err or, if err is nil, go back to the
+// front of the queue.
 func (r *Replica) dropBatch(env *actor.Env, err error) {
 	b := &r.batch
 	r.uncommitted.undoBatch()
@@ -163,7 +167,7 @@ func (r *Replica) dropBatch(env *actor.Env, err error) {
 	r.commitTimes = b.commitTimes
 	var back []request
 	for _, w := range b.waiters {
-		if w.append == nil { // a hold record, which the next append brings back
+		if w.append == nil { // a hold record; the next append adds a new one
 			continue
 		}
 		t := &w.append.Transaction

@@ -132,7 +132,7 @@ func (r *Replica) applyChange(env *actor.Env, e segment.Entry) error {
 	case err != nil:
 		return err
 	case c.placed != nil && !g.names(g.self):
-		return nil // a new copy gets all old maps, and has no vote meanwhile
+		return nil // a new replica gets all old maps, and has no vote meanwhile
 	case c.placed != nil:
 		return r.saveApplied()
 	case c.sole != 0:

@@ -359,7 +359,7 @@ func (c *cluster) transfer(to int) {
 	}
 }
 
-// finish repairs everything, waits for all answers, and looks at the whole.
+// finish ends all faults, waits for all answers, and looks at the whole.
 func (c *cluster) finish() {
 	c.cut = [nodeCount][nodeCount]bool{}
 	for i, n := range c.nodes {

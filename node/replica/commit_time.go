@@ -14,18 +14,20 @@ import (
 	"sierradb/node/wire"
 )
 
-// How a leader commit times transactions. While it doubts the time, no commit time would be right: a high one keeps
-// events from ageing, and a low one lets them expire as soon as the time is known. So it appends a hold record first,
-// and the record that ends the hold gives these transactions their commit time.
+// How a leader gives commit times to transactions (rule S29). Retention policies measure the age of events from these
+// times. While the leader doubts its clock, no time would be right: a high one keeps events from ageing, and a low one
+// lets them expire as soon as the time is known. So the leader first appends a hold record, which says that the times
+// stored in the following transactions don't count. The record that ends the hold gives these transactions their commit
+// time.
 
 // proposedTimes is what a leader has proposed since it began to lead.
 type proposedTimes struct {
-	last    int64 // commit time; 0: none yet
-	tick    int64 // the highest one; 0: none yet
-	holding bool  // a hold record, and none that ends it
+	last    int64 // the stored time of the last transaction; 0: none yet
+	tick    int64 // the highest logical tick; 0: none yet
+	holding bool  // a hold record was proposed, and no record has ended the hold
 }
 
-// lastCommitTime returns the commit time that the next one has to reach.
+// lastCommitTime returns the stored time of the last transaction, which the next transaction must not fall below.
 func (r *Replica) lastCommitTime() int64 { return cmp.Or(r.commitTimes.last, r.log.Stored()) }
 
 // batchTime returns the time of the batch that is being put together.
@@ -36,7 +38,8 @@ func (r *Replica) batchTime(env *actor.Env) *Time {
 	return &r.batch.time
 }
 
-// recordKind returns the kind of the record that a transaction is, "" if it is none.
+// recordKind returns which kind of record a transaction is, or "" if it is no record. A record is an event in the
+// deletion stream of the own partition, and its name is its kind.
 func (r *Replica) recordKind(t *event.Transaction) deletion.Kind {
 	return recordKind(t, r.o.Partitions)
 }
@@ -48,7 +51,8 @@ func recordKind(t *event.Transaction, partitions int) deletion.Kind {
 	return deletion.Kind(t.Events[0].Name)
 }
 
-// admitTime refuses a record that says what time it is, unless the leader knows that or the record settles its doubt.
+// admitTime refuses a record that sets the time while the leader doubts its clock. The exceptions are an operator's
+// answers to that very doubt: Accept for a clock that has jumped, and Rewind for a clock that is behind the log.
 func (r *Replica) admitTime(env *actor.Env, t *event.Transaction) error {
 	kind := r.recordKind(t)
 	if !kind.SetsTime() {
@@ -66,8 +70,8 @@ func (r *Replica) admitTime(env *actor.Env, t *event.Transaction) error {
 	return nil
 }
 
-// ensureHoldRecord adds a hold record to the batch if an append needs one before it. If that fails, it answers the
-// append and returns false.
+// ensureHoldRecord adds a hold record to the batch if the append will get a commit time, the clock is in doubt, and no
+// hold has begun yet. If the record can't be added, ensureHoldRecord refuses the append and returns false.
 func (r *Replica) ensureHoldRecord(env *actor.Env, q request) bool {
 	t, own := &q.append.Transaction, event.PartitionID(r.o.Partitions)
 	if r.commitTimes.holding || r.batchTime(env).Doubt == event.ClockTrusted {
@@ -88,7 +92,7 @@ func (r *Replica) ensureHoldRecord(env *actor.Env, q request) bool {
 		return false
 	}
 	a := r.recordAppend(env, &deletion.Record{Kind: deletion.Hold})
-	a.Transaction.Events[0].Expected = event.Expected{} // after a failed read it would be a wrong one
+	a.Transaction.Events[0].Expected = event.Expected{} // after a failed read, the expected version would be wrong
 	mark := len(r.uncommitted.versionUndo)
 	index := r.lastIndex + uint64(len(r.batch.ends)) + 1
 	if _, err := r.assignVersions(a, index); err != nil { // the index can't be read
@@ -105,8 +109,9 @@ func (r *Replica) ensureHoldRecord(env *actor.Env, q request) bool {
 	return true
 }
 
-// nextCommitTime returns that of the next transaction, whose sequences are assigned. Only a rewind record lets it go
-// back: else one event that seems old would let all before it expire.
+// nextCommitTime returns the stored time, logical tick and noise of the next transaction, whose sequences are assigned.
+// Only a rewind record lets the stored time go back. Otherwise one event that seems old would let all events before it
+// expire.
 func (r *Replica) nextCommitTime(env *actor.Env, t *event.Transaction) segment.CommitTime {
 	s := segment.CommitTime{Tick: r.assignTick(env, t)}
 	if s.Tick > 0 || r.hasCommitTimes() {
@@ -123,7 +128,7 @@ func (r *Replica) nextCommitTime(env *actor.Env, t *event.Transaction) segment.C
 		s.Stored = max(1, now.Latest)
 		s.Format = max(s.Format, segment.FormatUpgraded)
 	case now.Doubt == event.ClockTrusted || kind.SetsTime():
-	case r.group.onlyVoter(), // it goes by its last commit time, so a high one would end its doubt
+	case r.group.onlyVoter(), // a sole voter checks its clock against this time, so a high one would end its doubt
 		(r.commitTimes.holding || kind == deletion.Hold) && !slices.ContainsFunc(env.Peers, ignoresHolds):
 		s.Stored = max(1, last, now.Earliest)
 	}
@@ -147,11 +152,13 @@ func (n *noise) next(env *actor.Env) uint32 {
 	return binary.LittleEndian.Uint32(n.hash[n.left:])
 }
 
-// ignoresHolds says whether a node would take the commit times behind a hold record for commit times if it came to
-// lead. For its sake they are too high rather than too low.
+// ignoresHolds says whether a node with this protocol version would, as a leader, take the stored times behind a hold
+// record for commit times. While there is such a node, stored times are too high rather than too low, so that no event
+// expires early.
 func ignoresHolds(speaks uint8) bool { return speaks >= wire.Deleting && speaks < wire.Rewinding }
 
-// noteCommitTime notes that a transaction has joined the batch.
+// noteCommitTime updates proposedTimes for a transaction that has joined the batch. After a record that sets the time,
+// the batch has to read the time anew.
 func (r *Replica) noteCommitTime(env *actor.Env, t *event.Transaction, s segment.CommitTime) {
 	r.commitTimes.last, r.commitTimes.tick = s.Stored, s.Tick
 	if kind := r.recordKind(t); kind == deletion.Hold {

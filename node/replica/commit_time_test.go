@@ -41,7 +41,7 @@ func TestHold_CorruptionShowsBug(t *testing.T) {
 	}
 }
 
-// appendBesideCorruption appends after a stop of some milliseconds, in which the bucket's own partition was corrupt.
+// appendBesideCorruption appends after a stop of some milliseconds, in which the bucket's own partition was corrupted.
 func appendBesideCorruption(t *testing.T, stop int64) error {
 	b := newClockBench(t)
 	b.start(today + stop)

@@ -14,7 +14,8 @@ import (
 	"sierradb/vfs"
 )
 
-// disk is what a replica has under way on its disk.
+// disk is the state of a replica's writes and syncs. It plays the part of the append thread and the apply thread that
+// Raft expects with AsyncStorageWrites.
 type disk struct {
 	appends        []*pb.Message // MsgStorageAppend that wait to be written, in order
 	waitingEntries int           // in appends
@@ -24,10 +25,10 @@ type disk struct {
 	syncing         []*pb.Message // MsgStorageAppend that the barrier in flight covers
 	barrierInFlight bool
 	token           uint64 // of the barrier in flight
-	syncTicks       int    // since it was asked for
-	unnoted         bool   // it has ended, and counts as in flight until there is space to note that
+	syncTicks       int    // timer ticks since that barrier was asked for
+	unnoted         bool   // the sync has ended, but counts as in flight until noteSynced finds space
 
-	held []*pb.Message // MsgApp of a sole voter that wait for its own sync, in order
+	held []*pb.Message // MsgApp of a sole voter that wait for its own sync, in order; see holdBack
 
 	written uint64 // last index in the log
 	covered uint64 // last index that the barrier in flight covers
@@ -37,8 +38,8 @@ type disk struct {
 	saved  segment.State // what raft.state holds
 
 	full       bool  // the last write found no space (or no file descriptor), and waits
-	retryWrite bool  // it may be tried again
-	fullTicks  int   // how long it has waited
+	retryWrite bool  // that write may be tried again; set once in each timer tick
+	fullTicks  int   // how long that write has waited
 	shortage   error // why the last append was refused, until space can be reserved ahead again
 
 	entries []segment.Entry // scratch
@@ -46,16 +47,16 @@ type disk struct {
 	dirs    []string
 }
 
-// writeLog writes everything that waits for the disk and asks for one barrier over
-// it. Term and vote go first, and are synced before any entry of their batch is
+// writeLog writes all entries that wait for the disk, and asks for one barrier over them: from the journal if the
+// buckets share a sync, else for the bucket's own files. A new term or vote is synced before any entry of its batch is
 // written (rule S6).
 func (r *Replica) writeLog(env *actor.Env) {
 	d := &r.disk
 	d.retryWrite = false
 	needsBarrier, err := r.writeEntries(env)
 	if vfs.IsShortage(err) {
-		// Raft holds these entries already, so they can't be refused any more: they
-		// wait for space, and what comes after them is refused.
+		// Raft holds these entries already, so they can't be refused any more. They wait for space, and later appends are
+		// refused.
 		env.Hooks.Sometimes("replica: write waits for space")
 		d.full = true
 		r.setShortage(env, err)
@@ -88,7 +89,7 @@ func (r *Replica) writeLog(env *actor.Env) {
 	}
 }
 
-// othersReadJournal says whether each other node has said that it reads format 4.
+// othersReadJournal says whether each other node has said that it reads format 4, which has the journal.
 func (r *Replica) othersReadJournal(env *actor.Env) bool {
 	for node := range r.o.Others() {
 		if int(node) >= len(env.Peers) || env.Peers[node] < wire.Journalling {
@@ -104,8 +105,7 @@ func (d *disk) barrier() actor.Barrier {
 	return actor.Barrier{Files: d.files, Dirs: d.dirs, Token: d.token}
 }
 
-// writeEntries writes the messages that wait, and says whether any of it needs a
-// barrier.
+// writeEntries writes the term, vote and entries of the waiting messages, and says whether a barrier has to follow.
 func (r *Replica) writeEntries(env *actor.Env) (needsBarrier bool, err error) {
 	d := &r.disk
 	st := d.saved
@@ -146,9 +146,10 @@ func (r *Replica) writeEntries(env *actor.Env) (needsBarrier bool, err error) {
 	return true, nil
 }
 
-// stepBarrier takes the end of a barrier. A failed sync proves nothing about what
-// is on the disk, and a second one would prove nothing either: the replica halts
-// (rule D9). Only if it was for a shortage, all that it covers is written again.
+// stepBarrier handles the end of a barrier. A failed sync proves nothing about what is on the disk, and a second sync
+// would prove nothing either, so the replica halts (contract D9). Only after a shortage of space or other resources
+// does it go on: all that the barrier covered is written again. If the journal has refused the barrier, the bucket
+// syncs its own files.
 func (r *Replica) stepBarrier(env *actor.Env, ev *actor.Event) {
 	d := &r.disk
 	if !d.barrierInFlight || ev.Token != d.token {
@@ -170,8 +171,8 @@ func (r *Replica) stepBarrier(env *actor.Env, ev *actor.Event) {
 	r.noteSynced(env)
 }
 
-// noteSynced ends the barrier in flight. Its entries are confirmed only after raft.state says that they are durable: so
-// a start after the crash of the process knows that a batch without this note was promised to nobody.
+// noteSynced ends the barrier in flight. Its entries are confirmed to Raft only after raft.state says that they are
+// durable. So recovery after a crash of the process knows that a batch without this note was promised to nobody.
 func (r *Replica) noteSynced(env *actor.Env) {
 	d := &r.disk
 	switch err := r.log.NoteSynced(); {
@@ -189,7 +190,8 @@ func (r *Replica) noteSynced(env *actor.Env) {
 	}
 }
 
-// unwrite undoes what the barrier in flight covers, since there was no space for it. It waits, to be written again.
+// unwrite takes the entries of the barrier in flight out of the log, because the sync found no space for them. They go
+// back to the front of disk.appends, to be written again.
 func (r *Replica) unwrite(env *actor.Env, shortage error) {
 	d := &r.disk
 	d.barrierInFlight = false
@@ -223,8 +225,8 @@ func firstIndexOf(appends []*pb.Message) uint64 {
 // repeatsWithin is how many of the last waiting messages a new one is compared with.
 const repeatsWithin = 32
 
-// repeats reports whether a message has nothing to write, and only responses that wait already. A leader asks again
-// after each heartbeat, so such messages would pile up for as long as the disk is full or hangs.
+// repeats reports whether a message can be dropped: it has nothing to write, and all its responses are waiting already.
+// A leader asks again after each heartbeat, so such messages would pile up while the disk is full or hangs.
 func (d *disk) repeats(m *pb.Message) bool {
 	if len(m.GetEntries()) > 0 || m.Term != nil {
 		return false
@@ -243,7 +245,7 @@ func sameResponse(a, b *pb.Message) bool {
 		a.GetRejectHint() == b.GetRejectHint()
 }
 
-// noteWaiting counts what a message wants written.
+// noteWaiting adds the entries of a message to those that wait to be written, for which space has to be reserved.
 func (r *Replica) noteWaiting(m *pb.Message) {
 	for _, e := range m.GetEntries() {
 		r.disk.waitingEntries++
@@ -251,8 +253,8 @@ func (r *Replica) noteWaiting(m *pb.Message) {
 	}
 }
 
-// entriesSynced tells Raft that the messages of the last write are durable, and sends what
-// other members must not hear before: votes, and which entries this replica has.
+// entriesSynced tells Raft that the last write is durable, and sends the messages that other members must not get
+// before that: votes, and confirmations of entries.
 func (r *Replica) entriesSynced(env *actor.Env, synced uint64) {
 	d := &r.disk
 	d.synced = max(d.synced, synced)
@@ -271,8 +273,9 @@ func (r *Replica) entriesSynced(env *actor.Env, synced uint64) {
 	d.syncing = d.syncing[:0]
 }
 
-// holdBack keeps a message with entries until they are durable here, if this replica is the only voter. Nobody waits
-// for learners, and so a learner with a longer log than the voter's proves that the voter has lost synced entries.
+// holdBack keeps a sole voter's message to a learner until its entries are durable here, and reports whether it has
+// taken the message. No commit waits for learners, so the delay costs nothing. In return, a learner whose log is longer
+// than the voter's proves that the voter has lost synced entries.
 func (r *Replica) holdBack(m *pb.Message) bool {
 	d := &r.disk
 	if m.GetType() != pb.MsgApp {
@@ -291,6 +294,7 @@ func (r *Replica) holdBack(m *pb.Message) bool {
 // heldMax limits the messages that wait for a sync: while that hangs, each heartbeat adds one.
 const heldMax = 64
 
+// sendHeld sends the messages that holdBack has kept, as far as their entries are durable now.
 func (r *Replica) sendHeld(env *actor.Env) {
 	d, n := &r.disk, 0
 	for ; n < len(d.held) && lastIndexOf(d.held[n]) <= d.synced; n++ {
@@ -301,9 +305,10 @@ func (r *Replica) sendHeld(env *actor.Env) {
 
 func lastIndexOf(app *pb.Message) uint64 { return app.GetIndex() + uint64(len(app.GetEntries())) }
 
-// saveApplied makes durable that all applied entries are committed, if there is space.
+// saveApplied saves the index of the last applied entry as the commit index in raft.state, and syncs it. Without space
+// it does nothing.
 func (r *Replica) saveApplied() error {
-	// Not Raft's commit index: the entry that it names may wait to replace another one that is on the disk.
+	// Raft's commit index would be wrong here: its entry may still wait to replace another entry that is on the disk.
 	st := r.disk.saved
 	st.Commit = r.log.Applied()
 	if st.Commit <= r.disk.saved.Commit {
@@ -318,9 +323,9 @@ func (r *Replica) saveApplied() error {
 	return nil
 }
 
-// saveCommit writes the commit index to raft.state when the disk has nothing else
-// to do. It is not synced: it only narrows what recovery may take for a torn tail
-// (rule S1), and it never names an entry that is not durable (rule S2).
+// saveCommit writes the commit index to raft.state when the disk has nothing else to do. The write is not synced,
+// because the index only narrows what recovery may take for a torn tail (rule S1). The saved index never names an entry
+// that is not durable (rule S2).
 func (r *Replica) saveCommit(env *actor.Env) {
 	d := &r.disk
 	isBusy := d.barrierInFlight || len(d.appends) > 0

@@ -39,7 +39,7 @@ func (r *Replica) enforce(env *actor.Env, t *task, now *Time) *deletion.Record {
 }
 
 // applyAge returns the record that lets the events of a task expire which were stored before a time, nil if there are
-// none. For an exact rule it notes where these events end instead.
+// none. For an exact policy it notes where these events end instead.
 func (r *Replica) applyAge(env *actor.Env, t *task, before int64) *deletion.Record {
 	if r.lacksStreams(t.Prefix) {
 		env.Hooks.Sometimes("keeper: no stream has the prefix")
@@ -97,7 +97,7 @@ func (r *Replica) lacksStreams(prefix string) bool {
 	return err == nil && len(streams) == 0
 }
 
-// exactListedMax is how many streams a step of an exact rule looks at. It is small because few keys share an id.
+// exactListedMax is how many streams a step of an exact policy looks at. It is small because few keys share an id.
 const exactListedMax = 8
 
 // tooLong returns where the next streams of a task have to begin, and whether more streams follow.
@@ -159,7 +159,7 @@ func (r *Replica) noteTrim(t *task, lost uint64) {
 	count.Events += lost
 }
 
-// countTrims adds the record that was just committed to the round of its rule.
+// countTrims adds the record that was just committed to the round of its retention policy.
 func (k *retention) countTrims() {
 	if k.trimming.Streams == 0 {
 		return
@@ -173,8 +173,8 @@ func (k *retention) countTrims() {
 	k.trimmed[i].Events += k.trimming.Events
 }
 
-// reportRounds reports what the rules have trimmed whose rounds are over. A round also ends when its rule is removed or
-// set again, and when the replica stops leading.
+// reportRounds reports what was trimmed by the retention policies whose rounds are over. A round also ends when its
+// policy is removed or set again, and when the replica stops leading.
 func (k *retention) reportRounds(env *actor.Env, leads bool) {
 	k.trimmed = slices.DeleteFunc(k.trimmed, func(count event.RuleApplied) bool {
 		inRound := func(t task) bool { return !t.own && t.Rule == count.Rule && t.after.ID != "" }

@@ -12,8 +12,12 @@ import (
 	"sierradb/core/segment"
 )
 
-// evaluate decides about one append: it joins the batch, is refused, or repeats
-// an earlier one. If the replica is stalled afterwards, nothing is decided.
+// evaluate decides what becomes of one append on the leader. In this order, it checks that the transaction is well
+// formed, that it is no retry, that the bucket can take it now, that its condition holds, and that its streams have the
+// expected versions. An append that passes gets its versions and sequences and joins the batch.
+//
+// A refusal that depends on the events in the log is not sent at once: see delayRefusal. If the replica is stalled
+// afterwards, the append's condition waits for a deletion, nothing is decided, and the append stays in the queue.
 func (r *Replica) evaluate(env *actor.Env, q request) {
 	a := q.append
 	t := &a.Transaction
@@ -21,10 +25,12 @@ func (r *Replica) evaluate(env *actor.Env, q request) {
 		r.replyAppend(env, q, err)
 		return
 	}
+	// The first event of the own partition needs a format that all nodes must be able to read.
 	if err := r.format3Gate(env, t); err != nil {
 		r.replyAppend(env, q, err)
 		return
 	}
+	// A retry gets its first result, before the checks that the first attempt would make fail (rule S13).
 	if r.answerRetry(env, q) {
 		return
 	}
@@ -34,12 +40,17 @@ func (r *Replica) evaluate(env *actor.Env, q request) {
 			"so that versions and event ids can't be checked; repair it first: %v", t.Partition, event.ErrReadOnly, corrupt))
 		return
 	}
+	// The two gates refuse what an older release on some node could not read. The others concern only the own partition:
+	// a record that sets a time that the leader doubts, a consumer's reason for an event that may be deleted, and a
+	// deletion beyond the memory limit.
 	err := cmp.Or(r.tagsGate(env, t), r.format6Gate(env, t),
 		r.admitTime(env, t), r.admitReasons(env, t), r.admitDeletion(env, a))
 	if err != nil {
 		r.replyAppend(env, q, err)
 		return
 	}
+	// Check the append's condition. Then, if the clocks are in doubt, put a hold record before the append, which leaves
+	// its commit time open. Both calls take care of the append when they return false.
 	if !r.admitCondition(env, q) || !r.ensureHoldRecord(env, q) {
 		return
 	}
@@ -61,11 +72,12 @@ func (r *Replica) evaluate(env *actor.Env, q request) {
 	b.waiters = append(b.waiters, waiter{request: q, index: index})
 }
 
-// addEntry adds an append whose versions are assigned to the batch. If no space can be reserved, it undoes the versions
-// from mark on.
+// addEntry assigns sequences and a commit time to an append that has its versions, reserves disk space, and adds the
+// entry to the batch. If no space can be reserved, it undoes the sequences, and the versions from mark on in the undo
+// list.
 func (r *Replica) addEntry(env *actor.Env, a *event.Append, index uint64, mark int) error {
 	t, b := &a.Transaction, &r.batch
-	a.Repeated = false // it may have been one of an entry that is lost
+	a.Repeated = false // the append may have been taken for a retry of an entry that was lost since
 	a.First = r.uncommitted.assignSequences(t.Partition, len(t.Events), r.log.NextSequence(t.Partition))
 	ends, data := len(b.ends), len(b.data)
 	commitTime := r.nextCommitTime(env, t)
@@ -75,7 +87,7 @@ func (r *Replica) addEntry(env *actor.Env, a *event.Append, index uint64, mark i
 	if r.recordKind(t) != "" {
 		reserve = Log.ReserveRecord
 	}
-	// What waits to be written needs its space, too.
+	// The entries that still wait to be written need their space, too.
 	if err := reserve(r.log, r.disk.waitingEntries+len(b.ends), r.disk.waitingBytes+int64(len(b.data))); err != nil {
 		b.ends, b.data = b.ends[:ends], b.data[:data]
 		r.uncommitted.undoVersionsTo(mark)
@@ -118,9 +130,9 @@ func (r *Replica) validate(t *event.Transaction) error {
 	return nil
 }
 
-// assignVersions checks what the append expects of its streams and fills in
-// a.Assigned. A refusal comes with the index of the uncommitted entry that it
-// depends on, 0 for none.
+// assignVersions checks the expected versions of an append, counting uncommitted entries, and fills in a.Assigned.
+// index is that of the append's entry. With a refusal, dependsOn is the index of the uncommitted entry that caused the
+// refusal, or 0 if there is none.
 func (r *Replica) assignVersions(a *event.Append, index uint64) (dependsOn uint64, refusal error) {
 	t := &a.Transaction
 	a.Assigned = a.Assigned[:0]
@@ -156,7 +168,8 @@ func (r *Replica) assignVersions(a *event.Append, index uint64) (dependsOn uint6
 	return 0, nil
 }
 
-// checkNoOtherKey refuses to take a stream for empty that was named without a key, if it lives under one.
+// checkNoOtherKey is for a stream that a client named without a partition key, and that is empty under its default key.
+// It returns an error if a stream with this id exists under another key, which the client probably meant.
 func (r *Replica) checkNoOtherKey(stream string) error {
 	switch key, ok, err := r.o.Names.Find(stream); {
 	case ok:
@@ -167,9 +180,9 @@ func (r *Replica) checkNoOtherKey(stream string) error {
 	return nil
 }
 
-// delayRefusal holds a refusal back until the entry that it depends on is
-// committed: an answer must not tell of a version that may vanish. With several voters that is any earlier
-// entry: if one is lost, it is appended once more, and the refusal must be decided after it.
+// delayRefusal holds a refusal back until the entry that it depends on is committed, because an answer must not tell of
+// a version that may still vanish. With several voters, a refusal depends on every earlier entry: if such an entry is
+// lost, its append is evaluated again, and the refused append must be decided after it.
 func (r *Replica) delayRefusal(env *actor.Env, q request, refusal error, dependsOn uint64) {
 	if !r.group.alone() {
 		dependsOn = max(dependsOn, r.lastIndex+uint64(len(r.batch.ends)))

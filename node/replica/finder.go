@@ -78,7 +78,7 @@ func (d *finder) hear(env *actor.Env, node uint32, m wire.Leader) {
 	}
 }
 
-// lose forgets the word of a node. If that is the leader, the others may only be repeating what it said.
+// lose drops the word of a node. If that is the leader, the others may only be repeating what it said.
 func (d *finder) lose(env *actor.Env, node uint32) {
 	if at, found := d.find(node); found {
 		d.heard = slices.Delete(d.heard, at, at+1)

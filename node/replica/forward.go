@@ -218,8 +218,7 @@ func (r *Replica) answerStored(env *actor.Env, q request) bool {
 	return false
 }
 
-// dropForwarded forgets the appends that other nodes have forwarded, without an answer: they ask
-// the next leader.
+// dropForwarded drops the appends that other nodes have forwarded, without an answer: they ask the next leader.
 func (r *Replica) dropForwarded() {
 	r.filterRequests(func(in list, q *request) bool {
 		if q.origin == nil || in == inKnownBatch {

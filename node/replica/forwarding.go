@@ -10,25 +10,26 @@ import (
 	"sierradb/node/wire"
 )
 
-// What followers (forward.go) and relays (relay.go) keep of the appends that they have given to a leader.
+// Followers (forward.go) and relays (relay.go) number the appends that they send to a leader, and keep them until their
+// outcome is known. The leader takes each number once and in order, so an append can safely be sent again.
 
-// forwarding is what was given to the leader of one term, and has no answer.
+// forwarding holds the appends that were given to the leader of one term, and are not answered yet.
 type forwarding struct {
 	term  uint64
 	first uint64 // number of open[0]; numbers begin at 1
 	open  []request
-	left  int // of open, requests that have no answer; the others have a nil append
+	left  int // how many requests in open have no answer; the others have a nil append
 
-	refused bool              // the leader has refused some of open, with append.Err
+	refused bool              // the leader has refused some requests in open; append.Err says why
 	waiting map[actor.ID]bool // scratch of answerRefused
 
 	byID map[uuid.UUID]uint64 // number by transaction id
 	same bool                 // a transaction id was sent twice
 
-	// landed is the arrival of the latest request that became an entry of this term. The
-	// leader takes appends in order, so it has refused each earlier one without an answer.
+	// landed is the arrival number of the latest request that became an entry of this term. The leader takes appends in
+	// order, so it must have refused each earlier request that is still open.
 	landed uint64
-	quiet  int // ticks since something was sent or answered
+	quiet  int // timer ticks since something was sent or answered
 }
 
 // add gives a request the next number.
@@ -89,7 +90,7 @@ func (f *forwarding) each(visit func(number uint64, q *request)) {
 func (f *forwarding) addAll(queue []request) (from uint64) {
 	from = f.first + uint64(len(f.open))
 	for _, q := range queue {
-		q.append.Repeated = false // it may have been compared here before
+		q.append.Repeated = false // this node may have taken it for a retry while it led
 		f.add(q)
 	}
 	clear(queue)
@@ -99,7 +100,7 @@ func (f *forwarding) addAll(queue []request) (from uint64) {
 // forwardMax is about how many bytes of appends one message takes.
 const forwardMax = 1 << 20
 
-// send sends the open appends from a number on, in messages of a kind.
+// send sends node the open appends whose number is at least from, in messages of about forwardMax bytes.
 func (f *forwarding) send(env *actor.Env, node uint32, kind byte, s wire.Stream, from uint64) {
 	var b []byte
 	ticks := make([]uint64, 0, 16)
@@ -131,14 +132,14 @@ func (f *forwarding) send(env *actor.Env, node uint32, kind byte, s wire.Stream,
 	}
 }
 
-// replier answers appends.
+// replier answers appends. It is a Replica or a Relay.
 type replier interface {
 	replyAppend(env *actor.Env, q request, err error)
 }
 
-// answerRefused answers the appends that the leader has refused, unless an earlier one of the same client
-// has no answer yet: its refusal may be lost. If the leader is gone then, the earlier one is sent again, and the
-// later ones must see what comes of it.
+// answerRefused answers the appends that the leader has refused. A refusal waits while an earlier append of the same
+// client has no answer, because the leader's refusal of that append may have been lost. If the leader is then gone, the
+// earlier append is sent to the next leader, and the later appends must be decided after it.
 func (f *forwarding) answerRefused(env *actor.Env, to replier) {
 	if !f.refused {
 		return
@@ -161,8 +162,8 @@ func (f *forwarding) answerRefused(env *actor.Env, to replier) {
 	clear(f.waiting)
 }
 
-// splitLostAndRefused removes all appends, none of which has become an entry or ever will. Those that came before one
-// that has were refused; the others are lost, and have to be sent again.
+// splitLostAndRefused removes all open appends. The caller knows that none of them has become an entry, or ever will.
+// An append was refused if a later append has become an entry; the others were lost, and have to be sent again.
 func (f *forwarding) splitLostAndRefused() (lost, refused []request) {
 	f.each(func(number uint64, _ *request) {
 		if q := f.remove(number); q.arrival > f.landed {

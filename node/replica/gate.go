@@ -12,10 +12,13 @@ import (
 	"sierradb/node/wire"
 )
 
-// The first event in the bucket's own partition begins format 3 in its log.
+// A gate is a check that refuses a transaction while some node's release could not read it, which keeps a cluster
+// working during a rolling upgrade. The first event in the bucket's own partition begins format 3 in its log, and from
+// then on transactions have commit times. Tags and conditions need format 5, and a retention policy for one stream
+// needs format 6.
 
-// hasCommitTimes says whether the own partition has an event, counting those that this leader has proposed. If
-// corruption hides them, a commit time of another event tells.
+// hasCommitTimes says whether the log has begun format 3: the own partition has an event, or this leader has proposed
+// one. If corruption may hide those events, a commit time on any other event proves the same.
 func (r *Replica) hasCommitTimes() bool {
 	own := event.PartitionID(r.o.Partitions)
 	if !event.IsOwn(own, r.o.Partitions) {
@@ -25,8 +28,8 @@ func (r *Replica) hasCommitTimes() bool {
 	return hasEvent || !r.log.IsWhole() && r.log.Stored() > 0
 }
 
-// format3Gate refuses that first event while some node could not read it. The progress of a group does not wait for a
-// node that is away: all nodes read format 3 when the group was created.
+// format3Gate refuses the first event of the own partition while some node could not read it. The progress of a
+// consumer group does not wait for a node that is away, because all nodes read format 3 when the group was created.
 func (r *Replica) format3Gate(env *actor.Env, t *event.Transaction) error {
 	if !event.IsOwn(t.Partition, r.o.Partitions) || r.hasCommitTimes() {
 		return nil
@@ -42,8 +45,8 @@ func (r *Replica) format3Gate(env *actor.Env, t *event.Transaction) error {
 	return nil
 }
 
-// isUnmet says whether nothing is known of a node's release. It counts as one of version 1 then, so only its answers
-// tell a node of that version apart.
+// isUnmet says whether nothing is known of a node's release. Such a node is listed with protocol version 1, and only a
+// node that has answered the leader is known to really have that version.
 func (r *Replica) isUnmet(env *actor.Env, node uint32) bool {
 	hasAnswered := slices.ContainsFunc(r.group.nodes, func(m event.Member) bool {
 		_, answered := r.leadership.answered[m.ID]
@@ -52,7 +55,8 @@ func (r *Replica) isUnmet(env *actor.Env, node uint32) bool {
 	return !hasAnswered && (int(node) >= len(env.Peers) || env.Peers[node] <= 1)
 }
 
-// keepOwnFromOlder refuses the queued appends to the own partition, if the leader knows of none.
+// keepOwnFromOlder refuses the queued appends to the own partition instead of forwarding them, if the log has not begun
+// format 3 and the leader has not said that it reads that format.
 func (r *Replica) keepOwnFromOlder(env *actor.Env) {
 	leader, _ := r.group.nodeOf(r.leader)
 	r.queue = slices.DeleteFunc(r.queue, func(q request) bool {
@@ -95,8 +99,8 @@ func (o *Options) allSpeakTagging(env *actor.Env) error {
 	return nil
 }
 
-// keepTagsFromOlder refuses the appends of a queue that a node could not decode, and returns the others. That node
-// would drop the whole message, with the appends of other clients.
+// keepTagsFromOlder refuses the queued appends with tags or conditions if node could not decode them, and returns the
+// remaining queue. The node would drop the whole message, including the appends of other clients.
 func (o *Options) keepTagsFromOlder(env *actor.Env, queue []request, to replier, node uint32) []request {
 	if o.speaksTagging(env, node) {
 		return queue
@@ -136,8 +140,9 @@ func (o *Options) lacksTagging(env *actor.Env, node uint32) error {
 		"start or upgrade it, or remove it from the cluster", o.Bucket, event.ErrUnavailable, node)
 }
 
-// neededFormat returns the format to which a transaction raises each store that gets it. An operator's record raises
-// them to the newest one that all nodes read. From then on, own partitions may have what older releases would misread.
+// neededFormat returns the format to which a transaction raises each store that writes it, 0 for a client's
+// transaction. An operator's upgrade record raises the stores to the newest format that all nodes read. From then on,
+// own partitions may have events that older releases would misread.
 func (r *Replica) neededFormat(env *actor.Env, t *event.Transaction) segment.StoreFormat {
 	switch {
 	case !event.IsOwn(t.Partition, r.o.Partitions):
@@ -159,12 +164,14 @@ func (r *Replica) format6Gate(env *actor.Env, t *event.Transaction) error {
 	return r.o.OldestNode(env.Peers).NeedsFormat6("a retention policy for one stream")
 }
 
+// hasReasons says whether a transaction stores reasons. A reason is the text with which a consumer has given up on an
+// event, its subject. It may quote the subject, so it has to be deleted with it.
 func (r *Replica) hasReasons(t *event.Transaction) bool {
 	return event.IsOwn(t.Partition, r.o.Partitions) && deletion.IsReason(t.Events[0].Stream)
 }
 
-// admitReasons refuses reasons that could stand behind the record that deletes their subjects, which would not have
-// them compacted.
+// admitReasons refuses reasons whose subjects are deleted, or may be deleted by a record that is not applied yet. A
+// deletion has only those reasons compacted that precede it in the log, so a later reason would stay on disk.
 func (r *Replica) admitReasons(env *actor.Env, t *event.Transaction) error {
 	if !r.hasReasons(t) {
 		return nil

@@ -151,7 +151,7 @@ func acknowledgesAlone(t *testing.T, disk vfs.FS) (acknowledged int) {
 		return told
 	}
 	turn(actor.Event{Kind: actor.Start})
-	for range 340 { // longer than a replica asks what it has forgotten
+	for range 340 { // longer than a replica asks what it has lost
 		env.Now += 100 * actor.Millisecond
 		turn(actor.Event{Kind: actor.Tick, Token: 1})
 	}

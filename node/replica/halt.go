@@ -81,7 +81,7 @@ func (r *Replica) haltedError() error {
 	return fmt.Errorf("bucket %d: %w on this node, go on at another one: %s", r.o.Bucket, event.ErrUnavailable, r.halted)
 }
 
-// Retire ends a replica whose copy is going to be deleted, or whose node was removed. It answers all that waits.
+// Retire ends a replica that is going to be deleted, or whose node was removed. It answers all that waits.
 func (r *Replica) Retire(env *actor.Env) {
 	if r.halted == "" {
 		r.group.hadOthers = true // whatever its log says

@@ -150,7 +150,9 @@ func (c *cluster) do(s step) {
 		c.causeAmnesia(s.a, s.n+1, s.b == s.a)
 	case fillDisk:
 		if c.limits.grows {
-			return // elect lets a node lead that may have forgotten a voter, and another one must not know more than it
+			// elect lets a node lead that may have lost the change that added a voter, and another one must not know more
+			// than it
+			return
 		}
 		log := c.nodes[s.a].log
 		log.reserveErr, log.appendErr = nil, nil

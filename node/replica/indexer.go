@@ -41,9 +41,9 @@ type indexLog interface {
 
 // Indexer writes the index files of a bucket beside its replica, which would hold up appends if it did so itself. It
 // does the jobs that the replica sends, in small steps, and by turns: a table can be written while files are merged.
-// When the node has been up for a while, it also reads what recovery has skipped. It compacts segments, and
-// transfers the files of a new copy. And it deletes a copy that has moved away, since it knows when nothing more is
-// written there.
+// When the node has been up for a while, it also reads what recovery has skipped. It compacts segments, and transfers
+// the files of a new replica. And it deletes a replica that has moved away, since it knows when nothing more is written
+// there.
 type Indexer struct {
 	Bucket     event.BucketID
 	jobs       []*index.Job
@@ -54,7 +54,7 @@ type Indexer struct {
 	transfer   Transfer      // see transfer.go
 	transfers  uint64        // that were begun
 	slowSteps  int           // of the transfer, in the simulator
-	// progressTold says that the home has not returned the last TransferProgress.
+	// progressTold says that the gateway has not returned the last TransferProgress.
 	progressTold bool
 	stopped      bool
 }
@@ -68,7 +68,7 @@ const (
 	scrubRequest                        // Body scrub, to the indexer
 	// CorruptionFound tells a replica that something of its bucket is corrupt: Err says what.
 	CorruptionFound
-	// Discard tells the indexer that the copy of its bucket is given up. Body is the func() error that deletes it.
+	// Discard tells the indexer that the replica of its bucket is given up. Body is the func() error that deletes it.
 	Discard
 	Discarded // the answer; Err is that of the function
 

@@ -18,10 +18,10 @@ const (
 	campaignDelay = 30 * actor.Millisecond
 	// campaignTries is how often a follower campaigns before it leaves that to Raft.
 	campaignTries = 5
-	// moveTicks is how often a leader asks itself whether another should lead, shortageTicks the same
-	// for one without room on its disk. Each time electTicks have passed since it was elected, or since
-	// it last tried, Raft forgets which members it has heard of, and nobody seems fit. These have no
-	// factor in common with it, so that it is rarely that tick, and never twice in a row.
+	// moveTicks is how often a leader asks itself whether another should lead, shortageTicks the same for one without
+	// room on its disk. Each time electTicks have passed since it was elected, or since it last tried, Raft resets its
+	// note of which members it has heard of, and nobody seems fit. These have no factor in common with it, so that it is
+	// rarely that tick, and never twice in a row.
 	moveTicks     = 31
 	shortageTicks = 3
 	// declineTicks is how often a follower says that it would not take the leadership, and declinedTicks how long

@@ -17,12 +17,13 @@ import (
 	"sierradb/node/feed"
 )
 
-// Lookup asks where committed events are. The replica answers with positions, and
-// the asker reads the events itself, since applied frames never change (rule S20).
-// The block goes to the replica and comes back. A scan sends it again for each further piece, with the last answer
-// still in it; any other question begins with a block that holds no answer.
+// Lookup asks where committed events are. The replica answers with positions, and the asker reads the events itself,
+// since applied frames never change (rule S20).
+//
+// The same struct, or block, goes to the replica and comes back with the answer filled in. A scan sends the block again
+// for each further piece, with the last answer still in it; any other query begins with a block that holds no answer.
 type Lookup struct {
-	Owner any // the asker's own, untouched
+	Owner any // for the asker's own use; the replica does not touch it
 	event.Selection
 	AllPartitions     bool // GetEvent: search all partitions of the bucket from Partition on
 	feed.Subscription      // Subscribe; its First also answers scans and LastVersion
@@ -34,14 +35,15 @@ type Lookup struct {
 	Positions  []segment.Position // in the order asked for; reused when the block is
 	Streams    []event.StreamEnd  // ListStreams; reused like Positions
 
-	// Rules answer AskDeletions, and never change. Its Found says that the log has records, Last where the last hurry is,
-	// and First up to where deletions count for Behind.
+	// Rules are the retention policies, in answer to AskDeletions; the slice never changes. In that answer, Found says
+	// that the log has records, Last is where the last record stands that asks for compaction at once, and First is up to
+	// where deletions count for Behind.
 	Rules   []event.Rule
 	Format6 bool // AskDeletions: the store has that format
-	// EndLost is why events may follow the last one of a stream or partition that can't be
-	// found, nil if Last is the last. Err says so where the answer itself depends on it.
+	// EndLost is nil if Last is certain. Otherwise it names the corruption that may hide later events of the stream or
+	// partition. Where the answer itself depends on the end, Err has the same error.
 	EndLost error
-	By      *Replica // that has answered; nil: one of another node
+	By      *Replica // the replica that has answered; nil if it is on another node
 }
 
 // ReadIndex is the kind of a Lookup that asks for nothing. Its answer says that the replica has applied all that was
@@ -50,15 +52,15 @@ const ReadIndex event.QueryKind = math.MaxUint8
 
 // readBatch is a group of requests that share a read index.
 type readBatch struct {
-	attempt  uint64 // the first one to get it; the answer to any later one does as well
-	asked    int64  // the tick of the node's clock at that attempt
+	attempt  uint64 // the first attempt made for this batch; the answer to a later one serves, too
+	asked    int64  // the logical tick at that attempt
 	requests []request
 	known    bool   // Raft has answered
-	index    uint64 // if known: what must be applied
+	index    uint64 // if known: the index up to which the log must be applied
 }
 
-// stepLookup lets a lookup wait for a read index. A scan needs only one: all that it shows was applied here when its
-// first piece was answered, unless another node answered that.
+// stepLookup lets a lookup wait for a read index. A scan needs a read index only for its first piece: all events that
+// the scan shows were applied here by then, unless another node answered that piece.
 func (r *Replica) stepLookup(env *actor.Env, from actor.ID, l *Lookup, waited actor.Instant) {
 	q := request{from: from, lookup: l, deadline: env.Now + r.o.Timeout - waited}
 	if r.halted == "" && r.continuesScan(l) {
@@ -68,7 +70,8 @@ func (r *Replica) stepLookup(env *actor.Env, from actor.ID, l *Lookup, waited ac
 	r.pendingReads = append(r.pendingReads, q)
 }
 
-// continuesScan says whether the block asks for no events but those that its last answer knew of, and they are here.
+// continuesScan says whether l asks for a further piece of a scan, within the events that this replica knew of in its
+// last answer.
 func (r *Replica) continuesScan(l *Lookup) bool {
 	isScan := l.Kind == event.ScanStream || l.Kind == event.ScanPartition
 	if !isScan || !l.Found || l.To > l.Last {
@@ -79,18 +82,18 @@ func (r *Replica) continuesScan(l *Lookup) bool {
 
 func (r *Replica) canRequestReadIndex() bool { return len(r.pendingReads) > 0 && r.canReadIndex() }
 
-// canReadIndex says whether somebody may know a read index.
+// canReadIndex says whether it is worth asking Raft for a read index: a leader is known, and its answer would be right.
 func (r *Replica) canReadIndex() bool {
 	g := &r.group
 	leadsAlone := r.isLeader && g.onlyVoter()
 	wasNotAlone := g.hadOthers || len(g.newcomers) > 0 || len(g.left) > 0
 	if leadsAlone && wasNotAlone && !r.canAppend() {
-		return false // Raft would answer at once, and may not know yet all that is committed
+		return false // Raft answers a sole voter at once, and may not know yet all that the earlier voters have committed.
 	}
 	return r.isLeader || r.followsLeader()
 }
 
-// requestReadIndex asks Raft for one read index for all that wait.
+// requestReadIndex asks Raft for one read index for all requests in pendingReads, which become a batch.
 func (r *Replica) requestReadIndex(env *actor.Env) {
 	if !r.canRequestReadIndex() {
 		return
@@ -102,8 +105,8 @@ func (r *Replica) requestReadIndex(env *actor.Env) {
 	r.attemptReadIndex()
 }
 
-// attemptReadIndex asks Raft for a read index. Each attempt has a number of its own: an answer proves nothing to those
-// who asked after it.
+// attemptReadIndex asks Raft for a read index. Each attempt has its own number, because its answer proves nothing to
+// requests that arrived after the attempt.
 func (r *Replica) attemptReadIndex() {
 	r.readID++
 	r.readAskedAt = r.ticks
@@ -111,16 +114,16 @@ func (r *Replica) attemptReadIndex() {
 	r.raft.ReadIndex(context)
 }
 
-// repeatTicks is after how many ticks a read index is asked for again.
+// repeatTicks is after how many timer ticks a read index is asked for again.
 const repeatTicks = 3
 
-// repeatReadIndex makes another attempt if no read index comes: a message of the last one may be lost. Or it is late,
-// and then its answer counts as before.
+// repeatReadIndex makes another attempt if no read index has come, because a message may be lost. If the earlier answer
+// is only late, it still counts.
 func (r *Replica) repeatReadIndex() {
 	if r.group.alone() {
 		return
 	}
-	// A batch goes when all of its readers have given up.
+	// A batch is dropped once all of its requests have timed out.
 	r.readBatches = slices.DeleteFunc(r.readBatches, func(b readBatch) bool { return !b.known && len(b.requests) == 0 })
 	if r.ticks-r.readAskedAt >= repeatTicks && r.oldestAttempt() > 0 && r.canReadIndex() {
 		r.attemptReadIndex()
@@ -137,7 +140,7 @@ func (r *Replica) oldestAttempt() uint64 {
 	return 0
 }
 
-// handleReadState takes a read index for all that began to wait before its attempt.
+// handleReadState gives Raft's read index to all batches that began to wait no later than the attempt that it answers.
 func (r *Replica) handleReadState(st raft.ReadState) {
 	if len(st.RequestCtx) != 16 || binary.BigEndian.Uint64(st.RequestCtx) != r.readNonce {
 		return
@@ -150,8 +153,8 @@ func (r *Replica) handleReadState(st raft.ReadState) {
 	}
 }
 
-// requeueReads lets requests begin again whose read index will not come any more:
-// lookups ask for another, refusals are evaluated afresh.
+// requeueReads restarts the requests whose read index will never come, because the leader has changed. Lookups ask for
+// another read index, and refused appends are evaluated again.
 func (r *Replica) requeueReads() {
 	kept := r.readBatches[:0]
 	for _, b := range r.readBatches {
@@ -171,11 +174,11 @@ func (r *Replica) requeueReads() {
 	r.readBatches = kept
 }
 
-// serveReads answers the batches whose index is applied. An answer that does not come holds up
-// no other batch.
+// serveReads answers the batches whose read index is applied. A batch that still waits holds up no other batch.
 //
-// A replica that has halted answers all: in a group of one nobody knows better. One whose disk is full does not wait
-// for what it can't store.
+// A halted replica ends all waiting: a group of one serves the reads, since no other replica could have newer events,
+// and any other replica refuses them. A replica whose disk is full refuses the reads that wait for entries that it
+// can't store.
 func (r *Replica) serveReads(env *actor.Env) {
 	kept := r.readBatches[:0]
 	for _, b := range r.readBatches {
@@ -204,7 +207,8 @@ func (r *Replica) serveReads(env *actor.Env) {
 	}
 }
 
-// publishCurrent tells sessions up to when the feed is current. Nothing is committed without a replica that is alone.
+// publishCurrent tells sessions the logical tick up to which the feed has all committed events. A replica that is alone
+// is always current, since nothing is committed without it.
 func (r *Replica) publishCurrent() {
 	if r.group.alone() {
 		r.feed.SetCurrent(math.MaxInt64)
@@ -216,8 +220,8 @@ func (r *Replica) publishCurrent() {
 // sortAtOnce is how many streams are sorted in one turn.
 const sortAtOnce = 4096
 
-// serveListings answers those who ask for lists of streams, once these are sorted. The first time this can take
-// some turns.
+// serveListings answers the lookups that list streams, once the streams are sorted. The first sort can take several
+// turns.
 func (r *Replica) serveListings(env *actor.Env) {
 	if len(r.listings) == 0 {
 		return
@@ -238,6 +242,7 @@ func (r *Replica) serveListings(env *actor.Env) {
 	r.listings = r.listings[:0]
 }
 
+// serveBatch answers requests that have their read index: lookups, and appends whose refusal is now confirmed.
 func (r *Replica) serveBatch(env *actor.Env, requests []request) {
 	if r.halted != "" && !r.group.alone() {
 		r.refuseReads(env, requests, r.haltedError())
@@ -257,8 +262,7 @@ func (r *Replica) serveBatch(env *actor.Env, requests []request) {
 	}
 }
 
-// refuseReads answers requests of a replica that can't go on while others do: what it has may
-// be old.
+// refuseReads refuses requests because this replica can't keep up with the others, so that its log may be stale.
 func (r *Replica) refuseReads(env *actor.Env, requests []request, why error) {
 	for _, q := range requests {
 		r.refuse(env, q, why)
@@ -294,7 +298,7 @@ func (r *Replica) lookUp(env *actor.Env, from actor.ID, l *Lookup) {
 			first, err := r.log.FirstVersion(s.Partition, s.Stream, s.Last+1)
 			l.Err = cmp.Or(l.Err, err)
 			if first > s.Last {
-				l.Streams[i].Last = event.NoVersion // left out here, it would take any time to fill the list
+				l.Streams[i].Last = event.NoVersion // leaving empty streams out here could take unbounded time to fill the list
 			}
 		}
 		return
@@ -343,7 +347,7 @@ func (r *Replica) lookUp(env *actor.Env, from actor.ID, l *Lookup) {
 	case event.LastSequence, event.ScanPartition, event.RecallEvents:
 		l.end(r.feed.NextNumber(event.Source{Partition: l.Partition}))
 		if l.Kind == event.ScanPartition {
-			first, _ := r.log.FirstSequence(l.Partition) // one that is too low costs a scan only time
+			first, _ := r.log.FirstSequence(l.Partition) // a value that is too low only costs a scan time
 			l.First = uint64(first)
 		}
 	default:
@@ -370,8 +374,8 @@ func (r *Replica) lookUp(env *actor.Env, from actor.ID, l *Lookup) {
 	}
 }
 
-// end notes where the stream or partition ends: next is what its next event will
-// be numbered, lost why there may be more.
+// end notes where the stream or partition ends. next is the number that its next event will get, and lost names
+// corruption that may hide later events.
 func (l *Lookup) end(next uint64, lost error) {
 	l.EndLost = lost
 	l.Found = next > 0
@@ -380,7 +384,7 @@ func (l *Lookup) end(next uint64, lost error) {
 	}
 }
 
-// Release lets go of what an answer refers to, such as frames that another node has sent. The room for positions stays.
+// Release drops the references of an answer, such as frames that another node has sent. Positions keeps its capacity.
 func (l *Lookup) Release() {
 	clear(l.Positions)
 	l.Positions, l.By = l.Positions[:0], nil

@@ -14,8 +14,8 @@ import (
 // How a replica joins a group that exists, and leaves it.
 //
 // It asks all nodes, again and again, until it is a member. The leader makes it a learner, which gets the whole log;
-// regroup.go says when it gets a vote, and when it loses it. A learner whose node is no home of the bucket says when it
-// is needed no more. Then the leader removes it, and tells it so: only that lets a node delete a copy.
+// regroup.go says when it gets a vote, and when it loses it. A learner whose node is not assigned the bucket says when
+// it is needed no more. Then the leader removes it, and tells it so: only that lets a node delete a replica.
 
 const (
 	// joinTicks is how often a replica asks to join, and how often a leader notes where its log ends. A learner has
@@ -58,8 +58,8 @@ func (r *Replica) noteNewcomer(env *actor.Env, node uint32, last uint64) {
 	r.countNewcomers(env)
 }
 
-// countNewcomers lets the replica go on alone if all nodes have answered, homes or not: the change that it has lost may
-// have named any of them.
+// countNewcomers lets the replica go on alone if all nodes have answered, assigned or not: the change that it has lost
+// may have named any of them.
 func (r *Replica) countNewcomers(env *actor.Env) {
 	g := &r.group
 	if r.o.Map != nil && !r.o.Map.Known() || r.lostOnlyReplica() {
@@ -117,8 +117,8 @@ func (r *Replica) admit(env *actor.Env, m event.Member) {
 	r.changeMembers(&pb.ConfChangeV2{Changes: changes, Context: memberContext(m)})
 }
 
-// stepLeave takes the question of a copy whether it is still a member. One that never was becomes one first: only the
-// log can say for good that an id has left.
+// stepLeave takes the question of a replica whether it is still a member. One that never was becomes one first: only
+// the log can say for good that an id has left.
 func (r *Replica) stepLeave(env *actor.Env, node uint32, m *wire.Leave) {
 	switch {
 	case !r.canAppend() || !r.o.Map.Known():
@@ -130,7 +130,7 @@ func (r *Replica) stepLeave(env *actor.Env, node uint32, m *wire.Leave) {
 	}
 }
 
-// sendRemoved tells a copy that it is no member. One that would be deleted is not told while the group lacks votes.
+// sendRemoved tells a replica that it is no member. One that would be deleted is not told while the group lacks votes.
 func (r *Replica) sendRemoved(env *actor.Env, m event.Member) {
 	if b := int(r.o.Bucket); r.o.Map.Known() && !r.o.Map.IsHome(b, int(m.Node)) &&
 		len(r.group.conf.Voters) < len(r.o.Map.Buckets[b].Voting()) {

@@ -158,7 +158,7 @@ func TestReplica_Votes(t *testing.T) {
 	for _, c := range []struct {
 		what  string
 		group group
-		lost  bool // it may have forgotten what it confirmed
+		lost  bool // it may have lost what it confirmed
 		want  bool
 	}{
 		{"a member", group{conf: &pb.ConfState{Voters: []uint64{1, 2, 3}}}, false, true},

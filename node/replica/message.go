@@ -242,8 +242,8 @@ func (r *Replica) entriesArePlausible(m *pb.Message) bool {
 	return true
 }
 
-// isContradicted says whether the leader sends another entry in place of one that is committed here. That can't
-// happen unless a majority has forgotten it.
+// isContradicted says whether the leader sends another entry in place of one that is committed here. That can't happen
+// unless a majority has lost it.
 func (r *Replica) isContradicted(m *pb.Message) bool {
 	isFromLeader := r.leader != 0 && m.GetFrom() == r.leader && m.GetTerm() == r.term
 	if m.GetType() != pb.MsgApp || !isFromLeader {

@@ -11,8 +11,8 @@ import (
 )
 
 // TestNewcomers_StaleRead: a node that was alone is one of three now. Power is cut while it writes, and it asks what it
-// has forgotten. Both others say that they have no vote, so it leads. Reads that have waited must not be answered
-// before what it had acknowledged is applied.
+// has lost. Both others say that they have no vote, so it leads. Reads that have waited must not be answered before
+// what it had acknowledged is applied.
 func TestNewcomers_StaleRead(t *testing.T) {
 	l := roomy
 	l.grows = true
@@ -105,7 +105,7 @@ func newGrown(t *testing.T) *cluster {
 }
 
 // TestNewcomers_TwoHaveAmnesia: a node that was alone is one of three now, and has lost all that came after that.
-// Before the others can tell it, the second one forgets the end of its log, too, and asks both. The first one does not
+// Before the others can tell it, the second one loses the end of its log, too, and asks both. The first one does not
 // know that there are others, and has to answer all the same: nobody is elected before.
 func TestNewcomers_TwoHaveAmnesia(t *testing.T) {
 	c := newGrown(t)
@@ -151,7 +151,7 @@ func TestNewcomers_SilentLeader(t *testing.T) {
 	c.leaderWithin(t, 60, func(node int) bool { return node == 2 })
 }
 
-// TestNewcomers_PowerCut: a node that was alone is one of three now. All lose power, and it forgets all that came after
+// TestNewcomers_PowerCut: a node that was alone is one of three now. All lose power, and it loses all that came after
 // that. The others have to know that they have a vote.
 func TestNewcomers_PowerCut(t *testing.T) {
 	c := newGrown(t)
@@ -168,8 +168,8 @@ func TestNewcomers_PowerCut(t *testing.T) {
 	c.finish()
 }
 
-// TestNewcomers_OldChangeRequest: a node that was alone is one of three now, and forgets all that came after that. What
-// the others had sent when they wished to join arrives only now. They have a vote meanwhile, so it must not take itself
+// TestNewcomers_OldChangeRequest: a node that was alone is one of three now, and loses all that came after that. What
+// the others had sent when they asked to join arrives only now. They have a vote meanwhile, so it must not take itself
 // for the only voter.
 func TestNewcomers_OldChangeRequest(t *testing.T) {
 	c := newGrown(t)

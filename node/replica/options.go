@@ -27,7 +27,7 @@ type Options struct {
 	FeedBytes int64 // memory of the feed beyond its subscribers themselves; 0: the most that is of use
 
 	CompactionAfter actor.Instant // how long deleted content may stay in the files
-	KeepEvery       actor.Instant // how often rules are applied
+	KeepEvery       actor.Instant // how often retention policies are applied
 	KeepPaused      bool          // or not at all
 	ClockJump       actor.Instant // the largest jump of the clock that is trusted
 	Clocks          *Clocks       // of the other nodes
@@ -41,7 +41,7 @@ type Options struct {
 	Node       uint32 // index of this node
 	Life       uint64 // greater in each life of the node, so that late messages of earlier ones are known
 
-	Map *placement.Map // nil: each node is a home of the bucket
+	Map *placement.Map // nil: the bucket is assigned to every node
 	// Sole says that no other replica has a vote. It is kept beside the log, whose end may be lost: SetSole stores it,
 	// durably. Only a replica with a map calls that.
 	Sole    bool
@@ -59,7 +59,7 @@ func (o *Options) patience() int64 { return int64(o.CompactionAfter / actor.Mill
 // clockJump is ClockJump in milliseconds.
 func (o *Options) clockJump() int64 { return millis(o.ClockJump) }
 
-// Others yields the other nodes of the cluster in ascending order, homes of the bucket or not.
+// Others yields the other nodes of the cluster in ascending order, whether the bucket is assigned to them or not.
 func (o *Options) Others() iter.Seq[uint32] {
 	return func(yield func(uint32) bool) {
 		nodes := o.Nodes
@@ -75,7 +75,8 @@ func (o *Options) Others() iter.Seq[uint32] {
 	}
 }
 
-// Hosts returns the other nodes that probably have a copy of the bucket: its homes, and the one that it moves from.
+// Hosts returns the other nodes that probably have a replica of the bucket: its assigned nodes, and the one that it
+// moves from.
 func (o *Options) Hosts() (hosts []uint32) {
 	for node := range o.Others() {
 		if !o.Map.Known() {

@@ -13,12 +13,12 @@ var (
 )
 
 const (
-	// turnRequest asks a pacer when a step of Token bytes may begin. It returns with the time until then as its Token,
-	// and with the same Body.
+	// turnRequest asks a pacer for a turn: the permission to do one step of work. Token is the bytes of the step, or 0 if
+	// turnTaken will report them afterwards.
 	turnRequest actor.Kind = iota + 89
 	// turnsEnded says that the sender needs no further turn.
 	turnsEnded
-	// turnTaken says that a step which could not know its bytes beforehand has taken Token of them.
+	// turnTaken reports the bytes of a finished step in Token, if they were not known beforehand.
 	turnTaken actor.Kind = 93
 
 	// turnReply answers a turnRequest: Token is the time until the step may begin, and Body is that of the request. The
@@ -26,14 +26,16 @@ const (
 	turnReply = turnRequest
 )
 
-// creditMax is how long before its end a step of unknown size may count as begun.
+// creditMax is how much of the time before a turnTaken counts towards the pause for that step. It bounds the burst
+// after an idle period.
 const creditMax = 100 * actor.Millisecond
 
-// A Pacer divides one rate among the buckets of a node. It counts from the beginning of one step to that of the next,
-// so the work itself is a part of the pause.
+// A Pacer is a rate limiter that the buckets of a node share, for compactions or for transfers. It spaces the
+// beginnings of steps by their bytes (the leaky bucket algorithm), so the time that a step takes is a part of the
+// pause.
 type Pacer struct {
 	Rate int64 // bytes a second
-	Most int   // only so many buckets get turns, each until it needs no more; 0: all do
+	Most int   // how many buckets get turns at a time, each until its turnsEnded; 0: all
 
 	next    actor.Instant // when the next step may begin
 	running []actor.ID
@@ -54,7 +56,8 @@ func (p *Pacer) Step(env *actor.Env, ev *actor.Event) {
 	p.waiting = slices.DeleteFunc(p.waiting, func(q actor.Event) bool { return p.grant(env, &q) })
 }
 
-// grant answers a request, unless too many others are running.
+// grant answers a request with the time of its turn. It returns false, and the request waits, if Most other buckets are
+// running.
 func (p *Pacer) grant(env *actor.Env, q *actor.Event) bool {
 	if p.Most > 0 && !slices.Contains(p.running, q.From) {
 		if len(p.running) == p.Most {

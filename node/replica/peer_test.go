@@ -180,7 +180,7 @@ func TestReceived_CommitAhead(t *testing.T) {
 }
 
 // TestDetectLostEntries_Another: a node has a new disk, and its leader still sends heartbeats to the replica that was
-// there before. The new one has forgotten nothing.
+// there before. The new one has lost nothing.
 func TestDetectLostEntries_Another(t *testing.T) {
 	c := newCluster(roomy, func(string, ...any) {})
 	c.elect(0)

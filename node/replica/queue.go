@@ -14,7 +14,7 @@ func (r *Replica) stepAppend(env *actor.Env, from actor.ID, a *event.Append) {
 		answerAppend(env, from, a, r.haltedError())
 		return
 	}
-	if r.isCutOff(env.Now) { // whatever else is wrong here, another node may be well
+	if r.isCutOff(env.Now) { // whatever else is wrong here, another node may be able to serve
 		r.unservedAppends.Fail(env.Now, env.Now)
 		answerAppend(env, from, a, cmp.Or(r.fullEverywhere(), LeaderlessError(r.o.Bucket)))
 		return
@@ -22,7 +22,8 @@ func (r *Replica) stepAppend(env *actor.Env, from actor.ID, a *event.Append) {
 	r.enqueue(env, request{from: from, append: a, deadline: env.Now + r.o.Timeout})
 }
 
-// enqueue takes an append into the queue, unless that is full.
+// enqueue takes an append into the queue, unless the queue is full. A single append is always admitted, however large
+// it is.
 func (r *Replica) enqueue(env *actor.Env, q request) {
 	size := sizeOf(q.append)
 	if r.queuedBytes+size > r.o.QueueBytes && r.queuedBytes > 0 {
@@ -38,8 +39,7 @@ func (r *Replica) enqueue(env *actor.Env, q request) {
 	r.queue = append(r.queue, q)
 }
 
-// sizeOf is what an append counts in the queue: its bytes, and a little for each
-// event.
+// sizeOf returns what an append counts in queuedBytes: its bytes, plus an overhead for itself and for each event.
 func sizeOf(a *event.Append) int64 {
 	n := int64(128 + a.Transaction.Unless.Bytes())
 	for i := range a.Transaction.Events {
@@ -55,7 +55,8 @@ func answerAppend(env *actor.Env, from actor.ID, a *event.Append, err error) {
 	env.Tell(from, actor.Event{Kind: event.AppendReply, Token: a.Token, Body: a})
 }
 
-// replyAppend answers an append from the queue.
+// replyAppend answers an append and takes it out of queuedBytes. The answer goes to the session, or to the node that
+// forwarded the append.
 func (r *Replica) replyAppend(env *actor.Env, q request, err error) {
 	r.queuedBytes -= q.size
 	if q.origin != nil {
@@ -63,14 +64,15 @@ func (r *Replica) replyAppend(env *actor.Env, q request, err error) {
 		r.answerForwarded(env, q)
 		return
 	}
-	if !r.recordKind(&q.append.Transaction).SetsTime() { // a leader that serves refuses those while clocks disagree
+	// A working leader refuses records that set the time while clocks disagree, so those don't count as unserved.
+	if !r.recordKind(&q.append.Transaction).SetsTime() {
 		r.unservedAppends.noteAppend(q.deadline-r.o.Timeout, err, env.Now)
 	}
 	answerAppend(env, q.from, q.append, err)
 }
 
-// leaderlessMax is how long requests wait for a leader that nobody knows: longer than an election takes on a slow
-// network, and shorter than clients wait. Another node may know one.
+// leaderlessMax is how long requests wait while this replica knows no leader: longer than an election takes on a slow
+// network, and shorter than clients wait, so that they can still try another node.
 const leaderlessMax = 3 * RoundTripMax
 
 // isCutOff says whether this replica has known no leader for so long that requests are better off at another node.
@@ -78,7 +80,8 @@ func (r *Replica) isCutOff(now actor.Instant) bool {
 	return r.leader == 0 && !r.isLeader && now-r.leadership.story.gone >= leaderlessMax
 }
 
-// expireRequests gives up what waited too long, and what nobody has taken while no leader is known.
+// expireRequests refuses the requests whose deadline has passed. It does not wait for the deadline if the replica is
+// cut off and no leader has seen the request, or if too many disks are full to store a queued append.
 func (r *Replica) expireRequests(env *actor.Env) {
 	cutOff := r.isCutOff(env.Now)
 	nowhere := r.fullEverywhere()
@@ -100,8 +103,8 @@ func (r *Replica) expireRequests(env *actor.Env) {
 	})
 }
 
-// giveUp answers a request that waited too long in a list. An append that was proposed has an unknown outcome; any
-// other one is surely not done.
+// giveUp answers a request that waited too long in a list. An append that was proposed or forwarded has an unknown
+// outcome, and gets ErrTimeout. Any other request has certainly had no effect, and gets ErrUnavailable.
 func (r *Replica) giveUp(env *actor.Env, in list, q request) {
 	why, reason := event.ErrUnavailable, "no majority of the nodes confirmed it in time"
 	switch {
@@ -131,7 +134,7 @@ func (r *Replica) refuse(env *actor.Env, q request, why error) {
 	env.Tell(q.from, actor.Event{Kind: LookupReply, Body: q.lookup})
 }
 
-// LeaderlessError is the answer to what was sent to nobody, since no leader is known.
+// LeaderlessError is the answer to a request that was not sent anywhere, because no leader is known.
 func LeaderlessError(b event.BucketID) error {
 	return fmt.Errorf("bucket %d: %w on this node, which knows no leader: nothing was done, go on at another one",
 		b, event.ErrUnavailable)

@@ -7,7 +7,8 @@ import (
 	"sierradb/core/event"
 )
 
-// process does what Raft has ready, until nothing is left that can be done now.
+// process is the Ready loop of etcd/raft. It takes what Raft has ready, writes entries and applies committed ones,
+// until nothing is left that can be done in this turn.
 func (r *Replica) process(env *actor.Env) {
 	d := &r.disk
 	for r.halted == "" {
@@ -36,7 +37,8 @@ func (r *Replica) process(env *actor.Env) {
 	}
 }
 
-// handleReady takes one Ready of Raft: its messages to storage wait in r.disk.
+// handleReady handles one Ready of Raft. Messages to other members are sent; the messages that ask for entries to be
+// written or applied are queued in r.disk.
 func (r *Replica) handleReady(env *actor.Env, rd raft.Ready) {
 	r.heardCommit, r.heardLast = 0, 0
 	if rd.HardState != nil && !raft.IsEmptyHardState(rd.HardState) {
@@ -79,7 +81,8 @@ func (r *Replica) handleReady(env *actor.Env, rd raft.Ready) {
 	}
 }
 
-// setLeader notes who leads, 0 for nobody, and whether it is this replica.
+// setLeader notes who leads (0 for nobody), and whether that is this replica. The leader's state is reset when the role
+// changes, and reads that waited for the former leader begin again.
 func (r *Replica) setLeader(env *actor.Env, leader uint64, self bool) {
 	if leader == r.leader && self == r.isLeader {
 		return
@@ -108,8 +111,8 @@ func (r *Replica) setLeader(env *actor.Env, leader uint64, self bool) {
 // barrier: few enough not to keep the disk waiting.
 const applyAtOnce = 32
 
-// postponeApply leaves a long apply to a turn of its own if this turn asks for a
-// barrier: the sync then runs while entries are applied.
+// postponeApply leaves a long apply to the next turn if this turn asks for a barrier. A barrier starts only when its
+// turn ends, so the sync then runs while the entries are applied.
 func (r *Replica) postponeApply(env *actor.Env) bool {
 	if len(env.Out.Barriers) == 0 {
 		return false
@@ -122,8 +125,8 @@ func (r *Replica) postponeApply(env *actor.Env) bool {
 	return true
 }
 
-// scheduleResume lets the replica go on in a turn of its own. One event on its way
-// is enough, however often this is called (rule S21).
+// scheduleResume makes the replica continue in a further turn, by sending itself an event. One such event on its way is
+// enough, however often this is called (rule S21).
 func (r *Replica) scheduleResume(env *actor.Env) {
 	if !r.resumePending {
 		r.resumePending = true

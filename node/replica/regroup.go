@@ -166,7 +166,7 @@ func (r *Replica) hasCaughtUp(member uint64, level bool) (ok bool) {
 	return ok && answered && r.ticks-at <= roundTripTicks
 }
 
-// isStray says whether a learner is silent, and its node is no home or has another replica that is not.
+// isStray says whether a learner is silent, and its node is not assigned the bucket or has another replica that is not.
 func (r *Replica) isStray(id uint64) bool {
 	isSilent := func(id uint64) bool {
 		return id != r.group.self && r.ticks-max(r.leadership.answered[id], r.leadership.regrouped) >= silentTicks

@@ -10,7 +10,7 @@ import (
 )
 
 // Relay takes the appends to a bucket on a node whose replica can't, or that has none. It is a part of the bucket's
-// home.
+// gateway.
 //
 // It gives them to the leader as a follower does: numbered, and each number is taken once. It has no log that could say
 // what became of them, so the leader answers all. After a change of leader it asks a replica which of them are in the

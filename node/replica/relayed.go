@@ -62,7 +62,7 @@ func (r *Replica) tellRelays(env *actor.Env) {
 }
 
 // passToLeader passes appends on that a relay has sent here, since it does not reach the leader itself. The answers
-// come back this way, and the bucket's home passes them on.
+// come back this way, and the bucket's gateway passes them on.
 func (r *Replica) passToLeader(env *actor.Env, from uint32, s wire.Stream, body []byte) {
 	origin, relayed := s.Relay()
 	leader, ok := r.group.nodeOf(r.leader)

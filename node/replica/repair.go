@@ -12,8 +12,9 @@ import (
 	"sierradb/vfs"
 )
 
-// ReportUnreadable reports that an event of a bucket can't be read. If the cause is corruption, the bucket's replica is
-// told, so that it can repair it. It is for the actors that read events from the segments themselves.
+// ReportUnreadable reports that an event of a bucket can't be read. If the cause is corruption, it tells the bucket's
+// replica, which tries to repair the file. ReportUnreadable is for the actors that read events from the segments
+// themselves.
 func ReportUnreadable(env *actor.Env, b event.BucketID, err error) {
 	env.Hooks.Observe(&event.Unreadable{Err: err})
 	if errors.Is(err, event.ErrCorrupt) {
@@ -23,8 +24,8 @@ func ReportUnreadable(env *actor.Env, b event.BucketID, err error) {
 
 // repairLog is the part of a [Log] that finds corruption and repairs it while the replica runs.
 type repairLog interface {
-	// Scrub returns the work of reading what recovery has skipped, to find corruption, nil if there is none. Another actor
-	// can do it: step reads about n bytes, and returns true at the end.
+	// Scrub returns the work of reading what recovery has skipped, in order to find corruption, or nil if nothing was
+	// skipped. Another actor can do the work: step reads about n bytes, and returns true at the end.
 	Scrub() (step func(n int64) (done bool, err error))
 	// IsGivenUp says whether a frame that can't be read is among the entries whose loss an operator has accepted.
 	IsGivenUp(pos segment.Position) bool
@@ -32,24 +33,28 @@ type repairLog interface {
 	Distrust(found error)
 	// IndexCorrupt says whether a file of the index can't be used until it is made anew.
 	IndexCorrupt() bool
-	// FindRepairRange returns the first corrupt entry up to a place of the log that was found corrupt, or a little behind
-	// it; 0 if there is none or nothing can be done. Repair writes entries again from there on, as many as are corrupt in
-	// a row: n, up to the offset end in their file. They come from another replica. A packed file loses many at once.
+	// FindRepairRange returns the first corrupt entry up to the place in the log that found names, or a little behind
+	// that place. It returns 0 if there is none, or if nothing can be done.
 	FindRepairRange(found error) (entry uint64, err error)
+	// IsRepairRangePacked says whether that entry is in a compressed file, where corruption destroys many entries at
+	// once.
 	IsRepairRangePacked() bool
+	// Repair overwrites the run of corrupt entries that begins there with entries from another replica. It returns how
+	// many entries it has written, and the offset in their file at which they end.
 	Repair(entries []segment.Entry) (n int, end int64, err error)
 }
 
-// A replica of several puts corrupt entries of its log right while it runs: the others have them.
+// A replica in a group of several repairs corrupt entries of its log while it runs. It takes one corrupt place at a
+// time, asks another node for the entries, and writes them again.
 
-// repair is what a replica knows of its corruption.
+// repairState is the corruption that a replica knows of, and the progress of its repair.
 type repairState struct {
-	found    []corruptPlace // the first one is being looked after
-	entry    uint64         // from which on another node is asked, 0: none
+	found    []corruptPlace // the first place is being repaired
+	entry    uint64         // the first entry that another node is being asked for; 0: none
 	asked    uint32         // that node
-	repaired uint64         // entries at the first place
-	last     uint64         // the last one of them
-	end      int64          // of its frame in the file
+	repaired uint64         // how many entries were repaired at the first place
+	last     uint64         // the index of the last repaired entry
+	end      int64          // the offset at which that entry's frame ends
 }
 
 // resetProgress prepares for the repair of another place.
@@ -62,13 +67,15 @@ type corruptPlace struct {
 }
 
 const (
-	// repairRangesMax is how many corrupt places are remembered. Others are found again.
+	// repairRangesMax is how many corrupt places are kept for repair. Further ones are dropped; a later read finds them
+	// again.
 	repairRangesMax = 64
-	// askEntryTicks is after how many ticks the next node is asked.
+	// askEntryTicks is how often the next node is asked while no answer comes.
 	askEntryTicks = roundTripTicks
 )
 
-// corruptionFound looks after corruption that somebody has found in the files of the bucket.
+// corruptionFound handles corruption that some reader has found in the bucket's files. A corrupt index file is no
+// longer used, and the place is queued for repair if other members may have its entries.
 func (r *Replica) corruptionFound(env *actor.Env, found error) {
 	r.log.Distrust(found)
 	var corrupt *event.CorruptionError
@@ -83,7 +90,8 @@ func (r *Replica) corruptionFound(env *actor.Env, found error) {
 	r.requestRepair(env)
 }
 
-// repair asks for the next corrupt entries, unless some are on their way.
+// requestRepair asks another node for the next corrupt entries, unless a request is open. It drops the places at which
+// nothing is left to repair.
 func (r *Replica) requestRepair(env *actor.Env) {
 	state := &r.repairs
 	for len(state.found) > 0 && state.entry == 0 {
@@ -107,7 +115,8 @@ func (r *Replica) requestRepair(env *actor.Env) {
 			r.askForEntries(env)
 			return
 		}
-		if entry > 0 { // who needs it asks again, and not as fast as the other nodes answer
+		// Give up for now, or a bad disk would be rewritten as fast as other nodes answer. The next read tries again.
+		if entry > 0 {
 			env.Hooks.Observe(&event.Unreadable{
 				Err: fmt.Errorf("entry %d of bucket %d was written again, and can't be read: %w", entry, r.o.Bucket, &corrupt),
 			})
@@ -115,15 +124,15 @@ func (r *Replica) requestRepair(env *actor.Env) {
 			env.Hooks.Observe(&event.Repaired{
 				Bucket: r.o.Bucket, What: fmt.Sprintf("%v; %d entries mended from the other nodes", state.found[0], state.repaired),
 			})
-			r.mergePause = r.ticks // an index file may have waited for that
+			r.mergePause = r.ticks // a merge of index files may have waited for this repair
 		}
 		state.found = state.found[1:]
 		state.resetProgress()
 	}
 }
 
-// askForEntries asks a node for the corrupt entry. In a packed segment, or if the one before it was corrupt, too, many
-// may be: then it is asked for those behind it as well.
+// askForEntries asks a node for the corrupt entry. In a packed segment, or if the previous entry was corrupt as well,
+// many entries may be corrupt, so it also asks for the following ones.
 func (r *Replica) askForEntries(env *actor.Env) {
 	state := &r.repairs
 	if state.asked == r.o.Node || !r.group.hasVoteOn(state.asked) {
@@ -141,8 +150,8 @@ func (r *Replica) askForEntries(env *actor.Env) {
 	env.Send(actor.Send{Node: state.asked, To: env.Self, Body: wire.AskEntries{First: state.entry, Bytes: size}.Encode()})
 }
 
-// nextToAsk returns the node after the one that was asked last. Only if the replica knows no other voter, it tries
-// those that have no vote.
+// nextToAsk returns the node after the one that was asked last. Nodes without a vote are tried only if the replica
+// knows no other voter.
 func (r *Replica) nextToAsk() uint32 {
 	nodes := slices.Collect(r.o.Others())
 	voters := slices.DeleteFunc(slices.Clone(nodes), func(n uint32) bool { return !r.group.hasVoteOn(n) })
@@ -156,17 +165,19 @@ func (r *Replica) nextToAsk() uint32 {
 	return nodes[at%len(nodes)]
 }
 
-// rereadTicks is how often a follower reads an entry again that it could not send when it led.
+// rereadTicks is how often a follower tries again to read an entry that it could not read, and so not send, as a
+// leader.
 const rereadTicks = 50
 
-// tickRepair asks the next node, and looks after what another member could not be sent.
+// tickRepair starts the repair of entries that Raft could not read for another member, and asks the next node if a
+// request has no answer.
 func (r *Replica) tickRepair(env *actor.Env) {
 	rereadIsDue := !r.isLeader && len(r.repairs.found) == 0 && r.ticks%rereadTicks == 0
 	if lo := r.storage.unreadable; lo > 0 && rereadIsDue {
-		// Nothing else reads it here, and until a read succeeds this replica does not lead again.
+		// Nothing else reads this entry on a follower, and the replica does not lead again until a read succeeds.
 		r.storage.unreadable = 0
 		if lo <= r.log.Applied() {
-			_, _ = r.storage.Entries(lo, r.log.Applied()+1, catchUpMessage) // it notes a failure itself
+			_, _ = r.storage.Entries(lo, r.log.Applied()+1, catchUpMessage) // Entries notes a failure itself
 		}
 	}
 	if err := r.storage.failure; err != nil {
@@ -182,8 +193,9 @@ func (r *Replica) tickRepair(env *actor.Env) {
 	}
 }
 
-// stepAskEntries sends entries to a replica that has lost them. They need not be known here to be committed: that may
-// be what a corrupt leader can't tell. The other replica takes only those with the terms that it has applied.
+// stepAskEntries sends entries to a replica that has lost them. This replica need not know that they are committed: a
+// corrupt leader may have been unable to tell it. That is safe, because the asker takes only entries with the terms
+// that it has applied.
 func (r *Replica) stepAskEntries(env *actor.Env, node uint32, m *wire.AskEntries) {
 	if m.First == 0 || m.First > r.log.LastIndex() {
 		return
@@ -196,7 +208,7 @@ func (r *Replica) stepAskEntries(env *actor.Env, node uint32, m *wire.AskEntries
 	env.Send(actor.Send{Node: node, To: env.Self, Body: wire.AppendEntries([]byte{wire.KindEntries}, entries), Bulk: true})
 }
 
-// stepEntries takes entries that were lost here.
+// stepEntries repairs the log with the entries that another node has sent.
 func (r *Replica) stepEntries(env *actor.Env, entries []segment.Entry) {
 	state := &r.repairs
 	if entries[0].Index != state.entry {

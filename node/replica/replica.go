@@ -1,17 +1,19 @@
-// Package replica is the actor that owns a bucket: a member of a Raft group
-// whose log is the bucket's segments.
+// Package replica is the actor that owns a bucket on one node: a member of a Raft group (Ongaro and Ousterhout, In
+// Search of an Understandable Consensus Algorithm, 2014) whose log is the bucket's segments.
 //
-// Raft is go.etcd.io/raft's RawNode with AsyncStorageWrites: it has no
-// goroutine, clock or file of its own. The leader evaluates each append against
-// the index and against what is proposed and not committed yet, assigns its
-// final sequences and versions, and proposes it. Every replica applies committed
-// entries in log order; only then are they visible.
+// Raft is go.etcd.io/raft's RawNode with AsyncStorageWrites, which has no goroutine, clock or file of its own. The
+// leader evaluates each append against the index and against the entries that are proposed but not applied yet. Then it
+// assigns the append's final sequences and versions, and proposes it. Every replica applies committed entries in log
+// order; only then are their events visible.
 //
-// Flush evaluates the queued appends, proposes the result as one batch, writes what Raft hands out and asks for one
-// barrier. When the barrier completes, Raft commits, the entries are applied, and their waiters are answered. While a
-// barrier is in flight the next batch gathers: that is the group commit, and it needs no timer.
+// # The path of an append
 //
-// An append lives in one list after the other; the arrows are functions:
+// Flush evaluates the queued appends, proposes the accepted ones as one batch, writes what Raft hands out, and asks for
+// one barrier: a sync of all that was written, whose end arrives as an event. Once a majority has synced, Raft commits,
+// the entries are applied, and the requests that wait for them are answered. While a barrier is in flight, the next
+// batch gathers. That is the group commit, and it needs no timer.
+//
+// An append waits in one list after the other; the arrows are functions:
 //
 //	      stepAppend
 //	          |
@@ -26,13 +28,30 @@
 //	          v
 //	      answered or refused
 //
-// The replica that leads takes the upper way. On any other one, appends wait in forwarded until their entry is applied
-// here or the leader refuses them. When a leadership ends, surrender moves all that waits to forwarded: it was given to
-// a leader that is gone. Then the next leader's log says which appends are done, and the others begin again in the
-// queue.
+// The leader takes the upper path. On a follower, appends wait in forwarded until their entry is applied here or the
+// leader refuses them. When a leader steps down, surrender moves its own node's waiting appends to forwarded, because
+// they, too, were given to a leader that is gone. The next leader's log then shows which appends were stored, and the
+// others begin again in the queue.
 //
-// Sessions talk to the replica on their own node. If it does not lead, it serves reads from its own log, after the
-// leader has said how much of the log must be applied.
+// # Reads
+//
+// Sessions talk to the replica on their own node, through the bucket's gateway. Leaders and followers serve reads from
+// their own log, once they have applied it up to a read index: a commit index that the leader has confirmed with a
+// majority after the read arrived (Ongaro, Consensus: Bridging Theory and Practice, 2014, 6.4).
+//
+// # Words
+//
+// A turn is one batch of events: some calls of Step, and the Flush that ends them. (For a [Pacer], a turn is the
+// permission to do one step of background work.) A life is the time from one start of a replica or node to its end. A
+// block is a struct, such as a [Lookup], that is sent as a request and comes back with the answer filled in.
+//
+// Tick has two meanings. A timer tick passes every tickEvery and drives Raft's timeouts; Replica.ticks and all names
+// that end in Ticks count those. A logical tick is a number from the node's logical clock, by which readers order the
+// transactions of different buckets (tick.go).
+//
+// The own partition is an extra partition of each bucket, in which the store keeps its own data as events. A record is
+// an event in the deletion stream of that partition: a deletion, a retention policy (how long events are kept), or a
+// statement about the time. See [deletion.Record].
 package replica
 
 import (
@@ -52,9 +71,9 @@ import (
 	"sierradb/node/feed"
 )
 
-// The kinds of events between a replica and those who read from it.
+// The kinds of events that a replica exchanges with other actors, besides appends and fetches.
 const (
-	LookupRequest actor.Kind = iota + 32 // Body *Lookup, to the replica; Token: for how long it has waited elsewhere
+	LookupRequest actor.Kind = iota + 32 // Body *Lookup, to the replica; Token: time already spent waiting
 	LookupReply                          // the same block, answered
 	SurveyRequest                        // Body *Survey, to the replica
 	SurveyReply                          // the same block, answered
@@ -62,26 +81,26 @@ const (
 	resume // from the replica to itself: go on with what was postponed
 
 	HandOver   // to the replica: the node is about to stop, let another lead
-	Remap      // to a home: there is a newer map; from there to the replica: Body is that *placement.Map
+	Remap      // to a gateway: there is a newer map; from the gateway to the replica: Body is that *placement.Map
 	ProposeMap // to the replica of bucket 0: Body is the next *placement.Map
-	MapLogged  // from there to the planner: Body is the *placement.Map that was applied last
-	Regrouped  // to the reporter: members or the map have changed, which others wait to hear
+	MapLogged  // from that replica to the planner: Body is the *placement.Map that was applied last
+	Regrouped  // to the reporter: the members or the map have changed, and other nodes wait to hear of it
 	DisksHeard // to the replica: Body is a *Disks, which never changes
 )
 
-// RoundTripMax is the longest round trip between two nodes that a cluster serves. All times that replicas wait for each
-// other follow from it: who waits for less gives up what is on its way, and begins again for ever. A longer one would
-// cost all clusters time when a machine dies, since nobody knows before electTicks have passed. A second is more than a
-// satellite needs.
+// RoundTripMax is the longest round trip between two nodes that a cluster supports. All timeouts between replicas
+// derive from it, because a replica that waited for less would give up on answers that are on their way, and start over
+// for ever. A larger value would cost every cluster time when a machine dies, since nobody notices before electTicks
+// have passed. A second is more than a satellite link needs.
 const RoundTripMax = actor.Second
 
 const (
-	tickEvery      = 100 * actor.Millisecond // of Raft's logical clock
+	tickEvery      = 100 * actor.Millisecond // the period of the timer that drives Raft
 	tickToken      = 1
 	roundTripTicks = int(RoundTripMax / tickEvery)
-	// electTicks is after how many ticks without an answer a leader gives up, and after how many without a leader
-	// others do. It has to hear of them within that time after its election, and a disk or a busy processor takes some,
-	// too.
+	// electTicks is Raft's election timeout: a leader steps down after so many timer ticks without answers from a
+	// majority, and followers campaign after at least so many without a leader. A new leader must hear from its followers
+	// within this time, so it is a round trip plus a margin for a slow disk or a busy processor.
 	electTicks     = roundTripTicks + 3
 	uncommittedMax = 1 << 30  // bytes; Raft's own limit, far above bucket.queue_bytes
 	applyBatch     = 16 << 20 // bytes of entries applied in one turn
@@ -89,8 +108,8 @@ const (
 
 // Replica is the actor. It is made by New and belongs to one runner.
 //
-// What the comments of the fields promise holds after each Flush; the tests check it. Once the replica has halted,
-// queue, forwarded and waiters stay empty, and the other fields promise nothing.
+// The invariants in the comments of the fields hold after each Flush; the tests check them. Once the replica has
+// halted, queue, forwarded and waiters stay empty, and the invariants of the other fields no longer hold.
 type Replica struct {
 	o       Options
 	log     Log
@@ -107,7 +126,7 @@ type Replica struct {
 	leadership leadership
 	takeover   takeover
 
-	// Of a leader; zero in all other replicas.
+	// The state of a leader; zero in all other replicas.
 	termStart   uint64      // index of this term's first entry; the leader takes appends once the entry is applied
 	changeIndex uint64      // of the last change of members that this leader proposed
 	uncommitted uncommitted // what the entries behind log.Applied will change
@@ -115,11 +134,11 @@ type Replica struct {
 	commitTimes proposedTimes
 	waiters     waiters // requests that are answered when an entry is applied
 
-	// log.Applied() <= disk.commit <= lastIndex. What Raft has and the disk has not waits in disk.appends.
+	// log.Applied() <= disk.commit <= lastIndex. Entries that Raft has but that are not written yet wait in disk.appends.
 	lastIndex uint64 // of the last entry that Raft has
 	disk      disk
-	// heardCommit and heardLast are the highest commit index and last entry in messages that Raft has taken since it
-	// was last asked what is ready: Raft counts on them already.
+	// heardCommit and heardLast are the highest commit index and the highest entry index in the messages that Raft has
+	// accepted since its last Ready. Raft already relies on them, although disk.commit and lastIndex don't show them yet.
 	heardCommit, heardLast uint64
 
 	// queuedBytes is the sum of the sizes of all requests in queue, forwarded, waiters, pendingReads and readBatches.
@@ -127,43 +146,43 @@ type Replica struct {
 	queue         []request   // appends to evaluate or to forward, in order of arrival
 	arrivals      uint64      // appends that came into the queue so far
 	forwarded     forwarding  // appends that were given to a leader of this term or an earlier one
-	followers     []*follower // who forwards appends to this replica
+	followers     []*follower // the senders that forward appends to this replica
 	outbox        []relayed   // answers to relays that Flush has not sent yet
 	batch         batch       // scratch of propose
-	stopProposing bool        // nothing more is proposed in this Flush, mostly since leadership is being handed over
+	stopProposing bool        // propose nothing more in this Flush, mostly because leadership is being handed over
 	search        search      // for the events that match conditions
 	reserveErr    error       // why no space can be reserved any more; the replica halts
 
-	// Lookups, and refusals of appends, need a read index. pendingReads have not asked for one; readBatches have, each
-	// with a later attempt than the batch before it, up to readID.
+	// Lookups, and refusals of appends, need a read index. The requests in pendingReads have not asked for one yet, and
+	// those in readBatches have. Each batch has a later attempt than the batch before it, up to readID.
 	pendingReads []request
 	readBatches  []readBatch
 	spareReads   []request // memory for the next pendingReads
 	listings     []request // lookups of streams that may be served, but the streams aren't sorted yet
 	readNonce    uint64    // random, so that no read of another life or node has the same context
 	readID       uint64    // of the last attempt to get a read index
-	readAskedAt  int       // the tick of that attempt
+	readAskedAt  int       // the timer tick of that attempt
 	readsAsked   uint64    // how many read indexes the last heartbeat of this leader asked to confirm
-	current      int64     // all that was committed before this tick of the node's clock is applied here
+	current      int64     // all that was committed before this logical tick is applied here
 	feed         *feed.Feed
 
-	// What is corrupt or forgotten here, and whom it concerns.
+	// What is corrupt or lost, on this node and on others.
 	hasCorruptRange bool     // recovery found that committed events are lost
 	amnesia         *amnesia // nil if this replica has all that it confirmed
 	repairs         repairState
-	replacedDisks   map[uint32]int // by node: up to which tick it counts that its disk was replaced
+	replacedDisks   map[uint32]int // by node: the timer tick up to which its disk counts as replaced
 	disks           Disks          // of the other nodes
 
 	time  timekeeping
 	noise noise
 
-	ticks             int       // of the clock, in this life
-	marks             [2]uint64 // the last entry one period of joinTicks ago, and at the beginning of this one
+	ticks             int       // timer ticks in this life; the pauses below are in these ticks
+	marks             [2]uint64 // lastIndex at the start of the previous period of joinTicks, and of this one
 	indexPause        int       // up to this tick, no work on the index is begun
 	mergePause        int       // up to this tick, no index files are merged
-	compactionAt      int       // from this tick on, the log is asked what deletions need
-	compactionRetry   int       // ticks that it has waited after the last failure of that
-	compactionOverdue bool      // what the log has said of that last
+	compactionAt      int       // from this tick on, the log is asked for compaction work
+	compactionRetry   int       // the pause after the last failed compaction
+	compactionOverdue bool      // the log's last answer: deleted content has stayed too long
 	resumePending     bool      // a resume event is on its way
 
 	unservedAppends, unservedReads Unserved
@@ -176,16 +195,16 @@ type request struct {
 	lookup   *Lookup
 	size     int64         // what an append counts in queuedBytes
 	deadline actor.Instant // when it is given up
-	arrival  uint64        // of an append: its number among all that came into the queue
+	arrival  uint64        // of an append: its number in the order of arrival in the queue
 	origin   *origin       // of an append that another node forwarded, nil for one of this node
 }
 
 // New returns the replica of a recovered log.
 //
-// A group of one needs nobody else to know what is committed: all of its log, which
-// recovery has synced. So it applies all entries at once and can serve reads from then on,
-// also while the disk has no space for the first entry of its term. A frozen log shows what it
-// knows to be committed: what follows stands behind corruption.
+// A group of one needs nobody else to know what is committed: its whole log, which recovery has synced. So New applies
+// all entries at once, and the replica can serve reads even while the disk has no space for the first entry of its
+// term. A frozen log, which takes no appends until it is repaired, shows only the entries that it knows to be
+// committed, because the later ones lie behind corruption.
 func New(log Log, o Options) (*Replica, error) {
 	group, err := newGroup(o.Members, o.Node, o.ID)
 	if err != nil {
@@ -199,7 +218,7 @@ func New(log Log, o Options) (*Replica, error) {
 	}
 	st := log.HardState()
 	last := log.LastIndex()
-	// Only a replica with others notes amnesia.
+	// Only a replica with other voters notes amnesia. A corrupt log may hide the change that added them.
 	inCluster := o.Nodes > 1 || o.Map != nil
 	mayLackChanges := st.Amnesia > 0 || !log.IsWhole() && inCluster
 	group.hadOthers = mayLackChanges && !o.Sole
@@ -246,8 +265,8 @@ func New(log Log, o Options) (*Replica, error) {
 	return r, nil
 }
 
-// applyAlone applies the entries that recovery has found, as long as nobody else has a say: a
-// change may have added others.
+// applyAlone applies the entries that recovery has found, for as long as this replica is the only voter. One of the
+// entries may add voters, and only a majority can commit the entries behind it.
 func applyAlone(log Log, g *group) error {
 	for _, e := range log.Unapplied() {
 		if !g.onlyVoter() {
@@ -268,7 +287,7 @@ func applyAlone(log Log, g *group) error {
 // ID is the actor id of a bucket's replica.
 func ID(b event.BucketID) actor.ID { return actor.ID{Role: actor.Replica, N: uint32(b)} }
 
-// Step takes one event.
+// Step handles one event. Most requests are only queued here, and Flush does their work.
 func (r *Replica) Step(env *actor.Env, ev *actor.Event) {
 	switch ev.Kind {
 	case actor.Start:
@@ -284,7 +303,7 @@ func (r *Replica) Step(env *actor.Env, ev *actor.Event) {
 		}
 		env.After(tickEvery, tickToken)
 		r.readNonce = env.Rand.Uint64()
-		r.disk.token = r.readNonce // a sync of an earlier copy of the bucket may still end
+		r.disk.token = r.readNonce // a sync of an earlier replica of the bucket may still end
 		r.tickTime(env)
 		if !r.group.alone() {
 			r.startAmnesia(env)
@@ -293,8 +312,7 @@ func (r *Replica) Step(env *actor.Env, ev *actor.Event) {
 		if r.amnesia != nil {
 			r.clearAmnesia(env) // nobody else has confirmed anything
 		}
-		// A group of one needs nobody's vote, so it does not wait for an election
-		// timeout (rule S6).
+		// A group of one needs nobody's vote, so it campaigns at once instead of waiting for an election timeout.
 		if err := r.raft.Campaign(); err != nil {
 			panic("replica: a group of one refused to campaign: " + err.Error())
 		}
@@ -349,8 +367,7 @@ func (r *Replica) Step(env *actor.Env, ev *actor.Event) {
 	}
 }
 
-// Flush ends a batch of events: everything they asked for is proposed, written
-// and answered together.
+// Flush ends a turn: everything that its events asked for is proposed, written and answered together.
 func (r *Replica) Flush(env *actor.Env) {
 	r.stopProposing = false
 	r.search.spent = 0
@@ -373,8 +390,8 @@ func (r *Replica) Flush(env *actor.Env) {
 	r.storage.catchUp.endTurn()
 }
 
-// canGoOn says whether something can go on that waited for a leader, or that must be evaluated
-// again.
+// canGoOn says whether another round of Flush would make progress: a leader has become known that requests waited for,
+// or appends have returned to the queue.
 func (r *Replica) canGoOn() bool {
 	if !r.isLeader && !r.followsLeader() {
 		return false
@@ -392,6 +409,7 @@ func (r *Replica) canGoOn() bool {
 	return canPropose || r.followsLeader()
 }
 
+// stepTick handles a timer tick: it advances Raft's timeouts and does all periodic work.
 func (r *Replica) stepTick(env *actor.Env) {
 	env.After(tickEvery, tickToken)
 	if r.halted != "" {
@@ -427,9 +445,10 @@ func (r *Replica) hasAppliedTerm() bool {
 	return r.isLeader && r.termStart > 0 && r.log.Applied() >= r.termStart
 }
 
-// stepRaft hands Raft a proposal, or what this replica answers itself. Raft refuses a proposal when it does not lead.
-// An answer counts for nothing if the replica was removed while it waited for the disk, be it a vote or a leader's own
-// copy of an entry. Raft gives no other error; a new one would be a broken invariant.
+// stepRaft hands Raft a local message: a proposal, or a response of this replica to itself. Two errors are expected.
+// Raft drops a proposal when it does not lead or is handing over. And it ignores a response, be it a vote or a leader's
+// confirmation of its own entry, if the replica was removed from the group while the response waited for the disk. Any
+// other error is a broken invariant.
 func (r *Replica) stepRaft(m *pb.Message) error {
 	err := r.raft.Step(m)
 	if err != nil && !errors.Is(err, raft.ErrProposalDropped) && !errors.Is(err, raft.ErrStepPeerNotFound) {

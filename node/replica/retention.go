@@ -33,8 +33,8 @@ type retentionLog interface {
 	FirstBehind(
 		p event.PartitionID, key event.StreamKey, first, next event.Version, mark deletion.Mark,
 	) (event.Version, error)
-	// EndOfRound is where the rules that were set up to a mark have been applied once: not before the mark, and
-	// deletion.Never if they have not yet.
+	// EndOfRound is where the retention policies that were set up to a mark have been applied once: not before the mark,
+	// and deletion.Never if they have not yet.
 	EndOfRound(at deletion.Mark) deletion.Mark
 
 	// Hurried is where the last record stands that asks for a compaction at once.
@@ -64,8 +64,8 @@ type retention struct {
 	appliedAt actor.Instant       // the same for the record that ends a round
 	clockAt   actor.Instant       // and for a record of the time
 	expiry    *event.Expired      // what sent does, if it lets events expire
-	trimming  event.RuleApplied   // what sent does, if it trims for a rule
-	trimmed   []event.RuleApplied // by the rules whose rounds are not reported yet
+	trimming  event.RuleApplied   // what sent does, if it trims for a retention policy
+	trimmed   []event.RuleApplied // by the policies whose rounds are not reported yet
 }
 
 // task is how far a rule is applied.
@@ -78,7 +78,7 @@ type task struct {
 	partial bool            // a stream was left out in this round, since deletions may take no more memory
 	waits   bool            // its age was left out in this round or the last one, since the time is in doubt
 	expired bool            // its age is applied in this round
-	through deletion.Mark   // of an exact rule: the frames up to it are too old in this round
+	through deletion.Mark   // of an exact policy: the frames up to it are too old in this round
 	after   event.StreamKey // trims are, up to this stream
 }
 
@@ -89,8 +89,8 @@ const (
 	sealEvery = 10 * actor.Second
 	// A step that was refused is done again after retryEvery, a round that could not read all after failedEvery.
 	retryEvery, failedEvery = actor.Second, 5 * actor.Second
-	// A single voter with a rule of age commit times something so many times in each Options.ClockJump. After a start, its
-	// last commit time then says since when it was stopped.
+	// A single voter with a retention policy by age stores a commit time clockRecords times in each Options.ClockJump.
+	// After a start, its last commit time then says since when it was stopped.
 	clockRecords = 16
 )
 
@@ -151,7 +151,7 @@ func (r *Replica) timeRecord(now *Time) deletion.Kind {
 	return ""
 }
 
-// enter forgets what is of an earlier term.
+// enter drops the state of an earlier term.
 func (k *retention) enter(term uint64) *retention {
 	if k.term != term {
 		*k = retention{term: term, trimmed: k.trimmed}
@@ -159,14 +159,14 @@ func (k *retention) enter(term uint64) *retention {
 	return k
 }
 
-// restart makes the task of a rule's scope due: a rule that is set again is applied at once, too.
+// restart makes the task for a retention policy's scope due: a policy that is set again is applied at once, too.
 func (t *task) restart(rule event.Rule) {
 	if !t.own && t.CompareScope(rule) == 0 {
 		*t = task{Rule: t.Rule}
 	}
 }
 
-// follow makes the tasks those of the rules. A rule that is new is due at once.
+// follow makes the tasks match the retention policies. A new policy is due at once.
 func (k *retention) follow(rules []event.Rule) {
 	if k.tasks != nil && slices.Equal(rules, k.rules) {
 		return
@@ -183,7 +183,7 @@ func (k *retention) follow(rules []event.Rule) {
 	k.rules = rules
 }
 
-// hasRule looks for a rule among some that ascend by their scopes.
+// hasRule looks for a retention policy among some that ascend by their scopes.
 func hasRule(rules []event.Rule, rule event.Rule) bool {
 	i, found := slices.BinarySearchFunc(rules, rule, event.Rule.CompareScope)
 	return found && rules[i] == rule
@@ -192,7 +192,8 @@ func hasRule(rules []event.Rule, rule event.Rule) bool {
 // goOn ends a step of the first task, and lets the others have their turn.
 func (k *retention) goOn() { k.tasks = append(k.tasks[1:], k.sentFor) }
 
-// appendRecord appends a record, unless another one comes first: that may end the rule that it follows from.
+// appendRecord appends a record, unless another one comes first: that may end the retention policy that it follows
+// from.
 func (r *Replica) appendRecord(env *actor.Env, record *deletion.Record) {
 	r.retention.sent = r.recordAppend(env, record)
 	r.enqueue(env, request{from: env.Self, append: r.retention.sent, deadline: env.Now + r.o.Timeout})

@@ -11,8 +11,8 @@ import (
 	"sierradb/core/segment"
 )
 
-// Survey asks the home of a bucket for its state, which answers at once, whatever state that is. Only the numbers
-// of a bucket on other nodes take a moment, and may be missing. The block goes there and comes back.
+// Survey asks the gateway of a bucket for its state, which answers at once, whatever state that is. Only the numbers of
+// a bucket on other nodes take a moment, and may be missing. The block goes there and comes back.
 type Survey struct {
 	Owner any // the asker's own, untouched
 	State event.BucketState
@@ -21,7 +21,7 @@ type Survey struct {
 	Deletions *deletion.Current
 	// Upgraded says whether the store of its replica is of format 5.
 	Upgraded bool
-	// AcceptLoss ends the wait of a copy whose State is Waiting.
+	// AcceptLoss ends the wait of a replica whose State is Waiting.
 	AcceptLoss bool
 
 	Sources []event.Source // of the bucket

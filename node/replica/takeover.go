@@ -144,7 +144,7 @@ func (r *Replica) notePassed() {
 // RelayAnswered notes that the leader has answered such appends.
 func (r *Replica) RelayAnswered() { r.takeover.passed = span{} }
 
-// leaderKnown forgets what was found out under an earlier leader.
+// leaderKnown drops what was found out under an earlier leader.
 func (r *Replica) leaderKnown() {
 	t := &r.takeover
 	t.appends = delay{}
@@ -297,7 +297,7 @@ func (r *Replica) rests() bool { return r.ticks < r.takeover.rests }
 // Leadership goes back to the replica that should have it. If that loses it again soon, it waits longer and longer.
 const (
 	lossesMax = 8
-	// calmTicks is after how many ticks without a loss all earlier ones are forgotten: more than it ever waits.
+	// calmTicks is after how many ticks without a loss all earlier ones no longer count: more than it ever waits.
 	calmTicks = 18_000
 )
 

@@ -7,13 +7,15 @@ import (
 	"sierradb/core/event"
 )
 
-// How a leader gives ticks to transactions (contract D13). It does so in a store of format 5, which every node of the
-// cluster reads. A replica raises its store before it writes an entry with a tick, so every later leader goes on.
-// The first tag raises an older store, so ticks begin with it.
+// How a leader gives logical ticks to transactions, in the manner of a Lamport clock (contract D13). It does so in a
+// store of format 5, which every node of the cluster reads. A replica raises the format of its store before it writes
+// an entry with a tick, so every later leader continues to give ticks. In an older store, the first tag raises the
+// format, so ticks begin with that tag.
 
-// assignTick returns the tick of the next transaction, or 0 if it gets none. That is the one it came with, unless the
-// log has passed it. An own event repeats the last tick: no reader merges those, and a higher tick could push the next
-// append of a pipeline behind its successor in another bucket.
+// assignTick returns the logical tick of the next transaction, or 0 if it gets none. The transaction keeps the tick
+// that it came with, unless the log has passed that tick. An event of the own partition repeats the last tick: no
+// reader merges those events, and a higher tick could push the next append of a pipeline behind its successor in
+// another bucket.
 func (r *Replica) assignTick(env *actor.Env, t *event.Transaction) int64 {
 	if !r.log.Upgraded() && r.commitTimes.tick == 0 && !t.HasTags() {
 		return 0
@@ -25,7 +27,8 @@ func (r *Replica) assignTick(env *actor.Env, t *event.Transaction) int64 {
 	return max(min(last, math.MaxInt64-1)+1, tickOf(env, t))
 }
 
-// tickOf returns the tick that a transaction came with. One that came without gets it now, and keeps it.
+// tickOf returns the logical tick that a transaction came with. A transaction without one gets a tick now, and keeps
+// it.
 func tickOf(env *actor.Env, t *event.Transaction) int64 {
 	if t.Tick == 0 {
 		t.Tick = env.NextTick()

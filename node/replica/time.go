@@ -32,7 +32,7 @@ func (t Time) Later(now actor.Instant) Time {
 }
 
 // Age returns how long ago the transaction at a place was stored, and 1 at least. While its commit time is open, its
-// commit time is the best guess.
+// stored time is the best guess.
 func (t Time) Age(at event.Place, commitTime int64) int64 {
 	if stored := t.Timeline.Time(deletion.MarkOf(at), commitTime); stored != deletion.Unknown {
 		commitTime = stored
@@ -91,7 +91,7 @@ func (r *Replica) Time(env *actor.Env) Time {
 	return t
 }
 
-// hasAgeRule says whether the bucket has a rule of age, or corruption may hide one.
+// hasAgeRule says whether the bucket has a retention policy by age, or corruption may hide one.
 func (r *Replica) hasAgeRule() bool {
 	return !r.log.IsWhole() && r.log.Stored() > 0 ||
 		slices.ContainsFunc(r.log.Rules(), func(rule event.Rule) bool { return rule.MaxAge > 0 })

@@ -89,7 +89,7 @@ func TestTime_PauseIsNoDisagreement(t *testing.T) {
 	}
 }
 
-// clockBench is a single voter with a real log and a rule of 30 days, whose clocks the test moves.
+// clockBench is a single voter with a real log and a retention policy of 30 days, whose clocks the test moves.
 type clockBench struct {
 	bench
 	fs     *vfs.Mem

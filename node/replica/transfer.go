@@ -9,10 +9,10 @@ import (
 	"sierradb/core/deletion"
 )
 
-// A new copy takes the files of another node. The indexer does that work. The other node may hold a history that an
+// A new replica takes the files of another node. The indexer does that work. The other node may hold a history that an
 // operator has given up, so the replica acknowledges nothing until its leader has confirmed the last entry.
 
-// Transfer is the work of making a copy from the files of another node.
+// Transfer is the work of making a replica from the files of another node.
 type Transfer interface {
 	deletion.Work
 	// Bytes returns how many bytes the files have so far.
@@ -23,10 +23,10 @@ type Transfer interface {
 
 const (
 	// TransferRequest asks an indexer to do the Transfer in Body, or to cancel its transfer if Body is nil. It returns
-	// once for each Transfer, with the bytes of the files as its Token, and with Err if there is no copy.
+	// once for each Transfer, with the bytes of the files as its Token, and with Err if there is no replica.
 	TransferRequest actor.Kind = iota + 91
-	// TransferProgress tells the home that the files have Token bytes so far. The home sends it back, and only
-	// then gets the next one (rule S21).
+	// TransferProgress tells the gateway that the files have Token bytes so far. The gateway sends it back, and only then
+	// gets the next one (rule S21).
 	TransferProgress
 )
 
@@ -40,7 +40,7 @@ const (
 	slowStepsMax, slowPause = 48, 200 * actor.Millisecond
 )
 
-// BeingTransferred is why a node may have deleted events of a new copy.
+// BeingTransferred is why a node may have deleted events of a new replica.
 const BeingTransferred = "the replica is being transferred from another node"
 
 // ErrCanceled ends a transfer that is no longer wanted.
@@ -99,8 +99,8 @@ func (x *Indexer) endTransfer(env *actor.Env, err error) {
 	env.Tell(ID(x.Bucket), actor.Event{Kind: TransferRequest, Token: bytes, Err: err})
 }
 
-// Refuted says whether the leader's log lacks the last transferred entry. Such a copy has acknowledged nothing, and has
-// to be deleted.
+// Refuted says whether the leader's log lacks the last transferred entry. Such a replica has acknowledged nothing, and
+// has to be deleted.
 func (r *Replica) Refuted() bool { return r.refuted }
 
 // confirms reports whether Raft may take a message. A leader begins behind the entry that has added this replica, and

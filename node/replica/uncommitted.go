@@ -59,7 +59,7 @@ func (t *uncommitted) init() {
 	t.ids = make(map[idRef]uint64)
 }
 
-// reset forgets everything.
+// reset drops all uncommitted state.
 func (t *uncommitted) reset() {
 	clear(t.sequences)
 	clear(t.streams)
@@ -136,7 +136,7 @@ func (t *uncommitted) undoBatch() {
 	}
 }
 
-// forget drops what an applied entry made final for one of its events.
+// drop removes what an applied entry made final for one of its events.
 func (t *uncommitted) drop(index uint64, p event.PartitionID, stream event.StreamKey, id uuid.UUID) {
 	sr := streamRef{p, stream}
 	if s, ok := t.streams[sr]; ok && s.index <= index {

@@ -7,7 +7,7 @@ import (
 	"sierradb/node/feed"
 )
 
-// What a replica holds and can do, for its home and for those who judge it: the simulator compares these numbers
+// What a replica holds and can do, for its gateway and for those who judge it: the simulator compares these numbers
 // after each step.
 
 // QueuedBytes is what the replica counts against Options.QueueBytes: bytes of appends

@@ -16,11 +16,11 @@ type waiter struct {
 	next    *waiter // others that wait for the same entry
 }
 
-// errReevaluate is the refusal of a waiter whose append is evaluated once more.
+// errReevaluate, as the refusal of a waiter, sends its append back to the queue instead of answering it.
 var errReevaluate = errors.New("evaluate again")
 
-// waiters is a queue by ascending index. None outlives the leadership that began it, so that the
-// entry at its index is always the one that it waits for.
+// waiters is a queue, ordered by ascending index. No waiter outlives the leadership in which it was added, so the entry
+// that is applied at its index is always the entry that it waits for.
 type waiters struct {
 	list []waiter
 	head int
@@ -83,15 +83,16 @@ func (q *waiters) each(visit func(*waiter)) {
 
 func (q *waiters) reset() { q.list, q.head = nil, 0 }
 
-// addWaiter lets a request wait for the entry at index, which is proposed already or in the batch; 0: for none. The
-// waiter becomes a part of the batch. If Raft refuses the batch, all of its requests go back into the queue, so that
-// each is decided after the earlier ones of its client.
+// addWaiter lets a request wait for the entry at index, which is proposed already or in the batch; with index 0 it
+// waits for no entry. The waiter becomes a part of the batch. If Raft refuses the batch, all of its requests go back
+// into the queue, so that each request is decided after the earlier ones of its client.
 func (r *Replica) addWaiter(index uint64, w waiter) {
 	w.index = index
 	r.batch.waiters = append(r.batch.waiters, w)
 }
 
-// keepWaiter takes a waiter of a batch that was proposed.
+// keepWaiter moves a waiter from a proposed batch to r.waiters. If its entry is applied already, the waiter is a
+// refusal that only needs confirming.
 func (r *Replica) keepWaiter(w waiter) {
 	if w.index > r.log.Applied() {
 		r.waiters.add(w)
@@ -100,8 +101,8 @@ func (r *Replica) keepWaiter(w waiter) {
 	r.confirmRefusal(w.request, w.refusal)
 }
 
-// confirmRefusal answers an append with a refusal that depends on committed state only. First a read index has to
-// prove that this state is the newest.
+// confirmRefusal queues a refusal that depends on committed state only. A refusal is a read: it is sent once a read
+// index has proved that this state was the newest (contract D4).
 func (r *Replica) confirmRefusal(q request, refusal error) {
 	q.append.Err = refusal
 	r.pendingReads = append(r.pendingReads, q)
@@ -120,7 +121,8 @@ func (r *Replica) completeWaiters(env *actor.Env, e segment.Entry) {
 	}
 }
 
-// completeWaiter answers a waiter.
+// completeWaiter ends the wait of one request whose entry is applied: it is answered, evaluated again, or goes on to
+// wait for a read index.
 func (r *Replica) completeWaiter(env *actor.Env, w *waiter) {
 	switch {
 	case w.append == nil: // it timed out, or is a hold record
@@ -128,8 +130,8 @@ func (r *Replica) completeWaiter(env *actor.Env, w *waiter) {
 	case w.refusal == errReevaluate:
 		r.queue = append(r.queue, w.request)
 	case w.refusal != nil && !r.group.alone():
-		// That the entry is committed does not prove that this replica still led when it
-		// compared: the entry may have come back through another leader. A read index does.
+		// The commit of the entry does not prove that this replica still led when it decided on the refusal, because
+		// another leader may have committed the entry. A read index does prove it.
 		r.confirmRefusal(w.request, w.refusal)
 	default:
 		if w.origin == nil && !w.append.Repeated {
@@ -140,7 +142,8 @@ func (r *Replica) completeWaiter(env *actor.Env, w *waiter) {
 	}
 }
 
-// behindApplied returns the place behind the last event of an append whose entry was applied last.
+// behindApplied returns the place in the log behind the last event of an append. The append's entry must be the last
+// one applied.
 func (r *Replica) behindApplied(a *event.Append) event.Place {
 	at := r.log.End()
 	at.Item = uint16(len(a.Transaction.Events) - 1)
