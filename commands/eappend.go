@@ -87,6 +87,8 @@ const noteRetry = "An append with an EVENT_ID is idempotent. If a client does no
 	"original reply. The same id with different content or tags fails with IDCONFLICT. Ids are checked within a " +
 	"partition, so events in different partitions can have the same id."
 
+// eappend is one EAPPEND in flight. The session calls Parse, then Run, and Done once the store has answered. It reuses
+// the value for later commands.
 type eappend struct {
 	req          event.Append
 	ev           [1]event.NewEvent // the events of the transaction
@@ -98,7 +100,7 @@ var eappendOptions = Keywords{
 	"EVENT_ID", "PARTITION_KEY", "EXPECTED_VERSION", "TIMESTAMP", "PAYLOAD", "METADATA", "TAG", "WITHPOSITION",
 }
 
-// option moves to the next option, and reads the tags before it.
+// option moves to the next option, and reads the tags that stand before that option.
 func (c *eappend) option(a *Args) bool {
 	a.eventTags(&c.ev[0])
 	if a.Word(unlessWord) != "" {

@@ -71,7 +71,8 @@ func TestECluster_RecoverNamesTheLoss(t *testing.T) {
 	}
 }
 
-// drainingCluster has removed node 1, and moves the copy of bucket 1 from node 2 to node 4, which has a quarter of it.
+// drainingCluster has removed node 1, and moves the replica of bucket 1 from node 2 to node 4, which has a quarter of
+// it.
 func drainingCluster() *event.Cluster {
 	c := &event.Cluster{Node: 4, RepairAfter: 600 * actor.Second, Map: &placement.Map{
 		Number: 9, Factor: 3,
@@ -136,7 +137,7 @@ bucket 1: led by node 3 for 0s, assigned to nodes 0, 3, 4; node 4 takes over the
 	}
 }
 
-// TestECluster_AdviceCanBeFollowed: DRAIN is refused where no node could take the copies, so it is not advised there.
+// TestECluster_AdviceCanBeFollowed: DRAIN is refused where no node could take the replicas, so it is not advised there.
 func TestECluster_AdviceCanBeFollowed(t *testing.T) {
 	f := func(change func(c *event.Cluster), want string) {
 		t.Helper()

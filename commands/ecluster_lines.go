@@ -210,14 +210,14 @@ func bucketLine(c *event.Cluster, bucket int) string {
 	return line
 }
 
-// moveReasons say for people why a copy moves.
+// moveReasons say for people why a replica moves.
 var moveReasons = [...]string{
 	placement.Balance: "to balance the replicas",
 	placement.Drain:   "which is draining",
 	placement.Loss:    "which is unreachable",
 }
 
-// placeText says where a bucket is at home, and what moves.
+// placeText says which nodes a bucket is assigned to, and what moves.
 func placeText(c *event.Cluster, bucket int) string {
 	if !c.Map.Known() {
 		return ""

@@ -212,7 +212,7 @@ func moveOf(c *event.Cluster, bucket int) placement.Move {
 	return c.Map.Buckets[bucket].Move
 }
 
-// factorOf returns how many copies are wished.
+// factorOf returns how many replicas a bucket should have.
 func factorOf(c *event.Cluster) int {
 	if !c.Map.Known() {
 		return c.Size()
@@ -220,7 +220,7 @@ func factorOf(c *event.Cluster) int {
 	return c.Map.Factor
 }
 
-// replicasOn counts the copies that a node has or should have, and the bytes that it has said they take.
+// replicasOn counts the replicas that a node has or should have, and the bytes that it has said they take.
 func replicasOn(c *event.Cluster, node int) (replicas int, bytes int64) {
 	n := &c.Nodes[node]
 	for b := range c.Leaders {
@@ -314,7 +314,7 @@ const stateVoteless = "voteless"
 // stateRepairing is the state of a replica that does its part, and gets what is corrupt in its log from others.
 const stateRepairing = "mending"
 
-// The states of copies that no majority counts on.
+// The states of replicas that no majority counts on.
 const (
 	stateFilling = "filling"
 	stateStandby = "standby"

@@ -138,7 +138,7 @@ func parseMaxAge(a *Args) int64 {
 	return int64(age)
 }
 
-// refuseWildcard refuses a policy that ends with a star, whose user would believe that events expire.
+// refuseWildcard refuses a retention policy that ends with a star, whose user would believe that events expire.
 func refuseWildcard(a *Args, rule event.Rule) {
 	switch {
 	case !rule.Limits() || !strings.HasSuffix(rule.Prefix, "*"):
@@ -165,7 +165,7 @@ func (c *ekeep) Done(call *Call) {
 	c.deleting = deleting{}
 }
 
-// noSuchRule returns the error for the removal of a policy that does not exist.
+// noSuchRule returns the error for the removal of a retention policy that does not exist.
 func noSuchRule(d *event.Deletion) error {
 	remedy := "a new one needs MAXAGE or MAXLEN"
 	if i := slices.IndexFunc(d.Rules, func(o event.ShownRule) bool { return o.Prefix == d.Rule.Prefix }); i >= 0 {
@@ -177,7 +177,7 @@ func noSuchRule(d *event.Deletion) error {
 	return Errorf(NotFound, "there is no rule for the prefix %q to end: %s", d.Rule.Prefix, remedy)
 }
 
-// logRule lets the node's log say which policy was set, and what STRICT would have refused.
+// logRule lets the node's log say which retention policy was set, and what STRICT would have refused.
 func logRule(call *Call, d *event.Deletion) {
 	what := fmt.Sprintf("MAXAGE %d MAXLEN %d", d.Rule.MaxAge, d.Rule.MaxLength)
 	if !d.Rule.Limits() {

@@ -2,11 +2,11 @@ package commands
 
 import "sierradb/core/event"
 
-// overrulingMax is how many policies are named that overrule one. Nested prefixes could else make a list of 1,000
-// policies tens of megabytes long.
+// overrulingMax is how many retention policies are named that overrule a given policy. Nested prefixes could else make
+// a list of 1,000 policies tens of megabytes long.
 const overrulingMax = 10
 
-// overrulingRules returns the first of the listed rules that overrule one.
+// overrulingRules returns the first of the listed retention policies that overrule a given policy.
 func overrulingRules(rule event.Rule, listed []event.ShownRule) (wider []event.Rule) {
 	for _, other := range listed {
 		if len(wider) < overrulingMax && other.Overrules(rule) {
@@ -16,7 +16,7 @@ func overrulingRules(rule event.Rule, listed []event.ShownRule) (wider []event.R
 	return wider
 }
 
-// overruledRules returns the listed rules that one overrules.
+// overruledRules returns the listed retention policies that a given policy overrules.
 func overruledRules(rule event.Rule, listed []event.ShownRule) (narrower []event.Rule) {
 	for _, other := range listed {
 		if rule.Overrules(other.Rule) {

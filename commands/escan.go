@@ -60,6 +60,7 @@ const noteTrimmed = "If the stream was trimmed, the reply also has first_version
 	"kept. While corruption is unrepaired, first_version may instead be an expired version that the corruption " +
 	"hides. has_more may be true although only trimmed events follow."
 
+// escan is one ESCAN in flight. Its Page is the sink of the query: the store hands it each event that it reads.
 type escan struct {
 	req      event.Query
 	hasCount bool // COUNT was given

@@ -44,7 +44,7 @@ const noteDeleted = "Compaction removes the bytes from the files later; EDELETED
 // recordErrors are those of a command that reads, and then appends to the own partition of a bucket.
 var recordErrors = inTableOrder([]Code{Busy, DiskFull, ReadOnly, Timeout}, readErrors)
 
-// deleting is the common part of the commands that make a query of kind Forget.
+// deleting is the common part of the commands that make a query of kind Delete.
 type deleting struct {
 	req      event.Query
 	deletion event.Deletion

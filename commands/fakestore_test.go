@@ -32,7 +32,7 @@ type fakeStore struct {
 	sections  []InfoSection
 	cluster   *event.Cluster // nil: this node alone
 	rules     []event.ShownRule
-	changes   []placement.Change // that were wished
+	changes   []placement.Change // that were requested
 	recovered []event.Recovery   // the answer to each
 
 	follows []*event.Subscription // that may go on
@@ -264,7 +264,7 @@ func (f *fakeStore) answer(q *event.Query, fail error) {
 	}
 }
 
-// deleteEvents answers as a store with two nodes does, of which one compactions only in a hurry. It deletes nothing.
+// deleteEvents answers as a store with two nodes does, of which one compacts only in a hurry. It deletes nothing.
 func (f *fakeStore) deleteEvents(q *event.Query) {
 	d, length := q.Deletion, uint64(len(f.streams[q.Stream]))
 	d.Partition, d.Place = q.Partition, event.Place{Segment: 1, Offset: 144, CRC: 9}

@@ -186,7 +186,7 @@ func replicationFields(c *event.Cluster) [][2]string {
 	entries, behind := int64(0), actor.Instant(0)
 	for i := range c.Leaders {
 		for _, f := range c.Leaders[i].Followers {
-			if c.CountsOn(i, f.Node) { // a new copy begins with nothing
+			if c.CountsOn(i, f.Node) { // a new replica begins with nothing
 				entries, behind = max(entries, f.Behind), max(behind, f.For)
 			}
 		}

@@ -16,9 +16,9 @@ type Page struct {
 	events     int
 	cutByBytes bool // an event did not fit
 	pull       *event.Pull
-	position   int // most bytes of a position, or of what stands in its place
+	position   int // the most bytes that a position takes, or the field in its place
 	behind     []byte
-	dealt      *event.Dealt // of a group: what goes with the next event
+	dealt      *event.Dealt // of a consumer group: the receipt that goes with the next event
 	packed     packing
 }
 
@@ -26,7 +26,7 @@ type Page struct {
 // length, and first_version.
 const headRoom = 96
 
-// nextSequenceMax is what next_sequence adds to that.
+// nextSequenceMax is what next_sequence adds to the header.
 const nextSequenceMax = len("+next_sequence\r\n:9223372036854775807\r\n")
 
 // Begin starts an empty reply to c.

@@ -6,13 +6,14 @@ import (
 	"sierradb/core/event"
 )
 
-// Session is the actor of one client connection. It receives bytes as [actor.Input], sends them
-// with [actor.Effects.Output], and makes requests to its store.
+// Session is the actor of one client connection. It receives bytes as [actor.Input], sends bytes with
+// [actor.Effects.Output], and makes requests to its store. The runner (node/internal/runner, or the simulator) moves
+// the bytes from and to the socket.
 //
-// The memory that a client can use is bounded (rule S21, rule S22): commands without a reply by
-// Options.Inflight and InflightBytes, replies by OutputMax, and by ReplyMax for the one scan
-// that may exceed it. At a limit, the session stops parsing input and doesn't report it as
-// consumed. The runner then stops reading from the connection, and the client's writes block.
+// The memory that a client can use is bounded (rule S21, rule S22). Options.Inflight and InflightBytes limit the
+// commands that have no reply yet, OutputMax limits the replies, and ReplyMax limits the one scan that may exceed
+// OutputMax. At a limit, the session stops parsing input and doesn't report the input as consumed. The runner then
+// stops reading from the connection, and the client's writes block.
 type Session struct {
 	set   *Set
 	store Store
@@ -20,36 +21,36 @@ type Session struct {
 	conn  Conn
 	env   *actor.Env // during Step only
 
-	// Input. consumedBytes <= inputBytes: what is between them waits in reader, since a limit is reached.
+	// Input. consumedBytes <= inputBytes: the difference waits in reader, because a limit is reached.
 	reader        *resp3.Reader
 	inputBytes    uint64 // bytes received
 	consumedBytes uint64 // bytes reported to the runner as consumed
 	needsInput    bool   // the buffered input has no complete command
 	begun         bool   // a command other than AUTH was received
 	partitions    int    // of the store
-	cluster       uint32 // as positions name it
+	cluster       uint32 // the id of the cluster, in the short form that positions contain
 	args          Args
 	spare         [][]Command // by module: commands that can be reused
 
 	identity    // who the client is
-	description // what others are told of it
+	description // what CLIENT LIST shows of the client
 	pipeline    // commands in flight
-	memory      // what is borrowed, and the limits that follow from it
+	memory      // what is borrowed from the memory budget, and the limits that follow
 
 	// Subscriptions.
 	subs           subscriptions
 	pushProto      resp3.Proto // protocol of pushes: that of the last reply
-	turnBytes      int         // bytes pushed in the current turn of a subscription
+	turnBytes      int         // bytes that one subscription has pushed in a row, which is its turn: see pushTurn
 	expectedPushes int         // estimate of the bytes that a step pushes
 
 	// Output. If unsent > 0, a timer ends the connection when lastProgress is too long ago.
 	unsent       int           // bytes that the runner has not sent yet
-	lastProgress actor.Instant // when the runner last sent some, or had none left
+	lastProgress actor.Instant // when the runner last sent some output, or had none left
 	timerSet     bool          // a timer is set for checkOutput
 
-	// The end. What is set here stays set.
+	// The end of the session. None of these fields is ever reset.
 	closing      bool   // no more commands are run: after QUIT, a protocol error, a revocation or a panic
-	closeReason  *Error // with closing: the error that has caused it, nil after QUIT
+	closeReason  *Error // with closing: the error that has caused the closing, nil after QUIT
 	inputClosed  bool   // the client has closed its side of the connection
 	draining     bool   // no more commands are run: the node is shutting down
 	hungUp       bool   // Hangup was sent to the runner
@@ -80,7 +81,8 @@ func NewSession(set *Set, store Store, o Options) *Session {
 	return s
 }
 
-// Step implements [actor.Actor].
+// Step implements [actor.Actor]. It handles the event, and then does all that has become possible: it sends replies,
+// starts requests that were held back, runs further commands, and resumes subscriptions.
 func (s *Session) Step(env *actor.Env, ev *actor.Event) {
 	s.env = env
 	if p := s.o.Policy.Get(); p != s.policy && !s.disconnected {
@@ -103,7 +105,7 @@ func (s *Session) Step(env *actor.Env, ev *actor.Event) {
 	s.env = nil
 }
 
-// Flush implements [actor.Actor].
+// Flush implements [actor.Actor]. It tells the reporter if the description of the client has changed.
 func (s *Session) Flush(env *actor.Env) {
 	if s.hasNews {
 		s.hasNews = false
@@ -111,6 +113,7 @@ func (s *Session) Flush(env *actor.Env) {
 	}
 }
 
+// handle takes one event. Events that the session does not know are for its store: mostly answers of the buckets.
 func (s *Session) handle(ev *actor.Event) {
 	switch {
 	case ev.Kind == actor.Start:
@@ -124,7 +127,7 @@ func (s *Session) handle(ev *actor.Event) {
 		s.mayStartWaiting = true
 	case ev.Kind == actor.Closed && ev.Err == nil:
 		s.inputClosed = true
-		s.store.CancelWaits(s.env, true) // most clients are gone: nothing would ever end their waits
+		s.store.CancelWaits(s.env, true) // such a client is mostly gone: nothing would ever end its waits
 	case ev.Kind == actor.Closed:
 		s.disconnect()
 	case ev.Kind == actor.Stop:
@@ -145,7 +148,7 @@ func (s *Session) handle(ev *actor.Event) {
 		s.recall()
 	case ev.Kind == event.DescribeRequest:
 		s.env.Tell(ev.From, actor.Event{Kind: event.Described, Token: 1, Body: s.describe()})
-	case ev.Kind == event.PolicyChanged: // Step has seen to it
+	case ev.Kind == event.PolicyChanged: // Step has adopted the new access policy already
 	case ev.Kind == event.Dismiss:
 		if !s.closing && !s.hungUp && !s.disconnected {
 			s.closeWith(Coded(ev.Err))
@@ -190,8 +193,7 @@ func (s *Session) input(p []byte) {
 	s.reader.Feed(p)
 }
 
-// disconnect frees everything when the connection is lost. The store still completes requests
-// that it has started.
+// disconnect frees everything when the connection is lost. The store still completes the requests that it has started.
 func (s *Session) disconnect() {
 	s.disconnected = true
 	s.unsubscribeAll()
@@ -236,7 +238,7 @@ func (s *Session) runCommands() {
 		if s.reader.Buffered() > 0 && s.loanFor == forNothing && s.outstanding() > 0 && s.at(s.head).waitsForEvents() {
 			s.env.Hooks.Sometimes("commands/wait-ends-for-input")
 			s.waitsEnded = true
-			// The input behind it is not read any more: nobody would see that the client is gone.
+			// The input behind the waiting read is not taken any more, so nobody would see that the client is gone.
 			s.store.CancelWaits(s.env, false)
 		}
 	}
@@ -256,8 +258,8 @@ func (s *Session) closeWith(why *Error) {
 	s.setRoom()
 }
 
-// reportConsumed tells the runner how much input was consumed: what was parsed, or all of it if
-// the rest is an incomplete command, which needs more input.
+// reportConsumed tells the runner how much input is consumed: normally the bytes that were parsed. With all, the bytes
+// that are not parsed count, too, because an incomplete command needs the runner to read on.
 func (s *Session) reportConsumed(all bool) {
 	taken := s.inputBytes
 	if !all {
@@ -277,7 +279,7 @@ func (s *Session) hasCredit() bool {
 		output <= s.o.OutputMax && output+s.bytes <= s.room
 }
 
-// run starts a command of n bytes. words is valid until run returns.
+// run starts a command that took n bytes of input. words is valid until run returns.
 func (s *Session) run(words [][]byte, n int) {
 	c := s.push(s, n)
 	s.recognise(words[0])
@@ -311,9 +313,9 @@ func (s *Session) parseAndRun(c *Call, args [][]byte) {
 	cmd.Run(c)
 }
 
-// recognise finds out whether the client is redis-cli by the first command that it sends, but for AUTH.
-// redis-cli asks for the list of commands, to complete and explain what is typed; programs begin with
-// HELLO, CLIENT or what they want. It has no other mark: it sends neither a name nor a version.
+// recognise finds out whether the client is redis-cli, by its first command other than AUTH. redis-cli asks for the
+// list of commands, to complete and explain what is typed; programs begin with HELLO, CLIENT or their own work. There
+// is no other sign: redis-cli sends neither a name nor a version.
 func (s *Session) recognise(name []byte) {
 	if !s.begun {
 		s.begun = !isWord(name, Auth.Spec.Name)

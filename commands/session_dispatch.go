@@ -8,10 +8,15 @@ import (
 	"sierradb/core/event"
 )
 
-// When the session sends requests to the store: in the order of the commands, unless an earlier
-// request or the size of the answers holds one back.
+// When the session sends requests to the store. Requests go in the order of the commands, but a request is held back
+// while an earlier request must come first (rule S15), while the node does not know its access policy yet, or while
+// there is no room for the reply.
+//
+// A request is heavy if its reply may be large, as that of a scan. A call is guarded if its command is not built in:
+// the session then copies and checks its requests (session_guard.go).
 
-// proceed continues a command after Run or Done: with the request that it has started, or else with its reply.
+// proceed continues a command after Run or Done. If the command has started a request, that request is dispatched;
+// otherwise the reply is complete.
 func (s *Session) proceed(c *Call) {
 	if c.guarded && !c.next.none() {
 		if c.code != "" {
@@ -80,8 +85,8 @@ func copiedBytes(t *event.Transaction) int {
 	return n
 }
 
-// refuse ends a request as if the store had failed it, so that its command undoes what it has begun. The refusal is
-// the reply, whatever Done does, and no further request is made.
+// refuse ends a request as if the store had failed it, so that the command undoes what it has begun. The refusal is the
+// reply, whatever Done does, and the command makes no further request.
 func (s *Session) refuse(c *Call, why error) {
 	*c.req.err() = why
 	c.done()
@@ -89,7 +94,7 @@ func (s *Session) refuse(c *Call, why error) {
 	s.finish(c)
 }
 
-// refuseWaiting ends the requests that are held back and that a new policy forbids.
+// refuseWaiting ends the requests that are held back and that a new access policy forbids.
 func (s *Session) refuseWaiting() {
 	for seq := s.head; seq != s.tail; seq++ {
 		c := s.at(seq)
@@ -137,14 +142,14 @@ func (s *Session) startWaiting() {
 // heavyMax is how many heavy requests may be in flight at a time.
 const heavyMax = 16
 
-// fitsOutput reports whether there is room for the answer to c; late says that an earlier heavy
-// request is held back. The size of an answer is not known in advance. So one heavy request is
-// always allowed, and more only if answers of the size of recent ones would fit.
+// fitsOutput reports whether there is room for the reply to c; late says that an earlier heavy request is held back.
+// The size of a reply is not known in advance. So one heavy request is always allowed, and further heavy requests only
+// if replies of the recent size would fit.
 //
-// The oldest command needs no room for the replies of later ones, since they wait for its own. Heavy
-// requests start in order: overtaking would not make a reply leave earlier, but would take the room
-// that the earlier one needs. Only a request that is put off for want of memory finds later ones
-// started, and one of them may be a read that waits for events.
+// The oldest command needs no room for the replies of later commands, since those replies wait for its own. Heavy
+// requests start in order: overtaking would not make a reply leave earlier, but would take the room that the earlier
+// request needs. Only a request that is put off for lack of memory finds later requests started, and one of those may
+// be a read that waits for events.
 func (s *Session) fitsOutput(c *Call, late bool) bool {
 	switch {
 	case !c.req.heavy():
@@ -162,13 +167,13 @@ func (s *Session) fitsOutput(c *Call, late bool) bool {
 		return waiting <= s.o.OutputMax
 	}
 	if c.req.query.Kind == event.PullEvents {
-		return false // it costs the replicas most, and nobody knows its FROM before the earlier reply
+		return false // a pull costs the replicas most, and no client knows its FROM before the earlier reply
 	}
 	return s.expectedReply > 0 && s.heavy < heavyMax && waiting+(s.heavy+1)*s.expectedReply <= s.o.OutputMax
 }
 
-// noteReplySize updates the estimate of how large the reply to a heavy request is. It grows at
-// once and shrinks slowly.
+// noteReplySize updates the estimate of how large the reply to a heavy request is. The estimate grows at once and
+// shrinks slowly.
 func (s *Session) noteReplySize(size int) {
 	s.expectedReply = max(size, s.expectedReply-s.expectedReply/8)
 }
@@ -185,11 +190,13 @@ func (s *Session) sendRequest(c *Call) {
 	s.store.Query(s.env, c.req.query)
 }
 
-// adviceWithoutReserve is for whoever deletes in order to free a full disk, and is refused because it is full.
+// adviceWithoutReserve is for a client that deletes events to free a full disk, and is refused because the disk is
+// full.
 const adviceWithoutReserve = "A deletion needs some space, too, and the node reserves that only from its first " +
 	"deletion or retention policy on. Enlarge the disk or delete files outside the data directory, then repeat the command"
 
-// requestDone continues the command whose request the store has completed.
+// requestDone continues the command whose request the store has completed: the append a or the query q. The Token of a
+// request is the number of its command in the pipeline.
 func (s *Session) requestDone(a *event.Append, q *event.Query) {
 	var seq uint64
 	if a != nil {
@@ -207,7 +214,7 @@ func (s *Session) requestDone(a *event.Append, q *event.Query) {
 	switch {
 	case q == nil:
 	case s.revoked && c.req.heavy():
-		q.Err = errRevoked // it may have found events that came after its right had gone
+		q.Err = errRevoked // the query may have found events that came after the client lost its right
 	case q.Kind == event.Delete && errors.Is(q.Err, event.ErrDiskFull):
 		q.Err = fmt.Errorf("%w. %s", q.Err, adviceWithoutReserve)
 	case q.Kind == event.ListClients:

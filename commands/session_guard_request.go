@@ -156,7 +156,7 @@ func wrongRule(rule event.Rule) error {
 			int64(event.TimestampMax), rule.MaxAge)
 	case rule.MaxLength > event.NoVersion:
 		return guard.Invalidf("MaxLength must be 0 to %d, got %d", int64(event.NoVersion), rule.MaxLength)
-	case !rule.Limits(): // any policy that is stored can be removed
+	case !rule.Limits(): // any stored retention policy can be removed
 		return nil
 	case rule.Exact:
 		return cmp.Or(event.CheckStream(rule.Prefix), guard.CheckPrefix(rule.Prefix))

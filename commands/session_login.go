@@ -10,7 +10,8 @@ import (
 	"sierradb/core/event"
 )
 
-// identity is who the client of a session is. All of its logins are valid under policy, unless revoked is set.
+// identity is who the client of a session is. All of its logins are valid under the node's access policy (its users and
+// their rights), unless revoked is set.
 type identity struct {
 	policy *access.Policy // of the node, when the present step began
 	login  access.Login
@@ -68,7 +69,8 @@ func (s *Session) setLogin(login access.Login) {
 	s.env.Out.LoggedIn = true
 }
 
-// adopt takes a new policy. The session ends if it has lost a password or a right; one that has gained a right goes on.
+// adopt takes a new access policy. A session that has lost a password or a right ends; a session that has gained a
+// right goes on.
 func (s *Session) adopt(p *access.Policy) {
 	valid := p.Denied == nil || s.policy == nil
 	s.policy, s.mayStartWaiting = p, true
@@ -96,7 +98,7 @@ func (s *Session) revoke() {
 	s.store.CancelWaits(s.env, true)
 }
 
-// policyRefusal returns why a request that the store has not seen yet is not sent to it any more, or nil.
+// policyRefusal returns why the access policy forbids a request that the store has not seen yet, or nil.
 func (s *Session) policyRefusal(r *request) error {
 	switch {
 	case s.policy.Denied != nil:

@@ -72,7 +72,7 @@ type replyMark struct {
 	cut    bool
 }
 
-// markReply notes what holdBack has to keep if it repeats the new request, and forgets what earlier ones lacked.
+// markReply notes what holdBack has to keep if it repeats the new request, and resets what earlier requests lacked.
 func (c *Call) markReply() {
 	c.missing, c.least = 0, 0
 	c.req.before.length = len(c.buf)
@@ -186,8 +186,8 @@ const (
 	clientRate = 1 << 20
 )
 
-// recall is called while others wait for what the session has borrowed. It ends the connection of
-// a client that keeps the session from giving it back.
+// recall handles a recall of the memory budget: other sessions wait for the memory that this session has borrowed. It
+// ends the connection of a client that keeps the session from giving the memory back.
 func (s *Session) recall() {
 	if s.lent == 0 || s.disconnected || s.hungUp {
 		return

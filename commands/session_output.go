@@ -18,7 +18,7 @@ func (s *Session) finish(c *Call) {
 		c.release()
 	}
 	if c.seq != s.head && cap(c.buf) > len(c.buf)-c.start+keepReply {
-		c.buf, c.start = append([]byte(nil), c.buf[c.start:]...), 0 // it may be held for long, and only its length is counted
+		c.buf, c.start = append([]byte(nil), c.buf[c.start:]...), 0 // the reply may wait long, and only its length is counted
 	}
 	s.heldBytes += len(c.buf) - c.start
 }
@@ -26,8 +26,8 @@ func (s *Session) finish(c *Call) {
 // zeroCopyMin is the size in bytes from which a reply is handed to the runner without a copy.
 const zeroCopyMin = 4 << 10
 
-// flushReplies sends complete replies in the order of their commands. It closes the connection
-// after the last one if no more commands will come.
+// flushReplies sends complete replies in the order of their commands. It closes the connection after the last reply if
+// no more commands will come.
 func (s *Session) flushReplies() {
 	for s.outstanding() > 0 {
 		c := s.at(s.head)

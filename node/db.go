@@ -42,14 +42,14 @@ type DB struct {
 	hooks   actor.Hooks
 	node    *Node
 	report  Report
-	journal *journal.Journal // the store forgets it when it is closed
+	journal *journal.Journal // kept here, since the store drops its reference when it is closed
 	calls   sync.WaitGroup   // of Append and the reads
-	surveys chan struct{}    // has a token for each that is unanswered: see survey
+	surveys chan struct{}    // has a token for each unanswered survey: see survey
 
-	others    map[int]RemoteFiles // by node: see filesOf
+	others    map[int]RemoteFiles // the files of other nodes, by node: see filesOf
 	opened    chan struct{}       // closed when the database is open
 	removed   <-chan struct{}
-	repairing sync.WaitGroup // repair
+	repairing sync.WaitGroup // of the goroutine that runs DB.repair
 	closing   chan struct{}  // closed when the database closes
 	ballast   []byte         // see ballastSize
 
@@ -77,13 +77,13 @@ type Phase struct {
 	Detail string
 }
 
-// Open opens or creates the database in dir. A second process that opens it is
-// refused with a *vfs.LockedError that names the first one's pid, and another
-// number of buckets or partitions than dir was made with by a *core.FixedSettingError.
-// Corrupt buckets don't keep the others from being served: see [DB.Report].
+// Open opens or creates the database in dir. A second process that opens the directory is refused with a
+// *vfs.LockedError that names the pid of the first. A number of buckets or partitions other than the one that dir was
+// made with is refused with a *core.FixedSettingError. Corrupt buckets don't keep the other buckets from being served:
+// see [DB.Report].
 func Open(dir string, o Options) (*DB, error) { return OpenContext(context.Background(), dir, o) }
 
-// OpenContext does the same. A node of a new cluster waits for the others, at most until ctx ends.
+// OpenContext is like [Open]. A node of a new cluster waits for the other nodes, at most until ctx ends.
 func OpenContext(ctx context.Context, dir string, o Options) (*DB, error) {
 	if err := o.Check(); err != nil {
 		return nil, err
@@ -165,15 +165,17 @@ func openIn(ctx context.Context, disk vfs.FS, dir string, o Options) (*DB, error
 
 func lockOwner() string { return fmt.Sprintf("process %d", os.Getpid()) }
 
-// ballastSize is how much memory a database takes and never touches, so that it costs nothing but addresses. The
-// garbage collector runs when there is as much garbage as there is memory in use. A node uses a few megabytes and makes
-// garbage with each command: without ballast, the collector would take a third of its processor time.
+// ballastSize is the size of a heap ballast: memory that a database allocates and never touches, so that it costs
+// nothing but addresses. The garbage collector runs when there is as much garbage as there is memory in use. A node
+// uses a few megabytes and makes garbage with each command: without ballast, the collector would take a third of the
+// node's processor time.
 const ballastSize = 32 << 20
 
 // repairFor is how long a corrupt bucket waits for other nodes that may be about to start, as all do after a power cut.
 const repairFor = time.Minute
 
-// repair repairs corrupt buckets while the others are served.
+// repair calls [Node.Repair] for each corrupt bucket, with growing pauses, until all buckets are served or the database
+// closes. It runs on a goroutine that openIn starts, while the other buckets are served.
 func (db *DB) repair(buckets []event.BucketID, hooks *eventLogger) {
 	pause := 100 * time.Millisecond // the others are connected soon after the start, if they run
 	defer func() {
@@ -207,7 +209,7 @@ func (db *DB) repair(buckets []event.BucketID, hooks *eventLogger) {
 	}
 }
 
-// newSeed draws the randomness of this life of the node (rule S24).
+// newSeed draws the seed of all randomness of the node until it stops (rule S24).
 func newSeed() (*actor.Rand, error) {
 	var b [8]byte
 	if _, err := crand.Read(b[:]); err != nil {
@@ -216,6 +218,7 @@ func newSeed() (*actor.Rand, error) {
 	return actor.NewRand(binary.LittleEndian.Uint64(b[:])), nil
 }
 
+// describe fills in the report from what the node has found at its start.
 func (db *DB) describe() {
 	s := db.node.Store()
 	db.journal = s.Journal()

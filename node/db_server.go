@@ -125,7 +125,7 @@ func (db *DB) Clients(ctx context.Context) ([]event.Client, error) {
 }
 
 // Groups says how far each group is, but for those of which that can't be found out before ctx ends. A node without a
-// copy of bucket 0 may know of none.
+// replica of bucket 0 may know of none.
 func (db *DB) Groups(ctx context.Context) (reports []event.GroupReport) {
 	ask := func(op event.GroupOp, name string) *event.GroupRequest {
 		req := &event.GroupRequest{Op: op, Group: event.Group{Name: name}}

@@ -35,7 +35,7 @@ type eventLogger struct {
 	mu      sync.Mutex // guards the fields below
 	corrupt map[corruptPlace]bool
 	latest  map[string]time.Time // when corruption of a file was logged
-	// accepted are the buckets for whose repairing an operator has accepted a loss.
+	// accepted are the buckets for whose repair an operator has accepted a loss.
 	accepted map[event.BucketID]bool
 
 	indexesLogged int64 // the size of the indexes at the last warning about it

@@ -5,7 +5,7 @@ import (
 	"sierradb/core/placement"
 )
 
-// placement logs what becomes of the nodes of the cluster, and of this node's copies.
+// placement logs what becomes of the nodes of the cluster, and of this node's replicas.
 func (j *eventLogger) placement(fact any) {
 	switch f := fact.(type) {
 	case *event.Remapped:

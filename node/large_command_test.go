@@ -47,7 +47,7 @@ func TestLargeCommand_LeavesNoMemory(t *testing.T) {
 			c := connect(t, db)
 			c.send(words...)
 			c.next()
-			c.frames = resp3.Decoder{} // the client forgets the reply
+			c.frames = resp3.Decoder{} // the client drops the reply from memory
 		}
 		if kept := liveHeap(db) - before; kept > connections*size/2 {
 			t.Errorf("%s: %d KiB stay in memory for each connection", name, kept/connections>>10)

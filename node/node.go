@@ -1,9 +1,11 @@
-// Package node composes a node: the store of a data directory,
-// a home for each bucket, with or without a copy of it, and sessions for its clients.
+// Package node composes a node: the store of a data directory, a gateway for each bucket, with or without a replica of
+// that bucket, and a session for each client.
 //
-// The same composition runs in production and in the simulator. [New] opens the
-// store in any vfs.FS and puts the replicas on any [Host]; [Open] does so with
-// real files and a [Runner], which is also how a program embeds the database.
+// The same composition runs in production and in the simulator. [New] opens the store in any vfs.FS and puts the actors
+// on any [Host]. [Open] does so with real files and a [Runner], which is also how a program embeds the database.
+//
+// A life of a node is the time from one start of its process to the stop or crash that follows. The data directory
+// counts the lives, so that other nodes can tell the messages of an earlier life from current messages.
 package node
 
 import (
@@ -37,17 +39,17 @@ var _ replica.Log = (*bucket.Bucket)(nil)
 
 // Startup is what a node has to know when it starts.
 type Startup struct {
-	Rand      *actor.Rand // seeds all randomness of this life of the node
+	Rand      *actor.Rand // seeds all randomness of the node until it stops
 	LockOwner string      // written into the lock file, "pid 4711"
-	Boot      string      // see [vfs.Boot]; without it, a node of a cluster takes each crash for one of its machine
+	Boot      string      // see [vfs.Boot]; without it, a node of a cluster takes each crash for a machine crash
 	Hooks     actor.Hooks // nil in production
 	Version   string      // of the program, for HELLO and INFO
-	Store     *core.Store // if it is open already; New takes it over
-	// FilesOf returns the directory of another node, to repair corruption from (see Node.Repair); nil: they are not at
-	// hand.
+	Store     *core.Store // the store, if it is open already; New takes it over
+	// FilesOf returns the directory of another node, from which [Node.Repair] takes what is corrupt here. nil: the
+	// files of other nodes are not available.
 	FilesOf func(node int) vfs.FS
-	// DialFiles connects to the files of another node as they are stored, for one new replica. The result is closed if it
-	// is an [io.Closer]. nil: Raft brings all entries of new replicas.
+	// DialFiles connects to the files of another node as they are stored, to fill one new replica. The result is closed
+	// if it is an [io.Closer]. nil: Raft brings all entries of new replicas.
 	DialFiles func(node int) vfs.FS
 	// Others are the directories of all other nodes.
 	//
@@ -65,15 +67,15 @@ type Startup struct {
 	usage *usage // nil: nothing is counted
 }
 
-// Node is an open store with its actors. It is not safe for concurrent use:
-// whoever runs the host serialises the calls.
+// Node is an open store with its actors. It is not safe for concurrent use: the code that runs the host serialises the
+// calls.
 type Node struct {
 	host          Host
 	o             Options
 	store         *core.Store
 	maps          *placement.Current
 	set           *commands.Set
-	policy        access.Current
+	policy        access.Current // the access policy: whom the node serves
 	clocks        replica.Clocks
 	alone         int // buckets that had no other voter at the start
 	nextConn      uint32
@@ -82,15 +84,15 @@ type Node struct {
 	routers       map[actor.ID]*countingStore // of the sessions
 	repairer      repairer
 	corruptRanges []event.CorruptRange           // that were there at the start
-	corrupt       []error                        // by bucket: why its copy could not be opened at the start
+	corrupt       []error                        // by bucket: why its replica could not be opened at the start
 	warnings      []string                       // what recovery has put right
 	found         func() []event.CorruptionError // see Startup.Found
 	usage         *usage                         // see Startup.usage
 }
 
-// New recovers the store in fs and adds the actors of all buckets to host. A copy with
-// corrupt files gets no replica: unless other nodes have the bucket, requests for it are
-// refused with the file and the offset. The others are served.
+// New recovers the store in fs and adds the actors of all buckets to host. A replica with corrupt files is not started:
+// unless other nodes have the bucket, requests for that bucket are refused with the file and the offset. The other
+// buckets are served. The caller repairs the buckets of [Node.Repairing] with [Node.Repair].
 func New(host Host, fs vfs.FS, o Options, startup Startup) (*Node, error) {
 	o = o.withDefaults()
 	if startup.Hooks == nil {
@@ -118,7 +120,7 @@ func New(host Host, fs vfs.FS, o Options, startup Startup) (*Node, error) {
 		store.Close()
 		return nil, err
 	}
-	// Once the homes run, copies come and go.
+	// These findings are noted now, because replicas come and go once the gateways run.
 	n.corruptRanges, n.corrupt, n.warnings = n.CorruptRanges(), n.Corrupt(), append(store.Warnings, repaired(store)...)
 	if m := store.Map(); m.Known() && o.Factor != 0 && o.Factor != m.Factor {
 		n.warnings = append(n.warnings, fmt.Sprintf("replication.factor is %d, but the cluster keeps its replication "+
@@ -153,7 +155,8 @@ func (o Options) bucketShare(share, least int64) int64 {
 	return shares.PerBucket(o.Memory, share, o.Buckets, least)
 }
 
-// addActors puts all actors to work but the sessions, each before those that send it something when they start.
+// addActors starts all actors but the sessions. Each actor is added before the actors that send it an event when they
+// start.
 func (n *Node) addActors(gateways []*gateway.Gateway) {
 	host, o := n.host, &n.o
 	n.store.DeletionMemory().SetLimit(o.MemoryDeletions)
@@ -201,7 +204,8 @@ func (o Options) storeOptions(startup Startup) core.Options {
 	}
 }
 
-// makeGateways makes the home of each bucket. Those of corrupt copies wait until these are repaired.
+// makeGateways makes the gateway of each bucket. The gateway of a corrupt replica that can be repaired gets its replica
+// later, from Repair.
 func (n *Node) makeGateways() ([]*gateway.Gateway, error) {
 	gateways, logged := make([]*gateway.Gateway, n.o.Buckets), n.maps.Get() != nil
 	for i := range gateways {
@@ -261,10 +265,12 @@ func (n *Node) routerOptions(version string) router.Options {
 // router returns a new router, for a session or for another actor that asks the buckets.
 func (n *Node) router() *router.Router { return router.New(&n.routing) }
 
-// nodes returns how many nodes the cluster has by its founding and the settings. A map knows better.
+// nodes returns how many nodes the cluster has by its founding and the settings. The placement map, if there is one,
+// has the current number.
 func (n *Node) nodes() int { return max(n.o.Nodes, len(n.store.Members()), n.store.Node()+1) }
 
-// hasSpares says whether other copies have what is corrupt in one. It may be called from any goroutine.
+// hasSpares reports whether buckets have several replicas, so that corruption in one replica can be repaired from
+// another. It may be called from any goroutine.
 func (n *Node) hasSpares() bool {
 	if m := n.maps.Get(); m.Known() {
 		return len(m.Buckets[0].Homes) > 1
@@ -282,7 +288,7 @@ func (n *Node) sections() []commands.InfoSection {
 	}}}
 }
 
-// ID identifies the node; it is the same in every life of a data directory.
+// ID identifies the node. It belongs to the data directory, and is the same after every restart.
 func (n *Node) ID() uuid.UUID { return n.store.ID() }
 
 // Store gives read access to what recovery found, for reports.

@@ -33,8 +33,8 @@ type Options struct {
 	// Seeded says that the node was told where others are. Only then it joins a cluster that was started with another
 	// number of nodes: else it may have found a stranger on the same machine.
 	Seeded bool
-	Factor int // replication.factor: 1, 3 or 5 copies of each event in a new cluster; 3
-	// RepairAfter is replication.repair_after_ms: after so long a silence, the copies of a node are made anew; 10 min.
+	Factor int // replication.factor: 1, 3 or 5 replicas of each event in a new cluster; 3
+	// RepairAfter is replication.repair_after_ms: after so long a silence, the replicas of a node are made anew; 10 min.
 	RepairAfter time.Duration
 	// ClientAddress is where clients connect, for the other nodes to tell.
 	ClientAddress string
@@ -54,7 +54,7 @@ type Options struct {
 	// SweepAfter is sweep.days: for so long deleted content may stay in the files; 7 days.
 	SweepAfter time.Duration
 	SweepRate  int64         // is sweep.bytes_per_second: how fast all buckets together compact segments; 48 MiB
-	KeepEvery  time.Duration // how often the rules of EKEEP are applied at least; an hour
+	KeepEvery  time.Duration // how often retention policies are applied at least; an hour
 	KeepPaused bool          // keep.paused: this node applies none
 	// ClockJump is keep.clock_jump_ms: after a larger jump of the clock, or a longer stop, a node that alone has a bucket
 	// pauses retention by age; 24 hours.
@@ -80,7 +80,7 @@ type Options struct {
 }
 
 // Meter counts what a node does. It is called by many goroutines, and must not block. If it has a method
-// Expired(), that is called each time that a rule lets events of a bucket expire.
+// Expired(), that is called each time that a retention policy lets events of a bucket expire.
 type Meter interface {
 	Served(*event.Served)
 	Synced(took time.Duration)

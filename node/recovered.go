@@ -12,7 +12,7 @@ import (
 
 // What recovery has found, for the operator.
 
-// recovered says what recovery found, for the operator.
+// recovered sums up what recovery found, for the report of the start.
 func recovered(store *core.Store) string {
 	var segments, absent int
 	var entries, events uint64
@@ -48,8 +48,8 @@ func lastTick(store *core.Store) (tick int64) {
 	return tick
 }
 
-// formatWarnings say what a store from before format 5 lacks. A node without replicas is silent: it never sees the
-// entries that raise the format.
+// formatWarnings returns a warning of what a store from before format 5 lacks. A node without replicas gives no
+// warning, because it never sees the entries that raise the format.
 func formatWarnings(store *core.Store) []string {
 	hasReplicas := false
 	for i := range store.Buckets() {
@@ -67,7 +67,7 @@ func formatWarnings(store *core.Store) []string {
 		"all nodes run this release; earlier releases can't open the store afterwards"}
 }
 
-// repaired lists what recovery put right or gave up, without leaving anything to repair.
+// repaired returns warnings of what recovery has rebuilt or cut off by itself, so that nothing is left to repair.
 func repaired(s *core.Store) (warnings []string) {
 	cut := int64(0)
 	for i := range s.Buckets() {
@@ -100,8 +100,8 @@ func repaired(s *core.Store) (warnings []string) {
 	return warnings
 }
 
-// CorruptRanges returns the corrupt places of all buckets that are served, and are not being repaired: what was there
-// is lost, all else is not.
+// CorruptRanges returns the corrupt ranges of all buckets that are served and are not being repaired. The events in
+// those ranges are lost; all other events can be read.
 func (n *Node) CorruptRanges() []event.CorruptRange {
 	var corruptRanges []event.CorruptRange
 	for i := range n.o.Buckets {
@@ -111,7 +111,7 @@ func (n *Node) CorruptRanges() []event.CorruptRange {
 		}
 		for _, h := range b.CorruptRanges() {
 			h.Unsure = slices.DeleteFunc(slices.Clone(h.Unsure), func(p event.PartitionID) bool {
-				// A log doesn't know which are its own.
+				// A log doesn't know which partitions belong to its bucket.
 				return route.BucketOf(p, n.o.Buckets) != h.Bucket
 			})
 			corruptRanges = append(corruptRanges, h)
@@ -120,8 +120,8 @@ func (n *Node) CorruptRanges() []event.CorruptRange {
 	return corruptRanges
 }
 
-// corruptPlaces counts the corrupt ranges of the start and the places that reads have found since. The nodes of a
-// cluster repair those.
+// corruptPlaces counts the corrupt ranges of the start and the corrupt places that reads have found since. With other
+// replicas the places found since don't count, because the node repairs them.
 func (n *Node) corruptPlaces() int {
 	count := len(n.corruptRanges)
 	if n.found == nil || n.hasSpares() {
@@ -129,8 +129,7 @@ func (n *Node) corruptPlaces() int {
 	}
 	for _, d := range n.found() {
 		if !slices.ContainsFunc(n.corruptRanges, func(h event.CorruptRange) bool {
-			return h.File == d.File &&
-				h.Offset == d.Offset
+			return h.File == d.File && h.Offset == d.Offset
 		}) {
 			count++
 		}
@@ -138,8 +137,8 @@ func (n *Node) corruptPlaces() int {
 	return count
 }
 
-// Corrupt returns, by bucket, why the node's copy is not served; nil for the others, and for those that are being
-// repaired.
+// Corrupt returns, by bucket, why the node's replica is not served. The error is nil for a replica that is served or is
+// being repaired, and for a bucket of which the node has no replica.
 func (n *Node) Corrupt() []error {
 	corrupt := make([]error, n.o.Buckets)
 	for i := range corrupt {
@@ -152,7 +151,8 @@ func (n *Node) Corrupt() []error {
 	return corrupt
 }
 
-// missingReplicas returns the buckets that a store lacks, though its map has them at home there and not on their way.
+// missingReplicas returns the buckets that the map assigns to this node, but of which the store has no replica. Buckets
+// that are just moving to this node are left out.
 func missingReplicas(store *core.Store) (buckets []int) {
 	m := store.Map()
 	for b := 0; m.Known() && b < len(m.Buckets); b++ {

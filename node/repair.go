@@ -16,8 +16,12 @@ import (
 	"sierradb/vfs"
 )
 
-// A node of a cluster repairs its corrupt buckets when it starts, with what the others have: see
-// docs/decisions/0067-nodes-mend-each-other.md.
+// A node of a cluster repairs its corrupt buckets when it starts, from the files of the other nodes: see
+// docs/decisions/0067-nodes-mend-each-other.md. makeGateways lists the buckets. DB.repair, on a goroutine of its own,
+// calls Node.Repair for each bucket until the bucket is served; in the simulator, the machine does.
+//
+// A replica that may have lost entries which it had confirmed goes on with amnesia: a mark in raft.state that restricts
+// its part in elections until it has caught up (node/replica/amnesia.go).
 
 // repairer repairs buckets that are not in use yet.
 type repairer struct {
@@ -25,13 +29,13 @@ type repairer struct {
 	store   *core.Store
 	hooks   actor.Hooks
 	filesOf func(node int) vfs.FS // see Startup.FilesOf
-	others  []source              // the nodes that have the bucket; they may not be reachable
-	buckets []event.BucketID      // that are to be repaired
-	begun   []event.BucketID      // of which the log knows
-	failed  []event.BucketID      // of which it knows an error
+	others  []source              // the other nodes that have the bucket; they may not be reachable
+	buckets []event.BucketID      // the buckets that are still to be repaired
+	begun   []event.BucketID      // the buckets for which the start of the repair was logged
+	failed  []event.BucketID      // the buckets for which an error was logged
 	id      core.Identity
-	silent  []int // the nodes that did not answer when a bucket was to be repaired last
-	// accepted are the buckets for which an operator has ended the wait for those.
+	silent  []int // the nodes that did not answer in the last try
+	// accepted are the buckets for which an operator has ended the wait for silent nodes, with ECLUSTER ACCEPT-LOSS.
 	accepted []event.BucketID
 }
 
@@ -41,16 +45,19 @@ type source struct {
 	files vfs.FS
 }
 
-// Repairing returns the buckets that are corrupt, and can be repaired from other nodes. Their copies
-// serve nobody until [Node.Repair] returns true.
+// Repairing returns the buckets that are corrupt, and can be repaired from other nodes. Their replicas serve nobody
+// until [Node.Repair] returns true.
 func (n *Node) Repairing() []event.BucketID { return slices.Clone(n.repairer.buckets) }
 
-// Repair takes what a bucket lacks from the other nodes, and then puts its replica to work. It returns false if another
-// try may do more: this one has failed halfway, or some nodes can't be reached and either patient is set or the replica
-// would be of no use. It may run beside the actors, but for one bucket at a time.
+// Repair takes what a bucket lacks from the other nodes, and then starts the bucket's replica. A [DB] calls Repair by
+// itself; a program that uses [New] calls it for each bucket of [Node.Repairing] until it returns true.
+//
+// Repair returns false if another try may do more: this try has failed halfway, or some nodes can't be reached and
+// either patient is set or the replica would be of no use as it is. Repair may run beside the actors, but for only one
+// bucket at a time.
 func (n *Node) Repair(id event.BucketID, patient bool) (served bool) {
-	// A try that fails does not show that nobody has the entries. Once a replica serves, its corrupt ranges stay until the
-	// next start.
+	// A failed try does not show that no node has the entries. Giving up early is costly: once a replica serves, its
+	// corrupt ranges stay until the next start.
 	again, err := n.tryToRepair(id)
 	if again && ((patient || err != nil) && !n.repairer.isAccepted(id) || !n.isUseful(id)) {
 		wait := gateway.RepairingWait{Silent: slices.Clone(n.repairer.silent), Lacks: err == nil && !n.isUseful(id)}
@@ -61,8 +68,8 @@ func (n *Node) Repair(id event.BucketID, patient bool) (served bool) {
 	return true
 }
 
-// AcceptLoss makes [Node.Repair] do without the nodes that don't answer. Whoever calls that calls this in between,
-// after it has observed an [event.LossAccepted] of a copy that is being repaired.
+// AcceptLoss makes [Node.Repair] do without the nodes that don't answer. The caller of Repair calls AcceptLoss between
+// two tries, after it has observed an [event.LossAccepted] for a bucket that is being repaired.
 func (n *Node) AcceptLoss(id event.BucketID) {
 	if !n.repairer.isAccepted(id) {
 		n.repairer.accepted = append(n.repairer.accepted, id)
@@ -71,7 +78,7 @@ func (n *Node) AcceptLoss(id event.BucketID) {
 
 func (m *repairer) isAccepted(id event.BucketID) bool { return slices.Contains(m.accepted, id) }
 
-// tryToRepair says whether another try may do more, and why this one has failed.
+// tryToRepair makes one try. It returns whether another try may do more, and why this try has failed.
 func (n *Node) tryToRepair(id event.BucketID) (again bool, err error) {
 	m := &n.repairer
 	if !slices.Contains(m.begun, id) {
@@ -99,20 +106,22 @@ func (n *Node) tryToRepair(id event.BucketID) (again bool, err error) {
 	return again && m.isCorrupt(id), err
 }
 
-// isUseful says whether the replica of a bucket that could not be repaired helps the others as it is. One that lacks
-// entries does not as long as a node is silent that may have them; and without them it can't begin a new segment.
+// isUseful reports whether a replica that could not be repaired completely should take part in its Raft group as it is.
+// The replica must be open and able to take appends. A replica that still lacks entries can't begin a new segment, so
+// it should keep waiting while a silent node may have those entries, unless an operator has accepted the loss.
 func (n *Node) isUseful(id event.BucketID) bool {
 	b, err := n.repairer.store.Bucket(id)
 	return err == nil && b.Frozen() == nil && (b.IsWhole() || len(n.repairer.silent) == 0 || n.repairer.isAccepted(id))
 }
 
-// isLastReplica says of a corrupt copy without other nodes whether ECLUSTER RECOVER has removed those, and the copy
-// can't take part as it is. Only repairing lets an operator accept the loss.
+// isLastReplica is asked about a corrupt replica whose bucket has no other nodes. It reports whether ECLUSTER RECOVER
+// has removed the other nodes, and the replica can't take part as it is. Such a replica goes through the repair all the
+// same, because only there can an operator accept the loss.
 func (n *Node) isLastReplica(id event.BucketID) bool {
 	return n.maps.Get() != nil && n.store.Replica(id).Shared && !n.isUseful(id)
 }
 
-// serve puts the replica of a bucket to work that was to be repaired, whether it is whole now or not.
+// serve ends the repair of a bucket, complete or not, and hands the replica to the bucket's gateway.
 func (n *Node) serve(id event.BucketID) {
 	n.repairer.buckets = slices.DeleteFunc(n.repairer.buckets, func(b event.BucketID) bool { return b == id })
 	if corruption := n.repairer.corruption(id); corruption != nil {
@@ -127,14 +136,15 @@ func (n *Node) serve(id event.BucketID) {
 	n.host.Post(replica.ID(id), arrived)
 }
 
-// isCorrupt says whether a bucket lacks entries, or takes no part in its group. A place that can't be read is
-// corruption, too.
+// isCorrupt reports whether the node's replica of a bucket lacks entries, or can't take part in its Raft group, because
+// of corruption. A place that can't be read counts as corruption, too.
 func (m *repairer) isCorrupt(id event.BucketID) bool {
 	err := m.corruption(id)
 	return m.store.Replica(id).ID != 0 && (errors.Is(err, event.ErrCorrupt) || errors.Is(err, vfs.ErrIO))
 }
 
-// lacksOnlyState says whether the only copy with a vote has lost raft.state, for which it needs nobody.
+// lacksOnlyState reports whether the replica is the only voter of its bucket and has lost raft.state. That repair needs
+// no other node.
 func (m *repairer) lacksOnlyState(id event.BucketID) bool {
 	var d *event.CorruptionError
 	return !m.store.Replica(id).Shared && errors.As(m.corruption(id), &d) && d.File == inspect.StatePath(id)
@@ -152,8 +162,9 @@ func (m *repairer) corruption(id event.BucketID) error {
 	return b.Frozen()
 }
 
-// repair takes missing entries from the nodes that have them. If the end of the log is lost, or raft.state, the
-// replica then goes on with amnesia, and gets the rest as a follower does.
+// repair takes missing entries from the nodes that have them, one node after the other; a last round uses the node's
+// own files alone. If the end of the log or raft.state is lost, the replica then goes on with amnesia, and gets the
+// rest as any follower does. again says that another try may do more.
 func (m *repairer) repair(id event.BucketID) (again bool, err error) {
 	if !errors.Is(m.corruption(id), event.ErrCorrupt) { // a read failed, and may not fail again
 		if err := m.store.Reopen(id, func() error { return nil }); err != nil || !m.isCorrupt(id) {
@@ -209,7 +220,8 @@ func (m *repairer) repair(id event.BucketID) (again bool, err error) {
 	}
 	committed := func(d inspect.Corruption) bool { return d.Segment > 0 && d.First <= p.Commit }
 	if err != nil || slices.ContainsFunc(p.Left, committed) {
-		// Committed entries are missing, and nobody who has them can be reached, or knows yet that they are committed.
+		// Committed entries are missing. Each node that has them is unreachable, or does not know yet that they are
+		// committed.
 		return true, failed
 	}
 	st, ok, err := m.stateOf(id, p)
@@ -233,8 +245,8 @@ func (m *repairer) repair(id event.BucketID) (again bool, err error) {
 	return err != nil, err
 }
 
-// discardStaleState blanks a raft.state that is valid but older than the log. Only the log shows that, and the log may
-// be corrupt, too, while the repair waits for other nodes.
+// discardStaleState blanks a raft.state that is valid but older than the log. Only the log shows that the state is
+// stale, and the log may become corrupt, too, while the repair waits for other nodes.
 func (m *repairer) discardStaleState(id event.BucketID, p *repair.Plan) error {
 	if have, err := inspect.ReadState(m.fs, m.id, id); err != nil || !have.Valid || have.Term >= p.OwnTerm {
 		return err
@@ -243,6 +255,7 @@ func (m *repairer) discardStaleState(id event.BucketID, p *repair.Plan) error {
 	return m.store.Reopen(id, blank)
 }
 
+// lostState reports whether raft.state is among the corruption that a plan leaves.
 func lostState(p *repair.Plan) bool {
 	return slices.ContainsFunc(p.Left, func(d inspect.Corruption) bool { return d.Segment == 0 })
 }
@@ -252,15 +265,16 @@ func (m *repairer) apply(id event.BucketID, p *repair.Plan) error {
 	if err := m.store.RaiseFormat(p.Format); err != nil {
 		return err
 	}
-	// The notes come first: a log that is whole again no longer shows what this replica may have forgotten.
+	// raft.state is written first: a log that is whole again no longer shows that this replica may have lost entries.
 	if err := errors.Join(m.raiseTerm(id, p), m.noteAmnesia(id, p)); err != nil {
 		return err
 	}
 	return p.Apply()
 }
 
-// raiseTerm takes over the term of entries that this node will get, as it does when a leader sends them. raft.state is
-// whole, and newer than what is left of the log, so this node has not voted in later terms. It abstains in them.
+// raiseTerm takes over the term of the entries that this node will get, as Raft does when a leader sends entries.
+// raft.state is whole, and newer than what is left of the log, so this node has not voted in later terms. It abstains
+// in the new term, by recording a vote for itself.
 func (m *repairer) raiseTerm(id event.BucketID, p *repair.Plan) error {
 	have, err := inspect.ReadState(m.fs, m.id, id)
 	if err != nil || !have.Valid || have.Term < p.OwnTerm || have.Term >= p.LastTerm {
@@ -271,7 +285,8 @@ func (m *repairer) raiseTerm(id event.BucketID, p *repair.Plan) error {
 	return m.writeState(id, st)
 }
 
-// noteAmnesia notes, before the end of the log is back, that this replica may have confirmed more.
+// noteAmnesia records in raft.state, before the end of the log is restored, that this replica may have confirmed more
+// entries than it gets back.
 func (m *repairer) noteAmnesia(id event.BucketID, p *repair.Plan) error {
 	have, err := inspect.ReadState(m.fs, m.id, id)
 	if err != nil || !have.Valid || !p.EndRepaired {
@@ -284,15 +299,16 @@ func (m *repairer) writeState(id event.BucketID, st segment.State) error {
 	return vfs.WriteFile(m.fs, inspect.StatePath(id), segment.EncodeState(segment.Seed(m.id.Salt, id, 0), st))
 }
 
-// reportEach is after how many bytes the log says again how much was read.
+// reportEach is after how many bytes a repair logs its progress again.
 const reportEach = 1 << 30
 
-// termsMax is more terms than another node can have begun without having stored them: it may ask for votes before
-// its disk has the new term.
+// termsMax exceeds the number of terms that another node can have begun without storing them: a node may ask for votes
+// before its disk has the new term.
 const termsMax = 1 << 20
 
-// stateOf returns a raft.state with amnesia. If the present one is lost, this replica may have voted in each term that
-// the others know, and abstains there. That needs to hear from all of them.
+// stateOf returns a raft.state with amnesia. If the present state is lost, this replica may have voted in any term that
+// the other nodes know, so it abstains in all those terms. For that, every other node has to tell its term: the bool is
+// false if a node is silent.
 func (m *repairer) stateOf(id event.BucketID, p *repair.Plan) (segment.State, bool, error) {
 	have, err := inspect.ReadState(m.fs, m.id, id)
 	if err != nil {

@@ -58,8 +58,8 @@ func TestRepair_AcceptLoss(t *testing.T) {
 	}
 }
 
-// TestRepair_LastReplica: ECLUSTER RECOVER has left a bucket one copy, which has lost the end of its log. That waits
-// like one with silent peers, since only then can an operator accept the loss. Other copies without peers are not
+// TestRepair_LastReplica: ECLUSTER RECOVER has left a bucket one replica, which has lost the end of its log. That waits
+// like one with silent peers, since only then can an operator accept the loss. Other replicas without peers are not
 // repaired.
 func TestRepair_LastReplica(t *testing.T) {
 	f := func(what string, shared bool, lost int, waits bool) {

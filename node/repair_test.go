@@ -21,7 +21,7 @@ import (
 	"sierradb/vfs"
 )
 
-// repairable is the disk of a node of three before it was corrupt. The other nodes have the same.
+// repairable is the disk of a node of three before it was corrupted. The other nodes have the same.
 type repairable struct {
 	id      core.Identity
 	disk    *vfs.Mem
@@ -63,7 +63,7 @@ func newRepairable(t *testing.T) repairable {
 }
 
 // repaired starts the node on a corrupt disk. It returns its bucket's entries and state, and why the bucket is
-// corrupt still.
+// still corrupt.
 func (m *repairable) repaired(t *testing.T, disk vfs.FS, others ...vfs.FS) ([]segment.Entry, segment.State, error) {
 	t.Helper()
 	s, err := core.Open(disk, core.Options{Buckets: 1, Partitions: 4, Rand: actor.NewRand(2), Owner: "a test"})
@@ -219,7 +219,7 @@ func TestRepair_End(t *testing.T) {
 }
 
 // TestRepair_Vote: without raft.state, the replica abstains in all terms in which it may have voted, and asks what it
-// has forgotten. All others must have told their terms.
+// no longer knows. All others must have told their terms.
 func TestRepair_Vote(t *testing.T) {
 	m := newRepairable(t)
 	disk := m.disk.Clone()

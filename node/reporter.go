@@ -183,7 +183,7 @@ func (r *reporter) noteLeaders(env *actor.Env) {
 	}
 }
 
-// noteWaiting tells the operator when more buckets wait for a node that may have the only copy of events.
+// noteWaiting tells the operator when more buckets wait for a node that may have the only replica of events.
 func (r *reporter) noteWaiting(env *actor.Env) {
 	buckets, reason := event.WaitingBuckets(r.self.Buckets)
 	if len(buckets) > r.waiting {
@@ -195,7 +195,7 @@ func (r *reporter) noteWaiting(env *actor.Env) {
 // noteVotes tells the operator when a node that could not vote votes in all buckets.
 func (r *reporter) noteVotes(env *actor.Env) {
 	if r.node.maps.Get() != nil {
-		return // copies come and go
+		return // replicas come and go
 	}
 	voteless := slices.ContainsFunc(r.self.Buckets, func(b event.BucketState) bool { return b.Voteless })
 	if r.voteless && !voteless &&

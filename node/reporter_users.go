@@ -19,7 +19,8 @@ import (
 var errNobodyHeard = fmt.Errorf("%w: no leader is known, since this node has not heard of any other one since it "+
 	"started", event.ErrUnavailable)
 
-// firstPolicy is the policy of a node that starts. One that is about to grow serves before the others exist.
+// firstPolicy is the access policy (whom the node serves) of a node that starts. A node that is about to grow serves
+// before the others exist.
 func (n *Node) firstPolicy() access.Policy {
 	if n.o.Users != nil {
 		return access.Policy{Users: n.o.Users}
@@ -42,7 +43,7 @@ func (n *Node) SetUsers(users *access.Users) {
 // Policy says whom the node serves now. It may be called from any goroutine.
 func (n *Node) Policy() *access.Policy { return n.policy.Get() }
 
-// setPolicy changes the policy, and wakes the sessions that would not look at it by themselves.
+// setPolicy changes the access policy, and wakes the sessions that would not look at it by themselves.
 func (r *reporter) setPolicy(env *actor.Env, p access.Policy) {
 	if (p.Denied == nil) != (r.node.Policy().Denied == nil) {
 		env.Hooks.Observe(&event.ClientsDenied{Err: p.Denied})

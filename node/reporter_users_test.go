@@ -37,7 +37,8 @@ func TestReporter_UsersOfOthers(t *testing.T) {
 	f("all have given them up", false, word{0, 1, "x"}, word{60, 1, ""})
 }
 
-// TestReporter_WakesNewSession: the policy may have changed between the session's first step and this news of it.
+// TestReporter_WakesNewSession: the access policy may have changed between the session's first step and this news of
+// it.
 func TestReporter_WakesNewSession(t *testing.T) {
 	r, env := reporterOf(t, 3)
 	r.Step(env, &actor.Event{Kind: sessionBegan, Body: &event.Client{ID: 1}})

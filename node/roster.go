@@ -47,7 +47,7 @@ func sessionID(n uint32) actor.ID { return actor.ID{Role: actor.Session, N: n} }
 
 func (r *roster) ids() []uint32 { return slices.Sorted(maps.Keys(r.sessions)) }
 
-// began adds a session. That may have run already, and missed the news of a policy which came in between.
+// began adds a session. That may have run already, and missed the news of an access policy which came in between.
 func (r *roster) began(env *actor.Env, c *event.Client) {
 	env.Tell(sessionID(c.ID), actor.Event{Kind: event.PolicyChanged})
 	c.Began, c.LastInput = env.Now, env.Now
@@ -55,7 +55,7 @@ func (r *roster) began(env *actor.Env, c *event.Client) {
 	r.connections++
 }
 
-// ended forgets a session. It may be said to end twice.
+// ended removes a session. The end of a session may be reported twice.
 func (r *roster) ended(env *actor.Env, id uint32) {
 	if s := r.sessions[id]; s != nil {
 		delete(r.sessions, id)

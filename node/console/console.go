@@ -1,6 +1,6 @@
-// Package console serves the pages on which people look at streams, events, groups and the cluster. It is an ordinary
-// client of its node: each request logs in with its own name and password, so the pages show nothing that commands
-// would not.
+// Package console serves the console: the web pages on which people look at streams, events, groups and the cluster.
+// The console is an ordinary client of its node. Each HTTP request logs in with its own name and password, so the
+// console shows nothing that commands would not show.
 package console
 
 import (

@@ -223,7 +223,8 @@ func TestWhoIsBehindComesFirst(t *testing.T) {
 	}
 }
 
-// TestClusterShowsMoves: a copy that is being made lags by its nature, which is shown as progress and not as a fault.
+// TestClusterShowsMoves: a replica that is being made lags by its nature, which is shown as progress and not as a
+// fault.
 func TestClusterShowsMoves(t *testing.T) {
 	p := new(clusterPage)
 	p.rank(client.Cluster{

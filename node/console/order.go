@@ -20,7 +20,7 @@ import (
 )
 
 // No field of an event says where it stands among those of other buckets, and timestamps are the clients' choice. So
-// the pages learn the order of their rows from a subscription to the streams that begins at the rows' versions. It
+// the console learns the order of its rows from a subscription to the streams that begins at the rows' versions. It
 // needs no right beyond reading these streams.
 
 const (

@@ -86,7 +86,7 @@ func (q *query) stream() stream {
 }
 
 // link adds arguments to an address, given as names and values in turn. Empty ones are left out. Addresses are
-// relative, since a proxy may serve the pages below a path of its own.
+// relative, since a proxy may serve the console below a path of its own.
 func link(address string, pairs ...any) string {
 	path, raw, _ := strings.Cut(address, "?")
 	values, _ := url.ParseQuery(raw) // it was encoded here

@@ -25,7 +25,7 @@ func TestMain(m *testing.M) {
 	m.Run()
 }
 
-// A site is the pages of a real node, as one user sees them.
+// A site is the console of a real node, as one user sees it.
 type site struct {
 	t         *testing.T
 	node      *node.DB

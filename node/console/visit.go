@@ -66,7 +66,7 @@ func (v *visit) spent() bool {
 
 var keyText = regexp.MustCompile(`stream "(?:[^"\\]|\\.)*" lives under partition key ([-0-9a-f]{36})`)
 
-// rights returns the streams that the user may read. They only tell the pages what to ask for: the node checks each
+// rights returns the streams that the user may read. They only tell the console what to ask for: the node checks each
 // request.
 func (v *visit) rights() (access.Streams, error) {
 	if v.readable != nil { // so a live page ends when it loses one, and does not just show less

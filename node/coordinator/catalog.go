@@ -13,7 +13,7 @@ import (
 )
 
 // Catalog asks which groups there are, and may change that first. They all stand in one event of bucket 0, so that a
-// group comes and goes at once in all buckets. The block goes to the coordinator and comes back.
+// group comes and goes at once in all buckets. The coordinator fills in the answer and sends the same value back.
 type Catalog struct {
 	Owner  any          // the session's own, untouched
 	Create *event.Group // without ID and Created; nil: none

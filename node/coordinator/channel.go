@@ -86,13 +86,13 @@ func (d *Coordinator) hangUp() {
 // inbound is the answering side of a channel.
 type inbound struct {
 	outbox
-	floor, next uint64              // asks below floor are forgotten, those below next are taken
+	floor, next uint64              // asks below floor are dropped from memory, those below next are taken
 	asks        map[uint64]*Request // by number, with their answers
 	heard       actor.Instant
 	term        uint64 // that the asks are for; 0 if their node is too old to say
 }
 
-// serves says whether this node may carry out the asks of an inbound channel. A node forgets its inbound channels with
+// serves says whether this node may carry out the asks of an inbound channel. A node drops its inbound channels with
 // the lead, so only the term keeps it from carrying out a repeated ask a second time when it leads again.
 func (d *Coordinator) serves(in *inbound) bool {
 	return d.leads() && (in.term == d.lead.Term || in.term == 0)

@@ -1,10 +1,11 @@
-// Package coordinator is the group coordinator: the actor that serves consumer groups. There is one beside the home of
-// each bucket, which it uses as a session does, by appends, lookups and fetches.
+// Package coordinator is the group coordinator: the actor that serves consumer groups. Each node has one coordinator
+// for each bucket. The coordinator uses the bucket's gateway as a session does, by appends, lookups and fetches.
 //
-// Sessions ask the coordinator of their own node. If that node leads the bucket, the coordinator keeps a table for each
-// group that is in use, with its state (node/group). Else it passes the asks on to the coordinator there (channel.go).
-// What a table stores is appended with an expected version, so two coordinators that both believe to lead can't both go
-// on.
+// A session sends an ask, one operation on a group, to the coordinator of its own node. If that node leads the bucket,
+// the coordinator keeps a table for each group that is in use: the state of the group (node/group) and the asks that
+// wait for it. Otherwise the coordinator passes the asks on to the coordinator of the leader (channel.go). A table
+// stores its progress by appends with an expected version, so of two coordinators that both believe that they lead,
+// only one can go on.
 //
 // A coordinator that nobody asks does nothing, and has no timer.
 package coordinator
@@ -23,11 +24,11 @@ import (
 
 // The kinds of events between a coordinator and the sessions of its node.
 const (
-	AskRequest     actor.Kind = iota + 112 // Body *Errand, to the coordinator
-	AskReply                               // the same block, answered
-	CatalogRequest                         // Body *Catalog, to any coordinator
-	CatalogReply                           // the same block, answered
-	SaveRequest                            // Body *Errand without an ask: the node is about to stop
+	AskRequest     actor.Kind = iota + 112 // Body is a *Request, to the coordinator
+	AskReply                               // the same *Request, answered
+	CatalogRequest                         // Body is a *Catalog, to any coordinator
+	CatalogReply                           // the same *Catalog, answered
+	SaveRequest                            // Body is a *Request without an ask: the node is about to stop
 )
 
 // Orderly is the Token of a feed.SessionClosed whose session has ended because the node stops.
@@ -46,43 +47,43 @@ type Options struct {
 	Timeout             actor.Instant // after which an ask that still waits is answered with an error
 }
 
-// Request is an ask on its way. The block goes to the coordinator and comes back.
+// Request carries one ask from a session to the coordinator, which fills in Answer and sends the same value back.
 type Request struct {
-	Owner  any // the session's own, untouched; nil: it wants no answer
-	Bucket int // the same
+	Owner  any // for the session, untouched by the coordinator; nil: the session wants no answer
+	Bucket int // for the session, too
 	wire.GroupAsk
 	Answer wire.GroupAnswer
 
-	session  actor.ID // that has asked, or else
-	inbound  *inbound // with number
+	session  actor.ID // the session that has asked, if it is on this node
+	inbound  *inbound // otherwise the channel on which the ask came, under number
 	number   uint64
 	came     actor.Instant
-	sentAt   actor.Instant // to another node; 0: never
+	sentAt   actor.Instant // when the ask was sent to another node; 0: never
 	answered bool
 }
 
-// Coordinator is the actor.
+// Coordinator is the actor that serves the consumer groups of one bucket on one node.
 type Coordinator struct {
 	o     Options
-	nonce uint64 // tells the sessions of this life of the node from all others
+	nonce uint64 // drawn at the start: tells this node's sessions from those of other nodes and earlier starts
 
 	lead     event.Leadership
 	time     replica.Time // of the bucket, as old as lead
-	upgraded bool         // its store is of format 5, as far as the home has said
+	upgraded bool         // the store has format 5, as far as the gateway has said
 	known    bool         // lead is at most a tick old
-	surveyed bool         // the home is asked for it
+	surveyed bool         // the gateway has been asked for lead, and has not answered yet
 	timed    bool         // the timer is set
 
-	waiting  []*Request // for a leader, in order
-	call     *call      // to the coordinator of the leader; nil: there is none
-	inbounds []*inbound // of other coordinators
+	waiting  []*Request // asks that wait for a leader, in order
+	call     *call      // the channel to the coordinator of the leader; nil: there is none
+	inbounds []*inbound // the channels from other coordinators
 	tables   []*table
-	stops    []*Request // that wait until all is saved
+	stops    []*Request // SaveRequests that wait until all progress is saved
 	hurried  bool       // the node is about to stop: progress is saved at once
 
 	queued    int           // events that all tables have in memory, as of this batch
-	unstored  int           // bytes of the reasons that they have there
-	checkedAt actor.Instant // when the catalog was last asked whether their groups are still there
+	unstored  int           // bytes of the reasons for failures that the tables have in memory
+	checkedAt actor.Instant // when the catalog was last asked whether the groups of the tables still exist
 
 	cursor  segment.Cursor
 	appends map[*event.Append]afterAppend // that are under way
@@ -93,9 +94,11 @@ const (
 	tickToken = 1
 	// leaderlessMax is how long asks wait for a leader that nobody knows, as appends do.
 	leaderlessMax = 3 * replica.RoundTripMax
-	// extendMax is how long an extension waits. Its consumer has to get on, or its leases in other buckets would end.
+	// extendMax is how long an ask to extend leases waits. The consumer has to get on, or its leases in other buckets
+	// would end.
 	extendMax = 2 * replica.RoundTripMax
-	// WatchMax is the longest time that a watch lasts, so that nothing stays of one whose node is gone.
+	// WatchMax is the longest time that a watch, a consumer's wait for events, lasts. So nothing stays of a watch whose
+	// node is gone.
 	WatchMax = 2 * actor.Second
 )
 
@@ -133,13 +136,13 @@ func (d *Coordinator) Step(env *actor.Env, ev *actor.Event) {
 	}
 }
 
-// take takes an ask of a session.
+// take queues an ask of a session on this node.
 func (d *Coordinator) take(env *actor.Env, from actor.ID, e *Request) {
 	e.session, e.came, e.Holder = from, env.Now, d.nonce+uint64(from.N)
 	d.waiting = append(d.waiting, e)
 }
 
-// answer sends a request back to who has asked.
+// answer sends a request back to the session or the coordinator that has asked.
 func (d *Coordinator) answer(env *actor.Env, e *Request, err error) {
 	e.answered = true
 	if err != nil {
@@ -152,7 +155,7 @@ func (d *Coordinator) answer(env *actor.Env, e *Request, err error) {
 	}
 }
 
-// giveUp answers a request if it has waited too long, and says whether it has.
+// giveUp refuses a request that has waited too long, and reports whether it has done so.
 func (d *Coordinator) giveUp(env *actor.Env, e *Request) bool {
 	late := env.Now-e.came >= d.o.Timeout+WatchMax || e.Op != wire.OpWatch && env.Now-e.came >= d.o.Timeout ||
 		e.Op == wire.OpExtend && env.Now-e.came >= extendMax
@@ -162,7 +165,7 @@ func (d *Coordinator) giveUp(env *actor.Env, e *Request) bool {
 	return late
 }
 
-// changingOps are those whose caller must not take a missing answer for a refusal.
+// changingOps are the operations that change a group. Their caller must not take a missing answer for a refusal.
 var changingOps = []wire.GroupOp{
 	wire.OpAck, wire.OpFail, wire.OpReplay, wire.OpReturn, wire.OpExtend, wire.OpRevive, wire.OpDiscard,
 }
@@ -208,7 +211,7 @@ func (d *Coordinator) Flush(env *actor.Env) {
 	}
 }
 
-// route passes on what waits, if it is known where to.
+// route serves the waiting asks if this node leads, and otherwise forwards them to the leader, if a leader is known.
 func (d *Coordinator) route(env *actor.Env) {
 	waiting := d.waiting
 	d.waiting = nil
@@ -228,7 +231,7 @@ func (d *Coordinator) route(env *actor.Env) {
 	d.inbounds = slices.DeleteFunc(d.inbounds, func(in *inbound) bool { return !d.serves(in) })
 }
 
-// serve takes a request to its table.
+// serve puts a request into the queue of its group's table, and opens the table if necessary.
 func (d *Coordinator) serve(env *actor.Env, e *Request) {
 	if e.Op == wire.OpLeave {
 		for _, t := range d.tables {
@@ -268,7 +271,7 @@ func (d *Coordinator) tick(env *actor.Env) {
 	}
 }
 
-// survey asks the home who leads.
+// survey asks the gateway which node leads the bucket.
 func (d *Coordinator) survey(env *actor.Env) {
 	if d.surveyed {
 		return
@@ -284,7 +287,7 @@ func (d *Coordinator) survey(env *actor.Env) {
 	})
 }
 
-// beginAnew gives up what was known under an earlier leader. The asks that have no answer go to the next one.
+// beginAnew drops what was known under an earlier leader. The asks that have no answer go to the next leader.
 func (d *Coordinator) beginAnew(env *actor.Env) {
 	d.hangUp()
 	for _, t := range d.tables {

@@ -15,7 +15,7 @@ import (
 	"sierradb/vfs"
 )
 
-// What a coordinator asks of the homes on its node. Each request names the function that goes on with its answer.
+// What a coordinator asks of the gateways on its node. Each request names the function that goes on with its answer.
 
 type (
 	afterLookup func(*actor.Env, *replica.Lookup)
@@ -89,7 +89,7 @@ func (d *Coordinator) appendEvents(
 	env.Tell(replica.ID(b), actor.Event{Kind: event.AppendRequest, Body: a})
 }
 
-// scan reads some events of a stream: visit gets them until it returns false, and then done the answer of the home,
+// scan reads some events of a stream: visit gets them until it returns false, and then done the answer of the gateway,
 // with Err set if an event can't be read. Events are valid during the call.
 func (d *Coordinator) scan(
 	env *actor.Env, b event.BucketID, s event.Selection, visit func(group.Event) bool, done afterLookup,

@@ -57,7 +57,7 @@ func (t *table) remember(env *actor.Env, g *group.Group, then func(*actor.Env)) 
 	})
 }
 
-// revive reads parked events that are wished back.
+// revive reads parked events that are to be replayed.
 func (t *table) revive(env *actor.Env) {
 	from, n := t.g.Replaying()
 	if t.reviving || n == 0 || t.room() == 0 {

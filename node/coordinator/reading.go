@@ -22,7 +22,7 @@ type reading struct {
 	sources    []event.Source
 	next       []uint64 // by source: the sequence behind the group's head; nil: not known yet
 	subscriber *feed.Subscriber
-	asking     bool                // the home has a lookup or a fetch for the subscriber
+	asking     bool                // the gateway has a lookup or a fetch for the subscriber
 	fetched    []feed.FetchedEvent // that are not offered yet
 	caughtUp   bool                // there were no others
 	byTime     bool                // the log lacks the place where the group begins

@@ -9,7 +9,7 @@ import (
 	"sierradb/node/replica"
 )
 
-// The reasons of parked events are stored before the progress and the records that name them. See package forget for
+// The reasons of parked events are stored before the progress and the records that name them. See package deletion for
 // how they are deleted.
 
 const (

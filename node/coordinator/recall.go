@@ -13,8 +13,9 @@ import (
 	"sierradb/vfs"
 )
 
-// Recall reads events of a bucket by their partitions and sequences. Sessions use it for what they are dealt, and
-// coordinators for what a progress names.
+// Recall reads events of a bucket from the log again, by their partitions and sequences: a group keeps only such
+// references. Sessions use a Recall for the events that a coordinator has handed out to them, and coordinators for the
+// events that a stored progress names. It has nothing to do with the memory budget's recall of a loan.
 type Recall struct {
 	Bucket event.BucketID
 	Refs   []event.Ref // that are still to be read, in order

@@ -15,7 +15,7 @@ type saving struct {
 	version   uint64          // of the next progress
 	progress  *group.Progress // that is not known to be stored; it is repeated until that is known
 	eventID   uuid.UUID       // of its event
-	writing   bool            // the home has an append
+	writing   bool            // the gateway has an append
 	failed    bool            // the last one was not confirmed
 	failedAt  actor.Instant   // when that was said
 	savedAt   actor.Instant   // when the last progress was begun

@@ -9,7 +9,8 @@ import (
 	"sierradb/node/wire"
 )
 
-// table is a group that is in use, on the node that leads the bucket.
+// table is what the leader's coordinator keeps for one group that is in use: the group's definition and state, and the
+// asks that wait for the group.
 type table struct {
 	*Coordinator
 	id     uint32
@@ -17,7 +18,7 @@ type table struct {
 	defAt  uint64        // the version of the catalog by whose settings the group goes
 	g      *group.Group  // nil until it is loaded
 	loaded actor.Instant // when that was
-	closed bool          // answers of the home are of no use any more
+	closed bool          // answers of the gateway are of no use any more
 
 	queue    []*Request // in order, until the group is loaded and has read ahead
 	begun    bool       // that has happened

@@ -1,14 +1,13 @@
-// Package discovery finds the other nodes of a cluster and keeps the transport between nodes
-// supplied with their addresses.
+// Package discovery finds the other nodes of a cluster, and supplies the transport between nodes with their addresses.
 //
-// It is an address book and nothing else. It does not say which nodes belong to the cluster or
-// whether they work: everything learned is only an address to dial, and package peer finds out
-// who is there. So strangers can't disturb nodes that form a cluster.
+// Discovery is an address book and nothing else. It does not say which nodes belong to the cluster or whether they
+// work: all that it learns is an address to dial, and package peer finds out who is there. So strangers can't disturb
+// nodes that form a cluster.
 //
-// Nodes tell each other what they know through hashicorp/memberlist, whose messages travel over
-// the streams of the transport: there is no other port, and nobody takes part who could not also
-// connect as a node. First contacts come from configured seeds, from multicast DNS on the local
-// network, and from a folder in which the processes of one user on one machine meet.
+// Nodes gossip their addresses through hashicorp/memberlist, which implements the SWIM protocol. Its messages travel
+// over the streams of the transport: there is no other port, and nobody takes part who could not also connect as a
+// node. First contacts come from configured seeds, from multicast DNS on the local network, and from a folder in which
+// the processes of one user on one machine meet.
 package discovery
 
 import (

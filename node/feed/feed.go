@@ -1,9 +1,9 @@
-// Package feed serves those who read a bucket as it grows: the subscriptions to its streams and partitions. It has a
-// part of the replica's state and runs inside its Step and Flush, as rangefeed does in a range of CockroachDB.
+// Package feed serves the subscriptions to the streams and partitions of a bucket. A [Feed] is a part of the replica's
+// state, and runs inside the replica's Step and Flush, as a rangefeed does in a range of CockroachDB.
 //
-// A replica tells its Feed of each entry that it applies ([Feed.Applied]), and wakes subscribers once all that are due
-// are applied ([Feed.Wake]). Sessions ask for events with a [Fetch], which is answered as soon as there are some. All
-// that a Feed knows of events comes from the applied log, through [Log].
+// A replica tells its Feed of each entry that it applies ([Feed.Applied]), and wakes subscribers once all entries that
+// are due are applied ([Feed.Wake]). Sessions ask for events with a [Fetch], which the Feed answers as soon as there
+// are events. All that a Feed knows of events comes from the applied log, through [Log].
 package feed
 
 import (

@@ -8,7 +8,7 @@ import (
 	"sierradb/core/segment"
 )
 
-// Fetch asks for the next events of a subscriber. The block goes to the replica, and
+// Fetch asks for the next events of a subscriber. The same value goes to the replica, and
 // comes back as soon as there are some: at once, or with a later commit.
 type Fetch struct {
 	Owner        any // the session's own, untouched
@@ -23,7 +23,7 @@ type Fetch struct {
 	Bytes  int32 // that the Events hold in memory, if another node has sent them
 	Seen   int64 // a tick of this node's clock by which the Events were committed
 	// Events are those that come next, of each source in order. The memory is reused
-	// when the block is.
+	// when the Fetch is.
 	Events []FetchedEvent
 	Err    error       // there are no Events: the next one of a source is lost, or may be
 	Behind event.Place // with Err: where to go on without it; the zero Place if nobody knows

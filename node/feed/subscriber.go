@@ -8,7 +8,7 @@ import (
 // The kinds of events between a replica, which has a Feed, and its subscribers.
 const (
 	FetchRequest  actor.Kind = iota + 48 // Body *Fetch, to the replica
-	FetchReply                           // the same block, with events
+	FetchReply                           // the same *Fetch, with events
 	Unsubscribe                          // Body *Subscriber
 	SessionClosed                        // From is gone, and all its subscribers with it
 )

@@ -7,7 +7,8 @@ import (
 )
 
 // A watch is a source whose next event a subscriber waits for. The watch fires once, at the commit that brings the
-// event, and is forgotten. So a commit costs nothing for subscribers that are behind, or that wait for other sources.
+// event, and is then removed. So a commit costs nothing for subscribers that are behind, or that wait for other
+// sources.
 type watch struct {
 	next       uint64 // version or sequence of the awaited event
 	subscriber *Subscriber

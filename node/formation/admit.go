@@ -20,7 +20,7 @@ import (
 // How nodes come to a cluster that is formed.
 //
 // In a cluster of three or five that has no map, each node has all buckets: a node that the settings promise is given
-// the founding, and joins each of them. Any other node needs an index in the map first, and begins without copies. So
+// the founding, and joins each of them. Any other node needs an index in the map first, and begins without replicas. So
 // does one that has lost its disk, if the cluster can get a map.
 
 // answerLate answers for a cluster that is formed.

@@ -1,20 +1,19 @@
-// Package formation lets the nodes of a new cluster agree on its founding: the cluster's id, the
-// salt of its checksums and the Raft ids of its members.
+// Package formation lets the nodes of a new cluster agree on its founding: the cluster's id, the salt of its checksums
+// and the Raft ids of its members.
 //
-// Node 0 decides. Each other node asks it to join. Once all have asked, node 0 makes a founding,
-// stores it and hands it to the founders: the first nodes, as many as there are to be copies. Each
-// stores it and says so. When all have, node 0 records that the cluster is formed and tells the
-// others. Only then does any replica vote: if two processes call themselves node 0, at most one
-// of them gets all founders, and one that has a mere majority can do no harm.
+// Node 0 decides. Each other node asks node 0 to let it join. Once all nodes have asked, node 0 makes a founding,
+// stores it and hands it to the founders: the first nodes, as many as a bucket is to have replicas. Each founder stores
+// the founding and says so. When all founders have done so, node 0 records that the cluster is formed and tells the
+// other nodes. Only then does any replica vote: if two processes call themselves node 0, at most one process gets all
+// founders, and a process that has a mere majority can do no harm.
 //
-// A node without data that asks a formed cluster is refused, if it was one of the founders: it may
-// have voted before it lost its disk, and must not vote again under the same Raft id. When an
-// operator says that its data is lost, it joins under a new one. So do nodes that were none of the
-// founders: see admit.go.
+// A founder that asks a formed cluster without its data is refused: it may have voted before it lost its disk, and must
+// not vote again under the same Raft id. When an operator says that the data is lost, the node joins under a new Raft
+// id. So do nodes that were not founders: see admit.go.
 //
-// [Founder] is the actor of a node. It lives as long as the node, since others may ask it later.
-// Messages may be lost, repeated and late: all that wait for an answer ask again with every tick,
-// and an answer counts only if it repeats the number of a question of this life.
+// [Founder] is the actor of a node. It runs as long as the node does, since other nodes may ask it later. Messages may
+// be lost, repeated and late: a node that waits for an answer asks again with every tick, and an answer counts only if
+// it repeats the number of a question that the node has asked since its start.
 package formation
 
 import (
@@ -84,7 +83,7 @@ type Options struct {
 	Node     int
 	ID       uuid.UUID // that a new store gets
 	Settings Settings
-	Factor   int  // copies that are wanted; 0: placement.DefaultFactor
+	Factor   int  // replicas that are wanted; 0: placement.DefaultFactor
 	Replaces bool // a node of this index was part of the cluster, and has lost its data
 	Seeded   bool // the node was told where others are
 }

@@ -1,9 +1,10 @@
 // Package group shares the events of one bucket among the consumers of a group. A [Group] is what the bucket's leader
-// knows of that: which events are open, who has them, and which have failed too often. It reads and writes nothing:
-// node/coordinator offers it the events of the log, and stores its [Progress].
+// knows of the group: which events are open (not acknowledged yet), which consumer has them, and which events are
+// parked because they have failed too often. The package does no I/O: node/coordinator offers a Group the events of the
+// log, and stores its [Progress].
 //
-// The open events of a stream stand in a queue, of which one consumer at a time has the first ones, under a lease. So
-// the acknowledgement of an event is one of those before it in the lease, too.
+// The open events of a stream stand in a queue. One consumer at a time holds the first events of that queue, under a
+// lease. So acknowledging an event also acknowledges the earlier events of its lease.
 package group
 
 import (

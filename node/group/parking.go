@@ -10,7 +10,7 @@ import (
 
 // Parked events are numbered, and each is recorded as the event with that version of a stream of its own. It stands in
 // a Progress before it is recorded: so whoever leads next records the same under the same number, and none is parked
-// twice or forgotten.
+// twice or lost.
 type parking struct {
 	recorded uint64   // so many are in their stream
 	list     []Parked // those that follow
@@ -211,7 +211,7 @@ func (g *Group) Discard() uint64 {
 	return n
 }
 
-// Replay wishes all parked events back, and returns how many they are.
+// Replay asks for all parked events to be delivered again, and returns how many they are.
 func (g *Group) Replay() uint64 {
 	p := &g.parking
 	n := p.count()

@@ -29,7 +29,7 @@ type stream struct {
 	hungry  bool          // it is in Group.hungry
 }
 
-// put brings a stream to where it belongs after a change. One without open events is forgotten.
+// put brings a stream to where it belongs after a change. A stream without open events is dropped from memory.
 func (g *Group) put(s *stream) {
 	if s.in != nil {
 		heap.Remove(s.in, s.at)

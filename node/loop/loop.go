@@ -1,8 +1,10 @@
-// Package loop serves many sockets, and the work that comes of their input, on one goroutine. Waking another thread
-// costs more than most requests, and a loop needs none: it reads what has come, runs the tasks, and writes.
+// Package loop is an event loop: it serves many sockets, and runs the tasks that their input causes, on one goroutine.
+// Waking another thread costs more than most requests, and a loop wakes no thread: it reads what has come, runs the
+// tasks, and writes.
 //
-// No task can hold up the others for long. One that is about to wait calls [Turn.Leave], and another goroutine goes on
-// with the loop. The same happens unasked to one that takes too long, such as on a disk that hangs.
+// No task can hold up the other tasks for long. The time for which a task has the loop is its [Turn]. A task that is
+// about to wait calls [Turn.Leave], and another goroutine goes on with the loop. The loop is also taken from a task
+// that takes too long, such as on a disk that hangs.
 //
 // The package knows nothing of actors. It needs epoll; elsewhere [New] returns [errors.ErrUnsupported].
 package loop

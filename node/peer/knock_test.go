@@ -80,8 +80,8 @@ func TestKnock_NoAnswer(t *testing.T) {
 	f(func(context.Context, []byte) []byte { return make([]byte, answerMax+1) }, "at most 8388608 are allowed")
 }
 
-// TestKnock_Waiting: only so many wait at a node that can't answer yet. Who gives up is forgotten, and Close ends the
-// others.
+// TestKnock_Waiting: only so many wait at a node that can't answer yet. A node that gives up is dropped, and Close ends
+// the others.
 func TestKnock_Waiting(t *testing.T) {
 	var waiting atomic.Int32
 	door := startDoor(t, func(ctx context.Context, _ []byte) []byte {

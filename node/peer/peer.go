@@ -1,15 +1,17 @@
 // Package peer carries messages between the nodes of a cluster, over TCP and TLS.
 //
 // A [Transport] keeps two connections open to each other node for what it sends: one for small urgent messages and one
-// for those that may be large, so that entries never delay heartbeats. What it receives comes over the connections of
-// the others. Only a node that can't be dialed gets its messages over those that it has made itself.
+// for messages that may be large, so that log entries never delay heartbeats. It receives over the connections that the
+// other nodes have opened. Only a node that can't be dialed gets its messages over the connections that it has opened
+// itself.
 //
-// Messages may be lost, repeated, late and out of order, as package actor says; one that arrives
-// is whole, and was sent by a node of the same cluster in the lives that both nodes are in now.
-// Nothing here blocks a sender: what does not fit into a bounded queue is dropped, and reported.
+// Messages may be lost, repeated, late and out of order, as package actor says. A message that arrives is whole, and
+// was sent by a node of the same cluster in the current lives of both nodes. A life lasts from one start of a node to
+// its stop or crash, and each life has a higher number than the one before. Nothing here blocks a sender: a message
+// that does not fit into a bounded queue is dropped, and the loss is reported.
 //
-// Nodes prove to each other that they belong together by certificates, a shared secret, or both;
-// see [Options]. docs/internals/peer-protocol.md describes every byte.
+// Nodes prove to each other that they belong together by certificates, a shared secret, or both; see [Options].
+// docs/internals/peer-protocol.md describes every byte.
 package peer
 
 import (

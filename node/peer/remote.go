@@ -290,7 +290,7 @@ func (t *Transport) register(c *conn) error {
 	return nil
 }
 
-// unregister forgets a connection that broke, and tells the actors.
+// unregister removes a connection that broke, and tells the actors.
 func (t *Transport) unregister(c *conn) {
 	r := t.known(c.node.Index)
 	t.mu.Lock()

@@ -14,8 +14,9 @@ import (
 	"sierradb/node/wire"
 )
 
-// A change request is sent to the node that leads bucket 0 again and again, until that refuses it or has a map that
-// shows it. So it does not matter that a proposal is dropped, because another one is under way or the leader changes.
+// A change request is sent to the node that leads bucket 0 again and again, until that node refuses it or has a map
+// that shows it. So it does not matter that a proposal is dropped, because another one is under way or the leader
+// changes.
 
 // changeRequest is a change that somebody on this node waits for.
 type changeRequest struct {
@@ -32,7 +33,7 @@ type changeRequest struct {
 }
 
 // mayHaveJoined reports whether the store that asks to join may have an index by now, since another answer has
-// reached it. A map forgets the id of a store that has reported or was given up, so that the request would get a second
+// reached it. A map drops the id of a store that has reported or was given up, so that the request would get a second
 // index.
 func (req *changeRequest) mayHaveJoined(m *placement.Map) bool {
 	if req.query.Change.Kind != placement.Join || !m.Known() || m.Shows(req.query.Change) {
@@ -51,7 +52,7 @@ const (
 	// requestMax is how long a request waits for its verdict.
 	requestMax = 10 * actor.Second
 	// calmAfter is how long after a request nothing is planned. Nodes are mostly added or drained several at a time, and
-	// copies would move twice; and the sender may need some round trips with the same map.
+	// replicas would move twice; and the sender may need some round trips with the same map.
 	calmAfter = 2 * replica.RoundTripMax
 )
 
@@ -201,7 +202,7 @@ func (p *Planner) hasHeard(id uuid.UUID) bool {
 	return slices.ContainsFunc(p.cluster.Nodes, func(n event.NodeState) bool { return n.ID == id })
 }
 
-// bucketBytesMax is the most that a bucket takes in a map: five homes, a number and a move.
+// bucketBytesMax is the most that a bucket takes in a map: five assigned nodes, a number and a move.
 const bucketBytesMax = 1 + 5*2 + 5 + 1 + 2*2
 
 // checkSize refuses a map that may outgrow an entry of the log.

@@ -1,9 +1,9 @@
-// Package planner is the actor that keeps the map of a node's cluster: see package placement.
+// Package planner is the actor that keeps the placement map of a node's cluster: see package placement.
 //
-// The log of bucket 0 says which map is the newest. Each [Planner] stores the newest that it has heard of, from that
-// log or from another node, and then tells the homes of its node. The one whose node leads bucket 0 also plans the next
-// moves, and decides about the change requests of operators and of new nodes (change_request.go). A cluster has no map
-// before somebody asks for one, and none before all of its nodes can read it.
+// The log of bucket 0 says which map is the newest. Each [Planner] stores the newest map that it has heard of, from
+// that log or from another node, and then tells the gateways of its node. The planner whose node leads bucket 0 also
+// plans the next moves of replicas, and decides about the change requests of operators and of new nodes
+// (change_request.go). A cluster has no map until a request needs a map and all nodes run a release that can read it.
 package planner
 
 import (
@@ -133,7 +133,7 @@ func (p *Planner) spread(env *actor.Env, m *placement.Map) {
 
 // adopt goes by a map from now on, and reports whether it is new here. It is stored first: a replica that has lost the
 // end of its log must know of each node that it may have given a vote. But a node whose disk is full has to hear that
-// its copies move away, so a map that brings no such node counts all the same.
+// its replicas move away, so a map that brings no such node counts all the same.
 func (p *Planner) adopt(env *actor.Env, m *placement.Map) bool {
 	before := p.o.Current.Get()
 	if before != nil && m.Number <= before.Number || p.unsaved != nil && m.Number < p.unsaved.Number {

@@ -173,7 +173,7 @@ func TestChangeRequest_AnsweredWhenTheOwnMapShowsIt(t *testing.T) {
 	}
 }
 
-// A map forgets which store had an index, and this may be the one. If it has none, it asks again.
+// A map does not keep which store had an index, and this may be the one. If it has none, it asks again.
 func TestChangeRequest_GetsNoSecondIndex(t *testing.T) {
 	for state, ends := range map[placement.State]bool{
 		placement.Joining: false, placement.Active: true, placement.Removed: true,

@@ -14,13 +14,13 @@ import (
 )
 
 // When an operator says that nodes are gone for good, the map removes them first: from then on nobody listens to them,
-// should they come back after all. Then each bucket without a leader goes on from its best copy, if its log says that
-// too few voters are left. All other nodes must be up, since any of them may have the best one.
+// should they come back after all. Then each bucket without a leader goes on from its best replica, if its log says
+// that too few voters are left. All other nodes must be up, since any of them may have the best one.
 
 // recovery is how far that is.
 type recovery struct {
 	reported []uint64         // by bucket: the most events that any node had reported; nil before the first look
-	forced   []event.Recovery // buckets whose best copy was told to go on
+	forced   []event.Recovery // buckets whose best replica was told to go on
 	terms    []uint64         // in which that was
 }
 
@@ -125,7 +125,7 @@ func (p *Planner) checkRecovery(gone []int, removed bool) error {
 	return nil
 }
 
-// checkCorruption refuses a recovery that a corrupt copy would keep from doing any good, before it removes the nodes
+// checkCorruption refuses a recovery that a corrupt replica would keep from doing any good, before it removes the nodes
 // that could repair the corruption.
 func checkCorruption(c *event.Cluster, removesNodes bool) error {
 	for i := range c.Nodes {
@@ -149,7 +149,7 @@ func needsAcceptedLoss(node, bucket int) error {
 		"command", node, bucket)
 }
 
-// isServedSomewhere says whether a node that is up has a copy of a bucket from which a corrupt one can be repaired.
+// isServedSomewhere says whether a node that is up has a replica of a bucket from which a corrupt one can be repaired.
 func isServedSomewhere(c *event.Cluster, bucket int) bool {
 	return slices.ContainsFunc(c.Nodes, func(n event.NodeState) bool {
 		return n.Condition == event.Up && len(n.Buckets) > 0 && n.Buckets[bucket].Served && n.Buckets[bucket].LastIndex > 0
@@ -181,7 +181,7 @@ func bestReplica(c *event.Cluster, bucket int) (node int, err error) {
 	return node, nil
 }
 
-// isStuck reports whether no copy of a bucket has known a leader for long.
+// isStuck reports whether no replica of a bucket has known a leader for long.
 func isStuck(c *event.Cluster, bucket int) bool {
 	return !slices.ContainsFunc(c.Nodes, func(n event.NodeState) bool {
 		return n.Condition == event.Up && n.Buckets[bucket].LastIndex > 0 &&
@@ -209,7 +209,7 @@ func (p *Planner) decree(env *actor.Env, req *changeRequest) {
 	}
 }
 
-// force tells the best copy of each bucket without a leader to go on, once all nodes go by the map, and answers when
+// force tells the best replica of each bucket without a leader to go on, once all nodes go by the map, and answers when
 // all buckets have one.
 func (p *Planner) force(env *actor.Env, req *changeRequest) {
 	c, r := p.cluster, req.recovery
@@ -243,7 +243,7 @@ func (p *Planner) force(env *actor.Env, req *changeRequest) {
 	p.answer(env, req, nil)
 }
 
-// forceBucket tells the best copy of a bucket to go on. It stays with the one that it has told: that may have begun.
+// forceBucket tells the best replica of a bucket to go on. It stays with the one that it has told: that may have begun.
 func (p *Planner) forceBucket(env *actor.Env, r *recovery, bucket int) error {
 	c, id := p.cluster, event.BucketID(bucket)
 	i := slices.IndexFunc(r.forced, func(done event.Recovery) bool { return done.Bucket == id })

@@ -89,7 +89,7 @@ func TestRecover_RefusalShowsBug(t *testing.T) {
 	}
 }
 
-// The node that waits can repair its copy from the other one, once the silent node is removed.
+// The node that waits can repair its replica from the other one, once the silent node is removed.
 func TestRecover_BesideACopyThatWaits(t *testing.T) {
 	r := newRig()
 	r.lose(stuckAfter, 2)

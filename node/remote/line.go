@@ -1,12 +1,12 @@
-// Package remote lets the sessions of a node read a bucket that another node has.
+// Package remote lets the sessions of a node read a bucket from the replica of another node.
 //
-// A [Reader] takes their lookups and fetches in place of a replica, and asks the [ReadServer] of a node with one. To
-// its replica, the read server is a session like any other. It reads the frames of the events that are found, and sends
-// them as they are: the session checks them as it checks those of a file.
+// A [Reader] takes the lookups and fetches of the sessions in place of a replica, and asks the [ReadServer] of a node
+// that has a replica. To that replica, the read server is a session like any other. The read server reads the frames of
+// the events that are found, and sends the frames as they are: the session checks them as it checks frames from a file.
 //
-// The two have a conversation, in which no message is lost, repeated or overtaken (line.go). Whatever else goes wrong,
-// the conversation ends, and another one begins, mostly with another node. Lookups are then asked again, and
-// subscribers are gone: their sessions know how far they are, and subscribe anew.
+// Reader and read server have a conversation, in which no message is lost, repeated or overtaken (line.go). If anything
+// else goes wrong, the conversation ends, and a new conversation begins, mostly with another node. Lookups are then
+// sent again, and subscribers are gone: their sessions know how far they have read, and subscribe anew.
 package remote
 
 import (

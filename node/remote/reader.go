@@ -13,7 +13,7 @@ import (
 	"sierradb/node/wire"
 )
 
-// Reader takes the place of a replica for those who read. It is a part of the bucket's home.
+// Reader takes the place of a replica for those who read. It is a part of the bucket's gateway.
 type Reader struct {
 	o     *replica.Options
 	relay *replica.Relay // knows who leads

@@ -24,7 +24,8 @@ func (r *Reader) Receive(env *actor.Env, node uint32, body []byte) {
 	if r.readServer == 0 {
 		r.readServer = p.ReadServer
 	}
-	if p.Over || p.ReadServer != r.readServer || p.Acked > l.sent { // the read server has forgotten what it had said
+	if p.Over || p.ReadServer != r.readServer || p.Acked > l.sent {
+		// the read server has lost the state of the conversation
 		r.end(env)
 		return
 	}
@@ -104,7 +105,7 @@ func (r *Reader) fits(q *question, m *wire.Reply) bool {
 	return !slices.ContainsFunc(m.Events, func(e wire.Located) bool { return int(e.Source) >= sources })
 }
 
-// answer fills in the block of a question as a replica does, and sends it back. size is that of the reply.
+// answer fills in the request behind a question as a replica does, and sends it back. size is that of the reply.
 func (r *Reader) answer(env *actor.Env, q *question, m *wire.Reply, size int) {
 	if q.survey != nil {
 		q.survey.Next = m.Next

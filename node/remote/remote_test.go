@@ -15,8 +15,8 @@ import (
 	"sierradb/sim/mutants"
 )
 
-// rig is a reader on node 0 and a read server, whose bucket is at home on nodes 1 and 2. The test is their network, the
-// reader's session and the read server's replica.
+// rig is a reader on node 0 and a read server, whose bucket is assigned to nodes 1 and 2. The test is their network,
+// the reader's session and the read server's replica.
 type rig struct {
 	reader      *Reader
 	readServer  *ReadServer

@@ -17,13 +17,14 @@ import (
 )
 
 const (
-	// Input is read into slabs that are never written again, since arguments alias them
-	// until their events are on disk. Slabs start small, so that an idle connection is
-	// cheap, and grow with what arrives.
+	// A slab is a buffer for input whose bytes are never overwritten, because the arguments of commands refer to those
+	// bytes until their events are on disk. Slabs start small, so that an idle connection is cheap, and grow while
+	// reads fill them.
 	slabMin, slabMax = 4 << 10, 32 << 10
 	// readMin is how much room a slab must have for another read.
 	readMin = 1 << 10
-	// longFor is how many short reads it takes until a pipeline no longer counts as long. Each ends with one.
+	// longFor is after how many short reads a client no longer counts as having a long pipeline. A single short read
+	// shows nothing, because every long pipeline ends with a short read.
 	longFor = 4
 	// lingerMax is how long input is still read, and dropped, after the session hung up.
 	lingerMax = time.Second
@@ -37,9 +38,9 @@ type conn struct {
 
 	// Server.mu guards these.
 	stage     stage
-	anonymous *list.Element // in Server.guests; nil if it has logged in, or lost its slot
-	timer     *time.Timer   // for its login
-	db        *node.DB      // nil while it has no session
+	anonymous *list.Element // in Server.anonymous; nil if the client has logged in, or has lost its slot
+	timer     *time.Timer   // limits the time for the login
+	db        *node.DB      // nil while the connection has no session
 	id        actor.ID
 
 	mu      sync.Mutex
@@ -48,9 +49,9 @@ type conn struct {
 	long    int       // for so many more reads, the client counts as one with a long pipeline
 	closed  bool
 
-	recalled  atomic.Bool               // others wait for the memory that Write may hold
-	encrypted atomic.Bool               // it has begun with TLS
-	writeDue  atomic.Pointer[time.Time] // with TLS, during Write: the due of write
+	recalled  atomic.Bool               // other sessions wait for the memory that Write may hold: see Recall
+	encrypted atomic.Bool               // the client has begun with TLS
+	writeDue  atomic.Pointer[time.Time] // with TLS, during Write: the argument due for conn.write
 }
 
 var _ node.GuardedConn = (*conn)(nil)
@@ -58,7 +59,8 @@ var _ node.GuardedConn = (*conn)(nil)
 // Address implements [node.GuardedConn].
 func (c *conn) Address() string { return c.raw.RemoteAddr().String() }
 
-// read moves input to the session until the connection ends. first is the beginning of a slab.
+// read moves input to the session until the connection ends. first has the bytes that were read to detect the protocol;
+// the rest of its capacity is the first slab.
 func (c *conn) read(first []byte) {
 	if socket := c.Socket(); socket != nil {
 		socket.Feed(c)
@@ -89,11 +91,12 @@ func (c *conn) read(first []byte) {
 	}
 }
 
-// admit waits until the session has taken all earlier input, and counts n bytes more. So the
-// server holds no more of a client's input than two reads, unless the session has memory for it.
-// After a hang-up it returns false, and input is dropped: it must still be read,
-// since closing a socket with unread input resets the connection, and the client could
-// lose the last reply.
+// admit waits until the session has taken all earlier input, and then counts n more bytes as waiting. So the server
+// holds at most two reads of a client's input, unless the session has memory for more. long says that the read was
+// large, as in a long pipeline.
+//
+// After a hang-up admit returns false, and the caller drops the input. The input must still be read: closing a socket
+// with unread input resets the connection, and the client could lose the last reply.
 func (c *conn) admit(n int, long bool) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -116,7 +119,8 @@ func (c *conn) awaitHangup() {
 	}
 }
 
-// Consumed is called by whoever runs the session, as are Write, Abort and Hangup.
+// Consumed notes that the session has taken n bytes of input. The goroutine that runs the session calls Consumed, as it
+// does Write, Abort and Hangup.
 func (c *conn) Consumed(n int) {
 	c.mu.Lock()
 	c.waiting -= n
@@ -124,23 +128,23 @@ func (c *conn) Consumed(n int) {
 	c.room.Signal()
 }
 
-// writeTries is how often a write is tried again within Options.WriteTimeout. A write that
-// is blocked is woken only when a third of the system's send buffer is free, which can take
-// long with a slow reader; a new one takes any room that there is.
+// writeTries is how often a write is tried within Options.WriteTimeout. The system wakes a blocked write only when a
+// third of the send buffer is free, which can take long with a slow reader; a new write takes any room that there is.
 const writeTries = 16
 
 // writeMax is how many bytes are written at a time.
 const writeMax = 64 << 10
 
-// recallTimeout is how long a client may read nothing while others wait for the memory of its
-// replies. recallRate is how many bytes it has to read in a second after that.
+// These limits hold once the memory budget has recalled the memory of a client's replies (see conn.Recall).
+// recallTimeout is how long the client may read nothing. recallRate is how many bytes a second the client has to read
+// after that time.
 const (
 	recallTimeout = time.Second
 	recallRate    = 1 << 20
 )
 
-// Write serves a client that reads slowly, and closes the connection of one that has read nothing
-// for Options.WriteTimeout, or for recallTimeout if others wait for memory.
+// Write sends p to the client, however slowly the client reads. It closes the connection if the client has read nothing
+// for Options.WriteTimeout, or for recallTimeout while other sessions wait for memory.
 func (c *conn) Write(p []byte) error {
 	c.recalled.Store(false)
 	due := time.Now().Add(recallTimeout + time.Duration(len(p))*time.Second/recallRate)
@@ -154,7 +158,7 @@ func (c *conn) Write(p []byte) error {
 	return err
 }
 
-// write writes to the socket. If others wait for memory, it gives up when it is due.
+// write writes p to the socket. While other sessions wait for memory, write gives up at the time due.
 func (c *conn) write(p []byte, due time.Time) error {
 	for progress := time.Now(); len(p) > 0; {
 		now := time.Now()
@@ -186,14 +190,15 @@ func (c *conn) write(p []byte, due time.Time) error {
 	return nil
 }
 
-// Recall wakes a Write that waits for its client. If it comes just before Write waits again, the next
-// one does.
+// Recall says that the memory budget wants back the memory that it has lent to the session, because other sessions
+// wait. It wakes a Write that is blocked, so that the shorter limits apply. If Write sets its next deadline just after
+// a Recall, the next Recall wakes it.
 func (c *conn) Recall() {
 	c.recalled.Store(true)
 	c.raw.SetWriteDeadline(time.Now())
 }
 
-// Abort is also called by a server that can't wait.
+// Abort closes the connection at once. The server calls it, too, when it can't wait for the session.
 func (c *conn) Abort() {
 	c.mu.Lock()
 	c.closed = true
@@ -202,7 +207,8 @@ func (c *conn) Abort() {
 	c.raw.Close()
 }
 
-// Hangup is called after the last Write.
+// Hangup ends the connection after the last Write. Where possible it closes only the sending side, so that the client
+// still gets the last reply: see admit.
 func (c *conn) Hangup() {
 	c.mu.Lock()
 	c.closed = true

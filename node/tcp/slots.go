@@ -10,8 +10,9 @@ import (
 	"sierradb/node"
 )
 
-// Who gets one of the server's slots. A client that has logged in keeps its slot. All others are guests, of whom the
-// oldest makes room for a newcomer: so connections that say nothing lock nobody out.
+// Which connections get a slot, one of the limited places of the server. A client that has logged in keeps its slot.
+// All other connections are in Server.anonymous, and the oldest of them makes room for a newcomer: so connections that
+// send nothing lock nobody out.
 
 // stage is how far a connection has come.
 type stage uint8
@@ -62,8 +63,8 @@ func (s *Server) begin(nc net.Conn) {
 	s.done.Go(c.serve)
 }
 
-// evict closes the oldest guest that is in one of some stages, and reports whether there was one. The caller holds
-// s.mu.
+// evict closes the oldest connection without a login that is in one of the given stages, and reports whether there was
+// such a connection. The caller holds s.mu.
 func (s *Server) evict(of ...stage) bool {
 	for e := s.anonymous.Front(); e != nil; e = e.Next() {
 		if c := e.Value.(*conn); slices.Contains(of, c.stage) {
@@ -81,7 +82,7 @@ func (s *Server) evict(of ...stage) bool {
 	return false
 }
 
-// advance moves a guest to another stage, unless it has lost its slot. The caller holds s.mu.
+// advance moves a connection without a login to another stage, unless it has lost its slot. The caller holds s.mu.
 func (s *Server) advance(c *conn, to stage) bool {
 	if c.anonymous == nil {
 		return false

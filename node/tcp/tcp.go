@@ -1,9 +1,9 @@
-// Package tcp serves the clients of a database on one port: it accepts connections, tells TLS, HTTP and commands apart
-// by their first bytes, and moves the bytes of commands to sessions and back. It knows nothing of what they mean.
+// Package tcp serves the clients of a database on one port. It accepts connections, tells TLS, HTTP and commands apart
+// by their first bytes, and moves the bytes of commands to sessions and the replies back. It does not parse commands.
 //
-// Each connection has one goroutine that reads. Replies are written by whoever runs the
-// session at that moment. If a session does not keep up with its input, the socket is no
-// longer read, and TCP slows the client down. An event loop may read in that goroutine's place: see loops.go.
+// Each connection has one goroutine that reads. Replies are written by the goroutine that runs the session at that
+// moment. If a session does not keep up with its input, the socket is no longer read, and TCP's flow control slows the
+// client down. An event loop may read in place of the connection's goroutine: see loops.go.
 package tcp
 
 import (

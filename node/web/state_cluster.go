@@ -37,12 +37,12 @@ func (s scrape) nodes(c *event.Cluster, outlook *event.Outlook) {
 	}
 }
 
-// shouldKeepUp is false for a copy that is just being made, or that has moved away.
+// shouldKeepUp is false for a replica that is just being made, or that has moved away.
 func shouldKeepUp(c *event.Cluster, bucket, node int) bool {
 	return c.CountsOn(bucket, node) || c.Map.IsHome(bucket, node) && moveTo(c, bucket, node) == placement.NoMove
 }
 
-// moveTo returns why a node is getting a copy of a bucket.
+// moveTo returns why a node is getting a replica of a bucket.
 func moveTo(c *event.Cluster, bucket, node int) placement.Reason {
 	if !c.Map.Known() || c.Map.Buckets[bucket].Move.To != node {
 		return placement.NoMove
@@ -50,7 +50,7 @@ func moveTo(c *event.Cluster, bucket, node int) placement.Reason {
 	return c.Map.Buckets[bucket].Move.Why
 }
 
-// moves counts each move on the node that gets the copy.
+// moves counts each move on the node that gets the replica.
 func (s scrape) moves(c *event.Cluster, outlook *event.Outlook) {
 	moves := map[placement.Reason]float64{
 		placement.Balance: 0, placement.Drain: 0, placement.Loss: 0, placement.Shortage: 0,

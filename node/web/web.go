@@ -1,5 +1,5 @@
-// Package web answers HTTP on the port of a node: health for whoever starts and stops it, metrics for Prometheus, and
-// pages for people. It decides who may ask for which of them.
+// Package web answers HTTP on the port of a node: health checks for the system that starts and stops the node, metrics
+// for Prometheus, and the console for people. It decides who may ask for each of the three.
 package web
 
 import (

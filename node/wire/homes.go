@@ -13,16 +13,16 @@ type Leader struct {
 	Node int // -1: nobody; it is sent plus 1
 }
 
-// Leave asks the leader whether a copy is still a member. The answer is a Removed, or none.
+// Leave asks the leader whether a replica is still a member. The answer is a Removed, or none.
 type Leave struct {
 	Replica uint64
-	Ready   bool // its node is no home of the bucket, and needs the copy no more
+	Ready   bool // the map no longer assigns the bucket to its node, which needs the replica no more
 }
 
 // Force tells a replica to go on alone, if too few of its voters are left.
 type Force struct {
 	LastTerm, LastIndex uint64 // where its log ended when it was found to be the best
-	Absent              []int  // nodes that have no copy
+	Absent              []int  // nodes that have no replica
 }
 
 // Encode returns the message with its kind.

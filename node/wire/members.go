@@ -14,7 +14,7 @@ type Stopped struct {
 	NoMajority bool // it reached no majority; else it has halted
 }
 
-// Join says that the sender has no vote: it change requests for one, or was asked.
+// Join says that the sender has no vote: it asks for a vote, or was asked.
 type Join struct {
 	Replica uint64
 	Last    uint64 // the last entry of its log

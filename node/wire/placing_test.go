@@ -292,7 +292,7 @@ func FuzzDecodePlacing(f *testing.F) {
 	})
 }
 
-// Exact rules come last, where a node before version 7 does not look.
+// Exact retention policies come last, where a node before version 7 does not look.
 func TestReply_ExactRules(t *testing.T) {
 	prefix, exact := event.Rule{Prefix: "p", MaxAge: 1000}, event.Rule{Prefix: "p", MaxLength: 1, Exact: true}
 	older := AppendReply(nil, &Reply{Rules: []event.Rule{prefix}}, nil)

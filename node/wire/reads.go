@@ -201,9 +201,10 @@ func DecodeAsk(b []byte) (Ask, error) {
 
 // Reply answers an ask. It is encoded as id, a byte of flags (Found, Broken), last, the three errors, the two places,
 // next, and the streams, each as key, id, partition and last version. The events follow, up to a zero.
-// Since version 4: first, and the rules, each as prefix, age and length. Since version 6, if there is a preview: 1,
-// its place, source, partition, sequence and rank. Then, if there are skips: 2, their count, and the two numbers of
-// each. Since version 7, if the store has format 6: 3, and the exact rules, which the first list leaves out.
+// Since version 4: first, and the retention policies, each as prefix, age and length. Since version 6, if there is a
+// preview: 1, its place, source, partition, sequence and rank. Then, if there are skips: 2, their count, and the two
+// numbers of each. Since version 7, if the store has format 6: 3, and the exact policies, which the first list leaves
+// out.
 type Reply struct {
 	ID                     uint64
 	Found, Broken          bool
@@ -271,7 +272,7 @@ func appendRules(dst []byte, rules []event.Rule) []byte {
 	return dst
 }
 
-// rules adds a list of rules to those that were read before.
+// rules adds a list of retention policies to those that were read before.
 func (r *reader) rules(rules []event.Rule, exact bool) []event.Rule {
 	for range r.Count(3) {
 		rules = append(rules, event.Rule{

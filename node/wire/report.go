@@ -46,10 +46,10 @@ const ReportBucketsMax = 64
 //	users     since version 2: their digest, with its length before it
 //	placed, free  since version 3
 //	hears     since version 3: their count, and the nodes
-//	copies    since version 3: for each bucket 0 if it is absent; else 1, bytes, last term, last index, placed, the
+//	replicas  since version 3: for each bucket 0 if it is absent; else 1, bytes, last term, last index, placed, the
 //	          count of members, and for each: node, role
 //	reported  since version 3: for each bucket
-//	compacted     since version 4: for each bucket how far, and what is left, with its length before it
+//	compacted since version 4: for each bucket how far, and what is left, with its length before it
 //	clock     since version 6: for each bucket an event.ClockDoubt
 //	stored    since version 6: for each bucket its bytes on disk
 //

@@ -36,7 +36,7 @@ import (
 // actor.Versions.Read.
 const Version = 7
 
-// Placing is the version that brought maps, and all that a node needs to serve a bucket without a copy of it.
+// Placing is the version that brought maps, and all that a node needs to serve a bucket without a replica of it.
 const Placing = 3
 
 // Deleting is the version that brought format 3: own partitions, with deletions and groups.

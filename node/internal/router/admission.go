@@ -5,8 +5,9 @@ import (
 	"sierradb/core/event"
 )
 
-// A subscription holds memory for as long as its client likes, so that can't be a loan, which is recalled. The memory
-// budget admits subscriptions up to a share of the node's memory instead, and refuses further ones at once.
+// A subscription holds memory for as long as its client likes, so that memory can't be a loan, which the memory budget
+// may ask back. The budget admits subscriptions up to a share of the node's memory instead, and refuses further
+// subscriptions at once.
 
 const (
 	// subscribedFree is how many bytes of subscriptions are in the price of a connection.

@@ -97,8 +97,8 @@ func (r *Router) checked(env *actor.Env, s *sharedCheck) *event.Query {
 	return r.turnPage(env, s.sub)
 }
 
-// endCheck lets a cursor be checked again. After a failure it subscribes anew: that finds another copy of the bucket,
-// or the error for the client.
+// endCheck lets a cursor be checked again. After a failure it subscribes anew: that finds another replica of the
+// bucket, or the error for the client.
 func (r *Router) endCheck(env *actor.Env, c *bucketCursor, failed bool) {
 	c.asking = false
 	if failed && c.covered {

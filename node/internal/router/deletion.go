@@ -13,21 +13,21 @@ import (
 	"sierradb/node/replica"
 )
 
-// deleting is a query of kind event.Forget under way. It first finds out what has to go, by an ordinary read, and
-// then appends a record that says so in absolute numbers: see package forget.
+// deleting is a query of kind event.Delete under way. The router first finds out what has to go, by an ordinary read,
+// and then appends a record that says so in absolute numbers: see package deletion.
 type deleting struct {
 	*event.Query
 	read           event.Query       // of an event, or of the cluster
 	found          deletion.Numbered // the event
-	rules          [][]event.Rule    // by bucket
+	rules          [][]event.Rule    // the retention policies, by bucket
 	proofs         []proof           // by bucket
 	unanswered     int               // lookups or appends
 	appended       int
 	hasCommitTimes bool // some bucket has commit times
-	lacksFormat6   bool // some bucket does
+	lacksFormat6   bool // some bucket lacks format 6
 }
 
-// startDeletion begins such a query.
+// startDeletion begins a query of kind event.Delete.
 func (r *Router) startDeletion(env *actor.Env, q *event.Query) {
 	f := &deleting{Query: q}
 	switch q.Deletion.Kind {
@@ -65,15 +65,16 @@ func (r *Router) startRead(env *actor.Env, f *deleting) {
 	r.Query(env, &f.read)
 }
 
-// awaited is a read or an append that the router has made itself.
+// awaited is a read or an append that the router has made itself, for a deletion.
 type awaited struct {
 	*deleting
 	read   *event.Query
 	append *event.Append
 }
 
-// continueDeletion takes a request that is done. If that is one of the router's own, it returns the query that is done
-// by it, if any.
+// continueDeletion takes every request that is done. A request of the session, such as an ordinary append, is returned
+// unchanged. A request that the router has made itself advances its deletion; the result is then the query of that
+// deletion if the deletion is done, and nil otherwise.
 func (r *Router) continueDeletion(env *actor.Env, a *event.Append, q *event.Query) (*event.Append, *event.Query) {
 	i := slices.IndexFunc(r.awaited, func(w awaited) bool { return w.append == a && w.read == q })
 	if i < 0 {
@@ -101,7 +102,7 @@ func (f *deleting) ifDone() *event.Query {
 		return nil
 	}
 	if f.Err != nil && f.appended > 0 {
-		// Not wrapped: what one bucket has said must not make it "not done".
+		// The error is not wrapped: the refusal of one bucket must not tell the client that nothing was done.
 		f.Err = fmt.Errorf("%w: only some buckets have it, so repeat the command: %v", event.ErrTimeout, f.Err)
 	}
 	return f.Query
@@ -114,7 +115,7 @@ func (f *deleting) Event(ev *event.Event) bool {
 	return true
 }
 
-// lookedUp takes the ends of a stream, or what a bucket says of rules.
+// lookedUp takes the ends of a stream, or a bucket's answer to askEverywhere.
 func (f *deleting) lookedUp(r *Router, env *actor.Env, l *replica.Lookup) *event.Query {
 	if onlyWarns := l.Kind == event.ListStreams && !f.Deletion.Strict; !onlyWarns {
 		f.Err = cmp.Or(f.Err, ofOlderNode(l.Err))
@@ -142,7 +143,8 @@ func (f *deleting) lookedUp(r *Router, env *actor.Env, l *replica.Lookup) *event
 			}
 			first = max(first, l.First)
 			d.Version, d.Trimmed, d.Partition = event.Version(first), first-l.First, l.Partition
-			// Also if nothing goes: who repeats the command needs a position that stands behind the first try.
+			// The record is appended even if nothing is trimmed: a client that repeats the command needs a position
+			// after its first try.
 			r.appendRecord(env, f, &deletion.Record{
 				Kind: deletion.Trim, Firsts: []deletion.First{{Partition: l.Partition, Stream: l.Stream, Version: d.Version}},
 			}, r.Bucket(l.Partition))
@@ -173,7 +175,7 @@ func (r *Router) setTime(env *actor.Env, f *deleting) {
 	case f.Deletion.Kind == event.AcceptClock:
 		r.appendEverywhere(env, f, &deletion.Record{Kind: deletion.Accept})
 	default:
-		// The leaders ask this, too, but an older one would append the record and change nothing.
+		// The leaders check this, too, but a leader of an older release would append the record and change nothing.
 		f.Err = r.o.OldestNode(env.Peers).RewindGate()
 		if f.Err == nil {
 			r.appendEverywhere(env, f, &deletion.Record{Kind: deletion.Rewind})
@@ -195,11 +197,11 @@ func (r *Router) appendRecord(env *actor.Env, f *deleting, record *deletion.Reco
 	r.appendTo(env, a, b)
 }
 
-// recorded takes the answer to that.
+// recorded takes the answer to an append of appendRecord.
 func (f *deleting) recorded(a *event.Append) {
 	f.unanswered--
 	if a.Err != nil {
-		if f.Err == nil || errors.Is(a.Err, event.ErrTimeout) { // it may land, whatever other buckets have refused
+		if f.Err == nil || errors.Is(a.Err, event.ErrTimeout) { // it may commit, whatever other buckets have refused
 			f.Err = ofOlderNode(a.Err)
 		}
 		return
@@ -208,7 +210,8 @@ func (f *deleting) recorded(a *event.Append) {
 	f.Deletion.Place = a.Place
 }
 
-// ofOlderNode words the error for a request that is valid, which only an older program can take for invalid.
+// ofOlderNode rewords event.ErrInvalid for a request that is valid: only a node of an older release takes such a
+// request for invalid.
 func ofOlderNode(err error) error {
 	if errors.Is(err, event.ErrInvalid) {
 		return fmt.Errorf("%w: deletions need format 3, and another node runs an older program: upgrade it",

@@ -10,7 +10,7 @@ import (
 	"sierradb/node/replica"
 )
 
-// dryRun counts what a rule would delete. It has one lookup under way at a time, which bounds its memory.
+// dryRun counts what a retention policy would delete. It has one lookup under way at a time, which bounds its memory.
 type dryRun struct {
 	*deleting
 	bucket           event.BucketID
@@ -75,7 +75,7 @@ func (run *dryRun) lookedUp(r *Router, env *actor.Env, l *replica.Lookup) *event
 	return nil
 }
 
-// count adds the streams of an answer. It reports whether the rule may apply to later streams of the bucket.
+// count adds the streams of an answer. It reports whether the policy may apply to later streams of the bucket.
 func (run *dryRun) count(l *replica.Lookup) bool {
 	result := &run.Deletion.DryRun
 	for i, s := range l.Streams {

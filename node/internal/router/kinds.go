@@ -6,7 +6,7 @@ import "sierradb/core/actor"
 // hashes, and package node uses those in between.
 const (
 	ClusterRequest actor.Kind = 65 // to the reporter; Body is a *ClusterSurvey
-	ClusterReply   actor.Kind = 66 // the same block, answered
+	ClusterReply   actor.Kind = 66 // the same *ClusterSurvey, filled in
 	ClientsRequest actor.Kind = 68 // to the reporter; Body is an *event.Query about clients
 	ClientsReply   actor.Kind = 69 // the same query, answered
 	MemoryRequest  actor.Kind = 71 // to the memory budget; Body is a *MemorySurvey, which returns under the same kind

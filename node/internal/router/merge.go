@@ -195,7 +195,7 @@ func (m *merge) deliver(c *bucketCursor, h *reader) bool {
 	source, behind := c.source(f.Source), f.Position.Place(h.crc)
 	var before event.Place
 	// The number of a source stays before the events that were skipped. After a new subscription from those numbers,
-	// another copy may send such events, which stand before the position.
+	// another replica may send such events, which stand before the position.
 	if at := sub.Behind; at != nil {
 		before = at.Places[c.bucket]
 		if sub.filter == nil || behind.Compare(before) > 0 {

@@ -15,9 +15,9 @@ import (
 // waitOver is the event by which a router tells itself that a page has waited long enough. Body is its *subscription.
 const waitOver actor.Kind = 75
 
-// page is one page of the next events: of several partitions or a stream behind a position, or of one source from a
-// number on. It is the sink of a subscription, which ends with it. If there is no event and the client waits, the first
-// bucket that has one ends that.
+// page is a read that returns the next events in one reply: the events of several partitions or of a stream after a
+// position, or the events of one source from a number on. A page is the sink of a short subscription, which ends when
+// the page is done. If there is no event and the client waits, the first bucket that gets an event ends the wait.
 type page struct {
 	*event.Query
 	began       actor.Instant
@@ -26,20 +26,20 @@ type page struct {
 	passesUntil actor.Instant // see passingMax
 	full        bool          // an event had no room, or was not passed over
 	err         error
-	deadline    actor.Instant // until then it waits for an event; 0: for ever
+	deadline    actor.Instant // until then the page waits for an event; 0: for ever
 	waiting     bool          // no bucket has an event, and all have been asked for the next one
-	canceled    bool          // it must not wait any more
+	canceled    bool          // the page must not wait any more
 }
 
 var _ event.SubscriptionSink = (*page)(nil)
 
-// reached is where the last page of a connection has ended. Who goes on from there needs no search for the numbers of
-// the next events, which takes some 40 lookups for each partition.
+// reached is where the last page of a connection has ended. A page that goes on from there needs no search for the
+// numbers of the next events, which takes some 40 lookups for each partition.
 type reached struct {
 	sources []event.Source
 	places  []event.Place
 	next    []uint64 // by source; it may stand before events that the filter has skipped
-	filter  uint32   // its digest
+	filter  uint32   // the digest of the filter
 }
 
 // isBefore says whether a request goes on where the last page has ended, with the same partitions and
@@ -89,7 +89,7 @@ func (r *Router) beginBehind(sub *subscription, p *event.Pull) {
 	}
 }
 
-// beginPage delivers what the buckets have sent with their answers.
+// beginPage delivers the events that the buckets have sent when the subscription of a page was opened.
 func (r *Router) beginPage(env *actor.Env, sub *subscription) *event.Query {
 	p := sub.page
 	p.err, p.began = sub.openErr, env.Now
@@ -104,11 +104,12 @@ func (r *Router) beginPage(env *actor.Env, sub *subscription) *event.Query {
 	return r.turnPage(env, sub)
 }
 
-// Room returns one more than the page may still have: that tells whether there are more.
+// Room returns one more than the number of events that the page still takes. The extra event shows whether there are
+// more.
 func (p *page) Room() int { return max(p.Limit, 0) - p.taken + 1 }
 
-// firstFetch returns how many events each of so many buckets locates at first: its share of the page, and a margin,
-// since the shares are never quite equal. A bucket that has more is asked again.
+// firstFetch returns how many events each of the given number of buckets locates at first: its share of the page, and a
+// margin, since the shares are never quite equal. A bucket that has more events is asked again.
 func (p *page) firstFetch(buckets int) int {
 	n := max(p.Limit, 0)/buckets + 1
 	if buckets > 1 && p.Filter == nil {
@@ -128,8 +129,9 @@ func (p *page) Event(_ int, ev *event.Event, _ *event.EncodingCache) bool {
 	return true
 }
 
-// endsEarly ends a page that lacks memory for the events of other nodes, once it has some and has taken its time. Each
-// further event may cost several round trips. Only a page with BLOCK may end empty: see passingMax. p may be nil.
+// endsEarly ends a page that lacks memory for the frames of other nodes, once the page has some events and has taken
+// heldMax: each further event may cost several round trips. Only a page with BLOCK may end empty: see passingMax. p may
+// be nil.
 func (p *page) endsEarly(now actor.Instant) bool {
 	if p == nil || p.taken == 0 && !(p.Wait && p.hasMoved()) || now-p.began < heldMax {
 		return false
@@ -141,8 +143,9 @@ func (p *page) endsEarly(now actor.Instant) bool {
 // Ended takes the reason why a bucket can't go on.
 func (p *page) Ended(err error) { p.err = err }
 
-// turnPage returns the query of a subscription that is a page, if that is done. A page ends once it has all that the
-// buckets had at its beginning, or it would chase the writers. If that is no event, the page may wait.
+// turnPage ends the page of a subscription if the page is done, and then returns its query. A page is done once it has
+// all events that the buckets had when it began; otherwise it would chase the writers. If the buckets had no event, the
+// page may wait. For a subscription that is no page, turnPage returns nil.
 func (r *Router) turnPage(env *actor.Env, sub *subscription) *event.Query {
 	p := sub.page
 	if p == nil {
@@ -172,15 +175,16 @@ func (r *Router) waitForEvent(env *actor.Env, sub *subscription) {
 	}
 }
 
-// awaitEvent lets a fetch wait in the bucket if the cursor has no event. A page sends none unless it needs one.
+// awaitEvent lets a fetch wait in the bucket if the cursor has no event. A page sends a fetch only when it needs an
+// event.
 func (c *bucketCursor) awaitEvent(r *Router, env *actor.Env) {
 	if !c.requested && c.remaining() == 0 {
 		c.sendFetch(r, env, min(c.sub.Sink.Room(), pieceMax), false)
 	}
 }
 
-// endWaitingPages ends the waits of some pages, or lets them not begin. What the buckets send from then on is not lost:
-// the client goes on before it.
+// endWaitingPages ends the waits of the pages that which selects, or keeps their waits from beginning. Events that the
+// buckets send from then on are not lost: the client's next read begins before those events.
 func (r *Router) endWaitingPages(env *actor.Env, which func(*page) bool) {
 	for _, sub := range r.pages {
 		sub.page.canceled = sub.page.canceled || which(sub.page)
@@ -188,7 +192,8 @@ func (r *Router) endWaitingPages(env *actor.Env, which func(*page) bool) {
 	r.endNextPage(env)
 }
 
-// endNextPage sends the router an event that ends a page which has waited long enough: one event completes one query.
+// endNextPage sends the router a waitOver event for one page that has waited long enough. Each page needs its own
+// event, because Deliver returns at most one query.
 func (r *Router) endNextPage(env *actor.Env) {
 	i := slices.IndexFunc(r.pages, func(sub *subscription) bool { return sub.page.waiting && sub.page.canceled })
 	if i >= 0 && !r.endingPage {
@@ -197,8 +202,8 @@ func (r *Router) endNextPage(env *actor.Env) {
 	}
 }
 
-// endWait ends a page that has waited long enough. One that got events meanwhile ends by itself, once the buckets have
-// said whether there are more.
+// endWait ends a page that has waited long enough. A page that got events meanwhile ends by itself, once the buckets
+// have said whether there are more.
 func (r *Router) endWait(env *actor.Env, sub *subscription) (done *event.Query) {
 	r.endingPage = false
 	if !sub.ended && sub.page.waiting {
@@ -208,8 +213,8 @@ func (r *Router) endWait(env *actor.Env, sub *subscription) (done *event.Query) 
 	return done
 }
 
-// endPage gives back what the buckets hold, and answers. An error behind events, also such that were passed
-// over, is left to the next page, if it is still true then.
+// endPage releases what the buckets hold for a page, and returns the completed query. If an error came after events,
+// delivered or passed over, the page succeeds: the next page gets the error if the error persists.
 func (r *Router) endPage(env *actor.Env, sub *subscription) *event.Query {
 	sub.ended = true
 	r.release(env, sub)
@@ -248,8 +253,8 @@ func (r *Router) positionOf(sub *subscription) event.Position {
 	return p
 }
 
-// behindFrame is the place behind all events that are in one frame, which can't be read. In a cluster it is the zero
-// Place: nobody should leave out what other nodes have.
+// behindFrame returns the place after all events of a frame that can't be read. If the bucket has other replicas, it
+// returns the zero Place: no client should skip events that other replicas have.
 func (r *Router) behindFrame(p segment.Position) event.Place {
 	if r.o.HasSpares() {
 		return event.Place{}
@@ -258,8 +263,8 @@ func (r *Router) behindFrame(p segment.Position) event.Place {
 	return p.Place(0)
 }
 
-// skipping adds to the error of a reader at a position where to go on without the events of a bucket that can't be
-// read.
+// skipping adds to an error about corruption the position at which a client can go on without the unreadable events. at
+// is the client's position, and behind is the place after the corruption in the bucket.
 func skipping(err error, at *event.Position, bucket event.BucketID, behind event.Place) error {
 	if behind.Segment == 0 || !errors.Is(err, event.ErrCorrupt) {
 		return err

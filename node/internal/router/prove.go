@@ -13,7 +13,7 @@ import (
 )
 
 // How a query finds out which nodes have the deletions up to a position out of their files. The buckets say whether the
-// position is one of their logs, and the reports of the nodes how far each has compacted.
+// position is one of their logs, and the reports of the nodes say how far each node has compacted.
 
 // proof is what a bucket has said about its place in the position.
 type proof struct {
@@ -100,7 +100,7 @@ func (p *proof) leftOn(c *event.Cluster, node, bucket int) string {
 	if n.Buckets != nil {
 		state = n.Buckets[bucket]
 	}
-	// A node without a copy may have begun one since it has said so.
+	// A node without a replica may have begun one since it has said so.
 	current := !state.Absent || n.Condition == event.Up && !c.Holds(bucket, node)
 	switch compacted := deletion.Mark(state.Swept) >= p.mark && current; {
 	case p.mark == deletion.Never:

@@ -14,9 +14,8 @@ import (
 	"sierradb/vfs"
 )
 
-// pieceMax is how many events of a scan are located at a time. A long scan goes back to
-// the replica for each piece, so that it holds up neither the replica nor the session's
-// other work.
+// pieceMax is how many events of a scan are located at a time. A long scan sends a new lookup for each such piece, so
+// that the scan holds up neither the replica nor the session's other work.
 const pieceMax = 1024
 
 // activeQuery is a query under way.
@@ -24,12 +23,12 @@ type activeQuery struct {
 	*event.Query
 	lookup    replica.Lookup
 	started   bool   // of a scan: the first answer has come
-	end       uint64 // of a scan: its last version or sequence when it started
+	end       uint64 // of a scan: the last version or sequence of its range when it started
 	piece     int    // at most so many events are located at a time
 	from      uint64 // of a scan: the number that it begins with or, backwards, ends with
 	delivered int    // events that the sink has taken
-	passed    uint64 // events that are trimmed
-	moved     bool   // the copy that the last positions are in has been deleted since: they are asked for again
+	passed    uint64 // trimmed events that were passed over
+	moved     bool   // the replica that gave the last positions has been deleted since: the lookup is repeated
 	endLost   error  // of a scan: why there may be events after end that can't be found
 
 	foundIn    event.PartitionID // of GetEvent: the partition that has the event
@@ -37,7 +36,8 @@ type activeQuery struct {
 	unanswered int               // of searches
 }
 
-// startQuery begins any query but a subscription.
+// startQuery begins a query that needs only lookups: a scan, a search for an event id, a list of streams, or the
+// question for a last version or sequence.
 func (r *Router) startQuery(env *actor.Env, query *event.Query) {
 	q := r.newQuery(query)
 	q.piece, q.from = pieceMax, q.From
@@ -78,7 +78,7 @@ func (r *Router) recycle(q *activeQuery) {
 	r.spareQueries = append(r.spareQueries, q)
 }
 
-// lookedUp takes the answer to one lookup. It returns the query if that is done.
+// lookedUp takes the answer to one lookup. It returns the query if the query is done.
 func (q *activeQuery) lookedUp(r *Router, env *actor.Env, l *replica.Lookup) *event.Query {
 	done := false
 	switch q.Kind {
@@ -99,8 +99,8 @@ func (q *activeQuery) lookedUp(r *Router, env *actor.Env, l *replica.Lookup) *ev
 	return query
 }
 
-// locatedPiece reads a piece of a scan and asks for the next one. It reports whether the
-// scan is done.
+// locatedPiece reads the events of one piece of a scan, and asks for the next piece. It reports whether the scan is
+// done.
 func (r *Router) locatedPiece(env *actor.Env, q *activeQuery, l *replica.Lookup) bool {
 	if l.Err != nil {
 		q.fail(l.Err)
@@ -145,8 +145,8 @@ func (r *Router) locatedPiece(env *actor.Env, q *activeQuery, l *replica.Lookup)
 	} else {
 		l.From, l.To = q.next(), q.end
 	}
-	// More may be trimmed, so the pieces grow with what was passed over. Not faster: another node sends the frames of
-	// all that it locates, needed or not.
+	// Further events may be trimmed, so the pieces grow by the number of events that were passed over. They grow no
+	// faster, because another node sends the frames of all events that it locates, needed or not.
 	l.Limit = min(min(q.Limit-q.delivered, q.piece)+int(min(q.passed, pieceMax)), q.piece)
 	r.sendLookup(env, l, r.Bucket(l.Partition))
 	return false
@@ -160,7 +160,7 @@ func (q *activeQuery) next() uint64 {
 	return q.from + uint64(q.delivered) + q.passed
 }
 
-// left returns how many events it has not come to.
+// left returns how many events of its range a scan has not reached yet.
 func (q *activeQuery) left() uint64 {
 	if done := uint64(q.delivered) + q.passed; q.from <= q.end && done <= q.end-q.from {
 		return q.end - q.from + 1 - done
@@ -168,8 +168,8 @@ func (q *activeQuery) left() uint64 {
 	return 0
 }
 
-// fail ends a scan with an error. If it has delivered events, the page ends with them: the
-// next one begins with what is wrong, and says so.
+// fail ends a scan with an error. If the scan has delivered events, the page ends after those events without an error:
+// the next page begins at the fault, and reports the error.
 func (q *activeQuery) fail(err error) {
 	if q.delivered > 0 && q.Kind != event.GetEvent {
 		q.More = true
@@ -178,8 +178,8 @@ func (q *activeQuery) fail(err error) {
 	}
 }
 
-// read hands the events at some positions to the query's sink. It passes over those that are
-// trimmed, and reports whether the page ends.
+// read reads the events at the given positions from the log, and hands them to the query's sink. It passes over trimmed
+// events, and reports whether the page ends.
 func (r *Router) read(env *actor.Env, q *activeQuery, positions []segment.Position) (full bool) {
 	r.cursor.Plan(positions)
 	defer r.cursor.Plan(nil) // a large frame is not kept while the next piece is located
@@ -199,7 +199,7 @@ func (r *Router) read(env *actor.Env, q *activeQuery, positions []segment.Positi
 				in = q.foundIn
 			}
 			replica.ReportUnreadable(env, r.Bucket(in), err)
-			if !r.o.HasSpares() { // else nobody should leave out what other nodes have
+			if !r.o.HasSpares() { // otherwise no client should skip events that other replicas have
 				err = q.nameNext(err, positions[i:])
 			}
 			q.fail(err)
@@ -220,8 +220,8 @@ func (r *Router) read(env *actor.Env, q *activeQuery, positions []segment.Positi
 	return false
 }
 
-// nameNext adds to the error of a scan with which number it could go on. positions begin with the event that can't be
-// read.
+// nameNext adds to the error of a scan the version or sequence at which the client could go on. positions begin with
+// the event that can't be read.
 func (q *activeQuery) nameNext(err error, positions []segment.Position) error {
 	n, stream := q.next(), q.Kind == event.ScanStream
 	switch {
@@ -239,8 +239,8 @@ func (q *activeQuery) nameNext(err error, positions []segment.Position) error {
 	}
 }
 
-// sayWhereToGoOn adds to an error with which number a reader could go on. positions begin with that of event number n,
-// which can't be read; others of its transaction can't be, either.
+// sayWhereToGoOn adds to an error the number at which a client could go on. positions begin with the position of event
+// number n, which can't be read. The other events in its frame can't be read either, and are skipped, too.
 func sayWhereToGoOn(err error, stream bool, n uint64, positions []segment.Position) error {
 	next := n + uint64(inOneFrame(positions))
 	return &event.LostError{
@@ -264,9 +264,8 @@ func numbered(stream bool) string {
 	return "sequence"
 }
 
-// isNext says whether ev is the event that comes next. A frame with a valid checksum
-// may still be another one than was asked for: disks have answered a read with another
-// sector, and written sectors to the wrong place.
+// isNext reports whether ev is the event that the query expects next. A frame with a valid checksum may still be the
+// wrong frame: disks have answered a read with another sector, and have written sectors to the wrong place.
 func (q *activeQuery) isNext(ev *event.Event) bool {
 	n := q.next()
 	switch q.Kind {
@@ -278,9 +277,8 @@ func (q *activeQuery) isNext(ev *event.Event) bool {
 	return uint64(ev.Sequence) == n && ev.Partition == q.Partition
 }
 
-// locatedEvent takes an answer of a search for an event id: first from the partition
-// that the id names, then from all buckets (rule S14). It reports whether the search is
-// done.
+// locatedEvent takes an answer in the search for an event id. The search asks the partition that the id names first,
+// and then all buckets (rule S14). locatedEvent reports whether the search is done.
 func (r *Router) locatedEvent(env *actor.Env, q *activeQuery, l *replica.Lookup) bool {
 	if l == &q.lookup {
 		if l.Err == nil && l.Found {
@@ -310,7 +308,7 @@ func (r *Router) searchBuckets(env *actor.Env, q *activeQuery) {
 	r.askBuckets(env, q, event.Selection{Kind: event.GetEvent, ID: q.ID})
 }
 
-// askBuckets asks all buckets the same. The answers come one after the other, and stay in q.searches.
+// askBuckets sends the same lookup to all buckets. The answers come one by one, and stay in q.searches.
 func (r *Router) askBuckets(env *actor.Env, q *activeQuery, s event.Selection) {
 	q.unanswered = r.o.Buckets
 	for b := range r.o.Buckets {
@@ -323,9 +321,9 @@ func (r *Router) askBuckets(env *actor.Env, q *activeQuery, s event.Selection) {
 	}
 }
 
-// finishSearch ends a search of all buckets. If several partitions have the id, the
-// lowest one wins. If none has it, the event is known not to exist only when every
-// bucket has answered. A bucket that has named a trimmed event is asked again.
+// finishSearch ends a search of all buckets. If several partitions have the id, the lowest partition wins. If no
+// partition has the id, the event is known not to exist only if every bucket has answered without an error. A bucket
+// that has named a trimmed event is asked again, for its later partitions.
 func (r *Router) finishSearch(env *actor.Env, q *activeQuery) {
 	var found []segment.Position
 	var silent []string

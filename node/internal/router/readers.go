@@ -7,9 +7,9 @@ import (
 	"sierradb/core/segment"
 )
 
-// Readers lends sessions the buffers through which a merge reads its buckets side by side. A session has them for one
-// step, so their memory does not grow with the number of sessions. The zero value is ready to use, and is safe for
-// concurrent use.
+// Readers lends sessions the buffers through which a merge reads its buckets side by side. A session has the buffers
+// for one step only, so their memory does not grow with the number of sessions. The zero value is ready to use, and is
+// safe for concurrent use.
 type Readers struct {
 	mu   sync.Mutex
 	free []*readerSet

@@ -9,9 +9,9 @@ import (
 	"sierradb/node/replica"
 )
 
-// A subscription outlives the copy of a bucket that serves it. It knows the number of the next event of each source, so
-// whenever a bucket says that it can't go on, it is subscribed to anew from there. Only if that fails, the client hears
-// of it, unless the subscription Waits.
+// A subscription outlives the replica that serves it. The subscription knows the number of the next event of each
+// source, so whenever a bucket says that it can't go on, the router subscribes to the bucket anew from there. The
+// client gets an error only if that fails, and not even then if Subscription.Waits is set.
 
 // reopen subscribes to a bucket anew.
 func (r *Router) reopen(env *actor.Env, c *bucketCursor) {

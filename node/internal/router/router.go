@@ -1,8 +1,12 @@
 // Package router connects a session with the buckets of its node.
 //
-// A [Router] is the [commands.Store] of one session. It sends each request to the actor that serves the bucket, splits
-// requests that span buckets and merges their answers, and reads the events that replicas have located. Scans, pages,
-// subscriptions, deletions and the requests of consumer groups keep their state here while they are in progress.
+// A [Router] is the [commands.Store] of one session. It sends each request to the gateway of the request's bucket,
+// which passes the request on to the node's own replica or to another node. The gateway has the actor id [replica.ID],
+// and the router can't tell who answers. The router splits requests that span buckets, and merges their answers.
+//
+// A read has two parts. A lookup asks a replica where the events are in the log; the router then reads the events from
+// the segments itself, so that large reads don't hold up the replica. Scans, pages, subscriptions, deletions and the
+// requests of consumer groups keep their state here while they are in progress.
 //
 // A Router is not an actor: it runs inside the Step of the actor that owns it, and is deterministic in the same way.
 package router
@@ -47,25 +51,25 @@ type Router struct {
 	o            *Options
 	cursor       segment.Cursor // reads events from segments
 	spareQueries []*activeQuery
-	awaited      []awaited // for queries of kind event.Forget
+	awaited      []awaited // the router's own requests, for queries of kind event.Delete
 
 	fetched int             // bytes of frames that other nodes have sent for subscriptions, and that are not delivered
-	holding []*subscription // those that have some
+	holding []*subscription // the subscriptions that have such frames
 	allowed *frameAllowance // nil while the session has none
 
 	subscribed int32 // bytes of subscriptions that the memory budget does not know of
 
-	pages         []*subscription // those that may wait for an event
+	pages         []*subscription // the pages that may wait for an event
 	reached       reached
-	passing       []*subscription // those that have passed over events since tellAt was set
-	tellAt        actor.Instant   // when they are told, 0: there are none
+	passing       []*subscription // the subscriptions that have passed over events since tellAt was set
+	tellAt        actor.Instant   // when their clients are told the new positions; 0: passing is empty
 	stalled       []*bucketCursor // of subscriptions that wait for their buckets to be available
-	retryAt       actor.Instant   // when these are subscribed to again, 0: there are none
-	timerAt       actor.Instant   // when the timer for all those fires, 0: it is not set
-	endingPage    bool            // the event that ends one of them is on its way
+	retryAt       actor.Instant   // when the buckets in stalled are subscribed to again; 0: stalled is empty
+	timerAt       actor.Instant   // when the router's only timer fires; 0: the timer is not set
+	endingPage    bool            // a waitOver event is on its way
 	waitsCanceled bool            // no query waits for events any more
 
-	groups *groupUse // nil until the session uses one
+	groups *groupUse // nil until the session uses a consumer group
 }
 
 var _ commands.Store = (*Router)(nil)
@@ -78,7 +82,7 @@ func (r *Router) Bucket(p event.PartitionID) event.BucketID {
 	return route.BucketOf(p, r.o.Buckets)
 }
 
-// Idle frees what is kept for reuse.
+// Idle frees the memory that the router keeps for reuse.
 func (r *Router) Idle() {
 	r.cursor = segment.Cursor{BeforeLarge: r.cursor.BeforeLarge}
 	r.spareQueries, r.reached = nil, reached{}
@@ -87,15 +91,17 @@ func (r *Router) Idle() {
 // Info tells what HELLO and INFO show.
 func (r *Router) Info() commands.Info { return r.o.Info }
 
-// Append sends a transaction to the replica of its bucket. What the client left open
-// is filled in here, once: the replica may evaluate the transaction more than once.
+// Append sends a transaction to the gateway of its bucket. The answer comes to [Router.Deliver].
 func (r *Router) Append(env *actor.Env, a *event.Append) {
 	r.appendTo(env, a, r.Bucket(a.Transaction.Partition))
 }
 
+// appendTo sends a transaction to the gateway of bucket b, whose actor id is replica.ID(b). The ids and timestamps that
+// the client left open are filled in here, once, because the leader may evaluate the transaction more than once.
 func (r *Router) appendTo(env *actor.Env, a *event.Append, b event.BucketID) {
 	t := &a.Transaction
-	// Ticks that are taken on arrival keep a pipeline in order. But a node that has heard no other may be far behind.
+	// A tick orders the transaction among those of other buckets (internal/ticks). Ticks that are taken on arrival keep
+	// a pipeline in order. But the ticks of a node that has not heard from another node yet may be far behind.
 	t.Tick = 0
 	if len(env.Peers) <= 1 || env.Clock != nil && env.Clock.HasHeard() {
 		t.Tick = env.NextTick()
@@ -118,7 +124,7 @@ func (r *Router) appendTo(env *actor.Env, a *event.Append, b event.BucketID) {
 	env.Tell(replica.ID(b), actor.Event{Kind: event.AppendRequest, Token: a.Token, Body: a})
 }
 
-// Query starts a query.
+// Query starts a query. The answer comes to [Router.Deliver].
 func (r *Router) Query(env *actor.Env, q *event.Query) {
 	r.cursor.BeforeLarge = env.BeforeLarge
 	switch q.Kind {
@@ -145,18 +151,22 @@ func (r *Router) Query(env *actor.Env, q *event.Query) {
 	}
 }
 
-// A lookupOwner is what a lookup is for. lookedUp takes the answer; it returns the
-// query that is done by it, if there is one.
+// A lookupOwner is the query, cursor or check that has sent a lookup. lookedUp takes the answer, and returns the query
+// that the answer completes, or nil.
 type lookupOwner interface {
 	lookedUp(r *Router, env *actor.Env, l *replica.Lookup) *event.Query
 }
 
-// sendLookup asks the replica of a bucket where events are.
+// sendLookup asks where events are. The gateway of bucket b passes the lookup to a replica.
 func (r *Router) sendLookup(env *actor.Env, l *replica.Lookup, b event.BucketID) {
 	env.Tell(replica.ID(b), actor.Event{Kind: replica.LookupRequest, Body: l})
 }
 
-// Deliver takes an answer of a replica, or the end of the router's timer.
+// Deliver takes an event for the router: the answer of another actor, or the end of the router's timer. It returns the
+// append or the query of the session that the event completes, if any.
+//
+// Every completed request goes through continueDeletion, which picks out the requests that the router has made itself
+// for a deletion. Ordinary appends and queries pass through unchanged.
 func (r *Router) Deliver(env *actor.Env, ev *actor.Event) (*event.Append, *event.Query) {
 	if ev.Kind == event.AppendReply {
 		a := ev.Body.(*event.Append)
@@ -174,7 +184,7 @@ func (r *Router) Deliver(env *actor.Env, ev *actor.Event) (*event.Append, *event
 	return r.continueDeletion(env, nil, q)
 }
 
-// deliver returns the query that is done, if there is one.
+// deliver hands an event to the part of the router that waits for it, and returns the query that is done, or nil.
 func (r *Router) deliver(env *actor.Env, ev *actor.Event) *event.Query {
 	switch ev.Kind {
 	case replica.LookupReply:
@@ -214,9 +224,9 @@ func (r *Router) deliver(env *actor.Env, ev *actor.Event) *event.Query {
 	return nil
 }
 
-// orElsewhere makes an error of a cluster's node about corruption one that clients try again after: the others have
-// what is corrupt here, and this node gets it from them. A bucket that is served although events are lost has found
-// them nowhere.
+// orElsewhere turns an error about corruption into event.ErrUnavailable, after which clients try again, if the bucket
+// has other replicas: those replicas have the data, and this node repairs its own replica from them. An event.LostError
+// stays, because a bucket is served with lost events only after no replica could supply them.
 func (r *Router) orElsewhere(err error) error {
 	lost := (*event.LostError)(nil)
 	if !errors.Is(err, event.ErrCorrupt) || errors.As(err, &lost) || !r.o.HasSpares() {

@@ -10,11 +10,12 @@ import (
 	"sierradb/core/event"
 )
 
-// listedRules goes on with the rules of all buckets: it lists them, or checks a new one and stores or tries it.
+// listedRules goes on with the retention policies of all buckets: it lists them, or checks a new one and stores or
+// tries it.
 func (r *Router) listedRules(env *actor.Env, f *deleting) {
 	d := f.Deletion
 	d.Rules = mergeRules(f.rules)
-	if d.Kind == event.ShowRules { // a program that knows no exact rules would take them for prefixes
+	if d.Kind == event.ShowRules { // a program that knows no exact policies would take them for prefixes
 		d.Rules = slices.DeleteFunc(d.Rules, func(o event.ShownRule) bool { return o.Exact })
 	}
 	known := slices.ContainsFunc(d.Rules, func(o event.ShownRule) bool { return o.CompareScope(d.Rule) == 0 })
@@ -22,7 +23,7 @@ func (r *Router) listedRules(env *actor.Env, f *deleting) {
 	if d.Kind == event.ShowRules || d.Kind == event.ListRules || !f.Found {
 		return
 	}
-	if d.Rule.Limits() { // removing a rule is never refused
+	if d.Rule.Limits() { // removing a policy is never refused
 		f.Err = r.checkRule(env, f, known)
 	}
 	switch {
@@ -34,7 +35,7 @@ func (r *Router) listedRules(env *actor.Env, f *deleting) {
 	}
 }
 
-// mergeRules returns each rule that some bucket has once.
+// mergeRules returns each retention policy that some bucket has, without duplicates.
 func mergeRules(byBucket [][]event.Rule) (rules []event.ShownRule) {
 	all := slices.Concat(byBucket...)
 	slices.SortFunc(all, func(a, b event.Rule) int {
@@ -49,7 +50,8 @@ func mergeRules(byBucket [][]event.Rule) (rules []event.ShownRule) {
 	return rules
 }
 
-// checkRule returns why a rule with a limit can't be set or tried. known says that it replaces another one.
+// checkRule returns why a retention policy with a limit can't be set or tried. known says that it replaces another
+// policy.
 func (r *Router) checkRule(env *actor.Env, f *deleting, known bool) error {
 	d := f.Deletion
 	if !known && len(d.Rules) >= event.RulesMax {
@@ -72,7 +74,7 @@ func (r *Router) checkRule(env *actor.Env, f *deleting, known bool) error {
 	return nil
 }
 
-// checkStrict refuses a rule that deletes more than it seems to, or keeps less.
+// checkStrict refuses a retention policy that deletes more than it seems to, or keeps less.
 func (f *deleting) checkStrict() error {
 	rule := f.Deletion.Rule
 	for _, other := range f.Deletion.Rules {

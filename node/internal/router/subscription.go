@@ -263,8 +263,8 @@ func (r *Router) refill(env *actor.Env, c *bucketCursor) bool {
 	return r.end(env, c, c.fetch.Err, c.fetch.Behind)
 }
 
-// end tells the client why a bucket can't go on. behind is where it could without what is corrupt. It returns true
-// if the subscription waits for the bucket instead.
+// end tells the client why a bucket can't go on. behind is the place at which the client could go on without the
+// corrupt events. end returns true if the subscription waits for the bucket instead.
 func (r *Router) end(env *actor.Env, c *bucketCursor, why error, behind event.Place) (waits bool) {
 	switch {
 	case c.sub.Waits && errors.Is(r.orElsewhere(why), event.ErrUnavailable):

@@ -28,7 +28,7 @@ type MemorySurvey struct {
 	Memory event.MemoryState
 }
 
-// startSurvey asks the homes of all buckets, and the reporter if the query is about the cluster.
+// startSurvey asks the gateways of all buckets, and the reporter if the query is about the cluster.
 func (r *Router) startSurvey(env *actor.Env, q *event.Query) {
 	s := &survey{query: q, unanswered: r.o.Buckets}
 	if r.o.HasBudget {

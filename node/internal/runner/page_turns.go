@@ -11,9 +11,9 @@ import (
 	"sierradb/node/replica"
 )
 
-// pageTurns bounds how many sessions read pages of events at the same time. Go runs goroutines in the order in
-// which they became ready, so a small request would wait at each of its steps until hundreds of pages are read.
-// With more pages than cores at a time, it would wait for the system instead.
+// pageTurns bounds how many sessions read pages of events at the same time; a turn is the right to read. Go runs
+// goroutines in the order in which they became ready, so a small request would wait at each of its steps until hundreds
+// of pages are read. With more pages than cores at a time, it would wait for the system instead.
 type pageTurns chan struct{}
 
 // pageMin is from how many events on reading them is work that takes turns.
