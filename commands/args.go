@@ -28,14 +28,14 @@ type Args struct {
 	hasPrefix  bool   // the filter has got a PREFIX
 	err        *Error
 
-	// The last answer of homeOf, which outlasts a command.
-	lastTag  []byte
-	lastHome uuid.UUID
+	// The last answer of defaultKeyOf, which outlasts a command.
+	lastTag []byte
+	lastKey uuid.UUID
 }
 
 // reset points the cursor at the first argument of a command.
 func (a *Args) reset(spec *Spec, words [][]byte, partitions int) {
-	*a = Args{spec: spec, words: words, partitions: partitions, lastTag: a.lastTag, lastHome: a.lastHome}
+	*a = Args{spec: spec, words: words, partitions: partitions, lastTag: a.lastTag, lastKey: a.lastKey}
 }
 
 // More reports whether arguments are left and there has been no error.

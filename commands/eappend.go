@@ -112,7 +112,7 @@ func (c *eappend) option(a *Args) bool {
 func (c *eappend) Parse(a *Args) error {
 	c.unversioned, c.withPosition = 0, false
 	c.ev[0] = event.NewEvent{Stream: a.Stream(), Name: a.Name()}
-	c.req.Transaction = event.Transaction{Key: a.homeOf(c.ev[0].Stream), Home: true, Events: c.ev[:]}
+	c.req.Transaction = event.Transaction{Key: a.defaultKeyOf(c.ev[0].Stream), Home: true, Events: c.ev[:]}
 	for c.option(a) {
 		if a.Keyword == "PARTITION_KEY" {
 			c.req.Transaction.Key, c.req.Transaction.Home = a.PartitionKey(), false

@@ -6,7 +6,7 @@ import (
 	"sierradb/core/event"
 )
 
-// Buckets that wait for a node which may have the only replica of acknowledged events, and ECLUSTER ACCEPT-LOSS.
+// Buckets that wait for a node which may have the only copy of acknowledged events, and ECLUSTER ACCEPT-LOSS.
 
 // waitingNodes returns the nodes that are up, and have buckets that are Waiting.
 func waitingNodes(c *event.Cluster) (nodes []int) {

@@ -79,15 +79,16 @@ func (a *Args) PartitionKey() uuid.UUID {
 // another one.
 func (a *Args) StreamKey(s *event.Selection) {
 	s.Stream.ID = a.Stream()
-	s.Stream.Key, s.Home = a.homeOf(s.Stream.ID), true
+	s.Stream.Key, s.Home = a.defaultKeyOf(s.Stream.ID), true
 }
 
-// homeOf is [route.HomeOf]. The commands of a connection often name one stream in a row, which then costs one SHA-1.
-func (a *Args) homeOf(stream string) uuid.UUID {
+// defaultKeyOf is [route.HomeOf]. The commands of a connection often name one stream in a row, which then costs one
+// SHA-1.
+func (a *Args) defaultKeyOf(stream string) uuid.UUID {
 	if tag := route.TagOf(stream); tag != string(a.lastTag) || tag == "" {
-		a.lastTag, a.lastHome = append(a.lastTag[:0], tag...), route.KeyOf(tag)
+		a.lastTag, a.lastKey = append(a.lastTag[:0], tag...), route.KeyOf(tag)
 	}
-	return a.lastHome
+	return a.lastKey
 }
 
 // OtherKey reads the value of PARTITION_KEY into s, in place of the key that StreamKey has found.

@@ -317,12 +317,12 @@ func All(limit int) Range { return Range{To: event.NoVersion, Limit: limit} }
 // ScanStream returns a page of a stream's events by version, and whether more
 // lie in the range. A zero key is the one derived from the stream id.
 func (db *DB) ScanStream(ctx context.Context, stream event.StreamKey, r Range) ([]event.Event, bool, error) {
-	gate := stream.Key == uuid.Nil
-	if gate {
+	defaultKey := stream.Key == uuid.Nil
+	if defaultKey {
 		stream.Key = route.HomeOf(stream.ID)
 	}
 	p := route.PartitionOf(stream.Key, db.report.Partitions)
-	return db.scan(ctx, event.Selection{Kind: event.ScanStream, Partition: p, Stream: stream, Home: gate}, r)
+	return db.scan(ctx, event.Selection{Kind: event.ScanStream, Partition: p, Stream: stream, Home: defaultKey}, r)
 }
 
 // ScanPartition returns a page of a partition's events by sequence, and whether

@@ -6,7 +6,7 @@ import (
 	"sierradb/core/event"
 )
 
-// overruledMax is how many narrower policies a warning names.
+// overruledMax is how many narrower retention policies a warning names.
 const overruledMax = 10
 
 // retention logs what retention policies and compaction delete, and why they don't.

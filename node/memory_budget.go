@@ -257,7 +257,7 @@ func (m *MemoryBudget) giveBack(from actor.ID, n int64) {
 	}
 }
 
-// forget removes a loan that is given back.
+// removeLoan removes a loan that is given back.
 func (m *MemoryBudget) removeLoan(i int) {
 	if session := m.loans[i].session; session == m.extra {
 		m.extra = actor.ID{}

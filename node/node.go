@@ -169,7 +169,7 @@ func (n *Node) addActors(gateways []*gateway.Gateway) {
 		host.Add(journal.DrainerID, journal.Drainer{Journal: j})
 		host.Add(journal.WriterID, &journal.Writer{Journal: j})
 	}
-	for i, h := range gateways {
+	for i, g := range gateways {
 		id := event.BucketID(i)
 		host.Add(replica.IndexerID(id), &replica.Indexer{Bucket: id})
 		host.Add(coordinator.ID(id), coordinator.New(coordinator.Options{
@@ -177,7 +177,7 @@ func (n *Node) addActors(gateways []*gateway.Gateway) {
 			DataMax: bucket.DataMax(n.store.SegmentSize()), Timeout: actor.Instant(o.Timeout),
 			Memory: shares.PerBucket(o.Memory, shares.Groups, o.Buckets, min(o.Memory, 1)),
 		}))
-		host.Add(replica.ID(id), h)
+		host.Add(replica.ID(id), g)
 		if open {
 			host.Add(remote.ReadServerID(id), &remote.ReadServer{Bucket: id, Partitions: o.Partitions, Share: o.QueueBytes})
 		}
@@ -216,12 +216,12 @@ func (n *Node) makeGateways() ([]*gateway.Gateway, error) {
 		if repairing {
 			n.repairer.buckets = append(n.repairer.buckets, id)
 		}
-		h, err := gateway.New(n.store, n.maps, o, repairing)
+		g, err := gateway.New(n.store, n.maps, o, repairing)
 		if err != nil {
 			return nil, err
 		}
-		r := h.Replica()
-		gateways[i] = h
+		r := g.Replica()
+		gateways[i] = g
 		if r == nil {
 			continue
 		}

@@ -33,7 +33,7 @@ type Options struct {
 	// Seeded says that the node was told where others are. Only then it joins a cluster that was started with another
 	// number of nodes: else it may have found a stranger on the same machine.
 	Seeded bool
-	Factor int // replication.factor: 1, 3 or 5 replicas of each event in a new cluster; 3
+	Factor int // replication.factor: 1, 3 or 5 replicas of each bucket in a new cluster; 3
 	// RepairAfter is replication.repair_after_ms: after so long a silence, the replicas of a node are made anew; 10 min.
 	RepairAfter time.Duration
 	// ClientAddress is where clients connect, for the other nodes to tell.

@@ -76,34 +76,34 @@ func (n *Node) AcceptLoss(id event.BucketID) {
 	}
 }
 
-func (m *repairer) isAccepted(id event.BucketID) bool { return slices.Contains(m.accepted, id) }
+func (r *repairer) isAccepted(id event.BucketID) bool { return slices.Contains(r.accepted, id) }
 
 // tryToRepair makes one try. It returns whether another try may do more, and why this try has failed.
 func (n *Node) tryToRepair(id event.BucketID) (again bool, err error) {
-	m := &n.repairer
-	if !slices.Contains(m.begun, id) {
-		m.begun = append(m.begun, id)
-		m.hooks.Observe(&event.Repairing{Bucket: id})
+	r := &n.repairer
+	if !slices.Contains(r.begun, id) {
+		r.begun = append(r.begun, id)
+		r.hooks.Observe(&event.Repairing{Bucket: id})
 	}
-	m.others, m.silent = nil, nil
+	r.others, r.silent = nil, nil
 	o := n.replicaOptions(id)
 	for _, node := range o.Hosts() {
-		if files := m.filesOf(int(node)); files != nil {
-			m.others = append(m.others, source{int(node), files})
+		if files := r.filesOf(int(node)); files != nil {
+			r.others = append(r.others, source{int(node), files})
 		}
 	}
-	if m.id.Buckets == 0 { // read once: a try that ends here does not learn which nodes are silent
-		m.id, _, err = core.ReadIdentity(m.fs)
+	if r.id.Buckets == 0 { // read once: a try that ends here does not learn which nodes are silent
+		r.id, _, err = core.ReadIdentity(r.fs)
 	}
 	if err == nil {
-		again, err = m.repair(id)
+		again, err = r.repair(id)
 	}
 	again = again || errors.Is(err, vfs.ErrIO) || vfs.IsShortage(err) // the node's own disk may recover
-	if err != nil && (!again || !slices.Contains(m.failed, id)) {
-		m.failed = append(m.failed, id)
-		m.hooks.Observe(&event.Repaired{Bucket: id, What: fmt.Sprintf("the bucket can't be repaired: %v", err)})
+	if err != nil && (!again || !slices.Contains(r.failed, id)) {
+		r.failed = append(r.failed, id)
+		r.hooks.Observe(&event.Repaired{Bucket: id, What: fmt.Sprintf("the bucket can't be repaired: %v", err)})
 	}
-	return again && m.isCorrupt(id), err
+	return again && r.isCorrupt(id), err
 }
 
 // isUseful reports whether a replica that could not be repaired completely should take part in its Raft group as it is.
@@ -138,21 +138,21 @@ func (n *Node) serve(id event.BucketID) {
 
 // isCorrupt reports whether the node's replica of a bucket lacks entries, or can't take part in its Raft group, because
 // of corruption. A place that can't be read counts as corruption, too.
-func (m *repairer) isCorrupt(id event.BucketID) bool {
-	err := m.corruption(id)
-	return m.store.Replica(id).ID != 0 && (errors.Is(err, event.ErrCorrupt) || errors.Is(err, vfs.ErrIO))
+func (r *repairer) isCorrupt(id event.BucketID) bool {
+	err := r.corruption(id)
+	return r.store.Replica(id).ID != 0 && (errors.Is(err, event.ErrCorrupt) || errors.Is(err, vfs.ErrIO))
 }
 
 // lacksOnlyState reports whether the replica is the only voter of its bucket and has lost raft.state. That repair needs
 // no other node.
-func (m *repairer) lacksOnlyState(id event.BucketID) bool {
+func (r *repairer) lacksOnlyState(id event.BucketID) bool {
 	var d *event.CorruptionError
-	return !m.store.Replica(id).Shared && errors.As(m.corruption(id), &d) && d.File == inspect.StatePath(id)
+	return !r.store.Replica(id).Shared && errors.As(r.corruption(id), &d) && d.File == inspect.StatePath(id)
 }
 
 // corruption says what is wrong with a bucket, nil if nothing is.
-func (m *repairer) corruption(id event.BucketID) error {
-	b, err := m.store.Bucket(id)
+func (r *repairer) corruption(id event.BucketID) error {
+	b, err := r.store.Bucket(id)
 	if err != nil {
 		return err
 	}
@@ -165,9 +165,9 @@ func (m *repairer) corruption(id event.BucketID) error {
 // repair takes missing entries from the nodes that have them, one node after the other; a last round uses the node's
 // own files alone. If the end of the log or raft.state is lost, the replica then goes on with amnesia, and gets the
 // rest as any follower does. again says that another try may do more.
-func (m *repairer) repair(id event.BucketID) (again bool, err error) {
-	if !errors.Is(m.corruption(id), event.ErrCorrupt) { // a read failed, and may not fail again
-		if err := m.store.Reopen(id, func() error { return nil }); err != nil || !m.isCorrupt(id) {
+func (r *repairer) repair(id event.BucketID) (again bool, err error) {
+	if !errors.Is(r.corruption(id), event.ErrCorrupt) { // a read failed, and may not fail again
+		if err := r.store.Reopen(id, func() error { return nil }); err != nil || !r.isCorrupt(id) {
 			return err != nil, err
 		}
 	}
@@ -178,40 +178,40 @@ func (m *repairer) repair(id event.BucketID) (again bool, err error) {
 	progress := func(n int64) {
 		repairing.Bytes += n
 		if repairing.Bytes/reportEach > (repairing.Bytes-n)/reportEach {
-			m.hooks.Observe(&repairing)
+			r.hooks.Observe(&repairing)
 		}
 	}
-	for i := range len(m.others) + 1 {
+	for i := range len(r.others) + 1 {
 		o := repair.Options{Peer: true, Progress: progress}
-		if i < len(m.others) {
-			o.From = m.others[i].files
+		if i < len(r.others) {
+			o.From = r.others[i].files
 		} else {
-			o.CutEnd = m.isAccepted(id)
+			o.CutEnd = r.isAccepted(id)
 		}
-		attempt, tryErr := repair.NewBucket(legible{m.fs}, id, o)
+		attempt, tryErr := repair.NewBucket(legible{r.fs}, id, o)
 		if tryErr != nil && o.From != nil {
-			again, m.silent = true, append(m.silent, m.others[i].node)
+			again, r.silent = true, append(r.silent, r.others[i].node)
 			continue
 		}
 		if tryErr != nil {
 			return again, tryErr
 		}
-		if err := m.discardStaleState(id, attempt); err != nil {
+		if err := r.discardStaleState(id, attempt); err != nil {
 			return true, err
 		}
 		p = attempt
 		if len(p.Actions) > 0 {
-			if err = m.store.Reopen(id, func() error { return m.apply(id, p) }); err != nil {
+			if err = r.store.Reopen(id, func() error { return r.apply(id, p) }); err != nil {
 				again, failed = true, err
 				continue // the other node may be gone
 			}
-			m.hooks.Sometimes("node: entries mended")
+			r.hooks.Sometimes("node: entries mended")
 			for _, a := range p.Actions {
-				m.hooks.Observe(&event.Repaired{Bucket: id, What: fmt.Sprintf("%s; repaired %s", a.Error(), a.How)})
+				r.hooks.Observe(&event.Repaired{Bucket: id, What: fmt.Sprintf("%s; repaired %s", a.Error(), a.How)})
 			}
 		}
 		endLost = endLost || p.EndRepaired
-		if !m.isCorrupt(id) {
+		if !r.isCorrupt(id) {
 			if !endLost {
 				return false, nil
 			}
@@ -224,35 +224,35 @@ func (m *repairer) repair(id event.BucketID) (again bool, err error) {
 		// committed.
 		return true, failed
 	}
-	st, ok, err := m.stateOf(id, p)
+	st, ok, err := r.stateOf(id, p)
 	if err != nil || !ok {
 		return true, err
 	}
 	what := "the end of its log was lost, but nothing that is known to be committed"
 	if lostState(p) {
 		what = "raft.state was lost, and with it how this node had voted"
-		m.hooks.Sometimes("node: lost vote mended")
+		r.hooks.Sometimes("node: lost vote mended")
 	} else {
-		m.hooks.Sometimes("node: lost end of log mended")
+		r.hooks.Sometimes("node: lost end of log mended")
 	}
-	if m.isAccepted(id) {
+	if r.isAccepted(id) {
 		what += "; acknowledged events may be lost, as ECLUSTER ACCEPT-LOSS has allowed"
 	} else {
 		what += "; the other replicas supply what is missing"
 	}
-	m.hooks.Observe(&event.Repaired{Bucket: id, What: what})
-	err = m.store.Reopen(id, func() error { return m.writeState(id, st) })
+	r.hooks.Observe(&event.Repaired{Bucket: id, What: what})
+	err = r.store.Reopen(id, func() error { return r.writeState(id, st) })
 	return err != nil, err
 }
 
 // discardStaleState blanks a raft.state that is valid but older than the log. Only the log shows that the state is
 // stale, and the log may become corrupt, too, while the repair waits for other nodes.
-func (m *repairer) discardStaleState(id event.BucketID, p *repair.Plan) error {
-	if have, err := inspect.ReadState(m.fs, m.id, id); err != nil || !have.Valid || have.Term >= p.OwnTerm {
+func (r *repairer) discardStaleState(id event.BucketID, p *repair.Plan) error {
+	if have, err := inspect.ReadState(r.fs, r.id, id); err != nil || !have.Valid || have.Term >= p.OwnTerm {
 		return err
 	}
-	blank := func() error { return vfs.WriteFile(m.fs, inspect.StatePath(id), make([]byte, segment.StateSize)) }
-	return m.store.Reopen(id, blank)
+	blank := func() error { return vfs.WriteFile(r.fs, inspect.StatePath(id), make([]byte, segment.StateSize)) }
+	return r.store.Reopen(id, blank)
 }
 
 // lostState reports whether raft.state is among the corruption that a plan leaves.
@@ -261,12 +261,12 @@ func lostState(p *repair.Plan) bool {
 }
 
 // apply changes the files of a bucket that is closed.
-func (m *repairer) apply(id event.BucketID, p *repair.Plan) error {
-	if err := m.store.RaiseFormat(p.Format); err != nil {
+func (r *repairer) apply(id event.BucketID, p *repair.Plan) error {
+	if err := r.store.RaiseFormat(p.Format); err != nil {
 		return err
 	}
 	// raft.state is written first: a log that is whole again no longer shows that this replica may have lost entries.
-	if err := errors.Join(m.raiseTerm(id, p), m.noteAmnesia(id, p)); err != nil {
+	if err := errors.Join(r.raiseTerm(id, p), r.noteAmnesia(id, p)); err != nil {
 		return err
 	}
 	return p.Apply()
@@ -275,28 +275,28 @@ func (m *repairer) apply(id event.BucketID, p *repair.Plan) error {
 // raiseTerm takes over the term of the entries that this node will get, as Raft does when a leader sends entries.
 // raft.state is whole, and newer than what is left of the log, so this node has not voted in later terms. It abstains
 // in the new term, by recording a vote for itself.
-func (m *repairer) raiseTerm(id event.BucketID, p *repair.Plan) error {
-	have, err := inspect.ReadState(m.fs, m.id, id)
+func (r *repairer) raiseTerm(id event.BucketID, p *repair.Plan) error {
+	have, err := inspect.ReadState(r.fs, r.id, id)
 	if err != nil || !have.Valid || have.Term < p.OwnTerm || have.Term >= p.LastTerm {
 		return err
 	}
 	st := have.State
-	st.Term, st.Vote = p.LastTerm, m.store.Replica(id).ID
-	return m.writeState(id, st)
+	st.Term, st.Vote = p.LastTerm, r.store.Replica(id).ID
+	return r.writeState(id, st)
 }
 
 // noteAmnesia records in raft.state, before the end of the log is restored, that this replica may have confirmed more
 // entries than it gets back.
-func (m *repairer) noteAmnesia(id event.BucketID, p *repair.Plan) error {
-	have, err := inspect.ReadState(m.fs, m.id, id)
+func (r *repairer) noteAmnesia(id event.BucketID, p *repair.Plan) error {
+	have, err := inspect.ReadState(r.fs, r.id, id)
 	if err != nil || !have.Valid || !p.EndRepaired {
 		return err
 	}
-	return m.writeState(id, have.State.WithLoss())
+	return r.writeState(id, have.State.WithLoss())
 }
 
-func (m *repairer) writeState(id event.BucketID, st segment.State) error {
-	return vfs.WriteFile(m.fs, inspect.StatePath(id), segment.EncodeState(segment.Seed(m.id.Salt, id, 0), st))
+func (r *repairer) writeState(id event.BucketID, st segment.State) error {
+	return vfs.WriteFile(r.fs, inspect.StatePath(id), segment.EncodeState(segment.Seed(r.id.Salt, id, 0), st))
 }
 
 // reportEach is after how many bytes a repair logs its progress again.
@@ -309,18 +309,18 @@ const termsMax = 1 << 20
 // stateOf returns a raft.state with amnesia. If the present state is lost, this replica may have voted in any term that
 // the other nodes know, so it abstains in all those terms. For that, every other node has to tell its term: the bool is
 // false if a node is silent.
-func (m *repairer) stateOf(id event.BucketID, p *repair.Plan) (segment.State, bool, error) {
-	have, err := inspect.ReadState(m.fs, m.id, id)
+func (r *repairer) stateOf(id event.BucketID, p *repair.Plan) (segment.State, bool, error) {
+	have, err := inspect.ReadState(r.fs, r.id, id)
 	if err != nil {
 		return segment.State{}, false, err
 	}
 	st := have.State
 	if lostState(p) || !have.Valid {
-		st.Vote, st.Term = m.store.Replica(id).ID, max(st.Term, p.LastTerm)
-		for _, from := range m.others {
-			other, err := inspect.ReadState(from.files, m.id, id)
-			if err != nil && !m.isAccepted(id) {
-				m.silent = []int{from.node}
+		st.Vote, st.Term = r.store.Replica(id).ID, max(st.Term, p.LastTerm)
+		for _, from := range r.others {
+			other, err := inspect.ReadState(from.files, r.id, id)
+			if err != nil && !r.isAccepted(id) {
+				r.silent = []int{from.node}
 				return st, false, nil
 			}
 			st.Term = max(st.Term, other.Term) // 0 if it is lost there, too

@@ -41,12 +41,12 @@ func Find(groups []*event.Group, name string) (*event.Group, int) {
 }
 
 // readCatalog gives then all groups, and how many events their stream has.
-func (d *Coordinator) readCatalog(env *actor.Env, then func(*actor.Env, []*event.Group, uint64, error)) {
-	if _, err := event.OwnPartition(d.o.Partitions); err != nil {
+func (c *Coordinator) readCatalog(env *actor.Env, then func(*actor.Env, []*event.Group, uint64, error)) {
+	if _, err := event.OwnPartition(c.o.Partitions); err != nil {
 		then(env, nil, 0, err)
 		return
 	}
-	d.readLast(env, 0, group.CatalogStream, func(env *actor.Env, payload []byte, next uint64, err error) {
+	c.readLast(env, 0, group.CatalogStream, func(env *actor.Env, payload []byte, next uint64, err error) {
 		var groups []*event.Group
 		if errors.Is(err, event.ErrInvalid) {
 			err = fmt.Errorf("bucket 0: %w: groups need a newer program on the nodes that have it", event.ErrUnavailable)
@@ -58,35 +58,35 @@ func (d *Coordinator) readCatalog(env *actor.Env, then func(*actor.Env, []*event
 }
 
 // editCatalog answers a Catalog. If somebody else changes the groups meanwhile, it begins again.
-func (d *Coordinator) editCatalog(env *actor.Env, from actor.ID, c *Catalog, deadline actor.Instant) {
+func (c *Coordinator) editCatalog(env *actor.Env, from actor.ID, req *Catalog, deadline actor.Instant) {
 	reply := func(env *actor.Env, err error) {
-		c.Err = err
-		env.Tell(from, actor.Event{Kind: CatalogReply, Body: c})
+		req.Err = err
+		env.Tell(from, actor.Event{Kind: CatalogReply, Body: req})
 	}
-	d.readCatalog(env, func(env *actor.Env, groups []*event.Group, next uint64, err error) {
+	c.readCatalog(env, func(env *actor.Env, groups []*event.Group, next uint64, err error) {
 		changed := false
-		c.Groups, c.Version = groups, next
+		req.Groups, req.Version = groups, next
 		if err == nil {
-			changed, err = c.edit(env)
+			changed, err = req.edit(env)
 		}
 		if !changed {
 			reply(env, err)
 			return
 		}
-		payload := group.EncodeCatalog(c.Groups)
-		if most := min(catalogMax, d.o.DataMax-catalogAround); c.Drop == 0 && len(payload) > most {
+		payload := group.EncodeCatalog(req.Groups)
+		if most := min(catalogMax, c.o.DataMax-catalogAround); req.Drop == 0 && len(payload) > most {
 			reply(env, fmt.Errorf("%w: all groups may take %d bytes, with their EVENTS and their beginnings: drop one",
 				event.ErrTooLarge, most))
 			return
 		}
 		id := event.NewTransactionID(env.Rand)
-		d.appendOwn(env, 0, group.CatalogStream, "groups", next, id, [][]byte{payload}, func(env *actor.Env, err error) {
+		c.appendOwn(env, 0, group.CatalogStream, "groups", next, id, [][]byte{payload}, func(env *actor.Env, err error) {
 			switch {
 			case !errors.Is(err, event.ErrWrongVersion):
-				c.Version, c.Changed = next+1, true
+				req.Version, req.Changed = next+1, true
 				reply(env, err)
 			case env.Now < deadline:
-				d.editCatalog(env, from, c, deadline)
+				c.editCatalog(env, from, req, deadline)
 			default:
 				reply(env, fmt.Errorf("bucket 0: %w: others keep changing the groups", event.ErrBusy))
 			}

@@ -60,14 +60,14 @@ type call struct {
 	heard actor.Instant
 }
 
-func (d *Coordinator) forward(env *actor.Env, e *Request) {
-	if d.call == nil {
-		message := wire.Talk{Conversation: env.Rand.Uint64(), Floor: 1, Term: d.lead.Term}
-		d.call = &call{outbox: outbox{node: uint32(d.lead.Leader), message: message}, heard: env.Now}
+func (c *Coordinator) forward(env *actor.Env, e *Request) {
+	if c.call == nil {
+		message := wire.Talk{Conversation: env.Rand.Uint64(), Floor: 1, Term: c.lead.Term}
+		c.call = &call{outbox: outbox{node: uint32(c.lead.Leader), message: message}, heard: env.Now}
 	}
-	c := d.call
-	e.number, c.open = c.message.Floor+uint64(len(c.open)), append(c.open, e)
-	c.ask(env, e)
+	out := c.call
+	e.number, out.open = out.message.Floor+uint64(len(out.open)), append(out.open, e)
+	out.ask(env, e)
 }
 
 func (c *call) ask(env *actor.Env, e *Request) {
@@ -76,10 +76,10 @@ func (c *call) ask(env *actor.Env, e *Request) {
 }
 
 // hangUp ends the conversation with the leader. Its open asks wait again.
-func (d *Coordinator) hangUp() {
-	if d.call != nil {
-		d.waiting = append(slices.DeleteFunc(d.call.open, func(e *Request) bool { return e == nil }), d.waiting...)
-		d.call = nil
+func (c *Coordinator) hangUp() {
+	if c.call != nil {
+		c.waiting = append(slices.DeleteFunc(c.call.open, func(e *Request) bool { return e == nil }), c.waiting...)
+		c.call = nil
 	}
 }
 
@@ -94,8 +94,8 @@ type inbound struct {
 
 // serves says whether this node may carry out the asks of an inbound channel. A node drops its inbound channels with
 // the lead, so only the term keeps it from carrying out a repeated ask a second time when it leads again.
-func (d *Coordinator) serves(in *inbound) bool {
-	return d.leads() && (in.term == d.lead.Term || in.term == 0)
+func (c *Coordinator) serves(in *inbound) bool {
+	return c.leads() && (in.term == c.lead.Term || in.term == 0)
 }
 
 func (in *inbound) say(e *Request) {
@@ -107,20 +107,20 @@ func (in *inbound) say(e *Request) {
 	in.added(e.number, len(e.Answer.Dealt)+len(e.Answer.State.Consumers), text)
 }
 
-func (d *Coordinator) receive(env *actor.Env, node uint32, t *wire.Talk) {
+func (c *Coordinator) receive(env *actor.Env, node uint32, t *wire.Talk) {
 	if t.IsAnswer {
-		d.takeAnswers(env, t)
+		c.takeAnswers(env, t)
 		return
 	}
-	i := slices.IndexFunc(d.inbounds, func(in *inbound) bool {
+	i := slices.IndexFunc(c.inbounds, func(in *inbound) bool {
 		return in.message.Conversation == t.Conversation && in.node == node
 	})
 	if i < 0 {
 		box := outbox{node: node, message: wire.Talk{Conversation: t.Conversation, IsAnswer: true}}
-		i = len(d.inbounds)
-		d.inbounds = append(d.inbounds, &inbound{outbox: box, asks: make(map[uint64]*Request), term: t.Term})
+		i = len(c.inbounds)
+		c.inbounds = append(c.inbounds, &inbound{outbox: box, asks: make(map[uint64]*Request), term: t.Term})
 	}
-	in := d.inbounds[i]
+	in := c.inbounds[i]
 	in.heard = env.Now
 	if t.Floor > in.floor {
 		in.floor, in.next = t.Floor, max(in.next, t.Floor)
@@ -135,56 +135,56 @@ func (d *Coordinator) receive(env *actor.Env, node uint32, t *wire.Talk) {
 		}
 	}
 	for ; in.asks[in.next] != nil; in.next++ {
-		d.waiting = append(d.waiting, in.asks[in.next])
+		c.waiting = append(c.waiting, in.asks[in.next])
 	}
 }
 
-func (d *Coordinator) takeAnswers(env *actor.Env, t *wire.Talk) {
-	c := d.call
-	if c == nil || c.message.Conversation != t.Conversation {
+func (c *Coordinator) takeAnswers(env *actor.Env, t *wire.Talk) {
+	out := c.call
+	if out == nil || out.message.Conversation != t.Conversation {
 		return
 	}
 	for i, n := range t.Numbers {
-		if at := n - c.message.Floor; at < uint64(len(c.open)) && c.open[at] != nil {
-			e := c.open[at]
-			e.Answer, c.open[at], c.heard = t.Answers[i], nil, env.Now
-			d.answer(env, e, nil)
+		if at := n - out.message.Floor; at < uint64(len(out.open)) && out.open[at] != nil {
+			e := out.open[at]
+			e.Answer, out.open[at], out.heard = t.Answers[i], nil, env.Now
+			c.answer(env, e, nil)
 		}
 	}
-	for len(c.open) > 0 && c.open[0] == nil {
-		c.open = c.open[1:]
-		c.message.Floor++
+	for len(out.open) > 0 && out.open[0] == nil {
+		out.open = out.open[1:]
+		out.message.Floor++
 	}
 }
 
 // tickChannels repeats asks, and ends conversations.
-func (d *Coordinator) tickChannels(env *actor.Env) {
-	d.inbounds = slices.DeleteFunc(d.inbounds, func(in *inbound) bool { return env.Now-in.heard >= inboundIdleMax })
-	c := d.call
-	if c == nil {
+func (c *Coordinator) tickChannels(env *actor.Env) {
+	c.inbounds = slices.DeleteFunc(c.inbounds, func(in *inbound) bool { return env.Now-in.heard >= inboundIdleMax })
+	out := c.call
+	if out == nil {
 		return
 	}
-	over := len(c.open) == 0 && env.Now-c.heard >= inboundIdleMax/2
-	for i, e := range c.open {
+	over := len(out.open) == 0 && env.Now-out.heard >= inboundIdleMax/2
+	for i, e := range out.open {
 		switch {
 		case e == nil:
-		case d.giveUp(env, e):
-			c.open[i], over = nil, true // the other side may wait for it for ever
+		case c.giveUp(env, e):
+			out.open[i], over = nil, true // the other side may wait for it for ever
 		case env.Now-e.sentAt >= resendEvery:
-			c.ask(env, e)
+			out.ask(env, e)
 		}
 	}
 	if over {
-		d.hangUp()
+		c.hangUp()
 	}
 }
 
 // speak sends what has gathered.
-func (d *Coordinator) speak(env *actor.Env) {
-	if d.call != nil {
-		d.call.send(env)
+func (c *Coordinator) speak(env *actor.Env) {
+	if c.call != nil {
+		c.call.send(env)
 	}
-	for _, in := range d.inbounds {
+	for _, in := range c.inbounds {
 		in.send(env)
 	}
 }

@@ -108,42 +108,42 @@ func New(o Options) *Coordinator {
 }
 
 // Step takes one event.
-func (d *Coordinator) Step(env *actor.Env, ev *actor.Event) {
-	d.cursor.BeforeLarge = env.BeforeLarge
+func (c *Coordinator) Step(env *actor.Env, ev *actor.Event) {
+	c.cursor.BeforeLarge = env.BeforeLarge
 	switch ev.Kind {
 	case actor.Start:
-		d.nonce = env.Rand.Uint64()
+		c.nonce = env.Rand.Uint64()
 	case actor.Tick:
 		if ev.Token == tickToken {
-			d.tick(env)
+			c.tick(env)
 		}
 	case actor.Received:
 		body, _ := ev.Body.([]byte)
 		if t, err := wire.DecodeTalk(body); err == nil {
-			d.receive(env, uint32(ev.Token), &t)
+			c.receive(env, uint32(ev.Token), &t)
 		}
 	case AskRequest:
-		d.take(env, ev.From, ev.Body.(*Request))
+		c.take(env, ev.From, ev.Body.(*Request))
 	case feed.SessionClosed:
-		d.take(env, ev.From, &Request{GroupAsk: wire.GroupAsk{Op: wire.OpLeave, Orderly: ev.Token == Orderly}})
+		c.take(env, ev.From, &Request{GroupAsk: wire.GroupAsk{Op: wire.OpLeave, Orderly: ev.Token == Orderly}})
 	case SaveRequest:
 		e := ev.Body.(*Request)
-		e.session, e.came, d.stops, d.hurried = ev.From, env.Now, append(d.stops, e), true
+		e.session, e.came, c.stops, c.hurried = ev.From, env.Now, append(c.stops, e), true
 	case CatalogRequest:
-		d.editCatalog(env, ev.From, ev.Body.(*Catalog), env.Now+d.o.Timeout)
+		c.editCatalog(env, ev.From, ev.Body.(*Catalog), env.Now+c.o.Timeout)
 	default:
-		d.takeAnswer(env, ev)
+		c.takeAnswer(env, ev)
 	}
 }
 
 // take queues an ask of a session on this node.
-func (d *Coordinator) take(env *actor.Env, from actor.ID, e *Request) {
-	e.session, e.came, e.Holder = from, env.Now, d.nonce+uint64(from.N)
-	d.waiting = append(d.waiting, e)
+func (c *Coordinator) take(env *actor.Env, from actor.ID, e *Request) {
+	e.session, e.came, e.Holder = from, env.Now, c.nonce+uint64(from.N)
+	c.waiting = append(c.waiting, e)
 }
 
 // answer sends a request back to the session or the coordinator that has asked.
-func (d *Coordinator) answer(env *actor.Env, e *Request, err error) {
+func (c *Coordinator) answer(env *actor.Env, e *Request, err error) {
 	e.answered = true
 	if err != nil {
 		e.Answer = wire.GroupAnswer{Err: err}
@@ -156,11 +156,11 @@ func (d *Coordinator) answer(env *actor.Env, e *Request, err error) {
 }
 
 // giveUp refuses a request that has waited too long, and reports whether it has done so.
-func (d *Coordinator) giveUp(env *actor.Env, e *Request) bool {
-	late := env.Now-e.came >= d.o.Timeout+WatchMax || e.Op != wire.OpWatch && env.Now-e.came >= d.o.Timeout ||
+func (c *Coordinator) giveUp(env *actor.Env, e *Request) bool {
+	late := env.Now-e.came >= c.o.Timeout+WatchMax || e.Op != wire.OpWatch && env.Now-e.came >= c.o.Timeout ||
 		e.Op == wire.OpExtend && env.Now-e.came >= extendMax
 	if late {
-		d.refuse(env, e, fmt.Errorf("bucket %d: %w: its leader did not answer in time", d.o.Bucket, event.ErrUnavailable))
+		c.refuse(env, e, fmt.Errorf("bucket %d: %w: its leader did not answer in time", c.o.Bucket, event.ErrUnavailable))
 	}
 	return late
 }
@@ -171,126 +171,126 @@ var changingOps = []wire.GroupOp{
 }
 
 // refuse answers a request that no leader has answered.
-func (d *Coordinator) refuse(env *actor.Env, e *Request, why error) {
+func (c *Coordinator) refuse(env *actor.Env, e *Request, why error) {
 	if e.sentAt != 0 && slices.Contains(changingOps, e.Op) {
-		why = fmt.Errorf("bucket %d: %w: its leader did not confirm it", d.o.Bucket, event.ErrTimeout)
+		why = fmt.Errorf("bucket %d: %w: its leader did not confirm it", c.o.Bucket, event.ErrTimeout)
 	}
-	d.answer(env, e, why)
+	c.answer(env, e, why)
 }
 
-func (d *Coordinator) isBusy() bool {
-	return len(d.waiting)+len(d.inbounds)+len(d.tables) > 0 || d.call != nil
+func (c *Coordinator) isBusy() bool {
+	return len(c.waiting)+len(c.inbounds)+len(c.tables) > 0 || c.call != nil
 }
 
-func (d *Coordinator) leads() bool { return d.known && d.lead.Leader == d.o.Node }
+func (c *Coordinator) leads() bool { return c.known && c.lead.Leader == c.o.Node }
 
 // Flush ends a batch of events.
-func (d *Coordinator) Flush(env *actor.Env) {
-	if d.known {
-		d.route(env)
+func (c *Coordinator) Flush(env *actor.Env) {
+	if c.known {
+		c.route(env)
 	}
-	d.countQueued()
-	for _, t := range d.tables {
+	c.countQueued()
+	for _, t := range c.tables {
 		t.work(env)
 	}
-	d.tables = slices.DeleteFunc(d.tables, func(t *table) bool { return t.closed })
-	d.speak(env)
-	if len(d.stops) > 0 && !slices.ContainsFunc(d.tables, func(t *table) bool { return t.isUnsaved() }) {
-		for _, e := range d.stops {
-			d.answer(env, e, nil)
+	c.tables = slices.DeleteFunc(c.tables, func(t *table) bool { return t.closed })
+	c.speak(env)
+	if len(c.stops) > 0 && !slices.ContainsFunc(c.tables, func(t *table) bool { return t.isUnsaved() }) {
+		for _, e := range c.stops {
+			c.answer(env, e, nil)
 		}
-		d.stops = nil
+		c.stops = nil
 	}
-	if d.timed || !d.isBusy() {
+	if c.timed || !c.isBusy() {
 		return
 	}
-	d.timed = true
+	c.timed = true
 	env.After(tickEvery, tickToken)
-	if !d.known {
-		d.survey(env)
+	if !c.known {
+		c.survey(env)
 	}
 }
 
 // route serves the waiting asks if this node leads, and otherwise forwards them to the leader, if a leader is known.
-func (d *Coordinator) route(env *actor.Env) {
-	waiting := d.waiting
-	d.waiting = nil
+func (c *Coordinator) route(env *actor.Env) {
+	waiting := c.waiting
+	c.waiting = nil
 	for _, e := range waiting {
 		switch {
-		case e.inbound != nil && !d.serves(e.inbound): // its coordinator will find out who leads
-		case d.leads():
-			d.serve(env, e)
-		case d.lead.Leader >= 0:
-			d.forward(env, e)
-		case d.lead.For >= leaderlessMax:
-			d.refuse(env, e, replica.LeaderlessError(d.o.Bucket))
+		case e.inbound != nil && !c.serves(e.inbound): // its coordinator will find out who leads
+		case c.leads():
+			c.serve(env, e)
+		case c.lead.Leader >= 0:
+			c.forward(env, e)
+		case c.lead.For >= leaderlessMax:
+			c.refuse(env, e, replica.LeaderlessError(c.o.Bucket))
 		default:
-			d.waiting = append(d.waiting, e)
+			c.waiting = append(c.waiting, e)
 		}
 	}
-	d.inbounds = slices.DeleteFunc(d.inbounds, func(in *inbound) bool { return !d.serves(in) })
+	c.inbounds = slices.DeleteFunc(c.inbounds, func(in *inbound) bool { return !c.serves(in) })
 }
 
 // serve puts a request into the queue of its group's table, and opens the table if necessary.
-func (d *Coordinator) serve(env *actor.Env, e *Request) {
+func (c *Coordinator) serve(env *actor.Env, e *Request) {
 	if e.Op == wire.OpLeave {
-		for _, t := range d.tables {
+		for _, t := range c.tables {
 			t.queue = append(t.queue, &Request{GroupAsk: e.GroupAsk, came: e.came})
 		}
-		d.answer(env, e, nil)
+		c.answer(env, e, nil)
 		return
 	}
-	i := slices.IndexFunc(d.tables, func(t *table) bool { return t.id == e.Group && !t.closed })
+	i := slices.IndexFunc(c.tables, func(t *table) bool { return t.id == e.Group && !t.closed })
 	if e.Op == wire.OpDropped || i < 0 && e.Op == wire.OpUnwatch {
 		if i >= 0 {
-			d.tables[i].fail(env, wire.GroupAnswer{Gone: true})
+			c.tables[i].fail(env, wire.GroupAnswer{Gone: true})
 		}
-		d.answer(env, e, nil)
+		c.answer(env, e, nil)
 		return
 	}
 	if i < 0 {
-		i, d.tables = len(d.tables), append(d.tables, d.openTable(env, e.Group))
+		i, c.tables = len(c.tables), append(c.tables, c.openTable(env, e.Group))
 	}
-	t := d.tables[i]
+	t := c.tables[i]
 	t.queue, t.used, t.consumed = append(t.queue, e), env.Now, t.consumed || e.Op == wire.OpDeal || e.Op == wire.OpWatch
 }
 
-func (d *Coordinator) tick(env *actor.Env) {
-	d.timed = false
-	d.waiting = slices.DeleteFunc(d.waiting, func(e *Request) bool { return d.giveUp(env, e) })
-	d.tickChannels(env)
-	for _, t := range d.tables {
+func (c *Coordinator) tick(env *actor.Env) {
+	c.timed = false
+	c.waiting = slices.DeleteFunc(c.waiting, func(e *Request) bool { return c.giveUp(env, e) })
+	c.tickChannels(env)
+	for _, t := range c.tables {
 		t.tick(env)
 	}
-	d.checkCatalog(env)
-	d.known = d.known && d.isBusy()
-	if d.known {
-		d.survey(env)
+	c.checkCatalog(env)
+	c.known = c.known && c.isBusy()
+	if c.known {
+		c.survey(env)
 	} else {
-		d.cursor = segment.Cursor{}
+		c.cursor = segment.Cursor{}
 	}
 }
 
 // survey asks the gateway which node leads the bucket.
-func (d *Coordinator) survey(env *actor.Env) {
-	if d.surveyed {
+func (c *Coordinator) survey(env *actor.Env) {
+	if c.surveyed {
 		return
 	}
-	d.surveyed = true
-	d.askGateway(env, nil, func(env *actor.Env, s *replica.Survey) {
-		was := d.lead
-		d.time, d.upgraded = s.Time, s.Upgraded
-		d.surveyed, d.lead, d.known = false, s.State.Leadership, d.timed || d.isBusy()
-		if was.Leader != d.lead.Leader || was.Term != d.lead.Term {
-			d.beginAnew(env)
+	c.surveyed = true
+	c.askGateway(env, nil, func(env *actor.Env, s *replica.Survey) {
+		was := c.lead
+		c.time, c.upgraded = s.Time, s.Upgraded
+		c.surveyed, c.lead, c.known = false, s.State.Leadership, c.timed || c.isBusy()
+		if was.Leader != c.lead.Leader || was.Term != c.lead.Term {
+			c.beginAnew(env)
 		}
 	})
 }
 
 // beginAnew drops what was known under an earlier leader. The asks that have no answer go to the next leader.
-func (d *Coordinator) beginAnew(env *actor.Env) {
-	d.hangUp()
-	for _, t := range d.tables {
+func (c *Coordinator) beginAnew(env *actor.Env) {
+	c.hangUp()
+	for _, t := range c.tables {
 		env.Hooks.Sometimes("dealer: group given up with the lead")
 		t.reopen(env)
 	}

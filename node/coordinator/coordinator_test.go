@@ -37,23 +37,23 @@ type gateway struct {
 	lostFrom   uint64 // corruption hides the versions of client streams from this one on; 0: none
 }
 
-func (h *gateway) Step(env *actor.Env, ev *actor.Event) {
+func (g *gateway) Step(env *actor.Env, ev *actor.Event) {
 	if s, ok := ev.Body.(*replica.Survey); ok {
-		s.State.Leadership, s.Time = h.Leadership, h.Replica.Time(env)
+		s.State.Leadership, s.Time = g.Leadership, g.Replica.Time(env)
 		env.Tell(ev.From, actor.Event{Kind: replica.SurveyReply, Body: s})
 	} else {
-		h.Replica.Step(env, ev)
+		g.Replica.Step(env, ev)
 	}
 }
 
 // hide makes the answer to a lookup that of a log with a corrupt range.
-func (h *gateway) hide(l *replica.Lookup) {
-	if h.lostPlaces && l.Kind == event.Subscribe {
+func (g *gateway) hide(l *replica.Lookup) {
+	if g.lostPlaces && l.Kind == event.Subscribe {
 		l.Err = event.ErrWrongPosition
 	}
-	if h.lostFrom > 0 && l.Kind == event.ScanStream && l.Partition == 0 {
-		l.Last, l.EndLost = h.lostFrom-1, event.ErrCorrupt
-		l.Positions = l.Positions[:h.lostFrom-min(l.From, h.lostFrom)]
+	if g.lostFrom > 0 && l.Kind == event.ScanStream && l.Partition == 0 {
+		l.Last, l.EndLost = g.lostFrom-1, event.ErrCorrupt
+		l.Positions = l.Positions[:g.lostFrom-min(l.From, g.lostFrom)]
 	}
 }
 

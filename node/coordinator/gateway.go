@@ -25,7 +25,7 @@ type (
 	afterDone   func(*actor.Env, error)
 )
 
-func (d *Coordinator) takeAnswer(env *actor.Env, ev *actor.Event) {
+func (c *Coordinator) takeAnswer(env *actor.Env, ev *actor.Event) {
 	switch body := ev.Body.(type) {
 	case *replica.Lookup:
 		body.Owner.(afterLookup)(env, body)
@@ -34,15 +34,15 @@ func (d *Coordinator) takeAnswer(env *actor.Env, ev *actor.Event) {
 	case *feed.Fetch:
 		body.Owner.(afterFetch)(env, body)
 	case *event.Append:
-		then := d.appends[body]
-		delete(d.appends, body)
+		then := c.appends[body]
+		delete(c.appends, body)
 		then(env, body)
 	}
 }
 
-func (d *Coordinator) askGateway(env *actor.Env, sources []event.Source, then afterSurvey) {
+func (c *Coordinator) askGateway(env *actor.Env, sources []event.Source, then afterSurvey) {
 	s := &replica.Survey{Owner: then, Sources: sources}
-	env.Tell(replica.ID(d.o.Bucket), actor.Event{Kind: replica.SurveyRequest, Body: s})
+	env.Tell(replica.ID(c.o.Bucket), actor.Event{Kind: replica.SurveyRequest, Body: s})
 }
 
 func lookUp(env *actor.Env, b event.BucketID, l *replica.Lookup, then afterLookup) {
@@ -51,15 +51,15 @@ func lookUp(env *actor.Env, b event.BucketID, l *replica.Lookup, then afterLooku
 }
 
 // ownStream selects a stream of a bucket's own partition.
-func (d *Coordinator) ownStream(id string) event.Selection {
+func (c *Coordinator) ownStream(id string) event.Selection {
 	return event.Selection{
-		Kind: event.ScanStream, Partition: event.PartitionID(d.o.Partitions), To: event.NoVersion,
+		Kind: event.ScanStream, Partition: event.PartitionID(c.o.Partitions), To: event.NoVersion,
 		Stream: event.StreamKey{Key: route.HomeOf(id), ID: id},
 	}
 }
 
 // appendOwn appends an event to such a stream, which must have next events. It may be repeated with the same id.
-func (d *Coordinator) appendOwn(
+func (c *Coordinator) appendOwn(
 	env *actor.Env, b event.BucketID, stream, name string, next uint64, id uuid.UUID, payloads [][]byte, then afterDone,
 ) {
 	events := make([]event.NewEvent, len(payloads))
@@ -69,14 +69,14 @@ func (d *Coordinator) appendOwn(
 			events[i].Expected = event.At(event.Version(next + uint64(i) - 1))
 		}
 	}
-	d.appendEvents(env, b, stream, id, events, func(env *actor.Env, a *event.Append) { then(env, a.Err) })
+	c.appendEvents(env, b, stream, id, events, func(env *actor.Env, a *event.Append) { then(env, a.Err) })
 }
 
 // appendEvents gives events their ids, their time and an own stream, and appends them.
-func (d *Coordinator) appendEvents(
+func (c *Coordinator) appendEvents(
 	env *actor.Env, b event.BucketID, stream string, id uuid.UUID, events []event.NewEvent, then afterAppend,
 ) {
-	s := d.ownStream(stream)
+	s := c.ownStream(stream)
 	a := &event.Append{Transaction: event.Transaction{ID: id, Key: s.Stream.Key, Partition: s.Partition, Events: events}}
 	for i := range events {
 		ev := &events[i]
@@ -85,13 +85,13 @@ func (d *Coordinator) appendEvents(
 			ev.ID = event.NewID(env.Rand, ev.Timestamp, s.Stream.Key)
 		}
 	}
-	d.appends[a] = then
+	c.appends[a] = then
 	env.Tell(replica.ID(b), actor.Event{Kind: event.AppendRequest, Body: a})
 }
 
 // scan reads some events of a stream: visit gets them until it returns false, and then done the answer of the gateway,
 // with Err set if an event can't be read. Events are valid during the call.
-func (d *Coordinator) scan(
+func (c *Coordinator) scan(
 	env *actor.Env, b event.BucketID, s event.Selection, visit func(group.Event) bool, done afterLookup,
 ) {
 	lookUp(env, b, &replica.Lookup{Selection: s}, func(env *actor.Env, l *replica.Lookup) {
@@ -100,9 +100,9 @@ func (d *Coordinator) scan(
 			done(env, l)
 			return
 		}
-		n, err := d.readFound(l, visit)
+		n, err := c.readFound(l, visit)
 		if moved := errors.Is(err, vfs.ErrClosed); moved && n == 0 {
-			d.scan(env, b, s, visit, done)
+			c.scan(env, b, s, visit, done)
 			return
 		} else if err != nil && !moved {
 			replica.ReportUnreadable(env, b, err)
@@ -113,9 +113,9 @@ func (d *Coordinator) scan(
 }
 
 // readFound shows visit the events that a lookup of a stream has found, and returns how many.
-func (d *Coordinator) readFound(l *replica.Lookup, visit func(group.Event) bool) (int, error) {
-	d.cursor.Plan(l.Positions)
-	defer d.cursor.Plan(nil)
+func (c *Coordinator) readFound(l *replica.Lookup, visit func(group.Event) bool) (int, error) {
+	c.cursor.Plan(l.Positions)
+	defer c.cursor.Plan(nil)
 	var stored event.Event
 	source := event.Source{Partition: l.Partition, Stream: &l.Stream}
 	for i, pos := range l.Positions {
@@ -123,7 +123,7 @@ func (d *Coordinator) readFound(l *replica.Lookup, visit func(group.Event) bool)
 		if l.Reverse {
 			version = l.Last - uint64(i)
 		}
-		ev, err := read(&d.cursor, pos, &stored, func() bool { return source.Has(&stored, version) })
+		ev, err := read(&c.cursor, pos, &stored, func() bool { return source.Has(&stored, version) })
 		if err != nil {
 			return i, err
 		}
@@ -135,13 +135,13 @@ func (d *Coordinator) readFound(l *replica.Lookup, visit func(group.Event) bool)
 }
 
 // readLast reads the last event of an own stream. then gets its payload, and how many events the stream has.
-func (d *Coordinator) readLast(
+func (c *Coordinator) readLast(
 	env *actor.Env, b event.BucketID, stream string, then func(env *actor.Env, payload []byte, next uint64, err error),
 ) {
-	s := d.ownStream(stream)
+	s := c.ownStream(stream)
 	s.Reverse, s.Limit = true, 1
 	var last event.Event
-	d.scan(env, b, s, func(ev group.Event) bool {
+	c.scan(env, b, s, func(ev group.Event) bool {
 		last = ev.Clone()
 		return false
 	}, func(env *actor.Env, l *replica.Lookup) {
@@ -149,7 +149,7 @@ func (d *Coordinator) readLast(
 		case err != nil || !l.Found:
 			then(env, nil, 0, err)
 		case last.Fate != event.Kept: // it has got a successor meanwhile
-			d.readLast(env, b, stream, then)
+			c.readLast(env, b, stream, then)
 		default:
 			then(env, last.Payload, l.Last+1, nil)
 		}

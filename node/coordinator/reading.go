@@ -47,15 +47,15 @@ func (t *table) wantsMore() bool {
 }
 
 // countQueued notes how many events and reasons the tables have in memory.
-func (d *Coordinator) countQueued() {
-	d.queued, d.unstored = 0, 0
-	for _, t := range d.tables {
+func (c *Coordinator) countQueued() {
+	c.queued, c.unstored = 0, 0
+	for _, t := range c.tables {
 		if t.g == nil {
 			continue
 		}
-		d.queued += t.g.Size()
+		c.queued += t.g.Size()
 		for _, r := range t.g.Reasons() {
-			d.unstored += len(r.Text)
+			c.unstored += len(r.Text)
 		}
 	}
 }

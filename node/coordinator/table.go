@@ -41,30 +41,30 @@ const (
 )
 
 // openTable begins to load a group: its definition, its progress, and the events that are open in that.
-func (d *Coordinator) openTable(env *actor.Env, id uint32) *table {
-	if len(d.tables) == 0 {
-		d.checkedAt = env.Now
+func (c *Coordinator) openTable(env *actor.Env, id uint32) *table {
+	if len(c.tables) == 0 {
+		c.checkedAt = env.Now
 	}
-	t := &table{Coordinator: d, id: id}
-	d.readCatalog(env, func(env *actor.Env, groups []*event.Group, version uint64, err error) {
+	t := &table{Coordinator: c, id: id}
+	c.readCatalog(env, func(env *actor.Env, groups []*event.Group, version uint64, err error) {
 		if err != nil {
 			t.fail(env, wire.GroupAnswer{Err: err})
 		} else if t.findIn(env, groups, version) {
-			d.readLast(env, d.o.Bucket, group.ProgressStream(t.def), t.resume)
+			c.readLast(env, c.o.Bucket, group.ProgressStream(t.def), t.resume)
 		}
 	})
 	return t
 }
 
 // checkCatalog reads the catalog now and then, since a drop or an update may not have been announced here.
-func (d *Coordinator) checkCatalog(env *actor.Env) {
-	if len(d.tables) == 0 || env.Now-d.checkedAt < checkEvery {
+func (c *Coordinator) checkCatalog(env *actor.Env) {
+	if len(c.tables) == 0 || env.Now-c.checkedAt < checkEvery {
 		return
 	}
-	d.checkedAt = env.Now
+	c.checkedAt = env.Now
 	// A table that is still being loaded may be of a group that is newer than the answer.
-	tables := slices.DeleteFunc(slices.Clone(d.tables), func(t *table) bool { return t.g == nil })
-	d.readCatalog(env, func(env *actor.Env, groups []*event.Group, version uint64, err error) {
+	tables := slices.DeleteFunc(slices.Clone(c.tables), func(t *table) bool { return t.g == nil })
+	c.readCatalog(env, func(env *actor.Env, groups []*event.Group, version uint64, err error) {
 		for _, t := range tables {
 			if err == nil {
 				t.findIn(env, groups, version)

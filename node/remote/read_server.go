@@ -73,28 +73,28 @@ const inboundIdleMax = 4 * replica.RoundTripMax
 const askedMax = 1 << 16
 
 // Step takes one event.
-func (g *ReadServer) Step(env *actor.Env, ev *actor.Event) {
+func (rs *ReadServer) Step(env *actor.Env, ev *actor.Event) {
 	switch ev.Kind {
 	case actor.Received:
 		body, _ := ev.Body.([]byte)
 		if p, err := wire.DecodePacket(body); err == nil {
-			g.receive(env, uint32(ev.Token), &p)
+			rs.receive(env, uint32(ev.Token), &p)
 		}
 	case actor.Tick:
-		g.timed = false
-		for _, in := range g.inbounds {
+		rs.timed = false
+		for _, in := range rs.inbounds {
 			if env.Now-in.heard >= inboundIdleMax {
-				g.end(env, in)
+				rs.end(env, in)
 			}
 		}
 	case replica.LookupReply:
-		g.asked--
-		g.lookedUp(env, ev.Body.(*replica.Lookup))
+		rs.asked--
+		rs.lookedUp(env, ev.Body.(*replica.Lookup))
 	case feed.FetchReply:
 		f := ev.Body.(*feed.Fetch)
 		f.Owner.(*request).takeFetch(f).done()
 	case replica.SurveyReply:
-		g.asked--
+		rs.asked--
 		s := ev.Body.(*replica.Survey)
 		req := s.Owner.(*request)
 		req.reply.Next = s.Next
@@ -104,32 +104,35 @@ func (g *ReadServer) Step(env *actor.Env, ev *actor.Event) {
 
 // receive takes a packet. A conversation that this read server does not know begins only if nothing of it has been
 // answered: else an earlier life of the node had it, or it was given up.
-func (g *ReadServer) receive(env *actor.Env, node uint32, p *wire.Packet) {
-	i := slices.IndexFunc(g.inbounds, func(in *inbound) bool { return in.head.Conversation == p.Conversation && !in.over })
+func (rs *ReadServer) receive(env *actor.Env, node uint32, p *wire.Packet) {
+	i := slices.IndexFunc(rs.inbounds, func(in *inbound) bool {
+		return in.head.Conversation == p.Conversation &&
+			!in.over
+	})
 	if i < 0 {
-		i = len(g.inbounds)
-		g.inbounds = append(g.inbounds, &inbound{subscribers: make(map[uint64]*subscriber), line: line{
-			node: node, to: replica.ID(g.Bucket), kind: []byte{wire.KindReplies},
+		i = len(rs.inbounds)
+		rs.inbounds = append(rs.inbounds, &inbound{subscribers: make(map[uint64]*subscriber), line: line{
+			node: node, to: replica.ID(rs.Bucket), kind: []byte{wire.KindReplies},
 			head: wire.Packet{Conversation: p.Conversation, ReadServer: 1 + env.Rand.Uint64n(1<<62)},
 		}})
 	}
-	in := g.inbounds[i]
+	in := rs.inbounds[i]
 	if p.Over || p.Acked > in.sent {
-		g.end(env, in)
+		rs.end(env, in)
 		if !p.Over {
 			in.end(env)
 		}
 		return
 	}
 	in.heard = env.Now
-	if g.asked >= askedMax {
+	if rs.asked >= askedMax {
 		p.Body = nil // as if it were lost: the reader sends it again, or goes to another node
 	}
 	for _, body := range in.take(env, p) {
 		items, _ := wire.Items(body)
 		for _, item := range items {
 			if a, err := wire.DecodeAsk(item); err == nil {
-				g.ask(env, in, &a)
+				rs.ask(env, in, &a)
 			}
 		}
 	}
@@ -137,40 +140,40 @@ func (g *ReadServer) receive(env *actor.Env, node uint32, p *wire.Packet) {
 }
 
 // end gives up a conversation, and what the replica holds for it.
-func (g *ReadServer) end(env *actor.Env, in *inbound) {
+func (rs *ReadServer) end(env *actor.Env, in *inbound) {
 	for _, id := range slices.Sorted(maps.Keys(in.subscribers)) {
-		g.dropSubscriber(env, in, id)
+		rs.dropSubscriber(env, in, id)
 	}
 	in.over, in.answered, in.lookups = true, nil, nil
 }
 
-func (g *ReadServer) dropSubscriber(env *actor.Env, in *inbound, id uint64) {
+func (rs *ReadServer) dropSubscriber(env *actor.Env, in *inbound, id uint64) {
 	if s := in.subscribers[id]; s != nil {
 		delete(in.subscribers, id)
 		s.gone = true
 		if s.Subscriber != nil {
-			env.Tell(replica.ID(g.Bucket), actor.Event{Kind: feed.Unsubscribe, Body: s.Subscriber})
+			env.Tell(replica.ID(rs.Bucket), actor.Event{Kind: feed.Unsubscribe, Body: s.Subscriber})
 		}
 	}
 }
 
 // ask passes an ask on to the replica.
-func (g *ReadServer) ask(env *actor.Env, in *inbound, a *wire.Ask) {
+func (rs *ReadServer) ask(env *actor.Env, in *inbound, a *wire.Ask) {
 	req := &request{inbound: in, reply: wire.Reply{ID: a.ID}, bytesMax: a.FetchBytes, previewAbove: a.PreviewAbove}
 	req.overtakes = a.Kind != wire.AskFetch && a.Selection.Kind != replica.ReadIndex
-	to := replica.ID(g.Bucket)
-	outside := func(s event.Source) bool { return int(s.Partition) >= event.WithOwn(g.Partitions) }
+	to := replica.ID(rs.Bucket)
+	outside := func(s event.Source) bool { return int(s.Partition) >= event.WithOwn(rs.Partitions) }
 	switch {
 	case outside(event.Source{Partition: a.Selection.Partition}) || slices.ContainsFunc(a.Sources, outside):
-		req.reply.Err = fmt.Errorf("%w: partitions are 0 to %d", event.ErrInvalid, g.Partitions-1)
+		req.reply.Err = fmt.Errorf("%w: partitions are 0 to %d", event.ErrInvalid, rs.Partitions-1)
 		req.done()
 	case a.Kind == wire.AskDrop:
-		g.dropSubscriber(env, in, a.Subscriber)
+		rs.dropSubscriber(env, in, a.Subscriber)
 	case a.Kind == wire.AskNumbers:
-		g.asked++
+		rs.asked++
 		env.Tell(to, actor.Event{Kind: replica.SurveyRequest, Body: &replica.Survey{Owner: req, Sources: a.Sources}})
 	case a.Kind == wire.AskFetch:
-		g.fetch(env, req, a)
+		rs.fetch(env, req, a)
 	case a.Kind == wire.AskLookup:
 		l := &replica.Lookup{
 			Owner: req, Selection: a.Selection, AllPartitions: a.AllPartitions,
@@ -186,18 +189,18 @@ func (g *ReadServer) ask(env *actor.Env, in *inbound, a *wire.Ask) {
 				l.Fetch = &feed.Fetch{Limit: a.FetchLimit}
 			}
 		}
-		g.asked++
+		rs.asked++
 		env.Tell(to, actor.Event{Kind: replica.LookupRequest, Body: l})
 	}
 }
 
 // fetch takes what is left of the last fetch, or asks the replica.
-func (g *ReadServer) fetch(env *actor.Env, req *request, a *wire.Ask) {
+func (rs *ReadServer) fetch(env *actor.Env, req *request, a *wire.Ask) {
 	s := req.inbound.subscribers[a.Subscriber]
 	req.subscriber, req.fetch = s, true
 	switch {
 	case s == nil || s.Subscriber == nil:
-		req.reply.FetchErr = Moved(g.Bucket)
+		req.reply.FetchErr = Moved(rs.Bucket)
 		req.done()
 	case len(s.rest) > 0:
 		n := min(len(s.rest), a.FetchLimit)
@@ -205,7 +208,7 @@ func (g *ReadServer) fetch(env *actor.Env, req *request, a *wire.Ask) {
 		req.done()
 	default:
 		f := &feed.Fetch{Owner: req, Subscriber: s.Subscriber, Limit: a.FetchLimit, AtOnce: a.AtOnce}
-		env.Tell(replica.ID(g.Bucket), actor.Event{Kind: feed.FetchRequest, Body: f})
+		env.Tell(replica.ID(rs.Bucket), actor.Event{Kind: feed.FetchRequest, Body: f})
 	}
 }
 
@@ -216,16 +219,16 @@ func Moved(b event.BucketID) error {
 }
 
 // lookedUp takes the answer to a lookup.
-func (g *ReadServer) lookedUp(env *actor.Env, l *replica.Lookup) {
+func (rs *ReadServer) lookedUp(env *actor.Env, l *replica.Lookup) {
 	req := l.Owner.(*request)
 	if l.Subscriber != nil {
 		req.subscriber.Subscriber = l.Subscriber
 		if req.subscriber.gone {
-			env.Tell(replica.ID(g.Bucket), actor.Event{Kind: feed.Unsubscribe, Body: l.Subscriber})
+			env.Tell(replica.ID(rs.Bucket), actor.Event{Kind: feed.Unsubscribe, Body: l.Subscriber})
 			return
 		}
 	} else if req.subscriber != nil {
-		g.dropSubscriber(env, req.inbound, req.reply.ID)
+		rs.dropSubscriber(env, req.inbound, req.reply.ID)
 	}
 	m := &req.reply
 	m.Err, m.EndLost, m.Found, m.Last, m.Next, m.Streams = l.Err, l.EndLost, l.Found, l.Last, l.Next, l.Streams
@@ -276,16 +279,16 @@ func (in *inbound) next() *request {
 }
 
 // Flush sends the replies that there is room for.
-func (g *ReadServer) Flush(env *actor.Env) {
-	g.cursor.BeforeLarge = env.BeforeLarge
-	g.inbounds = slices.DeleteFunc(g.inbounds, func(in *inbound) bool { return in.over })
-	for _, in := range g.inbounds {
-		g.reply(env, in)
+func (rs *ReadServer) Flush(env *actor.Env) {
+	rs.cursor.BeforeLarge = env.BeforeLarge
+	rs.inbounds = slices.DeleteFunc(rs.inbounds, func(in *inbound) bool { return in.over })
+	for _, in := range rs.inbounds {
+		rs.reply(env, in)
 	}
-	if len(g.inbounds) == 0 {
-		g.cursor, g.plan, g.events = segment.Cursor{}, nil, nil
-	} else if !g.timed {
-		g.timed = true
+	if len(rs.inbounds) == 0 {
+		rs.cursor, rs.plan, rs.events = segment.Cursor{}, nil, nil
+	} else if !rs.timed {
+		rs.timed = true
 		env.After(actor.Second, 0)
 	}
 }

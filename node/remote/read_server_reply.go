@@ -13,8 +13,8 @@ import (
 )
 
 // reply reads and sends what the replica has answered for a conversation, as far as its window allows.
-func (g *ReadServer) reply(env *actor.Env, in *inbound) {
-	most, window := packetBytes, int(min(max(cmp.Or(g.Share, windowBytes), packetBytes), windowBytes))
+func (rs *ReadServer) reply(env *actor.Env, in *inbound) {
+	most, window := packetBytes, int(min(max(cmp.Or(rs.Share, windowBytes), packetBytes), windowBytes))
 	if in.waiting() > 0 && env.Hooks.Buggify("guest/small-replies") {
 		most, window = 1, 1
 	}
@@ -22,14 +22,14 @@ func (g *ReadServer) reply(env *actor.Env, in *inbound) {
 		var body []byte
 		for in.waiting() > 0 && len(body) < most {
 			req := in.next()
-			events := g.readEvents(env, req, min(most, cmp.Or(req.bytesMax, most)))
+			events := rs.readEvents(env, req, min(most, cmp.Or(req.bytesMax, most)))
 			body = wire.AppendItem(body, wire.AppendReply(make([]byte, 0, len(events)+64), &req.reply, events))
 		}
 		in.send(env, body)
 		in.owesWord = false
 	}
-	if cap(g.events) > 2*packetBytes {
-		g.events = nil
+	if cap(rs.events) > 2*packetBytes {
+		rs.events = nil
 	}
 	if in.owesWord || in.waiting() > 0 && in.nudged < in.sent {
 		// A packet without a body makes the reader say how far it is, which opens the window.
@@ -40,43 +40,43 @@ func (g *ReadServer) reply(env *actor.Env, in *inbound) {
 
 // readEvents encodes the first events of a request with their frames: about so many bytes, and one event at least. A
 // scan asks for the others itself; those of a subscriber are kept for its next fetch.
-func (g *ReadServer) readEvents(env *actor.Env, req *request, most int) []byte {
-	g.plan, g.events = g.plan[:0], g.events[:0]
+func (rs *ReadServer) readEvents(env *actor.Env, req *request, most int) []byte {
+	rs.plan, rs.events = rs.plan[:0], rs.events[:0]
 	for i := range req.events {
-		g.plan = append(g.plan, req.events[i].Position)
+		rs.plan = append(rs.plan, req.events[i].Position)
 	}
-	g.cursor.Plan(g.plan)
-	defer g.cursor.Plan(nil)
-	if req.previewAbove > 0 && req.subscriber != nil && len(g.plan) > 0 {
-		if p := g.cursor.Preview(g.plan[0], int64(req.previewAbove)); p != nil {
+	rs.cursor.Plan(rs.plan)
+	defer rs.cursor.Plan(nil)
+	if req.previewAbove > 0 && req.subscriber != nil && len(rs.plan) > 0 {
+		if p := rs.cursor.Preview(rs.plan[0], int64(req.previewAbove)); p != nil {
 			req.reply.Preview, req.reply.PreviewSource = p, req.events[0].Source
 			req.noteSkips(1)
 			req.keep(req.events)
 			return nil
 		}
-		g.cursor.Plan(g.plan)
+		rs.cursor.Plan(rs.plan)
 	}
 	sent := 0
-	for i, p := range g.plan {
+	for i, p := range rs.plan {
 		located := wire.Located{Segment: p.Segment.Number(), Offset: p.Offset, Item: p.Item, Source: req.events[i].Source}
-		if i == 0 || p.Segment != g.plan[i-1].Segment || p.Offset != g.plan[i-1].Offset {
-			if len(g.events) >= most {
+		if i == 0 || p.Segment != rs.plan[i-1].Segment || p.Offset != rs.plan[i-1].Offset {
+			if len(rs.events) >= most {
 				req.keep(req.events[i:])
 				break
 			}
 			var err error
-			if located.Frame, err = g.cursor.Frame(p); err != nil {
+			if located.Frame, err = rs.cursor.Frame(p); err != nil {
 				req.keep(req.events[i:])
 				if i == 0 {
-					req.fail(g.unreadable(env, err))
+					req.fail(rs.unreadable(env, err))
 				}
 				break
 			}
 		}
-		g.events, sent = wire.AppendLocated(g.events, located), i+1
+		rs.events, sent = wire.AppendLocated(rs.events, located), i+1
 	}
 	req.noteSkips(sent)
-	return g.events
+	return rs.events
 }
 
 // noteSkips adds to the reply how the first n events were found, unless all came one after another.
@@ -104,11 +104,11 @@ func (req *request) fail(err error) {
 }
 
 // unreadable reports that a frame can't be read, and returns what the other node is told.
-func (g *ReadServer) unreadable(env *actor.Env, err error) error {
+func (rs *ReadServer) unreadable(env *actor.Env, err error) error {
 	if errors.Is(err, vfs.ErrClosed) {
-		return Moved(g.Bucket)
+		return Moved(rs.Bucket)
 	}
 	env.Hooks.Sometimes("remote: a guest can't read a frame")
-	replica.ReportUnreadable(env, g.Bucket, err)
+	replica.ReportUnreadable(env, rs.Bucket, err)
 	return err
 }

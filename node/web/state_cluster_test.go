@@ -20,7 +20,7 @@ func (m member) State(context.Context) (*event.Cluster, event.MemoryState, error
 	return m.cluster, event.MemoryState{}, nil
 }
 
-// drainingAs returns a cluster with one replica of each event, as one of its nodes sees it. Node 1 was removed. Node 0
+// drainingAs returns a cluster with one replica of each bucket, as one of its nodes sees it. Node 1 was removed. Node 0
 // has both buckets, with 100 events each, and is drained: node 2 has a quarter of bucket 1.
 func drainingAs(node int) *event.Cluster {
 	led := event.BucketState{Served: true, Events: 100, Bytes: 4000, Members: []placement.Member{{Role: placement.Voter}}}

@@ -83,11 +83,11 @@ func appendStream(dst []byte, s Stream) []byte {
 func AppendNumbered(dst []byte, number uint64, left actor.Instant, t *event.Transaction) []byte {
 	dst = binary.AppendUvarint(dst, number)
 	dst = binary.AppendUvarint(dst, uint64(max(left, 0)/actor.Millisecond))
-	home := byte(0)
+	defaultKey := byte(0)
 	if t.Home {
-		home = 1
+		defaultKey = 1
 	}
-	dst = append(dst, home)
+	dst = append(dst, defaultKey)
 	dst = binary.AppendUvarint(dst, uint64(t.Partition))
 	dst = append(dst, t.Key[:]...)
 	dst = append(dst, t.ID[:]...)

@@ -15,7 +15,10 @@ const (
 
 	// What a subscription takes in its session and in the feeds, with fetches of the smallest size: by itself, for each
 	// bucket, and for each partition or stream without its id.
-	subscriptionBytes, cursorBytes, partitionBytes, streamBytes = 600, 900, 200, 300
+	subscriptionBytes = 600
+	cursorBytes       = 900
+	partitionBytes    = 200
+	streamBytes       = 300
 	// candidatesBytes is what a partition takes more with a filter: its bucket keeps the next candidates.
 	candidatesBytes = 512
 	// checkBytes is what a merge in a cluster takes besides for each bucket, while it checks that the bucket is idle.
@@ -66,7 +69,9 @@ func (r *Router) admitted(env *actor.Env, sub *subscription, refused error) *eve
 		return nil
 	}
 	q := sub.opening
-	sub.opening, sub.bytes, sub.charged, q.Err = nil, 0, false, refused
+	q.Err = refused
+	sub.opening = nil
+	sub.bytes, sub.charged = 0, false
 	return q
 }
 

@@ -46,7 +46,9 @@ func (r *Router) useAllowance(env *actor.Env) {
 
 func (r *Router) requestAllowance(env *actor.Env, held int) {
 	a := r.allowed
-	a.request, a.renewAt, a.used = allowance.Request{Held: int64(held)}, 0, false
+	a.request = allowance.Request{Held: int64(held)}
+	a.renewAt = 0
+	a.used = false
 	r.eachHolder(func(c *bucketCursor) {
 		if int64(c.held) > a.request.Least && c.isFirst() {
 			a.request.Least = int64(c.held)
@@ -58,7 +60,8 @@ func (r *Router) requestAllowance(env *actor.Env, held int) {
 // allowanceGranted gives up the frames that exceed the new allowance, those of next events last.
 func (r *Router) allowanceGranted(env *actor.Env) {
 	a := r.allowed
-	a.bytes, a.renewAt = int(a.request.Granted), env.Now+renewEvery
+	a.bytes = int(a.request.Granted)
+	a.renewAt = env.Now + renewEvery
 	r.setTimer(env)
 	for _, evenFirst := range [...]bool{false, true} {
 		r.eachHolder(func(c *bucketCursor) {
@@ -107,6 +110,8 @@ func (r *Router) noteHolding(sub *subscription) {
 		n := len(r.holding) - 1
 		last := r.holding[n]
 		r.holding[at-1], last.holdingAt = last, at
-		r.holding[n], r.holding, sub.holdingAt = nil, r.holding[:n], 0
+		r.holding[n] = nil
+		r.holding = r.holding[:n]
+		sub.holdingAt = 0
 	}
 }

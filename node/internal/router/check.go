@@ -43,7 +43,8 @@ func (m *merge) othersAreClear(of *bucketCursor) bool {
 				shared = &sharedCheck{sub: m.sub, seen: of.seen}
 			}
 			c.asking, c.covered = true, true
-			shared.cursors, shared.buckets = append(shared.cursors, c), append(shared.buckets, c.bucket)
+			shared.cursors = append(shared.cursors, c)
+			shared.buckets = append(shared.buckets, c.bucket)
 		default:
 			m.r.checkDirectly(m.env, c)
 		}

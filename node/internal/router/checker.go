@@ -89,7 +89,8 @@ func (k *Checker) answered(env *actor.Env, id event.BucketID, err error) {
 func (k *Checker) Flush(env *actor.Env) {
 	for _, id := range k.due {
 		b := &k.buckets[id]
-		b.asked, b.next, b.began = b.next, nil, env.NextTick()
+		b.asked, b.next = b.next, nil
+		b.began = env.NextTick()
 		l := &replica.Lookup{Selection: event.Selection{Kind: replica.ReadIndex}}
 		env.Tell(replica.ID(id), actor.Event{Kind: replica.LookupRequest, Body: l})
 	}

@@ -142,7 +142,9 @@ func (f *deleting) lookedUp(r *Router, env *actor.Env, l *replica.Lookup) *event
 				return f.Query
 			}
 			first = max(first, l.First)
-			d.Version, d.Trimmed, d.Partition = event.Version(first), first-l.First, l.Partition
+			d.Version = event.Version(first)
+			d.Trimmed = first - l.First
+			d.Partition = l.Partition
 			// The record is appended even if nothing is trimmed: a client that repeats the command needs a position
 			// after its first try.
 			r.appendRecord(env, f, &deletion.Record{

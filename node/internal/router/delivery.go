@@ -51,7 +51,8 @@ func (m *merge) read(c *bucketCursor, h *reader, whole bool) (segment.Rank, erro
 	f := &c.fetch.Events[c.delivered]
 	if f.Recent != nil {
 		m.env.Hooks.Sometimes("subscription: events from memory")
-		h.ev, h.encodings, h.crc = &f.Recent.Event, &f.Recent.Encodings, f.Recent.CRC
+		h.ev, h.encodings = &f.Recent.Event, &f.Recent.Encodings
+		h.crc = f.Recent.CRC
 		if fate := f.Position.Segment.Fate(h.ev, f.Position.Offset); fate > h.ev.Fate {
 			h.event = *h.ev
 			h.ev, h.encodings = &h.event, nil
@@ -59,7 +60,9 @@ func (m *merge) read(c *bucketCursor, h *reader, whole bool) (segment.Rank, erro
 		}
 		return f.Recent.Rank, nil
 	}
-	from, frame, err := &h.Cursor, deletion.MarkOf(f.Position.Place(0)), segment.ErrLarge
+	from := &h.Cursor
+	frame := deletion.MarkOf(f.Position.Place(0))
+	err := segment.ErrLarge
 	if frame != h.large {
 		m.plan(c, h)
 		err = from.Event(f.Position, &h.event)
@@ -76,7 +79,8 @@ func (m *merge) read(c *bucketCursor, h *reader, whole bool) (segment.Rank, erro
 	if err != nil {
 		return 0, err
 	}
-	h.ev, h.encodings, h.crc = &h.event, nil, from.CRC()
+	h.ev, h.encodings = &h.event, nil
+	h.crc = from.CRC()
 	return from.Rank(), nil
 }
 
@@ -105,7 +109,9 @@ func (m *merge) plan(c *bucketCursor, h *reader) {
 	events := c.fetch.Events[c.delivered:]
 	events = events[:min(len(events), max(pieceMax/len(m.sub.cursors), plannedMin))]
 	clear(h.plan)
-	h.plan, h.planned, h.planEnd = h.plan[:0], c.fetch, c.delivered+int32(len(events))
+	h.plan = h.plan[:0]
+	h.planned = c.fetch
+	h.planEnd = c.delivered + int32(len(events))
 	for i := range events {
 		if events[i].Recent == nil {
 			h.plan = append(h.plan, events[i].Position)
@@ -140,7 +146,9 @@ func (m *merge) readerOf(c *bucketCursor) *reader {
 	h := m.readers.at(c.bucket)
 	if h.of != c {
 		h.reset()
-		h.of, h.BeforeLarge, h.Span = c, m.env.BeforeLarge, spanOf(len(m.sub.cursors))
+		h.of = c
+		h.BeforeLarge = m.env.BeforeLarge
+		h.Span = spanOf(len(m.sub.cursors))
 		if m.env.Hooks.Buggify("subscription/small-span") {
 			h.Span = 256
 		}

@@ -50,9 +50,12 @@ const firstCursor = 1 << 52
 func (r *Router) beginRead(env *actor.Env, c *groupCall) {
 	if c.req.Op == event.ListParked {
 		first, buckets := 0, uint64(r.o.Buckets)
-		c.skip, c.Next, c.numbered = c.From, c.From, c.From >= firstCursor
+		c.skip, c.Next = c.From, c.From
+		c.numbered = c.From >= firstCursor
 		if c.numbered {
-			c.skip, c.number, first = 0, (c.From-firstCursor)/buckets, int((c.From-firstCursor)%buckets)
+			c.skip = 0
+			c.number = (c.From - firstCursor) / buckets
+			first = int((c.From - firstCursor) % buckets)
 		}
 		r.beginRound(env, c, first, r.o.Buckets-first)
 		return
@@ -63,7 +66,8 @@ func (r *Router) beginRead(env *actor.Env, c *groupCall) {
 }
 
 func (r *Router) beginRound(env *actor.Env, c *groupCall, first, buckets int) {
-	c.bucket, c.left, c.dealt, c.at = first, buckets-1, c.dealt[:0], 0
+	c.bucket, c.left = first, buckets-1
+	c.dealt, c.at = c.dealt[:0], 0
 	r.askBucket(env, c)
 }
 
@@ -74,7 +78,9 @@ func (r *Router) askBucket(env *actor.Env, c *groupCall) {
 		c.began = env.Now
 	}
 	if c.req.Op == event.ReadGroup {
-		ask.Op, ask.Consumer, ask.First = wire.OpDeal, c.req.Consumer, len(c.dealt) == 0
+		ask.Op = wire.OpDeal
+		ask.Consumer = c.req.Consumer
+		ask.First = len(c.dealt) == 0
 		ask.Bytes = min(c.req.Bytes, dealBytesMax)
 	}
 	c.asked = r.askCoordinator(env, c, c.bucket, ask, true)
@@ -120,7 +126,8 @@ func (r *Router) coordinatorAnswered(env *actor.Env, c *groupCall, e *coordinato
 		if e.Call != c.round {
 			return
 		}
-		if a.Count == 0 && a.Err == nil && !a.Gone && (c.mayWait(r, env) || c.asked != nil) {
+		foundNothing := a.Count == 0 && a.Err == nil && !a.Gone
+		if foundNothing && (c.mayWait(r, env) || c.asked != nil) {
 			r.watch(env, c, e.Bucket)
 			return
 		}
@@ -160,8 +167,9 @@ func (r *Router) coordinatorAnswered(env *actor.Env, c *groupCall, e *coordinato
 		if c.more {
 			c.left = 0
 		}
-		c.skip, c.numbered = c.skip-min(c.skip, a.Count), c.numbered || a.Upgraded
-	} else if len(c.dealt) >= c.Limit || a.Alone || len(c.dealt) > 0 && env.Now-c.began >= roundMax {
+		c.skip -= min(c.skip, a.Count)
+		c.numbered = c.numbered || a.Upgraded
+	} else if len(c.dealt) >= c.Limit || a.Alone || c.isRoundOver(env.Now) {
 		c.left = 0
 	}
 	if c.left > 0 {
@@ -172,8 +180,15 @@ func (r *Router) coordinatorAnswered(env *actor.Env, c *groupCall, e *coordinato
 	r.recallNext(env, c)
 }
 
+// isRoundOver reports whether a read has events, and has spent roundMax on asking for more.
+func (c *groupCall) isRoundOver(now actor.Instant) bool {
+	return len(c.dealt) > 0 && now-c.began >= roundMax
+}
+
 func (c *groupCall) mayWait(r *Router, env *actor.Env) bool {
-	return c.Wait && !c.canceled && !r.waitsCanceled && (c.deadline == 0 || env.Now < c.deadline)
+	canceled := c.canceled || r.waitsCanceled
+	hasTime := c.deadline == 0 || env.Now < c.deadline
+	return c.Wait && !canceled && hasTime
 }
 
 // recallNext asks where the next events are that were dealt. Behind the last, it ends the read or lets it wait.
@@ -220,9 +235,8 @@ func (c *groupCall) lookedUp(r *Router, env *actor.Env, _ *replica.Lookup) *even
 			full = !c.Sink.Event(ev.Event)
 			if full {
 				return false
-			} else {
-				c.taken++
 			}
+			c.taken++
 		}
 		c.at++
 		return true
@@ -249,7 +263,8 @@ func (r *Router) endRead(env *actor.Env, c *groupCall) {
 		return
 	}
 	if c.req.Op == event.ListParked {
-		c.Next, c.More = c.From+uint64(c.at), c.more || c.at < len(c.dealt)
+		c.Next = c.From + uint64(c.at)
+		c.More = c.more || c.at < len(c.dealt)
 		if c.at > 0 && c.numbered && c.dealt[c.at-1].Number > 0 {
 			last := &c.dealt[c.at-1]
 			c.Next = firstCursor + last.Number*uint64(r.o.Buckets) + uint64(r.Bucket(last.Partition))

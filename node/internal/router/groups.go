@@ -71,7 +71,8 @@ func (r *Router) startGroup(env *actor.Env, q *event.Query) {
 		r.groups = &groupUse{turn: int(env.Self.N)}
 	}
 	if c, ok := q.Group.Owner.(*groupCall); ok && q.Group.Again { // its reply had lacked memory
-		c.req.Again, c.taken, c.at = false, 0, 0
+		c.req.Again = false
+		c.taken, c.at = 0, 0
 		r.recallNext(env, c)
 		return
 	}
@@ -213,8 +214,7 @@ func (r *Router) catalogRead(env *actor.Env, c *groupCall, answer *coordinator.C
 		return
 	}
 	c.def, _ = coordinator.Find(answer.Groups, name)
-	if c.def == nil ||
-		answer.Update != nil && answer.Update.ID != c.def.ID {
+	if c.def == nil || answer.Update != nil && answer.Update.ID != c.def.ID {
 		r.finishGroupCall(env, c, noGroup(name))
 		return
 	}
@@ -226,7 +226,8 @@ func (r *Router) catalogRead(env *actor.Env, c *groupCall, answer *coordinator.C
 	}
 	_, at := coordinator.Find(u.known, name)
 	small := &event.Group{Name: c.def.Name, ID: c.def.ID, Filter: event.Filter{Prefix: c.def.Filter.Prefix}}
-	u.known, c.fresh = slices.Insert(u.known, at, small), true
+	u.known = slices.Insert(u.known, at, small)
+	c.fresh = true
 	r.useGroup(env, c)
 }
 
@@ -321,17 +322,17 @@ func (r *Router) sendReceipts(env *actor.Env, c *groupCall) {
 
 // sumUp takes the answer of one of several coordinators.
 func (r *Router) sumUp(env *actor.Env, c *groupCall, e *coordinator.Request) {
+	oneOfSeveral := c.several || c.unanswered > 1
 	switch a := &e.Answer; {
 	case c.req.Op == event.CreateGroup || c.req.Op == event.DropGroup: // it is done: coordinators find out by themselves
 	case a.Gone:
 		c.Err = noGroup(c.def.Name)
-	case c.isUnparking() && (c.several || c.unanswered > 1) &&
-		(errors.Is(a.Err, event.ErrTooLarge) || errors.Is(a.Err, event.ErrBusy)):
+	case c.isUnparking() && oneOfSeveral && (errors.Is(a.Err, event.ErrTooLarge) || errors.Is(a.Err, event.ErrBusy)):
 		c.Err = fmt.Errorf("%v; %w", a.Err, event.ErrPartly)
 	case a.Err != nil:
 		// Other buckets may have done their part.
 		c.Err = a.Err
-		if c.req.Op != event.DescribeGroup && (c.several || c.unanswered > 1) {
+		if c.req.Op != event.DescribeGroup && oneOfSeveral {
 			c.Err = fmt.Errorf("%w: repeat it: %v", event.ErrTimeout, a.Err)
 		}
 	case c.req.Op == event.ExtendLeases:

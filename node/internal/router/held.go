@@ -26,7 +26,8 @@ const (
 // setShare tells a fetch how many bytes it should bring. Two of each bucket have to fit beside what the session holds
 // for other subscriptions. A merge needs only the preview of a large event until that event comes next.
 func (c *bucketCursor) setShare(r *Router, f *feed.Fetch, mayWait bool) {
-	room, merges := r.fetchRoom(), len(c.sub.cursors) > 1
+	room := r.fetchRoom()
+	merges := len(c.sub.cursors) > 1
 	f.BytesMax, f.PreviewAbove, f.Preview = 0, 0, nil
 	if !merges && room == allowance.Max {
 		return
@@ -35,7 +36,8 @@ func (c *bucketCursor) setShare(r *Router, f *feed.Fetch, mayWait bool) {
 		room = firstRoom
 	}
 	f.BytesMax = int32(max((room/4*3-(r.fetched-int(c.sub.held)))/(2*len(c.sub.cursors)), 1))
-	if merges && !mayWait && !c.ranked && !c.wantsFrame && c.remaining() == 0 {
+	needsOnlyRank := !c.ranked && !c.wantsFrame && c.remaining() == 0
+	if merges && !mayWait && needsOnlyRank {
 		f.PreviewAbove = max(2*f.BytesMax, previewMin)
 	}
 }
@@ -86,7 +88,9 @@ func (c *bucketCursor) countHeld(r *Router) {
 	if c.ahead != nil {
 		held += c.ahead.Bytes
 	}
-	r.fetched, c.sub.held, c.held = r.fetched+int(held-c.held), c.sub.held+held-c.held, held
+	r.fetched += int(held - c.held)
+	c.sub.held += held - c.held
+	c.held = held
 	r.noteHolding(c.sub)
 }
 
@@ -96,13 +100,17 @@ func (c *bucketCursor) limitHeld(r *Router, env *actor.Env) {
 	if c.held == 0 {
 		return
 	}
-	if env.Hooks.Buggify("subscription/keep-nothing") ||
-		r.fetched > r.sharedRoom() && (r.fetched > allowance.Max || !c.isFirst()) {
+	if env.Hooks.Buggify("subscription/keep-nothing") || c.exceedsRoom(r) {
 		c.giveUp(r, env)
 	}
 	if r.fetched > r.o.FetchedFree {
 		r.useAllowance(env)
 	}
+}
+
+// exceedsRoom reports whether the session keeps too many frames for this cursor to keep its own.
+func (c *bucketCursor) exceedsRoom(r *Router) bool {
+	return r.fetched > r.sharedRoom() && (r.fetched > allowance.Max || !c.isFirst())
 }
 
 // giveUp drops the events of a cursor. The cursor keeps the rank of the next one, and fetches them again when that is
@@ -139,7 +147,8 @@ const heldMax = actor.Second
 
 // isStale reports whether the events of a cursor have waited longer.
 func (c *bucketCursor) isStale(now actor.Instant) bool {
-	return c.sub.page == nil && c.remaining() > 0 && c.fetch.Bytes > 0 && now-c.fetch.Came > heldMax
+	holdsFrames := c.remaining() > 0 && c.fetch.Bytes > 0
+	return c.sub.page == nil && holdsFrames && now-c.fetch.Came > heldMax
 }
 
 // refetchStale fetches the stale events of all cursors again. One by one, each would wait for the one before it.

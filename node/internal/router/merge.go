@@ -146,7 +146,8 @@ func (c *bucketCursor) Withheld() int { return int(c.sub.withheld) }
 // look reads the next event of a cursor, and notes its rank. Of a large frame it reads only the rank, unless whole is
 // set.
 func (m *merge) look(c *bucketCursor, whole bool) error {
-	h, f := m.readerOf(c), &c.fetch.Events[c.delivered]
+	h := m.readerOf(c)
+	f := &c.fetch.Events[c.delivered]
 	frame := deletion.MarkOf(f.Position.Place(0))
 	rank, err := m.read(c, h, whole)
 	if err != nil {
@@ -192,7 +193,8 @@ func (m *merge) fail(c *bucketCursor, err error) bool {
 // deliver offers the event that h has read for a cursor. It returns false if the sink has no room.
 func (m *merge) deliver(c *bucketCursor, h *reader) bool {
 	sub, f := m.sub, &c.fetch.Events[c.delivered]
-	source, behind := c.source(f.Source), f.Position.Place(h.crc)
+	source := c.source(f.Source)
+	behind := f.Position.Place(h.crc)
 	var before event.Place
 	// The number of a source stays before the events that were skipped. After a new subscription from those numbers,
 	// another replica may send such events, which stand before the position.
@@ -218,6 +220,8 @@ func (m *merge) deliver(c *bucketCursor, h *reader) bool {
 		m.env.Hooks.Sometimes("subscription: events skipped by the index")
 	}
 	c.delivered++
-	c.last, c.ranked, h.ev = max(c.last, deletion.MarkOf(behind)), false, nil
+	c.last = max(c.last, deletion.MarkOf(behind))
+	c.ranked = false
+	h.ev = nil
 	return true
 }

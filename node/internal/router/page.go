@@ -46,8 +46,9 @@ type reached struct {
 // filter. p.Next must be set.
 func (r *reached) isBefore(p *event.Pull) bool {
 	same := func(a, b event.Source) bool { return a.Partition == b.Partition && a.Stream == nil && b.Stream == nil }
-	return r.next != nil && !p.Latest && p.Since == 0 && r.filter == p.Next.Streams &&
-		slices.EqualFunc(r.sources, p.Sources, same)
+	fromPosition := !p.Latest && p.Since == 0
+	sameFilter := r.next != nil && r.filter == p.Next.Streams
+	return fromPosition && sameFilter && slices.EqualFunc(r.sources, p.Sources, same)
 }
 
 // startPage opens the subscription of a page.
@@ -76,7 +77,9 @@ func (r *Router) startPage(env *actor.Env, q *event.Query) {
 
 // beginBehind lets the subscription of a page begin behind the position that the client has.
 func (r *Router) beginBehind(sub *subscription, p *event.Pull) {
-	sub.Sources, sub.Next, sub.Behind = p.Sources, make([]uint64, len(p.Sources)), &p.Next
+	sub.Sources = p.Sources
+	sub.Next = make([]uint64, len(p.Sources))
+	sub.Behind = &p.Next
 	p.Next = r.positionOf(sub)
 	if !p.Latest {
 		sub.openErr = r.checkPosition(&p.At, sub)
@@ -96,7 +99,8 @@ func (r *Router) beginPage(env *actor.Env, sub *subscription) *event.Query {
 	if p.err == nil {
 		if p.Pull != nil && (p.Pull.Latest || p.Pull.Since != 0) {
 			// If the reply lacks memory, the query comes again, and must not leave out what has come meanwhile.
-			p.Pull.Latest, p.Pull.Since, p.Pull.At = false, 0, p.Pull.Next
+			p.Pull.Latest, p.Pull.Since = false, 0
+			p.Pull.At = p.Pull.Next
 			p.Pull.At.Places = slices.Clone(p.Pull.Next.Places)
 		}
 		r.pump(env, sub)
@@ -133,7 +137,11 @@ func (p *page) Event(_ int, ev *event.Event, _ *event.EncodingCache) bool {
 // heldMax: each further event may cost several round trips. Only a page with BLOCK may end empty: see passingMax. p may
 // be nil.
 func (p *page) endsEarly(now actor.Instant) bool {
-	if p == nil || p.taken == 0 && !(p.Wait && p.hasMoved()) || now-p.began < heldMax {
+	if p == nil {
+		return false
+	}
+	mayEnd := p.taken != 0 || p.Wait && p.hasMoved()
+	if !mayEnd || now-p.began < heldMax {
 		return false
 	}
 	p.full = true
@@ -158,13 +166,19 @@ func (r *Router) turnPage(env *actor.Env, sub *subscription) *event.Query {
 				return nil
 			}
 		}
-		if p.taken == 0 && p.Wait && p.Limit > 0 && !p.canceled && !r.waitsCanceled &&
-			(p.deadline == 0 || env.Now < p.deadline) {
+		if p.taken == 0 && p.Limit > 0 && p.mayWait(r, env) {
 			r.waitForEvent(env, sub)
 			return nil
 		}
 	}
 	return r.endPage(env, sub)
+}
+
+// mayWait reports whether the client wants to wait for an event, and the wait is neither canceled nor over.
+func (p *page) mayWait(r *Router, env *actor.Env) bool {
+	canceled := p.canceled || r.waitsCanceled
+	hasTime := p.deadline == 0 || env.Now < p.deadline
+	return p.Wait && !canceled && hasTime
 }
 
 // waitForEvent asks all buckets for their next event, whenever it comes.
@@ -223,7 +237,8 @@ func (r *Router) endPage(env *actor.Env, sub *subscription) *event.Query {
 	q := p.Query
 	moved := p.hasMoved()
 	q.Next = sub.Next[0]
-	q.More = p.full && (q.Pull != nil || q.Next <= q.To) || p.err != nil && moved
+	inRange := q.Pull != nil || q.Next <= q.To
+	q.More = p.full && inRange || p.err != nil && moved
 	r.reached = reached{}
 	if p.err != nil && !moved {
 		q.Err = p.err

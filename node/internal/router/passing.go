@@ -61,8 +61,7 @@ func (p *page) pass(env *actor.Env, ev *event.Event) bool {
 	if p.passesUntil == 0 {
 		p.passesUntil = env.Now + passingMax
 	}
-	if p.taken == max(p.Limit, 0) || p.hasMoved() && (p.passed >= PassedMax || p.Wait && env.Now >= p.passesUntil ||
-		p.passed > 0 && env.Hooks.Buggify("page/pass-few")) {
+	if p.taken == max(p.Limit, 0) || p.hasMoved() && p.hasPassedEnough(env) {
 		p.full = true
 		return false
 	}
@@ -70,10 +69,20 @@ func (p *page) pass(env *actor.Env, ev *event.Event) bool {
 	return true
 }
 
+// hasPassedEnough reports whether the page has reached PassedMax or passingMax.
+func (p *page) hasPassedEnough(env *actor.Env) bool {
+	late := p.Wait && env.Now >= p.passesUntil
+	if p.passed >= PassedMax || late {
+		return true
+	}
+	return p.passed > 0 && env.Hooks.Buggify("page/pass-few")
+}
+
 // hasMoved says whether the client could go on further than before, if the page ended now. One without a position or a
 // filter knows only the numbers of its events.
 func (p *page) hasMoved() bool {
-	return p.taken > 0 || p.passed > 0 && (p.Pull != nil || p.Filter != nil)
+	tellsWhereItEnds := p.Pull != nil || p.Filter != nil
+	return p.taken > 0 || p.passed > 0 && tellsWhereItEnds
 }
 
 // tellLater has a subscriber told of its position soon, unless an event tells it before.
@@ -81,7 +90,8 @@ func (r *Router) tellLater(env *actor.Env, sub *subscription) {
 	if sub.passing {
 		return
 	}
-	sub.passing, r.passing = true, append(r.passing, sub)
+	sub.passing = true
+	r.passing = append(r.passing, sub)
 	if r.tellAt == 0 {
 		r.tellAt = env.Now + passedDelay
 		r.setTimer(env)

@@ -84,7 +84,8 @@ func (r *Router) prove(env *actor.Env, f *deleting, c *event.Cluster) {
 		d.Nodes = append(d.Nodes, compacted)
 	}
 	for b, p := range f.proofs {
-		if waits[b] && d.Hurry && !p.hurried && f.Err == nil {
+		needsHurry := waits[b] && d.Hurry && !p.hurried
+		if needsHurry && f.Err == nil {
 			f.Err = p.err
 			if p.err == nil {
 				r.appendRecord(env, f, &deletion.Record{Kind: deletion.Hurry}, event.BucketID(b))

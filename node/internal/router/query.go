@@ -87,7 +87,9 @@ func (q *activeQuery) lookedUp(r *Router, env *actor.Env, l *replica.Lookup) *ev
 	case event.ListStreams:
 		done = r.listed(env, q)
 	case event.LastVersion, event.LastSequence:
-		q.Err, q.Found, q.Last, done = l.Err, l.Found, l.Last, true
+		q.Err = l.Err
+		q.Found, q.Last = l.Found, l.Last
+		done = true
 	default:
 		done = r.locatedPiece(env, q, l)
 	}
@@ -107,7 +109,10 @@ func (r *Router) locatedPiece(env *actor.Env, q *activeQuery, l *replica.Lookup)
 		return true
 	}
 	if !q.started {
-		q.started, q.end, q.Found, q.endLost = true, min(q.To, l.Last), l.Found, nil
+		q.started = true
+		q.end = min(q.To, l.Last)
+		q.Found = l.Found
+		q.endLost = nil
 		if !l.Found || q.To > l.Last {
 			q.endLost = l.EndLost
 		}
@@ -120,7 +125,8 @@ func (r *Router) locatedPiece(env *actor.Env, q *activeQuery, l *replica.Lookup)
 	} else if next := q.next(); l.First > next {
 		q.from += l.First - next
 	}
-	if q.endLost != nil && q.From <= q.To && (q.Reverse || !q.Found || q.left() == 0) {
+	beginsAtEnd := q.Reverse || !q.Found || q.left() == 0
+	if q.endLost != nil && q.From <= q.To && beginsAtEnd {
 		q.fail(q.endLost) // what was asked for first may be lost
 		return true
 	}
@@ -223,7 +229,8 @@ func (r *Router) read(env *actor.Env, q *activeQuery, positions []segment.Positi
 // nameNext adds to the error of a scan the version or sequence at which the client could go on. positions begin with
 // the event that can't be read.
 func (q *activeQuery) nameNext(err error, positions []segment.Position) error {
-	n, stream := q.next(), q.Kind == event.ScanStream
+	n := q.next()
+	stream := q.Kind == event.ScanStream
 	switch {
 	case q.Kind == event.GetEvent:
 		return err
@@ -298,7 +305,9 @@ func (r *Router) locatedEvent(env *actor.Env, q *activeQuery, l *replica.Lookup)
 			return q.unanswered == 0
 		}
 	}
-	q.Found, q.moved, q.passed = false, false, 0
+	q.Found = false
+	q.moved = false
+	q.passed = 0
 	r.searchBuckets(env, q)
 	return false
 }

@@ -17,7 +17,9 @@ import (
 func (r *Router) reopen(env *actor.Env, c *bucketCursor) {
 	env.Hooks.Sometimes("subscription: reopened")
 	c.release(r, env)
-	c.reopening, c.requested, c.dropped, c.cleared = true, true, false, env.NextTick()
+	c.reopening, c.requested = true, true
+	c.dropped = false
+	c.cleared = env.NextTick()
 	c.limit = 0 // a slow reader would fetch much again, and use little of it
 	l := &replica.Lookup{Owner: c, Selection: event.Selection{Kind: event.Subscribe}}
 	l.Sources, l.Next = c.selection()
@@ -35,14 +37,17 @@ func (c *bucketCursor) selection() (sources []event.Source, next []uint64) {
 		return c.sub.Sources, slices.Clone(c.sub.Next)
 	}
 	for _, n := range c.sources {
-		sources, next = append(sources, c.sub.Sources[n]), append(next, c.sub.Next[n])
+		sources = append(sources, c.sub.Sources[n])
+		next = append(next, c.sub.Next[n])
 	}
 	return sources, next
 }
 
 // reopened takes the bucket's answer. It returns the query of a page that is done by it.
 func (c *bucketCursor) reopened(r *Router, env *actor.Env, l *replica.Lookup) *event.Query {
-	c.subscriber, c.reopening, c.requested, c.failed = l.Subscriber, false, false, l.Err != nil
+	c.subscriber = l.Subscriber
+	c.reopening, c.requested = false, false
+	c.failed = l.Err != nil
 	if c.sub.ended {
 		c.release(r, env)
 		return nil
@@ -63,7 +68,8 @@ const RetryEvery = 500 * actor.Millisecond
 func (r *Router) stall(env *actor.Env, c *bucketCursor) {
 	env.Hooks.Sometimes("subscription: waits for a bucket")
 	c.release(r, env)
-	c.requested, r.stalled = true, append(r.stalled, c)
+	c.requested = true
+	r.stalled = append(r.stalled, c)
 	if r.retryAt == 0 {
 		r.retryAt = env.Now + RetryEvery
 		r.setTimer(env)
@@ -85,7 +91,9 @@ func (c *bucketCursor) release(r *Router, env *actor.Env) {
 	if c.subscriber != nil {
 		env.Tell(replica.ID(c.bucket), actor.Event{Kind: feed.Unsubscribe, Body: c.subscriber})
 	}
-	c.subscriber, c.fetch, c.ahead, c.spare, c.delivered = nil, nil, nil, nil, 0
+	c.subscriber = nil
+	c.fetch, c.ahead, c.spare = nil, nil, nil
+	c.delivered = 0
 	c.caughtUp, c.covered = false, false
 	c.countHeld(r)
 }

@@ -224,7 +224,8 @@ func (c *bucketCursor) fetched(r *Router, env *actor.Env, f *feed.Fetch) *event.
 	if c.sub.ended || f.Subscriber != c.subscriber {
 		return nil
 	}
-	c.requested, c.covered, c.spare, c.ahead = false, false, nil, f
+	c.requested, c.covered = false, false
+	c.spare, c.ahead = nil, f
 	c.arrived(env, f)
 	if c.remaining() == 0 {
 		c.ranked = false // what it had dropped may have been trimmed since
@@ -303,7 +304,8 @@ func (c *bucketCursor) advance() {
 		if c.fetch != nil {
 			c.spare = c.fetch
 		}
-		c.fetch, c.ahead, c.delivered = c.ahead, nil, 0
+		c.fetch, c.ahead = c.ahead, nil
+		c.delivered = 0
 	}
 }
 
@@ -315,9 +317,7 @@ const fetchMin, fetchMax = 8, 512
 // false when the sink has no room for any event.
 func (r *Router) fetchMore(env *actor.Env, c *bucketCursor) bool {
 	remaining := c.remaining()
-	if c.requested || c.dropped || c.ahead != nil || c.caughtUp && (c.sub.page != nil || remaining > 0) ||
-		remaining > 0 && len(c.fetch.Events) < c.fetch.Limit && c.fetch.Bytes == 0 ||
-		remaining > 0 && !c.mayReadAhead(r) {
+	if !c.needsFetch(r, remaining) {
 		return true
 	}
 	room := c.sub.Sink.Room()
@@ -339,7 +339,22 @@ func (r *Router) fetchMore(env *actor.Env, c *bucketCursor) bool {
 		limit = min(limit, 1+env.Rand.Intn(3))
 	}
 	// A page or a merge waits for a bucket that may have more, and so must hear if it has not.
-	c.sendFetch(r, env, limit, !c.caughtUp && (c.sub.page != nil || len(c.sub.cursors) > 1 || c.ranked))
+	isAwaited := c.sub.page != nil || len(c.sub.cursors) > 1 || c.ranked
+	c.sendFetch(r, env, limit, !c.caughtUp && isAwaited)
+	return true
+}
+
+// needsFetch reports whether a cursor with so many undelivered events should ask its bucket for more.
+func (c *bucketCursor) needsFetch(r *Router, remaining int) bool {
+	switch {
+	case c.requested || c.dropped || c.ahead != nil:
+		return false
+	case c.caughtUp && (c.sub.page != nil || remaining > 0):
+		return false
+	case remaining > 0:
+		endedShort := len(c.fetch.Events) < c.fetch.Limit && c.fetch.Bytes == 0
+		return !endedShort && c.mayReadAhead(r)
+	}
 	return true
 }
 
@@ -347,7 +362,8 @@ func (r *Router) fetchMore(env *actor.Env, c *bucketCursor) bool {
 func (c *bucketCursor) sendFetch(r *Router, env *actor.Env, limit int, atOnce bool) {
 	f := c.nextFetch()
 	f.Renew()
-	f.Limit, f.AtOnce, c.spare, c.requested = limit, atOnce, f, true
+	f.Limit, f.AtOnce = limit, atOnce
+	c.spare, c.requested = f, true
 	c.setShare(r, f, !atOnce)
 	env.Tell(replica.ID(c.bucket), actor.Event{Kind: feed.FetchRequest, Body: f})
 }
@@ -356,7 +372,8 @@ func (c *bucketCursor) sendFetch(r *Router, env *actor.Env, limit int, atOnce bo
 func (c *bucketCursor) nextFetch() (f *feed.Fetch) {
 	switch {
 	case c.remaining() == 0:
-		f, c.fetch, c.spare = c.fetch, nil, nil
+		f = c.fetch
+		c.fetch, c.spare = nil, nil
 	case c.spare != nil:
 		f, c.spare = c.spare, nil
 	default:

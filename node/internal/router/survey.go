@@ -88,7 +88,8 @@ func leaderOf(c *event.Cluster, bucket int) event.Leadership {
 			continue
 		}
 		claim := n.Buckets[bucket].Leadership
-		if claim.Leader != i || claim.Term < best.Term || claim.Term == best.Term && best.Leader >= 0 && best.Leader != i {
+		contradicted := claim.Term == best.Term && best.Leader >= 0 && best.Leader != i
+		if claim.Leader != i || claim.Term < best.Term || contradicted {
 			continue
 		}
 		claim.For += n.Heard
