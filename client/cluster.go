@@ -14,8 +14,8 @@ type Cluster struct {
 	Node    int           // index of the node that answered
 	Nodes   []ClusterNode // without those that were removed, so go by their Index
 	Buckets []ClusterBucket
-	Factor  int      // copies of each event that are wished
-	Settled bool     // no copy moves, or is about to
+	Factor  int      // the replication factor: how many replicas each bucket should have
+	Settled bool     // no replica moves, or is about to
 	Waiting []string // what should move, and why it does not
 }
 
@@ -45,23 +45,23 @@ type ClusterBucket struct {
 	LeaderFor time.Duration    // how long that has been so
 	Term      uint64           // of Raft
 	Reason    string           // why the leader changed last, "" if that is not known
-	Replicas  []ClusterReplica // one for each node that has a copy or should have one
-	Move      *ClusterMove     // nil: no node is getting a copy
+	Replicas  []ClusterReplica // one for each node that has a replica or should have one
+	Move      *ClusterMove     // nil: no node is getting a replica
 }
 
-// ClusterMove is a copy of a bucket that is being made.
+// ClusterMove is a replica of a bucket that is being made.
 type ClusterMove struct {
-	From, To  int    // indexes of nodes; From is -1 for a further copy
+	From, To  int    // indexes of nodes; From is -1 for a further replica
 	Reason    string // "balance", "drain", "loss" or "factor"
-	Bytes     int64  // of the whole copy
+	Bytes     int64  // of the whole replica
 	BytesDone int64
 }
 
 // ClusterReplica is a bucket on one node.
 type ClusterReplica struct {
 	Node int
-	// State is as that of a bucket, or "voteless" while it does not count towards a majority yet, or "mending".
-	// A copy that no majority counts on is "filling", "standby" or "leaving".
+	// State is as that of a bucket, or "voteless" while it does not count towards a majority yet, or "mending". A
+	// replica that no majority counts on is "filling", "standby" or "leaving".
 	State         string
 	EntriesBehind int           // committed transactions that it has not stored; -1: not known
 	Behind        time.Duration // what was committed before that has arrived; -1: not known

@@ -285,7 +285,7 @@ func TestSubscription_Gap(t *testing.T) {
 	}
 }
 
-// What no waiting repairs ends the loop, behind the events before it.
+// An error that waiting cannot cure ends the loop, behind the events before it.
 func TestSubscription_Ends(t *testing.T) {
 	f := func(want error, script func(*fakeConn), o client.SubscribeOptions) {
 		t.Helper()

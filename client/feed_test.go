@@ -236,7 +236,7 @@ func TestFollow_Gap(t *testing.T) {
 	}
 }
 
-// What no waiting repairs ends the loop, after the events before it.
+// An error that waiting cannot cure ends the loop, after the events before it.
 func TestFollow_Ends(t *testing.T) {
 	f := func(want error, what client.Selection, script func(*fakeConn)) {
 		t.Helper()

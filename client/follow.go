@@ -18,7 +18,7 @@ import (
 // restored from an older backup and lacks events before the position gives [ErrWrongPosition].
 //
 // The iterator has a connection of its own. It reconnects when that is lost, and ends with an error: that of ctx when
-// that ends, [ErrClosed], or one that no waiting repairs. At most 1,024 events are read ahead of the loop, and some 16
+// that ends, [ErrClosed], or one that waiting cannot cure. At most 1,024 events are read ahead of the loop, and some 16
 // MB of them; with UntilEnd, the rest of the current page and the next one.
 func (c *Client) Follow(ctx context.Context, what Selection, position string) iter.Seq2[Event, error] {
 	return func(yield func(Event, error) bool) {

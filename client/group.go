@@ -82,7 +82,7 @@ func (c *Client) runWithSettings(ctx context.Context, cmd *command, timeout time
 
 func millisOf(d time.Duration) string { return strconv.FormatInt(d.Milliseconds(), 10) }
 
-// DropGroup ends a group, and forgets how far it was. It gives [ErrNotFound] if there is none.
+// DropGroup ends a group, and deletes its progress. It gives [ErrNotFound] if there is none.
 func (c *Client) DropGroup(ctx context.Context, name string) error {
 	_, tried, err := c.run(ctx, retryRead, newCommand("EGROUP", "DROP", name))
 	if tried.uncertain && errors.Is(err, ErrNotFound) {

@@ -86,7 +86,8 @@ func (c *Client) String() string { return c.o.String() }
 // GoString keeps the password out of what %#v prints.
 func (c *Client) GoString() string { return "client.Client" + c.String() }
 
-// isRefusal reports whether connecting has failed in a way that another node may not have, but that no waiting repairs.
+// isRefusal reports whether connecting has failed in a way that another node may not have, but that waiting cannot
+// cure.
 func isRefusal(err error) bool {
 	return errors.Is(err, ErrCertificate) || errors.Is(err, ErrConnection) && errors.Is(err, ErrDenied)
 }

@@ -46,8 +46,8 @@ type Worker struct {
 const workWait = 1000
 
 // Work handles events of a group, one after the other, until ctx ends, the client is closed, or there is an error that
-// no waiting repairs. Call it from as many goroutines and programs as shall share the work. The events of a stream come
-// in order and to one worker at a time, and each at least once.
+// waiting cannot cure. Call it from as many goroutines and programs as shall share the work. The events of a stream
+// come in order and to one worker at a time, and each at least once.
 //
 // When ctx ends, the events that the worker has taken are still handled: the context of Handle does not end with it.
 // That stop costs no event a try, while [Client.Close] counts as a failure of the events that the worker has.

@@ -144,7 +144,7 @@ var scenes = []struct {
 			return m != fresh && !slices.Contains(before, m)
 		})]
 		s.SettledAt = 0
-		for _, m := range before { // the reader hears who leads, and gets events from the new home alone
+		for _, m := range before { // the reader hears who leads, and gets events from the newly assigned node alone
 			s.Net.CutBulk(m.Index, fresh.Index, s.Sched.Now()+world.ForGood)
 			s.Net.CutBulk(m.Index, reader.Index, s.Sched.Now()+world.ForGood)
 		}
@@ -185,7 +185,7 @@ var scenes = []struct {
 	}},
 	{"a removed node is asked how it is before it stops", fourByThree, "", func(s *stage) {
 		m := s.follower(0)
-		s.CutOff(m) // so that it keeps its copies
+		s.CutOff(m) // so that it keeps its replicas
 		m.Lingers, s.Operator.Leaves[m.Index] = true, true
 		s.until("it is removed", func() bool { return s.Placed.State(m.Index) == placement.Removed })
 		s.repair()

@@ -105,12 +105,12 @@ func (s *stage) until(what string, is func() bool) {
 	s.expect(is(), "it does not happen that %s", what)
 }
 
-// stranger returns a member that has no copy of a bucket.
+// stranger returns a member that has no replica of a bucket.
 func (s *stage) stranger(bucket int) *world.Machine {
 	return s.Members[slices.IndexFunc(s.Members, func(m *world.Machine) bool { return !m.Holds(bucket) })]
 }
 
-// newHome waits until a member that is none of before has begun a copy of a bucket.
+// newHome waits until a member that is none of before has begun a replica of a bucket.
 func (s *stage) newHome(bucket int, before []*world.Machine) *world.Machine {
 	i := -1
 	s.until("a copy is begun", func() bool {
@@ -122,7 +122,7 @@ func (s *stage) newHome(bucket int, before []*world.Machine) *world.Machine {
 	return s.Members[max(i, 0)]
 }
 
-// follower returns a member that has a copy of a bucket, and leads neither that nor bucket 0.
+// follower returns a member that has a replica of a bucket, and leads neither that nor bucket 0.
 func (s *stage) follower(bucket int) *world.Machine {
 	holders := s.Holders(bucket)
 	i := slices.IndexFunc(holders, func(m *world.Machine) bool { return m != s.LeaderOf(bucket) && m != s.LeaderOf(0) })
@@ -140,7 +140,7 @@ func (s *stage) repair() {
 	s.Net.Heal()
 }
 
-// starve keeps all entries from the nodes that have no copy of a bucket, so that a move of it can't end.
+// starve keeps all entries from the nodes that have no replica of a bucket, so that a move of it can't end.
 func (s *stage) starve(bucket int) {
 	s.SettledAt = 0
 	for _, from := range s.Holders(bucket) {
@@ -152,7 +152,7 @@ func (s *stage) starve(bucket int) {
 	}
 }
 
-// loseDirectory deletes a copy of a node that is down.
+// loseDirectory deletes a replica of a node that is down.
 func (s *stage) loseDirectory(m *world.Machine, bucket int) {
 	for _, name := range slices.Backward(m.Disk.Names()) {
 		if damage.BucketOf(name) == bucket && strings.HasPrefix(name, "buckets/") && !strings.HasSuffix(name, "/") {
@@ -161,7 +161,7 @@ func (s *stage) loseDirectory(m *world.Machine, bucket int) {
 	}
 }
 
-// loseAndCorrupt loses the leader of bucket 1 for good, and corrupts one of its other copies. Nothing that was
+// loseAndCorrupt loses the leader of bucket 1 for good, and corrupts one of its other replicas. Nothing that was
 // acknowledged is lost, but without an operator nobody can know that.
 func (s *stage) loseAndCorrupt(corruption func(m *world.Machine, last uint64)) {
 	s.expect(s.answer(s.append(s.LeaderOf(1), 1)) == "", "an append fails")

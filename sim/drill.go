@@ -11,17 +11,18 @@ import (
 	"sierradb/vfs"
 )
 
-// In runs with the knob Drills, one thing after the other goes wrong when all faults are over. Each drill knows exactly
-// what has to happen then, and begins with disks that are whole.
+// A drill is a scripted fault with a known result. Runs with the knob Drills perform one drill after the other, once
+// the random faults are over. Each drill begins with disks that have no corruption, so it knows exactly what has to
+// happen.
 
-// drill runs them.
+// drill runs the drills that fit the cluster and the seed.
 func (w *runner) drill() {
 	if w.BeyondRepair {
 		return
 	}
 	c := w.AddClient(w.AnyMachine().Index)
 	if !w.replaceCorrupt(c) || !w.deleteForGood(c) || !w.drillGroups() || !w.restart() || !w.readEverything(c) ||
-		len(w.Machines) > 1 && !w.drillCluster(c) || !w.checkFiles() || w.Recovered { // there may be no second copy
+		len(w.Machines) > 1 && !w.drillCluster(c) || !w.checkFiles() || w.Recovered { // there may be no second replica
 		return
 	}
 	if w.Plan.Mode == "calm" {
@@ -39,8 +40,8 @@ func (w *runner) drill() {
 	}
 }
 
-// replaceCorrupt gives each node of a cluster a new disk on which the plan has corrupt something. Corruption that
-// nobody has read is still there, and a drill would add that of a second node.
+// replaceCorrupt gives each node of a cluster a new disk if the plan has corrupted its old one. Corruption that nobody
+// has read is still there, and a drill would add corruption on a second node.
 func (w *runner) replaceCorrupt(c *world.Client) bool {
 	for _, m := range w.Members {
 		if len(w.Machines) > 1 && w.Plan.Corrupts(m.Index) {
@@ -54,8 +55,8 @@ func (w *runner) replaceCorrupt(c *world.Client) bool {
 	return true
 }
 
-// drillCluster lets things go wrong in a cluster. A spread one takes longer for each, so that a run has only some of
-// them. It returns false when the run is over.
+// drillCluster runs the drills for clusters. In a spread cluster, where a bucket is on some nodes only, each drill
+// takes longer, so a run has only some of the drills. It returns false when the run is over.
 func (w *runner) drillCluster(c *world.Client) bool {
 	switch which := actor.Mix(w.Plan.Seed+0x12) % 6; {
 	case !w.IsSpread():
@@ -100,8 +101,7 @@ func (w *runner) flipBitAtRest(m *world.Machine) {
 	m.BackUpNow()
 	m.Kill("to flip a bit at rest")
 	if m.Rand.Chance(1, 2) {
-		// Without what was only cached: then frames are the only evidence of what is
-		// committed.
+		// Drop what was only in the page cache. Then the frames are the only evidence of what is committed.
 		m.Disk.PowerCut(m.Rand, vfs.CutLosesAll)
 	}
 	m.CorruptAtRest(&plan.Fault{Kind: plan.BitFlip, Node: m.Index, Arg: int64(w.Rand.Uint64() >> 1)})
@@ -112,7 +112,7 @@ func (w *runner) flipBitAtRest(m *world.Machine) {
 	m.RebootIn(m.Downtime())
 	w.Counters.Add("drills", 1)
 	w.RunUntil(w.Sched.Now()+world.ServeMax, m.Up)
-	// A bucket states its whole log when it has written the first entry of its term.
+	// A bucket reports its whole log as applied when it has written the first entry of its term.
 	w.Pass(200 * actor.Millisecond)
 	if w.Violation != nil || !w.restart() {
 		return

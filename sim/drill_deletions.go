@@ -14,15 +14,15 @@ import (
 	"sierradb/sim/internal/world"
 )
 
-// In a run with deletions, the faults are followed by what an operator has been promised (rule D11): the rules delete
-// what they should, and a deletion leaves the files of all nodes and the next backup.
+// In a run with deletions, the faults are followed by what an operator has been promised (rule D11): the retention
+// policies delete what they should, and a deletion leaves the files of all nodes and the next backup.
 
 // compactionMax is how long all nodes may take to compact what they have, and to tell each other. One whose compactions
 // have failed again and again waits up to 32 seconds before it begins.
 const compactionMax = (32 + 30) * actor.Second
 
-// demandCompaction demands, with the faults of the liveness phase, that the rules go on and that an erased event leaves
-// the files of the majority. Buckets without an own event are left out: only all nodes together begin format 3.
+// demandCompaction demands, with the faults of the liveness phase, that retention goes on and that an erased event
+// leaves the files of the majority. Buckets without an own event are left out: only all nodes together begin format 3.
 func (w *runner) demandCompaction() bool {
 	bucket := w.Rand.Intn(w.Knobs.Buckets)
 	if !w.Knobs.Deletes() || w.Over() || w.HasOldVersions() || len(w.Model.Buckets[bucket].Own) == 0 {
@@ -36,7 +36,7 @@ func (w *runner) demandCompaction() bool {
 	secret, known := appendSecret(&c.Gen, bucket), len(w.Proofs)
 	return w.awaitRules() && w.Insist(c, secret) &&
 		w.Insist(c, c.Gen.Understood("EERASE", secret.Append.Landed[0].ID.String())) &&
-		(len(w.Proofs) == known || w.awaitDone(c, w.Proofs[len(w.Proofs)-1], true, m)) // a rule may have been faster
+		(len(w.Proofs) == known || w.awaitDone(c, w.Proofs[len(w.Proofs)-1], true, m)) // a policy may have been faster
 }
 
 // deleteForGood demands all of that from all nodes. It returns false when the run is over.
@@ -101,7 +101,8 @@ func (w *runner) deleteOnFullDisks(c *world.Client) bool {
 	return done
 }
 
-// deleteByRule sets a rule, and asks at once for the proof of all deletions so far. Those of the rule count.
+// deleteByRule sets a retention policy, and asks at once for the proof of all deletions so far. Those of the policy
+// count.
 func (w *runner) deleteByRule(c *world.Client) bool {
 	secret := appendSecret(&c.Gen, w.Rand.Intn(w.Knobs.Buckets))
 	stream := secret.Append.Events[0].Stream
@@ -170,7 +171,7 @@ func (w *runner) awaitDone(c *world.Client, p world.Proof, now bool, m *world.Ma
 	}
 }
 
-// awaitRules waits until each rule has deleted what is too old or too much now.
+// awaitRules waits until each policy has deleted what is too old or too much now.
 func (w *runner) awaitRules() bool {
 	began, most := w.Sched.Now(), w.Knobs.KeepEvery+compactionMax
 	due := w.overdue()
@@ -187,7 +188,7 @@ func (w *runner) awaitRules() bool {
 	return !w.Over()
 }
 
-// overdue returns the events that a rule would delete now, by the true time. Whatever its commit time says, each
+// overdue returns the events that a policy would delete now, by the true time. Whatever its commit time says, each
 // event was stored before the clocks were corrected.
 func (w *runner) overdue() (due []*model.Record) {
 	wall := w.TrueTime(w.Sched.Now())
@@ -210,7 +211,7 @@ func (w *runner) overdue() (due []*model.Record) {
 	return due
 }
 
-// endRules ends all rules, so that what the later phases append stays.
+// endRules ends all policies, so that what the later phases append stays.
 func (w *runner) endRules(c *world.Client) bool {
 	for _, b := range w.Model.Buckets {
 		for _, r := range b.RulesNow() {

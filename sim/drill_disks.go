@@ -111,7 +111,7 @@ func (w *runner) corruptNode(c *world.Client) bool {
 	if w.Plan.Mode == "calm" || !m.Holds(bucket) {
 		return true
 	}
-	if w.Knobs.Deletes() || w.HasGroups { // no read would find a wound in an event of the bucket's own
+	if w.Knobs.Deletes() || w.HasGroups { // no read would find corruption in the bucket's own partition
 		return w.corruptCompacted(c, m, bucket)
 	}
 	log := m.Disk.Log(bucket)

@@ -180,7 +180,7 @@ type badLinks struct {
 	strike  func(w *world.World, until actor.Instant, a, b *world.Machine)
 	serves  bool          // all nodes must have answers then
 	lasts   actor.Instant // until these are demanded
-	changes int           // of the leader of a bucket with three copies until then, at most
+	changes int           // of the leader of a bucket with three replicas until then, at most
 }
 
 var allBadLinks = []badLinks{

@@ -12,7 +12,7 @@ import (
 	"sierradb/sim/internal/world"
 )
 
-// Some runs of spread clusters end with the loss of most copies of a bucket. The others were perhaps cut off before,
+// Some runs of spread clusters end with the loss of most replicas of a bucket. The others were perhaps cut off before,
 // and lack what was acknowledged since. One command makes the cluster go on: with all that any of the others has, and
 // it says how much that is.
 
@@ -49,9 +49,9 @@ func (w *runner) loseMajority(c *world.Client) bool {
 	return w.abandon(c, lost) && w.AppendThrough(c, w.AnyMachine(), "recovered-") && w.readEverything(c)
 }
 
-// refuseRecovery says that nodes are gone which are up, or leaves out one that is down, or names all that have a copy
-// of a bucket. The command must be refused for that reason, and change nothing. Then all start again. It returns false
-// when the run is over.
+// refuseRecovery says that nodes are gone which are up, or leaves out one that is down, or names all that have a
+// replica of a bucket. The command must be refused for that reason, and change nothing. Then all start again. It
+// returns false when the run is over.
 func (w *runner) refuseRecovery(holders, majority []*world.Machine) bool {
 	down, named, reason := []*world.Machine(nil), majority, "is up"
 	if w.Rand.Chance(1, 2) && len(holders) < len(w.Members) {
@@ -91,7 +91,7 @@ func recoverRequest(named []*world.Machine) *world.Request {
 	return &world.Request{Workload: world.ChangeWork, Args: world.Argv(words...)}
 }
 
-// abandon ends machines for good, says so until the cluster goes on, and waits until it has made new copies.
+// abandon ends machines for good, says so until the cluster goes on, and waits until it has made new replicas.
 func (w *runner) abandon(c *world.Client, lost []*world.Machine) bool {
 	w.Recovered, w.Operator.Single = true, true
 	for _, m := range lost {
@@ -123,7 +123,7 @@ func (w *runner) abandon(c *world.Client, lost []*world.Machine) bool {
 	return false
 }
 
-// checkLossNamed checks that the answer names each bucket that went on from a copy, unless an earlier one may have.
+// checkLossNamed checks that the answer names each bucket that went on from a replica, unless an earlier one may have.
 func (w *runner) checkLossNamed(req *world.Request, first bool) *model.Violation {
 	for b, g := range w.Groups {
 		if g.ForcedOn == nil || !first {

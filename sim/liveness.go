@@ -13,11 +13,12 @@ import (
 	"sierradb/vfs"
 )
 
-// The liveness phase (rule D8), after TigerBeetle's. The faults end on a majority of the nodes, and the others get one
-// that lasts. Nobody restarts or repairs a node of the majority, and clients keep their connections. Appends, reads,
-// subscriptions, groups and compacts must all go on there.
+// This file has the liveness phase (rule D8), which follows the liveness mode of TigerBeetle's simulator. The faults
+// end on a majority of the nodes, and each other node gets a permanent outage. Nobody restarts or repairs a node of the
+// majority, and clients keep their connections. Appends, reads, subscriptions, groups and compaction must all go on in
+// the majority.
 
-// outage is what a node of the minority suffers.
+// outage is a permanent fault of a node in the minority.
 type outage struct {
 	name   string
 	strike func(m *world.Machine, until actor.Instant)
@@ -49,7 +50,8 @@ var outages = []outage{
 		m.EachLink(func(from, to int) { m.World.Net.CutBulk(from, to, until) })
 	}},
 	{"has thin links", func(m *world.Machine, until actor.Instant) {
-		// The seconds that they cost are too long for short time-outs, and the bound leaves out the time to catch up.
+		// Thin links cost seconds, which is too long for short timeouts. And the time limit of this phase does not
+		// include the time that a lagging node needs to catch up.
 		if m.World.Knobs.AppendTimeout >= 10*actor.Second && !slices.ContainsFunc(m.World.Healthy(), (*world.Machine).Lags) {
 			m.LosesBulk = true
 			m.EachLink(func(from, to int) { m.World.Net.Thin(from, to, until, 1) })
@@ -82,13 +84,14 @@ func (w *runner) demandLiveness() bool {
 	}
 	w.team.DemandProgress()
 	if len(minority) == 0 && w.Rand.Chance(2, 3) {
-		return !w.Over() // the drills demand compacts of healthy nodes, too
+		return !w.Over() // the drills demand compaction on healthy nodes, too
 	}
 	return w.demandCompaction() && !w.Over()
 }
 
-// chooseMinority chooses the nodes that stay faulty. A node that may wait for another one must be among them: one that
-// the plan corrupts, or that has lost power and not caught up since. If those are too many, all nodes are healed.
+// chooseMinority chooses the nodes that stay faulty. They must include each node that may need the help of another
+// node: a node that the plan corrupts, or that has lost power and not caught up since. If such nodes are more than a
+// minority, the result is nil, and all nodes are healed.
 func (w *runner) chooseMinority() (minority []*world.Machine) {
 	most := (len(w.Machines) - 1) / 2
 	if w.IsSpread() {
@@ -117,8 +120,9 @@ func (w *runner) chooseMinority() (minority []*world.Machine) {
 	return minority
 }
 
-// crashInMajority ends a process that is needed, in the middle of a write or with its machine. A crash of the process
-// alone costs no availability, and neither does one of the machine that leaves no trace.
+// crashInMajority crashes a node that the majority needs, and demands service again. Either the process dies in the
+// middle of a write, or the machine loses power but keeps all that was written. Neither crash loses data, so the node
+// must come back without the help of the minority.
 func (w *runner) crashInMajority() bool {
 	m := world.Choose(w.Rand, w.Healthy()...)
 	if w.Rand.Chance(2, 3) {
@@ -130,12 +134,12 @@ func (w *runner) crashInMajority() bool {
 	return w.demandService(w.Healthy())
 }
 
-// probe is a client that appends to each bucket and reads that, and repeats whatever fails.
+// probe is a client that appends to each bucket through one node, reads the version back, and repeats whatever fails.
 type probe struct {
 	c      *world.Client
 	m      *world.Machine
 	bucket int
-	since  actor.Instant // when it came to that bucket, 0 for the first
+	since  actor.Instant // when the probe came to that bucket; 0 for the first bucket
 	last   *world.Request
 }
 
@@ -172,7 +176,8 @@ func (p *probe) advance() (done bool) {
 	return false
 }
 
-// demandService demands that some nodes each take an append to every bucket and read it, in time.
+// demandService demands that each of the nodes takes an append to every bucket and reads it back, within
+// [world.ServedWithin]. It returns false when the run is over.
 func (w *runner) demandService(nodes []*world.Machine) bool {
 	var probes []*probe
 	for _, m := range nodes {
@@ -180,8 +185,8 @@ func (w *runner) demandService(nodes []*world.Machine) bool {
 	}
 	began := w.Sched.Now()
 	w.Checked("D8 liveness")
-	// Only requests show that large messages get lost. Then the time of a bucket counts from the first one, and a probe
-	// asks one bucket after the other.
+	// A node notices that large messages get lost only when it has requests. With that outage, the time limit of a
+	// bucket counts from its first request. A probe asks one bucket after the other, so the limits add up.
 	addsUp := slices.ContainsFunc(w.Machines, func(m *world.Machine) bool { return m.Faulty && m.LosesBulk })
 	for until := actor.Instant(0); len(probes) > 0 && until < began+world.ServedWithin; {
 		until = began + world.ServedWithin

@@ -22,8 +22,8 @@ func NewClusterPlan(seed uint64, nodes int) *plan.Plan {
 	return plan.New(seed, workload.Traffic().Shares(), nodes)
 }
 
-// NewSpreadPlan draws the plan of a seed for a cluster that has so many copies of a bucket, and whose nodes come and
-// go. Without copies it is that of [NewClusterPlan].
+// NewSpreadPlan draws the plan of a seed for a cluster that has so many replicas of a bucket, and whose nodes come and
+// go. Without replicas it is that of [NewClusterPlan].
 func NewSpreadPlan(seed uint64, nodes, replicas int) *plan.Plan {
 	if replicas == 0 {
 		return NewClusterPlan(seed, nodes)

@@ -13,10 +13,11 @@ import (
 	"sierradb/sim/internal/world"
 )
 
-// After the liveness phase all nodes heal, and serve without a restart. Then all of them crash at once, and everything
-// in the model is read back: by partition, by stream and by id, page by page.
+// This file has the phases of healing and reading back. After the liveness phase the faults end on all nodes, which
+// must serve without a restart. In a run with drills, the second burst follows. Then all nodes restart at once, and
+// everything in the model is read back: by partition, by stream and by id, page by page.
 
-// heal ends the faults of the plan. The nodes of a minority get no further help.
+// heal ends the faults of the plan. The nodes of the minority are marked as faulty, and are not healed.
 func (w *runner) heal(minority []*world.Machine) {
 	w.Healed, w.SettledAt = true, 0
 	w.Logf("the faults end")
@@ -40,8 +41,9 @@ func (w *runner) heal(minority []*world.Machine) {
 	}
 }
 
-// repairOnlyReplica restarts a node alone on a repaired disk, if that is corrupt. It returns false if corruption stays,
-// because the node has written over it: then the run demands right answers, but no service.
+// repairOnlyReplica repairs the disk of a single node and restarts the node, if it needs that. It returns false if
+// corruption remains, because the node has written over the corrupt place. The run then demands right answers, but no
+// service.
 func (w *runner) repairOnlyReplica() bool {
 	m := w.Machines[0]
 	if m.IsCorrupt() || m.IsHurt() {
@@ -50,7 +52,8 @@ func (w *runner) repairOnlyReplica() bool {
 	return w.AwaitStart() && !w.BeyondRepair
 }
 
-// healAll heals the minority, too. It returns false when the run is over.
+// healAll heals the minority too, demands service from it, runs the second burst if the run has drills, and ends all
+// connections. It returns false when the run is over.
 func (w *runner) healAll() bool {
 	var minority []*world.Machine
 	for _, m := range w.Machines {
@@ -103,8 +106,8 @@ func (w *runner) checkFiles() bool {
 	return !w.Over()
 }
 
-// readEverything reads all events. What is appended later and not acknowledged might never be seen. Of the events that
-// the scans have shown, a run without drills gets only some by their ids, too.
+// readEverything reads all events by scans, and then by their ids. An unacknowledged append that lands later may never
+// be read. To save time, a run without drills reads by id only a sample of the events that the scans have shown.
 func (w *runner) readEverything(c *world.Client) bool {
 	read := func(queue []*world.Request) bool {
 		for i, req := range queue {
@@ -125,7 +128,8 @@ func (w *runner) readEverything(c *world.Client) bool {
 	if !read(scans) {
 		return false
 	}
-	// Porcupine does not judge a scan of events that are deleted later, as a rule may do at any time.
+	// Porcupine does not judge a scan of events that are deleted later, and a retention policy may delete them at any
+	// time.
 	hasRules := slices.ContainsFunc(w.Model.Buckets, func(b *model.BucketLog) bool { return len(b.RulesNow()) > 0 })
 	shown := make(map[string]bool)
 	for _, req := range scans {
@@ -138,7 +142,7 @@ func (w *runner) readEverything(c *world.Client) bool {
 	}))
 }
 
-// restart ends all processes in some way and starts the next ones.
+// restart ends the process of each member, in a way that the seed chooses, and waits until all have started again.
 func (w *runner) restart() bool {
 	for _, m := range w.Members {
 		m.Restart()
@@ -185,7 +189,7 @@ func readBackRequests(g *world.Gen) []*world.Request {
 			})
 		}
 	}
-	// maybe one that was stored before a restore
+	// This position may have been handed out before a restore.
 	if text, at := workload.ExactPosition(g); at != nil && at.Partitions == nil {
 		req := g.NewRead("EPREAD", event.Selection{Kind: event.PullEvents, Limit: limit},
 			append(world.Argv("EPREAD", "*", "FROM", text), count...)...)
@@ -195,10 +199,9 @@ func readBackRequests(g *world.Gen) []*world.Request {
 	return ops
 }
 
-// runSecondBurst lets all clients make some more requests when all faults are over, a
-// quarter as many as before. It shows a node that is alive but takes no appends, or
-// that missed a wake-up. No error is excused, and all requests must be answered in
-// time.
+// runSecondBurst lets all clients make more requests after all faults have ended, a quarter as many as in the first
+// phase, which is the first burst. The second burst exposes a node that is alive but takes no appends, or that has
+// missed a wake-up. No fault excuses an error, and all requests must be answered in time.
 func (w *runner) runSecondBurst() bool {
 	w.InSecondBurst = true
 	w.WatchForStalls()
@@ -261,7 +264,7 @@ func blockingRead(g *world.Gen) *world.Request {
 	return req
 }
 
-// readServerMax is how long a node keeps what it watches for the sessions of one that is gone.
+// readServerMax is how long a read server keeps watching a bucket for the sessions of another node that is gone.
 const readServerMax = 5 * actor.Second
 
 // disconnectClients disconnects all clients and demands that no replica watches
@@ -286,7 +289,7 @@ func (w *runner) disconnectClients() {
 	}
 }
 
-// askCluster asks what a cluster without faults looks like, and then after the death of a node.
+// askCluster checks the reply to ECLUSTER STATE twice: in a cluster without faults, and after the death of a node.
 func (w *runner) askCluster(c *world.Client) bool {
 	asked := w.Machines[c.At]
 	dead := w.NextMember(asked, 1)
@@ -325,15 +328,15 @@ func (w *runner) askCluster(c *world.Client) bool {
 	return ok && w.Violation == nil
 }
 
-// isHandedOver says whether a bucket is between two leaders because the nodes share their work, which they may do at
-// any time.
+// isHandedOver says whether a bucket is between two leaders because the nodes balance their leaderships, which they may
+// do at any time.
 func isHandedOver(bucket resp3.Value) bool {
 	leader, _ := bucket.Get("leader")
 	return leader.IsNull() && strings.HasPrefix(world.FieldText(&bucket, "reason"), "handed over")
 }
 
-// compareReadings reads everything from 0 on two nodes with different COUNT. Events with ranks that were stored before
-// have to come in one order. It returns false when the run is over.
+// compareReadings reads everything from 0 on two nodes with different COUNT. The events with ticks that were stored
+// before the first reading have to come in the same order both times. It returns false when the run is over.
 func (w *runner) compareReadings() bool {
 	if w.Knobs.Buckets == 1 || w.Plan.Script != nil || w.BeyondRepair || w.Model.MayHaveLostOrder() {
 		return true
@@ -346,7 +349,7 @@ func (w *runner) compareReadings() bool {
 		places[r] = i
 	}
 	for _, r := range second {
-		if i, ok := places[r]; ok { // a rule may have deleted events in between
+		if i, ok := places[r]; ok { // a retention policy may have deleted events in between
 			w.Checked("D13 same")
 			if i < last {
 				w.Violate(model.Violated("D13 same", "one reading from 0 has %s before %s, another one after it",
@@ -358,7 +361,7 @@ func (w *runner) compareReadings() bool {
 	return !w.Over()
 }
 
-// readInOrder returns the events with ranks that were stored before a step, as pages of a node show them.
+// readInOrder returns the events with ticks that were stored before a step, as pages of a node show them.
 func (w *runner) readInOrder(node, count int, before uint64) (records []*model.Record) {
 	c := w.AddClient(node)
 	for from, more := "0", true; more && !w.Over(); {

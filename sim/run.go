@@ -22,7 +22,7 @@ func newRunner(p *plan.Plan, o Options) *runner {
 	return &runner{World: w, team: groups.New(w), scenario: newScenarioRun(w, o.Scenario)}
 }
 
-// runPhases carries out the plan.
+// runPhases runs the phases that the package comment lists. Each phase returns false if the run is over.
 func (w *runner) runPhases() {
 	w.Start()
 	w.team.Begin()
@@ -44,7 +44,7 @@ func (w *runner) runPhases() {
 	}
 }
 
-// result ends the run.
+// result finishes the timeline and the counters, and collects the outcome.
 func (w *runner) result() *Result {
 	counters := w.Finish()
 	t := w.Sched.Trace()

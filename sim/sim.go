@@ -1,15 +1,17 @@
 // Package sim runs a node or a cluster, with the same code as in production, in a simulated world in which everything
 // fails that can fail: a process dies in the middle of a write, power is lost, syncs fail or hang, bits flip, links
-// break, clients disconnect within a frame. It checks what clients were told and what the logs show.
+// break, clients disconnect within a frame. The simulator checks what clients were told and what the logs show. The
+// method is deterministic simulation testing, as in FoundationDB and TigerBeetle.
 //
-// [NewPlan] draws a plan from a seed: settings and faults as data (package plan). [Run] carries it out on one goroutine
-// in virtual time (package sched). The same plan gives the same run, which [Result].Hash proves. A run has up to four
-// phases:
+// [NewPlan] draws a plan from a seed: settings and faults as data (package plan). [Run] carries the plan out on one
+// goroutine in virtual time (package sched). The same plan gives the same run, which [Result].Hash proves. A run has up
+// to five phases:
 //
 //  1. Faults: clients work while the faults of the plan strike. Replies must be right, but may be errors (run.go).
 //  2. Liveness: the faults end on a majority of the nodes, which must serve again without help (liveness.go).
-//  3. Reading back: all faults end, all nodes restart, and every partition is read and compared (readback.go).
-//  4. Drills, in some seeds: one thing after the other goes wrong, each with a known result (drill.go, drill_*.go).
+//  3. Healing: all faults end. In seeds with drills, clients then send a second burst of requests (readback.go).
+//  4. Reading back: all nodes restart, and every partition is read and compared (readback.go).
+//  5. Drills, in some seeds: one thing after the other goes wrong, each with a known result (drill.go, drill_*.go).
 //
 // This package has the phases, and [Scenario], which adds the commands of another Go module to a run. It is built on
 // four internal packages: model has the logs as they must be; world has the machines, the clients and the checks of
@@ -25,27 +27,26 @@ import (
 	"sierradb/sim/timeline"
 )
 
-// Options are what a run needs from its process. Apart from Entropy, a run changes
-// nothing outside of its own values.
+// Options connect a run with the program that starts it. Apart from Entropy, a run changes no global state.
 type Options struct {
-	// Entropy is called before code of the node runs. Process-wide sources of
-	// randomness must read from its argument: crypto/rand.Reader, from which Raft draws
-	// its election jitter. nil: they are left alone.
+	// Entropy is called before code of a node runs. It must make process-wide sources of randomness read from its
+	// argument, above all crypto/rand.Reader, from which Raft draws its election jitter. nil leaves those sources
+	// alone.
 	Entropy func(*actor.Rand)
 	// Stack returns the stack of the present panic. nil: violations have no stack.
 	Stack func() []byte
-	// Record gets the hash of the trace after each record, before Text gets its line.
-	// From the first difference on two runs have different hashes. nil: unused.
+	// Record gets the hash of the trace after each record of the trace, before Text gets the line. The hashes of two
+	// runs differ from their first difference on, which locates that difference. It may be nil.
 	Record func(hash uint64)
 	// Text gets the lines of the trace. nil: no text is made.
 	Text func(line string)
 	// Level says which lines of the trace Text gets.
 	Level Level
-	// Spans gets what happens as data, in the order of [timeline.Span].At. A span that
-	// lasts is handed out when it begins, and is complete when Run has returned. nil:
-	// none is made.
+	// Spans gets the timeline as data, in the order of [timeline.Span].At. A span with a duration is handed out when it
+	// begins, and is complete when Run has returned. nil: no timeline is made.
 	Spans func(*timeline.Span)
-	// Off names properties that are not checked. A compaction must notice that.
+	// Off names properties whose violations are ignored. Their checks are not counted, so that a sweep of seeds notices
+	// the gap.
 	Off []string
 	// Scenario adds commands to the nodes, and clients that send them. It needs a plan of [NewScenarioPlan]. nil: the
 	// nodes have the built-in commands.
@@ -64,10 +65,10 @@ type Violation = model.Violation
 // Counters count what happened in a run: without them a run that did nothing would look clean.
 type Counters = world.Counters
 
-// CheckedToTheEnd is the counter of runs that have passed all of their phases. A run that has not is no pass.
+// CheckedToTheEnd is the counter of runs that have passed all of their phases. A run that ends earlier has not passed.
 const CheckedToTheEnd = world.CheckedToTheEnd
 
-// Result is what a run came to.
+// Result is the outcome of a run.
 type Result struct {
 	Seed        uint64
 	Hash        uint64
@@ -88,9 +89,9 @@ func Run(p *plan.Plan, o Options) *Result {
 	return w.result()
 }
 
-// CheckLinear asks package linear for a second opinion on every partition of a clean
-// run (rule D4). It is apart from [Run] because it starts goroutines and looks at the clock.
-// undecided counts the partitions for which the time was too short.
+// CheckLinear lets porcupine check that each partition of a clean run is linearizable (rule D4). It is separate from
+// [Run] because it starts goroutines and reads the real clock. undecided counts the partitions for which porcupine ran
+// out of time.
 func (r *Result) CheckLinear() (v *Violation, undecided int) {
 	return r.world.CheckLinear()
 }

@@ -28,7 +28,7 @@ const (
 	feedDepth       = 256
 	// quietAppends is how many appends and reads are timed before anything is deleted, and afterwards.
 	quietAppends = 5000
-	// askEvery is after how many appends it is asked whether the compaction is over.
+	// askEvery is the number of appends between two checks of whether the compaction is over.
 	askEvery = 200
 )
 

@@ -15,7 +15,7 @@ import (
 	"sierradb/cmd/process"
 )
 
-// settleMax is how long the copies of a cluster may take to get to their places.
+// settleMax is how long the replicas of a cluster may take to get to their places.
 const settleMax = 20 * time.Minute
 
 // A cluster is servers that belong together, by their index.
@@ -72,7 +72,7 @@ func (c *cluster) startIn(dir string, settings ...string) error {
 	return err
 }
 
-// join adds nodes one by one, so that their indexes are in order, and waits until the copies are spread.
+// join adds nodes one by one, so that their indexes are in order, and waits until the replicas are spread.
 func (c *cluster) join(ctx context.Context, nodes int) error {
 	ctx, cancel := context.WithTimeout(ctx, settleMax)
 	defer cancel()

@@ -13,7 +13,7 @@ import (
 
 // Clusters side by side: a node that has a bucket and one that has not, and this server and an older one.
 
-// scanned is the partition that is scanned, and its bucket. Bucket 0 has more copies than the others.
+// scanned is the partition that is scanned, and its bucket. Bucket 0 has more replicas than the others.
 const scanned = 1
 
 // scanLoad returns a load of scans of so many events each, from all over a partition.
@@ -34,7 +34,7 @@ func scanLoad(at *server, conns, count int) (load, error) {
 	return load{conns: conns, depth: 1, script: reads}, nil
 }
 
-// remote measures scans at the leader of a bucket, at a follower, and at a node without a copy.
+// remote measures scans at the leader of a bucket, at a follower, and at a node without a replica.
 func (s *scaling) remote(ctx context.Context) (string, error) {
 	c, err := s.found(ctx, s.binary, 1, 3, 4)
 	defer c.stop()
@@ -70,7 +70,7 @@ func (s *scaling) remote(ctx context.Context) (string, error) {
 	return text.String(), nil
 }
 
-// reader returns the node that leads the scanned bucket now (0), one that follows (1), or one without a copy (2).
+// reader returns the node that leads the scanned bucket now (0), one that follows (1), or one without a replica (2).
 func (c *cluster) reader(ctx context.Context, which int) (*server, error) {
 	ctx, cancel := context.WithTimeout(ctx, settleMax)
 	defer cancel()

@@ -115,14 +115,14 @@ func (c *cluster) ready(ctx context.Context) error {
 }
 
 const (
-	// wholeMax is how long a cluster without faults may take until each copy does its part.
+	// wholeMax is how long a cluster without faults may take until each replica does its part.
 	wholeMax = 60 * time.Second
 	// surveyEvery is the pause before a node is asked again how the cluster is.
 	surveyEvery = 100 * time.Millisecond
 )
 
-// whole waits until each node says that all nodes are up, and all copies do their part. Appends and reads don't show
-// that: a node whose copy is of no use has them done by others.
+// whole waits until each node says that all nodes are up, and all replicas do their part. Appends and reads don't show
+// that: a node whose replica is of no use has them done by others.
 func (c *cluster) whole(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, wholeMax)
 	defer cancel()

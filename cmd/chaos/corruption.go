@@ -11,7 +11,8 @@ import (
 )
 
 // corrupt kills a node and corrupts its files: a few sectors, a file, or all files of a bucket. It must repair them
-// from the others when it starts. Before, all copies must be whole, since two corrupt copies of three can be a loss.
+// from the others when it starts. Before, all replicas must be whole, since two corrupt replicas of three can be a
+// loss.
 func corrupt(r *round, node int) ([]int, error) {
 	if r.cluster.disk != nil && node == len(r.cluster.servers)-1 {
 		return nil, errSkipped // its disk is not to be seen from here
@@ -36,7 +37,7 @@ func corrupt(r *round, node int) ([]int, error) {
 	s.kill()
 	dir := filepath.Join(s.dir, "buckets", fmt.Sprintf("%05d", pick(r.rand, held)))
 	files, err := filepath.Glob(filepath.Join(dir, "*"))
-	if err != nil || len(files) == 0 { // the copy has just moved away
+	if err != nil || len(files) == 0 { // the replica has just moved away
 		return r.cluster.others(node), err
 	}
 	file := files[r.rand.IntN(len(files))]

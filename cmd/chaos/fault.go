@@ -145,8 +145,8 @@ func (r *round) strike(ctx context.Context, f *fault, node int, lasts time.Durat
 	return r.awaitRepaired()
 }
 
-// awaitRepaired waits until a corrupt node has its copies again. One more fault before that may take what only the next
-// node has, and then the cluster is right to refuse appends.
+// awaitRepaired waits until a corrupt node has its replicas again. One more fault before that may take what only the
+// next node has, and then the cluster is right to refuse appends.
 func (r *round) awaitRepaired() error {
 	if err := r.cluster.whole(r.ctx); err != nil {
 		return fmt.Errorf("after damage: %w", err)
@@ -159,7 +159,7 @@ func (r *round) strikeToo(f *fault) error {
 	node := pick(r.rand, r.cluster.others())
 	r.history.note("%s too, node %d", f.name, node)
 	if r.cluster.servers[node].told() || f.name == "stop" || f.name == "damage" {
-		return nil // it is down, or can't end in order without the others, or two copies would be corrupt
+		return nil // it is down, or can't end in order without the others, or two replicas would be corrupt
 	}
 	if _, err := f.strike(r, node); err != nil && !errors.Is(err, errSkipped) {
 		return fmt.Errorf("%s of node %d: %w", f.name, node, err)

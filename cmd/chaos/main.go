@@ -9,7 +9,7 @@
 //	chaos --recovery 50              how long appends fail after a node or a link is lost
 //	chaos --bugs all                 show that planted bugs are found
 //
-// Five nodes have three copies of each event, or five with --set replication.factor=5.
+// Five nodes have three replicas of each bucket, or five with --set replication.factor=5.
 //
 // A round is the life of one cluster. A seed decides the settings, the faults and what clients want;
 // when things happen is up to the machine, so a seed does not fail each time. In the end all nodes must

@@ -14,7 +14,7 @@ import (
 // How a round takes its cluster from one size to the next, as an operator does.
 
 const (
-	// stallMax is how long no copy may come or go while a cluster has not settled.
+	// stallMax is how long no replica may come or go while a cluster has not settled.
 	stallMax = 2 * time.Minute
 	// calmMax is the longest time between two faults. Copies move for balance only while all nodes are well.
 	calmMax = 10 * time.Second
@@ -25,12 +25,12 @@ type step struct {
 	from, to   int
 	begin, end uint64 // ticks of the history
 	faults     int
-	first      map[home]bool // the copies before it
+	first      map[home]bool // the replicas before it
 	last       map[home]bool // those of the latest survey
-	made       int           // copies that were begun
+	made       int           // replicas that were begun
 }
 
-// home is a copy of a bucket on a node.
+// home says that a node has a replica of a bucket.
 type home struct{ bucket, node int }
 
 // joiners returns how many nodes join a cluster that goes through some sizes.
@@ -153,7 +153,7 @@ func homes(state *process.Cluster) map[home]bool {
 	return all
 }
 
-// awaitMoves waits until each copy is in its place, and none on the nodes that leave. Faults strike meanwhile.
+// awaitMoves waits until each replica is in its place, and none on the nodes that leave. Faults strike meanwhile.
 func (r *round) awaitMoves(ctx context.Context, s *step, leaving []int) error {
 	nodes := r.cluster.others()
 	// It is always the same node that is asked, since another one may have an older map.
@@ -190,14 +190,14 @@ func (r *round) awaitMoves(ctx context.Context, s *step, leaving []int) error {
 	return ctx.Err()
 }
 
-// count takes the copies of a survey, and reports whether there are new ones.
+// count takes the replicas of a survey, and reports whether there are new ones.
 func (s *step) count(now map[home]bool) bool {
 	made := news(s.last, now)
 	s.last, s.made = now, s.made+made
 	return made > 0
 }
 
-// news counts the copies that were not there before.
+// news counts the replicas that were not there before.
 func news(before, now map[home]bool) (n int) {
 	for h := range now {
 		if !before[h] {

@@ -79,7 +79,7 @@ func (r *round) judgeSteps() {
 	}
 }
 
-// printSteps prints a line for each step. A copy is needless if it was given up again in the same step.
+// printSteps prints a line for each step. A replica is needless if it was given up again in the same step.
 func (r *round) printSteps(w io.Writer) {
 	if len(r.steps) == 0 {
 		return

@@ -21,17 +21,17 @@ type Cluster struct {
 type Node struct {
 	Index       int
 	State, Role string
-	Bytes       int64 // of its copies
+	Bytes       int64 // of its replicas
 }
 
 // Bucket says where a bucket is.
 type Bucket struct {
 	Leader   int   // -1: there is none
-	Move     []int // nodes between which a copy moves, the one that gets it last
+	Move     []int // nodes between which a replica moves, the one that gets it last
 	Replicas []Replica
 }
 
-// Replica is the copy of a bucket that a node has, or should have.
+// Replica describes a replica that a node has, or should have.
 type Replica struct {
 	Node  int
 	State string
@@ -82,13 +82,13 @@ func Survey(address string) (*Cluster, error) {
 	return c, nil
 }
 
-// Has reports whether a node has a copy of the bucket, or should have one.
+// Has reports whether a node has a replica of the bucket, or should have one.
 func (b *Bucket) Has(node int) bool {
 	return slices.ContainsFunc(b.Replicas, func(c Replica) bool { return c.Node == node })
 }
 
-// Whole returns no error if the cluster has so many nodes, all are up, each bucket has a leader, and each copy with a
-// vote does its part.
+// Whole returns no error if the cluster has so many nodes, all are up, each bucket has a leader, and each replica with
+// a vote does its part.
 func (c *Cluster) Whole(nodes int) error {
 	if len(c.Nodes) != nodes {
 		return fmt.Errorf("node %d knows of %d nodes, expected %d", c.Node, len(c.Nodes), nodes)
@@ -111,7 +111,7 @@ func (c *Cluster) Whole(nodes int) error {
 	return nil
 }
 
-// AtRest is Whole for a cluster in which each copy is where it should be, and no other one is left.
+// AtRest is Whole for a cluster in which each replica is where it should be, and no other one is left.
 func (c *Cluster) AtRest(nodes int) error {
 	if err := c.Whole(nodes); err != nil {
 		return err

@@ -14,7 +14,7 @@ import (
 //	go test -run '^$' -bench Run -benchtime 300x -cpuprofile cpu.out ./cmd/simrun
 func BenchmarkRun(b *testing.B) { benchmarkPlans(b, sim.NewPlan) }
 
-// BenchmarkSpread is the same with five nodes and three copies.
+// BenchmarkSpread is the same with five nodes and three replicas.
 func BenchmarkSpread(b *testing.B) {
 	benchmarkPlans(b, func(seed uint64) *plan.Plan { return sim.NewSpreadPlan(seed, 5, 3) })
 }

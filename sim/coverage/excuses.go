@@ -16,7 +16,7 @@ type Excuse struct {
 	// or the excuse has grown.
 	Budget float64
 	// Strict says that a run within the fault model may need it. The others are for runs whose plan corrupts the only
-	// copy.
+	// replica.
 	Strict bool
 }
 

@@ -1,10 +1,11 @@
 package coverage
 
-// Property is one rule that a run is checked against. A violation names it.
+// Property is an invariant that the simulator checks. A violation names the property that it breaks. Most names begin
+// with the number of a contract or rule in docs/internals/ARCHITECTURE.md.
 type Property struct{ Name, Meaning string }
 
-// Properties lists all of them. The counter "checked NAME" says how often a run checked
-// each one; a property that is never checked proves nothing.
+// Properties lists all properties. The counter "checked NAME" says how often a run has checked each; a property that is
+// never checked proves nothing.
 func Properties() []Property { return properties }
 
 // Meaning says in a sentence what a property demands, or "" for one that is not in

@@ -14,7 +14,7 @@ import (
 	"sierradb/vfs"
 )
 
-// restingBucket is a bucket at rest with a log of several segments, for corrupting.
+// restingBucket is a bucket at rest with a log of several segments, which a test can corrupt.
 type restingBucket struct {
 	*Disk
 	t       *testing.T
@@ -176,9 +176,9 @@ func TestCorruption_State(t *testing.T) {
 	d.want(true, false)
 }
 
-// TestCorruption_NameLost: a power cut takes the name of a segment that holds a wrong
-// byte, and the new file of that name has the same byte by chance. A repair would corruption
-// it: the node would name the corrupt range, and be blamed for it.
+// TestCorruption_NameLost: a power cut takes the name of a segment that holds a wrong byte, and the new file of that
+// name has the same byte by chance. A repair would corrupt it: the node would name the corrupt range, and be blamed for
+// it.
 func TestCorruption_NameLost(t *testing.T) {
 	const name = "buckets/00000/0000000099.seg"
 	d := newRestingBucket(t)

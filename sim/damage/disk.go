@@ -1,7 +1,6 @@
-// Package corruption keeps the books of what faults have done to the files of one simulated machine: which bytes are
-// wrong, which entries they may cost, and which places recovery may report for them. The simulator judges recovery by
-// that, so it has the rules of docs/internals/format.md a second time, and shares only the decoding of single frames
-// and slots.
+// Package damage keeps the books of what faults have done to the files of one simulated machine: which bytes are wrong,
+// which entries they may cost, and which places recovery may report for them. The simulator judges recovery by that, so
+// it has the rules of docs/internals/format.md a second time, and shares only the decoding of single frames and slots.
 //
 // Faults that last strike a [Disk] by [Disk.Inject], never by the Corrupt of its Mem. The Disk has to hear of each
 // change that the node makes ([Disk.NoteChange]), and of each power cut and start ([Disk.Review]). Buckets have their
@@ -20,7 +19,7 @@ import (
 	"sierradb/vfs"
 )
 
-// Disk is the disk of a machine, together with all that was ever corrupt there.
+// Disk is the disk of a machine, together with a record of all corruption that it has ever had.
 type Disk struct {
 	*vfs.Mem
 	Salt uint64 // of the store, 0 until the first start has made it
@@ -47,7 +46,7 @@ type Options struct {
 	IndexRemade func(bucket int) // a new index file took the place of a corrupt one
 }
 
-// New returns a disk that nothing has corrupt yet.
+// New returns a disk that nothing has corrupted yet.
 func New(files *vfs.Mem, o Options) *Disk {
 	return &Disk{Mem: files, o: o, inflated: make(map[string]inflated),
 		losses: make([]Loss, o.Buckets), atStart: make([]map[string][]byte, o.Buckets),

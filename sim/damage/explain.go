@@ -36,11 +36,10 @@ func (d *Disk) Explains(bucket int, e *event.CorruptionError) bool {
 
 // explains says whether a corruption can make recovery report this place.
 //
-// In the corrupted file that is the frame which is hit or one before it, and offset 0
-// only when header or table are hit. If the node has written over the corruption since,
-// as over a torn tail, the log breaks after it. A later segment is reported at offset
-// 0, because its header does not continue the log. The log can also stop behind a misplaced
-// frame, or at the end of a file whose successor was corrupt and moved away.
+// In the corrupted file that is the frame which is hit or one before it, and offset 0 only when header or table are
+// hit. If the node has written over the corruption since, as over a torn tail, the log breaks after it. A later segment
+// is reported at offset 0, because its header does not continue the log. The log can also stop behind a misplaced
+// frame, or at the end of a file whose successor was corrupted and moved away.
 func (d *Disk) explains(c *corruption, e *event.CorruptionError, files map[string][]byte) bool {
 	data, there := files[e.File]
 	switch {

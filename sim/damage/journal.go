@@ -65,7 +65,7 @@ func (c *corruption) endAtBatch(data []byte, offset int64) {
 }
 
 // NoteLostBatches is called before a start. If that goes on with a corrupt journal, the segments lack what the lost
-// batches had: from here on that counts as corruption to them.
+// batches had: from here on that counts as corruption of the segments.
 func (d *Disk) NoteLostBatches() {
 	if !d.o.Replicated || !d.IsJournalCorrupt() {
 		return
@@ -102,8 +102,8 @@ func (d *Disk) NoteLostBatches() {
 	}
 }
 
-// maySpoilJournal says whether corruption to some bytes of the journal of a node alone has to be found, or does no
-// harm. That to its last batch can't be told from a crash, and a power cut may make the one before it the last.
+// maySpoilJournal says whether corruption of some bytes of the journal of a node alone has to be found, or does no
+// harm. Corruption of its last batch can't be told from a crash, and a power cut may make the one before it the last.
 func maySpoilJournal(data []byte, from, to int64) bool {
 	const first, head = 8192, 16
 	le := binary.LittleEndian

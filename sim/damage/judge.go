@@ -70,7 +70,7 @@ func (d *Disk) WatchRepair() (findStray func(saved func(file string) ([]byte, er
 	}
 }
 
-// unpackedWithLoss returns the segments that were corrupt while they were packed, and that a repair has repaired in
+// unpackedWithLoss returns the segments that were corrupt while they were packed, and that a repair has restored in
 // part. What their lost blocks had can't be told from the corruption any more.
 func (d *Disk) unpackedWithLoss() (names []string) {
 	for i := range d.corruptions {

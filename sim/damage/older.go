@@ -31,7 +31,7 @@ func (d *Disk) WatchEnds() (note func(lost func(bucket int, from uint64))) {
 			}
 			for i := range d.corruptions {
 				if c := &d.corruptions[i]; c.bucket == b && !c.repaired && c.hitLast >= f.Entry.Index {
-					c.overwritten, c.superseded = true, true // its old bytes would corruption what stands there now
+					c.overwritten, c.superseded = true, true // its old bytes would corrupt what stands there now
 				}
 			}
 			lost(b, f.Entry.Index)

@@ -9,7 +9,7 @@ import (
 	"sierradb/vfs/packed"
 )
 
-// CompactedSuffix ends the name of the copy of a segment, by docs/internals/format.md.
+// CompactedSuffix ends the name of the compacted copy of a segment, by docs/internals/format.md.
 const CompactedSuffix = ".swept.tmp"
 
 // Unpacked returns what a reader gets of a file with some bytes, and whether that is packed.

@@ -59,7 +59,7 @@ func (d *Disk) CorruptIndexes() (names []string) {
 	return names
 }
 
-// LogIsCorrupt says whether corruption may cost entries of a bucket now. That of raft.state costs none.
+// LogIsCorrupt says whether corruption may cost entries of a bucket now. Corruption of raft.state costs none.
 func (d *Disk) LogIsCorrupt(bucket int) bool {
 	_, costs := d.mayCostEntries(bucket)
 	return costs

@@ -117,7 +117,7 @@ func (d *Disk) NoteRepair() {
 }
 
 // isInsideFrame says whether a valid frame surrounds the place. A repair that moves misplaced frames may put one there
-// which has the very bytes that were wrong before, such as zeros. Bringing the old ones back would corruption it.
+// which has the very bytes that were wrong before, such as zeros. Bringing the old ones back would corrupt it.
 func (d *Disk) isInsideFrame(c *corruption) bool {
 	seed, isLog := d.seed(c.name)
 	data, _ := d.ReadFile(c.name)
@@ -149,8 +149,8 @@ func (d *Disk) restoreRest(c *corruption) error {
 		if err != nil || !c.overlaps(off, off+f.Size) {
 			continue
 		}
-		// The other copy may be compacted more or less far. The zeros of its frame are right, though a lost write had left
-		// zeros, too.
+		// The other replica may be compacted more or less far. The zeros of its frame are right, though a lost write
+		// had left zeros, too.
 		from, to := max(off, c.off), min(off+f.Size, end)
 		if f.Entry.HasTombstones() || !bytes.Equal(data[from:to], c.written[from-c.off:to-c.off]) {
 			copy(whole[off:], data[off:off+f.Size])

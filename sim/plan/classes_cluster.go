@@ -6,8 +6,8 @@ import (
 	"sierradb/core/actor"
 )
 
-// latentClasses are the classes of faults in which the device reports success. In a cluster they
-// strike one node: what a majority has forgotten is lost.
+// latentClasses are the classes of faults in which the device reports success. In a cluster they strike one node: what
+// a majority has lost is gone for good.
 var latentClasses = []string{"bit-flip", "zero-sector", "lost-write", "misdirected-write", "misdirected-read"}
 
 func (c *FaultClass) isLatent() bool { return slices.Contains(latentClasses, c.Name) }
@@ -173,7 +173,7 @@ var clusterClasses = []FaultClass{
 		}},
 }
 
-// drawClusterFaults adds faults that only a cluster has. Latent ones strike the corrupt node.
+// drawClusterFaults adds faults that only a cluster has. Latent ones strike the node whose disk the plan corrupts.
 func (p *Plan) drawClusterFaults(d faultGen, corrupt int) {
 	for _, class := range clusterClasses {
 		keep := d.Chance(1, 2)

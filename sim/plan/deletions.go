@@ -4,10 +4,10 @@ import "sierradb/core/actor"
 
 // Plans in which clients delete.
 
-// CompactionPhase is how long faults strike at least in such a run: compacts begin when most clients have finished.
+// CompactionPhase is how long faults strike at least in such a run: compactions begin when most clients have finished.
 const CompactionPhase = 4 * actor.Second
 
-// Deletes says whether clients delete events and set rules.
+// Deletes says whether clients delete events and set retention policies.
 func (k *Knobs) Deletes() bool { return k.SweepAfter > 0 }
 
 // drawDeletions lets the clients of a third of the runs delete. In the others those commands are only sent malformed.

@@ -42,8 +42,8 @@ const (
 	SlowDisk   FaultKind = "slow-disk" // for For syncs take Arg times as long
 
 	DiskFull FaultKind = "disk-full" // for For there are only Arg bytes left
-	// NoRoom refuses for For to reserve space, and sometimes to write raft.state, as a
-	// quota or a copy-on-write file system does.
+	// NoRoom refuses for For to reserve space, and sometimes to write raft.state, as a quota or a replica-on-write file
+	// system does.
 	NoRoom FaultKind = "no-room"
 
 	// Latent faults: the device reports success. With Live they strike under a running
@@ -68,8 +68,8 @@ const (
 	// for memory within that time.
 	ConnectionLoss FaultKind = "connection-loss"
 
-	// The time At of these two counts from when an operator has set a rule of age, and Node from the node that leads
-	// bucket 0 then.
+	// The time At of these two counts from when an operator has set a retention policy with MAXAGE, and Node from the
+	// node that leads bucket 0 then.
 	WrongClock FaultKind = "wrong-clock" // for For the wall clock is Arg milliseconds ahead of the true time
 	Suspend    FaultKind = "suspend"     // Arg milliseconds of true time pass, and no monotonic clock counts them
 
@@ -96,13 +96,13 @@ const (
 	// Of a cluster with a map. The first three are no faults.
 	Join   FaultKind = "join"   // a spare machine joins
 	Drain  FaultKind = "drain"  // Node is drained and removed; with For it is undrained then, if that is not too late
-	Factor FaultKind = "factor" // Arg copies are wished for For
-	// Lose ends Node for good. An operator drains it after For or, without For, when its copies were made anew.
+	Factor FaultKind = "factor" // the replication factor is Arg for For
+	// Lose ends Node for good. An operator drains it after For or, without For, when its replicas were made anew.
 	Lose FaultKind = "lose"
 	// PowerInMove and IsolateInMove strike the node that makes the Op-th step of any move.
 	PowerInMove   FaultKind = "power-in-move"
 	IsolateInMove FaultKind = "isolate-in-move"
-	// StarveReplica keeps all entries from the node that begins the Op-th copy for For, or with Drop all messages.
+	// StarveReplica keeps all entries from the node that begins the Op-th replica for For, or with Drop all messages.
 	StarveReplica FaultKind = "starve-copy"
 
 	// Backup is no fault: an operator begins a backup. Arg chooses how long its steps take.

@@ -29,7 +29,7 @@ func (p *Plan) corrupt() (nodes int) {
 	return nodes
 }
 
-// Strict says whether the plan corrupts only a minority of the copies of each bucket, or none. Such a run may lose
+// Strict says whether the plan corrupts only a minority of the replicas of each bucket, or none. Such a run may lose
 // nothing. Any other one has a single node, which must only return no wrong bytes, and report what is lost.
 func (p *Plan) Strict() bool {
 	replicas := p.Knobs.NodeCount()

@@ -24,7 +24,7 @@ type Knobs struct {
 	DeletionMemory      int64         // what deletions may take while there are faults; 0: any amount
 	FreeBytes           int           // what a session may hold without a loan
 	SweepAfter          actor.Instant // so long deleted events may stay in files; 0: clients delete nothing
-	KeepEvery           actor.Instant // so often rules are applied; 0: the default
+	KeepEvery           actor.Instant // so often retention policies are applied; 0: the default
 	Ordered             bool          // the store is founded in format 6, unless some nodes have old programs
 	TickSkew            int64         // milliseconds by which the clocks for ticks of neighbouring nodes start apart
 	TickStep            actor.Instant // the resolution of those clocks; 0: a nanosecond
@@ -44,7 +44,7 @@ type Knobs struct {
 	Copies        int           // of a bucket; 0: each node has all, and the cluster has no map
 	Founders      int           // with Copies: so many nodes found the cluster, and the others join
 	Spares        int           // with Copies: so many of the Nodes join only when the plan says so
-	RepairAfter   actor.Instant // with Copies: after so long a silence the copies of a node are made anew
+	RepairAfter   actor.Instant // with Copies: after so long a silence the replicas of a node are made anew
 	LinkDelayMax  actor.Instant // usual delay of a message between nodes
 	LinkLateOneIn int           // of so many messages one takes much longer; 0: none
 	LinkDropOneIn int           // of so many messages one is lost while faults strike; 0: none

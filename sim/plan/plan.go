@@ -66,8 +66,8 @@ func New(seed uint64, shares []Share, nodes int) *Plan {
 	return draw(seed, shares, nodes, 0)
 }
 
-// NewSpread draws the plan of a cluster that begins with so many nodes, and has so many copies of a bucket. Nodes join
-// it, are drained and removed, and are lost.
+// NewSpread draws the plan of a cluster that begins with so many nodes, and has so many replicas of a bucket. Nodes
+// join it, are drained and removed, and are lost.
 func NewSpread(seed uint64, shares []Share, nodes, replicas int) *Plan {
 	return draw(seed, shares, nodes+spares, replicas)
 }

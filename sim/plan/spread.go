@@ -14,7 +14,7 @@ const spares = 2
 // drawSpread draws the settings that only such a cluster has.
 func (k *Knobs) drawSpread(r *actor.Rand, replicas int) {
 	each := k.Partitions / k.Buckets
-	k.Copies, k.Spares, k.Buckets = replicas, spares, choose(r, 2, 2, 3, 4) // bucket 0 has more copies than others
+	k.Copies, k.Spares, k.Buckets = replicas, spares, choose(r, 2, 2, 3, 4) // bucket 0 has more replicas than others
 	k.Partitions = each * k.Buckets
 	k.Founders = min(choose(r, 1, 3, 3, 5), k.Nodes-spares)
 	k.Founders -= 1 - k.Founders%2
@@ -84,8 +84,8 @@ var spreadClasses = []FaultClass{
 	}},
 }
 
-// drawSpreadFaults adds what an operator does, and the faults that go with it. What a majority has forgotten is lost,
-// so it is the corrupt node that is lost, and a single copy is wished only if no disk forgets.
+// drawSpreadFaults adds what an operator does, and the faults that go with it. What a majority has lost is gone for
+// good, so it is the corrupt node that is lost, and a single replica is requested only if no disk has amnesia.
 func (p *Plan) drawSpreadFaults(d faultGen, corrupt int) {
 	for i, class := range slices.Concat(plannedClasses, spreadClasses) {
 		keep := i < len(plannedClasses) || p.Mode == "all" || p.Mode == "swarm" && d.Chance(1, 2)
@@ -99,7 +99,7 @@ func (p *Plan) drawSpreadFaults(d faultGen, corrupt int) {
 			}
 		}
 	}
-	if p.Knobs.Copies == 1 { // runs of one node try what corruption does to an only copy
+	if p.Knobs.Copies == 1 { // runs of one node try what corruption does to an only replica
 		p.Faults = slices.DeleteFunc(p.Faults, Fault.corrupts)
 	}
 	if p.HasAmnesia() {

@@ -234,10 +234,11 @@ func (c *config) validate() []problem {
 	return problems
 }
 
-// factorMax is the most copies that an event has.
+// factorMax is the most replicas that a bucket has.
 const factorMax = 5
 
-// isFactor reports whether an event can have so many copies. An even number bears no more failures than the one below.
+// isFactor reports whether a bucket can have so many replicas. An even number bears no more failures than the one
+// below.
 func isFactor(n int) bool { return n%2 == 1 && n <= factorMax }
 
 // hasPeers reports whether the settings speak of other nodes.
@@ -314,7 +315,7 @@ func (c *config) adjustNode() {
 	c.origins["node.count"], c.origins["node.index"], c.origins["node.replace"] = o, o, o
 }
 
-// adjustFactor warns if there are not as many copies as one would think. Files with any factor from node.count on are
+// adjustFactor warns if there are not as many replicas as one would think. Files with any factor from node.count on are
 // in use, so none of these is refused.
 func (c *config) adjustFactor() {
 	o, f := c.originOf("replication.factor"), c.Replication.Factor
@@ -357,7 +358,7 @@ func (c *config) nodeOptions() node.Options {
 	if _, set := c.origins["segment.size_bytes"]; !set {
 		segmentSize = 0 // use that of the directory, without a warning
 	}
-	factor := 0 // so that a node alone which grows by node.count gets as many copies as nodes
+	factor := 0 // so that a node alone which grows by node.count gets as many replicas as nodes
 	if c.isSet("replication.factor") {
 		factor = c.Replication.Factor
 	}

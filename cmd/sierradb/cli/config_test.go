@@ -160,7 +160,8 @@ func TestNodeOptions(t *testing.T) {
 	}
 }
 
-// TestFactor: whatever was accepted when each node had a copy still starts, and a node says if it keeps fewer replicas.
+// TestFactor: whatever was accepted when each node had a replica still starts, and a node says if it keeps fewer
+// replicas.
 func TestFactor(t *testing.T) {
 	at(t)
 	f := func(args string, want int, warning string) {

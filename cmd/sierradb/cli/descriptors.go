@@ -66,11 +66,11 @@ func storedNodes(dir string) int {
 	return len(id.Members())
 }
 
-// reserved returns how many descriptors the database never takes, also when the node gets more copies: those for some
+// reserved returns how many descriptors the database never takes, also when the node gets more replicas: those for some
 // clients, and for other nodes that connect again.
 func (d descriptors) reserved() int { return clientsMin + filesOfAccept + filesOfPeer*d.peers }
 
-// own returns how many descriptors clients must leave, so that all copies can be written.
+// own returns how many descriptors clients must leave, so that all replicas can be written.
 func (d descriptors) own() int {
 	n := filesOfProcess + filesOfLoop*d.loops + filesOfReplica*d.replicas + d.reserved()
 	if d.peers > 0 {

@@ -25,7 +25,7 @@ type port struct {
 	db      atomic.Pointer[node.DB] // is set before any page is asked for
 	clients *tcp.Server
 	web     *web.Server
-	pages   *tcp.Server // has the sessions through which the pages read
+	pages   *tcp.Server // has the sessions through which the console reads
 
 	credentials *credentials
 	closing     chan struct{}
@@ -76,7 +76,7 @@ func (p *port) Shutdown(ctx context.Context) error {
 	close(p.closing)
 	err := p.clients.Shutdown(ctx)
 	p.web.Close()
-	// Pages only read, and their browsers are gone, so there is nothing to wait for.
+	// The console only reads, and its browsers are gone, so there is nothing to wait for.
 	now, cancel := context.WithCancel(ctx)
 	cancel()
 	p.pages.Shutdown(now)

@@ -108,8 +108,8 @@ func TestAmnesia_WaitsForTheOnlyReplica(t *testing.T) {
 	}
 }
 
-// TestAmnesia_NoNodeHasTheEnd corrupts a committed event in both of its copies. No node is left to wait for, and the
-// operator must still have a way out.
+// TestAmnesia_NoNodeHasTheEnd corrupts a committed event on both replicas that have it. No node is left to wait for,
+// and the operator must still have a way out.
 func TestAmnesia_NoNodeHasTheEnd(t *testing.T) {
 	one := []string{"--set", "bucket.count=1"}
 	c := startCluster(t, one...)

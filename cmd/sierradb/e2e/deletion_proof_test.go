@@ -78,7 +78,7 @@ func wantProofOfNothing(t *testing.T, c *conn) {
 	}
 }
 
-// What a repair has kept counts when the copy has moved away.
+// What a repair has kept counts when the replica has moved away.
 func TestDelete_ProofOfACluster(t *testing.T) {
 	heavy.Skip(t)
 	t.Parallel()
@@ -112,7 +112,7 @@ func TestDelete_ProofOfACluster(t *testing.T) {
 	awaitDeleted(t, c, position)
 }
 
-// The proof for a position right behind a new rule waits for what that deletes.
+// The proof for a position right behind a new retention policy waits for what that deletes.
 func TestDelete_ProofOfARule(t *testing.T) {
 	t.Parallel()
 	s := start(t, "", append([]string{"--set", "keep.paused=true"}, oneBucket...)...)

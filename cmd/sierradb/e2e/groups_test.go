@@ -7,8 +7,8 @@ import (
 	"testing"
 )
 
-// TestGroups_Cluster takes events at each node in turn, and acknowledges them at the next. Each bucket has one copy, so
-// most requests go to a node that has none. A node that stops in order forgets no acknowledgement.
+// TestGroups_Cluster takes events at each node in turn, and acknowledges them at the next. Each bucket has one replica,
+// so most requests go to a node that has none. A node that stops in order loses no acknowledgement.
 func TestGroups_Cluster(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t)

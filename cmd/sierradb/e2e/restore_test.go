@@ -12,8 +12,8 @@ import (
 	"sierradb/internal/heavy"
 )
 
-// foundFive starts a new cluster of five nodes with 8 buckets and three copies of each. It begins with five copies,
-// since all buckets give theirs up at once, while copies move one after the other.
+// foundFive starts a new cluster of five nodes with 8 buckets and three replicas of each. It begins with five replicas,
+// since all buckets give theirs up at once, while replicas move one after the other.
 func foundFive(t *testing.T) (nodes []*server) {
 	t.Helper()
 	addresses, err := process.FreeAddresses(5)

@@ -165,8 +165,8 @@ func (w *storeWriter) saveDeletions() {
 	})
 }
 
-// deleteAndDeal leaves deletions that are compacted and others that are not, rules, and a group that has acknowledged
-// some events and parked one.
+// deleteAndDeal leaves deletions that are compacted and others that are not, retention policies, and a group that has
+// acknowledged some events and parked one.
 func (w *storeWriter) deleteAndDeal() {
 	ctx, c := w.Context(), dial(w.T, w.s.addr)
 	eraseFirst := func(stream string) {

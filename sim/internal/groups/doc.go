@@ -1,10 +1,11 @@
 // Package groups simulates the workers of consumer groups, and checks what the groups promise them.
 //
-// A [Team] is the workers of one run. A worker reads events over a connection of its own, and acknowledges, fails,
-// releases or forgets them (worker.go). The team notes for each event of each group who was handed it, and what was
-// answered (model.go). It also observes the facts that nodes state, and so sees what a coordinator deals out and what
-// it stores. The checks compare both sides: leases must not overlap (check_leases.go), stored progress must not pass an
-// unfinished event (check_stored.go), and an event is parked only for a reason (check_parked.go).
+// A [Team] is the workers of one run. A worker reads events over a connection of its own. It acknowledges, fails or
+// releases each event, or leaves it unanswered (worker.go). The team notes for each event of each group which worker
+// got the event, and what that worker answered (model.go). The team also observes the facts that nodes report to the
+// simulator, and so sees what a coordinator hands out and stores. The checks compare the workers' view with the
+// coordinators': leases must not overlap (check_leases.go), stored progress must not pass an unfinished event
+// (check_stored.go), and an event is parked only for a reason (check_parked.go).
 //
 // Package sim calls [Team.Begin] and [Team.End] around the faults, [Team.DemandProgress] in the liveness phase, and
 // [Team.Drill] among the drills. The world knows the team only as an observer.

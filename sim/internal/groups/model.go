@@ -15,37 +15,40 @@ import (
 	"sierradb/sim/internal/world"
 )
 
-// What groups promise (rule D12), as far as their workers can see it. Coordinators say when they begin to serve a group
-// and what they hand out, since replies may be lost.
+// This file checks what consumer groups promise their workers (rule D12). Replies may be lost, so the model also uses
+// the facts that coordinators report: when they begin to serve a group, and which events they hand out. A "deal" is one
+// delivery of an event to a worker. A "progress" is the state of a group that a coordinator stores in the log.
 
 // groupModel is what has become of the events of a group.
 type groupModel struct {
 	*event.Group
 	fates    map[*model.Record]*groupFate
-	delayed  map[event.StreamKey]bool // a worker has asked for a delay
-	left     map[event.StreamKey]bool // a progress has said that events of it are left in the log
-	tables   map[[2]int]*groupTable   // by node and bucket: the last one
-	newest   map[int]*groupTable      // by bucket
-	leases   map[event.Receipt]*lease // by each receipt of theirs
+	delayed  map[event.StreamKey]bool // streams for which a worker has asked for a delay
+	left     map[event.StreamKey]bool // streams whose events a stored progress has left in the log
+	tables   map[[2]int]*groupTable   // the latest table, by node and bucket
+	newest   map[int]*groupTable      // the table that was opened last, by bucket
+	leases   map[event.Receipt]*lease // by the receipt of each of their events
 	progress map[int][]*stored.Progress
-	parked   map[int][]stored.Parked // by bucket: the records
-	stuck    []*handed               // were delayed for an hour
+	parked   map[int][]stored.Parked // the stored records of parked events, by bucket
+	stuck    []*handed               // deals that a worker has delayed for an hour
 }
 
+// groupFate is what workers and operators have done with one event of a group.
 type groupFate struct {
 	g            *groupModel
-	processed    bool // by some worker, who may have said so
+	processed    bool // a worker has processed the event, and may have acknowledged it
 	parkDemanded bool
-	discarded    bool           // an operator was told so
+	discarded    bool           // an operator was told that the parked event is discarded
 	reasons      []string       // that workers have given
-	exhausted    []*handed      // its deals with the last of its tries, or a later one
-	failures     []*world.Order // all EGFAILs of it
-	overtaken    []*world.Order // its failures behind which a later event was acknowledged at once
-	doneAt       *groupTable    // has confirmed its acknowledgement
+	exhausted    []*handed      // the deals that were its last allowed try, or a later one
+	failures     []*world.Order // all EGFAIL requests for the event
+	overtaken    []*world.Order // EGFAILs after which the worker acknowledged a later event of the lease
+	doneAt       *groupTable    // the table that has confirmed its acknowledgement
 	storedDone   int            // number of the first progress that has it as done, from 1
 }
 
-// groupTable is a time in which one coordinator serves a group.
+// groupTable models a coordinator's table: its state in memory for one group and bucket, from the moment at which the
+// coordinator begins to serve the group. A new table knows only the stored progress.
 type groupTable struct {
 	bucket int
 	saved  int                        // number of the progress that it began with, 0 for none
@@ -59,10 +62,10 @@ type groupTable struct {
 }
 
 // isInForce says whether later requests reach a table. What a former leader hands out or accepts is unknown to the
-// present one.
+// present leader.
 func (g *groupModel) isInForce(t *groupTable) bool { return t == g.newest[t.bucket] && !t.deposed }
 
-// storedTries is the tries that an event has at least and at most when a coordinator has loaded its group.
+// storedTries bounds the number of tries that an event has when a coordinator has loaded its group.
 type storedTries struct{ least, most int }
 
 // delay is a time before which an event must not be handed out, unless it is failed once more.
@@ -81,21 +84,22 @@ type lease struct {
 	next   *lease
 }
 
-// handed is an event of a lease.
+// handed is one deal: an event as a part of one lease.
 type handed struct {
 	*model.Record
 	fate    *groupFate
 	lease   *lease
-	nth     int
+	nth     int // its index in the lease
 	tries   int
 	receipt string
-	held    bool // the worker has it, and has not said anything that ends that
+	held    bool // the worker has the event, and has not given it back
 	acked   bool // the worker has sent its receipt with EGACK, or a later one of the lease
-	failed  bool // or with EGFAIL
-	untried bool // or with EGRELEASE
-	free    bool // which has come in time
+	failed  bool // the worker has sent its receipt with EGFAIL
+	untried bool // the worker has sent its receipt with EGRELEASE
+	free    bool // that EGRELEASE came in time, so the deal costs no try
 }
 
+// isPoison picks one event in 13, which workers fail on purpose.
 func (h *handed) isPoison() bool {
 	return actor.Mix(uint64(h.Partition)<<32+uint64(h.Sequence))%13 == 0
 }
@@ -107,7 +111,7 @@ func (l *lease) release(from, to int) {
 }
 
 // mayHaveCost says whether the deal may have used up a try: the worker has failed the event, or the lease may have
-// ended while it was the first one. The events behind a failed one get their try back.
+// ended while the event was its first unacknowledged one. The events behind a failed one get their try back.
 func (h *handed) mayHaveCost() bool {
 	return h.failed || !h.free && !slices.ContainsFunc(h.lease.events[:h.nth], func(o *handed) bool {
 		return !o.acked && !o.Trimmed.Happened()
@@ -121,14 +125,15 @@ func (l *lease) overtakes(failure *world.Order, h *handed) {
 	}
 }
 
-// confirmed notes that an acknowledgement was answered. Only a delayed stream may have forgotten the event meanwhile.
+// confirmed notes that an acknowledgement was answered. Only a delayed stream may have dropped the event from memory
+// meanwhile.
 func (h *handed) confirmed() {
 	if t := h.lease.table; h.fate.g.isInForce(t) && !h.fate.g.delayed[h.StreamKey()] {
 		h.fate.doneAt = t
 	}
 }
 
-// delayConfirmed notes that an EGFAIL with a delay was answered that it has taken the event back.
+// delayConfirmed notes that the reply to an EGFAIL with a delay says that the group has taken the event back.
 func (h *handed) delayConfirmed(d delay) {
 	if t := h.lease.table; h.fate.g.isInForce(t) {
 		t.delays[h.Ref()] = d
@@ -154,7 +159,8 @@ func (f *groupFate) mayBeParked() bool {
 	return f.parkDemanded || slices.ContainsFunc(f.exhausted, (*handed).mayHaveCost)
 }
 
-// observe takes a fact that is about groups.
+// observe takes the facts that concern groups. It ignores all facts once the groups are being dropped, or events are
+// lost.
 func (t *Team) observe(m *world.Machine, fact any) {
 	if t.w.GroupsDropped || t.w.Model.LostAny() || len(m.Files) > 0 {
 		return
@@ -169,7 +175,8 @@ func (t *Team) observe(m *world.Machine, fact any) {
 	}
 }
 
-// opened notes what a coordinator has found stored. The rest of a delay goes by the true time.
+// opened begins a new table with the progress that a coordinator has found stored. The remaining time of a delay is
+// computed from the true time.
 func (t *Team) opened(g *groupModel, m *world.Machine, f *coordinator.Opened) {
 	b, now := int(f.Bucket), t.w.Sched.Now()
 	table := &groupTable{
@@ -191,7 +198,7 @@ func (t *Team) opened(g *groupModel, m *world.Machine, f *coordinator.Opened) {
 			continue
 		}
 		tries := storedTries{most: o.Tries}
-		// the others may be left in the log, and lose their tries
+		// Only the first open event of a stream surely keeps its tries. Later ones may be left in the log.
 		if key := t.w.Model.RecordOf(o.Ref).StreamKey(); !seen[key] {
 			seen[key], tries.least = true, o.Tries
 		}
@@ -207,7 +214,7 @@ func (t *groupTable) triesOf(r *model.Record, fate *groupFate) (least, most int)
 		if h.mayHaveCost() {
 			most++
 		}
-		// It has failed, so it is parked if that was its last try.
+		// The last deal has failed, so the event is parked if that deal was its last try.
 		if h.nth == 0 && h.receipt != "" && !h.untried && !h.lease.line.Stopped {
 			least = most
 			if h.tries >= fate.g.Tries {
@@ -221,7 +228,8 @@ func (t *groupTable) triesOf(r *model.Record, fate *groupFate) (least, most int)
 	return least, most
 }
 
-// checkCounted checks a deal by what the coordinator has confirmed, and by what it has found stored.
+// checkCounted checks that a deal is not of a finished event, has the right number of tries, and respects a delay. It
+// goes by what the coordinator has confirmed, and by the progress that the coordinator began with.
 func (t *groupTable) checkCounted(r *model.Record, fate *groupFate, tries int, now actor.Instant) *model.Violation {
 	d, name := t.delays[r.Ref()], fate.g.Name
 	ended := slices.ContainsFunc(fate.failures, func(o *world.Order) bool {
@@ -242,7 +250,8 @@ func (t *groupTable) checkCounted(r *model.Record, fate *groupFate, tries int, n
 	return nil
 }
 
-// checkDeal checks the events that a coordinator hands out.
+// checkDeal checks the events that a coordinator hands out: the group wants them, no other worker holds their stream,
+// and all earlier events of the stream are finished or in the same lease.
 func (t *Team) checkDeal(g *groupModel, m *world.Machine, f *coordinator.Dealing) *model.Violation {
 	w, table := t.w, g.tables[[2]int{m.Index, int(f.Bucket)}]
 	leases := make(map[event.StreamKey]*lease)
@@ -324,7 +333,8 @@ func (t *Team) received(
 	return got, nil
 }
 
-// showsRecord says whether an event of a reply is that of a record, as deletions before a step have left it.
+// showsRecord says whether an event in a reply matches the model's record, given the deletions that were visible at the
+// step asked.
 func showsRecord(w *world.World, ev *resp3.Value, r *model.Record, asked uint64) bool {
 	payload, _ := ev.Get("payload")
 	name, before := world.FieldText(ev, "event_name"), world.Horizon{Step: asked, IsLost: func(entry uint64) bool {

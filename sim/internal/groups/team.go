@@ -84,7 +84,7 @@ func (t *Team) Begin() {
 	}
 }
 
-// End sends them home.
+// End stops the workers.
 func (t *Team) End() {
 	if t == nil {
 		return
@@ -139,7 +139,7 @@ func (t *Team) Drill() bool {
 	return !w.Over()
 }
 
-// update raises the settings of a group whose workers are at home. What its leaders do before they have heard of that
+// update raises the settings of a group whose workers have stopped. What its leaders do before they have heard of that
 // is right by the old settings, by which the model goes until the reply.
 func (t *Team) update(g *demand) {
 	t.ask(g.create()...)

@@ -11,7 +11,7 @@ import (
 	"sierradb/sim/internal/world"
 )
 
-// worker is a consumer of a group. It fails events, forgets them, is late, and loses its connection.
+// worker is a consumer of a group. It fails events, leaves them unanswered, is late, and loses its connection.
 type worker struct {
 	*Team
 	name  string

@@ -36,10 +36,11 @@ func (d *Deletion) FirstOf(length uint64) uint64 {
 	return min(length, d.Number)
 }
 
-// The model notes in each event which entry has deleted it, and lets a record land only if a client or a rule asks
-// for it (rule D11). Of package forget it uses the decoding of single records, and nothing that adds them up.
+// The model notes in each event which entry has deleted it, and lets a deletion record land only if a client or a
+// retention policy asks for it (rule D11). Of package deletion it uses the decoding of single records, and nothing that
+// adds them up.
 
-// Deleter is the first record that has erased an event, or trimmed it. The zero deletion is none.
+// Deleter is the first record that has erased an event, or trimmed it. The zero value means that there is none.
 type Deleter struct {
 	Entry uint64
 	Step  uint64 // when it was first visible
@@ -63,16 +64,16 @@ func (d *Deleter) note(by *Record) {
 // IsDeleted says whether the event was erased or trimmed.
 func (r *Record) IsDeleted() bool { return r.Erased.Happened() || r.Trimmed.Happened() }
 
-// Rule is a record that sets a rule, or ends it.
+// Rule is a record that sets a retention policy, or ends it.
 type Rule struct {
 	event.Rule
 	By *Record
 }
 
-// SameScope says whether one of two rules replaces the other.
+// SameScope says whether one of two policies replaces the other.
 func SameScope(a, b event.Rule) bool { return a.Prefix == b.Prefix && a.Exact == b.Exact }
 
-// LimitsStream says whether a rule is for the streams with an id.
+// LimitsStream says whether a policy is for the streams with an id.
 func LimitsStream(r event.Rule, id string) bool {
 	if r.Exact {
 		return id == r.Prefix
@@ -80,7 +81,7 @@ func LimitsStream(r event.Rule, id string) bool {
 	return strings.HasPrefix(id, r.Prefix)
 }
 
-// ruleAt returns the rule with the scope of another that a bucket had at a step. It has no limits if there was none.
+// ruleAt returns the policy with the scope of another that a bucket had at a step. It has no limits if there was none.
 func (b *BucketLog) ruleAt(scope event.Rule, step uint64) event.Rule {
 	for _, r := range slices.Backward(b.Rules) {
 		if SameScope(r.Rule, scope) && r.By.Step <= step {
@@ -90,13 +91,13 @@ func (b *BucketLog) ruleAt(scope event.Rule, step uint64) event.Rule {
 	return event.Rule{Prefix: scope.Prefix, Exact: scope.Exact}
 }
 
-// HadRule says whether a bucket had a rule at some time since a step.
+// HadRule says whether a bucket had a policy at some time since a step.
 func (b *BucketLog) HadRule(want event.Rule, since uint64) bool {
 	return b.ruleAt(want, since) == want ||
 		slices.ContainsFunc(b.Rules, func(r Rule) bool { return r.Rule == want && r.By.Step > since })
 }
 
-// RulesNow returns the rules that a bucket has.
+// RulesNow returns the policies that a bucket has.
 func (b *BucketLog) RulesNow() (rules []event.Rule) {
 	for i, r := range b.Rules {
 		if r.Limits() && !slices.ContainsFunc(b.Rules[i+1:], func(o Rule) bool { return SameScope(o.Rule, r.Rule) }) {
@@ -167,7 +168,7 @@ func (m *Model) trim(bucket int, by *Record, f deletion.First) *Violation {
 	first, length := uint64(f.Version), uint64(len(records))
 	isAsked := first <= length && (first == 0 || records[first-1].Trimmed.Holds() || m.mayTrim(bucket, f, length))
 	if !isAsked && first <= length && m.hasExactAge(bucket, f) {
-		// The events are in the order of their ages, and the last one is beyond the lengths of all rules.
+		// The events are in the order of their ages, and the last one is beyond the lengths of all policies.
 		if v := m.checkExpired(bucket, by, records[first-1]); v != nil {
 			return v
 		}
@@ -193,7 +194,7 @@ func (m *Model) mayTrim(bucket int, f deletion.First, length uint64) bool {
 		})
 }
 
-// hasExactAge says whether a stream of a client has a rule of age of its own, which is applied by trims.
+// hasExactAge says whether a stream of a client has a policy with MAXAGE of its own, which is applied by trims.
 func (m *Model) hasExactAge(bucket int, f deletion.First) bool {
 	return !m.isOwn(f.Partition) && slices.ContainsFunc(m.Buckets[bucket].RulesNow(), func(r event.Rule) bool {
 		return r.Exact && r.MaxAge > 0 && LimitsStream(r, f.Stream.ID)
@@ -231,7 +232,7 @@ func (m *Model) expire(bucket int, by *Record, e deletion.Expiry) *Violation {
 	return nil
 }
 
-// checkExpired checks that an event which a record deletes for its age is too old for one of its rules.
+// checkExpired checks that an event which a record deletes for its age is too old for one of its policies.
 func (m *Model) checkExpired(bucket int, by, r *Record) *Violation {
 	b := m.Buckets[bucket]
 	age, maxAge := m.LatestWall()-b.StoredAt(r), int64(math.MaxInt64)
@@ -261,14 +262,14 @@ func (m *Model) undoDeletions(bucket int) {
 	}
 }
 
-// KeptRule says whether a bucket has had a rule all the time since a step.
+// KeptRule says whether a bucket has had a policy all the time since a step.
 func (b *BucketLog) KeptRule(want event.Rule, since uint64) bool {
 	return b.ruleAt(want, since) == want && !slices.ContainsFunc(b.Rules, func(r Rule) bool {
 		return SameScope(r.Rule, want) && r.Rule != want && r.By.Step > since
 	})
 }
 
-// Policy returns the rule that an EKEEP sets, removes or tries, nil for any other request.
+// Policy returns the policy that an EKEEP sets, removes or tries, nil for any other request.
 func (d *Deletion) Policy() *event.Rule {
 	if d.Tried != nil {
 		return d.Tried

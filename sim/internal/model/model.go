@@ -17,20 +17,18 @@ import (
 	"sierradb/sim/damage"
 )
 
-// Model is what the checkers compare with: for each bucket the log as the nodes made it
-// visible, and from that all partitions, streams and event ids. Nodes state each entry that
-// they apply; the model checks it first. There is one log for each bucket, whichever node
-// shows it.
+// Model is the reference with which checks compare replies and disks. It has one log for each bucket, made of the
+// entries that any node has applied, and derives all partitions, streams and event ids from these logs. Nodes report
+// each entry that they apply, and the model checks the entry before it adds it.
 //
-// Times are counted in steps of the scheduler. They order what happens
-// at the same virtual time.
+// The model measures time in steps of the scheduler, because steps also order what happens at the same virtual time.
 type Model struct {
 	PartitionCount int
-	Step           uint64
-	Ordered        bool // the store was founded in format 5
-	orderLost      bool // a tick has gone back, because corruption hid the last one
-	lostOwn        bool // corruption has taken events of a bucket's own partition
-	TakesAny       bool // the run has a scenario, whose appends the model does not know beforehand
+	Step           uint64 // the present step of the scheduler
+	Ordered        bool   // the store was founded in format 6, so all transactions have ticks
+	orderLost      bool   // a tick has gone back, because corruption hid the last one
+	lostOwn        bool   // corruption has taken events of a bucket's own partition
+	TakesAny       bool   // the run has a scenario, whose appends the model does not know beforehand
 	Buckets        []*BucketLog
 	Partitions     []*PartitionLog
 	Streams        map[event.StreamKey]*streamLog
@@ -38,26 +36,27 @@ type Model struct {
 	ByID           map[uuid.UUID][]*Record // in the order of the log
 	Appends        []*Append               // by number
 	Limit          DeletionLimit
-	Deletions      []Attempt              // that delete something, or set a rule
+	Deletions      []Attempt              // the requests that delete events or set a retention policy
 	Checked        func(property string)  // counts a check of a property
-	Excuse         func(name string) bool // see world.World.Excuse
+	Excuse         func(name string) bool // see World.Excuse in package world
 	Largest        Sizes
 
 	Now           func() actor.Instant // nil in tests without a clock
 	lastVisibleAt actor.Instant        // when the last entry became visible
 
-	// ClockShowed says whether the wall clock showed this time, in milliseconds, since
-	// some instant.
+	// ClockShowed says whether any node's wall clock may have shown this time, in milliseconds, since an instant.
 	ClockShowed func(millis int64, since actor.Instant) bool
-	WasCorrupt  func() bool // the disk of some node; nil in tests without disks
+	WasCorrupt  func() bool // says whether any disk has had corruption; nil in tests without disks
 	// LatestWall is the highest time that any wall clock has shown, in milliseconds.
 	LatestWall func() int64
-	// TrueCommitTime and TrueAge judge a new entry, and an event that a rule lets expire, by the true time.
+	// TrueCommitTime checks the commit time of a new entry, and TrueAge the age of an event that a retention policy
+	// expires. Both go by the true time of the simulation, which no clock fault changes.
 	TrueCommitTime func(*Record) *Violation
 	TrueAge        func(r *Record, maxAge int64) *Violation
-	// Admits judges an append that is about to land; nil in tests without clients.
+	// Admits checks an append that is about to land, for example its condition. It is nil in tests without clients.
 	Admits func(*Append) *Violation
-	// EntryAt returns the last entry up to a place in the files of the node that shows the next entry.
+	// EntryAt returns the index of the last entry up to a place in the segment files. It looks at the files of the node
+	// whose entry is being applied.
 	EntryAt func(bucket int, at deletion.Mark) uint64
 }
 
@@ -65,15 +64,16 @@ type Model struct {
 type BucketLog struct {
 	Entries []logEntry // entry i has index i+1
 	Nodes   []*NodeLog // what each node shows of it
-	Leaders []Leader   // by term: one that is slow may say later that it led
-	Own     []*Record  // of its own partition, by sequence
-	Rules   []Rule     // as they were set and ended
-	held    bool       // the commit times at its end are open
+	Leaders []Leader   // sorted by term, because a slow leader may report its term after a later leader
+	Own     []*Record  // the own partition, where nodes store deletions, policies and groups; by sequence
+	Rules   []Rule     // the retention policies, in the order in which they were set and ended
+	held    bool       // a hold record is in force: the latest commit times are not final
 }
 
+// logEntry is one Raft entry of a bucket.
 type logEntry struct {
 	Term    uint64
-	led     uint64 // highest term with a leader when it became visible: in that or an earlier one it was committed
+	led     uint64 // the highest term with a leader when the entry became visible; it was committed no later
 	kind    uint8
 	Data    []byte
 	Step    uint64 // when it was first visible
@@ -86,7 +86,7 @@ type PartitionLog struct {
 	Bucket          int
 	Records         []*Record // by sequence
 	LostEvents      bool      // a corruption cost entries: the history has a gap
-	HadCorruptRange bool      // in some life events of it were hidden, or might have been
+	HadCorruptRange bool      // in some life, a corrupt range has hidden events of the partition, or may have
 }
 
 type streamLog struct {
@@ -126,8 +126,8 @@ func (m *Model) Register(ap *Append) *Append {
 	return ap
 }
 
-// Apply checks an entry that became visible on a node, and adds it if no other node has shown it
-// before.
+// Apply checks an entry that became visible on a node, and adds the entry to the log if it is new. A known index must
+// have the same entry as before, unless corruption was allowed to cost a single node the end of its log.
 func (m *Model) Apply(node int, f *event.Applied) *Violation {
 	b := m.Buckets[f.Bucket]
 	n := b.Nodes[node]
@@ -176,7 +176,8 @@ func (m *Model) Apply(node int, f *event.Applied) *Violation {
 	return v
 }
 
-// Skip notes that a node begins behind entries which it has shown in an earlier life.
+// Skip notes that a starting node does not apply the first entries of a log again. Those entries must have been visible
+// before.
 func (m *Model) Skip(node int, f *event.Skipped) *Violation {
 	b := m.Buckets[f.Bucket]
 	n := b.Nodes[node]
@@ -193,9 +194,9 @@ func (m *Model) Skip(node int, f *event.Skipped) *Violation {
 	return nil
 }
 
-// StepOver notes that recovery steps over entries that are corrupt. They are still in the log,
-// and come back when that is repaired. stored is the log without corruption, if the model has not
-// seen all of them.
+// StepOver notes that recovery steps over corrupt entries. The model keeps these entries, because a repair brings them
+// back. stored has the frames of the log as they were before the corruption, and supplies the entries that the model
+// has not seen yet.
 func (m *Model) StepOver(node int, f *event.EntriesLost, stored []damage.Frame) *Violation {
 	b := m.Buckets[f.Bucket]
 	n := b.Nodes[node]
@@ -223,7 +224,7 @@ func (m *Model) StepOver(node int, f *event.EntriesLost, stored []damage.Frame) 
 	return nil
 }
 
-// add adds a new entry.
+// add appends a new entry to the log, and lands its events if it is a transaction.
 func (m *Model) add(b *BucketLog, f *event.Applied) *Violation {
 	b.Entries = append(b.Entries, logEntry{
 		Term: f.Term, led: b.lastLed(), kind: f.Kind, Data: bytes.Clone(f.Data), Step: m.Step,
@@ -234,7 +235,7 @@ func (m *Model) add(b *BucketLog, f *event.Applied) *Violation {
 	return m.land(b, int(f.Bucket), f)
 }
 
-// land adds the events of a new entry.
+// land decodes a new transaction, checks that a client or a retention policy asked for it, and adds its events.
 func (m *Model) land(b *BucketLog, bucket int, f *event.Applied) *Violation {
 	body, err := segment.DecodeBody(f.Index, b.Entries[f.Index-1].Data)
 	if err != nil {
@@ -287,8 +288,8 @@ func (m *Model) land(b *BucketLog, bucket int, f *event.Applied) *Violation {
 	return nil
 }
 
-// addRecords adds records to their partition and streams, and checks that they belong
-// there.
+// addRecords adds records to their partition and streams, and checks their routing, sequences, versions, expected
+// versions and ids.
 func (m *Model) addRecords(records []*Record, ap *Append) *Violation {
 	part := m.Partitions[ap.Partition]
 	for i, r := range records {
@@ -337,8 +338,8 @@ func (m *Model) StreamLogOf(key uuid.UUID, id string) *streamLog {
 	return s
 }
 
-// Recovered is called when a bucket of a node alone is served again and takes appends. All
-// entries that it has are visible then, and reads are served: what is missing at the end is lost.
+// Recovered is called when a bucket of a single node takes appends again after a start. All entries that the node has
+// are visible by then, so an entry that is missing at the end is lost. Only corruption can excuse that loss.
 func (m *Model) Recovered(bucket int) *Violation {
 	b := m.Buckets[bucket]
 	n := b.Nodes[0]
@@ -354,8 +355,7 @@ func (m *Model) Recovered(bucket int) *Violation {
 	return nil
 }
 
-// LoseFrom forgets the entries of a bucket from position at on: a corruption cost them,
-// and it was allowed to.
+// LoseFrom removes all but the first at entries of a bucket from the model, after a loss that the run allows.
 func (m *Model) LoseFrom(bucket, at int) {
 	b := m.Buckets[bucket]
 	for _, e := range b.Entries[at:] {
@@ -399,7 +399,7 @@ func removeRecord(list []*Record, r *Record) []*Record {
 	return out
 }
 
-// Describe shows the data of an entry.
+// Describe formats the data of an entry for messages.
 func (m *Model) Describe(index uint64, data []byte) string {
 	if len(data) == 0 {
 		return "no data"

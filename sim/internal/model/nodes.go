@@ -17,7 +17,7 @@ type NodeLog struct {
 
 	Loss *damage.Loss // what corruption on the disk of the node may cost
 
-	ID            uint64 // of the node's copy in its Raft group
+	ID            uint64 // of the node's replica in its Raft group
 	Away, WasAway bool   // other nodes serve its sessions, or did so in this life
 
 	SyncFailed bool // in this life: no entry may become visible any more

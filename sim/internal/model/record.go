@@ -12,20 +12,21 @@ import (
 	"sierradb/core/route"
 )
 
-// Record is one event as it stands in the log.
+// Record is one event in the model's log, with what has happened to the event since. It is unrelated to a
+// deletion.Record, which is an instruction that a node stores in a bucket's own partition.
 type Record struct {
 	event.Event
 	Index  uint64        // of its entry
 	Step   uint64        // when it was first visible
 	At     actor.Instant // time at which it was first visible
-	Stored int64         // the commit time of its entry, in milliseconds; 0: it has none
+	Stored int64         // the stored time: the commit time as written in the frame, in milliseconds; 0: none
 	Append *Append       // nil in a bucket's own partition
 
 	ordering
-	Subject         *Record // of a reason
+	Subject         *Record // if this event stores the reason why a worker failed another event: that event
 	Erased, Trimmed Deleter
-	Commit          int64  // its commit time: Stored, or what a record has made of that
-	CorrectedAt     uint64 // the step at which one did so last
+	Commit          int64  // the commit time: Stored, unless a hold or rewind record has corrected it
+	CorrectedAt     uint64 // the step of the last such correction
 }
 
 func (r *Record) String() string {
@@ -85,8 +86,8 @@ func (m *Model) VersionAt(name event.StreamKey, length event.Sequence) event.Ver
 	return event.Version(n)
 }
 
-// MeetsDeleted says whether a read asks for an event that was deleted at any time. The length of a partition does not
-// explain its answer.
+// MeetsDeleted says whether a read asks for an event that was deleted at any time. The answer to such a read depends on
+// more than the length of the partition.
 func (m *Model) MeetsDeleted(s *event.Selection) bool {
 	switch s.Kind {
 	case event.GetEvent:
@@ -105,7 +106,7 @@ func (m *Model) LostAny() bool {
 // TagPattern finds the hash tag in the id of a stream.
 var TagPattern = regexp.MustCompile(`^[^{]*\{([^}]+)\}`)
 
-// HomeOf returns the partition key of a stream without one.
+// HomeOf returns the default partition key of a stream.
 func HomeOf(stream string) uuid.UUID {
 	if tag := TagPattern.FindStringSubmatch(stream); tag != nil {
 		return route.KeyOf(tag[1])
@@ -122,8 +123,8 @@ func (m *Model) noteNames(ap *Append) {
 	}
 }
 
-// Namesake returns the first time at which an event of a stream was visible that has the same id, but a key of its own.
-// 0: there is none.
+// Namesake returns the first step at which a namesake of a stream had a visible event, or 0. A namesake is a stream
+// with the same id under another partition key.
 func (m *Model) Namesake(name event.StreamKey) (step uint64) {
 	if !m.Namesakes[name.ID] {
 		return 0

@@ -17,12 +17,13 @@ func (v *Violation) Error() string {
 	return fmt.Sprintf("%s violated at %s: %s", v.Property, Seconds(v.At), v.Text)
 }
 
-// Violated makes a violation; [world.World.Violate] adds the time.
+// Violated makes a violation. World.Violate in package world adds the time, and ends the run.
 func Violated(property, format string, args ...any) *Violation {
 	return &Violation{Property: property, Text: fmt.Sprintf(format, args...)}
 }
 
-// About makes a wrong reply a violation of the property that the reply is about. Others, and nil, stay as they are.
+// About turns a violation of the general property "replies" into a violation of the given property. It returns other
+// violations, and nil, unchanged.
 func (v *Violation) About(property string) *Violation {
 	if v != nil && v.Property == "replies" {
 		v.Property = property

@@ -128,7 +128,7 @@ func checkKeep(w *world.World, req *world.Request) *model.Violation {
 	return wantOK(w, req)
 }
 
-// checkRules checks a list of rules: it has those that a bucket had all the time, and none that none had.
+// checkRules checks a list of policies: it has those that a bucket had all the time, and none that none had.
 func checkRules(w *world.World, req *world.Request) *model.Violation {
 	if req.Reply.Kind != resp3.KindArray || req.Reply.IsNull() {
 		return model.Violated("replies", "%s is answered %s, expected an array", req, world.Shorten(req.Reply.String()))
@@ -234,7 +234,7 @@ func checkDryRun(w *world.World, req *world.Request) *model.Violation {
 	return nil
 }
 
-// excessOf returns how many events a rule would surely have deleted during a request, and how many at most. Since the
+// excessOf returns how many events a policy would surely have deleted during a request, and how many at most. Since the
 // count by age follows one node's clock, only the length counts as sure.
 func excessOf(w *world.World, req *world.Request, rule event.Rule) (least, most uint64) {
 	for _, b := range w.Model.Buckets {

@@ -183,7 +183,7 @@ func checkSurvey(w *world.World, req *world.Request, info string) *model.Violati
 		if m.CorruptBuckets[w.Model.BucketOf(event.PartitionID(p))] {
 			continue
 		}
-		if w.IsSpread() && !w.SettledSince(req.CallAt) { // copies come and go
+		if w.IsSpread() && !w.SettledSince(req.CallAt) { // replicas come and go
 			most += len(w.Model.Partitions[p].Records)
 			continue
 		}

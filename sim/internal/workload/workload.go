@@ -21,7 +21,8 @@ func Traffic() *world.Traffic {
 	}
 }
 
-// drawRequest makes the next request that the client draws.
+// drawRequest draws a client's next request: a malformed one, the next of a series of appends, or a command that is
+// chosen by the weights of the run.
 func drawRequest(g *world.Gen) *world.Request {
 	if n := g.Knobs.MalformedOneIn; n > 0 && g.Chance(1, n) {
 		return drawMalformed(g)
@@ -65,8 +66,9 @@ func drawMalformed(g *world.Gen) *world.Request {
 // argvNull makes arguments, the last of which is null.
 func argvNull(words ...string) [][]byte { return append(world.Argv(words...), nil) }
 
-// requestBesideEvents makes a request on a connection that refuses most of them: one of those, or one that
-// is run. None changes the connection's state if it is run after all.
+// requestBesideEvents draws a request for a RESP2 connection with a subscription. The node refuses most commands there,
+// because a pushed event could be mistaken for their reply. The subscription may have ended meanwhile, so none of the
+// commands that are usually refused changes the state of the connection.
 func requestBesideEvents(g *world.Gen) *world.Request {
 	switch g.Intn(6) {
 	case 0, 1:

@@ -24,8 +24,8 @@ import (
 // Nothing that is deleted up to a position is in any file of a node that says that it is done (rule D11): not now, not
 // after a power cut, not in a file that has lost its name and is still open, and not in its next backup.
 
-// checkAbsentIsEmpty checks a survey that a home has answered. A node without a copy may say that it is done with all
-// deletions only if it has no segment of the bucket, such as one of an unfinished transfer.
+// checkAbsentIsEmpty checks a survey that a gateway has answered. A node without a replica may say that it is done with
+// all deletions only if it has no segment of the bucket, such as one of an unfinished transfer.
 func (m *Machine) checkAbsentIsEmpty(ev *actor.Event) *model.Violation {
 	s, ok := ev.Body.(*replica.Survey)
 	if !ok || ev.Kind != replica.SurveyRequest || !s.State.Absent || s.State.Swept == 0 {

@@ -69,8 +69,8 @@ func (m *Machine) checkCorruptionNamed(bucket int, err error) *model.Violation {
 		bucket, d.Offset, d.File, err)
 }
 
-// checkVote demands that a replica which may have forgotten its vote is frozen after the start: its
-// raft.state is corrupt, or older than its log. It could vote a second time in a term.
+// checkVote demands that a replica which may have lost its vote is frozen after the start: its raft.state is corrupt,
+// or older than its log. It could vote a second time in a term.
 func (m *Machine) checkVote(bucket int) *model.Violation {
 	b := m.Served(bucket)
 	if len(m.World.Machines) == 1 || !m.Disk.IsCorrupt(bucket) || b == nil || b.LastIndex() == 0 {
@@ -166,7 +166,7 @@ func (m *Machine) lastBefore(bucket int, at event.Place) (entry, lost uint64) {
 
 // AcceptLoss lets the operator give up what a corrupt disk has lost, on a copy of it. Since a flipped bit can be
 // repaired, one more entry is corrupt there. The store must go on in all partitions then, and have every entry that
-// nobody corrupt.
+// nobody corrupted.
 func (m *Machine) AcceptLoss() *model.Violation {
 	if len(m.World.Machines) > 1 || m.Disk.IsCorrupt(-1) || m.Disk.Salt == 0 {
 		return nil

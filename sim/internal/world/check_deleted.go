@@ -46,7 +46,7 @@ func (req *Request) HorizonOf(p event.PartitionID) Horizon {
 	return h
 }
 
-// mayLack says whether a copy that has served a request may have been without an entry.
+// mayLack says whether a replica that has served a request may have been without an entry.
 func (w *World) mayLack(req *Request, bucket int, entry uint64) bool {
 	servers := w.servers(req)
 	if req.Append != nil {
@@ -60,7 +60,7 @@ func (w *World) mayLack(req *Request, bucket int, entry uint64) bool {
 // framesKeptMax is how long a session may keep frames that another node has sent.
 const framesKeptMax = actor.Second
 
-// appliedLongAgo returns an entry that each copy of a bucket had applied before it sent the frames that sessions of
+// appliedLongAgo returns an entry that each replica of a bucket had applied before it sent the frames that sessions of
 // other nodes may have now.
 func (w *World) appliedLongAgo(bucket int) uint64 {
 	then := w.Sched.Now() - framesKeptMax - 2*ReplicaTick - w.Net.Longest() - LatencyMax(w.Knobs, 0, 0)
@@ -236,7 +236,7 @@ func (w *World) LiftDeletionLimit() {
 	}
 }
 
-// RulesConflict says whether one of two rules deletes events that the other, narrower one would keep.
+// RulesConflict says whether one of two retention policies deletes events that the other, narrower one would keep.
 func RulesConflict(a, b event.Rule) bool {
 	wide, narrow := a, b
 	if len(b.Prefix) < len(a.Prefix) || len(b.Prefix) == len(a.Prefix) && a.Exact {

@@ -10,14 +10,15 @@ import (
 	"sierradb/sim/internal/model"
 )
 
-// A well-formed request fails only when a fault explains it (rule I15). In the last phase,
-// when all faults are over, it does not fail at all.
+// This file checks error replies. A well-formed request may fail only if a fault explains the error (rule I15). A
+// request with NoExcuse, such as those that read everything back, is sent after the faults and has to succeed.
 
-// In the second burst, and in calm seeds from the start, only the settings can explain
-// an error: a queue of a few bytes that is full, or a timeout of a fraction of a
-// second.
+// No fault can meet a request in a calm run, whose plan has no faults, or in the second burst, which clients send after
+// all faults have ended. There only the settings can explain an error: a full queue of a few bytes, or a timeout of a
+// fraction of a second.
 
-// checkError checks an error in reply to a well-formed request.
+// checkError checks an error in reply to a well-formed request. An error that makes a claim about the log, such as
+// WRONGVER, is compared with the model. Any other error needs a fault, a setting or an excuse that explains it.
 func (w *World) checkError(req *Request) *model.Violation {
 	w.Checked("I15 errors")
 	m := req.Conn.Machine
@@ -85,13 +86,15 @@ func (w *World) checkError(req *Request) *model.Violation {
 		"space short %v, halted %v)", req, req.Reply, m.failures, m.SpaceShort, m.IsHalted)
 }
 
-// failsUntilRepaired says whether a request has met corruption that its node had not found before, and repairs now.
+// failsUntilRepaired says whether a request has met corruption that its node had not found before, and is repairing
+// now.
 func (w *World) failsUntilRepaired(req *Request, code string) bool {
 	return (code == "READERR" || code == "UNAVAILABLE") && len(w.Machines) > 1 && w.corruptionExplains(req) &&
 		w.Excuse("error until mended")
 }
 
-// IsQuiet says whether no fault can have met a request.
+// IsQuiet says whether a request was sent to a settled cluster in a calm run or in the second burst, so that no fault
+// can have met it.
 func (w *World) IsQuiet(req *Request) bool {
 	return (req.InSecondBurst || w.Plan.Mode == "calm") && w.SettledSince(req.CallAt)
 }
@@ -105,7 +108,8 @@ func (w *World) checkPlanned(req *Request) *model.Violation {
 	return model.Violated("S28 planned", "%s is answered %s, though nothing has failed", req, req.Reply)
 }
 
-// refusalWasLost says whether an append is answered that its leader refused it, and the bucket has a new leader since.
+// refusalWasLost says whether the reply to an append says that a former leader refused it, and the bucket has indeed
+// got a new leader since the call.
 func (w *World) refusalWasLost(req *Request) bool {
 	if req.Append == nil || !strings.Contains(req.Reply.Text(), "refused the append and is gone") {
 		return false
@@ -114,8 +118,8 @@ func (w *World) refusalWasLost(req *Request) bool {
 	return leaders[len(leaders)-1].Since >= req.CallAt
 }
 
-// settingsExplain says whether the settings of the run explain an error. A read that needs the leader on
-// another node waits for it no longer than an append.
+// settingsExplain says whether the settings of the run explain an error. A read that needs the leader on another node
+// waits for that leader no longer than an append would.
 func (w *World) settingsExplain(req *Request, code string) bool {
 	late := w.Knobs.AppendTimeout < 10*actor.Second && req.ReturnAt-req.CallAt > w.Knobs.AppendTimeout
 	if req.Append == nil {
@@ -133,7 +137,7 @@ func (w *World) checkLost(req *Request) *model.Violation {
 	return model.Violated("I15 errors", "%s got no reply: its connection was lost when everything had healed", req)
 }
 
-// FaultExplains says whether a fault explains an error.
+// FaultExplains says whether a fault on any machine that may have served a request explains its error code.
 func (w *World) FaultExplains(req *Request, code string) bool {
 	return slices.ContainsFunc(w.servers(req), func(m *Machine) bool { return m.faultExplains(req, code) })
 }
@@ -185,22 +189,21 @@ func (m *Machine) logIsCorrupt(req *Request) bool {
 	return false
 }
 
-// spaceWasShort says whether space was short at t or shortly before: a replica that
-// waits for space looks for it only at its ticks.
+// spaceWasShort says whether space was short at t or shortly before: a replica that waits for space checks the free
+// space only when its timer fires.
 func (m *Machine) spaceWasShort(t actor.Instant) bool {
 	return m.SpaceShort || m.spaceShortAt > 0 && max(m.spaceShortAt, m.StalledUntil)+600*actor.Millisecond > t
 }
 
-// A session ends its connection only for a reason that its client gave, or because the
-// node stops (rule I15). Lost connections and dead processes are not the session's doing and
-// don't come here.
+// A session ends its connection only for a reason that its client gave, or because the node stops (rule I15). Lost
+// connections and dead processes are not the session's doing and are not checked here.
 
 // checkEnd checks that a session may hang up after its output, or at once (abort).
 //
-// It may hang up after QUIT, after bytes that are no request, when its client has
-// closed its side, and when the node stops. It may abort when its output has waited for
-// OutputTimeout, as far as it knows: it learns at its next Step that the client has
-// read something. It may do both when others have waited for its memory.
+// The session may hang up after QUIT, after bytes that are no request, when its client has closed its side, and when
+// the node stops. The session may abort when its output has waited for OutputTimeout. That time goes by what the
+// session knows: it learns only at its next Step that the client has read something. The session may do either when
+// other sessions have waited for its memory.
 func (w *World) checkEnd(cn *Conn, hangup, abort bool) *model.Violation {
 	if abort {
 		w.Checked("I15 errors")
@@ -229,8 +232,7 @@ func (w *World) checkEnd(cn *Conn, hangup, abort bool) *model.Violation {
 // builtin are the commands of a node. The set never changes.
 var builtin = commands.Builtin()
 
-// checkDeclared counts an error under its command and code, and demands that
-// the command declares it.
+// checkDeclared counts an error under its command and code, and demands that the Spec of the command lists that code.
 func (w *World) checkDeclared(req *Request, code string) *model.Violation {
 	if len(req.Args) == 0 {
 		return nil

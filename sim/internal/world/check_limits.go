@@ -36,7 +36,7 @@ func (w *World) checkMailbox(p *sched.Process, to, from actor.ID, n int) {
 	case from.Role == 0 && from.N > 0:
 		return // of another node: what does not fit is dropped
 	case from.Role == actor.Planner:
-		return // one event for each map or wish
+		return // one event for each map or change request
 	case from.Role == actor.Checker && to.Role == actor.Replica || from.Role == actor.Replica && to.Role == actor.Checker:
 		most, who = 1, "between the checker and a replica"
 	case from.Role == actor.ReadServer || to.Role == actor.ReadServer && from.Role == actor.Replica:
@@ -79,14 +79,14 @@ const (
 	// workerMailMax bounds the events between a worker's session and one other actor. The worker has one EGREAD under
 	// way, with a lookup for each event, and an EGACK or EGFAIL for each event of the one before.
 	workerMailMax = WorkerCountMax + 8
-	// coordinatorMailMax bounds those between a coordinator and a home. Each of two groups loads at most 256 runs of
+	// coordinatorMailMax bounds those between a coordinator and a gateway. Each of two groups loads at most 256 runs of
 	// events at a time, beside a few reads and an append of its own, and one for each worker.
 	coordinatorMailMax = 2 * (256 + 16)
 )
 
-// readServerMailMax bounds the events between a guest and its replica: they are what the sessions of other nodes ask.
-// While the plan holds their messages back, these give up and ask again, and all of that arrives at once. A replica
-// whose sync stalls holds them, too, but only until their time-out.
+// readServerMailMax bounds the events between a read server and its replica: they are what the sessions of other nodes
+// ask. While the plan holds their messages back, these give up and ask again, and all of that arrives at once. A
+// replica whose sync stalls holds them, too, but only until their time-out.
 func (w *World) readServerMailMax() int {
 	most, held := len(w.Clients)*(4*requestsInFlightMax(w.Knobs)+1)+w.Knobs.Workers*workerMailMax, actor.Instant(0)
 	for _, m := range w.Machines {
@@ -228,8 +228,8 @@ func (w *World) checkUnsent(cn *Conn) *model.Violation {
 	return nil
 }
 
-// A guest that has forgotten a conversation, and gets its first packet once more, answers that anew. Its replies need
-// not fit those of the first time, so a reader that has heard both must end the conversation.
+// A read server that has dropped a conversation from memory, and gets its first packet once more, answers that anew.
+// Its replies need not fit those of the first time, so a reader that has heard both must end the conversation.
 
 // conversation is what a reader has heard in one.
 type conversation struct {
@@ -237,7 +237,7 @@ type conversation struct {
 	mixedAt    uint64 // the step in which it took a packet of another; 0: it has taken none
 }
 
-// noteReplies notes an event that a home has taken.
+// noteReplies notes an event that a gateway has taken.
 func (m *Machine) noteReplies(ev *actor.Event) {
 	body, _ := ev.Body.([]byte)
 	if len(body) == 0 || body[0] != wire.KindReplies {

@@ -135,7 +135,7 @@ func (w *World) checkTrueCommitTime(r *model.Record) *model.Violation {
 	return model.Violated("S29 true time", "entry %d has a stamp that is %d ms ahead", r.Index, r.Stored-now)
 }
 
-// checkTrueAge checks that an event which expires by a rule is as old as that says.
+// checkTrueAge checks that an event which expires by a retention policy is as old as that says.
 func (w *World) checkTrueAge(r *model.Record, maxAge int64) *model.Violation {
 	if w.clocksAreWild() {
 		return nil
@@ -153,6 +153,6 @@ func (w *World) checkTrueAge(r *model.Record, maxAge int64) *model.Violation {
 	return nil
 }
 
-// mayHaveLostRule says whether corruption may have taken the rule of age from the only copy, which then follows its
-// clock.
+// mayHaveLostRule says whether corruption may have taken the retention policy with MAXAGE from the only replica, which
+// then follows its clock.
 func (w *World) mayHaveLostRule() bool { return w.Model.LostAny() && w.Excuse("last batches lost") }

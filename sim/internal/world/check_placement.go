@@ -19,15 +19,15 @@ import (
 	"sierradb/sim/internal/model"
 )
 
-// All nodes see one history of maps, and of the members of each bucket (rule S28). No copy is deleted and no node is
-// removed that a log counts on. In the end all copies are where the map says, evenly, and nothing is left of the
+// All nodes see one history of maps, and of the members of each bucket (rule S28). No replica is deleted and no node is
+// removed that a log counts on. In the end all replicas are where the map says, evenly, and nothing is left of the
 // others.
 
 // RaftGroup is what the log of a bucket says of its members.
 type RaftGroup struct {
 	Last event.Regrouped // the latest change that any replica has applied; its Index is 0 before the first
 	Left []uint64        // ids that it has named, and names no more
-	// ForcedOn is the machine from whose copy the bucket went on after it had lost its majority, else nil.
+	// ForcedOn is the machine from whose replica the bucket went on after it had lost its majority, else nil.
 	ForcedOn *Machine
 }
 
@@ -138,8 +138,8 @@ func (w *World) noteRemovals(m *Machine, f *event.Applied) {
 // removalOf is Raft's ConfChangeSingle of the type ConfChangeRemoveNode in protobuf, up to the value of its node id.
 const removalOf = "\x08\x01\x10"
 
-// checkDropped checks that the log does without a copy that its node deletes. A node has one at a time, and others may
-// have been there before it.
+// checkDropped checks that the log does without a replica that its node deletes. A node has one at a time, and others
+// may have been there before it.
 func (w *World) checkDropped(m *Machine, bucket int) *model.Violation {
 	w.Checked("S28 members")
 	if id := m.Log(bucket).ID; id != 0 && !slices.Contains(w.Groups[bucket].Left, id) && !w.Recovered {
@@ -188,7 +188,7 @@ func (w *World) Unsettled() string {
 			want = min(5, nodes)
 		}
 		if missed >= 0 && p.IsHome(b, missed) && len(p.Buckets[b].Homes) > nodes {
-			continue // its copy has nowhere to go
+			continue // its replica has nowhere to go
 		}
 		if want == 4 {
 			want = 3
@@ -213,7 +213,7 @@ func (w *World) Unsettled() string {
 	return ""
 }
 
-// unevenLeaders names a bucket that one of its other homes should lead, since that leads two fewer.
+// unevenLeaders names a bucket that one of its other assigned nodes should lead, since that leads two fewer.
 func unevenLeaders(p *placement.Map) string {
 	leads := make([]int, len(p.Nodes))
 	for _, b := range p.Buckets {
@@ -227,7 +227,7 @@ func unevenLeaders(p *placement.Map) string {
 	return ""
 }
 
-// Misplaced says how the copies of a bucket differ from the map.
+// Misplaced says how the replicas of a bucket differ from the map.
 func (w *World) Misplaced(b int) string {
 	want, g := &w.Placed.Buckets[b], &w.Groups[b]
 	var voters []int

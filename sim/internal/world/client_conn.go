@@ -347,9 +347,9 @@ type Shortened struct{ Value *resp3.Value }
 
 func (s Shortened) String() string { return Shorten(s.Value.String()) }
 
-// A client may close its side and read on, as nc and tombstone scripts do. What it sent is
-// carried out and answered, and then the session hangs up; half a request at the end is
-// ignored. In the script of a plan this is a request of raw bytes with no bytes.
+// A client may close its side and read on, as nc and shell scripts do. What it sent is carried out and answered, and
+// then the session hangs up; half a request at the end is ignored. In the script of a plan this is a request of raw
+// bytes with no bytes.
 
 // halfClose closes the client's side of the connection.
 func (cn *Conn) halfClose() {

@@ -12,10 +12,9 @@ import (
 	"sierradb/sim/internal/model"
 )
 
-// Output of a session is cut into frames as soon as it leaves: replies, each to the
-// oldest request without one, and pushes between them. So a push is checked against
-// what was committed when it left, not when it arrived. The client sees a frame when
-// all of its bytes have arrived.
+// The output of a session is cut into RESP frames as soon as it leaves the session. A frame is a reply, which belongs
+// to the oldest unanswered request, or a push of a subscription. A push is checked when it leaves, against what is
+// committed at that moment. The client sees a frame later, when all of its bytes have arrived.
 
 // frame is a reply or a push.
 type frame struct {
@@ -29,8 +28,8 @@ type frame struct {
 	position uint64  // position of its event
 }
 
-// isPush says whether a frame is a push. In RESP2 that is an array which begins as no
-// reply does.
+// isPush says whether a frame is a push. RESP2 has no type for pushes, so there a push is an array with first elements
+// that no reply has.
 func isPush(v *resp3.Value) bool {
 	if v.Kind == resp3.KindPush {
 		return true
@@ -46,8 +45,8 @@ func isPush(v *resp3.Value) bool {
 	return false
 }
 
-// CutFrames takes output of a session, and how many bytes of input it consumed since
-// the last output.
+// CutFrames cuts new output of a session into frames, and checks each frame. consumed is the number of input bytes that
+// the session has consumed since its last output.
 func (cn *Conn) CutFrames(out []byte, consumed int) {
 	w := cn.w
 	cn.consumed += consumed
@@ -86,7 +85,7 @@ func (cn *Conn) CutFrames(out []byte, consumed int) {
 	}
 }
 
-// replyLeft notes that a reply leaves the session.
+// replyLeft notes that a reply leaves the session, and updates the subscriptions that its request opens or ends.
 func (cn *Conn) replyLeft(f *frame) *model.Violation {
 	req := f.replyTo
 	req.LeftAt, req.activeBefore = cn.w.Sched.Now(), cn.activeAt
@@ -117,7 +116,8 @@ func (cn *Conn) replyLeft(f *frame) *model.Violation {
 	return nil
 }
 
-// subscriptionOpened notes the reply to ESUB or EPSUB.
+// subscriptionOpened checks the reply to ESUB or EPSUB. For a subscription to the latest events, it notes all places at
+// which the node may have started.
 func (cn *Conn) subscriptionOpened(sub *Subscription, v *resp3.Value) *model.Violation {
 	if v.IsError() {
 		sub.State, sub.endedAt = subRefused, cn.w.Sched.Steps()
@@ -205,8 +205,8 @@ func (cn *Conn) pushLeft(f *frame) *model.Violation {
 	return model.Violated("D5 pushes", "%s pushes %s, which is no kind of push", cn.ID, what)
 }
 
-// runAcks notes which acknowledgements the session has run. A command runs when it is
-// cut from the input, and EACK waits for nothing, so consumed input tells.
+// runAcks notes which acknowledgements the session has run. A command runs when it is cut from the input, and EACK
+// waits for nothing, so the amount of consumed input shows which have run.
 func (cn *Conn) runAcks() {
 	for len(cn.acks) > 0 && cn.acks[0].endsAt <= cn.consumed {
 		req := cn.acks[0]
@@ -218,8 +218,8 @@ func (cn *Conn) runAcks() {
 	}
 }
 
-// endAcks is called at the end of an output in which acknowledgements ran: they count
-// for no more events than were sent by then.
+// endAcks is called at the end of an output in which acknowledgements ran: an acknowledgement covers only events that
+// were sent by then.
 func (cn *Conn) endAcks() {
 	for _, sub := range cn.Subs {
 		if sub.newAcks != nil {
@@ -240,7 +240,7 @@ func (sub *Subscription) acked() uint64 {
 
 func (sub *Subscription) end() { sub.State, sub.endedAt = subEnded, sub.Conn.w.Sched.Steps() }
 
-// Receive takes bytes that reached the client.
+// Receive takes bytes that have reached the client, and hands the client each frame that is complete.
 func (cn *Conn) Receive(piece []byte) {
 	cn.arrived += len(piece)
 	for cn.w.Violation == nil && !cn.dead && len(cn.frames) > 0 && cn.arrived >= cn.frames[0].size {
@@ -255,7 +255,7 @@ func (cn *Conn) Receive(piece []byte) {
 	}
 }
 
-// replyArrived hands the client a reply.
+// replyArrived checks the latency and the size of a reply, and hands the reply to the client.
 func (cn *Conn) replyArrived(f *frame) {
 	w, req := cn.w, f.replyTo
 	cn.Waiting = cn.Waiting[1:]
@@ -284,7 +284,7 @@ const (
 	packedWithPositions
 )
 
-// Form returns the form that a request asks for. Its words stand at the end.
+// Form returns the form that a request asks for. The options that choose the form are the last arguments.
 func (req *Request) Form() pageForm {
 	switch n := len(req.Args); {
 	case n < 5 || !IsOption(req.Args[0], "EREAD") && !IsOption(req.Args[0], "EPREAD"):
@@ -390,15 +390,15 @@ func unpackEvents(page *resp3.Value, withPositions bool) ([]resp3.Value, error) 
 	return events, nil
 }
 
-// In RESP2 an event looks like a reply. So a connection that may get some is refused whatever has a reply
-// that could be mistaken for one. Clients mostly say HELLO 3 before they subscribe; those that don't try
-// what is refused, and end their subscriptions when they want to go on.
+// In RESP2 a pushed event looks like a reply. So on a RESP2 connection with a subscription, the node refuses each
+// command whose reply could be mistaken for an event. Most simulated clients send HELLO 3 before they subscribe. The
+// others try the refused commands, and end their subscriptions when they want to go on.
 
-// besideEvents are the commands that are run whatever may be pushed.
+// besideEvents are the commands that the node runs even on a RESP2 connection with a subscription.
 var besideEvents = []string{"ESUB", "EPSUB", "EACK", "EUNSUB", "PING", "RESET", "QUIT"}
 
-// refusing lists the subscriptions for which a request would be refused if it were sent now. The node may
-// end one before the request arrives, or may never have opened it.
+// refusing lists the subscriptions for which a request would be refused if it were sent now. The refusal is not
+// certain: the node may end a subscription before the request arrives, or may never have opened it.
 func (cn *Conn) refusing() (list []*Subscription) {
 	if cn.Proto != resp3.RESP2 || cn.pushFrames {
 		return nil
@@ -411,7 +411,7 @@ func (cn *Conn) refusing() (list []*Subscription) {
 	return list
 }
 
-// noteRefusing notes what a request that goes out may be refused for.
+// noteRefusing notes in an outgoing request the subscriptions for which the node may refuse it.
 func (cn *Conn) noteRefusing(req *Request) {
 	if req.Args != nil && !slices.Contains(besideEvents, strings.ToUpper(string(req.Args[0]))) {
 		req.refusing = cn.refusing()
@@ -430,15 +430,16 @@ func (cn *Conn) noteGivenUp(req *Request) {
 	}
 }
 
-// noteMustRefuse is called when the reply to a request leaves. A subscription that is alive now was so when
-// the request was run: what the client did to it later is answered later.
+// noteMustRefuse is called when the reply to a request leaves. A subscription that is alive now was also alive when the
+// request ran, because later commands are answered later. The node then had to refuse the request.
 func (req *Request) noteMustRefuse() {
 	for _, sub := range req.refusing {
 		req.mustRefuse = req.mustRefuse || sub.Alive()
 	}
 }
 
-// checkBesideEvents says whether a request was refused because events may come, and whether that is right.
+// checkBesideEvents says whether a request was refused because of a RESP2 subscription. It returns a violation if the
+// node ran a request that it had to refuse.
 func (w *World) checkBesideEvents(req *Request) (refused bool, v *model.Violation) {
 	if len(req.refusing) == 0 {
 		return false, nil
@@ -456,7 +457,7 @@ func (w *World) checkBesideEvents(req *Request) (refused bool, v *model.Violatio
 	return false, nil
 }
 
-// SpeakRESP3 lets a client that will subscribe mostly choose the protocol that is made for it.
+// SpeakRESP3 usually switches a client that is about to subscribe to RESP3, in which pushes differ from replies.
 func (g *Gen) SpeakRESP3() {
 	if cn := g.Client.Conn; cn.Proto == resp3.RESP2 && !cn.pushFrames && len(cn.refusing()) == 0 && g.Chance(7, 8) {
 		cn.Send(g.Hello(3))

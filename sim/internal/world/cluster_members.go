@@ -17,7 +17,7 @@ import (
 // Some clusters were one node at first. It has events, and is stopped, or dies. Then it is started as the first of
 // several, and the others get everything from it. In some of these runs all disks are lost then but for a copy of one
 // of them, which is restored, and grows again. Faults begin when all is well: before that, the first disk has the only
-// copy.
+// replica.
 
 // grows says whether the cluster of this run begins like that.
 func (w *World) grows() bool {

@@ -17,9 +17,9 @@ import (
 	"sierradb/sim/plan"
 )
 
-// An operator lets machines join a cluster, drains and removes nodes, and changes the number of copies. He repeats each
-// command, at any node, until the map shows it. He is impatient: he asks to remove a node as soon as it drains, and
-// switches it off as soon as that is granted. So it is up to the cluster to refuse in time.
+// An operator lets machines join a cluster, drains and removes nodes, and changes the number of replicas. He repeats
+// each command, at any node, until the map shows it. He is impatient: he asks to remove a node as soon as it drains,
+// and switches it off as soon as that is granted. So it is up to the cluster to refuse in time.
 
 // operator is what he wants.
 type operator struct {
@@ -34,7 +34,7 @@ type operator struct {
 // operateEvery is how often he looks at the cluster.
 const operateEvery = 300 * actor.Millisecond
 
-// order takes what the plan says he wants now. He keeps as many nodes as there are to be copies.
+// order takes what the plan says he wants now. He keeps as many nodes as there are to be replicas.
 func (w *World) order(f *plan.Fault) {
 	o, m := &w.Operator, w.Machines[f.Node]
 	undo := func(do func()) {
@@ -150,7 +150,7 @@ func (w *World) Knock(m *Machine) {
 	asked.TakeKnock(&placement.Change{Kind: placement.Join, ID: o.Joining})
 }
 
-// TakeKnock gives the wish to join to the machine's planner.
+// TakeKnock gives the change request to join to the machine's planner.
 func (m *Machine) TakeKnock(join *placement.Change) {
 	id := actor.ID{Role: actor.Founder}
 	if m.Process.Actor(id) == nil {

@@ -12,7 +12,7 @@ import (
 	"sierradb/sim/plan"
 )
 
-// In some clusters a bucket has fewer copies than there are nodes, and nodes come and go (cluster_operator.go). One,
+// In some clusters a bucket has fewer replicas than there are nodes, and nodes come and go (cluster_operator.go). One,
 // three or five found it, and the others join. Each step of a move makes clients busy, and some steps are hit by a
 // fault.
 
@@ -34,7 +34,7 @@ type spread struct {
 // IsSpread says whether the cluster has a map, so that a bucket may be on some nodes only.
 func (w *World) IsSpread() bool { return w.Knobs.Copies > 0 }
 
-// Found makes the cluster. Faults begin when it is settled or, if no disk can forget anything, perhaps before.
+// Found makes the cluster. Faults begin when it is settled or, if no disk can lose anything, perhaps before.
 func (w *World) Found() {
 	k := w.Knobs
 	w.Operator = operator{
@@ -125,7 +125,7 @@ func (w *World) retire(m *Machine) {
 	}
 }
 
-// dropReplica is called when a node has no copy of a bucket, or begins a new one. Nothing of the old one counts.
+// dropReplica is called when a node has no replica of a bucket, or begins a new one. Nothing of the old one counts.
 func (m *Machine) dropReplica(bucket int) {
 	old := m.Log(bucket)
 	m.World.Model.Buckets[bucket].Nodes[m.Index] = &model.NodeLog{
@@ -174,7 +174,7 @@ func (w *World) stepOfMove(m *Machine) {
 	}
 }
 
-// starveReplica is called when a node begins a copy.
+// starveReplica is called when a node begins a replica.
 func (w *World) starveReplica(m *Machine) {
 	if !w.Begun || w.Healed {
 		return
@@ -196,7 +196,7 @@ func (w *World) starveReplica(m *Machine) {
 	}
 }
 
-// readFromAfar reads the buckets that a node leads at nodes without a copy, which get the frames from its disk.
+// readFromAfar reads the buckets that a node leads at nodes without a replica, which get the frames from its disk.
 func (m *Machine) readFromAfar() {
 	w := m.World
 	for b, log := range w.Model.Buckets {
@@ -223,8 +223,8 @@ const (
 	calmLooks = 7
 )
 
-// AwaitSettled waits until the operator has what he wants, and each copy is where the map says. It returns false when
-// the run is over.
+// AwaitSettled waits until the operator has what he wants, and each replica is where the map says. It returns false
+// when the run is over.
 func (w *World) AwaitSettled() bool {
 	began, wrong := w.Sched.Now(), ""
 	w.Checked("S28 settled")
@@ -269,7 +269,7 @@ func (w *World) Settle() bool {
 	return true
 }
 
-// Holds says whether a machine should have a copy of a bucket.
+// Holds says whether a machine should have a replica of a bucket.
 func (m *Machine) Holds(bucket int) bool {
 	return m.World.Placed == nil || m.World.Placed.IsHome(bucket, m.Index)
 }

@@ -33,14 +33,14 @@ func (c Counters) Names() []string {
 // Mark implements [sched.Environment].
 func (w *World) Mark(name string) { w.Counters.Add("mark "+name, 1) }
 
-// Checked counts a check of a property. These counters show which checkers a compaction has
-// used; properties that are switched off are not counted.
+// Checked counts a check of a property. These counters show which checkers a sweep has used; properties that are
+// switched off are not counted.
 func (w *World) Checked(property string) { w.checkedTimes(property, 1) }
 
 func (w *World) checkedTimes(property string, n uint64) { w.checks.Add(property, n) }
 
-// Peak notes how near a quantity came to its limit, in percent. The counter keeps the
-// highest value of a run; a compaction does so for all counters that begin with "most".
+// Peak notes how near a quantity came to its limit, in percent. The counter keeps the highest value of a run; a sweep
+// does so for all counters that begin with "most".
 func (w *World) Peak(name string, n, limit uint64) {
 	if percent := (100*n + limit - 1) / limit; percent > w.peaks[name] {
 		w.peaks[name] = percent

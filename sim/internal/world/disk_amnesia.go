@@ -12,8 +12,8 @@ import (
 )
 
 // A replica that corruption has hit at the end of its log may take that for a crash and cut it
-// (docs/internals/format.md, 8). It has then forgotten what it had confirmed to its leader, and must not help one to
-// lead that lacks committed entries.
+// (docs/internals/format.md, 8). That is amnesia: the replica has lost what it had confirmed to its leader, and must
+// not help one to lead that lacks committed entries.
 
 // keepNotes makes the unsynced notes in raft.state durable, as the kernel may at any time. It comes before each fault
 // that can erase a synced write without a trace. A power cut that took the notes as well, while the only other holder

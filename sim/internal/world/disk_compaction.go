@@ -18,11 +18,12 @@ import (
 // compactions is what a machine has for deletions.
 type compactions struct {
 	byCompactionOp map[int]*plan.Fault
-	compactionOps  int             // of all lives
-	renamedIn      map[string]bool // directories in which a copy has got its name, and that were not synced since
-	syncing        []string        // files that barriers in flight cover
-	RollsSlowly    bool            // the sync at the end of a segment takes so long that a compaction could overtake it
-	CannotCompact  bool            // there is no room for the copy of a segment
+	compactionOps  int // of all lives
+	// directories in which a compacted copy has got its name, and that were not synced since
+	renamedIn     map[string]bool
+	syncing       []string // files that barriers in flight cover
+	RollsSlowly   bool     // the sync at the end of a segment takes so long that a compaction could overtake it
+	CannotCompact bool     // there is no room for the compacted copy of a segment
 
 	strayBytes []byte   // that the disk has written to wrong places
 	StrayIn    []int    // the buckets of those places

@@ -98,7 +98,7 @@ func (m *Machine) redoJournal(backup vfs.FS) error {
 	return err
 }
 
-// changeNoter tells the books of corruption what a tool writes, and injects nothing.
+// changeNoter tells package damage what a tool writes, and injects nothing.
 type changeNoter struct{ m *Machine }
 
 // Before implements [vfs.Injector].

@@ -24,17 +24,20 @@ type tester interface {
 	Fatalf(format string, args ...any)
 }
 
-// Handmade is a world with a hand-made history: one bucket, one partition, no node.
+// Handmade is a world in which the test plays the node. It has one bucket and one partition. A test registers appends
+// with [Handmade.Wants], puts them into the log with [Handmade.Land], makes requests with [Handmade.Attempt],
+// [Handmade.Scan] or [Handmade.Request], and has a reply judged by [Handmade.Answer]. [WantBroken] asserts the verdict.
+// Times are steps of the scheduler, which the test chooses.
 type Handmade struct {
 	t     tester
 	World *World
 	Conn  *Conn
 
-	ids   int64  // made so far
-	Index uint64 // of the last entry
-	Next  event.Sequence
-	Vers  map[string]event.Version
-	Wall  int64 // the timestamp that the node chooses
+	ids   int64                    // made so far
+	Index uint64                   // of the last entry
+	Next  event.Sequence           // the next sequence of the partition
+	Vers  map[string]event.Version // the next version of each stream
+	Wall  int64                    // the timestamp that the node chooses
 }
 
 // NewHandmade makes a world in which no node runs, and nothing has happened yet.
@@ -64,7 +67,8 @@ func (m *Handmade) newID() uuid.UUID {
 	return uuid.NewSHA1(uuid.Max, strconv.AppendInt(nil, m.ids, 10))
 }
 
-// Wants registers an append of events "stream" or "stream:expected".
+// Wants registers an append that a client is about to send, with one event for each argument. An argument is "stream"
+// or "stream:expected", where expected is empty, 0, 1 or 2.
 func (m *Handmade) Wants(streams ...string) *model.Append {
 	ap := &model.Append{Key: uuid.Max, Multi: len(streams) > 1}
 	for _, s := range streams {
@@ -85,7 +89,7 @@ func (m *Handmade) Wants(streams ...string) *model.Append {
 	return ap
 }
 
-// EntryOf makes the fact that an append is the next entry.
+// EntryOf returns the fact that a node would report if it applied the append as the next entry.
 func (m *Handmade) EntryOf(ap *model.Append) *event.Applied {
 	m.Index++
 	t := event.Transaction{Key: ap.Key, Partition: ap.Partition, Events: ap.Events}
@@ -106,8 +110,7 @@ func (m *Handmade) EntryOf(ap *model.Append) *event.Applied {
 
 func (m *Handmade) setStep(step uint64) { m.World.Model.Step = step }
 
-// Land makes an append the next entry, at a step, and demands that the model accepts
-// it.
+// Land makes an append the next entry of the log at a step, and fails the test if the model refuses the entry.
 func (m *Handmade) Land(step uint64, ap *model.Append) *model.Append {
 	m.t.Helper()
 	m.setStep(step)
@@ -117,14 +120,14 @@ func (m *Handmade) Land(step uint64, ap *model.Append) *model.Append {
 	return ap
 }
 
-// Request makes a request on the connection that was called and answered at steps.
+// Request makes a request for the named command, sent at the step call and answered at the step ret.
 func (m *Handmade) Request(call, ret uint64, name string) *Request {
 	return &Request{
 		Workload: m.World.WorkloadOf(name), Conn: m.Conn, Call: call, Return: ret, Proto: resp3.RESP3, Args: Argv(name),
 	}
 }
 
-// Attempt makes a request of an append.
+// Attempt makes a request that sends an append. An append that is retried has several attempts.
 func (m *Handmade) Attempt(call, ret uint64, ap *model.Append) *Request {
 	name := "EAPPEND"
 	if ap.Multi {
@@ -136,7 +139,7 @@ func (m *Handmade) Attempt(call, ret uint64, ap *model.Append) *Request {
 	return req
 }
 
-// Scan makes a scan of a stream, or of the partition when it is "".
+// Scan makes a scan of a stream, or of the partition if stream is "".
 func (m *Handmade) Scan(call, ret uint64, stream string) *Request {
 	req := m.Request(call, ret, "EPSCAN")
 	req.Selection = event.Selection{Kind: event.ScanPartition, To: event.NoVersion, Limit: 100}
@@ -191,7 +194,7 @@ func AppendReply(ap *model.Append) resp3.Value {
 		"stream_version", NumberValue(uint64(r.Version)), "timestamp", NumberValue(uint64(r.Timestamp)))
 }
 
-// WantBroken demands that v breaks the property; "" demands that it breaks none.
+// WantBroken fails the test unless v breaks a property whose name begins with property. With "", v must be nil.
 func WantBroken(t tester, v *model.Violation, property string) {
 	t.Helper()
 	switch {
@@ -204,13 +207,13 @@ func WantBroken(t tester, v *model.Violation, property string) {
 	}
 }
 
-// Answer checks a reply.
+// Answer gives a request its reply, and returns the verdict of the checks that a run makes of that reply.
 func (m *Handmade) Answer(req *Request, reply resp3.Value) *model.Violation {
 	req.Reply = reply
 	return m.World.checkReply(req)
 }
 
-// Record makes a record the next entry, at a step.
+// Record makes a deletion record the next entry of the log at a step, and returns the verdict of the model.
 func (m *Handmade) Record(step uint64, r deletion.Record) *model.Violation {
 	m.setStep(step)
 	m.Index++
@@ -224,7 +227,7 @@ func (m *Handmade) Record(step uint64, r deletion.Record) *model.Violation {
 // StreamA is the stream "a" of a hand-made history.
 var StreamA = event.StreamKey{Key: uuid.Max, ID: "a"}
 
-// TrimA is the record that lets [StreamA] begin at a version.
+// TrimA returns the deletion record that lets [StreamA] begin at a version.
 func TrimA(first event.Version) deletion.Record {
 	return deletion.Record{Kind: deletion.Trim, Firsts: []deletion.First{{Stream: StreamA, Version: first}}}
 }

@@ -53,12 +53,12 @@ type Machine struct {
 	hadCorruptRange map[int]bool  // by bucket: some life stepped over corruption
 	halfRepaired    map[int]bool  // by bucket: its repair was interrupted
 	wasNew          bool          // some life had a new program
-	Renews          bool          // an indexer recovers a copy anew, in this step
+	Renews          bool          // an indexer recovers a replica anew, in this step
 	Booting         bool          // is true only inside a call that recovers or repairs, never between two events
 	diedBooting     bool          // some life has ended inside such a call
 	redoing         bool          // the start has not removed the journal of the last life yet
 	remote          []*remoteDisk // of the other machines, to repair corruption from
-	transfers       []*remoteDisk // the same for new copies
+	transfers       []*remoteDisk // the same for new replicas
 
 	misreadPacked []int // buckets, see noteMisread
 	Stopping      bool  // is true from the beginning of an orderly stop to the next boot; no client connects
@@ -376,7 +376,7 @@ func (m *Machine) Downtime() actor.Instant {
 // RebootIn boots the machine after a delay.
 func (m *Machine) RebootIn(d actor.Instant) { m.World.Sched.After(d, m.Boot) }
 
-// diskOf keeps the books of corruption for new files.
+// diskOf wraps new files in a disk that tracks their corruption.
 func (m *Machine) diskOf(files *vfs.Mem) *damage.Disk {
 	w, cluster := m.World, m.World.Knobs.NodeCount() > 1
 	return damage.New(files, damage.Options{Buckets: w.Knobs.Buckets, SegmentSize: w.Knobs.SegmentSize,
@@ -397,7 +397,7 @@ func (m *Machine) Log(bucket int) *model.NodeLog { return m.World.Model.Buckets[
 // entryAt returns the last entry of a bucket whose frame stands at a mark or before it.
 func (m *Machine) entryAt(bucket int, at deletion.Mark) uint64 {
 	entry, _ := m.lastBefore(bucket, at.Place(0))
-	if m.Disk.IsCorrupt(bucket) { // its files may no longer tell, and places are the same in all copies
+	if m.Disk.IsCorrupt(bucket) { // its files may no longer tell, and places are the same in all replicas
 		for _, other := range m.World.Machines {
 			there, _ := other.lastBefore(bucket, at.Place(0))
 			entry = max(entry, min(there, other.Log(bucket).Shown()))

@@ -30,8 +30,8 @@ type backups struct {
 	step    actor.Instant // longest time between two steps
 }
 
-// forget is called when the node's copy of a bucket goes, or a new one begins. A backup that is being taken may lack
-// it.
+// noteReplicaChange is called when the node's replica of a bucket goes, or a new one begins. A backup that is being
+// taken may lack it.
 func (k *backups) noteReplicaChange(bucket int) {
 	if k.running != nil {
 		k.running.least[bucket], k.running.lacks[bucket] = 0, true
@@ -159,7 +159,7 @@ func (m *Machine) noteCostly() {
 	if k.costly == nil {
 		k.costly = make([]bool, m.World.Knobs.Buckets)
 	}
-	// Corruption to the last batch of the journal can't be told from a crash. Only a node of a cluster gets such
+	// Corruption of the last batch of the journal can't be told from a crash. Only a node of a cluster gets such
 	// corruption.
 	mayLackBatch := len(m.World.Machines) > 1 && !m.Up() && m.Disk.IsJournalCorrupt()
 	for b := range k.costly {

@@ -167,7 +167,7 @@ func (w *World) WatchClocks() {
 		case c.Rand.Chance(1, 8) && (w.clocksAreWild() || !w.mayVoteAlone() || w.Sched.Now() > w.wrongUntil):
 			c.Queue = []*Request{c.Gen.Understood("ECLUSTER", Choose(c.Rand, "ACCEPT-CLOCK", "REWIND"))}
 		case c.Rand.Chance(1, 5):
-			c.Queue = []*Request{keep()} // a rule that is set again is applied at once
+			c.Queue = []*Request{keep()} // a retention policy that is set again is applied at once
 		case c.Rand.Chance(1, 5):
 			c.Queue = []*Request{keepOne()}
 		default:
@@ -220,8 +220,8 @@ func (m *Machine) setClock(millis int64) {
 	}
 }
 
-// CorrectClocks sets all clocks to the true time, and shortens the rule, so that all of its events have to expire.
-// It returns false when the run is over, or if retention stays paused until a node is back.
+// CorrectClocks sets all clocks to the true time, and shortens the retention policy, so that all of its events have to
+// expire. It returns false when the run is over, or if retention stays paused until a node is back.
 func (w *World) CorrectClocks(c *Client) bool {
 	if !w.clocksAreWild() && !w.Plan.Has(plan.WrongClock, plan.Suspend) {
 		return true
@@ -236,7 +236,7 @@ func (w *World) CorrectClocks(c *Client) bool {
 		slices.ContainsFunc(w.Model.Buckets, func(b *model.BucketLog) bool { return len(b.Own) == 0 }) {
 		return false // the commands go to all buckets, and only all nodes together begin format 3
 	}
-	w.Pass(3 * actor.Second) // the reports count again, and the shortest rules are due for all events
+	w.Pass(3 * actor.Second) // the reports count again, and the shortest retention policies are due for all events
 	if w.needsOperator() {   // some buckets may need the one command and refuse the other
 		c.Queue = []*Request{c.Gen.Understood("ECLUSTER", "ACCEPT-CLOCK"), c.Gen.Understood("ECLUSTER", "REWIND")}
 		if !w.RunClient(c, "D8 liveness", "ACCEPT-CLOCK or REWIND is not answered") ||

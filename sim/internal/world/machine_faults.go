@@ -225,7 +225,7 @@ func (m *Machine) EmptyDisk() {
 	}
 }
 
-// Evict makes the node forget the blocks that it has unpacked of the segment with an event.
+// Evict makes the node drop from memory the blocks that it has unpacked of the segment with an event.
 func (m *Machine) Evict(bucket int, r *model.Record) {
 	m.inspected = true
 	defer func() { m.inspected = false }()

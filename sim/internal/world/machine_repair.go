@@ -208,7 +208,7 @@ func (m *Machine) reopened(bucket int, changed bool) {
 	log.Next, log.Steps = 1, nil
 }
 
-// renewed is called when a node has recovered a copy anew that it had served before.
+// renewed is called when a node has recovered a replica anew that it had served before.
 func (m *Machine) renewed(bucket int) {
 	m.Renews, m.Booting = false, false
 	m.checkRecovered(bucket)

@@ -49,7 +49,7 @@ type Request struct {
 	LeftAt       actor.Instant // time at which it left
 	activeBefore actor.Instant // when the session was last active before that
 	endsAt       int           // bytes that the client had written at its end
-	blockedAhead actor.Instant // how long the requests before it may block by their own wish; below 0: for ever
+	blockedAhead actor.Instant // how long the requests before it may block because they ask to wait; below 0: for ever
 
 	Sub        *Subscription   // of ESUB and EPSUB
 	SubNumber  int             // number of the subscription in a script, from 1 on

@@ -49,7 +49,8 @@ func (g *Gen) transactionArgs(name string, ap *model.Append) [][]byte {
 	return args
 }
 
-// sharedKey writes the key of a transaction, sometimes by the name of its streams' home.
+// sharedKey writes the key of a transaction, sometimes as the name from which its streams get their default partition
+// key.
 func (g *Gen) sharedKey(ap *model.Append) string {
 	home := !slices.ContainsFunc(ap.Events, func(e event.NewEvent) bool { return model.HomeOf(e.Stream) != ap.Key })
 	if home {
@@ -196,7 +197,7 @@ func (w *World) Insist(c *Client, req *Request) bool {
 		}
 		*req = sent
 		if req.Outcome == model.Done || req.Code() == "NOTFOUND" {
-			return true // NOTFOUND: an earlier try has ended the rule
+			return true // NOTFOUND: an earlier try has ended the retention policy
 		}
 		if w.rewindHasToWait(req) {
 			return false

@@ -58,7 +58,7 @@ func (w *World) Stir(r *actor.Rand, name string, words ...string) *Client {
 	return c
 }
 
-// ageStreams sets two rules of which the narrower one has the shorter age, and appends to the streams of
+// ageStreams sets two retention policies of which the narrower one has the shorter age, and appends to the streams of
 // both and reads them while they expire. These streams are few, so that the others keep their events.
 func (w *World) ageStreams() {
 	r := actor.NewRand(actor.Mix(w.Plan.Seed) + 0xa9e)

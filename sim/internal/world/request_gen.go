@@ -41,7 +41,7 @@ func (g *Gen) FreshID(key uuid.UUID) uuid.UUID {
 func (g *Gen) Blob(n int) []byte {
 	p := make([]byte, g.Intn(n+1))
 	if g.Chance(1, 4) {
-		return p // zeros, as in a corrupt range of a file
+		return p // zeros, as in a hole of a sparse file
 	}
 	_, _ = g.Read(p)
 	return p

@@ -24,7 +24,8 @@ type Workload struct {
 	// that the reply can be checked. The error says why the request is not well-formed. nil:
 	// the words need no understanding.
 	Read func(req *Request, k *plan.Knobs) error
-	// Check judges a reply that is not an error, to a well-formed request.
+	// Check judges a successful reply to a well-formed request. All checks of one command's replies belong here. Error
+	// replies go to [World.checkError].
 	Check func(w *World, req *Request) *model.Violation
 	// Sent is called when the request goes out; nil for most.
 	Sent func(cn *Conn, req *Request)

@@ -40,44 +40,44 @@ type World struct {
 	hasTags     bool           // an event with tags has landed
 	hasFormat6  bool           // some log has begun format 6
 	UpgradedAt  uint64         // the step from which on all buckets have format 6 by ECLUSTER UPGRADE; 0: not known
-	rivalsUntil actor.Instant  // until then the plan has rivalries of clients, moves or compacts
+	rivalsUntil actor.Instant  // the first phase lasts until then: the plan has rivalries, moves or compactions
 	SlowUntil   actor.Instant  // all links are slow before, unless they are healed
 	founding    *core.Founding // nil: the node is alone
-	alone       bool           // the first node is, though there will be others
+	alone       bool           // the first node still runs as a single server; the cluster grows later
 	Model       *model.Model
 	Clients     []*Client
 
-	Begun         bool          // clients make requests
-	SettledAt     actor.Instant // since when a cluster has had no fault, and a leader for each bucket; 0: it has not
-	Healed        bool          // all faults are over
-	InSecondBurst bool
-	Leaving       bool // clients don't subscribe again
+	Begun         bool          // the machines have booted, and clients may make requests
+	SettledAt     actor.Instant // since then the cluster has had no fault, and each bucket a leader; 0: not settled
+	Healed        bool          // the faults of the plan are over
+	InSecondBurst bool          // clients send the second burst: more requests, after all faults have ended
+	Leaving       bool          // clients don't subscribe again
 	Counters      Counters
-	checks, peaks Counters
+	checks, peaks Counters // see [World.Checked] and [World.Peak]
 	Violation     *model.Violation
 	unchecked     map[string]bool // properties that are switched off
 	ReadBackFrom  uint64          // the step at which the last read-back began; 0: none has
 	Strict        bool            // the run is within the fault model, and may lose nothing: see plan.Plan.Strict
-	BeyondRepair  bool            // corruption to the only copy of a bucket stays
+	BeyondRepair  bool            // the only replica of a bucket has corruption that cannot be repaired
 	Stack         []byte
-	recorder      *recorder    // nil: no timeline is wanted
-	History       []*Request   // all requests, in order
-	Disconnects   []plan.Fault // connections that clients dropped on purpose, for a script
-	skip          map[plan.RequestID]bool
+	recorder      *recorder               // nil: no timeline is wanted
+	History       []*Request              // all requests, in order
+	Disconnects   []plan.Fault            // connections that clients dropped on purpose, for a script
+	skip          map[plan.RequestID]bool // requests that the plan leaves out
 	Positions     HandedOut
 	Proofs        []Proof
-	Observers     []func(m *Machine, fact any) // get each fact that a node states, after the world has checked it
+	Observers     []func(m *Machine, fact any) // get each fact that a node reports, after the world has checked it
 	HasGroups     bool                         // workers consume groups
 	GroupsDropped bool                         // the groups are being dropped, so a worker may find its group gone
 	HasScenario   bool                         // the commands of another module append what the model does not expect
 	lines         []*Line
 	dialled       map[session]bool
 
-	ChainLeft           int // appends of the chain that are not sent yet
-	erasedInCompactions int // events, because their segment was being compacted
+	ChainLeft           int // unsent appends of the chain, in which each append waits for the reply to the last
+	erasedInCompactions int // events that clients erased because their segment was being compacted
 }
 
-// Options connect a run with its process. Package sim explains them in its Options.
+// Options connect a run with its process. The Options of package sim explain the fields.
 type Options struct {
 	Entropy func(*actor.Rand)
 	Stack   func() []byte
@@ -139,7 +139,8 @@ func New(p *plan.Plan, traffic *Traffic, o Options) *World {
 	return w
 }
 
-// Start founds the cluster, schedules the faults of the plan and boots the machines.
+// Start founds the cluster, schedules the faults of the plan and boots the machines. A calm plan, which has no faults,
+// also waits until each bucket has a leader.
 func (w *World) Start() {
 	if w.grows() {
 		w.grow()
@@ -195,7 +196,7 @@ func (w *World) Work(othersDone func() bool) {
 	})
 }
 
-// absentUntil is when the last long absence of a node ends.
+// absentUntil returns the time at which the last amnesia fault ends. Such a fault may keep a node away for long.
 func (w *World) absentUntil() (end actor.Instant) {
 	for _, f := range w.Plan.Faults {
 		if f.Kind == plan.Amnesia {
@@ -205,11 +206,10 @@ func (w *World) absentUntil() (end actor.Instant) {
 	return end
 }
 
-// Over says whether the run has ended, which only a violation does before its time.
+// Over says whether a violation has ended the run.
 func (w *World) Over() bool { return w.Violation != nil }
 
-// RunUntil runs the world until done returns true, t has passed, or a property is
-// broken.
+// RunUntil runs the world until done returns true, the virtual time t is reached, or a property is broken.
 func (w *World) RunUntil(t actor.Instant, done func() bool) {
 	w.Sched.Run(t, func() bool {
 		w.Model.Step = w.Sched.Steps()
@@ -220,7 +220,7 @@ func (w *World) RunUntil(t actor.Instant, done func() bool) {
 	})
 }
 
-// Pass lets time pass.
+// Pass runs the world for the duration t.
 func (w *World) Pass(t actor.Instant) {
 	w.RunUntil(w.Sched.Now()+t, func() bool { return false })
 }
@@ -238,7 +238,8 @@ func (w *World) ClientsDone() bool {
 	return true
 }
 
-// Violate ends the run, unless v is nil or its property is switched off.
+// Violate ends the run with the violation v. It does nothing if v is nil, so callers pass it the result of any check.
+// It also ignores v if the run is over, or if the property is switched off.
 func (w *World) Violate(v *model.Violation) {
 	if v == nil || w.Over() || w.unchecked[v.Property] {
 		return
@@ -281,7 +282,7 @@ func (w *World) Finish() Counters {
 	return w.allCounters()
 }
 
-// Output implements [sched.Environment].
+// Output implements [sched.Environment]. It hands what a session has written to the simulated end of its connection.
 func (w *World) Output(p *sched.Process, id actor.ID, out *actor.Effects) {
 	if c := w.machineOf(p).Conns[id]; c != nil {
 		c.sessionOutput(out)
@@ -297,7 +298,8 @@ func (w *World) Output(p *sched.Process, id actor.ID, out *actor.Effects) {
 	}
 }
 
-// sessionStepped checks a session after each event that it took.
+// sessionStepped runs after each step of any actor. It checks the actors that the world watches: the reporter,
+// gateways, the memory budget and sessions.
 func (w *World) sessionStepped(p *sched.Process, id actor.ID, ev *actor.Event) {
 	if id == event.Reporter {
 		w.machineOf(p).noteHeard()
@@ -356,14 +358,15 @@ func (w *World) sessionStepped(p *sched.Process, id actor.ID, ev *actor.Event) {
 	cn.noteMemory(lacked)
 }
 
-// Barrier implements [sched.Environment].
+// Barrier implements [sched.Environment]. The machine decides how long the sync takes, and whether it fails.
 func (w *World) Barrier(p *sched.Process, id actor.ID, b *actor.Barrier) sched.Sync {
 	s := w.machineOf(p).sync(id, b)
 	s.Done = w.machineOf(p).noteBarrier(b, s.Done)
 	return w.recorder.barrier(p, id, b, s)
 }
 
-// BarrierDone implements [sched.Environment].
+// BarrierDone implements [sched.Environment]. It notes a failed sync in the model, which then refuses entries that
+// depend on that sync (rule D9).
 func (w *World) BarrierDone(p *sched.Process, id actor.ID, err error) {
 	first := uint64(1)
 	if r := ReplicaAt(p, id); r != nil {
@@ -400,7 +403,8 @@ func (w *World) Panicked(_ *sched.Process, id actor.ID, what string, stack []byt
 	w.Violate(model.Violated("D7 no panic", "%s panics: %s", who, what))
 }
 
-// Observe implements [sched.Environment].
+// Observe implements [sched.Environment]. It takes each fact that a node reports, updates the model, and runs the
+// checks for that kind of fact. Then the Observers get the fact.
 func (w *World) Observe(p *sched.Process, fact any) {
 	m := w.machineOf(p)
 	defer w.tellObservers(m, fact)

@@ -54,7 +54,7 @@ func AmongBuckets(dir string) string {
 	return ""
 }
 
-// Unfinished says that a tool may not have come to the end of a copy.
+// Unfinished says that a tool may not have finished copying a store.
 func Unfinished(dir string) string {
 	tool := LockedLastBy(dir)
 	again := map[string]string{"backup": "run it again", "restore": "run it again with an empty directory"}[tool]

@@ -126,7 +126,7 @@ func leftOut(buckets []backup.Bucket, to string) (notes []string) {
 	return append(lines, notes...)
 }
 
-// checkOutside returns an error if a copy would lie in its original.
+// checkOutside returns an error if the target of a backup or restore would lie inside its source.
 func checkOutside(to, from string) error {
 	inside, err := isInside(to, from)
 	if err != nil || inside {
@@ -135,7 +135,7 @@ func checkOutside(to, from string) error {
 	return nil
 }
 
-// makeTarget returns the files in the directory for a copy, which it makes if it is missing.
+// makeTarget returns the files in the target directory of a backup or restore, which it makes if it is missing.
 func (c *toolCall) makeTarget(to, from string) (vfs.FS, error) {
 	made := missingDirs(to)
 	target, err := vfs.OpenOS(to)

@@ -29,7 +29,7 @@ type doubt struct {
 const (
 	// futureBy is how far a timestamp may be ahead for no other reason than a time zone or a clock.
 	futureBy = 24 * time.Hour
-	// recentTransactions is after how many transactions their names are forgotten.
+	// recentTransactions is after how many transactions their names are dropped from memory.
 	recentTransactions = 100_000
 )
 

@@ -77,7 +77,7 @@ func describeMove(m placement.Move) string {
 	return fmt.Sprintf("a replica moves from node %d to node %d (%s)", m.From, m.To, m.Why)
 }
 
-// dumpReplica prints what a node has noted of its copy of a bucket.
+// dumpReplica prints what a node has noted of its replica of a bucket.
 func (c *toolCall) dumpReplica(fs vfs.FS, id core.Identity, b event.BucketID) (int, error) {
 	if !id.Placed {
 		return 0, errWhole(core.ReplicaInfoName)

@@ -30,7 +30,8 @@ func (hs holdings) count() string {
 	return cmdline.Plural(len(hs), "bucket")
 }
 
-// lines name the buckets that the node has no whole copy of. A lost one is corruption, and is named as that.
+// lines name the buckets that the node has no whole replica of. A lost replica counts as corruption, and is reported as
+// such.
 func (hs holdings) lines() (lines []string) {
 	for h, format := range [...]string{
 		inspect.ReplicaAbsent:   "this node has no replica of bucket %s",

@@ -209,7 +209,8 @@ type firstUse struct {
 	content uint64
 }
 
-// seenIDsMax is after how many events the ids are forgotten, so that a file of any size needs some 100 MB at most.
+// seenIDsMax is after how many events the ids are dropped from memory, so that a file of any size needs some 100 MB at
+// most.
 const seenIDsMax = 1_000_000
 
 func newSeenIDs(partitions int) *seenIDs {

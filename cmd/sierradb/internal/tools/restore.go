@@ -264,7 +264,7 @@ func reportRestore(c *toolCall, p *backup.Plan, buckets []backup.Bucket, bytes i
 	return result.report(c, buckets, notes, to)
 }
 
-// undoneDeletions says which deletions and rules the restored database lacks.
+// undoneDeletions says which deletions and retention policies the restored database lacks.
 func undoneDeletions(p *backup.Plan) (notes []string) {
 	var without []int
 	var since int64

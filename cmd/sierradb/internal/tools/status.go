@@ -197,7 +197,7 @@ func isRecent(state client.Value) bool {
 	})
 }
 
-// isWhole reports whether all nodes are up or drained, and serve all buckets without loss. A copy that no majority
+// isWhole reports whether all nodes are up or drained, and serve all buckets without loss. A replica that no majority
 // counts on may lag.
 func isWhole(state client.Value) bool {
 	has := func(v client.Value, field, want string) bool {

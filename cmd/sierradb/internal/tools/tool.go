@@ -340,7 +340,7 @@ func describeCorruption(d *inspect.Corruption) string {
 	return fmt.Sprintf("%s (entries %d to %d)", text, d.First, d.Last)
 }
 
-// jsonLost is a range of events that are corrupt as JSON.
+// jsonLost is the JSON form of a range of events that corruption has cost.
 type jsonLost struct {
 	Partition event.PartitionID `json:"partition_id"`
 	First     event.Sequence    `json:"first_sequence"`
