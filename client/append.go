@@ -81,25 +81,26 @@ func (c *Client) Append(ctx context.Context, e NewEvent) (Appended, error) {
 // AppendAll appends events to streams that live together: either all of them or none, as AppendTransaction does. Their
 // ids have the same part in braces, as order-{9} and invoice-{9}, or are equal to that.
 func (c *Client) AppendAll(ctx context.Context, events ...NewEvent) ([]Appended, error) {
-	key, word := homeOfFirst(events)
+	key, word := defaultKeyOfFirst(events)
 	placed, _, err := c.appendAll(ctx, key, newTransaction(events).word(word), events)
 	return placed, err
 }
 
-// homeOfFirst returns the key of the first event's stream, and how a node is told that all streams must live there.
-func homeOfFirst(events []NewEvent) (key uuid.UUID, word string) {
+// defaultKeyOfFirst returns the default partition key of the first event's stream, and how a node is told that all
+// streams must live there.
+func defaultKeyOfFirst(events []NewEvent) (key uuid.UUID, word string) {
 	if len(events) == 0 {
 		return uuid.Nil, ""
 	}
 	return route.HomeOf(events[0].Stream), "{" + events[0].Stream + "}"
 }
 
-// keyOfFirst is homeOfFirst unless the first event has a partition key.
+// keyOfFirst is defaultKeyOfFirst unless the first event has a partition key.
 func keyOfFirst(events []NewEvent) (key uuid.UUID, word string) {
 	if len(events) > 0 && events[0].PartitionKey != uuid.Nil {
 		return events[0].PartitionKey, events[0].PartitionKey.String()
 	}
-	return homeOfFirst(events)
+	return defaultKeyOfFirst(events)
 }
 
 // Commit is [Client.AppendAll], or [Client.AppendTransaction] if the first event has a PartitionKey. It also returns

@@ -13,6 +13,8 @@ const (
 	reasonMax = 1024
 	// reasonsPause is for how long a worker sends no reasons after a node has refused one. It may be upgraded by then.
 	reasonsPause = 10 * time.Minute
+	// delayMax caps the delay before the next try. EGFAIL refuses a DELAY above 2^31-1 milliseconds, about 24.9 days.
+	delayMax = 24 * 24 * time.Hour
 )
 
 // defaultDelays are the pauses after the first tries; the last is that after all further ones.
@@ -38,7 +40,7 @@ func (w *Worker) failure(j *Job, why error) *command {
 	}
 	before := max(j.Tries-1, 0)
 	delay := cmp.Or(w.Delay<<min(before, 6), defaultDelays[min(before, len(defaultDelays)-1)])
-	return newCommand("EGFAIL", w.Group, j.Receipt, "DELAY", millisOf(min(delay, 24*24*time.Hour)))
+	return newCommand("EGFAIL", w.Group, j.Receipt, "DELAY", millisOf(min(delay, delayMax)))
 }
 
 func reasonOf(why error) string {

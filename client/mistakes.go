@@ -117,12 +117,13 @@ func mistakeInScope(key string, prefixes []string) string {
 	if !inBraces {
 		return ""
 	}
-	home := route.TagOf(strings.TrimSuffix(name, "}"))
+	keyTag := route.TagOf(strings.TrimSuffix(name, "}"))
 	for _, prefix := range prefixes {
-		if prefix == home {
-			return fmt.Sprintf("a prefix lacks the braces of the key's hash tag; in place of %q, write %q", prefix, "{"+home+"}")
+		if prefix == keyTag {
+			return fmt.Sprintf("a prefix lacks the braces of the key's hash tag; in place of %q, write %q", prefix,
+				"{"+keyTag+"}")
 		}
-		if tag := route.TagOf(prefix); tag != prefix && tag != home {
+		if tag := route.TagOf(prefix); tag != prefix && tag != keyTag {
 			return fmt.Sprintf("a prefix has another hash tag than the key, and only the partition of the key is read; "+
 				"correct the key %q or the prefix %q", key, prefix)
 		}
@@ -142,8 +143,8 @@ func mistakeInPartitions(partitions []Partition, prefixes ...string) string {
 		return ""
 	}
 	for _, prefix := range prefixes {
-		var home Partition = PartitionKey(route.HomeOf(prefix))
-		if route.TagOf(prefix) != prefix && !slices.Contains(partitions, home) {
+		var defaultKey Partition = PartitionKey(route.HomeOf(prefix))
+		if route.TagOf(prefix) != prefix && !slices.Contains(partitions, defaultKey) {
 			return fmt.Sprintf("a prefix has another hash tag than the key, and only the partition of the key is read; "+
 				"correct the partition or the prefix %q", prefix)
 		}

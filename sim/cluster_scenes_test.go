@@ -139,7 +139,7 @@ var scenes = []struct {
 		s.expect(s.answer(s.append(s.LeaderOf(1), 1)) == "", "an append fails")
 		before := s.Holders(1)
 		s.Operator.Leaves[s.follower(1).Index] = true
-		fresh := s.newHome(1, before)
+		fresh := s.awaitNewReplica(1, before)
 		reader := s.Members[slices.IndexFunc(s.Members, func(m *world.Machine) bool {
 			return m != fresh && !slices.Contains(before, m)
 		})]
@@ -216,7 +216,7 @@ var scenes = []struct {
 		before := s.Holders(1)
 		s.starve(1)
 		s.Operator.Factor = 3
-		fresh := s.newHome(1, before)
+		fresh := s.awaitNewReplica(1, before)
 		fresh.Kill("for long")
 		s.until("it is no home any more", func() bool { return !fresh.Holds(1) })
 		s.expect(s.Placed.Buckets[1].Move.Why != placement.Loss, "its copy is replaced like one that had caught up")
@@ -359,7 +359,7 @@ var scenes = []struct {
 	{"a node gets its vote while its relay has an append", fiveByThree, "sides-overtake", func(s *stage) {
 		before := s.Holders(1)
 		s.Operator.Leaves[s.follower(1).Index] = true
-		fresh := s.newHome(1, before)
+		fresh := s.awaitNewReplica(1, before)
 		s.SettledAt = 0
 		for _, m := range before {
 			s.Net.CutBulk(fresh.Index, m.Index, s.Sched.Now()+world.ForGood)

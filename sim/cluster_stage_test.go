@@ -110,8 +110,8 @@ func (s *stage) stranger(bucket int) *world.Machine {
 	return s.Members[slices.IndexFunc(s.Members, func(m *world.Machine) bool { return !m.Holds(bucket) })]
 }
 
-// newHome waits until a member that is none of before has begun a replica of a bucket.
-func (s *stage) newHome(bucket int, before []*world.Machine) *world.Machine {
+// awaitNewReplica waits until a member that is none of before has begun a replica of a bucket.
+func (s *stage) awaitNewReplica(bucket int, before []*world.Machine) *world.Machine {
 	i := -1
 	s.until("a copy is begun", func() bool {
 		i = slices.IndexFunc(s.Members, func(m *world.Machine) bool {

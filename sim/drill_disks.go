@@ -136,11 +136,11 @@ func (w *runner) corruptNode(c *world.Client) bool {
 		return true
 	}
 	w.Counters.Add("wounds", uint64(corruptions))
-	return w.awaitHealed(c, m, bucket, func() bool { return m.Disk.IsRestored(bucket) })
+	return w.awaitRepair(c, m, bucket, func() bool { return m.Disk.IsRestored(bucket) })
 }
 
-// awaitHealed reads everything, and waits until a node has repaired what that finds.
-func (w *runner) awaitHealed(c *world.Client, m *world.Machine, bucket int, repaired func() bool) bool {
+// awaitRepair reads everything, and waits until a node has repaired what that finds.
+func (w *runner) awaitRepair(c *world.Client, m *world.Machine, bucket int, repaired func() bool) bool {
 	if !w.readEverything(c) {
 		return false
 	}
@@ -193,7 +193,7 @@ func (w *runner) corruptCompacted(c *world.Client, m *world.Machine, bucket int)
 		}
 	}
 	c.At = m.Index
-	if !w.awaitHealed(c, m, bucket, func() bool { m.Disk.Review(); return !m.Disk.IsCorrupt(bucket) }) ||
+	if !w.awaitRepair(c, m, bucket, func() bool { m.Disk.Review(); return !m.Disk.IsCorrupt(bucket) }) ||
 		!w.awaitDone(c, erased, false, m) {
 		return false
 	}

@@ -252,7 +252,7 @@ func (w *runner) checkChanges(bad *badLinks, since actor.Instant) {
 				n++
 			}
 		}
-		most := bad.changes + max(0, len(w.Holders(i))-3) // each further copy may try once whether it does better
+		most := bad.changes + max(0, len(w.Holders(i))-3) // each further replica may try once whether it does better
 		w.Peak("changes of a leader because of bad links, % of their bound", uint64(n), uint64(most))
 		if n > most {
 			w.Violate(model.Violated("D8 bad links", "%s, and the leader of bucket %d has changed %d times in %s; "+

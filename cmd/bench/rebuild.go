@@ -75,7 +75,7 @@ func (r *rebuild) tools(ctx context.Context) (*server, error) {
 		systems = append(systems, system{olderName(r.beforePath), in, out})
 	}
 	if r.postgres != "" {
-		in, out, err := r.replicas(ctx)
+		in, out, err := r.copyThroughPostgres(ctx)
 		if err != nil {
 			return nil, err
 		}
@@ -145,8 +145,8 @@ func (r *rebuild) export(ctx context.Context, binary string, s *server) (_ *samp
 	return got, sameLines(file.Name(), r.lines)
 }
 
-// replicas loads the history into PostgreSQL and writes it to a file again.
-func (r *rebuild) replicas(ctx context.Context) (in, out *sample, err error) {
+// copyThroughPostgres loads the history into PostgreSQL and writes it to a file again.
+func (r *rebuild) copyThroughPostgres(ctx context.Context) (in, out *sample, err error) {
 	pg, err := startPostgres(ctx, r.postgres, filepath.Dir(r.dir))
 	defer func() { err = errors.Join(err, pg.stop()) }()
 	if err == nil {

@@ -25,13 +25,13 @@ type step struct {
 	from, to   int
 	begin, end uint64 // ticks of the history
 	faults     int
-	first      map[home]bool // the replicas before it
-	last       map[home]bool // those of the latest survey
-	made       int           // replicas that were begun
+	first      map[replicaID]bool // the replicas before it
+	last       map[replicaID]bool // those of the latest survey
+	made       int                // replicas that were begun
 }
 
-// home says that a node has a replica of a bucket.
-type home struct{ bucket, node int }
+// replicaID names the replica of a bucket on a node.
+type replicaID struct{ bucket, node int }
 
 // joiners returns how many nodes join a cluster that goes through some sizes.
 func joiners(sizes []int) (n int) {
@@ -66,7 +66,7 @@ func (r *round) take(ctx context.Context, s *step) error {
 	if err != nil {
 		return err
 	}
-	s.first = homes(state)
+	s.first = replicasOf(state)
 	s.last = s.first
 	for range s.to - s.from {
 		if err := r.join(ctx); err != nil {
@@ -143,11 +143,11 @@ func (r *round) remove(nodes []int) error {
 	return nil
 }
 
-func homes(state *process.Cluster) map[home]bool {
-	all := make(map[home]bool)
+func replicasOf(state *process.Cluster) map[replicaID]bool {
+	all := make(map[replicaID]bool)
 	for b := range state.Buckets {
 		for _, c := range state.Buckets[b].Replicas {
-			all[home{b, c.Node}] = true
+			all[replicaID{b, c.Node}] = true
 		}
 	}
 	return all
@@ -164,7 +164,7 @@ func (r *round) awaitMoves(ctx context.Context, s *step, leaving []int) error {
 		if err = errors.Join(r.cluster.died(), err); err != nil {
 			return err
 		}
-		if s.count(homes(state)) {
+		if s.count(replicasOf(state)) {
 			changed = time.Now()
 		}
 		why := state.AtRest(len(nodes))
@@ -191,14 +191,14 @@ func (r *round) awaitMoves(ctx context.Context, s *step, leaving []int) error {
 }
 
 // count takes the replicas of a survey, and reports whether there are new ones.
-func (s *step) count(now map[home]bool) bool {
+func (s *step) count(now map[replicaID]bool) bool {
 	made := news(s.last, now)
 	s.last, s.made = now, s.made+made
 	return made > 0
 }
 
 // news counts the replicas that were not there before.
-func news(before, now map[home]bool) (n int) {
+func news(before, now map[replicaID]bool) (n int) {
 	for h := range now {
 		if !before[h] {
 			n++

@@ -18,7 +18,7 @@ type fleet struct {
 	jobs     int // runs at a time
 	twice    bool
 	mutant   string
-	without  string // classes of faults
+	without  string // classes of faults, and properties
 	nodes    int
 	replicas int
 	journal  bool

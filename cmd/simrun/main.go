@@ -143,7 +143,8 @@ func parse(args []string, stderr io.Writer) (*flags, error) {
 	s.StringVar(&f.shrink, "shrink", "",
 		"with --seed or --plan: make a failing run as small as can be and write its plan to this file")
 	s.StringVar(&f.without, "without", "",
-		"leave out this class of faults, or several separated by commas; \"list\" shows them")
+		"leave out this class of faults or ignore this property, or several separated by commas; "+
+			"\"list\" shows the classes")
 	s.IntVar(&f.nodes, "nodes", 0, "with --seed, --seeds: run a cluster of so many nodes; 0: as each seed says")
 	s.BoolVar(&f.journal, "journal", true, "with --seed, --seeds: the buckets of a node may share a journal")
 	s.IntVar(&f.replicas, "copies", 0, "with --nodes: a bucket has so many copies, and nodes join, leave and are lost")

@@ -69,7 +69,7 @@ func story(f *flags, r *sim.Result) []string {
 	return []string{from + ".", text}
 }
 
-// leaveOut takes classes of faults out of a plan.
+// leaveOut takes classes of faults out of a plan, and switches properties off. classes names both, with commas.
 func leaveOut(p *plan.Plan, classes string) error {
 	if classes == "" {
 		return nil

@@ -336,8 +336,8 @@ func (l *life) startRefused(change func(*core.Options)) {
 	}
 }
 
-// corruption flips a bit of a file. From then on recovery must report it.
-func (l *life) corruption(file string, off int64) {
+// flipBit flips a bit of a file. From then on recovery must report it.
+func (l *life) flipBit(file string, off int64) {
 	name := bucketDir + "/" + file
 	l.check("flip a bit", l.disk.FlipBit(name, off, 3))
 	l.guaranteed.corrupt = name

@@ -172,7 +172,7 @@ func failed(l *life, drop bool) {
 func corrupt(l *life, off int64) {
 	l.startWith(singles(4, 250))
 	l.saveHint(true)
-	l.corruption("0000000001.seg", off)
+	l.flipBit("0000000001.seg", off)
 	l.point(func() string { return "the script dies when the bit has flipped" })
 	l.kill()
 }

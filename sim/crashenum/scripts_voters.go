@@ -134,7 +134,7 @@ func severalVoters() []Script {
 				l.sync()
 				l.append(singles(1, 250))
 				l.saveHint(true) // with it, raft.state says durably that the one before was synced
-				l.corruption("0000000001.seg", 1000)
+				l.flipBit("0000000001.seg", 1000)
 				l.point(func() string { return "the script dies when the bit has flipped" })
 				l.kill()
 			}},

@@ -177,7 +177,7 @@ func belongs(path []string) string {
 	if dotted := strings.Replace(last, "_", ".", 1); dotted != last && keyNamed(dotted) != nil {
 		return "" // tls_cert may well mean tls.cert, not cluster.tls_cert
 	}
-	var homes []string
+	var sections []string
 	for i := range keys {
 		switch section := keys[i].section(); {
 		case keys[i].name == last:
@@ -186,16 +186,16 @@ func belongs(path []string) string {
 		case slices.Contains(table, section): // as in "scan.count" below [log]
 			return last + " belongs in [" + section + "]"
 		default:
-			homes = append(homes, "["+section+"]")
+			sections = append(sections, "["+section+"]")
 		}
 	}
-	switch n := len(homes); n {
+	switch n := len(sections); n {
 	case 0:
 		return ""
 	case 1:
-		return last + " belongs in " + homes[0]
+		return last + " belongs in " + sections[0]
 	default:
-		return last + " belongs in " + strings.Join(homes[:n-1], ", ") + " or " + homes[n-1]
+		return last + " belongs in " + strings.Join(sections[:n-1], ", ") + " or " + sections[n-1]
 	}
 }
 

@@ -55,8 +55,8 @@ func (w *World) checkMap(m *Machine, f *event.Remapped) *model.Violation {
 		return model.Violated("S28 settled", "a settled cluster goes on from map %v to %v", w.settled, f.Map)
 	}
 	for b := range f.Map.Buckets {
-		homes := slices.Sorted(slices.Values(f.Map.Buckets[b].Homes))
-		if len(homes) == 0 || len(slices.Compact(homes)) < len(f.Map.Buckets[b].Homes) {
+		assigned := slices.Sorted(slices.Values(f.Map.Buckets[b].Homes))
+		if len(assigned) == 0 || len(slices.Compact(assigned)) < len(f.Map.Buckets[b].Homes) {
 			return model.Violated("S28 map", "bucket %d has the homes %v", b, f.Map.Buckets[b].Homes)
 		}
 		for _, member := range w.Groups[b].Members() {

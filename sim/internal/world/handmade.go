@@ -49,31 +49,31 @@ func NewHandmade(t tester, traffic *Traffic) *Handmade {
 	p.Knobs.QueueBytes, p.Knobs.Ordered, p.Knobs.Tags = 64<<20, false, 0
 	w := New(p, traffic, Options{})
 	w.Model.BeginLife(0)
-	m := &Handmade{t: t, World: w, Vers: map[string]event.Version{}, Wall: WallStart}
-	m.Conn = m.newConn()
-	return m
+	h := &Handmade{t: t, World: w, Vers: map[string]event.Version{}, Wall: WallStart}
+	h.Conn = h.newConn()
+	return h
 }
 
-func (m *Handmade) newConn() *Conn {
+func (h *Handmade) newConn() *Conn {
 	return &Conn{
-		w: m.World, client: m.World.Clients[0], Machine: m.World.Machines[0], Proto: resp3.RESP3, protoNow: resp3.RESP3,
+		w: h.World, client: h.World.Clients[0], Machine: h.World.Machines[0], Proto: resp3.RESP3, protoNow: resp3.RESP3,
 		AckedStep: make([]uint64, 1), AckedIndex: make([]uint64, 1),
 	}
 }
 
 // newID returns an id that the history has not had yet.
-func (m *Handmade) newID() uuid.UUID {
-	m.ids++
-	return uuid.NewSHA1(uuid.Max, strconv.AppendInt(nil, m.ids, 10))
+func (h *Handmade) newID() uuid.UUID {
+	h.ids++
+	return uuid.NewSHA1(uuid.Max, strconv.AppendInt(nil, h.ids, 10))
 }
 
 // Wants registers an append that a client is about to send, with one event for each argument. An argument is "stream"
 // or "stream:expected", where expected is empty, 0, 1 or 2.
-func (m *Handmade) Wants(streams ...string) *model.Append {
+func (h *Handmade) Wants(streams ...string) *model.Append {
 	ap := &model.Append{Key: uuid.Max, Multi: len(streams) > 1}
 	for _, s := range streams {
 		stream, expected, _ := strings.Cut(s, ":")
-		ev := event.NewEvent{Stream: stream, ID: m.newID(), GivenID: true, Payload: []byte("p")}
+		ev := event.NewEvent{Stream: stream, ID: h.newID(), GivenID: true, Payload: []byte("p")}
 		switch expected {
 		case "empty":
 			ev.Expected = event.Expected{Kind: event.Empty}
@@ -82,7 +82,7 @@ func (m *Handmade) Wants(streams ...string) *model.Append {
 		}
 		ap.Events = append(ap.Events, ev)
 	}
-	m.World.Model.Register(ap)
+	h.World.Model.Register(ap)
 	for i := range ap.Events {
 		ap.Events[i].Name = plan.EventName(ap.N, i)
 	}
@@ -90,61 +90,61 @@ func (m *Handmade) Wants(streams ...string) *model.Append {
 }
 
 // EntryOf returns the fact that a node would report if it applied the append as the next entry.
-func (m *Handmade) EntryOf(ap *model.Append) *event.Applied {
-	m.Index++
+func (h *Handmade) EntryOf(ap *model.Append) *event.Applied {
+	h.Index++
 	t := event.Transaction{Key: ap.Key, Partition: ap.Partition, Events: ap.Events}
 	t.ID = ap.Events[0].ID
 	if len(ap.Events) > 1 {
-		t.ID = m.newID()
+		t.ID = h.newID()
 	}
 	var placed []event.Assigned
 	for i := range ap.Events {
 		ev := &ap.Events[i]
-		placed = append(placed, event.Assigned{ID: ev.ID, Version: m.Vers[ev.Stream], Timestamp: m.Wall})
-		m.Vers[ev.Stream]++
+		placed = append(placed, event.Assigned{ID: ev.ID, Version: h.Vers[ev.Stream], Timestamp: h.Wall})
+		h.Vers[ev.Stream]++
 	}
-	data := segment.AppendBody(nil, &t, m.Next, placed, m.Index, m.Index-1)
-	m.Next += event.Sequence(len(ap.Events))
-	return &event.Applied{Index: m.Index, Term: 1, Kind: uint8(segment.Transaction), Data: data}
+	data := segment.AppendBody(nil, &t, h.Next, placed, h.Index, h.Index-1)
+	h.Next += event.Sequence(len(ap.Events))
+	return &event.Applied{Index: h.Index, Term: 1, Kind: uint8(segment.Transaction), Data: data}
 }
 
-func (m *Handmade) setStep(step uint64) { m.World.Model.Step = step }
+func (h *Handmade) setStep(step uint64) { h.World.Model.Step = step }
 
 // Land makes an append the next entry of the log at a step, and fails the test if the model refuses the entry.
-func (m *Handmade) Land(step uint64, ap *model.Append) *model.Append {
-	m.t.Helper()
-	m.setStep(step)
-	if v := m.World.Model.Apply(0, m.EntryOf(ap)); v != nil {
-		m.t.Fatalf("a good entry is refused: %v", v)
+func (h *Handmade) Land(step uint64, ap *model.Append) *model.Append {
+	h.t.Helper()
+	h.setStep(step)
+	if v := h.World.Model.Apply(0, h.EntryOf(ap)); v != nil {
+		h.t.Fatalf("a good entry is refused: %v", v)
 	}
 	return ap
 }
 
 // Request makes a request for the named command, sent at the step call and answered at the step ret.
-func (m *Handmade) Request(call, ret uint64, name string) *Request {
+func (h *Handmade) Request(call, ret uint64, name string) *Request {
 	return &Request{
-		Workload: m.World.WorkloadOf(name), Conn: m.Conn, Call: call, Return: ret, Proto: resp3.RESP3, Args: Argv(name),
+		Workload: h.World.WorkloadOf(name), Conn: h.Conn, Call: call, Return: ret, Proto: resp3.RESP3, Args: Argv(name),
 	}
 }
 
 // Attempt makes a request that sends an append. An append that is retried has several attempts.
-func (m *Handmade) Attempt(call, ret uint64, ap *model.Append) *Request {
+func (h *Handmade) Attempt(call, ret uint64, ap *model.Append) *Request {
 	name := "EAPPEND"
 	if ap.Multi {
 		name = "EMAPPEND"
 	}
-	req := m.Request(call, ret, name)
+	req := h.Request(call, ret, name)
 	req.Append = ap
 	ap.Attempts = append(ap.Attempts, req)
 	return req
 }
 
 // Scan makes a scan of a stream, or of the partition if stream is "".
-func (m *Handmade) Scan(call, ret uint64, stream string) *Request {
-	req := m.Request(call, ret, "EPSCAN")
+func (h *Handmade) Scan(call, ret uint64, stream string) *Request {
+	req := h.Request(call, ret, "EPSCAN")
 	req.Selection = event.Selection{Kind: event.ScanPartition, To: event.NoVersion, Limit: 100}
 	if stream != "" {
-		req.Workload = m.World.WorkloadOf("ESCAN")
+		req.Workload = h.World.WorkloadOf("ESCAN")
 		req.Selection.Kind, req.Selection.Stream = event.ScanStream, event.StreamKey{Key: uuid.Max, ID: stream}
 	}
 	return req
@@ -208,20 +208,20 @@ func WantBroken(t tester, v *model.Violation, property string) {
 }
 
 // Answer gives a request its reply, and returns the verdict of the checks that a run makes of that reply.
-func (m *Handmade) Answer(req *Request, reply resp3.Value) *model.Violation {
+func (h *Handmade) Answer(req *Request, reply resp3.Value) *model.Violation {
 	req.Reply = reply
-	return m.World.checkReply(req)
+	return h.World.checkReply(req)
 }
 
 // Record makes a deletion record the next entry of the log at a step, and returns the verdict of the model.
-func (m *Handmade) Record(step uint64, r deletion.Record) *model.Violation {
-	m.setStep(step)
-	m.Index++
-	own, t := len(m.World.Model.Buckets[0].Own), r.Transaction(1)
-	t.ID = m.newID()
-	data := segment.CommitTime{Stored: m.Wall}.AppendBody(nil, &t, event.Sequence(own),
-		[]event.Assigned{{ID: t.ID, Version: event.Version(own)}}, m.Index, m.Index-1)
-	return m.World.Model.Apply(0, &event.Applied{Index: m.Index, Term: 1, Kind: uint8(segment.Transaction), Data: data})
+func (h *Handmade) Record(step uint64, r deletion.Record) *model.Violation {
+	h.setStep(step)
+	h.Index++
+	own, t := len(h.World.Model.Buckets[0].Own), r.Transaction(1)
+	t.ID = h.newID()
+	data := segment.CommitTime{Stored: h.Wall}.AppendBody(nil, &t, event.Sequence(own),
+		[]event.Assigned{{ID: t.ID, Version: event.Version(own)}}, h.Index, h.Index-1)
+	return h.World.Model.Apply(0, &event.Applied{Index: h.Index, Term: 1, Kind: uint8(segment.Transaction), Data: data})
 }
 
 // StreamA is the stream "a" of a hand-made history.

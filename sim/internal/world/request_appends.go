@@ -52,8 +52,8 @@ func (g *Gen) transactionArgs(name string, ap *model.Append) [][]byte {
 // sharedKey writes the key of a transaction, sometimes as the name from which its streams get their default partition
 // key.
 func (g *Gen) sharedKey(ap *model.Append) string {
-	home := !slices.ContainsFunc(ap.Events, func(e event.NewEvent) bool { return model.HomeOf(e.Stream) != ap.Key })
-	if home {
+	isDefault := !slices.ContainsFunc(ap.Events, func(e event.NewEvent) bool { return model.HomeOf(e.Stream) != ap.Key })
+	if isDefault {
 		return g.KeyText(ap.Key, ap.Events[0].Stream)
 	}
 	return g.KeyText(ap.Key, "")

@@ -103,7 +103,7 @@ func New(p *plan.Plan, traffic *Traffic, o Options) *World {
 			TellMax: k.TellMax, TurnMax: k.TurnMax, BatchMax: k.BatchMax, LateOneIn: k.LateOneIn, HoldEffects: k.HoldEffects,
 		},
 		Environment: w, Digest: digest, Describe: describe, Entropy: o.Entropy, Stack: o.Stack, Record: o.Record,
-		Text: o.Text, Wants: o.Level.wants, MailArrived: w.checkMailbox, Stepped: w.sessionStepped,
+		Text: o.Text, Wants: o.Level.wants, MailArrived: w.checkMailbox, Stepped: w.actorStepped,
 	}
 	if w.recorder != nil {
 		options.Watcher = w.recorder
@@ -298,9 +298,9 @@ func (w *World) Output(p *sched.Process, id actor.ID, out *actor.Effects) {
 	}
 }
 
-// sessionStepped runs after each step of any actor. It checks the actors that the world watches: the reporter,
+// actorStepped runs after each step of any actor. It checks the actors that the world watches: the reporter,
 // gateways, the memory budget and sessions.
-func (w *World) sessionStepped(p *sched.Process, id actor.ID, ev *actor.Event) {
+func (w *World) actorStepped(p *sched.Process, id actor.ID, ev *actor.Event) {
 	if id == event.Reporter {
 		w.machineOf(p).noteHeard()
 		w.machineOf(p).noteReport(ev)
@@ -308,12 +308,12 @@ func (w *World) sessionStepped(p *sched.Process, id actor.ID, ev *actor.Event) {
 	if m := w.machineOf(p); m.Renews {
 		m.renewed(int(id.N))
 	}
-	if h, ok := p.Actor(id).(*gateway.Gateway); ok {
+	if g, ok := p.Actor(id).(*gateway.Gateway); ok {
 		w.machineOf(p).noteReplies(ev)
 		w.Violate(w.machineOf(p).checkAbsentIsEmpty(ev))
-		w.machineOf(p).noteSide(int(id.N), h)
+		w.machineOf(p).noteSide(int(id.N), g)
 		if ev.Kind == actor.Stop {
-			w.Violate(w.machineOf(p).checkStopped(int(id.N), h.Replica()))
+			w.Violate(w.machineOf(p).checkStopped(int(id.N), g.Replica()))
 		}
 	}
 	if ev.Kind == actor.Received && p.Speaks == 1 {

@@ -14,14 +14,14 @@ import (
 
 // dumpedMap is the file placement as JSON.
 type dumpedMap struct {
-	Valid   bool          `json:"valid"`
-	Number  uint64        `json:"number"`
-	Factor  int           `json:"factor"`
-	Nodes   []string      `json:"nodes"` // their states, by index
-	Buckets []dumpedHomes `json:"buckets"`
+	Valid   bool               `json:"valid"`
+	Number  uint64             `json:"number"`
+	Factor  int                `json:"factor"`
+	Nodes   []string           `json:"nodes"` // their states, by index
+	Buckets []dumpedAssignment `json:"buckets"`
 }
 
-type dumpedHomes struct {
+type dumpedAssignment struct {
 	Homes []int  `json:"homes"`
 	Move  string `json:"move,omitempty"`
 }
@@ -39,12 +39,12 @@ func (c *toolCall) dumpMap(dir string) (int, error) {
 	if err != nil {
 		return 0, err
 	}
-	d := dumpedMap{Valid: m.Known(), Number: m.Number, Factor: m.Factor, Nodes: []string{}, Buckets: []dumpedHomes{}}
+	d := dumpedMap{Valid: m.Known(), Number: m.Number, Factor: m.Factor, Nodes: []string{}, Buckets: []dumpedAssignment{}}
 	for _, n := range m.Nodes {
 		d.Nodes = append(d.Nodes, n.State.String())
 	}
 	for _, b := range m.Buckets {
-		d.Buckets = append(d.Buckets, dumpedHomes{Homes: b.Homes, Move: describeMove(b.Move)})
+		d.Buckets = append(d.Buckets, dumpedAssignment{Homes: b.Homes, Move: describeMove(b.Move)})
 	}
 	code := corruptionUnless(d.Valid)
 	switch {

@@ -12,10 +12,10 @@ import (
 )
 
 // layOut makes a cluster, moves the test to an empty directory, and returns what writes the files of a node there.
-func layOut(t *testing.T, homes ...[]int) (*storetest.Cluster, func(dir string, n *storetest.Node)) {
+func layOut(t *testing.T, assigned ...[]int) (*storetest.Cluster, func(dir string, n *storetest.Node)) {
 	t.Helper()
 	t.Chdir(t.TempDir())
-	c, err := storetest.NewCluster(1, homes...)
+	c, err := storetest.NewCluster(1, assigned...)
 	if err != nil {
 		t.Fatal(err)
 	}
