@@ -9,9 +9,9 @@ import (
 	"sierradb/vfs"
 )
 
-// A node that replaces another is assigned buckets before it has received them. An empty file for each says so, and
-// tools can then tell such a bucket from one whose directory is lost. The files lie outside the buckets' directories,
-// because each attempt to make a replica empties those. The server itself does not depend on them.
+// A node that replaces another node is assigned buckets before it has received them. An empty marker file for each
+// awaited bucket lets tools tell it from a bucket whose directory is lost. The markers lie outside the buckets'
+// directories, because each attempt to make a replica empties those directories. The server does not read the markers.
 
 func awaitedPath(b event.BucketID) string { return fmt.Sprintf("awaited-%05d", b) }
 
@@ -24,7 +24,8 @@ func IsAwaited(fs vfs.FS, b event.BucketID) (bool, error) {
 	return err == nil, err
 }
 
-// markAwaited marks the buckets that a new store will get from other nodes. One that no other node has is lost.
+// markAwaited marks the buckets that a new store will get from other nodes. A bucket that is assigned to no other node
+// is lost, and gets no marker.
 func markAwaited(fs vfs.FS, m *placement.Map, node int) error {
 	for b := range m.Buckets {
 		if !m.IsHome(b, node) || len(m.Buckets[b].Homes) == 1 {
@@ -41,5 +42,6 @@ func markAwaited(fs vfs.FS, m *placement.Map, node int) error {
 	return nil
 }
 
-// unmarkAwaited says that the store has a replica of a bucket. After an error or a crash, the next start does it again.
+// unmarkAwaited removes the marker of a bucket once the store has a replica. After an error or a crash, the next start
+// tries again.
 func (s *Store) unmarkAwaited(b event.BucketID) { _ = s.identityFile.fs.Remove(awaitedPath(b)) }

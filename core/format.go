@@ -8,16 +8,16 @@ import (
 	"sierradb/core/segment"
 )
 
-// format is what store.state says of the store's format. Buckets and the planner raise it, each on its own goroutine.
+// format guards the format that store.state names. Buckets and the planner raise the format, each on its own goroutine.
 type format struct {
 	mu   sync.Mutex
 	file *identityFile
-	// logs is the segment.StoreFormat that the file has, durably. It is atomic because leaders ask for each append, and
-	// mu is held during a sync.
+	// logs is the segment.StoreFormat that is durable in store.state. It is atomic because leaders read it for each
+	// append, and must not wait for mu, which is held during a sync.
 	logs atomic.Uint32
 }
 
-// raise changes store.state, durably.
+// raise applies a change to store.state, and syncs the file.
 func (f *format) raise(change func(*identity)) error {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -25,7 +25,8 @@ func (f *format) raise(change func(*identity)) error {
 	return f.file.save()
 }
 
-// raiseLogs raises the store to a format that older programs refuse: they would take its frames for corruption.
+// raiseLogs raises the store to a newer format of frames. Older releases then refuse the store, instead of taking the
+// new frames for corruption.
 func (f *format) raiseLogs(to segment.StoreFormat) error {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -41,10 +42,11 @@ func (f *format) raiseLogs(to segment.StoreFormat) error {
 	return nil
 }
 
-// RaiseFormat raises the store to a format, for whoever brings frames of that format into its files.
+// RaiseFormat raises the store to a format. Call it before frames of that format are written to the store's files.
 func (s *Store) RaiseFormat(to segment.StoreFormat) error { return s.format.raiseLogs(to) }
 
-// HasCommitTimes says whether the store is of format 3 or later: else none of its buckets has events of its own.
+// HasCommitTimes reports whether the store is of format 3 or later. In older formats no bucket has commit times, or an
+// own partition: the extra partition for the bucket's records, such as deletions.
 func (s *Store) HasCommitTimes() bool { return s.format.ofLogs() >= segment.FormatCommitTimes }
 
 // Upgraded says whether the store is of format 5 or later.

@@ -14,16 +14,17 @@ import (
 	"github.com/google/uuid"
 )
 
-// Founding is what all nodes of a new cluster must agree on before any of them votes. Each
-// stores it; because they share the salt, a frame has the same bytes on all of them.
+// Founding is the result of a cluster's bootstrap: what all nodes must agree on before any replica votes. Each node
+// stores the founding. Because the nodes share the salt, a frame has the same bytes on all nodes.
 type Founding struct {
 	Cluster uuid.UUID
 	Salt    uint64         // secret: see [Store.Salt]
-	Members []event.Member // one a node, in the order of the nodes' indexes, from 0
-	// RestoredAt is of a store that was restored from one node of several, and began alone: changes of members in this
-	// term or before it were those of the lost cluster. They stand in the log and don't count. 0: all changes count.
+	Members []event.Member // one for each node, in the order of the nodes' indexes, from 0
+	// RestoredAt is set if the store was restored from one node of a cluster, and began as a single node. Membership
+	// changes in this Raft term or before it were those of the lost cluster: they remain in the log, but are ignored.
+	// 0: all changes count.
 	RestoredAt uint64
-	// Format is that of a store which is made from this founding. Every node of the cluster must read it.
+	// Format is the format of the stores that are created from this founding. Every node must be able to read it.
 	Format segment.StoreFormat `json:",omitempty"`
 }
 
@@ -40,7 +41,7 @@ func NewFounding(r *actor.Rand, n int) *Founding {
 	return f
 }
 
-// newCluster returns the id of a new cluster, which is protected.
+// newCluster returns the id of a new cluster, marked as protected; see [IsProtected].
 func newCluster(r *actor.Rand) uuid.UUID {
 	id := newUUID(r)
 	id[6] = id[6]&0x0f | protectedVersion<<4
@@ -51,16 +52,16 @@ func newCluster(r *actor.Rand) uuid.UUID {
 const protectedVersion = 8
 
 // IsProtected reports whether a cluster refuses clients with public addresses while it has no users. The mark is part
-// of its id, so all nodes that join get it, and programs that know nothing of it keep it.
+// of the cluster's id, so every node that joins gets the mark, and older releases preserve it.
 func IsProtected(cluster uuid.UUID) bool { return cluster.Version() == protectedVersion }
 
 // NewRaftID returns a random Raft id.
 func NewRaftID(r *actor.Rand) uint64 { return 1 + r.Uint64n(raftIDMax) }
 
-// raftIDMax is the highest id of a member. Raft keeps higher ones for itself.
+// raftIDMax is the highest id of a member. The Raft library reserves higher ids.
 const raftIDMax = math.MaxInt64
 
-// validate checks a founding that node was told to use. id is the Raft id of a node that joins later.
+// validate checks a founding for the node with the given index. id is the node's Raft id if it joins later, else 0.
 func (f *Founding) validate(node int, id uint64) error {
 	n := len(f.Members)
 	switch {
@@ -91,7 +92,7 @@ func (f *Founding) validate(node int, id uint64) error {
 	return nil
 }
 
-// group is a node's place in its cluster. The zero value is a node alone. On disk it is the
+// group is a node's membership in its cluster. The zero value stands for a single node. In store.state it is the
 // founding record, little endian:
 //
 //	0  node    u32  index of this node
@@ -101,10 +102,10 @@ func (f *Founding) validate(node int, id uint64) error {
 //	                term up to which changes of members don't count, see Founding.RestoredAt
 type group struct {
 	node   uint32
-	formed bool
+	formed bool               // see Store.Formed
 	ids    [MembersMax]uint64 // Raft ids of the members; the rest is 0
-	own    uint64             // of a node that joined later, else 0
-	grown  bool               // it was founded alone, and last started as one of several
+	own    uint64             // the Raft id of this node if it joined later, else 0
+	grown  bool               // the node was founded alone, and had peers at its last start
 	since  uint64             // Founding.RestoredAt
 }
 
@@ -140,7 +141,7 @@ func (g group) list() []event.Member {
 
 func (g group) isFormed() bool { return g.formed || g.ids[1] == 0 || g.own != 0 }
 
-// encode returns the founding record, or nothing for a node alone.
+// encode returns the founding record, or nothing for a single node.
 func (g group) encode() []byte {
 	if g == (group{}) {
 		return nil
@@ -173,8 +174,7 @@ func (g group) encode() []byte {
 	return b
 }
 
-// decodeGroup decodes the founding record of n bytes at the start of b. ok is false if it is
-// torn or corrupt.
+// decodeGroup decodes the founding record of n bytes at the start of b. ok is false if the record is torn or corrupt.
 func decodeGroup(b []byte, n, crc uint32) (g group, ok bool) {
 	if n == 0 {
 		return g, true
@@ -198,7 +198,7 @@ func decodeGroup(b []byte, n, crc uint32) (g group, ok bool) {
 		g.ids[i] = le.Uint64(b[groupHead+8*i:])
 	}
 	if g.ids == [MembersMax]uint64{1} {
-		g.ids[0] = 0 // as before it had to be written
+		g.ids[0] = 0 // a single node has the same value with and without a record
 	}
 	return g, true
 }

@@ -20,17 +20,19 @@ type Identity struct {
 	Partitions    int
 	SegmentSize   int64  // in bytes
 	Salt          uint64 // secret: see [Store.Salt]
-	Complete      bool   // all buckets were created, so that a missing one is corruption
-	// Placed says that the store has only some buckets, or may, as of format 2. See [ReadReplicaInfo].
+	Complete      bool   // all buckets were created, so a missing bucket is corruption
+	// Placed says that the store has a placement map (from format 2 on), and so may have only some of the buckets. See
+	// [ReadReplicaInfo].
 	Placed bool
-	// Format is what the frames in its logs may need.
+	// Format is the newest format of frames that the logs may contain.
 	Format segment.StoreFormat
 
 	group group  // see Index, Members and Formed
-	seq   uint64 // number of the write that it was read from; see [Store.Life]
+	seq   uint64 // number of the last write of store.state; see [Store.Life]
 }
 
-// HasCommitTimes says whether the logs may have commit times, tombstones, own partitions and packed segments.
+// HasCommitTimes reports whether the logs may have commit times, tombstones, packed (compressed) segments, and an own
+// partition: the extra partition for a bucket's records, such as deletions.
 func (id Identity) HasCommitTimes() bool { return id.Format >= segment.FormatCommitTimes }
 
 // Index returns the index of the node in its cluster, from 0.
@@ -39,8 +41,8 @@ func (id Identity) Index() int { return int(id.group.node) }
 // Members returns the replicas with which each bucket was founded.
 func (id Identity) Members() []event.Member { return id.group.list() }
 
-// HasPeers reports whether the node is one of several. One that was founded alone is as long as it is started like
-// that.
+// HasPeers reports whether the node is one of several. A node that was founded alone has peers if it has a map, or if
+// it last started as part of a cluster.
 func (id Identity) HasPeers() bool {
 	return len(id.Members()) > 1 || id.group.own != 0 || id.group.grown || id.Placed
 }
@@ -48,8 +50,8 @@ func (id Identity) HasPeers() bool {
 // Formed reports whether replicas may vote; see [Store.Formed].
 func (id Identity) Formed() bool { return id.group.isFormed() }
 
-// Alone returns the identity of a store that goes on without the other nodes of its cluster. Changes of members up to a
-// term don't count any more; see [Founding.RestoredAt].
+// Alone returns the identity of a store that goes on without the other nodes of its cluster. Membership changes up to
+// the term restoredAt are ignored from then on; see [Founding.RestoredAt].
 func (id Identity) Alone(restoredAt uint64) Identity {
 	id.group, id.Placed = group{since: restoredAt}, false
 	return id
@@ -58,15 +60,15 @@ func (id Identity) Alone(restoredAt uint64) Identity {
 // RestoredAt is the last term of the lost cluster that the store was restored from; see [Founding.RestoredAt].
 func (id Identity) RestoredAt() uint64 { return id.group.since }
 
-// Same reports whether two directories hold the same store, or copies of it. Their nodes may differ, and their
-// clusters: a restored copy has one of its own.
+// Same reports whether two directories hold data of the same store, as its nodes and backups do. The node ids may
+// differ, and so may the cluster ids: a restored store gets a new cluster id.
 func (id Identity) Same(other Identity) bool {
 	return id.Salt == other.Salt && id.Buckets == other.Buckets && id.Partitions == other.Partitions &&
 		id.SegmentSize == other.SegmentSize
 }
 
-// ReadIdentity reads store.state. It takes no lock and changes nothing. warnings says that one
-// of the two copies in the file is corrupt; if both are, err is a *event.CorruptionError.
+// ReadIdentity reads store.state. It takes no lock and changes nothing. The file holds the identity twice: if one slot
+// is corrupt, warnings says so; if both are, err is a *event.CorruptionError.
 func ReadIdentity(fs vfs.FS) (id Identity, warnings []string, err error) {
 	f := newIdentityFile(fs, nil)
 	err = errors.Join(f.load(Options{ReadOnly: true}, vfs.Read), f.close())
@@ -76,7 +78,7 @@ func ReadIdentity(fs vfs.FS) (id Identity, warnings []string, err error) {
 	return f.id.public(), f.warnings, nil
 }
 
-// public leaves out the journal: whoever copies a store takes what that has, and not its file.
+// public leaves out the id of the journal: a backup takes the journal's content into its segments, and has no journal.
 func (id *identity) public() Identity {
 	return Identity{Cluster: id.cluster, Node: id.node, Buckets: id.buckets, Partitions: id.partitions,
 		SegmentSize: id.segmentSize, Salt: id.salt, Complete: id.bucketsMade, Placed: id.placed,
@@ -86,11 +88,11 @@ func (id *identity) public() Identity {
 // IdentitySize is the size of store.state in bytes.
 const IdentitySize = 2 * slotSize
 
-// seqSkip is more than the writes that a copy of store.state can have missed. Other nodes take
-// messages of a lower life for late ones, so no life may come again.
+// seqSkip is more than the number of writes that an old store.state from a backup can have missed. Other nodes drop
+// messages with a lower life as late, so the number of a life must never be used again; see [Store.Life].
 const seqSkip = 1 << 20
 
-// EncodeIdentity returns the content of a store.state that takes the place of a corrupt or lost one.
+// EncodeIdentity returns the content of a store.state that replaces a corrupt or lost file.
 func EncodeIdentity(id Identity) []byte {
 	slot := identity{seq: id.seq + seqSkip, cluster: id.Cluster, node: id.Node, buckets: id.Buckets,
 		partitions: id.Partitions, placed: id.Placed, logs: id.Format,
@@ -106,8 +108,8 @@ func WriteIdentity(fs vfs.FS, id Identity) error {
 	return vfs.WriteFile(fs, stateName, EncodeIdentity(id))
 }
 
-// Lock takes the locks that the server holds while it uses a store, for a tool that changes
-// files. owner is what others are told who find it locked.
+// Lock takes the locks that the server holds while it uses a store, for a tool that changes files. owner is shown to
+// other processes that find the store locked.
 func Lock(fs vfs.FS, owner string) (io.Closer, error) {
 	lock, err := fs.Lock("LOCK", owner)
 	if err != nil {
@@ -116,7 +118,7 @@ func Lock(fs vfs.FS, owner string) (io.Closer, error) {
 	l := &toolLock{lock: lock}
 	l.state, err = fs.Open(stateName, vfs.Write)
 	if errors.Is(err, vfs.ErrNotExist) {
-		return l, nil // it is lost, and the tool may bring it back
+		return l, nil // store.state is lost, and the tool may restore it
 	}
 	if err == nil {
 		err = lockState(l.state)
@@ -127,7 +129,7 @@ func Lock(fs vfs.FS, owner string) (io.Closer, error) {
 	return l, nil
 }
 
-// toolLock is the file LOCK, and store.state if there is one.
+// toolLock holds the locks on the file LOCK and, if that file exists, on store.state.
 type toolLock struct {
 	lock  io.Closer
 	state vfs.File

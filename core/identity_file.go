@@ -17,8 +17,9 @@ import (
 	"github.com/google/uuid"
 )
 
-// identity is the content of store.state. The file has two slots of 4 KiB. A slot begins with
-// 96 bytes, little endian:
+// identity is the content of store.state. The file has two slots: areas of 4 KiB that each hold the whole identity.
+// They are written one after the other, so a torn write leaves one slot valid. A slot begins with 96 bytes, little
+// endian:
 //
 //	 0  magic       8   "SIERRADB"
 //	 8  format      u32 formatWhole to formatNewest
@@ -30,14 +31,14 @@ import (
 //	60  partitions  u32
 //	64  segment     u64 size in bytes
 //	72  salt        u64
-//	80  founding    u32 bytes of the founding record, which follows at 96; 0: a node alone
+//	80  founding    u32 bytes of the founding record, which follows at 96; 0: a single node
 //	84  crc         u32 crc32c of the founding record
 //	88  placed      u32 with formatCommitTimes: 1 if a map says which buckets the store should have; else 0.
-//	                    From formatJournal on: that, 2 if it is stamped, and 4 times the id of the journal
+//	                    From formatJournal on: that, plus 2 with commit times, plus 4 times the journal's id
 //	92  crc         u32 crc32c over the 92 bytes before it
 type identity struct {
 	placed      bool                // a map says which buckets the store should have
-	logs        segment.StoreFormat // what the frames in its logs may need
+	logs        segment.StoreFormat // the newest format of frames that the logs may contain
 	journal     uint32              // the id of the journal that may have what the segments lack; 0: there is none
 	bucketsMade bool
 	seq         uint64
@@ -59,13 +60,13 @@ const (
 	slotHead   = 96
 
 	formatWhole       = 1 // the store has all buckets
-	formatPlaced      = 2 // a map says which ones it should have
-	formatCommitTimes = 3 // either, and its logs may have commit times, tombstones, own partitions and packed segments
-	formatJournal     = 4 // any of them, with a journal
+	formatPlaced      = 2 // a map says which buckets the store should have
+	formatCommitTimes = 3 // 1 or 2, with commit times, tombstones, own partitions and packed segments
+	formatJournal     = 4 // 1, 2 or 3, with a journal
 	formatUpgraded    = 5 // formatCommitTimes with or without a journal, and frames that need segment.FormatUpgraded
 	formatNewest      = 6 // the same with segment.Format6
 
-	journalMax = 1<<30 - 1 // the highest id
+	journalMax = 1<<30 - 1 // the highest id of a journal
 )
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
@@ -118,7 +119,7 @@ func setChecksum(b []byte) {
 // errFormat is returned for a slot that is intact but has another format version.
 var errFormat = errors.New("the format is not known to this version")
 
-// decodeIdentity decodes a slot. ok is false if it is torn or corrupt.
+// decodeIdentity decodes a slot. ok is false if the slot is torn or corrupt.
 func decodeIdentity(b []byte) (id identity, ok bool, err error) {
 	le := binary.LittleEndian
 	if string(b[:8]) != stateMagic || le.Uint32(b[92:]) != crc32.Checksum(b[:92], castagnoli) {
@@ -153,7 +154,7 @@ type identityFile struct {
 	id             identity
 	slot           int  // the slot that holds id
 	slotCorrupt    bool // a slot is torn or corrupt
-	slotHasJournal bool // one names a journal, if only the older
+	slotHasJournal bool // a slot names a journal, even if only the older slot does
 	warnings       []string
 }
 
@@ -167,7 +168,8 @@ func newIdentityFile(fs vfs.FS, hooks actor.Hooks) *identityFile {
 // ErrNoDatabase is returned by Open with Options.Existing.
 var ErrNoDatabase = errors.New("there is no database, and existing = true refuses to make one; is the volume mounted?")
 
-// load reads store.state, or creates it if the directory has no store. Who locks the file opens it with vfs.Write.
+// load reads store.state, or creates the file if the directory has no store. A caller that will lock the file passes
+// vfs.Write.
 func (f *identityFile) load(o Options, flag vfs.Flag) error {
 	file, err := f.fs.Open(stateName, flag)
 	if errors.Is(err, vfs.ErrNotExist) && !o.ReadOnly {
@@ -188,19 +190,19 @@ func (f *identityFile) load(o Options, flag vfs.Flag) error {
 	}
 	f.file = file
 	if !o.ReadOnly {
-		// If the last process was killed, the file's name may not be durable yet. It must be
-		// before any bucket exists: buckets without store.state look like a corrupt store.
+		// If the last process was killed, the file's name may not be durable yet. The name must be durable before any
+		// bucket exists, because buckets without store.state look like a corrupt store.
 		if err := f.fs.SyncDir("."); err != nil {
 			return err
 		}
-		// The same goes for its last write. Otherwise the next one could be lost together with it, and both slots be torn.
+		// The file's last write may be unsynced, too. A power cut during the next write could then tear both slots.
 		if err := f.sync(); err != nil {
 			return err
 		}
 	}
 	err = f.read()
 	if err == nil && f.slotCorrupt {
-		err = f.read() // a disk can return other bytes than it has, and the next write must not hit the only valid slot
+		err = f.read() // a read can fail transiently, and the next write must not hit the only valid slot
 	}
 	if err != nil {
 		return err
@@ -258,7 +260,7 @@ func (f *identityFile) refuseOrphanedBuckets() error {
 		return err
 	}
 	if slices.ContainsFunc(names, func(bucket string) bool {
-		inside, _ := f.fs.List(path.Join("buckets", bucket)) // an error leaves it at the report of corruption
+		inside, _ := f.fs.List(path.Join("buckets", bucket)) // after an error, corruption is reported below
 		return slices.Contains(inside, "segments/")
 	}) {
 		return errOriginal
@@ -269,8 +271,8 @@ func (f *identityFile) refuseOrphanedBuckets() error {
 var errOriginal = errors.New("it is a data directory of the original SierraDB, whose files have another format: " +
 	"choose an empty directory, and bring the events over as docs/guides/import-export.md says")
 
-// create writes store.state under a temporary name and renames it, so that nobody ever sees
-// half of it. It overwrites what an interrupted earlier try has left.
+// create writes store.state under a temporary name and renames it, so that no reader sees a partial file. It overwrites
+// what an interrupted attempt has left.
 func (f *identityFile) create(o Options) error {
 	if o.Founding == nil && o.Node != 0 {
 		return fmt.Errorf("%w: a new store of node %d needs the founding of its cluster", event.ErrInvalid, o.Node)
@@ -320,10 +322,11 @@ func (f *identityFile) create(o Options) error {
 	return f.fs.Rename(stateTemp, stateName) // load syncs the directory
 }
 
-// markComplete records that all buckets exist; a missing one is corruption from now on.
+// markComplete records that all buckets exist; from then on a missing bucket is corruption. It also rewrites a corrupt
+// slot.
 func (f *identityFile) markComplete() error {
 	if !f.id.bucketsMade {
-		f.slotCorrupt = true // both are written
+		f.slotCorrupt = true // so that both slots are written below
 		f.id.bucketsMade = true
 	}
 	if !f.slotCorrupt {
@@ -332,8 +335,8 @@ func (f *identityFile) markComplete() error {
 	return f.save()
 }
 
-// save writes id into both slots, and syncs each before it writes the other. After an error, the next call begins with
-// the slot that may be torn.
+// save writes f.id into both slots, and syncs the first slot before it writes the second. After an error, the next call
+// begins with the slot that may be torn.
 func (f *identityFile) save() error {
 	f.slotCorrupt = true
 	for range 2 {

@@ -13,15 +13,17 @@ import (
 	"sierradb/vfs"
 )
 
-// A store has a journal only while it is open, and after a crash. store.state names it for just that long, which makes
-// it one of format 4.
+// The journal is a redo log: it has synced writes that may not be durable in the segments yet (package core/journal).
+// The journal's file exists only while the store is open, and after a crash. For just that time store.state names the
+// journal, which makes the store one of format 4 at least.
 
-// journalSeed ties a journal to its node.
+// journalSeed returns the seed of the journal's checksums, which makes a journal from another node invalid.
 func (id *identity) journalSeed() uint32 {
 	return crc32.Update(segment.Seed(id.salt, 0, 0), castagnoli, id.node[:])
 }
 
-// openJournal is step 0 of recovery: it deals with the journal of the last life, and prepares that of this one.
+// openJournal is step 0 of recovery: it replays and removes the journal that the last run has left, and prepares the
+// journal of this run.
 func (s *Store) openJournal() error {
 	f := s.identityFile
 	left, err := readJournal(s.fs, f.id)
@@ -53,10 +55,10 @@ func (s *Store) openJournal() error {
 	return err
 }
 
-// Journal returns the journal that the buckets share, nil if there is none.
+// Journal returns the journal that the buckets share, or nil if there is none.
 func (s *Store) Journal() *journal.Journal { return s.journal }
 
-// prepareJournal lets the buckets write through a journal, which begins once they need it.
+// prepareJournal makes the buckets write through a journal. The journal's file is created when they first need it.
 func (s *Store) prepareJournal() {
 	name := 1 + uint32(s.o.Rand.Uint64n(journalMax))
 	s.journal = journal.New(s.fs, s.identity.journalSeed(), name, s.o.JournalSize, s.o.Hooks, func() error {
@@ -65,7 +67,8 @@ func (s *Store) prepareJournal() {
 	s.fs = s.journal
 }
 
-// endJournal leaves the store in the lowest format that its files need. After an error the next start does that.
+// endJournal removes the journal, which leaves the store in the lowest format that its files need. After an error, the
+// next start does so.
 func (s *Store) endJournal() error {
 	j := s.journal
 	if j == nil {
@@ -78,8 +81,8 @@ func (s *Store) endJournal() error {
 	return s.identityFile.dropJournal()
 }
 
-// dropJournal removes a journal whose content is in its places, or what a crash has left of one that was being made or
-// removed.
+// dropJournal removes a journal whose content is durable in the segments. It also removes what a crash has left of a
+// journal that was being created or removed.
 func (f *identityFile) dropJournal() error {
 	if f.id.journal != 0 || f.slotHasJournal {
 		f.id.journal = 0
@@ -93,18 +96,19 @@ func (f *identityFile) dropJournal() error {
 	} else if err != nil {
 		return err
 	}
-	return f.fs.SyncDir(".") // else a power cut could bring it back after a tool has changed the segments
+	return f.fs.SyncDir(".") // else a power cut could bring the journal back after a tool has changed the segments
 }
 
 // ErrJournalCorrupt says what to do about a journal that has lost a batch.
 var ErrJournalCorrupt = errors.New("the latest events of any bucket may be lost; " +
 	"sierradb repair --accept-loss --yes keeps what can still be read, and --from BACKUP adds what a backup has")
 
-// A LeftJournal is what the journal of a store has that the segments may lack, if there is any.
+// A LeftJournal is the journal that a server has left in a store, with the writes that the segments may lack. It is
+// empty if the store has no journal.
 type LeftJournal struct {
-	// Files are those of the store as its next start will find them, for reading.
+	// Files is a read-only view of the store with the journal's writes applied, as the next start will find it.
 	Files vfs.FS
-	// Corruption says where the journal has lost something, nil if it has not.
+	// Corruption says where the journal is corrupt; nil if it is intact.
 	Corruption *event.CorruptionError
 
 	fs      vfs.FS
@@ -119,8 +123,9 @@ func readJournal(fs vfs.FS, id identity) (*LeftJournal, error) {
 	return readJournalNamed(fs, id, id.journal)
 }
 
-// readUnnamedJournal looks at a journal that store.state does not name. A crash leaves such a one only with all in its
-// place. Else somebody has put an older store.state there, and the journal may have the only copy of events.
+// readUnnamedJournal reads a journal that store.state does not name. A crash leaves an unnamed journal only if the
+// segments have all of its content. If they don't, somebody has put an older store.state in place, and some events may
+// exist only in the journal.
 func readUnnamedJournal(fs vfs.FS, id identity) (*LeftJournal, error) {
 	left, err := readJournalNamed(fs, id, 0)
 	if err != nil {
@@ -158,8 +163,9 @@ func isLost(err error) bool {
 	return errors.Is(err, vfs.ErrNotExist) || errors.Is(err, event.ErrCorrupt)
 }
 
-// ReadJournal reads the journal for a tool, also beside a server. If store.state is lost, it goes by that of a backup;
-// without one it finds no journal, and leaves it to the tool to say what is wrong.
+// ReadJournal reads the journal for a tool, even while a server runs. If store.state is lost, ReadJournal takes the
+// identity from the backup. If backup is nil as well, it reports no journal, and leaves it to the tool to say what is
+// wrong.
 func ReadJournal(fs, backup vfs.FS) (left *LeftJournal, err error) {
 	for range 2 { // a server that stops just now removes its journal
 		var id identity
@@ -184,8 +190,9 @@ func readOrphanedJournal(fs, backup vfs.FS) (*LeftJournal, error) {
 	return readJournal(fs, identity{})
 }
 
-// othersHaveAll says whether each bucket of the store has voters on other nodes, so that these can make up for a
-// corrupt journal. They can't for one that store.state does not name: its writes may be older than the segments.
+// othersHaveAll reports whether each bucket of the store has voters on other nodes, which can supply what a corrupt
+// journal has lost. They can't make up for a journal that store.state does not name, because its writes may be older
+// than the segments.
 func (j *LeftJournal) othersHaveAll() bool {
 	id := j.id.public()
 	for b := 0; id.Placed && b < id.Buckets; b++ {
@@ -196,7 +203,7 @@ func (j *LeftJournal) othersHaveAll() bool {
 	return j.id.journal != 0 && id.HasPeers()
 }
 
-// Advice says what to do about the Corruption. It wraps ErrJournalCorrupt.
+// Advice tells the operator what to do about j.Corruption. The error wraps ErrJournalCorrupt.
 func (j *LeftJournal) Advice() error {
 	if j.othersHaveAll() {
 		return fmt.Errorf("start the node, which gets what it has lost from the others; without them, %w", ErrJournalCorrupt)
@@ -204,7 +211,8 @@ func (j *LeftJournal) Advice() error {
 	return ErrJournalCorrupt
 }
 
-// redo puts the content into the segments. A node of several notes what it may have forgotten.
+// redo writes the journal's content into the segments. If the journal is torn or corrupt, a node with peers records
+// amnesia in each bucket: the replica may have lost entries that it has confirmed to a leader.
 func (j *LeftJournal) redo(hooks actor.Hooks, marks bucket.Marks) error {
 	c := j.content
 	if c == nil {
@@ -229,12 +237,12 @@ func (j *LeftJournal) redo(hooks actor.Hooks, marks bucket.Marks) error {
 	return nil
 }
 
-// Redo puts the content into the segments and removes the journal, for a tool that has held the store's [Lock] since
-// before it read that. It refuses a corrupt one, unless the loss is accepted.
+// Redo writes the journal's content into the segments and removes the journal. The calling tool must have held the
+// store's [Lock] since before it read the journal. Redo refuses a corrupt journal unless acceptLoss is set.
 func (j *LeftJournal) Redo(acceptLoss bool) error {
 	switch {
 	case j.content == nil:
-		return j.fs.SyncDir(".") // a process that was killed may have removed one, and not made that durable
+		return j.fs.SyncDir(".") // a killed process may have removed a journal without a sync
 	case j.Corruption != nil && !acceptLoss:
 		return fmt.Errorf("%w; %w", j.Corruption, j.Advice())
 	}
@@ -243,7 +251,7 @@ func (j *LeftJournal) Redo(acceptLoss bool) error {
 	}
 	f := newIdentityFile(j.fs, nil)
 	err := f.load(Options{ReadOnly: true}, vfs.Write)
-	if isLost(err) { // the tool brings back one that names no journal
+	if isLost(err) { // the tool restores a store.state that names no journal
 		return errors.Join(f.close(), j.fs.Remove(journal.Name), j.fs.SyncDir("."))
 	}
 	if err == nil {
@@ -255,7 +263,7 @@ func (j *LeftJournal) Redo(acceptLoss bool) error {
 	return errors.Join(err, f.close())
 }
 
-// RedoJournal reads a journal and redoes it.
+// RedoJournal is [ReadJournal] followed by [LeftJournal.Redo].
 func RedoJournal(fs vfs.FS, acceptLoss bool) error {
 	left, err := ReadJournal(fs, nil)
 	if err != nil {
@@ -264,8 +272,9 @@ func RedoJournal(fs vfs.FS, acceptLoss bool) error {
 	return left.Redo(acceptLoss)
 }
 
-// ReadIdentityFile returns the bytes of store.state for another node, which may be too old for format 4. The journal
-// is nothing to it: a running store has all of that in the pages of its segments.
+// ReadIdentityFile returns the bytes of store.state for another node, without the id of the journal. That node may be
+// too old for format 4, and does not need the journal: while a store runs, reads of its segments return all that the
+// journal has.
 func ReadIdentityFile(fs vfs.FS) ([]byte, error) {
 	file, err := vfs.ReadFile(fs, stateName, IdentitySize)
 	for at := 0; at+slotSize <= len(file); at += slotSize {

@@ -109,7 +109,7 @@ func TestJournal_ReadersChangeNothing(t *testing.T) {
 	}
 }
 
-// Corruption to the last batch looks like a crash, and a leader may have counted on it.
+// Corruption of the last batch looks like a crash, and a leader may have counted on it.
 func TestJournal_TornEndIsAmnesia(t *testing.T) {
 	for _, torn := range []bool{false, true} {
 		fs := cutOff(t, journalled(3))
@@ -187,7 +187,7 @@ func TestJournal_LostBatchIsAmnesiaInACluster(t *testing.T) {
 	}
 }
 
-// No other node has the events of a bucket with a single copy.
+// No other node has the events of a bucket with a single replica.
 func TestJournal_LostBatchRefusesTheStartOfAnOnlyReplica(t *testing.T) {
 	fs := cutOff(t, journalled(3))
 	f := newIdentityFile(fs, nil)

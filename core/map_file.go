@@ -12,8 +12,9 @@ import (
 	"sierradb/vfs"
 )
 
-// The file placement has the newest map that the node knows, so that it finds the others before any of them has
-// spoken: the magic "SIERRAPM", the map, and a crc over both that is seeded like raft.state of bucket 0.
+// The file placement has the newest map that the node knows, so that after a start the node knows its peers before it
+// has heard from them. The file consists of the magic "SIERRAPM", the map, and a crc over both that is seeded like
+// raft.state of bucket 0.
 const (
 	mapName    = "placement"
 	mapMagic   = "SIERRAPM"
@@ -26,7 +27,7 @@ func writeMap(fs vfs.FS, salt uint64, m *placement.Map) error {
 	return vfs.WriteFile(fs, mapName, b)
 }
 
-// loadMap reads the map of a store of format 2. If it is lost, other nodes have it.
+// loadMap reads the map of a store that has one. A lost map is only a warning, because other nodes have the map, too.
 func (s *Store) loadMap() error {
 	s.first = new(placement.Map)
 	b, err := vfs.ReadFile(s.fs, mapName, mapSizeMax)
@@ -48,8 +49,9 @@ func (s *Store) loadMap() error {
 // Map returns the map that the store had when it was opened: nil in format 1, the zero Map if it is lost.
 func (s *Store) Map() *placement.Map { return s.first }
 
-// SaveMap stores a map, durably. The first one raises the store to format 2, which older programs refuse: they would
-// take a bucket that has moved away for a lost one. It may be called while the buckets are used, by one goroutine.
+// SaveMap stores a map durably. The first map raises the store to format 2. Older releases refuse that format, because
+// they would take a bucket that has moved away for a lost bucket. One goroutine at a time may call SaveMap, even while
+// the buckets are in use.
 func (s *Store) SaveMap(m *placement.Map) error {
 	if err := writeMap(s.fs, s.identity.salt, m); err != nil || s.raised {
 		return err

@@ -8,11 +8,13 @@ import (
 	"sierradb/core/bucket"
 )
 
-// The marks in raft.state say which of its unsynced notes a start can rely on (core/bucket/amnesia.go). An older
-// program confirms entries without such notes, so a run of it must void all marks. They are therefore tied to a series:
-// the starts of a node since the last write of store.state by a program that knows no series.
+// A replica notes in raft.state which entries it is about to confirm, without syncing that note. A mark, stored with
+// the note, tells the next start whether it can rely on the note: whether the store was closed in order, or the machine
+// has not rebooted since (core/bucket/amnesia.go). An older release confirms entries without such notes, so running it
+// must invalidate all marks. Each mark is therefore derived from a series: a number that stays the same over the starts
+// of a node, until an older release rewrites store.state without it.
 
-// marks returns those of this start.
+// marks returns the marks that are valid in this run.
 func (s *Store) marks() bucket.Marks {
 	if s.series == 0 {
 		return bucket.Marks{}
@@ -29,8 +31,9 @@ func (s *Store) marks() bucket.Marks {
 	return marks
 }
 
-// seriesSize is the size of what follows the founding record in a slot of store.state: the series as a u64, and a crc
-// of it that is seeded with that of the slot. So a write of the slot without it leaves it invalid.
+// seriesSize is the size of what follows the founding record in a slot of store.state: the series as a u64, and its
+// crc, which is seeded with the crc of the slot. So when an older release rewrites the slot, the series becomes
+// invalid.
 const seriesSize = 12
 
 func appendSeries(slot []byte, series uint64) []byte {

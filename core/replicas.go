@@ -17,22 +17,22 @@ import (
 	"sierradb/vfs"
 )
 
-// In a store of format 2 the copies of buckets come and go, and each has a Raft id of its own, in the file member of
-// its directory. That file is written last when a copy is made. To give a copy up, it is renamed to removed, which
-// needs no space; that is deleted last.
+// In a store with a map (from format 2 on), replicas come and go. Each replica has a Raft id of its own, in the file
+// "member" of its directory. That file is written last when a replica is made. To delete a replica, the store first
+// renames "member" to "removed", which needs no disk space, and deletes "removed" last.
 
-// Copy is what a node knows of its copy of a bucket beside the log.
+// ReplicaInfo is what a node stores about its replica of a bucket, apart from the log.
 type ReplicaInfo struct {
-	ID uint64 // in the bucket's Raft group. No other copy ever has it
-	// Filling says that the copy has not caught up yet since it was made: it may lack anything.
+	ID uint64 // in the bucket's Raft group; no other replica ever has this id
+	// Filling says that the replica has not caught up since it was made, so it may lack any entry.
 	Filling bool
-	// Shared says that other copies may have votes, whatever the log says: its end may be lost.
+	// Shared says that other replicas may be voters, even if this log names none: the end of the log may be lost.
 	Shared bool
 	// Unconfirmed says that the log came from another node's files, and that no leader has confirmed it yet.
 	Unconfirmed bool
 }
 
-// ErrNoReplica is returned for a bucket that this node has no copy of.
+// ErrNoReplica is returned for a bucket that this node has no replica of.
 var ErrNoReplica = errors.New("this node has no copy of the bucket")
 
 // The file member has the same record at 0 and at memberSecond, little endian:
@@ -53,8 +53,8 @@ const (
 	memberUnconfirmed = 1 << 2
 )
 
-// memberSeed ties the file to its node, too. Else a directory that somebody copies from another node would give two
-// replicas one id, and their votes would count as those of one.
+// memberSeed returns the seed of the member file's checksums, which depends on the node. Otherwise a directory that
+// somebody copies from another node would give two replicas the same id, and their votes would be confused.
 func memberSeed(salt uint64, node uuid.UUID, b event.BucketID) uint32 {
 	return crc32.Update(segment.Seed(salt, b, 0), castagnoli, node[:])
 }
@@ -75,7 +75,7 @@ func (c ReplicaInfo) encode(seed uint32) []byte {
 	return slices.Concat(b, make([]byte, memberSecond-memberSize), b)
 }
 
-// decodeReplicaInfo returns the zero Copy if neither record is valid. whole says that both are.
+// decodeReplicaInfo returns the zero ReplicaInfo if neither record is valid. whole says that both records are valid.
 func decodeReplicaInfo(seed uint32, file []byte) (c ReplicaInfo, whole bool) {
 	le, valid := binary.LittleEndian, 0
 	for off := 0; off <= memberSecond && off+memberSize <= len(file); off += memberSecond {
@@ -94,8 +94,8 @@ func hasLog(names []string) bool {
 	return slices.ContainsFunc(names, func(name string) bool { return strings.HasSuffix(name, ".seg") })
 }
 
-// readReplicaInfo returns ErrNoReplica if a directory is missing, was never complete or is being deleted. If it has a
-// log and no id, the Copy is zero.
+// readReplicaInfo returns ErrNoReplica if the bucket's directory is missing, was never complete or is being deleted. If
+// the directory has a log but no valid member file, the ReplicaInfo is zero.
 func readReplicaInfo(fs vfs.FS, seed uint32, b event.BucketID) (c ReplicaInfo, whole bool, err error) {
 	names, err := fs.List(bucketDir(b))
 	switch {
@@ -109,7 +109,7 @@ func readReplicaInfo(fs vfs.FS, seed uint32, b event.BucketID) (c ReplicaInfo, w
 		}
 		return c, false, ErrNoReplica
 	}
-	for try := 0; try < 2 && !whole; try++ { // a disk can return other bytes than it has
+	for try := 0; try < 2 && !whole; try++ { // a read can return wrong bytes once
 		data, err := vfs.ReadFile(fs, path.Join(bucketDir(b), memberName), memberSecond+memberSize)
 		if err != nil {
 			return c, false, err
@@ -121,21 +121,22 @@ func readReplicaInfo(fs vfs.FS, seed uint32, b event.BucketID) (c ReplicaInfo, w
 	return c, whole, nil
 }
 
-// ReadReplicaInfo says whether a store has a bucket, for tools that don't open it: it returns ErrNoReplica if not. In
-// format 1 a store has all. The Copy is zero if nobody has noted anything, as in a backup.
+// ReadReplicaInfo reads a bucket's member file, for tools that don't open the store. It returns ErrNoReplica if the
+// store has no replica of the bucket; a store without a map has all buckets. The ReplicaInfo is zero if there is a log
+// but no member file, as in a backup.
 func ReadReplicaInfo(fs vfs.FS, id Identity, b event.BucketID) (ReplicaInfo, error) {
 	if !id.Placed {
 		return ReplicaInfo{}, nil
 	}
 	c, _, err := readReplicaInfo(fs, memberSeed(id.Salt, id.Node, b), b)
 	if errors.Is(err, vfs.ErrNotExist) {
-		err = ErrNoReplica // the node runs, and has just begun to delete it
+		err = ErrNoReplica // the running node has just begun to delete the replica
 	}
 	return c, err
 }
 
-// loadReplica finds out whether the store has a bucket, and under which id. A copy that has lost its id gets a new one,
-// and joins with the log that it has.
+// loadReplica finds out whether the store has a replica of a bucket, and its Raft id. A replica that has lost its id
+// gets a new id, and rejoins its group with the log that it has.
 func (s *Store) loadReplica(b event.BucketID) error {
 	if !s.identity.placed {
 		s.replicas[b] = ReplicaInfo{ID: s.foundedAs(), Shared: true}
@@ -150,7 +151,7 @@ func (s *Store) loadReplica(b event.BucketID) error {
 	case s.o.ReadOnly:
 	case errors.Is(err, ErrNoReplica):
 		if names, _ := s.fs.List(bucketDir(b)); !isTransfer(names) {
-			_ = s.deleteReplica(b) // what is left is deleted before a new copy is made
+			_ = s.deleteReplica(b) // after an error, MakeReplica deletes the rest
 		}
 	case err == nil && c.ID == 0:
 		s.o.Hooks.Sometimes("store: id of a copy lost")
@@ -158,12 +159,12 @@ func (s *Store) loadReplica(b event.BucketID) error {
 			"vote until it has rejoined its Raft group", bucketDir(b), memberName))
 		return s.SaveReplica(b, ReplicaInfo{ID: NewRaftID(s.o.Rand), Filling: true, Shared: true})
 	case err == nil && !whole:
-		_ = s.SaveReplica(b, c) // one record is enough
+		_ = s.SaveReplica(b, c) // an error does no harm: one valid record is enough
 	}
 	return err
 }
 
-// foundedAs returns the Raft id that all copies of a store of format 1 have.
+// foundedAs returns the Raft id that all replicas of a store without a map have.
 func (s *Store) foundedAs() uint64 {
 	if members := s.Members(); s.RaftID() == 0 && s.Node() < len(members) {
 		return members[s.Node()].ID
@@ -171,10 +172,10 @@ func (s *Store) foundedAs() uint64 {
 	return s.RaftID()
 }
 
-// Replica returns what is known of the copy of a bucket, the zero Copy if there is none.
+// Replica returns the ReplicaInfo of a bucket, which is zero if the store has no replica.
 func (s *Store) Replica(b event.BucketID) ReplicaInfo { return s.replicas[b] }
 
-// SaveReplica replaces what is known of the copy of a bucket, durably. Only a store with a map can.
+// SaveReplica replaces the ReplicaInfo of a bucket durably. The store must have a map.
 func (s *Store) SaveReplica(b event.BucketID, c ReplicaInfo) error {
 	err := s.writeReplicaInfo(b, c)
 	if err == nil {
@@ -187,8 +188,8 @@ func (s *Store) writeReplicaInfo(b event.BucketID, c ReplicaInfo) error {
 	return vfs.WriteFile(s.fs, path.Join(bucketDir(b), memberName), c.encode(memberSeed(s.Salt(), s.ID(), b)))
 }
 
-// MakeReplica makes an empty copy of a bucket that the store has none of. After an error it has none, though the next
-// start may find the empty one.
+// MakeReplica makes an empty replica of a bucket, of which the store must have none. After an error the store still has
+// none, though the next start may find the empty replica.
 func (s *Store) MakeReplica(b event.BucketID, id uint64) error {
 	if !errors.Is(s.errs[b], ErrNoReplica) {
 		return fmt.Errorf("%w: this node has a copy of bucket %d already", event.ErrInvalid, b)
@@ -209,27 +210,28 @@ func (s *Store) MakeReplica(b event.BucketID, id uint64) error {
 	return nil
 }
 
-// RenewReplica gives the copy of a bucket another id, and opens it again. After an error it may have either id.
+// RenewReplica gives the replica of a bucket a new Raft id, and reopens it. After an error the replica may have either
+// id.
 func (s *Store) RenewReplica(b event.BucketID, id uint64) error {
 	c := ReplicaInfo{ID: id, Filling: true, Shared: true, Unconfirmed: s.replicas[b].Unconfirmed}
 	return s.Reopen(b, func() error { return s.SaveReplica(b, c) })
 }
 
-// DropReplica closes a bucket and deletes its files. After an error MakeReplica goes on with that, and so does the next
-// start, unless it finds the copy whole.
+// DropReplica closes a bucket and deletes its files. After an error, MakeReplica finishes the deletion. So does the
+// next start, unless it finds the replica still complete.
 func (s *Store) DropReplica(b event.BucketID) error {
 	if open := s.buckets[b]; open != nil {
-		_ = open.Close() // nobody wants what it could not write
+		_ = open.Close() // a failed write does not matter to files that are deleted next
 	}
 	s.buckets[b], s.errs[b], s.replicas[b] = nil, ErrNoReplica, ReplicaInfo{}
 	return s.deleteReplica(b)
 }
 
-// Leftovers says which file may have deleted events of a bucket although it is no part of a copy, "" if there is none.
+// Leftovers names a file that belongs to no replica but may contain deleted events of a bucket; "" if there is none.
 func (s *Store) Leftovers(b event.BucketID) string { return bucket.Leftovers(s.fs, bucketDir(b)) }
 
-// deleteReplica deletes the directory of a bucket, if there is one. However that is interrupted, what is left is either
-// the whole copy or none.
+// deleteReplica deletes the directory of a bucket, if it exists. Wherever a crash interrupts the deletion, the next
+// start finds either the whole replica or no replica.
 func (s *Store) deleteReplica(b event.BucketID) error {
 	names, err := s.fs.List(bucketDir(b))
 	if errors.Is(err, vfs.ErrNotExist) {
@@ -247,7 +249,7 @@ func (s *Store) deleteReplica(b event.BucketID) error {
 	return nil
 }
 
-// markRemoved makes sure, durably, that the files in a directory are not taken for a copy any more.
+// markRemoved durably creates the file "removed", so that the other files in dir no longer count as a replica.
 func markRemoved(fs vfs.FS, dir string, names []string) error {
 	removed := path.Join(dir, removedName)
 	if slices.Contains(names, memberName) {
@@ -255,12 +257,12 @@ func markRemoved(fs vfs.FS, dir string, names []string) error {
 			return err
 		}
 	} else if hasLog(names) && !slices.Contains(names, removedName) {
-		return vfs.WriteFile(fs, removed, nil) // else a part of the log would pass for a copy that has lost its id
+		return vfs.WriteFile(fs, removed, nil) // else a part of the log would pass for a replica without an id
 	}
 	return fs.SyncDir(dir)
 }
 
-// deleteMarked deletes these files, and then the mark.
+// deleteMarked deletes the named files of dir, and then the file "removed".
 func deleteMarked(fs vfs.FS, dir string, names []string) error {
 	remove := func(name string) error {
 		if err := fs.Remove(path.Join(dir, name)); !errors.Is(err, vfs.ErrNotExist) {
@@ -282,7 +284,7 @@ func deleteMarked(fs vfs.FS, dir string, names []string) error {
 	if err := remove(removedName); err != nil {
 		return err
 	}
-	// A directory that has others in it, or is a mount point, stays. That must not keep the next copy from being made.
+	// A directory that has subdirectories, or is a mount point, can't be removed. That must not prevent a new replica.
 	_ = fs.Remove(dir)
 	return fs.SyncDir(path.Dir(dir))
 }

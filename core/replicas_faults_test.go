@@ -108,7 +108,7 @@ func survives(f func()) bool {
 	return true
 }
 
-// TestReplicas_Crashes ends each change of copies and map at each operation, by a kill or a power cut.
+// TestReplicas_Crashes ends each change of replicas and map at each operation, by a kill or a power cut.
 func TestReplicas_Crashes(t *testing.T) {
 	for name, c := range steps(t) {
 		t.Run(name, func(t *testing.T) {
@@ -154,7 +154,7 @@ func TestReplicas_Errors(t *testing.T) {
 	}
 }
 
-// TestReplicas_StartGoesOn: the start that deletes what is left of a copy is interrupted, too.
+// TestReplicas_StartGoesOn: the start that deletes what is left of a replica is interrupted, too.
 func TestReplicas_StartGoesOn(t *testing.T) {
 	c, r := steps(t)["drop"], actor.NewRand(9)
 	left, s, _ := c.begin(t, vfs.On(vfs.OpRename).Crash(1, vfs.AfterOp, crashed{}))

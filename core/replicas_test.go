@@ -58,10 +58,10 @@ func wholeDisk(t *testing.T, node int) *vfs.Mem {
 	return fs
 }
 
-// founder is the copy that node 0 of wholeDisk has.
+// founder is the replica that node 0 of wholeDisk has.
 var founder = ReplicaInfo{ID: NewFounding(actor.NewRand(7), 3).Members[0].ID, Shared: true}
 
-// placedDisk has the store of node 0 with map 1, and no copy of bucket 2.
+// placedDisk has the store of node 0 with map 1, and no replica of bucket 2.
 func placedDisk(t *testing.T) *vfs.Mem {
 	t.Helper()
 	fs := wholeDisk(t, 0)
@@ -76,7 +76,7 @@ type content struct {
 	entries uint64
 }
 
-// contentOf returns zero if there is no copy. No bucket may be corrupt.
+// contentOf returns zero if there is no replica. No bucket may be corrupt.
 func contentOf(t *testing.T, s *Store, id event.BucketID) content {
 	t.Helper()
 	b, err := s.Bucket(id)
@@ -113,7 +113,7 @@ func TestOpen_StaysWhole(t *testing.T) {
 	}
 }
 
-// TestSaveMap_KeepsRaftIDs: the first map gives each copy the id under which it has voted so far.
+// TestSaveMap_KeepsRaftIDs: the first map gives each replica the id under which it has voted so far.
 func TestSaveMap_KeepsRaftIDs(t *testing.T) {
 	founding := NewFounding(actor.NewRand(7), 3)
 	f := func(node int, founding *Founding, joinedAs, want uint64) {
@@ -136,7 +136,7 @@ func TestSaveMap_KeepsRaftIDs(t *testing.T) {
 	f(2, founding, 77, 77)
 }
 
-// TestOpen_JoinedWithMap: a node that joins a cluster with a map begins without copies.
+// TestOpen_JoinedWithMap: a node that joins a cluster with a map begins without replicas.
 func TestOpen_JoinedWithMap(t *testing.T) {
 	fs, o := vfs.NewMem(vfs.MemOptions{}), joining()
 	s := open(t, fs, o)
@@ -169,7 +169,7 @@ func TestMakeReplica_KeepsOneThatExists(t *testing.T) {
 	}
 }
 
-// TestDropReplica_FullDisk: to give a copy up is how a full disk gets room.
+// TestDropReplica_FullDisk: to give a replica up is how a full disk gets room.
 func TestDropReplica_FullDisk(t *testing.T) {
 	fs := placedDisk(t)
 	s := open(t, fs, settings(1))
@@ -210,7 +210,7 @@ func TestOpen_MemberBits(t *testing.T) {
 	}
 }
 
-// TestOpen_MemberLost: a copy that has no id of its own keeps its log, and gets one that nobody ever had.
+// TestOpen_MemberLost: a replica that has no id of its own keeps its log, and gets one that nobody ever had.
 func TestOpen_MemberLost(t *testing.T) {
 	neighbour, o := wholeDisk(t, 1), settings(1)
 	o.Node = 1
@@ -248,7 +248,7 @@ func TestOpen_MemberLost(t *testing.T) {
 	}
 }
 
-// TestOpen_MemberMisread: what a disk gets wrong once, or can't read, costs a copy neither its id nor its files.
+// TestOpen_MemberMisread: what a disk gets wrong once, or can't read, costs a replica neither its id nor its files.
 func TestOpen_MemberMisread(t *testing.T) {
 	fs := placedDisk(t)
 	reads := vfs.On(vfs.OpRead).In(member1)
@@ -266,7 +266,7 @@ func TestOpen_MemberMisread(t *testing.T) {
 	}
 }
 
-// TestOpen_MapLost: the copies are served all the same, and nothing of the file is believed.
+// TestOpen_MapLost: the replicas are served all the same, and nothing of the file is believed.
 func TestOpen_MapLost(t *testing.T) {
 	fs := placedDisk(t)
 	file, err := fs.ReadFile(mapName)

@@ -1,14 +1,14 @@
-// Package core opens the store of one node: a data directory with the node's identity and its
-// buckets.
+// Package core opens the store of one node: a data directory with the node's identity and its replicas of buckets.
 //
 //	DIR/LOCK           held by the process that uses the directory
 //	DIR/store.state    the node's identity and the settings that can't change
-//	DIR/journal        what the buckets have synced together, until an orderly end
-//	DIR/placement      which node should have which bucket, once not all have all
-//	DIR/buckets/BBBBB  one directory for each bucket that the node has a copy of
+//	DIR/journal        a redo log that lets the buckets share syncs; an orderly shutdown removes it
+//	DIR/placement      the placement map, which assigns the buckets to nodes
+//	DIR/buckets/BBBBB  one directory for each bucket that the node has a replica of
 //
-// Open recovers every bucket. A node then puts a replica on top of each; tools open a store
-// for reading.
+// [Open] replays the journal and recovers every bucket. The node then runs Raft on each bucket (package node/replica).
+// Tools open a store read-only, or read single files with functions such as [ReadIdentity]. docs/internals/format.md
+// specifies the files and the numbered formats of a store.
 package core
 
 import (
@@ -40,33 +40,36 @@ type Options struct {
 	Rand        *actor.Rand
 	Owner       string      // written into the lock file for others to read: "pid 123"
 	Hooks       actor.Hooks // nil: none
-	// Boot is [vfs.Boot] of the files. Without it, a replica of several takes each crash for one of the machine.
+	// Boot identifies the present boot of the machine; see [vfs.Boot]. If Boot is empty, a replica in a cluster can't
+	// tell a crash of the process from a crash of the machine, and assumes the latter.
 	Boot string
 	// JournalSize is the size in bytes of a journal through which several buckets share their syncs; 0: there is none.
 	JournalSize int64
-	// TableBytes is the most memory that the newest events take in the index of a bucket; 0: only their number counts.
+	// TableBytes limits the memtable of each bucket's index, which has the newest events; 0: only the number of events
+	// is limited.
 	TableBytes int64
-	// QueueBytes is the share of memory that the appends of a bucket have; 0: any amount.
+	// QueueBytes limits the memory of the appends that wait in one bucket; 0: no limit.
 	QueueBytes int64
-	// Existing refuses to make a new store.
+	// Existing makes Open fail with [ErrNoDatabase] instead of creating a store.
 	Existing bool
 	// Node is the index of this node in its cluster, from 0. It is fixed when the store is created.
 	Node int
-	// Nodes is the number of nodes of the cluster now; 0: as many as founded it.
+	// Nodes is the present number of nodes of the cluster; 0: the number of its founding members.
 	Nodes int
-	// Founding is what the nodes of a new cluster agreed on. Without one, a new store is a node
-	// alone, and an existing store keeps its own.
+	// Founding is what the nodes of a new cluster agreed on. If Founding is nil, a new store belongs to a single node,
+	// and an existing store keeps the founding that it has.
 	Founding *Founding
-	// Format is that of a new store without a Founding; 0: the oldest.
+	// Format is the format of a new store without a Founding; 0: the oldest format.
 	Format segment.StoreFormat
 	// RaftID is the Raft id of a new store whose node joins a cluster that exists; else 0.
 	RaftID uint64
-	// Map is that of the cluster which a new store joins, if it has one. The store then begins without copies.
+	// Map is the placement map of the cluster that a new store joins, or nil. With a map, the store begins without
+	// replicas.
 	Map *placement.Map
-	// ID is the id of the node that a new store gets; zero: a random one.
+	// ID is the node id of a new store; zero: a random id.
 	ID uuid.UUID
-	// ReadOnly changes nothing but the lock file, and fails if there is no store. Buckets and
-	// Partitions may then be 0, for those of the store.
+	// ReadOnly makes Open change nothing but the lock file, and fail if there is no store. Buckets and Partitions may
+	// then be 0, which accepts the counts of the store.
 	ReadOnly bool
 }
 
@@ -91,37 +94,36 @@ func (e *FixedSettingError) Is(target error) bool { return target == event.ErrIn
 // CountMax is the largest number of buckets, and of partitions.
 const CountMax = 1 << 16
 
-// Store is an open data directory. Its methods are safe for concurrent use, except Close; each
-// bucket, and the methods that name it, must be used by one goroutine at a time.
+// Store is an open data directory. Its methods are safe for concurrent use, except Close. Each bucket, with the methods
+// that take its id, must be used by one goroutine at a time.
 type Store struct {
 	// Warnings are messages for the operator's log.
 	Warnings []string
 
 	fs           vfs.FS
-	o            Options // those of Open
+	o            Options // as given to Open
 	identity     identity
-	life         uint64
-	series       uint64 // see marks.go; a node alone stores it only with its first map
+	life         uint64 // see Life
+	series       uint64 // see marks.go; a single node stores its series only with its first map
 	lock         io.Closer
 	identityFile *identityFile // open, and locked
 	format       format
-	journal      *journal.Journal // if there is one, it is fs
+	journal      *journal.Journal // nil if there is no journal; else the same value as fs
 	reserve      *reserve.Reserve
 	names        index.Names
 	deletions    deletion.Memory
 	outlines     *segment.Outlines
 	buckets      []*bucket.Bucket
-	errs         []error       // by bucket: why it could not be opened, or ErrNoReplica
-	replicas     []ReplicaInfo // by bucket
-	first        *placement.Map
-	raised       bool // store.state says format 2
+	errs         []error        // by bucket: why it could not be opened, or ErrNoReplica
+	replicas     []ReplicaInfo  // by bucket
+	first        *placement.Map // the map that the store had when it was opened
+	raised       bool           // store.state says that the store has a map
 }
 
-// Open opens the store in the root of fs, or creates one if there is none. A corrupt bucket
-// does not make Open fail: Bucket returns its error, and the others can be used. Open returns
-// a *vfs.LockedError if another process uses the directory, and a *FixedSettingError if the
-// store was created with other counts. Errors name files relative to the root of fs; the
-// caller adds the name of the directory.
+// Open opens the store in the root of fs, or creates a store if there is none. A corrupt bucket does not make Open
+// fail: [Store.Bucket] returns its error, and the other buckets can be used. Open returns a *vfs.LockedError if another
+// process uses the directory, and a *FixedSettingError if the store was created with other counts. Errors name files
+// relative to the root of fs; the caller adds the name of the directory.
 func Open(fs vfs.FS, o Options) (*Store, error) {
 	if err := o.validate(); err != nil {
 		return nil, err
@@ -129,8 +131,8 @@ func Open(fs vfs.FS, o Options) (*Store, error) {
 	if o.Hooks == nil {
 		o.Hooks = actor.NoHooks{}
 	}
-	// There are two locks. LOCK says who uses the directory, but somebody may delete it;
-	// store.state is locked as long as it is open, and can't be replaced.
+	// There are two locks. The file LOCK names the process that uses the directory, but somebody may delete that file.
+	// store.state can't be deleted without losing the store, so it is locked, too, for as long as it is open.
 	lock, err := fs.Lock("LOCK", o.Owner)
 	if err != nil {
 		return nil, err
@@ -163,6 +165,7 @@ func (o *Options) validate() error {
 	return nil
 }
 
+// open reads store.state, replays the journal, and recovers the buckets.
 func (s *Store) open(fs vfs.FS, o Options) error {
 	f := s.identityFile
 	if err := f.load(o, vfs.Write); err != nil {
@@ -215,11 +218,11 @@ func (s *Store) open(fs vfs.FS, o Options) error {
 	return nil
 }
 
-// tableEvents is how many events of a bucket are indexed in memory before they are written to a file: 8 MB, and some
-// more for the names of streams.
+// tableEvents is how many events the memtable of a bucket's index takes before it is written to a file. So many events
+// need 8 MB, and some more for the names of their streams.
 const tableEvents = 1 << 17
 
-// Names are the streams that live under a partition key of their own. They belong to the store.
+// Names returns the streams whose partition key is not their default key. All buckets share this table.
 func (s *Store) Names() *index.Names { return &s.names }
 
 // DeletionMemory counts the memory that the deletions of all buckets take.
@@ -228,7 +231,7 @@ func (s *Store) DeletionMemory() *deletion.Memory { return &s.deletions }
 func (s *Store) openBucket(id event.BucketID, existing bool) (*bucket.Bucket, error) {
 	voters := max(len(s.Members()), s.o.Nodes)
 	if s.identity.placed || !existing && s.identity.bucketsMade {
-		voters = placement.DefaultFactor // a copy may always get others
+		voters = placement.DefaultFactor // with a map, a bucket can get further replicas at any time
 	}
 	return bucket.Open(s.fs, bucketDir(id), bucket.Options{
 		Bucket: id, Partitions: s.identity.partitions, SegmentSize: s.identity.segmentSize, Salt: s.identity.salt,
@@ -240,21 +243,21 @@ func (s *Store) openBucket(id event.BucketID, existing bool) (*bucket.Bucket, er
 	})
 }
 
-// Reopen closes a bucket, lets change change its files, and opens it again, also after an error. Nobody may use
-// the bucket, or call Bucket, meanwhile.
+// Reopen closes a bucket, calls change to modify its files, and opens the bucket again, even if change has failed.
+// Meanwhile nobody may use the bucket or call [Store.Bucket].
 func (s *Store) Reopen(id event.BucketID, change func() error) error {
 	var err error
 	if b := s.buckets[id]; b != nil {
 		err = b.Close()
 	}
-	if drainErr := s.journal.Drain(); drainErr != nil { // change and recovery need all in its place
+	if drainErr := s.journal.Drain(); drainErr != nil { // change and recovery read the segments directly
 		s.buckets[id], s.errs[id] = nil, drainErr
 		return drainErr
 	}
 	if err == nil {
 		err = change()
 	}
-	s.buckets[id] = nil // its index is garbage before the next one grows
+	s.buckets[id] = nil // the old index can be freed before the new index is built
 	s.o.Hooks.Observe(&event.Reopened{Bucket: id, Changed: true})
 	s.buckets[id], s.errs[id] = s.openBucket(id, s.identity.bucketsMade)
 	return err
@@ -302,7 +305,7 @@ func (s *Store) makeDirs() error {
 	return nil
 }
 
-// Bucket returns a bucket, or the reason why it can't be used: ErrNoReplica if other nodes have it.
+// Bucket returns a bucket, or the reason why it can't be used: ErrNoReplica if only other nodes have it.
 func (s *Store) Bucket(id event.BucketID) (*bucket.Bucket, error) {
 	if int(id) >= len(s.buckets) {
 		return nil, fmt.Errorf("%w: bucket must be 0 to %d, got %d", event.ErrInvalid, len(s.buckets)-1, id)
@@ -319,8 +322,8 @@ func (s *Store) Cluster() uuid.UUID { return s.identity.cluster }
 // Node returns the index of this node in its cluster, from 0.
 func (s *Store) Node() int { return int(s.identity.group.node) }
 
-// Members returns the replicas with which each bucket was founded, in the order of their nodes.
-// A node alone has one, with Raft id 1.
+// Members returns the replicas with which each bucket was founded, in the order of their nodes. A single node has one
+// member, with Raft id 1.
 func (s *Store) Members() []event.Member { return s.identity.group.list() }
 
 // Founding returns what the nodes of the cluster agreed on.
@@ -350,9 +353,8 @@ func Exists(fs vfs.FS) (bool, error) {
 	return true, f.Close()
 }
 
-// Formed reports whether all nodes of the cluster are known to have stored the founding. Before
-// that no replica may vote, or two foundings could each find a majority. A node alone is formed
-// from the start.
+// Formed reports whether all nodes of the cluster are known to have stored the founding. Until then no replica may
+// vote, or two different foundings could each find a majority. A single node is formed from the start.
 func (s *Store) Formed() bool { return s.identity.group.isFormed() }
 
 // SetFormed records, durably, that all nodes have stored the founding. It must not be called at
@@ -370,10 +372,11 @@ func (s *Store) SetFormed() error {
 	return nil
 }
 
-// beginLife gives this life of a node of a cluster its number: that of a write of store.state. That also notes whether
-// a node that was founded alone is one of several now: else only its log would say so, the end of which may be lost.
+// beginLife numbers this life of a node in a cluster: it writes store.state, and takes the number of that write. The
+// write also records whether a node that was founded alone has peers now. Otherwise only its logs would say so, and the
+// end of a log may be lost.
 func (s *Store) beginLife(nodes int) error {
-	if s.series == 0 { // a node alone may get others in this life, when its buckets are open
+	if s.series == 0 { // a single node may get peers later in this life, when its buckets are open
 		s.series = s.identityFile.id.seq + 1
 	}
 	group := &s.identityFile.id.group
@@ -389,8 +392,9 @@ func (s *Store) beginLife(nodes int) error {
 	return nil
 }
 
-// Life returns a number that is greater in each life of a node of a cluster, so that others know
-// its late messages. For a node alone it means nothing.
+// Life returns the number of this life of the node. A life is one run, from a start to a stop or a crash. In a cluster
+// each life has a greater number than the last, so that other nodes recognize late messages of an earlier life. For a
+// single node the number means nothing.
 func (s *Store) Life() uint64 { return s.life }
 
 // Buckets returns the number of buckets.
@@ -418,7 +422,7 @@ func (s *Store) Close() error {
 	if err := s.endJournal(); !vfs.IsShortage(err) {
 		errs = append(errs, err)
 	}
-	if err := s.identityFile.close(); !vfs.IsShortage(err) { // what it holds has been synced
+	if err := s.identityFile.close(); !vfs.IsShortage(err) { // every write to the file has been synced
 		errs = append(errs, err)
 	}
 	if s.lock != nil {

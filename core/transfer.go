@@ -13,18 +13,19 @@ import (
 	"sierradb/vfs"
 )
 
-// A Transfer makes the copy of a bucket from the files of another node: its committed frames, which never change except
-// into tombstones, and its index files. Raft brings the rest. Until the end, the directory has the file removed, so a
-// crash leaves no copy. The next Transfer continues with the segments that are there.
+// A Transfer makes a replica of a bucket from the files of another node, the source. It copies the committed frames,
+// which never change except into tombstones, and the index files; Raft replicates the rest afterwards. Until the
+// transfer ends, the directory has the file "removed", so a crash leaves no partial replica. The next Transfer
+// continues with the segments that are there.
 type Transfer struct {
 	store  *Store
 	fs     vfs.FS // without the journal
 	bucket event.BucketID
 	id     uint64
-	from   vfs.FS // nil: the copy consists of what earlier transfers have left
-	leader vfs.FS // of the node that probably leads, to see whether the other one lags; it may be nil
+	from   vfs.FS // the source; nil: the replica consists of what earlier transfers have left
+	leader vfs.FS // the files of the probable leader, to see whether the source lags; may be nil
 
-	next  func() error // does the next piece; nil after the last one
+	next  func() error // does the next piece of the work; nil after the last piece
 	spent int64        // bytes that the pieces of this step have read
 	step  int64        // bytes that this step may read
 	kept  int64        // bytes of the files that are complete
@@ -35,23 +36,26 @@ type Transfer struct {
 }
 
 const (
-	// transferName is an empty file which says that the segments beside the file removed are those of a Transfer.
+	// transferName is an empty file. Beside the file "removed", it says that the segments belong to an unfinished
+	// Transfer, and are worth keeping.
 	transferName = "transfer"
-	// pieceCost is what a piece counts for at least, since it may wait for the other node or for a sync.
+	// pieceCost is the least that a piece of work is charged, in bytes, since it may wait for the source or for a sync.
 	pieceCost = 1 << 10
 )
 
 // ErrNothingToTransfer says that neither the other node nor an earlier transfer has given a committed entry.
 var ErrNothingToTransfer = errors.New("there is no committed entry to transfer")
 
-// NewTransfer returns the work of making a copy with an id. Nobody else may use the bucket until that has ended.
+// NewTransfer prepares the transfer of a replica that gets the Raft id id. Nobody else may use the bucket until the
+// transfer has ended.
 func (s *Store) NewTransfer(b event.BucketID, id uint64, from, leader vfs.FS) *Transfer {
 	t := &Transfer{store: s, fs: s.identityFile.fs, bucket: b, id: id, from: from, leader: leader}
 	t.next = t.begin
 	return t
 }
 
-// Step transfers or checks about n bytes, and returns true once the store has the copy. After an error it has none.
+// Step transfers or checks about n bytes, and returns true once the store has the replica. After an error the store has
+// no replica.
 func (t *Transfer) Step(n int64) (done bool, err error) {
 	t.out.received = 0
 	for t.step, t.spent = n, 0; t.spent < n && t.next != nil && err == nil; t.spent += pieceCost {
@@ -147,11 +151,11 @@ func (t *Transfer) prepare() error {
 		func() error { return vfs.WriteFile(t.fs, t.path(transferName), nil) })
 }
 
-// finish makes the files a copy, and opens it.
+// finish turns the transferred files into a replica, and opens the bucket.
 func (t *Transfer) finish() error {
 	s, b, last := t.store, t.bucket, t.log.last
 	t.next = nil
-	// The note of a sync spares the replica the questions of one that may have lost confirmed entries.
+	// raft.state gets a valid mark (marks.go). Without it, recovery would suspect that confirmed entries are lost.
 	state := segment.State{Term: last.term, Commit: last.index, Batch: segment.Batch{First: last.index + 1},
 		Mark: s.marks().Running}
 	c := ReplicaInfo{ID: t.id, Filling: true, Shared: true, Unconfirmed: true}
@@ -179,7 +183,7 @@ func (t *Transfer) finish() error {
 	return nil
 }
 
-// inTurn returns err, or else runs some steps up to the first that fails.
+// inTurn returns err if it is not nil. Otherwise it runs the steps in order, and returns the first error.
 func inTurn(err error, steps ...func() error) error {
 	for i := 0; i < len(steps) && err == nil; i++ {
 		err = steps[i]()

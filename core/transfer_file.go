@@ -13,20 +13,21 @@ import (
 const (
 	// outputBytes is how much is collected for one write.
 	outputBytes = 512 << 10
-	// unsyncedMax is how many bytes may be unsynced: the syncs of the node's other buckets may wait for them, too.
+	// unsyncedMax limits the unsynced bytes of a transfer, because the syncs of other buckets may have to wait for
+	// them.
 	unsyncedMax = 1 << 20
 )
 
 // output is the file that a transfer writes.
 type output struct {
 	file     vfs.File
-	size     int64 // with buf
+	size     int64 // including buf
 	buf      []byte
 	unsynced int
 	received int64 // bytes of this step, for all files
 }
 
-// open opens a file, and cuts it at an offset.
+// open opens or creates a file, and truncates it to end bytes.
 func (o *output) open(fs vfs.FS, name string, end int64) error {
 	f, err := fs.Open(name, vfs.Write|vfs.Create)
 	if err != nil {
@@ -57,7 +58,8 @@ func (o *output) flush() error {
 	return o.writeEnd(b)
 }
 
-// writeEnd syncs the earlier bytes only now, so that the disk has written them while these were received and checked.
+// writeEnd writes b at the end of the file. It syncs earlier writes as late as possible, so that the disk could write
+// them while b was received and checked.
 func (o *output) writeEnd(b []byte) error {
 	if o.unsynced+len(b) > unsyncedMax {
 		if err := o.file.Sync(); err != nil {
@@ -69,17 +71,17 @@ func (o *output) writeEnd(b []byte) error {
 		return err
 	}
 	o.unsynced += len(b)
-	return o.file.Evict() // it starts the writeback, and leaves the page cache to the buckets that serve
+	return o.file.Evict() // starts the writeback, and leaves the page cache to the buckets that serve
 }
 
 func (o *output) abandon() {
 	if o.file != nil {
-		_ = o.file.Close() // the next transfer checks what it has
+		_ = o.file.Close() // the next transfer checks the file's content
 	}
 	o.file, o.buf, o.unsynced = nil, o.buf[:0], 0
 }
 
-// closeOutput makes the file durable, if one is open.
+// closeOutput syncs and closes the output file, if a file is open.
 func (t *Transfer) closeOutput() error {
 	o := &t.out
 	if o.file == nil {
@@ -91,7 +93,8 @@ func (t *Transfer) closeOutput() error {
 	return err
 }
 
-// copyFile begins to copy a file as it is stored, under a temporary name. Once that is durable, then comes next.
+// copyFile begins to copy a file byte for byte, under a temporary name. Once the file is durable, the transfer
+// continues with the function then.
 func (t *Transfer) copyFile(name string, then func() error) error {
 	f, err := t.from.Open(name, vfs.Read)
 	if err != nil {

@@ -12,16 +12,17 @@ import (
 
 // How a transfer copies index files. They only save time: recovery indexes the part of the log that they don't cover.
 
-// transferredIndexes is how far that is.
+// transferredIndexes is the progress of a transfer with the index files.
 type transferredIndexes struct {
-	names    []string // of the files that are here
+	names    []string // of the files that have arrived
 	checks   []*index.Check
-	copying  bool // an error costs only index files
+	copying  bool // index files are being copied, so an error does not fail the transfer
 	failures int
 	temp     string // the file that is being copied
 }
 
-// nextIndexFile lists the other node's files anew each time, since a merge replaces some of them.
+// nextIndexFile begins to copy the next index file. It lists the source's files anew each time, since a merge there
+// replaces files.
 func (t *Transfer) nextIndexFile() error {
 	x := &t.indexes
 	t.next, x.copying = t.checkIndexFiles, true
@@ -50,7 +51,8 @@ func (t *Transfer) nextIndexFile() error {
 	})
 }
 
-// indexFailuresMax is after how many errors the remaining index files are left to recovery.
+// indexFailuresMax is the number of errors after which a transfer copies no more index files, and recovery rebuilds the
+// rest.
 const indexFailuresMax = 3
 
 // retryIndexFiles continues after an error.
@@ -60,11 +62,11 @@ func (t *Transfer) retryIndexFiles() {
 	t.out.abandon()
 	x.failures, t.out.size, t.next = x.failures+1, 0, t.nextIndexFile
 	if x.temp != "" {
-		_ = t.fs.Remove(x.temp) // else recovery does
+		_ = t.fs.Remove(x.temp) // after an error, recovery removes the file
 	}
 }
 
-// checkIndexFiles reads all of their blocks, and deletes the files if one is corrupt.
+// checkIndexFiles reads all blocks of the copied index files, and deletes all files if any block is corrupt.
 func (t *Transfer) checkIndexFiles() error {
 	s, x := t.store, &t.indexes
 	x.copying = false

@@ -11,22 +11,22 @@ import (
 	"sierradb/vfs/packed"
 )
 
-// How a transfer copies segments. It checks each frame, and that it continues the one before. A segment is durable
-// before the next one is made.
+// How a transfer copies segments. It checks that each frame is valid and continues the frame before. Each segment is
+// durable before the next segment is created.
 
-// transferredLog is how far that is.
+// transferredLog is the progress of a transfer with the log.
 type transferredLog struct {
-	prepared bool     // the directory is that of a transfer
-	number   uint64   // of the last segment here
-	last     logPlace // of its last frame
-	end      int64    // of that frame
-	isPacked bool     // that segment is, and so takes no further frames
+	prepared bool     // the directory has the marker files of a transfer
+	number   uint64   // of the last local segment
+	last     logPlace // the last frame of that segment
+	end      int64    // the offset behind that frame
+	isPacked bool     // that segment is packed (compressed), and so takes no further frames
 
 	commit uint64 // up to which entry this round copies
 	rounds int
 	taken  int64 // bytes of the frames of this round, at their full size
 
-	source vfs.File // the segment that is read: that of the other node, or one here that is checked
+	source vfs.File // the segment that is being read: the source's, or a local file that is checked
 	scan   *segment.Scanner
 }
 
@@ -37,10 +37,12 @@ type logPlace struct {
 }
 
 const (
-	// Entries are committed while a transfer runs. Another round copies them if the last one has copied more than
-	// tailSteps steps or a segment, up to roundsMax. Raft brings the rest, which a small disk must be able to hold.
+	// The source commits further entries while a transfer runs. If a round has copied more bytes than tailSteps steps
+	// or than a segment, another round follows, up to roundsMax. Raft replicates the rest, which must be little enough
+	// for a small disk.
 	tailSteps, roundsMax = 8, 8
-	// A node is not used that lacks more than lagMin entries and a tenth of the log: Raft would bring those unpacked.
+	// A source is refused if it lags behind the leader by more than lagMin entries plus 1/lagShare of the log, because
+	// Raft would replicate those entries uncompressed.
 	lagMin, lagShare = 64, 10
 )
 
@@ -53,7 +55,8 @@ func (l *transferredLog) closeSource() {
 	l.source, l.scan = nil, nil
 }
 
-// open begins to read a segment, and returns its header with the offset of its first frame.
+// open begins to read a segment, and returns its header and the offset of its first frame. flaw says why the header is
+// invalid; err is a failure to read.
 func (t *Transfer) open(fs vfs.FS, name string, number uint64) (h segment.Header, start int64, flaw, err error) {
 	l := &t.log
 	l.closeSource()
@@ -74,8 +77,8 @@ func (t *Transfer) open(fs vfs.FS, name string, number uint64) (h segment.Header
 	return l.scan.Header()
 }
 
-// take passes the frames that continue the log to keep, as far as the step and the entry last allow. It returns
-// true if it has come to the end of the segment's frames.
+// take passes the frames that continue the log to keep, until the step's bytes are spent or the entry last is reached.
+// It returns true if the segment has no further frame that continues the log.
 func (t *Transfer) take(last uint64, keep func(frame []byte) error) (ended bool, err error) {
 	l, format := &t.log, segment.StoreFormat(0)
 	for t.spent < t.step && l.last.index < last {
@@ -104,7 +107,7 @@ func (t *Transfer) take(last uint64, keep func(frame []byte) error) (ended bool,
 	return false, nil
 }
 
-// resume finds out where the segments of an earlier transfer end. Only the last one may be torn.
+// resume finds the end of the segments that an earlier transfer has left. Only the last segment can be torn.
 func (t *Transfer) resume() error {
 	l := &t.log
 	if l.number == 0 {
@@ -141,7 +144,7 @@ func (t *Transfer) resume() error {
 	return err
 }
 
-// beginRound asks the other node how far its log is committed. What is read of its frames after that is final.
+// beginRound reads the source's commit index. Frames up to that index that are read afterwards are final.
 func (t *Transfer) beginRound() (err error) {
 	l := &t.log
 	l.closeSource()
@@ -170,6 +173,7 @@ func (t *Transfer) beginRound() (err error) {
 	return inTurn(err, t.prepare)
 }
 
+// commitOf returns the commit index in another node's raft.state.
 func (t *Transfer) commitOf(other vfs.FS) (commit uint64, err error) {
 	names, err := other.List(bucketDir(t.bucket))
 	if err == nil && slices.Contains(names, removedName) {
@@ -186,8 +190,7 @@ func (t *Transfer) commitOf(other vfs.FS) (commit uint64, err error) {
 	return commit, err
 }
 
-// nextSegment begins the segment behind the last one. A packed segment has only committed frames, and is copied as it
-// is stored.
+// nextSegment begins to copy the next segment. A packed segment has only committed frames, and is copied byte for byte.
 func (t *Transfer) nextSegment() error {
 	l := &t.log
 	name := t.path(bucket.SegmentName(l.number + 1))
@@ -222,7 +225,7 @@ func (t *Transfer) copyFrames() error {
 	return t.out.flush()
 }
 
-// checkPacked reads the temporary file of a packed segment, and gives it its name if all of it continues the log.
+// checkPacked reads the temporary file of a packed segment, and renames the file if all its frames continue the log.
 func (t *Transfer) checkPacked(name string) error {
 	l := &t.log
 	_, start, flaw, err := t.open(t.fs, name+vfs.TempSuffix, l.number)

@@ -20,7 +20,7 @@ import (
 )
 
 // transferRig is a node whose only bucket has packed and plain segments, index files, ticks, and entries that it does
-// not know to be committed; and the disk of a node that has no copy.
+// not know to be committed; and the disk of a node that has no replica.
 type transferRig struct {
 	source, empty *vfs.Mem
 	committed     []segment.Entry
@@ -75,7 +75,8 @@ func transfer(s *core.Store, from vfs.FS) (err error) {
 	return err
 }
 
-// entries returns how many entries the copy has, or -1 if there is none. Its error says what is wrong with the copy.
+// entries returns how many entries the replica has, or -1 if there is none. Its error says what is wrong with the
+// replica.
 func (r *transferRig) entries(s *core.Store) (int, error) {
 	b, err := s.Bucket(0)
 	if errors.Is(err, core.ErrNoReplica) {
@@ -97,7 +98,7 @@ func (r *transferRig) entries(s *core.Store) (int, error) {
 	return len(log), err
 }
 
-// finish demands that a start finds the whole copy or none, and that a transfer then makes it.
+// finish demands that a start finds the whole replica or none, and that a transfer then makes it.
 func (r *transferRig) finish(t testing.TB, disk *vfs.Mem) error {
 	s := r.open(t, disk)
 	defer s.Close()
@@ -188,7 +189,7 @@ func crashStates(t testing.TB, every int) error {
 	return nil
 }
 
-// checkFormat demands that an older program refuses the store once it would find the copy.
+// checkFormat demands that an older program refuses the store once it would find the replica.
 func checkFormat(disk *vfs.Mem) error {
 	s, err := core.Open(disk, core.Options{ReadOnly: true, Owner: "a test"})
 	if err != nil {

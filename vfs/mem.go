@@ -33,7 +33,7 @@ type MemOptions struct {
 //     stays, and what was unsynced stays unsynced
 //   - [Mem.PowerCut] chooses what survives of the unsynced operations
 //   - [Mem.Clone], [Mem.Names], [Mem.ReadFile], [Mem.Durable] and [Mem.FlipBit] inspect the
-//     disk or corruption it
+//     disk or corrupt it
 //
 // Nothing in it depends on time, randomness or the iteration order of maps. Only syncs make
 // anything durable, with one exception: a file with thousands of unsynced operations has the

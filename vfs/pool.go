@@ -8,30 +8,32 @@ import (
 	"sync"
 )
 
-// Pool is a file system whose files need few descriptors. A file that its caller has open is closed below while it
-// is idle, the one that was not used for longest first, and opened again when it is used.
+// Pool is a file system that limits how many file descriptors its files use. While a caller holds a File but does not
+// use it, the pool may close the underlying file, and reopens it on the next use. The pool chooses the file to close
+// with the clock (second chance) algorithm, which approximates "least recently used".
 //
-// A file stays open while an operation runs on it, from a write or a cut until a sync that covers it, after a failed
-// sync, and while it is locked: Linux reports that it could not write a page only to descriptors that were open then.
-// If all files have to stay open, there are more than the pool should have, up to the limit of the process. At that
-// limit the pool syncs changed files itself, so that one batch can write to more files than there are descriptors.
+// An underlying file stays open while an operation runs on it, from a write or truncation until a sync that covers the
+// change, after a failed sync, and while it is locked. The reason is that Linux reports a failed writeback only to
+// descriptors that were open at the time. If no file can be closed, the pool exceeds its maximum, up to the limit of
+// the process. At that limit the pool syncs changed files itself, so that one batch can write to more files than there
+// are descriptors.
 //
-// A File is always the file that was opened, whatever its name is by now. The Pool sees to that if its own methods
-// rename or remove files. If another program does so, operations on a file that is closed at that moment return an
-// error, also when there is another file of that name.
+// A File always refers to the file that was opened, even after the Pool's own methods have renamed or removed that
+// file. If another program renames or removes a file whose descriptor is closed at that moment, operations on the File
+// return an error, even if a new file has the same name.
 type Pool struct {
 	fs  FS
 	max int
 
 	names sync.RWMutex // guards the names of files: no file is opened while names change
 	mu    sync.Mutex   // taken last; guards what follows
-	files []*poolFile  // those that callers have open; below, the first ones are open
-	open  int          // number of the files that are open below
-	busy  int          // number of the files that are being opened or closed below
-	hand  int          // where the search for an idle file goes on
+	files []*poolFile  // all files that callers hold; files[:open] have a descriptor
+	open  int          // number of the files that have a descriptor
+	busy  int          // number of the underlying files that are being opened or closed
+	hand  int          // the hand of the clock: the index in files where closeIdle goes on
 }
 
-// NewPool returns fs with files of which about max are open at the same time.
+// NewPool returns a Pool over fs that keeps at most about max descriptors open.
 func NewPool(fs FS, max int) *Pool { return &Pool{fs: fs, max: max} }
 
 // Open implements [FS].
@@ -45,7 +47,7 @@ func (p *Pool) Open(name string, flag Flag) (File, error) {
 	return f, nil
 }
 
-// openBelow opens the file of f, and adds f to the files if it is new.
+// openBelow opens the underlying file of f, and adds f to p.files if f is new.
 func (p *Pool) openBelow(f *poolFile, flag Flag) error {
 	p.mu.Lock()
 	p.busy++
@@ -84,8 +86,9 @@ func (p *Pool) trim() {
 	}
 }
 
-// closeIdle closes the file that was not used for longest, or about that: it passes over each file once that was used
-// since it came by. It returns false if none is idle. Other files may be opened while it closes one.
+// closeIdle closes one idle file, and returns false if no file is idle. It is the clock algorithm: the hand clears the
+// used bit of each file that it passes, and stops at an idle file whose bit was clear already. Two turns therefore
+// suffice. The caller holds p.mu, which closeIdle releases during the close.
 func (p *Pool) closeIdle() bool {
 	for range 2 * p.open {
 		if p.hand >= p.open {
@@ -98,7 +101,7 @@ func (p *Pool) closeIdle() bool {
 			p.move(f, p.open)
 			file := f.file
 			p.mu.Unlock()
-			file.Close() // nothing is unsynced, so that an error means nothing
+			file.Close() // nothing is unsynced, so an error loses no data
 			p.mu.Lock()
 			p.busy--
 			return true
@@ -108,7 +111,7 @@ func (p *Pool) closeIdle() bool {
 	return false
 }
 
-// namesakes returns the other files with the name of f that are open below.
+// namesakes returns the other files that have the name of f and a descriptor.
 func (p *Pool) namesakes(f *poolFile) (others []*poolFile) {
 	p.names.RLock()
 	defer p.names.RUnlock()
@@ -122,14 +125,14 @@ func (p *Pool) namesakes(f *poolFile) (others []*poolFile) {
 	return others
 }
 
-// move exchanges the places of f and of the file at a place.
+// move swaps f with the file at index place of p.files.
 func (p *Pool) move(f *poolFile, place int) {
 	other := p.files[place]
 	p.files[f.place], p.files[place] = other, f
 	f.place, other.place = place, f.place
 }
 
-// remove removes f, which its caller closes, and returns its file, or nil if that is closed.
+// remove takes f out of the pool when its caller closes it. It returns the underlying file, or nil if that is closed.
 func (p *Pool) remove(f *poolFile) File {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -147,8 +150,8 @@ func (p *Pool) remove(f *poolFile) File {
 	return file
 }
 
-// retry runs an operation that needs a descriptor. While there is none, it closes idle files, and then makes
-// changed files idle.
+// retry runs an operation that needs a descriptor. While the process has no descriptor left, retry closes an idle file,
+// or else syncs a changed file to make it idle, and runs the operation again.
 func (p *Pool) retry(run func() error) error {
 	for {
 		err := run()
@@ -199,8 +202,8 @@ func (p *Pool) Remove(name string) error {
 	return p.takeName(name, func() error { return p.fs.Remove(name) })
 }
 
-// takeName runs an operation that takes a name from the files that have it. They stay open from then on, since they
-// can't be found any more.
+// takeName runs an operation that removes or replaces the file with a name. Files that callers hold under that name
+// keep their descriptors from then on, since they could not be reopened.
 func (p *Pool) takeName(name string, run func() error) error {
 	var files, held []*poolFile
 	p.mu.Lock()

@@ -1,5 +1,5 @@
-// Package access says who may do what: the users of a node with their passwords and rights, and the file that names
-// them. Nothing that it returns changes afterwards, so all sessions share it.
+// Package access says who may do what. It has the users of a node with their passwords and rights, and reads the file
+// that names them. The values that the package returns are immutable, so all sessions share them.
 package access
 
 import (

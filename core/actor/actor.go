@@ -1,17 +1,17 @@
-// Package actor defines what an actor is: a deterministic, single-threaded state machine that
-// owns no socket, clock or randomness. Everything that makes decisions in a node is one.
+// Package actor defines what an actor is: a deterministic, single-threaded state machine that owns no socket, clock or
+// randomness. Every part of a node that makes decisions is an actor, so that a simulation can replay a whole cluster
+// from a seed, as FoundationDB's simulation does.
 //
-// An [Actor] receives events one at a time through Step and appends the effects it wants to
-// [Env.Out]. It starts no goroutine, takes no lock, reads no clock and never lets the
-// iteration order of a map decide an effect. Package node runs each actor on a goroutine with
-// real files; sim/sched runs all actors of all nodes from one seeded queue. Both follow the
-// same rules:
+// An [Actor] receives events one at a time through Step, and appends the effects that it wants to [Env.Out]. An actor
+// starts no goroutine, takes no lock, reads no clock and never lets the iteration order of a map decide an effect. In
+// production node/internal/runner runs the actors on goroutines with real files; in the simulator sim/sched runs all
+// actors of all nodes from one seeded queue. Both follow the same rules:
 //
-//  1. Effects become visible only after Step (or Flush) has returned: barriers first, then
-//     messages to actors and to other nodes, then output. A crash inside Step discards them, but file writes made
+//  1. Effects become visible only after Step (or Flush) has returned: barriers first, then messages to actors and
+//     to other nodes, then output. A crash inside Step discards the effects, but file writes made
 //     inside Step have happened.
 //  2. Flush is called once a batch of events has been processed: one or more calls of Step,
-//     then one of Flush. A replica commits its group there.
+//     then one of Flush. A replica does its group commit there.
 //  3. Durability is the only asynchronous file operation: a [Barrier] asks for a sync, and its
 //     completion arrives as a [BarrierDone] event.
 //  4. Events from one actor to another arrive in the order in which they were sent. There is
@@ -36,13 +36,13 @@ const (
 	Caller                      // the program that embeds the node
 	Founder                     // agrees with other nodes on a new cluster
 	Budget                      // lends memory to sessions; one per node
-	Reporter                    // tells other nodes how this one is, and hears how they are
+	Reporter                    // exchanges status reports with the other nodes
 	Indexer                     // writes the index files of a bucket; N is the bucket
 	ReadServer                  // reads a bucket for the sessions of other nodes; N is the bucket
 	Planner                     // keeps the map of the cluster, and changes it
 	Coordinator                 // shares the events of a bucket among the consumers of groups; N is the bucket
-	Journal                     // syncs for all buckets at once
-	Drainer                     // empties the journal
+	Journal                     // writes the journal, with one sync for all buckets
+	Drainer                     // makes the journal's content durable in the segments, to free the journal
 	Checker                     // asks for read indexes on behalf of all sessions that merge buckets
 	Pacer                       // limits how fast the buckets of a node compact segments (N is 0) or transfer files (1)
 )
@@ -80,14 +80,16 @@ const (
 	Sent                        // Token bytes of the session's output have been written to the connection
 	Closed                      // the connection is closed; Err is the reason, nil for an orderly close by the peer
 	Stop                        // the node is shutting down: finish what is in flight, accept nothing new
-	// Received is a message from another node; Token is its index, Body a []byte that nobody modifies any more.
+	// Received is a message from another node. Token is that node's index, and Body a []byte that nobody modifies any
+	// more.
 	Received
-	// PeerLost says that the connection to the node with index Token broke; a hint, which may be late, wrong or missing.
+	// PeerLost says that the connection to the node with index Token broke. It is a hint, which may be late, wrong or
+	// missing.
 	PeerLost
-	// PeerUnreached says that the node with index Token can't be reached; Err says why, nil: it can, again. The reporter
-	// is told.
+	// PeerUnreached tells the reporter that the node with index Token can't be reached, and Err says why. If Err is
+	// nil, the node can be reached again.
 	PeerUnreached
-	Undelivered // a message to the node with index Token was dropped, because too many wait for it
+	Undelivered // a message to the node with index Token was dropped, because that node's queue is full
 )
 
 // Event is an input of an actor.
@@ -127,16 +129,16 @@ type Env struct {
 	Out   Effects
 	Clock Clock    // of the node; nil: nothing orders the transactions of different buckets
 	Hooks Hooks    // never nil
-	Peers Versions // what the nodes of the cluster speak; nil: the node is alone. Nobody modifies it
+	Peers Versions // the protocol versions of the nodes; nil for a single node. Read-only
 
 	Buffers Buffers // memory for large output; nil: the heap
-	// BeforeLarge is told before the actor reads so many bytes of a file that it won't keep beyond this batch. Like the
-	// read itself, it may take a while. It may be nil.
+	// BeforeLarge, if not nil, is called before the actor reads size bytes of a file that it won't keep beyond this
+	// batch. Like the read itself, the call may block for a while.
 	BeforeLarge func(size int64)
 }
 
-// Buffers lends memory for output. Memory that was put into Effects.Output is taken back by
-// whoever runs the actor, once it has been written to the connection.
+// Buffers lends memory for output. The runner takes back memory that was put into Effects.Output, once the output has
+// been written to the connection.
 type Buffers interface {
 	// Get returns an empty slice with capacity for at least n bytes, whose contents are
 	// undefined.
@@ -154,10 +156,10 @@ func (env *Env) Buffer(n int) []byte {
 // Hooks let the simulator observe the code and steer it into rare paths. In production only Observe
 // has an effect: it feeds the log and the metrics.
 type Hooks interface {
-	// Buggify says whether to take a legal but rare path at the named site.
+	// Buggify says whether to take a legal but rare path at the named site, like BUGGIFY in FoundationDB.
 	Buggify(site string) bool
-	// BuggifyFor does the same, but its answer depends on the key and not on chance: all replicas
-	// of a bucket take the path for the same keys.
+	// BuggifyFor is Buggify with an answer that depends on the key and not on chance, so all replicas of a bucket take
+	// the path for the same keys.
 	BuggifyFor(site string, key uint64) bool
 	// Sometimes records that a state worth testing was reached.
 	Sometimes(mark string)
@@ -181,14 +183,14 @@ func (NoHooks) Sometimes(string) {}
 // Observe does nothing.
 func (NoHooks) Observe(any) {}
 
-// Effects is what an actor wants to happen. Whoever runs the actor reuses the slices: append
-// to them, but keep none of them.
+// Effects is what an actor wants to happen. The runner reuses the slices, so an actor appends to them but must not keep
+// them.
 type Effects struct {
 	Barriers []Barrier
 	Tells    []Tell
 	Sends    []Send
 	Output   []byte // sessions only: bytes for the connection
-	Consumed int    // sessions only: input bytes processed; the runner reads more once enough are
+	Consumed int    // sessions only: input bytes processed, which lets the runner read more
 	Hangup   bool   // sessions only: close the connection once Output has been written
 	Abort    bool   // sessions only: close the connection now and drop what has not been written
 	LoggedIn bool   // sessions only: the client has shown who it is, and may stay
@@ -217,11 +219,11 @@ type Send struct {
 	Node uint32 // index of the node in its cluster
 	To   ID
 	Body []byte // nobody modifies it any more
-	Bulk bool   // it may be large, and must not delay messages that are not
-	// Basic is how many bytes of Body nodes of version 1 get, because they refuse a message with fields that came
-	// later; 0: all.
+	Bulk bool   // the message may be large, and must not delay small messages
+	// Basic is how many bytes of Body are sent to nodes of protocol version 1, which refuse a message with newer
+	// fields; 0: all bytes.
 	Basic int
-	// Since is the version of the protocol that brought this kind of message. Nodes that speak an older one don't get it.
+	// Since is the protocol version that introduced this kind of message. Older nodes are not sent the message.
 	Since uint8
 }
 
@@ -231,8 +233,8 @@ type Timer struct {
 	Token uint64
 }
 
-// Barrier asks for a sync of everything written so far to Files and of all names changed so
-// far in Dirs, in the given order. One event reports the completion of all of it.
+// Barrier asks for a sync of everything written so far to Files and of all names changed so far in Dirs, in the given
+// order. One [BarrierDone] event with Token reports that all these syncs have ended.
 type Barrier struct {
 	Files []vfs.File
 	Dirs  []string

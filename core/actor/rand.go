@@ -31,7 +31,7 @@ func Mix(z uint64) uint64 {
 	return z ^ z>>31
 }
 
-// Fork returns a new generator whose seed depends on label and on the next output of this one.
+// Fork returns a new generator whose seed depends on label and on the next output of r.
 func (r *Rand) Fork(label uint64) *Rand { return NewRand(r.Uint64() ^ Mix(label+1)) }
 
 // Uint64 returns 64 random bits.

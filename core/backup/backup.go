@@ -1,13 +1,12 @@
-// Package backup copies a store to another directory, which a server can open like any other.
-// Backups and restored stores are made in the same way.
+// Package backup copies a store, the original, to a target directory, which a server can open like any other. Backups
+// and restored stores are made in the same way.
 //
-// A server may append meanwhile. Of each bucket the copy has the log up to some entry, and at
-// least everything that was acknowledged before the copy began: files are copied frame by frame
-// up to the last whole one, and raft.state is written anew, since the live one would name
-// entries that the copy lacks. Buckets are copied one after another, so they are from different
-// moments; no transaction spans two of them.
+// A server may append meanwhile. For each bucket the target gets a prefix of the log, with at least everything that was
+// acknowledged before the copying began. Segments are copied frame by frame, up to the last whole frame. raft.state is
+// written anew, since the live file would name entries that the target lacks. Buckets are copied one after another, so
+// they show different moments; that is consistent, because no transaction spans two buckets.
 //
-// A backup has the buckets of which its node has a whole copy. A [Plan] puts those of several nodes together.
+// A backup has the buckets of which its node has a whole replica. A [Plan] combines the backups of several nodes.
 package backup
 
 import (
@@ -40,9 +39,9 @@ type Options struct {
 // Bucket says what was copied of a bucket.
 type Bucket struct {
 	ID event.BucketID
-	// Holding is what the original has. A backup leaves out all but whole copies.
+	// Holding is what the original has. A backup leaves out all but whole replicas.
 	Holding inspect.Holding
-	// Outdated says that the bucket was left out, and that the backup still has an older copy.
+	// Outdated says that the bucket was left out, and that the backup still has an older log of it.
 	Outdated   bool
 	Entries    uint64 // in the copy
 	Copied     int    // segments
@@ -52,7 +51,7 @@ type Bucket struct {
 	Err error
 }
 
-// Corruption is a corrupt place of the store.
+// Corruption is a corrupt range of the original.
 type Corruption struct {
 	inspect.Corruption
 	// Right says that the copy is right there: the log before it says what was there, or the older
@@ -242,8 +241,8 @@ func (c *Copy) begin(id event.BucketID) (err error) {
 	return nil
 }
 
-// checkHistory returns the commit index of the older copy of a bucket, 0 if there is none. why says that
-// the copy has committed entries that the bucket lacks. Copying would destroy the last copy of them.
+// checkHistory returns the commit index of a bucket in the older backup, 0 if there is none. why says that the backup
+// has committed entries that the bucket lacks, which copying would destroy for good.
 func (c *Copy) checkHistory(id event.BucketID) (commit uint64, why, err error) {
 	old, err := inspect.ReadState(c.to, c.Identity, id)
 	if err == nil { // it may be missing, corrupt, or older than the segments of an interrupted backup
@@ -304,7 +303,7 @@ func (c *Copy) step() error {
 	w := &segmentWriter{copy: c, bucket: b}
 	more, err := c.log.Step(w)
 	if moved := c.checkMoved(); moved != nil {
-		err = moved // what is left of a copy must not take the place of a segment of the older backup
+		err = moved // what is left of a deleted replica must not take the place of a segment of the older backup
 	}
 	if err = w.finish(err); err != nil || more && w.refusal == nil {
 		return err

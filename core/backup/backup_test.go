@@ -315,8 +315,8 @@ func TestCopy_Replaced(t *testing.T) {
 	}
 }
 
-// TestCopy_RestoredFromCluster: a restored copy of one node of several goes on alone. Each of its buckets begins in a
-// higher term than all that the log says of members.
+// TestCopy_RestoredFromCluster: a store restored from one node of several goes on alone. Each of its buckets begins in
+// a higher term than all that the log says of members.
 func TestCopy_RestoredFromCluster(t *testing.T) {
 	s := newStore(t)
 	_, err := s.Change([]byte("another node"))

@@ -185,8 +185,8 @@ func TestRestore_RebucketKeepsDeletions(t *testing.T) {
 	}
 }
 
-// TestRestore_RebucketKeepsCommitTimes: the new logs lack the records that correct commit times, so their commit times
-// have to be the commit times. A backup keeps the records, and the format that they need.
+// TestRestore_RebucketKeepsCommitTimes: the new logs lack the records that correct commit times, so their stored times
+// have to be the corrected commit times. A backup keeps the records, and the format that they need.
 func TestRestore_RebucketKeepsCommitTimes(t *testing.T) {
 	s, copied := newStore(t), vfs.NewMem(vfs.MemOptions{})
 	run(t, s.FS, copied, backup.Options{}, nil)

@@ -23,7 +23,7 @@ type oldLog struct {
 	// What the first reading has found. The others end where that did, even if a server goes on.
 	deletions         *inspect.Deletions
 	timeline          deletion.Timeline
-	first             int64 // the commit time of the first transaction with a commit time, 0 if there is none
+	first             int64 // the commit time of the first transaction that has one, else 0
 	last              uint64
 	withoutCommitTime bool // it has transactions without a commit time
 }
@@ -33,11 +33,11 @@ type oldFrame struct {
 	log  *oldLog
 	at   event.Place
 	body segment.Body
-	time int64 // its commit time, 0 if it has no commit time
+	time int64 // its commit time, 0 if it has none
 }
 
-// rank returns where readers get the transaction. Without a tick that goes by its corrected commit time, which is the
-// commit time that it gets in the new log.
+// rank returns where readers get the transaction. Without a tick the rank follows from the commit time, which becomes
+// the stored time in the new log.
 func (f *oldFrame) rank() segment.Rank {
 	switch {
 	case f.body.Tick > 0:

@@ -10,12 +10,12 @@ import (
 	"sierradb/core/segment"
 )
 
-// The own partitions of the old buckets speak of places in their logs, so no new log can take them over. It gets
-// tombstones for all that is deleted, and records of its own for what tombstones don't say: where streams begin, and
-// the rules.
+// The own partition of an old bucket has its deletion records. These name places in the old log, so no new log can take
+// them over. A new log gets tombstones for all deleted events, and new records for what tombstones don't say: where
+// streams begin, and the retention policies.
 
-// carriedRules returns the rules that all old logs have, and the scopes of the others. Such a rule was set or ended
-// by a command that failed halfway, and must not delete what it may be meant to leave.
+// carriedRules returns the retention policies that all old logs have, and the scopes of the other policies. Those were
+// set or ended by a command that failed halfway, and must not delete what they may be meant to leave.
 func carriedRules(logs []*oldLog) (rules []event.Rule, left []string) {
 	for _, o := range logs {
 		for _, r := range o.deletions.Rules() {
@@ -30,8 +30,8 @@ func carriedRules(logs []*oldLog) (rules []event.Rule, left []string) {
 	return rules, slices.Compact(left)
 }
 
-// firstCommitTime returns the one with which the commit times of a new log begin, 0 if the old ones have none. Events
-// without a commit time count as stored then, so it is not before the time at which they did in their old log.
+// firstCommitTime returns the first commit time of a new log, 0 if the old logs have none. Events without a commit time
+// count as stored at that time, so it is not earlier than the time that counted for them in their old log.
 func firstCommitTime(all, ofNewLog []*oldLog) (commitTime int64) {
 	var earliest, latest int64
 	for _, o := range all {
@@ -55,8 +55,8 @@ func firstCommitTime(all, ofNewLog []*oldLog) (commitTime int64) {
 func (l *newLog) commitTimeOf(f *oldFrame, now int64) segment.CommitTime {
 	stored := f.time
 	if l.stored > 0 && f.log.first == 0 {
-		// Its old log never began commit times, so it may be much newer than all of them. A read from a time must still find
-		// it, but a client's timestamp in the future must not become a commit time.
+		// The old log has no commit times, so the transaction may be much newer than all commit times of the new log. A
+		// read from a time must still find it, but a client's timestamp in the future must not become a commit time.
 		stored = min(f.body.Latest(), now)
 	}
 	s := l.nextCommitTime(stored)
@@ -68,15 +68,15 @@ func (l *newLog) commitTimeOf(f *oldFrame, now int64) segment.CommitTime {
 	return s
 }
 
-// nextCommitTime returns the commit time of the next transaction, given the one in its old log. If that is still open,
-// it stays so behind a hold record. A log has no commit times until it needs one, so that imported events go by their
-// timestamps.
+// nextCommitTime returns the stored time of the next transaction, given its commit time in the old log. If that time is
+// still unknown, a hold record keeps it so. A log has no commit times until it needs one, so that imported events go by
+// their timestamps.
 func (l *newLog) nextCommitTime(stored int64) segment.CommitTime {
 	if stored == 0 && l.stored == 0 {
 		return segment.CommitTime{}
 	}
 	if l.stored == 0 && l.firstCommitTime != deletion.Unknown {
-		l.stored = max(l.firstCommitTime, 1) // a copy that is filling may have tombstones, and no commit time yet
+		l.stored = max(l.firstCommitTime, 1) // a replica that is filling may have tombstones, and no commit time yet
 		l.addRecord(&deletion.Record{Kind: deletion.Upgrade})
 	}
 	if !l.held && (stored == deletion.Unknown || l.stored == 0) {
@@ -135,10 +135,10 @@ func (l *newLog) noteTrimmed(ev *event.Event) {
 	l.firsts[i].Version = ev.Version + 1
 }
 
-// addRecords ends a log with where its streams begin, and with the rules.
+// addRecords ends a log with where its streams begin, and with the retention policies.
 func (l *newLog) addRecords(rules []event.Rule) error {
 	if l.isNew {
-		l.nextCommitTime(1) // so that the transactions to come are stamped
+		l.nextCommitTime(1) // so that the transactions to come get commit times
 	}
 	const recordMax = 64 << 10
 	each := int(min(recordMax, l.segmentSize/2)) / (deletion.FirstMax + event.StreamMax)

@@ -105,8 +105,8 @@ func TestRestore_RebucketGivesLateEventsCommitTimes(t *testing.T) {
 	}
 }
 
-// An old event with a timestamp in the future must not hold back the stamped ones behind it: they would get the latest
-// commit time of another bucket, and their age would start again.
+// An old event with a timestamp in the future must not hold back the events with commit times behind it: they would get
+// the latest commit time of another bucket, and their age would start again.
 func TestRestore_RebucketFutureTimestamp(t *testing.T) {
 	c := newCluster(t, []int{0}, []int{0})
 	entry := func(b event.BucketID, n uint64, stored, timestamp int64) segment.Entry {

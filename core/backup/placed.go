@@ -16,7 +16,7 @@ import (
 // ErrOtherNode is returned if the target holds the backup of another node, with buckets that this one lacks.
 var ErrOtherNode = errors.New("each node needs a directory of its own for its backup")
 
-// errMoved says that the node has deleted the copy that was being read, or made another one.
+// errMoved says that the node has deleted the replica that was being read, or made another one.
 var errMoved = errors.New("a running node has changed its copy meanwhile")
 
 // checkNode refuses to mark the buckets of another node's backup as outdated.
@@ -58,7 +58,7 @@ func checkLook(fs vfs.FS, id core.Identity, b event.BucketID, before inspect.Loo
 	return err
 }
 
-// unlessMoved returns the error of a step. If the step has failed, or the bucket was refused, because the copy has
+// unlessMoved returns the error of a step. If the step has failed, or the bucket was refused, because the replica has
 // moved, a backup begins the bucket again instead.
 func (c *Copy) unlessMoved(err, refused error) error {
 	if err == nil && refused == nil {
@@ -104,7 +104,7 @@ func (c *Copy) markUntilCopied(b event.BucketID) error {
 }
 
 // unmark says that the backup has the present state of a bucket. If a server was started on the backup once, what it
-// has noted of its copy does not hold for this log.
+// has noted of its replica does not hold for this log.
 func (c *Copy) unmark(b event.BucketID) error {
 	for _, name := range []string{core.ReplicaInfoPath(b), inspect.ElsewherePath(b)} {
 		err := c.to.Remove(name)

@@ -110,8 +110,8 @@ func TestCopy_FirstMap(t *testing.T) {
 	}
 }
 
-// TestCopy_MovesMeanwhile: at any moment of a backup the node deletes a copy, and perhaps has the next one already. The
-// backup never has less than the older one, and says truly whether that is all.
+// TestCopy_MovesMeanwhile: at any moment of a backup the node deletes a replica, and perhaps has the next one already.
+// The backup never has less than the older one, and says truly whether that is all.
 func TestCopy_MovesMeanwhile(t *testing.T) {
 	c := newCluster(t, []int{1}, []int{1}, []int{1}, []int{0})
 	n, log, older := c.Nodes[0], c.Logs[0], newDisk()

@@ -33,7 +33,7 @@ type PlanOptions struct {
 // Choice says where the log of a bucket comes from.
 type Choice struct {
 	Source      // zero if none has any
-	Lossy  bool // no source has a whole copy, and that loss is accepted
+	Lossy  bool // no source has a whole replica, and that loss is accepted
 	// Others are the names of the other sources that have a log of the bucket.
 	Others []string
 	// Stored is the latest commit time of the log, once it is restored: it has the deletions up to then. 0: it has none.
@@ -52,7 +52,7 @@ type Plan struct {
 	Bytes    int64         // of the logs that are chosen
 
 	// What a restore to another number of buckets has left out.
-	LeftRules  []string // the scopes of rules that not all old buckets had, in ascending order
+	LeftRules  []string // the scopes of retention policies that not all old buckets had, in ascending order
 	LeftGroups bool     // there are groups, or were
 
 	now int64
@@ -64,7 +64,7 @@ var (
 	ErrTwice        = errors.New("they are backups of the same node, with the same buckets")
 )
 
-// MissingError says that no source has a whole copy of some buckets.
+// MissingError says that no source has a whole replica of some buckets.
 type MissingError struct {
 	Buckets []int
 	Nodes   []int // that had them, as far as the sources know

@@ -116,7 +116,7 @@ func TestRestore_CorruptTwin(t *testing.T) {
 	}
 }
 
-// TestRestore_Missing: an outdated or a filling copy does not pass for a bucket, but is better than nothing.
+// TestRestore_Missing: an outdated or a filling replica does not pass for a bucket, but is better than nothing.
 func TestRestore_Missing(t *testing.T) {
 	c := newCluster(t, []int{0}, []int{2}, []int{3}, []int{2, 3}, []int{1})
 	must(t, c.Nodes[0].Get(1, c.Logs[1][:9], 9))
@@ -167,7 +167,7 @@ func TestRestore_Refused(t *testing.T) {
 	restore(t, backup.PlanOptions{}, append(backUp(t, c.Nodes...), all[1])...)
 }
 
-// TestRestore_ReplicaMoves: the directory of a running node is restored, and the node deletes a copy meanwhile.
+// TestRestore_ReplicaMoves: the directory of a running node is restored, and the node deletes a replica meanwhile.
 func TestRestore_ReplicaMoves(t *testing.T) {
 	c := newCluster(t, []int{0})
 	n := c.Nodes[0]

@@ -1,8 +1,9 @@
 // Package deletion knows what is deleted in a bucket.
 //
-// Each deletion is a [Record]: an event in the bucket's own partition. So it is committed, copied, backed up and
-// restored like any other. Records say what is gone in absolute numbers, so that one may come twice, and so that
-// anybody who reads them in order comes to the same [State] without an index.
+// Each deletion is a [Record]: an event in the bucket's own partition, an extra partition that no client writes to. So
+// a deletion is committed, replicated, backed up and restored like any other event. Records name what is deleted in
+// absolute numbers. That makes a record idempotent, and lets every reader of the records reach the same [State] without
+// an index.
 package deletion
 
 import (
@@ -31,7 +32,7 @@ const (
 	Applied Kind = "applied" // each rule before it has been applied once
 	Hurry   Kind = "hurry"   // what is deleted so far is to leave the files at once
 	Seal    Kind = "seal"    // its entry begins a segment, so that the one before it can be compacted
-	Upgrade Kind = "upgrade" // nothing but that the bucket's transactions are stamped from here on
+	Upgrade Kind = "upgrade" // only says that transactions have commit times from here on
 
 	KeepStream Kind = "keepstream" // as Keep, for a Rule that is exact; it needs format 6
 
@@ -58,7 +59,7 @@ type Record struct {
 	Rule   event.Rule
 }
 
-// RuleRecord returns the record that sets a rule, or ends it.
+// RuleRecord returns the record that sets a retention policy, or ends it.
 func RuleRecord(rule event.Rule) *Record {
 	if rule.Exact {
 		return &Record{Kind: KeepStream, Rule: rule}

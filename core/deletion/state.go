@@ -19,7 +19,7 @@ type State struct {
 	firsts     *btree.BTreeG[First]
 	erased     *btree.BTreeG[Numbered]
 	idBytes    int64        // of the streams in firsts
-	expiries   []Expiry     // by prefix; replaced, never changed, like rules
+	expiries   []Expiry     // by prefix; replaced, never changed, as is the field rules
 	rules      []event.Rule // by scope
 	timeline   Timeline
 }
@@ -152,11 +152,11 @@ func (s *State) findExpiry(prefix string) (at int, found bool) {
 	return slices.BinarySearchFunc(s.expiries, prefix, func(e Expiry, p string) int { return cmp.Compare(e.Prefix, p) })
 }
 
-// Rules returns the rules in the order of [event.Rule.CompareScope]. Nobody may change them.
+// Rules returns the retention policies in the order of [event.Rule.CompareScope]. Nobody may change them.
 func (s *State) Rules() []event.Rule { return s.rules }
 
-// SplitRules returns the rules for prefixes and the exact ones. Encodings keep them apart, so that an older release
-// never takes an exact rule for a prefix.
+// SplitRules returns the retention policies for prefixes and the exact ones. Encodings keep them apart, so that an
+// older release never takes an exact policy for a prefix.
 func SplitRules(rules []event.Rule) (prefixes, exact []event.Rule) {
 	for _, r := range rules {
 		if r.Exact {
@@ -168,8 +168,8 @@ func SplitRules(rules []event.Rule) (prefixes, exact []event.Rule) {
 	return prefixes, exact
 }
 
-// Append appends the state to b: its firsts, erased events, expiries and rules for prefixes as in records, the
-// corrections of its timeline, and the exact rules if there are any. Each list has its count before it.
+// Append appends the state to b: its firsts, erased events, expiries and retention policies for prefixes as in records,
+// the corrections of its timeline, and the exact policies if there are any. Each list has its count before it.
 func (s *State) Append(b []byte) []byte {
 	b = varint.Append(b, uint64(s.firsts.Len()))
 	s.firsts.Ascend(func(f First) bool {

@@ -36,8 +36,8 @@ type ClockDoubted struct {
 	Expected int64 // a time that has surely been reached, unless the commit times are ahead
 }
 
-// Expired reports that the leader of a bucket lets the events of a rule expire that were stored before a time, in
-// milliseconds since 1970.
+// Expired reports that the leader of a bucket lets the events of a retention policy expire that were stored before a
+// time, in milliseconds since 1970.
 type Expired struct {
 	Bucket BucketID
 	Rule   Rule

@@ -31,7 +31,7 @@ func (c *Cluster) Leading(bucket int) *BucketState {
 	return &c.Nodes[node].Buckets[bucket]
 }
 
-// Holds reports whether a node has a copy of a bucket, or should have one.
+// Holds reports whether a node has a replica of a bucket, or should have one.
 func (c *Cluster) Holds(bucket, node int) bool {
 	n := &c.Nodes[node]
 	return !n.Gone && (c.CountsOn(bucket, node) || c.Map.IsHome(bucket, node) ||
@@ -59,8 +59,8 @@ func (c *Cluster) CountsOn(bucket, node int) bool {
 	return c.Map.Known() && slices.Contains(c.Map.Buckets[bucket].Voting(), node)
 }
 
-// transferring is the version of the protocol from which a copy arrives as it is stored. An older node sends and takes
-// deleted events at their full size.
+// transferring is the version of the protocol from which a replica arrives as it is stored. An older node sends and
+// takes deleted events at their full size.
 const transferring = 6
 
 // View returns what the next moves are planned from. It has at least so many nodes.
@@ -119,7 +119,7 @@ func (c *Cluster) bookReplaced(v *placement.View, b int) {
 // Recovery says how a bucket went on that had lost its majority.
 type Recovery struct {
 	Bucket BucketID
-	Node   int    // whose copy was the best
+	Node   int    // whose replica was the best
 	Events uint64 // that it has
 	// Reported is the most events that any node had reported of the bucket, a second before it was last heard or sooner.
 	Reported uint64
@@ -131,7 +131,7 @@ var Planner = actor.ID{Role: actor.Planner}
 // Outlook says what is under way in a cluster.
 type Outlook struct {
 	Moving    []int    // buckets whose members are not yet those that the map wants
-	Remaining int      // copies that are to be made after these, about
+	Remaining int      // replicas that are to be made after these, about
 	Drained   []int    // nodes that are draining or lost, and have no part in any bucket
 	Waiting   []string // what should move, and why it does not
 	Settled   bool     // nothing moves, nothing is about to, and no node is still joining or draining

@@ -43,8 +43,8 @@ func TestCluster_Holders(t *testing.T) {
 	}
 }
 
-// TestCluster_LacksWithoutMap: a node that has no copy and has lost its map knows of no holder. That is no proof that
-// all of them are broken.
+// TestCluster_LacksWithoutMap: a node that has no replica and has lost its map knows of no holder. That is no proof
+// that all of them are broken.
 func TestCluster_LacksWithoutMap(t *testing.T) {
 	c := &Cluster{Map: new(placement.Map), Leaders: []Leadership{{Leader: -1}}, Nodes: []NodeState{
 		{Condition: Up, Buckets: []BucketState{{Absent: true, Leadership: Leadership{Leader: -1}}}}, {},

@@ -5,8 +5,8 @@ import (
 	"strings"
 )
 
-// CorruptRange is a run of committed entries of a bucket's log that can't be read any more, and what is
-// known of the events in them. What stands before and after it is served.
+// CorruptRange is a range of committed entries of a bucket's log that can't be read any more, with what is known about
+// their events. The bucket still serves the entries before and after the range.
 type CorruptRange = Hole
 
 // Hole is the released name of [CorruptRange].
@@ -15,19 +15,18 @@ type CorruptRange = Hole
 type Hole struct {
 	Bucket BucketID
 	File   string // the corrupt or missing file
-	Offset int64  // where in it the corruption starts
+	Offset int64  // where in File the corruption starts
 	Reason string
 
 	// First and Last are the lost entries. If Last is 0, it is not known how many are lost.
 	First, Last uint64
-	// Behind is the place of the log where a reader goes on who leaves them out.
+	// Behind is the place in the log where a reader continues that skips the lost entries.
 	Behind Place
-	// Accepted says that an operator has given them up: nothing waits for them any more.
+	// Accepted says that an operator has accepted the loss, so nothing waits for a repair any more.
 	Accepted bool
 	// Lost are the events that are known to be lost, by partition.
 	Lost []LostEvents
-	// Unsure are the partitions that may have lost their latest events: nothing later in the
-	// log proves that they have not.
+	// Unsure are the partitions that may have lost their latest events, because no later entry proves otherwise.
 	Unsure []PartitionID
 }
 

@@ -9,28 +9,28 @@ const (
 	TrimToVersion                          // it keeps those from version Number on
 	EraseEvent                             // the event with the query's ID loses its content
 	SetRule                                // Rule takes the place of that with its scope
-	ShowRules                              // which rules for prefixes are there?
+	ShowRules                              // which policies for prefixes are there?
 	ProveCompacted                         // which nodes have the deletions up to Position out of their files?
 	RaiseFormat                            // all buckets go on in the newest format that all nodes read
 	AcceptClock                            // a clock that has jumped ahead is right
 	RewindTimes                            // the clock is right, and commit times that are ahead of it are not
-	ListRules                              // which rules are there, exact ones included?
+	ListRules                              // which policies are there, exact ones included?
 	TryRule                                // what would SetRule delete now? Nothing is stored
 )
 
-// RulesMax is how many rules a store may have: each read event is compared with their prefixes.
+// RulesMax is how many retention policies a store may have: each read event is compared with their prefixes.
 const RulesMax = 1000
 
-// Deletion is a request to forget, or about that, and its result. A Query of kind Delete carries it, whose Found says
-// whether the stream or event exists.
+// Deletion is a request to delete events, or a question about deletions, and its result. A Query of kind Delete carries
+// the request, and Query.Found says whether the stream or event exists.
 type Deletion struct {
 	Kind     DeletionKind
 	Number   uint64
 	Rule     Rule
 	Position Position
-	Hurry    bool // ProveCompacted: nodes that have not are to begin now
-	// Strict lets SetRule and TryRule refuse a rule that overrules another one or is overruled, or whose prefix is the id
-	// of a stream. An exact rule is always strict.
+	Hurry    bool // ProveCompacted: nodes that have not compacted yet are to begin now
+	// Strict lets SetRule and TryRule refuse a retention policy that overrules another one or is overruled, or whose
+	// prefix is the id of a stream. An exact policy is always strict.
 	Strict bool
 
 	Stream    string  // of the event that is erased
@@ -41,13 +41,14 @@ type Deletion struct {
 	Rules     []ShownRule
 	Nodes     []CompactedNode
 	DryRun    DryRun // of TryRule
-	// PrefixIsStream says that the prefix of the Rule is the id of a stream, so an exact rule was probably meant.
+	// PrefixIsStream says that the prefix of the Rule is the id of a stream, so an exact retention policy was probably
+	// meant.
 	PrefixIsStream bool
 }
 
-// DryRun says what a rule would delete now, without the events that are deleted already.
+// DryRun says what a retention policy would delete now, without the events that are deleted already.
 type DryRun struct {
-	Matched  uint64   // streams with events to which the rule applies
+	Matched  uint64   // streams with events to which the policy applies
 	Streams  uint64   // those of them that would lose events
 	Events   uint64   // that they would lose
 	Examples []string // the ids of up to ExamplesMax matched streams; those that would lose events come first
@@ -57,13 +58,13 @@ type DryRun struct {
 // ExamplesMax is how many streams a [DryRun] names.
 const ExamplesMax = 10
 
-// ShownRule is a rule, and whether all buckets have it.
+// ShownRule is a retention policy, and whether all buckets have it.
 type ShownRule struct {
 	Rule
 	Complete bool
 }
 
-// CompactedNode says whether some deletions are out of the files of a node.
+// CompactedNode says whether compaction has removed the content of some deletions from a node's files.
 type CompactedNode = SweptNode
 
 // SweptNode is the released name of [CompactedNode].

@@ -11,8 +11,8 @@ import (
 // "Unknown" means that the append may still succeed, so that only a retry with the same event
 // ids is safe.
 var (
-	// ErrInvalid is returned when a request breaks a rule; the text names the argument and
-	// what was expected. Not done.
+	// ErrInvalid is returned when a request is malformed or exceeds a limit. The text names the argument and what was
+	// expected. Not done.
 	ErrInvalid = errors.New("invalid argument")
 	// ErrWrongVersion matches every *VersionError. Not done.
 	ErrWrongVersion = errors.New("wrong version")
@@ -43,11 +43,11 @@ var (
 	ErrClosed = errors.New("store is closed")
 )
 
-// ElsewhereError reports that a stream was named without a partition key and has no event where it would live then, but
-// has some under another key.
+// ElsewhereError reports that a request named a stream without a partition key, and that the stream has no event under
+// its default partition key, but has events under another key.
 type ElsewhereError struct {
 	Stream string
-	Key    uuid.UUID // under which it lives
+	Key    uuid.UUID // the partition key under which the stream has events
 }
 
 func (e *ElsewhereError) Error() string {
@@ -94,7 +94,8 @@ func (e *IDConflictError) Error() string {
 // Is makes errors.Is(err, ErrIDConflict) true.
 func (e *IDConflictError) Is(target error) bool { return target == ErrIDConflict }
 
-// LostError reports events that corruption has taken from a reader, and says where it can go on without them.
+// LostError reports that a reader has reached events that are lost to corruption, and says where the reader can go on
+// without them.
 type LostError struct {
 	What string // "sequence 17 is lost"
 	Next string // a version, a sequence or a position

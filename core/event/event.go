@@ -1,6 +1,5 @@
-// Package event defines the terms that the rest of the store shares: events, streams,
-// partitions, transactions, requests and errors. It holds no logic beyond the validation of
-// single fields.
+// Package event defines the vocabulary that the rest of the store shares: events, streams, partitions, transactions,
+// requests and errors. Its logic concerns only these values, such as validating them; it does no input or output.
 package event
 
 import (
@@ -95,7 +94,7 @@ type NewEvent struct {
 type Transaction struct {
 	ID        uuid.UUID // filled in by the node: that of the event if there is one, else a new one
 	Key       uuid.UUID // partition key of every event
-	Home      bool      // nobody gave a key: it is route.HomeOf the stream of the only event
+	Home      bool      // Key is the default partition key (route.HomeOf) of the only event's stream: none was given
 	Derived   bool      // Deprecated: use Home
 	Partition PartitionID
 	Events    []NewEvent

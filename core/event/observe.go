@@ -71,7 +71,7 @@ type Reopened struct {
 	Changed bool // since its files were repaired
 }
 
-// ReplicaMade reports that a node begins an empty copy of a bucket.
+// ReplicaMade reports that a node begins an empty replica of a bucket.
 type ReplicaMade = CopyMade
 
 // CopyMade is the released name of [ReplicaMade].
@@ -81,7 +81,7 @@ type CopyMade struct {
 	Bucket BucketID
 }
 
-// ReplicaDropped reports that a node has deleted its copy of a bucket, which the bucket's leader does without.
+// ReplicaDropped reports that a node has deleted its replica of a bucket, which the bucket's leader does without.
 type ReplicaDropped = CopyDropped
 
 // CopyDropped is the released name of [ReplicaDropped].
@@ -102,7 +102,7 @@ type Parked struct {
 // ReasonsDropped reports that a group has parked events without their reasons, since the store is not of format 5.
 type ReasonsDropped struct{ Group string }
 
-// ReplicaFailed reports that a copy of a bucket can't be made. It is tried again.
+// ReplicaFailed reports that a replica of a bucket can't be made. It is tried again.
 type ReplicaFailed = CopyFailed
 
 // CopyFailed is the released name of [ReplicaFailed].
@@ -176,7 +176,7 @@ type Waiting struct {
 type LossAccepted struct {
 	Bucket  BucketID
 	Reason  string // of the wait
-	Mending bool   // the copy is being repaired, and has no replica yet
+	Mending bool   // the bucket is under repair, and its replica is not running yet
 }
 
 // Halted reports that a replica stopped for the rest of this process (rule S5).
@@ -248,7 +248,7 @@ type SweepFailed struct {
 	Err    error
 }
 
-// StampsAhead reports that a bucket's log has times which the clock of its leader is far from.
+// StampsAhead reports that a bucket's log has commit times which the clock of its leader is far from.
 //
 // Deprecated: nodes report [ClockDoubted] instead.
 type StampsAhead struct {
@@ -262,7 +262,7 @@ type GroupChanged struct {
 	What                 string
 }
 
-// DeletionRecorded reports that a user has deleted something, or has set a rule.
+// DeletionRecorded reports that a user has deleted something, or has set a retention policy.
 type DeletionRecorded = Forgotten
 
 // Forgotten is the released name of [DeletionRecorded].
@@ -270,21 +270,22 @@ type DeletionRecorded = Forgotten
 // Deprecated: use [DeletionRecorded].
 type Forgotten struct {
 	User, Command string
-	Stream        string // or the prefix of a rule
+	Stream        string // or the prefix of a policy
 	What          string
 }
 
-// Overruled reports that a user has set a rule, after which a wide rule deletes events that narrower ones would keep.
+// Overruled reports that a user has set a retention policy, after which a wide policy deletes events that narrower ones
+// would keep.
 type Overruled struct {
 	Rule     Rule
 	Narrower []Rule
 }
 
-// PrefixIsStream reports that a user has set a rule whose prefix is the id of a stream.
+// PrefixIsStream reports that a user has set a retention policy whose prefix is the id of a stream.
 type PrefixIsStream struct{ Rule Rule }
 
-// RuleApplied reports what a rule has trimmed in a bucket in one round, or until it was changed or the leader was.
-// Events that expire by a prefix are not counted here: see [Expired] and [Compacted].
+// RuleApplied reports what a retention policy has trimmed in a bucket in one round, or until it was changed or the
+// leader was. Events that expire by a prefix are not counted here: see [Expired] and [Compacted].
 type RuleApplied struct {
 	Bucket          BucketID
 	Rule            Rule

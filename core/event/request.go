@@ -7,9 +7,8 @@ import (
 	"sierradb/core/placement"
 )
 
-// The kinds of event that carry an append between actors. The replica fills in the result and
-// sends the same *Append back, so nothing is copied; the block belongs to whoever received it
-// last.
+// The kinds of actor event that carry an append. The replica fills in the result and sends the same *Append back, so
+// nothing is copied. Only the actor that received the *Append last may use it.
 const (
 	AppendRequest actor.Kind = iota + 16 // Body is an *Append, from the session to the replica
 	AppendReply                          // Body is the same *Append with its result
@@ -26,7 +25,7 @@ type Append struct {
 	Assigned []Assigned // one for each event, in order
 	Placed   []Assigned // Deprecated: use Assigned, which it equals when a command is done
 	Repeated bool       // the transaction had been appended before: this was a retry
-	Place    Place      // behind the last event; zero if a leader of an older version has answered a retry
+	Place    Place      // the log position behind the last event; zero if a leader of an older release answered a retry
 }
 
 // QueryKind says what a query asks for.
@@ -46,21 +45,22 @@ const (
 	SurveyCluster                      // the same, and what this node knows of the others
 	ListClients                        // the connections of this node, and how far consumers are behind
 	KillClients                        // close the connections that Query.Kill selects
-	ChangeCluster                      // make Query.Change
-	Delete                             // do Query.Deletion
-	AskDeletions                       // the rules of a bucket, and whether it has any record; only a router asks that
+	ChangeCluster                      // apply Query.Change to the placement map
+	Delete                             // carry out Query.Deletion
+	AskDeletions                       // a bucket's retention policies, and whether it has any record; routers only
 	UseGroup                           // do what Query.Group says
-	RecallEvents                       // as ScanPartition, but it leaves out no trimmed events; only groups ask for it
-	AcceptLoss                         // as SurveyCluster, and it ends the wait of this node's buckets that are Waiting
+	RecallEvents                       // as ScanPartition, but with trimmed events; for consumer groups only
+	AcceptLoss                         // as SurveyCluster, and ends the wait of this node's buckets that are Waiting
 )
 
 // Selection says which events are wanted.
 type Selection struct {
 	Kind QueryKind
-	// Partition is set for all kinds but GetEvent, Subscribe, ListStreams and surveys: that of Stream, if there is one.
+	// Partition is set for all kinds but GetEvent, Subscribe, ListStreams and surveys. If the query names a Stream,
+	// Partition is that stream's partition.
 	Partition PartitionID
 	Stream    StreamKey // for ScanStream, LastVersion and ListStreams
-	Home      bool      // ScanStream, LastVersion: nobody gave a key, it is route.HomeOf Stream.ID
+	Home      bool      // ScanStream, LastVersion: Stream has its default partition key, as the client gave none
 	Prefix    string    // for ListStreams
 	ID        uuid.UUID // for GetEvent
 	From, To  uint64    // inclusive bounds of a scan
@@ -73,14 +73,14 @@ type Selection struct {
 type Query struct {
 	Token uint64 // for the sender; nobody else reads or changes it
 	Selection
-	// Sink receives the events of GetEvent and of scans, and for ListStreams each stream as an event with its last
-	// version.
+	// Sink receives the events of GetEvent and of scans. For ListStreams it receives one event for each stream, with
+	// the stream's last version.
 	Sink         Sink
 	Wait         bool              // PullEvents and ascending scans: if there is no event, wait for one
 	Timeout      actor.Instant     // with Wait: the longest time to wait; 0 is no limit
 	Subscription *Subscription     // for Subscribe
 	AtEnd        bool              // for Subscribe with Behind: as Pull.Latest
-	Since        int64             // the same, as Pull.Since
+	Since        int64             // for Subscribe with Behind: as Pull.Since
 	Pull         *Pull             // for PullEvents
 	Filter       *Filter           // for Subscribe, PullEvents and ascending scans of a partition
 	Kill         *ClientFilter     // for KillClients
@@ -88,25 +88,26 @@ type Query struct {
 	Deletion     *Deletion         // for Delete
 	Group        *GroupRequest     // for UseGroup
 
+	// Err and the fields below it are the result.
 	Err     error
-	Found   bool          // GetEvent, LastVersion, LastSequence: it exists
+	Found   bool          // GetEvent, LastVersion, LastSequence: the event, or any event, exists
 	Last    uint64        // LastVersion, LastSequence
-	More    bool          // PullEvents, scans and ListStreams: there is at least one more, which Filter may not want
-	First   uint64        // reads of one stream: its first version that is kept
+	More    bool          // PullEvents, scans, ListStreams: more follows, though Filter may reject it
+	First   uint64        // reads of one stream: its first version that is not trimmed
 	Next    uint64        // a scan with Filter: the sequence to go on from
 	Buckets []BucketState // surveys: a state for each bucket
 	Memory  MemoryState   // surveys
 	Cluster *Cluster      // SurveyCluster
 	Clients []Client      // ListClients, KillClients: by ID; read-only
 
-	Map       *placement.Map // ChangeCluster: one that shows the change
+	Map       *placement.Map // ChangeCluster: a map that contains the change
 	Recovered []Recovery     // ChangeCluster: the buckets that had lost their majority
 }
 
 // Sink receives the events of a query one at a time. An event and everything it points to are
 // valid only during the call.
 type Sink interface {
-	// Event receives ev. It returns false if it has no room for ev, which then counts as not
-	// delivered. It never refuses the first event.
+	// Event receives ev. It returns false if the sink has no room for ev, which then counts as not delivered. A sink
+	// never refuses the first event.
 	Event(ev *Event) bool
 }

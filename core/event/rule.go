@@ -6,8 +6,8 @@ import (
 	"strings"
 )
 
-// Rule is a retention policy: it says how much is kept of each stream whose id begins with Prefix, or with Exact of the
-// streams that have exactly that id. Where several rules apply, each one deletes.
+// Rule is a retention policy. It says how much is kept of each stream whose id begins with Prefix, or with Exact of the
+// streams that have exactly that id. Where several policies apply, each one deletes.
 type Rule struct {
 	Prefix    string
 	MaxAge    int64  // milliseconds since an event was stored; 0: any
@@ -15,16 +15,16 @@ type Rule struct {
 	Exact     bool   // it needs store format 6
 }
 
-// Limits says whether the rule deletes anything.
+// Limits says whether the policy deletes anything.
 func (r Rule) Limits() bool { return r.MaxAge > 0 || r.MaxLength > 0 }
 
-// AppliesTo says whether the rule limits the streams with an id.
+// AppliesTo says whether the policy limits the streams with an id.
 func (r Rule) AppliesTo(stream string) bool {
 	return stream == r.Prefix || !r.Exact && strings.HasPrefix(stream, r.Prefix)
 }
 
-// CompareScope orders rules by their prefixes, with an exact rule after the other one. It returns 0 for two rules of
-// which one replaces the other.
+// CompareScope orders policies by their prefixes, with an exact policy after the other one. It returns 0 for two
+// policies of which one replaces the other.
 func (r Rule) CompareScope(other Rule) int {
 	switch {
 	case r.Prefix != other.Prefix || r.Exact == other.Exact:
@@ -35,8 +35,8 @@ func (r Rule) CompareScope(other Rule) int {
 	return -1
 }
 
-// Overrules says whether the rule deletes events that a narrower rule would keep: that rule lacks one of its limits, or
-// has a higher one.
+// Overrules says whether the policy deletes events that a narrower policy would keep: that policy lacks one of its
+// limits, or has a higher one.
 func (r Rule) Overrules(narrower Rule) bool {
 	if r.Exact || !r.AppliesTo(narrower.Prefix) || r.CompareScope(narrower) == 0 || !narrower.Limits() {
 		return false
@@ -46,7 +46,7 @@ func (r Rule) Overrules(narrower Rule) bool {
 	return byAge || byLength
 }
 
-// Scope returns the streams of the rule in the words of EKEEP.
+// Scope returns the streams of the policy in the words of EKEEP.
 func (r Rule) Scope() string {
 	if r.Exact {
 		return fmt.Sprintf("STREAM %q", r.Prefix)
@@ -54,7 +54,7 @@ func (r Rule) Scope() string {
 	return fmt.Sprintf("PREFIX %q", r.Prefix)
 }
 
-// Words returns the rule in the words of EKEEP.
+// Words returns the policy in the words of EKEEP.
 func (r Rule) Words() string {
 	words := r.Scope()
 	if r.MaxAge > 0 {

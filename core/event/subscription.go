@@ -9,7 +9,7 @@ const Latest = math.MaxUint64
 // Source is what a subscription reads: a partition, or one stream of it.
 type Source struct {
 	Partition PartitionID
-	Home      bool       // nobody gave a key for Stream: it is route.HomeOf its id
+	Home      bool       // Stream has its default partition key (route.HomeOf): the client gave none
 	Stream    *StreamKey // nil: the whole partition; never changes
 }
 

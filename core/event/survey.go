@@ -19,36 +19,38 @@ type BucketState struct {
 	// ErrUnavailable if it is not served at all, ErrReadOnly, ErrDiskFull. Nil: it takes them.
 	Err    error
 	Served bool // it can be read
-	// Voteless says that the replica does not count towards a majority yet: it joins, or may have forgotten what it
-	// confirmed.
+	// Voteless says that the replica does not count towards a majority yet: it is joining, or may have lost entries
+	// that it has confirmed.
 	Voteless bool
 	// Waiting says that the bucket has no leader because this node may have lost acknowledged events, and waits for the
 	// nodes that Reason names. ECLUSTER ACCEPT-LOSS ends that.
 	Waiting    bool
 	Ordered    bool   // the replica gives new events ticks when it leads, so that readers get causes before effects
 	Format6    bool   // the store of the node has format 6
-	Mending    bool   // corruption was found in its log, and other nodes are asked for what it lacks
+	Mending    bool   // under repair: the log is corrupt, and other nodes are asked for what it lacks
 	Events     uint64 // committed events, lost ones included
 	QueueBytes int64  // appends that wait for the disk
 	IndexBytes int64  // memory of the index and of deletions, about
 	// AppendsWait and ReadsWait are how long clients of this node have not been served: since the oldest request came
 	// that waits, or was given up lately while no later one was served.
 	AppendsWait, ReadsWait actor.Instant
-	Damaged                int // partitions that take no appends, because events of theirs may be lost
+	Damaged                int // partitions that take no appends, because corruption may have cost them events
 	Leadership
 	// Reported is the most events that the node had heard of from nodes that are silent now.
 	Reported uint64
-	// Swept is the deletion.Mark up to which all deletions are out of the node's files. Uncompacted says what is left.
+	// Swept is the deletion.Mark up to which compaction has removed all deleted content from the node's files. Unswept
+	// says what is not compacted yet.
 	Swept   uint64
 	Unswept string
-	// SweepOverdue says that this takes longer than it may, or needs an operator. A node says that only of itself.
+	// SweepOverdue says that compaction takes longer than it may, or needs an operator. A node says that only of
+	// itself.
 	SweepOverdue bool
 	// Clock says why the node, which leads the bucket, has paused retention by age. CommitsAhead is by how many
 	// milliseconds the last commit time is ahead of its clock: a node says that only of itself.
 	Clock        ClockDoubt
 	CommitsAhead int64
 
-	// Absent says that the node has no copy, and serves the bucket through other nodes. What follows is zero then, and
+	// Absent says that the node has no replica, and serves the bucket through other nodes. What follows is zero then, and
 	// so are Events and IndexBytes.
 	Absent              bool
 	Bytes               int64              // of the log
@@ -116,7 +118,7 @@ type NodeState struct {
 	Reason    string        // why it can't be reached, though it may be heard; "" if it can, or nobody knows
 	Speaks    int           // version of the protocol between nodes when it was last connected
 	Users     string        // digest of its file of users, "" if it has none
-	Holes     int           // corrupt places that were found there, as far as it is known: a node says that only of itself
+	Holes     int           // the corrupt ranges that are known there; a node says that only of itself
 	// Wall is what its clock shows, in milliseconds since 1970, if it has gone on since it was heard; 0: it did not say.
 	Wall int64
 
@@ -148,7 +150,7 @@ type Cluster struct {
 	Connections uint64       // all that it had since it started
 
 	Map         *placement.Map // nil: each node has each bucket
-	RepairAfter actor.Instant  // how long a node may be silent before its copies are made anew
+	RepairAfter actor.Instant  // how long a node may be silent before its replicas are made anew
 }
 
 // ClockDoubt says why the leader of a bucket has paused retention by age, as far as that is known.
@@ -207,5 +209,5 @@ func WaitingBuckets(states []BucketState) (buckets []int, reason string) {
 	return buckets, reason
 }
 
-// OnDisk returns the bytes that the copy takes on disk, or the size of its log if an older release has reported.
+// OnDisk returns the bytes that the replica takes on disk, or the size of its log if an older release has reported.
 func (b *BucketState) OnDisk() int64 { return cmp.Or(b.Stored, b.Bytes) }

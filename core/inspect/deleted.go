@@ -15,14 +15,15 @@ import (
 	"sierradb/vfs"
 )
 
-// Deletions adds up the records of a bucket while its log is read.
+// Deletions builds the deletion state of a bucket while its log is read. The deletion records are in the bucket's own
+// partition: an extra partition that no client writes to.
 type Deletions struct {
 	*deletion.State
 	partitions int
-	inRound    bool // a rule has been set, and not applied once yet
+	inRound    bool // a retention policy has been set, and its first round has not ended yet
 }
 
-// NewDeletions returns those of a log without records.
+// NewDeletions returns the Deletions of a log without records.
 func NewDeletions(id core.Identity) *Deletions {
 	return &Deletions{State: deletion.NewState(id.Partitions), partitions: id.Partitions}
 }
@@ -49,12 +50,13 @@ func (d *Deletions) Take(e *segment.Entry) error {
 // A Remnant is a file that has content which was deleted, or may have.
 type Remnant struct {
 	File   string
-	Events uint64 // of which that is known
+	Events uint64 // how many deleted events the file is known to have
 	Reason string
 }
 
-// VerifyDeleted is [Verify], and also returns the files of the bucket that have what was deleted up to a place of its
-// log. It goes by their events, and believes no label.
+// VerifyDeleted is [Verify], and also returns the files of the bucket that still have content which was deleted up to
+// the place upTo. It checks the events themselves, and does not trust the label in which a packed segment says how far
+// it is compacted.
 func VerifyDeleted(
 	fs vfs.FS, id core.Identity, b event.BucketID, upTo event.Place, progress func(bytes int64),
 ) (Report, []Remnant, error) {
@@ -83,7 +85,7 @@ func VerifyDeleted(
 	return r.Report, remnants, err
 }
 
-// finder counts the events of each segment that are deleted and no tombstones.
+// finder counts the deleted events of each segment that are not tombstones yet.
 type finder struct {
 	passer
 	reporter *reporter // has read the log before
@@ -120,7 +122,7 @@ func (f *finder) Frame(off int64, frame *segment.Frame) error {
 	return err
 }
 
-// remnants judges each file in the directory of the bucket that is a segment or an index file, or a copy of one.
+// remnants checks each segment and index file in the bucket's directory, and their temporary files.
 func (f *finder) remnants(fs vfs.FS) (list []Remnant, err error) {
 	r := f.reporter
 	corrupt := make(map[string]bool)
@@ -165,8 +167,8 @@ const (
 	ReplacedDir = bucket.ReplacedDir
 )
 
-// SetAside returns the segments that repairs and recoveries have taken out of logs. No compaction reaches them, and
-// their corruption may hide anything.
+// SetAside returns the segments that repair and recovery have taken out of the logs. These files are never compacted,
+// and their corrupt bytes may contain anything.
 func SetAside(fs vfs.FS) (list []Remnant, err error) {
 	var visit func(dir, ext string) error
 	visit = func(dir, ext string) error {

@@ -9,12 +9,13 @@ import (
 	"sierradb/vfs"
 )
 
-// deletedEvents are those of a bucket's clients, as far as it takes to find their terms in index files.
+// deletedEvents records the deleted events of a bucket, in order to find their terms (the hashes of names and tags) in
+// index files.
 type deletedEvents struct {
 	o           index.Options
 	words       map[sequenceWord]uint64 // a bit for each event
-	kept        map[uint64]bool         // the terms that deleted events may have
-	first, last uint64                  // the entries that they are in
+	kept        map[uint64]bool         // the terms that an index may keep for deleted events
+	first, last uint64                  // the range of entries that have deleted events
 }
 
 // sequenceWord names 64 neighbouring events of a partition.
@@ -41,7 +42,7 @@ func (d *deletedEvents) add(entry uint64, ev *event.Event) {
 
 var errDeletedTerm = errors.New("it has hashes of the names or tags of deleted events")
 
-// judge says why an index file, finished or not, has or may have their names or tags; "" if it has none.
+// judge says why an index file, finished or not, has or may have names or tags of deleted events; "" if it has none.
 func (d *deletedEvents) judge(name string) (why string, err error) {
 	finished, isTemp := strings.CutSuffix(name, vfs.TempSuffix)
 	switch first, last, ok := index.ParseName(finished); {

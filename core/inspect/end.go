@@ -16,8 +16,8 @@ type End struct {
 	Commit      uint64 // up to which entry it is known to be committed
 }
 
-// ReadEnd returns where the log of a bucket ends. It reads no segment before the last one that begins with a committed
-// entry.
+// ReadEnd returns where the log of a bucket ends. To save time, it starts at the last segment that begins with a
+// committed entry.
 func ReadEnd(fs vfs.FS, id core.Identity, b event.BucketID) (End, error) {
 	l, err := Open(fs, id, b)
 	if err != nil {
@@ -46,7 +46,7 @@ func ReadEnd(fs vfs.FS, id core.Identity, b event.BucketID) (End, error) {
 	return End{Term: l.lastTerm, Index: l.last, Commit: l.Commit}, err
 }
 
-// passer is a [Visitor] that wants nothing.
+// passer is a [Visitor] that ignores everything.
 type passer struct{}
 
 func (passer) Segment(*Segment) error            { return nil }

@@ -9,10 +9,10 @@ import (
 	"sierradb/vfs/packed"
 )
 
-// ReadSegment reads a segment file by itself, whatever store it is from: the header says how its
-// checksums are seeded. If that is corrupt, seed is tried. It passes the header, which is nil if
-// it is corrupt, each valid frame, and each place between them that is not valid. The place
-// after the last valid frame is passed only if it holds anything but zeros.
+// ReadSegment reads a single segment file of any store. The file's header says how the checksums are seeded; if the
+// header is corrupt, seed is tried. ReadSegment calls header once, with nil for a corrupt header, frame for each valid
+// frame, and corrupt for each invalid range. The range after the last valid frame is reported only if it holds anything
+// but zeros.
 func ReadSegment(fs vfs.FS, name string, number uint64, seed uint32,
 	header func(h *segment.Header) error, frame func(off int64, f *segment.Frame) error,
 	corrupt func(d *event.CorruptionError) error) (err error) {

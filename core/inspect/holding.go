@@ -15,13 +15,13 @@ import (
 // Holding says what a store has of a bucket.
 type Holding uint8
 
-// The holdings. A store without a map has a whole copy of each bucket, or corruption.
+// The holdings. A store without a map has a whole replica of each bucket, or corruption.
 const (
-	ReplicaWhole    Holding = iota // it follows the bucket's log, if its node runs
+	ReplicaWhole    Holding = iota // the replica has caught up, and follows the log while its node runs
 	ReplicaAbsent                  // other nodes have the bucket
-	ReplicaFilling                 // it has not caught up yet since it was made
-	ReplicaOutdated                // a backup has kept it from a time when its node had the bucket
-	ReplicaLost                    // the node should have one, and its directory is gone
+	ReplicaFilling                 // the replica has not caught up since it was made
+	ReplicaOutdated                // a backup has kept the replica from a time when its node had the bucket
+	ReplicaLost                    // the node should have a replica, but the directory is gone
 )
 
 func (h Holding) String() string {
@@ -32,10 +32,10 @@ func (h Holding) String() string {
 func (h Holding) HasLog() bool { return h != ReplicaAbsent && h != ReplicaLost }
 
 // elsewhereName is an empty file in the directory of a bucket in a backup. It says that the last backup left the bucket
-// out, because the node had no whole copy.
+// out, because the node had no whole replica.
 const elsewhereName = "elsewhere"
 
-// ElsewherePath returns the name of that file below the backup's directory.
+// ElsewherePath returns the path of a bucket's file "elsewhere" below the backup's directory.
 func ElsewherePath(b event.BucketID) string { return path.Join(core.BucketDir(b), elsewhereName) }
 
 // LostReplica is the corruption of a bucket whose Holding is ReplicaLost.
@@ -44,11 +44,11 @@ func LostReplica(b event.BucketID) Corruption {
 		Reason: "the node's copy of the bucket is missing; a running node gets it anew from the others"}}
 }
 
-// Look is what a store had of a bucket at one moment. A running node deletes copies and makes new ones, so what was
-// read of a copy counts only if a look before and one after are equal.
+// Look is what a store had of a bucket at one moment. A running node deletes replicas and makes new replicas, so what
+// was read from a replica counts only if the Looks before and after the reading are equal.
 type Look struct {
 	Holding Holding
-	raftID  uint64 // tells a copy from the next one
+	raftID  uint64 // tells a replica from its successor
 }
 
 // LookAt says what a store has of a bucket now.
@@ -62,12 +62,12 @@ func LookAt(fs vfs.FS, id core.Identity, b event.BucketID) (Look, error) {
 			return Look{}, err
 		}
 	}
-	awaited, err := core.IsAwaited(fs, b) // first, because the node removes that mark after it has made the copy
+	awaited, err := core.IsAwaited(fs, b) // first, because the node removes the marker after it has made the replica
 	if err != nil {
 		return Look{}, err
 	}
 	c, err := core.ReadReplicaInfo(fs, id, b)
-	none := errors.Is(err, core.ErrNoReplica) || errors.Is(err, vfs.ErrNotExist) // it may go while it is read
+	none := errors.Is(err, core.ErrNoReplica) || errors.Is(err, vfs.ErrNotExist) // the replica may go meanwhile
 	switch {
 	case err != nil && !none:
 		return Look{}, err
@@ -94,13 +94,13 @@ func LookAt(fs vfs.FS, id core.Identity, b event.BucketID) (Look, error) {
 	return Look{Holding: ReplicaAbsent}, err
 }
 
-// isSettledOn reports whether a node is a home of a bucket, and not one that may have yet to make its copy.
+// isSettledOn reports whether the map assigns a bucket to a node, and the bucket is not still moving to that node.
 func isSettledOn(m *placement.Map, b event.BucketID, node int) bool {
 	return m.IsHome(int(b), node) && (m.Buckets[b].Move.Why == placement.NoMove || m.Buckets[b].Move.To != node)
 }
 
-// Steadily tells read what a store has of a bucket. If that has changed when read returns, it calls read again, which
-// must forget what it found before.
+// Steadily calls read with what a store has of a bucket. If the replica has changed by the time read returns, Steadily
+// calls read again, and read must discard its earlier findings.
 func Steadily(fs vfs.FS, id core.Identity, b event.BucketID, read func(Holding) error) error {
 	look, err := LookAt(fs, id, b)
 	for err == nil {
@@ -112,8 +112,8 @@ func Steadily(fs vfs.FS, id core.Identity, b event.BucketID, read func(Holding) 
 	return err
 }
 
-// VerifyPlaced returns what is wrong with the map of a store, and with the files that say who its copies are. No event
-// depends on them.
+// VerifyPlaced returns what is wrong with the map of a store, and with the member files of its replicas. No event
+// depends on these files.
 func VerifyPlaced(fs vfs.FS, id core.Identity) (corruption []event.CorruptionError, err error) {
 	if !id.Placed {
 		return nil, nil

@@ -90,7 +90,7 @@ func TestVerify_Replacement(t *testing.T) {
 	f("lost after that", s.DropReplica(1), 1, inspect.ReplicaLost)
 }
 
-// TestVerify_ReplicaMoves: at any moment of a reading, the node deletes its copy, and perhaps begins the next one.
+// TestVerify_ReplicaMoves: at any moment of a reading, the node deletes its replica, and perhaps begins the next one.
 func TestVerify_ReplicaMoves(t *testing.T) {
 	c, n, id := firstNode(t)
 	for _, anew := range []bool{false, true} {

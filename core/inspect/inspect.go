@@ -1,12 +1,13 @@
-// Package inspect reads the log of a bucket from its files, frame by frame, without opening the
-// store: it takes no lock, changes nothing, and may run while a server appends. verify, backup
-// and repair are built on it.
+// Package inspect reads the log of a bucket from its files, frame by frame, without opening the store. It takes no
+// lock, changes nothing, and may run while a server appends. The tools verify, backup and repair are built on this
+// package.
 //
-// What it reads is the log as recovery would find it: docs/internals/format.md numbers the rules. The
-// entries up to the commit index, which raft.state and frames name, never change, and a place
-// below it without a valid frame is corruption. Unlike recovery, a [Log] goes on after corruption, with
-// the next valid frame. The first place above the commit index without a valid frame is the end
-// of the log: there a server is writing now, or a crash has torn a write.
+// A [Log] reads the log as recovery would find it, by the numbered rules of docs/internals/format.md. Entries up to the
+// commit index, which raft.state and the frames name, never change. So a missing or invalid frame up to that index is
+// corruption, which the Log reports before it goes on with the next valid frame. The first missing or invalid frame
+// above the commit index is the end of the log: a server is writing there now, or a crash has torn a write.
+//
+// Throughout the package, a result named flaw says why stored bytes are invalid, and err says that reading failed.
 package inspect
 
 import (
@@ -29,10 +30,10 @@ import (
 type Visitor interface {
 	// Segment begins a segment. The first frame follows at s.Start.
 	Segment(s *Segment) error
-	// Frame is a valid frame that continues the log, at an offset of the present segment. It is
-	// valid until the call returns.
+	// Frame gets a valid frame that continues the log, with its offset in the present segment. f may be used only until
+	// the call returns.
 	Frame(off int64, f *segment.Frame) error
-	// Corruption is a place where the log does not go on as it should.
+	// Corruption gets a place where the log does not continue as it should.
 	Corruption(d *Corruption) error
 }
 
@@ -40,19 +41,19 @@ type Visitor interface {
 type Segment struct {
 	Name   string
 	Number uint64
-	Size   int64 // of the plain file in bytes
-	Start  int64 // offset of the first frame
-	Base   uint64
+	Size   int64        // of the plain file in bytes
+	Start  int64        // offset of the first frame
+	Base   uint64       // index of the first entry
 	Packed *packed.File // nil: the file is plain
 	scan   *segment.Scanner
 }
 
-// Bytes returns n bytes of the file from off, or fewer at its end, as they were when the frames
-// there were read. They are valid until the next call, or until the Visitor returns.
+// Bytes returns n bytes of the file from off, or fewer at the end of the file, as they were when the frames there were
+// read. The bytes are valid until the next call, or until the Visitor returns.
 func (s *Segment) Bytes(off int64, n int) ([]byte, error) { return s.scan.Bytes(off, n) }
 
-// Corruption says that the log stops at one place and where it goes on. Between them are the
-// entries First to Last; if First is above Last, none is missing.
+// Corruption says where the log stops, and where it goes on. The entries First to Last are missing in between; if First
+// is above Last, no entry is missing.
 type Corruption struct {
 	event.CorruptionError // for people: where to look, and what is wrong there
 
@@ -68,7 +69,7 @@ type Corruption struct {
 
 	// Foreign says that Segment is intact, but belongs to another store, bucket or number.
 	Foreign bool
-	// Header is what the header and table of the segment must be, if only they are corrupt.
+	// Header has the right bytes of the segment's header and table of sequences, if nothing else is corrupt.
 	Header []byte
 }
 
@@ -83,7 +84,7 @@ func (d *Corruption) Missing() uint64 {
 // State is what raft.state holds.
 type State struct {
 	segment.State
-	Valid  bool // a slot is valid
+	Valid  bool // at least one of the file's two slots, which each hold a whole state, is valid
 	Exists bool
 }
 
@@ -96,15 +97,16 @@ type Log struct {
 	Commit uint64
 	// Evict makes the log read from the disk and not from the page cache.
 	Evict bool
-	// Lost are the events that corruption has cost, as far as entries after it tell.
+	// Lost are the events that are lost to corruption, as far as later entries tell.
 	Lost []Lost
-	// Grown says that the members of the Raft group have changed: it isn't that of the founding.
+	// Grown says that the members of the Raft group have changed since the founding.
 	Grown bool
-	// Stored is the latest commit time of the transactions that were read, 0 if they have none.
+	// Stored is the stored time of the last transaction that was read and has one, else 0. The stored time is the
+	// commit time as the frame has it, before any correction; see deletion.Timeline.
 	Stored int64
 
 	fs       vfs.FS
-	accepted segment.Accepted // lost entries that are given up: no visitor hears of them
+	accepted segment.Accepted // entries whose loss an operator has accepted; visitors are not told
 	identity core.Identity
 	files    []uint64 // numbers of the segment files that are not read yet, ascending
 	end      place    // behind the last frame
@@ -120,7 +122,7 @@ type Log struct {
 	lastCRC       uint32
 	next          []event.Sequence // by partition
 	corruptRanges bool             // entries are missing, so that next may be too low
-	givenUp       bool             // the last ones were given up
+	givenUp       bool             // the loss of the last missing entries was accepted
 	segment       uint64           // where the log goes on
 	offset        int64
 	keys          *segment.KeyCache
@@ -130,7 +132,7 @@ type Log struct {
 func Open(fs vfs.FS, id core.Identity, b event.BucketID) (*Log, error) {
 	l := &Log{Bucket: b, Dir: core.BucketDir(b), fs: fs, identity: id,
 		next: make([]event.Sequence, event.WithOwn(id.Partitions)), keys: segment.NewGrowingKeyCache(64, 4096)}
-	// First raft.state, then the files: what it names is there.
+	// Read raft.state before listing the segments, so that all entries that it names are in the listed files.
 	var err error
 	if l.State, err = ReadState(fs, id, b); err != nil {
 		return nil, err
@@ -170,8 +172,8 @@ func StatePath(b event.BucketID) string { return path.Join(core.BucketDir(b), bu
 // stateTries is how often raft.state is read while no slot is valid: a server may be writing it.
 const stateTries = 3
 
-// ReadState reads the raft.state of a bucket: twice at least, since a bad read must not bring back an older term and
-// vote. It can hide a slot, but not make one up.
+// ReadState reads the raft.state of a bucket. It reads the file at least twice, because a bad read could hide the newer
+// slot and so bring back an older term and vote. A bad read can't make up a valid slot.
 func ReadState(fs vfs.FS, id core.Identity, b event.BucketID) (st State, err error) {
 	seed, newest := segment.Seed(id.Salt, b, 0), uint64(0)
 	for try := 0; try < 2 || try < stateTries && !st.Valid; try++ {
@@ -245,7 +247,7 @@ func (l *Log) open(number uint64) (vfs.File, *Segment, error) {
 	return f, s, nil
 }
 
-// rescan makes s read the file again.
+// rescan drops what s has buffered, so that s reads the file again.
 func (l *Log) rescan(f vfs.File, s *Segment) error {
 	if l.Evict {
 		if err := f.Evict(); err != nil {
@@ -279,8 +281,9 @@ type place struct {
 	off     int64
 }
 
-// EndsInReserve says whether the log ended where Walk has stopped, also if raft.state is lost: nothing but reserved
-// space follows the last frame, and there is some. A server decides in the same way.
+// EndsInReserve reports whether the log provably ended where Walk has stopped, even if raft.state is lost. The proof is
+// the reserve, the preallocated zeros of a segment: some zeros follow the last frame, and nothing else does. Recovery
+// decides in the same way.
 func (l *Log) EndsInReserve() (bool, error) {
 	numbers, err := Segments(l.fs, l.Bucket)
 	reserved := false

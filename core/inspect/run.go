@@ -13,7 +13,7 @@ import (
 // Want says which frames of a segment ReadRun wants.
 type Want struct {
 	Segment  uint64
-	From, To int64  // offsets; with From 0 header and table belong to it; To 0: to the end of the file
+	From, To int64  // offsets; From 0 includes the header and its table; To 0: to the end of the file
 	First    uint64 // index of the first entry
 	Last     uint64 // and of the last one; 0: no limit; First-1: none
 	PrevCRC  uint32 // crc of the frame of entry First-1
@@ -62,7 +62,7 @@ func ReadRun(fs vfs.FS, id core.Identity, b event.BucketID, w Want) (run Run, er
 	return run, nil
 }
 
-// Part is what one segment of another copy has of corrupt entries.
+// Part is a run of frames in one segment of a source (a backup or another node) for entries that are corrupt here.
 type Part struct {
 	Segment uint64
 	From    int64
@@ -70,8 +70,8 @@ type Part struct {
 	Run
 }
 
-// ReadParts returns what another copy of the bucket has of the entries that are missing at d: at least
-// one part, which is empty if it has nothing, and one for each further segment.
+// ReadParts returns what the source fs has of the entries that are missing at d, in one part for each segment. There is
+// always a first part, which is empty if the source has nothing in that segment.
 func ReadParts(fs vfs.FS, id core.Identity, b event.BucketID, d *Corruption) (parts []Part, err error) {
 	w := Want{Segment: d.Segment, From: d.From, First: d.First, Last: d.Last, PrevCRC: d.PrevCRC}
 	for {
@@ -95,8 +95,8 @@ func ReadParts(fs vfs.FS, id core.Identity, b event.BucketID, d *Corruption) (pa
 	}
 }
 
-// Displacement returns how far from d.From another copy has the first entry that is missing at d, and 0 if it has it
-// nowhere in that segment. A misdirected write leaves whole frames in a wrong place.
+// Displacement returns how far from d.From the source fs has the first entry that is missing at d, or 0 if the source's
+// segment lacks that entry. The offsets differ after a misdirected write, which leaves whole frames in a wrong place.
 func Displacement(fs vfs.FS, id core.Identity, b event.BucketID, d *Corruption) (by int64, err error) {
 	l := &Log{Bucket: b, fs: fs, identity: id}
 	f, s, err := l.open(d.Segment)
@@ -114,8 +114,8 @@ func Displacement(fs vfs.FS, id core.Identity, b event.BucketID, d *Corruption) 
 	return by, errors.Join(err, f.Close())
 }
 
-// IsWhole says whether parts hold all that is missing at d: the log goes on behind them with a frame that
-// names the last of them.
+// IsWhole reports whether parts have all entries that are missing at d: the log goes on behind the parts, with a frame
+// that names the checksum of their last frame.
 func (d *Corruption) IsWhole(parts []Part) bool {
 	last := parts[len(parts)-1]
 	return d.Next > 0 && last.Last == d.Last && last.LastCRC == d.NextCRC && (d.Next != last.Segment || last.To == d.To)
@@ -163,7 +163,8 @@ func FrameCRC(fs vfs.FS, id core.Identity, b event.BucketID, index uint64) (crc 
 	return crc, ok, err
 }
 
-// LastFrame returns the highest entry up to index whose frame is valid, and the crc of that. It is 0 if there is none.
+// LastFrame returns the highest entry up to index whose frame is valid, and that frame's crc. entry is 0 if there is
+// none.
 func LastFrame(fs vfs.FS, id core.Identity, b event.BucketID, index uint64) (entry uint64, crc uint32, err error) {
 	files, err := Segments(fs, b)
 	l := &Log{Bucket: b, fs: fs, identity: id}
@@ -183,8 +184,8 @@ func LastFrame(fs vfs.FS, id core.Identity, b event.BucketID, index uint64) (ent
 	return entry, crc, err
 }
 
-// HighestTerm returns the highest term that a valid frame of an entry of p has, wherever it stands in the segment of p,
-// and 0 if there is none.
+// HighestTerm returns the highest term among the valid frames of p's entries, at any offset of p's segment, or 0 if
+// there is no such frame.
 func HighestTerm(fs vfs.FS, id core.Identity, b event.BucketID, p Part) (term uint64, err error) {
 	l := &Log{Bucket: b, fs: fs, identity: id}
 	f, s, err := l.open(p.Segment)
@@ -200,8 +201,8 @@ func HighestTerm(fs vfs.FS, id core.Identity, b event.BucketID, p Part) (term ui
 	return term, errors.Join(err, f.Close())
 }
 
-// SameSegment reports whether a segment is complete in two copies of a bucket, without reading
-// its frames: the next segment's header says with which frame it ends. Both must be compacted equally far.
+// SameSegment reports whether the directories a and b have the same complete segment, compacted equally far. It reads
+// no frames, because the next segment's header says with which frame a segment ends.
 func SameSegment(a, b vfs.FS, id core.Identity, bucket event.BucketID, number uint64) (bool, error) {
 	type ends struct {
 		size              int64
@@ -244,13 +245,13 @@ func SameSegment(a, b vfs.FS, id core.Identity, bucket event.BucketID, number ui
 	return ok && x == y, err
 }
 
-// CanSkip reports whether the segment after the next one was there when the files were listed.
+// CanSkip reports whether the successor of the next segment existed when the files were listed.
 func (l *Log) CanSkip() bool {
 	return l.NextFile() > 0 && len(l.files) > 1 && l.files[1] == l.files[0]+1
 }
 
-// Skip passes over the next segment without reading its frames, and returns their size. [Log.CanSkip] must be true, and
-// the segment after it valid.
+// Skip passes over the next segment without reading its frames, and returns the segment's size. [Log.CanSkip] must be
+// true, and the header of the following segment must be valid.
 func (l *Log) Skip() (size int64, err error) {
 	f, s, err := l.open(l.files[0])
 	if err != nil {

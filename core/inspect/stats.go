@@ -11,16 +11,17 @@ import (
 	"sierradb/vfs"
 )
 
-// Streams is [KeptStreams] for those who need no first versions.
+// Streams is [KeptStreams] without the first versions.
 func Streams(
 	fs vfs.FS, id core.Identity, b event.BucketID, each func(event.StreamEnd),
 ) (events uint64, corruption []Corruption, err error) {
 	return KeptStreams(fs, id, b, func(s event.StreamEnd, _ event.Version) { each(s) })
 }
 
-// KeptStreams calls each with every stream of a bucket that has events and the first version that is not trimmed, in no
-// particular order, and returns how many such events there are. It reads the index files, and of the log only the
-// deletions and what they lack, so it finds no other corruption. The store may be in use.
+// KeptStreams calls each for every stream of a bucket that has untrimmed events, with the first untrimmed version, in
+// no particular order. It returns the number of untrimmed events. KeptStreams reads the index files, and from the log
+// only the deletion records and the entries that are not indexed yet, so it finds no corruption elsewhere. The store
+// may be in use.
 func KeptStreams(
 	fs vfs.FS, id core.Identity, b event.BucketID, each func(s event.StreamEnd, first event.Version),
 ) (events uint64, corruption []Corruption, err error) {
@@ -76,7 +77,7 @@ func KeptStreams(
 // openTries is how often index files are listed while a server replaces them.
 const openTries = 10
 
-// openIndexed opens the index files of a bucket, and its log at the last segment that they know.
+// openIndexed opens the index files of a bucket, and positions its log at the last segment that the index covers.
 func openIndexed(fs vfs.FS, id core.Identity, b event.BucketID) (x *index.Index, l *Log, err error) {
 	var flaws []error
 	for try := 1; ; try++ {
@@ -95,7 +96,7 @@ func openIndexed(fs vfs.FS, id core.Identity, b event.BucketID) (x *index.Index,
 			return nil, nil, err
 		}
 	}
-	if flaws != nil { // the log says the same
+	if flaws != nil { // without the index files, the whole log is read
 		err = x.Close()
 		x = index.New(bucket.IndexOptions(fs, l.Dir, id.Salt, b, id.Partitions))
 	}
@@ -105,7 +106,7 @@ func openIndexed(fs vfs.FS, id core.Identity, b event.BucketID) (x *index.Index,
 	return x, l, err
 }
 
-// skipTo begins with a segment. What its header says of the log before it is believed.
+// skipTo makes the walk begin at a segment, and trusts what the segment's header says about the log before it.
 func (l *Log) skipTo(number uint64) error {
 	f, s, err := l.open(number)
 	if err != nil {

@@ -9,10 +9,10 @@ import (
 	"sierradb/vfs"
 )
 
-// stop is called where no valid frame continues the log. It finds out whether the log ends
-// there, goes on in the next segment, or is corrupt; and then where it goes on, which it leaves
-// in l.segment and l.offset. s is nil if the file is missing. again says that a server has written
-// meanwhile what was missing: the log goes on where it stopped.
+// stop is called where no valid frame continues the log: at offset off of the segment at. s is the same segment, or nil
+// if its file is missing. stop decides whether the log ends there, goes on in the next segment, or is corrupt. After
+// corruption it sets l.segment and l.offset to where the log goes on. again says that a server has meanwhile written
+// what was missing, so the caller reads the same place again.
 func (l *Log) stop(v Visitor, s, at *Segment, off int64, flaw error) (again bool, err error) {
 	inside, ends := s != nil && off > 0, flaw == segment.ErrEnd
 	if inside {
@@ -25,10 +25,10 @@ func (l *Log) stop(v Visitor, s, at *Segment, off int64, flaw error) (again bool
 	}
 	if l.Commit <= l.last && !segment.Foreign(flaw) {
 		foreign, err := l.nextIsForeign()
-		l.done = !foreign // that file has to be named
+		l.done = !foreign // a foreign file must still be reported
 		return false, err
 	}
-	// What proves corruption may have been written after the place was read. So that is read once more.
+	// The frame that proves corruption may have been written after this place was read, so read the place once more.
 	if again, err := l.isThereNow(s, at.Number, off); err != nil || again {
 		return again, err
 	}
@@ -67,7 +67,7 @@ func (l *Log) stop(v Visitor, s, at *Segment, off int64, flaw error) (again bool
 	if blank := flaw == segment.ErrZeros || ends; blank && off > 0 && d.Next == 0 && !isFull {
 		d.Reason = "the log ends, but it went on: here, or in segments that are missing"
 	} else if blank && off > 0 && d.Next != at.Number && d.Next != at.Number+1 {
-		// The segment ends with its last frame, as it should. The one after it is missing.
+		// The segment ends with its last frame, as it should, and the next segment is missing.
 		d.File, d.Offset, d.Reason = SegmentPath(l.Bucket, at.Number+1), 0, errMissing.Error()
 	}
 	given := d.Next > 0 && d.Missing() > 0 && l.accepted.Has(d.First, d.Last)
@@ -87,11 +87,11 @@ func (l *Log) stop(v Visitor, s, at *Segment, off int64, flaw error) (again bool
 	return false, nil
 }
 
-// isThereNow says whether a server has written a frame that continues the log at an offset of a segment, or has
-// made the segment, which was missing if s is nil.
+// isThereNow reports whether a server has meanwhile written a frame that continues the log at offset off. If s is nil,
+// the segment was missing, and isThereNow reports whether the file exists now.
 func (l *Log) isThereNow(s *Segment, number uint64, off int64) (bool, error) {
 	if s != nil && off == 0 {
-		return false, nil // begin has looked
+		return false, nil // begin has read the header again already
 	}
 	f, now, err := l.open(number)
 	if err != nil {
@@ -114,9 +114,9 @@ func unlessMissing(err error) error {
 	return err
 }
 
-// nextContinues reports whether the next segment file continues the log, even if its header is
-// corrupt. ends says that the present file ends with the log so far, as a segment does that is
-// followed by another: what is wrong then is wrong in the next one.
+// nextContinues reports whether the next segment file continues the log, even if its header is corrupt. ends says that
+// the present file ends exactly behind its last frame, as a finished segment does. Any corruption then lies in the next
+// segment.
 func (l *Log) nextContinues(ends bool) (bool, error) {
 	if len(l.files) == 0 || l.files[0] != l.segment+1 {
 		return false, nil
@@ -137,7 +137,7 @@ func (l *Log) nextContinues(ends bool) (bool, error) {
 	return ok, errors.Join(err, f.Close())
 }
 
-// nextIsForeign reports whether the next segment file is from another place.
+// nextIsForeign reports whether the next segment file belongs to another store, bucket or segment number.
 func (l *Log) nextIsForeign() (bool, error) {
 	if len(l.files) == 0 {
 		return false, nil
@@ -150,8 +150,8 @@ func (l *Log) nextIsForeign() (bool, error) {
 	return segment.Foreign(flaw), errors.Join(err, f.Close())
 }
 
-// firstFrame returns the offset of the frame that continues the log in a segment whose header
-// is corrupt, or 0 if none stands where a table can end.
+// firstFrame returns the offset of the frame that continues the log in a segment whose header is corrupt. It returns 0
+// if no such frame stands at an offset where the header's table of sequences can end.
 func (l *Log) firstFrame(s *Segment) (start int64, err error) {
 	last := segment.HeaderSize + segment.TableSize(len(l.next))
 	_, err = s.scan.Search(segment.HeaderSize, func(off int64, index uint64) bool {
@@ -166,8 +166,8 @@ func (l *Log) firstFrame(s *Segment) (start int64, err error) {
 	return start, err
 }
 
-// findFrame looks in a segment for the next valid frame. The log stops at an offset of it, or before
-// this segment if that is 0.
+// findFrame searches a segment for the next valid frame, and passes it to resume. stop is the offset at which the log
+// has stopped, or 0 if the log has stopped in an earlier segment.
 func (l *Log) findFrame(s *Segment, stop int64, resume func(uint64, int64, uint64, uint32)) error {
 	next := l.last + 1
 	f, off, err := s.scan.Resume(max(stop, segment.HeaderSize), next, l.lastTerm, l.lastCRC,
@@ -180,7 +180,7 @@ func (l *Log) findFrame(s *Segment, stop int64, resume func(uint64, int64, uint6
 	return err
 }
 
-// findSegment looks whether the log goes on in a later segment file.
+// findSegment calls resume if the log goes on in the segment with the given number.
 func (l *Log) findSegment(number uint64, resume func(uint64, int64, uint64, uint32)) error {
 	f, s, err := l.open(number)
 	if err != nil {
@@ -197,8 +197,9 @@ func (l *Log) findSegment(number uint64, resume func(uint64, int64, uint64, uint
 	return errors.Join(err, f.Close())
 }
 
-// findCommit looks for frames after the end of the log that name a commit index above it. They
-// prove that entries are corrupt there. s is the segment in which the log stops, if it exists.
+// findCommit searches behind the apparent end of the log for frames that name a higher commit index. Such a frame
+// proves that the log is corrupt and does not end here. s is the segment in which the log stops, or nil if the file is
+// missing.
 func (l *Log) findCommit(s *Segment, off int64) error {
 	if l.Commit > l.last || l.searched {
 		return nil
@@ -231,7 +232,7 @@ func (l *Log) findProof(s *Segment, from, to int64) error {
 	return err
 }
 
-// checkState compares raft.state with the log, once that was read.
+// checkState compares raft.state with the log, after the whole log was read.
 func (l *Log) checkState(v Visitor) error {
 	if l.checked {
 		return nil

@@ -13,10 +13,10 @@ import (
 	"sierradb/vfs"
 )
 
-// tail is what comes in the log behind an entry, and the deletions of all of it.
+// tail collects the streams of the entries that the index files don't cover, and the deletions of the whole log.
 type tail struct {
-	behind     uint64
-	segment    uint64 // that is being read
+	behind     uint64 // the last entry that the index files cover
+	segment    uint64 // the number of the segment that is being read
 	events     uint64
 	last       map[event.StreamKey]*tailStream
 	deletions  *Deletions
@@ -24,13 +24,13 @@ type tail struct {
 	keys       *segment.KeyCache
 }
 
-// A tailStream is a stream, and where those of its last events are that the index lacks.
+// A tailStream is a stream, with the log positions of its events that the index files lack.
 type tailStream struct {
 	event.StreamEnd
 	marks []deletion.Mark
 }
 
-// readIndexed takes the deletions that the index knows.
+// readIndexed reads the deletion records that the index files cover.
 func (t *tail) readIndexed(x *index.Index, l *Log) error {
 	own, err := event.OwnPartition(l.identity.Partitions)
 	if err != nil || x.NextSequence(own) == 0 {
@@ -44,7 +44,7 @@ func (t *tail) readIndexed(x *index.Index, l *Log) error {
 	return err
 }
 
-// readRecords takes some deletions of one segment.
+// readRecords reads deletion records that are all in one segment.
 func (t *tail) readRecords(l *Log, records []index.Location) (err error) {
 	number := uint64(records[0].Segment) + 1
 	lost := func(off int64, flaw error) {
@@ -87,7 +87,7 @@ func (s *tailStream) first(x *index.Index, d *Deletions) (_ event.Version, err e
 			return s.marks[version-indexed] > expired
 		}
 		at, lookErr := x.Stream(nil, s.Partition, s.Stream, version, version, 1, false)
-		if len(at) == 0 { // corruption has taken it
+		if len(at) == 0 { // the event is lost to corruption
 			err = errors.Join(err, lookErr)
 			return true
 		}

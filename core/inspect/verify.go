@@ -20,18 +20,18 @@ type Report struct {
 	Bucket     event.BucketID
 	Holding    Holding
 	Segments   int
-	Entries    uint64 // valid ones
-	Events     uint64 // of clients in them, with those that are deleted
-	Tombstones uint64 // those of Events whose content has left the file
-	Bytes      int64  // of their frames
+	Entries    uint64 // valid entries
+	Events     uint64 // events of clients in those entries, including deleted events
+	Tombstones uint64 // those of Events whose content compaction has removed
+	Bytes      int64  // of the valid frames
 	Last       uint64 // index of the last entry
 	Corruption []Corruption
 	Lost       []Lost
-	// Frail are the packed segments whose events are all there, but one of whose two tables is corrupt.
+	// Frail are the packed segments that have lost no event, but in which one of the two block tables is corrupt.
 	Frail []string
-	// TicksBack counts the transactions whose tick is below that of the one before, and FirstTickBack is the entry of the
-	// first. That is no corruption: a leader that can't read its last tick may give a lower one. It costs order, not
-	// events.
+	// TicksBack counts the transactions whose tick is below that of the previous transaction, and FirstTickBack is the
+	// entry of the first such transaction. This is not corruption: a leader that can't read its last tick may give a
+	// lower tick. It disturbs the order across buckets, but loses no event.
 	TicksBack, FirstTickBack uint64
 }
 
@@ -68,7 +68,7 @@ func (r *reporter) verify(fs vfs.FS, id core.Identity) error {
 	return err
 }
 
-// VerifyIndex reads the index files of a bucket, and returns what is wrong with them. What they have, the log has, too.
+// VerifyIndex reads the index files of a bucket, and returns their corruption. Index files can be rebuilt from the log.
 func VerifyIndex(fs vfs.FS, id core.Identity, b event.BucketID) (corruption []event.CorruptionError, err error) {
 	o := bucket.IndexOptions(fs, core.BucketDir(b), id.Salt, b, id.Partitions)
 	names, err := fs.List(o.Dir)
@@ -82,7 +82,7 @@ func VerifyIndex(fs vfs.FS, id core.Identity, b event.BucketID) (corruption []ev
 		var d *event.CorruptionError
 		if _, err := index.ReadFile(o, name, nil); errors.As(err, &d) {
 			corruption = append(corruption, *d)
-		} else if unlessMissing(err) != nil { // a server may have merged it with others
+		} else if unlessMissing(err) != nil { // a server may have merged the file with others
 			return nil, err
 		}
 	}
@@ -96,10 +96,10 @@ type reporter struct {
 	unstated int64 // bytes since the last call of progress
 
 	keys        *segment.KeyCache
-	segment     uint64      // that is being read
+	segment     uint64      // the number of the segment that is being read
 	upTo        event.Place // of the last record that counts
 	deletions   *Deletions
-	lastSegment uint64   // that of the frame before
+	lastSegment uint64   // the segment of the previous frame
 	gaps        []string // the segments around entries that are missing, also if their loss was accepted
 	tick        int64    // of the transaction before
 	reached     bool     // the log has the frame of upTo
@@ -135,7 +135,7 @@ func (r *reporter) Frame(off int64, f *segment.Frame) error {
 	}
 	switch (event.Place{Segment: r.segment, Offset: off, Item: r.upTo.Item}).Compare(r.upTo) {
 	case 1:
-		if !r.deletions.inRound { // else what a new rule deletes at first counts, too
+		if !r.deletions.inRound { // else the first round of a new retention policy counts, too
 			return nil
 		}
 	case 0:
@@ -144,7 +144,7 @@ func (r *reporter) Frame(off int64, f *segment.Frame) error {
 	return r.deletions.Take(&f.Entry)
 }
 
-// count checks the tick of a transaction and counts its events. The walk has decoded it before.
+// count checks the tick of a transaction and counts its events. The walk has decoded the entry before.
 func (r *reporter) count(e *segment.Entry) {
 	h, _ := segment.DecodeHead(e.Index, e.Data)
 	if h.Tick < r.tick {
@@ -175,7 +175,7 @@ func (r *reporter) Corruption(d *Corruption) error {
 // Size returns how many bytes there are to read in all segment files of a store.
 func Size(fs vfs.FS, id core.Identity) (int64, error) { return StoredSize(packed.FS(fs), id) }
 
-// StoredSize returns how many bytes they take on the disk, which is less if some are packed.
+// StoredSize returns how many bytes the segment files take on the disk, which is less than [Size] if some are packed.
 func StoredSize(fs vfs.FS, id core.Identity) (size int64, err error) {
 	for b := range id.Buckets {
 		n, err := fileSizes(fs, event.BucketID(b))

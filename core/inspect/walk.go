@@ -10,7 +10,7 @@ import (
 	"sierradb/vfs"
 )
 
-// Lost is a range of sequences of a partition whose events are corrupt.
+// Lost is a range of sequences of a partition whose events are lost to corruption.
 type Lost struct {
 	Partition   event.PartitionID
 	First, Last event.Sequence
@@ -35,7 +35,7 @@ func (l *Log) Step(v Visitor) (more bool, err error) {
 	f, s, err := l.open(number)
 	l.files = l.files[1:]
 	if errors.Is(err, vfs.ErrNotExist) {
-		// A server has removed it since: it was reserved, or a crash had torn it.
+		// A server has removed the file since it was listed: it was only preallocated, or a crash had torn it.
 		_, err := l.stop(v, nil, &Segment{Name: SegmentPath(l.Bucket, number), Number: number}, 0, errMissing)
 		return true, err
 	}
@@ -119,7 +119,7 @@ func (l *Log) begin(v Visitor, f vfs.File, s *Segment) (bool, error) {
 		l.done = true
 		return false, nil
 	}
-	// What proves corruption may have been written after the header was read. So that is read once more.
+	// The frame that proves corruption may have been written after the header was read, so read the header once more.
 	if err := l.rescan(f, s); err != nil {
 		return false, err
 	}
@@ -158,7 +158,7 @@ func (l *Log) begin(v Visitor, f vfs.File, s *Segment) (bool, error) {
 		NextCRC: l.lastCRC, Header: right})
 }
 
-// readHeader reads header and table, and checks that they continue the log.
+// readHeader reads a segment's header and its table of sequences, and checks that both continue the log.
 func (l *Log) readHeader(s *Segment) (flaw, err error) {
 	h, size, flaw, err := s.scan.Header()
 	if err != nil || flaw != nil {
@@ -168,7 +168,7 @@ func (l *Log) readHeader(s *Segment) (flaw, err error) {
 	if h.Base != want.Base || h.PrevCRC != want.PrevCRC || h.PrevTerm != want.PrevTerm && !l.corruptRanges {
 		return errors.New("the segment's header does not continue the log"), nil
 	}
-	if l.corruptRanges { // the table knows what the missing entries held
+	if l.corruptRanges { // the table shows which sequences the missing entries had
 		for _, n := range h.NextSequences {
 			if int(n.Partition) < len(l.next) && n.Sequence > l.next[n.Partition] {
 				l.lose(n.Partition, n.Sequence)
@@ -182,11 +182,11 @@ func (l *Log) readHeader(s *Segment) (flaw, err error) {
 	return nil, nil
 }
 
-// fitsTable says whether a segment's table is that of the log before it. Where the table is unsure,
-// the log was corrupt when the segment was begun, and may have been repaired since: the partition
-// may then have more events.
+// fitsTable reports whether a segment's table of sequences agrees with the log before the segment. A row is Unsure if
+// the log was corrupt when the segment was begun. The log may have been repaired since, so that partition may have more
+// events than the row says.
 func (l *Log) fitsTable(table []segment.NextSequence) bool {
-	said := 0 // entries of partitions with events
+	said := 0 // rows for partitions that have events
 	for _, n := range table {
 		if int(n.Partition) >= len(l.next) || n.Sequence > l.next[n.Partition] ||
 			!n.Unsure && n.Sequence != l.next[n.Partition] {
@@ -235,7 +235,7 @@ func (l *Log) take(v Visitor, s *Segment, f *segment.Frame) error {
 		flaw = l.count(e)
 	}
 	if flaw != nil {
-		// Its checksum is right, so it was written like this.
+		// The frame's checksum is right, so the transaction was invalid when it was written.
 		d := &Corruption{CorruptionError: event.CorruptionError{File: s.Name, Offset: l.offset, Reason: flaw.Error()},
 			Segment: s.Number, From: l.offset, First: e.Index, PrevCRC: f.PrevCRC,
 			Next: s.Number, To: l.offset + f.Size, Last: e.Index, NextCRC: f.CRC}

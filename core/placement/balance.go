@@ -6,22 +6,22 @@ import (
 	"slices"
 )
 
-// Copies move for balance only from a node above its share to one below it. A difference of one stays, so nothing ever
-// moves back. Which bucket moves is free, and is chosen so that few pairs of nodes have buckets in common: two disks
-// that die together stop a bucket of three copies only if both have it.
+// Replicas move for balance only from a node above its share to one below it. A difference of one stays, so nothing
+// ever moves back. Which bucket moves is free, and is chosen so that few pairs of nodes have buckets in common: two
+// disks that die together stop a bucket of three replicas only if both have it.
 
 // choice is the best move that was found so far.
 type choice struct {
 	bucket int
 	move   Move
 	cost   float64
-	silent int            // homes of the bucket that are not up: such buckets go first
+	silent int            // assigned nodes of the bucket that are not up: such buckets go first
 	pairs  map[[2]int]int // how many buckets two nodes have in common
-	busy   bool           // the new home has to finish another copy first
+	busy   bool           // the target node has to finish another replica first
 }
 
-// begins reports whether the move can begin now. Moves beyond MovesMax don't settle for a worse home than the best one:
-// that would add pairs.
+// begins reports whether the move can begin now. Moves beyond MovesMax accept only the best target node, since any
+// other would add pairs.
 func (c *choice) begins() bool { return c.move.Why != NoMove && !c.busy }
 
 func compareBool(a, b bool) int {
@@ -85,10 +85,10 @@ func (p *planning) pairs() map[[2]int]int {
 	return pairs
 }
 
-// shares reports whether a node gets a share of the copies.
+// shares reports whether a node gets a share of the replicas.
 func (p *planning) shares(node int) bool { return p.State(node) == Active && p.view.Nodes[node].Up }
 
-// share returns between how many copies each node has when all are spread evenly.
+// share returns between how many replicas each node has when all are spread evenly.
 func (p *planning) share() (least, most int) {
 	replicas, nodes := 0, 0
 	for b := range p.Buckets {
@@ -155,7 +155,7 @@ func (p *planning) balance() (busy bool) {
 	}
 }
 
-// uneven returns the nodes that should give a copy, and those that should take one. Each of the former has two more
+// uneven returns the nodes that should give a replica, and those that should take one. Each of the former has two more
 // than each of the latter.
 func (p *planning) uneven() (sources, targets []int) {
 	least, most := p.least, p.most
@@ -177,8 +177,8 @@ func (p *planning) uneven() (sources, targets []int) {
 	return sources, targets
 }
 
-// spreadLeaders changes the order of homes, which moves no data. Of two nodes the first has all votes: otherwise
-// either one would stop buckets when it fails.
+// spreadLeaders changes the order of assigned nodes, which moves no data. Of two nodes the first has all votes:
+// otherwise either one would stop buckets when it fails.
 func (p *planning) spreadLeaders() {
 	leads := make([]int, len(p.Nodes))
 	for b := range p.Buckets {

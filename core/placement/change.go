@@ -15,15 +15,15 @@ type ChangeKind uint8
 // The kinds. Their numbers are sent to other nodes.
 const (
 	Join      ChangeKind = iota + 1 // the store ID becomes a node: with the index in Nodes, or with the next one
-	DrainNode                       // the copies of Nodes move to others
-	Undrain                         // Nodes get copies again
-	Remove                          // Nodes, which have no copies, leave for good
-	SetFactor                       // Factor copies are wished
+	DrainNode                       // the replicas of Nodes move to others
+	Undrain                         // Nodes get replicas again
+	Remove                          // Nodes, which have no replicas, leave for good
+	SetFactor                       // the replication factor becomes Factor
 	Abandon                         // Nodes are gone for good, whatever they had
 	Create                          // the cluster gets a map, if it has none; since version 6 of the protocol
 )
 
-// Change is a wish. To make it again does no harm, so it is repeated until a map shows it.
+// Change is an operator's change request. It is idempotent, so it is repeated until a map shows it.
 type Change struct {
 	Kind   ChangeKind
 	Nodes  []int
@@ -125,7 +125,7 @@ func (m *Map) join(c *Change, expected int) error {
 	case state == Removed:
 		return fmt.Errorf("node %d was removed, and no index is given twice: start without node.index, "+
 			"or with a new one", index)
-	case state != Unused && state != Joining: // one that never reported has no copies, and may have started again
+	case state != Unused && state != Joining: // one that never reported has no replicas, and may have started again
 		return fmt.Errorf("the cluster exists, and a node of index %d has been part of it; start it with the data "+
 			"directory that it had or, if that is lost, with sierradb replace-node", index)
 	}
@@ -136,7 +136,7 @@ func (m *Map) join(c *Change, expected int) error {
 	return nil
 }
 
-// joining returns the nodes that can't be given copies yet, but probably in a moment.
+// joining returns the nodes that can't be given replicas yet, but probably in a moment.
 func (m *Map) joining(v *View) (nodes []int) {
 	for node, n := range v.Nodes {
 		if state := m.State(node); state == Joining && !n.Away || state == Unused && n.Up {
@@ -162,7 +162,7 @@ func (m *Map) withJoined(nodes []int, v *View) (*Map, *View) {
 	return later, &view
 }
 
-// checkDrain returns why the copies of nodes that have begun to drain can't go elsewhere.
+// checkDrain returns why the replicas of nodes that have begun to drain can't go elsewhere.
 func (m *Map) checkDrain(nodes []int, v *View) error {
 	switch left := m.Count(Active); {
 	case left == 0:

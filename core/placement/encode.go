@@ -12,11 +12,11 @@ import (
 //
 //	number, factor
 //	count of nodes, and of each: state; if that is Joining, the 16 bytes of its id
-//	count of buckets, and of each: count of homes, homes, since, reason; unless that is NoMove: from, to
+//	count of buckets, and of each: count of assigned nodes, those nodes, since, reason; unless that is NoMove: from, to
 //
 // What follows came with a later version.
 
-// homesMax is the most homes that a bucket has.
+// assignedMax is the most nodes that a bucket can be assigned to.
 const homesMax = 5
 
 // ErrMalformed is returned for bytes that are no map.
@@ -62,7 +62,7 @@ func (d *decoder) within(least, most int) int {
 	return int(n)
 }
 
-// Decode decodes a map. Each of its buckets has a home, and no two on one node.
+// Decode decodes a map. Each bucket must be assigned to at least one node, and to no node twice.
 func Decode(b []byte) (*Map, error) {
 	d := &decoder{varint.Reader{Rest: b}}
 	m := &Map{Number: d.Uint(), Factor: d.within(1, homesMax)}

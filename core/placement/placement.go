@@ -1,9 +1,10 @@
-// Package placement says which nodes a cluster has, and on which of them each bucket is at home.
+// Package placement has the placement map, which says which nodes a cluster has, and which nodes are assigned a replica
+// of each bucket.
 //
-// A [Map] is a wish, not the truth: the log of each bucket says who its members are, and its leader brings them in line
-// with the map that it has. So it does no harm that nodes have different maps for a while. Operators change the map
-// (change.go), and [Plan] finds the next moves from what the nodes report. All of it is pure: node/planner has the
-// actor that stores maps and spreads them.
+// A [Map] is the desired state, not the actual state. The Raft log of each bucket says who its members are, and the
+// bucket's leader changes the members to match the map that it has. So it does no harm that nodes have different maps
+// for a while. Operators change the map (change.go), and [Plan] computes the next moves from what the nodes report. All
+// functions are pure; the actor that stores and distributes maps is in node/planner.
 package placement
 
 import (
@@ -15,7 +16,7 @@ import (
 // NodesMax is how many indexes a cluster can give out. None is given twice.
 const NodesMax = 1024
 
-// DefaultFactor is how many copies a new cluster wishes for.
+// DefaultFactor is the replication factor of a new cluster.
 const DefaultFactor = 3
 
 // State is what a node is to its cluster.
@@ -25,8 +26,8 @@ type State uint8
 const (
 	Unused   State = iota // no node has had this index, though one has a higher one
 	Joining               // it was given the index, and has not reported yet
-	Active                // it gets its share of the copies
-	Draining              // its copies move to others
+	Active                // it gets its share of the replicas
+	Draining              // its replicas move to others
 	Removed               // nobody listens to it any more
 )
 
@@ -45,21 +46,21 @@ type Node struct {
 	ID uuid.UUID
 }
 
-// Reason is why a copy moves.
+// Reason is why a replica moves.
 type Reason uint8
 
 // The reasons. Their numbers are stored.
 const (
 	NoMove   Reason = iota
-	Balance         // one node has two copies more than another
+	Balance         // one node has two replicas more than another
 	Drain           // its node is drained, or was removed
 	Loss            // nobody has heard its node for long
-	Shortage        // the bucket has fewer copies than are wished
+	Shortage        // the bucket has fewer replicas than the replication factor
 )
 
 func (r Reason) String() string { return [...]string{"none", "balance", "drain", "loss", "factor"}[r] }
 
-// Move is a new home of a bucket. With Shortage it comes from nowhere, and From means nothing.
+// Move assigns a bucket to a new node. With Shortage no replica leaves, and From means nothing.
 type Move struct {
 	From, To int
 	Why      Reason
@@ -67,13 +68,13 @@ type Move struct {
 
 // Bucket is where a bucket should be.
 type Bucket struct {
-	Homes []int  // nodes; the first one should lead
-	Since uint64 // number of the map in which the set of homes changed last
+	Homes []int  // the assigned nodes; the first one should lead
+	Since uint64 // number of the map in which the set of assigned nodes changed last
 	Move  Move   // the one that is under way
 }
 
-// Voting returns the homes that should vote. They are an odd number, since an even one bears no more failures than the
-// odd one below it, and has more nodes that can fail.
+// Voting returns the assigned nodes that should vote. They are an odd number, since an even one bears no more failures
+// than the odd one below it, and has more nodes that can fail.
 func (b *Bucket) Voting() []int {
 	if n := len(b.Homes); n > 0 && n%2 == 0 {
 		return b.Homes[:n-1]
@@ -84,7 +85,7 @@ func (b *Bucket) Voting() []int {
 // Map is the placement of a cluster. One that was handed to anybody never changes.
 type Map struct {
 	Number  uint64 // a later map has a higher one. 0: the node has lost its map, and knows nothing
-	Factor  int    // copies that are wished: 1, 3 or 5
+	Factor  int    // the replication factor: 1, 3 or 5
 	Nodes   []Node // by index
 	Buckets []Bucket
 }
@@ -130,7 +131,7 @@ func (m *Map) State(node int) State {
 // Known reports whether there is a map that says anything.
 func (m *Map) Known() bool { return m != nil && m.Number > 0 }
 
-// IsHome reports whether a bucket should have a copy on a node.
+// IsHome reports whether a node is assigned a replica of a bucket.
 func (m *Map) IsHome(bucket, node int) bool {
 	return bucket < len(m.Buckets) && slices.Contains(m.Buckets[bucket].Homes, node)
 }
@@ -145,8 +146,9 @@ func (m *Map) Count(s State) (n int) {
 	return n
 }
 
-// Copies returns how many copies a bucket should have: as many as are wished, as far as there are nodes. With two
-// nodes, the second copy has no vote. Bucket 0 has the map, without which nothing repairs, so it gets five if it can.
+// Copies returns how many replicas a bucket should have: the replication factor, as far as there are nodes. With two
+// nodes, the second replica has no vote. Bucket 0 has the map, without which no replica is replaced, so it gets five
+// replicas if it can.
 func (m *Map) Copies(bucket int) int {
 	target, nodes := m.Factor, m.Count(Active)
 	if bucket == 0 && target > 1 {
@@ -158,7 +160,7 @@ func (m *Map) Copies(bucket int) int {
 	return max(1, min(target, nodes))
 }
 
-// Loads returns, by node, how many buckets are at home there.
+// Loads returns how many buckets are assigned to each node.
 func (m *Map) Loads() []int {
 	loads := make([]int, len(m.Nodes))
 	for b := range m.Buckets {

@@ -5,15 +5,15 @@ import (
 	"slices"
 )
 
-// MovesMax is how many nodes get copies at the same time in a cluster of up to five nodes. In a larger one, every
+// MovesMax is how many nodes get replicas at the same time in a cluster of up to five nodes. In a larger one, every
 // second node does, since a move keeps two disks busy.
 const MovesMax = 2
 
-// fillsMax is how many copies a node is given at once. It transfers two at a time, and those tend to end together.
-// The other two keep it from idling while the finished copies join their groups and the next moves are planned.
+// fillsMax is how many replicas a node is given at once. It transfers two at a time, and those tend to end together.
+// The other two keep it from idling while the finished replicas join their groups and the next moves are planned.
 const fillsMax = 4
 
-// fill is a copy that a node is getting.
+// fill is a replica that a node is getting.
 type fill struct{ node, bucket int }
 
 // planning is one look at a cluster.
@@ -21,7 +21,7 @@ type planning struct {
 	*Map        // the next one
 	view        *View
 	changed     bool
-	least, most int   // copies of a node, when all are spread evenly
+	least, most int   // replicas of a node, when all are spread evenly
 	loads       []int // by node
 	filling     []fill
 	held        []string // what should move, and why it does not
@@ -34,7 +34,7 @@ func newPlanning(m *Map, v *View) *planning {
 	return p
 }
 
-// Remaining returns about how many copies are to be made that are not begun yet.
+// Remaining returns about how many replicas are to be made that are not begun yet.
 func Remaining(m *Map, v *View) int {
 	p, needed, uneven := newPlanning(m, v), 0, 0
 	why := p.leaving()
@@ -50,7 +50,7 @@ func Remaining(m *Map, v *View) int {
 }
 
 // Plan returns the map with the next moves, or nil if nothing is to begin now. held says what waits, and for what.
-// Copies that are needed come before those that spread the work.
+// Replicas that are needed come before those that spread the work.
 func Plan(m *Map, v *View) (next *Map, held []string) {
 	p := newPlanning(m, v)
 	for b := range p.Buckets {
@@ -100,7 +100,7 @@ func (p *planning) welcome() {
 	}
 }
 
-// replicas returns how many copies a bucket is given. Those that bucket 0 has beyond the factor are begun when five
+// replicas returns how many replicas a bucket is given. Those that bucket 0 has beyond the factor are begun when five
 // nodes are up, and given up when lost ones leave fewer: nothing should wait for them.
 func (p *planning) replicas(b int) int {
 	all, up, left := p.Copies(b), 0, 0
@@ -121,7 +121,7 @@ func (p *planning) replicas(b int) int {
 	return p.Factor
 }
 
-// setHomes gives a bucket other homes.
+// setAssigned assigns a bucket to other nodes.
 func (p *planning) setHomes(b int, homes []int, move Move) {
 	for _, node := range p.Buckets[b].Homes {
 		p.loads[node]--
@@ -132,7 +132,7 @@ func (p *planning) setHomes(b int, homes []int, move Move) {
 	p.Buckets[b], p.changed = Bucket{Homes: homes, Since: p.Number, Move: move}, true
 }
 
-// begin begins a move. A new home does not lead by that: it would have to wait for its copy.
+// begin begins a move. The new node does not become the preferred leader, because it must wait for its replica.
 func (p *planning) begin(b int, move Move) {
 	homes := slices.Clone(p.Buckets[b].Homes)
 	at := slices.Index(homes, move.From)
@@ -148,7 +148,7 @@ func (p *planning) begin(b int, move Move) {
 	p.filling = append(p.filling, fill{move.To, b})
 }
 
-// fills returns a home that is getting its copy of a bucket, or is about to.
+// fills returns an assigned node that is getting its replica of a bucket, or is about to.
 func (p *planning) fills(b int) (node int, ok bool) {
 	now, want := &p.view.Buckets[b], &p.Buckets[b]
 	for _, home := range want.Homes {
@@ -159,7 +159,7 @@ func (p *planning) fills(b int) (node int, ok bool) {
 	return 0, false
 }
 
-// isBusy says whether a node has to finish other copies before it gets that of a bucket. If it is the only
+// isBusy says whether a node has to finish other replicas before it gets that of a bucket. If it is the only
 // target of the bucket, it gets several, as far as its disk has room for all.
 func (p *planning) isBusy(node, b int, only bool) bool {
 	fills, bytes := 0, p.view.Buckets[b].Bytes
@@ -171,7 +171,7 @@ func (p *planning) isBusy(node, b int, only bool) bool {
 	return fills >= fillsMax || fills > 0 && (!only || p.view.ByRaft || !p.view.Nodes[node].hasRoom(bytes))
 }
 
-// receivers returns how many nodes are getting copies.
+// receivers returns how many nodes are getting replicas.
 func (p *planning) receivers() (n int) {
 	for i, f := range p.filling {
 		if !slices.ContainsFunc(p.filling[:i], func(earlier fill) bool { return earlier.node == f.node }) {
@@ -189,7 +189,7 @@ func (p *planning) mayBegin(b int) bool {
 		p.receivers() < max(MovesMax, p.Count(Active)/2)
 }
 
-// cancel takes a move back whose new copy has no vote yet, if its reason is gone or it can't end.
+// cancel takes a move back whose new replica has no vote yet, if its reason is gone or it can't end.
 func (p *planning) cancel(b int) {
 	move, now := p.Buckets[b].Move, &p.view.Buckets[b]
 	at := slices.Index(p.Buckets[b].Homes, move.To)
@@ -209,8 +209,8 @@ func (p *planning) cancel(b int) {
 	}
 }
 
-// dropSurplus takes homes from a bucket that has too many: first those that should go anyway, then those of the
-// fullest nodes.
+// dropSurplus takes assigned nodes from a bucket that has too many: first those that should go anyway, then those of
+// the fullest nodes.
 func (p *planning) dropSurplus(b int) {
 	homes := slices.Clone(p.Buckets[b].Homes)
 	if len(homes) <= p.replicas(b) || len(p.view.Buckets[b].Members) == 0 {
@@ -234,7 +234,7 @@ func (p *planning) dropSurplus(b int) {
 	p.setHomes(b, homes, Move{})
 }
 
-// leaving returns the nodes whose copies have to go, with the reason. Lost nodes are given up one at a time, and none
+// leaving returns the nodes whose replicas have to go, with the reason. Lost nodes are given up one at a time, and none
 // while many are silent: then the network is the likelier cause, and the others would only be burdened.
 func (p *planning) leaving() (why []Reason) {
 	why = make([]Reason, len(p.Nodes))
@@ -265,7 +265,7 @@ func (p *planning) leaving() (why []Reason) {
 	return why
 }
 
-// hasMovable reports whether a node is the home of a bucket that has a leader. Others can't move.
+// hasMovable reports whether a node is assigned a bucket that has a leader. Other buckets can't move.
 func (p *planning) hasMovable(node int) bool {
 	for b := range p.Buckets {
 		if p.IsHome(b, node) && len(p.view.Buckets[b].Members) > 0 {
@@ -275,7 +275,7 @@ func (p *planning) hasMovable(node int) bool {
 	return false
 }
 
-// replace moves the copies of nodes that leave, and reports whether any is left that could move.
+// replace moves the replicas of nodes that leave, and reports whether any is left that could move.
 func (p *planning) replace() (needed bool) {
 	why := p.leaving()
 	for {
@@ -303,7 +303,7 @@ func (p *planning) replace() (needed bool) {
 	}
 }
 
-// addReplicas gives buckets further homes, and reports whether any is left that could get one.
+// addReplicas assigns buckets to further nodes, and reports whether a bucket is left that could get another replica.
 func (p *planning) addReplicas() (needed bool) {
 	if nodes := p.Count(Active); nodes < p.Factor && nodes > 1 {
 		p.hold("the replication factor is %d, but there are %d nodes: add nodes", p.Factor, nodes)
@@ -331,14 +331,14 @@ func (p *planning) addReplicas() (needed bool) {
 	return needed
 }
 
-// takes reports whether a node can become a home of a bucket.
+// takes reports whether a bucket can be assigned to a node.
 func (p *planning) takes(node, b int) bool {
 	n := &p.view.Nodes[node]
 	return p.State(node) == Active && n.Up && !p.IsHome(b, node) && n.hasRoom(p.view.Buckets[b].Bytes)
 }
 
-// targets returns the nodes that should get a copy of a bucket next: of those that can, the ones below their share, or
-// else the emptiest.
+// targets returns the nodes that should get a replica of a bucket next: of those that can, the ones below their share,
+// or else the emptiest.
 func (p *planning) targets(b int) (nodes []int) {
 	lowest := len(p.Buckets)
 	for node := range p.Nodes {

@@ -89,7 +89,7 @@ func (c *cluster) plan() (begun [][3]int, changed bool) {
 	return begun, true
 }
 
-// settle plans until nothing changes, and returns how many copies were made.
+// settle plans until nothing changes, and returns how many replicas were made.
 func (c *cluster) settle() int {
 	c.moves = nil
 	for range 10_000 {
@@ -177,7 +177,7 @@ func TestPlan_Grows(t *testing.T) {
 	f(40, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11, 12)
 }
 
-// TestPlan_Converges: whatever operators do, the copies end up spread evenly, and no bucket returns to a node that it
+// TestPlan_Converges: whatever operators do, the replicas end up spread evenly, and no bucket returns to a node that it
 // has left on the way.
 func TestPlan_Converges(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
@@ -354,7 +354,7 @@ func TestPlan_BalanceWaits(t *testing.T) {
 	}
 }
 
-// TestPlan_OneIsLeft: who waits for enough copies after a loss must hear that they do not come by themselves.
+// TestPlan_OneIsLeft: who waits for enough replicas after a loss must hear that they do not come by themselves.
 func TestPlan_OneIsLeft(t *testing.T) {
 	c := newCluster(t, 3, 4, 3)
 	if err := c.change(Change{Kind: Abandon, Nodes: []int{1, 2}}); err != nil {

@@ -2,7 +2,7 @@ package placement
 
 import "slices"
 
-// Role is what a copy is to the Raft group of its bucket.
+// Role is what a replica is to the Raft group of its bucket.
 type Role uint8
 
 // The roles. Their numbers are sent to other nodes.
@@ -12,7 +12,7 @@ const (
 	Voter
 )
 
-// Member is a copy that the log of its bucket names. A node whose disk was replaced may be named twice.
+// Member is a replica that the log of its bucket names. A node whose disk was replaced may be named twice.
 type Member struct {
 	Node int
 	Role Role
@@ -22,15 +22,15 @@ type Member struct {
 type View struct {
 	Nodes   []NodeView // by index; at least as many as the map has
 	Buckets []BucketView
-	ByRaft  bool // some nodes are too old to transfer files: Raft fills new copies, and no setting limits its rate
+	ByRaft  bool // some nodes are too old to transfer files: Raft fills new replicas, and no setting limits its rate
 }
 
 // NodeView is how a node is.
 type NodeView struct {
 	Up   bool  // it reports
 	Away bool  // no node has heard it for longer than a restart takes
-	Lost bool  // no node has heard it for so long that its copies are made anew
-	Used int64 // bytes of its copies
+	Lost bool  // no node has heard it for so long that its replicas are made anew
+	Used int64 // bytes of its replicas
 	Free int64 // bytes that its disk has left, 0 if it has not said
 }
 
@@ -42,7 +42,7 @@ type BucketView struct {
 	Weak    bool // one of its voters can't do its part
 }
 
-// has reports whether a node has a copy in a role, or in a higher one.
+// has reports whether a node has a replica in a role, or in a higher one.
 func (b *BucketView) has(node int, least Role) bool {
 	return slices.ContainsFunc(b.Members, func(m Member) bool { return m.Node == node && m.Role >= least })
 }
@@ -57,7 +57,7 @@ func (b *BucketView) Settled(want *Bucket) bool {
 	return len(b.Members) == len(want.Homes)
 }
 
-// FullPercent is how full a disk may get by a copy that moves there. What others have put on it does not count.
+// FullPercent is how full a disk may get by a replica that moves there. What others have put on it does not count.
 const FullPercent = 80
 
 // hasRoom reports whether a node may get so many bytes more.
@@ -65,8 +65,8 @@ func (n *NodeView) hasRoom(bytes int64) bool {
 	return float64(n.Used+bytes) <= (float64(n.Used)+float64(n.Free))*FullPercent/100
 }
 
-// Holds returns the buckets that a node still has a part in: it is their home, their log names it, or no leader has
-// said otherwise since their homes changed.
+// Holds returns the buckets that a node still has a part in: they are assigned to the node, their log names it, or no
+// leader has said otherwise since their assignment changed.
 func (v *View) Holds(m *Map, node int) (buckets []int) {
 	for b := range m.Buckets {
 		now := &v.Buckets[b]

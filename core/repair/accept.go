@@ -15,13 +15,14 @@ import (
 // Loss is what a plan gives up of the log of one bucket.
 type Loss struct {
 	Bucket  event.BucketID
-	Entries []segment.Run  // that are lost within the log
-	Events  []inspect.Lost // of those entries, as far as later events of their partitions tell
-	// Ends is set if the end of the log is lost, or may be. It has the first sequence that each partition lacks then.
+	Entries []segment.Run  // the ranges of entries that are lost in the middle of the log
+	Events  []inspect.Lost // the events of those entries, as far as later events of their partitions tell
+	// Ends is set if the end of the log is lost, or may be lost. It has the first missing sequence of each partition.
 	Ends []segment.NextSequence
 }
 
-// lossOf returns the loss of a bucket, which it adds if there is none. Buckets are repaired one after the other.
+// lossOf returns the Loss of a bucket, and adds it if necessary. Buckets are repaired one after the other, so only the
+// last Loss can match.
 func (p *Plan) lossOf(b event.BucketID) *Loss {
 	if n := len(p.Losses); n == 0 || p.Losses[n-1].Bucket != b {
 		p.Losses = append(p.Losses, Loss{Bucket: b})
@@ -29,7 +30,7 @@ func (p *Plan) lossOf(b event.BucketID) *Loss {
 	return &p.Losses[len(p.Losses)-1]
 }
 
-// loseEnd notes that whatever followed the entries that log has read is given up.
+// loseEnd records that everything behind the entries that log has read is given up.
 func (p *Plan) loseEnd(b event.BucketID, log *inspect.Log) {
 	loss := p.lossOf(b)
 	loss.Ends = nil
@@ -40,9 +41,9 @@ func (p *Plan) loseEnd(b event.BucketID, log *inspect.Log) {
 	}
 }
 
-// acceptLoss lets the log of a bucket go on without the entries that nothing brings back. What follows them stays.
-// If nothing does, the log is cut there, so that their numbers are given again. It returns whether that changed
-// anything.
+// acceptLoss lets the log of a bucket go on without the entries that can't be repaired. Later entries stay. If there is
+// no later entry, the log is cut, and the numbers of the lost events are assigned again. acceptLoss returns whether it
+// has changed anything.
 func (p *Plan) acceptLoss(b event.BucketID, log *inspect.Log, left []inspect.Corruption) (bool, error) {
 	if p.hasPeers(log) {
 		p.HasPeers = true
@@ -59,7 +60,7 @@ func (p *Plan) acceptLoss(b event.BucketID, log *inspect.Log, left []inspect.Cor
 		a := Action{CorruptionError: d.CorruptionError, Entries: d.Missing(), How: "without what is lost"}
 		switch {
 		case d.Segment == 0 || d.Next == 0 && (d.First == 1 || p.isCut[b]):
-			continue // raft.state, or all of the log
+			continue // raft.state or the whole log is lost, or the log is cut already
 		case d.Next == 0:
 			a.Note = fmt.Sprintf("the log goes on after entry %d, and numbers of lost events are given again", d.First-1)
 			if err := p.cutLog(b, log, d); err != nil {
@@ -89,7 +90,7 @@ func (p *Plan) acceptLoss(b event.BucketID, log *inspect.Log, left []inspect.Cor
 	return changed || len(accepted) > known, nil
 }
 
-// cutLog ends the log of a bucket before corruption that nothing follows.
+// cutLog ends the log of a bucket before corruption that no valid frame follows.
 func (p *Plan) cutLog(b event.BucketID, log *inspect.Log, d *inspect.Corruption) error {
 	_, term, _ := log.Last()
 	err := p.cutSegments(b, d)

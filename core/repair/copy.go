@@ -10,9 +10,10 @@ import (
 	"sierradb/vfs"
 )
 
-// committed returns those of the missing frames that are right although no frame behind them says so. Committed entries
-// never change, so a backup of this node has the right ones, unless the log went on in another way after an older
-// backup was put in place. What is left of the log tells. In a cluster that can't be, and another node has them, too.
+// committed returns those of the source's frames for d that can be trusted although no later frame of the log names
+// their checksum. Committed entries never change, so a backup of this node has the right entries, unless the log has
+// diverged after an older backup was put in place. The remains of the log show such a divergence. The log of a cluster
+// can't diverge, so there the committed entries of any node are right.
 func (m *repairer) committed(d *inspect.Corruption, parts []inspect.Part) ([]inspect.Part, error) {
 	last := d.Last
 	if len(parts) > 0 {
@@ -27,7 +28,7 @@ func (m *repairer) committed(d *inspect.Corruption, parts []inspect.Part) ([]ins
 	}
 	if m.o.Peer {
 		if d.Next > 0 || last > m.source.Commit {
-			return nil, nil // it will soon have all, or know that they are committed
+			return nil, nil // the peer will soon have all entries, or know that they are committed
 		}
 		return parts, nil
 	}
@@ -57,9 +58,9 @@ func (m *repairer) committed(d *inspect.Corruption, parts []inspect.Part) ([]ins
 	return parts, nil
 }
 
-// isOlder says whether a later term has written other entries than the copy has in parts: the entry before the
-// corruption is of that term, or a disk has put one of their frames in a wrong place. It looks at the files as they
-// were, since that place may be repaired already.
+// isOlder reports whether a later term has replaced the entries that the source has in parts. The evidence is a higher
+// term in the entry before the corruption, or in a frame of these entries that a misdirected write has put elsewhere.
+// isOlder reads the original files and not the view, in which that frame may be overwritten already.
 func (m *repairer) isOlder(d *inspect.Corruption, parts []inspect.Part) (bool, error) {
 	before := inspect.Part{Segment: d.Segment, First: d.First - 1, Run: inspect.Run{Last: d.First - 1}}
 	reached, err := inspect.HighestTerm(m.fs, m.identity, m.bucket, before)
@@ -79,8 +80,9 @@ func (m *repairer) isOlder(d *inspect.Corruption, parts []inspect.Part) (bool, e
 	return false, nil
 }
 
-// scattered returns what the copy has of the missing frames behind corruption of its own. No frame before them names
-// them, so the last one that the copy has before the corruption must be that of the log.
+// scattered returns the missing frames that the source has behind a corrupt range of its own. The chain of checksums
+// does not link those frames to the log. So the source's last frame before the missing entries must equal the log's
+// frame of that entry.
 func (m *repairer) scattered(d *inspect.Corruption) ([]inspect.Part, error) {
 	log, err := inspect.Open(m.o.From, m.identity, m.bucket)
 	if err != nil {
@@ -100,13 +102,13 @@ func (m *repairer) scattered(d *inspect.Corruption) ([]inspect.Part, error) {
 	return g.parts, nil
 }
 
-// gatherer visits the log of the copy and notes where it has missing entries.
+// gatherer walks the source's log, and collects the parts that have the missing entries.
 type gatherer struct {
 	missing   *inspect.Corruption
-	last      uint64 // that is wanted
+	last      uint64 // the last entry that is wanted
 	segment   *inspect.Segment
 	parts     []inspect.Part
-	before    uint64 // the last entry before the missing ones that the copy has, 0 for none
+	before    uint64 // the source's last entry before the missing entries, 0 for none
 	beforeCRC uint32 // of its frame
 }
 
@@ -133,7 +135,7 @@ func (g *gatherer) Frame(off int64, f *segment.Frame) error {
 		return nil
 	}
 	if number == d.Segment && off < d.From || d.Next > 0 && (number > d.Next || number == d.Next && to > d.To) {
-		return nil // something else stands there
+		return nil // the log has valid frames at this offset
 	}
 	if n == 0 || g.parts[n-1].Segment != number || g.parts[n-1].To != off {
 		g.parts = append(g.parts, inspect.Part{Segment: number, From: off, First: index})
@@ -143,8 +145,9 @@ func (g *gatherer) Frame(off int64, f *segment.Frame) error {
 	return nil
 }
 
-// contradicts says whether the log has other entries at d than the copy: the frame behind the corruption names the last
-// one, and what is left of the first frame may have its checksum.
+// contradicts reports whether the log had other entries at d than the source has. Two checksums can show that: the
+// frame behind the corruption names the checksum of the last missing frame, and the head of the first missing frame may
+// still have its own.
 func (m *repairer) contradicts(d *inspect.Corruption) (bool, error) {
 	if d.Next > 0 && d.Last <= m.source.Commit {
 		crc, ok, err := inspect.FrameCRC(m.o.From, m.identity, m.bucket, d.Last)
@@ -156,7 +159,7 @@ func (m *repairer) contradicts(d *inspect.Corruption) (bool, error) {
 		Segment: d.Segment, From: d.From, First: d.First, Last: d.First, PrevCRC: d.PrevCRC,
 	})
 	if err != nil || first.Last != d.First || d.From == 0 {
-		return false, err // it is in the next segment, which is lost
+		return false, err // the first missing frame is in the next segment, which is lost
 	}
 	f, err := m.view.Open(inspect.SegmentPath(m.bucket, d.Segment), vfs.Read)
 	if errors.Is(err, vfs.ErrNotExist) {
@@ -170,7 +173,8 @@ func (m *repairer) contradicts(d *inspect.Corruption) (bool, error) {
 	if errors.Is(err, io.EOF) {
 		err = nil
 	}
-	// A head that is corrupt tells nothing, nor does that of a frame with tombstones.
+	// A corrupt head proves nothing, nor does the head of a frame with tombstones. A difference of one bit may be the
+	// corruption itself.
 	crc, isHead := segment.FrameCRC(head), segment.FramePrev(head) == d.PrevCRC && !segment.FrameHasTombstones(head)
 	return isHead && crc != 0 && bits.OnesCount32(crc^first.LastCRC) > 1, errors.Join(err, f.Close())
 }

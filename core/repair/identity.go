@@ -13,7 +13,7 @@ import (
 
 const identityFile = "store.state"
 
-// readIdentity reads store.state, or takes it from the copy.
+// readIdentity reads store.state. If the file is lost, readIdentity takes the identity from the source.
 func (p *Plan) readIdentity() error {
 	var err error
 	if p.o.From != nil {
@@ -38,7 +38,8 @@ func (p *Plan) readIdentity() error {
 		return err
 	default:
 		id, a.Reason, a.How = p.source, err.Error(), "from the copy"
-		// The backup may be older than the first map. Without that, the copies would get back Raft ids that are used up.
+		// The backup may be older than the store's first map. If the store counted as one without a map, its replicas
+		// would get back their founding Raft ids, which must not be used again.
 		placed, err := p.isPlaced(id)
 		if err != nil {
 			return err
@@ -60,8 +61,8 @@ func (p *Plan) readIdentity() error {
 	return nil
 }
 
-// raiseFormat makes store.state name the format that the logs need. It may have come from an older backup, or the
-// frames from a copy that is further.
+// raiseFormat makes store.state name the format that the logs need. store.state may have come from an older backup, or
+// the frames from a source with a newer format.
 func (p *Plan) raiseFormat() {
 	if p.Format <= p.identity.Format {
 		return
@@ -74,7 +75,7 @@ func (p *Plan) raiseFormat() {
 	p.view.replace(identityFile, piece{data: core.EncodeIdentity(p.identity), size: core.IdentitySize}, true)
 }
 
-// isPlaced reports whether the store has a file of format 2 whose checksum the identity explains.
+// isPlaced reports whether the store has a map or a member file whose checksum is valid under the identity id.
 func (p *Plan) isPlaced(id core.Identity) (bool, error) {
 	if m, err := core.ReadMap(p.fs, id); err != nil || m.Known() {
 		return m.Known(), err
@@ -90,7 +91,7 @@ func (p *Plan) isPlaced(id core.Identity) (bool, error) {
 	return false, nil
 }
 
-// provesIdentity reports whether any file of the store has a checksum that the identity explains.
+// provesIdentity reports whether a raft.state or a segment header of the store is valid under the identity id.
 func (p *Plan) provesIdentity(id core.Identity) (bool, error) {
 	for b := range id.Buckets {
 		b := event.BucketID(b)

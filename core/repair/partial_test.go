@@ -119,7 +119,7 @@ func (r *reader) Frame(_ int64, f *segment.Frame) error {
 }
 
 // TestRepair_OtherEnd: an older backup was put in place once, and the log went on in another way. When its end is lost,
-// nothing is taken from a copy of the log that it was before.
+// nothing is taken from a backup of the log as it was before.
 func TestRepair_OtherEnd(t *testing.T) {
 	before, err := storetest.New(1, 1, 8)
 	if err == nil {

@@ -15,7 +15,7 @@ import (
 	"sierradb/vfs"
 )
 
-// TestRepair_Foreign: a segment of another bucket is moved away. What was in its place comes from the copy.
+// TestRepair_Foreign: a segment of another bucket is moved away. What was in its place comes from the source.
 func TestRepair_Foreign(t *testing.T) {
 	whole := newStore(t, 1)
 	out := copyOf(t, whole)
@@ -50,7 +50,7 @@ func TestRepair_Foreign(t *testing.T) {
 	}
 }
 
-// TestRepair_OtherHistory: a log that went on without entries that the copy has can't be repaired from it.
+// TestRepair_OtherHistory: a log that went on without entries that the source has can't be repaired from it.
 func TestRepair_OtherHistory(t *testing.T) {
 	s, err := storetest.New(1, 1, 8)
 	if err == nil {
@@ -72,7 +72,7 @@ func TestRepair_OtherHistory(t *testing.T) {
 	}
 }
 
-// TestRepair_Proof: bytes of a copy that are not proven right are not taken.
+// TestRepair_Proof: bytes of a source that are not proven right are not taken.
 func TestRepair_Proof(t *testing.T) {
 	whole := newStore(t, 1)
 	corrupt := whole.Clone()

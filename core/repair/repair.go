@@ -1,10 +1,14 @@
-// Package repair repairs corrupt files of a store that no server uses.
+// Package repair repairs the corrupt files of a store, or of one bucket, that no server is using. [New] plans the
+// repair without changing a file, and [Plan.Apply] carries the plan out.
 //
-// A frame counts as repaired only if its bytes are proven right: its own checksum holds, it
-// continues the frame before it, and the frame after it names its crc. Where the bytes come from
-// does not matter then, and a stale or corrupt backup can do no harm. They come from a backup or
-// another copy of the store, or from the corrupt bytes themselves if a single bit flipped;
-// headers, tables and raft.state follow from the log.
+// The right bytes come from a source, which is a backup or the files of another node, or from the corrupt bytes
+// themselves if a single bit has flipped. Segment headers, their tables of sequences, and raft.state are rebuilt from
+// the log.
+//
+// Each frame contains the checksum of the frame before it, so the log is a hash chain. A repaired frame is proven right
+// if its own checksum holds, it continues the frame before it, and the frame after it names its checksum. With that
+// proof a stale or corrupt source can do no harm. If no frame follows, a frame is taken only if the source knows that
+// it is committed, and nothing in the log contradicts it.
 package repair
 
 import (
@@ -23,24 +27,24 @@ import (
 	"sierradb/vfs/packed"
 )
 
-// Action is one thing that is repaired.
+// Action describes one repair.
 type Action struct {
 	event.CorruptionError        // what was wrong
-	Entries               uint64 // that were corrupt; 0 for a header or raft.state
-	How                   string // "from the copy"
+	Entries               uint64 // how many entries were corrupt; 0 for a header or raft.state
+	How                   string // where the right bytes come from, such as "from the log"
 	Note                  string // what the operator should know
 }
 
 // Options say how to repair.
 type Options struct {
-	// From is a copy of the store, nil if there is none.
+	// From is the source: a backup, or the files of another node. It is nil if there is no source.
 	From vfs.FS
-	// Peer says that From is a running node of the same cluster: what is committed there is right.
+	// Peer says that From is a running node of the same cluster, so every entry that is committed there is right.
 	Peer bool
-	// AcceptLoss makes logs go on without entries that are lost, or may be. Their versions may be given
-	// again then, and their sequences, too, if nothing follows them.
+	// AcceptLoss lets logs go on without entries that are lost, or may be lost. The versions of the lost events may
+	// then be assigned again. So may their sequences, if no later entry exists.
 	AcceptLoss bool
-	// CutEnd is AcceptLoss for a replica of several, and only for entries at the end of its log.
+	// CutEnd is AcceptLoss for a replica that has peers, and applies only to entries at the end of its log.
 	CutEnd bool
 	// Progress, if not nil, is called with the number of bytes that were read since the last call.
 	Progress func(bytes int64)
@@ -53,23 +57,23 @@ type Plan struct {
 	Losses      []Loss               // what AcceptLoss gives up
 	Holdings    []inspect.Holding    // by bucket, set by New
 	EndRepaired bool                 // the end of a log was taken from another node, or cut: more may have followed
-	Acceptable  bool                 // AcceptLoss would repair some of Left
+	Acceptable  bool                 // AcceptLoss would resolve some of Left
 	HasPeers    bool                 // AcceptLoss changes nothing, since other nodes may have what is lost
 	Kept        string               // the folder with the replaced files, set by Apply
-	LastTerm    uint64               // of the last log that was read, with what is repaired
-	Commit      uint64               // the highest commit index that it names
-	OwnTerm     uint64               // of what was whole before
-	Format      segment.StoreFormat  // what the frames of the logs need, with what is repaired
+	LastTerm    uint64               // the last term of the log that was read last, after the repair
+	Commit      uint64               // the highest commit index that this log names
+	OwnTerm     uint64               // the last term of this log before the repair
+	Format      segment.StoreFormat  // the format that the frames of the logs need after the repair
 
 	fs       vfs.FS
 	view     *view
 	identity core.Identity
 	o        Options
-	source   core.Identity           // of the copy
-	isCut    map[event.BucketID]bool // its log was cut before lost entries
+	source   core.Identity           // of the source
+	isCut    map[event.BucketID]bool // the buckets whose logs were cut before lost entries
 }
 
-// ErrOtherStore is returned if the copy is not one of the corrupt store.
+// ErrOtherStore is returned if the source belongs to another store.
 var ErrOtherStore = errors.New("it holds a copy of another store")
 
 // New reads the store in fs and finds out what can be repaired. The caller holds the lock of the
@@ -87,7 +91,8 @@ func New(fs vfs.FS, o Options) (*Plan, error) {
 		}
 		p.Holdings = append(p.Holdings, look.Holding)
 		if look.Holding == inspect.ReplicaLost {
-			// The log of a backup would be that of a member which has forgotten its votes.
+			// With the log of a backup, the replica would rejoin its Raft group without the votes that it has given
+			// since.
 			p.Left = append(p.Left, inspect.LostReplica(b))
 		}
 		if !look.Holding.HasLog() {
@@ -107,8 +112,8 @@ func New(fs vfs.FS, o Options) (*Plan, error) {
 	return p, nil
 }
 
-// NewBucket does the same for one bucket of a store that is open and whole otherwise. Nobody may use the bucket. If
-// the plan has a Format, the caller has to raise the store to that before it is applied.
+// NewBucket is [New] for one bucket of a store that is open and otherwise intact. Nobody may use the bucket meanwhile.
+// If the plan has a Format, the caller must raise the store to that format before it applies the plan.
 func NewBucket(fs vfs.FS, b event.BucketID, o Options) (*Plan, error) {
 	p := newPlan(fs, o)
 	var err error
@@ -128,12 +133,15 @@ func newPlan(fs vfs.FS, o Options) *Plan {
 	if o.From != nil {
 		o.From = packed.FS(o.From)
 	}
-	// A repaired segment is a plain file. That has no label, so it is compacted again: the copy may not have been.
+	// The view reads packed (compressed) segments as plain files, so a repaired segment is written as a plain file. It
+	// thereby loses its label, the field of a packed file that says how far the segment is compacted, and the server
+	// compacts the segment again. That is necessary, because the source may still have had deleted events.
 	v := &view{FS: packed.FS(fs), files: make(map[string]*repaired)}
 	return &Plan{fs: fs, o: o, view: v, isCut: make(map[event.BucketID]bool)}
 }
 
-// bucket repairs the log of a bucket, as far as it can, and then raft.state.
+// bucket plans the repair of a bucket's log, and then of its raft.state. It walks the log again after each change,
+// until a walk changes nothing.
 func (p *Plan) bucket(b event.BucketID, h inspect.Holding) error {
 	var source inspect.State
 	if p.o.From != nil {
@@ -151,7 +159,7 @@ func (p *Plan) bucket(b event.BucketID, h inspect.Holding) error {
 		}
 		log.Evict = true
 		if p.source.Node == p.identity.Node && !p.isCut[b] && h == inspect.ReplicaWhole {
-			log.Commit = max(log.Commit, source.Commit) // what was committed when the copy was made must still be there
+			log.Commit = max(log.Commit, source.Commit) // what the backup has as committed must still be there
 		}
 		m := &repairer{Plan: p, bucket: b, source: source, tried: tried, spared: spared}
 		if err := log.Walk(m); err != nil {
@@ -163,10 +171,11 @@ func (p *Plan) bucket(b event.BucketID, h inspect.Holding) error {
 		}
 		p.Commit = log.Commit
 		if m.repaired {
-			continue // what is right again may help with the rest
+			continue // the repaired frames may prove further repairs
 		}
 		if i := slices.IndexFunc(readable, m.lacks); i >= 0 && !p.o.Peer { // a peer has these entries, too
-			// They stood in a wrong place, which the copy has filled. The repair begins again and leaves that alone.
+			// Entries that were readable at first are missing now: a misdirected write had put them in a wrong place,
+			// which the source's frames have overwritten. Start again, and leave that place alone.
 			spared, readable = append(spared, readable[i]), slices.Delete(readable, i, i+1)
 			p.Actions, p.Format = p.Actions[:actions], format
 			p.view.undo(log.Dir)
@@ -205,7 +214,7 @@ func (p *Plan) bucket(b event.BucketID, h inspect.Holding) error {
 			return nil
 		}
 		if last, _, _ := log.Last(); last == 0 && (p.o.From == nil || source.Commit > 0) {
-			// An empty bucket in place of one that is lost would give its numbers again.
+			// An empty bucket in place of a lost bucket would assign the lost sequences and versions again.
 			p.Left = append(p.Left, *m.state)
 			return nil
 		}
@@ -226,7 +235,7 @@ func (p *Plan) bucket(b event.BucketID, h inspect.Holding) error {
 	}
 }
 
-// indexFiles takes away corrupt index files: a server that does not find them reads the log, which has it all.
+// indexFiles discards corrupt index files. The server rebuilds missing index files from the log.
 func (p *Plan) indexFiles(b event.BucketID) error {
 	corruption, err := inspect.VerifyIndex(p.fs, p.identity, b)
 	for _, d := range corruption {
@@ -236,13 +245,13 @@ func (p *Plan) indexFiles(b event.BucketID) error {
 	return err
 }
 
-// hasPeers says whether the bucket is one of several replicas.
+// hasPeers reports whether other nodes may have replicas of the bucket.
 func (p *Plan) hasPeers(log *inspect.Log) bool {
 	return p.o.Peer || p.identity.HasPeers() || log.Grown
 }
 
-// compareHistory finds out whether the log has gone on in another way than the copy says: an older copy
-// was put in its place once, and the numbers of later events were given again.
+// compareHistory reports it in p.Left if the log has diverged from a backup of the same node. That happens if an even
+// older backup was once put in place, and the numbers of later events were assigned again.
 func (p *Plan) compareHistory(b event.BucketID, log *inspect.Log, commit uint64) error {
 	last, _, _ := log.Last()
 	commit = min(commit, last)
@@ -251,7 +260,7 @@ func (p *Plan) compareHistory(b event.BucketID, log *inspect.Log, commit uint64)
 	}
 	theirs, ok, err := inspect.FrameCRC(p.o.From, p.identity, b, commit)
 	if err != nil || !ok {
-		return err // the copy is corrupt there
+		return err // the source is corrupt there
 	}
 	ours, ok, err := inspect.FrameCRC(p.view, p.identity, b, commit)
 	if err == nil && ok && ours != theirs {
@@ -262,7 +271,7 @@ func (p *Plan) compareHistory(b event.BucketID, log *inspect.Log, commit uint64)
 	return err
 }
 
-// replaceState makes a new raft.state. It has no vote, which binds nobody in a group of one.
+// replaceState makes a new raft.state. The new file has no vote, which is safe in a Raft group of one member.
 func (p *Plan) replaceState(b event.BucketID, log *inspect.Log, d *inspect.Corruption, reserved bool) {
 	last, term, _ := log.Last()
 	st := segment.State{Term: max(term, log.State.Term, p.identity.RestoredAt()), Commit: log.Commit}
@@ -278,9 +287,9 @@ func (p *Plan) replaceState(b event.BucketID, log *inspect.Log, d *inspect.Corru
 	p.view.replace(d.File, piece{data: data, size: int64(len(data))}, true)
 }
 
-// Apply replaces the corrupt files. It keeps the old ones below Kept, under their names. If it is
-// interrupted, each file is either the old or the new one, and it can be done again. With a peer, a failed try
-// keeps nothing: there may be many of them, and no space.
+// Apply replaces the corrupt files, and keeps the old files below p.Kept, under their names. After an interruption each
+// file is either old or new, and the repair can be repeated. If the source is a peer, a failed attempt keeps no old
+// files, because a node retries often and could fill its disk.
 func (p *Plan) Apply() error {
 	var names []string
 	for name := range p.view.files { //det:ok sorted below
@@ -315,7 +324,7 @@ func (p *Plan) apply(names []string) error {
 	kept := false
 	defer func() {
 		if !kept {
-			p.Kept = "" // all files are new
+			p.Kept = "" // no file was replaced, so none was kept
 		}
 	}()
 	for _, name := range names {
@@ -345,9 +354,9 @@ func (p *Plan) apply(names []string) error {
 	return nil
 }
 
-// keep copies a file that will be replaced. It returns false if there is none.
+// keep copies a file that will be replaced to p.Kept. It returns false if there is nothing to keep.
 func (p *Plan) keep(name string) (had bool, err error) {
-	if path.Ext(name) == index.Ext { // the log has all that it says, and nothing would remove deleted terms from the copy
+	if path.Ext(name) == index.Ext { // the log has the same, and nothing would purge deleted terms from a kept file
 		return false, nil
 	}
 	f, err := p.fs.Open(name, vfs.Read)
@@ -386,7 +395,7 @@ func (p *Plan) copy(to, from vfs.File) error {
 	return nil
 }
 
-// same returns an error if what was copied is not there when it is read again: a bad read must not become corruption.
+// same reads both files again, and returns an error if they differ: a bad read must not become lasting corruption.
 func same(copied, from vfs.File) error {
 	if err := from.Evict(); err != nil {
 		return err

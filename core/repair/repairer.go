@@ -13,26 +13,26 @@ import (
 	"sierradb/vfs/packed"
 )
 
-// repairer visits the log of a bucket and repairs what is corrupt, in the view of the plan.
+// repairer makes one walk over the log of a bucket, and repairs corruption in the plan's view.
 type repairer struct {
 	*Plan
 	bucket   event.BucketID
-	source   inspect.State // of the copy
-	scanned  bool          // source.Commit includes what the frames of the copy say
-	repaired bool
-	tried    map[place]bool // places that an earlier walk found and repaired
-	left     []inspect.Corruption
-	state    *inspect.Corruption // raft.state is corrupt
-	frail    []string            // packed segments of whose tables one is corrupt
-	segment  uint64              // that is being read
-	read     []stretch
-	spared   []stretch // entries in wrong places, which the frames of the copy would displace
+	source   inspect.State        // the source's raft.state
+	scanned  bool                 // source.Commit includes the commit index that the source's frames name
+	repaired bool                 // this walk has repaired something
+	tried    map[place]bool       // places that an earlier walk found and repaired
+	left     []inspect.Corruption // what this walk could not repair
+	state    *inspect.Corruption  // raft.state is corrupt
+	frail    []string             // packed segments in which one of the two block tables is corrupt
+	segment  uint64               // the number of the segment that is being read
+	read     []stretch            // the valid entries that this walk has read
+	spared   []stretch            // misplaced entries, which the source's frames must not overwrite
 }
 
 // stretch is a range of entries that can be read in one segment.
 type stretch struct{ segment, first, last uint64 }
 
-// lacks says whether one of these entries is missing after the repair.
+// lacks reports whether an entry of s is missing after the repair.
 func (m *repairer) lacks(s stretch) bool {
 	return slices.ContainsFunc(m.left, func(d inspect.Corruption) bool {
 		return d.Missing() > 0 && d.First <= s.last && s.first <= d.Last
@@ -44,7 +44,7 @@ func (m *repairer) isSpared(d *inspect.Corruption) bool {
 	return slices.ContainsFunc(m.spared, func(s stretch) bool { return d.Next == s.segment && d.Last+1 == s.first })
 }
 
-// place is where the log stops, and the last entry that is missing there.
+// place identifies a corruption across walks: where the log stops, and the last entry that is missing there.
 type place struct {
 	segment uint64
 	off     int64
@@ -64,7 +64,8 @@ func (m *repairer) Segment(s *inspect.Segment) error {
 	return err
 }
 
-// unpackFrail replaces the packed segments that have only one table left, unless that would give up corrupt blocks.
+// unpackFrail replaces each packed segment that has only one intact block table by a plain file. It leaves out segments
+// with unrepaired corruption, because unpacking would discard their corrupt blocks.
 func (m *repairer) unpackFrail() {
 	for _, name := range m.frail {
 		if !slices.ContainsFunc(m.left, func(d inspect.Corruption) bool { return d.File == name }) {
@@ -94,7 +95,7 @@ func (m *repairer) Corruption(d *inspect.Corruption) error {
 	}
 	at := place{d.Segment, d.From, d.Last}
 	if m.tried[at] {
-		// Its bytes are those that were written, but they make no sense.
+		// An earlier walk has restored the bytes as they were written, and they are still invalid.
 		m.left = append(m.left, *d)
 		return nil
 	}
@@ -104,7 +105,7 @@ func (m *repairer) Corruption(d *inspect.Corruption) error {
 		m.view.replace(d.File, piece{data: d.Header, size: int64(len(d.Header))}, false)
 		how = "from the log before it"
 	}
-	if how == "" { // before the copy, which may have events that are deleted here
+	if how == "" { // before the source is tried, which may have events that are deleted here
 		if ok, err := m.flipBackPacked(d); err != nil {
 			return err
 		} else if ok {
@@ -133,7 +134,7 @@ func (m *repairer) Corruption(d *inspect.Corruption) error {
 		}
 	}
 	if how == "" && d.Foreign && d.First > 1 {
-		m.view.discard(d.File) // the bucket has a log of its own, and this is not a part of it
+		m.view.discard(d.File) // the file belongs to another log
 		how = "the file is moved away"
 	}
 	if how == "" {
@@ -145,8 +146,8 @@ func (m *repairer) Corruption(d *inspect.Corruption) error {
 	return nil
 }
 
-// fromCopy takes the missing frames from the copy of the store, or those that it has. What is still missing then is a
-// corrupt place of its own.
+// fromSource takes as many of the missing frames from the source as it has. The next walk reports the frames that are
+// still missing as a new corruption.
 func (m *repairer) fromCopy(d *inspect.Corruption, a *Action) (bool, error) {
 	parts, err := inspect.ReadParts(m.o.From, m.identity, m.bucket, d)
 	if err != nil {
@@ -178,7 +179,7 @@ func (m *repairer) fromCopy(d *inspect.Corruption, a *Action) (bool, error) {
 		if p.To == p.From {
 			continue
 		}
-		// The copy may end here, but the corrupt log went on: what stands there may be repaired in another way.
+		// If the source ends within the missing frames, the rest of the file stays: it may be repaired in another way.
 		cut := isWhole && d.Next != p.Segment || i < len(parts)-1 && parts[i+1].From == 0
 		m.view.replace(inspect.SegmentPath(m.bucket, p.Segment), piece{off: p.From, size: p.To - p.From, from: m.o.From}, cut)
 	}
@@ -192,9 +193,10 @@ func (m *repairer) fromCopy(d *inspect.Corruption, a *Action) (bool, error) {
 	return true, nil
 }
 
-// misplaced returns what is missing if it reaches beyond the frame with which the log goes on: a disk has written that
-// one to the wrong place, into the frame before it. It may be the only copy, so it moves to where it belongs, if
-// nothing is there.
+// misplaced handles a misdirected write that has put the frames behind d too early, inside the missing frames. It
+// returns the source's parts for d, which then reach beyond d.To, and a piece that moves the misplaced frames to their
+// right offset. Those frames may exist nowhere else. If other data stands at the right offset, misplaced returns
+// nothing.
 func (m *repairer) misplaced(d *inspect.Corruption) (parts []inspect.Part, moved piece, err error) {
 	all := *d
 	all.Next, all.To = 0, 0
@@ -223,16 +225,16 @@ func (m *repairer) misplaced(d *inspect.Corruption) (parts []inspect.Part, moved
 	if err = errors.Join(err, f.Close()); err != nil {
 		return nil, moved, err
 	}
-	clear(there[:max(0, run.To-last.To)]) // their own bytes
+	clear(there[:max(0, run.To-last.To)]) // where the old and the new place overlap, the bytes are the frames' own
 	if !bytes.Equal(there, frames) && len(bytes.TrimLeft(there, "\x00")) > 0 {
-		return nil, moved, nil // maybe newer ones
+		return nil, moved, nil // the bytes there may be newer frames
 	}
 	return parts, piece{off: last.To, size: int64(len(frames)), data: frames}, nil
 }
 
 const howFlipped = "from its checksum, since a single bit had flipped"
 
-// flipBackPacked puts single flipped bits right in the blocks of packed segments.
+// flipBackPacked corrects single flipped bits in the compressed blocks of packed segments.
 func (m *repairer) flipBackPacked(d *inspect.Corruption) (bool, error) {
 	if d.Missing() == 0 || !m.identity.HasCommitTimes() {
 		return false, nil
@@ -251,7 +253,7 @@ func (m *repairer) flipBackPacked(d *inspect.Corruption) (bool, error) {
 	return true, nil
 }
 
-// flipBack puts single flipped bits right in one or more frames.
+// flipBack corrects a single flipped bit in each of the missing frames, by means of the frame's checksum.
 func (m *repairer) flipBack(d *inspect.Corruption) (bool, error) {
 	if d.Missing() == 0 || d.From == 0 {
 		return false, nil

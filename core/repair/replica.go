@@ -8,14 +8,14 @@ import (
 	"sierradb/core/segment"
 )
 
-// A replica of several need not repair each place of its log: it can cut the log there, note that it has lost entries,
-// and get them again from its leader.
+// A replica that has peers need not repair every corrupt range. It can cut its log before the corruption, record that
+// it has lost entries, and get those entries again from its leader.
 
-// placeToCut returns the corruption before which the log of a replica is to end, nil if it stays as it is.
+// placeToCut returns the corruption before which the replica's log should be cut, or nil if the log stays as it is.
 //
-// That is the first one if the other node has all entries from there to the last one that is known to be committed.
-// They may not be taken from its files, because it does not know that they are committed or because a disk has put
-// frames in wrong places here.
+// The log is cut at the first corruption if the peer has all entries from there to the commit index. The repair could
+// not take those entries from the peer's files, because the peer does not know that they are committed, or because
+// misdirected writes have displaced frames here.
 func (p *Plan) placeToCut(b event.BucketID, log *inspect.Log, left []inspect.Corruption) (*inspect.Corruption, error) {
 	switch {
 	case len(left) == 0 || p.isCut[b] || !p.o.Peer:
@@ -29,7 +29,7 @@ func (p *Plan) placeToCut(b event.BucketID, log *inspect.Log, left []inspect.Cor
 	rest := left[0]
 	rest.Next, rest.To, rest.Last = 0, 0, log.Commit
 	if rest.First > rest.Last {
-		return nil, nil // a start cuts what is not known to be committed
+		return nil, nil // recovery cuts entries that are not known to be committed
 	}
 	parts, err := inspect.ReadParts(p.o.From, p.identity, b, &rest)
 	reaches := func(p inspect.Part) bool { return p.To > p.From && p.Last == rest.Last }
@@ -39,8 +39,8 @@ func (p *Plan) placeToCut(b event.BucketID, log *inspect.Log, left []inspect.Cor
 	return &left[0], nil
 }
 
-// lostEnd returns the first corruption of a log that no whole entry follows, nil if there is none. last is the last
-// entry that the log names: the header of a segment may do so, though no frame follows it.
+// lostEnd returns the first corruption that no valid entry follows, or nil. last is the last entry that the log names:
+// a segment header can name an entry although no frame follows the header.
 func lostEnd(left []inspect.Corruption, last uint64) (end *inspect.Corruption) {
 	for i := len(left) - 1; i >= 0; i-- {
 		if d := &left[i]; d.Next == 0 || d.Missing() > 0 && d.Last >= last || end != nil && d.Last+1 >= end.First {
@@ -50,8 +50,8 @@ func lostEnd(left []inspect.Corruption, last uint64) (end *inspect.Corruption) {
 	return end
 }
 
-// cutReplica ends the log before some corruption. The replica keeps its term and vote. A raft.state that is lost, or
-// older than the log, stays lost: the shorter log would not show that any more.
+// cutReplica ends the log before the corruption d. The replica keeps its term and vote. A raft.state that is lost, or
+// older than the log, is replaced by an invalid file: the shorter log would no longer show that the state is stale.
 func (p *Plan) cutReplica(b event.BucketID, log *inspect.Log, d *inspect.Corruption) error {
 	p.isCut[b], p.EndRepaired = true, true
 	p.Actions = append(p.Actions, Action{CorruptionError: d.CorruptionError, Entries: d.Missing(),

@@ -11,28 +11,28 @@ import (
 	"sierradb/vfs"
 )
 
-// view shows a directory as it will be after a repair. It can only be read.
+// view is a read-only overlay that shows a data directory as it will be after the repair.
 type view struct {
 	vfs.FS
 	files map[string]*repaired
 }
 
-// repaired is a file of which some parts are replaced.
+// patchedFile is a file of the view in which some ranges are replaced.
 type repaired struct {
-	discarded bool // what the directory has under this name is not used; without pieces, there is no file
+	discarded bool // the original file is ignored; without pieces, the view has no such file
 	pieces    []piece
-	size      int64 // -1: that of the file
+	size      int64 // -1: the size of the original file
 }
 
-// piece is a part of a file that comes from elsewhere: from data, or else from the same place
-// of the file of the same name in another directory.
+// piece replaces a range of a file. Its bytes are data or, if from is set, the same range of the file with the same
+// name in from.
 type piece struct {
 	off, size int64
 	data      []byte
 	from      vfs.FS
 }
 
-// replace replaces a part of a file. cut ends the file there.
+// replace adds a piece to a file. With cut, the file ends behind the piece.
 func (v *view) replace(name string, p piece, cut bool) {
 	m := v.repaired(name)
 	m.pieces = append(m.pieces, p)
@@ -41,10 +41,10 @@ func (v *view) replace(name string, p piece, cut bool) {
 	}
 }
 
-// discard leaves out a file, with all that was replaced in it.
+// discard removes a file from the view, with all its pieces.
 func (v *view) discard(name string) { v.files[name] = &repaired{discarded: true, size: -1} }
 
-// truncate ends a file at an offset, also if parts behind that were replaced.
+// truncate ends a file at an offset, and drops what its pieces have behind that offset.
 func (v *view) truncate(name string, end int64) {
 	m := v.repaired(name)
 	m.pieces = slices.DeleteFunc(m.pieces, func(p piece) bool { return p.off >= end })

@@ -27,8 +27,8 @@ type Node struct {
 	rand *actor.Rand
 }
 
-// NewCluster makes a cluster with 8 partitions and 150 transactions. homes are, by bucket, the nodes that have a whole
-// copy.
+// NewCluster makes a cluster with 8 partitions and 150 transactions. assigned has, by bucket, the nodes with a whole
+// replica.
 func NewCluster(seed uint64, homes ...[]int) (*Cluster, error) {
 	s, err := New(seed, len(homes), 8)
 	if err != nil {
@@ -63,7 +63,8 @@ func NewCluster(seed uint64, homes ...[]int) (*Cluster, error) {
 	return c, err
 }
 
-// Fill makes a new copy of a bucket, which is still filling. It has some entries, and knows that so many are committed.
+// Fill makes a new replica of a bucket, which is still filling. It has some entries, and knows that so many are
+// committed.
 func (n *Node) Fill(id event.BucketID, entries []segment.Entry, commit int) error {
 	if err := errors.Join(n.DropReplica(id), n.MakeReplica(id, core.NewRaftID(n.rand))); err != nil || len(entries) == 0 {
 		return err
@@ -78,7 +79,7 @@ func (n *Node) Fill(id event.BucketID, entries []segment.Entry, commit int) erro
 	return errors.Join(err, b.SaveState(st, true))
 }
 
-// Get does the same, and notes that the copy has caught up.
+// Get does the same, and notes that the replica has caught up.
 func (n *Node) Get(id event.BucketID, entries []segment.Entry, commit int) error {
 	if err := n.Fill(id, entries, commit); err != nil {
 		return err

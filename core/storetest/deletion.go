@@ -122,8 +122,8 @@ func (s *Store) rewrite(
 	return name, out, err
 }
 
-// Compact replaces all segments but the last of each bucket that has records by packed ones with tombstones. Their
-// label is made up, so a server would compact them again.
+// Compact replaces all segments but the last of each bucket that has records by packed segments with tombstones. Their
+// labels, which say how far a segment is compacted, are made up, so a server would compact the segments again.
 func (s *Store) Compact() error {
 	for id, h := range s.histories {
 		id, last := event.BucketID(id), uint64(0)

@@ -12,7 +12,7 @@ const (
 	Subscriptions = 4
 	// Feeds is for the latest events, and for the file locations of the next events of subscribers that lag.
 	Feeds = 16
-	// Fetched is for the events that subscriptions and pages have fetched from other nodes.
+	// Fetched is for the events that subscriptions and paged reads have fetched from other nodes.
 	Fetched = 16
 	// IndexTables is for the index entries of the newest events. While those are written to files, the next entries take
 	// as much again.

@@ -44,7 +44,7 @@ func (p *File) unpackTo(to vfs.File, patches []Patch) error {
 	return nil
 }
 
-// CopyTo writes the packed file into an empty one, with both tables whole. If a block is corrupted it returns false,
+// CopyTo writes the packed file into an empty one, with both tables whole. If a block is corrupt it returns false,
 // and what it has written is of no use.
 func (p *File) CopyTo(to vfs.File) (whole bool, err error) {
 	if p.table == nil {

@@ -28,7 +28,7 @@ type File struct {
 	stored  int64
 	summary summary
 	table   *table // nil if both are lost
-	repairs bool   // see Mending
+	repairs bool   // see Repairing
 
 	// The blocks belong to the file and not to the process, so that the reads of a simulated disk do not depend on
 	// what other simulations do.
@@ -45,7 +45,7 @@ type block struct {
 func (p *File) Stored() int64 { return p.stored }
 
 // Fingerprint returns a checksum of the lengths of the compressed blocks. Two files with the same label may have lost
-// different content, since a replica may receive shells before the record that makes them.
+// different content, since a replica may receive tombstones before the record that makes them.
 func (p *File) Fingerprint() uint32 { return p.summary.tableCRC }
 
 // Size returns the length of the plain file.
