@@ -71,7 +71,7 @@ func TestFormat_StoreState(t *testing.T) {
 	}
 	founders := [MembersMax]uint64{0x0a, 0x0b, 0x0c}
 	f("testdata/store-state-cluster.hex", false, group{node: 2, formed: true, ids: founders}, record("formed")...)
-	f("testdata/store-state-placed.hex", true, group{node: 11, ids: founders, own: 0x0e},
+	f("testdata/store-state-placed.hex", true, group{node: 11, ids: founders, joinedID: 0x0e},
 		record("joined", field{8, "Raft id of this node"})...)
 }
 

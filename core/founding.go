@@ -101,24 +101,24 @@ func (f *Founding) validate(node int, id uint64) error {
 //	8  {Raft id u64} of the members, in the order of their nodes; then that of a node that joined; then, with flag 8, the
 //	                term up to which changes of members don't count, see Founding.RestoredAt
 type group struct {
-	node   uint32
-	formed bool               // see Store.Formed
-	ids    [MembersMax]uint64 // Raft ids of the members; the rest is 0
-	own    uint64             // the Raft id of this node if it joined later, else 0
-	grown  bool               // the node was founded alone, and had peers at its last start
-	since  uint64             // Founding.RestoredAt
+	node       uint32
+	formed     bool               // see Store.Formed
+	ids        [MembersMax]uint64 // Raft ids of the members; the rest is 0
+	joinedID   uint64             // the Raft id of this node if it joined later, else 0
+	grown      bool               // the node was founded alone, and had peers at its last start
+	restoredAt uint64             // Founding.RestoredAt
 }
 
 const (
-	groupHead   = 8
-	groupFormed = 1 << 0
-	groupJoined = 1 << 1
-	groupGrown  = 1 << 2
-	groupSince  = 1 << 3
+	groupHead     = 8
+	groupFormed   = 1 << 0
+	groupJoined   = 1 << 1
+	groupGrown    = 1 << 2
+	groupRestored = 1 << 3
 )
 
 func foundingGroup(node int, f *Founding) group {
-	g := group{node: uint32(node), since: f.RestoredAt}
+	g := group{node: uint32(node), restoredAt: f.RestoredAt}
 	for i, m := range f.Members {
 		g.ids[i] = m.ID
 	}
@@ -139,7 +139,7 @@ func (g group) list() []event.Member {
 	return members
 }
 
-func (g group) isFormed() bool { return g.formed || g.ids[1] == 0 || g.own != 0 }
+func (g group) isFormed() bool { return g.formed || g.ids[1] == 0 || g.joinedID != 0 }
 
 // encode returns the founding record, or nothing for a single node.
 func (g group) encode() []byte {
@@ -152,24 +152,24 @@ func (g group) encode() []byte {
 	if g.formed {
 		flags |= groupFormed
 	}
-	if g.own != 0 {
+	if g.joinedID != 0 {
 		flags |= groupJoined
 	}
 	if g.grown {
 		flags |= groupGrown
 	}
-	if g.since != 0 {
-		flags |= groupSince
+	if g.restoredAt != 0 {
+		flags |= groupRestored
 	}
 	b = le.AppendUint32(b, flags)
 	for _, m := range g.list() {
 		b = le.AppendUint64(b, m.ID)
 	}
-	if g.own != 0 {
-		b = le.AppendUint64(b, g.own)
+	if g.joinedID != 0 {
+		b = le.AppendUint64(b, g.joinedID)
 	}
-	if g.since != 0 {
-		b = le.AppendUint64(b, g.since)
+	if g.restoredAt != 0 {
+		b = le.AppendUint64(b, g.restoredAt)
 	}
 	return b
 }
@@ -188,7 +188,7 @@ func decodeGroup(b []byte, n, crc uint32) (g group, ok bool) {
 	for _, last := range []struct {
 		flag  uint32
 		value *uint64
-	}{{groupSince, &g.since}, {groupJoined, &g.own}} {
+	}{{groupRestored, &g.restoredAt}, {groupJoined, &g.joinedID}} {
 		if flags&last.flag != 0 && n >= groupHead+8 {
 			n -= 8
 			*last.value = le.Uint64(b[n:])

@@ -44,7 +44,7 @@ func (id Identity) Members() []event.Member { return id.group.list() }
 // HasPeers reports whether the node is one of several. A node that was founded alone has peers if it has a map, or if
 // it last started as part of a cluster.
 func (id Identity) HasPeers() bool {
-	return len(id.Members()) > 1 || id.group.own != 0 || id.group.grown || id.Placed
+	return len(id.Members()) > 1 || id.group.joinedID != 0 || id.group.grown || id.Placed
 }
 
 // Formed reports whether replicas may vote; see [Store.Formed].
@@ -53,12 +53,12 @@ func (id Identity) Formed() bool { return id.group.isFormed() }
 // Alone returns the identity of a store that goes on without the other nodes of its cluster. Membership changes up to
 // the term restoredAt are ignored from then on; see [Founding.RestoredAt].
 func (id Identity) Alone(restoredAt uint64) Identity {
-	id.group, id.Placed = group{since: restoredAt}, false
+	id.group, id.Placed = group{restoredAt: restoredAt}, false
 	return id
 }
 
 // RestoredAt is the last term of the lost cluster that the store was restored from; see [Founding.RestoredAt].
-func (id Identity) RestoredAt() uint64 { return id.group.since }
+func (id Identity) RestoredAt() uint64 { return id.group.restoredAt }
 
 // Same reports whether two directories hold data of the same store, as its nodes and backups do. The node ids may
 // differ, and so may the cluster ids: a restored store gets a new cluster id.

@@ -289,7 +289,7 @@ func (f *identityFile) create(o Options) error {
 	}
 	if o.Founding != nil {
 		id.cluster, id.salt, id.group = o.Founding.Cluster, o.Founding.Salt, foundingGroup(o.Node, o.Founding)
-		id.group.own, id.logs = o.RaftID, o.Founding.Format
+		id.group.joinedID, id.logs = o.RaftID, o.Founding.Format
 	}
 	if o.Map != nil {
 		id.placed, id.bucketsMade = true, true

@@ -29,7 +29,7 @@ func writeMap(fs vfs.FS, salt uint64, m *placement.Map) error {
 
 // loadMap reads the map of a store that has one. A lost map is only a warning, because other nodes have the map, too.
 func (s *Store) loadMap() error {
-	s.first = new(placement.Map)
+	s.mapAtOpen = new(placement.Map)
 	b, err := vfs.ReadFile(s.fs, mapName, mapSizeMax)
 	if err != nil && !errors.Is(err, vfs.ErrNotExist) {
 		return err
@@ -37,7 +37,7 @@ func (s *Store) loadMap() error {
 	if end := len(b) - 4; end > len(mapMagic) &&
 		binary.LittleEndian.Uint32(b[end:]) == crc32.Update(segment.Seed(s.identity.salt, 0, 0), castagnoli, b[:end]) {
 		if m, err := placement.Decode(b[len(mapMagic):end]); err == nil && len(m.Buckets) == s.Buckets() {
-			s.first = m
+			s.mapAtOpen = m
 			return nil
 		}
 	}
@@ -47,13 +47,13 @@ func (s *Store) loadMap() error {
 }
 
 // Map returns the map that the store had when it was opened: nil in format 1, the zero Map if it is lost.
-func (s *Store) Map() *placement.Map { return s.first }
+func (s *Store) Map() *placement.Map { return s.mapAtOpen }
 
 // SaveMap stores a map durably. The first map raises the store to format 2. Older releases refuse that format, because
 // they would take a bucket that has moved away for a lost bucket. One goroutine at a time may call SaveMap, even while
 // the buckets are in use.
 func (s *Store) SaveMap(m *placement.Map) error {
-	if err := writeMap(s.fs, s.identity.salt, m); err != nil || s.raised {
+	if err := writeMap(s.fs, s.identity.salt, m); err != nil || s.hasMap {
 		return err
 	}
 	for b := range s.identity.buckets {
@@ -62,7 +62,7 @@ func (s *Store) SaveMap(m *placement.Map) error {
 		}
 	}
 	err := s.format.raise(func(id *identity) { id.placed, id.series = true, s.series })
-	s.raised = err == nil
+	s.hasMap = err == nil
 	return err
 }
 

@@ -8,7 +8,7 @@ import (
 	"sierradb/core/bucket"
 )
 
-// A replica notes in raft.state which entries it is about to confirm, without syncing that note. A mark, stored with
+// A replica notes the start and end of each batch in raft.state, without syncing that note. A mark, stored with
 // the note, tells the next start whether it can rely on the note: whether the store was closed in order, or the machine
 // has not rebooted since (core/bucket/amnesia.go). An older release confirms entries without such notes, so running it
 // must invalidate all marks. Each mark is therefore derived from a series: a number that stays the same over the starts

@@ -26,7 +26,7 @@ func ReplicaInfoPath(b event.BucketID) string { return path.Join(bucketDir(b), m
 func ReadMap(fs vfs.FS, id Identity) (*placement.Map, error) {
 	s := &Store{fs: fs, o: Options{Hooks: actor.NoHooks{}}, identity: identity{salt: id.Salt, buckets: id.Buckets}}
 	err := s.loadMap()
-	return s.first, err
+	return s.mapAtOpen, err
 }
 
 // WriteMap replaces the map of a store that no process uses.

@@ -59,35 +59,35 @@ func memberSeed(salt uint64, node uuid.UUID, b event.BucketID) uint32 {
 	return crc32.Update(segment.Seed(salt, b, 0), castagnoli, node[:])
 }
 
-func (c ReplicaInfo) encode(seed uint32) []byte {
+func (info ReplicaInfo) encode(seed uint32) []byte {
 	le, flags := binary.LittleEndian, uint32(0)
-	if c.Filling {
+	if info.Filling {
 		flags |= memberFilling
 	}
-	if c.Shared {
+	if info.Shared {
 		flags |= memberShared
 	}
-	if c.Unconfirmed {
+	if info.Unconfirmed {
 		flags |= memberUnconfirmed
 	}
-	b := le.AppendUint32(le.AppendUint64([]byte(memberMagic), c.ID), flags)
+	b := le.AppendUint32(le.AppendUint64([]byte(memberMagic), info.ID), flags)
 	b = le.AppendUint32(b, crc32.Update(seed, castagnoli, b))
 	return slices.Concat(b, make([]byte, memberSecond-memberSize), b)
 }
 
 // decodeReplicaInfo returns the zero ReplicaInfo if neither record is valid. whole says that both records are valid.
-func decodeReplicaInfo(seed uint32, file []byte) (c ReplicaInfo, whole bool) {
+func decodeReplicaInfo(seed uint32, file []byte) (info ReplicaInfo, whole bool) {
 	le, valid := binary.LittleEndian, 0
 	for off := 0; off <= memberSecond && off+memberSize <= len(file); off += memberSecond {
 		b := file[off:]
 		if string(b[:8]) == memberMagic && le.Uint32(b[20:]) == crc32.Update(seed, castagnoli, b[:20]) {
 			flags := le.Uint32(b[16:])
-			c = ReplicaInfo{ID: le.Uint64(b[8:]), Filling: flags&memberFilling != 0, Shared: flags&memberShared != 0,
+			info = ReplicaInfo{ID: le.Uint64(b[8:]), Filling: flags&memberFilling != 0, Shared: flags&memberShared != 0,
 				Unconfirmed: flags&memberUnconfirmed != 0}
 			valid++
 		}
 	}
-	return c, valid == 2
+	return info, valid == 2
 }
 
 func hasLog(names []string) bool {
@@ -96,29 +96,29 @@ func hasLog(names []string) bool {
 
 // readReplicaInfo returns ErrNoReplica if the bucket's directory is missing, was never complete or is being deleted. If
 // the directory has a log but no valid member file, the ReplicaInfo is zero.
-func readReplicaInfo(fs vfs.FS, seed uint32, b event.BucketID) (c ReplicaInfo, whole bool, err error) {
+func readReplicaInfo(fs vfs.FS, seed uint32, b event.BucketID) (info ReplicaInfo, whole bool, err error) {
 	names, err := fs.List(bucketDir(b))
 	switch {
 	case errors.Is(err, vfs.ErrNotExist) || slices.Contains(names, removedName):
-		return c, false, ErrNoReplica
+		return info, false, ErrNoReplica
 	case err != nil:
-		return c, false, err
+		return info, false, err
 	case !slices.Contains(names, memberName):
 		if hasLog(names) {
-			return c, false, nil
+			return info, false, nil
 		}
-		return c, false, ErrNoReplica
+		return info, false, ErrNoReplica
 	}
 	for try := 0; try < 2 && !whole; try++ { // a read can return wrong bytes once
 		data, err := vfs.ReadFile(fs, path.Join(bucketDir(b), memberName), memberSecond+memberSize)
 		if err != nil {
-			return c, false, err
+			return info, false, err
 		}
 		if read, both := decodeReplicaInfo(seed, data); read.ID != 0 {
-			c, whole = read, both
+			info, whole = read, both
 		}
 	}
-	return c, whole, nil
+	return info, whole, nil
 }
 
 // ReadReplicaInfo reads a bucket's member file, for tools that don't open the store. It returns ErrNoReplica if the
@@ -128,11 +128,11 @@ func ReadReplicaInfo(fs vfs.FS, id Identity, b event.BucketID) (ReplicaInfo, err
 	if !id.Placed {
 		return ReplicaInfo{}, nil
 	}
-	c, _, err := readReplicaInfo(fs, memberSeed(id.Salt, id.Node, b), b)
+	info, _, err := readReplicaInfo(fs, memberSeed(id.Salt, id.Node, b), b)
 	if errors.Is(err, vfs.ErrNotExist) {
 		err = ErrNoReplica // the running node has just begun to delete the replica
 	}
-	return c, err
+	return info, err
 }
 
 // loadReplica finds out whether the store has a replica of a bucket, and its Raft id. A replica that has lost its id
@@ -142,24 +142,24 @@ func (s *Store) loadReplica(b event.BucketID) error {
 		s.replicas[b] = ReplicaInfo{ID: s.foundedAs(), Shared: true}
 		return nil
 	}
-	c, whole, err := readReplicaInfo(s.fs, memberSeed(s.Salt(), s.ID(), b), b)
+	info, whole, err := readReplicaInfo(s.fs, memberSeed(s.Salt(), s.ID(), b), b)
 	if err == nil && !s.o.ReadOnly {
 		s.unmarkAwaited(b)
 	}
-	s.replicas[b] = c
+	s.replicas[b] = info
 	switch {
 	case s.o.ReadOnly:
 	case errors.Is(err, ErrNoReplica):
 		if names, _ := s.fs.List(bucketDir(b)); !isTransfer(names) {
 			_ = s.deleteReplica(b) // after an error, MakeReplica deletes the rest
 		}
-	case err == nil && c.ID == 0:
+	case err == nil && info.ID == 0:
 		s.o.Hooks.Sometimes("store: id of a copy lost")
 		s.Warnings = append(s.Warnings, fmt.Sprintf("%s/%s is missing, corrupt or from another node: this replica does not "+
 			"vote until it has rejoined its Raft group", bucketDir(b), memberName))
 		return s.SaveReplica(b, ReplicaInfo{ID: NewRaftID(s.o.Rand), Filling: true, Shared: true})
 	case err == nil && !whole:
-		_ = s.SaveReplica(b, c) // an error does no harm: one valid record is enough
+		_ = s.SaveReplica(b, info) // an error does no harm: one valid record is enough
 	}
 	return err
 }
@@ -176,16 +176,16 @@ func (s *Store) foundedAs() uint64 {
 func (s *Store) Replica(b event.BucketID) ReplicaInfo { return s.replicas[b] }
 
 // SaveReplica replaces the ReplicaInfo of a bucket durably. The store must have a map.
-func (s *Store) SaveReplica(b event.BucketID, c ReplicaInfo) error {
-	err := s.writeReplicaInfo(b, c)
+func (s *Store) SaveReplica(b event.BucketID, info ReplicaInfo) error {
+	err := s.writeReplicaInfo(b, info)
 	if err == nil {
-		s.replicas[b] = c
+		s.replicas[b] = info
 	}
 	return err
 }
 
-func (s *Store) writeReplicaInfo(b event.BucketID, c ReplicaInfo) error {
-	return vfs.WriteFile(s.fs, path.Join(bucketDir(b), memberName), c.encode(memberSeed(s.Salt(), s.ID(), b)))
+func (s *Store) writeReplicaInfo(b event.BucketID, info ReplicaInfo) error {
+	return vfs.WriteFile(s.fs, path.Join(bucketDir(b), memberName), info.encode(memberSeed(s.Salt(), s.ID(), b)))
 }
 
 // MakeReplica makes an empty replica of a bucket, of which the store must have none. After an error the store still has
@@ -213,8 +213,8 @@ func (s *Store) MakeReplica(b event.BucketID, id uint64) error {
 // RenewReplica gives the replica of a bucket a new Raft id, and reopens it. After an error the replica may have either
 // id.
 func (s *Store) RenewReplica(b event.BucketID, id uint64) error {
-	c := ReplicaInfo{ID: id, Filling: true, Shared: true, Unconfirmed: s.replicas[b].Unconfirmed}
-	return s.Reopen(b, func() error { return s.SaveReplica(b, c) })
+	info := ReplicaInfo{ID: id, Filling: true, Shared: true, Unconfirmed: s.replicas[b].Unconfirmed}
+	return s.Reopen(b, func() error { return s.SaveReplica(b, info) })
 }
 
 // DropReplica closes a bucket and deletes its files. After an error, MakeReplica finishes the deletion. So does the

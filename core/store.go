@@ -116,8 +116,8 @@ type Store struct {
 	buckets      []*bucket.Bucket
 	errs         []error        // by bucket: why it could not be opened, or ErrNoReplica
 	replicas     []ReplicaInfo  // by bucket
-	first        *placement.Map // the map that the store had when it was opened
-	raised       bool           // store.state says that the store has a map
+	mapAtOpen    *placement.Map // the map that the store had when it was opened
+	hasMap       bool           // store.state says that the store has a map
 }
 
 // Open opens the store in the root of fs, or creates a store if there is none. A corrupt bucket does not make Open
@@ -185,8 +185,8 @@ func (s *Store) open(fs vfs.FS, o Options) error {
 	if err := s.openJournal(); err != nil {
 		return err
 	}
-	s.raised = s.identity.placed
-	if s.raised {
+	s.hasMap = s.identity.placed
+	if s.hasMap {
 		if err := s.loadMap(); err != nil {
 			return err
 		}
@@ -237,7 +237,7 @@ func (s *Store) openBucket(id event.BucketID, existing bool) (*bucket.Bucket, er
 		Bucket: id, Partitions: s.identity.partitions, SegmentSize: s.identity.segmentSize, Salt: s.identity.salt,
 		Voters: voters, Marks: s.marks(), Hooks: s.o.Hooks, Existing: existing, ReadOnly: s.o.ReadOnly,
 		TableEvents: tableEvents, TableBytes: s.o.TableBytes, Names: &s.names, Outlines: s.outlines,
-		RestoredAt: s.identity.group.since, DeletionMemory: &s.deletions, QueueBytes: s.o.QueueBytes,
+		RestoredAt: s.identity.group.restoredAt, DeletionMemory: &s.deletions, QueueBytes: s.o.QueueBytes,
 		Format: s.format.ofLogs(), RaiseFormat: s.format.raiseLogs, CurrentFormat: s.format.ofLogs,
 		Journalled: s.journal != nil, Reserve: s.reserve,
 	})
@@ -336,10 +336,10 @@ func (s *Store) Founding() *Founding {
 }
 
 // RaftID returns the Raft id of a node that joined its cluster after the founding, else 0.
-func (s *Store) RaftID() uint64 { return s.identity.group.own }
+func (s *Store) RaftID() uint64 { return s.identity.group.joinedID }
 
 // RestoredAt returns the term up to which changes of members don't count; see [Founding.RestoredAt].
-func (s *Store) RestoredAt() uint64 { return s.identity.group.since }
+func (s *Store) RestoredAt() uint64 { return s.identity.group.restoredAt }
 
 // Exists reports whether there is a store in the root of fs.
 func Exists(fs vfs.FS) (bool, error) {
@@ -380,7 +380,7 @@ func (s *Store) beginLife(nodes int) error {
 		s.series = s.identityFile.id.seq + 1
 	}
 	group := &s.identityFile.id.group
-	grown := nodes > 1 && len(s.Members()) == 1 && group.own == 0
+	grown := nodes > 1 && len(s.Members()) == 1 && group.joinedID == 0
 	if max(len(s.Members()), nodes) > 1 || group.grown != grown || s.identity.placed {
 		group.grown, s.identityFile.id.series = grown, s.series
 		if err := s.identityFile.save(); err != nil {

@@ -158,13 +158,13 @@ func (t *Transfer) finish() error {
 	// raft.state gets a valid mark (marks.go). Without it, recovery would suspect that confirmed entries are lost.
 	state := segment.State{Term: last.term, Commit: last.index, Batch: segment.Batch{First: last.index + 1},
 		Mark: s.marks().Running}
-	c := ReplicaInfo{ID: t.id, Filling: true, Shared: true, Unconfirmed: true}
+	info := ReplicaInfo{ID: t.id, Filling: true, Shared: true, Unconfirmed: true}
 	err := inTurn(t.fs.SyncDir(bucketDir(b)),
 		func() error { return t.fs.Remove(t.path(transferName)) },
 		func() error {
 			return vfs.WriteFile(t.fs, t.path(bucket.StateName), segment.EncodeState(t.seed(0), state))
 		},
-		func() error { return s.writeReplicaInfo(b, c) },
+		func() error { return s.writeReplicaInfo(b, info) },
 		func() error { return t.fs.Remove(t.path(removedName)) },
 		func() error { return t.fs.SyncDir(bucketDir(b)) })
 	if err != nil {
@@ -178,7 +178,7 @@ func (t *Transfer) finish() error {
 	if !made.IsWhole() || made.Frozen() != nil || made.LastIndex() != last.index {
 		return errors.Join(fmt.Errorf("%w: the transferred log does not read as it was written", vfs.ErrIO), made.Close())
 	}
-	s.buckets[b], s.errs[b], s.replicas[b] = made, nil, c
+	s.buckets[b], s.errs[b], s.replicas[b] = made, nil, info
 	s.unmarkAwaited(b)
 	return nil
 }

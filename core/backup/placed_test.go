@@ -17,9 +17,9 @@ import (
 	"sierradb/vfs"
 )
 
-func newCluster(t *testing.T, homes ...[]int) *storetest.Cluster {
+func newCluster(t *testing.T, assigned ...[]int) *storetest.Cluster {
 	t.Helper()
-	c, err := storetest.NewCluster(1, homes...)
+	c, err := storetest.NewCluster(1, assigned...)
 	must(t, err)
 	return c
 }

@@ -113,7 +113,7 @@ func NewPlan(from []Source, o PlanOptions) (*Plan, error) {
 		}
 	}
 	if len(missing) > 0 && !o.AcceptLoss {
-		return nil, &MissingError{Buckets: missing, Nodes: homesOf(sources, missing)}
+		return nil, &MissingError{Buckets: missing, Nodes: assignedNodesOf(sources, missing)}
 	}
 	return p, nil
 }
@@ -240,8 +240,8 @@ func preferIntact(logs []Choice, best int, id core.Identity, b event.BucketID) i
 	return best
 }
 
-// homesOf returns the nodes that have some buckets, by the newest map among the sources.
-func homesOf(sources []source, buckets []int) (nodes []int) {
+// assignedNodesOf returns the nodes that have some buckets, by the newest map among the sources.
+func assignedNodesOf(sources []source, buckets []int) (nodes []int) {
 	newest := new(placement.Map)
 	for i := range sources {
 		if m, err := core.ReadMap(sources[i].FS, sources[i].id); err == nil && m.Number > newest.Number {

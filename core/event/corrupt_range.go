@@ -37,32 +37,32 @@ type LostEvents struct {
 }
 
 // Corruption returns the error for a read that needs a lost event.
-func (h *CorruptRange) Corruption() *CorruptionError {
+func (r *CorruptRange) Corruption() *CorruptionError {
 	way := "sierradb repair may bring back what is lost"
-	if h.Accepted {
+	if r.Accepted {
 		way = "given up by sierradb repair --accept-loss"
 	}
 	return &CorruptionError{
-		File: h.File, Offset: h.Offset,
-		Reason: fmt.Sprintf("%s; lost from the log of bucket %d: entry %s; %s", h.Reason, h.Bucket, h.EntriesText(), way),
+		File: r.File, Offset: r.Offset,
+		Reason: fmt.Sprintf("%s; lost from the log of bucket %d: entry %s; %s", r.Reason, r.Bucket, r.EntriesText(), way),
 	}
 }
 
 // EntriesText names the lost entries: "17", "17 to 19", "from 17 on".
-func (h *CorruptRange) EntriesText() string {
-	switch h.Last {
+func (r *CorruptRange) EntriesText() string {
+	switch r.Last {
 	case 0:
-		return fmt.Sprintf("from %d on", h.First)
-	case h.First:
-		return fmt.Sprint(h.First)
+		return fmt.Sprintf("from %d on", r.First)
+	case r.First:
+		return fmt.Sprint(r.First)
 	}
-	return fmt.Sprintf("%d to %d", h.First, h.Last)
+	return fmt.Sprintf("%d to %d", r.First, r.Last)
 }
 
 // LostText names the lost events: "partition 3: 17 to 19; partition 5: 2".
-func (h *CorruptRange) LostText() string {
+func (r *CorruptRange) LostText() string {
 	var s []string
-	for _, l := range h.Lost {
+	for _, l := range r.Lost {
 		if l.First == l.Last {
 			s = append(s, fmt.Sprintf("partition %d: %d", l.Partition, l.First))
 		} else {

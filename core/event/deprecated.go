@@ -59,4 +59,4 @@ var ErrDamaged = ErrCorrupt
 // Damage is the released name of [CorruptRange.Corruption].
 //
 // Deprecated: use [CorruptRange.Corruption].
-func (h *CorruptRange) Damage() *CorruptionError { return h.Corruption() }
+func (r *CorruptRange) Damage() *CorruptionError { return r.Corruption() }

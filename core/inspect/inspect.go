@@ -34,7 +34,7 @@ type Visitor interface {
 	// the call returns.
 	Frame(off int64, f *segment.Frame) error
 	// Corruption gets a place where the log does not continue as it should.
-	Corruption(d *Corruption) error
+	Corruption(c *Corruption) error
 }
 
 // Segment is a segment file that is part of the log.
@@ -74,11 +74,11 @@ type Corruption struct {
 }
 
 // Missing returns the number of entries that are corrupt.
-func (d *Corruption) Missing() uint64 {
-	if d.Segment == 0 || d.Last < d.First {
+func (c *Corruption) Missing() uint64 {
+	if c.Segment == 0 || c.Last < c.First {
 		return 0
 	}
-	return d.Last - d.First + 1
+	return c.Last - c.First + 1
 }
 
 // State is what raft.state holds.
@@ -175,7 +175,8 @@ const stateTries = 3
 // ReadState reads the raft.state of a bucket. It reads the file at least twice, because a bad read could hide the newer
 // slot and so bring back an older term and vote. A bad read can't make up a valid slot.
 func ReadState(fs vfs.FS, id core.Identity, b event.BucketID) (st State, err error) {
-	seed, newest := segment.Seed(id.Salt, b, 0), uint64(0)
+	seed := segment.Seed(id.Salt, b, 0)
+	var newest uint64
 	for try := 0; try < 2 || try < stateTries && !st.Valid; try++ {
 		data, err := readFile(fs, StatePath(b), segment.StateSize)
 		if errors.Is(err, vfs.ErrNotExist) {
@@ -187,7 +188,8 @@ func ReadState(fs vfs.FS, id core.Identity, b event.BucketID) (st State, err err
 		st.Exists = true
 		for off := 0; off+segment.SlotUsed <= len(data); off += segment.SlotSize {
 			if seq, s, ok := segment.DecodeSlot(seed, data[off:]); ok && seq > newest {
-				newest, st.State, st.Valid = seq, s, true
+				newest = seq
+				st.State, st.Valid = s, true
 			}
 		}
 	}

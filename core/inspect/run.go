@@ -19,6 +19,13 @@ type Want struct {
 	PrevCRC  uint32 // crc of the frame of entry First-1
 }
 
+// wantsMore reports whether w wants the frame at offset off, which follows the entry last.
+func (w Want) wantsMore(off int64, last uint64) bool {
+	belowOffset := w.To == 0 || off < w.To
+	belowEntry := w.Last == 0 || last < w.Last
+	return belowOffset && belowEntry
+}
+
 // Run is a part of a segment file: whole frames, each continuing the one before it.
 type Run struct {
 	To      int64  // offset after its last frame; Want.From if there is none
@@ -42,19 +49,26 @@ func ReadRun(fs vfs.FS, id core.Identity, b event.BucketID, w Want) (run Run, er
 	off := w.From
 	if off == 0 {
 		h, size, flaw, err := s.scan.Header()
-		if err != nil || flaw != nil || h.Base != w.First || h.PrevCRC != w.PrevCRC {
+		if err != nil || flaw != nil {
 			return run, err
+		}
+		if h.Base != w.First || h.PrevCRC != w.PrevCRC {
+			return run, nil
 		}
 		off = size
 		if w.Last == w.First-1 {
 			run.To = off // only the header is wanted
 		}
 	}
-	for (w.To == 0 || off < w.To) && (w.Last == 0 || run.Last < w.Last) {
+	for w.wantsMore(off, run.Last) {
 		f, flaw, err := s.scan.Frame(off)
-		if err != nil || flaw != nil || f.Entry.Index != run.Last+1 || f.PrevCRC != run.LastCRC ||
-			w.To > 0 && off+f.Size > w.To {
+		if err != nil || flaw != nil {
 			return run, err
+		}
+		continues := f.Entry.Index == run.Last+1 && f.PrevCRC == run.LastCRC
+		fits := w.To <= 0 || off+f.Size <= w.To
+		if !continues || !fits {
+			return run, nil
 		}
 		off += f.Size
 		run = Run{To: off, Last: f.Entry.Index, LastCRC: f.CRC}
@@ -87,8 +101,9 @@ func ReadParts(fs vfs.FS, id core.Identity, b event.BucketID, d *Corruption) (pa
 		if !empty || len(parts) == 0 {
 			parts = append(parts, Part{w.Segment, w.From, w.First, run})
 		}
-		if run.Last == d.Last || d.Next > 0 && (w.Segment == d.Next || w.Segment+1 == d.Next && d.To == 0) ||
-			empty && w.From == 0 {
+		isLastSegment := w.Segment == d.Next || w.Segment+1 == d.Next && d.To == 0
+		lacksSegment := empty && w.From == 0
+		if run.Last == d.Last || d.Next > 0 && isLastSegment || lacksSegment {
 			return parts, nil
 		}
 		w = Want{Segment: w.Segment + 1, First: run.Last + 1, Last: d.Last, PrevCRC: run.LastCRC}
@@ -114,11 +129,13 @@ func Displacement(fs vfs.FS, id core.Identity, b event.BucketID, d *Corruption) 
 	return by, errors.Join(err, f.Close())
 }
 
-// IsWhole reports whether parts have all entries that are missing at d: the log goes on behind the parts, with a frame
+// IsWhole reports whether parts have all entries that are missing at c: the log goes on behind the parts, with a frame
 // that names the checksum of their last frame.
-func (d *Corruption) IsWhole(parts []Part) bool {
+func (c *Corruption) IsWhole(parts []Part) bool {
 	last := parts[len(parts)-1]
-	return d.Next > 0 && last.Last == d.Last && last.LastCRC == d.NextCRC && (d.Next != last.Segment || last.To == d.To)
+	isNamedByNext := c.Next > 0 && last.Last == c.Last && last.LastCRC == c.NextCRC
+	leavesGap := c.Next == last.Segment && last.To != c.To
+	return isNamedByNext && !leavesGap
 }
 
 // HasHeader reports whether a segment file has a valid header.
@@ -227,9 +244,11 @@ func SameSegment(a, b vfs.FS, id core.Identity, bucket event.BucketID, number ui
 				return e, false, err
 			}
 			if i == 0 {
-				e.size, e.base, e.prevCRC, e.prevTerm = s.Size, h.Base, h.PrevCRC, h.PrevTerm
+				e.size = s.Size
+				e.base, e.prevCRC, e.prevTerm = h.Base, h.PrevCRC, h.PrevTerm
 				if p, ok := f.(*packed.File); ok {
-					e.label, e.content = packed.LabelOf(f), p.Fingerprint()
+					e.label = packed.LabelOf(f)
+					e.content = p.Fingerprint()
 				}
 			} else {
 				e.next, e.lastCRC, e.endTerm = h.Base, h.PrevCRC, h.PrevTerm
@@ -271,7 +290,8 @@ func (l *Log) Skip() (size int64, err error) {
 	if flaw != nil {
 		return 0, &event.CorruptionError{File: s.Name, Reason: flaw.Error()}
 	}
-	l.started, l.files = true, l.files[1:]
+	l.started = true
+	l.files = l.files[1:]
 	l.segment, l.offset = s.Number-1, 0
 	l.last, l.lastTerm, l.lastCRC = h.Base-1, h.PrevTerm, h.PrevCRC
 	clear(l.next)

@@ -14,7 +14,8 @@ import (
 // corruption it sets l.segment and l.offset to where the log goes on. again says that a server has meanwhile written
 // what was missing, so the caller reads the same place again.
 func (l *Log) stop(v Visitor, s, at *Segment, off int64, flaw error) (again bool, err error) {
-	inside, ends := s != nil && off > 0, flaw == segment.ErrEnd
+	inside := s != nil && off > 0
+	ends := flaw == segment.ErrEnd
 	if inside {
 		if ok, err := l.nextContinues(ends); err != nil || ok {
 			return false, err
@@ -41,7 +42,8 @@ func (l *Log) stop(v Visitor, s, at *Segment, off int64, flaw error) (again bool
 		Segment: at.Number, From: off, First: l.last + 1, PrevCRC: l.lastCRC, Last: l.Commit,
 		Foreign: flaw == segment.ErrForeign}
 	resume := func(number uint64, off int64, index uint64, prev uint32) {
-		d.Next, d.To, d.Last, d.NextCRC = number, off, index-1, prev
+		d.Next, d.To = number, off
+		d.Last, d.NextCRC = index-1, prev
 	}
 	if s != nil {
 		if err := l.findFrame(s, off, resume); err != nil {
@@ -64,11 +66,13 @@ func (l *Log) stop(v Visitor, s, at *Segment, off int64, flaw error) (again bool
 		}
 	}
 	isFull := ends && off > l.identity.SegmentSize*7/8
-	if blank := flaw == segment.ErrZeros || ends; blank && off > 0 && d.Next == 0 && !isFull {
+	endsCleanly := off > 0 && (flaw == segment.ErrZeros || ends)
+	if endsCleanly && d.Next == 0 && !isFull {
 		d.Reason = "the log ends, but it went on: here, or in segments that are missing"
-	} else if blank && off > 0 && d.Next != at.Number && d.Next != at.Number+1 {
+	} else if endsCleanly && d.Next != at.Number && d.Next != at.Number+1 {
 		// The segment ends with its last frame, as it should, and the next segment is missing.
-		d.File, d.Offset, d.Reason = SegmentPath(l.Bucket, at.Number+1), 0, errMissing.Error()
+		d.File, d.Offset = SegmentPath(l.Bucket, at.Number+1), 0
+		d.Reason = errMissing.Error()
 	}
 	given := d.Next > 0 && d.Missing() > 0 && l.accepted.Has(d.First, d.Last)
 	l.givenUp = given && (l.givenUp || !l.corruptRanges)
@@ -127,9 +131,11 @@ func (l *Log) nextContinues(ends bool) (bool, error) {
 	}
 	h, _, flaw, err := s.scan.Header()
 	ok := flaw == nil && h.Base == l.last+1 && h.PrevCRC == l.lastCRC
-	if err == nil && flaw != nil && ends {
+	isInvalid := err == nil && flaw != nil
+	isBlank := flaw == segment.ErrZeros || flaw == segment.ErrEnd
+	if isInvalid && ends {
 		ok = true
-	} else if err == nil && flaw != nil && flaw != segment.ErrZeros && flaw != segment.ErrEnd {
+	} else if isInvalid && !isBlank {
 		var start int64
 		start, err = l.firstFrame(s)
 		ok = start > 0
@@ -172,7 +178,10 @@ func (l *Log) findFrame(s *Segment, stop int64, resume func(uint64, int64, uint6
 	next := l.last + 1
 	f, off, err := s.scan.Resume(max(stop, segment.HeaderSize), next, l.lastTerm, l.lastCRC,
 		func(off int64, index uint64) bool {
-			return index-1 <= l.Commit && (stop == 0 || off > stop && index-next <= uint64((off-s.Start)/segment.FrameMin))
+			if index-1 > l.Commit {
+				return false
+			}
+			return stop == 0 || off > stop && index-next <= uint64((off-s.Start)/segment.FrameMin)
 		})
 	if off > 0 {
 		resume(s.Number, off, f.Entry.Index, f.PrevCRC)

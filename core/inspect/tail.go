@@ -39,7 +39,8 @@ func (t *tail) readIndexed(x *index.Index, l *Log) error {
 	records, err := x.Stream(nil, own, deletion.Stream, 0, math.MaxInt64, math.MaxInt, false)
 	for len(records) > 0 && err == nil {
 		n := sort.Search(len(records), func(i int) bool { return records[i].Segment > records[0].Segment })
-		err, records = t.readRecords(l, records[:n]), records[n:]
+		err = t.readRecords(l, records[:n])
+		records = records[n:]
 	}
 	return err
 }
@@ -76,7 +77,9 @@ func (t *tail) readRecords(l *Log, records []index.Location) (err error) {
 
 // first returns the first version of the stream that is not trimmed.
 func (s *tailStream) first(x *index.Index, d *Deletions) (_ event.Version, err error) {
-	first, end, expired := uint64(d.State.First(s.Partition, s.Stream)), uint64(s.Last)+1, d.Expired(s.Stream.ID)
+	first := uint64(d.State.First(s.Partition, s.Stream))
+	end := uint64(s.Last) + 1
+	expired := d.Expired(s.Stream.ID)
 	if first >= end || expired == 0 {
 		return event.Version(min(first, end)), nil
 	}
@@ -131,7 +134,8 @@ func (t *tail) Frame(off int64, f *segment.Frame) error {
 			s = &tailStream{StreamEnd: event.StreamEnd{Stream: key, Partition: ev.Partition}}
 			t.last[key] = s
 		}
-		s.Last, s.marks = ev.Version, append(s.marks, deletion.MarkOf(event.Place{Segment: t.segment, Offset: off}))
+		s.Last = ev.Version
+		s.marks = append(s.marks, deletion.MarkOf(event.Place{Segment: t.segment, Offset: off}))
 	}
 	return nil
 }

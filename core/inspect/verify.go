@@ -59,7 +59,8 @@ func (r *reporter) verify(fs vfs.FS, id core.Identity) error {
 	if err != nil {
 		return err
 	}
-	l.Evict, r.keys = true, l.keys
+	l.Evict = true
+	r.keys = l.keys
 	err = l.Walk(r)
 	r.Last, r.Lost = l.last, l.Lost
 	r.Frail = slices.DeleteFunc(r.Frail, func(name string) bool {
@@ -107,7 +108,8 @@ type reporter struct {
 
 // Segment implements [Visitor].
 func (r *reporter) Segment(s *Segment) error {
-	r.Segments, r.segment = r.Segments+1, s.Number
+	r.Segments++
+	r.segment = s.Number
 	if s.Packed == nil {
 		return nil
 	}
@@ -123,7 +125,9 @@ func (r *reporter) Frame(off int64, f *segment.Frame) error {
 	for n := r.lastSegment; f.Entry.Index != r.Last+1 && n <= r.segment; n++ {
 		r.gaps = append(r.gaps, SegmentPath(r.Bucket, n))
 	}
-	r.Entries, r.Last, r.lastSegment = r.Entries+1, f.Entry.Index, r.segment
+	r.Entries++
+	r.Last = f.Entry.Index
+	r.lastSegment = r.segment
 	r.Bytes += f.Size
 	if f.Entry.Kind == segment.Transaction {
 		r.count(&f.Entry)
@@ -148,7 +152,8 @@ func (r *reporter) Frame(off int64, f *segment.Frame) error {
 func (r *reporter) count(e *segment.Entry) {
 	h, _ := segment.DecodeHead(e.Index, e.Data)
 	if h.Tick < r.tick {
-		r.TicksBack, r.FirstTickBack = r.TicksBack+1, cmp.Or(r.FirstTickBack, e.Index)
+		r.TicksBack++
+		r.FirstTickBack = cmp.Or(r.FirstTickBack, e.Index)
 	}
 	r.tick = h.Tick
 	if event.IsOwn(h.Partition, r.deletions.partitions) {

@@ -165,7 +165,8 @@ func (l *Log) readHeader(s *Segment) (flaw, err error) {
 		return flaw, err
 	}
 	want := l.header(s.Number)
-	if h.Base != want.Base || h.PrevCRC != want.PrevCRC || h.PrevTerm != want.PrevTerm && !l.corruptRanges {
+	termDiffers := h.PrevTerm != want.PrevTerm && !l.corruptRanges
+	if h.Base != want.Base || h.PrevCRC != want.PrevCRC || termDiffers {
 		return errors.New("the segment's header does not continue the log"), nil
 	}
 	if l.corruptRanges { // the table shows which sequences the missing entries had
@@ -188,8 +189,10 @@ func (l *Log) readHeader(s *Segment) (flaw, err error) {
 func (l *Log) fitsTable(table []segment.NextSequence) bool {
 	said := 0 // rows for partitions that have events
 	for _, n := range table {
-		if int(n.Partition) >= len(l.next) || n.Sequence > l.next[n.Partition] ||
-			!n.Unsure && n.Sequence != l.next[n.Partition] {
+		if int(n.Partition) >= len(l.next) {
+			return false
+		}
+		if next := l.next[n.Partition]; n.Sequence > next || !n.Unsure && n.Sequence != next {
 			return false
 		}
 		if l.next[n.Partition] > 0 {
@@ -269,6 +272,7 @@ func (l *Log) count(e segment.Entry) error {
 		return fmt.Errorf("partition %d continues with sequence %d, not %d", b.Partition, l.next[b.Partition], b.First)
 	}
 	l.next[b.Partition] += event.Sequence(b.Count)
-	l.Commit, l.Stored = max(l.Commit, b.Commit), cmp.Or(b.Stored, l.Stored)
+	l.Commit = max(l.Commit, b.Commit)
+	l.Stored = cmp.Or(b.Stored, l.Stored)
 	return nil
 }

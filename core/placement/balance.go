@@ -39,8 +39,8 @@ func (p *planning) consider(best *choice, b, from int, why Reason, targets []int
 		best.pairs = p.pairs()
 	}
 	silent := 0
-	for _, home := range p.Buckets[b].Homes {
-		if !p.view.Nodes[home].Up {
+	for _, node := range p.Buckets[b].Homes {
+		if !p.view.Nodes[node].Up {
 			silent++
 		}
 	}
@@ -187,17 +187,17 @@ func (p *planning) spreadLeaders() {
 	for again := true; again; {
 		again = false
 		for b := range p.Buckets {
-			homes := p.Buckets[b].Homes
-			next := slices.MinFunc(homes, func(x, y int) int { return leads[x] - leads[y] })
-			if len(homes) == 2 {
-				next = slices.Min(homes)
-			} else if len(homes)%2 == 0 || leads[homes[0]] < leads[next]+2 {
+			assigned := p.Buckets[b].Homes
+			next := slices.MinFunc(assigned, func(x, y int) int { return leads[x] - leads[y] })
+			if len(assigned) == 2 {
+				next = slices.Min(assigned)
+			} else if len(assigned)%2 == 0 || leads[assigned[0]] < leads[next]+2 {
 				continue
 			}
-			if at := slices.Index(homes, next); at > 0 {
-				leads[homes[0]]--
+			if at := slices.Index(assigned, next); at > 0 {
+				leads[assigned[0]]--
 				leads[next]++
-				homes[0], homes[at] = next, homes[0]
+				assigned[0], assigned[at] = next, assigned[0]
 				p.changed, again = true, true
 			}
 		}

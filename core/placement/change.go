@@ -180,8 +180,8 @@ func (m *Map) checkDrain(nodes []int, v *View) error {
 	}
 	for b := range m.Buckets {
 		staying := 0
-		for _, home := range m.Buckets[b].Homes {
-			if m.State(home) == Active {
+		for _, node := range m.Buckets[b].Homes {
+			if m.State(node) == Active {
 				staying++
 			}
 		}

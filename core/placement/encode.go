@@ -17,7 +17,7 @@ import (
 // What follows came with a later version.
 
 // assignedMax is the most nodes that a bucket can be assigned to.
-const homesMax = 5
+const assignedMax = 5
 
 // ErrMalformed is returned for bytes that are no map.
 var ErrMalformed = errors.New("malformed placement map")
@@ -65,7 +65,7 @@ func (d *decoder) within(least, most int) int {
 // Decode decodes a map. Each bucket must be assigned to at least one node, and to no node twice.
 func Decode(b []byte) (*Map, error) {
 	d := &decoder{varint.Reader{Rest: b}}
-	m := &Map{Number: d.Uint(), Factor: d.within(1, homesMax)}
+	m := &Map{Number: d.Uint(), Factor: d.within(1, assignedMax)}
 	m.Nodes = make([]Node, d.within(1, min(NodesMax, len(d.Rest))))
 	for i := range m.Nodes {
 		n := &m.Nodes[i]
@@ -78,12 +78,12 @@ func Decode(b []byte) (*Map, error) {
 	m.Buckets = make([]Bucket, d.within(1, min(1<<16, len(d.Rest))))
 	for i := range m.Buckets {
 		k := &m.Buckets[i]
-		for range d.within(1, homesMax) {
-			home := d.within(0, last)
-			if slices.Contains(k.Homes, home) {
+		for range d.within(1, assignedMax) {
+			node := d.within(0, last)
+			if slices.Contains(k.Homes, node) {
 				d.Fail()
 			}
-			k.Homes = append(k.Homes, home)
+			k.Homes = append(k.Homes, node)
 		}
 		k.Since = d.Uint()
 		k.Move.Why = Reason(d.within(0, int(Shortage)))

@@ -122,38 +122,38 @@ func (p *planning) replicas(b int) int {
 }
 
 // setAssigned assigns a bucket to other nodes.
-func (p *planning) setHomes(b int, homes []int, move Move) {
+func (p *planning) setAssigned(b int, assigned []int, move Move) {
 	for _, node := range p.Buckets[b].Homes {
 		p.loads[node]--
 	}
-	for _, node := range homes {
+	for _, node := range assigned {
 		p.loads[node]++
 	}
-	p.Buckets[b], p.changed = Bucket{Homes: homes, Since: p.Number, Move: move}, true
+	p.Buckets[b], p.changed = Bucket{Homes: assigned, Since: p.Number, Move: move}, true
 }
 
 // begin begins a move. The new node does not become the preferred leader, because it must wait for its replica.
 func (p *planning) begin(b int, move Move) {
-	homes := slices.Clone(p.Buckets[b].Homes)
-	at := slices.Index(homes, move.From)
+	assigned := slices.Clone(p.Buckets[b].Homes)
+	at := slices.Index(assigned, move.From)
 	switch {
 	case move.Why == Shortage:
-		homes = append(homes, move.To)
-	case len(homes)%2 == 0: // the order says who votes
-		homes[at] = move.To
+		assigned = append(assigned, move.To)
+	case len(assigned)%2 == 0: // the order says who votes
+		assigned[at] = move.To
 	default:
-		homes = append(slices.Delete(homes, at, at+1), move.To)
+		assigned = append(slices.Delete(assigned, at, at+1), move.To)
 	}
-	p.setHomes(b, homes, move)
+	p.setAssigned(b, assigned, move)
 	p.filling = append(p.filling, fill{move.To, b})
 }
 
 // fills returns an assigned node that is getting its replica of a bucket, or is about to.
 func (p *planning) fills(b int) (node int, ok bool) {
 	now, want := &p.view.Buckets[b], &p.Buckets[b]
-	for _, home := range want.Homes {
-		if n := p.view.Nodes[home]; len(now.Members) > 0 && !now.has(home, Learner) && !n.Away && p.State(home) != Removed {
-			return home, true
+	for _, node := range want.Homes {
+		if n := p.view.Nodes[node]; len(now.Members) > 0 && !now.has(node, Learner) && !n.Away && p.State(node) != Removed {
+			return node, true
 		}
 	}
 	return 0, false
@@ -199,21 +199,21 @@ func (p *planning) cancel(b int) {
 	to, from := &p.view.Nodes[move.To], &p.view.Nodes[move.From]
 	stuck := to.Away || to.Up && to.Free > 0 && !to.hasRoom(0) || p.State(move.To) != Active
 	needless := (move.Why == Loss || move.Why == Drain) && from.Up && p.State(move.From) == Active
-	homes := slices.Clone(p.Buckets[b].Homes)
+	assigned := slices.Clone(p.Buckets[b].Homes)
 	switch {
 	case move.Why == Shortage && stuck && (p.State(move.To) != Active || len(p.targets(b)) > 0):
-		p.setHomes(b, slices.Delete(homes, at, at+1), Move{})
+		p.setAssigned(b, slices.Delete(assigned, at, at+1), Move{})
 	case move.Why != Shortage && (stuck || needless) && now.has(move.From, Learner):
-		homes[at] = move.From
-		p.setHomes(b, homes, Move{})
+		assigned[at] = move.From
+		p.setAssigned(b, assigned, Move{})
 	}
 }
 
 // dropSurplus takes assigned nodes from a bucket that has too many: first those that should go anyway, then those of
 // the fullest nodes.
 func (p *planning) dropSurplus(b int) {
-	homes := slices.Clone(p.Buckets[b].Homes)
-	if len(homes) <= p.replicas(b) || len(p.view.Buckets[b].Members) == 0 {
+	assigned := slices.Clone(p.Buckets[b].Homes)
+	if len(assigned) <= p.replicas(b) || len(p.view.Buckets[b].Members) == 0 {
 		return
 	}
 	worth := func(node int) int {
@@ -227,11 +227,11 @@ func (p *planning) dropSurplus(b int) {
 		}
 		return -p.loads[node]
 	}
-	for len(homes) > p.replicas(b) {
-		least := slices.MinFunc(homes, func(x, y int) int { return worth(x) - worth(y) })
-		homes = slices.DeleteFunc(homes, func(node int) bool { return node == least })
+	for len(assigned) > p.replicas(b) {
+		least := slices.MinFunc(assigned, func(x, y int) int { return worth(x) - worth(y) })
+		assigned = slices.DeleteFunc(assigned, func(node int) bool { return node == least })
 	}
-	p.setHomes(b, homes, Move{})
+	p.setAssigned(b, assigned, Move{})
 }
 
 // leaving returns the nodes whose replicas have to go, with the reason. Lost nodes are given up one at a time, and none

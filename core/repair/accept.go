@@ -54,14 +54,16 @@ func (p *Plan) acceptLoss(b event.BucketID, log *inspect.Log, left []inspect.Cor
 	if err != nil {
 		return false, err
 	}
-	known, changed := len(accepted), false
+	known := len(accepted)
+	changed := false
 	for i := range left {
 		d := &left[i]
 		a := Action{CorruptionError: d.CorruptionError, Entries: d.Missing(), How: "without what is lost"}
+		isEnd := d.Next == 0
 		switch {
-		case d.Segment == 0 || d.Next == 0 && (d.First == 1 || p.isCut[b]):
+		case d.Segment == 0, isEnd && (d.First == 1 || p.isCut[b]):
 			continue // raft.state or the whole log is lost, or the log is cut already
-		case d.Next == 0:
+		case isEnd:
 			a.Note = fmt.Sprintf("the log goes on after entry %d, and numbers of lost events are given again", d.First-1)
 			if err := p.cutLog(b, log, d); err != nil {
 				return false, err

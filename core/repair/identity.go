@@ -37,7 +37,8 @@ func (p *Plan) readIdentity() error {
 	case !lost:
 		return err
 	default:
-		id, a.Reason, a.How = p.source, err.Error(), "from the copy"
+		id = p.source
+		a.Reason, a.How = err.Error(), "from the copy"
 		// The backup may be older than the store's first map. If the store counted as one without a map, its replicas
 		// would get back their founding Raft ids, which must not be used again.
 		placed, err := p.isPlaced(id)

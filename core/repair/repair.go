@@ -84,7 +84,8 @@ func New(fs vfs.FS, o Options) (*Plan, error) {
 		return nil, err
 	}
 	for b := range p.identity.Buckets {
-		b, left := event.BucketID(b), len(p.Left)
+		b := event.BucketID(b)
+		left := len(p.Left)
 		look, err := inspect.LookAt(fs, p.identity, b)
 		if err != nil {
 			return nil, err
@@ -136,7 +137,7 @@ func newPlan(fs vfs.FS, o Options) *Plan {
 	// The view reads packed (compressed) segments as plain files, so a repaired segment is written as a plain file. It
 	// thereby loses its label, the field of a packed file that says how far the segment is compacted, and the server
 	// compacts the segment again. That is necessary, because the source may still have had deleted events.
-	v := &view{FS: packed.FS(fs), files: make(map[string]*repaired)}
+	v := &view{FS: packed.FS(fs), files: make(map[string]*patchedFile)}
 	return &Plan{fs: fs, o: o, view: v, isCut: make(map[event.BucketID]bool)}
 }
 
@@ -150,7 +151,8 @@ func (p *Plan) bucket(b event.BucketID, h inspect.Holding) error {
 			return err
 		}
 	}
-	tried, actions, format := make(map[place]bool), len(p.Actions), p.Format
+	tried := make(map[place]bool)
+	actions, format := len(p.Actions), p.Format // to go back to if the repair starts again
 	var readable, spared []stretch
 	for first := true; ; first = false {
 		log, err := inspect.Open(p.view, p.identity, b)
@@ -161,22 +163,23 @@ func (p *Plan) bucket(b event.BucketID, h inspect.Holding) error {
 		if p.source.Node == p.identity.Node && !p.isCut[b] && h == inspect.ReplicaWhole {
 			log.Commit = max(log.Commit, source.Commit) // what the backup has as committed must still be there
 		}
-		m := &repairer{Plan: p, bucket: b, source: source, tried: tried, spared: spared}
-		if err := log.Walk(m); err != nil {
+		r := &repairer{Plan: p, bucket: b, source: source, tried: tried, spared: spared}
+		if err := log.Walk(r); err != nil {
 			return err
 		}
 		_, p.LastTerm, _ = log.Last()
 		if first {
-			p.OwnTerm, readable = p.LastTerm, m.read
+			p.OwnTerm, readable = p.LastTerm, r.read
 		}
 		p.Commit = log.Commit
-		if m.repaired {
+		if r.repaired {
 			continue // the repaired frames may prove further repairs
 		}
-		if i := slices.IndexFunc(readable, m.lacks); i >= 0 && !p.o.Peer { // a peer has these entries, too
+		if i := slices.IndexFunc(readable, r.lacks); i >= 0 && !p.o.Peer { // a peer has these entries, too
 			// Entries that were readable at first are missing now: a misdirected write had put them in a wrong place,
 			// which the source's frames have overwritten. Start again, and leave that place alone.
-			spared, readable = append(spared, readable[i]), slices.Delete(readable, i, i+1)
+			spared = append(spared, readable[i])
+			readable = slices.Delete(readable, i, i+1)
 			p.Actions, p.Format = p.Actions[:actions], format
 			p.view.undo(log.Dir)
 			clear(tried)
@@ -184,13 +187,13 @@ func (p *Plan) bucket(b event.BucketID, h inspect.Holding) error {
 		}
 		readable = nil // an accepted loss is not undone
 		if p.o.AcceptLoss {
-			if accepted, err := p.acceptLoss(b, log, m.left); err != nil {
+			if accepted, err := p.acceptLoss(b, log, r.left); err != nil {
 				return err
 			} else if accepted {
 				continue
 			}
 		}
-		if at, err := p.placeToCut(b, log, m.left); err != nil {
+		if at, err := p.placeToCut(b, log, r.left); err != nil {
 			return err
 		} else if at != nil {
 			if err := p.cutReplica(b, log, at); err != nil {
@@ -198,24 +201,26 @@ func (p *Plan) bucket(b event.BucketID, h inspect.Holding) error {
 			}
 			continue
 		}
-		m.unpackFrail()
-		p.Left = append(p.Left, m.left...)
-		p.Acceptable = p.Acceptable || len(m.left) > 0 && !p.o.AcceptLoss && !p.hasPeers(log)
+		r.unpackFrail()
+		p.Left = append(p.Left, r.left...)
+		if len(r.left) > 0 && !p.o.AcceptLoss && !p.hasPeers(log) {
+			p.Acceptable = true
+		}
 		if err := p.compareHistory(b, log, source.Commit); err != nil {
 			return err
 		}
-		if m.state == nil {
+		if r.state == nil {
 			return nil
 		}
 		if p.hasPeers(log) {
-			m.state.Reason += "; it held the vote of a replica of several, which must not vote again without " +
+			r.state.Reason += "; it held the vote of a replica of several, which must not vote again without " +
 				"it: replace this node"
-			p.Left = append(p.Left, *m.state)
+			p.Left = append(p.Left, *r.state)
 			return nil
 		}
 		if last, _, _ := log.Last(); last == 0 && (p.o.From == nil || source.Commit > 0) {
 			// An empty bucket in place of a lost bucket would assign the lost sequences and versions again.
-			p.Left = append(p.Left, *m.state)
+			p.Left = append(p.Left, *r.state)
 			return nil
 		}
 		reserved, err := log.EndsInReserve()
@@ -223,14 +228,15 @@ func (p *Plan) bucket(b event.BucketID, h inspect.Holding) error {
 			return err
 		}
 		if last, _, _ := log.Last(); !reserved && !p.o.AcceptLoss {
-			m.state.Reason += fmt.Sprintf("; nothing shows whether entries after %d are lost, too", last)
-			p.Left, p.Acceptable = append(p.Left, *m.state), true
+			r.state.Reason += fmt.Sprintf("; nothing shows whether entries after %d are lost, too", last)
+			p.Left = append(p.Left, *r.state)
+			p.Acceptable = true
 			return nil
 		}
 		if !reserved {
 			p.loseEnd(b, log)
 		}
-		p.replaceState(b, log, m.state, reserved)
+		p.replaceState(b, log, r.state, reserved)
 		return nil
 	}
 }

@@ -33,15 +33,15 @@ type repairer struct {
 type stretch struct{ segment, first, last uint64 }
 
 // lacks reports whether an entry of s is missing after the repair.
-func (m *repairer) lacks(s stretch) bool {
-	return slices.ContainsFunc(m.left, func(d inspect.Corruption) bool {
+func (r *repairer) lacks(s stretch) bool {
+	return slices.ContainsFunc(r.left, func(d inspect.Corruption) bool {
 		return d.Missing() > 0 && d.First <= s.last && s.first <= d.Last
 	})
 }
 
 // isSpared says whether the frames that are missing at d may belong where spared entries stand.
-func (m *repairer) isSpared(d *inspect.Corruption) bool {
-	return slices.ContainsFunc(m.spared, func(s stretch) bool { return d.Next == s.segment && d.Last+1 == s.first })
+func (r *repairer) isSpared(d *inspect.Corruption) bool {
+	return slices.ContainsFunc(r.spared, func(s stretch) bool { return d.Next == s.segment && d.Last+1 == s.first })
 }
 
 // place identifies a corruption across walks: where the log stops, and the last entry that is missing there.
@@ -52,139 +52,146 @@ type place struct {
 }
 
 // Segment implements [inspect.Visitor].
-func (m *repairer) Segment(s *inspect.Segment) error {
-	m.segment = s.Number
+func (r *repairer) Segment(s *inspect.Segment) error {
+	r.segment = s.Number
 	if s.Packed == nil {
 		return nil
 	}
 	whole, err := s.Packed.IsWhole()
 	if !whole {
-		m.frail = append(m.frail, s.Name)
+		r.frail = append(r.frail, s.Name)
 	}
 	return err
 }
 
 // unpackFrail replaces each packed segment that has only one intact block table by a plain file. It leaves out segments
 // with unrepaired corruption, because unpacking would discard their corrupt blocks.
-func (m *repairer) unpackFrail() {
-	for _, name := range m.frail {
-		if !slices.ContainsFunc(m.left, func(d inspect.Corruption) bool { return d.File == name }) {
-			m.Actions = append(m.Actions, Action{CorruptionError: inspect.FrailCorruption(name), How: "from the other"})
-			m.view.repaired(name)
+func (r *repairer) unpackFrail() {
+	for _, name := range r.frail {
+		if !slices.ContainsFunc(r.left, func(d inspect.Corruption) bool { return d.File == name }) {
+			r.Actions = append(r.Actions, Action{CorruptionError: inspect.FrailCorruption(name), How: "from the other"})
+			r.view.patched(name)
 		}
 	}
 }
 
 // Frame implements [inspect.Visitor].
-func (m *repairer) Frame(_ int64, f *segment.Frame) error {
-	if n, index := len(m.read), f.Entry.Index; n > 0 && m.read[n-1].segment == m.segment && m.read[n-1].last+1 == index {
-		m.read[n-1].last = index
+func (r *repairer) Frame(_ int64, f *segment.Frame) error {
+	index := f.Entry.Index
+	if n := len(r.read); n > 0 && r.read[n-1].segment == r.segment && r.read[n-1].last+1 == index {
+		r.read[n-1].last = index
 	} else {
-		m.read = append(m.read, stretch{m.segment, index, index})
+		r.read = append(r.read, stretch{r.segment, index, index})
 	}
-	m.Format = max(m.Format, segment.FormatOf(f.Entry))
-	m.passed(f.Size)
+	r.Format = max(r.Format, segment.FormatOf(f.Entry))
+	r.passed(f.Size)
 	return nil
 }
 
 // Corruption implements [inspect.Visitor].
-func (m *repairer) Corruption(d *inspect.Corruption) error {
+func (r *repairer) Corruption(d *inspect.Corruption) error {
 	if d.Segment == 0 {
-		m.state = d
+		r.state = d
 		return nil
 	}
 	at := place{d.Segment, d.From, d.Last}
-	if m.tried[at] {
+	if r.tried[at] {
 		// An earlier walk has restored the bytes as they were written, and they are still invalid.
-		m.left = append(m.left, *d)
+		r.left = append(r.left, *d)
 		return nil
 	}
 	a := Action{CorruptionError: d.CorruptionError, Entries: d.Missing()}
 	how := ""
 	if d.Header != nil {
-		m.view.replace(d.File, piece{data: d.Header, size: int64(len(d.Header))}, false)
+		r.view.replace(d.File, piece{data: d.Header, size: int64(len(d.Header))}, false)
 		how = "from the log before it"
 	}
 	if how == "" { // before the source is tried, which may have events that are deleted here
-		if ok, err := m.flipBackPacked(d); err != nil {
+		if ok, err := r.flipBackPacked(d); err != nil {
 			return err
 		} else if ok {
 			how = howFlipped
 		}
 	}
-	if how == "" && m.isSpared(d) {
+	if how == "" && r.isSpared(d) {
 		d.Reason += "; the copy is not used here: later entries stand in this place, and would be lost"
-	} else if how == "" && m.o.From != nil {
-		ok, err := m.fromCopy(d, &a)
+	} else if how == "" && r.o.From != nil {
+		ok, err := r.fromSource(d, &a)
 		switch {
 		case err != nil:
 			return err
-		case ok && m.o.Peer:
+		case ok && r.o.Peer:
 			how = "from another node"
-			m.EndRepaired = m.EndRepaired || d.Next == 0
+			r.EndRepaired = r.EndRepaired || d.Next == 0
 		case ok:
 			how = "from the copy"
 		}
 	}
 	if how == "" {
-		if ok, err := m.flipBack(d); err != nil {
+		if ok, err := r.flipBack(d); err != nil {
 			return err
 		} else if ok {
 			how = howFlipped
 		}
 	}
 	if how == "" && d.Foreign && d.First > 1 {
-		m.view.discard(d.File) // the file belongs to another log
+		r.view.discard(d.File) // the file belongs to another log
 		how = "the file is moved away"
 	}
 	if how == "" {
-		m.left = append(m.left, *d)
+		r.left = append(r.left, *d)
 		return nil
 	}
-	m.repaired, m.tried[at], a.How = true, true, how
-	m.Actions = append(m.Actions, a)
+	r.repaired = true
+	r.tried[at] = true
+	a.How = how
+	r.Actions = append(r.Actions, a)
 	return nil
 }
 
 // fromSource takes as many of the missing frames from the source as it has. The next walk reports the frames that are
 // still missing as a new corruption.
-func (m *repairer) fromCopy(d *inspect.Corruption, a *Action) (bool, error) {
-	parts, err := inspect.ReadParts(m.o.From, m.identity, m.bucket, d)
+func (r *repairer) fromSource(d *inspect.Corruption, a *Action) (bool, error) {
+	parts, err := inspect.ReadParts(r.o.From, r.identity, r.bucket, d)
 	if err != nil {
 		return false, err
 	}
 	isEmpty := len(parts) == 1 && parts[0].To == parts[0].From
-	isWhole, moved := !isEmpty && d.IsWhole(parts), piece{}
+	isWhole := !isEmpty && d.IsWhole(parts)
+	var moved piece
 	if !isWhole && d.Next == d.Segment {
-		all, behind, err := m.misplaced(d)
+		all, behind, err := r.misplaced(d)
 		if err != nil {
 			return false, err
 		}
 		if len(all) > 0 {
-			parts, moved, isWhole = all, behind, true
+			parts, moved = all, behind
+			isWhole = true
 		}
 	}
 	if !isWhole {
 		if isEmpty {
 			parts = nil
 		}
-		if parts, err = m.committed(d, parts); err != nil || len(parts) == 0 {
+		if parts, err = r.committed(d, parts); err != nil || len(parts) == 0 {
 			return false, err
 		}
 	}
 	if d.Foreign {
-		m.view.discard(d.File)
+		r.view.discard(d.File)
 	}
 	for i, p := range parts {
 		if p.To == p.From {
 			continue
 		}
 		// If the source ends within the missing frames, the rest of the file stays: it may be repaired in another way.
-		cut := isWhole && d.Next != p.Segment || i < len(parts)-1 && parts[i+1].From == 0
-		m.view.replace(inspect.SegmentPath(m.bucket, p.Segment), piece{off: p.From, size: p.To - p.From, from: m.o.From}, cut)
+		logGoesOnLater := isWhole && d.Next != p.Segment
+		nextPartBeginsSegment := i < len(parts)-1 && parts[i+1].From == 0
+		cut := logGoesOnLater || nextPartBeginsSegment
+		r.view.replace(inspect.SegmentPath(r.bucket, p.Segment), piece{off: p.From, size: p.To - p.From, from: r.o.From}, cut)
 	}
 	if moved.size > 0 {
-		m.view.replace(inspect.SegmentPath(m.bucket, d.Next), moved, false)
+		r.view.replace(inspect.SegmentPath(r.bucket, d.Next), moved, false)
 	}
 	a.Entries = 0
 	for _, p := range parts {
@@ -197,24 +204,26 @@ func (m *repairer) fromCopy(d *inspect.Corruption, a *Action) (bool, error) {
 // returns the source's parts for d, which then reach beyond d.To, and a piece that moves the misplaced frames to their
 // right offset. Those frames may exist nowhere else. If other data stands at the right offset, misplaced returns
 // nothing.
-func (m *repairer) misplaced(d *inspect.Corruption) (parts []inspect.Part, moved piece, err error) {
+func (r *repairer) misplaced(d *inspect.Corruption) (parts []inspect.Part, moved piece, err error) {
 	all := *d
 	all.Next, all.To = 0, 0
-	if parts, err = inspect.ReadParts(m.o.From, m.identity, m.bucket, &all); err != nil {
+	if parts, err = inspect.ReadParts(r.o.From, r.identity, r.bucket, &all); err != nil {
 		return nil, moved, err
 	}
 	last := parts[len(parts)-1]
-	if last.Segment != d.Next || last.To <= d.To || last.Last != d.Last || last.LastCRC != d.NextCRC {
+	overlapsNext := last.Segment == d.Next && last.To > d.To
+	isNamedByNext := last.Last == d.Last && last.LastCRC == d.NextCRC
+	if !overlapsNext || !isNamedByNext {
 		return nil, moved, nil
 	}
-	run, err := inspect.ReadRun(m.view, m.identity, m.bucket, inspect.Want{
+	run, err := inspect.ReadRun(r.view, r.identity, r.bucket, inspect.Want{
 		Segment: d.Next, From: d.To, First: d.Last + 1, PrevCRC: d.NextCRC,
 	})
 	if err != nil || run.To == d.To || run.To-d.To > copyMax {
 		return nil, moved, err
 	}
 	frames, there := make([]byte, run.To-d.To), make([]byte, run.To-d.To)
-	f, err := m.view.Open(inspect.SegmentPath(m.bucket, d.Next), vfs.Read)
+	f, err := r.view.Open(inspect.SegmentPath(r.bucket, d.Next), vfs.Read)
 	if err != nil {
 		return nil, moved, err
 	}
@@ -235,30 +244,30 @@ func (m *repairer) misplaced(d *inspect.Corruption) (parts []inspect.Part, moved
 const howFlipped = "from its checksum, since a single bit had flipped"
 
 // flipBackPacked corrects single flipped bits in the compressed blocks of packed segments.
-func (m *repairer) flipBackPacked(d *inspect.Corruption) (bool, error) {
-	if d.Missing() == 0 || !m.identity.HasCommitTimes() {
+func (r *repairer) flipBackPacked(d *inspect.Corruption) (bool, error) {
+	if d.Missing() == 0 || !r.identity.HasCommitTimes() {
 		return false, nil
 	}
-	repairing := packed.Repairing(m.fs)
-	parts, err := inspect.ReadParts(repairing, m.identity, m.bucket, d)
+	repairing := packed.Repairing(r.fs)
+	parts, err := inspect.ReadParts(repairing, r.identity, r.bucket, d)
 	if err != nil || !d.IsWhole(parts) {
 		return false, err
 	}
 	for _, p := range parts {
 		if p.To > p.From {
 			right := piece{off: p.From, size: p.To - p.From, from: repairing}
-			m.view.replace(inspect.SegmentPath(m.bucket, p.Segment), right, false)
+			r.view.replace(inspect.SegmentPath(r.bucket, p.Segment), right, false)
 		}
 	}
 	return true, nil
 }
 
 // flipBack corrects a single flipped bit in each of the missing frames, by means of the frame's checksum.
-func (m *repairer) flipBack(d *inspect.Corruption) (bool, error) {
+func (r *repairer) flipBack(d *inspect.Corruption) (bool, error) {
 	if d.Missing() == 0 || d.From == 0 {
 		return false, nil
 	}
-	f, err := m.view.Open(d.File, vfs.Read)
+	f, err := r.view.Open(d.File, vfs.Read)
 	if errors.Is(err, vfs.ErrNotExist) {
 		return false, nil
 	}
@@ -266,7 +275,7 @@ func (m *repairer) flipBack(d *inspect.Corruption) (bool, error) {
 		return false, err
 	}
 	defer f.Close()
-	seed := segment.Seed(m.identity.Salt, m.bucket, d.Segment)
+	seed := segment.Seed(r.identity.Salt, r.bucket, d.Segment)
 	off, prev := d.From, d.PrevCRC
 	var pieces []piece
 	for index := d.First; index <= d.Last; index++ {
@@ -286,11 +295,13 @@ func (m *repairer) flipBack(d *inspect.Corruption) (bool, error) {
 		off += int64(len(frame))
 		prev = segment.FrameCRC(frame)
 	}
-	if d.Next > 0 && prev != d.NextCRC || d.Next == d.Segment && off != d.To {
+	breaksChain := d.Next > 0 && prev != d.NextCRC
+	leavesGap := d.Next == d.Segment && off != d.To
+	if breaksChain || leavesGap {
 		return false, nil
 	}
 	for _, p := range pieces {
-		m.view.replace(d.File, p, false)
+		r.view.replace(d.File, p, false)
 	}
 	return true, nil
 }

@@ -27,7 +27,8 @@ func (p *Plan) placeToCut(b event.BucketID, log *inspect.Log, left []inspect.Cor
 		return nil, nil
 	}
 	rest := left[0]
-	rest.Next, rest.To, rest.Last = 0, 0, log.Commit
+	rest.Next, rest.To = 0, 0
+	rest.Last = log.Commit
 	if rest.First > rest.Last {
 		return nil, nil // recovery cuts entries that are not known to be committed
 	}
@@ -43,7 +44,10 @@ func (p *Plan) placeToCut(b event.BucketID, log *inspect.Log, left []inspect.Cor
 // a segment header can name an entry although no frame follows the header.
 func lostEnd(left []inspect.Corruption, last uint64) (end *inspect.Corruption) {
 	for i := len(left) - 1; i >= 0; i-- {
-		if d := &left[i]; d.Next == 0 || d.Missing() > 0 && d.Last >= last || end != nil && d.Last+1 >= end.First {
+		d := &left[i]
+		reachesLast := d.Missing() > 0 && d.Last >= last
+		touchesEnd := end != nil && d.Last+1 >= end.First
+		if d.Next == 0 || reachesLast || touchesEnd {
 			end = d
 		}
 	}

@@ -14,11 +14,11 @@ import (
 // view is a read-only overlay that shows a data directory as it will be after the repair.
 type view struct {
 	vfs.FS
-	files map[string]*repaired
+	files map[string]*patchedFile
 }
 
 // patchedFile is a file of the view in which some ranges are replaced.
-type repaired struct {
+type patchedFile struct {
 	discarded bool // the original file is ignored; without pieces, the view has no such file
 	pieces    []piece
 	size      int64 // -1: the size of the original file
@@ -34,22 +34,22 @@ type piece struct {
 
 // replace adds a piece to a file. With cut, the file ends behind the piece.
 func (v *view) replace(name string, p piece, cut bool) {
-	m := v.repaired(name)
-	m.pieces = append(m.pieces, p)
+	pf := v.patched(name)
+	pf.pieces = append(pf.pieces, p)
 	if cut {
-		m.size = p.off + p.size
+		pf.size = p.off + p.size
 	}
 }
 
 // discard removes a file from the view, with all its pieces.
-func (v *view) discard(name string) { v.files[name] = &repaired{discarded: true, size: -1} }
+func (v *view) discard(name string) { v.files[name] = &patchedFile{discarded: true, size: -1} }
 
 // truncate ends a file at an offset, and drops what its pieces have behind that offset.
 func (v *view) truncate(name string, end int64) {
-	m := v.repaired(name)
-	m.pieces = slices.DeleteFunc(m.pieces, func(p piece) bool { return p.off >= end })
-	for i := range m.pieces {
-		p := &m.pieces[i]
+	pf := v.patched(name)
+	pf.pieces = slices.DeleteFunc(pf.pieces, func(p piece) bool { return p.off >= end })
+	for i := range pf.pieces {
+		p := &pf.pieces[i]
 		p.size = min(p.size, end-p.off)
 	}
 	v.replace(name, piece{off: end}, true)
@@ -57,44 +57,44 @@ func (v *view) truncate(name string, end int64) {
 
 // undo takes back all changes to the files of a directory.
 func (v *view) undo(dir string) {
-	maps.DeleteFunc(v.files, func(name string, _ *repaired) bool { return path.Dir(name) == dir })
+	maps.DeleteFunc(v.files, func(name string, _ *patchedFile) bool { return path.Dir(name) == dir })
 }
 
-func (v *view) repaired(name string) *repaired {
-	m := v.files[name]
-	if m == nil {
-		m = &repaired{size: -1}
-		v.files[name] = m
+func (v *view) patched(name string) *patchedFile {
+	pf := v.files[name]
+	if pf == nil {
+		pf = &patchedFile{size: -1}
+		v.files[name] = pf
 	}
-	return m
+	return pf
 }
 
 // isGone says whether a file will not be there any more.
-func (m *repaired) isGone() bool { return m.discarded && len(m.pieces) == 0 }
+func (pf *patchedFile) isGone() bool { return pf.discarded && len(pf.pieces) == 0 }
 
 // Open implements [vfs.FS].
 func (v *view) Open(name string, flag vfs.Flag) (vfs.File, error) {
-	m := v.files[name]
-	if m == nil || flag != vfs.Read {
+	pf := v.files[name]
+	if pf == nil || flag != vfs.Read {
 		return v.FS.Open(name, flag)
 	}
-	if m.isGone() {
+	if pf.isGone() {
 		return nil, fmt.Errorf("open %s: %w", name, vfs.ErrNotExist)
 	}
-	f := &viewFile{repaired: m}
+	f := &viewFile{patchedFile: pf}
 	var err error
-	if !m.discarded {
+	if !pf.discarded {
 		if f.File, err = v.FS.Open(name, flag); err != nil && !errors.Is(err, vfs.ErrNotExist) {
 			return nil, err
 		}
 	}
-	f.size = m.size
-	if f.File != nil && m.size < 0 {
+	f.size = pf.size
+	if f.File != nil && pf.size < 0 {
 		if f.size, err = f.File.Size(); err != nil {
 			return nil, errors.Join(err, f.Close())
 		}
 	}
-	for _, p := range m.pieces {
+	for _, p := range pf.pieces {
 		var source vfs.File
 		if p.from != nil {
 			if source, err = p.from.Open(name, vfs.Read); err != nil {
@@ -113,13 +113,13 @@ func (v *view) List(dir string) ([]string, error) {
 	if err != nil && !errors.Is(err, vfs.ErrNotExist) {
 		return nil, err
 	}
-	for name, m := range v.files { //det:ok sorted below
+	for name, pf := range v.files { //det:ok sorted below
 		parent, base := split(name)
 		if parent != dir {
 			continue
 		}
 		names = slices.DeleteFunc(names, func(n string) bool { return n == base })
-		if !m.isGone() {
+		if !pf.isGone() {
 			names = append(names, base)
 		}
 	}
@@ -130,7 +130,7 @@ func (v *view) List(dir string) ([]string, error) {
 // viewFile is an open file of a view. Its File is nil if the directory lacks the file.
 type viewFile struct {
 	vfs.File
-	*repaired
+	*patchedFile
 	size    int64
 	sources []vfs.File // of the pieces; nil for those with data
 }

@@ -10,7 +10,7 @@ import (
 
 // A plan may repair a later place of a log before it decides to cut the log at an earlier one.
 func TestView_CutTakesBackRepairs(t *testing.T) {
-	v := &view{FS: vfs.NewMem(vfs.MemOptions{}), files: map[string]*repaired{}}
+	v := &view{FS: vfs.NewMem(vfs.MemOptions{}), files: map[string]*patchedFile{}}
 	for _, name := range []string{"cut", "gone"} {
 		if err := vfs.WriteFile(v.FS, name, []byte("........")); err != nil {
 			t.Fatal(err)

@@ -29,8 +29,8 @@ type Node struct {
 
 // NewCluster makes a cluster with 8 partitions and 150 transactions. assigned has, by bucket, the nodes with a whole
 // replica.
-func NewCluster(seed uint64, homes ...[]int) (*Cluster, error) {
-	s, err := New(seed, len(homes), 8)
+func NewCluster(seed uint64, assigned ...[]int) (*Cluster, error) {
+	s, err := New(seed, len(assigned), 8)
 	if err != nil {
 		return nil, err
 	}
@@ -40,9 +40,9 @@ func NewCluster(seed uint64, homes ...[]int) (*Cluster, error) {
 		return nil, err
 	}
 	founding := s.store.Founding()
-	c := &Cluster{Map: placement.Everywhere(slices.Max(slices.Concat(homes...))+1, len(homes), 3).Next()}
-	for b := range homes {
-		c.Map.Buckets[b].Homes = homes[b]
+	c := &Cluster{Map: placement.Everywhere(slices.Max(slices.Concat(assigned...))+1, len(assigned), 3).Next()}
+	for b := range assigned {
+		c.Map.Buckets[b].Homes = assigned[b]
 	}
 	if err = s.Close(); err == nil {
 		c.Logs, err = Entries(s.FS)
@@ -51,11 +51,11 @@ func NewCluster(seed uint64, homes ...[]int) (*Cluster, error) {
 		n := &Node{FS: vfs.NewMem(vfs.MemOptions{}), rand: s.rand}
 		c.Nodes = append(c.Nodes, n)
 		n.Store, err = core.Open(n.FS, core.Options{
-			Buckets: len(homes), Partitions: 8, SegmentSize: SegmentSize, Rand: s.rand, Owner: "a test",
+			Buckets: len(assigned), Partitions: 8, SegmentSize: SegmentSize, Rand: s.rand, Owner: "a test",
 			Founding: founding, Node: i, RaftID: core.NewRaftID(s.rand), Map: c.Map,
 		})
-		for b := range homes {
-			if err == nil && slices.Contains(homes[b], i) {
+		for b := range assigned {
+			if err == nil && slices.Contains(assigned[b], i) {
 				err = n.Get(event.BucketID(b), c.Logs[b], len(c.Logs[b]))
 			}
 		}

@@ -21,9 +21,9 @@ func CopyTransaction(t event.Transaction) event.Transaction {
 		t.Unless = &event.AppendCondition{Filter: *CopyFilter(&t.Unless.Filter), From: t.Unless.From}
 	}
 	if t.Home && len(t.Events) > 0 {
-		home := route.HomeOf(t.Events[0].Stream)
-		t.Key = cmp.Or(t.Key, home)
-		t.Home = t.Key == home && len(t.Events) == 1
+		defaultKey := route.HomeOf(t.Events[0].Stream)
+		t.Key = cmp.Or(t.Key, defaultKey)
+		t.Home = t.Key == defaultKey && len(t.Events) == 1
 	}
 	return t
 }

@@ -14,8 +14,8 @@ func Repairing(fs vfs.FS) vfs.FS { return repairing{fs} }
 type repairing struct{ vfs.FS }
 
 // Open implements [vfs.FS].
-func (m repairing) Open(name string, flag vfs.Flag) (vfs.File, error) {
-	f, err := Open(m.FS, name, flag)
+func (r repairing) Open(name string, flag vfs.Flag) (vfs.File, error) {
+	f, err := Open(r.FS, name, flag)
 	if p, ok := f.(*File); ok {
 		p.repairs = true
 	}

@@ -14,45 +14,46 @@ import (
 // their checksum. Committed entries never change, so a backup of this node has the right entries, unless the log has
 // diverged after an older backup was put in place. The remains of the log show such a divergence. The log of a cluster
 // can't diverge, so there the committed entries of any node are right.
-func (m *repairer) committed(d *inspect.Corruption, parts []inspect.Part) ([]inspect.Part, error) {
+func (r *repairer) committed(d *inspect.Corruption, parts []inspect.Part) ([]inspect.Part, error) {
 	last := d.Last
 	if len(parts) > 0 {
 		last = parts[len(parts)-1].Last
 	}
-	if last > m.source.Commit && !m.scanned {
-		commit, err := inspect.Committed(m.o.From, m.identity, m.bucket)
+	if last > r.source.Commit && !r.scanned {
+		commit, err := inspect.Committed(r.o.From, r.identity, r.bucket)
 		if err != nil {
 			return nil, err
 		}
-		m.source.Commit, m.scanned = max(m.source.Commit, commit), true
+		r.source.Commit, r.scanned = max(r.source.Commit, commit), true
 	}
-	if m.o.Peer {
-		if d.Next > 0 || last > m.source.Commit {
+	if r.o.Peer {
+		if d.Next > 0 || last > r.source.Commit {
 			return nil, nil // the peer will soon have all entries, or know that they are committed
 		}
 		return parts, nil
 	}
-	if m.source.Commit < d.First || m.Plan.source.Node != m.identity.Node && !m.identity.HasPeers() {
+	isUnrelated := r.Plan.source.Node != r.identity.Node && !r.identity.HasPeers()
+	if r.source.Commit < d.First || isUnrelated {
 		return nil, nil
 	}
-	if len(parts) > 0 && last > m.source.Commit {
+	if len(parts) > 0 && last > r.source.Commit {
 		known := *d
-		known.Last = m.source.Commit
+		known.Last = r.source.Commit
 		var err error
-		if parts, err = inspect.ReadParts(m.o.From, m.identity, m.bucket, &known); err != nil {
+		if parts, err = inspect.ReadParts(r.o.From, r.identity, r.bucket, &known); err != nil {
 			return nil, err
 		}
 	}
-	if other, err := m.contradicts(d); err != nil || other {
+	if other, err := r.contradicts(d); err != nil || other {
 		return nil, err
 	}
-	if len(parts) == 0 && m.Plan.source.Node == m.identity.Node {
+	if len(parts) == 0 && r.Plan.source.Node == r.identity.Node {
 		var err error
-		if parts, err = m.scattered(d); err != nil {
+		if parts, err = r.scattered(d); err != nil {
 			return nil, err
 		}
 	}
-	if older, err := m.isOlder(d, parts); err != nil || older {
+	if older, err := r.isOlder(d, parts); err != nil || older {
 		return nil, err
 	}
 	return parts, nil
@@ -61,19 +62,20 @@ func (m *repairer) committed(d *inspect.Corruption, parts []inspect.Part) ([]ins
 // isOlder reports whether a later term has replaced the entries that the source has in parts. The evidence is a higher
 // term in the entry before the corruption, or in a frame of these entries that a misdirected write has put elsewhere.
 // isOlder reads the original files and not the view, in which that frame may be overwritten already.
-func (m *repairer) isOlder(d *inspect.Corruption, parts []inspect.Part) (bool, error) {
+func (r *repairer) isOlder(d *inspect.Corruption, parts []inspect.Part) (bool, error) {
 	before := inspect.Part{Segment: d.Segment, First: d.First - 1, Run: inspect.Run{Last: d.First - 1}}
-	reached, err := inspect.HighestTerm(m.fs, m.identity, m.bucket, before)
+	reached, err := inspect.HighestTerm(r.fs, r.identity, r.bucket, before)
 	if err != nil {
 		return false, err
 	}
 	for _, p := range parts {
-		ours, err := inspect.HighestTerm(m.fs, m.identity, m.bucket, p)
+		ours, err := inspect.HighestTerm(r.fs, r.identity, r.bucket, p)
 		if err != nil {
 			return false, err
 		}
-		theirs, err := inspect.HighestTerm(m.o.From, m.identity, m.bucket, p)
-		if err != nil || ours > theirs || p.To > p.From && reached > theirs {
+		theirs, err := inspect.HighestTerm(r.o.From, r.identity, r.bucket, p)
+		hasFrames := p.To > p.From
+		if err != nil || ours > theirs || hasFrames && reached > theirs {
 			return true, err
 		}
 	}
@@ -83,19 +85,19 @@ func (m *repairer) isOlder(d *inspect.Corruption, parts []inspect.Part) (bool, e
 // scattered returns the missing frames that the source has behind a corrupt range of its own. The chain of checksums
 // does not link those frames to the log. So the source's last frame before the missing entries must equal the log's
 // frame of that entry.
-func (m *repairer) scattered(d *inspect.Corruption) ([]inspect.Part, error) {
-	log, err := inspect.Open(m.o.From, m.identity, m.bucket)
+func (r *repairer) scattered(d *inspect.Corruption) ([]inspect.Part, error) {
+	log, err := inspect.Open(r.o.From, r.identity, r.bucket)
 	if err != nil {
 		return nil, err
 	}
-	g := &gatherer{missing: d, last: min(d.Last, m.source.Commit)}
+	g := &gatherer{missing: d, last: min(d.Last, r.source.Commit)}
 	if err = log.Walk(g); err != nil && !errors.Is(err, errGathered) {
 		return nil, err
 	}
 	if g.before == 0 {
 		return g.parts, nil
 	}
-	crc, ok, err := inspect.FrameCRC(m.view, m.identity, m.bucket, g.before)
+	crc, ok, err := inspect.FrameCRC(r.view, r.identity, r.bucket, g.before)
 	if err != nil || ok && crc != g.beforeCRC {
 		return nil, err
 	}
@@ -125,18 +127,23 @@ func (g *gatherer) Corruption(*inspect.Corruption) error { return nil }
 
 // Frame implements [inspect.Visitor].
 func (g *gatherer) Frame(off int64, f *segment.Frame) error {
-	index, n := f.Entry.Index, len(g.parts)
+	index := f.Entry.Index
 	if index > g.last {
 		return errGathered
 	}
-	d, number, to := g.missing, g.segment.Number, off+f.Size
+	d := g.missing
+	number := g.segment.Number
+	to := off + f.Size
 	if index < d.First {
 		g.before, g.beforeCRC = index, f.CRC
 		return nil
 	}
-	if number == d.Segment && off < d.From || d.Next > 0 && (number > d.Next || number == d.Next && to > d.To) {
+	isBefore := number == d.Segment && off < d.From
+	endsBehind := number > d.Next || number == d.Next && to > d.To
+	if isBefore || d.Next > 0 && endsBehind {
 		return nil // the log has valid frames at this offset
 	}
+	n := len(g.parts)
 	if n == 0 || g.parts[n-1].Segment != number || g.parts[n-1].To != off {
 		g.parts = append(g.parts, inspect.Part{Segment: number, From: off, First: index})
 		n++
@@ -148,20 +155,20 @@ func (g *gatherer) Frame(off int64, f *segment.Frame) error {
 // contradicts reports whether the log had other entries at d than the source has. Two checksums can show that: the
 // frame behind the corruption names the checksum of the last missing frame, and the head of the first missing frame may
 // still have its own.
-func (m *repairer) contradicts(d *inspect.Corruption) (bool, error) {
-	if d.Next > 0 && d.Last <= m.source.Commit {
-		crc, ok, err := inspect.FrameCRC(m.o.From, m.identity, m.bucket, d.Last)
+func (r *repairer) contradicts(d *inspect.Corruption) (bool, error) {
+	if d.Next > 0 && d.Last <= r.source.Commit {
+		crc, ok, err := inspect.FrameCRC(r.o.From, r.identity, r.bucket, d.Last)
 		if err != nil || ok {
 			return crc != d.NextCRC, err
 		}
 	}
-	first, err := inspect.ReadRun(m.o.From, m.identity, m.bucket, inspect.Want{
+	first, err := inspect.ReadRun(r.o.From, r.identity, r.bucket, inspect.Want{
 		Segment: d.Segment, From: d.From, First: d.First, Last: d.First, PrevCRC: d.PrevCRC,
 	})
 	if err != nil || first.Last != d.First || d.From == 0 {
 		return false, err // the first missing frame is in the next segment, which is lost
 	}
-	f, err := m.view.Open(inspect.SegmentPath(m.bucket, d.Segment), vfs.Read)
+	f, err := r.view.Open(inspect.SegmentPath(r.bucket, d.Segment), vfs.Read)
 	if errors.Is(err, vfs.ErrNotExist) {
 		return false, nil
 	}
@@ -175,6 +182,7 @@ func (m *repairer) contradicts(d *inspect.Corruption) (bool, error) {
 	}
 	// A corrupt head proves nothing, nor does the head of a frame with tombstones. A difference of one bit may be the
 	// corruption itself.
-	crc, isHead := segment.FrameCRC(head), segment.FramePrev(head) == d.PrevCRC && !segment.FrameHasTombstones(head)
+	crc := segment.FrameCRC(head)
+	isHead := segment.FramePrev(head) == d.PrevCRC && !segment.FrameHasTombstones(head)
 	return isHead && crc != 0 && bits.OnesCount32(crc^first.LastCRC) > 1, errors.Join(err, f.Close())
 }
