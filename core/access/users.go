@@ -1,4 +1,4 @@
-// Package access says who may do what. It has the users of a node with their passwords and rights, and reads the file
+// Package access says who may do what: it has the users of a node with their passwords and rights, and reads the file
 // that names them. The values that the package returns are immutable, so all sessions share them.
 package access
 
