@@ -254,7 +254,7 @@ func (n *Node) routerOptions(version string) router.Options {
 		FetchedFree: int(min(framesFree, o.framesLimit()/4)),
 		Info: commands.Info{Version: version, PeerID: n.store.ID().String(), Partitions: o.Partitions,
 			Buckets: o.Buckets, Cluster: event.ClusterOf(n.store.Cluster()), Mode: "standalone", Sections: n.sections()},
-		Cluster: n.store.Cluster, HasSpares: n.hasSpares, Readers: new(router.Readers),
+		Cluster: n.store.Cluster, HasOtherReplicas: n.hasSpares, Readers: new(router.Readers),
 		OldestNode: func(peers actor.Versions) replica.OldestNode {
 			current := n.replicaOptions(0)
 			return current.OldestNode(peers)

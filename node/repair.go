@@ -60,7 +60,7 @@ func (n *Node) Repair(id event.BucketID, patient bool) (served bool) {
 	// corrupt ranges stay until the next start.
 	again, err := n.tryToRepair(id)
 	if again && ((patient || err != nil) && !n.repairer.isAccepted(id) || !n.isUseful(id)) {
-		wait := gateway.RepairingWait{Silent: slices.Clone(n.repairer.silent), Lacks: err == nil && !n.isUseful(id)}
+		wait := gateway.RepairWait{Silent: slices.Clone(n.repairer.silent), Lacks: err == nil && !n.isUseful(id)}
 		n.host.Post(replica.ID(id), actor.Event{Kind: gateway.Unanswered, Body: wait})
 		return false
 	}

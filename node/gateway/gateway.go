@@ -28,11 +28,11 @@ import (
 // Err says why there is none.
 const Arrived actor.Kind = 88
 
-// Unanswered says that this repair waits for other nodes. Body is a RepairingWait.
+// Unanswered says that this repair waits for other nodes. Body is a RepairWait.
 const Unanswered actor.Kind = 87
 
-// RepairingWait says why a replica is not repaired yet.
-type RepairingWait struct {
+// RepairWait says why a replica is not repaired yet.
+type RepairWait struct {
 	Silent []int // the nodes that have not answered
 	Lacks  bool  // the nodes that have answered lack what the replica needs to take part
 }
@@ -47,7 +47,7 @@ type Gateway struct {
 	replica      *replica.Replica
 	broken       error // why the replica's files exist but can't be used
 	repairing    bool  // the repair owns the replica's files until Arrived
-	wait         RepairingWait
+	wait         RepairWait
 	lossAccepted bool // an operator has ended that wait; the order also holds for the repaired replica
 	since        actor.Instant
 	local        replicaState
@@ -166,7 +166,7 @@ func (g *Gateway) stepOther(env *actor.Env, ev *actor.Event) bool {
 		g.arrived(env, ev)
 		return false
 	case Unanswered:
-		g.wait = ev.Body.(RepairingWait)
+		g.wait = ev.Body.(RepairWait)
 		return false
 	case replica.Discarded:
 		g.discarded(env, ev.Err)

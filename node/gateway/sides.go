@@ -231,7 +231,7 @@ func (g *Gateway) survey(env *actor.Env, ev *actor.Event) {
 	state.Waiting = state.Waiting && state.Leader < 0
 	if state.Waiting && s.AcceptLoss {
 		env.Hooks.Observe(&event.LossAccepted{Bucket: g.o.Bucket, Reason: state.Reason, Mending: g.repairing})
-		g.wait, g.lossAccepted = RepairingWait{}, g.repairing
+		g.wait, g.lossAccepted = RepairWait{}, g.repairing
 		if g.replica != nil {
 			g.replica.AcceptLoss(env)
 		}

@@ -271,7 +271,7 @@ func (r *Router) positionOf(sub *subscription) event.Position {
 // behindFrame returns the place after all events of a frame that can't be read. If the bucket has other replicas, it
 // returns the zero Place: no client should skip events that other replicas have.
 func (r *Router) behindFrame(p segment.Position) event.Place {
-	if r.o.HasSpares() {
+	if r.o.HasOtherReplicas() {
 		return event.Place{}
 	}
 	p.Item = math.MaxUint16

@@ -205,7 +205,7 @@ func (r *Router) read(env *actor.Env, q *activeQuery, positions []segment.Positi
 				in = q.foundIn
 			}
 			replica.ReportUnreadable(env, r.Bucket(in), err)
-			if !r.o.HasSpares() { // otherwise no client should skip events that other replicas have
+			if !r.o.HasOtherReplicas() { // otherwise no client should skip events that other replicas have
 				err = q.nameNext(err, positions[i:])
 			}
 			q.fail(err)

@@ -40,8 +40,8 @@ type Options struct {
 
 	// Cluster returns the id of the cluster, which every position names.
 	Cluster func() uuid.UUID
-	// HasSpares reports whether other nodes have replicas from which corrupt data can be repaired.
-	HasSpares func() bool
+	// HasOtherReplicas reports whether other nodes have replicas from which corrupt data can be repaired.
+	HasOtherReplicas func() bool
 	// OldestNode returns the node of the cluster with the oldest release.
 	OldestNode func(peers actor.Versions) replica.OldestNode
 }
@@ -229,7 +229,7 @@ func (r *Router) deliver(env *actor.Env, ev *actor.Event) *event.Query {
 // stays, because a bucket is served with lost events only after no replica could supply them.
 func (r *Router) orElsewhere(err error) error {
 	lost := (*event.LostError)(nil)
-	if !errors.Is(err, event.ErrCorrupt) || errors.As(err, &lost) || !r.o.HasSpares() {
+	if !errors.Is(err, event.ErrCorrupt) || errors.As(err, &lost) || !r.o.HasOtherReplicas() {
 		return err
 	}
 	return fmt.Errorf("%w on this node, which gets what is damaged from the others: try again: %v",
