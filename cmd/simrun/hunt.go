@@ -35,7 +35,7 @@ func huntOne(f *flags, stdout, stderr io.Writer) int {
 	fmt.Fprintf(stdout, "%s found by seed %d (number %d, %s): %s\n",
 		f.mutant, hit.Seed, tried, time.Since(began).Round(time.Millisecond), hit.Violation)
 	fmt.Fprintf(stdout, "replay: go run %s ./cmd/simrun --seed %d%s --mutant %s\n",
-		mutants.BuildFlag, hit.Seed, f.nodesFlag(), f.mutant)
+		mutants.BuildFlag, hit.Seed, f.planFlags(), f.mutant)
 	if f.expectFound {
 		return exitClean
 	}

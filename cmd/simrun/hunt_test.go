@@ -29,3 +29,10 @@ func TestHuntOrder(t *testing.T) {
 	f(7, 7, 7)
 	f(math.MaxUint64-30, math.MaxUint64)
 }
+
+func TestPlanFlags_RepeatWhatIsLeftOut(t *testing.T) {
+	f := flags{nodes: 3, journal: true, without: "pause,D3 reads"}
+	if got, want := f.planFlags(), " --nodes 3 --without 'pause,D3 reads'"; got != want {
+		t.Errorf("got %q, want %q", got, want)
+	}
+}

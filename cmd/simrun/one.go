@@ -64,10 +64,10 @@ func (f *flags) loadPlan() (*plan.Plan, string, error) {
 	if f.mutant != "" {
 		flag = mutants.BuildFlag + " "
 	}
-	again := fmt.Sprintf("go run %s./cmd/simrun --seed %d%s", flag, f.seed, f.nodesFlag())
+	again := fmt.Sprintf("go run %s./cmd/simrun --seed %d%s", flag, f.seed, f.planFlags())
 	p := f.planOf(f.seed)
 	if f.plan != "" {
-		again = fmt.Sprintf("go run %s./cmd/simrun --plan %s", flag, f.plan)
+		again = fmt.Sprintf("go run %s./cmd/simrun --plan %s%s", flag, f.plan, f.planFlags())
 		text, err := os.ReadFile(f.plan)
 		if err != nil {
 			return nil, "", err
@@ -78,9 +78,6 @@ func (f *flags) loadPlan() (*plan.Plan, string, error) {
 	}
 	if f.mutant != "" {
 		again += " --mutant " + f.mutant
-	}
-	if f.without != "" {
-		again += " --without " + f.without
 	}
 	return p, again, leaveOut(p, f.without)
 }

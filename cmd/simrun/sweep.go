@@ -101,8 +101,8 @@ func (t *tally) perCPU(f *fleet) float64 {
 	return runs / f.used.Seconds()
 }
 
-// nodesFlag repeats what the flags say of the nodes, for a command that shows a run again.
-func (f *flags) nodesFlag() (words string) {
+// planFlags repeats the flags that change the plan of a seed, for a command that shows a run again.
+func (f *flags) planFlags() (words string) {
 	if f.nodes > 0 {
 		words = fmt.Sprintf(" --nodes %d", f.nodes)
 	}
@@ -112,19 +112,26 @@ func (f *flags) nodesFlag() (words string) {
 	if !f.journal {
 		words += " --journal=false"
 	}
+	if f.without != "" {
+		words += " --without " + shellWord(f.without)
+	}
 	return words
+}
+
+// shellWord quotes a value with spaces, as the names of properties have.
+func shellWord(value string) string {
+	if strings.Contains(value, " ") {
+		return "'" + value + "'"
+	}
+	return value
 }
 
 // replay is the command that shows a finding again.
 func (f *flags) replay(r report) string {
-	without := f.nodesFlag()
-	if f.without != "" {
-		without += " --without " + f.without
-	}
 	if r.Property == sameRun {
-		return fmt.Sprintf("go run ./cmd/simrun --seeds %d..%d --twice%s", r.Seed, r.Seed, without)
+		return fmt.Sprintf("go run ./cmd/simrun --seeds %d..%d --twice%s", r.Seed, r.Seed, f.planFlags())
 	}
-	return fmt.Sprintf("go run ./cmd/simrun --seed %d%s", r.Seed, without)
+	return fmt.Sprintf("go run ./cmd/simrun --seed %d%s", r.Seed, f.planFlags())
 }
 
 // diverged is how many seeds gave two runs.
