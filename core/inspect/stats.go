@@ -97,7 +97,9 @@ func openIndexed(fs vfs.FS, id core.Identity, b event.BucketID) (x *index.Index,
 		}
 	}
 	if flaws != nil { // without the index files, the whole log is read
-		err = x.Close()
+		if err := x.Close(); err != nil {
+			return nil, nil, err
+		}
 		x = index.New(bucket.IndexOptions(fs, l.Dir, id.Salt, b, id.Partitions))
 	}
 	if n := len(x.Sealed().Segments); n > 0 {
@@ -122,7 +124,9 @@ func (l *Log) skipTo(number uint64) error {
 	l.started, l.segment = true, number
 	l.last, l.lastTerm, l.lastCRC = h.Base-1, h.PrevTerm, h.PrevCRC
 	for _, n := range h.NextSequences {
-		l.next[n.Partition] = n.Sequence
+		if int(n.Partition) < len(l.next) {
+			l.next[n.Partition] = n.Sequence
+		}
 	}
 	for len(l.files) > 0 && l.files[0] < number {
 		l.files = l.files[1:]
