@@ -44,7 +44,7 @@ func adviceLines(c *event.Cluster, outlook *event.Outlook) (lines []string) {
 		if slices.ContainsFunc(c.Nodes[i].Buckets, func(b event.BucketState) bool { return b.Mending }) &&
 			c.Nodes[i].Condition == event.Up {
 			say("node %d needs events from other nodes to repair corruption. If the repair does not finish, start any node "+
-				"that is down; if no node has them, see Damage in docs/operating/failures.md", i)
+				"that is down; if no node has them, see Corruption in docs/operating/failures.md", i)
 		}
 	}
 	for _, node := range outlook.Drained {

@@ -211,7 +211,7 @@ func (f *identityFile) load(o Options, flag vfs.Flag) error {
 		return &event.CorruptionError{File: stateName, Offset: 0, Reason: "no slot is valid"}
 	}
 	if f.slotCorrupt {
-		f.hooks.Sometimes("store: slot of the identity damaged")
+		f.hooks.Sometimes("store: slot of the identity corrupt")
 		f.warnings = append(f.warnings, fmt.Sprintf("one of two copies in %s is corrupt; the other is in use", stateName))
 	}
 	return nil

@@ -36,7 +36,7 @@ func (s *Store) openJournal() error {
 		s.fs = left.Files
 		return nil
 	case left.Corruption != nil:
-		s.o.Hooks.Sometimes("journal: damaged in a cluster")
+		s.o.Hooks.Sometimes("journal: corrupt in a cluster")
 		s.Warnings = append(s.Warnings, fmt.Sprintf("%v; this node gets what it has lost from the other nodes",
 			left.Corruption))
 	case left.content != nil && left.content.Torn:

@@ -33,7 +33,7 @@ type ReplicaInfo struct {
 }
 
 // ErrNoReplica is returned for a bucket that this node has no replica of.
-var ErrNoReplica = errors.New("this node has no copy of the bucket")
+var ErrNoReplica = errors.New("this node has no replica of the bucket")
 
 // The file member has the same record at 0 and at memberSecond, little endian:
 //
@@ -154,7 +154,7 @@ func (s *Store) loadReplica(b event.BucketID) error {
 			_ = s.deleteReplica(b) // after an error, MakeReplica deletes the rest
 		}
 	case err == nil && info.ID == 0:
-		s.o.Hooks.Sometimes("store: id of a copy lost")
+		s.o.Hooks.Sometimes("store: id of a replica lost")
 		s.Warnings = append(s.Warnings, fmt.Sprintf("%s/%s is missing, corrupt or from another node: this replica does not "+
 			"vote until it has rejoined its Raft group", bucketDir(b), memberName))
 		return s.SaveReplica(b, ReplicaInfo{ID: NewRaftID(s.o.Rand), Filling: true, Shared: true})
@@ -192,7 +192,7 @@ func (s *Store) writeReplicaInfo(b event.BucketID, info ReplicaInfo) error {
 // none, though the next start may find the empty replica.
 func (s *Store) MakeReplica(b event.BucketID, id uint64) error {
 	if !errors.Is(s.errs[b], ErrNoReplica) {
-		return fmt.Errorf("%w: this node has a copy of bucket %d already", event.ErrInvalid, b)
+		return fmt.Errorf("%w: this node has a replica of bucket %d already", event.ErrInvalid, b)
 	}
 	if err := s.deleteReplica(b); err != nil {
 		return err
@@ -244,7 +244,7 @@ func (s *Store) deleteReplica(b event.BucketID) error {
 		err = deleteMarked(s.fs, bucketDir(b), names)
 	}
 	if err != nil {
-		return fmt.Errorf("delete the copy of bucket %d: %w", b, err)
+		return fmt.Errorf("delete the replica of bucket %d: %w", b, err)
 	}
 	return nil
 }

@@ -102,7 +102,7 @@ func isTransfer(names []string) bool {
 // begin keeps the segments of an earlier transfer up to the first gap, and deletes everything else.
 func (t *Transfer) begin() error {
 	if !errors.Is(t.store.errs[t.bucket], ErrNoReplica) {
-		return fmt.Errorf("%w: this node has a copy of bucket %d already", event.ErrInvalid, t.bucket)
+		return fmt.Errorf("%w: this node has a replica of bucket %d already", event.ErrInvalid, t.bucket)
 	}
 	names, err := t.fs.List(bucketDir(t.bucket))
 	if err != nil && !errors.Is(err, vfs.ErrNotExist) {

@@ -30,7 +30,7 @@ tests:
           - exp_labels: {severity: page, job: sierradb}
             exp_annotations: {summary: "Buckets have no leader, and take no requests"}
 
-  - name: a node waits for another one that may have the only copy of events
+  - name: a node waits for another one that may have the only replica with some events
     interval: 1m
     input_series:
       - {series: 'sierradb_buckets_waiting{job="sierradb",instance="a"}', values: 0x9}

@@ -57,7 +57,7 @@ func TestOpen_Refused(t *testing.T) {
 	if err := os.Remove(filepath.Join("d", "store.state")); err != nil {
 		t.Fatal(err)
 	}
-	f("d", Options{}, "open directory d: store.state: damaged at offset 0: the file is missing, but there are buckets",
+	f("d", Options{}, "open directory d: store.state: corrupt at offset 0: the file is missing, but there are buckets",
 		event.ErrCorrupt)
 }
 

@@ -205,7 +205,7 @@ func (r *repairer) repair(id event.BucketID) (again bool, err error) {
 				again, failed = true, err
 				continue // the other node may be gone
 			}
-			r.hooks.Sometimes("node: entries mended")
+			r.hooks.Sometimes("node: entries repaired")
 			for _, a := range p.Actions {
 				r.hooks.Observe(&event.Repaired{Bucket: id, What: fmt.Sprintf("%s; repaired %s", a.Error(), a.How)})
 			}
@@ -231,9 +231,9 @@ func (r *repairer) repair(id event.BucketID) (again bool, err error) {
 	what := "the end of its log was lost, but nothing that is known to be committed"
 	if lostState(p) {
 		what = "raft.state was lost, and with it how this node had voted"
-		r.hooks.Sometimes("node: lost vote mended")
+		r.hooks.Sometimes("node: lost vote repaired")
 	} else {
-		r.hooks.Sometimes("node: lost end of log mended")
+		r.hooks.Sometimes("node: lost end of log repaired")
 	}
 	if r.isAccepted(id) {
 		what += "; acknowledged events may be lost, as ECLUSTER ACCEPT-LOSS has allowed"

@@ -183,7 +183,7 @@ func (r *reporter) noteLeaders(env *actor.Env) {
 	}
 }
 
-// noteWaiting tells the operator when more buckets wait for a node that may have the only copy of events.
+// noteWaiting tells the operator when more buckets wait for a node that may have the only replica with some events.
 func (r *reporter) noteWaiting(env *actor.Env) {
 	buckets, reason := event.WaitingBuckets(r.self.Buckets)
 	if len(buckets) > r.waiting {

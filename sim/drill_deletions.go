@@ -159,7 +159,7 @@ func (w *runner) awaitDone(c *world.Client, p world.Proof, now bool, m *world.Ma
 		}
 		if w.Sched.Now() > began+most {
 			if only := w.Machines[0]; !w.Strict && only.AnyFile(only.Disk.IsBeyondRepair) &&
-				strings.Contains(req.Reply.String(), "damaged at offset") && w.Excuse("damage beyond repair") {
+				strings.Contains(req.Reply.String(), "corrupt at offset") && w.Excuse("damage beyond repair") {
 				w.BeyondRepair, only.Neglected = true, true
 				return true
 			}

@@ -17,7 +17,7 @@ import (
 var ErrOtherNode = errors.New("each node needs a directory of its own for its backup")
 
 // errMoved says that the node has deleted the replica that was being read, or made another one.
-var errMoved = errors.New("a running node has changed its copy meanwhile")
+var errMoved = errors.New("a running node has changed its replica meanwhile")
 
 // checkNode refuses to mark the buckets of another node's backup as outdated.
 func (c *Copy) checkNode(old core.Identity) error {

@@ -177,7 +177,7 @@ func TestRestore_ReplicaMoves(t *testing.T) {
 		must(t, err, n.Fill(0, c.Logs[0][:5], 5))
 		to := newDisk()
 		if _, _, err := p.Restore(to, actor.NewRand(1), nil); err == nil || len(to.Names()) > 0 ||
-			!strings.Contains(err.Error(), "has changed its copy meanwhile") {
+			!strings.Contains(err.Error(), "has changed its replica meanwhile") {
 			t.Errorf("into %d buckets: %v, and there are %q", buckets, err, to.Names())
 		}
 	}

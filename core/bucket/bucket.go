@@ -231,7 +231,7 @@ func open(fs vfs.FS, dir string, o Options, from indexSource) (*Bucket, error) {
 	if err := b.recover(from); err != nil {
 		b.Close()
 		if errors.Is(err, event.ErrCorrupt) {
-			o.Hooks.Sometimes("recovery: damage found")
+			o.Hooks.Sometimes("recovery: corruption found")
 		}
 		return nil, fmt.Errorf("open bucket %d: %w", o.Bucket, err)
 	}

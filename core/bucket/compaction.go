@@ -185,7 +185,7 @@ func (b *Bucket) replace(w *rewrite) (deletion.Work, error) {
 	s := w.segment
 	next := &retire{fs: b.fs, dir: b.dir, segment: s, file: w.file, through: deletion.MarkOf(w.through)}
 	if !w.needed { // the name of the file may still lack a sync, if an earlier compaction has failed after the rename
-		b.opts.Hooks.Sometimes("sweep: nothing to remove")
+		b.opts.Hooks.Sometimes("compaction: nothing to remove")
 		return next, nil
 	}
 	if err := b.fs.Rename(w.temp, s.reader.Name()); err != nil {
@@ -204,7 +204,7 @@ func (b *Bucket) replace(w *rewrite) (deletion.Work, error) {
 // settle notes that a segment's file durably reflects all records up to through. Only a file that was replaced says so
 // in its label. For a segment that had nothing to remove, the file DeletionsName has to remember it.
 func (b *Bucket) settle(s *logFile, through deletion.Mark, replaced bool) {
-	b.opts.Hooks.Sometimes("sweep: done")
+	b.opts.Hooks.Sometimes("compaction: done")
 	o := b.debtOf(s.number)
 	if replaced {
 		s.compacted = through
@@ -247,7 +247,7 @@ func (b *Bucket) unpack(s *logFile, patches ...packed.Patch) error {
 	if !packed.Is(s.file) {
 		return nil
 	}
-	b.opts.Hooks.Sometimes("sweep: segment unpacked")
+	b.opts.Hooks.Sometimes("compaction: segment unpacked")
 	s.compacted = 0
 	b.debtOf(s.number).restart(0)
 	if err := packed.Unpack(b.fs, s.reader.Name(), patches...); err != nil {
@@ -282,7 +282,7 @@ func (b *Bucket) Compacted() (through deletion.Mark, why string) {
 	through = deletion.MarkOf(b.End())
 	switch {
 	case !b.IsWhole() && (b.hasCommitTimes() || d.state.Any()):
-		return 0, fmt.Sprintf("entries are lost in %s, which is not swept: repair it", b.corruptRanges[0].File)
+		return 0, fmt.Sprintf("entries are lost in %s, which is not compacted: repair it", b.corruptRanges[0].File)
 	case d.left != "" && d.state.Any() || NamesMisfiled(d.left):
 		return 0, d.left
 	}

@@ -274,7 +274,7 @@ func (b *Bucket) NextIndexJob(merges bool) *index.Job {
 		return j
 	}
 	if before, found := b.index.Corrupt(); found && !b.suspected {
-		b.opts.Hooks.Sometimes("index: a damaged file is made anew")
+		b.opts.Hooks.Sometimes("index: a corrupt file is made anew")
 		return b.index.Remake(b.reread(before))
 	}
 	return b.index.NextMerge()

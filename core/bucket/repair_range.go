@@ -160,7 +160,7 @@ func (b *Bucket) overwrite(s *logFile, data []byte, off int64) error {
 		}
 	}
 	if err != nil && !vfs.IsShortage(err) {
-		return b.poison(fmt.Errorf("mend %s at %d: %w", s.reader.Name(), off, err))
+		return b.poison(fmt.Errorf("repair %s at %d: %w", s.reader.Name(), off, err))
 	}
 	return err
 }
@@ -232,7 +232,7 @@ func (b *Bucket) Repair(entries []segment.Entry) (n int, end int64, err error) {
 		}
 	}
 	if n == 0 {
-		return 0, 0, fmt.Errorf("%w: what another node has sent is not the damaged entry %d", event.ErrInvalid, rr.entry)
+		return 0, 0, fmt.Errorf("%w: what another node has sent is not the corrupt entry %d", event.ErrInvalid, rr.entry)
 	}
 	if err = b.raiseFormat(segment.FormatOf(entries[:n]...)); err == nil {
 		err = b.unpack(rr.file, append(rr.head, packed.Patch{Offset: rr.off, Data: frames})...)

@@ -79,7 +79,7 @@ func (w *rewrite) Step(n int64) (done bool, err error) {
 		done, err = w.check(checkFactor * n)
 	}
 	if err != nil {
-		return false, fmt.Errorf("sweep %s: %w", w.source.reader.Name(), err)
+		return false, fmt.Errorf("compact %s: %w", w.source.reader.Name(), err)
 	}
 	return done, nil
 }

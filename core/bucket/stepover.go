@@ -161,7 +161,7 @@ func (r *recovery) lose(last uint64, crc uint32, term uint64, end int64) {
 			Reason: r.corruptRange.reason.Error(), First: first, Last: last,
 			Behind: beforeFrame(s, end&^(segment.FrameAlign-1)), Accepted: b.accepted.Has(first, last)})
 		b.opts.Hooks.Observe(&event.EntriesLost{Bucket: b.opts.Bucket, First: first, Last: last})
-		b.opts.Hooks.Sometimes("recovery: stepped over damage")
+		b.opts.Hooks.Sometimes("recovery: stepped over corruption")
 		for range last - b.lastIndex {
 			s.offsets = append(s.offsets, uint32(s.end/segment.FrameAlign))
 		}
@@ -286,7 +286,7 @@ func (r *recovery) checkState() error {
 		// The next segment would begin early, and all later frames would have other places than on the other replicas.
 		r.corruptRange = &logEnd{
 			file:   b.segs[len(b.segs)-1].reader.Name(),
-			reason: errors.New("header and first frame are damaged, and nobody knows how much room is left in the segment"),
+			reason: errors.New("header and first frame are corrupt, and nobody knows how much room is left in the segment"),
 		}
 		return r.freezeAtEnd()
 	case !r.stateFound:

@@ -97,7 +97,7 @@ func (w *walk) open() error {
 		}
 		h = segment.Header{Base: s.base, PrevCRC: first.PrevCRC}
 	} else if flaw != nil || size != s.start {
-		return corrupt(s.reader.Name(), 0, fmt.Sprintf("the segment's header is damaged: %v", flaw))
+		return corrupt(s.reader.Name(), 0, fmt.Sprintf("the segment's header is corrupt: %v", flaw))
 	}
 	if w.scan == nil {
 		w.off = s.start

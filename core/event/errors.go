@@ -38,7 +38,7 @@ var (
 	// ErrTimeout is returned when the outcome of an append is not known in time. Unknown.
 	ErrTimeout = errors.New("outcome unknown")
 	// ErrCorrupt matches every *CorruptionError.
-	ErrCorrupt = errors.New("damaged data")
+	ErrCorrupt = errors.New("corrupt data")
 	// ErrClosed is returned after Close. Not done.
 	ErrClosed = errors.New("store is closed")
 )
@@ -121,7 +121,7 @@ type DamageError struct {
 }
 
 func (e *CorruptionError) Error() string {
-	return fmt.Sprintf("%s: damaged at offset %d: %s", e.File, e.Offset, e.Reason)
+	return fmt.Sprintf("%s: corrupt at offset %d: %s", e.File, e.Offset, e.Reason)
 }
 
 // Is makes errors.Is(err, ErrCorrupt) true.

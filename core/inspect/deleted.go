@@ -151,7 +151,7 @@ func (f *finder) remnants(fs vfs.FS) (list []Remnant, err error) {
 		case file.Events > 0:
 			file.Reason = fmt.Sprintf("it has the content of deleted events: %d", file.Events)
 		case corrupt[file.File]:
-			file.Reason = "its damaged bytes may have deleted content"
+			file.Reason = "its corrupt bytes may have deleted content"
 		}
 		if file.Reason != "" {
 			list = append(list, file)
@@ -177,7 +177,7 @@ func SetAside(fs vfs.FS) (list []Remnant, err error) {
 			if strings.HasSuffix(name, "/") {
 				err = errors.Join(err, visit(path.Join(dir, name), ext))
 			} else if strings.Contains(name, ext) {
-				list = append(list, Remnant{File: path.Join(dir, name), Reason: "it was set aside, and is never swept"})
+				list = append(list, Remnant{File: path.Join(dir, name), Reason: "it was set aside, and is never compacted"})
 			}
 		}
 		return unlessMissing(err)

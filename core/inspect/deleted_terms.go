@@ -63,7 +63,7 @@ func (d *deletedEvents) judge(name string) (why string, err error) {
 	case errors.Is(err, errDeletedTerm):
 		return errDeletedTerm.Error(), nil
 	case errors.Is(err, event.ErrCorrupt):
-		return "its damaged bytes may have hashes of deleted names or tags", nil
+		return "its corrupt bytes may have hashes of deleted names or tags", nil
 	}
 	return "", unlessMissing(err)
 }

@@ -41,7 +41,7 @@ func ElsewherePath(b event.BucketID) string { return path.Join(core.BucketDir(b)
 // LostReplica is the corruption of a bucket whose Holding is ReplicaLost.
 func LostReplica(b event.BucketID) Corruption {
 	return Corruption{CorruptionError: event.CorruptionError{File: core.BucketDir(b),
-		Reason: "the node's copy of the bucket is missing; a running node gets it anew from the others"}}
+		Reason: "the node's replica of the bucket is missing; a running node gets it anew from the others"}}
 }
 
 // Look is what a store had of a bucket at one moment. A running node deletes replicas and makes new replicas, so what
@@ -121,7 +121,7 @@ func VerifyPlaced(fs vfs.FS, id core.Identity) (corruption []event.CorruptionErr
 	if m, err := core.ReadMap(fs, id); err != nil {
 		return nil, err
 	} else if !m.Known() {
-		corruption = append(corruption, event.CorruptionError{File: core.MapName, Reason: "the file is missing or damaged"})
+		corruption = append(corruption, event.CorruptionError{File: core.MapName, Reason: "the file is missing or corrupt"})
 	}
 	for b := range id.Buckets {
 		b := event.BucketID(b)

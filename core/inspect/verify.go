@@ -37,7 +37,7 @@ type Report struct {
 
 // FrailCorruption says what is wrong with one of [Report.Frail].
 func FrailCorruption(name string) event.CorruptionError {
-	return event.CorruptionError{File: name, Reason: "one of the two tables of the packed file is damaged"}
+	return event.CorruptionError{File: name, Reason: "one of the two tables of the packed file is corrupt"}
 }
 
 // Verify reads all that a store has of a bucket from the disk, and checks every frame. progress, if not nil, is

@@ -168,7 +168,7 @@ func decode(file []byte, store, id uint32) *Content {
 			continue
 		}
 		if at != next && c.Corruption == nil {
-			c.Corruption = &event.CorruptionError{File: Name, Offset: next, Reason: "a batch is damaged, and later ones follow"}
+			c.Corruption = &event.CorruptionError{File: Name, Offset: next, Reason: "a batch is corrupt, and later ones follow"}
 		}
 		c.writes = append(c.writes, decodeWrites(writes)...)
 		next = at + batchSize(len(writes))

@@ -120,7 +120,7 @@ func (p *planning) holdBalance() {
 	for node, load := range p.loads {
 		if load > 0 && p.view.Nodes[node].Away && len(targets) > 0 {
 			for _, target := range targets {
-				p.hold("node %d gets its share when node %d is back, or its copies are made anew", target, node)
+				p.hold("node %d gets its share when node %d is back, or its replicas are made anew", target, node)
 			}
 		}
 	}
@@ -146,7 +146,7 @@ func (p *planning) balance() (busy bool) {
 			}
 		}
 		if !busy && len(targets) > 0 {
-			p.hold("node %s should get more copies, but its disk would be over %d%% full", List(targets), FullPercent)
+			p.hold("node %s should get more replicas, but its disk would be over %d%% full", List(targets), FullPercent)
 		}
 		if !best.begins() {
 			return busy

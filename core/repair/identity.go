@@ -31,7 +31,7 @@ func (p *Plan) readIdentity() error {
 		p.identity = id
 		return nil
 	case err == nil:
-		a.Reason, a.How = "one of two copies is damaged", "from the other"
+		a.Reason, a.How = "one of two copies is corrupt", "from the other"
 	case lost && p.o.From == nil:
 		return fmt.Errorf("%w: without it no checksum can be computed; it can only be repaired from a backup", err)
 	case !lost:

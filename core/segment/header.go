@@ -107,7 +107,7 @@ const (
 	flawHeader  flaw = "the segment header's checksum is wrong"
 	flawForeign flaw = "the segment belongs to another store, bucket or number"
 	flawOther   flaw = "the segment has the header of another one"
-	flawTable   flaw = "the segment's table of sequences is damaged"
+	flawTable   flaw = "the segment's table of sequences is corrupt"
 )
 
 // ErrForeign is that of an intact segment of another store, bucket or number.

@@ -128,7 +128,7 @@ func (c *Coordinator) receive(env *actor.Env, node uint32, t *wire.Talk) {
 	}
 	for i, n := range t.Numbers {
 		if e := in.asks[n]; e != nil && e.answered {
-			env.Hooks.Sometimes("dealer: answer sent again")
+			env.Hooks.Sometimes("coordinator: answer sent again")
 			in.say(e)
 		} else if e == nil && n >= in.next && n-in.next < earlyMax {
 			in.asks[n] = &Request{GroupAsk: t.Asks[i], inbound: in, number: n, came: env.Now}

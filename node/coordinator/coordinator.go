@@ -291,7 +291,7 @@ func (c *Coordinator) survey(env *actor.Env) {
 func (c *Coordinator) beginAnew(env *actor.Env) {
 	c.hangUp()
 	for _, t := range c.tables {
-		env.Hooks.Sometimes("dealer: group given up with the lead")
+		env.Hooks.Sometimes("coordinator: group given up with the lead")
 		t.reopen(env)
 	}
 }

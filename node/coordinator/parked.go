@@ -181,7 +181,7 @@ func (t *table) acknowledge(env *actor.Env, e *Request) bool {
 	t.findParked(env, e, late, numbers, func(env *actor.Env, numbers []uint64, _ []group.Event) {
 		for _, n := range numbers {
 			if t.g.Unpark(n) {
-				env.Hooks.Sometimes("dealer: parked event acknowledged late")
+				env.Hooks.Sometimes("coordinator: parked event acknowledged late")
 				e.Answer.Count++
 			}
 		}
@@ -230,7 +230,7 @@ func (t *table) unparkFound(env *actor.Env, e *Request, numbers []uint64, events
 			"replay or discard all", t.o.Bucket, event.ErrTooLarge, t.g.SpansMax())
 	}
 	for i := 0; e.Op == wire.OpRevive && i < len(events); i++ {
-		env.Hooks.Sometimes("dealer: single event replayed")
+		env.Hooks.Sometimes("coordinator: single event replayed")
 		t.g.Reopen(events[i])
 	}
 	return nil

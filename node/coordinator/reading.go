@@ -224,7 +224,7 @@ func (t *table) refill(env *actor.Env) {
 	if t.refilling || !ok {
 		return
 	}
-	env.Hooks.Sometimes("dealer: stream read again after a delay")
+	env.Hooks.Sometimes("coordinator: stream read again after a delay")
 	t.refilling = true
 	s := event.Selection{
 		Kind: event.ScanStream, Partition: want.Partition, Stream: want.Stream, From: uint64(want.From),

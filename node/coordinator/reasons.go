@@ -69,7 +69,7 @@ func (t *table) storeReasons(env *actor.Env) {
 					t.refused, t.reasonsAt = t.refused+1, env.Now+retryAfter
 					return
 				}
-				env.Hooks.Sometimes("dealer: reason stored")
+				env.Hooks.Sometimes("coordinator: reason stored")
 				t.refused = 0
 				for i, n := range numbers {
 					t.g.Settled(n, uint64(a.First)+uint64(i)+1)

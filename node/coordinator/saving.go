@@ -99,7 +99,7 @@ func (t *table) saved(env *actor.Env, err error) {
 	switch {
 	case t.closed:
 	case errors.Is(err, event.ErrWrongVersion):
-		env.Hooks.Sometimes("dealer: another one has saved the group")
+		env.Hooks.Sometimes("coordinator: another one has saved the group")
 		t.reopen(env)
 	case err == nil:
 		t.g.Stored(t.progress)
@@ -126,7 +126,7 @@ func (t *table) record(env *actor.Env, first uint64, list []group.Parked) {
 			env.Hooks.Observe(&parked)
 		}
 		if wrong := (*event.VersionError)(nil); errors.As(err, &wrong) {
-			env.Hooks.Sometimes("dealer: parked events were recorded before")
+			env.Hooks.Sometimes("coordinator: parked events were recorded before")
 			next, err = uint64(wrong.Next), nil
 		}
 		t.written(env, err)

@@ -130,7 +130,7 @@ func (t *table) resume(env *actor.Env, payload []byte, next uint64, err error) {
 		refs[i] = open[i].Ref
 	}
 	restore := func(env *actor.Env, ev group.Event) {
-		env.Hooks.Sometimes("dealer: open event restored")
+		env.Hooks.Sometimes("coordinator: open event restored")
 		ago := actor.Instant(min(max(t.time.Later(env.Now).Earliest-p.Saved, 0), 1<<32)) * actor.Millisecond
 		g.Restore(&open[0], ev, env.Now, ago)
 		open = open[1:]
@@ -249,7 +249,7 @@ func (t *table) carryOut(env *actor.Env, e *Request) {
 		same := func(o *Request) bool { return o.Holder == e.Holder }
 		t.watches, t.patient = t.end(env, t.watches, same), t.end(env, t.patient, same)
 		if e.Orderly {
-			env.Hooks.Sometimes("dealer: leases outlast an orderly stop")
+			env.Hooks.Sometimes("coordinator: leases outlast an orderly stop")
 			t.g.Spare(e.Holder)
 		} else {
 			t.g.Leave(e.Holder)
@@ -286,7 +286,7 @@ func (t *table) takeReceipts(env *actor.Env, e *Request) {
 		case e.Op == wire.OpExtend && t.g.Extend(r, env.Now):
 			e.Answer.Dealt = append(e.Answer.Dealt, event.Dealt{Receipt: r})
 		case e.Op == wire.OpPass:
-			env.Hooks.Sometimes("dealer: trimmed event passed")
+			env.Hooks.Sometimes("coordinator: trimmed event passed")
 			t.g.Pass(r)
 		case e.Op == wire.OpReturn:
 			t.g.Return(r)

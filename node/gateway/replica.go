@@ -218,7 +218,7 @@ func (g *Gateway) resume(env *actor.Env) {
 	}
 	g.local.removed = g.replica == nil
 	if !g.local.removed {
-		env.Hooks.Sometimes("home: a copy joins anew with its log")
+		env.Hooks.Sometimes("gateway: a replica joins anew with its log")
 		g.replica.Step(env, &actor.Event{Kind: actor.Start})
 	}
 }

@@ -47,7 +47,7 @@ func (g *Gateway) chooseSide(env *actor.Env) {
 	}
 	g.away = away
 	if g.replica != nil {
-		env.Hooks.Sometimes("home: sessions change sides")
+		env.Hooks.Sometimes("gateway: sessions change sides")
 	}
 	if !away {
 		g.reader.Close(env, func(ev actor.Event) { g.Step(env, &ev) })
@@ -100,7 +100,7 @@ func (g *Gateway) release(env *actor.Env) {
 	before := len(g.held)
 	g.held = slices.DeleteFunc(g.held, func(ev actor.Event) bool {
 		if waits[ev.From] {
-			env.Hooks.Sometimes("home: append waits for the other side")
+			env.Hooks.Sometimes("gateway: append waits for the other side")
 			return false
 		}
 		g.append(env, &ev)
@@ -161,7 +161,8 @@ func (g *Gateway) refusal() error {
 	if g.broken != nil && !g.away {
 		return g.broken
 	}
-	return fmt.Errorf("bucket %d: %w: no node that was asked has a copy that can serve", g.o.Bucket, event.ErrUnavailable)
+	return fmt.Errorf("bucket %d: %w: no node that was asked has a replica that can serve", g.o.Bucket,
+		event.ErrUnavailable)
 }
 
 // NotServed is the answer to requests for a bucket whose replica could not be opened.
@@ -174,7 +175,7 @@ func NotServed(b event.BucketID, err error) error {
 }
 
 func beingRepaired(b event.BucketID) error {
-	return fmt.Errorf("bucket %d: %w on this node, go on at another one: it is damaged, and being mended",
+	return fmt.Errorf("bucket %d: %w on this node, go on at another one: it is corrupt, and is being repaired",
 		b, event.ErrUnavailable)
 }
 

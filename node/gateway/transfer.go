@@ -62,7 +62,7 @@ func (g *Gateway) cancelTransfer(env *actor.Env) {
 	if !g.local.transfer.running {
 		return
 	}
-	env.Hooks.Sometimes("home: transfer canceled")
+	env.Hooks.Sometimes("gateway: transfer canceled")
 	env.Tell(replica.IndexerID(g.o.Bucket), actor.Event{Kind: replica.TransferRequest})
 }
 
@@ -82,7 +82,7 @@ func (g *Gateway) transferred(env *actor.Env, err error) {
 	switch {
 	case local.stopping:
 	case err == nil:
-		env.Hooks.Sometimes("home: a copy is transferred")
+		env.Hooks.Sometimes("gateway: a replica is transferred")
 		*t = transferState{}
 		if g.replica, err = NewReplica(g.store, g.o); err != nil {
 			t.hopeless = true

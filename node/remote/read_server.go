@@ -215,7 +215,7 @@ func (rs *ReadServer) fetch(env *actor.Env, req *request, a *wire.Ask) {
 // Moved is the answer to a fetch whose subscriber is gone, since another replica serves its node now. Its session
 // subscribes anew.
 func Moved(b event.BucketID) error {
-	return fmt.Errorf("bucket %d: %w: another copy of it has to be asked", b, event.ErrUnavailable)
+	return fmt.Errorf("bucket %d: %w: another replica of it has to be asked", b, event.ErrUnavailable)
 }
 
 // lookedUp takes the answer to a lookup.

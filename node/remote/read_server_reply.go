@@ -108,7 +108,7 @@ func (rs *ReadServer) unreadable(env *actor.Env, err error) error {
 	if errors.Is(err, vfs.ErrClosed) {
 		return Moved(rs.Bucket)
 	}
-	env.Hooks.Sometimes("remote: a guest can't read a frame")
+	env.Hooks.Sometimes("remote: a read server can't read a frame")
 	replica.ReportUnreadable(env, rs.Bucket, err)
 	return err
 }

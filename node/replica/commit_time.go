@@ -85,10 +85,10 @@ func (r *Replica) ensureHoldRecord(env *actor.Env, q request) bool {
 	}
 	if corrupt, _ := r.log.CorruptRange(own); corrupt != nil {
 		// No record can be appended until a repair, and without one the event could expire as soon as the time is known.
-		env.Hooks.Sometimes("replica: damage prevents a hold")
-		r.replyAppend(env, q, fmt.Errorf("bucket %d: %w: the time is in doubt, and damage keeps the bucket from recording "+
-			"that, so a new event could expire early; if the clocks are right, only sierradb repair helps: %v", r.o.Bucket,
-			event.ErrUnavailable, corrupt))
+		env.Hooks.Sometimes("replica: corruption prevents a hold")
+		r.replyAppend(env, q, fmt.Errorf("bucket %d: %w: the time is in doubt, and corruption keeps the bucket from "+
+			"recording that, so a new event could expire early; if the clocks are right, only sierradb repair helps: %v",
+			r.o.Bucket, event.ErrUnavailable, corrupt))
 		return false
 	}
 	a := r.recordAppend(env, &deletion.Record{Kind: deletion.Hold})

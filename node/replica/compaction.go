@@ -42,7 +42,7 @@ func (r *Replica) stepWorked(env *actor.Env, w deletion.Work, failed error) {
 		r.compactionAt, r.compactionRetry = r.ticks, 0
 		return
 	}
-	env.Hooks.Sometimes("sweep: failed")
+	env.Hooks.Sometimes("compaction: failed")
 	r.compactionRetry = min(max(compactionRetryTicks, 2*r.compactionRetry), compactionRetryMax)
 	r.compactionAt = r.ticks + r.compactionRetry
 	if errors.Is(err, event.ErrCorrupt) {

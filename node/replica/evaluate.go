@@ -35,7 +35,7 @@ func (r *Replica) evaluate(env *actor.Env, q request) {
 		return
 	}
 	if corrupt, _ := r.log.CorruptRange(t.Partition); corrupt != nil {
-		env.Hooks.Sometimes("replica: append to a damaged partition")
+		env.Hooks.Sometimes("replica: append to a corrupt partition")
 		r.replyAppend(env, q, fmt.Errorf("partition %d: %w: events of it are lost or may be, "+
 			"so that versions and event ids can't be checked; repair it first: %v", t.Partition, event.ErrReadOnly, corrupt))
 		return

@@ -85,7 +85,7 @@ func (r *Replica) haltedError() error {
 func (r *Replica) Retire(env *actor.Env) {
 	if r.halted == "" {
 		r.group.hadOthers = true // whatever its log says
-		r.end(env, errors.New("its copy of the bucket has moved away"))
+		r.end(env, errors.New("its replica of the bucket has moved away"))
 		r.Flush(env)
 	}
 }

@@ -151,7 +151,7 @@ func (x *Indexer) scrubOn(env *actor.Env) {
 	done, err := x.scrub(scrubBytes)
 	switch {
 	case errors.Is(err, event.ErrCorrupt):
-		env.Hooks.Sometimes("indexer: damage found")
+		env.Hooks.Sometimes("indexer: corruption found")
 		env.Hooks.Observe(&event.Unreadable{Err: err})
 		env.Tell(ID(x.Bucket), actor.Event{Kind: CorruptionFound, Err: err})
 		env.After(scrubEvery, 0)

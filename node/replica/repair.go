@@ -122,7 +122,8 @@ func (r *Replica) requestRepair(env *actor.Env) {
 			})
 		} else if state.repaired > 0 {
 			env.Hooks.Observe(&event.Repaired{
-				Bucket: r.o.Bucket, What: fmt.Sprintf("%v; %d entries mended from the other nodes", state.found[0], state.repaired),
+				Bucket: r.o.Bucket, What: fmt.Sprintf("%v; %d entries repaired from the other nodes", state.found[0],
+					state.repaired),
 			})
 			r.mergePause = r.ticks // a merge of index files may have waited for this repair
 		}
@@ -218,15 +219,16 @@ func (r *Replica) stepEntries(env *actor.Env, entries []segment.Entry) {
 	if vfs.IsShortage(err) {
 		return // they are asked for again
 	} else if errors.Is(err, event.ErrInvalid) {
-		env.Hooks.Observe(&event.Unreadable{Err: fmt.Errorf("mend entry %d of bucket %d: %w", state.entry, r.o.Bucket, err)})
+		env.Hooks.Observe(&event.Unreadable{Err: fmt.Errorf("repair entry %d of bucket %d: %w", state.entry, r.o.Bucket,
+			err)})
 		return // another node is asked
 	} else if err != nil {
 		r.halt(env, err)
 		return
 	}
-	env.Hooks.Sometimes("replica: damaged entry mended")
+	env.Hooks.Sometimes("replica: corrupt entry repaired")
 	if n > 1 {
-		env.Hooks.Sometimes("replica: damaged entries mended at once")
+		env.Hooks.Sometimes("replica: corrupt entries repaired at once")
 	}
 	state.repaired += uint64(n)
 	state.last = state.entry + uint64(n) - 1

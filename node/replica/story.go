@@ -43,7 +43,7 @@ var handOverReasons = [...]string{
 	"handed over by node %d, to share the work",
 	"node %d was stopped",
 	"node %d is short of disk space, file descriptors or memory",
-	"the copy of node %d moves away",
+	"the replica of node %d moves away",
 }
 
 func (r *Replica) handOverReason() byte {

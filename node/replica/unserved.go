@@ -96,7 +96,7 @@ func (r *Replica) lostMajority() string {
 		return ""
 	}
 	if len(lost) == 1 {
-		return fmt.Sprintf("the copy on node %s has lost its vote, and no other can give it one: "+
+		return fmt.Sprintf("the replica on node %s has lost its vote, and no other can give it one: "+
 			"ECLUSTER RECOVER without nodes goes on with it", lost[0])
 	}
 	slices.Sort(lost)

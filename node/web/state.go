@@ -111,7 +111,7 @@ func (s scrape) buckets(c *event.Cluster) {
 	s.gauge("buckets_leading", "Buckets that this node leads.", leading)
 	s.gauge("buckets_leaderless", "Buckets of which this node knows no leader.", leaderless)
 	s.gauge("buckets_voteless", "Buckets that count on a vote of this node, which it does not have yet.", voteless)
-	s.gauge("buckets_waiting", "Buckets that wait for a node which may have the only copy of events.", waiting)
+	s.gauge("buckets_waiting", "Buckets that wait for a node which may have the only replica with some events.", waiting)
 	s.gauge("buckets_mending", "Replicas that are being repaired from other nodes.", repairing)
 	s.gauge("buckets_unswept", "Buckets whose deleted events stay in files here for longer than they may.", overdue)
 	s.gauge("unserved_seconds", "Longest time for which a bucket has not served clients here.", seconds(unserved))

@@ -179,7 +179,7 @@ func TestServe_StopsInOrder(t *testing.T) {
 		`level=INFO msg="recover the store" took=1.23ms detail="4 buckets"`,
 		`level=INFO msg="start the replicas" took=0s`,
 		`level=WARN msg="segment.size_bytes is 64 MiB in this directory"`,
-		`level=ERROR msg="a bucket is corrupt and not served" error="b/0001/0003.seg: damaged at offset 77: a bit"`,
+		`level=ERROR msg="a bucket is corrupt and not served" error="b/0001/0003.seg: corrupt at offset 77: a bit"`,
 		`level=WARN msg="ready for clients, but not all is served" address=`+ln.Addr().String()+` dir=`+dir+
 			`/db memory=256GiB buckets=4 partitions=32 `+
 			`segment_size=64MiB node_id=00000000-0000-0000-0000-000000000001`,

@@ -106,10 +106,10 @@ func (r *Router) endSlowRounds(env *actor.Env) {
 		switch end := c.roundEnd(); {
 		case end == 0 || end > env.Now:
 		case len(c.dealt) == 0:
-			env.Hooks.Sometimes("router: others watched beside a silent dealer")
+			env.Hooks.Sometimes("router: others watched beside a silent coordinator")
 			r.watchAll(env, c, c.bucket)
 		default:
-			env.Hooks.Sometimes("router: slow dealer left out")
+			env.Hooks.Sometimes("router: slow coordinator left out")
 			c.asked, c.left = nil, 0
 			r.recallNext(env, c)
 		}

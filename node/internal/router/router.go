@@ -232,6 +232,6 @@ func (r *Router) orElsewhere(err error) error {
 	if !errors.Is(err, event.ErrCorrupt) || errors.As(err, &lost) || !r.o.HasOtherReplicas() {
 		return err
 	}
-	return fmt.Errorf("%w on this node, which gets what is damaged from the others: try again: %v",
+	return fmt.Errorf("%w on this node, which is repairing its replica from the others: try again: %v",
 		event.ErrUnavailable, err)
 }

@@ -65,7 +65,7 @@ func (m *Machine) checkCorruptionNamed(bucket int, err error) *model.Violation {
 		return nil
 	}
 	return model.Violated("D6 damage is named",
-		"bucket %d is reported damaged at offset %d of %s, where no damage leads to: %v",
+		"bucket %d is reported corrupt at offset %d of %s, where no damage leads to: %v",
 		bucket, d.Offset, d.File, err)
 }
 

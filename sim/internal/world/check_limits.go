@@ -40,7 +40,7 @@ func (w *World) checkMailbox(p *sched.Process, to, from actor.ID, n int) {
 	case from.Role == actor.Checker && to.Role == actor.Replica || from.Role == actor.Replica && to.Role == actor.Checker:
 		most, who = 1, "between the checker and a replica"
 	case from.Role == actor.ReadServer || to.Role == actor.ReadServer && from.Role == actor.Replica:
-		most, who = w.readServerMailMax(), "between a guest and its replica"
+		most, who = w.readServerMailMax(), "between a read server and its replica"
 	case from.Role != 0 && (w.hasDialled(p, from) || w.hasDialled(p, to)):
 		most, who = workerMailMax, "of a worker's session, or for it"
 	case w.HasGroups && len(w.machineOf(p).Files) > 0 && from.Role != 0 && asked[from]+asked[to] > 0:

@@ -220,7 +220,7 @@ func TestCheck_Malformed(t *testing.T) {
 func TestCheck_Corruption(t *testing.T) {
 	m := newHandmade(t)
 	b := m.World.Machines[0]
-	err := errors.New("buckets/00000/0000000001.seg: damaged at offset 100")
+	err := errors.New("buckets/00000/0000000001.seg: corrupt at offset 100")
 	WantBroken(t, b.checkCorruptionReport(0, err), "D6 no false damage")
 
 	const name = "buckets/00000/0000000001.seg"

@@ -210,7 +210,7 @@ func (d *dumper) corruption(e *event.CorruptionError) error {
 	if d.json {
 		return d.line(dumped{Offset: e.Offset, Corruption: e.Reason})
 	}
-	_, err := fmt.Fprintf(d.w, "offset %d  damaged: %s\n", e.Offset, e.Reason)
+	_, err := fmt.Fprintf(d.w, "offset %d  corrupt: %s\n", e.Offset, e.Reason)
 	return err
 }
 

@@ -51,7 +51,7 @@ func (c *toolCall) dumpMap(dir string) (int, error) {
 	case c.json:
 		return code, c.printJSON(d)
 	case !d.Valid:
-		c.printf("the file is missing or damaged")
+		c.printf("the file is missing or corrupt")
 		return code, nil
 	}
 	c.printf("map %d\nfactor %d", d.Number, d.Factor)
@@ -105,7 +105,7 @@ func (c *toolCall) dumpReplica(fs vfs.FS, id core.Identity, b event.BucketID) (i
 		c.printf("no record is valid")
 		return code, nil
 	case corrupt:
-		c.printf("one of two records is damaged")
+		c.printf("one of two records is corrupt")
 	}
 	c.printf("Raft id %d\nfilling %t\nshared %t", noted.ID, noted.Filling, noted.Shared)
 	return code, nil

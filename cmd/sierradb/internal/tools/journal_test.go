@@ -29,7 +29,7 @@ func TestTools_CorruptJournal(t *testing.T) {
 		os.Remove("db/journal")); err != nil {
 		t.Fatal(err)
 	}
-	const corrupt = "journal: damaged at offset 0"
+	const corrupt = "journal: corrupt at offset 0"
 	for _, step := range []struct {
 		line string
 		code int

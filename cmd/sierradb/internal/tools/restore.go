@@ -126,7 +126,7 @@ func (c *restoreCall) planRestore(from []string) (*backup.Plan, error) {
 		sources = append(sources, backup.Source{Name: dir, FS: fs})
 	}
 	if c.journalCorruption != nil && !c.acceptLoss {
-		return nil, errors.New("a journal is damaged: --accept-loss restores what can be read")
+		return nil, errors.New("a journal is corrupt: --accept-loss restores what can be read")
 	}
 	p, err := backup.NewPlan(sources, backup.PlanOptions{
 		AcceptLoss: c.acceptLoss, Buckets: c.buckets, Now: time.Now().UnixMilli(),

@@ -113,7 +113,7 @@ func (c *verifyCall) run() (int, error) {
 		return 0, storeError(c.dir, err)
 	} else if len(warnings) > 0 {
 		corruption = append(corruption, inspect.Corruption{
-			CorruptionError: event.CorruptionError{File: "store.state", Reason: "one of two copies is damaged"},
+			CorruptionError: event.CorruptionError{File: "store.state", Reason: "one of two copies is corrupt"},
 		})
 	}
 	if c.journalCorruption != nil {
