@@ -150,7 +150,7 @@ var marks = []Mark{
 		Meaning: "a start came to corruption, or to a log that the index files don't go with, and read all of it"},
 	{Name: "recovery: later segment removed", Meaning: "a start removed a segment file after the end of the log"},
 	{Name: "recovery: misfiled segment set aside", Meaning: "a stray write had filled a file that was only reserved",
-		Test: "TestDamage_SpareOverwritten"},
+		Test: "TestCorruption_SpareOverwritten"},
 	{Name: "recovery: raft.state rebuilt", Meaning: "a start wrote a lost or corrupt raft.state again, from the log",
 		Rare: true},
 	{Name: "recovery: stepped over corruption", Meaning: "a start gave up corrupt entries and went on after them"},
