@@ -181,10 +181,10 @@ type Report struct {
 	Cut      int64  // bytes cut off after the last frame, because a crash tore them
 	Removed  int    // segment files removed, because they held no valid frame
 
-	CorruptRanges []event.CorruptRange // committed entries that can't be read, in the order of the log
-	Derived       []string             // segment files whose header is corrupt; it was derived from the log before
-	StateRebuilt  bool                 // raft.state was lost or corrupt, and was rebuilt from the log
-	IndexFlaws    []error              // why index files could not be used: what they had was read from the log
+	Holes        []event.CorruptRange // committed entries that can't be read, in the order of the log
+	Derived      []string             // segment files whose header is corrupt; it was derived from the log before
+	StateRebuilt bool                 // raft.state was lost or corrupt, and was rebuilt from the log
+	IndexFlaws   []error              // why index files could not be used: what they had was read from the log
 	// IndexedTo is the last entry of an index file that reaches beyond the log of a bucket's only replica, or 0. Only
 	// committed entries are indexed, so the disk has probably lost synced writes.
 	IndexedTo uint64

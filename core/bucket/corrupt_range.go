@@ -132,7 +132,7 @@ func (b *Bucket) closeCorruptRanges() {
 			b.index.Lose(event.PartitionID(p), 0, b.corruptRangesFrom(int(n)-1))
 		}
 	}
-	b.report.CorruptRanges = b.CorruptRanges()
+	b.report.Holes = b.CorruptRanges()
 }
 
 // freeze makes the bucket read-only until its files are repaired.

@@ -43,7 +43,7 @@ func TestDescriptors(t *testing.T) {
 	read()
 	must(t, b.Close())
 	b = open(t, start())
-	if r := b.Report(); r.Segments < segments || b.Applied() != last || len(r.CorruptRanges) > 0 {
+	if r := b.Report(); r.Segments < segments || b.Applied() != last || len(r.Holes) > 0 {
 		t.Fatalf("after %d entries recovery found %+v", last, r)
 	}
 	read()

@@ -230,7 +230,7 @@ func everyBit(t tester, hint uint64, naming bool, named uint64) {
 			}
 			// The log says what the header has to say.
 			b := prefix(t, c2, log, 6)
-			if r := b.Report(); len(r.CorruptRanges) > 0 || !slices.Equal(r.Derived, []string{seg1}) {
+			if r := b.Report(); len(r.Holes) > 0 || !slices.Equal(r.Derived, []string{seg1}) {
 				t.Fatalf("bit %d: report %+v", bit, r)
 			}
 			continue

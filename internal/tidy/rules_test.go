@@ -53,7 +53,7 @@ func TestTidy_CitedRulesAreListed(t *testing.T) {
 		t.Fatalf("%s lists %d rules: this test does not see the list", rulesPage, len(rules))
 	}
 	for _, f := range textFiles(t) {
-		if ext := path.Ext(f.name); (ext == ".go" || ext == ".md") && f.name != "tidy_rules_test.go" {
+		if ext := path.Ext(f.name); ext == ".go" || ext == ".md" {
 			faults = append(faults, ruleFaults(f.name, f.text, rules)...)
 		}
 	}

@@ -41,9 +41,10 @@ var replacedWords = []replacedWord{
 // keptNames are, by package, the names with such words that programs or saved plans depend on. Go has no alias for
 // a field. Declarations that are marked as deprecated need no entry.
 var keptNames = map[string][]string{
-	"core/event": {"Damaged", "Holes", "Mending", "SweepOverdue", "Swept", "Unswept"},
-	"node":       {"Damaged", "Holes", "SweepAfter", "SweepRate"},
-	"sim/plan":   {"InSweep", "SweepAfter"}, // saved plans name them
+	"core/bucket": {"Holes"},
+	"core/event":  {"Damaged", "Holes", "Mending", "SweepOverdue", "Swept", "Unswept"},
+	"node":        {"Damaged", "Holes", "SweepAfter", "SweepRate"},
+	"sim/plan":    {"InSweep", "SweepAfter"}, // saved plans name them
 }
 
 var wordOfName = regexp.MustCompile(`[A-Z]?[a-z]+`)

@@ -153,7 +153,7 @@ func (result *copied) report(c *toolCall, buckets []backup.Bucket, notes []strin
 	result.Corruption = []copiedCorruption{}
 	var lines, failed []string
 	var entries uint64
-	replicas, kept := 0, 0
+	copied, kept := 0, 0
 	for i := range buckets {
 		k := &buckets[i]
 		one := copiedBucket{Bucket: k.ID, Replica: k.Holding.String(), Outdated: k.Outdated, Entries: k.Entries,
@@ -175,7 +175,7 @@ func (result *copied) report(c *toolCall, buckets []backup.Bucket, notes []strin
 			}
 			lines = append(lines, line)
 		}
-		entries, replicas, kept = entries+k.Entries, replicas+k.Copied, kept+k.Kept
+		entries, copied, kept = entries+k.Entries, copied+k.Copied, kept+k.Kept
 		result.Buckets = append(result.Buckets, one)
 	}
 	lines = append(lines, failed...)
@@ -187,7 +187,7 @@ func (result *copied) report(c *toolCall, buckets []backup.Bucket, notes []strin
 		c.printf("%s", line)
 	}
 	c.printf("%s: %s in %s copied (%s), %s kept", to, cmdline.Plural(entries, "entry", "entries"),
-		cmdline.Plural(replicas, "segment"), bytesText(result.Bytes), cmdline.Plural(kept, "segment"))
+		cmdline.Plural(copied, "segment"), bytesText(result.Bytes), cmdline.Plural(kept, "segment"))
 	return code, nil
 }
 

@@ -59,7 +59,6 @@ func (c *importCall) defineFlags(fs *pflag.FlagSet) {
 	c.serverCall.defineFlags(fs)
 }
 
-// serverFlags adds the flags of a tool that reads or appends events.
 // serverCall is the part of a run that the clients of a server share.
 type serverCall struct {
 	*toolCall
