@@ -190,6 +190,7 @@ func (c *Copy) alone() (core.Identity, error) {
 // begin begins a bucket.
 func (c *Copy) begin(id event.BucketID) (err error) {
 	c.Buckets = append(c.Buckets, Bucket{ID: id})
+	defer func() { c.again = c.again && c.log != nil }() // a bucket that is refused or left out ends here
 	b := &c.Buckets[len(c.Buckets)-1]
 	dir := core.BucketDir(id)
 	if c.plan != nil {
@@ -320,7 +321,7 @@ func (c *Copy) step() error {
 	if w.refusal != nil {
 		b.Err, b.Corruption = w.refusal, nil
 		c.log = nil
-		return nil
+		return c.removeIndex(b.ID) // its files reach beyond the entries that the backup has
 	}
 	c.log, err = nil, c.end(b, c.log)
 	return err

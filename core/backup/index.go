@@ -62,6 +62,18 @@ func (c *Copy) copyIndex(b event.BucketID) error {
 	return nil
 }
 
+// removeIndex removes the index files of a bucket from the backup. A server that opens the backup builds them again.
+func (c *Copy) removeIndex(b event.BucketID) error {
+	dir := core.BucketDir(b)
+	names, err := c.to.List(dir)
+	for _, name := range names {
+		if err == nil && strings.HasSuffix(name, index.Ext) {
+			err = c.to.Remove(dir + "/" + name)
+		}
+	}
+	return err
+}
+
 // copyFile copies a file that does not change.
 func (c *Copy) copyFile(name string) error {
 	from, err := c.from.Open(name, vfs.Read)

@@ -32,23 +32,23 @@ func (c *Copy) readTail(b event.BucketID) (olderTail, error) {
 // front of newer ones. A restore would take them for committed, although they may never have been.
 func (w *segmentWriter) checkTail(d *inspect.Corruption, older olderFrames) error {
 	c, tail := w.copy, w.copy.tail
-	if older.whole || tail.last < d.First {
+	if older.whole || tail.last == 0 {
 		return nil
 	}
 	files, err := inspect.Segments(c.to, w.bucket.ID)
 	if err != nil {
 		return err
 	}
-	// No file of the store takes the place of a segment that lies wholly in the corrupt range.
+	// No file of the store takes the place of a segment that lies wholly in the corrupt range. The older file may
+	// have other entries than the range, because the entries that replaced the tail may have other sizes.
 	isInRange := func(number uint64) bool {
 		if number == d.Segment {
 			return w.segment == nil || w.segment.Number != number
 		}
 		return number > d.Segment && (d.Next == 0 || number < d.Next)
 	}
-	reachesTail := d.Next == 0 || d.Last >= tail.first
 	keepsOlder := older.unplaced || d.Next > d.Segment && c.head.keep
-	if keepsOlder || reachesTail && slices.ContainsFunc(files, isInRange) {
+	if keepsOlder || slices.ContainsFunc(files, isInRange) {
 		w.refusal = fmt.Errorf("bucket %d is corrupt from entry %d on, and does not confirm the entries %d to %d of the "+
 			"older backup: repair the store, or back up to a new directory", w.bucket.ID, d.First, tail.first, tail.last)
 	}

@@ -75,3 +75,31 @@ func TestCopy_ReplacedTailInCorruptRange(t *testing.T) {
 		})
 	}
 }
+
+// TestCopy_ReplacedTailBeforeCorruptRange: the entries that replaced the tail are smaller, so the store's missing
+// segment had later entries than the older backup's segment of the same number.
+func TestCopy_ReplacedTailBeforeCorruptRange(t *testing.T) {
+	earlier, first := withTail(t, 'a')
+	out := vfs.NewMem(vfs.MemOptions{})
+	run(t, earlier.FS, out, backup.Options{}, nil)
+
+	s, err := storetest.New(1, 1, 8)
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { s.Close() })
+	if err := errors.Join(s.Append(20, 300), s.Append(60, 300), s.SaveCommits()); err != nil {
+		t.Fatal(err)
+	}
+	corrupt := s.FS.Clone()
+	if err := corrupt.Remove(inspect.SegmentPath(0, first+1)); err != nil {
+		t.Fatal(err)
+	}
+	b := run(t, corrupt, out, backup.Options{}, nil).Buckets[0]
+	if b.Err == nil || !strings.Contains(b.Err.Error(), "does not confirm the entries 21 to 22") {
+		t.Errorf("the backup reports %+v", b)
+	}
+	if files, err := inspect.Segments(out, 0); err != nil || files[len(files)-1] != first+1 {
+		t.Errorf("the backup has the segments %v (%v), but none may follow the replaced one", files, err)
+	}
+}
