@@ -83,6 +83,10 @@ func adviceLines(c *event.Cluster, outlook *event.Outlook) (lines []string) {
 	if factorOf(c) == 1 && c.Nodes[c.Node].Holes > 0 {
 		say("stored data is corrupt: the server's log names the file. Stop the server and run `sierradb repair`")
 	}
+	if nodes := nodesWithKeepPaused(c); len(nodes) > 0 {
+		say("keep.paused is set on %s, so retention policies delete nothing in the buckets that are led there: review "+
+			"the policies with EKEEP LIST, then restart without the setting", numbered("node", nodes))
+	}
 	var paused [event.ClockBehind + 1][]int
 	for b := range c.Leaders {
 		paused[c.ClockDoubt(b)] = append(paused[c.ClockDoubt(b)], b)
@@ -99,6 +103,17 @@ func adviceLines(c *event.Cluster, outlook *event.Outlook) (lines []string) {
 		}
 	}
 	return lines
+}
+
+// nodesWithKeepPaused returns the nodes that are up and have the setting keep.paused. Older nodes don't report it.
+func nodesWithKeepPaused(c *event.Cluster) (nodes []int) {
+	isPaused := func(b event.BucketState) bool { return b.KeepPaused }
+	for i := range c.Nodes {
+		if n := &c.Nodes[i]; n.Condition == event.Up && slices.ContainsFunc(n.Buckets, isPaused) {
+			nodes = append(nodes, i)
+		}
+	}
+	return nodes
 }
 
 // orphanedBuckets returns those that have long had no leader, and of which no node that is up has anything.

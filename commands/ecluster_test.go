@@ -133,6 +133,23 @@ func TestECluster_Ordered(t *testing.T) {
 	f("the leaders of bucket 0 have format 5", ":1 :1 :1", format5, upgraded)
 }
 
+// TestECluster_KeepPaused: the advice leaves out a node that is down, since it may start without the setting.
+func TestECluster_KeepPaused(t *testing.T) {
+	c := troubledCluster()
+	if text := strings.Join(clusterLines(c), "\n"); strings.Contains(text, "keep.paused") {
+		t.Errorf("no node has the setting, and the text is\n%s", text)
+	}
+	for _, n := range c.Nodes {
+		for b := range n.Buckets {
+			n.Buckets[b].KeepPaused = true
+		}
+	}
+	text := strings.Join(clusterLines(c), "\n")
+	if !strings.Contains(text, "advice: keep.paused is set on nodes 0, 1, so") {
+		t.Errorf("the text is\n%s", text)
+	}
+}
+
 // TestInfo_Replication: INFO sums up what ECLUSTER tells.
 func TestInfo_Replication(t *testing.T) {
 	store := newFakeStore()

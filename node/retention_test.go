@@ -127,6 +127,9 @@ func TestKeep_PausedIsReported(t *testing.T) {
 	if warnings := strings.Join(db.Report().Warnings, "\n"); !strings.Contains(warnings, "keep.paused is set") {
 		t.Errorf("the warnings are %q", warnings)
 	}
+	if text := connect(t, db).want("", "ECLUSTER"); !strings.Contains(text.String(), "keep.paused is set on node 0") {
+		t.Errorf("ECLUSTER says %s", &text)
+	}
 }
 
 func TestKeep_StreamNeedsFormat6(t *testing.T) {

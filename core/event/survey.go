@@ -27,6 +27,7 @@ type BucketState struct {
 	Waiting    bool
 	Ordered    bool   // the replica gives new events ticks when it leads, so that readers get causes before effects
 	Format6    bool   // the store of the node has format 6
+	KeepPaused bool   // the node has the setting keep.paused, so it applies no retention policy when it leads
 	Mending    bool   // under repair: the log is corrupt, and other nodes are asked for what it lacks
 	Events     uint64 // committed events, lost ones included
 	QueueBytes int64  // appends that wait for the disk

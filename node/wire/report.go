@@ -57,7 +57,8 @@ const ReportBucketsMax = 64
 //
 //	code      u8   0: it takes appends, else as in an answer, with the text of the error
 //	flags     u8   1: it is served, 2: its replica is voteless, 4: it repairs corruption,
-//	               since version 6 also 8: it waits, 16: new events get ticks
+//	               since version 6 also 8: it waits, 16: new events get ticks,
+//	               since version 7 also 32: the store has format 6, 64: the node has keep.paused
 //	events, queued bytes, corrupt partitions
 //	leader    plus 1
 //	term
@@ -74,6 +75,7 @@ const (
 	waitingFlag   = 8
 	orderedFlag   = 16
 	format6Flag   = 32
+	pausedFlag    = 64
 
 	lineMax = 200 // bytes of a text
 	nodeMax = 1 << 16
@@ -170,6 +172,9 @@ func appendState(dst []byte, b *event.BucketState) []byte {
 	if b.Format6 {
 		flags |= format6Flag
 	}
+	if b.KeepPaused {
+		flags |= pausedFlag
+	}
 	dst = append(dst, flags)
 	for _, n := range [...]uint64{b.Events, uint64(b.QueueBytes), uint64(b.Damaged), uint64(b.Leader + 1), b.Term} {
 		dst = binary.AppendUvarint(dst, n)
@@ -243,6 +248,7 @@ func (r *reader) state(b *event.BucketState) {
 	b.Served, b.Voteless, b.Mending = flags&servedFlag != 0, flags&votelessFlag != 0, flags&repairingFlag != 0
 	b.Waiting, b.Ordered = flags&waitingFlag != 0, flags&orderedFlag != 0
 	b.Format6 = flags&format6Flag != 0
+	b.KeepPaused = flags&pausedFlag != 0
 	b.Events, b.QueueBytes, b.Damaged = r.Uint(), int64(r.AtMost(1<<62)), int(r.AtMost(1<<16))
 	b.Leader, b.Term = int(r.AtMost(nodeMax))-1, r.Uint()
 	b.For, b.Reason = r.time(), r.line()

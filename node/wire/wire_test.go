@@ -247,3 +247,13 @@ func FuzzDecodeReport(f *testing.F) {
 		}
 	})
 }
+
+// TestReport_KeepPaused: the setting is one bit of the flags, so older nodes read the report as before.
+func TestReport_KeepPaused(t *testing.T) {
+	plain, _ := AppendReport(nil, &Report{Buckets: []event.BucketState{{}, {}}})
+	paused, _ := AppendReport(nil, &Report{Buckets: []event.BucketState{{}, {KeepPaused: true}}})
+	got, err := DecodeReport(paused)
+	if err != nil || got.Buckets[0].KeepPaused || !got.Buckets[1].KeepPaused || len(paused) != len(plain) {
+		t.Errorf("got %+v, %v from %x; without the setting the report is %x", got, err, paused, plain)
+	}
+}

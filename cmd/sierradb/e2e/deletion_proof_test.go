@@ -124,6 +124,7 @@ func TestDelete_ProofOfARule(t *testing.T) {
 		t.Errorf("before the rule is applied: %s", reply)
 	}
 	wantTool(t, 3, "still being applied", "verify", "--dir", s.dir, "--deleted", end.Text())
+	wantTool(t, 0, "advice: keep.paused is set on node 0", "status", s.addr)
 	s.awaitLog(t, `command=EKEEP stream=user- what="MAXAGE 0 MAXLEN 1" user=default`)
 	s.stop(t)
 	awaitDeleted(t, dial(t, start(t, s.dir, oneBucket...).addr), end.Text())
