@@ -71,7 +71,10 @@ var EKeep = Module{
 	New: func() Command { return new(ekeep) },
 }
 
-type ekeep struct{ deleting }
+type ekeep struct {
+	deleting
+	list bool // the command has the option LIST
+}
 
 var ekeepOptions = Keywords{"PREFIX", "STREAM", "MAXAGE", "MAXLEN", "STRICT", "DRYRUN", "LIST"}
 
@@ -80,9 +83,10 @@ const ageMin = 1000
 
 func (c *ekeep) Parse(a *Args) error {
 	c.init(event.ShowRules)
+	c.list = false
 	d := &c.deletion
 	var options, scopes int
-	var list, dryRun bool
+	var dryRun bool
 	for ; a.Option(ekeepOptions); options++ {
 		switch a.Keyword {
 		case "PREFIX":
@@ -104,16 +108,15 @@ func (c *ekeep) Parse(a *Args) error {
 		case "DRYRUN":
 			dryRun = true
 		case "LIST":
-			list = true
+			c.list = true
 		}
 	}
 	a.Keyword = ""
 	switch {
 	case options == 0 || a.err != nil:
-	case list && options > 1:
+	case c.list && options > 1:
 		a.badUsage("LIST takes no other option")
-	case list:
-		d.Kind = event.ListRules
+	case c.list:
 	case scopes == 0:
 		a.badUsage(`missing PREFIX <prefix>, which is "" for all streams, or STREAM <stream_id>`)
 	case scopes > 1:
@@ -152,8 +155,10 @@ func refuseWildcard(a *Args, rule event.Rule) {
 func (c *ekeep) Done(call *Call) {
 	switch d := &c.deletion; {
 	case call.Failed(c.req.Err):
-	case d.Kind == event.ShowRules || d.Kind == event.ListRules:
-		replyRules(call, d.Rules, d.Kind == event.ListRules)
+	case c.list:
+		replyRules(call, d.AllRules, true)
+	case d.Kind == event.ShowRules:
+		replyRules(call, d.Rules, false)
 	case d.Kind == event.TryRule:
 		replyDryRun(call, d)
 	case !c.req.Found:
@@ -168,8 +173,8 @@ func (c *ekeep) Done(call *Call) {
 // noSuchRule returns the error for the removal of a retention policy that does not exist.
 func noSuchRule(d *event.Deletion) error {
 	remedy := "a new one needs MAXAGE or MAXLEN"
-	if i := slices.IndexFunc(d.Rules, func(o event.ShownRule) bool { return o.Prefix == d.Rule.Prefix }); i >= 0 {
-		remedy = "there is one for " + d.Rules[i].Scope()
+	if i := slices.IndexFunc(d.AllRules, func(o event.ShownRule) bool { return o.Prefix == d.Rule.Prefix }); i >= 0 {
+		remedy = "there is one for " + d.AllRules[i].Scope()
 	}
 	if d.Rule.Exact {
 		return Errorf(NotFound, "there is no policy for the stream %q to remove: %s", d.Rule.Prefix, remedy)
@@ -190,10 +195,10 @@ func logRule(call *Call, d *event.Deletion) {
 	if d.PrefixIsStream {
 		call.Env().Hooks.Observe(&event.PrefixIsStream{Rule: d.Rule})
 	}
-	if narrower := overruledRules(d.Rule, d.Rules); len(narrower) > 0 {
+	if narrower := overruledRules(d.Rule, d.AllRules); len(narrower) > 0 {
 		call.Env().Hooks.Observe(&event.Overruled{Rule: d.Rule, Narrower: narrower})
 	}
-	for _, wider := range overrulingRules(d.Rule, d.Rules) {
+	for _, wider := range overrulingRules(d.Rule, d.AllRules) {
 		call.Env().Hooks.Observe(&event.Overruled{Rule: wider, Narrower: []event.Rule{d.Rule}})
 	}
 }

@@ -78,7 +78,7 @@ func replyDryRun(call *Call, d *event.Deletion) {
 	for _, id := range run.Examples {
 		call.BulkString(id)
 	}
-	replyPrefixes(call, "overrules", overruledRules(d.Rule, d.Rules))
+	replyPrefixes(call, "overrules", overruledRules(d.Rule, d.AllRules))
 	call.Simple("complete")
 	call.Bool(run.Complete)
 }

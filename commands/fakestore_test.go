@@ -291,10 +291,9 @@ func (f *fakeStore) deleteEvents(q *event.Query) {
 		}
 	case event.ShowRules:
 		d.Rules = slices.DeleteFunc(slices.Clone(f.rules), func(r event.ShownRule) bool { return r.Exact })
-	case event.ListRules:
-		d.Rules = f.rules
+		d.AllRules = f.rules
 	case event.TryRule:
-		d.Rules = f.rules
+		d.AllRules = f.rules
 		d.DryRun = event.DryRun{Matched: 3, Streams: 2, Events: 9, Examples: []string{"a", "b", "c"}, Complete: true}
 	case event.ProveCompacted:
 		d.Nodes = []event.CompactedNode{{Node: 0}, {Node: 1}}

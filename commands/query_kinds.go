@@ -73,7 +73,7 @@ func hasLimit(q *event.Query) bool { return q.Limit > 0 }
 
 func deletionWrites(q *event.Query) bool {
 	switch q.Deletion.Kind {
-	case event.ShowRules, event.ListRules, event.TryRule, event.ProveCompacted:
+	case event.ShowRules, event.TryRule, event.ProveCompacted:
 		return false
 	}
 	return true

@@ -45,6 +45,7 @@ func (c *Call) copyRequest() {
 	}
 	if d := q.Deletion; d != nil { // the store adds to these
 		d.Rules = nil
+		d.AllRules = nil
 		d.Nodes = nil
 	}
 	r.ownQuery = r.query

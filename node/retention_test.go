@@ -108,10 +108,15 @@ func TestKeep_WarnsWithoutStrict(t *testing.T) {
 	c.want("", "EAPPEND cart-1 E")
 	c.want("", "EKEEP PREFIX cart- MAXLEN 5")
 	c.want("", "EKEEP PREFIX cart-1 MAXLEN 9")
+	c.want("", "EKEEP STREAM log-1 MAXLEN 9")
+	c.want(`NOTFOUND there is no rule for the prefix "log-1" to end: there is one for STREAM`, "EKEEP PREFIX log-1")
+	c.want("", "EKEEP PREFIX log- MAXLEN 5")
 	if err := db.Close(); err != nil {
 		t.Fatal(err)
 	}
-	for _, want := range []string{"EKEEP STREAM\" prefix=cart-1\n", "overrules=[cart-1]", "is the id of a stream"} {
+	for _, want := range []string{
+		"EKEEP STREAM\" prefix=cart-1\n", "overrules=[cart-1]", "overrules=[log-1]", "is the id of a stream",
+	} {
 		if strings.Count(log.String(), want) != 1 {
 			t.Errorf("the log does not have %q once:\n%s", want, &log)
 		}

@@ -9,12 +9,11 @@ const (
 	TrimToVersion                          // it keeps those from version Number on
 	EraseEvent                             // the event with the query's ID loses its content
 	SetRule                                // Rule takes the place of that with its scope
-	ShowRules                              // which policies for prefixes are there?
+	ShowRules                              // which policies are there?
 	ProveCompacted                         // which nodes have the deletions up to Position out of their files?
 	RaiseFormat                            // all buckets go on in the newest format that all nodes read
 	AcceptClock                            // a clock that has jumped ahead is right
 	RewindTimes                            // the clock is right, and commit times that are ahead of it are not
-	ListRules                              // which policies are there, exact ones included?
 	TryRule                                // what would SetRule delete now? Nothing is stored
 )
 
@@ -37,8 +36,9 @@ type Deletion struct {
 	Version   Version // of that event, or the first one that the stream keeps
 	Trimmed   uint64  // events that the stream loses
 	Partition PartitionID
-	Place     Place // behind the deletion, in the log of that partition
-	Rules     []ShownRule
+	Place     Place       // behind the deletion, in the log of that partition
+	Rules     []ShownRule // the retention policies for prefixes, as they were before the request
+	AllRules  []ShownRule // the same with the exact ones, which an older program would take for prefixes
 	Nodes     []CompactedNode
 	DryRun    DryRun // of TryRule
 	// PrefixIsStream says that the prefix of the Rule is the id of a stream, so an exact retention policy was probably

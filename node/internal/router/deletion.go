@@ -40,7 +40,7 @@ func (r *Router) startDeletion(env *actor.Env, q *event.Query) {
 		r.startRead(env, f)
 	case event.ProveCompacted:
 		r.askPlaces(env, f)
-	case event.ShowRules, event.ListRules, event.AcceptClock, event.RewindTimes:
+	case event.ShowRules, event.AcceptClock, event.RewindTimes:
 		r.askEverywhere(env, f, event.Selection{Kind: event.AskDeletions})
 	case event.SetRule, event.TryRule:
 		q.Deletion.PrefixIsStream = false

@@ -14,13 +14,11 @@ import (
 // tries it.
 func (r *Router) listedRules(env *actor.Env, f *deleting) {
 	d := f.Deletion
-	d.Rules = mergeRules(f.rules)
-	if d.Kind == event.ShowRules { // a program that knows no exact policies would take them for prefixes
-		d.Rules = slices.DeleteFunc(d.Rules, func(o event.ShownRule) bool { return o.Exact })
-	}
-	known := slices.ContainsFunc(d.Rules, func(o event.ShownRule) bool { return o.CompareScope(d.Rule) == 0 })
+	d.AllRules = mergeRules(f.rules)
+	d.Rules = slices.DeleteFunc(slices.Clone(d.AllRules), func(o event.ShownRule) bool { return o.Exact })
+	known := slices.ContainsFunc(d.AllRules, func(o event.ShownRule) bool { return o.CompareScope(d.Rule) == 0 })
 	f.Found = known || d.Rule.Limits()
-	if d.Kind == event.ShowRules || d.Kind == event.ListRules || !f.Found {
+	if d.Kind == event.ShowRules || !f.Found {
 		return
 	}
 	if d.Rule.Limits() { // removing a policy is never refused
@@ -54,7 +52,7 @@ func mergeRules(byBucket [][]event.Rule) (rules []event.ShownRule) {
 // policy.
 func (r *Router) checkRule(env *actor.Env, f *deleting, known bool) error {
 	d := f.Deletion
-	if !known && len(d.Rules) >= event.RulesMax {
+	if !known && len(d.AllRules) >= event.RulesMax {
 		return fmt.Errorf("%w: a store has at most %d rules: end one, or give streams a common prefix",
 			event.ErrInvalid, event.RulesMax)
 	}
@@ -77,7 +75,7 @@ func (r *Router) checkRule(env *actor.Env, f *deleting, known bool) error {
 // checkStrict refuses a retention policy that deletes more than it seems to, or keeps less.
 func (f *deleting) checkStrict() error {
 	rule := f.Deletion.Rule
-	for _, other := range f.Deletion.Rules {
+	for _, other := range f.Deletion.AllRules {
 		if rule.Overrules(other.Rule) {
 			return fmt.Errorf("%w: STRICT: the policy would delete events that a narrower policy keeps; that policy is %s: "+
 				"choose a prefix that leaves its streams out, or change or remove it first", event.ErrInvalid, other.Words())
