@@ -55,6 +55,7 @@ type PolicyEffect struct {
 	Matched         uint64   // the streams that it applies to, also those that lose nothing now
 	Examples        []string // the ids of up to ten of the streams
 	Overrules       []string // the prefixes and stream ids of the narrower policies that it would overrule
+	OverruledBy     []string // the prefixes of wider policies that keep less, and so delete more than is counted
 	Complete        bool     // false if the node has stopped counting after 5 s
 }
 
@@ -74,7 +75,8 @@ func (c *Client) DryRun(ctx context.Context, p Policy) (PolicyEffect, error) {
 	r := fieldReader{v: v}
 	effect := PolicyEffect{
 		Streams: r.count("streams"), Events: r.count("events"), Matched: r.count("matched"),
-		Examples: r.texts("examples"), Overrules: r.texts("overrules"), Complete: r.flag("complete"),
+		Examples: r.texts("examples"), Overrules: r.texts("overrules"), OverruledBy: r.texts("overruled_by"),
+		Complete: r.flag("complete"),
 	}
 	return effect, r.err
 }

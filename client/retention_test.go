@@ -23,6 +23,11 @@ func TestDryRun_NamesStreamsAndPolicies(t *testing.T) {
 	if err != nil || !reflect.DeepEqual(got, want) {
 		t.Errorf("got %+v, %v; want %+v", got, err, want)
 	}
+	noError(t, db.SetPolicy(ctx, client.Policy{Prefix: "log-", MaxLength: 1}))
+	got, err = db.DryRun(ctx, client.Policy{Prefix: "log-audit-", MaxLength: 5})
+	if err != nil || !reflect.DeepEqual(got.OverruledBy, []string{"log-"}) {
+		t.Errorf("got %+v, %v; want a policy that log- overrules", got, err)
+	}
 }
 
 func TestPolicies_ReturnsWhatWasSet(t *testing.T) {

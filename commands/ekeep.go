@@ -58,8 +58,9 @@ var EKeep = Module{
 			"prefixes of up to ten policies. Without arguments, the maps have only prefix, max_age, max_length and " +
 			"complete. DRYRUN returns a map with streams and events, which count what would be deleted; matched, the " +
 			"number of streams to which the policy applies; examples, up to ten of their ids, first those that would lose " +
-			"events; overrules, the prefixes and stream ids of the policies that it would overrule; and complete, which is " +
-			"false if the count has stopped after 5 seconds, or if a bucket has lost events to corruption.",
+			"events; overrules, the prefixes and stream ids of the policies that it would overrule; overruled_by, as in " +
+			"LIST, whose policies delete more than the counts say; and complete, which is false if the count has stopped " +
+			"after 5 seconds, or if a bucket has lost events to corruption.",
 		Examples: []string{
 			"EKEEP PREFIX sensor- MAXAGE 2592000000 MAXLEN 1000 DRYRUN",
 			"EKEEP PREFIX sensor- MAXAGE 2592000000 MAXLEN 1000 STRICT", "EKEEP STREAM cart-1 MAXLEN 100", "EKEEP LIST",

@@ -69,7 +69,7 @@ func replyPrefixes(call *Call, name string, rules []event.Rule) {
 
 func replyDryRun(call *Call, d *event.Deletion) {
 	run := &d.DryRun
-	call.Map(6)
+	call.Map(7)
 	call.count("streams", run.Streams)
 	call.count("events", run.Events)
 	call.count("matched", run.Matched)
@@ -79,6 +79,7 @@ func replyDryRun(call *Call, d *event.Deletion) {
 		call.BulkString(id)
 	}
 	replyPrefixes(call, "overrules", overruledRules(d.Rule, d.AllRules))
+	replyPrefixes(call, "overruled_by", overrulingRules(d.Rule, d.AllRules))
 	call.Simple("complete")
 	call.Bool(run.Complete)
 }

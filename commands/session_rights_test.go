@@ -89,7 +89,7 @@ func TestRights_ModuleThatNamesNone(t *testing.T) {
 	h.wantBegin("AUTH admin pw", "+OK")
 	h.wantBegin("XLAST a", "$-1")
 	h.wantBegin("XLAST b", "-NOPERM user admin may not read b, but has read=a")
-	h.wantBegin("EKEEP STREAM a MAXLEN 1 DRYRUN", "*12")
+	h.wantBegin("EKEEP STREAM a MAXLEN 1 DRYRUN", "*14")
 	h.wantBegin("EKEEP PREFIX a MAXLEN 1 DRYRUN", "-NOPERM user admin may not read")
 }
 

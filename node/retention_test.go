@@ -82,6 +82,10 @@ func TestKeep_Strict(t *testing.T) {
 	c.want("", "EKEEP PREFIX cart-1 STRICT")
 
 	c.want("", "EKEEP PREFIX l MAXLEN 1")
+	wider := textsOf(c.dryRun("PREFIX log-debug- MAXLEN 5", 0, 0, 0), "overruled_by")
+	if want := []string{"l", "log-"}; !slices.Equal(wider, want) {
+		t.Errorf("the tried policy is overruled by %q, want %q", wider, want)
+	}
 	var overruled []string
 	for _, policy := range c.want("", "EKEEP LIST").Elems {
 		scope := textOf(policy, "prefix") + "/" + textOf(policy, "stream")

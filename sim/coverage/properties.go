@@ -33,7 +33,7 @@ var properties = []Property{
 	{"D11 barriers", "No compaction replaces a file that a sync in flight covers."},
 	{"D11 deleted",
 		"No read gets what was deleted before it began, and no subscriber what its replica knows to be deleted."},
-	{"D11 dry run", "EKEEP DRYRUN counts no more and no less than its policy would delete."},
+	{"D11 dry run", "EKEEP DRYRUN counts exactly what its policy would delete, and names the policies that overrule it."},
 	{"D11 kept", "Only events that were deleted lose their content, in replies, on any replica and in backups."},
 	{"D11 liveness", "When everything has healed, rules delete what they should, and all nodes get done with a deletion."},
 	{"D11 stamps", "From a bucket's first own event on, transactions have stamps, which only a rewind sets back."},

@@ -43,10 +43,19 @@ export type Policy = Scope & {
 /**
  * What a policy would delete now: the numbers of `streams` and `events`. `matched` counts all streams that it applies to,
  * and `examples` has the ids of up to ten of them, first those that would lose events.
- * `overrules` has the prefixes and stream ids of the narrower policies that it would overrule. Unless the count is
+ * `overrules` has the prefixes and stream ids of the narrower policies that it would overrule. `overruledBy` has the
+ * prefixes of the wider policies that keep less, and so delete more than is counted. Unless the count is
  * `complete`, the server has stopped after 5 seconds or has met corruption, and the numbers are too low.
  */
-export type DryRun = { streams: number; events: number; matched: number; examples: string[]; overrules: string[]; complete: boolean };
+export type DryRun = {
+  streams: number;
+  events: number;
+  matched: number;
+  examples: string[];
+  overrules: string[];
+  overruledBy: string[];
+  complete: boolean;
+};
 
 type Listed = { prefix: Buffer | null; max_age: number | null; max_length: number | null; complete: boolean };
 
@@ -77,13 +86,21 @@ export async function keep(node: Connection, target: Target, retention: Retentio
 
 /** It sends no STRICT, because its result names the policies that would be overruled. */
 export async function dryRun(node: Connection, target: Target, retention: Retention): Promise<DryRun> {
-  type Reply = Omit<DryRun, 'examples' | 'overrules'> & { examples: Buffer[]; overrules: Buffer[] };
+  type Reply = Omit<DryRun, 'examples' | 'overrules' | 'overruledBy'> & { examples: Buffer[]; overrules: Buffer[]; overruled_by: Buffer[] };
   const scope = scopeOf('dryRun', target);
   const limits = limitsOf('dryRun', target, retention, node.mistakes);
   if (limits.length === 0) throw new SierraError('INVALIDARG a dry run needs a policy with maxAge or maxLength');
   try {
-    const { streams, events, matched, examples, overrules, complete } = await node.askNewer<Reply>(['EKEEP', ...scope, ...limits, 'DRYRUN']);
-    return { streams, events, matched, examples: examples.map(String), overrules: overrules.map(String), complete };
+    const reply = await node.askNewer<Reply>(['EKEEP', ...scope, ...limits, 'DRYRUN']);
+    return {
+      streams: reply.streams,
+      events: reply.events,
+      matched: reply.matched,
+      examples: reply.examples.map(String),
+      overrules: reply.overrules.map(String),
+      overruledBy: reply.overruled_by.map(String),
+      complete: reply.complete,
+    };
   } catch (e) {
     throw explained(e, 'a dry run');
   }

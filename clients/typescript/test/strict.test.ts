@@ -106,7 +106,9 @@ test('a dry run names streams and policies', async (t) => {
   await db.appendAll([0, 1, 2].map(() => ({ stream: 'cart-10', name: 'Added' })));
   await db.keep({ stream: 'cart-1' }, { maxAge: { days: 1 } });
   assert.deepEqual(await db.policies(), [{ stream: 'cart-1', maxAge: { milliseconds: 86_400_000 }, maxLength: undefined, complete: true, overruledBy: [] }]);
-  assert.deepEqual(await db.dryRun({ prefix: 'cart-' }, { maxLength: 1 }), { streams: 1, events: 2, matched: 1, examples: ['cart-10'], overrules: ['cart-1'], complete: true });
+  assert.deepEqual(await db.dryRun({ prefix: 'cart-' }, { maxLength: 1 }), { streams: 1, events: 2, matched: 1, examples: ['cart-10'], overrules: ['cart-1'], overruledBy: [], complete: true });
+  await db.keep({ prefix: 'log-' }, { maxLength: 1 });
+  assert.deepEqual((await db.dryRun({ prefix: 'log-audit-' }, { maxLength: 5 })).overruledBy, ['log-']);
 });
 
 test('an age needs its unit', async (t) => {

@@ -210,7 +210,7 @@ func checkStrictAcceptance(w *world.World, req *world.Request) *model.Violation 
 
 // checkDryRun checks the counts of a dry run against the least and the most that the policy could delete meanwhile.
 func checkDryRun(w *world.World, req *world.Request) *model.Violation {
-	if v := world.WantMap(req, &req.Reply, 6); v != nil {
+	if v := world.WantMap(req, &req.Reply, 7); v != nil {
 		return v
 	}
 	if w.CorruptRangesFor(req) || w.Model.LostAny() {
@@ -230,6 +230,39 @@ func checkDryRun(w *world.World, req *world.Request) *model.Violation {
 	streams, events := world.Field64(&req.Reply, "streams"), world.Field64(&req.Reply, "events")
 	if events < least || events > most || streams > min(events, world.Field64(&req.Reply, "matched")) {
 		return model.Violated("D11 dry run", "%s is answered %s, expected %d to %d events", req, &req.Reply, least, most)
+	}
+	return checkOverruledBy(w, req)
+}
+
+// overrulingMax is how many wider policies a reply names.
+const overrulingMax = 10
+
+// checkOverruledBy checks the wider policies that a dry run names: it has those that a bucket had all the time, and
+// none that no bucket had.
+func checkOverruledBy(w *world.World, req *world.Request) *model.Violation {
+	tried := *req.Deletion.Tried
+	var named, possible []string
+	for _, prefix := range world.FieldList(&req.Reply, "overruled_by") {
+		named = append(named, prefix.Text())
+	}
+	for i, b := range w.Model.Buckets {
+		for _, r := range b.Rules {
+			isWider := !r.Exact && model.LimitsStream(r.Rule, tried.Prefix)
+			if !isWider || !world.RulesConflict(tried, r.Rule) || !b.HadRule(r.Rule, req.Call) {
+				continue
+			}
+			possible = append(possible, r.Prefix)
+			if b.KeptRule(r.Rule, req.Call) && len(named) < overrulingMax && !slices.Contains(named, r.Prefix) {
+				return model.Violated("D11 dry run", "%s is answered %s, though the policy %s of bucket %d overrules it",
+					req, &req.Reply, r.Words(), i)
+			}
+		}
+	}
+	for _, prefix := range named {
+		if !slices.Contains(possible, prefix) {
+			return model.Violated("D11 dry run", "%s is answered %s, though no policy for %q overruled it",
+				req, &req.Reply, prefix)
+		}
 	}
 	return nil
 }

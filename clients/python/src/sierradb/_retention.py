@@ -29,13 +29,15 @@ class Policy:
 class PolicyEffect:
     """What a policy would delete now. `matched` counts the streams that it applies to, also those that lose nothing
     now. `examples` has the ids of up to ten of the streams, and `overrules` the prefixes and stream ids of the policies
-    that it would overrule. `complete` is false if the server has stopped counting."""
+    that it would overrule. `overruled_by` has the prefixes of wider policies that keep less, and so delete more than is
+    counted. `complete` is false if the server has stopped counting."""
 
     streams: int
     events: int
     matched: int
     examples: list[str]
     overrules: list[str]
+    overruled_by: list[str]
     complete: bool
 
 
@@ -83,8 +85,16 @@ def dry_run(
     if not limits:
         raise ValueError("dry_run needs a limit: give max_age or max_length")
     r = yield from _ask(commands, [*words, *limits, "DRYRUN"], "a dry run needs release 0.5.0: upgrade the node")
-    examples, overrules = _texts(r[b"examples"]), _texts(r[b"overrules"])
-    yield Give(PolicyEffect(r[b"streams"], r[b"events"], r[b"matched"], examples, overrules, bool(r[b"complete"])))
+    effect = PolicyEffect(
+        streams=r[b"streams"],
+        events=r[b"events"],
+        matched=r[b"matched"],
+        examples=_texts(r[b"examples"]),
+        overrules=_texts(r[b"overrules"]),
+        overruled_by=_texts(r[b"overruled_by"]),
+        complete=bool(r[b"complete"]),
+    )
+    yield Give(effect)
 
 
 def policies(commands: Commands) -> Steps:

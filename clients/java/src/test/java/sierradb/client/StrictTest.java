@@ -87,8 +87,10 @@ class StrictTest {
             Policy single = Policy.ofStream("cart-1").maxAge(Duration.ofDays(1));
             db.keep(single);
             assertEquals(List.of(new PolicyState(single, true, List.of())), db.policies());
-            assertEquals(new DryRun(1, 2, 1, List.of("cart-10"), List.of("cart-1"), true),
+            assertEquals(new DryRun(1, 2, 1, List.of("cart-10"), List.of("cart-1"), List.of(), true),
                     db.dryRun(Policy.ofPrefix("cart-").maxLength(1)));
+            db.keep(Policy.ofPrefix("log-").maxLength(1));
+            assertEquals(List.of("log-"), db.dryRun(Policy.ofPrefix("log-audit-").maxLength(5)).overruledBy());
         }
     }
 
