@@ -24,7 +24,7 @@ type Args struct {
 	next       int    // index into words
 	partitions int    // how many the node has
 	seen       uint64 // options given so far, as bits in the order of their Keywords
-	neighbour  []byte // the stream whose default key PartitionKey was to return, nil if it was given a UUID
+	keyOwner   []byte // the stream whose default key PartitionKey was to return, nil if it was given a UUID
 	hasPrefix  bool   // the filter has got a PREFIX
 	err        *Error
 

@@ -141,11 +141,11 @@ func (c *emappend) refuseKeyword(a *Args, first bool) {
 		return
 	}
 	w := a.words[a.next]
-	livesElsewhere := a.neighbour != nil && route.TagOf(unsafeString(w)) != string(route.TagOf(a.neighbour))
+	livesElsewhere := a.keyOwner != nil && route.TagOf(unsafeString(w)) != string(route.TagOf(a.keyOwner))
 	switch {
 	case !c.tagged && livesElsewhere && (isWord(w, "TAG") || isWord(w, "UNLESS")):
 		a.Fail(Errorf(InvalidArg, "EMAPPEND has no %s: use ETAPPEND for tags and conditions", quote(w)))
-	case c.tagged && (livesElsewhere && isWord(w, "TAGS") || !first && a.neighbour == nil && string(w) == "TAGS"):
+	case c.tagged && (livesElsewhere && isWord(w, "TAGS") || !first && a.keyOwner == nil && string(w) == "TAGS"):
 		a.badUsage("unexpected TAGS, each tag has its own keyword, as in TAG a TAG b")
 	case c.tagged && livesElsewhere && isWord(w, "UNLESS"):
 		a.badUsage("unexpected UNLESS, the condition comes before the partition key")

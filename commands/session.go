@@ -294,7 +294,7 @@ func (s *Session) run(words [][]byte, n int) {
 	}
 	c.guarded = module >= s.set.builtin
 	s.parseAndRun(c, words[1:])
-	s.args.words, s.args.neighbour = nil, nil // each would keep all of a large command in memory
+	s.args.words, s.args.keyOwner = nil, nil // each would keep all of a large command in memory
 	s.proceed(c)
 }
 

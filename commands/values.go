@@ -71,7 +71,7 @@ func (a *Args) PartitionKey() uuid.UUID {
 	if !ok {
 		a.invalid(name, "a UUID or a stream id in braces, as in {order-9}", w)
 	}
-	a.neighbour, _ = inBraces(w)
+	a.keyOwner, _ = inBraces(w)
 	return key
 }
 
@@ -94,12 +94,13 @@ func (a *Args) defaultKeyOf(stream string) uuid.UUID {
 // OtherKey reads the value of PARTITION_KEY into s, in place of the key that StreamKey has found.
 func (a *Args) OtherKey(s *event.Selection) { s.Stream.Key, s.Home = a.PartitionKey(), false }
 
-// LivesThere refuses a stream that lives elsewhere than the one that PartitionKey was given in braces.
+// LivesThere checks a stream against a partition key that was written as {another-stream}: it fails the arguments
+// unless both streams have the same default partition key.
 func (a *Args) LivesThere(stream string) {
-	if a.neighbour != nil && a.err == nil && route.TagOf(stream) != string(route.TagOf(a.neighbour)) {
-		tag := route.TagOf(a.neighbour)
+	if a.keyOwner != nil && a.err == nil && route.TagOf(stream) != string(route.TagOf(a.keyOwner)) {
+		tag := route.TagOf(a.keyOwner)
 		a.Fail(Errorf(InvalidArg, "stream %s does not live with {%s}: its id must be %s, or contain {%s}",
-			quote([]byte(stream)), a.neighbour, quote(tag), tag))
+			quote([]byte(stream)), a.keyOwner, quote(tag), tag))
 	}
 }
 

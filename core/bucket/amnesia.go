@@ -90,7 +90,9 @@ func (r *recovery) noteAmnesia() error {
 	if err := f.sync(); err != nil {
 		return err
 	}
-	found := f.state.Commit // by frames that may be in the page cache only
+	// Recovery has raised the commit index by frames that may be in the page cache only. The slots get the saved index,
+	// and the raised one stays in memory.
+	found := f.state.Commit
 	err := f.saveInBoth(st)
 	f.state.Commit = found
 	return err

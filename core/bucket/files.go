@@ -12,24 +12,24 @@ import (
 
 // logFile is a segment of the log and its open file.
 type logFile struct {
-	file      vfs.File // nil: the file is lost, and all of its entries with it
-	reader    *segment.Reader
-	number    uint64
-	seed      uint32
-	base      uint64        // index of its first entry
-	before    uint64        // events in the segments before it; not exact in a log with corrupt ranges
-	known     uint64        // the first entry whose offset is known; locate finds the ones before
-	offsets   []uint32      // of the frame of entry known+i, divided by 8
-	start     int64         // offset of the first frame, after header and table
-	end       int64         // offset of the next frame
-	length    int64         // of the file; the bytes from end to length are zero, unless stale is set
-	allocated int64         // disk space is known to be reserved up to here; a power cut may leave a longer file
-	zeroed    int64         // up to here frames or zeros were written since the file was opened
-	stale     bool          // bytes of replaced frames, or of a failed write, follow after end
-	dirty     bool          // changed since the last call of Unsynced
-	full      bool          // takes no more frames: its header is corrupt, and start is a guess
-	moved     bool          // the disk has put some of its frames into wrong places, and they are used there
-	compacted deletion.Mark // the last record that the file reflects, durably
+	file            vfs.File // nil: the file is lost, and all of its entries with it
+	reader          *segment.Reader
+	number          uint64
+	seed            uint32
+	base            uint64        // index of its first entry
+	before          uint64        // events in the segments before it; not exact in a log with corrupt ranges
+	known           uint64        // the first entry whose offset is known; locate finds the ones before
+	offsets         []uint32      // of the frame of entry known+i, divided by 8
+	start           int64         // offset of the first frame, after header and table
+	end             int64         // offset of the next frame
+	length          int64         // of the file; the bytes from end to length are zero, unless stale is set
+	allocated       int64         // disk space is known to be reserved up to here; a power cut may leave a longer file
+	zeroed          int64         // up to here frames or zeros were written since the file was opened
+	stale           bool          // bytes of replaced frames, or of a failed write, follow after end
+	dirty           bool          // changed since the last call of Unsynced
+	headerIsCorrupt bool          // so start is a guess, and the segment takes no more frames
+	moved           bool          // the disk has put some of its frames into wrong places, and they are used there
+	compacted       deletion.Mark // the last record that the file reflects, durably
 }
 
 // misfiledSuffix is appended to the name of a segment file that belongs to another bucket, segment number or store.
@@ -87,7 +87,7 @@ func (s *logFile) nextIndex() uint64 { return s.known + uint64(len(s.offsets)) }
 // offset end. The table does not count towards the limit, so that the largest entry does not
 // depend on how many partitions are in use.
 func (s *logFile) fits(end, size, limit int64) bool {
-	return !s.full && end-s.start+segment.HeaderSize+size <= limit
+	return !s.headerIsCorrupt && end-s.start+segment.HeaderSize+size <= limit
 }
 
 // resize truncates or extends the file.

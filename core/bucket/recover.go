@@ -178,7 +178,9 @@ func (r *recovery) loadState() error {
 	r.stateFound = found
 	r.savedState = f.state
 	r.commitIndex = f.state.Commit
-	b.grown = f.state.Batch.First > 0 // only replicas with other voters note batches; their change may be unreadable
+	// Only a replica with other voters notes its batches in raft.state. So the note shows that there are other voters,
+	// even if the entry that added them is corrupt.
+	b.grown = f.state.Batch.First > 0
 	return err
 }
 
@@ -344,7 +346,7 @@ func (r *recovery) continues(s *logFile, f segment.Frame, flaw error) error {
 		return errors.New("a frame continues another log")
 	case e.Term < b.lastTerm:
 		return fmt.Errorf("a frame has term %d after %d", e.Term, b.lastTerm)
-	case !s.full && !s.fits(s.end, f.Size, b.opts.SegmentSize):
+	case !s.headerIsCorrupt && !s.fits(s.end, f.Size, b.opts.SegmentSize):
 		return errors.New("a frame reaches over the end of its segment")
 	}
 	return nil

@@ -64,7 +64,7 @@ func (r *recovery) stepOver() (over bool, err error) {
 			return false, r.freezeAtEnd()
 		}
 		if off > 0 {
-			if s.full && len(s.offsets) == 0 {
+			if s.headerIsCorrupt && len(s.offsets) == 0 {
 				b.report.Derived = append(b.report.Derived, s.reader.Name())
 			}
 			s.end = off
@@ -120,7 +120,7 @@ func (r *recovery) nextFrame(s *logFile) (next segment.Frame, at int64, err erro
 	want := r.b.lastIndex + 1
 	resume := func(commit uint64) (segment.Frame, int64, error) {
 		return r.scanner.Resume(s.end, want, r.b.lastTerm, r.b.lastCRC, func(off int64, index uint64) bool {
-			fits := s.full || index-want <= uint64((off-s.start)/segment.FrameMin)
+			fits := s.headerIsCorrupt || index-want <= uint64((off-s.start)/segment.FrameMin)
 			return index-1 <= commit && fits
 		})
 	}
@@ -216,7 +216,7 @@ func (r *recovery) skipToSegment(number uint64) (over bool, err error) {
 			b.report.Derived = append(b.report.Derived, s.reader.Name())
 		} else {
 			size = segment.HeaderSize + segment.TableSize(0)
-			s.full = true
+			s.headerIsCorrupt = true
 		}
 	} else {
 		if h.Base > b.lastIndex+1 {
@@ -282,7 +282,7 @@ func (r *recovery) checkState() error {
 			return corrupt(f.name, 0, "no slot is valid, and the replica may have voted")
 		}
 		return nil // a new bucket
-	case b.replicated() && len(b.segs) > 0 && b.segs[len(b.segs)-1].full:
+	case b.replicated() && len(b.segs) > 0 && b.segs[len(b.segs)-1].headerIsCorrupt:
 		// The next segment would begin early, and all later frames would have other places than on the other replicas.
 		r.corruptRange = &logEnd{
 			file:   b.segs[len(b.segs)-1].reader.Name(),

@@ -362,7 +362,8 @@ func (p *Plan) apply(names []string) error {
 
 // keep copies a file that will be replaced to p.Kept. It returns false if there is nothing to keep.
 func (p *Plan) keep(name string) (had bool, err error) {
-	if path.Ext(name) == index.Ext { // the log has the same, and nothing would purge deleted terms from a kept file
+	// The log can rebuild an index file, and nothing would remove the hashes of deleted names and tags from a kept one.
+	if path.Ext(name) == index.Ext {
 		return false, nil
 	}
 	f, err := p.fs.Open(name, vfs.Read)

@@ -180,7 +180,7 @@ func (r *Replica) resolveForwarded(env *actor.Env) {
 	}
 	r.forwarded = forwarding{term: r.term, first: 1}
 	if len(lost) > 0 {
-		// One that Raft did not take while leadership was handed over may be older.
+		// The queue may hold even older appends, which Raft did not take while leadership was handed over.
 		r.queue = append(lost, r.queue...)
 		sortByArrival(r.queue)
 	}

@@ -160,9 +160,10 @@ func (r *Replica) tickLeadership(env *actor.Env) {
 	}
 }
 
-// tickStranger gives up a silent leader where Raft does not: in a replica without a vote, which may have been removed,
-// and in one that knows no other voter though there may be some. Raft's clock would make that one lead at once.
-func (r *Replica) tickStranger() {
+// dropSilentLeader gives up a silent leader where Raft does not: in a replica without a vote, which may have been
+// removed, and in one that knows no other voter though there may be some. Raft's clock would make that one lead at
+// once.
+func (r *Replica) dropSilentLeader() {
 	r.leadership.unheard++
 	if r.leadership.unheard >= electTicks {
 		_ = r.raft.ForgetLeader() // see leaderLost

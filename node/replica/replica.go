@@ -355,7 +355,7 @@ func (r *Replica) Step(env *actor.Env, ev *actor.Event) {
 	case workReply:
 		r.stepWorked(env, ev.Body.(deletion.Work), ev.Err)
 	case event.AppendReply:
-		r.stepKept(env, ev.Body.(*event.Append))
+		r.stepRetentionAnswer(env, ev.Body.(*event.Append))
 	case CorruptionFound:
 		r.corruptionFound(env, ev.Err)
 	case resume:
@@ -419,7 +419,7 @@ func (r *Replica) stepTick(env *actor.Env) {
 		r.raft.Tick()
 	}
 	if r.group.mayHaveOthers() || !r.group.votes(r.group.self) && !r.isLeader {
-		r.tickStranger()
+		r.dropSilentLeader()
 	}
 	r.disk.retryWrite = r.disk.full
 	r.disk.syncTicks++

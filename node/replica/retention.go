@@ -217,8 +217,9 @@ func (r *Replica) recordAppend(env *actor.Env, record *deletion.Record) *event.A
 	return a
 }
 
-// stepKept takes the answer to that. After a refusal, the step is done again in a while.
-func (r *Replica) stepKept(env *actor.Env, a *event.Append) {
+// stepRetentionAnswer takes the answer to a record that this leader has appended for a retention policy. After a
+// refusal, the task is tried again later.
+func (r *Replica) stepRetentionAnswer(env *actor.Env, a *event.Append) {
 	k := &r.retention
 	if a != k.sent {
 		return
