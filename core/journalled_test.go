@@ -180,7 +180,7 @@ func TestJournal_LostBatchIsAmnesiaInACluster(t *testing.T) {
 			if b, err := s.Bucket(0); err != nil || !b.HardState().Lost || b.HardState().Precaution {
 				t.Errorf("%s, repaired %t: %v, state %+v; the replica must know of its loss", name, repaired, err, b.HardState())
 			}
-			if warned := strings.Contains(strings.Join(s.Warnings, "\n"), "journal: damaged"); warned == repaired {
+			if warned := strings.Contains(strings.Join(s.Warnings, "\n"), "journal: corrupt"); warned == repaired {
 				t.Errorf("%s, repaired %t: the warnings are %q", name, repaired, s.Warnings)
 			}
 		}

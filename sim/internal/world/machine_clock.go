@@ -267,7 +267,7 @@ func isClockRefusal(req *Request) bool {
 // holdMayFail says whether an append is refused since corruption keeps a leader from recording a pause of retention. A
 // cluster may pause without a wrong clock, while the clocks of other nodes are not heard.
 func (w *World) holdMayFail(req *Request) bool {
-	return req.Append != nil && strings.Contains(req.Reply.Text(), "the time is in doubt, and damage") &&
+	return req.Append != nil && strings.Contains(req.Reply.Text(), "the time is in doubt, and corruption") &&
 		(len(w.Machines) > 1 || w.clocksAreWild() || w.Plan.Has(plan.WrongClock, plan.Suspend)) &&
 		slices.ContainsFunc(w.Machines, func(m *Machine) bool {
 			return m.HadCorruptRanges(w.Model.Partitions[req.Append.Partition].Bucket, req.CallAt)
