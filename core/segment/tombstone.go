@@ -75,6 +75,24 @@ func Compact(f *Frame, at event.Place, j Judge, keys *KeyCache) (compacted Entry
 	return compacted, changed, nil
 }
 
+// Untrim returns an entry in which the tombstones of trimmed events say "erased" if that is their fate by a judge, so
+// that readers no longer pass over them. The frame of the entry stands at a place, and stays as it is.
+func Untrim(e Entry, at event.Place, j Judge) (Entry, error) {
+	if !e.HasTombstones() {
+		return e, nil
+	}
+	body, err := DecodeBody(e.Index, e.Data)
+	e.Data = bytes.Clone(e.Data)
+	var ev event.Event
+	for off := body.nextOffset; err == nil && body.Next(&ev); off = body.nextOffset {
+		if ev.Fate == event.Trimmed && j.Fate(&ev, at) == event.Erased {
+			h, _ := body.eventAt(off) // Next has just read it
+			e.Data[h.streamStart-1] = byte(event.Erased)
+		}
+	}
+	return e, err
+}
+
 // HasTombstones says whether some events of an entry are tombstones.
 func (e *Entry) HasTombstones() bool {
 	return e.Kind == Transaction && len(e.Data) > 0 && e.Data[0]&bodyCompacted != 0

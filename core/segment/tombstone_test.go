@@ -28,6 +28,36 @@ func eventsOf(t *rapid.T, e Entry) (events []event.Event) {
 	return events
 }
 
+func TestUntrim(t *testing.T) {
+	rapid.Check(t, func(t *rapid.T) {
+		anyFates := rapid.SliceOfN(rapid.SampledFrom([]event.Fate{event.Kept, event.Erased, event.Trimmed}), 3, 3)
+		txn := event.Transaction{ID: uuid.UUID{1}, Key: uuid.UUID{2}}
+		var assigned []event.Assigned
+		for i := range 3 {
+			txn.Events = append(txn.Events, event.NewEvent{Stream: "s", Name: "n", Payload: []byte("content")})
+			assigned = append(assigned, event.Assigned{ID: uuid.UUID{3, byte(i)}, Version: event.Version(200 * i)})
+		}
+		f := Frame{CRC: 5, Entry: Entry{Kind: Transaction, Term: 1, Index: 2}}
+		f.Entry.Data = CommitTime{}.AppendBody(nil, &txn, 0, assigned, 2, 1)
+		compacted, _, err := Compact(&f, event.Place{}, fates(anyFates.Draw(t, "compacted")), nil)
+		if err != nil {
+			t.Fatal(err)
+		}
+		before := eventsOf(t, compacted)
+		judge := fates(anyFates.Draw(t, "judge"))
+		want := eventsOf(t, compacted)
+		for i := range want {
+			if want[i].Fate == event.Trimmed && judge[i] == event.Erased {
+				want[i].Fate = event.Erased
+			}
+		}
+		got, err := Untrim(compacted, event.Place{}, judge)
+		if err != nil || !reflect.DeepEqual(eventsOf(t, got), want) || !reflect.DeepEqual(eventsOf(t, compacted), before) {
+			t.Fatalf("got %+v, want %+v: %v", eventsOf(t, got), want, err)
+		}
+	})
+}
+
 // However often a frame is compacted, it keeps its size and its crc, and loses just what is deleted.
 func TestCompact(t *testing.T) {
 	const secret, seed, prev = "\xffsecret\xff", 7, 9
