@@ -164,12 +164,7 @@ func (c *Copy) Step() (more bool, err error) {
 // alone returns the identity of a copy that lives on beside the original, without the other nodes of its cluster. What
 // the log says of them no longer counts: that has to be of earlier terms than all that the copy will say of its own.
 func (c *Copy) alone() (core.Identity, error) {
-	id := c.Identity
-	id.Node = c.o.Node
-	// If a node of the lost cluster comes back, it is a stranger. But positions that consumers have stored must go on
-	// being valid, and name the cluster by its first bytes: see [event.ClusterOf]. Its version stays, too: see
-	// [core.IsProtected].
-	copy(id.Cluster[7:], c.o.Node[7:])
+	id := withNode(c.Identity, c.o.Node)
 	if !c.grown && !id.HasPeers() {
 		return id.Alone(id.RestoredAt()), nil
 	}

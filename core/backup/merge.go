@@ -1,32 +1,13 @@
 package backup
 
 import (
-	"cmp"
-	"errors"
-	"fmt"
 	"iter"
 	"math"
 
-	"sierradb/core"
 	"sierradb/core/deletion"
 	"sierradb/core/event"
-	"sierradb/core/inspect"
 	"sierradb/core/segment"
 )
-
-// An oldLog is one of those from which a store with another number of buckets is made.
-type oldLog struct {
-	*Choice
-	identity core.Identity
-	bucket   event.BucketID
-
-	// What the first reading has found. The others end where that did, even if a server goes on.
-	deletions         *inspect.Deletions
-	timeline          deletion.Timeline
-	first             int64 // the commit time of the first transaction that has one, else 0
-	last              uint64
-	withoutCommitTime bool // it has transactions without a commit time
-}
 
 // An oldFrame is a transaction of an old log. It is valid until the next one of that log is read.
 type oldFrame struct {
@@ -50,40 +31,12 @@ func (f *oldFrame) rank() segment.Rank {
 	return f.body.Rank()
 }
 
-// survey reads the log for the first time.
-func (o *oldLog) survey() error {
-	o.deletions = inspect.NewDeletions(o.identity)
-	var first deletion.Mark
-	err := o.walk(func(at event.Place, e *segment.Entry) error {
-		o.last = e.Index
-		if e.Kind != segment.Transaction {
-			return nil
-		}
-		body, err := segment.DecodeBody(e.Index, e.Data)
-		if o.first == 0 {
-			o.first, first = body.Stored, deletion.MarkOf(at)
-		}
-		o.Stored, o.withoutCommitTime = body.Stored, o.withoutCommitTime || body.Stored == 0
-		var ev event.Event
-		if err == nil && event.IsOwn(body.Partition, o.identity.Partitions) && body.Next(&ev) && deletion.IsRecord(&ev) {
-			o.timeline = o.timeline.With(deletion.Kind(ev.Name), deletion.MarkOf(at), body.Stored)
-		}
-		return errors.Join(err, o.deletions.Take(e))
-	})
-	o.first = o.timeline.Time(first, o.first)
-	return err
-}
-
-var errEnough = errors.New("no more entries are wanted")
-
 // frames returns the transactions of the log.
 func (o *oldLog) frames(keys *segment.KeyCache) iter.Seq2[*oldFrame, error] {
 	return func(yield func(*oldFrame, error) bool) {
 		f, stopped := oldFrame{log: o}, false
-		err := o.walk(func(at event.Place, e *segment.Entry) (err error) {
-			if e.Index > o.last {
-				return errEnough
-			}
+		err := o.walk(func(at event.Place, frame *segment.Frame) (err error) {
+			e := &frame.Entry
 			if e.Kind != segment.Transaction {
 				return nil
 			}
@@ -97,7 +50,7 @@ func (o *oldLog) frames(keys *segment.KeyCache) iter.Seq2[*oldFrame, error] {
 			}
 			return nil
 		})
-		if err != nil && !stopped && !errors.Is(err, errEnough) {
+		if err != nil && !stopped {
 			yield(nil, err)
 		}
 	}
@@ -141,57 +94,4 @@ func merge(logs []*oldLog, each func(*oldFrame) error) error {
 		}
 	}
 	return nil
-}
-
-// walk calls each with all entries of the log, which may lack none.
-func (o *oldLog) walk(each func(event.Place, *segment.Entry) error) error {
-	log, err := inspect.Open(o.FS, o.identity, o.bucket)
-	if err == nil {
-		err = log.Walk(&gapless{log: o, each: each})
-	}
-	return cmp.Or(checkLook(o.FS, o.id, o.bucket, o.look), err)
-}
-
-// gapless visits an old log. A new one could not say that events are missing in it.
-type gapless struct {
-	log     *oldLog
-	each    func(event.Place, *segment.Entry) error
-	segment uint64
-	last    uint64 // index of the last entry that was read
-}
-
-// Segment implements [inspect.Visitor].
-func (g *gapless) Segment(s *inspect.Segment) error {
-	g.segment = s.Number
-	return nil
-}
-
-// Corruption implements [inspect.Visitor].
-func (g *gapless) Corruption(corruption *inspect.Corruption) error {
-	if corruption.Segment == 0 || corruption.Header != nil {
-		return nil // all entries are there
-	}
-	return &LossError{Choice: g.log.Choice, Corruption: &corruption.CorruptionError}
-}
-
-// Frame implements [inspect.Visitor].
-func (g *gapless) Frame(off int64, f *segment.Frame) error {
-	g.last++
-	if f.Entry.Index != g.last {
-		return &LossError{Choice: g.log.Choice}
-	}
-	return g.each(event.Place{Segment: g.segment, Offset: off}, &f.Entry)
-}
-
-// LossError says that the number of buckets can't be changed, because a log lacks entries.
-type LossError struct {
-	Choice     *Choice
-	Corruption *event.CorruptionError // nil: an operator has given the entries up
-}
-
-func (e *LossError) Error() string {
-	if e.Corruption == nil {
-		return fmt.Sprintf("%s has given up lost events, and a new log can't have gaps", e.Choice.Name)
-	}
-	return fmt.Sprintf("%s: %v", e.Choice.Name, e.Corruption)
 }

@@ -25,6 +25,7 @@ type newLog struct {
 	fs          vfs.FS
 	bucket      *bucket.Bucket
 	segmentSize int64
+	term        uint64          // of the entries that are added
 	unsynced    int64           // bytes
 	waiting     []segment.Entry // not written yet
 	data        []byte          // of these
@@ -53,7 +54,7 @@ func openLog(fs vfs.FS, id core.Identity, b event.BucketID, r *actor.Rand) (*new
 	}
 	// A log begins with the empty entry of its first leader.
 	first := segment.Entry{Kind: segment.Empty, Term: firstTerm, Index: 1}
-	return &newLog{fs: fs, bucket: opened, segmentSize: id.SegmentSize, waiting: []segment.Entry{first},
+	return &newLog{fs: fs, bucket: opened, segmentSize: id.SegmentSize, term: firstTerm, waiting: []segment.Entry{first},
 		rand: r, own: event.PartitionID(id.Partitions), firstOf: make(map[event.StreamKey]int)}, nil
 }
 
@@ -65,7 +66,7 @@ func (l *newLog) add(
 	index, start := l.bucket.LastIndex()+uint64(len(l.waiting))+1, len(l.data)
 	l.data = commitTime.AppendBody(l.data, txn, first, assigned, index, index-1)
 	l.waiting = append(l.waiting,
-		segment.Entry{Kind: segment.Transaction, Term: firstTerm, Index: index, Data: l.data[start:]})
+		segment.Entry{Kind: segment.Transaction, Term: l.term, Index: index, Data: l.data[start:]})
 }
 
 // isDue says whether enough entries wait to be written.
@@ -100,7 +101,7 @@ func (l *newLog) write() error {
 	return nil
 }
 
-// finish makes all of the log durable and committed.
+// finish ends the log with its records, and commits it.
 func (l *newLog) finish(rules []event.Rule) error {
 	if err := l.addRecords(rules); err != nil {
 		return err
@@ -108,13 +109,18 @@ func (l *newLog) finish(rules []event.Rule) error {
 	if err := l.write(); err != nil {
 		return err
 	}
+	return l.commit()
+}
+
+// commit makes all that was written durable and committed.
+func (l *newLog) commit() error {
 	if err := l.bucket.Finish(); err != nil {
 		return err
 	}
 	if err := l.sync(); err != nil {
 		return err
 	}
-	return l.bucket.SaveState(segment.State{Term: firstTerm, Commit: l.bucket.LastIndex()}, true)
+	return l.bucket.SaveState(segment.State{Term: l.term, Commit: l.bucket.LastIndex()}, true)
 }
 
 func (l *newLog) sync() error {

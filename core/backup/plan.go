@@ -21,13 +21,19 @@ type Source struct {
 
 // PlanOptions say what a restore is to make.
 type PlanOptions struct {
-	// AcceptLoss goes on without what no source has: such a bucket has the best log that is left, or none.
+	// AcceptLoss goes on without what no source has: such a bucket has the best log that is left, or none, and an event
+	// that comes back without its content reads as erased.
 	AcceptLoss bool
 	// Buckets is the number of buckets of the new store; 0: as before.
 	Buckets int
 	// Now is the time in milliseconds since 1970. Where events without a commit time join a log that has them, they get
 	// their timestamp as one, up to this time.
 	Now int64
+
+	// At most one of these is set. Each brings back deleted events, whose content the Older sources may still have.
+	Undo  *Undo
+	Until *Until
+	Older []Source
 }
 
 // Choice says where the log of a bucket comes from.
@@ -42,6 +48,8 @@ type Choice struct {
 	id   core.Identity // of the source: the file member is valid under no other
 	look inspect.Look
 	end  inspect.End
+
+	revision *revision // nil: the log is restored as it is
 }
 
 // Plan says how the backups of the nodes of one cluster become one store. Making it changes nothing.
@@ -55,7 +63,11 @@ type Plan struct {
 	LeftRules  []string // the scopes of retention policies that not all old buckets had, in ascending order
 	LeftGroups bool     // there are groups, or were
 
-	now int64
+	// Revised says what an undo or a restore to a moment changes; it is nil for any other restore.
+	Revised *Revised
+
+	now   int64
+	until int64 // the time at which the logs end, if they end at a moment
 }
 
 // The reasons why sources can't be put together.
@@ -114,6 +126,11 @@ func NewPlan(from []Source, o PlanOptions) (*Plan, error) {
 	}
 	if len(missing) > 0 && !o.AcceptLoss {
 		return nil, &MissingError{Buckets: missing, Nodes: assignedNodesOf(sources, missing)}
+	}
+	if o.Undo != nil || o.Until != nil {
+		if err := p.revise(from, o); err != nil {
+			return nil, err
+		}
 	}
 	return p, nil
 }

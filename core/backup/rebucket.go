@@ -113,9 +113,9 @@ func countSegments(fs vfs.FS, made []Bucket, buckets []event.BucketID) error {
 func (p *Plan) survey() (old []*oldLog, err error) {
 	old = make([]*oldLog, len(p.Choices))
 	for b := range p.Choices {
-		if c := &p.Choices[b]; c.FS != nil && err == nil {
-			old[b] = &oldLog{Choice: c, identity: p.Identity, bucket: event.BucketID(b)}
-			err = old[b].survey()
+		if p.Choices[b].FS != nil && err == nil {
+			old[b] = p.oldLog(event.BucketID(b))
+			err = old[b].survey(nil)
 		}
 	}
 	return old, err

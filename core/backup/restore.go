@@ -9,6 +9,8 @@ import (
 	"sierradb/core"
 	"sierradb/core/actor"
 	"sierradb/vfs"
+
+	"github.com/google/uuid"
 )
 
 // lockName is the file that whoever writes a directory has made before.
@@ -31,20 +33,23 @@ func (p *Plan) Restore(to vfs.FS, r *actor.Rand, progress func(bytes int64)) (ma
 	if err := CheckEmpty(to); err != nil {
 		return nil, 0, err
 	}
-	if p.Buckets == p.Identity.Buckets {
+	switch {
+	case p.Buckets != p.Identity.Buckets:
+		made, bytes, err = p.rebucket(to, r, progress)
+	case p.Revised != nil:
+		made, bytes, err = p.rewrite(to, r, progress)
+	default:
 		c := p.newCopy(to, Options{Node: core.NewNode(r), Progress: progress})
 		for more := true; more && err == nil; {
 			more, err = c.Step()
 		}
 		made, bytes = c.Buckets, c.Bytes
-	} else {
-		made, bytes, err = p.rebucket(to, r, progress)
 	}
 	if err == nil {
 		return made, bytes, nil
 	}
-	if undoErr := undo(to); undoErr != nil {
-		return nil, 0, fmt.Errorf("%w; delete what was written, which has failed, too: %v", err, undoErr)
+	if removeErr := removeStore(to); removeErr != nil {
+		return nil, 0, fmt.Errorf("%w; delete what was written, which has failed, too: %v", err, removeErr)
 	}
 	return nil, 0, err
 }
@@ -54,8 +59,18 @@ func (p *Plan) newCopy(to vfs.FS, o Options) *Copy {
 	return &Copy{Identity: p.Identity, to: to, o: o, plan: p, stale: true}
 }
 
-// undo deletes what a restore has written. store.state goes first, if it has got that far.
-func undo(fs vfs.FS) error {
+// withNode returns the identity of a restored store, given that of its source and the id of its new node.
+func withNode(id core.Identity, node uuid.UUID) core.Identity {
+	id.Node = node
+	// If a node of the lost cluster comes back, it is a stranger. But positions that consumers have stored must go on
+	// being valid, and name the cluster by its first bytes: see [event.ClusterOf]. Its version stays, too: see
+	// [core.IsProtected].
+	copy(id.Cluster[7:], node[7:])
+	return id
+}
+
+// removeStore deletes what a restore has written. store.state goes first, if it has got that far.
+func removeStore(fs vfs.FS) error {
 	if exists, err := core.Exists(fs); err != nil {
 		return err
 	} else if exists {

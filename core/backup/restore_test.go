@@ -12,7 +12,8 @@ import (
 	"sierradb/vfs"
 )
 
-// smallPlans returns a restore of two backups that keeps the number of buckets, and one that changes it.
+// smallPlans returns a restore of two backups that keeps the number of buckets, one that changes it, and one to a
+// moment, which appends an erasure.
 func smallPlans(t *testing.T) (plans []*backup.Plan) {
 	t.Helper()
 	c := newCluster(t, []int{0}, []int{1})
@@ -22,7 +23,13 @@ func smallPlans(t *testing.T) (plans []*backup.Plan) {
 		must(t, err)
 		plans = append(plans, p)
 	}
-	return plans
+	h := newHistory(t, 1)
+	erased := h.append("a", 12)
+	until := &backup.Until{Before: new(h.append("a", 1).ID)}
+	h.erase(erased)
+	p, err := backup.NewPlan(h.sources(), backup.PlanOptions{Until: until, Now: h.Now()})
+	must(t, err)
+	return append(plans, p)
 }
 
 // TestRestore_PowerCut: whenever the power fails, a server finds all of the store, or refuses the directory, or finds

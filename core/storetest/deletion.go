@@ -26,6 +26,7 @@ type Written struct {
 // history is what a bucket has in its own partition.
 type history struct {
 	records uint64
+	events  uint64 // records and others
 	state   *deletion.State
 }
 
@@ -36,8 +37,8 @@ func (s *Store) nextCommitTime(b event.BucketID, own bool) segment.CommitTime {
 		s.tick++
 	}
 	commitTime := segment.CommitTime{Tick: s.tick}
-	if own || s.histories[b].records > 0 {
-		commitTime.Stored = 1_700_000_000_000 + s.now
+	if own || s.histories[b].events > 0 {
+		commitTime.Stored = s.Now()
 	}
 	if commitTime.Tick > 0 || commitTime.Stored > 0 {
 		commitTime.Noise = uint32(s.rand.Uint64())
@@ -51,6 +52,9 @@ func (s *Store) SetTick(tick int64) { s.tick = tick }
 // MoveClock makes the next commit times later by some milliseconds, or earlier. After the latter, a rewind record has
 // to come first in each bucket.
 func (s *Store) MoveClock(millis int64) { s.now += millis }
+
+// Now returns the commit time of the last transaction, as if it had one.
+func (s *Store) Now() int64 { return 1_700_000_000_000 + s.now }
 
 // Delete appends and commits a record, and returns where it stands.
 func (s *Store) Delete(id event.BucketID, r deletion.Record) (at event.Place, err error) {
@@ -66,8 +70,9 @@ func (s *Store) Delete(id event.BucketID, r deletion.Record) (at event.Place, er
 		commitTime.Format = segment.Format6
 	}
 	placed := []event.Assigned{{ID: event.NewID(s.rand, commitTime.Stored, txn.Key), Version: event.Version(h.records)}}
-	err = s.commit(id, commitTime, &txn, event.Sequence(h.records), placed)
+	err = s.commit(id, commitTime, &txn, event.Sequence(h.events), placed)
 	h.records++
+	h.events++
 	h.state.Apply(&r)
 	return at, errors.Join(err, s.frames(id, func(f *segment.Frame, here event.Place) {
 		at, at.CRC = here, f.CRC

@@ -160,6 +160,22 @@ func (s *Store) Append(n, size int) error {
 	return nil
 }
 
+// AppendEvent appends and commits one event under the default key of its stream, and returns it without its content.
+func (s *Store) AppendEvent(ev event.NewEvent) (Written, error) {
+	key := route.HomeOf(ev.Stream)
+	partition := route.PartitionOf(key, s.partitions)
+	name := event.StreamKey{Key: key, ID: ev.Stream}
+	w := Written{Bucket: route.BucketOf(partition, len(s.commits)), Event: event.Event{
+		ID: event.NewID(s.rand, s.Now(), key), Key: key, Partition: partition, Sequence: s.sequences[partition],
+		Stream: ev.Stream, Version: s.versions[name],
+	}}
+	s.sequences[partition]++
+	s.versions[name]++
+	txn := event.Transaction{ID: w.ID, Key: key, Partition: partition, Events: []event.NewEvent{ev}}
+	placed := []event.Assigned{{ID: w.ID, Version: w.Version, Timestamp: s.Now()}}
+	return w, s.commit(w.Bucket, s.nextCommitTime(w.Bucket, false), &txn, w.Sequence, placed)
+}
+
 func (s *Store) commit(
 	id event.BucketID, commitTime segment.CommitTime, txn *event.Transaction, first event.Sequence,
 	placed []event.Assigned,

@@ -186,6 +186,23 @@ func DecodeCatalog(b []byte) (groups []*event.Group, err error) {
 	return groups, d.err()
 }
 
+// WithoutLost returns a stored catalog without the groups whose progress is lost, and the names of these groups.
+// streams are those of the system partitions whose last event is lost. If the catalog is among them, no group is left.
+func WithoutLost(catalog []byte, streams []string) (edited []byte, dropped []string, err error) {
+	if slices.Contains(streams, CatalogStream) {
+		return EncodeCatalog(nil), nil, nil
+	}
+	groups, err := DecodeCatalog(catalog)
+	groups = slices.DeleteFunc(groups, func(g *event.Group) bool {
+		isLost := slices.Contains(streams, ProgressStream(g))
+		if isLost {
+			dropped = append(dropped, g.Name)
+		}
+		return isLost
+	})
+	return EncodeCatalog(groups), dropped, err
+}
+
 func place(b []byte, p event.Place) []byte {
 	return varint.Append(b, p.Segment, uint64(p.Offset), uint64(p.Item), uint64(p.CRC))
 }

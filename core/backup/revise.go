@@ -1,0 +1,219 @@
+package backup
+
+import (
+	"cmp"
+	"fmt"
+	"maps"
+	"math"
+	"slices"
+	"strings"
+
+	"sierradb/core"
+	"sierradb/core/deletion"
+	"sierradb/core/event"
+	"sierradb/core/segment"
+)
+
+// An undo and a restore to a moment both take records out of the logs, so that deleted events come back. Each frame
+// keeps its place and its checksum, and therefore versions, sequences, positions and groups stay valid.
+
+// Revised says what an undo or a restore to a moment changes.
+type Revised struct {
+	// Records are the deletions and retention policies since the time, in the order of their commit times.
+	Records []Reviewed
+	// Unrelated counts the records that an undo leaves out of Records, because none of their streams has the prefix.
+	Unrelated int
+	// Revived counts the events that come back, with their content or without.
+	Revived uint64
+	// Lost is what no source has.
+	Lost Lost
+
+	// Appended has the ids of the streams that get events back from an undo, and have taken appends since the deletion.
+	Appended []string
+	// SharedTags are those that an event which an undo brings back has in common with a later event.
+	SharedTags []SharedTag
+
+	// Last is the latest event that a restore to a moment keeps; nil if it keeps none with a tick.
+	Last *LastEvent
+	// TickIsTime says that the moment was found by taking ticks for the time of day, for lack of commit times.
+	TickIsTime bool
+}
+
+// Reviewed is a record, and what becomes of it.
+type Reviewed struct {
+	deletion.Record
+	Bucket  event.BucketID
+	Time    int64 // its commit time, which may be deletion.Unknown
+	Verdict Verdict
+}
+
+// Verdict says whether a record is undone, or why not.
+type Verdict uint8
+
+// The verdicts.
+const (
+	Undone          Verdict = iota
+	SparedErasure           // an erasure is never undone
+	SparedEmptying          // the trim has emptied a stream, which is how customers are forgotten
+	SparedLoosening         // the record removes or loosens a retention policy, and an undo deletes nothing
+)
+
+// Lost is what has to come back, but was compacted in all sources.
+type Lost struct {
+	Events    uint64
+	Streams   []string // the ids of the streams of these events, in ascending order
+	Groups    []string // whose progress is lost, in ascending order
+	AllGroups bool     // the list of groups is lost
+}
+
+// ContentError says that a restore needs content which no source has.
+type ContentError struct{ Lost }
+
+func (e *ContentError) Error() string { return "no source has all the content that is to come back" }
+
+// A revision says how the log of one bucket differs from that of its source.
+type revision struct {
+	source *oldLog // the whole log, as it is
+	older  []Source
+	end    logEnd
+	kept   *deletion.State // what the records that stay add up to
+	undone map[uint64]bool // the entries whose records become tombstones
+	added  []event.Transaction
+
+	// missing counts the events that have to come back, and whose content no source has; onMissing gets each of them
+	// while the plan is made, and is nil afterwards.
+	missing   uint64
+	onMissing func(*event.Event)
+}
+
+// revise gives each log its revision.
+func (p *Plan) revise(from []Source, o PlanOptions) error {
+	if err := p.checkOlder(o.Older); err != nil {
+		return err
+	}
+	var logs []*revision
+	for b := range p.Choices {
+		c := &p.Choices[b]
+		if c.FS == nil {
+			continue
+		}
+		others := slices.DeleteFunc(slices.Clone(from), func(s Source) bool { return s.Name == c.Name })
+		logs = append(logs, &revision{
+			source: p.oldLog(event.BucketID(b)), older: append(others, o.Older...),
+			kept: deletion.NewState(p.Identity.Partitions), undone: make(map[uint64]bool),
+		})
+	}
+	p.Revised = new(Revised)
+	var err error
+	if o.Undo != nil {
+		err = p.planUndo(logs, o.Undo)
+	} else {
+		err = p.planUntil(logs, o.Until)
+	}
+	if err != nil {
+		return err
+	}
+	slices.SortStableFunc(p.Revised.Records, func(a, b Reviewed) int { return cmp.Compare(a.Time, b.Time) })
+	lost := &p.Revised.Lost
+	lost.Streams = sortedSet(lost.Streams)
+	if !o.AcceptLoss && (lost.Events > 0 || len(lost.Groups) > 0 || lost.AllGroups) {
+		return &ContentError{*lost}
+	}
+	for _, r := range logs {
+		r.source.revision = r
+	}
+	return nil
+}
+
+// checkOlder refuses a source of another store. It also refuses one from before a restore, since the store may no
+// longer know of each erasure that concerns it.
+func (p *Plan) checkOlder(older []Source) error {
+	for _, s := range older {
+		id, _, err := core.ReadIdentity(s.FS)
+		switch {
+		case err != nil:
+			return fmt.Errorf("%s: %w", s.Name, err)
+		case !id.Same(p.Identity):
+			return fmt.Errorf("%s is a backup of another database: name an older backup of the same one", s.Name)
+		case id.Cluster != p.Identity.Cluster:
+			return fmt.Errorf("there was a restore between %s and the other sources: name only backups from after it, "+
+				"or only those from before it", s.Name)
+		}
+	}
+	return nil
+}
+
+// review reads the revised log, and adds to the report what comes back and what is lost. It shows each event to look,
+// with the index of its entry and the commit time.
+func (r *revision) review(report *Revised, look func(ev *event.Event, at event.Place, index uint64, time int64)) error {
+	lost := make(map[string]bool)
+	r.missing = math.MaxUint64
+	var missing uint64
+	r.onMissing = func(ev *event.Event) {
+		missing++
+		if r.isOfClient(ev) {
+			report.Lost.Events++
+			lost[strings.Clone(ev.Stream)] = true
+		}
+	}
+	log := r.log()
+	var ev event.Event
+	err := log.walkBodies(func(at event.Place, f *segment.Frame, body *segment.Body) error {
+		for body != nil && body.Next(&ev) {
+			if r.isOfClient(&ev) && r.revives(&ev, at) {
+				report.Revived++
+			}
+			look(&ev, at, f.Entry.Index, log.timeOf(at, body))
+		}
+		return nil
+	})
+	r.missing, r.onMissing = missing, nil
+	report.Lost.Streams = append(report.Lost.Streams, slices.Sorted(maps.Keys(lost))...)
+	return err
+}
+
+// log returns the revised log.
+func (r *revision) log() *oldLog {
+	revised := *r.source
+	revised.revised, revised.end = r, &r.end
+	return &revised
+}
+
+func (r *revision) isOfClient(ev *event.Event) bool {
+	return !event.IsOwn(ev.Partition, r.source.identity.Partitions)
+}
+
+// revives says whether the source's records trim an event, and the records that stay do not.
+func (r *revision) revives(ev *event.Event, at event.Place) bool {
+	return r.source.deletions.Fate(ev, at) == event.Trimmed && r.kept.Fate(ev, at) != event.Trimmed
+}
+
+// isOfClients says whether a record deletes events of clients, or sets a retention policy.
+func isOfClients(record *deletion.Record, partitions int) bool {
+	switch record.Kind {
+	case deletion.Trim:
+		isOfClient := func(f deletion.First) bool { return !event.IsOwn(f.Partition, partitions) }
+		return slices.ContainsFunc(record.Firsts, isOfClient)
+	case deletion.Erase, deletion.Expire, deletion.Keep, deletion.KeepStream:
+		return true
+	}
+	return false
+}
+
+func sortedSet(list []string) []string {
+	slices.Sort(list)
+	return slices.Compact(list)
+}
+
+// TimeError says that a time is outside the logs.
+type TimeError struct {
+	Late  bool  // the time is behind their end; otherwise it is before their beginning
+	Limit int64 // when they end or begin, in milliseconds since 1970
+}
+
+func (e *TimeError) Error() string {
+	if e.Late {
+		return "the time is after the last entry of the log"
+	}
+	return "the time is before the beginning of the log"
+}

@@ -1,0 +1,204 @@
+package backup
+
+import (
+	"cmp"
+	"fmt"
+	"math"
+	"slices"
+	"strings"
+
+	"sierradb/core/deletion"
+	"sierradb/core/event"
+	"sierradb/core/segment"
+)
+
+// Undo chooses the trims, expiries and retention policies that a restore takes back. All events stay. Single records
+// can't be chosen, because a later trim of a stream repeats the first version that an earlier one has given it.
+type Undo struct {
+	Since   int64  // the earliest commit time, in milliseconds since 1970
+	Prefix  string // that all streams of a record must have
+	Emptied bool   // trims that have emptied a stream are undone, too
+}
+
+// beginSlack is how long before the first transaction, in milliseconds, a time still counts as inside the log. That
+// transaction has no commit time, so its time is known only roughly.
+const beginSlack = 60_000
+
+// NothingToUndoError says that no record is undone.
+type NothingToUndoError struct {
+	Spared    []Reviewed
+	Unrelated int // as in [Revised]
+}
+
+func (e *NothingToUndoError) Error() string {
+	return "no trim, expiry or retention policy with this prefix can be undone since that time"
+}
+
+// MixedError says that a record has deleted events both of streams with the prefix and of others.
+type MixedError struct {
+	Reviewed
+	Prefix string // the longest one that would take in all streams of the record
+}
+
+func (e *MixedError) Error() string {
+	return fmt.Sprintf("a record in bucket %d deletes from streams both with and without the prefix", e.Bucket)
+}
+
+// undoing is the state of an undo in one bucket.
+type undoing struct {
+	*revision
+	*Undo
+	report *Revised
+	next   map[event.StreamKey]event.Version // of the streams that may be trimmed since the time
+	before *deletion.State                   // at the time; nil until a record since then is read
+	wider  *Reviewed                         // the last expiry since the time whose prefix is shorter
+	first  uint64                            // the entry of the first deletion that is undone
+}
+
+// planUndo decides which records become tombstones.
+func (p *Plan) planUndo(logs []*revision, u *Undo) error {
+	var all []*undoing
+	begin, end := int64(math.MaxInt64), int64(0)
+	for _, r := range logs {
+		b := &undoing{revision: r, Undo: u, report: p.Revised, next: make(map[event.StreamKey]event.Version)}
+		all = append(all, b)
+		err := r.source.survey(func(at event.Place, body *segment.Body) {
+			begin = min(begin, body.Latest(), cmp.Or(body.Tick/ticksPerMilli, begin))
+			end = max(end, body.Stored, body.Tick/ticksPerMilli)
+			b.noteTrimmed(at, body)
+		})
+		if err != nil {
+			return err
+		}
+		r.end = *r.source.end
+		if err := r.source.walkBodies(b.take); err != nil {
+			return err
+		}
+	}
+	switch {
+	case end > 0 && u.Since < begin-beginSlack:
+		return &TimeError{Limit: begin}
+	case end > 0 && u.Since > end && len(p.Revised.Records) == 0:
+		return &TimeError{Late: true, Limit: end}
+	}
+	for _, b := range all {
+		if err := b.checkResult(p.now); err != nil {
+			return err
+		}
+	}
+	if !slices.ContainsFunc(p.Revised.Records, func(r Reviewed) bool { return r.Verdict == Undone }) {
+		return &NothingToUndoError{Spared: p.Revised.Records, Unrelated: p.Revised.Unrelated}
+	}
+	p.Revised.Appended = sortedSet(p.Revised.Appended)
+	return nil
+}
+
+// noteTrimmed notes the streams of a trim that may be undone. Later records may still lower its commit time.
+func (u *undoing) noteTrimmed(at event.Place, body *segment.Body) {
+	if record, ok := u.source.recordOf(body); ok && u.source.timeOf(at, body) >= u.Since {
+		for _, f := range record.Firsts {
+			u.next[f.Stream] = 0
+		}
+	}
+}
+
+// take reads the next entry of the source.
+func (u *undoing) take(at event.Place, f *segment.Frame, body *segment.Body) error {
+	if body == nil {
+		return nil
+	}
+	record, isRecord := u.source.recordOf(body)
+	if !isRecord {
+		u.countVersions(body)
+		return nil
+	}
+	r := Reviewed{Record: record, Bucket: u.source.bucket, Time: u.source.timeOf(at, body)}
+	if r.Time < u.Since || !isOfClients(&record, u.source.identity.Partitions) {
+		u.kept.Apply(&record)
+		return nil
+	}
+	if u.before == nil {
+		u.before = u.kept.Snapshot()
+	}
+	hasPrefix, err := u.hasPrefix(&r)
+	if err != nil {
+		return err
+	}
+	if !hasPrefix {
+		u.report.Unrelated++
+		u.kept.Apply(&record)
+		return nil
+	}
+	r.Verdict = u.verdictOn(&record)
+	u.report.Records = append(u.report.Records, r)
+	if r.Verdict != Undone {
+		u.kept.Apply(&record)
+		return nil
+	}
+	u.undone[f.Entry.Index] = true
+	if u.first == 0 && !record.Kind.SetsRule() {
+		u.first = f.Entry.Index
+	}
+	return nil
+}
+
+func (u *undoing) countVersions(body *segment.Body) {
+	var ev event.Event
+	for len(u.next) > 0 && !u.source.isOwn(body) && body.Next(&ev) {
+		if _, isTrimmed := u.next[event.StreamKey{Key: ev.Key, ID: ev.Stream}]; isTrimmed {
+			u.next[event.StreamKey{Key: ev.Key, ID: strings.Clone(ev.Stream)}] = ev.Version + 1
+		}
+	}
+}
+
+// hasPrefix says whether all streams of a record have the prefix. An erasure does not name its stream, and always
+// counts, so that it is listed.
+func (u *undoing) hasPrefix(r *Reviewed) (bool, error) {
+	switch r.Kind {
+	case deletion.Trim:
+		with, common := 0, u.Prefix
+		for _, f := range r.Firsts {
+			if strings.HasPrefix(f.Stream.ID, u.Prefix) {
+				with++
+			}
+			for !strings.HasPrefix(f.Stream.ID, common) {
+				common = common[:len(common)-1]
+			}
+		}
+		if with > 0 && with < len(r.Firsts) {
+			return false, &MixedError{Reviewed: *r, Prefix: common}
+		}
+		return with > 0, nil
+	case deletion.Expire:
+		isWider := r.Expiry.Prefix != u.Prefix && strings.HasPrefix(u.Prefix, r.Expiry.Prefix)
+		if isWider && (u.wider == nil || r.Expiry.Through > u.wider.Expiry.Through) {
+			u.wider = r // only the events can tell whether it has deleted any with the prefix
+		}
+		return strings.HasPrefix(r.Expiry.Prefix, u.Prefix), nil
+	case deletion.Keep, deletion.KeepStream:
+		return strings.HasPrefix(r.Rule.Prefix, u.Prefix), nil
+	}
+	return true, nil
+}
+
+// verdictOn decides about a record since the time whose streams have the prefix.
+func (u *undoing) verdictOn(record *deletion.Record) Verdict {
+	empties := func(f deletion.First) bool { return f.Version >= u.next[f.Stream] }
+	isLoosened := func(old event.Rule) bool { return loosens(record.Rule, old) }
+	switch {
+	case record.Kind == deletion.Erase:
+		return SparedErasure
+	case !u.Emptied && slices.ContainsFunc(record.Firsts, empties):
+		return SparedEmptying
+	case record.Kind.SetsRule() && slices.ContainsFunc(u.kept.Rules(), isLoosened):
+		return SparedLoosening
+	}
+	return Undone
+}
+
+// loosens says whether a retention policy replaces an old one, and keeps events which the old one would delete.
+func loosens(rule, old event.Rule) bool {
+	byAge := old.MaxAge > 0 && (rule.MaxAge == 0 || rule.MaxAge > old.MaxAge)
+	byLength := old.MaxLength > 0 && (rule.MaxLength == 0 || rule.MaxLength > old.MaxLength)
+	return rule.CompareScope(old) == 0 && (byAge || byLength)
+}

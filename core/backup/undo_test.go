@@ -1,0 +1,201 @@
+package backup_test
+
+import (
+	"slices"
+	"strings"
+	"testing"
+
+	"sierradb/core/actor"
+	"sierradb/core/backup"
+	"sierradb/core/event"
+	"sierradb/core/inspect"
+	"sierradb/core/storetest"
+	"sierradb/vfs"
+)
+
+func verdicts(r *backup.Revised) (list []backup.Verdict) {
+	for _, record := range r.Records {
+		list = append(list, record.Verdict)
+	}
+	return list
+}
+
+func TestUndo_BringsBackCompactedEvents(t *testing.T) {
+	h := newHistory(t, 2)
+	h.append("order-1", 1, "seat:12a")
+	erased := h.append("order-1", 2)
+	h.append("order-1", 1)
+	h.append("order-2", 14)
+	h.append("order-3", 2)
+	h.append("session-1", 3)
+	h.trim(1, "order-2")
+	older := h.sources()
+	undo := &backup.Undo{Since: h.pause(), Prefix: "order-"}
+	h.erase(erased)
+	h.trim(4, "order-2")
+	h.trim(3, "order-1")
+	h.trim(2, "order-3")
+	h.trim(2, "session-1")
+	h.append("order-1", 1, "seat:12a", "other")
+	h.compact()
+
+	want := map[string]string{"order-1": "kkekk", "order-2": "tkkkkkkkkkkkkk", "order-3": "tt", "session-1": "ttk"}
+	for _, buckets := range []int{2, 3} {
+		p, to := restore(t, backup.PlanOptions{Undo: undo, Older: older, Buckets: buckets}, h.sources()...)
+		wantStreams(t, to, want)
+		r := p.Revised
+		wantVerdicts := []backup.Verdict{backup.SparedErasure, backup.Undone, backup.Undone, backup.SparedEmptying}
+		shared := backup.SharedTag{Partition: erased.Partition, Name: "Noted", Tag: "seat:12a"}
+		if !slices.Equal(verdicts(r), wantVerdicts) || r.Unrelated != 1 || r.Revived != 6 ||
+			!slices.Equal(r.Appended, []string{"order-1"}) || !slices.Equal(r.SharedTags, []backup.SharedTag{shared}) {
+			t.Errorf("the report is %+v", r)
+		}
+	}
+
+	lost := refusal[*backup.ContentError](t, backup.PlanOptions{Undo: undo}, h.sources())
+	if lost.Events != 5 || !slices.Equal(lost.Streams, []string{"order-1", "order-2"}) {
+		t.Errorf("%+v is lost", lost.Lost)
+	}
+	_, to := restore(t, backup.PlanOptions{Undo: undo, AcceptLoss: true}, h.sources()...)
+	wantStreams(t, to,
+		map[string]string{"order-1": "eeekk", "order-2": "teeekkkkkkkkkk", "order-3": "tt", "session-1": "ttk"})
+
+	undo.Emptied = true
+	want["order-3"] = "kk"
+	_, to = restore(t, backup.PlanOptions{Undo: undo, Older: older}, h.sources()...)
+	wantStreams(t, to, want)
+}
+
+// Each older source has only some of the events, and the first one is corrupt.
+func TestUndo_SeveralOlderSources(t *testing.T) {
+	h := newHistory(t, 1)
+	h.append("a", 3)
+	first := h.sources()[0]
+	undo := &backup.Undo{Since: h.pause()}
+	h.expire("a")
+	h.compact()
+	h.append("a", 2)
+	second := h.sources()[0]
+	h.expire("a")
+	h.compact()
+	corrupt := first.FS.(*vfs.Mem).Clone()
+	must(t, corrupt.FlipBit(inspect.SegmentPath(0, 1), 200, 0))
+	older := []backup.Source{{Name: "corrupt", FS: corrupt}, second, first}
+	_, to := restore(t, backup.PlanOptions{Undo: undo, Older: older}, h.sources()...)
+	wantStreams(t, to, map[string]string{"a": "kkkkk"})
+
+	other, err := storetest.New(2, 1, 8)
+	must(t, err, other.Close())
+	for want, fs := range map[string]vfs.FS{"another database": other.FS, "there was a restore": to} {
+		_, err := backup.NewPlan(h.sources(), backup.PlanOptions{Undo: undo, Older: []backup.Source{{FS: fs}}})
+		if err == nil || !strings.Contains(err.Error(), want) {
+			t.Errorf("got %v, want %q", err, want)
+		}
+	}
+}
+
+func TestUndo_Policies(t *testing.T) {
+	// f sets the length before the time, and others behind it. 0 removes the policy.
+	f := func(before uint64, since []uint64, want uint64) {
+		t.Helper()
+		h := newHistory(t, 1)
+		h.append("a", 3)
+		h.keep(event.Rule{Prefix: "a", MaxLength: before})
+		undo := &backup.Undo{Since: h.pause(), Prefix: "a"}
+		for _, length := range since {
+			h.keep(event.Rule{Prefix: "a", MaxLength: length})
+		}
+		h.trim(2, "a")
+		_, to := restore(t, backup.PlanOptions{Undo: undo}, h.sources()...)
+		rules := append(wantStreams(t, to, map[string]string{"a": "kkk"}), event.Rule{})
+		if rules[0].MaxLength != want {
+			t.Errorf("%d and then %v: the policies are %v, want the length %d", before, since, rules, want)
+		}
+	}
+	f(0, []uint64{1}, 0)
+	f(0, []uint64{1, 0}, 0)
+	f(3, []uint64{1}, 3)
+	f(2, []uint64{1, 0}, 0)
+	f(2, []uint64{9, 1}, 9)
+}
+
+func TestUndo_RefusesWhatAPolicyWouldDeleteAgain(t *testing.T) {
+	for _, rule := range []event.Rule{{MaxLength: 2}, {Prefix: "a", MaxAge: 9000}} {
+		h := newHistory(t, 1)
+		h.append("a", 3)
+		h.keep(rule)
+		undo := &backup.Undo{Since: h.pause(), Prefix: "a"}
+		h.trim(2, "a")
+		got := refusal[*backup.PolicyError](t, backup.PlanOptions{Undo: undo, Now: h.Now()}, h.sources())
+		if got.Rule != rule || got.Stream != "a" {
+			t.Errorf("%v: %v", rule, got)
+		}
+	}
+}
+
+func TestUndo_RefusesMixedRecords(t *testing.T) {
+	h := newHistory(t, 1)
+	h.append("order-1", 2)
+	h.append("other-1", 2)
+	h.append("other-2", 1)
+	since := h.pause()
+	h.trim(1, "order-1", "other-1")
+	options := func(since int64, prefix string) backup.PlanOptions {
+		return backup.PlanOptions{Undo: &backup.Undo{Since: since, Prefix: prefix}}
+	}
+	if got := refusal[*backup.MixedError](t, options(since, "order-"), h.sources()); got.Prefix != "o" {
+		t.Errorf("the remedy is the prefix %q", got.Prefix)
+	}
+	since = h.pause()
+	h.expire("other-")
+	if got := refusal[*backup.MixedError](t, options(since, "other-2"), h.sources()); got.Prefix != "other-" {
+		t.Errorf("the remedy is the prefix %q", got.Prefix)
+	}
+	// The expiry has deleted nothing of a stream that began behind it.
+	h.append("other-3", 2)
+	h.trim(1, "other-3")
+	_, to := restore(t, options(since, "other-3"), h.sources()...)
+	wantStreams(t, to, map[string]string{"order-1": "tk", "other-1": "tt", "other-2": "t", "other-3": "kk"})
+}
+
+func TestUndo_BadInput(t *testing.T) {
+	h := newHistory(t, 1)
+	h.append("a", 30)
+	since := h.pause()
+	h.trim(1, "a")
+	options := func(since int64, prefix string) backup.PlanOptions {
+		return backup.PlanOptions{Undo: &backup.Undo{Since: since, Prefix: prefix}}
+	}
+	if got := refusal[*backup.TimeError](t, options(since-3_600_000, "a"), h.sources()); got.Late {
+		t.Errorf("an hour before the log: %+v", got)
+	}
+	if got := refusal[*backup.TimeError](t, options(h.Now()+1, "a"), h.sources()); !got.Late || got.Limit != h.Now() {
+		t.Errorf("behind the log: %+v", got)
+	}
+	if got := refusal[*backup.NothingToUndoError](t, options(since, "b"), h.sources()); got.Unrelated != 1 {
+		t.Errorf("another prefix: %+v", got)
+	}
+
+	corrupt := h.FS.Clone()
+	must(t, corrupt.FlipBit(inspect.SegmentPath(0, 2), 10, 0))
+	_, to := restore(t, options(since, "a"), backup.Source{FS: corrupt}) // a header can be derived
+	wantStreams(t, to, map[string]string{"a": strings.Repeat("k", 30)})
+	must(t, corrupt.FlipBit(inspect.SegmentPath(0, 1), 1000, 0))
+	refusal[*backup.LossError](t, options(since, "a"), []backup.Source{{FS: corrupt}})
+}
+
+// A running server compacts the events between the plan and the restore.
+func TestUndo_CompactedMeanwhile(t *testing.T) {
+	h := newHistory(t, 1)
+	h.append("a", 3)
+	undo := &backup.Undo{Since: h.pause()}
+	h.trim(2, "a")
+	p, err := backup.NewPlan([]backup.Source{{FS: h.FS}}, backup.PlanOptions{Undo: undo})
+	must(t, err)
+	h.compact()
+	to := newDisk()
+	_, _, err = p.Restore(to, actor.NewRand(1), nil)
+	if err == nil || !strings.Contains(err.Error(), "changed the log meanwhile") || len(to.Names()) > 0 {
+		t.Errorf("%v, and there are %q", err, to.Names())
+	}
+}
