@@ -53,6 +53,8 @@ type copied struct {
 	// What a restore to another number of buckets has left out.
 	LeftRules  []string `json:"rules_left_out,omitempty"`
 	LeftGroups bool     `json:"groups_left_out,omitempty"`
+
+	Revised *jsonRevised `json:"revised,omitempty"`
 }
 
 type copiedCorruption struct {

@@ -1,6 +1,7 @@
 package tools
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"math/rand/v2"
@@ -25,15 +26,23 @@ import (
 var restoreTool = tool{
 	name: "restore",
 	about: `Create a database from a backup, or from the backups of all nodes of a cluster.
-The database gets a new node id.
+The database gets a new node id. It can end at an earlier moment, or lack a
+wrong deletion.
 
 Usage:
   sierradb restore [--set bucket.count=N] [--accept-loss] OUT... NEWDIR
+  sierradb restore --until TIME | --before EVENT_ID  OUT... NEWDIR
+  sierradb restore --undo-since TIME --undo-prefix PREFIX  OUT... NEWDIR
 `,
 	notes: `
-NEWDIR must be missing or empty. Each bucket is taken from the backup that has
-its newest log. The result is a single node with all buckets, which other nodes
-can join.
+OUT is a backup or a data directory. NEWDIR must be missing or empty. Each
+bucket is taken from the backup that has its newest log. The result is a single
+node with all buckets, which other nodes can join.
+
+TIME needs a zone, as in 2026-03-01T14:30:00Z, or is milliseconds since 1970.
+--until and --before drop all later events, trims and retention policies.
+--undo-since keeps all events, and takes back trims, expiries and retention
+policies. Neither undoes an erasure.
 
 bucket.count can be from 1 to the partition.count of the backups. Changing it
 keeps all events and their order, but invalidates the positions that consumers
@@ -51,11 +60,22 @@ type restoreCall struct {
 	*toolCall
 	buckets    int // --set bucket.count
 	acceptLoss bool
+	revisionFlags
 }
 
 func (c *restoreCall) defineFlags(fs *pflag.FlagSet) {
 	fs.Var(bucketsFlag{&c.buckets}, "set", "bucket.count=N gives the new database N buckets")
-	fs.BoolVar(&c.acceptLoss, "accept-loss", false, "restore even if no backup has some of the buckets")
+	fs.BoolVar(&c.acceptLoss, "accept-loss", false, "restore even if no backup has some buckets or deleted events")
+	c.revisionFlags.define(fs)
+}
+
+func (c *restoreCall) checkFlags(fs *pflag.FlagSet) error { return c.revisionFlags.check(fs) }
+
+func (c *restoreCall) pathFlags() (paths []*string) {
+	for i := range c.older {
+		paths = append(paths, &c.older[i])
+	}
+	return paths
 }
 
 // bucketsFlag is --set of the server, for the one setting that a restore can change.
@@ -85,7 +105,7 @@ func (bucketsFlag) NearestKey(name string) string {
 
 func (c *restoreCall) run() (int, error) {
 	from, to := c.args[:len(c.args)-1], c.args[len(c.args)-1]
-	for _, dir := range from {
+	for _, dir := range slices.Concat(from, c.older) {
 		if _, err := openDir(dir); err != nil {
 			return 0, err
 		}
@@ -105,37 +125,49 @@ func (c *restoreCall) run() (int, error) {
 		}
 		c.meter.expect(p.Bytes)
 		if buckets, bytes, err = p.Restore(target, actor.NewRand(rand.Uint64()), c.meter.add); err != nil {
-			return fmt.Errorf("%s was not made: %w", to, restoreAdvice(err))
+			return fmt.Errorf("%s was not made: %w", to, c.advice(err))
 		}
 		return nil
 	})
 	if err != nil {
 		return 0, err
 	}
-	return reportRestore(c.toolCall, p, buckets, bytes, to)
+	return c.report(p, buckets, bytes, to)
 }
 
 // planRestore reads the sources, and chooses the log of each bucket.
 func (c *restoreCall) planRestore(from []string) (*backup.Plan, error) {
-	var sources []backup.Source
-	for _, dir := range from {
+	sources, err := c.openSources(from)
+	if err != nil {
+		return nil, err
+	}
+	if c.journalCorruption != nil && !c.acceptLoss {
+		return nil, errors.New("a journal is corrupt: --accept-loss restores what can be read")
+	}
+	o := backup.PlanOptions{
+		AcceptLoss: c.acceptLoss, Buckets: c.buckets, Now: time.Now().UnixMilli(), Undo: c.undo, Until: c.until,
+	}
+	if o.Older, err = c.openSources(c.older); err != nil {
+		return nil, err
+	}
+	p, err := backup.NewPlan(sources, o)
+	if err != nil {
+		return nil, c.advice(err)
+	}
+	c.warnOfOlderSources(sources, p)
+	c.warnOfRevision(p)
+	return p, nil
+}
+
+func (c *restoreCall) openSources(dirs []string) (sources []backup.Source, err error) {
+	for _, dir := range dirs {
 		fs, _, err := c.openStore(dir)
 		if err != nil {
 			return nil, err
 		}
 		sources = append(sources, backup.Source{Name: dir, FS: fs})
 	}
-	if c.journalCorruption != nil && !c.acceptLoss {
-		return nil, errors.New("a journal is corrupt: --accept-loss restores what can be read")
-	}
-	p, err := backup.NewPlan(sources, backup.PlanOptions{
-		AcceptLoss: c.acceptLoss, Buckets: c.buckets, Now: time.Now().UnixMilli(),
-	})
-	if err != nil {
-		return nil, restoreAdvice(err)
-	}
-	c.warnOfOlderSources(sources, p)
-	return p, nil
+	return sources, nil
 }
 
 // withTarget makes and locks the directory of a restore, and calls fill. If the process is killed meanwhile, the file
@@ -189,8 +221,9 @@ func removeTarget(dir string, made []string) {
 	}
 }
 
-// restoreAdvice adds what to do to an error.
-func restoreAdvice(err error) error {
+// advice adds what to do to an error.
+func (c *restoreCall) advice(err error) error {
+	without := cmp.Or(c.mode, "--set")
 	var missing *backup.MissingError
 	var loss *backup.LossError
 	switch {
@@ -201,12 +234,12 @@ func restoreAdvice(err error) error {
 		}
 		return fmt.Errorf("%w%s: name the backups of all nodes, or accept the loss with --accept-loss", err, had)
 	case !errors.As(err, &loss):
-		return err
+		return c.revisionAdvice(err)
 	case loss.Corruption == nil:
-		return fmt.Errorf("%w: restore it without --set", err)
+		return fmt.Errorf("%w: restore it without %s", err, without)
 	}
-	return fmt.Errorf("%w: repair it first with '%s', or restore without --set",
-		err, repairCommand(loss.Choice.Name, loss.Choice))
+	return fmt.Errorf("%w: repair it first with '%s', or restore without %s",
+		err, repairCommand(loss.Choice.Name, loss.Choice), without)
 }
 
 // repairCommand returns the command that repairs a log in a directory, with the next best backup if there is one.
@@ -225,7 +258,7 @@ type restoredLog struct {
 	Stored int64          `json:"deletions_until,omitempty"`
 }
 
-func reportRestore(c *toolCall, p *backup.Plan, buckets []backup.Bucket, bytes int64, to string) (int, error) {
+func (c *restoreCall) report(p *backup.Plan, buckets []backup.Bucket, bytes int64, to string) (int, error) {
 	result := copied{Bytes: bytes}
 	var notes []string
 	taken := make(map[string][]int)
@@ -253,6 +286,10 @@ func reportRestore(c *toolCall, p *backup.Plan, buckets []backup.Bucket, bytes i
 	}
 	result.LeftRules, result.LeftGroups = p.LeftRules, p.LeftGroups
 	notes = append(notes, undoneDeletions(p)...)
+	if p.Revised != nil {
+		result.Revised = revisedAsJSON(p.Revised)
+		notes = append(c.describeRevision(p.Revised), notes...)
+	}
 	for i := range buckets {
 		b := &buckets[i]
 		b.Holding = inspect.ReplicaWhole // whatever the log came from
@@ -261,7 +298,7 @@ func reportRestore(c *toolCall, p *backup.Plan, buckets []backup.Bucket, bytes i
 			notes = append(notes, fmt.Sprintf("another backup may repair bucket %d: %s", i, repairCommand(to, &p.Choices[i])))
 		}
 	}
-	return result.report(c, buckets, notes, to)
+	return result.report(c.toolCall, buckets, notes, to)
 }
 
 // undoneDeletions says which deletions and retention policies the restored database lacks.

@@ -55,6 +55,20 @@ func parseTime(text string) (time.Time, error) {
 		"(not seconds), got %.60q", text)
 }
 
+// endsInZone matches the end of a time of day with its zone, in capitals.
+var endsInZone = regexp.MustCompile(`(:[0-9]{2}|T[0-9]{6})([.,][0-9]+)? ?(Z|UTC|GMT|[+-][0-9:]+( [A-Z]+)?)$`)
+
+// parseZonedTime is parseTime for a time that decides which data is kept, where a guessed zone would be hours off.
+func parseZonedTime(text string) (time.Time, error) {
+	t, err := parseTime(text)
+	isMillis := strconv.FormatInt(t.UnixMilli(), 10) == text
+	if err == nil && !isMillis && !endsInZone.MatchString(strings.ToUpper(text)) {
+		const layout = "2006-01-02T15:04:05.999"
+		err = fmt.Errorf("the time has no zone: write %sZ for UTC, or add an offset as in %[1]s+01:00", t.Format(layout))
+	}
+	return t, err
+}
+
 // compactDate reads 14 digits as a date and a time of these years.
 func compactDate(digits string) (time.Time, bool) {
 	const layout = "20060102150405"

@@ -1,0 +1,237 @@
+package tools
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/google/uuid"
+
+	"sierradb/cmd/sierradb/internal/cmdline"
+	"sierradb/cmd/sierradb/internal/datadir"
+	"sierradb/core/backup"
+	"sierradb/core/deletion"
+	"sierradb/core/event"
+)
+
+// What restore says about an undo, and about a restore to a moment.
+
+// verdictNames are for JSON, and verdictTexts for people.
+var (
+	verdictNames = [...]string{
+		backup.Undone: "undone", backup.SparedErasure: "erasure", backup.SparedEmptying: "emptied",
+		backup.SparedLoosening: "loosened",
+	}
+	verdictTexts = [...]string{
+		backup.Undone:          "undone",
+		backup.SparedErasure:   "spared, since an erasure is never undone",
+		backup.SparedEmptying:  "spared, since it has emptied a stream (see --undo-emptied)",
+		backup.SparedLoosening: "spared, since it removes or loosens a retention policy",
+	}
+)
+
+// jsonRevised is a [backup.Revised] as JSON.
+type jsonRevised struct {
+	Records    []jsonReviewed  `json:"records"`
+	Unrelated  int             `json:"records_of_other_streams,omitempty"`
+	Revived    uint64          `json:"events_revived"`
+	Lost       uint64          `json:"events_lost,omitempty"`
+	LostIn     []string        `json:"streams_with_lost_events,omitempty"`
+	Groups     []string        `json:"groups_dropped,omitempty"`
+	AllGroups  bool            `json:"all_groups_dropped,omitempty"`
+	Appended   []string        `json:"streams_with_later_appends,omitempty"`
+	SharedTags []jsonSharedTag `json:"shared_tags,omitempty"`
+	Last       *uuid.UUID      `json:"last_event_id,omitempty"`
+}
+
+type jsonReviewed struct {
+	Bucket  event.BucketID `json:"bucket_id"`
+	Time    int64          `json:"commit_time,omitempty"`
+	Verdict string         `json:"verdict"`
+	Says    string         `json:"says"`
+}
+
+type jsonSharedTag struct {
+	Partition event.PartitionID `json:"partition_id"`
+	Name      string            `json:"event_name"`
+	Tag       string            `json:"tag"`
+}
+
+func revisedAsJSON(r *backup.Revised) *jsonRevised {
+	j := &jsonRevised{
+		Records: []jsonReviewed{}, Unrelated: r.Unrelated, Revived: r.Revived, Lost: r.Lost.Events, LostIn: r.Lost.Streams,
+		Groups: r.Lost.Groups, AllGroups: r.Lost.AllGroups, Appended: r.Appended,
+	}
+	for _, record := range r.Records {
+		one := jsonReviewed{Bucket: record.Bucket, Verdict: verdictNames[record.Verdict], Says: describeRecord(record.Record)}
+		if record.Time != deletion.Unknown {
+			one.Time = record.Time
+		}
+		j.Records = append(j.Records, one)
+	}
+	for _, shared := range r.SharedTags {
+		j.SharedTags = append(j.SharedTags, jsonSharedTag(shared))
+	}
+	if r.Last != nil {
+		j.Last = &r.Last.ID
+	}
+	return j
+}
+
+// describeRevision returns the lines that say what was changed, and what the operator has to do about it.
+func (c *restoreCall) describeRevision(r *backup.Revised) (lines []string) {
+	add := func(format string, args ...any) { lines = append(lines, fmt.Sprintf(format, args...)) }
+	for i := range r.Records {
+		add("%s", describeReviewed(&r.Records[i]))
+	}
+	if r.Unrelated > 0 {
+		add("spared, since the prefix does not match: %s", cmdline.Plural(r.Unrelated, "record"))
+	}
+	add("events that are back: %d", r.Revived-r.Lost.Events)
+	if r.Lost.Events > 0 {
+		add("events whose content is lost, and that read as %s: %d, in %s", event.ErasedName, r.Lost.Events,
+			quotedList(r.Lost.Streams))
+	}
+	if r.Lost.AllGroups {
+		add("all consumer groups are dropped, since their list is lost: create them again")
+	} else if len(r.Lost.Groups) > 0 {
+		add("consumer groups that are dropped, since their progress is lost: %s", quotedList(r.Lost.Groups))
+	}
+	if len(r.Appended) > 0 {
+		add("streams that took appends without these events, so check their later events: %s", quotedList(r.Appended))
+	}
+	for _, shared := range r.SharedTags {
+		add("an event that is back and a later one share the tag %q (name %q, partition %d)",
+			shared.Tag, shared.Name, shared.Partition)
+	}
+	if c.undo != nil {
+		add("read models and consumer groups that have passed the deleted events do not get them again")
+		add("back up the new database to a new target: a repair from an older backup could bring the deletions back")
+	} else if last := r.Last; last == nil {
+		add("no event with a tick is kept")
+	} else if last.Time == 0 {
+		add("the last event is %s, version %d of %q", last.ID, last.Version, last.Stream)
+	} else {
+		add("the last event is %s, version %d of %q, of %s", last.ID, last.Version, last.Stream, commitTimeText(last.Time))
+	}
+	add("before clients connect, repeat every erasure that was requested since that time, since EERASE of a trimmed " +
+		"event stores nothing, and drop stored caches of decide")
+	return lines
+}
+
+func describeReviewed(r *backup.Reviewed) string {
+	return fmt.Sprintf("%s bucket %d: %s: %s", commitTimeText(r.Time), r.Bucket, verdictTexts[r.Verdict],
+		describeRecord(r.Record))
+}
+
+func commitTimeText(millis int64) string {
+	if millis == deletion.Unknown {
+		return "an open commit time"
+	}
+	return timeText(millis)
+}
+
+func quotedList(names []string) string {
+	quoted := make([]string, len(names))
+	for i, name := range names {
+		quoted[i] = strconv.Quote(name)
+	}
+	return strings.Join(quoted, ", ")
+}
+
+// warnOfRevision warns of what may make the result differ from what the operator expects.
+func (c *restoreCall) warnOfRevision(p *backup.Plan) {
+	if c.undo != nil && c.undo.Prefix == "" {
+		c.warnf("--undo-prefix is empty, so the deletions of all streams are undone")
+	}
+	if c.until == nil || c.until.Before != nil {
+		return
+	}
+	if p.Revised.TickIsTime {
+		c.warnf("no event has a commit time, so ticks are taken for the time of day. If a node's clock was ever ahead, " +
+			"the database ends too early: check its last event, or use --before")
+	}
+	var names []string
+	for b := range p.Choices {
+		names = append(names, p.Choices[b].Name)
+	}
+	slices.Sort(names)
+	names = slices.Compact(slices.DeleteFunc(names, func(name string) bool { return name == "" }))
+	for _, name := range names {
+		if began := datadir.BackupTime(name); len(names) > 1 && !began.IsZero() && began.UnixMilli() < c.until.Time {
+			c.warnf("the backup in %s began at %s, so its buckets may lack the causes of later events in other backups: "+
+				"choose an earlier time", name, timeText(began.UnixMilli()))
+		}
+	}
+}
+
+// revisionAdvice adds the details and the remedy to the refusal of an undo, or of a restore to a moment.
+func (c *restoreCall) revisionAdvice(err error) error {
+	var content *backup.ContentError
+	var outside *backup.TimeError
+	var mixed *backup.MixedError
+	var policy *backup.PolicyError
+	var nothing *backup.NothingToUndoError
+	switch {
+	case errors.As(err, &content):
+		return fmt.Errorf("%w, because it was compacted: %s. Name a backup from before the compaction with --undo-from, "+
+			"or go on without that content with --accept-loss", err, describeLost(&content.Lost))
+	case errors.As(err, &outside) && !outside.Late && c.until != nil:
+		return fmt.Errorf("%w: the first event with a tick is of %s; check the date and the zone", err,
+			timeText(outside.Limit))
+	case errors.As(err, &outside) && !outside.Late:
+		return fmt.Errorf("%w, which is of %s: check the date and the zone", err, timeText(outside.Limit))
+	case errors.As(err, &outside) && c.until != nil:
+		return fmt.Errorf("%w, which is of %s: check the date and the zone, name a newer backup, or restore all of it "+
+			"without --until", err, timeText(outside.Limit))
+	case errors.As(err, &outside):
+		return fmt.Errorf("%w, which is of %s: check the date and the zone, and name the database itself or a backup "+
+			"from after the deletion", err, timeText(outside.Limit))
+	case errors.As(err, &mixed):
+		return fmt.Errorf("%w (%s: %s), and can only be undone as a whole: use --undo-prefix %q, or a later time", err,
+			commitTimeText(mixed.Time), cmdline.Clip(describeRecord(mixed.Record)), mixed.Prefix)
+	case errors.As(err, &policy):
+		return fmt.Errorf("%w: start a server on the source, remove the policy with 'EKEEP %s', and restore again; "+
+			"or choose a time and a prefix that undo the policy, too", err, policy.Rule.Scope())
+	case errors.As(err, &nothing):
+		return fmt.Errorf("%w: %s", err, describeNothing(nothing))
+	case errors.Is(err, backup.ErrNoTicks):
+		return fmt.Errorf("%w: only a moment after ECLUSTER UPGRADE can be restored; use an older backup instead", err)
+	case errors.Is(err, backup.ErrNoEvent):
+		return fmt.Errorf("%w: check the id, and name the database itself or a backup from after the event", err)
+	}
+	return err
+}
+
+// namedMax is how many streams an error names.
+const namedMax = 100
+
+func describeLost(lost *backup.Lost) string {
+	var parts []string
+	if lost.Events > 0 {
+		streams := quotedList(lost.Streams[:min(len(lost.Streams), namedMax)])
+		if more := len(lost.Streams) - namedMax; more > 0 {
+			streams += " and " + cmdline.Plural(more, "other stream")
+		}
+		parts = append(parts, fmt.Sprintf("%s of %s", cmdline.Plural(lost.Events, "event"), streams))
+	}
+	if lost.AllGroups {
+		parts = append(parts, "the list of consumer groups")
+	} else if len(lost.Groups) > 0 {
+		parts = append(parts, "the progress of the consumer groups "+quotedList(lost.Groups))
+	}
+	return strings.Join(parts, "; ")
+}
+
+func describeNothing(e *backup.NothingToUndoError) string {
+	text := "check the time and the prefix"
+	if e.Unrelated > 0 {
+		text += fmt.Sprintf(" (other streams have %s)", cmdline.Plural(e.Unrelated, "record"))
+	}
+	for i := range e.Spared {
+		text += "\n" + describeReviewed(&e.Spared[i])
+	}
+	return text
+}
