@@ -70,6 +70,9 @@ func (w *runner) deleteForGood(c *world.Client) bool {
 		}
 	}
 	m.RollsSlowly = false
+	if !w.CheckRevisions() { // the backup has events that are compacted by now
+		return false
+	}
 	if !w.BeyondRepair && w.Rand.Chance(1, 3) && !w.deleteByRule(c) {
 		return false
 	}

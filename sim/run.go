@@ -36,7 +36,8 @@ func (w *runner) runPhases() {
 	if w.Violation == nil && w.Plan.Mode == "calm" {
 		w.FinishSubscriptions(false)
 	}
-	if !w.Over() && w.demandLiveness() && w.healAll() && w.readBack() && w.scenario.check() && w.Knobs.Drills {
+	if !w.Over() && w.demandLiveness() && w.healAll() && w.readBack() && w.scenario.check() &&
+		w.CheckRevisions() && w.Knobs.Drills {
 		w.drill()
 	}
 	if w.ReadBackFrom == 0 {

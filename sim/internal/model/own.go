@@ -96,16 +96,19 @@ func (m *Model) IsEntry(e *logEntry, index uint64, data []byte) bool {
 
 // mayBe says whether an event of a frame is the record, or the tombstone that its deletion leaves.
 func (r *Record) mayBe(ev *event.Event) bool {
-	switch {
-	case ev.ID != r.ID || ev.Key != r.Key || ev.Transaction != r.Transaction || ev.Partition != r.Partition ||
-		ev.Stream != r.Stream || ev.Version != r.Version || ev.Sequence != r.Sequence:
+	if ev.Fate == event.Erased && !r.Erased.Happened() || ev.Fate == event.Trimmed && !r.Trimmed.Happened() {
 		return false
-	case ev.Fate == event.Erased:
-		return r.Erased.Happened()
-	case ev.Fate == event.Trimmed:
-		return r.Trimmed.Happened()
 	}
-	return r.hasContentOf(&event.NewEvent{
+	return r.Is(ev)
+}
+
+// Is says whether an event of a frame is the record, or any tombstone of it.
+func (r *Record) Is(ev *event.Event) bool {
+	if ev.ID != r.ID || ev.Key != r.Key || ev.Transaction != r.Transaction || ev.Partition != r.Partition ||
+		ev.Stream != r.Stream || ev.Version != r.Version || ev.Sequence != r.Sequence {
+		return false
+	}
+	return ev.Fate != event.Kept || r.hasContentOf(&event.NewEvent{
 		Name: ev.Name, Metadata: ev.Metadata, Payload: ev.Payload, Timestamp: ev.Timestamp, GivenTime: true, Tags: ev.Tags,
 	})
 }

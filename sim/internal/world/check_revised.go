@@ -1,0 +1,277 @@
+package world
+
+import (
+	"errors"
+	"slices"
+	"strconv"
+	"strings"
+
+	"sierradb/core"
+	"sierradb/core/actor"
+	"sierradb/core/backup"
+	"sierradb/core/deletion"
+	"sierradb/core/event"
+	"sierradb/core/inspect"
+	"sierradb/core/segment"
+	"sierradb/sim/internal/model"
+	"sierradb/vfs"
+)
+
+// An operator restores the nodes' directories with an undo, and to an earlier moment. The results are compared with the
+// model without the records that were taken back. The nodes don't notice that.
+
+// revisionCheck has the sources of such restores.
+type revisionCheck struct {
+	*World
+	rand    *actor.Rand
+	sources []backup.Source
+	older   []backup.Source
+	// readable has the events whose content some source has.
+	readable map[*model.Record]bool
+}
+
+// CheckRevisions does that, unless the nodes' logs are not exactly those of the model just now. It returns false
+// when the run is over.
+func (w *World) CheckRevisions() bool {
+	if w.Over() || w.Recovered || w.Model.MayHaveLostOrder() {
+		return !w.Over()
+	}
+	c := &revisionCheck{
+		World: w, rand: actor.NewRand(actor.Mix(w.Plan.Seed + w.Model.Step)), readable: make(map[*model.Record]bool),
+	}
+	// Without deletions there is little to check, so most such runs save the time.
+	if !w.Knobs.Deletes() && c.rand.Chance(3, 4) || !c.gather() {
+		return true
+	}
+	for range 2 {
+		w.Violate(c.checkUndo())
+	}
+	w.Violate(c.checkUntil())
+	return !w.Over()
+}
+
+// gather copies the directories and finds the backups. It returns false if a plain restore would not give the model's
+// logs: a node may have corruption, or entries that are not committed yet.
+func (c *revisionCheck) gather() bool {
+	for _, m := range c.Members {
+		left, err := core.ReadJournal(m.Disk.Clone(), nil)
+		if err != nil || left.Corruption != nil {
+			return false
+		}
+		c.sources = append(c.sources, backup.Source{Name: "node " + strconv.Itoa(m.Index), FS: left.Files})
+	}
+	p, err := backup.NewPlan(c.sources, backup.PlanOptions{})
+	if err != nil {
+		return false
+	}
+	for _, m := range c.Members {
+		if disk := m.backups.disk; disk != nil && c.rand.Chance(3, 4) {
+			if id, _, err := core.ReadIdentity(disk); err == nil && id.Cluster == p.Identity.Cluster {
+				c.older = append(c.older, backup.Source{Name: "backup " + strconv.Itoa(m.Index), FS: disk})
+			}
+		}
+	}
+	for i, b := range c.Model.Buckets {
+		log, err := readLog(p.Choices[i].FS, p.Identity, i)
+		if err != nil || log.isCorrupt || len(log.frames) != len(b.Entries) || c.noteReadable(b, log) < len(b.Entries) ||
+			!trimsAlike(b, log) {
+			return false
+		}
+		for _, s := range slices.Concat(c.sources, c.older) {
+			if log, err = readLog(s.FS, p.Identity, i); err != nil {
+				return false
+			}
+			c.noteReadable(b, log)
+		}
+	}
+	return true
+}
+
+// trimsAlike says whether the records trim the same events in a log as in the model. An expiry names a place, and
+// corruption may have moved the frames since.
+func trimsAlike(b *model.BucketLog, log *frameList) bool {
+	var records []deletion.Record
+	for _, r := range recordsOf(b) {
+		records = append(records, deletion.Decode(&r.Event))
+	}
+	for r := range b.Events {
+		if r.Append != nil && r.Trimmed.Happened() != (fateBy(records, r, log.frames[r.Index-1].at) == event.Trimmed) {
+			return false
+		}
+	}
+	return true
+}
+
+// noteReadable notes the events that a log has with their content, as far as it is the model's. It returns how many
+// entries that is.
+func (c *revisionCheck) noteReadable(b *model.BucketLog, log *frameList) int {
+	for i, f := range log.frames {
+		e := &f.entry
+		if i >= len(b.Entries) || e.Index != uint64(i+1) || e.Term != b.Entries[i].Term ||
+			!c.Model.IsEntry(&b.Entries[i], e.Index, e.Data) {
+			return i
+		}
+		for n, ev := range f.events() {
+			if ev.Fate == event.Kept {
+				c.readable[b.Entries[i].Records[n]] = true
+			}
+		}
+	}
+	return len(log.frames)
+}
+
+// frameList has the frames of a log.
+type frameList struct {
+	frames    []placedEntry
+	isCorrupt bool
+	segment   uint64
+}
+
+type placedEntry struct {
+	entry segment.Entry
+	at    deletion.Mark
+}
+
+func readLog(fs vfs.FS, id core.Identity, bucket int) (*frameList, error) {
+	list := new(frameList)
+	log, err := inspect.Open(fs, id, event.BucketID(bucket))
+	if err != nil {
+		return nil, err
+	}
+	return list, log.Walk(list)
+}
+
+// Segment implements [inspect.Visitor].
+func (l *frameList) Segment(s *inspect.Segment) error {
+	l.segment = s.Number
+	return nil
+}
+
+// Corruption implements [inspect.Visitor].
+func (l *frameList) Corruption(*inspect.Corruption) error {
+	l.isCorrupt = true
+	return nil
+}
+
+// Frame implements [inspect.Visitor].
+func (l *frameList) Frame(off int64, f *segment.Frame) error {
+	e := f.Entry
+	e.Data = slices.Clone(e.Data)
+	l.frames = append(l.frames, placedEntry{e, deletion.MarkOf(event.Place{Segment: l.segment, Offset: off})})
+	return nil
+}
+
+func (p *placedEntry) events() (list []event.Event) {
+	if p.entry.Kind != segment.Transaction {
+		return nil
+	}
+	body, _ := segment.DecodeBody(p.entry.Index, p.entry.Data) // the walk has decoded it
+	for ev := (event.Event{}); body.Next(&ev); {
+		list = append(list, ev)
+	}
+	return list
+}
+
+// newPlan plans a restore that accepts lost content. It checks that the restore is refused otherwise, if and only if
+// there is any.
+func (c *revisionCheck) newPlan(property string, o backup.PlanOptions) (*backup.Plan, *model.Violation, error) {
+	o.Older, o.Now = c.older, c.LatestTime()
+	p, err := backup.NewPlan(c.sources, o)
+	var content *backup.ContentError
+	isRefused := errors.As(err, &content)
+	if isRefused {
+		o.AcceptLoss = true
+		p, err = backup.NewPlan(c.sources, o)
+	}
+	if err != nil {
+		return nil, nil, err
+	}
+	if lost := p.Revised.Lost; isRefused != (lost.Events > 0 || len(lost.Groups) > 0 || lost.AllGroups) {
+		return nil, model.Violated(property, "a restore loses %+v, and its refusal is %v", lost, content), nil
+	}
+	return p, nil, nil
+}
+
+// restoreLogs carries out a plan, opens the result as a server would, and returns its logs.
+func (c *revisionCheck) restoreLogs(p *backup.Plan) (logs []*frameList, err error) {
+	disk := vfs.NewMem(vfs.MemOptions{})
+	if _, _, err := p.Restore(disk, c.rand, nil); err != nil {
+		return nil, err
+	}
+	disk.PowerCut(c.rand, vfs.CutLosesAll)
+	s, err := core.Open(disk, core.Options{ReadOnly: true, Owner: "the simulator"})
+	if err != nil {
+		return nil, err
+	}
+	defer func() { err = errors.Join(err, s.Close()) }()
+	for i := range s.Buckets() {
+		b, err := s.Bucket(event.BucketID(i))
+		if err != nil {
+			return nil, err
+		}
+		log, err := readLog(disk, p.Identity, i)
+		if err != nil {
+			return nil, err
+		}
+		if log.isCorrupt || !b.IsWhole() || b.LastIndex() != uint64(len(log.frames)) {
+			return nil, errors.New("bucket " + strconv.Itoa(i) + " is corrupt")
+		}
+		logs = append(logs, log)
+	}
+	return logs, nil
+}
+
+// fateBy returns what some records make of an event whose frame stands at a mark.
+func fateBy(records []deletion.Record, r *model.Record, at deletion.Mark) (fate event.Fate) {
+	for i := range records {
+		d := &records[i]
+		trims := func(f deletion.First) bool {
+			return f.Stream == r.StreamKey() && f.Partition == r.Partition && r.Version < f.Version
+		}
+		switch {
+		case slices.ContainsFunc(d.Firsts, trims),
+			d.Kind == deletion.Expire && at <= d.Expiry.Through && strings.HasPrefix(r.Stream, d.Expiry.Prefix):
+			return event.Trimmed
+		case d.Kind == deletion.Erase && d.Event == deletion.Numbered(r.Ref()):
+			fate = event.Erased
+		}
+	}
+	return fate
+}
+
+// checkEvents compares the events of clients in the first entries of a restored log with what some records leave of the
+// model's. It returns how many of them have lost their content for lack of a source.
+func (c *revisionCheck) checkEvents(
+	property string, bucket int, frames []placedEntry, records []deletion.Record,
+) (lost uint64, _ *model.Violation) {
+	entries := c.Model.Buckets[bucket].Entries
+	for i, f := range frames {
+		want, got := &entries[i], f.events()
+		if f.entry.Term != want.Term || len(f.entry.Data) != len(want.Data) || len(got) != len(want.Records) {
+			return 0, model.Violated(property, "entry %d of bucket %d is another one after the restore", i+1, bucket)
+		}
+		for n, r := range want.Records {
+			if r.Append == nil {
+				continue
+			}
+			ev, fate := &got[n], fateBy(records, r, f.at)
+			if fate == event.Kept && ev.Fate == event.Erased && !c.readable[r] {
+				fate = event.Erased
+				lost++
+			}
+			if ev.Fate != fate || !r.Is(ev) {
+				return 0, model.Violated(property, "%s is restored with the fate %d and the name %q, expected the fate %d",
+					r, ev.Fate, ev.Name, fate)
+			}
+			if fate == event.Kept && r.Trimmed.Happened() {
+				c.Counters.Add("events that a restore brought back", 1)
+			}
+		}
+	}
+	return lost, nil
+}
+
+// recordsOf returns the deletion records of a bucket.
+func recordsOf(b *model.BucketLog) []*model.Record {
+	return slices.DeleteFunc(slices.Clone(b.Own), func(r *model.Record) bool { return !deletion.IsRecord(&r.Event) })
+}

@@ -1,0 +1,169 @@
+package world
+
+import (
+	"errors"
+	"slices"
+
+	"sierradb/core/backup"
+	"sierradb/core/deletion"
+	"sierradb/core/event"
+	"sierradb/node/group"
+	"sierradb/sim/internal/model"
+)
+
+// checkUntil restores to the time of a random event, or to just before it.
+func (c *revisionCheck) checkUntil() *model.Violation {
+	var events []*model.Record
+	for _, p := range c.Model.Partitions {
+		events = append(events, p.Records...)
+	}
+	events = slices.DeleteFunc(events, func(r *model.Record) bool { return r.Rank == 0 || len(c.Model.ByID[r.ID]) > 1 })
+	if len(events) == 0 {
+		return nil
+	}
+	chosen := Choose(c.rand, events...)
+	u := &backup.Until{Time: chosen.Stored, DropGroups: group.WithoutLost}
+	if c.rand.Chance(1, 2) {
+		u.Before = &chosen.ID
+	} else if u.Time == 0 {
+		u.Time = chosen.Rank / 1e6
+	}
+	p, v, err := c.newPlan("D13 moment", backup.PlanOptions{Until: u})
+	var outside *backup.TimeError
+	if v != nil || u.Before == nil && errors.As(err, &outside) { // wrong clocks may put the event's time there
+		return v
+	}
+	var logs []*frameList
+	if err == nil {
+		logs, err = c.restoreLogs(p)
+	}
+	if err != nil {
+		return model.Violated("D13 moment", "a restore to %s fails: %v", chosen, err)
+	}
+	c.Checked("D13 moment")
+	var kept, firstCut []*model.Record
+	var lost uint64
+	for i, log := range logs {
+		b := c.Model.Buckets[i]
+		// The entries that a restore adds have a term that the source never had.
+		end := len(log.frames)
+		for end > 0 && (end > len(b.Entries) || log.frames[end-1].entry.Term != b.Entries[end-1].Term) {
+			end--
+		}
+		n, v := c.checkPrefix(i, end, log, u)
+		if v != nil {
+			return v
+		}
+		lost += n
+		for r := range b.Events {
+			if r.Append != nil && r.Index > uint64(end) {
+				firstCut = append(firstCut, r)
+				break
+			} else if r.Append != nil {
+				kept = append(kept, r)
+			}
+		}
+	}
+	if lost != p.Revised.Lost.Events {
+		return model.Violated("D13 moment", "a restore loses %d events, and reports %d", lost, p.Revised.Lost.Events)
+	}
+	if v := checkMoment(u, chosen, kept, firstCut); v != nil {
+		return v
+	}
+	return c.checkGroupsRestored(logs)
+}
+
+// checkPrefix checks a restored log, which has the model's entries up to end. It returns how many events are lost.
+func (c *revisionCheck) checkPrefix(bucket, end int, log *frameList, u *backup.Until) (uint64, *model.Violation) {
+	b := c.Model.Buckets[bucket]
+	var records []deletion.Record
+	var erasures []deletion.Numbered // that have to be appended again
+	for _, r := range recordsOf(b) {
+		d := deletion.Decode(&r.Event)
+		if r.Index <= uint64(end) || d.Kind == deletion.Erase {
+			records = append(records, d)
+		}
+		if r.Index > uint64(end) && d.Kind == deletion.Erase && c.Model.RecordOf(event.Ref(d.Event)).Index <= uint64(end) {
+			erasures = append(erasures, d.Event)
+		}
+	}
+	var added []deletion.Numbered
+	for _, f := range log.frames[end:] {
+		ev := &f.events()[0]
+		if d := deletion.Decode(ev); deletion.IsRecord(ev) && d.Kind == deletion.Erase {
+			added = append(added, d.Event)
+		} else if ev.Stream != group.CatalogStream {
+			return 0, model.Violated("D13 moment", "a restore adds %s to bucket %d", ev.Name, bucket)
+		}
+	}
+	if !slices.Equal(added, erasures) {
+		return 0, model.Violated("D13 moment", "a restore repeats the erasures %v, expected %v", added, erasures)
+	}
+	for i := end - 1; i >= 0 && b.Entries[i].Append == nil && u.Before == nil; i-- {
+		if own := b.Entries[i].Records; len(own) > 0 && own[0].Commit > u.Time {
+			return 0, model.Violated("D13 moment", "a restore to %d ends with %s of %d", u.Time, own[0], own[0].Commit)
+		}
+	}
+	return c.checkEvents("D13 moment", bucket, log.frames[:end], records)
+}
+
+// checkMoment compares the events that are kept with the first one that each bucket has lost.
+func checkMoment(u *backup.Until, chosen *model.Record, kept, firstCut []*model.Record) *model.Violation {
+	for _, r := range kept {
+		isLate := r.Rank > 0 && r.Commit == r.Stored && r.Commit > u.Time
+		if u.Before != nil {
+			isLate = r.Rank >= chosen.Rank
+		}
+		if isLate {
+			return model.Violated("D13 moment", "a restore to the moment of %s has the later event %s", chosen, r)
+		}
+		for _, cut := range firstCut {
+			if cut.Rank <= r.Rank || isEffectOf(r, cut) {
+				return model.Violated("D13 moment", "a restore to the moment of %s has %s, and lacks the earlier event %s",
+					chosen, r, cut)
+			}
+		}
+	}
+	for _, cut := range firstCut {
+		if u.Before != nil && cut.Rank < chosen.Rank {
+			return model.Violated("D13 moment", "a restore to just before %s lacks the earlier event %s", chosen, cut)
+		}
+	}
+	return nil
+}
+
+// isEffectOf says whether contract D13 puts an event behind another one, whichever of its attempts has landed.
+func isEffectOf(r, cause *model.Record) bool {
+	ap := r.Append
+	if r.Rank == 0 || len(ap.Attempts) == 0 || len(ap.Variants) > 0 || ap.Variant > 0 {
+		return false
+	}
+	return !AnyRequest(ap.Attempts, func(sent *Request) bool { return sent.Call <= r.Step && !isCauseOf(cause, sent) })
+}
+
+// checkGroupsRestored checks that a coordinator can read the list of groups, and the progress of each.
+func (c *revisionCheck) checkGroupsRestored(logs []*frameList) *model.Violation {
+	var groups []*event.Group
+	for i, log := range logs {
+		last := make(map[string]event.Event)
+		for _, f := range log.frames {
+			for _, ev := range f.events() {
+				if event.IsOwn(ev.Partition, c.Model.PartitionCount) {
+					last[ev.Stream] = ev
+				}
+			}
+		}
+		if catalog, exists := last[group.CatalogStream]; exists && i == 0 {
+			var err error
+			if groups, err = group.DecodeCatalog(catalog.Payload); err != nil {
+				return model.Violated("D13 moment", "the list of groups is restored with the fate %d: %v", catalog.Fate, err)
+			}
+		}
+		for _, g := range groups {
+			if last[group.ProgressStream(g)].Fate != event.Kept {
+				return model.Violated("D13 moment", "group %s is restored without its progress in bucket %d", g.Name, i)
+			}
+		}
+	}
+	return nil
+}
