@@ -23,6 +23,8 @@ func TestRecipes(t *testing.T) { followPage(t, "../../../docs/guides/recipes.md"
 
 func TestTagsGuide(t *testing.T) { followPage(t, "../../../docs/guides/tags.md") }
 
+func TestRecoveryPage(t *testing.T) { followPage(t, "../../../docs/operating/recovery.md") }
+
 // followPage runs the sh blocks of a page in one shell, as a reader does. Each block must succeed, and print what the
 // text block after it shows, or nothing if there is none. Only the port differs from the page.
 func followPage(t *testing.T, path string) {
