@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"sierradb/cmd/process"
+	"sierradb/internal/heavy"
 )
 
 func TestTutorial(t *testing.T) { followPage(t, "../../../docs/tutorial.md") }
@@ -23,7 +24,10 @@ func TestRecipes(t *testing.T) { followPage(t, "../../../docs/guides/recipes.md"
 
 func TestTagsGuide(t *testing.T) { followPage(t, "../../../docs/guides/tags.md") }
 
-func TestRecoveryPage(t *testing.T) { followPage(t, "../../../docs/operating/recovery.md") }
+func TestRecoveryPage(t *testing.T) {
+	heavy.Skip(t)
+	followPage(t, "../../../docs/operating/recovery.md")
+}
 
 // followPage runs the sh blocks of a page in one shell, as a reader does. Each block must succeed, and print what the
 // text block after it shows, or nothing if there is none. Only the port differs from the page.
