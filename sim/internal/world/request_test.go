@@ -59,10 +59,10 @@ func TestHandedOut_KeepsExactPlaces(t *testing.T) {
 }
 
 // varied registers a variant of an append that differs by a payload.
-func (m *Handmade) varied(ap *model.Append) *model.Append {
+func (h *Handmade) varied(ap *model.Append) *model.Append {
 	other := &model.Append{Key: ap.Key, Multi: ap.Multi, Events: slices.Clone(ap.Events)}
 	other.Events[0].Payload = []byte("varied")
-	return m.World.Model.RegisterVariant(ap, other)
+	return h.World.Model.RegisterVariant(ap, other)
 }
 
 // TestVariant shows that any one of an append and its variants may land, and that the

@@ -85,7 +85,7 @@ func TestTools_SomeBuckets(t *testing.T) {
 		t.Fatal(err)
 	}
 	const lost = "buckets/00000: corrupt at offset 0: the node's replica of the bucket is missing"
-	wantRun(t, "verify --dir data", cmdline.ExitCorruption, lost, "00002/member: damaged", "2 corrupt ranges")
+	wantRun(t, "verify --dir data", cmdline.ExitCorruption, lost, "00002/member: corrupt", "2 corrupt ranges")
 	wantRun(t, "stats --dir data", cmdline.ExitCorruption, "see 'sierradb verify'")
 	wantRun(t, "repair --dir data --from out --yes", cmdline.ExitCorruption, lost, "start the node")
 	wantRun(t, "backup --dir data out", cmdline.ExitCorruption, lost)
