@@ -52,4 +52,7 @@ func (s *Store) HasCommitTimes() bool { return s.format.ofLogs() >= segment.Form
 // Upgraded says whether the store is of format 5 or later.
 func (s *Store) Upgraded() bool { return s.format.ofLogs() >= segment.FormatUpgraded }
 
+// Format returns the format of the store.
+func (s *Store) Format() segment.StoreFormat { return s.format.ofLogs() }
+
 func (f *format) ofLogs() segment.StoreFormat { return segment.StoreFormat(f.logs.Load()) }

@@ -50,6 +50,8 @@ type Options struct {
 	TableBytes int64
 	// QueueBytes limits the memory of the appends that wait in one bucket; 0: no limit.
 	QueueBytes int64
+	// PlainSegments is how many of the newest segments of each bucket are not packed; 0: nothing is packed.
+	PlainSegments int
 	// Existing makes Open fail with [ErrNoDatabase] instead of creating a store.
 	Existing bool
 	// Node is the index of this node in its cluster, from 0. It is fixed when the store is created.
@@ -239,7 +241,7 @@ func (s *Store) openBucket(id event.BucketID, existing bool) (*bucket.Bucket, er
 		TableEvents: tableEvents, TableBytes: s.o.TableBytes, Names: &s.names, Outlines: s.outlines,
 		RestoredAt: s.identity.group.restoredAt, DeletionMemory: &s.deletions, QueueBytes: s.o.QueueBytes,
 		Format: s.format.ofLogs(), RaiseFormat: s.format.raiseLogs, CurrentFormat: s.format.ofLogs,
-		Journalled: s.journal != nil, Reserve: s.reserve,
+		Journalled: s.journal != nil, Reserve: s.reserve, PlainSegments: s.o.PlainSegments,
 	})
 }
 

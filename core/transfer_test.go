@@ -130,6 +130,23 @@ func TestTransfer_CopiesWhatIsCommittedAsItIsStored(t *testing.T) {
 	}
 }
 
+// No frame of the log needs format 6, so only the codec of the file can raise the store.
+func TestTransfer_RaisesTheFormatBeforeAZstdSegment(t *testing.T) {
+	r := newTransferRig(t)
+	check(t, storetest.Pack(r.source, 0, 1))
+	s := r.open(t, r.empty)
+	defer s.Close()
+	work := s.NewTransfer(0, 99, r.source, nil)
+	for !slices.Contains(r.empty.Names(), firstSegment) {
+		_, err := work.Step(3000)
+		check(t, err)
+	}
+	work.Abandon()
+	if id, _, err := core.ReadIdentity(r.empty); err != nil || id.Format != segment.Format6 {
+		t.Errorf("the store has the segment, and format %d: %v", id.Format, err)
+	}
+}
+
 func TestTransfer_ReceivesEachByteOnce(t *testing.T) {
 	r := newTransferRig(t)
 	s := r.open(t, r.empty)

@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"sierradb/core/event"
+	"sierradb/node/replica"
 )
 
 // overruledMax is how many narrower retention policies a warning names.
@@ -14,6 +15,8 @@ func (j *eventLogger) retention(fact any) {
 	switch f := fact.(type) {
 	case *event.CompactionFailed:
 		j.log.Error("compaction failed: deleted events are still on disk; retrying", "bucket", f.Bucket, "error", f.Err)
+	case *replica.PackingFailed:
+		j.log.Warn("packing failed: a segment stays uncompressed; retrying", "bucket", f.Bucket, "error", f.Err)
 	case *event.Compacted:
 		j.log.Info("compaction has removed deleted events", "bucket", f.Bucket, "segment", f.Segment, "events", f.Events)
 	case *event.ClockDoubted:

@@ -137,7 +137,7 @@ func New(host Host, fs vfs.FS, o Options, startup Startup) (*Node, error) {
 		n.warnings = append(n.warnings, "keep.paused is set, so retention policies delete nothing in the buckets that "+
 			"this node leads: review them with EKEEP LIST, then restart without the setting")
 	}
-	n.warnings = append(n.warnings, formatWarnings(store)...)
+	n.warnings = append(n.warnings, formatWarnings(store, o.PlainSegments > 0)...)
 	if h, ok := host.(clockHost); ok {
 		h.ResumeClock(lastTick(store))
 	}
@@ -197,7 +197,7 @@ func (n *Node) addActors(gateways []*gateway.Gateway) {
 func (o Options) storeOptions(startup Startup) core.Options {
 	return core.Options{
 		Buckets: o.Buckets, Partitions: o.Partitions, SegmentSize: o.SegmentSize, Existing: o.Existing,
-		JournalSize: max(o.JournalSize, 0), QueueBytes: o.QueueBytes,
+		JournalSize: max(o.JournalSize, 0), QueueBytes: o.QueueBytes, PlainSegments: o.PlainSegments,
 		TableBytes: o.bucketShare(shares.IndexTables, shares.IndexTableBytesMin),
 		Rand:       startup.Rand, Owner: startup.LockOwner, Boot: startup.Boot, Hooks: startup.Hooks,
 		Nodes: o.Nodes, Node: o.Node, Founding: o.Founding, Format: segment.Format6,

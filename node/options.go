@@ -56,6 +56,9 @@ type Options struct {
 	SweepRate  int64         // is sweep.bytes_per_second: how fast all buckets together compact segments; 48 MiB
 	KeepEvery  time.Duration // how often retention policies are applied at least; an hour
 	KeepPaused bool          // keep.paused: this node applies none
+	// PlainSegments is pack.after_segments plus one, for the segment that is written: so many of the newest segments of
+	// each bucket stay plain, and all older ones are compressed. 0: only compaction compresses segments.
+	PlainSegments int
 	// ClockJump is keep.clock_jump_ms: after a larger jump of the clock, or a longer stop, a node that alone has a bucket
 	// pauses retention by age; 24 hours.
 	ClockJump time.Duration
@@ -166,6 +169,8 @@ func (o Options) Check() error {
 		return fmt.Errorf("%w: replication.transfer_bytes_per_second must not be negative", event.ErrInvalid)
 	case o.SweepAfter < 0 || o.SweepRate < 0 || o.KeepEvery < 0:
 		return fmt.Errorf("%w: sweep.days, sweep.bytes_per_second and KeepEvery must not be negative", event.ErrInvalid)
+	case o.PlainSegments < 0:
+		return fmt.Errorf("%w: PlainSegments must not be negative", event.ErrInvalid)
 	case o.ClockJump < ClockJumpMin:
 		return fmt.Errorf("%w: keep.clock_jump_ms must be at least %d", event.ErrInvalid, ClockJumpMin.Milliseconds())
 	case o.Timeout < time.Millisecond:

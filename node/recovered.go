@@ -8,6 +8,7 @@ import (
 	"sierradb/core/event"
 	"sierradb/core/placement"
 	"sierradb/core/route"
+	"sierradb/core/segment"
 )
 
 // What recovery has found, for the operator.
@@ -48,23 +49,27 @@ func lastTick(store *core.Store) (tick int64) {
 	return tick
 }
 
-// formatWarnings returns a warning of what a store from before format 5 lacks. A node without replicas gives no
-// warning, because it never sees the entries that raise the format.
-func formatWarnings(store *core.Store) []string {
+// formatWarnings returns warnings of what a store of an older format lacks. A node without replicas gives none, because
+// it never sees the entries that raise the format.
+func formatWarnings(store *core.Store, packs bool) (warnings []string) {
 	hasReplicas := false
 	for i := range store.Buckets() {
 		_, err := store.Bucket(event.BucketID(i))
 		hasReplicas = hasReplicas || err != core.ErrNoReplica
 	}
+	if hasReplicas && packs && store.Format() < segment.Format6 {
+		warnings = append(warnings, "pack.after_segments has no effect until the store has format 6: run ECLUSTER UPGRADE "+
+			"once all nodes run this release")
+	}
 	if store.Upgraded() || !hasReplicas {
-		return nil
+		return warnings
 	}
 	lacks := "erasing an event may leave a checksum of its content"
 	if store.Buckets() > 1 {
 		lacks = "readers may get an effect before its cause in another bucket, and " + lacks
 	}
-	return []string{"the store has a format before 5: " + lacks + ". ECLUSTER UPGRADE ends that for new events once " +
-		"all nodes run this release; earlier releases can't open the store afterwards"}
+	return append(warnings, "the store has a format before 5: "+lacks+". ECLUSTER UPGRADE ends that for new events "+
+		"once all nodes run this release; earlier releases can't open the store afterwards")
 }
 
 // repaired returns warnings of what recovery has rebuilt or cut off by itself, so that nothing is left to repair.

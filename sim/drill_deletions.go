@@ -83,6 +83,21 @@ func (w *runner) deleteForGood(c *world.Client) bool {
 	return !w.Over()
 }
 
+// awaitPacking waits until the nodes have packed their older segments. It is for calm runs: after failures,
+// packing pauses for minutes.
+func (w *runner) awaitPacking() {
+	began := w.Sched.Now()
+	for _, m := range w.Members {
+		for left := m.LeftToPack(); left != "" && !w.Over(); left = m.LeftToPack() {
+			if w.Sched.Now() > began+compactionMax {
+				w.Violate(model.Violated("packing", "node %d has not packed %s within %s", m.Index, left,
+					model.Seconds(compactionMax)))
+			}
+			w.Pass(500 * actor.Millisecond)
+		}
+	}
+}
+
 // deleteOnFullDisks lets other files take all free space of all nodes. An erased event must leave the files all the
 // same.
 func (w *runner) deleteOnFullDisks(c *world.Client) bool {

@@ -35,6 +35,7 @@ func (w *runner) runPhases() {
 	w.scenario.end()
 	if w.Violation == nil && w.Plan.Mode == "calm" {
 		w.FinishSubscriptions(false)
+		w.awaitPacking()
 	}
 	if !w.Over() && w.demandLiveness() && w.healAll() && w.readBack() && w.scenario.check() &&
 		w.CheckRevisions() && w.Knobs.Drills {

@@ -37,7 +37,7 @@ func TestRun_BesidePostgres(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	status, stdout, stderr := runBench(t, "--rows", "append,filter,condition,release,rebuild",
+	status, stdout, stderr := runBench(t, "--rows", "append,filter,condition,release,rebuild,pack", "--pack-streams", "50",
 		"--filter-sizes", "20000", "--rebuild-events", "3000", "--clients=", "--connections", "2", "--dir", dir,
 		"--sierradb", binary, "--before", binary, "--redis", "none", "--pipeline", "2", "--seconds", "0.1",
 		"--warmup", "0", "--rounds", "1")
@@ -46,10 +46,11 @@ func TestRun_BesidePostgres(t *testing.T) {
 	}
 	want := []string{
 		"| SierraDB, by name |", "| SierraDB, by tag |", "| SierraDB, conditional |", "| now / before |",
-		"| SierraDB, older release |", "| Go, `Pages` | 32 |",
+		"| SierraDB, older release |", "| Go, `Pages` | 32 |", "| at most 12 |",
 	}
 	if !strings.Contains(stdout, "no PostgreSQL") {
-		want = append(want, "| PostgreSQL, by tag |", "| PostgreSQL, conditional |", "| PostgreSQL, `COPY` |")
+		want = append(want, "| PostgreSQL, by tag |", "| PostgreSQL, conditional |", "| PostgreSQL, `COPY` |",
+			"| at most 0.45 |")
 		if strings.Count(stdout, "not measured") != 1 { // by Redis
 			t.Errorf("PostgreSQL has not appended:\n%s", stdout)
 		}

@@ -349,7 +349,7 @@ func (w *segmentWriter) finish(err error) error {
 func (w *segmentWriter) raiseFormat() error {
 	c, needed := w.copy, w.format
 	if w.segment.Packed != nil {
-		needed = max(needed, segment.FormatCommitTimes)
+		needed = max(needed, segment.FormatOfFile(w.segment.Packed))
 	}
 	if needed <= c.allowed {
 		return nil

@@ -23,7 +23,8 @@
 //   - To reserve space is to preallocate it in a segment file (reserve.go). The reserve is disk space that the store
 //     holds back, so that deletions and compaction still work on a full disk (full_disk.go).
 //   - A slot is one of the two places in raft.state that hold the state (state.go).
-//   - A packed segment is a compacted and compressed one. Its label names the last record that it reflects.
+//   - A packed segment is a compressed one, which compaction or packing (packing.go) has written. Its label names the
+//     last record that it reflects.
 //   - A flaw is the reason why bytes that were read are invalid, as opposed to an error of the read itself.
 //   - A misfiled segment is an intact file that belongs to another bucket, segment number or store.
 package bucket
@@ -68,6 +69,9 @@ type Options struct {
 	// DeletionMemory counts the memory of deletions, together with that of the other buckets; it may be nil.
 	DeletionMemory *deletion.Memory
 	Hooks          actor.Hooks // nil: none
+
+	// PlainSegments is how many of the newest segments, with the one that is written, packing leaves alone; 0: all.
+	PlainSegments int
 
 	// Reserve is the disk space for deletions that all buckets share; it may be nil.
 	Reserve *reserve.Reserve
@@ -137,6 +141,8 @@ type Bucket struct {
 
 	index     *index.Index
 	deletions deletions
+	// packingTurn is the index in segs at which the search for a segment to pack begins.
+	packingTurn int
 	// covered is the last entry that the index files had at Open, if recovery reads the whole log nevertheless. Entries
 	// up to covered are not indexed again.
 	covered  uint64
@@ -151,6 +157,7 @@ type Bucket struct {
 	scrub       *scrub      // nil if recovery has read everything
 	suspected   bool        // see SuspectName
 	repairRange repairRange // see FindRepairRange
+	unpacking   *unpacking  // that a repair has asked for, and that has not begun
 
 	// Buffers and caches that are reused between calls.
 	buf         []byte // of Append
@@ -228,7 +235,11 @@ func open(fs vfs.FS, dir string, o Options, from indexSource) (*Bucket, error) {
 	}
 	b.index = index.New(b.indexOptions())
 	b.deletions = deletions{state: deletion.NewState(o.Partitions), current: new(deletion.Current)}
-	if err := b.recover(from); err != nil {
+	err := b.recover(from)
+	if err == nil {
+		err = b.raiseForFiles()
+	}
+	if err != nil {
 		b.Close()
 		if errors.Is(err, event.ErrCorrupt) {
 			o.Hooks.Sometimes("recovery: corruption found")
@@ -249,6 +260,8 @@ func (b *Bucket) Close() error {
 	}
 	if w := b.deletions.work; w != nil {
 		w.Abandon()
+		b.endPacking(w)
+		b.deletions.work = nil
 	}
 	b.returnReserve()
 	for _, s := range slices.Concat(b.segs, b.prepared, b.doomed) {

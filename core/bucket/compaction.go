@@ -8,7 +8,6 @@ import (
 	"sierradb/core/deletion"
 	"sierradb/core/event"
 	"sierradb/vfs"
-	"sierradb/vfs/packed"
 )
 
 // This file decides when segments are compacted, and tracks how far compaction has got. A compaction alternates between
@@ -75,7 +74,7 @@ func (b *Bucket) NextWork(wall, patience int64) deletion.Work {
 	if d.records == 0 && NamesMisfiled(d.left) && !b.opts.ReadOnly {
 		d.left = Leftovers(b.fs, b.dir)
 	}
-	if d.work != nil || b.failed != nil || b.opts.ReadOnly {
+	if !b.mayWork() {
 		return nil
 	}
 	if d.records == 0 {
@@ -107,14 +106,9 @@ func (b *Bucket) NextWork(wall, patience int64) deletion.Work {
 			}
 			continue
 		}
-		// Once the next segment has a durable entry, no barrier covers this segment, and Raft never truncates it.
-		if d.turn+1 == len(b.segs) || b.segs[d.turn+1].base > b.applied {
-			continue
-		}
-		s := b.segs[d.turn]
-		if !s.dirty && !b.touchesCorruptRange(d.turn) && b.needsCompaction(d.turn, wall, patience) {
+		if b.isReplaceable(d.turn) && b.needsCompaction(d.turn, wall, patience) {
 			if b.mayCompact() {
-				d.work = b.newRewrite(s)
+				d.work = b.newRewrite(b.segs[d.turn])
 			}
 			return d.work
 		}
@@ -125,6 +119,18 @@ func (b *Bucket) NextWork(wall, patience int64) deletion.Work {
 		d.unsaved += unsavedMin // else a start would read those segments again
 	}
 	return nil
+}
+
+// mayWork says whether background work on the segments may begin.
+func (b *Bucket) mayWork() bool {
+	return b.deletions.work == nil && b.failed == nil && !b.opts.ReadOnly
+}
+
+// isReplaceable says whether a copy may take the place of segs[i]. Once the next segment has a durable entry, no
+// barrier covers this segment, and Raft never truncates it.
+func (b *Bucket) isReplaceable(i int) bool {
+	isSealed := i+1 < len(b.segs) && b.segs[i+1].base <= b.applied
+	return isSealed && !b.segs[i].dirty && !b.touchesCorruptRange(i)
 }
 
 // needsCompaction says whether segs[i], which is not the last segment, is worth compacting now.
@@ -159,6 +165,8 @@ func (b *Bucket) WorkDone(w deletion.Work, failed error) (next deletion.Work, er
 		if failed != nil {
 			w.giveUp()
 		}
+	case *unpacking:
+		next, failed = b.replaceUnpacked(w, failed)
 	case *reindex:
 		outdated := b.index.Outdated()
 		failed = cmp.Or(failed, b.index.Done(w.job))
@@ -166,13 +174,17 @@ func (b *Bucket) WorkDone(w deletion.Work, failed error) (next deletion.Work, er
 			b.opts.Hooks.Observe(&event.IndexUpgraded{Bucket: b.opts.Bucket, Left: b.index.Outdated()})
 		}
 	case *retire:
-		if failed == nil && w.segment.file == w.file {
+		if failed == nil && w.purpose != deletion.ForRepair {
 			b.settle(w.segment, w.through, w.replaced)
 		}
 	}
-	d.work, d.failed = next, failed
+	d.work = next
+	if deletion.PurposeOf(w) == deletion.ForDeletions {
+		d.failed = failed
+	}
 	if next == nil {
 		b.returnReserve()
+		b.endPacking(w)
 	}
 	return next, failed
 }
@@ -183,7 +195,7 @@ func (b *Bucket) replace(w *rewrite) (deletion.Work, error) {
 		return nil, err
 	}
 	s := w.segment
-	next := &retire{fs: b.fs, dir: b.dir, segment: s, file: w.file, through: deletion.MarkOf(w.through)}
+	next := &retire{fs: b.fs, dir: b.dir, segment: s, through: deletion.MarkOf(w.through), purpose: w.purpose}
 	if !w.needed { // the name of the file may still lack a sync, if an earlier compaction has failed after the rename
 		b.opts.Hooks.Sometimes("compaction: nothing to remove")
 		return next, nil
@@ -192,9 +204,11 @@ func (b *Bucket) replace(w *rewrite) (deletion.Work, error) {
 		return nil, err
 	}
 	next.old = s.file
-	next.file = w.copy
 	next.replaced = true
 	s.use(w.copy)
+	if w.purpose == deletion.ForPacking {
+		b.opts.Hooks.Sometimes("compaction: segment packed")
+	}
 	if w.judge.removed > 0 {
 		b.opts.Hooks.Observe(&event.Compacted{Bucket: b.opts.Bucket, Segment: s.number, Events: w.judge.removed})
 	}
@@ -217,15 +231,19 @@ func (b *Bucket) settle(s *logFile, through deletion.Mark, replaced bool) {
 	}
 }
 
-// retire is the last step of a compaction: it makes the rename durable, and closes the old file.
+// retire is the last step of replacing a segment: it makes the rename durable, and closes the old file.
 type retire struct {
-	fs        vfs.FS
-	dir       string
-	old, file vfs.File
-	segment   *logFile // only for the bucket's goroutine
-	through   deletion.Mark
-	replaced  bool
+	fs       vfs.FS
+	dir      string
+	old      vfs.File
+	segment  *logFile // only for the bucket's goroutine
+	through  deletion.Mark
+	replaced bool
+	purpose  deletion.Purpose
 }
+
+// Purpose implements [deletion.Purposeful].
+func (w *retire) Purpose() deletion.Purpose { return w.purpose }
 
 // Step implements [deletion.Work].
 func (w *retire) Step(int64) (bool, error) {
@@ -239,40 +257,6 @@ func (w *retire) Abandon() {
 		_ = w.old.Close() // nobody wants it any more
 		w.old = nil
 	}
-}
-
-// unpack turns a packed segment into a plain file, which can be written. A plain file has no label that says how far it
-// was compacted, so the segment will be compacted again.
-func (b *Bucket) unpack(s *logFile, patches ...packed.Patch) error {
-	if !packed.Is(s.file) {
-		return nil
-	}
-	b.opts.Hooks.Sometimes("compaction: segment unpacked")
-	s.compacted = 0
-	b.debtOf(s.number).restart(0)
-	if err := packed.Unpack(b.fs, s.reader.Name(), patches...); err != nil {
-		return err
-	}
-	plain, err := b.fs.Open(s.reader.Name(), vfs.Write)
-	if err != nil {
-		return err
-	}
-	old := s.file
-	s.use(plain)
-	return old.Close()
-}
-
-// unpackCut unpacks the segments that recovery is about to truncate or that appends will continue. Such a segment is
-// packed only if the segments after it are lost.
-func (r *recovery) unpackCut() error {
-	for i, s := range r.b.segs {
-		if !r.b.opts.ReadOnly && (i == len(r.b.segs)-1 || s.length != s.end) {
-			if err := r.b.unpack(s); err != nil {
-				return err
-			}
-		}
-	}
-	return nil
 }
 
 // Compacted returns the place in the log up to which all deletions have been removed from the bucket's files. If that

@@ -158,8 +158,7 @@ func TestCompaction_AgainAfterRepairing(t *testing.T) {
 		if entry == 0 {
 			break
 		}
-		_, _, err = f.Repair(f.log[entry-1:])
-		must(t, err)
+		must(t, f.repair(f.log[entry-1:]))
 	}
 	f.wantGone(3, false)
 	f.wantCompacted(1000, 1)
@@ -183,8 +182,7 @@ func TestCompaction_MisreadBlockIsNotKept(t *testing.T) {
 		t.Errorf("the segment was replaced before another node has sent anything: %v", err)
 	}
 	must(t, f.fs.Corrupt(firstFile, 300, []byte("rotten")))
-	_, _, err = f.Repair(f.log)
-	must(t, err)
+	must(t, f.repair(f.log))
 	if f.IsRepairRangePacked() {
 		t.Error("a wound is left")
 	}

@@ -28,7 +28,7 @@ type deletions struct {
 	debts   []debt                               // by segment, counted from 0
 	unsaved int                                  // streams and records that the file DeletionsName lacks
 	left    string                               // what Leftovers has said last
-	failed  error                                // why the last work has failed, until some succeeds
+	failed  error                                // why the last work for deletions has failed, until some succeeds
 	turn    int                                  // the segment that was looked at last
 	work    deletion.Work                        // that is under way
 	claims  bool                                 // work has claimed the store's reserve

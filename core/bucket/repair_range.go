@@ -7,6 +7,7 @@ import (
 	"slices"
 	"sort"
 
+	"sierradb/core/deletion"
 	"sierradb/core/event"
 	"sierradb/core/index"
 	"sierradb/core/segment"
@@ -23,7 +24,7 @@ type repairRange struct {
 	off   int64
 	prev  uint32 // crc of the frame before it
 	scan  *segment.Scanner
-	head  []packed.Patch // the header of a packed segment, if that is corrupt, too
+	head  []patch // the header of a packed segment, if that is corrupt, too
 }
 
 // lookBehind is how many bytes after the corruption are checked, too: they may be corrupt as well, and a Scanner has
@@ -45,7 +46,7 @@ func (b *Bucket) FindRepairRange(found error) (entry uint64, err error) {
 		return 0, nil
 	}
 	log := b.walk(b.segs[i : i+1])
-	var head []packed.Patch
+	var head []patch
 	if err = log.open(); errors.Is(err, event.ErrCorrupt) {
 		if err = b.openHeadless(&log, b.segs[i]); err == nil && b.hasCommitTimes() {
 			if head, err = b.repairHeader(b.segs[i], &log); errors.Is(err, event.ErrCorrupt) {
@@ -82,9 +83,9 @@ func (b *Bucket) FindRepairRange(found error) (entry uint64, err error) {
 		log.off, log.entry, log.prev = log.off+f.Size, log.entry+1, f.CRC
 	}
 	if head != nil {
-		err = b.unpack(b.segs[i], head...)
+		b.wantUnpacked(b.segs[i], head)
 	}
-	return 0, err
+	return 0, nil
 }
 
 // IsRepairRangePacked says whether the entry that FindRepairRange has returned is in a packed segment. Then the
@@ -123,7 +124,7 @@ func (b *Bucket) openHeadless(log *walk, s *logFile) (err error) {
 // repairHeader rewrites the header of a segment, since a compaction can't wait for the next start. log stands at the
 // segment's first frame. The header of a packed segment is not written but returned as a patch: its compressed block
 // also holds frames, which another node has to send first.
-func (b *Bucket) repairHeader(s *logFile, log *walk) (later []packed.Patch, err error) {
+func (b *Bucket) repairHeader(s *logFile, log *walk) (later []patch, err error) {
 	h := segment.Header{Seed: s.seed, Number: s.number, Base: s.base, PrevTerm: b.termOf(s.base - 1), PrevCRC: log.prev}
 	for p := range b.nextSequences {
 		p := event.PartitionID(p)
@@ -141,7 +142,7 @@ func (b *Bucket) repairHeader(s *logFile, log *walk) (later []packed.Patch, err 
 		return nil, err
 	}
 	if packed.Is(s.file) {
-		return []packed.Patch{{Data: head}}, nil
+		return []patch{{data: head}}, nil
 	}
 	if err := b.overwrite(s, head, 0); err != nil {
 		return nil, err
@@ -208,7 +209,8 @@ func (b *Bucket) lastBefore(segment int, off int64) (entry uint64, at int64, err
 // entry that is intact here or does not belong here. It returns how many entries it has written, and the offset after
 // them.
 //
-// After event.ErrInvalid or a shortage (vfs.IsShortage) Repair may be tried again; after any other error the bucket is
+// For a packed segment it returns deletion.ErrUnpacking: call it again when the work of NextUnpacking is done. After
+// event.ErrInvalid or a shortage (vfs.IsShortage) Repair may be tried again; after any other error the bucket is
 // read-only.
 func (b *Bucket) Repair(entries []segment.Entry) (n int, end int64, err error) {
 	rr := b.repairRange
@@ -234,11 +236,12 @@ func (b *Bucket) Repair(entries []segment.Entry) (n int, end int64, err error) {
 	if n == 0 {
 		return 0, 0, fmt.Errorf("%w: what another node has sent is not the corrupt entry %d", event.ErrInvalid, rr.entry)
 	}
-	if err = b.raiseFormat(segment.FormatOf(entries[:n]...)); err == nil {
-		err = b.unpack(rr.file, append(rr.head, packed.Patch{Offset: rr.off, Data: frames})...)
-	}
-	if err != nil {
+	if err = b.raiseFormat(segment.FormatOf(entries[:n]...)); err != nil {
 		return 0, 0, fmt.Errorf("%w: %v", event.ErrInvalid, err)
+	}
+	if packed.Is(rr.file.file) {
+		b.wantUnpacked(rr.file, append(rr.head, patch{rr.off, frames}))
+		return 0, 0, deletion.ErrUnpacking
 	}
 	if err := b.overwrite(rr.file, frames, rr.off); err != nil { // an earlier try may have unpacked it without them
 		return 0, 0, err

@@ -9,6 +9,7 @@ import (
 	"sierradb/core/event"
 	"sierradb/core/index"
 	"sierradb/core/segment"
+	"sierradb/internal/reserve"
 	"sierradb/vfs"
 	"sierradb/vfs/packed"
 )
@@ -29,6 +30,9 @@ type rewrite struct {
 	state   *deletion.State
 	through event.Place // of the last record in state
 	keys    *segment.KeyCache
+	codec   packed.Codec
+	purpose deletion.Purpose
+	reserve *reserve.Reserve // which packing must leave alone
 
 	needed bool     // the copy would differ, or be smaller
 	log    walk     // over the segment, and then over the copy
@@ -60,15 +64,20 @@ func (b *Bucket) newRewrite(s *logFile) *rewrite {
 	return &rewrite{
 		fs: b.fs, temp: s.reader.Name() + compactedSuffix, segment: s, file: s.file, seed: s.seed, source: log.files[0],
 		log: log, state: state, through: b.deletions.last, judge: countingJudge{State: state, partitions: b.opts.Partitions},
-		keys: segment.NewKeyCache(keyCacheSize(b.opts)),
+		keys: segment.NewKeyCache(keyCacheSize(b.opts)), codec: b.Format().Codec(), reserve: b.opts.Reserve,
 	}
 }
+
+// Purpose implements [deletion.Purposeful].
+func (w *rewrite) Purpose() deletion.Purpose { return w.purpose }
 
 // Step implements [deletion.Work].
 func (w *rewrite) Step(n int64) (done bool, err error) {
 	switch {
 	case !w.needed:
 		done, err = w.probe(checkFactor * n)
+	case w.takesReserve():
+		err = errReserved
 	case w.copy == nil:
 		if err = w.begin(); err == nil {
 			err = w.write(n)
@@ -84,11 +93,18 @@ func (w *rewrite) Step(n int64) (done bool, err error) {
 	return done, nil
 }
 
+// takesReserve says whether packing would write into space that the reserve has released since it began.
+func (w *rewrite) takesReserve() bool {
+	writes := w.copy == nil || w.writer != nil
+	return w.purpose == deletion.ForPacking && writes && !w.reserve.Allows(w.source.end-w.log.off)
+}
+
 // checkFactor is about how much faster a segment is read than copied.
 const checkFactor = 4
 
 // probe reads until it finds a reason for the copy. It is done if there is none. Tombstones that another node has sent
-// take as much space as their events until they are packed.
+// take as much space as their events until they are packed. If that was before the first record, the file gets a label
+// now: only the loss of its label shows that a repair has brought the events back.
 func (w *rewrite) probe(n int64) (done bool, err error) {
 	for n > 0 && !w.needed {
 		f, at, err := w.log.next()
@@ -101,7 +117,7 @@ func (w *rewrite) probe(n int64) (done bool, err error) {
 		if err != nil {
 			return false, err
 		}
-		w.needed = changed || f.Entry.HasTombstones() && !packed.Is(w.file)
+		w.needed = changed || f.Entry.HasTombstones() && packed.LabelOf(w.file) == packed.Label{}
 		n -= f.Size
 	}
 	if w.needed {
@@ -127,7 +143,7 @@ func (w *rewrite) begin() (err error) {
 		w.copy = nil
 		return err
 	}
-	w.writer = packed.NewWriter(w.copy, w.source.end, labelOf(w.through))
+	w.writer = packed.NewWriter(w.copy, w.source.end, labelOf(w.through), w.codec)
 	return errors.Join(w.copy.Truncate(0), w.writer.Write(head))
 }
 
@@ -201,8 +217,8 @@ func (w *rewrite) Abandon() {
 	}
 }
 
-// giveUp removes the copy. If that fails, the segment's debt keeps anybody from thinking that nothing is left, and the
-// next try writes over it.
+// giveUp removes the copy. If that fails, the copy has no deleted event that the segment lacks, so the segment's debt
+// keeps anybody from thinking that nothing is left, and the next compaction writes over it.
 func (w *rewrite) giveUp() {
 	w.Abandon()
 	_ = w.fs.Remove(w.temp)

@@ -9,6 +9,7 @@ import (
 	"sierradb/core"
 	"sierradb/core/inspect"
 	"sierradb/core/repair"
+	"sierradb/core/segment"
 	"sierradb/core/storetest"
 	"sierradb/vfs"
 	"sierradb/vfs/packed"
@@ -75,5 +76,18 @@ func TestRepair_PackedSegment(t *testing.T) {
 	if r, remnants, err := inspect.VerifyDeleted(s.FS, id, 0, at, nil); err != nil || r.Corruption != nil ||
 		remnants == nil {
 		t.Errorf("after the loss is accepted: %v, damage %v, remnants %v", err, r.Corruption, remnants)
+	}
+}
+
+// store.state comes from a backup that is older than the codec of a segment.
+func TestRepair_RaisesTheFormatForAZstdSegment(t *testing.T) {
+	fs := newStore(t, 1)
+	from := copyOf(t, fs)
+	if err := errors.Join(storetest.Pack(fs, 0, 1), fs.Remove("store.state")); err != nil {
+		t.Fatal(err)
+	}
+	apply(t, fs, from)
+	if id, _, err := core.ReadIdentity(fs); err != nil || id.Format != segment.Format6 {
+		t.Errorf("the store has format %d: %v", id.Format, err)
 	}
 }

@@ -63,7 +63,7 @@ type Plan struct {
 	LastTerm    uint64               // the last term of the log that was read last, after the repair
 	Commit      uint64               // the highest commit index that this log names
 	OwnTerm     uint64               // the last term of this log before the repair
-	Format      segment.StoreFormat  // the format that the frames of the logs need after the repair
+	Format      segment.StoreFormat  // the format that the frames and files of the logs need after the repair
 
 	fs       vfs.FS
 	view     *view

@@ -57,6 +57,7 @@ func (r *repairer) Segment(s *inspect.Segment) error {
 	if s.Packed == nil {
 		return nil
 	}
+	r.Format = max(r.Format, segment.FormatOfFile(s.Packed))
 	whole, err := s.Packed.IsWhole()
 	if !whole {
 		r.frail = append(r.frail, s.Name)

@@ -409,7 +409,7 @@ type StoreFormat uint8
 const (
 	FormatCommitTimes StoreFormat = 3 // commit times, tombstones, own partitions and packed segments
 	FormatUpgraded    StoreFormat = 5 // ticks, tags, commit times that go back, reasons, and gaps among parked events
-	Format6           StoreFormat = 6 // retention policies for one stream
+	Format6           StoreFormat = 6 // retention policies for one stream, and segments packed by zstd
 )
 
 // FormatOf returns the format that some entries need.

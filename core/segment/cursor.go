@@ -313,7 +313,8 @@ func (c *Cursor) fill(pos Position) error {
 	if c.reader.readCached(c.buf, c.bufStart) {
 		return nil
 	}
-	c.cover(pos, gapMax, firstRead)
+	last := c.cover(pos, gapMax, firstRead)
+	c.buf = c.buf[:last+c.reader.firstReadAt(last)-c.bufStart]
 	n, err := c.reader.read(c.buf, c.bufStart)
 	c.buf = c.buf[:n]
 	return err
@@ -329,8 +330,8 @@ func (c *Cursor) buffered(pos Position) []byte {
 }
 
 // cover makes buf stand for the range of the file to read for pos. That includes the planned positions that follow at
-// most gap bytes apart, in either direction, and tail bytes behind the last of them.
-func (c *Cursor) cover(pos Position, gap, tail int64) {
+// most gap bytes apart, in either direction, and tail bytes behind the last of them, whose offset it returns.
+func (c *Cursor) cover(pos Position, gap, tail int64) (last int64) {
 	lo, hi, span := pos.Offset, pos.Offset, cmp.Or(c.Span, Lookahead)
 	for i := c.next; i < len(c.plan); i++ {
 		p := c.plan[i]
@@ -349,4 +350,5 @@ func (c *Cursor) cover(pos Position, gap, tail int64) {
 		c.buf = make([]byte, want, (want+firstRead-1)&^(firstRead-1)*2)
 	}
 	c.buf, c.bufStart = c.buf[:want], lo
+	return hi
 }

@@ -97,7 +97,7 @@ func (r *Reader) Name() string { return r.name }
 // Number returns the segment's number in its bucket.
 func (r *Reader) Number() uint64 { return r.number }
 
-// firstRead is how many bytes are read of a frame whose size is not known yet.
+// firstRead is the most bytes that are read of a frame whose size is not known yet.
 const firstRead = 4 << 10
 
 // ReadFrame reads the frame at off, into buf if it is large enough. The entry's Data aliases
@@ -107,7 +107,7 @@ func (r *Reader) ReadFrame(off int64, buf []byte) (Entry, []byte, error) {
 	if cap(buf) < firstRead {
 		buf = make([]byte, firstRead)
 	}
-	buf = buf[:firstRead]
+	buf = buf[:r.firstReadAt(off)]
 	n, err := r.read(buf, off)
 	if err != nil {
 		return Entry{}, buf, err
@@ -160,7 +160,7 @@ func (r *Reader) ReadFrames(dst []Entry, off, size int64, first, last uint64) ([
 // CRC returns the checksum of the frame at off, once all of the frame has been checked against it: now, or when its
 // outline was made.
 func (r *Reader) CRC(off int64) (uint32, error) {
-	buf := make([]byte, firstRead)
+	buf := make([]byte, r.firstReadAt(off))
 	n, err := r.read(buf, off)
 	if err != nil {
 		return 0, err
@@ -199,7 +199,7 @@ func (r *Reader) outline(off int64, b []byte) (frameID, *outline) {
 	return id, r.Outlines.find(id)
 }
 
-// readMore reads a frame that is longer than firstRead. It checks the frame's length against
+// readMore reads a frame that is longer than the first read. It checks the frame's length against
 // the size of the file first, so that a flipped bit can't make it allocate a gigabyte.
 func (r *Reader) readMore(buf []byte, off, size int64) ([]byte, int, error) {
 	if int64(cap(buf)) < size {

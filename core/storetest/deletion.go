@@ -155,7 +155,21 @@ func (s *Store) compact(id event.BucketID, number uint64) error {
 		return err
 	}
 	return vfs.ReplaceFile(s.FS, name, func(f vfs.File) error {
-		w := packed.NewWriter(f, int64(len(data)), packed.Label([]byte(fmt.Sprintf("%16d", h.records))))
+		w := packed.NewWriter(f, int64(len(data)), packed.Label([]byte(fmt.Sprintf("%16d", h.records))), packed.Deflate)
+		return errors.Join(w.Write(data), w.Finish())
+	})
+}
+
+// Pack replaces a segment by a packed one with the same frames, as packing does in format 6. The format of the store
+// stays as it is.
+func Pack(fs vfs.FS, id event.BucketID, number uint64) error {
+	name := path.Join(core.BucketDir(id), bucket.SegmentName(number))
+	data, err := vfs.ReadFile(packed.FS(fs), name, 1<<30)
+	if err != nil {
+		return err
+	}
+	return vfs.ReplaceFile(fs, name, func(f vfs.File) error {
+		w := packed.NewWriter(f, int64(len(data)), packed.Label{}, packed.Zstd)
 		return errors.Join(w.Write(data), w.Finish())
 	})
 }

@@ -33,6 +33,7 @@ type Reserve struct {
 	held     int64 // that it has
 	opened   bool  // held is known
 	claimed  bool  // a compaction uses the space
+	packing  bool  // a bucket packs a segment
 	stored   int64 // the sum of byBucket
 	byBucket map[int]int64
 
@@ -98,7 +99,7 @@ func (r *Reserve) change(how func(vfs.File) error) error {
 // IsShort reports whether the disk had less space left beside the reserve than the reserve itself has.
 func (r *Reserve) IsShort() bool { return r != nil && r.short.Load() }
 
-// Allows reports whether an append of a client may take so many more bytes.
+// Allows reports whether an append of a client, or packing, may take so many more bytes.
 func (r *Reserve) Allows(bytes int64) bool {
 	return r == nil || r.missing.Load() <= 0 || r.free()-bytes >= r.missing.Load()
 }
@@ -136,6 +137,32 @@ func (r *Reserve) Claim() bool {
 	r.claimed = true
 	r.release()
 	return true
+}
+
+// BeginPacking reports whether a bucket may write the packed copy of a segment of so many bytes, until
+// [Reserve.EndPacking]. Only one bucket may at a time, and only if the disk has room beside the reserve for the copy
+// and for as many bytes of appends.
+func (r *Reserve) BeginPacking(bytes int64) bool {
+	if r == nil {
+		return true
+	}
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if r.packing || r.claimed || r.short.Load() || r.free()-r.missing.Load() < 2*bytes {
+		return false
+	}
+	r.packing = true
+	return true
+}
+
+// EndPacking lets the next bucket pack.
+func (r *Reserve) EndPacking() {
+	if r == nil {
+		return
+	}
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.packing = false
 }
 
 // Return ends a claim.

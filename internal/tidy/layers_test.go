@@ -76,6 +76,7 @@ var dependencies = []dependency{
 	{path: "google.golang.org/protobuf", folders: []string{"node/replica"}},
 	{path: "github.com/bits-and-blooms/bloom/v3", folders: []string{"core/index"}},
 	{path: "github.com/google/btree", folders: []string{"core/index", "core/deletion"}},
+	{path: "github.com/klauspost/compress", folders: []string{"vfs/packed"}},
 	{path: "github.com/spf13/pflag", folders: []string{"cmd/..."}},
 	{path: "github.com/pelletier/go-toml/v2", folders: []string{"cmd/sierradb/cli"}},
 	{path: "github.com/KimMachineGun/automemlimit", folders: []string{"cmd/sierradb/cli"}},

@@ -223,7 +223,7 @@ func (c *cluster) turn(i int, events ...actor.Event) {
 		for _, t := range out.Tells {
 			if t.To == n.env.Self {
 				events = append(events, t.Ev)
-			} else {
+			} else if t.Ev.Kind != workRequest { // the test gives the work back
 				c.answered(t.Ev)
 			}
 		}

@@ -8,7 +8,8 @@ import (
 	"sierradb/core/event"
 )
 
-// Each replica compacts its own segments. The work is done by its indexer, at the turns that the node's [Pacer] gives.
+// Each replica compacts, packs and unpacks its own segments. The work is done by its indexer, at the turns that the
+// node's [Pacer] gives.
 
 const (
 	// compactionBytes are copied in one step, which takes some milliseconds.
@@ -17,15 +18,29 @@ const (
 	// compactionTicks is how often a replica looks for work, compactionRetryTicks how long it waits after a failure. Each
 	// further one doubles that up to compactionRetryMax, since a try may copy most of a segment.
 	compactionTicks, compactionRetryTicks, compactionRetryMax = 5, 10, 320
+	// packingRetryMax is the longest pause after packing has failed. It is longer, since nobody waits for packing.
+	packingRetryMax = 3000
 )
 
-// tickCompaction looks for work now and then.
+// PackingFailed reports that a segment could not be compressed. It stays as it is, and is tried again.
+type PackingFailed struct {
+	Bucket event.BucketID
+	Err    error
+}
+
+// tickCompaction looks for work now and then. A repair comes first, and packing last.
 func (r *Replica) tickCompaction(env *actor.Env) {
-	if r.ticks >= r.compactionAt {
-		r.compactionAt = r.ticks + compactionTicks
-		r.compactionOverdue = r.log.Overdue(env.Wall, r.o.patience())
-		r.sendWork(env, r.log.NextWork(env.Wall, r.o.patience()))
+	r.sendWork(env, r.log.NextUnpacking())
+	if r.ticks < r.compactionAt {
+		return
 	}
+	r.compactionAt = r.ticks + compactionTicks
+	r.compactionOverdue = r.log.Overdue(env.Wall, r.o.patience())
+	w := r.log.NextWork(env.Wall, r.o.patience())
+	if w == nil && r.ticks >= r.packingAt && len(r.repairs.found) == 0 {
+		w = r.log.NextPacking()
+	}
+	r.sendWork(env, w)
 }
 
 func (r *Replica) sendWork(env *actor.Env, w deletion.Work) {
@@ -38,6 +53,39 @@ func (r *Replica) sendWork(env *actor.Env, w deletion.Work) {
 func (r *Replica) stepWorked(env *actor.Env, w deletion.Work, failed error) {
 	next, err := r.log.WorkDone(w, failed)
 	r.sendWork(env, next)
+	switch purpose := deletion.PurposeOf(w); {
+	case purpose == deletion.ForDeletions:
+		r.compactionEnded(env, err)
+	case next != nil:
+	case purpose == deletion.ForPacking:
+		r.packingEnded(env, err)
+	case purpose == deletion.ForRepair:
+		r.unpackingEnded(env, err)
+	}
+}
+
+// packingEnded goes on with the next segment at once, because there may be thousands. A failure delays only packing.
+func (r *Replica) packingEnded(env *actor.Env, err error) {
+	r.compactionAt = r.ticks
+	if err == nil {
+		r.packingRetry = 0
+		if r.halted == "" {
+			r.tickCompaction(env)
+		}
+		return
+	}
+	env.Hooks.Sometimes("compaction: packing failed")
+	r.packingRetry = min(max(compactionRetryTicks, 2*r.packingRetry), packingRetryMax)
+	r.packingAt = r.ticks + r.packingRetry
+	if errors.Is(err, event.ErrCorrupt) {
+		r.unreadable(env, err)
+	} else if r.halted == "" {
+		env.Hooks.Observe(&PackingFailed{Bucket: r.o.Bucket, Err: err})
+	}
+}
+
+// compactionEnded decides when to look for work again, after a part of the work for deletions.
+func (r *Replica) compactionEnded(env *actor.Env, err error) {
 	if err == nil {
 		r.compactionAt, r.compactionRetry = r.ticks, 0
 		return

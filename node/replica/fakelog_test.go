@@ -15,6 +15,7 @@ import (
 
 // fakeLog is a Log in memory, with the faults that a test asks for.
 type fakeLog struct {
+	fakeWorks
 	blocker *event.CorruptionError // where the corrupt entries are; no other file can be examined until they are repaired
 
 	packed  bool // so is the segment with the corrupt entries
@@ -83,6 +84,10 @@ func (l *fakeLog) FindRepairRange(found error) (uint64, error) {
 }
 func (l *fakeLog) IsRepairRangePacked() bool { return l.packed }
 func (l *fakeLog) Repair(entries []segment.Entry) (int, int64, error) {
+	if l.packed {
+		l.unpacking = &fakeWork{purpose: deletion.ForRepair}
+		return 0, 0, deletion.ErrUnpacking
+	}
 	l.repairs++
 	n := min(len(entries), max(l.corrupt, 1))
 	if l.corrupt == 0 {
@@ -272,10 +277,9 @@ func (l *fakeLog) FirstBehind(
 	return first, nil
 }
 
-func (l *fakeLog) NeedsSeal(int64, int64) bool                          { return false }
-func (l *fakeLog) NextWork(int64, int64) deletion.Work                  { return nil }
-func (l *fakeLog) WorkDone(deletion.Work, error) (deletion.Work, error) { return nil, nil }
-func (l *fakeLog) Compacted() (deletion.Mark, string)                   { return 0, "" }
+func (l *fakeLog) NeedsSeal(int64, int64) bool { return false }
+
+func (l *fakeLog) Compacted() (deletion.Mark, string) { return 0, "" }
 func (l *fakeLog) FirstVersion(event.PartitionID, event.StreamKey, event.Version) (event.Version, error) {
 	return 0, nil
 }

@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"sierradb/core/actor"
+	"sierradb/core/deletion"
 	"sierradb/core/event"
 	"sierradb/core/segment"
 	"sierradb/node/wire"
@@ -40,8 +41,12 @@ type repairLog interface {
 	// once.
 	IsRepairRangePacked() bool
 	// Repair overwrites the run of corrupt entries that begins there with entries from another replica. It returns how
-	// many entries it has written, and the offset in their file at which they end.
+	// many entries it has written, and the offset in their file at which they end. After
+	// [deletion.ErrUnpacking] it has to be called again, when the work of NextUnpacking is done.
 	Repair(entries []segment.Entry) (n int, end int64, err error)
+	// NextUnpacking returns the work of making a plain file of a packed segment that has to be repaired, nil if there is
+	// none. Another actor can do it; then it is given back with WorkDone.
+	NextUnpacking() deletion.Work
 }
 
 // A replica in a group of several repairs corrupt entries of its log while it runs. It takes one corrupt place at a
@@ -55,6 +60,8 @@ type repairState struct {
 	repaired uint64         // how many entries were repaired at the first place
 	last     uint64         // the index of the last repaired entry
 	end      int64          // the offset at which that entry's frame ends
+	// received are the entries from entry on, while their segment is being unpacked.
+	received []segment.Entry
 }
 
 // resetProgress prepares for the repair of another place.
@@ -188,7 +195,7 @@ func (r *Replica) tickRepair(env *actor.Env) {
 		}
 		r.corruptionFound(env, err)
 	}
-	if r.repairs.entry > 0 && r.ticks%askEntryTicks == 0 {
+	if r.repairs.entry > 0 && r.repairs.received == nil && r.ticks%askEntryTicks == 0 {
 		r.repairs.asked = r.nextToAsk()
 		r.askForEntries(env)
 	}
@@ -212,15 +219,18 @@ func (r *Replica) stepAskEntries(env *actor.Env, node uint32, m *wire.AskEntries
 // stepEntries repairs the log with the entries that another node has sent.
 func (r *Replica) stepEntries(env *actor.Env, entries []segment.Entry) {
 	state := &r.repairs
-	if entries[0].Index != state.entry {
+	if entries[0].Index != state.entry || state.received != nil {
 		return // they came twice
 	}
 	n, end, err := r.log.Repair(entries)
-	if vfs.IsShortage(err) {
+	if errors.Is(err, deletion.ErrUnpacking) {
+		state.received = entries
+		r.sendWork(env, r.log.NextUnpacking())
+		return
+	} else if vfs.IsShortage(err) {
 		return // they are asked for again
 	} else if errors.Is(err, event.ErrInvalid) {
-		env.Hooks.Observe(&event.Unreadable{Err: fmt.Errorf("repair entry %d of bucket %d: %w", state.entry, r.o.Bucket,
-			err)})
+		r.repairFailed(env, err)
 		return // another node is asked
 	} else if err != nil {
 		r.halt(env, err)
@@ -236,4 +246,24 @@ func (r *Replica) stepEntries(env *actor.Env, entries []segment.Entry) {
 	state.entry = 0
 	r.storage.unreadable = 0
 	r.requestRepair(env)
+}
+
+// unpackingEnded goes on with the repair that has waited for a plain segment. After a failure the entries are asked for
+// again.
+func (r *Replica) unpackingEnded(env *actor.Env, err error) {
+	entries := r.repairs.received
+	r.repairs.received = nil
+	switch {
+	case r.halted != "":
+	case err != nil:
+		r.repairFailed(env, err)
+	case entries != nil: // a header is repaired without entries
+		r.stepEntries(env, entries)
+	}
+}
+
+func (r *Replica) repairFailed(env *actor.Env, err error) {
+	env.Hooks.Observe(&event.Unreadable{
+		Err: fmt.Errorf("repair entry %d of bucket %d: %w", r.repairs.entry, r.o.Bucket, err),
+	})
 }

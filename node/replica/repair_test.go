@@ -63,6 +63,11 @@ func TestRepair_PackedAtOnce(t *testing.T) {
 	n.log.packed = true
 	c.turn(1, actor.Event{Kind: CorruptionFound, Err: &event.CorruptionError{File: "1.seg"}})
 	c.settle(-1)
+	if n.log.running == nil || n.log.repairs != 0 || !n.replica.State(0).Mending {
+		t.Fatalf("the replica does not wait for the indexer: %d repairs", n.log.repairs)
+	}
+	n.log.packed = false
+	c.turn(1, actor.Event{Kind: workReply, Body: n.log.running})
 	if n.log.corrupt > 0 || n.log.repairs != 1 {
 		t.Errorf("%d entries are still damaged after %d answers, want none after 1", n.log.corrupt, n.log.repairs)
 	}

@@ -182,6 +182,8 @@ type Replica struct {
 	mergePause        int       // up to this tick, no index files are merged
 	compactionAt      int       // from this tick on, the log is asked for compaction work
 	compactionRetry   int       // the pause after the last failed compaction
+	packingAt         int       // from this tick on, the log is asked for a segment to pack
+	packingRetry      int       // the pause after the last failed packing
 	compactionOverdue bool      // the log's last answer: deleted content has stayed too long
 	resumePending     bool      // a resume event is on its way
 

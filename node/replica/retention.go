@@ -47,6 +47,8 @@ type retentionLog interface {
 	// WorkDone, which may return more.
 	NextWork(wall, patience int64) deletion.Work
 	WorkDone(w deletion.Work, failed error) (next deletion.Work, err error)
+	// NextPacking is NextWork for segments that are compressed only to save space.
+	NextPacking() deletion.Work
 	// Compacted says up to where all deletions are out of the files, and what is left.
 	Compacted() (through deletion.Mark, why string)
 }

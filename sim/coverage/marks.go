@@ -258,6 +258,8 @@ var marks = []Mark{
 	{Name: "replica: format 3 has to wait", Meaning: "a deletion was refused, since some node might not read it"},
 	{Name: "compaction: done", Meaning: "a segment was replaced by a packed one without what is deleted"},
 	{Name: "compaction: failed", Meaning: "a compaction was given up, and its segment stayed as it was"},
+	{Name: "compaction: packing failed", Meaning: "packing was given up, and its segment stayed plain"},
+	{Name: "compaction: segment packed", Meaning: "a segment was compressed although no deletion had asked for that"},
 	{Name: "compaction: segment unpacked", Meaning: "a packed segment became a plain one, to be repaired", Rare: true},
 	{Name: "subscription: waits for a bucket", Meaning: "a subscription outlasted a time without a leader"},
 	{Name: "subscription: reopened", Meaning: "a subscription went on at another replica of its bucket"},

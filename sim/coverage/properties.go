@@ -154,6 +154,8 @@ var properties = []Property{
 	{"identity", "The node keeps its identity from life to life."},
 	{"liveness", "A run comes to an end: actors do not keep each other busy for ever."},
 	{"one leader", "A bucket has at most one leader in a term."},
+	{"packing", "Only a store of format 6 gets a segment that zstd has compressed, older segments get packed, " +
+		"and a packed segment has no event that its label counts as removed."},
 	{"phantom", "Nothing is in the log that no client sent, and nothing is changed on the way."},
 	{"replies", "There is one well-formed reply for each request, in order, in the form of the connection's protocol."},
 	{"routing", "An event lands in the partition that its key chooses."},

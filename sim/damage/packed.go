@@ -26,6 +26,16 @@ func Unpacked(data []byte) (plain []byte, isPacked bool) {
 	return plain, true
 }
 
+// EntryIn returns the entry that a copy of a segment has in the place of a frame, or a zero entry if it has none.
+func (d *Disk) EntryIn(plain []byte, f Frame) segment.Entry {
+	seed, _ := d.seed(f.File)
+	copied, err := segment.DecodeFrame(seed, plain[min(f.Offset, int64(len(plain))):])
+	if err != nil {
+		return segment.Entry{}
+	}
+	return copied.Entry
+}
+
 // oneFile is a file system in which each name is that of the same bytes. They can only be read.
 type oneFile struct {
 	vfs.FS
@@ -83,7 +93,8 @@ func takeSameFrames(seed uint32, data, other []byte) {
 // docs/internals/format.md.
 func BlockOf(file []byte, plain int64) (off, size int64) {
 	const summary, block = 40, 16 << 10
-	blocks := (int64(binary.LittleEndian.Uint64(file[8:])) + block - 1) / block
+	plainSize := int64(binary.LittleEndian.Uint64(file[8:]) << 8 >> 8) // the top byte is the codec
+	blocks := (plainSize + block - 1) / block
 	off = summary + 2*blocks
 	for i := range plain/block + 1 {
 		off, size = off+size, int64(binary.LittleEndian.Uint16(file[summary+2*i:]))

@@ -16,6 +16,7 @@ func (k *Knobs) drawDeletions(r *actor.Rand, shares []Share) {
 		k.SweepAfter = choose(r, 200*actor.Millisecond, 3*actor.Second, 3600*actor.Second)
 		k.KeepEvery = choose(r, actor.Second, 4*actor.Second)
 		k.PayloadMax = max(k.PayloadMax, 40) // enough to be recognized in a file
+		k.PlainSegments = choose(r, 0, 0, 1, 2)
 		return
 	}
 	for i, share := range shares {

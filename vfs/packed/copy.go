@@ -6,26 +6,19 @@ import (
 	"sierradb/vfs"
 )
 
-// A Patch is bytes of a plain file, and their place.
-type Patch struct {
-	Offset int64
-	Data   []byte
-}
-
-// Unpack replaces a packed file by the plain one, atomically and durably. A plain file stays as it is. The patches are
-// part of that one step: a block that reads as lost may be whole on the disk, and must not give way to less.
-func Unpack(fs vfs.FS, name string, patches ...Patch) error {
+// Unpack replaces a packed file by the plain one, atomically and durably. A plain file stays as it is.
+func Unpack(fs vfs.FS, name string) error {
 	f, err := Open(fs, name, vfs.Read)
 	if err != nil {
 		return err
 	}
 	if p, ok := f.(*File); ok {
-		err = vfs.ReplaceFile(fs, name, func(to vfs.File) error { return p.unpackTo(to, patches) })
+		err = vfs.ReplaceFile(fs, name, p.unpackTo)
 	}
 	return errors.Join(err, f.Close())
 }
 
-func (p *File) unpackTo(to vfs.File, patches []Patch) error {
+func (p *File) unpackTo(to vfs.File) error {
 	piece := make([]byte, min(p.summary.size, writeSize))
 	for off := int64(0); off < p.summary.size; off += writeSize {
 		piece = piece[:min(p.summary.size-off, writeSize)]
@@ -33,11 +26,6 @@ func (p *File) unpackTo(to vfs.File, patches []Patch) error {
 			return err
 		}
 		if _, err := to.WriteAt(piece, off); err != nil {
-			return err
-		}
-	}
-	for _, patch := range patches {
-		if _, err := to.WriteAt(patch.Data, patch.Offset); err != nil {
 			return err
 		}
 	}
@@ -50,7 +38,7 @@ func (p *File) CopyTo(to vfs.File) (whole bool, err error) {
 	if p.table == nil {
 		return false, nil
 	}
-	w := NewWriter(to, p.summary.size, p.summary.label)
+	w := NewWriter(to, p.summary.size, p.summary.label, p.summary.codec)
 	w.taken, w.lengths = p.summary.size, p.table.lengths
 	var piece []byte
 	for first := int64(0); first < p.summary.blocks() && w.err == nil; first += readBlocks {

@@ -1,8 +1,6 @@
 package packed
 
 import (
-	"bytes"
-	"compress/flate"
 	"encoding/binary"
 	"errors"
 	"fmt"
@@ -35,7 +33,7 @@ type File struct {
 	recent [2]atomic.Pointer[block]
 }
 
-// A block is inflated, and does not change.
+// A block is decompressed, and does not change.
 type block struct {
 	number int64
 	data   []byte
@@ -43,6 +41,9 @@ type block struct {
 
 // Stored returns the length of the file on disk.
 func (p *File) Stored() int64 { return p.stored }
+
+// Codec returns how the blocks are compressed. It is [Deflate] if the file has lost both of its tables.
+func (p *File) Codec() Codec { return p.summary.codec }
 
 // Fingerprint returns a checksum of the lengths of the compressed blocks. Two files with the same label may have lost
 // different content, since a replica may receive tombstones before the record that makes them.
@@ -83,29 +84,29 @@ func (p *File) readSome(b []byte, off int64) (n int, err error) {
 	}
 	last := min((off+int64(len(b))-1)/blockSize, first+readBlocks-1)
 	from, size := p.table.span(first, last)
-	in := inflaters.Get().(*inflater)
-	defer inflaters.Put(in)
-	in.stored = resized(in.stored, size)
-	stored, err := p.readStored(in.stored, from)
+	buffer := buffers.Get().(*[]byte)
+	defer buffers.Put(buffer)
+	*buffer = resized(*buffer, size)
+	stored, err := p.readStored(*buffer, from)
 	for number := first; number <= last && err == nil; number++ {
 		length := min(p.table.length(number), int64(len(stored)))
 		var got int
-		got, err = p.readBlock(in, b[n:], number, skip, stored[:length])
+		got, err = p.readBlock(b[n:], number, skip, stored[:length])
 		n, skip, stored = n+got, 0, stored[length:]
 	}
 	return n, err
 }
 
 // readBlock fills a beginning of b with a block, less its first skip bytes. stored is what the disk has returned.
-func (p *File) readBlock(in *inflater, b []byte, number, skip int64, stored []byte) (n int, err error) {
+func (p *File) readBlock(b []byte, number, skip int64, stored []byte) (n int, err error) {
 	size := min(blockSize, p.summary.size-number*blockSize)
 	b = b[:min(int64(len(b)), size-skip)]
 	data, isPart := b, int64(len(b)) < size
 	if isPart {
 		data = make([]byte, size)
 	}
-	for reading := 1; !p.isIntact(number, stored) || !in.inflate(data, stored); reading++ {
-		if reading == readings && p.repairs && p.flipBack(number, stored) && in.inflate(data, stored) {
+	for reading := 1; !p.isIntact(number, stored) || !p.Codec().decompress(data, stored); reading++ {
+		if reading == readings && p.repairs && p.flipBack(number, stored) && p.Codec().decompress(data, stored) {
 			break
 		}
 		if reading == readings {
@@ -134,30 +135,10 @@ func lose(b []byte) int {
 	return len(b)
 }
 
-// An inflater is the memory that a read needs while it lasts.
-type inflater struct {
-	stored []byte
-	source bytes.Reader
-	reader io.ReadCloser
-}
-
-var inflaters = sync.Pool{New: func() any {
-	in := new(inflater)
-	in.reader = flate.NewReader(&in.source)
-	return in
-}}
+// buffers hold the stored bytes of a read while it lasts.
+var buffers = sync.Pool{New: func() any { return new([]byte) }}
 
 func resized(b []byte, size int64) []byte { return slices.Grow(b[:0], int(size))[:size] }
-
-// inflate reports whether the compressed bytes have filled data.
-func (in *inflater) inflate(data, compressed []byte) bool {
-	in.source.Reset(compressed)
-	if in.reader.(flate.Resetter).Reset(&in.source, nil) != nil {
-		return false
-	}
-	_, err := io.ReadFull(in.reader, data)
-	return err == nil
-}
 
 // WriteAt fails with [ErrPacked].
 func (p *File) WriteAt(b []byte, _ int64) (int, error) { return 0, p.refuse("write", len(b) > 0) }

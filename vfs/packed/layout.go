@@ -20,6 +20,7 @@ const (
 	crcSize     = 4
 	entrySize   = 2       // of the table, which has the stored length of each block
 	sizeMax     = 1 << 36 // of a plain file
+	codecShift  = 56      // the codec is the top byte of the field that has the size
 	lostByte    = 0xff
 )
 
@@ -30,13 +31,16 @@ var castagnoli = crc32.MakeTable(polynomial)
 // A summary stands at both ends of a packed file, each time next to a copy of the table.
 type summary struct {
 	size     int64 // of the plain file
+	codec    Codec
 	label    Label
 	tableCRC uint32
 }
 
+func (s summary) sizeField() uint64 { return uint64(s.codec)<<codecShift | uint64(s.size) }
+
 func (s summary) append(b []byte) []byte {
 	start := len(b)
-	b = binary.LittleEndian.AppendUint64(append(b, magic...), uint64(s.size))
+	b = binary.LittleEndian.AppendUint64(append(b, magic...), s.sizeField())
 	b = binary.LittleEndian.AppendUint32(append(b, s.label[:]...), s.tableCRC)
 	return binary.LittleEndian.AppendUint32(b, crc32.Checksum(b[start:], castagnoli))
 }
@@ -49,12 +53,16 @@ func parseSummary(b []byte) (s summary, ok bool) {
 		crc32.Checksum(b[:checked], castagnoli) != binary.LittleEndian.Uint32(b[checked:]) {
 		return s, false
 	}
-	size := binary.LittleEndian.Uint64(b[8:])
-	if size > sizeMax {
+	field := binary.LittleEndian.Uint64(b[8:])
+	size, codec := field&(1<<codecShift-1), Codec(field>>codecShift)
+	if size > sizeMax || codec >= codecs {
 		return s, false
 	}
-	return summary{int64(size), Label(b[16:32]), binary.LittleEndian.Uint32(b[32:])}, true
+	return summary{int64(size), codec, Label(b[16:32]), binary.LittleEndian.Uint32(b[32:])}, true
 }
+
+// LeftInBlock returns how many bytes of a plain file, from an offset on, are compressed together with the byte there.
+func LeftInBlock(off int64) int64 { return blockSize - off%blockSize }
 
 func (s summary) blocks() int64    { return (s.size + blockSize - 1) / blockSize }
 func (s summary) tableSize() int64 { return entrySize * s.blocks() }
@@ -71,7 +79,7 @@ func (s summary) storedSize(blocksEnd int64) int64 {
 
 // blockCRC is the checksum of a compressed block. It fails for a block of another place or another file.
 func (s summary) blockCRC(number int64, compressed []byte) uint32 {
-	place := binary.LittleEndian.AppendUint64(make([]byte, 0, 32), uint64(s.size))
+	place := binary.LittleEndian.AppendUint64(make([]byte, 0, 32), s.sizeField())
 	place = binary.LittleEndian.AppendUint64(append(place, s.label[:]...), uint64(number))
 	return crc32.Update(crc32.Checksum(place, castagnoli), castagnoli, compressed)
 }

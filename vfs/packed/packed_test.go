@@ -42,11 +42,15 @@ func must(t rapid.TB, err error) {
 }
 
 // pack returns the bytes of the packed file, which it writes in pieces of a size.
-func pack(t rapid.TB, plain []byte, piece int) []byte {
+func pack(t rapid.TB, plain []byte, piece int) []byte { return packBy(t, Zstd, plain, piece) }
+
+func drawCodec(t *rapid.T) Codec { return rapid.SampledFrom([]Codec{Deflate, Zstd}).Draw(t, "codec") }
+
+func packBy(t rapid.TB, codec Codec, plain []byte, piece int) []byte {
 	fs := vfs.NewMem(vfs.MemOptions{})
 	f, err := fs.Open(name, vfs.Write|vfs.Create)
 	must(t, err)
-	w := NewWriter(f, int64(len(plain)), label)
+	w := NewWriter(f, int64(len(plain)), label, codec)
 	for b := range slices.Chunk(plain, piece) {
 		must(t, w.Write(b))
 	}
@@ -95,8 +99,9 @@ func TestFile_ReadsLikeThePlainOne(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		size := max(0, rapid.IntRange(0, 4).Draw(t, "blocks")*blockSize+rapid.IntRange(-300, 300).Draw(t, "more"))
 		plain := content(rapid.Uint64().Draw(t, "seed"), size)
-		stored := pack(t, plain, rapid.IntRange(1, 3*blockSize).Draw(t, "piece"))
-		if !bytes.Equal(stored, pack(t, plain, size+1)) {
+		codec := drawCodec(t)
+		stored := packBy(t, codec, plain, rapid.IntRange(1, 3*blockSize).Draw(t, "piece"))
+		if !bytes.Equal(stored, packBy(t, codec, plain, size+1)) {
 			t.Fatal("the bytes depend on the pieces")
 		}
 		f := open(t, diskWith(t, stored))
@@ -267,9 +272,8 @@ func TestFile_RefusesChangesUntilItIsUnpacked(t *testing.T) {
 		}
 	}
 	must(t, errors.Join(f.Sync(), f.Close()))
-	copy(plain[3:], "mended")
 	for range 2 {
-		must(t, Unpack(fs, name, Patch{3, []byte("mended")}))
+		must(t, Unpack(fs, name))
 		if got, err := fs.Durable(name); err != nil || !bytes.Equal(got, plain) || len(fs.Names()) != 1 {
 			t.Fatalf("other content, or %v; files %v", err, fs.Names())
 		}
@@ -289,7 +293,7 @@ func TestFile_EvictDropsBlocks(t *testing.T) {
 
 func TestWriter_WantsTheSizeThatItWasTold(t *testing.T) {
 	for _, size := range []int64{-1, 2, 4, sizeMax + 1} {
-		w := NewWriter(open(t, diskWith(t, nil)), size, label)
+		w := NewWriter(open(t, diskWith(t, nil)), size, label, Zstd)
 		if errors.Join(w.Write([]byte("abc")), w.Finish()) == nil {
 			t.Errorf("3 bytes pass for %d", size)
 		}
@@ -298,8 +302,9 @@ func TestWriter_WantsTheSizeThatItWasTold(t *testing.T) {
 
 func TestRepairing_PutsOneBitRight(t *testing.T) {
 	plain := content(9, 2*blockSize+100)
-	stored := pack(t, plain, blockSize)
+	files := [codecs][]byte{packBy(t, Deflate, plain, blockSize), packBy(t, Zstd, plain, blockSize)}
 	rapid.Check(t, func(t *rapid.T) {
+		stored := files[drawCodec(t)]
 		fs := diskWith(t, stored)
 		at := rapid.Int64Range(0, int64(len(stored)-1)).Draw(t, "at")
 		must(t, fs.FlipBit(name, at, rapid.Uint8Range(0, 7).Draw(t, "bit")))

@@ -2,12 +2,9 @@ package packed
 
 import (
 	"bytes"
-	"compress/flate"
 	"encoding/binary"
-	"errors"
 	"fmt"
 	"hash/crc32"
-	"sync"
 
 	"sierradb/vfs"
 )
@@ -15,13 +12,8 @@ import (
 // writeSize is how many compressed bytes are collected before they are written.
 const writeSize = 256 << 10
 
-// deflaters are shared, because one takes a megabyte. What it has done before does not show in its output.
-var deflaters = sync.Pool{New: func() any {
-	w, _ := flate.NewWriter(nil, flate.BestSpeed) // only an unknown level is an error
-	return w
-}}
-
-// A Writer makes a packed file. The same content and label give the same bytes, however they are cut into writes.
+// A Writer makes a packed file. The same content, label and codec give the same bytes, however the content is cut into
+// writes.
 type Writer struct {
 	file    vfs.File
 	summary summary
@@ -34,8 +26,8 @@ type Writer struct {
 }
 
 // NewWriter returns a writer to the empty file f, for a plain file of size bytes.
-func NewWriter(f vfs.File, size int64, label Label) *Writer {
-	w := &Writer{file: f, summary: summary{size: size, label: label}}
+func NewWriter(f vfs.File, size int64, label Label, codec Codec) *Writer {
+	w := &Writer{file: f, summary: summary{size: size, codec: codec, label: label}}
 	w.off = w.summary.blocksStart()
 	if size < 0 || size > sizeMax {
 		w.err = fmt.Errorf("a file of %d bytes can't be packed: expected 0 to %d", size, int64(sizeMax))
@@ -89,12 +81,8 @@ func (w *Writer) Finish() error {
 }
 
 func (w *Writer) packBlock() {
-	deflater := deflaters.Get().(*flate.Writer)
-	defer deflaters.Put(deflater)
 	start := w.out.Len()
-	deflater.Reset(&w.out)
-	_, err := deflater.Write(w.block)
-	w.err = errors.Join(err, deflater.Close())
+	w.err = w.summary.codec.compress(&w.out, w.block)
 	crc := w.summary.blockCRC(int64(len(w.lengths)/entrySize), w.out.Bytes()[start:])
 	w.out.Write(binary.LittleEndian.AppendUint32(w.out.AvailableBuffer(), crc))
 	w.lengths = binary.LittleEndian.AppendUint16(w.lengths, uint16(w.out.Len()-start))

@@ -50,6 +50,7 @@ type config struct {
 		Days           float64
 		BytesPerSecond int64
 	}
+	Pack struct{ AfterSegments int }
 	Keep struct {
 		Paused    bool
 		ClockJump time.Duration
@@ -363,26 +364,27 @@ func (c *config) nodeOptions() node.Options {
 		factor = c.Replication.Factor
 	}
 	return node.Options{
-		Commands:     c.Commands,
-		Factor:       factor,
-		RepairAfter:  c.Replication.RepairAfter,
-		TransferRate: c.Replication.TransferRate,
-		SweepAfter:   max(time.Duration(c.Compaction.Days*float64(24*time.Hour)), time.Nanosecond), // 0 is the default there
-		SweepRate:    c.Compaction.BytesPerSecond,
-		KeepPaused:   c.Keep.Paused,
-		ClockJump:    c.Keep.ClockJump,
-		Joinable:     c.isJoinable(),
-		Seeded:       len(joinAddresses(c.Cluster.Join)) > 0,
-		Buckets:      c.Bucket.Count,
-		Partitions:   c.Partition.Count,
-		Existing:     c.Existing,
-		Nodes:        c.Node.Count,
-		Node:         c.Node.Index,
-		Replaces:     c.Replaces,
-		SegmentSize:  segmentSize,
-		JournalSize:  cmp.Or(c.Journal.SizeBytes, -1),
-		QueueBytes:   c.Bucket.QueueBytes,
-		Timeout:      c.Append.Timeout,
+		Commands:      c.Commands,
+		Factor:        factor,
+		RepairAfter:   c.Replication.RepairAfter,
+		TransferRate:  c.Replication.TransferRate,
+		SweepAfter:    max(time.Duration(c.Compaction.Days*float64(24*time.Hour)), time.Nanosecond), // 0 is the default there
+		SweepRate:     c.Compaction.BytesPerSecond,
+		PlainSegments: c.Pack.AfterSegments + 1,
+		KeepPaused:    c.Keep.Paused,
+		ClockJump:     c.Keep.ClockJump,
+		Joinable:      c.isJoinable(),
+		Seeded:        len(joinAddresses(c.Cluster.Join)) > 0,
+		Buckets:       c.Bucket.Count,
+		Partitions:    c.Partition.Count,
+		Existing:      c.Existing,
+		Nodes:         c.Node.Count,
+		Node:          c.Node.Index,
+		Replaces:      c.Replaces,
+		SegmentSize:   segmentSize,
+		JournalSize:   cmp.Or(c.Journal.SizeBytes, -1),
+		QueueBytes:    c.Bucket.QueueBytes,
+		Timeout:       c.Append.Timeout,
 		Session: commands.Options{
 			Strict:        c.Append.StrictVersioning,
 			Inflight:      c.Session.Inflight,

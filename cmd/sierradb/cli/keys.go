@@ -164,9 +164,14 @@ var keys = []key{
 			"pass.",
 		field: func(c *config) any { return &c.Compaction.Days }},
 	{name: "sweep.bytes_per_second", kind: size, def: "48MiB", min: 256 << 10, max: 16 << 30,
-		about: "How fast all buckets of this node together compact segments. Compressing takes processor time, so lower " +
-			"this if compaction slows appends down. Reading without rewriting counts a quarter.",
+		about: "How fast all buckets of this node together compact and pack segments. Compressing takes processor " +
+			"time, so lower this if compaction slows appends down. Reading without rewriting counts a quarter.",
 		field: func(c *config) any { return &c.Compaction.BytesPerSecond }},
+	{name: "pack.after_segments", kind: number, def: "-1", min: -1, max: 1 << 20,
+		about: "Compress all full segments of each bucket except this many of the newest; -1 compresses only what " +
+			"compaction rewrites. Packing saves disk space, and makes reads of single streams and events in the packed " +
+			"segments several times slower. It needs format 6, which an older store gets by ECLUSTER UPGRADE.",
+		field: func(c *config) any { return &c.Pack.AfterSegments }},
 	{name: "keep.paused", kind: boolean, def: "false",
 		about: "Do not apply retention policies in the buckets that this node leads. Use this for a restored store, " +
 			"whose policies would immediately delete the events that have expired since the backup.",

@@ -48,6 +48,7 @@ func (m *Machine) noteCompaction(op vfs.Op) bool {
 	case vfs.OpTruncate:
 		w.Sched.After(0, func() { m.eraseIn(name) })
 	case vfs.OpRename:
+		w.Violate(m.checkLabel(op))
 		m.renamedIn[path.Dir(name)] = true
 		w.Checked("D11 barriers")
 		if slices.Contains(m.syncing, name) {

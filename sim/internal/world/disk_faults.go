@@ -33,6 +33,8 @@ func (m *Machine) verdict(op vfs.Op) vfs.Verdict {
 	m.fileOps++
 	m.World.Counters.Add("file operations", 1)
 	m.noteOperation(op)
+	m.noteUnpacking(op)
+	m.World.Violate(m.checkCodec(op))
 	b := damage.BucketOf(op.Name)
 	cuts := op.Kind == vfs.OpTruncate || op.Kind == vfs.OpRemove // the sync may have covered only a new segment
 	if b >= 0 && (op.Kind == vfs.OpWrite || cuts) && strings.HasSuffix(op.Name, ".seg") {

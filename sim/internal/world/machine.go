@@ -240,6 +240,7 @@ func (m *Machine) options() node.Options {
 		o.MemoryDeletions = k.DeletionMemory
 	}
 	o.Factor = m.Factor
+	o.PlainSegments = m.PlainSegments()
 	if m.World.IsSpread() {
 		o.Joinable, o.Factor, o.RepairAfter = true, k.Copies, time.Duration(k.RepairAfter)
 		if m.World.settled != nil {

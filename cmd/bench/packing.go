@@ -1,0 +1,245 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"iter"
+	"path/filepath"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"sierradb/cmd/process"
+	"sierradb/commands/resp3"
+	"sierradb/core/actor"
+	"sierradb/core/index"
+	"sierradb/vfs"
+	"sierradb/vfs/packed"
+)
+
+const (
+	// packRows is the name of the rows that say what compressed segments save and cost.
+	packRows = "pack"
+	// packStreamEvents is the length of each stream. The streams take turns, so a stream's events lie far apart.
+	packStreamEvents = 20
+	// packWaitMax is how long a server may take to compress its segments.
+	packWaitMax = 10 * time.Minute
+)
+
+func packStream(n int) string { return "order-" + strconv.Itoa(n) }
+
+// packEvents returns the stream and the payload of each event. They are the same at each call.
+func packEvents(streams int) iter.Seq2[string, string] {
+	return func(yield func(stream, payload string) bool) {
+		chance := actor.NewRand(1)
+		for i := range streams * packStreamEvents {
+			if !yield(packStream(i%streams), reading(chance)) {
+				return
+			}
+		}
+	}
+}
+
+// packing compares a store whose segments are all compressed with a plain one and with PostgreSQL, and returns the
+// table.
+func (b *bench) packing(ctx context.Context, where string) (_ string, err error) {
+	var servers [2]*server // plain, and packed
+	var dir string
+	for i, after := range []string{"-1", "0"} {
+		dir = filepath.Join(b.dir, fmt.Sprint(packRows, i))
+		settings := []string{bucketCount(1), "segment.size_bytes=16MiB", "pack.after_segments=" + after}
+		if servers[i], err = startSierra(ctx, b.binary, dir, slices.Concat(settings, b.settings)); err != nil {
+			return "", err
+		}
+		defer func() { err = errors.Join(err, servers[i].discard()) }()
+		if err := appendPackEvents(ctx, servers[i].addr, b.packStreams); err != nil {
+			return "", err
+		}
+	}
+	bucketDir := filepath.Join(dir, "data", "buckets", "00000")
+	if err := packAll(ctx, servers[1].addr, bucketDir); err != nil {
+		return "", err
+	}
+	var costs [2][]float64
+	for range b.rounds {
+		for i, s := range servers {
+			s.awaitIdle(ctx)
+			cost, err := b.streamCost(ctx, s)
+			if err != nil {
+				return "", err
+			}
+			costs[i] = append(costs[i], cost)
+		}
+	}
+	if err := servers[1].stop(); err != nil { // it writes the index entries that it has only in memory
+		return "", err
+	}
+	size, _, err := packedSize(bucketDir)
+	if err != nil {
+		return "", err
+	}
+	events := float64(b.packStreams * packStreamEvents)
+	var text strings.Builder
+	fmt.Fprintf(&text, "`%s` on %s.\n\n%s events:\n\n| what | packed | compared with | ratio | target |\n"+
+		"| --- | ---: | ---: | ---: | ---: |\n", b.command, where, thousands(events))
+	fmt.Fprintf(&text, "| processor time to read a stream of %d events | %.0f µs | plain: %.0f µs | %.1f | at most 12 |\n",
+		packStreamEvents, median(costs[1]), median(costs[0]), median(costs[1])/median(costs[0]))
+	if b.postgres == "" {
+		return text.String(), nil
+	}
+	theirs, err := b.postgresSize(ctx)
+	fmt.Fprintf(&text, "| disk for each event, with indexes | %.0f bytes | PostgreSQL: %.0f bytes | %.2f | "+
+		"at most 0.45 |\n", float64(size)/events, theirs/events, float64(size)/theirs)
+	return text.String(), err
+}
+
+func appendPackEvents(ctx context.Context, addr string, streams int) error {
+	c, err := greet(addr)
+	if err != nil {
+		return err
+	}
+	defer c.Close()
+	open, left := 0, streams*packStreamEvents
+	for stream, payload := range packEvents(streams) {
+		c.Add("EAPPEND", stream, "Recorded", "PAYLOAD", payload)
+		open++
+		left--
+		if open < feedDepth && left > 0 {
+			continue
+		}
+		for err = errors.Join(c.Flush(), ctx.Err()); open > 0 && err == nil; open-- {
+			_, err = c.Result()
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// packAll waits until all events are in compressed segments. The last segment is not full, so an erasure has it
+// compacted.
+func packAll(ctx context.Context, addr, bucketDir string) error {
+	c, err := greet(addr)
+	if err != nil {
+		return err
+	}
+	defer c.Close()
+	v, _, err := ask(c, resp3.AppendCommand(nil, "EAPPEND", "erased", "Recorded", "PAYLOAD", "{}"))
+	if err == nil {
+		v, _, err = ask(c, resp3.AppendCommand(nil, "EERASE", field(v, "event_id").Text()))
+	}
+	if err != nil {
+		return err
+	}
+	question := resp3.AppendCommand(nil, "EDELETED", field(v, "position").Text(), "NOW")
+	for end := time.Now().Add(packWaitMax); time.Now().Before(end) && ctx.Err() == nil; {
+		if v, _, err = ask(c, question); err != nil {
+			return err
+		}
+		done, _ := field(v, "done").Bool()
+		if _, plain, err := packedSize(bucketDir); err != nil || done && plain <= 1 {
+			return err
+		}
+		time.Sleep(100 * time.Millisecond)
+	}
+	return errors.Join(ctx.Err(), fmt.Errorf("the segments are not compressed after %s", packWaitMax))
+}
+
+// packedSize returns the bytes of a bucket's packed segments and index files, and how many segments are plain.
+func packedSize(bucketDir string) (size int64, plain int, err error) {
+	disk, err := vfs.OpenOS(bucketDir)
+	if err != nil {
+		return 0, 0, err
+	}
+	names, err := disk.List(".")
+	if err != nil {
+		return 0, 0, err
+	}
+	for _, name := range names {
+		isSegment := filepath.Ext(name) == ".seg"
+		if !isSegment && filepath.Ext(name) != index.Ext {
+			continue
+		}
+		f, err := packed.Open(disk, name, vfs.Read)
+		if errors.Is(err, vfs.ErrNotExist) { // index files are merged meanwhile
+			continue
+		} else if err != nil {
+			return 0, 0, err
+		}
+		var stored int64
+		if p, ok := f.(*packed.File); ok {
+			stored = p.Stored()
+		} else if isSegment {
+			plain++
+		} else {
+			stored, err = f.Size()
+		}
+		if err := errors.Join(err, f.Close()); err != nil {
+			return 0, 0, err
+		}
+		size += stored
+	}
+	return size, plain, nil
+}
+
+// streamCost returns the microseconds of processor time that a server takes to read a random stream. The reads are
+// pipelined, so that waking the server counts little.
+func (b *bench) streamCost(ctx context.Context, s *server) (float64, error) {
+	const depth = 50
+	c, err := greet(s.addr)
+	if err != nil {
+		return 0, err
+	}
+	defer c.Close()
+	b.runs++
+	chance, reads := actor.NewRand(uint64(b.runs)), 0
+	before := cpuTime(s.pid())
+	for began := time.Now(); time.Since(began) < b.window(); reads += depth {
+		for range depth {
+			c.Add("ESCAN", packStream(chance.Intn(b.packStreams)), "-", "+")
+		}
+		if err := errors.Join(c.Flush(), ctx.Err(), expectStreams(c, depth)); err != nil {
+			return 0, err
+		}
+	}
+	return perUnit(cpuBetween(before, cpuTime(s.pid())), float64(reads)), nil
+}
+
+// expectStreams reads n replies, each of which must have a whole stream.
+func expectStreams(c *process.Conn, n int) error {
+	for range n {
+		v, err := c.Result()
+		if err != nil {
+			return err
+		}
+		if got := len(field(v, "events").Elems); got != packStreamEvents {
+			return fmt.Errorf("a stream has %d events, expected %d", got, packStreamEvents)
+		}
+	}
+	return nil
+}
+
+// postgresSize returns the bytes of a table with the same events and of its indexes, without the write-ahead log.
+func (b *bench) postgresSize(ctx context.Context) (size float64, err error) {
+	pg, err := startPostgres(ctx, b.postgres, filepath.Dir(b.dir))
+	defer func() { err = errors.Join(err, pg.stop()) }()
+	if err != nil {
+		return 0, err
+	}
+	var script strings.Builder
+	script.WriteString(streamTable("jsonb") + "COPY events (stream, version, name, payload) FROM STDIN;\n")
+	n := 0
+	for stream, payload := range packEvents(b.packStreams) {
+		fmt.Fprintf(&script, "%s\t%d\tRecorded\t%s\n", stream, n/b.packStreams, payload)
+		n++
+	}
+	script.WriteString("\\.\nVACUUM events;\nSELECT pg_total_relation_size('events');\n")
+	out, err := pg.sql(ctx, "postgres", script.String())
+	if err != nil {
+		return 0, err
+	}
+	return strconv.ParseFloat(out, 64)
+}

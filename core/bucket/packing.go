@@ -1,0 +1,60 @@
+package bucket
+
+import (
+	"sierradb/core/deletion"
+	"sierradb/core/segment"
+	"sierradb/vfs/packed"
+)
+
+// Packing compresses older segments that no deletion has had compacted. It is a rewrite that is always needed, so it
+// also removes what is deleted by then. Nobody waits for it: it has no claim to the reserve, only one bucket of a store
+// packs at a time, and its failures are not those of deletions.
+
+// NextPacking returns the work of packing a segment, or nil if none is due or other work is under way. Call it only
+// when NextWork has returned nil. The work is given back like that of NextWork.
+func (b *Bucket) NextPacking() deletion.Work {
+	d := &b.deletions
+	older := len(b.segs) - b.opts.PlainSegments
+	if b.opts.PlainSegments == 0 || b.Format() < segment.Format6 || !b.mayWork() || b.frozen != nil ||
+		len(b.CorruptRanges()) > 0 {
+		return nil
+	}
+	// The search goes on behind the segment that was tried last, so that one which keeps failing does not starve others.
+	for n := range older {
+		i := (b.packingTurn + n) % older
+		s := b.segs[i]
+		if packed.Is(s.file) || !b.isReplaceable(i) {
+			continue
+		}
+		if !b.opts.Reserve.BeginPacking(s.end) {
+			return nil
+		}
+		b.packingTurn = i + 1
+		w := b.newRewrite(s)
+		w.needed = true
+		w.purpose = deletion.ForPacking
+		d.work = w
+		return w
+	}
+	return nil
+}
+
+// endPacking lets other buckets pack, if w was packing.
+func (b *Bucket) endPacking(w deletion.Work) {
+	if deletion.PurposeOf(w) == deletion.ForPacking {
+		b.opts.Reserve.EndPacking()
+	}
+}
+
+// raiseForFiles raises the store to the format that the packed segments need. store.state may be older than they are,
+// if it has lost a write or was put back by hand.
+func (b *Bucket) raiseForFiles() error {
+	var format segment.StoreFormat
+	for _, s := range b.segs {
+		format = max(format, segment.FormatOfFile(s.file))
+	}
+	if b.opts.ReadOnly || b.frozen != nil {
+		return nil
+	}
+	return b.raiseFormat(format)
+}

@@ -1,0 +1,239 @@
+package bucket_test
+
+import (
+	"errors"
+	"slices"
+	"strings"
+	"testing"
+
+	"sierradb/core/bucket"
+	"sierradb/core/deletion"
+	"sierradb/core/event"
+	"sierradb/core/segment"
+	"sierradb/internal/reserve"
+	"sierradb/vfs"
+	"sierradb/vfs/packed"
+)
+
+// reopenPacking opens the bucket again in a format, with packing, and returns its options.
+func (f *deletingLog) reopenPacking(format segment.StoreFormat, plainSegments int) bucket.Options {
+	o := options
+	o.Format = format
+	o.PlainSegments = plainSegments
+	o.Reserve = reserve.New(f.fs)
+	must(f.t, f.Close())
+	var err error
+	f.Bucket, err = bucket.Open(f.fs, dir, o)
+	must(f.t, err)
+	return o
+}
+
+// finish does some work and all that follows from it.
+func (f *deletingLog) finish(w deletion.Work) (err error) {
+	for w != nil {
+		for done := false; !done && err == nil; {
+			done, err = w.Step(500)
+		}
+		w, err = f.WorkDone(w, err)
+	}
+	return err
+}
+
+func (f *deletingLog) packAll() {
+	f.t.Helper()
+	for w := f.NextPacking(); w != nil; w = f.NextPacking() {
+		must(f.t, f.finish(w))
+	}
+}
+
+// formats returns the format that the file of each segment needs: 0 if it is plain, 3 for DEFLATE, 6 for zstd.
+func (f *deletingLog) formats() (formats []segment.StoreFormat) {
+	for _, name := range f.fs.Names() {
+		if strings.HasSuffix(name, vfs.TempSuffix) {
+			f.t.Errorf("%s is left", name)
+		} else if strings.HasSuffix(name, ".seg") {
+			file, err := packed.Open(f.fs, name, vfs.Read)
+			must(f.t, err)
+			formats = append(formats, segment.FormatOfFile(file))
+			must(f.t, file.Close())
+		}
+	}
+	return formats
+}
+
+func TestPacking_LeavesTheNewestPlain(t *testing.T) {
+	for _, c := range []struct {
+		format segment.StoreFormat
+		plain  int
+		packs  bool
+	}{{6, 1, true}, {6, 3, true}, {6, 100, false}, {6, 0, false}, {5, 1, false}} {
+		f := newDeletingLog(t)
+		f.reopenPacking(c.format, c.plain)
+		f.packAll()
+		got := f.formats()
+		want := make([]segment.StoreFormat, len(got))
+		for i := 0; c.packs && i < len(want)-c.plain; i++ {
+			want[i] = segment.Format6
+		}
+		if len(got) < 4 || !slices.Equal(got, want) {
+			t.Errorf("%+v: the segments need the formats %v, want %v", c, got, want)
+		}
+		f.reopen()
+		f.record(trim("a", 3), hurry)
+		f.wantGone(3, false)
+		f.wantCompacted(1000, 1)
+		f.wantGone(3, true)
+	}
+}
+
+func TestCompaction_CodecFollowsTheFormat(t *testing.T) {
+	for format, want := range map[segment.StoreFormat]segment.StoreFormat{3: 3, 5: 3, 6: 6} {
+		f := newDeletingLog(t)
+		f.reopenPacking(format, 0)
+		f.record(trim("a", 3), hurry)
+		f.wantCompacted(1000, 1)
+		if got := f.formats()[0]; got != want {
+			t.Errorf("in format %d the compacted segment needs format %d", format, got)
+		}
+	}
+}
+
+func TestPacking_RemovesWhatIsDeleted(t *testing.T) {
+	f := newDeletingLog(t)
+	f.reopenPacking(segment.Format6, 1)
+	f.record(trim("a", 3))
+	f.wantCompacted(1000, 0)
+	f.packAll()
+	f.wantGone(3, true)
+	f.reopen()
+	f.wantGone(3, true)
+}
+
+// A follower may get tombstones, and pack them, before it has any record. Without a label, a start could not tell that
+// a repair has unpacked the segment since, and has brought the events back.
+func TestPacking_TombstonesBeforeTheirRecordGetALabel(t *testing.T) {
+	leader := newDeletingLog(t)
+	leader.record(trim("a", 3), hurry)
+	leader.wantCompacted(1000, 1)
+	f := &deletingLog{t: t, fs: vfs.NewMem(vfs.MemOptions{})}
+	f.Bucket = open(t, f.fs)
+	f.reopenPacking(segment.Format6, 1)
+	for i := uint64(1); i <= leader.LastIndex(); i++ {
+		entries, err := leader.Entries(nil, i, i+1, 1<<20)
+		must(t, errors.Join(err, f.SaveState(segment.State{Term: 1, Commit: i - 1}, false), f.Append(entries)))
+		syncAll(t, f.fs, f.Bucket)
+		must(t, f.Apply(entries[0]))
+		f.packAll()
+	}
+	f.wantCompacted(1000, 1)
+	file, err := packed.Open(f.fs, firstFile, vfs.Read)
+	must(t, err)
+	if packed.LabelOf(file) == (packed.Label{}) {
+		t.Error("the segment has tombstones, and no label")
+	}
+	must(t, errors.Join(file.Close(), f.Close()))
+}
+
+func TestPacking_FailsApartFromDeletions(t *testing.T) {
+	f := newDeletingLog(t)
+	f.reopenPacking(segment.Format6, 1)
+	f.record(trim("a", 3))
+	f.wantCompacted(1000, 0)
+	if _, err := f.WorkDone(f.NextPacking(), vfs.ErrIO); !errors.Is(err, vfs.ErrIO) {
+		t.Fatalf("the packing ends with %v", err)
+	}
+	if _, why := f.Compacted(); f.Overdue(1000, week) || strings.Contains(why, "failed") {
+		t.Errorf("a deletion is overdue, or waits for this: %s", why)
+	}
+	f.record(hurry)
+	_, _ = f.WorkDone(f.NextWork(1000, week), vfs.ErrIO)
+	must(t, f.finish(f.NextPacking()))
+	if got := f.formats(); got[0] != 0 || got[1] != segment.Format6 {
+		t.Errorf("after the first segment has failed, the formats are %v", got)
+	}
+	if _, why := f.Compacted(); !f.Overdue(1000, week) || !strings.Contains(why, "failed") {
+		t.Errorf("packing hides the failure of a compaction: %s", why)
+	}
+}
+
+func TestPacking_LeavesTheReserveAlone(t *testing.T) {
+	f := newDeletingLog(t)
+	r := f.reopenPacking(segment.Format6, 1).Reserve
+	f.record(trim("a", 3))
+	f.wantCompacted(1000, 0) // it fills the reserve
+	w := f.NextPacking()
+	if w == nil || r.BeginPacking(1) {
+		t.Fatalf("the work is %v, or another bucket may pack meanwhile", w)
+	}
+	f.fs.SetCapacity(f.fs.Used())
+	r.Claim() // for another bucket
+	if err := f.finish(w); !errors.Is(err, vfs.ErrNoSpace) {
+		t.Errorf("with only the reserve free, packing ends with %v", err)
+	}
+	r.Return()
+	if f.NextPacking() != nil || slices.Max(f.formats()) != 0 {
+		t.Error("packing begins on a full disk")
+	}
+	f.fs.SetCapacity(1 << 30)
+	if f.NextPacking() == nil {
+		t.Error("packing does not go on when there is space")
+	}
+	must(t, f.Close())
+	if !r.BeginPacking(1) {
+		t.Error("a closed bucket keeps the others from packing")
+	}
+	f.Bucket = open(t, f.fs)
+}
+
+func TestOpen_RaisesTheFormatForPackedSegments(t *testing.T) {
+	f := newDeletingLog(t)
+	o := f.reopenPacking(segment.Format6, 1)
+	f.packAll()
+	must(t, f.Close())
+	var raised segment.StoreFormat
+	o.Format = segment.FormatUpgraded
+	o.RaiseFormat = func(to segment.StoreFormat) error { raised = to; return nil }
+	var err error
+	f.Bucket, err = bucket.Open(f.fs, dir, o)
+	must(t, err)
+	if raised != segment.Format6 {
+		t.Errorf("the store is raised to format %d", raised)
+	}
+}
+
+// repair is Repair, with the unpacking that it may need.
+func (f *deletingLog) repair(entries []segment.Entry) error {
+	_, _, err := f.Repair(entries)
+	if errors.Is(err, deletion.ErrUnpacking) {
+		must(f.t, f.finish(f.NextUnpacking()))
+		_, _, err = f.Repair(entries)
+	}
+	return err
+}
+
+func TestRepair_UnpacksBesideTheBucket(t *testing.T) {
+	f := newDeletingLog(t)
+	f.reopenPacking(segment.Format6, 1)
+	f.packAll()
+	must(t, f.fs.Corrupt(firstFile, 100, []byte("rotten")))
+	_, err := f.FindRepairRange(&event.CorruptionError{File: firstFile})
+	must(t, err)
+	if _, _, err := f.Repair(f.log); !errors.Is(err, deletion.ErrUnpacking) || f.formats()[0] == 0 {
+		t.Fatalf("Repair has unpacked the segment itself, or: %v", err)
+	}
+	w := f.NextUnpacking()
+	_, err = w.Step(500)
+	must(t, err)
+	f.record(trim("a", 3)) // the bucket goes on
+	if f.NextWork(1000, week) != nil || f.NextPacking() != nil {
+		t.Error("other work begins meanwhile")
+	}
+	if _, err := f.WorkDone(w, vfs.ErrIO); err == nil || f.formats()[0] == 0 {
+		t.Fatalf("a failed copy replaces the segment, or: %v", err)
+	}
+	must(t, f.repair(f.log))
+	f.wantGone(3, false)
+	f.packAll()
+	f.reopen()
+	f.wantGone(3, true)
+}

@@ -1,0 +1,36 @@
+package segment
+
+import (
+	"sierradb/vfs"
+	"sierradb/vfs/packed"
+)
+
+// Codec returns the codec with which a store of the format packs segments.
+func (f StoreFormat) Codec() packed.Codec {
+	if f >= Format6 {
+		return packed.Zstd
+	}
+	return packed.Deflate
+}
+
+// FormatOfFile returns the format that a store must have before a file from [packed.Open] becomes one of its segments,
+// whatever the frames in it need. An older release would take the file for corruption.
+func FormatOfFile(f vfs.File) StoreFormat {
+	p, ok := f.(*packed.File)
+	switch {
+	case !ok:
+		return 0
+	case p.Codec() == packed.Zstd:
+		return Format6
+	}
+	return FormatCommitTimes
+}
+
+// firstReadAt returns how many bytes are read of a frame at off whose size is not known yet. In a packed file the read
+// ends with the block, because most frames do, and each further block has to be decompressed.
+func (r *Reader) firstReadAt(off int64) int64 {
+	if left := packed.LeftInBlock(off); left > FrameHead && packed.Is(*r.file.Load()) {
+		return min(left, firstRead)
+	}
+	return firstRead
+}

@@ -1,0 +1,138 @@
+package world
+
+import (
+	"encoding/binary"
+	"slices"
+	"strings"
+
+	"sierradb/core"
+	"sierradb/core/actor"
+	"sierradb/core/deletion"
+	"sierradb/core/event"
+	"sierradb/core/inspect"
+	"sierradb/core/segment"
+	"sierradb/sim/damage"
+	"sierradb/sim/internal/model"
+	"sierradb/vfs"
+)
+
+// Packing is a compaction that no deletion has asked for, so the checks of rule D11 judge what it keeps and drops. The
+// checks here are for the codec, for the label, and for which segments are packed.
+
+// PlainSegments returns how many of the newest segments the node leaves plain, 0 if it packs none. In a cluster, every
+// third node packs none.
+func (m *Machine) PlainSegments() int {
+	w := m.World
+	if len(w.Machines) > 1 && (actor.Mix(w.Plan.Seed+0x9ac)+uint64(m.Index))%3 == 0 {
+		return 0
+	}
+	return w.Knobs.PlainSegments
+}
+
+// checkCodec checks a file that is about to become a segment. If it is compressed by zstd, store.state must durably
+// name format 6, or an older release would open the store and take the file for corruption.
+func (m *Machine) checkCodec(op vfs.Op) *model.Violation {
+	if op.Kind != vfs.OpRename || !strings.HasSuffix(op.To, ".seg") || !strings.HasPrefix(op.To, "buckets/") {
+		return nil
+	}
+	data, err := m.Disk.ReadFile(op.Name)
+	if err != nil || len(data) < 16 || string(data[:8]) != "PACKEDSG" {
+		return nil
+	}
+	if binary.LittleEndian.Uint64(data[8:])>>56 == 0 {
+		m.World.Counters.Add("segments compressed by DEFLATE", 1)
+		return nil
+	}
+	m.World.Counters.Add("segments compressed by zstd", 1)
+	if m.wasCorrupt() { // store.state may have lost a write
+		return nil
+	}
+	m.World.Checked("packing")
+	state, err := m.Disk.Durable("store.state")
+	alone := vfs.NewMem(vfs.MemOptions{})
+	if err == nil {
+		err = vfs.WriteFile(alone, "store.state", state)
+	}
+	if err != nil {
+		panic("sim: " + err.Error())
+	}
+	if id, _, err := core.ReadIdentity(alone); err == nil && id.Format < segment.Format6 {
+		return model.Violated("packing", "node %d gets %s compressed by zstd, and its store has format %d", m.Index, op.To,
+			id.Format)
+	}
+	return nil
+}
+
+// checkLabel checks a copy that is about to replace a segment of a node that packs. The copy must not have a client's
+// event that is deleted up to the record which its label names, because nobody looks there for such events again.
+func (m *Machine) checkLabel(op vfs.Op) *model.Violation {
+	w := m.World
+	if m.PlainSegments() == 0 || m.wasCorrupt() || w.Model.LostAny() {
+		return nil
+	}
+	data, err := m.Disk.ReadFile(op.Name)
+	plain, isPacked := damage.Unpacked(data)
+	if err != nil || !isPacked {
+		return nil
+	}
+	bucket, label := damage.BucketOf(op.To), deletion.Mark(binary.LittleEndian.Uint64(data[16:])).Place(0)
+	b, log := w.Model.Buckets[bucket], m.Disk.Log(bucket)
+	i := slices.IndexFunc(log, func(f damage.Frame) bool {
+		return f.Offset == label.Offset && f.File == inspect.SegmentPath(event.BucketID(bucket), label.Segment)
+	})
+	if i < 0 {
+		return nil
+	}
+	record := log[i].Entry
+	if record.Index > uint64(len(b.Entries)) || b.Entries[record.Index-1].Term != record.Term {
+		return nil // an operator has chosen another history
+	}
+	w.Checked("packing")
+	for _, f := range log {
+		if f.File != op.To {
+			continue
+		}
+		copied := m.Disk.EntryIn(plain, f)
+		if copied.Index == 0 {
+			continue // the checks of corruption judge that
+		}
+		if r := deletedIn(b, &copied, record.Index); r != nil && r.Append != nil {
+			return model.Violated("packing", "node %d labels %s as compacted up to entry %d, and it has %s", m.Index, op.To,
+				record.Index, r)
+		}
+	}
+	return nil
+}
+
+// LeftToPack returns a segment that the node has to pack and that is still plain, "" if there is none.
+func (m *Machine) LeftToPack() string {
+	plain := m.PlainSegments()
+	if plain == 0 || !m.World.isOrdered() {
+		return ""
+	}
+	m.World.Checked("packing")
+	for bucket := range m.World.Knobs.Buckets {
+		if !m.Holds(bucket) {
+			continue
+		}
+		files := slices.CompactFunc(m.Disk.Log(bucket), func(a, b damage.Frame) bool { return a.File == b.File })
+		for _, f := range files[:max(0, len(files)-plain)] {
+			if !f.Packed {
+				return f.File
+			}
+		}
+	}
+	return ""
+}
+
+// noteUnpacking notes that a repair begins the plain copy of a segment. That gets entries from other nodes, some time
+// before the node reports the repair.
+func (m *Machine) noteUnpacking(op vfs.Op) {
+	name, isTemp := strings.CutSuffix(op.Name, vfs.TempSuffix)
+	if op.Kind != vfs.OpTruncate || !isTemp || !strings.HasSuffix(name, ".seg") {
+		return
+	}
+	if b := damage.BucketOf(name); b >= 0 && slices.Contains(m.Disk.Names(), name) {
+		m.refill(b)
+	}
+}
