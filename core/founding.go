@@ -20,8 +20,8 @@ type Founding struct {
 	Cluster uuid.UUID
 	Salt    uint64         // secret: see [Store.Salt]
 	Members []event.Member // one for each node, in the order of the nodes' indexes, from 0
-	// RestoredAt is set if the store was restored from one node of a cluster, and began as a single node. Membership
-	// changes in this Raft term or before it were those of the lost cluster: they remain in the log, but are ignored.
+	// RestoredAt is set if the store was restored: the entries of this Raft term or before it come from the backup.
+	// Their membership changes were those of the lost cluster: they remain in the log, but are ignored.
 	// 0: all changes count.
 	RestoredAt uint64
 	// Format is the format of the stores that are created from this founding. Every node must be able to read it.

@@ -70,7 +70,6 @@ type Copy struct {
 	o        Options
 	plan     *Plan               // of a restore: it says what from is for each bucket
 	look     inspect.Look        // at the last of Buckets, when it was begun
-	grown    bool                // the log names members of a cluster, since they have changed
 	term     uint64              // the highest of all buckets
 	stale    bool                // store.state of the target is missing or old
 	restored bool                // a restore lies between the store and the older backup: their clusters differ
@@ -163,11 +162,9 @@ func (c *Copy) Step() (more bool, err error) {
 
 // alone returns the identity of a copy that lives on beside the original, without the other nodes of its cluster. What
 // the log says of them no longer counts: that has to be of earlier terms than all that the copy will say of its own.
+// The same terms tell a reader with RESUME where the restored history ends.
 func (c *Copy) alone() (core.Identity, error) {
 	id := withNode(c.Identity, c.o.Node)
-	if !c.grown && !id.HasPeers() {
-		return id.Alone(id.RestoredAt()), nil
-	}
 	for b := range c.Buckets {
 		b := event.BucketID(b)
 		st, err := inspect.ReadState(c.to, id, b)

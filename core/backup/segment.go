@@ -105,7 +105,6 @@ func (w *segmentWriter) unpack() error {
 
 // Frame implements [inspect.Visitor].
 func (w *segmentWriter) Frame(off int64, f *segment.Frame) error {
-	w.copy.grown = w.copy.grown || f.Entry.Kind == segment.ConfChange && f.Entry.Term > w.copy.Identity.RestoredAt()
 	w.format = max(w.format, segment.FormatOf(f.Entry))
 	if w.packed {
 		w.end = off + f.Size
