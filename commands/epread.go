@@ -7,7 +7,7 @@ var EPRead = Module{
 	Spec: Spec{
 		Name: "EPREAD",
 		Usage: "*|<partition>[,<partition> ...] FROM <sequence>|<position>|LATEST|TIME <timestamp> " + usageFilter +
-			" [COUNT <count>] [BLOCK <milliseconds>] " + usagePacked,
+			" [COUNT <count>] [BLOCK <milliseconds>] [RESUME] " + usagePacked,
 		Summary: "Read events of one or more partitions from a position, optionally waiting for new ones.",
 		Group:   "partition",
 		Flags:   Read,
@@ -23,6 +23,7 @@ var EPRead = Module{
 			argOr,
 			argCount,
 			argBlock,
+			argResume,
 			argPacked,
 		},
 		Notes: append([]string{
@@ -32,6 +33,11 @@ var EPRead = Module{
 			"A position identifies a point in the store's history, and is valid on every node. It can be used with the " +
 				"partitions of the read that returned it, or with a subset of them. A different store rejects the position " +
 				"with WRONGPOS, and so does a store that was restored from a backup older than the position.",
+			"With RESUME, such a read continues where the store's history parts from the reader's, also after ECLUSTER " +
+				"RECOVER. The reply then has lost: a list of maps with partition_id and sequence, which is empty for a valid " +
+				"position. Discard what you have of each listed partition from that sequence on, before you take the events. " +
+				"A page that reports a loss does not wait. " +
+				"[troubleshooting.md](../operating/troubleshooting.md#wrongpos) has the limits.",
 			"The events of a bucket come in the order in which they were stored. Several buckets are merged so that a cause " +
 				"comes before its effect and no other event splits a transaction: [concepts.md](../concepts.md#ordering) has " +
 				"the limits. So the read waits while one of its buckets is unavailable, and fails if that lasts.",
@@ -52,7 +58,7 @@ var EPRead = Module{
 		},
 		Errors: inTableOrder([]Code{Syntax, InvalidArg, WrongPos}, readErrors),
 		History: []Change{{"0.2.0", "Added PREFIX, EVENTS, TAG, OR, PACKED and reads of several partitions. FROM also " +
-			"takes a position, LATEST or TIME."}},
+			"takes a position, LATEST or TIME."}, {"0.5.0", "Added RESUME."}},
 	},
 	New: func() Command { return new(epread) },
 }
@@ -63,7 +69,7 @@ type epread struct {
 	partitions []event.PartitionID
 }
 
-var epreadOptions = Keywords{"FROM", "COUNT", "BLOCK", "PREFIX", "EVENTS", "TAG", "OR", "PACKED"}
+var epreadOptions = Keywords{"FROM", "COUNT", "BLOCK", "PREFIX", "EVENTS", "TAG", "OR", "PACKED", "RESUME"}
 
 func (c *epread) Parse(a *Args) error {
 	c.init(event.Selection{Kind: event.ScanPartition})

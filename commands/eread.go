@@ -12,7 +12,7 @@ var ERead = Module{
 	Spec: Spec{
 		Name: "EREAD",
 		Usage: "<stream_id> FROM <version>|<position>|LATEST|TIME <timestamp> [PARTITION_KEY <partition_key>] " +
-			"[COUNT <count>] [BLOCK <milliseconds>] " + usagePacked,
+			"[COUNT <count>] [BLOCK <milliseconds>] [RESUME] " + usagePacked,
 		Summary: "Read events of a stream from a version, optionally waiting for new ones.",
 		Group:   "stream",
 		Flags:   Read,
@@ -24,13 +24,14 @@ var ERead = Module{
 			argReadKey,
 			argCount,
 			argBlock,
+			argResume,
 			argPacked,
 		},
 		Notes: []string{
 			"EREAD is the alternative to ESUB for clients that can't handle pushes: read from 0, " +
 				"then always from the version after the last returned event.",
 			"If the read starts at LATEST, a time or a position, the reply and each of its events have a position: see " +
-				"EPREAD.",
+				"EPREAD, also for RESUME.",
 			noteBlock,
 			notePages,
 			noteTrimmed,
@@ -39,7 +40,9 @@ var ERead = Module{
 		Returns:  "A map with has_more and events. " + returnsEvent,
 		Examples: []string{"EREAD my-stream FROM 0 COUNT 50", "EREAD my-stream FROM 51 BLOCK 5000"},
 		Errors:   inTableOrder([]Code{Syntax, InvalidArg, WrongKey, WrongPos}, readErrors),
-		History:  []Change{{"0.2.0", "Added PACKED. FROM also takes a position, LATEST or TIME."}},
+		History: []Change{
+			{"0.2.0", "Added PACKED. FROM also takes a position, LATEST or TIME."}, {"0.5.0", "Added RESUME."},
+		},
 	},
 	New: func() Command { return new(eread) },
 }
@@ -57,7 +60,7 @@ const noteBlock = "With BLOCK, a read that finds no event waits for one, and ret
 
 type eread struct{ pullCommand }
 
-var ereadOptions = Keywords{"FROM", "PARTITION_KEY", "COUNT", "BLOCK", "PACKED"}
+var ereadOptions = Keywords{"FROM", "PARTITION_KEY", "COUNT", "BLOCK", "PACKED", "RESUME"}
 
 func (c *eread) Parse(a *Args) error {
 	c.init(event.Selection{Kind: event.ScanStream})

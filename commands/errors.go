@@ -77,7 +77,8 @@ var Codes = []CodeInfo{
 	{WrongKey, NotDone, "The command has no PARTITION_KEY, but the stream has events only under an explicit key. " +
 		"The text names the key.", []error{event.ErrElsewhere}},
 	{WrongPos, NotDone, "The position belongs to another store, or this store was restored from a backup older than " +
-		"the position. Or the FROM of a condition is beyond the end of its partition.", []error{event.ErrWrongPosition}},
+		"the position: see RESUME of EPREAD. Or the FROM of a condition is beyond the end of its partition.",
+		[]error{event.ErrWrongPosition}},
 	{IDConflict, NotDone, "The event id already belongs to another event or another transaction.",
 		[]error{event.ErrIDConflict}},
 	{Matched, NotDone, "An event matches the condition of the append. The text names its sequence.",

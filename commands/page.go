@@ -57,7 +57,7 @@ func (b *Page) Event(ev *event.Event) bool {
 	if b.events == 0 && cap(c.buf) < c.s.expectedReply {
 		c.buf = append(c.s.env.Buffer(c.s.expectedReply+c.s.expectedReply/8), c.buf...)
 	}
-	n := len(c.buf) + b.packed.size() + eventSize(ev) + b.position
+	n := len(c.buf) + b.packed.size() + eventSize(ev) + b.position + b.lostSize()
 	if b.dealt != nil {
 		n += len(b.dealt.Reason)
 	}
@@ -93,7 +93,7 @@ func (b *Page) Event(ev *event.Event) bool {
 	default:
 		c.Event(ev)
 	}
-	if b.events > 0 && len(c.buf) > c.s.o.ReplyMax {
+	if b.events > 0 && len(c.buf)+b.lostSize() > c.s.o.ReplyMax {
 		c.buf = c.buf[:was]
 		b.cutByBytes = true
 		c.s.env.Hooks.Sometimes("commands/page-cut-by-bytes")
@@ -122,6 +122,10 @@ func (b *Page) End(q *event.Query) {
 	if b.packed.enabled {
 		pairs += b.packed.pairs() - 1
 	}
+	resumes := q.Pull != nil && q.Pull.Resume
+	if resumes {
+		pairs++
+	}
 	if q.Pull != nil && q.Limit > 0 {
 		c.s.notePull(q.Pull)
 	}
@@ -147,6 +151,29 @@ func (b *Page) End(q *event.Query) {
 	}
 	c.start = headRoom + b.position - len(head)
 	copy(c.buf[c.start:], head)
+	if resumes {
+		c.buf = appendLost(c.buf, c.proto, q.Pull.Lost)
+	}
+}
+
+// lostSize returns the most bytes that the field lost takes in the reply.
+func (b *Page) lostSize() int {
+	if b.pull == nil || !b.pull.Resume {
+		return 0
+	}
+	const each = len("%2\r\n+partition_id\r\n:65535\r\n+sequence\r\n:9223372036854775807\r\n")
+	return len("+lost\r\n*65535\r\n") + each*len(b.pull.Lost)
+}
+
+// appendLost appends the field lost. It comes last in the reply, because its size is unknown when the page begins.
+func appendLost(dst []byte, proto resp3.Proto, lost []event.LostFrom) []byte {
+	dst = resp3.AppendArray(resp3.AppendSimple(dst, "lost"), len(lost))
+	for _, l := range lost {
+		dst = resp3.AppendMap(dst, proto, 2)
+		dst = resp3.AppendUint(resp3.AppendSimple(dst, "partition_id"), uint64(l.Partition))
+		dst = resp3.AppendUint(resp3.AppendSimple(dst, "sequence"), uint64(l.Sequence))
+	}
+	return dst
 }
 
 // replyEmptyBatch replies to a scan of an empty range.

@@ -18,6 +18,7 @@ type pullCommand struct {
 	latest   bool   // FROM LATEST
 	since    int64  // FROM TIME
 	position []byte // FROM, if it is none of these
+	resume   bool   // RESUME was given
 	pull     event.Pull
 }
 
@@ -25,6 +26,11 @@ func (c *pullCommand) init(s event.Selection) {
 	s.To = event.NoVersion
 	*c = pullCommand{batch: Page{behind: c.batch.behind, packed: packing{expected: c.batch.packed.expected}}}
 	c.req = event.Query{Selection: s, Sink: &c.batch}
+}
+
+var argResume = Arg{
+	Name: "resume", Token: "RESUME", Type: "pure-token", Optional: true,
+	About: "accept a position whose events were lost by a restore or by ECLUSTER RECOVER, and report them in lost",
 }
 
 var startWords = Keywords{"LATEST", "TIME"}
@@ -54,7 +60,7 @@ func (c *pullCommand) parseFrom(a *Args, unit, want string) {
 	}
 }
 
-// option reads what follows COUNT, BLOCK or PACKED.
+// option reads what follows COUNT, BLOCK, PACKED or RESUME.
 func (c *pullCommand) option(a *Args) {
 	switch a.Keyword {
 	case "COUNT":
@@ -64,6 +70,8 @@ func (c *pullCommand) option(a *Args) {
 		c.req.Wait = true
 	case "PACKED":
 		c.batch.packed.enabled, c.batch.packed.positions = true, a.Word(packedWords) != ""
+	case "RESUME":
+		c.resume = true
 	}
 }
 
@@ -80,6 +88,11 @@ func (c *pullCommand) requireFrom(a *Args, unit string) {
 
 // run reads from a number on.
 func (c *pullCommand) run(call *Call) {
+	if c.resume {
+		call.Fail(Errorf(InvalidArg, "RESUME needs a position after FROM, because a version or a sequence does not show "+
+			"whether its events are lost: leave out RESUME, or give a position, such as that of EPREAD * FROM 0 COUNT 0"))
+		return
+	}
 	c.batch.packed.positions = false
 	if c.req.Filter != nil {
 		c.req.From, c.batch.position = min(c.req.From, event.NoVersion), nextSequenceMax
@@ -98,7 +111,7 @@ func (c *pullCommand) run(call *Call) {
 
 // runPull reads from LATEST, a time or a position on, or from the beginning.
 func (c *pullCommand) runPull(call *Call, sources []event.Source) {
-	c.pull = event.Pull{Sources: sources, Latest: c.latest, Since: c.since}
+	c.pull = event.Pull{Sources: sources, Latest: c.latest, Since: c.since, Resume: c.resume}
 	if c.position != nil && !call.position(&c.pull.At, c.position) {
 		return
 	}

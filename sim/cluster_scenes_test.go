@@ -239,6 +239,19 @@ var scenes = []struct {
 		}
 		s.ended = true // only a backup would help
 	}},
+	{"readers resume after a recovery from a deposed leader", fiveByThree, "fork-behind-uncommitted", func(s *stage) {
+		s.expect(s.answer(s.append(s.LeaderOf(1), 1)) == "", "an append fails")
+		survivor := s.LeaderOf(1)
+		lost := slices.DeleteFunc(s.Holders(1), func(m *world.Machine) bool { return m == survivor })
+		s.CutOff(survivor)
+		s.append(survivor, 1) // the recovery commits this event, in the place of those that the readers get
+		s.AppendInVain(lost[0], 1)
+		readers := s.readAhead(lost[0], 1)
+		s.expect(len(readers) == 3, "only %d readers are ahead", len(readers))
+		if s.abandon(s.c, lost) && s.AppendThrough(s.c, survivor, "recovered-") && s.resumeRecovered(readers) {
+			s.expect(s.Counters["sequences reported as lost"] > 0, "no reader has lost anything")
+		}
+	}},
 	{"one home loses the directory of a bucket", fiveByThree, "", func(s *stage) {
 		m := s.follower(1)
 		id := m.Log(1).ID

@@ -25,6 +25,10 @@ func (w *runner) drill() {
 		len(w.Machines) > 1 && !w.drillCluster(c) || !w.checkFiles() || w.Recovered { // there may be no second replica
 		return
 	}
+	if len(w.Machines) == 1 && (w.Plan.Mode == "calm" || actor.Mix(w.Plan.Seed+0x13)%4 == 0) && w.PlacesHold() {
+		w.restoreOlder(c)
+		return
+	}
 	if w.Plan.Mode == "calm" {
 		return
 	}

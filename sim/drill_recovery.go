@@ -41,12 +41,14 @@ func (w *runner) loseMajority(c *world.Client) bool {
 			w.AppendInVain(lost[0], bucket)
 		}
 	}
+	readers := w.readAhead(lost[0], bucket)
 	if m := w.AnyMachine(); !slices.Contains(lost, m) && w.Rand.Chance(1, 2) { // while the command runs
 		w.Sched.After(world.HeardWithin+w.Net.Longest()+actor.Instant(w.Rand.Intn(2000))*actor.Millisecond, func() {
 			m.Restart()
 		})
 	}
-	return w.abandon(c, lost) && w.AppendThrough(c, w.AnyMachine(), "recovered-") && w.readEverything(c)
+	return w.abandon(c, lost) && w.AppendThrough(c, w.AnyMachine(), "recovered-") && w.resumeRecovered(readers) &&
+		w.readEverything(c)
 }
 
 // refuseRecovery says that nodes are gone which are up, or leaves out one that is down, or names all that have a

@@ -69,6 +69,16 @@ type Pull struct {
 	At      Position // without places: at the beginning
 	Next    Position // the answer: behind the last event that was delivered
 	Numbers []uint64 // the same by source: the version or sequence that comes next; read-only
+	// Resume accepts a position whose history a restore or a recovery has removed. The read then begins where the two
+	// histories part, and Lost says what the reader has to discard before it takes the events.
+	Resume bool
+	Lost   []LostFrom // the answer, by ascending partition; read-only
+}
+
+// LostFrom says that the events which a reader has got of a partition are void from a sequence on.
+type LostFrom struct {
+	Partition PartitionID
+	Sequence  Sequence
 }
 
 // ErrWrongPosition is returned for a position that is not one of this store's history.

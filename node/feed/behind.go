@@ -28,6 +28,11 @@ func (f *Feed) beginBehind(want *Subscription) (err error) {
 	return nil
 }
 
+// SequenceBehind returns the sequence of the first event of a partition that stands behind a place, or will.
+func (f *Feed) SequenceBehind(p event.PartitionID, at event.Place) (uint64, error) {
+	return f.firstBehind(event.Source{Partition: p}, at, false)
+}
+
 // firstBehind returns the number of the first event of a source that stands behind a place, which may be an event that
 // does not exist yet. Most places are near the end, so the search begins there.
 func (f *Feed) firstBehind(src event.Source, at event.Place, atEnd bool) (uint64, error) {

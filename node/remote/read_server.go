@@ -176,7 +176,7 @@ func (rs *ReadServer) ask(env *actor.Env, in *inbound, a *wire.Ask) {
 		rs.fetch(env, req, a)
 	case a.Kind == wire.AskLookup:
 		l := &replica.Lookup{
-			Owner: req, Selection: a.Selection, AllPartitions: a.AllPartitions,
+			Owner: req, Selection: a.Selection, AllPartitions: a.AllPartitions, Resume: a.Resume,
 			Subscription: feed.Subscription{
 				Sources: a.Sources, Next: a.Next, Behind: a.Behind, Known: a.Known, AtEnd: a.AtEnd, Since: a.Since,
 				Filter: a.Filter,
@@ -234,6 +234,7 @@ func (rs *ReadServer) lookedUp(env *actor.Env, l *replica.Lookup) {
 	m.Err, m.EndLost, m.Found, m.Last, m.Next, m.Streams = l.Err, l.EndLost, l.Found, l.Last, l.Next, l.Streams
 	m.First, m.Rules = l.First, l.Rules
 	m.Format6 = l.Format6
+	m.Lost = l.Lost
 	if l.Behind != nil {
 		m.Behind = *l.Behind
 	}

@@ -93,7 +93,7 @@ func (r *Reader) fits(q *question, m *wire.Reply) bool {
 		sources = r.subscribers[q.fetch.Subscriber].sources
 	case q.lookup.Kind == event.Subscribe:
 		sources = len(q.lookup.Sources)
-		if len(m.Next) != sources {
+		if len(m.Next) != sources || len(m.Lost) > 0 && len(m.Lost) != sources {
 			return false
 		}
 	case q.lookup.Kind == event.GetEvent && m.Found && len(m.Events) != 1:
@@ -124,6 +124,11 @@ func (r *Reader) answer(env *actor.Env, q *question, m *wire.Reply, size int) {
 	l.Err, l.EndLost, l.Found, l.Last, l.Streams, l.By = m.Err, m.EndLost, m.Found, m.Last, m.Streams, nil
 	l.First, l.Rules = m.First, m.Rules
 	l.Format6 = m.Format6
+	l.Lost = m.Lost
+	if l.Resume && errors.Is(l.Err, event.ErrWrongPosition) && !r.hostResumes(env) {
+		l.Err = fmt.Errorf("%w: bucket %d is read on node %d, whose release lacks RESUME: upgrade that node, "+
+			"or begin with FROM 0", event.ErrWrongPosition, r.o.Bucket, r.line.node)
+	}
 	clear(l.Positions)
 	l.Positions = l.Positions[:0]
 	switch {
@@ -145,6 +150,11 @@ func (r *Reader) answer(env *actor.Env, q *question, m *wire.Reply, size int) {
 		}
 	}
 	env.Tell(q.from, actor.Event{Kind: replica.LookupReply, Body: l})
+}
+
+// hostResumes says whether the node of the conversation knows RESUME.
+func (r *Reader) hostResumes(env *actor.Env) bool {
+	return int(r.line.node) < len(env.Peers) && env.Peers[r.line.node] >= wire.Resuming
 }
 
 func (r *Reader) fill(f *feed.Fetch, m *wire.Reply, size int) {

@@ -3,6 +3,7 @@ package remote
 import (
 	"errors"
 	"slices"
+	"strings"
 	"testing"
 
 	"sierradb/core/actor"
@@ -212,6 +213,33 @@ func TestReader_RefusesAReplyThatDoesNotFit(t *testing.T) {
 	r.roundTrip(nil, events...)
 	if len(r.here.Out.Tells) > 0 || r.reader.line != nil {
 		t.Errorf("the session gets %+v", r.here.Out.Tells)
+	}
+}
+
+func TestReader_PassesResumeOn(t *testing.T) {
+	r := newRig()
+	l := r.subscribe()
+	l.Resume = true
+	r.toReadServer()
+	asked := r.there.Out.Tells[0].Ev.Body.(*replica.Lookup)
+	asked.Lost = []uint64{7}
+	r.answer(nil)
+	r.toReader()
+	if !asked.Resume || !slices.Equal(l.Lost, asked.Lost) {
+		t.Errorf("the replica gets Resume %v, and the session gets Lost %v", asked.Resume, l.Lost)
+	}
+}
+
+func TestReader_NamesAHostThatCannotResume(t *testing.T) {
+	for version, named := range map[uint8]bool{wire.Resuming - 1: true, wire.Resuming: false} {
+		r := newRig()
+		r.here.Peers = actor.Versions{wire.Version, version, version}
+		l := r.subscribe()
+		l.Resume = true
+		r.roundTrip(event.ErrWrongPosition)
+		if !errors.Is(l.Err, event.ErrWrongPosition) || strings.Contains(l.Err.Error(), "upgrade that node") != named {
+			t.Errorf("with a host of version %d: %v", version, l.Err)
+		}
 	}
 }
 

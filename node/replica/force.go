@@ -51,6 +51,7 @@ func (r *Replica) stepForce(env *actor.Env, m *wire.Force) {
 	g.leaveTo(g.self)
 	r.leaveRaftTo(before, g.self)
 	g.forced, g.hadOthers = true, false
+	g.fork = r.lastShared()
 	r.takeTerm(g.self, r.term+ForceTerms)
 	if r.amnesia != nil {
 		r.endAmnesia(env, false)
@@ -61,7 +62,8 @@ func (r *Replica) stepForce(env *actor.Env, m *wire.Force) {
 // recordForce proposes the entry that says that this replica is the only member.
 func (r *Replica) recordForce() {
 	if r.hasAppliedTerm() {
-		r.changeMembers(note(append([]byte(soleMark), memberContext(event.Member{ID: r.group.self, Node: r.o.Node})...)))
+		sole := note(append([]byte(soleMark), memberContext(event.Member{ID: r.group.self, Node: r.o.Node})...))
+		r.changeMembers(withFork(sole, r.group.fork))
 	}
 }
 

@@ -32,6 +32,8 @@ type group struct {
 	newMap     bool     // the planner has not heard of it
 	// forced says that conf is not that of the log yet: the replica goes on alone, and has to write that first.
 	forced bool
+	// fork is, while forced is set, the last entry that the lost replicas certainly had too; nil: it is unknown.
+	fork *uint64
 }
 
 // newGroup returns the group of a replica on a node. Without members the replica is alone. id is

@@ -1,6 +1,7 @@
 package replica
 
 import (
+	"errors"
 	"fmt"
 
 	"sierradb/core/actor"
@@ -30,6 +31,9 @@ func (r *Replica) subscribe(env *actor.Env, from actor.ID, l *Lookup) {
 		}
 	}
 	l.Subscriber, l.Err = r.feed.Subscribe(env, from, &l.Subscription)
+	if l.Resume && errors.Is(l.Err, event.ErrWrongPosition) {
+		l.Subscriber, l.Err = r.resume(env, from, l)
+	}
 }
 
 // stepFetch takes a Fetch.

@@ -82,7 +82,8 @@ const (
 // Ask is a question to a read server. It is encoded as id, kind, subscriber, a byte of flags (the booleans, in the
 // order of the fields; the last says whether there is Behind), fetch limit, the selection, the sources, next, the
 // place, and Since. AskFetch and AskDrop have nothing of what follows the fetch limit. Since version 6, FetchBytes,
-// PreviewAbove and the filter come last. Zeros at the end are left out.
+// PreviewAbove and the filter come last. Since version 7, the byte 1 for Resume follows the filter, or a zero in its
+// place. Zeros at the end are left out.
 type Ask struct {
 	ID         uint64
 	Kind       AskKind
@@ -101,6 +102,8 @@ type Ask struct {
 	PreviewAbove int
 	// Filter lets a subscriber skip events. An older read server ignores it, and sends all.
 	Filter *event.Filter
+	// Resume is that of a replica.Lookup. An older read server ignores it, and refuses the place.
+	Resume bool
 }
 
 // LocatedMax is the most events, or streams, that an ask may want.
@@ -128,13 +131,25 @@ func AppendAsk(dst []byte, a *Ask) []byte {
 	if a.Behind != nil {
 		dst = appendPlace(dst, *a.Behind)
 	}
-	if a.Filter != nil {
-		return appendFilter(varint.Append(dst, uint64(a.Since), uint64(a.FetchBytes), uint64(a.PreviewAbove)), a.Filter)
+	if a.Filter != nil || a.Resume {
+		return a.appendFilterAndResume(varint.Append(dst, uint64(a.Since), uint64(a.FetchBytes), uint64(a.PreviewAbove)))
 	}
 	if a.Since != 0 || a.FetchBytes != 0 {
 		dst = varint.Append(dst, uint64(a.Since))
 	}
 	return a.appendFetchBytes(dst)
+}
+
+func (a *Ask) appendFilterAndResume(dst []byte) []byte {
+	if a.Filter != nil {
+		dst = appendFilter(dst, a.Filter)
+	} else {
+		dst = append(dst, 0)
+	}
+	if a.Resume {
+		dst = append(dst, 1)
+	}
+	return dst
 }
 
 func (a *Ask) appendFetchBytes(dst []byte) []byte {
@@ -193,6 +208,7 @@ func DecodeAsk(b []byte) (Ask, error) {
 	if len(r.Rest) > 0 && !r.goesOnWith(0) {
 		a.Filter = r.filter()
 	}
+	a.Resume = r.goesOnWith(1)
 	if s.Kind == event.Subscribe && len(a.Next) != len(a.Sources) {
 		r.Fail()
 	}
@@ -204,7 +220,7 @@ func DecodeAsk(b []byte) (Ask, error) {
 // Since version 4: first, and the retention policies, each as prefix, age and length. Since version 6, if there is a
 // preview: 1, its place, source, partition, sequence and rank. Then, if there are skips: 2, their count, and the two
 // numbers of each. Since version 7, if the store has format 6: 3, and the exact policies, which the first list leaves
-// out.
+// out. Then, if a subscriber has resumed at a fork: 4, and the list Lost.
 type Reply struct {
 	ID                     uint64
 	Found, Broken          bool
@@ -213,7 +229,7 @@ type Reply struct {
 	Format6                bool // the store of the node has it; set only beside Rules
 	Err, EndLost, FetchErr error
 	Behind, FetchBehind    event.Place
-	Next                   []uint64
+	Next, Lost             []uint64
 	Streams                []event.StreamEnd
 	Events                 []Located
 	Preview                *segment.Preview // of the next event, in place of Events
@@ -260,6 +276,9 @@ func AppendReply(dst []byte, m *Reply, events []byte) []byte {
 	}
 	if m.Format6 {
 		dst = appendRules(append(dst, 3), exact)
+	}
+	if len(m.Lost) > 0 {
+		dst = appendList(append(dst, 4), m.Lost)
 	}
 	return dst
 }
@@ -328,6 +347,9 @@ func DecodeReply(b []byte, m *Reply) error {
 	if r.goesOnWith(3) {
 		m.Format6 = true
 		m.Rules = r.rules(m.Rules, true)
+	}
+	if r.goesOnWith(4) {
+		m.Lost = r.list()
 	}
 	return r.end()
 }

@@ -62,6 +62,9 @@ const Transferring = 6
 // Format6 is the version that brought format 6, and the lookup that counts what a retention policy would delete.
 const Format6 = 7
 
+// Resuming is the version that brought RESUME to read servers.
+const Resuming = 7
+
 // NewestFormat returns the newest format of logs that a node reads which speaks a version.
 func NewestFormat(version uint8) segment.StoreFormat {
 	switch {

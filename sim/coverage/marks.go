@@ -171,6 +171,7 @@ var marks = []Mark{
 	{Name: "remote: a host is distrusted", Meaning: "a session got the wrong frame from another node", Rare: true},
 	{Name: "remote: packets sent again", Meaning: "a part of a conversation about reads was lost, and repeated"},
 	{Name: "replica: appends passed on", Meaning: "a follower passed the appends of a relay on to its leader"},
+	{Name: "replica: a reader resumes at a fork", Meaning: "RESUME moved a place of a lost history back"},
 	{Name: "replica: learner left", Meaning: "a replica without a vote said that its node needs it no more"},
 	{Name: "replica: silent learner removed", Meaning: "a replica without a vote was given up that did not answer"},
 	{Name: "replica: vote moved", Meaning: "a replica on one node got the vote of one on another"},

@@ -92,6 +92,7 @@ var properties = []Property{
 		"which it wants and has not got."},
 	{"D5 pushes",
 		"Pushes are well formed, belong to a subscription that goes on, and come after its reply and its announcement."},
+	{"D5 resume", "After a loss, RESUME says exactly what a reader must discard, and skips and repeats nothing else."},
 	{"D5 watches", "A replica watches nothing for connections that are gone."},
 	{"D5 window", "At most WINDOW events of a subscription are not acknowledged."},
 	{"D6 accepted loss",

@@ -1,6 +1,7 @@
 package router
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"math"
@@ -26,9 +27,10 @@ type page struct {
 	passesUntil actor.Instant // see passingMax
 	full        bool          // an event had no room, or was not passed over
 	err         error
-	deadline    actor.Instant // until then the page waits for an event; 0: for ever
-	waiting     bool          // no bucket has an event, and all have been asked for the next one
-	canceled    bool          // the page must not wait any more
+	deadline    actor.Instant    // until then the page waits for an event; 0: for ever
+	waiting     bool             // no bucket has an event, and all have been asked for the next one
+	canceled    bool             // the page must not wait any more
+	lost        []event.LostFrom // what the buckets that have answered so far report to a reader that resumes
 }
 
 var _ event.SubscriptionSink = (*page)(nil)
@@ -80,6 +82,7 @@ func (r *Router) beginBehind(sub *subscription, p *event.Pull) {
 	sub.Sources = p.Sources
 	sub.Next = make([]uint64, len(p.Sources))
 	sub.Behind = &p.Next
+	p.Lost = nil
 	p.Next = r.positionOf(sub)
 	if !p.Latest {
 		sub.openErr = r.checkPosition(&p.At, sub)
@@ -103,9 +106,37 @@ func (r *Router) beginPage(env *actor.Env, sub *subscription) *event.Query {
 			p.Pull.At = p.Pull.Next
 			p.Pull.At.Places = slices.Clone(p.Pull.Next.Places)
 		}
+		p.reportLost()
 		r.pump(env, sub)
 	}
 	return r.turnPage(env, sub)
+}
+
+// noteLost takes the first lost sequences of the cursor's sources, if its bucket has resumed at a fork.
+func (c *bucketCursor) noteLost(sequences []uint64) {
+	p := c.sub.page
+	for i, sequence := range sequences {
+		partition := c.sub.Sources[c.source(int32(i))].Partition
+		p.lost = append(p.lost, event.LostFrom{Partition: partition, Sequence: event.Sequence(sequence)})
+	}
+}
+
+// reportLost puts what is lost into the answer, once all buckets have accepted the position. Such a page does not wait,
+// because the reader's data is wrong until it has the answer.
+func (p *page) reportLost() {
+	if len(p.lost) == 0 {
+		return
+	}
+	slices.SortFunc(p.lost, func(a, b event.LostFrom) int { return cmp.Compare(a.Partition, b.Partition) })
+	p.Pull.Lost = p.lost
+	p.canceled = true
+}
+
+// owesLoss says whether a page has to succeed in spite of its error, so that a reader with RESUME hears of a loss. The
+// position in an error about corruption would lie behind the fork. And if the log has forked while the page was open,
+// the next page reports that.
+func (p *page) owesLoss() bool {
+	return p.Pull != nil && p.Pull.Resume && (len(p.Pull.Lost) > 0 || errors.Is(p.err, event.ErrWrongPosition))
 }
 
 // Room returns one more than the number of events that the page still takes. The extra event shows whether there are
@@ -235,7 +266,7 @@ func (r *Router) endPage(env *actor.Env, sub *subscription) *event.Query {
 	r.pages = slices.DeleteFunc(r.pages, func(o *subscription) bool { return o == sub })
 	p := sub.page
 	q := p.Query
-	moved := p.hasMoved()
+	moved := p.hasMoved() || sub.openErr == nil && p.owesLoss()
 	q.Next = sub.Next[0]
 	inRange := q.Pull != nil || q.Next <= q.To
 	q.More = p.full && inRange || p.err != nil && moved

@@ -23,6 +23,10 @@ func (r *Router) reopen(env *actor.Env, c *bucketCursor) {
 	c.limit = 0 // a slow reader would fetch much again, and use little of it
 	l := &replica.Lookup{Owner: c, Selection: event.Selection{Kind: event.Subscribe}}
 	l.Sources, l.Next = c.selection()
+	if at := c.sub.Behind; at != nil { // after ECLUSTER RECOVER, the numbers may be those of other events
+		place := at.Places[c.bucket]
+		l.Behind, l.Known = &place, true
+	}
 	l.Filter = c.sub.filterForBucket(env)
 	l.Sources = slices.Clone(l.Sources)
 	for i := range l.Sources {

@@ -96,6 +96,7 @@ func (r *Router) open(env *actor.Env, sub *subscription) {
 			c.fetch.Limit, l.Fetch = int(c.limit), c.fetch
 			c.setShare(r, c.fetch, false)
 			l.Known = p.Pull != nil && r.reached.isBefore(p.Pull) && r.reached.places[c.bucket] == p.Pull.At.Place(c.bucket)
+			l.Resume = p.Pull != nil && p.Pull.Resume
 		}
 		l.Sources, l.Next = c.selection()
 		l.Filter = sub.filterForBucket(env)
@@ -165,6 +166,9 @@ func (c *bucketCursor) lookedUp(r *Router, env *actor.Env, l *replica.Lookup) *e
 		c.subscriber, c.fetch.Subscriber = l.Subscriber, l.Subscriber
 		for i, next := range l.Next {
 			sub.Next[c.source(int32(i))] = next
+		}
+		if l.Resume {
+			c.noteLost(l.Lost)
 		}
 		if l.Behind != nil {
 			sub.Behind.Places[c.bucket], c.last = *l.Behind, deletion.MarkOf(*l.Behind)

@@ -143,7 +143,8 @@ func (w *World) checkSize(req *Request) *model.Violation {
 	w.Checked("D7 limits")
 	most := max(model.SmallReplyMax, w.Model.Largest.LargestReply)
 	if req.Selection.Kind != 0 {
-		most = max(w.Knobs.ReplyMax, w.Model.Largest.LargestEvent) + 128
+		lost := 64 * len(FieldList(&req.Reply, "lost")) // RESUME adds that to a page with a single event, too
+		most = max(w.Knobs.ReplyMax, w.Model.Largest.LargestEvent+lost) + 128
 	}
 	w.Peak("bytes of a reply, % of its bound", uint64(req.ReplySize), uint64(most))
 	if req.ReplySize > most {

@@ -28,7 +28,9 @@ type RaftGroup struct {
 	Last event.Regrouped // the latest change that any replica has applied; its Index is 0 before the first
 	Left []uint64        // ids that it has named, and names no more
 	// ForcedOn is the machine from whose replica the bucket went on after it had lost its majority, else nil.
-	ForcedOn *Machine
+	ForcedOn    *Machine
+	Shared      uint64 // with ForcedOn: the entries that its replica knew to be committed then
+	ForcedAgain bool   // with ForcedOn: an earlier attempt was interrupted
 }
 
 // Members returns all members of the group, whether they vote or not.

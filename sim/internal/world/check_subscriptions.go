@@ -302,6 +302,10 @@ func (w *World) mayClose(sub *Subscription, code string) bool {
 	if sub.waits && code == "UNAVAILABLE" {
 		return false
 	}
+	if code == "WRONGPOS" { // another replica checks the position when it takes over
+		return w.Model.LostAny() ||
+			slices.ContainsFunc(w.Machines, (*Machine).wasCorrupt) && w.Excuse("position in a damaged log")
+	}
 	req := *sub.Request
 	req.ReturnAt = w.Sched.Now()
 	if w.undisturbed() {

@@ -87,7 +87,38 @@ func (w *World) restoreOne() bool {
 		m.LoseDisk()
 	}
 	w.Pass(w.Net.Longest()) // the restored store is another cluster, so it would refuse messages of this one
-	first, copied := w.Machines[0], w.Machines[i].Disk
+	id := w.restoreFirst(w.Machines[i].Disk)
+	w.founding = &core.Founding{
+		Cluster: id.Cluster, Salt: id.Salt, Members: id.Members(), RestoredAt: id.RestoredAt(), Format: w.founding.Format,
+	}
+	w.alone = true
+	w.Machines[0].Boot()
+	return true
+}
+
+// BackUpAlone backs up a single server, and returns what replaces its disk by that backup later. That function starts
+// the server again, and returns how many entries each bucket has kept.
+func (w *World) BackUpAlone() (restore func() []uint64) {
+	m := w.Machines[0]
+	m.backups = backups{}
+	m.BackUpNow()
+	copied, logs := m.backups.disk, m.backups.had
+	return func() (kept []uint64) {
+		m.LoseDisk()
+		w.Recovered = true
+		for b, log := range logs {
+			kept = append(kept, uint64(len(log.entries)))
+			w.Model.LoseFrom(b, min(len(log.entries), len(w.Model.Buckets[b].Entries)))
+		}
+		w.restoreFirst(copied)
+		m.Boot()
+		return kept
+	}
+}
+
+// restoreFirst gives the first machine a new disk with a store that is restored from another disk.
+func (w *World) restoreFirst(copied vfs.FS) core.Identity {
+	first := w.Machines[0]
 	first.newDisk()
 	first.joined = false
 	c, err := backup.New(copied, first.Disk, backup.Options{Node: core.NewNode(w.Rand)})
@@ -98,15 +129,10 @@ func (w *World) restoreOne() bool {
 	if err = errors.Join(err, err2); err != nil {
 		panic("sim: " + err.Error())
 	}
-	w.founding = &core.Founding{
-		Cluster: id.Cluster, Salt: id.Salt, Members: id.Members(), RestoredAt: id.RestoredAt(), Format: w.founding.Format,
-	}
 	for _, b := range w.Model.Buckets { // a term of which the copy knows nothing is free in the new cluster
 		b.Leaders = slices.DeleteFunc(b.Leaders, func(l model.Leader) bool { return l.Term > id.RestoredAt() })
 	}
-	w.alone = true
-	first.Boot()
-	return true
+	return id
 }
 
 // When nothing is wrong with a cluster, the disk of a node is lost, and the operator replaces the node: it begins with

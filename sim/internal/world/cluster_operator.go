@@ -271,6 +271,6 @@ func (w *World) forced(m *Machine, f *event.Forced) *model.Violation {
 	w.Excuse("loss accepted")
 	w.Counters.Add("entries given up", uint64(len(w.Model.Buckets[b].Entries)-kept))
 	w.Model.LoseFrom(b, kept)
-	w.Groups[b] = RaftGroup{ForcedOn: m}
+	w.Groups[b] = RaftGroup{ForcedOn: m, Shared: m.Served(b).Applied(), ForcedAgain: w.Groups[b].ForcedOn != nil}
 	return nil
 }
