@@ -45,6 +45,7 @@ func (c *Client) subscribeUntilEnd(
 	ctx context.Context, ask asker, what *Selection, at string, yield func(Event, error) bool,
 ) error {
 	f := newFeed(c, *what, at)
+	f.what.onLost = nil // the versions at which the loop ends would be those of the lost history
 	defer f.disconnect(ErrClosed)
 	_, _, err := c.runBy(ctx, retryRead, func() (Value, bool, error) {
 		err := f.connect(ctx) // the node checks that the position goes with these streams

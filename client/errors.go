@@ -41,7 +41,7 @@ var (
 	// ErrWrongKey is returned when a stream was named without a partition key and has events only under one.
 	ErrWrongKey error = &Error{Code: "WRONGKEY"}
 	// ErrWrongPosition is returned by Follow for a position that is not one of the store's history: of another store, or
-	// of one that was restored from an older backup since.
+	// of one that was restored from an older backup since. See [Selection.OnLost].
 	ErrWrongPosition error = &Error{Code: "WRONGPOS"}
 	// ErrIDConflict is returned when the event id already belongs to another event.
 	ErrIDConflict error = &Error{Code: "IDCONFLICT"}

@@ -77,10 +77,30 @@ func (f *feed) event(ctx context.Context) (Event, error) {
 			continue
 		}
 		f.disconnect(err)
-		if err := f.backOff(ctx, err); err != nil {
+		if f.what.resumes(err) {
+			err = f.resume(ctx, err)
+		} else {
+			err = f.backOff(ctx, err)
+		}
+		if err != nil {
 			return Event{}, err
 		}
 	}
+}
+
+// resume moves back to where the store's history parts from the loop's. The loop outlasts an outage meanwhile, but not
+// an error of its callbacks.
+func (f *feed) resume(ctx context.Context, refusal error) error {
+	lost, at, err := f.c.askLost(ctx, &f.what, f.at, refusal)
+	if err != nil {
+		return f.backOff(ctx, err)
+	}
+	if err := f.what.onLost(lost); err != nil {
+		return err
+	}
+	f.at = at
+	clear(f.next) // the numbers of the lost events come again
+	return f.what.passed(at)
 }
 
 // takePassed moves the position behind what the node has passed over, once the loop is done with all events before it.

@@ -15,7 +15,8 @@ import (
 //
 // Store the Position of each event together with what you make of the event, and begin there the next time: then each
 // event counts once, wherever the program ends. A position goes with what was selected, or less of it. A store that was
-// restored from an older backup and lacks events before the position gives [ErrWrongPosition].
+// restored from an older backup and lacks events before the position gives [ErrWrongPosition], unless the selection has
+// [Selection.OnLost].
 //
 // The iterator has a connection of its own. It reconnects when that is lost, and ends with an error: that of ctx when
 // that ends, [ErrClosed], or one that waiting cannot cure. At most 1,024 events are read ahead of the loop, and some 16

@@ -35,6 +35,14 @@ func (c *Client) readPages(ctx context.Context, what Selection, b *pageBuilder) 
 	what.onPassed = b.passed
 	if what.untilEnd || len(what.streams) <= 1 { // EPREAD would read the other streams of their partitions too
 		err := c.pullPages(ctx, &what, b)
+		for what.resumes(err) {
+			var at string
+			at, err = c.resume(ctx, &what, b.at, err)
+			if err != nil || !b.give(Page{Position: at, More: true}) {
+				return err
+			}
+			err = c.pullPages(ctx, &what, b)
+		}
 		// A subscription outwaits an outage that is longer than Retry.For.
 		isOutage := err != nil && retryRead.allows(err, true) && c.reached.Load()
 		if what.untilEnd || b.stopped || err != nil && !isOutage {

@@ -20,6 +20,7 @@ type Selection struct {
 	events     string   // as EVENTS takes them; "": any
 	query      []string // the words of its filter; in place of prefix and events
 	onPassed   func(position string) error
+	onLost     func(from map[PartitionID]uint64) error
 	untilEnd   bool
 	err        error  // what is wrong with it
 	mistake    string // what is valid, but probably not meant

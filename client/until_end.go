@@ -35,6 +35,16 @@ func (c *Client) readUntilEnd(ctx context.Context, what *Selection, at string, y
 		if err == nil && p.Position != "" && p.Position != at {
 			at, err = p.Position, what.passed(p.Position)
 		}
+		if what.resumes(err) {
+			at, err = c.resume(ctx, what, at, err)
+			if err == nil {
+				err = what.passed(at)
+			}
+			if err == nil {
+				c.readUntilEnd(ctx, what, at, yield)
+				return
+			}
+		}
 		if err != nil {
 			yield(Event{}, err)
 			return

@@ -14,7 +14,7 @@ import redis
 
 import sierradb
 from awaited import Awaited
-from servers import Server, cluster, wait_for
+from servers import Server, cluster, tool, wait_for
 from sierradb import Event, New, Query, QueryItem
 
 CASES = Path(__file__).parents[2] / "cases"
@@ -78,6 +78,7 @@ class Run:
         self.log = log
         self.db = client(self.url, strict=strict)
         self.kept = {"start": None, "latest": sierradb.LATEST}
+        self.lost: list[str] = []
 
     def append(self, event: dict[str, Any]) -> Any:
         e = new(event)
@@ -224,6 +225,18 @@ class Run:
     def kill_node(self) -> None:
         self.nodes[self.db.cluster().node].kill()
 
+    def backup(self) -> None:
+        tool("backup", "--dir", self.server.dir, self.server.dir.with_name("backup"))
+
+    def restore(self) -> None:
+        self.server.kill()
+        self.server.dir = self.server.dir.with_name(self.server.dir.name + "-restored")
+        tool("restore", self.server.dir.with_name("backup"), self.server.dir)
+        self.server.start()
+
+    def note_lost(self, sequences: dict[int, int]) -> None:
+        self.lost += [f"{partition}/{first}" for partition, first in sorted(sequences.items()) if first > 0]
+
     def selection(
         self,
         after: str = "start",
@@ -235,8 +248,10 @@ class Run:
         prefix: str = "",
         names: list[str] | None = None,
         query: dict[str, Any] | None = None,
+        on_lost: list[str] | None = None,
     ) -> dict[str, Any]:
         return {
+            "on_lost": None if on_lost is None else self.note_lost,
             "position": self.kept[after] if since is None else sierradb.since(since / 1000),
             "stream": None if stream is None else raw(stream).decode(),
             "streams": streams,
@@ -340,6 +355,9 @@ class Run:
     def steps(self, steps: Sequence[dict[str, Any]]) -> None:
         for step in steps:
             (self.lossy_step if step.get("lost") else self.step)(**{k: v for k, v in step.items() if k != "lost"})
+            if "on_lost" in step:
+                assert self.lost == step["on_lost"]
+                self.lost = []
 
     def lossy_step(self, **step: Any) -> None:
         direct, self.db = self.db, self.client(self.server.url, strict=self.strict)

@@ -283,6 +283,16 @@ def test_follow_after_restore(server: Server, tmp_path: Path) -> None:
             assert refused.value.code == "WRONGPOS"
 
 
+def test_on_lost_with_an_older_server() -> None:
+    def answer(words: list[bytes]) -> bytes:
+        if words[0] != b"EPREAD":
+            return b"%1\r\n+proto\r\n:3\r\n"
+        return b"-SYNTAX unexpected RESUME\r\n" if b"RESUME" in words else b"-WRONGPOS restored\r\n"
+
+    with sierradb.SierraDB(Mock(answer).address) as db, pytest.raises(sierradb.SierraError, match=r"^WRONGPOS.*0\.5"):
+        next(db.follow("AQAAAAEAAAEa-_--AQ", on_lost=lambda lost: pytest.fail(f"got {lost}")))
+
+
 def test_follow_from_a_version(server: Server) -> None:
     """Who has stored a version goes on from there, and gets positions from now on."""
     with sierradb.SierraDB(f"127.0.0.1:{server.port}") as db:
@@ -305,7 +315,7 @@ def test_follow_from_a_version_while_others_write(server: Server) -> None:
     with sierradb.SierraDB(f"127.0.0.1:{server.port}") as db:
         seen, position = 0, "0"
         for _ in range(20):
-            steps = _follow.pages(db._commands, position, _selection.Selection(["EREAD", "a"], []), True, True)
+            steps = _follow.pages(db._commands, position, _selection.Selection(["EREAD", "a"], []), True, None, True)
             reply = None
             while True:  # as the client does it, with an append between any two commands
                 try:

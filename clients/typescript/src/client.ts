@@ -25,7 +25,7 @@ export type Stream = { id: string; version: number; key: string; partition: numb
 export type Reading = { backwards?: boolean | undefined; stop?: number | undefined; limit?: number | undefined } & Keyed & Strictness;
 
 const page = 1000; // events or streams that are asked for at once
-const pagingOptions = ['stream', 'streams', 'partitionKey', 'partition', 'prefix', 'events', 'query', 'untilEnd', 'signal', 'strict'];
+const pagingOptions = ['stream', 'streams', 'partitionKey', 'partition', 'prefix', 'events', 'query', 'untilEnd', 'signal', 'strict', 'onLost'];
 
 /**
  * A client. Of a cluster, the URL names all nodes: `redis://db1:9090,db2:9090,db3:9090`. If one does not answer, the next
@@ -252,6 +252,7 @@ export class SierraDB<E extends Events = Events> {
     const [{ signal }, selection] = [what, select(what)];
     checkSelection(this.#mistakes, what);
     checkStart(this.#mistakes, position);
+    checkCallback('onLost', what.onLost);
     if (signal instanceof AbortController) throw new TypeError('an AbortController does not stop a loop: pass its signal');
     const stop = () => connection.close(signal?.reason);
     if (this.#shared.closed) connection.close(closed());

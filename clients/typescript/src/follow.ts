@@ -6,8 +6,13 @@ import { eventsOf, type Reply } from './page.js';
 import { SINCE, unfiltered } from './position.js';
 import type { Selected, Selection } from './selection.js';
 
-/** What to read in pages. With `untilEnd` the loop ends when it has had all; `signal` ends it, too. */
-export type Paging = Selected & { untilEnd?: boolean; signal?: AbortSignal };
+/**
+ * What to read in pages. With `untilEnd` the loop ends when it has had all; `signal` ends it, too.
+ *
+ * With `onLost`, the loop goes on from a position whose events a restore or a recovery has removed. The callback gets the first
+ * lost sequence of each affected partition, and must discard what the program has from there on; the loop waits for it.
+ */
+export type Paging = Selected & { untilEnd?: boolean; signal?: AbortSignal; onLost?: (from: Map<number, number>) => unknown };
 
 /** What to follow. `onPassed` gets the position if that has moved without an event; the loop waits for it. */
 export type Following = Paging & { onPassed?: (position: string) => unknown };
@@ -46,6 +51,13 @@ export async function* behind(node: Node, position = '', what: Paging & Selectio
     try {
       reply = await node.askPage([...command, 'FROM', at, ...options, ...only], packed);
     } catch (e) {
+      if (e instanceof SierraError && e.code === 'WRONGPOS' && what.onLost) {
+        const { from, position } = await lostOf(node, [...command, 'FROM', at, ...only], e);
+        await what.onLost(from);
+        [at, more] = [position, true];
+        yield { events: [], position, more, passed: true };
+        continue;
+      }
       if (!(e instanceof SierraError && e.code === 'SYNTAX' && picks && only.length > 0)) throw e;
       [at, only] = [unfiltered(at), []]; // an older node takes only one prefix
       continue;
@@ -59,6 +71,20 @@ export async function* behind(node: Node, position = '', what: Paging & Selectio
     [at, more] = [end, reply.has_more];
     if (untilEnd && !more) return;
   }
+}
+
+/** Asks what is lost of the position that a read was refused for, and where to go on. */
+async function lostOf(node: Node, read: Word[], refusal: SierraError): Promise<{ from: Map<number, number>; position: string }> {
+  let reply: { position: Buffer; lost: { partition_id: number; sequence: number }[] };
+  try {
+    reply = await node.ask([...read, 'COUNT', 0, 'RESUME']);
+  } catch (e) {
+    if (!(e instanceof SierraError && e.code === 'SYNTAX')) throw e;
+    throw new SierraError('WRONGPOS the events before this position are lost, and the server is too old to say which: '
+      + 'restore and run the store with release 0.5.0 or later, or read again from the start');
+  }
+  if (reply.lost.length === 0) throw refusal;
+  return { from: new Map(reply.lost.map((lost) => [lost.partition_id, lost.sequence])), position: reply.position.toString() };
 }
 
 const positionAt = async (node: Node, command: Word[], ...from: string[]): Promise<string> =>

@@ -1,12 +1,13 @@
 // The cases that the clients for all languages share: clients/cases/README.md explains them.
 import assert from 'node:assert/strict';
-import { readFileSync } from 'node:fs';
+import { readFileSync, renameSync } from 'node:fs';
+import { join } from 'node:path';
 import { test } from 'node:test';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { createClient } from 'redis';
 import { LATEST, Matched, reached, SierraDB, since, WrongVersion, type Event, type Expected, type Options, type Query, type Retention, type Target } from 'sierradb';
 import { valueOf } from '../src/values.js';
-import { list, Server, wire } from './server.js';
+import { folder, list, Server, tool, wire } from './server.js';
 
 type Text = string | { hex: string } | { repeat: string; times: number };
 type Fields = { stream: Text; name: Text; payload?: Text; data?: string; metadata?: Text; id?: string; time?: number; expected?: Expected; version?: number; tags?: Text[]; key?: string };
@@ -49,10 +50,11 @@ type Step = {
   tries?: number;
   transactions?: number;
   strict?: boolean;
+  on_lost?: string[];
 };
 
 /** What the steps of a case share. */
-type Run = { url: string; nodes: Server[]; kept: Map<string | undefined, string>; warnings: number; steps: (steps: Step[]) => Promise<void> };
+type Run = { url: string; nodes: Server[]; kept: Map<string | undefined, string>; warnings: number; lost: string[]; backup: string; steps: (steps: Step[]) => Promise<void> };
 
 function raw(text: Text): Buffer {
   if (typeof text === 'string') return Buffer.from(text);
@@ -89,7 +91,8 @@ async function run(db: SierraDB, shared: Run, { do: what, ...step }: Step): Prom
   const stream = step.stream === undefined ? undefined : raw(step.stream).toString();
   const filter = { ...(step.prefix !== undefined && { prefix: step.prefix }), ...(step.names && { events: step.names }), ...(step.query && { query: step.query }) };
   const keyed = { partitionKey: step.key };
-  const selection = { ...(stream !== undefined && { stream }), ...(step.streams && { streams: step.streams }), ...(step.partition !== undefined && { partition: step.partition }), untilEnd: !step.limit, ...filter, ...keyed };
+  const onLost = (from: Map<number, number>) => shared.lost.push(...[...from].filter(([, first]) => first > 0).map((pair) => pair.join('/')));
+  const selection = { ...(step.on_lost && { onLost }), ...(stream !== undefined && { stream }), ...(step.streams && { streams: step.streams }), ...(step.partition !== undefined && { partition: step.partition }), untilEnd: !step.limit, ...filter, ...keyed };
   switch (what) {
     case 'append': {
       const { stream, name, data, ...options } = added(step.event!);
@@ -185,6 +188,16 @@ async function run(db: SierraDB, shared: Run, { do: what, ...step }: Step): Prom
     }
     case 'kill_node':
       return shared.nodes[(await db.cluster()).node]!.kill();
+    case 'backup':
+      return void (await tool('backup', '--dir', shared.nodes[0]!.dir, shared.backup));
+    case 'restore': {
+      const server = shared.nodes[0]!;
+      await server.kill();
+      renameSync(server.dir, join(folder(), 'lost'));
+      await tool('restore', shared.backup, server.dir);
+      server.run();
+      return server.ready();
+    }
     case 'follow': {
       const store = (position: string) => kept.set(step.keep, position);
       const events: Event[] = [];
@@ -266,7 +279,7 @@ async function runInGroup(db: SierraDB, { url, kept }: Run, { do: what, ...step 
 const known = ['do', 'gives', 'fails', 'current', 'event', 'events', 'stream', 'from', 'backwards', 'id',
   'prefix', 'names', 'thousands', 'partition', 'after', 'keep', 'count', 'versions', 'receipts',
   'key', 'query', 'rivals', 'lost', 'next', 'sequence', 'stop', 'limit', 'words',
-  'streams', 'since', 'meanwhile', 'reader', 'wanted', 'max_age', 'max_length', 'tries', 'transactions', 'strict'];
+  'streams', 'since', 'meanwhile', 'reader', 'wanted', 'max_age', 'max_length', 'tries', 'transactions', 'strict', 'on_lost'];
 
 /** Compares the outcome of a step with what the case says. */
 async function check(step: Step, outcome: Promise<unknown>): Promise<void> {
@@ -316,11 +329,14 @@ for (const { name, steps, buckets = 1, nodes: count = 1, strict, ...unknown } of
       nodes,
       kept: new Map([['start', ''], ['latest', LATEST]]),
       warnings: 0,
+      lost: [],
+      backup: join(folder(), 'backup'),
       async steps(steps) {
         for (const step of steps) {
           assert.deepEqual(Object.keys(step).filter((field) => !known.includes(field)), []);
           if (step.lost) losses++;
           await check(step, run(step.lost ? unlucky : direct, shared, step));
+          if (step.on_lost) assert.deepEqual(shared.lost.splice(0), step.on_lost);
           if (!step.lost) shared.warnings += warn.mock.calls.filter((call) => (call.arguments[1] as unknown) === 'SierraDBWarning').length;
           warn.mock.resetCalls();
         }

@@ -67,7 +67,7 @@ func (s *caseStep) follow(t *testing.T, db *client.Client) (events []client.Even
 		s.kept[s.Keep] = position
 		return nil
 	}
-	for e, err := range db.Follow(ctx, what.OnPassed(store), after) {
+	for e, err := range db.Follow(ctx, s.withOnLost(what).OnPassed(store), after) {
 		if err != nil {
 			return events, err
 		}
@@ -88,7 +88,7 @@ func (s *caseStep) pages(t *testing.T, db *client.Client) (any, error) {
 	defer cancel()
 	what, after := s.selection(t)
 	var events []client.Event
-	for page, err := range db.Pages(ctx, what, after) {
+	for page, err := range db.Pages(ctx, s.withOnLost(what), after) {
 		if err != nil {
 			return nil, err
 		}

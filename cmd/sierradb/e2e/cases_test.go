@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"iter"
 	"log/slog"
+	"maps"
 	"os"
 	"path/filepath"
 	"slices"
@@ -99,6 +100,7 @@ type caseStep struct {
 	Tries          int
 	Transactions   int
 	Strict         *bool
+	OnLost         []string `json:"on_lost"`
 	*caseRun       `json:"-"`
 }
 
@@ -107,6 +109,8 @@ type caseRun struct {
 	db     *client.Client
 	nodes  []*server         // by index
 	kept   map[string]string // positions by name
+	backup string            // the directory that the last backup step has written
+	lost   []string          // what the callback of the present step has got
 	strict bool
 	log    strings.Builder // of db
 }
@@ -182,6 +186,9 @@ func (r *caseRun) steps(t *testing.T, steps []caseStep) {
 		}
 		if wrong := step.judge(step.run(t, db)); wrong != "" {
 			t.Fatalf("step %d, %s: %s", i+1, step.Do, wrong)
+		}
+		if step.OnLost != nil && !slices.Equal(r.lost, step.OnLost) {
+			t.Fatalf("step %d, %s: %q are lost, want %q", i+1, step.Do, r.lost, step.OnLost)
 		}
 	}
 }
@@ -291,10 +298,37 @@ func (s *caseStep) run(t *testing.T, db *client.Client) (any, error) {
 		c, err := db.Cluster(ctx)
 		s.nodes[c.Node].Kill()
 		return nil, err
+	case "backup":
+		s.backup = filepath.Join(t.TempDir(), "backup")
+		wantTool(t, 0, "copied", "backup", "--dir", s.nodes[0].dir, s.backup)
+		return nil, nil
+	case "restore":
+		s.nodes[0].Kill()
+		restored := filepath.Join(t.TempDir(), "restored")
+		wantTool(t, 0, "copied", "restore", s.backup, restored)
+		s.nodes[0] = launchAt(t, s.nodes[0].addr, restored)
+		s.nodes[0].await(t)
+		return nil, nil
 	case "close":
 		return nil, db.Close()
 	}
 	return s.runInGroup(t, db)
+}
+
+// withOnLost adds the callback that the step asks for, which notes the partitions that have kept some events.
+func (s *caseStep) withOnLost(what client.Selection) client.Selection {
+	if s.OnLost == nil {
+		return what
+	}
+	s.lost = nil
+	return what.OnLost(func(from map[client.PartitionID]uint64) error {
+		for _, p := range slices.Sorted(maps.Keys(from)) {
+			if from[p] > 0 {
+				s.lost = append(s.lost, fmt.Sprintf("%d/%d", p, from[p]))
+			}
+		}
+		return nil
+	})
 }
 
 func (s *caseStep) scanOptions() client.ScanOptions {

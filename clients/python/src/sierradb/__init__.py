@@ -250,6 +250,7 @@ class SierraDB:
         events: Iterable[str] | None = None,
         query: Query | None = None,
         on_passed: Callable[[str], object] | None = None,
+        on_lost: Callable[[dict[int, int]], object] | None = None,
         strict: bool | None = None,
     ) -> Iterator[Event]:
         """Every event behind a position, then each new one, until `close`: of the whole store, a `stream`, several
@@ -257,12 +258,16 @@ class SierraDB:
         or a `query`, the server passes over other events, and `on_passed` gets the position if that has moved without
         an event.
 
+        With `on_lost`, the loop goes on from a position whose events a restore or a recovery has removed. The callback
+        gets the first lost sequence of each affected partition, and must discard what the program has from there on.
+
         In a store of format 5, an event that was appended after the reply to another one, or after reading it, comes
         after that one, whatever their streams."""
         refuse_deferred("on_passed", on_passed)
+        refuse_deferred("on_lost", on_lost)
         only = narrowing(self._commands.strictness, partition, prefix, events, query, strict)
         what = select(stream, streams, partition_key, partition, only)
-        steps = _follow.pages(self._commands, position, what, until_end, positions=True, strict=strict)
+        steps = _follow.pages(self._commands, position, what, until_end, on_lost, positions=True, strict=strict)
         return self._follow(steps, until_end, on_passed)
 
     def pages(
@@ -277,15 +282,16 @@ class SierraDB:
         prefix: str = "",
         events: Iterable[str] | None = None,
         query: Query | None = None,
+        on_lost: Callable[[dict[int, int]], object] | None = None,
         strict: bool | None = None,
     ) -> Iterator[Page]:
         """`follow` in pages of up to 1,000 events, each page with one position: the fast way to rebuild a read model.
         The events have no positions of their own. A page without events takes the place of `on_passed`."""
         only = narrowing(self._commands.strictness, partition, prefix, events, query, strict)
         what = select(stream, streams, partition_key, partition, only)
-        return self._pages(
-            _follow.pages(self._commands, position, what, until_end, positions=False, strict=strict), until_end
-        )
+        refuse_deferred("on_lost", on_lost)
+        steps = _follow.pages(self._commands, position, what, until_end, on_lost, positions=False, strict=strict)
+        return self._pages(steps, until_end)
 
     def wait_for_cluster(self, patience: Duration) -> None:
         """Waits until a node answers and has opened its database. After `patience`, it raises the last error.
@@ -530,7 +536,11 @@ class SierraDB:
         own = self._open(self._usual if until_end else self._waiting)
         self._following.update(own)
         try:
-            yield from self._drive(steps, own)
+            for page in self._drive(steps, own):
+                if isinstance(page, _follow.Loss):
+                    refuse_unfinished("on_lost", page.on_lost(page.sequences))
+                else:
+                    yield page
         finally:
             self._following.difference_update(own)
             for node in own:

@@ -3,13 +3,22 @@
 from collections.abc import Callable
 from dataclasses import replace
 from functools import partial
-from typing import Any
+from typing import Any, NamedTuple, TypeAlias
 
 from ._core import LATEST, PAGE, WAIT, Asked, Commands, Give, GiveEach, Steps
 from ._events import Closed, SierraError, event
 from ._pages import PACKED, PACKED_WITH_POSITIONS, Page, events_of
 from ._positions import SINCE, check_since, unfiltered
 from ._selection import Selection
+
+OnLost: TypeAlias = Callable[[dict[int, int]], object]
+
+
+class Loss(NamedTuple):
+    """Comes in place of a page, and asks the client to call `on_lost` with the first lost sequences."""
+
+    on_lost: OnLost
+    sequences: dict[int, int]
 
 
 def read_partition(
@@ -30,6 +39,7 @@ def pages(
     position: str | None,
     what: Selection,
     until_end: bool,
+    on_lost: OnLost | None,
     positions: bool,
     strict: bool | None = None,
 ) -> Steps:
@@ -58,6 +68,10 @@ def pages(
             try:
                 reply = yield from ask([*command, "FROM", place, *options, *only], waits=not until_end, packed=packed)
             except SierraError as e:
+                if e.code == "WRONGPOS" and on_lost:
+                    place = yield from _resume(ask, [*command, "FROM", place, *only], e, on_lost)
+                    more = True
+                    continue
                 if not (e.code == "SYNTAX" and what.streams and only):
                     raise
                 place, only = unfiltered(place), []  # an older node takes only one prefix
@@ -72,6 +86,25 @@ def pages(
     except Closed:
         if until_end:  # what is there has not all been seen
             raise
+
+
+def _resume(ask: Callable[[list[Any]], Asked], read: list[Any], refusal: SierraError, on_lost: OnLost) -> Asked:
+    """Tells the program what is lost of the position that a read was refused for, and returns where to go on."""
+    try:
+        reply = yield from ask([*read, "COUNT", 0, "RESUME"])
+    except SierraError as e:
+        if e.code != "SYNTAX":
+            raise
+        raise SierraError(
+            "WRONGPOS the events before this position are lost, and the server is too old to say which: "
+            "restore and run the store with release 0.5.0 or later, or read again from the start"
+        ) from refusal
+    if not reply[b"lost"]:
+        raise refusal
+    yield Give(Loss(on_lost, {lost[b"partition_id"]: lost[b"sequence"] for lost in reply[b"lost"]}))
+    place = reply[b"position"].decode()
+    yield Give(Page([], place, True))
+    return place
 
 
 def _text(position: object) -> str:

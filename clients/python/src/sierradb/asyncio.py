@@ -169,12 +169,14 @@ class SierraDB:
         events: Iterable[str] | None = None,
         query: Query | None = None,
         on_passed: Callable[[str], object] | None = None,
+        on_lost: Callable[[dict[int, int]], object] | None = None,
         strict: bool | None = None,
     ) -> AsyncIterator[Event]:
         refuse_deferred("on_passed", on_passed, awaits=True)
+        refuse_deferred("on_lost", on_lost, awaits=True)
         only = narrowing(self._commands.strictness, partition, prefix, events, query, strict)
         what = select(stream, streams, partition_key, partition, only)
-        steps = _follow.pages(self._commands, position, what, until_end, positions=True, strict=strict)
+        steps = _follow.pages(self._commands, position, what, until_end, on_lost, positions=True, strict=strict)
         return self._follow(steps, until_end, on_passed)
 
     def pages(
@@ -189,13 +191,14 @@ class SierraDB:
         prefix: str = "",
         events: Iterable[str] | None = None,
         query: Query | None = None,
+        on_lost: Callable[[dict[int, int]], object] | None = None,
         strict: bool | None = None,
     ) -> AsyncIterator[Page]:
         only = narrowing(self._commands.strictness, partition, prefix, events, query, strict)
         what = select(stream, streams, partition_key, partition, only)
-        return self._pages(
-            _follow.pages(self._commands, position, what, until_end, positions=False, strict=strict), until_end
-        )
+        refuse_deferred("on_lost", on_lost, awaits=True)
+        steps = _follow.pages(self._commands, position, what, until_end, on_lost, positions=False, strict=strict)
+        return self._pages(steps, until_end)
 
     async def wait_for_cluster(self, patience: Duration) -> None:
         await anext(self._drive(self._commands.wait_for_cluster(patience)))
@@ -430,7 +433,11 @@ class SierraDB:
         self._following.update(own)
         try:
             async for page in self._drive(steps, own):
-                yield page
+                if isinstance(page, _follow.Loss):
+                    result = page.on_lost(page.sequences)
+                    refuse_unfinished("on_lost", await result if inspect.isawaitable(result) else result)
+                else:
+                    yield page
         finally:
             self._following.difference_update(own)
             for node in own:

@@ -2,6 +2,8 @@ package sierradb.client;
 
 import java.util.Iterator;
 import java.util.List;
+import java.util.Map;
+import java.util.TreeMap;
 import java.util.function.Consumer;
 import java.util.function.Supplier;
 import java.util.stream.Stream;
@@ -97,8 +99,46 @@ public final class Pages implements Iterable<Page>, AutoCloseable {
         }
     }
 
-    /** Sends a read. A node of an older release takes only one prefix, so it gets several streams without a filter. */
+    /** Sends a read, and sends it again from before the lost events if the program can discard those. */
     private Reply call(Supplier<Command> read, Call.Kind kind) {
+        while (true) {
+            try {
+                return send(read, kind);
+            } catch (SierraException e) {
+                if (!e.is(SierraException.WRONGPOS) || selection.onLost().isEmpty()) {
+                    throw e;
+                }
+                resume(e, kind);
+            }
+        }
+    }
+
+    /** Tells the program what is lost of the position that a node has refused, and moves back before that. */
+    private void resume(SierraException refusal, Call.Kind kind) {
+        Reply reply;
+        try {
+            reply = new Call(pool, selection.read(position, 0).add("RESUME"), kind).run();
+        } catch (SierraException e) {
+            if (!e.is(SierraException.SYNTAX)) {
+                throw e;
+            }
+            throw new SierraException(SierraException.WRONGPOS, "the events before this position are lost, and the "
+                    + "server is too old to say which: restore and run the store with release 0.5.0 or later, or read "
+                    + "again from the start", refusal);
+        }
+        Map<Integer, Long> from = new TreeMap<>();
+        for (Reply lost : reply.get("lost").list()) {
+            from.put((int) lost.get("partition_id").number(), lost.get("sequence").number());
+        }
+        if (from.isEmpty()) {
+            throw refusal;
+        }
+        selection.onLost().orElseThrow().accept(from);
+        position = reply.get("position").position();
+    }
+
+    /** Sends a read. A node of an older release takes only one prefix, so it gets several streams without a filter. */
+    private Reply send(Supplier<Command> read, Call.Kind kind) {
         try {
             return new Call(pool, read.get(), kind).run();
         } catch (SierraException e) {

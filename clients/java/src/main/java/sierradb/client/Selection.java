@@ -4,8 +4,11 @@ import com.google.errorprone.annotations.CheckReturnValue;
 import java.time.Instant;
 import java.util.Collection;
 import java.util.List;
+import java.util.Map;
+import java.util.Objects;
 import java.util.Optional;
 import java.util.Set;
+import java.util.function.Consumer;
 import java.util.stream.Collectors;
 import java.util.stream.Stream;
 
@@ -23,19 +26,21 @@ public final class Selection {
     private final boolean untilEnd;
     private final boolean eventPositions;
     private final String mistake;
+    private final Consumer<Map<Integer, Long>> onLost; // null if the program has none
 
     private Selection(Set<StreamId> streams, List<Partition> partitions, Query query) {
-        this(streams, partitions, query, false, false, null);
+        this(streams, partitions, query, false, false, null, null);
     }
 
     private Selection(Set<StreamId> streams, List<Partition> partitions, Query query, boolean untilEnd,
-            boolean eventPositions, String mistake) {
+            boolean eventPositions, String mistake, Consumer<Map<Integer, Long>> onLost) {
         this.streams = streams;
         this.partitions = partitions;
         this.query = query;
         this.untilEnd = untilEnd;
         this.eventPositions = eventPositions;
         this.mistake = mistake;
+        this.onLost = onLost;
     }
 
     /** Selects the events of all streams. */
@@ -111,19 +116,34 @@ public final class Selection {
         Optional<String> inPrefixes = filter.prefixes().equals(query.prefixes()) ? Optional.empty()
                 : Query.mistakeInPrefixes(filter.prefixes()).or(() -> filter.mistakeFor(partitions));
         return new Selection(streams, partitions, filter, untilEnd, eventPositions,
-                inItems.or(() -> inPrefixes).orElse(likelyMistake));
+                inItems.or(() -> inPrefixes).orElse(likelyMistake), onLost);
     }
 
     /** Ends the reading when it has caught up, instead of waiting for new events. */
     public Selection untilEnd() {
-        return new Selection(streams, partitions, query, true, eventPositions, mistake);
+        return new Selection(streams, partitions, query, true, eventPositions, mistake, onLost);
     }
 
     /**
      * Gives each event a {@link Event#position() position} of its own. That is slower, the more so with many buckets.
      */
     public Selection withEventPositions() {
-        return new Selection(streams, partitions, query, untilEnd, true, mistake);
+        return new Selection(streams, partitions, query, untilEnd, true, mistake, onLost);
+    }
+
+    /**
+     * Goes on from a position whose events a restore or a recovery has removed, instead of failing with
+     * {@code WRONGPOS}. The callback gets the first lost sequence of each affected partition, and must discard what the
+     * program has from there on. It runs before the next page, in the thread that opens or reads the pages, and an
+     * exception of it ends the reading.
+     */
+    public Selection onLost(Consumer<Map<Integer, Long>> discard) {
+        return new Selection(streams, partitions, query, untilEnd, eventPositions, mistake,
+                Objects.requireNonNull(discard, "discard"));
+    }
+
+    Optional<Consumer<Map<Integer, Long>>> onLost() {
+        return Optional.ofNullable(onLost);
     }
 
     /** Says that the selection is intended as it is so far, although it may look like a mistake. */
@@ -132,7 +152,7 @@ public final class Selection {
     }
 
     private Selection withMistake(String likelyMistake) {
-        return new Selection(streams, partitions, query, untilEnd, eventPositions, likelyMistake);
+        return new Selection(streams, partitions, query, untilEnd, eventPositions, likelyMistake, onLost);
     }
 
     /** Returns why the selection probably has other events than the program means. */
@@ -162,7 +182,8 @@ public final class Selection {
     /** Returns the same selection for a release that takes only one prefix, if there is such a form. */
     Optional<Selection> withoutPrefixes() {
         return streams.size() < 2 || query.prefixes().size() < 2 ? Optional.empty()
-                : Optional.of(new Selection(streams, partitions, Query.all(), untilEnd, eventPositions, mistake));
+                : Optional.of(
+                        new Selection(streams, partitions, Query.all(), untilEnd, eventPositions, mistake, onLost));
     }
 
     private String selector() {

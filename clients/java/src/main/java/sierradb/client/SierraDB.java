@@ -146,8 +146,8 @@ public final class SierraDB implements AutoCloseable {
      * a cause before its effect. Close the result.
      *
      * @throws SierraException {@code WRONGPOS} if the position belongs to another store, or to a history that a restore
-     *     has undone; {@code INVALIDARG} if it belongs to another selection; {@code NOPERM} if the user may not read
-     *     all selected streams
+     *     has undone (see {@link Selection#onLost(java.util.function.Consumer)}); {@code INVALIDARG} if it belongs to
+     *     another selection; {@code NOPERM} if the user may not read all selected streams
      */
     public Pages pages(Selection selection, Position from) {
         selection.mistake().ifPresent(pool.mistakes()::report);

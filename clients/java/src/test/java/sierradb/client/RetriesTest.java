@@ -52,6 +52,18 @@ class RetriesTest {
     }
 
     @Test
+    void onLostNamesTheRemedyForAnOlderServer() throws IOException {
+        try (Listener node = FakeNode.start(words -> FakeNode.error(words.contains("RESUME") ? "SYNTAX" : "WRONGPOS"));
+                SierraDB db = SierraDB.connect(node.address())) {
+            Selection resuming = Selection.all().onLost(from -> assertEquals(null, from));
+            SierraException e = assertThrows(SierraException.class,
+                    () -> db.pages(resuming, Position.parse("AQAAAAEAAAEa-_--AQ")).close());
+            assertEquals("WRONGPOS", e.code());
+            assertTrue(e.getMessage().contains("release 0.5.0"), e.getMessage());
+        }
+    }
+
+    @Test
     void aNodeThatHangsIsLeft() throws IOException {
         CountDownLatch never = new CountDownLatch(1);
         try (Listener hung = new Listener(socket -> never.await());

@@ -117,6 +117,18 @@ final class Servers implements AutoCloseable {
         processes.get(node).destroyForcibly().onExit().join();
     }
 
+    void backUp() throws IOException {
+        tool(List.of("backup", "--dir", dir.resolve("node0").toString(), dir.resolve("backup").toString()));
+    }
+
+    /** Replaces the store of a single server by its backup. */
+    void restore() throws IOException {
+        kill(0);
+        Files.move(dir.resolve("node0"), Files.createTempDirectory(dir, "lost").resolve("node0"));
+        tool(List.of("restore", dir.resolve("backup").toString(), dir.resolve("node0").toString()));
+        start(0);
+    }
+
     @Override
     public void close() {
         processes.keySet().forEach(this::kill);

@@ -33,6 +33,7 @@ final class Steps implements AutoCloseable {
             new HashMap<>(Map.of("", Position.START, "start", Position.START, "latest", Position.LATEST));
     private final Options options;
     private final Warnings warnings = new Warnings();
+    private final List<String> lost = new ArrayList<>();
     private SierraDB db;
 
     Steps(Servers servers, boolean strict) {
@@ -74,6 +75,10 @@ final class Steps implements AutoCloseable {
             Judge.error(step, assertThrows(SierraException.class, () -> perform(step)));
         } else {
             Judge.result(step, assertDoesNotThrow(() -> perform(step)));
+            if (step.has("on_lost")) {
+                assertEquals(step.texts("on_lost"), lost);
+                lost.clear();
+            }
             step.checkAllRead();
         }
     }
@@ -127,6 +132,14 @@ final class Steps implements AutoCloseable {
             case "upgrade" -> nothing(() -> db.execute("ECLUSTER", "UPGRADE"));
             case "cluster" -> describe(db.cluster());
             case "kill_node" -> nothing(() -> servers.kill(db.cluster().node()));
+            case "backup" -> {
+                servers.backUp();
+                yield null;
+            }
+            case "restore" -> {
+                servers.restore();
+                yield null;
+            }
             case "close" -> nothing(db::close);
             default -> throw new AssertionError("unknown step");
         };
@@ -174,7 +187,12 @@ final class Steps implements AutoCloseable {
 
     private Pages open(Fields s, Selection selection) {
         Position from = s.has("since") ? Position.since(Instant.ofEpochMilli(s.number("since"))) : position(s, "after");
-        return db.pages(s.has("limit") ? selection : selection.untilEnd(), keep(s, from, start -> start));
+        Selection resuming = s.has("on_lost") ? selection.onLost(this::noteLost) : selection;
+        return db.pages(s.has("limit") ? resuming : resuming.untilEnd(), keep(s, from, start -> start));
+    }
+
+    private void noteLost(Map<Integer, Long> from) {
+        from.entrySet().stream().filter(e -> e.getValue() > 0).forEach(e -> lost.add(join(e.getKey(), e.getValue())));
     }
 
     private List<Event> find(Fields s) {

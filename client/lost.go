@@ -1,0 +1,91 @@
+package client
+
+import (
+	"context"
+	"errors"
+
+	"sierradb/core/event"
+)
+
+// OnLost lets [Client.Follow] and [Client.Pages] go on from a position whose events a restore or ECLUSTER RECOVER has
+// removed, where they would otherwise end with [ErrWrongPosition]. Between two turns of the loop, discard gets the
+// first lost sequence of each affected partition. It must remove what the program has made of the events from there on,
+// because the loop then gets the events that have these sequences now. An error of discard ends the loop.
+//
+// If the program ends before it has stored a later position, discard is called again at its next start.
+func (s Selection) OnLost(discard func(from map[PartitionID]uint64) error) Selection {
+	s.onLost = discard
+	return s
+}
+
+// resumes reports whether the program wants to go on after an error.
+func (s *Selection) resumes(err error) bool {
+	return s.onLost != nil && errors.Is(err, ErrWrongPosition)
+}
+
+// resume tells the program what is lost of a position that a node has refused, and returns where the loop goes on.
+func (c *Client) resume(ctx context.Context, what *Selection, at string, refusal error) (string, error) {
+	lost, at, err := c.askLost(ctx, what, at, refusal)
+	if err != nil {
+		return "", err
+	}
+	return at, what.onLost(lost)
+}
+
+// askLost returns the first lost sequences of a position that a node has refused, and the position before them.
+func (c *Client) askLost(
+	ctx context.Context, what *Selection, at string, refusal error,
+) (lost map[PartitionID]uint64, position string, err error) {
+	ask, done := c.consumer()
+	defer done()
+	cmd, err := c.readOf(ctx, ask, what, at, refusal)
+	if err != nil {
+		return nil, "", err
+	}
+	v, err := ask(ctx, cmd.word("COUNT").number(0).word("RESUME"))
+	if isUnknownToNode(err) {
+		return nil, "", &Error{Code: "WRONGPOS", Text: "the events before this position are lost, and the server is too " +
+			"old to say which: restore and run the store with release 0.5.0 or later, or read again from the start"}
+	}
+	if err != nil {
+		return nil, "", err
+	}
+	page := fieldReader{v: v}
+	lost = make(map[PartitionID]uint64)
+	for _, item := range page.get("lost").Elems {
+		r := fieldReader{v: item}
+		lost[PartitionID(r.count("partition_id"))] = r.count("sequence")
+		if r.err != nil {
+			return nil, "", r.err
+		}
+	}
+	position = page.text("position")
+	if page.err == nil && len(lost) == 0 {
+		return nil, "", refusal // it was not about this position
+	}
+	return lost, position, page.err
+}
+
+// readOf returns the command that reads a selection from a position that a node has refused.
+func (c *Client) readOf(ctx context.Context, ask asker, what *Selection, at string, refusal error) (*command, error) {
+	if len(what.streams) == 1 {
+		return what.streams[0].read(at), nil
+	}
+	node, err := c.Hello(ctx)
+	if err != nil {
+		return nil, err
+	}
+	if len(what.streams) > 1 {
+		buckets, err := bucketCount(ctx, ask)
+		if err != nil {
+			return nil, err
+		}
+		position, err := event.ParsePosition([]byte(at), buckets, node.Partitions)
+		if err != nil {
+			return nil, refusal
+		}
+		position.Streams = 0 // EPREAD takes no position of a subscription to streams
+		at = position.String()
+	}
+	return what.filter(newCommand("EPREAD", what.selector(node.Partitions), "FROM", at)), nil
+}
