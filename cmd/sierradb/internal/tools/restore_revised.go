@@ -83,28 +83,30 @@ func revisedAsJSON(r *backup.Revised) *jsonRevised {
 // describeRevision returns the lines that say what was changed, and what the operator has to do about it.
 func (c *restoreCall) describeRevision(r *backup.Revised) (lines []string) {
 	add := func(format string, args ...any) { lines = append(lines, fmt.Sprintf(format, args...)) }
-	for i := range r.Records {
-		add("%s", describeReviewed(&r.Records[i]))
-	}
+	lines = describeRecords(r.Records)
 	if r.Unrelated > 0 {
 		add("spared, since the prefix does not match: %s", cmdline.Plural(r.Unrelated, "record"))
 	}
 	add("events that are back: %d", r.Revived-r.Lost.Events)
 	if r.Lost.Events > 0 {
 		add("events whose content is lost, and that read as %s: %d, in %s", event.ErasedName, r.Lost.Events,
-			quotedList(r.Lost.Streams))
+			quotedList(r.Lost.Streams, "stream"))
 	}
 	if r.Lost.AllGroups {
 		add("all consumer groups are dropped, since their list is lost: create them again")
 	} else if len(r.Lost.Groups) > 0 {
-		add("consumer groups that are dropped, since their progress is lost: %s", quotedList(r.Lost.Groups))
+		add("consumer groups that are dropped, since their progress is lost: %s", quotedList(r.Lost.Groups, "group"))
 	}
 	if len(r.Appended) > 0 {
-		add("streams that took appends without these events, so check their later events: %s", quotedList(r.Appended))
+		add("streams that took appends without these events, so check their later events: %s",
+			quotedList(r.Appended, "stream"))
 	}
-	for _, shared := range r.SharedTags {
+	for _, shared := range r.SharedTags[:min(len(r.SharedTags), namedMax)] {
 		add("an event that is back and a later one share the tag %q (name %q, partition %d)",
 			shared.Tag, shared.Name, shared.Partition)
+	}
+	if more := len(r.SharedTags) - namedMax; more > 0 {
+		add("not shown: %s (--json lists all)", cmdline.Plural(more, "other shared tag"))
 	}
 	if c.undo != nil {
 		add("read models and consumer groups that have passed the deleted events do not get them again")
@@ -121,9 +123,42 @@ func (c *restoreCall) describeRevision(r *backup.Revised) (lines []string) {
 	return lines
 }
 
+// namedMax is how many records of each verdict, and how many streams, groups or tags of each list, a text names. A
+// retention policy may have written millions of records.
+const namedMax = 100
+
+// describeRecords returns a line for each of the first records of each verdict, and counts the others.
+func describeRecords(records []backup.Reviewed) (lines []string) {
+	var counts [len(verdictTexts)]int
+	for i := range records {
+		r := &records[i]
+		counts[r.Verdict]++
+		if counts[r.Verdict] <= namedMax {
+			lines = append(lines, describeReviewed(r))
+		}
+	}
+	for verdict, count := range counts {
+		if count > namedMax {
+			lines = append(lines, fmt.Sprintf("not shown: %s, %s (sierradb dump prints all records of the source)",
+				cmdline.Plural(count-namedMax, "later record"), verdictTexts[verdict]))
+		}
+	}
+	return lines
+}
+
 func describeReviewed(r *backup.Reviewed) string {
-	return fmt.Sprintf("%s bucket %d: %s: %s", commitTimeText(r.Time), r.Bucket, verdictTexts[r.Verdict],
-		describeRecord(r.Record))
+	record := r.Record
+	record.Firsts = record.Firsts[:min(len(record.Firsts), namedMax)]
+	return fmt.Sprintf("%s bucket %d: %s: %s%s", commitTimeText(r.Time), r.Bucket, verdictTexts[r.Verdict],
+		describeRecord(record), describeOthers(len(r.Firsts), "stream"))
+}
+
+// describeOthers counts what a text leaves out of a list.
+func describeOthers(length int, noun string) string {
+	if length <= namedMax {
+		return ""
+	}
+	return " and " + cmdline.Plural(length-namedMax, "other "+noun)
 }
 
 func commitTimeText(millis int64) string {
@@ -133,12 +168,12 @@ func commitTimeText(millis int64) string {
 	return timeText(millis)
 }
 
-func quotedList(names []string) string {
-	quoted := make([]string, len(names))
-	for i, name := range names {
-		quoted[i] = strconv.Quote(name)
+func quotedList(names []string, noun string) string {
+	quoted := make([]string, min(len(names), namedMax))
+	for i := range quoted {
+		quoted[i] = strconv.Quote(names[i])
 	}
-	return strings.Join(quoted, ", ")
+	return strings.Join(quoted, ", ") + describeOthers(len(names), noun)
 }
 
 // warnOfRevision warns of what may make the result differ from what the operator expects.
@@ -205,22 +240,16 @@ func (c *restoreCall) revisionAdvice(err error) error {
 	return err
 }
 
-// namedMax is how many streams an error names.
-const namedMax = 100
-
 func describeLost(lost *backup.Lost) string {
 	var parts []string
 	if lost.Events > 0 {
-		streams := quotedList(lost.Streams[:min(len(lost.Streams), namedMax)])
-		if more := len(lost.Streams) - namedMax; more > 0 {
-			streams += " and " + cmdline.Plural(more, "other stream")
-		}
+		streams := quotedList(lost.Streams, "stream")
 		parts = append(parts, fmt.Sprintf("%s of %s", cmdline.Plural(lost.Events, "event"), streams))
 	}
 	if lost.AllGroups {
 		parts = append(parts, "the list of consumer groups")
 	} else if len(lost.Groups) > 0 {
-		parts = append(parts, "the progress of the consumer groups "+quotedList(lost.Groups))
+		parts = append(parts, "the progress of the consumer groups "+quotedList(lost.Groups, "group"))
 	}
 	return strings.Join(parts, "; ")
 }
@@ -230,8 +259,5 @@ func describeNothing(e *backup.NothingToUndoError) string {
 	if e.Unrelated > 0 {
 		text += fmt.Sprintf(" (other streams have %s)", cmdline.Plural(e.Unrelated, "record"))
 	}
-	for i := range e.Spared {
-		text += "\n" + describeReviewed(&e.Spared[i])
-	}
-	return text
+	return strings.Join(append([]string{text}, describeRecords(e.Spared)...), "\n")
 }

@@ -3,12 +3,15 @@ package tools
 import (
 	"fmt"
 	"os"
+	"slices"
 	"strings"
 	"testing"
 	"time"
 
 	"sierradb/client"
 	"sierradb/cmd/sierradb/internal/cmdline"
+	"sierradb/core/backup"
+	"sierradb/core/deletion"
 	"sierradb/internal/heavy"
 	"sierradb/node"
 )
@@ -82,6 +85,35 @@ func TestParseZonedTime(t *testing.T) {
 		if got, err := parseZonedTime(text); err != nil || !got.Equal(want) {
 			t.Errorf("%s: %v, %v", text, got, err)
 		}
+	}
+}
+
+func TestRestore_ReportIsBounded(t *testing.T) {
+	const many = 5000
+	trim := deletion.Record{Kind: deletion.Trim, Firsts: make([]deletion.First, 1)}
+	records := slices.Repeat([]backup.Reviewed{{Record: trim}}, many)
+	trim.Firsts = make([]deletion.First, many)
+	records = append(records, backup.Reviewed{Record: trim, Verdict: backup.SparedEmptying})
+	names := slices.Repeat([]string{"order"}, many)
+	report := &backup.Revised{
+		Records: records, Revived: many, Lost: backup.Lost{Events: many, Streams: names}, Appended: names,
+		SharedTags: make([]backup.SharedTag, many),
+	}
+	for _, text := range []string{
+		strings.Join(new(restoreCall).describeRevision(report), "\n"),
+		describeNothing(&backup.NothingToUndoError{Spared: records}),
+	} {
+		if len(text) > 25_000 {
+			t.Errorf("the text has %d bytes", len(text))
+		}
+		for _, want := range []string{"4900 later records, undone", "has emptied a stream", "and 4900 other streams"} {
+			if !strings.Contains(text, want) {
+				t.Errorf("the text lacks %q", want)
+			}
+		}
+	}
+	if got := len(revisedAsJSON(report).Records); got != len(records) {
+		t.Errorf("the JSON has %d records, want %d", got, len(records))
 	}
 }
 
