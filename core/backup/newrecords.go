@@ -18,8 +18,8 @@ import (
 // set or ended by a command that failed halfway, and must not delete what they may be meant to leave.
 func carriedRules(logs []*oldLog) (rules []event.Rule, left []string) {
 	for _, o := range logs {
-		for _, r := range o.deletions.Rules() {
-			if slices.ContainsFunc(logs, func(other *oldLog) bool { return !slices.Contains(other.deletions.Rules(), r) }) {
+		for _, r := range o.rules() {
+			if slices.ContainsFunc(logs, func(other *oldLog) bool { return !slices.Contains(other.rules(), r) }) {
 				left = append(left, r.Scope())
 			} else if o == logs[0] {
 				rules = append(rules, r)

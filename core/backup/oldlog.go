@@ -83,6 +83,14 @@ func (o *oldLog) survey(look func(event.Place, *segment.Body)) error {
 	return err
 }
 
+// rules returns the retention policies of a log that was surveyed. A revision may add some behind its end.
+func (o *oldLog) rules() []event.Rule {
+	if o.revised != nil {
+		return o.revised.kept.Rules()
+	}
+	return o.deletions.Rules()
+}
+
 // isOwn says whether a transaction is in the system partition.
 func (o *oldLog) isOwn(body *segment.Body) bool {
 	return event.IsOwn(body.Partition, o.identity.Partitions)

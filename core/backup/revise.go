@@ -84,6 +84,8 @@ type revision struct {
 	// while the plan is made, and is nil afterwards.
 	missing   uint64
 	onMissing func(*event.Event)
+	// revived has the events that come back in the frame that was read last. It is nil once the plan is made.
+	revived map[event.Sequence]bool
 }
 
 // revise gives each log its revision.
@@ -146,6 +148,7 @@ func (p *Plan) checkOlder(older []Source) error {
 // review reads the revised log, and adds to the report what comes back and what is lost. It shows each event to look,
 // with the index of its entry and the commit time.
 func (r *revision) review(report *Revised, look func(ev *event.Event, at event.Place, index uint64, time int64)) error {
+	r.revived = make(map[event.Sequence]bool)
 	lost := make(map[string]bool)
 	r.missing = math.MaxUint64
 	var missing uint64
@@ -160,7 +163,7 @@ func (r *revision) review(report *Revised, look func(ev *event.Event, at event.P
 	var ev event.Event
 	err := log.walkBodies(func(at event.Place, f *segment.Frame, body *segment.Body) error {
 		for body != nil && body.Next(&ev) {
-			if r.isOfClient(&ev) && r.revives(&ev, at) {
+			if r.isOfClient(&ev) && r.revived[ev.Sequence] {
 				report.Revived++
 			}
 			look(&ev, at, f.Entry.Index, log.timeOf(at, body))
@@ -168,6 +171,7 @@ func (r *revision) review(report *Revised, look func(ev *event.Event, at event.P
 		return nil
 	})
 	r.missing, r.onMissing = missing, nil
+	r.revived = nil
 	report.Lost.Streams = append(report.Lost.Streams, slices.Sorted(maps.Keys(lost))...)
 	return err
 }
@@ -183,9 +187,13 @@ func (r *revision) isOfClient(ev *event.Event) bool {
 	return !event.IsOwn(ev.Partition, r.source.identity.Partitions)
 }
 
-// revives says whether the source's records trim an event, and the records that stay do not.
+// revives says whether an event, as the source has it, is trimmed there and not by the records that stay. A tombstone
+// counts without its record, which an interrupted backup may lack. That does not hold for a reason, whose missing
+// record may be an erasure.
 func (r *revision) revives(ev *event.Event, at event.Place) bool {
-	return r.source.deletions.Fate(ev, at) == event.Trimmed && r.kept.Fate(ev, at) != event.Trimmed
+	isReason := !r.isOfClient(ev) && deletion.IsReason(ev.Stream)
+	isTrimmed := ev.Fate == event.Trimmed && !isReason || r.source.deletions.Fate(ev, at) == event.Trimmed
+	return isTrimmed && r.kept.Fate(ev, at) != event.Trimmed
 }
 
 // isOfClients says whether a record deletes events of clients, or sets a retention policy.

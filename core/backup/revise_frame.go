@@ -47,8 +47,12 @@ func (v *reviser) revise(at event.Place, f *segment.Frame) (*segment.Frame, erro
 	v.fates.first, v.fates.of = body.First, v.fates.of[:0]
 	var ev event.Event
 	untrims := false
+	clear(v.revived)
 	for body.Next(&ev) {
 		fate := v.kept.Fate(&ev, at)
+		if v.revived != nil && v.revives(&ev, at) {
+			v.revived[ev.Sequence] = true
+		}
 		switch {
 		case v.undone[f.Entry.Index]:
 			fate = event.Erased // a record without its name means nothing

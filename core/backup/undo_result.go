@@ -77,7 +77,7 @@ func (r *undoResult) take(ev *event.Event, at event.Place, index uint64, time in
 	if r.wider != nil && deletion.MarkOf(at) <= r.wider.Expiry.Through && strings.HasPrefix(ev.Stream, r.Prefix) {
 		r.isMixed = r.isMixed || r.before.Fate(ev, at) != event.Trimmed
 	}
-	isRevived, isLater := r.revives(ev, at), r.first > 0 && index > r.first
+	isRevived, isLater := r.revived[ev.Sequence], r.first > 0 && index > r.first
 	i, known := r.byKey[event.StreamKey{Key: ev.Key, ID: ev.Stream}]
 	if known {
 		r.streams[i].next = ev.Version + 1

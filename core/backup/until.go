@@ -95,14 +95,17 @@ func (p *Plan) dropGroups(logs []*revision, u *Until, catalog []byte, lostStream
 
 // A cutter finds the end of one log at a moment. The log ends before its first transaction of a client above the tick.
 // Entries of the system partition repeat an older tick, so those behind the last transaction of a client go by their
-// commit times.
+// commit times. The progress of a group may end the log before the moment, and the deletions in between are then
+// appended again.
 type cutter struct {
 	*revision
 	*moment
 	report *Revised
 
 	next    map[event.PartitionID]event.Sequence // of the events that stay
+	last    deletion.Mark                        // of the last transaction of a client that stays
 	pending []Reviewed                           // the records behind the end so far
+	earlier int                                  // how many of the first pending records came before the moment
 	isLate  bool                                 // an entry behind the end so far came after the moment
 	isOver  bool                                 // the end is final
 }
@@ -113,21 +116,32 @@ func (c *cutter) cut() error {
 		return err
 	}
 	partitions := c.source.identity.Partitions
-	for _, r := range c.pending {
-		if r.Kind == deletion.Erase {
-			if r.Event.Sequence >= c.next[r.Event.Partition] {
-				continue
-			}
-			// The record is appended again. Without it, a repair from an older backup would bring the content back.
+	for i, r := range c.pending {
+		switch {
+		case !isOfClients(&r.Record, partitions):
+		case r.Kind == deletion.Erase && r.Event.Sequence >= c.next[r.Event.Partition]:
+		case i < c.earlier:
+			c.repeat(r.Record)
+		case r.Kind == deletion.Erase:
+			// Without the record, a repair from an older backup would bring the content back.
+			c.repeat(r.Record)
 			r.Verdict = SparedErasure
-			c.kept.Apply(&r.Record)
-			c.added = append(c.added, r.Transaction(event.PartitionID(partitions)))
-		}
-		if isOfClients(&r.Record, partitions) {
+			c.report.Records = append(c.report.Records, r)
+		default:
 			c.report.Records = append(c.report.Records, r)
 		}
 	}
 	return nil
+}
+
+// repeat appends a record from behind the end again. It must not delete what will be appended in the place of the
+// entries that are cut off.
+func (c *cutter) repeat(r deletion.Record) {
+	partitions := c.source.identity.Partitions
+	r.Expiry.Through = min(r.Expiry.Through, c.last)
+	r.Firsts = slices.DeleteFunc(r.Firsts, func(f deletion.First) bool { return event.IsOwn(f.Partition, partitions) })
+	c.kept.Apply(&r)
+	c.added = append(c.added, r.Transaction(event.PartitionID(partitions)))
 }
 
 // take reads the next entry of the source.
@@ -137,8 +151,7 @@ func (c *cutter) take(at event.Place, f *segment.Frame, body *segment.Body) erro
 	case c.source.isOwn(body):
 		time := c.source.timeOf(at, body)
 		if record, isRecord := c.source.recordOf(body); isRecord {
-			c.pending = append(c.pending, Reviewed{Record: record, Bucket: c.source.bucket, Time: time})
-			c.isLate = c.isLate || time > c.time && c.source != c.logOfEvent
+			c.takeRecord(Reviewed{Record: record, Bucket: c.source.bucket, Time: time})
 		} else {
 			c.isLate = c.isLate || time > c.time-groupsEarlier
 		}
@@ -147,6 +160,7 @@ func (c *cutter) take(at event.Place, f *segment.Frame, body *segment.Body) erro
 	default:
 		c.isLate = false
 		c.next[body.Partition] = body.First + event.Sequence(body.Count)
+		c.last = deletion.MarkOf(at)
 		c.noteLast(at, body)
 	}
 	if c.isLate || c.isOver {
@@ -156,8 +170,21 @@ func (c *cutter) take(at event.Place, f *segment.Frame, body *segment.Body) erro
 	for i := range c.pending {
 		c.kept.Apply(&c.pending[i].Record)
 	}
-	c.pending = c.pending[:0]
+	c.pending, c.earlier = c.pending[:0], 0
 	return nil
+}
+
+// takeRecord holds a record until it is known whether the log ends before it.
+func (c *cutter) takeRecord(r Reviewed) {
+	if c.isOver && !isOfClients(&r.Record, c.source.identity.Partitions) {
+		return
+	}
+	isLate := r.Time > c.time && c.source != c.logOfEvent
+	if !isLate && !c.isOver && c.earlier == len(c.pending) {
+		c.earlier++
+	}
+	c.isLate = c.isLate || isLate
+	c.pending = append(c.pending, r)
 }
 
 // noteLast notes the last event of a transaction that stays, unless one with a higher tick is known.

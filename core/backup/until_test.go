@@ -8,6 +8,9 @@ import (
 	"sierradb/core/backup"
 	"sierradb/core/deletion"
 	"sierradb/core/event"
+	"sierradb/core/inspect"
+	"sierradb/core/storetest"
+	"sierradb/vfs"
 
 	"github.com/google/uuid"
 )
@@ -45,6 +48,75 @@ func TestUntil_EndsAllBucketsAtOneMoment(t *testing.T) {
 	_, to := restore(t, backup.PlanOptions{Until: &backup.Until{Before: &next.ID}}, h.sources()...)
 	if rules := wantStreams(t, to, map[string]string{"a": "ttt", "b": "tkk"}); len(rules) != 1 {
 		t.Errorf("just before the event, the policies are %v", rules)
+	}
+}
+
+// A backup has replaced a segment by the compacted one, and was killed before it copied the trim.
+func TestUntil_TombstonesWithoutRecord(t *testing.T) {
+	h := newHistory(t, 1)
+	h.append("a", 3)
+	h.compact()
+	until := &backup.Until{Time: h.pause()}
+	h.append("b", 1)
+	older, killed := h.sources(), h.sources()
+	h.trim(2, "a")
+	h.compact()
+	files, err := storetest.Files(h.FS)
+	must(t, err)
+	name := inspect.SegmentPath(0, 1)
+	must(t, killed[0].FS.Remove(name))
+	file, err := killed[0].FS.Open(name, vfs.Write|vfs.Create)
+	must(t, err)
+	_, err = file.WriteAt([]byte(files[name]), 0)
+	must(t, err, file.Close())
+
+	p, to := restore(t, backup.PlanOptions{Until: until, Older: older}, killed...)
+	wantStreams(t, to, map[string]string{"a": "kkk"})
+	if p.Revised.Revived != 2 {
+		t.Errorf("%d events are reported as back, want 2", p.Revised.Revived)
+	}
+	if lost := refusal[*backup.ContentError](t, backup.PlanOptions{Until: until}, killed); lost.Events != 2 {
+		t.Errorf("%+v is lost", lost.Lost)
+	}
+	p, to = restore(t, backup.PlanOptions{Until: until, AcceptLoss: true}, killed...)
+	wantStreams(t, to, map[string]string{"a": "eek"})
+	if r := p.Revised; r.Revived != 2 || r.Lost.Events != 2 {
+		t.Errorf("the report is %+v", r)
+	}
+}
+
+// The log ends before the progress of a group, and the deletions between that and the moment stay in force.
+func TestUntil_DeletionsBehindProgress(t *testing.T) {
+	h := newHistory(t, 1)
+	customer := h.append("customer", 2)
+	h.append("session", 1)
+	h.append("order", 2)
+	behindEvents := deletion.MarkOf(h.record(0, deletion.Record{Kind: deletion.Hurry}))
+	h.pause()
+	must(t, h.SaveProgress(0, event.LatestPrefix+"group/g"))
+	h.trim(2, "customer")
+	h.expire("session")
+	h.keep(event.Rule{Prefix: "order", MaxLength: 5})
+	time := h.Now()
+	next := h.append("order", 1)
+	h.trim(3, "order")
+
+	for _, until := range []*backup.Until{{Time: time}, {Before: &next.ID}} {
+		for _, buckets := range []int{1, 2} {
+			p, to := restore(t, backup.PlanOptions{Until: until, Buckets: buckets}, h.sources()...)
+			rules := wantStreams(t, to, map[string]string{"customer": "tt", "session": "t", "order": "kk"})
+			if len(rules) != 1 || len(p.Revised.Records) != 1 {
+				t.Errorf("the policies are %v, and the report is %+v", rules, p.Revised)
+			}
+			log := readLogs(t, to)[0]
+			if buckets == 1 && log.First(customer.Partition, event.StreamKey{Key: customer.Key, ID: "customer"}) != 2 {
+				t.Error("the new log has no record of the trim")
+			}
+			// An expiry that names a place behind the end of the log would delete the next appends.
+			if through := log.Expired("session"); buckets == 1 && (through == 0 || through >= behindEvents) {
+				t.Errorf("the new log expires up to %x, and its events end at %x", through, behindEvents)
+			}
+		}
 	}
 }
 

@@ -11,6 +11,7 @@ import (
 	"sierradb/core/bucket"
 	"sierradb/core/deletion"
 	"sierradb/core/event"
+	"sierradb/core/route"
 	"sierradb/core/segment"
 	"sierradb/vfs"
 	"sierradb/vfs/packed"
@@ -77,6 +78,19 @@ func (s *Store) Delete(id event.BucketID, r deletion.Record) (at event.Place, er
 	return at, errors.Join(err, s.frames(id, func(f *segment.Frame, here event.Place) {
 		at, at.CRC = here, f.CRC
 	}))
+}
+
+// SaveProgress appends the first event of a stream of the own partition, as a consumer group does with its progress.
+func (s *Store) SaveProgress(id event.BucketID, stream string) error {
+	h, commitTime := &s.histories[id], s.nextCommitTime(id, true)
+	txn := event.Transaction{
+		Key: route.HomeOf(stream), Partition: event.PartitionID(s.partitions),
+		Events: []event.NewEvent{{Stream: stream, Name: "progress"}},
+	}
+	placed := []event.Assigned{{ID: event.NewID(s.rand, commitTime.Stored, txn.Key)}}
+	err := s.commit(id, commitTime, &txn, event.Sequence(h.events), placed)
+	h.events++
+	return err
 }
 
 // Events returns those of clients, bucket by bucket. Each has the fate that the deletions so far give it, and the

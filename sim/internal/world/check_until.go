@@ -2,6 +2,7 @@ package world
 
 import (
 	"errors"
+	"math"
 	"slices"
 
 	"sierradb/core/backup"
@@ -28,10 +29,11 @@ func (c *revisionCheck) checkUntil() *model.Violation {
 	} else if u.Time == 0 {
 		u.Time = chosen.Rank / 1e6
 	}
+	mustKeep := c.lowerBound(u, chosen)
 	p, v, err := c.newPlan("D13 moment", backup.PlanOptions{Until: u})
 	var outside *backup.TimeError
-	if v != nil || u.Before == nil && errors.As(err, &outside) { // wrong clocks may put the event's time there
-		return v
+	if v != nil || u.Before == nil && !mustKeep(chosen) && errors.As(err, &outside) {
+		return v // wrong clocks may put the event's time outside the logs
 	}
 	var logs []*frameList
 	if err == nil {
@@ -57,6 +59,9 @@ func (c *revisionCheck) checkUntil() *model.Violation {
 		lost += n
 		for r := range b.Events {
 			if r.Append != nil && r.Index > uint64(end) {
+				if mustKeep(r) {
+					return model.Violated("D13 moment", "a restore to the moment of %s lacks the earlier event %s", chosen, r)
+				}
 				firstCut = append(firstCut, r)
 				break
 			} else if r.Append != nil {
@@ -71,6 +76,77 @@ func (c *revisionCheck) checkUntil() *model.Violation {
 		return v
 	}
 	return c.checkGroupsRestored(logs)
+}
+
+// lowerBound returns a function that says whether a restore to the moment of an event has to keep an event. For a time,
+// that is each event whose commit time is neither later nor corrected, unless a wrong clock has given a later stored
+// time to an event whose tick is not higher.
+func (c *revisionCheck) lowerBound(u *backup.Until, chosen *model.Record) func(*model.Record) bool {
+	if u.Before != nil {
+		return func(r *model.Record) bool { return r.Rank < chosen.Rank }
+	}
+	firstLater := int64(math.MaxInt64)
+	for _, p := range c.Model.Partitions {
+		for _, r := range p.Records {
+			if r.Rank > 0 && r.Stored > u.Time {
+				firstLater = min(firstLater, r.Rank)
+			}
+		}
+	}
+	return func(r *model.Record) bool {
+		return r.Rank > 0 && r.Rank < firstLater && r.Stored > 0 && r.Commit == r.Stored && r.Commit <= u.Time
+	}
+}
+
+// checkRepeated checks the trims, expiries and retention policies that a restore appends to a log which has the model's
+// entries up to end. They must be the next ones of the model, from before the moment and the next event. If that event
+// is the one before which the restore ends, they must be all of these.
+func (c *revisionCheck) checkRepeated(
+	bucket, end int, log *frameList, u *backup.Until, repeated []deletion.Record,
+) *model.Violation {
+	isOwn := func(f deletion.First) bool { return event.IsOwn(f.Partition, c.Model.PartitionCount) }
+	var last deletion.Mark // of the last transaction of a client
+	var lacking *model.Record
+	for i, e := range c.Model.Buckets[bucket].Entries {
+		if len(e.Records) == 0 {
+			continue
+		}
+		r := e.Records[0]
+		if r.Append != nil && i < end {
+			last = log.frames[i].at
+		} else if r.Append != nil {
+			isChosen := func(r *model.Record) bool { return u.Before != nil && r.ID == *u.Before }
+			if lacking != nil && slices.ContainsFunc(e.Records, isChosen) {
+				return model.Violated("D13 moment", "a restore to just before %s undoes the earlier %s", r, lacking)
+			}
+			break
+		}
+		if i < end || !deletion.IsRecord(&r.Event) {
+			continue
+		}
+		want := deletion.Decode(&r.Event)
+		want.Firsts = slices.DeleteFunc(want.Firsts, isOwn)
+		want.Expiry.Through = min(want.Expiry.Through, last)
+		if len(want.Firsts) == 0 && want.Kind != deletion.Expire && !want.Kind.SetsRule() {
+			continue
+		}
+		if len(repeated) == 0 {
+			lacking = r
+			continue
+		}
+		got := repeated[0]
+		repeated = repeated[1:]
+		isSame := got.Kind == want.Kind && slices.Equal(got.Firsts, want.Firsts) && got.Expiry == want.Expiry &&
+			got.Rule == want.Rule
+		if !isSame || u.Before == nil && r.Commit > u.Time {
+			return model.Violated("D13 moment", "a restore to %d repeats %+v, and the next record is %+v of %d",
+				u.Time, got, want, r.Commit)
+		}
+	}
+	if len(repeated) > 0 {
+		return model.Violated("D13 moment", "a restore adds %+v to bucket %d", repeated[0], bucket)
+	}
+	return nil
 }
 
 // checkPrefix checks a restored log, which has the model's entries up to end. It returns how many events are lost.
@@ -88,10 +164,13 @@ func (c *revisionCheck) checkPrefix(bucket, end int, log *frameList, u *backup.U
 		}
 	}
 	var added []deletion.Numbered
+	var repeated []deletion.Record
 	for _, f := range log.frames[end:] {
 		ev := &f.events()[0]
 		if d := deletion.Decode(ev); deletion.IsRecord(ev) && d.Kind == deletion.Erase {
 			added = append(added, d.Event)
+		} else if deletion.IsRecord(ev) {
+			repeated = append(repeated, d)
 		} else if ev.Stream != group.CatalogStream {
 			return 0, model.Violated("D13 moment", "a restore adds %s to bucket %d", ev.Name, bucket)
 		}
@@ -99,12 +178,15 @@ func (c *revisionCheck) checkPrefix(bucket, end int, log *frameList, u *backup.U
 	if !slices.Equal(added, erasures) {
 		return 0, model.Violated("D13 moment", "a restore repeats the erasures %v, expected %v", added, erasures)
 	}
+	if v := c.checkRepeated(bucket, end, log, u, repeated); v != nil {
+		return 0, v
+	}
 	for i := end - 1; i >= 0 && b.Entries[i].Append == nil && u.Before == nil; i-- {
 		if own := b.Entries[i].Records; len(own) > 0 && own[0].Commit > u.Time {
 			return 0, model.Violated("D13 moment", "a restore to %d ends with %s of %d", u.Time, own[0], own[0].Commit)
 		}
 	}
-	return c.checkEvents("D13 moment", bucket, log.frames[:end], records)
+	return c.checkEvents("D13 moment", bucket, log.frames[:end], append(records, repeated...))
 }
 
 // checkMoment compares the events that are kept with the first one that each bucket has lost.
@@ -122,11 +204,6 @@ func checkMoment(u *backup.Until, chosen *model.Record, kept, firstCut []*model.
 				return model.Violated("D13 moment", "a restore to the moment of %s has %s, and lacks the earlier event %s",
 					chosen, r, cut)
 			}
-		}
-	}
-	for _, cut := range firstCut {
-		if u.Before != nil && cut.Rank < chosen.Rank {
-			return model.Violated("D13 moment", "a restore to just before %s lacks the earlier event %s", chosen, cut)
 		}
 	}
 	return nil
