@@ -21,7 +21,8 @@ func (w *runner) drill() {
 		return
 	}
 	c := w.AddClient(w.AnyMachine().Index)
-	if !w.replaceCorrupt(c) || !w.deleteForGood(c) || !w.drillGroups() || !w.restart() || !w.readEverything(c) ||
+	if !w.replaceCorrupt(c) || !w.deleteForGood(c) || !w.backUpBesideChain(c) || !w.drillGroups() ||
+		!w.restart() || !w.readEverything(c) ||
 		len(w.Machines) > 1 && !w.drillCluster(c) || !w.checkFiles() || w.Recovered { // there may be no second replica
 		return
 	}

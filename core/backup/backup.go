@@ -2,9 +2,9 @@
 // and restored stores are made in the same way.
 //
 // A server may append meanwhile. For each bucket the target gets a prefix of the log, with at least everything that was
-// acknowledged before the copying began. Segments are copied frame by frame, up to the last whole frame. raft.state is
-// written anew, since the live file would name entries that the target lacks. Buckets are copied one after another, so
-// they show different moments; that is consistent, because no transaction spans two buckets.
+// acknowledged before the copying began. The logs of a backup end at one cut, so that no effect lacks its cause
+// (contract D15). Segments are read frame by frame, and only what the target lacks is written. raft.state is written
+// anew, since the live file would name entries that the target lacks.
 //
 // A backup has the buckets of which its node has a whole replica. A [Plan] combines the backups of several nodes.
 package backup
@@ -31,6 +31,8 @@ type Options struct {
 	// Node is the id of the copy's node if the copy is to live on beside the original, or
 	// uuid.Nil for a backup. With a new id, the target must be empty, and the original must have all buckets.
 	Node uuid.UUID
+	// HasLinks, if not nil, reports whether a file of the target has other names, too. Such a file is never changed.
+	HasLinks func(name string) bool
 	// Progress, if not nil, is called with the number of bytes that were copied, or found in the
 	// copy, since the last call.
 	Progress func(bytes int64)
@@ -44,7 +46,7 @@ type Bucket struct {
 	// Outdated says that the bucket was left out, and that the backup still has an older log of it.
 	Outdated   bool
 	Entries    uint64 // in the copy
-	Copied     int    // segments
+	Copied     int    // segments that were written or extended
 	Kept       int    // segments that the copy had already
 	Corruption []Corruption
 	// Err says why the bucket was not copied. The copy has what it had before.
@@ -57,7 +59,7 @@ type Corruption struct {
 	// Right says that the copy is right there: the log before it says what was there, or the older
 	// backup has it.
 	Right bool
-	// OlderKept says that a segment was not copied, since that of the older backup has entries which the store lacks.
+	// OlderKept says that a corrupt segment was not copied, since it would have replaced that of the older backup.
 	OlderKept bool
 }
 
@@ -66,22 +68,58 @@ type Copy struct {
 	Identity core.Identity // of the original
 	Buckets  []Bucket      // those that were begun
 	Bytes    int64         // that were written
+	// Uncut says that the server has outdated each cut before it was copied, so the logs end at different moments.
+	Uncut bool
+
 	from, to vfs.FS
 	o        Options
 	plan     *Plan               // of a restore: it says what from is for each bucket
-	look     inspect.Look        // at the last of Buckets, when it was begun
 	term     uint64              // the highest of all buckets
 	stale    bool                // store.state of the target is missing or old
 	restored bool                // a restore lies between the store and the older backup: their clusters differ
-	log      *inspect.Log        // of the last of Buckets; nil: it is complete
-	older    uint64              // its commit index in the older backup
-	tail     olderTail           // its entries beyond that index in the older backup
-	last     uint64              // its last segment that the copy has
-	written  uint64              // its first segment that was copied now
-	head     corruptHead         // of one of its next segments
-	again    bool                // it is read for the second time
+	started  bool                // Step was called
 	allowed  segment.StoreFormat // what store.state of the target is known to allow of frames
-	accepted segment.Accepted    // lost entries that were given up
+	round    round
+	written  map[string]bool // the segment files that were written in any round
+
+	// Of the last of Buckets.
+	look     inspect.Look     // when it was begun
+	older    uint64           // its commit index in the older backup
+	accepted segment.Accepted // lost entries that were given up
+	again    bool             // it is read for the second time
+	reading  *logCopy         // nil: it is complete
+}
+
+// logCopy is the state of one reading of the log of a bucket.
+type logCopy struct {
+	log       *inspect.Log
+	lastOlder uint64 // the last segment of the older backup
+	tail      olderTail
+	reread    rereadList
+
+	last            uint64 // the last segment that the copy has of the log
+	corruptHead     uint64 // a segment that begins inside the corruption of an earlier one
+	endsCorrupt     bool   // the log does not go on behind a corrupt range
+	isShort         bool   // the older backup's file of the last segment was kept, so the copy ends where that ends
+	copiedCompacted bool   // a packed segment or an index file was copied, which may reflect any deletion so far
+}
+
+// noteCorruption notes a corrupt range of a segment, before any of its bytes are copied.
+func (r *logCopy) noteCorruption(c *Copy, d *inspect.Corruption) error {
+	if d.Next > d.Segment && d.To > 0 {
+		r.corruptHead = d.Next
+	}
+	r.endsCorrupt = d.Next == 0
+	r.reread.addRange(d)
+	return c.saveReread(r)
+}
+
+// saveReread writes the list of the segments that the next backup has to read. A restored store has no such list.
+func (c *Copy) saveReread(r *logCopy) error {
+	if c.plan != nil {
+		return nil
+	}
+	return r.reread.save(c.to, r.log.Bucket)
 }
 
 // ErrOtherStore is returned if the target holds a copy of another store.
@@ -137,15 +175,23 @@ func New(from, to vfs.FS, o Options) (*Copy, error) {
 	return c, c.checkNode(old)
 }
 
-// Step copies the next segment. It returns false when the copy is complete. An error ends the
-// copy; what belongs to one bucket only is in Buckets.
+// Step looks at the end of a log, or copies the next segment. It returns false when the copy is complete. An error ends
+// the copy; what belongs to one bucket only is in Buckets.
 func (c *Copy) Step() (more bool, err error) {
 	switch {
-	case c.log != nil:
+	case !c.started:
+		return true, c.start()
+	case c.round.seeking:
+		c.round.seeking = c.round.cut.Step()
+		return true, nil
+	case c.reading != nil:
 		return true, c.unlessMoved(c.step(), nil)
 	case len(c.Buckets) < c.Identity.Buckets:
 		err := c.begin(event.BucketID(len(c.Buckets)))
 		return true, c.unlessMoved(err, c.Buckets[len(c.Buckets)-1].Err)
+	case c.round.repeat:
+		c.beginRound(c.round.number + 1)
+		return true, nil
 	}
 	id := c.Identity
 	if c.plan != nil {
@@ -158,6 +204,19 @@ func (c *Copy) Step() (more bool, err error) {
 	}
 	c.stale = false
 	return false, core.WriteIdentity(c.to, id)
+}
+
+// start is the first step. Unlike New, it may change the target, which the caller has locked by now.
+func (c *Copy) start() error {
+	c.started = true
+	c.written = make(map[string]bool)
+	if c.plan == nil {
+		c.beginRound(0)
+	}
+	if c.restored {
+		return c.distrustOlder()
+	}
+	return nil
 }
 
 // alone returns the identity of a copy that lives on beside the original, without the other nodes of its cluster. What
@@ -182,7 +241,7 @@ func (c *Copy) alone() (core.Identity, error) {
 // begin begins a bucket.
 func (c *Copy) begin(id event.BucketID) (err error) {
 	c.Buckets = append(c.Buckets, Bucket{ID: id})
-	defer func() { c.again = c.again && c.log != nil }() // a bucket that is refused or left out ends here
+	defer func() { c.again = c.again && c.reading != nil }() // a bucket that is refused or left out ends here
 	b := &c.Buckets[len(c.Buckets)-1]
 	dir := core.BucketDir(id)
 	if c.plan != nil {
@@ -217,21 +276,51 @@ func (c *Copy) begin(id event.BucketID) (err error) {
 	if err != nil || why != nil {
 		return err
 	}
-	if !c.again { // the first reading may have added segments to the backup
-		c.tail, err = c.readTail(id)
-		if err != nil {
-			return err
-		}
-	}
-	log.Commit = max(log.Commit, commit)    // raft.state may name less
-	if err := c.copyIndex(id); err != nil { // now, so that the copy's log has all of their entries
+	log.Commit = max(log.Commit, commit) // raft.state may name less
+	r, err := c.newLogCopy(log)
+	if err != nil {
 		return err
 	}
-	c.log, c.last, c.head = log, 0, corruptHead{}
-	if !c.again {
-		c.written = 0
+	last := c.stopAtCut(log)
+	if err := c.copyIndex(r, last); err != nil { // now, so that the copy's log has all of their entries
+		return err
 	}
+	c.reading = r
 	return nil
+}
+
+// newLogCopy looks at what the older backup has of a log.
+func (c *Copy) newLogCopy(log *inspect.Log) (*logCopy, error) {
+	b := log.Bucket
+	files, err := inspect.Segments(c.to, b)
+	if err != nil {
+		return nil, err
+	}
+	r := &logCopy{log: log}
+	if len(files) > 0 {
+		r.lastOlder = files[len(files)-1]
+		if err := c.syncInterrupted(b, r.lastOlder); err != nil {
+			return nil, err
+		}
+	}
+	if r.tail, err = c.readTail(b, files); err != nil {
+		return nil, err
+	}
+	r.reread, err = readRereadList(c.to, b, files)
+	return r, err
+}
+
+// syncInterrupted syncs what an interrupted backup has appended to a segment, since this backup will count on it.
+func (c *Copy) syncInterrupted(b event.BucketID, number uint64) error {
+	state, err := inspect.ReadState(c.to, c.Identity, b)
+	if err != nil || state.Batch.Count == 0 {
+		return err
+	}
+	f, err := c.to.Open(inspect.SegmentPath(b, number), vfs.Write)
+	if err != nil {
+		return err
+	}
+	return errors.Join(f.Sync(), f.Close())
 }
 
 // checkHistory returns the commit index of a bucket in the older backup, 0 if there is none. why says that the backup
@@ -278,58 +367,74 @@ func (c *Copy) checkHistory(id event.BucketID) (commit uint64, why, err error) {
 
 // step copies the next segment of the present bucket.
 func (c *Copy) step() error {
-	b := &c.Buckets[len(c.Buckets)-1]
-	number := c.log.NextFile()
-	if c.log.CanSkip() && (!c.again || number < c.written) { // what was just copied proves nothing
-		same, err := inspect.SameSegment(c.from, c.to, c.Identity, b.ID, number)
-		if err != nil {
-			return err
-		}
-		if same {
-			b.Kept++
-			c.last = number
-			size, err := c.log.Skip()
-			c.passed(size)
-			return err
-		}
-	}
-	w := &segmentWriter{copy: c, bucket: b}
-	more, err := c.log.Step(w)
-	if moved := c.checkMoved(); moved != nil {
-		err = moved // what is left of a deleted replica must not take the place of a segment of the older backup
-	}
-	if err = w.finish(err); err != nil || more && w.refusal == nil {
+	b, r := &c.Buckets[len(c.Buckets)-1], c.reading
+	if skipped, err := c.skip(b, r); err != nil || skipped {
 		return err
 	}
-	if len(b.Corruption) > 0 && !c.again {
-		// If the server was restarted meanwhile, what was not committed may have changed between
-		// two steps. Corruption is still there when the bucket is read again.
+	w := &segmentWriter{copy: c, bucket: b}
+	more, err := r.log.Step(w)
+	if moved := c.checkMoved(); moved != nil {
+		return w.finish(moved) // what is left of a deleted replica must not replace a segment of the older backup
+	}
+	err = w.finish(err)
+	switch {
+	case errors.Is(err, errReadAgain):
 		c.again = true
 		c.Buckets = c.Buckets[:len(c.Buckets)-1]
-		c.log = nil
+		c.reading = nil
 		return nil
+	case w.refusal != nil:
+		b.Err, b.Corruption = w.refusal, nil
+		err = c.removeIndex(b.ID) // its files reach beyond the entries that the backup has
+	case err != nil || more:
+		return err
+	default:
+		err = c.end(b, r)
 	}
 	c.again = false
-	if w.refusal != nil {
-		b.Err, b.Corruption = w.refusal, nil
-		c.log = nil
-		return c.removeIndex(b.ID) // its files reach beyond the entries that the backup has
-	}
-	c.log, err = nil, c.end(b, c.log)
+	c.reading = nil
 	return err
 }
 
+// skip passes over the next segment without reading it, if the backup has that already.
+func (c *Copy) skip(b *Bucket, r *logCopy) (skipped bool, err error) {
+	number := r.log.NextFile()
+	if c.plan != nil || !r.log.CanSkip() || r.reread.has(number) {
+		return false, nil
+	}
+	same, err := inspect.SameSegment(c.from, c.to, c.Identity, b.ID, number)
+	if err != nil || !same {
+		return false, err
+	}
+	c.count(b, number, false)
+	r.last = number
+	r.isShort = false
+	size, err := r.log.Skip()
+	c.passed(size)
+	return true, err
+}
+
+// count counts a segment as copied if this or an earlier reading has written it, and otherwise as kept.
+func (c *Copy) count(b *Bucket, number uint64, isWritten bool) {
+	name := inspect.SegmentPath(b.ID, number)
+	if isWritten {
+		c.written[name] = true
+	}
+	if c.written[name] {
+		b.Copied++
+	} else {
+		b.Kept++
+	}
+}
+
 // end writes raft.state, after all segments.
-func (c *Copy) end(b *Bucket, log *inspect.Log) error {
-	files, err := inspect.Segments(c.to, b.ID)
-	if err != nil {
+func (c *Copy) end(b *Bucket, r *logCopy) error {
+	log := r.log
+	if err := c.removeBehind(b, r); err != nil {
 		return err
 	}
-	for i := len(files) - 1; i >= 0 && files[i] > c.last && len(b.Corruption) == 0; i-- {
-		// Entries that were not committed when the older backup was made, and never were.
-		if err := c.to.Remove(inspect.SegmentPath(b.ID, files[i])); err != nil {
-			return err
-		}
+	if err := c.saveReread(r); err != nil {
+		return err
 	}
 	if len(c.accepted) > 0 {
 		data := segment.EncodeAccepted(segment.Seed(c.Identity.Salt, b.ID, 0), c.accepted)
@@ -344,13 +449,62 @@ func (c *Copy) end(b *Bucket, log *inspect.Log) error {
 	}
 	st := segment.State{Term: max(term, log.State.Term, c.Identity.RestoredAt()), Commit: log.Commit}
 	c.term = max(c.term, st.Term)
-	if len(b.Corruption) == 0 {
+	if !r.endsCorrupt {
 		st.Commit = min(st.Commit, last)
 	}
-	if err := writeState(c.to, c.Identity, b.ID, st); err != nil {
+	if r.isShort {
+		if err := c.endShort(b, &st); err != nil {
+			return err
+		}
+	}
+	older, err := inspect.ReadState(c.to, c.Identity, b.ID)
+	if err == nil && (!older.Valid || older.State != st) {
+		err = writeState(c.to, c.Identity, b.ID, st)
+	}
+	if err != nil {
 		return err
 	}
-	return c.unmark(b.ID)
+	if err := c.unmark(b.ID); err != nil {
+		return err
+	}
+	return c.checkCut(b, r)
+}
+
+// endShort lowers st and the count of entries to a copy that ends with a file of the older backup. A commit index
+// beyond that file would make an intact log look corrupt.
+func (c *Copy) endShort(b *Bucket, st *segment.State) error {
+	older, err := inspect.ReadState(c.to, c.Identity, b.ID)
+	if err != nil {
+		return err
+	}
+	end, err := inspect.ReadEnd(c.to, c.Identity, b.ID)
+	if err != nil {
+		return err
+	}
+	b.Entries = end.Index
+	st.Commit = max(older.Commit, min(st.Commit, end.Index))
+	st.Batch = older.Batch // the file may end with a torn append
+	return c.removeIndex(b.ID)
+}
+
+// removeBehind removes the segments behind the end of the log. Their entries were not committed when the older backup
+// was made, and never were.
+func (c *Copy) removeBehind(b *Bucket, r *logCopy) error {
+	files, err := inspect.Segments(c.to, b.ID)
+	if err != nil || r.endsCorrupt {
+		return err
+	}
+	last := r.last
+	for i := range b.Corruption {
+		last = max(last, b.Corruption[i].Next)
+	}
+	for i := len(files) - 1; i >= 0 && files[i] > last; i-- {
+		if err := c.to.Remove(inspect.SegmentPath(b.ID, files[i])); err != nil {
+			return err
+		}
+		r.reread.remove(files[i])
+	}
+	return nil
 }
 
 func writeState(fs vfs.FS, id core.Identity, b event.BucketID, st segment.State) error {
@@ -366,6 +520,7 @@ func makeBucketDir(fs vfs.FS, b event.BucketID) error {
 }
 
 // removeUnfinished removes what an interrupted backup has left of a bucket: it may have events that are deleted by now.
+// It syncs the names that remain, since this backup will count on them.
 func removeUnfinished(fs vfs.FS, b event.BucketID) error {
 	names, err := fs.List(core.BucketDir(b))
 	for _, name := range names {
@@ -373,11 +528,14 @@ func removeUnfinished(fs vfs.FS, b event.BucketID) error {
 			err = fs.Remove(path.Join(core.BucketDir(b), name))
 		}
 	}
-	return err
+	if err != nil {
+		return err
+	}
+	return fs.SyncDir(core.BucketDir(b))
 }
 
 func (c *Copy) passed(n int64) {
-	if c.o.Progress != nil {
+	if c.o.Progress != nil && c.round.number == 0 {
 		c.o.Progress(n)
 	}
 }

@@ -265,7 +265,7 @@ func TestCopy_Corruption(t *testing.T) {
 }
 
 // TestCopy_Replaced: the last entry of the older backup was not committed, another one took its place in the log,
-// and that is corrupt now. The one of the backup is not put there: nothing after it would fit.
+// and that is corrupt now. The backup must not get later entries behind its own.
 func TestCopy_Replaced(t *testing.T) {
 	s := newStore(t)
 	if err := errors.Join(s.Append(20, 0), s.SaveCommits()); err != nil {
@@ -305,13 +305,11 @@ func TestCopy_Replaced(t *testing.T) {
 		t.Fatal(err)
 	}
 	b := run(t, fs, out, backup.Options{}, nil).Buckets[0]
-	want, err := fs.ReadFile(name)
-	got, err2 := out.ReadFile(name)
-	if err = errors.Join(err, err2); err != nil || len(got) < int(off+last.Size) || !bytes.Equal(got, want[:len(got)]) {
-		t.Errorf("the damaged segment is not copied as it is: %+v, %v", b, err)
+	if got, err := out.ReadFile(name); err != nil || !bytes.Equal(got, other) {
+		t.Errorf("the older segment has changed; %v", err)
 	}
-	if len(b.Corruption) != 1 || b.Corruption[0].Right || b.Corruption[0].First != index {
-		t.Errorf("%+v, want that entry %d is damaged", b, index)
+	if b.Err == nil || !strings.Contains(b.Err.Error(), "does not confirm") {
+		t.Errorf("the backup reports %+v", b)
 	}
 }
 

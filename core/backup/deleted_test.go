@@ -110,7 +110,7 @@ func TestCopy_DeletedContentLeaves(t *testing.T) {
 		if err != nil || otherErr != nil || len(deleted) == 0 || !bytes.Equal(ours, theirs) {
 			t.Fatalf("the packed segment differs, or %v, %v; %d are deleted", err, otherErr, len(deleted))
 		}
-		if c := run(t, s.FS, out, backup.Options{}, nil); c.Buckets[0].Copied != 1 {
+		if c := run(t, s.FS, out, backup.Options{}, nil); c.Buckets[0].Copied != 0 {
 			t.Errorf("the next backup: %+v", c.Buckets[0])
 		}
 	}

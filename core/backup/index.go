@@ -14,7 +14,9 @@ import (
 
 // copyIndex copies the index files of a bucket, so that a server that opens the copy need not read all of its log. It
 // needs no others than those of the original, and can do without any: a server may merge or rebuild them meanwhile.
-func (c *Copy) copyIndex(b event.BucketID) error {
+// Files with entries beyond last, at which the copy ends, are left out.
+func (c *Copy) copyIndex(r *logCopy, last uint64) error {
+	b := r.log.Bucket
 	dir := core.BucketDir(b)
 	has := func(fs vfs.FS) ([]string, error) {
 		names, err := fs.List(dir)
@@ -24,23 +26,33 @@ func (c *Copy) copyIndex(b event.BucketID) error {
 	if err != nil {
 		return err
 	}
+	all := len(want)
+	want = slices.DeleteFunc(want, func(name string) bool {
+		_, to, _ := index.ParseName(name)
+		return to > last
+	})
+	if len(want) < all && c.round.cut != nil && c.round.number == 0 {
+		c.round.repeat = true // the first round may have been long, and a merged file may cover most of the log
+	}
 	have, err := has(c.to)
 	if err != nil {
 		return err
 	}
 	o := bucket.IndexOptions(c.to, dir, c.Identity.Salt, b, c.Identity.Partitions)
 	original := bucket.IndexOptions(c.from, dir, c.Identity.Salt, b, c.Identity.Partitions)
+	isDistrusted := !r.reread.exists // see distrustOlder
 	for _, name := range want {
 		if slices.Contains(have, name) {
 			// A rebuilt file keeps its name, and the old one may have terms of deleted events.
 			theirs, err := index.Edition(original, name)
-			if ours, flaw := index.Edition(o, name); err == nil && flaw == nil && ours == theirs {
+			if ours, flaw := index.Edition(o, name); err == nil && flaw == nil && ours == theirs && !isDistrusted {
 				continue
 			}
 			if err := c.to.Remove(dir + "/" + name); err != nil {
 				return err
 			}
 		}
+		r.copiedCompacted = true
 		err := c.copyFile(dir + "/" + name)
 		if err == nil {
 			_, err = index.ReadFile(o, name, nil)

@@ -75,7 +75,7 @@ func TestCopy_OlderHasMore(t *testing.T) {
 }
 
 // TestCopy_Displaced: the older backup has entries where a misdirected write had put them, and the store has lost two
-// of them since.
+// of them since. The older file stays.
 func TestCopy_Displaced(t *testing.T) {
 	must := func(err error) {
 		t.Helper()
@@ -85,7 +85,6 @@ func TestCopy_Displaced(t *testing.T) {
 	}
 	s := newBackedUp(t)
 	out, name := s.out, inspect.SegmentPath(0, s.last)
-	whole := entries(t, out.Clone())
 	data, err := out.ReadFile(name)
 	must(err)
 
@@ -98,11 +97,14 @@ func TestCopy_Displaced(t *testing.T) {
 	corruption(fs, first.To+30) // the next frame, too
 	for _, gap := range []int64{first.From, first.To} {
 		older := out.Clone()
-		must(vfs.WriteFile(older, name, slices.Concat(data[:gap], make([]byte, 512), data[gap:])))
-		if b := run(t, fs, older, backup.Options{}, nil).Buckets[0]; len(b.Corruption) != 1 || !b.Corruption[0].Right {
+		want := slices.Concat(data[:gap], make([]byte, 512), data[gap:])
+		must(vfs.WriteFile(older, name, want))
+		if b := run(t, fs, older, backup.Options{}, nil).Buckets[0]; len(b.Corruption) != 1 || !b.Corruption[0].OlderKept {
 			t.Errorf("with a gap at %d: %+v", gap, b)
 		}
-		samePrefix(t, whole, entries(t, older), s.commits)
+		if got, err := older.ReadFile(name); err != nil || !slices.Equal(got, want) {
+			t.Errorf("with a gap at %d, the older file has changed; %v", gap, err)
+		}
 	}
 }
 
@@ -154,8 +156,7 @@ func TestCopy_CorruptionAcrossSegments(t *testing.T) {
 		}
 		b := run(t, s.store, s.out, backup.Options{}, nil).Buckets[0]
 		if len(b.Corruption) != 1 || b.Corruption[0].Next != s.last || b.Corruption[0].To == 0 ||
-			b.Corruption[0].Right == olderIsCorrupt ||
-			b.Corruption[0].OlderKept != olderIsCorrupt {
+			b.Corruption[0].Right == olderIsCorrupt {
 			t.Fatalf("the older backup is damaged: %t; the backup reports %+v", olderIsCorrupt, b)
 		}
 		if got, err := s.out.ReadFile(second); err != nil || !slices.Equal(got, want) {
@@ -165,7 +166,7 @@ func TestCopy_CorruptionAcrossSegments(t *testing.T) {
 }
 
 // TestCopy_CorruptionBeyondOlder: the corruption begins in one segment, and in the next takes its header, or more
-// frames than the older backup has intact. The copy gets what both have.
+// frames than the older backup has intact. The older file stays as it is.
 func TestCopy_CorruptionBeyondOlder(t *testing.T) {
 	must := func(err error) {
 		t.Helper()
@@ -177,23 +178,22 @@ func TestCopy_CorruptionBeyondOlder(t *testing.T) {
 	first, second := inspect.SegmentPath(0, s.last-1), inspect.SegmentPath(0, s.last)
 	end, err := s.out.ReadFile(first)
 	must(err)
-	whole, err := s.out.ReadFile(second)
-	must(errors.Join(err, s.store.FlipBit(first, int64(len(end))-20, 1), s.store.FlipBit(second, 20, 1)))
-	check := func(out *vfs.Mem, right bool, lostFrom, lostTo int64) inspect.Corruption {
+	must(errors.Join(s.store.FlipBit(first, int64(len(end))-20, 1), s.store.FlipBit(second, 20, 1)))
+	check := func(out *vfs.Mem, right bool) inspect.Corruption {
 		t.Helper()
+		want, err := out.ReadFile(second)
+		must(err)
 		d := run(t, s.store, out, backup.Options{}, nil).Buckets[0].Corruption[0]
 		got, err := out.ReadFile(second)
-		want := slices.Clone(whole)
-		clear(want[lostFrom:lostTo])
 		if err != nil || !slices.Equal(got, want) || d.Right != right || d.OlderKept {
-			t.Errorf("the second segment is right: %t (%v), and the backup reports %+v", slices.Equal(got, want), err, d)
+			t.Errorf("the second segment is unchanged: %t (%v), and the backup reports %+v", slices.Equal(got, want), err, d)
 		}
 		return d.Corruption
 	}
-	header := check(s.out.Clone(), true, 0, 0).To
+	header := check(s.out.Clone(), true).To
 
 	must(s.store.Corrupt(second, 0, make([]byte, header+20)))
-	oneFrame := check(s.out.Clone(), true, 0, 0).To
+	oneFrame := check(s.out.Clone(), true).To
 	must(errors.Join(s.store.Corrupt(second, 0, make([]byte, oneFrame+20)), s.out.FlipBit(second, oneFrame+30, 1)))
-	check(s.out, false, oneFrame, oneFrame+20)
+	check(s.out, false)
 }

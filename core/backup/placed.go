@@ -71,7 +71,9 @@ func (c *Copy) unlessMoved(err, refused error) error {
 	case c.plan != nil:
 		return moved
 	}
-	c.Buckets, c.log, c.again = c.Buckets[:len(c.Buckets)-1], nil, false
+	c.Buckets = c.Buckets[:len(c.Buckets)-1]
+	c.reading = nil
+	c.again = false
 	return nil
 }
 

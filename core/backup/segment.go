@@ -1,11 +1,12 @@
 package backup
 
 import (
-	"cmp"
+	"bytes"
 	"errors"
-	"slices"
+	"io"
 
 	"sierradb/core"
+	"sierradb/core/bucket"
 	"sierradb/core/inspect"
 	"sierradb/core/segment"
 	"sierradb/vfs"
@@ -15,285 +16,186 @@ import (
 // writeMax is the most bytes that are written at once.
 const writeMax = 1 << 20
 
-// segmentWriter writes the copy of a segment while that is read.
+// errReadAgain ends the first reading of a bucket at its first corruption. If the server was restarted meanwhile, what
+// was not committed may have changed between two steps. Real corruption is still there when the bucket is read again.
+var errReadAgain = errors.New("the bucket has to be read again")
+
+// An action is what a segmentWriter does with the next bytes of the segment.
+type action uint8
+
+const (
+	comparing action = iota // the older file has had all bytes so far
+	appending               // the older file has ended, and gets them
+	replacing               // a temporary file gets them
+	packing                 // a temporary file has the whole packed segment already
+	keeping                 // nothing: the older file differs, and a corrupt segment must not replace it
+)
+
+// segmentWriter brings the copy of a segment up to date while the segment is read. The file of the older backup is left
+// as it is if it has the same bytes, and extended if it has their beginning. Corrupt bytes of the original are not
+// compared, so the older file keeps what it has there. Any other file is replaced, unless the segment is corrupt.
 type segmentWriter struct {
-	copy    *Copy
-	bucket  *Bucket
-	segment *inspect.Segment // nil: none has begun
-	file    vfs.File
-	end     int64 // of what was copied
-	written int64 // of that, what is in the file
-	buf     []byte
-	packed  bool                // file is a whole copy of the packed segment, which will do unless that has corruption
-	format  segment.StoreFormat // what its frames need
-	worse   bool                // the copy lacks committed entries that the segment of the older backup has
-	refusal error               // why neither this segment nor a later one is copied
+	copy      *Copy
+	bucket    *Bucket
+	segment   *inspect.Segment // nil: none has begun
+	older     vfs.File         // nil: the older backup lacks the segment
+	olderSize int64
+	file      vfs.File // what is written
+	action    action
+	extends   bool // the temporary file begins with all of the older one
+
+	written int64  // the copy has the bytes up to here
+	buf     []byte // the bytes that follow
+	theirs  []byte // the older file's bytes, while they are compared
+
+	format     segment.StoreFormat // what the frames need
+	term       uint64              // of the last frame
+	hasContent bool                // it has frames or corrupt bytes: a header alone is not part of the log
+	corrupt    bool                // it has corrupt bytes that the log before them can't supply
+	refusal    error               // why neither this segment nor a later one is copied
 }
 
 // Segment implements [inspect.Visitor].
 func (w *segmentWriter) Segment(s *inspect.Segment) error {
-	var err error
 	w.segment = s
-	w.file, err = w.copy.to.Open(s.Name+vfs.TempSuffix, vfs.Write|vfs.Create)
-	if err != nil {
+	older, err := packed.Open(w.copy.to, s.Name, vfs.Read)
+	if err == nil {
+		w.older = older
+		w.olderSize, err = older.Size()
+	}
+	if err != nil && !errors.Is(err, vfs.ErrNotExist) {
 		return err
 	}
-	if err := w.file.Truncate(0); err != nil {
-		return err
-	}
-	if head := w.copy.head; head.segment == s.Number {
-		w.worse = head.keep
-		if head.to > 0 {
-			err = w.copyOlder(olderRun{to: min(head.to, s.Start)})
-		}
-		return cmp.Or(err, w.copyTo(s.Start))
-	}
-	if s.Packed != nil {
-		if w.packed, err = s.Packed.CopyTo(w.file); err != nil {
-			return err
-		}
-		if w.packed {
-			w.end = s.Start
-			return nil
-		}
-		if err := w.file.Truncate(0); err != nil {
+	w.corrupt = w.copy.reading.corruptHead == s.Number
+	if w.older == nil || !isPackedAlike(s.Packed, w.older) {
+		if err := w.replace(s.Packed); err != nil {
 			return err
 		}
 	}
-	return w.copyTo(s.Start)
+	if w.corrupt {
+		return w.takeCorrupt(s.Start)
+	}
+	return nil
 }
 
-// corruptHead is what the older backup has of a segment that begins inside the corruption of an earlier one.
-type corruptHead struct {
-	segment uint64
-	to      int64 // up to here, the older segment is right
-	keep    bool  // the older backup has more of the missing entries, for which the copy has no place
-}
-
-// findHead returns that for a corrupt place, and the zero value if there is no such segment in the older backup.
-func (w *segmentWriter) findHead(d inspect.Corruption, older olderFrames) (head corruptHead, err error) {
-	to, id := w.copy.to, w.copy.Identity
-	files, err := inspect.Segments(to, w.bucket.ID)
-	if err != nil || d.To == 0 || !slices.Contains(files, d.Next) {
-		return head, err
+// isPackedAlike reports whether two files are both plain, or both compacted equally far.
+func isPackedAlike(ours *packed.File, theirs vfs.File) bool {
+	p, isPacked := theirs.(*packed.File)
+	if ours == nil || !isPacked {
+		return ours == nil && !isPacked
 	}
-	head.segment = d.Next
-	if older.last.Segment == d.Next {
-		head.to = older.last.To
-	} else if older.whole { // only the header is corrupt
-		next := inspect.Want{Segment: d.Next, First: d.Last + 1, Last: d.Last + 1, PrevCRC: d.NextCRC}
-		run, err := inspect.ReadRun(to, id, w.bucket.ID, next)
-		head.to = min(run.To, d.To)
-		return head, err
-	}
-	if !older.whole {
-		d.First = max(d.First, older.last.Last+1)
-		head.keep, err = w.olderHasAny(&d)
-	}
-	return head, err
-}
-
-// unpack goes on with a plain file, into which parts of the older backup can be put.
-func (w *segmentWriter) unpack() error {
-	end := w.end
-	w.packed, w.end = false, 0
-	if err := w.file.Truncate(0); err != nil {
-		return err
-	}
-	return w.copyTo(end)
+	return packed.LabelOf(ours) == packed.LabelOf(p) && ours.Fingerprint() == p.Fingerprint()
 }
 
 // Frame implements [inspect.Visitor].
 func (w *segmentWriter) Frame(off int64, f *segment.Frame) error {
 	w.format = max(w.format, segment.FormatOf(f.Entry))
-	if w.packed {
-		w.end = off + f.Size
-		return nil
+	w.term = f.Entry.Term
+	w.hasContent = true
+	end := off + f.Size
+	if err := w.take(end); err != nil {
+		return err
 	}
-	return w.copyTo(off + f.Size)
+	switch {
+	case end == w.segment.Size: // a packed segment can be copied only while the walk has it open
+		return w.flush(w.segment.Packed)
+	case w.action == packing && w.copy.reading.log.EndsWith(f.Entry.Index):
+		return w.unpack()
+	}
+	return nil
 }
 
-// Corruption implements [inspect.Visitor]. What the older backup has of the corrupt entries stays in the copy.
-// Other corrupt bytes are copied as they are.
+// Corruption implements [inspect.Visitor].
 func (w *segmentWriter) Corruption(d *inspect.Corruption) error {
-	corruption := Corruption{Corruption: *d}
-	defer func() { w.bucket.Corruption = append(w.bucket.Corruption, corruption) }()
-	if d.Segment == 0 {
-		corruption.Right = true // raft.state is written anew
+	c, r := w.copy, w.copy.reading
+	if !c.again {
+		return errReadAgain
+	}
+	if d.Segment == 0 { // raft.state is written anew
+		w.bucket.Corruption = append(w.bucket.Corruption, Corruption{Corruption: *d, Right: true})
 		return nil
 	}
-	older, err := w.findOlder(*d)
-	corruption.Right = older.whole
+	if err := r.noteCorruption(c, d); err != nil {
+		return err
+	}
+	if d.Header != nil {
+		w.bucket.Corruption = append(w.bucket.Corruption, Corruption{Corruption: *d, Right: true})
+		return w.putHeader(d.Header)
+	}
+	w.refusal = r.tail.check(w.bucket.ID, d)
+	if w.refusal != nil {
+		return w.refusal
+	}
+	parts, err := inspect.ReadParts(c.to, c.Identity, w.bucket.ID, d)
 	if err != nil {
 		return err
 	}
-	if d.Next > d.Segment {
-		if w.copy.head, err = w.findHead(*d, older); err != nil {
-			return err
-		}
-		corruption.OlderKept = w.copy.head.keep
-	}
-	if err := w.checkTail(d, older); err != nil || w.refusal != nil {
-		return err
-	}
+	isRight := d.IsWhole(parts)
+	w.bucket.Corruption = append(w.bucket.Corruption, Corruption{Corruption: *d, Right: isRight})
 	if w.segment == nil || d.Segment != w.segment.Number {
 		return nil // the file is missing; that of the older backup stays
 	}
-	if older.unplaced {
-		w.worse, corruption.OlderKept = true, true
-	}
-	if w.packed && d.From < w.segment.Size {
-		if err := w.unpack(); err != nil {
-			return err
-		}
-	} else if w.packed {
-		return nil // what is missing comes behind it
-	}
-	if d.From == 0 {
-		w.buf, w.end = w.buf[:0], 0 // the header that Segment has copied is corrupt
-	}
-	if d.Header != nil {
-		corruption.Right = true
-		w.buf, w.end = append(w.buf, d.Header...), d.To
-		return nil
-	}
-	for _, run := range older.runs {
-		if err := w.copyOlder(run); err != nil {
-			return err
-		}
+	if err := w.beginCorruption(d.From); err != nil {
+		return err
 	}
 	switch {
 	case d.Next == d.Segment:
-		return w.copyTo(d.To)
-	case d.Foreign || corruption.Right || older.goesOn: // the older segment is complete
-		return nil
+		return w.takeCorrupt(d.To)
+	case d.Foreign || isRight:
+		return w.takeCorrupt(w.endOfOlder())
 	}
-	return w.copyTo(w.segment.Size)
+	return w.takeCorrupt(max(w.segment.Size, w.endOfOlder()))
 }
 
-// olderFrames is what the older backup has of the entries that are missing at a corrupt place.
-type olderFrames struct {
-	runs   []olderRun   // in the segment in which the corruption begins
-	last   inspect.Part // the last row of them
-	goesOn bool         // later segments have more
-	whole  bool         // nothing is missing then
-	// unplaced says that it has more committed entries, for which the copy has no place. A misdirected write may have
-	// put later frames there.
-	unplaced bool
+// endOfOlder returns up to where the older file stays if the rest of the segment is corrupt.
+func (w *segmentWriter) endOfOlder() int64 {
+	if w.action == comparing {
+		return w.olderSize
+	}
+	return 0
 }
 
-// olderRun is a row of frames that belongs in front of the offset to. The older backup has it displaced by some bytes.
-type olderRun struct{ to, displaced int64 }
-
-func (w *segmentWriter) findOlder(d inspect.Corruption) (o olderFrames, err error) {
-	for {
-		there, parts, err := w.olderParts(d)
-		if err != nil {
-			return o, err
+// putHeader takes the right header in place of the corrupt one.
+func (w *segmentWriter) putHeader(header []byte) error {
+	if w.action == packing {
+		if err := w.unpack(); err != nil {
+			return err
 		}
-		o.whole = there.IsWhole(parts)
-		if !o.whole {
-			if parts, err = w.committedParts(&there, parts); err != nil {
-				return o, err
-			}
-		}
-		p, displaced := parts[0], there.From-d.From
-		o.runs, o.goesOn = append(o.runs, olderRun{p.To - displaced, displaced}), len(parts) > 1
-		o.last = parts[len(parts)-1]
-		if o.whole || o.goesOn {
-			return o, nil
-		}
-		if p.To == p.From {
-			o.unplaced, err = w.olderHasAny(&d)
-			return o, err
-		}
-		d.From, d.First, d.PrevCRC = p.To-displaced, p.Last+1, p.LastCRC
 	}
+	w.buf = append(w.buf, header...)
+	return w.flush(nil)
 }
 
-// olderHasAny says whether the older backup has a committed entry that is missing at a corrupt place.
-func (w *segmentWriter) olderHasAny(d *inspect.Corruption) (bool, error) {
-	last := w.copy.older
-	if d.Next > 0 {
-		last = min(last, d.Last)
-	}
-	if last < d.First {
-		return false, nil
-	}
-	entry, _, err := inspect.LastFrame(w.copy.to, w.copy.Identity, w.bucket.ID, last)
-	return entry >= d.First, err
-}
-
-// olderParts returns what the older backup has of corrupt entries, and the corruption with the offsets in that backup.
-func (w *segmentWriter) olderParts(d inspect.Corruption) (inspect.Corruption, []inspect.Part, error) {
-	to, id := w.copy.to, w.copy.Identity
-	parts, err := inspect.ReadParts(to, id, w.bucket.ID, &d)
-	if err != nil || parts[0].To > parts[0].From || len(parts) > 1 || d.From == 0 || d.Next > 0 && d.Missing() == 0 {
-		return d, parts, err
-	}
-	by, err := inspect.Displacement(to, id, w.bucket.ID, &d)
-	if err != nil || by == 0 {
-		return d, parts, err
-	}
-	d.From += by
-	if d.Next == d.Segment {
-		d.To += by
-	}
-	parts, err = inspect.ReadParts(to, id, w.bucket.ID, &d)
-	return d, parts, err
-}
-
-// committedParts returns those parts that hold entries which the older backup knows to be committed. The others
-// may have been replaced in the log since.
-func (w *segmentWriter) committedParts(d *inspect.Corruption, parts []inspect.Part) ([]inspect.Part, error) {
-	committed := w.copy.older
-	switch {
-	case parts[len(parts)-1].Last <= committed:
-		return parts, nil
-	case committed == 0:
-		parts[0].To = parts[0].From
-		return parts[:1], nil
-	}
-	known := *d
-	known.Last = max(d.First-1, committed)
-	return inspect.ReadParts(w.copy.to, w.copy.Identity, w.bucket.ID, &known)
-}
-
-// copyOlder copies a part of the segment from the older backup.
-func (w *segmentWriter) copyOlder(run olderRun) error {
-	if run.to <= w.end {
-		return nil
-	}
-	f, err := packed.Open(w.copy.to, w.segment.Name, vfs.Read)
-	if err != nil {
+// beginCorruption settles what becomes of the bytes before a corrupt range.
+func (w *segmentWriter) beginCorruption(from int64) error {
+	if err := w.take(from); err != nil {
 		return err
 	}
-	for w.end < run.to && err == nil {
-		p := make([]byte, min(run.to-w.end, writeMax))
-		var n int
-		if n, err = f.ReadAt(p, w.end+run.displaced); n == len(p) {
-			err = nil
-		}
-		w.buf = append(w.buf, p[:n]...)
-		w.end += int64(n)
-		if err == nil {
-			err = w.flush()
-		}
+	w.corrupt = true
+	isReplaced := w.action == packing || w.action == replacing && !w.extends
+	switch {
+	case isReplaced && w.older != nil:
+		w.action = keeping
+		return nil
+	case w.action == packing:
+		return w.unpack()
 	}
-	return errors.Join(err, f.Close())
+	return w.flush(nil)
 }
 
-// copyTo copies the bytes of the segment up to an offset.
-func (w *segmentWriter) copyTo(end int64) error {
-	for w.end < end {
-		p, err := w.segment.Bytes(w.end, int(min(end-w.end, writeMax)))
+// take takes the bytes of the segment up to an offset.
+func (w *segmentWriter) take(end int64) error {
+	if w.action == packing || w.action == keeping {
+		w.written = end
+	}
+	for at := w.written + int64(len(w.buf)); at < end; at = w.written + int64(len(w.buf)) {
+		p, err := w.segment.Bytes(at, int(min(end-at, writeMax)))
 		if err != nil || len(p) == 0 {
 			return err
 		}
 		w.buf = append(w.buf, p...)
-		w.end += int64(len(p))
 		if len(w.buf) >= writeMax {
-			if err := w.flush(); err != nil {
+			if err := w.flush(nil); err != nil {
 				return err
 			}
 		}
@@ -301,46 +203,244 @@ func (w *segmentWriter) copyTo(end int64) error {
 	return nil
 }
 
-func (w *segmentWriter) flush() error {
-	_, err := w.file.WriteAt(w.buf, w.written)
-	w.written += int64(len(w.buf))
-	w.copy.Bytes += int64(len(w.buf))
-	w.copy.passed(int64(len(w.buf)))
+// takeCorrupt takes corrupt bytes up to an offset, as far as the older file has nothing in their place.
+func (w *segmentWriter) takeCorrupt(end int64) error {
+	if w.action == comparing {
+		w.written = max(w.written, min(end, w.olderSize))
+	}
+	w.hasContent = w.hasContent || end > w.segment.Start
+	return w.take(end)
+}
+
+// flush compares or writes the bytes in the buffer. whole is as in replace.
+func (w *segmentWriter) flush(whole *packed.File) error {
+	rest := w.buf
 	w.buf = w.buf[:0]
+	w.copy.passed(int64(len(rest)))
+	end := w.written + int64(len(rest))
+	if w.action == comparing {
+		n := min(int64(len(rest)), w.olderSize-w.written)
+		theirs, err := w.readOlder(w.written, n)
+		if err != nil {
+			return err
+		}
+		if bytes.Equal(theirs, rest[:n]) {
+			w.written += n
+			rest = rest[n:]
+			if len(rest) > 0 {
+				err = w.extend()
+			}
+		} else {
+			err = w.replace(whole)
+		}
+		if err != nil {
+			return err
+		}
+	}
+	if w.action == appending {
+		if err := w.announce(); err != nil {
+			return err
+		}
+	}
+	var err error
+	if w.action == appending || w.action == replacing {
+		err = w.write(rest, w.written)
+	}
+	w.written = end
 	return err
 }
 
-// finish completes the file and gives it its name. err is what ended the walk.
-func (w *segmentWriter) finish(err error) error {
-	if w.file == nil {
+func (w *segmentWriter) readOlder(off, n int64) ([]byte, error) {
+	if int64(cap(w.theirs)) < n {
+		w.theirs = make([]byte, n)
+	}
+	got, err := w.older.ReadAt(w.theirs[:n], off)
+	if errors.Is(err, io.EOF) {
+		err = nil
+	}
+	return w.theirs[:got], err
+}
+
+func (w *segmentWriter) write(p []byte, off int64) error {
+	w.copy.Bytes += int64(len(p))
+	_, err := w.file.WriteAt(p, off)
+	return err
+}
+
+// extend goes on behind the end of the older file, in that file or else in a copy of it.
+func (w *segmentWriter) extend() error {
+	may, err := w.mayAppend()
+	if err != nil {
 		return err
 	}
-	if err == nil && w.packed {
-		w.copy.Bytes += w.segment.Packed.Stored()
-		w.copy.passed(w.end)
-	} else if err == nil {
-		err = w.flush()
+	if may {
+		// A file that is write-protected can still be replaced.
+		if f, err := w.copy.to.Open(w.segment.Name, vfs.Write); err == nil {
+			w.file = f
+			w.action = appending
+			w.format = max(w.format, segment.Format6)
+			return nil
+		}
 	}
-	if err == nil {
+	w.extends = true
+	return w.beginTemp(nil)
+}
+
+// mayAppend reports whether the older file may be changed in place. It must be the last one of its log, no other
+// generation of the backup may share it, and raft.state must be able to announce the append, which takes format 6.
+func (w *segmentWriter) mayAppend() (bool, error) {
+	c := w.copy
+	isLast := w.segment.Number == c.reading.lastOlder
+	isShared := c.o.HasLinks != nil && c.o.HasLinks(w.segment.Name)
+	if !isLast || isShared || packed.Is(w.older) || c.Identity.Format < segment.Format6 {
+		return false, nil
+	}
+	state, err := inspect.ReadState(c.to, c.Identity, w.bucket.ID)
+	return state.Valid, err
+}
+
+// replace goes on with a file that will take the place of the older one, unless the segment is corrupt. If whole is not
+// nil, the new file is a copy of that packed segment.
+func (w *segmentWriter) replace(whole *packed.File) error {
+	if w.corrupt && w.older != nil {
+		w.action = keeping
+		return nil
+	}
+	if w.corrupt {
+		whole = nil
+	}
+	return w.beginTemp(whole)
+}
+
+// beginTemp begins the temporary file, with the bytes that were compared so far.
+func (w *segmentWriter) beginTemp(whole *packed.File) error {
+	f, err := w.copy.to.Open(w.segment.Name+vfs.TempSuffix, vfs.Write|vfs.Create)
+	if err != nil {
+		return err
+	}
+	w.file = f
+	w.action = replacing
+	if err := f.Truncate(0); err != nil {
+		return err
+	}
+	if whole != nil {
+		isWhole, err := whole.CopyTo(f)
+		if err != nil || isWhole {
+			w.action = packing
+			return err
+		}
+		if err := f.Truncate(0); err != nil {
+			return err
+		}
+	}
+	for off := int64(0); off < w.written; off += writeMax {
+		p, err := w.readOlder(off, min(w.written-off, writeMax))
+		if err == nil {
+			err = w.write(p, off)
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// unpack goes on with a plain file in place of the packed one.
+func (w *segmentWriter) unpack() error {
+	end := w.written
+	w.action = replacing
+	w.written = 0
+	if err := w.file.Truncate(0); err != nil {
+		return err
+	}
+	return w.take(end)
+}
+
+// finish completes the file. err is what ended the walk.
+func (w *segmentWriter) finish(err error) error {
+	if err == nil && w.hasContent {
+		err = w.flush(nil)
+	}
+	if err == nil && w.hasContent && w.action == comparing && w.written < w.olderSize {
+		err = w.replace(nil) // the rest of the older file is torn, or was never committed
+	}
+	isWritten := err == nil && w.hasContent && w.action != comparing && w.action != keeping
+	if isWritten {
 		err = w.file.Sync()
 	}
-	name, to := w.segment.Name, w.copy.to
-	err = errors.Join(err, w.file.Close())
-	if err != nil || w.worse || w.refusal != nil || w.end == w.segment.Start { // without a frame it is not part of the log
-		return errors.Join(err, to.Remove(name+vfs.TempSuffix))
+	for _, f := range []vfs.File{w.older, w.file} {
+		if f != nil {
+			err = errors.Join(err, f.Close())
+		}
 	}
-	w.bucket.Copied++
-	w.copy.last = w.segment.Number
-	if w.bucket.Copied == 1 && !w.copy.again {
-		w.copy.written = w.segment.Number
+	if w.file != nil && w.action != appending {
+		if err != nil || !isWritten {
+			err = errors.Join(err, w.copy.to.Remove(w.segment.Name+vfs.TempSuffix))
+		} else {
+			err = w.rename()
+		}
 	}
-	if err := cmp.Or(w.raiseFormat(), w.raiseTerm()); err != nil {
+	if err == nil && w.hasContent {
+		w.record(isWritten)
+	}
+	return err
+}
+
+// rename gives the temporary file its name.
+func (w *segmentWriter) rename() error {
+	if err := w.announce(); err != nil {
 		return err
 	}
-	if err := to.Rename(name+vfs.TempSuffix, name); err != nil {
+	to := w.copy.to
+	if err := to.Rename(w.segment.Name+vfs.TempSuffix, w.segment.Name); err != nil {
 		return err
 	}
 	return to.SyncDir(core.BucketDir(w.bucket.ID))
+}
+
+// record notes what has become of the segment.
+func (w *segmentWriter) record(isWritten bool) {
+	c, r, number := w.copy, w.copy.reading, w.segment.Number
+	if w.action == packing {
+		c.Bytes += w.segment.Packed.Stored()
+		c.passed(w.written)
+	}
+	c.count(w.bucket, number, isWritten)
+	r.last = number
+	r.isShort = w.action == keeping
+	r.copiedCompacted = r.copiedCompacted || isWritten && w.segment.Packed != nil
+	isTouched := false
+	for i := range w.bucket.Corruption {
+		if d := &w.bucket.Corruption[i]; d.Segment > 0 && touches(&d.Corruption, number) {
+			isTouched = true
+			d.OlderKept = d.OlderKept || w.action == keeping
+		}
+	}
+	if !isTouched {
+		r.reread.remove(number)
+	}
+}
+
+// announce makes the files of the older backup allow the frames that it is about to get. If the bucket is not copied to
+// its end, a lower term in raft.state would look like corruption. So would a torn append, since the frames behind the
+// gap name commits. raft.state therefore calls all entries above its commit index one batch, until the bucket is done.
+func (w *segmentWriter) announce() error {
+	if err := w.raiseFormat(); err != nil {
+		return err
+	}
+	c := w.copy
+	older, err := inspect.ReadState(c.to, c.Identity, w.bucket.ID)
+	if err != nil || !older.Valid {
+		return err
+	}
+	st := segment.State{Term: max(older.Term, w.term), Commit: older.Commit, Batch: older.Batch}
+	if w.action == appending {
+		st.Batch = segment.Batch{First: older.Commit + 1, Count: bucket.BackupBatch}
+	}
+	if st.Term == older.Term && st.Batch == older.Batch {
+		return nil
+	}
+	return writeState(c.to, c.Identity, w.bucket.ID, st)
 }
 
 // raiseFormat makes store.state of the older backup name a format before that has a segment which needs it: older
@@ -363,15 +463,4 @@ func (w *segmentWriter) raiseFormat() error {
 	}
 	c.Identity.Format, c.allowed = max(c.Identity.Format, needed), needed
 	return nil
-}
-
-// raiseTerm puts the term of the segment's frames into raft.state of the older backup. If the bucket is not copied to
-// its end, a lower one would look like corruption.
-func (w *segmentWriter) raiseTerm() error {
-	c := w.copy
-	older, err := inspect.ReadState(c.to, c.Identity, w.bucket.ID)
-	if _, term, _ := c.log.Last(); err == nil && older.Valid && older.Term < term {
-		return writeState(c.to, c.Identity, w.bucket.ID, segment.State{Term: term, Commit: older.Commit})
-	}
-	return err
 }

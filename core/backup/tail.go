@@ -3,7 +3,6 @@ package backup
 import (
 	"fmt"
 	"math"
-	"slices"
 
 	"sierradb/core/event"
 	"sierradb/core/inspect"
@@ -12,11 +11,14 @@ import (
 // olderTail is the end of a bucket in the older backup that neither that backup knows to be committed nor the store
 // confirms. The store may have replaced these entries, or they may have been acknowledged and then become corrupt. The
 // zero value means that there are none.
-type olderTail struct{ first, last uint64 }
+type olderTail struct {
+	first, last uint64
+	files       []uint64 // the segments of the older backup that may have these entries
+}
 
-// readTail finds the unconfirmed entries of the older backup. Frames are chained by their checksums, so the last frame
-// confirms all earlier ones.
-func (c *Copy) readTail(b event.BucketID) (olderTail, error) {
+// readTail finds the unconfirmed entries of the older backup, which has the segments files. Frames are chained by their
+// checksums, so the last frame confirms all earlier ones.
+func (c *Copy) readTail(b event.BucketID, files []uint64) (olderTail, error) {
 	last, crc, err := inspect.LastFrame(c.to, c.Identity, b, math.MaxUint64)
 	if err != nil || last <= c.older {
 		return olderTail{}, err
@@ -25,32 +27,21 @@ func (c *Copy) readTail(b event.BucketID) (olderTail, error) {
 	if err != nil || found && inStore == crc {
 		return olderTail{}, err
 	}
-	return olderTail{first: c.older + 1, last: last}, nil
+	from, err := inspect.SegmentOf(c.to, c.Identity, b, c.older+1)
+	for len(files) > 0 && files[0] < from {
+		files = files[1:]
+	}
+	return olderTail{first: c.older + 1, last: last, files: files}, err
 }
 
-// checkTail refuses to go on behind a corrupt range if that would leave unconfirmed entries of the older backup in
-// front of newer ones. A restore would take them for committed, although they may never have been.
-func (w *segmentWriter) checkTail(d *inspect.Corruption, older olderFrames) error {
-	c, tail := w.copy, w.copy.tail
-	if older.whole || tail.last == 0 {
-		return nil
-	}
-	files, err := inspect.Segments(c.to, w.bucket.ID)
-	if err != nil {
-		return err
-	}
-	// No file of the store takes the place of a segment that lies wholly in the corrupt range. The older file may
-	// have other entries than the range, because the entries that replaced the tail may have other sizes.
-	isInRange := func(number uint64) bool {
-		if number == d.Segment {
-			return w.segment == nil || w.segment.Number != number
+// check refuses to go on behind a corrupt range that keeps a segment of the tail from being replaced. Unconfirmed
+// entries would stand in front of newer ones, and a restore would take them for committed.
+func (t *olderTail) check(b event.BucketID, d *inspect.Corruption) error {
+	for _, number := range t.files {
+		if touches(d, number) {
+			return fmt.Errorf("bucket %d is corrupt from entry %d on, and does not confirm the entries %d to %d of the "+
+				"older backup: repair the store, or back up to a new directory", b, d.First, t.first, t.last)
 		}
-		return number > d.Segment && (d.Next == 0 || number < d.Next)
-	}
-	keepsOlder := older.unplaced || d.Next > d.Segment && c.head.keep
-	if keepsOlder || slices.ContainsFunc(files, isInRange) {
-		w.refusal = fmt.Errorf("bucket %d is corrupt from entry %d on, and does not confirm the entries %d to %d of the "+
-			"older backup: repair the store, or back up to a new directory", w.bucket.ID, d.First, tail.first, tail.last)
 	}
 	return nil
 }

@@ -1,6 +1,14 @@
 package bucket
 
-import "sierradb/core/segment"
+import (
+	"math"
+
+	"sierradb/core/segment"
+)
+
+// BackupBatch is the count of a batch that a backup is appending to its target, in format 6. Unlike any other batch
+// note, it does not show that the bucket has had other voters.
+const BackupBatch = math.MaxUint32
 
 // replicated says whether the bucket's Raft group has, or had, other voters, who rely on what this replica has
 // confirmed. If a group of one voter has grown, its log has a change of members.

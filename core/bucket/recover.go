@@ -180,7 +180,7 @@ func (r *recovery) loadState() error {
 	r.commitIndex = f.state.Commit
 	// Only a replica with other voters notes its batches in raft.state. So the note shows that there are other voters,
 	// even if the entry that added them is corrupt.
-	b.grown = f.state.Batch.First > 0
+	b.grown = f.state.Batch.First > 0 && f.state.Batch.Count != BackupBatch
 	return err
 }
 

@@ -56,6 +56,11 @@ func (r *recovery) syncAll() error {
 	if b.replicated() {
 		return r.renewNote()
 	}
+	if f.state.Batch.Count == BackupBatch { // what is left of it is synced now, and later frames must prove commits again
+		st := f.state
+		st.Batch = segment.Batch{}
+		return f.saveInBoth(st)
+	}
 	if r.stateLost || !r.stateFound { // a bucket that is alone now may have others at the next start
 		return f.save(f.state, true)
 	}

@@ -23,27 +23,50 @@ func ReadEnd(fs vfs.FS, id core.Identity, b event.BucketID) (End, error) {
 	if err != nil {
 		return End{}, err
 	}
+	if err := l.skipToEntry(l.Commit); err != nil {
+		return End{}, err
+	}
+	err = l.Walk(passer{})
+	return End{Term: l.lastTerm, Index: l.last, Commit: l.Commit}, err
+}
+
+// skipToEntry makes the walk start at the segment that has an entry, or at an earlier one.
+func (l *Log) skipToEntry(index uint64) error {
+	number, err := l.segmentOf(index)
+	if err != nil || number == 0 {
+		return err
+	}
+	return l.skipTo(number)
+}
+
+// SegmentOf returns the last segment of a bucket that has a valid header and begins no later than an entry, or 0.
+func SegmentOf(fs vfs.FS, id core.Identity, b event.BucketID, index uint64) (uint64, error) {
+	files, err := Segments(fs, b)
+	if err != nil {
+		return 0, err
+	}
+	l := &Log{Bucket: b, fs: fs, identity: id, files: files}
+	return l.segmentOf(index)
+}
+
+func (l *Log) segmentOf(index uint64) (uint64, error) {
 	for _, number := range slices.Backward(l.files) {
 		f, s, err := l.open(number)
 		if errors.Is(err, vfs.ErrNotExist) {
 			continue // a server has removed it since
 		}
 		if err != nil {
-			return End{}, err
+			return 0, err
 		}
 		h, _, flaw, err := s.scan.Header()
 		if err = errors.Join(err, f.Close()); err != nil {
-			return End{}, err
+			return 0, err
 		}
-		if flaw == nil && h.Base <= l.Commit {
-			if err := l.skipTo(number); err != nil {
-				return End{}, err
-			}
-			break
+		if flaw == nil && h.Base <= index {
+			return number, nil
 		}
 	}
-	err = l.Walk(passer{})
-	return End{Term: l.lastTerm, Index: l.last, Commit: l.Commit}, err
+	return 0, nil
 }
 
 // passer is a [Visitor] that ignores everything.

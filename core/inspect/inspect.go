@@ -110,6 +110,7 @@ type Log struct {
 	identity core.Identity
 	files    []uint64 // numbers of the segment files that are not read yet, ascending
 	end      place    // behind the last frame
+	cut      *uint64  // the entry with which the walk ends; nil: it goes to the end of the log
 
 	started  bool
 	searched bool // Commit includes what all frames on the disk name

@@ -110,25 +110,6 @@ func ReadParts(fs vfs.FS, id core.Identity, b event.BucketID, d *Corruption) (pa
 	}
 }
 
-// Displacement returns how far from d.From the source fs has the first entry that is missing at d, or 0 if the source's
-// segment lacks that entry. The offsets differ after a misdirected write, which leaves whole frames in a wrong place.
-func Displacement(fs vfs.FS, id core.Identity, b event.BucketID, d *Corruption) (by int64, err error) {
-	l := &Log{Bucket: b, fs: fs, identity: id}
-	f, s, err := l.open(d.Segment)
-	if err != nil {
-		return 0, unlessMissing(err)
-	}
-	_, err = s.scan.Search(segment.HeaderSize, func(_ int64, i uint64) bool {
-		return i == d.First
-	}, func(off int64, f segment.Frame) bool {
-		if f.PrevCRC == d.PrevCRC {
-			by = off - d.From
-		}
-		return f.PrevCRC != d.PrevCRC
-	})
-	return by, errors.Join(err, f.Close())
-}
-
 // IsWhole reports whether parts have all entries that are missing at c: the log goes on behind the parts, with a frame
 // that names the checksum of their last frame.
 func (c *Corruption) IsWhole(parts []Part) bool {

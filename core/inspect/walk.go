@@ -19,6 +19,9 @@ type Lost struct {
 // Step reads the next segment. It returns false at the end of the log. Every call opens and
 // closes its file.
 func (l *Log) Step(v Visitor) (more bool, err error) {
+	if l.endAtCut() {
+		return false, l.checkState(v)
+	}
 	if !l.started {
 		l.started, l.segment = true, 1
 		if len(l.files) == 0 || l.files[0] != 1 {
@@ -58,6 +61,9 @@ func (l *Log) read(v Visitor, f vfs.File, s *Segment) error {
 	}
 	l.offset = s.Start
 	for {
+		if l.endAtCut() {
+			return nil
+		}
 		fr, flaw, err := s.scan.Frame(l.offset)
 		if err != nil {
 			return err

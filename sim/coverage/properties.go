@@ -58,6 +58,7 @@ var properties = []Property{
 	{"D14 matched", "A condition is refused only for a committed event that matches and was not deleted before the " +
 		"request, or for a FROM that the partition had not reached."},
 	{"D14 strict", "UNLESS STRICT refuses a condition if and only if it is blind to its own rule."},
+	{"D15 cut", "A backup of a single server has no event, and no progress of a group, without its causes."},
 	{"D2 whole", "A transaction is one entry of the log: all of its events, and no other."},
 	{"D3 cut for good", "The journal has nothing that was cut from a segment, so that no redo brings it back."},
 	{"D3 gapless", "Entries, sequences of a partition and versions of a stream are numbered without a gap."},

@@ -87,6 +87,7 @@ type Script struct {
 	store   bool
 	journal bool // the store has one in the lives of the script; those that recover make no new one
 	run     func(*life)
+	explore func(*explorer) // in place of run, for a script whose disk holds no running store
 }
 
 // Run visits the crash states of a script. It stops at the first violation.
@@ -100,6 +101,10 @@ func Run(s Script, d Depth) Result {
 		x.system, x.lives = wholeStore(s.voters, s.journal), s.voters > 1
 	}
 	x.catchViolation(func() {
+		if s.explore != nil {
+			s.explore(x)
+			return
+		}
 		l := newLife(x)
 		s.run(l)
 		l.point(func() string { return "at the end of the script" })

@@ -35,6 +35,8 @@ func TestMutants(t *testing.T) {
 	found("announced-late", "catch-up")
 	found("announced-late", "catch-up-replaces")
 	found("promise-is-torn", "bit-flip-promised")
+	found("backup-append-unannounced", "backup-appends")
+	found("backup-trusts-unsynced", "backup-appends")
 	found("skip-fsync", "replica")
 	found("ack-before-sync", "replica")
 	found("ignore-sync-error", "replica-fails")

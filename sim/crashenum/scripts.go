@@ -7,7 +7,9 @@ import (
 )
 
 // Scripts returns all scripts.
-func Scripts() []Script { return slices.Concat(oneVoter(), severalVoters(), withJournal()) }
+func Scripts() []Script {
+	return slices.Concat(oneVoter(), severalVoters(), withJournal(), ofBackups())
+}
 
 // oneVoter are scripts of a replica that is alone in its group.
 func oneVoter() []Script {

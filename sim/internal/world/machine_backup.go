@@ -26,7 +26,8 @@ type backups struct {
 	running *backupRun    // nil: none is being taken
 	had     []restoredLog // what the last complete backup on disk has; nil: there is none
 	partial bool          // an interrupted backup has left segments, which may have later entries
-	costly  []bool        // by bucket: corruption may have cost entries, so nothing is demanded any more
+	costly  []bool        // by bucket: corruption may have cost entries, so a backup may lack them
+	warned  []bool        // by bucket: a backup has reported corruption, and no later one has copied the log without
 	step    actor.Instant // longest time between two steps
 }
 
@@ -44,6 +45,7 @@ type backupRun struct {
 	least     []uint64 // entries that were visible when it began
 	compacted []uint64 // the node was done with the deletions up to these entries when it began
 	lacks     []bool   // by bucket: the node of a cluster had not yet got back what the older backup has
+	writes    writeTimes
 }
 
 // backUp begins a backup, whose steps are taken while the node goes on.
@@ -59,6 +61,15 @@ func (m *Machine) BackUpNow() {
 	}
 }
 
+// BackUpBetween takes a whole backup, and calls between twice after each of its steps.
+func (m *Machine) BackUpBetween(between func()) {
+	for run := m.beginBackup(m.Rand); run != nil && m.backups.running == run && m.copySegment(run); {
+		between()
+		m.noteWrites(run)
+		between()
+	}
+}
+
 // beginBackup begins a backup, in the place of the older one or in a new one. It returns nil if
 // there is nothing to back up.
 func (m *Machine) beginBackup(r *actor.Rand) *backupRun {
@@ -67,7 +78,11 @@ func (m *Machine) beginBackup(r *actor.Rand) *backupRun {
 		return nil // the store was never complete
 	}
 	if k.disk == nil || r.Chance(1, 3) {
-		k.disk, k.least, k.had, k.partial = vfs.NewMem(vfs.MemOptions{}), make([]uint64, m.World.Knobs.Buckets), nil, false
+		buckets := m.World.Knobs.Buckets
+		*k = backups{
+			disk: vfs.NewMem(vfs.MemOptions{}), least: make([]uint64, buckets), warned: make([]bool, buckets),
+			costly: k.costly,
+		}
 	}
 	k.step = Choose(r, 0, actor.Millisecond, 100*actor.Millisecond)
 	var c *backup.Copy
@@ -113,7 +128,11 @@ func (m *Machine) stepBackup(run *backupRun) {
 func (m *Machine) copySegment(run *backupRun) (more bool) {
 	k := &m.backups
 	m.noteCostly()
+	m.noteWrites(run)
 	more, err := run.copy.Step()
+	for i := range run.copy.Buckets {
+		k.warned[i] = k.warned[i] || len(run.copy.Buckets[i].Corruption) > 0
+	}
 	if err != nil {
 		m.World.Violate(model.Violated("D6 backup", "a backup fails: %v", err))
 	}
@@ -130,6 +149,8 @@ func (m *Machine) copySegment(run *backupRun) (more bool) {
 		}
 		if b.Err != nil || len(b.Corruption) > 0 || b.Outdated {
 			run.compacted[i] = 0 // it says that it has kept what was there
+		} else {
+			k.warned[i] = false
 		}
 		m.World.Counters.Add("segments that a backup had", uint64(b.Kept))
 		if (b.Err != nil || len(b.Corruption) > 0) && !k.costly[i] && !run.lacks[i] {
@@ -138,6 +159,7 @@ func (m *Machine) copySegment(run *backupRun) (more bool) {
 		}
 	}
 	m.World.Violate(m.checkBackup())
+	m.World.Violate(m.checkBackupCut(run, k.had))
 	m.World.Violate(m.checkBackupCompacted(run.compacted))
 	return false
 }
@@ -183,28 +205,37 @@ func (m *Machine) checkBackup() *model.Violation {
 	older := k.had
 	k.had = logs
 	for i, log := range logs {
-		entries := m.World.Model.Buckets[i].Entries
-		isRight := func(log restoredLog, at int) bool {
-			return at < min(len(log.entries), len(entries)) && log.entries[at].Term == entries[at].Term &&
-				m.World.Model.IsEntry(&entries[at], uint64(at)+1, log.entries[at].Data)
-		}
 		if older != nil {
 			for at := range min(older[i].commit, uint64(len(older[i].entries))) {
-				if isRight(older[i], int(at)) && !isRight(log, int(at)) {
+				if m.isRestored(i, older[i], int(at)) && !m.isRestored(i, log, int(at)) {
 					return model.Violated("D6 backup", "a backup lacks entry %d of bucket %d, which the older one in its place had",
 						at+1, i)
 				}
 			}
 		}
-		if v := m.checkRestored(i, log, isRight); v != nil && !(k.costly[i] && m.World.Excuse("backup of a damaged log")) {
+		if v := m.checkRestored(i, log); v != nil && !(m.mayBeFlawed(i, log) && m.World.Excuse("backup of a damaged log")) {
 			return v
 		}
 	}
 	return nil
 }
 
-// checkRestored checks one bucket of that.
-func (m *Machine) checkRestored(i int, log restoredLog, isRight func(restoredLog, int) bool) *model.Violation {
+// isRestored says whether a restored log has the entry that the model has at a position, counted from 0.
+func (m *Machine) isRestored(bucket int, log restoredLog, at int) bool {
+	entries := m.World.Model.Buckets[bucket].Entries
+	return at < min(len(log.entries), len(entries)) && log.entries[at].Term == entries[at].Term &&
+		m.World.Model.IsEntry(&entries[at], uint64(at)+1, log.entries[at].Data)
+}
+
+// mayBeFlawed says whether corruption of the store explains a flaw of a restored log. The store may lose its last
+// entries unnoticed. But the backup may be corrupt only if it has said so, or if an operator has accepted the loss.
+func (m *Machine) mayBeFlawed(bucket int, log restoredLog) bool {
+	k := &m.backups
+	return k.costly[bucket] && (log.err == nil || k.warned[bucket] || log.accepted || m.World.Model.LostAny())
+}
+
+// checkRestored checks one bucket of a restored backup.
+func (m *Machine) checkRestored(i int, log restoredLog) *model.Violation {
 	entries, least := m.World.Model.Buckets[i].Entries, m.backups.least[i]
 	if log.err != nil {
 		return model.Violated("D6 backup", "bucket %d of a backup can't be opened: %v", i, log.err)
@@ -214,7 +245,7 @@ func (m *Machine) checkRestored(i int, log restoredLog, isRight func(restoredLog
 			least)
 	}
 	for at, e := range log.entries[:min(max(log.commit, least), uint64(len(log.entries)), uint64(len(entries)))] {
-		if !isRight(log, at) {
+		if !m.isRestored(i, log, at) {
 			return model.Violated("D6 backup", "entry %d of bucket %d is %s in a backup, and %s in the log", at+1, i,
 				m.World.Model.Describe(e.Index, e.Data), m.World.Model.Describe(e.Index, entries[at].Data))
 		}
@@ -354,6 +385,8 @@ type restoredLog struct {
 	entries []segment.Entry // from the first one on, as far as they can be read
 	commit  uint64          // what was committed when the backup was taken
 	err     error           // why the bucket can't be opened
+	// accepted says that an operator has given up entries of the log.
+	accepted bool
 }
 
 // restore makes a store from backups, opens it and reads all logs.
@@ -390,6 +423,7 @@ func restore(r *actor.Rand, o backup.PlanOptions, from ...*vfs.Mem) (logs []rest
 		}
 		if err == nil && len(b.CorruptRanges()) > 0 {
 			log.err = b.CorruptRanges()[0].Corruption()
+			log.accepted = b.CorruptRanges()[0].Accepted
 		}
 		logs = append(logs, log)
 	}

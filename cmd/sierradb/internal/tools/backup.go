@@ -19,7 +19,8 @@ import (
 var backupTool = tool{
 	name: "backup",
 	about: `Back up a database, even while a server is using it. The backup contains every
-event that was acknowledged before it began.
+event that was acknowledged before it began. On a single server it shows one
+moment: it has no event without the earlier events that caused it.
 
 Usage:
   sierradb backup --dir DIR OUT
@@ -89,7 +90,8 @@ func (c *backupCall) run() (int, error) {
 	if err != nil {
 		return 0, err
 	}
-	b, err := backup.New(source, target, backup.Options{Progress: c.meter.add})
+	hasLinks := func(name string) bool { return datadir.HasLinks(filepath.Join(to, name)) }
+	b, err := backup.New(source, target, backup.Options{HasLinks: hasLinks, Progress: c.meter.add})
 	if err != nil {
 		return 0, storeError(to, err)
 	}
@@ -105,6 +107,10 @@ func (c *backupCall) run() (int, error) {
 		if more, err = b.Step(); err != nil {
 			return 0, err
 		}
+	}
+	if b.Uncut {
+		c.warnf("the server kept changing the logs that were being copied, so the buckets end at different moments, " +
+			"and an event may lack its cause: run the backup again")
 	}
 	result := copied{Bytes: b.Bytes}
 	return result.report(c.toolCall, b.Buckets, leftOut(b.Buckets, to), to)
@@ -168,10 +174,10 @@ func (result *copied) report(c *toolCall, buckets []backup.Bucket, notes []strin
 			result.Corruption = append(result.Corruption,
 				copiedCorruption{corruptionAsJSON([]inspect.Corruption{d.Corruption})[0], d.Right, d.OlderKept})
 			line := describeCorruption(&d.Corruption)
-			if d.Right {
+			if d.OlderKept {
+				line += "; the backup keeps its older copy of this segment, without any newer events or compaction"
+			} else if d.Right {
 				line += "; the copy is intact"
-			} else if d.OlderKept {
-				line += "; the backup keeps its older copy of this segment, which has these entries, and lacks newer events"
 			} else if k.Holding != inspect.ReplicaLost {
 				line += "; copied unchanged"
 			}

@@ -1,0 +1,97 @@
+package world
+
+import (
+	"slices"
+
+	"sierradb/core/backup"
+	"sierradb/sim/internal/model"
+)
+
+// The backup of a single server has no effect without its cause (contract D15).
+
+// writeTimes says of each entry of the logs that it was written after some step of the scheduler. The entries of a
+// bucket's own partition need that, since no request tells when they were caused.
+type writeTimes struct {
+	after  [][]uint64 // by bucket, then by index - 1; 0: it was there when the backup began
+	looked uint64     // the step of the last look
+}
+
+// HasCuts says whether the backups of the machine promise a cut.
+func (m *Machine) HasCuts() bool {
+	w := m.World
+	return len(w.Machines) == 1 && w.Knobs.Buckets > 1 && !m.wasCorrupt() && !w.Model.MayHaveLostOrder()
+}
+
+// noteWrites looks at the ends of the logs while a backup does so.
+func (m *Machine) noteWrites(run *backupRun) {
+	if !m.HasCuts() || len(run.copy.Buckets) > 0 {
+		return
+	}
+	t := &run.writes
+	if t.after == nil {
+		t.after = make([][]uint64, m.World.Knobs.Buckets)
+	}
+	for b := range t.after {
+		for n := len(m.Disk.Log(b)); len(t.after[b]) < n; {
+			t.after[b] = append(t.after[b], t.looked)
+		}
+	}
+	t.looked = m.World.Sched.Steps()
+}
+
+// checkBackupCut checks the logs that a complete backup restores to.
+func (m *Machine) checkBackupCut(run *backupRun, logs []restoredLog) *model.Violation {
+	isRefused := func(b backup.Bucket) bool { return b.Err != nil }
+	if !m.HasCuts() || run.copy.Uncut || slices.ContainsFunc(run.copy.Buckets, isRefused) {
+		return nil
+	}
+	w := m.World
+	w.Checked("D15 cut")
+	var lacking []*model.Record // the first event of each transaction of a client that the backup lacks
+	for b, log := range logs {
+		entries := w.Model.Buckets[b].Entries
+		for _, e := range entries[min(len(log.entries), len(entries)):] {
+			if e.Append != nil && len(e.Records) > 0 {
+				lacking = append(lacking, e.Records[0])
+			}
+		}
+	}
+	if len(lacking) > 0 {
+		w.Counters.Add("backups that end before the log", 1)
+	}
+	for b, log := range logs {
+		for _, cause := range lacking {
+			if v := m.checkEffects(run, b, log, cause); v != nil {
+				return v
+			}
+		}
+	}
+	return nil
+}
+
+// checkEffects checks that a restored log has nothing that an event may have caused.
+func (m *Machine) checkEffects(run *backupRun, bucket int, log restoredLog, cause *model.Record) *model.Violation {
+	entries := m.World.Model.Buckets[bucket].Entries
+	isBehindClients := true // no transaction of a client follows the entry
+	for at := len(log.entries) - 1; at >= 0; at-- {
+		if at >= len(entries) || !m.isRestored(bucket, log, at) {
+			isBehindClients = false // it is not committed, and may be of a client
+			continue
+		}
+		e := &entries[at]
+		if e.Step < cause.Step {
+			break
+		}
+		if e.Append != nil && isEffectOf(e.Records[0], cause) {
+			return model.Violated("D15 cut", "a backup has %s, and lacks %s, which was acknowledged or shown before that "+
+				"was sent", e.Append, cause.Append)
+		}
+		isBehindClients = isBehindClients && e.Append == nil
+		// Such an entry may be the progress of a group, which would never again deliver the event whose effect is lacking.
+		if after := run.writes.after[bucket]; isBehindClients && at < len(after) && cause.Step < after[at] {
+			return model.Violated("D15 cut", "a backup ends with entry %d of bucket %d, and lacks %s, which was visible "+
+				"before that was written", at+1, bucket, cause.Append)
+		}
+	}
+	return nil
+}
