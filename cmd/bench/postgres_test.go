@@ -37,7 +37,8 @@ func TestRun_BesidePostgres(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	status, stdout, stderr := runBench(t, "--rows", "append,filter,condition,release,rebuild,pack", "--pack-streams", "50",
+	status, stdout, stderr := runBench(t, "--rows", "append,filter,condition,release,rebuild,pack,backup",
+		"--pack-streams", "50",
 		"--filter-sizes", "20000", "--rebuild-events", "3000", "--clients=", "--connections", "2", "--dir", dir,
 		"--sierradb", binary, "--before", binary, "--redis", "none", "--pipeline", "2", "--seconds", "0.1",
 		"--warmup", "0", "--rounds", "1")
@@ -47,6 +48,7 @@ func TestRun_BesidePostgres(t *testing.T) {
 	want := []string{
 		"| SierraDB, by name |", "| SierraDB, by tag |", "| SierraDB, conditional |", "| now / before |",
 		"| SierraDB, older release |", "| Go, `Pages` | 32 |", "| at most 12 |",
+		"| the second, after 64 small events |",
 	}
 	if !strings.Contains(stdout, "no PostgreSQL") {
 		want = append(want, "| PostgreSQL, by tag |", "| PostgreSQL, conditional |", "| PostgreSQL, `COPY` |",
