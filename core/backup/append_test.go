@@ -11,6 +11,7 @@ import (
 
 	"sierradb/core"
 	"sierradb/core/backup"
+	"sierradb/core/deletion"
 	"sierradb/core/inspect"
 	"sierradb/core/segment"
 	"sierradb/core/storetest"
@@ -248,4 +249,68 @@ func TestCopy_CutIsReplaced(t *testing.T) {
 	}
 	noError(t, err)
 	wantAll(t, s, out)
+}
+
+// TestCopy_CompactionBeforeSecondReading: the first reading of a bucket copies compacted segments and then meets
+// corruption, so the second reading passes over them. The backup still needs their deletion records.
+func TestCopy_CompactionBeforeSecondReading(t *testing.T) {
+	s, out := oneBucket(t, segment.Format6)
+	name, size := lastSegment(t, s.FS)
+	c, err := backup.New(s.FS, out, backup.Options{})
+	noError(t, err)
+	stepUntil(t, c, func() bool { return len(c.Buckets) == 1 })
+	_, _, err = s.DeleteSome()
+	noError(t, errors.Join(err, s.Compact(), s.FS.FlipBit(name, size/2, 1)))
+	stepUntil(t, c, func() bool { return len(c.Buckets) == 0 })
+	noError(t, s.FS.FlipBit(name, size/2, 1))
+	for more := true; more; {
+		more, err = c.Step()
+		noError(t, err)
+	}
+	wantAll(t, s, out)
+}
+
+// stepUntil runs a backup until a condition holds, which must be before its end.
+func stepUntil(t *testing.T, c *backup.Copy, isReached func() bool) {
+	t.Helper()
+	for !isReached() {
+		if more, err := c.Step(); err != nil || !more {
+			t.Fatalf("the backup has ended too early: %v", err)
+		}
+	}
+}
+
+// TestCopy_RecordBehindCut: compacted segments are copied, and only a record that deletes asks for another round.
+func TestCopy_RecordBehindCut(t *testing.T) {
+	for kind, deletes := range map[deletion.Kind]bool{
+		deletion.Erase: true, deletion.Trim: true, deletion.Expire: true, deletion.Clock: false, deletion.Hurry: false,
+	} {
+		s, out := oneBucket(t, segment.Format6)
+		_, _, err := s.DeleteSome()
+		noError(t, errors.Join(err, s.Compact()))
+		c, err := backup.New(s.FS, out, backup.Options{})
+		noError(t, err)
+		stepUntil(t, c, func() bool { return len(c.Buckets) == 1 })
+		cut := s.Commits()[0]
+		_, err = s.Delete(0, deletion.Record{Kind: kind})
+		for more := true; more && err == nil; {
+			more, err = c.Step()
+		}
+		noError(t, err)
+		if got := c.Buckets[0].Entries; (got > cut) != deletes {
+			t.Errorf("with a record %q behind the cut at entry %d, the backup has %d entries", kind, cut, got)
+		}
+	}
+}
+
+// TestCopy_KeptSegmentIsNotRight: the older backup has the corrupt frame, but lacks the newer events of its segment.
+func TestCopy_KeptSegmentIsNotRight(t *testing.T) {
+	s, out := oneBucket(t, segment.Format6)
+	name, size := lastSegment(t, out)
+	noError(t, errors.Join(s.Append(2, 0), s.SaveCommits()))
+	noError(t, errors.Join(s.FS.FlipBit(name, size/2, 1), out.FlipBit(name, size-20, 1)))
+	b := run(t, s.FS, out, backup.Options{}, nil).Buckets[0]
+	if len(b.Corruption) != 1 || !b.Corruption[0].OlderKept || b.Corruption[0].Right {
+		t.Errorf("the backup reports %+v", b)
+	}
 }

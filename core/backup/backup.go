@@ -57,7 +57,7 @@ type Bucket struct {
 type Corruption struct {
 	inspect.Corruption
 	// Right says that the copy is right there: the log before it says what was there, or the older
-	// backup has it.
+	// backup has it. It is false if OlderKept is true.
 	Right bool
 	// OlderKept says that a corrupt segment was not copied, since it would have replaced that of the older backup.
 	OlderKept bool
@@ -97,11 +97,10 @@ type logCopy struct {
 	tail      olderTail
 	reread    rereadList
 
-	last            uint64 // the last segment that the copy has of the log
-	corruptHead     uint64 // a segment that begins inside the corruption of an earlier one
-	endsCorrupt     bool   // the log does not go on behind a corrupt range
-	isShort         bool   // the older backup's file of the last segment was kept, so the copy ends where that ends
-	copiedCompacted bool   // a packed segment or an index file was copied, which may reflect any deletion so far
+	last        uint64 // the last segment that the copy has of the log
+	corruptHead uint64 // a segment that begins inside the corruption of an earlier one
+	endsCorrupt bool   // the log does not go on behind a corrupt range
+	isShort     bool   // the older backup's file of the last segment was kept, so the copy ends where that ends
 }
 
 // noteCorruption notes a corrupt range of a segment, before any of its bytes are copied.

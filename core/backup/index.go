@@ -52,7 +52,7 @@ func (c *Copy) copyIndex(r *logCopy, last uint64) error {
 				return err
 			}
 		}
-		r.copiedCompacted = true
+		c.round.noteCompacted(b)
 		err := c.copyFile(dir + "/" + name)
 		if err == nil {
 			_, err = index.ReadFile(o, name, nil)

@@ -3,11 +3,13 @@ package backup
 import (
 	"math"
 
+	"sierradb/core/event"
 	"sierradb/core/inspect"
 )
 
 // A backup runs in rounds. Each round takes a cut, and copies all buckets up to it. One round is enough, unless the
-// server changes what the cut describes before that is copied. A later round has little to copy, so it is short.
+// server changes what the cut describes before that is copied. A later round writes only what has changed, but it
+// reads the headers of all segments again, and the last segment of each bucket in the store and in the target.
 
 // roundsMax is the number of rounds with a cut. One more round copies each log to its end, so a backup always ends.
 const roundsMax = 8
@@ -18,12 +20,23 @@ type round struct {
 	cut     *inspect.Cut // nil: there is none
 	seeking bool         // the cut is not found yet
 	repeat  bool         // another round must follow
+
+	// copiedCompacted has the buckets of which a packed segment or an index file was copied, which may reflect any
+	// deletion so far. It outlasts a reading of the bucket, since a second reading passes over those files.
+	copiedCompacted map[event.BucketID]bool
+}
+
+// noteCompacted adds a bucket to copiedCompacted.
+func (r *round) noteCompacted(b event.BucketID) {
+	if r.cut != nil {
+		r.copiedCompacted[b] = true
+	}
 }
 
 // beginRound begins a round of a backup.
 func (c *Copy) beginRound(number int) {
 	c.Buckets = nil
-	c.round = round{number: number}
+	c.round = round{number: number, copiedCompacted: make(map[event.BucketID]bool)}
 	c.Uncut = number == roundsMax
 	if !c.Uncut {
 		c.round.cut = inspect.NewCut(c.from, c.Identity)
@@ -57,7 +70,7 @@ func (c *Copy) checkCut(b *Bucket, r *logCopy) error {
 	if !isAtCut && len(b.Corruption) == 0 { // corruption may hide the cut in every round
 		c.round.repeat = true
 	}
-	if c.round.repeat || !r.copiedCompacted {
+	if c.round.repeat || !c.round.copiedCompacted[b.ID] {
 		return nil
 	}
 	// The file may lack content whose deletion record is behind the cut.

@@ -408,12 +408,15 @@ func (w *segmentWriter) record(isWritten bool) {
 	c.count(w.bucket, number, isWritten)
 	r.last = number
 	r.isShort = w.action == keeping
-	r.copiedCompacted = r.copiedCompacted || isWritten && w.segment.Packed != nil
+	if isWritten && w.segment.Packed != nil {
+		c.round.noteCompacted(w.bucket.ID)
+	}
 	isTouched := false
 	for i := range w.bucket.Corruption {
 		if d := &w.bucket.Corruption[i]; d.Segment > 0 && touches(&d.Corruption, number) {
 			isTouched = true
 			d.OlderKept = d.OlderKept || w.action == keeping
+			d.Right = d.Right && !d.OlderKept
 		}
 	}
 	if !isTouched {

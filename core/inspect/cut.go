@@ -87,7 +87,7 @@ func (c *Cut) End(b event.BucketID) (index uint64, crc uint32, ok bool) {
 	return 0, 0, false
 }
 
-// HasLaterDeletion reports whether a bucket has a deletion record behind the cut by now.
+// HasLaterDeletion reports whether a bucket has a record that deletes events behind the cut by now.
 func (c *Cut) HasLaterDeletion(b event.BucketID) (found bool, err error) {
 	f := c.logs[b]
 	if f == nil {
@@ -96,7 +96,8 @@ func (c *Cut) HasLaterDeletion(b event.BucketID) (found bool, err error) {
 	_, err = c.follow(b, f.last, func(body *segment.Body, _ frameEnd) bool {
 		var ev event.Event
 		for !found && event.IsOwn(body.Partition, c.id.Partitions) && body.Next(&ev) {
-			found = deletion.IsRecord(&ev)
+			kind := deletion.Kind(ev.Name)
+			found = deletion.IsRecord(&ev) && (kind == deletion.Trim || kind == deletion.Erase || kind == deletion.Expire)
 		}
 		return !found
 	})

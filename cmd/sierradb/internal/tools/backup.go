@@ -50,6 +50,7 @@ type copied struct {
 	Bytes      int64              `json:"bytes"`
 	Corruption []copiedCorruption `json:"damage"`
 	Sources    []restoredLog      `json:"sources,omitempty"`
+	Uncut      bool               `json:"different_moments,omitempty"`
 
 	// What a restore to another number of buckets has left out.
 	LeftRules  []string `json:"rules_left_out,omitempty"`
@@ -108,11 +109,16 @@ func (c *backupCall) run() (int, error) {
 			return 0, err
 		}
 	}
+	return c.reportBackup(b, to)
+}
+
+// reportBackup prints the result of a complete backup.
+func (c *backupCall) reportBackup(b *backup.Copy, to string) (int, error) {
 	if b.Uncut {
 		c.warnf("the server kept changing the logs that were being copied, so the buckets end at different moments, " +
 			"and an event may lack its cause: run the backup again")
 	}
-	result := copied{Bytes: b.Bytes}
+	result := copied{Bytes: b.Bytes, Uncut: b.Uncut}
 	return result.report(c.toolCall, b.Buckets, leftOut(b.Buckets, to), to)
 }
 
