@@ -70,13 +70,22 @@ func (b *Bucket) CheckPlace(p event.Place) error {
 
 // ForkBefore returns the last place before p at which the log has parted from an earlier history, or false if it knows
 // none. One such place is the end of the restored entries. The others are behind the applied entries that forks names.
-func (b *Bucket) ForkBefore(p event.Place, forks []uint64) (event.Place, bool, error) {
+//
+// unrecorded is the last entry that shows a loss whose fork is unknown, or 0. A fork before that entry, or before an
+// accepted loss, does not count, because p may belong to the later loss.
+func (b *Bucket) ForkBefore(p event.Place, forks []uint64, unrecorded uint64) (event.Place, bool, error) {
+	for _, run := range b.accepted {
+		unrecorded = max(unrecorded, run.Last)
+	}
 	forks = slices.Clone(forks)
 	if b.opts.RestoredAt > 0 {
 		forks = append(forks, b.lastRestored())
 	}
 	slices.Sort(forks)
 	for _, entry := range slices.Backward(forks) {
+		if entry < unrecorded {
+			break
+		}
 		if entry == 0 {
 			return event.Place{}, true, nil
 		}

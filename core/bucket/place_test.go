@@ -60,7 +60,8 @@ func TestCheckPlace(t *testing.T) {
 func TestForkBefore(t *testing.T) {
 	restored := options
 	restored.RestoredAt = 1
-	b, err := bucket.Open(vfs.NewMem(vfs.MemOptions{}), dir, restored)
+	fs := vfs.NewMem(vfs.MemOptions{})
+	b, err := bucket.Open(fs, dir, restored)
 	must(t, err)
 	s := newScript(1, nil)
 	ends := []event.Place{{}} // by entry
@@ -71,9 +72,10 @@ func TestForkBefore(t *testing.T) {
 		must(t, errors.Join(b.Append([]segment.Entry{e}), b.Apply(e)))
 		ends = append(ends, b.End())
 	}
+	var unrecorded uint64
 	want := func(before event.Place, recovered []uint64, entry int) {
 		t.Helper()
-		fork, found, err := b.ForkBefore(before, recovered)
+		fork, found, err := b.ForkBefore(before, recovered, unrecorded)
 		if err != nil || found != (entry >= 0) || found && fork != ends[entry] {
 			t.Errorf("before %v: %v, %v, %v; want the end of entry %d", before, fork, found, err, entry)
 		}
@@ -90,6 +92,21 @@ func TestForkBefore(t *testing.T) {
 	want(beyond, []uint64{4}, 4)
 	want(ends[4], []uint64{4}, 2)
 	want(ends[2], []uint64{4}, -1)
+
+	unrecorded = 2 // the restored history has an interrupted recovery
+	want(beyond, nil, 2)
+	unrecorded = 3
+	want(beyond, nil, -1)
+	want(beyond, []uint64{4}, 4)
+	must(t, b.Close())
+
+	unrecorded = 0
+	seed := segment.Seed(restored.Salt, restored.Bucket, 0)
+	accepted := segment.EncodeAccepted(seed, segment.Accepted{{First: 3, Last: 3}})
+	must(t, vfs.WriteFile(fs, dir+"/"+bucket.AcceptedName, accepted))
+	b, err = bucket.Open(fs, dir, restored)
+	must(t, err)
+	want(beyond, nil, -1)
 	must(t, b.Close())
 }
 

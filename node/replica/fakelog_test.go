@@ -106,7 +106,7 @@ func (l *fakeLog) Before(int64) (event.Place, error)             { return event.
 func (l *fakeLog) CheckPlace(event.Place) error                  { return nil }
 func (l *fakeLog) Behind(error, event.Place) (event.Place, bool) { return event.Place{}, false }
 
-func (l *fakeLog) ForkBefore(event.Place, []uint64) (event.Place, bool, error) {
+func (l *fakeLog) ForkBefore(event.Place, []uint64, uint64) (event.Place, bool, error) {
 	return event.Place{}, false, nil
 }
 

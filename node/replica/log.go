@@ -15,8 +15,9 @@ type Log interface {
 	// What is applied, and where: reads need the same as subscriptions.
 	feed.Log
 	// ForkBefore returns the last place before p at which the log has parted from an earlier history, or false if there
-	// is none: the end of the restored entries, or the place behind one of the entries that forks names.
-	ForkBefore(p event.Place, forks []uint64) (event.Place, bool, error)
+	// is none: the end of the restored entries, or the place behind one of the entries that forks names. A fork before
+	// an accepted loss, or before the entry unrecorded, does not count.
+	ForkBefore(p event.Place, forks []uint64, unrecorded uint64) (event.Place, bool, error)
 
 	raftLog
 	indexLog

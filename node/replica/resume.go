@@ -1,6 +1,7 @@
 package replica
 
 import (
+	"bytes"
 	"fmt"
 
 	pb "go.etcd.io/raft/v3/raftpb"
@@ -18,7 +19,8 @@ import (
 
 // resume subscribes at the last fork before a place that the log has refused, and notes what the reader has lost.
 func (r *Replica) resume(env *actor.Env, from actor.ID, l *Lookup) (*feed.Subscriber, error) {
-	fork, found, err := r.log.ForkBefore(*l.Behind, recordedForks(r.log.Changes()))
+	forks, unrecorded := recordedForks(r.log.Changes())
+	fork, found, err := r.log.ForkBefore(*l.Behind, forks, unrecorded)
 	if err != nil {
 		return nil, err
 	}
@@ -70,7 +72,8 @@ func withFork(c *pb.ConfChangeV2, fork *uint64) *pb.ConfChangeV2 {
 }
 
 // recordedForks returns the entries behind which ECLUSTER RECOVER has forked the log, also before a restore.
-func recordedForks(changes []segment.Entry) (forks []uint64) {
+// unrecorded is the last entry of a recovery that has not recorded its fork, or 0.
+func recordedForks(changes []segment.Entry) (forks []uint64, unrecorded uint64) {
 	for _, e := range changes {
 		c := new(pb.ConfChangeV2)
 		if proto.Unmarshal(e.Data, c) != nil {
@@ -79,11 +82,14 @@ func recordedForks(changes []segment.Entry) (forks []uint64) {
 		unknown := c.ProtoReflect().GetUnknown()
 		number, kind, size := protowire.ConsumeTag(unknown)
 		if number != forkField || kind != protowire.VarintType {
+			if context := c.GetContext(); len(context) > memberSize && bytes.HasPrefix(context, []byte(soleMark)) {
+				unrecorded = e.Index
+			}
 			continue
 		}
 		if fork, n := protowire.ConsumeVarint(unknown[size:]); n > 0 {
 			forks = append(forks, fork)
 		}
 	}
-	return forks
+	return forks, unrecorded
 }
