@@ -5,6 +5,7 @@ import (
 	"errors"
 
 	"sierradb/core/event"
+	"sierradb/core/route"
 )
 
 // OnLost lets [Client.Follow] and [Client.Pages] go on from a position whose events a restore or ECLUSTER RECOVER has
@@ -42,7 +43,64 @@ func (c *Client) askLost(
 	if err != nil {
 		return nil, "", err
 	}
-	v, err := ask(ctx, cmd.word("COUNT").number(0).word("RESUME"))
+	lost, position, err = lostOf(ctx, ask, cmd)
+	if len(what.streams) > 1 && codeOf(err) == "NOPERM" {
+		lost, position, err = c.lostByStream(ctx, ask, what, at)
+	}
+	if err == nil && len(lost) == 0 {
+		return nil, "", refusal // it was not about this position
+	}
+	return lost, position, err
+}
+
+// lostByStream asks about each of several streams, for a user who may not send EPREAD.
+func (c *Client) lostByStream(
+	ctx context.Context, ask asker, what *Selection, at string,
+) (map[PartitionID]uint64, string, error) {
+	node, err := c.Hello(ctx)
+	if err != nil {
+		return nil, "", err
+	}
+	buckets, err := bucketCount(ctx, ask)
+	if err != nil {
+		return nil, "", err
+	}
+	position, err := event.ParsePosition([]byte(at), buckets, node.Partitions)
+	if err != nil {
+		return nil, "", &Error{Code: "INVALIDARG", Text: err.Error()}
+	}
+	ofEach := position
+	ofEach.Streams = 0 // what holds for all of the streams holds for each
+	refused := ofEach.String()
+	all := make(map[PartitionID]uint64)
+	forks := make(map[route.BucketID]event.Place)
+	for _, s := range what.streams {
+		lost, text, err := lostOf(ctx, ask, s.read(refused))
+		if err != nil {
+			return nil, "", err
+		}
+		resumed, err := event.ParsePosition([]byte(text), buckets, node.Partitions)
+		if err != nil {
+			return nil, "", &Error{Code: "INVALIDARG", Text: err.Error()}
+		}
+		for partition, sequence := range lost {
+			all[partition] = sequence
+			b := route.BucketOf(route.PartitionID(partition), buckets)
+			// The position of one stream may have passed the events of another.
+			if fork, has := forks[b]; !has || resumed.Places[b].Compare(fork) < 0 {
+				forks[b] = resumed.Places[b]
+			}
+		}
+	}
+	for b, fork := range forks {
+		position.Places[b] = fork
+	}
+	return all, position.String(), nil
+}
+
+// lostOf sends a read with RESUME, and returns the first lost sequences and the position of the reply.
+func lostOf(ctx context.Context, ask asker, read *command) (lost map[PartitionID]uint64, position string, err error) {
+	v, err := ask(ctx, read.word("COUNT").number(0).word("RESUME"))
 	if isUnknownToNode(err) {
 		return nil, "", &Error{Code: "WRONGPOS", Text: "the events before this position are lost, and the server is too " +
 			"old to say which: restore and run the store with release 0.5.0 or later, or read again from the start"}
@@ -60,9 +118,6 @@ func (c *Client) askLost(
 		}
 	}
 	position = page.text("position")
-	if page.err == nil && len(lost) == 0 {
-		return nil, "", refusal // it was not about this position
-	}
 	return lost, position, page.err
 }
 

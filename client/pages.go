@@ -33,12 +33,26 @@ func (c *Client) Pages(ctx context.Context, what Selection, position string) ite
 // readPages pulls the events that are there, and then gets new ones by a subscription.
 func (c *Client) readPages(ctx context.Context, what Selection, b *pageBuilder) error {
 	what.onPassed = b.passed
+	if discard := what.onLost; discard != nil {
+		what.onLost = func(from map[PartitionID]uint64) error {
+			if !b.flushEvents() { // some of them may be lost, so the program must have them before it discards
+				return errLoopEnded
+			}
+			return discard(from)
+		}
+	}
 	if what.untilEnd || len(what.streams) <= 1 { // EPREAD would read the other streams of their partitions too
 		err := c.pullPages(ctx, &what, b)
 		for what.resumes(err) {
-			var at string
-			at, err = c.resume(ctx, &what, b.at, err)
-			if err != nil || !b.give(Page{Position: at, More: true}) {
+			if !b.flushEvents() { // the node is asked about the position behind them
+				return nil
+			}
+			lost, at, failure := c.askLost(ctx, &what, b.at, err)
+			if failure != nil {
+				err = failure
+				break
+			}
+			if err := what.onLost(lost); err != nil || !b.give(Page{Position: at, More: true}) {
 				return err
 			}
 			err = c.pullPages(ctx, &what, b)
@@ -133,8 +147,12 @@ func (b *pageBuilder) passed(position string) error {
 	return nil
 }
 
+// flushEvents passes on the events that an interrupted subscription has left, if there are any.
+func (b *pageBuilder) flushEvents() bool { return len(b.events) == 0 || b.flush(true) }
+
 func (b *pageBuilder) flush(more bool) bool {
 	p := Page{Events: b.events, More: more, Position: cmp.Or(b.end, b.at)}
 	b.events, b.bytes = nil, 0
+	b.end = ""
 	return b.give(p)
 }
