@@ -29,6 +29,7 @@ import (
 	"sierradb/core/segment"
 	"sierradb/internal/reserve"
 	"sierradb/vfs"
+	"sierradb/vfs/packed"
 )
 
 // Options are the settings of a store. Buckets, Partitions and SegmentSize are fixed when the
@@ -112,6 +113,7 @@ type Store struct {
 	format       format
 	journal      *journal.Journal // nil if there is no journal; else the same value as fs
 	reserve      *reserve.Reserve
+	blocks       packed.Cache
 	names        index.Names
 	deletions    deletion.Memory
 	outlines     *segment.Outlines
@@ -241,7 +243,7 @@ func (s *Store) openBucket(id event.BucketID, existing bool) (*bucket.Bucket, er
 		TableEvents: tableEvents, TableBytes: s.o.TableBytes, Names: &s.names, Outlines: s.outlines,
 		RestoredAt: s.identity.group.restoredAt, DeletionMemory: &s.deletions, QueueBytes: s.o.QueueBytes,
 		Format: s.format.ofLogs(), RaiseFormat: s.format.raiseLogs, CurrentFormat: s.format.ofLogs,
-		Journalled: s.journal != nil, Reserve: s.reserve, PlainSegments: s.o.PlainSegments,
+		Journalled: s.journal != nil, Reserve: s.reserve, PlainSegments: s.o.PlainSegments, Blocks: &s.blocks,
 	})
 }
 

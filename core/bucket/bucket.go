@@ -77,6 +77,7 @@ type Options struct {
 	Reserve *reserve.Reserve
 
 	Outlines *segment.Outlines // of the store; nil: large transactions are always read whole
+	Blocks   *packed.Cache     // of the store; nil: each packed segment keeps its blocks
 
 	// Format is the store's format, which says what frames may contain. RaiseFormat raises the format, durably, before
 	// the first frame is written that needs a higher one; it is nil if there is no store.

@@ -7,7 +7,6 @@ import (
 	"sierradb/core/deletion"
 	"sierradb/core/segment"
 	"sierradb/vfs"
-	"sierradb/vfs/packed"
 )
 
 // logFile is a segment of the log and its open file.
@@ -58,7 +57,7 @@ func segmentNumber(name string) (uint64, bool) {
 // openSegment opens the file of a segment.
 func (b *Bucket) openSegment(number uint64, flag vfs.Flag) (*logFile, error) {
 	name := b.name(segmentName(number))
-	f, err := packed.Open(b.fs, name, flag)
+	f, err := b.opts.Blocks.Open(b.fs, name, flag)
 	if err != nil {
 		return nil, err
 	}

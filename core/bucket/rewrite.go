@@ -31,6 +31,7 @@ type rewrite struct {
 	through event.Place // of the last record in state
 	keys    *segment.KeyCache
 	codec   packed.Codec
+	blocks  *packed.Cache
 	purpose deletion.Purpose
 	reserve *reserve.Reserve // which packing must leave alone
 
@@ -65,6 +66,7 @@ func (b *Bucket) newRewrite(s *logFile) *rewrite {
 		fs: b.fs, temp: s.reader.Name() + compactedSuffix, segment: s, file: s.file, seed: s.seed, source: log.files[0],
 		log: log, state: state, through: b.deletions.last, judge: countingJudge{State: state, partitions: b.opts.Partitions},
 		keys: segment.NewKeyCache(keyCacheSize(b.opts)), codec: b.Format().Codec(), reserve: b.opts.Reserve,
+		blocks: b.opts.Blocks,
 	}
 }
 
@@ -180,7 +182,7 @@ func (w *rewrite) finish() error {
 	if err := w.copy.Sync(); err != nil {
 		return err
 	}
-	file, err := packed.Open(w.fs, w.temp, vfs.Write)
+	file, err := w.blocks.Open(w.fs, w.temp, vfs.Write)
 	if err != nil {
 		return err
 	}

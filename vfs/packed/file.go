@@ -7,7 +7,6 @@ import (
 	"io"
 	"slices"
 	"sync"
-	"sync/atomic"
 
 	"sierradb/vfs"
 )
@@ -19,7 +18,7 @@ var ErrPacked = errors.New("a packed file can't be changed")
 const readBlocks = 16
 
 // A File is a packed file that reads like the plain one. It keeps two bytes for each block in memory, and the last two
-// blocks of which a part was read.
+// blocks of which a part was read, until its [Cache] drops them.
 type File struct {
 	file    vfs.File
 	name    string
@@ -28,15 +27,8 @@ type File struct {
 	table   *table // nil if both are lost
 	repairs bool   // see Repairing
 
-	// The blocks belong to the file and not to the process, so that the reads of a simulated disk do not depend on
-	// what other simulations do.
-	recent [2]atomic.Pointer[block]
-}
-
-// A block is decompressed, and does not change.
-type block struct {
-	number int64
-	data   []byte
+	recent *recentBlocks
+	cache  *Cache // may be nil
 }
 
 // Stored returns the length of the file on disk.
@@ -77,10 +69,8 @@ func (p *File) readSome(b []byte, off int64) (n int, err error) {
 		return lose(b), nil
 	}
 	first, skip := off/blockSize, off%blockSize
-	for i := range p.recent {
-		if known := p.recent[i].Load(); known != nil && known.number == first {
-			return copy(b, known.data[skip:]), nil
-		}
+	if known := p.recent.find(first); known != nil {
+		return copy(b, known.data[skip:]), nil
 	}
 	last := min((off+int64(len(b))-1)/blockSize, first+readBlocks-1)
 	from, size := p.table.span(first, last)
@@ -117,7 +107,7 @@ func (p *File) readBlock(b []byte, number, skip int64, stored []byte) (n int, er
 		}
 	}
 	if isPart {
-		p.recent[1].Store(p.recent[0].Swap(&block{number, data}))
+		p.cache.keep(p.recent, &block{number, data})
 		copy(b, data[skip:])
 	}
 	return len(b), nil
@@ -164,18 +154,12 @@ func (p *File) TryLock() (bool, error) { return p.file.TryLock() }
 
 // Evict implements [vfs.File].
 func (p *File) Evict() error {
-	p.dropBlocks()
+	p.recent.drop()
 	return p.file.Evict()
 }
 
 // Close implements [vfs.File].
 func (p *File) Close() error {
-	p.dropBlocks()
+	p.recent.drop()
 	return p.file.Close()
-}
-
-func (p *File) dropBlocks() {
-	for i := range p.recent {
-		p.recent[i].Store(nil)
-	}
 }

@@ -18,7 +18,7 @@ func Open(fs vfs.FS, name string, flag vfs.Flag) (vfs.File, error) {
 	if err != nil || flag&fresh == fresh || Is(f) {
 		return f, err
 	}
-	p := &File{file: f, name: name}
+	p := &File{file: f, name: name, recent: new(recentBlocks)}
 	isPacked, err := p.load()
 	if err != nil {
 		return nil, errors.Join(err, f.Close())
