@@ -237,3 +237,32 @@ func TestRepair_UnpacksBesideTheBucket(t *testing.T) {
 	f.reopen()
 	f.wantGone(3, true)
 }
+
+func TestRepair_UnpacksOnlyIfTheCopyFitsBesideTheReserve(t *testing.T) {
+	f := newDeletingLog(t)
+	r := f.reopenPacking(segment.Format6, 1).Reserve
+	f.record(trim("a", 3))
+	f.wantCompacted(1000, 0) // it fills the reserve
+	f.packAll()
+	must(t, f.fs.Corrupt(firstFile, 100, []byte("rotten")))
+	_, err := f.FindRepairRange(&event.CorruptionError{File: firstFile})
+	must(t, err)
+	wantRefused := func(when string) {
+		t.Helper()
+		if _, _, err := f.Repair(f.log); !errors.Is(err, deletion.ErrUnpacking) {
+			t.Fatalf("%s, Repair returns %v", when, err)
+		}
+		w := f.NextUnpacking()
+		_, err := w.Step(500)
+		if !errors.Is(err, vfs.ErrNoSpace) || slices.Contains(f.fs.Names(), firstFile+vfs.TempSuffix) {
+			t.Fatalf("%s, the copy is begun: %v", when, err)
+		}
+		_, _ = f.WorkDone(w, err)
+	}
+	f.fs.SetCapacity(f.fs.Used())
+	wantRefused("on a full disk")
+	r.Claim() // for another bucket
+	wantRefused("with only the reserve free")
+	f.fs.SetCapacity(1 << 30)
+	must(t, f.repair(f.log))
+}

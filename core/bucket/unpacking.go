@@ -5,6 +5,7 @@ import (
 	"fmt"
 
 	"sierradb/core/deletion"
+	"sierradb/internal/reserve"
 	"sierradb/vfs"
 	"sierradb/vfs/packed"
 )
@@ -27,6 +28,7 @@ type unpacking struct {
 	segment *logFile // only for the bucket's goroutine
 	file    vfs.File // that the segment had at the beginning
 	patches []patch
+	reserve *reserve.Reserve // which the copy must leave alone
 
 	copy  vfs.File
 	off   int64 // up to here the file is copied
@@ -39,7 +41,9 @@ const unpackStepMin = 16 << 10
 // wantUnpacked makes NextUnpacking return the work for a packed segment, unless a segment is being unpacked already.
 func (b *Bucket) wantUnpacked(s *logFile, patches []patch) {
 	if b.unpacking == nil && deletion.PurposeOf(b.deletions.work) != deletion.ForRepair {
-		b.unpacking = &unpacking{fs: b.fs, temp: s.reader.Name() + vfs.TempSuffix, segment: s, patches: patches}
+		b.unpacking = &unpacking{
+			fs: b.fs, temp: s.reader.Name() + vfs.TempSuffix, segment: s, patches: patches, reserve: b.opts.Reserve,
+		}
 	}
 }
 
@@ -67,9 +71,13 @@ func (b *Bucket) dropLabel(s *logFile) {
 // Purpose implements [deletion.Purposeful].
 func (*unpacking) Purpose() deletion.Purpose { return deletion.ForRepair }
 
-// Step implements [deletion.Work].
+// Step implements [deletion.Work]. It fails as soon as the rest of the copy does not fit, so that the copy never fills
+// the disk for appends and compactions.
 func (w *unpacking) Step(n int64) (done bool, err error) {
 	size, err := w.file.Size()
+	if err == nil && !w.reserve.Fits(size-w.off) {
+		err = fmt.Errorf("%w: the repair needs %d free bytes beside the reserve", vfs.ErrNoSpace, size)
+	}
 	if err == nil && w.copy == nil {
 		err = w.begin()
 	}

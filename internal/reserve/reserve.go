@@ -104,6 +104,10 @@ func (r *Reserve) Allows(bytes int64) bool {
 	return r == nil || r.missing.Load() <= 0 || r.free()-bytes >= r.missing.Load()
 }
 
+// Fits reports whether the disk has so many bytes free beside the reserve. Unlike [Reserve.Allows] it also asks the
+// disk while the reserve is whole.
+func (r *Reserve) Fits(bytes int64) bool { return r == nil || r.free()-r.missing.Load() >= bytes }
+
 // Spend releases the space for so many bytes, if at least some quarters of the reserve remain for compaction. It
 // reports whether they may be written.
 func (r *Reserve) Spend(bytes, quartersLeft int64) bool {
@@ -148,7 +152,7 @@ func (r *Reserve) BeginPacking(bytes int64) bool {
 	}
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if r.packing || r.claimed || r.short.Load() || r.free()-r.missing.Load() < 2*bytes {
+	if r.packing || r.claimed || r.short.Load() || !r.Fits(2*bytes) {
 		return false
 	}
 	r.packing = true

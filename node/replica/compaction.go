@@ -30,7 +30,7 @@ type PackingFailed struct {
 
 // tickCompaction looks for work now and then. A repair comes first, and packing last.
 func (r *Replica) tickCompaction(env *actor.Env) {
-	r.sendWork(env, r.log.NextUnpacking())
+	r.startUnpacking(env)
 	if r.ticks < r.compactionAt {
 		return
 	}

@@ -62,6 +62,8 @@ type repairState struct {
 	end      int64          // the offset at which that entry's frame ends
 	// received are the entries from entry on, while their segment is being unpacked.
 	received []segment.Entry
+	// After unpacking has failed, it pauses for unpackingRetry ticks, until the tick unpackingAt.
+	unpackingRetry, unpackingAt int
 }
 
 // resetProgress prepares for the repair of another place.
@@ -79,6 +81,9 @@ const (
 	repairRangesMax = 64
 	// askEntryTicks is how often the next node is asked while no answer comes.
 	askEntryTicks = roundTripTicks
+	// unpackingRetryMax is the longest pause after unpacking has failed. It is short, because readers wait for the
+	// repair, and a try for which the disk has no room writes nothing.
+	unpackingRetryMax = 50
 )
 
 // corruptionFound handles corruption that some reader has found in the bucket's files. A corrupt index file is no
@@ -225,7 +230,7 @@ func (r *Replica) stepEntries(env *actor.Env, entries []segment.Entry) {
 	n, end, err := r.log.Repair(entries)
 	if errors.Is(err, deletion.ErrUnpacking) {
 		state.received = entries
-		r.sendWork(env, r.log.NextUnpacking())
+		r.startUnpacking(env)
 		return
 	} else if vfs.IsShortage(err) {
 		return // they are asked for again
@@ -248,11 +253,25 @@ func (r *Replica) stepEntries(env *actor.Env, entries []segment.Entry) {
 	r.requestRepair(env)
 }
 
+// startUnpacking begins the unpacking that a repair has asked for, unless unpacking pauses after a failure.
+func (r *Replica) startUnpacking(env *actor.Env) {
+	if r.ticks >= r.repairs.unpackingAt {
+		r.sendWork(env, r.log.NextUnpacking())
+	}
+}
+
 // unpackingEnded goes on with the repair that has waited for a plain segment. After a failure the entries are asked for
 // again.
 func (r *Replica) unpackingEnded(env *actor.Env, err error) {
-	entries := r.repairs.received
-	r.repairs.received = nil
+	state := &r.repairs
+	entries := state.received
+	state.received = nil
+	if err == nil {
+		state.unpackingRetry = 0
+	} else {
+		state.unpackingRetry = min(max(compactionRetryTicks, 2*state.unpackingRetry), unpackingRetryMax)
+		state.unpackingAt = r.ticks + state.unpackingRetry
+	}
 	switch {
 	case r.halted != "":
 	case err != nil:

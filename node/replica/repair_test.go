@@ -6,6 +6,7 @@ import (
 
 	"sierradb/core/actor"
 	"sierradb/core/event"
+	"sierradb/vfs"
 )
 
 // TestRepair_StaysCorrupt gives a node a disk that doesn't keep what is written: it must not ask the others for the
@@ -70,6 +71,32 @@ func TestRepair_PackedAtOnce(t *testing.T) {
 	c.turn(1, actor.Event{Kind: workReply, Body: n.log.running})
 	if n.log.corrupt > 0 || n.log.repairs != 1 {
 		t.Errorf("%d entries are still damaged after %d answers, want none after 1", n.log.corrupt, n.log.repairs)
+	}
+}
+
+// Each failure of the copy lengthens the pause, but never so far that the repair is late once the disk works again.
+func TestRepair_PausesAfterUnpackingHasFailed(t *testing.T) {
+	c, n := corrupted(t)
+	n.log.packed = true
+	c.turn(1, actor.Event{Kind: CorruptionFound, Err: &event.CorruptionError{File: "1.seg"}})
+	c.settle(-1)
+	for _, want := range []int{10, 20, 40, 50, 50} {
+		c.turn(1, actor.Event{Kind: workReply, Body: n.log.running, Err: vfs.ErrNoSpace})
+		pause := 0
+		for ; n.log.running == nil && pause < 1000; pause++ {
+			for node := range c.nodes {
+				c.tick(node, 1)
+			}
+			c.settle(-1)
+		}
+		if pause < want || pause > max(want, askEntryTicks) {
+			t.Fatalf("the next try begins after %d ticks, want %d", pause, want)
+		}
+	}
+	n.log.packed = false
+	c.turn(1, actor.Event{Kind: workReply, Body: n.log.running})
+	if n.log.corrupt > 0 {
+		t.Errorf("%d entries are still corrupt", n.log.corrupt)
 	}
 }
 
