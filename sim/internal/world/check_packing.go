@@ -56,7 +56,12 @@ func (m *Machine) checkCodec(op vfs.Op) *model.Violation {
 	if err != nil {
 		panic("sim: " + err.Error())
 	}
-	if id, _, err := core.ReadIdentity(alone); err == nil && id.Format < segment.Format6 {
+	id, _, err := core.ReadIdentity(alone)
+	if err != nil {
+		return model.Violated("packing", "node %d gets %s compressed by zstd, and its store has no durable format: %v",
+			m.Index, op.To, err)
+	}
+	if id.Format < segment.Format6 {
 		return model.Violated("packing", "node %d gets %s compressed by zstd, and its store has format %d", m.Index, op.To,
 			id.Format)
 	}
