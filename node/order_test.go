@@ -9,6 +9,7 @@ import (
 	"sierradb/core/actor"
 	"sierradb/core/event"
 	"sierradb/core/segment"
+	"sierradb/node/replica"
 )
 
 // openReleased opens a new store in the format in which release 1d05653 made one.
@@ -71,8 +72,10 @@ func TestOrder_UpgradeOfOneBucket(t *testing.T) {
 	c.appendChain("link", 50)
 	c.db.runner.Quiesce()
 	for id := range event.BucketID(4) {
-		if b, err := store.Bucket(id); err != nil || b.LastTick() == 0 {
-			t.Errorf("bucket %d has no ticks: %v", id, err)
-		}
+		c.db.runner.Inspect(replica.ID(id), func(actor.Actor) {
+			if b, err := store.Bucket(id); err != nil || b.LastTick() == 0 {
+				t.Errorf("bucket %d has no ticks: %v", id, err)
+			}
+		})
 	}
 }

@@ -5,6 +5,7 @@ import (
 	"strings"
 	"testing"
 
+	"sierradb/core/actor"
 	"sierradb/core/event"
 )
 
@@ -15,11 +16,11 @@ func TestSubscriptionsAreRefusedBeyondTheirShare(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer db.Close()
-	account := func() *subscriptionMemory {
+	account := func(use func(*subscriptionMemory)) {
 		db.runner.Quiesce()
-		return &db.runner.Actor(event.MemoryBudget).(*MemoryBudget).rest.subscriptions
+		db.runner.Inspect(event.MemoryBudget, func(a actor.Actor) { use(&a.(*MemoryBudget).rest.subscriptions) })
 	}
-	account().limit = 45_000 // room for one subscription of 100 streams, and not for two
+	account(func(m *subscriptionMemory) { m.limit = 45_000 }) // room for one subscription of 100 streams, and not for two
 	large := []string{"ESUB"}
 	for i := range 100 {
 		large = append(large, fmt.Sprint("s", i))
@@ -32,12 +33,16 @@ func TestSubscriptionsAreRefusedBeyondTheirShare(t *testing.T) {
 	}
 	second.subscribe("EPSUB", "*") // it is in the price of a connection
 	first.do("EUNSUB", id)
-	if n := account().sum; n != 0 {
-		t.Errorf("%d bytes count after EUNSUB", n)
-	}
+	account(func(m *subscriptionMemory) {
+		if m.sum != 0 {
+			t.Errorf("%d bytes count after EUNSUB", m.sum)
+		}
+	})
 	second.subscribe(large...)
 	db.Disconnect(second.id)
-	if a := account(); a.sum != 0 || len(a.bySession) != 0 {
-		t.Errorf("%d bytes of %d sessions count after the connection has ended", a.sum, len(a.bySession))
-	}
+	account(func(m *subscriptionMemory) {
+		if m.sum != 0 || len(m.bySession) != 0 {
+			t.Errorf("%d bytes of %d sessions count after the connection has ended", m.sum, len(m.bySession))
+		}
+	})
 }

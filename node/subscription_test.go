@@ -107,7 +107,9 @@ func (c *talker) subscribe(words ...string) string {
 func watches(db *DB) (n int) {
 	db.runner.Quiesce()
 	for b := range db.report.Buckets {
-		n += db.runner.Actor(replica.ID(event.BucketID(b))).(*gateway.Gateway).Replica().Watches()
+		db.runner.Inspect(replica.ID(event.BucketID(b)), func(a actor.Actor) {
+			n += a.(*gateway.Gateway).Replica().Watches()
+		})
 	}
 	return n
 }
@@ -255,7 +257,7 @@ func TestDisconnect_KeepsNobodyWaiting(t *testing.T) {
 	running.Go(func() { db.Input(c.id, resp3.AppendCommand(nil, "PING")) })
 	<-c.writing
 	running.Go(func() { db.Disconnect(c.id) })
-	for db.runner.Actor(c.id) != nil {
+	for db.runner.Inspect(c.id, func(actor.Actor) {}) {
 		runtime.Gosched()
 	}
 	if !db.mu.TryLock() {

@@ -128,12 +128,20 @@ func (r *Runner) Remove(id actor.ID) {
 	}
 }
 
-// Actor returns an actor, or nil if it is gone. Its state may be read only while it is idle: see [Runner.Quiesce].
-func (r *Runner) Actor(id actor.ID) actor.Actor {
-	if w := r.find(id); w != nil {
-		return w.actor
+// Inspect calls look with an actor between two of its batches, and returns false if the actor is gone. look may use the
+// actor's state until it returns, and must not call the runner.
+func (r *Runner) Inspect(id actor.ID, look func(actor.Actor)) bool {
+	w := r.find(id)
+	if w == nil {
+		return false
 	}
-	return nil
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	for w.busy {
+		w.idle.Wait()
+	}
+	look(w.actor)
+	return true
 }
 
 func (r *Runner) find(id actor.ID) *worker {
