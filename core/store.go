@@ -323,6 +323,9 @@ func (s *Store) ID() uuid.UUID { return s.identity.node }
 // Cluster returns the id of the cluster that the node belongs to.
 func (s *Store) Cluster() uuid.UUID { return s.identity.cluster }
 
+// Identity returns what was fixed when the store was created. It must not be called while the actors of a node run.
+func (s *Store) Identity() Identity { return s.identity.public() }
+
 // Node returns the index of this node in its cluster, from 0.
 func (s *Store) Node() int { return int(s.identity.group.node) }
 

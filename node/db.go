@@ -7,6 +7,7 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
+	"io"
 	"io/fs"
 	"log/slog"
 	"os"
@@ -372,6 +373,7 @@ func (db *DB) disconnect() error {
 // directory. Sessions must have been disconnected.
 func (db *DB) Close() error {
 	db.prepareStop(context.Background(), false)
+	db.finishArchive()
 	db.mu.Lock()
 	if db.closed {
 		db.mu.Unlock()
@@ -385,7 +387,11 @@ func (db *DB) Close() error {
 		db.runner.Post(replica.ID(event.BucketID(b)), actor.Event{Kind: actor.Stop})
 	}
 	db.runner.Quiesce()
-	err := db.disconnect()
+	var err error
+	if store, ok := db.node.o.Archive.(io.Closer); ok {
+		err = store.Close() // the runner waits for the requests that are under way
+	}
+	err = errors.Join(err, db.disconnect())
 	db.repairing.Wait()
 	return errors.Join(err, db.node.Close())
 }

@@ -7,6 +7,7 @@ import (
 	"sierradb/core/access"
 	"sierradb/core/actor"
 	"sierradb/core/event"
+	"sierradb/node/internal/archiver"
 	"sierradb/node/loop"
 )
 
@@ -178,6 +179,17 @@ func (db *DB) prepareStop(ctx context.Context, handOver bool) {
 	ctx, cancel := context.WithTimeout(ctx, time.Duration(3*handOverMax))
 	defer cancel()
 	db.node.PrepareStop(handOver, cancel)
+	select {
+	case <-ctx.Done():
+	case <-db.closing:
+	}
+}
+
+// finishArchive waits for [Node.FinishArchive], at most until the database is closed.
+func (db *DB) finishArchive() {
+	ctx, cancel := context.WithTimeout(context.Background(), time.Duration(2*archiver.FinishMax))
+	defer cancel()
+	db.node.FinishArchive(cancel)
 	select {
 	case <-ctx.Done():
 	case <-db.closing:

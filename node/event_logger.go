@@ -43,6 +43,8 @@ type eventLogger struct {
 
 	faults map[string]time.Time // when a fault of a module was logged, by its command
 
+	archiveFailedAt time.Time // when a failure of the archive was logged; zero if its end was logged since
+
 	loginsSince    time.Time // when the present loginsEvery began
 	logins         int       // refused since then
 	loginsUnlogged int       // refused since the last line
@@ -86,6 +88,8 @@ func (j *eventLogger) Observe(fact any) {
 		j.moduleFault(f, time.Now())
 	case *guard.Warning:
 		j.likelyMistake(*f)
+	case *event.ArchiveState:
+		j.archiveChanged(f, time.Now())
 	case *journal.Begun:
 		j.log.Info("buckets share a journal: the data directory has at least format 4 until the next graceful shutdown")
 	case *event.FormatRaised:

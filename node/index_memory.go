@@ -37,7 +37,7 @@ func (x *indexMemory) init(n *Node) (lent int64) {
 	o := &n.o
 	x.limit, x.lentMin = o.Memory, o.MemoryLentMin
 	perBucket := o.bucketShare(shares.Feeds, shares.FeedBytesMin) + shares.QueueCopies*o.QueueBytes
-	x.fixed = o.MemoryReserved + int64(o.Buckets)*perBucket
+	x.fixed = o.MemoryReserved + o.archiveMemory() + int64(o.Buckets)*perBucket
 	x.groups = o.Memory / shares.Groups
 	x.indexes = make([]int64, o.Buckets)
 	return x.lent()

@@ -16,6 +16,7 @@ import (
 	"sierradb/core/placement"
 	"sierradb/node/coordinator"
 	"sierradb/node/formation"
+	"sierradb/node/internal/archiver"
 	"sierradb/node/internal/runner"
 	"sierradb/node/remote"
 	"sierradb/node/replica"
@@ -94,7 +95,7 @@ func (db *DB) join(ctx context.Context, files vfs.FS, o Options, startup *Startu
 	}
 	self := Self{
 		ID: d.options.ID, Node: o.Node, Nodes: max(o.Nodes, o.Node+1), Life: 1, Files: files, Maps: d.maps, Admit: db.admit,
-		Actors: []actor.ID{formation.ID(), event.Reporter, event.Planner},
+		Actors: []actor.ID{formation.ID(), event.Reporter, event.Planner, archiver.ID},
 	}
 	settings := formation.Settings{
 		Nodes: max(o.Nodes, 1), Buckets: o.Buckets, Partitions: o.Partitions, SegmentSize: o.SegmentSize,

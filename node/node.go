@@ -28,6 +28,7 @@ import (
 	"sierradb/node/coordinator"
 	"sierradb/node/feed"
 	"sierradb/node/gateway"
+	"sierradb/node/internal/archiver"
 	"sierradb/node/internal/router"
 	"sierradb/node/planner"
 	"sierradb/node/remote"
@@ -190,6 +191,9 @@ func (n *Node) addActors(gateways []*gateway.Gateway) {
 	host.Add(router.CheckerID, router.NewChecker(o.Buckets))
 	n.policy.Set(n.firstPolicy())
 	host.Add(event.Reporter, newReporter(n))
+	if o.Archive != nil {
+		host.Add(archiver.ID, n.newArchiver())
+	}
 	host.Add(departureID, &departure{node: n, router: n.router()})
 }
 
@@ -244,7 +248,8 @@ func (n *Node) replicaOptions(id event.BucketID) replica.Options {
 		CompactionAfter: actor.Instant(n.o.SweepAfter), KeepEvery: actor.Instant(n.o.KeepEvery), KeepPaused: n.o.KeepPaused,
 		ClockJump: actor.Instant(n.o.ClockJump), Clocks: &n.clocks, DeletionMemory: n.store.DeletionMemory(),
 		Members: n.store.Members(), RestoredAt: n.store.RestoredAt(), Nodes: n.nodes(),
-		Node: uint32(n.store.Node()), Life: n.store.Life(), Map: n.maps.Get(), FilesOf: n.dialFiles}
+		Node: uint32(n.store.Node()), Life: n.store.Life(), Map: n.maps.Get(), FilesOf: n.dialFiles,
+		Archived: n.o.Archive != nil}
 }
 
 func (n *Node) routerOptions(version string) router.Options {

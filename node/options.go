@@ -63,6 +63,11 @@ type Options struct {
 	// pauses retention by age; 24 hours.
 	ClockJump time.Duration
 
+	// Archive is backup.to: the node ships the buckets that it leads there; nil: there is no archive.
+	Archive         ArchiveStore
+	ArchiveInterval time.Duration // backup.interval_ms: how often it does so; 5 s
+	ArchiveUndo     time.Duration // backup.undo_days: for so long the archive keeps deleted content; 7 days
+
 	// Memory is what the process may hold, in bytes; 0: there is no limit. What is left after
 	// MemoryReserved, the indexes, subscriptions, the shares of feeds and groups and three times the queues of appends
 	// is lent to clients, but at least MemoryLentMin. See [MemoryBudget]. Open then sets the limit of the Go
@@ -104,6 +109,8 @@ const (
 	DefaultTransferRate    = 400 << 20
 	DefaultKeepEvery       = time.Hour
 	DefaultClockJump       = 24 * time.Hour
+	DefaultArchiveInterval = 5 * time.Second
+	DefaultArchiveUndo     = 7 * 24 * time.Hour
 	DefaultLentMin         = shares.BudgetMin
 
 	SegmentSizeMin = 4 << 10
@@ -111,6 +118,10 @@ const (
 	QueueBytesMax  = 512 << 20
 	RepairAfterMin = 5 * time.Second
 	ClockJumpMin   = time.Minute
+
+	ArchiveIntervalMin = 100 * time.Millisecond
+	ArchiveIntervalMax = time.Hour
+	ArchiveUndoMax     = 3650 * 24 * time.Hour
 )
 
 // withDefaults fills in what is zero.
@@ -133,6 +144,8 @@ func (o Options) withDefaults() Options {
 	o.JournalSize, o.ClockJump = cmp.Or(o.JournalSize, DefaultJournalSize), cmp.Or(o.ClockJump, DefaultClockJump)
 	o.SweepAfter, o.KeepEvery = cmp.Or(o.SweepAfter, DefaultCompactionAfter), cmp.Or(o.KeepEvery, DefaultKeepEvery)
 	o.SweepRate, o.TransferRate = cmp.Or(o.SweepRate, DefaultCompactionRate), cmp.Or(o.TransferRate, DefaultTransferRate)
+	o.ArchiveInterval = cmp.Or(o.ArchiveInterval, DefaultArchiveInterval)
+	o.ArchiveUndo = cmp.Or(o.ArchiveUndo, DefaultArchiveUndo)
 	if o.Commands == nil {
 		o.Commands = commands.Builtin()
 	}
@@ -173,6 +186,11 @@ func (o Options) Check() error {
 		return fmt.Errorf("%w: PlainSegments must not be negative", event.ErrInvalid)
 	case o.ClockJump < ClockJumpMin:
 		return fmt.Errorf("%w: keep.clock_jump_ms must be at least %d", event.ErrInvalid, ClockJumpMin.Milliseconds())
+	case o.ArchiveInterval < ArchiveIntervalMin || o.ArchiveInterval > ArchiveIntervalMax:
+		return fmt.Errorf("%w: backup.interval_ms must be %d to %d",
+			event.ErrInvalid, ArchiveIntervalMin.Milliseconds(), ArchiveIntervalMax.Milliseconds())
+	case o.ArchiveUndo < 0 || o.ArchiveUndo > ArchiveUndoMax:
+		return fmt.Errorf("%w: backup.undo_days must be 1 to %d", event.ErrInvalid, ArchiveUndoMax/(24*time.Hour))
 	case o.Timeout < time.Millisecond:
 		return fmt.Errorf("%w: append.timeout_ms must be at least 1", event.ErrInvalid)
 	}

@@ -13,6 +13,7 @@ import (
 	"sierradb/core/event"
 	"sierradb/core/placement"
 	"sierradb/node/formation"
+	"sierradb/node/internal/archiver"
 	"sierradb/node/internal/router"
 	"sierradb/node/planner"
 	"sierradb/node/replica"
@@ -38,6 +39,9 @@ type reporter struct {
 	reviewing, reviewAgain bool    // the planner has not answered yet, and there is news since
 
 	disks []replica.Disks // by bucket: what its replica was told of the other nodes
+
+	archive   *event.ArchiveState // nil until the archiver has said how the archive is
+	archiveAt actor.Instant
 
 	roster roster
 }
@@ -126,6 +130,8 @@ func (r *reporter) Step(env *actor.Env, ev *actor.Event) {
 		s := ev.Body.(*router.ClusterSurvey)
 		s.Cluster = r.cluster(env)
 		env.Tell(ev.From, actor.Event{Kind: router.ClusterReply, Body: s})
+	case archiver.Changed:
+		r.archive, r.archiveAt = ev.Body.(*event.ArchiveState), env.Now
 	case usersChanged:
 		r.setPolicy(env, access.Policy{Users: ev.Body.(*access.Users)})
 	case sessionBegan:

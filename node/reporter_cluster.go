@@ -52,7 +52,7 @@ func (r *reporter) cluster(env *actor.Env) *event.Cluster {
 	c := &event.Cluster{
 		Map: placed, RepairAfter: actor.Instant(r.node.o.RepairAfter),
 		Node: r.node.o.Node, Nodes: make([]event.NodeState, len(r.others)), Connections: r.roster.connections,
-		Clients: len(r.roster.sessions),
+		Clients: len(r.roster.sessions), Archive: r.archiveState(now),
 	}
 	for i := range r.others {
 		h, n := &r.others[i], &c.Nodes[i]
@@ -91,4 +91,17 @@ func (r *reporter) cluster(env *actor.Env) *event.Cluster {
 		}
 	}
 	return c
+}
+
+// archiveState returns how the archive is now, or nil if the node has none.
+func (r *reporter) archiveState(now actor.Instant) *event.ArchiveState {
+	if r.node.o.Archive == nil {
+		return nil
+	}
+	if r.archive == nil {
+		return new(event.ArchiveState)
+	}
+	state := *r.archive
+	state.Age += now - r.archiveAt
+	return &state
 }

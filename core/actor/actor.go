@@ -12,7 +12,7 @@
 //     inside Step have happened.
 //  2. Flush is called once a batch of events has been processed: one or more calls of Step,
 //     then one of Flush. A replica does its group commit there.
-//  3. Durability is the only asynchronous file operation: a [Barrier] asks for a sync, and its
+//  3. Only a [Barrier] is asynchronous: it asks for a sync, or for other work that waits, and its
 //     completion arrives as a [BarrierDone] event.
 //  4. Events from one actor to another arrive in the order in which they were sent. There is
 //     no order between different pairs of actors. No event is lost while both actors live; an
@@ -45,11 +45,12 @@ const (
 	Drainer                     // makes the journal's content durable in the segments, to free the journal
 	Checker                     // asks for read indexes on behalf of all sessions that merge buckets
 	Pacer                       // limits how fast the buckets of a node compact segments (N is 0) or transfer files (1)
+	Archiver                    // ships the logs that its node leads to the archive
 )
 
 var roleNames = [...]string{
 	"none", "replica", "session", "caller", "founder", "budget", "reporter", "indexer", "guest", "planner", "dealer",
-	"journal", "drainer", "checker", "pacer",
+	"journal", "drainer", "checker", "pacer", "archiver",
 }
 
 func (r Role) String() string {
@@ -239,6 +240,9 @@ type Barrier struct {
 	Files []vfs.File
 	Dirs  []string
 	Token uint64
+	// Work, if not nil, is called after the syncs, and its error is that of the barrier. It runs beside the actor, so it
+	// may wait, and may use only what the actor leaves alone until the barrier has ended.
+	Work func() error
 }
 
 // Tell sends an event to another actor of this node.

@@ -144,6 +144,7 @@ type Bucket struct {
 	deletions deletions
 	// packingTurn is the index in segs at which the search for a segment to pack begins.
 	packingTurn int
+	unshipped   uint64 // see AwaitArchive
 	// covered is the last entry that the index files had at Open, if recovery reads the whole log nevertheless. Entries
 	// up to covered are not indexed again.
 	covered  uint64

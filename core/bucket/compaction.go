@@ -137,7 +137,7 @@ func (b *Bucket) isReplaceable(i int) bool {
 func (b *Bucket) needsCompaction(i int, wall, patience int64) bool {
 	o := &b.deletions.debts[i]
 	mostlyDead := 2*o.dead > b.segs[i+1].before-b.segs[i].before
-	if b.isDue(o, wall, patience) || o.expired || mostlyDead {
+	if b.isDue(o, wall, patience) || (o.expired || mostlyDead) && !b.awaitsArchive(i) {
 		return true
 	}
 	return o.first > 0 && b.opts.Reserve.IsShort()

@@ -36,6 +36,11 @@ const (
 
 	KeepStream Kind = "keepstream" // as Keep, for a Rule that is exact; it needs format 6
 
+	// The records about the archive need format 6.
+
+	Purge   Kind = "purge"   // the deletions up to Archival.Purged are to leave the archive, and can't be undone
+	History Kind = "history" // in bucket 0: the archive goes on in the directory of Archival.History
+
 	// The records about time have no payload: their stored time is what they say. See [Timeline].
 
 	Hold   Kind = "hold"   // the leader does not know the time: commit times from here on are decided later
@@ -57,6 +62,14 @@ type Record struct {
 	Event  Numbered
 	Expiry Expiry
 	Rule   event.Rule
+
+	Archival Archival
+}
+
+// Archival is what records say about the archive.
+type Archival struct {
+	Purged  Mark
+	History uint64
 }
 
 // RuleRecord returns the record that sets a retention policy, or ends it.
@@ -116,6 +129,8 @@ func (r *Record) Transaction(own event.PartitionID) event.Transaction {
 //	erase   partition | sequence
 //	expire  prefix | mark
 //	keep    prefix | age in milliseconds | length; keepstream has a stream id for the prefix
+//	purge   mark
+//	history number
 func (r *Record) appendTo(b []byte) []byte {
 	switch r.Kind {
 	case Trim:
@@ -128,6 +143,10 @@ func (r *Record) appendTo(b []byte) []byte {
 		b = varint.Append(varint.AppendBytes(b, r.Expiry.Prefix), uint64(r.Expiry.Through))
 	case Keep, KeepStream:
 		b = appendRule(b, r.Rule)
+	case Purge:
+		b = varint.Append(b, uint64(r.Archival.Purged))
+	case History:
+		b = varint.Append(b, r.Archival.History)
 	}
 	return b
 }
@@ -153,6 +172,10 @@ func Decode(ev *event.Event) Record {
 		rec.Expiry = Expiry{r.text(), Mark(r.Uint())}
 	case Keep, KeepStream:
 		rec.Rule = r.rule(rec.Kind == KeepStream)
+	case Purge:
+		rec.Archival.Purged = Mark(r.Uint())
+	case History:
+		rec.Archival.History = r.Uint()
 	}
 	if r.Bad {
 		return Record{}

@@ -22,6 +22,7 @@ type State struct {
 	expiries   []Expiry     // by prefix; replaced, never changed, as is the field rules
 	rules      []event.Rule // by scope
 	timeline   Timeline
+	archival   Archival
 }
 
 // degree is small, since each record copies the nodes on its path that a snapshot has.
@@ -76,8 +77,15 @@ func (s *State) Apply(r *Record) {
 			s.rules = append(s.rules, r.Rule)
 			slices.SortFunc(s.rules, event.Rule.CompareScope)
 		}
+	case Purge:
+		s.archival.Purged = max(s.archival.Purged, r.Archival.Purged)
+	case History:
+		s.archival.History = r.Archival.History
 	}
 }
+
+// Archival returns what the records say about the archive.
+func (s *State) Archival() Archival { return s.archival }
 
 func (s *State) setFirst(f First) {
 	if _, replaced := s.firsts.ReplaceOrInsert(f); !replaced {
@@ -169,7 +177,8 @@ func SplitRules(rules []event.Rule) (prefixes, exact []event.Rule) {
 }
 
 // Append appends the state to b: its firsts, erased events, expiries and retention policies for prefixes as in records,
-// the corrections of its timeline, and the exact policies if there are any. Each list has its count before it.
+// the corrections of its timeline, and, as far as they are needed, the exact policies and the marks of the archive.
+// Each list has its count before it.
 func (s *State) Append(b []byte) []byte {
 	b = varint.Append(b, uint64(s.firsts.Len()))
 	s.firsts.Ascend(func(f First) bool {
@@ -187,8 +196,12 @@ func (s *State) Append(b []byte) []byte {
 	}
 	prefixes, exact := SplitRules(s.rules)
 	b = s.timeline.appendTo(appendRules(b, prefixes))
-	if len(exact) > 0 {
+	hasArchival := s.archival != Archival{}
+	if len(exact) > 0 || hasArchival {
 		b = appendRules(b, exact)
+	}
+	if hasArchival {
+		b = varint.Append(b, uint64(s.archival.Purged), s.archival.History)
 	}
 	return b
 }
@@ -220,6 +233,9 @@ func DecodeState(b []byte, partitions int) *State {
 			s.rules = append(s.rules, r.rule(true))
 		}
 		slices.SortFunc(s.rules, event.Rule.CompareScope)
+	}
+	if len(r.Rest) > 0 {
+		s.archival = Archival{Purged: Mark(r.Uint()), History: r.Uint()}
 	}
 	if r.Bad {
 		return nil

@@ -152,6 +152,8 @@ type Cluster struct {
 
 	Map         *placement.Map // nil: each node has each bucket
 	RepairAfter actor.Instant  // how long a node may be silent before its replicas are made anew
+
+	Archive *ArchiveState // nil: the node has no backup.to
 }
 
 // ClockDoubt says why the leader of a bucket has paused retention by age, as far as that is known.

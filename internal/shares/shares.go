@@ -21,6 +21,8 @@ const (
 	Groups = 8
 	// Deletions is for trimmed streams and erased events.
 	Deletions = 3
+	// Archive is for the pieces on their way to the archive, and for the records of a purge.
+	Archive = 8
 )
 
 // ErasureReserve is the part of the share of deletions that trims must leave to erasures, as a divisor. The law may

@@ -195,7 +195,8 @@ func (g *Gateway) stepOther(env *actor.Env, ev *actor.Event) bool {
 			g.reader.Lost(env, uint32(ev.Token))
 		}
 	case replica.CorruptionFound:
-		if g.away && ev.From.Role != actor.ReadServer && ev.From.Role != actor.Indexer {
+		if g.away && ev.From.Role != actor.ReadServer && ev.From.Role != actor.Indexer &&
+			ev.From.Role != actor.Archiver {
 			g.reader.Distrust(env)
 			return false
 		}

@@ -133,7 +133,10 @@ func (g *Gateway) append(env *actor.Env, ev *actor.Event) {
 func (g *Gateway) lookUp(env *actor.Env, ev *actor.Event) {
 	l := ev.Body.(*replica.Lookup)
 	switch {
-	case !g.away && g.replica != nil:
+	case l.Kind == replica.AtLeader && (g.replica == nil || !g.replica.ShipsLog() || l.Visit == nil):
+		l.Err = event.ErrNotLeader
+		env.Tell(ev.From, actor.Event{Kind: replica.LookupReply, Body: l})
+	case !g.away && g.replica != nil, l.Kind == replica.AtLeader:
 		g.replica.Step(env, ev)
 	case g.away && ev.From.Role != actor.ReadServer:
 		g.reader.Lookup(env, ev.From, l)

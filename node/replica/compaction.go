@@ -36,6 +36,7 @@ func (r *Replica) tickCompaction(env *actor.Env) {
 	}
 	r.compactionAt = r.ticks + compactionTicks
 	r.compactionOverdue = r.log.Overdue(env.Wall, r.o.patience())
+	r.log.AwaitArchive(r.unshipped())
 	w := r.log.NextWork(env.Wall, r.o.patience())
 	if w == nil && r.ticks >= r.packingAt && len(r.repairs.found) == 0 {
 		w = r.log.NextPacking()

@@ -2,6 +2,8 @@ package replica
 
 import (
 	"sierradb/core/event"
+	"sierradb/core/segment"
+	"sierradb/internal/archive"
 	"sierradb/node/feed"
 )
 
@@ -18,6 +20,12 @@ type Log interface {
 	// is none: the end of the restored entries, or the place behind one of the entries that forks names. A fork before
 	// an accepted loss, or before the entry unrecorded, does not count.
 	ForkBefore(p event.Place, forks []uint64, unrecorded uint64) (event.Place, bool, error)
+
+	archive.Log
+	// Entry reads an entry from its file.
+	Entry(index uint64) (segment.Entry, error)
+	// AwaitArchive says that the archive lacks the entries from an index on; with 0 it lacks none.
+	AwaitArchive(first uint64)
 
 	raftLog
 	indexLog

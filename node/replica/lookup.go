@@ -31,6 +31,7 @@ type Lookup struct {
 	// by source, the first sequence of the source's partition behind that fork.
 	Resume bool
 	Lost   []uint64
+	Visit  func(*actor.Env, *Replica) // AtLeader
 
 	Err        error
 	Found      bool               // the event, or at least one event of the stream or partition
@@ -292,6 +293,9 @@ func (r *Replica) lookUp(env *actor.Env, from actor.ID, l *Lookup) {
 	l.Positions, l.First = l.Positions[:0], 0
 	switch l.Kind {
 	case ReadIndex:
+		return
+	case AtLeader:
+		r.visit(env, l)
 		return
 	case event.Subscribe:
 		r.subscribe(env, from, l)

@@ -31,6 +31,7 @@ type Options struct {
 	KeepPaused      bool          // or not at all
 	ClockJump       actor.Instant // the largest jump of the clock that is trusted
 	Clocks          *Clocks       // of the other nodes
+	Archived        bool          // the node ships the buckets that it leads to an archive
 
 	Members []event.Member // with which the Raft group was founded; nil: this replica alone
 	ID      uint64         // Raft id of the replica; 0: that of the member on its node

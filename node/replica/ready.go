@@ -57,6 +57,7 @@ func (r *Replica) handleReady(env *actor.Env, rd raft.Ready) {
 		for i := 0; r.isLeader && r.termStart == 0 && i < n; i++ {
 			if rd.Entries[i].GetTerm() == r.term {
 				r.termStart = rd.Entries[i].GetIndex()
+				r.beginArchiving(env)
 				env.Hooks.Observe(&event.Leading{Bucket: r.o.Bucket, Term: r.term, First: r.termStart, Reason: r.reasonToLog()})
 			}
 		}

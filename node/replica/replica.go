@@ -173,8 +173,9 @@ type Replica struct {
 	replacedDisks   map[uint32]int // by node: the timer tick up to which its disk counts as replaced
 	disks           Disks          // of the other nodes
 
-	time  timekeeping
-	noise noise
+	archiving archiving
+	time      timekeeping
+	noise     noise
 
 	ticks             int       // timer ticks in this life; the pauses below are in these ticks
 	marks             [2]uint64 // lastIndex at the start of the previous period of joinTicks, and of this one

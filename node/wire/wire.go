@@ -65,6 +65,9 @@ const Format6 = 7
 // Resuming is the version that brought RESUME to read servers.
 const Resuming = 7
 
+// Archiving is the version that brought the messages of archivers.
+const Archiving = 7
+
 // NewestFormat returns the newest format of logs that a node reads which speaks a version.
 func NewestFormat(version uint8) segment.StoreFormat {
 	switch {

@@ -60,7 +60,7 @@ func (b *barrier) Run(turn loop.Turn) {
 	began := time.Now()
 	err := r.sync(b.Barrier)
 	took := time.Since(began)
-	if r.meter != nil {
+	if r.meter != nil && len(b.Files)+len(b.Dirs) > 0 {
 		r.meter.Synced(took)
 	}
 	if w.syncsLog() {
@@ -83,6 +83,9 @@ func (r *Runner) sync(b actor.Barrier) error {
 		if err := r.fs.SyncDir(dir); err != nil {
 			return err
 		}
+	}
+	if b.Work != nil {
+		return b.Work()
 	}
 	return nil
 }

@@ -1,0 +1,76 @@
+package bucket
+
+import (
+	"sierradb/core/deletion"
+	"sierradb/core/event"
+	"sierradb/core/segment"
+)
+
+// What the archive needs of a bucket.
+
+// PlaceOf returns where the frame of an applied entry is, with its crc.
+func (b *Bucket) PlaceOf(index uint64) (event.Place, error) {
+	if index == b.applied && b.corruptRangeAt(index) == nil {
+		return b.End(), nil
+	}
+	_, at, err := b.entry(index)
+	return at, err
+}
+
+// Extent returns where the applied frames from an entry on are, as far as they stand in the same segment.
+func (b *Bucket) Extent(first uint64) (segment.Extent, error) {
+	if cr := b.corruptRangeAt(first); cr != nil {
+		return segment.Extent{}, cr.Corruption()
+	}
+	s, off, err := b.locate(first)
+	if err != nil {
+		return segment.Extent{}, err
+	}
+	last := b.applied
+	if next := int(s.number); next < len(b.segs) {
+		last = min(last, b.segs[next].base-1)
+	}
+	return segment.Extent{Reader: s.reader, Offset: off, Bytes: s.end - off, Last: last}, nil
+}
+
+// Debt returns the last record that concerns a segment, and up to where the segment's file shows all deletions. start
+// is the offset of its first frame.
+func (b *Bucket) Debt(number uint64) (last, shown deletion.Mark, start int64) {
+	if number > uint64(len(b.segs)) {
+		return 0, 0, 0
+	}
+	var o debt
+	if number <= uint64(len(b.deletions.debts)) {
+		o = b.deletions.debts[number-1]
+	}
+	switch {
+	case !b.IsWhole(): // records may be lost
+	case o.first > 0:
+		shown = o.first - 1
+	default:
+		shown = deletion.MarkOf(b.End())
+	}
+	return o.last, shown, b.segs[number-1].start
+}
+
+// Archival returns what the records say about the archive.
+func (b *Bucket) Archival() deletion.Archival { return b.deletions.state.Archival() }
+
+// Records returns the positions of the first records behind a mark, at most limit.
+func (b *Bucket) Records(behind deletion.Mark, limit int) ([]segment.Position, error) {
+	own, count := event.PartitionID(b.opts.Partitions), event.Version(b.deletions.records)
+	first, err := b.firstBehind(own, deletion.Stream, 0, count, behind)
+	if err != nil || first == count {
+		return nil, err
+	}
+	return b.StreamPositions(nil, own, deletion.Stream, uint64(first), uint64(count)-1, limit, false)
+}
+
+// AwaitArchive says that the archive lacks the entries from an index on; with 0 it lacks none. Their segments are then
+// compacted only when that is due or the disk is short, so that an undo finds their content in the archive.
+func (b *Bucket) AwaitArchive(first uint64) { b.unshipped = first }
+
+// awaitsArchive says whether the early compaction of segs[i], which is not the last segment, has to wait.
+func (b *Bucket) awaitsArchive(i int) bool {
+	return b.unshipped > 0 && b.unshipped < b.segs[i+1].base && !b.opts.Reserve.IsShort()
+}

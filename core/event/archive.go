@@ -1,0 +1,35 @@
+package event
+
+import "sierradb/core/actor"
+
+// ArchiveState says how the archive is doing, as a node has last heard from the leader of bucket 0.
+type ArchiveState struct {
+	Directory string // in the target; "" while it is unknown
+	// Age is how long ago the latest moment was of which the archive is known to have everything. Until a node knows of
+	// one, it counts from its own start.
+	Age actor.Instant
+	Err string // why the archive does not work now, or ""
+	// Others are the directories with other histories of this store, or with the store before a restore. No server
+	// changes them, so they may have deleted content.
+	Others []string
+	Proofs []ArchiveProof // by bucket; nil while they are unknown
+}
+
+// ArchiveProof says which deletions of a bucket have reached the archive.
+type ArchiveProof struct {
+	Term  uint64      // of the leader that says so
+	Clean uint64      // a mark: the last point has the records up to there, and no object has what they have deleted
+	Why   ArchiveWait // Clean is not further on
+}
+
+// ArchiveWait is why the archive may still have deleted content.
+type ArchiveWait uint8
+
+// The reasons.
+const (
+	ArchiveUnsettled  ArchiveWait = iota // an object of an earlier leader, or of a failed request, may still appear
+	ArchiveBehind                        // the last point ends there
+	ArchiveKeeps                         // the content is kept for an undo
+	ArchivePurging                       // the content is being removed
+	ArchiveLogCorrupt                    // the leader's log has a corrupt range, which may hide records
+)

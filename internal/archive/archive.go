@@ -1,0 +1,145 @@
+// Package archive is the continuous backup: it keeps the logs of all buckets in an object store, a few seconds behind.
+//
+// The archive has two kinds of objects, which never change once they are written. A [Piece] has some committed frames
+// of one segment. A [Point] says where each log ends at one cut (contract D15), so a restore needs only the last point
+// and the pieces up to its ends. docs/internals/format.md specifies both.
+//
+// The leader of each bucket has a [Shipper], which writes, joins and purges the bucket's pieces. The leader of bucket 0
+// also has the [PointWriter]. In each round, that sends an [Ask] with a tick to all nodes, collects the [Progress] of
+// each bucket, and writes a point once the pieces reach the cut. Neither of them waits for the store: they return a
+// [Job], which runs beside its actor, and which they take back afterwards.
+package archive
+
+import (
+	"errors"
+	"fmt"
+	"strings"
+
+	"github.com/google/uuid"
+
+	"sierradb/core/actor"
+	"sierradb/core/event"
+	"sierradb/core/segment"
+)
+
+// Store is an object store, such as a bucket of S3. Names have slashes between their parts. The methods may be called
+// from several goroutines. Each returns within a bounded time, and its error never shows a secret.
+type Store interface {
+	// Put stores an object whole or not at all, durably, in place of any other with its name. After an error the object
+	// may still appear.
+	Put(name string, data []byte) error
+	// Get returns an object, or an error that wraps vfs.ErrNotExist.
+	Get(name string) ([]byte, error)
+	// List returns the names directly below a directory, which is "" or ends with a slash, in any order. The names of
+	// directories end with a slash. A directory without objects has no names, and that is no error. What is left of an
+	// unfinished Put must have a name that ends with vfs.TempSuffix.
+	List(dir string) ([]string, error)
+	// Delete removes an object. It is no error if there is none.
+	Delete(name string) error
+	// Within returns the same store, whose Put gives up once a time has passed from now on. Without such a deadline, a
+	// deposed leader could store content at any time after its deletion was proved.
+	Within(limit actor.Instant) Store
+}
+
+// Options are the same for the shippers and the point writer of a node.
+type Options struct {
+	Cluster    uuid.UUID
+	Salt       uint64
+	Buckets    int
+	Partitions int
+	Identity   []byte // the store.state that a point has
+
+	Interval   actor.Instant // from one round to the next
+	Undo       actor.Instant // for so long, at least, the archive keeps the content that a deletion has removed
+	PieceBytes int64         // the most bytes of frames in a piece, unless it has a single frame
+	Memory     int64         // for the jobs that run at one time
+}
+
+// PieceBytes is the usual value of Options.PieceBytes.
+const PieceBytes = 8 << 20
+
+// PutLimit is how long after the start of its job a Put must have ended, for an interval between rounds.
+func PutLimit(interval actor.Instant) actor.Instant { return max(12*interval, 10*actor.Second) }
+
+// QueueLimit is how long after its leader's read index a job may still be started.
+func (o *Options) QueueLimit() actor.Instant { return PutLimit(o.Interval) / 2 }
+
+// settleTime is how long after a change of leader, or after a failed Put, an object may still appear. A store has half
+// of PutLimit, from the deadline of a request, to show its outcome in listings.
+func (o *Options) settleTime() actor.Instant { return 2 * PutLimit(o.Interval) }
+
+// listEvery is how often the objects are listed while nothing is wrong, so that a lost one is written again.
+const listEvery = 3600 * actor.Second
+
+// deletesMax is how many objects one job deletes.
+const deletesMax = 16
+
+func (o *Options) seed(b event.BucketID, number uint64) uint32 {
+	return segment.Seed(o.Salt, b, number)
+}
+
+// Directory returns where a cluster keeps one history of its logs. The first history has the number 0.
+func Directory(cluster uuid.UUID, history uint64) string {
+	return fmt.Sprintf("%s-%016x/", cluster, history)
+}
+
+// ParseDirectory returns the cluster whose archive a directory has, or false if the name is not that of an archive.
+func ParseDirectory(name string) (cluster uuid.UUID, ok bool) {
+	const idSize = 36
+	if len(name) < idSize {
+		return cluster, false
+	}
+	cluster, err := uuid.Parse(name[:idSize])
+	var history uint64
+	_, scanErr := fmt.Sscanf(name[idSize:], "-%x/", &history)
+	return cluster, err == nil && scanErr == nil && Directory(cluster, history) == name
+}
+
+// LogDirectory returns the directory with the pieces of a bucket.
+func LogDirectory(dir string, b event.BucketID) string { return fmt.Sprintf("%slog/%05d/", dir, b) }
+
+// PointDirectory returns the directory with the points.
+func PointDirectory(dir string) string { return dir + "points/" }
+
+// A CorruptError says that an object is not what its name says.
+type CorruptError struct {
+	Object string
+	Reason string
+}
+
+func (e *CorruptError) Error() string {
+	return fmt.Sprintf("the object %s is corrupt: %s", e.Object, e.Reason)
+}
+
+// IsCorrupt says whether an error is a [CorruptError].
+func IsCorrupt(err error) bool {
+	_, is := errors.AsType[*CorruptError](err)
+	return is
+}
+
+// fetch gets an object and decodes it. It gets a corrupt one again, because the fault may be that of the way here.
+func fetch[T any](store Store, name string, decode func([]byte) (T, error)) (value T, err error) {
+	for range 2 {
+		var data []byte
+		data, err = store.Get(name)
+		if err != nil {
+			return value, err
+		}
+		value, err = decode(data)
+		if err == nil {
+			return value, nil
+		}
+	}
+	return value, &CorruptError{Object: name, Reason: err.Error()}
+}
+
+// textMax is the most bytes of an error that other nodes are told.
+const textMax = 500
+
+func textOf(err error) string {
+	if err == nil {
+		return ""
+	}
+	text := err.Error()
+	return strings.ToValidUTF8(text[:min(len(text), textMax)], "")
+}

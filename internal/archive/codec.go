@@ -1,0 +1,41 @@
+package archive
+
+import (
+	"fmt"
+
+	"github.com/klauspost/compress/zstd"
+)
+
+// A process has one compressor, for which the jobs take turns. So the archive never takes more than one core from the
+// appends, however far it is behind. Neither the compressor nor the decompressors start a goroutine.
+var (
+	compressor = created(zstd.NewWriter(nil, zstd.WithEncoderLevel(zstd.SpeedFastest), zstd.WithEncoderConcurrency(1),
+		zstd.WithWindowSize(1<<20), zstd.WithLowerEncoderMem(true)))
+	decompressor = created(zstd.NewReader(nil, zstd.WithDecoderConcurrency(2), zstd.WithDecodeAllCapLimit(true)))
+)
+
+// created returns the result of a constructor that fails only for invalid options.
+func created[T any](v T, err error) T {
+	if err != nil {
+		panic(err)
+	}
+	return v
+}
+
+func compress(plain []byte) []byte {
+	return compressor.EncodeAll(plain, make([]byte, 0, len(plain)/4))
+}
+
+// decompress returns the content of an object, which may have up to limit bytes.
+func decompress(object []byte, limit int64) ([]byte, error) {
+	const slack = 64 // with room behind the content, the decompressor may copy whole words, which is faster
+	var header zstd.Header
+	if header.Decode(object) == nil && header.HasFCS {
+		limit = int64(min(uint64(limit), header.FrameContentSize))
+	}
+	plain, err := decompressor.DecodeAll(object, make([]byte, 0, limit+slack))
+	if err != nil {
+		return nil, fmt.Errorf("it can't be decompressed: %w", err)
+	}
+	return plain, nil
+}

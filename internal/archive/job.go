@@ -1,0 +1,53 @@
+package archive
+
+import "sierradb/core/actor"
+
+// A Job is a short sequence of requests to the store. It runs beside its actor, so it uses only what it was given, and
+// leaves its results for the shipper or the point writer that takes it back.
+type Job struct {
+	Bytes int64 // of memory that it needs
+
+	run   func(Store) error
+	done  func(now actor.Instant, err error) // it is called when the job is taken back, if it has run
+	owner any
+	ran   bool
+	err   error
+}
+
+// Run does the job.
+func (j *Job) Run(store Store) {
+	j.err = j.run(store)
+	j.ran = true
+}
+
+// HasRun reports whether Run has returned. A job that has not run may be given back as well, and changes nothing.
+func (j *Job) HasRun() bool { return j.ran }
+
+// Err returns why the job has failed, or nil.
+func (j *Job) Err() error { return j.err }
+
+// end takes the results of a job over, unless it was that of an earlier term or history.
+func (j *Job) end(owner any, now actor.Instant) {
+	if j != nil && j.owner == owner && j.ran {
+		j.done(now, j.err)
+	}
+}
+
+// attempts are the tries of one kind of job, with pauses that grow while they fail.
+type attempts struct {
+	err     error // of the last one
+	pause   actor.Instant
+	retryAt actor.Instant
+}
+
+func (a *attempts) note(now actor.Instant, err error, pauseMax actor.Instant) {
+	if err == nil {
+		*a = attempts{}
+		return
+	}
+	a.err = err
+	a.pause = min(max(2*a.pause, pauseMax/16), pauseMax)
+	a.retryAt = now + a.pause
+}
+
+func (a *attempts) isDue(now actor.Instant) bool { return now >= a.retryAt }

@@ -1,0 +1,171 @@
+package archive
+
+import (
+	"errors"
+	"math"
+
+	"sierradb/core/actor"
+	"sierradb/core/event"
+	"sierradb/core/varint"
+)
+
+// An Ask goes from the point writer to all nodes: at the start of a round, while it waits, and at its end. Nobody
+// changes it once it is sent.
+type Ask struct {
+	// Term is that of bucket 0, and Serial counts the asks in it. A node follows the highest that it has heard.
+	Term, Serial uint64
+	History      uint64
+	Ready        bool  // the store has been listed, and pieces may be written
+	Tick         int64 // of the cut that is wanted, 0 if none is
+	Saved        []End // by bucket: of the last point; nil if there is none
+	SavedTick    int64 // the archive has everything up to this tick
+	State        event.ArchiveState
+}
+
+// Progress is what the leader of a bucket knows of the bucket's pieces.
+type Progress struct {
+	Bucket  event.BucketID
+	Term    uint64
+	History uint64
+
+	// Tick is that of the ask which Cut answers, or 0. TooLate says that the leader can't cut its log at that tick any
+	// more, or began to lead after it.
+	Tick    int64
+	Cut     End
+	TooLate bool
+
+	Shipped uint64 // the pieces have all entries up to this one
+	// Least is the lowest entry at which a point may end. Before it, the pieces may have tombstones without their records.
+	Least   uint64
+	Foreign bool // the directory has objects of another history
+	Err     string
+	Proof   event.ArchiveProof
+}
+
+// A Report goes from a node to the point writer.
+type Report struct {
+	Wanted  int64 // if not 0, the node is about to stop, and waits for a point with this tick
+	Buckets []Progress
+}
+
+// The first byte of a message. A later version may add fields at the end of a message.
+const (
+	kindAsk = iota + 1
+	kindReport
+)
+
+func number(b bool) uint64 {
+	if b {
+		return 1
+	}
+	return 0
+}
+
+// Encode returns the message with the ask.
+func (a *Ask) Encode() []byte {
+	b := varint.Append([]byte{kindAsk}, a.Term, a.Serial, a.History, number(a.Ready), uint64(a.Tick),
+		uint64(a.SavedTick), uint64(len(a.Saved)))
+	for _, end := range a.Saved {
+		b = varint.Append(b, end.Index, uint64(end.CRC))
+	}
+	s := &a.State
+	b = varint.AppendBytes(varint.AppendBytes(b, s.Directory), s.Err)
+	b = varint.Append(b, uint64(s.Age), uint64(len(s.Others)))
+	for _, other := range s.Others {
+		b = varint.AppendBytes(b, other)
+	}
+	b = varint.Append(b, uint64(len(s.Proofs)))
+	for _, proof := range s.Proofs {
+		b = appendProof(b, proof)
+	}
+	return b
+}
+
+// Encode returns the message with the report.
+func (r *Report) Encode() []byte {
+	b := varint.Append([]byte{kindReport}, uint64(r.Wanted), uint64(len(r.Buckets)))
+	for i := range r.Buckets {
+		p := &r.Buckets[i]
+		b = varint.Append(b, uint64(p.Bucket), p.Term, p.History, uint64(p.Tick), p.Cut.Index, uint64(p.Cut.CRC),
+			number(p.TooLate), p.Shipped, p.Least, number(p.Foreign))
+		b = appendProof(varint.AppendBytes(b, p.Err), p.Proof)
+	}
+	return b
+}
+
+func appendProof(b []byte, p event.ArchiveProof) []byte {
+	return varint.Append(b, p.Term, p.Clean, uint64(p.Why))
+}
+
+var errMalformed = errors.New("the message is malformed")
+
+// Decode returns the *Ask or the *Report of a message, in a store with so many buckets.
+func Decode(message []byte, buckets int) (decoded any, err error) {
+	r := &reader{Reader: varint.Reader{Rest: message}, buckets: buckets}
+	switch r.Uint() {
+	case kindAsk:
+		decoded = r.ask()
+	case kindReport:
+		decoded = r.report()
+	default:
+		r.Fail()
+	}
+	if r.Bad {
+		return nil, errMalformed
+	}
+	return decoded, nil
+}
+
+type reader struct {
+	varint.Reader
+	buckets int
+}
+
+func (r *reader) tick() int64 { return int64(r.AtMost(math.MaxInt64)) }
+
+func (r *reader) text() string { return string(r.Bytes()) }
+
+func (r *reader) end() End { return End{Index: r.Uint(), CRC: uint32(r.AtMost(math.MaxUint32))} }
+
+func (r *reader) proof() event.ArchiveProof {
+	return event.ArchiveProof{Term: r.Uint(), Clean: r.Uint(), Why: event.ArchiveWait(r.AtMost(math.MaxUint8))}
+}
+
+// perBucket reads the length of a list that is empty or has an item for each bucket.
+func (r *reader) perBucket() int {
+	n := r.Count(2)
+	if n != 0 && n != r.buckets {
+		r.Fail()
+		return 0
+	}
+	return n
+}
+
+func (r *reader) ask() *Ask {
+	a := &Ask{Term: r.Uint(), Serial: r.Uint(), History: r.Uint(), Ready: r.Uint() > 0, Tick: r.tick(),
+		SavedTick: r.tick()}
+	for range r.perBucket() {
+		a.Saved = append(a.Saved, r.end())
+	}
+	a.State = event.ArchiveState{Directory: r.text(), Err: r.text(), Age: actor.Instant(r.AtMost(math.MaxInt64 / 2))}
+	for range r.Count(1) {
+		a.State.Others = append(a.State.Others, r.text())
+	}
+	for range r.perBucket() {
+		a.State.Proofs = append(a.State.Proofs, r.proof())
+	}
+	return a
+}
+
+func (r *reader) report() *Report {
+	const progressMin = 14 // bytes
+	report := &Report{Wanted: r.tick()}
+	for range r.Count(progressMin) {
+		report.Buckets = append(report.Buckets, Progress{
+			Bucket: event.BucketID(r.AtMost(uint64(r.buckets - 1))), Term: r.Uint(), History: r.Uint(),
+			Tick: r.tick(), Cut: r.end(), TooLate: r.Uint() > 0,
+			Shipped: r.Uint(), Least: r.Uint(), Foreign: r.Uint() > 0, Err: r.text(), Proof: r.proof(),
+		})
+	}
+	return report
+}

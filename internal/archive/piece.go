@@ -1,0 +1,217 @@
+package archive
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+
+	"sierradb/core/deletion"
+	"sierradb/core/event"
+	"sierradb/core/segment"
+	"sierradb/vfs"
+)
+
+// A Piece names an object with consecutive frames of one segment. If they are its first frames, the segment's header
+// and table come before them. Pieces of one history may overlap, and differ only in their tombstones where they do.
+type Piece struct {
+	Segment     uint64
+	First, Last uint64 // entries
+	// Offset counts from the segment's first frame, because the tables of two replicas may differ in length.
+	Offset int64
+	Bytes  int64  // of the frames
+	Prev   uint32 // crc of the frame of entry First-1
+	CRC    uint32 // of the frame of entry Last
+	// Clean says that the piece has no content of a client that a record up to this mark has deleted.
+	Clean deletion.Mark
+}
+
+// Name returns the name of the object in the directory of its bucket.
+func (p Piece) Name() string {
+	return fmt.Sprintf("%010d-%012d-%012d-%d-%d-%08x-%08x-%x.zst",
+		p.Segment, p.First, p.Last, p.Offset, p.Bytes, p.Prev, p.CRC, uint64(p.Clean))
+}
+
+// ParsePiece is the reverse of [Piece.Name]. It returns false for any other name.
+func ParsePiece(name string) (p Piece, ok bool) {
+	n, ok := parseNumbers(strings.TrimSuffix(name, ".zst"), 10, 10, 10, 10, 10, 16, 16, 16)
+	if !ok {
+		return p, false
+	}
+	p = Piece{Segment: n[0], First: n[1], Last: n[2], Offset: int64(n[3]), Bytes: int64(n[4]),
+		Prev: uint32(n[5]), CRC: uint32(n[6]), Clean: deletion.Mark(n[7])}
+	isPossible := p.Segment > 0 && 0 < p.First && p.First <= p.Last && n[3] <= segment.SizeMax &&
+		n[4] <= uint64(segment.FrameSize(segment.DataMax))
+	return p, isPossible && p.Name() == name
+}
+
+// parseNumbers reads numbers with hyphens between them, each in its base.
+func parseNumbers(text string, bases ...int) (numbers []uint64, ok bool) {
+	fields := strings.Split(text, "-")
+	if len(fields) != len(bases) {
+		return nil, false
+	}
+	for i, field := range fields {
+		n, err := strconv.ParseUint(field, bases[i], 64)
+		if err != nil {
+			return nil, false
+		}
+		numbers = append(numbers, n)
+	}
+	return numbers, true
+}
+
+// End returns the last entry of the piece.
+func (p Piece) End() End { return End{Index: p.Last, CRC: p.CRC} }
+
+// Before returns the entry that precedes the piece.
+func (p Piece) Before() End { return End{Index: p.First - 1, CRC: p.Prev} }
+
+// compare sorts a piece behind each piece that makes it obsolete: one that has all its entries and more, or the same
+// entries and a higher Clean. All leaders agree on this order, so two of them never delete each other's replacement.
+func (p Piece) compare(o Piece) int {
+	return cmp.Or(cmp.Compare(p.First, o.First), cmp.Compare(o.Last, p.Last), cmp.Compare(o.Clean, p.Clean),
+		cmp.Compare(p.CRC, o.CRC))
+}
+
+// ListPieces returns the pieces in the directory of a bucket, in the order of their first entries, and the names of
+// unfinished objects. It passes over other names, which may be those of a later version.
+func ListPieces(store Store, dir string) (pieces []Piece, unfinished []string, err error) {
+	names, err := store.List(dir)
+	slices.Sort(names)
+	for _, name := range names {
+		if p, ok := ParsePiece(name); ok {
+			pieces = append(pieces, p)
+		} else if strings.HasSuffix(name, vfs.TempSuffix) {
+			unfinished = append(unfinished, name)
+		}
+	}
+	slices.SortStableFunc(pieces, Piece.compare)
+	return pieces, unfinished, err
+}
+
+// Content is what a piece holds, uncompressed.
+type Content struct {
+	Header []byte // with the table; empty unless the piece begins its segment
+	Frames []byte
+	seed   uint32
+}
+
+// FetchPiece gets a piece from the directory of its bucket, and verifies each frame. seed is that of its segment.
+func FetchPiece(store Store, dir string, p Piece, seed uint32) (Content, error) {
+	return fetch(store, dir+p.Name(), func(object []byte) (Content, error) { return DecodePiece(p, seed, object) })
+}
+
+// DecodePiece decompresses an object, and verifies that it has what its name says.
+func DecodePiece(p Piece, seed uint32, object []byte) (Content, error) {
+	limit := p.Bytes
+	if p.Offset == 0 {
+		limit += segment.HeaderSize + segment.TableSize(1<<16)
+	}
+	plain, err := decompress(object, limit)
+	if err != nil {
+		return Content{}, err
+	}
+	c := Content{Frames: plain, seed: seed}
+	if p.Offset == 0 {
+		h, size, flaw := segment.DecodeHeader(seed, p.Segment, plain)
+		if flaw != nil || h.Base != p.First {
+			return Content{}, cmp.Or(flaw, errOtherFrames)
+		}
+		c.Header, c.Frames = plain[:size], plain[size:]
+	}
+	end := p.Before()
+	err = c.Walk(func(_ int64, f *segment.Frame) error {
+		if !end.isFollowedBy(f) {
+			return errOtherFrames
+		}
+		end = End{Index: f.Entry.Index, CRC: f.CRC}
+		return nil
+	})
+	if err == nil && (end != p.End() || int64(len(c.Frames)) != p.Bytes) {
+		err = errOtherFrames
+	}
+	return c, err
+}
+
+var errOtherFrames = errors.New("it does not have the frames that its name says")
+
+// Walk calls each with the frames, and with their offsets from the first of them.
+func (c Content) Walk(each func(off int64, f *segment.Frame) error) (err error) {
+	var f segment.Frame
+	for off := int64(0); off < int64(len(c.Frames)) && err == nil; off += f.Size {
+		f, err = segment.DecodeFrame(c.seed, c.Frames[off:])
+		if err == nil {
+			err = each(off, &f)
+		}
+	}
+	return err
+}
+
+// A builder makes a piece of frames, which it gets in the order of the log.
+type builder struct {
+	Piece
+	seed  uint32
+	plain []byte
+	// judge says which events get tombstones; nil: none. start is the offset of the segment's first frame in the file of
+	// this replica, by which a judge knows the places of frames.
+	judge         segment.Judge
+	start         int64
+	keys          *segment.KeyCache
+	hasTombstones bool
+}
+
+// newBuilder begins a piece behind an entry, at an offset from the first frame of a segment.
+func newBuilder(number uint64, seed uint32, behind End, offset int64) *builder {
+	return &builder{seed: seed, Piece: Piece{
+		Segment: number, First: behind.Index + 1, Last: behind.Index, Offset: offset, Prev: behind.CRC, CRC: behind.CRC,
+	}}
+}
+
+// purge makes the builder remove the content of clients that a judge takes for deleted.
+func (b *builder) purge(judge segment.Judge, partitions int, start int64) {
+	b.judge = clientJudge{Judge: judge, partitions: partitions}
+	b.start = start
+	b.keys = segment.NewGrowingKeyCache(64, 4096)
+}
+
+func (b *builder) add(f *segment.Frame) (err error) {
+	if !b.End().isFollowedBy(f) {
+		return errOtherHistory
+	}
+	entry := f.Entry
+	if b.judge != nil {
+		entry, _, err = segment.Compact(f, event.Place{Segment: b.Segment, Offset: b.start + b.Offset + b.Bytes},
+			b.judge, b.keys)
+	}
+	b.plain, b.CRC = segment.AppendFrame(b.plain, b.seed, f.PrevCRC, entry)
+	b.Last = entry.Index
+	b.Bytes += f.Size
+	b.hasTombstones = b.hasTombstones || entry.HasTombstones()
+	return err
+}
+
+var errOtherHistory = errors.New("the log does not continue the pieces in the archive")
+
+func (b *builder) put(store Store, dir string) error {
+	object := compress(b.plain)
+	b.plain = nil
+	return store.Put(dir+b.Name(), object)
+}
+
+// clientJudge spares the events of the own partition, except for reasons, which may quote clients' events. A restore to
+// an earlier moment needs the progress that groups had then.
+type clientJudge struct {
+	segment.Judge
+	partitions int
+}
+
+// Fate implements [segment.Judge].
+func (j clientJudge) Fate(ev *event.Event, at event.Place) event.Fate {
+	if event.IsOwn(ev.Partition, j.partitions) && !deletion.IsReason(ev.Stream) {
+		return event.Kept
+	}
+	return j.Judge.Fate(ev, at)
+}

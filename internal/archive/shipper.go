@@ -1,0 +1,370 @@
+package archive
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"slices"
+
+	"sierradb/core/actor"
+	"sierradb/core/deletion"
+	"sierradb/core/event"
+	"sierradb/core/segment"
+)
+
+// Log is what a shipper needs of its bucket.
+type Log interface {
+	// Applied returns the index of the last applied entry.
+	Applied() uint64
+	// End returns the place behind that entry.
+	End() event.Place
+	// IsWhole says whether the log has no corrupt range.
+	IsWhole() bool
+	// PlaceOf returns where the frame of an applied entry is, with its crc.
+	PlaceOf(index uint64) (event.Place, error)
+	// Extent returns where the applied frames from an entry on are, as far as they stand in the same segment.
+	Extent(first uint64) (segment.Extent, error)
+	// Debt returns the last record that concerns a segment, and up to where the segment's file shows all deletions.
+	// start is the offset of its first frame.
+	Debt(number uint64) (last, shown deletion.Mark, start int64)
+	// Deletions tells the fate of events.
+	Deletions() *deletion.Current
+	// Archival returns what the records say about the archive.
+	Archival() deletion.Archival
+	// Records returns the positions of the first records behind a mark, at most limit.
+	Records(behind deletion.Mark, limit int) ([]segment.Position, error)
+	// StoredBefore returns the place behind all that was stored before a time.
+	StoredBefore(millis int64) (event.Place, error)
+}
+
+// A Visit is one look of a shipper at its log. It takes place on the bucket's leader, after a read index that was asked
+// for when the finished job had ended. So the log has all that any leader has shipped before that job listed it.
+type Visit struct {
+	Log   Log
+	Hooks actor.Hooks
+	Now   actor.Instant
+	Time  int64 // in milliseconds since 1970; 0 if the leader does not trust its clock
+
+	Saved    End    // of the last point
+	Cut      uint64 // the entry for which a round waits, or 0
+	Finished *Job   // the last job, if it has not been taken back yet
+	IsBusy   bool   // the last job has not ended
+	MayPurge bool   // no other bucket of the node holds the memory for a purge
+}
+
+// A Shipper keeps the pieces of one bucket in one directory, for one term of its leader. It has one job at a time.
+type Shipper struct {
+	o      *Options
+	bucket event.BucketID
+	dir    string
+	since  actor.Instant // of its first visit
+
+	pieces     pieces
+	unfinished []string // objects that an interrupted Put has left
+	isListed   bool
+	listAt     actor.Instant
+	listedAt   actor.Instant // when the last listing began
+	settledAt  actor.Instant // a listing that begins from then on has every object that is not in pieces yet
+	unchecked  []End         // that are in the archive, and have to be compared with the log
+	isForeign  bool          // one of them is not of the log
+
+	saved     End           // of the last point
+	savedMark deletion.Mark // of that entry, or of an earlier one
+	goal      uint64        // the entry up to which the log is to be shipped
+	goalAt    actor.Instant
+	least     uint64 // see Progress.Least
+	// hasShippedTombstones says that the last job has, so least has to rise.
+	hasShippedTombstones bool
+
+	// A failure of the one kind of job does not hold up the other kind.
+	shipping attempts
+	upkeep   attempts // listing again, deleting, purging and joining
+	purge    purge
+}
+
+// NewShipper returns the shipper of a bucket for a directory of the archive.
+func NewShipper(o *Options, b event.BucketID, dir string, now actor.Instant) *Shipper {
+	return &Shipper{
+		o: o, bucket: b, dir: LogDirectory(dir, b), since: now, settledAt: now + o.settleTime(),
+		hasShippedTombstones: true, // an earlier leader may have
+	}
+}
+
+// Visit takes the finished job back, fills in what p says about the pieces, and returns the next job, or nil.
+func (s *Shipper) Visit(v *Visit, p *Progress) (next *Job) {
+	v.Finished.end(s, v.Now)
+	s.purge.isWanted = false
+	if s.hasShippedTombstones {
+		s.hasShippedTombstones = false
+		s.least = v.Log.Applied()
+	}
+	// Without rounds, as when another bucket has no quorum, the log is shipped all the same.
+	if v.Cut > s.goal || s.goal == 0 || v.Now-s.goalAt >= 2*s.o.Interval {
+		s.goal, s.goalAt = v.Log.Applied(), v.Now
+	}
+	err := s.compare(v)
+	if err == nil && !s.isForeign {
+		s.noteDeletions(v)
+		if !v.IsBusy {
+			next = s.nextJob(v)
+		}
+		last, _ := s.pieces.whole()
+		p.Shipped = last.Last
+		p.Proof.Clean, p.Proof.Why = s.prove(v)
+	}
+	p.Least, p.Foreign = s.least, s.isForeign
+	p.Err = textOf(cmp.Or(err, s.shipping.err, s.upkeep.err))
+	if next != nil {
+		next.owner = s
+	}
+	return next
+}
+
+// compare finds out whether the last listing and the last point are of this log.
+func (s *Shipper) compare(v *Visit) error {
+	if v.Saved != s.saved && v.Saved.Index >= s.saved.Index {
+		at, err := s.check(v, v.Saved)
+		if err != nil {
+			return err
+		}
+		s.saved = v.Saved
+		s.savedMark = max(s.savedMark, deletion.MarkOf(at))
+	}
+	for ; len(s.unchecked) > 0; s.unchecked = s.unchecked[1:] {
+		if _, err := s.check(v, s.unchecked[0]); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// check notes if the log lacks an entry of the archive. A corrupt frame can't be compared, and counts as a match: the
+// archive may be what repairs it.
+func (s *Shipper) check(v *Visit, end End) (at event.Place, err error) {
+	if end.Index <= v.Log.Applied() && end.Index > 0 {
+		at, err = v.Log.PlaceOf(end.Index)
+	}
+	switch {
+	case errors.Is(err, event.ErrCorrupt):
+		return event.Place{}, nil
+	case err != nil:
+		return event.Place{}, err
+	case end.Index > v.Log.Applied() || at.CRC != end.CRC:
+		v.Hooks.Sometimes("archive: another history")
+		s.isForeign = true
+	}
+	return at, nil
+}
+
+func (s *Shipper) nextJob(v *Visit) *Job {
+	last, next := s.pieces.whole()
+	isMissing := next > 0 || last.Last < s.saved.Index
+	// The last pieces of the previous leader may not be listed yet. They may have content that this log has lost since.
+	mayAppear := isMissing && s.listedAt < s.since+PutLimit(s.o.Interval)
+	switch {
+	case !s.isListed || mayAppear:
+		if s.shipping.isDue(v.Now) && (!s.isListed || v.Now >= s.listedAt+s.o.Interval) {
+			return s.listJob(v, &s.shipping)
+		}
+		return nil
+	case isMissing || last.Last < s.goal:
+		if s.shipping.isDue(v.Now) {
+			if job := s.shipJob(v, last, next); job != nil {
+				return job
+			}
+		}
+	default:
+		s.shipping = attempts{} // a Put that seemed to fail has been listed
+	}
+	if !s.upkeep.isDue(v.Now) {
+		return nil
+	}
+	if v.Now >= s.listAt || !s.isSettled() && v.Now >= s.settledAt {
+		return s.listJob(v, &s.upkeep)
+	}
+	job := s.deleteJob()
+	if job == nil && !isMissing {
+		job = s.purgeJob(v)
+	}
+	if job == nil && !isMissing && s.upkeep.isDue(v.Now) {
+		job = s.joinJob(v)
+	}
+	if job == nil && s.upkeep.isDue(v.Now) {
+		s.upkeep = attempts{}
+	}
+	return job
+}
+
+// isSettled says whether no object can exist or appear that the shipper does not know.
+func (s *Shipper) isSettled() bool { return s.isListed && s.listedAt >= s.settledAt }
+
+// note takes the outcome of a try. Shipping is tried again at least once in an interval.
+func (s *Shipper) note(a *attempts, now actor.Instant, err error) {
+	pauseMax := s.o.Interval
+	if a == &s.upkeep {
+		pauseMax = PutLimit(s.o.Interval)
+	}
+	a.note(now, err, pauseMax)
+}
+
+// notePut takes the outcome of a job that has tried to write a piece.
+func (s *Shipper) notePut(p Piece, now actor.Instant, err error) {
+	if err == nil {
+		s.pieces.add(stored{Piece: p, clean: p.Clean, listedBy: now + PutLimit(s.o.Interval)})
+	} else {
+		s.settledAt = now + s.o.settleTime()
+	}
+}
+
+func (s *Shipper) listJob(v *Visit, a *attempts) *Job {
+	dir, began := s.dir, v.Now
+	var listed []Piece
+	var unfinished []string
+	var ends []End
+	return &Job{
+		run: func(store Store) (err error) {
+			listed, unfinished, err = ListPieces(store, dir)
+			ends = heads(listed)
+			return err
+		},
+		done: func(now actor.Instant, err error) {
+			s.note(a, now, err)
+			if err != nil {
+				return
+			}
+			s.pieces.replace(listed, began)
+			s.unfinished = unfinished
+			s.unchecked = ends
+			s.isListed = true
+			s.listedAt = began
+			s.listAt = began + listEvery
+		},
+	}
+}
+
+// shipJob makes the piece that follows last. If next is not 0, a piece with that entry exists. It returns nil if the
+// log can't be read.
+func (s *Shipper) shipJob(v *Visit, last Piece, next uint64) *Job {
+	from, err := v.Log.Extent(last.Last + 1)
+	if err != nil {
+		s.note(&s.shipping, v.Now, unreadable(err))
+		return nil
+	}
+	number, offset := from.Reader.Number(), int64(0)
+	if number == last.Segment {
+		offset = last.Offset + last.Bytes
+	}
+	if next > 0 {
+		from.Last = min(from.Last, next-1)
+	}
+	b := newBuilder(number, s.o.seed(s.bucket, number), last.End(), offset)
+	s.purgeIfDue(v, b, from)
+	dir, bytesMax := s.dir, s.o.PieceBytes
+	hasPut := false
+	return &Job{
+		Bytes: 2 * min(from.Bytes, bytesMax),
+		run: func(store Store) error {
+			if err := b.read(from, bytesMax); err != nil {
+				return unreadable(err)
+			}
+			hasPut = true
+			return b.put(store, dir)
+		},
+		done: func(now actor.Instant, err error) {
+			s.note(&s.shipping, now, err)
+			if errors.Is(err, errOtherHistory) {
+				s.listAt = now
+			}
+			if hasPut {
+				s.notePut(b.Piece, now, err)
+				s.hasShippedTombstones = b.hasTombstones
+			}
+		},
+	}
+}
+
+// unreadable adds the remedy to an error of the log.
+func unreadable(err error) error {
+	if !errors.Is(err, event.ErrCorrupt) {
+		return err
+	}
+	return fmt.Errorf("%w; the archive takes no log with a gap: repair it, or export and import its events", err)
+}
+
+// read adds the frames of an extent, as long as the piece stays within bytesMax.
+func (b *builder) read(from segment.Extent, bytesMax int64) error {
+	scan, err := segment.NewScanner(from.Reader, from.Bytes)
+	if err != nil {
+		return err
+	}
+	corruptAt := func(off int64, flaw error) error {
+		return &event.CorruptionError{File: from.Reader.Name(), Offset: off, Reason: flaw.Error()}
+	}
+	if b.Offset == 0 {
+		h, _, flaw, err := scan.Header()
+		switch {
+		case err != nil:
+			return err
+		case flaw != nil:
+			return corruptAt(0, flaw)
+		case h.Base != b.First:
+			return errOtherHistory
+		}
+		b.plain = segment.AppendHeader(nil, h)
+	}
+	b.plain = slices.Grow(b.plain, int(min(from.Bytes, bytesMax)))
+	for b.Last < from.Last {
+		off := from.Offset + b.Bytes
+		f, flaw, err := scan.Frame(off)
+		if err != nil {
+			return err
+		}
+		// Only the first frame can be of another history than the piece before it.
+		if flaw == nil && (f.Entry.Index != b.Last+1 || b.Bytes > 0 && f.PrevCRC != b.CRC) {
+			flaw = fmt.Errorf("the frame there is not that of entry %d", b.Last+1)
+		}
+		switch {
+		case b.Bytes > 0 && (flaw != nil || b.Bytes+f.Size > bytesMax):
+			return nil // the next piece begins there
+		case flaw != nil:
+			return corruptAt(off, flaw)
+		}
+		if err := b.add(&f); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// deleteJob deletes obsolete and unfinished objects. It returns nil if there are none.
+func (s *Shipper) deleteJob() *Job {
+	obsolete := s.pieces.obsolete()
+	names := slices.Clone(s.unfinished[:min(len(s.unfinished), deletesMax)])
+	unfinished := len(names)
+	for _, p := range obsolete {
+		names = append(names, p.Name())
+	}
+	if len(names) == 0 {
+		return nil
+	}
+	dir := s.dir
+	return &Job{
+		run: func(store Store) error { return deleteAll(store, dir, names) },
+		done: func(now actor.Instant, err error) {
+			s.note(&s.upkeep, now, err)
+			if err == nil {
+				s.pieces.remove(obsolete...)
+				s.unfinished = s.unfinished[unfinished:]
+			}
+		},
+	}
+}
+
+func deleteAll(store Store, dir string, names []string) error {
+	for _, name := range names {
+		if err := store.Delete(dir + name); err != nil {
+			return err
+		}
+	}
+	return nil
+}

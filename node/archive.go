@@ -1,0 +1,78 @@
+package node
+
+import (
+	"sierradb/core"
+	"sierradb/core/actor"
+	"sierradb/core/placement"
+	"sierradb/core/segment"
+	"sierradb/internal/archive"
+	"sierradb/internal/shares"
+	"sierradb/node/internal/archiver"
+)
+
+// ArchiveStore is an object store that holds an archive. If it is an [io.Closer], a [DB] closes it when it stops, which
+// must end the requests that are under way.
+type ArchiveStore = archive.Store
+
+// archiveMemoryMax is what the archive may take if Options.Memory allows it.
+const archiveMemoryMax = 128 << 20
+
+// archiveMemory returns what the jobs of the archive may take.
+func (o Options) archiveMemory() int64 {
+	switch {
+	case o.Archive == nil:
+		return 0
+	case o.Memory == 0:
+		return archiveMemoryMax
+	}
+	return min(o.Memory/shares.Archive, archiveMemoryMax)
+}
+
+func (n *Node) newArchiver() *archiver.Archiver {
+	o, store := &n.o, n.store
+	return archiver.New(archiver.Options{
+		Options: archive.Options{
+			Cluster: store.Cluster(), Salt: store.Salt(), Buckets: o.Buckets, Partitions: o.Partitions,
+			Identity: archivedIdentity(store), Interval: actor.Instant(o.ArchiveInterval), Undo: actor.Instant(o.ArchiveUndo),
+			// A piece is in memory up to three times, and a quarter of the memory is for the records of a purge.
+			PieceBytes: min(archive.PieceBytes, o.archiveMemory()/4), Memory: o.archiveMemory(),
+		},
+		Store: o.Archive, Node: uint32(store.Node()), Peers: n.otherNodes, Format: store.Format,
+	})
+}
+
+// archivedIdentity returns the store.state under which the archive appears. It is that of a node with all buckets,
+// which no real node has been.
+func archivedIdentity(store *core.Store) []byte {
+	id := store.Identity()
+	id = id.Alone(id.RestoredAt())
+	id.Node = id.Cluster
+	id.Format = segment.Format6
+	return core.EncodeIdentity(id)
+}
+
+// otherNodes returns the indexes of the other nodes of the cluster. It may be called from any goroutine.
+func (n *Node) otherNodes() (nodes []uint32) {
+	m := n.maps.Get()
+	count := n.nodes()
+	if m.Known() {
+		count = len(m.Nodes)
+	}
+	for node := range count {
+		isGone := m.Known() && (m.State(node) == placement.Unused || m.State(node) == placement.Removed)
+		if node != n.store.Node() && !isGone {
+			nodes = append(nodes, uint32(node))
+		}
+	}
+	return nodes
+}
+
+// FinishArchive has the archive take all that was acknowledged so far, before the node stops. An actor calls done when
+// that has happened, or after three seconds. Without an archive, done is called at once.
+func (n *Node) FinishArchive(done func()) {
+	if n.o.Archive == nil {
+		done()
+		return
+	}
+	n.host.Post(archiver.ID, actor.Event{Kind: archiver.FinishRequest, Body: done})
+}

@@ -1,0 +1,69 @@
+package node
+
+import (
+	"path/filepath"
+	"strconv"
+	"testing"
+	"time"
+
+	"sierradb/core/actor"
+	"sierradb/core/backup"
+	"sierradb/internal/archive/archivetest"
+	"sierradb/internal/archivefs"
+	"sierradb/vfs"
+)
+
+// restoreArchive restores the only archive of a store into a new directory.
+func restoreArchive(t *testing.T, store ArchiveStore) string {
+	t.Helper()
+	dirs, err := archivefs.Directories(store)
+	if err != nil || len(dirs) != 1 {
+		t.Fatalf("the store has the archives %q: %v", dirs, err)
+	}
+	from, err := archivefs.Open(store, dirs[0], archivefs.Options{})
+	if err != nil {
+		t.Fatal(err)
+	}
+	plan, err := backup.NewPlan([]backup.Source{{Name: "archive", FS: from}}, backup.PlanOptions{})
+	if err != nil {
+		t.Fatal(err)
+	}
+	dir := filepath.Join(t.TempDir(), "restored")
+	to, err := vfs.OpenOS(dir)
+	if err == nil {
+		_, _, err = plan.Restore(to, actor.NewRand(1), nil)
+	}
+	if err != nil {
+		t.Fatal(err)
+	}
+	return dir
+}
+
+// The interval is so long that only the stops can have shipped the events.
+func TestArchive_StopShipsAll(t *testing.T) {
+	store, dir := new(archivetest.Memory), t.TempDir()
+	const lives, each = 3, 100
+	for life := range lives {
+		db, err := Open(dir, Options{SegmentSize: 4 << 10, Archive: store, ArchiveInterval: time.Hour})
+		if err != nil {
+			t.Fatal(err)
+		}
+		c := connect(t, db)
+		for i := range each {
+			c.do("EAPPEND", "s"+strconv.Itoa(i%7), "Happened", "PAYLOAD", strconv.Itoa(life))
+		}
+		db.Disconnect(c.id)
+		if err := db.Close(); err != nil {
+			t.Fatal(err)
+		}
+	}
+	db, err := Open(restoreArchive(t, store), Options{})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer db.Close()
+	events, _ := connect(t, db).do("EPREAD", "*", "FROM", "0", "COUNT", "1000").Get("events")
+	if len(events.Elems) != lives*each {
+		t.Errorf("the restored store has %d events of %d", len(events.Elems), lives*each)
+	}
+}

@@ -1,0 +1,198 @@
+// Package archiver is the actor that keeps the archive for a node. It has the shippers of the buckets that the node
+// leads, and the point writer if the node leads bucket 0; package archive explains both. It carries their messages, and
+// runs their jobs as the work of barriers, so that no actor ever waits for the store.
+package archiver
+
+import (
+	"sierradb/core/actor"
+	"sierradb/core/event"
+	"sierradb/core/segment"
+	"sierradb/internal/archive"
+	"sierradb/node/replica"
+	"sierradb/node/wire"
+)
+
+// ID is the actor id of the archiver.
+var ID = actor.ID{Role: actor.Archiver}
+
+const (
+	// Changed tells the reporter how the archive is doing. Body is an *event.ArchiveState, which never changes.
+	Changed actor.Kind = iota + 104
+	// FinishRequest says that the node is about to stop. Body is a func(), which the archiver calls once the archive has
+	// all that was acknowledged so far, or after FinishMax.
+	FinishRequest
+)
+
+// FinishMax is how long a stop waits for the archive.
+const FinishMax = 3 * actor.Second
+
+// Options configure an [Archiver].
+type Options struct {
+	archive.Options
+	Store  archive.Store
+	Node   uint32
+	Peers  func() []uint32            // the other nodes of the cluster
+	Format func() segment.StoreFormat // of the store
+}
+
+// Archiver is the actor.
+type Archiver struct {
+	o       Options
+	buckets []bucket
+	jobs    jobs
+	points  points
+
+	ask     *archive.Ask // the newest that has come; never nil
+	asker   uint32       // the node that has sent it
+	askedAt actor.Instant
+	toldAt  actor.Instant // when the reporter was last told
+	toldErr string
+
+	visitedAt actor.Instant // when all buckets were last visited
+	purging   *bucket       // the one that may purge, nil if any may
+	report    archive.Report
+
+	finishing []finishing
+}
+
+// finishing is a FinishRequest that waits.
+type finishing struct {
+	tick     int64
+	deadline actor.Instant
+	done     func()
+}
+
+// New returns an archiver.
+func New(o Options) *Archiver {
+	a := &Archiver{o: o, buckets: make([]bucket, o.Buckets), ask: new(archive.Ask)}
+	for b := range a.buckets {
+		a.buckets[b].id = event.BucketID(b)
+	}
+	return a
+}
+
+// tickEvery is the period of the timer.
+func (a *Archiver) tickEvery() actor.Instant { return min(a.o.Interval, actor.Second) / 4 }
+
+// Step implements [actor.Actor].
+func (a *Archiver) Step(env *actor.Env, ev *actor.Event) {
+	switch ev.Kind {
+	case actor.Start:
+		a.askedAt = env.Now
+		a.tellReporter(env)
+		a.tick(env)
+	case actor.Tick:
+		a.tick(env)
+	case actor.Received:
+		body, _ := ev.Body.([]byte)
+		if message, err := archive.Decode(body, a.o.Buckets); err == nil {
+			a.receive(env, uint32(ev.Token), message)
+		}
+	case replica.LookupReply:
+		a.visited(env, ev.Body.(*replica.Lookup).Owner.(*visit))
+	case actor.BarrierDone:
+		a.jobEnded(env, ev.Token)
+	case event.AppendReply:
+		a.historyAppended(env)
+	case FinishRequest:
+		f := finishing{tick: env.NextTick(), deadline: env.Now + FinishMax, done: ev.Body.(func())}
+		a.finishing = append(a.finishing, f)
+		a.report.Wanted = f.tick
+	}
+}
+
+// Flush implements [actor.Actor].
+func (a *Archiver) Flush(env *actor.Env) {
+	if report := a.report; report.Wanted > 0 || len(report.Buckets) > 0 {
+		a.report = archive.Report{}
+		a.send(env, a.asker, &report)
+	}
+	a.stepPoints(env)
+	a.startJobs(env)
+	for len(a.finishing) > 0 && a.hasFinished(env, a.finishing[0]) {
+		a.finishing[0].done()
+		a.finishing = a.finishing[1:]
+	}
+}
+
+// hasFinished says whether a stop may go on. It does not wait for an archive that is known not to work.
+func (a *Archiver) hasFinished(env *actor.Env, f finishing) bool {
+	return a.ask.SavedTick >= f.tick || env.Now >= f.deadline || a.failure(env.Now) != ""
+}
+
+func (a *Archiver) tick(env *actor.Env) {
+	env.After(a.tickEvery(), 0)
+	if n := len(a.finishing); n > 0 {
+		a.report.Wanted = a.finishing[n-1].tick
+	}
+	if env.Now-a.toldAt >= actor.Second {
+		a.tellReporter(env)
+	}
+	switch {
+	case !a.hasFormat():
+	case env.Now-a.visitedAt > a.o.Interval+a.tickEvery(): // the point writer is silent
+		a.visitAll(env)
+	case a.points.writer == nil:
+		a.visit(env, &a.buckets[0]) // this node may have become its leader
+	}
+}
+
+func (a *Archiver) hasFormat() bool { return a.o.Format() >= segment.Format6 }
+
+// message is an ask or a report.
+type message interface{ Encode() []byte }
+
+func (a *Archiver) send(env *actor.Env, node uint32, m message) {
+	if node == a.o.Node {
+		a.receive(env, node, m)
+	} else if a.ask.Serial > 0 {
+		env.Send(actor.Send{Node: node, To: ID, Body: m.Encode(), Since: wire.Archiving})
+	}
+}
+
+func (a *Archiver) receive(env *actor.Env, node uint32, m any) {
+	switch m := m.(type) {
+	case *archive.Report:
+		if w := a.points.writer; w != nil {
+			w.Take(m, env.Now)
+		}
+	case *archive.Ask:
+		if m.Term < a.ask.Term || m.Term == a.ask.Term && m.Serial <= a.ask.Serial {
+			return
+		}
+		a.ask = m
+		a.asker = node
+		a.askedAt = env.Now
+		// What a leader commits after its read index must not cause anything up to the tick.
+		env.PassTick(m.Tick)
+		a.tellReporter(env)
+		if a.hasFormat() {
+			a.visitAll(env)
+		}
+	}
+}
+
+// age returns how long ago the latest moment was of which the archive is known to have everything.
+func (a *Archiver) age(now actor.Instant) actor.Instant { return a.ask.State.Age + now - a.askedAt }
+
+// failure returns what keeps the archive from working, or "".
+func (a *Archiver) failure(now actor.Instant) string {
+	switch {
+	case !a.hasFormat():
+		return "backup.to needs format 6: upgrade all nodes, and then send ECLUSTER UPGRADE"
+	case now-a.askedAt > a.o.Interval+archive.SilenceMax:
+		return "bucket 0 has no leader that writes points: all nodes need backup.to, and the bucket needs a quorum"
+	}
+	return a.ask.State.Err
+}
+
+func (a *Archiver) tellReporter(env *actor.Env) {
+	state := a.ask.State
+	state.Age, state.Err = a.age(env.Now), a.failure(env.Now)
+	a.toldAt = env.Now
+	env.Tell(event.Reporter, actor.Event{Kind: Changed, Body: &state})
+	if state.Err != a.toldErr {
+		a.toldErr = state.Err
+		env.Hooks.Observe(&state)
+	}
+}

@@ -1,0 +1,98 @@
+package archiver
+
+import (
+	"sierradb/core/actor"
+	"sierradb/core/deletion"
+	"sierradb/core/event"
+	"sierradb/internal/archive"
+	"sierradb/node/replica"
+	"sierradb/node/wire"
+)
+
+// points is the archiver's part on the leader of bucket 0.
+type points struct {
+	writer        *archive.PointWriter // nil on any other node
+	term, history uint64
+	isBusy        bool // a job of this writer, or of an earlier one, runs
+	trustsClock   bool
+
+	serial uint64 // of the last ask
+	sentAt actor.Instant
+
+	isAppending bool          // a record that begins a history has no answer yet
+	appendAt    actor.Instant // no other one is appended before
+}
+
+// resendEvery is how often an ask is repeated while its round waits, because messages may be lost.
+const resendEvery = actor.Second / 2
+
+// noteLeadership takes what a visit of bucket 0 has found.
+func (a *Archiver) noteLeadership(env *actor.Env, v *visit) {
+	p := &a.points
+	p.trustsClock = v.trusted
+	switch {
+	case v.lookup.Err != nil:
+		p.writer = nil
+	case p.writer == nil || p.term != v.progress.Term || p.history != v.history:
+		p.term, p.history = v.progress.Term, v.history
+		p.writer = archive.NewPointWriter(&a.o.Options, p.history, env.Now, env.Now-a.age(env.Now))
+	}
+}
+
+// stepPoints lets the point writer go on, and sends its asks.
+func (a *Archiver) stepPoints(env *actor.Env) {
+	p := &a.points
+	if p.writer == nil {
+		return
+	}
+	if p.writer.IsForeign() {
+		a.beginHistory(env)
+	}
+	var time int64
+	if p.trustsClock {
+		time = max(env.Wall, 0)
+	}
+	if next := p.writer.Step(env, time, p.isBusy); next != nil {
+		p.isBusy = true
+		a.start(env, job{Job: next})
+	}
+	every := a.o.Interval + a.tickEvery()
+	if p.writer.IsWaiting() {
+		every = min(every, resendEvery)
+	}
+	if !p.writer.HasNews() && env.Now-p.sentAt < every {
+		return
+	}
+	p.serial++
+	p.sentAt = env.Now
+	ask := p.writer.Ask(env.Now)
+	ask.Term, ask.Serial = p.term, p.serial
+	body := ask.Encode()
+	for _, node := range a.o.Peers() {
+		env.Send(actor.Send{Node: node, To: ID, Body: body, Since: wire.Archiving})
+	}
+	a.receive(env, a.o.Node, ask)
+}
+
+// beginHistory appends the record that gives the cluster a new directory. Its number is random, so a server on a copy
+// of the data directory gets another one.
+func (a *Archiver) beginHistory(env *actor.Env) {
+	p := &a.points
+	if p.isAppending || env.Now < p.appendAt {
+		return
+	}
+	p.isAppending = true
+	record := &deletion.Record{Kind: deletion.History, Archival: deletion.Archival{History: env.Rand.Uint64() | 1}}
+	t := record.Transaction(event.PartitionID(a.o.Partitions))
+	wall := min(max(env.Wall, 0), event.TimestampMax)
+	t.ID = event.NewID(env.Rand, wall, t.Key)
+	t.Events[0].ID, t.Events[0].Timestamp = t.ID, wall
+	env.Tell(replica.ID(0), actor.Event{Kind: event.AppendRequest, Body: &event.Append{Transaction: t}})
+}
+
+// historyAppended takes the answer to that append. Whatever it says, the log decides which history counts.
+func (a *Archiver) historyAppended(env *actor.Env) {
+	a.points.isAppending = false
+	a.points.appendAt = env.Now + a.o.Interval + archive.SilenceMax
+	a.visit(env, &a.buckets[0])
+}

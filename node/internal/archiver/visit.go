@@ -1,0 +1,148 @@
+package archiver
+
+import (
+	"errors"
+
+	"sierradb/core/actor"
+	"sierradb/core/event"
+	"sierradb/internal/archive"
+	"sierradb/node/replica"
+)
+
+// A shipper needs its log, which belongs to the replica. So it travels to the replica in a lookup, does its planning
+// there, and comes back with its next job.
+
+// bucket is what the archiver has of one bucket.
+type bucket struct {
+	id       event.BucketID
+	shipping shipping     // it belongs to the visit while there is one
+	finished *archive.Job // that the shipper has not taken back yet
+	isBusy   bool         // a job waits or runs
+
+	isVisited  bool // a visit is under way
+	visitAgain bool // and something has happened since it began
+}
+
+// shipping is a shipper, and what it was made for.
+type shipping struct {
+	*archive.Shipper // nil if there is none
+	term, history    uint64
+}
+
+// visit goes to the replica of a bucket, and comes back.
+type visit struct {
+	archive.Visit
+	lookup   replica.Lookup
+	o        *archive.Options
+	bucket   event.BucketID
+	ask      *archive.Ask
+	shipping shipping
+	sentAt   actor.Instant
+
+	// The results.
+	progress archive.Progress
+	job      *archive.Job
+	history  uint64 // that the bucket's records name
+	trusted  bool   // the voters agree with the clock of this node
+}
+
+func (a *Archiver) visitAll(env *actor.Env) {
+	a.visitedAt = env.Now
+	for b := range a.buckets {
+		a.visit(env, &a.buckets[b])
+	}
+}
+
+func (a *Archiver) visit(env *actor.Env, b *bucket) {
+	if b.isVisited {
+		b.visitAgain = true
+		return
+	}
+	b.isVisited, b.visitAgain = true, false
+	v := &visit{o: &a.o.Options, bucket: b.id, ask: a.ask, shipping: b.shipping, sentAt: env.Now}
+	v.Finished, v.IsBusy = b.finished, b.isBusy
+	// A bucket that has something to purge asks for the memory, and gets it with a later visit.
+	v.MayPurge = a.purging == b
+	v.lookup = replica.Lookup{Owner: v, Selection: event.Selection{Kind: replica.AtLeader}, Visit: v.atLeader}
+	env.Tell(replica.ID(b.id), actor.Event{Kind: replica.LookupRequest, Body: &v.lookup})
+}
+
+// atLeader runs in a step of the replica.
+func (v *visit) atLeader(env *actor.Env, r *replica.Replica) {
+	log, term := r.ArchiveLog()
+	v.Log = log
+	v.Hooks = env.Hooks
+	v.Now = env.Now
+	if t := r.Time(env); t.Doubt == event.ClockTrusted {
+		v.Time = t.Earliest
+		v.trusted = max(env.Wall-t.Earliest, t.Earliest-env.Wall) <= int64(event.ClockOffMax/actor.Millisecond)
+	}
+	v.history = log.Archival().History
+	p := &v.progress
+	*p = archive.Progress{Bucket: v.bucket, Term: term, History: v.ask.History, Proof: event.ArchiveProof{Term: term}}
+	s := &v.shipping
+	if s.term != term || s.history != v.ask.History {
+		*s = shipping{term: term, history: v.ask.History}
+	}
+	if s.Shipper == nil && !v.ask.Ready {
+		return
+	}
+	if s.Shipper == nil {
+		s.Shipper = archive.NewShipper(v.o, v.bucket, archive.Directory(v.o.Cluster, s.history), env.Now)
+	}
+	var cutErr error
+	if v.ask.Tick > 0 {
+		p.Cut, p.TooLate, cutErr = r.Cut(v.ask.Tick)
+	}
+	if v.ask.Saved != nil {
+		v.Saved = v.ask.Saved[v.bucket]
+	}
+	v.Cut = p.Cut.Index
+	v.job = s.Visit(&v.Visit, p)
+	r.NoteShipped(p.Shipped)
+	if cutErr != nil {
+		p.Err = cutErr.Error()
+	} else {
+		p.Tick = v.ask.Tick
+	}
+}
+
+// visited takes a visit back.
+func (a *Archiver) visited(env *actor.Env, v *visit) {
+	b := &a.buckets[v.bucket]
+	b.isVisited = false
+	if v.lookup.Err == nil {
+		b.shipping = v.shipping
+		a.report.Buckets = append(a.report.Buckets, v.progress)
+	}
+	isDeposed := errors.Is(v.lookup.Err, event.ErrNotLeader)
+	if isDeposed {
+		b.shipping = shipping{}
+	}
+	if (v.lookup.Err == nil || isDeposed) && b.finished == v.Finished {
+		b.finished = nil
+	}
+	if v.job != nil {
+		b.isBusy = true
+		a.jobs.add(job{Job: v.job, bucket: b, startBy: v.sentAt + a.o.QueueLimit()})
+	}
+	a.lendPurge(b)
+	if b.id == 0 && (v.lookup.Err == nil || isDeposed) {
+		a.noteLeadership(env, v)
+	}
+	if b.visitAgain {
+		a.visit(env, b)
+	}
+}
+
+// lendPurge lets one bucket at a time purge, because the records that a purge reads take memory.
+func (a *Archiver) lendPurge(b *bucket) {
+	wantsPurge := b.shipping.Shipper != nil && b.shipping.WantsPurge()
+	if wantsPurge && a.purging == nil {
+		a.purging = b
+		b.visitAgain = true
+	}
+	if !wantsPurge && a.purging == b {
+		a.purging = nil
+	}
+}
