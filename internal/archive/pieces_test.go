@@ -1,0 +1,151 @@
+package archive
+
+import (
+	"math/bits"
+	"reflect"
+	"testing"
+
+	"pgregory.net/rapid"
+
+	"sierradb/core/event"
+)
+
+func TestPiece_Name(t *testing.T) {
+	p := Piece{Segment: 3, First: 17, Last: 40, Offset: 4096, Bytes: 800, Prev: 0xab, CRC: 0xdeadbeef, Clean: 3<<32 | 9}
+	const name = "0000000003-000000000017-000000000040-4096-800-000000ab-deadbeef-300000009.zst"
+	if got, ok := ParsePiece(name); p.Name() != name || !ok || got != p {
+		t.Errorf("the name is %s, and is read as %+v, %v", p.Name(), got, ok)
+	}
+	for _, other := range []string{
+		"", name + ".tmp", "3" + name[10:], "0000000000" + name[10:], name[:len(name)-4] + "-1.zst",
+		"0000000003-000000000041-000000000040-4096-800-000000ab-deadbeef-300000009.zst",
+		"0000000003-000000000017-000000000040-4096-99999999999-000000ab-deadbeef-300000009.zst",
+	} {
+		if got, ok := ParsePiece(other); ok {
+			t.Errorf("%q is read as %+v", other, got)
+		}
+	}
+}
+
+func drawPieces(t *rapid.T) (list []Piece) {
+	for range rapid.IntRange(1, 12).Draw(t, "pieces") {
+		first := rapid.Uint64Range(1, 8).Draw(t, "first")
+		list = append(list, Piece{Segment: 1, First: first, Last: rapid.Uint64Range(first, 8).Draw(t, "last")})
+		list[len(list)-1].Clean = 1 << rapid.IntRange(0, 1).Draw(t, "clean")
+	}
+	return list
+}
+
+// Two leaders know different pieces, and each deletes those that it takes for obsolete.
+func TestPieces_LeadersNeverDeleteTheLastCopy(t *testing.T) {
+	rapid.Check(t, func(t *rapid.T) {
+		all := drawPieces(t)
+		deleted := make(map[Piece]bool)
+		for range 2 {
+			var known pieces
+			for _, p := range all {
+				if rapid.Bool().Draw(t, "known") {
+					known.add(stored{Piece: p})
+				}
+			}
+			for _, p := range known.obsolete() {
+				deleted[p] = true
+			}
+		}
+		var before, after uint64 // a bit for each entry
+		for _, p := range all {
+			entries := uint64(1)<<(p.Last+1) - 1<<p.First
+			before |= entries
+			if !deleted[p] {
+				after |= entries
+			}
+		}
+		if before != after {
+			t.Fatalf("the entries were %b, and are %b", before, after)
+		}
+	})
+}
+
+func TestPieces_JoinsStayCheap(t *testing.T) {
+	rapid.Check(t, func(t *rapid.T) {
+		const shipments, bytesMax = 1000, 1 << 20
+		sizes := rapid.SliceOfN(rapid.Int64Range(32, 1000), 1, 40).Draw(t, "sizes")
+		var ps pieces
+		var shipped, written int64
+		for i := range uint64(shipments) {
+			size := sizes[i%uint64(len(sizes))]
+			ps.add(stored{Piece: Piece{Segment: 1, First: i + 1, Last: i + 1, Offset: shipped, Bytes: size}})
+			shipped += size
+			for parts := ps.toJoin(bytesMax); parts != nil; parts = ps.toJoin(bytesMax) {
+				joined, last := parts[0], parts[len(parts)-1]
+				joined.Last, joined.Bytes = last.Last, last.Offset+last.Bytes-joined.Offset
+				written += joined.Bytes
+				ps.add(joined)
+				ps.remove(ps.obsolete()...)
+			}
+		}
+		if last, next := ps.whole(); last.Last != shipments || next != 0 {
+			t.Fatalf("the pieces reach entry %d, and go on at %d", last.Last, next)
+		}
+		doublings := bits.Len64(uint64(shipped / 32))
+		if len(ps) > joinCount*doublings/2 || written > int64(doublings)*shipped {
+			t.Fatalf("%d pieces are left, and %d bytes were written for %d", len(ps), written, shipped)
+		}
+	})
+}
+
+func TestPieces_ListingMayLackRecentOnes(t *testing.T) {
+	old, recent := Piece{Segment: 1, First: 1, Last: 1}, Piece{Segment: 1, First: 2, Last: 2}
+	var ps pieces
+	ps.add(stored{Piece: old, listedBy: 10})
+	ps.add(stored{Piece: recent, listedBy: 30})
+	ps.replace(nil, 20)
+	if last, next := ps.whole(); len(ps) != 1 || last.Last != 0 || next != 2 {
+		t.Errorf("after an empty listing, the pieces are %+v", ps)
+	}
+}
+
+var (
+	exampleAsk = &Ask{Term: 1, Serial: 2, History: 3, Ready: true, Tick: 4, Saved: []End{{5, 6}, {7, 8}}, SavedTick: 9,
+		State: event.ArchiveState{Directory: "d", Age: 10, Err: "e", Others: []string{"o"},
+			Proofs: []event.ArchiveProof{{Term: 11, Clean: 12, Why: event.ArchiveKeeps}, {}}}}
+	exampleReport = &Report{Wanted: 1, Buckets: []Progress{{}, {
+		Bucket: 1, Term: 2, History: 3, Tick: 4, Cut: End{5, 6}, TooLate: true, Shipped: 7, Least: 8, Foreign: true,
+		Err: "e", Proof: event.ArchiveProof{Term: 9, Clean: 10, Why: event.ArchivePurging},
+	}}}
+)
+
+func TestDecode(t *testing.T) {
+	for _, m := range []interface{ Encode() []byte }{exampleAsk, exampleReport} {
+		body := m.Encode()
+		if got, err := Decode(append(body, "of a later version"...), 2); err != nil || !reflect.DeepEqual(got, m) {
+			t.Errorf("%+v is decoded as %+v: %v", m, got, err)
+		}
+		if got, err := Decode(body, 1); err == nil {
+			t.Errorf("a store with one bucket accepts %+v", got)
+		}
+		for n := range body {
+			if got, err := Decode(body[:n], 2); err == nil {
+				t.Errorf("the first %d bytes are decoded as %+v", n, got)
+			}
+		}
+	}
+}
+
+func TestPoint_EachFlippedBitIsFound(t *testing.T) {
+	p := &Point{PointName: PointName{Entries: 12, Tick: 5, Time: 7}, Identity: []byte("id"), Term: 3, Ends: exampleAsk.Saved}
+	object := p.encode()
+	if got, err := decodePoint(p.PointName, object); err != nil || !reflect.DeepEqual(got, p) {
+		t.Fatalf("the point is decoded as %+v: %v", got, err)
+	}
+	if _, err := decodePoint(PointName{Entries: 13, Tick: 5, Time: 7}, object); err == nil {
+		t.Error("the point is accepted under another name")
+	}
+	for bit := range 8 * len(object) {
+		object[bit/8] ^= 1 << (bit % 8)
+		if got, err := decodePoint(p.PointName, object); err == nil && !reflect.DeepEqual(got, p) {
+			t.Errorf("with bit %d flipped, the point is decoded as %+v", bit, got)
+		}
+		object[bit/8] ^= 1 << (bit % 8)
+	}
+}
