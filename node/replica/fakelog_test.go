@@ -294,3 +294,13 @@ func (l *fakeLog) FirstSequence(event.PartitionID) (event.Sequence, error) { ret
 func (l *fakeLog) Hurried() deletion.Mark                                  { return 0 }
 func (l *fakeLog) EndOfRound(at deletion.Mark) deletion.Mark               { return at }
 func (l *fakeLog) Overdue(int64, int64) bool                               { return false }
+
+// The fake has no archive.
+
+func (l *fakeLog) AwaitArchive(uint64)                                    {}
+func (l *fakeLog) Archival() deletion.Archival                            { return deletion.Archival{} }
+func (l *fakeLog) PlaceOf(uint64) (event.Place, error)                    { return event.Place{}, nil }
+func (l *fakeLog) Extent(uint64) (segment.Extent, error)                  { return segment.Extent{}, nil }
+func (l *fakeLog) Entry(index uint64) (segment.Entry, error)              { return l.entries[index-1], nil }
+func (l *fakeLog) Records(deletion.Mark, int) ([]segment.Position, error) { return nil, nil }
+func (l *fakeLog) Debt(uint64) (last, shown deletion.Mark, start int64)   { return 0, 0, 0 }
