@@ -343,7 +343,9 @@ func (w *PointWriter) Ask(now actor.Instant) *Ask {
 		a.Saved = w.last.Ends
 	}
 	for b := range w.buckets {
-		a.State.Proofs = append(a.State.Proofs, w.buckets[b].Proof)
+		if w.isListed { // before that, the other directories are unknown
+			a.State.Proofs = append(a.State.Proofs, w.buckets[b].Proof)
+		}
 		if !w.buckets[b].hasCut {
 			a.Tick = w.round.tick
 		}
