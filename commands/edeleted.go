@@ -10,7 +10,7 @@ import (
 var EDeleted = Module{
 	Spec: Spec{
 		Name:    "EDELETED",
-		Usage:   "<position> [NOW]",
+		Usage:   "<position> [NOW] [BACKUP]",
 		Summary: "Report whether deleted data has been removed from the files of all nodes.",
 		Group:   "deletion",
 		Since:   "0.2.0",
@@ -22,17 +22,25 @@ var EDeleted = Module{
 					"one deletion, to check only its bucket"},
 			{Name: "now", Token: "NOW", Type: "pure-token", Optional: true,
 				About: "start compaction immediately, instead of within sweep.days"},
+			{Name: "backup", Token: "BACKUP", Type: "pure-token", Optional: true,
+				About: "as NOW, and also remove the deleted content from the archive immediately, instead of after " +
+					"backup.undo_days; no restore can undo the deletions up to the position afterwards"},
 		},
 		Notes: []string{
 			"The command does not wait, so poll until done is true. A node that is down is reported as not done until it " +
-				"returns or is removed from the cluster. Backups are not checked: see " +
-				"[deletion-and-retention.md](../guides/deletion-and-retention.md).",
+				"returns or is removed from the cluster. With backup.to, backup_done says the same of the archive. " +
+				"Directory backups are not checked: see [deletion-and-retention.md](../guides/deletion-and-retention.md).",
+			"BACKUP covers all deletions up to the position, not only the one that has returned it. It needs backup.to " +
+				"and format 6. While a new retention policy is still being applied, BACKUP removes nothing from the " +
+				"archive, so send it with each poll.",
 		},
 		Returns: "A map with done, true if all nodes are done, and nodes. Each node is a map with node (its index), " +
 			"done, and reason (what remains to be done, or null). If the position does not cover all buckets, " +
-			"only_buckets lists the buckets that were checked.",
+			"only_buckets lists the buckets that were checked. With backup.to, the map also has backup_done, true if " +
+			"the archive has the deletions and none of their content, and backup_reason (what remains to be done, or null).",
 		Examples: []string{"EDELETED AgAAAAAGASQAAAAJ NOW"},
 		Errors:   inTableOrder([]Code{Syntax, InvalidArg, WrongPos}, recordErrors),
+		History:  []Change{{"0.5.0", "Added BACKUP, and backup_done and backup_reason in the reply."}},
 	},
 	New: func() Command { return new(edeleted) },
 }
@@ -42,13 +50,14 @@ type edeleted struct {
 	position []byte
 }
 
-var edeletedOptions = Keywords{"NOW"}
+var edeletedOptions = Keywords{"NOW", "BACKUP"}
 
 func (c *edeleted) Parse(a *Args) error {
 	c.init(event.ProveCompacted)
 	c.position = a.Bytes("position")
 	for a.Option(edeletedOptions) {
 		c.deletion.Hurry = true
+		c.deletion.Purge = c.deletion.Purge || a.Keyword == "BACKUP"
 	}
 	return a.End()
 }
@@ -73,7 +82,12 @@ func (c *edeleted) Run(call *Call) {
 func (c *edeleted) Done(call *Call) {
 	if nodes := c.deletion.Nodes; !call.Failed(c.req.Err) {
 		only := c.deletion.Position.OnlyBuckets(call.Info().Buckets)
-		call.Map(2 + min(len(only), 1))
+		archive := c.deletion.Archive
+		fields := 2 + min(len(only), 1)
+		if archive != nil {
+			fields += 2
+		}
+		call.Map(fields)
 		call.Simple("done")
 		call.Bool(!slices.ContainsFunc(nodes, func(n event.CompactedNode) bool { return n.Left != "" }))
 		if only != nil {
@@ -92,12 +106,17 @@ func (c *edeleted) Done(call *Call) {
 			call.Simple("done")
 			call.Bool(n.Left == "")
 			call.Simple("reason")
-			if n.Left == "" {
-				call.Null()
-			} else {
-				call.BulkString(n.Left)
-			}
+			call.textOrNull(n.Left)
 		}
+		if archive != nil {
+			call.Simple("backup_done")
+			call.Bool(archive.Left == "")
+			call.Simple("backup_reason")
+			call.textOrNull(archive.Left)
+		}
+	}
+	if archive := c.deletion.Archive; archive != nil && archive.Purges > 0 {
+		tell(call, "EDELETED", "", "BACKUP up to "+c.deletion.Position.String())
 	}
 	c.deleting = deleting{}
 }

@@ -300,6 +300,9 @@ func (f *fakeStore) deleteEvents(q *event.Query) {
 		if !d.Hurry {
 			d.Nodes[1].Left = "bucket 2: segments to sweep: 1"
 		}
+		if d.Purge {
+			d.Archive = &event.ArchivedDeletions{Left: "bucket 3: it is being removed"}
+		}
 	}
 }
 

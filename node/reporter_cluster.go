@@ -98,10 +98,11 @@ func (r *reporter) archiveState(now actor.Instant) *event.ArchiveState {
 	if r.node.o.Archive == nil {
 		return nil
 	}
-	if r.archive == nil {
-		return new(event.ArchiveState)
+	var state event.ArchiveState
+	if r.archive != nil {
+		state = *r.archive
+		state.Age += now - r.archiveAt
 	}
-	state := *r.archive
-	state.Age += now - r.archiveAt
+	state.Interval, state.Undo = actor.Instant(r.node.o.ArchiveInterval), actor.Instant(r.node.o.ArchiveUndo)
 	return &state
 }

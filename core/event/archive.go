@@ -13,6 +13,8 @@ type ArchiveState struct {
 	// changes them, so they may have deleted content.
 	Others []string
 	Proofs []ArchiveProof // by bucket; nil while they are unknown
+
+	Interval, Undo actor.Instant // backup.interval_ms and backup.undo_days of the node that says so
 }
 
 // ArchiveProof says which deletions of a bucket have reached the archive.

@@ -28,6 +28,8 @@ type Deletion struct {
 	Rule     Rule
 	Position Position
 	Hurry    bool // ProveCompacted: nodes that have not compacted yet are to begin now
+	// Purge is Hurry, and also has the deletions applied to the archive at once. No restore undoes them afterwards.
+	Purge bool
 	// Strict lets SetRule and TryRule refuse a retention policy that overrules another one or is overruled, or whose
 	// prefix is the id of a stream. An exact policy is always strict.
 	Strict bool
@@ -44,6 +46,13 @@ type Deletion struct {
 	// PrefixIsStream says that the prefix of the Rule is the id of a stream, so an exact retention policy was probably
 	// meant.
 	PrefixIsStream bool
+	Archive        *ArchivedDeletions // of ProveCompacted; nil: the node has no backup.to
+}
+
+// ArchivedDeletions says whether the archive has lost the content of some deletions.
+type ArchivedDeletions struct {
+	Left   string // why it may still be there; "" if it is not
+	Purges int    // buckets in which this request has begun a purge
 }
 
 // DryRun says what a retention policy would delete now, without the events that are deleted already.

@@ -64,9 +64,11 @@ func PutLimit(interval actor.Instant) actor.Instant { return max(12*interval, 10
 // QueueLimit is how long after its leader's read index a job may still be started.
 func (o *Options) QueueLimit() actor.Instant { return PutLimit(o.Interval) / 2 }
 
-// settleTime is how long after a change of leader, or after a failed Put, an object may still appear. A store has half
+// SettleTime is how long after a change of leader, or after a failed Put, an object may still appear. A store has half
 // of PutLimit, from the deadline of a request, to show its outcome in listings.
-func (o *Options) settleTime() actor.Instant { return 2 * PutLimit(o.Interval) }
+func SettleTime(interval actor.Instant) actor.Instant { return 2 * PutLimit(interval) }
+
+func (o *Options) settleTime() actor.Instant { return SettleTime(o.Interval) }
 
 // listEvery is how often the objects are listed while nothing is wrong, so that a lost one is written again.
 const listEvery = 3600 * actor.Second

@@ -121,8 +121,10 @@ func TestFormat6Gate(t *testing.T) {
 	b.env.Peers = actor.Versions{wire.Version, wire.Format6 - 1}
 	b.must(b.record(deletion.Record{Kind: deletion.Upgrade}))
 	b.env.Peers[1] = wire.Format6
-	if err := b.record(exact); !errors.Is(err, event.ErrUnavailable) {
-		t.Errorf("a store of format %d answers %v", b.bucket.Format(), err)
+	for _, record := range []deletion.Record{exact, {Kind: deletion.Purge}, {Kind: deletion.History}} {
+		if err := b.record(record); !errors.Is(err, event.ErrUnavailable) {
+			t.Errorf("a store of format %d answers %v to a %s record", b.bucket.Format(), err, record.Kind)
+		}
 	}
 	b.must(b.record(deletion.Record{Kind: deletion.Upgrade}))
 	b.env.Peers[1] = 1 // a node that is down stops nothing now

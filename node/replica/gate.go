@@ -15,7 +15,7 @@ import (
 // A gate is a check that refuses a transaction while some node's release could not read it, which keeps a cluster
 // working during a rolling upgrade. The first event in the bucket's own partition begins format 3 in its log, and from
 // then on transactions have commit times. Tags and conditions need format 5, and a retention policy for one stream
-// needs format 6.
+// and the records about the archive need format 6.
 
 // hasCommitTimes says whether the log has begun format 3: the own partition has an event, or this leader has proposed
 // one. If corruption may hide those events, a commit time on any other event proves the same.
@@ -158,10 +158,16 @@ func (r *Replica) neededFormat(env *actor.Env, t *event.Transaction) segment.Sto
 // format6Gate refuses a transaction that needs format 6 until the store has that format. Only ECLUSTER UPGRADE begins
 // it, because an older release would pass over such a transaction in silence.
 func (r *Replica) format6Gate(env *actor.Env, t *event.Transaction) error {
-	if r.recordKind(t) != deletion.KeepStream || r.log.Format() >= segment.Format6 {
+	if r.log.Format() >= segment.Format6 {
 		return nil
 	}
-	return r.o.OldestNode(env.Peers).NeedsFormat6("a retention policy for one stream")
+	switch r.recordKind(t) {
+	case deletion.KeepStream:
+		return r.o.OldestNode(env.Peers).NeedsFormat6("a retention policy for one stream")
+	case deletion.Purge, deletion.History:
+		return r.o.OldestNode(env.Peers).NeedsFormat6("the archive")
+	}
+	return nil
 }
 
 // hasReasons says whether a transaction stores reasons. A reason is the text with which a consumer has given up on an

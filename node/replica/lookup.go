@@ -44,7 +44,8 @@ type Lookup struct {
 	// that the log has records, Last is where the last record stands that asks for compaction at once, and First is up to
 	// where deletions count for Behind.
 	Rules   []event.Rule
-	Format6 bool // AskDeletions: the store has that format
+	Format6 bool   // AskDeletions: the store has that format
+	Purged  uint64 // AskDeletions: the mark up to which purge records cover the deletions
 	// EndLost is nil if Last is certain. Otherwise it names the corruption that may hide later events of the stream or
 	// partition. Where the answer itself depends on the end, Err has the same error.
 	EndLost error
@@ -319,6 +320,7 @@ func (r *Replica) lookUp(env *actor.Env, from actor.ID, l *Lookup) {
 		l.Rules = r.log.Rules()
 		l.Found = r.log.Stored() > 0 || left != ""
 		l.Last = uint64(r.log.Hurried())
+		l.Purged = uint64(r.log.Archival().Purged)
 		if l.Behind != nil {
 			l.First = uint64(r.log.EndOfRound(deletion.MarkOf(*l.Behind)))
 			l.Err = r.log.CheckPlace(*l.Behind)

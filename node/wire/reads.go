@@ -220,11 +220,11 @@ func DecodeAsk(b []byte) (Ask, error) {
 // Since version 4: first, and the retention policies, each as prefix, age and length. Since version 6, if there is a
 // preview: 1, its place, source, partition, sequence and rank. Then, if there are skips: 2, their count, and the two
 // numbers of each. Since version 7, if the store has format 6: 3, and the exact policies, which the first list leaves
-// out. Then, if a subscriber has resumed at a fork: 4, and the list Lost.
+// out. Then, if a subscriber has resumed at a fork: 4, and the list Lost. Then, if it is not 0: 5, and Purged.
 type Reply struct {
 	ID                     uint64
 	Found, Broken          bool
-	First, Last            uint64
+	First, Last, Purged    uint64
 	Rules                  []event.Rule
 	Format6                bool // the store of the node has it; set only beside Rules
 	Err, EndLost, FetchErr error
@@ -279,6 +279,9 @@ func AppendReply(dst []byte, m *Reply, events []byte) []byte {
 	}
 	if len(m.Lost) > 0 {
 		dst = appendList(append(dst, 4), m.Lost)
+	}
+	if m.Purged > 0 {
+		dst = varint.Append(append(dst, 5), m.Purged)
 	}
 	return dst
 }
@@ -350,6 +353,9 @@ func DecodeReply(b []byte, m *Reply) error {
 	}
 	if r.goesOnWith(4) {
 		m.Lost = r.list()
+	}
+	if r.goesOnWith(5) {
+		m.Purged = r.Uint()
 	}
 	return r.end()
 }

@@ -20,6 +20,7 @@ type proof struct {
 	*deleting
 	mark    deletion.Mark // up to which its deletions count; 0: it has none
 	hurried bool          // it was asked to hurry after that
+	purged  deletion.Mark // up to which its purge records cover the deletions
 	err     error         // why it has said nothing
 }
 
@@ -51,6 +52,8 @@ func (r *Router) askNodes(env *actor.Env, f *deleting) {
 // lookedUp takes the answer of a bucket.
 func (p *proof) lookedUp(r *Router, env *actor.Env, l *replica.Lookup) *event.Query {
 	p.hurried = deletion.Mark(l.Last) >= p.mark
+	p.purged = deletion.Mark(l.Purged)
+	p.lacksFormat6 = p.lacksFormat6 || l.Err == nil && !l.Format6
 	switch { // a hurry holds for the rest of its round
 	case errors.Is(l.Err, event.ErrWrongPosition):
 		p.Err = fmt.Errorf("%w: the log was another one at this position, and may have lost the deletion: "+
@@ -70,6 +73,9 @@ func (p *proof) lookedUp(r *Router, env *actor.Env, l *replica.Lookup) *event.Qu
 // prove takes the reports.
 func (r *Router) prove(env *actor.Env, f *deleting, c *event.Cluster) {
 	d := f.Deletion
+	if d.Purge {
+		f.Err = cmp.Or(f.Err, r.purgeGate(env, f, c))
+	}
 	waits := make([]bool, len(f.proofs)) // by bucket
 	for node := range c.Nodes {
 		if c.Nodes[node].Gone {
@@ -84,7 +90,7 @@ func (r *Router) prove(env *actor.Env, f *deleting, c *event.Cluster) {
 		d.Nodes = append(d.Nodes, compacted)
 	}
 	for b, p := range f.proofs {
-		needsHurry := waits[b] && d.Hurry && !p.hurried
+		needsHurry := waits[b] && (d.Hurry || d.Purge) && !p.hurried
 		if needsHurry && f.Err == nil {
 			f.Err = p.err
 			if p.err == nil {
@@ -92,6 +98,7 @@ func (r *Router) prove(env *actor.Env, f *deleting, c *event.Cluster) {
 			}
 		}
 	}
+	r.proveArchived(env, f, c)
 }
 
 // leftOn says why a node may still have something that was deleted in the bucket, "" if it has not.

@@ -1,8 +1,11 @@
 package router
 
 import (
+	"strings"
 	"testing"
 
+	"sierradb/core/actor"
+	"sierradb/core/deletion"
 	"sierradb/core/event"
 )
 
@@ -15,6 +18,46 @@ func TestProof_MisfiledInAnotherBucket(t *testing.T) {
 		}}
 		if got := (&proof{mark: 9}).leftOn(c, 0, 0); got != want {
 			t.Errorf("what is left is %q, expected %q", got, want)
+		}
+	}
+}
+
+func TestProof_Archive(t *testing.T) {
+	type proofs = []event.ArchiveProof
+	clean, keeps := proofs{{Term: 3, Clean: 9}}, proofs{{Term: 3, Clean: 8, Why: event.ArchiveKeeps}}
+	waits := func(why event.ArchiveWait) event.ArchiveState {
+		return event.ArchiveState{Proofs: proofs{{Term: 3, Clean: 8, Why: why}}}
+	}
+	for name, c := range map[string]struct {
+		proof proof
+		state event.ArchiveState
+		want  string // a part of the reason
+	}{
+		"clean":           {proof{mark: 9}, event.ArchiveState{Proofs: clean}, ""},
+		"clean, and down": {proof{mark: 9}, event.ArchiveState{Proofs: clean, Err: "timeout"}, ""},
+		"no records":      {proof{}, event.ArchiveState{Proofs: proofs{{}}}, ""},
+		"unlisted":        {proof{}, event.ArchiveState{}, "not been listed"},
+		"earlier term":    {proof{mark: 9}, event.ArchiveState{Proofs: proofs{{Term: 2, Clean: 99}}}, "present leader"},
+		"unchecked place": {proof{mark: 9, err: event.ErrTimeout}, event.ArchiveState{Proofs: clean}, "can't be compared"},
+		"in a round":      {proof{mark: deletion.Never}, event.ArchiveState{Proofs: clean}, "still being applied"},
+		"kept":            {proof{mark: 9, purged: 8}, waits(event.ArchiveKeeps), "up to 14 days"},
+		"purge asked for": {proof{mark: 9, purged: 9}, waits(event.ArchiveKeeps), "being removed"},
+		"purging":         {proof{mark: 9}, waits(event.ArchivePurging), "being removed"},
+		"behind":          {proof{mark: 9}, waits(event.ArchiveBehind), "up to 10 s"},
+		"unsettled":       {proof{mark: 9}, waits(event.ArchiveUnsettled), "2 minutes after"},
+		"corrupt":         {proof{mark: 9}, waits(event.ArchiveLogCorrupt), "repair it"},
+		"down":            {proof{mark: 9}, event.ArchiveState{Proofs: keeps, Err: "timeout"}, "not work: timeout"},
+		"others":          {proof{mark: 9}, event.ArchiveState{Proofs: clean, Others: []string{"a", "b"}}, "delete a and b"},
+		"kept and others": {proof{mark: 9}, event.ArchiveState{Proofs: keeps, Others: []string{"a"}}, "now; backup.to"},
+	} {
+		c.state.Interval, c.state.Undo = 5*actor.Second, 7*24*3600*actor.Second
+		cluster := &event.Cluster{Archive: &c.state, Nodes: []event.NodeState{
+			{Buckets: []event.BucketState{{Leadership: event.Leadership{Term: 2}}}},
+			{Buckets: []event.BucketState{{Leadership: event.Leadership{Term: 3}}}},
+			{Gone: true},
+		}}
+		if got := leftInArchive([]proof{c.proof}, cluster); !strings.Contains(got, c.want) || (got == "") != (c.want == "") {
+			t.Errorf("%s: the reason is %q, expected %q", name, got, c.want)
 		}
 	}
 }

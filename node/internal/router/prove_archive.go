@@ -1,0 +1,136 @@
+package router
+
+import (
+	"fmt"
+	"strings"
+
+	"sierradb/core/actor"
+	"sierradb/core/deletion"
+	"sierradb/core/event"
+	"sierradb/internal/archive"
+)
+
+// How the same query finds out whether the archive has lost the deleted content, and asks for that. The leader of each
+// bucket says up to which mark the bucket's objects are clean, and all nodes hear it from the leader of bucket 0.
+
+// purgeGate refuses a purge before any of its records is appended.
+func (r *Router) purgeGate(env *actor.Env, f *deleting, c *event.Cluster) error {
+	switch {
+	case c.Archive == nil:
+		return fmt.Errorf("%w: BACKUP removes deleted content from the archive, and this node has no backup.to: send NOW "+
+			"instead; a directory backup loses the content at its next run", event.ErrInvalid)
+	case f.lacksFormat6:
+		return r.o.OldestNode(env.Peers).NeedsFormat6("BACKUP")
+	}
+	return nil
+}
+
+// proveArchived appends the purge records that are asked for and that the buckets lack, and says what is left.
+func (r *Router) proveArchived(env *actor.Env, f *deleting, c *event.Cluster) {
+	d := f.Deletion
+	d.Archive = nil
+	if c.Archive == nil {
+		return
+	}
+	d.Archive = new(event.ArchivedDeletions)
+	for b := range f.proofs {
+		p := &f.proofs[b]
+		// The record is also needed where the archive is clean already, because it keeps an undo from using other backups.
+		if !d.Purge || p.purged >= p.mark || p.mark == deletion.Never || f.Err != nil {
+			continue
+		}
+		f.Err = p.err
+		if p.err == nil {
+			record := &deletion.Record{Kind: deletion.Purge, Archival: deletion.Archival{Purged: p.mark}}
+			r.appendRecord(env, f, record, event.BucketID(b))
+			p.purged = p.mark
+			d.Archive.Purges++
+		}
+	}
+	d.Archive.Left = leftInArchive(f.proofs, c)
+}
+
+// leftInArchive says why the archive may still have something that was deleted, "" if it has not. Other directories are
+// named in any case, so that an operator does not learn of them only after days of waiting.
+func leftInArchive(proofs []proof, c *event.Cluster) string {
+	a := c.Archive
+	left := ""
+	if a.Proofs == nil {
+		left = "the archive has not been listed yet, which takes a few seconds"
+	}
+	for b := 0; b < len(proofs) && left == ""; b++ {
+		if why := proofs[b].leftInArchive(c, b); why != "" {
+			left = fmt.Sprintf("bucket %d: %s", b, why)
+		}
+	}
+	if left != "" && a.Err != "" {
+		left = "the archive does not work: " + a.Err
+	}
+	if len(a.Others) == 0 {
+		return left
+	}
+	others := fmt.Sprintf("backup.to also has earlier histories of this store, from which no server removes anything: "+
+		"delete %s there once you don't need to restore that; the next hourly listing notices it",
+		strings.Join(a.Others, " and "))
+	if left == "" {
+		return others
+	}
+	return left + "; " + others
+}
+
+// leftInArchive says the same of one bucket.
+func (p *proof) leftInArchive(c *event.Cluster, bucket int) string {
+	a := c.Archive
+	shown := a.Proofs[bucket]
+	switch {
+	case p.mark == 0:
+		return ""
+	case p.err != nil:
+		return fmt.Sprintf("the position can't be compared with the log: %v", p.err)
+	case p.mark == deletion.Never:
+		return "a new retention policy is still being applied: repeat the command"
+	case shown.Term < highestTerm(c, bucket): // the marks of an earlier term may be those of a lost history
+		return "its present leader has not reported on the archive yet, which takes up to " + spanText(2*a.Interval)
+	case deletion.Mark(shown.Clean) >= p.mark:
+		return ""
+	}
+	isPurging := shown.Why == event.ArchivePurging || shown.Why == event.ArchiveKeeps && p.purged >= p.mark
+	switch {
+	case isPurging:
+		return "the content is being removed from the archive, which rewrites each object that has some"
+	case shown.Why == event.ArchiveKeeps:
+		return fmt.Sprintf("the archive keeps the content for an undo, for up to %s after its deletion "+
+			"(twice backup.undo_days): BACKUP removes it now", spanText(2*a.Undo))
+	case shown.Why == event.ArchiveBehind:
+		return "the archive does not reach the position yet, which usually takes up to " + spanText(2*a.Interval)
+	case shown.Why == event.ArchiveLogCorrupt:
+		return "the log of its leader has a corrupt range, which may hide deletions: repair it"
+	}
+	return fmt.Sprintf("an earlier upload may still arrive in the archive: that is ruled out %s after the last "+
+		"change of leader or failed upload", spanText(archive.SettleTime(a.Interval)))
+}
+
+// highestTerm returns the highest term that a node has reported for a bucket.
+func highestTerm(c *event.Cluster, bucket int) (term uint64) {
+	for i := range c.Nodes {
+		if states := c.Nodes[i].Buckets; states != nil {
+			term = max(term, states[bucket].Term)
+		}
+	}
+	return term
+}
+
+// spanText writes a length of time in the largest unit of which it has at least two, rounded up.
+func spanText(span actor.Instant) string {
+	const minute, hour = 60 * actor.Second, 3600 * actor.Second
+	unit, name := actor.Second, "s"
+	switch {
+	case span >= 48*hour:
+		unit, name = 24*hour, "days"
+	case span >= 2*hour:
+		unit, name = hour, "hours"
+	case span >= 2*minute:
+		unit, name = minute, "minutes"
+	}
+	return fmt.Sprintf("%d %s", (span+unit-1)/unit, name)
+}
