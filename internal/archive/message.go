@@ -35,7 +35,8 @@ type Progress struct {
 	TooLate bool
 
 	Shipped uint64 // the pieces have all entries up to this one
-	// Least is the lowest entry at which a point may end. Before it, the pieces may have tombstones without their records.
+	// Least is the lowest entry at which a point may end. A log that ends earlier may have tombstones without the
+	// records that explain them, because the leader had compacted the frames before it shipped them.
 	Least   uint64
 	Foreign bool // the directory has objects of another history
 	Err     string

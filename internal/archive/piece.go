@@ -170,8 +170,8 @@ func newBuilder(number uint64, seed uint32, behind End, offset int64) *builder {
 	}}
 }
 
-// purge makes the builder remove the content of clients that a judge takes for deleted.
-func (b *builder) purge(judge segment.Judge, partitions int, start int64) {
+// removeDeleted makes the builder remove the content of clients that a judge takes for deleted.
+func (b *builder) removeDeleted(judge segment.Judge, partitions int, start int64) {
 	b.judge = clientJudge{Judge: judge, partitions: partitions}
 	b.start = start
 	b.keys = segment.NewGrowingKeyCache(64, 4096)

@@ -133,7 +133,8 @@ func TestDecode(t *testing.T) {
 }
 
 func TestPoint_EachFlippedBitIsFound(t *testing.T) {
-	p := &Point{PointName: PointName{Entries: 12, Tick: 5, Time: 7}, Identity: []byte("id"), Term: 3, Ends: exampleAsk.Saved}
+	p := &Point{PointName: PointName{Entries: 12, Tick: 5, Time: 7}, Identity: []byte("id"), Term: 3}
+	p.Ends = exampleAsk.Saved
 	object := p.encode()
 	if got, err := decodePoint(p.PointName, object); err != nil || !reflect.DeepEqual(got, p) {
 		t.Fatalf("the point is decoded as %+v: %v", got, err)

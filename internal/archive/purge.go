@@ -1,6 +1,8 @@
 package archive
 
 import (
+	"cmp"
+	"math"
 	"slices"
 
 	"sierradb/core/actor"
@@ -15,11 +17,14 @@ import (
 
 // purge is a shipper's part that does so.
 type purge struct {
-	// The places behind all that was stored before Options.Undo, and before twice that time. They are looked for only
-	// while a piece owes deletions.
-	aged, overdue deletion.Mark
-	agedAt        actor.Instant // when to look again
-	owed          deletion.Mark // the lowest clean mark of a piece that owes deletions; deletion.Never if none does
+	// The deletions up to oldEnough may be purged, and those up to overdue must be. Both marks are looked for only while
+	// a piece owes deletions, and not before ageAt.
+	oldEnough, overdue deletion.Mark
+	ageAt              actor.Instant
+	// clockOffset is the least that the time of day was ahead of the monotonic clock, in milliseconds; 0 before any.
+	clockOffset int64
+
+	lowestClean deletion.Mark // among the pieces that owe deletions; deletion.Never if none does
 
 	// state has the records behind from, up to read; it is nil between purges. The bucket's own state would not do,
 	// since it also has the deletions that may still be undone.
@@ -44,38 +49,47 @@ func (p *stored) owes(log Log, through deletion.Mark) bool {
 // noteDeletions raises the clean marks of the pieces that owe nothing, and finds out which deletions are old enough.
 func (s *Shipper) noteDeletions(v *Visit) {
 	p := &s.purge
-	p.owed = deletion.Never
+	p.lowestClean = deletion.Never
 	end, isWhole := deletion.MarkOf(v.Log.End()), v.Log.IsWhole()
 	for i := range s.pieces {
 		if piece := &s.pieces[i]; piece.owes(v.Log, deletion.Never) {
-			p.owed = min(p.owed, piece.clean)
+			p.lowestClean = min(p.lowestClean, piece.clean)
 		} else if isWhole {
 			piece.clean = max(piece.clean, end)
 		}
 	}
-	if p.owed == deletion.Never || v.Time == 0 || v.Now < p.agedAt {
+	if v.Time == 0 {
 		return
 	}
-	p.agedAt = v.Now + min(s.o.Undo/16, 60*actor.Second)
-	undo := int64(s.o.Undo / actor.Millisecond)
-	aged, err := v.Log.StoredBefore(v.Time - undo)
-	overdue, overdueErr := v.Log.StoredBefore(v.Time - 2*undo)
+	// A single server trusts its clock unless it has a retention policy. A jump of that clock must not end all undos.
+	now, undo := int64(v.Now/actor.Millisecond), int64(s.o.Undo/actor.Millisecond)
+	p.clockOffset = min(cmp.Or(p.clockOffset, math.MaxInt64), v.Time-now)
+	time := min(v.Time, now+p.clockOffset+undo/agings)
+	if p.lowestClean == deletion.Never || v.Now < p.ageAt {
+		return
+	}
+	oldEnough, err := v.Log.StoredBefore(time - undo - undo/agings)
+	overdue, overdueErr := v.Log.StoredBefore(time - 2*undo + undo/agings)
+	p.ageAt = v.Now + s.o.Undo/agings
 	if err == nil && overdueErr == nil { // the scrub and the readers report a log that can't be read
-		p.aged, p.overdue = deletion.MarkOf(aged), deletion.MarkOf(overdue)
+		p.oldEnough, p.overdue = deletion.MarkOf(oldEnough), deletion.MarkOf(overdue)
 	}
 }
+
+// agings is how often within Options.Undo a shipper looks for the deletions that have become old enough.
+const agings = 16
 
 // purgeThrough returns up to which record the pieces are to be purged now, or 0. The last point must have that record,
 // or a restore would get tombstones without it.
 func (s *Shipper) purgeThrough(log Log) (through deletion.Mark) {
 	isOwed := func(through deletion.Mark) bool {
-		return s.purge.owed < through &&
+		return s.purge.lowestClean < through &&
 			slices.ContainsFunc(s.pieces, func(piece stored) bool { return piece.owes(log, through) })
 	}
 	if isOwed(min(s.purge.overdue, s.savedMark)) {
-		through = min(s.purge.aged, s.savedMark)
+		through = min(s.purge.oldEnough, s.savedMark)
 	}
-	if asked := log.Archival().Purged; asked <= s.savedMark && isOwed(asked) {
+	if asked := min(log.Archival().Purged, s.savedMark); isOwed(asked) {
 		through = max(through, asked)
 	}
 	return through
@@ -84,7 +98,7 @@ func (s *Shipper) purgeThrough(log Log) (through deletion.Mark) {
 // purgeJob returns the next job of a purge, or nil.
 func (s *Shipper) purgeJob(v *Visit) *Job {
 	p := &s.purge
-	if !v.Log.IsWhole() { // records may be lost
+	if len(v.Log.CorruptRanges()) > 0 { // the repair may bring records back
 		p.state = nil
 		return nil
 	}
@@ -94,7 +108,7 @@ func (s *Shipper) purgeJob(v *Visit) *Job {
 				v.Hooks.Sometimes("archive: piece purged")
 				b := s.builderAt(piece.Piece)
 				_, _, start := v.Log.Debt(piece.Segment)
-				b.purge(p.state, s.o.Partitions, start)
+				b.removeDeleted(p.state, s.o.Partitions, start)
 				b.Clean = p.through
 				return s.endingPurge(s.rewriteJob(v, b, s.pieces[i:i+1]))
 			}
@@ -108,8 +122,8 @@ func (s *Shipper) purgeJob(v *Visit) *Job {
 			return nil
 		}
 		p.state = deletion.NewState(s.o.Partitions)
-		p.from = p.owed
-		p.read = p.owed
+		p.from = p.lowestClean
+		p.read = p.lowestClean
 	}
 	positions, err := v.Log.Records(p.read, recordsMax)
 	if err != nil {
@@ -182,18 +196,22 @@ func (s *Shipper) readJob(v *Visit, positions []segment.Position) *Job {
 	}
 }
 
-// purgeIfDue gives a new piece its clean mark. If the file of its segment has content that a purge would remove, or may
-// have removed from a piece that is lost now, the piece gets all of the bucket's deletions.
-func (s *Shipper) purgeIfDue(v *Visit, b *builder, from segment.Extent) {
+// cleanNewPiece gives a piece from the log its clean mark. The file of its segment may have content that is due for a
+// purge, or that a purge has removed from the lost piece which this one replaces. The piece then gets all of the
+// bucket's deletions.
+func (s *Shipper) cleanNewPiece(v *Visit, b *builder, from segment.Extent) {
 	last, shown, start := v.Log.Debt(b.Segment)
-	// A record deletes nothing behind itself.
-	b.Clean = max(shown, deletion.MarkOf(event.Place{Segment: b.Segment, Offset: from.Offset})-1)
-	due := max(s.purge.aged, v.Log.Archival().Purged, s.savedMark)
+	begin := event.Place{Segment: b.Segment}
+	if v.Log.IsWhole() { // otherwise its frames may stand further back than those of the other replicas
+		begin.Offset = from.Offset
+	}
+	b.Clean = max(shown, deletion.MarkOf(begin)-1) // a record deletes nothing behind itself
+	due := max(s.purge.oldEnough, v.Log.Archival().Purged, s.savedMark)
 	if b.First <= s.saved.Index {
 		v.Hooks.Sometimes("archive: piece written again")
 	}
 	if b.Clean < min(last, due) {
-		b.purge(v.Log.Deletions(), s.o.Partitions, start)
+		b.removeDeleted(v.Log.Deletions(), s.o.Partitions, start)
 		if v.Log.IsWhole() {
 			b.Clean = deletion.MarkOf(v.Log.End())
 		}
@@ -203,16 +221,16 @@ func (s *Shipper) purgeIfDue(v *Visit, b *builder, from segment.Extent) {
 // prove returns the mark up to which no object has deleted content or will get any, and why that is not further on.
 func (s *Shipper) prove(v *Visit) (clean uint64, why event.ArchiveWait) {
 	_, next := s.pieces.whole()
-	switch owed := s.purge.owed; {
+	switch lowest := s.purge.lowestClean; {
 	case !v.Log.IsWhole():
 		return 0, event.ArchiveLogCorrupt
 	case !s.isSettled() || len(s.unfinished) > 0 || next > 0:
 		return 0, event.ArchiveUnsettled
-	case owed >= s.savedMark:
+	case lowest >= s.savedMark:
 		return uint64(s.savedMark), event.ArchiveBehind
-	case owed < max(v.Log.Archival().Purged, s.purge.overdue):
-		return uint64(owed), event.ArchivePurging
+	case lowest < max(v.Log.Archival().Purged, s.purge.overdue):
+		return uint64(lowest), event.ArchivePurging
 	default:
-		return uint64(owed), event.ArchiveKeeps
+		return uint64(lowest), event.ArchiveKeeps
 	}
 }

@@ -18,8 +18,10 @@ type Log interface {
 	Applied() uint64
 	// End returns the place behind that entry.
 	End() event.Place
-	// IsWhole says whether the log has no corrupt range.
+	// IsWhole says whether the log has no corrupt range, not even an accepted one.
 	IsWhole() bool
+	// CorruptRanges returns those that await a repair.
+	CorruptRanges() []event.CorruptRange
 	// PlaceOf returns where the frame of an applied entry is, with its crc.
 	PlaceOf(index uint64) (event.Place, error)
 	// Extent returns where the applied frames from an entry on are, as far as they stand in the same segment.
@@ -68,11 +70,16 @@ type Shipper struct {
 	unchecked  []End         // that are in the archive, and have to be compared with the log
 	isForeign  bool          // one of them is not of the log
 
-	saved     End           // of the last point
-	savedMark deletion.Mark // of that entry, or of an earlier one
-	goal      uint64        // the entry up to which the log is to be shipped
-	goalAt    actor.Instant
-	least     uint64 // see Progress.Least
+	saved          End           // of the last point
+	savedMark      deletion.Mark // of that entry, or of an earlier one if isSavedCorrupt
+	isSavedCorrupt bool
+
+	goal   uint64 // the entry up to which the log is to be shipped
+	goalAt actor.Instant
+	least  uint64 // see Progress.Least
+	// pieceBytes is the size of the next piece. It shrinks while shipping fails, because the link may be too slow for the
+	// deadline. It is above Options.PieceBytes if the next frame is.
+	pieceBytes int64
 	// hasShippedTombstones says that the last job has, so least has to rise.
 	hasShippedTombstones bool
 
@@ -86,6 +93,7 @@ type Shipper struct {
 func NewShipper(o *Options, b event.BucketID, dir string, now actor.Instant) *Shipper {
 	return &Shipper{
 		o: o, bucket: b, dir: LogDirectory(dir, b), since: now, settledAt: now + o.settleTime(),
+		pieceBytes:           o.PieceBytes,
 		hasShippedTombstones: true, // an earlier leader may have
 	}
 }
@@ -122,12 +130,13 @@ func (s *Shipper) Visit(v *Visit, p *Progress) (next *Job) {
 
 // compare finds out whether the last listing and the last point are of this log.
 func (s *Shipper) compare(v *Visit) error {
-	if v.Saved != s.saved && v.Saved.Index >= s.saved.Index {
+	if (v.Saved != s.saved || s.isSavedCorrupt) && v.Saved.Index >= s.saved.Index {
 		at, err := s.check(v, v.Saved)
 		if err != nil {
 			return err
 		}
 		s.saved = v.Saved
+		s.isSavedCorrupt = v.Saved.Index > 0 && at.Segment == 0
 		s.savedMark = max(s.savedMark, deletion.MarkOf(at))
 	}
 	for ; len(s.unchecked) > 0; s.unchecked = s.unchecked[1:] {
@@ -258,19 +267,29 @@ func (s *Shipper) shipJob(v *Visit, last Piece, next uint64) *Job {
 		from.Last = min(from.Last, next-1)
 	}
 	b := newBuilder(number, s.o.seed(s.bucket, number), last.End(), offset)
-	s.purgeIfDue(v, b, from)
-	dir, bytesMax := s.dir, s.o.PieceBytes
+	s.cleanNewPiece(v, b, from)
+	dir, bytesMax := s.dir, s.pieceBytes
 	hasPut := false
+	var nextBytes int64
 	return &Job{
-		Bytes: 2 * min(from.Bytes, bytesMax),
-		run: func(store Store) error {
-			if err := b.read(from, bytesMax); err != nil {
+		Bytes: 3 * min(from.Bytes, bytesMax),
+		run: func(store Store) (err error) {
+			if nextBytes, err = b.read(from, bytesMax); err != nil || b.Bytes == 0 {
 				return unreadable(err)
 			}
 			hasPut = true
 			return b.put(store, dir)
 		},
 		done: func(now actor.Instant, err error) {
+			switch {
+			case err != nil:
+				s.pieceBytes = max(bytesMax/2, s.o.PieceBytes/64)
+			case !hasPut: // the next job gets the memory for the frame
+				s.pieceBytes = nextBytes
+				return
+			default:
+				s.pieceBytes = min(2*bytesMax, s.o.PieceBytes)
+			}
 			s.note(&s.shipping, now, err)
 			if errors.Is(err, errOtherHistory) {
 				s.listAt = now
@@ -289,51 +308,6 @@ func unreadable(err error) error {
 		return err
 	}
 	return fmt.Errorf("%w; the archive takes no log with a gap: repair it, or export and import its events", err)
-}
-
-// read adds the frames of an extent, as long as the piece stays within bytesMax.
-func (b *builder) read(from segment.Extent, bytesMax int64) error {
-	scan, err := segment.NewScanner(from.Reader, from.Bytes)
-	if err != nil {
-		return err
-	}
-	corruptAt := func(off int64, flaw error) error {
-		return &event.CorruptionError{File: from.Reader.Name(), Offset: off, Reason: flaw.Error()}
-	}
-	if b.Offset == 0 {
-		h, _, flaw, err := scan.Header()
-		switch {
-		case err != nil:
-			return err
-		case flaw != nil:
-			return corruptAt(0, flaw)
-		case h.Base != b.First:
-			return errOtherHistory
-		}
-		b.plain = segment.AppendHeader(nil, h)
-	}
-	b.plain = slices.Grow(b.plain, int(min(from.Bytes, bytesMax)))
-	for b.Last < from.Last {
-		off := from.Offset + b.Bytes
-		f, flaw, err := scan.Frame(off)
-		if err != nil {
-			return err
-		}
-		// Only the first frame can be of another history than the piece before it.
-		if flaw == nil && (f.Entry.Index != b.Last+1 || b.Bytes > 0 && f.PrevCRC != b.CRC) {
-			flaw = fmt.Errorf("the frame there is not that of entry %d", b.Last+1)
-		}
-		switch {
-		case b.Bytes > 0 && (flaw != nil || b.Bytes+f.Size > bytesMax):
-			return nil // the next piece begins there
-		case flaw != nil:
-			return corruptAt(off, flaw)
-		}
-		if err := b.add(&f); err != nil {
-			return err
-		}
-	}
-	return nil
 }
 
 // deleteJob deletes obsolete and unfinished objects. It returns nil if there are none.

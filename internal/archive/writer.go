@@ -13,8 +13,7 @@ import (
 )
 
 // A PointWriter writes the points of one history, for one term of the leader of bucket 0. It has one round and one job
-// at a time. A round lasts until the pieces have reached its cut, however long that takes, so an archive that is behind
-// still gets points.
+// at a time. A round lasts until the pieces have reached its cut, however long that takes.
 type PointWriter struct {
 	o       *Options
 	history uint64
@@ -75,13 +74,16 @@ func (w *PointWriter) Take(r *Report, now actor.Instant) {
 		if p.Term < h.Term || p.History != w.history {
 			continue
 		}
+		// After ECLUSTER RECOVER, the new leader may lack the entry that the previous one has named.
+		isOutdated := h.hasCut && p.Term > h.Term
+		isAnswer := p.Tick == w.round.tick && !h.hasCut
 		h.Progress, h.at = *p, now
 		switch {
-		case p.Tick == 0 || p.Tick != w.round.tick || h.hasCut:
-		case p.TooLate:
+		case w.round.tick == 0:
+		case isOutdated || isAnswer && p.TooLate:
 			w.round = round{}
 			w.nextAt = now + w.o.Interval/16
-		default:
+		case isAnswer:
 			h.cut, h.hasCut = p.Cut, true
 		}
 	}
@@ -284,7 +286,8 @@ func otherDirectories(store Store, o *Options, dir string) (others []string, err
 
 const (
 	othersMax = 8
-	// keptEvery is how many ticks lie between the points that stay. They convert times to ticks.
+	// keptEvery is how many ticks lie between the points that stay. A restore to a time needs one nearby, whose
+	// name has a tick with its time of day.
 	keptEvery = int64(60 * actor.Second)
 	// keptLast is how many of the last points stay in any case.
 	keptLast = 2

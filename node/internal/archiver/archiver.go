@@ -71,8 +71,7 @@ func New(o Options) *Archiver {
 	return a
 }
 
-// tickEvery is the period of the timer.
-func (a *Archiver) tickEvery() actor.Instant { return min(a.o.Interval, actor.Second) / 4 }
+func (a *Archiver) timerPeriod() actor.Instant { return min(a.o.Interval, actor.Second) / 4 }
 
 // Step implements [actor.Actor].
 func (a *Archiver) Step(env *actor.Env, ev *actor.Event) {
@@ -80,9 +79,9 @@ func (a *Archiver) Step(env *actor.Env, ev *actor.Event) {
 	case actor.Start:
 		a.askedAt = env.Now
 		a.tellReporter(env)
-		a.tick(env)
+		a.timerFired(env)
 	case actor.Tick:
-		a.tick(env)
+		a.timerFired(env)
 	case actor.Received:
 		body, _ := ev.Body.([]byte)
 		if message, err := archive.Decode(body, a.o.Buckets); err == nil {
@@ -120,8 +119,8 @@ func (a *Archiver) hasFinished(env *actor.Env, f finishing) bool {
 	return a.ask.SavedTick >= f.tick || env.Now >= f.deadline || a.failure(env.Now) != ""
 }
 
-func (a *Archiver) tick(env *actor.Env) {
-	env.After(a.tickEvery(), 0)
+func (a *Archiver) timerFired(env *actor.Env) {
+	env.After(a.timerPeriod(), 0)
 	if n := len(a.finishing); n > 0 {
 		a.report.Wanted = a.finishing[n-1].tick
 	}
@@ -130,7 +129,7 @@ func (a *Archiver) tick(env *actor.Env) {
 	}
 	switch {
 	case !a.hasFormat():
-	case env.Now-a.visitedAt > a.o.Interval+a.tickEvery(): // the point writer is silent
+	case env.Now-a.visitedAt > a.o.Interval+a.timerPeriod(): // the point writer is silent
 		a.visitAll(env)
 	case a.points.writer == nil:
 		a.visit(env, &a.buckets[0]) // this node may have become its leader

@@ -19,6 +19,9 @@ type jobs struct {
 	running []job
 	bytes   int64 // of the running ones
 	tokens  uint64
+	// fewer is how many jobs less than jobsMax may run. It rises while they fail, because they may share a link that is
+	// too slow for their deadlines.
+	fewer int
 }
 
 // job is a job with its owner.
@@ -40,7 +43,7 @@ func (a *Archiver) startJobs(env *actor.Env) {
 		isLate := env.Now > j.startBy
 		// A quarter of the memory is for the records of a purge.
 		fits := js.bytes == 0 || js.bytes+j.Bytes <= a.o.Memory/4*3
-		if !isLate && (!fits || len(js.running) >= jobsMax) {
+		if !isLate && (!fits || len(js.running) >= jobsMax-js.fewer) {
 			return
 		}
 		js.waiting = slices.Delete(js.waiting, 0, 1)
@@ -72,10 +75,17 @@ func (a *Archiver) jobEnded(env *actor.Env, token uint64) {
 	j := js.running[i]
 	js.running = slices.Delete(js.running, i, i+1)
 	js.bytes -= j.Bytes
-	if !j.HasRun() { // the host is a program's own, and knows no work in barriers
+	// A node.Host that was written for an earlier release ignores the work of a barrier. The actor then has to wait.
+	if !j.HasRun() {
 		j.Run(j.store)
 	}
-	if j.bucket != nil && errors.Is(j.Err(), event.ErrCorrupt) {
+	switch {
+	case j.bucket == nil:
+	case j.Err() == nil:
+		js.fewer = max(js.fewer-1, 0)
+	case !errors.Is(j.Err(), event.ErrCorrupt):
+		js.fewer += (jobsMax - js.fewer) / 2
+	default:
 		env.Hooks.Observe(&event.Unreadable{Err: j.Err()})
 		env.Tell(replica.ID(j.bucket.id), actor.Event{Kind: replica.CorruptionFound, Err: j.Err()})
 	}

@@ -56,7 +56,7 @@ func (a *Archiver) stepPoints(env *actor.Env) {
 		p.isBusy = true
 		a.start(env, job{Job: next})
 	}
-	every := a.o.Interval + a.tickEvery()
+	every := a.o.Interval + a.timerPeriod()
 	if p.writer.IsWaiting() {
 		every = min(every, resendEvery)
 	}

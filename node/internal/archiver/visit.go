@@ -19,6 +19,7 @@ type bucket struct {
 	finished *archive.Job // that the shipper has not taken back yet
 	isBusy   bool         // a job waits or runs
 
+	wantsPurge bool // as the last visit has found
 	isVisited  bool // a visit is under way
 	visitAgain bool // and something has happened since it began
 }
@@ -27,6 +28,14 @@ type bucket struct {
 type shipping struct {
 	*archive.Shipper // nil if there is none
 	term, history    uint64
+	cut              cut // the last one, since an ask is repeated for as long as another bucket does not answer
+}
+
+// cut is where a log ends at a tick.
+type cut struct {
+	tick      int64
+	end       archive.End
+	isTooLate bool
 }
 
 // visit goes to the replica of a bucket, and comes back.
@@ -91,9 +100,13 @@ func (v *visit) atLeader(env *actor.Env, r *replica.Replica) {
 		s.Shipper = archive.NewShipper(v.o, v.bucket, archive.Directory(v.o.Cluster, s.history), env.Now)
 	}
 	var cutErr error
-	if v.ask.Tick > 0 {
-		p.Cut, p.TooLate, cutErr = r.Cut(v.ask.Tick)
+	if c := (cut{tick: v.ask.Tick}); c.tick > 0 && c.tick != s.cut.tick {
+		c.end, c.isTooLate, cutErr = r.Cut(c.tick)
+		if cutErr == nil {
+			s.cut = c
+		}
 	}
+	p.Tick, p.Cut, p.TooLate = s.cut.tick, s.cut.end, s.cut.isTooLate
 	if v.ask.Saved != nil {
 		v.Saved = v.ask.Saved[v.bucket]
 	}
@@ -102,8 +115,6 @@ func (v *visit) atLeader(env *actor.Env, r *replica.Replica) {
 	r.NoteShipped(p.Shipped)
 	if cutErr != nil {
 		p.Err = cutErr.Error()
-	} else {
-		p.Tick = v.ask.Tick
 	}
 }
 
@@ -126,7 +137,7 @@ func (a *Archiver) visited(env *actor.Env, v *visit) {
 		b.isBusy = true
 		a.jobs.add(job{Job: v.job, bucket: b, startBy: v.sentAt + a.o.QueueLimit()})
 	}
-	a.lendPurge(b)
+	a.lendPurge(env, b)
 	if b.id == 0 && (v.lookup.Err == nil || isDeposed) {
 		a.noteLeadership(env, v)
 	}
@@ -136,13 +147,18 @@ func (a *Archiver) visited(env *actor.Env, v *visit) {
 }
 
 // lendPurge lets one bucket at a time purge, because the records that a purge reads take memory.
-func (a *Archiver) lendPurge(b *bucket) {
-	wantsPurge := b.shipping.Shipper != nil && b.shipping.WantsPurge()
-	if wantsPurge && a.purging == nil {
-		a.purging = b
-		b.visitAgain = true
-	}
-	if !wantsPurge && a.purging == b {
+func (a *Archiver) lendPurge(env *actor.Env, b *bucket) {
+	b.wantsPurge = b.shipping.Shipper != nil && b.shipping.WantsPurge()
+	if a.purging == b && !b.wantsPurge {
 		a.purging = nil
+	} else if a.purging != nil || !b.wantsPurge {
+		return
+	}
+	for i := range a.buckets {
+		if next := &a.buckets[(int(b.id)+i)%len(a.buckets)]; next.wantsPurge {
+			a.purging = next
+			a.visit(env, next)
+			return
+		}
 	}
 }
