@@ -9,6 +9,7 @@ import (
 
 	"sierradb/cmd/sierradb/internal/cmdline"
 	"sierradb/cmd/sierradb/internal/datadir"
+	"sierradb/cmd/sierradb/internal/objectstore"
 	"sierradb/commands"
 	"sierradb/commands/resp3"
 	"sierradb/core/actor"
@@ -54,6 +55,11 @@ type config struct {
 	Keep struct {
 		Paused    bool
 		ClockJump time.Duration
+	}
+	Backup struct {
+		To       string
+		Interval time.Duration
+		UndoDays float64
 	}
 
 	Append struct {
@@ -209,6 +215,9 @@ func (c *config) validate() []problem {
 	}
 	if t := &c.Cluster; c.hasPeers() && t.TLSCert != "" && (t.TLSKey == "" || t.TLSCA == "") {
 		refuse("cluster.tls_cert", "cluster.tls_cert needs cluster.tls_key and cluster.tls_ca, too")
+	}
+	if to, err := objectstore.Parse(c.Backup.To); err == nil && to.IsWithin(c.Dir) {
+		refuse("backup.to", "backup.to is refused: %v", objectstore.ErrInDataDir)
 	}
 	if (c.TLS.Cert == "") != (c.TLS.Key == "") {
 		refuse(c.firstSet("tls.cert", "tls.key"), "tls.cert (--tls-cert) and tls.key (--tls-key) need each other")
@@ -385,6 +394,10 @@ func (c *config) nodeOptions() node.Options {
 		JournalSize:   cmp.Or(c.Journal.SizeBytes, -1),
 		QueueBytes:    c.Bucket.QueueBytes,
 		Timeout:       c.Append.Timeout,
+
+		ArchiveInterval: c.Backup.Interval,
+		ArchiveUndo:     time.Duration(c.Backup.UndoDays * float64(24*time.Hour)),
+
 		Session: commands.Options{
 			Strict:        c.Append.StrictVersioning,
 			Inflight:      c.Session.Inflight,

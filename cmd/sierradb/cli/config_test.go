@@ -107,6 +107,7 @@ func TestDefaults(t *testing.T) {
 		QueueBytes: node.DefaultQueueBytes, Timeout: node.DefaultTimeout, RepairAfter: node.DefaultRepairAfter,
 		TransferRate: node.DefaultTransferRate, SweepRate: node.DefaultCompactionRate,
 		SweepAfter: node.DefaultCompactionAfter, JournalSize: node.DefaultJournalSize, ClockJump: node.DefaultClockJump,
+		ArchiveInterval: node.DefaultArchiveInterval, ArchiveUndo: node.DefaultArchiveUndo,
 		Session: commands.Options{
 			Inflight: 1024, InflightBytes: 8 << 20, OutputMax: 1 << 20, ReplyMax: 8 << 20,
 			OutputTimeout: 60 * actor.Second, Subscriptions: 16384, Count: 100,

@@ -6,6 +6,7 @@ import (
 	"path/filepath"
 
 	"sierradb/cmd/sierradb/internal/cmdline"
+	"sierradb/cmd/sierradb/internal/objectstore"
 	"sierradb/core"
 	"sierradb/core/placement"
 	"sierradb/vfs"
@@ -34,11 +35,15 @@ type descriptors struct {
 	loops    int
 	replicas int // of buckets that the node has
 	peers    int
+	archive  int // for the requests to it
 }
 
 // countDescriptors goes by the directory, or by the settings if there is no store yet.
 func (c *config) countDescriptors(limit uint64, loops int) descriptors {
 	d := descriptors{limit: int(min(limit, 1<<30)), loops: max(loops, 0), peers: c.Node.Count - 1}
+	if c.Backup.To != "" {
+		d.archive = objectstore.RequestsMax
+	}
 	if buckets, err := os.ReadDir(filepath.Join(c.Dir, "buckets")); err == nil {
 		d.replicas, d.peers = min(len(buckets), c.Bucket.Count), max(d.peers, storedNodes(c.Dir)-1)
 	} else if c.joins() {
@@ -72,7 +77,7 @@ func (d descriptors) reserved() int { return clientsMin + filesOfAccept + filesO
 
 // own returns how many descriptors clients must leave, so that all replicas can be written.
 func (d descriptors) own() int {
-	n := filesOfProcess + filesOfLoop*d.loops + filesOfReplica*d.replicas + d.reserved()
+	n := filesOfProcess + filesOfLoop*d.loops + filesOfReplica*d.replicas + d.archive + d.reserved()
 	if d.peers > 0 {
 		n += filesOfCluster + filesOfPeer*d.peers
 	}
@@ -88,6 +93,9 @@ func (d descriptors) check() error {
 	what := cmdline.Plural(d.replicas, "bucket")
 	if d.peers > 0 {
 		what += ", " + cmdline.Plural(d.peers, "other node")
+	}
+	if d.archive > 0 {
+		what += ", the archive"
 	}
 	return fmt.Errorf("the operating system allows %d open files, and the server needs %d at least for %s and %d "+
 		"clients: raise the limit (ulimit -n, LimitNOFILE in systemd)", d.limit, needed, what, clientsMin)

@@ -29,6 +29,8 @@ func (k *key) docsType() string {
 		return "text"
 	case path:
 		return "path"
+	case target:
+		return "path or URL"
 	case address:
 		return "host:port"
 	case peerAddress:
@@ -134,9 +136,9 @@ The server raises its limit of open files to the hard limit (` + "`ulimit -Hn`" 
 	`, with a warning. The server opens
 segments when it needs them, and each bucket keeps a few open. The server refuses to start, and names the number that it
 needs, unless the limit allows about 30 files and 3 more for each bucket that the node has. A node of a cluster needs
-another 3, and 10 for each other node. If the node gets more buckets later, the database still leaves descriptors for
-four clients and for the other nodes. Near the minimum the server is slower: it syncs files in order to close them.
-Each start checks the limit again, so leave room for the nodes and buckets that may come.
+another 3, and 10 for each other node. The archive needs 24. If the node gets more buckets later, the database still
+leaves descriptors for four clients and for the other nodes. Near the minimum the server is slower: it syncs files in
+order to close them. Each start checks the limit again, so leave room for the nodes and buckets that may come.
 
 SIGTERM and SIGINT shut the server down gracefully: it accepts no more connections, answers pending commands, gives
 clients 5 seconds to read their replies, and closes the directory. A second signal stops it at once, which loses

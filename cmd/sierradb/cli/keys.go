@@ -4,6 +4,7 @@ import (
 	"strconv"
 	"strings"
 
+	"sierradb/cmd/sierradb/internal/objectstore"
 	"sierradb/core/placement"
 )
 
@@ -24,8 +25,8 @@ type key struct {
 	optional bool     // a text may be empty
 	unused   bool     // accepted and checked, but without effect in this version
 
-	// field returns a pointer to the value: *string for text, path, addresses and word, *int for
-	// number, *int64 for size, *time.Duration for millis, *float64 for days, *bool for boolean.
+	// field returns a pointer to the value: *string for text, path, target, addresses and word, *int
+	// for number, *int64 for size, *time.Duration for millis, *float64 for days, *bool for boolean.
 	field func(*config) any
 }
 
@@ -183,6 +184,23 @@ var keys = []key{
 			"ahead of the clock than this.",
 		field: func(c *config) any { return &c.Keep.ClockJump }},
 
+	{name: "backup.to", kind: target, optional: true,
+		about: "Where the archive is kept, the same on all nodes: " + objectstore.Form + ", or an existing directory " +
+			"that all nodes share. The keys for S3 come from AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, or from the " +
+			"file in AWS_SHARED_CREDENTIALS_FILE, which is read again for each request. With role=true in the URL, they " +
+			"come from the role of the machine or pod. AWS_CA_BUNDLE names a private CA, and allow_http=true allows an " +
+			"endpoint without TLS on another machine. The archive needs format 6, which an older store gets by " +
+			"ECLUSTER UPGRADE.",
+		field: func(c *config) any { return &c.Backup.To }},
+	{name: "backup.interval_ms", kind: millis, def: "5000", min: 100, max: 3_600_000,
+		about: "How often new events are shipped to the archive. A lost site costs up to about twice this time. An " +
+			"object must be stored within 12 intervals, or 10 seconds if that is longer. Use the same value on all nodes.",
+		field: func(c *config) any { return &c.Backup.Interval }},
+	{name: "backup.undo_days", kind: days, def: "7", min: 1, max: 3650,
+		about: "The archive keeps deleted content for at least this many days and at most twice as many, so that a " +
+			"deletion can be undone. EDELETED with BACKUP removes it at once. Use the same value on all nodes.",
+		field: func(c *config) any { return &c.Backup.UndoDays }},
+
 	{name: "append.strict_versioning", kind: boolean, def: "false",
 		about: "Refuse appends whose EXPECTED_VERSION is absent, any or exists, unless they have a condition.",
 		field: func(c *config) any { return &c.Append.StrictVersioning }},
@@ -316,6 +334,8 @@ func (k *key) env() string {
 // expects describes the values that the key accepts.
 func (k *key) expects() string {
 	switch k.kind {
+	case target:
+		return "a directory, or " + objectstore.Form
 	case address:
 		return `host:port, such as "127.0.0.1:9090"`
 	case peerAddress:

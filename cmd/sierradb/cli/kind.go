@@ -13,6 +13,7 @@ import (
 
 	"sierradb/client"
 	"sierradb/cmd/sierradb/internal/cmdline"
+	"sierradb/cmd/sierradb/internal/objectstore"
 )
 
 // kind is the type of a setting.
@@ -21,6 +22,7 @@ type kind uint8
 const (
 	text        kind = iota // a text that is not empty
 	path                    // the same, for the name of a file or directory
+	target                  // a directory, or the URL of an object store
 	address                 // host:port to listen on
 	peerAddress             // a multiaddr or host:port
 	peers                   // addresses of other nodes, with commas between them
@@ -45,6 +47,9 @@ func (k *key) set(c *config, value any) error {
 	err := k.store(k.field(c), value)
 	if err == nil {
 		return nil
+	}
+	if k.kind == target && err != errWrongType { // the value may have a key
+		return fmt.Errorf("%s is refused: %w", k.name, err)
 	}
 	detail := ""
 	if err != errWrongType {
@@ -175,6 +180,9 @@ func (k *key) asText(value any) (string, error) {
 		return "", errWrongType
 	case strings.ContainsRune(s, 0):
 		return "", errors.New("it contains a zero byte")
+	case k.kind == target:
+		_, err := objectstore.Parse(s)
+		return s, err
 	case k.kind == address:
 		return s, checkHostPort(s)
 	case k.kind == peerAddress:

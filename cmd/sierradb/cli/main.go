@@ -141,6 +141,6 @@ func load(in *invocation, env []string) (*config, []problem) {
 
 // badUsage reports an invalid command line.
 func badUsage(stderr io.Writer, text string) int {
-	fmt.Fprintf(stderr, "sierradb: %s\nRun 'sierradb --help' for usage.\n", strings.TrimSpace(text))
+	fmt.Fprintf(stderr, "sierradb: %s\nRun 'sierradb --help' for usage.\n", cmdline.HideKeys(strings.TrimSpace(text)))
 	return cmdline.ExitUsage
 }

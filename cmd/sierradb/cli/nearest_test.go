@@ -22,7 +22,7 @@ func TestNearestKey(t *testing.T) {
 	f("server.client_address", "network.client_address")
 	f("log.lvl", "log.level")
 	f("dri", "dir")
-	f("sync.interval_ms", "")
+	f("sync.max_batch_size", "")
 	f("", "")
 	f(strings.Repeat("x", 100_000), "")
 }

@@ -94,6 +94,8 @@ type serverRun struct {
 	db     database
 	srv    server
 
+	archive node.ArchiveStore // nil without backup.to
+
 	signals    <-chan os.Signal
 	stopSignal os.Signal // the first signal; nil until it arrives
 	stopTime   time.Time // when it arrived
@@ -124,6 +126,10 @@ func serve(c *config, log *slog.Logger, m dependencies) int {
 	}
 	k, err := loadCredentials(c, log)
 	if err != nil {
+		log.Error(err.Error())
+		return cmdline.ExitError
+	}
+	if s.archive, err = c.openArchive(log); err != nil {
 		log.Error(err.Error())
 		return cmdline.ExitError
 	}
@@ -221,6 +227,7 @@ func (s *serverRun) open(users *access.Users, meter node.Meter) (code int, ok bo
 		s.memory.apply(&o)
 		o.OpenFiles, o.ReservedFiles = s.files.segments(s.conns), s.files.reserved()
 		o.Logger, o.Users, o.Meter = s.log, users, meter
+		o.Archive = s.archive
 		o.Connect = connectWith(s.c, s.log)
 		o.ClientAddress = clientAddress(s.ln.Addr())
 		s.db, err = s.deps.open(ctx, s.c.Dir, o)

@@ -6,6 +6,7 @@ import (
 	"cmp"
 	"fmt"
 	"io"
+	"regexp"
 	"strings"
 )
 
@@ -45,9 +46,20 @@ func Plural[N int | uint64](n N, noun string, other ...string) string {
 	return fmt.Sprintf("%d %ss", n, noun)
 }
 
+var (
+	urlUser = regexp.MustCompile(`://\S*@`)
+	urlKey  = regexp.MustCompile(`(?i)([?&;][\w.-]*(key|secret|token|pass|credential|signature)[\w.-]*=)[^&\s"]*`)
+)
+
+// HideKeys removes passwords and keys from the URLs in a message.
+func HideKeys(s string) string {
+	return urlKey.ReplaceAllString(urlUser.ReplaceAllString(s, "://***@"), "$1***")
+}
+
 // Clip shortens user input in an error, which should be one line.
 func Clip(s string) string {
 	const most = 100
+	s = HideKeys(s)
 	if len(s) <= most {
 		return s
 	}

@@ -1,0 +1,40 @@
+package cli
+
+import (
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+)
+
+func TestArchive_KeysAreNeverShown(t *testing.T) {
+	t.Chdir(t.TempDir())
+	const withUser, withOption = "s3://AKIA:hunter2/x@events/a", "s3://events/a?secret_key=hunter2"
+	for _, url := range []string{withUser, withOption} {
+		file := filepath.Join(t.TempDir(), "a.toml")
+		if err := os.WriteFile(file, []byte("backup.to = '"+url+"'\nbackup.too = '"+url+"'\n"), 0o600); err != nil {
+			t.Fatal(err)
+		}
+		for _, args := range [][]string{
+			{"--set", "backup.to=" + url}, {"--config", file}, {"--set", "backup.to", url}, {"--set", "backup.to " + url},
+			{"--backup-to=" + url}, {"--dir", url}, {"--set", "backup.undo_days=" + url},
+		} {
+			var out strings.Builder
+			code := run(Options{}, append([]string{"config"}, args...), nil, &out, &out)
+			if code == 0 || strings.Contains(out.String(), "hunter2") {
+				t.Errorf("%q: exit code %d:\n%s", args, code, &out)
+			}
+		}
+	}
+}
+
+func TestArchive_NotInTheDataDirectory(t *testing.T) {
+	t.Chdir(t.TempDir())
+	for to, isRefused := range map[string]bool{"data": true, "./data/archive": true, "data-archive": false, ".": false} {
+		var out strings.Builder
+		code := run(Options{}, []string{"config"}, []string{"SIERRADB_BACKUP_TO=" + to}, &out, &out)
+		if isRefused != (code != 0) || isRefused != strings.Contains(out.String(), "lies in the data directory") {
+			t.Errorf("%s: exit code %d:\n%s", to, code, &out)
+		}
+	}
+}

@@ -1,0 +1,175 @@
+package objectstore
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"crypto/md5"
+	"crypto/tls"
+	"crypto/x509"
+	"encoding/base64"
+	"errors"
+	"fmt"
+	"io"
+	"net"
+	"net/http"
+	"os"
+	"strings"
+	"time"
+
+	"github.com/minio/minio-go/v7"
+	"github.com/minio/minio-go/v7/pkg/credentials"
+
+	"sierradb/cmd/sierradb/internal/cmdline"
+	"sierradb/cmd/sierradb/internal/textfile"
+	"sierradb/vfs"
+)
+
+// s3 keeps the objects in a bucket. It uses only the four requests that all vendors have in common.
+type s3 struct {
+	bucket    string
+	prefix    string // "" or with a slash at its end
+	keys      *keySource
+	transport *http.Transport
+	// The writer never tries again. Otherwise a Put could succeed while its first try is still on its way, and that one
+	// could bring the object back after its deletion.
+	reader, writer *minio.Core
+}
+
+const (
+	readTries = 3
+	// connectMax is less than any time limit, so that a server that can't be reached does not count as a slow one.
+	connectMax = 5 * time.Second
+)
+
+func openS3(t Target) (*s3, error) {
+	if t.endpoint == "" {
+		var err error
+		t.endpoint, err = parseEndpoint(cmp.Or(variable("AWS_ENDPOINT_URL_S3"), variable("AWS_ENDPOINT_URL"),
+			"s3.amazonaws.com"))
+		if err = cmp.Or(err, t.checkEncrypted()); err != nil {
+			return nil, fmt.Errorf("AWS_ENDPOINT_URL: %w", err)
+		}
+	}
+	transport, err := newTransport()
+	if err != nil {
+		return nil, err
+	}
+	s := &s3{bucket: t.bucket, prefix: strings.TrimPrefix(t.prefix+"/", "/"), keys: new(keySource), transport: transport}
+	if t.usesRole {
+		s.keys.role = &credentials.IAM{Client: &http.Client{Transport: transport, Timeout: connectMax}}
+	}
+	scheme, host, _ := strings.Cut(t.endpoint, "://")
+	o := minio.Options{
+		Creds: credentials.New(s.keys), Secure: scheme == "https", Transport: transport, MaxRetries: 1,
+		Region: cmp.Or(t.region, variable("AWS_REGION"), variable("AWS_DEFAULT_REGION")),
+	}
+	if s.writer, err = minio.NewCore(host, &o); err != nil {
+		return nil, fmt.Errorf("the endpoint can't be used: %w", err)
+	}
+	o.MaxRetries = readTries
+	s.reader, err = minio.NewCore(host, &o)
+	return s, err
+}
+
+// newTransport speaks HTTP/1.1 only, where a request that is given up closes its connection.
+func newTransport() (*http.Transport, error) {
+	config := &tls.Config{MinVersion: tls.VersionTLS12}
+	if name := variable("AWS_CA_BUNDLE"); name != "" {
+		pem, err := textfile.Read(name)
+		if err != nil {
+			return nil, fmt.Errorf("AWS_CA_BUNDLE: %w", err)
+		}
+		config.RootCAs = x509.NewCertPool()
+		if !config.RootCAs.AppendCertsFromPEM(pem) {
+			return nil, fmt.Errorf("AWS_CA_BUNDLE: %s has no certificate in PEM format", name)
+		}
+	}
+	return &http.Transport{
+		Proxy: http.ProxyFromEnvironment, DialContext: dial, TLSClientConfig: config, DisableCompression: true,
+		TLSHandshakeTimeout: 2 * connectMax, MaxConnsPerHost: RequestsMax, MaxIdleConnsPerHost: RequestsMax,
+		IdleConnTimeout: 15 * time.Second, // a Put fails if the server closes the connection at the same moment
+	}, nil
+}
+
+// dial returns a connection whose Close discards unsent bytes. The kernel would otherwise go on sending a Put for
+// minutes after its deadline.
+func dial(ctx context.Context, network, address string) (net.Conn, error) {
+	conn, err := (&net.Dialer{Timeout: connectMax}).DialContext(ctx, network, address)
+	if tcp, ok := conn.(*net.TCPConn); ok {
+		_ = tcp.SetLinger(0) // it fails only for a connection that has ended already
+	}
+	return conn, err
+}
+
+func (s *s3) put(r request, name string, data []byte) error {
+	// All vendors check Content-MD5, and the signature covers it. Some refuse the newer checksums.
+	sum := md5.Sum(data)
+	_, err := s.writer.PutObject(r, s.bucket, s.prefix+name, bytes.NewReader(data), int64(len(data)),
+		base64.StdEncoding.EncodeToString(sum[:]), "", minio.PutObjectOptions{DisableContentSha256: true})
+	return s.explain(err, "PutObject")
+}
+
+func (s *s3) get(r request, name string) (data []byte, err error) {
+	for range readTries { // the library does not try again once the body has begun
+		var body io.ReadCloser
+		var info minio.ObjectInfo
+		body, info, _, err = s.reader.GetObject(r, s.bucket, s.prefix+name, minio.GetObjectOptions{})
+		if minio.ToErrorResponse(err).Code == minio.NoSuchKey {
+			return nil, vfs.ErrNotExist
+		}
+		if err != nil {
+			break
+		}
+		data, err = readBody(r, body, info.Size)
+		if err == nil {
+			break
+		}
+	}
+	return data, s.explain(err, "GetObject")
+}
+
+// readBody reads and closes a body. size is what the server has announced, or -1.
+func readBody(r request, body io.ReadCloser, size int64) ([]byte, error) {
+	defer body.Close()
+	const step, trustedMax = 1 << 20, 64 << 20
+	data := bytes.NewBuffer(make([]byte, 0, min(max(size, 0), trustedMax)+bytes.MinRead))
+	for {
+		_, err := io.CopyN(data, body, step)
+		if errors.Is(err, io.EOF) {
+			return data.Bytes(), nil
+		}
+		if err != nil {
+			return nil, err
+		}
+		r.progress()
+	}
+}
+
+func (s *s3) list(r request, dir string) (names []string, err error) {
+	o := minio.ListObjectsOptions{Prefix: s.prefix + dir, FetchOwner: new(false)}
+	for object := range s.reader.ListObjectsIter(r, s.bucket, o) {
+		if object.Err != nil {
+			return nil, s.explain(object.Err, "ListBucket")
+		}
+		r.progress()
+		// Consoles create an empty object with the name of a folder.
+		if name, isBelow := strings.CutPrefix(object.Key, o.Prefix); isBelow && name != "" {
+			names = append(names, name)
+		}
+	}
+	return names, nil
+}
+
+func (s *s3) delete(r request, name string) error {
+	err := s.writer.RemoveObject(r, s.bucket, s.prefix+name, minio.RemoveObjectOptions{})
+	if minio.ToErrorResponse(err).Code == minio.NoSuchKey {
+		return nil
+	}
+	return s.explain(err, "DeleteObject")
+}
+
+func (s *s3) close() { s.transport.CloseIdleConnections() }
+
+// variable returns a variable of the environment.
+func variable(name string) string { return cmdline.WithoutQuotes(os.Getenv(name)) }

@@ -1,0 +1,178 @@
+package objectstore
+
+import (
+	"encoding/pem"
+	"errors"
+	"fmt"
+	"io"
+	"log"
+	"net/http"
+	"net/http/httptest"
+	"os"
+	"path/filepath"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"sierradb/core/actor"
+	"sierradb/internal/porttest"
+	"sierradb/vfs"
+)
+
+func TestS3_Refusals(t *testing.T) {
+	useKeys(t)
+	for _, c := range []struct {
+		status     int
+		code, want string
+	}{
+		{404, "NoSuchBucket", "there is no bucket events: create it"},
+		{403, "SignatureDoesNotMatch", "refuses the keys from the environment"},
+		{403, "AccessDenied", "read-only for the keys from the environment (AccessDenied): allow them s3:PutObject"},
+		{403, "RequestTimeTooSkewed", "set its clock"},
+		{403, "QuotaExceeded", "it is full"},
+		{507, "XMinioStorageFull", "it is full"},
+		{301, "PermanentRedirect", "another region or endpoint"},
+		{503, "SlowDown", "the server fails at PutObject (SlowDown: *** AWS4-HMAC-SHA256 Credential=***/"},
+		{400, "Unheard", "the server refuses PutObject (Unheard: "},
+	} {
+		var requests atomic.Int32
+		s := open(t, urlOf(serve(t, func(w http.ResponseWriter, r *http.Request) {
+			requests.Add(1)
+			refuse(w, c.status, c.code, testSecret+" "+r.Header.Get("Authorization"))
+		})), Options{Limit: forever})
+		expectError(t, s.Put("x", []byte("a")), "s3://events/a/b", c.want)
+		if n := requests.Load(); n != 1 {
+			t.Errorf("%s: a Put was sent %d times", c.code, n)
+		}
+		if c.status != http.StatusNotFound {
+			continue
+		}
+		if _, err := s.Get("x"); err == nil || errors.Is(err, vfs.ErrNotExist) {
+			t.Errorf("a missing bucket counts as a missing object: %v", err)
+		}
+	}
+	s := open(t, urlOf("http://"+porttest.Closed(t)), Options{Limit: forever})
+	expectError(t, s.Put("x", nil), "unreachable", "connection refused")
+}
+
+func TestS3_GetTriesAgain(t *testing.T) {
+	useKeys(t)
+	b := new(bucket)
+	must(t, b.objects.Put("a/b/x", []byte("whole")))
+	var requests atomic.Int32
+	s := open(t, urlOf(serve(t, func(w http.ResponseWriter, r *http.Request) {
+		switch requests.Add(1) {
+		case 1:
+			refuse(w, http.StatusServiceUnavailable, "SlowDown", "")
+		case 2:
+			w.Header().Set("Last-Modified", time.Now().UTC().Format(http.TimeFormat))
+			w.Header().Set("Content-Length", "5")
+			fmt.Fprint(w, "who")
+		default:
+			b.ServeHTTP(w, r)
+		}
+	})), Options{Limit: forever})
+	if data, err := s.Get("x"); err != nil || string(data) != "whole" {
+		t.Errorf("got %q: %v", data, err)
+	}
+}
+
+// The server's Close returns only when the connections have ended.
+func TestS3_SilentServer(t *testing.T) {
+	useKeys(t)
+	url := urlOf(serve(t, func(_ http.ResponseWriter, r *http.Request) {
+		_, _ = io.Copy(io.Discard, r.Body)
+		<-r.Context().Done()
+	}))
+	const short = 20 * time.Millisecond
+	err := open(t, url, Options{Limit: forever}).Within(actor.Instant(short)).Put("x", []byte("a"))
+	expectError(t, err, "too slow", "raise backup.interval_ms")
+	_, err = open(t, url, Options{Limit: short}).List("")
+	expectError(t, err, "too slow", "20ms")
+}
+
+func TestS3_KeysFromAFile(t *testing.T) {
+	useKeys(t)
+	s := open(t, urlOf(serve(t, new(bucket).ServeHTTP)), Options{Limit: forever})
+	t.Setenv(idName, "")
+	expectError(t, s.Put("x", nil), "the environment are incomplete")
+	t.Setenv(secretName, "")
+	expectError(t, s.Put("x", nil), "there are no keys: set AWS_ACCESS_KEY_ID")
+	file := filepath.Join(t.TempDir(), "keys")
+	t.Setenv(fileName, file)
+	expectError(t, s.Put("x", nil), "the keys can't be read", file)
+
+	const good = "aws_access_key_id = " + testID + "\r\naws_secret_access_key = " + testSecret + "\r\n"
+	for _, c := range []struct{ text, want string }{
+		{"[default]\naws_access_key_id=old\naws_secret_access_key=old", "refuses the keys from " + file},
+		{"[default]\n" + good + "[other]\naws_access_key_id=other\n", ""},
+		{"[other]\n" + good, "[default] are incomplete"},
+		{testID + ":" + testSecret, "are incomplete"},
+		{"export AWS_ACCESS_KEY_ID=\"" + testID + "\"\nAWS_SECRET_ACCESS_KEY=" + testSecret, ""},
+	} {
+		must(t, os.WriteFile(file, []byte(c.text), 0o600))
+		if err := s.Put("x", nil); c.want == "" {
+			must(t, err)
+		} else {
+			expectError(t, err, c.want)
+		}
+	}
+}
+
+// The variable makes the test's own server the only source of a role.
+func TestS3_RoleOnlyOnRequest(t *testing.T) {
+	useKeys(t)
+	t.Setenv(idName, "")
+	t.Setenv(secretName, "")
+	var asked atomic.Int32
+	t.Setenv("AWS_CONTAINER_CREDENTIALS_FULL_URI", serve(t, func(w http.ResponseWriter, _ *http.Request) {
+		asked.Add(1)
+		fmt.Fprintf(w, `{"AccessKeyId":%q,"SecretAccessKey":%q,"Token":"t","Expiration":%q}`,
+			testID, testSecret, time.Now().Add(forever).Format(time.RFC3339))
+	}))
+	url := urlOf(serve(t, new(bucket).ServeHTTP))
+	expectError(t, open(t, url, Options{Limit: forever}).Put("x", nil), "there are no keys", "role=true")
+	if asked.Load() != 0 {
+		t.Error("the role was asked for without the option")
+	}
+	s := open(t, url+"&role=true", Options{Limit: forever})
+	must(t, s.Put("x", nil))
+	must(t, s.Delete("x"))
+	if n := asked.Load(); n != 1 {
+		t.Errorf("the role was asked for %d times", n)
+	}
+}
+
+func TestS3_PrivateCA(t *testing.T) {
+	useKeys(t)
+	server := httptest.NewUnstartedServer(new(bucket))
+	server.Config.ErrorLog = log.New(io.Discard, "", 0)
+	server.StartTLS()
+	defer server.Close()
+	url := urlOf(server.URL)
+	expectError(t, open(t, url, Options{Limit: forever}).Put("x", nil), "certificate", "AWS_CA_BUNDLE")
+
+	file := filepath.Join(t.TempDir(), "ca.pem")
+	t.Setenv("AWS_CA_BUNDLE", file)
+	must(t, os.WriteFile(file, nil, 0o600))
+	_, err := Open(Target{bucket: "events", region: "here", endpoint: server.URL}, Options{})
+	expectError(t, err, "AWS_CA_BUNDLE", "no certificate")
+	ca := pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: server.Certificate().Raw})
+	must(t, os.WriteFile(file, ca, 0o600))
+	must(t, open(t, url, Options{Limit: forever}).Put("x", nil))
+}
+
+// Open sends no request.
+func TestS3_EndpointFromTheEnvironment(t *testing.T) {
+	useKeys(t)
+	t.Setenv("AWS_ENDPOINT_URL", "http://s3.invalid")
+	_, err := Open(Target{bucket: "events", region: "here"}, Options{})
+	expectError(t, err, "AWS_ENDPOINT_URL", "unencrypted")
+
+	endpoint := serve(t, new(bucket).ServeHTTP)
+	t.Setenv("AWS_ENDPOINT_URL", endpoint)
+	s := open(t, "s3://events?region=here", Options{Limit: forever})
+	if got := s.backend.(*s3).writer.EndpointURL().String(); got != endpoint {
+		t.Errorf("the endpoint is %s, expected %s", got, endpoint)
+	}
+}

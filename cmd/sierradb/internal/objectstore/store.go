@@ -1,0 +1,171 @@
+// Package objectstore has the two places that can hold an archive: a bucket of S3, and a directory.
+package objectstore
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"sierradb/core/actor"
+	"sierradb/internal/archive"
+	"sierradb/vfs"
+)
+
+// Options configure a [Store].
+type Options struct {
+	// Limit is how long a request may take. It begins again with each page of a listing, and each MiB that is read.
+	Limit time.Duration
+	// DataDir is the directory of the database, in which the store must not lie, or "".
+	DataDir string
+}
+
+// RequestsMax is how many requests may be under way, with those that were given up and still hang. Each has one file
+// descriptor, and may block a thread.
+const RequestsMax = 24
+
+// Store is an [archive.Store] that gives up on a request at its time limit, whatever that request waits for.
+type Store struct {
+	target   Target
+	backend  backend
+	limit    time.Duration
+	deadline time.Time // of Put; zero if there is none
+
+	open     context.Context
+	close    context.CancelCauseFunc
+	requests chan struct{} // has an element for each that is under way
+}
+
+// A backend does the requests of a store. Its errors name the cause and the remedy.
+type backend interface {
+	put(r request, name string, data []byte) error
+	get(r request, name string) ([]byte, error)
+	list(r request, dir string) ([]string, error)
+	delete(r request, name string) error
+	close()
+}
+
+// A request is cancelled when nobody waits for it any more.
+type request struct {
+	context.Context
+	progress func() // begins the time limit again
+}
+
+var (
+	errClosed  = errors.New("the archive is closed")
+	errTooSlow = errors.New("it is too slow to store an object in time: check its connection, or raise backup.interval_ms")
+	errHanging = errors.New("earlier requests still hang: check the connection or the mount, and restart the server if " +
+		"they never end")
+)
+
+// Open returns a store. It sends no request, so a target that is down delays nothing.
+func Open(t Target, o Options) (*Store, error) {
+	var b backend = &directory{root: t.Dir, dataDir: o.DataDir}
+	if t.Dir == "" {
+		var err error
+		if b, err = openS3(t); err != nil {
+			return nil, err
+		}
+	}
+	return newStore(t, b, o.Limit), nil
+}
+
+func newStore(t Target, b backend, limit time.Duration) *Store {
+	s := &Store{target: t, backend: b, limit: limit, requests: make(chan struct{}, RequestsMax)}
+	s.open, s.close = context.WithCancelCause(context.Background())
+	return s
+}
+
+// Close ends all requests, without waiting for them.
+func (s *Store) Close() error {
+	s.close(errClosed)
+	s.backend.close()
+	return nil
+}
+
+// Within implements [archive.Store].
+func (s *Store) Within(limit actor.Instant) archive.Store {
+	within := *s
+	within.deadline = time.Now().Add(time.Duration(limit))
+	return &within
+}
+
+// Put implements [archive.Store].
+func (s *Store) Put(name string, data []byte) error {
+	ctx := s.open
+	if !s.deadline.IsZero() {
+		var cancel context.CancelFunc
+		ctx, cancel = context.WithDeadlineCause(ctx, s.deadline, errTooSlow)
+		defer cancel()
+	}
+	_, err := run(ctx, s, func(r request) (any, error) { return nil, s.backend.put(r, name, data) })
+	return err
+}
+
+// Get implements [archive.Store].
+func (s *Store) Get(name string) ([]byte, error) {
+	data, err := run(s.open, s, func(r request) ([]byte, error) { return s.backend.get(r, name) })
+	if errors.Is(err, vfs.ErrNotExist) {
+		err = missingError(name)
+	}
+	return data, err
+}
+
+// missingError is the name of an object that does not exist.
+type missingError string
+
+func (e missingError) Error() string { return "the object " + string(e) + " is missing" }
+func (e missingError) Unwrap() error { return vfs.ErrNotExist }
+
+// List implements [archive.Store].
+func (s *Store) List(dir string) ([]string, error) {
+	return run(s.open, s, func(r request) ([]string, error) { return s.backend.list(r, dir) })
+}
+
+// Delete implements [archive.Store].
+func (s *Store) Delete(name string) error {
+	_, err := run(s.open, s, func(r request) (any, error) { return nil, s.backend.delete(r, name) })
+	return err
+}
+
+// run does a request in a goroutine of its own, because nothing interrupts a call to a file system that hangs.
+func run[T any](ctx context.Context, s *Store, do func(request) (T, error)) (none T, err error) {
+	defer func() {
+		if err != nil {
+			err = fmt.Errorf("%s: %w", s.target, err)
+		}
+	}()
+	if ctx.Err() != nil {
+		return none, context.Cause(ctx)
+	}
+	select {
+	case s.requests <- struct{}{}:
+	default:
+		return none, errHanging
+	}
+	ctx, cancel := context.WithCancelCause(ctx)
+	defer cancel(nil)
+	timer := time.AfterFunc(s.limit, func() {
+		cancel(fmt.Errorf("it is too slow, and has not answered in %v: check its connection", s.limit))
+	})
+	defer timer.Stop()
+	type result struct {
+		value T
+		err   error
+	}
+	done := make(chan result, 1)
+	go func() {
+		value, err := do(request{Context: ctx, progress: func() { timer.Reset(s.limit) }})
+		<-s.requests
+		done <- result{value, err}
+	}()
+	select {
+	case r := <-done:
+		// The S3 library ends a cancelled listing without an error, as if it were complete.
+		if ctx.Err() == nil {
+			return r.value, r.err
+		}
+	case <-ctx.Done():
+	}
+	return none, context.Cause(ctx)
+}
