@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 
 	"sierradb/core"
 	"sierradb/core/deletion"
@@ -107,6 +108,23 @@ func (o *oldLog) recordOf(body *segment.Body) (deletion.Record, bool) {
 		return deletion.Record{}, false
 	}
 	return deletion.Decode(&ev), true
+}
+
+// isPurged says whether a record of a log that was surveyed is a trim or an expiry that a purge record covers. A
+// retention policy is never covered, since only its trims and expiries delete.
+func (o *oldLog) isPurged(r *deletion.Record, at event.Place) bool {
+	trims := r.Kind == deletion.Trim || r.Kind == deletion.Expire
+	return trims && deletion.MarkOf(at) <= o.deletions.Archival().Purged
+}
+
+// countVersions raises the next versions of some streams of clients by the events of a transaction.
+func (o *oldLog) countVersions(body *segment.Body, next map[event.StreamKey]event.Version) {
+	var ev event.Event
+	for len(next) > 0 && !o.isOwn(body) && body.Next(&ev) {
+		if _, isWanted := next[event.StreamKey{Key: ev.Key, ID: ev.Stream}]; isWanted {
+			next[event.StreamKey{Key: ev.Key, ID: strings.Clone(ev.Stream)}] = ev.Version + 1
+		}
+	}
 }
 
 // timeOf returns the commit time of the transaction at a place, 0 if it has none.

@@ -56,6 +56,7 @@ const (
 	SparedErasure           // an erasure is never undone
 	SparedEmptying          // the trim has emptied a stream, which is how customers are forgotten
 	SparedLoosening         // the record removes or loosens a retention policy, and an undo deletes nothing
+	SparedPurged            // EDELETED ... BACKUP has covered the trim or the expiry
 )
 
 // Lost is what has to come back, but was compacted in all sources.

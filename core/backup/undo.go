@@ -50,7 +50,7 @@ type undoing struct {
 	*Undo
 	report *Revised
 	next   map[event.StreamKey]event.Version // of the streams that may be trimmed since the time
-	before *deletion.State                   // at the time; nil until a record since then is read
+	before *deletion.State                   // at the time, with what is purged; nil until a later record is read
 	wider  *Reviewed                         // the last expiry since the time whose prefix is shorter
 	first  uint64                            // the entry of the first deletion that is undone
 }
@@ -109,12 +109,16 @@ func (u *undoing) take(at event.Place, f *segment.Frame, body *segment.Body) err
 	}
 	record, isRecord := u.source.recordOf(body)
 	if !isRecord {
-		u.countVersions(body)
+		u.source.countVersions(body, u.next)
 		return nil
 	}
 	r := Reviewed{Record: record, Bucket: u.source.bucket, Time: u.source.timeOf(at, body)}
 	if r.Time < u.Since || !isOfClients(&record, u.source.identity.Partitions) {
 		u.kept.Apply(&record)
+		return nil
+	}
+	if u.source.isPurged(&record, at) {
+		u.sparePurged(r)
 		return nil
 	}
 	if u.before == nil {
@@ -142,12 +146,16 @@ func (u *undoing) take(at event.Place, f *segment.Frame, body *segment.Body) err
 	return nil
 }
 
-func (u *undoing) countVersions(body *segment.Body) {
-	var ev event.Event
-	for len(u.next) > 0 && !u.source.isOwn(body) && body.Next(&ev) {
-		if _, isTrimmed := u.next[event.StreamKey{Key: ev.Key, ID: ev.Stream}]; isTrimmed {
-			u.next[event.StreamKey{Key: ev.Key, ID: strings.Clone(ev.Stream)}] = ev.Version + 1
-		}
+// sparePurged keeps a record that a purge covers. It stays as a whole, so it may have streams without the prefix, too.
+func (u *undoing) sparePurged(r Reviewed) {
+	u.kept.Apply(&r.Record)
+	hasPrefix := func(f deletion.First) bool { return strings.HasPrefix(f.Stream.ID, u.Prefix) }
+	overlaps := strings.HasPrefix(r.Expiry.Prefix, u.Prefix) || strings.HasPrefix(u.Prefix, r.Expiry.Prefix)
+	if slices.ContainsFunc(r.Firsts, hasPrefix) || r.Kind == deletion.Expire && overlaps {
+		r.Verdict = SparedPurged
+		u.report.Records = append(u.report.Records, r)
+	} else {
+		u.report.Unrelated++
 	}
 }
 

@@ -14,7 +14,7 @@ import (
 )
 
 // Until is the moment at which the logs of a restore end. No effect is kept without its cause, and later erasures are
-// applied.
+// applied, as are the later deletions that a purge record covers.
 type Until struct {
 	Time   int64      // in milliseconds since 1970
 	Before *uuid.UUID // the id of an event, just before whose transaction the logs end; it takes the place of Time
@@ -115,6 +115,10 @@ func (c *cutter) cut() error {
 	if err := c.source.walkBodies(c.take); err != nil {
 		return err
 	}
+	versions, err := c.purgedStreams()
+	if err != nil {
+		return err
+	}
 	partitions := c.source.identity.Partitions
 	for i, r := range c.pending {
 		switch {
@@ -127,11 +131,53 @@ func (c *cutter) cut() error {
 			c.repeat(r.Record)
 			r.Verdict = SparedErasure
 			c.report.Records = append(c.report.Records, r)
+		case r.Verdict == SparedPurged:
+			c.repeatPurged(r, versions)
 		default:
 			c.report.Records = append(c.report.Records, r)
 		}
 	}
 	return nil
+}
+
+// purgedStreams returns the next versions, at the end, of the streams that a purged trim behind the end names.
+func (c *cutter) purgedStreams() (map[event.StreamKey]event.Version, error) {
+	next := make(map[event.StreamKey]event.Version)
+	for _, r := range c.pending[c.earlier:] {
+		for _, f := range r.Firsts {
+			if r.Verdict == SparedPurged {
+				next[f.Stream] = 0
+			}
+		}
+	}
+	if len(next) == 0 {
+		return next, nil
+	}
+	kept := *c.source
+	kept.end = &c.end
+	return next, kept.walkBodies(func(_ event.Place, _ *segment.Frame, body *segment.Body) error {
+		if body != nil {
+			kept.countVersions(body, next)
+		}
+		return nil
+	})
+}
+
+// repeatPurged appends a purged deletion from after the moment again, as far as it concerns the events that stay. The
+// purge record itself is not needed any more: the new store lacks the content, and takes none from earlier backups.
+func (c *cutter) repeatPurged(r Reviewed, next map[event.StreamKey]event.Version) {
+	record := r.Record
+	record.Firsts = nil
+	for _, f := range r.Firsts {
+		f.Version = min(f.Version, next[f.Stream])
+		if f.Version > c.kept.First(f.Partition, f.Stream) {
+			record.Firsts = append(record.Firsts, f)
+		}
+	}
+	if len(record.Firsts) > 0 || min(r.Expiry.Through, c.last) > c.kept.Expired(r.Expiry.Prefix) {
+		c.repeat(record)
+		c.report.Records = append(c.report.Records, r)
+	}
 }
 
 // repeat appends a record from behind the end again. It must not delete what will be appended in the place of the
@@ -151,7 +197,11 @@ func (c *cutter) take(at event.Place, f *segment.Frame, body *segment.Body) erro
 	case c.source.isOwn(body):
 		time := c.source.timeOf(at, body)
 		if record, isRecord := c.source.recordOf(body); isRecord {
-			c.takeRecord(Reviewed{Record: record, Bucket: c.source.bucket, Time: time})
+			r := Reviewed{Record: record, Bucket: c.source.bucket, Time: time}
+			if c.source.isPurged(&record, at) {
+				r.Verdict = SparedPurged
+			}
+			c.takeRecord(r)
 		} else {
 			c.isLate = c.isLate || time > c.time-groupsEarlier
 		}

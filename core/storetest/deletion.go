@@ -67,7 +67,7 @@ func (s *Store) Delete(id event.BucketID, r deletion.Record) (at event.Place, er
 	switch r.Kind {
 	case deletion.Rewind:
 		commitTime.Format = segment.FormatUpgraded
-	case deletion.KeepStream:
+	case deletion.KeepStream, deletion.Purge, deletion.History:
 		commitTime.Format = segment.Format6
 	}
 	placed := []event.Assigned{{ID: event.NewID(s.rand, commitTime.Stored, txn.Key), Version: event.Version(h.records)}}

@@ -62,15 +62,21 @@ func describeRecord(r deletion.Record) string {
 	case deletion.Erase:
 		return fmt.Sprintf("erase sequence %d of partition %d", r.Event.Sequence, r.Event.Partition)
 	case deletion.Expire:
-		through := r.Expiry.Through
-		return fmt.Sprintf("expire prefix %q up to segment %d, offset %d", r.Expiry.Prefix, through.Segment(),
-			8*uint64(uint32(through)))
+		return fmt.Sprintf("expire prefix %q up to %s", r.Expiry.Prefix, markText(r.Expiry.Through))
 	case deletion.Keep:
 		return fmt.Sprintf("keep prefix %q, age %d ms, length %d (0: any)", r.Rule.Prefix, r.Rule.MaxAge, r.Rule.MaxLength)
 	case deletion.KeepStream:
 		return fmt.Sprintf("keep stream %q, age %d ms, length %d (0: any)", r.Rule.Prefix, r.Rule.MaxAge, r.Rule.MaxLength)
+	case deletion.Purge:
+		return "purge the archive of the deletions up to " + markText(r.Archival.Purged)
+	case deletion.History:
+		return fmt.Sprintf("history %016x of the archive begins", r.Archival.History)
 	}
 	return string(r.Kind)
+}
+
+func markText(m deletion.Mark) string {
+	return fmt.Sprintf("segment %d, offset %d", m.Segment(), m.Place(0).Offset)
 }
 
 // printDeletions prints what a frame has beside the events of clients.

@@ -22,13 +22,14 @@ import (
 var (
 	verdictNames = [...]string{
 		backup.Undone: "undone", backup.SparedErasure: "erasure", backup.SparedEmptying: "emptied",
-		backup.SparedLoosening: "loosened",
+		backup.SparedLoosening: "loosened", backup.SparedPurged: "purged",
 	}
 	verdictTexts = [...]string{
 		backup.Undone:          "undone",
 		backup.SparedErasure:   "spared, since an erasure is never undone",
 		backup.SparedEmptying:  "spared, since it has emptied a stream (see --undo-emptied)",
 		backup.SparedLoosening: "spared, since it removes or loosens a retention policy",
+		backup.SparedPurged:    "spared, since EDELETED ... BACKUP has made it final",
 	}
 )
 

@@ -1,0 +1,106 @@
+package backup_test
+
+import (
+	"slices"
+	"testing"
+
+	"sierradb/core/backup"
+	"sierradb/core/deletion"
+	"sierradb/core/event"
+)
+
+// purge does what EDELETED ... BACKUP does for all deletions so far.
+func (h *history) purge() {
+	h.t.Helper()
+	for b := range event.BucketID(h.buckets) {
+		mark := deletion.MarkOf(h.record(b, deletion.Record{Kind: deletion.Hurry}))
+		h.record(b, deletion.Record{Kind: deletion.Purge, Archival: deletion.Archival{Purged: mark}})
+	}
+}
+
+func TestUndo_SparesPurged(t *testing.T) {
+	h := newHistory(t, 1)
+	for _, stream := range []string{"a-1", "a-2", "a-old", "b", "c"} {
+		h.append(stream, 3)
+	}
+	older := h.sources()
+	undo := &backup.Undo{Since: h.pause(), Prefix: "a-", Emptied: true}
+	h.trim(1, "a-1", "b")
+	h.trim(1, "c")
+	h.expire("a-old")
+	h.purge()
+	nothing := refusal[*backup.NothingToUndoError](t, backup.PlanOptions{Undo: undo, Older: older}, h.sources())
+	if len(nothing.Spared) != 2 || nothing.Unrelated != 1 {
+		t.Errorf("the refusal is %+v", *nothing)
+	}
+
+	h.trim(2, "a-1", "a-2")
+	uncompacted := h.sources()
+	h.compact()
+	for _, from := range [][]backup.Source{uncompacted, h.sources()} {
+		p, to := restore(t, backup.PlanOptions{Undo: undo, Older: older, Now: h.Now()}, from...)
+		wantStreams(t, to, map[string]string{"a-1": "tkk", "a-2": "kkk", "a-old": "ttt", "b": "tkk", "c": "tkk"})
+		want := []backup.Verdict{backup.SparedPurged, backup.SparedPurged, backup.Undone}
+		if !slices.Equal(verdicts(p.Revised), want) || p.Revised.Revived != 3 {
+			t.Errorf("the report is %+v", p.Revised)
+		}
+	}
+}
+
+func TestUntil_AppliesPurged(t *testing.T) {
+	h := newHistory(t, 1)
+	customer := h.append("customer", 2)
+	h.append("order", 3)
+	h.append("session", 1)
+	older := h.sources()
+	time := h.pause()
+	next := h.append("customer", 2)
+	h.append("newcomer", 1)
+	h.append("session", 1)
+	h.trim(3, "customer")
+	h.trim(1, "newcomer")
+	h.trim(1, "order")
+	h.expire("session")
+	h.purge()
+	h.trim(2, "order")
+	uncompacted := h.sources()
+	h.compact()
+
+	for _, buckets := range []int{1, 2} {
+		for _, from := range [][]backup.Source{uncompacted, h.sources()} {
+			o := backup.PlanOptions{Until: &backup.Until{Time: time}, Older: older, Buckets: buckets, Now: h.Now()}
+			p, to := restore(t, o, from...)
+			wantStreams(t, to, map[string]string{"customer": "tt", "order": "tkk", "session": "t"})
+			want := append(slices.Repeat([]backup.Verdict{backup.SparedPurged}, 3), backup.Undone)
+			if !slices.Equal(verdicts(p.Revised), want) {
+				t.Errorf("the report is %+v", p.Revised)
+			}
+			// A higher first version would delete the next appends.
+			first := readLogs(t, to)[0].First(customer.Partition, event.StreamKey{Key: customer.Key, ID: "customer"})
+			if buckets == 1 && first != 2 {
+				t.Errorf("the stream begins at version %d", first)
+			}
+		}
+	}
+
+	// What is purged is no loss, although no source has it.
+	h.purge()
+	_, to := restore(t, backup.PlanOptions{Until: &backup.Until{Before: &next.ID}}, h.sources()...)
+	wantStreams(t, to, map[string]string{"customer": "ttt", "order": "ttk", "session": "t"})
+}
+
+// The marks of the old logs would cover deletions that the new logs get later.
+func TestRebucket_LeavesOutArchiveRecords(t *testing.T) {
+	h := newHistory(t, 2)
+	h.append("a", 20)
+	h.trim(18, "a")
+	h.purge()
+	h.record(0, deletion.Record{Kind: deletion.History, Archival: deletion.Archival{History: 7}})
+	p, to := restore(t, backup.PlanOptions{Buckets: 3, Now: h.Now()}, h.sources()...)
+	wantStreams(t, to, map[string]string{"a": "ttttttttttttttttttkk"})
+	for b, log := range readLogs(t, to) {
+		if archival := log.Archival(); archival != (deletion.Archival{}) || p.LeftGroups {
+			t.Errorf("bucket %d has %+v; groups are left out: %v", b, archival, p.LeftGroups)
+		}
+	}
+}
