@@ -17,6 +17,16 @@ type Cluster struct {
 	Factor  int      // the replication factor: how many replicas each bucket should have
 	Settled bool     // no replica moves, or is about to
 	Waiting []string // what should move, and why it does not
+
+	Backup *ClusterBackup // nil: the node that answered has no backup.to
+}
+
+// ClusterBackup says how the archive is doing.
+type ClusterBackup struct {
+	Age              time.Duration // it has all that was acknowledged before that, unless the node has started since
+	Error            string        // why it does not work now, "" if it does
+	Directory        string        // its name in the target, "" if that is not known
+	OtherDirectories []string      // earlier histories of the store, from which no server removes deleted content
 }
 
 // ClusterNode is a node of a cluster. What the node that answered does not know is zero.
@@ -87,6 +97,16 @@ func clusterFrom(v Value) (Cluster, error) {
 		for _, text := range r.get("waiting").Elems {
 			out.Waiting = append(out.Waiting, text.Text())
 		}
+	}
+	if backup, has := v.Get("backup"); has {
+		r.nested(backup, func(b *fieldReader) {
+			out.Backup = &ClusterBackup{
+				Age: b.millis("age_ms"), Error: b.maybeText("error"), Directory: b.maybeText("directory"),
+			}
+			for _, other := range b.get("other_directories").Elems {
+				out.Backup.OtherDirectories = append(out.Backup.OtherDirectories, other.Text())
+			}
+		})
 	}
 	r.list("nodes", func(n *fieldReader) {
 		node := ClusterNode{Index: int(n.count("node")), State: n.text("state"), ID: n.maybeUUID("node_id"),

@@ -77,6 +77,9 @@ func adviceLines(c *event.Cluster, outlook *event.Outlook) (lines []string) {
 			say("make room on the disk of node %d", i)
 		}
 	}
+	if c.Archive != nil && c.Archive.Err != "" {
+		say("the archive does not work, and may lack new events: %s", printable(c.Archive.Err))
+	}
 	if c.UsersDiffer() {
 		say("the nodes have different users, and each node enforces its own: give all nodes the same file as auth.users")
 	}

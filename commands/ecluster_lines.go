@@ -37,7 +37,7 @@ func clusterLines(c *event.Cluster) []string {
 	for _, text := range outlook.Waiting {
 		lines = append(lines, "waiting: "+text)
 	}
-	return slices.Concat(lines, formatLines(c), adviceLines(c, &outlook))
+	return slices.Concat(lines, archiveLines(c.Archive), formatLines(c), adviceLines(c, &outlook))
 }
 
 // formatLines say what a store from before format 6 lacks. That is no advice, since an operator may want to keep the

@@ -13,7 +13,11 @@ import (
 
 func replyCluster(call *Call, c *event.Cluster) {
 	outlook := c.Outlook()
-	call.Map(7)
+	if c.Archive == nil {
+		call.Map(7)
+	} else {
+		call.Map(8)
+	}
 	call.Simple("node")
 	call.Int(int64(c.Node))
 	call.Simple("nodes")
@@ -44,6 +48,10 @@ func replyCluster(call *Call, c *event.Cluster) {
 	call.Simple("ordered")
 	unordered, unknown := bucketsWithout(c, isOrdered)
 	call.flagOrNull(len(unordered) == 0, len(unordered) > 0 || unknown == 0)
+	if c.Archive != nil {
+		call.Simple("backup")
+		replyArchive(call, c.Archive)
+	}
 }
 
 func replyNode(call *Call, c *event.Cluster, node int, outlook *event.Outlook) {

@@ -200,6 +200,11 @@ func (e *Error) line() string {
 	if len(text) > errorTextMax {
 		text = text[:errorTextMax] + "..."
 	}
+	return printable(text)
+}
+
+// printable returns a text as one line of printable ASCII.
+func printable(text string) string {
 	for i := 0; i < len(text); i++ {
 		if text[i] < ' ' || text[i] >= 0x7f {
 			quoted := strconv.Quote(text)

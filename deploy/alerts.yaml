@@ -131,6 +131,22 @@ groups:
         annotations:
           summary: "A consumer of {{ $labels.user }} is behind, and does not catch up"
 
+      # A node that is cut off hears nothing of the archive, so all have to say so.
+      - alert: SierraBackupFailing
+        expr: min by (job) (sierradb_backup_failing) > 0
+        for: 5m
+        labels: {severity: ticket}
+        annotations:
+          summary: "The archive does not work: sierradb status says why"
+
+      # A working archive is up to two intervals old.
+      - alert: SierraBackupOld
+        expr: min by (job) (sierradb_backup_age_seconds - 2 * sierradb_backup_interval_seconds) > 900
+        for: 1m
+        labels: {severity: page}
+        annotations:
+          summary: "The archive is more than 15 minutes behind: a lost site would lose the events since then"
+
       - alert: SierraDeletedEventsStay
         expr: sierradb_buckets_unswept > 0
         for: 6h

@@ -284,6 +284,37 @@ tests:
           - exp_labels: {severity: ticket, job: sierradb, instance: "a"}
             exp_annotations: {summary: "The certificate of a has less than 14 days left"}
 
+  - name: one archive fails, one recovers, and one node is cut off
+    interval: 1m
+    input_series:
+      - {series: 'sierradb_backup_failing{job="sierradb",instance="a"}', values: 1x9}
+      - {series: 'sierradb_backup_failing{job="sierradb-short",instance="b"}', values: 1x3 0x6}
+      - {series: 'sierradb_backup_failing{job="sierradb-cut",instance="c"}', values: 1x9}
+      - {series: 'sierradb_backup_failing{job="sierradb-cut",instance="d"}', values: 0x9}
+    alert_rule_test:
+      - {alertname: SierraBackupFailing, eval_time: 4m, exp_alerts: []}
+      - alertname: SierraBackupFailing
+        eval_time: 7m
+        exp_alerts:
+          - exp_labels: {severity: ticket, job: sierradb}
+            exp_annotations: {summary: "The archive does not work: sierradb status says why"}
+
+  - name: one archive falls behind, and one has an interval of an hour
+    interval: 1m
+    input_series:
+      - {series: 'sierradb_backup_age_seconds{job="sierradb",instance="a"}', values: 0+60x30}
+      - {series: 'sierradb_backup_interval_seconds{job="sierradb",instance="a"}', values: 5x30}
+      - {series: 'sierradb_backup_age_seconds{job="sierradb-hourly",instance="b"}', values: 0+60x30}
+      - {series: 'sierradb_backup_interval_seconds{job="sierradb-hourly",instance="b"}', values: 3600x30}
+    alert_rule_test:
+      - {alertname: SierraBackupOld, eval_time: 15m, exp_alerts: []}
+      - alertname: SierraBackupOld
+        eval_time: 25m
+        exp_alerts:
+          - exp_labels: {severity: page, job: sierradb}
+            exp_annotations:
+              summary: "The archive is more than 15 minutes behind: a lost site would lose the events since then"
+
   - name: one compaction takes an hour, and one never ends
     interval: 1m
     input_series:

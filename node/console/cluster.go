@@ -17,6 +17,7 @@ type clusterPage struct {
 	Factor                     int
 	Settled                    bool
 	Waiting                    []string
+	Backup                     *client.ClusterBackup
 	Moves                      []client.ClusterBucket // those with a move
 	Nodes                      []nodeRow
 	Buckets                    []bucketRow
@@ -118,6 +119,7 @@ func (p *clusterPage) rank(c client.Cluster) {
 	}
 	p.Self, p.BucketCount, p.Moves = c.Node, len(c.Buckets), firstRows(p.Moves)
 	p.Factor, p.Settled, p.Waiting = c.Factor, c.Settled, firstRows(c.Waiting)
+	p.Backup = c.Backup
 }
 
 func (n *nodeRow) add(r client.ClusterReplica) {

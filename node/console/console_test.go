@@ -238,6 +238,7 @@ func TestClusterShowsMoves(t *testing.T) {
 			Replicas: []client.ClusterReplica{{Node: 2, State: "ok"}, {Node: 7, State: "filling", EntriesBehind: 900}},
 			Move:     &client.ClusterMove{From: 2, To: 7, Reason: "drain", Bytes: 4 << 30, BytesDone: 1 << 30},
 		}},
+		Backup: &client.ClusterBackup{Age: time.Minute, Error: "<b>denied</b>", OtherDirectories: []string{"<old>"}},
 	})
 	page, err := frame{Name: "cluster", Page: p}.execute("content")
 	check(t, err)
@@ -245,7 +246,8 @@ func TestClusterShowsMoves(t *testing.T) {
 	for _, part := range []string{
 		"The replication factor is 3; not all replicas are in place yet", "Waiting: disks are &lt;full&gt;",
 		"bucket 1 from node 2 to node 7, since node 2 is being drained 1.0 GiB of 4.0 GiB", "s draining",
-		"2 buckets, 5.0 GiB", "node 7, filling, 900 behind",
+		"2 buckets, 5.0 GiB", "node 7, filling, 900 behind", "It does not work: &lt;b&gt;denied&lt;/b&gt;",
+		"until you delete them: &lt;old&gt;",
 	} {
 		if !strings.Contains(got, part) {
 			t.Errorf("there is no %q in %s", part, got)

@@ -42,6 +42,7 @@ func (sc *stateCollector) Collect(out chan<- prometheus.Metric) {
 	s.clocks(cluster.Nodes[cluster.Node].Buckets)
 	s.nodes(cluster, &outlook)
 	s.moves(cluster, &outlook)
+	s.archive(cluster.Archive)
 	s.counter("events_total", "Committed events of all buckets, as far as this node knows.",
 		float64(sc.events.total(cluster)))
 	s.consumers(clients)

@@ -71,6 +71,16 @@ func (s scrape) moves(c *event.Cluster, outlook *event.Outlook) {
 	s.gauge("settled", "1 if no replica in the cluster moves, or is about to.", one(outlook.Settled))
 }
 
+// archive has no series on a node without backup.to.
+func (s scrape) archive(a *event.ArchiveState) {
+	if a == nil {
+		return
+	}
+	s.gauge("backup_age_seconds", "Time since the latest moment of which the archive has everything.", seconds(a.Age))
+	s.gauge("backup_interval_seconds", "The setting backup.interval_ms.", seconds(a.Interval))
+	s.gauge("backup_failing", "1 if the archive does not work.", one(a.Err != ""))
+}
+
 // eventCount counts the events of the whole store. What a node knows of a bucket goes back a little when its source
 // changes, and Prometheus would take that for a restart from 0: so the most that was seen is kept.
 type eventCount struct {

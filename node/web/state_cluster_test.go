@@ -74,5 +74,10 @@ func TestMetrics_Moves(t *testing.T) {
 
 	c = drainingAs(0)
 	c.Map.Buckets[1].Move = placement.Move{}
-	f(c, `replica_behind_entries{node="2"} 75`)
+	f(c, `replica_behind_entries{node="2"} 75`, `!backup_`)
+
+	c.Archive = &event.ArchiveState{Age: 1500 * actor.Millisecond, Interval: 5 * actor.Second}
+	f(c, `backup_age_seconds 1.5`, `backup_interval_seconds 5`, `backup_failing 0`)
+	c.Archive.Err = "access denied"
+	f(c, `backup_failing 1`)
 }

@@ -19,13 +19,13 @@ import (
 	"sierradb/node/tcp"
 )
 
-// busyNode has what some metrics need in order to appear: users, a follower, a consumer and a group.
+// busyNode has what some metrics need in order to appear: users, a follower, a consumer, a group and an archive.
 type busyNode struct{ *node.DB }
 
 func (n busyNode) State(context.Context) (*event.Cluster, event.MemoryState, error) {
 	self := event.NodeState{Users: "digest", Buckets: make([]event.BucketState, 1)}
 	self.Buckets[0].Followers = []event.Follower{{Node: 1}}
-	return &event.Cluster{Nodes: []event.NodeState{self}}, event.MemoryState{}, nil
+	return &event.Cluster{Nodes: []event.NodeState{self}, Archive: new(event.ArchiveState)}, event.MemoryState{}, nil
 }
 
 func (busyNode) Clients(context.Context) ([]event.Client, error) {

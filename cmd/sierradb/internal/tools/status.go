@@ -30,13 +30,15 @@ The exit code is 3 if:
   - a bucket has no leader;
   - a replica has failed, does not vote yet, is being repaired, or lags by more
     than 10 seconds;
-  - the clients of a node have not been served for 5 seconds; or
-  - retention is paused because a clock can't be trusted.
+  - the clients of a node have not been served for 5 seconds;
+  - retention is paused because a clock can't be trusted; or
+  - the archive of backup.to does not work, unless --wait is given.
 
 With --wait, the exit code is also 3 if a replica lags by more than a second, if
 replicas are moving or about to move, or if the nodes have different users. Use
 --wait before you stop, replace or remove the next node, and after you have
-revoked a password.
+revoked a password. It does not wait for the archive, so that an outage of the
+object store can't block an upgrade.
 `,
 	newRun: func(c *toolCall) toolRun { return &statusCall{serverCall: serverCall{toolCall: c}} },
 }
@@ -132,7 +134,8 @@ func (c *statusCall) askStatus(db *client.Client, digest string, last bool) (int
 	if c.wait > 0 || c.users != "" {
 		differences = usersDifferences(state, c.users, digest)
 	}
-	if len(differences) > 0 || !isWhole(state) || c.wait > 0 && !isRecent(state) {
+	// While backup.to is being set node by node, the archive fails until the last node has it.
+	if len(differences) > 0 || !isWhole(state) || c.wait > 0 && !isRecent(state) || c.wait <= 0 && archiveFails(state) {
 		code = cmdline.ExitCorruption
 		if !last {
 			return code, nil
@@ -216,6 +219,13 @@ func isWhole(state client.Value) bool {
 				has(r, "state", "ok") && corrupt.Int == 0 && !exceeds(r, "behind_ms", staleMax) && serves(r)
 		})
 	})
+}
+
+// archiveFails reports whether the node has an archive that does not work.
+func archiveFails(state client.Value) bool {
+	archive, _ := state.Get("backup")
+	failure, said := archive.Get("error")
+	return said && !failure.IsNull()
 }
 
 // trustsClock reports whether the leader of a bucket knows the time. Older nodes don't say that.

@@ -1,11 +1,18 @@
 package tools
 
 import (
+	"errors"
+	"runtime"
 	"slices"
+	"strings"
 	"testing"
 
 	"sierradb/client"
+	"sierradb/cmd/sierradb/internal/cmdline"
 	"sierradb/commands/resp3"
+	"sierradb/core/actor"
+	"sierradb/internal/archive/archivetest"
+	"sierradb/node"
 )
 
 // valueOf makes a reply of what a test writes in its place: maps as lists of names and values.
@@ -80,5 +87,33 @@ func TestStatus_WaitsForMoves(t *testing.T) {
 	}
 	if isRecent(mapOf("settled", 0)) {
 		t.Error("it does not wait while copies move")
+	}
+}
+
+// deniedStore is an archive with the wrong keys.
+type deniedStore struct{ archivetest.Memory }
+
+func (*deniedStore) List(string) ([]string, error) { return nil, errors.New("access denied") }
+
+func (s *deniedStore) Within(actor.Instant) node.ArchiveStore { return s }
+
+func TestStatus_Archive(t *testing.T) {
+	works := serving(t, node.Options{Archive: new(archivetest.Memory)})
+	if got := runTool("status", works, "--wait", "1m"); !strings.Contains(got.stdout, "\narchive: ") {
+		t.Errorf("%+v", got)
+	}
+	if got := runTool("status", works); got.code != cmdline.ExitOK {
+		t.Errorf("%+v", got)
+	}
+
+	fails := serving(t, node.Options{Archive: new(deniedStore), ArchiveInterval: node.ArchiveIntervalMin})
+	for !strings.Contains(runTool("status", fails, "--json").stdout, "access denied") {
+		runtime.Gosched()
+	}
+	for want, args := range map[int][]string{cmdline.ExitOK: {"--wait", "1m"}, cmdline.ExitCorruption: nil} {
+		got := runTool(append([]string{"status", fails}, args...)...)
+		if got.code != want || !strings.Contains(got.stdout, "access denied") {
+			t.Errorf("with %q: %+v", args, got)
+		}
 	}
 }

@@ -1,0 +1,26 @@
+package commands
+
+import (
+	"strings"
+	"testing"
+
+	"sierradb/core/actor"
+	"sierradb/core/event"
+)
+
+func TestECluster_ArchiveLines(t *testing.T) {
+	c := clusterOfOne(make([]event.BucketState, 1))
+	usual := len(clusterLines(c))
+	f := func(a event.ArchiveState, want ...string) {
+		t.Helper()
+		c.Archive = &a
+		if got := strings.Join(clusterLines(c)[usual:], "\n"); got != strings.Join(want, "\n") {
+			t.Errorf("got\n%s\nwant\n%s", got, strings.Join(want, "\n"))
+		}
+	}
+	f(event.ArchiveState{Age: 3 * actor.Second, Directory: "d"}, "archive: 3s old, in the directory d")
+	f(event.ArchiveState{Age: 90 * actor.Second, Err: "no\r\n\x1b[2Jway", Others: []string{"a", "b"}},
+		"archive: 1m30s old, failing",
+		"note: backup.to also has earlier histories of this store, which keep deleted content until you delete them: a, b",
+		`advice: the archive does not work, and may lack new events: no\r\n\x1b[2Jway`)
+}
