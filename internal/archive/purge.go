@@ -24,6 +24,9 @@ type purge struct {
 	// clockOffset is the least that the time of day was ahead of the monotonic clock, in milliseconds; 0 before any.
 	clockOffset int64
 
+	// asked is what the purge records in the last point cover. announced is what those cover that stand up to announcedAt.
+	asked, announced, announcedAt deletion.Mark
+
 	lowestClean deletion.Mark // among the pieces that owe deletions; deletion.Never if none does
 
 	// state has the records behind from, up to read; it is nil between purges. The bucket's own state would not do,
@@ -49,6 +52,7 @@ func (p *stored) owes(log Log, through deletion.Mark) bool {
 // noteDeletions raises the clean marks of the pieces that owe nothing, and finds out which deletions are old enough.
 func (s *Shipper) noteDeletions(v *Visit) {
 	p := &s.purge
+	s.noteAsked(v.Log)
 	p.lowestClean = deletion.Never
 	end, isWhole := deletion.MarkOf(v.Log.End()), v.Log.IsWhole()
 	for i := range s.pieces {
@@ -76,6 +80,18 @@ func (s *Shipper) noteDeletions(v *Visit) {
 	}
 }
 
+// noteAsked lets a purge record take effect once the last point has it. Without the record, a restore would take the
+// purged content for lost, or bring it back from an older backup.
+func (s *Shipper) noteAsked(log Log) {
+	p := &s.purge
+	if purged := log.Archival().Purged; p.asked == p.announced && purged > p.announced {
+		p.announced, p.announcedAt = purged, deletion.MarkOf(log.End())
+	}
+	if p.announcedAt <= s.savedMark {
+		p.asked = p.announced
+	}
+}
+
 // agings is how often within Options.Undo a shipper looks for the deletions that have become old enough.
 const agings = 16
 
@@ -89,7 +105,7 @@ func (s *Shipper) purgeThrough(log Log) (through deletion.Mark) {
 	if isOwed(min(s.purge.overdue, s.savedMark)) {
 		through = min(s.purge.oldEnough, s.savedMark)
 	}
-	if asked := min(log.Archival().Purged, s.savedMark); isOwed(asked) {
+	if asked := min(s.purge.asked, s.savedMark); isOwed(asked) {
 		through = max(through, asked)
 	}
 	return through

@@ -1,0 +1,43 @@
+package archive
+
+import (
+	"testing"
+
+	"sierradb/core/deletion"
+	"sierradb/core/event"
+)
+
+// askingLog has one segment, whose last deletion stands at the mark of its purge record.
+type askingLog struct {
+	Log
+	end    event.Place
+	purged deletion.Mark
+}
+
+func (l *askingLog) End() event.Place            { return l.end }
+func (l *askingLog) IsWhole() bool               { return true }
+func (l *askingLog) Archival() deletion.Archival { return deletion.Archival{Purged: l.purged} }
+
+func (l *askingLog) Debt(uint64) (last, shown deletion.Mark, start int64) { return l.purged, 0, 0 }
+
+func TestPurge_WaitsForItsRecord(t *testing.T) {
+	place := func(entry int64) event.Place { return event.Place{Segment: 1, Offset: 80 * entry} }
+	mark := func(entry int64) deletion.Mark { return deletion.MarkOf(place(entry)) }
+	s := &Shipper{pieces: pieces{{Piece: Piece{Segment: 1}}}}
+	for _, step := range []struct {
+		end, purged, saved int64
+		want               deletion.Mark
+	}{
+		{end: 3, purged: 2, saved: 2},
+		{end: 5, purged: 4, saved: 3, want: mark(2)}, // a later request does not hold up the first one
+		{end: 5, purged: 4, saved: 4, want: mark(2)},
+		{end: 6, purged: 4, saved: 5, want: mark(4)},
+	} {
+		log := &askingLog{end: place(step.end), purged: mark(step.purged)}
+		s.savedMark = mark(step.saved)
+		s.noteDeletions(&Visit{Log: log})
+		if got := s.purgeThrough(log); got != step.want {
+			t.Errorf("%+v: the purge goes through %x", step, got)
+		}
+	}
+}
