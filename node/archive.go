@@ -14,18 +14,15 @@ import (
 // must end the requests that are under way.
 type ArchiveStore = archive.Store
 
-// archiveMemoryMax is what the archive may take if Options.Memory allows it.
-const archiveMemoryMax = 128 << 20
-
 // archiveMemory returns what the jobs of the archive may take.
 func (o Options) archiveMemory() int64 {
 	switch {
 	case o.Archive == nil:
 		return 0
 	case o.Memory == 0:
-		return archiveMemoryMax
+		return shares.ArchiveMax
 	}
-	return min(o.Memory/shares.Archive, archiveMemoryMax)
+	return min(o.Memory/shares.Archive, shares.ArchiveMax)
 }
 
 func (n *Node) newArchiver() *archiver.Archiver {

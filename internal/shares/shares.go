@@ -39,6 +39,8 @@ const (
 const (
 	// MemoryMin is the least that limits.memory can be set to.
 	MemoryMin = 256 << 20
+	// ArchiveMax is the most that the share of the archive has, however much memory there is.
+	ArchiveMax = 128 << 20
 	// BudgetMin is the least memory budget, however much the shares take.
 	BudgetMin = 64 << 20
 	// ProgramBytes is what the program takes without events, clients and the checksums of large transactions.
