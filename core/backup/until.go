@@ -9,6 +9,7 @@ import (
 	"sierradb/core/event"
 	"sierradb/core/route"
 	"sierradb/core/segment"
+	"sierradb/internal/archive"
 
 	"github.com/google/uuid"
 )
@@ -18,6 +19,9 @@ import (
 type Until struct {
 	Time   int64      // in milliseconds since 1970
 	Before *uuid.UUID // the id of an event, just before whose transaction the logs end; it takes the place of Time
+	// Points are those of an archive of the logs, in ascending order. They convert the time to a tick, and the last one
+	// says that the logs are complete up to its time.
+	Points []archive.PointName
 	// DropGroups takes the groups whose progress is lost out of their stored list. It is group.WithoutLost, since the
 	// store does not know what groups are.
 	DropGroups func(catalog []byte, lostStreams []string) (edited []byte, dropped []string, err error)

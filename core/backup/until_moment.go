@@ -6,10 +6,11 @@ import (
 
 	"sierradb/core/event"
 	"sierradb/core/segment"
+	"sierradb/internal/archive"
 )
 
 // Ticks order the events of all buckets, but a tick is no time of day. It advances with the time, though, so a
-// transaction with both a tick and a commit time converts between the two.
+// point of an archive converts between the two, and so does a transaction with both a tick and a commit time.
 
 const (
 	ticksPerMilli = 1_000_000
@@ -45,6 +46,7 @@ func findMoment(logs []*revision, u *Until) (*moment, error) {
 	lowest, highest := int64(math.MaxInt64), int64(0) // of the ticks
 	var stored int64                                  // the latest stored time
 	m := new(moment)
+	points := readingsOf(u.Points)
 	for _, r := range logs {
 		log := r.source
 		err := log.survey(func(_ event.Place, body *segment.Body) {
@@ -72,24 +74,32 @@ func findMoment(logs []*revision, u *Until) (*moment, error) {
 	case highest == 0 || m.tick < 0:
 		return nil, ErrNoTicks
 	case u.Before != nil:
-		return m, m.findTime(logs)
+		return m, m.findTime(logs, points)
 	}
-	nearest, err := m.findTick(logs, u.Time)
+	nearest, err := m.findTick(logs, points, u.Time)
+	end := max(stored, nearest.timeAt(highest))
+	if len(points) > 0 {
+		end = max(end, points[len(points)-1].time)
+	}
 	switch {
 	case err != nil:
 		return nil, err
 	case m.tick < lowest:
 		return nil, &TimeError{Limit: nearest.timeAt(lowest)}
-	case m.tick >= highest && u.Time > max(stored, nearest.timeAt(highest)):
-		return nil, &TimeError{Late: true, Limit: max(stored, nearest.timeAt(highest))}
+	case m.tick >= highest && u.Time > end:
+		return nil, &TimeError{Late: true, Limit: end}
 	}
 	return m, nil
 }
 
 // findTime gives a time to a moment that is just before an event.
-func (m *moment) findTime(logs []*revision) error {
+func (m *moment) findTime(logs []*revision, points []reading) error {
 	tick := m.tick + 1
-	nearest, found, err := nearestReading(logs, func(r reading) int64 { return r.tick - tick })
+	distance := func(r reading) int64 { return r.tick - tick }
+	nearest, found, err := nearestReading(logs, distance)
+	if !found && len(points) > 0 {
+		nearest, found = nearestOf(points, distance), true
+	}
 	m.time = nearest.timeAt(tick) - 1
 	m.tickIsTime = !found
 	return err
@@ -97,16 +107,21 @@ func (m *moment) findTime(logs []*revision) error {
 
 // findTick makes m the moment of a time, and returns the reading by which it has converted that. No transaction with a
 // later commit time stays, and each earlier one stays unless a later one has a lower tick.
-func (m *moment) findTick(logs []*revision, time int64) (reading, error) {
+func (m *moment) findTick(logs []*revision, points []reading, time int64) (reading, error) {
 	least, most := int64(0), int64(math.MaxInt64)
-	nearest, found, err := nearestReading(logs, func(r reading) int64 {
+	distance := func(r reading) int64 {
 		if r.time <= time {
 			least = max(least, r.tick)
 		} else {
 			most = min(most, r.tick-1)
 		}
 		return r.time - time
-	})
+	}
+	nearest, found, err := nearestReading(logs, distance)
+	// Before the first point, the ticks may have jumped at any time.
+	if len(points) > 0 && points[0].time <= time {
+		nearest, found = nearestOf(points, distance), true
+	}
 	tick := nearest.tickAt(time)
 	if !found {
 		tick = min(time, 2*millisMax)*ticksPerMilli + ticksPerMilli - 1
@@ -116,6 +131,27 @@ func (m *moment) findTick(logs []*revision, time int64) (reading, error) {
 	m.time = time - (tick-m.tick)/ticksPerMilli
 	m.tickIsTime = !found
 	return nearest, err
+}
+
+// readingsOf leaves out the points whose writer did not trust its clock.
+func readingsOf(points []archive.PointName) (readings []reading) {
+	for _, p := range points {
+		if p.Time > 0 {
+			readings = append(readings, reading{tick: p.Tick, time: p.Time})
+		}
+	}
+	return readings
+}
+
+// nearestOf returns the reading with the smallest distance.
+func nearestOf(readings []reading, distance func(reading) int64) (nearest reading) {
+	least := int64(math.MaxInt64)
+	for _, r := range readings {
+		if d := distance(r); max(d, -d) < least {
+			least, nearest = max(d, -d), r
+		}
+	}
+	return nearest
 }
 
 // nearestReading returns the reading with the smallest distance among those of the transactions of clients. It leaves

@@ -10,6 +10,7 @@ import (
 	"sierradb/core/event"
 	"sierradb/core/inspect"
 	"sierradb/core/storetest"
+	"sierradb/internal/archive"
 	"sierradb/vfs"
 
 	"github.com/google/uuid"
@@ -156,6 +157,35 @@ func TestUntil_WithoutCommitTimes(t *testing.T) {
 		if got := refusal[*backup.TimeError](t, until(late), h.sources()); !got.Late || got.Limit != h.Now() {
 			t.Errorf("behind the log: %+v", got)
 		}
+	}
+}
+
+// The ticks are a day ahead, and no event has a commit time.
+func TestUntil_PointsConvertTheTime(t *testing.T) {
+	const ahead = 86_400_000
+	h := newHistory(t, 1)
+	points := []archive.PointName{{Tick: (h.Now() + ahead) * 1e6, Time: h.Now()}}
+	var times []int64
+	for version := range event.Version(3) {
+		h.SetTick((h.Now() + ahead + 1) * 1e6)
+		_, err := h.AppendEvent(event.NewEvent{Stream: "a", Name: "Noted", Payload: payloadOf("a", version)})
+		must(t, err)
+		times = append(times, h.pause())
+	}
+	points = append(points, archive.PointName{Tick: (h.Now() + ahead) * 1e6, Time: h.Now()},
+		archive.PointName{Tick: (h.Now() + ahead + 1) * 1e6})
+	until := func(time int64) backup.PlanOptions {
+		return backup.PlanOptions{Until: &backup.Until{Time: time, Points: points}}
+	}
+	for time, want := range map[int64]string{times[0]: "k", times[1]: "kk", h.Now(): "kkk"} {
+		p, to := restore(t, until(time), h.sources()...)
+		wantStreams(t, to, map[string]string{"a": want})
+		if p.Revised.TickIsTime {
+			t.Error("the report says that ticks were taken for times")
+		}
+	}
+	if got := refusal[*backup.TimeError](t, until(h.Now()+1), h.sources()); !got.Late || got.Limit != h.Now() {
+		t.Errorf("behind the last point: %+v", got)
 	}
 }
 

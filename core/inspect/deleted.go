@@ -102,24 +102,65 @@ func (f *finder) Segment(s *Segment) error {
 
 // Frame implements [Visitor].
 func (f *finder) Frame(off int64, frame *segment.Frame) error {
-	deletions := f.reporter.deletions
-	p, ok := frame.Entry.Partition()
-	if !ok {
-		return nil
-	}
-	body, err := segment.DecodeBodyWith(frame.Entry.Index, frame.Entry.Data, f.reporter.keys)
-	at := event.Place{Segment: f.segment.Number, Offset: off}
-	for ev := new(event.Event); err == nil && body.Next(ev); {
-		ofClient := !event.IsOwn(p, deletions.partitions) || deletion.IsReason(ev.Stream)
-		if !ofClient || deletions.Fate(ev, at) == event.Kept {
-			continue
-		}
+	return f.reporter.eachDeleted(event.Place{Segment: f.segment.Number, Offset: off}, frame, func(ev *event.Event) {
 		f.deleted.add(frame.Entry.Index, ev)
 		if ev.Fate == event.Kept {
 			f.found[f.segment.Name]++
 		}
+	})
+}
+
+// eachDeleted shows the events of a frame that have content of clients and are deleted, whether they are tombstones or
+// not. The reporter must have read the log.
+func (r *reporter) eachDeleted(at event.Place, frame *segment.Frame, look func(*event.Event)) error {
+	p, ok := frame.Entry.Partition()
+	if !ok {
+		return nil
+	}
+	body, err := segment.DecodeBodyWith(frame.Entry.Index, frame.Entry.Data, r.keys)
+	for ev := new(event.Event); err == nil && body.Next(ev); {
+		ofClient := !event.IsOwn(p, r.deletions.partitions) || deletion.IsReason(ev.Stream)
+		if ofClient && r.deletions.Fate(ev, at) != event.Kept {
+			look(ev)
+		}
 	}
 	return err
+}
+
+// doubt says why any segment may have deleted content that the log does not know of, or returns "".
+func (r *reporter) doubt() string {
+	switch {
+	case !r.reached:
+		return "the log does not have the position, so it may have what was deleted up to there"
+	case r.deletions.inRound:
+		return "a rule was still being applied, so it may have what that deletes"
+	}
+	return ""
+}
+
+// A Judge finds the deleted content in frames of a log that stand elsewhere than in its segments.
+type Judge struct{ reporter *reporter }
+
+// NewJudge is [Verify] for files that do not change, and also returns the judge for the deletions up to a place.
+func NewJudge(
+	fs vfs.FS, id core.Identity, b event.BucketID, upTo event.Place, progress func(bytes int64),
+) (Report, Judge, error) {
+	r := &reporter{Report: Report{Bucket: b, Holding: ReplicaWhole}, progress: progress, upTo: upTo}
+	err := r.verify(fs, id)
+	return r.Report, Judge{r}, err
+}
+
+// Doubt says why the judge can't know all deletions up to the place, or returns "".
+func (j Judge) Doubt() string { return j.reporter.doubt() }
+
+// Count returns how many deleted events of a frame still have their content.
+func (j Judge) Count(at event.Place, frame *segment.Frame) (events uint64, err error) {
+	err = j.reporter.eachDeleted(at, frame, func(ev *event.Event) {
+		if ev.Fate == event.Kept {
+			events++
+		}
+	})
+	return events, err
 }
 
 // remnants checks each segment and index file in the bucket's directory, and their temporary files.
@@ -144,10 +185,8 @@ func (f *finder) remnants(fs vfs.FS) (list []Remnant, err error) {
 		case !strings.Contains(name, segmentExt) || strings.HasSuffix(name, misfiledExt):
 		case !strings.HasSuffix(name, segmentExt):
 			file.Reason = "it is a copy that is being written, or was left over"
-		case !r.reached:
-			file.Reason = "the log does not have the position, so it may have what was deleted up to there"
-		case r.deletions.inRound:
-			file.Reason = "a rule was still being applied, so it may have what that deletes"
+		case r.doubt() != "":
+			file.Reason = r.doubt()
 		case file.Events > 0:
 			file.Reason = fmt.Sprintf("it has the content of deleted events: %d", file.Events)
 		case corrupt[file.File]:

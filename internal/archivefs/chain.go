@@ -24,6 +24,7 @@ type log struct {
 	end    archive.End
 	listed []archive.Piece
 	bad    map[archive.Piece]error // the pieces that are corrupt or gone
+	intact map[archive.Piece]bool  // those that were read
 	parts  []part                  // in the order of the log
 	gaps   []error                 // each is a *MissingError
 }

@@ -18,8 +18,12 @@ type cached struct {
 	content archive.Content
 }
 
-// cacheBytes is how many bytes of pieces stay in memory, beside the last one.
-const cacheBytes = 2 * archive.PieceBytes
+const (
+	// cacheBytes is how many bytes of pieces stay in memory, beside the last one.
+	cacheBytes = 2 * archive.PieceBytes
+	// cachePieces is enough for the small pieces of a small store, which a restore to a moment reads several times.
+	cachePieces = 1024
+)
 
 // fetch returns the content of a piece, and notes if it is corrupt or gone.
 func (fs *FS) fetch(l *log, p archive.Piece) (archive.Content, error) {
@@ -28,7 +32,7 @@ func (fs *FS) fetch(l *log, p archive.Piece) (archive.Content, error) {
 	}
 	var bytes int64
 	for i, c := range slices.Backward(fs.cache) {
-		bytes += max(c.piece.Bytes, cacheBytes/64)
+		bytes += max(c.piece.Bytes, cacheBytes/cachePieces)
 		if bytes > cacheBytes {
 			fs.cache = slices.Delete(fs.cache, 0, i+1)
 			break
@@ -39,6 +43,7 @@ func (fs *FS) fetch(l *log, p archive.Piece) (archive.Content, error) {
 		l.bad[p] = err
 	}
 	if err == nil {
+		l.intact[p] = true
 		fs.cache = append(fs.cache, cached{log: l, piece: p, content: content})
 	}
 	return content, err

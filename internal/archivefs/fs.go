@@ -33,6 +33,7 @@ type FS struct {
 	Identity core.Identity
 	Point    *archive.Point      // at which the logs end
 	Points   []archive.PointName // all that the archive has, in ascending order
+	Extended uint64              // the entries that the logs have behind the point, with Options.BehindPoint
 
 	store    archive.Store
 	o        Options
@@ -110,12 +111,16 @@ func (fs *FS) readPoint(dir string) (err error) {
 }
 
 func (fs *FS) addBucket(dir string, b event.BucketID) error {
-	l := &log{bucket: b, dir: archive.LogDirectory(dir, b), end: fs.Point.Ends[b], bad: make(map[archive.Piece]error)}
+	l := &log{
+		bucket: b, dir: archive.LogDirectory(dir, b), end: fs.Point.Ends[b],
+		bad: make(map[archive.Piece]error), intact: make(map[archive.Piece]bool),
+	}
 	fs.logs = append(fs.logs, l)
 	err := fs.list(l)
 	var term uint64
 	if err == nil && fs.o.BehindPoint {
 		term, err = fs.extend(l)
+		fs.Extended += l.end.Index - fs.Point.Ends[b].Index
 	}
 	if err != nil {
 		return err
@@ -162,6 +167,23 @@ func (fs *FS) Behind() (entries uint64) {
 		entries += last - l.end.Index
 	}
 	return entries
+}
+
+// IsIntact says whether a piece was read, and has what its name says.
+func (fs *FS) IsIntact(b event.BucketID, p archive.Piece) bool {
+	fs.mu.Lock()
+	defer fs.mu.Unlock()
+	return fs.logs[b].intact[p]
+}
+
+// AsBackupOf makes the archive appear as a backup of a node, if that is the only node of the archive's cluster. A
+// repair takes the end of such a node's log only from a backup of its own.
+func (fs *FS) AsBackupOf(id core.Identity) error {
+	if id.HasPeers() || id.Cluster != fs.Identity.Cluster {
+		return nil
+	}
+	fs.Identity.Node = id.Node
+	return vfs.WriteFile(fs.files, "store.state", core.EncodeIdentity(fs.Identity))
 }
 
 // Open implements [vfs.FS].

@@ -5,6 +5,10 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"github.com/google/uuid"
+
+	"sierradb/internal/archive"
 )
 
 func TestArchive_KeysAreNeverShown(t *testing.T) {
@@ -24,6 +28,19 @@ func TestArchive_KeysAreNeverShown(t *testing.T) {
 			if code == 0 || strings.Contains(out.String(), "hunter2") {
 				t.Errorf("%q: exit code %d:\n%s", args, code, &out)
 			}
+		}
+	}
+}
+
+func TestArchive_IsNoDataDirectory(t *testing.T) {
+	target := t.TempDir()
+	one := filepath.Join(target, archive.Directory(uuid.New(), 0))
+	if err := os.MkdirAll(filepath.Join(one, "log"), 0o700); err != nil {
+		t.Fatal(err)
+	}
+	for _, dir := range []string{target, one} {
+		if text := (&config{Dir: dir}).misplaced(); !strings.Contains(text, "is an archive") {
+			t.Errorf("%s: %q", dir, text)
 		}
 	}
 }

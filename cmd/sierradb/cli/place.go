@@ -33,7 +33,7 @@ func (c *config) misplaced() string {
 		return fmt.Sprintf("there is no database in %s, and %s: if a new one is meant there, say so with --dir",
 			c.absDir(), c.Unread[0])
 	}
-	return cmp.Or(datadir.Unfinished(c.Dir), datadir.AmongBuckets(c.Dir))
+	return cmp.Or(datadir.OnlyAnArchive(c.Dir), datadir.Unfinished(c.Dir), datadir.AmongBuckets(c.Dir))
 }
 
 // noteUnread warns of what looks like a source of settings, and is none. To read it might move a database that has been

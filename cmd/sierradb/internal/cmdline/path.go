@@ -86,6 +86,9 @@ func MeantPath(s string) (string, error) {
 		return "", errors.New("this system has no drives: write the path as it is here")
 	case isInvisible(first), isInvisible(last):
 		return "", errors.New("it has an invisible character at one end: type the path again")
+	case strings.HasPrefix(s, "s3://"):
+		return "", errors.New("a path is expected, not a URL: S3 holds only the archive, which a server writes with " +
+			"backup.to, and which restore, verify and repair --from read")
 	case strings.Contains(s, "://"):
 		return "", errors.New("a path is expected, not a URL")
 	case strings.ContainsFunc(s, unicode.IsControl):

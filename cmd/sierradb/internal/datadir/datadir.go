@@ -9,6 +9,8 @@ import (
 	"slices"
 	"strings"
 	"time"
+
+	"sierradb/internal/archive"
 )
 
 // HasStore reports whether a directory holds a database or a backup.
@@ -21,6 +23,32 @@ func HasStore(dir string) bool {
 func HasBuckets(dir string) bool {
 	_, err := os.Stat(filepath.Join(dir, "buckets"))
 	return err == nil
+}
+
+// IsArchive reports whether a directory is one that backup.to has named, or one of the archives in that.
+func IsArchive(dir string) bool {
+	if HasStore(dir) || HasBuckets(dir) {
+		return false
+	}
+	entries, _ := os.ReadDir(dir) // whoever opens it says what is wrong with it
+	has := func(name string) bool {
+		return slices.ContainsFunc(entries, func(e os.DirEntry) bool { return e.Name() == name })
+	}
+	isNamedSo := func(name string) bool {
+		_, isArchive := archive.ParseDirectory(name + "/")
+		return isArchive
+	}
+	return has("log") && (has("points") || isNamedSo(filepath.Base(dir))) ||
+		slices.ContainsFunc(entries, func(e os.DirEntry) bool { return isNamedSo(e.Name()) })
+}
+
+// OnlyAnArchive says that a directory is an archive where a database or a backup is expected.
+func OnlyAnArchive(dir string) string {
+	if !IsArchive(dir) {
+		return ""
+	}
+	return dir + " is an archive of backup.to: 'sierradb restore' makes a database from it, and only verify and " +
+		"repair --from read it, too"
 }
 
 // IsDatabase reports whether a directory has a store that a server has used last, or that a restore has made.

@@ -50,6 +50,7 @@ type copied struct {
 	Bytes      int64              `json:"bytes"`
 	Corruption []copiedCorruption `json:"damage"`
 	Sources    []restoredLog      `json:"sources,omitempty"`
+	Archives   []jsonArchive      `json:"archives,omitempty"`
 	Uncut      bool               `json:"different_moments,omitempty"`
 
 	// What a restore to another number of buckets has left out.
@@ -155,6 +156,9 @@ func (c *toolCall) makeTarget(to, from string) (vfs.FS, error) {
 	target, err := vfs.OpenOS(to)
 	if err != nil {
 		return nil, err
+	}
+	if isURL(from) {
+		return target, nil
 	}
 	if err := datadir.OwnAs(made, from); err != nil { // as on a network volume that does not trust root
 		fmt.Fprintf(c.stderr, "warning: %v\n", err)

@@ -26,9 +26,12 @@ func (c *backupCall) checkTarget(to string, source vfs.FS, id core.Identity) err
 			c.warnf("%s lies among the buckets of another database: name a place outside of it", to)
 		}
 		if slices.Contains(archiveExtensions, strings.ToLower(filepath.Ext(to))) {
-			c.warnf("%s will be a directory: a backup is neither one file nor an archive", to)
+			c.warnf("%s will be a directory: a backup is neither one file nor compressed", to)
 		}
 		return nil
+	}
+	if datadir.IsArchive(to) {
+		return fmt.Errorf("%s is an archive of backup.to, which only a server writes: name another directory", to)
 	}
 	if !datadir.IsDatabase(to) {
 		return nil

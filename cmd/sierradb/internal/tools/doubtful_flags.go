@@ -51,7 +51,7 @@ func (c *toolCall) watchFlags(fs *pflag.FlagSet) (warn func()) {
 
 func (c *toolCall) warnOfRemotePaths(r toolRun) {
 	for _, name := range c.paths(r) {
-		if warning := cmdline.RemoteWarning(*name); warning != "" {
+		if warning := cmdline.RemoteWarning(*name); warning != "" && !isURL(*name) {
 			c.warnf("%s", warning)
 		}
 	}

@@ -14,6 +14,7 @@ import (
 
 	"sierradb/client"
 	"sierradb/cmd/sierradb/internal/cmdline"
+	"sierradb/cmd/sierradb/internal/datadir"
 	"sierradb/core"
 	"sierradb/core/bucket"
 	"sierradb/core/event"
@@ -50,6 +51,9 @@ func (c *dumpCall) run() (int, error) {
 	file, err := filepath.Abs(c.args[0])
 	if err != nil {
 		return 0, err
+	}
+	if dir := archiveAround(file); dir != "" {
+		return 0, errors.New(datadir.OnlyAnArchive(dir))
 	}
 	dir, name := filepath.Split(file)
 	if name == "store.state" {

@@ -36,7 +36,12 @@ func must(t *testing.T, errs ...error) {
 // withServer serves a directory while use runs.
 func withServer(t *testing.T, dir string, buckets int, use func(addr string, db *node.DB, c *client.Client)) {
 	t.Helper()
-	db, err := node.Open(dir, node.Options{Buckets: buckets, SegmentSize: 1 << 20})
+	withOptions(t, dir, node.Options{Buckets: buckets, SegmentSize: 1 << 20}, use)
+}
+
+func withOptions(t *testing.T, dir string, o node.Options, use func(addr string, db *node.DB, c *client.Client)) {
+	t.Helper()
+	db, err := node.Open(dir, o)
 	must(t, err)
 	ln, err := net.Listen("tcp", "127.0.0.1:0")
 	must(t, err)

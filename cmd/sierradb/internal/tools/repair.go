@@ -10,6 +10,7 @@ import (
 	"sierradb/cmd/sierradb/internal/cmdline"
 	"sierradb/cmd/sierradb/internal/datadir"
 	"sierradb/core"
+	"sierradb/core/event"
 	"sierradb/core/inspect"
 	"sierradb/core/repair"
 	"sierradb/vfs"
@@ -25,9 +26,10 @@ Usage:
 `,
 	notes: `
 Headers, raft.state and frames with a single flipped bit are repaired from the
-database itself. Everything else is taken from a backup or another replica of
-the same database. That source may be old or corrupt itself: repair uses only
-data that the checksums prove correct. Replaced files are kept in DIR/replaced.
+database itself. Everything else is taken from a backup, the archive or another
+replica of the same database. That source may be old or corrupt itself: repair
+uses only data that the checksums prove correct. Replaced files are kept in
+DIR/replaced.
 
 A partition that has lost events, or may have, stays read-only until you run
 repair with --accept-loss. After that, the versions of lost events may be
@@ -47,12 +49,14 @@ type repairCall struct {
 
 func (c *repairCall) defineFlags(fs *pflag.FlagSet) {
 	c.dirCall.defineFlags(fs)
-	fs.StringVarP(&c.from, "from", "f", "", "`OUT` of a backup, or another replica of the database")
+	fs.StringVarP(&c.from, "from", "f", "", "`OUT` of a backup, the archive, or another replica")
 	fs.BoolVar(&c.acceptLoss, "accept-loss", false, "give up the data that can't be recovered")
 	fs.BoolVarP(&c.yes, "yes", "y", false, "replace the corrupt files")
 }
 
 func (c *repairCall) pathFlags() []*string { return []*string{&c.dir, &c.from} }
+
+func (c *repairCall) archivePaths() []*string { return []*string{&c.from} }
 
 // repaired is the result of repair as JSON.
 type repaired struct {
@@ -112,24 +116,54 @@ func (c *repairCall) checkFrom() error {
 	return nil
 }
 
+// openFrom returns the files of --from. fs has those of the database.
+func (c *repairCall) openFrom(fs vfs.FS) (vfs.FS, error) {
+	if isArchive(c.from) {
+		return c.openFromArchive(fs)
+	}
+	from, err := openDir(c.from)
+	if err == nil {
+		err = c.checkFrom()
+	}
+	if err != nil {
+		return nil, err
+	}
+	left, err := core.ReadJournal(from, nil)
+	if err != nil {
+		return nil, storeError(c.from, err)
+	}
+	return left.Files, nil
+}
+
+func (c *repairCall) openFromArchive(fs vfs.FS) (vfs.FS, error) {
+	id, _, err := core.ReadIdentity(fs)
+	if errors.Is(err, vfs.ErrNotExist) || errors.Is(err, event.ErrCorrupt) {
+		return nil, fmt.Errorf("%s: %w; an archive has no store.state of a node: take that from a backup of this node, "+
+			"or restore the archive", c.dir, err)
+	}
+	if err != nil {
+		return nil, storeError(c.dir, err)
+	}
+	a, err := c.openArchive(c.from, anyFrames)
+	if err != nil {
+		return nil, err
+	}
+	return a.FS, a.AsBackupOf(id)
+}
+
 func (c *repairCall) run() (int, error) {
 	fs, err := openDir(c.dir)
 	if err != nil {
 		return 0, err
 	}
+	if text := datadir.OnlyAnArchive(c.dir); text != "" {
+		return 0, errors.New(text)
+	}
 	var from vfs.FS
 	if c.from != "" {
-		if from, err = openDir(c.from); err != nil {
+		if from, err = c.openFrom(fs); err != nil {
 			return 0, err
 		}
-		if err := c.checkFrom(); err != nil {
-			return 0, err
-		}
-		left, err := core.ReadJournal(from, nil)
-		if err != nil {
-			return 0, storeError(c.from, err)
-		}
-		from = left.Files
 	} else if text := datadir.Unfinished(c.dir); text != "" {
 		return 0, errors.New(text)
 	}
@@ -152,6 +186,7 @@ func (c *repairCall) run() (int, error) {
 	if err != nil {
 		return 0, storeError(c.dir, err)
 	}
+	c.warnOfMissingObjects(c.archives)
 	if c.yes {
 		if err := p.Apply(); err != nil {
 			return 0, storeError(c.dir, err)

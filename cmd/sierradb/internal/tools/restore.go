@@ -20,14 +20,15 @@ import (
 	"sierradb/core/backup"
 	"sierradb/core/event"
 	"sierradb/core/inspect"
+	"sierradb/internal/archivefs"
 	"sierradb/vfs"
 )
 
 var restoreTool = tool{
 	name: "restore",
-	about: `Create a database from a backup, or from the backups of all nodes of a cluster.
-The database gets a new node id. It can end at an earlier moment, or lack a
-wrong deletion.
+	about: `Create a database from the archive, from a backup, or from the backups of all
+nodes of a cluster. The database gets a new node id. It can end at an earlier
+moment, or lack a wrong deletion.
 
 Usage:
   sierradb restore [--set bucket.count=N] [--accept-loss] OUT... NEWDIR
@@ -35,9 +36,13 @@ Usage:
   sierradb restore --undo-since TIME --undo-prefix PREFIX  OUT... NEWDIR
 `,
 	notes: `
-OUT is a backup or a data directory. NEWDIR must be missing or empty. Each
-bucket is taken from the backup that has its newest log. The result is a single
-node with all buckets, which other nodes can join.
+OUT is a backup, a data directory, or the value of backup.to. NEWDIR must be
+missing or empty. Each bucket is taken from the backup that has its newest log.
+The result is a single node with all buckets, which other nodes can join.
+
+An archive is restored up to its last point. --accept-loss goes on without its
+missing or corrupt objects. It also takes the entries behind that point, which
+may lack their causes, unless the restore is an undo or ends earlier.
 
 TIME needs a zone, as in 2026-03-01T14:30:00Z, or is milliseconds since 1970.
 --until and --before drop all later events, trims and retention policies.
@@ -61,6 +66,8 @@ type restoreCall struct {
 	buckets    int // --set bucket.count
 	acceptLoss bool
 	revisionFlags
+
+	restored []*openedArchive // the archives among the sources, without those of --undo-from
 }
 
 func (c *restoreCall) defineFlags(fs *pflag.FlagSet) {
@@ -74,6 +81,14 @@ func (c *restoreCall) checkFlags(fs *pflag.FlagSet) error { return c.revisionFla
 func (c *restoreCall) pathFlags() (paths []*string) {
 	for i := range c.older {
 		paths = append(paths, &c.older[i])
+	}
+	return paths
+}
+
+func (c *restoreCall) archivePaths() []*string {
+	paths := c.pathFlags()
+	for i := range len(c.args) - 1 {
+		paths = append(paths, &c.args[i])
 	}
 	return paths
 }
@@ -106,6 +121,9 @@ func (bucketsFlag) NearestKey(name string) string {
 func (c *restoreCall) run() (int, error) {
 	from, to := c.args[:len(c.args)-1], c.args[len(c.args)-1]
 	for _, dir := range slices.Concat(from, c.older) {
+		if isURL(dir) {
+			continue
+		}
 		if _, err := openDir(dir); err != nil {
 			return 0, err
 		}
@@ -137,9 +155,15 @@ func (c *restoreCall) run() (int, error) {
 
 // planRestore reads the sources, and chooses the log of each bucket.
 func (c *restoreCall) planRestore(from []string) (*backup.Plan, error) {
-	sources, err := c.openSources(from)
+	sources, err := c.openSources(from, archivefs.Options{
+		AcceptMissing: c.acceptLoss, BehindPoint: c.acceptLoss && c.mode == "",
+	})
 	if err != nil {
-		return nil, err
+		return nil, c.advice(err)
+	}
+	c.restored = c.archives
+	if c.until != nil && len(c.restored) > 0 {
+		c.until.Points = c.restored[0].Points
 	}
 	if c.journalCorruption != nil && !c.acceptLoss {
 		return nil, errors.New("a journal is corrupt: --accept-loss restores what can be read")
@@ -147,21 +171,23 @@ func (c *restoreCall) planRestore(from []string) (*backup.Plan, error) {
 	o := backup.PlanOptions{
 		AcceptLoss: c.acceptLoss, Buckets: c.buckets, Now: time.Now().UnixMilli(), Undo: c.undo, Until: c.until,
 	}
-	if o.Older, err = c.openSources(c.older); err != nil {
+	if o.Older, err = c.openSources(c.older, anyFrames); err != nil {
 		return nil, err
 	}
 	p, err := backup.NewPlan(sources, o)
+	c.warnOfMissingObjects(c.archives[len(c.restored):])
 	if err != nil {
 		return nil, c.advice(err)
 	}
 	c.warnOfOlderSources(sources, p)
+	c.warnOfLaterArchives()
 	c.warnOfRevision(p)
 	return p, nil
 }
 
-func (c *restoreCall) openSources(dirs []string) (sources []backup.Source, err error) {
+func (c *restoreCall) openSources(dirs []string, o archivefs.Options) (sources []backup.Source, err error) {
 	for _, dir := range dirs {
-		fs, _, err := c.openStore(dir)
+		fs, _, err := c.openStoreOrArchive(dir, o)
 		if err != nil {
 			return nil, err
 		}
@@ -223,6 +249,9 @@ func removeTarget(dir string, made []string) {
 
 // advice adds what to do to an error.
 func (c *restoreCall) advice(err error) error {
+	if advised := c.archiveAdvice(err); advised != nil {
+		return advised
+	}
 	without := cmp.Or(c.mode, "--set")
 	var missing *backup.MissingError
 	var loss *backup.LossError
@@ -261,6 +290,7 @@ type restoredLog struct {
 func (c *restoreCall) report(p *backup.Plan, buckets []backup.Bucket, bytes int64, to string) (int, error) {
 	result := copied{Bytes: bytes}
 	var notes []string
+	result.Archives, notes = c.describeArchives()
 	taken := make(map[string][]int)
 	for b := range p.Choices {
 		chosen := &p.Choices[b]

@@ -37,7 +37,8 @@ func (f *revisionFlags) define(fs *pflag.FlagSet) {
 	fs.Var(&singleFlag{set: setTime}, "undo-since", "undo the trims, expiries and retention policies from `TIME` on")
 	fs.Var(&singleFlag{set: f.setPrefix}, "undo-prefix", "undo them for the streams with `PREFIX`")
 	fs.BoolVar(&f.emptied, "undo-emptied", false, "also undo trims that have emptied a stream")
-	fs.StringArrayVar(&f.older, "undo-from", nil, "take compacted events from the backup `OLDER`; may be repeated")
+	fs.StringArrayVar(&f.older, "undo-from", nil,
+		"take compacted events from the archive or backup `OLDER`; may be repeated")
 }
 
 func (f *revisionFlags) setBefore(text string) (err error) {

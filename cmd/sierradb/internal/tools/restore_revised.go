@@ -213,7 +213,7 @@ func (c *restoreCall) revisionAdvice(err error) error {
 	switch {
 	case errors.As(err, &content):
 		return fmt.Errorf("%w, because it was compacted: %s. Name a backup from before the compaction with --undo-from, "+
-			"or go on without that content with --accept-loss", err, describeLost(&content.Lost))
+			"or the archive; or go on without that content with --accept-loss", err, describeLost(&content.Lost))
 	case errors.As(err, &outside) && !outside.Late && c.until != nil:
 		return fmt.Errorf("%w: the first event with a tick is of %s; check the date and the zone", err,
 			timeText(outside.Limit))

@@ -48,6 +48,8 @@ type toolRun interface {
 	checkFlags(fs *pflag.FlagSet) error
 	// pathFlags returns the values of the flags that name a directory or a file.
 	pathFlags() []*string
+	// archivePaths returns those of the flags and arguments that may name an archive.
+	archivePaths() []*string
 	run() (code int, err error)
 }
 
@@ -64,11 +66,13 @@ type toolCall struct {
 	journalCorruption *event.CorruptionError // of a store that was read
 	direct            bool                   // stores are read past the page cache
 	meter             *meter
+	archives          []*openedArchive
 }
 
 func (*toolCall) defineFlags(*pflag.FlagSet)      {}
 func (*toolCall) checkFlags(*pflag.FlagSet) error { return nil }
 func (*toolCall) pathFlags() []*string            { return nil }
+func (*toolCall) archivePaths() []*string         { return nil }
 
 // dirCall is the part of a run that the tools with --dir share.
 type dirCall struct {
@@ -150,7 +154,12 @@ func (t *tool) start(args []string, stdout, stderr io.Writer) int {
 			continue
 		}
 		var err error
-		if *name, err = cmdline.MeantPath(*name); err != nil {
+		if slices.Contains(r.archivePaths(), name) && isURL(*name) {
+			*name, err = meantURL(*name)
+		} else {
+			*name, err = cmdline.MeantPath(*name)
+		}
+		if err != nil {
 			return t.badUsage(stderr, err)
 		}
 	}
@@ -167,6 +176,7 @@ func (t *tool) start(args []string, stdout, stderr io.Writer) int {
 	c.warnOfRemotePaths(r)
 	code, err := r.run()
 	c.meter.clear()
+	c.closeArchives()
 	if err = cmp.Or(err, c.stdout.Err); err != nil {
 		fmt.Fprintf(stderr, "sierradb %s: %v%s\n", t.name, err, c.accessAdvice(r, err))
 		return cmdline.ExitError
@@ -195,7 +205,7 @@ func (c *toolCall) paths(r toolRun) []*string {
 
 func (t *tool) badUsage(stderr io.Writer, err error) int {
 	fmt.Fprintf(stderr, "sierradb %s: %s\nRun 'sierradb %s --help' for usage.\n",
-		t.name, strings.TrimSpace(err.Error()), t.name)
+		t.name, cmdline.HideKeys(strings.TrimSpace(err.Error())), t.name)
 	return cmdline.ExitUsage
 }
 
@@ -255,7 +265,7 @@ func (c *toolCall) openStore(dir string) (vfs.FS, core.Identity, error) {
 	if c.direct {
 		fs = vfs.Direct(fs)
 	}
-	if text := datadir.Unfinished(dir); text != "" {
+	if text := cmp.Or(datadir.OnlyAnArchive(dir), datadir.Unfinished(dir)); text != "" {
 		return nil, core.Identity{}, errors.New(text)
 	}
 	id, _, err := core.ReadIdentity(fs)

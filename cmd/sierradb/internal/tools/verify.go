@@ -11,6 +11,7 @@ import (
 	"sierradb/core"
 	"sierradb/core/event"
 	"sierradb/core/inspect"
+	"sierradb/internal/archivefs"
 )
 
 var verifyTool = tool{
@@ -22,6 +23,9 @@ Usage:
   sierradb verify --dir DIR [--deleted POSITION]
 `,
 	notes: `
+DIR may also be a backup, or the value of backup.to: verify then reads every
+object of the archive.
+
 Each corrupt range is printed with its file and offset, and each lost event with
 its partition and sequence. To fix corruption, see 'sierradb repair'. On a node
 of a cluster, verify also lists the buckets of which the node has no replica.
@@ -42,12 +46,15 @@ the position also gets exit code 3.
 type verifyCall struct {
 	dirCall
 	deleted string // a position
+	audit   *audit // nil unless the directory is an archive
 }
 
 func (c *verifyCall) defineFlags(fs *pflag.FlagSet) {
 	c.dirCall.defineFlags(fs)
 	fs.Var(positionFlag{&c.deleted}, "deleted", "also find events that were deleted up to this position")
 }
+
+func (c *verifyCall) archivePaths() []*string { return []*string{&c.dir} }
 
 // positionFlag refuses an empty position, which a script may pass by mistake: no file would be named then.
 type positionFlag struct{ text *string }
@@ -71,6 +78,8 @@ type verified struct {
 	Deleted    []jsonRemnant    `json:"deleted,omitzero"` // with --deleted
 
 	OnlyBuckets []event.BucketID `json:"only_buckets,omitzero"` // if its position is not about all
+
+	Archive *jsonArchive `json:"archive,omitempty"`
 }
 
 type jsonRemnant struct {
@@ -94,9 +103,14 @@ type verifiedBucket struct {
 
 func (c *verifyCall) run() (int, error) {
 	c.direct = true
-	fs, id, err := c.openStore(c.dir)
+	fs, id, err := c.openStoreOrArchive(c.dir, archivefs.Options{AcceptMissing: true})
 	if err != nil {
 		return 0, err
+	}
+	verifyBucket, describe := inspect.VerifyDeleted, describeCorruption
+	if len(c.archives) > 0 {
+		c.audit = &audit{openedArchive: c.archives[0], findsDeleted: c.deleted != ""}
+		verifyBucket, describe = c.audit.verifyBucket, describeObject
 	}
 	upTo, err := c.deletedUpTo(id)
 	if err != nil {
@@ -129,7 +143,7 @@ func (c *verifyCall) run() (int, error) {
 	var events, tombstones uint64
 	var bytes int64
 	for b := range id.Buckets {
-		r, left, err := inspect.VerifyDeleted(fs, id, event.BucketID(b), upTo.Place(event.BucketID(b)), c.meter.add)
+		r, left, err := verifyBucket(fs, id, event.BucketID(b), upTo.Place(event.BucketID(b)), c.meter.add)
 		if err != nil {
 			return 0, storeError(c.dir, err)
 		}
@@ -159,6 +173,14 @@ func (c *verifyCall) run() (int, error) {
 			r.Bucket, r.Holding.String(), r.Segments, r.Entries, r.Events, r.Bytes, r.Tombstones, r.TicksBack, r.FirstTickBack,
 		})
 	}
+	if c.audit != nil {
+		ofPoints, left, err := c.audit.finish()
+		if err != nil {
+			return 0, err
+		}
+		corruption, remnants = append(corruption, ofPoints...), append(remnants, left...)
+		result.Archive = new(c.audit.asJSON())
+	}
 	if c.deleted != "" {
 		aside, err := inspect.SetAside(fs)
 		if err != nil {
@@ -175,7 +197,7 @@ func (c *verifyCall) run() (int, error) {
 		return code, c.printJSON(result)
 	}
 	for i := range corruption {
-		c.printf("%s", describeCorruption(&corruption[i]))
+		c.printf("%s", describe(&corruption[i]))
 	}
 	for _, l := range result.Lost {
 		if l.First == l.Last {
@@ -191,6 +213,9 @@ func (c *verifyCall) run() (int, error) {
 		}
 	}
 	c.printHoldings(has)
+	if c.audit != nil {
+		c.printArchive(len(corruption) > 0)
+	}
 	found := "no corruption"
 	if len(corruption) > 0 {
 		found = cmdline.Plural(len(corruption), "corrupt range")
@@ -225,9 +250,13 @@ func (c *verifyCall) printRemnants(files []jsonRemnant, corrupt bool) {
 	for _, f := range files {
 		c.printf("%s: %s", f.File, f.Reason)
 	}
+	noun := "file"
+	if c.audit != nil {
+		noun = "place"
+	}
 	switch {
 	case len(files) > 0:
-		c.printf("what was deleted up to the position is or may be in %s", cmdline.Plural(len(files), "file"))
+		c.printf("what was deleted up to the position is or may be in %s", cmdline.Plural(len(files), noun))
 	case c.deleted != "" && corrupt:
 		c.printf("nothing deleted was found, but corrupt entries may have been deletions")
 	case c.deleted != "":

@@ -1,0 +1,72 @@
+package tools
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+
+	"sierradb/core/backup"
+	"sierradb/internal/archive"
+	"sierradb/internal/archivefs"
+)
+
+// What restore says about an archive.
+
+// describeArchives says where the restored archives end, and what they lack.
+func (c *restoreCall) describeArchives() (asJSON []jsonArchive, notes []string) {
+	for _, a := range c.restored {
+		j := a.asJSON()
+		asJSON = append(asJSON, j)
+		notes = append(notes, a.describeEnd())
+		if j.Extended > 0 {
+			notes = append(notes, fmt.Sprintf("entries behind the point that are restored, and may lack their causes: %d",
+				j.Extended))
+		}
+		if j.Behind > 0 && c.mode == "" && !c.acceptLoss {
+			notes = append(notes, "the entries behind the point may lack their causes, and only --accept-loss restores them")
+		}
+		notes = append(notes, j.Missing...)
+	}
+	return asJSON, notes
+}
+
+// warnOfLaterArchives warns if the store has gone on in another directory of the target. It passes over errors, since
+// the keys may allow no more than the directory that is restored.
+func (c *restoreCall) warnOfLaterArchives() {
+	for _, a := range c.restored {
+		others, _ := a.others()
+		for _, dir := range others {
+			if last, _ := a.lastPointOf(dir); last.Time > a.Point.Time {
+				c.warnf("%s is a later archive of this store: %s", a.target.Join(dir), describePoint(last))
+			}
+		}
+	}
+}
+
+// archiveAdvice adds the remedy to an error that concerns an archive. It returns nil for any other error.
+func (c *restoreCall) archiveAdvice(err error) error {
+	const (
+		whileAlive = "If the cluster still runs, delete any corrupt object and restart the nodes, which ship it again."
+		plainLoss  = "'sierradb restore --accept-loss' without other options restores the rest"
+	)
+	if _, isMissing := errors.AsType[*archivefs.MissingError](err); isMissing {
+		return fmt.Errorf("%w. %s Otherwise %s", err, whileAlive, plainLoss)
+	}
+	if archive.IsCorrupt(err) && !c.acceptLoss {
+		return fmt.Errorf("%w: --accept-loss goes back to an earlier point", err)
+	}
+	loss, isLoss := errors.AsType[*backup.LossError](err)
+	outside, isOutside := errors.AsType[*backup.TimeError](err)
+	for _, a := range c.restored {
+		switch missing := a.Missing(); {
+		case isLoss && loss.Choice.Name == a.name && len(missing) > 0:
+			return fmt.Errorf("%s: %w; %s needs logs without gaps. %s Otherwise %s", a, errors.Join(missing...),
+				cmp.Or(c.mode, "--set"), whileAlive, plainLoss)
+		case isOutside && outside.Late && c.until != nil:
+			// An idle store writes no point, so the archive can't tell whether it was idle or lost since.
+			return fmt.Errorf("the time is after the end of the archive, which is of %s: check the date and the zone. "+
+				"If nothing was appended in between, restore all of it without --until", timeText(outside.Limit))
+		}
+	}
+	return nil
+}
