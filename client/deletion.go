@@ -69,6 +69,10 @@ func (c *Client) Erase(ctx context.Context, id uuid.UUID) (Erased, error) {
 type Deletion struct {
 	Done  bool
 	Nodes []NodeDeletion
+
+	// BackupDone says the same of the archive, and BackupReason why it is not done. Both are zero without backup.to.
+	BackupDone   bool
+	BackupReason string
 }
 
 // NodeDeletion says the same of one node.
@@ -85,12 +89,25 @@ func (c *Client) Deleted(ctx context.Context, position string, now bool) (Deleti
 	if now {
 		cmd.word("NOW")
 	}
+	return c.deleted(ctx, cmd)
+}
+
+// Purge is [Client.Deleted] with now, and also removes the deleted content from the archive at once. No restore can
+// undo any deletion up to the position afterwards. Repeat it until Done and BackupDone are true. It needs backup.to.
+func (c *Client) Purge(ctx context.Context, position string) (Deletion, error) {
+	return c.deleted(ctx, newCommand("EDELETED", position, "BACKUP"))
+}
+
+func (c *Client) deleted(ctx context.Context, cmd *command) (Deletion, error) {
 	v, _, err := c.run(ctx, retryRead, cmd)
 	if err != nil {
 		return Deletion{}, err
 	}
 	r := fieldReader{v: v}
 	d := Deletion{Done: r.flag("done")}
+	if _, hasArchive := v.Get("backup_done"); hasArchive {
+		d.BackupDone, d.BackupReason = r.flag("backup_done"), r.maybeText("backup_reason")
+	}
 	for _, elem := range r.get("nodes").Elems {
 		n := fieldReader{v: elem}
 		reason, _ := elem.Get("reason")

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -34,6 +35,24 @@ func appendInTurns(t *testing.T, db *client.Client) (ids []uuid.UUID) {
 		}
 	}
 	return ids
+}
+
+func TestDeletions_Backup(t *testing.T) {
+	const reply = "%4 +done #t +nodes *0 +backup_done #f +backup_reason $4 kept " +
+		"|%4 +done #t +nodes *0 +backup_done #t +backup_reason _ "
+	kept, purged, _ := strings.Cut(strings.ReplaceAll(reply, " ", "\r\n"), "|")
+	db := play(t, func(c *fakeConn) {
+		c.want("EDELETED", "A")
+		c.write(kept)
+		c.want("EDELETED", "A", "BACKUP")
+		c.write(purged)
+	}).client()
+	if d, err := db.Deleted(within(t), "A", false); err != nil || !d.Done || d.BackupDone || d.BackupReason != "kept" {
+		t.Errorf("before the purge: %+v, %v", d, err)
+	}
+	if d, err := db.Purge(within(t), "A"); err != nil || !d.BackupDone || d.BackupReason != "" {
+		t.Errorf("after the purge: %+v, %v", d, err)
+	}
 }
 
 func TestDeletions(t *testing.T) {

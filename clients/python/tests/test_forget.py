@@ -45,6 +45,30 @@ def test_readers_pass_over_what_is_deleted(server):
         db.trim("a{1}")
 
 
+def test_backup(server, tmp_path):
+    (tmp_path / "archive").mkdir()
+    archived = Server(tmp_path / "archived", "--set", f"backup.to={tmp_path / 'archive'}")
+    try:
+        db = sierradb.SierraDB(archived.url)
+        db.append("a", "E")
+        position = db.trim("a", keep=0).position
+        end = time.monotonic() + 30
+        while not (deletion := db.deleted(position, backup=True)).done:
+            assert time.monotonic() < end
+        # The proof takes two minutes after a start.
+        assert deletion.backup_done is False
+        assert deletion.backup_reason
+        assert not deletion
+        assert db.deleted(position)
+    finally:
+        archived.kill()
+
+    db = sierradb.SierraDB(server.url)
+    assert db.deleted(db.end()).backup_done is None
+    with pytest.raises(sierradb.SierraError, match=r"no backup\.to"):
+        db.deleted(db.end(), backup=True)
+
+
 def test_rules(server):
     async def run():
         async with sierradb.asyncio.SierraDB(server.url) as db:

@@ -323,11 +323,12 @@ export class SierraDB<E extends Events = Events> {
 
   /**
    * Whether the deletions up to a position have left the files. With `now`, the nodes begin that at once.
+   * With `backup`, they also remove the content from the archive, and no restore can undo these deletions.
    * The position of a deletion is about its bucket only: `end` gives one for all buckets.
    */
-  async deleted(position: string, options: { now?: boolean | undefined } = {}): Promise<forget.Deletion> {
-    this.#checkOptions('deleted', options, ['now']);
-    return forget.deleted(this.#shared, position, options.now ?? false);
+  async deleted(position: string, options: { now?: boolean | undefined; backup?: boolean | undefined } = {}): Promise<forget.Deletion> {
+    this.#checkOptions('deleted', options, ['now', 'backup']);
+    return forget.deleted(this.#shared, position, options.now ?? false, options.backup ?? false);
   }
 
   /** Makes a group, unless it exists with the same settings: each worker may call it when it starts. */

@@ -15,8 +15,13 @@ export type Trimmed = { firstVersion: number; count: number; position: string };
 /** The event that `erase` has taken the content of. `position` is for `deleted`. */
 export type Erased = { stream: string; version: number; position: string };
 
-/** Whether what was deleted has left the files of all nodes. `waiting` has the others. */
-export type Deletion = { done: boolean; waiting: { node: number; reason: string }[] };
+/**
+ * Whether what was deleted has left the files of all nodes. `waiting` has the others. If the server has an archive,
+ * `backupDone` says the same of that, and `backupReason` why it is not done.
+ */
+export type Deletion = { done: boolean; waiting: { node: number; reason: string }[]; backupDone?: boolean; backupReason?: string };
+
+type DeletionReply = { done: boolean; nodes: { node: number; done: boolean; reason: Buffer }[]; backup_done?: boolean; backup_reason?: Buffer | null };
 
 export async function trim(node: Connection, stream: string, what: Partial<Trim> = {}): Promise<Trimmed> {
   const { keep, before } = what;
@@ -33,7 +38,10 @@ export async function erase(node: Connection, id: string): Promise<Erased> {
   return { stream: reply.stream_id.toString(), version: reply.stream_version, position: reply.position.toString() };
 }
 
-export async function deleted(node: Connection, position: string, now: boolean): Promise<Deletion> {
-  const reply = await node.ask<{ done: boolean; nodes: { node: number; done: boolean; reason: Buffer }[] }>(['EDELETED', position, ...(now ? ['NOW'] : [])]);
-  return { done: reply.done, waiting: reply.nodes.filter((n) => !n.done).map((n) => ({ node: n.node, reason: n.reason.toString() })) };
+export async function deleted(node: Connection, position: string, now: boolean, backup: boolean): Promise<Deletion> {
+  const reply = await node.ask<DeletionReply>(['EDELETED', position, ...(now ? ['NOW'] : []), ...(backup ? ['BACKUP'] : [])]);
+  const deletion: Deletion = { done: reply.done, waiting: reply.nodes.filter((n) => !n.done).map((n) => ({ node: n.node, reason: n.reason.toString() })) };
+  if (reply.backup_done !== undefined) deletion.backupDone = reply.backup_done;
+  if (reply.backup_reason) deletion.backupReason = reply.backup_reason.toString();
+  return deletion;
 }

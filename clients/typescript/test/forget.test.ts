@@ -2,7 +2,19 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { ERASED, reached, SierraDB } from 'sierradb';
-import { list, Server } from './server.js';
+import { folder, list, Server } from './server.js';
+
+test('deletions in the archive', async (t) => {
+  const db = new SierraDB((await Server.start(t, '--set', `backup.to=${folder()}`)).url);
+  const plain = new SierraDB((await Server.start(t)).url);
+  t.after(() => db.close());
+  t.after(() => plain.close());
+  await db.commit([{ stream: 'a', name: 'E' }]);
+  const deletion = await db.deleted((await db.trim('a', { keep: 0 })).position, { backup: true });
+  assert.deepEqual([deletion.backupDone, typeof deletion.backupReason], [false, 'string']);
+  assert.deepEqual(await plain.deleted(await plain.end()), { done: true, waiting: [] });
+  await assert.rejects(plain.deleted(await plain.end(), { backup: true }), /no backup\.to/);
+});
 
 test('deletions', async (t) => {
   const db = new SierraDB((await Server.start(t)).url);

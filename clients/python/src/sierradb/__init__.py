@@ -359,10 +359,11 @@ class SierraDB:
         rules: list[Rule] = next(self._drive(_retention.rules(self._commands)))
         return rules
 
-    def deleted(self, position: str, *, now: bool = False) -> Deletion:
+    def deleted(self, position: str, *, now: bool = False, backup: bool = False) -> Deletion:
         """Whether the deletions up to a position have left the files. With `now`, the nodes begin that at once.
+        With `backup`, they also remove the content from the archive, and no restore can undo these deletions.
         The position of a deletion is about its bucket only: `end` gives one for all buckets."""
-        deletion: Deletion = next(self._drive(_forget.deleted(self._commands, position, now)))
+        deletion: Deletion = next(self._drive(_forget.deleted(self._commands, position, now, backup)))
         return deletion
 
     def create_group(

@@ -1,7 +1,7 @@
 """The commands that delete. They are generators like those of `_core`, and may be sent twice like them: that ends as if
 only the second had been carried out."""
 
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 
 from ._core import Commands, Give, Steps
 from ._events import Key, keyed
@@ -29,13 +29,18 @@ class Erased:
 
 @dataclass(frozen=True)
 class Deletion:
-    """Whether what was deleted has left the files of all nodes. `waiting` says why not, by node."""
+    """Whether what was deleted has left the files of all nodes. `waiting` says why not, by node. `backup_done`
+    and `backup_reason` say the same of the archive, and are None on a server without one. The object is true if it is
+    `done`; after a call with `backup=True`, it must be `backup_done` too."""
 
     done: bool
     waiting: dict[int, str]
+    backup_done: bool | None = None
+    backup_reason: str | None = None
+    _awaits_backup: bool = field(default=False, repr=False, compare=False)
 
     def __bool__(self) -> bool:
-        return self.done
+        return self.done and not self._awaits_backup
 
 
 def trim(commands: Commands, stream: str, keep: int | None, before: int | None, key: Key) -> Steps:
@@ -51,10 +56,12 @@ def erase(commands: Commands, id: str) -> Steps:
     yield Give(Erased(reply[b"stream_id"].decode(), reply[b"stream_version"], reply[b"position"].decode()))
 
 
-def deleted(commands: Commands, position: str, now: bool) -> Steps:
-    reply = yield from commands.ask(["EDELETED", position, *(["NOW"] if now else [])])
+def deleted(commands: Commands, position: str, now: bool, backup: bool) -> Steps:
+    reply = yield from commands.ask(["EDELETED", position, *(["NOW"] if now else []), *(["BACKUP"] if backup else [])])
     waiting = {n[b"node"]: n[b"reason"].decode() for n in reply[b"nodes"] if not n[b"done"]}
-    yield Give(Deletion(bool(reply[b"done"]), waiting))
+    backup_done = bool(reply[b"backup_done"]) if b"backup_done" in reply else None
+    backup_reason = reply[b"backup_reason"].decode() if backup_done is False else None
+    yield Give(Deletion(bool(reply[b"done"]), waiting, backup_done, backup_reason, backup and not backup_done))
 
 
 def first_version(commands: Commands, stream: str, key: Key) -> Steps:

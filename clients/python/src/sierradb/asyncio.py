@@ -253,8 +253,8 @@ class SierraDB:
         rules: list[Rule] = await anext(self._drive(_retention.rules(self._commands)))
         return rules
 
-    async def deleted(self, position: str, *, now: bool = False) -> Deletion:
-        deletion: Deletion = await anext(self._drive(_forget.deleted(self._commands, position, now)))
+    async def deleted(self, position: str, *, now: bool = False, backup: bool = False) -> Deletion:
+        deletion: Deletion = await anext(self._drive(_forget.deleted(self._commands, position, now, backup)))
         return deletion
 
     async def create_group(

@@ -327,6 +327,17 @@ public final class SierraDB implements AutoCloseable {
     }
 
     /**
+     * Returns whether the deletions up to a position have left the files of all nodes, and the archive.
+     *
+     * @param position as for {@link #deleted}
+     * @param purge whether to start the compaction, and to remove the content from the archive at once. No restore can
+     *     undo any deletion up to the position afterwards. It needs {@code backup.to} on the server.
+     */
+    public BackupDeletion deletedFromBackup(Position position, boolean purge) {
+        return BackupDeletion.of(pool.call(new Command("EDELETED", position, purge ? List.of("BACKUP") : List.of())));
+    }
+
+    /**
      * Starts the compaction, and waits until all deletions so far have left the files of all nodes. A node that is down
      * is not done until it returns or is removed.
      *
