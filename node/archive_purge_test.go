@@ -40,7 +40,9 @@ func TestDeleted_Backup(t *testing.T) {
 	for _, stream := range strings.Fields("a b c d e f g h") { // they are in both buckets
 		id = textOf(c.want("", "EAPPEND "+stream+" Made PAYLOAD secret"), "event_id")
 	}
-	db.finishArchive()
+	for len(cleanMarks(t, db, store, 0)) == 0 || len(cleanMarks(t, db, store, 1)) == 0 {
+		runtime.Gosched()
+	}
 	parse := func(text string) event.Position {
 		position, err := event.ParsePosition([]byte(text), 2, DefaultPartitions)
 		if err != nil {
