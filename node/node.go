@@ -254,12 +254,14 @@ func (n *Node) replicaOptions(id event.BucketID) replica.Options {
 
 func (n *Node) routerOptions(version string) router.Options {
 	o := &n.o
+	history, parent := n.store.Histories()
 	return router.Options{
 		Buckets: o.Buckets, Partitions: o.Partitions, HasBudget: o.Memory > 0,
 		FetchedFree: int(min(framesFree, o.framesLimit()/4)),
 		Info: commands.Info{Version: version, PeerID: n.store.ID().String(), Partitions: o.Partitions,
 			Buckets: o.Buckets, Cluster: event.ClusterOf(n.store.Cluster()), Mode: "standalone", Sections: n.sections()},
 		Cluster: n.store.Cluster, HasOtherReplicas: n.hasSpares, Readers: new(router.Readers),
+		History: history, Parent: parent,
 		OldestNode: func(peers actor.Versions) replica.OldestNode {
 			current := n.replicaOptions(0)
 			return current.OldestNode(peers)

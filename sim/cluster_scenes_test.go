@@ -252,6 +252,29 @@ var scenes = []struct {
 			s.expect(s.Counters["sequences reported as lost"] > 0, "no reader has lost anything")
 		}
 	}},
+	{"readers resume after an interrupted recovery", fiveByThree, "", func(s *stage) {
+		s.expect(s.answer(s.append(s.LeaderOf(1), 1)) == "", "an append fails")
+		survivor := s.LeaderOf(1)
+		lost := slices.DeleteFunc(s.Holders(1), func(m *world.Machine) bool { return m == survivor })
+		s.CutOff(survivor)
+		s.append(survivor, 1)
+		s.AppendInVain(lost[0], 1)
+		readers := s.readAhead(lost[0], 1)
+		end := survivor.Served(1).LastIndex()
+		var interrupt func()
+		interrupt = func() { // once the first entry of the new term is written, and before the fork is recorded
+			if survivor.Served(1).LastIndex() == end {
+				s.Sched.After(actor.Millisecond/20, interrupt)
+				return
+			}
+			survivor.Kill("in the middle of a recovery")
+			survivor.RebootIn(actor.Second)
+		}
+		s.Sched.After(world.HeardWithin, interrupt)
+		if s.abandon(s.c, lost) && s.AppendThrough(s.c, survivor, "recovered-") && s.resumeRecovered(readers) {
+			s.expect(s.Groups[1].ForcedAgain && len(readers) == 3, "the recovery was not interrupted, or readers are missing")
+		}
+	}},
 	{"one home loses the directory of a bucket", fiveByThree, "", func(s *stage) {
 		m := s.follower(1)
 		id := m.Log(1).ID

@@ -41,7 +41,10 @@ func (w *runner) loseMajority(c *world.Client) bool {
 			w.AppendInVain(lost[0], bucket)
 		}
 	}
-	readers := w.readAhead(lost[0], bucket)
+	var readers []*readModel
+	if w.PlacesHold() {
+		readers = w.readAhead(lost[0], bucket)
+	}
 	if m := w.AnyMachine(); !slices.Contains(lost, m) && w.Rand.Chance(1, 2) { // while the command runs
 		w.Sched.After(world.HeardWithin+w.Net.Longest()+actor.Instant(w.Rand.Intn(2000))*actor.Millisecond, func() {
 			m.Restart()

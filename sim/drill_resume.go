@@ -1,6 +1,7 @@
 package sim
 
 import (
+	"fmt"
 	"slices"
 	"strconv"
 	"strings"
@@ -13,7 +14,7 @@ import (
 )
 
 // A read model is ahead of what a restore or ECLUSTER RECOVER keeps. With RESUME it learns exactly what to discard, and
-// then gets each event of the new history once.
+// then gets each event of the new history once. If the store can't know that, the reader is refused.
 
 // readModel is a reader that keeps the events that it gets.
 type readModel struct {
@@ -23,6 +24,9 @@ type readModel struct {
 	position   string
 	held       map[event.PartitionID][]heldEvent // by ascending sequence
 	step       uint64                            // in which it stopped reading before the loss
+	// isInDoubt says that the store may not know the reader's fork. It may then refuse the reader, or take it back
+	// further.
+	isInDoubt bool
 }
 
 type heldEvent struct {
@@ -30,43 +34,53 @@ type heldEvent struct {
 	id       string
 }
 
-// resumeWork leaves the check of a page to the drill. A bucket may be unavailable when the reader is ahead of others.
+// resumeWork leaves pages and WRONGPOS to the drill. A bucket may be unavailable when the reader is ahead of others.
 var resumeWork = &world.Workload{
 	Name:  "EPREAD",
-	Fails: func(req *world.Request) bool { return req.Code() == "UNAVAILABLE" },
+	Fails: func(req *world.Request) bool { return req.Code() == "UNAVAILABLE" || req.Code() == "WRONGPOS" },
 	Check: func(*world.World, *world.Request) *model.Violation { return nil },
 }
 
-// restoreOlder restores a single server from a backup that its readers have passed.
+// restoreOlder restores a single server from a backup that its readers have passed. It may do that a second time,
+// while the first readers sleep.
 func (w *runner) restoreOlder(c *world.Client) {
+	var readers []*readModel
+	var kept []uint64
 	m := w.Machines[0]
-	restore := w.BackUpAlone()
-	if !w.AppendThrough(c, m, "lost-") || w.Rand.Chance(1, 2) && !w.restart() {
-		return
-	}
-	readers := w.readAhead(m, w.Rand.Intn(w.Knobs.Buckets))
-	if w.Over() {
-		return
-	}
-	w.Counters.Add("servers restored from an older backup", 1)
-	kept := restore()
-	if !w.AwaitStart() {
-		return
-	}
-	for range w.Rand.Intn(4) { // the new log is shorter than the lost one, or longer
-		if !w.AppendThrough(c, m, "restored-") || w.Rand.Chance(1, 3) && !w.restart() {
+	for left := w.Rand.Intn(2); left >= 0; left-- {
+		for _, r := range readers {
+			r.isInDoubt = true
+		}
+		restore := w.BackUpAlone()
+		for n := range 1 + 3*left { // the places of sleeping readers lie beyond the second fork
+			if !w.AppendThrough(c, m, fmt.Sprintf("lost-%d-%d-", left, n)) {
+				return
+			}
+		}
+		if w.Rand.Chance(1, 2) && !w.restart() {
 			return
+		}
+		readers = append(readers, w.readAhead(m, w.Rand.Intn(w.Knobs.Buckets))...)
+		if w.Over() {
+			return
+		}
+		w.Counters.Add("servers restored from an older backup", 1)
+		kept = restore()
+		if !w.AwaitStart() {
+			return
+		}
+		for n := range w.Rand.Intn(4) { // the new log is shorter than the lost one, or longer
+			if !w.AppendThrough(c, m, fmt.Sprintf("restored-%d-%d-", left, n)) || w.Rand.Chance(1, 3) && !w.restart() {
+				return
+			}
 		}
 	}
 	w.resumeAll(readers, kept)
 }
 
 // readAhead returns read models that have read through a machine: of all partitions, of those of a bucket with a
-// filter, and of the stream that has the last event of one of these partitions.
+// filter, and of the stream that has the last event of one of these partitions. No log may have corruption.
 func (w *runner) readAhead(m *world.Machine, bucket int) []*readModel {
-	if !w.PlacesHold() {
-		return nil
-	}
 	all, some := new(readModel), new(readModel)
 	readers := []*readModel{all, some}
 	var last *model.Record
@@ -148,14 +162,17 @@ func (w *runner) take(r *readModel, page *resp3.Value) (more bool) {
 }
 
 // resumeRecovered is resumeAll after ECLUSTER RECOVER. If an attempt at that was interrupted, the log may not say where
-// it has forked, and then RESUME is refused.
+// it has forked.
 func (w *runner) resumeRecovered(readers []*readModel) bool {
 	var kept []uint64
 	for _, g := range w.Groups {
-		if g.ForcedAgain {
-			return !w.Over()
+		for _, r := range readers {
+			r.isInDoubt = r.isInDoubt || g.ForcedAgain
 		}
 		kept = append(kept, g.Shared)
+	}
+	if len(readers) > 0 && readers[0].isInDoubt {
+		w.Counters.Add("readers that resume after an interrupted recovery", uint64(len(readers)))
 	}
 	return w.resumeAll(readers, kept)
 }
@@ -179,6 +196,13 @@ func (w *runner) resume(r *readModel, kept []uint64) {
 	count := world.Choose(w.Rand, 0, 1, 1000)
 	for pages, failures, more := 0, 0, true; more; {
 		page, ok := w.askPage(c, r.read(count))
+		if isRefused := !ok && strings.HasPrefix(page.Text(), "WRONGPOS"); isRefused {
+			w.Counters.Add("readers that RESUME has refused", 1)
+			if !r.isInDoubt || pages > 0 {
+				w.Violate(model.Violated("D5 resume", "page %d of a reader with RESUME is answered %s", pages+1, page))
+			}
+			return
+		}
 		if !ok {
 			failures++
 			if failures == 10 {
@@ -212,6 +236,9 @@ func (w *runner) checkLost(r *readModel, p event.PartitionID, from uint64, kept 
 	if page > 0 || !slices.Contains(r.partitions, p) {
 		return model.Violated("D5 resume", "page %d of a reader of partitions %v reports a loss in partition %d",
 			page+1, r.partitions, p)
+	}
+	if r.isInDoubt {
+		return nil // checkHeld shows whether the reader was taken back far enough
 	}
 	log := w.Model.Partitions[p]
 	if want := len(model.RecordsUpTo(log.Records, kept[log.Bucket])); from != uint64(want) {

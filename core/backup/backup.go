@@ -77,6 +77,7 @@ type Copy struct {
 	term     uint64              // the highest of all buckets
 	stale    bool                // store.state of the target is missing or old
 	restored bool                // a restore lies between the store and the older backup: their clusters differ
+	revised  bool                // that restore has undone deletions
 	started  bool                // Step was called
 	allowed  segment.StoreFormat // what store.state of the target is known to allow of frames
 	round    round
@@ -168,6 +169,7 @@ func New(from, to vfs.FS, o Options) (*Copy, error) {
 		return nil, ErrOtherStore
 	}
 	c.restored = old.Cluster != c.Identity.Cluster
+	c.revised = !old.SameRevision(c.Identity)
 	c.Identity.Format = max(c.Identity.Format, old.Format) // buckets that are left out may need it
 	c.stale = old.Complete != c.Identity.Complete || c.restored || c.Identity.Placed && old != c.Identity ||
 		old.Format != c.Identity.Format
@@ -222,7 +224,7 @@ func (c *Copy) start() error {
 // the log says of them no longer counts: that has to be of earlier terms than all that the copy will say of its own.
 // The same terms tell a reader with RESUME where the restored history ends.
 func (c *Copy) alone() (core.Identity, error) {
-	id := withNode(c.Identity, c.o.Node)
+	id := c.Identity.Restored(c.o.Node, c.term, false)
 	for b := range c.Buckets {
 		b := event.BucketID(b)
 		st, err := inspect.ReadState(c.to, id, b)
@@ -234,7 +236,7 @@ func (c *Copy) alone() (core.Identity, error) {
 			return id, err
 		}
 	}
-	return id.Alone(c.term), nil
+	return id, nil
 }
 
 // begin begins a bucket.

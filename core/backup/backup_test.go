@@ -9,6 +9,7 @@ import (
 
 	"sierradb/core"
 	"sierradb/core/backup"
+	"sierradb/core/bucket"
 	"sierradb/core/event"
 	"sierradb/core/inspect"
 	"sierradb/core/repair"
@@ -351,7 +352,7 @@ func TestCopy_RestoredFromCluster(t *testing.T) {
 		if err == nil {
 			err = p.Apply()
 		}
-		if st, readErr := inspect.ReadState(lost, id, 0); err != nil || readErr != nil || st.Term != 7 {
+		if st, readErr := inspect.ReadState(lost, id, 0); err != nil || readErr != nil || st.Term != 7+bucket.CutTerms {
 			t.Errorf("bucket 0 has lost raft.state, and is repaired: %+v, %v, %v", st, err, readErr)
 		}
 		from, cluster = out, id.Cluster

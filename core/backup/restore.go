@@ -9,8 +9,6 @@ import (
 	"sierradb/core"
 	"sierradb/core/actor"
 	"sierradb/vfs"
-
-	"github.com/google/uuid"
 )
 
 // lockName is the file that whoever writes a directory has made before.
@@ -57,16 +55,6 @@ func (p *Plan) Restore(to vfs.FS, r *actor.Rand, progress func(bytes int64)) (ma
 // newCopy prepares a restore that keeps the number of buckets.
 func (p *Plan) newCopy(to vfs.FS, o Options) *Copy {
 	return &Copy{Identity: p.Identity, to: to, o: o, plan: p, stale: true}
-}
-
-// withNode returns the identity of a restored store, given that of its source and the id of its new node.
-func withNode(id core.Identity, node uuid.UUID) core.Identity {
-	id.Node = node
-	// If a node of the lost cluster comes back, it is a stranger. But positions that consumers have stored must go on
-	// being valid, and name the cluster by its first bytes: see [event.ClusterOf]. Its version stays, too: see
-	// [core.IsProtected].
-	copy(id.Cluster[7:], node[7:])
-	return id
 }
 
 // removeStore deletes what a restore has written. store.state goes first, if it has got that far.

@@ -44,7 +44,7 @@ func (p *Plan) rewrite(to vfs.FS, r *actor.Rand, progress func(int64)) (made []B
 		made = append(made, w.made)
 		bytes += w.bytes
 	}
-	return made, bytes, core.WriteIdentity(to, withNode(id, core.NewNode(r)).Alone(term))
+	return made, bytes, core.WriteIdentity(to, id.Restored(core.NewNode(r), term, true))
 }
 
 // logWriter writes the segments of one bucket.

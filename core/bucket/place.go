@@ -68,48 +68,6 @@ func (b *Bucket) CheckPlace(p event.Place) error {
 		"or begin with FROM 0", event.ErrWrongPosition)
 }
 
-// ForkBefore returns the last place before p at which the log has parted from an earlier history, or false if it knows
-// none. One such place is the end of the restored entries. The others are behind the applied entries that forks names.
-//
-// unrecorded is the last entry that shows a loss whose fork is unknown, or 0. A fork before that entry, or before an
-// accepted loss, does not count, because p may belong to the later loss.
-func (b *Bucket) ForkBefore(p event.Place, forks []uint64, unrecorded uint64) (event.Place, bool, error) {
-	for _, run := range b.accepted {
-		unrecorded = max(unrecorded, run.Last)
-	}
-	forks = slices.Clone(forks)
-	if b.opts.RestoredAt > 0 {
-		forks = append(forks, b.lastRestored())
-	}
-	slices.Sort(forks)
-	for _, entry := range slices.Backward(forks) {
-		if entry < unrecorded {
-			break
-		}
-		if entry == 0 {
-			return event.Place{}, true, nil
-		}
-		_, fork, err := b.entry(entry)
-		if err != nil {
-			return event.Place{}, false, err
-		}
-		fork.Item = math.MaxUint16
-		if fork.Compare(p) < 0 {
-			return fork, true, nil
-		}
-	}
-	return event.Place{}, false, nil
-}
-
-// lastRestored returns the last applied entry that came from the backup, 0 if there is none.
-func (b *Bucket) lastRestored() uint64 {
-	i := slices.IndexFunc(b.terms, func(run termRun) bool { return run.term > b.opts.RestoredAt })
-	if i < 0 {
-		return b.applied
-	}
-	return min(b.terms[i].first-1, b.applied)
-}
-
 // hasFrame says whether the frame at a place has the place's checksum. A corrupt frame can't be compared, and counts as
 // a match.
 func (b *Bucket) hasFrame(p event.Place) (bool, error) {

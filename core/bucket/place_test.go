@@ -57,59 +57,6 @@ func TestCheckPlace(t *testing.T) {
 	must(t, b.Close())
 }
 
-func TestForkBefore(t *testing.T) {
-	restored := options
-	restored.RestoredAt = 1
-	fs := vfs.NewMem(vfs.MemOptions{})
-	b, err := bucket.Open(fs, dir, restored)
-	must(t, err)
-	s := newScript(1, nil)
-	ends := []event.Place{{}} // by entry
-	add := func(term uint64) {
-		t.Helper()
-		e := s.txn(term, b.LastIndex()+1, b.LastIndex(), 2, 100)
-		must(t, b.SaveState(segment.State{Term: term, Vote: 1}, true))
-		must(t, errors.Join(b.Append([]segment.Entry{e}), b.Apply(e)))
-		ends = append(ends, b.End())
-	}
-	var unrecorded uint64
-	want := func(before event.Place, recovered []uint64, entry int) {
-		t.Helper()
-		fork, found, err := b.ForkBefore(before, recovered, unrecorded)
-		if err != nil || found != (entry >= 0) || found && fork != ends[entry] {
-			t.Errorf("before %v: %v, %v, %v; want the end of entry %d", before, fork, found, err, entry)
-		}
-	}
-	beyond := event.Place{Segment: 99}
-	want(beyond, nil, 0)
-	add(1)
-	add(1)
-	want(beyond, nil, 2) // the restored store has not written anything yet
-	add(2)
-	add(3)
-	add(3)
-	want(beyond, nil, 2)
-	want(beyond, []uint64{4}, 4)
-	want(ends[4], []uint64{4}, 2)
-	want(ends[2], []uint64{4}, -1)
-
-	unrecorded = 2 // the restored history has an interrupted recovery
-	want(beyond, nil, 2)
-	unrecorded = 3
-	want(beyond, nil, -1)
-	want(beyond, []uint64{4}, 4)
-	must(t, b.Close())
-
-	unrecorded = 0
-	seed := segment.Seed(restored.Salt, restored.Bucket, 0)
-	accepted := segment.EncodeAccepted(seed, segment.Accepted{{First: 3, Last: 3}})
-	must(t, vfs.WriteFile(fs, dir+"/"+bucket.AcceptedName, accepted))
-	b, err = bucket.Open(fs, dir, restored)
-	must(t, err)
-	want(beyond, nil, -1)
-	must(t, b.Close())
-}
-
 // TestCheckPlace_BadRead: one bad read does not let a place of another history pass for one in a corrupt frame.
 func TestCheckPlace_BadRead(t *testing.T) {
 	f, at := logWithCommitTimes(t)

@@ -45,6 +45,7 @@ type Position struct {
 	Streams    uint32        // a digest of the streams or the filter, if not all of these partitions was read; else 0
 	Turn       BucketID      // has no effect; positions of earlier releases have one
 	Places     []Place       // by bucket
+	History    History       // of the store that has handed it out
 }
 
 // OnlyBuckets returns the buckets that a position is about, in order; nil if it is about all of so many.
@@ -104,39 +105,48 @@ const (
 // in base64 for URLs, without padding. A place is the number of its segment, 0 for the beginning, and then
 //
 //	offset/8, times 2, and 1 if item is not 0 uvarint | item uvarint | crc u32
+//
+// The lengths of some varints name the history: see padding.
 func (p *Position) String() string { return string(p.Append(nil)) }
 
 // Append appends what String returns to dst.
 func (p *Position) Append(dst []byte) []byte {
 	var room [128]byte
 	b := binary.BigEndian.AppendUint32(append(room[:0], positionVersion), p.Cluster)
+	var extra padding
+	if p.History != 0 && slices.ContainsFunc(p.Places, func(at Place) bool { return at.Segment > 0 }) {
+		extra = p.History.padding()
+	}
 	if p.Streams != 0 {
-		b = binary.BigEndian.AppendUint32(binary.AppendUvarint(b, uint64(2*len(p.Partitions)+1)), p.Streams)
+		b = appendPadded(b, uint64(2*len(p.Partitions)+1), extra[padSelection])
+		b = binary.BigEndian.AppendUint32(b, p.Streams)
 	} else {
-		b = binary.AppendUvarint(b, uint64(2*len(p.Partitions)))
+		b = appendPadded(b, uint64(2*len(p.Partitions)), extra[padSelection])
 	}
 	last := PartitionID(0)
 	for _, id := range p.Partitions {
 		b, last = binary.AppendUvarint(b, uint64(id-last)), id
 	}
-	b = binary.AppendUvarint(b, uint64(p.Turn))
+	b = appendPadded(b, uint64(p.Turn), extra[padTurn])
 	for _, at := range p.Places {
-		b = appendPlace(b, at)
+		b = appendPlace(b, at, &extra)
 	}
 	return base64.RawURLEncoding.AppendEncode(dst, b)
 }
 
-func appendPlace(b []byte, at Place) []byte {
-	b = binary.AppendUvarint(b, at.Segment)
+// appendPlace appends a place. Unless that is the beginning, it uses up the padding.
+func appendPlace(b []byte, at Place, extra *padding) []byte {
 	if at.Segment == 0 {
-		return b
+		return append(b, 0)
 	}
+	b = appendPadded(b, at.Segment, extra[padSegment])
 	offset := uint64(at.Offset) / 8 * 2
-	if at.Item > 0 {
-		b = binary.AppendUvarint(binary.AppendUvarint(b, offset+1), uint64(at.Item))
+	if at.Item > 0 || extra[padItem] > 0 {
+		b = appendPadded(appendPadded(b, offset+1, extra[padOffset]), uint64(at.Item), extra[padItem])
 	} else {
-		b = binary.AppendUvarint(b, offset)
+		b = appendPadded(b, offset, extra[padOffset])
 	}
+	*extra = padding{}
 	return binary.BigEndian.AppendUint32(b, at.CRC)
 }
 
@@ -147,12 +157,12 @@ func appendPlace(b []byte, at Place) []byte {
 func AppendPosition(dst []byte, cluster uint32, p PartitionID, at Place) []byte {
 	var room [40]byte
 	b := binary.BigEndian.AppendUint32(append(room[:0], appendedVersion), cluster)
-	return base64.RawURLEncoding.AppendEncode(dst, appendPlace(binary.AppendUvarint(b, uint64(p)), at))
+	return base64.RawURLEncoding.AppendEncode(dst, appendPlace(binary.AppendUvarint(b, uint64(p)), at, new(padding)))
 }
 
 // PositionMax is the most bytes that a position of a store with so many buckets and partitions takes as text.
 func PositionMax(buckets, partitions int) int {
-	return base64.RawURLEncoding.EncodedLen(1 + 4 + 3 + 4 + 3*partitions + 3 + buckets*(6+6+3+4))
+	return base64.RawURLEncoding.EncodedLen(1 + 4 + 3 + 4 + 3*partitions + 3 + buckets*(6+6+3+4) + paddingMax)
 }
 
 // Select says what is read from the position on: some partitions, or streams of them.

@@ -65,14 +65,14 @@ func decodePosition(text []byte, buckets, partitions int) (p Position, appended 
 	if err != nil || len(b) < 7 || b[0] != positionVersion && b[0] != appendedVersion {
 		return p, false, fmt.Errorf("%w: it is no position", ErrInvalid)
 	}
-	r := positionReader{varint.Reader{Rest: b[1:]}}
+	r := positionReader{Reader: varint.Reader{Rest: b[1:]}}
 	p.Cluster = r.word()
 	appended = b[0] == appendedVersion
 	if appended {
 		p.Partitions, buckets = []PartitionID{PartitionID(r.AtMost(uint64(partitions - 1)))}, 1
 	} else {
 		r.selection(&p, partitions)
-		p.Turn = BucketID(r.AtMost(uint64(buckets - 1)))
+		p.Turn = BucketID(r.padded(padTurn, uint64(buckets-1)))
 	}
 	for len(r.Rest) > 0 && len(p.Places) < buckets {
 		p.Places = append(p.Places, r.place())
@@ -80,11 +80,21 @@ func decodePosition(text []byte, buckets, partitions int) (p Position, appended 
 	if r.Bad || len(r.Rest) > 0 || len(p.Places) == 0 {
 		return p, false, errCutOff
 	}
+	switch {
+	case r.hasBegun && appended:
+		p.History = UnknownHistory
+	case r.hasBegun:
+		p.History = r.padding.history()
+	}
 	return p, appended, nil
 }
 
 // positionReader takes the bytes of a position apart.
-type positionReader struct{ varint.Reader }
+type positionReader struct {
+	varint.Reader
+	padding  padding
+	hasBegun bool // a place was read that is not the beginning of its log, so the padding is complete
+}
 
 func (r *positionReader) word() (n uint32) {
 	if len(r.Rest) < 4 {
@@ -97,7 +107,7 @@ func (r *positionReader) word() (n uint32) {
 
 // selection reads what a position is about.
 func (r *positionReader) selection(p *Position, partitions int) {
-	named := r.AtMost(2*uint64(partitions) + 1)
+	named := r.padded(padSelection, 2*uint64(partitions)+1)
 	if named%2 > 0 {
 		p.Streams = r.word()
 		if p.Streams == 0 {
@@ -116,14 +126,15 @@ func (r *positionReader) selection(p *Position, partitions int) {
 }
 
 func (r *positionReader) place() Place {
-	at := Place{Segment: r.AtMost(1 << 40)}
+	at := Place{Segment: r.padded(padSegment, 1<<40)}
 	if at.Segment > 0 {
-		offset := r.AtMost(1 << 40)
+		offset := r.padded(padOffset, 1<<40)
 		at.Offset = int64(offset/2) * 8
 		if offset%2 > 0 {
-			at.Item = uint16(r.AtMost(1<<16 - 1))
+			at.Item = uint16(r.padded(padItem, 1<<16-1))
 		}
 		at.CRC = r.word()
+		r.hasBegun = true
 	}
 	return at
 }

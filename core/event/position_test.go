@@ -3,6 +3,7 @@ package event
 import (
 	"errors"
 	"reflect"
+	"slices"
 	"strings"
 	"testing"
 
@@ -29,6 +30,9 @@ func TestPosition(t *testing.T) {
 				}
 			}
 			p.Places = append(p.Places, at)
+		}
+		if slices.ContainsFunc(p.Places, func(at Place) bool { return at.Segment > 0 }) {
+			p.History = History(rapid.IntRange(0, int(UnknownHistory)).Draw(t, "history"))
 		}
 		text := p.String()
 		got, err := ParsePosition([]byte(text), buckets, partitions)
@@ -98,7 +102,9 @@ func TestReached(t *testing.T) {
 		t.Errorf("a position that is cut off: %v", err)
 	}
 	p, err := ParsePosition([]byte(appended(4, 2, 800, 1)), 3, 5)
-	want := Position{Cluster: 7, Partitions: []PartitionID{4}, Places: []Place{{}, {2, 800, 1, 1}, {}}}
+	want := Position{
+		Cluster: 7, Partitions: []PartitionID{4}, Places: []Place{{}, {2, 800, 1, 1}, {}}, History: UnknownHistory,
+	}
 	if err != nil || !reflect.DeepEqual(p, want) {
 		t.Errorf("that of an append is read as %+v, %v", p, err)
 	}

@@ -96,7 +96,8 @@ func (p *Plan) acceptLoss(b event.BucketID, log *inspect.Log, left []inspect.Cor
 func (p *Plan) cutLog(b event.BucketID, log *inspect.Log, d *inspect.Corruption) error {
 	_, term, _ := log.Last()
 	err := p.cutSegments(b, d)
-	p.writeState(b, segment.State{Term: max(term, log.State.Term), Commit: d.First - 1})
+	term = max(term, log.State.Term, p.identity.RestoredAt()) + bucket.CutTerms
+	p.writeState(b, segment.State{Term: term, Commit: d.First - 1})
 	return err
 }
 

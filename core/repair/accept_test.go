@@ -100,9 +100,9 @@ func goOn(t *testing.T, fs vfs.FS) {
 			Events: []event.NewEvent{{Stream: key.ID, Name: "Happened"}},
 		}
 		at := []event.Assigned{{ID: txn.ID, Version: version, Timestamp: 1}}
-		index := b.LastIndex() + 1
+		index, term := b.LastIndex()+1, b.HardState().Term
 		e := segment.Entry{
-			Kind: segment.Transaction, Term: 1, Index: index,
+			Kind: segment.Transaction, Term: term, Index: index,
 			Data: segment.AppendBody(nil, &txn, b.NextSequence(p), at, index, b.Applied()),
 		}
 		if err := errors.Join(b.Append([]segment.Entry{e}), b.Apply(e)); err != nil {
@@ -115,7 +115,7 @@ func goOn(t *testing.T, fs vfs.FS) {
 		for _, d := range dirs {
 			err = errors.Join(err, fs.SyncDir(d))
 		}
-		if err = errors.Join(err, b.SaveState(segment.State{Term: 1, Vote: 1, Commit: index}, true)); err != nil {
+		if err = errors.Join(err, b.SaveState(segment.State{Term: term, Vote: 1, Commit: index}, true)); err != nil {
 			t.Fatal(err)
 		}
 	}

@@ -19,6 +19,7 @@ import (
 	"slices"
 
 	"sierradb/core"
+	"sierradb/core/bucket"
 	"sierradb/core/event"
 	"sierradb/core/index"
 	"sierradb/core/inspect"
@@ -281,6 +282,9 @@ func (p *Plan) compareHistory(b event.BucketID, log *inspect.Log, commit uint64)
 func (p *Plan) replaceState(b event.BucketID, log *inspect.Log, d *inspect.Corruption, reserved bool) {
 	last, term, _ := log.Last()
 	st := segment.State{Term: max(term, log.State.Term, p.identity.RestoredAt()), Commit: log.Commit}
+	if !reserved {
+		st.Term += bucket.CutTerms
+	}
 	if len(p.Left) == 0 {
 		st.Commit = min(st.Commit, last)
 	}

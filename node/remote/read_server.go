@@ -176,7 +176,8 @@ func (rs *ReadServer) ask(env *actor.Env, in *inbound, a *wire.Ask) {
 		rs.fetch(env, req, a)
 	case a.Kind == wire.AskLookup:
 		l := &replica.Lookup{
-			Owner: req, Selection: a.Selection, AllPartitions: a.AllPartitions, Resume: a.Resume,
+			Owner: req, Selection: a.Selection, AllPartitions: a.AllPartitions,
+			Resume: a.Resume, BeforeRestore: a.BeforeRestore,
 			Subscription: feed.Subscription{
 				Sources: a.Sources, Next: a.Next, Behind: a.Behind, Known: a.Known, AtEnd: a.AtEnd, Since: a.Since,
 				Filter: a.Filter,

@@ -151,7 +151,8 @@ func (r *Reader) askOf(id uint64, q *question) *wire.Ask {
 	l := q.lookup
 	a := &wire.Ask{
 		ID: id, Kind: wire.AskLookup, Selection: l.Selection, AllPartitions: l.AllPartitions, Sources: l.Sources,
-		Next: l.Next, Behind: l.Behind, Known: l.Known, AtEnd: l.AtEnd, Since: l.Since, Filter: l.Filter, Resume: l.Resume,
+		Next: l.Next, Behind: l.Behind, Known: l.Known, AtEnd: l.AtEnd, Since: l.Since, Filter: l.Filter,
+		Resume: l.Resume, BeforeRestore: l.BeforeRestore,
 	}
 	a.Fetches = l.Fetch != nil
 	if a.Fetches {

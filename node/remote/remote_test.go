@@ -220,12 +220,13 @@ func TestReader_PassesResumeOn(t *testing.T) {
 	r := newRig()
 	l := r.subscribe()
 	l.Resume = true
+	l.BeforeRestore = true
 	r.toReadServer()
 	asked := r.there.Out.Tells[0].Ev.Body.(*replica.Lookup)
 	asked.Lost = []uint64{7}
 	r.answer(nil)
 	r.toReader()
-	if !asked.Resume || !slices.Equal(l.Lost, asked.Lost) {
+	if !asked.Resume || !asked.BeforeRestore || !slices.Equal(l.Lost, asked.Lost) {
 		t.Errorf("the replica gets Resume %v, and the session gets Lost %v", asked.Resume, l.Lost)
 	}
 }

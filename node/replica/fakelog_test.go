@@ -106,8 +106,8 @@ func (l *fakeLog) Before(int64) (event.Place, error)             { return event.
 func (l *fakeLog) CheckPlace(event.Place) error                  { return nil }
 func (l *fakeLog) Behind(error, event.Place) (event.Place, bool) { return event.Place{}, false }
 
-func (l *fakeLog) ForkBefore(event.Place, []uint64, uint64) (event.Place, bool, error) {
-	return event.Place{}, false, nil
+func (l *fakeLog) ForkBefore(event.Place, bool, []Recovery) (event.Place, error) {
+	return event.Place{}, event.ErrWrongPosition
 }
 
 func (l *fakeLog) HardState() segment.State { return l.state }

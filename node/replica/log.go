@@ -16,10 +16,8 @@ import (
 type Log interface {
 	// What is applied, and where: reads need the same as subscriptions.
 	feed.Log
-	// ForkBefore returns the last place before p at which the log has parted from an earlier history, or false if there
-	// is none: the end of the restored entries, or the place behind one of the entries that forks names. A fork before
-	// an accepted loss, or before the entry unrecorded, does not count.
-	ForkBefore(p event.Place, forks []uint64, unrecorded uint64) (event.Place, bool, error)
+	// ForkBefore returns the place up to which a reader certainly shares the log, given its refused place p.
+	ForkBefore(p event.Place, beforeRestore bool, recoveries []Recovery) (event.Place, error)
 
 	archive.Log
 	// Entry reads an entry from its file.

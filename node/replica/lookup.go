@@ -27,11 +27,12 @@ type Lookup struct {
 	event.Selection
 	AllPartitions     bool // GetEvent: search all partitions of the bucket from Partition on
 	feed.Subscription      // Subscribe; its First also answers scans and LastVersion
-	// Resume lets a subscription begin at the last fork of the log if Behind is a place of a lost history. Lost then has,
-	// by source, the first sequence of the source's partition behind that fork.
-	Resume bool
-	Lost   []uint64
-	Visit  func(*actor.Env, *Replica) // AtLeader
+	// Resume lets a subscription begin at a fork of the log if Behind is a place of a lost history. Lost then has, by
+	// source, the first sequence of the source's partition behind that fork.
+	Resume        bool
+	BeforeRestore bool // with Resume: Behind was handed out by the store from which this one was restored
+	Lost          []uint64
+	Visit         func(*actor.Env, *Replica) // AtLeader
 
 	Err        error
 	Found      bool               // the event, or at least one event of the stream or partition

@@ -2,31 +2,24 @@ package replica
 
 import (
 	"bytes"
-	"fmt"
 
 	pb "go.etcd.io/raft/v3/raftpb"
 	"google.golang.org/protobuf/encoding/protowire"
 	"google.golang.org/protobuf/proto"
 
 	"sierradb/core/actor"
-	"sierradb/core/event"
 	"sierradb/core/segment"
 	"sierradb/node/feed"
 )
 
-// A log forks where a restore or ECLUSTER RECOVER has given up the entries that followed. A reader that had got some of
-// those entries has a place that the log refuses. With RESUME it goes back to the last fork before that place.
+// A reader that had got entries which the log has given up has a place that the log refuses. With RESUME it goes back
+// to the fork of the two histories.
 
-// resume subscribes at the last fork before a place that the log has refused, and notes what the reader has lost.
+// resume subscribes at the fork before a place that the log has refused, and notes what the reader has lost.
 func (r *Replica) resume(env *actor.Env, from actor.ID, l *Lookup) (*feed.Subscriber, error) {
-	forks, unrecorded := recordedForks(r.log.Changes())
-	fork, found, err := r.log.ForkBefore(*l.Behind, forks, unrecorded)
+	fork, err := r.log.ForkBefore(*l.Behind, l.BeforeRestore, recoveriesIn(r.log.Changes()))
 	if err != nil {
 		return nil, err
-	}
-	if !found {
-		return nil, fmt.Errorf("%w: events before this position are not in bucket %d, and RESUME finds no restore or "+
-			"ECLUSTER RECOVER that says which: begin with FROM 0", event.ErrWrongPosition, r.o.Bucket)
 	}
 	lost := make([]uint64, len(l.Sources))
 	for i, src := range l.Sources {
@@ -71,25 +64,37 @@ func withFork(c *pb.ConfChangeV2, fork *uint64) *pb.ConfChangeV2 {
 	return c
 }
 
-// recordedForks returns the entries behind which ECLUSTER RECOVER has forked the log, also before a restore.
-// unrecorded is the last entry of a recovery that has not recorded its fork, or 0.
-func recordedForks(changes []segment.Entry) (forks []uint64, unrecorded uint64) {
+// Recovery is the record of one ECLUSTER RECOVER: its term, and the result of lastShared. The type is an alias, so that
+// a Log can take it without importing this package.
+type Recovery = struct {
+	Term uint64
+	Fork *uint64
+}
+
+// recoveriesIn returns what some changes of members record of ECLUSTER RECOVER.
+func recoveriesIn(changes []segment.Entry) (recoveries []Recovery) {
 	for _, e := range changes {
 		c := new(pb.ConfChangeV2)
 		if proto.Unmarshal(e.Data, c) != nil {
 			continue // the replica has reported it when it started
 		}
-		unknown := c.ProtoReflect().GetUnknown()
-		number, kind, size := protowire.ConsumeTag(unknown)
-		if number != forkField || kind != protowire.VarintType {
-			if context := c.GetContext(); len(context) > memberSize && bytes.HasPrefix(context, []byte(soleMark)) {
-				unrecorded = e.Index
-			}
-			continue
-		}
-		if fork, n := protowire.ConsumeVarint(unknown[size:]); n > 0 {
-			forks = append(forks, fork)
+		if context := c.GetContext(); len(context) > memberSize && bytes.HasPrefix(context, []byte(soleMark)) {
+			recoveries = append(recoveries, Recovery{Term: e.Term, Fork: forkOf(c)})
 		}
 	}
-	return forks, unrecorded
+	return recoveries
+}
+
+// forkOf returns what withFork has added to a change, or nil.
+func forkOf(c *pb.ConfChangeV2) *uint64 {
+	unknown := c.ProtoReflect().GetUnknown()
+	number, kind, size := protowire.ConsumeTag(unknown)
+	if number != forkField || kind != protowire.VarintType {
+		return nil
+	}
+	fork, n := protowire.ConsumeVarint(unknown[size:])
+	if n <= 0 {
+		return nil
+	}
+	return &fork
 }

@@ -1,17 +1,18 @@
 package replica
 
 import (
-	"slices"
+	"reflect"
 	"testing"
 
 	pb "go.etcd.io/raft/v3/raftpb"
 	"google.golang.org/protobuf/proto"
 
+	"sierradb/core/bucket"
 	"sierradb/core/event"
 	"sierradb/core/segment"
 )
 
-func TestRecordedForks_NotesARecoveryWithoutAFork(t *testing.T) {
+func TestRecoveriesIn_NotesARecoveryWithoutAFork(t *testing.T) {
 	member := memberContext(event.Member{ID: 1})
 	alone := append([]byte(soleMark), member...)
 	var changes []segment.Entry
@@ -20,9 +21,16 @@ func TestRecordedForks_NotesARecoveryWithoutAFork(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		changes = append(changes, segment.Entry{Index: uint64(10 * (i + 1)), Kind: segment.ConfChange, Data: data})
+		changes = append(changes, segment.Entry{Term: uint64(i + 1), Kind: segment.ConfChange, Data: data})
 	}
-	if forks, unrecorded := recordedForks(changes); !slices.Equal(forks, []uint64{15}) || unrecorded != 10 {
-		t.Errorf("got the forks %v and the unrecorded recovery %d, want [15] and 10", forks, unrecorded)
+	want := []Recovery{{Term: 1}, {Term: 2, Fork: ptr(uint64(15))}}
+	if got := recoveriesIn(changes); !reflect.DeepEqual(got, want) {
+		t.Errorf("got %+v, want %+v", got, want)
+	}
+}
+
+func TestForceTerms_AreKnownToTheLog(t *testing.T) {
+	if ForceTerms != bucket.RecoveryTerms {
+		t.Errorf("a recovery skips %d terms, and the log expects %d", ForceTerms, bucket.RecoveryTerms)
 	}
 }

@@ -102,8 +102,8 @@ type Ask struct {
 	PreviewAbove int
 	// Filter lets a subscriber skip events. An older read server ignores it, and sends all.
 	Filter *event.Filter
-	// Resume is that of a replica.Lookup. An older read server ignores it, and refuses the place.
-	Resume bool
+	// Resume and BeforeRestore are those of a replica.Lookup. An older read server ignores them, and refuses the place.
+	Resume, BeforeRestore bool
 }
 
 // LocatedMax is the most events, or streams, that an ask may want.
@@ -146,7 +146,9 @@ func (a *Ask) appendFilterAndResume(dst []byte) []byte {
 	} else {
 		dst = append(dst, 0)
 	}
-	if a.Resume {
+	if a.Resume && a.BeforeRestore {
+		dst = append(dst, 2)
+	} else if a.Resume {
 		dst = append(dst, 1)
 	}
 	return dst
@@ -208,7 +210,8 @@ func DecodeAsk(b []byte) (Ask, error) {
 	if len(r.Rest) > 0 && !r.goesOnWith(0) {
 		a.Filter = r.filter()
 	}
-	a.Resume = r.goesOnWith(1)
+	a.BeforeRestore = r.goesOnWith(2)
+	a.Resume = a.BeforeRestore || r.goesOnWith(1)
 	if s.Kind == event.Subscribe && len(a.Next) != len(a.Sources) {
 		r.Fail()
 	}

@@ -170,7 +170,8 @@ func TestTools_PositionsAfterRestore(t *testing.T) {
 	c = dial(t, s.addr)
 	defer c.Close()
 	left, _ := c.must(t, "EPREAD", "*", "FROM", second.Text()).Get("events")
-	if len(left.Elems) != 1 || left.Elems[0].String() != events.Elems[2].String() {
+	third, _ := events.Elems[2].Get("event_id")
+	if len(left.Elems) != 1 || !strings.Contains(left.Elems[0].String(), third.Text()) {
 		t.Errorf("behind the second event is %s, expected %s", left.String(), events.Elems[2].String())
 	}
 	s.stop(t)

@@ -269,9 +269,9 @@ func (r *Router) useGroup(env *actor.Env, c *groupCall) {
 
 // positionFor returns a position for all partitions and the filter of a group, without its places.
 func (r *Router) positionFor(g *event.Group) *event.Position {
-	p := &event.Position{Cluster: event.ClusterOf(r.o.Cluster()), Places: make([]event.Place, r.o.Buckets)}
+	p := r.beginning()
 	p.Narrow(&g.Filter)
-	return p
+	return &p
 }
 
 // askCoordinator sends an ask about the group of a request. With wanted, the answer comes back to it.

@@ -112,6 +112,22 @@ func (r *Router) beginPage(env *actor.Env, sub *subscription) *event.Query {
 	return r.turnPage(env, sub)
 }
 
+// wantsResume says whether the client has given RESUME. p may be nil.
+func (p *page) wantsResume() bool { return p != nil && p.Pull != nil && p.Pull.Resume }
+
+// resumes says whether a page asks for RESUME, and the store can know where the reader's history parts from its own.
+func (r *Router) resumes(p *page) bool {
+	if !p.wantsResume() {
+		return false
+	}
+	h := p.Pull.At.History
+	return h != event.UnknownHistory && (h == r.o.History || h == r.o.Parent)
+}
+
+var errOtherHistory = fmt.Errorf("%w: events before this position are not in this store, and RESUME can't say which, "+
+	"because the position is that of an append, or comes neither from this store nor from the one that it was "+
+	"restored from: rebuild the read model with FROM 0", event.ErrWrongPosition)
+
 // noteLost takes the first lost sequences of the cursor's sources, if its bucket has resumed at a fork.
 func (c *bucketCursor) noteLost(sequences []uint64) {
 	p := c.sub.page
@@ -136,7 +152,7 @@ func (p *page) reportLost() {
 // position in an error about corruption would lie behind the fork. And if the log has forked while the page was open,
 // the next page reports that.
 func (p *page) owesLoss() bool {
-	return p.Pull != nil && p.Pull.Resume && (len(p.Pull.Lost) > 0 || errors.Is(p.err, event.ErrWrongPosition))
+	return p.wantsResume() && (len(p.Pull.Lost) > 0 || errors.Is(p.err, event.ErrWrongPosition))
 }
 
 // Room returns one more than the number of events that the page still takes. The extra event shows whether there are
@@ -291,9 +307,16 @@ func (r *Router) checkPosition(p *event.Position, sub *subscription) error {
 	return p.CoversFiltered(sub.Sources, sub.filter)
 }
 
+// beginning returns the position before all events of the store.
+func (r *Router) beginning() event.Position {
+	return event.Position{
+		Cluster: event.ClusterOf(r.o.Cluster()), History: r.o.History, Places: make([]event.Place, r.o.Buckets),
+	}
+}
+
 // positionOf returns the position before all events of a subscription.
 func (r *Router) positionOf(sub *subscription) event.Position {
-	p := event.Position{Cluster: event.ClusterOf(r.o.Cluster()), Places: make([]event.Place, r.o.Buckets)}
+	p := r.beginning()
 	p.Select(sub.Sources, r.o.Partitions)
 	p.Narrow(sub.filter)
 	return p

@@ -40,6 +40,8 @@ type Options struct {
 
 	// Cluster returns the id of the cluster, which every position names.
 	Cluster func() uuid.UUID
+	// History is that of the store, which every position names too, and Parent that of the store it was restored from.
+	History, Parent event.History
 	// HasOtherReplicas reports whether other nodes have replicas from which corrupt data can be repaired.
 	HasOtherReplicas func() bool
 	// OldestNode returns the node of the cluster with the oldest release.

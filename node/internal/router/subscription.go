@@ -96,7 +96,8 @@ func (r *Router) open(env *actor.Env, sub *subscription) {
 			c.fetch.Limit, l.Fetch = int(c.limit), c.fetch
 			c.setShare(r, c.fetch, false)
 			l.Known = p.Pull != nil && r.reached.isBefore(p.Pull) && r.reached.places[c.bucket] == p.Pull.At.Place(c.bucket)
-			l.Resume = p.Pull != nil && p.Pull.Resume
+			l.Resume = r.resumes(p)
+			l.BeforeRestore = l.Resume && p.Pull.At.History != r.o.History
 		}
 		l.Sources, l.Next = c.selection()
 		l.Filter = sub.filterForBucket(env)
@@ -157,6 +158,9 @@ func (c *bucketCursor) lookedUp(r *Router, env *actor.Env, l *replica.Lookup) *e
 	sub := c.sub
 	if c.reopening {
 		return c.reopened(r, env, l)
+	}
+	if sub.page.wantsResume() && !l.Resume && errors.Is(l.Err, event.ErrWrongPosition) {
+		l.Err = errOtherHistory
 	}
 	if l.Err != nil {
 		if sub.openErr == nil {

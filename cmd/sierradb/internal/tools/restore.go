@@ -313,9 +313,6 @@ func (c *restoreCall) report(p *backup.Plan, buckets []backup.Bucket, bytes int6
 	if p.Buckets != p.Identity.Buckets {
 		notes = append(notes, fmt.Sprintf("%s instead of %d: positions that consumers have stored are refused",
 			cmdline.Plural(p.Buckets, "bucket"), p.Identity.Buckets))
-	} else {
-		notes = append(notes, "if readers have followed another restore of this database, and this one does not come "+
-			"from that one, rebuild their read models: RESUME would leave them wrong without an error")
 	}
 	result.LeftRules, result.LeftGroups = p.LeftRules, p.LeftGroups
 	notes = append(notes, undoneDeletions(p)...)
