@@ -4,6 +4,7 @@ import (
 	"errors"
 
 	"sierradb/core"
+	"sierradb/core/deletion"
 	"sierradb/core/event"
 	"sierradb/core/segment"
 	"sierradb/vfs"
@@ -197,6 +198,49 @@ func HighestTerm(fs vfs.FS, id core.Identity, b event.BucketID, p Part) (term ui
 		return true
 	})
 	return term, errors.Join(err, f.Close())
+}
+
+// HasDeletions reports whether the frames of p, which [ReadParts] has returned, have a tombstone or the record of a
+// deletion or a retention policy. A frame that can't be read again counts as such.
+func HasDeletions(fs vfs.FS, id core.Identity, b event.BucketID, p Part) (has bool, err error) {
+	if p.Last < p.First {
+		return false, nil
+	}
+	l := &Log{Bucket: b, fs: fs, identity: id}
+	file, s, err := l.open(p.Segment)
+	if err != nil {
+		return false, err
+	}
+	defer func() { err = errors.Join(err, file.Close()) }()
+	off := p.From
+	if off == 0 {
+		_, size, flaw, err := s.scan.Header()
+		if err != nil || flaw != nil {
+			return true, err
+		}
+		off = size
+	}
+	for off < p.To {
+		f, flaw, err := s.scan.Frame(off)
+		if err != nil || flaw != nil || hasDeletion(&f.Entry, id.Partitions) {
+			return true, err
+		}
+		off += f.Size
+	}
+	return false, nil
+}
+
+func hasDeletion(e *segment.Entry, partitions int) bool {
+	if e.Kind != segment.Transaction {
+		return false
+	}
+	body, err := segment.DecodeBody(e.Index, e.Data)
+	for ev := new(event.Event); err == nil && body.Next(ev); {
+		if ev.Fate != event.Kept || event.IsOwn(body.Partition, partitions) && deletion.IsRecord(ev) {
+			return true
+		}
+	}
+	return err != nil
 }
 
 // SameSegment reports whether the directories a and b have the same complete segment, compacted equally far. It reads

@@ -178,6 +178,13 @@ func (r *repairer) fromSource(d *inspect.Corruption, a *Action) (bool, error) {
 			return false, err
 		}
 	}
+	if undone, err := r.mayBeUndone(parts); err != nil {
+		return false, err
+	} else if undone {
+		d.Reason += "; the copy is not used here, because it may have deletions that a restore has undone: " +
+			"name a backup that was made after that restore, or repeat the restore"
+		return false, nil
+	}
 	if d.Foreign {
 		r.view.discard(d.File)
 	}

@@ -59,6 +59,20 @@ func (r *repairer) committed(d *inspect.Corruption, parts []inspect.Part) ([]ins
 	return parts, nil
 }
 
+// mayBeUndone reports whether the source's parts may mean something else than the frames that the log has lost. An undo
+// turns records into tombstones and tombstones into events, and no checksum shows that.
+func (r *repairer) mayBeUndone(parts []inspect.Part) (bool, error) {
+	if r.identity.SameRevision(r.Plan.source) {
+		return false, nil
+	}
+	for _, p := range parts {
+		if has, err := inspect.HasDeletions(r.o.From, r.identity, r.bucket, p); err != nil || has {
+			return has, err
+		}
+	}
+	return false, nil
+}
+
 // isOlder reports whether a later term has replaced the entries that the source has in parts. The evidence is a higher
 // term in the entry before the corruption, or in a frame of these entries that a misdirected write has put elsewhere.
 // isOlder reads the original files and not the view, in which that frame may be overwritten already.
