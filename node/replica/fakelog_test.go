@@ -299,6 +299,7 @@ func (l *fakeLog) Overdue(int64, int64) bool                               { ret
 
 func (l *fakeLog) AwaitArchive(uint64)                                    {}
 func (l *fakeLog) Archival() deletion.Archival                            { return deletion.Archival{} }
+func (l *fakeLog) CorruptRanges() []event.CorruptRange                    { return nil }
 func (l *fakeLog) PlaceOf(uint64) (event.Place, error)                    { return event.Place{}, nil }
 func (l *fakeLog) Extent(uint64) (segment.Extent, error)                  { return segment.Extent{}, nil }
 func (l *fakeLog) Entry(index uint64) (segment.Entry, error)              { return l.entries[index-1], nil }
