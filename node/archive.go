@@ -25,9 +25,9 @@ func (o Options) archiveMemory() int64 {
 	return min(o.Memory/shares.Archive, shares.ArchiveMax)
 }
 
-func (n *Node) newArchiver() *archiver.Archiver {
+func (n *Node) newArchiver(tune func(*archive.Options)) *archiver.Archiver {
 	o, store := &n.o, n.store
-	return archiver.New(archiver.Options{
+	options := archiver.Options{
 		Options: archive.Options{
 			Cluster: store.Cluster(), Salt: store.Salt(), Buckets: o.Buckets, Partitions: o.Partitions,
 			Identity: archivedIdentity(store), Interval: actor.Instant(o.ArchiveInterval), Undo: actor.Instant(o.ArchiveUndo),
@@ -35,7 +35,11 @@ func (n *Node) newArchiver() *archiver.Archiver {
 			PieceBytes: min(archive.PieceBytes, o.archiveMemory()/4), Memory: o.archiveMemory(),
 		},
 		Store: o.Archive, Node: uint32(store.Node()), Peers: n.otherNodes, Format: store.Format,
-	})
+	}
+	if tune != nil {
+		tune(&options.Options)
+	}
+	return archiver.New(options)
 }
 
 // archivedIdentity returns the store.state under which the archive appears. It is that of a node with all buckets,

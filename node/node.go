@@ -24,6 +24,7 @@ import (
 	"sierradb/core/journal"
 	"sierradb/core/placement"
 	"sierradb/core/segment"
+	"sierradb/internal/archive"
 	"sierradb/internal/shares"
 	"sierradb/node/coordinator"
 	"sierradb/node/feed"
@@ -65,6 +66,9 @@ type Startup struct {
 	// Phase is called at the end of each phase of start-up; nil: nobody wants to know.
 	Phase func(name, detail string)
 
+	// TuneArchive may change the limits of the archive that no option sets, as the simulator does; nil: they stay.
+	TuneArchive func(*archive.Options)
+
 	usage *usage // nil: nothing is counted
 }
 
@@ -89,6 +93,7 @@ type Node struct {
 	warnings      []string                       // what recovery has put right
 	found         func() []event.CorruptionError // see Startup.Found
 	usage         *usage                         // see Startup.usage
+	tuneArchive   func(*archive.Options)         // see Startup
 }
 
 // New recovers the store in fs and adds the actors of all buckets to host. A replica with corrupt files is not started:
@@ -114,6 +119,7 @@ func New(host Host, fs vfs.FS, o Options, startup Startup) (*Node, error) {
 		found: startup.Found, repairer: repairer{fs: fs, store: store, filesOf: startup.filesOf(o.Node),
 			hooks: startup.Hooks}}
 	n.routers, n.usage = make(map[actor.ID]*countingStore), startup.usage
+	n.tuneArchive = startup.TuneArchive
 	n.dialFiles = startup.DialFiles
 	n.maps.Set(store.Map())
 	gateways, err := n.makeGateways()
@@ -192,7 +198,7 @@ func (n *Node) addActors(gateways []*gateway.Gateway) {
 	n.policy.Set(n.firstPolicy())
 	host.Add(event.Reporter, newReporter(n))
 	if o.Archive != nil {
-		host.Add(archiver.ID, n.newArchiver())
+		host.Add(archiver.ID, n.newArchiver(n.tuneArchive))
 	}
 	host.Add(departureID, &departure{node: n, router: n.router()})
 }

@@ -11,6 +11,7 @@
 package archive
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"strings"
@@ -53,6 +54,10 @@ type Options struct {
 	Undo       actor.Instant // for so long, at least, the archive keeps the content that a deletion has removed
 	PieceBytes int64         // the most bytes of frames in a piece, unless it has a single frame
 	Memory     int64         // for the jobs that run at one time
+
+	// The simulator shortens these times. With 0 they have their usual values.
+	PutMax    actor.Instant // see [Options.PutLimit]
+	ListEvery actor.Instant // how often the objects are listed while nothing is wrong, so that a lost one is noticed
 }
 
 // PieceBytes is the usual value of Options.PieceBytes.
@@ -61,17 +66,19 @@ const PieceBytes = 8 << 20
 // PutLimit is how long after the start of its job a Put must have ended, for an interval between rounds.
 func PutLimit(interval actor.Instant) actor.Instant { return max(12*interval, 10*actor.Second) }
 
+// PutLimit returns that time for these options.
+func (o *Options) PutLimit() actor.Instant { return cmp.Or(o.PutMax, PutLimit(o.Interval)) }
+
 // QueueLimit is how long after its leader's read index a job may still be started.
-func (o *Options) QueueLimit() actor.Instant { return PutLimit(o.Interval) / 2 }
+func (o *Options) QueueLimit() actor.Instant { return o.PutLimit() / 2 }
 
 // SettleTime is how long after a change of leader, or after a failed Put, an object may still appear. A store has half
 // of PutLimit, from the deadline of a request, to show its outcome in listings.
 func SettleTime(interval actor.Instant) actor.Instant { return 2 * PutLimit(interval) }
 
-func (o *Options) settleTime() actor.Instant { return SettleTime(o.Interval) }
+func (o *Options) settleTime() actor.Instant { return 2 * o.PutLimit() }
 
-// listEvery is how often the objects are listed while nothing is wrong, so that a lost one is written again.
-const listEvery = 3600 * actor.Second
+func (o *Options) listEvery() actor.Instant { return cmp.Or(o.ListEvery, 3600*actor.Second) }
 
 // deletesMax is how many objects one job deletes.
 const deletesMax = 16

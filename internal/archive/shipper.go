@@ -52,6 +52,8 @@ type Visit struct {
 	Finished *Job   // the last job, if it has not been taken back yet
 	IsBusy   bool   // the last job has not ended
 	MayPurge bool   // no other bucket of the node holds the memory for a purge
+	// IsFailing says that the point writer names an error. It may miss a lost piece, which only a listing shows.
+	IsFailing bool
 }
 
 // A Shipper keeps the pieces of one bucket in one directory, for one term of its leader. It has one job at a time.
@@ -169,7 +171,7 @@ func (s *Shipper) nextJob(v *Visit) *Job {
 	last, next := s.pieces.whole()
 	isMissing := next > 0 || last.Last < s.saved.Index
 	// The last pieces of the previous leader may not be listed yet. They may have content that this log has lost since.
-	mayAppear := isMissing && s.listedAt < s.since+PutLimit(s.o.Interval)
+	mayAppear := isMissing && s.listedAt < s.since+s.o.PutLimit()
 	switch {
 	case !s.isListed || mayAppear:
 		if s.shipping.isDue(v.Now) && (!s.isListed || v.Now >= s.listedAt+s.o.Interval) {
@@ -188,7 +190,8 @@ func (s *Shipper) nextJob(v *Visit) *Job {
 	if !s.upkeep.isDue(v.Now) {
 		return nil
 	}
-	if v.Now >= s.listAt || !s.isSettled() && v.Now >= s.settledAt {
+	isDoubted := v.IsFailing && v.Now >= s.listedAt+s.o.PutLimit()
+	if v.Now >= s.listAt || isDoubted || !s.isSettled() && v.Now >= s.settledAt {
 		return s.listJob(v, &s.upkeep)
 	}
 	job := s.deleteJob()
@@ -211,7 +214,7 @@ func (s *Shipper) isSettled() bool { return s.isListed && s.listedAt >= s.settle
 func (s *Shipper) note(a *attempts, now actor.Instant, err error) {
 	pauseMax := s.o.Interval
 	if a == &s.upkeep {
-		pauseMax = PutLimit(s.o.Interval)
+		pauseMax = s.o.PutLimit()
 	}
 	a.note(now, err, pauseMax)
 }
@@ -219,7 +222,7 @@ func (s *Shipper) note(a *attempts, now actor.Instant, err error) {
 // notePut takes the outcome of a job that has tried to write a piece.
 func (s *Shipper) notePut(p Piece, now actor.Instant, err error) {
 	if err == nil {
-		s.pieces.add(stored{Piece: p, clean: p.Clean, listedBy: now + PutLimit(s.o.Interval)})
+		s.pieces.add(stored{Piece: p, clean: p.Clean, listedBy: now + s.o.settleTime()})
 	} else {
 		s.settledAt = now + s.o.settleTime()
 	}
@@ -246,7 +249,7 @@ func (s *Shipper) listJob(v *Visit, a *attempts) *Job {
 			s.unchecked = ends
 			s.isListed = true
 			s.listedAt = began
-			s.listAt = began + listEvery
+			s.listAt = began + s.o.listEvery()
 		},
 	}
 }

@@ -255,7 +255,7 @@ func (w *PointWriter) listJob(began actor.Instant, a *attempts) *Job {
 			w.points, w.unfinished = points, unfinished
 			w.last = last
 			w.isListed = true
-			w.listAt = began + listEvery
+			w.listAt = began + o.listEvery()
 		},
 	}
 }
@@ -321,7 +321,7 @@ func (w *PointWriter) thinJob() *Job {
 	return &Job{
 		run: func(store Store) error { return deleteAll(store, dir, names) },
 		done: func(now actor.Instant, err error) {
-			w.upkeep.note(now, err, PutLimit(w.o.Interval))
+			w.upkeep.note(now, err, w.o.PutLimit())
 			if err == nil {
 				w.points = slices.DeleteFunc(w.points, func(p PointName) bool { return slices.Contains(dropped, p) })
 				w.unfinished = nil

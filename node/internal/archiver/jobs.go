@@ -60,7 +60,7 @@ func (a *Archiver) start(env *actor.Env, j job) {
 	js := &a.jobs
 	js.tokens++
 	j.token = js.tokens
-	j.store = a.o.Store.Within(archive.PutLimit(a.o.Interval))
+	j.store = a.o.Store.Within(a.o.PutLimit())
 	js.running = append(js.running, j)
 	js.bytes += j.Bytes
 	env.Out.Barriers = append(env.Out.Barriers, actor.Barrier{Token: j.token, Work: func() error {

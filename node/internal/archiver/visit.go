@@ -72,6 +72,7 @@ func (a *Archiver) visit(env *actor.Env, b *bucket) {
 	v.Finished, v.IsBusy = b.finished, b.isBusy
 	// A bucket that has something to purge asks for the memory, and gets it with a later visit.
 	v.MayPurge = a.purging == b
+	v.IsFailing = a.ask.State.Err != ""
 	v.lookup = replica.Lookup{Owner: v, Selection: event.Selection{Kind: replica.AtLeader}, Visit: v.atLeader}
 	env.Tell(replica.ID(b.id), actor.Event{Kind: replica.LookupRequest, Body: &v.lookup})
 }

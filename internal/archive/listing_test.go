@@ -1,0 +1,46 @@
+package archive
+
+import (
+	"testing"
+
+	"sierradb/core/actor"
+	"sierradb/core/deletion"
+	"sierradb/core/event"
+)
+
+// A store may take until half of the put limit after a Put's deadline to list the object. A shipper that forgot the
+// piece before that would prove deletions without it.
+func TestShipper_KeepsAPieceUntilListingsMustShowIt(t *testing.T) {
+	o := &Options{Interval: actor.Second}
+	s := NewShipper(o, 0, "", 0)
+	s.notePut(Piece{Segment: 1, First: 1, Last: 3}, 0, nil)
+	s.pieces.replace(nil, o.PutLimit()*3/2-1)
+	if len(s.pieces) != 1 {
+		t.Errorf("the shipper knows the pieces %v", s.pieces)
+	}
+}
+
+// logWithoutRecords has the methods that a shipper calls when it has nothing to ship or to purge.
+type logWithoutRecords struct{ Log }
+
+func (logWithoutRecords) CorruptRanges() []event.CorruptRange { return nil }
+func (logWithoutRecords) Archival() deletion.Archival         { return deletion.Archival{} }
+
+// A new point writer refuses to write a point while a piece is lost, so that loss can't wait for the hourly listing.
+func TestShipper_ListsAgainWhileTheArchiveFails(t *testing.T) {
+	o := &Options{Interval: actor.Second}
+	for _, c := range []struct {
+		isFailing bool
+		after     actor.Instant
+		lists     bool
+	}{{true, o.PutLimit(), true}, {true, o.PutLimit() - 1, false}, {false, o.PutLimit(), false}} {
+		s := NewShipper(o, 0, "", 0)
+		s.isListed = true
+		s.listedAt = o.settleTime()
+		s.listAt = s.listedAt + o.listEvery()
+		job := s.nextJob(&Visit{Log: logWithoutRecords{}, Now: s.listedAt + c.after, IsFailing: c.isFailing})
+		if (job != nil) != c.lists {
+			t.Errorf("%+v: the next job is %v", c, job)
+		}
+	}
+}
