@@ -23,11 +23,13 @@ func (w *runner) drill() {
 	c := w.AddClient(w.AnyMachine().Index)
 	if !w.replaceCorrupt(c) || !w.deleteForGood(c) || !w.backUpBesideChain(c) || !w.drillGroups() ||
 		!w.restart() || !w.readEverything(c) ||
-		len(w.Machines) > 1 && !w.drillCluster(c) || !w.checkFiles() || w.Recovered { // there may be no second replica
+		len(w.Machines) > 1 && !w.drillCluster(c) || !w.checkFiles() || !w.Archive.Check() ||
+		w.Recovered { // there may be no second replica
 		return
 	}
 	if len(w.Machines) == 1 && (w.Plan.Mode == "calm" || actor.Mix(w.Plan.Seed+0x13)%4 == 0) && w.PlacesHold() {
 		w.restoreOlder(c)
+		w.Archive.Check()
 		return
 	}
 	if w.Plan.Mode == "calm" {

@@ -66,6 +66,7 @@ var outages = []outage{
 func (w *runner) demandLiveness() bool {
 	minority := w.chooseMinority()
 	w.heal(minority)
+	w.Archive.Fail()
 	for _, m := range minority {
 		o := world.Choose(w.Rand, outages...)
 		m.Logf("it %s from now on", o.name)

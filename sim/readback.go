@@ -74,6 +74,8 @@ func (w *runner) healAll() bool {
 		w.Pass(2 * actor.Second) // what clients left in queues is done
 		w.runSecondBurst()
 	}
+	w.Archive.Heal()
+	w.Archive.AwaitPoint()
 	if !w.Over() {
 		w.endConnections(burst && w.Rand.Chance(2, 3))
 	}

@@ -38,8 +38,12 @@ func (w *runner) runPhases() {
 		w.awaitPacking()
 	}
 	if !w.Over() && w.demandLiveness() && w.healAll() && w.readBack() && w.scenario.check() &&
-		w.CheckRevisions() && w.Knobs.Drills {
-		w.drill()
+		w.CheckRevisions() && w.checkArchive() {
+		if w.Knobs.Drills {
+			w.drill()
+		} else {
+			w.startClone()
+		}
 	}
 	if w.ReadBackFrom == 0 {
 		w.Violate(model.Violated("liveness", "the run has ended before all was read back, and no check has failed"))

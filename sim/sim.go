@@ -10,7 +10,8 @@
 //  1. Faults: clients work while the faults of the plan strike. Replies must be right, but may be errors (run.go).
 //  2. Liveness: the faults end on a majority of the nodes, which must serve again without help (liveness.go).
 //  3. Healing: all faults end. In seeds with drills, clients then send a second burst of requests (readback.go).
-//  4. Reading back: all nodes restart, and every partition is read and compared (readback.go).
+//  4. Reading back: all nodes restart, and every partition is read and compared (readback.go). An archive must catch
+//     up, and is restored (archive.go).
 //  5. Drills, in some seeds: one thing after the other goes wrong, each with a known result (drill.go, drill_*.go).
 //
 // This package has the phases, and [Scenario], which adds the commands of another Go module to a run. It is built on

@@ -22,6 +22,7 @@ type fleet struct {
 	nodes    int
 	replicas int
 	journal  bool
+	archive  bool
 	cpu      time.Duration // of one run
 	wall     time.Duration // of one run
 	stderr   io.Writer
@@ -32,9 +33,9 @@ type fleet struct {
 func (f *flags) fleet(stderr io.Writer) *fleet {
 	return &fleet{
 		jobs: f.jobs, twice: f.twice, mutant: f.mutant, without: f.without, nodes: f.nodes, replicas: f.replicas,
-		journal: f.journal,
-		cpu:     f.cpuLimit,
-		wall:    wallMax, stderr: stderr,
+		journal: f.journal, archive: f.archive,
+		cpu:  f.cpuLimit,
+		wall: wallMax, stderr: stderr,
 	}
 }
 

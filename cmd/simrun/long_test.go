@@ -105,6 +105,7 @@ func TestLong_Findings(t *testing.T) {
 	text, err := os.ReadFile(filepath.Join(dir, foundDir, "seed-3.plan"))
 	want := sim.NewClusterPlan(3, 0)
 	want.AddJournal()
+	want.AddArchive(false)
 	if err != nil || !bytes.Equal(text, want.Text()) {
 		t.Errorf("%v: the plan is not that of the seed: %s", err, text)
 	}

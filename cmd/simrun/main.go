@@ -46,6 +46,7 @@ type flags struct {
 	nodes       int
 	replicas    int
 	journal     bool
+	archive     bool
 	trace       string
 	level       sim.Level // of trace
 	lines       int
@@ -147,6 +148,7 @@ func parse(args []string, stderr io.Writer) (*flags, error) {
 			"\"list\" shows the classes")
 	s.IntVar(&f.nodes, "nodes", 0, "with --seed, --seeds: run a cluster of so many nodes; 0: as each seed says")
 	s.BoolVar(&f.journal, "journal", true, "with --seed, --seeds: the buckets of a node may share a journal")
+	s.BoolVar(&f.archive, "archive", false, "with --seed, --seeds: the nodes have an archive in each seed")
 	s.IntVar(&f.replicas, "copies", 0, "with --nodes: a bucket has so many copies, and nodes join, leave and are lost")
 	s.BoolVar(&f.twice, "twice", false,
 		"with --seeds or --long: run each seed in two processes that differ in GOMAXPROCS and GOGC, and compare")

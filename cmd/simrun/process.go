@@ -117,6 +117,9 @@ func (f *fleet) startWorker(env []string) (*worker, error) {
 	if !f.journal {
 		args = append(args, "--journal=false")
 	}
+	if f.archive {
+		args = append(args, "--archive")
+	}
 	if f.without != "" {
 		args = append(args, "--without", f.without)
 	}

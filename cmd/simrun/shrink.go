@@ -88,6 +88,7 @@ func (f *flags) planOf(seed uint64) *plan.Plan {
 	if f.journal {
 		p.AddJournal()
 	}
+	p.AddArchive(f.archive)
 	return p
 }
 

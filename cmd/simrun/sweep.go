@@ -112,6 +112,9 @@ func (f *flags) planFlags() (words string) {
 	if !f.journal {
 		words += " --journal=false"
 	}
+	if f.archive {
+		words += " --archive"
+	}
 	if f.without != "" {
 		words += " --without " + shellWord(f.without)
 	}

@@ -58,7 +58,17 @@ var properties = []Property{
 	{"D14 matched", "A condition is refused only for a committed event that matches and was not deleted before the " +
 		"request, or for a FROM that the partition had not reached."},
 	{"D14 strict", "UNLESS STRICT refuses a condition if and only if it is blind to its own rule."},
-	{"D15 cut", "A backup of a single server has no event, and no progress of a group, without its causes."},
+	{"D15 cut", "A backup of a single server and a point of the archive have no event, and no progress of a group, " +
+		"without its causes. A point has all that was visible before its tick."},
+	{"D15 erased", "Once the archive is said to be done with a deletion, no object has its content, or gets it again."},
+	{"D15 liveness", "Once nothing fails, the archive catches up, replaces lost objects, and gets done with " +
+		"deletions. Nodes whose logs don't grow then send no request but their periodic listing."},
+	{"D15 loss reported", "A restore from an archive with a lost or corrupt object fails, or gives the same logs."},
+	{"D15 own directory", "A node changes no directory of the object store but those of its cluster's histories."},
+	{"D15 restorable", "After each request to the object store, the last point restores to the logs that it names."},
+	{"D15 shipped", "A piece of the archive has only committed entries."},
+	{"D15 stop", "A node that stops in order waits for a point with all that it has applied, unless the archive fails."},
+	{"D15 undo", "The archive keeps deleted content until the undo time has passed, or a purge is asked for."},
 	{"D2 whole", "A transaction is one entry of the log: all of its events, and no other."},
 	{"D3 cut for good", "The journal has nothing that was cut from a segment, so that no redo brings it back."},
 	{"D3 gapless", "Entries, sequences of a partition and versions of a stream are numbered without a gap."},

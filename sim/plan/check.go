@@ -23,6 +23,10 @@ func (p *Plan) Check() error {
 		return fmt.Errorf("the knob Sector is 512 or 4096, not %d", k.Sector)
 	case k.SegmentSize < 4096:
 		return fmt.Errorf("the knob SegmentSize must be at least 4096, got %d", k.SegmentSize)
+	case k.Archives() && (k.ArchiveInterval < 100*actor.Millisecond || k.ArchiveUndo == 0 ||
+		k.ArchivePutLimit <= 40*k.StoreDelayMax):
+		return fmt.Errorf("an archive needs the knobs ArchiveInterval of at least 100ms, ArchiveUndo, and ArchivePutLimit " +
+			"above 40 times StoreDelayMax")
 	}
 	switch {
 	case k.Nodes-k.Spares > 7:
@@ -45,6 +49,9 @@ func (p *Plan) Check() error {
 		}
 		if k.Copies == 0 && faultKinds[p.Faults[i].Kind].needsMap {
 			return fmt.Errorf("fault %d (%s) needs the knob Copies", i, p.Faults[i].Kind)
+		}
+		if !k.Archives() && p.Faults[i].IsOfStore() {
+			return fmt.Errorf("fault %d (%s) needs the knob ArchiveInterval", i, p.Faults[i].Kind)
 		}
 	}
 	for _, s := range p.Skip {

@@ -18,7 +18,7 @@ type FaultClass struct {
 // Classes lists the classes of faults. Their order is part of what a seed means.
 func Classes() []FaultClass {
 	return slices.Concat(classes, clusterClasses, plannedClasses, spreadClasses,
-		[]FaultClass{compactionClass, clockClass, tickClass})
+		[]FaultClass{compactionClass, clockClass, tickClass, storeClass})
 }
 
 // Without removes a class of faults or one of [Simplifications] from a plan. The rest of the
@@ -68,6 +68,7 @@ var simplifications = []Simplification{
 	}},
 	{"drill", "no drills after the faults", func(p *Plan) { p.Knobs.Drills = false }},
 	{"groups", "no consumer groups", func(p *Plan) { p.Knobs.Workers = 0 }},
+	{"archive", "no archive", (*Plan).removeArchive},
 	{"pipelines", "one request in flight on a connection", func(p *Plan) { p.Knobs.Depth = 1 }},
 	{"retries", "appends with an unknown outcome are not tried again", func(p *Plan) { p.Knobs.Retries = 0 }},
 	{"malformed", "no malformed requests", func(p *Plan) { p.Knobs.MalformedOneIn = 0 }},

@@ -105,6 +105,17 @@ const (
 	// StarveReplica keeps all entries from the node that begins the Op-th replica for For, or with Drop all messages.
 	StarveReplica FaultKind = "starve-copy"
 
+	// Of the object store of the archive. For For, one request in Arg, or with Drop one of those of Node,
+	StoreErrors    FaultKind = "store-errors"     // fails, or reads a wrong bit
+	StoreHang      FaultKind = "store-hang"       // takes long, often beyond its deadline
+	StoreFull      FaultKind = "store-full"       // is refused if it is a Put
+	StoreListsLate FaultKind = "store-lists-late" // shows in listings only later
+	// Arg chooses the object that these two strike.
+	LoseObject FaultKind = "lose-object"
+	FlipObject FaultKind = "flip-object"
+	// RestoreArchive is no fault: an operator restores the archive while the nodes change it.
+	RestoreArchive FaultKind = "restore-archive"
+
 	// Backup is no fault: an operator begins a backup. Arg chooses how long its steps take.
 	Backup FaultKind = "backup"
 )
@@ -168,6 +179,7 @@ type faultTraits struct {
 	cutsPower    bool // it has a Cut
 	killsProcess bool // it ends the process
 	needsMap     bool // only a cluster with the knob Copies can have it
+	needsArchive bool // only a run with the knob ArchiveInterval can have it
 }
 
 // faultKinds are all kinds of faults.
@@ -184,12 +196,18 @@ var faultKinds = map[FaultKind]faultTraits{
 	WrongClock: {}, Suspend: {},
 	Join: moves, Drain: moves, Factor: moves, IsolateInMove: moves, StarveReplica: moves,
 	Lose: {killsProcess: true, needsMap: true}, PowerInMove: {cutsPower: true, killsProcess: true, needsMap: true},
+	StoreErrors: ofStore, StoreHang: ofStore, StoreFull: ofStore, StoreListsLate: ofStore, LoseObject: ofStore,
+	FlipObject: ofStore, RestoreArchive: ofStore,
 }
 
+// IsOfStore says whether the fault concerns the object store of the archive.
+func (f *Fault) IsOfStore() bool { return faultKinds[f.Kind].needsArchive }
+
 var (
-	kills = faultTraits{killsProcess: true}
-	cuts  = faultTraits{cutsPower: true, killsProcess: true}
-	moves = faultTraits{needsMap: true}
+	kills   = faultTraits{killsProcess: true}
+	cuts    = faultTraits{cutsPower: true, killsProcess: true}
+	moves   = faultTraits{needsMap: true}
+	ofStore = faultTraits{needsArchive: true}
 )
 
 // cutMode returns the mode with this name, and false if there is none.

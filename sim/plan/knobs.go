@@ -30,6 +30,15 @@ type Knobs struct {
 	TickSkew            int64         // milliseconds by which the clocks for ticks of neighbouring nodes start apart
 	TickStep            actor.Instant // the resolution of those clocks; 0: a nanosecond
 
+	// Of the archive.
+	ArchiveInterval  actor.Instant // from one round to the next; 0: there is no archive
+	ArchiveUndo      actor.Instant // for so long it keeps deleted content
+	ArchivePutLimit  actor.Instant // a Put must end within this time
+	ArchiveListEvery actor.Instant // so often the objects are listed; 0: once an hour
+	ArchivePiece     int64         // the most bytes of frames in a piece
+	ArchiveMemory    int64         // for its jobs
+	StoreDelayMax    actor.Instant // of a request to the object store, and of its answer
+
 	// Of the scheduler.
 	TellMax, TurnMax actor.Instant
 	BatchMax         int

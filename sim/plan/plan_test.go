@@ -96,6 +96,8 @@ func TestWithout(t *testing.T) {
 		}
 		for seed := range uint64(30) {
 			p, rest := draw(seed, shares, nodes, replicas), draw(seed, shares, nodes, replicas)
+			p.AddArchive(false)
+			rest.AddArchive(false)
 			if !rest.Without(c.Name) {
 				t.Fatalf("there is no class %s", c.Name)
 			}

@@ -103,7 +103,9 @@ func (s *Sched) guard(m *Process, id actor.ID, f func()) (ok bool) {
 			return
 		}
 		var stack []byte
-		if s.o.Stack != nil {
+		if s.working != nil {
+			stack = s.working.stack
+		} else if s.o.Stack != nil {
 			stack = s.o.Stack()
 		}
 		s.o.Environment.Panicked(m, id, fmt.Sprint(p), stack)
@@ -151,13 +153,21 @@ func (s *Sched) applyEffects(a *hostedActor) bool {
 // startSync starts a sync. The order of its completion and other events is random,
 // because the disk works on its own.
 func (s *Sched) startSync(a *hostedActor, b *actor.Barrier) {
+	token, asked, work := b.Token, s.now, b.Work
+	if work != nil && len(b.Files)+len(b.Dirs) == 0 {
+		s.startWork(a, work, token, asked)
+		return
+	}
 	sync := s.o.Environment.Barrier(a.process, a.id, b)
-	token, asked := b.Token, s.now
 	s.After(sync.After, func() {
 		if a.gone {
 			return
 		}
 		err := sync.Done()
+		if err == nil && work != nil {
+			s.startWork(a, work, token, asked)
+			return
+		}
 		a.arrive(actor.Event{Kind: actor.BarrierDone, Token: token, Err: err}, asked)
 	})
 }

@@ -186,6 +186,7 @@ func (p *Process) Mail(id actor.ID) int {
 
 func (a *hostedActor) drop() {
 	a.gone = true
+	a.process.s.stopWork(a)
 	a.actor, a.mail, a.lastArrival, a.senders = nil, nil, nil, nil
 }
 

@@ -4,7 +4,8 @@
 // It is as hostile as the rules of package actor allow. Messages arrive after random
 // delays, in order only between the same two actors. An actor waits a random time for
 // its turn, and Flush is called after 1 to 64 events. A sync covers what was written
-// when it was asked for and takes as long as the [Environment] says. Every event that
+// when it was asked for and takes as long as the [Environment] says. The work of a
+// barrier runs as a coroutine, which waits in virtual time. Every event that
 // an actor takes goes into a [Trace]: the same seed gives the same hash.
 //
 // A panic with a *[Crash] inside an actor is the death of its process: the effects of
@@ -121,6 +122,9 @@ type Sched struct {
 	running   actor.ID
 	sent      actor.Instant
 	suspended actor.Instant // see Suspend
+
+	coroutines []*coroutine // that have not ended
+	working    *coroutine   // the one that runs now, or nil
 
 	clocksMoved actor.Instant // when a clock for ticks last started, or a tick of an ended life arrived
 	drifted     bool          // some clock for ticks has changed its speed

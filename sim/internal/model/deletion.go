@@ -25,6 +25,7 @@ type Deletion struct {
 	UpTo   []uint64    // of EDELETED, by bucket: an entry that its position has reached
 
 	Writes   bool // it may append to the log
+	Purges   bool // it is EDELETED with BACKUP
 	SetsTime bool // it is ECLUSTER ACCEPT-CLOCK or REWIND
 }
 
@@ -143,6 +144,12 @@ func (m *Model) landRecord(bucket int, by *Record) *Violation {
 			return Violated("D11 asked", "entry %d of bucket %d sets the rule %+v, and no client has asked for that",
 				by.Index, bucket, rec.Rule)
 		}
+	case deletion.Purge:
+		m.Buckets[bucket].purges = append(m.Buckets[bucket].purges, purge{by.Index, m.EntryAt(bucket, rec.Archival.Purged)})
+		if !m.isAsked(func(d *Deletion) bool { return d.Purges }) {
+			return Violated("D11 asked", "entry %d of bucket %d purges the archive, and no client has asked for that",
+				by.Index, bucket)
+		}
 	case "":
 		return Violated("D11 asked", "entry %d of bucket %d is a record that can't be decoded", by.Index, bucket)
 	}
@@ -251,11 +258,29 @@ func (m *Model) checkExpired(bucket int, by, r *Record) *Violation {
 // StoredAt is when the age of an event begins, in a bucket that has own events.
 func (b *BucketLog) StoredAt(r *Record) int64 { return cmp.Or(r.Commit, b.Own[0].Commit) }
 
+// Purged returns the entry up to which deletions have to leave the archive at once, and can't be undone.
+func (b *BucketLog) Purged() (entry uint64) {
+	for _, p := range b.purges {
+		entry = max(entry, p.through)
+	}
+	return entry
+}
+
+// IsPurged says whether an event is a trim or an expiry that a purge record covers.
+func (b *BucketLog) IsPurged(r *Record) bool {
+	kind := kindOf(r)
+	return (kind == deletion.Trim || kind == deletion.Expire) && r.Index <= b.Purged()
+}
+
+// purge is a record of EDELETED with BACKUP: its entry, and the last one that it covers.
+type purge struct{ entry, through uint64 }
+
 // undoDeletions is called when the end of a log is given up.
 func (m *Model) undoDeletions(bucket int) {
 	b := m.Buckets[bucket]
 	last := uint64(len(b.Entries))
 	b.Rules = slices.DeleteFunc(b.Rules, func(r Rule) bool { return r.By.Index > last })
+	b.purges = slices.DeleteFunc(b.purges, func(p purge) bool { return p.entry > last })
 	for r := range b.Events {
 		r.Erased.undone = r.Erased.undone || r.Erased.Entry > last
 		r.Trimmed.undone = r.Trimmed.undone || r.Trimmed.Entry > last

@@ -67,7 +67,8 @@ type BucketLog struct {
 	Leaders []Leader   // sorted by term, because a slow leader may report its term after a later leader
 	Own     []*Record  // the own partition, where nodes store deletions, policies and groups; by sequence
 	Rules   []Rule     // the retention policies, in the order in which they were set and ended
-	held    bool       // a hold record is in force: the latest commit times are not final
+	purges  []purge
+	held    bool // a hold record is in force: the latest commit times are not final
 }
 
 // logEntry is one Raft entry of a bucket.

@@ -1,6 +1,7 @@
 package workload
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strconv"
@@ -104,6 +105,9 @@ var edeletedWork = &world.Workload{
 			return nil
 		}
 		p := g.World.Proofs[n-1-g.Intn(min(n, world.Choose(g.Rand, 1, 3, n)))]
+		if g.World.Archive != nil && g.Chance(1, 6) {
+			return g.World.AskPurge(p)
+		}
 		return g.World.AskProof(p, g.Chance(1, 2))
 	},
 	Bad: func(g *world.Gen) [][]byte {
@@ -222,7 +226,11 @@ func checkUpgrade(w *world.World, req *world.Request) *model.Violation {
 // checkDone checks the reply to EDELETED.
 func checkDone(w *world.World, req *world.Request) *model.Violation {
 	only := world.FieldList(&req.Reply, "only_buckets")
-	if v := world.WantMap(req, &req.Reply, 2+min(len(only), 1)); v != nil {
+	fields := 2 + min(len(only), 1)
+	if w.Archive != nil {
+		fields += 2
+	}
+	if v := cmp.Or(world.WantMap(req, &req.Reply, fields), w.Archive.CheckDone(req)); v != nil {
 		return v
 	}
 	for b, entry := range req.Deletion.UpTo {

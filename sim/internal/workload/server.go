@@ -222,7 +222,11 @@ func checkSurvey(w *world.World, req *world.Request, info string) *model.Violati
 // names only leaders that there were, and none of a time before the last that its node knew.
 func checkCluster(w *world.World, req *world.Request) *model.Violation {
 	r, asked := &req.Reply, req.Conn.Machine.Index
-	if v := world.WantMap(req, r, 7); v != nil {
+	fields := 7
+	if w.Archive != nil {
+		fields++
+	}
+	if v := world.WantMap(req, r, fields); v != nil {
 		return v
 	}
 	w.Checked("S26 cluster")

@@ -33,25 +33,35 @@ type revisionCheck struct {
 // CheckRevisions does that, unless the nodes' logs are not exactly those of the model just now. It returns false
 // when the run is over.
 func (w *World) CheckRevisions() bool {
+	if c := w.newRevisionCheck(); c != nil && c.gather() && c.readSources() {
+		c.check()
+	}
+	return !w.Over()
+}
+
+// newRevisionCheck returns a check without sources, or nil if the run has none now.
+func (w *World) newRevisionCheck() *revisionCheck {
 	if w.Over() || w.Recovered || w.Model.MayHaveLostOrder() {
-		return !w.Over()
+		return nil
 	}
 	c := &revisionCheck{
 		World: w, rand: actor.NewRand(actor.Mix(w.Plan.Seed + w.Model.Step)), readable: make(map[*model.Record]bool),
 	}
 	// Without deletions there is little to check, so most such runs save the time.
-	if !w.Knobs.Deletes() && c.rand.Chance(3, 4) || !c.gather() {
-		return true
+	if !w.Knobs.Deletes() && c.rand.Chance(3, 4) {
+		return nil
 	}
-	for range 2 {
-		w.Violate(c.checkUndo())
-	}
-	w.Violate(c.checkUntil())
-	return !w.Over()
+	return c
 }
 
-// gather copies the directories and finds the backups. It returns false if a plain restore would not give the model's
-// logs: a node may have corruption, or entries that are not committed yet.
+func (c *revisionCheck) check() {
+	for range 2 {
+		c.Violate(c.checkUndo())
+	}
+	c.Violate(c.checkUntil())
+}
+
+// gather copies the directories and finds the backups. It returns false if a journal can't be read.
 func (c *revisionCheck) gather() bool {
 	for _, m := range c.Members {
 		left, err := core.ReadJournal(m.Disk.Clone(), nil)
@@ -60,16 +70,26 @@ func (c *revisionCheck) gather() bool {
 		}
 		c.sources = append(c.sources, backup.Source{Name: "node " + strconv.Itoa(m.Index), FS: left.Files})
 	}
-	p, err := backup.NewPlan(c.sources, backup.PlanOptions{})
+	own, _, err := core.ReadIdentity(c.sources[0].FS)
 	if err != nil {
 		return false
 	}
 	for _, m := range c.Members {
 		if disk := m.backups.disk; disk != nil && c.rand.Chance(3, 4) {
-			if id, _, err := core.ReadIdentity(disk); err == nil && id.Cluster == p.Identity.Cluster {
+			if id, _, err := core.ReadIdentity(disk); err == nil && id.Cluster == own.Cluster {
 				c.older = append(c.older, backup.Source{Name: "backup " + strconv.Itoa(m.Index), FS: disk})
 			}
 		}
+	}
+	return true
+}
+
+// readSources notes what the sources have. It returns false if a plain restore would not give the model's logs: a node
+// may have corruption, or entries that are not committed yet.
+func (c *revisionCheck) readSources() bool {
+	p, err := backup.NewPlan(c.sources, backup.PlanOptions{})
+	if err != nil {
+		return false
 	}
 	for i, b := range c.Model.Buckets {
 		log, err := readLog(p.Choices[i].FS, p.Identity, i)
@@ -193,12 +213,25 @@ func (c *revisionCheck) newPlan(property string, o backup.PlanOptions) (*backup.
 }
 
 // restoreLogs carries out a plan, opens the result as a server would, and returns its logs.
-func (c *revisionCheck) restoreLogs(p *backup.Plan) (logs []*frameList, err error) {
-	disk := vfs.NewMem(vfs.MemOptions{})
-	if _, _, err := p.Restore(disk, c.rand, nil); err != nil {
+func (c *revisionCheck) restoreLogs(p *backup.Plan) ([]*frameList, error) {
+	disk, err := restoreToDisk(p, c.rand)
+	if err != nil {
 		return nil, err
 	}
-	disk.PowerCut(c.rand, vfs.CutLosesAll)
+	return openRestored(disk, p.Identity)
+}
+
+// restoreToDisk carries out a plan, and returns what a power cut leaves of the result.
+func restoreToDisk(p *backup.Plan, r *actor.Rand) (*vfs.Mem, error) {
+	disk := vfs.NewMem(vfs.MemOptions{})
+	if _, _, err := p.Restore(disk, r, nil); err != nil {
+		return nil, err
+	}
+	disk.PowerCut(r, vfs.CutLosesAll)
+	return disk, nil
+}
+
+func openRestored(disk *vfs.Mem, id core.Identity) (logs []*frameList, err error) {
 	s, err := core.Open(disk, core.Options{ReadOnly: true, Owner: "the simulator"})
 	if err != nil {
 		return nil, err
@@ -209,7 +242,7 @@ func (c *revisionCheck) restoreLogs(p *backup.Plan) (logs []*frameList, err erro
 		if err != nil {
 			return nil, err
 		}
-		log, err := readLog(disk, p.Identity, i)
+		log, err := readLog(disk, id, i)
 		if err != nil {
 			return nil, err
 		}

@@ -112,6 +112,10 @@ func (c *revisionCheck) undoInModel(b *model.BucketLog, u *backup.Undo) (result 
 	hasPrefix := func(id string) bool { return strings.HasPrefix(id, u.Prefix) }
 	for _, r := range recordsOf(b) {
 		d := deletion.Decode(&r.Event)
+		if b.IsPurged(r) {
+			result.kept = append(result.kept, d)
+			continue
+		}
 		ids := c.streamsOf(&d)
 		isChosen := r.Commit >= u.Since && slices.ContainsFunc(ids, hasPrefix)
 		result.isMixed = result.isMixed || isChosen && len(slices.DeleteFunc(ids, hasPrefix)) > 0

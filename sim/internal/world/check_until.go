@@ -100,7 +100,7 @@ func (c *revisionCheck) lowerBound(u *backup.Until, chosen *model.Record) func(*
 
 // checkRepeated checks the trims, expiries and retention policies that a restore appends to a log which has the model's
 // entries up to end. They must be the next ones of the model, from before the moment and the next event. If that event
-// is the one before which the restore ends, they must be all of these.
+// is the one before which the restore ends, they must be all of these. Purged deletions may follow them.
 func (c *revisionCheck) checkRepeated(
 	bucket, end int, log *frameList, u *backup.Until, repeated []deletion.Record,
 ) *model.Violation {
@@ -130,23 +130,48 @@ func (c *revisionCheck) checkRepeated(
 		if len(want.Firsts) == 0 && want.Kind != deletion.Expire && !want.Kind.SetsRule() {
 			continue
 		}
-		if len(repeated) == 0 {
+		if len(repeated) == 0 || lacking != nil {
 			lacking = r
 			continue
 		}
 		got := repeated[0]
-		repeated = repeated[1:]
 		isSame := got.Kind == want.Kind && slices.Equal(got.Firsts, want.Firsts) && got.Expiry == want.Expiry &&
 			got.Rule == want.Rule
 		if !isSame || u.Before == nil && r.Commit > u.Time {
-			return model.Violated("D13 moment", "a restore to %d repeats %+v, and the next record is %+v of %d",
-				u.Time, got, want, r.Commit)
+			lacking = r
+		} else {
+			repeated = repeated[1:]
 		}
 	}
-	if len(repeated) > 0 {
-		return model.Violated("D13 moment", "a restore adds %+v to bucket %d", repeated[0], bucket)
+	purged := purgedBehind(c.Model.Buckets[bucket], end)
+	for _, got := range repeated {
+		if !slices.ContainsFunc(purged, func(d deletion.Record) bool { return deletesAllOf(d, got) }) {
+			return model.Violated("D13 moment", "a restore to %d adds %+v to bucket %d, which is neither purged nor the next "+
+				"record", u.Time, got, bucket)
+		}
 	}
 	return nil
+}
+
+// purgedBehind returns the trims and expiries behind the first entries of a log that a purge record covers.
+func purgedBehind(b *model.BucketLog, end int) (purged []deletion.Record) {
+	for _, r := range recordsOf(b) {
+		if r.Index > uint64(end) && b.IsPurged(r) {
+			purged = append(purged, deletion.Decode(&r.Event))
+		}
+	}
+	return purged
+}
+
+// deletesAllOf says whether a trim or an expiry deletes all that another one does.
+func deletesAllOf(whole, part deletion.Record) bool {
+	goesFurther := func(f deletion.First) bool {
+		return !slices.ContainsFunc(whole.Firsts, func(o deletion.First) bool {
+			return o.Stream == f.Stream && o.Version >= f.Version
+		})
+	}
+	return whole.Kind == part.Kind && !slices.ContainsFunc(part.Firsts, goesFurther) &&
+		whole.Expiry.Prefix == part.Expiry.Prefix && whole.Expiry.Through >= part.Expiry.Through
 }
 
 // checkPrefix checks a restored log, which has the model's entries up to end. It returns how many events are lost.
@@ -186,7 +211,7 @@ func (c *revisionCheck) checkPrefix(bucket, end int, log *frameList, u *backup.U
 			return 0, model.Violated("D13 moment", "a restore to %d ends with %s of %d", u.Time, own[0], own[0].Commit)
 		}
 	}
-	return c.checkEvents("D13 moment", bucket, log.frames[:end], append(records, repeated...))
+	return c.checkEvents("D13 moment", bucket, log.frames[:end], slices.Concat(records, repeated, purgedBehind(b, end)))
 }
 
 // checkMoment compares the events that are kept with the first one that each bucket has lost.

@@ -108,6 +108,8 @@ func (w *World) checkFormat6(f *event.Applied) *model.Violation {
 // format6MayLack says whether a request is refused for a format or a release that the store may not have had.
 func (w *World) format6MayLack(req *Request) bool {
 	switch text := req.Reply.Text(); {
+	case req.Deletion.Purges:
+		return !w.isOrdered() && strings.Contains(text, "needs format 6")
 	case w.isOrdered() || req.Deletion.Policy() == nil:
 		return false
 	case strings.Contains(text, "needs format 6"):

@@ -49,7 +49,7 @@ func (w *World) requestOf(r *plan.Request) *Request {
 		panic("sim: CheckPlan let a request pass: " + err.Error())
 	}
 	if req.Workload == w.WorkloadOf("EDELETED") {
-		return w.askLastProof(len(req.Args) > 2)
+		return w.askLastProof(req.Args[2:])
 	}
 	if req.Append != nil {
 		req.Append = w.Model.RegisterScripted(req.Append)

@@ -116,6 +116,25 @@ func (w *World) BackUpAlone() (restore func() []uint64) {
 	}
 }
 
+// CopyDirectory restarts a single server, and copies its directory meanwhile. It returns what starts the server on that
+// copy later.
+func (m *Machine) CopyDirectory() (replace func()) {
+	w := m.World
+	m.Kill("to copy its directory")
+	copied := m.Disk.Clone()
+	kept := w.Archive.entries()
+	m.Boot()
+	return func() {
+		m.LoseDisk()
+		w.Recovered = true
+		for b, entries := range kept {
+			w.Model.LoseFrom(b, int(entries))
+		}
+		m.takeDisk(copied)
+		m.Boot()
+	}
+}
+
 // restoreFirst gives the first machine a new disk with a store that is restored from another disk.
 func (w *World) restoreFirst(copied vfs.FS) core.Identity {
 	first := w.Machines[0]
@@ -201,10 +220,13 @@ func (m *Machine) LoseDisk() {
 }
 
 // newDisk gives the machine an empty disk.
-func (m *Machine) newDisk() {
+func (m *Machine) newDisk() { m.takeDisk(vfs.NewMem(vfs.MemOptions{Sector: m.World.Knobs.Sector})) }
+
+// takeDisk gives the machine another disk.
+func (m *Machine) takeDisk(files *vfs.Mem) {
 	m.GoneUntil = 0
 	salt := m.Disk.Salt
-	m.Disk = m.diskOf(vfs.NewMem(vfs.MemOptions{Sector: m.World.Knobs.Sector}))
+	m.Disk = m.diskOf(files)
 	m.Disk.Salt = salt
 	m.PeerID, m.backups, m.unsynced, m.bootID, m.rebootedAt = "", backups{}, nil, m.Disk.Boot(), 0
 	clear(m.hadCorruptRange)

@@ -17,6 +17,7 @@
 //   - world, traffic, counters, trace: the run as a whole; recorder: its timeline
 //   - machine: a process, its clock, its backups and its restarts; disk: the faults that strike its files
 //   - cluster: what befalls several machines, and what an operator does
+//   - archive: the object store and its faults
 //   - client: connections, subscriptions and scripts
 //   - request: what is noted about a request, and the requests that the world makes itself
 //   - check: one property or more each

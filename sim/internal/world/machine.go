@@ -95,24 +95,26 @@ type Machine struct {
 	// Syncs take so many times longer.
 	slowFactor actor.Instant
 
-	Factor      int  // in its settings, if the cluster is not spread
-	Faulty      bool // it is in the minority of the liveness phase
-	SyncsHang   bool // in that phase
-	LosesBulk   bool // in that phase: large messages from and to it don't arrive, or far too late
-	DiesInWrite bool // in that phase: the next write to a segment ends its process halfway
-	Neglected   bool // nobody repairs its disk when it starts with corruption
-	Lingers     bool // its node does not stop when it is removed, as in a program that embeds it
-	IsSpare     bool // it has not joined yet
-	Off         bool // it does not start
-	diskLost    bool // by a fault of the plan
-	Abandoned   bool // an operator has said that it is gone for good
-	joined      bool // the node came to a cluster that there was
-	backups     backups
-	Lost        map[int][]event.EntriesLost // by bucket: what this life can't read
-	holed       map[event.PartitionID]bool  // in this life events of it may be lost, so that it takes no appends
-	writeFaults []*plan.Fault               // they strike the next sync that covers a write
-	syncFaults  []*plan.Fault               // each strikes the next sync
-	unsynced    []unsyncedWrite             // writes of this life that no sync covers yet, oldest first
+	Factor          int  // in its settings, if the cluster is not spread
+	Faulty          bool // it is in the minority of the liveness phase
+	SyncsHang       bool // in that phase
+	LosesBulk       bool // in that phase: large messages from and to it don't arrive, or far too late
+	DiesInWrite     bool // in that phase: the next write to a segment ends its process halfway
+	Neglected       bool // nobody repairs its disk when it starts with corruption
+	Lingers         bool // its node does not stop when it is removed, as in a program that embeds it
+	IsSpare         bool // it has not joined yet
+	Off             bool // it does not start
+	diskLost        bool // by a fault of the plan
+	Abandoned       bool // an operator has said that it is gone for good
+	joined          bool // the node came to a cluster that there was
+	backups         backups
+	archiveState    *event.ArchiveState         // what the node was told last, in this life or an earlier one
+	archiveFailedAt actor.Instant               // when it was last told of an error
+	Lost            map[int][]event.EntriesLost // by bucket: what this life can't read
+	holed           map[event.PartitionID]bool  // in this life events of it may be lost, so that it takes no appends
+	writeFaults     []*plan.Fault               // they strike the next sync that covers a write
+	syncFaults      []*plan.Fault               // each strikes the next sync
+	unsynced        []unsyncedWrite             // writes of this life that no sync covers yet, oldest first
 }
 
 type opKey struct{ life, op int }
@@ -184,6 +186,7 @@ func (m *Machine) Boot() {
 		n, err = node.New(m.Process, fs, m.options(), node.Startup{
 			Rand: m.Process.Rand().Fork(1), LockOwner: fmt.Sprintf("life %d", m.Process.Life), Hooks: m.Process.Hooks(),
 			Boot: m.Disk.Boot(), Version: "sim", FilesOf: m.filesOf(), DialFiles: m.dialFiles,
+			TuneArchive: w.Archive.tune,
 		})
 		if err != nil {
 			return
@@ -238,6 +241,10 @@ func (m *Machine) options() node.Options {
 			Limits: resp3.Limits{Args: k.ArgsMax, Bulk: k.BulkMax}}}
 	if !m.World.Healed {
 		o.MemoryDeletions = k.DeletionMemory
+	}
+	if a := m.World.Archive; a != nil {
+		o.Archive = &storeClient{Archive: a, m: m}
+		o.ArchiveInterval, o.ArchiveUndo = time.Duration(k.ArchiveInterval), time.Duration(k.ArchiveUndo)
 	}
 	o.Factor = m.Factor
 	o.PlainSegments = m.PlainSegments()

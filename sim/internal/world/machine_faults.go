@@ -54,6 +54,10 @@ func free(by map[int]*plan.Fault, n int) int {
 func (m *Machine) inject(f *plan.Fault) {
 	w := m.World
 	w.recorder.faultStruck(f)
+	if f.IsOfStore() {
+		w.Archive.inject(f)
+		return
+	}
 	switch f.Kind {
 	case plan.ClockJump:
 		m.Process.JumpWall(f.Arg)

@@ -123,6 +123,10 @@ func (m *Machine) Stop() {
 		}
 		after(100*actor.Millisecond, m.closeNode)()
 	}
+	finish := stopReplicas
+	if m.World.Archive != nil {
+		finish = func() { m.finishArchive(after(0, stopReplicas)) }
+	}
 	n.PrepareStop(true, after(0, func() {
 		since := m.World.Sched.Now()
 		m.World.stopLines(m)
@@ -132,7 +136,7 @@ func (m *Machine) Stop() {
 		}
 		after(2*actor.Second, func() {
 			m.dropConns()
-			n.PrepareStop(false, after(0, stopReplicas))
+			n.PrepareStop(false, after(0, finish))
 		})()
 	}))
 }

@@ -40,12 +40,24 @@ func (w *World) AskProof(p Proof, now bool) *Request {
 	return req
 }
 
-// askLastProof makes a scripted EDELETED. Before the first deletion there is nothing to ask.
-func (w *World) askLastProof(now bool) *Request {
+// AskPurge makes an EDELETED with BACKUP.
+func (w *World) AskPurge(p Proof) *Request {
+	req := w.AskProof(p, false)
+	req.Args = append(req.Args, []byte("BACKUP"))
+	req.Deletion.Writes, req.Deletion.Purges = true, true
+	return req
+}
+
+// askLastProof makes a scripted EDELETED with some options. Before the first deletion there is nothing to ask.
+func (w *World) askLastProof(options [][]byte) *Request {
 	if len(w.Proofs) == 0 {
 		return &Request{Workload: w.WorkloadOf("PING"), Args: Argv("PING")}
 	}
-	return w.AskProof(w.Proofs[len(w.Proofs)-1], now)
+	p := w.Proofs[len(w.Proofs)-1]
+	if w.Archive != nil && len(options) > 0 && IsOption(options[0], "BACKUP") {
+		return w.AskPurge(p)
+	}
+	return w.AskProof(p, len(options) > 0)
 }
 
 // Stir lets some client make a request next, while faults strike. A script has all its requests already.

@@ -36,13 +36,14 @@ func ParseLevel(name string) (Level, error) {
 
 // wants says whether this level includes records whose first word is kind: 1 and 2 are
 // lives of the process, 3 and 4 actors, 5 messages of the world, 6 entries, 7 file
-// operations, 8 and 9 messages between nodes, 20 and 21 requests and replies, 99 the violation.
+// operations, 8 and 9 messages between nodes, 10 requests to the object store, 20 and 21 requests and replies, 99 the
+// violation.
 func (l Level) wants(kind uint64) bool {
 	least := TraceWorld
 	switch kind {
 	case 6, 20, 21:
 		least = TraceRequests
-	case 3, 4, 8, 9:
+	case 3, 4, 8, 9, 10:
 		least = TraceActors
 	case 7:
 		least = TraceFiles

@@ -46,6 +46,7 @@ type World struct {
 	alone       bool           // the first node still runs as a single server; the cluster grows later
 	Model       *model.Model
 	Clients     []*Client
+	Archive     *Archive // nil: the nodes have none
 
 	Begun         bool          // the machines have booted, and clients may make requests
 	SettledAt     actor.Instant // since then the cluster has had no fault, and each bucket a leader; 0: not settled
@@ -128,6 +129,7 @@ func New(p *plan.Plan, traffic *Traffic, o Options) *World {
 	w.Model.TrueCommitTime, w.Model.TrueAge = w.checkTrueCommitTime, w.checkTrueAge
 	w.Model.Admits = func(ap *model.Append) *model.Violation { return cmp.Or(w.checkCondition(ap), w.checkTagsGate(ap)) }
 	w.connectMachines()
+	w.Archive = newArchive(w)
 	w.Model.Ordered = w.isOrdered()
 	w.skip = make(map[plan.RequestID]bool)
 	for _, s := range p.Skip {
@@ -161,6 +163,7 @@ func (w *World) Start() {
 		w.rivalsUntil = max(w.rivalsUntil, w.began+plan.CompactionPhase)
 		w.ageStreams()
 	}
+	w.Archive.scheduleUpgrade()
 	for i := range w.Plan.Script {
 		r := &w.Plan.Script[i]
 		w.Clients[r.Client].Scheduled = append(w.Clients[r.Client].Scheduled, r)
@@ -273,6 +276,7 @@ func (w *World) machineOf(p *sched.Process) *Machine { return w.Machines[p.Node(
 // Finish ends the timeline of a run that is over, and returns its counters.
 func (w *World) Finish() Counters {
 	w.recorder.finish()
+	w.Sched.Close()
 	w.Counters.Add("steps", w.Sched.Steps())
 	w.checkedTimes("D7 no panic", w.Sched.Steps())
 	w.Checked("liveness")
@@ -301,6 +305,9 @@ func (w *World) Output(p *sched.Process, id actor.ID, out *actor.Effects) {
 // actorStepped runs after each step of any actor. It checks the actors that the world watches: the reporter,
 // gateways, the memory budget and sessions.
 func (w *World) actorStepped(p *sched.Process, id actor.ID, ev *actor.Event) {
+	if w.Archive != nil {
+		w.Archive.actorStepped(w.machineOf(p), id, ev)
+	}
 	if id == event.Reporter {
 		w.machineOf(p).noteHeard()
 		w.machineOf(p).noteReport(ev)

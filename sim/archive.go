@@ -1,0 +1,76 @@
+package sim
+
+import (
+	"sierradb/core/actor"
+	"sierradb/sim/internal/world"
+)
+
+// In a run with an archive, the read-back is followed by what an operator has been promised of it (contract D15).
+
+// checkArchive demands that the archive catches up, gets done with deletions and falls silent, and restores it. It
+// returns false when the run is over.
+func (w *runner) checkArchive() bool {
+	a := w.Archive
+	if a == nil {
+		return !w.Over()
+	}
+	if !a.Check() {
+		return false
+	}
+	switch r := actor.NewRand(actor.Mix(w.Plan.Seed) + 0xa5c2); {
+	case len(w.Proofs) > 0 && r.Chance(1, 3):
+		return w.purgeArchive() && a.Check()
+	case w.Knobs.Deletes() && r.Chance(2, 3):
+		a.AwaitClean()
+		a.AwaitLateRequests()
+		return a.Check()
+	case r.Chance(1, 4):
+		a.AwaitSilence()
+	}
+	return !w.Over()
+}
+
+// purgeArchive sends EDELETED with BACKUP until the archive is done with the last deletion. It returns false when the
+// run is over.
+func (w *runner) purgeArchive() bool {
+	if !w.PlacesHold() || !w.Archive.HasOneDirectory() {
+		return true
+	}
+	c, p := w.AddClient(w.AnyMachine().Index), w.Proofs[len(w.Proofs)-1]
+	defer c.Disconnect()
+	w.Archive.Await(func() string {
+		req := w.AskPurge(p)
+		if !w.Insist(c, req) || world.FieldBool(&req.Reply, "backup_done") {
+			return ""
+		}
+		w.Pass(400 * actor.Millisecond)
+		return req.String() + " is answered " + req.Reply.String()
+	})
+	w.Archive.AwaitLateRequests()
+	return !w.Over()
+}
+
+// startClone replaces a single server by one that starts on an earlier copy of its directory, with the same id. The
+// archive of the first one must stay restorable, and the second one must get an archive of its own.
+func (w *runner) startClone() {
+	m := w.Machines[0]
+	if !w.Archive.CanWork() || len(w.Machines) > 1 || w.HasGroups || !w.PlacesHold() || w.Rand.Chance(2, 3) {
+		return
+	}
+	replace := m.CopyDirectory()
+	c := w.AddClient(0)
+	if !w.AwaitStart() || !w.AppendThrough(c, m, "lost-") {
+		return
+	}
+	// The last pieces of the first server may be stored, on their way, or not made yet.
+	w.Pass(actor.Instant(w.Rand.Uint64n(uint64(2 * w.Knobs.ArchiveInterval))))
+	w.Counters.Add("servers started on a copy", 1)
+	replace()
+	if !w.AwaitStart() {
+		return
+	}
+	for range world.Choose(w.Rand, 0, 1, 3) { // the new log is shorter than the lost one, or longer
+		w.AppendThrough(c, m, "cloned-")
+	}
+	w.Archive.Check()
+}

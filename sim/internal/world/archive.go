@@ -1,0 +1,338 @@
+package world
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	"sierradb/core/actor"
+	"sierradb/internal/archive"
+	"sierradb/sim/internal/model"
+	"sierradb/sim/plan"
+	"sierradb/sim/sched"
+	"sierradb/vfs"
+)
+
+// The object store of the archive is as hostile as [archive.Store] allows. A request takes effect at some time between
+// its call and its return. One that fails may still take effect, also after the death of its process and after later
+// requests, and listings may lag. All of that ends half of the put limit after the request's deadline.
+
+// Archive is the object store of a run, and what the checks know of it. It is nil in a run without an archive.
+type Archive struct {
+	w    *World
+	rand *actor.Rand
+
+	objects  map[string]*object
+	unlisted map[string]actor.Instant // objects that are deleted, and from when on listings lack them
+	faults   []storeFault             // that last
+
+	lagUntil    actor.Instant // until then listings may lack an object
+	busyUntil   actor.Instant // until then a request may take effect
+	requestedAt actor.Instant // of the last request that an idle node would not send
+
+	archiveChecks
+}
+
+// object is an object of the store, or one on its way there.
+type object struct {
+	data      []byte
+	listedAt  actor.Instant // listings have it from then on
+	isFlipped bool
+	objectContent
+}
+
+// storeFault is a fault that has begun.
+type storeFault struct {
+	*plan.Fault
+	until actor.Instant
+}
+
+func newArchive(w *World) *Archive {
+	if !w.Knobs.Archives() {
+		return nil
+	}
+	a := &Archive{
+		w: w, rand: actor.NewRand(actor.Mix(w.Plan.Seed) + 0xa5c1), objects: make(map[string]*object),
+		unlisted: make(map[string]actor.Instant), archiveChecks: newArchiveChecks(w),
+	}
+	w.Observers = append(w.Observers, a.observe)
+	return a
+}
+
+// tune sets the limits that no setting reaches.
+func (a *Archive) tune(o *archive.Options) {
+	k := a.w.Knobs
+	o.PieceBytes, o.Memory = k.ArchivePiece, k.ArchiveMemory
+	o.PutMax, o.ListEvery = k.ArchivePutLimit, k.ArchiveListEvery
+}
+
+// scheduleUpgrade lets an operator raise an older format while the faults strike, since the archive needs format 6.
+func (a *Archive) scheduleUpgrade() {
+	if a != nil && !a.w.isOrdered() && !a.w.HasOldVersions() {
+		a.w.Sched.After(a.upTo(2*actor.Second), func() { a.w.Stir(a.rand, "ECLUSTER", "UPGRADE") })
+	}
+}
+
+// inject carries out a fault of the store.
+func (a *Archive) inject(f *plan.Fault) {
+	w := a.w
+	w.Counters.Add("faults "+string(f.Kind), 1)
+	switch names := a.names(); {
+	case f.Kind == plan.RestoreArchive:
+		a.restoreBeside()
+	case f.Kind != plan.LoseObject && f.Kind != plan.FlipObject:
+		w.Logf("the object store has the fault %s for %s", f.Kind, model.Seconds(f.For))
+		a.faults = append(a.faults, storeFault{f, w.Sched.Now() + f.For})
+	case len(names) > 0:
+		name := names[f.Arg%int64(len(names))]
+		w.Logf("the fault %s strikes %s", f.Kind, name)
+		o := a.objects[name]
+		a.noteLost(o)
+		if f.Kind == plan.LoseObject {
+			delete(a.objects, name)
+		} else {
+			o.data, o.isFlipped = flipped(a.rand, o.data), true
+		}
+	}
+}
+
+// flipped returns a copy of an object with one wrong bit.
+func flipped(r *actor.Rand, data []byte) []byte {
+	data = bytes.Clone(data)
+	data[r.Intn(len(data))] ^= 1 << r.Intn(8)
+	return data
+}
+
+// Fail makes all requests fail or hang in some runs, until Heal.
+func (a *Archive) Fail() {
+	if a != nil && a.rand.Chance(1, 3) {
+		kind := Choose(a.rand, plan.StoreErrors, plan.StoreHang, plan.StoreFull)
+		a.inject(&plan.Fault{Kind: kind, For: ForGood, Arg: 1})
+	}
+}
+
+// Heal ends the faults of the store, and deletes the corrupt objects, as an operator would. A request that has failed
+// may still take effect.
+func (a *Archive) Heal() {
+	if a == nil {
+		return
+	}
+	a.faults = nil
+	clear(a.unlisted)
+	a.lagUntil = min(a.lagUntil, a.w.Sched.Now())
+	for _, name := range a.names() {
+		o := a.objects[name]
+		o.listedAt = 0
+		if o.isFlipped {
+			delete(a.objects, name)
+		}
+	}
+}
+
+func (a *Archive) names() []string { return slices.Sorted(maps.Keys(a.objects)) }
+
+func (a *Archive) upTo(most actor.Instant) actor.Instant {
+	return actor.Instant(a.rand.Uint64n(uint64(max(most, 0)) + 1))
+}
+
+// striking returns a fault of some kind that strikes a request of a machine now, or nil.
+func (a *Archive) striking(kind plan.FaultKind, m *Machine) *storeFault {
+	for i := range a.faults {
+		f := &a.faults[i]
+		if m != nil && f.Kind == kind && a.w.Sched.Now() < f.until && (!f.Drop || f.Node == m.Index) &&
+			a.rand.Chance(1, max(int(f.Arg), 1)) {
+			return f
+		}
+	}
+	return nil
+}
+
+// storeClient is the store as one job or one tool uses it. A tool's requests take time, but don't fail.
+type storeClient struct {
+	*Archive
+	m          *Machine      // nil for a tool
+	deadline   actor.Instant // of a Put
+	hasMisread bool          // the next Get returns the right bytes
+}
+
+var (
+	errStoreFails   = errors.New("the object store fails")
+	errStoreFull    = errors.New("the object store is full")
+	errStoreTimeout = errors.New("the object store does not answer")
+)
+
+// Within implements [archive.Store].
+func (c *storeClient) Within(limit actor.Instant) archive.Store {
+	return &storeClient{Archive: c.Archive, m: c.m, deadline: c.w.Sched.Now() + limit}
+}
+
+// request lets one request take its time, and take effect or not. The effect gets the time by which listings must show
+// it.
+func (c *storeClient) request(method, name string, deadline actor.Instant, effect func(shownBy actor.Instant)) error {
+	w := c.w
+	now, k := w.Sched.Now(), w.Knobs
+	w.Counters.Add("requests to the object store", 1)
+	isListing := method == "list" || method == "get" && strings.Contains(name, "/points/")
+	if c.m != nil && (!isListing || k.ArchiveListEvery == 0) {
+		c.requestedAt = now
+	}
+	shownBy := deadline + k.ArchivePutLimit/2 - 1
+	effectAt := now + c.upTo(k.StoreDelayMax)
+	if f := c.striking(plan.StoreHang, c.m); f != nil {
+		effectAt += c.upTo(min(f.until-now, 4*k.ArchivePutLimit))
+	}
+	returnAt := effectAt + 1 + c.upTo(k.StoreDelayMax)
+	var err error
+	switch {
+	case returnAt > deadline:
+		returnAt, err = deadline, errStoreTimeout
+	case c.striking(plan.StoreErrors, c.m) != nil:
+		err = errStoreFails
+	}
+	if err != nil {
+		effectAt = Choose(c.rand, now+c.upTo(returnAt-now), now+c.upTo(shownBy-now), shownBy)
+	}
+	if err == nil || c.rand.Chance(2, 3) {
+		c.busyUntil = max(c.busyUntil, effectAt)
+		w.Sched.At(effectAt, func() { effect(shownBy) })
+	}
+	w.Sched.Note(func() string {
+		return fmt.Sprintf("%s: %s %s returns %v after %s", c, method, name, err, model.Seconds(returnAt-now))
+	}, 10, sched.DigestBytes(uint64(len(method)), []byte(name)), uint64(returnAt))
+	w.Sched.Wait(returnAt - now)
+	return err
+}
+
+func (c *storeClient) String() string {
+	if c.m == nil {
+		return "a tool"
+	}
+	return fmt.Sprintf("node %d", c.m.Index)
+}
+
+// timeout is when a request gives up that is no Put.
+func (c *storeClient) timeout() actor.Instant { return c.w.Sched.Now() + c.w.Knobs.ArchivePutLimit }
+
+// shownAt draws when listings show what takes effect now.
+func (c *storeClient) shownAt(shownBy actor.Instant) actor.Instant {
+	now := c.w.Sched.Now()
+	if c.striking(plan.StoreListsLate, c.m) == nil {
+		return now
+	}
+	at := Choose(c.rand, now+c.upTo(shownBy-now), shownBy)
+	c.lagUntil = max(c.lagUntil, at)
+	return at
+}
+
+// Put implements [archive.Store].
+func (c *storeClient) Put(name string, data []byte) error {
+	o := &object{data: bytes.Clone(data)}
+	c.w.Violate(c.checkPut(c.m, name, o))
+	if c.w.Sched.Now() >= c.deadline {
+		return errStoreTimeout
+	}
+	isFull := c.striking(plan.StoreFull, c.m) != nil
+	if isFull && c.rand.Chance(1, 8) { // what a directory keeps if the process dies before it has cleaned up
+		name += vfs.TempSuffix
+		o.frames, o.point = nil, nil
+	} else if isFull {
+		o = nil
+	}
+	err := c.request("put", name, c.deadline, func(shownBy actor.Instant) {
+		if o != nil {
+			c.store(name, o, c.shownAt(shownBy))
+		}
+	})
+	if isFull {
+		return errStoreFull
+	}
+	if err == nil {
+		c.noteStored(c.m, o)
+	}
+	return err
+}
+
+func (a *Archive) store(name string, o *object, listedAt actor.Instant) {
+	old := a.objects[name]
+	o.listedAt = listedAt
+	if old != nil {
+		o.listedAt = min(listedAt, old.listedAt)
+	}
+	a.objects[name] = o
+	a.w.Violate(a.checkLanded(name, o))
+	if old != nil {
+		a.w.Violate(a.checkRemoved(name, old))
+	}
+}
+
+// Get implements [archive.Store].
+func (c *storeClient) Get(name string) ([]byte, error) {
+	var data []byte
+	err := c.request("get", name, c.timeout(), func(actor.Instant) {
+		if o := c.objects[name]; o != nil {
+			data = o.data
+		}
+	})
+	switch {
+	case err != nil:
+		return nil, err
+	case data == nil:
+		return nil, fmt.Errorf("get %s: %w", name, vfs.ErrNotExist)
+	}
+	c.hasMisread = !c.hasMisread && c.striking(plan.StoreErrors, c.m) != nil
+	if c.hasMisread {
+		return flipped(c.rand, data), nil
+	}
+	return bytes.Clone(data), nil
+}
+
+// List implements [archive.Store].
+func (c *storeClient) List(dir string) ([]string, error) {
+	var names []string
+	if err := c.request("list", dir, c.timeout(), func(actor.Instant) { names = c.list(dir) }); err != nil {
+		return nil, err
+	}
+	c.noteListed(c.m, dir, names)
+	slices.Reverse(names) // no order is promised
+	return names, nil
+}
+
+// list returns what a listing shows now, in ascending order.
+func (a *Archive) list(dir string) (names []string) {
+	now := a.w.Sched.Now()
+	add := func(name string, isShown bool) {
+		if rest, isBelow := strings.CutPrefix(name, dir); isBelow && isShown {
+			if i := strings.IndexByte(rest, '/'); i >= 0 {
+				rest = rest[:i+1]
+			}
+			names = append(names, rest)
+		}
+	}
+	for name, o := range a.objects { //det:ok sorted below
+		add(name, o.listedAt <= now)
+	}
+	for name, at := range a.unlisted { //det:ok sorted below
+		add(name, now < at)
+	}
+	slices.Sort(names)
+	return slices.Compact(names)
+}
+
+// Delete implements [archive.Store].
+func (c *storeClient) Delete(name string) error {
+	c.w.Violate(c.checkOwn(c.m, name))
+	return c.request("delete", name, c.timeout(), func(shownBy actor.Instant) {
+		o := c.objects[name]
+		if o == nil {
+			return
+		}
+		delete(c.objects, name)
+		if at := c.shownAt(shownBy); at > c.w.Sched.Now() {
+			c.unlisted[name] = at
+		}
+		c.w.Violate(c.checkRemoved(name, o))
+	})
+}

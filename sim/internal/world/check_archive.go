@@ -1,0 +1,464 @@
+package world
+
+import (
+	"bytes"
+	"cmp"
+	"path"
+	"slices"
+	"strings"
+
+	"sierradb/core/actor"
+	"sierradb/core/deletion"
+	"sierradb/core/event"
+	"sierradb/core/segment"
+	"sierradb/internal/archive"
+	"sierradb/internal/archive/archivetest"
+	"sierradb/sim/internal/model"
+	"sierradb/sim/plan"
+)
+
+// Each object is compared with the model when a node sends it, and each change of the store is checked when it takes
+// effect. So the archive is known to be restorable after every single request, at whichever one a process dies.
+
+// archiveChecks is what the checks know.
+type archiveChecks struct {
+	directories []*directory
+	histories   []uint64 // that bucket 0 has ever named
+	ticks       archiveTicks
+}
+
+// directory has one history of the logs.
+type directory struct {
+	name         string
+	logs         []*archivedLog // by bucket
+	hasLostPoint bool           // by a fault
+}
+
+// archivedLog has all frames of a bucket that were ever sent to a directory. After a loss they form a tree.
+type archivedLog struct {
+	bucket int
+	frames map[archive.End]*archivedFrame
+	sent   []*archivedFrame // in that order
+	starts map[uint64]int64 // by segment: the offset of its first frame
+	saved  uint64           // the highest entry that a point has had
+	proved model.Deleter    // no object may have what the entries up to this one have deleted
+	mark   deletion.Mark    // of the last proof
+	known  map[life]uint64  // up to which entry a process knows pieces for sure
+}
+
+type life struct{ node, life int }
+
+func (m *Machine) life() life { return life{m.Index, m.Process.Life} }
+
+// archivedFrame is an entry of the model as the archive has it.
+type archivedFrame struct {
+	archive.End
+	prev *archivedFrame // nil for the first entry
+	term uint64
+	data []byte // as in the model
+	step uint64 // in which it became visible
+	mark deletion.Mark
+
+	objects int          // that have it and are intact
+	wasLost bool         // a fault has struck one of them
+	fates   []event.Fate // by event: the highest that any piece has had
+	needs   uint64       // the last entry whose deletion shows in each piece with this frame; 0: one has no tombstone
+}
+
+// objectContent is what an object has.
+type objectContent struct {
+	dir     *directory
+	log     *archivedLog // nil unless it is a piece, or a part of one
+	frames  []*archivedFrame
+	content []*model.Record // the events with content of clients that are no tombstones
+	point   *archive.Point
+}
+
+func newArchiveChecks(w *World) archiveChecks {
+	return archiveChecks{histories: []uint64{0}, ticks: newArchiveTicks(w)}
+}
+
+// directoryOf returns the directory that has an object.
+func (a *Archive) directoryOf(name string) *directory {
+	name = strings.SplitAfter(name, "/")[0]
+	if i := slices.IndexFunc(a.directories, func(d *directory) bool { return d.name == name }); i >= 0 {
+		return a.directories[i]
+	}
+	d := &directory{name: name}
+	for b := range a.w.Knobs.Buckets {
+		d.logs = append(d.logs, &archivedLog{
+			bucket: b, frames: make(map[archive.End]*archivedFrame), starts: make(map[uint64]int64),
+			known: make(map[life]uint64),
+		})
+	}
+	a.directories = append(a.directories, d)
+	return d
+}
+
+// logIn returns the log whose pieces are in a directory of the store, or nil.
+func (d *directory) logIn(dir string) *archivedLog {
+	for _, l := range d.logs {
+		if archive.LogDirectory(d.name, event.BucketID(l.bucket)) == dir {
+			return l
+		}
+	}
+	return nil
+}
+
+// observe takes the facts of the nodes.
+func (a *Archive) observe(m *Machine, fact any) {
+	f, ok := fact.(*event.Applied)
+	if !ok || a.w.Over() {
+		return
+	}
+	e := &a.w.Model.Buckets[f.Bucket].Entries[f.Index-1]
+	a.ticks.noteVisible(m, f, e.Step)
+	if len(e.Records) > 0 && e.Append == nil && deletion.IsRecord(&e.Records[0].Event) {
+		if d := deletion.Decode(&e.Records[0].Event); d.Kind == deletion.History {
+			a.histories = append(a.histories, d.Archival.History)
+		}
+	}
+}
+
+// actorStepped looks at what the actors of a node tell each other.
+func (a *Archive) actorStepped(m *Machine, id actor.ID, ev *actor.Event) {
+	a.ticks.noteStep(m, id, ev)
+	if state, ok := ev.Body.(*event.ArchiveState); ok {
+		m.archiveState = state
+		if state.Err != "" {
+			m.archiveFailedAt = a.w.Sched.Now()
+		}
+		a.w.Violate(a.checkProofs(state))
+	}
+}
+
+// checkOwn checks that a node changes only a directory of its cluster, and of a history that the log has named.
+func (a *Archive) checkOwn(m *Machine, name string) *model.Violation {
+	a.w.Checked("D15 own directory")
+	cluster := m.Node.Store().Cluster()
+	if slices.ContainsFunc(a.histories, func(h uint64) bool {
+		return strings.HasPrefix(name, archive.Directory(cluster, h))
+	}) {
+		return nil
+	}
+	return model.Violated("D15 own directory", "node %d of the cluster %s changes %s", m.Index, cluster, name)
+}
+
+// checkPut checks an object that a node is about to send, and notes what it has.
+func (a *Archive) checkPut(m *Machine, name string, o *object) *model.Violation {
+	if v := a.checkOwn(m, name); v != nil {
+		return v
+	}
+	o.dir = a.directoryOf(name)
+	dir, base := path.Split(name)
+	o.log = o.dir.logIn(dir)
+	if p, ok := archive.ParsePiece(base); ok && o.log != nil {
+		return a.checkPiece(m, p, o)
+	}
+	pointName, _ := archive.ParsePointName(base)
+	alone := new(archivetest.Memory)
+	err := alone.Put(name, o.data)
+	if err == nil {
+		o.point, err = archive.FetchPoint(alone, o.dir.name, pointName)
+	}
+	if err != nil {
+		return model.Violated("D15 shipped", "node %d stores %s, which is no piece and no point: %v", m.Index, name, err)
+	}
+	return a.checkPoint(m, o.dir, o.point)
+}
+
+// checkPiece checks that a piece has committed entries, with no tombstone that it should not have.
+func (a *Archive) checkPiece(m *Machine, p archive.Piece, o *object) (v *model.Violation) {
+	w, l := a.w, o.log
+	w.Checked("D15 shipped")
+	content, err := archive.DecodePiece(p, segment.Seed(m.Disk.Salt, event.BucketID(l.bucket), p.Segment), o.data)
+	if err == nil {
+		if p.Offset == 0 {
+			l.starts[p.Segment] = int64(len(content.Header))
+		}
+		isRewritten := p.First <= l.known[m.life()]
+		err = content.Walk(func(off int64, f *segment.Frame) error {
+			if v == nil {
+				mark := deletion.MarkOf(event.Place{Segment: p.Segment, Offset: l.starts[p.Segment] + p.Offset + off})
+				v = a.checkFrame(o, f, mark, isRewritten)
+			}
+			return nil
+		})
+	}
+	if err != nil {
+		v = model.Violated("D15 shipped", "it can't be read: %v", err)
+	}
+	if v != nil {
+		return model.Violated(v.Property, "node %d stores the piece %s of bucket %d, but %s", m.Index, p.Name(), l.bucket,
+			v.Text)
+	}
+	return nil
+}
+
+// checkFrame checks the next frame of a piece. isRewritten says that its node knows another piece with that frame.
+func (a *Archive) checkFrame(o *object, f *segment.Frame, mark deletion.Mark, isRewritten bool) *model.Violation {
+	l, index := o.log, f.Entry.Index
+	entries := a.w.Model.Buckets[l.bucket].Entries
+	if index > uint64(len(entries)) || entries[index-1].Term != f.Entry.Term ||
+		!a.w.Model.IsEntry(&entries[index-1], index, f.Entry.Data) {
+		return model.Violated("D15 shipped", "entry %d of term %d is not committed: %s", index, f.Entry.Term,
+			a.w.Model.Describe(index, f.Entry.Data))
+	}
+	e, end := &entries[index-1], archive.End{Index: index, CRC: f.CRC}
+	frame := l.frames[end]
+	if frame == nil {
+		frame = &archivedFrame{
+			End: end, prev: l.frames[archive.End{Index: index - 1, CRC: f.PrevCRC}], term: e.Term, data: e.Data, step: e.Step,
+			mark: mark, fates: make([]event.Fate, len(e.Records)), needs: uint64(len(entries)),
+		}
+		if frame.prev == nil && index > 1 {
+			return model.Violated("D15 shipped", "no piece has the entry before %d", index)
+		}
+		l.frames[end] = frame
+		l.sent = append(l.sent, frame)
+	}
+	o.frames = append(o.frames, frame)
+	var events []event.Event
+	if f.Entry.HasTombstones() {
+		events = (&placedEntry{entry: f.Entry}).events()
+	}
+	var needs uint64
+	for i, r := range e.Records {
+		if events == nil || events[i].Fate == event.Kept {
+			if r.Append != nil || r.Subject != nil {
+				o.content = append(o.content, r)
+			}
+			continue
+		}
+		fate, by := events[i].Fate, r.Trimmed
+		if fate == event.Erased {
+			by = r.Erased
+		}
+		if !by.Holds() {
+			continue
+		}
+		needs = max(needs, by.Entry)
+		if isRewritten && fate > frame.fates[i] {
+			if v := a.checkPurged(l, r, by); v != nil {
+				return v
+			}
+		}
+		frame.fates[i] = max(frame.fates[i], fate)
+	}
+	frame.needs = min(frame.needs, needs)
+	return nil
+}
+
+// checkPurged checks that the archive may give up the content of an event. It keeps that for an undo, unless a leader
+// has compacted the event before it shipped it.
+func (a *Archive) checkPurged(l *archivedLog, r *model.Record, by model.Deleter) *model.Violation {
+	w := a.w
+	w.Checked("D15 undo")
+	b := w.Model.Buckets[l.bucket]
+	record := b.Entries[by.Entry-1].Records[0]
+	now := w.LatestTime()
+	if w.mayVoteAlone() && w.Plan.Has(plan.WrongClock) { // nobody contradicts the clock with which a single voter starts
+		now = max(now, w.Model.LatestWall())
+	}
+	age := now - min(record.Commit, record.Stored)
+	switch {
+	case r.Append == nil && r.Subject == nil:
+		return model.Violated("D15 undo", "it gives up %s, which a restore to an earlier moment needs", r)
+	case by.Entry > l.saved:
+		return model.Violated("D15 undo", "it gives up %s, and no point has entry %d, which deletes that", r, by.Entry)
+	case age < int64(w.Knobs.ArchiveUndo/actor.Millisecond) && by.Entry > b.Purged():
+		return model.Violated("D15 undo", "it gives up %s, which entry %d has deleted only %d ms ago", r, by.Entry, age)
+	}
+	return nil
+}
+
+// noteStored notes that a node is told that its Put has succeeded.
+func (a *Archive) noteStored(m *Machine, o *object) {
+	if n := len(o.frames); n > 0 {
+		o.log.known[m.life()] = max(o.log.known[m.life()], o.frames[n-1].Index)
+	}
+}
+
+// noteListed notes a listing, in ascending order. A node may forget the pieces that it lacks.
+func (a *Archive) noteListed(m *Machine, dir string, names []string) {
+	if m == nil || !strings.Contains(dir, "/log/") {
+		return
+	}
+	var reached uint64
+	for _, name := range names {
+		if p, ok := archive.ParsePiece(name); ok && p.First <= reached+1 {
+			reached = max(reached, p.Last)
+		}
+	}
+	l := a.directoryOf(dir).logIn(dir)
+	l.known[m.life()] = min(l.known[m.life()], reached)
+}
+
+// noteLost notes that a fault strikes an object.
+func (a *Archive) noteLost(o *object) {
+	for _, f := range o.frames {
+		f.objects--
+		f.wasLost = true
+	}
+	if o.point != nil {
+		o.dir.hasLostPoint = true
+	}
+	o.frames, o.point = nil, nil
+}
+
+// checkLanded checks an object that has just appeared.
+func (a *Archive) checkLanded(name string, o *object) *model.Violation {
+	for _, f := range o.frames {
+		f.objects++
+	}
+	if o.point != nil {
+		for b, end := range o.point.Ends {
+			o.dir.logs[b].saved = max(o.dir.logs[b].saved, end.Index)
+		}
+	}
+	return a.checkClean(name, o)
+}
+
+// checkRemoved checks that a node has deleted or replaced an object that no restore needs.
+func (a *Archive) checkRemoved(name string, o *object) *model.Violation {
+	a.w.Checked("D15 restorable")
+	for _, f := range o.frames {
+		f.objects--
+		if f.objects == 0 && !f.wasLost {
+			return model.Violated("D15 restorable", "a node deletes %s, and no other object has entry %d", name, f.Index)
+		}
+	}
+	if o.point == nil || o.dir.hasLostPoint {
+		return nil
+	}
+	if last := a.lastPoint(o.dir); last == nil || last.Entries < o.point.Entries {
+		return model.Violated("D15 restorable", "a node deletes %s, which is the last point", name)
+	}
+	return nil
+}
+
+// lastPoint returns the intact point of a directory that has the most entries, or nil.
+func (a *Archive) lastPoint(d *directory) (last *archive.Point) {
+	for _, o := range a.objects { //det:ok the highest
+		if p := o.point; p != nil && o.dir == d &&
+			(last == nil || cmp.Or(cmp.Compare(p.Entries, last.Entries), cmp.Compare(p.Tick, last.Tick)) > 0) {
+			last = p
+		}
+	}
+	return last
+}
+
+// isInModel says whether the log that ends with a frame is a beginning of the model's log, which a loss may have cut.
+func (a *Archive) isInModel(l *archivedLog, f *archivedFrame) bool {
+	entries := a.w.Model.Buckets[l.bucket].Entries
+	for ; f != nil; f = f.prev {
+		if f.Index > uint64(len(entries)) || entries[f.Index-1].Term != f.term {
+			return false
+		}
+		// A recovery may show an entry to the model for the first time when it has tombstones.
+		if e := &entries[f.Index-1]; !bytes.Equal(e.Data, f.data) && !a.w.Model.IsEntry(e, f.Index, f.data) {
+			return false
+		}
+	}
+	return true
+}
+
+// checkProofs checks what a node is told about the deletions that have reached the archive.
+func (a *Archive) checkProofs(state *event.ArchiveState) *model.Violation {
+	for b, proof := range state.Proofs {
+		if proof.Clean == 0 {
+			continue
+		}
+		d := a.directoryOf(state.Directory + "/")
+		l, mark := d.logs[b], deletion.Mark(proof.Clean)
+		if mark <= l.mark {
+			continue
+		}
+		l.mark = mark
+		var last *archivedFrame
+		for _, f := range l.sent {
+			if f.mark <= mark && (last == nil || f.Index > last.Index) {
+				last = f
+			}
+		}
+		if last == nil || !a.isInModel(l, last) {
+			continue
+		}
+		if last.Index > l.saved {
+			return model.Violated("D15 erased", "a node is told that the archive is done with entry %d of bucket %d, "+
+				"which no point has",
+				last.Index, b)
+		}
+		if v := a.checkProved(l, model.Deleter{Entry: last.Index, Step: last.step}); v != nil {
+			return v
+		}
+	}
+	return nil
+}
+
+// CheckDone checks what a reply to EDELETED says about the archive.
+func (a *Archive) CheckDone(req *Request) *model.Violation {
+	if a == nil {
+		return nil
+	}
+	isDone := FieldBool(&req.Reply, "backup_done")
+	if isDone != (FieldText(&req.Reply, "backup_reason") == "") {
+		return model.Violated("replies", "%s is answered %s, expected a reason exactly if the archive is not done", req,
+			&req.Reply)
+	}
+	if !isDone || a.w.Model.LostAny() {
+		return nil
+	}
+	a.w.Counters.Add("deletions proved in the archive", 1)
+	for b, entry := range req.Deletion.UpTo {
+		if entry == 0 {
+			continue
+		}
+		upTo := model.Deleter{Entry: entry, Step: a.w.Model.Buckets[b].Entries[entry-1].Step}
+		var saved uint64
+		for _, d := range a.directories {
+			saved = max(saved, d.logs[b].saved)
+			if v := a.checkProved(d.logs[b], upTo); v != nil {
+				return v
+			}
+		}
+		if saved < entry {
+			return model.Violated("D15 erased", "%s is answered %s, and no point has entry %d of bucket %d", req, &req.Reply,
+				entry, b)
+		}
+	}
+	return nil
+}
+
+// checkProved checks the claim that no object of a log has or will get what was deleted up to an entry.
+func (a *Archive) checkProved(l *archivedLog, upTo model.Deleter) *model.Violation {
+	a.w.Checked("D15 erased")
+	if upTo.Entry <= l.proved.Entry {
+		return nil
+	}
+	l.proved = upTo
+	if !a.w.Knobs.Deletes() {
+		return nil
+	}
+	for _, name := range a.names() {
+		if o := a.objects[name]; o.log == l {
+			if v := a.checkClean(name, o); v != nil {
+				return v
+			}
+		}
+	}
+	return nil
+}
+
+// checkClean checks that an object has nothing whose deletion is proved.
+func (a *Archive) checkClean(name string, o *object) *model.Violation {
+	for _, r := range o.content {
+		for _, by := range [...]model.Deleter{r.Erased, r.Trimmed} {
+			if proved := o.log.proved; by.Holds() && by.Entry <= proved.Entry && by.Step <= proved.Step {
+				return model.Violated("D15 erased", "the archive is said to be done with the deletions up to entry %d of "+
+					"bucket %d, but %s has %s, which entry %d has deleted", proved.Entry, o.log.bucket, name, r, by.Entry)
+			}
+		}
+	}
+	return nil
+}

@@ -1,0 +1,320 @@
+package world
+
+import (
+	"errors"
+	"slices"
+	"strings"
+
+	"sierradb/core/actor"
+	"sierradb/core/backup"
+	"sierradb/core/deletion"
+	"sierradb/core/event"
+	"sierradb/core/segment"
+	"sierradb/internal/archive"
+	"sierradb/internal/archive/archivetest"
+	"sierradb/internal/archivefs"
+	"sierradb/node/wire"
+	"sierradb/sim/internal/model"
+	"sierradb/sim/plan"
+)
+
+// An operator restores the archive as the tools do: while the nodes change it, once it has caught up, and after the
+// loss of an object.
+
+// restoreBeside restores the newest directory with requests that take time.
+func (a *Archive) restoreBeside() {
+	if len(a.directories) == 0 {
+		return
+	}
+	w, d := a.w, a.directories[len(a.directories)-1]
+	began, hadPoint := w.Sched.Now(), a.lastPoint(d) != nil
+	w.Sched.Go(func() {
+		_, v, err := a.restore(&storeClient{Archive: a}, d)
+		if err != nil && hadPoint && a.lagUntil < began && !d.hasLostObject() {
+			v = model.Violated("D15 restorable", "%s can't be restored while the nodes run: %v", d.name, err)
+		}
+		w.Violate(v)
+	})
+}
+
+// hasLostObject says whether a fault has ever struck an object of the directory.
+func (d *directory) hasLostObject() bool {
+	return d.hasLostPoint || slices.ContainsFunc(d.logs, func(l *archivedLog) bool {
+		return slices.ContainsFunc(l.sent, func(f *archivedFrame) bool { return f.wasLost })
+	})
+}
+
+// restore restores a directory. Unless that fails, each log must have exactly the entries of the point.
+func (a *Archive) restore(store archive.Store, d *directory) (*archivefs.FS, *model.Violation, error) {
+	fs, err := archivefs.Open(store, d.name, archivefs.Options{})
+	var p *backup.Plan
+	if err == nil {
+		p, err = backup.NewPlan([]backup.Source{{Name: "archive", FS: fs}}, backup.PlanOptions{})
+	}
+	if err != nil {
+		return nil, nil, err
+	}
+	disk, err := restoreToDisk(p, a.rand)
+	if err != nil {
+		return nil, nil, err
+	}
+	a.w.Checked("D15 restorable")
+	a.w.Counters.Add("restores from the archive", 1)
+	logs, err := openRestored(disk, p.Identity)
+	if err != nil {
+		return nil, model.Violated("D15 restorable", "what is restored from %s can't be served: %v", d.name, err), nil
+	}
+	for b, log := range logs {
+		end := fs.Point.Ends[b]
+		if uint64(len(log.frames)) != end.Index {
+			return nil, model.Violated("D15 restorable", "bucket %d is restored with %d entries, and the point %s has %d",
+				b, len(log.frames), fs.Point, end.Index), nil
+		}
+		for f := d.logs[b].frames[end]; f != nil; f = f.prev {
+			got := &log.frames[f.Index-1].entry
+			isSame := string(got.Data) == string(f.data) || got.HasTombstones() && len(got.Data) == len(f.data)
+			if got.Term != f.term || !isSame {
+				return nil, model.Violated("D15 restorable", "entry %d of bucket %d is another one after the restore",
+					f.Index, b), nil
+			}
+		}
+	}
+	return fs, nil, nil
+}
+
+// snapshot returns a store with the objects of a directory, which answers at once.
+func (a *Archive) snapshot(d *directory) *archivetest.Memory {
+	store := new(archivetest.Memory)
+	for name, o := range a.objects { //det:ok the store has no order
+		if o.dir == d {
+			_ = store.Put(name, o.data) // it never fails
+		}
+	}
+	return store
+}
+
+// current returns the directory that the log names.
+func (a *Archive) current() *directory {
+	var history uint64
+	for _, r := range recordsOf(a.w.Model.Buckets[0]) {
+		if d := deletion.Decode(&r.Event); d.Kind == deletion.History {
+			history = d.Archival.History
+		}
+	}
+	return a.directoryOf(archive.Directory(a.w.Members[0].Node.Store().Cluster(), history))
+}
+
+// HasOneDirectory says whether no other history has objects, which only an operator deletes.
+func (a *Archive) HasOneDirectory() bool { return len(a.directories) == 1 }
+
+// CanWork says whether the nodes have all that the archive needs: the format, the protocol, and logs that are whole.
+func (a *Archive) CanWork() bool {
+	if a == nil || a.w.Over() || a.w.BeyondRepair {
+		return false
+	}
+	return !slices.ContainsFunc(a.w.Members, func(m *Machine) bool {
+		return !m.Up() || m.Process.Speaks < wire.Archiving || m.Node.Store().Format() < segment.Format6 ||
+			len(a.w.Machines) == 1 && (m.IsCorrupt() || m.IsHurt())
+	})
+}
+
+// catchUpMax is how long the archive may take for all that it has left to do, once nothing fails. A new leader takes
+// up to twice the put limit to be sure of the objects.
+const catchUpMax = 90 * actor.Second
+
+// Await waits until pending, which says what the archive has left to do, returns "". It returns false when the run is
+// over, or the nodes can't keep an archive any more.
+func (a *Archive) Await(pending func() string) bool {
+	w, began := a.w, a.w.Sched.Now()
+	w.Checked("D15 liveness")
+	for a.CanWork() {
+		left := pending()
+		if left == "" {
+			w.Peak("time until the archive has caught up, % of its bound", uint64(w.Sched.Now()-began), uint64(catchUpMax))
+			return true
+		}
+		if w.Sched.Now() > began+catchUpMax {
+			w.Violate(model.Violated("D15 liveness", "after %s without faults, %s; node %d is told %+v",
+				model.Seconds(catchUpMax), left, w.Members[0].Index, w.Members[0].archiveState))
+		}
+		w.Pass(100 * actor.Millisecond)
+	}
+	return false
+}
+
+// entries returns the length of each log.
+func (a *Archive) entries() (lengths []uint64) {
+	for _, b := range a.w.Model.Buckets {
+		lengths = append(lengths, uint64(len(b.Entries)))
+	}
+	return lengths
+}
+
+// lacks says which of the first entries of the logs the last point lacks, or "". With whole, it must also have its
+// pieces.
+func (a *Archive) lacks(lengths []uint64, whole bool) string {
+	d := a.current()
+	p := a.lastPoint(d)
+	if p == nil {
+		return d.name + " has no point"
+	}
+	for b, l := range d.logs {
+		last := l.frames[p.Ends[b]]
+		if p.Ends[b].Index < lengths[b] || !a.isInModel(l, last) {
+			return "the point " + p.String() + " lacks entries of " + archive.LogDirectory(d.name, event.BucketID(b))
+		}
+		for f := last; f != nil && whole; f = f.prev {
+			if f.objects == 0 {
+				return "an object of " + archive.LogDirectory(d.name, event.BucketID(b)) + " is not written again"
+			}
+		}
+	}
+	return ""
+}
+
+// AwaitPoint demands a point with all that is visible now. A node notices the loss of an object only when it lists
+// them, so it does not demand that these are written again.
+func (a *Archive) AwaitPoint() {
+	if a.CanWork() && !a.current().hasLostPoint {
+		lengths := a.entries()
+		a.Await(func() string { return a.lacks(lengths, false) })
+	}
+}
+
+// AwaitClean demands that the archive gets done with all deletions so far, if they are due soon.
+func (a *Archive) AwaitClean() {
+	w := a.w
+	if !a.CanWork() || w.Knobs.ArchiveUndo > catchUpMax/8 || w.clocksAreWild() ||
+		w.Plan.Has(plan.WrongClock, plan.Suspend) {
+		return
+	}
+	lengths := a.entries()
+	a.Await(func() string {
+		for b, l := range a.current().logs {
+			if l.proved.Entry < lengths[b] {
+				return "the archive is not done with the deletions of all buckets"
+			}
+		}
+		return ""
+	})
+}
+
+// AwaitLateRequests lets the requests take effect that have failed and are still on their way.
+func (a *Archive) AwaitLateRequests() { a.w.Pass(max(a.busyUntil-a.w.Sched.Now(), 0)) }
+
+// AwaitSilence demands that nodes whose logs don't grow stop to send requests.
+func (a *Archive) AwaitSilence() {
+	if !a.CanWork() {
+		return
+	}
+	a.w.Counters.Add("idle archives", 1)
+	a.Await(func() string {
+		if a.w.Sched.Now()-a.requestedAt < actor.Second+3*a.w.Knobs.ArchiveInterval {
+			return "the idle nodes still send requests"
+		}
+		return ""
+	})
+}
+
+// Check demands that the archive catches up, and restores it in several ways. All leaders must have begun after the
+// last fault of the store. It returns false when the run is over.
+func (a *Archive) Check() bool {
+	if !a.CanWork() || !a.Await(func() string { return a.lacks(a.entries(), true) }) {
+		return a == nil || !a.w.Over()
+	}
+	w, current := a.w, a.current()
+	for _, d := range a.directories {
+		if d != current && (d.hasLostObject() || a.lastPoint(d) == nil) {
+			continue
+		}
+		store := a.snapshot(d)
+		fs, v, err := a.restore(store, d)
+		if err != nil {
+			v = model.Violated("D15 restorable", "%s can't be restored: %v", d.name, err)
+		}
+		w.Violate(v)
+		if v == nil && d == current {
+			a.checkRevisions(fs)
+			w.Violate(a.checkLoss(store, d, fs.Point))
+		}
+	}
+	return !w.Over()
+}
+
+// checkRevisions restores the archive with an undo, and to an earlier moment.
+func (a *Archive) checkRevisions(fs *archivefs.FS) {
+	if c := a.w.newRevisionCheck(); c != nil {
+		c.sources = []backup.Source{{Name: "archive", FS: fs}}
+		if c.readSources() {
+			a.w.Counters.Add("revisions of the archive", 1)
+			c.check()
+		}
+	}
+}
+
+// checkLoss loses or corrupts an object. A restore must then fail, or give the same logs. Only the loss of the last
+// point leaves an earlier one, and the pieces behind that are reported.
+func (a *Archive) checkLoss(store *archivetest.Memory, d *directory, last *archive.Point) *model.Violation {
+	a.w.Checked("D15 loss reported")
+	name := Choose(a.rand, store.Names()...)
+	data, err := store.Get(name)
+	isDeleted := a.rand.Chance(1, 2)
+	if isDeleted {
+		err = errors.Join(err, store.Delete(name))
+	} else {
+		err = errors.Join(err, store.Put(name, flipped(a.rand, data)))
+	}
+	if err != nil {
+		panic("sim: " + err.Error())
+	}
+	fs, v, err := a.restore(store, d)
+	switch {
+	case v != nil:
+		return model.Violated("D15 loss reported", "without %s, %s", name, v.Text)
+	case err != nil || slices.Equal(fs.Point.Ends, last.Ends):
+	case !isDeleted || !strings.HasSuffix(name, last.String()) || fs.Behind() == 0:
+		return model.Violated("D15 loss reported", "without %s, a restore ends at the earlier point %s in silence",
+			name, fs.Point)
+	}
+	return nil
+}
+
+// finishArchive lets the archive take what is left, as a server does when it stops. If the node goes on early and knows
+// of no error, a point must have all that the node had applied.
+func (m *Machine) finishArchive(done func()) {
+	w, n := m.World, m.Node
+	began := w.Sched.Now()
+	var applied []uint64
+	for b := range w.Model.Buckets {
+		applied = append(applied, m.Log(b).Next-1)
+	}
+	// What the archiver knows when it answers reaches the reporter a moment later.
+	check := func(answeredAt actor.Instant) {
+		if m.Node != n || answeredAt-began >= finishMax || m.archiveMayFail(began) || w.Model.LostAny() {
+			return
+		}
+		w.Checked("D15 stop")
+		for b, entry := range applied {
+			if !slices.ContainsFunc(w.Archive.directories, func(d *directory) bool { return d.logs[b].saved >= entry }) {
+				w.Violate(model.Violated("D15 stop", "node %d stops, and no point has entry %d of bucket %d",
+					m.Index, entry, b))
+			}
+		}
+	}
+	n.FinishArchive(func() {
+		answeredAt := w.Sched.Now()
+		w.Sched.After(90*actor.Millisecond, func() { check(answeredAt) })
+		done()
+	})
+}
+
+// finishMax is how long a stop waits for the archive.
+const finishMax = 3 * actor.Second
+
+// archiveMayFail says whether the archiver may have known of an error since an instant. It tells the reporter only once
+// a second that the point writer has fallen silent.
+func (m *Machine) archiveMayFail(since actor.Instant) bool {
+	state := m.archiveState
+	return state == nil || max(m.archiveFailedAt, m.StalledUntil) >= since-2*actor.Second ||
+		state.Age >= m.World.Knobs.ArchiveInterval+archive.SilenceMax-2*actor.Second
+}
