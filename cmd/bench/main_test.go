@@ -98,6 +98,8 @@ func TestRun_ErrFlags(t *testing.T) {
 	one("--rows all", "--rows", "all")
 	one("--sizes 9999: expected 10000 to", "--sizes", "9999")
 	one("--clients cobol", "--clients", "cobol")
+	one("--archive-events 5: expected 10000 to", "--archive-events", "5")
+	one("--archive-interval 1ms", "--archive-interval", "1ms")
 	one("--rounds 0", "--rounds", "0")
 	one("--seconds -1", "--seconds", "-1")
 	one("--seconds NaN", "--seconds", "NaN")

@@ -30,12 +30,15 @@ const (
 
 func packStream(n int) string { return "order-" + strconv.Itoa(n) }
 
+// A payloadMaker returns a random payload.
+type payloadMaker func(*actor.Rand) string
+
 // packEvents returns the stream and the payload of each event. They are the same at each call.
-func packEvents(streams int) iter.Seq2[string, string] {
+func packEvents(streams int, next payloadMaker) iter.Seq2[string, string] {
 	return func(yield func(stream, payload string) bool) {
 		chance := actor.NewRand(1)
 		for i := range streams * packStreamEvents {
-			if !yield(packStream(i%streams), reading(chance)) {
+			if !yield(packStream(i%streams), next(chance)) {
 				return
 			}
 		}
@@ -54,7 +57,7 @@ func (b *bench) packing(ctx context.Context, where string) (_ string, err error)
 			return "", err
 		}
 		defer func() { err = errors.Join(err, servers[i].discard()) }()
-		if err := appendPackEvents(ctx, servers[i].addr, b.packStreams); err != nil {
+		if err := appendPackEvents(ctx, servers[i].addr, b.packStreams, reading); err != nil {
 			return "", err
 		}
 	}
@@ -95,14 +98,14 @@ func (b *bench) packing(ctx context.Context, where string) (_ string, err error)
 	return text.String(), err
 }
 
-func appendPackEvents(ctx context.Context, addr string, streams int) error {
+func appendPackEvents(ctx context.Context, addr string, streams int, next payloadMaker) error {
 	c, err := greet(addr)
 	if err != nil {
 		return err
 	}
 	defer c.Close()
 	open, left := 0, streams*packStreamEvents
-	for stream, payload := range packEvents(streams) {
+	for stream, payload := range packEvents(streams, next) {
 		c.Add("EAPPEND", stream, "Recorded", "PAYLOAD", payload)
 		open++
 		left--
@@ -232,7 +235,7 @@ func (b *bench) postgresSize(ctx context.Context) (size float64, err error) {
 	var script strings.Builder
 	script.WriteString(streamTable("jsonb") + "COPY events (stream, version, name, payload) FROM STDIN;\n")
 	n := 0
-	for stream, payload := range packEvents(b.packStreams) {
+	for stream, payload := range packEvents(b.packStreams, reading) {
 		fmt.Fprintf(&script, "%s\t%d\tRecorded\t%s\n", stream, n/b.packStreams, payload)
 		n++
 	}

@@ -1,0 +1,101 @@
+package main
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+)
+
+// turnIntervals is the length of a turn, in intervals of the archive.
+const turnIntervals = 3
+
+// delay compares the latency of appends at half load on a server with an archive and on one without.
+func (a *archiving) delay(ctx context.Context) (string, error) {
+	t, err := a.newTarget()
+	if err != nil {
+		return "", err
+	}
+	var servers []*server // without an archive, and with one
+	for _, settings := range [][]string{a.settings, a.settingsFor(t.to, a.archiveInterval)} {
+		c, err := a.startNodes(ctx, 1, settings)
+		defer c.stop()
+		if err != nil {
+			return "", err
+		}
+		servers = append(servers, c.nodes[0])
+	}
+	// Both servers get the full load, so that their stores are alike.
+	var full []float64
+	for _, s := range servers {
+		got, err := s.measure(ctx, load{conns: orderConns, depth: 1, warm: a.warm(), window: a.window(),
+			script: newOrderScript})
+		if err != nil {
+			return "", err
+		}
+		full = append(full, got.rate(false))
+		s.awaitIdle(ctx)
+	}
+	rate := full[0] / 2
+	var p50, p99 [2][]float64
+	for range a.rounds {
+		for i, s := range servers {
+			if err := awaitQuiet(ctx, t, servers); err != nil {
+				return "", err
+			}
+			h, err := a.turn(ctx, s, rate)
+			if err != nil {
+				return "", err
+			}
+			p50[i] = append(p50[i], inMillis(h.quantile(0.5)))
+			p99[i] = append(p99[i], inMillis(h.quantile(0.99)))
+		}
+	}
+	var text strings.Builder
+	fmt.Fprintf(&text, "Milliseconds at %s appends a second, with an interval of %s, median [least..most] of the "+
+		"turns:\n\n| latency | with the archive | without | ratio | target |\n| --- | ---: | ---: | ---: | ---: |\n",
+		thousands(rate), a.archiveInterval)
+	row := func(name string, turns [2][]float64, target string) {
+		cell := func(v []float64) string {
+			return fmt.Sprintf("%.2f [%.2f..%.2f]", median(v), slices.Min(v), slices.Max(v))
+		}
+		fmt.Fprintf(&text, "| %s | %s | %s | %.2f |%s |\n",
+			name, cell(turns[1]), cell(turns[0]), median(turns[1])/median(turns[0]), target)
+	}
+	row("p50", p50, "")
+	row("p99", p99, " at most 1.3")
+	return text.String(), nil
+}
+
+// awaitQuiet waits until the work that one turn has left can't disturb the next. The last server has the archive.
+func awaitQuiet(ctx context.Context, t *archiveTarget, servers []*server) error {
+	shipping := servers[len(servers)-1]
+	events, err := countEvents(shipping.addr)
+	if err == nil {
+		err = t.await(ctx, shipping, events)
+	}
+	for _, s := range servers {
+		s.awaitIdle(ctx)
+	}
+	return err
+}
+
+// turn loads a server for some intervals, and shows who has used the processors meanwhile.
+func (a *archiving) turn(ctx context.Context, s *server, rate float64) (*histogram, error) {
+	s3 := 0
+	if a.s3 != nil {
+		s3 = a.s3.Cmd.Process.Pid
+	}
+	l := &pacedLoad{nodes: []*server{s}, rate: rate, warm: a.warm(), window: turnIntervals * a.archiveInterval}
+	began := time.Now()
+	before := map[int]time.Duration{s.pid(): cpuTime(s.pid()), s3: cpuTime(s3), ownPID: cpuTime(ownPID)}
+	h, err := l.run(ctx)
+	if err != nil {
+		return nil, err
+	}
+	cores := func(pid int) float64 { return max(busy(cpuBetween(before[pid], cpuTime(pid)), time.Since(began)), 0) }
+	fmt.Fprintf(a.stderr, "archive-latency: p50 %s, p90 %s, p99 %s, most %s; cores: server %.2f, S3 %.2f, load %.2f\n",
+		h.quantile(0.5), h.quantile(0.9), h.quantile(0.99), h.max, cores(s.pid()), cores(s3), cores(ownPID))
+	return h, nil
+}

@@ -1,0 +1,52 @@
+package main
+
+import (
+	"os"
+	"os/exec"
+	"regexp"
+	"strings"
+	"testing"
+
+	"sierradb/internal/heavy"
+)
+
+// The rows check their own results. Where SeaweedFS is missing, the archive is a directory.
+func TestRun_Archive(t *testing.T) {
+	heavy.Skip(t)
+	for _, name := range []string{"AWS_ACCESS_KEY_ID", "AWS_SECRET_ACCESS_KEY", "AWS_SESSION_TOKEN"} {
+		t.Setenv(name, "must not reach the server")
+	}
+	dir := t.TempDir()
+	status, stdout, stderr := runBench(t, "--rows", "archive", "--redis", "none", "--dir", dir, "--pack-streams", "50",
+		"--archive-events", "10000", "--archive-interval", "200ms", "--seconds", "0.2", "--warmup", "0", "--rounds", "1")
+	if status != 0 {
+		t.Fatalf("status %d:\n%s", status, stderr)
+	}
+	want := []string{
+		`\| 1 \| [0-9,]+( \| [0-9.]+){4} \| at most 2 \|`, `\| 3 \| [0-9,]+( \| [0-9.]+){4} \| at most 2 \|`,
+		`\| p99 \| .* \| [0-9.]+ \| at most 1\.3 \|`, `10,000 events, \d MB in the archive`,
+	}
+	if _, err := exec.LookPath("zstd"); err == nil {
+		want = append(want, `\| 3\d\d( \| [0-9.]+){3} \| at most 1\.4 \|`)
+	}
+	if strings.Contains(stdout, "SeaweedFS") {
+		want = append(want, `\| [1-9]\d* \| \d+ \| 0 \|`)
+	}
+	for _, row := range want {
+		if !regexp.MustCompile(row).MatchString(stdout) {
+			t.Errorf("no %s in\n%s", row, stdout)
+		}
+	}
+	if left, _ := os.ReadDir(dir); len(left) > 0 {
+		t.Errorf("%v is left", left)
+	}
+}
+
+func TestArchiveParts_HaveMarkers(t *testing.T) {
+	page := readText(t, "../../docs/reference/performance.md")
+	for _, part := range archiveParts {
+		if _, err := replaceSection(page, part.name, ""); err != nil {
+			t.Error(err)
+		}
+	}
+}
