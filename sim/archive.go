@@ -1,8 +1,11 @@
 package sim
 
 import (
+	"strings"
+
 	"sierradb/core/actor"
 	"sierradb/sim/internal/world"
+	"sierradb/sim/plan"
 )
 
 // In a run with an archive, the read-back is followed by what an operator has been promised of it (contract D15).
@@ -41,6 +44,11 @@ func (w *runner) purgeArchive() bool {
 	w.Archive.Await(func() string {
 		req := w.AskPurge(p)
 		if !w.Insist(c, req) || world.FieldBool(&req.Reply, "backup_done") {
+			return ""
+		}
+		// A wrong clock may pause retention until an operator acts, and a position is proved only with its new policies.
+		isPaused := strings.Contains(world.FieldText(&req.Reply, "backup_reason"), "policy is still being applied")
+		if isPaused && w.Plan.Has(plan.ClockJump, plan.ClockDrift, plan.WrongClock, plan.Suspend) {
 			return ""
 		}
 		w.Pass(400 * actor.Millisecond)
