@@ -8,6 +8,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -20,8 +21,15 @@ import (
 // runTool runs a subcommand of the binary and returns its exit code and output.
 func runTool(t *testing.T, args ...string) (code int, stdout, stderr string) {
 	t.Helper()
+	return runToolIn(t, nil, args...)
+}
+
+// runToolIn runs a subcommand through another command: see launchIn.
+func runToolIn(t *testing.T, wrapper []string, args ...string) (code int, stdout, stderr string) {
+	t.Helper()
 	var out, text bytes.Buffer
-	cmd := exec.Command(binary(t), args...)
+	line := slices.Concat(wrapper, []string{binary(t)}, args)
+	cmd := exec.Command(line[0], line[1:]...)
 	cmd.Env, cmd.Dir, cmd.Stdout, cmd.Stderr = process.Environ(), t.TempDir(), &out, &text
 	var exit *exec.ExitError
 	if err := cmd.Run(); err != nil && !errors.As(err, &exit) {
