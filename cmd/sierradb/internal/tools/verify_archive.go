@@ -85,9 +85,11 @@ type pieceAudit struct {
 	remnants []inspect.Remnant
 }
 
-// readAll lists the pieces again if one is gone, since its content has moved to a piece that was not listed.
+// readAll lists the pieces again if one is gone, since its content has moved to a piece that was not listed. It
+// leaves out the pieces that begin behind those of the first listing, or it would never catch up with a busy server.
 func (p *pieceAudit) readAll() error {
-	for range listingsMax {
+	var last uint64 // the highest entry in the first listing
+	for listing := range listingsMax {
 		names, err := p.store.List(p.dir)
 		if err != nil {
 			return err
@@ -95,6 +97,12 @@ func (p *pieceAudit) readAll() error {
 		slices.Sort(names)
 		isComplete := true
 		for _, name := range names {
+			piece, _ := archive.ParsePiece(name)
+			if listing == 0 {
+				last = max(last, piece.Last)
+			} else if piece.First > last {
+				continue
+			}
 			err := p.read(name)
 			if errors.Is(err, vfs.ErrNotExist) {
 				isComplete = false
