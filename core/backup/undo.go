@@ -149,6 +149,7 @@ func (u *undoing) take(at event.Place, f *segment.Frame, body *segment.Body) err
 // sparePurged keeps a record that a purge covers. It stays as a whole, so it may have streams without the prefix, too.
 func (u *undoing) sparePurged(r Reviewed) {
 	u.kept.Apply(&r.Record)
+	u.before = nil // what it deletes must not count against a later expiry
 	hasPrefix := func(f deletion.First) bool { return strings.HasPrefix(f.Stream.ID, u.Prefix) }
 	overlaps := strings.HasPrefix(r.Expiry.Prefix, u.Prefix) || strings.HasPrefix(u.Prefix, r.Expiry.Prefix)
 	if slices.ContainsFunc(r.Firsts, hasPrefix) || r.Kind == deletion.Expire && overlaps {

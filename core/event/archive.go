@@ -19,9 +19,10 @@ type ArchiveState struct {
 
 // ArchiveProof says which deletions of a bucket have reached the archive.
 type ArchiveProof struct {
-	Term  uint64      // of the leader that says so
-	Clean uint64      // a mark: the last point has the records up to there, and no object has what they have deleted
-	Why   ArchiveWait // Clean is not further on
+	Term   uint64      // of the leader that says so
+	Clean  uint64      // a mark: the last point has the records up to there, and no object has what they have deleted
+	Why    ArchiveWait // what keeps Clean from reaching the end of the log
+	Purged uint64      // the mark up to which the purge records in the last point reach
 }
 
 // ArchiveWait is why the archive may still have deleted content.

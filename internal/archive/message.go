@@ -95,7 +95,7 @@ func (r *Report) Encode() []byte {
 }
 
 func appendProof(b []byte, p event.ArchiveProof) []byte {
-	return varint.Append(b, p.Term, p.Clean, uint64(p.Why))
+	return varint.Append(b, p.Term, p.Clean, uint64(p.Why), p.Purged)
 }
 
 var errMalformed = errors.New("the message is malformed")
@@ -129,7 +129,8 @@ func (r *reader) text() string { return string(r.Bytes()) }
 func (r *reader) end() End { return End{Index: r.Uint(), CRC: uint32(r.AtMost(math.MaxUint32))} }
 
 func (r *reader) proof() event.ArchiveProof {
-	return event.ArchiveProof{Term: r.Uint(), Clean: r.Uint(), Why: event.ArchiveWait(r.AtMost(math.MaxUint8))}
+	return event.ArchiveProof{Term: r.Uint(), Clean: r.Uint(), Why: event.ArchiveWait(r.AtMost(math.MaxUint8)),
+		Purged: r.Uint()}
 }
 
 // perBucket reads the length of a list that is empty or has an item for each bucket.
@@ -159,7 +160,7 @@ func (r *reader) ask() *Ask {
 }
 
 func (r *reader) report() *Report {
-	const progressMin = 14 // bytes
+	const progressMin = 15 // bytes
 	report := &Report{Wanted: r.tick()}
 	for range r.Count(progressMin) {
 		report.Buckets = append(report.Buckets, Progress{

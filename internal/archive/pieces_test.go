@@ -111,7 +111,7 @@ var (
 			Proofs: []event.ArchiveProof{{Term: 11, Clean: 12, Why: event.ArchiveKeeps}, {}}}}
 	exampleReport = &Report{Wanted: 1, Buckets: []Progress{{}, {
 		Bucket: 1, Term: 2, History: 3, Tick: 4, Cut: End{5, 6}, TooLate: true, Shipped: 7, Least: 8, Foreign: true,
-		Err: "e", Proof: event.ArchiveProof{Term: 9, Clean: 10, Why: event.ArchivePurging},
+		Err: "e", Proof: event.ArchiveProof{Term: 9, Clean: 10, Why: event.ArchivePurging, Purged: 11},
 	}}}
 )
 

@@ -121,6 +121,7 @@ func (s *Shipper) Visit(v *Visit, p *Progress) (next *Job) {
 		last, _ := s.pieces.whole()
 		p.Shipped = last.Last
 		p.Proof.Clean, p.Proof.Why = s.prove(v)
+		p.Proof.Purged = uint64(s.purge.asked)
 	}
 	p.Least, p.Foreign = s.least, s.isForeign
 	p.Err = textOf(cmp.Or(err, s.shipping.err, s.upkeep.err))

@@ -91,6 +91,9 @@ func (p *proof) leftInArchive(c *event.Cluster, bucket int) string {
 		return "a new retention policy is still being applied: repeat the command"
 	case shown.Term < highestTerm(c, bucket): // the marks of an earlier term may be those of a lost history
 		return "its present leader has not reported on the archive yet, which takes up to " + spanText(2*a.Interval)
+	case deletion.Mark(shown.Clean) >= p.mark && p.Deletion.Purge && deletion.Mark(shown.Purged) < p.mark:
+		// Without that record, an undo after the loss of the site would take the content from an older backup.
+		return "the archive does not have the request yet, which usually takes up to " + spanText(2*a.Interval)
 	case deletion.Mark(shown.Clean) >= p.mark:
 		return ""
 	}

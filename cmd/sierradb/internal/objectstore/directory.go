@@ -169,7 +169,7 @@ func (d *directory) isAbsent(err error) bool { return errors.Is(err, fs.ErrNotEx
 func (d *directory) explain(err error) error {
 	switch {
 	case (errors.Is(err, fs.ErrNotExist) || errors.Is(err, syscall.ENOTDIR)) && !isDir(d.root):
-		return errors.New("there is no such directory: mount its disk, or create it")
+		return errors.New("there is no such directory: mount its disk, or create it below the mount point")
 	case errors.Is(err, syscall.ENOSPC), errors.Is(err, syscall.EDQUOT):
 		return errors.New("its disk is full: make room there, but delete no object of the archive")
 	case errors.Is(err, syscall.EROFS):

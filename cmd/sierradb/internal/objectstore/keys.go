@@ -74,6 +74,9 @@ func (k *keySource) find(cc *credentials.CredContext) (foundKeys, error) {
 		return foundKeys{keysOf(variable), "the environment"}, nil
 	}
 	name := variable(fileName)
+	if strings.ContainsAny(name, "\n=") { // an error about the file would show the keys
+		return foundKeys{}, errors.New(fileName + " must be the name of a file, and not its content")
+	}
 	isDefault := name == ""
 	if isDefault {
 		home, _ := os.UserHomeDir() // without one, the file is not found

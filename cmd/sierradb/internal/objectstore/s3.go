@@ -14,6 +14,7 @@ import (
 	"net"
 	"net/http"
 	"os"
+	"slices"
 	"strings"
 	"time"
 
@@ -30,6 +31,7 @@ type s3 struct {
 	bucket    string
 	prefix    string // "" or with a slash at its end
 	keys      *keySource
+	server    string // for errors; it names the endpoint, which the URL may lack
 	transport *http.Transport
 	// The writer never tries again. Otherwise a Put could succeed while its first try is still on its way, and that one
 	// could bring the object back after its deletion.
@@ -60,6 +62,7 @@ func openS3(t Target) (*s3, error) {
 		s.keys.role = &credentials.IAM{Client: &http.Client{Transport: transport, Timeout: connectMax}}
 	}
 	scheme, host, _ := strings.Cut(t.endpoint, "://")
+	s.server = host
 	o := minio.Options{
 		Creds: credentials.New(s.keys), Secure: scheme == "https", Transport: transport, MaxRetries: 1,
 		Region: cmp.Or(t.region, variable("AWS_REGION"), variable("AWS_DEFAULT_REGION")),
@@ -68,8 +71,13 @@ func openS3(t Target) (*s3, error) {
 		return nil, fmt.Errorf("the endpoint can't be used: %w", err)
 	}
 	o.MaxRetries = readTries
-	s.reader, err = minio.NewCore(host, &o)
-	return s, err
+	if s.reader, err = minio.NewCore(host, &o); err != nil {
+		return nil, fmt.Errorf("the endpoint can't be used: %w", err)
+	}
+	// The library would otherwise replace a host of AWS by another one, which a firewall may not allow.
+	s.writer.SetS3EnableDualstack(strings.Contains(host, "dualstack"))
+	s.reader.SetS3EnableDualstack(strings.Contains(host, "dualstack"))
+	return s, nil
 }
 
 // newTransport speaks HTTP/1.1 only, where a request that is given up closes its connection.
@@ -154,7 +162,8 @@ func (s *s3) list(r request, dir string) (names []string, err error) {
 		}
 		r.progress()
 		// Consoles create an empty object with the name of a folder.
-		if name, isBelow := strings.CutPrefix(object.Key, o.Prefix); isBelow && name != "" {
+		name, isBelow := strings.CutPrefix(object.Key, o.Prefix)
+		if isBelow && (name != "" || !strings.HasSuffix(object.Key, "/")) {
 			names = append(names, name)
 		}
 	}
@@ -163,10 +172,15 @@ func (s *s3) list(r request, dir string) (names []string, err error) {
 
 func (s *s3) delete(r request, name string) error {
 	err := s.writer.RemoveObject(r, s.bucket, s.prefix+name, minio.RemoveObjectOptions{})
-	if minio.ToErrorResponse(err).Code == minio.NoSuchKey {
-		return nil
+	if minio.ToErrorResponse(err).Code != minio.NoSuchKey {
+		return s.explain(err, "DeleteObject")
 	}
-	return s.explain(err, "DeleteObject")
+	// The library takes any bare 404 for a missing object, also that of a proxy whose server is down.
+	rests, err := s.list(r, name)
+	if err == nil && slices.Contains(rests, "") {
+		err = errors.New("the server answers DeleteObject with 404, but lists the object: check its proxy")
+	}
+	return err
 }
 
 func (s *s3) close() { s.transport.CloseIdleConnections() }

@@ -18,7 +18,14 @@ func (s *s3) explain(err error, action string) error {
 	if err == nil {
 		return nil
 	}
-	return errors.New(s.cause(err, action))
+	explained := errors.New(s.cause(err, action))
+	_, lacksKeys := errors.AsType[*keysError](err)
+	refusal, isRefusal := errors.AsType[minio.ErrorResponse](err)
+	isBusy := refusal.StatusCode >= http.StatusInternalServerError || refusal.StatusCode == http.StatusTooManyRequests
+	if lacksKeys || isRefusal && !isBusy {
+		return lastingError{explained}
+	}
+	return explained
 }
 
 func (s *s3) cause(err error, action string) string {
@@ -46,9 +53,10 @@ func (s *s3) cause(err error, action string) string {
 func (s *s3) refused(e minio.ErrorResponse, action string) string {
 	switch e.Code {
 	case "NoSuchBucket":
-		return fmt.Sprintf("there is no bucket %s: create it, or correct its name or the endpoint", s.bucket)
+		return fmt.Sprintf("there is no bucket %s: create it, or correct its name or the endpoint %s", s.bucket, s.server)
 	case "InvalidAccessKeyId", "SignatureDoesNotMatch", "InvalidToken", "ExpiredToken", "Unauthorized":
-		return fmt.Sprintf("the server refuses the keys from %s (%s): correct them", s.keys.origin(), e.Code)
+		return fmt.Sprintf("the server refuses the keys from %s (%s): correct them, or the endpoint %s",
+			s.keys.origin(), e.Code, s.server)
 	case "RequestTimeTooSkewed":
 		return "the server refuses the time of this machine: set its clock"
 	case "AuthorizationHeaderMalformed", "InvalidRegion", "PermanentRedirect", "IllegalLocationConstraintException":

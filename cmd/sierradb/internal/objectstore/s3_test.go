@@ -176,3 +176,51 @@ func TestS3_EndpointFromTheEnvironment(t *testing.T) {
 		t.Errorf("the endpoint is %s, expected %s", got, endpoint)
 	}
 }
+
+func TestS3_KeysInPlaceOfTheirFile(t *testing.T) {
+	useKeys(t)
+	t.Setenv(idName, "")
+	t.Setenv(secretName, "")
+	t.Setenv(fileName, "[default]\naws_secret_access_key = "+testSecret)
+	s := open(t, urlOf(serve(t, new(bucket).ServeHTTP)), Options{Limit: forever})
+	expectError(t, s.Put("x", nil), "must be the name of a file")
+}
+
+// A proof of deletion relies on each Delete that has succeeded.
+func TestS3_DeleteDistrustsABare404(t *testing.T) {
+	useKeys(t)
+	b := new(bucket)
+	must(t, b.objects.Put("a/b/x", []byte("deleted content")))
+	s := open(t, urlOf(serve(t, func(w http.ResponseWriter, r *http.Request) {
+		if r.Method == http.MethodDelete {
+			w.WriteHeader(http.StatusNotFound)
+		} else {
+			b.ServeHTTP(w, r)
+		}
+	})), Options{Limit: forever})
+	expectError(t, s.Delete("x"), "lists the object")
+	must(t, s.Delete("y"))
+}
+
+func TestS3_ReadsOutlastAnOutage(t *testing.T) {
+	useKeys(t)
+	b := new(bucket)
+	must(t, b.objects.Put("a/b/x", []byte("whole")))
+	var failures atomic.Int32
+	s := open(t, urlOf(serve(t, func(w http.ResponseWriter, r *http.Request) {
+		if failures.Add(-1) >= 0 {
+			refuse(w, http.StatusInsufficientStorage, "Outage", "") // the library does not repeat this one by itself
+		} else {
+			b.ServeHTTP(w, r)
+		}
+	})), Options{Limit: forever, Pauses: make([]time.Duration, 3)})
+	for _, c := range []struct {
+		failures int32
+		succeeds bool
+	}{{1, false}, {0, true}, {3, true}, {4, false}} {
+		failures.Store(c.failures)
+		if _, err := s.Get("x"); (err == nil) != c.succeeds {
+			t.Errorf("after %d failures, the error is %v", c.failures, err)
+		}
+	}
+}

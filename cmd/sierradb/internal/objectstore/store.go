@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"sync/atomic"
 	"time"
 
 	"sierradb/core/actor"
@@ -18,6 +19,9 @@ type Options struct {
 	Limit time.Duration
 	// DataDir is the directory of the database, in which the store must not lie, or "".
 	DataDir string
+	// Pauses are those between further tries of a read from S3, once any read has succeeded. So a short outage does not
+	// end a long restore, and a wrong endpoint is still reported at once.
+	Pauses []time.Duration
 }
 
 // RequestsMax is how many requests may be under way, with those that were given up and still hang. Each has one file
@@ -30,6 +34,8 @@ type Store struct {
 	backend  backend
 	limit    time.Duration
 	deadline time.Time // of Put; zero if there is none
+	pauses   []time.Duration
+	hasRead  *atomic.Bool
 
 	open     context.Context
 	close    context.CancelCauseFunc
@@ -67,11 +73,15 @@ func Open(t Target, o Options) (*Store, error) {
 			return nil, err
 		}
 	}
-	return newStore(t, b, o.Limit), nil
+	s := newStore(t, b, o.Limit)
+	if t.Dir == "" {
+		s.pauses = o.Pauses
+	}
+	return s, nil
 }
 
 func newStore(t Target, b backend, limit time.Duration) *Store {
-	s := &Store{target: t, backend: b, limit: limit, requests: make(chan struct{}, RequestsMax)}
+	s := &Store{target: t, backend: b, limit: limit, hasRead: new(atomic.Bool), requests: make(chan struct{}, RequestsMax)}
 	s.open, s.close = context.WithCancelCause(context.Background())
 	return s
 }
@@ -104,7 +114,7 @@ func (s *Store) Put(name string, data []byte) error {
 
 // Get implements [archive.Store].
 func (s *Store) Get(name string) ([]byte, error) {
-	data, err := run(s.open, s, func(r request) ([]byte, error) { return s.backend.get(r, name) })
+	data, err := read(s, func(r request) ([]byte, error) { return s.backend.get(r, name) })
 	if errors.Is(err, vfs.ErrNotExist) {
 		err = missingError(name)
 	}
@@ -119,13 +129,35 @@ func (e missingError) Unwrap() error { return vfs.ErrNotExist }
 
 // List implements [archive.Store].
 func (s *Store) List(dir string) ([]string, error) {
-	return run(s.open, s, func(r request) ([]string, error) { return s.backend.list(r, dir) })
+	return read(s, func(r request) ([]string, error) { return s.backend.list(r, dir) })
 }
 
 // Delete implements [archive.Store].
 func (s *Store) Delete(name string) error {
 	_, err := run(s.open, s, func(r request) (any, error) { return nil, s.backend.delete(r, name) })
 	return err
+}
+
+// lastingError is a failure that another try would not change.
+type lastingError struct{ error }
+
+// read runs a request that may be repeated.
+func read[T any](s *Store, do func(request) (T, error)) (T, error) {
+	for try := 0; ; try++ {
+		value, err := run(s.open, s, do)
+		if err == nil {
+			s.hasRead.Store(true)
+		}
+		_, isLasting := errors.AsType[lastingError](err)
+		if err == nil || isLasting || errors.Is(err, vfs.ErrNotExist) || try == len(s.pauses) || !s.hasRead.Load() {
+			return value, err
+		}
+		select {
+		case <-time.After(s.pauses[try]):
+		case <-s.open.Done():
+			return value, err
+		}
+	}
 }
 
 // run does a request in a goroutine of its own, because nothing interrupts a call to a file system that hangs.

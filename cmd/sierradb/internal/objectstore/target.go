@@ -34,9 +34,10 @@ const Form = "s3://BUCKET/PREFIX?endpoint=https://HOST&region=REGION"
 
 var (
 	// urlLike also matches what lacks its scheme, so that no keys are taken for the name of a directory, and shown.
-	urlLike    = regexp.MustCompile(`(?i)://|^s3:|^[^/]*:[^@]*@|\?\w+=`)
-	bucketName = regexp.MustCompile(`^[A-Za-z0-9][\w.-]{1,61}[A-Za-z0-9]$`)
-	regionName = regexp.MustCompile(`^[\w-]+$`)
+	urlLike      = regexp.MustCompile(`(?i)://|^s3:|^[^/]*:[^@]*@|\?\w+=`)
+	bucketName   = regexp.MustCompile(`^[A-Za-z0-9][\w.-]{1,61}[A-Za-z0-9]$`)
+	optionInPath = regexp.MustCompile(`[&;/](endpoint|region|role|allow_http)=`)
+	regionName   = regexp.MustCompile(`^[\w-]+$`)
 )
 
 // IsURL reports whether a text is meant as a URL, and not as the name of a directory.
@@ -72,6 +73,9 @@ func parseURL(text string) (Target, error) {
 	if !bucketName.MatchString(u.Host) {
 		return Target{}, errors.New("s3:// must be followed by the name of a bucket; the server's address goes into " +
 			"?endpoint=https://HOST")
+	}
+	if optionInPath.MatchString(u.Path) {
+		return Target{}, errors.New("the first option of a URL follows a ?, as in " + Form)
 	}
 	t := Target{bucket: u.Host, prefix: strings.Trim(path.Clean("/"+u.Path), "/")}
 	query, err := url.ParseQuery(u.RawQuery)

@@ -43,6 +43,7 @@ func TestParse_Refuses(t *testing.T) {
 		"s3://events?role=" + testSecret:                 "true or false",
 		"s3://" + keys + "/events":                       "has the form",
 		"s3://events#" + testSecret:                      "has the form",
+		"s3://events/p&endpoint=https://host":            "follows a ?",
 		"s3:/events":                                     "name of a bucket",
 		"https://host/events":                            "has the form",
 		"events/prod?region=r":                           "has the form",

@@ -22,6 +22,10 @@ import (
 // requestMax is how long a tool waits for an archive that sends nothing.
 const requestMax = time.Minute
 
+// pauses let a tool outlast two minutes in which the object store is down or overloaded.
+var pauses = []time.Duration{time.Second, 4 * time.Second, 10 * time.Second, 15 * time.Second, 30 * time.Second,
+	time.Minute}
+
 // anyFrames is for a source that only fills gaps. Checksums prove each frame that is taken from it.
 var anyFrames = archivefs.Options{AcceptMissing: true, BehindPoint: true}
 
@@ -84,7 +88,7 @@ func (c *toolCall) openArchive(name string, o archivefs.Options) (_ *openedArchi
 	if _, isOne := archive.ParseDirectory(last + "/"); isOne {
 		a.target, a.dir = parent, last+"/"
 	}
-	if a.store, err = objectstore.Open(a.target, objectstore.Options{Limit: requestMax}); err != nil {
+	if a.store, err = objectstore.Open(a.target, objectstore.Options{Limit: requestMax, Pauses: pauses}); err != nil {
 		return nil, err
 	}
 	c.archives = append(c.archives, a)

@@ -25,6 +25,10 @@ func (c *restoreCall) describeArchives() (asJSON []jsonArchive, notes []string) 
 		if j.Behind > 0 && c.mode == "" && !c.acceptLoss {
 			notes = append(notes, "the entries behind the point may lack their causes, and only --accept-loss restores them")
 		}
+		if j.Behind > 0 {
+			notes = append(notes, "deletions behind the point are not applied: before clients connect, repeat the erasures "+
+				"that were requested since its time")
+		}
 		notes = append(notes, j.Missing...)
 	}
 	return asJSON, notes
