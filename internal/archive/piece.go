@@ -122,6 +122,9 @@ func DecodePiece(p Piece, seed uint32, object []byte) (Content, error) {
 		}
 		c.Header, c.Frames = plain[:size], plain[size:]
 	}
+	if err := segment.RestoreChecksums(c.Frames, seed, p.Prev); err != nil {
+		return Content{}, err
+	}
 	end := p.Before()
 	err = c.Walk(func(_ int64, f *segment.Frame) error {
 		if !end.isFollowedBy(f) {
@@ -196,6 +199,7 @@ func (b *builder) add(f *segment.Frame) (err error) {
 var errOtherHistory = errors.New("the log does not continue the pieces in the archive")
 
 func (b *builder) put(store Store, dir string) error {
+	segment.StripChecksums(b.plain[int64(len(b.plain))-b.Bytes:])
 	object := compress(b.plain)
 	b.plain = nil
 	return store.Put(dir+b.Name(), object)
