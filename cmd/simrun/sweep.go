@@ -78,7 +78,7 @@ func sweep(f *flags, stdout, stderr io.Writer) int {
 			fmt.Fprintf(stdout, "seed %d: %s\n%sreplay: %s\n", r.Seed, r.Violation, r.Stack, f.replay(r))
 		case i < reportedInFull:
 			runOne(&flags{seed: r.Seed, lines: f.lines, without: f.without, nodes: f.nodes, replicas: f.replicas,
-				journal: f.journal},
+				journal: f.journal, archive: f.archive},
 				stdout, stderr)
 		default:
 			fmt.Fprintf(stdout, "seed %d: %.400s\nreplay: %s\n", r.Seed, r.Violation, f.replay(r))
