@@ -72,6 +72,7 @@ func (c *Client) lostByStream(
 	ofEach := position
 	ofEach.Streams = 0 // what holds for all of the streams holds for each
 	refused := ofEach.String()
+	position.History = 0
 	all := make(map[PartitionID]uint64)
 	forks := make(map[route.BucketID]event.Place)
 	for _, s := range what.streams {
@@ -83,6 +84,7 @@ func (c *Client) lostByStream(
 		if err != nil {
 			return nil, "", &Error{Code: "INVALIDARG", Text: err.Error()}
 		}
+		position.History = max(position.History, resumed.History) // a position at the beginning has 0 in every store
 		for partition, sequence := range lost {
 			all[partition] = sequence
 			b := route.BucketOf(route.PartitionID(partition), buckets)

@@ -162,6 +162,10 @@ func TestOnLost_NoLostEventFollowsTheCallback(t *testing.T) {
 func TestOnLost_AsksByStreamWithoutTheRightToReadAll(t *testing.T) {
 	at := func(streams uint32, offset int64) string {
 		p := event.Position{Cluster: 1, Streams: streams, Places: []event.Place{{Segment: 1, Offset: offset, CRC: 5}}}
+		p.History = 7
+		if offset == 800 {
+			p.History = 9 // of the store before the restore
+		}
 		return p.String()
 	}
 	addr, stop := answerEach(t, func(c *fakeConn, cmd []string) {
