@@ -53,6 +53,11 @@ type Bucket struct {
 	Err error
 }
 
+// mayKeepOlderFrames reports whether the copy may have frames that were not compared with those of the original.
+func (b Bucket) mayKeepOlderFrames() bool {
+	return b.Err != nil || slices.ContainsFunc(b.Corruption, func(d Corruption) bool { return d.Segment > 0 })
+}
+
 // Corruption is a corrupt range of the original.
 type Corruption struct {
 	inspect.Corruption
@@ -193,6 +198,9 @@ func (c *Copy) Step() (more bool, err error) {
 	case c.round.repeat:
 		c.beginRound(c.round.number + 1)
 		return true, nil
+	}
+	if c.revised && slices.ContainsFunc(c.Buckets, Bucket.mayKeepOlderFrames) {
+		c.stale = false // they may be undone records, so a repair must still know the backup as the older one
 	}
 	id := c.Identity
 	if c.plan != nil {

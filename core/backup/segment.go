@@ -408,9 +408,6 @@ func (w *segmentWriter) record(isWritten bool) {
 	c.count(w.bucket, number, isWritten)
 	r.last = number
 	r.isShort = w.action == keeping
-	if w.action == keeping && c.revised {
-		c.stale = false // the file may have undone records, so a repair must still know the backup as the older one
-	}
 	if isWritten && w.segment.Packed != nil {
 		c.round.noteCompacted(w.bucket.ID)
 	}

@@ -45,6 +45,9 @@ func TestUndo_RepairDoesNotDeleteAgain(t *testing.T) {
 	continued := newDisk() // an older backup that could not take the corrupt segment of the undone store
 	run(t, trimmed[0].FS, continued, backup.Options{}, nil)
 	run(t, spoiled(offsetOf(untouched.Payload)), continued, backup.Options{}, nil)
+	patched := newDisk() // an older backup whose record lies where the undone store is corrupt
+	run(t, trimmed[0].FS, patched, backup.Options{}, nil)
+	run(t, spoiled(inRecord), patched, backup.Options{}, nil)
 
 	for what, c := range map[string]struct {
 		offset   int64
@@ -53,6 +56,7 @@ func TestUndo_RepairDoesNotDeleteAgain(t *testing.T) {
 	}{
 		"the record from before the undo":    {inRecord, trimmed[0].FS, false},
 		"the record from a continued backup": {inRecord, continued, false},
+		"the record from a patched backup":   {inRecord, patched, false},
 		"the record from after the undo":     {inRecord, newer, true},
 		"a revived event from its tombstone": {offsetOf(revived.Payload), compacted, false},
 		"another event from before the undo": {offsetOf(untouched.Payload), compacted, true},
@@ -70,4 +74,29 @@ func TestUndo_RepairDoesNotDeleteAgain(t *testing.T) {
 			}
 		})
 	}
+
+	t.Run("store.state is lost, too", func(t *testing.T) {
+		fs := spoiled(inRecord)
+		must(t, fs.Remove("store.state"))
+		p, err := repair.New(fs, repair.Options{From: trimmed[0].FS, AcceptLoss: true})
+		must(t, err)
+		if len(p.Left) != 1 || !strings.Contains(p.Left[0].Reason, "a restore has undone") || len(p.Losses) > 0 ||
+			!strings.Contains(p.Actions[0].Note, "was not restored") {
+			t.Errorf("the repair does %+v, and leaves %+v", p.Actions, p.Left)
+		}
+	})
+	t.Run("a second repair goes on if there was no undo", func(t *testing.T) {
+		fs := newDisk()
+		run(t, trimmed[0].FS, fs, backup.Options{}, nil)
+		must(t, fs.Corrupt(name, inRecord, []byte("spoiled")))
+		must(t, fs.Remove("store.state"))
+		for _, left := range []int{1, 0} {
+			p, err := repair.New(fs, repair.Options{From: trimmed[0].FS})
+			must(t, err)
+			must(t, p.Apply())
+			if len(p.Left) != left {
+				t.Fatalf("the repair leaves %+v, want %d", p.Left, left)
+			}
+		}
+	})
 }

@@ -38,6 +38,7 @@ func (p *Plan) readIdentity() error {
 		return err
 	default:
 		id = p.source
+		p.isIdentityCopied = true
 		a.Reason, a.How = err.Error(), "from the copy"
 		// The backup may be older than the store's first map. If the store counted as one without a map, its replicas
 		// would get back their founding Raft ids, which must not be used again.
@@ -55,6 +56,9 @@ func (p *Plan) readIdentity() error {
 	if lost && id.HasPeers() {
 		a.Note = fmt.Sprintf("the directory is that of node %d now, as the copy: only use it if it was, "+
 			"and was not restored from a backup since", id.Index())
+	} else if lost {
+		a.Note = "the directory has the cluster id of the copy now: only use it if it was not restored from a backup " +
+			"since the copy was made"
 	}
 	p.identity = id
 	p.Actions = append(p.Actions, a)

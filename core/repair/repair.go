@@ -72,6 +72,8 @@ type Plan struct {
 	o        Options
 	source   core.Identity           // of the source
 	isCut    map[event.BucketID]bool // the buckets whose logs were cut before lost entries
+
+	isIdentityCopied bool // store.state is lost, so identity does not show whether the store was restored since
 }
 
 // ErrOtherStore is returned if the source belongs to another store.

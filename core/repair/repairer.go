@@ -180,6 +180,11 @@ func (r *repairer) fromSource(d *inspect.Corruption, a *Action) (bool, error) {
 	}
 	if undone, err := r.mayBeUndone(parts); err != nil {
 		return false, err
+	} else if undone && r.isIdentityCopied {
+		d.Reason += "; the copy is not used here yet, because it may have deletions that a restore has undone, and " +
+			"store.state is lost: if the store was not restored since the copy was made, repair it a second time"
+		r.o.AcceptLoss = false // the second repair may still get these entries
+		return false, nil
 	} else if undone {
 		d.Reason += "; the copy is not used here, because it may have deletions that a restore has undone: " +
 			"name a backup that was made after that restore, or repeat the restore"

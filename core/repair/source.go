@@ -62,7 +62,7 @@ func (r *repairer) committed(d *inspect.Corruption, parts []inspect.Part) ([]ins
 // mayBeUndone reports whether the source's parts may mean something else than the frames that the log has lost. An undo
 // turns records into tombstones and tombstones into events, and no checksum shows that.
 func (r *repairer) mayBeUndone(parts []inspect.Part) (bool, error) {
-	if r.identity.SameRevision(r.Plan.source) {
+	if r.identity.SameRevision(r.Plan.source) && !r.isIdentityCopied {
 		return false, nil
 	}
 	for _, p := range parts {
