@@ -2,7 +2,9 @@ package core
 
 import (
 	"encoding/binary"
+	"math"
 
+	"sierradb/core/bucket"
 	"sierradb/core/event"
 
 	"github.com/google/uuid"
@@ -12,17 +14,22 @@ import (
 // preserve it. Bytes 0 to 6 are those of the source: positions name the database by them ([event.ClusterOf]), and they
 // have the mark of [IsProtected]. The others are new, so that a node of the lost cluster is a stranger:
 //
-//	 7  revision  3    random; with the bits revisedMark, drawn by the last restore that has rewritten frames
-//	10  random    2
+//	 7  revision  3    random, but for the marks; with revisedMark, drawn by the last restore that has rewritten frames
+//	10  term      u16  the RestoredAt of the source, divided by bucket.CutTerms
 //	12  parent    u16  the history of the source
 //	14  history   u16  random; less its multiples of event.UnknownHistory-1, and plus 1, the history of the store
 const (
 	revisionAt  = 7
 	revisionEnd = 10
+	termAt      = 10
 	parentAt    = 12
 	historyAt   = 14
 
-	revisedMark = 0xc0 // in byte 8, where no random UUID has both bits
+	// The marks are the top two bits of byte 8. A random UUID has 10 there, and so has the id of a store that a release
+	// before 0.5.0 has restored.
+	markAt       = 8
+	restoredMark = 0x40
+	revisedMark  = 0xc0 // includes restoredMark
 )
 
 // Restored returns the identity of a store that is restored from this one, on a new node with a random id. The store
@@ -32,11 +39,13 @@ func (id Identity) Restored(node uuid.UUID, restoredAt uint64, isRevised bool) I
 	source := id.Cluster
 	id.Node = node
 	copy(id.Cluster[revisionAt:], node[revisionAt:])
+	id.Cluster[markAt] = id.Cluster[markAt]&^revisedMark | restoredMark
 	if isRevised {
-		id.Cluster[8] |= revisedMark
+		id.Cluster[markAt] |= revisedMark
 	} else if revisionOf(source) != "" {
 		copy(id.Cluster[revisionAt:], revisionOf(source))
 	}
+	binary.BigEndian.PutUint16(id.Cluster[termAt:], uint16(min(id.RestoredAt()/bucket.CutTerms, math.MaxUint16)))
 	binary.BigEndian.PutUint16(id.Cluster[parentAt:], uint16(parent))
 	for drawnHistory(id.Cluster) == parent || drawnHistory(id.Cluster) == grandparent {
 		id.Cluster[historyAt+1]++
@@ -56,8 +65,21 @@ func (s *Store) Histories() (own, parent event.History) {
 	return histories(s.Cluster(), s.RestoredAt())
 }
 
+// hasDescent reports whether [Identity.Restored] has made a cluster id.
+func hasDescent(cluster uuid.UUID, restoredAt uint64) bool {
+	return restoredAt > 0 && cluster[markAt]&restoredMark != 0
+}
+
+// parentRestoredAt returns [bucket.Options.ParentRestoredAt].
+func parentRestoredAt(cluster uuid.UUID, restoredAt uint64) uint64 {
+	if !hasDescent(cluster, restoredAt) {
+		return 0
+	}
+	return uint64(binary.BigEndian.Uint16(cluster[termAt:])) * bucket.CutTerms
+}
+
 func histories(cluster uuid.UUID, restoredAt uint64) (own, parent event.History) {
-	if restoredAt == 0 {
+	if !hasDescent(cluster, restoredAt) {
 		return 0, event.UnknownHistory
 	}
 	return drawnHistory(cluster), min(event.History(binary.BigEndian.Uint16(cluster[parentAt:])), event.UnknownHistory)
@@ -69,7 +91,7 @@ func drawnHistory(cluster uuid.UUID) event.History {
 
 // revisionOf returns the bytes that the last restore with an undo has drawn, or "" if there was none.
 func revisionOf(cluster uuid.UUID) string {
-	if cluster[8]&revisedMark != revisedMark {
+	if cluster[markAt]&revisedMark != revisedMark {
 		return ""
 	}
 	return string(cluster[revisionAt:revisionEnd])

@@ -4,6 +4,7 @@ import (
 	"testing"
 
 	"sierradb/core/actor"
+	"sierradb/core/bucket"
 	"sierradb/core/event"
 )
 
@@ -32,5 +33,22 @@ func TestRestored_KnowsItsDescent(t *testing.T) {
 	}
 	if !undone.SameRevision(undone.Restored(NewNode(r), 6, false)) {
 		t.Error("a plain restore has changed the revision")
+	}
+}
+
+// A release before 0.5.0 has drawn the end of the cluster id at random, and has handed out the history 0.
+func TestRestored_ByAnOlderRelease(t *testing.T) {
+	const term = 3*bucket.CutTerms + 7
+	r := actor.NewRand(1)
+	id := Identity{Cluster: newCluster(r)}.Alone(term)
+	if own, parent := histories(id.Cluster, term); own != 0 || parent != event.UnknownHistory {
+		t.Errorf("the store has the history %d and the parent %d", own, parent)
+	}
+	id = id.Restored(NewNode(r), term+1, false)
+	if own, parent := histories(id.Cluster, term+1); own == 0 || parent != 0 {
+		t.Errorf("its restore has the history %d and the parent %d", own, parent)
+	}
+	if got := parentRestoredAt(id.Cluster, term+1); got != 3*bucket.CutTerms {
+		t.Errorf("the parent is said to be restored at term %d", got)
 	}
 }

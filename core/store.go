@@ -244,6 +244,7 @@ func (s *Store) openBucket(id event.BucketID, existing bool) (*bucket.Bucket, er
 		RestoredAt: s.identity.group.restoredAt, DeletionMemory: &s.deletions, QueueBytes: s.o.QueueBytes,
 		Format: s.format.ofLogs(), RaiseFormat: s.format.raiseLogs, CurrentFormat: s.format.ofLogs,
 		Journalled: s.journal != nil, Reserve: s.reserve, PlainSegments: s.o.PlainSegments, Blocks: &s.blocks,
+		ParentRestoredAt: parentRestoredAt(s.Cluster(), s.RestoredAt()),
 	})
 }
 

@@ -62,10 +62,13 @@ type Options struct {
 	Marks  Marks // with several voters
 	// TableEvents is how many events the memtable takes before it is written to an index file; 0 means no limit.
 	TableEvents int
-	TableBytes  int64        // the memtable is also written when it takes so much memory; 0: no limit
-	QueueBytes  int64        // the bucket's share of memory for appends; it limits the buffer that is kept; 0: any
-	RestoredAt  uint64       // changes of members up to this term don't count: they belong to a lost cluster
-	Names       *index.Names // collects the streams that are not under their default partition key; may be nil
+	TableBytes  int64  // the memtable is also written when it takes so much memory; 0: no limit
+	QueueBytes  int64  // the bucket's share of memory for appends; it limits the buffer that is kept; 0: any
+	RestoredAt  uint64 // changes of members up to this term don't count: they belong to a lost cluster
+	// ParentRestoredAt is the RestoredAt of the store from which this one was restored, rounded down to a multiple of
+	// [CutTerms].
+	ParentRestoredAt uint64
+	Names            *index.Names // collects the streams that are not under their default partition key; may be nil
 	// DeletionMemory counts the memory of deletions, together with that of the other buckets; it may be nil.
 	DeletionMemory *deletion.Memory
 	Hooks          actor.Hooks // nil: none

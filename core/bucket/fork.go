@@ -36,7 +36,7 @@ func (b *Bucket) ForkBefore(p event.Place, beforeRestore bool, recoveries []Reco
 	}
 	entries, known := b.forks(beforeRestore, recoveries)
 	if !known {
-		return refuse("an ECLUSTER RECOVER was interrupted, or made by an older release")
+		return refuse("an ECLUSTER RECOVER was interrupted")
 	}
 	var before []event.Place
 	for _, entry := range entries {
@@ -63,13 +63,15 @@ func (b *Bucket) ForkBefore(p event.Place, beforeRestore bool, recoveries []Reco
 }
 
 // forks returns the entries behind which a reader may have left the log, in ascending order. known is false if a
-// recovery has not recorded its fork.
+// recovery has not recorded its fork. Only the forks in the lifetime of the reader's store count. Each of them has
+// raised the term by at least CutTerms, so a rounded beginning of that lifetime is exact enough.
 func (b *Bucket) forks(beforeRestore bool, recoveries []Recovery) (entries []uint64, known bool) {
-	restoredAt := b.opts.RestoredAt
-	counts := func(term uint64) bool { return (term <= restoredAt) == beforeRestore }
+	began, ended := b.opts.RestoredAt, uint64(math.MaxUint64)
 	if beforeRestore {
+		began, ended = b.opts.ParentRestoredAt, b.opts.RestoredAt
 		entries = append(entries, b.lastRestored())
 	}
+	counts := func(term uint64) bool { return term >= began+CutTerms && term <= ended }
 	for _, r := range recoveries {
 		if !counts(r.Term) {
 			continue
@@ -81,9 +83,7 @@ func (b *Bucket) forks(beforeRestore bool, recoveries []Recovery) (entries []uin
 	}
 	previous := uint64(0)
 	for _, run := range b.terms {
-		if run.term > restoredAt {
-			previous = max(previous, restoredAt) // a restore gives all buckets the highest term of any
-		}
+		previous = max(previous, began) // a restore gives all buckets the highest term of any
 		if counts(run.term) && (run.term-previous)%RecoveryTerms >= CutTerms && run.first-1 <= b.applied {
 			entries = append(entries, run.first-1)
 		}

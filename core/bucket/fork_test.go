@@ -51,19 +51,20 @@ func TestForkBefore(t *testing.T) {
 	want(refused, ends[2], parent)
 	want(refused, beyond, own) // the loss has left no record, and it is not that of the restore
 
-	want(4, beyond, own, recoveredAt(1, 1), recoveredAt(later, 4))
-	want(refused, ends[4], own, recoveredAt(later, 4))
+	const inParent, inOwn = restoredAt, later + bucket.RecoveryTerms // terms of recoveries
+	want(4, beyond, own, recoveredAt(inParent, 1), recoveredAt(inOwn, 4))
+	want(refused, ends[4], own, recoveredAt(inOwn, 4))
 
 	// The reader may have missed two losses.
-	want(2, beyond, parent, recoveredAt(later, 4))
-	want(1, beyond, parent, recoveredAt(1, 1))
-	want(3, beyond, own, recoveredAt(later, 3), recoveredAt(later, 4))
+	want(2, beyond, parent, recoveredAt(inOwn, 4))
+	want(1, beyond, parent, recoveredAt(inParent, 1))
+	want(3, beyond, own, recoveredAt(inOwn, 3), recoveredAt(inOwn, 4))
 
 	// A recovery was interrupted.
-	want(refused, beyond, parent, bucket.Recovery{Term: 1})
-	want(2, beyond, parent, bucket.Recovery{Term: later})
-	want(refused, beyond, own, bucket.Recovery{Term: later}, recoveredAt(later, 4))
-	want(4, beyond, own, bucket.Recovery{Term: 1}, recoveredAt(later, 4))
+	want(refused, beyond, parent, bucket.Recovery{Term: inParent})
+	want(2, beyond, parent, bucket.Recovery{Term: inOwn})
+	want(refused, beyond, own, bucket.Recovery{Term: inOwn}, recoveredAt(inOwn, 4))
+	want(4, beyond, own, bucket.Recovery{Term: inParent}, recoveredAt(inOwn, 4))
 
 	add(later + bucket.RecoveryTerms + bucket.CutTerms + 1) // a repair has cut the log
 	want(5, beyond, own)
@@ -81,13 +82,48 @@ func TestForkBefore(t *testing.T) {
 
 // A reader that is taken back further than its loss would discard deleted events for good.
 func TestForkBefore_SeveralLossesAndADeletion(t *testing.T) {
+	const term = bucket.RecoveryTerms + 1
 	f := newDeletingLog(t)
 	f.record(trim("a", 1))
 	beyond := event.Place{Segment: 99}
-	_, err := f.ForkBefore(beyond, false, []bucket.Recovery{recoveredAt(1, 2)})
+	_, err := f.ForkBefore(beyond, false, []bucket.Recovery{recoveredAt(term, 2)})
 	must(t, err)
-	_, err = f.ForkBefore(beyond, false, []bucket.Recovery{recoveredAt(1, 1), recoveredAt(1, 2)})
+	_, err = f.ForkBefore(beyond, false, []bucket.Recovery{recoveredAt(term, 1), recoveredAt(term, 2)})
 	if !errors.Is(err, event.ErrWrongPosition) {
 		t.Errorf("got %v", err)
+	}
+}
+
+// The readers of a restored store can't have missed what happened before that store was made.
+func TestForkBefore_SecondRestore(t *testing.T) {
+	const recovered = 2 + bucket.CutTerms + bucket.RecoveryTerms
+	const first = recovered + 3*bucket.CutTerms + 5 // another bucket had that term at the first restore
+	for what, c := range map[string]struct {
+		term uint64 // of the first restored store's entries
+		fork int
+	}{
+		"no fork between the restores": {first + 1, 5},
+		"a cut between the restores":   {first + bucket.CutTerms + 1, 3},
+	} {
+		t.Run(what, func(t *testing.T) {
+			o := options
+			o.ParentRestoredAt = first - first%bucket.CutTerms
+			o.RestoredAt = c.term
+			b, err := bucket.Open(vfs.NewMem(vfs.MemOptions{}), dir, o)
+			must(t, err)
+			s := newScript(1, nil)
+			ends := []event.Place{{}} // by entry
+			for _, term := range []uint64{1, 2 + bucket.CutTerms, recovered, c.term, c.term, c.term + 1} {
+				e := s.txn(term, b.LastIndex()+1, b.LastIndex(), 2, 100)
+				must(t, b.SaveState(segment.State{Term: term, Vote: 1}, true))
+				must(t, errors.Join(b.Append([]segment.Entry{e}), b.Apply(e)))
+				ends = append(ends, b.End())
+			}
+			fork, err := b.ForkBefore(event.Place{Segment: 99}, true, []bucket.Recovery{{Term: recovered}})
+			if err != nil || fork != ends[c.fork] {
+				t.Errorf("got %v, %v; want the end of entry %d of %v", fork, err, c.fork, ends)
+			}
+			must(t, b.Close())
+		})
 	}
 }

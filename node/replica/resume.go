@@ -1,7 +1,7 @@
 package replica
 
 import (
-	"bytes"
+	"math"
 
 	pb "go.etcd.io/raft/v3/raftpb"
 	"google.golang.org/protobuf/encoding/protowire"
@@ -55,12 +55,17 @@ func (r *Replica) lastShared() *uint64 {
 // lastShared. Older releases skip a field that they don't know, whereas they would misread a longer context.
 const forkField protowire.Number = 100
 
-// withFork adds a fork to a change, unless the fork is nil.
+// unknownFork is the value of forkField for a fork that is nil.
+const unknownFork = math.MaxUint64
+
+// withFork adds a fork to a change.
 func withFork(c *pb.ConfChangeV2, fork *uint64) *pb.ConfChangeV2 {
+	value := uint64(unknownFork)
 	if fork != nil {
-		tag := protowire.AppendTag(nil, forkField, protowire.VarintType)
-		c.ProtoReflect().SetUnknown(protowire.AppendVarint(tag, *fork))
+		value = *fork
 	}
+	tag := protowire.AppendTag(nil, forkField, protowire.VarintType)
+	c.ProtoReflect().SetUnknown(protowire.AppendVarint(tag, value))
 	return c
 }
 
@@ -71,30 +76,31 @@ type Recovery = struct {
 	Fork *uint64
 }
 
-// recoveriesIn returns what some changes of members record of ECLUSTER RECOVER.
+// recoveriesIn returns what some changes of members record of ECLUSTER RECOVER. It leaves out the recoveries of
+// releases before 0.5.0, which have no forkField and would otherwise keep all readers from resuming after a later loss.
 func recoveriesIn(changes []segment.Entry) (recoveries []Recovery) {
 	for _, e := range changes {
 		c := new(pb.ConfChangeV2)
 		if proto.Unmarshal(e.Data, c) != nil {
 			continue // the replica has reported it when it started
 		}
-		if context := c.GetContext(); len(context) > memberSize && bytes.HasPrefix(context, []byte(soleMark)) {
-			recoveries = append(recoveries, Recovery{Term: e.Term, Fork: forkOf(c)})
+		if fork, has := forkOf(c); has {
+			recoveries = append(recoveries, Recovery{Term: e.Term, Fork: fork})
 		}
 	}
 	return recoveries
 }
 
-// forkOf returns what withFork has added to a change, or nil.
-func forkOf(c *pb.ConfChangeV2) *uint64 {
+// forkOf returns what withFork has added to a change, and whether it has added anything.
+func forkOf(c *pb.ConfChangeV2) (fork *uint64, has bool) {
 	unknown := c.ProtoReflect().GetUnknown()
 	number, kind, size := protowire.ConsumeTag(unknown)
 	if number != forkField || kind != protowire.VarintType {
-		return nil
+		return nil, false
 	}
-	fork, n := protowire.ConsumeVarint(unknown[size:])
-	if n <= 0 {
-		return nil
+	value, n := protowire.ConsumeVarint(unknown[size:])
+	if n <= 0 || value == unknownFork {
+		return nil, true
 	}
-	return &fork
+	return &value, true
 }

@@ -12,11 +12,13 @@ import (
 	"sierradb/core/segment"
 )
 
-func TestRecoveriesIn_NotesARecoveryWithoutAFork(t *testing.T) {
+func TestRecoveriesIn_TellsAnInterruptedRecoveryFromAnOlderOne(t *testing.T) {
 	member := memberContext(event.Member{ID: 1})
 	alone := append([]byte(soleMark), member...)
 	var changes []segment.Entry
-	for i, c := range []*pb.ConfChangeV2{note(alone), withFork(note(alone), ptr(uint64(15))), note(member)} {
+	for i, c := range []*pb.ConfChangeV2{
+		withFork(note(alone), nil), withFork(note(alone), ptr(uint64(15))), note(member), note(alone),
+	} {
 		data, err := proto.Marshal(c)
 		if err != nil {
 			t.Fatal(err)

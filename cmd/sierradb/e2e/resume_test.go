@@ -202,8 +202,15 @@ func TestResume_AfterLossesWithoutARestore(t *testing.T) {
 	c.Close()
 	s.stop(t)
 
-	_, c = serveRestored(t, s, "--until", moment)
+	restored, c := serveRestored(t, s, "--until", moment)
 	sleeper.want(t, c, "abde", 1)
+	moment = momentNow(t)
+	appendNamed(t, c, "x")
+	sleeper.want(t, c, "abdex", 0)
+	c.Close()
+	restored.stop(t)
+	_, c = serveRestored(t, restored, "--until", moment)
+	sleeper.want(t, c, "abde", 1) // a reader of the restored store can't have missed the repair
 
 	_, c = serveDir(t, snapshot)
 	reader.wantRefusal(t, c, "no record of their loss")

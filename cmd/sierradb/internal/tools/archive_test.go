@@ -117,6 +117,13 @@ func TestArchive_Restore(t *testing.T) {
 	wantRun(t, "restore to new", cmdline.ExitError, "to has 2 archives: name the one",
 		both[0]+"  its last point has", both[1]+"  its last point has")
 	wantRun(t, "restore "+one+" first", cmdline.ExitOK, "is a later archive of this store")
+	const forked = "has another history of the same cluster"
+	if got := runTool("restore", one, "unforked"); got.code != cmdline.ExitOK || strings.Contains(got.stderr, forked) {
+		t.Errorf("the archive of a restored store counts as a fork: %+v", got)
+	}
+	sibling := one[:len(one)-1] + "f"
+	must(t, os.CopyFS(sibling, os.DirFS(one)))
+	wantRun(t, "restore "+one+" forked", cmdline.ExitOK, filepath.Base(sibling), forked, "rebuild the read models")
 }
 
 func TestArchive_LostObjects(t *testing.T) {

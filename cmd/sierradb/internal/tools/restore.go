@@ -180,7 +180,7 @@ func (c *restoreCall) planRestore(from []string) (*backup.Plan, error) {
 		return nil, c.advice(err)
 	}
 	c.warnOfOlderSources(sources, p)
-	c.warnOfLaterArchives()
+	c.warnOfOtherArchives()
 	c.warnOfRevision(p)
 	return p, nil
 }

@@ -34,14 +34,19 @@ func (c *restoreCall) describeArchives() (asJSON []jsonArchive, notes []string) 
 	return asJSON, notes
 }
 
-// warnOfLaterArchives warns if the store has gone on in another directory of the target. It passes over errors, since
-// the keys may allow no more than the directory that is restored.
-func (c *restoreCall) warnOfLaterArchives() {
+// warnOfOtherArchives warns if the store has gone on in another directory of the target, or has forked without getting
+// a new cluster id. It passes over errors, since the keys may allow no more than the directory that is restored.
+func (c *restoreCall) warnOfOtherArchives() {
 	for _, a := range c.restored {
 		others, _ := a.others()
 		for _, dir := range others {
 			if last, _ := a.lastPointOf(dir); last.Time > a.Point.Time {
 				c.warnf("%s is a later archive of this store: %s", a.target.Join(dir), describePoint(last))
+			}
+			if cluster, _ := archive.ParseDirectory(dir); cluster == a.Identity.Cluster {
+				c.warnf("%s has another history of the same cluster, as after ECLUSTER RECOVER or an accepted loss. If it "+
+					"began later than the restored one, rebuild the read models that have read from it: RESUME would "+
+					"let them keep lost events", a.target.Join(dir))
 			}
 		}
 	}
