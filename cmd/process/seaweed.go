@@ -17,6 +17,7 @@ import (
 type Seaweed struct {
 	*Process
 	Address string // of S3
+	Buckets string // the URL under which it shows its buckets as folders, without keys
 }
 
 // StartSeaweed starts the program weed with its data in dir, and waits until a bucket takes objects. users is
@@ -58,10 +59,10 @@ func StartSeaweed(ctx context.Context, weed, dir, bucket, users string) (*Seawee
 	ctx, cancel := context.WithTimeout(ctx, 2*time.Minute)
 	defer cancel()
 	// A bucket is a folder of the filer. After its first object, a new server takes no other one for some seconds.
-	probe := "http://" + addresses["filer.port"] + "/buckets/" + bucket + "/ready"
+	buckets := "http://" + addresses["filer.port"] + "/buckets/"
 	err = p.Await(ctx, func() error {
 		for range 2 {
-			if _, err := Request(ctx, http.MethodPut, probe, "ready"); err != nil {
+			if _, err := Request(ctx, http.MethodPut, buckets+bucket+"/ready", "ready"); err != nil {
 				return err
 			}
 		}
@@ -72,7 +73,7 @@ func StartSeaweed(ctx context.Context, weed, dir, bucket, users string) (*Seawee
 		p.Kill()
 		return nil, err
 	}
-	return &Seaweed{Process: p, Address: addresses["s3.port"]}, nil
+	return &Seaweed{Process: p, Address: addresses["s3.port"], Buckets: buckets}, nil
 }
 
 // Request sends an HTTP request, and returns the body of the answer. Any answer but a success is an error.
@@ -81,6 +82,7 @@ func Request(ctx context.Context, method, url, content string) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
+	request.Header.Set("Accept", "application/json") // the filer lists a folder as a web page otherwise
 	answer, err := http.DefaultClient.Do(request)
 	if err != nil {
 		return nil, err
