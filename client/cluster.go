@@ -45,6 +45,7 @@ type ClusterNode struct {
 	Copies    int    // buckets that it has or gets
 	Bytes     int64  // that these take
 	FreeBytes int64  // of its disk
+	Zone      string // "" if it has none
 }
 
 // ClusterBucket says who leads a bucket and who follows.
@@ -57,12 +58,14 @@ type ClusterBucket struct {
 	Reason    string           // why the leader changed last, "" if that is not known
 	Replicas  []ClusterReplica // one for each node that has a replica or should have one
 	Move      *ClusterMove     // nil: no node is getting a replica
+	// ZoneAtRisk is a zone without which the voters that are up have no quorum, "" if there is none.
+	ZoneAtRisk string
 }
 
 // ClusterMove is a replica of a bucket that is being made.
 type ClusterMove struct {
 	From, To  int    // indexes of nodes; From is -1 for a further replica
-	Reason    string // "balance", "drain", "loss" or "factor"
+	Reason    string // "balance", "drain", "loss", "factor" or "zone"
 	Bytes     int64  // of the whole replica
 	BytesDone int64
 }
@@ -112,7 +115,7 @@ func clusterFrom(v Value) (Cluster, error) {
 		node := ClusterNode{Index: int(n.count("node")), State: n.text("state"), ID: n.maybeUUID("node_id"),
 			Address: n.maybeText("address"), Version: n.maybeText("version"),
 			Up: n.millis("up_ms"), Heard: n.millis("heard_ms"), Leads: int(n.count("leads")), Reason: n.maybeText("reason"),
-			Role: "active", Copies: len(r.get("buckets").Elems)}
+			Role: "active", Copies: len(r.get("buckets").Elems), Zone: n.laterText("zone")}
 		if placed {
 			node.Role, node.Copies, node.Bytes = n.text("role"), int(n.count("copies")), int64(n.count("bytes"))
 			if !n.isNull("free_bytes") {
@@ -123,7 +126,8 @@ func clusterFrom(v Value) (Cluster, error) {
 	})
 	r.list("buckets", func(b *fieldReader) {
 		bucket := ClusterBucket{Bucket: int(b.count("bucket")), State: b.text("state"), Leader: b.maybeInt("leader"),
-			LeaderFor: b.millis("leader_ms"), Term: b.count("term"), Reason: b.maybeText("reason")}
+			LeaderFor: b.millis("leader_ms"), Term: b.count("term"), Reason: b.maybeText("reason"),
+			ZoneAtRisk: b.laterText("zone_at_risk")}
 		if placed && !b.isNull("move") {
 			b.nested(b.get("move"), func(m *fieldReader) {
 				bucket.Move = &ClusterMove{From: m.maybeInt("from"), To: int(m.count("to")), Reason: m.text("reason"),
@@ -170,6 +174,14 @@ func (r *fieldReader) maybeText(name string) string {
 		return ""
 	}
 	return r.text(name)
+}
+
+// laterText is maybeText for a field that older servers don't send.
+func (r *fieldReader) laterText(name string) string {
+	if _, sent := r.v.Get(name); !sent {
+		return ""
+	}
+	return r.maybeText(name)
 }
 
 func (r *fieldReader) maybeUUID(name string) uuid.UUID {

@@ -71,15 +71,17 @@ var ECluster = Module{
 				"`users` is the digest of its users file, or null. `holes` counts corrupt ranges as in INFO store, and is " +
 				"null except for the answering node. `leads` is the number of buckets that it leads. `copies` and `bytes` " +
 				"are the number and size of the replicas that it holds or is receiving. `free_bytes` is its free disk space, " +
-				"or null. `appends_wait_ms` and `reads_wait_ms` are the longest waits of its clients.",
+				"or null. `appends_wait_ms` and `reads_wait_ms` are the longest waits of its clients. `zone` is its " +
+				"[zone](../operating/cluster.md#zones), or null.",
 			"Each of the `buckets` has `bucket`, its number, and a `state` as in INFO store, which is unavailable if no " +
 				"leader has been known for a second. `leader` is the index of the leading node, or null, and `leader_ms` the " +
 				"time since that last changed. `term` is the Raft term, and `reason` the cause of the last change of leader, " +
 				"or null. `clock` is ok, or the reason why the leader has paused retention by age: disagree, jumped or " +
 				"behind. `move` is null, or a map with `from` (null for an additional replica), `to`, `reason` (balance, " +
-				"drain, loss or factor), `bytes` and `bytes_done`. `replicas` has an entry for each node that holds a " +
+				"drain, loss, factor or zone), `bytes` and `bytes_done`. `replicas` has an entry for each node that holds a " +
 				"replica or is assigned one. `ordered` is 1 if its new events are ordered with those of other buckets, 0 if " +
-				"that needs UPGRADE, and null if unknown.",
+				"that needs UPGRADE, and null if unknown. `zone_at_risk` is a zone without which the voters that are up " +
+				"have no quorum. It is null if there is no such zone, or if the quorum is lost already.",
 			"Each of the `replicas` has `node` and `state`. The state is that of a bucket, or one of five others: " +
 				"voteless while the replica does not count towards the quorum yet, because it is joining or may have lost " +
 				"entries that it had confirmed; mending while it repairs corruption from other nodes; filling for a learner " +

@@ -37,7 +37,7 @@ func clusterLines(c *event.Cluster) []string {
 	for _, text := range outlook.Waiting {
 		lines = append(lines, "waiting: "+text)
 	}
-	return slices.Concat(lines, archiveLines(c.Archive), formatLines(c), adviceLines(c, &outlook))
+	return slices.Concat(lines, archiveLines(c.Archive), formatLines(c), adviceLines(c, &outlook), zoneAdvice(c))
 }
 
 // formatLines say what a store from before format 6 lacks. That is no advice, since an operator may want to keep the
@@ -116,7 +116,7 @@ func nodeLine(c *event.Cluster, node int, outlook *event.Outlook) string {
 	switch n.Condition {
 	case event.Unheard:
 		return line + fmt.Sprintf("no contact since node %d started %s ago",
-			c.Node, shortTime(n.Heard)) + inParentheses(n.Reason) + roleText(c, node, outlook)
+			c.Node, shortTime(n.Heard)) + inParentheses(n.Reason) + zoneText(c, node) + roleText(c, node, outlook)
 	case event.Up:
 		line += fmt.Sprintf("up for %s, leads %d of %d buckets", shortTime(n.Up+n.Heard), ledBy(c, node), len(c.Leaders))
 		if n.Reason != "" {
@@ -127,7 +127,7 @@ func nodeLine(c *event.Cluster, node int, outlook *event.Outlook) string {
 	default:
 		line += fmt.Sprintf("%s, last contact %s ago", n.Condition, shortTime(n.Heard)) + inParentheses(n.Reason)
 	}
-	line += roleText(c, node, outlook)
+	line += zoneText(c, node) + roleText(c, node, outlook)
 	if n.Condition == event.Up && n.Free > 0 {
 		line += ", " + sizeText(n.Free) + " free"
 	}
@@ -212,9 +212,10 @@ func bucketLine(c *event.Cluster, bucket int) string {
 
 // moveReasons say for people why a replica moves.
 var moveReasons = [...]string{
-	placement.Balance: "to balance the replicas",
-	placement.Drain:   "which is draining",
-	placement.Loss:    "which is unreachable",
+	placement.Balance:  "to balance the replicas",
+	placement.Drain:    "which is draining",
+	placement.Loss:     "which is unreachable",
+	placement.Crowding: "whose zone has too many",
 }
 
 // placeText says which nodes a bucket is assigned to, and what moves.

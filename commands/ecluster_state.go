@@ -57,7 +57,7 @@ func replyCluster(call *Call, c *event.Cluster) {
 func replyNode(call *Call, c *event.Cluster, node int, outlook *event.Outlook) {
 	n := &c.Nodes[node]
 	known := n.Condition != event.Unheard
-	call.Map(19)
+	call.Map(20)
 	call.Simple("node")
 	call.Int(int64(node))
 	call.Simple("state")
@@ -106,11 +106,13 @@ func replyNode(call *Call, c *event.Cluster, node int, outlook *event.Outlook) {
 	call.Int(int64(appends / actor.Millisecond))
 	call.Simple("reads_wait_ms")
 	call.Int(int64(reads / actor.Millisecond))
+	call.Simple("zone")
+	call.textOrNull(c.Zone(node))
 }
 
 func replyBucket(call *Call, c *event.Cluster, bucket int) {
 	l := &c.Leaders[bucket]
-	call.Map(10)
+	call.Map(11)
 	call.Simple("bucket")
 	call.Int(int64(bucket))
 	call.Simple("state")
@@ -160,6 +162,8 @@ func replyBucket(call *Call, c *event.Cluster, bucket int) {
 	}
 	call.Simple("ordered")
 	call.flagOrNull(bucketHas(c, bucket, isOrdered))
+	call.Simple("zone_at_risk")
+	call.textOrNull(zoneAtRisk(c, bucket))
 }
 
 // isOrdered says whether a replica gives new events ticks when it leads.

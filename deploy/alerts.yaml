@@ -52,6 +52,14 @@ groups:
         annotations:
           summary: "Replica moves are blocked"
 
+      # A restart puts buckets at risk too, but ends sooner.
+      - alert: SierraZoneRisk
+        expr: max by (job) (sierradb_buckets_at_zone_risk) > 0
+        for: 1h
+        labels: {severity: ticket}
+        annotations:
+          summary: "The loss of one zone would stop buckets"
+
       - alert: SierraMoveStuck
         expr: >-
           sierradb_move_remaining_bytes > 0

@@ -98,6 +98,18 @@ tests:
           - exp_labels: {severity: ticket, job: sierradb}
             exp_annotations: {summary: "Replica moves are blocked"}
 
+  - name: buckets depend on one zone during a restart, and later for good
+    interval: 1m
+    input_series:
+      - {series: 'sierradb_buckets_at_zone_risk{job="sierradb",instance="a"}', values: 32x19 0x9 4x70}
+    alert_rule_test:
+      - {alertname: SierraZoneRisk, eval_time: 70m, exp_alerts: []}
+      - alertname: SierraZoneRisk
+        eval_time: 95m
+        exp_alerts:
+          - exp_labels: {severity: ticket, job: sierradb}
+            exp_annotations: {summary: "The loss of one zone would stop buckets"}
+
   - name: one new replica falls behind, one catches up, and one node gets none
     interval: 1m
     input_series:

@@ -65,6 +65,12 @@ spec:
             - topologyKey: kubernetes.io/hostname
               labelSelector:
                 matchLabels: {app: sierradb}
+      topologySpreadConstraints:
+        - topologyKey: topology.kubernetes.io/zone
+          maxSkew: 1
+          whenUnsatisfiable: ScheduleAnyway # DoNotSchedule would keep pods off machines without that label.
+          labelSelector:
+            matchLabels: {app: sierradb}
       containers:
         - name: sierradb
           image: sierradb
@@ -82,6 +88,10 @@ spec:
                   fieldPath: metadata.labels['apps.kubernetes.io/pod-index']
             # Not SIERRADB_: an older image refuses such a variable if it does not know it.
             - {name: SIERRA_NODE_JOIN_BEYOND_COUNT, value: "true"}
+            - name: SIERRA_NODE_ZONE # Kubernetes 1.35 copies this label from the machine. Without it, the value is empty.
+              valueFrom:
+                fieldRef:
+                  fieldPath: metadata.labels['topology.kubernetes.io/zone']
             # These come from ConfigMaps, so that the template suits every cluster at all times.
             - name: SIERRADB_BUCKET_COUNT
               valueFrom:
@@ -89,6 +99,9 @@ spec:
             - name: SIERRADB_NODE_REPLACE
               valueFrom:
                 configMapKeyRef: {name: sierradb-replace, key: node, optional: true}
+            - name: SIERRA_NODE_ZONES
+              valueFrom:
+                configMapKeyRef: {name: sierradb-zones, key: zones, optional: true}
           ports:
             - {name: client, containerPort: 9090}
             - {name: nodes, containerPort: 7100}

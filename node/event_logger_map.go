@@ -50,6 +50,9 @@ func (j *eventLogger) remapped(f *event.Remapped) {
 			j.remove.Do(func() { close(j.removed) })
 		}
 	}
+	if before.Known() && before.Zoned() != m.Zoned() {
+		j.log.Info("the use of zones has changed", "placed_by_zone", m.Zoned())
+	}
 	for b := range m.Buckets {
 		if before.Known() && before.Buckets[b].Move.Why != placement.NoMove && before.Buckets[b].Move.To == f.Node &&
 			!m.IsHome(b, f.Node) {

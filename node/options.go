@@ -11,6 +11,7 @@ import (
 	"sierradb/core/access"
 	"sierradb/core/event"
 	"sierradb/core/journal"
+	"sierradb/core/placement"
 	"sierradb/internal/shares"
 )
 
@@ -36,6 +37,8 @@ type Options struct {
 	Factor int // replication.factor: 1, 3 or 5 replicas of each bucket in a new cluster; 3
 	// RepairAfter is replication.repair_after_ms: after so long a silence, the replicas of a node are made anew; 10 min.
 	RepairAfter time.Duration
+	// Zone is node.zone: the replicas of each bucket are spread over the zones once all nodes have one.
+	Zone string
 	// ClientAddress is where clients connect, for the other nodes to tell.
 	ClientAddress string
 
@@ -178,6 +181,9 @@ func (o Options) Check() error {
 	case o.RepairAfter < RepairAfterMin:
 		return fmt.Errorf("%w: replication.repair_after_ms must be at least %d",
 			event.ErrInvalid, RepairAfterMin.Milliseconds())
+	case !placement.IsZone(o.Zone):
+		return fmt.Errorf("%w: node.zone must be up to %d letters, digits and ._-, got %q",
+			event.ErrInvalid, placement.ZoneMax, o.Zone)
 	case o.TransferRate < 0:
 		return fmt.Errorf("%w: replication.transfer_bytes_per_second must not be negative", event.ErrInvalid)
 	case o.SweepAfter < 0 || o.SweepRate < 0 || o.KeepEvery < 0:

@@ -81,6 +81,7 @@ func newReporter(n *Node) *reporter {
 	}
 	r.self = wire.Report{
 		Life: n.store.Life(), ID: n.store.ID(), Version: n.routing.Info.Version, Address: n.o.ClientAddress,
+		Zone: n.o.Zone,
 	}
 	r.roster = roster{buckets: n.o.Buckets, sessions: make(map[uint32]*rostered)}
 	return r

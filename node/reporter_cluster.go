@@ -63,7 +63,7 @@ func (r *reporter) cluster(env *actor.Env) *event.Cluster {
 			*n = event.NodeState{
 				Condition: event.Up, ID: r.self.ID, Version: r.self.Version, Address: r.self.Address,
 				Up: now - r.started, Speaks: wire.Version, Wall: env.Wall, Holes: r.node.corruptPlaces(),
-				Users: r.node.Policy().Users.Digest(), Free: r.self.Free,
+				Users: r.node.Policy().Users.Digest(), Free: r.self.Free, Zone: r.self.Zone,
 			}
 			if placed != nil {
 				n.Placed = placed.Number
@@ -86,6 +86,7 @@ func (r *reporter) cluster(env *actor.Env) *event.Cluster {
 		n.ID, n.Version, n.Address, n.Buckets = h.report.ID, h.report.Version, h.report.Address, h.report.Buckets
 		n.Up, n.Heard, n.Users = h.report.Up, now-h.at, h.report.Users
 		n.Free, n.Placed = h.report.Free, h.report.Placed
+		n.Zone = h.report.Zone
 		if h.report.Wall > 0 && !h.clock.suspected {
 			n.Wall = h.report.Wall + int64(n.Heard/actor.Millisecond)
 		}

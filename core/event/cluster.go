@@ -72,7 +72,7 @@ func (c *Cluster) View(nodes int) *placement.View {
 		n := &c.Nodes[i]
 		v.Nodes[i] = placement.NodeView{
 			Up: n.Condition == Up, Away: n.Silent >= min(AwayAfter, c.RepairAfter), Lost: n.Silent >= c.RepairAfter,
-			Free: n.Free,
+			Free: n.Free, Zone: n.Zone, BeforeZones: n.Speaks < knowsZones,
 		}
 		for b := range n.Buckets {
 			v.Nodes[i].Used += n.Buckets[b].OnDisk()
@@ -87,6 +87,9 @@ func (c *Cluster) View(nodes int) *placement.View {
 			continue
 		}
 		v.Buckets[b] = placement.BucketView{Members: l.Members, Placed: l.Placed, Bytes: l.OnDisk()}
+		if b == 0 {
+			v.Format6 = l.Format6
+		}
 		if v.ByRaft {
 			v.Buckets[b].Bytes = max(l.Bytes, l.Stored)
 		}

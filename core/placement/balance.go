@@ -106,7 +106,8 @@ func (p *planning) share() (least, most int) {
 // isCalm reports whether the cluster can afford moves that only spread the work.
 func (p *planning) isCalm() bool {
 	for node, n := range p.Nodes {
-		if n.State == Joining && !p.view.Nodes[node].Away || p.loads[node] > 0 && !p.view.Nodes[node].Up {
+		now := &p.view.Nodes[node]
+		if n.State == Joining && !now.Away && !p.lacksZone(now) || p.loads[node] > 0 && !now.Up {
 			return false
 		}
 	}
@@ -117,6 +118,9 @@ func (p *planning) isCalm() bool {
 func (p *planning) holdBalance() {
 	_, targets := p.uneven()
 	targets = slices.DeleteFunc(targets, func(node int) bool { return p.loads[node] > 0 && p.loads[node]+1 >= p.least })
+	if p.Zoned() {
+		targets = p.gainers()
+	}
 	for node, load := range p.loads {
 		if load > 0 && p.view.Nodes[node].Away && len(targets) > 0 {
 			for _, target := range targets {
@@ -128,6 +132,9 @@ func (p *planning) holdBalance() {
 
 // balance begins moves from the fullest nodes to the emptiest, and reports whether any are under way or left.
 func (p *planning) balance() (busy bool) {
+	if p.Zoned() {
+		return p.balanceZones()
+	}
 	for {
 		var best choice
 		sources, targets := p.uneven()
@@ -145,13 +152,20 @@ func (p *planning) balance() (busy bool) {
 				}
 			}
 		}
-		if !busy && len(targets) > 0 {
-			p.hold("node %s should get more replicas, but its disk would be over %d%% full", List(targets), FullPercent)
+		if !busy {
+			p.holdFull(targets)
 		}
 		if !best.begins() {
 			return busy
 		}
 		p.begin(best.bucket, best.move)
+	}
+}
+
+// holdFull says that nodes, if there are any, go without their share because of their disks.
+func (p *planning) holdFull(nodes []int) {
+	if len(nodes) > 0 {
+		p.hold("node %s should get more replicas, but its disk would be over %d%% full", List(nodes), FullPercent)
 	}
 }
 

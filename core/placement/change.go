@@ -36,7 +36,7 @@ var ErrNotYet = errors.New("not possible yet")
 
 // Index returns the index that a store was given, false if it has none or has reported since.
 func (m *Map) Index(id uuid.UUID) (int, bool) {
-	i := slices.Index(m.Nodes, Node{State: Joining, ID: id})
+	i := slices.IndexFunc(m.Nodes, func(n Node) bool { return n.State == Joining && n.ID == id })
 	return i, i >= 0
 }
 
@@ -87,21 +87,23 @@ func (m *Map) With(c *Change, v *View) (*Map, error) {
 			state = Removed
 		case state == Removed:
 			return nil, fmt.Errorf("node %d was removed: its machine can join as a new node, with an empty directory", node)
+		case c.Kind == Undrain && m.Zoned() && m.Zone(node) == "":
+			return nil, fmt.Errorf("node %d has not said its zone: start it with --zone, like the others", node)
 		case c.Kind == Undrain:
 			state = Active
 		default:
 			state = Draining
 		}
-		next.Nodes[node] = Node{State: state}
+		next.Nodes[node] = Node{State: state, Zone: m.Zone(node)}
 	}
 	switch c.Kind {
 	case DrainNode:
-		err, joining := next.checkDrain(c.Nodes, v), next.joining(v)
+		err, joining := next.checkDrain(m, c.Nodes, v), next.joining(v)
 		if err == nil || len(joining) == 0 {
 			return next, err
 		}
 		later, view := next.withJoined(joining, v)
-		if err := later.checkDrain(c.Nodes, view); err != nil {
+		if err := later.checkDrain(m, c.Nodes, view); err != nil {
 			return next, fmt.Errorf("even when node %s has joined, %w", List(joining), err)
 		}
 		return next, fmt.Errorf("%w: node %s is still joining: try again when ECLUSTER no longer says joining; "+
@@ -139,14 +141,16 @@ func (m *Map) join(c *Change, expected int) error {
 // joining returns the nodes that can't be given replicas yet, but probably in a moment.
 func (m *Map) joining(v *View) (nodes []int) {
 	for node, n := range v.Nodes {
-		if state := m.State(node); state == Joining && !n.Away || state == Unused && n.Up {
+		state := m.State(node)
+		if (state == Joining && !n.Away || state == Unused && n.Up) && !m.lacksZone(&n) {
 			nodes = append(nodes, node)
 		}
 	}
 	return nodes
 }
 
-// withJoined returns the map and the view for when nodes have joined. One that has not reported yet may have any room.
+// withJoined returns the map and the view for when nodes have joined. One that has not reported yet may have any room,
+// and a zone of its own.
 func (m *Map) withJoined(nodes []int, v *View) (*Map, *View) {
 	later, view := m.Next(), *v
 	view.Nodes = slices.Clone(v.Nodes)
@@ -156,14 +160,17 @@ func (m *Map) withJoined(nodes []int, v *View) (*Map, *View) {
 		}
 		later.Nodes[node] = Node{State: Active}
 		if !view.Nodes[node].Up {
-			view.Nodes[node] = NodeView{Up: true, Free: math.MaxInt64}
+			view.Nodes[node] = NodeView{Up: true, Free: math.MaxInt64, Zone: fmt.Sprint("of node ", node)}
+		}
+		if m.Zoned() {
+			later.Nodes[node].Zone = view.Nodes[node].Zone
 		}
 	}
 	return later, &view
 }
 
 // checkDrain returns why the replicas of nodes that have begun to drain can't go elsewhere.
-func (m *Map) checkDrain(nodes []int, v *View) error {
+func (m *Map) checkDrain(before *Map, nodes []int, v *View) error {
 	switch left := m.Count(Active); {
 	case left == 0:
 		return errors.New("no other node could take the last replica of the events: let one join first")
@@ -171,13 +178,11 @@ func (m *Map) checkDrain(nodes []int, v *View) error {
 		return fmt.Errorf("replication factor %d needs %[1]d nodes, and %d would be left: let another one join first, or "+
 			"lower the factor with ECLUSTER FACTOR", m.Factor, left)
 	}
-	var bytes int64
-	var others NodeView
-	for node := range m.Nodes {
-		if n := v.Nodes[node]; m.State(node) == Active && n.Up {
-			others.Used, others.Free = others.Used+n.Used, others.Free+min(n.Free, 1<<50)
-		}
+	if err := m.checkZoneSafety(before, nodes, v); err != nil {
+		return err
 	}
+	var bytes int64
+	others := m.roomOf(v, func(int) bool { return true })
 	for b := range m.Buckets {
 		staying := 0
 		for _, node := range m.Buckets[b].Homes {
@@ -191,7 +196,19 @@ func (m *Map) checkDrain(nodes []int, v *View) error {
 		return fmt.Errorf("the replicas of node %s take %d MiB, and would fill the disks of the others to more than "+
 			"%d%%: make room, or let another node join first", List(nodes), bytes>>20, FullPercent)
 	}
-	return nil
+	return m.checkZoneRoom(nodes, v)
+}
+
+// roomOf adds up the disks of some nodes, as far as these are active and up. The result is up if there is any.
+func (m *Map) roomOf(v *View, counts func(node int) bool) (sum NodeView) {
+	for node := range m.Nodes {
+		if n := v.Nodes[node]; m.State(node) == Active && n.Up && counts(node) {
+			sum.Up = true
+			sum.Used += n.Used
+			sum.Free += min(n.Free, 1<<50)
+		}
+	}
+	return sum
 }
 
 // checkRemove returns why nodes can't be removed. The logs decide that: the map only says what they should become.

@@ -13,6 +13,7 @@ import (
 //	number, factor
 //	count of nodes, and of each: state; if that is Joining, the 16 bytes of its id
 //	count of buckets, and of each: count of assigned nodes, those nodes, since, reason; unless that is NoMove: from, to
+//	in format 6, if the map has zones or anything follows: for each node its zone, with the length before it
 //
 // What follows came with a later version.
 
@@ -45,6 +46,11 @@ func (m *Map) Append(dst []byte) []byte {
 		put(int(b.Move.Why))
 		if b.Move.Why != NoMove {
 			put(b.Move.From, b.Move.To)
+		}
+	}
+	if m.Zoned() {
+		for _, n := range m.Nodes {
+			dst = varint.AppendBytes(dst, n.Zone)
 		}
 	}
 	return dst
@@ -86,9 +92,17 @@ func Decode(b []byte) (*Map, error) {
 			k.Homes = append(k.Homes, node)
 		}
 		k.Since = d.Uint()
-		k.Move.Why = Reason(d.within(0, int(Shortage)))
+		k.Move.Why = Reason(d.within(0, int(Crowding)))
 		if k.Move.Why != NoMove {
 			k.Move.From, k.Move.To = d.within(0, last), d.within(0, last)
+		}
+	}
+	if len(d.Rest) > 0 {
+		for i := range m.Nodes {
+			m.Nodes[i].Zone = string(d.Bytes())
+			if !IsZone(m.Nodes[i].Zone) {
+				d.Fail()
+			}
 		}
 	}
 	if d.Bad || m.Number == 0 || m.Factor%2 == 0 {

@@ -44,6 +44,8 @@ type Node struct {
 	// ID is that of the store which asked for the index, so that it gets the same one if it asks again. It is kept
 	// while the node is Joining.
 	ID uuid.UUID
+	// Zone is the last one that the node has said. It is empty while the node is Joining.
+	Zone string
 }
 
 // Reason is why a replica moves.
@@ -56,9 +58,12 @@ const (
 	Drain           // its node is drained, or was removed
 	Loss            // nobody has heard its node for long
 	Shortage        // the bucket has fewer replicas than the replication factor
+	Crowding        // one zone has too many replicas of the bucket; since format 6
 )
 
-func (r Reason) String() string { return [...]string{"none", "balance", "drain", "loss", "factor"}[r] }
+func (r Reason) String() string {
+	return [...]string{"none", "balance", "drain", "loss", "factor", "zone"}[r]
+}
 
 // Move assigns a bucket to a new node. With Shortage no replica leaves, and From means nothing.
 type Move struct {
@@ -148,10 +153,10 @@ func (m *Map) Count(s State) (n int) {
 
 // Copies returns how many replicas a bucket should have: the replication factor, as far as there are nodes. With two
 // nodes, the second replica has no vote. Bucket 0 has the map, without which no replica is replaced, so it gets five
-// replicas if it can.
+// replicas if it can, unless only three would survive the loss of a zone.
 func (m *Map) Copies(bucket int) int {
 	target, nodes := m.Factor, m.Count(Active)
-	if bucket == 0 && target > 1 {
+	if bucket == 0 && target > 1 && (m.CanSurvive(5) || !m.CanSurvive(3)) {
 		target = 5
 	}
 	if nodes == 4 {

@@ -1,6 +1,7 @@
 package placement
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 )
@@ -21,16 +22,21 @@ type planning struct {
 	*Map        // the next one
 	view        *View
 	changed     bool
-	least, most int   // replicas of a node, when all are spread evenly
-	loads       []int // by node
+	least, most int                  // replicas of a node, when all are spread evenly; 0 with zones
+	loads       []int                // by node
+	zoneMost    [assignedMax + 1]int // see zoneLimits
 	filling     []fill
 	held        []string // what should move, and why it does not
 }
 
 func newPlanning(m *Map, v *View) *planning {
 	p := &planning{Map: m.Next(), view: v, loads: m.Loads()}
+	p.noteZones()
 	p.welcome()
-	p.least, p.most = p.share()
+	p.zoneMost = p.zoneLimits()
+	if !p.Zoned() {
+		p.least, p.most = p.share()
+	}
 	return p
 }
 
@@ -41,6 +47,9 @@ func Remaining(m *Map, v *View) int {
 	for b := range p.Buckets {
 		staying := slices.DeleteFunc(slices.Clone(p.Buckets[b].Homes), func(node int) bool { return why[node] != NoMove })
 		needed += max(0, p.replicas(b)-len(staying))
+	}
+	if p.Zoned() {
+		return max(needed, p.countZoneMoves())
 	}
 	_, targets := p.uneven()
 	for _, node := range targets {
@@ -89,11 +98,16 @@ func (p *planning) hold(format string, args ...any) {
 func (p *planning) welcome() {
 	for i, n := range p.view.Nodes {
 		switch state := p.State(i); {
+		case (state == Joining || state == Unused) && p.lacksZone(&n):
+			p.hold("node %d has no zone, and gets no replicas: start it with --zone, like the others", i)
 		case (state == Joining || state == Unused) && n.Up:
 			for len(p.Nodes) <= i {
 				p.Nodes, p.loads = append(p.Nodes, Node{}), append(p.loads, 0)
 			}
 			p.Nodes[i], p.changed = Node{State: Active}, true
+			if p.Zoned() {
+				p.setZone(i, n.Zone)
+			}
 		case state == Joining && n.Lost:
 			p.Nodes[i], p.changed = Node{State: Removed}, true
 		}
@@ -201,7 +215,7 @@ func (p *planning) cancel(b int) {
 	needless := (move.Why == Loss || move.Why == Drain) && from.Up && p.State(move.From) == Active
 	assigned := slices.Clone(p.Buckets[b].Homes)
 	switch {
-	case move.Why == Shortage && stuck && (p.State(move.To) != Active || len(p.targets(b)) > 0):
+	case move.Why == Shortage && stuck && (p.State(move.To) != Active || len(p.targets(b, move.To)) > 0):
 		p.setAssigned(b, slices.Delete(assigned, at, at+1), Move{})
 	case move.Why != Shortage && (stuck || needless) && now.has(move.From, Learner):
 		assigned[at] = move.From
@@ -209,8 +223,9 @@ func (p *planning) cancel(b int) {
 	}
 }
 
-// dropSurplus takes assigned nodes from a bucket that has too many: first those that should go anyway, then those of
-// the fullest nodes.
+// dropSurplus takes assigned nodes from a bucket that has too many: first those of zones with too many, and among
+// these the ones that should go anyway, then those of the fullest nodes. It waits rather than drop a working replica
+// and keep a silent one for the sake of its zone.
 func (p *planning) dropSurplus(b int) {
 	assigned := slices.Clone(p.Buckets[b].Homes)
 	if len(assigned) <= p.replicas(b) || len(p.view.Buckets[b].Members) == 0 {
@@ -227,9 +242,20 @@ func (p *planning) dropSurplus(b int) {
 		}
 		return -p.loads[node]
 	}
-	for len(assigned) > p.replicas(b) {
-		least := slices.MinFunc(assigned, func(x, y int) int { return worth(x) - worth(y) })
+	replicas := p.replicas(b)
+	fitsZone := func(node int) bool { return p.inZoneOf(node, assigned) <= p.zoneMost[replicas] }
+	dropsWorking := false
+	for len(assigned) > replicas {
+		least := slices.MinFunc(assigned, func(x, y int) int {
+			return cmp.Or(compareBool(fitsZone(x), fitsZone(y)), worth(x)-worth(y))
+		})
 		assigned = slices.DeleteFunc(assigned, func(node int) bool { return node == least })
+		dropsWorking = dropsWorking || p.shares(least)
+	}
+	silent := slices.IndexFunc(assigned, func(node int) bool { return !p.view.Nodes[node].Up })
+	if dropsWorking && silent >= 0 {
+		p.hold("buckets keep their surplus replicas until node %d is back, or is replaced", assigned[silent])
+		return
 	}
 	p.setAssigned(b, assigned, Move{})
 }
@@ -238,23 +264,19 @@ func (p *planning) dropSurplus(b int) {
 // while many are silent: then the network is the likelier cause, and the others would only be burdened.
 func (p *planning) leaving() (why []Reason) {
 	why = make([]Reason, len(p.Nodes))
-	nodes, silent, lost := 0, 0, -1
+	nodes, silent := 0, 0
 	for i := range p.Nodes {
 		switch state := p.State(i); {
 		case state == Draining || state == Removed:
 			why[i] = Drain
-		case state != Active:
-		case p.view.Nodes[i].Lost && lost < 0 && p.hasMovable(i):
-			lost = i
-			fallthrough
-		default:
+		case state == Active:
 			nodes++
 			if p.view.Nodes[i].Away && p.loads[i] > 0 {
 				silent++
 			}
 		}
 	}
-	switch {
+	switch lost := p.nextLost(); {
 	case lost < 0:
 	case silent > 1 && 3*silent >= nodes:
 		p.hold("%d of %d nodes are unreachable, too many to rebuild their replicas automatically: start them again, or "+
@@ -265,14 +287,27 @@ func (p *planning) leaving() (why []Reason) {
 	return why
 }
 
-// hasMovable reports whether a node is assigned a bucket that has a leader. Other buckets can't move.
-func (p *planning) hasMovable(node int) bool {
-	for b := range p.Buckets {
-		if p.IsHome(b, node) && len(p.view.Buckets[b].Members) > 0 {
-			return true
+// nextLost returns the lost node whose replicas are rebuilt next, -1 if there is none. Only buckets with a leader can
+// move. A node whose replicas wait for their zone must not hold up the others.
+func (p *planning) nextLost() int {
+	first := -1
+	for node, n := range p.Nodes {
+		if n.State != Active || !p.view.Nodes[node].Lost {
+			continue
+		}
+		for b := range p.Buckets {
+			if !p.IsHome(b, node) || len(p.view.Buckets[b].Members) == 0 {
+				continue
+			}
+			if !p.Zoned() || len(p.targets(b, node)) > 0 {
+				return node
+			}
+			if first < 0 {
+				first = node
+			}
 		}
 	}
-	return false
+	return first
 }
 
 // replace moves the replicas of nodes that leave, and reports whether any is left that could move.
@@ -285,9 +320,9 @@ func (p *planning) replace() (needed bool) {
 				if why[from] == NoMove {
 					continue
 				}
-				targets := p.targets(b)
+				targets := p.targets(b, from)
 				if len(targets) == 0 {
-					p.hold("replicas of node %d have nowhere to go: %s", from, p.lack(b))
+					p.hold("replicas of node %d have nowhere to go: %s", from, p.lack(b, from))
 				} else {
 					needed = true
 					if p.mayBegin(b) {
@@ -314,9 +349,9 @@ func (p *planning) addReplicas() (needed bool) {
 		if len(p.Buckets[b].Homes) >= p.replicas(b) {
 			continue
 		}
-		targets := p.targets(b)
+		targets := p.targets(b, nowhere)
 		if len(targets) == 0 {
-			p.hold("buckets lack replicas: %s", p.lack(b))
+			p.hold("buckets lack replicas: %s", p.lack(b, nowhere))
 		} else {
 			needed = true
 			if p.mayBegin(b) {
@@ -337,12 +372,12 @@ func (p *planning) takes(node, b int) bool {
 	return p.State(node) == Active && n.Up && !p.IsHome(b, node) && n.hasRoom(p.view.Buckets[b].Bytes)
 }
 
-// targets returns the nodes that should get a replica of a bucket next: of those that can, the ones below their share,
-// or else the emptiest.
-func (p *planning) targets(b int) (nodes []int) {
+// targets returns the nodes that should get the next replica of a bucket, in place of a node or of nowhere: of those
+// that can, the ones below their share, or else the emptiest.
+func (p *planning) targets(b, from int) (nodes []int) {
 	lowest := len(p.Buckets)
 	for node := range p.Nodes {
-		if p.takes(node, b) {
+		if p.takes(node, b) && p.fits(b, from, node) {
 			nodes, lowest = append(nodes, node), min(lowest, p.loads[node])
 		}
 	}
@@ -350,7 +385,10 @@ func (p *planning) targets(b int) (nodes []int) {
 }
 
 // lack says why no node takes a bucket.
-func (p *planning) lack(b int) string {
+func (p *planning) lack(b, from int) string {
+	if text := p.lackInZones(b, from); text != "" {
+		return text
+	}
 	for node := range p.Nodes {
 		if p.State(node) == Active && p.view.Nodes[node].Up && !p.IsHome(b, node) {
 			return fmt.Sprintf("other disks would be over %d%% full; make room, or let a node join", FullPercent)

@@ -24,6 +24,7 @@ type clusterPage struct {
 	Consumers                  []consumer
 	Up, Led                    int // nodes that are up, and buckets with a leader
 	BucketCount, ConsumerCount int
+	AtZoneRisk                 int // buckets that the loss of one zone would stop, in a cluster with several
 	NoAdmin                    bool
 	NoConsumers                string // why they are not known
 }
@@ -103,8 +104,10 @@ func (p *clusterPage) rank(c client.Cluster) {
 	slices.SortStableFunc(p.Nodes, func(a, b nodeRow) int {
 		return cmp.Or(oneIf(a.State == "up")-oneIf(b.State == "up"), len(b.Unwell)-len(a.Unwell), b.Entries-a.Entries)
 	})
+	severalZones := hasSeveralZones(c.Nodes)
 	for _, b := range c.Buckets {
 		p.Led += oneIf(b.Leader >= 0)
+		p.AtZoneRisk += oneIf(severalZones && b.ZoneAtRisk != "")
 		if b.Move != nil {
 			p.Moves = append(p.Moves, b)
 		}
@@ -120,6 +123,16 @@ func (p *clusterPage) rank(c client.Cluster) {
 	p.Self, p.BucketCount, p.Moves = c.Node, len(c.Buckets), firstRows(p.Moves)
 	p.Factor, p.Settled, p.Waiting = c.Factor, c.Settled, firstRows(c.Waiting)
 	p.Backup = c.Backup
+}
+
+func hasSeveralZones(nodes []client.ClusterNode) bool {
+	zones := make(map[string]bool)
+	for _, n := range nodes {
+		if n.Zone != "" {
+			zones[n.Zone] = true
+		}
+	}
+	return len(zones) > 1
 }
 
 func (n *nodeRow) add(r client.ClusterReplica) {
@@ -140,7 +153,7 @@ func harm(b client.ClusterBucket) []int {
 			unwell, entries = unwell+oneIf(r.State != "ok"), max(entries, r.EntriesBehind)
 		}
 	}
-	return []int{oneIf(b.State != "ok" || b.Leader < 0), unwell, oneIf(b.Move != nil), entries}
+	return []int{oneIf(b.State != "ok" || b.Leader < 0), unwell, oneIf(b.Move != nil), oneIf(b.ZoneAtRisk != ""), entries}
 }
 
 func oneIf(b bool) int {

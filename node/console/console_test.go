@@ -223,6 +223,25 @@ func TestWhoIsBehindComesFirst(t *testing.T) {
 	}
 }
 
+func TestClusterShowsZones(t *testing.T) {
+	for other, atRisk := range map[string]bool{"a": false, "b": true} {
+		p := new(clusterPage)
+		p.rank(client.Cluster{
+			Nodes:   []client.ClusterNode{{State: "up", Zone: "a"}, {Index: 1, State: "up", Zone: other}},
+			Buckets: []client.ClusterBucket{{State: "ok", ZoneAtRisk: "a"}},
+		})
+		page, err := frame{Name: "cluster", Page: p}.execute("content")
+		check(t, err)
+		got := regexp.MustCompile("<[^>]*>").ReplaceAllString(string(page), "")
+		for part, want := range map[string]bool{"zone " + other: true, "would stop 1 bucket": atRisk,
+			"needs zone a": atRisk} {
+			if strings.Contains(got, part) != want {
+				t.Errorf("with the zones a and %s, %q should be shown: %v\n%s", other, part, want, got)
+			}
+		}
+	}
+}
+
 // TestClusterShowsMoves: a replica that is being made lags by its nature, which is shown as progress and not as a
 // fault.
 func TestClusterShowsMoves(t *testing.T) {

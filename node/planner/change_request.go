@@ -207,7 +207,11 @@ const bucketBytesMax = 1 + 5*2 + 5 + 1 + 2*2
 
 // checkSize refuses a map that may outgrow an entry of the log.
 func (p *Planner) checkSize(m *placement.Map) error {
-	if most := 32 + 17*len(m.Nodes) + bucketBytesMax*len(m.Buckets); most > p.o.MapMax {
+	nodeBytesMax := 1 + len(uuid.Nil)
+	if m.Zoned() || len(p.cluster.Zones()) > 0 {
+		nodeBytesMax = 2 + placement.ZoneMax // a node has an id only while it has no zone
+	}
+	if most := 32 + nodeBytesMax*len(m.Nodes) + bucketBytesMax*len(m.Buckets); most > p.o.MapMax {
 		return fmt.Errorf("the map of %d buckets on %d nodes may take %d bytes, more than a segment holds: restore a "+
 			"backup with fewer buckets", len(m.Buckets), len(m.Nodes), most)
 	}

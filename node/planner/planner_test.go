@@ -158,6 +158,18 @@ func TestDecide_MapMustFitTheLog(t *testing.T) {
 	}
 }
 
+func TestDecide_ZonesMustFitTheLog(t *testing.T) {
+	for zone, fits := range map[string]bool{"": true, "a": false} {
+		r := newRig()
+		r.o.MapMax = 200
+		r.cluster.Nodes[0].Zone = zone
+		m, v := r.decide(wire.ChangeRequest{Base: 1, Change: placement.Change{Kind: placement.Join, ID: [16]byte{1}}})
+		if (m != nil) != fits {
+			t.Errorf("with the zone %q: proposed %v, verdict %+v", zone, m, v)
+		}
+	}
+}
+
 func TestChangeRequest_AnsweredWhenTheOwnMapShowsIt(t *testing.T) {
 	r := newRig()
 	q := r.changeRequest(placement.Change{Kind: placement.SetFactor, Factor: 1})

@@ -109,21 +109,55 @@ func (r *Replica) nextVotes(env *actor.Env) []*pb.ConfChangeSingle {
 	if r.o.Map != nil {
 		wanted = len(r.o.Map.Buckets[r.o.Bucket].Voting())
 	}
+	move := r.pairVotes(ready, surplus)
 	switch voters := len(g.conf.Voters); {
-	case len(ready) > 0 && len(surplus) > 0 && voters > 1:
+	case move != nil && voters > 1:
 		env.Hooks.Sometimes("replica: vote moved")
-		return []*pb.ConfChangeSingle{ready[0], surplus[0]}
-	case len(ready) > 1 && voters%2 == 1 && voters+2 <= wanted:
+		return move
+	case len(ready) > 1 && voters%2 == 1 && voters+2 <= wanted && r.keepsZones(ready[:2]...):
 		env.Hooks.Sometimes("replica: members added")
 		return ready[:2]
 	case len(ready) > 0 && (voters%2 == 0 || voters == 1 && !r.shouldVote(r.o.Node)):
 		// The only voter needs a second one to hand over to.
 		return ready[:1]
-	case len(surplus) > 0 && staying == wanted:
+	case len(surplus) > 0 && staying == wanted && r.keepsZones(surplus...):
 		env.Hooks.Sometimes("replica: votes taken")
 		return surplus
 	}
 	return nil
+}
+
+// pairVotes returns the first learner and voter that may trade their roles, nil if there are none. With two moves under
+// way, the wrong pair would put two votes into one zone.
+func (r *Replica) pairVotes(ready, surplus []*pb.ConfChangeSingle) []*pb.ConfChangeSingle {
+	for _, in := range ready {
+		for _, out := range surplus {
+			if r.keepsZones(in, out) {
+				return []*pb.ConfChangeSingle{in, out}
+			}
+		}
+	}
+	return nil
+}
+
+// keepsZones says whether the zones of the map allow a change of votes.
+func (r *Replica) keepsZones(changes ...*pb.ConfChangeSingle) bool {
+	if !r.o.Map.Zoned() {
+		return true
+	}
+	var before []int
+	for _, m := range r.group.list(r.group.conf.Voters) {
+		before = append(before, int(m.Node))
+	}
+	after := slices.Clone(before)
+	for _, c := range changes {
+		node, _ := r.group.nodeOf(c.GetNodeId())
+		after = slices.DeleteFunc(after, func(voter int) bool { return voter == int(node) })
+		if c.GetType() == pb.ConfChangeAddNode {
+			after = append(after, int(node))
+		}
+	}
+	return r.o.Map.MayRegroup(int(r.o.Bucket), before, after)
 }
 
 // sortVoters returns the changes that take votes which should not be, of those first that have not answered for

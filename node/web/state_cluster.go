@@ -20,6 +20,7 @@ func (s scrape) nodes(c *event.Cluster, outlook *event.Outlook) {
 		s.gaugeWith([]string{"node", "role"}, []string{node, c.Role(i, outlook)},
 			"node_role", "Always 1: what that node is to the cluster.", 1)
 	}
+	s.gauge("buckets_at_zone_risk", "Buckets that the loss of one zone would stop.", float64(len(c.BucketsAtZoneRisk())))
 	worst := make(map[int]event.Follower)
 	for b, own := range c.Nodes[c.Node].Buckets {
 		for _, f := range own.Followers {
@@ -53,7 +54,7 @@ func moveTo(c *event.Cluster, bucket, node int) placement.Reason {
 // moves counts each move on the node that gets the replica.
 func (s scrape) moves(c *event.Cluster, outlook *event.Outlook) {
 	moves := map[placement.Reason]float64{
-		placement.Balance: 0, placement.Drain: 0, placement.Loss: 0, placement.Shortage: 0,
+		placement.Balance: 0, placement.Drain: 0, placement.Loss: 0, placement.Shortage: 0, placement.Crowding: 0,
 	}
 	var remaining int64
 	for b := range c.Leaders {

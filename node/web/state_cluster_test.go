@@ -69,6 +69,11 @@ func TestMetrics_Moves(t *testing.T) {
 	f(c, `moves_held 1`, `events_total 200`)
 
 	c = drainingAs(2)
+	f(c, `buckets_at_zone_risk 0`)
+	c.Nodes[0].Zone, c.Nodes[2].Zone = "a", "b"
+	f(c, `buckets_at_zone_risk 2`, `moves{reason="zone"} 0`)
+
+	c = drainingAs(2)
 	c.Leaders[0].Leader, c.Nodes[2].Buckets[0].Leader, c.Nodes[2].Buckets[0].Err = -1, -1, event.ErrUnavailable
 	f(c, `buckets_leaderless 1`, `buckets{state="unavailable"} 0`)
 

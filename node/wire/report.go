@@ -27,6 +27,8 @@ type Report struct {
 	Free         int64         // bytes that its disk has left
 	Hears        []int         // the nodes that it has heard a moment ago
 	Buckets      []event.BucketState
+
+	Zone string // "" if it has none
 }
 
 // ReportBucketsMax is the largest number of buckets in a report.
@@ -52,6 +54,7 @@ const ReportBucketsMax = 64
 //	compacted since version 4: for each bucket how far, and what is left, with its length before it
 //	clock     since version 6: for each bucket an event.ClockDoubt
 //	stored    since version 6: for each bucket its bytes on disk
+//	zone      since version 7: with its length before it
 //
 // and a bucket as
 //
@@ -120,7 +123,7 @@ func AppendReport(dst []byte, m *Report) (report []byte, basic int) {
 	for i := range m.Buckets {
 		dst = varint.Append(dst, uint64(m.Buckets[i].Stored))
 	}
-	return dst, basic
+	return appendLine(dst, m.Zone), basic
 }
 
 func appendReplica(dst []byte, b *event.BucketState) []byte {
@@ -235,6 +238,12 @@ func DecodeReport(b []byte) (Report, error) {
 	if len(r.Rest) > 0 {
 		for i := range m.Buckets {
 			m.Buckets[i].Stored = int64(r.AtMost(1 << 62))
+		}
+	}
+	if len(r.Rest) > 0 {
+		m.Zone = r.line()
+		if !placement.IsZone(m.Zone) {
+			r.Fail()
 		}
 	}
 	return m, r.end()

@@ -143,7 +143,7 @@ func FuzzDecode(f *testing.F) {
 
 var report = Report{Life: 3, Number: 1 << 40, Stopping: true, ID: uuid.UUID{9}, Version: "0.1.0",
 	Address: "127.0.0.1:9090", Up: 90 * actor.Second, Wall: 1_760_000_000_000, Placed: 300, Free: 1 << 40,
-	Hears: []int{0, 200},
+	Hears: []int{0, 200}, Zone: "a",
 	Buckets: []event.BucketState{
 		{Bucket: 7, Served: true, Voteless: true, Mending: true, Events: 12, QueueBytes: 3,
 			AppendsWait: 7 * actor.Second, ReadsWait: actor.Millisecond,
@@ -170,11 +170,19 @@ func TestReport_Waiting(t *testing.T) {
 	}
 }
 
+func TestReport_MalformedZone(t *testing.T) {
+	sent := report
+	sent.Zone = "eu 1a"
+	if _, err := DecodeReport(reportOf(&sent)); err == nil {
+		t.Error("a zone is accepted that would make the next map unreadable")
+	}
+}
+
 // TestReport_Golden has a part for each version.
 func TestReport_Golden(t *testing.T) {
 	const want = reportVersion1 + reportVersion2 + "ac02" + "808080808020" + "0200c801" +
 		"01" + "8827" + "05" + "0d" + "ab02" + "02" + "0202" + "c80101" + "00" + "0000" + reportVersion4 +
-		reportVersion6 + reportStored
+		reportVersion6 + reportStored + reportZone
 	if got := hex.EncodeToString(reportOf(&report)); got != want {
 		t.Errorf("%s, want %s", got, want)
 	}
@@ -188,6 +196,7 @@ const (
 	reportVersion4 = "0000" + "07046c656674"
 	reportVersion6 = "0200"
 	reportStored   = "ac0200"
+	reportZone     = "0161"
 )
 
 func TestReport_RoundTrip(t *testing.T) {
@@ -196,14 +205,16 @@ func TestReport_RoundTrip(t *testing.T) {
 	if err != nil || !reflect.DeepEqual(got, report) {
 		t.Errorf("got  %+v, %v\nwant %+v", got, err, report)
 	}
-	second, fourth := basic+len(reportVersion2)/2, len(b)-len(reportVersion6+reportStored)/2
-	ends := []int{basic, second, fourth - len(reportVersion4)/2, fourth, len(b) - len(reportStored)/2}
+	sixth := len(b) - len(reportZone)/2
+	second, fourth := basic+len(reportVersion2)/2, sixth-len(reportVersion6+reportStored)/2
+	ends := []int{basic, second, fourth - len(reportVersion4)/2, fourth, sixth - len(reportStored)/2, sixth}
 	for n := range len(b) {
 		if _, err := DecodeReport(b[:n]); err == nil && !slices.Contains(ends, n) {
 			t.Errorf("%d of %d bytes are taken for the whole message", n, len(b))
 		}
 	}
 	old := report
+	old.Zone = ""
 	old.Placed, old.Free, old.Hears, old.Buckets = 0, 0, nil, slices.Clone(report.Buckets)
 	first := &old.Buckets[0]
 	first.Bytes, first.LastTerm, first.LastIndex, first.Placed, first.Members = 0, 0, 0, 0, nil

@@ -38,6 +38,7 @@ type config struct {
 	Node struct {
 		Count, Index, Replace int
 		JoinBeyondCount       bool
+		Zone                  string
 	}
 	Cluster struct{ Name, Join, SecretFile, TLSCert, TLSKey, TLSCA string }
 
@@ -207,6 +208,9 @@ func (c *config) validate() []problem {
 	} else if c.Node.Replace >= c.Node.Count {
 		refuse("node.replace", "node.replace must be below node.count (%d), got %d", c.Node.Count, c.Node.Replace)
 	}
+	if _, err := c.ownZone(); err != nil {
+		refuse("node.zone", "%v", err)
+	}
 	if n := c.Journal.SizeBytes; journal.CheckSize(n) != nil {
 		refuse("journal.size_bytes", "journal.size_bytes must be 0, or 16KiB at least, got %d", n)
 	}
@@ -282,6 +286,7 @@ func (c *config) originOf(key string) origin {
 // adjust lowers settings that are too high for the other settings, and warns about settings
 // that have no effect.
 func (c *config) adjust() {
+	c.Node.Zone, _ = c.ownZone() // validate has checked it, and adjustNode may change the index
 	c.adjustNode()
 	c.adjustFactor()
 	var idle []string
@@ -389,6 +394,7 @@ func (c *config) nodeOptions() node.Options {
 		Existing:      c.Existing,
 		Nodes:         c.Node.Count,
 		Node:          c.Node.Index,
+		Zone:          c.Node.Zone,
 		Replaces:      c.Replaces,
 		SegmentSize:   segmentSize,
 		JournalSize:   cmp.Or(c.Journal.SizeBytes, -1),

@@ -37,6 +37,8 @@ func (k *key) docsType() string {
 		return "multiaddr or host:port"
 	case peers:
 		return "host:port,..."
+	case zone:
+		return "name, or 0=name,1=name,..."
 	case number:
 		return "integer, " + k.bounds()
 	case size:

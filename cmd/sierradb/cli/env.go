@@ -36,7 +36,7 @@ func readEnv(environ []string) ([]entry, []problem) {
 		byName[deprecatedKeys[i].env()] = &deprecatedKeys[i]
 	}
 	byName[joinVariable] = byName[envPrefix+"NODE_JOIN_BEYOND_COUNT"]
-	var entries []entry
+	entries := zoneEntries(environ, byName[envPrefix+"NODE_ZONE"]) // first, so that the usual variable overrides them
 	var problems []problem
 	for _, v := range environ {
 		name, value, _ := strings.Cut(v, "=")

@@ -97,6 +97,12 @@ var keys = []key{
 		brief: "index of this node among them, from 0",
 		about: "Which of the node.count nodes this is, from 0.",
 		field: func(c *config) any { return &c.Node.Index }},
+	{name: "node.zone", kind: zone, optional: true, flag: "zone", metavar: "NAME",
+		brief: "zone or rack of this node",
+		about: "Zone or rack of this node. Once all nodes have one, the replicas of each bucket are spread over the " +
+			"zones. From a list, each node takes the entry of its node.index. The variables " + zoneVariable + " and " +
+			zonesVariable + " set it, too, unless they are empty; releases without this setting ignore them.",
+		field: func(c *config) any { return &c.Node.Zone }},
 	{name: "node.join_beyond_count", kind: boolean, def: "false",
 		about: "With cluster.join, accept a node.index that is not below node.count, as further pods of a StatefulSet " +
 			"have: the node joins as a new member, and the cluster gives it an index. The variable " + joinVariable +
@@ -342,6 +348,8 @@ func (k *key) expects() string {
 		return `a multiaddr such as "/ip4/0.0.0.0/tcp/0", or host:port`
 	case peers:
 		return `host:port of other nodes, such as "db1:7100,db2:7100"`
+	case zone:
+		return `a name of up to 63 letters, digits and ._-, or a list such as "0=a,1=b,2=c"`
 	case number:
 		return "an integer of " + k.bounds()
 	case size:

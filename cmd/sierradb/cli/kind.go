@@ -32,6 +32,7 @@ const (
 	days                    // a duration, written in days, which may have a fraction
 	boolean                 // true or false
 	word                    // one of the key's words
+	zone                    // the name of a zone, or a list of them by node index
 )
 
 // rawText is a value from the environment or the command line, where everything is text. Values
@@ -153,7 +154,7 @@ func (k *key) asText(value any) (string, error) {
 	case rawText:
 		s = string(v)
 	case int64: // as in network.default_protocol = 3
-		if k.kind != word {
+		if k.kind != word && k.kind != zone {
 			return "", errWrongType
 		}
 		s = strconv.FormatInt(v, 10)
@@ -187,6 +188,9 @@ func (k *key) asText(value any) (string, error) {
 		return s, checkHostPort(s)
 	case k.kind == peerAddress:
 		return s, checkPeer(s)
+	case k.kind == zone:
+		_, err := parseZones(s)
+		return s, err
 	case k.kind == peers:
 		_, err := client.ParseAddresses(s, joinPort)
 		return s, err

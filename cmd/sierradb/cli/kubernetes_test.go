@@ -33,6 +33,10 @@ func TestKubernetes_Apply(t *testing.T) {
 	for _, text := range []string{
 		"  updateStrategy: {type: OnDelete}\n",
 		"{name: sierradb-buckets, key: count, optional: true}",
+		"- name: " + zoneVariable + "\n",
+		"- name: " + zonesVariable + "\n",
+		"{name: sierradb-zones, key: zones, optional: true}",
+		"whenUnsatisfiable: ScheduleAnyway\n",
 		// Kubernetes lets nobody change the rest.
 		"  serviceName: sierradb-nodes\n",
 		"  podManagementPolicy: Parallel\n",

@@ -41,7 +41,7 @@ class ClusterMove:
 
     source: int | None
     target: int
-    reason: str  # "balance", "drain", "loss" or "factor"
+    reason: str  # "balance", "drain", "loss", "factor" or "zone"
     bytes: int
     bytes_done: int
 

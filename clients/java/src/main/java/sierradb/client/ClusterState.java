@@ -73,7 +73,7 @@ public record ClusterState(int node, List<Node> nodes, List<Bucket> buckets, int
      *
      * @param from the node that gives it up; none for an additional replica
      * @param to the node that receives it
-     * @param reason balance, drain, loss or factor
+     * @param reason balance, drain, loss, factor or zone
      * @param bytes its size
      * @param bytesDone how much of it has arrived
      */
