@@ -24,14 +24,21 @@ type outage struct {
 	strike func(m *world.Machine, until actor.Instant)
 }
 
-var outages = []outage{
-	{"is down", func(m *world.Machine, until actor.Instant) {
+var (
+	outageDown = outage{"is down", func(m *world.Machine, until actor.Instant) {
 		m.GoneUntil = until
 		if m.Process.Alive() {
 			m.Kill("for good")
 		}
-	}},
-	{"is cut off", func(m *world.Machine, until actor.Instant) { m.World.Net.Isolate(m.Index, until) }},
+	}}
+	outageCutOff = outage{"is cut off", func(m *world.Machine, until actor.Instant) {
+		m.World.Net.Isolate(m.Index, until)
+	}}
+)
+
+var outages = []outage{
+	outageDown,
+	outageCutOff,
 	{"hears nothing", func(m *world.Machine, until actor.Instant) {
 		for _, o := range m.World.Machines {
 			m.World.Net.Cut(o.Index, m.Index, until)
@@ -102,7 +109,7 @@ func (w *runner) chooseMinority() (minority []*world.Machine) {
 		return nil // the plan has no faults, a bucket may have one voter, or a minority is gone already
 	}
 	for _, m := range w.Members {
-		if w.Plan.Corrupts(m.Index) || !m.HasCaughtUp() {
+		if w.mayNeedHelp(m) {
 			minority = append(minority, m)
 		}
 	}
@@ -119,6 +126,11 @@ func (w *runner) chooseMinority() (minority []*world.Machine) {
 		return nil
 	}
 	return minority
+}
+
+// mayNeedHelp says whether a node may be unable to serve without the help of another one.
+func (w *runner) mayNeedHelp(m *world.Machine) bool {
+	return w.Plan.Corrupts(m.Index) || !m.HasCaughtUp()
 }
 
 // crashInMajority crashes a node that the majority needs, and demands service again. Either the process dies in the

@@ -52,9 +52,9 @@ func (w *runner) repairOnlyReplica() bool {
 	return w.AwaitStart() && !w.BeyondRepair
 }
 
-// healAll heals the minority too, demands service from it, runs the second burst if the run has drills, and ends all
-// connections. It returns false when the run is over.
-func (w *runner) healAll() bool {
+// healMinority heals the faulty nodes, demands service from them, and lets the cluster settle. It returns false when
+// the run is over.
+func (w *runner) healMinority() bool {
 	var minority []*world.Machine
 	for _, m := range w.Machines {
 		if m.Faulty {
@@ -65,7 +65,13 @@ func (w *runner) healAll() bool {
 	if w.Net != nil {
 		w.Net.Heal()
 	}
-	if !w.demandService(minority) || w.IsSpread() && !w.Settle() || !w.AwaitStart() {
+	return w.demandService(minority) && (!w.IsSpread() || w.Settle()) && w.AwaitStart()
+}
+
+// healAll heals the minority too, tries the loss of a zone, runs the second burst if the run has drills, and ends all
+// connections. It returns false when the run is over.
+func (w *runner) healAll() bool {
+	if !w.healMinority() || !w.loseZone() {
 		return false
 	}
 	w.RunUntil(w.Sched.Now()+world.ServeMax, w.ClientsDone)

@@ -159,6 +159,7 @@ var properties = []Property{
 	{"S28 planned", "No request fails because nodes join, are drained and removed, or the factor changes."},
 	{"S28 recovery", "A bucket that lost its majority goes on from the best copy, only when told to, and names the loss."},
 	{"S28 settled", "In the end replicas are where the map says, evenly; nothing is left of others, and nothing moves."},
+	{"S28 zones", "A map has the zones of all nodes or of none, and no move puts a safe bucket at risk needlessly."},
 	{"S29 true time", "While a minority of clocks is wrong, no stamp is ahead and no event expires early."},
 	{"conversations",
 		"A node that reads through another one takes the replies of one read server only in a conversation."},

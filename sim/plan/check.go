@@ -3,6 +3,7 @@ package plan
 import (
 	"fmt"
 	"reflect"
+	"strings"
 
 	"sierradb/core/actor"
 )
@@ -31,8 +32,10 @@ func (p *Plan) Check() error {
 	switch {
 	case k.Nodes-k.Spares > 7:
 		return fmt.Errorf("the knob Nodes is at most 7 more than Spares, got %d", k.Nodes)
-	case k.Copies == 0 && k.Founders+k.Spares > 0:
-		return fmt.Errorf("the knobs Founders and Spares need the knob Copies")
+	case k.Copies == 0 && (k.Founders+k.Spares > 0 || k.Zones != ""):
+		return fmt.Errorf("the knobs Founders, Spares and Zones need the knob Copies")
+	case strings.Trim(k.Zones, "abcde") != "":
+		return fmt.Errorf("the knob Zones has a letter from a to e for each machine, not %q", k.Zones)
 	case k.Copies > 0 && (k.Copies%2 == 0 || k.Copies > 5 || k.Founders%2 == 0 || k.Founders > 5 ||
 		max(k.Founders, k.Copies) > k.Nodes-k.Spares || k.Nodes < 2):
 		return fmt.Errorf("the knobs Copies and Founders are 1, 3 or 5, and at most Nodes without Spares")

@@ -128,5 +128,8 @@ func draw(seed uint64, shares []Share, nodes, replicas int) *Plan {
 		p.drawSpreadFaults(faultGen{cluster, &p.Knobs}, corrupt)
 	}
 	p.drawOrder(actor.NewRand(actor.Mix(seed) + 0x71c5))
+	if replicas > 0 {
+		p.drawZones(actor.NewRand(actor.Mix(seed) + 0x20e5))
+	}
 	return p
 }

@@ -68,7 +68,7 @@ func (w *World) checkMap(m *Machine, f *event.Remapped) *model.Violation {
 			}
 		}
 	}
-	return nil
+	return w.checkZonesOfMap(f.Map)
 }
 
 // checkMapStored checks that a node goes by no map in which more nodes may get votes than in the one on its disk. After
@@ -117,7 +117,7 @@ func (w *World) checkRegrouped(f *event.Regrouped) *model.Violation {
 			return model.Violated("S28 members", "the Raft id %d has left bucket %d, and comes again", m.ID, f.Bucket)
 		}
 	}
-	return nil
+	return w.checkZonesOfVotes(f)
 }
 
 // noteRemovals notes the learners that the only voter of a bucket removes. If it stops between the sync of such an
@@ -183,6 +183,12 @@ func (w *World) Unsettled() string {
 		if !m.Up() || p.State(m.Index) != placement.Active {
 			return fmt.Sprintf("node %d is not up, or is %s", m.Index, p.State(m.Index))
 		}
+	}
+	if w.awaitsZones() {
+		return "all nodes have a zone, and the map has none"
+	}
+	if p.Zoned() {
+		return w.unsettledInZones()
 	}
 	for b := range p.Buckets {
 		want := min(p.Factor, nodes)

@@ -75,6 +75,7 @@ func (m *Machine) IsMissed() bool {
 // operate gives the commands that are due, now and for ever.
 func (w *World) operate() {
 	w.Sched.After(operateEvery, w.operate)
+	w.keepNodesForZones()
 	for i, words := range w.commandsDue() {
 		o := &w.Operator
 		if words == nil || o.clients[i] != nil && !o.clients[i].Done() {

@@ -69,6 +69,7 @@ func (w *World) Found() {
 		w.Pass(actor.Instant(w.Rand.Intn(4000)) * actor.Millisecond)
 	}
 	w.began = w.Sched.Now()
+	w.prolongForZones()
 	w.slowLinks()
 }
 

@@ -95,6 +95,8 @@ type Machine struct {
 	// Syncs take so many times longer.
 	slowFactor actor.Instant
 
+	zone string // in the settings of its last life
+
 	Factor          int  // in its settings, if the cluster is not spread
 	Faulty          bool // it is in the minority of the liveness phase
 	SyncsHang       bool // in that phase
@@ -175,6 +177,7 @@ func (m *Machine) Boot() {
 	fs := vfs.Inject(vfs.NewPool(m.Disk, m.openFiles()), w.recorder.injector(m))
 	m.Process.Speaks = m.speaks(m.Process.Life + 1)
 	m.wasNew = m.wasNew || !m.isOld()
+	m.zone = m.nextZone()
 	m.Process.ClockSkew, m.Process.ClockStep = int64(m.Index)*w.Knobs.TickSkew, w.Knobs.TickStep
 	m.Process.Start()
 	w.Model.BeginLife(m.Index)
@@ -247,6 +250,7 @@ func (m *Machine) options() node.Options {
 		o.ArchiveInterval, o.ArchiveUndo = time.Duration(k.ArchiveInterval), time.Duration(k.ArchiveUndo)
 	}
 	o.Factor = m.Factor
+	o.Zone = m.zone
 	o.PlainSegments = m.PlainSegments()
 	if m.World.IsSpread() {
 		o.Joinable, o.Factor, o.RepairAfter = true, k.Copies, time.Duration(k.RepairAfter)

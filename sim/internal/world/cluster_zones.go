@@ -1,0 +1,155 @@
+package world
+
+import (
+	"fmt"
+	"slices"
+
+	"sierradb/core/actor"
+	"sierradb/core/placement"
+	"sierradb/sim/plan"
+)
+
+// The machines of some spread clusters stand in zones. Their nodes are told so from the start, or the founders only
+// when they restart after the faults have begun. The simulator counts by itself which placements the zones allow.
+
+// nextZone returns the zone in the settings of the machine's next life.
+func (m *Machine) nextZone() string {
+	w := m.World
+	isEarly := w.Knobs.ZonesLate && !w.Begun && m.Index < w.Knobs.Founders
+	if isEarly || w.settled != nil && !w.settled.Zoned() { // the last phases expect that no replica moves
+		return ""
+	}
+	return w.Knobs.Zone(m.Index)
+}
+
+// prolongForZones lets the first phase last until the faults of zones have struck, and the map has followed them.
+func (w *World) prolongForZones() {
+	for _, f := range w.Plan.Faults {
+		if f.Class == plan.ZoneClassName {
+			w.rivalsUntil = max(w.rivalsUntil, w.began+f.At+f.For+4*actor.Second)
+		}
+	}
+}
+
+// mostInZone returns the most of some nodes that a map has in one zone.
+func mostInZone(m *placement.Map, nodes []int) (most int) {
+	counts := make(map[string]int)
+	for _, node := range nodes {
+		counts[m.Zone(node)]++
+		most = max(most, counts[m.Zone(node)])
+	}
+	return most
+}
+
+// survivesZone says whether voters keep their quorum without any one zone of a map.
+func survivesZone(m *placement.Map, voters []int) bool { return 2*mostInZone(m, voters) < len(voters) }
+
+// activeNodes returns the nodes that a map gives replicas to.
+func activeNodes(m *placement.Map) (nodes []int) {
+	for node := range m.Nodes {
+		if m.State(node) == placement.Active {
+			nodes = append(nodes, node)
+		}
+	}
+	return nodes
+}
+
+// fewestInZone tries all ways to give so many replicas to some nodes, and returns the best result of mostInZone.
+func fewestInZone(m *placement.Map, nodes []int, replicas int) int {
+	fewest := replicas
+	for subset := range 1 << len(nodes) {
+		var chosen []int
+		for i, node := range nodes {
+			if subset>>i&1 == 1 {
+				chosen = append(chosen, node)
+			}
+		}
+		if len(chosen) == replicas {
+			fewest = min(fewest, mostInZone(m, chosen))
+		}
+	}
+	return fewest
+}
+
+// hasSafePlacement says whether some nodes can take so many replicas that any one zone may be lost.
+func hasSafePlacement(m *placement.Map, nodes []int, replicas int) bool {
+	return 2*fewestInZone(m, nodes, replicas) < replicas
+}
+
+// keepNodesForZones lets the operator give up each drain that the cluster refuses, because a zone needs the node.
+func (w *World) keepNodesForZones() {
+	m := w.Placed
+	for node, leaves := range w.Operator.Leaves {
+		if !leaves || !m.Zoned() || m.State(node) != placement.Active || w.Machines[node].diskLost {
+			continue
+		}
+		others := slices.DeleteFunc(activeNodes(m), func(other int) bool { return other == node })
+		if hasSafePlacement(m, activeNodes(m), m.Factor) && !hasSafePlacement(m, others, m.Factor) {
+			w.Operator.Leaves[node] = false
+		}
+	}
+}
+
+// SurvivesZone says whether the map lets all buckets survive the loss of any zone.
+func (w *World) SurvivesZone() bool {
+	return !slices.ContainsFunc(w.Placed.Buckets, func(b placement.Bucket) bool {
+		return !survivesZone(w.Placed, b.Voting())
+	})
+}
+
+// Unsettle lets the map change again, until the next call of [World.Settle].
+func (w *World) Unsettle() { w.settled = nil }
+
+// unsettledInZones is the part of [World.Unsettled] for a map with zones.
+func (w *World) unsettledInZones() string {
+	p := w.Placed
+	if missed := slices.IndexFunc(w.Machines, (*Machine).IsMissed); missed >= 0 {
+		return w.unreplacedInZone(missed)
+	}
+	nodes := activeNodes(p)
+	for b, k := range p.Buckets {
+		want := min(p.Factor, len(nodes))
+		if b == 0 && want > 1 && (hasSafePlacement(p, nodes, 5) || !hasSafePlacement(p, nodes, 3)) {
+			want = min(5, len(nodes))
+		}
+		if want == 4 {
+			want = 3
+		}
+		if len(w.Holders(b)) != want || len(k.Homes) != want || mostInZone(p, k.Homes) > fewestInZone(p, nodes, want) {
+			return fmt.Sprintf("bucket %d is on the nodes %v, in the zones %s", b, k.Homes, w.Knobs.Zones)
+		}
+		if wrong := w.Misplaced(b); wrong != "" {
+			return wrong
+		}
+	}
+	loads := p.Loads()
+	for _, x := range nodes {
+		if slices.ContainsFunc(nodes, func(y int) bool { return p.Zone(x) == p.Zone(y) && loads[x] > loads[y]+1 }) {
+			return fmt.Sprintf("the nodes in the zones %s have %v replicas", w.Knobs.Zones, loads)
+		}
+	}
+	return unevenLeaders(p)
+}
+
+// unreplacedInZone names a replica of a lost machine that another one in its zone could take. The other replicas may
+// have to wait for the operator.
+func (w *World) unreplacedInZone(missed int) string {
+	p := w.Placed
+	for b := range p.Buckets {
+		couldTake := func(m *Machine) bool { return p.Zone(m.Index) == p.Zone(missed) && !m.Holds(b) }
+		if !p.IsHome(b, missed) {
+			if wrong := w.Misplaced(b); wrong != "" {
+				return wrong
+			}
+		} else if slices.ContainsFunc(w.Members, couldTake) {
+			return fmt.Sprintf("bucket %d stays on the lost node %d, in the zones %s", b, missed, w.Knobs.Zones)
+		}
+	}
+	return ""
+}
+
+// awaitsZones says whether the map has to take zones yet, since all of its nodes have one in a store of format 6.
+func (w *World) awaitsZones() bool {
+	return w.isOrdered() && !w.Placed.Zoned() && !slices.ContainsFunc(w.Machines, (*Machine).IsMissed) &&
+		!slices.ContainsFunc(w.Members, func(m *Machine) bool { return m.zone == "" })
+}
