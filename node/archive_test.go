@@ -1,8 +1,11 @@
 package node
 
 import (
+	"bytes"
+	"log/slog"
 	"path/filepath"
 	"strconv"
+	"strings"
 	"testing"
 	"time"
 
@@ -65,5 +68,26 @@ func TestArchive_StopShipsAll(t *testing.T) {
 	events, _ := connect(t, db).do("EPREAD", "*", "FROM", "0", "COUNT", "1000").Get("events")
 	if len(events.Elems) != lives*each {
 		t.Errorf("the restored store has %d events of %d", len(events.Elems), lives*each)
+	}
+}
+
+// fullStore takes no object.
+type fullStore struct{ archivetest.Memory }
+
+func (*fullStore) Put(string, []byte) error { return vfs.ErrNoSpace }
+
+func (s *fullStore) Within(actor.Instant) ArchiveStore { return s }
+
+func TestArchive_StopWarnsOfUnshippedEvents(t *testing.T) {
+	var log bytes.Buffer // the handler has a lock
+	db, err := OpenMemory(Options{Archive: new(fullStore), Logger: slog.New(slog.NewTextHandler(&log, nil))})
+	if err != nil {
+		t.Fatal(err)
+	}
+	if err := db.Close(); err != nil {
+		t.Fatal(err)
+	}
+	if !strings.Contains(log.String(), "the archive may lack its last events") {
+		t.Errorf("the log is %s", &log)
 	}
 }

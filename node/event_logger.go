@@ -16,6 +16,7 @@ import (
 	"sierradb/core/index"
 	"sierradb/core/journal"
 	"sierradb/internal/guard"
+	"sierradb/node/internal/archiver"
 	"sierradb/vfs"
 )
 
@@ -88,6 +89,8 @@ func (j *eventLogger) Observe(fact any) {
 		j.moduleFault(f, time.Now())
 	case *guard.Warning:
 		j.likelyMistake(*f)
+	case *archiver.Unfinished:
+		j.archiveUnfinished(f)
 	case *event.ArchiveState:
 		j.archiveChanged(f, time.Now())
 	case *journal.Begun:

@@ -1,9 +1,11 @@
 package node
 
 import (
+	"cmp"
 	"time"
 
 	"sierradb/core/event"
+	"sierradb/node/internal/archiver"
 )
 
 // archiveFailureEvery is how often a failure of the archive is logged at most. Its text changes with each object.
@@ -21,4 +23,9 @@ func (j *eventLogger) archiveChanged(s *event.ArchiveState, now time.Time) {
 		j.archiveFailedAt = now
 		j.log.Warn("the archive does not work", "error", s.Err, "age", time.Duration(s.Age).Round(time.Second).String())
 	}
+}
+
+func (j *eventLogger) archiveUnfinished(u *archiver.Unfinished) {
+	j.log.Warn("the node stops, and the archive may lack its last events: keep its data directory",
+		"age", time.Duration(u.Age).Round(time.Second).String(), "error", cmp.Or(u.Err, "no point came in time"))
 }

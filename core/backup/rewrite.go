@@ -36,6 +36,9 @@ func (p *Plan) rewrite(to vfs.FS, r *actor.Rand, progress func(int64)) (made []B
 		if err == nil && revised != nil && len(revised.added) > 0 {
 			err = p.appendAdded(to, revised, term+1, r)
 			w.made.Entries += uint64(len(revised.added))
+			if err == nil { // the notes of a batch would make the new server doubt the end of its log
+				err = writeState(to, id, b, segment.State{Term: term + 1, Commit: w.made.Entries})
+			}
 		}
 		if err != nil {
 			return nil, 0, err

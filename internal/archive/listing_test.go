@@ -44,3 +44,18 @@ func TestShipper_ListsAgainWhileTheArchiveFails(t *testing.T) {
 		}
 	}
 }
+
+// An operator who has deleted another directory of the store must not wait an hour for the proof of a deletion.
+func TestPointWriter_ListsAgainOnRequest(t *testing.T) {
+	o := &Options{Interval: actor.Second}
+	for _, others := range [][]string{nil, {"another"}} {
+		w := NewPointWriter(o, 0, 0, 0)
+		w.isListed = true
+		w.listAt = o.listEvery()
+		w.others = others
+		w.Take(&Report{WantsListing: true}, 0)
+		if job := w.Step(&actor.Env{Now: o.Interval}, 0, false); (job != nil) != (others != nil) {
+			t.Errorf("with the other directories %q, the next job is %v", others, job)
+		}
+	}
+}

@@ -45,8 +45,10 @@ type Progress struct {
 
 // A Report goes from a node to the point writer.
 type Report struct {
-	Wanted  int64 // if not 0, the node is about to stop, and waits for a point with this tick
-	Buckets []Progress
+	Wanted int64 // if not 0, the node is about to stop, and waits for a point with this tick
+	// WantsListing says that a client waits for other directories to be deleted.
+	WantsListing bool
+	Buckets      []Progress
 }
 
 // The first byte of a message. A later version may add fields at the end of a message.
@@ -84,7 +86,7 @@ func (a *Ask) Encode() []byte {
 
 // Encode returns the message with the report.
 func (r *Report) Encode() []byte {
-	b := varint.Append([]byte{kindReport}, uint64(r.Wanted), uint64(len(r.Buckets)))
+	b := varint.Append([]byte{kindReport}, uint64(r.Wanted), number(r.WantsListing), uint64(len(r.Buckets)))
 	for i := range r.Buckets {
 		p := &r.Buckets[i]
 		b = varint.Append(b, uint64(p.Bucket), p.Term, p.History, uint64(p.Tick), p.Cut.Index, uint64(p.Cut.CRC),
@@ -161,7 +163,7 @@ func (r *reader) ask() *Ask {
 
 func (r *reader) report() *Report {
 	const progressMin = 15 // bytes
-	report := &Report{Wanted: r.tick()}
+	report := &Report{Wanted: r.tick(), WantsListing: r.Uint() > 0}
 	for range r.Count(progressMin) {
 		report.Buckets = append(report.Buckets, Progress{
 			Bucket: event.BucketID(r.AtMost(uint64(r.buckets - 1))), Term: r.Uint(), History: r.Uint(),

@@ -109,7 +109,7 @@ var (
 	exampleAsk = &Ask{Term: 1, Serial: 2, History: 3, Ready: true, Tick: 4, Saved: []End{{5, 6}, {7, 8}}, SavedTick: 9,
 		State: event.ArchiveState{Directory: "d", Age: 10, Err: "e", Others: []string{"o"},
 			Proofs: []event.ArchiveProof{{Term: 11, Clean: 12, Why: event.ArchiveKeeps}, {}}}}
-	exampleReport = &Report{Wanted: 1, Buckets: []Progress{{}, {
+	exampleReport = &Report{Wanted: 1, WantsListing: true, Buckets: []Progress{{}, {
 		Bucket: 1, Term: 2, History: 3, Tick: 4, Cut: End{5, 6}, TooLate: true, Shipped: 7, Least: 8, Foreign: true,
 		Err: "e", Proof: event.ArchiveProof{Term: 9, Clean: 10, Why: event.ArchivePurging, Purged: 11},
 	}}}

@@ -68,6 +68,9 @@ func NewPointWriter(o *Options, history uint64, now, savedAt actor.Instant) *Poi
 // Take takes the report of a node.
 func (w *PointWriter) Take(r *Report, now actor.Instant) {
 	w.wanted = max(w.wanted, r.Wanted)
+	if r.WantsListing && len(w.others) > 0 {
+		w.listAt = min(w.listAt, now+w.o.Interval)
+	}
 	for i := range r.Buckets {
 		p := &r.Buckets[i]
 		h := &w.buckets[p.Bucket]

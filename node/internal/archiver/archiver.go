@@ -21,7 +21,15 @@ const (
 	// FinishRequest says that the node is about to stop. Body is a func(), which the archiver calls once the archive has
 	// all that was acknowledged so far, or after FinishMax.
 	FinishRequest
+	// ListRequest says that a client waits for the other directories of this store to be deleted.
+	ListRequest
 )
+
+// Unfinished reports that a node stops without knowing that the archive has its last events.
+type Unfinished struct {
+	Age actor.Instant // of the archive
+	Err string        // why it does not work, if that is known
+}
 
 // FinishMax is how long a stop waits for the archive.
 const FinishMax = 3 * actor.Second
@@ -52,7 +60,8 @@ type Archiver struct {
 	purging   *bucket       // the one that may purge, nil if any may
 	report    archive.Report
 
-	finishing []finishing
+	finishing  []finishing
+	hasStopped bool // the store is being closed, so its errors are not worth a word
 }
 
 // finishing is a FinishRequest that waits.
@@ -93,6 +102,8 @@ func (a *Archiver) Step(env *actor.Env, ev *actor.Event) {
 		a.jobEnded(env, ev.Token)
 	case event.AppendReply:
 		a.historyAppended(env)
+	case ListRequest:
+		a.report.WantsListing = true
 	case FinishRequest:
 		f := finishing{tick: env.NextTick(), deadline: env.Now + FinishMax, done: ev.Body.(func())}
 		a.finishing = append(a.finishing, f)
@@ -102,13 +113,17 @@ func (a *Archiver) Step(env *actor.Env, ev *actor.Event) {
 
 // Flush implements [actor.Actor].
 func (a *Archiver) Flush(env *actor.Env) {
-	if report := a.report; report.Wanted > 0 || len(report.Buckets) > 0 {
+	if report := a.report; report.Wanted > 0 || report.WantsListing || len(report.Buckets) > 0 {
 		a.report = archive.Report{}
 		a.send(env, a.asker, &report)
 	}
 	a.stepPoints(env)
 	a.startJobs(env)
 	for len(a.finishing) > 0 && a.hasFinished(env, a.finishing[0]) {
+		if a.ask.SavedTick < a.finishing[0].tick {
+			env.Hooks.Observe(&Unfinished{Age: a.age(env.Now), Err: a.failure(env.Now)})
+		}
+		a.hasStopped = true
 		a.finishing[0].done()
 		a.finishing = a.finishing[1:]
 	}
@@ -190,7 +205,7 @@ func (a *Archiver) tellReporter(env *actor.Env) {
 	state.Age, state.Err = a.age(env.Now), a.failure(env.Now)
 	a.toldAt = env.Now
 	env.Tell(event.Reporter, actor.Event{Kind: Changed, Body: &state})
-	if state.Err != a.toldErr {
+	if state.Err != a.toldErr && !a.hasStopped {
 		a.toldErr = state.Err
 		env.Hooks.Observe(&state)
 	}

@@ -8,6 +8,7 @@ import (
 	"sierradb/core/deletion"
 	"sierradb/core/event"
 	"sierradb/internal/archive"
+	"sierradb/node/internal/archiver"
 )
 
 // How the same query finds out whether the archive has lost the deleted content, and asks for that. The leader of each
@@ -33,6 +34,9 @@ func (r *Router) proveArchived(env *actor.Env, f *deleting, c *event.Cluster) {
 		return
 	}
 	d.Archive = new(event.ArchivedDeletions)
+	if len(c.Archive.Others) > 0 {
+		env.Tell(archiver.ID, actor.Event{Kind: archiver.ListRequest})
+	}
 	for b := range f.proofs {
 		p := &f.proofs[b]
 		// The record is also needed where the archive is clean already, because it keeps an undo from using other backups.
@@ -70,7 +74,7 @@ func leftInArchive(proofs []proof, c *event.Cluster) string {
 		return left
 	}
 	others := fmt.Sprintf("backup.to also has earlier histories of this store, from which no server removes anything: "+
-		"delete %s there once you don't need to restore that; the next hourly listing notices it",
+		"delete %s there once you don't need to restore that",
 		strings.Join(a.Others, " and "))
 	if left == "" {
 		return others

@@ -1,6 +1,7 @@
 package tools
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"os"
@@ -8,6 +9,8 @@ import (
 	"slices"
 	"strings"
 	"time"
+
+	"github.com/google/uuid"
 
 	"sierradb/cmd/sierradb/internal/cmdline"
 	"sierradb/cmd/sierradb/internal/datadir"
@@ -92,7 +95,7 @@ func (c *toolCall) openArchive(name string, o archivefs.Options) (_ *openedArchi
 		return nil, err
 	}
 	c.archives = append(c.archives, a)
-	if err := a.chooseDirectory(); err != nil {
+	if err := a.chooseDirectory(c.cluster); err != nil {
 		return nil, err
 	}
 	if a.FS, err = archivefs.Open(a.store, a.dir, o); err != nil {
@@ -118,14 +121,18 @@ func (c *toolCall) closeArchives() {
 // String returns the name that means exactly this archive.
 func (a *openedArchive) String() string { return a.target.Join(a.dir).String() }
 
-// chooseDirectory finds the only archive in the target. Among several it never guesses: the latest one may be that of a
-// trial, or of a store that was started on an old snapshot.
-func (a *openedArchive) chooseDirectory() error {
+// chooseDirectory finds the only archive in the target, or the only one of a cluster. Among several it never guesses:
+// the latest one may be that of a trial, or of a store that was started on an old snapshot.
+func (a *openedArchive) chooseDirectory(cluster uuid.UUID) error {
 	names, err := a.store.List(a.dir)
 	if err != nil || slices.Contains(names, "points/") || a.dir != "" && len(names) > 0 {
 		return err
 	}
 	dirs, err := archivefs.Directories(a.store)
+	isOfOther := func(dir string) bool { return !strings.HasPrefix(dir, cluster.String()) }
+	if own := slices.DeleteFunc(slices.Clone(dirs), isOfOther); len(own) > 0 {
+		dirs = own
+	}
 	switch {
 	case err != nil:
 		return err
@@ -136,12 +143,15 @@ func (a *openedArchive) chooseDirectory() error {
 		return nil
 	}
 	lines := []string{fmt.Sprintf("%s has %d archives: name the one that is meant", a, len(dirs))}
+	last := make(map[string]archive.PointName)
 	for _, dir := range dirs {
-		last, err := a.lastPointOf(dir)
-		if err != nil {
+		if last[dir], err = a.lastPointOf(dir); err != nil {
 			return err
 		}
-		lines = append(lines, fmt.Sprintf("  %s  %s", a.target.Join(dir), describePoint(last)))
+	}
+	slices.SortStableFunc(dirs, func(x, y string) int { return cmp.Compare(last[x].Time, last[y].Time) })
+	for _, dir := range dirs {
+		lines = append(lines, fmt.Sprintf("  %s  %s", a.target.Join(dir), describePoint(last[dir])))
 	}
 	return errors.New(strings.Join(lines, "\n"))
 }

@@ -16,6 +16,7 @@ import (
 
 	"sierradb/cmd/sierradb/internal/cmdline"
 	"sierradb/cmd/sierradb/internal/datadir"
+	"sierradb/core"
 	"sierradb/core/actor"
 	"sierradb/core/backup"
 	"sierradb/core/event"
@@ -87,7 +88,7 @@ func (c *restoreCall) pathFlags() (paths []*string) {
 
 func (c *restoreCall) archivePaths() []*string {
 	paths := c.pathFlags()
-	for i := range len(c.args) - 1 {
+	for i := range max(len(c.args)-1, min(len(c.args), 1)) { // a single argument is a source that lacks its NEWDIR
 		paths = append(paths, &c.args[i])
 	}
 	return paths
@@ -170,6 +171,9 @@ func (c *restoreCall) planRestore(from []string) (*backup.Plan, error) {
 	}
 	o := backup.PlanOptions{
 		AcceptLoss: c.acceptLoss, Buckets: c.buckets, Now: time.Now().UnixMilli(), Undo: c.undo, Until: c.until,
+	}
+	if id, _, err := core.ReadIdentity(sources[0].FS); err == nil { // otherwise the plan reports the error
+		c.cluster = id.Cluster
 	}
 	if o.Older, err = c.openSources(c.older, anyFrames); err != nil {
 		return nil, err
@@ -315,7 +319,7 @@ func (c *restoreCall) report(p *backup.Plan, buckets []backup.Bucket, bytes int6
 			cmdline.Plural(p.Buckets, "bucket"), p.Identity.Buckets))
 	}
 	result.LeftRules, result.LeftGroups = p.LeftRules, p.LeftGroups
-	notes = append(notes, undoneDeletions(p)...)
+	notes = append(notes, undoneDeletions(p, c.until != nil || len(c.restored) > 0)...)
 	if p.Revised != nil {
 		result.Revised = revisedAsJSON(p.Revised)
 		notes = append(c.describeRevision(p.Revised), notes...)
@@ -331,8 +335,9 @@ func (c *restoreCall) report(p *backup.Plan, buckets []backup.Bucket, bytes int6
 	return result.report(c.toolCall, buckets, notes, to)
 }
 
-// undoneDeletions says which deletions and retention policies the restored database lacks.
-func undoneDeletions(p *backup.Plan) (notes []string) {
+// undoneDeletions says which deletions and retention policies the restored database lacks. endsAtTime says that another
+// note names the time at which all logs end.
+func undoneDeletions(p *backup.Plan, endsAtTime bool) (notes []string) {
 	var without []int
 	var since int64
 	for b := range p.Choices {
@@ -343,6 +348,7 @@ func undoneDeletions(p *backup.Plan) (notes []string) {
 		}
 	}
 	switch {
+	case endsAtTime:
 	case since == 0:
 		notes = append(notes, "the backup has no deletions: any that were made since are undone")
 	case len(without) > 0:

@@ -25,9 +25,8 @@ func (c *restoreCall) describeArchives() (asJSON []jsonArchive, notes []string) 
 		if j.Behind > 0 && c.mode == "" && !c.acceptLoss {
 			notes = append(notes, "the entries behind the point may lack their causes, and only --accept-loss restores them")
 		}
-		if j.Behind > 0 {
-			notes = append(notes, "deletions behind the point are not applied: before clients connect, repeat the erasures "+
-				"that were requested since its time")
+		if c.until == nil {
+			notes = append(notes, "deletions since the time of the point may be undone: repeat them before clients connect")
 		}
 		notes = append(notes, j.Missing...)
 	}

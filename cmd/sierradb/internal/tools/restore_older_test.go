@@ -37,5 +37,4 @@ func TestRestore_OlderSource(t *testing.T) {
 	f("apart", time.Hour, "bucket 2 comes from apart, which was backed up 1h0m0s before new")
 	f("behind0", 0, "bucket 2 comes from behind0, which lacks committed entries that new has")
 	f("data0", 0, "")
-	wantRun(t, "restore data0 new again", cmdline.ExitOK, "rebuild their read models")
 }

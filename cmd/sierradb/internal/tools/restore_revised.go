@@ -111,7 +111,7 @@ func (c *restoreCall) describeRevision(r *backup.Revised) (lines []string) {
 	}
 	if c.undo != nil {
 		add("read models and consumer groups that have passed the deleted events do not get them again")
-		add("back up the new database to a new target: a repair from an older backup could bring the deletions back")
+		add("give sierradb backup a new target: a repair from an older backup could bring the deletions back")
 	} else if last := r.Last; last == nil {
 		add("no event with a tick is kept")
 	} else if last.Time == 0 {
@@ -131,11 +131,23 @@ const namedMax = 100
 // describeRecords returns a line for each of the first records of each verdict, and counts the others.
 func describeRecords(records []backup.Reviewed) (lines []string) {
 	var counts [len(verdictTexts)]int
-	for i := range records {
+	for i := 0; i < len(records); i++ {
 		r := &records[i]
+		line := ""
+		if counts[r.Verdict] < namedMax {
+			line = describeReviewed(r)
+		}
+		// One EKEEP writes the same record to each bucket.
+		others := 0
+		for ; i+1 < len(records) && isSamePolicy(r, &records[i+1]); i++ {
+			others++
+		}
 		counts[r.Verdict]++
-		if counts[r.Verdict] <= namedMax {
-			lines = append(lines, describeReviewed(r))
+		if line != "" && others > 0 {
+			line += ", and the same in " + cmdline.Plural(others, "other bucket")
+		}
+		if line != "" {
+			lines = append(lines, line)
 		}
 	}
 	for verdict, count := range counts {
@@ -145,6 +157,10 @@ func describeRecords(records []backup.Reviewed) (lines []string) {
 		}
 	}
 	return lines
+}
+
+func isSamePolicy(a, b *backup.Reviewed) bool {
+	return a.Kind.SetsRule() && a.Kind == b.Kind && a.Rule == b.Rule && a.Verdict == b.Verdict && a.Bucket != b.Bucket
 }
 
 func describeReviewed(r *backup.Reviewed) string {
@@ -211,6 +227,10 @@ func (c *restoreCall) revisionAdvice(err error) error {
 	var policy *backup.PolicyError
 	var nothing *backup.NothingToUndoError
 	switch {
+	case errors.As(err, &content) && len(c.archives) > 0:
+		return fmt.Errorf("%w, because it was compacted: %s. The archive lacks it if it was compacted before it was "+
+			"shipped, or purged after backup.undo_days. Name a backup from before the compaction with --undo-from, "+
+			"or go on without that content with --accept-loss", err, describeLost(&content.Lost))
 	case errors.As(err, &content):
 		return fmt.Errorf("%w, because it was compacted: %s. Name a backup from before the compaction with --undo-from, "+
 			"or the archive; or go on without that content with --accept-loss", err, describeLost(&content.Lost))

@@ -12,6 +12,7 @@ import (
 	"sierradb/cmd/sierradb/internal/cmdline"
 	"sierradb/core/backup"
 	"sierradb/core/deletion"
+	"sierradb/core/event"
 	"sierradb/internal/heavy"
 	"sierradb/node"
 )
@@ -72,6 +73,7 @@ func TestRestore_RevisionFlags(t *testing.T) {
 	f("--undo-since "+time, "needs --undo-prefix")
 	f("--undo-since "+time+" --undo-prefix a --undo-prefix b", "only once")
 	f("--until "+time+" --undo-emptied", "need --undo-since")
+	wantRun(t, "restore s3://events/prod?region=here", cmdline.ExitUsage, "NEWDIR is expected")
 	f("--undo-from older", "needs --undo-since, --until or --before")
 	f("--until "+time+" --undo-from=", "is a variable not set")
 }
@@ -207,5 +209,16 @@ func TestRestore_UntilDropsGroupWithoutProgress(t *testing.T) {
 				}
 			}
 		})
+	}
+}
+
+func TestRestore_PolicyOfAllBucketsIsOneLine(t *testing.T) {
+	var records []backup.Reviewed
+	for b := range event.BucketID(32) {
+		records = append(records, backup.Reviewed{Record: *deletion.RuleRecord(event.Rule{MaxLength: 1}), Bucket: b})
+	}
+	records = append(records, backup.Reviewed{Record: *deletion.RuleRecord(event.Rule{})})
+	if lines := describeRecords(records); len(lines) != 2 || !strings.HasSuffix(lines[0], "in 31 other buckets") {
+		t.Errorf("the lines are %q", lines)
 	}
 }

@@ -13,6 +13,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/google/uuid"
 	"github.com/spf13/pflag"
 
 	"sierradb/cmd/sierradb/internal/cmdline"
@@ -63,6 +64,7 @@ type toolCall struct {
 	args              []string
 	stdout            *cmdline.Output
 	stderr            io.Writer
+	cluster           uuid.UUID              // whose archive is meant if a target has several; zero if that is not known
 	journalCorruption *event.CorruptionError // of a store that was read
 	direct            bool                   // stores are read past the page cache
 	meter             *meter
