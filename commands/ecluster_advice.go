@@ -59,7 +59,7 @@ func adviceLines(c *event.Cluster, outlook *event.Outlook) (lines []string) {
 		silent := c.Nodes[node].Silent
 		switch left := c.RepairAfter - silent; {
 		case ledBy(c, -1) > 0 || silent < waitsLong || c.Map.State(node) != placement.Active || c.Map.Loads()[node] == 0:
-		case isZoneDown(c, node):
+		case isZoneDown(c, node) && len(c.Zones()) <= c.Map.Factor: // with more zones, the others take its replicas
 			say("no node of zone %s is up: start node %d again; if its disk is lost, add a new node in that zone, and then "+
 				"send ECLUSTER DRAIN %[2]d", c.Map.Zone(node), node)
 		case c.Map.Count(placement.Active) <= c.Map.Factor:

@@ -118,8 +118,8 @@ func (p *planning) welcome() {
 // nodes are up, and given up when lost ones leave fewer: nothing should wait for them.
 func (p *planning) replicas(b int) int {
 	all, up, left := p.Copies(b), 0, 0
-	if all <= p.Factor {
-		return all
+	if all <= p.Factor || p.isSaferWithFewer(all) {
+		return min(all, p.Factor)
 	}
 	for node := range p.Nodes {
 		if p.shares(node) {
@@ -244,17 +244,22 @@ func (p *planning) dropSurplus(b int) {
 	}
 	replicas := p.replicas(b)
 	fitsZone := func(node int) bool { return p.inZoneOf(node, assigned) <= p.zoneMost[replicas] }
-	dropsWorking := false
+	dropsWorking, dropsFilled := false, false
 	for len(assigned) > replicas {
 		least := slices.MinFunc(assigned, func(x, y int) int {
 			return cmp.Or(compareBool(fitsZone(x), fitsZone(y)), worth(x)-worth(y))
 		})
 		assigned = slices.DeleteFunc(assigned, func(node int) bool { return node == least })
 		dropsWorking = dropsWorking || p.shares(least)
+		dropsFilled = dropsFilled || p.shares(least) && p.view.Buckets[b].has(least, Learner)
 	}
 	silent := slices.IndexFunc(assigned, func(node int) bool { return !p.view.Nodes[node].Up })
 	if dropsWorking && silent >= 0 {
 		p.hold("buckets keep their surplus replicas until node %d is back, or is replaced", assigned[silent])
+		return
+	}
+	// The move of a replica that is still being filled has to stay in the map, or it could not be taken back.
+	if node, isFilling := p.fills(b); dropsFilled && isFilling && slices.Contains(assigned, node) {
 		return
 	}
 	p.setAssigned(b, assigned, Move{})

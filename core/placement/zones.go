@@ -75,6 +75,27 @@ func (m *Map) perZone(replicas int) int {
 // CanSurvive reports whether the active nodes can take so many replicas of a bucket that any one zone may be lost.
 func (m *Map) CanSurvive(replicas int) bool { return 2*m.perZone(replicas) < replicas }
 
+// without returns a map in which some nodes are removed, to ask what the others can survive.
+func (m *Map) without(isGone func(node int) bool) *Map {
+	rest := &Map{Nodes: slices.Clone(m.Nodes)}
+	for node := range rest.Nodes {
+		if isGone(node) {
+			rest.Nodes[node].State = Removed
+		}
+	}
+	return rest
+}
+
+// isSaferWithFewer reports whether the nodes that are not lost can place a bucket safely with the replication factor,
+// but not with more replicas.
+func (p *planning) isSaferWithFewer(replicas int) bool {
+	if !p.Zoned() {
+		return false
+	}
+	left := p.without(func(node int) bool { return p.view.Nodes[node].Lost })
+	return left.CanSurvive(p.Factor) && !left.CanSurvive(replicas)
+}
+
 // noteZones takes the zones when all nodes have said one, and drops them when all have said none. In between, a node
 // keeps the last one that it has said. So a rolling restart moves nothing before its end.
 func (p *planning) noteZones() {
@@ -105,6 +126,8 @@ func (p *planning) noteZones() {
 		p.holdZones(unnamed, silent)
 	case p.view.Format6:
 		p.takeZones(named)
+	case !slices.ContainsFunc(named, func(i int) bool { return p.view.Nodes[i].Zone != p.view.Nodes[named[0]].Zone }):
+		// With one zone no replica would move, so nobody is urged to upgrade.
 	case len(p.view.Buckets[0].Members) > 0: // without a leader, the format is not known
 		p.hold("zones need format 6: send ECLUSTER UPGRADE, after which earlier releases can't open the store")
 	}

@@ -10,7 +10,9 @@ import (
 // checkZoneSafety refuses to give up a safe placement for nodes that run. A zone that is lost can be given up.
 func (m *Map) checkZoneSafety(before *Map, nodes []int, v *View) error {
 	running := slices.DeleteFunc(slices.Clone(nodes), func(node int) bool { return !v.Nodes[node].Up })
-	if len(running) == 0 || !before.CanSurvive(m.Factor) || m.CanSurvive(m.Factor) {
+	// A lost node whose replicas are rebuilt is about to be removed, so its zone makes nothing safe.
+	isGone := func(node int) bool { return v.Nodes[node].Lost && len(v.Holds(before, node)) == 0 }
+	if len(running) == 0 || !before.without(isGone).CanSurvive(m.Factor) || m.without(isGone).CanSurvive(m.Factor) {
 		return nil
 	}
 	var zones []string

@@ -286,3 +286,43 @@ func TestZones_Encoding(t *testing.T) {
 		}
 	}
 }
+
+func TestZones_Bucket0ShrinksToStaySafe(t *testing.T) {
+	c := grown(t, "aaabbc", 4)
+	c.v.Nodes[3] = lostNode
+	c.settle()
+	if homes := c.m.Buckets[0].Homes; c.atRisk() > 0 || slices.Contains(homes, 3) {
+		t.Errorf("bucket 0 is on %v, held: %q", homes, c.held)
+	}
+}
+
+func TestZones_RebuiltNodeMakesNoDrainSafe(t *testing.T) {
+	c := grown(t, "aabcd", 8)
+	c.lose("d")
+	c.settle()
+	wantRefused(t, c, Change{Kind: DrainNode, Nodes: []int{3}}, "the loss of one zone would stop buckets")
+}
+
+func TestZones_OneZoneAsksForNoUpgrade(t *testing.T) {
+	c := grown(t, "    ", 8)
+	c.v.Format6 = false
+	for i := range c.v.Nodes {
+		c.v.Nodes[i].Zone = "a"
+	}
+	c.settle()
+	if len(c.held) > 0 {
+		t.Errorf("held: %q", c.held)
+	}
+}
+
+func TestZones_SurplusWaitsForAFillingReplica(t *testing.T) {
+	c := grown(t, "aabbc", 4)
+	c.mustChange(Change{Kind: SetFactor, Factor: 5})
+	c.settle()
+	c.mustChange(Change{Kind: SetFactor, Factor: 3})
+	now := &c.v.Buckets[1]
+	now.Members = slices.DeleteFunc(now.Members, func(m Member) bool { return m.Node == 4 })
+	if next, _ := Plan(c.m, &c.v); len(next.Buckets[1].Homes) != 5 || len(next.Buckets[2].Homes) != 3 {
+		t.Errorf("the buckets are on %+v", next.Buckets)
+	}
+}
