@@ -1,6 +1,7 @@
 package router
 
 import (
+	"cmp"
 	"strings"
 	"testing"
 
@@ -25,6 +26,8 @@ func TestProof_MisfiledInAnotherBucket(t *testing.T) {
 func TestProof_Archive(t *testing.T) {
 	type proofs = []event.ArchiveProof
 	clean, keeps := proofs{{Term: 3, Clean: 9}}, proofs{{Term: 3, Clean: 8, Why: event.ArchiveKeeps}}
+	purged := proofs{{Term: 3, Clean: 9, Purged: 9}}
+	purging := &deleting{Query: &event.Query{Deletion: &event.Deletion{Purge: true}}}
 	waits := func(why event.ArchiveWait) event.ArchiveState {
 		return event.ArchiveState{Proofs: proofs{{Term: 3, Clean: 8, Why: why}}}
 	}
@@ -34,6 +37,8 @@ func TestProof_Archive(t *testing.T) {
 		want  string // a part of the reason
 	}{
 		"clean":           {proof{mark: 9}, event.ArchiveState{Proofs: clean}, ""},
+		"purged":          {proof{mark: 9, deleting: purging}, event.ArchiveState{Proofs: purged}, ""},
+		"unshipped purge": {proof{mark: 9, deleting: purging}, event.ArchiveState{Proofs: clean}, "the request"},
 		"clean, and down": {proof{mark: 9}, event.ArchiveState{Proofs: clean, Err: "timeout"}, ""},
 		"no records":      {proof{}, event.ArchiveState{Proofs: proofs{{}}}, ""},
 		"unlisted":        {proof{}, event.ArchiveState{}, "not been listed"},
@@ -50,6 +55,7 @@ func TestProof_Archive(t *testing.T) {
 		"others":          {proof{mark: 9}, event.ArchiveState{Proofs: clean, Others: []string{"a", "b"}}, "delete a and b"},
 		"kept and others": {proof{mark: 9}, event.ArchiveState{Proofs: keeps, Others: []string{"a"}}, "now; backup.to"},
 	} {
+		c.proof.deleting = cmp.Or(c.proof.deleting, &deleting{Query: &event.Query{Deletion: new(event.Deletion)}})
 		c.state.Interval, c.state.Undo = 5*actor.Second, 7*24*3600*actor.Second
 		cluster := &event.Cluster{Archive: &c.state, Nodes: []event.NodeState{
 			{Buckets: []event.BucketState{{Leadership: event.Leadership{Term: 2}}}},
