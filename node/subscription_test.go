@@ -257,7 +257,7 @@ func TestDisconnect_KeepsNobodyWaiting(t *testing.T) {
 	running.Go(func() { db.Input(c.id, resp3.AppendCommand(nil, "PING")) })
 	<-c.writing
 	running.Go(func() { db.Disconnect(c.id) })
-	for db.runner.Inspect(c.id, func(actor.Actor) {}) {
+	for db.runner.Has(c.id) {
 		runtime.Gosched()
 	}
 	if !db.mu.TryLock() {

@@ -128,20 +128,19 @@ func (r *Runner) Remove(id actor.ID) {
 	}
 }
 
-// Inspect calls look with an actor between two of its batches, and returns false if the actor is gone. look may use the
-// actor's state until it returns, and must not call the runner.
-func (r *Runner) Inspect(id actor.ID, look func(actor.Actor)) bool {
+// Has reports whether an actor has been added, and not removed.
+func (r *Runner) Has(id actor.ID) bool { return r.find(id) != nil }
+
+// Inspect calls look with an actor between two of its batches. look may use the actor's state until it returns, and
+// must not call the runner. The actor must exist.
+func (r *Runner) Inspect(id actor.ID, look func(actor.Actor)) {
 	w := r.find(id)
-	if w == nil {
-		return false
-	}
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	for w.busy {
 		w.idle.Wait()
 	}
 	look(w.actor)
-	return true
 }
 
 func (r *Runner) find(id actor.ID) *worker {
