@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"log/slog"
 	"path/filepath"
+	"runtime"
 	"strconv"
 	"strings"
 	"testing"
@@ -89,5 +90,15 @@ func TestArchive_StopWarnsOfUnshippedEvents(t *testing.T) {
 	}
 	if !strings.Contains(log.String(), "the archive may lack its last events") {
 		t.Errorf("the log is %s", &log)
+	}
+}
+
+func TestArchivePace(t *testing.T) {
+	p, now := new(archivePace), time.Unix(1, 0)
+	second := paceBytes * runtime.GOMAXPROCS(0)
+	for i, want := range []time.Duration{0, time.Second, 2 * time.Second, 0} {
+		if got := p.wait(now, now.Add(2*time.Second), second); got != want {
+			t.Errorf("step %d waits %v, expected %v", i, got, want)
+		}
 	}
 }

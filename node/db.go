@@ -24,6 +24,7 @@ import (
 	"sierradb/core/journal"
 	"sierradb/core/placement"
 	"sierradb/core/route"
+	"sierradb/internal/archive"
 	"sierradb/internal/guard"
 	"sierradb/node/internal/runner"
 	"sierradb/node/replica"
@@ -136,6 +137,9 @@ func openIn(ctx context.Context, disk vfs.FS, dir string, o Options) (*DB, error
 	startup := Startup{
 		Rand: seed, LockOwner: lockOwner(), Boot: vfs.Boot(disk), Version: Version, Hooks: hooks,
 		Found: hooks.found, Maps: new(placement.Current), usage: &hooks.usage,
+	}
+	startup.TuneArchive = func(a *archive.Options) {
+		a.NewPause = (&archivePace{delayMax: time.Duration(a.Interval / 4)}).newPause
 	}
 	startup.Phase = func(name, detail string) {
 		db.report.Phases = append(db.report.Phases, Phase{Name: name, Took: time.Since(begin), Detail: detail})

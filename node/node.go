@@ -66,7 +66,7 @@ type Startup struct {
 	// Phase is called at the end of each phase of start-up; nil: nobody wants to know.
 	Phase func(name, detail string)
 
-	// TuneArchive may change the limits of the archive that no option sets, as the simulator does; nil: they stay.
+	// TuneArchive may change the options of the archive that no setting reaches; nil: they stay.
 	TuneArchive func(*archive.Options)
 
 	usage *usage // nil: nothing is counted

@@ -40,6 +40,7 @@ var exempt = []exemption{
 	{"node/caller.go", "an embedding caller waits for its answers on a channel; the simulator has no such caller"},
 	{"node/usage.go", "counts for INFO in production; the simulator's nodes have no usage"},
 	{"node/event_logger.go", "tells a logger what production observes; the simulator has hooks of its own"},
+	{"node/archive_pace.go", "makes the jobs of the archive sleep in production; those of the simulator take no time"},
 	{"node/event_logger_archive.go", "is the part of that which logs the failures of the archive"},
 	{"node/event_logger_loss.go", "is a part of that, and wakes the goroutine that mends buckets"},
 	{"core/event/encoding_cache.go",

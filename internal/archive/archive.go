@@ -55,6 +55,10 @@ type Options struct {
 	PieceBytes int64         // the most bytes of frames in a piece, unless it has a single frame
 	Memory     int64         // for the jobs that run at one time
 
+	// NewPause returns what a job calls for each step of its work, and which may make it wait. Without pauses, the work of
+	// a whole interval would hold up appends in one burst. nil: jobs never pause.
+	NewPause func() func(bytes int)
+
 	// The simulator shortens these times. With 0 they have their usual values.
 	PutMax    actor.Instant // see [Options.PutLimit]
 	ListEvery actor.Instant // how often the objects are listed while nothing is wrong, so that a lost one is noticed
@@ -79,6 +83,13 @@ func SettleTime(interval actor.Instant) actor.Instant { return 2 * PutLimit(inte
 func (o *Options) settleTime() actor.Instant { return 2 * o.PutLimit() }
 
 func (o *Options) listEvery() actor.Instant { return cmp.Or(o.ListEvery, 3600*actor.Second) }
+
+func (o *Options) newPause() func(bytes int) {
+	if o.NewPause == nil {
+		return nil
+	}
+	return o.NewPause()
+}
 
 // deletesMax is how many objects one job deletes.
 const deletesMax = 16

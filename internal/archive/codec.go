@@ -2,6 +2,7 @@ package archive
 
 import (
 	"fmt"
+	"slices"
 
 	"github.com/klauspost/compress/zstd"
 )
@@ -10,7 +11,7 @@ import (
 // appends, however far it is behind. Neither the compressor nor the decompressors start a goroutine.
 var (
 	compressor = created(zstd.NewWriter(nil, zstd.WithEncoderLevel(zstd.SpeedFastest), zstd.WithEncoderConcurrency(1),
-		zstd.WithWindowSize(1<<20), zstd.WithLowerEncoderMem(true)))
+		zstd.WithWindowSize(stepBytes), zstd.WithLowerEncoderMem(true)))
 	decompressor = created(zstd.NewReader(nil, zstd.WithDecoderConcurrency(2), zstd.WithDecodeAllCapLimit(true)))
 )
 
@@ -22,15 +23,26 @@ func created[T any](v T, err error) T {
 	return v
 }
 
-func compress(plain []byte) []byte {
-	return compressor.EncodeAll(plain, make([]byte, 0, len(plain)/4))
+// stepBytes is how much a job reads or compresses between two pauses, which takes about a millisecond.
+const stepBytes = 256 << 10
+
+// compress returns a frame of zstd for each step. pause is as in [Options.NewPause], and may be nil.
+func compress(plain []byte, pause func(bytes int)) []byte {
+	object := make([]byte, 0, len(plain)/4)
+	for step := range slices.Chunk(plain, stepBytes) {
+		if pause != nil {
+			pause(len(step))
+		}
+		object = compressor.EncodeAll(step, object)
+	}
+	return object
 }
 
 // decompress returns the content of an object, which may have up to limit bytes.
 func decompress(object []byte, limit int64) ([]byte, error) {
 	const slack = 64 // with room behind the content, the decompressor may copy whole words, which is faster
 	var header zstd.Header
-	if header.Decode(object) == nil && header.HasFCS {
+	if header.Decode(object) == nil && header.HasFCS && header.FrameContentSize < stepBytes { // it is the only frame
 		limit = int64(min(uint64(limit), header.FrameContentSize))
 	}
 	plain, err := decompressor.DecodeAll(object, make([]byte, 0, limit+slack))

@@ -158,6 +158,7 @@ type builder struct {
 	Piece
 	seed  uint32
 	plain []byte
+	pause func(bytes int) // see Options.NewPause; nil: the job runs at full speed
 	// judge says which events get tombstones; nil: none. start is the offset of the segment's first frame in the file of
 	// this replica, by which a judge knows the places of frames.
 	judge         segment.Judge
@@ -191,6 +192,9 @@ func (b *builder) add(f *segment.Frame) (err error) {
 	}
 	b.plain, b.CRC = segment.AppendFrame(b.plain, b.seed, f.PrevCRC, entry)
 	b.Last = entry.Index
+	if b.pause != nil && (b.Bytes+f.Size)/stepBytes > b.Bytes/stepBytes {
+		b.pause(stepBytes)
+	}
 	b.Bytes += f.Size
 	b.hasTombstones = b.hasTombstones || entry.HasTombstones()
 	return err
@@ -200,7 +204,7 @@ var errOtherHistory = errors.New("the log does not continue the pieces in the ar
 
 func (b *builder) put(store Store, dir string) error {
 	segment.StripChecksums(b.plain[int64(len(b.plain))-b.Bytes:])
-	object := compress(b.plain)
+	object := compress(b.plain, b.pause)
 	b.plain = nil
 	return store.Put(dir+b.Name(), object)
 }

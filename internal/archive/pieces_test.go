@@ -1,6 +1,7 @@
 package archive
 
 import (
+	"bytes"
 	"math/bits"
 	"reflect"
 	"testing"
@@ -148,5 +149,15 @@ func TestPoint_EachFlippedBitIsFound(t *testing.T) {
 			t.Errorf("with bit %d flipped, the point is decoded as %+v", bit, got)
 		}
 		object[bit/8] ^= 1 << (bit % 8)
+	}
+}
+
+func TestCompress_PausesAtEachStep(t *testing.T) {
+	for _, size := range []int{1, stepBytes - 1, stepBytes, 2*stepBytes + 1} {
+		plain, paused := bytes.Repeat([]byte{7}, size), 0
+		object := compress(plain, func(bytes int) { paused += bytes })
+		if got, err := decompress(object, int64(size)); err != nil || !bytes.Equal(got, plain) || paused != size {
+			t.Errorf("%d bytes have become %d, with pauses for %d: %v", size, len(got), paused, err)
+		}
 	}
 }

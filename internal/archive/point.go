@@ -87,7 +87,7 @@ func (p *Point) encode() []byte {
 	for _, end := range p.Ends {
 		b = varint.Append(b, end.Index, uint64(end.CRC))
 	}
-	return compress(b)
+	return compress(b, nil)
 }
 
 // FetchPoint gets a point of an archive.

@@ -37,6 +37,7 @@ func (s *Shipper) builderAt(p Piece) *builder {
 // later job deletes them.
 func (s *Shipper) rewriteJob(v *Visit, b *builder, parts pieces) *Job {
 	parts = slices.Clone(parts)
+	b.pause = s.o.newPause()
 	var bytes int64
 	for i := range parts {
 		bytes += parts[i].Bytes

@@ -273,6 +273,9 @@ func (s *Shipper) shipJob(v *Visit, last Piece, next uint64) *Job {
 	b := newBuilder(number, s.o.seed(s.bucket, number), last.End(), offset)
 	s.cleanNewPiece(v, b, from)
 	dir, bytesMax := s.dir, s.pieceBytes
+	if from.Bytes < bytesMax && s.goal <= from.Last { // a shipper that is behind has to catch up
+		b.pause = s.o.newPause()
+	}
 	hasPut := false
 	var nextBytes int64
 	return &Job{
