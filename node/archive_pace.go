@@ -15,8 +15,16 @@ type archivePace struct {
 	// delayMax is how long one job is slowed down at most, so that its point is not much later.
 	delayMax time.Duration
 
-	mu   sync.Mutex
-	next time.Time // when the next step of any job may begin
+	mu       sync.Mutex
+	next     time.Time // when the next step of any job may begin
+	hasEnded bool
+}
+
+// end lets all jobs run at full speed, because a stop waits for them.
+func (p *archivePace) end() {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.hasEnded = true
 }
 
 // newPause is archive.Options.NewPause.
@@ -36,7 +44,7 @@ func (p *archivePace) wait(now, end time.Time, bytes int) time.Duration {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	wait := max(p.next.Sub(now), 0)
-	if now.Add(wait).After(end) {
+	if p.hasEnded || now.Add(wait).After(end) {
 		return 0
 	}
 	p.next = now.Add(wait + time.Duration(bytes)*time.Second/time.Duration(paceBytes*runtime.GOMAXPROCS(0)))

@@ -101,4 +101,8 @@ func TestArchivePace(t *testing.T) {
 			t.Errorf("step %d waits %v, expected %v", i, got, want)
 		}
 	}
+	p.end()
+	if got := p.wait(now, now.Add(time.Hour), second); got != 0 {
+		t.Errorf("a step waits %v during a stop", got)
+	}
 }

@@ -53,7 +53,8 @@ type DB struct {
 	removed   <-chan struct{}
 	repairing sync.WaitGroup // of the goroutine that runs DB.repair
 	closing   chan struct{}  // closed when the database closes
-	ballast   []byte         // see ballastSize
+	pace      archivePace
+	ballast   []byte // see ballastSize
 
 	mu     sync.Mutex // guards closed and the calls into node
 	closed bool
@@ -139,7 +140,8 @@ func openIn(ctx context.Context, disk vfs.FS, dir string, o Options) (*DB, error
 		Found: hooks.found, Maps: new(placement.Current), usage: &hooks.usage,
 	}
 	startup.TuneArchive = func(a *archive.Options) {
-		a.NewPause = (&archivePace{delayMax: time.Duration(a.Interval / 4)}).newPause
+		db.pace.delayMax = time.Duration(a.Interval / 4)
+		a.NewPause = db.pace.newPause
 	}
 	startup.Phase = func(name, detail string) {
 		db.report.Phases = append(db.report.Phases, Phase{Name: name, Took: time.Since(begin), Detail: detail})

@@ -189,6 +189,7 @@ func (db *DB) prepareStop(ctx context.Context, handOver bool) {
 func (db *DB) finishArchive() {
 	ctx, cancel := context.WithTimeout(context.Background(), time.Duration(2*archiver.FinishMax))
 	defer cancel()
+	db.pace.end()
 	db.node.FinishArchive(cancel)
 	select {
 	case <-ctx.Done():
