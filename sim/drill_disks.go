@@ -120,7 +120,10 @@ func (w *runner) corruptNode(c *world.Client) bool {
 		length *= 20
 	}
 	for _, f := range log[first:min(first+length, len(log))] {
-		if f.Entry.Kind == segment.Transaction && f.Entry.Index <= m.Served(bucket).Applied() {
+		// Even without deletions, the own partition may have the record of an upgrade or of the archive.
+		partition, isTransaction := f.Entry.Partition()
+		isRead := isTransaction && !event.IsOwn(partition, w.Knobs.Partitions)
+		if isRead && f.Entry.Index <= m.Served(bucket).Applied() {
 			data, err := m.Disk.ReadFile(f.File)
 			if err != nil {
 				panic("sim: " + err.Error())
