@@ -77,7 +77,7 @@ func adviceLines(c *event.Cluster, outlook *event.Outlook) (lines []string) {
 	for i := range c.Nodes {
 		if slices.ContainsFunc(c.Nodes[i].Buckets,
 			func(b event.BucketState) bool { return errors.Is(b.Err, event.ErrDiskFull) }) {
-			say("make room on the disk of node %d", i)
+			say("make room on the disk of node %d%s", i, orAddNodes(c))
 		}
 	}
 	if c.Archive != nil && c.Archive.Err != "" {
@@ -109,6 +109,15 @@ func adviceLines(c *event.Cluster, outlook *event.Outlook) (lines []string) {
 		}
 	}
 	return lines
+}
+
+// orAddNodes names the other remedy for a full disk. A single server may have no reserve in which to store a map, and
+// the replicas of an only bucket have no reason to move.
+func orAddNodes(c *event.Cluster) string {
+	if c.Size() == 1 || len(c.Leaders) == 1 {
+		return ""
+	}
+	return ", or add nodes"
 }
 
 // nodesWithKeepPaused returns the nodes that are up and have the setting keep.paused. Older nodes don't report it.

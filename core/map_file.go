@@ -53,7 +53,8 @@ func (s *Store) Map() *placement.Map { return s.mapAtOpen }
 // they would take a bucket that has moved away for a lost bucket. One goroutine at a time may call SaveMap, even while
 // the buckets are in use.
 func (s *Store) SaveMap(m *placement.Map) error {
-	if err := writeMap(s.fs, s.identity.salt, m); err != nil || s.hasMap {
+	write := func() error { return writeMap(s.fs, s.identity.salt, m) }
+	if err := s.reserve.Lend(write); err != nil || s.hasMap {
 		return err
 	}
 	for b := range s.identity.buckets {
@@ -68,3 +69,11 @@ func (s *Store) SaveMap(m *placement.Map) error {
 
 // Free returns how many bytes the disk has left.
 func (s *Store) Free() (uint64, error) { return s.fs.Free(".") }
+
+// DiskSize returns how many bytes the disk has in all, or 0 if that is not known.
+func (s *Store) DiskSize() uint64 { return vfs.DiskSize(s.identityFile.fs) }
+
+// WriteFile replaces a small file of the data directory durably. On a full disk it uses the reserve.
+func (s *Store) WriteFile(name string, data []byte) error {
+	return s.reserve.Lend(func() error { return vfs.WriteFile(s.fs, name, data) })
+}

@@ -185,7 +185,7 @@ func (s *Store) SaveReplica(b event.BucketID, info ReplicaInfo) error {
 }
 
 func (s *Store) writeReplicaInfo(b event.BucketID, info ReplicaInfo) error {
-	return vfs.WriteFile(s.fs, path.Join(bucketDir(b), memberName), info.encode(memberSeed(s.Salt(), s.ID(), b)))
+	return s.WriteFile(path.Join(bucketDir(b), memberName), info.encode(memberSeed(s.Salt(), s.ID(), b)))
 }
 
 // MakeReplica makes an empty replica of a bucket, of which the store must have none. After an error the store still has

@@ -180,6 +180,20 @@ func TestDropReplica_FullDisk(t *testing.T) {
 	}
 }
 
+// TestSaveMap_FullDisk: the first map also writes a member file for each bucket.
+func TestSaveMap_FullDisk(t *testing.T) {
+	fs := wholeDisk(t, 0)
+	s := open(t, fs, settings(1))
+	b, err := s.Bucket(0)
+	must(t, err)
+	b.NextWork(0, 0)
+	fs.SetCapacity(fs.Used())
+	must(t, s.SaveMap(numbered(1)))
+	must(t, s.SaveMap(numbered(2)))
+	must(t, s.SaveReplica(1, ReplicaInfo{ID: founder.ID}))
+	must(t, s.WriteFile("peers.json", []byte("{}")))
+}
+
 // TestDropReplica_OtherDirectory: a volume of its own has a lost+found.
 func TestDropReplica_OtherDirectory(t *testing.T) {
 	const other = "buckets/00001/lost+found/17"

@@ -142,6 +142,7 @@ func Open(fs vfs.FS, o Options) (*Store, error) {
 		return nil, err
 	}
 	s := &Store{fs: fs, o: o, lock: lock, identityFile: newIdentityFile(fs, o.Hooks), reserve: reserve.New(fs)}
+	s.reserve.OnUnallocated = func() { o.Hooks.Observe(&reserve.Unallocated{}) }
 	if err := s.open(fs, o); err != nil {
 		return nil, errors.Join(err, s.Close())
 	}

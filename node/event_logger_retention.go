@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"sierradb/core/event"
+	"sierradb/internal/reserve"
 	"sierradb/node/replica"
 )
 
@@ -15,6 +16,9 @@ func (j *eventLogger) retention(fact any) {
 	switch f := fact.(type) {
 	case *event.CompactionFailed:
 		j.log.Error("compaction failed: deleted events are still on disk; retrying", "bucket", f.Bucket, "error", f.Err)
+	case *reserve.Unallocated:
+		j.log.Warn("the file system allocates no space for the reserve: appends leave that space free, but another " +
+			"program can take it")
 	case *replica.PackingFailed:
 		j.log.Warn("packing failed: a segment stays uncompressed; retrying", "bucket", f.Bucket, "error", f.Err)
 	case *event.Compacted:

@@ -61,6 +61,9 @@ type Self struct {
 	Maps *placement.Current // the newest map, which says who is removed, and that older programs are refused
 	// Admit answers a node that wants to join and has no index: see [Join].
 	Admit func(ctx context.Context, knock []byte) (answer []byte)
+	// WriteFile replaces a small file in Files, even if the disk is full. It may be called once the node belongs to a
+	// cluster.
+	WriteFile func(name string, data []byte) error
 }
 
 // Connect connects a node with the others. What arrives goes to inbox, whose Post may be called
@@ -97,6 +100,7 @@ func (db *DB) join(ctx context.Context, files vfs.FS, o Options, startup *Startu
 		ID: d.options.ID, Node: o.Node, Nodes: max(o.Nodes, o.Node+1), Life: 1, Files: files, Maps: d.maps, Admit: db.admit,
 		Actors: []actor.ID{formation.ID(), event.Reporter, event.Planner, archiver.ID},
 	}
+	self.WriteFile = func(name string, data []byte) error { return d.store.WriteFile(name, data) }
 	settings := formation.Settings{
 		Nodes: max(o.Nodes, 1), Buckets: o.Buckets, Partitions: o.Partitions, SegmentSize: o.SegmentSize,
 	}

@@ -101,7 +101,7 @@ func (r *reporter) Step(env *actor.Env, ev *actor.Event) {
 	case replica.Regrouped:
 		r.reportSoon(env)
 	case planner.Reviewed:
-		r.reviewed(env, int64(ev.Token))
+		r.reviewed(env, ev.Body.(planner.DiskState))
 	case actor.Tick:
 		if ev.Token > 0 {
 			r.roster.timerFired(env, ev.Token)

@@ -65,6 +65,7 @@ func (r *reporter) cluster(env *actor.Env) *event.Cluster {
 				Up: now - r.started, Speaks: wire.Version, Wall: env.Wall, Holes: r.node.corruptPlaces(),
 				Users: r.node.Policy().Users.Digest(), Free: r.self.Free, Zone: r.self.Zone,
 			}
+			n.DiskSize, n.MapUnsaved = r.self.DiskSize, r.self.MapUnsaved
 			if placed != nil {
 				n.Placed = placed.Number
 			}
@@ -87,6 +88,7 @@ func (r *reporter) cluster(env *actor.Env) *event.Cluster {
 		n.Up, n.Heard, n.Users = h.report.Up, now-h.at, h.report.Users
 		n.Free, n.Placed = h.report.Free, h.report.Placed
 		n.Zone = h.report.Zone
+		n.DiskSize, n.MapUnsaved = h.report.DiskSize, h.report.MapUnsaved
 		if h.report.Wall > 0 && !h.clock.suspected {
 			n.Wall = h.report.Wall + int64(n.Heard/actor.Millisecond)
 		}

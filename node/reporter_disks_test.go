@@ -8,6 +8,7 @@ import (
 
 	"sierradb/core/actor"
 	"sierradb/core/event"
+	"sierradb/node/planner"
 	"sierradb/node/replica"
 	"sierradb/node/wire"
 )
@@ -53,4 +54,18 @@ func TestReporter_Disks(t *testing.T) {
 	f("replica-1 {[2] []}", event.ErrDiskFull)
 	f("replica-1 {[] []}", nil)
 	f("", nil)
+}
+
+// TestReporter_DiskState passes a node's report on to itself, as that of another node.
+func TestReporter_DiskState(t *testing.T) {
+	r, env := reporterOf(t, 3)
+	r.Step(env, &actor.Event{Kind: planner.Reviewed, Body: planner.DiskState{Free: 5, Size: 9, MapUnsaved: true}})
+	env.Out.Reset()
+	r.send(env)
+	r.Step(env, &actor.Event{Kind: actor.Received, Token: 1, Body: env.Out.Sends[0].Body})
+	for i, n := range r.cluster(env).Nodes[:2] {
+		if n.Free != 5 || n.DiskSize != 9 || !n.MapUnsaved {
+			t.Errorf("node %d is described as %+v", i, n)
+		}
+	}
 }

@@ -105,8 +105,10 @@ func (r *reporter) review(env *actor.Env) {
 	}
 }
 
-func (r *reporter) reviewed(env *actor.Env, free int64) {
-	r.reviewing, r.self.Free = false, free
+func (r *reporter) reviewed(env *actor.Env, disk planner.DiskState) {
+	r.reviewing = false
+	r.self.Free, r.self.DiskSize = disk.Free, disk.Size
+	r.self.MapUnsaved = disk.MapUnsaved
 	if r.reviewAgain {
 		r.review(env)
 	}

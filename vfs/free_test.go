@@ -25,6 +25,13 @@ func TestFreeSpace(t *testing.T) {
 	if free, err := FreeSpace(dir); err != nil || free == 0 || free > kib<<10 {
 		t.Errorf("FreeSpace = %d, %v on a disk of %d KiB", free, err, kib)
 	}
+	fs, err := OpenOS(dir)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if size := DiskSize(NewPool(fs, 1)); size < kib<<9 || size > kib<<11 { // a pool of ZFS changes its size
+		t.Errorf("DiskSize = %d on a disk of %d KiB", size, kib)
+	}
 }
 
 // TestFreeSpace_Releases holds on any system what TestFreeSpace shows only where it runs.

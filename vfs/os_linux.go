@@ -15,10 +15,37 @@ func syncData(f *os.File) error { return control(f, unix.Fdatasync) }
 // reserve uses fallocate with mode 0, which also extends the file.
 func reserve(f *os.File, size int64) error {
 	err := control(f, func(fd int) error { return unix.Fallocate(fd, 0, 0, size) })
+	if err == unix.ENOSPC {
+		err = control(f, func(fd int) error {
+			return reserveInPieces(fd, size, func(off, n int64) error { return unix.Fallocate(fd, 0, off, n) })
+		})
+	}
 	if err == unix.EOPNOTSUPP || err == unix.ENOSYS {
 		return errors.ErrUnsupported
 	}
 	return err
+}
+
+// reservePiece is how many bytes reserveInPieces allocates at a time.
+const reservePiece = 1 << 20
+
+// reserveInPieces is for XFS, which wants free space for the whole range of a fallocate, even for the part that the
+// file has already. It begins at 0, because the file may have holes before its end.
+func reserveInPieces(fd int, size int64, allocate func(off, n int64) error) error {
+	var file unix.Stat_t
+	var disk unix.Statfs_t
+	if unix.Fstat(fd, &file) != nil || unix.Fstatfs(fd, &disk) != nil {
+		return unix.ENOSPC
+	}
+	if lacks := size - file.Blocks*statBlock; lacks > 0 && uint64(lacks) > disk.Bavail*blockSize(&disk) {
+		return unix.ENOSPC
+	}
+	for off := int64(0); off < size; off += reservePiece {
+		if err := allocate(off, min(reservePiece, size-off)); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 func evict(f *os.File) error {

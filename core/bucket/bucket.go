@@ -120,6 +120,7 @@ type Bucket struct {
 	replacing  bool       // entries were cut off to be replaced, and that is not synced yet
 	lowOnSpace bool       // see LowOnSpace
 	spending   bool       // space may come from the store's reserve for deletions
+	backlog    bool       // AppendBacklog is running
 	dirDirty   bool       // a file was created or removed since the last call of Unsynced
 	unsynced   uint64     // index of the first entry written since the last call of Unsynced, 0 for none
 

@@ -77,11 +77,14 @@ func (b *Bucket) NextWork(wall, patience int64) deletion.Work {
 	if !b.mayWork() {
 		return nil
 	}
+	b.wantReserve()
 	if d.records == 0 {
+		if b.replicated() {
+			b.opts.Reserve.Refill()
+		}
 		d.work = b.nextReindex(wall, patience)
 		return d.work
 	}
-	b.wantReserve()
 	if d.left != "" {
 		d.left = Leftovers(b.fs, b.dir)
 	}

@@ -9,13 +9,16 @@ import (
 	"sierradb/vfs"
 )
 
-// The reserve is disk space that the store holds back from appends. This file says how a bucket with deletions uses the
-// reserve, so that deleting can free a full disk.
+// The reserve is disk space that the store holds back from appends. This file says how a bucket uses the reserve, so
+// that deleting events or moving replicas away can free a full disk.
 
 const (
 	// Beside the copy of a segment or of an index file, the reserve has room for records and seals: as much as a segment
 	// has, within these bounds.
 	slackMin, slackMax = 64 << 10, 1 << 20
+	// A node of a cluster keeps room for maps, changes of members and the events before them: as much as a segment has,
+	// within these bounds.
+	movesReserveMin, movesReserveMax = 256 << 10, 8 << 20
 	// So many quarters of the reserve remain for compaction after a batch with a record, and after one with only
 	// events, which a follower has to write before it comes to a record.
 	quartersAfterRecords, quartersAfterEvents = 1, 2
@@ -26,11 +29,25 @@ var errReserved = fmt.Errorf("%w: the rest is reserved for compaction", vfs.ErrN
 
 // wantReserve tells the reserve how much this bucket may need.
 func (b *Bucket) wantReserve() {
-	if state := b.deletions.state; b.opts.Reserve != nil && (state.Any() || len(state.Rules()) > 0) {
-		stored, size := b.StoredBytes(), b.opts.SegmentSize
+	size := b.opts.SegmentSize
+	switch state := b.deletions.state; {
+	case b.opts.Reserve == nil:
+	case state.Any() || len(state.Rules()) > 0:
+		stored := b.StoredBytes()
 		work := max(min(stored, size), b.index.RebuildBytes())
 		b.opts.Reserve.Want(work+min(max(size, slackMin), slackMax), int(b.opts.Bucket), stored)
+	case b.replicated():
+		b.opts.Reserve.WantForMoves(min(max(size, movesReserveMin), movesReserveMax), int(b.opts.Bucket), b.StoredBytes())
 	}
+}
+
+// AppendBacklog is Append for a time in which the bucket takes no new events, because too many disks are full. The
+// events that its leader has taken before may then use the reserve, since no change of members can overtake them.
+func (b *Bucket) AppendBacklog(entries []segment.Entry) error {
+	b.backlog = true
+	err := b.Append(entries)
+	b.backlog = false
+	return err
 }
 
 // ReserveRecord is Reserve for entries of which the last is a record. That may use the store's reserve.
@@ -51,14 +68,20 @@ func (b *Bucket) spendOn(entries []segment.Entry) bool {
 	for i := range entries {
 		data += int64(len(entries[i].Data))
 	}
-	quarters := int64(quartersAfterEvents)
-	if slices.ContainsFunc(entries, func(e segment.Entry) bool {
+	bytes, forDeletions := reservedFor(len(entries), data), b.opts.Reserve.ServesDeletions()
+	isTransaction := func(e segment.Entry) bool { return e.Kind == segment.Transaction }
+	freesSpace := func(e segment.Entry) bool {
 		_, _, _, isRecord := b.recordOf(&e)
-		return isRecord || e.Kind != segment.Transaction // a leader begins its term before it appends a record
-	}) {
-		quarters = quartersAfterRecords
+		// A leader begins its term before it appends a record.
+		return isRecord || e.Kind == segment.ConfChange || forDeletions && !isTransaction(e)
 	}
-	return b.opts.Reserve.Spend(reservedFor(len(entries), data), quarters)
+	switch {
+	case b.replicated() && !slices.ContainsFunc(entries, isTransaction): // elections and moves take few bytes
+		return b.opts.Reserve.Spend(bytes, 0)
+	case slices.ContainsFunc(entries, freesSpace):
+		return b.opts.Reserve.Spend(bytes, quartersAfterRecords)
+	}
+	return (forDeletions || b.backlog) && b.opts.Reserve.Spend(bytes, quartersAfterEvents)
 }
 
 // mayCompact reports whether a compaction may begin. On a disk that is short of space, or was too full for the last

@@ -1,6 +1,7 @@
 package event
 
 import (
+	"errors"
 	"slices"
 
 	"sierradb/core/actor"
@@ -72,7 +73,7 @@ func (c *Cluster) View(nodes int) *placement.View {
 		n := &c.Nodes[i]
 		v.Nodes[i] = placement.NodeView{
 			Up: n.Condition == Up, Away: n.Silent >= min(AwayAfter, c.RepairAfter), Lost: n.Silent >= c.RepairAfter,
-			Free: n.Free, Zone: n.Zone, BeforeZones: n.Speaks < knowsZones,
+			Free: n.Free, Disk: n.DiskSize, Zone: n.Zone, BeforeZones: n.Speaks < knowsZones,
 		}
 		for b := range n.Buckets {
 			v.Nodes[i].Used += n.Buckets[b].OnDisk()
@@ -102,7 +103,9 @@ func (c *Cluster) View(nodes int) *placement.View {
 				return true
 			}
 			there := &c.Nodes[m.Node].Buckets[b]
-			return there.Err != nil || there.Absent || there.Voteless
+			// A replica on a full disk still stores changes of members, and only moves can relieve it.
+			hasFailed := there.Err != nil && !errors.Is(there.Err, ErrDiskFull)
+			return hasFailed || there.Absent || there.Voteless
 		})
 	}
 	return v
@@ -144,11 +147,11 @@ type Outlook struct {
 func (c *Cluster) Outlook() Outlook {
 	m := c.Map
 	if !m.Known() {
-		return Outlook{Settled: m == nil}
+		return Outlook{Waiting: c.diskWaits(), Settled: m == nil}
 	}
 	v := c.View(len(m.Nodes))
 	next, held := placement.Plan(m, v)
-	o := Outlook{Waiting: held, Remaining: placement.Remaining(m, v), Settled: next == nil}
+	o := Outlook{Waiting: append(held, c.diskWaits()...), Remaining: placement.Remaining(m, v), Settled: next == nil}
 	for b := range m.Buckets {
 		if now := &v.Buckets[b]; len(now.Members) == 0 || now.Placed < m.Buckets[b].Since {
 			o.Settled = false

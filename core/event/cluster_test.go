@@ -77,7 +77,7 @@ func TestCluster_View(t *testing.T) {
 		"is not known":   func(c *Cluster) { c.Nodes = c.Nodes[:2] },
 		"has no copy":    func(c *Cluster) { c.Nodes[2].Buckets[0].Absent = true },
 		"has a new disk": func(c *Cluster) { c.Nodes[2].Buckets[0].Voteless = true },
-		"is full":        func(c *Cluster) { c.Nodes[2].Buckets[0].Err = ErrDiskFull },
+		"has halted":     func(c *Cluster) { c.Nodes[2].Buckets[0].Err = ErrReadOnly },
 	} {
 		c := fourNodes()
 		change(c)

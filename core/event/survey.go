@@ -129,6 +129,9 @@ type NodeState struct {
 	Silent actor.Instant // for how long no node has heard it, as far as this one knows
 	Free   int64         // bytes that its disk has left, 0 if it did not say
 	Placed uint64        // number of its map
+
+	DiskSize   int64 // bytes that its disk has in all, 0 if it did not say
+	MapUnsaved bool  // it has heard of a newer map than it could store
 }
 
 // ClockOffMax is how much the clocks of two nodes may differ before that is worth a word. A report may be late by some

@@ -103,30 +103,16 @@ func (p *planning) share() (least, most int) {
 	return replicas / nodes, (replicas + nodes - 1) / nodes
 }
 
-// isCalm reports whether the cluster can afford moves that only spread the work.
-func (p *planning) isCalm() bool {
-	for node, n := range p.Nodes {
-		now := &p.view.Nodes[node]
-		if n.State == Joining && !now.Away && !p.lacksZone(now) || p.loads[node] > 0 && !now.Up {
-			return false
-		}
-	}
-	return !slices.ContainsFunc(p.view.Buckets, func(b BucketView) bool { return b.Weak || len(b.Members) == 0 })
-}
-
-// holdBalance says so if nodes go without their share since another one is away.
+// holdBalance says so if nodes go without their share because the cluster is not calm.
 func (p *planning) holdBalance() {
 	_, targets := p.uneven()
-	targets = slices.DeleteFunc(targets, func(node int) bool { return p.loads[node] > 0 && p.loads[node]+1 >= p.least })
+	// While a node is absent, the shares of the others seem larger than they will be.
+	targets = slices.DeleteFunc(targets, func(node int) bool { return p.loads[node]+1 >= slices.Max(p.loads) })
 	if p.Zoned() {
 		targets = p.gainers()
 	}
-	for node, load := range p.loads {
-		if load > 0 && p.view.Nodes[node].Away && len(targets) > 0 {
-			for _, target := range targets {
-				p.hold("node %d gets its share when node %d is back, or its replicas are made anew", target, node)
-			}
-		}
+	if len(targets) > 0 {
+		p.hold("node %s gets its share when %s", List(targets), p.awaited())
 	}
 }
 

@@ -81,6 +81,7 @@ func Plan(m *Map, v *View) (next *Map, held []string) {
 	case !p.balance():
 		p.spreadLeaders()
 	}
+	p.holdLeaderless()
 	if !p.changed {
 		return nil, p.held
 	}

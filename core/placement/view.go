@@ -34,6 +34,7 @@ type NodeView struct {
 	Lost bool  // no node has heard it for so long that its replicas are made anew
 	Used int64 // bytes of its replicas
 	Free int64 // bytes that its disk has left, 0 if it has not said
+	Disk int64 // bytes that its disk has in all, 0 if it has not said
 
 	Zone        string // that it has said, "" if it has none
 	BeforeZones bool   // its release knows no zones
@@ -65,8 +66,18 @@ func (b *BucketView) Settled(want *Bucket) bool {
 // FullPercent is how full a disk may get by a replica that moves there. What others have put on it does not count.
 const FullPercent = 80
 
+// Other programs may have filled most of a disk. So a move also leaves a twentieth of the whole disk free, but need not
+// leave more than headroomMax bytes.
+const (
+	headroomShare = 20
+	headroomMax   = 1 << 30
+)
+
 // hasRoom reports whether a node may get so many bytes more.
 func (n *NodeView) hasRoom(bytes int64) bool {
+	if n.Disk > 0 && n.Free-bytes < min(n.Disk/headroomShare, headroomMax) {
+		return false
+	}
 	return float64(n.Used+bytes) <= (float64(n.Used)+float64(n.Free))*FullPercent/100
 }
 

@@ -1,7 +1,8 @@
-// Package reserve keeps disk space for deletions, so that a full disk can free itself.
+// Package reserve keeps disk space for deletions and for moves of replicas, so that a full disk can free itself.
 //
 // The space belongs to a preallocated file, where no other program can take it. It is released for as long as a record
-// of a deletion or a compaction needs it. Meanwhile the appends of clients have to leave that much free.
+// of a deletion, a compaction, a change of members or a map needs it. Meanwhile the appends of clients have to leave
+// that much free. On a file system that allocates nothing in advance, they always have to.
 package reserve
 
 import (
@@ -24,22 +25,32 @@ const (
 )
 
 // Reserve is that of a store. It is safe for concurrent use. A nil Reserve has no space, and must not be
-// given Want or Claim.
+// given Want, WantForMoves or Claim.
 type Reserve struct {
+	// OnUnallocated is called once if the file turns out to hold no space. It may be nil.
+	OnUnallocated func()
+
 	fs vfs.FS
 
 	mu       sync.Mutex
 	size     int64 // that the file should have
-	held     int64 // that it has
-	opened   bool  // held is known
+	length   int64 // of the file
+	held     int64 // the bytes of the disk that the file holds: its length, unless it has holes
+	opened   bool  // length and held are known
+	useless  bool  // the file system allocates nothing in advance
 	claimed  bool  // a compaction uses the space
 	packing  bool  // a bucket packs a segment
 	stored   int64 // the sum of byBucket
 	byBucket map[int]int64
 
-	missing atomic.Int64 // size less held
-	short   atomic.Bool
+	missing      atomic.Int64 // size less held
+	short        atomic.Bool
+	forDeletions atomic.Bool
+	untilCheck   atomic.Int64 // bytes that Allows grants before it looks at the file again
 }
+
+// Unallocated reports that the file system gives the reserve no space of its own, as ZFS does.
+type Unallocated struct{}
 
 // New returns the reserve in a data directory. It touches no file before [Reserve.Want].
 func New(fs vfs.FS) *Reserve { return &Reserve{fs: fs, byBucket: make(map[int]int64)} }
@@ -47,17 +58,32 @@ func New(fs vfs.FS) *Reserve { return &Reserve{fs: fs, byBucket: make(map[int]in
 // Want raises the reserve to some bytes, as far as its share of the disk allows. Each bucket with deletions calls it
 // now and then, with the bytes that it has stored.
 func (r *Reserve) Want(bytes int64, bucket int, stored int64) {
+	r.forDeletions.Store(true)
+	r.WantForMoves(bytes, bucket, stored)
+}
+
+// WantForMoves is Want for a bucket of a cluster that has no deletions.
+func (r *Reserve) WantForMoves(bytes int64, bucket int, stored int64) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if !r.opened {
-		r.opened = r.change(func(vfs.File) error { return nil }) == nil
-	}
+	r.open()
 	r.stored += stored - r.byBucket[bucket]
 	r.byBucket[bucket] = stored
 	usable := r.free() + r.held
 	r.size = max(r.size, r.held, min(bytes, (usable+r.stored)/diskShare)&^(page-1))
 	r.missing.Store(r.size - r.held)
 	r.short.Store(usable < 2*r.size)
+}
+
+// ServesDeletions reports whether some bucket wants the reserve for deletions.
+func (r *Reserve) ServesDeletions() bool { return r != nil && r.forDeletions.Load() }
+
+// open finds out what an earlier process has left of the file.
+func (r *Reserve) open() {
+	if !r.opened {
+		r.opened = r.measure() == nil
+		r.size = max(r.size, r.held)
+	}
 }
 
 // Refill takes back a part of what the file lacks, unless a compaction uses that.
@@ -67,10 +93,40 @@ func (r *Reserve) Refill() {
 	}
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if grown := min(r.size, (r.held+min(r.free(), refillMax))&^(page-1)); grown > r.held && !r.claimed {
-		_ = r.change(func(f vfs.File) error { return f.Preallocate(grown) }) // the next call tries again
+	if r.claimed || r.useless {
+		return
+	}
+	grown := min(r.size, (r.held+min(r.free(), refillMax))&^(page-1))
+	if grown <= r.held {
+		return
+	}
+	if r.change(func(f vfs.File) error { return f.Preallocate(grown) }) == nil { // else the next call tries again
+		r.expect(grown)
+	}
+	r.missing.Store(r.size - r.held)
+}
+
+// expect gives the file up if it lacks most of the bytes that were allocated for it.
+func (r *Reserve) expect(allocated int64) {
+	if r.useless || 2*r.held >= min(allocated, r.length) {
+		return
+	}
+	r.useless = true
+	r.release()
+	if r.OnUnallocated != nil {
+		r.OnUnallocated()
+	}
+}
+
+// check looks whether the file still holds its space. A file system that compresses drops written zeros only later.
+func (r *Reserve) check() {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if before := r.held; before > 0 && r.measure() == nil {
+		r.expect(before)
 		r.missing.Store(r.size - r.held)
 	}
+	r.untilCheck.Store(r.held)
 }
 
 // free returns the free bytes of the disk, or very many if it does not say.
@@ -82,16 +138,21 @@ func (r *Reserve) free() int64 {
 	return int64(min(free, 1<<60))
 }
 
-// change changes the file, and notes its size.
+func (r *Reserve) measure() error { return r.change(func(vfs.File) error { return nil }) }
+
+// change changes the file, and notes its length and what it holds.
 func (r *Reserve) change(how func(vfs.File) error) error {
 	f, err := r.fs.Open(Name, vfs.Write|vfs.Create)
 	if err != nil {
 		return err
 	}
 	err = how(f)
-	size, sizeErr := f.Size()
+	length, sizeErr := f.Size()
 	if sizeErr == nil {
-		r.held = size
+		r.length, r.held = length, length
+		if allocated, known := vfs.Allocated(f); known {
+			r.held = min(length, allocated)
+		}
 	}
 	return errors.Join(err, sizeErr, f.Close())
 }
@@ -101,7 +162,13 @@ func (r *Reserve) IsShort() bool { return r != nil && r.short.Load() }
 
 // Allows reports whether an append of a client, or packing, may take so many more bytes.
 func (r *Reserve) Allows(bytes int64) bool {
-	return r == nil || r.missing.Load() <= 0 || r.free()-bytes >= r.missing.Load()
+	if r == nil {
+		return true
+	}
+	if r.untilCheck.Add(-bytes) < 0 {
+		r.check()
+	}
+	return r.missing.Load() <= 0 || r.free()-bytes >= r.missing.Load()
 }
 
 // Fits reports whether the disk has so many bytes free beside the reserve. Unlike [Reserve.Allows] it also asks the
@@ -123,9 +190,33 @@ func (r *Reserve) Spend(bytes, quartersLeft int64) bool {
 	return true
 }
 
+// Lend runs write, which replaces a small file. If the disk is full, it runs write again in the space of the reserve.
+func (r *Reserve) Lend(write func() error) error {
+	err := write()
+	if r == nil || !errors.Is(err, vfs.ErrNoSpace) {
+		return err
+	}
+	if !r.releaseAny() {
+		return err
+	}
+	err = write()
+	r.Refill()
+	return err
+}
+
+// releaseAny releases the space, even before a bucket has wanted it, and reports whether there was any.
+func (r *Reserve) releaseAny() bool {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.open()
+	held := r.held
+	r.release()
+	return held > 0
+}
+
 func (r *Reserve) release() {
 	r.missing.Store(r.size) // first, or an append could take the space
-	if r.held > 0 {
+	if r.length > 0 {
 		_ = r.change(func(f vfs.File) error { return f.Truncate(0) }) // what needs the space fails, and is tried again
 	}
 	r.missing.Store(r.size - r.held)

@@ -1,6 +1,7 @@
 package reserve
 
 import (
+	"errors"
 	"testing"
 
 	"sierradb/vfs"
@@ -68,5 +69,79 @@ func TestClaim_IsForOneCompaction(t *testing.T) {
 	keep(New(fs), size, 100*size)
 	if fs.Used() != size || !r.Claim() {
 		t.Errorf("afterwards the file has %d bytes", fs.Used())
+	}
+}
+
+func TestLend_UsesTheFileOfAnEarlierProcess(t *testing.T) {
+	fs, _ := fullDisk(t)
+	r := New(fs)
+	write := func(bytes int) error {
+		return r.Lend(func() error { return vfs.WriteFile(fs, "map", make([]byte, bytes)) })
+	}
+	for range 3 {
+		if err := write(page); err != nil || fs.Used() != size || r.Allows(1) {
+			t.Fatalf("%v; %d bytes are used, and a client may append: %t", err, fs.Used(), r.Allows(1))
+		}
+	}
+	if err := write(size); !errors.Is(err, vfs.ErrNoSpace) || fs.Used() != size {
+		t.Errorf("a file that is too large: %v, and %d bytes are used", err, fs.Used())
+	}
+}
+
+// punch takes the blocks from the file, and leaves its length.
+func punch(t *testing.T, fs vfs.FS) {
+	f, err := fs.Open(Name, vfs.Write)
+	if err == nil {
+		err = errors.Join(f.Truncate(0), f.Truncate(size), f.Close())
+	}
+	if err != nil {
+		t.Fatal(err)
+	}
+}
+
+func TestRefill_AllocatesAgainAfterACrash(t *testing.T) {
+	fs, _ := fullDisk(t)
+	punch(t, fs)
+	r := New(fs)
+	r.OnUnallocated = func() { t.Error("the file system is blamed") }
+	keep(r, size, 100*size)
+	if fs.Used() != size {
+		t.Errorf("the file holds %d bytes", fs.Used())
+	}
+}
+
+// lazyFS preallocates like ZFS: it only sets the length of the file.
+type lazyFS struct{ *vfs.Mem }
+
+func (fs lazyFS) Open(name string, flag vfs.Flag) (vfs.File, error) {
+	f, err := fs.Mem.Open(name, flag)
+	return lazyFile{f}, err
+}
+
+type lazyFile struct{ vfs.File }
+
+func (f lazyFile) Preallocate(size int64) error { return f.Truncate(size) }
+func (f lazyFile) Allocated() (int64, bool)     { return vfs.Allocated(f.File) }
+
+func TestAllows_KeepsFreeWhatTheFileDoesNotHold(t *testing.T) {
+	for _, later := range []bool{false, true} {
+		disk := vfs.NewMem(vfs.MemOptions{})
+		r, warnings := New(lazyFS{disk}), 0
+		if later {
+			r = New(disk)
+		}
+		r.OnUnallocated = func() { warnings++ }
+		keep(r, size, 0)
+		if later {
+			r.Allows(1)
+			punch(t, disk)
+			r.Allows(size + 1)
+		}
+		disk.SetCapacity(size + page)
+		keep(r, size, 0)
+		if !r.Allows(page) || r.Allows(page+1) || warnings != 1 || !r.Spend(page, 1) {
+			t.Errorf("blocks dropped later %t: %d warnings, and a client may take the reserve: %t",
+				later, warnings, r.Allows(page+1))
+		}
 	}
 }

@@ -123,7 +123,7 @@ func (t *Transport) changeNotes(change func(own uuid.UUID, next *notes) bool) {
 	}
 	data, err := json.Marshal(changed)
 	if err == nil {
-		err = vfs.WriteFile(t.o.Files, notesName, data)
+		err = t.writeNotes(data)
 	}
 	if err != nil {
 		t.log.warn("who the other nodes are can't be noted", err.Error(), "file", notesName)
@@ -132,4 +132,11 @@ func (t *Transport) changeNotes(change func(own uuid.UUID, next *notes) bool) {
 	t.mu.Lock()
 	t.notes = changed
 	t.mu.Unlock()
+}
+
+func (t *Transport) writeNotes(data []byte) error {
+	if t.o.WriteFile != nil {
+		return t.o.WriteFile(notesName, data)
+	}
+	return vfs.WriteFile(t.o.Files, notesName, data)
 }

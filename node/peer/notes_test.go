@@ -86,3 +86,15 @@ func TestNotes_Joining(t *testing.T) {
 		return err == nil && strings.Contains(string(data), b.o.Self.ID.String())
 	})
 }
+
+// TestNotes_GoThroughTheStore: only the store has a reserve for a full disk.
+func TestNotes_GoThroughTheStore(t *testing.T) {
+	store := vfs.NewMem(vfs.MemOptions{})
+	a := startNode(t, 0, func(o *Options) {
+		o.Files = vfs.NewMem(vfs.MemOptions{})
+		o.WriteFile = func(name string, data []byte) error { return vfs.WriteFile(store, name, data) }
+	})
+	b := startOn(t, 1, 5, nil)
+	connect(a, b)
+	awaitTrue(t, "a note of the other node", func() bool { _, err := store.ReadFile(notesName); return err == nil })
+}

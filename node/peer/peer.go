@@ -70,6 +70,8 @@ type Options struct {
 
 	// Files are those that other members of the cluster may read below store.state and buckets; nil: none.
 	Files vfs.FS
+	// WriteFile replaces a file in Files, even if their disk is full; nil: [vfs.WriteFile] is used.
+	WriteFile func(name string, data []byte) error
 
 	// Maps has the newest map of the cluster; nil: it has none.
 	Maps *placement.Current

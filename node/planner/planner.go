@@ -20,7 +20,7 @@ import (
 // The kinds of events that a planner takes and sends.
 const (
 	Review        actor.Kind = iota + 96 // from the reporter; Body is an *event.Cluster
-	Reviewed                             // the answer; Token is how many bytes the disk has left, 0 if that is not known
+	Reviewed                             // the answer; Body is a DiskState
 	ChangeRequest                        // Body is an *event.Query of kind event.ChangeCluster
 	ChangeReply                          // the same query, answered
 )
@@ -29,6 +29,13 @@ const (
 type Disk interface {
 	SaveMap(*placement.Map) error
 	Free() (uint64, error)
+	DiskSize() uint64
+}
+
+// DiskState is what a planner tells the reporter of the node's disk.
+type DiskState struct {
+	Free, Size int64 // in bytes, 0 if not known
+	MapUnsaved bool
 }
 
 // Options are the settings of a planner.
@@ -195,7 +202,8 @@ func (p *Planner) review(env *actor.Env, c *event.Cluster) {
 	if err != nil {
 		free = 0
 	}
-	env.Tell(event.Reporter, actor.Event{Kind: Reviewed, Token: free})
+	disk := DiskState{Free: int64(free), Size: int64(min(p.o.Disk.DiskSize(), 1<<62)), MapUnsaved: p.unsaved != nil}
+	env.Tell(event.Reporter, actor.Event{Kind: Reviewed, Body: disk})
 	if m := p.unsaved; m != nil && !p.adopt(env, m) {
 		p.save(env, m)
 	}

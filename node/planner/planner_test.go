@@ -31,6 +31,8 @@ func (r *rig) SaveMap(m *placement.Map) error {
 
 func (*rig) Free() (uint64, error) { return 1 << 30, nil }
 
+func (*rig) DiskSize() uint64 { return 1 << 31 }
+
 // newRig returns one whose cluster is well, and led by node 0.
 func newRig() *rig {
 	r := &rig{stored: placement.Everywhere(3, 2, 3).Next()}
@@ -114,6 +116,9 @@ func TestAdopt_FullDisk(t *testing.T) {
 	r.step(replica.MapLogged, grown)
 	if r.o.Current.Get() != drained {
 		t.Fatal("it goes by a map with a new node, which it has not stored")
+	}
+	if got := r.review().Tells[0].Ev.Body; got != (DiskState{Free: 1 << 30, Size: 1 << 31, MapUnsaved: true}) {
+		t.Errorf("the reporter is told %+v", got)
 	}
 	r.diskErr = nil
 	r.review()

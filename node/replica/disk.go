@@ -134,7 +134,11 @@ func (r *Replica) writeEntries(env *actor.Env) (needsBarrier bool, err error) {
 	if len(d.entries) == 0 {
 		return false, nil
 	}
-	err = r.log.Append(d.entries)
+	write := Log.Append
+	if r.fullEverywhere() != nil {
+		write = Log.AppendBacklog
+	}
+	err = write(r.log, d.entries)
 	clear(d.entries)
 	if err != nil {
 		return false, fmt.Errorf("write entries: %w", err)

@@ -15,6 +15,8 @@ import (
 
 // fakeLog is a Log in memory, with the faults that a test asks for.
 type fakeLog struct {
+	backlogs int // calls of AppendBacklog
+
 	fakeWorks
 	blocker *event.CorruptionError // where the corrupt entries are; no other file can be examined until they are repaired
 
@@ -63,6 +65,11 @@ var fakeSegment = segment.NewReader(nil, "", 1, 0)
 func (l *fakeLog) RecheckSpace() {}
 
 func (l *fakeLog) ReserveRecord(n int, data int64) error { return l.Reserve(n, data) }
+
+func (l *fakeLog) AppendBacklog(entries []segment.Entry) error {
+	l.backlogs++
+	return l.Append(entries)
+}
 
 func (l *fakeLog) StoredBytes() int64               { return 0 }
 func (l *fakeLog) Bytes() int64                     { return 0 }

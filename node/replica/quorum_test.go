@@ -33,6 +33,13 @@ func TestAppend_FullDisks(t *testing.T) {
 	}
 	f(1, event.ErrUnavailable, "go on at another one") // nobody has said yet how the others are
 	hear(1, Disks{Full: []uint32{2}})
+	if c.nodes[1].log.backlogs > 0 {
+		t.Error("events were offered the reserve while the bucket could go on")
+	}
+	c.tick(1, 1)
+	if c.nodes[1].log.backlogs == 0 {
+		t.Error("the events that the leader has taken are not offered the reserve")
+	}
 	f(1, event.ErrDiskFull, "on node 1, 2: ")
 	hear(0, Disks{Full: []uint32{1, 2}})
 	f(0, event.ErrDiskFull, "on node 1, 2: ")

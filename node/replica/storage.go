@@ -39,6 +39,8 @@ type raftLog interface {
 	Reserve(n int, data int64) error
 	// ReserveRecord does the same if the last entry is a record, for which the store keeps a reserve.
 	ReserveRecord(n int, data int64) error
+	// AppendBacklog is Append for entries that may use that reserve, because the bucket takes no further events.
+	AppendBacklog(entries []segment.Entry) error
 	// LowOnSpace says whether Reserve found less space than it likes to reserve ahead.
 	LowOnSpace() bool
 	// RecheckSpace finds out whether that is still so.

@@ -143,7 +143,7 @@ func FuzzDecode(f *testing.F) {
 
 var report = Report{Life: 3, Number: 1 << 40, Stopping: true, ID: uuid.UUID{9}, Version: "0.1.0",
 	Address: "127.0.0.1:9090", Up: 90 * actor.Second, Wall: 1_760_000_000_000, Placed: 300, Free: 1 << 40,
-	Hears: []int{0, 200}, Zone: "a",
+	Hears: []int{0, 200}, DiskSize: 300, MapUnsaved: true, Zone: "a",
 	Buckets: []event.BucketState{
 		{Bucket: 7, Served: true, Voteless: true, Mending: true, Events: 12, QueueBytes: 3,
 			AppendsWait: 7 * actor.Second, ReadsWait: actor.Millisecond,
@@ -182,7 +182,7 @@ func TestReport_MalformedZone(t *testing.T) {
 func TestReport_Golden(t *testing.T) {
 	const want = reportVersion1 + reportVersion2 + "ac02" + "808080808020" + "0200c801" +
 		"01" + "8827" + "05" + "0d" + "ab02" + "02" + "0202" + "c80101" + "00" + "0000" + reportVersion4 +
-		reportVersion6 + reportStored + reportZone
+		reportVersion6 + reportStored + reportDisk + reportZone
 	if got := hex.EncodeToString(reportOf(&report)); got != want {
 		t.Errorf("%s, want %s", got, want)
 	}
@@ -196,6 +196,7 @@ const (
 	reportVersion4 = "0000" + "07046c656674"
 	reportVersion6 = "0200"
 	reportStored   = "ac0200"
+	reportDisk     = "ac0201"
 	reportZone     = "0161"
 )
 
@@ -205,7 +206,7 @@ func TestReport_RoundTrip(t *testing.T) {
 	if err != nil || !reflect.DeepEqual(got, report) {
 		t.Errorf("got  %+v, %v\nwant %+v", got, err, report)
 	}
-	sixth := len(b) - len(reportZone)/2
+	sixth := len(b) - len(reportDisk+reportZone)/2
 	second, fourth := basic+len(reportVersion2)/2, sixth-len(reportVersion6+reportStored)/2
 	ends := []int{basic, second, fourth - len(reportVersion4)/2, fourth, sixth - len(reportStored)/2, sixth}
 	for n := range len(b) {
@@ -216,6 +217,7 @@ func TestReport_RoundTrip(t *testing.T) {
 	old := report
 	old.Zone = ""
 	old.Placed, old.Free, old.Hears, old.Buckets = 0, 0, nil, slices.Clone(report.Buckets)
+	old.DiskSize, old.MapUnsaved = 0, false
 	first := &old.Buckets[0]
 	first.Bytes, first.LastTerm, first.LastIndex, first.Placed, first.Members = 0, 0, 0, 0, nil
 	first.Clock, first.Stored = event.ClockTrusted, 0

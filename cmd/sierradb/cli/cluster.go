@@ -70,7 +70,7 @@ func connect(c *config, self *node.Self, inbox peer.Inbox, alone bool, log *slog
 	o := peer.Options{
 		Self:  peer.Node{Cluster: self.Cluster, ID: self.ID, Index: uint32(self.Node), Life: self.Life},
 		Nodes: self.Nodes, Inbox: inbox, Actors: self.Actors, Files: self.Files, Maps: self.Maps,
-		Name: c.Cluster.Name, Admit: self.Admit, Logger: log,
+		Name: c.Cluster.Name, Admit: self.Admit, WriteFile: self.WriteFile, Logger: log,
 	}
 	if err := secure(c, &o); err != nil {
 		return nil, err

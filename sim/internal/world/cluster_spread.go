@@ -61,7 +61,11 @@ func (w *World) Found() {
 		req.NoExcuse = false // messages get lost
 	}
 	c.Wake(0)
-	w.operate()
+	if w.outgrowsDisks() {
+		w.growOnFullDisks(c)
+	} else {
+		w.operate()
+	}
 	if w.Plan.Mode == "calm" || w.Plan.HasAmnesia() || w.Plan.Script != nil || w.Rand.Chance(1, 2) {
 		w.AwaitSettled()
 	} else {
@@ -227,6 +231,13 @@ const (
 // AwaitSettled waits until the operator has what he wants, and each replica is where the map says. It returns false
 // when the run is over.
 func (w *World) AwaitSettled() bool {
+	w.awaitMoves()
+	w.AwaitLeaders()
+	return !w.Over()
+}
+
+// awaitMoves is AwaitSettled without the demand that each replica has caught up.
+func (w *World) awaitMoves() {
 	began, wrong := w.Sched.Now(), ""
 	w.Checked("S28 settled")
 	for calm, last := 0, w.Placed; calm < calmLooks && !w.Over(); w.Pass(500 * actor.Millisecond) {
@@ -242,8 +253,6 @@ func (w *World) AwaitSettled() bool {
 		w.Violate(model.Violated("S28 settled", "%s, after %s without faults", wrong, model.Seconds(MovesMax)))
 	}
 	w.Peak("time until a cluster is settled, % of its bound", uint64(w.Sched.Now()-began), uint64(MovesMax))
-	w.AwaitLeaders()
-	return !w.Over()
 }
 
 // Settle ends what the operator has begun. A lost machine must have been replaced without him, as far as there are

@@ -1,0 +1,54 @@
+package bucket_test
+
+import (
+	"errors"
+	"testing"
+
+	"sierradb/core/bucket"
+	"sierradb/core/segment"
+	"sierradb/internal/reserve"
+	"sierradb/vfs"
+)
+
+// TestReserve_InAClusterWithoutDeletions: events get the reserve only as a backlog, and leave room for moves.
+func TestReserve_InAClusterWithoutDeletions(t *testing.T) {
+	fs, o := vfs.NewMem(vfs.MemOptions{}), options
+	o.Voters = 3
+	o.SegmentSize = 1 << 20
+	o.Reserve = reserve.New(fs)
+	b, err := bucket.Open(fs, dir, o)
+	must(t, err)
+	must(t, b.SaveState(segment.State{Term: 1}, true))
+	b.NextWork(0, 0)
+	fs.SetCapacity(fs.Used())
+	script := newScript(1, nil)
+	next := func() []segment.Entry { return []segment.Entry{script.txn(1, b.LastIndex()+1, 0, 1, 100<<10)} }
+	entries := next()
+	if err := b.Append(entries); !errors.Is(err, vfs.ErrNoSpace) {
+		t.Fatalf("events on a full disk: %v", err)
+	}
+	for b.AppendBacklog(entries) == nil {
+		entries = next()
+	}
+	if b.LastIndex() != 5 {
+		t.Errorf("%d entries of 100 KiB are written into a reserve of 1 MiB, want half of it used", b.LastIndex())
+	}
+	change := segment.Entry{Kind: segment.ConfChange, Term: 1, Index: b.LastIndex() + 2, Data: make([]byte, 100)}
+	must(t, b.Append(append(entries, change)))
+	b.NextWork(0, 0)
+	change.Index, change.Data = b.LastIndex()+1, make([]byte, 300<<10) // more than a record would get
+	must(t, b.Append([]segment.Entry{change}))
+	must(t, b.Close())
+}
+
+func TestReserve_NoneForASingleServer(t *testing.T) {
+	fs, o := vfs.NewMem(vfs.MemOptions{}), options
+	o.Reserve = reserve.New(fs)
+	b, err := bucket.Open(fs, dir, o)
+	must(t, err)
+	b.NextWork(0, 0)
+	if _, err := fs.ReadFile(reserve.Name); !errors.Is(err, vfs.ErrNotExist) {
+		t.Errorf("there is a reserve: %v", err)
+	}
+	must(t, b.Close())
+}

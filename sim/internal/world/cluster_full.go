@@ -1,0 +1,56 @@
+package world
+
+import (
+	"sierradb/core/actor"
+	"sierradb/core/event"
+)
+
+// Some clusters begin with three nodes whose disks become full. A fourth node joins, and has to get its share of the
+// replicas all the same. Only then do the disks get room, and the other nodes join.
+
+// outgrowsDisks says whether the cluster of this run begins like that.
+func (w *World) outgrowsDisks() bool {
+	k := w.Knobs
+	fits := k.Founders == 3 && k.Copies == 3 && w.Operator.Nodes > 3
+	return fits && w.Plan.Mode != "calm" && w.Plan.Script == nil && actor.Mix(w.Plan.Seed+0xf011)%2 == 0
+}
+
+// growOnFullDisks does that with three founders that have no map yet, and sets the operator to work.
+func (w *World) growOnFullDisks(c *Client) {
+	if !w.RunClient(c, "D8 liveness", "the first appends are not answered") {
+		return
+	}
+	w.Pass(2 * actor.Second) // the reserves are filled
+	w.Counters.Add("full clusters grown", 1)
+	for _, m := range w.Members {
+		m.FillDisk()
+	}
+	for bucket := range w.Knobs.Buckets {
+		w.fillBucket(c, bucket)
+	}
+	nodes := w.Operator.Nodes
+	w.Operator.Nodes = len(w.Members) + 1 // with a fifth node, bucket 0 would need more replicas on the full disks
+	w.operate()
+	w.awaitMoves() // a full follower may lag
+	for _, m := range w.Machines {
+		m.EmptyDisk()
+	}
+	w.Operator.Nodes = nodes
+	w.SettledAt = 0
+}
+
+// fillBucket appends to a bucket until the space that it has preallocated is used up.
+func (w *World) fillBucket(c *Client, bucket int) {
+	const appendsMax = 24 // three segments
+	for range appendsMax {
+		ap := c.Gen.AppendTo(c.Gen.SharedStream(bucket).ID, event.Expected{}).Append
+		ev := &ap.Events[0]
+		ev.ID, ev.GivenID = c.Gen.FreshID(ap.Key), true
+		ev.Payload = make([]byte, w.Knobs.SegmentSize/8)
+		req := c.Gen.Attempt(ap)
+		c.Queue = []*Request{req}
+		if !w.RunClient(c, "D8 liveness", "an append is not answered while disks are full") || req.Code() != "" {
+			return
+		}
+	}
+}
