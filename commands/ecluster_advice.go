@@ -79,6 +79,10 @@ func adviceLines(c *event.Cluster, outlook *event.Outlook) (lines []string) {
 			func(b event.BucketState) bool { return errors.Is(b.Err, event.ErrDiskFull) }) {
 			say("make room on the disk of node %d%s", i, orAddNodes(c))
 		}
+		if n := &c.Nodes[i]; n.Condition == event.Up && n.SlowSync > 0 {
+			say("the disk of node %d is slow or hangs: a sync has waited for %s in the last minute. Check that disk, and "+
+				"what else uses it", i, shortTime(n.SlowSync))
+		}
 	}
 	if c.Archive != nil && c.Archive.Err != "" {
 		say("the archive does not work, and may lack new events: %s", printable(c.Archive.Err))

@@ -102,6 +102,17 @@ advice: the clocks of nodes 0 and 1 differ by 5h0m0s: events get wrong timestamp
 	}
 }
 
+func TestECluster_SlowDisk(t *testing.T) {
+	c := troubledCluster()
+	c.Nodes[1].SlowSync = 2500 * actor.Millisecond
+	c.Nodes[2].SlowSync = actor.Second // it is down
+	got := strings.Join(clusterLines(c), "\n")
+	if !strings.Contains(got, "advice: the disk of node 1 is slow or hangs: a sync has waited for 2.5s") ||
+		strings.Contains(got, "the disk of node 2") {
+		t.Error(got)
+	}
+}
+
 // TestECluster_Ordered: an old store is told what it lacks, and a bucket of which nothing is known is no reason to.
 func TestECluster_Ordered(t *testing.T) {
 	f := func(wantNote, wantFlags string, buckets ...event.BucketState) {

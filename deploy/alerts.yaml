@@ -111,6 +111,33 @@ groups:
         annotations:
           summary: "The disk of {{ $labels.instance }} is slow"
 
+      # A sync that never ends is in no histogram.
+      - alert: SierraDiskHangs
+        expr: sierradb_sync_waiting_seconds > 10
+        for: 30s
+        labels: {severity: page}
+        annotations:
+          summary: "A sync hangs on {{ $labels.instance }}"
+
+      # Restarts and moves change leaders too, but restarts end sooner.
+      - alert: SierraLeadersChange
+        expr: >-
+          sum by (job) (increase(sierradb_leader_changes_total[15m])) > 0
+          unless max by (job) (max_over_time(sierradb_moves[15m])) > 0
+        for: 1h
+        labels: {severity: ticket}
+        annotations:
+          summary: "Leaders have kept changing for an hour"
+
+      # A repair at the start is over before the first scrape, so the counter shows no increase.
+      - alert: SierraCorruptionRepaired
+        expr: >-
+          increase(sierradb_repairs_total[1h]) > 0
+          or sierradb_repairs_total > 0 and time() - process_start_time_seconds < 3600
+        labels: {severity: ticket}
+        annotations:
+          summary: "{{ $labels.instance }} has repaired corruption: check its disk"
+
       # Replicas that move here fill the disk faster than appends will.
       - alert: SierraDiskFilling
         expr: >-

@@ -210,6 +210,50 @@ tests:
           - exp_labels: {severity: ticket, job: sierradb, instance: "a"}
             exp_annotations: {summary: "The disk of a is slow"}
 
+  - name: one sync hangs, and others take two seconds
+    interval: 1m
+    input_series:
+      - {series: 'sierradb_sync_waiting_seconds{job="sierradb",instance="a"}', values: 0+60x9}
+      - {series: 'sierradb_sync_waiting_seconds{job="sierradb",instance="b"}', values: 2x9}
+    alert_rule_test:
+      - {alertname: SierraDiskHangs, eval_time: 1m, exp_alerts: []}
+      - alertname: SierraDiskHangs
+        eval_time: 2m
+        exp_alerts:
+          - exp_labels: {severity: page, job: sierradb, instance: "a"}
+            exp_annotations: {summary: "A sync hangs on a"}
+
+  - name: leaders change all the time, during a rolling restart, and while replicas move
+    interval: 1m
+    input_series:
+      - {series: 'sierradb_leader_changes_total{job="sierradb",instance="a"}', values: 0+1x80}
+      - {series: 'sierradb_leader_changes_total{job="sierradb-restarted",instance="b"}', values: 0+9x20 180x60}
+      - {series: 'sierradb_leader_changes_total{job="sierradb-growing",instance="c"}', values: 0+1x80}
+      - {series: 'sierradb_moves{job="sierradb-growing",instance="c",reason="balance"}', values: 1x80}
+    alert_rule_test:
+      - {alertname: SierraLeadersChange, eval_time: 50m, exp_alerts: []}
+      - alertname: SierraLeadersChange
+        eval_time: 70m
+        exp_alerts:
+          - exp_labels: {severity: ticket, job: sierradb}
+            exp_annotations: {summary: "Leaders have kept changing for an hour"}
+
+  - name: one node repairs while it runs, and one at its start
+    interval: 1m
+    input_series:
+      - {series: 'sierradb_repairs_total{job="sierradb",instance="a"}', values: 0x4 1x80}
+      - {series: 'sierradb_repairs_total{job="sierradb",instance="b"}', values: 2x85}
+      - {series: 'process_start_time_seconds{job="sierradb",instance="b"}', values: 0x85}
+    alert_rule_test:
+      - alertname: SierraCorruptionRepaired
+        eval_time: 10m
+        exp_alerts:
+          - exp_labels: {severity: ticket, job: sierradb, instance: "a"}
+            exp_annotations: {summary: "a has repaired corruption: check its disk"}
+          - exp_labels: {severity: ticket, job: sierradb, instance: "b"}
+            exp_annotations: {summary: "b has repaired corruption: check its disk"}
+      - {alertname: SierraCorruptionRepaired, eval_time: 80m, exp_alerts: []}
+
   - name: one disk lasts for a day, one for months, and one has got a replica
     interval: 1m
     input_series:

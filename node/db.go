@@ -131,13 +131,15 @@ func openIn(ctx context.Context, disk vfs.FS, dir string, o Options) (*DB, error
 	if o.Logger == nil {
 		o.Logger = slog.New(slog.DiscardHandler)
 	}
+	syncs := &syncWatch{log: o.Logger}
+	files.Watcher = syncs
 	hooks := newEventLogger(o.Logger)
 	db.runner = runner.New(files, seed.Fork(1), hooks, func(reason string) { panic("node: stopped: " + reason) })
 	db.runner.SetMeter(o.Meter)
 	db.hooks, hooks.meter = hooks, o.Meter
 	startup := Startup{
 		Rand: seed, LockOwner: lockOwner(), Boot: vfs.Boot(disk), Version: Version, Hooks: hooks,
-		Found: hooks.found, Maps: new(placement.Current), usage: &hooks.usage,
+		Found: hooks.found, Maps: new(placement.Current), usage: &hooks.usage, syncs: syncs,
 	}
 	startup.TuneArchive = func(a *archive.Options) {
 		db.pace.delayMax = time.Duration(a.Interval / 4)

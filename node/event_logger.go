@@ -116,6 +116,9 @@ func (j *eventLogger) Observe(fact any) {
 	case *event.Leading:
 		if f.Reason != "" {
 			j.log.Info("this node leads the bucket now", "bucket", f.Bucket, "term", f.Term, "reason", f.Reason)
+			if m, ok := j.meter.(interface{ LeaderChanged() }); ok {
+				m.LeaderChanged()
+			}
 		}
 	case *event.Forming:
 		if f.Replacing {
@@ -132,6 +135,9 @@ func (j *eventLogger) Observe(fact any) {
 			"bucket", f.Bucket, "read_mib", f.Bytes>>20)
 	case *event.Repaired:
 		j.log.Warn("bucket repair finished", "bucket", f.Bucket, "what", f.What)
+		if m, ok := j.meter.(interface{ Repaired() }); ok && !f.Failed {
+			m.Repaired()
+		}
 	case *event.Amnesia:
 		j.amnesia(f)
 	case *event.Waiting:

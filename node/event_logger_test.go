@@ -58,3 +58,23 @@ func TestEventLogger_MemoryOutgrown(t *testing.T) {
 		}
 	}
 }
+
+type countingMeter struct {
+	Meter
+	leaders, repairs int
+}
+
+func (m *countingMeter) LeaderChanged() { m.leaders++ }
+func (m *countingMeter) Repaired()      { m.repairs++ }
+
+func TestEventLogger_CountsLeadersAndRepairs(t *testing.T) {
+	j, m := newEventLogger(slog.New(slog.DiscardHandler)), new(countingMeter)
+	j.meter = m
+	j.Observe(&event.Leading{Reason: "no word from node 1"})
+	j.Observe(&event.Leading{}) // a replica that is alone
+	j.Observe(&event.Repaired{})
+	j.Observe(&event.Repaired{Failed: true})
+	if m.leaders != 1 || m.repairs != 1 {
+		t.Errorf("%d changes of leader and %d repairs are counted, want one of each", m.leaders, m.repairs)
+	}
+}

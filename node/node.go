@@ -69,7 +69,8 @@ type Startup struct {
 	// TuneArchive may change the options of the archive that no setting reaches; nil: they stay.
 	TuneArchive func(*archive.Options)
 
-	usage *usage // nil: nothing is counted
+	usage *usage     // nil: nothing is counted
+	syncs *syncWatch // nil: no sync is timed
 }
 
 // Node is an open store with its actors. It is not safe for concurrent use: the code that runs the host serialises the
@@ -94,6 +95,7 @@ type Node struct {
 	found         func() []event.CorruptionError // see Startup.Found
 	usage         *usage                         // see Startup.usage
 	tuneArchive   func(*archive.Options)         // see Startup
+	syncs         *syncWatch                     // see Startup.syncs
 }
 
 // New recovers the store in fs and adds the actors of all buckets to host. A replica with corrupt files is not started:
@@ -121,6 +123,7 @@ func New(host Host, fs vfs.FS, o Options, startup Startup) (*Node, error) {
 	n.routers, n.usage = make(map[actor.ID]*countingStore), startup.usage
 	n.tuneArchive = startup.TuneArchive
 	n.dialFiles = startup.DialFiles
+	n.syncs = startup.syncs
 	n.maps.Set(store.Map())
 	gateways, err := n.makeGateways()
 	if err != nil {

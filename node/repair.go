@@ -101,7 +101,9 @@ func (n *Node) tryToRepair(id event.BucketID) (again bool, err error) {
 	again = again || errors.Is(err, vfs.ErrIO) || vfs.IsShortage(err) // the node's own disk may recover
 	if err != nil && (!again || !slices.Contains(r.failed, id)) {
 		r.failed = append(r.failed, id)
-		r.hooks.Observe(&event.Repaired{Bucket: id, What: fmt.Sprintf("the bucket can't be repaired: %v", err)})
+		r.hooks.Observe(&event.Repaired{
+			Bucket: id, What: fmt.Sprintf("the bucket can't be repaired: %v", err), Failed: true,
+		})
 	}
 	return again && r.isCorrupt(id), err
 }
@@ -125,7 +127,9 @@ func (n *Node) isLastReplica(id event.BucketID) bool {
 func (n *Node) serve(id event.BucketID) {
 	n.repairer.buckets = slices.DeleteFunc(n.repairer.buckets, func(b event.BucketID) bool { return b == id })
 	if corruption := n.repairer.corruption(id); corruption != nil {
-		n.repairer.hooks.Observe(&event.Repaired{Bucket: id, What: fmt.Sprintf("the repair is incomplete: %v", corruption)})
+		n.repairer.hooks.Observe(&event.Repaired{
+			Bucket: id, What: fmt.Sprintf("the repair is incomplete: %v", corruption), Failed: true,
+		})
 	}
 	arrived := actor.Event{Kind: gateway.Arrived}
 	if r, err := gateway.NewReplica(n.store, n.replicaOptions(id)); err != nil {

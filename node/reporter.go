@@ -237,6 +237,7 @@ func (r *reporter) send(env *actor.Env) {
 	m := r.self
 	m.Stopping, m.Up, m.Wall = r.stopping, env.Now-r.started, env.Wall
 	m.Users = r.node.Policy().Users.Digest()
+	_, m.SlowSync = r.node.syncs.times()
 	placed := r.followMap(env)
 	if placed != nil {
 		m.Placed = placed.Number

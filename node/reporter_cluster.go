@@ -66,6 +66,7 @@ func (r *reporter) cluster(env *actor.Env) *event.Cluster {
 				Users: r.node.Policy().Users.Digest(), Free: r.self.Free, Zone: r.self.Zone,
 			}
 			n.DiskSize, n.MapUnsaved = r.self.DiskSize, r.self.MapUnsaved
+			n.SyncWait, n.SlowSync = r.node.syncs.times()
 			if placed != nil {
 				n.Placed = placed.Number
 			}
@@ -89,6 +90,7 @@ func (r *reporter) cluster(env *actor.Env) *event.Cluster {
 		n.Free, n.Placed = h.report.Free, h.report.Placed
 		n.Zone = h.report.Zone
 		n.DiskSize, n.MapUnsaved = h.report.DiskSize, h.report.MapUnsaved
+		n.SlowSync = h.report.SlowSync
 		if h.report.Wall > 0 && !h.clock.suspected {
 			n.Wall = h.report.Wall + int64(n.Heard/actor.Millisecond)
 		}

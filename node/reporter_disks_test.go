@@ -3,6 +3,7 @@ package node
 import (
 	"fmt"
 	"testing"
+	"time"
 
 	"github.com/google/uuid"
 
@@ -60,11 +61,12 @@ func TestReporter_Disks(t *testing.T) {
 func TestReporter_DiskState(t *testing.T) {
 	r, env := reporterOf(t, 3)
 	r.Step(env, &actor.Event{Kind: planner.Reviewed, Body: planner.DiskState{Free: 5, Size: 9, MapUnsaved: true}})
+	r.node.syncs = &syncWatch{slowTook: 2 * time.Second, slowEnd: time.Now().Add(time.Hour)}
 	env.Out.Reset()
 	r.send(env)
 	r.Step(env, &actor.Event{Kind: actor.Received, Token: 1, Body: env.Out.Sends[0].Body})
 	for i, n := range r.cluster(env).Nodes[:2] {
-		if n.Free != 5 || n.DiskSize != 9 || !n.MapUnsaved {
+		if n.Free != 5 || n.DiskSize != 9 || !n.MapUnsaved || n.SlowSync != 2*actor.Second {
 			t.Errorf("node %d is described as %+v", i, n)
 		}
 	}

@@ -22,7 +22,7 @@ func (w *runner) drill() {
 	}
 	c := w.AddClient(w.AnyMachine().Index)
 	if !w.replaceCorrupt(c) || !w.deleteForGood(c) || !w.backUpBesideChain(c) || !w.drillGroups() ||
-		!w.restart() || !w.readEverything(c) ||
+		!w.slowDownDisk() || !w.restart() || !w.readEverything(c) ||
 		len(w.Machines) > 1 && !w.drillCluster(c) || !w.checkFiles() || !w.Archive.Check() ||
 		w.Recovered { // there may be no second replica
 		return

@@ -22,6 +22,9 @@ import (
 // file. If another program renames or removes a file whose descriptor is closed at that moment, operations on the File
 // return an error, even if a new file has the same name.
 type Pool struct {
+	// Watcher is told of each sync. It may be nil, and must be set before the Pool is used.
+	Watcher SyncWatcher
+
 	fs  FS
 	max int
 
@@ -40,7 +43,7 @@ func NewPool(fs FS, max int) *Pool { return &Pool{fs: fs, max: max} }
 func (p *Pool) Open(name string, flag Flag) (File, error) {
 	p.names.RLock()
 	defer p.names.RUnlock()
-	f := &poolFile{pool: p, name: name, flag: flag &^ (Create | Excl)}
+	f := &poolFile{pool: p, name: name, opened: name, flag: flag &^ (Create | Excl)}
 	if err := p.openBelow(f, flag); err != nil {
 		return nil, err
 	}
@@ -252,7 +255,23 @@ func (p *Pool) List(dir string) (names []string, err error) {
 
 // SyncDir implements [FS].
 func (p *Pool) SyncDir(dir string) error {
-	return p.retry(func() error { return p.fs.SyncDir(dir) })
+	return p.watch(dir, func() error {
+		return p.retry(func() error { return p.fs.SyncDir(dir) })
+	})
+}
+
+// SyncWatcher follows the syncs of a [Pool]. It is called by many goroutines.
+type SyncWatcher interface {
+	// SyncBegins returns a number, which SyncEnds gets when the sync of that file or directory has ended.
+	SyncBegins(name string) int
+	SyncEnds(number int)
+}
+
+func (p *Pool) watch(name string, sync func() error) error {
+	if p.Watcher != nil {
+		defer p.Watcher.SyncEnds(p.Watcher.SyncBegins(name))
+	}
+	return sync()
 }
 
 // Lock implements [FS]. The lock has a descriptor of its own.

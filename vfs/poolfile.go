@@ -19,6 +19,7 @@ type poolFile struct {
 	nameless bool   // it was removed, or replaced by a file of that name
 	flag     Flag
 	id       identity // set when the file is opened for the first time
+	opened   string   // the name with which the file was opened; unlike name, it needs no lock
 	place    int      // in pool.files
 
 	mu       sync.Mutex // taken after pool.names, and before pool.mu; guards what follows
@@ -184,7 +185,7 @@ func (f *poolFile) Sync() error {
 	if err != nil {
 		return err
 	}
-	err = file.Sync()
+	err = f.pool.watch(f.opened, file.Sync)
 	end(err == nil)
 	return err
 }
@@ -225,7 +226,7 @@ func (f *poolFile) syncEarly() bool {
 	if !f.unsynced || f.failed || f.state.Load() != isOpen+1 {
 		return false
 	}
-	f.earlyErr = f.file.Sync()
+	f.earlyErr = f.pool.watch(f.opened, f.file.Sync)
 	if f.earlyErr != nil {
 		f.failed = true
 		return false

@@ -38,6 +38,7 @@ type exemption struct {
 // what it does can't be seen from outside.
 var exempt = []exemption{
 	{"node/caller.go", "an embedding caller waits for its answers on a channel; the simulator has no such caller"},
+	{"node/sync_watch.go", "times the syncs of a real disk; the simulator's nodes have no such watch"},
 	{"node/usage.go", "counts for INFO in production; the simulator's nodes have no usage"},
 	{"node/event_logger.go", "tells a logger what production observes; the simulator has hooks of its own"},
 	{"node/archive_pace.go", "makes the jobs of the archive sleep in production; those of the simulator take no time"},

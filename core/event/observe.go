@@ -63,6 +63,7 @@ type Repaired = Mended
 type Mended struct {
 	Bucket BucketID
 	What   string
+	Failed bool // the corruption is still there
 }
 
 // Reopened reports that a bucket is recovered once more: what was applied before is applied again.

@@ -132,6 +132,9 @@ type NodeState struct {
 
 	DiskSize   int64 // bytes that its disk has in all, 0 if it did not say
 	MapUnsaved bool  // it has heard of a newer map than it could store
+	// SlowSync is how long a sync of more than a second has waited there, or took in the last minute; else 0.
+	SlowSync actor.Instant
+	SyncWait actor.Instant // how long its oldest unfinished sync has waited; a node says that only of itself
 }
 
 // ClockOffMax is how much the clocks of two nodes may differ before that is worth a word. A report may be late by some

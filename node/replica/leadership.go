@@ -55,6 +55,9 @@ type leadership struct {
 	answered   map[uint64]int // by member: the tick of its last answer to this replica as a leader
 	losses     int            // how often the replica that should lead has lost the leadership lately
 	lostAt     int            // the tick of the last time
+	slowUntil  int            // up to which tick this replica counts as slow
+	avoided    map[uint32]int // by node: up to which tick its replica gets no optional hand-over
+	offers     int            // optional hand-overs that this leader has begun in its term
 	lags       []lag          // of a leader
 	spareLags  []lag          // memory for the next lags
 }
@@ -126,6 +129,7 @@ func (r *Replica) stepHandOver(env *actor.Env) {
 // tickLeadership counts, and acts on, the time with and without a leader.
 func (r *Replica) tickLeadership(env *actor.Env) {
 	l := &r.leadership
+	r.tickSlow()
 	switch {
 	case r.group.single() || r.group.alone() && !r.isLeader:
 	case r.isLeader:
@@ -136,7 +140,7 @@ func (r *Replica) tickLeadership(env *actor.Env) {
 		}
 		r.measureLags(env.Now)
 		l.leading++
-		if l.leading%moveTicks == 0 || r.isUnfit() && l.leading%shortageTicks == 0 {
+		if l.leading%moveTicks == 0 || (r.isUnfit() || r.isSlow()) && l.leading%shortageTicks == 0 {
 			r.moveLeadership(env)
 		}
 	case r.leader == 0:
@@ -152,9 +156,12 @@ func (r *Replica) tickLeadership(env *actor.Env) {
 		l.leading = 0
 		l.short = 0
 		l.leaderless = 0
-		node, ok := r.group.nodeOf(r.leader)
-		if ok && r.ticks%declineTicks == 0 && (r.isImpaired() || !r.hasSpaceToLead() || r.rests()) {
+		switch node, ok := r.group.nodeOf(r.leader); {
+		case !ok || r.ticks%declineTicks != 0:
+		case r.isImpaired() || !r.hasSpaceToLead() || r.rests():
 			env.Send(actor.Send{Node: node, To: env.Self, Body: []byte{wire.KindDeclined}})
+		case r.isSlow():
+			r.declineAsSlow(env, node)
 		}
 		r.tickTakeover(env)
 	}
@@ -189,12 +196,15 @@ func (r *Replica) isFaulty() bool {
 func (r *Replica) syncHangs() bool { return r.disk.barrierInFlight && r.disk.syncTicks >= hangTicks }
 
 // moveLeadership hands the leadership to a replica that should have it: one for each bucket in
-// turn, so that the nodes share the work, or any other if this one is unfit.
+// turn, so that the nodes share the work, or any other if this one is unfit or slow.
 func (r *Replica) moveLeadership(env *actor.Env) {
 	if !r.isLeader || r.group.alone() {
 		return
 	}
-	unfit := r.isUnfit()
+	unfit, slow := r.isUnfit(), r.isSlow()
+	if slow && !unfit && r.raft.BasicStatus().LeadTransferee != 0 {
+		return
+	}
 	preferred := r.preferredLeader()
 	behind := uint64(moveBehind)
 	if preferred != r.group.self && env.Hooks.Buggify("replica/move-when-level") {
@@ -207,14 +217,18 @@ func (r *Replica) moveLeadership(env *actor.Env) {
 		if !isOtherVoter || !keepsUp || r.hasDeclined(id) {
 			return
 		}
-		isBestSoFar := best == 0 || p.Match > match || p.Match == match && id == preferred
-		preferredIsReady := id == preferred && p.Match+behind >= r.lastIndex
-		if unfit && isBestSoFar || !unfit && preferredIsReady {
+		winsTie := !r.avoids(id) && (id == preferred || r.avoids(best))
+		isBestSoFar := best == 0 || p.Match > match || p.Match == match && winsTie
+		isWanted := (slow || id == preferred) && !r.avoids(id) && p.Match+behind >= r.lastIndex
+		if isBestSoFar && (unfit || isWanted) {
 			best, match = id, p.Match
 		}
 	})
 	if best != 0 && r.hearsMajority() {
 		r.leadership.story.handing = r.handOverReason()
+		if !unfit {
+			r.noteOffer(best)
+		}
 		r.raft.TransferLeader(best)
 	} else if best == 0 && (r.leadership.short >= hangTicks || r.syncHangs()) {
 		r.askForRelief(env)
@@ -271,15 +285,21 @@ const spaceToLead = 64 << 10
 
 // stepDeclined takes the word of the replica on a node that it would not lead. It need not have been asked: one whose
 // disk is full lacks entries, and is asked only when it has them. Until then, or until it gives up, Raft would take no
-// appends; naming itself ends that. If the leader itself says so, it asks for relief.
+// appends. If the leader itself says so, it asks for relief.
 func (r *Replica) stepDeclined(node uint32) {
 	if !r.isLeader {
 		if leads, ok := r.group.nodeOf(r.leader); ok && leads == node {
 			r.takeover.rests = 0
+			r.leadership.slowUntil = 0 // a leader of an older release does not ask slow replicas
 		}
 		return
 	}
 	r.decline(r.group.voterOn(node), declinedTicks)
+	r.endHandOverTo(node)
+}
+
+// endHandOverTo lets this leader take appends again if it is handing over to the replica on a node.
+func (r *Replica) endHandOverTo(node uint32) {
 	if asked, ok := r.group.nodeOf(r.raft.BasicStatus().LeadTransferee); ok && asked == node {
 		r.raft.TransferLeader(r.group.self)
 	}

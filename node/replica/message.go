@@ -78,8 +78,13 @@ func (r *Replica) stepReceived(env *actor.Env, node uint32, body []byte) {
 		}
 		r.noteTakeover(m)
 		// To decline an offer that was taken would make the leader believe that it is ousted.
-		if m.GetType() == pb.MsgTimeoutNow && m.GetTerm() >= r.raft.BasicStatus().GetTerm() && !r.takesLeadership(env) {
+		isOffer := m.GetType() == pb.MsgTimeoutNow && m.GetTerm() >= r.raft.BasicStatus().GetTerm()
+		if isOffer && !r.takesLeadership(env) {
 			env.Send(actor.Send{Node: node, To: env.Self, Body: []byte{wire.KindDeclined}})
+			return
+		}
+		if isOffer && r.isSlow() && isOptionalHandOver(m.GetContext()) {
+			r.declineAsSlow(env, node)
 			return
 		}
 		if t := m.GetType(); (t == pb.MsgVote || t == pb.MsgPreVote) && !r.mayVote(position{m.GetLogTerm(), m.GetIndex()}) {
@@ -116,7 +121,11 @@ func (r *Replica) stepReceived(env *actor.Env, node uint32, body []byte) {
 		}
 		r.leaderLost(env, node, why)
 	case wire.KindDeclined:
-		r.stepDeclined(node)
+		if len(body) > 1 && body[1] == wire.OnlySlow {
+			r.stepSlow(node)
+		} else {
+			r.stepDeclined(node)
+		}
 	case wire.KindRemoved:
 		// A leader that was deposed may not know this member yet.
 		m, err := wire.DecodeRemoved(body[1:])

@@ -102,6 +102,8 @@ func (r *Replica) setLeader(env *actor.Env, leader uint64, self bool) {
 		r.leadership.led = r.term
 		r.leadership.regrouped = r.ticks
 		r.leadership.unassigned = 0
+		r.leadership.offers = 0
+		clear(r.leadership.avoided)
 	}
 	r.noteLeader(env, leader)
 	r.leader, r.isLeader = leader, self

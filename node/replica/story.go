@@ -38,24 +38,48 @@ const (
 	whyStarted = "no leader since this node started"
 )
 
-// handOverReasons are why a leader hands over. The index travels with Raft's message.
+// Why a leader hands over. The number travels with Raft's message, and a node passes over one that it does not know.
+const (
+	handOverToShare byte = iota
+	handOverToStop
+	handOverShort
+	handOverMoving
+	handOverSlow
+	handOverHanging
+	handOverCorrupt
+)
+
 var handOverReasons = [...]string{
-	"handed over by node %d, to share the work",
-	"node %d was stopped",
-	"node %d is short of disk space, file descriptors or memory",
-	"the replica of node %d moves away",
+	handOverToShare: "handed over by node %d, to share the work",
+	handOverToStop:  "node %d was stopped",
+	handOverShort:   "node %d is short of disk space, file descriptors or memory",
+	handOverMoving:  "the replica of node %d moves away",
+	handOverSlow:    "the disk of node %d is slow",
+	handOverHanging: "a sync of node %d hangs",
+	handOverCorrupt: "the replica of node %d is corrupt, or may lack entries",
 }
 
 func (r *Replica) handOverReason() byte {
 	switch {
 	case r.leadership.leaving:
-		return 1
+		return handOverToStop
 	case r.disk.full || r.disk.shortage != nil:
-		return 2
+		return handOverShort
 	case !r.shouldVote(r.o.Node):
-		return 3
+		return handOverMoving
+	case r.syncHangs():
+		return handOverHanging
+	case r.isFaulty():
+		return handOverCorrupt
+	case r.isSlow():
+		return handOverSlow
 	}
-	return 0
+	return handOverToShare
+}
+
+// isOptionalHandOver says whether the leader that has sent a reason could go on leading.
+func isOptionalHandOver(context []byte) bool {
+	return len(context) == 1 && (context[0] == handOverToShare || context[0] == handOverSlow)
 }
 
 // why notes the reason for the next change.

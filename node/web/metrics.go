@@ -21,6 +21,8 @@ type Metrics struct {
 	errors   *prometheus.CounterVec
 	sync     prometheus.Histogram
 	expiries prometheus.Counter
+	leaders  prometheus.Counter
+	repairs  prometheus.Counter
 	series   sync.Map // from an outcome to its *series, since finding them by their labels takes longer
 }
 
@@ -53,12 +55,19 @@ func NewMetrics(version string) *Metrics {
 		expiries: prometheus.NewCounter(prometheus.CounterOpts{
 			Name: prefix + "expiries_total", Help: "Times that a rule has let events expire in a bucket that this node led.",
 		}),
+		leaders: prometheus.NewCounter(prometheus.CounterOpts{
+			Name: prefix + "leader_changes_total", Help: "Times that this node has become the leader of a bucket.",
+		}),
+		repairs: prometheus.NewCounter(prometheus.CounterOpts{
+			Name: prefix + "repairs_total", Help: "Corrupt places that this node has repaired from other replicas.",
+		}),
 	}
 	build := prometheus.NewGauge(prometheus.GaugeOpts{
 		Name: prefix + "build_info", Help: "Always 1.", ConstLabels: prometheus.Labels{"version": version},
 	})
 	build.Set(1)
-	m.registry.MustRegister(m.duration, m.errors, m.sync, m.expiries, build, collectors.NewGoCollector(),
+	m.registry.MustRegister(m.duration, m.errors, m.sync, m.expiries, m.leaders, m.repairs, build,
+		collectors.NewGoCollector(),
 		collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}))
 	return m
 }
@@ -91,6 +100,12 @@ func (m *Metrics) Synced(took time.Duration) { m.sync.Observe(took.Seconds()) }
 
 // Expired counts an expiry.
 func (m *Metrics) Expired() { m.expiries.Inc() }
+
+// LeaderChanged counts that the node has become the leader of a bucket.
+func (m *Metrics) LeaderChanged() { m.leaders.Inc() }
+
+// Repaired counts a repair.
+func (m *Metrics) Repaired() { m.repairs.Inc() }
 
 // scrapesMax is how many scrapes are answered at a time.
 const scrapesMax = 8

@@ -115,6 +115,7 @@ func (s scrape) buckets(c *event.Cluster) {
 	s.gauge("buckets_waiting", "Buckets that wait for a node which may have the only replica with some events.", waiting)
 	s.gauge("buckets_mending", "Replicas that are being repaired from other nodes.", repairing)
 	s.gauge("buckets_unswept", "Buckets whose deleted events stay in files here for longer than they may.", overdue)
+	s.gauge("sync_waiting_seconds", "How long the oldest unfinished sync has waited.", seconds(c.Nodes[c.Node].SyncWait))
 	s.gauge("unserved_seconds", "Longest time for which a bucket has not served clients here.", seconds(unserved))
 }
 

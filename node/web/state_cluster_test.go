@@ -72,6 +72,8 @@ func TestMetrics_Moves(t *testing.T) {
 	f(c, `buckets_at_zone_risk 0`)
 	c.Nodes[0].Zone, c.Nodes[2].Zone = "a", "b"
 	f(c, `buckets_at_zone_risk 2`, `moves{reason="zone"} 0`)
+	c.Nodes[2].SyncWait = 2500 * actor.Millisecond
+	f(c, `sync_waiting_seconds 2.5`)
 
 	c = drainingAs(2)
 	c.Leaders[0].Leader, c.Nodes[2].Buckets[0].Leader, c.Nodes[2].Buckets[0].Err = -1, -1, event.ErrUnavailable

@@ -3,18 +3,19 @@ package wire
 // The first byte of a message between the replicas of a bucket is its kind, which says what follows. What is read of a
 // message begins behind its kind.
 const (
-	KindRaft       byte = iota + 1 // a raftpb.Message, which only node/replica reads
-	KindForward                    // a Forward
-	KindAnswer                     // an Answer
-	KindStopped                    // a Stopped
-	KindDeclined                   // nothing: the sender does not take the leadership, or wants to be rid of it
-	KindJoin                       // a Join
-	KindAskEnd                     // an AskEnd
-	KindRemoved                    // a Removed
-	KindEnd                        // an End
-	KindAskEntries                 // an AskEntries
-	KindEntries                    // entries, see AppendEntries
-	KindAskVotes                   // an AskVotes
+	KindRaft    byte = iota + 1 // a raftpb.Message, which only node/replica reads
+	KindForward                 // a Forward
+	KindAnswer                  // an Answer
+	KindStopped                 // a Stopped
+	// nothing, or OnlySlow: the sender does not take the leadership, or wants to be rid of it
+	KindDeclined
+	KindJoin       // a Join
+	KindAskEnd     // an AskEnd
+	KindRemoved    // a Removed
+	KindEnd        // an End
+	KindAskEntries // an AskEntries
+	KindEntries    // entries, see AppendEntries
+	KindAskVotes   // an AskVotes
 
 	// Since version 3.
 	KindAskLeader // nothing
@@ -26,3 +27,6 @@ const (
 	KindForce     // a Force
 	KindReplies   // a Packet with replies, from a read server
 )
+
+// OnlySlow follows KindDeclined, since version 7, if the sender's disk is slow and nothing else keeps it from leading.
+const OnlySlow = 1

@@ -28,8 +28,9 @@ type Report struct {
 	Hears        []int         // the nodes that it has heard a moment ago
 	Buckets      []event.BucketState
 
-	DiskSize   int64 // bytes that its disk has in all
-	MapUnsaved bool  // it has heard of a newer map than it could store
+	DiskSize   int64         // bytes that its disk has in all
+	MapUnsaved bool          // it has heard of a newer map than it could store
+	SlowSync   actor.Instant // see event.NodeState
 
 	Zone string // "" if it has none
 }
@@ -57,7 +58,7 @@ const ReportBucketsMax = 64
 //	compacted since version 4: for each bucket how far, and what is left, with its length before it
 //	clock     since version 6: for each bucket an event.ClockDoubt
 //	stored    since version 6: for each bucket its bytes on disk
-//	disk      since version 7: its size; 1 if a map is not stored, else 0
+//	disk      since version 7: its size; 1 if a map is not stored, else 0; a slow sync in milliseconds
 //	zone      since version 7: with its length before it
 //
 // and a bucket as
@@ -128,6 +129,7 @@ func AppendReport(dst []byte, m *Report) (report []byte, basic int) {
 		dst = varint.Append(dst, uint64(m.Buckets[i].Stored))
 	}
 	dst = appendFlag(varint.Append(dst, uint64(m.DiskSize)), m.MapUnsaved)
+	dst = appendTime(dst, m.SlowSync)
 	return appendLine(dst, m.Zone), basic
 }
 
@@ -248,6 +250,7 @@ func DecodeReport(b []byte) (Report, error) {
 	if len(r.Rest) > 0 {
 		m.DiskSize = int64(r.AtMost(1 << 62))
 		m.MapUnsaved = r.byte() != 0
+		m.SlowSync = r.time()
 		m.Zone = r.line()
 		if !placement.IsZone(m.Zone) {
 			r.Fail()

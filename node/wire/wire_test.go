@@ -143,7 +143,7 @@ func FuzzDecode(f *testing.F) {
 
 var report = Report{Life: 3, Number: 1 << 40, Stopping: true, ID: uuid.UUID{9}, Version: "0.1.0",
 	Address: "127.0.0.1:9090", Up: 90 * actor.Second, Wall: 1_760_000_000_000, Placed: 300, Free: 1 << 40,
-	Hears: []int{0, 200}, DiskSize: 300, MapUnsaved: true, Zone: "a",
+	Hears: []int{0, 200}, DiskSize: 300, MapUnsaved: true, SlowSync: 2 * actor.Second, Zone: "a",
 	Buckets: []event.BucketState{
 		{Bucket: 7, Served: true, Voteless: true, Mending: true, Events: 12, QueueBytes: 3,
 			AppendsWait: 7 * actor.Second, ReadsWait: actor.Millisecond,
@@ -196,7 +196,7 @@ const (
 	reportVersion4 = "0000" + "07046c656674"
 	reportVersion6 = "0200"
 	reportStored   = "ac0200"
-	reportDisk     = "ac0201"
+	reportDisk     = "ac0201d00f"
 	reportZone     = "0161"
 )
 
@@ -217,7 +217,7 @@ func TestReport_RoundTrip(t *testing.T) {
 	old := report
 	old.Zone = ""
 	old.Placed, old.Free, old.Hears, old.Buckets = 0, 0, nil, slices.Clone(report.Buckets)
-	old.DiskSize, old.MapUnsaved = 0, false
+	old.DiskSize, old.MapUnsaved, old.SlowSync = 0, false, 0
 	first := &old.Buckets[0]
 	first.Bytes, first.LastTerm, first.LastIndex, first.Placed, first.Members = 0, 0, 0, 0, nil
 	first.Clock, first.Stored = event.ClockTrusted, 0

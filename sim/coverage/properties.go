@@ -132,6 +132,7 @@ var properties = []Property{
 		"When everything has healed, every request is answered in bounded time; before, in the time of the timeouts."},
 	{"D8 majority", "Whatever is wrong with a minority of the nodes, each of the others takes appends and answers reads."},
 	{"D8 recovery", "The node starts on every disk that a crash can leave."},
+	{"D8 slow disk", "A node whose syncs take seconds soon leads no bucket that has two other replicas."},
 	{"D8 votes",
 		"One of several replicas that has lost its raft.state, and with it its vote, takes no part until it is repaired."},
 	{"D8 waits", "A node that waits for the only replica of events names the node that has it, and goes on when told to."},

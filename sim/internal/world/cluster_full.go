@@ -11,7 +11,7 @@ import (
 // outgrowsDisks says whether the cluster of this run begins like that.
 func (w *World) outgrowsDisks() bool {
 	k := w.Knobs
-	fits := k.Founders == 3 && k.Copies == 3 && w.Operator.Nodes > 3
+	fits := k.Founders == 3 && k.Copies == 3 && w.Operator.Nodes > 3 && k.Zones == ""
 	return fits && w.Plan.Mode != "calm" && w.Plan.Script == nil && actor.Mix(w.Plan.Seed+0xf011)%2 == 0
 }
 

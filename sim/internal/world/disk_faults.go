@@ -215,6 +215,10 @@ func (m *Machine) sync(id actor.ID, br *actor.Barrier) sched.Sync {
 		after += actor.Second
 		m.StalledUntil = max(m.StalledUntil, w.Sched.Now()+after)
 	}
+	if m.SyncsWait > 0 {
+		after += m.SyncsWait
+		m.StalledUntil = max(m.StalledUntil, w.Sched.Now()+after)
+	}
 	if m.SyncsHang {
 		after += ForGood
 	}

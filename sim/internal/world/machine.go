@@ -94,6 +94,8 @@ type Machine struct {
 	diskErrorsHitReads, syncErrorsDropPages                                     bool
 	// Syncs take so many times longer.
 	slowFactor actor.Instant
+	// SyncsWait is added to each sync, in a drill.
+	SyncsWait actor.Instant
 
 	zone string // in the settings of its last life
 

@@ -1,0 +1,120 @@
+package replica
+
+import (
+	"slices"
+	"testing"
+
+	"sierradb/core/actor"
+	"sierradb/core/event"
+	"sierradb/node/wire"
+	"sierradb/vfs"
+)
+
+// syncSlowly makes an append whose sync takes some ticks on some nodes.
+func (c *cluster) syncSlowly(ticks int, nodes ...int) {
+	c.steps++
+	leader := c.leader()
+	c.append(leader, "s", event.Expected{}, false)
+	var held [nodeCount][]actor.Barrier
+	for _, i := range nodes {
+		sends := c.links[leader][i]
+		c.links[leader][i] = nil
+		for _, s := range sends {
+			c.deliver(leader, i, s)
+		}
+		held[i], c.nodes[i].barrier = c.nodes[i].barrier, nil
+	}
+	c.pass(ticks)
+	for _, i := range nodes {
+		c.nodes[i].barrier = held[i]
+	}
+	c.settle(-1)
+}
+
+func TestSlowDisk_LeaderHandsOverAndRests(t *testing.T) {
+	c := newTestCluster(t)
+	c.elect(0)
+	c.syncSlowly(slowTicks, 0)
+	c.pass(moveTicks)
+	if c.leader() != 0 {
+		t.Fatalf("node %d leads after a sync of one second", c.leader())
+	}
+	c.syncSlowly(slowTicks+1, 0)
+	c.leaderWithin(t, 3*shortageTicks, func(node int) bool { return node != 0 })
+	next := c.nodes[c.leader()].replica
+	if reason := next.leadership.story.reason; reason != "the disk of node 0 is slow" {
+		t.Errorf("the reason is %q", reason)
+	}
+	c.pass(slowRestTicks - moveTicks)
+	if !next.isLeader || next.leadership.offers > 0 {
+		t.Fatalf("node %d leads, and the slow node has got %d offers", c.leader(), next.leadership.offers)
+	}
+	c.leaderWithin(t, slowBelievedTicks+3*moveTicks, func(node int) bool { return node == 0 })
+	c.finish()
+}
+
+// TestSlowDisk_AllAreSlow: the leader stays, until it can't go on.
+func TestSlowDisk_AllAreSlow(t *testing.T) {
+	for name, fault := range map[string]func(c *cluster){
+		"stops":      func(c *cluster) { c.turn(0, actor.Event{Kind: HandOver}) },
+		"is corrupt": func(c *cluster) { c.nodes[0].log.badIndex = true },
+		"is full": func(c *cluster) {
+			c.nodes[0].log.reserveErr = vfs.ErrNoSpace
+			c.steps++
+			c.append(0, "s", event.Expected{}, false)
+		},
+	} {
+		c := newTestCluster(t)
+		c.elect(0)
+		term := c.nodes[0].replica.term
+		c.syncSlowly(2*slowTicks, 0, 1, 2)
+		c.pass(3 * moveTicks)
+		if r := c.nodes[0].replica; r.term != term || !r.isSlow() || !c.nodes[1].replica.isSlow() {
+			t.Fatalf("the term has gone from %d to %d, or the rests have ended", term, r.term)
+		}
+		fault(c)
+		c.pass(2 * shortageTicks)
+		if c.leader() <= 0 {
+			t.Errorf("node 0 %s, and node %d leads", name, c.leader())
+		}
+	}
+}
+
+// TestSlowDisk_RefusesAnOffer: the leader has not heard yet that the follower is slow.
+func TestSlowDisk_RefusesAnOffer(t *testing.T) {
+	c := newTestCluster(t)
+	c.elect(1)
+	c.pass(2)
+	c.nodes[0].replica.leadership.slowUntil = slowRestTicks
+	leader := c.nodes[1]
+	leader.replica.moveLeadership(leader.env)
+	c.turn(1)
+	c.settle(-1)
+	if c.leader() != 1 || leader.replica.leadership.offers != 1 || leader.replica.raft.BasicStatus().LeadTransferee != 0 {
+		t.Errorf("node %d leads after %d offers, or still hands over", c.leader(), leader.replica.leadership.offers)
+	}
+	c.deliver(1, 0, actor.Send{Body: []byte{wire.KindDeclined}})
+	if c.nodes[0].replica.isSlow() {
+		t.Error("the follower rests though its leader has asked for relief")
+	}
+}
+
+// TestSlowDisk_OffersBecomeRarer: the preferred leader answers heartbeats, but never takes over.
+func TestSlowDisk_OffersBecomeRarer(t *testing.T) {
+	c := newTestCluster(t)
+	c.elect(1)
+	leader := c.nodes[1].replica
+	var offeredAt []int
+	for range 17 * moveTicks {
+		before := leader.leadership.offers
+		c.tick(1, 1)
+		if leader.leadership.offers > before {
+			c.links[1][0] = nil
+			offeredAt = append(offeredAt, leader.leadership.leading/moveTicks)
+		}
+		c.settle(-1)
+	}
+	if want := []int{1, 2, 4, 8, 16}; !slices.Equal(offeredAt, want) {
+		t.Errorf("the leadership is offered at the looks %v, want %v", offeredAt, want)
+	}
+}
