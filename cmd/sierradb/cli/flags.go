@@ -15,6 +15,7 @@ type invocation struct {
 	command   []string // "config", or "help" and its topics; empty: run the server
 	file      string   // the value of --config
 	emptyFile bool     // that is given, and empty
+	temporary bool
 	help      bool
 	version   bool
 	entries   []entry
@@ -51,6 +52,8 @@ func (in *invocation) flags() *pflag.FlagSet {
 		}
 	}
 	fs.Var(setFlag{in}, "set", "any setting, such as bucket.count=8; may be repeated")
+	fs.BoolVar(&in.temporary, "temporary", false, "for tests: use a new directory and a free port, print the address, "+
+		"and stop and delete the directory when standard input closes")
 	fs.BoolVarP(&in.version, "version", "V", false, "print the version and exit")
 	fs.BoolVarP(&in.help, "help", "h", false, "print this help and exit")
 	return fs

@@ -81,6 +81,8 @@ func run(o Options, args, env []string, stdout, stderr io.Writer) int {
 	case command != "" && command != "config" && command != "replace-node":
 		near := cmdline.Nearest(command, subcommands)
 		return badUsage(stderr, fmt.Sprintf("unknown command %q%s", command, cmdline.DidYouMean(near)))
+	case command != "" && in.temporary:
+		return badUsage(stderr, fmt.Sprintf("--temporary runs a server for tests, and can't be used with %s", command))
 	}
 	if command != "config" {
 		if err := leaveRoot(in, env); err != nil {
@@ -113,6 +115,10 @@ func run(o Options, args, env []string, stdout, stderr io.Writer) int {
 	log := newLogger(c, out)
 	slog.SetDefault(log) // packages that know of no logger use the standard one
 	outliveHangups(log)
+	if in.temporary {
+		leaveProcessGroup(os.Stdin)
+		return serveTemporary(c, log, realDependencies(), os.Stdin, stdout)
+	}
 	return serve(c, log, realDependencies())
 }
 
@@ -125,6 +131,12 @@ func load(in *invocation, env []string) (*config, []problem) {
 	more, wrong := readEnv(env)
 	entries, problems = append(entries, more...), append(problems, wrong...)
 	entries, problems = append(entries, in.entries...), append(problems, in.problems...)
+	if in.temporary {
+		if lasting := refuseLasting(entries); len(lasting) > 0 {
+			return nil, sortProblems(append(problems, lasting...))
+		}
+		entries = append(temporaryDefaults(), entries...)
+	}
 	c, wrong := newConfig(entries)
 	problems = append(problems, wrong...)
 	if len(problems) > 0 {
