@@ -30,6 +30,13 @@
       <artifactId>error_prone_annotations</artifactId>
       <version>2.41.0</version>
     </dependency>
+    <!-- Only SierraDBExtension needs it, so projects without JUnit don't get it. -->
+    <dependency>
+      <groupId>org.junit.jupiter</groupId>
+      <artifactId>junit-jupiter-api</artifactId>
+      <version>6.0.1</version>
+      <scope>provided</scope>
+    </dependency>
     <dependency>
       <groupId>org.junit.jupiter</groupId>
       <artifactId>junit-jupiter</artifactId>
@@ -60,6 +67,9 @@
         <version>3.5.4</version>
         <configuration>
           <argLine>-XX:TieredStopAtLevel=1 -XX:+UseSerialGC</argLine>
+          <environmentVariables>
+            <SIERRA_SERVER>${env.SIERRADB}</SIERRA_SERVER>
+          </environmentVariables>
           <failIfNoTests>true</failIfNoTests>
           <redirectTestOutputToFile>true</redirectTestOutputToFile>
         </configuration>

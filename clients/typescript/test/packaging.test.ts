@@ -20,6 +20,7 @@ function project(manifest: object): string {
 }
 
 const program = `import { SierraDB, type Event } from 'sierradb';
+export { temporaryClient } from 'sierradb/testing';
 const db = new SierraDB<{ Counted: number }>('redis://127.0.0.1:1');
 export const next = (e: Event<{ Counted: number }>): number => e.data + 1;
 export const version: Promise<number> = db.append('a', 'Counted', 1);

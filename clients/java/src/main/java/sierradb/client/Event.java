@@ -30,6 +30,11 @@ public record Event(UUID id, String stream, String name, long version, Instant t
     /** The name of an event whose content was {@link SierraDB#erase erased}. */
     public static final String ERASED = "$erased";
 
+    /** Begins an event for a test that needs no server. It gets the stream, name and content of a new event. */
+    public static EventBuilder builder(NewEvent content) {
+        return new EventBuilder(content);
+    }
+
     /** Returns the payload as UTF-8 text. */
     public String text() {
         return new String(payload, UTF_8);

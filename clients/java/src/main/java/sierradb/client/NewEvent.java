@@ -4,6 +4,7 @@ import static java.nio.charset.StandardCharsets.UTF_8;
 
 import com.google.errorprone.annotations.CheckReturnValue;
 import java.time.Instant;
+import java.util.Arrays;
 import java.util.List;
 import java.util.Objects;
 import java.util.UUID;
@@ -11,7 +12,8 @@ import java.util.concurrent.atomic.AtomicReference;
 
 /**
  * An event to append. It is immutable: a method such as {@link #expected(Expected)} returns a new event, and has no
- * effect as a statement. It does not copy its byte arrays, so don't change them.
+ * effect as a statement. It does not copy its byte arrays, so don't change them. Two events are equal if all
+ * their fields are, so a test can compare the result of a decision with the events that it expects.
  */
 @CheckReturnValue
 public final class NewEvent {
@@ -137,12 +139,39 @@ public final class NewEvent {
         return name;
     }
 
-    Expected expected() {
+    /** Returns the payload. */
+    public byte[] payload() {
+        return payload;
+    }
+
+    /** Returns the payload as UTF-8 text. */
+    public String text() {
+        return new String(payload, UTF_8);
+    }
+
+    /** Returns the metadata. */
+    public byte[] metadata() {
+        return metadata;
+    }
+
+    /** Returns the tags, in the order in which they were given. */
+    public List<String> tags() {
+        return tags;
+    }
+
+    /** Returns the state that the stream must have. */
+    public Expected expected() {
         return expected;
     }
 
-    UUID partitionKey() {
+    /** Returns the partition key, or null if none is set. */
+    public UUID partitionKey() {
         return partitionKey;
+    }
+
+    /** Returns the timestamp, or null if none is set. */
+    public Instant time() {
+        return time;
     }
 
     /** Reports likely mistakes. All events of the append must have been added to its command. */
@@ -188,6 +217,19 @@ public final class NewEvent {
         e.partitionKey = partitionKey;
         e.time = time;
         return e;
+    }
+
+    @Override
+    public boolean equals(Object other) {
+        return other instanceof NewEvent e && stream.equals(e.stream) && name.equals(e.name)
+                && Arrays.equals(payload, e.payload) && Arrays.equals(metadata, e.metadata)
+                && expected.equals(e.expected) && tags.equals(e.tags) && Objects.equals(id, e.id)
+                && Objects.equals(partitionKey, e.partitionKey) && Objects.equals(time, e.time);
+    }
+
+    @Override
+    public int hashCode() {
+        return Objects.hash(stream, name, Arrays.hashCode(payload), expected, tags, id);
     }
 
     @Override

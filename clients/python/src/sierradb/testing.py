@@ -1,0 +1,102 @@
+"""A real server for tests. With pytest, ask for the fixture `sierradb_client` instead."""
+
+import contextlib
+import importlib.metadata
+import os
+import selectors
+import shutil
+import subprocess
+import tempfile
+from typing import Any, Self
+
+from . import SierraDB
+from . import asyncio as _asyncio
+
+__all__ = ["TemporaryServer"]
+
+_PATIENCE = 60  # seconds for the server to start or to stop
+
+
+class TemporaryServer:
+    """A server with a new, empty store on a free port of this machine. `flags` are further arguments of `sierradb`.
+    The server stops and deletes its events at `close`, or when this process ends in any way."""
+
+    address: str
+
+    def __init__(self, *flags: str | os.PathLike[str]) -> None:
+        program = _find_program()
+        self._clients: list[SierraDB] = []
+        environment = {name: v for name, v in os.environ.items() if not name.startswith(("SIERRADB_", "SIERRA_"))}
+        command = [program, "--temporary", "--config", os.devnull, *flags]
+        with tempfile.TemporaryFile() as log:
+            self._process = subprocess.Popen(
+                command, stdin=subprocess.PIPE, stdout=subprocess.PIPE, stderr=log, env=environment
+            )
+            try:
+                self.address = self._read_address()
+            except BaseException:
+                self.close()
+                raise
+            if not self.address:
+                self.close()
+                log.seek(0)
+                raise RuntimeError(
+                    f"{program} did not start, or is older than 0.5.0. Its log:\n{log.read().decode(errors='replace')}"
+                )
+
+    def connect(self, **options: Any) -> SierraDB:
+        """A strict client, which is closed with the server. The options are those of `SierraDB`."""
+        client = SierraDB(self.address, **{"strict": True, **options})
+        self._clients.append(client)
+        return client
+
+    def connect_async(self, **options: Any) -> _asyncio.SierraDB:
+        """A strict client for asyncio. Use it in `async with`, because only its event loop can close it."""
+        return _asyncio.SierraDB(self.address, **{"strict": True, **options})
+
+    def close(self) -> None:
+        for client in self._clients:
+            client.close()
+        self._process.terminate()  # a forked child of this process would keep the server's input open
+        for pipe in self._process.stdin, self._process.stdout:
+            if pipe:
+                pipe.close()
+        with contextlib.suppress(subprocess.TimeoutExpired):
+            self._process.wait(_PATIENCE)
+        self._process.kill()
+        self._process.wait()
+
+    def __enter__(self) -> Self:
+        return self
+
+    def __exit__(self, *_: object) -> None:
+        self.close()
+
+    def _read_address(self) -> str:
+        """The line that the server prints when it is ready, or nothing if it ends or hangs."""
+        output = self._process.stdout
+        assert output is not None
+        with selectors.DefaultSelector() as selector:
+            selector.register(output, selectors.EVENT_READ)
+            return output.readline().decode().strip() if selector.select(_PATIENCE) else ""
+
+
+def _find_program() -> str:
+    named = os.environ.get("SIERRA_SERVER")
+    if named:
+        program = shutil.which(os.path.expanduser(named))
+        if not program:
+            raise RuntimeError(f"SIERRA_SERVER is {named!r}, which is no program: set it to the path of sierradb")
+        return program
+    # The scripts of a virtual environment are not on the PATH unless it is activated.
+    with contextlib.suppress(importlib.metadata.PackageNotFoundError):
+        for file in importlib.metadata.files("sierradb-server") or ():
+            if file.name == "sierradb" and os.access(file.locate(), os.X_OK):
+                return str(file.locate())
+    program = shutil.which("sierradb")
+    if not program:
+        raise RuntimeError(
+            "found no SierraDB server: install the wheel sierradb_server from the folder server of a release, set "
+            "SIERRA_SERVER to the path of the program, or put sierradb on the PATH (see docs/guides/testing.md)"
+        )
+    return program
