@@ -23,7 +23,7 @@ help: ## list the targets
 build: ## build the server and the simulator into bin/
 	$(GO) build -o bin/ ./cmd/sierradb ./cmd/simrun
 
-release: ## build the server for Linux and macOS, and the client packages, into bin/release
+release: ## build the server for Linux and macOS, and all packages for pip, npm and Maven, into bin/release
 	@GO=$(GO) deploy/release
 
 # Many tests wait for a server or a timer, so more packages run at once than two cores would get by default.

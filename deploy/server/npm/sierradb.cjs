@@ -1,0 +1,18 @@
+#!/usr/bin/env node
+// The command sierradb of the package sierradb-server. It runs the program in the package for this platform.
+const { spawn } = require('node:child_process');
+const { constants } = require('node:os');
+
+const name = `sierradb-server-${process.platform}-${process.arch}`;
+let program;
+try {
+  program = require.resolve(`${name}/sierradb`);
+} catch {
+  console.error(`sierradb: the package ${name} is missing: install it from the same release, and do not omit optional ` +
+    'dependencies. There are packages for Linux and macOS, on x64 and arm64.');
+  process.exit(1);
+}
+
+const server = spawn(program, process.argv.slice(2), { stdio: 'inherit' });
+for (const signal of ['SIGINT', 'SIGTERM', 'SIGHUP']) process.on(signal, () => server.kill(signal));
+server.on('exit', (code, signal) => process.exit(code ?? 128 + constants.signals[signal]));
