@@ -231,6 +231,43 @@ func TestCorruption_PositionOfAMisplacedFrame(t *testing.T) {
 	}
 }
 
+// TestCorruption_PlaceBehindMovedFrames: the disk has put entries 4 and 5 into entry 2, and has lost entry 6. Entry 3
+// is intact, but counts as lost. A reader that went on from its place would miss the two entries.
+func TestCorruption_PlaceBehindMovedFrames(t *testing.T) {
+	fs, at := separateWrites(t, []int{0, 900, 0, 0, 0, 0, 0}, nil)
+	data, err := fs.ReadFile(seg1)
+	must(t, err)
+	data = bytes.Clone(data)
+	must(t, errors.Join(fs.Corrupt(seg1, at[3], make([]byte, at[6]-at[3])),
+		fs.Corrupt(seg1, at[1], append(make([]byte, 200), data[at[3]:at[5]]...))))
+	b, err := bucket.Open(fs, dir, roomy())
+	must(t, err)
+	for i, want := range map[int]error{0: nil, 2: event.ErrCorrupt, 6: nil} {
+		place := event.Place{Segment: 1, Offset: at[i], CRC: segment.FrameCRC(data[at[i]:])}
+		if err := b.CheckPlace(place); !errors.Is(err, want) {
+			t.Errorf("the position of entry %d: %v, want %v", i+1, err, want)
+		}
+	}
+	must(t, b.Close())
+}
+
+// TestCorruption_PlaceBehindMovedEnd: the same with the last entries of a segment, which then ends before the place.
+func TestCorruption_PlaceBehindMovedEnd(t *testing.T) {
+	fs, at := separateWrites(t, []int{0, 900, 0, 0, 0, int(roomy().SegmentSize) - 600}, nil)
+	data, err := fs.ReadFile(seg1)
+	must(t, err)
+	data = bytes.Clone(data)
+	must(t, errors.Join(fs.Corrupt(seg1, at[3], make([]byte, len(data)-int(at[3]))),
+		fs.Corrupt(seg1, at[1], append(make([]byte, 200), data[at[3]:]...))))
+	b, err := bucket.Open(fs, dir, roomy())
+	must(t, err)
+	place := event.Place{Segment: 1, Offset: at[2], CRC: segment.FrameCRC(data[at[2]:])}
+	if err := b.CheckPlace(place); !errors.Is(err, event.ErrCorrupt) || b.End().Segment != 2 {
+		t.Errorf("the position of entry 3 in a log that ends at %v: %v", b.End(), err)
+	}
+	must(t, b.Close())
+}
+
 // TestCorruption_EndMisplaced lets the disk lose a write, and put the last ones into an earlier event, while
 // raft.state says no more than the entry before them. The end looks torn, and was cut without a word. But the frames in
 // the corrupt event are whole, and name what was committed.

@@ -76,15 +76,19 @@ func (b *Bucket) hasFrame(p event.Place) (bool, error) {
 		return true, nil
 	}
 	if crc, err := s.reader.CRC(p.Offset); err == nil && crc == p.CRC {
-		return true, nil
+		return true, b.checkNotPassed(s, p)
 	} else if err != nil && !errors.Is(err, event.ErrCorrupt) {
 		return false, err
 	}
-	if s.moved { // who went on by the offset would miss events, or get them again
-		return false, corrupt(s.reader.Name(), p.Offset, "frames stand in wrong places, so the position is not found")
+	if s.moved {
+		return false, misplaced(s, p)
 	}
 	if p.Offset >= s.end { // the log went on there before it was lost, or in another history
-		endsHere := func(cr event.CorruptRange) bool { return cr.Behind.Segment == p.Segment }
+		isHere := func(cr event.CorruptRange) bool { return cr.Behind.Segment == p.Segment }
+		endsHere := func(cr event.CorruptRange) bool { return isHere(cr) && cr.Last >= s.nextIndex()-1 }
+		if slices.ContainsFunc(b.corruptRanges, isHere) && !slices.ContainsFunc(b.corruptRanges, endsHere) {
+			return false, misplaced(s, p) // the last frames of the segment may have moved forward
+		}
 		return slices.ContainsFunc(b.corruptRanges, endsHere), nil
 	}
 	entry, off, err := b.lastBefore(int(p.Segment)-1, p.Offset+1)
@@ -99,6 +103,34 @@ func (b *Bucket) hasFrame(p event.Place) (bool, error) {
 		return true, nil
 	}
 	return same, err
+}
+
+// misplaced refuses a place from which a reader would miss events, or get them again.
+func misplaced(s *logFile, p event.Place) error {
+	return corrupt(s.reader.Name(), p.Offset, "frames stand in wrong places, so the position is not found")
+}
+
+// checkNotPassed refuses the place of an intact frame that recovery counts as lost, because the disk has put later
+// entries before that frame.
+func (b *Bucket) checkNotPassed(s *logFile, p event.Place) error {
+	var lost uint64 // the last entry that is lost before p in this segment
+	for _, cr := range b.corruptRanges {
+		if cr.Behind.Segment == p.Segment && cr.Behind.Offset < p.Offset {
+			lost = cr.Last
+		}
+	}
+	if lost == 0 {
+		return nil
+	}
+	scan, err := segment.NewScanner(s.reader, int64(segment.FrameHead+b.DataMax()))
+	if err != nil {
+		return err
+	}
+	f, flaw, err := scan.Frame(p.Offset)
+	if err == nil && flaw == nil && f.Entry.Index <= lost {
+		return misplaced(s, p)
+	}
+	return err
 }
 
 // leadsTo reads frames from the medium, beginning with that of entry at off. It says whether a frame begins at p and
