@@ -14,6 +14,7 @@ import (
 	"sierradb/core/bucket"
 	"sierradb/core/event"
 	"sierradb/core/segment"
+	"sierradb/internal/deferred"
 	"sierradb/vfs"
 )
 
@@ -177,11 +178,20 @@ func (s *Store) Replica(b event.BucketID) ReplicaInfo { return s.replicas[b] }
 
 // SaveReplica replaces the ReplicaInfo of a bucket durably. The store must have a map.
 func (s *Store) SaveReplica(b event.BucketID, info ReplicaInfo) error {
-	err := s.writeReplicaInfo(b, info)
-	if err == nil {
-		s.replicas[b] = info
+	return deferred.Wait(s.SavingReplica(b, info))
+}
+
+// SavingReplica returns the work of SaveReplica. A bucket may have one such work at a time.
+func (s *Store) SavingReplica(b event.BucketID, info ReplicaInfo) *deferred.Work {
+	return &deferred.Work{
+		Run: func() error { return s.writeReplicaInfo(b, info) },
+		Done: func(err error) error {
+			if err == nil {
+				s.replicas[b] = info
+			}
+			return err
+		},
 	}
-	return err
 }
 
 func (s *Store) writeReplicaInfo(b event.BucketID, info ReplicaInfo) error {

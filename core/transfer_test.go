@@ -120,8 +120,8 @@ func TestTransfer_CopiesWhatIsCommittedAsItIsStored(t *testing.T) {
 	check(t, transfer(s, r.source))
 	b, err := s.Bucket(0)
 	check(t, err)
-	if b.HardState().Amnesia != 0 || !s.Upgraded() || b.Scrub() == nil {
-		t.Errorf("state %+v, format 5: %t, index files used: %t", b.HardState(), s.Upgraded(), b.Scrub() != nil)
+	if b.HardState().Amnesia != 0 || !s.Upgraded() || !b.WasSkipped() {
+		t.Errorf("state %+v, format 5: %t, index files used: %t", b.HardState(), s.Upgraded(), b.WasSkipped())
 	}
 	check(t, s.Close(), r.finish(t, r.empty))
 	here, _ := r.empty.ReadFile(firstSegment)

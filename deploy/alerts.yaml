@@ -138,6 +138,14 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} has repaired corruption: check its disk"
 
+      # For the default of scrub.days, which is 30.
+      - alert: SierraScrubOverdue
+        expr: sierradb_scrub_age_seconds > 45 * 86400
+        for: 1h
+        labels: {severity: ticket}
+        annotations:
+          summary: "{{ $labels.instance }} has not checked all of its files for 45 days"
+
       # Replicas that move here fill the disk faster than appends will.
       - alert: SierraDiskFilling
         expr: >-

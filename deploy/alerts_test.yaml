@@ -254,6 +254,18 @@ tests:
             exp_annotations: {summary: "b has repaired corruption: check its disk"}
       - {alertname: SierraCorruptionRepaired, eval_time: 80m, exp_alerts: []}
 
+  - name: one scrub is overdue, and one is on time
+    interval: 1m
+    input_series:
+      - {series: 'sierradb_scrub_age_seconds{job="sierradb",instance="a"}', values: 3900000+60x70}
+      - {series: 'sierradb_scrub_age_seconds{job="sierradb",instance="b"}', values: 2700000+60x70}
+    alert_rule_test:
+      - alertname: SierraScrubOverdue
+        eval_time: 65m
+        exp_alerts:
+          - exp_labels: {severity: ticket, job: sierradb, instance: "a"}
+            exp_annotations: {summary: "a has not checked all of its files for 45 days"}
+
   - name: one disk lasts for a day, one for months, and one has got a replica
     interval: 1m
     input_series:

@@ -162,6 +162,7 @@ func openIn(ctx context.Context, disk vfs.FS, dir string, o Options) (*DB, error
 	if db.node, err = New(db.runner, files, o, startup); err != nil {
 		return nil, errors.Join(openError(dir, err), db.disconnect())
 	}
+	files.SetPatience(slowSync) // recovery may wait, but no step (rule S30)
 	db.runner.Add(callerID, newCaller(db.node))
 	db.describe()
 	db.removed = hooks.removed

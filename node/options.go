@@ -56,7 +56,10 @@ type Options struct {
 	TransferRate int64
 	// SweepAfter is sweep.days: for so long deleted content may stay in the files; 7 days.
 	SweepAfter time.Duration
-	SweepRate  int64         // is sweep.bytes_per_second: how fast all buckets together compact segments; 48 MiB
+	SweepRate  int64 // is sweep.bytes_per_second: how fast all buckets together compact segments; 48 MiB
+	// ScrubEvery is scrub.days: so often the node reads all its events and indexes again; 30 days. Negative: it reads them
+	// only once after a start.
+	ScrubEvery time.Duration
 	KeepEvery  time.Duration // how often retention policies are applied at least; an hour
 	KeepPaused bool          // keep.paused: this node applies none
 	// PlainSegments is pack.after_segments plus one, for the segment that is written: so many of the newest segments of
@@ -112,6 +115,7 @@ const (
 	DefaultCompactionAfter = 7 * 24 * time.Hour
 	DefaultCompactionRate  = 48 << 20
 	DefaultTransferRate    = 400 << 20
+	DefaultScrubEvery      = 30 * 24 * time.Hour
 	DefaultKeepEvery       = time.Hour
 	DefaultClockJump       = 24 * time.Hour
 	DefaultArchiveInterval = 5 * time.Second
@@ -149,6 +153,7 @@ func (o Options) withDefaults() Options {
 	o.JournalSize, o.ClockJump = cmp.Or(o.JournalSize, DefaultJournalSize), cmp.Or(o.ClockJump, DefaultClockJump)
 	o.SweepAfter, o.KeepEvery = cmp.Or(o.SweepAfter, DefaultCompactionAfter), cmp.Or(o.KeepEvery, DefaultKeepEvery)
 	o.SweepRate, o.TransferRate = cmp.Or(o.SweepRate, DefaultCompactionRate), cmp.Or(o.TransferRate, DefaultTransferRate)
+	o.ScrubEvery = cmp.Or(o.ScrubEvery, DefaultScrubEvery)
 	o.ArchiveInterval = cmp.Or(o.ArchiveInterval, DefaultArchiveInterval)
 	o.ArchiveUndo = cmp.Or(o.ArchiveUndo, DefaultArchiveUndo)
 	if o.Commands == nil {

@@ -67,8 +67,8 @@ func (w *runner) replaceCorrupt(c *world.Client) bool {
 func (w *runner) drillCluster(c *world.Client) bool {
 	switch which := actor.Mix(w.Plan.Seed+0x12) % 6; {
 	case !w.IsSpread():
-		return w.spoilLinks() && w.corruptNode(c) && w.loseVote(c) && w.fillDisks(c) && w.askCluster(c) &&
-			w.replaceNode(c) && w.isolateLeader(c) && w.readEverything(c)
+		return w.spoilLinks() && w.corruptNode(c) && w.corruptUnread(c) && w.loseVote(c) && w.fillDisks(c) &&
+			w.askCluster(c) && w.replaceNode(c) && w.isolateLeader(c) && w.readEverything(c)
 	case which == 0:
 		return w.spoilLinks() && w.readEverything(c)
 	case which < 3 || w.Plan.Mode == "calm":

@@ -13,6 +13,8 @@ const (
 	slowDiskLasts = 25 * actor.Second
 	// slowLeaderMax is how long the slow node may still lead, or be given a leadership.
 	slowLeaderMax = 15 * actor.Second
+	// slowElectionMax is how long an election may take that needs the vote of the slow node.
+	slowElectionMax = 90 * actor.Second
 )
 
 // slowDownDisk does that in half of the runs of clusters. The nodes have to be restarted afterwards, since the slow one
@@ -43,10 +45,33 @@ func (w *runner) slowDownDisk() bool {
 		}
 	}
 	w.Violate(w.checkSlowLeader(slow, began))
+	if len(w.Machines) == 3 && len(w.Members) == 3 && !w.IsSpread() && !w.Over() && w.Rand.Chance(1, 2) {
+		w.Violate(w.electWithSlowDisk(slow))
+	}
 	slow.SyncsWait = 0
 	w.RunUntil(w.Sched.Now()+world.ServeMax, w.ClientsDone)
 	w.AwaitLeaders()
 	return !w.Over()
+}
+
+// electWithSlowDisk kills the leader of bucket 0. The next one needs the vote of the slow node, which takes longer than
+// an election timeout.
+func (w *runner) electWithSlowDisk(slow *world.Machine) *model.Violation {
+	leader := w.LeaderOf(0)
+	if leader == slow {
+		return nil
+	}
+	leader.Kill("so that the next leader needs a slow disk")
+	hasSuccessor := func() bool { return w.LeaderOf(0) != leader }
+	w.RunUntil(w.Sched.Now()+slowElectionMax, hasSuccessor)
+	w.Checked("D8 slow disk")
+	if !hasSuccessor() {
+		return model.Violated("D8 slow disk", "bucket 0 elects no leader within %s, while the syncs of node %d take %s",
+			model.Seconds(slowElectionMax), slow.Index, model.Seconds(slow.SyncsWait))
+	}
+	leader.Boot()
+	w.AwaitStart()
+	return nil
 }
 
 // checkSlowLeader checks that a node which has been slow since a time has not led for long.

@@ -6,6 +6,8 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
+	"time"
 )
 
 // Pool is a file system that limits how many file descriptors its files use. While a caller holds a File but does not
@@ -25,6 +27,9 @@ type Pool struct {
 	// Watcher is told of each sync. It may be nil, and must be set before the Pool is used.
 	Watcher SyncWatcher
 
+	patience atomic.Int64 // see SetPatience
+	overdue  atomic.Int32 // syncs that have outlasted it
+
 	fs  FS
 	max int
 
@@ -38,6 +43,10 @@ type Pool struct {
 
 // NewPool returns a Pool over fs that keeps at most about max descriptors open.
 func NewPool(fs FS, max int) *Pool { return &Pool{fs: fs, max: max} }
+
+// SetPatience limits how long an operation waits for a sync that the pool makes to free a descriptor. After that time
+// the operation fails with ErrOpenFiles, and so do others until the sync has ended. At first there is no limit.
+func (p *Pool) SetPatience(d time.Duration) { p.patience.Store(int64(d)) }
 
 // Open implements [FS].
 func (p *Pool) Open(name string, flag Flag) (File, error) {
@@ -170,12 +179,39 @@ func (p *Pool) retry(run func() error) error {
 	}
 }
 
-// syncOne syncs a file that only its unsynced changes keep open. It returns false if there is none.
+// syncOne syncs a file that only its unsynced changes keep open. It returns false if there is none, or if the disk is
+// too slow.
 func (p *Pool) syncOne() bool {
+	if p.overdue.Load() > 0 {
+		return false
+	}
 	p.mu.Lock()
 	open := slices.Clone(p.files[:p.open])
 	p.mu.Unlock()
 	return slices.ContainsFunc(open, (*poolFile).syncEarly)
+}
+
+// awaitEarly runs such a sync, and waits for it as long as SetPatience allows.
+func (p *Pool) awaitEarly(sync func()) {
+	patience := time.Duration(p.patience.Load())
+	if patience == 0 {
+		sync()
+		return
+	}
+	ended := make(chan struct{})
+	go func() {
+		defer close(ended)
+		sync()
+	}()
+	select {
+	case <-ended:
+	case <-time.After(patience):
+		p.overdue.Add(1)
+		go func() {
+			<-ended
+			p.overdue.Add(-1)
+		}()
+	}
 }
 
 // Rename implements [FS].

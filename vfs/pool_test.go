@@ -10,6 +10,8 @@ import (
 	"strings"
 	"sync"
 	"testing"
+	"testing/synctest"
+	"time"
 
 	"pgregory.net/rapid"
 
@@ -119,6 +121,46 @@ func TestPool_SyncsEarlyAtTheLimit(t *testing.T) {
 			t.Errorf("the sync of file %d returns %v; only the early sync of file 1 has failed", i, err)
 		}
 	}
+}
+
+// hangingSyncs makes the syncs of a pool wait until the channel is closed.
+type hangingSyncs chan struct{}
+
+func (h hangingSyncs) SyncBegins(string) int {
+	<-h
+	return 0
+}
+
+func (hangingSyncs) SyncEnds(int) {}
+
+func TestPool_DoesNotWaitLongForAnEarlySync(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		p, proceed := newPooled(t, 1), make(hangingSyncs)
+		p.below.Max = 2
+		p.pool.Watcher = proceed
+		p.pool.SetPatience(time.Second)
+		var files []vfs.File
+		for i := range 2 {
+			f, err := p.pool.Open(fmt.Sprint("f", i), vfs.Write|vfs.Create)
+			p.ok(err)
+			p.write(f, "x", 0)
+			files = append(files, f)
+		}
+		began := time.Now() // in virtual time
+		for range 3 {
+			if _, err := p.pool.Open("more", vfs.Write|vfs.Create); !errors.Is(err, vfs.ErrOpenFiles) {
+				t.Errorf("while the sync hangs: %v", err)
+			}
+		}
+		p.write(files[0], "y", 1)
+		if waited := time.Since(began); waited != time.Second {
+			t.Errorf("the operations have waited for %v", waited)
+		}
+		close(proceed)
+		synctest.Wait()
+		p.stayed(files[0], true) // the sync has not covered its last write
+		p.put("more")
+	})
 }
 
 // TestPool_ClosesReserved: segments that are reserved for later must not use up the descriptors.

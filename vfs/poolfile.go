@@ -25,10 +25,11 @@ type poolFile struct {
 	mu       sync.Mutex // taken after pool.names, and before pool.mu; guards what follows
 	closed   bool
 	locked   bool
-	changes  uint64 // number of changes so far
-	unsynced bool   // a change is not synced yet
-	failed   bool   // the last sync has failed, and only the owner may try another one
-	earlyErr error  // of syncEarly, for the next Sync: the system reports it only once
+	changes  uint64        // number of changes so far
+	unsynced bool          // a change is not synced yet
+	failed   bool          // the last sync has failed, and only the owner may try another one
+	early    chan struct{} // of syncEarly, closed when that sync has ended; nil if there is none
+	earlyErr error         // of syncEarly, for the next Sync: the system reports it only once
 }
 
 const isOpen = 1 << 32
@@ -196,6 +197,12 @@ func (f *poolFile) beginSync() (file File, end func(synced bool), err error) {
 		return nil, nil, err
 	}
 	f.mu.Lock()
+	for f.early != nil { // no Sync may succeed beside that sync, which takes the error
+		early := f.early
+		f.mu.Unlock()
+		<-early
+		f.mu.Lock()
+	}
 	covered := f.changes
 	err, f.earlyErr = f.earlyErr, nil
 	f.mu.Unlock()
@@ -216,23 +223,33 @@ func (f *poolFile) beginSync() (file File, end func(synced bool), err error) {
 	}, nil
 }
 
-// syncEarly syncs the file before its owner does, if nothing else keeps it open, and reports whether it is idle then.
-// It holds f.mu meanwhile, so that no Sync can succeed beside it while it takes the error.
+// syncEarly syncs the file before its owner does, if nothing else keeps it open, and reports whether it has tried.
 func (f *poolFile) syncEarly() bool {
 	if !f.mu.TryLock() { // the caller may hold that of another file
 		return false
 	}
-	defer f.mu.Unlock()
-	if !f.unsynced || f.failed || f.state.Load() != isOpen+1 {
+	if !f.unsynced || f.failed || !f.state.CompareAndSwap(isOpen+1, isOpen+2) {
+		f.mu.Unlock()
 		return false
 	}
-	f.earlyErr = f.pool.watch(f.opened, f.file.Sync)
-	if f.earlyErr != nil {
-		f.failed = true
-		return false
+	file, covered, ended := f.file, f.changes, make(chan struct{})
+	f.early = ended
+	f.mu.Unlock()
+	sync := func() {
+		defer close(ended)
+		err := f.pool.watch(f.opened, file.Sync)
+		f.mu.Lock()
+		defer f.mu.Unlock()
+		f.early = nil
+		f.earlyErr = err
+		f.failed = err != nil
+		if err == nil && f.changes == covered {
+			f.unsynced = false
+			f.release()
+		}
+		f.release()
 	}
-	f.unsynced = false
-	f.release()
+	f.pool.awaitEarly(sync)
 	return true
 }
 

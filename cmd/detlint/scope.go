@@ -9,6 +9,7 @@ var deterministicRoots = []string{
 	"commands/...",
 	"internal/allowance",
 	"internal/archive",
+	"internal/deferred",
 	"internal/guard",
 	"internal/reserve",
 	"internal/shares",

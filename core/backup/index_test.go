@@ -25,7 +25,7 @@ func openCopy(t *testing.T, fs vfs.FS, use func(*core.Store) error) (skipped []b
 		if err != nil {
 			t.Fatal(err)
 		}
-		skipped = append(skipped, b.Scrub() != nil)
+		skipped = append(skipped, b.WasSkipped())
 	}
 	if use != nil {
 		err = use(s)

@@ -4,6 +4,7 @@ import (
 	"math"
 
 	"sierradb/core/segment"
+	"sierradb/internal/deferred"
 )
 
 // BackupBatch is the count of a batch that a backup is appending to its target, in format 6. Unlike any other batch
@@ -35,9 +36,23 @@ func (b *Bucket) announce(first, last, commit uint64) error {
 		b.unsynced = first
 	}
 	misleads := commit >= b.unsynced || b.unsynced < st.Batch.First
-	if misleads {
-		b.opts.Hooks.Sometimes("append: announced durably")
+	batch := segment.Batch{First: b.unsynced, Count: uint32(last - b.unsynced + 1)}
+	if batch == b.announced && batch == st.Batch {
+		return nil
 	}
-	st.Batch = segment.Batch{First: b.unsynced, Count: uint32(last - b.unsynced + 1)}
-	return b.state.save(st, misleads)
+	st.Batch = batch
+	if !misleads {
+		return b.state.write(st)
+	}
+	return b.announceDurably(st)
+}
+
+func (b *Bucket) announceDurably(st segment.State) error {
+	b.opts.Hooks.Sometimes("append: announced durably")
+	return deferred.Then(b.syncState(st, (*stateFile).save), func(err error) error {
+		if err == nil {
+			b.announced = st.Batch
+		}
+		return err
+	})
 }

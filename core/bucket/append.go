@@ -8,6 +8,7 @@ import (
 
 	"sierradb/core/event"
 	"sierradb/core/segment"
+	"sierradb/internal/deferred"
 	"sierradb/vfs"
 )
 
@@ -28,8 +29,8 @@ func DataMax(segmentSize int64) int {
 // its index on, which must not be applied. An entry that does not fit into the last segment starts a new segment.
 // Append keeps no reference to the entries.
 //
-// After a shortage (vfs.IsShortage) the log is as it was before, but without the entries that were to be replaced.
-// After any other error the bucket is read-only.
+// After a shortage (vfs.IsShortage) or deferred work (see DeferSyncs) the log is as it was before, but perhaps without
+// the entries that were to be replaced. After any other error the bucket is read-only.
 //
 // With several voters, no barrier may be in flight: the files that Unsynced returned earlier must be synced by now.
 func (b *Bucket) Append(entries []segment.Entry) error {
@@ -41,6 +42,20 @@ func (b *Bucket) Append(entries []segment.Entry) error {
 		b.opts.Hooks.Sometimes("reserve: spent on a write")
 		err = b.append(entries)
 	}
+	if deferred.Of(err) == nil {
+		return b.appended(err)
+	}
+	waiting := slices.Clone(entries)
+	return deferred.Then(err, func(err error) error {
+		if errors.Is(err, vfs.ErrNoSpace) {
+			b.spendOn(waiting) // for the next try
+		}
+		return b.appended(err)
+	})
+}
+
+// appended wraps the error of an append. Any error but a shortage makes the bucket read-only.
+func (b *Bucket) appended(err error) error {
 	if vfs.IsShortage(err) {
 		return fmt.Errorf("append to bucket %d: %w", b.opts.Bucket, err)
 	} else if err != nil {
@@ -76,11 +91,11 @@ func (b *Bucket) append(entries []segment.Entry) error {
 		return err
 	}
 	if replaces {
+		b.opts.Hooks.Sometimes("log truncated")
 		b.replacing = true
 		if err := b.truncateFrom(first); err != nil {
 			return err
 		}
-		b.opts.Hooks.Sometimes("log truncated")
 	}
 	if err := b.trimStale(); err != nil {
 		return err
@@ -104,24 +119,29 @@ func (b *Bucket) append(entries []segment.Entry) error {
 // loses or misplaces the new frames, recovery sees that they are missing. Without the sync the old frames would still
 // be there, intact, and would count as committed because later frames say that their indexes are.
 func (b *Bucket) syncCut() error {
-	if n := len(b.segs); b.replacing && n > 0 {
-		if err := b.segs[n-1].file.Sync(); err != nil {
-			b.segs[n-1].stale = true // a second sync would prove nothing unless the cut is made again
-			return fmt.Errorf("sync the cut of %s: %w", b.segs[n-1].reader.Name(), err)
-		}
+	if !b.replacing || len(b.segs) == 0 {
+		b.replacing = false
+		return nil
 	}
-	b.replacing = false
-	return nil
+	s := b.segs[len(b.segs)-1]
+	return b.later(s.file.Sync, func(err error) error {
+		if err != nil {
+			s.stale = true // a second sync would prove nothing unless the cut is made again
+			return fmt.Errorf("sync the cut of %s: %w", s.reader.Name(), err)
+		}
+		b.replacing = false
+		return nil
+	})
 }
 
-// takeBack removes the entries from index first on. If a shortage prevents their deletion from the disk, the next
-// append deletes them before it writes anything.
+// takeBack removes the entries from index first on. If a shortage or the journal prevents their deletion from the disk,
+// the next append deletes them before it writes anything.
 func (b *Bucket) takeBack(first uint64) error {
 	err := b.truncateFrom(first)
 	if err == nil {
 		err = b.trimStale()
 	}
-	if vfs.IsShortage(err) {
+	if vfs.IsShortage(err) || deferred.Of(err) != nil {
 		return nil
 	}
 	return err
@@ -310,6 +330,10 @@ func (b *Bucket) trimStale() error {
 	if len(b.segs) == 0 || !b.segs[len(b.segs)-1].stale {
 		return nil
 	}
+	s := b.segs[len(b.segs)-1]
+	if err := b.prepareChange(s, s.end); err != nil {
+		return err
+	}
 	return b.trimLastSegment()
 }
 
@@ -440,5 +464,6 @@ func (b *Bucket) Unsynced(files []vfs.File, dirs []string) ([]vfs.File, []string
 		dirs = append(dirs, b.dir)
 	}
 	b.dirDirty, b.unsynced = false, 0
+	b.announced = segment.Batch{}
 	return files, dirs
 }

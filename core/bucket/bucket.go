@@ -111,6 +111,9 @@ type Bucket struct {
 	report Report
 
 	unmarked bool // see WasUnmarked
+	defers   bool // see DeferSyncs
+
+	announced segment.Batch // the batch note that announce has made durable since the last call of Unsynced
 
 	// The files of the log. segs[i] has number i+1, and the numbers of prepared follow. Only the last segment is
 	// written; every other segment ends with its last frame.
@@ -159,11 +162,15 @@ type Bucket struct {
 	corruptRanges      []event.CorruptRange // entries that recovery stepped over, in the order of the log
 	indexCorruptRanges []int                // by corrupt range: its number in index
 	// suspects has, by partition, 1 + the number of the corrupt range that may hold its latest events, or 0.
-	suspects    []int32
-	scrub       *scrub      // nil if recovery has read everything
-	suspected   bool        // see SuspectName
-	repairRange repairRange // see FindRepairRange
-	unpacking   *unpacking  // that a repair has asked for, and that has not begun
+	suspects  []int32
+	skipped   bool // see WasSkipped
+	suspected bool // see SuspectName
+	// remakeSuspected says whether the last rebuild of a corrupt index file has made the file SuspectName. The job of
+	// that rebuild sets it.
+	remakeSuspected *bool
+	newHeader       *logFile    // the segment whose header a repair has just made durable
+	repairRange     repairRange // see FindRepairRange
+	unpacking       *unpacking  // that a repair has asked for, and that has not begun
 
 	// Buffers and caches that are reused between calls.
 	buf         []byte // of Append

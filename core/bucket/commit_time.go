@@ -36,13 +36,17 @@ func (b *Bucket) Upgraded() bool { return b.Format() >= segment.FormatUpgraded }
 
 // raiseFormat raises the store to a format, unless the store has that format already.
 func (b *Bucket) raiseFormat(to segment.StoreFormat) error {
-	if to > b.opts.Format && b.opts.RaiseFormat != nil {
-		if err := b.opts.RaiseFormat(to); err != nil {
-			return err
-		}
+	if to <= b.Format() || b.opts.RaiseFormat == nil {
+		b.opts.Format = max(b.opts.Format, to)
+		return nil
 	}
-	b.opts.Format = max(b.opts.Format, to)
-	return nil
+	raise := b.opts.RaiseFormat
+	return b.later(func() error { return raise(to) }, func(err error) error {
+		if err == nil {
+			b.opts.Format = max(b.opts.Format, to)
+		}
+		return err
+	})
 }
 
 // own returns the bucket's own partition, which holds the bucket's records and no events of clients. used says whether

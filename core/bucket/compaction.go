@@ -63,16 +63,19 @@ func (b *Bucket) NeedsSeal(wall, patience int64) bool {
 	return b.isDue(last, wall, patience) || last.first > 0 && b.sealFreesSpace()
 }
 
-// NextWork returns the next background work for deletions: a compaction, the rebuild of an index file, or saving the
-// file DeletionsName. It returns nil if nothing is needed or other work is under way. The caller must give the work
-// back with WorkDone, finished or not.
+// NextWork returns the next background work for deletions: a compaction, the rebuild of an index file, the search for
+// leftover files, or saving the file DeletionsName. It returns nil if nothing is needed or other work is under way. The
+// caller must give the work back with WorkDone, finished or not.
 //
 // All applied entries must be durable, since no file may name a record that a crash can still take away. Raft ensures
 // that: it hands out for applying only what the replica has synced.
 func (b *Bucket) NextWork(wall, patience int64) deletion.Work {
 	d := &b.deletions
-	if d.records == 0 && NamesMisfiled(d.left) && !b.opts.ReadOnly {
-		d.left = Leftovers(b.fs, b.dir)
+	if d.work == nil && !b.opts.ReadOnly {
+		d.work = b.nextLeftoverSearch()
+		if d.work != nil {
+			return d.work
+		}
 	}
 	if !b.mayWork() {
 		return nil
@@ -84,9 +87,6 @@ func (b *Bucket) NextWork(wall, patience int64) deletion.Work {
 		}
 		d.work = b.nextReindex(wall, patience)
 		return d.work
-	}
-	if d.left != "" {
-		d.left = Leftovers(b.fs, b.dir)
 	}
 	// A repair must find the files as they were.
 	if len(b.CorruptRanges()) > 0 {
@@ -161,6 +161,10 @@ func (b *Bucket) WorkDone(w deletion.Work, failed error) (next deletion.Work, er
 		return nil, nil // the work belongs to an earlier replica of the bucket
 	}
 	switch w := w.(type) {
+	case *leftoverSearch:
+		d.left = w.found
+		d.work = nil
+		return nil, nil
 	case *rewrite:
 		if failed == nil {
 			next, failed = b.replace(w)

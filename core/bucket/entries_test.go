@@ -19,7 +19,7 @@ func openIndexed(t *testing.T, fs vfs.FS) *bucket.Bucket {
 	for range 2 {
 		b, err := bucket.Open(fs, dir, o)
 		must(t, err)
-		if b.Scrub() != nil {
+		if b.WasSkipped() {
 			return b
 		}
 		must(t, b.Finish())

@@ -109,6 +109,9 @@ func (s *logFile) resize(size int64) error {
 func (b *Bucket) removeDoomed() error {
 	for len(b.doomed) > 0 {
 		s := b.doomed[0]
+		if err := b.prepareChange(s, wholeFile); err != nil {
+			return err
+		}
 		if s.file != nil {
 			s.file.Close() // an error says that bytes could not be written which nobody wants any more
 			s.file = nil

@@ -150,7 +150,7 @@ func (r *recovery) skipIndexed() error {
 		b.grown = b.grown || b.isGrowth(&change)
 	}
 	b.report.Events = b.index.Events()
-	b.scrub = b.newScrub()
+	b.skipped = true
 	b.opts.Hooks.Observe(&event.Skipped{Bucket: b.opts.Bucket, Last: c.Entry})
 	b.opts.Hooks.Sometimes("recovery: begins behind the index")
 	return nil
@@ -204,6 +204,8 @@ func (b *Bucket) Finish() error {
 	if b.failed != nil || b.opts.ReadOnly {
 		return nil
 	}
+	defer func(defers bool) { b.defers = defers }(b.defers)
+	b.defers = false
 	if b.index.IsFull(true) {
 		b.sealIndex()
 	}
@@ -275,7 +277,7 @@ func (b *Bucket) NextIndexJob(merges bool) *index.Job {
 	}
 	if before, found := b.index.Corrupt(); found && !b.suspected {
 		b.opts.Hooks.Sometimes("index: a corrupt file is made anew")
-		return b.index.Remake(b.reread(before))
+		return b.index.Remake(b.suspectIfCorrupt(b.reread(before)))
 	}
 	return b.index.NextMerge()
 }
@@ -311,8 +313,8 @@ func (b *Bucket) reread(before index.Checkpoint) index.Reread {
 // raft.state says that its entries are committed.
 func (b *Bucket) IndexJobDone(j *index.Job) error {
 	err := b.index.Done(j)
-	if j.Hopeless() && !b.replicated() { // else another replica has what is corrupt, and the next try may succeed
-		err = errors.Join(err, b.markSuspect())
+	if j.Hopeless() && b.remakeSuspected != nil {
+		b.suspected = *b.remakeSuspected
 	}
 	written := b.index.Written()
 	for i := 1; i <= b.appliedSeg && b.segs[i].base <= written+1; i++ {

@@ -88,7 +88,7 @@ func TestIndex_MadeAnew(t *testing.T) {
 		must(t, b.Close())
 		b, err = bucket.Open(fs, dir, o)
 		must(t, err)
-		if b.Scrub() == nil {
+		if !b.WasSkipped() {
 			t.Error("the next start read all of the log")
 		}
 		checkReads(t, b, log)
@@ -109,8 +109,8 @@ func TestIndex_CorruptParts(t *testing.T) {
 		must(t, fs.FlipBit(file, int64(len(data)-4096*back+20), 1))
 		b, err := bucket.Open(fs, dir, options)
 		must(t, err)
-		if saysWhat := back > 2; len(b.Report().IndexFlaws) != 1 || (b.Scrub() != nil) != saysWhat {
-			t.Errorf("block %d from the end: skipped %v, %v", back, b.Scrub() != nil, b.Report().IndexFlaws)
+		if saysWhat := back > 2; len(b.Report().IndexFlaws) != 1 || b.WasSkipped() != saysWhat {
+			t.Errorf("block %d from the end: skipped %v, %v", back, b.WasSkipped(), b.Report().IndexFlaws)
 		} else if _, _, err := b.Find(events(log[0])[0].ID, 0, true); (err != nil) != saysWhat {
 			t.Errorf("block %d from the end: a lookup returned %v", back, err)
 		}

@@ -62,7 +62,7 @@ func (r *recovery) syncAll() error {
 		return f.saveInBoth(st)
 	}
 	if r.stateLost || !r.stateFound { // a bucket that is alone now may have others at the next start
-		return f.save(f.state, true)
+		return f.save(f.state)
 	}
 	if f.slotsDiffer {
 		return f.write(f.state)
@@ -83,8 +83,10 @@ func (r *recovery) renewNote() (err error) {
 	wasClosed := f.state.Mark != 0 && f.state.Mark == r.b.opts.Marks.Closed
 	deniesLoss := f.state.Batch.First == 0 || wasClosed
 	sync := deniesLoss || f.slotsDiffer || !f.bothValid
-	if sync || st != r.savedState {
-		err = f.save(st, sync)
+	if sync {
+		err = f.save(st)
+	} else if st != r.savedState {
+		err = f.write(st)
 	}
 	f.current = err == nil
 	return err
@@ -106,7 +108,7 @@ func (r *recovery) keepProof() error {
 	if err := r.syncFound(); err != nil {
 		return fmt.Errorf("sync %s: %w", b.dir, err)
 	}
-	return b.state.save(b.state.state, true)
+	return b.state.save(b.state.state)
 }
 
 // syncFound makes raft.state and all segment files durable as they are, including the files after the end of the log.

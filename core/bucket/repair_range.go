@@ -11,6 +11,7 @@ import (
 	"sierradb/core/event"
 	"sierradb/core/index"
 	"sierradb/core/segment"
+	"sierradb/internal/deferred"
 	"sierradb/vfs"
 	"sierradb/vfs/packed"
 )
@@ -25,6 +26,9 @@ type repairRange struct {
 	prev  uint32 // crc of the frame before it
 	scan  *segment.Scanner
 	head  []patch // the header of a packed segment, if that is corrupt, too
+
+	written int   // how many entries Repair has made durable
+	end     int64 // the offset after them
 }
 
 // lookBehind is how many bytes after the corruption are checked, too: they may be corrupt as well, and a Scanner has
@@ -47,8 +51,10 @@ func (b *Bucket) FindRepairRange(found error) (entry uint64, err error) {
 	}
 	log := b.walk(b.segs[i : i+1])
 	var head []patch
+	hasNewHeader := b.newHeader == b.segs[i] // a disk that has lost that write must not get it again and again
+	b.newHeader = nil
 	if err = log.open(); errors.Is(err, event.ErrCorrupt) {
-		if err = b.openHeadless(&log, b.segs[i]); err == nil && b.hasCommitTimes() {
+		if err = b.openHeadless(&log, b.segs[i]); err == nil && b.hasCommitTimes() && !hasNewHeader {
 			if head, err = b.repairHeader(b.segs[i], &log); errors.Is(err, event.ErrCorrupt) {
 				err = nil // the header needs the index, whose rebuild needs the entries: they come first
 			}
@@ -75,7 +81,9 @@ func (b *Bucket) FindRepairRange(found error) (entry uint64, err error) {
 	for log.off < min(corruption.Offset+lookBehind, b.segs[i].end) && log.entry <= b.applied {
 		f, err := log.read()
 		if errors.Is(err, event.ErrCorrupt) {
-			b.repairRange = repairRange{b.segs[i], log.entry, b.applied, log.off, log.prev, log.scan, head}
+			b.repairRange = repairRange{
+				file: b.segs[i], entry: log.entry, last: b.applied, off: log.off, prev: log.prev, scan: log.scan, head: head,
+			}
 			return log.entry, nil
 		} else if err != nil {
 			return 0, err
@@ -144,26 +152,42 @@ func (b *Bucket) repairHeader(s *logFile, log *walk) (later []patch, err error) 
 	if packed.Is(s.file) {
 		return []patch{{data: head}}, nil
 	}
-	if err := b.overwrite(s, head, 0); err != nil {
+	if err := b.overwrite(s, head, 0, func() { b.newHeader = s }); err != nil {
 		return nil, err
 	}
+	b.newHeader = nil
 	log.scan, err = segment.NewScanner(s.reader, log.limit)
 	return nil, err
 }
 
-// overwrite writes over corrupt bytes of a segment, and syncs the file. After a shortage the bytes stay corrupt; after
-// any other error the bucket is read-only.
-func (b *Bucket) overwrite(s *logFile, data []byte, off int64) error {
-	_, err := s.file.WriteAt(data, off)
-	if err == nil {
-		if err = s.file.Sync(); vfs.IsShortage(err) {
-			err = cmp.Or(s.file.Evict(), err) // the cache may have what is not on the disk
+// overwrite writes over corrupt bytes of a segment, syncs the file, and then calls synced. After a shortage the bytes
+// stay corrupt; after any other error the bucket is read-only.
+func (b *Bucket) overwrite(s *logFile, data []byte, off int64, synced func()) error {
+	judge := func(err error) error {
+		if err != nil && !vfs.IsShortage(err) {
+			return b.poison(fmt.Errorf("repair %s at %d: %w", s.reader.Name(), off, err))
 		}
+		return err
 	}
-	if err != nil && !vfs.IsShortage(err) {
-		return b.poison(fmt.Errorf("repair %s at %d: %w", s.reader.Name(), off, err))
+	if err := b.prepareChange(s, off); err != nil {
+		return deferred.Then(err, judge)
 	}
-	return err
+	file := s.file
+	if _, err := file.WriteAt(data, off); err != nil {
+		return judge(err)
+	}
+	return b.later(file.Sync, func(err error) error {
+		switch {
+		case s.file != file: // a compaction has copied the repaired bytes, and has synced its copy
+			synced()
+			return nil
+		case vfs.IsShortage(err):
+			err = cmp.Or(file.Evict(), err) // the cache may have what is not on the disk
+		case err == nil:
+			synced()
+		}
+		return judge(err)
+	})
 }
 
 // nearIfWhole is [index.Index.Near] for a repair of the log. It does without a corrupt index file, because that file
@@ -214,6 +238,10 @@ func (b *Bucket) lastBefore(segment int, off int64) (entry uint64, at int64, err
 // read-only.
 func (b *Bucket) Repair(entries []segment.Entry) (n int, end int64, err error) {
 	rr := b.repairRange
+	if rr.written > 0 {
+		b.repairRange = repairRange{}
+		return rr.written, rr.end, nil
+	}
 	var frames []byte
 	crc, whole := rr.prev, false
 	for end = rr.off; n < len(entries) && !whole && b.isLost(entries[n], rr.entry+uint64(n)); n++ {
@@ -237,13 +265,21 @@ func (b *Bucket) Repair(entries []segment.Entry) (n int, end int64, err error) {
 		return 0, 0, fmt.Errorf("%w: what another node has sent is not the corrupt entry %d", event.ErrInvalid, rr.entry)
 	}
 	if err = b.raiseFormat(segment.FormatOf(entries[:n]...)); err != nil {
-		return 0, 0, fmt.Errorf("%w: %v", event.ErrInvalid, err)
+		return 0, 0, deferred.Then(err, func(err error) error {
+			if err != nil {
+				return fmt.Errorf("%w: %v", event.ErrInvalid, err)
+			}
+			return nil
+		})
 	}
 	if packed.Is(rr.file.file) {
 		b.wantUnpacked(rr.file, append(rr.head, patch{rr.off, frames}))
 		return 0, 0, deletion.ErrUnpacking
 	}
-	if err := b.overwrite(rr.file, frames, rr.off); err != nil { // an earlier try may have unpacked it without them
+	written, writtenEnd := n, end
+	synced := func() { b.repairRange.written, b.repairRange.end = written, writtenEnd }
+	if err := b.overwrite(rr.file, frames, rr.off, synced); err != nil {
+		// an earlier try may have unpacked it without them
 		return 0, 0, err
 	}
 	b.repairRange = repairRange{}

@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"sierradb/core/segment"
+	"sierradb/internal/deferred"
 	"sierradb/vfs"
 )
 
@@ -92,7 +93,9 @@ func (b *Bucket) firstStep(s *logFile) int64 {
 }
 
 func (b *Bucket) reserve(need int64) error {
-	if err := b.removeDoomed(); err != nil { // their names are needed
+	if err := b.removeDoomed(); deferred.Of(err) != nil { // their names are needed
+		return fmt.Errorf("%w: the files of a failed write are not removed yet", vfs.ErrNoSpace)
+	} else if err != nil {
 		return err
 	}
 	limit := b.opts.SegmentSize

@@ -89,6 +89,11 @@ func (w *rewrite) Step(n int64) (done bool, err error) {
 	default:
 		done, err = w.check(checkFactor * n)
 	}
+	if done && w.needed { // the rename must not wait for the journal
+		if drain := drainFor(w.fs, w.source.reader.Name(), wholeFile); drain != nil {
+			err = drain()
+		}
+	}
 	if err != nil {
 		return false, fmt.Errorf("compact %s: %w", w.source.reader.Name(), err)
 	}

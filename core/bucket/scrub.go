@@ -4,47 +4,82 @@ import (
 	"errors"
 	"io"
 	"path"
+	"slices"
 
 	"sierradb/core/event"
 	"sierradb/core/index"
 	"sierradb/vfs"
 )
 
-// scrub reads what recovery has skipped, to find corruption before somebody needs what stands there.
-type scrub struct {
-	checks []*index.Check
-	log    walk
-}
+// scrubStep reads about n bytes of a file from the medium, and returns how many it has read. After done or an error it
+// must not be called again. Any goroutine can call it while the bucket is open.
+type scrubStep = func(n int64) (read int64, done bool, err error)
 
-// Scrub returns the work of reading what recovery has skipped, nil if it has read everything. step does a part of it,
-// of about n bytes, and returns true once all was read. After an error of corruption it goes on behind that. Any
-// goroutine can do it, while the bucket is open.
-func (b *Bucket) Scrub() (step func(n int64) (done bool, err error)) {
-	if b.scrub == nil {
+// WasSkipped says whether recovery has left unread the part of the log that the index files cover.
+func (b *Bucket) WasSkipped() bool { return b.skipped }
+
+// Scrub begins a round of the scrub, which reads all index files and the applied part of the log, to find corruption
+// before somebody needs what stands there. next returns the work of reading the next file, or nil at the end.
+//
+// The round begins at a segment that random chooses, or else a node that is often restarted would never reach the last
+// one. It leaves out the segments with corruption that recovery has reported.
+func (b *Bucket) Scrub(random uint64) (next func() scrubStep) {
+	checks := b.index.Checks() // all lookups need them, so they come first
+	segments := uint64(min(b.appliedSeg+1, len(b.segs)))
+	var done uint64
+	return func() scrubStep {
+		if len(checks) > 0 {
+			check := checks[0]
+			checks = checks[1:]
+			return scrubIndexFile(check)
+		}
+		for done < segments {
+			i := int((random%segments + done) % segments)
+			done++
+			if b.isScrubbable(i) {
+				return b.scrubSegment(i)
+			}
+		}
 		return nil
 	}
-	return b.scrub.step
 }
 
-func (b *Bucket) newScrub() *scrub { return &scrub{checks: b.index.Checks(), log: b.walk(b.segs)} }
+func scrubIndexFile(check *index.Check) scrubStep {
+	return func(int64) (int64, bool, error) {
+		done, err := check.Step()
+		return index.CheckBytes, done, err
+	}
+}
 
-func (s *scrub) step(n int64) (done bool, err error) {
-	if len(s.checks) > 0 { // all lookups need them
-		if done, err = s.checks[0].Step(); done || err != nil {
-			s.checks = s.checks[1:]
-		}
-		return false, err
+func (b *Bucket) isScrubbable(i int) bool {
+	if i >= len(b.segs) || b.segs[i].base > b.applied {
+		return false
 	}
-	for n > 0 {
-		f, _, err := s.log.next()
-		if err == io.EOF {
-			return true, nil
-		} else if err != nil {
-			return false, err
-		}
-		n -= f.Size
+	s, next := b.segs[i], b.lastIndex+1
+	if i+1 < len(b.segs) {
+		next = b.segs[i+1].base
 	}
-	return false, nil
+	touches := func(cr event.CorruptRange) bool { return cr.First <= next && cr.Last+1 >= s.base }
+	return s.file != nil && !s.headerIsCorrupt && !s.moved && !slices.ContainsFunc(b.corruptRanges, touches)
+}
+
+func (b *Bucket) scrubSegment(i int) scrubStep {
+	log := b.walk(b.segs[i : i+1])
+	if i == b.appliedSeg {
+		log.files[0].end = b.appliedOff + 1 // the frames behind that one may be replaced
+	}
+	return func(n int64) (read int64, done bool, err error) {
+		for read < n {
+			f, _, err := log.next()
+			if err == io.EOF {
+				return read, true, nil
+			} else if err != nil {
+				return read, false, err
+			}
+			read += f.Size
+		}
+		return read, false, nil
+	}
 }
 
 // Distrust marks an index file as corrupt if the error found names one; NextIndexJob then rebuilds the file. Corruption
@@ -60,10 +95,21 @@ func (b *Bucket) Distrust(found error) {
 // log is corrupt, too. The next start then reads the whole log, as if there were no index files.
 const SuspectName = "suspect"
 
-func (b *Bucket) markSuspect() error {
-	err := markSuspect(b.fs, b.dir)
-	b.suspected = err == nil
-	return err
+// suspectIfCorrupt makes the rebuild of an index file create that file if it meets corruption. With other replicas it
+// does not, because they have what is corrupt, and the next try may succeed.
+func (b *Bucket) suspectIfCorrupt(read index.Reread) index.Reread {
+	b.remakeSuspected = new(bool)
+	if b.replicated() {
+		return read
+	}
+	fs, dir, marked := b.fs, b.dir, b.remakeSuspected
+	return func(x *index.Index) (index.Checkpoint, error) {
+		at, err := read(x)
+		if errors.Is(err, event.ErrCorrupt) {
+			*marked = markSuspect(fs, dir) == nil
+		}
+		return at, err
+	}
 }
 
 func markSuspect(fs vfs.FS, dir string) error {

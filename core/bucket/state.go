@@ -7,6 +7,7 @@ import (
 
 	"sierradb/core/event"
 	"sierradb/core/segment"
+	"sierradb/internal/deferred"
 	"sierradb/vfs"
 )
 
@@ -84,11 +85,8 @@ func (f *stateFile) recheck() error {
 	return nil
 }
 
-// save writes st, and syncs it if sync is set.
-func (f *stateFile) save(st segment.State, sync bool) error {
-	if !sync {
-		return f.write(st)
-	}
+// save makes st durable.
+func (f *stateFile) save(st segment.State) error {
 	if err := f.writeSynced(st); err != nil {
 		return err
 	}
@@ -195,10 +193,24 @@ func (b *Bucket) SaveState(st segment.State, sync bool) error {
 			event.ErrInvalid, st, b.opts.Bucket, b.state.state, b.lastIndex)
 	}
 	st.Batch, st.Mark = b.state.state.Batch, b.state.state.Mark
-	if sync && b.replicated() && !samePromise(st, b.state.state) {
-		return b.saved(b.state.saveInBoth(st))
+	if !sync {
+		return b.saved(b.state.write(st))
 	}
-	return b.saved(b.state.save(st, sync))
+	save := (*stateFile).save
+	if b.replicated() && !samePromise(st, b.state.state) {
+		save = (*stateFile).saveInBoth
+	}
+	return deferred.Then(b.syncState(st, save), b.saved)
+}
+
+// syncState saves a state durably. The work has its own copy of b.state, which takes the place of that afterwards.
+func (b *Bucket) syncState(st segment.State, save func(*stateFile, segment.State) error) error {
+	f := b.state
+	b.state.current = false // so a Close before the end of the work writes nothing
+	return b.later(func() error { return save(&f, st) }, func(err error) error {
+		b.state = f
+		return err
+	})
 }
 
 // saved wraps the error of a write to raft.state. Any error but a shortage makes the bucket read-only.

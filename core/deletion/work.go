@@ -19,6 +19,7 @@ const (
 	ForDeletions Purpose = iota
 	ForPacking           // a segment is compressed, only to save space
 	ForRepair            // a packed segment becomes a plain one, which can be written
+	ForLeftovers         // files that repairs have kept are looked for
 )
 
 // Purposeful is [Work] that may be for something else than deletions.

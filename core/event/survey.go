@@ -24,9 +24,12 @@ type BucketState struct {
 	Voteless bool
 	// Waiting says that the bucket has no leader because this node may have lost acknowledged events, and waits for the
 	// nodes that Reason names. ECLUSTER ACCEPT-LOSS ends that.
-	Waiting    bool
-	Ordered    bool   // the replica gives new events ticks when it leads, so that readers get causes before effects
-	Format6    bool   // the store of the node has format 6
+	Waiting bool
+	Ordered bool // the replica gives new events ticks when it leads, so that readers get causes before effects
+	Format6 bool // the store of the node has format 6
+	// ScrubAge is the time since the last whole round of the scrub began, or else since the replica started. It is 0 if
+	// the scrub does not repeat. A node says that only of itself.
+	ScrubAge   actor.Instant
 	KeepPaused bool   // the node has the setting keep.paused, so it applies no retention policy when it leads
 	Mending    bool   // under repair: the log is corrupt, and other nodes are asked for what it lacks
 	Events     uint64 // committed events, lost ones included

@@ -30,6 +30,9 @@ type Job struct {
 	names   *bloom.BloomFilter
 	done    *file
 
+	discarded bool // discard has run
+	gone      bool // and no attempt to write the file has left anything
+
 	// The run that was begun: the next records may continue it.
 	source []byte
 	first  uint64
@@ -111,6 +114,15 @@ func (j *Job) Step(n int) (done bool, err error) {
 	if j.remake != nil {
 		return j.remake.step(n)
 	}
+	done, err = j.advance(n)
+	if err != nil && j.table != nil && j.o.Deletions != nil {
+		_ = j.discard()     // isGone tries again
+		j.gone = j.isGone() // here, since Index.Done must not wait for a sync
+	}
+	return done, err
+}
+
+func (j *Job) advance(n int) (done bool, err error) {
 	if j.IsMerge() { // others write, too
 		if err := j.checkSpace(); err != nil {
 			return false, j.failed(err)
@@ -302,16 +314,22 @@ func (j *Job) IsMerge() bool { return j.table == nil }
 // Abandon closes the file of a job that is not done, and will not be given back.
 func (j *Job) Abandon() { _ = j.close() }
 
-// giveUp removes what the job has written.
+// giveUp takes back a job that is not done.
 func (j *Job) giveUp() error {
-	var err error
-	if j.out.blocks.file != nil {
-		err = errors.Join(j.close(), j.o.FS.Remove(j.name+vfs.TempSuffix))
-	}
 	// A deletion waits for a table only while some of it may be on the disk. Otherwise a full disk would hold it up.
-	if j.table != nil && j.o.Deletions != nil && j.isGone() {
+	if j.gone {
 		j.table.onDisk, j.table.debt = false, Debt{}
 	}
+	return j.discard()
+}
+
+// discard removes what the job has written, once.
+func (j *Job) discard() error {
+	if j.discarded || j.out.blocks.file == nil {
+		return nil
+	}
+	err := errors.Join(j.close(), j.o.FS.Remove(j.name+vfs.TempSuffix))
+	j.discarded = true
 	return err
 }
 
@@ -330,7 +348,7 @@ func (j *Job) close() error {
 	if j.remake != nil {
 		return j.remake.made.Close()
 	}
-	if j.out.blocks.file == nil {
+	if j.out.blocks.file == nil || j.discarded {
 		return nil
 	}
 	return j.out.blocks.file.Close()

@@ -190,8 +190,12 @@ func (x *Index) remade(r *remake) error {
 	}
 	at := slices.Index(x.files, r.old)
 	x.files = slices.Replace(x.files, at, at+1, r.made.files...)
-	err := errors.Join(x.o.Names.closeFile(r.old), x.removeUnused(r.old))
-	if err != nil { // some file may still have the old terms
+	err := x.o.Names.closeFile(r.old)
+	removed, removeErr := x.removeUnused(r.old)
+	err = errors.Join(err, removeErr)
+	// Some file may still have the old terms, or come back with them after a power cut. The next rebuild syncs the
+	// directory, which Done must not wait for.
+	if err != nil || removed {
 		r.debt = r.debt.and(r.old.debt)
 	}
 	for _, f := range r.made.files {
@@ -200,11 +204,10 @@ func (x *Index) remade(r *remake) error {
 	return err
 }
 
-// removeUnused durably removes the files that have entries of a former one and are not in use: that file itself, and
+// removeUnused removes the files that have entries of a former one and are not in use: that file itself, and
 // what failed jobs have left.
-func (x *Index) removeUnused(former *file) error {
+func (x *Index) removeUnused(former *file) (removed bool, err error) {
 	names, err := x.o.FS.List(x.o.Dir)
-	removed := false
 	for _, name := range names {
 		first, last, ok := ParseName(strings.TrimSuffix(name, vfs.TempSuffix))
 		name = x.o.Dir + "/" + name
@@ -213,8 +216,5 @@ func (x *Index) removeUnused(former *file) error {
 			err, removed = errors.Join(err, x.o.FS.Remove(name)), true
 		}
 	}
-	if removed && err == nil {
-		return x.o.FS.SyncDir(x.o.Dir)
-	}
-	return err
+	return removed, err
 }

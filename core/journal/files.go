@@ -31,35 +31,50 @@ func (j *Journal) Open(name string, flag vfs.Flag) (vfs.File, error) {
 
 // Rename implements [vfs.FS].
 func (j *Journal) Rename(from, to string) error {
-	if err := j.release(from, to); err != nil {
-		return err
+	for _, name := range []string{from, to} {
+		if err := j.prepare(name, wholeFile); err != nil {
+			return err
+		}
 	}
 	return j.FS.Rename(from, to)
 }
 
 // Remove implements [vfs.FS].
 func (j *Journal) Remove(name string) error {
-	if err := j.release(name); err != nil {
+	if err := j.prepare(name, wholeFile); err != nil {
 		return err
 	}
 	return j.FS.Remove(name)
 }
 
-// release drains and wipes the journal if it holds any bytes of the named files, even in void batches: the bytes may
-// belong to erased events.
-func (j *Journal) release(names ...string) error {
+// wholeFile is the offset of a change that removes or replaces a file.
+const wholeFile = -1
+
+// DrainFor returns the drain that has to precede a change of a file from an offset on, or nil if the journal has no
+// such bytes. A negative offset stands for the removal or replacement of the file. That drain also wipes void batches,
+// whose bytes may belong to erased events.
+//
+// A change runs its drain itself, unless a caller that must not wait has had that done before.
+func (j *Journal) DrainFor(name string, from int64) func() error {
 	j.mu.Lock()
-	has := false
-	for _, name := range names {
-		_, known := j.ends[name]
-		has = has || known
-	}
+	end, known := j.ends[name]
 	j.mu.Unlock()
-	if !has {
+	switch {
+	case !known || from >= end:
 		return nil
+	case from < 0:
+		j.hooks.Sometimes("journal: a file of it is replaced or removed")
+		return j.Drain
 	}
-	j.hooks.Sometimes("journal: a file of it is replaced or removed")
-	return j.Drain()
+	j.hooks.Sometimes("journal: bytes of it are replaced")
+	return func() error { return j.drain(false) }
+}
+
+func (j *Journal) prepare(name string, from int64) error {
+	if drain := j.DrainFor(name, from); drain != nil {
+		return drain()
+	}
+	return nil
 }
 
 // segmentFile is a segment that is open for writing. One goroutine at a time changes it.
@@ -114,22 +129,10 @@ func (f *segmentFile) noteSync(err error) error {
 // reset clears what was recorded since the last barrier.
 func (f *segmentFile) reset() { f.writes, f.end, f.ownSync = f.writes[:0], 0, false }
 
-// willChange drains the journal if it has bytes of the file from an offset on.
-func (f *segmentFile) willChange(from int64) error {
-	f.j.mu.Lock()
-	has := from < f.j.ends[f.name]
-	f.j.mu.Unlock()
-	if !has {
-		return nil
-	}
-	f.j.hooks.Sometimes("journal: bytes of it are replaced")
-	return f.j.drain(false)
-}
-
 // WriteAt implements [vfs.File]. A write of only zeros is not recorded: a bucket writes zeros only ahead of its log,
 // where the file has zeros already, so they need not be durable.
 func (f *segmentFile) WriteAt(p []byte, off int64) (int, error) {
-	if err := f.willChange(off); err != nil {
+	if err := f.j.prepare(f.name, off); err != nil {
 		return 0, err
 	}
 	w := write{f.name, off, p}
@@ -152,7 +155,7 @@ func isZero(p []byte) bool { return len(p) == 0 || p[0] == 0 && bytes.Equal(p[1:
 
 // Truncate implements [vfs.File].
 func (f *segmentFile) Truncate(size int64) error {
-	if err := f.willChange(size); err != nil {
+	if err := f.j.prepare(f.name, size); err != nil {
 		return err
 	}
 	err := f.File.Truncate(size)

@@ -217,26 +217,23 @@ func (j *Journal) Share(b actor.Barrier) Ticket {
 // reports that to all handles of the file.
 //
 // A failed sync may also have dropped earlier writes to the same files, which are durable only in the journal. Those
-// writes would be read as zeros once they leave the page cache, so the journal is drained when the disk works again.
-func (j *Journal) Ended(files []vfs.File, err error) error {
+// writes would be read as zeros once they leave the page cache. So when the disk works again, redo says that the caller
+// has to send [Redo] to the Drainer.
+func (j *Journal) Ended(files []vfs.File, err error) (redo bool, _ error) {
 	if j == nil {
-		return err
+		return false, err
 	}
 	j.mu.Lock()
+	defer j.mu.Unlock()
 	for _, file := range files {
 		if f, ok := file.(*segmentFile); ok {
 			f.setOpen(false)
 			err = f.noteSync(err)
 		}
 	}
-	due := j.redoDue && err == nil
-	j.redoDue = j.redoDue && !due
-	j.mu.Unlock()
-	if due {
-		j.hooks.Sometimes("journal: drained after a failed sync")
-		_ = j.drain(false) // drainStep reports a failure to the hooks
-	}
-	return err
+	redo = j.redoDue && err == nil
+	j.redoDue = j.redoDue && !redo
+	return redo, err
 }
 
 // errBusy is why a batch is not written while the journal is drained.

@@ -343,7 +343,7 @@ func TestDrain_FailedSyncFailsTheBarrierBesideIt(t *testing.T) {
 	if r.j.Drain() == nil {
 		t.Fatal("the drain succeeds")
 	}
-	if err := r.j.Ended(r.files[:1], barrier.Complete()); !errors.Is(err, vfs.ErrIO) {
+	if _, err := r.j.Ended(r.files[:1], barrier.Complete()); !errors.Is(err, vfs.ErrIO) {
 		t.Errorf("the barrier ends with %v, and the disk has %q", err, text(r.afterPowerCut(), 0))
 	}
 	r.j.FS = r.disk
@@ -469,7 +469,9 @@ func readsAfterFailedSync(t *testing.T) [2]string {
 	r.j.Ended(r.files[:1], r.disk.BeginSync(r.files[:1], nil).Fail(true))
 	check(r.files[0].Evict())
 	first := text(r.disk, 0)
-	r.j.Ended(r.files[1:], r.files[1].Sync())
+	if redo, _ := r.j.Ended(r.files[1:], r.files[1].Sync()); redo {
+		Drainer{r.j}.Step(&actor.Env{Hooks: actor.NoHooks{}}, &actor.Event{Kind: Redo})
+	}
 	check(must(r.disk.Open(names[0], vfs.Read)).Evict())
 	return [2]string{first, text(r.disk, 0)}
 }

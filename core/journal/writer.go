@@ -21,6 +21,9 @@ const (
 	full
 	// Begin asks the Drainer to begin the journal.
 	Begin
+	// Redo asks the Drainer to drain the journal after a failed sync. It shares its number with Await, which only the
+	// Writer gets.
+	Redo = Await
 )
 
 // Writer is the actor that writes and syncs the journal. All barriers that are shared during one sync form the next
@@ -105,6 +108,9 @@ func (d Drainer) Step(env *actor.Env, ev *actor.Event) {
 	switch ev.Kind {
 	case Begin:
 		_ = d.Journal.Begin()
+	case Redo:
+		env.Hooks.Sometimes("journal: drained after a failed sync")
+		_ = d.Journal.drain(false)
 	case full:
 		if !d.Journal.drainFull() {
 			env.Tell(DrainerID, actor.Event{Kind: full})

@@ -16,7 +16,7 @@ const module = "sierradb"
 var layers = [][]string{
 	0: {"vfs", "core/actor", "core/route", "core/access", "core/placement", "core/varint", "commands/resp3", "node/loop",
 		"internal/heavy", "internal/porttest", "internal/shares", "internal/tidy"},
-	1: {"core/event", "internal/ticks", "internal/allowance", "internal/reserve",
+	1: {"core/event", "internal/ticks", "internal/allowance", "internal/deferred", "internal/reserve",
 		"core/machinetest", "netsim", "vfs/vfstest", "vfs/packed"},
 	2: {"core/segment", "core/journal", "core/index", "core/deletion", "internal/guard",
 		"sim/sched", "sim/plan", "sim/rights", "client"},

@@ -169,7 +169,8 @@ func (g *Gateway) stepOther(env *actor.Env, ev *actor.Event) bool {
 		g.wait = ev.Body.(RepairWait)
 		return false
 	case replica.Discarded:
-		g.discarded(env, ev.Err)
+		g.local.dropping = false
+		g.local.afterWork(env, ev.Err)
 		return false
 	case replica.TransferRequest:
 		g.local.transfer.progress(int64(ev.Token))

@@ -60,21 +60,25 @@ func (r *rig) pass(ticks int) (sends []actor.Send) {
 	for range ticks {
 		r.env.Now += tickEvery
 		out := r.step(actor.Event{Kind: actor.Tick, Token: tickToken})
-		for _, t := range out.Tells {
-			if t.Ev.Kind == replica.Discard {
-				r.step(actor.Event{Kind: replica.Discarded, Err: t.Ev.Body.(func() error)()})
-			}
-		}
+		r.runIndexer(out)
 		sends = append(sends, out.Sends...)
 	}
 	return sends
+}
+
+func (r *rig) runIndexer(out actor.Effects) {
+	for _, t := range out.Tells {
+		if t.Ev.Kind == replica.Discard {
+			r.step(actor.Event{Kind: replica.Discarded, Err: t.Ev.Body.(func() error)()})
+		}
+	}
 }
 
 func (r *rig) change(edit func(*placement.Map)) {
 	m := r.maps.Get().Next()
 	edit(m)
 	r.maps.Set(m)
-	r.step(actor.Event{Kind: replica.Remap})
+	r.runIndexer(r.step(actor.Event{Kind: replica.Remap}))
 }
 
 func (r *rig) moveTo(homes ...int) { r.change(func(m *placement.Map) { m.Buckets[1].Homes = homes }) }

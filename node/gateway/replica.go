@@ -15,7 +15,7 @@ import (
 // replicaState is the progress of creating or deleting the node's replica.
 type replicaState struct {
 	removed  bool   // the leader has said that the replica is no member any more
-	dropping bool   // the indexer is deleting the replica
+	dropping bool   // the indexer is deleting the replica, or does other work on its files
 	renewed  bool   // the indexer gives the replica a new Raft id instead, or has done so
 	litter   bool   // files of an earlier replica may be left
 	clean    bool   // there is no replica, and no repair has kept a file of one
@@ -24,7 +24,8 @@ type replicaState struct {
 	stopping bool   // the node is about to close its store
 	ready    bool   // the last Leave message said that the replica is no longer needed
 
-	transfer transferState
+	afterWork func(*actor.Env, error) // gets the result of that work
+	transfer  transferState
 }
 
 const (
@@ -46,11 +47,11 @@ func NewReplica(store *core.Store, o replica.Options) (*replica.Replica, error) 
 	info := store.Replica(o.Bucket)
 	o.ID, o.Sole = info.ID, !info.Shared
 	o.SetSole = func(sole bool) error {
-		return store.SaveReplica(o.Bucket, core.ReplicaInfo{ID: info.ID, Shared: !sole})
+		return store.SavingReplica(o.Bucket, core.ReplicaInfo{ID: info.ID, Shared: !sole})
 	}
 	if info.Unconfirmed {
 		o.Confirm = func() error {
-			return store.SaveReplica(o.Bucket, core.ReplicaInfo{ID: info.ID, Filling: true, Shared: true})
+			return store.SavingReplica(o.Bucket, core.ReplicaInfo{ID: info.ID, Filling: true, Shared: true})
 		}
 	}
 	return replica.New(log, o)
@@ -90,7 +91,7 @@ func (g *Gateway) tickReplica(env *actor.Env) {
 		g.dropRefuted(env)
 	case g.hasReplica():
 		g.askToLeave(env)
-		g.noteFilled()
+		g.noteFilled(env)
 	case local.pause > 0:
 	case local.renewed:
 		g.resume(env)
@@ -100,15 +101,41 @@ func (g *Gateway) tickReplica(env *actor.Env) {
 		local.transfer = transferState{}
 		g.drop(env)
 	case !local.clean && g.ticks%askTicks == 0:
-		local.left = g.store.Leftovers(g.o.Bucket)
-		local.clean = local.left == ""
+		g.findLeftovers(env)
 	}
+}
+
+// onIndexer has the indexer do work on the files of a replica that does not run, because such work waits for syncs.
+func (g *Gateway) onIndexer(env *actor.Env, work func() error, then func(*actor.Env, error)) {
+	g.local.dropping = true
+	g.local.afterWork = then
+	env.Tell(replica.IndexerID(g.o.Bucket), actor.Event{Kind: replica.Discard, Body: work})
+}
+
+func (g *Gateway) findLeftovers(env *actor.Env) {
+	store, b := g.store, g.o.Bucket
+	var left string
+	g.onIndexer(env, func() error {
+		left = store.Leftovers(b)
+		return nil
+	}, func(*actor.Env, error) {
+		g.local.left = left
+		g.local.clean = left == ""
+	})
 }
 
 // makeReplica creates an empty replica under a Raft id that was never used. The replica then asks to join the group.
 func (g *Gateway) makeReplica(env *actor.Env) {
 	g.local.clean, g.local.transfer = false, transferState{}
-	err := g.store.MakeReplica(g.o.Bucket, core.NewRaftID(env.Rand))
+	store, b := g.store, g.o.Bucket
+	id := core.NewRaftID(env.Rand)
+	g.onIndexer(env, func() error { return store.MakeReplica(b, id) }, g.replicaMade)
+}
+
+func (g *Gateway) replicaMade(env *actor.Env, err error) {
+	if g.local.stopping {
+		return
+	}
 	if err == nil {
 		g.replica, err = NewReplica(g.store, g.o)
 	}
@@ -123,14 +150,15 @@ func (g *Gateway) makeReplica(env *actor.Env) {
 
 // noteFilled stores that the replica has caught up and is no longer filling, so that backups include it. After an
 // error, a later tick tries again.
-func (g *Gateway) noteFilled() {
-	if info := g.store.Replica(g.o.Bucket); info.Filling && g.local.pause == 0 && g.replica != nil &&
-		g.replica.IsMember() {
-		info.Filling = false
-		if g.store.SaveReplica(g.o.Bucket, info) != nil {
-			g.local.pause = failedTicks
-		}
+func (g *Gateway) noteFilled(env *actor.Env) {
+	if !g.store.Replica(g.o.Bucket).Filling || g.local.pause > 0 || g.replica == nil || !g.replica.IsMember() {
+		return
 	}
+	g.replica.SaveFilled(env, func() error {
+		info := g.store.Replica(g.o.Bucket)
+		info.Filling = false
+		return g.store.SavingReplica(g.o.Bucket, info)
+	}, func() { g.local.pause = failedTicks })
 }
 
 // askToLeave asks whether the replica is still a member, if the map no longer assigns the bucket to this node or no
@@ -190,8 +218,9 @@ func (g *Gateway) drop(env *actor.Env) {
 		g.replica.Retire(env)
 		g.replica.Feed().Close()
 	}
-	g.replica, g.broken, g.local.dropping, g.local.ready = nil, nil, true, false
-	env.Tell(replica.IndexerID(b), actor.Event{Kind: replica.Discard, Body: work})
+	g.replica, g.broken = nil, nil
+	g.local.ready = false
+	g.onIndexer(env, work, g.discarded)
 }
 
 // discarded handles the indexer's answer to drop.
@@ -203,7 +232,7 @@ func (g *Gateway) discarded(env *actor.Env, err error) {
 	if local.removed && !local.renewed {
 		env.Hooks.Observe(&event.ReplicaDropped{Bucket: g.o.Bucket, Err: err})
 	}
-	local.removed, local.dropping, local.litter = false, false, err != nil && !local.renewed
+	local.removed, local.litter = false, err != nil && !local.renewed
 	if local.litter {
 		local.pause = failedTicks
 	}

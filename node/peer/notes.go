@@ -7,6 +7,7 @@ import (
 	"maps"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/google/uuid"
 
@@ -23,6 +24,9 @@ const notesName = "peers.json"
 
 // notesMax bounds its size in bytes.
 const notesMax = 1 << 20
+
+// notesRetry is the pause after the file could not be written.
+const notesRetry = time.Second
 
 type notes struct {
 	Met map[uuid.UUID]life `json:"met"` // by the id of a node
@@ -55,10 +59,10 @@ func (t *Transport) readNotes() error {
 	return nil
 }
 
-// met notes that this node has met another member of its cluster, before it takes a word from it. address
-// is where this node has dialed it, "" if it has not.
+// met notes that this node has met another member of its cluster. address is where this node has dialed it, "" if it
+// has not. A handshake must not wait for a sync, so keepNotes writes the file.
 func (t *Transport) met(n Node, address string) {
-	t.changeNotes(func(own uuid.UUID, next *notes) bool {
+	changed := t.changeNotes(func(own uuid.UUID, next *notes) bool {
 		l := life{n.Life, n.process}
 		moved := address != "" && next.Addresses[n.Index] != address
 		if n.Cluster != own || next.Met[n.ID] == l && !moved {
@@ -78,6 +82,9 @@ func (t *Transport) met(n Node, address string) {
 		next.Met[n.ID] = l
 		return true
 	})
+	if changed {
+		t.wantNotesSaved()
+	}
 }
 
 // Addresses returns where the nodes of the cluster were reached last, also in earlier lives of this one.
@@ -92,46 +99,83 @@ func (t *Transport) Addresses() (addresses []string) {
 	return addresses
 }
 
-// heed notes that another node has refused this one for its old directory, if that is what err says.
+// heed notes that another node has refused this one for its old directory, if that is what err says. It waits for
+// the sync, since without the note the next start would be accepted.
 func (t *Transport) heed(err error) {
 	if refused := refusal(""); !errors.As(err, &refused) || !strings.HasPrefix(string(refused), hasRun(t.o.Self.Index)) {
 		return
 	}
-	t.changeNotes(func(_ uuid.UUID, next *notes) bool {
-		changed := next.Outdated != err.Error()
+	changed := t.changeNotes(func(_ uuid.UUID, next *notes) bool {
+		isNew := next.Outdated != err.Error()
 		next.Outdated = err.Error()
-		return changed
+		return isNew
 	})
+	if changed && !t.saveNotes() {
+		t.wantNotesSaved()
+	}
 }
 
 // hasRun begins a refusal of an old copy of the directory of a node.
 func hasRun(index uint32) string { return fmt.Sprintf("node %d has run ", index) }
 
-// changeNotes writes notes that change returns true for. A node that belongs to no cluster yet has no directory for
-// them.
-func (t *Transport) changeNotes(change func(own uuid.UUID, next *notes) bool) {
-	if t.o.Files == nil {
-		return
+// changeNotes changes the notes in memory, and reports whether the file has to be written. change must replace the maps
+// that it changes. A node that belongs to no cluster yet has no directory for notes.
+func (t *Transport) changeNotes(change func(own uuid.UUID, next *notes) bool) bool {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if t.o.Files == nil || t.self.Cluster == uuid.Nil || !change(t.self.Cluster, &t.notes) {
+		return false
 	}
+	t.notesChanged = true
+	return true
+}
+
+func (t *Transport) wantNotesSaved() {
+	select {
+	case t.notesDue <- struct{}{}:
+	default: // keepNotes knows already
+	}
+}
+
+// keepNotes writes the notes whenever they have changed, until the transport is closed.
+func (t *Transport) keepNotes() {
+	var retry <-chan time.Time
+	for {
+		select {
+		case <-t.ctx.Done():
+			return // Close writes what is left
+		case <-t.notesDue:
+		case <-retry:
+		}
+		retry = nil
+		if !t.saveNotes() {
+			retry = time.After(notesRetry)
+		}
+	}
+}
+
+// saveNotes writes the notes if they have changed, and reports whether the file has them.
+func (t *Transport) saveNotes() bool {
 	t.noting.Lock()
 	defer t.noting.Unlock()
 	t.mu.Lock()
-	own, changed := t.self.Cluster, t.notes
+	newest, changed := t.notes, t.notesChanged
+	t.notesChanged = false
 	t.mu.Unlock()
-	if own == uuid.Nil || !change(own, &changed) {
-		return
+	if !changed {
+		return true
 	}
-	data, err := json.Marshal(changed)
+	data, err := json.Marshal(newest)
 	if err == nil {
 		err = t.writeNotes(data)
 	}
 	if err != nil {
 		t.log.warn("who the other nodes are can't be noted", err.Error(), "file", notesName)
-		return // the next connection tries again
+		t.mu.Lock()
+		t.notesChanged = true
+		t.mu.Unlock()
 	}
-	t.mu.Lock()
-	t.notes = changed
-	t.mu.Unlock()
+	return err == nil
 }
 
 func (t *Transport) writeNotes(data []byte) error {

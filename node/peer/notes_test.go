@@ -4,6 +4,7 @@ import (
 	"log/slog"
 	"net"
 	"strings"
+	"sync"
 	"testing"
 
 	"github.com/google/uuid"
@@ -97,4 +98,32 @@ func TestNotes_GoThroughTheStore(t *testing.T) {
 	b := startOn(t, 1, 5, nil)
 	connect(a, b)
 	awaitTrue(t, "a note of the other node", func() bool { _, err := store.ReadFile(notesName); return err == nil })
+}
+
+// TestNotes_HandshakeWaitsForNoSync: a node whose disk hangs meets others, and refuses an old copy of one of them.
+func TestNotes_HandshakeWaitsForNoSync(t *testing.T) {
+	disk, proceed := vfs.NewMem(vfs.MemOptions{}), make(chan struct{})
+	a := startNode(t, 0, func(o *Options) {
+		o.Files = disk
+		o.WriteFile = func(name string, data []byte) error {
+			<-proceed
+			return vfs.WriteFile(disk, name, data)
+		}
+	})
+	endHang := sync.OnceFunc(func() { close(proceed) })
+	defer endHang()
+	for _, life := range []uint64{5, 6} {
+		b := startOn(t, 1, life, nil)
+		connect(a, b)
+		awaitConnected(t, a, b)
+		b.Close()
+	}
+	old := startOn(t, 1, 5, nil)
+	connect(a, old)
+	old.awaitLog(t, "node 1 has run since with a newer state")
+	endHang()
+	a.Close()
+	if data, err := disk.ReadFile(notesName); err != nil || !strings.Contains(string(data), `"number":6`) {
+		t.Errorf("after the hang the file has %s: %v", data, err)
+	}
 }

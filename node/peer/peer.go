@@ -157,12 +157,14 @@ type Transport struct {
 	cancel  context.CancelFunc
 	running sync.WaitGroup // all goroutines
 
-	noting sync.Mutex // held while notes are written
+	noting   sync.Mutex    // held while notes are written
+	notesDue chan struct{} // wakes keepNotes
 
-	mu      sync.Mutex // guards the fields below and some of remotes
-	self    Node
-	notes   notes
-	pending []net.Conn // connections from others whose handshake is not over, oldest first
+	mu           sync.Mutex // guards the fields below and some of remotes
+	self         Node
+	notes        notes
+	notesChanged bool       // the file may lack some of them
+	pending      []net.Conn // connections from others whose handshake is not over, oldest first
 }
 
 // New starts a transport. It listens at once, and dials nodes as soon as SetAddress names their
@@ -192,6 +194,7 @@ func New(o Options) (*Transport, error) {
 		t.remote(i)
 	}
 	t.running.Go(t.accept)
+	t.running.Go(t.keepNotes)
 	return t, nil
 }
 
@@ -204,6 +207,7 @@ func newTransport(ctx context.Context, o Options) (*Transport, error) {
 	o.Self.process, o.Self.speaks = rand.Uint64(), cmp.Or(o.Self.speaks, wire.Version)
 	t := &Transport{o: o, guard: g, self: o.Self, actors: make(map[actor.ID]bool), streams: make(chan net.Conn)}
 	t.log.logger = o.Logger
+	t.notesDue = make(chan struct{}, 1)
 	t.ctx, t.cancel = context.WithCancel(ctx)
 	t.remotes.Store(new([]*remote))
 	return t, nil
@@ -283,6 +287,7 @@ func (t *Transport) Close() error {
 	t.mu.Unlock()
 	err := t.o.Listener.Close()
 	t.running.Wait()
+	t.saveNotes()
 	return err
 }
 

@@ -161,7 +161,7 @@ func (p *Planner) takeVerdict(env *actor.Env, v *wire.Verdict) {
 
 // decide takes a request as the leader of bucket 0.
 func (p *Planner) decide(env *actor.Env, from int, req *wire.ChangeRequest) {
-	if !p.leads() {
+	if !p.leads() || p.disk.offered != nil { // the request is repeated, and must be judged by the newest map
 		return
 	}
 	v := wire.Verdict{Nonce: req.Nonce}

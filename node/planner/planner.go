@@ -53,8 +53,7 @@ type Options struct {
 // Planner is the actor. It has the id event.Planner.
 type Planner struct {
 	o        Options
-	saved    *placement.Map   // the one on the disk
-	unsaved  *placement.Map   // a newer one that could not be stored
+	disk     mapFile
 	cluster  *event.Cluster   // as of the last review, nil before the first
 	calmAt   actor.Instant    // nothing is planned before, since more requests may come
 	requests []*changeRequest // of this node
@@ -62,7 +61,7 @@ type Planner struct {
 }
 
 // New returns a planner that begins with the map that o.Current has.
-func New(o Options) *Planner { return &Planner{o: o, saved: o.Current.Get()} }
+func New(o Options) *Planner { return &Planner{o: o, disk: mapFile{saved: o.Current.Get()}} }
 
 // Step takes one event.
 func (p *Planner) Step(env *actor.Env, ev *actor.Event) {
@@ -70,9 +69,9 @@ func (p *Planner) Step(env *actor.Env, ev *actor.Event) {
 	case Review:
 		p.review(env, ev.Body.(*event.Cluster))
 	case replica.MapLogged:
-		if m := ev.Body.(*placement.Map); p.adopt(env, m) && p.leads() {
-			p.spread(env, m)
-		}
+		p.offer(env, ev.Body.(*placement.Map), p.leads())
+	case actor.BarrierDone:
+		p.saveEnded(env, ev.Err)
 	case ChangeRequest:
 		p.request(env, ev)
 	case actor.Tick:
@@ -103,7 +102,7 @@ func (p *Planner) receive(env *actor.Env, from int, body []byte) {
 	switch body[0] {
 	case wire.PlanMap:
 		if m, err := placement.Decode(body[1:]); err == nil && len(m.Buckets) == p.o.Buckets {
-			p.adopt(env, m)
+			p.offer(env, m, false)
 		}
 	case wire.PlanChangeRequest:
 		if w, err := wire.DecodeChangeRequest(body[1:]); err == nil {
@@ -138,51 +137,6 @@ func (p *Planner) spread(env *actor.Env, m *placement.Map) {
 	}
 }
 
-// adopt goes by a map from now on, and reports whether it is new here. It is stored first: a replica that has lost the
-// end of its log must know of each node that it may have given a vote. But a node whose disk is full has to hear that
-// its replicas move away, so a map that brings no such node counts all the same.
-func (p *Planner) adopt(env *actor.Env, m *placement.Map) bool {
-	before := p.o.Current.Get()
-	if before != nil && m.Number <= before.Number || p.unsaved != nil && m.Number < p.unsaved.Number {
-		return false
-	}
-	if !p.save(env, m) && (!p.saved.Known() || addsNodes(p.saved, m)) {
-		return false
-	}
-	p.o.Current.Set(m)
-	env.Hooks.Observe(&event.Remapped{Before: before, Map: m, Node: p.o.Node})
-	for b := range p.o.Buckets {
-		env.Tell(replica.ID(event.BucketID(b)), actor.Event{Kind: replica.Remap})
-	}
-	env.Tell(event.Reporter, actor.Event{Kind: replica.Regrouped})
-	p.pursue(env)
-	return true
-}
-
-func (p *Planner) save(env *actor.Env, m *placement.Map) bool {
-	err := p.o.Disk.SaveMap(m)
-	if err == nil {
-		p.saved, p.unsaved = m, nil
-		return true
-	}
-	if p.unsaved == nil {
-		env.Hooks.Observe(&event.MapUnsaved{Err: err})
-	}
-	p.unsaved = m
-	return false
-}
-
-// addsNodes reports whether a later map has nodes that may get votes and an earlier one has not.
-func addsNodes(earlier, later *placement.Map) bool {
-	takesPart := func(s placement.State) bool { return s == placement.Active || s == placement.Draining }
-	for node := range later.Nodes {
-		if takesPart(later.State(node)) && !takesPart(earlier.State(node)) {
-			return true
-		}
-	}
-	return false
-}
-
 // leader returns the node that leads bucket 0, -1 if none is known.
 func (p *Planner) leader() int {
 	if p.cluster == nil {
@@ -202,11 +156,9 @@ func (p *Planner) review(env *actor.Env, c *event.Cluster) {
 	if err != nil {
 		free = 0
 	}
-	disk := DiskState{Free: int64(free), Size: int64(min(p.o.Disk.DiskSize(), 1<<62)), MapUnsaved: p.unsaved != nil}
+	disk := DiskState{Free: int64(free), Size: int64(min(p.o.Disk.DiskSize(), 1<<62)), MapUnsaved: p.disk.hasFailed}
 	env.Tell(event.Reporter, actor.Event{Kind: Reviewed, Body: disk})
-	if m := p.unsaved; m != nil && !p.adopt(env, m) {
-		p.save(env, m)
-	}
+	p.reviewSaving(env)
 	if m := p.o.Current.Get(); m.Known() && p.leads() && env.Now >= p.calmAt {
 		if next, _ := placement.Plan(m, c.View(len(m.Nodes))); next != nil {
 			if next.TakesBack(m) {

@@ -20,6 +20,7 @@ type rig struct {
 	cluster *event.Cluster
 	stored  *placement.Map
 	diskErr error
+	hangs   bool // no sync ends
 }
 
 func (r *rig) SaveMap(m *placement.Map) error {
@@ -56,7 +57,16 @@ func newRig() *rig {
 func (r *rig) step(kind actor.Kind, body any) actor.Effects {
 	r.env.Out = actor.Effects{}
 	r.Step(&r.env, &actor.Event{Kind: kind, Body: body})
+	r.endBarriers()
 	return r.env.Out
+}
+
+// endBarriers ends the barriers that were asked for, as a host of an earlier release does: without their work.
+func (r *rig) endBarriers() {
+	for len(r.env.Out.Barriers) > 0 && !r.hangs {
+		r.env.Out.Barriers = nil
+		r.Step(&r.env, &actor.Event{Kind: actor.BarrierDone})
+	}
 }
 
 func (r *rig) review() actor.Effects {
@@ -127,6 +137,39 @@ func TestAdopt_FullDisk(t *testing.T) {
 	}
 }
 
+func TestAdopt_HangingDisk(t *testing.T) {
+	r := newRig()
+	r.hangs = true
+	first, drained := r.stored, r.stored.Next()
+	drained.Nodes[0].State = placement.Draining
+	work := r.step(replica.MapLogged, drained).Barriers[0].Work
+	r.tick(savePatience - 1)
+	if r.o.Current.Get() != first || r.stored != first {
+		t.Fatal("a step has stored the map, or the node goes by it although its disk may be quick")
+	}
+	r.tick(1)
+	if r.o.Current.Get() != drained {
+		t.Fatal("a node whose disk hangs does not hear that its replicas move away")
+	}
+	grown := drained.Next()
+	grown.Nodes = append(grown.Nodes, placement.Node{State: placement.Active})
+	if out := r.step(replica.MapLogged, grown); len(out.Barriers) > 0 {
+		t.Fatal("two barriers write the same file")
+	}
+	r.tick(savePatience)
+	if r.o.Current.Get() != drained {
+		t.Fatal("it goes by a map with a new node, which it has not stored")
+	}
+	r.hangs = false
+	if err := work(); err != nil {
+		t.Fatal(err)
+	}
+	r.step(actor.BarrierDone, nil)
+	if r.o.Current.Get() != grown || r.stored != grown {
+		t.Errorf("after the sync it goes by map %d and has stored %d", r.o.Current.Get().Number, r.stored.Number)
+	}
+}
+
 func TestReceive_IgnoresRemovedNodes(t *testing.T) {
 	r := newRig()
 	removed := r.stored.Next()
@@ -134,6 +177,7 @@ func TestReceive_IgnoresRemovedNodes(t *testing.T) {
 	r.step(replica.MapLogged, removed)
 	for _, from := range []uint64{2, 1} {
 		r.Step(&r.env, &actor.Event{Kind: actor.Received, Token: from, Body: removed.Next().Append([]byte{wire.PlanMap})})
+		r.endBarriers()
 		if adopted := r.o.Current.Get() != removed; adopted != (from == 1) {
 			t.Errorf("the map of node %d is adopted: %t", from, adopted)
 		}

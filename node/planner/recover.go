@@ -192,6 +192,10 @@ func isStuck(c *event.Cluster, bucket int) bool {
 // decree removes the nodes without bucket 0, which can't go on before they are removed. Two nodes that do so at once
 // make maps with different numbers.
 func (p *Planner) decree(env *actor.Env, req *changeRequest) {
+	if p.disk.offered != nil { // two maps that are made from the same one would get the same number
+		req.later = "a newer map is not stored yet: check this node's disk"
+		return
+	}
 	change := req.query.Change
 	m, err := p.base(env, change.Nodes)
 	if err == nil && !(m.Known() && m.Shows(change)) {
@@ -204,9 +208,7 @@ func (p *Planner) decree(env *actor.Env, req *changeRequest) {
 		return
 	}
 	req.granted, req.number = true, m.Number
-	if p.adopt(env, m) {
-		p.spread(env, m)
-	}
+	p.offer(env, m, true)
 }
 
 // force tells the best replica of each bucket without a leader to go on, once all nodes go by the map, and answers when

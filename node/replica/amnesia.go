@@ -106,18 +106,18 @@ func (r *Replica) detectLostEntries(env *actor.Env, m *pb.Message) {
 	if r.term < m.GetTerm() && m.GetTerm() <= segment.TermMax { // in an idle bucket, nothing else brings the term
 		r.takeTerm(m.GetFrom(), m.GetTerm())
 	}
-	if m.GetTerm() != r.term || st.Term != r.term || r.disk.barrierInFlight {
+	if m.GetTerm() != r.term || st.Term != r.term || !r.disk.isFree() {
 		return
 	}
 	env.Hooks.Sometimes("replica: a leader counts on what is lost")
 	st = st.WithLoss()
-	if err := r.log.SaveState(st, true); vfs.IsShortage(err) {
-		return // the next heartbeat says it again
-	} else if err != nil {
-		r.halt(env, fmt.Errorf("save state: %w", err))
-		return
-	}
 	r.disk.saved = st
+	r.disk.hasUnsavedLoss = true // after a shortage, the next batch saves it
+	r.addSaving(env, savingLoss, func() error { return r.saveState(r.disk.saved) }, func(env *actor.Env, err error) {
+		if err != nil && !vfs.IsShortage(err) {
+			r.halt(env, fmt.Errorf("save state: %w", err))
+		}
+	})
 	r.amnesia = newAmnesia(st)
 	r.startAmnesia(env)
 }
@@ -151,7 +151,7 @@ func (r *Replica) logEnd() position {
 // enough.
 func (r *Replica) tickAmnesia(env *actor.Env) {
 	a := r.amnesia
-	if a == nil {
+	if a == nil || r.disk.hasUnsavedLoss { // the questions would depose the leader that is the only proof of that loss
 		return
 	}
 	// The wait counts only while other replicas answer. Until then a vote would be of no use, and the replicas that
@@ -378,7 +378,9 @@ func (r *Replica) stepAskEnd(env *actor.Env, node uint32, m *wire.AskEnd) {
 	switch {
 	case r.term < m.Term && m.Term <= segment.TermMax:
 		r.takeTerm(m.Replica, m.Term)
-	case r.disk.saved.Term >= m.Term && !r.disk.full: // entries that wait for space may be of an earlier term
+	case r.disk.saved.Term < m.Term:
+	case r.disk.full || r.disk.batch > 0 && m.Term > 0: // the entries that wait may be of an earlier term
+	default:
 		end := r.logEnd()
 		if m.Term == 0 && !r.mayVote(end) { // a follower asks whether it would be elected: see tickTakeover
 			end = r.amnesia.lostUpTo
@@ -460,7 +462,7 @@ func (r *Replica) enoughOf(voters []uint64) bool {
 // endAmnesiaIfCaughtUp ends the amnesia if the whole log is durable and reaches as far as anything that may have been
 // lost.
 func (r *Replica) endAmnesiaIfCaughtUp(env *actor.Env) {
-	if r.amnesia == nil || r.disk.barrierInFlight {
+	if r.amnesia == nil || !r.disk.isFree() {
 		return
 	}
 	if r.mayVote(r.logEnd()) && !r.lostOnlyReplica() {
@@ -476,6 +478,9 @@ func (r *Replica) endAmnesia(env *actor.Env, known bool) {
 
 func (r *Replica) clearAmnesia(env *actor.Env) {
 	r.amnesia = nil
+	if r.disk.work != nil {
+		return // workEnded goes on
+	}
 	st := r.disk.saved
 	st.Amnesia, st.Lost, st.Precaution = 0, false, false
 	if err := r.log.SaveState(st, false); vfs.IsShortage(err) {

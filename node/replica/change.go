@@ -107,8 +107,7 @@ func (r *Replica) changeMembers(c *pb.ConfChangeV2) {
 	}
 }
 
-// applyChange makes a committed change of members. That it is committed has to be durable: after a power cut of all
-// nodes, only those elect that know that they have a vote.
+// applyChange makes a committed change of members.
 func (r *Replica) applyChange(env *actor.Env, e segment.Entry) error {
 	g := &r.group
 	if e.Term <= g.restoredAt {
@@ -131,10 +130,8 @@ func (r *Replica) applyChange(env *actor.Env, e segment.Entry) error {
 		return nil // see replay
 	case err != nil:
 		return err
-	case c.placed != nil && !g.names(g.self):
-		return nil // a new replica gets all old maps, and has no vote meanwhile
 	case c.placed != nil:
-		return r.saveApplied()
+		return nil
 	case c.sole != 0:
 		r.leaveRaftTo(before, c.sole)
 	default:
@@ -144,7 +141,7 @@ func (r *Replica) applyChange(env *actor.Env, e segment.Entry) error {
 		g.hadOthers = false // each change that it may have lost comes before this one, and is applied
 	}
 	r.noteRegrouped(env, e.Index, before)
-	return r.saveApplied()
+	return nil
 }
 
 // noteRegrouped tells those who wait for a change of members.

@@ -57,6 +57,8 @@ func (r *Replica) stepWorked(env *actor.Env, w deletion.Work, failed error) {
 	switch purpose := deletion.PurposeOf(w); {
 	case purpose == deletion.ForDeletions:
 		r.compactionEnded(env, err)
+	case purpose == deletion.ForLeftovers:
+		r.compactionAt = r.ticks
 	case next != nil:
 	case purpose == deletion.ForPacking:
 		r.packingEnded(env, err)

@@ -1,6 +1,7 @@
 package replica
 
 import (
+	"cmp"
 	"fmt"
 	"math"
 	"slices"
@@ -10,6 +11,7 @@ import (
 	"sierradb/core/actor"
 	"sierradb/core/journal"
 	"sierradb/core/segment"
+	"sierradb/internal/deferred"
 	"sierradb/node/wire"
 	"sierradb/vfs"
 )
@@ -28,6 +30,14 @@ type disk struct {
 	syncTicks       int    // timer ticks since that barrier was asked for
 	unnoted         bool   // the sync has ended, but counts as in flight until noteSynced finds space
 
+	// batch is how many of appends are being written, while that waits for deferred work. Later messages are left to the
+	// next batch, or they could need such work again and again.
+	batch     int
+	work      *deferred.Work          // of the barrier in flight, if it has any; also after a halt
+	workFor   choreKind               // 0: for the batch
+	afterWork func(*actor.Env, error) // gets the result of work
+	chores    []chore                 // that wait for the barrier in flight, or for the batch
+
 	held []*pb.Message // MsgApp of a sole voter that wait for its own sync, in order; see holdBack
 
 	written uint64 // last index in the log
@@ -35,7 +45,10 @@ type disk struct {
 	synced  uint64 // last index that a completed barrier covered
 
 	commit uint64        // Raft's commit index
-	saved  segment.State // what raft.state holds
+	saved  segment.State // what raft.state holds, except as hasUnsavedLoss says
+
+	hasUnsavedLoss              bool   // saved has a loss that raft.state may lack
+	wantedCommit, durableCommit uint64 // see wantCommit
 
 	full       bool  // the last write found no space (or no file descriptor), and waits
 	retryWrite bool  // that write may be tried again; set once in each timer tick
@@ -53,32 +66,27 @@ type disk struct {
 func (r *Replica) writeLog(env *actor.Env) {
 	d := &r.disk
 	d.retryWrite = false
-	needsBarrier, err := r.writeEntries(env)
-	if vfs.IsShortage(err) {
-		// Raft holds these entries already, so they can't be refused any more. They wait for space, and later appends are
-		// refused.
-		env.Hooks.Sometimes("replica: write waits for space")
-		d.full = true
-		r.setShortage(env, err)
-		return
-	}
+	d.workFor = 0
+	d.batch = cmp.Or(d.batch, len(d.appends))
+	needsBarrier, err := r.writeEntries(env, d.appends[:d.batch])
 	if err != nil {
-		r.halt(env, err)
+		if !r.awaits(env, err, r.writeInterrupted) {
+			r.writeInterrupted(env, err)
+		}
 		return
 	}
 	d.full = false
-	d.waitingEntries = 0
-	d.waitingBytes = 0
-	d.syncing, d.appends = d.appends, d.syncing[:0]
+	d.syncing = append(d.syncing, d.appends[:d.batch]...)
+	d.appends = slices.Delete(d.appends, 0, d.batch)
+	d.batch = 0
+	r.countWaiting()
 	if !needsBarrier {
 		r.entriesSynced(env, d.synced)
 		return
 	}
 	d.files, d.dirs = r.log.Unsynced(d.files[:0], d.dirs[:0])
-	d.token++
-	d.barrierInFlight = true
+	d.beginBarrier()
 	d.covered = d.written
-	d.syncTicks = 0
 	if ticket := r.o.Journal.Share(d.barrier()); ticket > 0 {
 		env.Tell(journal.WriterID, actor.Event{Kind: journal.Await, Token: d.token, Body: ticket})
 		return
@@ -87,6 +95,30 @@ func (r *Replica) writeLog(env *actor.Env) {
 	if r.othersReadJournal(env) && r.o.Journal.Wanted() {
 		env.Tell(journal.DrainerID, actor.Event{Kind: journal.Begin})
 	}
+}
+
+// writeInterrupted takes the error of a write, or the result of the deferred work that the write has needed.
+func (r *Replica) writeInterrupted(env *actor.Env, err error) {
+	switch d := &r.disk; {
+	case err == nil:
+		env.Hooks.Sometimes("replica: a write has waited for a sync")
+		d.retryWrite = true
+	case vfs.IsShortage(err):
+		// Raft holds these entries already, so they can't be refused any more. They wait for space, and later appends are
+		// refused.
+		env.Hooks.Sometimes("replica: write waits for space")
+		d.batch = 0
+		d.full = true
+		r.setShortage(env, err)
+	default:
+		r.halt(env, err)
+	}
+}
+
+func (d *disk) beginBarrier() {
+	d.token++
+	d.barrierInFlight = true
+	d.syncTicks = 0
 }
 
 // othersReadJournal says whether each other node has said that it reads format 4, which has the journal.
@@ -105,23 +137,23 @@ func (d *disk) barrier() actor.Barrier {
 	return actor.Barrier{Files: d.files, Dirs: d.dirs, Token: d.token}
 }
 
-// writeEntries writes the term, vote and entries of the waiting messages, and says whether a barrier has to follow.
-func (r *Replica) writeEntries(env *actor.Env) (needsBarrier bool, err error) {
+// writeEntries writes the term, vote and entries of some messages, and says whether a barrier has to follow. If it
+// returns deferred work, it has to be called again afterwards.
+func (r *Replica) writeEntries(env *actor.Env, batch []*pb.Message) (needsBarrier bool, err error) {
 	d := &r.disk
 	st := d.saved
-	for _, m := range d.appends {
+	for _, m := range batch {
 		if m.Term != nil {
 			st.Term, st.Vote = m.GetTerm(), m.GetVote()
 		}
 	}
-	if st.Term != d.saved.Term || st.Vote != d.saved.Vote {
-		if err := r.log.SaveState(st, true); err != nil {
+	if st.Term != d.saved.Term || st.Vote != d.saved.Vote || d.hasUnsavedLoss {
+		if err := r.saveState(st); err != nil {
 			return false, fmt.Errorf("save term and vote: %w", err)
 		}
-		d.saved = st
 	}
 	d.entries = d.entries[:0]
-	for _, m := range d.appends {
+	for _, m := range batch {
 		for _, e := range m.GetEntries() {
 			if n := len(d.entries); n > 0 && d.entries[n-1].Index+1 != e.GetIndex() {
 				// A later message replaces entries of an earlier one.
@@ -143,7 +175,7 @@ func (r *Replica) writeEntries(env *actor.Env) (needsBarrier bool, err error) {
 	if err != nil {
 		return false, fmt.Errorf("write entries: %w", err)
 	}
-	for _, m := range d.appends {
+	for _, m := range batch {
 		r.storage.append(m.GetEntries())
 	}
 	d.written = r.log.LastIndex()
@@ -156,14 +188,22 @@ func (r *Replica) writeEntries(env *actor.Env) (needsBarrier bool, err error) {
 // syncs its own files.
 func (r *Replica) stepBarrier(env *actor.Env, ev *actor.Event) {
 	d := &r.disk
-	if !d.barrierInFlight || ev.Token != d.token {
+	if !r.Syncs() || ev.Token != d.token {
+		return
+	}
+	if d.work != nil {
+		r.workEnded(env, ev.Err)
 		return
 	}
 	if ev.Kind == journal.Refused {
 		env.Out.Barriers = append(env.Out.Barriers, d.barrier())
 		return
 	}
-	ev.Err = r.o.Journal.Ended(d.files, ev.Err)
+	var redo bool
+	redo, ev.Err = r.o.Journal.Ended(d.files, ev.Err)
+	if redo {
+		env.Tell(journal.DrainerID, actor.Event{Kind: journal.Redo})
+	}
 	if vfs.IsShortage(ev.Err) {
 		r.unwrite(env, ev.Err)
 		return
@@ -200,10 +240,7 @@ func (r *Replica) unwrite(env *actor.Env, shortage error) {
 	d := &r.disk
 	d.barrierInFlight = false
 	d.appends, d.syncing = append(d.syncing, d.appends...), nil
-	d.waitingEntries, d.waitingBytes = 0, 0
-	for _, m := range d.appends {
-		r.noteWaiting(m)
-	}
+	r.countWaiting()
 	first := firstIndexOf(d.appends)
 	if err := r.log.Unwrite(first); err != nil {
 		r.halt(env, err)
@@ -247,6 +284,13 @@ func sameResponse(a, b *pb.Message) bool {
 	return a.GetIndex() == b.GetIndex() && a.GetType() == b.GetType() && a.GetTo() == b.GetTo() &&
 		a.GetTerm() == b.GetTerm() && a.GetLogTerm() == b.GetLogTerm() && a.GetReject() == b.GetReject() &&
 		a.GetRejectHint() == b.GetRejectHint()
+}
+
+func (r *Replica) countWaiting() {
+	r.disk.waitingEntries, r.disk.waitingBytes = 0, 0
+	for _, m := range r.disk.appends {
+		r.noteWaiting(m)
+	}
 }
 
 // noteWaiting adds the entries of a message to those that wait to be written, for which space has to be reserved.
@@ -309,30 +353,12 @@ func (r *Replica) sendHeld(env *actor.Env) {
 
 func lastIndexOf(app *pb.Message) uint64 { return app.GetIndex() + uint64(len(app.GetEntries())) }
 
-// saveApplied saves the index of the last applied entry as the commit index in raft.state, and syncs it. Without space
-// it does nothing.
-func (r *Replica) saveApplied() error {
-	// Raft's commit index would be wrong here: its entry may still wait to replace another entry that is on the disk.
-	st := r.disk.saved
-	st.Commit = r.log.Applied()
-	if st.Commit <= r.disk.saved.Commit {
-		return nil
-	}
-	if err := r.log.SaveState(st, true); vfs.IsShortage(err) {
-		return nil
-	} else if err != nil {
-		return fmt.Errorf("save commit index: %w", err)
-	}
-	r.disk.saved = st
-	return nil
-}
-
 // saveCommit writes the commit index to raft.state when the disk has nothing else to do. The write is not synced,
 // because the index only narrows what recovery may take for a torn tail (rule S1). The saved index never names an entry
 // that is not durable (rule S2).
 func (r *Replica) saveCommit(env *actor.Env) {
 	d := &r.disk
-	isBusy := d.barrierInFlight || len(d.appends) > 0
+	isBusy := d.barrierInFlight || len(d.appends) > 0 || d.hasUnsavedLoss
 	if isBusy || d.commit <= d.saved.Commit || env.Hooks.Buggify("replica/commit-unsaved") {
 		return
 	}

@@ -64,6 +64,12 @@ var fakeSegment = segment.NewReader(nil, "", 1, 0)
 
 func (l *fakeLog) RecheckSpace() {}
 
+func (l *fakeLog) DeferSyncs() {}
+
+func (l *fakeLog) WasSkipped() bool { return false }
+
+func (l *fakeLog) Scrub(uint64) func() scrubStep { return func() scrubStep { return nil } }
+
 func (l *fakeLog) ReserveRecord(n int, data int64) error { return l.Reserve(n, data) }
 
 func (l *fakeLog) AppendBacklog(entries []segment.Entry) error {
@@ -71,17 +77,16 @@ func (l *fakeLog) AppendBacklog(entries []segment.Entry) error {
 	return l.Append(entries)
 }
 
-func (l *fakeLog) StoredBytes() int64               { return 0 }
-func (l *fakeLog) Bytes() int64                     { return 0 }
-func (l *fakeLog) IndexBytes() int64                { return 0 }
-func (l *fakeLog) DeletionBytes() int64             { return 0 }
-func (l *fakeLog) UseBuffer(buf []byte)             { clear(buf) }
-func (l *fakeLog) NextIndexJob(bool) *index.Job     { return nil }
-func (l *fakeLog) IndexJobDone(_ *index.Job) error  { return nil }
-func (l *fakeLog) Scrub() func(int64) (bool, error) { return nil }
-func (l *fakeLog) Finish() error                    { return nil }
-func (l *fakeLog) Distrust(error)                   {}
-func (l *fakeLog) IndexCorrupt() bool               { return l.badIndex }
+func (l *fakeLog) StoredBytes() int64              { return 0 }
+func (l *fakeLog) Bytes() int64                    { return 0 }
+func (l *fakeLog) IndexBytes() int64               { return 0 }
+func (l *fakeLog) DeletionBytes() int64            { return 0 }
+func (l *fakeLog) UseBuffer(buf []byte)            { clear(buf) }
+func (l *fakeLog) NextIndexJob(bool) *index.Job    { return nil }
+func (l *fakeLog) IndexJobDone(_ *index.Job) error { return nil }
+func (l *fakeLog) Finish() error                   { return nil }
+func (l *fakeLog) Distrust(error)                  {}
+func (l *fakeLog) IndexCorrupt() bool              { return l.badIndex }
 func (l *fakeLog) FindRepairRange(found error) (uint64, error) {
 	if d := new(event.CorruptionError); l.blocker != nil && l.corrupt > 0 && errors.As(found, &d) &&
 		d.File != l.blocker.File {

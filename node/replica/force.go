@@ -43,7 +43,7 @@ func (r *Replica) stepForce(env *actor.Env, m *wire.Force) {
 		return
 	}
 	lacksMajority := isStuck(g.conf.Voters) || isStuck(g.conf.VotersOutgoing)
-	if !lacksMajority || r.term+ForceTerms > segment.TermMax || !r.confirm() {
+	if !lacksMajority || r.term+ForceTerms > segment.TermMax || !r.confirm(env) {
 		return
 	}
 	env.Hooks.Observe(&event.Forced{Bucket: r.o.Bucket, Last: m.LastIndex})

@@ -7,6 +7,7 @@ import (
 
 	"sierradb/core/actor"
 	"sierradb/core/event"
+	"sierradb/internal/deferred"
 	"sierradb/vfs"
 )
 
@@ -17,14 +18,13 @@ import (
 func (r *Replica) stop(env *actor.Env) {
 	r.indexPause = math.MaxInt
 	env.Tell(IndexerID(r.o.Bucket), actor.Event{Kind: actor.Stop})
-	if r.halted != "" || r.disk.barrierInFlight || r.disk.saved.Commit == 0 {
+	if r.halted != "" || !r.disk.isFree() || r.disk.saved.Commit == 0 {
 		return
 	}
 	st := r.disk.saved
 	st.Commit = max(st.Commit, r.log.Applied())
-	if err := r.log.SaveState(st, true); err == nil {
-		r.disk.saved = st
-	} else if !vfs.IsShortage(err) { // without space, the next start knows only what an earlier commit index says
+	// Without space, the next start knows only what an earlier commit index says.
+	if err := deferred.Wait(r.saveState(st)); err != nil && !vfs.IsShortage(err) {
 		r.halt(env, fmt.Errorf("save state: %w", err))
 		return
 	}
@@ -65,6 +65,8 @@ func (r *Replica) end(env *actor.Env, why error) {
 	r.waiters.reset()
 	r.disk.appends = nil
 	r.disk.syncing = nil
+	r.disk.chores = nil
+	r.disk.batch = 0
 	r.disk.barrierInFlight = false
 	r.sendStopped(env)
 	if !r.group.alone() {

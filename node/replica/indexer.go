@@ -41,14 +41,14 @@ type indexLog interface {
 
 // Indexer writes the index files of a bucket beside its replica, which would hold up appends if it did so itself. It
 // does the jobs that the replica sends, in small steps, and by turns: a table can be written while files are merged.
-// When the node has been up for a while, it also reads what recovery has skipped. It compacts segments, and transfers
-// the files of a new replica. And it deletes a replica that has moved away, since it knows when nothing more is written
-// there.
+// It also reads files for the scrub, compacts segments, and transfers the files of a new replica. And it deletes a
+// replica that has moved away, since it knows when nothing more is written there.
 type Indexer struct {
 	Bucket     event.BucketID
 	jobs       []*index.Job
-	awake      bool // a resume event is on its way
-	scrub      scrub
+	awake      bool          // a resume event is on its way
+	scrub      scrubStep     // see scrub.go
+	scrubs     uint64        // files that were begun
 	work       deletion.Work // see compaction.go
 	awaitsTurn bool          // for the next step of that
 	transfer   Transfer      // see transfer.go
@@ -59,27 +59,21 @@ type Indexer struct {
 	stopped      bool
 }
 
-// scrub reads some bytes, and returns true at the end.
-type scrub = func(n int64) (done bool, err error)
-
 const (
 	indexRequest actor.Kind = iota + 56 // Body *index.Job, to the indexer
 	indexReply                          // the same, to the replica; Err is why it is not done
-	scrubRequest                        // Body scrub, to the indexer
+	scrubRequest                        // Body scrubStep, to the indexer
 	// CorruptionFound tells a replica that something of its bucket is corrupt: Err says what.
 	CorruptionFound
-	// Discard tells the indexer that the replica of its bucket is given up. Body is the func() error that deletes it.
+	// Discard tells the indexer that no replica of its bucket runs any more. Body is a func() error that deletes the
+	// replica, or does other work on its files.
 	Discard
 	Discarded // the answer; Err is that of the function
 
 	workRequest // Body deletion.Work, to the indexer
 	workReply   // the same, to the replica; Err is why it is not done
-)
 
-const (
-	scrubDelay = 60 * actor.Second       // after the start
-	scrubEvery = 100 * actor.Millisecond // 10 MB a second
-	scrubBytes = 1 << 20
+	scrubReply = scrubRequest // to the replica; Err is what the scrub has found
 )
 
 // jobStep is how many records a job takes in one turn, some milliseconds' worth.
@@ -116,23 +110,22 @@ func (x *Indexer) Step(env *actor.Env, ev *actor.Event) {
 		x.jobs = nil
 		x.work = nil
 		x.stopped = true
+		x.endScrub(env)
 		x.endTransfer(env, ErrCanceled)
 	case Discard:
 		for _, j := range x.jobs {
 			j.Abandon()
 		}
-		x.jobs, x.scrub, x.work = nil, nil, nil // the bucket abandons that when it is closed
+		x.jobs, x.work = nil, nil // the bucket abandons that when it is closed
+		x.endScrub(env)
 		env.Tell(ev.From, actor.Event{Kind: Discarded, Err: ev.Body.(func() error)()})
 	case scrubRequest:
-		x.scrub = ev.Body.(scrub)
-		delay := scrubDelay
-		if env.Hooks.Buggify("indexer/scrub-soon") {
-			delay = scrubEvery
+		if !x.stopped {
+			x.beginScrub(env, ev.Body.(scrubStep))
 		}
-		env.After(delay, 0)
 	case actor.Tick:
 		switch {
-		case ev.Token == 0:
+		case ev.Token == x.scrubToken() && x.scrub != nil:
 			x.scrubOn(env)
 		case ev.Token == compactionToken:
 			x.awaitsTurn = false
@@ -140,27 +133,6 @@ func (x *Indexer) Step(env *actor.Env, ev *actor.Event) {
 		case ev.Token == x.transferToken() && x.transfer != nil:
 			x.transferOn(env)
 		}
-	}
-}
-
-// scrubOn reads a part of what recovery has skipped.
-func (x *Indexer) scrubOn(env *actor.Env) {
-	if x.stopped || x.scrub == nil {
-		return
-	}
-	done, err := x.scrub(scrubBytes)
-	switch {
-	case errors.Is(err, event.ErrCorrupt):
-		env.Hooks.Sometimes("indexer: corruption found")
-		env.Hooks.Observe(&event.Unreadable{Err: err})
-		env.Tell(ID(x.Bucket), actor.Event{Kind: CorruptionFound, Err: err})
-		env.After(scrubEvery, 0)
-	case err != nil:
-		env.Hooks.Observe(&event.Unreadable{Err: err}) // the next start tries again
-	case done:
-		env.Hooks.Sometimes("indexer: all was read")
-	default:
-		env.After(scrubEvery, 0)
 	}
 }
 
@@ -220,7 +192,6 @@ func (r *Replica) stepIndexed(env *actor.Env, j *index.Job, failure error) {
 		return
 	}
 	env.Hooks.Sometimes("replica: index file written")
-	if err := r.saveApplied(); err != nil {
-		r.halt(env, err)
-	}
+	// Raft's commit index would be wrong here: its entry may still wait to replace another entry that is on the disk.
+	r.wantCommit(env, r.log.Applied())
 }

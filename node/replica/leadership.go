@@ -18,6 +18,9 @@ const (
 	campaignDelay = 30 * actor.Millisecond
 	// campaignTries is how often a follower campaigns before it leaves that to Raft.
 	campaignTries = 5
+	// patienceMax is how many times longer a candidate waits for votes at most. Its patience grows with each election
+	// beyond campaignTries.
+	patienceMax = 6
 	// moveTicks is how often a leader asks itself whether another should lead, shortageTicks the same for one without
 	// room on its disk. Each time electTicks have passed since it was elected, or since it last tried, Raft resets its
 	// note of which members it has heard of, and nobody seems fit. These have no factor in common with it, so that it is
@@ -40,6 +43,8 @@ const (
 // leadership is what a replica knows of itself and the leader beyond Raft.
 type leadership struct {
 	tries      int    // campaigns since the leader was lost
+	candidate  bool   // Raft has asked for votes, and waits for them
+	elections  int    // in which this replica was a candidate, since it knew a leader
 	scheduled  bool   // the next campaign has its timer
 	leading    int    // ticks that this replica has led
 	short      int    // of these, ticks since space became short
@@ -114,10 +119,37 @@ func (r *Replica) stepCampaign(env *actor.Env) {
 	if !r.mayVote(r.logEnd()) || r.group.mayHaveOthers() {
 		return
 	}
+	if r.savesVote() {
+		r.scheduleCampaign(env)
+		return
+	}
 	r.leadership.tries++
 	if err := r.raft.Campaign(); err == nil {
 		r.scheduleCampaign(env)
 	}
+}
+
+// noteRole counts the elections in which this replica is a candidate.
+func (l *leadership) noteRole(s *raft.SoftState) {
+	l.candidate = s.RaftState == raft.StateCandidate
+	if l.candidate {
+		l.elections++
+	} else if s.Lead != 0 {
+		l.elections = 0
+	}
+}
+
+// savesVote says whether an election is under way whose term is not durable here yet.
+func (r *Replica) savesVote() bool {
+	return r.leader == 0 && r.disk.saved.Term < r.term && !r.disk.full
+}
+
+// awaitsVotes says whether Raft's election timeout has to stand still in this timer tick. A vote counts only after two
+// syncs, so with a slow disk each election would end before its votes have arrived.
+func (r *Replica) awaitsVotes() bool {
+	l := &r.leadership
+	patience := min(max(l.elections-campaignTries+1, 1), patienceMax)
+	return r.savesVote() || l.candidate && r.ticks%patience != 0
 }
 
 // stepHandOver prepares for the end of the node: another replica shall lead.

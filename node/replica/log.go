@@ -28,5 +28,6 @@ type Log interface {
 	raftLog
 	indexLog
 	repairLog
+	scrubLog
 	retentionLog
 }

@@ -116,6 +116,7 @@ func TestMembership_RemovedCandidate(t *testing.T) {
 	c.append(0, "s", event.Expected{}, false)
 	c.deliverAll(0, 2) // an append is being synced there, and the vote waits for the same disk
 	n2 := c.nodes[2].replica
+	n2.disk.durableCommit = n2.lastIndex // as if the sync of the commit index had come first
 	_ = n2.raft.ForgetLeader()
 	_ = n2.raft.Campaign()
 	c.turn(2)
@@ -140,6 +141,7 @@ func TestMembership_RemovedLeader(t *testing.T) {
 	c.sync(0, nil)
 	c.append(0, "s", event.Expected{}, false)
 	n0 := c.nodes[0].replica
+	n0.disk.durableCommit = n0.lastIndex // as if the sync of the commit index had come first
 	for _, i := range []int{1, 2} {
 		c.deliverAll(0, i)
 		c.sync(i, nil)
@@ -151,6 +153,26 @@ func TestMembership_RemovedLeader(t *testing.T) {
 	c.sync(0, nil)
 	c.settle(-1)
 	c.goesOnWithout(t, 0)
+}
+
+func TestMembership_ChangeWaitsForItsCommitIndex(t *testing.T) {
+	c := newCluster(roomy, func(string, ...any) {})
+	c.elect(0)
+	c.remove(0, 13)
+	c.sync(0, nil)
+	n0 := c.nodes[0]
+	change := n0.replica.lastIndex
+	c.append(0, "s", event.Expected{}, false) // its sync keeps the disk busy
+	c.deliverAll(0, 1)
+	c.sync(1, nil)
+	c.deliverAll(1, 0)
+	if n0.replica.disk.commit < change || n0.log.Applied() >= change {
+		t.Fatalf("change %d: committed up to %d, applied up to %d", change, n0.replica.disk.commit, n0.log.Applied())
+	}
+	c.sync(0, nil)
+	if n0.log.synced < change || n0.log.Applied() < change {
+		t.Errorf("change %d: the durable commit index is %d, applied up to %d", change, n0.log.synced, n0.log.Applied())
+	}
 }
 
 // TestReplica_Votes: a replica counts only if the group has a majority with it, whichever other one is lost.

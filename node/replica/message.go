@@ -14,6 +14,13 @@ import (
 	"sierradb/node/wire"
 )
 
+// VoteGiven is observed when a replica sends its vote to a candidate.
+type VoteGiven struct {
+	Bucket event.BucketID
+	Term   uint64
+	For    uint64 // the Raft id of the candidate
+}
+
 // sendRaft sends a message of Raft to the member that it names.
 func (r *Replica) sendRaft(env *actor.Env, m *pb.Message) {
 	node, ok := r.group.nodeOf(m.GetTo())
@@ -22,6 +29,9 @@ func (r *Replica) sendRaft(env *actor.Env, m *pb.Message) {
 	}
 	if t := m.GetType(); (t == pb.MsgVote || t == pb.MsgPreVote) && !r.mayVote(r.logEnd()) {
 		return
+	}
+	if m.GetType() == pb.MsgVoteResp && !m.GetReject() {
+		env.Hooks.Observe(&VoteGiven{Bucket: r.o.Bucket, Term: m.GetTerm(), For: m.GetTo()})
 	}
 	if m.GetType() == pb.MsgTimeoutNow {
 		m.Context = []byte{r.leadership.story.handing} // Raft has no use for it

@@ -27,6 +27,7 @@ type Options struct {
 	FeedBytes int64 // memory of the feed beyond its subscribers themselves; 0: the most that is of use
 
 	CompactionAfter actor.Instant // how long deleted content may stay in the files
+	ScrubEvery      actor.Instant // from one round of the scrub to the next; 0: only a start brings a round
 	KeepEvery       actor.Instant // how often retention policies are applied
 	KeepPaused      bool          // or not at all
 	ClockJump       actor.Instant // the largest jump of the clock that is trusted
@@ -44,7 +45,7 @@ type Options struct {
 
 	Map *placement.Map // nil: the bucket is assigned to every node
 	// Sole says that no other replica has a vote. It is kept beside the log, whose end may be lost: SetSole stores it,
-	// durably. Only a replica with a map calls that.
+	// durably. Only a replica with a map calls that. SetSole and Confirm may return deferred work.
 	Sole    bool
 	SetSole func(bool) error
 	// Confirm is set while no leader has confirmed a transferred log. It stores durably that one has.

@@ -10,6 +10,7 @@ import (
 var (
 	CompactionPacerID = actor.ID{Role: actor.Pacer}
 	TransferPacerID   = actor.ID{Role: actor.Pacer, N: 1}
+	ScrubPacerID      = actor.ID{Role: actor.Pacer, N: 2}
 )
 
 const (
@@ -30,7 +31,7 @@ const (
 // after an idle period.
 const creditMax = 100 * actor.Millisecond
 
-// A Pacer is a rate limiter that the buckets of a node share, for compactions or for transfers. It spaces the
+// A Pacer is a rate limiter that the buckets of a node share, for compactions, transfers or the scrub. It spaces the
 // beginnings of steps by their bytes (the leaky bucket algorithm), so the time that a step takes is a part of the
 // pause.
 type Pacer struct {

@@ -15,6 +15,8 @@ func (r *Replica) process(env *actor.Env) {
 		switch {
 		case r.raft.HasReady():
 			r.handleReady(env, r.raft.Ready())
+		case len(d.chores) > 0 && d.isFree():
+			r.runNextChore(env)
 		case len(d.appends) > 0 && d.canWrite():
 			if env.Hooks.Buggify("replica/delay-write") {
 				r.scheduleResume(env)
@@ -22,7 +24,7 @@ func (r *Replica) process(env *actor.Env) {
 			}
 			r.writeLog(env)
 		case len(d.applies) > 0:
-			if r.postponeApply(env) {
+			if r.awaitsCommit(env, d.applies[0].GetEntries()) || r.postponeApply(env) {
 				return
 			}
 			m := d.applies[0]
@@ -47,6 +49,7 @@ func (r *Replica) handleReady(env *actor.Env, rd raft.Ready) {
 	}
 	if rd.SoftState != nil {
 		led := r.isLeader
+		r.leadership.noteRole(rd.SoftState)
 		r.setLeader(env, rd.SoftState.Lead, rd.SoftState.RaftState == raft.StateLeader)
 		if led && r.leader == 0 {
 			r.stepDown(env)

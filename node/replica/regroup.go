@@ -51,7 +51,7 @@ func (r *Replica) regroup(env *actor.Env) {
 		r.leadership.unassigned = 0
 	}
 	if changes := r.nextVotes(env); changes != nil {
-		if r.setSole(false) {
+		if r.setSole(env, false) {
 			r.changeMembers(g.changeOfVotes(changes))
 		}
 		return
@@ -60,7 +60,7 @@ func (r *Replica) regroup(env *actor.Env) {
 		return
 	}
 	if r.shouldVote(r.o.Node) && len(r.o.Map.Buckets[r.o.Bucket].Voting()) == 1 && g.alone() {
-		r.setSole(true)
+		r.setSole(env, true)
 	}
 	if i := slices.IndexFunc(g.conf.Learners, r.isStray); i >= 0 {
 		env.Hooks.Sometimes("replica: silent learner removed")
@@ -78,16 +78,15 @@ func (g *group) changeOfVotes(changes []*pb.ConfChangeSingle) *pb.ConfChangeV2 {
 	return c
 }
 
-// setSole stores whether no other replica has a vote, and reports whether that is stored now.
-func (r *Replica) setSole(sole bool) bool {
+// setSole begins to store whether no other replica has a vote, and reports whether that is stored now.
+func (r *Replica) setSole(env *actor.Env, sole bool) bool {
 	if sole != r.o.Sole && r.o.SetSole != nil {
-		if r.o.SetSole(sole) == nil {
-			r.o.Sole = sole
-		} else if sole {
-			r.o.Sole = true // the file may say so all the same, and has to be written before a vote is given
-		}
+		r.addSaving(env, savingSole, func() error { return r.o.SetSole(sole) }, func(_ *actor.Env, err error) {
+			// After an error the file may say "sole" all the same, and has to be written before a vote is given.
+			r.o.Sole = sole || err != nil
+		})
 	}
-	return sole == r.o.Sole
+	return sole == r.o.Sole && !r.disk.hasChore(savingSole)
 }
 
 // nextVotes returns the next change of the voters, nil if there is none yet.

@@ -25,9 +25,6 @@ func ReportUnreadable(env *actor.Env, b event.BucketID, err error) {
 
 // repairLog is the part of a [Log] that finds corruption and repairs it while the replica runs.
 type repairLog interface {
-	// Scrub returns the work of reading what recovery has skipped, in order to find corruption, or nil if nothing was
-	// skipped. Another actor can do the work: step reads about n bytes, and returns true at the end.
-	Scrub() (step func(n int64) (done bool, err error))
 	// IsGivenUp says whether a frame that can't be read is among the entries whose loss an operator has accepted.
 	IsGivenUp(pos segment.Position) bool
 	// Distrust notes that a file of the index is corrupt, if found names one.
@@ -60,7 +57,7 @@ type repairState struct {
 	repaired uint64         // how many entries were repaired at the first place
 	last     uint64         // the index of the last repaired entry
 	end      int64          // the offset at which that entry's frame ends
-	// received are the entries from entry on, while their segment is being unpacked.
+	// received are the entries from entry on, while they wait for the disk, or their segment is being unpacked.
 	received []segment.Entry
 	// After unpacking has failed, it pauses for unpackingRetry ticks, until the tick unpackingAt.
 	unpackingRetry, unpackingAt int
@@ -102,14 +99,34 @@ func (r *Replica) corruptionFound(env *actor.Env, found error) {
 	r.requestRepair(env)
 }
 
-// requestRepair asks another node for the next corrupt entries, unless a request is open. It drops the places at which
-// nothing is left to repair.
+// requestRepair goes on with the repair as soon as the disk is free, because a corrupt header is rewritten on the way.
 func (r *Replica) requestRepair(env *actor.Env) {
+	if len(r.repairs.found) > 0 && r.repairs.entry == 0 {
+		r.addChore(env, findingCorruption, r.findCorruptEntries)
+	}
+}
+
+// headerSynced takes the result of the deferred work for a corrupt header.
+func (r *Replica) headerSynced(env *actor.Env, err error) {
+	if state := &r.repairs; err != nil {
+		env.Hooks.Observe(&event.Unreadable{Err: err})
+		state.found = state.found[1:]
+		state.resetProgress()
+	}
+	r.requestRepair(env)
+}
+
+// findCorruptEntries asks another node for the next corrupt entries, unless a request is open. It drops the places at
+// which nothing is left to repair.
+func (r *Replica) findCorruptEntries(env *actor.Env) {
 	state := &r.repairs
 	for len(state.found) > 0 && state.entry == 0 {
 		corrupt := *state.found[0].CorruptionError
 		corrupt.Offset = max(corrupt.Offset, state.end) // behind repaired entries there may be more
 		entry, err := r.log.FindRepairRange(&corrupt)
+		if r.awaits(env, err, r.headerSynced) {
+			return
+		}
 		if err != nil {
 			env.Hooks.Observe(&event.Unreadable{Err: err})
 		}
@@ -227,12 +244,39 @@ func (r *Replica) stepEntries(env *actor.Env, entries []segment.Entry) {
 	if entries[0].Index != state.entry || state.received != nil {
 		return // they came twice
 	}
-	n, end, err := r.log.Repair(entries)
+	state.received = entries
+	r.addChore(env, writingRepair, r.writeRepair)
+}
+
+// writeRepair writes the entries that were received.
+func (r *Replica) writeRepair(env *actor.Env) {
+	if r.repairs.received == nil {
+		return // a failed unpacking has dropped them
+	}
+	n, end, err := r.log.Repair(r.repairs.received)
+	if !r.awaits(env, err, r.repairSynced) {
+		r.repairWritten(env, n, end, err)
+	}
+}
+
+// repairSynced takes the result of the deferred work that writeRepair has needed.
+func (r *Replica) repairSynced(env *actor.Env, err error) {
+	if err != nil {
+		r.repairWritten(env, 0, 0, err)
+		return
+	}
+	r.addChore(env, writingRepair, r.writeRepair)
+}
+
+// repairWritten takes the result of [repairLog.Repair].
+func (r *Replica) repairWritten(env *actor.Env, n int, end int64, err error) {
+	state := &r.repairs
 	if errors.Is(err, deletion.ErrUnpacking) {
-		state.received = entries
 		r.startUnpacking(env)
 		return
-	} else if vfs.IsShortage(err) {
+	}
+	state.received = nil
+	if vfs.IsShortage(err) {
 		return // they are asked for again
 	} else if errors.Is(err, event.ErrInvalid) {
 		r.repairFailed(env, err)

@@ -170,6 +170,7 @@ type Replica struct {
 	hasCorruptRange bool     // recovery found that committed events are lost
 	amnesia         *amnesia // nil if this replica has all that it confirmed
 	repairs         repairState
+	scrub           scrubbing
 	replacedDisks   map[uint32]int // by node: the timer tick up to which its disk counts as replaced
 	disks           Disks          // of the other nodes
 
@@ -295,11 +296,10 @@ func (r *Replica) Step(env *actor.Env, ev *actor.Event) {
 	switch ev.Kind {
 	case actor.Start:
 		r.storage.hooks = env.Hooks
+		r.log.DeferSyncs()
 		env.PassTick(r.log.LastTick())
 		r.feed.Wake(env) // recovery has applied entries
-		if step := r.log.Scrub(); step != nil {
-			env.Tell(IndexerID(r.o.Bucket), actor.Event{Kind: scrubRequest, Body: scrub(step)})
-		}
+		r.startScrub(env)
 		r.leadership.story.gone = env.Now
 		if r.halted != "" { // the log is corrupt at its end, and can only be read
 			break
@@ -355,6 +355,8 @@ func (r *Replica) Step(env *actor.Env, ev *actor.Event) {
 		r.closeSession(ev.From)
 	case indexReply:
 		r.stepIndexed(env, ev.Body.(*index.Job), ev.Err)
+	case scrubReply:
+		r.stepScrubbed(env, ev.Err)
 	case workReply:
 		r.stepWorked(env, ev.Body.(deletion.Work), ev.Err)
 	case event.AppendReply:
@@ -418,7 +420,7 @@ func (r *Replica) stepTick(env *actor.Env) {
 	if r.halted != "" {
 		return
 	}
-	if !r.group.mayHaveOthers() {
+	if !r.group.mayHaveOthers() && !r.awaitsVotes() {
 		r.raft.Tick()
 	}
 	if r.group.mayHaveOthers() || !r.group.votes(r.group.self) && !r.isLeader {
@@ -435,6 +437,7 @@ func (r *Replica) stepTick(env *actor.Env) {
 	r.tickShortage(env)
 	r.tickIndex(env)
 	r.tickRepair(env)
+	r.tickScrub(env)
 	r.tickCompaction(env)
 	r.tickTime(env)
 	r.tickRetention(env)

@@ -23,7 +23,11 @@ const (
 
 // tickSlow notes that the sync in flight is slow.
 func (r *Replica) tickSlow() {
-	if d := &r.disk; d.barrierInFlight && !d.unnoted && d.syncTicks > slowTicks {
+	d, limit := &r.disk, slowTicks
+	if d.work != nil { // most deferred work has two syncs
+		limit *= 2
+	}
+	if d.barrierInFlight && !d.unnoted && d.syncTicks > limit {
 		r.leadership.slowUntil = r.ticks + slowRestTicks
 	}
 }

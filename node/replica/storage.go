@@ -13,6 +13,9 @@ import (
 
 // raftLog is the part of a [Log] that stores the entries and the state of Raft.
 type raftLog interface {
+	// DeferSyncs makes SaveState, Append, FindRepairRange and Repair return deferred work in place of a sync. When that
+	// work has ended, SaveState is complete, and the other three have to be repeated with the same arguments.
+	DeferSyncs()
 	// HardState is what raft.state holds: the last term and vote, and a commit
 	// index at or below the last index. All zero for a new log.
 	HardState() segment.State

@@ -61,7 +61,7 @@ func (x *Indexer) beginTransfer(env *actor.Env, t Transfer) {
 	env.Tell(TransferPacerID, actor.Event{Kind: turnRequest, Body: x.transferToken()})
 }
 
-// awaitTurn sets the timer for the next step of a compaction or a transfer.
+// awaitTurn sets the timer for the next step of a compaction, a transfer or the scrub.
 func (x *Indexer) awaitTurn(env *actor.Env, wait actor.Instant, token uint64) {
 	if token == x.transferToken() && x.slowSteps > 0 {
 		x.slowSteps, wait = x.slowSteps-1, wait+slowPause
@@ -119,13 +119,17 @@ func (r *Replica) confirms(env *actor.Env, m *pb.Message) bool {
 		r.refuted = true
 		return false
 	}
-	return r.confirm()
+	return r.confirm(env)
 }
 
-// confirm stores that the log counts as this replica's own, and reports whether that is stored now.
-func (r *Replica) confirm() bool {
-	if r.o.Confirm != nil && !r.refuted && r.o.Confirm() == nil {
-		r.o.Confirm = nil
+// confirm begins to store that the log counts as this replica's own, and reports whether that is stored now.
+func (r *Replica) confirm(env *actor.Env) bool {
+	if r.o.Confirm != nil && !r.refuted {
+		r.addSaving(env, savingConfirmed, r.o.Confirm, func(_ *actor.Env, err error) {
+			if err == nil && !r.refuted {
+				r.o.Confirm = nil
+			}
+		})
 	}
 	return r.o.Confirm == nil
 }

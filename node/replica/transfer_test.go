@@ -31,7 +31,7 @@ func TestConfirms(t *testing.T) {
 		if confirmed := r.o.Confirm == nil; taken != c.taken || confirmed != c.confirmed || r.Refuted() != c.refuted {
 			t.Errorf("%s: Raft gets the message: %t, confirmed: %t, refuted: %t", name, taken, confirmed, r.Refuted())
 		}
-		if c.refuted && r.confirm() {
+		if c.refuted && r.confirm(&actor.Env{Hooks: actor.NoHooks{}}) {
 			t.Errorf("%s: ECLUSTER RECOVER may continue with the log", name)
 		}
 	}

@@ -56,7 +56,10 @@ func (r *Replica) IsMember() bool { return r.group.names(r.group.self) }
 func (r *Replica) KnowsLeader() bool { return r.leader != 0 && r.halted == "" }
 
 // Syncs says whether a barrier is in flight.
-func (r *Replica) Syncs() bool { return r.disk.barrierInFlight }
+func (r *Replica) Syncs() bool { return r.disk.barrierInFlight || r.disk.work != nil }
+
+// SyncsEntries says whether that barrier is the one that makes a batch durable.
+func (r *Replica) SyncsEntries() bool { return r.disk.work == nil }
 
 // FirstSyncing returns the index of the first entry that the sync in flight covers.
 func (r *Replica) FirstSyncing() uint64 { return firstIndexOf(r.disk.syncing) }

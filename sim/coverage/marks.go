@@ -242,6 +242,8 @@ var marks = []Mark{
 		Meaning: "a leader refused an append, since too few of the other nodes could store it", Rare: true},
 	{Name: "replica: vote withheld",
 		Meaning: "a replica did not vote, since it may have forgotten entries that the candidate lacks, too"},
+	{Name: "replica: a chore waits for the disk", Meaning: "a sync other than that of a batch waited for its turn"},
+	{Name: "replica: a write has waited for a sync", Meaning: "a batch went on after deferred work"},
 	{Name: "replica: write waits for space", Meaning: "entries that Raft holds found no space on the disk"},
 	{Name: "reporter: old report", Meaning: "a node heard again, or late, how another one was"},
 	{Name: "reserve: disk full", Meaning: "space for an append could not be reserved"},

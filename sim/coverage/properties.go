@@ -111,6 +111,7 @@ var properties = []Property{
 	{"D6 backup", "A restored backup opens, and has of each bucket the beginning of its log, " +
 		"with everything that was acknowledged before the backup began."},
 	{"D6 damage is left alone", "Recovery changes no byte of a bucket that is corrupt."},
+	{"D6 scrub", "A node of a cluster finds and repairs corruption that no client reads, also after the first scrub."},
 	{"D6 damage is mended", "A node of a cluster repairs what a read finds corrupt, while it serves."},
 	{"D6 damage is named", "A report of corruption names the file."},
 	{"D6 holes", "Damage costs the entries that it hits and no other, and only partitions that may have lost " +
@@ -132,7 +133,9 @@ var properties = []Property{
 		"When everything has healed, every request is answered in bounded time; before, in the time of the timeouts."},
 	{"D8 majority", "Whatever is wrong with a minority of the nodes, each of the others takes appends and answers reads."},
 	{"D8 recovery", "The node starts on every disk that a crash can leave."},
-	{"D8 slow disk", "A node whose syncs take seconds soon leads no bucket that has two other replicas."},
+	{"S30 no sync in a step", "No step of an actor that clients wait for waits for a sync."},
+	{"D8 slow disk", "A node whose syncs take seconds soon leads no bucket that has two other replicas, " +
+		"and can still elect a leader."},
 	{"D8 votes",
 		"One of several replicas that has lost its raft.state, and with it its vote, takes no part until it is repaired."},
 	{"D8 waits", "A node that waits for the only replica of events names the node that has it, and goes on when told to."},

@@ -25,6 +25,7 @@ type Knobs struct {
 	FreeBytes           int           // what a session may hold without a loan
 	SweepAfter          actor.Instant // so long deleted events may stay in files; 0: clients delete nothing
 	KeepEvery           actor.Instant // so often retention policies are applied; 0: the default
+	ScrubEvery          actor.Instant // from one round of the scrub to the next; 0: the default
 	PlainSegments       int           // most nodes pack all but so many of the newest segments; 0: none packs
 	Ordered             bool          // the store is founded in format 6, unless some nodes have old programs
 	TickSkew            int64         // milliseconds by which the clocks for ticks of neighbouring nodes start apart

@@ -82,6 +82,7 @@ func draw(seed uint64, shares []Share, nodes, replicas int) *Plan {
 		p.Mode = "swarm"
 	}
 	p.Knobs = drawKnobs(r.Fork(1), p.Mode == "calm", shares)
+	p.Knobs.ScrubEvery = choose(actor.NewRand(actor.Mix(seed)+0x5c2b), 0, 0, 0, 3*actor.Second, 8*actor.Second)
 	p.Knobs.drawDeletions(actor.NewRand(actor.Mix(seed)+0xde1), shares)
 	p.Knobs.drawTags(actor.NewRand(actor.Mix(seed)+0x7a95), shares)
 	p.Knobs.Workers = choose(actor.NewRand(actor.Mix(seed)+0x961), 0, 0, 0, 0, 0, 0, 2, 4)

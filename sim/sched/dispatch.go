@@ -55,7 +55,10 @@ func (s *Sched) step(a *hostedActor, msg *message) bool {
 	if ev.Kind == actor.BarrierDone {
 		s.o.Environment.BarrierDone(a.process, a.id, ev.Err)
 	}
-	if !s.guard(a.process, a.id, func() { a.actor.Step(&a.env, ev) }) {
+	s.stepKind = ev.Kind
+	lives := s.guard(a.process, a.id, func() { a.actor.Step(&a.env, ev) })
+	s.stepKind = 0
+	if !lives {
 		return false
 	}
 	if s.o.Stepped != nil {

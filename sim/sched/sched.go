@@ -52,6 +52,9 @@ type Options struct {
 	// Stepped is called after each event that an actor took, before its effects are
 	// carried out. It must not change the actor. nil: unused.
 	Stepped func(p *Process, id actor.ID, ev *actor.Event)
+	// WorkTime says how long the work of a barrier waits for the disk. It is called before the work runs, and again
+	// afterwards. nil: work takes only the time of its own waits.
+	WorkTime func(p *Process, id actor.ID) actor.Instant
 	// Text gets the lines of the trace; nil: no text is made.
 	Text func(line string)
 	// Wants says whether Text gets the records whose first word is kind; nil: all.
@@ -120,6 +123,7 @@ type Sched struct {
 	trace     Trace
 	steps     uint64
 	running   actor.ID
+	stepKind  actor.Kind // of the event whose Step runs now, or 0
 	sent      actor.Instant
 	suspended actor.Instant // see Suspend
 
@@ -149,6 +153,12 @@ func (s *Sched) Steps() uint64 { return s.steps }
 
 // Running is the actor whose code runs now. It is the zero ID in recovery, and outside of all processes.
 func (s *Sched) Running() actor.ID { return s.running }
+
+// InStep says whether the code that runs now is a Step or Flush of that actor, and returns the kind of the Step's
+// event.
+func (s *Sched) InStep() (actor.Kind, bool) {
+	return s.stepKind, s.running != actor.ID{} && s.working == nil
+}
 
 // Sent is when the event was sent that an actor has taken last.
 func (s *Sched) Sent() actor.Instant { return s.sent }

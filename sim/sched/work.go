@@ -29,7 +29,19 @@ func (s *Sched) Go(work func()) { s.startCoroutine(nil, work, func() {}) }
 // startWork runs the work of a barrier, and then tells the actor.
 func (s *Sched) startWork(a *hostedActor, work func() error, token uint64, asked actor.Instant) {
 	var err error
-	s.startCoroutine(a, func() { err = work() }, func() {
+	waitForDisk := func() {
+		if s.o.WorkTime == nil {
+			return
+		}
+		if d := s.o.WorkTime(a.process, a.id); d > 0 {
+			s.Wait(d)
+		}
+	}
+	s.startCoroutine(a, func() {
+		waitForDisk()
+		err = work()
+		waitForDisk()
+	}, func() {
 		a.arrive(actor.Event{Kind: actor.BarrierDone, Token: token, Err: err}, asked)
 	})
 }

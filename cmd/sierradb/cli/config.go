@@ -52,8 +52,9 @@ type config struct {
 		Days           float64
 		BytesPerSecond int64
 	}
-	Pack struct{ AfterSegments int }
-	Keep struct {
+	Pack  struct{ AfterSegments int }
+	Scrub struct{ Days float64 }
+	Keep  struct {
 		Paused    bool
 		ClockJump time.Duration
 	}
@@ -384,6 +385,7 @@ func (c *config) nodeOptions() node.Options {
 		TransferRate:  c.Replication.TransferRate,
 		SweepAfter:    max(time.Duration(c.Compaction.Days*float64(24*time.Hour)), time.Nanosecond), // 0 is the default there
 		SweepRate:     c.Compaction.BytesPerSecond,
+		ScrubEvery:    cmp.Or(time.Duration(c.Scrub.Days*float64(24*time.Hour)), -1), // 0 is the default there
 		PlainSegments: c.Pack.AfterSegments + 1,
 		KeepPaused:    c.Keep.Paused,
 		ClockJump:     c.Keep.ClockJump,

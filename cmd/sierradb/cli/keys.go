@@ -179,6 +179,10 @@ var keys = []key{
 			"compaction rewrites. Packing saves disk space, and makes reads of single streams and events in the packed " +
 			"segments several times slower. It needs format 6, which an older store gets by ECLUSTER UPGRADE.",
 		field: func(c *config) any { return &c.Pack.AfterSegments }},
+	{name: "scrub.days", kind: days, def: "30", min: 0, max: 3650,
+		about: "How often this node reads all of its segments and index files again, at 10 MB per second, to find " +
+			"corruption before a client does; 0 means only once after each start.",
+		field: func(c *config) any { return &c.Scrub.Days }},
 	{name: "keep.paused", kind: boolean, def: "false",
 		about: "Do not apply retention policies in the buckets that this node leads. Use this for a restored store, " +
 			"whose policies would immediately delete the events that have expired since the backup.",

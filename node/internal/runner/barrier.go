@@ -24,21 +24,23 @@ func (s *logSyncs) ended(took time.Duration) {
 	s.pace.Store(pace + (int64(took)-pace)/8)
 }
 
-func (w *worker) syncsLog() bool {
-	return w.env.Self.Role == actor.Replica || w.env.Self.Role == actor.Journal
-}
-
 // barrier is a barrier that an actor has asked for.
 type barrier struct {
 	actor.Barrier
 	of *worker
 }
 
+// syncsLog says whether the barrier is the sync of a log. Work may take long, so no loop runs it.
+func (b *barrier) syncsLog() bool {
+	role := b.of.env.Self.Role
+	return b.Work == nil && (role == actor.Replica || role == actor.Journal)
+}
+
 // startBarrier syncs files and directories in order, and reports once.
 func (w *worker) startBarrier(of actor.Barrier) {
 	b := &barrier{of, w}
 	w.runner.running.Add(1)
-	if w.syncsLog() {
+	if b.syncsLog() {
 		w.runner.syncs.open.Add(1)
 		if l := w.turn.Loop(); l != nil {
 			l.Post(b, loop.Last)
@@ -63,7 +65,7 @@ func (b *barrier) Run(turn loop.Turn) {
 	if r.meter != nil && len(b.Files)+len(b.Dirs) > 0 {
 		r.meter.Synced(took)
 	}
-	if w.syncsLog() {
+	if b.syncsLog() {
 		r.syncs.ended(took)
 	}
 	if done := (actor.Event{Kind: actor.BarrierDone, Token: b.Token, Err: err}); turn.Loop() == nil {

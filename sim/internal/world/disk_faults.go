@@ -35,6 +35,7 @@ func (m *Machine) verdict(op vfs.Op) vfs.Verdict {
 	m.noteOperation(op)
 	m.noteUnpacking(op)
 	m.World.Violate(m.checkCodec(op))
+	m.World.Violate(m.checkNoSyncInStep(op))
 	b := damage.BucketOf(op.Name)
 	cuts := op.Kind == vfs.OpTruncate || op.Kind == vfs.OpRemove // the sync may have covered only a new segment
 	if b >= 0 && (op.Kind == vfs.OpWrite || cuts) && strings.HasSuffix(op.Name, ".seg") {
@@ -209,25 +210,10 @@ func (m *Machine) sync(id actor.ID, br *actor.Barrier) sched.Sync {
 	w.Counters.Add("barriers", 1)
 	p := m.Disk.BeginSync(br.Files, br.Dirs)
 	writes := m.takeWrites(id)
-	after := w.Knobs.SyncMin + actor.Instant(m.Rand.Uint64n(uint64(w.Knobs.SyncMax-w.Knobs.SyncMin)+1))
+	after := m.syncTime(len(br.Files) > 1)
 	done := p.Complete
-	if m.RollsSlowly && len(br.Files) > 1 {
-		after += actor.Second
-		m.StalledUntil = max(m.StalledUntil, w.Sched.Now()+after)
-	}
-	if m.SyncsWait > 0 {
-		after += m.SyncsWait
-		m.StalledUntil = max(m.StalledUntil, w.Sched.Now()+after)
-	}
-	if m.SyncsHang {
-		after += ForGood
-	}
 	if w.Healed {
 		return sched.Sync{After: after, Done: done}
-	}
-	if m.slowDisk > 0 {
-		after *= m.slowFactor
-		m.StalledUntil = max(m.StalledUntil, w.Sched.Now()+after)
 	}
 	m.crashInSync(br, p.Bytes(), after)
 	if m.noReserve > 0 && m.Rand.Chance(1, 3) {

@@ -251,6 +251,7 @@ func (m *Machine) options() node.Options {
 		o.Archive = &storeClient{Archive: a, m: m}
 		o.ArchiveInterval, o.ArchiveUndo = time.Duration(k.ArchiveInterval), time.Duration(k.ArchiveUndo)
 	}
+	o.ScrubEvery = time.Duration(k.ScrubEvery)
 	o.Factor = m.Factor
 	o.Zone = m.zone
 	o.PlainSegments = m.PlainSegments()

@@ -13,6 +13,7 @@ import (
 	"sierradb/netsim"
 	"sierradb/node"
 	"sierradb/node/gateway"
+	"sierradb/node/replica"
 	"sierradb/sim/internal/model"
 	"sierradb/sim/plan"
 	"sierradb/sim/sched"
@@ -105,6 +106,7 @@ func New(p *plan.Plan, traffic *Traffic, o Options) *World {
 		},
 		Environment: w, Digest: digest, Describe: describe, Entropy: o.Entropy, Stack: o.Stack, Record: o.Record,
 		Text: o.Text, Wants: o.Level.wants, MailArrived: w.checkMailbox, Stepped: w.actorStepped,
+		WorkTime: w.workTime,
 	}
 	if w.recorder != nil {
 		options.Watcher = w.recorder
@@ -378,6 +380,9 @@ func (w *World) BarrierDone(p *sched.Process, id actor.ID, err error) {
 	first := uint64(1)
 	if r := ReplicaAt(p, id); r != nil {
 		w.Violate(w.checkHeld(id, r))
+		if !r.SyncsEntries() {
+			return
+		}
 		first = r.FirstSyncing()
 	}
 	if err != nil && id.Role == actor.Replica {
@@ -451,6 +456,8 @@ func (w *World) Observe(p *sched.Process, fact any) {
 			m.Disk.NoteSkipped(int(f.Bucket), 0)
 		}
 		m.reopened(int(f.Bucket), f.Changed)
+	case *replica.VoteGiven:
+		w.Violate(m.checkVoteIsDurable(f))
 	case *event.Unreadable:
 		w.Violate(w.checkUnreadable(m, f.Err))
 	case *event.Skipped:

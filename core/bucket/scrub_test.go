@@ -1,0 +1,70 @@
+package bucket_test
+
+import (
+	"errors"
+	"slices"
+	"testing"
+
+	"sierradb/core/bucket"
+	"sierradb/core/event"
+)
+
+// scrubAll does a round of the scrub, and returns the files in which it has found corruption.
+func scrubAll(t *testing.T, b *bucket.Bucket, random uint64) (files []string) {
+	t.Helper()
+	next := b.Scrub(random)
+	for step := next(); step != nil; step = next() {
+		var done bool
+		var err error
+		for !done && err == nil {
+			_, done, err = step(500)
+		}
+		if corruption := new(event.CorruptionError); errors.As(err, &corruption) {
+			files = append(files, corruption.File)
+		} else {
+			must(t, err)
+		}
+	}
+	return files
+}
+
+func TestScrub_FindsLaterCorruption(t *testing.T) {
+	fs, _, log := written(t, 40, 40, 300, true)
+	b := openIndexed(t, fs)
+	if files := scrubAll(t, b, 0); files != nil {
+		t.Fatalf("corruption in the intact files %v", files)
+	}
+	corruptEntry(t, fs, log[0])
+	corruptEntry(t, fs, log[39])
+	indexFile := indexFiles(t, fs)[0]
+	must(t, fs.FlipBit(indexFile, 20, 1))
+	first, last := seg1, dir+"/"+segmentName(int(b.End().Segment))
+	if got, want := scrubAll(t, b, 0), []string{indexFile, first, last}; !slices.Equal(got, want) {
+		t.Errorf("corruption in %v, want %v", got, want)
+	}
+	if got, want := scrubAll(t, b, 1), []string{indexFile, last, first}; !slices.Equal(got, want) {
+		t.Errorf("from the second segment on: corruption in %v, want %v", got, want)
+	}
+	must(t, b.Close())
+}
+
+// TestScrub_LeavesOutWhatIsKnown: neither entries that a leader may still replace nor a corrupt range are reported.
+func TestScrub_LeavesOutWhatIsKnown(t *testing.T) {
+	for _, corrupt := range []struct {
+		entry       int
+		beforeStart bool
+	}{{39, false}, {5, true}} {
+		fs, _, log := written(t, 40, 38, 300, false)
+		if corrupt.beforeStart {
+			corruptEntry(t, fs, log[corrupt.entry-1])
+		}
+		b := open(t, fs)
+		if !corrupt.beforeStart {
+			corruptEntry(t, fs, log[corrupt.entry-1])
+		}
+		if files := scrubAll(t, b, 0); files != nil {
+			t.Errorf("entry %d is reported, in %v", corrupt.entry, files)
+		}
+		must(t, b.Close())
+	}
+}
