@@ -22,14 +22,16 @@ func TestLogin_SecurityManual(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+	if _, err := exec.LookPath("openssl"); err != nil && !clientsWanted() {
+		t.Skip(err)
+	}
 	dir, addr := t.TempDir(), freeAddr(t)
-	issueCertificate(t, dir)
 	host := strings.Replace(addr, "127.0.0.1", "localhost", 1)
 	here := strings.NewReplacer("localhost:9090", host, "sierradb status -", "sierradb status "+addr+" -")
 	var s *server
 	var shown []byte
 	for _, block := range regexp.MustCompile("(?s)```sh\n(.*?)```").FindAllStringSubmatch(string(text), -1) {
-		for _, line := range regexp.MustCompile(`.*<<EOF(?s:.*?)\nEOF|.+`).FindAllString(block[1], -1) {
+		for _, line := range regexp.MustCompile(`.*<<EOF(?s:.*?)\nEOF|(?:.*\\\n)*.+`).FindAllString(block[1], -1) {
 			if flags, serves := strings.CutPrefix(line, "sierradb --dir ./data "); serves {
 				if s != nil {
 					s.stop(t)
