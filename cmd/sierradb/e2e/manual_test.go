@@ -24,6 +24,8 @@ func TestRecipes(t *testing.T) { followPage(t, "../../../docs/guides/recipes.md"
 
 func TestTagsGuide(t *testing.T) { followPage(t, "../../../docs/guides/tags.md") }
 
+func TestTenantsGuide(t *testing.T) { followPage(t, "../../../docs/guides/tenants.md") }
+
 func TestRecoveryPage(t *testing.T) {
 	heavy.Skip(t)
 	followPage(t, "../../../docs/operating/recovery.md")
