@@ -4,7 +4,7 @@
 <!-- The style of both Java packages, with their tests. -->
 <module name="Checker">
   <module name="FileLength">
-    <property name="max" value="400"/>
+    <property name="max" value="500"/>
   </module>
   <module name="FileTabCharacter"/>
   <module name="LineLength">

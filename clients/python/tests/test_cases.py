@@ -146,6 +146,24 @@ class Run:
         start = int(options.pop("from")) if "from" in options else None
         return list(self.db.read(raw(stream).decode(), start, backwards=backwards, partition_key=key, **options))
 
+    def decide_stream(
+        self, stream: str, events: list[Any], rivals: Sequence[Any] = (), count: float = math.inf, key: Any = None
+    ) -> Any:
+        seen: list[int] = []
+
+        def decider(history: list[Event]) -> list[New]:
+            if len(seen) < len(rivals):
+                with sierradb.SierraDB(self.url) as rival:
+                    rival.append_all([new(rivals[len(seen)])])
+            seen.append(len(history))
+            return [new(e) for e in events] if len(history) < count else []
+
+        async def decide_later(history: list[Event]) -> list[New]:
+            return decider(history)
+
+        appended = self.db.decide_stream(stream, decide_later if self.client is Awaited else decider, partition_key=key)
+        return {"seen": seen, "versions": appended.versions if appended else []}
+
     def get(self, id: str) -> Any:
         return self.db.get(id)
 

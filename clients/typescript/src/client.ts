@@ -2,6 +2,7 @@ import { clusterOf, type Cluster } from './cluster.js';
 import { Connection } from './connection.js';
 import { appendUnless, decide, find, type Decider, type Found } from './decide.js';
 import { checkData, checkEvent, decoded, event, keyed, sent, type Event, type Events, type Keyed, type New, type Options, type Stored } from './event.js';
+import { decideStream } from './decide-stream.js';
 import { behind, LATEST, type Batch, type Following, type Paging } from './follow.js';
 import * as forget from './forget.js';
 import { changes, checkDelay, checkLease, groupsOf, parkedOf, positionOf, settings, stateOf, unpark } from './groups.js';
@@ -142,6 +143,14 @@ export class SierraDB<E extends Events = Events> {
       }
       more = reply.has_more;
     }
+  }
+
+  /**
+   * `decide` for the events of one stream, whose version is the condition. At least one new event must be of that stream, and
+   * has no `expected` of its own. If other writers win for `patience` milliseconds, `WrongVersion` is thrown.
+   */
+  decideStream(stream: string, decider: Decider<E>, options: Keyed & Strictness = {}): Promise<Appended | undefined> {
+    return decideStream(this, this.#shared, this.#patience, stream, decider, options);
   }
 
   /** The events of a partition with sequences from `start` up to, but not including, `stop`. */

@@ -8,6 +8,7 @@ export { LATEST } from './follow.js';
 export { ERASED, type Deletion, type Erased, type Trim, type Trimmed } from './forget.js';
 export type { Group, GroupState, Job, Leased, ListedGroup, Parked } from './groups.js';
 export { Park, type Working } from './worker.js';
+export { idFrom } from './id-from.js';
 export type { Login } from './link.js';
 export type { Strictness } from './mistakes.js';
 export type { Page } from './page.js';

@@ -134,6 +134,17 @@ async function run(db: SierraDB, shared: Run, { do: what, ...step }: Step): Prom
       return list(db.read(stream!, step.from as number | undefined, {
         backwards: step.backwards, stop: step.stop, limit: step.limit, ...keyed,
       }));
+    case 'decide_stream': {
+      const seen: number[] = [];
+      const other = new SierraDB(url);
+      const appended = await db.decideStream(stream!, async (history) => {
+        const rival = step.rivals?.[seen.length];
+        if (rival) await other.appendAll([added(rival)]);
+        seen.push(history.length);
+        return history.length < (step.count ?? Infinity) ? step.events!.map(added) : [];
+      }, keyed).finally(() => other.close());
+      return { seen, versions: appended?.versions ?? [] };
+    }
     case 'get':
       return (await db.get(step.id!)) ?? null;
     case 'version':

@@ -233,6 +233,8 @@ func (s *caseStep) run(t *testing.T, db *client.Client) (any, error) {
 		return s.runDeletion(t, db)
 	case "retain", "dry_run", "policies", "rules":
 		return s.runRetention(t, db)
+	case "decide_stream":
+		return s.decideStream(t, db, key)
 	case "warnings":
 		return strings.Count(s.log.String(), "a strict client would refuse"), nil
 	case "fill":

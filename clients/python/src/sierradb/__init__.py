@@ -12,7 +12,7 @@ import redis
 from redis.backoff import NoBackoff
 from redis.retry import Retry
 
-from . import _addresses, _cluster, _core, _decide, _follow, _forget, _groups, _retention, _worker
+from . import _addresses, _cluster, _core, _decide, _decide_stream, _follow, _forget, _groups, _retention, _worker
 from ._callbacks import refuse_deferred, refuse_unfinished
 from ._cluster import Cluster, ClusterBucket, ClusterMove, ClusterNode, ClusterReplica
 from ._core import LATEST, CertificateRefused
@@ -34,6 +34,7 @@ from ._events import (
 )
 from ._forget import ERASED, Deletion, Erased, Trimmed
 from ._groups import Group, GroupState, Job, Park
+from ._id_from import id_from
 from ._pages import Page, offers_packed
 from ._positions import reached, since
 from ._query import Query, QueryItem, narrowing
@@ -76,6 +77,7 @@ __all__ = [
     "Trimmed",
     "Unknown",
     "WrongVersion",
+    "id_from",
     "reached",
     "since",
 ]
@@ -201,6 +203,26 @@ class SierraDB:
     ) -> Iterator[Event]:
         """The events of a stream, from a version on or back from it, up to but not including `stop`."""
         return self._drive(self._commands.read(stream, start, backwards, stop, limit, partition_key, strict))
+
+    def decide_stream(
+        self,
+        stream: str,
+        decider: Callable[[list[Event]], Sequence[New] | None],
+        *,
+        partition_key: Key = None,
+        strict: bool | None = None,
+    ) -> Appended | None:
+        """`decide` for the events of one stream, whose version is the condition. At least one new event must be of that
+        stream, and has no `expected` of its own. If other writers win for `patience`, `WrongVersion` is raised."""
+        refuse_deferred("decider", decider)
+        steps = self._drive(_decide_stream.decide_stream(self._commands, stream, partition_key, strict))
+        while isinstance(step := next(steps), _decide.Decision):
+            result = decider(step.matching)
+            if inspect.iscoroutine(result):
+                refuse_unfinished("decider", result)
+            step.take(result)
+        appended: Appended | None = step
+        return appended
 
     def read_partition(
         self,

@@ -12,7 +12,7 @@ import redis.asyncio
 from redis.asyncio.retry import Retry
 from redis.backoff import NoBackoff
 
-from . import _addresses, _cluster, _core, _decide, _follow, _forget, _groups, _retention, _worker
+from . import _addresses, _cluster, _core, _decide, _decide_stream, _follow, _forget, _groups, _retention, _worker
 from ._callbacks import refuse_deferred, refuse_unfinished
 from ._cluster import Cluster
 from ._decide import Found
@@ -125,6 +125,22 @@ class SierraDB:
         strict: bool | None = None,
     ) -> AsyncIterator[Event]:
         return self._drive(self._commands.read(stream, start, backwards, stop, limit, partition_key, strict))
+
+    async def decide_stream(
+        self,
+        stream: str,
+        decider: Callable[[list[Event]], Awaitable[Sequence[New] | None] | Sequence[New] | None],
+        *,
+        partition_key: Key = None,
+        strict: bool | None = None,
+    ) -> Appended | None:
+        refuse_deferred("decider", decider, awaits=True)
+        steps = self._drive(_decide_stream.decide_stream(self._commands, stream, partition_key, strict))
+        while isinstance(step := await anext(steps), _decide.Decision):
+            result = decider(step.matching)
+            step.take(await result if inspect.isawaitable(result) else result)
+        appended: Appended | None = step
+        return appended
 
     def read_partition(
         self,

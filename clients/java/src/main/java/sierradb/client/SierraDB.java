@@ -99,6 +99,24 @@ public final class SierraDB implements AutoCloseable {
         return Scan.ofStream(pool, stream, versions).stream();
     }
 
+    /**
+     * Passes the events of a stream to a function, and appends those that it returns. If the stream has changed
+     * meanwhile, the function is called again after a new read, so it should have no side effects. At least one new
+     * event must be of that stream, and has no expected version of its own.
+     *
+     * @return the commit, or nothing if the function has returned no events
+     * @throws WrongVersionException if other writers have kept winning for the whole patience
+     */
+    public Optional<Commit> decideStream(String stream, Function<List<Event>, List<NewEvent>> decider) {
+        StreamId.mistakeIn(stream).ifPresent(pool.mistakes()::report);
+        return decideStream(StreamId.of(stream), decider);
+    }
+
+    /** Works like {@link #decideStream(String, Function)} for a stream that may have a partition key. */
+    public Optional<Commit> decideStream(StreamId stream, Function<List<Event>, List<NewEvent>> decider) {
+        return StreamDecisions.decide(pool, stream, decider);
+    }
+
     /** Returns the events in a range of a partition that match a query. Only {@link Query#all()} can go backwards. */
     public Stream<Event> readPartition(Partition partition, Range sequences, Query query) {
         query.mistake().ifPresent(pool.mistakes()::warn); // the call has no way to say that it is meant

@@ -109,6 +109,7 @@ final class Steps implements AutoCloseable {
             case "decide" -> decide(s);
             case "trim" -> keep(s, s.has("count") ? db.trim(Arguments.stream(s), s.number("count"))
                     : db.trimBefore(Arguments.stream(s), s.number("from")), Trimmed::position).count();
+            case "decide_stream" -> decideStream(s);
             case "erase" -> keep(s, db.erase(s.uuid("id")), Erased::position).version();
             case "deleted" -> db.deleted(position(s, "after"), false).done();
             case "await_deleted" -> awaitDeleted(position(s, "after"));
@@ -247,6 +248,22 @@ final class Steps implements AutoCloseable {
     private Object awaitDeleted(Position position) throws InterruptedException {
         Servers.waitFor(() -> db.deleted(position, true).done());
         return null;
+    }
+
+    private Object decideStream(Fields s) {
+        List<Integer> seen = new ArrayList<>();
+        Iterator<NewEvent> rivals = s.list("rivals", Arguments::event).iterator();
+        List<NewEvent> events = Arguments.events(s);
+        try (SierraDB rival = servers.connect()) {
+            Optional<Commit> commit = db.decideStream(Arguments.stream(s), history -> {
+                if (rivals.hasNext()) {
+                    rival.append(rivals.next());
+                }
+                seen.add(history.size());
+                return history.size() < s.number("count", Long.MAX_VALUE) ? events : List.of();
+            });
+            return Map.of("seen", seen, "versions", commit.map(Commit::versions).orElse(List.of()));
+        }
     }
 
     private List<Long> work(long count, boolean failing) throws Exception {

@@ -1,0 +1,217 @@
+// Command recipes runs the recipes of docs/guides/recipes.md that need a client. Give it an empty store:
+//
+//	recipes -address 127.0.0.1:9090
+package main
+
+import (
+	"context"
+	"crypto/hmac"
+	"crypto/sha256"
+	"encoding/json"
+	"errors"
+	"flag"
+	"fmt"
+	"log"
+	"slices"
+	"strings"
+
+	"github.com/google/uuid"
+
+	"sierradb/client"
+)
+
+const secret = "a secret of the application"
+
+func withdraw(ctx context.Context, db *client.Client, account string, amount int, request uuid.UUID) error {
+	id := client.IDFrom(request, "withdrawal")
+	decision := func(history []client.Event) ([]client.NewEvent, error) {
+		if slices.ContainsFunc(history, func(e client.Event) bool { return e.ID == id }) {
+			return nil, nil // the request has come again
+		}
+		balance, err := sumOfAmounts(history)
+		if err != nil {
+			return nil, err
+		}
+		if balance < amount {
+			return nil, errors.New("the balance is too low")
+		}
+		return []client.NewEvent{{Stream: account, Name: "Moved", Payload: withAmount(-amount), ID: id}}, nil
+	}
+	_, _, err := db.DecideStream(ctx, client.StreamID{ID: account}, decision)
+	return err
+}
+
+type name struct{ First, Last string }
+
+// upcast returns the data of a Registered event, in the newest schema.
+func upcast(e client.Event) (n name, err error) {
+	metadata := struct{ Schema int }{Schema: 1}
+	if len(e.Metadata) > 0 {
+		if err := json.Unmarshal(e.Metadata, &metadata); err != nil {
+			return name{}, err
+		}
+	}
+	switch metadata.Schema {
+	case 1:
+		var old struct{ Name string }
+		err = json.Unmarshal(e.Payload, &old)
+		n.First, n.Last, _ = strings.Cut(old.Name, " ")
+	case 2:
+		err = json.Unmarshal(e.Payload, &n)
+	default:
+		err = fmt.Errorf("event %s has the unknown schema %d: deploy its readers first", e.ID, metadata.Schema)
+	}
+	return n, err
+}
+
+func sell(ctx context.Context, db *client.Client, order string, seats ...int) (bool, error) {
+	sold := client.NewEvent{Stream: "{hall}order-" + order, Name: "Sold"}
+	anySeat := client.Query{Prefixes: []string{"{hall}"}}
+	for _, seat := range seats {
+		tag := fmt.Sprint("seat:", seat)
+		sold.Tags = append(sold.Tags, tag)
+		anySeat.Items = append(anySeat.Items, client.QueryItem{Names: []string{"Sold"}, Tags: []string{tag}})
+	}
+	placed, _, err := db.Decide(ctx, "{hall}", anySeat, unlessFound(sold))
+	return len(placed) > 0, err
+}
+
+// A readModel is a number. A real one has tables of its own, and stores its position in the same transaction as its
+// rows.
+type readModel struct {
+	numberOf func([]client.Event) (int, error)
+	total    int
+	position string
+}
+
+func (m *readModel) catchUp(ctx context.Context, db *client.Client) error {
+	for page, err := range db.Pages(ctx, client.All().Prefix("sale-").UntilEnd(), m.position) {
+		if err != nil {
+			return err
+		}
+		n, err := m.numberOf(page.Events)
+		if err != nil {
+			return err
+		}
+		m.total += n
+		m.position = page.Position
+	}
+	return nil
+}
+
+func (m *readModel) canReplace(other *readModel) (bool, error) {
+	if other.position == client.Start {
+		return true, nil
+	}
+	return client.Reached(m.position, other.position)
+}
+
+func register(ctx context.Context, db *client.Client, user int, email string) (bool, error) {
+	mac := hmac.New(sha256.New, []byte(secret))
+	mac.Write([]byte(strings.ToLower(email)))
+	tags := []string{fmt.Sprintf("email:%x", mac.Sum(nil))}
+	contact, err := json.Marshal(map[string]string{"email": email})
+	if err != nil {
+		return false, err
+	}
+	sameAddress := client.Query{Prefixes: []string{"{trials}"}, Items: []client.QueryItem{{Tags: tags}}}
+	placed, _, err := db.Decide(ctx, "{trials}", sameAddress, unlessFound(
+		client.NewEvent{Stream: fmt.Sprint("{trials}user-", user), Name: "TrialStarted", Tags: tags},
+		client.NewEvent{Stream: fmt.Sprint("{trials}personal-", user), Name: "ContactGiven", Payload: contact},
+	))
+	return len(placed) > 0, err
+}
+
+func deletePersonalData(ctx context.Context, db *client.Client, user int) (client.Trimmed, error) {
+	return db.Trim(ctx, client.StreamID{ID: fmt.Sprint("{trials}personal-", user)}, 0)
+}
+
+// unlessFound returns a decision that appends events if its query has found none.
+func unlessFound(events ...client.NewEvent) func([]client.Event) ([]client.NewEvent, error) {
+	return func(found []client.Event) ([]client.NewEvent, error) {
+		if len(found) > 0 {
+			return nil, nil
+		}
+		return events, nil
+	}
+}
+
+func withAmount(amount int) []byte { return fmt.Appendf(nil, `{"amount":%d}`, amount) }
+
+func sumOfAmounts(events []client.Event) (sum int, _ error) {
+	for _, e := range events {
+		var data struct{ Amount int }
+		if err := json.Unmarshal(e.Payload, &data); err != nil {
+			return 0, err
+		}
+		sum += data.Amount
+	}
+	return sum, nil
+}
+
+func main() {
+	address := flag.String("address", "127.0.0.1:9090", "where the server listens")
+	flag.Parse()
+	ctx := context.Background()
+	db := must(client.New(client.Options{Addr: *address, Strict: true}))
+	defer db.Close()
+	read := func(stream string) (events []client.Event) {
+		for e, err := range db.ScanStream(ctx, stream, client.ScanOptions{}) {
+			events = append(events, must(e, err))
+		}
+		return events
+	}
+
+	must(db.Append(ctx, client.NewEvent{Stream: "account-1", Name: "Moved", Payload: withAmount(100)}))
+	request := uuid.New()
+	check(withdraw(ctx, db, "account-1", 30, request))
+	check(withdraw(ctx, db, "account-1", 30, request))
+	fmt.Println("balance after a repeated request:", must(sumOfAmounts(read("account-1"))))
+
+	must(db.Append(ctx, client.NewEvent{
+		Stream: "person-1", Name: "Registered", Payload: []byte(`{"name":"Ada Lovelace"}`),
+	}))
+	must(db.Append(ctx, client.NewEvent{
+		Stream: "person-2", Name: "Registered", Payload: []byte(`{"first":"Grace","last":"Hopper"}`),
+		Metadata: []byte(`{"schema":2}`),
+	}))
+	for _, e := range append(read("person-1"), read("person-2")...) {
+		fmt.Println("last name:", must(upcast(e)).Last)
+	}
+
+	sale := map[bool]string{true: "sold", false: "refused"}
+	fmt.Println("order a:", sale[must(sell(ctx, db, "a", 1, 2))])
+	fmt.Println("order b:", sale[must(sell(ctx, db, "b", 2, 3))])
+	fmt.Println("order c:", sale[must(sell(ctx, db, "c", 3, 4))])
+
+	count := func(events []client.Event) (int, error) { return len(events), nil }
+	blue := &readModel{numberOf: count, position: client.Start}
+	green := &readModel{numberOf: sumOfAmounts, position: client.Start}
+	answer := map[bool]string{true: "yes", false: "no"}
+	must(db.Append(ctx, client.NewEvent{Stream: "sale-1", Name: "Paid", Payload: withAmount(10)}))
+	must(db.Append(ctx, client.NewEvent{Stream: "sale-2", Name: "Paid", Payload: withAmount(20)}))
+	check(green.catchUp(ctx, db))
+	must(db.Append(ctx, client.NewEvent{Stream: "sale-3", Name: "Paid", Payload: withAmount(30)}))
+	check(blue.catchUp(ctx, db))
+	fmt.Println("green can serve:", answer[must(green.canReplace(blue))])
+	check(green.catchUp(ctx, db))
+	fmt.Println("green can serve:", answer[must(green.canReplace(blue))])
+	fmt.Printf("blue counts %d orders, green sums %d\n", blue.total, green.total)
+
+	trial := map[bool]string{true: "registered", false: "refused"}
+	fmt.Println("user 1:", trial[must(register(ctx, db, 1, "ada@example.com"))])
+	must(deletePersonalData(ctx, db, 1))
+	fmt.Println("events with personal data:", len(read("{trials}personal-1")))
+	fmt.Println("user 2:", trial[must(register(ctx, db, 2, "Ada@example.com"))])
+}
+
+func check(err error) {
+	if err != nil {
+		log.Fatal(err)
+	}
+}
+
+func must[T any](value T, err error) T {
+	check(err)
+	return value
+}

@@ -1,0 +1,160 @@
+package sierradb.examples;
+
+import static java.nio.charset.StandardCharsets.UTF_8;
+
+import com.google.gson.JsonObject;
+import com.google.gson.JsonParser;
+import java.io.PrintStream;
+import java.security.GeneralSecurityException;
+import java.util.Arrays;
+import java.util.HexFormat;
+import java.util.List;
+import java.util.Locale;
+import java.util.UUID;
+import java.util.function.ToIntFunction;
+import java.util.stream.Stream;
+import javax.crypto.Mac;
+import javax.crypto.spec.SecretKeySpec;
+import sierradb.client.Event;
+import sierradb.client.NewEvent;
+import sierradb.client.Page;
+import sierradb.client.Pages;
+import sierradb.client.Position;
+import sierradb.client.Query;
+import sierradb.client.Selection;
+import sierradb.client.SierraDB;
+
+/** The recipes of docs/guides/recipes.md that need a client. */
+public final class Recipes {
+    private static final byte[] SECRET = "a secret of the application".getBytes(UTF_8);
+
+    private Recipes() {
+    }
+
+    static void withdraw(SierraDB db, String account, int amount, UUID request) {
+        NewEvent withdrawal = NewEvent.of(account, "Moved", amount(-amount)).idFrom(request, "withdrawal");
+        db.decideStream(account, history -> {
+            if (history.stream().anyMatch(e -> e.id().equals(withdrawal.id()))) {
+                return List.of(); // the request has come again
+            }
+            if (history.stream().mapToInt(Recipes::amountOf).sum() < amount) {
+                throw new IllegalStateException("the balance is too low");
+            }
+            return List.of(withdrawal);
+        });
+    }
+
+    record Name(String first, String last) {
+    }
+
+    /** Returns the data of a Registered event, in the newest schema. */
+    static Name upcast(Event e) {
+        JsonObject data = json(e.payload());
+        JsonObject metadata = json(e.metadata());
+        int schema = metadata.has("schema") ? metadata.get("schema").getAsInt() : 1;
+        return switch (schema) {
+            case 1 -> {
+                String[] parts = data.get("name").getAsString().split(" ", 2);
+                yield new Name(parts[0], parts.length > 1 ? parts[1] : "");
+            }
+            case 2 -> new Name(data.get("first").getAsString(), data.get("last").getAsString());
+            default -> throw new IllegalStateException(
+                    "event " + e.id() + " has the unknown schema " + schema + ": deploy its readers first");
+        };
+    }
+
+    static boolean sell(SierraDB db, String order, int... seats) {
+        String[] tags = Arrays.stream(seats).mapToObj(seat -> "seat:" + seat).toArray(String[]::new);
+        Query anySeat = new Query(List.of("{hall}"),
+                Stream.of(tags).map(tag -> new Query.Item(List.of("Sold"), List.of(tag))).toList());
+        NewEvent sold = NewEvent.of("{hall}order-" + order, "Sold").tags(tags);
+        return db.decide("{hall}", anySeat, taken -> taken.isEmpty() ? List.of(sold) : List.of()).isPresent();
+    }
+
+    /** A real one has tables of its own, and stores its position in the same transaction as its rows. */
+    static final class ReadModel {
+        private final ToIntFunction<Event> numberOf;
+        private int total;
+        private Position position = Position.START;
+
+        ReadModel(ToIntFunction<Event> numberOf) {
+            this.numberOf = numberOf;
+        }
+
+        void catchUp(SierraDB db) {
+            try (Pages pages = db.pages(Selection.all().prefixes("sale-").untilEnd(), position)) {
+                for (Page page : pages) {
+                    total += page.events().stream().mapToInt(numberOf).sum();
+                    position = page.position();
+                }
+            }
+        }
+
+        boolean canReplace(ReadModel other) {
+            return other.position.equals(Position.START) || position.reached(other.position);
+        }
+    }
+
+    static boolean register(SierraDB db, int user, String email) throws GeneralSecurityException {
+        Mac mac = Mac.getInstance("HmacSHA256");
+        mac.init(new SecretKeySpec(SECRET, "HmacSHA256"));
+        String tag = "email:" + HexFormat.of().formatHex(mac.doFinal(email.toLowerCase(Locale.ROOT).getBytes(UTF_8)));
+        JsonObject contact = new JsonObject();
+        contact.addProperty("email", email);
+        List<NewEvent> events = List.of(NewEvent.of("{trials}user-" + user, "TrialStarted").tags(tag),
+                NewEvent.of("{trials}personal-" + user, "ContactGiven", contact.toString()));
+        Query sameAddress = Query.all().prefixes("{trials}").tags(tag);
+        return db.decide("{trials}", sameAddress, earlier -> earlier.isEmpty() ? events : List.of()).isPresent();
+    }
+
+    static void deletePersonalData(SierraDB db, int user) {
+        db.delete("{trials}personal-" + user);
+    }
+
+    /** Runs all recipes on an empty store. */
+    public static void run(SierraDB db, PrintStream out) throws GeneralSecurityException {
+        db.append(NewEvent.of("account-1", "Moved", amount(100)));
+        UUID request = UUID.randomUUID();
+        withdraw(db, "account-1", 30, request);
+        withdraw(db, "account-1", 30, request);
+        out.println("balance after a repeated request: " + db.read("account-1").mapToInt(Recipes::amountOf).sum());
+
+        db.append(NewEvent.of("person-1", "Registered", "{\"name\":\"Ada Lovelace\"}"));
+        db.append(NewEvent.of("person-2", "Registered", "{\"first\":\"Grace\",\"last\":\"Hopper\"}")
+                .metadata("{\"schema\":2}"));
+        Stream.of("person-1", "person-2").flatMap(db::read).forEach(e -> out.println("last name: " + upcast(e).last()));
+
+        out.println("order a: " + (sell(db, "a", 1, 2) ? "sold" : "refused"));
+        out.println("order b: " + (sell(db, "b", 2, 3) ? "sold" : "refused"));
+        out.println("order c: " + (sell(db, "c", 3, 4) ? "sold" : "refused"));
+
+        ReadModel blue = new ReadModel(e -> 1);
+        ReadModel green = new ReadModel(Recipes::amountOf);
+        db.append(NewEvent.of("sale-1", "Paid", amount(10)));
+        db.append(NewEvent.of("sale-2", "Paid", amount(20)));
+        green.catchUp(db);
+        db.append(NewEvent.of("sale-3", "Paid", amount(30)));
+        blue.catchUp(db);
+        out.println("green can serve: " + (green.canReplace(blue) ? "yes" : "no"));
+        green.catchUp(db);
+        out.println("green can serve: " + (green.canReplace(blue) ? "yes" : "no"));
+        out.println("blue counts " + blue.total + " orders, green sums " + green.total);
+
+        out.println("user 1: " + (register(db, 1, "ada@example.com") ? "registered" : "refused"));
+        deletePersonalData(db, 1);
+        out.println("events with personal data: " + db.read("{trials}personal-1").count());
+        out.println("user 2: " + (register(db, 2, "Ada@example.com") ? "registered" : "refused"));
+    }
+
+    private static String amount(int amount) {
+        return "{\"amount\":" + amount + "}";
+    }
+
+    private static int amountOf(Event e) {
+        return json(e.payload()).get("amount").getAsInt();
+    }
+
+    private static JsonObject json(byte[] text) {
+        return text.length == 0 ? new JsonObject() : JsonParser.parseString(new String(text, UTF_8)).getAsJsonObject();
+    }
+}

@@ -1,0 +1,111 @@
+"""The recipes of docs/guides/recipes.md that need a client. Run it on an empty store: recipes.py localhost:9090"""
+
+import hmac
+import sys
+import uuid
+from collections.abc import Callable
+from dataclasses import dataclass
+
+from sierradb import Event, New, Query, QueryItem, SierraDB, id_from, reached
+
+SECRET = b"a secret of the application"
+
+
+def withdraw(db: SierraDB, account: str, amount: int, request: str) -> None:
+    event_id = id_from(request, "withdrawal")
+
+    def decision(history: list[Event]) -> list[New]:
+        if any(e.id == event_id for e in history):
+            return []  # the request has come again
+        if sum(e.data["amount"] for e in history) < amount:
+            raise ValueError("the balance is too low")
+        return [New(account, "Moved", {"amount": -amount}, id=event_id)]
+
+    db.decide_stream(account, decision)
+
+
+def upcast(e: Event) -> dict[str, str]:
+    """The data of a Registered event, in the newest schema."""
+    schema = (e.metadata or {}).get("schema", 1)
+    if schema == 1:
+        first, _, last = e.data["name"].partition(" ")
+        return {"first": first, "last": last}
+    if schema == 2:
+        return dict(e.data)
+    raise ValueError(f"event {e.id} has the unknown schema {schema}: deploy its readers first")
+
+
+def sell(db: SierraDB, order: str, seats: list[int]) -> bool:
+    tags = [f"seat:{seat}" for seat in seats]
+    any_seat = Query([QueryItem(["Sold"], [tag]) for tag in tags], prefixes=["{hall}"])
+    sold = New(f"{{hall}}order-{order}", "Sold", tags=tags)
+    return db.decide("{hall}", any_seat, lambda taken: [] if taken else [sold]) is not None
+
+
+@dataclass
+class ReadModel:
+    """A real one has tables of its own, and stores its position in the same transaction as its rows."""
+
+    value_of: Callable[[Event], int]
+    total: int = 0
+    position: str | None = None
+
+    def catch_up(self, db: SierraDB) -> None:
+        for page in db.pages(self.position, prefix="sale-", until_end=True):
+            self.total += sum(map(self.value_of, page.events))
+            self.position = page.position
+
+    def can_replace(self, other: "ReadModel") -> bool:
+        return other.position is None or reached(self.position, other.position)
+
+
+def register(db: SierraDB, user: int, email: str) -> bool:
+    tag = "email:" + hmac.new(SECRET, email.lower().encode(), "sha256").hexdigest()
+    events = [
+        New(f"{{trials}}user-{user}", "TrialStarted", tags=[tag]),
+        New(f"{{trials}}personal-{user}", "ContactGiven", {"email": email}),
+    ]
+    same_address = Query([QueryItem(tags=[tag])], prefixes=["{trials}"])
+    return db.decide("{trials}", same_address, lambda earlier: [] if earlier else events) is not None
+
+
+def delete_personal_data(db: SierraDB, user: int) -> None:
+    db.trim(f"{{trials}}personal-{user}", keep=0)
+
+
+def main(db: SierraDB) -> None:
+    db.append("account-1", "Moved", {"amount": 100})
+    request = str(uuid.uuid4())
+    for _ in range(2):
+        withdraw(db, "account-1", 30, request)
+    print("balance after a repeated request:", sum(e.data["amount"] for e in db.read("account-1")))
+
+    db.append("person-1", "Registered", {"name": "Ada Lovelace"})
+    db.append("person-2", "Registered", {"first": "Grace", "last": "Hopper"}, metadata={"schema": 2})
+    for e in [*db.read("person-1"), *db.read("person-2")]:
+        print("last name:", upcast(e)["last"])
+
+    for order, seats in ("a", [1, 2]), ("b", [2, 3]), ("c", [3, 4]):
+        print(f"order {order}:", "sold" if sell(db, order, seats) else "refused")
+
+    blue = ReadModel(lambda e: 1)
+    green = ReadModel(lambda e: int(e.data["amount"]))
+    db.append("sale-1", "Paid", {"amount": 10})
+    db.append("sale-2", "Paid", {"amount": 20})
+    green.catch_up(db)
+    db.append("sale-3", "Paid", {"amount": 30})
+    blue.catch_up(db)
+    print("green can serve:", "yes" if green.can_replace(blue) else "no")
+    green.catch_up(db)
+    print("green can serve:", "yes" if green.can_replace(blue) else "no")
+    print(f"blue counts {blue.total} orders, green sums {green.total}")
+
+    print("user 1:", "registered" if register(db, 1, "ada@example.com") else "refused")
+    delete_personal_data(db, 1)
+    print("events with personal data:", len(list(db.read("{trials}personal-1"))))
+    print("user 2:", "registered" if register(db, 2, "Ada@example.com") else "refused")
+
+
+if __name__ == "__main__":
+    with SierraDB(sys.argv[1], strict=True) as client:
+        main(client)

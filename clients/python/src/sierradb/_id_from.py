@@ -1,0 +1,21 @@
+"""Event ids that are derived from their cause."""
+
+import hashlib
+import uuid
+
+
+def id_from(cause: str | uuid.UUID, purpose: str) -> str:
+    """An event id that is the same each time a cause is handled, so that the event is stored once. `cause` is the id of
+    the event or request that leads to the new event, and `purpose` a text that differs for each event of one cause. The
+    clients in all languages return the same id."""
+    if not isinstance(purpose, str):
+        raise TypeError(f'purpose is a {type(purpose).__name__}, expected a text such as "invoice"')
+    try:
+        cause = uuid.UUID(str(cause))
+    except ValueError:
+        raise ValueError(
+            f"cause is {cause!r}, expected a UUID such as event.id: for another key, pass a fixed UUID as the cause, "
+            "and make the key a part of the purpose"
+        ) from None
+    digest = hashlib.md5(f"{purpose} {cause}".encode(), usedforsecurity=False).digest()
+    return str(uuid.UUID(bytes=digest, version=3))

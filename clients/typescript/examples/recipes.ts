@@ -1,0 +1,114 @@
+/** The recipes of docs/guides/recipes.md that need a client. Run it on an empty store: node recipes.js localhost:9090 */
+import { createHmac, randomUUID } from 'node:crypto';
+import { idFrom, reached, SierraDB, type Event } from 'sierradb';
+
+type Amount = { amount: number };
+type Name = { first: string; last: string };
+
+const secret = 'a secret of the application';
+const amountOf = (e: Event): number => (e.data as Amount).amount;
+const balanceOf = (history: Event[]): number => history.reduce((sum, e) => sum + amountOf(e), 0);
+
+async function withdraw(db: SierraDB, account: string, amount: number, request: string): Promise<void> {
+  const id = idFrom(request, 'withdrawal');
+  await db.decideStream(account, (history) => {
+    if (history.some((e) => e.id === id)) return []; // the request has come again
+    if (balanceOf(history) < amount) throw new Error('the balance is too low');
+    return [{ stream: account, name: 'Moved', data: { amount: -amount }, id }];
+  });
+}
+
+/** The data of a Registered event, in the newest schema. */
+function upcast(e: Event): Name {
+  const schema = (e.metadata as { schema?: number } | undefined)?.schema ?? 1;
+  if (schema === 1) {
+    const [first = '', ...rest] = (e.data as { name: string }).name.split(' ');
+    return { first, last: rest.join(' ') };
+  }
+  if (schema === 2) return e.data as Name;
+  throw new Error(`event ${e.id} has the unknown schema ${schema}: deploy its readers first`);
+}
+
+async function sell(db: SierraDB, order: string, seats: number[]): Promise<boolean> {
+  const tags = seats.map((seat) => `seat:${seat}`);
+  const anySeat = { prefixes: ['{hall}'], items: tags.map((tag) => ({ names: ['Sold'], tags: [tag] })) };
+  const sold = { stream: `{hall}order-${order}`, name: 'Sold', tags };
+  return (await db.decide('{hall}', anySeat, (taken) => (taken.length > 0 ? [] : [sold]))) !== undefined;
+}
+
+/** A real one has tables of its own, and stores its position in the same transaction as its rows. */
+class ReadModel {
+  total = 0;
+  position: string | undefined;
+
+  constructor(readonly numberOf: (e: Event) => number) {}
+
+  async catchUp(db: SierraDB): Promise<void> {
+    for await (const page of db.pages(this.position, { prefix: 'sale-', untilEnd: true })) {
+      for (const e of page.events) this.total += this.numberOf(e);
+      this.position = page.position;
+    }
+  }
+
+  canReplace(other: ReadModel): boolean {
+    return other.position === undefined || reached(this.position, other.position);
+  }
+}
+
+async function register(db: SierraDB, user: number, email: string): Promise<boolean> {
+  const tags = [`email:${createHmac('sha256', secret).update(email.toLowerCase()).digest('hex')}`];
+  const events = [
+    { stream: `{trials}user-${user}`, name: 'TrialStarted', tags },
+    { stream: `{trials}personal-${user}`, name: 'ContactGiven', data: { email } },
+  ];
+  const sameAddress = { prefixes: ['{trials}'], items: [{ tags }] };
+  return (await db.decide('{trials}', sameAddress, (earlier) => (earlier.length > 0 ? [] : events))) !== undefined;
+}
+
+async function deletePersonalData(db: SierraDB, user: number): Promise<void> {
+  await db.trim(`{trials}personal-${user}`, { keep: 0 });
+}
+
+async function eventsOf(db: SierraDB, stream: string): Promise<Event[]> {
+  const events: Event[] = [];
+  for await (const e of db.read(stream)) events.push(e);
+  return events;
+}
+
+async function main(db: SierraDB): Promise<void> {
+  await db.append('account-1', 'Moved', { amount: 100 });
+  const request = randomUUID();
+  await withdraw(db, 'account-1', 30, request);
+  await withdraw(db, 'account-1', 30, request);
+  console.log(`balance after a repeated request: ${balanceOf(await eventsOf(db, 'account-1'))}`);
+
+  await db.append('person-1', 'Registered', { name: 'Ada Lovelace' });
+  await db.append('person-2', 'Registered', { first: 'Grace', last: 'Hopper' }, { metadata: { schema: 2 } });
+  for (const person of ['person-1', 'person-2']) {
+    for await (const e of db.read(person)) console.log('last name:', upcast(e).last);
+  }
+
+  for (const [order, seats] of Object.entries({ a: [1, 2], b: [2, 3], c: [3, 4] })) {
+    console.log(`order ${order}:`, (await sell(db, order, seats)) ? 'sold' : 'refused');
+  }
+
+  const blue = new ReadModel(() => 1);
+  const green = new ReadModel(amountOf);
+  await db.append('sale-1', 'Paid', { amount: 10 });
+  await db.append('sale-2', 'Paid', { amount: 20 });
+  await green.catchUp(db);
+  await db.append('sale-3', 'Paid', { amount: 30 });
+  await blue.catchUp(db);
+  console.log('green can serve:', green.canReplace(blue) ? 'yes' : 'no');
+  await green.catchUp(db);
+  console.log('green can serve:', green.canReplace(blue) ? 'yes' : 'no');
+  console.log(`blue counts ${blue.total} orders, green sums ${green.total}`);
+
+  console.log('user 1:', (await register(db, 1, 'ada@example.com')) ? 'registered' : 'refused');
+  await deletePersonalData(db, 1);
+  console.log(`events with personal data: ${(await eventsOf(db, '{trials}personal-1')).length}`);
+  console.log('user 2:', (await register(db, 2, 'Ada@example.com')) ? 'registered' : 'refused');
+}
+
+const client = new SierraDB(process.argv[2], { strict: true });
+void main(client).finally(() => client.close());

@@ -1,0 +1,18 @@
+import { createHash } from 'node:crypto';
+
+/**
+ * An event id that is the same each time a cause is handled, so that the event is stored once. `cause` is the id of the event
+ * or request that leads to the new event, and `purpose` a text that differs for each event of one cause. The clients in all
+ * languages return the same id.
+ */
+export function idFrom(cause: string, purpose: string): string {
+  if (typeof purpose !== 'string') throw new TypeError("purpose must be a text, such as 'invoice'");
+  if (typeof cause !== 'string' || !/^[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}$/i.test(cause)) {
+    throw new TypeError(`cause is ${String(cause)}, expected a UUID such as event.id: for another key, pass a fixed UUID as the ` +
+      'cause, and make the key a part of the purpose');
+  }
+  const id = createHash('md5').update(`${purpose} ${cause.toLowerCase()}`).digest();
+  id[6] = (id[6]! & 0x0f) | 0x30; // version 3
+  id[8] = (id[8]! & 0x3f) | 0x80; // the variant of RFC 9562
+  return id.toString('hex').replace(/^(.{8})(.{4})(.{4})(.{4})/, '$1-$2-$3-$4-');
+}
