@@ -46,7 +46,7 @@ func (w *runner) slowDownDisk() bool {
 	}
 	w.Violate(w.checkSlowLeader(slow, began))
 	if len(w.Machines) == 3 && len(w.Members) == 3 && !w.IsSpread() && !w.Over() && w.Rand.Chance(1, 2) {
-		w.Violate(w.electWithSlowDisk(slow))
+		w.Violate(w.electWithSlowDisk(slow, probes[0]))
 	}
 	slow.SyncsWait = 0
 	w.RunUntil(w.Sched.Now()+world.ServeMax, w.ClientsDone)
@@ -56,11 +56,14 @@ func (w *runner) slowDownDisk() bool {
 
 // electWithSlowDisk kills the leader of bucket 0. The next one needs the vote of the slow node, which takes longer than
 // an election timeout.
-func (w *runner) electWithSlowDisk(slow *world.Machine) *model.Violation {
+func (w *runner) electWithSlowDisk(slow *world.Machine, p *probe) *model.Violation {
 	leader := w.LeaderOf(0)
 	if leader == slow {
 		return nil
 	}
+	w.Net.Isolate(slow.Index, w.Sched.Now()+actor.Second) // it misses an append, and so can't be elected itself
+	p.advance()
+	w.Pass(actor.Second / 2)
 	leader.Kill("so that the next leader needs a slow disk")
 	hasSuccessor := func() bool { return w.LeaderOf(0) != leader }
 	w.RunUntil(w.Sched.Now()+slowElectionMax, hasSuccessor)
