@@ -6,7 +6,7 @@ import "sierradb/core/event"
 var EPScan = Module{
 	Spec: Spec{
 		Name:    "EPSCAN",
-		Usage:   "<partition> <start_sequence> <end_sequence> [COUNT <count>]",
+		Usage:   "<partition> <start_sequence> <end_sequence> " + usageFilter + " [COUNT <count>]",
 		Summary: "Read a range of a partition's events, by sequence.",
 		Group:   "partition",
 		Flags:   Read,
@@ -15,16 +15,29 @@ var EPScan = Module{
 			argPartition,
 			{Name: "start_sequence", Type: "string", About: "sequence to begin with; - for the first, + for the last"},
 			{Name: "end_sequence", Type: "string", About: "sequence to end with; + for the last, - for the first"},
+			argPrefixes,
+			argEvents,
+			argFilterTags,
+			argOr,
 			argCount,
 		},
-		Notes: []string{
+		Notes: append([]string{
 			"Both ends are inclusive. If the start is above the end, the range is empty.",
+			"With a filter, EPSCAN returns the last events that match, newest first. The range must then go backwards, " +
+				"as `+ -` does; EPREAD reads forward. The reply has next_sequence, which is one above the highest sequence " +
+				"that was searched. That of the first page is the FROM of a [condition](#etappend) on these events. While " +
+				"has_more is true, the reply also has next_start, and the range of the next page is `<next_start> -`. As " +
+				"with EPREAD, a page may be empty, and has_more may be true although no further event matches.",
 			noteBackwards,
 			notePages,
+		}, notesFilter...),
+		Returns: "A map with has_more and events, and with a filter next_sequence and next_start. " + returnsEvent,
+		Examples: []string{
+			"EPSCAN 31 100 200 COUNT 50", "EPSCAN 550e8400-e29b-41d4-a716-446655440000 - + COUNT 100",
+			"EPSCAN {shop} + - PREFIX {shop} TAG invoice COUNT 1",
 		},
-		Returns:  "A map with has_more and events. " + returnsEvent,
-		Examples: []string{"EPSCAN 31 100 200 COUNT 50", "EPSCAN 550e8400-e29b-41d4-a716-446655440000 - + COUNT 100"},
-		Errors:   inTableOrder([]Code{Syntax, InvalidArg}, readErrors),
+		Errors:  inTableOrder([]Code{Syntax, InvalidArg}, readErrors),
+		History: []Change{{"0.5.0", "Added PREFIX, EVENTS, TAG and OR."}},
 	},
 	New: func() Command { return new(epscan) },
 }
@@ -40,20 +53,29 @@ type epscan struct {
 	batch    Page
 }
 
-var epscanOptions = Keywords{"COUNT"}
+var epscanOptions = Keywords{"COUNT", "PREFIX", "EVENTS", "TAG", "OR"}
+
+var errForwardFilter = Errorf(Syntax, "EPSCAN takes a filter only with a backward range, which starts with + or ends "+
+	"with -: to read forward, use EPREAD <partition> FROM <sequence> with the filter")
 
 func (c *epscan) Parse(a *Args) error {
 	c.hasCount, c.batch = false, Page{}
 	c.req = event.Query{Selection: event.Selection{Kind: event.ScanPartition, Partition: a.Partition()}, Sink: &c.batch}
 	a.Bounds("sequence", &c.req.Selection)
-	for a.Option(epscanOptions) {
+	for a.filteredOption(epscanOptions, &c.req.Filter) {
 		c.req.Limit, c.hasCount = a.Count(), true
+	}
+	if c.req.Filter != nil && !c.req.Reverse {
+		a.Fail(errForwardFilter)
 	}
 	return a.End()
 }
 
 func (c *epscan) Run(call *Call) {
-	if c.req.From > c.req.To {
+	if c.req.Filter != nil { // even for an empty range, only the store knows next_sequence
+		c.req.From = min(c.req.From, event.NoVersion)
+		c.batch.position = nextSequenceMax + nextStartMax
+	} else if c.req.From > c.req.To {
 		replyEmptyBatch(call)
 		return
 	}

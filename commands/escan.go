@@ -52,7 +52,7 @@ const noteBackwards = "A range that starts with + or ends with - is read backwar
 const notePages = "has_more says whether the range has more events after the last one returned. While it is " +
 	"true, continue from there. COUNT has no upper limit, but a page ends before it would exceed reply.max_bytes. A " +
 	"page with a position or next_sequence may be empty although has_more is true, because the node has skipped " +
-	"many trimmed or filtered events; continue from that position or sequence. Any other page has at least one " +
+	"many trimmed or filtered events; continue from where the reply says. Any other page has at least one " +
 	"event, unless there is none or COUNT is 0. A page that meets an error after some events ends with has_more, " +
 	"and the next read gets the error if it persists."
 

@@ -6,7 +6,8 @@ import (
 	"sierradb/core/event"
 )
 
-// What EPREAD and EPSUB have in common to choose events by stream, name and tag, and all four reads to begin at a time.
+// What EPREAD, EPSUB and EPSCAN have in common to choose events by stream, name and tag, and what the reads and
+// subscriptions share to begin at a time.
 
 const (
 	usageEvents       = "[EVENTS <event_name>[,<event_name> ...]]"

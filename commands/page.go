@@ -26,8 +26,11 @@ type Page struct {
 // length, and first_version.
 const headRoom = 96
 
-// nextSequenceMax is what next_sequence adds to the header.
-const nextSequenceMax = len("+next_sequence\r\n:9223372036854775807\r\n")
+// nextSequenceMax and nextStartMax are what next_sequence and next_start add to the header.
+const (
+	nextSequenceMax = len("+next_sequence\r\n:9223372036854775807\r\n")
+	nextStartMax    = len("+next_start\r\n:9223372036854775807\r\n")
+)
 
 // Begin starts an empty reply to c.
 func (b *Page) Begin(c *Call) {
@@ -119,6 +122,10 @@ func (b *Page) End(q *event.Query) {
 	if q.First > 0 {
 		pairs++
 	}
+	searchesBackward := q.Filter != nil && q.Reverse && q.Pull == nil
+	if searchesBackward && q.More {
+		pairs++
+	}
 	if b.packed.enabled {
 		pairs += b.packed.pairs() - 1
 	}
@@ -138,6 +145,8 @@ func (b *Page) End(q *event.Query) {
 	if q.Pull != nil {
 		head = resp3.AppendSimple(head, "position")
 		head = resp3.AppendBulkString(head, q.Pull.Next.String())
+	} else if searchesBackward {
+		head = appendSearched(head, q)
 	} else if q.Filter != nil {
 		head = resp3.AppendUint(resp3.AppendSimple(head, "next_sequence"), q.Next)
 	}
@@ -154,6 +163,19 @@ func (b *Page) End(q *event.Query) {
 	if resumes {
 		c.buf = appendLost(c.buf, c.proto, q.Pull.Lost)
 	}
+}
+
+// appendSearched appends the fields that say which sequences a backward scan with a filter has searched.
+func appendSearched(dst []byte, q *event.Query) []byte {
+	var end uint64
+	if q.Found {
+		end = q.Last + 1
+	}
+	dst = resp3.AppendUint(resp3.AppendSimple(dst, "next_sequence"), end)
+	if q.More {
+		dst = resp3.AppendUint(resp3.AppendSimple(dst, "next_start"), q.Next)
+	}
+	return dst
 }
 
 // lostSize returns the most bytes that the field lost takes in the reply.

@@ -54,7 +54,7 @@ func (c *Call) copyRequest() {
 
 // scansAsPage reports whether the store serves a scan as it does EPREAD, which has no upper bound.
 func scansAsPage(q *event.Query) bool {
-	return (q.Kind == event.ScanStream || q.Kind == event.ScanPartition) && (q.Wait || q.Filter != nil)
+	return (q.Kind == event.ScanStream || q.Kind == event.ScanPartition) && !q.Reverse && (q.Wait || q.Filter != nil)
 }
 
 // cloneSources returns a deep copy: a replica may still read the sources of a query that is done.

@@ -56,6 +56,13 @@ func (b *Bucket) Candidates(
 	return b.index.Candidates(dst, p, f, from, limit, lookups)
 }
 
+// CandidatesBefore is Candidates in descending order: see [index.Index.CandidatesBefore].
+func (b *Bucket) CandidatesBefore(
+	dst []uint64, p event.PartitionID, f *event.Filter, from, before uint64, limit int, lookups *int,
+) (_ []uint64, lowest uint64, err error) {
+	return b.index.CandidatesBefore(dst, p, f, from, before, limit, lookups)
+}
+
 // SortStreams makes the list of streams ready for Streams, in steps of n streams. It returns true once that is done.
 func (b *Bucket) SortStreams(n int) bool { return b.index.SortStreams(n) }
 

@@ -82,7 +82,7 @@ type Query struct {
 	AtEnd        bool              // for Subscribe with Behind: as Pull.Latest
 	Since        int64             // for Subscribe with Behind: as Pull.Since
 	Pull         *Pull             // for PullEvents
-	Filter       *Filter           // for Subscribe, PullEvents and ascending scans of a partition
+	Filter       *Filter           // for Subscribe, PullEvents and scans of a partition
 	Kill         *ClientFilter     // for KillClients
 	Change       *placement.Change // for ChangeCluster
 	Deletion     *Deletion         // for Delete
@@ -91,10 +91,10 @@ type Query struct {
 	// Err and the fields below it are the result.
 	Err     error
 	Found   bool          // GetEvent, LastVersion, LastSequence: the event, or any event, exists
-	Last    uint64        // LastVersion, LastSequence
+	Last    uint64        // LastVersion, LastSequence; if Found, where a Reverse scan with Filter has begun
 	More    bool          // PullEvents, scans, ListStreams: more follows, though Filter may reject it
 	First   uint64        // reads of one stream: its first version that is not trimmed
-	Next    uint64        // a scan with Filter: the sequence to go on from
+	Next    uint64        // a scan with Filter: the sequence to go on from; with Reverse only if More
 	Buckets []BucketState // surveys: a state for each bucket
 	Memory  MemoryState   // surveys
 	Cluster *Cluster      // SurveyCluster

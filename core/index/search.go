@@ -19,6 +19,11 @@ func (x *Index) Candidates(
 	s := &x.search
 	s.begin(x, p, f, from, lookups)
 	defer s.finish()
+	return s.run(dst, limit)
+}
+
+// run appends at most limit candidates to dst. All candidates below next are among them.
+func (s *search) run(dst []uint64, limit int) (_ []uint64, next uint64, err error) {
 	for limit += len(dst); ; {
 		lowest := &s.items[0]
 		for i := range s.items {
@@ -37,7 +42,7 @@ func (x *Index) Candidates(
 					it.at, it.agreed = next+1, 0
 				}
 			}
-		case *lookups <= 0:
+		case *s.lookups <= 0:
 			return dst, next, nil
 		default:
 			if err := s.advance(lowest); err != nil {
@@ -52,7 +57,7 @@ func (x *Index) Candidates(
 type search struct {
 	x       *Index
 	p       event.PartitionID
-	end     uint64 // the next sequence of p
+	end     uint64 // the sequence before which the search ends
 	lookups *int
 	probes  int // of bloom filters and tables, which have not been counted as a lookup yet
 

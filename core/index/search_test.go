@@ -257,3 +257,60 @@ func TestAddTerms_NoAllocations(t *testing.T) {
 		t.Errorf("%v allocations for an event", n)
 	}
 }
+
+// TestCandidatesBefore_Exact: the candidates are the last events that match, however the search is cut into pieces.
+func TestCandidatesBefore_Exact(t *testing.T) {
+	rapid.Check(t, func(t *rapid.T) {
+		x := newTagged(t, rapid.SampledFrom([]int{0, 60, 300}).Draw(t, "events of a table"))
+		for range rapid.IntRange(0, 6).Draw(t, "bursts") {
+			tags := rapid.SampledFrom([][]string{nil, {"x"}, {"y"}, {"x", "y"}}).Draw(t, "tags")
+			for range rapid.SampledFrom([]int{1, 2, 16, 30, 130}).Draw(t, "events") {
+				x.add(0, "a-", "A", tags...)
+			}
+		}
+		f := rapid.SampledFrom([]*event.Filter{
+			{}, {Tags: []string{"x"}}, {Prefix: "a-", Tags: []string{"x", "y"}},
+			{Tags: []string{"x"}, OtherItems: []event.FilterItem{{Tags: []string{"y"}}}},
+		}).Draw(t, "filter")
+		before := rapid.Uint64Range(0, uint64(len(x.events))).Draw(t, "before")
+		from := rapid.Uint64Range(0, before).Draw(t, "from")
+		var got, want []uint64
+		for _, ev := range slices.Backward(x.events[from:before]) {
+			if f.Wants(&ev) {
+				want = append(want, uint64(ev.Sequence))
+			}
+		}
+		limit, budget := rapid.IntRange(1, 40).Draw(t, "limit"), rapid.SampledFrom([]int{2, 1000}).Draw(t, "lookups")
+		for before > from {
+			lookups := budget
+			more, lowest, err := x.CandidatesBefore(nil, 0, f, from, before, limit, &lookups)
+			if err != nil || len(more) > limit || lowest < from || lowest > before {
+				t.Fatalf("%d candidates from %d on: %v", len(more), lowest, err)
+			}
+			if lowest == before {
+				budget *= 2
+			}
+			got = append(got, more...)
+			before = lowest
+		}
+		if !slices.Equal(got, want) {
+			t.Fatalf("got %v, want %v", got, want)
+		}
+	})
+}
+
+// TestCandidatesBefore_BoundedWork: many events match, and many more lie between the last of them and the end.
+func TestCandidatesBefore_BoundedWork(t *testing.T) {
+	const matching, events = 8000, 12_000
+	x := newTagged(t, 5000)
+	for i := range events {
+		x.add(0, "a-", "A", []string{"x", "y"}[min(i/matching, 1)])
+	}
+	for tag, want := range map[string]uint64{"x": matching - 1, "y": events - 1} {
+		lookups := 40 // a forward search takes one for each run of 128 events
+		found, _, err := x.CandidatesBefore(nil, 0, &event.Filter{Tags: []string{tag}}, 0, events, 1, &lookups)
+		if err != nil || !slices.Equal(found, []uint64{want}) {
+			t.Errorf("tag %s: got %v and %v, want %d", tag, found, err, want)
+		}
+	}
+}

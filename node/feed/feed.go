@@ -64,6 +64,11 @@ type Log interface {
 	Candidates(
 		dst []uint64, p event.PartitionID, f *event.Filter, from uint64, limit int, lookups *int,
 	) (_ []uint64, next uint64, err error)
+	// CandidatesBefore does the same downwards from before, which it excludes, to from. All events from lowest on that
+	// the filter wants are among the sequences.
+	CandidatesBefore(
+		dst []uint64, p event.PartitionID, f *event.Filter, from, before uint64, limit int, lookups *int,
+	) (_ []uint64, lowest uint64, err error)
 	// PositionOf is where the first event of an applied transaction is.
 	PositionOf(index uint64) segment.Position
 }
@@ -89,7 +94,7 @@ type Feed struct {
 	indexCorruption error // that a search has found, until corrupt is told
 
 	woken  []*Subscriber      // scratch of Wake, empty outside of it
-	span   []segment.Position // scratch of locateCandidates
+	span   []segment.Position // scratch of locateCandidates and locateEach
 	spares []*ahead           // for reuse
 }
 

@@ -98,11 +98,27 @@ func (r *Reader) fits(q *question, m *wire.Reply) bool {
 		}
 	case q.lookup.Kind == event.GetEvent && m.Found && len(m.Events) != 1:
 		return false
+	case q.lookup.Kind == event.ScanPartition && len(m.Next) > 0 && !fitsBackwardSearch(q.lookup, m):
+		return false
 	}
 	if m.Preview != nil && (int(m.PreviewSource) >= sources || len(m.Events) > 0 || !m.Broken) {
 		return false
 	}
 	return !slices.ContainsFunc(m.Events, func(e wire.Located) bool { return int(e.Source) >= sources })
+}
+
+// fitsBackwardSearch says whether the sequences in a reply descend within the range of a scan: see [replica.Lookup].
+func fitsBackwardSearch(l *replica.Lookup, m *wire.Reply) bool {
+	last := len(m.Next) - 1
+	if !l.Reverse || l.Filter == nil || len(m.Events) > last || m.Next[0] > min(l.To, m.Last) || m.Next[last] < l.From {
+		return false
+	}
+	for i := 1; i < last; i++ {
+		if m.Next[i] >= m.Next[i-1] {
+			return false
+		}
+	}
+	return last == 0 || m.Next[last] <= m.Next[last-1]
 }
 
 // answer fills in the request behind a question as a replica does, and sends it back. size is that of the reply.
@@ -136,6 +152,7 @@ func (r *Reader) answer(env *actor.Env, q *question, m *wire.Reply, size int) {
 	case l.Kind == replica.CountExcess:
 		l.Next = m.Next
 	case l.Kind != event.Subscribe:
+		l.Next = m.Next
 		r.eachEvent(m, func(_ *wire.Located, p segment.Position) { l.Positions = append(l.Positions, p) })
 	case l.Err == nil:
 		l.Subscriber = new(feed.Subscriber)

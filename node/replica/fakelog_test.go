@@ -266,6 +266,13 @@ func (l *fakeLog) Candidates(
 	return dst, uint64(l.next[p]), nil
 }
 
+// CandidatesBefore searches nothing, so that the events are read one by one.
+func (l *fakeLog) CandidatesBefore(
+	dst []uint64, _ event.PartitionID, _ *event.Filter, _, before uint64, _ int, _ *int,
+) ([]uint64, uint64, error) {
+	return dst, before, nil
+}
+
 func (l *fakeLog) IsGivenUp(segment.Position) bool { return false }
 
 func (l *fakeLog) PositionOf(index uint64) segment.Position {

@@ -22,6 +22,10 @@ import (
 //
 // The same struct, or block, goes to the replica and comes back with the answer filled in. A scan sends the block again
 // for each further piece, with the last answer still in it; any other query begins with a block that holds no answer.
+//
+// A backward scan of a partition may have a Filter, by which the replica may skip events. If it does, Next has the
+// sequence of each position, and then the lowest sequence that was searched. Another node may send fewer positions than
+// it has found. Next must be empty when such a scan is sent.
 type Lookup struct {
 	Owner any // for the asker's own use; the replica does not touch it
 	event.Selection
@@ -372,6 +376,12 @@ func (r *Replica) lookUp(env *actor.Env, from actor.ID, l *Lookup) {
 	begin, to := max(l.From, l.First), min(l.To, l.Last)
 	if l.Limit <= 0 || !l.Found || begin > to {
 		return
+	}
+	if l.Kind == event.ScanPartition && l.Reverse && l.Filter != nil {
+		l.Positions, l.Next = r.feed.LocateBackward(env, l.Positions, l.Partition, l.Filter, begin, to, l.Limit)
+		if l.Next != nil {
+			return
+		}
 	}
 	var lost error
 	switch l.Kind {

@@ -100,7 +100,7 @@ type Ask struct {
 	FetchBytes int
 	// PreviewAbove, with FetchBytes, asks for a Reply.Preview if the first frame has more bytes; 0: the frame is wanted.
 	PreviewAbove int
-	// Filter lets a subscriber skip events. An older read server ignores it, and sends all.
+	// Filter lets a subscriber or a backward scan skip events. An older read server ignores it, and sends all.
 	Filter *event.Filter
 	// Resume and BeforeRestore are those of a replica.Lookup. An older read server ignores them, and refuses the place.
 	Resume, BeforeRestore bool

@@ -327,7 +327,7 @@ var sites = []Site{
 	{"replica/move-when-level", "the preferred replica is not given the leadership while it lacks any entry"},
 	{"replica/postpone-apply", "even a short apply gets a turn of its own"},
 	{"replica/resend", "appends are forwarded again although the leader was not silent"},
-	{"replica/short-search", "the search for a condition may take only three lookups"},
+	{"replica/short-search", "a search for a condition or for the last events may take only three lookups"},
 	{"replica/short-turn", "the appends behind one with a condition wait for the next turn of the replica"},
 	{"replica/small-batch", "what was queued together is proposed in several batches"},
 	{"replica/sort-few-streams", "one stream is sorted at a time for a list"},

@@ -73,6 +73,8 @@ var properties = []Property{
 	{"D3 cut for good", "The journal has nothing that was cut from a segment, so that no redo brings it back."},
 	{"D3 gapless", "Entries, sequences of a partition and versions of a stream are numbered without a gap."},
 	{"D3 immutable", "An entry that was visible comes back with the same bytes in every later life of the node."},
+	{"D3 last", "A backward read with a filter shows each matching event among the sequences that it claims to have " +
+		"searched, up to the end of the log."},
 	{"D3 namesakes", "A stream that is named without a key is taken for empty only if no stream with its id lives " +
 		"under a key, and refused only then."},
 	{"D3 positions", "Whoever goes on from a position that the store has handed out gets the events behind it, " +

@@ -65,8 +65,13 @@ func (p *page) pass(env *actor.Env, ev *event.Event) bool {
 		p.full = true
 		return false
 	}
-	p.passed += passedEach + len(ev.Tags) + len(ev.Metadata) + len(ev.Payload)
+	p.passed += passingCost(ev)
 	return true
+}
+
+// passingCost is what an event that is passed over counts towards PassedMax.
+func passingCost(ev *event.Event) int {
+	return passedEach + len(ev.Tags) + len(ev.Metadata) + len(ev.Payload)
 }
 
 // hasPassedEnough reports whether the page has reached PassedMax or passingMax.

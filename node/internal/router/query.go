@@ -27,7 +27,9 @@ type activeQuery struct {
 	piece     int    // at most so many events are located at a time
 	from      uint64 // of a scan: the number that it begins with or, backwards, ends with
 	delivered int    // events that the sink has taken
-	passed    uint64 // trimmed events that were passed over
+	passed    uint64 // events that were passed over: they are trimmed, or the filter does not want them
+	skipped   uint64 // those of them that the index has ruled out, and that were not read
+	cost      int    // of a scan with a filter: what it has passed over, as PassedMax counts it
 	moved     bool   // the replica that gave the last positions has been deleted since: the lookup is repeated
 	endLost   error  // of a scan: why there may be events after end that can't be found
 
@@ -50,6 +52,9 @@ func (r *Router) startQuery(env *actor.Env, query *event.Query) {
 	}
 	q.lookup = replica.Lookup{Owner: q, Selection: q.Selection, Positions: q.lookup.Positions}
 	q.lookup.Limit = min(q.Limit, q.piece)
+	if q.searchesBackward() && !env.Hooks.Buggify("subscription/skip-nothing") {
+		q.lookup.Filter = q.Filter
+	}
 	if q.Kind == event.GetEvent {
 		q.lookup.Partition = route.PartitionOf(q.ID, r.o.Partitions)
 	}
@@ -70,6 +75,7 @@ func (r *Router) newQuery(query *event.Query) *activeQuery {
 
 func (r *Router) recycle(q *activeQuery) {
 	q.Query = nil
+	q.lookup.Filter = nil
 	q.lookup.Release()
 	for _, l := range q.searches {
 		l.Release()
@@ -92,6 +98,9 @@ func (q *activeQuery) lookedUp(r *Router, env *actor.Env, l *replica.Lookup) *ev
 		done = true
 	default:
 		done = r.locatedPiece(env, q, l)
+		if done && q.searchesBackward() {
+			q.endBackwardSearch()
+		}
 	}
 	if !done {
 		return nil
@@ -137,6 +146,9 @@ func (r *Router) locatedPiece(env *actor.Env, q *activeQuery, l *replica.Lookup)
 	if q.Err != nil {
 		return true
 	}
+	if !full && q.searchesBackward() {
+		full = q.endPiece(env, l)
+	}
 	if q.left() == 0 && q.endLost != nil {
 		q.fail(q.endLost)
 		return true
@@ -151,9 +163,10 @@ func (r *Router) locatedPiece(env *actor.Env, q *activeQuery, l *replica.Lookup)
 	} else {
 		l.From, l.To = q.next(), q.end
 	}
-	// Further events may be trimmed, so the pieces grow by the number of events that were passed over. They grow no
-	// faster, because another node sends the frames of all events that it locates, needed or not.
-	l.Limit = min(min(q.Limit-q.delivered, q.piece)+int(min(q.passed, pieceMax)), q.piece)
+	// Further events may be unwanted, too, so the pieces grow by the number of events that were read in vain. They grow
+	// no faster, because another node sends the frames of all events that it locates, needed or not.
+	l.Limit = min(min(q.Limit-q.delivered, q.piece)+int(min(q.passed-q.skipped, pieceMax)), q.piece)
+	l.Next = nil
 	r.sendLookup(env, l, r.Bucket(l.Partition))
 	return false
 }
@@ -184,13 +197,16 @@ func (q *activeQuery) fail(err error) {
 	}
 }
 
-// read reads the events at the given positions from the log, and hands them to the query's sink. It passes over trimmed
-// events, and reports whether the page ends.
+// read reads the events at the given positions from the log, and hands them to the query's sink. It passes over events
+// that are trimmed or unwanted, and reports whether the page ends.
 func (r *Router) read(env *actor.Env, q *activeQuery, positions []segment.Position) (full bool) {
 	r.cursor.Plan(positions)
 	defer r.cursor.Plan(nil) // a large frame is not kept while the next piece is located
 	var ev event.Event
 	for i, pos := range positions {
+		if sequences := q.lookup.Next; len(sequences) > 0 && q.searchesBackward() {
+			q.skipDownTo(sequences[i] + 1)
+		}
 		err := r.cursor.Event(pos, &ev)
 		if err == nil && !q.isNext(&ev) {
 			err = pos.Misplaced()
@@ -211,8 +227,12 @@ func (r *Router) read(env *actor.Env, q *activeQuery, positions []segment.Positi
 			q.fail(err)
 			return true
 		}
-		if ev.Fate == event.Trimmed {
+		if !q.wants(&ev) {
 			q.passed++
+			q.cost += passingCost(&ev)
+			if q.searchesBackward() && q.cost >= PassedMax {
+				return true
+			}
 			continue
 		}
 		if !q.Sink.Event(&ev) {
@@ -224,6 +244,11 @@ func (r *Router) read(env *actor.Env, q *activeQuery, positions []segment.Positi
 		}
 	}
 	return false
+}
+
+// wants reports whether an event is for the sink of the query.
+func (q *activeQuery) wants(ev *event.Event) bool {
+	return ev.Fate != event.Trimmed && q.Filter.Wants(ev)
 }
 
 // nameNext adds to the error of a scan the version or sequence at which the client could go on. positions begin with

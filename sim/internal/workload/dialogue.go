@@ -227,11 +227,12 @@ func (p *transactionRead) Answered(w *world.World, req *world.Request) *model.Vi
 
 // decision tests conditional appends as programs use them: the client reads with a filter up to the end of a partition,
 // and appends a matching event unless another one has come since. A loser reads on, and must get past the event that
-// has beaten it.
+// has beaten it. Some clients read only the last matching event.
 type decision struct {
 	name         event.StreamKey
 	partition    event.PartitionID
 	filter       *model.Filter
+	lastOnly     bool       // it reads backward
 	tags         event.Tags // of its events
 	from         uint64     // the sequence up to which it has read
 	atEnd        bool       // there were no more events then
@@ -240,7 +241,7 @@ type decision struct {
 }
 
 func newDecision(g *world.Gen) *decision {
-	d := &decision{requestsLeft: g.Range(2, 12), filter: drawQuery(g)}
+	d := &decision{requestsLeft: g.Range(2, 12), filter: drawQuery(g), lastOnly: g.Chance(1, 3)}
 	d.name.ID = world.StreamID(g.Intn(2)) // others use these most
 	d.name.Key = model.HomeOf(d.name.ID)
 	d.partition = route.PartitionOf(d.name.Key, g.Knobs.Partitions)
@@ -256,6 +257,10 @@ func (d *decision) Next(g *world.Gen) *world.Request {
 	if d.atEnd {
 		return g.AppendUnless(d.name, d.tags, &model.Condition{Filter: d.filter, From: d.from})
 	}
+	if d.lastOnly {
+		selector := strconv.Itoa(int(d.partition))
+		return withScanFilter(g.Epscan(d.partition, selector, allBackward, 1, world.Argv("COUNT", "1")), d.filter)
+	}
 	req := g.NewRead("EPREAD", event.Selection{
 		Kind: event.ScanPartition, Partition: d.partition, From: d.from, To: event.NoVersion, Limit: 1000,
 	}, world.Argv("EPREAD", strconv.Itoa(int(d.partition)), "FROM", strconv.FormatUint(d.from, 10), "COUNT", "1000")...)
@@ -269,7 +274,8 @@ func (d *decision) Answered(w *world.World, req *world.Request) *model.Violation
 	case w.Model.Partitions[d.partition].LostEvents: // what the client knows may be lost
 		d.requestsLeft = 0
 	case req.Append == nil && req.Succeeded():
-		d.from, d.atEnd = world.Field64(&req.Reply, "next_sequence"), !world.FieldBool(&req.Reply, "has_more")
+		d.from = world.Field64(&req.Reply, "next_sequence")
+		d.atEnd = d.lastOnly || !world.FieldBool(&req.Reply, "has_more")
 		if d.atEnd && d.from < d.reached {
 			return model.Violated("D3 reads", "%s ends at sequence %d, but the client was told of sequence %d before",
 				req, d.from, d.reached-1)

@@ -114,8 +114,15 @@ var esverWork = &world.Workload{
 var epscanWork = &world.Workload{
 	Name: "EPSCAN", Weight: 10,
 	Gen: func(g *world.Gen) *world.Request {
+		if req := drawSearchForLost(g); req != nil {
+			return req
+		}
 		p, selector := drawPartition(g)
-		bounds := drawBounds(g, len(g.World.Model.Partitions[p].Records))
+		length := len(g.World.Model.Partitions[p].Records)
+		if f := drawFilter(g); f != nil {
+			return drawLastMatching(g, p, selector, length, f)
+		}
+		bounds := drawBounds(g, length)
 		limit, count := drawLimit(g)
 		return g.Epscan(p, selector, bounds, limit, count)
 	},
@@ -124,7 +131,8 @@ var epscanWork = &world.Workload{
 			world.Argv("EPSCAN", "0", "+", "+"), world.Argv("EPSCAN", "0", "-", "-"),
 			world.Argv("EPSCAN", strconv.Itoa(g.Knobs.Partitions), "-", "+"), world.Argv("EPSCAN", "65536", "-", "+"),
 			world.Argv("EPSCAN", "x", "-", "+"),
-			world.Argv("EPSCAN", "0", "-", "+", "COUNT", "-1"),
+			world.Argv("EPSCAN", "0", "-", "+", "COUNT", "-1"), world.Argv("EPSCAN", "0", "-", "+", "TAG", "a"),
+			append(world.Argv("EPSCAN", "0", "+", "-"), world.Argv(world.Choose(g.Rand, badFilters...)...)...),
 			world.Argv("EPSCAN", "0", "-", "+", "PARTITION_KEY", explicitKey(g).String()))
 	},
 	Read: func(req *world.Request, k *plan.Knobs) error {
@@ -132,9 +140,15 @@ var epscanWork = &world.Workload{
 			return err
 		}
 		readRange(&req.Selection, req.Args[2], req.Args[3])
+		readScanFilter(req)
 		return nil
 	},
-	Check: checkScan,
+	Check: func(w *world.World, req *world.Request) *model.Violation {
+		if req.Pulled != nil {
+			return checkLastMatching(w, req)
+		}
+		return checkScan(w, req)
+	},
 }
 
 // drawPartition draws a partition, by its number or by a key.

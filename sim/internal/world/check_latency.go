@@ -44,7 +44,8 @@ func (wr *idleTimer) notePiece(ev *actor.Event) {
 	switch l, ok := ev.Body.(*replica.Lookup); {
 	case ev.From.Role == actor.Checker || ok && l.Kind == replica.ReadIndex:
 		wr.checks++
-	case ok && l.By == nil && len(l.Positions) > 0 && (l.Kind == event.ScanStream || l.Kind == event.ScanPartition):
+	case ok && l.By == nil && len(l.Positions)+len(l.Next) > 0 &&
+		(l.Kind == event.ScanStream || l.Kind == event.ScanPartition):
 		wr.pieces++
 	}
 }

@@ -59,7 +59,7 @@ type Request struct {
 	refusing   []*Subscription // for which it may be refused: events of theirs look like its reply
 	mustRefuse bool            // one of them surely goes on
 
-	Pulled   *Pulled       // of EPREAD with a position, * or a list, or a filter
+	Pulled   *Pulled       // of EPREAD with a position, * or a list, and of EPREAD or EPSCAN with a filter
 	Blocks   bool          // of EREAD and EPREAD: it waits for events
 	BlockFor actor.Instant // at most so long; 0: without a limit
 
