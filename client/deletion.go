@@ -8,8 +8,8 @@ import (
 	"sierradb/core/event"
 )
 
-// Deletions need a user with admin=yes. They are retried like reads, since one that is carried out twice ends as if
-// only the second had been.
+// Deletions need a user with delete= or admin=yes. They are retried like reads, since one that is carried out
+// twice ends as if only the second had been.
 
 // ErasedName is the name of an event that was erased. It keeps its ids, its stream and its numbers, and has neither
 // time nor metadata nor payload.

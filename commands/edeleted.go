@@ -15,7 +15,7 @@ var EDeleted = Module{
 		Group:   "deletion",
 		Since:   "0.2.0",
 		Flags:   Write,
-		Right:   NeedsAdmin,
+		Right:   NeedsDelete,
 		Args: []Arg{
 			{Name: "position", Type: "string",
 				About: "the position from EPREAD * FROM LATEST COUNT 0, to check all deletions so far; or the position from " +
@@ -31,8 +31,8 @@ var EDeleted = Module{
 				"returns or is removed from the cluster. With backup.to, backup_done says the same of the archive. " +
 				"Directory backups are not checked: see [deletion-and-retention.md](../guides/deletion-and-retention.md).",
 			"BACKUP covers all deletions up to the position, not only the one that has returned it. It needs backup.to " +
-				"and format 6. While a new retention policy is still being applied, BACKUP removes nothing from the " +
-				"archive, so send it with each poll.",
+				"and format 6, and a user with `delete=*` or `admin=yes`. While a new retention policy is still being " +
+				"applied, BACKUP removes nothing from the archive, so send it with each poll.",
 		},
 		Returns: "A map with done, true if all nodes are done, and nodes. Each node is a map with node (its index), " +
 			"done, and reason (what remains to be done, or null). If the position does not cover all buckets, " +

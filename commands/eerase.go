@@ -15,12 +15,13 @@ var EErase = Module{
 		Group:   "deletion",
 		Since:   "0.2.0",
 		Flags:   Write,
-		Right:   NeedsAdmin,
+		Right:   NeedsDelete,
 		Args:    []Arg{{Name: "event_id", Type: "string", About: "UUID of the event"}},
 		Notes: []string{
 			"The event keeps its ids, stream, version and sequence. After the reply, reads return it with the name " +
 				"$erased, the timestamp 0, and empty metadata and payload. If several partitions have an event with this id, " +
 				"only the one that EGET returns is erased.",
+			"The command passes over an event of a stream in which the user may not delete, and so fails with NOTFOUND.",
 			"A subscription on a node without a replica of the bucket may still deliver the content for up to a second.",
 			noteDeleted,
 		},
@@ -42,6 +43,9 @@ func (c *eerase) Parse(a *Args) error {
 func (c *eerase) Done(call *Call) {
 	switch {
 	case call.Failed(c.req.Err):
+	case !c.req.Found && c.req.MayReach != nil:
+		call.Fail(Errorf(NotFound, "there is no event %s in the streams of delete=%s, or it is trimmed", c.req.ID,
+			call.User().Delete))
 	case !c.req.Found:
 		call.Fail(Errorf(NotFound, "there is no event %s, or it is trimmed", c.req.ID))
 	default:

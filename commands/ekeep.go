@@ -18,7 +18,7 @@ var EKeep = Module{
 		Group:   "deletion",
 		Since:   "0.2.0",
 		Flags:   Write,
-		Right:   NeedsAdmin,
+		Right:   NeedsDelete,
 		Args: []Arg{
 			{Name: "list", Token: "LIST", Type: "pure-token", Optional: true, About: "list all policies"},
 			{Name: "prefix", Token: "PREFIX", Type: "string", Optional: true,
@@ -43,6 +43,8 @@ var EKeep = Module{
 				"STREAM implies STRICT. STRICT does not see a policy that another client sets at the same moment.",
 			"STREAM needs [store format 6](../operating/upgrading.md#disk-formats), and DRYRUN version 0.5.0 on all nodes. " +
 				"Until then they fail with UNAVAILABLE. DRYRUN also needs the right to read the streams of the policy.",
+			"The user must be allowed to delete in all streams of a policy to set, try or remove it. The lists leave out " +
+				"the policies that apply to none of the streams in which the user may delete.",
 			"EKEEP without arguments is deprecated in favour of LIST, because it leaves out the policies for single streams.",
 			"A policy is applied right after the reply, and then every hour, or every tenth of MAXAGE if that is shorter. " +
 				"It trims streams as ETRIM does. Events stay readable until the policy is applied; EDELETED waits for its " +

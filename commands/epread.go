@@ -11,7 +11,7 @@ var EPRead = Module{
 		Summary: "Read events of one or more partitions from a position, optionally waiting for new ones.",
 		Group:   "partition",
 		Flags:   Read,
-		Right:   NeedsRead,
+		Right:   NeedsReadOrDelete,
 		Args: []Arg{
 			argPartitions,
 			{Name: "from", Token: "FROM", Type: "string", About: "the position that the last page returned; " +
@@ -45,6 +45,7 @@ var EPRead = Module{
 				"the event.",
 			"A read of one partition from a sequence returns no position. Continue from the sequence after the last " +
 				"returned event.",
+			"A user who may only delete can send EPREAD with COUNT 0, to get a position for EDELETED.",
 			noteBlock,
 			notePages,
 			noteTime,

@@ -15,7 +15,7 @@ var ETrim = Module{
 		Group:   "deletion",
 		Since:   "0.2.0",
 		Flags:   Write,
-		Right:   NeedsAdmin,
+		Right:   NeedsDelete,
 		Args: []Arg{
 			argStream,
 			{Name: "count", Token: "MAXLEN", Type: "integer", Optional: true,

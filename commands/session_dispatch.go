@@ -244,6 +244,9 @@ func (c *Call) done() {
 	if c.req.usesGroup() {
 		c.groupAnswered()
 	}
+	if q := c.req.query; q != nil && q.Kind == event.Delete && c.user != nil {
+		c.hideForeignRules()
+	}
 	if c.guarded {
 		defer c.contain()
 		c.copyAnswer()

@@ -69,6 +69,7 @@ func (s *Session) prepare(c *Call) {
 	}
 	q := r.query
 	q.Token, q.Err, q.Found, q.First, q.Last, q.More = c.seq, nil, false, 0, 0, false
+	q.MayReach = reachOf(c.user, q)
 	kind := kindOf(q)
 	if kind.hasStream {
 		q.Partition = route.PartitionOf(q.Stream.Key, s.partitions)

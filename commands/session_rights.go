@@ -17,15 +17,20 @@ type Right uint8
 
 // The rights. Whichever a command names, it only reaches the streams that its user may read or write.
 const (
-	NeedsAdmin   Right = iota // admin=yes
-	NeedsWrite                // write= with any stream
-	NeedsRead                 // read= with any stream
-	NeedsLogin                // any user
-	NeedsNothing              // also runs before a login
+	NeedsAdmin        Right = iota // admin=yes
+	NeedsWrite                     // write= with any stream
+	NeedsRead                      // read= with any stream
+	NeedsLogin                     // any user
+	NeedsNothing                   // also runs before a login
+	NeedsDelete                    // delete= with any stream, or admin=yes
+	NeedsReadOrDelete              // NeedsRead or NeedsDelete
 )
 
 func (r Right) String() string {
-	return [...]string{"admin=yes", "the right to write", "the right to read", "a login", "nothing"}[r]
+	return [...]string{
+		"admin=yes", "the right to write", "the right to read", "a login", "nothing", "delete= or admin=yes",
+		"the right to read or to delete",
+	}[r]
 }
 
 // errNoAuth begins as that of Redis does, which client libraries know.
@@ -47,7 +52,8 @@ func commandRefusal(u *access.User, spec *Spec, args [][]byte) *Error {
 	case u == nil:
 		return errNoAuth
 	case right == NeedsLogin, right == NeedsRead && len(u.Read) > 0, right == NeedsWrite && len(u.Write) > 0,
-		right == NeedsAdmin && u.Admin:
+		right == NeedsAdmin && u.Admin, right == NeedsDelete && len(u.Deletable()) > 0,
+		right == NeedsReadOrDelete && (len(u.Read) > 0 || len(u.Deletable()) > 0):
 		return nil
 	}
 	return Errorf(NoPerm, "user %s may not run %s, which needs %s", u.Name, name, right)
@@ -112,14 +118,6 @@ func clusterRefusal(u *access.User, _ *event.Query) *Error {
 	return adminRefusal(u, "change the cluster")
 }
 
-func deletionRefusal(u *access.User, q *event.Query) *Error {
-	if d := q.Deletion; d.Kind == event.TryRule { // its answer names streams
-		streams := access.Pattern{Text: d.Rule.Prefix, Prefix: !d.Rule.Exact}
-		return cmp.Or(adminRefusal(u, "delete"), readRefusal(u, streams))
-	}
-	return adminRefusal(u, "delete")
-}
-
 func adminRefusal(u *access.User, action string) *Error {
 	if u.Admin {
 		return nil
@@ -132,8 +130,12 @@ func groupRefusal(u *access.User, q *event.Query) *Error {
 	switch g := q.Group; {
 	case g.Op == event.DropGroup && !u.Admin:
 		return adminRefusal(u, "drop a group")
-	case g.Op != event.ListGroups && !u.MayUseGroup(g.Group.Name):
+	case g.Op == event.ListGroups || u.MayUseGroup(g.Group.Name):
+	case !u.MayInspectGroup(g.Group.Name):
 		return Errorf(NoPerm, "user %s may not use group %q, but has groups=%s", u.Name, g.Group.Name, u.Groups)
+	case groupWrites(q) || g.Op == event.ReadGroup:
+		return Errorf(NoPerm, "user %s may only inspect group %q: to take its events or to change it, the user needs "+
+			"the group in groups=", u.Name, g.Group.Name)
 	}
 	return nil
 }
@@ -163,12 +165,12 @@ func (c *Call) restrictGroup() {
 	}
 }
 
-// groupAnswered undoes restrictGroup, and removes the groups from a list that the user may not use.
+// groupAnswered undoes restrictGroup, and removes the groups from a list that the user may not inspect.
 func (c *Call) groupAnswered() {
 	g := c.req.query.Group
 	g.Refusal = c.req.ownRefusal
 	if g.Op == event.ListGroups {
-		g.Groups = slices.DeleteFunc(g.Groups, func(found *event.Group) bool { return !c.user.MayUseGroup(found.Name) })
+		g.Groups = slices.DeleteFunc(g.Groups, func(found *event.Group) bool { return !c.user.MayInspectGroup(found.Name) })
 	}
 }
 
@@ -202,7 +204,7 @@ func readRefusal(u *access.User, p access.Pattern) *Error {
 		return nil
 	case p == access.AllStreams:
 		return Errorf(NoPerm, "this request may return any stream, so it needs read=*, and user %s has read=%s; "+
-			"name a stream, or use PREFIX where the command has it", u.Name, u.Read)
+			"name a stream, or use PREFIX where the command has it", u.Name, granted(u.Read))
 	}
 	return Errorf(NoPerm, "user %s may not read %s, but has read=%s", u.Name, p, granted(u.Read))
 }

@@ -214,3 +214,23 @@ func TestRights_ListOfGroupsBeforeLogin(t *testing.T) {
 	set.Add(m)
 	guarded(t, set, usersOf(t, "reader # read=*")).wantBegin("X", "-NOAUTH")
 }
+
+func TestRights_Inspect(t *testing.T) {
+	// All groups of the fake store have the prefix order-.
+	h := guarded(t, Builtin(), usersOf(t, "default read=order-* inspect=bill*\nblind # read=other inspect=*"))
+	const receipt = "RAAAAAABAAAAAAAAAAAAAAAAAAAAAAAB"
+	for _, line := range []string{
+		"EGREAD billing w", "EGROUP CREATE billing PREFIX order-", "EGROUP UPDATE billing TRIES 1", "EGROUP REPLAY billing",
+		"EGROUP DISCARD billing ALL", "EGACK billing " + receipt, "EGFAIL billing " + receipt,
+		"EGEXTEND billing " + receipt, "EGRELEASE billing " + receipt,
+	} {
+		h.wantBegin(line, `-NOPERM user default may only inspect group "billing"`)
+	}
+	h.wantBegin("EGROUP STATE audit", `-NOPERM user default may not use group "audit"`)
+	if len(h.store.started) > 0 {
+		t.Errorf("the store got %q", h.store.started)
+	}
+	h.wantBegin("EGROUP PARKED billing", "*")
+	h.wantBegin("AUTH blind pw", "+OK")
+	h.wantBegin("EGROUP PARKED billing", "-NOPERM user blind may not read all streams")
+}

@@ -67,6 +67,8 @@ func (w *runner) changeUsers() {
 			i := w.Rand.Intn(len(rights.Streams))
 			m.Visit().Send(logIn(rights.DrawLogin(w.Rand)), readVisit(rights.ListA, "ESTREAMS", "PREFIX", "{u}a"),
 				readVisit(1<<i, "ESUB", rights.Streams[i]), logIn(rights.Root))
+		case what < 18:
+			m.Visit().Send(w.clerkVisits()...)
 		case what < 24 || len(m.Visitors) == 0:
 			m.Visit().Send(logIn(rights.DrawLogin(w.Rand)), w.drawVisit(), w.drawVisit())
 		default:
@@ -153,7 +155,7 @@ func (w *runner) drawVisit() *world.Order {
 	}
 	i, j := r.Intn(len(rights.Streams)), r.Intn(len(rights.Streams))
 	a, b, login := rights.Streams[i], rights.Streams[j], rights.DrawLogin(r)
-	switch r.Intn(10) {
+	switch r.Intn(11) {
 	case 0:
 		return w.appendVisit(i)
 	case 1:
@@ -178,18 +180,56 @@ func (w *runner) drawVisit() *world.Order {
 	case 6:
 		return world.Choose(r, command("PING"), command("ECLUSTER"), command("CLIENT", "SETNAME", "x"),
 			adminVisit("client", "list"),
-			adminVisit("CLIENT", "KILL", "USER", "nobody"), adminVisit("EKEEP"),
-			world.Choose(r, adminVisit("ETRIM", a+"-none", "MAXLEN", "0"), adminVisit("EERASE", model.HomeOf(a).String())))
+			adminVisit("CLIENT", "KILL", "USER", "nobody"))
+	case 9:
+		return w.deletionVisit(i)
 	case 7:
 		return readVisit(rights.Anything,
 			world.Choose(r, []string{"EPSEQ", "0"}, []string{"EPSCAN", "0", "-", "+", "COUNT", "1"},
 				[]string{"EGET", model.HomeOf(a).String()}, []string{"EPREAD", "*", "FROM", "LATEST"},
 				[]string{"ESTREAMS", "COUNT", "1"})...)
 	}
-	return world.Choose(r, readVisit(1<<i, "ESVER", a), readVisit(1<<i, "ESCAN", a, "-", "+"),
+	return world.Choose(r, readVisit(1<<i, "ESVER", a),
+		readVisit(rights.ListA, "EPSCAN", "{u}", "+", "-", "PREFIX", "{u}a", "COUNT", "2"), readVisit(1<<i, "ESCAN", a, "-", "+"),
 		readVisit(1<<i, "EREAD", a, "FROM", "0"),
 		readVisit(rights.ListU, "EPREAD", world.Choose(r, "*", "{u}"), "FROM", "0", "PREFIX", "{u}"),
 		readVisit(rights.ListA, "ESTREAMS", "PREFIX", "{u}a"), readVisit(rights.ListU, "ESTREAMS", "PREFIX", "{u}"))
+}
+
+func deleteVisit(t rights.Targets, words ...string) *world.Order {
+	return &world.Order{Words: words, Needs: rights.Rights{Delete: t, DeletesSome: true}}
+}
+
+// deletionVisit draws a command that needs the right to delete, and finds nothing to delete near stream i.
+func (w *runner) deletionVisit(i int) *world.Order {
+	stream := rights.Streams[i]
+	return world.Choose(w.Rand, deleteVisit(0, "EKEEP"), deleteVisit(0, "EERASE", model.HomeOf(stream).String()),
+		deleteVisit(rights.ListA, "ETRIM", "{u}a-none", "MAXLEN", "0"),
+		deleteVisit(rights.ListU, "ETRIM", "{u}none", "MAXLEN", "0"), deleteVisit(1<<i, "EKEEP", "STREAM", stream),
+		deleteVisit(rights.ListA, "EKEEP", "PREFIX", "{u}a"), deleteVisit(rights.Anything, "EKEEP", "PREFIX", "{none}"))
+}
+
+// lastOf returns the id of the last event of stream i, if it has one.
+func (w *runner) lastOf(i int) (id string, found bool) {
+	s := w.Model.Streams[event.StreamKey{Key: model.HomeOf("{u}"), ID: rights.Streams[i]}]
+	if s == nil || len(s.Records) == 0 {
+		return "", false
+	}
+	return s.Records[len(s.Records)-1].ID.String(), true
+}
+
+// clerkVisits draws a pipeline in which rights.Clerk goes beyond its rights. Only a user whose rights never change can
+// try to erase a stored event, since the model expects no deletion.
+func (w *runner) clerkVisits() []*world.Order {
+	visits := []*world.Order{logIn(rights.Clerk)}
+	i := world.Choose(w.Rand, 0, 2, 3)
+	if id, found := w.lastOf(i); found {
+		visits = append(visits, deleteVisit(1<<i, "EERASE", id))
+	}
+	if w.HasGroups {
+		visits = append(visits, w.groupVisit(), w.groupVisit())
+	}
+	return visits
 }
 
 // appendVisit makes a transaction with an event for each of some of rights.Streams.
@@ -221,13 +261,19 @@ func (w *runner) appendVisit(streams ...int) *world.Order {
 
 // groupVisit draws a command for a group, for the phase with users.
 func (w *runner) groupVisit() *world.Order {
-	name, prefix, needs := "of-a", "{u}a", rights.ListA
+	name, prefix := "of-a", "{u}a"
+	needs := rights.Rights{Read: rights.ListA, Use: rights.GroupOfA}
 	if w.Rand.Chance(1, 2) {
-		name, prefix, needs = "of-all", "", rights.Anything
+		name, prefix = "of-all", ""
+		needs = rights.Rights{Read: rights.Anything, Use: rights.GroupOfAll}
 	}
-	return readVisit(needs, world.Choose(w.Rand, []string{"EGROUP", "CREATE", name, "PREFIX", prefix, "FROM", "LATEST"},
-		[]string{"EGROUP", "CREATE", name, "PREFIX", prefix, "FROM", "LATEST"}, []string{"EGROUP", "PARKED", name},
-		[]string{"EGREAD", name, "visitor", "BLOCK", "300"}, []string{"EGROUP", "REPLAY", name})...)
+	if w.Rand.Chance(1, 4) {
+		inspects := rights.Rights{Read: needs.Read, Inspect: needs.Use}
+		return &world.Order{Words: []string{"EGROUP", world.Choose(w.Rand, "PARKED", "STATE"), name}, Needs: inspects}
+	}
+	create := []string{"EGROUP", "CREATE", name, "PREFIX", prefix, "FROM", "LATEST"}
+	return &world.Order{Needs: needs, Words: world.Choose(w.Rand, create, create,
+		[]string{"EGREAD", name, "visitor", "BLOCK", "300"}, []string{"EGROUP", "REPLAY", name})}
 }
 
 // What an operator watches has to be true: the counts of commands, the lag of consumers, and that a node is ready.

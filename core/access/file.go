@@ -29,6 +29,7 @@ const (
 //
 //	# a comment
 //	app    #<sha256>  read=order-*,prices,"a, b"*  write=order-*  groups=billing,mail-*
+//	desk   #<sha256>  read=order-*  delete=order-*  inspect=*
 //	admin  #<sha256> #<sha256>  read=*  write=*  admin=yes
 //
 // A file without a user or without the last line feed may be half written, so both are mistakes. The error is a
@@ -140,6 +141,9 @@ func (l *line) user() (*User, error) {
 	if len(u.hashes) == 0 && u.Name != DefaultName {
 		return nil, l.mistake(begin+len(u.Name), expectedHash)
 	}
+	if u.Inspect != nil && u.Groups == nil { // without a limit on groups, inspect= would have no effect
+		u.Groups = Streams{{}}
+	}
 	return u, nil
 }
 
@@ -163,6 +167,10 @@ func (l *line) right(u *User, at int, name string) (err error) {
 		u.Read, err = l.streams()
 	case hasValue && name == "write":
 		u.Write, err = l.streams()
+	case hasValue && name == "delete":
+		u.Delete, err = l.patterns()
+	case hasValue && name == "inspect":
+		u.Inspect, err = l.patterns()
 	case hasValue && name == "groups":
 		if rest, none := strings.CutPrefix(l.rest(), `""`); none && (rest == "" || unicode.IsSpace(rune(rest[0]))) {
 			u.Groups, l.at = Streams{{}}, l.at+len(`""`)
@@ -176,10 +184,20 @@ func (l *line) right(u *User, at int, name string) (err error) {
 			err = l.mistake(at, "expected admin=yes or admin=no")
 		}
 	default:
-		err = l.mistake(at,
-			"expected #HASH (never the password itself), read=STREAMS, write=STREAMS, groups=NAMES or admin=yes")
+		err = l.mistake(at, "expected #HASH (never the password itself), read=STREAMS, write=STREAMS, delete=STREAMS, "+
+			"groups=NAMES, inspect=NAMES or admin=yes")
 	}
 	return err
+}
+
+// patterns is streams for the rights that people take for switches like admin=. As a name, yes would allow nothing.
+func (l *line) patterns() (Streams, error) {
+	begin := l.at
+	s, err := l.streams()
+	if value := strings.ToLower(l.text[begin:l.at]); err == nil && (value == "yes" || value == "no") {
+		return nil, l.mistake(begin, `expected names, or * for all: this right is no switch, and such a name needs "quotes"`)
+	}
+	return s, err
 }
 
 func (l *line) streams() (s Streams, err error) {

@@ -57,6 +57,11 @@ func (s Streams) Cover(p Pattern) bool {
 	return false
 }
 
+// Overlap reports whether some stream that p matches is one of s.
+func (s Streams) Overlap(p Pattern) bool {
+	return s.Cover(p) || slices.ContainsFunc(s, Streams{p}.Cover)
+}
+
 func (s Streams) coverAll(other Streams) bool {
 	return !slices.ContainsFunc(other, func(p Pattern) bool { return !s.Cover(p) })
 }
@@ -77,16 +82,35 @@ type User struct {
 	Admin       bool
 	// Groups limits the user to consumer groups with these names. nil is no limit, and the empty name matches none.
 	Groups Streams
-	hashes []Hash // none: the user is the default one, and needs no password
+	// Delete has the streams whose events the user may delete. An Admin may delete in all: see [User.Deletable].
+	Delete Streams
+	// Inspect has the names of further consumer groups, which the user may look at but not use.
+	Inspect Streams
+	hashes  []Hash // none: the user is the default one, and needs no password
 }
 
 // MayUseGroup says whether groups= allows a group. The user must be allowed to read its streams, too.
 func (u *User) MayUseGroup(name string) bool { return u.groups().Cover(Pattern{Text: name}) }
 
-// SeesGroup says whether the metrics may show a group to the user: if it may use the group, or has no right to any
-// stream and so exists for monitoring.
+// MayInspectGroup says whether groups= or inspect= allows the commands that only look at a group. The user must be
+// allowed to read its streams, too.
+func (u *User) MayInspectGroup(name string) bool {
+	return u.MayUseGroup(name) || u.Inspect.Cover(Pattern{Text: name})
+}
+
+// SeesGroup says whether the metrics may show a group to the user: if it may inspect the group. A user who has no right
+// to any stream exists for monitoring, and need not be allowed to read the group's streams.
 func (u *User) SeesGroup(name, prefix string) bool {
-	return u.MayUseGroup(name) && (len(u.Read)+len(u.Write) == 0 || u.Read.Cover(Pattern{Text: prefix, Prefix: true}))
+	monitors := len(u.Read)+len(u.Write)+len(u.Delete) == 0
+	return u.MayInspectGroup(name) && (monitors || u.Read.Cover(Pattern{Text: prefix, Prefix: true}))
+}
+
+// Deletable returns the streams in which the user may delete, by delete= or as an Admin.
+func (u *User) Deletable() Streams {
+	if u.Admin {
+		return Streams{AllStreams}
+	}
+	return u.Delete
 }
 
 func (u *User) groups() Streams {
@@ -129,6 +153,7 @@ func (u *Users) Changed(earlier *Users) (names []string) {
 
 func (u *User) mayAllOf(other *User) bool {
 	return u.Read.coverAll(other.Read) && u.Write.coverAll(other.Write) && (u.Admin || !other.Admin) &&
+		u.Deletable().coverAll(other.Delete) && slices.Concat(u.groups(), u.Inspect).coverAll(other.Inspect) &&
 		!slices.ContainsFunc(other.groups(), func(p Pattern) bool { return p != Pattern{} && !u.groups().Cover(p) })
 }
 

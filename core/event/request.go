@@ -87,6 +87,9 @@ type Query struct {
 	Change       *placement.Change // for ChangeCluster
 	Deletion     *Deletion         // for Delete
 	Group        *GroupRequest     // for UseGroup
+	// MayReach limits the search of GetEvent and EraseEvent to some streams: an event of any other stream is passed over
+	// like a trimmed one. The session sets it from the rights of its user; nil is no limit.
+	MayReach func(stream string) bool
 
 	// Err and the fields below it are the result.
 	Err     error

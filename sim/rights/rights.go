@@ -23,6 +23,7 @@ const (
 	ListA // the streams that begin with {u}a
 	ListU // the streams that begin with {u}
 	Anything
+	everything = 2*Anything - 1
 )
 
 // Streams live together, so that a transaction can have any of them. Stream i is the target 1 << i.
@@ -38,27 +39,53 @@ var patterns = []struct {
 	{`"{u}a\*"`, streamStar},
 	{`{u}a*`, streamA | streamAB | streamStar | ListA},
 	{`"{u}"*`, Anything - 1},
-	{`*`, 2*Anything - 1},
+	{`*`, everything},
+}
+
+// Groups is a set of consumer groups.
+type Groups uint8
+
+// The groups: those named of-a and of-all, and all others.
+const (
+	GroupOfA Groups = 1 << iota
+	GroupOfAll
+	OtherGroups
+	allGroups = 2*OtherGroups - 1
+)
+
+var groupPatterns = []struct {
+	text   string
+	covers Groups
+}{
+	{"of-a", GroupOfA},
+	{"of-all", GroupOfAll},
+	{"*", allGroups},
 }
 
 // Rights are what a user has, or what a command needs.
 type Rights struct {
-	Read, Write Targets
-	Admin       bool
+	Read, Write, Delete Targets
+	Use, Inspect        Groups
+	Admin               bool
+	DeletesSome         bool // in whichever streams
 }
 
 // Cover reports whether r are all of other, or more.
 func (r Rights) Cover(other Rights) bool {
-	return other.Read&^r.Read == 0 && other.Write&^r.Write == 0 && (r.Admin || !other.Admin)
+	hasStreams := other.Read&^r.Read == 0 && other.Write&^r.Write == 0 && other.Delete&^r.Delete == 0
+	hasGroups := other.Use&^r.Use == 0 && other.Inspect&^r.Inspect == 0
+	return hasStreams && hasGroups && (r.Admin || !other.Admin) && (r.DeletesSome || !other.DeletesSome)
 }
 
 // Login is what a client has shown.
 type Login struct{ Name, Password string }
 
-// Anonymous has shown nothing. Root is in every file, and may do everything.
+// Anonymous has shown nothing. Root and Clerk are in every file. Root may do everything. Clerk may read everything and
+// inspect all groups, and may delete in the second of Streams.
 var (
 	Anonymous = Login{Name: "default"}
 	Root      = Login{"root", "root's"}
+	Clerk     = Login{"clerk", "clerk's"}
 )
 
 var (
@@ -71,23 +98,26 @@ func DrawLogin(r *actor.Rand) Login {
 	return Login{names[r.Intn(len(names))], passwords[r.Intn(len(passwords))]}
 }
 
-// File is a file of users. The zero File has only Root.
+// File is a file of users. The zero File has only Root and Clerk.
 type File struct{ users [len(names)]user }
 
 type user struct {
-	exists      bool
-	passwords   []string
-	read, write []int // of patterns
-	admin       bool
+	exists          bool
+	passwords       []string
+	read, write     []int // of patterns
+	delete          []int // of patterns
+	groups, inspect []int // at most one of groupPatterns
+	admin           bool
 }
 
 // Changed returns the file with one thing about one user drawn anew.
 func (f File) Changed(r *actor.Rand) File {
 	some := func() []int { return []int{r.Intn(len(patterns)), r.Intn(len(patterns))}[:min(2, r.Intn(4))] }
+	someGroups := func() []int { return []int{r.Intn(len(groupPatterns))}[:min(1, r.Intn(3))] }
 	i := r.Intn(len(names))
-	switch u, what := &f.users[i], r.Intn(6); {
+	switch u, what := &f.users[i], r.Intn(8); {
 	case !u.exists:
-		*u = user{exists: true, passwords: passwords[:2], read: some(), write: some()}
+		*u = user{exists: true, passwords: passwords[:2], read: some(), write: some(), delete: some()}
 	case what == 0:
 		*u = user{}
 	case what == 1:
@@ -96,6 +126,11 @@ func (f File) Changed(r *actor.Rand) File {
 		u.write = some()
 	case what == 3:
 		u.admin = !u.admin
+	case what == 6:
+		u.delete = some()
+	case what == 7:
+		u.groups = someGroups()
+		u.inspect = someGroups()
 	case what == 4 && names[i] == Anonymous.Name:
 		u.passwords = nil
 	default:
@@ -107,6 +142,7 @@ func (f File) Changed(r *actor.Rand) File {
 // String returns the text of the file.
 func (f File) String() string {
 	text := fmt.Sprintf("%s #%x read=* write=* admin=yes\n", Root.Name, sha256.Sum256([]byte(Root.Password)))
+	text += fmt.Sprintf("%s #%x read=* delete={u}ab inspect=*\n", Clerk.Name, sha256.Sum256([]byte(Clerk.Password)))
 	for i, u := range f.users {
 		if !u.exists {
 			continue
@@ -118,7 +154,14 @@ func (f File) String() string {
 		if u.admin {
 			text += " admin=yes"
 		}
-		text += rightText(" read=", u.read) + rightText(" write=", u.write) + "\n"
+		text += rightText(" read=", u.read) + rightText(" write=", u.write) + rightText(" delete=", u.delete)
+		for _, p := range u.groups {
+			text += " groups=" + groupPatterns[p].text
+		}
+		for _, p := range u.inspect {
+			text += " inspect=" + groupPatterns[p].text
+		}
+		text += "\n"
 	}
 	return text
 }
@@ -137,7 +180,13 @@ func rightText(name string, of []int) string {
 // Of returns the rights of a login, and whether the file accepts it.
 func (f File) Of(l Login) (r Rights, ok bool) {
 	if l == Root {
-		return Rights{2*Anything - 1, 2*Anything - 1, true}, true
+		return Rights{
+			Read: everything, Write: everything, Delete: everything, Use: allGroups, Inspect: allGroups, Admin: true,
+			DeletesSome: true,
+		}, true
+	}
+	if l == Clerk {
+		return Rights{Read: everything, Delete: streamAB, Inspect: allGroups, DeletesSome: true}, true
 	}
 	u := f.users[slices.Index(names[:], l.Name)]
 	for _, p := range u.read {
@@ -146,7 +195,24 @@ func (f File) Of(l Login) (r Rights, ok bool) {
 	for _, p := range u.write {
 		r.Write |= patterns[p].covers
 	}
+	for _, p := range u.delete {
+		r.Delete |= patterns[p].covers
+	}
 	r.Admin = u.admin
+	if r.Admin {
+		r.Delete = everything
+	}
+	r.DeletesSome = r.Delete != 0
+	if len(u.groups)+len(u.inspect) == 0 {
+		r.Use = allGroups
+	}
+	for _, p := range u.groups {
+		r.Use |= groupPatterns[p].covers
+	}
+	r.Inspect = r.Use
+	for _, p := range u.inspect {
+		r.Inspect |= groupPatterns[p].covers
+	}
 	return r, u.exists && (u.passwords == nil || slices.Contains(u.passwords, l.Password))
 }
 

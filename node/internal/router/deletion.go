@@ -37,6 +37,7 @@ func (r *Router) startDeletion(env *actor.Env, q *event.Query) {
 		r.sendLookup(env, l, r.Bucket(l.Partition))
 	case event.EraseEvent:
 		f.read = event.Query{Selection: event.Selection{Kind: event.GetEvent, ID: q.ID, Limit: 1}, Sink: f}
+		f.read.MayReach = q.MayReach
 		r.startRead(env, f)
 	case event.ProveCompacted:
 		r.askPlaces(env, f)

@@ -248,7 +248,7 @@ func (r *Router) read(env *actor.Env, q *activeQuery, positions []segment.Positi
 
 // wants reports whether an event is for the sink of the query.
 func (q *activeQuery) wants(ev *event.Event) bool {
-	return ev.Fate != event.Trimmed && q.Filter.Wants(ev)
+	return ev.Fate != event.Trimmed && q.Filter.Wants(ev) && (q.MayReach == nil || q.MayReach(ev.Stream))
 }
 
 // nameNext adds to the error of a scan the version or sequence at which the client could go on. positions begin with
@@ -357,7 +357,7 @@ func (r *Router) askBuckets(env *actor.Env, q *activeQuery, s event.Selection) {
 
 // finishSearch ends a search of all buckets. If several partitions have the id, the lowest partition wins. If no
 // partition has the id, the event is known not to exist only if every bucket has answered without an error. A bucket
-// that has named a trimmed event is asked again, for its later partitions.
+// that has named an event which is trimmed, or out of the user's reach, is asked again, for its later partitions.
 func (r *Router) finishSearch(env *actor.Env, q *activeQuery) {
 	var found []segment.Position
 	var silent []string
@@ -390,13 +390,13 @@ func (r *Router) finishSearch(env *actor.Env, q *activeQuery) {
 			q.Err = err
 			return
 		}
-		if ev.Fate == event.Trimmed && int(ev.Partition)+1 < r.o.Partitions { // a later partition may have the id, too
+		if !q.wants(&ev) && int(ev.Partition)+1 < r.o.Partitions { // a later partition may have the id, too
 			*l = replica.Lookup{Owner: q, Selection: l.Selection, AllPartitions: true, Positions: l.Positions}
 			l.Partition, q.unanswered = ev.Partition+1, 1
 			r.sendLookup(env, l, event.BucketID(b))
 			return
 		}
-		if ev.Fate != event.Trimmed && (found == nil || ev.Partition < q.foundIn) {
+		if q.wants(&ev) && (found == nil || ev.Partition < q.foundIn) {
 			found, q.foundIn = l.Positions, ev.Partition
 		}
 	}

@@ -155,7 +155,11 @@ func (v *Visitor) checkReply(c *Order) *model.Violation {
 	if code != "NOPERM" && code != "" && slices.Contains(WorkerCommands, c.Words[0]) {
 		return nil // the prefix of the group may not have been known
 	}
-	if !m.explains(verdict, c.since, login, c.Needs) || verdict != "" && c.Append != nil && c.Append.Landed != nil {
+	needs := c.Needs
+	if c.Words[0] == "EERASE" && code != "" {
+		needs.Delete = 0 // an event of another stream is passed over
+	}
+	if !m.explains(verdict, c.since, login, needs) || verdict != "" && c.Append != nil && c.Append.Landed != nil {
 		return model.Violated("D10 rights", "%s of %v is answered %s by node %d, whose users were\n%v",
 			c, login, Shorten(c.Reply.String()), m.Index, m.Files[c.since:])
 	}

@@ -1,0 +1,53 @@
+package commands
+
+import (
+	"cmp"
+	"slices"
+
+	"sierradb/core/access"
+	"sierradb/core/event"
+)
+
+// deletionRefusal checks what a query of kind Delete names. The stream of an event id is known only to the store: see
+// reachOf.
+func deletionRefusal(u *access.User, q *event.Query) *Error {
+	switch d := q.Deletion; d.Kind {
+	case event.TrimToLength, event.TrimToVersion:
+		return deleteRefusal(u, access.Pattern{Text: q.Stream.ID})
+	case event.SetRule:
+		return deleteRefusal(u, scopeOf(d.Rule))
+	case event.TryRule: // its answer names streams
+		return cmp.Or(deleteRefusal(u, scopeOf(d.Rule)), readRefusal(u, scopeOf(d.Rule)))
+	case event.EraseEvent, event.ShowRules, event.ProveCompacted:
+		if len(u.Deletable()) == 0 {
+			return Errorf(NoPerm, "user %s may not delete, which needs %s", u.Name, NeedsDelete)
+		}
+		if d.Purge && !u.Deletable().Cover(access.AllStreams) {
+			return Errorf(NoPerm, "BACKUP makes the deletions in all streams final, so it needs delete=* or admin=yes, "+
+				"and user %s has delete=%s", u.Name, u.Delete)
+		}
+		return nil
+	}
+	return adminRefusal(u, "change the format or the commit times of the store")
+}
+
+func deleteRefusal(u *access.User, p access.Pattern) *Error {
+	if u.Deletable().Cover(p) {
+		return nil
+	}
+	return Errorf(NoPerm, "user %s may not delete in %s, but has delete=%s", u.Name, p, granted(u.Delete))
+}
+
+// scopeOf returns the streams to which a retention policy applies.
+func scopeOf(rule event.Rule) access.Pattern {
+	return access.Pattern{Text: rule.Prefix, Prefix: !rule.Exact}
+}
+
+// hideForeignRules removes from an answer the retention policies that apply to none of the streams in which the user
+// may delete. A wider policy stays, since it deletes in those streams, too.
+func (c *Call) hideForeignRules() {
+	d, own := c.req.query.Deletion, c.user.Deletable()
+	isForeign := func(shown event.ShownRule) bool { return !own.Overlap(scopeOf(shown.Rule)) }
+	d.Rules = slices.DeleteFunc(d.Rules, isForeign)
+	d.AllRules = slices.DeleteFunc(d.AllRules, isForeign)
+}
