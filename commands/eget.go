@@ -18,12 +18,15 @@ var EGet = Module{
 		Notes: []string{
 			"An id that a node has generated encodes the event's partition, which is searched first. A null reply means " +
 				"that all partitions were searched.",
+			"For a user who may read only some streams, the command searches those streams. If none of them has the event, " +
+				"it fails with NOPERM, whether or not another stream has it.",
 			"While any partition has corrupt events, an id that is not found fails with READERR instead of returning " +
 				"null, because a corrupt event may have that id. After a repair, the answer is definite again.",
 		},
 		Returns:  "The event, or null if it doesn't exist. " + returnsEvent,
 		Examples: []string{"EGET 550e8400-e29b-41d4-a716-446655440000"},
 		Errors:   inTableOrder([]Code{Syntax, InvalidArg}, readErrors),
+		History:  []Change{{"0.5.0", "A user without `read=*` can get the events of the streams that the user may read."}},
 	},
 	New: func() Command { return new(eget) },
 }

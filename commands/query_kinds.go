@@ -23,7 +23,7 @@ type queryKind struct {
 
 // queryKinds has a row for each kind of query.
 var queryKinds = [...]queryKind{
-	event.GetEvent:      {refusal: allStreamsRefusal, buckets: everyBucket, needsSink: always},
+	event.GetEvent:      {refusal: eventRefusal, buckets: everyBucket, needsSink: always},
 	event.ScanStream:    {refusal: streamRefusal, buckets: partitionBucket, needsSink: hasLimit, hasStream: true},
 	event.ScanPartition: {refusal: partitionScanRefusal, buckets: partitionBucket, needsSink: hasLimit},
 	event.LastVersion:   {refusal: streamRefusal, buckets: partitionBucket, hasStream: true},

@@ -241,12 +241,7 @@ func (s *Session) requestDone(a *event.Append, q *event.Query) {
 // done gives the command the answer to its request.
 func (c *Call) done() {
 	c.state = callRunning
-	if c.req.usesGroup() {
-		c.groupAnswered()
-	}
-	if q := c.req.query; q != nil && q.Kind == event.Delete && c.user != nil {
-		c.hideForeignRules()
-	}
+	c.restrictAnswer()
 	if c.guarded {
 		defer c.contain()
 		c.copyAnswer()

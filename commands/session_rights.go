@@ -80,6 +80,19 @@ func requestRefusal(u *access.User, r *request) *Error {
 	return kindOf(r.query).refusal(u, r.query)
 }
 
+// restrictAnswer applies the rights to the parts of an answer that the request could not be checked for.
+func (c *Call) restrictAnswer() {
+	switch q := c.req.query; {
+	case q == nil:
+	case q.Kind == event.UseGroup:
+		c.groupAnswered()
+	case q.Kind == event.GetEvent:
+		c.refuseUnreached()
+	case q.Kind == event.Delete && c.user != nil:
+		c.hideForeignRules()
+	}
+}
+
 func noRefusal(*access.User, *event.Query) *Error { return nil }
 
 // allStreamsRefusal is for queries that name no stream, and so may return any.

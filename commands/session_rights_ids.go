@@ -14,6 +14,8 @@ func reachOf(u *access.User, q *event.Query) func(stream string) bool {
 	switch {
 	case u == nil:
 		return nil
+	case q.Kind == event.GetEvent:
+		streams = u.Read
 	case q.Kind == event.Delete && q.Deletion.Kind == event.EraseEvent:
 		streams = u.Deletable()
 	default:
@@ -27,4 +29,21 @@ func reachOf(u *access.User, q *event.Query) func(stream string) bool {
 
 func within(streams access.Streams) func(stream string) bool {
 	return func(stream string) bool { return streams.Cover(access.Pattern{Text: stream}) }
+}
+
+// eventRefusal is for GetEvent, which needs the right to read any stream.
+func eventRefusal(u *access.User, _ *event.Query) *Error {
+	if len(u.Read) == 0 {
+		return readRefusal(u, access.AllStreams)
+	}
+	return nil
+}
+
+// refuseUnreached fails a GetEvent that has found nothing in the streams of its user. "Not found" would be untrue if
+// another stream has the event, and a program with too few rights would take the event for missing.
+func (c *Call) refuseUnreached() {
+	if q := c.req.query; q.MayReach != nil && q.Err == nil && !q.Found {
+		q.Err = Errorf(NoPerm, "no stream that user %s may read has the event %s: a search of all streams needs read=*, "+
+			"and the user has read=%s", c.user.Name, q.ID, c.user.Read)
+	}
 }

@@ -53,7 +53,8 @@ func TestRights_Examples(t *testing.T) {
 				if user == "" {
 					code, want = "-NOAUTH", !strings.Contains("AUTH QUIT RESET", m.Spec.Name)
 				}
-				if user == "other" && m.Spec.Group == "group" { // only the store knows the prefix of a group
+				// Only the store knows the prefix of a group, and the stream of an event id.
+				if user == "other" && (m.Spec.Group == "group" || m.Spec.Name == "EGET") {
 					h.settle()
 					h.store.started = nil
 				}

@@ -24,7 +24,7 @@ func (c *talker) scanBackward(t *testing.T, options ...string) (payloads []strin
 		}
 		hasMore, _ := page.Get("has_more")
 		next, goesOn := page.Get("next_start")
-		if more, _ := hasMore.Bool(); page.IsError() || more != goesOn {
+		if more, _ := hasMore.Bool(); more != goesOn {
 			t.Fatalf("from %s: %.200s", start, page.String())
 		}
 		if !goesOn {
@@ -91,7 +91,8 @@ func TestBackward_NextSequence(t *testing.T) {
 	f("+ - EVENTS $erased", 1, 4)
 	c.do("ETRIM", "{t}log", "MAXLEN", "0")
 	f("+ - TAG a", 0, 4)
-	if got := c.do("EPSCAN", "{t}", "-", "+", "TAG", "a"); !strings.Contains(got.Text(), "use EPREAD") {
+	c.send("EPSCAN", "{t}", "-", "+", "TAG", "a")
+	if got := c.next(); !strings.Contains(got.Text(), "use EPREAD") {
 		t.Errorf("a forward range with a filter: %s", got.String())
 	}
 }

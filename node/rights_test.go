@@ -21,7 +21,7 @@ func openWithUsers(t *testing.T, lines ...string) (admin *talker, others []*talk
 	if err != nil {
 		t.Fatal(err)
 	}
-	db, err := OpenMemory(Options{Buckets: 2, Partitions: 8, Users: users})
+	db, err := OpenMemory(Options{Buckets: 2, Partitions: 32, Users: users})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -57,10 +57,10 @@ func (c *talker) appendWithOneID(t *testing.T, tenants ...string) (id string) {
 }
 
 func TestRights_EraseOwnEventsOnly(t *testing.T) {
-	admin, erasers := openWithUsers(t, "a delete={a}*", "b delete={b}*", "c delete={c}order", "d delete={d}*")
-	id := admin.appendWithOneID(t, "a", "b", "c")
+	admin, erasers := openWithUsers(t, "a delete={a}*", "e delete={e}*", "c delete={c}order", "d delete={d}*")
+	id := admin.appendWithOneID(t, "a", "e", "c")
 	erasers[3].wantReply(t, "EERASE "+id, "NOTFOUND", "delete={d}*", "!order")
-	for i, tenant := range []string{"{a}", "{b}", "{c}"} {
+	for i, tenant := range []string{"{a}", "{e}", "{c}"} {
 		admin.wantReply(t, "ESCAN "+tenant+"order - +", "Paid")
 		erasers[i].wantReply(t, "EERASE "+id, tenant+"order", "position")
 		admin.wantReply(t, "ESCAN "+tenant+"order - +", "$erased")
@@ -100,4 +100,17 @@ func TestRights_InspectLists(t *testing.T) {
 	users[0].wantReply(t, "EGROUP LIST", "own", "mail-out", "!audit")
 	users[0].wantReply(t, "EGROUP STATE mail-out", "lag")
 	users[0].wantReply(t, "EGROUP REPLAY own", "!NOPERM")
+}
+
+func TestRights_GetOwnEventsOnly(t *testing.T) {
+	admin, readers := openWithUsers(t, "a read={a}*", "e read={e}*", "c read={c}order", "d read={d}*")
+	id := admin.appendWithOneID(t, "a", "e", "c")
+	for i, tenant := range []string{"{a}", "{e}", "{c}"} {
+		readers[i].wantReply(t, "EGET "+id, tenant+"order", "Paid")
+	}
+	generated := textOf(admin.do("EAPPEND", "{a}order", "Sent"), "event_id")
+	readers[0].wantReply(t, "EGET "+generated, "Sent")
+	for _, foreign := range []string{id, generated, uuid.NewString()} {
+		readers[3].wantReply(t, "EGET "+foreign, "NOPERM no stream that user d may read has the event", "!order")
+	}
 }

@@ -184,14 +184,17 @@ func (w *runner) drawVisit() *world.Order {
 	case 9:
 		return w.deletionVisit(i)
 	case 7:
+		if id, found := w.lastOf(i); found && !w.Knobs.Deletes() && r.Chance(1, 2) { // a policy may trim the event
+			return readVisit(1<<i, "EGET", id)
+		}
 		return readVisit(rights.Anything,
 			world.Choose(r, []string{"EPSEQ", "0"}, []string{"EPSCAN", "0", "-", "+", "COUNT", "1"},
 				[]string{"EGET", model.HomeOf(a).String()}, []string{"EPREAD", "*", "FROM", "LATEST"},
 				[]string{"ESTREAMS", "COUNT", "1"})...)
 	}
 	return world.Choose(r, readVisit(1<<i, "ESVER", a),
-		readVisit(rights.ListA, "EPSCAN", "{u}", "+", "-", "PREFIX", "{u}a", "COUNT", "2"), readVisit(1<<i, "ESCAN", a, "-", "+"),
-		readVisit(1<<i, "EREAD", a, "FROM", "0"),
+		readVisit(rights.ListA, "EPSCAN", "{u}", "+", "-", "PREFIX", "{u}a", "COUNT", "2"),
+		readVisit(1<<i, "ESCAN", a, "-", "+"), readVisit(1<<i, "EREAD", a, "FROM", "0"),
 		readVisit(rights.ListU, "EPREAD", world.Choose(r, "*", "{u}"), "FROM", "0", "PREFIX", "{u}"),
 		readVisit(rights.ListA, "ESTREAMS", "PREFIX", "{u}a"), readVisit(rights.ListU, "ESTREAMS", "PREFIX", "{u}"))
 }

@@ -155,6 +155,9 @@ func (v *Visitor) checkReply(c *Order) *model.Violation {
 	if code != "NOPERM" && code != "" && slices.Contains(WorkerCommands, c.Words[0]) {
 		return nil // the prefix of the group may not have been known
 	}
+	if code != "NOPERM" && code != "" && c.Words[0] == "EGET" {
+		return nil // the stream of the event may not have been known
+	}
 	needs := c.Needs
 	if c.Words[0] == "EERASE" && code != "" {
 		needs.Delete = 0 // an event of another stream is passed over
