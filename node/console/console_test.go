@@ -87,10 +87,11 @@ func TestRights(t *testing.T) {
 	wantEachOnce(t, found(app.get("/", 200), streamLinks), 2)
 	app.get("/?prefix=o", 200, "stream=order-1", "!stream=a")
 	app.get("/latest", 200, "stream=a", "!Secret")
-	app.get("/event?stream=order-1&version=0", 200, "needs read=*", "!Secret")
+	app.get("/event?stream=order-1&version=0", 200, "in none of the streams that you may read", "!Secret")
 	app.get("/related?stream=order-1&version=0", 200, "!Secret")
 	app.get("/search?prefix=order-", 200, "stream=order-1", "!Secret")
-	app.get("/search?events=Secret", 200, "that your rights cover completely", "!hidden")
+	app.get("/search?events=Secret", 200, "Nothing was found", "leaves out", "!hidden")
+	app.get("/search?prefix=hid", 200, "that your rights cover completely", "!hidden")
 	app.get("/cluster", 200, "admin=yes")
 	s.get("/event?stream=order-1&version=0", 200, "Secret")
 	for _, path := range []string{"/stream?stream=hidden", "/event?id=" + id, "/related?stream=hidden&version=0"} {

@@ -11,7 +11,7 @@ import (
 	"sierradb/client"
 )
 
-// An address names an event: by its id, which needs the right to read everything, or by its stream and version.
+// An address names an event: by its id, or by its stream and version.
 type address struct {
 	id      uuid.UUID
 	stream  stream
@@ -143,7 +143,7 @@ func (p *eventPage) followCauses(ctx context.Context, v *visit) (whyNoMore strin
 		}
 		e, err := address{id: id}.get(ctx, v)
 		if codeOf(err) == "NOPERM" {
-			return "Opening a cause by its id needs read=*. The search finds it if it is in one of your streams."
+			return "The cause is in none of the streams that you may read."
 		} else if err != nil {
 			return failureOf(err).Text
 		}

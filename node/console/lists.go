@@ -132,10 +132,11 @@ func (p *streamPage) load(ctx context.Context, v *visit) error {
 	return nil
 }
 
-// watchedMax is how many streams or partitions a latestPage watches.
-const watchedMax = 1024
+// watchedMax is how many streams or partitions a latestPage watches. Tests lower it.
+var watchedMax = 1024
 
 // latestPage shows the last events of many streams. It goes round its sources, and reads the end of those that grew.
+// If it would have to watch too many streams, it searches the partitions by their prefixes instead.
 type latestPage struct {
 	Prefix  string
 	Limits  access.Streams
@@ -147,6 +148,8 @@ type latestPage struct {
 	fresh           []row     // events that were read, and have yet to be merged into Rows
 	next            source
 	lengths, before map[source]uint64 // in this round and the last one, by sources without their Length
+	searches        []*lastSearch     // in place of the streams with some prefixes; nil while streams are watched
+	searched        int               // how many of them are done in this round
 }
 
 // freshMax is how many events a latestPage reads before it merges them into its rows.
@@ -159,7 +162,20 @@ func parseLatest(q *query) page {
 func (p *latestPage) Title() string { return "Latest events" }
 
 func (p *latestPage) load(ctx context.Context, v *visit) error {
-	for s, err := range v.sources(ctx, p.Prefix, p.next) {
+	sources, err := p.chooseSources(ctx, v)
+	if err != nil {
+		return err
+	}
+	for p.searched < len(p.searches) {
+		if err := p.search(ctx, v); err != nil {
+			return err
+		}
+		if v.spent() {
+			p.Limits, p.Reading = v.limits(), true
+			return p.mergeFresh(ctx, v)
+		}
+	}
+	for s, err := range sources {
 		if err != nil {
 			return err
 		}
@@ -188,6 +204,7 @@ func (p *latestPage) load(ctx context.Context, v *visit) error {
 	}
 	p.Limits, p.Reading, p.next = v.limits(), false, source{}
 	p.before, p.lengths = p.lengths, make(map[source]uint64)
+	p.searched = 0
 	return nil
 }
 

@@ -25,6 +25,7 @@ func (s site) behindProxy(prefix string) site {
 func TestBelowPath(t *testing.T) {
 	s := newSite(t, "default read=order-*").behindProxy("/tools/events")
 	id := s.append(client.NewEvent{Stream: "order-a:b/c", Name: "Placed", Payload: []byte(`{}`)})
+	readable := id
 	for range 51 { // enough for a second page of streams and of results
 		s.append(client.NewEvent{Stream: "other-" + id, Name: "Filler"})
 		id = s.append(client.NewEvent{Stream: "other-" + id, Name: "Paid", Metadata: []byte(`{"$causationId":"` + id + `"}`)})
@@ -56,6 +57,9 @@ func TestBelowPath(t *testing.T) {
 				kind = s.user + " " + to.Path + strings.Join(found(next, `[?&]([^=]*)`), " ")
 			}
 			next = "/" + next
+			if next == "/event" { // its form requires an id
+				next += "?id=" + readable
+			}
 			if next != path && !seen[kind] {
 				seen[kind], seen[to.Path] = true, true
 				if next == "/login" && s.user == "" {

@@ -10,17 +10,19 @@ import (
 
 	"sierradb/client"
 	"sierradb/core/access"
+	"sierradb/core/event"
 )
 
-// searchPage finds events by the beginning of their stream ids, their names and their time. The node passes over the
-// others.
+// searchPage finds events by the beginning of their stream ids, their names, a tag and their time. The node passes over
+// the others.
 type searchPage struct {
-	Prefix, Events, Since string
-	Limits                access.Streams
-	Rows                  []row
-	Next                  string
+	Prefix, Events, Tag, Since string
+	Limits                     access.Streams
+	Rows                       []row
+	Next                       string
+	IsOpen                     bool           // nothing is asked for yet, or the user's rights allow no such search
+	LeftOut                    access.Streams // that the user may read, but not by a prefix, which a search needs
 
-	what client.Selection
 	from string // position
 }
 
@@ -31,9 +33,9 @@ var timeLayouts = []string{
 
 func parseSearch(q *query) page {
 	p := &searchPage{Prefix: q.name("prefix"), Events: q.Get("events"), Since: strings.TrimSpace(q.Get("since"))}
-	p.what = client.All().UntilEnd().Prefix(strings.TrimSuffix(p.Prefix, "*")) // as rights are written
-	if names := namesIn(p.Events); len(names) > 0 {
-		p.what = p.what.Events(names...)
+	p.Tag = q.name("tag") // with its blanks, since the page has to show what a condition sees
+	if len(q.Values["tag"]) > 1 {
+		q.expected("tag", "only one tag")
 	}
 	for _, layout := range timeLayouts {
 		if t, err := time.Parse(layout, p.Since); err == nil {
@@ -61,26 +63,39 @@ func namesIn(list string) []string {
 
 func (p *searchPage) Title() string { return "Search" }
 
-// IsOpen reports whether nothing is asked for yet, or more than the user may read.
-func (p *searchPage) IsOpen() bool {
-	wanted := access.Pattern{Text: strings.TrimSuffix(p.Prefix, "*"), Prefix: true}
-	return p.Prefix+p.Events+p.Since == "" || p.Limits != nil && !p.Limits.Cover(wanted)
+// IsBlank reports whether nothing is asked for yet.
+func (p *searchPage) IsBlank() bool { return p.Prefix+p.Events+p.Tag+p.Since == "" }
+
+// selection returns what the page searches for in the streams with some prefixes.
+func (p *searchPage) selection(prefixes []string) client.Selection {
+	q := client.Query{Prefixes: prefixes}
+	item := client.QueryItem{Names: namesIn(p.Events)}
+	if p.Tag != "" {
+		item.Tags = []string{p.Tag}
+	}
+	if len(item.Names)+len(item.Tags) > 0 {
+		q.Items = []client.QueryItem{item}
+	}
+	return client.All().UntilEnd().Query(q)
 }
 
 var errSpent = errors.New("the turn is spent")
 
 func (p *searchPage) load(ctx context.Context, v *visit) error {
-	if _, err := v.rights(); err != nil {
+	patterns, err := v.readableWith(strings.TrimSuffix(p.Prefix, "*")) // as rights are written
+	if err != nil {
 		return err
 	}
-	p.Limits = v.limits()
-	if p.IsOpen() {
+	prefixes, exact := splitPatterns(patterns)
+	p.Limits, p.LeftOut = v.limits(), exact
+	p.IsOpen = p.IsBlank() || len(prefixes) == 0 || len(prefixes) > event.FilterPrefixesMax
+	if p.IsOpen {
 		return nil
 	}
 	stop := func(position string) {
-		p.Next = link("search", "prefix", p.Prefix, "events", p.Events, "since", p.Since, "from", position)
+		p.Next = link("search", "prefix", p.Prefix, "events", p.Events, "tag", p.Tag, "since", p.Since, "from", position)
 	}
-	what := p.what.OnPassed(func(position string) error {
+	what := p.selection(prefixes).OnPassed(func(position string) error {
 		if !v.spent() {
 			return nil
 		}

@@ -3,6 +3,7 @@ package console
 import (
 	"slices"
 	"strconv"
+	"strings"
 	"testing"
 	"time"
 
@@ -41,4 +42,47 @@ func TestSearch_Spent(t *testing.T) {
 	turnTime = 0
 	page := s.get("/search?events=Paid", 200, "Nothing was found so far")
 	s.get(found(page, `href="([^"]*)"[^>]*>Search further<`)[0], 200, "Nothing was found up to the last event")
+}
+
+// TestSearch_Tags follows the link of each tag, as a user with all rights and as one with a few.
+func TestSearch_Tags(t *testing.T) {
+	s := newSite(t, "app # read=order-*,cart-*")
+	tags := []string{"show:1", " show:1", "a&tag=b#c", "<script>\n", "*"}
+	for i, tag := range tags {
+		for _, category := range []string{"order-", "cart-", "hidden-"} {
+			s.append(client.NewEvent{Stream: category + strconv.Itoa(i), Name: "Reserved", Tags: []string{tag}})
+		}
+	}
+	for i := range tags {
+		n := strconv.Itoa(i)
+		links := found(s.get("/event?stream=order-"+n+"&version=0", 200, "!<script>\n"), `href="(search\?[^"]*)"`)
+		for user, want := range map[string][]string{
+			"admin": {"order-" + n, "cart-" + n, "hidden-" + n}, "app": {"order-" + n, "cart-" + n},
+		} {
+			page := s.as(user).get(links[0], 200, "!<script>\n")
+			if got := found(page, `href="event\?stream=([^&]*)`); !slices.Equal(got, want) {
+				t.Errorf("%s finds %v by the tag %q, expected %v", user, got, tags[i], want)
+			}
+		}
+	}
+	for range rowsMax {
+		s.append(client.NewEvent{Stream: "order-0", Name: "Paid", Tags: tags[:1]})
+		s.append(client.NewEvent{Stream: "order-0", Name: "Untagged"})
+	}
+	if all := s.walk("/search?tag=show:1", "Search further"); strings.Contains(all, "Untagged") {
+		t.Error("a later page has lost the tag")
+	}
+	s.get("/search?tag=show:1&events=Reserved&prefix=order-", 200, "order-0", "!Paid", "!cart-0")
+	s.get("/search?tag=a&tag=b", 400, "only one tag")
+	s.get("/search?tag=%00", 400, "NUL")
+}
+
+func TestSearch_IDWithFewRights(t *testing.T) {
+	s := newSite(t, "app # read=order-*")
+	cause := s.append(client.NewEvent{Stream: "order-1", Name: "Placed"})
+	own := s.append(client.NewEvent{Stream: "order-2", Name: "Paid", Metadata: causedBy(cause)})
+	app := s.as("app")
+	app.get("/search", 200, `action="event"`)
+	app.get("/?prefix="+own, 200, "Open the event with this id")
+	app.get("/event?id=+"+own, 200, "Paid", "Placed")
 }

@@ -91,6 +91,34 @@ func (v *visit) limits() access.Streams {
 	return v.readable
 }
 
+// readableWith returns the streams that begin with prefix and that the user may read.
+func (v *visit) readableWith(prefix string) (access.Streams, error) {
+	patterns, err := v.rights()
+	if err != nil {
+		return nil, err
+	}
+	wanted := access.Streams{{Text: prefix, Prefix: true}}
+	if patterns.Cover(wanted[0]) {
+		return wanted, nil
+	}
+	return slices.DeleteFunc(slices.Clone(patterns), func(p access.Pattern) bool { return !wanted.Cover(p) }), nil
+}
+
+// splitPatterns returns the prefixes among some patterns, and the single streams that none of those covers.
+func splitPatterns(patterns access.Streams) (prefixes []string, exact access.Streams) {
+	for _, p := range patterns {
+		if p.Prefix {
+			prefixes = append(prefixes, p.Text)
+		}
+	}
+	for _, p := range patterns {
+		if !slices.ContainsFunc(prefixes, func(prefix string) bool { return strings.HasPrefix(p.Text, prefix) }) {
+			exact = append(exact, p)
+		}
+	}
+	return prefixes, exact
+}
+
 // A source is a stream, or a partition if Stream is zero.
 type source struct {
 	Stream    stream
@@ -127,19 +155,12 @@ func (v *visit) firstVersion(ctx context.Context, s source) (uint64, error) {
 
 // streams returns, in order, the first n streams behind after that begin with prefix and that the user may read.
 func (v *visit) streams(ctx context.Context, prefix string, after stream, n int) ([]source, error) {
-	patterns, err := v.rights()
+	patterns, err := v.readableWith(prefix)
 	if err != nil {
 		return nil, err
 	}
-	wanted := access.Streams{{Text: prefix, Prefix: true}}
-	if patterns.Cover(wanted[0]) {
-		patterns = wanted
-	}
 	var all []source
 	for _, p := range patterns {
-		if !wanted.Cover(p) {
-			continue
-		}
 		some, err := v.matches(ctx, p, after, n)
 		if err != nil {
 			return nil, err

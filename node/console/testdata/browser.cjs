@@ -25,7 +25,8 @@ const hostile = [
 
 function writeUsers(rightsOfApp) {
   const hash = createHash('sha256').update(password).digest('hex');
-  fs.writeFileSync(`${dir}/users`, `admin #${hash} read=* write=* admin=yes\napp #${hash} ${rightsOfApp}\n`);
+  const rights = { admin: 'read=* write=* admin=yes', app: rightsOfApp, shop: 'read={shop}*,rates' };
+  fs.writeFileSync(`${dir}/users`, Object.entries(rights).map(([name, its]) => `${name} #${hash} ${its}\n`).join(''));
 }
 
 async function startCluster() {
@@ -102,6 +103,41 @@ async function hostileNames(page, append) {
   }
   await page.goto('/latest');
   await look(page, 'latest');
+}
+
+async function hostileTags(page, db) {
+  for (const tag of hostile) await db.sendCommand(['EAPPEND', 'tagged', tag, 'TAG', tag, 'TAG', 'show:1']);
+  for (const [version, tag] of hostile.entries()) {
+    await page.goto(`/event?stream=tagged&version=${version}`);
+    await isInert(page);
+    if (tag.length === 255) await look(page, 'event-tags');
+    await loads(page, () => page.locator('dd a').first().click());
+    assert.equal(new URL(page.url()).searchParams.get('tag'), tag);
+    assert.equal(await page.locator('tbody tr').count(), 1);
+    await isInert(page);
+    if (tag === hostile[1] || tag.length === 255) await look(page, `search-tag-${tag.length}`);
+  }
+  await page.getByRole('searchbox', { name: 'Tag' }).fill('show:1');
+  await press(page, 'Enter');
+  assert.equal(await page.locator('tbody tr').count(), hostile.length);
+  await look(page, 'search-tag');
+}
+
+// tenant has more streams than the page Latest watches one by one.
+async function tenant(page, db) {
+  const sales = Array.from({ length: 1100 }, (_, n) => [`{shop}sale-${1000 + n}`, 'Sold']);
+  for (let n = 0; n < sales.length; n += 100) await db.sendCommand(['EMAPPEND', '{shop}', ...sales.slice(n, n + 100).flat()]);
+  const { event_id: id } = await db.sendCommand(['EAPPEND', '{shop}zebra', hostile[1], 'TAG', 'show:1']);
+  await page.goto('/latest');
+  await page.locator('tbody tr').first().filter({ hasText: '{shop}zebra' }).waitFor();
+  await look(page, 'latest-tenant');
+  await click(page, 'Search');
+  await look(page, 'search');
+  await page.getByRole('searchbox', { name: 'Event id' }).fill(id);
+  await press(page, 'Enter');
+  await click(page, 'show:1');
+  assert.equal(await page.locator('tbody tr').count(), 1);
+  await look(page, 'search-tenant');
 }
 
 async function keyboard(page, append) {
@@ -226,6 +262,8 @@ async function main() {
   await causesAndEffects(page);
   await groups(page, db, append);
   await fewRights(await open('app'));
+  await hostileTags(page, db);
+  await tenant(await open('shop'), db);
 
   const plain = await open('admin', { javaScriptEnabled: false });
   await plain.goto('/');
