@@ -25,26 +25,32 @@ type Found struct {
 // that ends with * is refused, since that is no wildcard. A strict client also refuses a prefix that has another hash
 // tag than the key, or lacks its braces.
 func (c *Client) Find(ctx context.Context, key string, q Query, from uint64) (Found, error) {
-	id, filter, err := parseScope(key, q)
+	partition, filter, err := c.searchOf(key, q)
 	if err != nil {
 		return Found{}, err
-	}
-	if err := c.suspect(cmp.Or(mistakeInScope(key, q.Prefixes), q.mistake())); err != nil {
-		return Found{}, err
-	}
-	if len(filter) == 0 { // only a filtered page has next_sequence, which lies behind trimmed events, too
-		filter = []string{"PREFIX", ""}
 	}
 	found := Found{NextSequence: from}
 	for more := true; more; {
 		var p Page
-		p, found.NextSequence, err = c.filteredPage(ctx, PartitionKey(id), filter, found.NextSequence, pageDefault)
+		p, found.NextSequence, err = c.filteredPage(ctx, partition, filter, found.NextSequence, pageDefault)
 		if err != nil {
 			return Found{}, err
 		}
 		found.Events, more = append(found.Events, p.Events...), p.More
 	}
 	return found, nil
+}
+
+// searchOf returns the partition and the filter of a search.
+func (c *Client) searchOf(key string, q Query) (Partition, []string, error) {
+	id, filter, err := parseScope(key, q)
+	if err == nil {
+		err = c.suspect(cmp.Or(mistakeInScope(key, q.Prefixes), q.mistake()))
+	}
+	if len(filter) == 0 { // only a filtered page has next_sequence, which lies behind trimmed events, too
+		filter = []string{"PREFIX", ""}
+	}
+	return PartitionKey(id), filter, err
 }
 
 // AppendUnless is [Client.Commit] with a condition: it appends the events unless the partition of key has an event that
@@ -101,6 +107,31 @@ func (c *Client) AppendUnless(
 func (c *Client) Decide(
 	ctx context.Context, key string, q Query, decide func(matching []Event) ([]NewEvent, error),
 ) (_ []Appended, position string, _ error) {
+	// Each round reads from the beginning, because events of an earlier round may have been deleted.
+	search := func() (basis[[]Event], error) { return basisOf(c.Find(ctx, key, q, 0)) }
+	return decideOn(ctx, c, key, q, search, decide)
+}
+
+// A basis is what a search has found for a decision.
+type basis[T any] struct {
+	input     T      // for the program's function
+	afterLast uint64 // the sequence after the last matching event; 0: there is none
+	next      uint64 // where the search has ended
+}
+
+func basisOf(found Found, err error) (basis[[]Event], error) {
+	b := basis[[]Event]{input: found.Events, next: found.NextSequence}
+	if n := len(found.Events); n > 0 {
+		b.afterLast = found.Events[n-1].Sequence + 1
+	}
+	return b, err
+}
+
+// decideOn is the loop of [Client.Decide], with any kind of search.
+func decideOn[T any](
+	ctx context.Context, c *Client, key string, q Query, search func() (basis[T], error),
+	decide func(T) ([]NewEvent, error),
+) (_ []Appended, position string, _ error) {
 	var (
 		from     uint64 // where the last search has ended
 		decision []NewEvent
@@ -108,12 +139,12 @@ func (c *Client) Decide(
 		pauses   backoff
 	)
 	for round := 0; ; round++ {
-		found, err := c.Find(ctx, key, q, 0) // events of an earlier round may have been deleted
+		found, err := search()
 		if err != nil {
 			return nil, "", err
 		}
-		if n := len(found.Events); round == 0 || n > 0 && found.Events[n-1].Sequence >= from {
-			if decision, err = decide(found.Events); err != nil || len(decision) == 0 {
+		if round == 0 || found.afterLast > from {
+			if decision, err = decide(found.input); err != nil || len(decision) == 0 {
 				return nil, "", err
 			}
 			if err := checkPrefixes(q.Prefixes, decision); err != nil {
@@ -121,7 +152,7 @@ func (c *Client) Decide(
 			}
 			attempts = 0
 		}
-		from = found.NextSequence
+		from = found.next
 		placed, position, err := c.AppendUnless(ctx, key, q, from, decision...)
 		attempts++
 		if attempts == decisionAttempts || !errors.Is(err, ErrMatched) && !errors.Is(err, ErrTooLarge) {

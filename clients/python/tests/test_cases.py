@@ -15,7 +15,7 @@ import redis
 import sierradb
 from awaited import Awaited
 from servers import Server, cluster, tool, wait_for
-from sierradb import Event, New, Query, QueryItem
+from sierradb import Cache, Event, New, Query, QueryItem
 
 CASES = Path(__file__).parents[2] / "cases"
 STEPS = json.loads((CASES / "cases.json").read_text("utf-8"))
@@ -79,6 +79,8 @@ class Run:
         self.db = client(self.url, strict=strict)
         self.kept = {"start": None, "latest": sierradb.LATEST}
         self.lost: list[str] = []
+        self.caches: dict[str, Cache[int]] = {}
+        self.folded: list[int] = []
 
     def append(self, event: dict[str, Any]) -> Any:
         e = new(event)
@@ -96,8 +98,8 @@ class Run:
     def reached(self, reader: str, wanted: str) -> bool:
         return sierradb.reached(self.kept[reader], self.kept[wanted])
 
-    def find(self, key: str, query: dict[str, Any], next: int = 0, **options: int) -> Any:
-        found = self.db.find(key, query_of(query), *options.values())
+    def find(self, key: str, query: dict[str, Any], next: int = 0, last: int | None = None, **options: int) -> Any:
+        found = self.db.find(key, query_of(query), *options.values(), last=last)
         assert found.next_sequence == next
         return found.events
 
@@ -117,26 +119,42 @@ class Run:
         count: float = math.inf,
         stream: str = "",
         strict: bool | None = None,
+        last: int | None = None,
+        cache: str = "",
     ) -> Any:
         seen: list[int] = []
+        self.folded = []
 
-        def decider(matching: list[Event]) -> list[New]:
+        def decider(matching: Any) -> list[New]:
             if stream and not seen:
                 with sierradb.SierraDB(self.url) as admin:
                     admin.trim(stream, keep=0)
             if len(seen) < len(rivals):
                 with sierradb.SierraDB(self.url) as rival:
                     rival.append_all([new(rivals[len(seen)])])
-            seen.append(len(matching))
-            return [new(e) for e in events] if len(matching) < count else []
+            seen.append(matching if cache else len(matching))
+            return [new(e) for e in events] if seen[-1] < count else []
 
-        async def decide_later(matching: list[Event]) -> list[New]:
+        async def decide_later(matching: Any) -> list[New]:
             return decider(matching)
 
-        appended = self.db.decide(
-            key, query_of(query), decide_later if self.client is Awaited else decider, strict=strict
-        )
-        return {"seen": seen, "versions": appended.versions if appended else []}
+        options = {"strict": strict, "last": last, "cache": self.cache(cache) if cache else None}
+        appended = self.db.decide(key, query_of(query), decide_later if self.client is Awaited else decider, **options)
+        result = {"seen": seen, "versions": appended.versions if appended else []}
+        return {**result, "folded": self.folded} if cache else result
+
+    def cache(self, name: str) -> Cache[int]:
+        def evolve(count: int, e: Event) -> int:
+            self.folded.append(e.sequence)
+            return count + 1
+
+        return self.caches.setdefault(name, Cache(0, evolve))
+
+    def snapshot(self, cache: str, snapshot: dict[str, Any] | None = None) -> Any:
+        if snapshot:
+            self.cache(cache).restore(**snapshot)
+        state, checkpoint = self.cache(cache).snapshot()
+        return {"state": state, "checkpoint": checkpoint}
 
     def fill(self, stream: str, thousands: int) -> None:
         for _ in range(thousands):

@@ -17,10 +17,11 @@ TOO_LARGE = b"-TOOLARGE read first\r\n"
 def test_recipe(server: Server, capsys: pytest.CaptureFixture[str]) -> None:
     """Its wire loses every third reply to an append."""
     page = (Path(__file__).parents[3] / "docs" / "guides" / "tags.md").read_text()
-    ((script, shown),) = re.findall(r"```python\n(.*?)```\s*```text\n(.*?)```", page, re.DOTALL)
+    seats, histories = re.findall(r"```python\n(.*?)```\s*```text\n(.*?)```", page, re.DOTALL)
     names: dict[str, Any] = {}
-    exec(script.replace("localhost:9090", server.url), names)
-    assert capsys.readouterr().out == shown
+    for script, shown in histories, seats:
+        exec(script.replace("localhost:9090", server.url), names)
+        assert capsys.readouterr().out == shown
 
     def join(course: str, student: str) -> bool:
         try:

@@ -1,6 +1,7 @@
+import type { Cache } from './cache.js';
 import { clusterOf, type Cluster } from './cluster.js';
 import { Connection } from './connection.js';
-import { appendUnless, decide, find, type Decider, type Found } from './decide.js';
+import { appendUnless, decide, find, type Decider, type Finding, type Found } from './decide.js';
 import { checkData, checkEvent, decoded, event, keyed, sent, type Event, type Events, type Keyed, type New, type Options, type Stored } from './event.js';
 import { decideStream } from './decide-stream.js';
 import { behind, LATEST, type Batch, type Following, type Paging } from './follow.js';
@@ -94,7 +95,7 @@ export class SierraDB<E extends Events = Events> {
    * The events that match a query in the partition of `key`, from the sequence `start` on. The key is a hash tag such as
    * '{school}', or a UUID. Other keys share the partition: a prefix in the query excludes their streams.
    */
-  find(key: string, query: Query, start = 0, options: Strictness = {}): Promise<Found<E>> {
+  find(key: string, query: Query, start = 0, options: Finding = {}): Promise<Found<E>> {
     return find(this.#shared, key, query, start, options);
   }
 
@@ -113,9 +114,12 @@ export class SierraDB<E extends Events = Events> {
    * was stored meanwhile. In that case `decider` is called again after a new search, so it should have no side effects.
    * If it returns no events, the result is undefined. If other writers win for `patience` milliseconds, `Matched` is thrown.
    * A lost reply never makes a decision count twice: its events are sent again with the same ids. The options are those of
-   * `appendUnless`.
+   * `find` and `appendUnless`. With a `cache`, only new events are read, and `decider` gets the state of the cache, which it
+   * must not change.
    */
-  decide(key: string, query: Query, decider: Decider<E>, options: Strictness = {}): Promise<Appended | undefined> {
+  decide<State>(key: string, query: Query, decider: Decider<E, State>, options: Strictness & { cache: Cache<State, E> }): Promise<Appended | undefined>;
+  decide(key: string, query: Query, decider: Decider<E>, options?: Finding): Promise<Appended | undefined>;
+  decide<Input>(key: string, query: Query, decider: Decider<E, Input>, options: Finding = {}): Promise<Appended | undefined> {
     return decide(this.#shared, this.#patience, key, query, decider, options);
   }
 

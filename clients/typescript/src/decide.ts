@@ -1,8 +1,11 @@
+import { createHash } from 'node:crypto';
+import { Cache, inTurn, update, type Basis, type MatchingPage } from './cache.js';
 import type { Connection } from './connection.js';
 import { SierraError } from './errors.js';
 import { event, type Event, type Events, type New, type Stored } from './event.js';
+import type { Word } from './link.js';
 import { strictOf, type Mistakes, type Strictness } from './mistakes.js';
-import { checkCallback, checkOptions, texts } from './options.js';
+import { checkCallback, checkOptions, kindOf, texts } from './options.js';
 import { filterOf, type Query } from './query.js';
 import { checkFilter, checkHashTags, isInBraces } from './selection.js';
 import { doubtAbout, StrictCheck } from './strict.js';
@@ -11,12 +14,16 @@ import { transaction, type Appended } from './transaction.js';
 /** The result of `find`. `nextSequence` is where the search ended: give it to `appendUnless` as `start`. */
 export type Found<E extends Events = Events> = { events: Event<E>[]; nextSequence: number };
 
-/** Turns the events that match a query into those to append. An empty array appends nothing. */
-export type Decider<E extends Events = Events> = (
-  matching: Event<E>[],
+/** `last` limits a search to so many of the last matching events, oldest first. The earlier ones are not read. */
+export type Finding = Strictness & { last?: number | undefined };
+
+/** Turns the events that match a query, or the state of a cache, into the events to append. An empty array appends nothing. */
+export type Decider<E extends Events = Events, Input = Event<E>[]> = (
+  matching: Input,
 ) => New<E>[] | undefined | Promise<New<E>[] | undefined>;
 
 type Page = { events: Stored[]; has_more: boolean; next_sequence?: number };
+type BackwardPage = { events: Stored[]; has_more: boolean; next_sequence: number; next_start: number };
 
 const page = 1000; // events that are asked for at once
 // How often a decision is sent although no new event matches. A condition that had too many events to check succeeds
@@ -24,21 +31,56 @@ const page = 1000; // events that are asked for at once
 const attemptsMax = 3;
 
 export async function find<E extends Events>(
-  connection: Connection, key: string, query: Query, start: number, options: Strictness,
+  connection: Connection, key: string, query: Query, start: number, options: Finding,
 ): Promise<Found<E>> {
   checkScope(key, start);
-  checkOptions(connection.mistakes.strict, 'find', options, ['strict']);
-  const [only, events] = [filterOf(query), [] as Event<E>[]];
+  checkOptions(connection.mistakes.strict, 'find', options, ['last', 'strict']);
+  const only = searchOf(connection, key, query, options);
+  const last = options.last ?? undefined;
+  if (last !== undefined) {
+    if (!Number.isInteger(last)) throw new TypeError(`last must be a number of events, as in { last: 1 }, got ${kindOf(last)}`);
+    if (last < 1) throw new SierraError(`INVALIDARG last must be at least 1, got ${last}`);
+    try {
+      return await findBackward(connection, key, only, start, last);
+    } catch (e) {
+      if (!(e instanceof SierraError) || e.code !== 'SYNTAX') throw e; // that is the answer of a node before 0.5.0
+    }
+  }
+  const events: Event<E>[] = [];
+  for (let more = true; more; ) {
+    const matching = await readPage<E>(connection, key, only, start);
+    events.push(...matching.events);
+    start = matching.next;
+    more = matching.more;
+  }
+  return { events: last ? events.slice(-last) : events, nextSequence: start };
+}
+
+/** The filter of a search. */
+function searchOf(connection: Connection, key: string, query: Query, options: Strictness): Word[] {
+  const only = filterOf(query);
   checkSearch(connection.mistakes, key, query, options);
   // Only a filtered page has next_sequence, which lies behind trimmed events, too.
-  if (only.length === 0) only.push('PREFIX', '');
-  for (let more = true; more; ) {
-    const reply: Page = await connection.askNewer(['EPREAD', key, 'FROM', start, ...only, 'COUNT', page]);
-    for (const e of reply.events) events.push(event(e));
-    start = reply.next_sequence ?? (reply.events.at(-1)?.partition_sequence ?? start - 1) + 1;
-    more = reply.has_more;
+  return only.length > 0 ? only : ['PREFIX', ''];
+}
+
+async function readPage<E extends Events>(connection: Connection, key: string, only: Word[], start: number): Promise<MatchingPage<E>> {
+  const reply: Page = await connection.askNewer(['EPREAD', key, 'FROM', start, ...only, 'COUNT', page]);
+  const next = reply.next_sequence ?? (reply.events.at(-1)?.partition_sequence ?? start - 1) + 1;
+  return { events: reply.events.map((e) => event<E>(e)), next, more: reply.has_more };
+}
+
+async function findBackward<E extends Events>(
+  connection: Connection, key: string, only: Word[], start: number, last: number,
+): Promise<Found<E>> {
+  let reply: BackwardPage = await connection.ask(['EPSCAN', key, '+', start, ...only, 'COUNT', Math.min(last, page)]);
+  const nextSequence = Math.max(reply.next_sequence, start); // later pages end earlier
+  const stored = reply.events;
+  while (reply.has_more && stored.length < last && reply.next_start >= start) {
+    reply = await connection.ask(['EPSCAN', key, reply.next_start, '-', ...only, 'COUNT', Math.min(last - stored.length, page)]);
+    stored.push(...reply.events);
   }
-  return { events, nextSequence: start };
+  return { events: stored.filter((e) => e.partition_sequence >= start).reverse().map((e) => event<E>(e)), nextSequence };
 }
 
 export async function appendUnless<E extends Events>(
@@ -53,24 +95,48 @@ export async function appendUnless<E extends Events>(
   return transaction(connection, events, words, key, check, options);
 }
 
-export async function decide<E extends Events>(
-  connection: Connection, patience: number, key: string, query: Query, decider: Decider<E>, options: Strictness,
+/** `Input` is the state of the cache if there is one, and otherwise the array of events. */
+export async function decide<E extends Events, Input>(
+  connection: Connection, patience: number, key: string, query: Query, decider: Decider<E, Input>,
+  options: Finding & { cache?: Cache<Input, E> | undefined },
 ): Promise<Appended | undefined> {
   checkCallback('decider', decider ?? false);
-  checkOptions(true, 'decide', options, ['strict']);
+  checkOptions(true, 'decide', options, ['cache', 'last', 'strict']);
+  const { cache, last, strict } = options;
+  const decideBy = (search: () => Promise<Basis<Input>>) => decideOn(connection, patience, key, query, search, decider, { strict });
+  if (cache === undefined) {
+    return decideBy(async () => {
+      // Each round reads from the beginning, because events of an earlier round may have been deleted.
+      const { events, nextSequence } = await find<E>(connection, key, query, 0, { last, strict });
+      return { input: events as Input, last: events.at(-1)?.sequence ?? -1, next: nextSequence };
+    });
+  }
+  if (!(cache instanceof Cache)) throw new TypeError(`cache must be a new Cache(initial, evolve), got ${kindOf(cache)}`);
+  if (last !== undefined) throw new TypeError('give last or cache, not both: a cache gets all matching events');
+  checkScope(key, 0);
+  const only = searchOf(connection, key, query, { strict });
+  const scope = createHash('sha256').update([key, ...only].join('\0')).digest('hex').slice(0, 16);
+  const read = (start: number) => readPage<E>(connection, key, only, start);
+  return cache[inTurn](() => decideBy(() => cache[update](scope, read)));
+}
+
+async function decideOn<E extends Events, Input>(
+  connection: Connection, patience: number, key: string, query: Query, search: () => Promise<Basis<Input>>,
+  decider: Decider<E, Input>, options: Strictness,
+): Promise<Appended | undefined> {
   let decision: New<E>[] | undefined;
   let [start, attempts, deadline] = [0, 0, Infinity];
   for (let pause = 0; ; pause = Math.min(Math.max(2 * pause, 10), 1000)) {
-    const found = await find<E>(connection, key, query, 0, options); // events of an earlier round may have been deleted
-    if (!decision || (found.events.at(-1)?.sequence ?? -1) >= start) {
-      const returned = await decider(found.events);
+    const found = await search();
+    if (!decision || found.last >= start) {
+      const returned = await decider(found.input);
       if (returned === undefined) connection.mistakes.report('the decider has returned undefined, so nothing is appended; return its events, or return [] for none', options);
       decision = [returned ?? []].flat(); // without types, one event may stand alone
       attempts = 0;
     }
     if (decision.length === 0) return undefined;
     checkPrefixes(texts('query.prefixes', query.prefixes), decision.map((e) => String(e.stream)));
-    start = found.nextSequence;
+    start = found.next;
     try {
       return await appendUnless(connection, key, query, decision, start, options);
     } catch (e) {
@@ -108,5 +174,6 @@ function checkScope(key: string, start: number): void {
   if (typeof key !== 'string' || (!key.startsWith('{') && key.length < 32)) {
     throw new SierraError(`INVALIDARG partition key ${key}: expected a name in braces, as {school}, or a UUID`);
   }
+  if (typeof start === 'object' && start !== null) throw new TypeError('the sequence comes before the options: find(key, query, 0, { last: 1 })');
   if (!Number.isInteger(start)) throw new TypeError('start must be a sequence, such as the nextSequence of find, or 0');
 }

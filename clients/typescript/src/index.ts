@@ -1,7 +1,8 @@
 /** Events in SierraDB: append, read, follow. */
+export { Cache } from './cache.js';
 export { SierraDB, type Reading, type Stream } from './client.js';
 export type { Cluster, ClusterBucket, ClusterMove, ClusterNode, ClusterReplica } from './cluster.js';
-export type { Decider, Found } from './decide.js';
+export type { Decider, Finding, Found } from './decide.js';
 export { CertificateRefused, Matched, SierraError, Unknown, WrongVersion } from './errors.js';
 export type { Event, Events, Expected, Keyed, New, Options } from './event.js';
 export { LATEST } from './follow.js';

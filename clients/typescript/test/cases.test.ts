@@ -5,7 +5,7 @@ import { join } from 'node:path';
 import { test } from 'node:test';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { createClient } from 'redis';
-import { LATEST, Matched, reached, SierraDB, since, WrongVersion, type Event, type Expected, type Options, type Query, type Retention, type Target } from 'sierradb';
+import { Cache, LATEST, Matched, reached, SierraDB, since, WrongVersion, type Event, type Expected, type Options, type Query, type Retention, type Target } from 'sierradb';
 import { valueOf } from '../src/values.js';
 import { folder, list, Server, tool, wire } from './server.js';
 
@@ -34,6 +34,9 @@ type Step = {
   key?: string;
   query?: Query;
   rivals?: Fields[];
+  last?: number;
+  cache?: string;
+  snapshot?: { state: number; checkpoint: string };
   lost?: boolean;
   next?: number;
   stop?: number;
@@ -54,7 +57,7 @@ type Step = {
 };
 
 /** What the steps of a case share. */
-type Run = { url: string; nodes: Server[]; kept: Map<string | undefined, string>; warnings: number; lost: string[]; backup: string; steps: (steps: Step[]) => Promise<void> };
+type Run = { url: string; nodes: Server[]; kept: Map<string | undefined, string>; warnings: number; lost: string[]; caches: Map<string, Cache<number>>; folded: number[]; backup: string; steps: (steps: Step[]) => Promise<void> };
 
 function raw(text: Text): Buffer {
   if (typeof text === 'string') return Buffer.from(text);
@@ -86,6 +89,15 @@ function same(e: Event, want: Partial<Fields>): void {
   }
 }
 
+function cacheOf({ caches, folded }: Run, name: string): Cache<number> {
+  const evolve = (count: number, e: Event) => {
+    folded.push(e.sequence);
+    return count + 1;
+  };
+  if (!caches.has(name)) caches.set(name, new Cache(() => 0, evolve));
+  return caches.get(name)!;
+}
+
 async function run(db: SierraDB, shared: Run, { do: what, ...step }: Step): Promise<unknown> {
   const { url, kept } = shared;
   const stream = step.stream === undefined ? undefined : raw(step.stream).toString();
@@ -108,7 +120,7 @@ async function run(db: SierraDB, shared: Run, { do: what, ...step }: Step): Prom
     case 'reached':
       return reached(positionOf(shared, step.reader), positionOf(shared, step.wanted));
     case 'find': {
-      const found = await db.find(step.key!, step.query!, step.from as number | undefined);
+      const found = await db.find(step.key!, step.query!, step.from as number | undefined, { last: step.last });
       assert.equal(found.nextSequence, step.next);
       return found.events;
     }
@@ -118,15 +130,22 @@ async function run(db: SierraDB, shared: Run, { do: what, ...step }: Step): Prom
     }
     case 'decide': {
       const [seen, other] = [[] as number[], new SierraDB(url)];
-      const appended = await db.decide(step.key!, step.query!, async (matching) => {
+      const decider = async (count: number) => {
         if (stream && seen.length === 0) await other.trim(stream, { keep: 0 });
         const rival = step.rivals?.[seen.length];
         if (rival) await other.appendAll([added(rival)]);
-        seen.push(matching.length);
-        return matching.length < (step.count ?? Infinity) ? step.events!.map(added) : [];
-      }, { strict: step.strict }).finally(() => other.close());
-      return { seen, versions: appended?.versions ?? [] };
+        seen.push(count);
+        return count < (step.count ?? Infinity) ? step.events!.map(added) : [];
+      };
+      const deciding = step.cache
+        ? db.decide(step.key!, step.query!, decider, { cache: cacheOf(shared, step.cache), strict: step.strict })
+        : db.decide(step.key!, step.query!, (matching) => decider(matching.length), { last: step.last, strict: step.strict });
+      const appended = await deciding.finally(() => other.close());
+      return { seen, versions: appended?.versions ?? [], ...(step.cache && { folded: shared.folded.splice(0) }) };
     }
+    case 'snapshot':
+      if (step.snapshot) cacheOf(shared, step.cache!).restore(step.snapshot);
+      return cacheOf(shared, step.cache!).snapshot();
     case 'fill':
       for (let i = 0; i < step.thousands!; i++) await db.appendAll(Array.from({ length: 1000 }, () => ({ stream: stream!, name: 'Filled' })));
       return undefined;
@@ -289,7 +308,7 @@ async function runInGroup(db: SierraDB, { url, kept }: Run, { do: what, ...step 
 
 const known = ['do', 'gives', 'fails', 'current', 'event', 'events', 'stream', 'from', 'backwards', 'id',
   'prefix', 'names', 'thousands', 'partition', 'after', 'keep', 'count', 'versions', 'receipts',
-  'key', 'query', 'rivals', 'lost', 'next', 'sequence', 'stop', 'limit', 'words',
+  'key', 'query', 'rivals', 'last', 'cache', 'snapshot', 'lost', 'next', 'sequence', 'stop', 'limit', 'words',
   'streams', 'since', 'meanwhile', 'reader', 'wanted', 'max_age', 'max_length', 'tries', 'transactions', 'strict', 'on_lost'];
 
 /** Compares the outcome of a step with what the case says. */
@@ -341,6 +360,8 @@ for (const { name, steps, buckets = 1, nodes: count = 1, strict, ...unknown } of
       kept: new Map([['start', ''], ['latest', LATEST]]),
       warnings: 0,
       lost: [],
+      caches: new Map(),
+      folded: [],
       backup: join(folder(), 'backup'),
       async steps(steps) {
         for (const step of steps) {

@@ -18,7 +18,7 @@ func (s *caseStep) runWithQuery(t *testing.T, db *client.Client) (any, error) {
 	}
 	switch s.Do {
 	case "find":
-		found, err := db.Find(ctx, s.Key, *s.Query, from)
+		found, err := s.find(ctx, db, from)
 		if found.NextSequence != s.Next {
 			t.Errorf("the search ended at %d, want %d", found.NextSequence, s.Next)
 		}
@@ -27,8 +27,19 @@ func (s *caseStep) runWithQuery(t *testing.T, db *client.Client) (any, error) {
 		placed, _, err := db.AppendUnless(ctx, s.Key, *s.Query, from, s.toAppend()...)
 		return versionsOf(placed), err
 	}
+	return s.decide(ctx, db)
+}
+
+func (s *caseStep) find(ctx context.Context, db *client.Client, from uint64) (client.Found, error) {
+	if s.Last != nil {
+		return db.FindLast(ctx, s.Key, *s.Query, *s.Last)
+	}
+	return db.Find(ctx, s.Key, *s.Query, from)
+}
+
+func (s *caseStep) decide(ctx context.Context, db *client.Client) (any, error) {
 	var seen []uint64
-	placed, _, err := db.Decide(ctx, s.Key, *s.Query, func(matching []client.Event) ([]client.NewEvent, error) {
+	byCount := func(count int) ([]client.NewEvent, error) {
 		if len(seen) == 0 && s.Stream != nil {
 			if _, err := s.db.Trim(ctx, client.StreamID{ID: string(*s.Stream)}, 0); err != nil {
 				return nil, err
@@ -39,13 +50,67 @@ func (s *caseStep) runWithQuery(t *testing.T, db *client.Client) (any, error) {
 				return nil, err
 			}
 		}
-		seen = append(seen, uint64(len(matching)))
-		if s.Count > 0 && len(matching) >= s.Count {
+		seen = append(seen, uint64(count))
+		if s.Count > 0 && count >= s.Count {
 			return nil, nil
 		}
 		return s.toAppend(), nil
+	}
+	byEvents := func(matching []client.Event) ([]client.NewEvent, error) { return byCount(len(matching)) }
+	var placed []client.Appended
+	var err error
+	result := make(map[string][]uint64)
+	switch {
+	case s.Cache != "":
+		cache := s.cache()
+		cache.folded = []uint64{}
+		placed, _, err = client.DecideCached(ctx, db, s.Key, *s.Query, cache.Cache, byCount)
+		result["folded"] = cache.folded
+	case s.Last != nil:
+		placed, _, err = db.DecideLast(ctx, s.Key, *s.Query, *s.Last, byEvents)
+	default:
+		placed, _, err = db.Decide(ctx, s.Key, *s.Query, byEvents)
+	}
+	result["seen"] = seen
+	result["versions"] = versionsOf(placed)
+	return result, err
+}
+
+// A caseCache counts events, and notes their sequences.
+type caseCache struct {
+	*client.Cache[int]
+	folded []uint64
+}
+
+type caseSnapshot struct {
+	State      int
+	Checkpoint string
+}
+
+// cache returns the one that the step names.
+func (s *caseStep) cache() *caseCache {
+	if s.caches[s.Cache] == nil {
+		c := new(caseCache)
+		c.Cache = client.NewCache(func() int { return 0 }, func(count int, e client.Event) (int, error) {
+			c.folded = append(c.folded, e.Sequence)
+			return count + 1, nil
+		})
+		s.caches[s.Cache] = c
+	}
+	return s.caches[s.Cache]
+}
+
+func (s *caseStep) snapshot() (saved map[string]any, err error) {
+	if s.Snapshot != nil {
+		if err := s.cache().Restore(s.Snapshot.State, s.Snapshot.Checkpoint); err != nil {
+			return nil, err
+		}
+	}
+	err = s.cache().Save(func(state int, checkpoint string) error {
+		saved = map[string]any{"state": state, "checkpoint": checkpoint}
+		return nil
 	})
-	return map[string][]uint64{"seen": seen, "versions": versionsOf(placed)}, err
+	return saved, err
 }
 
 // losingFirstAppend returns a client whose connection breaks when the node answers its first append.

@@ -89,6 +89,9 @@ type caseStep struct {
 	Limit          int
 	Words          []any
 	Rivals         []caseEvent
+	Last           *int
+	Cache          string
+	Snapshot       *caseSnapshot
 	Lost           bool
 	Next, Sequence uint64
 	Streams        []string
@@ -111,6 +114,7 @@ type caseRun struct {
 	kept   map[string]string // positions by name
 	backup string            // the directory that the last backup step has written
 	lost   []string          // what the callback of the present step has got
+	caches map[string]*caseCache
 	strict bool
 	log    strings.Builder // of db
 }
@@ -149,6 +153,7 @@ func TestCases(t *testing.T) {
 
 func newCaseRun(t *testing.T, nodes, buckets int, strict bool) *caseRun {
 	r := &caseRun{kept: map[string]string{"start": client.Start, "latest": client.Latest}, strict: strict}
+	r.caches = make(map[string]*caseCache)
 	settings := []string{"--set", fmt.Sprint("bucket.count=", buckets)}
 	if nodes == 1 {
 		r.nodes = []*server{start(t, "", settings...)}
@@ -227,6 +232,8 @@ func (s *caseStep) run(t *testing.T, db *client.Client) (any, error) {
 		return s.follow(t, db)
 	case "pages":
 		return s.pages(t, db)
+	case "snapshot":
+		return s.snapshot()
 	case "find", "append_unless", "decide":
 		return s.runWithQuery(t, db)
 	case "first_version", "trim", "erase", "deleted", "await_deleted":

@@ -3,9 +3,9 @@
 import inspect
 import threading
 from collections.abc import Callable, Generator, Iterable, Iterator, Sequence
-from contextlib import closing, suppress
+from contextlib import closing, nullcontext, suppress
 from datetime import timedelta
-from typing import Any, Self
+from typing import Any, Self, overload
 from weakref import WeakKeyDictionary
 
 import redis
@@ -13,10 +13,11 @@ from redis.backoff import NoBackoff
 from redis.retry import Retry
 
 from . import _addresses, _cluster, _core, _decide, _decide_stream, _follow, _forget, _groups, _retention, _worker
+from ._cache import Cache, State
 from ._callbacks import refuse_deferred, refuse_unfinished
 from ._cluster import Cluster, ClusterBucket, ClusterMove, ClusterNode, ClusterReplica
 from ._core import LATEST, CertificateRefused
-from ._decide import Found
+from ._decide import Decider, Found
 from ._events import (
     Appended,
     Closed,
@@ -45,6 +46,7 @@ __all__ = [
     "ERASED",
     "LATEST",
     "Appended",
+    "Cache",
     "CertificateRefused",
     "Closed",
     "Cluster",
@@ -149,10 +151,13 @@ class SierraDB:
         appended: Appended = next(self._drive(self._commands.commit(events, "WITHPOSITION", strict=strict)))
         return appended
 
-    def find(self, key: str, query: Query, start: int = 0, *, strict: bool | None = None) -> Found:
+    def find(
+        self, key: str, query: Query, start: int = 0, *, last: int | None = None, strict: bool | None = None
+    ) -> Found:
         """The events that match a query in the partition of `key`, from the sequence `start` on. The key is a hash tag
-        such as "{school}", or a UUID. Other keys share the partition: a prefix in the query excludes their streams."""
-        found: Found = next(self._drive(_decide.find(self._commands, key, query, start, strict)))
+        such as "{school}", or a UUID. Other keys share the partition: a prefix in the query excludes their streams.
+        `last` limits the result to so many of the last events, oldest first, and the earlier ones are not read."""
+        found: Found = next(self._drive(_decide.find(self._commands, key, query, start, last, strict)))
         return found
 
     def append_unless(
@@ -167,26 +172,47 @@ class SierraDB:
         appended: Appended = next(self._drive(_decide.append_unless(self._commands, key, query, events, start, strict)))
         return appended
 
+    @overload
     def decide(
         self,
         key: str,
         query: Query,
-        decider: Callable[[list[Event]], Sequence[New] | None],
+        decider: Decider[list[Event]],
         *,
+        last: int | None = None,
+        strict: bool | None = None,
+    ) -> Appended | None: ...
+
+    @overload
+    def decide(
+        self, key: str, query: Query, decider: Decider[State], *, cache: Cache[State], strict: bool | None = None
+    ) -> Appended | None: ...
+
+    def decide(
+        self,
+        key: str,
+        query: Query,
+        decider: Decider[Any],
+        *,
+        last: int | None = None,
+        cache: Cache[Any] | None = None,
         strict: bool | None = None,
     ) -> Appended | None:
         """Calls `decider` with the events that `find` returns, and appends those that it returns, unless another
         matching event was stored meanwhile. In that case `decider` is called again after a new search, so it should
         have no side effects. If it returns no events, the result is None. If other writers win for `patience` seconds,
         `Matched` is raised. A lost reply never makes a decision count twice: its events are sent again with the same
-        ids. `strict` is that of `append_unless`."""
+        ids. `strict` is that of `append_unless`, and `last` that of `find`. With a `cache`, only new events are read,
+        and `decider` gets the state of the cache, which it must not change."""
         refuse_deferred("decider", decider)
-        steps = self._drive(_decide.decide(self._commands, key, query, strict))
-        while isinstance(step := next(steps), _decide.Decision):
-            result = decider(step.matching)
-            if inspect.iscoroutine(result):
-                refuse_unfinished("decider", result)
-            step.take(result)
+        _decide.check_cache(cache, last)
+        steps = self._drive(_decide.decide(self._commands, key, query, last, cache, strict))
+        with cache._thread_turn if cache else nullcontext():
+            while isinstance(step := next(steps), _decide.Decision):
+                result = decider(step.matching)
+                if inspect.iscoroutine(result):
+                    refuse_unfinished("decider", result)
+                step.take(result)
         appended: Appended | None = step
         return appended
 

@@ -1,12 +1,15 @@
 """Conditional appends, and the reads that they follow. They are generators like those of `_core`."""
 
+import copy
+import hashlib
 import math
 import random
 import time
-from collections.abc import Sequence
+from collections.abc import Awaitable, Callable, Sequence
 from dataclasses import dataclass
-from typing import Any, NamedTuple
+from typing import Any, NamedTuple, TypeAlias
 
+from ._cache import Cache, Checkpoint, State
 from ._core import PAGE, Asked, Commands, Give, Steps
 from ._events import Event, New, SierraError, event, listed
 from ._query import Query, checked_filter
@@ -15,6 +18,9 @@ from ._strict import ConditionCheck
 # How often a decision is sent although no new event matches. A condition that had too many events to check succeeds
 # from a later sequence, but a transaction that is too large gets the same error every time.
 ATTEMPTS = 3
+
+Decider: TypeAlias = Callable[[State], Sequence[New] | None]
+AsyncDecider: TypeAlias = Callable[[State], Awaitable[Sequence[New] | None] | Sequence[New] | None]
 
 
 @dataclass(frozen=True)
@@ -28,7 +34,7 @@ class Found:
 class Decision(NamedTuple):
     """Is given in place of a result when the caller's function has to turn `matching` into `events`."""
 
-    matching: list[Event]
+    matching: Any  # the events, or the state of a cache
     events: list[New]
 
     def take(self, result: Any) -> None:
@@ -38,9 +44,17 @@ class Decision(NamedTuple):
             self.events.extend(listed(events))
 
 
-def find(commands: Commands, key: str, query: Query, start: int, strict: bool | None) -> Steps:
+class Basis(NamedTuple):
+    """What a search has found for a decision. `last` is the sequence of the last matching event, or -1."""
+
+    matching: Any
+    last: int
+    next_sequence: int
+
+
+def find(commands: Commands, key: str, query: Query, start: int, last: int | None, strict: bool | None) -> Steps:
     key, only = _scope(commands, key, query, strict)
-    yield Give((yield from _find(commands, key, only, start)))
+    yield Give((yield from _find(commands, key, only, start, last)))
 
 
 def append_unless(
@@ -52,13 +66,22 @@ def append_unless(
     yield Give((yield from _append(commands, _checked(key), only, events, start, strict)))
 
 
-def decide(commands: Commands, key: str, query: Query, strict: bool | None) -> Steps:
+def check_cache(cache: Cache[Any] | None, last: int | None) -> None:
+    if cache is not None and not isinstance(cache, Cache):
+        raise TypeError(f"cache is a {type(cache).__name__}, expected Cache(state, evolve)")
+    if cache is not None and last is not None:
+        raise ValueError("give last or cache, not both: a cache gets all matching events")
+
+
+def decide(
+    commands: Commands, key: str, query: Query, last: int | None, cache: Cache[Any] | None, strict: bool | None
+) -> Steps:
     key, only = _scope(commands, key, query, strict)
     decision, start, attempts, pause, deadline = None, 0, 0, 0.0, math.inf
     while True:
-        found = yield from _find(commands, key, only, 0)  # events of an earlier round may have been deleted
-        if decision is None or (found.events and found.events[-1].sequence >= start):
-            decision, attempts = Decision(found.events, []), 0
+        found = yield from (_update(commands, key, only, cache) if cache else _search(commands, key, only, last))
+        if decision is None or found.last >= start:
+            decision, attempts = Decision(found.matching, []), 0
             yield Give(decision)
             _check_prefixes(tuple(query.prefixes), decision.events)
         start = found.next_sequence
@@ -104,15 +127,72 @@ def _checked(key: str) -> str:
     return key
 
 
-def _find(commands: Commands, key: str, only: list[str], start: int) -> Asked:
+def _search(commands: Commands, key: str, only: list[str], last: int | None) -> Asked:
+    found = yield from _find(commands, key, only, 0, last)  # events of an earlier round may have been deleted
+    return Basis(found.events, found.events[-1].sequence if found.events else -1, found.next_sequence)
+
+
+def _find(commands: Commands, key: str, only: list[str], start: int, last: int | None) -> Asked:
+    if last is not None:
+        if isinstance(last, bool) or not isinstance(last, int):
+            raise TypeError(f"last is a {type(last).__name__}, expected a number of events, as in last=1")
+        if last < 1:
+            raise SierraError(f"INVALIDARG last must be at least 1, got {last}")
+        try:
+            return (yield from _find_backward(commands, key, only, start, last))
+        except SierraError as e:
+            if e.code != "SYNTAX":  # that is the answer of a node before 0.5.0
+                raise
     events: list[Event] = []
-    only = only or ["PREFIX", ""]  # only a filtered page has next_sequence, which lies behind trimmed events, too
-    while True:
-        page = yield from commands.ask(["EPREAD", key, "FROM", start, *only, "COUNT", PAGE], seeks_newer=True)
+    more = True
+    while more:
+        page, start, more = yield from _page(commands, key, only, start)
+        events += page
+    return Found(events[-last:] if last else events, start)
+
+
+def _filter(only: list[str]) -> list[str]:
+    """Only a filtered page has next_sequence, which lies behind trimmed events, too."""
+    return only or ["PREFIX", ""]
+
+
+def _page(commands: Commands, key: str, only: list[str], start: int) -> Asked:
+    """Gives the next matching events, the sequence after them, and whether there may be more."""
+    page = yield from commands.ask(["EPREAD", key, "FROM", start, *_filter(only), "COUNT", PAGE], seeks_newer=True)
+    events = [event(e) for e in page[b"events"]]
+    return events, page.get(b"next_sequence", events[-1].sequence + 1 if events else start), bool(page[b"has_more"])
+
+
+def _find_backward(commands: Commands, key: str, only: list[str], start: int, last: int) -> Asked:
+    page = yield from commands.ask(["EPSCAN", key, "+", start, *_filter(only), "COUNT", min(last, PAGE)])
+    end = max(page[b"next_sequence"], start)  # later pages end earlier
+    events = [event(e) for e in page[b"events"]]
+    while page[b"has_more"] and len(events) < last and page[b"next_start"] >= start:
+        count = min(last - len(events), PAGE)
+        page = yield from commands.ask(["EPSCAN", key, page[b"next_start"], "-", *_filter(only), "COUNT", count])
         events += map(event, page[b"events"])
-        start = page.get(b"next_sequence", events[-1].sequence + 1 if page[b"events"] else start)
-        if not page[b"has_more"]:
-            return Found(events, start)
+    return Found([e for e in reversed(events) if e.sequence >= start], end)
+
+
+def _update(commands: Commands, key: str, only: list[str], cache: Cache[Any]) -> Asked:
+    """Adds the new events to a cache. The read begins at the last event that the state has, and so shows whether that
+    event is still stored: a restore gives its sequence to another event."""
+    scope = hashlib.sha256("\0".join([key, *_filter(only)]).encode()).hexdigest()[:16]
+    state, last = cache._state, cache._last
+    events: list[Event] = []
+    if last and last.scope == scope:
+        events, start, more = yield from _page(commands, key, only, last.sequence)
+    if events and Checkpoint(events[0].sequence, events[0].id, scope) == last:
+        del events[0]
+    else:
+        state, last = copy.deepcopy(cache._initial), None
+        events, start, more = yield from _page(commands, key, only, 0)
+    while True:
+        cache._fold(state, last, events, scope)
+        state, last = cache._state, cache._last
+        if not more:
+            return Basis(state, last.sequence if last else -1, start)
+        events, start, more = yield from _page(commands, key, only, start)
 
 
 def _append(

@@ -3,9 +3,9 @@
 import asyncio
 import contextlib
 import inspect
-from collections.abc import AsyncGenerator, AsyncIterator, Awaitable, Callable, Coroutine, Iterable, Mapping, Sequence
+from collections.abc import AsyncGenerator, AsyncIterator, Callable, Coroutine, Iterable, Mapping, Sequence
 from datetime import timedelta
-from typing import Any, Self
+from typing import Any, Self, overload
 from weakref import WeakKeyDictionary
 
 import redis.asyncio
@@ -13,9 +13,10 @@ from redis.asyncio.retry import Retry
 from redis.backoff import NoBackoff
 
 from . import _addresses, _cluster, _core, _decide, _decide_stream, _follow, _forget, _groups, _retention, _worker
+from ._cache import Cache, State
 from ._callbacks import refuse_deferred, refuse_unfinished
 from ._cluster import Cluster
-from ._decide import Found
+from ._decide import AsyncDecider, Found
 from ._events import Appended, Closed, Duration, Event, Expected, Key, New, Stream, Time
 from ._forget import Deletion, Erased, Trimmed
 from ._groups import Group, GroupState, Job
@@ -85,8 +86,10 @@ class SierraDB:
         appended: Appended = await anext(self._drive(self._commands.commit(events, "WITHPOSITION", strict=strict)))
         return appended
 
-    async def find(self, key: str, query: Query, start: int = 0, *, strict: bool | None = None) -> Found:
-        found: Found = await anext(self._drive(_decide.find(self._commands, key, query, start, strict)))
+    async def find(
+        self, key: str, query: Query, start: int = 0, *, last: int | None = None, strict: bool | None = None
+    ) -> Found:
+        found: Found = await anext(self._drive(_decide.find(self._commands, key, query, start, last, strict)))
         return found
 
     async def append_unless(
@@ -97,19 +100,39 @@ class SierraDB:
         )
         return appended
 
+    @overload
     async def decide(
         self,
         key: str,
         query: Query,
-        decider: Callable[[list[Event]], Awaitable[Sequence[New] | None] | Sequence[New] | None],
+        decider: AsyncDecider[list[Event]],
         *,
+        last: int | None = None,
+        strict: bool | None = None,
+    ) -> Appended | None: ...
+
+    @overload
+    async def decide(
+        self, key: str, query: Query, decider: AsyncDecider[State], *, cache: Cache[State], strict: bool | None = None
+    ) -> Appended | None: ...
+
+    async def decide(
+        self,
+        key: str,
+        query: Query,
+        decider: AsyncDecider[Any],
+        *,
+        last: int | None = None,
+        cache: Cache[Any] | None = None,
         strict: bool | None = None,
     ) -> Appended | None:
         refuse_deferred("decider", decider, awaits=True)
-        steps = self._drive(_decide.decide(self._commands, key, query, strict))
-        while isinstance(step := await anext(steps), _decide.Decision):
-            result = decider(step.matching)
-            step.take(await result if inspect.isawaitable(result) else result)
+        _decide.check_cache(cache, last)
+        steps = self._drive(_decide.decide(self._commands, key, query, last, cache, strict))
+        async with cache._task_turn if cache else contextlib.nullcontext():
+            while isinstance(step := await anext(steps), _decide.Decision):
+                result = decider(step.matching)
+                step.take(await result if inspect.isawaitable(result) else result)
         appended: Appended | None = step
         return appended
 
@@ -129,7 +152,7 @@ class SierraDB:
     async def decide_stream(
         self,
         stream: str,
-        decider: Callable[[list[Event]], Awaitable[Sequence[New] | None] | Sequence[New] | None],
+        decider: AsyncDecider[list[Event]],
         *,
         partition_key: Key = None,
         strict: bool | None = None,

@@ -1,10 +1,18 @@
 package sierradb.client;
 
+import static java.nio.charset.StandardCharsets.UTF_8;
+
+import java.security.MessageDigest;
+import java.security.NoSuchAlgorithmException;
+import java.util.ArrayList;
+import java.util.Collections;
+import java.util.HexFormat;
 import java.util.List;
 import java.util.Objects;
 import java.util.Optional;
 import java.util.concurrent.ThreadLocalRandom;
 import java.util.function.Function;
+import java.util.function.Supplier;
 
 /** Searches in one partition, and the appends that depend on them. */
 final class Decisions {
@@ -12,10 +20,27 @@ final class Decisions {
     // succeeds from a later sequence, but a transaction that is too large gets the same error every time.
     private static final int ATTEMPTS = 3;
     private static final int UUID_DIGITS = 32;
+    private static final int SCOPE_BYTES = 8;
 
     private final Pool pool;
     private final String key;
     private final Query query;
+
+    /**
+     * What a search has found for a decision.
+     *
+     * @param <T> the type of the input
+     * @param input what the program's function gets
+     * @param last the sequence of the last matching event, or -1
+     * @param next where the search has ended
+     */
+    record Basis<T>(T input, long last, long next) {
+        static Basis<List<Event>> of(Found found) {
+            List<Event> events = found.events();
+            long last = events.isEmpty() ? -1 : events.get(events.size() - 1).sequence();
+            return new Basis<>(events, last, found.nextSequence());
+        }
+    }
 
     Decisions(Pool pool, String key, Query query) {
         // A partition id would do for the search, and fail only after the decision.
@@ -29,12 +54,46 @@ final class Decisions {
     }
 
     Found find(long from, int limit, Strictness strictness) {
-        query.mistake().or(this::prefixMistake).ifPresent(text -> pool.mistakes().report(text, strictness));
-        // Only a filtered page says where the search has ended, which may be far behind its last event.
-        Query filter = query.equals(Query.all()) ? query.prefixes("") : query;
-        Scan scan = Scan.ofPartition(pool, key, Range.from(from).limit(limit), filter);
+        Scan scan = Scan.ofPartition(pool, key, Range.from(from).limit(limit), filter(strictness));
         List<Event> events = scan.stream().toList();
         return new Found(events, scan.next());
+    }
+
+    Found findLast(int count, Strictness strictness) {
+        if (count < 1) {
+            throw SierraException.invalid("last must be at least 1, got " + count);
+        }
+        List<String> filter = filter(strictness).words();
+        try {
+            return searchBackward(filter, count);
+        } catch (SierraException e) {
+            if (!e.is(SierraException.SYNTAX)) { // that is the answer of a node before 0.5.0
+                throw e;
+            }
+        }
+        Found all = find(0, Integer.MAX_VALUE, strictness);
+        int size = all.events().size();
+        return new Found(List.copyOf(all.events().subList(Math.max(size - count, 0), size)), all.nextSequence());
+    }
+
+    private Found searchBackward(List<String> filter, int count) {
+        Reply page = pool.call(new Command("EPSCAN", key, "+", "-", filter, "COUNT", Math.min(count, Paged.PAGE)));
+        long end = page.get("next_sequence").number(); // later pages end earlier
+        List<Event> events = new ArrayList<>(Events.ofPage(page, false));
+        while (page.get("has_more").isTrue() && events.size() < count) {
+            int wanted = Math.min(count - events.size(), Paged.PAGE);
+            page = pool.call(new Command("EPSCAN", key, page.get("next_start").number(), "-", filter, "COUNT", wanted));
+            events.addAll(Events.ofPage(page, false));
+        }
+        Collections.reverse(events);
+        return new Found(List.copyOf(events), end);
+    }
+
+    /** Returns the filter of a search, after it has reported the probable mistakes of the query. */
+    private Query filter(Strictness strictness) {
+        query.mistake().or(this::prefixMistake).ifPresent(text -> pool.mistakes().report(text, strictness));
+        // Only a filtered page says where the search has ended, which may be far behind its last event.
+        return query.equals(Query.all()) ? query.prefixes("") : query;
     }
 
     Commit appendUnless(long from, List<NewEvent> events, Strictness strictness) {
@@ -43,19 +102,45 @@ final class Decisions {
     }
 
     Optional<Commit> decide(Function<List<Event>, List<NewEvent>> decider, Strictness strictness) {
+        // Each round reads from the beginning, because events of an earlier round may have been deleted.
+        return decideOn(() -> Basis.of(find(0, Integer.MAX_VALUE, strictness)), decider, strictness);
+    }
+
+    Optional<Commit> decideLast(int count, Function<List<Event>, List<NewEvent>> decider, Strictness strictness) {
+        return decideOn(() -> Basis.of(findLast(count, strictness)), decider, strictness);
+    }
+
+    <S> Optional<Commit> decideCached(Cache<S> cache, Function<S, List<NewEvent>> decider, Strictness strictness) {
+        Query filter = filter(strictness);
+        String scope = digest(key + "\0" + String.join("\0", filter.words()));
+        Supplier<Basis<S>> search =
+                () -> cache.update(scope, from -> Scan.ofPartition(pool, key, Range.from(from), filter));
+        return cache.inTurn(() -> decideOn(search, decider, strictness));
+    }
+
+    private static String digest(String text) {
+        try {
+            byte[] hash = MessageDigest.getInstance("SHA-256").digest(text.getBytes(UTF_8));
+            return HexFormat.of().formatHex(hash, 0, SCOPE_BYTES);
+        } catch (NoSuchAlgorithmException e) {
+            throw new IllegalStateException("every Java platform must have SHA-256", e);
+        }
+    }
+
+    private <T> Optional<Commit> decideOn(Supplier<Basis<T>> search, Function<T, List<NewEvent>> decider,
+            Strictness strictness) {
         List<NewEvent> decision = null;
         Deadline deadline = null;
         long from = 0;
         int attempts = 0;
         for (long pause = 0;; pause = Math.min(Math.max(2 * pause, 10), 1000)) {
-            Found found = find(0, Integer.MAX_VALUE, strictness); // events of an earlier round may have been deleted
-            List<Event> matching = found.events();
-            if (decision == null || !matching.isEmpty() && matching.get(matching.size() - 1).sequence() >= from) {
-                decision = Objects.requireNonNull(decider.apply(matching), "the decider returned null");
+            Basis<T> found = search.get();
+            if (decision == null || found.last() >= from) {
+                decision = Objects.requireNonNull(decider.apply(found.input()), "the decider returned null");
                 checkPrefixes(decision);
                 attempts = 0;
             }
-            from = found.nextSequence();
+            from = found.next();
             try {
                 return decision.isEmpty() ? Optional.empty() : Optional.of(appendUnless(from, decision, strictness));
             } catch (SierraException e) {

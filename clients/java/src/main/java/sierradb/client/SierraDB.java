@@ -259,6 +259,57 @@ public final class SierraDB implements AutoCloseable {
         return new Decisions(pool, key, query).decide(decider, strictness);
     }
 
+    /**
+     * Returns the last events that match a query in the partition of a key, oldest first. It takes as long however many
+     * earlier events match. A node before 0.5.0 can't search backward, so the client then reads them all.
+     *
+     * @param count the most events to return
+     */
+    public Found findLast(String key, Query query, int count) {
+        return new Decisions(pool, key, query).findLast(count, null);
+    }
+
+    /** Works like {@link #findLast(String, Query, int)}, whether or not the client is strict. */
+    public Found findLast(String key, Query query, int count, Strictness strictness) {
+        Objects.requireNonNull(strictness, "strictness");
+        return new Decisions(pool, key, query).findLast(count, strictness);
+    }
+
+    /** Works like {@link #decide(String, Query, Function)} with the events of {@link #findLast(String, Query, int)}. */
+    public Optional<Commit> decideLast(String key, Query query, int count,
+            Function<List<Event>, List<NewEvent>> decider) {
+        return new Decisions(pool, key, query).decideLast(count, decider, null);
+    }
+
+    /** Works like {@link #decideLast(String, Query, int, Function)}, whether or not the client is strict. */
+    public Optional<Commit> decideLast(String key, Query query, int count,
+            Function<List<Event>, List<NewEvent>> decider, Strictness strictness) {
+        Objects.requireNonNull(strictness, "strictness");
+        return new Decisions(pool, key, query).decideLast(count, decider, strictness);
+    }
+
+    /**
+     * Works like {@link #decide(String, Query, Function)} with a state in place of the events. It adds the new matching
+     * events to the cache, and passes the state to the function, which must neither change nor keep it.
+     *
+     * @param <S> the type of the state
+     */
+    public <S> Optional<Commit> decideCached(String key, Query query, Cache<S> cache,
+            Function<S, List<NewEvent>> decider) {
+        return new Decisions(pool, key, query).decideCached(cache, decider, null);
+    }
+
+    /**
+     * Works like {@link #decideCached(String, Query, Cache, Function)}, whether or not the client is strict.
+     *
+     * @param <S> the type of the state
+     */
+    public <S> Optional<Commit> decideCached(String key, Query query, Cache<S> cache,
+            Function<S, List<NewEvent>> decider, Strictness strictness) {
+        Objects.requireNonNull(strictness, "strictness");
+        return new Decisions(pool, key, query).decideCached(cache, decider, strictness);
+    }
+
     /** Returns the consumer group with a name, which need not exist yet. No node is asked. */
     public Group group(String name) {
         return new Group(pool, this::start, name);

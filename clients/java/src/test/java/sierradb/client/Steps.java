@@ -34,6 +34,8 @@ final class Steps implements AutoCloseable {
     private final Options options;
     private final Warnings warnings = new Warnings();
     private final List<String> lost = new ArrayList<>();
+    private final Map<String, Cache<Integer>> caches = new HashMap<>();
+    private final List<Long> folded = new ArrayList<>();
     private SierraDB db;
 
     Steps(Servers servers, boolean strict) {
@@ -107,6 +109,7 @@ final class Steps implements AutoCloseable {
             case "append_unless" -> appendUnless(s).versions();
             case "warnings" -> (long) warnings.texts().size();
             case "decide" -> decide(s);
+            case "snapshot" -> snapshot(s);
             case "trim" -> keep(s, s.has("count") ? db.trim(Arguments.stream(s), s.number("count"))
                     : db.trimBefore(Arguments.stream(s), s.number("from")), Trimmed::position).count();
             case "decide_stream" -> decideStream(s);
@@ -197,7 +200,8 @@ final class Steps implements AutoCloseable {
     }
 
     private List<Event> find(Fields s) {
-        Found found = db.find(s.text("key"), Arguments.query(s), s.number("from", 0), Integer.MAX_VALUE);
+        Found found = s.has("last") ? db.findLast(s.text("key"), Arguments.query(s), (int) s.number("last"))
+                : db.find(s.text("key"), Arguments.query(s), s.number("from", 0), Integer.MAX_VALUE);
         assertEquals(s.number("next"), found.nextSequence());
         return found.events();
     }
@@ -228,21 +232,52 @@ final class Steps implements AutoCloseable {
         Iterator<NewEvent> rivals = s.list("rivals", Arguments::event).iterator();
         List<NewEvent> events = Arguments.events(s);
         try (SierraDB rival = servers.connect()) {
-            Function<List<Event>, List<NewEvent>> decider = matching -> {
+            Function<Integer, List<NewEvent>> byCount = count -> {
                 if (seen.isEmpty() && s.has("stream")) {
                     rival.trim(StreamId.of(s.text("stream")), 0);
                 }
                 if (rivals.hasNext()) {
                     rival.append(rivals.next());
                 }
-                seen.add(matching.size());
-                return matching.size() < s.number("count", Long.MAX_VALUE) ? events : List.of();
+                seen.add(count);
+                return count < s.number("count", Long.MAX_VALUE) ? events : List.of();
             };
-            Optional<Commit> commit = s.has("strict")
-                    ? db.decide(s.text("key"), Arguments.query(s), decider, Arguments.strictness(s))
-                    : db.decide(s.text("key"), Arguments.query(s), decider);
-            return Map.of("seen", seen, "versions", commit.map(Commit::versions).orElse(List.of()));
+            folded.clear();
+            List<Long> versions = decide(s, byCount).map(Commit::versions).orElse(List.of());
+            return s.has("cache") ? Map.of("seen", seen, "versions", versions, "folded", folded)
+                    : Map.of("seen", seen, "versions", versions);
         }
+    }
+
+    private Optional<Commit> decide(Fields s, Function<Integer, List<NewEvent>> byCount) {
+        String key = s.text("key");
+        Query query = Arguments.query(s);
+        Function<List<Event>, List<NewEvent>> decider = byCount.compose(List::size);
+        if (s.has("cache")) {
+            return db.decideCached(key, query, cache(s), byCount);
+        }
+        if (s.has("last")) {
+            return db.decideLast(key, query, (int) s.number("last"), decider);
+        }
+        return s.has("strict") ? db.decide(key, query, decider, Arguments.strictness(s))
+                : db.decide(key, query, decider);
+    }
+
+    private Cache<Integer> cache(Fields s) {
+        return caches.computeIfAbsent(s.text("cache"), name -> new Cache<>(() -> 0, (count, e) -> {
+            folded.add(e.sequence());
+            return count + 1;
+        }));
+    }
+
+    private Object snapshot(Fields s) {
+        if (s.has("snapshot")) {
+            Fields given = new Fields(s.get("snapshot"));
+            cache(s).restore((int) given.number("state"), given.text("checkpoint"));
+        }
+        Map<String, Object> saved = new HashMap<>();
+        cache(s).save((state, checkpoint) -> saved.putAll(Map.of("state", state, "checkpoint", checkpoint)));
+        return saved;
     }
 
     private Object awaitDeleted(Position position) throws InterruptedException {

@@ -1,0 +1,90 @@
+package client_test
+
+import (
+	"errors"
+	"strconv"
+	"sync"
+	"testing"
+
+	"sierradb/client"
+	"sierradb/client/clienttest"
+)
+
+// seatCache counts the events by name, and fails at an event with the name in *failsAt.
+func seatCache(failsAt *string) *client.Cache[map[string]int] {
+	return client.NewCache(func() map[string]int { return make(map[string]int) },
+		func(names map[string]int, e client.Event) (map[string]int, error) {
+			names[e.Name]++
+			if e.Name == *failsAt {
+				return names, errors.New("no such event is known")
+			}
+			return names, nil
+		})
+}
+
+func TestDecideCached_RivalsShareACache(t *testing.T) {
+	c, ctx, cache := clienttest.New(t), within(t), seatCache(new(string))
+	const capacity = 10
+	var rivals sync.WaitGroup
+	for range 3 * capacity {
+		rivals.Go(func() {
+			_, _, err := client.DecideCached(ctx, c, "{s}", seats, cache, func(names map[string]int) ([]client.NewEvent, error) {
+				return takeSeat()[:min(1, capacity-names["Taken"])], nil
+			})
+			if err != nil {
+				t.Error(err)
+			}
+		})
+	}
+	rivals.Wait()
+	if found, err := c.Find(ctx, "{s}", seats, 0); err != nil || len(found.Events) != capacity {
+		t.Errorf("%d seats are taken: %v", len(found.Events), err)
+	}
+}
+
+func TestDecideCached_FailedEventIsNotCountedTwice(t *testing.T) {
+	failsAt := "Taken"
+	c, ctx, cache := clienttest.New(t), within(t), seatCache(&failsAt)
+	_, err := c.AppendAll(ctx, client.NewEvent{Stream: "{s}log", Name: "Opened", Tags: []string{"seat"}}, takeSeat()[0])
+	if err != nil {
+		t.Fatal(err)
+	}
+	decide := func(names map[string]int) ([]client.NewEvent, error) {
+		if names["Opened"] != 1 || names["Taken"] != 1 {
+			t.Errorf("the state is %v", names)
+		}
+		return nil, nil
+	}
+	if _, _, err := client.DecideCached(ctx, c, "{s}", seats, cache, decide); err == nil {
+		t.Error("the error of evolve is lost")
+	}
+	failsAt = ""
+	if _, _, err := client.DecideCached(ctx, c, "{s}", seats, cache, decide); err != nil {
+		t.Error(err)
+	}
+}
+
+func TestFindLast_OlderNodeIsReadForward(t *testing.T) {
+	page := "%3\r\n+has_more\r\n#f\r\n+next_sequence\r\n:9\r\n+events\r\n*3\r\n"
+	for sequence := range 3 {
+		page += eventAt(strconv.Itoa(sequence))
+	}
+	older := play(t, func(c *fakeConn) {
+		for _, reply := range []string{"-SYNTAX unexpected \"TAG\"\r\n", page} {
+			c.next()
+			c.write(reply)
+		}
+	})
+	found, err := open(t, older.addr).FindLast(within(t), "{s}", seats, 2)
+	if err != nil || len(found.Events) != 2 || found.Events[0].Sequence != 1 || found.NextSequence != 9 {
+		t.Errorf("got %+v, %v", found, err)
+	}
+}
+
+// eventAt returns an event with a sequence as a node sends it.
+func eventAt(sequence string) string {
+	const id = "+01920000-0000-7000-8000-000000000001\r\n"
+	return "%11\r\n+event_id\r\n" + id + "+partition_key\r\n" + id + "+partition_id\r\n:0\r\n+transaction_id\r\n" + id +
+		"+partition_sequence\r\n:" + sequence + "\r\n+stream_version\r\n:0\r\n+timestamp\r\n:1\r\n" +
+		"+stream_id\r\n$1\r\ns\r\n+event_name\r\n$1\r\nE\r\n+metadata\r\n$0\r\n\r\n+payload\r\n$0\r\n\r\n"
+}

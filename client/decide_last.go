@@ -1,0 +1,63 @@
+package client
+
+import (
+	"context"
+	"fmt"
+	"slices"
+)
+
+// FindLast is [Client.Find] for only the last n events that match the whole query, oldest first. It takes as long
+// however many earlier events match. A node before 0.5.0 can't search backward, so the client then reads them all.
+func (c *Client) FindLast(ctx context.Context, key string, q Query, n int) (Found, error) {
+	if n < 1 {
+		return Found{}, &Error{Code: "INVALIDARG", Text: fmt.Sprintf("last must be at least 1, got %d", n)}
+	}
+	partition, filter, err := c.searchOf(key, q)
+	if err != nil {
+		return Found{}, err
+	}
+	found, err := c.searchBackward(ctx, partition, filter, n)
+	if isUnknownToNode(err) {
+		found, err = c.Find(ctx, key, q, 0)
+		found.Events = slices.Clone(found.Events[max(len(found.Events)-n, 0):])
+	}
+	return found, err
+}
+
+func (c *Client) searchBackward(ctx context.Context, p Partition, filter []string, n int) (Found, error) {
+	var found Found
+	for start := "+"; ; {
+		count := min(n-len(found.Events), pageDefault)
+		cmd := newCommand("EPSCAN", p.selector(), start, "-").words(filter).word("COUNT").number(uint64(count))
+		v, _, err := c.run(ctx, retryRead, cmd)
+		if err != nil {
+			return Found{}, err
+		}
+		page, err := pageFrom(v)
+		if err != nil {
+			return Found{}, err
+		}
+		end, hasEnd := v.Get("next_sequence")
+		next, hasNext := v.Get("next_start")
+		if !hasEnd || page.More && !hasNext {
+			return Found{}, unexpected("a page with next_sequence and next_start", v)
+		}
+		if start == "+" { // later pages end earlier
+			found.NextSequence = uint64(end.Int)
+		}
+		found.Events = append(found.Events, page.Events...)
+		if !page.More || len(found.Events) >= n {
+			slices.Reverse(found.Events)
+			return found, nil
+		}
+		start = fmt.Sprint(next.Int)
+	}
+}
+
+// DecideLast is [Client.Decide] with only the events that [Client.FindLast] returns, as for the next invoice number.
+func (c *Client) DecideLast(
+	ctx context.Context, key string, q Query, n int, decide func(last []Event) ([]NewEvent, error),
+) (_ []Appended, position string, _ error) {
+	search := func() (basis[[]Event], error) { return basisOf(c.FindLast(ctx, key, q, n)) }
+	return decideOn(ctx, c, key, q, search, decide)
+}

@@ -1,0 +1,70 @@
+"""The state that the events of a query lead to, kept between decisions."""
+
+import asyncio
+import copy
+import re
+import threading
+from collections.abc import Callable, Iterable
+from typing import Generic, NamedTuple, TypeVar
+
+from ._callbacks import refuse_deferred, refuse_unfinished
+from ._events import Event, SierraError
+
+State = TypeVar("State")
+
+_CHECKPOINT = re.compile(r"([0-9]{1,15}):([-0-9a-f]{36}):([0-9a-f]{16})")  # the same in the clients of all languages
+
+
+class Checkpoint(NamedTuple):
+    """Names the last event in a state. `scope` is a digest of the key and the query."""
+
+    sequence: int
+    id: str
+    scope: str
+
+
+class Cache(Generic[State]):
+    """Lets `decide` read only new events. `state` is the state without events, of which the cache makes deep copies.
+    `evolve` returns the state after one more event, and may change the state that it gets.
+
+    The cache starts again if its last event is no longer stored, as after a restore, or if it is used with another key
+    or query. It does not notice that earlier events were deleted. Decisions that use one cache take turns."""
+
+    def __init__(self, state: State, evolve: Callable[[State, Event], State]) -> None:
+        refuse_deferred("evolve", evolve)
+        self._initial = copy.deepcopy(state)
+        self._evolve = evolve
+        self._state = copy.deepcopy(state)  # valid only if there is a last event
+        self._last: Checkpoint | None = None
+        self._thread_turn = threading.RLock()
+        self._task_turn = asyncio.Lock()
+
+    def snapshot(self) -> tuple[State, str]:
+        """A copy of the state, and its checkpoint. Store both, and give them to `restore` at the next start."""
+        with self._thread_turn:
+            if self._last is None:
+                return copy.deepcopy(self._initial), ""
+            return copy.deepcopy(self._state), ":".join(map(str, self._last))
+
+    def restore(self, state: State, checkpoint: str) -> None:
+        """Replaces the content of the cache by a snapshot. An empty checkpoint empties the cache."""
+        match = _CHECKPOINT.fullmatch(checkpoint)
+        if checkpoint and not match:
+            raise SierraError(f"INVALIDARG {checkpoint!r} is not the checkpoint of a cache")
+        with self._thread_turn:
+            self._state = copy.deepcopy(state)
+            self._last = Checkpoint(int(match[1]), match[2], match[3]) if match else None
+
+    def _fold(self, state: State, last: Checkpoint | None, events: Iterable[Event], scope: str) -> None:
+        """Makes the cache hold a state that ends at `last`, and then some further events."""
+        with self._thread_turn:
+            self._last = None  # if evolve fails, it may have changed a part of the state
+            for e in events:
+                evolved = self._evolve(state, e)
+                refuse_unfinished("evolve", evolved)
+                if evolved is None and isinstance(state, list | dict | set):
+                    raise TypeError("evolve has returned None: return the state, even if it was changed in place")
+                state = evolved
+                last = Checkpoint(e.sequence, e.id, scope)
+            self._state = state
+            self._last = last

@@ -1,0 +1,96 @@
+import { SierraError } from './errors.js';
+import type { Event, Events } from './event.js';
+import { checkCallback } from './options.js';
+
+/** Some matching events, the sequence after them, and whether there may be more. */
+export type MatchingPage<E extends Events> = { events: Event<E>[]; next: number; more: boolean };
+
+/** What a search has found for a decision. `last` is the sequence of the last matching event, or -1. */
+export type Basis<Input> = { input: Input; last: number; next: number };
+
+/** Names the last event in a state. `scope` is a digest of the key and the query. */
+type Checkpoint = { sequence: number; id: string; scope: string };
+
+const checkpointText = /^(\d{1,15}):([-0-9a-f]{36}):([0-9a-f]{16})$/; // the same in the clients of all languages
+
+/** The keys of the methods that only `decide` calls. The package does not export them. */
+export const inTurn = Symbol();
+export const update = Symbol();
+
+/**
+ * Holds the state that the events of one query lead to, so that `decide` reads only new events. The cache starts again if
+ * its last event is no longer stored, as after a restore, or if it is used with another key or query. It does not notice
+ * that earlier events were deleted. Decisions that use one cache take turns.
+ */
+export class Cache<State, E extends Events = Events> {
+  readonly #initial: () => State;
+  readonly #evolve: (state: State, event: Event<E>) => State;
+  #held: { state: State; last: Checkpoint } | undefined;
+  #turn: Promise<unknown> = Promise.resolve();
+
+  /**
+   * `initial` returns a new state without events. `evolve` returns the state after one more event, and may change the state
+   * that it gets.
+   */
+  constructor(initial: () => State, evolve: (state: State, event: Event<E>) => State) {
+    checkCallback('initial', initial ?? false);
+    checkCallback('evolve', evolve ?? false);
+    this.#initial = initial;
+    this.#evolve = evolve;
+  }
+
+  /** The state and its checkpoint, for `restore`. Serialize them at once, since the next decision may change the state. */
+  snapshot(): { state: State; checkpoint: string } {
+    if (!this.#held) return { state: this.#initial(), checkpoint: '' };
+    const { sequence, id, scope } = this.#held.last;
+    return { state: this.#held.state, checkpoint: `${sequence}:${id}:${scope}` };
+  }
+
+  /** Replaces the content of the cache by a snapshot. An empty checkpoint empties the cache. */
+  restore({ state, checkpoint }: { state: State; checkpoint: string }): void {
+    const match = checkpointText.exec(checkpoint);
+    if (!match && checkpoint !== '') throw new SierraError(`INVALIDARG "${checkpoint}" is not the checkpoint of a cache`);
+    this.#held = match ? { state, last: { sequence: Number(match[1]), id: match[2]!, scope: match[3]! } } : undefined;
+  }
+
+  /** Runs a decision once the earlier ones have ended. */
+  [inTurn]<Result>(decision: () => Promise<Result>): Promise<Result> {
+    const result = this.#turn.then(decision);
+    this.#turn = result.catch(() => {});
+    return result;
+  }
+
+  /**
+   * Adds the new events to the state. The read begins at the last event that the state has, and so shows whether that event
+   * is still stored: a restore gives its sequence to another event.
+   */
+  async [update](scope: string, read: (start: number) => Promise<MatchingPage<E>>): Promise<Basis<State>> {
+    let held = this.#held?.last.scope === scope ? this.#held : undefined;
+    let page = await read(held?.last.sequence ?? 0);
+    if (held) {
+      const first = page.events.shift();
+      if (first?.sequence !== held.last.sequence || first.id !== held.last.id) {
+        held = undefined;
+        page = await read(0);
+      }
+    }
+    let state = held ? held.state : this.#initial();
+    for (;;) {
+      this.#held = undefined; // if evolve fails, it may have changed a part of the state
+      for (const e of page.events) {
+        state = this.#evolved(state, e);
+        held = { state, last: { sequence: e.sequence, id: e.id, scope } };
+      }
+      this.#held = held;
+      if (!page.more) return { input: state, last: held?.last.sequence ?? -1, next: page.next };
+      page = await read(page.next);
+    }
+  }
+
+  #evolved(state: State, e: Event<E>): State {
+    const next = this.#evolve(state, e);
+    if (next instanceof Promise) throw new TypeError('evolve has returned a Promise: it must not be async');
+    if (next === undefined && state !== undefined) throw new TypeError('evolve has returned undefined: return the state, or null for none');
+    return next;
+  }
+}
