@@ -10,7 +10,7 @@ PORT     ?= 9090
 LONG     ?= simlong
 HOURS    ?= 8
 RELEASED ?= 64b30dc
-ROWS     ?= append,scan,get,subscribe,fairness,filter,condition,release,rebuild,pack,archive
+ROWS     ?= append,scan,get,subscribe,fairness,filter,condition,decision,release,rebuild,pack,archive
 
 .DEFAULT_GOAL := help
 .PHONY: help build release test test-all race sim sim-twice sim-long simrun-mutants mutants fuzz bench microbench golden e2e chaos quickstart lint check clean

@@ -36,24 +36,29 @@ var languages = []language{
 	}},
 }
 
-// languageCost returns the microseconds that a client takes for an event, or why they can't be measured.
-func (r *rebuild) languageCost(ctx context.Context, l language, s *server) (string, error) {
+// missingTool returns a program that the client needs and that is not installed, or "". It says so on standard error.
+func (b *bench) missingTool(l language) string {
 	for _, tool := range l.tools {
 		if _, err := exec.LookPath(tool); err != nil {
-			fmt.Fprintf(r.stderr, "bench: no %s in PATH: %s is not measured\n", tool, l.name)
-			return "not measured: no " + tool, nil
+			fmt.Fprintf(b.stderr, "bench: no %s in PATH: %s is not measured\n", tool, l.name)
+			return tool
 		}
 	}
+	return ""
+}
+
+// runClient builds a client, runs the command that program makes of the language's own, and returns its last line.
+func (b *bench) runClient(ctx context.Context, l language, program func(command []string) []string) (string, error) {
 	root, err := outputOf(exec.CommandContext(ctx, "go", "list", "-m", "-f", "{{.Dir}}"))
 	if err != nil {
 		return "", err
 	}
-	scratch, err := os.MkdirTemp(r.dir, l.flag)
+	scratch, err := os.MkdirTemp(b.dir, l.flag)
 	if err != nil {
 		return "", err
 	}
 	commands, out := l.commands(scratch), ""
-	commands[len(commands)-1] = append(commands[len(commands)-1], s.addr)
+	commands[len(commands)-1] = program(commands[len(commands)-1])
 	for _, words := range commands {
 		cmd := exec.CommandContext(ctx, words[0], words[1:]...)
 		cmd.Dir = filepath.Join(root, "clients", l.flag)
@@ -61,11 +66,22 @@ func (r *rebuild) languageCost(ctx context.Context, l language, s *server) (stri
 			return "", err
 		}
 	}
+	return out[strings.LastIndexByte(out, '\n')+1:], nil // warnings may precede it
+}
+
+// languageCost returns the microseconds that a client takes for an event, or why they can't be measured.
+func (r *rebuild) languageCost(ctx context.Context, l language, s *server) (string, error) {
+	if tool := r.missingTool(l); tool != "" {
+		return "not measured: no " + tool, nil
+	}
+	result, err := r.runClient(ctx, l, func(command []string) []string { return append(command, s.addr) })
+	if err != nil {
+		return "", err
+	}
 	var events int
 	var cpu float64
-	result := out[strings.LastIndexByte(out, '\n')+1:] // warnings may precede it
 	if _, err := fmt.Sscan(result, &events, &cpu); err != nil {
-		return "", fmt.Errorf("its program has printed %q, expected two numbers", out)
+		return "", fmt.Errorf("its program has printed %q, expected two numbers", result)
 	}
 	return fmt.Sprintf("%.2f", perUnit(seconds(cpu), float64(events))), r.checkCount(events)
 }
