@@ -113,7 +113,6 @@ var properties = []Property{
 	{"D6 backup", "A restored backup opens, and has of each bucket the beginning of its log, " +
 		"with everything that was acknowledged before the backup began."},
 	{"D6 damage is left alone", "Recovery changes no byte of a bucket that is corrupt."},
-	{"D6 scrub", "A node of a cluster finds and repairs corruption that no client reads, also after the first scrub."},
 	{"D6 damage is mended", "A node of a cluster repairs what a read finds corrupt, while it serves."},
 	{"D6 damage is named", "A report of corruption names the file."},
 	{"D6 holes", "Damage costs the entries that it hits and no other, and only partitions that may have lost " +
@@ -121,6 +120,7 @@ var properties = []Property{
 	{"D6 no false damage", "Damage is reported only where the world did some."},
 	{"D6 reads", "A read by id returns only what was in the log."},
 	{"D6 repair", "A repair writes no byte that is not right."},
+	{"D6 scrub", "A node of a cluster finds and repairs corruption that no client reads, also after the first scrub."},
 	{"D7 limits", "Queues, mailboxes, output and the memory of an index stay within what the settings allow."},
 	{"D7 malformed", "A malformed request is refused with an error that says so, and changes nothing."},
 	{"D7 memory", "Clients hold no more than the memory budget lends, a session no more than its share, " +
@@ -135,7 +135,6 @@ var properties = []Property{
 		"When everything has healed, every request is answered in bounded time; before, in the time of the timeouts."},
 	{"D8 majority", "Whatever is wrong with a minority of the nodes, each of the others takes appends and answers reads."},
 	{"D8 recovery", "The node starts on every disk that a crash can leave."},
-	{"S30 no sync in a step", "No step of an actor that clients wait for waits for a sync."},
 	{"D8 slow disk", "A node whose syncs take seconds soon leads no bucket that has two other replicas, " +
 		"and can still elect a leader."},
 	{"D8 votes",
@@ -167,6 +166,7 @@ var properties = []Property{
 	{"S28 settled", "In the end replicas are where the map says, evenly; nothing is left of others, and nothing moves."},
 	{"S28 zones", "A map has the zones of all nodes or of none, and no move puts a safe bucket at risk needlessly."},
 	{"S29 true time", "While a minority of clocks is wrong, no stamp is ahead and no event expires early."},
+	{"S30 no sync in a step", "No step of an actor that clients wait for waits for a sync."},
 	{"conversations",
 		"A node that reads through another one takes the replies of one read server only in a conversation."},
 	{"forwarding", "A replica sends each append to the leader in one message of a turn."},
