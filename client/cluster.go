@@ -46,6 +46,7 @@ type ClusterNode struct {
 	Bytes     int64  // that these take
 	FreeBytes int64  // of its disk
 	Zone      string // "" if it has none
+	Demoted   bool   // it leads only where no other node can
 }
 
 // ClusterBucket says who leads a bucket and who follows.
@@ -121,6 +122,9 @@ func clusterFrom(v Value) (Cluster, error) {
 			if !n.isNull("free_bytes") {
 				node.FreeBytes = int64(n.count("free_bytes"))
 			}
+		}
+		if _, sent := n.v.Get("demoted"); sent {
+			node.Demoted = n.count("demoted") == 1
 		}
 		out.Nodes = append(out.Nodes, node)
 	})

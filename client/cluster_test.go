@@ -59,7 +59,8 @@ func TestCluster_Unknown(t *testing.T) {
 }
 
 func TestCluster_Moves(t *testing.T) {
-	const reply = "%7 +node :4 +nodes *1 %14 +zone +a +node :4 +state +up +node_id _ +address _ +version _ +up_ms :0 " +
+	const reply = "%7 +node :4 +nodes *1 %15 +zone +a +node :4 +state +up +node_id _ +address _ +version _ +up_ms :0 " +
+		"+demoted :1 " +
 		"+heard_ms :0 +leads :0 +reason _ +role +draining +copies :2 +bytes :5000000000 +free_bytes :70 +buckets *1 " +
 		"%9 +zone_at_risk +a +bucket :0 +state +ok +leader :4 +leader_ms :5 +term :2 +reason _ +replicas *0 " +
 		"+move %5 +from _ +to :7 +reason +factor +bytes :90 +bytes_done :30 +factor :3 +settled :0 +waiting *1 $4 room " +
@@ -74,7 +75,7 @@ func TestCluster_Moves(t *testing.T) {
 	if b := c.Backup; b.Age.Milliseconds() != 1500 || b.Error != "denied" || len(b.OtherDirectories) != 1 {
 		t.Errorf("the archive is %+v", b)
 	}
-	if n := c.Nodes[0]; n.Role != "draining" || n.Copies != 2 || n.Bytes != 5e9 || n.FreeBytes != 70 {
+	if n := c.Nodes[0]; n.Role != "draining" || n.Copies != 2 || n.Bytes != 5e9 || n.FreeBytes != 70 || !n.Demoted {
 		t.Errorf("the node is %+v", n)
 	}
 	if c.Nodes[0].Zone != "a" || c.Buckets[0].ZoneAtRisk != "a" {

@@ -10,7 +10,8 @@ var ECluster = Module{
 	Spec: Spec{
 		Name: "ECLUSTER",
 		Usage: "[STATE] | DRAIN <node> [<node> ...] | UNDRAIN <node> [<node> ...] | REMOVE <node> [<node> ...] | " +
-			"FACTOR <copies> | ACCEPT-LOSS | RECOVER [<node> ...] | UPGRADE | ACCEPT-CLOCK | REWIND",
+			"DEMOTE <node> [<node> ...] | UNDEMOTE <node> [<node> ...] | FACTOR <copies> | ACCEPT-LOSS | " +
+			"RECOVER [<node> ...] | UPGRADE | ACCEPT-CLOCK | REWIND",
 		Summary: "Show the state of the nodes and buckets, or change the cluster.",
 		Group:   "server",
 		Since:   "0.2.0",
@@ -19,7 +20,7 @@ var ECluster = Module{
 		SubRights: map[string]Right{
 			"DRAIN": NeedsAdmin, "UNDRAIN": NeedsAdmin, "REMOVE": NeedsAdmin, "FACTOR": NeedsAdmin,
 			"RECOVER": NeedsAdmin, "UPGRADE": NeedsAdmin, "ACCEPT-CLOCK": NeedsAdmin, "REWIND": NeedsAdmin,
-			"ACCEPT-LOSS": NeedsAdmin,
+			"ACCEPT-LOSS": NeedsAdmin, "DEMOTE": NeedsAdmin, "UNDEMOTE": NeedsAdmin,
 		},
 		Args: []Arg{
 			{Name: "subcommand", Type: "string", Optional: true, About: "one of those in the usage line"},
@@ -34,6 +35,10 @@ var ECluster = Module{
 				"drained nodes from the cluster, and their processes exit. FACTOR sets the replication factor, which the " +
 				"number of nodes may limit. These subcommands reply as soon as the cluster has stored the request, before " +
 				"any replica has moved. They are safe to repeat after UNAVAILABLE or TIMEOUT.",
+			"DEMOTE takes the leadership from the given nodes [for maintenance](../operating/cluster.md#maintenance), and " +
+				"UNDEMOTE gives it back. A demoted node keeps its replicas and votes, and leads only where no other node can, " +
+				"also after a restart. DEMOTE needs store format 6, and is refused for a node that has the only vote of a " +
+				"bucket. Both reply before any leader has changed, and are safe to repeat.",
 			"ACCEPT-LOSS is for a node that may have lost acknowledged events and therefore waits for another node that " +
 				"is down: see [failures.md](../operating/failures.md#a-bucket-waits-for-a-node). It acts on the node that " +
 				"receives it, and removes no node. The buckets that wait on that node resume without the events and " +
@@ -54,7 +59,8 @@ var ECluster = Module{
 				"of each bucket's voters agree, and both are safe to repeat: see " +
 				"[deletion-and-retention.md](../guides/deletion-and-retention.md#wrong-clocks).",
 			"STATE returns a map with `node`, the index of the node that answers; the lists `nodes` and `buckets`; " +
-				"`factor`, the target replication factor; `settled`, 1 if no replica is moving or about to move; " +
+				"`factor`, the target replication factor; `settled`, 1 if no replica is moving or about to move, and no " +
+				"demoted node has yet to transfer a leadership; " +
 				"`waiting`, a text for each move that is blocked, with the reason; and `ordered`, 1 if every bucket is " +
 				"ordered, 0 if one is not, and otherwise null. All times are in milliseconds.",
 			"If the node has backup.to, STATE also has `backup`, a map about the archive. The archive has everything that " +
@@ -72,7 +78,7 @@ var ECluster = Module{
 				"null except for the answering node. `leads` is the number of buckets that it leads. `copies` and `bytes` " +
 				"are the number and size of the replicas that it holds or is receiving. `free_bytes` is its free disk space, " +
 				"or null. `appends_wait_ms` and `reads_wait_ms` are the longest waits of its clients. `zone` is its " +
-				"[zone](../operating/cluster.md#zones), or null.",
+				"[zone](../operating/cluster.md#zones), or null. `demoted` is 1 after DEMOTE, and otherwise 0.",
 			"Each of the `buckets` has `bucket`, its number, and a `state` as in INFO store, which is unavailable if no " +
 				"leader has been known for a second. `leader` is the index of the leading node, or null, and `leader_ms` the " +
 				"time since that last changed. `term` is the Raft term, and `reason` the cause of the last change of leader, " +
@@ -107,7 +113,8 @@ type ecluster struct {
 }
 
 var eclusterSubs = Keywords{
-	"STATE", "DRAIN", "UNDRAIN", "REMOVE", "FACTOR", "ACCEPT-LOSS", "RECOVER", "UPGRADE", "ACCEPT-CLOCK", "REWIND",
+	"STATE", "DRAIN", "UNDRAIN", "REMOVE", "DEMOTE", "UNDEMOTE", "FACTOR", "ACCEPT-LOSS", "RECOVER", "UPGRADE",
+	"ACCEPT-CLOCK", "REWIND",
 }
 
 // clusterRecords are the subcommands that append a record to each bucket, and what the node's log says of them.

@@ -12,7 +12,8 @@ import (
 
 var clusterChanges = map[string]placement.ChangeKind{
 	"DRAIN": placement.DrainNode, "UNDRAIN": placement.Undrain, "REMOVE": placement.Remove,
-	"FACTOR": placement.SetFactor, "RECOVER": placement.Abandon,
+	"FACTOR": placement.SetFactor, "RECOVER": placement.Abandon, "DEMOTE": placement.Demote,
+	"UNDEMOTE": placement.Undemote,
 }
 
 // parseChange reads the arguments of one.

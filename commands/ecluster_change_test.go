@@ -24,11 +24,15 @@ func TestECluster_Changes(t *testing.T) {
 	f("STATE")
 	f("UNDRAIN 0", placement.Change{Kind: placement.Undrain, Nodes: []int{0}})
 	f("")
+	f("demote 2 1", placement.Change{Kind: placement.Demote, Nodes: []int{2, 1}})
+	f("UNDEMOTE 2", placement.Change{Kind: placement.Undemote, Nodes: []int{2}})
 	f("REMOVE 1023", placement.Change{Kind: placement.Remove, Nodes: []int{1023}})
 	f("FACTOR 5", placement.Change{Kind: placement.SetFactor, Factor: 5})
 	f("RECOVER 1 2", placement.Change{Kind: placement.Abandon, Nodes: []int{1, 2}})
 	f("RECOVER", placement.Change{Kind: placement.Abandon})
-	for _, line := range []string{"DRAIN", "DRAIN 1 x", "REMOVE 1024", "FACTOR 4", "FACTOR 3 3", "RECOVER 1,2"} {
+	for _, line := range []string{
+		"DRAIN", "DRAIN 1 x", "REMOVE 1024", "FACTOR 4", "FACTOR 3 3", "RECOVER 1,2", "DEMOTE", "UNDEMOTE",
+	} {
 		f(line)
 	}
 	for code, err := range map[Code]error{
@@ -161,4 +165,13 @@ func TestECluster_AdviceCanBeFollowed(t *testing.T) {
 	f(func(c *event.Cluster) {
 		c.Map.Nodes[1].State, c.Nodes[1] = placement.Draining, event.NodeState{Condition: event.Stopped}
 	}, "node 1 is drained: move its clients to other nodes, and remove it with ECLUSTER REMOVE 1")
+}
+
+func TestECluster_ShowsDemotion(t *testing.T) {
+	c := clusterInZones("   ", 0, 1, 2)
+	c.Map.Nodes[0].Demoted = true
+	text := strings.Join(clusterLines(c), "\n")
+	if strings.Count(text, ", demoted,") != 1 || !strings.Contains(text, "waiting: node 0 is demoted, and leads") {
+		t.Errorf("node 0 is demoted in\n%s", text)
+	}
 }

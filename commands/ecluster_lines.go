@@ -107,6 +107,9 @@ func roleText(c *event.Cluster, node int, outlook *event.Outlook) string {
 	if role := c.Role(node, outlook); role != placement.Active.String() {
 		text += ", " + role
 	}
+	if c.Map.IsDemoted(node) {
+		text += ", demoted"
+	}
 	return text
 }
 

@@ -57,7 +57,7 @@ func replyCluster(call *Call, c *event.Cluster) {
 func replyNode(call *Call, c *event.Cluster, node int, outlook *event.Outlook) {
 	n := &c.Nodes[node]
 	known := n.Condition != event.Unheard
-	call.Map(20)
+	call.Map(21)
 	call.Simple("node")
 	call.Int(int64(node))
 	call.Simple("state")
@@ -108,6 +108,8 @@ func replyNode(call *Call, c *event.Cluster, node int, outlook *event.Outlook) {
 	call.Int(int64(reads / actor.Millisecond))
 	call.Simple("zone")
 	call.textOrNull(c.Zone(node))
+	call.Simple("demoted")
+	call.flagOrNull(c.Map.IsDemoted(node), true)
 }
 
 func replyBucket(call *Call, c *event.Cluster, bucket int) {

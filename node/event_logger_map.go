@@ -50,6 +50,11 @@ func (j *eventLogger) remapped(f *event.Remapped) {
 			j.remove.Do(func() { close(j.removed) })
 		}
 	}
+	for node := range m.Nodes {
+		if m.State(node).Belongs() && m.IsDemoted(node) != before.IsDemoted(node) {
+			j.log.Info("the demotion of a node has changed", "node", node, "demoted", m.IsDemoted(node))
+		}
+	}
 	if before.Known() && before.Zoned() != m.Zoned() {
 		j.log.Info("the use of zones has changed", "placed_by_zone", m.Zoned())
 	}

@@ -174,6 +174,7 @@ func (n *Node) addActors(gateways []*gateway.Gateway) {
 	host.Add(event.Planner, planner.New(planner.Options{
 		Node: o.Node, Buckets: o.Buckets, Founders: len(n.store.Members()), Factor: o.Factor, Closed: !open,
 		MapMax: replica.MapMax(bucket.DataMax(n.store.SegmentSize())), Disk: n.store, Current: n.maps,
+		Format: n.store.Format,
 	}))
 	if j := n.store.Journal(); j != nil {
 		host.Add(journal.DrainerID, journal.Drainer{Journal: j})

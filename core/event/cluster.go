@@ -140,7 +140,7 @@ type Outlook struct {
 	Remaining int      // replicas that are to be made after these, about
 	Drained   []int    // nodes that are draining or lost, and have no part in any bucket
 	Waiting   []string // what should move, and why it does not
-	Settled   bool     // nothing moves, nothing is about to, and no node is still joining or draining
+	Settled   bool     // nothing moves or is about to, and no node is still joining, draining or handing over
 }
 
 // Outlook returns what the next moves are planned from, in short.
@@ -167,6 +167,7 @@ func (c *Cluster) Outlook() Outlook {
 			o.Settled = false
 		}
 	}
+	c.awaitHandOvers(&o)
 	return o
 }
 

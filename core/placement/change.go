@@ -21,6 +21,8 @@ const (
 	SetFactor                       // the replication factor becomes Factor
 	Abandon                         // Nodes are gone for good, whatever they had
 	Create                          // the cluster gets a map, if it has none; since version 6 of the protocol
+	Demote                          // Nodes lead only where no other can; since version 7
+	Undemote                        // Nodes lead their share again; since version 7
 )
 
 // Change is an operator's change request. It is idempotent, so it is repeated until a map shows it.
@@ -59,6 +61,10 @@ func (m *Map) Shows(c *Change) bool {
 		return all(Active)
 	case c.Kind == SetFactor:
 		return m.Factor == c.Factor
+	case c.Kind == Demote || c.Kind == Undemote:
+		return !slices.ContainsFunc(c.Nodes, func(node int) bool {
+			return !m.State(node).Belongs() || m.Nodes[node].Demoted != (c.Kind == Demote)
+		})
 	}
 	return all(Removed)
 }
@@ -87,6 +93,9 @@ func (m *Map) With(c *Change, v *View) (*Map, error) {
 			state = Removed
 		case state == Removed:
 			return nil, fmt.Errorf("node %d was removed: its machine can join as a new node, with an empty directory", node)
+		case c.Kind == Demote || c.Kind == Undemote:
+			next.Nodes[node].Demoted = c.Kind == Demote
+			continue
 		case c.Kind == Undrain && m.Zoned() && m.Zone(node) == "":
 			return nil, fmt.Errorf("node %d has not said its zone: start it with --zone, like the others", node)
 		case c.Kind == Undrain:
@@ -94,7 +103,7 @@ func (m *Map) With(c *Change, v *View) (*Map, error) {
 		default:
 			state = Draining
 		}
-		next.Nodes[node] = Node{State: state, Zone: m.Zone(node)}
+		next.Nodes[node] = Node{State: state, Zone: m.Zone(node), Demoted: m.IsDemoted(node) && state != Removed}
 	}
 	switch c.Kind {
 	case DrainNode:
@@ -110,6 +119,8 @@ func (m *Map) With(c *Change, v *View) (*Map, error) {
 			"without it, %v", ErrNotYet, List(joining), err)
 	case Remove:
 		return next, m.checkRemove(c.Nodes, v)
+	case Demote:
+		return next, m.checkDemotion(c.Nodes, v)
 	}
 	return next, nil
 }

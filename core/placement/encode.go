@@ -14,6 +14,7 @@ import (
 //	count of nodes, and of each: state; if that is Joining, the 16 bytes of its id
 //	count of buckets, and of each: count of assigned nodes, those nodes, since, reason; unless that is NoMove: from, to
 //	in format 6, if the map has zones or anything follows: for each node its zone, with the length before it
+//	in format 6, if nodes are demoted or anything follows: their count, and those nodes
 //
 // What follows came with a later version.
 
@@ -48,10 +49,15 @@ func (m *Map) Append(dst []byte) []byte {
 			put(b.Move.From, b.Move.To)
 		}
 	}
-	if m.Zoned() {
+	demoted := m.Demoted()
+	if m.Zoned() || len(demoted) > 0 {
 		for _, n := range m.Nodes {
 			dst = varint.AppendBytes(dst, n.Zone)
 		}
+	}
+	if len(demoted) > 0 {
+		put(len(demoted))
+		put(demoted...)
 	}
 	return dst
 }
@@ -103,6 +109,11 @@ func Decode(b []byte) (*Map, error) {
 			if !IsZone(m.Nodes[i].Zone) {
 				d.Fail()
 			}
+		}
+	}
+	if len(d.Rest) > 0 {
+		for range d.within(0, len(m.Nodes)) {
+			m.Nodes[d.within(0, last)].Demoted = true
 		}
 	}
 	if d.Bad || m.Number == 0 || m.Factor%2 == 0 {

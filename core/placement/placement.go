@@ -46,6 +46,8 @@ type Node struct {
 	ID uuid.UUID
 	// Zone is the last one that the node has said. It is empty while the node is Joining.
 	Zone string
+	// Demoted says that the node leads only where no other can; since format 6.
+	Demoted bool
 }
 
 // Reason is why a replica moves.
@@ -73,7 +75,7 @@ type Move struct {
 
 // Bucket is where a bucket should be.
 type Bucket struct {
-	Homes []int  // the assigned nodes; the first one should lead
+	Homes []int  // the assigned nodes; the first one should lead, unless it is demoted
 	Since uint64 // number of the map in which the set of assigned nodes changed last
 	Move  Move   // the one that is under way
 }

@@ -105,7 +105,7 @@ func (p *planning) welcome() {
 			for len(p.Nodes) <= i {
 				p.Nodes, p.loads = append(p.Nodes, Node{}), append(p.loads, 0)
 			}
-			p.Nodes[i], p.changed = Node{State: Active}, true
+			p.Nodes[i], p.changed = Node{State: Active, Demoted: p.IsDemoted(i)}, true
 			if p.Zoned() {
 				p.setZone(i, n.Zone)
 			}

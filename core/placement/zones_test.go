@@ -273,7 +273,7 @@ func TestZones_Encoding(t *testing.T) {
 	if !strings.HasSuffix(string(b), "\x05\x01\x02"+"\x01a\x01b\x01c\x00") {
 		t.Errorf("the map is % x", b)
 	}
-	if got, err := Decode(append(b, "later"...)); err != nil || !reflect.DeepEqual(got, c.m) {
+	if got, err := Decode(append(b, "\x00later"...)); err != nil || !reflect.DeepEqual(got, c.m) {
 		t.Errorf("%+v comes back as %+v, %v", c.m, got, err)
 	}
 	if _, err := Decode(b[:len(b)-1]); err == nil {

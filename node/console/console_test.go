@@ -243,6 +243,16 @@ func TestClusterShowsZones(t *testing.T) {
 	}
 }
 
+func TestClusterShowsDemotion(t *testing.T) {
+	p := new(clusterPage)
+	p.rank(client.Cluster{Nodes: []client.ClusterNode{{State: "up"}, {Index: 1, State: "up", Demoted: true}}})
+	page, err := frame{Name: "cluster", Page: p}.execute("content")
+	check(t, err)
+	if strings.Count(string(page), ">demoted<") != 1 {
+		t.Errorf("one node should be shown as demoted:\n%s", page)
+	}
+}
+
 // TestClusterShowsMoves: a replica that is being made lags by its nature, which is shown as progress and not as a
 // fault.
 func TestClusterShowsMoves(t *testing.T) {

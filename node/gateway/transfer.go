@@ -32,7 +32,7 @@ const (
 	tryTicks = 5
 )
 
-// beginReplica starts the next try to create the replica, by a transfer if possible. The first assigned node normally
+// beginReplica starts the next try to create the replica, by a transfer if possible. The preferred leader normally
 // leads, so it is asked last.
 func (g *Gateway) beginReplica(env *actor.Env) {
 	t, hosts := &g.local.transfer, g.o.Hosts()
@@ -40,7 +40,7 @@ func (g *Gateway) beginReplica(env *actor.Env) {
 		g.makeReplica(env)
 		return
 	}
-	if i := slices.Index(hosts, uint32(g.o.Map.Buckets[g.o.Bucket].Homes[0])); i >= 0 {
+	if i := slices.Index(hosts, uint32(g.o.Map.PreferredLeader(int(g.o.Bucket)))); i >= 0 {
 		hosts = slices.Concat(hosts[i+1:], hosts[:i+1])
 	}
 	var from, leader vfs.FS

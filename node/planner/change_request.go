@@ -10,6 +10,7 @@ import (
 	"sierradb/core/actor"
 	"sierradb/core/event"
 	"sierradb/core/placement"
+	"sierradb/core/segment"
 	"sierradb/node/replica"
 	"sierradb/node/wire"
 )
@@ -64,6 +65,10 @@ func (p *Planner) request(env *actor.Env, ev *actor.Event) {
 		began: p.o.Current.Get(),
 	}
 	switch {
+	case p.o.Closed && q.Change.Kind == placement.Demote:
+		p.answer(env, req, fmt.Errorf("%w: this node is alone and has the only vote of each bucket, so no other node "+
+			"can lead", event.ErrInvalid))
+		return
 	case p.o.Closed:
 		p.answer(env, req, fmt.Errorf("%w: this node is alone, and no other can join it: start it with a secret "+
 			"(--secret-file) or with --cluster-address", event.ErrInvalid))
@@ -126,6 +131,10 @@ func (p *Planner) sendRequest(env *actor.Env, req *changeRequest) {
 	if leader < 0 {
 		return
 	}
+	if err := p.checkReleases(req.query.Change); err != nil {
+		p.answer(env, req, err)
+		return
+	}
 	m := wire.ChangeRequest{Nonce: req.nonce, Change: *req.query.Change}
 	if known := p.o.Current.Get(); known != nil {
 		m.Base = known.Number
@@ -134,6 +143,18 @@ func (p *Planner) sendRequest(env *actor.Env, req *changeRequest) {
 		return
 	}
 	p.send(env, leader, m.Encode())
+}
+
+// checkReleases refuses a change that a running node does not know. As the leader, that node would not answer.
+func (p *Planner) checkReleases(c *placement.Change) error {
+	older := slices.IndexFunc(p.cluster.Nodes, func(n event.NodeState) bool {
+		return !n.Gone && n.Condition == event.Up && n.Speaks < wire.Format6
+	})
+	if older < 0 || c.Kind != placement.Demote && c.Kind != placement.Undemote {
+		return nil
+	}
+	return fmt.Errorf("%w: node %d runs an older release, which knows no demotion: upgrade it, and then send "+
+		"ECLUSTER UPGRADE", event.ErrInvalid, older)
 }
 
 // exempt returns the nodes that need not be able to read the map that a change brings.
@@ -183,7 +204,9 @@ func (p *Planner) decide(env *actor.Env, from int, req *wire.ChangeRequest) {
 		}
 		return
 	default:
-		if next, err = m.With(&req.Change, p.cluster.View(len(m.Nodes))); err == nil {
+		view := p.cluster.View(len(m.Nodes))
+		view.Format6 = p.o.Format() >= segment.Format6 // the last review may be older than the reply to an UPGRADE
+		if next, err = m.With(&req.Change, view); err == nil {
 			err = p.checkSize(next)
 		}
 	}
@@ -210,6 +233,9 @@ func (p *Planner) checkSize(m *placement.Map) error {
 	nodeBytesMax := 1 + len(uuid.Nil)
 	if m.Zoned() || len(p.cluster.Zones()) > 0 {
 		nodeBytesMax = 2 + placement.ZoneMax // a node has an id only while it has no zone
+	}
+	if len(m.Demoted()) > 0 {
+		nodeBytesMax += 1 + 2 // an empty zone, and its index
 	}
 	if most := 32 + nodeBytesMax*len(m.Nodes) + bucketBytesMax*len(m.Buckets); most > p.o.MapMax {
 		return fmt.Errorf("the map of %d buckets on %d nodes may take %d bytes, more than a segment holds: restore a "+

@@ -13,6 +13,7 @@ import (
 	"sierradb/core/actor"
 	"sierradb/core/event"
 	"sierradb/core/placement"
+	"sierradb/core/segment"
 	"sierradb/node/replica"
 	"sierradb/node/wire"
 )
@@ -48,6 +49,7 @@ type Options struct {
 	Closed   bool // the node has no way to reach others
 	Disk     Disk
 	Current  *placement.Current
+	Format   func() segment.StoreFormat // of the node's store
 }
 
 // Planner is the actor. It has the id event.Planner.

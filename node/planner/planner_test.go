@@ -8,6 +8,7 @@ import (
 	"sierradb/core/actor"
 	"sierradb/core/event"
 	"sierradb/core/placement"
+	"sierradb/core/segment"
 	"sierradb/node/replica"
 	"sierradb/node/wire"
 	"sierradb/vfs"
@@ -21,6 +22,7 @@ type rig struct {
 	stored  *placement.Map
 	diskErr error
 	hangs   bool // no sync ends
+	format  segment.StoreFormat
 }
 
 func (r *rig) SaveMap(m *placement.Map) error {
@@ -41,6 +43,7 @@ func newRig() *rig {
 	current := new(placement.Current)
 	current.Set(r.stored)
 	r.Planner = New(Options{Buckets: 2, Founders: 3, MapMax: 1 << 10, Disk: r, Current: current})
+	r.o.Format = func() segment.StoreFormat { return r.format }
 	r.cluster = &event.Cluster{Map: r.stored, Leaders: make([]event.Leadership, 2), RepairAfter: 3600 * actor.Second}
 	for range 3 {
 		state := event.BucketState{Served: true, LastTerm: 1, LastIndex: 10, Placed: 1, Members: []placement.Member{

@@ -172,7 +172,7 @@ func (r *Replica) tickLeadership(env *actor.Env) {
 		}
 		r.measureLags(env.Now)
 		l.leading++
-		if l.leading%moveTicks == 0 || (r.isUnfit() || r.isSlow()) && l.leading%shortageTicks == 0 {
+		if l.leading%moveTicks == 0 || l.leading%shortageTicks == 0 && r.wantsSuccessor() {
 			r.moveLeadership(env)
 		}
 	case r.leader == 0:
@@ -227,35 +227,30 @@ func (r *Replica) isFaulty() bool {
 
 func (r *Replica) syncHangs() bool { return r.disk.barrierInFlight && r.disk.syncTicks >= hangTicks }
 
+// wantsSuccessor says whether a leader looks for another one even if it is the preferred leader.
+func (r *Replica) wantsSuccessor() bool {
+	return r.isUnfit() || r.isSlow() || r.isDemoted(r.group.self)
+}
+
 // moveLeadership hands the leadership to a replica that should have it: one for each bucket in
-// turn, so that the nodes share the work, or any other if this one is unfit or slow.
+// turn, so that the nodes share the work, or any other if this one is unfit, slow or demoted.
 func (r *Replica) moveLeadership(env *actor.Env) {
 	if !r.isLeader || r.group.alone() {
 		return
 	}
-	unfit, slow := r.isUnfit(), r.isSlow()
-	if slow && !unfit && r.raft.BasicStatus().LeadTransferee != 0 {
+	unfit := r.isUnfit()
+	if !unfit && r.wantsSuccessor() && r.raft.BasicStatus().LeadTransferee != 0 {
 		return
 	}
-	preferred := r.preferredLeader()
 	behind := uint64(moveBehind)
-	if preferred != r.group.self && env.Hooks.Buggify("replica/move-when-level") {
+	if r.preferredLeader() != r.group.self && env.Hooks.Buggify("replica/move-when-level") {
 		behind = 0
 	}
-	best, match := uint64(0), uint64(0)
-	r.raft.WithProgress(func(id uint64, _ raft.ProgressType, p tracker.Progress) {
-		isOtherVoter := id != r.group.self && !p.IsLearner
-		keepsUp := p.RecentActive && p.State == tracker.StateReplicate
-		if !isOtherVoter || !keepsUp || r.hasDeclined(id) {
-			return
-		}
-		winsTie := !r.avoids(id) && (id == preferred || r.avoids(best))
-		isBestSoFar := best == 0 || p.Match > match || p.Match == match && winsTie
-		isWanted := (slow || id == preferred) && !r.avoids(id) && p.Match+behind >= r.lastIndex
-		if isBestSoFar && (unfit || isWanted) {
-			best, match = id, p.Match
-		}
-	})
+	best := r.bestSuccessor(behind, false)
+	// A demoted voter is better than a leader that can't go on, and no worse than one that is demoted too.
+	if unfit && !r.hasCaughtUp(best, false) || best == 0 && r.isDemoted(r.group.self) {
+		best = r.bestSuccessor(behind, true)
+	}
 	if best != 0 && r.hearsMajority() {
 		r.leadership.story.handing = r.handOverReason()
 		if !unfit {
@@ -265,6 +260,31 @@ func (r *Replica) moveLeadership(env *actor.Env) {
 	} else if best == 0 && (r.leadership.short >= hangTicks || r.syncHangs()) {
 		r.askForRelief(env)
 	}
+}
+
+// bestSuccessor returns the voter to which this leader should hand over, or 0. Unless the leader is unfit, that voter
+// may lack only so many entries.
+func (r *Replica) bestSuccessor(behind uint64, mayBeDemoted bool) (best uint64) {
+	unfit, preferred := r.isUnfit(), r.preferredLeader()
+	match := uint64(0)
+	r.raft.WithProgress(func(id uint64, _ raft.ProgressType, p tracker.Progress) {
+		isOtherVoter := id != r.group.self && !p.IsLearner
+		keepsUp := p.RecentActive && p.State == tracker.StateReplicate
+		if !isOtherVoter || !keepsUp || r.hasDeclined(id) || r.isDemoted(id) && !mayBeDemoted {
+			return
+		}
+		winsTie := !r.avoids(id) && (id == preferred || r.avoids(best))
+		isBestSoFar := best == 0 || p.Match > match || p.Match == match && winsTie
+		if !unfit && best != 0 && (id == preferred || best == preferred) {
+			isBestSoFar = id == preferred // any other successor would hand over again
+		}
+		isBetter := id == preferred || r.isSlow() || r.isDemoted(r.group.self) && !r.isDemoted(id)
+		isWanted := isBetter && !r.avoids(id) && p.Match+behind >= r.lastIndex
+		if isBestSoFar && (unfit || isWanted) {
+			best, match = id, p.Match
+		}
+	})
+	return best
 }
 
 // askForRelief is for a leader that can store nothing, and finds no successor. A voter that has lost the leadership

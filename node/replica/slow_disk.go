@@ -9,7 +9,7 @@ import (
 // delays only its own. So a slow replica gives the leadership away, and does not take it back for a while.
 //
 // A slow replica is still a better leader than an unfit one. So slowness counts only in optional hand-overs: those that
-// share the work, or that leave a slow disk.
+// share the work, or that leave a slow disk or a demoted node.
 
 const (
 	// A replica is slow for slowRestTicks after one of its syncs has waited for more than slowTicks.

@@ -47,6 +47,7 @@ const (
 	handOverSlow
 	handOverHanging
 	handOverCorrupt
+	handOverDemoted
 )
 
 var handOverReasons = [...]string{
@@ -57,6 +58,7 @@ var handOverReasons = [...]string{
 	handOverSlow:    "the disk of node %d is slow",
 	handOverHanging: "a sync of node %d hangs",
 	handOverCorrupt: "the replica of node %d is corrupt, or may lack entries",
+	handOverDemoted: "node %d is demoted",
 }
 
 func (r *Replica) handOverReason() byte {
@@ -73,13 +75,15 @@ func (r *Replica) handOverReason() byte {
 		return handOverCorrupt
 	case r.isSlow():
 		return handOverSlow
+	case r.isDemoted(r.group.self):
+		return handOverDemoted
 	}
 	return handOverToShare
 }
 
 // isOptionalHandOver says whether the leader that has sent a reason could go on leading.
 func isOptionalHandOver(context []byte) bool {
-	return len(context) == 1 && (context[0] == handOverToShare || context[0] == handOverSlow)
+	return len(context) == 1 && slices.Contains([]byte{handOverToShare, handOverSlow, handOverDemoted}, context[0])
 }
 
 // why notes the reason for the next change.

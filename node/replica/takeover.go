@@ -318,9 +318,15 @@ func (r *Replica) noteLoss(from uint64) {
 // share the work. A map says which.
 func (r *Replica) preferredLeader() uint64 {
 	if r.o.Map.Known() {
-		return r.group.voterOn(uint32(r.o.Map.Buckets[r.o.Bucket].Homes[0]))
+		return r.group.voterOn(uint32(r.o.Map.PreferredLeader(int(r.o.Bucket))))
 	}
 	return r.group.voterOn(uint32(r.o.Bucket) % uint32(max(1, len(r.group.conf.Voters))))
+}
+
+// isDemoted says whether a member should lead only if no other can.
+func (r *Replica) isDemoted(member uint64) bool {
+	node, ok := r.group.nodeOf(member)
+	return ok && r.o.Map.IsDemoted(int(node))
 }
 
 // decline notes that a member is not asked to lead for some ticks.

@@ -223,7 +223,7 @@ func TestPlacing_Refuses(t *testing.T) {
 		"more nodes than indexes":      {forceCodec, Force{Absent: make([]int, placement.NodesMax+1)}},
 		"a wish for nothing":           {changeRequestCodec, ChangeRequest{}},
 		"an unknown wish": {changeRequestCodec,
-			ChangeRequest{Change: placement.Change{Kind: placement.Create + 1}}},
+			ChangeRequest{Change: placement.Change{Kind: placement.Undemote + 1}}},
 		"too long a scan":           {askCodec, Ask{Selection: event.Selection{Limit: LocatedMax + 1}}},
 		"too large a fetch":         {askCodec, Ask{Kind: AskFetch, FetchLimit: LocatedMax + 1}},
 		"a home without a stream":   {askCodec, Ask{Sources: []event.Source{{Home: true}}}},

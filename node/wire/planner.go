@@ -44,7 +44,7 @@ func (m *Verdict) Encode() []byte {
 func DecodeChangeRequest(b []byte) (ChangeRequest, error) {
 	r := readerOf(b)
 	m := ChangeRequest{Nonce: r.Uint(), Base: r.Uint(), Change: placement.Change{
-		Kind: placement.ChangeKind(r.AtMost(uint64(placement.Create))), Nodes: r.nodes(), ID: r.id(),
+		Kind: placement.ChangeKind(r.AtMost(uint64(placement.Undemote))), Nodes: r.nodes(), ID: r.id(),
 		Factor: int(r.AtMost(255)),
 	}}
 	if m.Kind == 0 {
