@@ -58,3 +58,13 @@ func TestECluster_ZoneAdvice(t *testing.T) {
 		t.Errorf("zone %q is at risk in\n%s", zoneAtRisk(c, 0), text)
 	}
 }
+
+// TestECluster_JoinsWithoutZone: only a restart helps, so status --wait has nothing to wait for.
+func TestECluster_JoinsWithoutZone(t *testing.T) {
+	c := clusterInZones("abc ", 0, 1, 2)
+	c.Map.Nodes[3].State = placement.Joining
+	text := strings.Join(clusterLines(c), "\n")
+	if !c.Outlook().Settled || !strings.Contains(text, "waiting: node 3 has no zone, and gets no replicas") {
+		t.Errorf("settled: %t, in\n%s", c.Outlook().Settled, text)
+	}
+}

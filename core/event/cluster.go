@@ -161,9 +161,11 @@ func (c *Cluster) Outlook() Outlook {
 	}
 	for node := range m.Nodes {
 		state := m.State(node)
+		// A node without the zone that it needs stays joining until an operator restarts it, like a blocked move.
+		joinsSoon := state == placement.Joining && !v.Nodes[node].Away && !m.LacksZone(&v.Nodes[node])
 		if (state == placement.Draining || state == placement.Active && v.Nodes[node].Lost) && len(v.Holds(m, node)) == 0 {
 			o.Drained = append(o.Drained, node)
-		} else if state == placement.Draining || state == placement.Joining && !v.Nodes[node].Away {
+		} else if state == placement.Draining || joinsSoon {
 			o.Settled = false
 		}
 	}

@@ -153,7 +153,7 @@ func (m *Map) join(c *Change, expected int) error {
 func (m *Map) joining(v *View) (nodes []int) {
 	for node, n := range v.Nodes {
 		state := m.State(node)
-		if (state == Joining && !n.Away || state == Unused && n.Up) && !m.lacksZone(&n) {
+		if (state == Joining && !n.Away || state == Unused && n.Up) && !m.LacksZone(&n) {
 			nodes = append(nodes, node)
 		}
 	}

@@ -99,7 +99,7 @@ func (p *planning) hold(format string, args ...any) {
 func (p *planning) welcome() {
 	for i, n := range p.view.Nodes {
 		switch state := p.State(i); {
-		case (state == Joining || state == Unused) && p.lacksZone(&n):
+		case (state == Joining || state == Unused) && p.LacksZone(&n):
 			p.hold("node %d has no zone, and gets no replicas: start it with --zone, like the others", i)
 		case (state == Joining || state == Unused) && n.Up:
 			for len(p.Nodes) <= i {

@@ -17,7 +17,7 @@ func (p *planning) awaited() string {
 	}
 	var joining, leaderless, weak []int
 	for node, n := range p.Nodes {
-		if now := &p.view.Nodes[node]; n.State == Joining && !now.Away && !p.lacksZone(now) {
+		if now := &p.view.Nodes[node]; n.State == Joining && !now.Away && !p.LacksZone(now) {
 			joining = append(joining, node)
 		}
 	}

@@ -168,8 +168,8 @@ func (p *planning) holdZones(unnamed, silent []int) {
 	}
 }
 
-// lacksZone reports whether a new node can't take part, because it has reported without the zone that all others have.
-func (m *Map) lacksZone(n *NodeView) bool { return n.Up && n.Zone == "" && m.Zoned() }
+// LacksZone reports whether a new node can't take part, because it has reported without the zone that all others have.
+func (m *Map) LacksZone(n *NodeView) bool { return n.Up && n.Zone == "" && m.Zoned() }
 
 // zoneLimits returns, by the number of a bucket's replicas, how many of them one zone may have.
 func (m *Map) zoneLimits() (limits [assignedMax + 1]int) {
