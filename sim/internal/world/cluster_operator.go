@@ -76,6 +76,7 @@ func (m *Machine) IsMissed() bool {
 func (w *World) operate() {
 	w.Sched.After(operateEvery, w.operate)
 	w.keepNodesForZones()
+	w.askForFirstMap()
 	for i, words := range w.commandsDue() {
 		o := &w.Operator
 		if words == nil || o.clients[i] != nil && !o.clients[i].Done() {
@@ -95,6 +96,18 @@ func (w *World) operate() {
 	}
 	if next := w.NextToJoin(); next != nil {
 		w.Knock(next)
+	}
+}
+
+// askForFirstMap does what a node with a new disk does, in a cluster that no command would give a map: nobody has to
+// join it, and its founders have as many replicas as the operator wants.
+func (w *World) askForFirstMap() {
+	o, founders := &w.Operator, w.Knobs.Founders
+	if w.Placed.Known() || founders != o.Nodes || founders != o.Factor {
+		return
+	}
+	if m := w.AnyMachine(); m.Up() {
+		m.TakeKnock(&placement.Change{Kind: placement.Create})
 	}
 }
 
@@ -166,7 +179,7 @@ type door struct{ w *World }
 
 // Step takes the planner's answer.
 func (d door) Step(_ *actor.Env, ev *actor.Event) {
-	if q, ok := ev.Body.(*event.Query); ok && q.Err == nil {
+	if q, ok := ev.Body.(*event.Query); ok && q.Err == nil && q.Change.Kind == placement.Join {
 		id, placed := q.Change.ID, q.Map
 		d.w.Sched.After(d.w.Knobs.LinkDelayMax, func() { d.w.welcome(id, placed) })
 	}
