@@ -90,7 +90,7 @@ func (w *runner) healAll() bool {
 
 // readBack restarts all nodes and reads everything. It returns false when the run is over.
 func (w *runner) readBack() bool {
-	if !w.restart() {
+	if !w.restart() || !w.EndDemotions() {
 		return false
 	}
 	c := w.AddClient(w.AnyMachine().Index)

@@ -18,7 +18,7 @@ type FaultClass struct {
 // Classes lists the classes of faults. Their order is part of what a seed means.
 func Classes() []FaultClass {
 	return slices.Concat(classes, clusterClasses, plannedClasses, spreadClasses,
-		[]FaultClass{compactionClass, clockClass, tickClass, storeClass, zoneClass})
+		[]FaultClass{compactionClass, clockClass, tickClass, storeClass, zoneClass, demotionClass})
 }
 
 // Without removes a class of faults or one of [Simplifications] from a plan. The rest of the

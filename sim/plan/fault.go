@@ -93,10 +93,11 @@ const (
 	// the same streams of bucket Arg.
 	Rivalry FaultKind = "rivalry"
 
-	// Of a cluster with a map. The first three are no faults.
+	// Of a cluster with a map. The first four are no faults.
 	Join   FaultKind = "join"   // a spare machine joins
 	Drain  FaultKind = "drain"  // Node is drained and removed; with For it is undrained then, if that is not too late
 	Factor FaultKind = "factor" // the replication factor is Arg for For
+	Demote FaultKind = "demote" // Node is demoted: for For or, without For, until all nodes have restarted
 	// Lose ends Node for good. An operator drains it after For or, without For, when its replicas were made anew.
 	Lose FaultKind = "lose"
 	// PowerInMove and IsolateInMove strike the node that makes the Op-th step of any move.
@@ -194,7 +195,7 @@ var faultKinds = map[FaultKind]faultTraits{
 	LinkCut: {}, LinkClog: {}, LinkFlap: {}, Isolate: {}, CutLeader: {}, LinkEcho: {}, Amnesia: {}, Depose: {},
 	Rivalry:    {},
 	WrongClock: {}, Suspend: {},
-	Join: moves, Drain: moves, Factor: moves, IsolateInMove: moves, StarveReplica: moves,
+	Join: moves, Drain: moves, Factor: moves, Demote: moves, IsolateInMove: moves, StarveReplica: moves,
 	Lose: {killsProcess: true, needsMap: true}, PowerInMove: {cutsPower: true, killsProcess: true, needsMap: true},
 	StoreErrors: ofStore, StoreHang: ofStore, StoreFull: ofStore, StoreListsLate: ofStore, LoseObject: ofStore,
 	FlipObject: ofStore, RestoreArchive: ofStore,

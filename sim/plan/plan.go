@@ -131,6 +131,7 @@ func draw(seed uint64, shares []Share, nodes, replicas int) *Plan {
 	p.drawOrder(actor.NewRand(actor.Mix(seed) + 0x71c5))
 	if replicas > 0 {
 		p.drawZones(actor.NewRand(actor.Mix(seed) + 0x20e5))
+		p.drawDemotions(actor.NewRand(actor.Mix(seed) + 0xde07))
 	}
 	return p
 }

@@ -160,7 +160,8 @@ func (w *World) checkChange(req *Request) *model.Violation {
 	n, _ := strconv.Atoi(string(req.Args[2]))
 	kinds := map[string]placement.ChangeKind{
 		"DRAIN": placement.DrainNode, "UNDRAIN": placement.Undrain, "REMOVE": placement.Remove,
-		"FACTOR": placement.SetFactor, "RECOVER": placement.Abandon,
+		"FACTOR": placement.SetFactor, "RECOVER": placement.Abandon, "DEMOTE": placement.Demote,
+		"UNDEMOTE": placement.Undemote,
 	}
 	c := &placement.Change{Kind: kinds[string(req.Args[1])], Nodes: []int{n}, Factor: n}
 	if c.Kind == placement.SetFactor && len(w.Maps) == 0 && n == max(w.Knobs.Founders, placement.DefaultFactor) {
@@ -247,7 +248,8 @@ func (w *World) Misplaced(b int) string {
 		(!slices.Equal(voters, slices.Sorted(slices.Values(want.Voting()))) || len(g.Members()) != len(want.Homes)) {
 		return fmt.Sprintf("bucket %d should be %v, and has %+v", b, *want, g.Last)
 	}
-	if leader := w.LeaderOf(b); leader.Index != want.Homes[0] && w.Plan.Mode == "calm" && w.Knobs.LinkInOrder {
+	leader := w.LeaderOf(b)
+	if leader.Index != rightfulLeader(w.Placed, b) && w.Plan.Mode == "calm" && w.Knobs.LinkInOrder {
 		return fmt.Sprintf("bucket %d has the homes %v, and node %d leads it", b, want.Homes, leader.Index)
 	}
 	for _, m := range w.Members {

@@ -17,17 +17,18 @@ import (
 	"sierradb/sim/plan"
 )
 
-// An operator lets machines join a cluster, drains and removes nodes, and changes the number of replicas. He repeats
-// each command, at any node, until the map shows it. He is impatient: he asks to remove a node as soon as it drains,
-// and switches it off as soon as that is granted. So it is up to the cluster to refuse in time.
+// An operator lets machines join a cluster, drains, removes and demotes nodes, and changes the number of replicas.
+// He repeats each command, at any node, until the map shows it. He is impatient: he asks to remove a node as soon as it
+// drains, and switches it off as soon as that is granted. So it is up to the cluster to refuse in time.
 
 // operator is what he wants.
 type operator struct {
 	Nodes   int       // machines that should have joined by now, including those that have left again
 	Joining uuid.UUID // of the store that asks for an index, uuid.Nil if none does
 	Leaves  []bool    // by machine: its node is to be removed
+	Demotes []bool    // by machine: its node is to be demoted
 	Factor  int
-	clients []*Client // by machine, and the last one for the factor; nil until one is needed
+	clients []*Client // by machine, then one for demotions and one for the factor; nil until one is needed
 	Single  bool      // some buckets may have had a single vote since faults began
 }
 
@@ -56,6 +57,9 @@ func (w *World) order(f *plan.Fault) {
 	case f.Kind == plan.Factor:
 		o.Factor, o.Single = int(f.Arg), o.Single || f.Arg == 1
 		undo(func() { o.Factor = w.Knobs.Copies })
+	case f.Kind == plan.Demote && w.isOrdered():
+		o.Demotes[m.Index] = true
+		undo(func() { o.Demotes[m.Index] = false })
 	case f.Kind == plan.Drain && mayGo && !m.diskLost:
 		o.Leaves[m.Index] = true
 		undo(func() { o.Leaves[m.Index] = m.diskLost })
@@ -76,6 +80,7 @@ func (m *Machine) IsMissed() bool {
 func (w *World) operate() {
 	w.Sched.After(operateEvery, w.operate)
 	w.keepNodesForZones()
+	w.spareOnlyVoters()
 	w.askForFirstMap()
 	for i, words := range w.commandsDue() {
 		o := &w.Operator
@@ -111,7 +116,7 @@ func (w *World) askForFirstMap() {
 	}
 }
 
-// commandsDue returns what is to be said, by machine and about the factor.
+// commandsDue returns what is to be said: by machine, about demotions, and about the factor.
 func (w *World) commandsDue() [][]string {
 	o := &w.Operator
 	due := make([][]string, len(o.clients))
@@ -129,6 +134,7 @@ func (w *World) commandsDue() [][]string {
 			due[i] = []string{"UNDRAIN", strconv.Itoa(i)}
 		}
 	}
+	due[len(due)-2] = w.demotionDue()
 	if !w.Placed.Known() && w.Knobs.Founders == o.Nodes || w.Placed.Known() && w.Placed.Factor != o.Factor {
 		due[len(due)-1] = []string{"FACTOR", strconv.Itoa(o.Factor)}
 	}

@@ -39,7 +39,7 @@ func (w *World) Found() {
 	k := w.Knobs
 	w.Operator = operator{
 		Nodes: len(w.Machines) - k.Spares, Leaves: make([]bool, len(w.Machines)), Factor: k.Copies,
-		clients: make([]*Client, len(w.Machines)+1), Single: k.Copies == 1,
+		Demotes: make([]bool, len(w.Machines)), clients: make([]*Client, len(w.Machines)+2), Single: k.Copies == 1,
 	}
 	w.Groups, w.inMove = make([]RaftGroup, k.Buckets), make(map[int]*plan.Fault)
 	w.starving = make(map[int]*plan.Fault)

@@ -99,7 +99,7 @@ func (m *Machine) inject(f *plan.Fault) {
 		w.Counters.Add("slow disks", 1)
 	case plan.LostWrite, plan.MisdirectedWrite:
 		m.writeFaults = append(m.writeFaults, f) // waits for the next sync
-	case plan.Join, plan.Drain, plan.Factor, plan.Lose:
+	case plan.Join, plan.Drain, plan.Factor, plan.Demote, plan.Lose:
 		w.order(f)
 	case plan.Backup:
 		m.backUp(f)

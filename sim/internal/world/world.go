@@ -157,7 +157,7 @@ func (w *World) Start() {
 		w.Machines[f.Node].schedule(f)
 		if f.Kind == plan.Rivalry || f.Kind == plan.Depose || f.Kind == plan.Amnesia && f.For >= plan.LongAbsence {
 			w.rivalsUntil = max(w.rivalsUntil, w.began+f.At+f.For)
-		} else if f.Kind == plan.Join || f.Kind == plan.Drain || f.Kind == plan.Factor || f.Kind == plan.Lose {
+		} else if slices.Contains([]plan.FaultKind{plan.Join, plan.Drain, plan.Factor, plan.Demote, plan.Lose}, f.Kind) {
 			w.rivalsUntil = max(w.rivalsUntil, w.began+f.At+max(f.For, w.Knobs.RepairAfter)+5*actor.Second)
 		}
 	}
