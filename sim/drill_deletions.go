@@ -101,6 +101,9 @@ func (w *runner) awaitPacking() {
 // deleteOnFullDisks lets other files take all free space of all nodes. An erased event must leave the files all the
 // same.
 func (w *runner) deleteOnFullDisks(c *world.Client) bool {
+	if w.Knobs.HollowReserve {
+		return true // the other files would take that space too
+	}
 	secret, known := appendSecret(&c.Gen, w.Rand.Intn(w.Knobs.Buckets)), len(w.Proofs)
 	if !w.Insist(c, secret) {
 		return false

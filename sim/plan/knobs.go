@@ -49,6 +49,7 @@ type Knobs struct {
 	// Of the disk.
 	Sector           int
 	SyncMin, SyncMax actor.Instant
+	HollowReserve    bool // the file of the reserve gets its length, but no blocks
 
 	// Of the cluster.
 	Nodes         int           // 0: one

@@ -132,6 +132,7 @@ func draw(seed uint64, shares []Share, nodes, replicas int) *Plan {
 	if replicas > 0 {
 		p.drawZones(actor.NewRand(actor.Mix(seed) + 0x20e5))
 		p.drawDemotions(actor.NewRand(actor.Mix(seed) + 0xde07))
+		p.Knobs.HollowReserve = actor.NewRand(actor.Mix(seed)+0x2f5).Chance(1, 3)
 	}
 	return p
 }

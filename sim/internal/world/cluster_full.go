@@ -24,6 +24,7 @@ func (w *World) growOnFullDisks(c *Client) {
 	w.Counters.Add("full clusters grown", 1)
 	for _, m := range w.Members {
 		m.FillDisk()
+		m.Disk.SetCapacity(m.Disk.Used() + uint64(w.hollowBytes()))
 	}
 	for bucket := range w.Knobs.Buckets {
 		w.fillBucket(c, bucket)
@@ -39,14 +40,22 @@ func (w *World) growOnFullDisks(c *Client) {
 	w.SettledAt = 0
 }
 
+// hollowBytes returns the size of a reserve that holds no space. Only the appends of clients compete for that space.
+func (w *World) hollowBytes() int64 {
+	if !w.Knobs.HollowReserve {
+		return 0
+	}
+	return max(w.Knobs.SegmentSize, 256<<10)
+}
+
 // fillBucket appends to a bucket until the space that it has preallocated is used up.
 func (w *World) fillBucket(c *Client, bucket int) {
-	const appendsMax = 24 // three segments
-	for range appendsMax {
+	payload := w.Knobs.SegmentSize / 8
+	for range (3*w.Knobs.SegmentSize + w.hollowBytes()) / payload {
 		ap := c.Gen.AppendTo(c.Gen.SharedStream(bucket).ID, event.Expected{}).Append
 		ev := &ap.Events[0]
 		ev.ID, ev.GivenID = c.Gen.FreshID(ap.Key), true
-		ev.Payload = make([]byte, w.Knobs.SegmentSize/8)
+		ev.Payload = make([]byte, payload)
 		req := c.Gen.Attempt(ap)
 		c.Queue = []*Request{req}
 		if !w.RunClient(c, "D8 liveness", "an append is not answered while disks are full") || req.Code() != "" {

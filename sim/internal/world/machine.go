@@ -176,7 +176,7 @@ func (m *Machine) Boot() {
 	m.Disk.NoteLostBatches()
 	m.Disk.Review()
 	// Opening a file again is no operation of the node.
-	fs := vfs.Inject(vfs.NewPool(m.Disk, m.openFiles()), w.recorder.injector(m))
+	fs := vfs.Inject(vfs.NewPool(m.files(), m.openFiles()), w.recorder.injector(m))
 	m.Process.Speaks = m.speaks(m.Process.Life + 1)
 	m.wasNew = m.wasNew || !m.isOld()
 	m.zone = m.nextZone()
