@@ -71,6 +71,20 @@ var scenes = []struct {
 		s.expect(s.LeaderOf(bucket) != founder, "the founder leads again, by itself")
 		s.expect(s.answer(s.append(s.LeaderOf(bucket), bucket)) == "", "the new home takes no append")
 	}},
+	{"the leader of bucket 0 is demoted, in a cluster of its founders", setting{nodes: 3, founders: 3, replicas: 3}, "",
+		func(s *stage) {
+			if !s.Knobs.Ordered || s.HasOldVersions() {
+				s.expect(s.answer(s.command(s.LeaderOf(0), "DEMOTE", 0)) == "INVALIDARG", "format 5 takes a demotion")
+				return
+			}
+			old := s.LeaderOf(0)
+			s.Operator.Demotes[old.Index] = true
+			s.until("another node leads", func() bool { return s.LeaderOf(0) != old })
+			s.expect(s.answer(s.append(old, 0)) == "", "the demoted node takes no append")
+			s.restart()
+			s.EndDemotions()
+			s.until("the node leads again", func() bool { return s.LeaderOf(0) == old })
+		}},
 	{"the syncs of a follower hang", fiveByThree, "", func(s *stage) {
 		m := s.follower(1)
 		m.SyncsHang, m.StalledUntil = true, s.Sched.Now()+world.ForGood
