@@ -72,6 +72,9 @@ func (w *runner) electWithSlowDisk(slow *world.Machine, p *probe) *model.Violati
 		return model.Violated("D8 slow disk", "bucket 0 elects no leader within %s, while the syncs of node %d take %s",
 			model.Seconds(slowElectionMax), slow.Index, model.Seconds(slow.SyncsWait))
 	}
+	slowSync := slow.SyncsWait
+	slow.SyncsWait = 0
+	w.Pass(slowSync) // the sync in flight ends
 	leader.Boot()
 	w.AwaitStart()
 	return nil
