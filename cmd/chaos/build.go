@@ -35,11 +35,10 @@ func detour(address string) string {
 }
 `}
 
-// build builds the server from the module that the working directory is in, with all planted bugs or
-// with none.
-func build(ctx context.Context, path string, bugs bool) error {
+// build builds o.binary from the module that the working directory is in, with all planted bugs or with none.
+func (o *options) build(ctx context.Context) error {
 	var base string
-	if bugs {
+	if len(o.bugs) > 0 {
 		root, err := output(ctx, "", "go", "list", "-m", "-f", "{{.Dir}}")
 		if err != nil {
 			return err
@@ -59,7 +58,11 @@ func build(ctx context.Context, path string, bugs bool) error {
 	if err != nil {
 		return err
 	}
-	return process.Build(ctx, path, process.Server, "-overlay", overlay)
+	flags := []string{"-overlay", overlay}
+	if o.race {
+		flags = append(flags, "-race")
+	}
+	return process.Build(ctx, o.binary, process.Server, flags...)
 }
 
 // output runs a command in a folder and returns what it prints.

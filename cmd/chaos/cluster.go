@@ -59,11 +59,16 @@ func newCluster(ctx context.Context, o *options, dir string, settings []string) 
 			s.command = append(s.command, "--node-count", strconv.Itoa(o.nodes), "--node-index", strconv.Itoa(i),
 				"--join", strings.Join(c.listeners[:o.nodes], ","))
 		}
+		if o.zones > 0 {
+			s.zone = fmt.Sprint("zone", i%o.zones)
+			s.command = append(s.command, "--zone", s.zone)
+		}
 		for _, setting := range settings {
 			s.command = append(s.command, "--set", setting)
 		}
-		// With a folder of its own, a node meets no other server of this machine by chance.
-		s.env = append(process.Environ(), mutants.Variable+"="+o.bug, "XDG_RUNTIME_DIR=",
+		// With a folder of its own, a node meets no other server of this machine by chance. Without options, the race
+		// detector reports to the log.
+		s.env = append(process.Environ(), mutants.Variable+"="+o.bug, "XDG_RUNTIME_DIR=", "GORACE=",
 			"TMPDIR="+filepath.Join(dir, fmt.Sprint("tmp", i)))
 		if o.cutsLinks() {
 			s.env = append(s.env, detoursVariable+"="+c.network.detours(i))

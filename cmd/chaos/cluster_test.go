@@ -19,7 +19,7 @@ func TestCluster_Isolate(t *testing.T) {
 		t.Fatal(err)
 	}
 	o.binary = filepath.Join(t.TempDir(), "sierradb")
-	if err := build(t.Context(), o.binary, false); err != nil {
+	if err := o.build(t.Context()); err != nil {
 		t.Fatal(err)
 	}
 	r, err := newRound(t.Context(), o, 1, t.TempDir())

@@ -10,7 +10,7 @@ import (
 	"time"
 )
 
-// A fault strikes one node, or all, and may last for a while.
+// A fault strikes one node, its zone, or all nodes, and may last for a while.
 type fault struct {
 	name  string
 	about string
@@ -22,18 +22,22 @@ type fault struct {
 
 // faults are all kinds. After a fault the cluster is healed, which starts processes that have ended.
 var faults = []fault{
-	{"kill", "kill -9 of a node", func(r *round, node int) ([]int, error) {
-		r.cluster.servers[node].signal(syscall.SIGKILL)
-		return r.cluster.others(node), nil
+	{"kill", "kill -9 of a node and its zone", func(r *round, node int) ([]int, error) {
+		zone := r.cluster.zoneOf(node)
+		for _, i := range zone {
+			r.cluster.servers[i].signal(syscall.SIGKILL)
+		}
+		return r.cluster.others(zone...), nil
 	}, 4 * time.Second},
 	{"pause", "SIGSTOP of a node, SIGCONT later", func(r *round, node int) ([]int, error) {
 		r.cluster.servers[node].signal(syscall.SIGSTOP)
 		return r.cluster.others(node), nil
 	}, 6 * time.Second},
-	{"isolate", "no link between a node and all others", func(r *round, node int) ([]int, error) {
-		others := r.cluster.others(node)
-		r.cut([]int{node}, others)
-		r.cut(others, []int{node})
+	{"isolate", "no link between a node, with its zone, and all others", func(r *round, node int) ([]int, error) {
+		zone := r.cluster.zoneOf(node)
+		others := r.cluster.others(zone...)
+		r.cut(zone, others)
+		r.cut(others, zone)
 		return others, nil
 	}, 8 * time.Second},
 	{"mute", "what a node sends does not arrive, what it is sent does", func(r *round, node int) ([]int, error) {
@@ -126,7 +130,7 @@ func (r *round) strike(ctx context.Context, f *fault, node int, lasts time.Durat
 		if err != nil {
 			return fmt.Errorf("after %s of node %d: %w", f.name, node, err)
 		}
-		r.recoveries = append(r.recoveries, recovery{f.name, took})
+		r.recoveries = append(r.recoveries, recovery{f.name + r.phase, took})
 		r.history.note("all buckets took appends %s after %s of node %d", took, f.name, node)
 	}
 	rest(ctx, lasts-time.Since(began))

@@ -6,6 +6,9 @@
 //	chaos --seed 17 --faults kill    one round with the same faults as before
 //	chaos --scale 1,3,5,12,5         nodes join and leave, and faults strike while copies move
 //	chaos --scale 1,3 --faults none  the same without faults: no request may fail
+//	chaos --scale 3,6,9 --zones 3    each zone in turn is killed and cut off, during moves and after them
+//	chaos --race --faults damage     corruption, with servers that look for data races
+//	chaos --slow-disk 5m             what syncs of 2 s on one node cost the clients of the others
 //	chaos --recovery 50              how long appends fail after a node or a link is lost
 //	chaos --bugs all                 show that planted bugs are found
 //
@@ -15,7 +18,7 @@
 // when things happen is up to the machine, so a seed does not fail each time. In the end all nodes must
 // hold the same events, each acknowledged one once and in its place and none that was refused;
 // subscribers must have got each event once and in order; and porcupine must find an order of all
-// requests that explains all answers.
+// requests that explains all answers. No server may have reported a data race.
 //
 // Readers of all partitions, live and from 0, must get each cause before its effect and each transaction whole, and
 // the readings from 0 must agree. Cause and effect are two operations through one life of a node, or through any nodes
@@ -53,6 +56,7 @@ const (
 type options struct {
 	nodes    int
 	scale    []int // numbers of nodes, one after the other
+	zones    int   // 0: nodes have none
 	buckets  int
 	lasts    time.Duration
 	hours    float64
@@ -64,9 +68,11 @@ type options struct {
 	without  []string
 	dir      string
 	binary   string
+	race     bool
 	set      []string
 	keep     bool
 	recovery int
+	slowDisk time.Duration
 	bugs     []string
 	bug      string // that is planted into the servers
 
@@ -108,6 +114,7 @@ func parse(args []string, stdout io.Writer) (*options, error) {
 	f.SetOutput(stdout)
 	f.IntVar(&o.nodes, "nodes", 3, "nodes of the cluster: 3 or 5")
 	f.IntSliceVar(&o.scale, "scale", nil, "instead, numbers of nodes that each round goes through, such as 1,3,5,12,5")
+	f.IntVar(&o.zones, "zones", 0, "with --scale, zones of the nodes; each in turn is killed and cut off")
 	f.IntVar(&o.buckets, "buckets", 4, "buckets of the cluster; with --scale 32")
 	f.DurationVar(&o.lasts, "for", 2*time.Minute, "how long to go on")
 	f.Float64Var(&o.hours, "hours", 0, "the same in hours")
@@ -119,9 +126,12 @@ func parse(args []string, stdout io.Writer) (*options, error) {
 	f.StringSliceVar(&o.without, "without", nil, "all faults but these")
 	f.StringVar(&o.dir, "dir", "", "where to put clusters; by default a temporary folder")
 	f.StringVar(&o.binary, "binary", "", "the server, whose links are not cut; by default it is built from this module")
+	f.BoolVar(&o.race, "race", false, "build the server with the race detector")
 	f.StringArrayVar(&o.set, "set", nil, "a setting of the servers, such as append.timeout_ms=8000; may be repeated")
 	f.BoolVar(&o.keep, "keep", false, "keep directories and histories even if nothing is found")
 	f.IntVar(&o.recovery, "recovery", 0, "instead, measure how long appends fail: so many times for each kind of loss")
+	f.DurationVar(&o.slowDisk, "slow-disk", 0,
+		"instead, compare appends beside a node with slow syncs and beside a stopped one for so long; needs strace")
 	f.StringSliceVar(&o.bugs, "bugs", nil,
 		"instead, plant these bugs of sim/mutants one by one, and want them found; all: those that need a real cluster")
 	if err := f.Parse(args); err != nil {
@@ -130,7 +140,7 @@ func parse(args []string, stdout io.Writer) (*options, error) {
 	if o.hours > 0 {
 		o.lasts = time.Duration(o.hours * float64(time.Hour))
 	}
-	if err := o.takeScale(f); err != nil {
+	if err := errors.Join(o.takeScale(f), o.takeZones(), o.takeSlowDisk()); err != nil {
 		return nil, err
 	}
 	switch {
@@ -140,6 +150,8 @@ func parse(args []string, stdout io.Writer) (*options, error) {
 		return nil, fmt.Errorf("--nodes must be 3 or 5, got %d", o.nodes)
 	case o.buckets < 1 || o.buckets > bucketsMax:
 		return nil, fmt.Errorf("--buckets must be 1 to %d, got %d", bucketsMax, o.buckets)
+	case o.race && o.binary != "":
+		return nil, errors.New("--race builds a server: leave out --binary, or build that with -race and leave out --race")
 	case o.clients < 1 || o.rate <= 0 || o.round <= 0:
 		return nil, errors.New("--clients, --rate and --round must be more than 0")
 	}
@@ -232,7 +244,7 @@ func (o *options) run(ctx context.Context) (found bool, err error) {
 	if o.binary == "" {
 		o.binary = filepath.Join(o.dir, "sierradb")
 		defer os.Remove(o.binary)
-		if err := build(ctx, o.binary, len(o.bugs) > 0); err != nil {
+		if err := o.build(ctx); err != nil {
 			return false, err
 		}
 	} else if o.cutsLinks() {
@@ -244,6 +256,8 @@ func (o *options) run(ctx context.Context) (found bool, err error) {
 		return o.hunt(ctx)
 	case o.recovery > 0:
 		return o.measure(ctx)
+	case o.slowDisk > 0:
+		return o.measureSlowDisk(ctx)
 	}
 	t := newTotal()
 	for end := time.Now().Add(o.lasts); ctx.Err() == nil && time.Now().Before(end); {

@@ -44,11 +44,9 @@ func (o *options) measure(ctx context.Context) (missed bool, err error) {
 			}
 		}
 	}
+	r.end()
 	t := newTotal()
 	t.add(r)
 	t.printRecoveries(o.out)
-	if o.keep {
-		return false, r.writeHistory()
-	}
-	return false, r.report(o.out)
+	return len(r.violations) > 0, r.report(o.out)
 }

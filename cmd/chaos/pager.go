@@ -98,7 +98,8 @@ func (p *pager) disconnect() {
 	}
 }
 
-// readAgain lets the live pager read the rest, and reads everything from 0 on each node with another COUNT.
+// readAgain lets the live pager read the rest, and reads everything from 0 on each node. Each COUNT is used
+// once, and then the largest, since a reading in small pages can take minutes.
 func (r *round) readAgain(ctx context.Context, live *pager) {
 	nodes := r.cluster.others()
 	if err := live.finish(ctx, nodes[0], pageCounts[0]); err != nil {
@@ -107,7 +108,11 @@ func (r *round) readAgain(ctx context.Context, live *pager) {
 		r.liveReadings = append(r.liveReadings, live.reading)
 	}
 	for i := range max(2, len(nodes)) {
-		node, count := nodes[i%len(nodes)], pageCounts[i%len(pageCounts)]
+		node := nodes[i%len(nodes)]
+		count := pageCounts[0]
+		if i < len(pageCounts) {
+			count = pageCounts[i]
+		}
 		p := newPager(r, fmt.Sprintf("the reading from 0 at node %d with COUNT %d", node, count))
 		if err := p.finish(ctx, node, count); err != nil {
 			r.violate("%v", err)

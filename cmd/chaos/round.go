@@ -41,7 +41,8 @@ type round struct {
 	following   context.Context // ends the subscribers
 	followers   sync.WaitGroup
 	steps       []*step
-	fragile     bool // some bucket has too few votes to bear the loss of a node
+	phase       string // what the name of a fault is followed by in the table of recoveries
+	fragile     bool   // some bucket has too few votes to bear the loss of a node
 
 	calm         span      // in which the order is promised across nodes
 	liveReadings []reading // of pagers that ran beside the clients
@@ -91,7 +92,7 @@ func (r *round) violate(format string, args ...any) {
 // run lets clients work and faults strike, for a while or until the cluster has had all sizes, and judges the outcome.
 // An error says that the round could not be held.
 func (r *round) run(ctx context.Context, lasts time.Duration) error {
-	defer r.cluster.close()
+	defer r.end()
 	working, stop := context.WithCancel(ctx)
 	defer stop()
 	following, unfollow := context.WithCancel(ctx)
@@ -143,6 +144,16 @@ func (r *round) run(ctx context.Context, lasts time.Duration) error {
 		r.judge(final)
 	}
 	return ctx.Err()
+}
+
+// end ends all processes, and looks for data races in their logs.
+func (r *round) end() {
+	r.cluster.close()
+	for _, s := range r.cluster.servers {
+		if err := s.raced(); err != nil {
+			r.violate("%v", err)
+		}
+	}
 }
 
 // settle wants the healed cluster to work again. It returns what all nodes hold, also after they have

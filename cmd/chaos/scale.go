@@ -55,6 +55,9 @@ func (r *round) resize(ctx context.Context) error {
 		if err != nil {
 			return fmt.Errorf("from %d to %d nodes: %w", s.from, s.to, err)
 		}
+		if err := r.strikeEachZone(ctx); err != nil {
+			return fmt.Errorf("with %d nodes: %w", s.to, err)
+		}
 	}
 	return nil
 }
@@ -178,6 +181,10 @@ func (r *round) awaitMoves(ctx context.Context, s *step, leaving []int) error {
 			return nil
 		case time.Since(changed) > stallMax:
 			return fmt.Errorf("no copy has moved for %s: %w\n%s", stallMax, why, process.Describe(asked.client))
+		case r.zones > 0:
+			if err := r.strikeNextZone(ctx, s, state); err != nil {
+				return err
+			}
 		case time.Now().After(due) && state.Whole(len(nodes)) == nil:
 			if struck, err := r.disturb(ctx, state); err != nil {
 				return err

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"bytes"
 	"context"
 	"fmt"
 	"os"
@@ -24,6 +25,7 @@ const (
 // directory.
 type server struct {
 	index   int
+	zone    string // "" if it has none
 	dir     string
 	client  string // address for clients
 	command []string
@@ -121,6 +123,24 @@ func (s *server) died() error {
 		return nil
 	}
 	return fmt.Errorf("node %d ended by itself: %s\n%s", s.index, s.life.Cmd.ProcessState, s.life.LastWords())
+}
+
+// raced returns the first data race that the server has reported in any of its lives. The exit code does not tell,
+// since most lives end with SIGKILL.
+func (s *server) raced() error {
+	if s.lives.Load() == 0 {
+		return nil
+	}
+	log, err := os.ReadFile(s.log)
+	if err != nil {
+		return fmt.Errorf("look for data races of node %d: %w", s.index, err)
+	}
+	_, report, found := bytes.Cut(log, []byte("WARNING: DATA RACE\n"))
+	if !found {
+		return nil
+	}
+	report, _, _ = bytes.Cut(report, []byte("\n=================="))
+	return fmt.Errorf("node %d reported a data race:\n%.4000s", s.index, report)
 }
 
 // ready waits until the node answers clients.

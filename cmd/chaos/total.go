@@ -66,13 +66,17 @@ func (t *total) printRecoveries(w io.Writer) {
 	if len(t.recoveries) == 0 {
 		return
 	}
-	fmt.Fprintf(w, "\nfrom a fault until every bucket takes appends through each node that is left\n"+
-		"%-10s %6s %9s %9s %9s\n", "fault", "times", "median", "p99", "worst")
+	const row = "%-24s %6v %9v %9v %9v\n"
+	fmt.Fprintf(w, "\nfrom a fault until every bucket takes appends through each node that is left\n"+row,
+		"fault", "times", "median", "p99", "worst")
 	for _, name := range slices.Sorted(maps.Keys(t.recoveries)) {
-		all := slices.Sorted(slices.Values(t.recoveries[name]))
-		show := func(part float64) string {
-			return all[min(len(all)-1, int(part*float64(len(all))))].Round(time.Millisecond).String()
-		}
-		fmt.Fprintf(w, "%-10s %6d %9s %9s %9s\n", name, len(all), show(0.5), show(0.99), show(1))
+		all := t.recoveries[name]
+		show := func(part float64) time.Duration { return quantile(all, part).Round(time.Millisecond) }
+		fmt.Fprintf(w, row, name, len(all), show(0.5), show(0.99), show(1))
 	}
+}
+
+// quantile returns the duration that some part of all, from 0 to 1, does not exceed.
+func quantile(all []time.Duration, part float64) time.Duration {
+	return slices.Sorted(slices.Values(all))[min(len(all)-1, int(part*float64(len(all))))]
 }
