@@ -145,7 +145,8 @@ func (c *egack) Parse(a *Args) error {
 		c.req.Receipts = a.receipts()
 		isParked := func(r event.Receipt) bool { return r.Lease == 0 }
 		if c.op == event.AckEvents && slices.ContainsFunc(c.req.Receipts, isParked) {
-			a.Fail(Errorf(InvalidArg, "a receipt of EGROUP PARKED is for EGROUP REPLAY or EGROUP DISCARD"))
+			a.Fail(Errorf(InvalidArg, "a receipt of EGROUP PARKED is for EGROUP REPLAY or EGROUP DISCARD, and one of "+
+				"EGROUP PENDING for EGROUP RETRY"))
 		}
 		return a.End()
 	}
@@ -183,7 +184,7 @@ func (a *Args) receipt() event.Receipt {
 	w, given := a.nextArg("receipt")
 	r, ok := event.ParseReceipt(w)
 	if given && (!ok || int(r.Partition) >= a.partitions) {
-		a.invalid("receipt", "one that EGREAD or EGROUP PARKED has returned", w)
+		a.invalid("receipt", "one that EGREAD, EGROUP PARKED or EGROUP PENDING has returned", w)
 	}
 	return r
 }

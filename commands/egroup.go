@@ -13,9 +13,11 @@ import (
 var EGroup = Module{
 	Spec: Spec{
 		Name: "EGROUP",
-		Usage: "CREATE <group> " + usageSimpleFilter + " [FROM 0|<position>|LATEST|TIME <timestamp>] " +
-			"[TIMEOUT <milliseconds>] [TRIES <tries>] | UPDATE <group> [TIMEOUT <milliseconds>] [TRIES <tries>] | " +
-			"LIST | STATE <group> | PARKED <group> [FROM <number>] [COUNT <count>] | " +
+		Usage: "CREATE <group> " + usageFilter + " [FROM 0|<position>|LATEST|TIME <timestamp>] [REFILTER] " +
+			"[TIMEOUT <milliseconds>] [TRIES <tries>] | UPDATE <group> [" + usageItems + " | ALLEVENTS] " +
+			"[TIMEOUT <milliseconds>] [TRIES <tries>] | LIST | STATE <group> | CONSUMERS <group> | " +
+			"PENDING <group> [FROM <number>] [COUNT <count>] | RETRY <group> (ALL | <receipt> [<receipt> ...]) | " +
+			"PARKED <group> [FROM <number>] [COUNT <count>] | " +
 			"REPLAY <group> [ALL | <receipt> [<receipt> ...]] | " +
 			"DISCARD <group> (ALL | <receipt> [<receipt> ...]) | DROP <group>",
 		Summary:   "Create, update, inspect or drop a consumer group.",
@@ -27,35 +29,59 @@ var EGroup = Module{
 		Args: []Arg{
 			{Name: "subcommand", Type: "string", About: "one of those in the usage line"},
 			{Name: "group", Type: "string", Optional: true, About: aboutGroup},
-			argPrefix,
+			argPrefixes,
 			argEvents,
+			argFilterTags,
+			argOr,
+			{Name: "allevents", Token: "ALLEVENTS", Type: "pure-token", Optional: true,
+				About: "UPDATE: events with any name and any tags"},
 			{Name: "from", Token: "FROM", Type: "string", Optional: true,
-				About: "CREATE: where the group starts, as for EPREAD *; 0 by default. PARKED: the `next` of the last page"},
+				About: "CREATE: where the group starts, as for EPREAD *; 0 by default. PARKED, PENDING: the `next` of the " +
+					"last page"},
+			argRefilter,
 			{Name: "milliseconds", Token: "TIMEOUT", Type: "integer", Optional: true,
 				About: "how long a lease lasts unless EGACK or EGEXTEND renews it; 30000 by default"},
 			{Name: "tries", Token: "TRIES", Type: "integer", Optional: true,
 				About: "the number of delivery attempts before an event is parked, 1 to 1000; 5 by default"},
 			argCount,
 			{Name: "receipt", Type: "string", Optional: true, Multiple: true,
-				About: "REPLAY, DISCARD: as returned by PARKED; at most 10000"},
+				About: "REPLAY, DISCARD: as returned by PARKED. RETRY: as returned by PENDING. At most 10000"},
 		},
 		Notes: []string{
 			"CREATE is idempotent, so every worker may send it at startup: it does nothing if the group exists with the " +
-				"same PREFIX, EVENTS, TIMEOUT and TRIES, regardless of FROM. If the group exists with other settings, CREATE " +
-				"fails with INVALIDARG. A store can have 100 groups. [consumer-groups.md](../guides/consumer-groups.md) " +
-				"explains how to use them.",
-			"UPDATE changes TIMEOUT, TRIES or both, and the group keeps its progress. Current leases keep their " +
-				"deadlines. Workers that send CREATE at startup must use the new settings from then on.",
-			"Every command for a group needs the right to read the group's PREFIX. If the user has a `groups=` list, the " +
-				"group must also be in that list. LIST omits the groups that the user may not use.",
+				"same filter, TIMEOUT and TRIES, regardless of FROM. If the group exists with other settings, CREATE fails " +
+				"with INVALIDARG. The filter is written as for EPREAD. A store can have 1000 groups. " +
+				"[consumer-groups.md](../guides/consumer-groups.md) explains how to use them.",
+			"UPDATE changes the settings that it names, and the group keeps its progress. Current leases keep their " +
+				"deadlines. EVENTS, TAG and OR together replace all names and tags of the filter, and ALLEVENTS removes " +
+				"them; the prefixes can't change. The new filter selects the events that are stored after the reply, and " +
+				"either filter may select earlier events that are unfinished. After the error TIMEOUT, repeat the command. " +
+				"Workers that send CREATE at startup must use the new settings from then on.",
+			"Every command for a group needs the right to read each PREFIX of the group. If the user has a `groups=` " +
+				"list, the group must also be in that list. LIST omits the groups that the user may not use.",
 			"LIST returns a map for each group, with `group`, `prefix`, `events` (null for all), `timeout_ms` and " +
-				"`tries`. STATE returns the same map with further fields. `lag` counts the events that are neither " +
+				"`tries`. A group with TAG, OR or several prefixes also has `filter`, the words of its whole filter; " +
+				"`prefix` and `events` then show only the first prefix and the first item. " +
+				"STATE returns the same map with further fields. `lag` counts the events that are neither " +
 				"acknowledged nor parked, including those that the group has not yet checked against its filter. `lag_ms` is " +
 				"the age of the oldest such event. `pending` counts leased events, `delayed` events that wait for a DELAY, " +
 				"`parked` parked events, and `missed` events that were trimmed before they were processed. `consumers` has a " +
 				"map with `consumer` and `pending` for each consumer that holds events. `position` is the group's " +
-				"checkpoint: all events before it are acknowledged or parked. Another group or a reader with the same PREFIX " +
-				"and EVENTS can start there. The position is null while a node of an older release leads a bucket.",
+				"checkpoint: all events before it are acknowledged or parked. Another group or a reader with the same filter " +
+				"can start there, and one with another filter needs REFILTER. The position is null while a node of an " +
+				"older release leads a bucket.",
+			"CONSUMERS returns a map with `consumer`, `pending` and `idle_ms` for each consumer that holds events, or has " +
+				"sent a request in the last 30 seconds over a connection that is still open. `idle_ms` is the time since " +
+				"its last request; a waiting EGREAD counts as a request every 2 seconds.",
+			"PENDING returns a map with `has_more`, `next` and `events`: the first event of each stream that is leased or " +
+				"delayed. Each event has its `receipt`, its `tries`, its `state` (leased or delayed), the `consumer` that " +
+				"holds it, `due_ms` (the time until its lease or delay ends), and the `cause` and `reason` of its last " +
+				"failure. `consumer`, `cause` and `reason` may be null. `next` counts events, so the pages of a busy group " +
+				"may skip or repeat some.",
+			"RETRY ends all delays, or those of the events with the given receipts, and returns how many it has ended. " +
+				"The events keep their tries.",
+			"CONSUMERS, PENDING, RETRY, a filter in UPDATE, and a group with TAG, OR or several prefixes fail with " +
+				"UNAVAILABLE until the store has [format 6](../operating/upgrading.md#ecluster-upgrade).",
 			"PARKED returns a map with `has_more`, `next` and `events`. Each event has its `receipt`, its `tries`, the " +
 				"`cause` of its last failure (failed, timeout or disconnected) and the `reason` given to EGFAIL; the last " +
 				"two may be null. A page may have fewer events than COUNT. `next` is a token for FROM, not a count; in " +
@@ -70,10 +96,14 @@ var EGroup = Module{
 		Examples: []string{
 			"EGROUP CREATE billing PREFIX order- EVENTS OrderPlaced TIMEOUT 30000 TRIES 5",
 			"EGROUP UPDATE billing TIMEOUT 60000", "EGROUP LIST",
+			"EGROUP UPDATE billing EVENTS OrderPlaced,OrderPlacedV2", "EGROUP CREATE audit PREFIX order- TAG region:eu",
+			"EGROUP CONSUMERS billing", "EGROUP PENDING billing COUNT 10", "EGROUP RETRY billing ALL",
 			"EGROUP STATE billing", "EGROUP PARKED billing COUNT 10", "EGROUP REPLAY billing",
 			"EGROUP DISCARD billing ALL", "EGROUP DROP billing",
 		},
 		Errors: inTableOrder([]Code{Err, WrongPos, TooLarge, Busy, DiskFull, ReadOnly, Timeout}, groupErrors),
+		History: []Change{{"0.5.0", "Added CONSUMERS, PENDING and RETRY. CREATE also takes TAG, OR, several prefixes and " +
+			"REFILTER, and UPDATE takes EVENTS, TAG, OR and ALLEVENTS."}},
 	},
 	New: func() Command { return new(egroup) },
 }
@@ -89,16 +119,19 @@ type egroup struct {
 }
 
 var (
-	egroupSubs = Keywords{"CREATE", "UPDATE", "LIST", "STATE", "PARKED", "REPLAY", "DISCARD", "DROP"}
-	egroupOps  = map[string]event.GroupOp{
+	egroupSubs = Keywords{
+		"CREATE", "UPDATE", "LIST", "STATE", "CONSUMERS", "PENDING", "RETRY", "PARKED", "REPLAY", "DISCARD", "DROP",
+	}
+	egroupOps = map[string]event.GroupOp{
 		"CREATE": event.CreateGroup, "LIST": event.ListGroups, "STATE": event.DescribeGroup, "PARKED": event.ListParked,
 		"REPLAY": event.ReplayParked, "DROP": event.DropGroup, "UPDATE": event.UpdateGroup,
-		"DISCARD": event.DiscardParked,
+		"DISCARD": event.DiscardParked, "CONSUMERS": event.ListConsumers, "PENDING": event.ListPending,
+		"RETRY": event.RetryEvents,
 	}
-	createOptions = Keywords{"PREFIX", "EVENTS", "FROM", "TIMEOUT", "TRIES"}
-	updateOptions = Keywords{"TIMEOUT", "TRIES"}
-	allParked     = Keywords{"ALL"}
-	parkedOptions = Keywords{"FROM", "COUNT"}
+	createOptions = Keywords{"PREFIX", "EVENTS", "TAG", "OR", "FROM", "REFILTER", "TIMEOUT", "TRIES"}
+	updateOptions = Keywords{"EVENTS", "TAG", "OR", "ALLEVENTS", "TIMEOUT", "TRIES"}
+	allEvents     = Keywords{"ALL"}
+	pageOptions   = Keywords{"FROM", "COUNT"}
 )
 
 func (c *egroup) Parse(a *Args) error {
@@ -113,17 +146,19 @@ func (c *egroup) Parse(a *Args) error {
 	case event.CreateGroup:
 		g.Name, g.Timeout, g.Tries = strings.Clone(g.Name), 30*actor.Second, 5
 		c.parseSettings(a, createOptions)
-	case event.UpdateGroup:
-		c.parseSettings(a, updateOptions)
-		if g.Timeout == 0 && g.Tries == 0 && !a.More() {
-			a.Choice("TIMEOUT or TRIES", updateOptions)
+		for i := range g.Filter.PrefixCount() {
+			if strings.HasSuffix(g.Filter.PrefixAt(i), "*") { // else it would idle, and look healthy
+				a.Fail(errWildcard)
+			}
 		}
-	case event.ReplayParked, event.DiscardParked:
-		if !a.Accept(allParked) && (a.More() || op == event.DiscardParked) {
+	case event.UpdateGroup:
+		c.parseUpdate(a)
+	case event.ReplayParked, event.DiscardParked, event.RetryEvents:
+		if !a.Accept(allEvents) && (a.More() || op != event.ReplayParked) {
 			c.req.Receipts = a.receipts()
 		}
 	}
-	for op == event.ListParked && a.Option(parkedOptions) {
+	for c.isPaged() && a.Option(pageOptions) {
 		if a.Keyword == "FROM" {
 			c.query.From = a.number("number", event.NoVersion)
 		} else {
@@ -133,9 +168,13 @@ func (c *egroup) Parse(a *Args) error {
 	return a.End()
 }
 
-func (c *egroup) parseSettings(a *Args, options Keywords) {
+func (c *egroup) isPaged() bool { return c.req.Op == event.ListParked || c.req.Op == event.ListPending }
+
+// parseSettings reads the options of CREATE or UPDATE, and says whether they include a part of a filter.
+func (c *egroup) parseSettings(a *Args, options Keywords) bool {
 	g := &c.req.Group
-	for a.groupOption(options) {
+	var filter *event.Filter
+	for a.filteredOption(options, &filter) {
 		switch a.Keyword {
 		case "FROM":
 			const want = "0, LATEST, TIME or a position"
@@ -143,32 +182,39 @@ func (c *egroup) parseSettings(a *Args, options Keywords) {
 			if c.from.req.From > 0 {
 				a.invalid("FROM", want, a.words[a.next-1])
 			}
+		case "REFILTER":
+			c.from.refilter = true
+		case "ALLEVENTS":
+			c.req.Refilter = true
 		case "TIMEOUT":
 			g.Timeout = actor.Instant(a.positive("milliseconds", blockMax)) * actor.Millisecond
 		case "TRIES":
 			g.Tries = a.positive("tries", event.TriesMax)
-		case "PREFIX":
-			a.hasPrefix = true
-			g.Filter.Prefix = a.prefix()
-			if strings.HasSuffix(g.Filter.Prefix, "*") { // else it would idle, and look healthy
-				a.Fail(errWildcard)
-			}
-		case "EVENTS":
-			g.Filter.Names = a.names()
 		}
 	}
-}
-
-var errGroupFilter = Errorf(Syntax, "a consumer group takes one PREFIX and EVENTS, but no TAG, OR or further PREFIX: "+
-	"EPREAD and EPSUB take those")
-
-// groupOption is [Args.Option] for the settings of a group.
-func (a *Args) groupOption(k Keywords) bool {
-	if a.Word(Keywords{"TAG", "OR"}) != "" || a.hasPrefix && a.Word(Keywords{"PREFIX"}) != "" {
-		a.Fail(errGroupFilter)
+	if filter != nil {
+		g.Filter = *filter
 	}
-	return a.Option(k)
+	return filter != nil
 }
+
+func (c *egroup) parseUpdate(a *Args) {
+	if !a.More() {
+		a.badUsage("missing EVENTS, TAG, ALLEVENTS, TIMEOUT or TRIES")
+	}
+	switch hasFilter := c.parseSettings(a, updateOptions); {
+	case a.hasPrefix:
+		a.Fail(errPrefixStays)
+	case hasFilter && c.req.Refilter:
+		a.badUsage("ALLEVENTS excludes EVENTS, TAG and OR")
+	case hasFilter:
+		c.req.Refilter = true
+	}
+}
+
+// errPrefixStays has its reason in the sessions, which remember the prefixes of a group to check the rights.
+var errPrefixStays = Errorf(Syntax, "UPDATE takes no PREFIX, because the prefixes of a group can't change: leave it "+
+	"out, or create another group with FROM, the position of EGROUP STATE, and REFILTER")
 
 func (c *egroup) Run(call *Call) {
 	switch c.req.Op {
@@ -178,22 +224,25 @@ func (c *egroup) Run(call *Call) {
 			pull.Sources[p].Partition = event.PartitionID(p)
 		}
 		c.query.Pull = pull
-		if c.from.position != nil && !call.position(&pull.At, c.from.position) {
+		if !c.from.readPosition(call, &pull.At) {
 			return
 		}
-	case event.ListParked:
+	case event.ListParked, event.ListPending:
 		c.beginPage(call, min(call.Options().Count, event.DealMax))
 	}
 	call.Query(&c.query)
 }
 
 func (c *egroup) Done(call *Call) {
-	unparks := c.req.Op == event.ReplayParked || c.req.Op == event.DiscardParked
-	if err := c.query.Err; unparks && err != nil && (c.req.Count > 0 || errors.Is(err, event.ErrTimeout)) {
-		c.log(call, fmt.Sprintf("%s, and perhaps more: %v", c.unparked(), err))
+	counts := c.req.Op == event.ReplayParked || c.req.Op == event.DiscardParked || c.req.Op == event.RetryEvents
+	if err := c.query.Err; counts && err != nil && (c.req.Count > 0 || errors.Is(err, event.ErrTimeout)) {
+		c.log(call, fmt.Sprintf("%s, and perhaps more: %v", c.counted(), err))
+	}
+	if c.req.Changed { // also if a bucket has not confirmed it
+		c.logSettings(call)
 	}
 	switch {
-	case c.req.Op == event.ListParked:
+	case c.isPaged():
 		c.endPage(call)
 	case errors.Is(c.query.Err, event.ErrNotUpgraded), errors.Is(c.query.Err, event.ErrPartly):
 		call.Fail(Errorf(Err, "%v", c.query.Err))
@@ -205,23 +254,36 @@ func (c *egroup) Done(call *Call) {
 		}
 	case c.req.Op == event.DescribeGroup:
 		call.groupState(&c.req)
-	case unparks:
+	case c.req.Op == event.ListConsumers:
+		call.consumers(c.req.State.Consumers, true)
+	case counts:
 		call.Uint(c.req.Count)
-		c.log(call, c.unparked())
+		c.log(call, c.counted())
 	case c.req.Op == event.DropGroup:
 		call.OK()
 		c.log(call, "")
 	default:
 		call.OK()
-		if g := c.req.Groups[0]; c.req.Changed {
-			c.log(call, fmt.Sprintf("PREFIX %q TIMEOUT %d TRIES %d", g.Filter.Prefix, g.Timeout/actor.Millisecond, g.Tries))
-		}
 	}
 	c.init(0)
 }
 
-// unparked says how many events were replayed or discarded, and the partitions and sequences of the first ones named.
-func (c *egroup) unparked() string {
+// logSettings logs the settings of a group that was created or updated.
+func (c *egroup) logSettings(call *Call) {
+	if len(c.req.Groups) == 0 {
+		return
+	}
+	g := c.req.Groups[0]
+	text := fmt.Sprintf("PREFIX %q TIMEOUT %d TRIES %d", g.Filter.Prefix, g.Timeout/actor.Millisecond, g.Tries)
+	if c.req.Refilter || !g.Filter.IsSimple() { // its tags may be personal data, which no erasure would reach here
+		text += fmt.Sprintf(", revision %d of its filter", g.Revision)
+	}
+	c.log(call, text)
+}
+
+// counted says how many events were replayed, discarded or retried, and the partitions and sequences of the first ones
+// named.
+func (c *egroup) counted() string {
 	const named = 20
 	text := fmt.Sprintf("%d events", c.req.Count)
 	for _, r := range c.req.Receipts[:min(len(c.req.Receipts), named)] {
@@ -239,6 +301,9 @@ func (c *egroup) log(call *Call, what string) {
 
 // group begins a map with the settings of a group, which more pairs follow.
 func (c *Call) group(g *event.Group, more int) {
+	if !g.Filter.IsSimple() {
+		more++
+	}
 	c.Map(5 + more)
 	c.Simple("group")
 	c.BulkString(g.Name)
@@ -255,6 +320,15 @@ func (c *Call) group(g *event.Group, more int) {
 	}
 	c.count("timeout_ms", uint64(g.Timeout/actor.Millisecond))
 	c.count("tries", uint64(g.Tries))
+	if g.Filter.IsSimple() {
+		return
+	}
+	words := wordsOf(&g.Filter)
+	c.Simple("filter")
+	c.Array(len(words))
+	for _, word := range words {
+		c.BulkString(word)
+	}
 }
 
 func (c *Call) groupState(r *event.GroupRequest) {
@@ -267,18 +341,29 @@ func (c *Call) groupState(r *event.GroupRequest) {
 	c.count("parked", s.Parked)
 	c.count("missed", s.Missed)
 	c.Simple("consumers")
-	c.Array(len(s.Consumers))
-	for _, consumer := range s.Consumers {
-		c.Map(2)
-		c.Simple("consumer")
-		c.BulkString(consumer.Name)
-		c.count("pending", consumer.Pending)
-	}
+	c.consumers(s.Consumers, false)
 	c.Simple("position")
 	if r.Position == nil {
 		c.Null()
 	} else {
 		c.BulkString(r.Position.String())
+	}
+}
+
+func (c *Call) consumers(list []event.Consumer, withIdle bool) {
+	pairs := 2
+	if withIdle {
+		pairs++
+	}
+	c.Array(len(list))
+	for _, consumer := range list {
+		c.Map(pairs)
+		c.Simple("consumer")
+		c.BulkString(consumer.Name)
+		c.count("pending", consumer.Pending)
+		if withIdle {
+			c.count("idle_ms", uint64(consumer.Idle/actor.Millisecond))
+		}
 	}
 }
 

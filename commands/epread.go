@@ -6,8 +6,8 @@ import "sierradb/core/event"
 var EPRead = Module{
 	Spec: Spec{
 		Name: "EPREAD",
-		Usage: "*|<partition>[,<partition> ...] FROM <sequence>|<position>|LATEST|TIME <timestamp> " + usageFilter +
-			" [COUNT <count>] [BLOCK <milliseconds>] [RESUME] " + usagePacked,
+		Usage: "*|<partition>[,<partition> ...] FROM <sequence>|<position>|LATEST|TIME <timestamp> [REFILTER] " +
+			usageFilter + " [COUNT <count>] [BLOCK <milliseconds>] [RESUME] " + usagePacked,
 		Summary: "Read events of one or more partitions from a position, optionally waiting for new ones.",
 		Group:   "partition",
 		Flags:   Read,
@@ -17,6 +17,7 @@ var EPRead = Module{
 			{Name: "from", Token: "FROM", Type: "string", About: "the position that the last page returned; " +
 				"0 for the beginning, LATEST for the end, or TIME and a timestamp; " +
 				"for a single partition also the sequence of the first event"},
+			argRefilter,
 			argPrefixes,
 			argEvents,
 			argFilterTags,
@@ -59,7 +60,7 @@ var EPRead = Module{
 		},
 		Errors: inTableOrder([]Code{Syntax, InvalidArg, WrongPos}, readErrors),
 		History: []Change{{"0.2.0", "Added PREFIX, EVENTS, TAG, OR, PACKED and reads of several partitions. FROM also " +
-			"takes a position, LATEST or TIME."}, {"0.5.0", "Added RESUME."}},
+			"takes a position, LATEST or TIME."}, {"0.5.0", "Added RESUME and REFILTER."}},
 	},
 	New: func() Command { return new(epread) },
 }
@@ -70,7 +71,7 @@ type epread struct {
 	partitions []event.PartitionID
 }
 
-var epreadOptions = Keywords{"FROM", "COUNT", "BLOCK", "PREFIX", "EVENTS", "TAG", "OR", "PACKED", "RESUME"}
+var epreadOptions = Keywords{"FROM", "COUNT", "BLOCK", "PREFIX", "EVENTS", "TAG", "OR", "PACKED", "RESUME", "REFILTER"}
 
 func (c *epread) Parse(a *Args) error {
 	c.init(event.Selection{Kind: event.ScanPartition})

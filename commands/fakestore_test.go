@@ -343,6 +343,9 @@ func scanFake(q *event.Query, list []*event.Event) {
 func answerGroup(q *event.Query) {
 	r := q.Group
 	g := &event.Group{Name: cmp.Or(r.Group.Name, "billing"), Filter: event.Filter{Prefix: "order-"}, Timeout: actor.Second}
+	if g.Name == "tagged" {
+		g.Filter.Tags, g.Filter.OtherItems = []string{"eu"}, []event.FilterItem{{Names: []string{"!a,b", ",c"}}}
+	}
 	q.Err = r.Refusal(g.Filter.Prefix)
 	if q.Err != nil {
 		return
@@ -354,6 +357,9 @@ func answerGroup(q *event.Query) {
 	}
 	if r.Op == event.ReadGroup {
 		r.Dealt.Lease = 1
+	}
+	if r.Op == event.ListPending {
+		r.Dealt = event.Dealt{Tries: 2, Cause: event.Failed, Reason: "no", Pending: true, Consumer: "w", Due: actor.Second}
 	}
 	if q.Sink != nil {
 		q.Sink.Event(&event.Event{Stream: "order-7", Name: "Placed"})

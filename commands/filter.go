@@ -1,6 +1,7 @@
 package commands
 
 import (
+	"slices"
 	"strings"
 
 	"sierradb/core/event"
@@ -10,16 +11,12 @@ import (
 // subscriptions share to begin at a time.
 
 const (
-	usageEvents       = "[EVENTS <event_name>[,<event_name> ...]]"
-	usageSimpleFilter = "[PREFIX <prefix>] " + usageEvents
-	usageFilter       = "[PREFIX <prefix> ...] " + usageEvents + " [TAG <tag> ...] [OR ...]"
+	usageEvents = "[EVENTS <event_name>[,<event_name> ...]]"
+	usageItems  = usageEvents + " [TAG <tag> ...] [OR ...]"
+	usageFilter = "[PREFIX <prefix> ...] " + usageItems
 )
 
 var (
-	argPrefix = Arg{
-		Name: "prefix", Token: "PREFIX", Type: "string", Optional: true,
-		About: "only events of streams whose ids begin with this; * is not a wildcard",
-	}
 	argEvents = Arg{
 		Name: "event_name", Token: "EVENTS", Type: "string", Optional: true,
 		About: "only events with one of these names, separated by commas; a comma in a name is written twice",
@@ -47,7 +44,9 @@ var notesFilter = []string{
 		"64 items. With TAG or OR, it may have 256 names and tags in all.",
 	"The node skips the events that do not match, and the position advances past them. Such a position is valid " +
 		"only with the same filter, whose prefixes, items and tags may come in any order; a read with another filter " +
-		"fails with INVALIDARG. A position from an unfiltered read is valid with any filter.",
+		"fails with INVALIDARG. A position from an unfiltered read is valid with any filter. To change the filter of a " +
+		"checkpoint, give it once to EPREAD with REFILTER, the new filter and COUNT 0, and keep the position of the " +
+		"reply. The events before the checkpoint stay behind it, whether or not they match the new filter.",
 	"An index finds events by name, by tag and by category, so such a read takes about as long as its result. The " +
 		"category of a stream is its id up to and including the first `-` or `}`, and a PREFIX uses the index if it " +
 		"contains one of these characters: write `order-`, not `order`. The node has to read and skip the events that " +
@@ -161,6 +160,41 @@ func (a *Args) names() []string {
 		a.Fail(Coded(err))
 	}
 	return names
+}
+
+// wordsOf returns a filter as a command would have it.
+func wordsOf(f *event.Filter) (words []string) {
+	for i := range f.PrefixCount() {
+		if f.PrefixAt(i) != "" || f.PrefixCount() > 1 {
+			words = append(words, "PREFIX", f.PrefixAt(i))
+		}
+	}
+	for i := range f.ItemCount() {
+		item := f.ItemAt(i)
+		if i > 0 {
+			words = append(words, "OR")
+		}
+		if item.Names != nil {
+			words = append(words, "EVENTS", joinNames(item.Names))
+		}
+		for _, tag := range item.Tags {
+			words = append(words, "TAG", tag)
+		}
+	}
+	return words
+}
+
+// joinNames is the reverse of [event.ParseNames]. Only the first name of a list can begin with a comma.
+func joinNames(names []string) string {
+	var list []string
+	for _, name := range names {
+		at := len(list)
+		if strings.HasPrefix(name, ",") {
+			at = 0
+		}
+		list = slices.Insert(list, at, strings.ReplaceAll(name, ",", ",,"))
+	}
+	return strings.Join(list, ",")
 }
 
 var errWildcard = Errorf(InvalidArg, "a * is no wildcard in PREFIX: leave it out")

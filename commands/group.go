@@ -5,6 +5,7 @@ import (
 	"fmt"
 
 	"sierradb/commands/resp3"
+	"sierradb/core/actor"
 	"sierradb/core/event"
 )
 
@@ -40,6 +41,9 @@ func (a *Args) dealCount() int { return min(a.positive("count", blockMax), event
 func (c *groupCommand) beginPage(call *Call, count int) {
 	c.query.Limit, c.query.Sink, c.req.Bytes = cmp.Or(c.query.Limit, count), c, call.Options().ReplyMax
 	c.page = Page{dealt: &c.req.Dealt, position: dealtMax}
+	if c.req.Op == event.ListPending {
+		c.page.position += pendingMax
+	}
 	c.page.Begin(call)
 }
 
@@ -48,6 +52,10 @@ func (c *groupCommand) beginPage(call *Call, count int) {
 const dealtMax = len("+receipt\r\n$32\r\n\r\n+tries\r\n:2147483647\r\n") + event.ReceiptLen +
 	len("+cause\r\n$12\r\ndisconnected\r\n+reason\r\n$1024\r\n\r\n")
 
+// pendingMax is what a pending event has beyond that.
+const pendingMax = len("+state\r\n$7\r\ndelayed\r\n+consumer\r\n$128\r\n\r\n+due_ms\r\n:9223372036854775807\r\n") +
+	event.GroupNameMax
+
 // Event adds an event to the reply.
 func (c *groupCommand) Event(ev *event.Event) bool {
 	taken := c.page.Event(ev)
@@ -55,15 +63,27 @@ func (c *groupCommand) Event(ev *event.Event) bool {
 	return taken
 }
 
-// appendDealt appends an event with its receipt and its tries, and why it is parked if it is.
+// appendDealt appends an event with its receipt and its tries, and what a list says of it if it is listed.
 func appendDealt(b []byte, p resp3.Proto, ev *event.Event, d *event.Dealt) []byte {
 	pairs := eventPairs(ev) + 2
 	if d.Lease == 0 {
 		pairs += 2
 	}
+	if d.Pending {
+		pairs += 3
+	}
 	var room [event.ReceiptLen]byte
 	b = resp3.AppendBulk(append(resp3.AppendMap(b, p, pairs), "+receipt\r\n"...), d.Receipt.Append(room[:0]))
 	b = resp3.AppendInt(append(b, "+tries\r\n"...), int64(d.Tries))
+	if d.Pending {
+		state := "leased"
+		if d.Consumer == "" {
+			state = "delayed"
+		}
+		b = resp3.AppendBulkString(append(b, "+state\r\n"...), state)
+		b = appendTextOrNull(append(b, "+consumer\r\n"...), p, d.Consumer)
+		b = resp3.AppendInt(append(b, "+due_ms\r\n"...), int64(d.Due/actor.Millisecond))
+	}
 	if d.Lease == 0 {
 		b = appendTextOrNull(append(b, "+cause\r\n"...), p, d.Cause.String())
 		b = appendTextOrNull(append(b, "+reason\r\n"...), p, d.Reason)
@@ -85,12 +105,12 @@ func (c *groupCommand) endPage(call *Call) {
 	}
 	var room [headRoom + dealtMax]byte
 	head := resp3.AppendMap(room[:0], call.proto, 1)
-	if c.req.Op == event.ListParked {
+	if c.req.Op != event.ReadGroup {
 		head = resp3.AppendSimple(resp3.AppendMap(room[:0], call.proto, 3), "has_more")
 		head = resp3.AppendBool(head, call.proto, c.query.More)
 		head = resp3.AppendUint(resp3.AppendSimple(head, "next"), c.query.Next)
 	}
 	head = resp3.AppendArray(resp3.AppendSimple(head, "events"), c.page.events)
-	call.start = len(room) - len(head)
+	call.start = headRoom + c.page.position - len(head)
 	copy(call.buf[call.start:], head)
 }

@@ -19,6 +19,7 @@ type pullCommand struct {
 	since    int64  // FROM TIME
 	position []byte // FROM, if it is none of these
 	resume   bool   // RESUME was given
+	refilter bool   // REFILTER was given
 	pull     event.Pull
 }
 
@@ -31,6 +32,11 @@ func (c *pullCommand) init(s event.Selection) {
 var argResume = Arg{
 	Name: "resume", Token: "RESUME", Type: "pure-token", Optional: true,
 	About: "accept a position whose events were lost by a restore or by ECLUSTER RECOVER, and report them in lost",
+}
+
+var argRefilter = Arg{
+	Name: "refilter", Token: "REFILTER", Type: "pure-token", Optional: true,
+	About: "accept a position that was returned for another filter",
 }
 
 var startWords = Keywords{"LATEST", "TIME"}
@@ -60,7 +66,7 @@ func (c *pullCommand) parseFrom(a *Args, unit, want string) {
 	}
 }
 
-// option reads what follows COUNT, BLOCK, PACKED or RESUME.
+// option reads what follows COUNT, BLOCK, PACKED, RESUME or REFILTER.
 func (c *pullCommand) option(a *Args) {
 	switch a.Keyword {
 	case "COUNT":
@@ -72,6 +78,8 @@ func (c *pullCommand) option(a *Args) {
 		c.batch.packed.enabled, c.batch.packed.positions = true, a.Word(packedWords) != ""
 	case "RESUME":
 		c.resume = true
+	case "REFILTER":
+		c.refilter = true
 	}
 }
 
@@ -112,7 +120,7 @@ func (c *pullCommand) run(call *Call) {
 // runPull reads from LATEST, a time or a position on, or from the beginning.
 func (c *pullCommand) runPull(call *Call, sources []event.Source) {
 	c.pull = event.Pull{Sources: sources, Latest: c.latest, Since: c.since, Resume: c.resume}
-	if c.position != nil && !call.position(&c.pull.At, c.position) {
+	if !c.readPosition(call, &c.pull.At) {
 		return
 	}
 	if !c.hasCount {
@@ -121,6 +129,17 @@ func (c *pullCommand) runPull(call *Call, sources []event.Source) {
 	c.req.Kind, c.req.Pull = event.PullEvents, &c.pull
 	c.batch.BeginPull(call, &c.pull)
 	call.Query(&c.req)
+}
+
+// readPosition sets dst to the position that FROM has got, if any. It returns false if it has answered the command.
+func (c *pullCommand) readPosition(call *Call, dst *event.Position) bool {
+	if c.position != nil && !call.position(dst, c.position) {
+		return false
+	}
+	if c.refilter {
+		dst.Streams = 0
+	}
+	return true
 }
 
 // position reads what FROM got in place of a number or a word. It returns false if that is no position of this store;

@@ -82,7 +82,7 @@ func deletionWrites(q *event.Query) bool {
 // groupWrites does not count ReadGroup as a write, because its leases expire.
 func groupWrites(q *event.Query) bool {
 	switch q.Group.Op {
-	case event.ReadGroup, event.ListGroups, event.DescribeGroup, event.ListParked:
+	case event.ReadGroup, event.ListGroups, event.DescribeGroup, event.ListParked, event.ListPending, event.ListConsumers:
 		return false
 	}
 	return true
@@ -90,10 +90,14 @@ func groupWrites(q *event.Query) bool {
 
 func groupGoesAlone(q *event.Query) bool {
 	op := q.Group.Op
-	return op == event.CreateGroup || op == event.DropGroup || op == event.ReplayParked
+	return op == event.CreateGroup || op == event.DropGroup || op == event.ReplayParked || q.Group.Refilter
 }
 
 // groupReturnsEvents accepts a query without a Group, because wrongShape asks before it has checked that field.
 func groupReturnsEvents(q *event.Query) bool {
-	return q.Group != nil && (q.Group.Op == event.ReadGroup || q.Group.Op == event.ListParked)
+	if q.Group == nil {
+		return false
+	}
+	op := q.Group.Op
+	return op == event.ReadGroup || op == event.ListParked || op == event.ListPending
 }

@@ -77,6 +77,7 @@ func cloneSources(sources []event.Source) []event.Source {
 // prepareGroup changes a group request in place, because the store and the module's sink communicate through it.
 func (c *Call) prepareGroup(g *event.GroupRequest) {
 	g.Group.Filter = *guard.CopyFilter(&g.Group.Filter)
+	g.Group.Revision = 0                     // the store counts it
 	if g.Group.Timeout > actor.Millisecond { // the catalog stores milliseconds, and compares a repeated request with that
 		g.Group.Timeout -= g.Group.Timeout % actor.Millisecond
 	}

@@ -285,6 +285,13 @@ func TestGuard_WrongValues(t *testing.T) {
 	parked := []event.Receipt{{}}
 	f(n.ask(useGroup(event.GroupRequest{Op: event.AckEvents, Receipts: parked})), "receipt of a parked event")
 	f(n.ask(useGroup(event.GroupRequest{Op: event.DiscardParked, Receipts: parked[:0]})), "list of receipts is empty")
+	f(n.ask(useGroup(event.GroupRequest{Op: event.RetryEvents, Receipts: parked[:0]})), "list of receipts is empty")
+	update := func(refilter bool, filter event.Filter) *event.Query {
+		return useGroup(event.GroupRequest{Op: event.UpdateGroup, Refilter: refilter, Group: event.Group{Filter: filter}})
+	}
+	f(n.ask(update(false, event.Filter{Tags: []string{"eu"}})), "only with Refilter")
+	f(n.ask(update(true, event.Filter{Prefix: "a"})), "prefixes of a group can't change")
+	f(n.ask(update(true, event.Filter{Names: []string{}})), "list of names in a filter is empty")
 	f(n.ask(useGroup(event.GroupRequest{Op: event.FailEvents, Receipts: parked, Delay: math.MaxInt64})), "Delay must be")
 }
 

@@ -57,17 +57,17 @@ func wrongGroupShape(q *event.Query) string {
 		if len(g.Receipts) == 0 {
 			return "has no Receipts"
 		}
-	case event.ReplayParked, event.DiscardParked:
+	case event.ReplayParked, event.DiscardParked, event.RetryEvents:
 	case event.CreateGroup, event.DropGroup, event.ListGroups, event.DescribeGroup, event.UpdateGroup, event.ReadGroup,
-		event.ListParked:
+		event.ListParked, event.ListPending, event.ListConsumers:
 		if len(g.Receipts) > 0 {
 			return "has Receipts, which its Op does not use"
 		}
 	default:
 		return "has no valid Op"
 	}
-	if !q.Group.Group.Filter.IsSimple() {
-		return "has a Group whose Filter has more than Prefix and Names"
+	if q.Group.Refilter && q.Group.Op != event.UpdateGroup {
+		return "has Refilter, which only UpdateGroup uses"
 	}
 	if needsSink(q) && (q.Limit < 1 || q.Limit > event.DealMax) {
 		return fmt.Sprintf("must have a Limit from 1 to %d", event.DealMax)
@@ -211,7 +211,7 @@ func (s *Session) wrongGroup(q *event.Query) error {
 		}
 		return cmp.Or(wrongSettings(&g.Group, false), guard.CheckRuleFilter(&g.Group.Filter), s.wrongPull(q.Pull))
 	case event.UpdateGroup:
-		return wrongSettings(&g.Group, true)
+		return cmp.Or(wrongSettings(&g.Group, true), wrongNewFilter(g))
 	case event.ReadGroup:
 		return event.CheckGroupName("consumer", g.Consumer)
 	case event.FailEvents:
@@ -220,6 +220,19 @@ func (s *Session) wrongGroup(q *event.Query) error {
 		}
 	}
 	return s.wrongReceipts(g)
+}
+
+// wrongNewFilter checks the filter of an update.
+func wrongNewFilter(g *event.GroupRequest) error {
+	switch f := &g.Group.Filter; {
+	case !g.Refilter && !f.IsSimple():
+		return guard.Invalidf("an update changes the filter of a group only with Refilter")
+	case !g.Refilter:
+		return nil
+	case f.Prefix != "" || len(f.OtherPrefixes) > 0:
+		return guard.Invalidf("the prefixes of a group can't change: leave them out of the Filter")
+	}
+	return guard.CheckFilter(&g.Group.Filter)
 }
 
 // wrongSettings checks the timeout and the tries of a group. An update leaves a setting as it is if that is 0.
@@ -241,6 +254,9 @@ func (s *Session) wrongReceipts(g *event.GroupRequest) error {
 	}
 	if g.Op == event.DiscardParked && g.Receipts != nil && len(g.Receipts) == 0 {
 		return guard.Invalidf("the list of receipts is empty: give at least one, or nil to discard all parked events")
+	}
+	if g.Op == event.RetryEvents && g.Receipts != nil && len(g.Receipts) == 0 {
+		return guard.Invalidf("the list of receipts is empty: give at least one, or nil to retry all delayed events")
 	}
 	for _, r := range g.Receipts {
 		if g.Op == event.AckEvents && r.Lease == 0 {

@@ -169,7 +169,8 @@ func (c *Call) restrictGroup() {
 			return c.askOwnRefusal(prefix)
 		case why == nil:
 			return nil
-		case g.Op == event.CreateGroup && prefix == g.Group.Filter.Prefix:
+		case g.Op == event.CreateGroup && (prefix == g.Group.Filter.Prefix ||
+			slices.Contains(g.Group.Filter.OtherPrefixes, prefix)):
 			return why
 		}
 		// The prefix may say more than the user is meant to know.

@@ -223,7 +223,7 @@ func TestRights_Inspect(t *testing.T) {
 	for _, line := range []string{
 		"EGREAD billing w", "EGROUP CREATE billing PREFIX order-", "EGROUP UPDATE billing TRIES 1", "EGROUP REPLAY billing",
 		"EGROUP DISCARD billing ALL", "EGACK billing " + receipt, "EGFAIL billing " + receipt,
-		"EGEXTEND billing " + receipt, "EGRELEASE billing " + receipt,
+		"EGEXTEND billing " + receipt, "EGRELEASE billing " + receipt, "EGROUP RETRY billing ALL",
 	} {
 		h.wantBegin(line, `-NOPERM user default may only inspect group "billing"`)
 	}
@@ -232,6 +232,8 @@ func TestRights_Inspect(t *testing.T) {
 		t.Errorf("the store got %q", h.store.started)
 	}
 	h.wantBegin("EGROUP PARKED billing", "*")
+	h.wantBegin("EGROUP PENDING billing", "*")
+	h.wantBegin("EGROUP CONSUMERS billing", "*")
 	h.wantBegin("AUTH blind pw", "+OK")
 	h.wantBegin("EGROUP PARKED billing", "-NOPERM user blind may not read all streams")
 }

@@ -2,6 +2,8 @@ package node
 
 import (
 	"context"
+	"slices"
+	"sync"
 	"time"
 
 	"sierradb/core/access"
@@ -128,33 +130,56 @@ func (db *DB) Clients(ctx context.Context) ([]event.Client, error) {
 // Groups says how far each group is, but for those of which that can't be found out before ctx ends. A node without a
 // replica of bucket 0 may know of none.
 func (db *DB) Groups(ctx context.Context) (reports []event.GroupReport) {
-	ask := func(op event.GroupOp, name string) *event.GroupRequest {
-		req := &event.GroupRequest{Op: op, Group: event.Group{Name: name}}
-		if db.survey(ctx, &event.Query{Selection: event.Selection{Kind: event.UseGroup}, Group: req}) != nil {
-			return nil
-		}
-		return req
+	queryFor := func(op event.GroupOp, g event.Group) *event.Query {
+		return &event.Query{Selection: event.Selection{Kind: event.UseGroup}, Group: &event.GroupRequest{Op: op, Group: g}}
 	}
-	if !db.node.store.HasCommitTimes() {
+	list := queryFor(event.ListGroups, event.Group{})
+	if !db.node.store.HasCommitTimes() || db.survey(ctx, list) != nil {
 		return nil
 	}
-	list := ask(event.ListGroups, "")
-	for i := 0; list != nil && i < len(list.Groups) && ctx.Err() == nil; i++ {
-		if req := ask(event.DescribeGroup, list.Groups[i].Name); req != nil {
-			reports = append(reports, event.GroupReport{
-				Name: req.Group.Name, GroupState: req.State, Prefix: req.Groups[0].Filter.Prefix,
-			})
+	for groups := range slices.Chunk(list.Group.Groups, describedAtOnce) {
+		states := make([]*event.GroupState, len(groups))
+		describe := func() error {
+			var asked sync.WaitGroup
+			for i, g := range groups {
+				asked.Go(func() {
+					if q := queryFor(event.DescribeGroup, *g); db.ask(context.Background(), q) == nil {
+						states[i] = &q.Group.State
+					}
+				})
+			}
+			asked.Wait()
+			return nil
+		}
+		if ctx.Err() != nil || db.inTurn(ctx, describe) != nil {
+			break
+		}
+		for i, g := range groups {
+			if states[i] != nil {
+				reports = append(reports, event.GroupReport{
+					Name: g.Name, GroupState: *states[i], Prefix: g.Filter.Prefix, OtherPrefixes: g.Filter.OtherPrefixes,
+				})
+			}
 		}
 	}
 	return reports
 }
 
+// describedAtOnce is how many groups Groups asks about together. A coordinator visits all its tables for each batch of
+// requests, so asking one group after the other would take quadratic time.
+const describedAtOnce = 128
+
 // surveysMax is how many of those queries may be unanswered.
 const surveysMax = 8
 
-// survey asks one of them. It keeps its turn after ctx has ended, until it is answered: otherwise probes would fill the
-// mailbox of a replica whose disk hangs (rule S21).
+// survey asks one of them.
 func (db *DB) survey(ctx context.Context, q *event.Query) error {
+	return db.inTurn(ctx, func() error { return db.ask(context.Background(), q) })
+}
+
+// inTurn calls ask, which counts as one such query. It keeps its turn after ctx has ended, until ask returns: otherwise
+// probes would fill the mailbox of a replica whose disk hangs (rule S21).
+func (db *DB) inTurn(ctx context.Context, ask func() error) error {
 	select {
 	case db.surveys <- struct{}{}:
 	case <-ctx.Done():
@@ -162,7 +187,7 @@ func (db *DB) survey(ctx context.Context, q *event.Query) error {
 	}
 	answered := make(chan error, 1)
 	go func() {
-		answered <- db.ask(context.Background(), q)
+		answered <- ask()
 		<-db.surveys
 	}()
 	select {

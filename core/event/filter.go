@@ -56,7 +56,7 @@ func (f *Filter) ItemAt(i int) FilterItem {
 	return f.OtherItems[i-1]
 }
 
-// IsSimple says whether the filter consists only of Prefix and Names. Consumer groups take no others.
+// IsSimple says whether the filter consists only of Prefix and Names.
 func (f *Filter) IsSimple() bool { return len(f.Tags)+len(f.OtherPrefixes)+len(f.OtherItems) == 0 }
 
 // Wants says whether the reader gets an event.
@@ -152,6 +152,15 @@ func (f *Filter) digest() uint32 {
 	if f == nil {
 		return 0
 	}
+	text := f.canonical()
+	if text == "\x00" {
+		return 0
+	}
+	return max(1, crc32.ChecksumIEEE([]byte(text)))
+}
+
+// canonical returns the same text for all filters that differ only in the order or the repetition of their parts.
+func (f *Filter) canonical() string {
 	var items []string
 	for i := range f.ItemCount() {
 		item := f.ItemAt(i)
@@ -162,11 +171,7 @@ func (f *Filter) digest() uint32 {
 		items = append(items, text)
 	}
 	// No stream id, name or tag has these separators. Positions that clients have stored depend on this text.
-	text := joinSet(append([]string{f.Prefix}, f.OtherPrefixes...), "\xff") + "\x00" + joinSet(items, "\xff")
-	if text == "\x00" {
-		return 0
-	}
-	return max(1, crc32.ChecksumIEEE([]byte(text)))
+	return joinSet(append([]string{f.Prefix}, f.OtherPrefixes...), "\xff") + "\x00" + joinSet(items, "\xff")
 }
 
 // joinSet sorts a list, and joins its distinct strings.
@@ -198,7 +203,8 @@ func (p *Position) CoversFiltered(sources []Source, f *Filter) error {
 
 var errNarrower = fmt.Errorf("%w: the position is one of other streams, or of another PREFIX, EVENTS or TAG: "+
 	"it says nothing of the rest. Continue with the streams and the filter that it came from, or keep a separate "+
-	"position for this selection, beginning with FROM 0, FROM TIME or FROM LATEST", ErrInvalid)
+	"position for this selection, beginning with FROM 0, FROM TIME or FROM LATEST. To continue with another filter "+
+	"and skip its earlier events, add REFILTER to EPREAD or EGROUP CREATE", ErrInvalid)
 
 // NamesMax is the most bytes that the names of a filter take as a list.
 const NamesMax = 16 << 10

@@ -13,13 +13,18 @@ import (
 
 // Limits of groups.
 const (
-	GroupsMax    = 100   // in a store
-	GroupNameMax = 128   // bytes of the name of a group or of a consumer
-	DealMax      = 1000  // events in one reply
-	ReceiptsMax  = 10000 // in one request
-	TriesMax     = 1000
-	ReasonMax    = 1024 // bytes that are kept of the reason for a failure
+	StoreGroupsMax = 1000  // in a store
+	GroupNameMax   = 128   // bytes of the name of a group or of a consumer
+	DealMax        = 1000  // events in one reply
+	ReceiptsMax    = 10000 // in one request
+	TriesMax       = 1000
+	ReasonMax      = 1024 // bytes that are kept of the reason for a failure
 )
+
+// GroupsMax was the most groups in a store.
+//
+// Deprecated: use [StoreGroupsMax].
+const GroupsMax = 100
 
 // ErrNoGroup is returned for a group that does not exist. Not done.
 var ErrNoGroup = errors.New("there is no group")
@@ -36,20 +41,23 @@ var ErrPartly = errors.New("other buckets may have done their part")
 
 // Group says which events some consumers share, and how. A value never changes; an update makes another one.
 type Group struct {
-	Name    string
-	ID      uint32 // random and not 0: it tells the group from earlier ones of its name
-	Filter  Filter
-	Timeout actor.Instant // for how long a consumer has an event
-	Tries   int           // after so many an event is parked
-	Created int64         // milliseconds since 1970
-	Start   []Place       // by bucket: the group begins behind it
+	Name     string
+	ID       uint32 // random and not 0: it tells the group from earlier ones of its name
+	Filter   Filter
+	Timeout  actor.Instant // for how long a consumer has an event
+	Tries    int           // after so many an event is parked
+	Created  int64         // milliseconds since 1970
+	Start    []Place       // by bucket: the group begins behind it
+	Revision uint64        // how often an update has changed the filter
 }
 
 // SameSettings says whether two groups want the same events, and treat them alike.
 func (g *Group) SameSettings(o *Group) bool {
-	return g.Filter.Prefix == o.Filter.Prefix && slices.Equal(g.Filter.Names, o.Filter.Names) &&
-		g.Timeout == o.Timeout && g.Tries == o.Tries
+	return g.SameFilter(o) && g.Timeout == o.Timeout && g.Tries == o.Tries
 }
+
+// SameFilter says whether two groups have the same prefixes and items, in any order.
+func (g *Group) SameFilter(o *Group) bool { return g.Filter.canonical() == o.Filter.canonical() }
 
 // CheckGroupName returns an error unless name can be that of a group or of a consumer, which errors call what.
 func CheckGroupName(what, name string) error { return checkText(what, name, GroupNameMax) }
@@ -96,17 +104,21 @@ func ParseReceipt(text []byte) (r Receipt, ok bool) {
 	return r, err == nil && n == len(b) && be.Uint16(b[:]) == receiptBegins
 }
 
-// Dealt is an event that a group hands out, or has parked. The receipt of a parked one has no Lease.
+// Dealt is an event that a group hands out, or lists as parked or pending. The receipt of a listed one has no Lease.
 type Dealt struct {
 	Receipt
 	Tries int // how often it was handed out, with this time
 
 	Number uint64 // counts the parked events of its bucket, from 1; 0: an older release has not said it
-	Cause  Cause  // why it was parked
+	Cause  Cause  // why it was parked, or why the last try of a pending event has failed
 	Reason string // what its consumer has said of that; "": nothing, or it is not stored
+
+	Pending  bool          // the event is leased or delayed, and ListPending lists it
+	Consumer string        // who has the lease on a pending event; "": the event is delayed
+	Due      actor.Instant // how long that lease or delay still lasts
 }
 
-// Cause says what ended the last try of a parked event. The numbers are stored.
+// Cause says what ended the last try of an event. The numbers are stored.
 type Cause uint8
 
 // The causes. Older releases have stored none.
@@ -147,10 +159,11 @@ type GroupState struct {
 	Consumers []Consumer // who have events, by name
 }
 
-// Consumer is somebody who has events of a group.
+// Consumer is somebody who has events of a group, or asks for some.
 type Consumer struct {
 	Name    string
 	Pending uint64
+	Idle    actor.Instant // the time since its last request; only ListConsumers sets it
 }
 
 // Add adds the state of another bucket.
@@ -165,20 +178,22 @@ func (s *GroupState) Add(o *GroupState) {
 	}
 }
 
-// AddConsumer counts events that are with a consumer.
+// AddConsumer counts events that are with a consumer, and keeps the shortest of its idle times.
 func (s *GroupState) AddConsumer(c Consumer) {
 	i, found := slices.BinarySearchFunc(s.Consumers, c, func(a, b Consumer) int { return strings.Compare(a.Name, b.Name) })
 	if !found {
-		s.Consumers = slices.Insert(s.Consumers, i, Consumer{Name: c.Name})
+		s.Consumers = slices.Insert(s.Consumers, i, Consumer{Name: c.Name, Idle: c.Idle})
 	}
 	s.Consumers[i].Pending += c.Pending
+	s.Consumers[i].Idle = min(s.Consumers[i].Idle, c.Idle)
 }
 
 // GroupReport is a group by its name, and how far it is.
 type GroupReport struct {
 	Name string
 	GroupState
-	Prefix string // of the streams that it wants
+	Prefix        string   // of the streams that it wants
+	OtherPrefixes []string // alternatives to Prefix
 }
 
 // LagMillis is the age of the oldest event that is not done. Only without an Age it goes by a clock, which shows
@@ -205,10 +220,13 @@ const (
 	ListParked    // they go to Query.Sink, but for the first Query.From; Query.Next is where to go on
 	ReplayParked  // they are handed out again: all, or those of Receipts
 	SaveGroups    // the node is about to stop: it stores the progress of all groups that it serves
-	UpdateGroup   // it gets the Timeout and the Tries of Group, each unless that is 0
+	UpdateGroup   // it gets the Timeout and the Tries of Group, each unless that is 0; see also Refilter
 	ExtendLeases  // of Receipts; Held gets those that the consumer still has, and Group.Timeout for how long
 	ReleaseEvents // those of Receipts come again, and this try does not count
 	DiscardParked // they are given up: all, or those of Receipts
+	ListPending   // as ListParked, for the first event of each stream that is leased or delayed
+	RetryEvents   // their delays end: all, or those of Receipts
+	ListConsumers // State.Consumers gets those who hold events or have asked for some lately
 )
 
 // GroupRequest is what a Query of kind UseGroup asks, and its result.
@@ -220,16 +238,18 @@ type GroupRequest struct {
 	Delay    actor.Instant
 	Park     bool
 	Reason   string // FailEvents: is stored if they are parked by this
+	Refilter bool   // UpdateGroup: the items of Group.Filter replace those of the group, whose prefixes stay
 	Bytes    int    // of the reply to ReadGroup, about
-	// Refusal returns why the client may not use a group with a prefix, or nil. Without it, all may be used.
+	// Refusal returns why the client may not use a group with a prefix, or nil. It is asked for each
+	// prefix of a group. Without it, all groups may be used.
 	Refusal func(prefix string) error
 	Owner   any // for the store
 
 	Again   bool       // set by the sink: it drops its events, and the same query comes once more for them
 	Dealt   Dealt      // while the sink gets an event
-	Count   uint64     // AckEvents, FailEvents, ReplayParked, DiscardParked: how many events were concerned
+	Count   uint64     // how many events were acknowledged, failed, replayed, discarded or retried
 	Groups  []*Group   // ListGroups: by name; DescribeGroup: the one
-	State   GroupState // DescribeGroup
+	State   GroupState // DescribeGroup, ListConsumers
 	Held    []Receipt  // ExtendLeases
 	Changed bool       // CreateGroup, UpdateGroup: the group was not so before
 	// Position is set by DescribeGroup: all events up to it are done or parked. It is nil if a leader is too old to tell.

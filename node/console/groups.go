@@ -5,6 +5,7 @@ import (
 	"context"
 	"net/http"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/google/uuid"
@@ -17,6 +18,7 @@ import (
 type group struct {
 	Name, Prefix string
 	Events       []string
+	Filter       []string // all its words, if it has more than Prefix and Events
 	Timeout      time.Duration
 	Tries        int64
 
@@ -29,6 +31,7 @@ type group struct {
 type groupConsumer struct {
 	Name    string
 	Pending int64
+	Idle    time.Duration
 }
 
 func (g group) Link() string { return link("group", "name", g.Name) }
@@ -48,13 +51,43 @@ func groupOf(reply client.Value) group {
 	for _, name := range field(reply, "events").Elems {
 		g.Events = append(g.Events, name.Text())
 	}
+	for _, word := range field(reply, "filter").Elems {
+		g.Filter = append(g.Filter, word.Text())
+	}
+	g.setConsumers(field(reply, "consumers"))
+	return g
+}
+
+// Prefixes returns those of the group's streams, and nil if it takes all streams.
+func (g group) Prefixes() []string {
+	all := []string{g.Prefix}
+	for i := 2; i+1 < len(g.Filter) && g.Filter[i] == "PREFIX"; i += 2 {
+		all = append(all, g.Filter[i+1])
+	}
+	if slices.Contains(all, "") {
+		return nil
+	}
+	return all
+}
+
+// Items returns the words of Filter that follow its prefixes.
+func (g group) Items() []string {
+	words := g.Filter
+	for len(words) >= 2 && words[0] == "PREFIX" {
+		words = words[2:]
+	}
+	return words
+}
+
+// setConsumers reads the list of EGROUP STATE or EGROUP CONSUMERS.
+func (g *group) setConsumers(list client.Value) {
 	var all []groupConsumer
-	for _, c := range field(reply, "consumers").Elems {
-		all = append(all, groupConsumer{field(c, "consumer").Text(), field(c, "pending").Int})
+	for _, c := range list.Elems {
+		idle := time.Duration(field(c, "idle_ms").Int) * time.Millisecond
+		all = append(all, groupConsumer{field(c, "consumer").Text(), field(c, "pending").Int, idle})
 	}
 	slices.SortStableFunc(all, func(a, b groupConsumer) int { return cmp.Compare(b.Pending, a.Pending) })
 	g.Consumers, g.ConsumerCount = firstRows(all), len(all)
-	return g
 }
 
 // groupsPage lists the groups that its user may use.
@@ -102,27 +135,36 @@ func (p *groupsPage) load(ctx context.Context, v *visit) error {
 	return nil
 }
 
-// A parkedRow is an event that a group has given up.
-type parkedRow struct {
+// A groupRow is an event that a group has parked, leased or delayed.
+type groupRow struct {
 	row
 	Tries                  int64
 	Receipt, Cause, Reason string
+	Consumer               string        // who has it; "": it is not leased
+	Due                    time.Duration // until its lease or its delay ends
 }
 
-// groupPage shows a group, and a part of its parked events.
+// A groupList is a page of EGROUP PARKED or EGROUP PENDING.
+type groupList struct {
+	From   uint64
+	Rows   []groupRow
+	next   uint64 // 0: there are no more
+	readAt time.Time
+}
+
+// groupPage shows a group, and a part of its pending and of its parked events.
 type groupPage struct {
 	name string
-	From uint64
 
-	Group  group
-	Rows   []parkedRow
-	Next   string
-	readAt time.Time // of Rows
+	Group           group
+	Pending, Parked groupList
+	Unavailable     string // why the store can't list pending events and idle consumers
 }
 
 func parseGroup(q *query) page {
 	p := &groupPage{name: q.name("name")}
-	p.From, _ = q.number("from")
+	p.Parked.From, _ = q.number("from")
+	p.Pending.From, _ = q.number("pending")
 	if p.name == "" {
 		q.expected("name", "the name of a group")
 	}
@@ -130,6 +172,19 @@ func parseGroup(q *query) page {
 }
 
 func (p *groupPage) Title() string { return p.name }
+
+// NextParked is the link to the next parked events, or "".
+func (p *groupPage) NextParked() string { return p.nextLink("from", &p.Parked) }
+
+// NextPending is the link to the next pending events, or "".
+func (p *groupPage) NextPending() string { return p.nextLink("pending", &p.Pending) }
+
+func (p *groupPage) nextLink(parameter string, l *groupList) string {
+	if l.next == 0 {
+		return ""
+	}
+	return link("group", "name", p.name, parameter, l.next)
+}
 
 func (p *groupPage) load(ctx context.Context, v *visit) error {
 	state, err := v.db.Do(ctx, "EGROUP", "STATE", p.name)
@@ -139,21 +194,44 @@ func (p *groupPage) load(ctx context.Context, v *visit) error {
 		return err
 	}
 	g := groupOf(state)
-	if g.Parked != p.Group.Parked || time.Since(p.readAt) >= rowsFresh { // they come with their whole payloads
-		if err := p.readParked(ctx, v); err != nil {
-			return err
-		}
+	if err := p.Parked.refresh(ctx, v, "PARKED", p.name, g.Parked != p.Group.Parked); err != nil {
+		return err
+	}
+	p.Unavailable = ""
+	if err := p.loadPending(ctx, v, &g); lacksUpgrade(err) {
+		p.Unavailable = err.Error()
+	} else if err != nil {
+		return err
 	}
 	p.Group = g
 	return nil
 }
 
-func (p *groupPage) readParked(ctx context.Context, v *visit) error {
-	reply, err := v.db.Do(ctx, "EGROUP", "PARKED", p.name, "FROM", p.From, "COUNT", rowsMax)
+// lacksUpgrade says whether an error is that of a store which is older than a command.
+func lacksUpgrade(err error) bool {
+	return codeOf(err) == "UNAVAILABLE" && strings.Contains(err.Error(), "ECLUSTER UPGRADE")
+}
+
+func (p *groupPage) loadPending(ctx context.Context, v *visit, g *group) error {
+	consumers, err := v.db.Do(ctx, "EGROUP", "CONSUMERS", p.name)
 	if err != nil {
 		return err
 	}
-	var rows []parkedRow
+	g.setConsumers(consumers)
+	changed := g.Delayed != p.Group.Delayed || (g.Pending == 0) != (p.Group.Pending == 0)
+	return p.Pending.refresh(ctx, v, "PENDING", p.name, changed)
+}
+
+// refresh reads the list if it has changed or is old. Its events come with their whole payloads.
+func (l *groupList) refresh(ctx context.Context, v *visit, subcommand, name string, changed bool) error {
+	if !changed && time.Since(l.readAt) < rowsFresh {
+		return nil
+	}
+	reply, err := v.db.Do(ctx, "EGROUP", subcommand, name, "FROM", l.From, "COUNT", rowsMax)
+	if err != nil {
+		return err
+	}
+	read := groupList{From: l.From, readAt: time.Now()}
 	for _, item := range field(reply, "events").Elems {
 		text := func(name string) string { return field(item, name).Text() }
 		e := client.Event{
@@ -164,12 +242,15 @@ func (p *groupPage) readParked(ctx context.Context, v *visit) error {
 			return err
 		}
 		v.size += len(text("payload")) + len(text("metadata"))
-		tries := field(item, "tries").Int
-		rows = append(rows, parkedRow{rowOf(&e), tries, text("receipt"), text("cause"), text("reason")})
+		read.Rows = append(read.Rows, groupRow{
+			row: rowOf(&e), Tries: field(item, "tries").Int, Receipt: text("receipt"), Cause: text("cause"),
+			Reason: text("reason"), Consumer: text("consumer"),
+			Due: time.Duration(field(item, "due_ms").Int) * time.Millisecond,
+		})
 	}
-	p.Rows, p.Next, p.readAt = rows, "", time.Now()
 	if more, _ := field(reply, "has_more").Bool(); more {
-		p.Next = link("group", "name", p.name, "from", field(reply, "next").Int)
+		read.next = uint64(field(reply, "next").Int)
 	}
+	*l = read
 	return nil
 }

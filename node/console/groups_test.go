@@ -7,6 +7,8 @@ import (
 	"testing"
 
 	"sierradb/client"
+	"sierradb/core"
+	"sierradb/core/actor"
 )
 
 func (s site) do(words ...any) client.Value {
@@ -61,6 +63,40 @@ func TestGroup(t *testing.T) {
 	s.get("/groups", 200, "&lt;b&gt;", "<strong>53</strong>")
 	s.do("EGROUP", "DROP", name)
 	await("There is no group")
+}
+
+func TestGroup_Pending(t *testing.T) {
+	older := core.NewFounding(actor.NewRand(1), 1)
+	older.Members[0].ID = 1
+	s := newFoundedSite(t, "", older)
+	const path = "/group?name=g"
+	s.do("EGROUP", "CREATE", "g", "TIMEOUT", 3600000)
+	s.get(path, 200, "needs format 6")
+	s.do("ECLUSTER", "UPGRADE")
+	s.get(path, 200, "No consumer is connected.", "No event is leased or delayed.")
+	var last string
+	for i := range rowsMax + 1 {
+		last = s.append(client.NewEvent{Stream: fmt.Sprint("order-", i), Name: "Placed"})
+		e := field(s.do("EGREAD", "g", "<u>worker"), "events").Elems[0]
+		s.do("EGFAIL", "g", field(e, "receipt").Text(), "DELAY", 3600000, "REASON", fmt.Sprintf("<i>reason %d\u202e", i))
+	}
+	s.get(path, 200, "&lt;u&gt;worker", "!<i>", "!\u202e", "delayed</span> for 59\u00a0min")
+	s.do("EERASE", last)
+	all := s.walk(path, "More")
+	if got := found(all, `&lt;i&gt;reason (\d+)`); len(got) != rowsMax || !strings.Contains(all, "erased with its event") {
+		t.Errorf("the pages have the reasons %v", got)
+	}
+	s.do("EGROUP", "RETRY", "g", "ALL")
+	s.do("EGREAD", "g", "<b>other", "COUNT", 1)
+	s.get(path, 200, "leased</span>", "&lt;b&gt;other", "!delayed</span>")
+}
+
+func TestGroups_SeveralPrefixes(t *testing.T) {
+	s := newSite(t, "orders # read=order-*\nboth # read=order-*,secret-*")
+	s.do("EGROUP", "CREATE", "mixed", "PREFIX", "order-", "PREFIX", "secret-", "TAG", "<b>", "OR", "EVENTS", "Paid")
+	s.as("both").get("/group?name=mixed", 200, "secret-</bdi>*", "&lt;b&gt;", "Paid")
+	s.as("orders").get("/groups", 200, "!mixed")
+	s.as("orders").get("/group?name=mixed", 403, "!secret-")
 }
 
 func TestGroups_Pages(t *testing.T) {

@@ -10,21 +10,26 @@ import (
 	"sierradb/core/actor"
 	"sierradb/core/event"
 	"sierradb/node/group"
+	"sierradb/node/replica"
 )
 
 // Catalog asks which groups there are, and may change that first. They all stand in one event of bucket 0, so that a
 // group comes and goes at once in all buckets. The coordinator fills in the answer and sends the same value back.
 type Catalog struct {
-	Owner  any          // the session's own, untouched
-	Create *event.Group // without ID and Created; nil: none
-	Drop   uint32       // the ID of one; 0: none
-	Update *event.Group // the ID of one, with a Timeout and Tries that count unless they are 0; nil: none
+	Owner    any          // the session's own, untouched
+	Create   *event.Group // without ID and Created; nil: none
+	Drop     uint32       // the ID of one; 0: none
+	Update   *event.Group // the ID of one, with a Timeout and Tries that count unless they are 0; nil: none
+	Refilter bool         // the items of the filter of Update count, too
 
 	Groups  []*event.Group // by name; they never change
 	Version uint64         // of the catalog that has them
 	Changed bool           // by this request
 	Err     error
 }
+
+// ErrLacksFormat6 is the answer to a Catalog whose change needs that format. Only the session can say what to do.
+var ErrLacksFormat6 = errors.New("the store lacks format 6")
 
 // catalogMax is the most bytes of all groups, which each connection of a consumer reads once.
 const catalogMax = 256 << 10
@@ -73,17 +78,10 @@ func (c *Coordinator) editCatalog(env *actor.Env, from actor.ID, req *Catalog, d
 			reply(env, err)
 			return
 		}
-		payload := group.EncodeCatalog(req.Groups)
-		if most := min(catalogMax, c.o.DataMax-catalogAround); req.Drop == 0 && len(payload) > most {
-			reply(env, fmt.Errorf("%w: all groups may take %d bytes, with their EVENTS and their beginnings: drop one",
-				event.ErrTooLarge, most))
-			return
-		}
-		id := event.NewTransactionID(env.Rand)
-		c.appendOwn(env, 0, group.CatalogStream, "groups", next, id, [][]byte{payload}, func(env *actor.Env, err error) {
+		c.storeCatalog(env, req, func(env *actor.Env, err error) {
 			switch {
 			case !errors.Is(err, event.ErrWrongVersion):
-				req.Version, req.Changed = next+1, true
+				req.Version, req.Changed = next+1, err == nil
 				reply(env, err)
 			case env.Now < deadline:
 				c.editCatalog(env, from, req, deadline)
@@ -92,6 +90,49 @@ func (c *Coordinator) editCatalog(env *actor.Env, from actor.ID, req *Catalog, d
 			}
 		})
 	})
+}
+
+// storeCatalog appends the groups of a request as the successor of the version that was read.
+func (c *Coordinator) storeCatalog(env *actor.Env, req *Catalog, then afterDone) {
+	payload := group.EncodeCatalog(req.Groups)
+	mayGrow := req.Create != nil || req.Refilter // a full catalog must not keep its groups from other changes
+	if most := min(catalogMax, c.o.DataMax-catalogAround); mayGrow && len(payload) > most {
+		then(env, fmt.Errorf("%w: the names, filters and beginnings of all groups may take %d bytes, and %d groups would "+
+			"take %d: drop one, or use shorter filters", event.ErrTooLarge, most, len(req.Groups), len(payload)))
+		return
+	}
+	store := func(env *actor.Env, err error) {
+		if err != nil {
+			then(env, err)
+			return
+		}
+		id := event.NewTransactionID(env.Rand)
+		c.appendOwn(env, 0, group.CatalogStream, "groups", req.Version, id, [][]byte{payload}, then)
+	}
+	if req.Refilter || req.Create != nil && group.NeedsFormat6(req.Create) {
+		c.checkFormat6(env, store)
+	} else {
+		store(env, nil)
+	}
+}
+
+// checkFormat6 asks all buckets for their format. The leader of bucket 0 checks its own, but an older one would not.
+func (c *Coordinator) checkFormat6(env *actor.Env, then afterDone) {
+	var failed error
+	unanswered := c.o.Buckets
+	for b := range c.o.Buckets {
+		l := &replica.Lookup{Selection: event.Selection{Kind: event.AskDeletions}}
+		lookUp(env, event.BucketID(b), l, func(env *actor.Env, l *replica.Lookup) {
+			if l.Err == nil && !l.Format6 {
+				failed = ErrLacksFormat6
+			}
+			failed = cmp.Or(failed, l.Err)
+			unanswered--
+			if unanswered == 0 {
+				then(env, failed)
+			}
+		})
+	}
 }
 
 // catalogAround is more than a transaction needs around the catalog, in bytes.
@@ -113,7 +154,7 @@ func (c *Catalog) edit(env *actor.Env) (bool, error) {
 		return false, nil
 	case g != nil:
 		return false, fmt.Errorf("%w: group %q exists with %s", event.ErrInvalid, g.Name, difference(g, c.Create))
-	case len(c.Groups) >= event.GroupsMax:
+	case len(c.Groups) >= event.StoreGroupsMax:
 		return false, fmt.Errorf("%w: there are %d groups, which is the most: drop one", event.ErrTooLarge, len(c.Groups))
 	}
 	made := *c.Create
@@ -126,14 +167,23 @@ func (c *Catalog) edit(env *actor.Env) (bool, error) {
 
 // difference says how a group differs from the target, and what to do.
 func difference(g, target *event.Group) string {
-	switch {
-	case g.Filter.Prefix != target.Filter.Prefix:
+	switch updated := withItems(g, &target.Filter); {
+	case !updated.SameFilter(target):
 		return "another PREFIX: drop it, or choose another name"
-	case !slices.Equal(g.Filter.Names, target.Filter.Names):
-		return "other EVENTS: drop it, or choose another name"
+	case !g.SameFilter(target):
+		return "other EVENTS or TAG: name those that EGROUP LIST shows, change them with EGROUP UPDATE, or choose " +
+			"another name"
 	}
 	return fmt.Sprintf("TIMEOUT %d TRIES %d: name these, or change them with EGROUP UPDATE",
 		g.Timeout/actor.Millisecond, g.Tries)
+}
+
+// withItems returns a copy of a group with its own prefixes, and the names and tags of a filter.
+func withItems(g *event.Group, f *event.Filter) event.Group {
+	changed := *g
+	changed.Filter = *f
+	changed.Filter.Prefix, changed.Filter.OtherPrefixes = g.Filter.Prefix, g.Filter.OtherPrefixes
+	return changed
 }
 
 // update changes the settings of a group, and says whether they are others now.
@@ -143,6 +193,10 @@ func (c *Catalog) update() bool {
 		return false
 	}
 	was, now := c.Groups[i], *c.Groups[i]
+	if changed := withItems(was, &c.Update.Filter); c.Refilter && !changed.SameFilter(was) {
+		now = changed
+		now.Revision++
+	}
 	now.Timeout, now.Tries = cmp.Or(c.Update.Timeout, was.Timeout), cmp.Or(c.Update.Tries, was.Tries)
 	c.Groups[i] = &now
 	return !now.SameSettings(was)

@@ -102,7 +102,10 @@ func (in *inbound) say(e *Request) {
 	in.message.Answers = append(in.message.Answers, e.Answer)
 	text := 0
 	for i := range e.Answer.Dealt {
-		text += len(e.Answer.Dealt[i].Reason)
+		text += len(e.Answer.Dealt[i].Reason) + len(e.Answer.Dealt[i].Consumer)
+	}
+	for _, c := range e.Answer.State.Consumers {
+		text += len(c.Name)
 	}
 	in.added(e.number, len(e.Answer.Dealt)+len(e.Answer.State.Consumers), text)
 }

@@ -82,7 +82,8 @@ type Coordinator struct {
 	hurried  bool       // the node is about to stop: progress is saved at once
 
 	queued    int           // events that all tables have in memory, as of this batch
-	unstored  int           // bytes of the reasons for failures that the tables have in memory
+	unstored  int           // bytes of the reasons of parked events that the tables have in memory
+	explained int           // and of the reasons of open events
 	checkedAt actor.Instant // when the catalog was last asked whether the groups of the tables still exist
 
 	cursor  segment.Cursor
@@ -167,7 +168,7 @@ func (c *Coordinator) giveUp(env *actor.Env, e *Request) bool {
 
 // changingOps are the operations that change a group. Their caller must not take a missing answer for a refusal.
 var changingOps = []wire.GroupOp{
-	wire.OpAck, wire.OpFail, wire.OpReplay, wire.OpReturn, wire.OpExtend, wire.OpRevive, wire.OpDiscard,
+	wire.OpAck, wire.OpFail, wire.OpReplay, wire.OpReturn, wire.OpExtend, wire.OpRevive, wire.OpDiscard, wire.OpRetry,
 }
 
 // refuse answers a request that no leader has answered.
@@ -215,6 +216,7 @@ func (c *Coordinator) Flush(env *actor.Env) {
 func (c *Coordinator) route(env *actor.Env) {
 	waiting := c.waiting
 	c.waiting = nil
+	opened := len(c.tables)
 	for _, e := range waiting {
 		switch {
 		case e.inbound != nil && !c.serves(e.inbound): // its coordinator will find out who leads
@@ -227,6 +229,9 @@ func (c *Coordinator) route(env *actor.Env) {
 		default:
 			c.waiting = append(c.waiting, e)
 		}
+	}
+	if len(c.tables) > opened {
+		c.loadTables(env, slices.Clone(c.tables[opened:]))
 	}
 	c.inbounds = slices.DeleteFunc(c.inbounds, func(in *inbound) bool { return !c.serves(in) })
 }

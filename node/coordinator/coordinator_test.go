@@ -4,11 +4,14 @@ import (
 	"errors"
 	"slices"
 	"strconv"
+	"strings"
 	"testing"
 
 	"sierradb/core"
 	"sierradb/core/actor"
 	"sierradb/core/event"
+	"sierradb/core/segment"
+	"sierradb/node/group"
 	"sierradb/node/replica"
 	"sierradb/node/wire"
 	"sierradb/vfs"
@@ -40,6 +43,8 @@ type gateway struct {
 func (g *gateway) Step(env *actor.Env, ev *actor.Event) {
 	if s, ok := ev.Body.(*replica.Survey); ok {
 		s.State.Leadership, s.Time = g.Leadership, g.Replica.Time(env)
+		s.Deletions = g.Replica.Deletions()
+		s.Upgraded, s.State.Format6 = g.Replica.Upgraded(), g.Replica.State(env.Now).Format6
 		env.Tell(ev.From, actor.Event{Kind: replica.SurveyReply, Body: s})
 	} else {
 		g.Replica.Step(env, ev)
@@ -66,10 +71,14 @@ var session = actor.ID{Role: actor.Session, N: 1}
 
 const timeout = 2 * actor.Second
 
-func newRig(t *testing.T) *rig {
+func newRig(t *testing.T) *rig { return newRigOf(t, 0) }
+
+func newRig6(t *testing.T) *rig { return newRigOf(t, segment.Format6) }
+
+func newRigOf(t *testing.T, format segment.StoreFormat) *rig {
 	r := &rig{T: t, env: actor.Env{Rand: actor.NewRand(1), Hooks: actor.NoHooks{}}, actors: map[actor.ID]actor.Actor{}}
 	store, err := core.Open(vfs.NewMem(vfs.MemOptions{}), core.Options{
-		Buckets: 1, Partitions: 1, SegmentSize: 64 << 10, Rand: r.env.Rand,
+		Buckets: 1, Partitions: 1, SegmentSize: 64 << 10, Rand: r.env.Rand, Format: format,
 	})
 	if err != nil {
 		t.Fatal(err)
@@ -207,10 +216,30 @@ func TestCatalog(t *testing.T) {
 	if c := r.create("g", 6); !errors.Is(c.Err, event.ErrInvalid) {
 		t.Errorf("its name with other settings: %v", c.Err)
 	}
-	for i := range event.GroupsMax {
-		if c := r.create(strconv.Itoa(i), 5); errors.Is(c.Err, event.ErrTooLarge) != (i == event.GroupsMax-1) {
-			t.Fatalf("group number %d: %v", i+2, c.Err)
-		}
+	full := &Catalog{Create: &event.Group{Name: "last"}}
+	for i := range event.StoreGroupsMax - 1 {
+		full.Groups = append(full.Groups, &event.Group{Name: strconv.Itoa(1000 + i)})
+	}
+	if _, err := full.edit(&r.env); err != nil {
+		t.Errorf("the last group: %v", err)
+	}
+	full.Create.Name = "more"
+	if _, err := full.edit(&r.env); !errors.Is(err, event.ErrTooLarge) {
+		t.Errorf("one group too many: %v", err)
+	}
+}
+
+func TestCatalog_FullOfBytes(t *testing.T) {
+	r := newRig(t)
+	size := len(group.EncodeCatalog([]*event.Group{r.group}))
+	r.actors[ID(0)].(*Coordinator).o.DataMax = size + catalogAround
+	if c := r.create("other", 5); !errors.Is(c.Err, event.ErrTooLarge) || !strings.Contains(c.Err.Error(), "2 groups") {
+		t.Errorf("another group: %v", c.Err)
+	}
+	update := &Catalog{Update: &event.Group{ID: r.group.ID, Tries: event.TriesMax}}
+	r.tell(ID(0), CatalogRequest, update)
+	if again := r.create("g", event.TriesMax); update.Err != nil || again.Err != nil {
+		t.Errorf("the existing group: %v, %v", update.Err, again.Err)
 	}
 }
 

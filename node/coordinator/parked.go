@@ -194,9 +194,8 @@ func (t *table) acknowledge(env *actor.Env, e *Request) bool {
 func (t *table) unpark(env *actor.Env, e *Request) {
 	t.searches = append(t.searches, e)
 	done := func(env *actor.Env, count uint64) {
-		t.searches = slices.DeleteFunc(t.searches, func(o *Request) bool { return o == e })
 		e.Answer.Count, e.Answer.Upgraded = e.Answer.Count+count, true
-		e.sentAt, t.replays = max(env.Now, 1), append(t.replays, e)
+		t.awaitProgress(env, e)
 	}
 	t.askGateway(env, nil, func(env *actor.Env, s *replica.Survey) {
 		t.upgraded = s.Upgraded

@@ -48,12 +48,13 @@ func (t *table) wantsMore() bool {
 
 // countQueued notes how many events and reasons the tables have in memory.
 func (c *Coordinator) countQueued() {
-	c.queued, c.unstored = 0, 0
+	c.queued, c.unstored, c.explained = 0, 0, 0
 	for _, t := range c.tables {
 		if t.g == nil {
 			continue
 		}
 		c.queued += t.g.Size()
+		c.explained += t.g.ReasonBytes()
 		for _, r := range t.g.Reasons() {
 			c.unstored += len(r.Text)
 		}
@@ -131,7 +132,12 @@ func (t *table) subscribe(env *actor.Env) {
 		l.Since = max(t.def.Created, 1)
 	}
 	t.asking = true
+	revision := t.def.Revision
 	lookUp(env, t.o.Bucket, l, func(env *actor.Env, l *replica.Lookup) {
+		if revision != t.def.Revision {
+			t.dropSubscriber(env, l.Subscriber)
+			return
+		}
 		t.asking, t.subscriber = false, l.Subscriber
 		switch {
 		case t.closed:
@@ -153,10 +159,14 @@ func (t *table) subscribe(env *actor.Env) {
 }
 
 func (t *table) unsubscribe(env *actor.Env) {
-	if t.subscriber != nil {
-		env.Tell(replica.ID(t.o.Bucket), actor.Event{Kind: feed.Unsubscribe, Body: t.subscriber})
-	}
+	t.dropSubscriber(env, t.subscriber)
 	t.subscriber, t.fetched, t.caughtUp = nil, nil, false
+}
+
+func (t *table) dropSubscriber(env *actor.Env, s *feed.Subscriber) {
+	if s != nil {
+		env.Tell(replica.ID(t.o.Bucket), actor.Event{Kind: feed.Unsubscribe, Body: s})
+	}
 }
 
 func (t *table) fetch(env *actor.Env) {
@@ -164,7 +174,11 @@ func (t *table) fetch(env *actor.Env) {
 	if env.Hooks.Buggify("dealer/small-fetch") {
 		f.Limit = 1
 	}
+	revision := t.def.Revision
 	f.Owner = afterFetch(func(env *actor.Env, f *feed.Fetch) {
+		if revision != t.def.Revision {
+			return
+		}
 		t.asking = false
 		if t.closed {
 			return

@@ -24,10 +24,25 @@ const (
 // fitReason returns what the table keeps of a reason: what fits a transaction, and nothing if too many wait.
 func (t *table) fitReason(text string) string {
 	t.unstored += len(text)
-	if int64(t.unstored) > max(t.o.Memory, reasonsMin) {
+	if int64(t.unstored+t.explained) > max(t.o.Memory, reasonsMin) {
 		return ""
 	}
 	return event.CutText(text, t.o.DataMax-2*reasonAround)
+}
+
+// takeFailure takes one receipt of an OpFail, and says whether its event has failed by that. The reasons of open events
+// may stay for hours, so they leave half of the memory for reasons to those that are to be stored.
+func (t *table) takeFailure(r event.Receipt, again actor.Instant, e *Request) bool {
+	reason := t.fitReason(e.Reason)
+	if !t.g.Fail(r, again, e.Park, reason) {
+		return false
+	}
+	if int64(t.explained+len(reason)) <= max(t.o.Memory, reasonsMin)/2 {
+		before := t.g.ReasonBytes()
+		t.g.Explain(r.Ref, reason)
+		t.explained += t.g.ReasonBytes() - before
+	}
+	return true
 }
 
 // storeReasons appends the first reasons that wait, as far as their subjects are in one segment.

@@ -2,12 +2,14 @@ package coordinator
 
 import (
 	"errors"
+	"slices"
 
 	"github.com/google/uuid"
 
 	"sierradb/core/actor"
 	"sierradb/core/event"
 	"sierradb/node/group"
+	"sierradb/node/wire"
 )
 
 // saving is how a table stores its progress, and the records of parked events.
@@ -36,6 +38,13 @@ const (
 	// recordBytes is more than the record of a parked event takes in a transaction.
 	recordBytes = 320
 )
+
+// awaitProgress lets a request that has changed the group wait until a progress with that change is stored.
+func (t *table) awaitProgress(env *actor.Env, e *Request) {
+	t.searches = slices.DeleteFunc(t.searches, func(o *Request) bool { return o == e })
+	e.sentAt = max(env.Now, 1)
+	t.replays = append(t.replays, e)
+}
 
 // isUnsaved says whether what consumers have done is not stored, and may be soon.
 func (t *table) isUnsaved() bool {
@@ -104,7 +113,11 @@ func (t *table) saved(env *actor.Env, err error) {
 	case err == nil:
 		t.g.Stored(t.progress)
 		for _, e := range t.savedFor {
-			t.answer(env, e, nil)
+			if e.Op == wire.OpUpdate {
+				t.confirmFilter(env, e)
+			} else {
+				t.answer(env, e, nil)
+			}
 		}
 		t.version, t.progress, t.savedFor = t.version+1, nil, nil
 	}

@@ -24,10 +24,11 @@ type table struct {
 	begun    bool       // that has happened
 	patient  []*Request // that wait a moment for the group to read on
 	watches  []*Request
-	searches []*Request    // that read the records of parked events
+	searches []*Request    // that wait for the gateway, as for the records of parked events
 	woken    int           // consumers who were told of events since the last tick, and have not asked yet
 	used     actor.Instant // when the last ask came
 	consumed bool          // a consumer has asked, and not only an operator
+	askers   []asker
 
 	reading
 	saving
@@ -40,20 +41,26 @@ const (
 	checkEvery = 10 * actor.Second
 )
 
-// openTable begins to load a group: its definition, its progress, and the events that are open in that.
+// openTable returns a new table, which waits for loadTables.
 func (c *Coordinator) openTable(env *actor.Env, id uint32) *table {
 	if len(c.tables) == 0 {
 		c.checkedAt = env.Now
 	}
-	t := &table{Coordinator: c, id: id}
+	return &table{Coordinator: c, id: id}
+}
+
+// loadTables begins to load the groups of some new tables: their definitions, their progress, and the events that are
+// open in that. The tables share one read of the catalog.
+func (c *Coordinator) loadTables(env *actor.Env, tables []*table) {
 	c.readCatalog(env, func(env *actor.Env, groups []*event.Group, version uint64, err error) {
-		if err != nil {
-			t.fail(env, wire.GroupAnswer{Err: err})
-		} else if t.findIn(env, groups, version) {
-			c.readLast(env, c.o.Bucket, group.ProgressStream(t.def), t.resume)
+		for _, t := range tables {
+			if err != nil {
+				t.fail(env, wire.GroupAnswer{Err: err})
+			} else if t.findIn(env, groups, version) {
+				c.readLast(env, c.o.Bucket, group.ProgressStream(t.def), t.resume)
+			}
 		}
 	})
-	return t
 }
 
 // checkCatalog reads the catalog now and then, since a drop or an update may not have been announced here.
@@ -85,6 +92,7 @@ func (t *table) findIn(env *actor.Env, groups []*event.Group, version uint64) bo
 		t.def, t.defAt = groups[i], version
 	default:
 		t.update(version, groups[i].Timeout, groups[i].Tries)
+		t.refilter(env, groups[i])
 	}
 	return !t.closed
 }
@@ -102,16 +110,38 @@ func (t *table) resume(env *actor.Env, payload []byte, next uint64, err error) {
 	if t.closed {
 		return
 	}
+	t.version = next
+	var p *group.Progress
+	if err == nil && next > 0 {
+		p, err = group.DecodeProgress(payload)
+	}
+	switch {
+	case err != nil:
+		t.fail(env, wire.GroupAnswer{Err: err})
+	case p != nil && p.Revision > t.def.Revision: // the filter has changed since the table has read it
+		t.rereadCatalog(env, func(env *actor.Env, err error) {
+			if err != nil {
+				t.fail(env, wire.GroupAnswer{Err: err})
+			} else {
+				t.load(env, p)
+			}
+		})
+	default:
+		t.load(env, p)
+	}
+}
+
+// load makes the group from a progress, which is nil if none is stored.
+func (t *table) load(env *actor.Env, p *group.Progress) {
 	o := group.Options{Group: t.def, Window: group.WindowFor(t.o.DataMax), Lease: uint32(env.Rand.Uint64())}
 	if env.Hooks.Buggify("dealer/small-window") {
 		o.Window = 4
 	}
-	g, p := group.New(o, t.def.Start[t.o.Bucket]), new(group.Progress)
-	t.version = next
-	if err == nil && next > 0 {
-		if p, err = group.DecodeProgress(payload); err == nil {
-			g = group.Resume(o, p)
-		}
+	g := group.New(o, t.def.Start[t.o.Bucket])
+	if p != nil {
+		g = group.Resume(o, p)
+	} else {
+		p = new(group.Progress)
 	}
 	done := func(env *actor.Env, err error) {
 		if err != nil {
@@ -119,11 +149,7 @@ func (t *table) resume(env *actor.Env, payload []byte, next uint64, err error) {
 			return
 		}
 		t.g, t.loaded = g, env.Now
-		env.Hooks.Observe(&Opened{Bucket: t.o.Bucket, Group: t.id, Saved: next, Term: t.lead.Term})
-	}
-	if err != nil {
-		done(env, err)
-		return
+		env.Hooks.Observe(&Opened{Bucket: t.o.Bucket, Group: t.id, Saved: t.version, Term: t.lead.Term})
 	}
 	open, refs := p.Open, make([]event.Ref, len(p.Open))
 	for i := range open {
@@ -186,6 +212,7 @@ func (t *table) tick(env *actor.Env) {
 		return
 	}
 	idle := env.Now-t.used >= idleMax || env.Now-t.used > WatchMax && env.Hooks.Buggify("dealer/close-idle")
+	idle = idle && t.g.ReasonBytes() == 0 // only the table has these reasons
 	if changed, moved, _ := t.g.Unsaved(); idle && t.g.Idle() && !changed && !moved && !t.isUnsaved() {
 		t.reopen(env)
 	}
@@ -216,6 +243,7 @@ func (t *table) work(env *actor.Env) {
 
 // carryOut answers a request, or lets it wait.
 func (t *table) carryOut(env *actor.Env, e *Request) {
+	t.noteAsker(env, e)
 	switch e.Op {
 	case wire.OpDeal, wire.OpState:
 		t.patient = append(t.patient, e)
@@ -230,7 +258,11 @@ func (t *table) carryOut(env *actor.Env, e *Request) {
 		t.listParked(env, e)
 		return
 	case wire.OpReplay:
-		e.Answer.Count, e.sentAt, t.replays = e.Answer.Count+t.g.Replay(), max(env.Now, 1), append(t.replays, e)
+		e.Answer.Count += t.g.Replay()
+		t.awaitProgress(env, e)
+		return
+	case wire.OpPending, wire.OpRetry, wire.OpConsumers:
+		t.inspect(env, e)
 		return
 	case wire.OpRevive, wire.OpDiscard:
 		t.unpark(env, e)
@@ -256,6 +288,10 @@ func (t *table) carryOut(env *actor.Env, e *Request) {
 		}
 	case wire.OpUpdate:
 		t.update(e.Skip, e.Time, e.Count)
+		if e.Call > 0 {
+			t.changeFilter(env, e)
+			return
+		}
 	case wire.OpExtend:
 		e.Answer.Count = uint64(t.g.Timeout() / actor.Millisecond)
 		t.takeReceipts(env, e)
@@ -290,7 +326,7 @@ func (t *table) takeReceipts(env *actor.Env, e *Request) {
 			t.g.Pass(r)
 		case e.Op == wire.OpReturn:
 			t.g.Return(r)
-		case e.Op == wire.OpFail && t.g.Fail(r, again, e.Park, t.fitReason(e.Reason)):
+		case e.Op == wire.OpFail && t.takeFailure(r, again, e):
 			e.Answer.Count++
 		}
 	}

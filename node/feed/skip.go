@@ -29,12 +29,19 @@ const (
 	spanMax = 128
 )
 
-// WithDeleted returns a filter that also lets the index name the deleted events, which have lost their names. It is for
-// a subscriber that counts them.
+// WithDeleted returns a filter that also lets the index name the deleted events, which have lost their names and
+// tags. It is for a subscriber that counts them.
 func WithDeleted(f *event.Filter) *event.Filter {
 	f = f.Clone()
-	if f.Names != nil {
-		f.Names = slices.Insert(f.Names, 0, index.DeletedName)
+	if len(f.Tags)+len(f.OtherItems) == 0 {
+		if f.Names != nil {
+			f.Names = slices.Insert(f.Names, 0, index.DeletedName)
+		}
+		return f
+	}
+	f.OtherItems = append(f.OtherItems, event.FilterItem{Names: []string{index.DeletedName}})
+	if f.Check() != nil { // a read server would refuse it
+		return &event.Filter{Prefix: f.Prefix, OtherPrefixes: f.OtherPrefixes}
 	}
 	return f
 }

@@ -108,3 +108,16 @@ func TestSkip_CommitHasOneBudget(t *testing.T) {
 		}
 	}
 }
+
+func TestWithDeleted(t *testing.T) {
+	f := &event.Filter{Prefix: "a-", Tags: []string{"eu"}}
+	if with := WithDeleted(f); !with.Matches("a-1", "", "") || with.Matches("a-1", "Paid", "") {
+		t.Errorf("with the deleted events, a filter by a tag is %+v", with)
+	}
+	for len(f.OtherItems) < event.FilterItemsMax-1 {
+		f.OtherItems = append(f.OtherItems, event.FilterItem{Tags: []string{"vip"}})
+	}
+	if with := WithDeleted(f); with.Check() != nil || !with.Matches("a-1", "", "") || with.Matches("b-1", "", "") {
+		t.Errorf("with the deleted events, the largest filter is %+v", with)
+	}
+}

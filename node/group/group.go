@@ -45,6 +45,8 @@ type Group struct {
 	skipped uint64 // more of those, which stand behind head and will not be offered
 	changed bool   // since the last Progress, in more than head
 	moved   bool   // head has, since then
+
+	reasonBytes int // of the open events
 }
 
 // Event is an event as it was read from the log.
@@ -79,6 +81,9 @@ type item struct {
 	suspect   bool // its last consumer fell silent or went away
 	gap       bool // a later event of its stream is finished, so it can't be left in the log with all that follow
 	done      bool // by a late acknowledgement, while another consumer has it
+
+	cause  event.Cause // of its last failure; a Progress has neither this nor the reason
+	reason string
 }
 
 // New returns a group that has nothing open, and wants the events behind a place.
@@ -93,6 +98,14 @@ func New(o Options, head event.Place) *Group {
 func (g *Group) Update(timeout actor.Instant, tries int) {
 	def := *g.o.Group
 	def.Timeout, def.Tries, g.o.Group = timeout, tries, &def
+}
+
+// Refilter sets the filter for the events that are offered or read again from now on. Open events stay open.
+func (g *Group) Refilter(f event.Filter, revision uint64) {
+	def := *g.o.Group
+	def.Filter = f
+	def.Revision = revision
+	g.o.Group = &def
 }
 
 // Timeout is how long a lease lasts.
@@ -134,13 +147,19 @@ func (g *Group) room() int { return g.o.Window - len(g.open) - g.left - len(g.pa
 
 func (g *Group) wants(ev *event.Event) bool { return ev.Fate != event.Trimmed && g.o.Filter.Wants(ev) }
 
+// hasPrefix says whether a stream id begins with one of the group's prefixes.
+func (g *Group) hasPrefix(stream string) bool {
+	begins := func(prefix string) bool { return strings.HasPrefix(stream, prefix) }
+	return begins(g.o.Filter.Prefix) || slices.ContainsFunc(g.o.Filter.OtherPrefixes, begins)
+}
+
 // Offer takes the next event of the log, wanted or not. There must be Room.
 func (g *Group) Offer(ev Event) {
 	g.head, g.moved = ev.Place, true
 	g.miss(g.skipped, ev.Place)
 	g.skipped = 0
 	if !g.wants(ev.Event) {
-		if ev.Fate != event.Trimmed || !strings.HasPrefix(ev.Stream, g.o.Filter.Prefix) {
+		if ev.Fate != event.Trimmed || !g.hasPrefix(ev.Stream) {
 			return
 		}
 		if s := g.streams[event.StreamKey{Key: ev.Key, ID: ev.Stream}]; s == nil || s.rest == nil { // else a refill counts it
@@ -193,6 +212,7 @@ func (g *Group) add(s *stream, at int, ev Event) *item {
 // finish notes that an event is done or parked. The caller takes it out of its queue.
 func (g *Group) finish(it *item) {
 	delete(g.open, it.Ref)
+	g.setReason(it, "")
 	if it.replayed {
 		g.parking.open--
 	}

@@ -459,11 +459,16 @@ func TestDecode(t *testing.T) {
 	groups := []*event.Group{{
 		Name: "billing", ID: 1 << 31, Filter: event.Filter{Prefix: "order-", Names: []string{"A", "B"}},
 		Timeout: actor.Second, Tries: 5, Created: 17, Start: []event.Place{{}, {Segment: 2, Offset: 64, Item: 3, CRC: 9}},
+	}, {
+		Name: "tagged", Revision: 2, Filter: event.Filter{
+			OtherPrefixes: []string{"b-"}, Tags: []string{"eu"},
+			OtherItems: []event.FilterItem{{Names: []string{"A"}}, {Tags: []string{"x", "y"}}},
+		},
 	}}
 	p := &group.Progress{
 		Head: groups[0].Start[1], Saved: 17, Recorded: 2, Replayed: 1, ReplayTo: 3,
 		Parking: []group.Parked{{Tries: 5, Cause: event.Failed, Reason: 300}},
-		Removed: []group.Span{{From: 2, To: 3}}, Missed: 4,
+		Removed: []group.Span{{From: 2, To: 3}}, Missed: 4, Revision: 2,
 		Open: []group.Open{{Tries: 2, Delay: actor.Second, Replayed: true, Suspect: true, Gap: true}, {Rest: true, From: 9}},
 	}
 	catalog, progress := group.EncodeCatalog(groups), p.Encode()

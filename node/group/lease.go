@@ -44,6 +44,7 @@ func (g *Group) Deal(w Demand, now actor.Instant) (dealt []event.Dealt, alone bo
 			break
 		}
 		s.lease, s.holder, s.consumer, s.due, s.spared = g.o.Lease, w.Holder, w.Consumer, now+g.o.Timeout, false
+		s.renewed = now
 		g.put(s)
 	}
 	if inOrder { // they are read faster so
@@ -83,6 +84,7 @@ func (g *Group) Extend(r event.Receipt, now actor.Instant) bool {
 	it, _, current := g.find(r)
 	if current {
 		it.stream.due = now + g.o.Timeout
+		it.stream.renewed = now
 		g.put(it.stream)
 	}
 	return current
@@ -106,6 +108,7 @@ func (g *Group) Ack(r event.Receipt, now actor.Instant) (done int) {
 			s.items[0], s.items, s.out = nil, s.items[1:], s.out-1
 		}
 		s.due = now + g.o.Timeout
+		s.renewed = now
 	case it.done:
 		return 0
 	case at < s.out: // the stream stays with the consumer who is at work on it
@@ -122,7 +125,7 @@ func (g *Group) Ack(r event.Receipt, now actor.Instant) (done int) {
 
 // Fail takes an event back, with the later ones of its stream. It comes again from a time on, 0 for at once, unless
 // it has had its tries or park is set. A late receipt counts if nobody else has the event. Only a parked event
-// keeps the reason.
+// keeps the reason; an open one gets it by [Group.Explain].
 func (g *Group) Fail(r event.Receipt, again actor.Instant, park bool, reason string) bool {
 	it, at, current := g.find(r)
 	if it == nil || !current && at < it.stream.out {
@@ -130,6 +133,7 @@ func (g *Group) Fail(r event.Receipt, again actor.Instant, park bool, reason str
 	}
 	failed := !it.done
 	it.notBefore, it.suspect = again, false
+	g.noteFailure(it, event.Failed)
 	g.touch(it.place)
 	if current {
 		g.takeBack(it.stream, at, at+1)
@@ -188,6 +192,7 @@ func (g *Group) lose(s *stream, cause event.Cause) {
 		return
 	}
 	first := s.items[0]
+	g.noteFailure(first, cause)
 	for _, it := range s.items[:s.out] {
 		it.suspect = true
 	}

@@ -17,6 +17,8 @@ type Progress struct {
 	Parking                      []Parked // those from Recorded on
 	Removed                      []Span   // those from Replayed on that are parked no more
 	Missed                       uint64   // events that were trimmed before they were done
+	// Revision is that of the group's filter. Whoever goes on from here must not use an earlier filter.
+	Revision uint64
 }
 
 // Open is an event that is not done. With Rest it stands for all wanted events of its stream from version From on
@@ -43,7 +45,7 @@ func (g *Group) Progress(now actor.Instant, wall int64) *Progress {
 	k := &g.parking
 	p := &Progress{
 		Head: g.head, Saved: wall, Recorded: k.recorded, Replayed: k.replayed, ReplayTo: k.replayTo,
-		Parking: slices.Clone(k.list), Removed: slices.Clone(k.removed), Missed: g.missed,
+		Parking: slices.Clone(k.list), Removed: slices.Clone(k.removed), Missed: g.missed, Revision: g.o.Revision,
 	}
 	for _, s := range g.all {
 		rest := Open{Rest: s.rest != nil}
@@ -114,6 +116,9 @@ func (g *Group) Restore(o *Open, ev Event, now, ago actor.Instant) {
 			g.parking.open++
 		}
 		it.tries, it.replayed, it.suspect = o.Tries, o.Replayed, o.Suspect
+		if o.Delay > 0 {
+			it.cause = event.Failed
+		}
 		if o.Delay > ago {
 			it.notBefore = now + o.Delay - ago
 		}

@@ -64,6 +64,7 @@ func (g *Group) shed(s *stream) {
 		}
 		g.leave(s, it.Sequence, it.place, it.version)
 		delete(g.open, it.Ref)
+		g.setReason(it, "")
 		s.items[n], s.items = nil, s.items[:n]
 	}
 }

@@ -85,6 +85,9 @@ func (p *Progress) Encode() []byte {
 	for _, s := range p.Removed {
 		b, at = varint.Append(b, s.From-at, s.To-s.From), s.To
 	}
+	if p.Revision > 0 {
+		b = varint.Append(b, p.Revision)
+	}
 	return b
 }
 
@@ -124,6 +127,9 @@ func DecodeProgress(b []byte) (*Progress, error) {
 		at = from + d.AtMost(end-from)
 		p.Removed = append(p.Removed, Span{from, at})
 	}
+	if len(d.Rest) > 0 {
+		p.Revision = d.Uint()
+	}
 	return p, d.err()
 }
 
@@ -152,14 +158,51 @@ func EncodeCatalog(groups []*event.Group) []byte {
 	for _, g := range groups {
 		b = varint.AppendBytes(varint.AppendBytes(b, g.Name), g.Filter.Prefix)
 		b = varint.Append(b, uint64(g.ID), uint64(g.Timeout/actor.Millisecond), uint64(g.Tries), uint64(max(g.Created, 0)))
-		b = varint.Append(b, uint64(len(g.Filter.Names)))
-		for _, name := range g.Filter.Names {
-			b = varint.AppendBytes(b, name)
-		}
+		b = appendTexts(b, g.Filter.Names)
 		b = varint.Append(b, uint64(len(g.Start)))
 		for _, p := range g.Start {
 			b = place(b, p)
 		}
+	}
+	for i, g := range groups {
+		if NeedsFormat6(g) {
+			b = appendExtension(varint.Append(b, uint64(i)), g)
+		}
+	}
+	return b
+}
+
+// NeedsFormat6 says whether the catalog has more of a group than older releases read. They would deliver the wrong
+// events, and drop the rest of the filter when they edit the catalog.
+func NeedsFormat6(g *event.Group) bool { return !g.Filter.IsSimple() || g.Revision > 0 }
+
+// appendExtension appends that part of a group, with its length before it.
+func appendExtension(b []byte, g *event.Group) []byte {
+	f := &g.Filter
+	part := appendTexts(appendTexts(varint.Append(nil, g.Revision), f.OtherPrefixes), f.Tags)
+	part = varint.Append(part, uint64(len(f.OtherItems)))
+	for _, item := range f.OtherItems {
+		part = appendTexts(appendTexts(part, item.Names), item.Tags)
+	}
+	return varint.AppendBytes(b, part)
+}
+
+func decodeExtension(b []byte, g *event.Group) error {
+	d := decoder{varint.Reader{Rest: b}}
+	f := &g.Filter
+	g.Revision = d.Uint()
+	f.OtherPrefixes = d.texts()
+	f.Tags = d.texts()
+	for range d.Count(2) {
+		f.OtherItems = append(f.OtherItems, event.FilterItem{Names: d.texts(), Tags: d.texts()})
+	}
+	return d.err()
+}
+
+func appendTexts(b []byte, texts []string) []byte {
+	b = varint.Append(b, uint64(len(texts)))
+	for _, text := range texts {
+		b = varint.AppendBytes(b, text)
 	}
 	return b
 }
@@ -171,9 +214,7 @@ func DecodeCatalog(b []byte) (groups []*event.Group, err error) {
 		g := &event.Group{Name: d.text(), Filter: event.Filter{Prefix: d.text()}}
 		g.ID, g.Timeout = uint32(d.AtMost(math.MaxUint32)), d.millis()
 		g.Tries, g.Created = int(d.AtMost(event.TriesMax)), int64(d.AtMost(math.MaxInt64))
-		for range d.Count(1) {
-			g.Filter.Names = append(g.Filter.Names, d.text())
-		}
+		g.Filter.Names = d.texts()
 		slices.Sort(g.Filter.Names) // release 0.2.0 stored the names of a module's group in any order
 		for range d.Count(1) {
 			g.Start = append(g.Start, d.place())
@@ -182,6 +223,12 @@ func DecodeCatalog(b []byte) (groups []*event.Group, err error) {
 			break
 		}
 		groups = append(groups, g)
+	}
+	for len(d.Rest) > 0 && !d.Bad {
+		i := d.Uint()
+		if i >= uint64(len(groups)) || decodeExtension(d.Bytes(), groups[i]) != nil {
+			d.Fail()
+		}
 	}
 	return groups, d.err()
 }
@@ -218,6 +265,14 @@ func (d *decoder) err() error {
 }
 
 func (d *decoder) text() string { return string(d.Bytes()) }
+
+// texts returns nil for an empty list.
+func (d *decoder) texts() (texts []string) {
+	for range d.Count(1) {
+		texts = append(texts, d.text())
+	}
+	return texts
+}
 
 func (d *decoder) millis() actor.Instant {
 	return actor.Instant(d.AtMost(math.MaxUint32)) * actor.Millisecond

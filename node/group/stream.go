@@ -19,7 +19,8 @@ type stream struct {
 	lease    uint32
 	holder   uint64
 	consumer string
-	spared   bool // the end of the lease costs no try, see Group.Spare
+	renewed  actor.Instant // when the lease began, or last began again
+	spared   bool          // the end of the lease costs no try, see Group.Spare
 
 	due     actor.Instant // the end of the lease, or of the delay
 	in      *queue        // nil if it has no items

@@ -14,8 +14,8 @@ import (
 
 // A gate is a check that refuses a transaction while some node's release could not read it, which keeps a cluster
 // working during a rolling upgrade. The first event in the bucket's own partition begins format 3 in its log, and from
-// then on transactions have commit times. Tags and conditions need format 5, and a retention policy for one stream
-// and the records about the archive need format 6.
+// then on transactions have commit times. Tags and conditions need format 5, and a retention policy for one stream,
+// the records about the archive, and groups with further or changed filters need format 6.
 
 // hasCommitTimes says whether the log has begun format 3: the own partition has an event, or this leader has proposed
 // one. If corruption may hide those events, a commit time on any other event proves the same.
@@ -166,6 +166,11 @@ func (r *Replica) format6Gate(env *actor.Env, t *event.Transaction) error {
 		return r.o.OldestNode(env.Peers).NeedsFormat6("a retention policy for one stream")
 	case deletion.Purge, deletion.History:
 		return r.o.OldestNode(env.Peers).NeedsFormat6("the archive")
+	}
+	if event.IsOwn(t.Partition, r.o.Partitions) && t.Events[0].Stream == groups.CatalogStream {
+		if all, _ := groups.DecodeCatalog(t.Events[0].Payload); slices.ContainsFunc(all, groups.NeedsFormat6) {
+			return r.o.OldestNode(env.Peers).NeedsFormat6("this filter of a group")
+		}
 	}
 	return nil
 }

@@ -2,6 +2,7 @@ package web
 
 import (
 	"context"
+	"slices"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
@@ -162,7 +163,8 @@ func (s scrape) groups(ctx context.Context, n groupNode, user *access.User) {
 	ctx, cancel := context.WithTimeout(ctx, askMax/2)
 	defer cancel()
 	for _, g := range n.Groups(ctx) {
-		if user == nil || !user.SeesGroup(g.Name, g.Prefix) {
+		isHidden := func(prefix string) bool { return user == nil || !user.SeesGroup(g.Name, prefix) }
+		if isHidden(g.Prefix) || slices.ContainsFunc(g.OtherPrefixes, isHidden) {
 			continue
 		}
 		s.gaugeBy("group", g.Name, "group_lag_events", "Events that a group has neither done nor parked.", float64(g.Lag))

@@ -143,7 +143,7 @@ func TestGroups_AreHidden(t *testing.T) {
 		}
 		return text
 	}
-	replies("hr", "EGROUP CREATE layoffs PREFIX payroll-\r\n")
+	replies("hr", "EGROUP CREATE layoffs PREFIX order- PREFIX payroll-\r\n")
 	for _, user := range []string{"shop", "viewer"} {
 		text := replies(user, "EGROUP LIST\r\nEGROUP STATE layoffs\r\nEGREAD layoffs w\r\nEGROUP UPDATE layoffs TRIES 1\r\n")
 		if !strings.Contains(text, "*0\r\n") || strings.Count(text, "-NOPERM") != 3 || strings.Contains(text, "payroll") {

@@ -14,29 +14,32 @@ type GroupOp uint8
 
 // The operations. The numbers are part of the protocol.
 const (
-	OpDeal    GroupOp = iota + 1 // hand out events
-	OpWatch                      // answer when there are some, at the latest after Time
-	OpUnwatch                    // end the watch of Holder with Call
-	OpAck                        // of Receipts
-	OpFail                       // of Receipts: they come again after Time, or are parked
-	OpReturn                     // of Receipts: their events have not reached the consumer
-	OpLeave                      // the connection Holder is closed; it names no group
-	OpState                      // how far the group is
-	OpParked                     // Count parked events, from the number Call on, without the first Skip
-	OpReplay                     // hand them out again
-	OpDropped                    // the group is gone
-	OpPass                       // of Receipts: their events are trimmed
-	OpExtend                     // of Receipts: their leases begin again; since version 6
-	OpUpdate                     // to the timeout Time and Count tries, of catalog version Skip; since version 6
-	OpRevive                     // the parked events of Receipts are handed out again; since version 6
-	OpDiscard                    // the parked events of Receipts, or without any all, are given up; since version 6
+	OpDeal      GroupOp = iota + 1 // hand out events
+	OpWatch                        // answer when there are some, at the latest after Time
+	OpUnwatch                      // end the watch of Holder with Call
+	OpAck                          // of Receipts
+	OpFail                         // of Receipts: they come again after Time, or are parked
+	OpReturn                       // of Receipts: their events have not reached the consumer
+	OpLeave                        // the connection Holder is closed; it names no group
+	OpState                        // how far the group is
+	OpParked                       // Count parked events, from the number Call on, without the first Skip
+	OpReplay                       // hand them out again
+	OpDropped                      // the group is gone
+	OpPass                         // of Receipts: their events are trimmed
+	OpExtend                       // of Receipts: their leases begin again; since version 6
+	OpUpdate                       // to the timeout Time and Count tries, of catalog version Skip; since version 6
+	OpRevive                       // the parked events of Receipts are handed out again; since version 6
+	OpDiscard                      // the parked events of Receipts, or without any all, are given up; since version 6
+	OpPending                      // Count leased and delayed events, without the first Skip; since version 7
+	OpRetry                        // the delays of Receipts, or without any all delays, end; since version 7
+	OpConsumers                    // who holds events, or has asked for some; since version 7
 )
 
 // GroupAsk is a request about a group.
 type GroupAsk struct {
 	Op           GroupOp
 	Group        uint32 // its ID
-	Holder, Call uint64 // a connection, and one of its requests
+	Holder, Call uint64 // a connection, and one of its requests; OpUpdate: Call is a new filter's Revision, or 0
 	Consumer     string
 	Count, Bytes int
 	First, Park  bool // First: the reply of the consumer has no events yet
@@ -55,8 +58,10 @@ type GroupAnswer struct {
 	// Upgraded says that the store is of format 5, without which no OpRevive or OpDiscard is carried out. OpParked sets
 	// it, too.
 	Upgraded bool
-	// Count is, for OpWatch, the events that are ready; for OpParked, those from its number on; for OpExtend, the timeout
-	// in milliseconds, or 0 from an older node; else the events that were concerned.
+	// Format6 says that an OpPending, OpRetry or OpConsumers was carried out, which needs that format.
+	Format6 bool
+	// Count is, for OpWatch, the events that are ready; for OpParked, those from its number on; for OpPending, all;
+	// for OpExtend, the timeout in milliseconds, or 0 from an older node; else the events that were concerned.
 	Count   uint64
 	Dealt   []event.Dealt // for OpExtend: those that the consumer still has
 	State   event.GroupState
@@ -146,7 +151,8 @@ func (r *reader) groupAsk() GroupAsk {
 }
 
 func appendGroupAnswer(b []byte, a *GroupAnswer) []byte {
-	b = varint.Append(appendError(append(b, flags(a.Gone, a.Alone, a.Upgraded)), a.Err), a.Count, uint64(len(a.Dealt)))
+	b = appendError(append(b, flags(a.Gone, a.Alone, a.Upgraded, a.Format6)), a.Err)
+	b = varint.Append(b, a.Count, uint64(len(a.Dealt)))
 	for i := range a.Dealt {
 		b = varint.Append(appendReceipt(b, &a.Dealt[i].Receipt), uint64(a.Dealt[i].Tries))
 	}
@@ -157,6 +163,8 @@ func appendGroupAnswer(b []byte, a *GroupAnswer) []byte {
 	}
 	// Since version 6, an answer ends with the numbers and causes of its parked events, or else with more of the state.
 	switch {
+	case a.Format6:
+		b = appendPending(b, a)
 	case slices.ContainsFunc(a.Dealt, func(d event.Dealt) bool { return d.Number != 0 }):
 		for i := range a.Dealt {
 			d := &a.Dealt[i]
@@ -172,7 +180,7 @@ func appendGroupAnswer(b []byte, a *GroupAnswer) []byte {
 }
 
 func (r *reader) groupAnswer() (a GroupAnswer) {
-	r.flags(&a.Gone, &a.Alone, &a.Upgraded)
+	r.flags(&a.Gone, &a.Alone, &a.Upgraded, &a.Format6)
 	a.Err, a.Count = r.error(), r.Uint()
 	for range r.Count(6) {
 		a.Dealt = append(a.Dealt, event.Dealt{Receipt: r.receipt(), Tries: int(r.AtMost(math.MaxInt32))})
@@ -182,6 +190,10 @@ func (r *reader) groupAnswer() (a GroupAnswer) {
 	s.Pending, s.Delayed, s.Parked = r.Uint(), r.Uint(), r.Uint()
 	for range r.Count(2) {
 		s.Consumers = append(s.Consumers, event.Consumer{Name: string(r.Bytes()), Pending: r.Uint()})
+	}
+	if a.Format6 {
+		r.pending(&a)
+		return a
 	}
 	if len(r.Rest) > 0 && len(a.Dealt) > 0 {
 		for i := range a.Dealt {
@@ -198,6 +210,33 @@ func (r *reader) groupAnswer() (a GroupAnswer) {
 		a.Through, s.Missed = &through, r.Uint()
 	}
 	return a
+}
+
+// appendPending appends the end of an answer that has Format6: more about each event, and about each consumer.
+func appendPending(b []byte, a *GroupAnswer) []byte {
+	for i := range a.Dealt {
+		d := &a.Dealt[i]
+		b = varint.AppendBytes(append(b, byte(d.Cause)), d.Reason)
+		b = varint.Append(varint.AppendBytes(b, d.Consumer), uint64(d.Due))
+	}
+	for _, c := range a.State.Consumers {
+		b = varint.Append(b, uint64(c.Idle))
+	}
+	return b
+}
+
+func (r *reader) pending(a *GroupAnswer) {
+	for i := range a.Dealt {
+		d := &a.Dealt[i]
+		d.Pending = true
+		d.Cause = event.Cause(r.byte())
+		d.Reason = string(r.Bytes())
+		d.Consumer = string(r.Bytes())
+		d.Due = actor.Instant(r.AtMost(math.MaxInt64))
+	}
+	for i := range a.State.Consumers {
+		a.State.Consumers[i].Idle = actor.Instant(r.AtMost(math.MaxInt64))
+	}
 }
 
 func appendReceipt(b []byte, c *event.Receipt) []byte {

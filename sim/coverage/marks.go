@@ -32,6 +32,8 @@ var marks = []Mark{
 	{Name: "coordinator: another one has saved the group", Rare: true,
 		Meaning: "a coordinator found that the progress was not its own any more, and loaded the group anew"},
 	{Name: "coordinator: answer sent again", Meaning: "another node repeated an ask that had been carried out"},
+	{Name: "coordinator: delay ended by an operator", Rare: true, Meaning: "an EGROUP RETRY found a delayed event"},
+	{Name: "coordinator: filter changed", Meaning: "a node that served a group took its new filter"},
 	{Name: "coordinator: group given up with the lead", Meaning: "a node that served a group saw another term"},
 	{Name: "coordinator: leases outlast an orderly stop",
 		Meaning: "a node that stopped in order closed a worker's connection"},

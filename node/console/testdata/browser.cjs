@@ -220,10 +220,24 @@ async function groups(page, db, append) {
     await isInert(page);
   }
   await look(page, 'group-hostile', true);
+  await send('EGROUP', 'CREATE', 'stuck', 'TAG', hostile[1], 'OR', 'EVENTS', 'Stuck', 'TIMEOUT', 3_600_000);
+  await page.goto('/group?name=stuck');
+  await sees(page, 'No consumer is connected');
+  for (const [n, reason] of reasons.entries()) {
+    await append(hostile[n] ?? `stuck-${n}`, 'Stuck', {});
+    const receipt = await take('stuck', short(hostile[n % hostile.length]));
+    await send('EGFAIL', 'stuck', receipt, 'DELAY', 3_600_000, 'REASON', reason);
+  }
+  const { events: delayed } = await send('EGROUP', 'PENDING', 'stuck');
+  await send('EGROUP', 'RETRY', 'stuck', delayed[0].receipt);
+  await take('stuck', hostile[1]);
+  await sees(page, 'more, to');
+  await isInert(page);
+  await look(page, 'group-stuck', true);
   await page.goto(`/group?name=${encodeURIComponent(hostile[1])}`);
   await press(page, 'n');
   await sees(page, '(50)');
-  assert.equal(await page.locator('tbody tr').count(), 1);
+  assert.equal(await page.getByRole('table', { name: 'Parked events' }).locator('tbody tr').count(), 1);
 }
 
 async function fewRights(page) {

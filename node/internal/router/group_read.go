@@ -15,15 +15,15 @@ import (
 // which events it has; the session then reads these as any others. If there are none and the consumer waits, all
 // buckets are watched, and the first that has some is asked again.
 
-// groupRead is the part of a groupCall that EGREAD and EGROUP PARKED need.
+// groupRead is the part of a groupCall that EGREAD, EGROUP PARKED and EGROUP PENDING need.
 type groupRead struct {
 	bucket, left int                  // the one that is asked, and how many others are still to be
 	asked        *coordinator.Request // what the read waits for from that one, if anything
 	began        actor.Instant        // the last ask for which the read had no events yet
-	skip         uint64               // parked events that are still to be left out
+	skip         uint64               // listed events that are still to be left out
 	number       uint64               // in the first bucket, those before it are left out, too
 	numbered     bool                 // the page ends with a cursor
-	more         bool                 // there are parked events behind those that were dealt
+	more         bool                 // the list has events behind those that were dealt
 	dealt        []event.Dealt        // those of a bucket together
 	at, taken    int                  // how many of these were read, and have gone to the sink
 	recall       coordinator.Recall
@@ -47,11 +47,16 @@ const (
 // JavaScript has exact numbers up to twice as much.
 const firstCursor = 1 << 52
 
+// isListing says whether a read only shows events, and leases none.
+func (c *groupCall) isListing() bool {
+	return c.req.Op == event.ListParked || c.req.Op == event.ListPending
+}
+
 func (r *Router) beginRead(env *actor.Env, c *groupCall) {
-	if c.req.Op == event.ListParked {
+	if c.isListing() {
 		first, buckets := 0, uint64(r.o.Buckets)
 		c.skip, c.Next = c.From, c.From
-		c.numbered = c.From >= firstCursor
+		c.numbered = c.req.Op == event.ListParked && c.From >= firstCursor
 		if c.numbered {
 			c.skip = 0
 			c.number = (c.From - firstCursor) / buckets
@@ -77,7 +82,10 @@ func (r *Router) askBucket(env *actor.Env, c *groupCall) {
 	if len(c.dealt) == 0 {
 		c.began = env.Now
 	}
-	if c.req.Op == event.ReadGroup {
+	switch c.req.Op {
+	case event.ListPending:
+		ask.Op = wire.OpPending
+	case event.ReadGroup:
 		ask.Op = wire.OpDeal
 		ask.Consumer = c.req.Consumer
 		ask.First = len(c.dealt) == 0
@@ -155,14 +163,17 @@ func (r *Router) coordinatorAnswered(env *actor.Env, c *groupCall, e *coordinato
 	case a.Gone:
 		r.finishGroupCall(env, c, noGroup(c.def.Name))
 		return
-	case a.Err != nil && c.req.Op == event.ListParked:
+	case a.Err != nil && c.isListing():
 		r.finishGroupCall(env, c, a.Err)
+		return
+	case e.Op == wire.OpPending && !a.Format6:
+		r.finishGroupCall(env, c, r.needsFormat6(env, "EGROUP PENDING"))
 		return
 	case a.Err != nil:
 		c.failed = a.Err
 	}
 	c.dealt = append(c.dealt, a.Dealt...)
-	if c.req.Op == event.ListParked {
+	if c.isListing() {
 		c.more = a.Count > c.skip+uint64(len(a.Dealt))
 		if c.more {
 			c.left = 0
@@ -223,7 +234,7 @@ func (c *groupCall) lookedUp(r *Router, env *actor.Env, _ *replica.Lookup) *even
 	err := c.recall.Read(env, &r.cursor, func(ev group.Event) bool {
 		d := &c.req.Dealt
 		*d = c.dealt[c.at]
-		if c.req.Op == event.ListParked {
+		if c.isListing() {
 			d.Group, d.CRC = c.def.ID, ev.Place.CRC
 			if ev.Fate != event.Kept {
 				d.Reason = "" // it may not have been stored yet, or was read before the deletion
@@ -262,7 +273,7 @@ func (r *Router) endRead(env *actor.Env, c *groupCall) {
 		r.finishGroupCall(env, c, nil)
 		return
 	}
-	if c.req.Op == event.ListParked {
+	if c.isListing() {
 		c.Next = c.From + uint64(c.at)
 		c.More = c.more || c.at < len(c.dealt)
 		if c.at > 0 && c.numbered && c.dealt[c.at-1].Number > 0 {
@@ -303,7 +314,7 @@ func (r *Router) watchAll(env *actor.Env, c *groupCall, but int) {
 }
 
 func (r *Router) watch(env *actor.Env, c *groupCall, b int) {
-	ask := wire.GroupAsk{Op: wire.OpWatch, Call: c.round, Time: coordinator.WatchMax}
+	ask := wire.GroupAsk{Op: wire.OpWatch, Call: c.round, Consumer: c.req.Consumer, Time: coordinator.WatchMax}
 	if c.deadline != 0 && c.asked == nil {
 		ask.Time = min(ask.Time, c.deadline-env.Now)
 	}

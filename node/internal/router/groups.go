@@ -22,7 +22,7 @@ type groupUse struct {
 	// queue has those that later ones must not overtake: until they have asked their coordinators, or, if they are no
 	// consumer's, until they are done.
 	queue   []*groupCall
-	known   []*event.Group // by name: those that the session has used, without their EVENTS and their beginnings
+	known   []*event.Group // by name: those that the session has used, with only their ids and prefixes
 	reads   []*groupCall   // those of consumers that are under way
 	turn    int            // counts reads, so that buckets take turns
 	rounds  uint64         // counts the rounds of watches
@@ -100,6 +100,11 @@ func (r *Router) beginGroupCall(env *actor.Env) {
 			r.askAll(env, c, coordinator.SaveRequest, wire.GroupAsk{})
 		case c.req.Op == event.CreateGroup:
 			r.findBeginning(env, c)
+		case c.req.Op == event.DescribeGroup && c.req.Refusal == nil && c.req.Group.ID != 0:
+			// The node has just listed the groups for its metrics, and asks about many at once.
+			c.def = &c.req.Group
+			u.dequeue(c)
+			r.useGroup(env, c)
 		case c.def != nil && c.isConsumers() && !slices.ContainsFunc(c.req.Receipts, c.isForeign):
 			r.useGroup(env, c)
 		default:
@@ -112,6 +117,7 @@ func (r *Router) beginGroupCall(env *actor.Env) {
 var receiptOps = map[event.GroupOp]wire.GroupOp{
 	event.AckEvents: wire.OpAck, event.FailEvents: wire.OpFail, event.ExtendLeases: wire.OpExtend,
 	event.ReleaseEvents: wire.OpReturn, event.ReplayParked: wire.OpRevive, event.DiscardParked: wire.OpDiscard,
+	event.RetryEvents: wire.OpRetry,
 }
 
 func (c *groupCall) isUnparking() bool {
@@ -119,7 +125,7 @@ func (c *groupCall) isUnparking() bool {
 }
 
 func (c *groupCall) isConsumers() bool {
-	return c.req.Op == event.ReadGroup || receiptOps[c.req.Op] != 0 && !c.isUnparking()
+	return c.req.Op == event.ReadGroup || receiptOps[c.req.Op] != 0 && !c.isUnparking() && c.req.Op != event.RetryEvents
 }
 
 func (c *groupCall) isForeign(r event.Receipt) bool { return r.Group != c.def.ID }
@@ -128,7 +134,12 @@ func (c *groupCall) refusal(g *event.Group) error {
 	if c.req.Refusal == nil {
 		return nil
 	}
-	return c.req.Refusal(g.Filter.Prefix)
+	for i := range g.Filter.PrefixCount() {
+		if err := c.req.Refusal(g.Filter.PrefixAt(i)); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // dequeue lets later requests begin.
@@ -155,7 +166,7 @@ func (r *Router) deliverToGroup(env *actor.Env, ev *actor.Event) *event.Query {
 	case *coordinator.Catalog:
 		r.catalogRead(env, body.Owner.(*groupCall), body)
 	case *coordinator.Request:
-		if c := body.Owner.(*groupCall); body.Op == wire.OpDeal || body.Op == wire.OpWatch || body.Op == wire.OpParked {
+		if c := body.Owner.(*groupCall); body.Op == wire.OpDeal || body.Op == wire.OpWatch || c.isListing() {
 			r.coordinatorAnswered(env, c, body)
 		} else {
 			r.sumUp(env, c, body)
@@ -197,6 +208,12 @@ func (r *Router) catalogRead(env *actor.Env, c *groupCall, answer *coordinator.C
 	name, u := c.req.Group.Name, r.groups
 	c.req.Changed = answer.Changed
 	switch {
+	case errors.Is(answer.Err, coordinator.ErrLacksFormat6) && answer.Refilter:
+		r.finishGroupCall(env, c, r.needsFormat6(env, "a new filter for a group"))
+		return
+	case errors.Is(answer.Err, coordinator.ErrLacksFormat6):
+		r.finishGroupCall(env, c, r.needsFormat6(env, "a group with TAG, OR or several prefixes"))
+		return
 	case answer.Err != nil:
 		r.finishGroupCall(env, c, answer.Err)
 		return
@@ -220,15 +237,23 @@ func (r *Router) catalogRead(env *actor.Env, c *groupCall, answer *coordinator.C
 	}
 	if answer.Update != nil {
 		c.req.Groups = []*event.Group{c.def}
-		r.askAll(env, c, coordinator.AskRequest,
-			wire.GroupAsk{Op: wire.OpUpdate, Time: c.def.Timeout, Count: c.def.Tries, Skip: answer.Version})
+		ask := wire.GroupAsk{Op: wire.OpUpdate, Time: c.def.Timeout, Count: c.def.Tries, Skip: answer.Version}
+		if answer.Refilter { // also if nothing has changed: an earlier attempt may not have reached all buckets
+			ask.Call = c.def.Revision
+		}
+		r.askAll(env, c, coordinator.AskRequest, ask)
 		return
 	}
 	_, at := coordinator.Find(u.known, name)
-	small := &event.Group{Name: c.def.Name, ID: c.def.ID, Filter: event.Filter{Prefix: c.def.Filter.Prefix}}
+	prefixes := event.Filter{Prefix: c.def.Filter.Prefix, OtherPrefixes: c.def.Filter.OtherPrefixes}
+	small := &event.Group{Name: c.def.Name, ID: c.def.ID, Filter: prefixes}
 	u.known = slices.Insert(u.known, at, small)
 	c.fresh = true
 	r.useGroup(env, c)
+}
+
+func (r *Router) needsFormat6(env *actor.Env, feature string) error {
+	return r.o.OldestNode(env.Peers).NeedsFormat6(feature)
 }
 
 func noGroup(name string) error {
@@ -252,8 +277,9 @@ func (r *Router) useGroup(env *actor.Env, c *groupCall) {
 	case event.DropGroup:
 		r.askCatalog(env, &coordinator.Catalog{Owner: c, Drop: c.def.ID})
 	case event.UpdateGroup:
-		update := &event.Group{ID: c.def.ID, Timeout: c.req.Group.Timeout, Tries: c.req.Group.Tries}
-		r.askCatalog(env, &coordinator.Catalog{Owner: c, Update: update})
+		update := c.req.Group
+		update.ID = c.def.ID
+		r.askCatalog(env, &coordinator.Catalog{Owner: c, Update: &update, Refilter: c.req.Refilter})
 	case event.CreateGroup, event.DescribeGroup:
 		// A new group gets its first progress now: later, a node may be away that has to read the format for that.
 		c.req.Groups, c.req.Position = []*event.Group{c.def}, r.positionFor(c.def)
@@ -262,6 +288,10 @@ func (r *Router) useGroup(env *actor.Env, c *groupCall) {
 		r.askAll(env, c, coordinator.AskRequest, wire.GroupAsk{Op: wire.OpReplay})
 	case event.DiscardParked:
 		r.askAll(env, c, coordinator.AskRequest, wire.GroupAsk{Op: wire.OpDiscard})
+	case event.RetryEvents:
+		r.askAll(env, c, coordinator.AskRequest, wire.GroupAsk{Op: wire.OpRetry})
+	case event.ListConsumers:
+		r.askAll(env, c, coordinator.AskRequest, wire.GroupAsk{Op: wire.OpConsumers})
 	default:
 		r.beginRead(env, c)
 	}
@@ -330,15 +360,20 @@ func (r *Router) sumUp(env *actor.Env, c *groupCall, e *coordinator.Request) {
 	case c.isUnparking() && oneOfSeveral && (errors.Is(a.Err, event.ErrTooLarge) || errors.Is(a.Err, event.ErrBusy)):
 		c.Err = fmt.Errorf("%v; %w", a.Err, event.ErrPartly)
 	case a.Err != nil:
-		// Other buckets may have done their part.
+		// Other buckets may have done their part, and the catalog has a new filter already.
 		c.Err = a.Err
-		if c.req.Op != event.DescribeGroup && oneOfSeveral {
+		onlyReads := c.req.Op == event.DescribeGroup || c.req.Op == event.ListConsumers
+		if !onlyReads && oneOfSeveral || c.req.Refilter {
 			c.Err = fmt.Errorf("%w: repeat it: %v", event.ErrTimeout, a.Err)
 		}
 	case c.req.Op == event.ExtendLeases:
 		c.extended(e)
 	case (e.Op == wire.OpRevive || e.Op == wire.OpDiscard) && !a.Upgraded:
 		c.Err = cmp.Or(c.Err, fmt.Errorf("bucket %d: %w", e.Bucket, event.ErrNotUpgraded))
+	case e.Op == wire.OpRetry && !a.Format6:
+		c.Err = cmp.Or(c.Err, r.needsFormat6(env, "EGROUP RETRY"))
+	case e.Op == wire.OpConsumers && !a.Format6:
+		c.Err = cmp.Or(c.Err, r.needsFormat6(env, "EGROUP CONSUMERS"))
 	default:
 		if a.Through == nil {
 			c.req.Position = nil

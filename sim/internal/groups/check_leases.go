@@ -76,8 +76,8 @@ func (t *Team) checkRunningTries(g *groupModel, bucket int, p *stored.Progress) 
 
 // checkPosition demands that the position in a reply to EGROUP STATE passes no event that is open.
 func (t *Team) checkPosition(name string, state *resp3.Value) *model.Violation {
-	i := slices.IndexFunc(t.made, func(g *groupModel) bool { return g.Name == name })
-	if state.IsError() || i < 0 || t.w.Model.LostAny() {
+	g := t.modelOf(name)
+	if state.IsError() || g == nil || t.w.Model.LostAny() {
 		return nil
 	}
 	at, err := event.ParsePosition([]byte(world.FieldText(state, "position")), t.w.Knobs.Buckets, t.w.Knobs.Partitions)
@@ -86,7 +86,7 @@ func (t *Team) checkPosition(name string, state *resp3.Value) *model.Violation {
 	}
 	for b, place := range at.Places {
 		for _, r := range t.upTo(b, place) {
-			if f := t.made[i].fate(r); t.made[i].wants(r) && !f.mayBeDone() && !f.mayBeParked() && !r.Trimmed.Happened() {
+			if f := g.fate(r); g.mustWant(r, false) && !f.mayBeDone() && !f.mayBeParked() && !r.Trimmed.Happened() {
 				return model.Violated("D12 progress", "the position of group %s has passed %s, which is open", name, r.Name)
 			}
 		}

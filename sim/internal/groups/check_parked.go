@@ -105,7 +105,7 @@ func (t *Team) checkMissed(g *groupModel, asked uint64, missed int) *model.Viola
 	for _, p := range t.w.Model.Partitions {
 		all := slices.ContainsFunc(t.w.Model.Buckets[p.Bucket].Rules, func(r model.Rule) bool { return r.Prefix == "" })
 		for _, r := range p.Records {
-			if !r.Trimmed.Happened() || !all && !g.wants(r) {
+			if !r.Trimmed.Happened() || !all && !g.hasPrefix(r) {
 				continue
 			}
 			most++

@@ -38,6 +38,9 @@ func (t *Team) checkStored(bucket int, r *model.Record) *model.Violation {
 			if t.groups[g.ID] == nil {
 				t.addGroup(g)
 			}
+			if v := t.checkFilter(t.groups[g.ID], g); v != nil {
+				return v
+			}
 		}
 		return undecodable(r, err)
 	}
@@ -80,8 +83,10 @@ func undecodable(r *model.Record, err error) *model.Violation {
 }
 
 func (t *Team) addGroup(g *event.Group) {
+	i := slices.IndexFunc(t.demands, func(d *demand) bool { return d.name == g.Name })
 	t.groups[g.ID] = &groupModel{
-		Group: g, fates: make(map[*model.Record]*groupFate), delayed: make(map[event.StreamKey]bool),
+		Group: g, demand: t.demands[i],
+		fates: make(map[*model.Record]*groupFate), delayed: make(map[event.StreamKey]bool),
 		tables: make(map[[2]int]*groupTable), newest: make(map[int]*groupTable), leases: make(map[event.Receipt]*lease),
 		progress: make(map[int][]*stored.Progress), parked: make(map[int][]stored.Parked),
 		left: make(map[event.StreamKey]bool),

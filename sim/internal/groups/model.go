@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"slices"
 	"strconv"
-	"strings"
 
 	"sierradb/commands/resp3"
 	"sierradb/core/actor"
@@ -22,6 +21,10 @@ import (
 // groupModel is what has become of the events of a group.
 type groupModel struct {
 	*event.Group
+	demand     *demand
+	revisions  []revision // by Group.Revision
+	retriedAll bool       // an operator has begun to end all delays
+
 	fates    map[*model.Record]*groupFate
 	delayed  map[event.StreamKey]bool // streams for which a worker has asked for a delay
 	left     map[event.StreamKey]bool // streams whose events a stored progress has left in the log
@@ -42,6 +45,7 @@ type groupFate struct {
 	reasons      []string       // that workers have given
 	exhausted    []*handed      // the deals that were its last allowed try, or a later one
 	failures     []*world.Order // all EGFAIL requests for the event
+	retries      []*world.Order // the EGROUP RETRY requests that name it
 	overtaken    []*world.Order // EGFAILs after which the worker acknowledged a later event of the lease
 	doneAt       *groupTable    // the table that has confirmed its acknowledgement
 	storedDone   int            // number of the first progress that has it as done, from 1
@@ -147,9 +151,6 @@ func (g *groupModel) fate(r *model.Record) *groupFate {
 	return g.fates[r]
 }
 
-// wants says whether the group has to hand out an event.
-func (g *groupModel) wants(r *model.Record) bool { return strings.HasPrefix(r.Stream, g.Filter.Prefix) }
-
 // mayBeDone says whether a worker has given the group a reason to take the event for done.
 func (f *groupFate) mayBeDone() bool {
 	return f.processed || slices.ContainsFunc(f.overtaken, func(o *world.Order) bool { return !o.Succeeded() })
@@ -232,9 +233,7 @@ func (t *groupTable) triesOf(r *model.Record, fate *groupFate) (least, most int)
 // goes by what the coordinator has confirmed, and by the progress that the coordinator began with.
 func (t *groupTable) checkCounted(r *model.Record, fate *groupFate, tries int, now actor.Instant) *model.Violation {
 	d, name := t.delays[r.Ref()], fate.g.Name
-	ended := slices.ContainsFunc(fate.failures, func(o *world.Order) bool {
-		return o != d.by && (!o.Succeeded() || o.DoneAt >= d.since)
-	})
+	ended := fate.g.retriedAll || fate.mayHaveEnded(d)
 	switch least, most := t.triesOf(r, fate); {
 	case fate.doneAt == t && !fate.mayBeParked() || fate.discarded || fate.storedDone > 0 && fate.storedDone <= t.saved:
 		return model.Violated("D12 counted",
@@ -258,7 +257,7 @@ func (t *Team) checkDeal(g *groupModel, m *world.Machine, f *coordinator.Dealing
 	for _, d := range f.Dealt {
 		w.Checked("D12 in order")
 		r := w.Model.RecordOf(d.Ref)
-		if r == nil || !g.wants(r) {
+		if r == nil || !g.mayWant(r, g.isInForce(table)) {
 			return model.Violated("D12 in order", "group %s hands out %v, which is no event that it wants", g.Name, d.Ref)
 		}
 		l, fate := leases[r.StreamKey()], g.fate(r)
@@ -273,7 +272,8 @@ func (t *Team) checkDeal(g *groupModel, m *world.Machine, f *coordinator.Dealing
 			leases[r.StreamKey()], table.leases[r.StreamKey()] = l, l
 		}
 		for _, before := range w.Model.Streams[r.StreamKey()].Records[:r.Version] {
-			if o := g.fate(before); g.wants(before) && !o.mayBeDone() && !o.mayBeParked() && !before.Trimmed.Happened() &&
+			o := g.fate(before)
+			if g.mustWant(before, g.isInForce(table)) && !o.mayBeDone() && !o.mayBeParked() && !before.Trimmed.Happened() &&
 				!slices.ContainsFunc(l.events, func(h *handed) bool { return h.Record == before }) {
 				return model.Violated("D12 in order", "group %s hands out version %d of stream %q, and version %d is neither done "+
 					"nor parked, nor before it in the reply", g.Name, r.Version, r.Stream, before.Version)

@@ -27,6 +27,7 @@ type Team struct {
 	stuck       bool // they delay stuckStream for an hour
 	upgrades    bool // workers raise the store to format 5
 	upgradeSent bool // one has begun to
+	retries     bool // operators end delays with EGROUP RETRY
 
 	groups map[uint32]*groupModel // by ID
 	made   []*groupModel
@@ -36,17 +37,28 @@ type Team struct {
 
 // demand is the settings of a group.
 type demand struct {
-	name, prefix string
-	timeout      actor.Instant
-	tries        int
+	name     string
+	prefixes []string
+	filters  [][]model.FilterItem // that it is created with, and all that updates have asked for
+	changes  bool                 // an operator updates its filter
+	timeout  actor.Instant
+	tries    int
 }
 
 func (g *demand) create() []string {
-	return []string{
-		"EGROUP", "CREATE", g.name, "PREFIX", g.prefix, "TIMEOUT", strconv.Itoa(int(g.timeout / actor.Millisecond)),
-		"TRIES", strconv.Itoa(g.tries),
+	words := []string{"EGROUP", "CREATE", g.name}
+	for _, prefix := range g.prefixes {
+		words = append(words, "PREFIX", prefix)
 	}
+	return slices.Concat(words, wordsOf(g.filters[0]), g.settings())
 }
+
+func (g *demand) settings() []string {
+	return []string{"TIMEOUT", strconv.Itoa(int(g.timeout / actor.Millisecond)), "TRIES", strconv.Itoa(g.tries)}
+}
+
+// needsCreate says whether CREATE may be sent for a group. It would be refused after an update of the filter.
+func (t *Team) needsCreate(g *demand) bool { return !g.changes || t.modelOf(g.name) == nil }
 
 const stuckStream = "s1-stuck"
 
@@ -58,7 +70,7 @@ func New(w *world.World) *Team {
 	r := actor.NewRand(actor.Mix(w.Plan.Seed) + 0x960)
 	t := &Team{
 		w: w, rand: r, groups: make(map[uint32]*groupModel), places: make(map[[2]int]event.Place),
-		seen: make([]int, w.Knobs.Buckets), upgrades: r.Chance(3, 4),
+		seen: make([]int, w.Knobs.Buckets), upgrades: r.Chance(3, 4), retries: r.Chance(1, 2),
 	}
 	w.HasGroups = true
 	w.Observers = append(w.Observers, t.observe)
@@ -67,9 +79,14 @@ func New(w *world.World) *Team {
 		[]string{"s", world.Choose(r, "s1-", "{s0}")})
 	for i, prefix := range prefixes {
 		t.demands = append(t.demands, &demand{
-			name: "g" + strconv.Itoa(i), prefix: prefix, tries: world.Choose(r, 1, 2, 3, 5, 20),
+			name: "g" + strconv.Itoa(i), prefixes: []string{prefix}, tries: world.Choose(r, 1, 2, 3, 5, 20),
+			filters: [][]model.FilterItem{anyEvent}, changes: r.Chance(1, 3),
 			timeout: world.Choose(r, 200*actor.Millisecond, actor.Second, 8*actor.Second),
 		})
+	}
+	if g := t.demands[0]; w.Knobs.Ordered && r.Chance(1, 2) { // only a store that is founded so has format 6 at once
+		g.prefixes = world.Choose(r, g.prefixes, []string{"s2", "s1", "s8"}, []string{"s0-", "s1"})
+		g.filters[0] = world.Choose(r, anyEvent, t.drawItems())
 	}
 	return t
 }
@@ -81,6 +98,11 @@ func (t *Team) Begin() {
 	}
 	for i := range max(t.w.Knobs.Workers, len(t.demands)) {
 		(&worker{Team: t, name: "w" + strconv.Itoa(i), group: t.demands[i%len(t.demands)], round: t.round}).connect()
+	}
+	for _, g := range t.demands {
+		if g.changes {
+			t.keepRefiltering(g, t.round)
+		}
 	}
 }
 
@@ -139,12 +161,18 @@ func (t *Team) Drill() bool {
 	return !w.Over()
 }
 
+func (t *Team) create(g *demand) {
+	if t.needsCreate(g) {
+		t.ask(g.create()...)
+	}
+}
+
 // update raises the settings of a group whose workers have stopped. What its leaders do before they have heard of that
 // is right by the old settings, by which the model goes until the reply.
 func (t *Team) update(g *demand) {
-	t.ask(g.create()...)
+	t.create(g)
 	g.timeout, g.tries = 2*g.timeout, g.tries+2
-	t.ask(append([]string{"EGROUP", "UPDATE", g.name}, g.create()[5:]...)...)
+	t.ask(append([]string{"EGROUP", "UPDATE", g.name}, g.settings()...)...)
 	for _, made := range t.made {
 		if made.Name == g.name {
 			made.Timeout, made.Tries = g.timeout, g.tries
@@ -211,7 +239,7 @@ const drainMax = 30 * actor.Second
 func (t *Team) finish() {
 	w := t.w
 	for _, demand := range t.demands {
-		t.ask(demand.create()...)
+		t.create(demand)
 	}
 	for _, g := range t.made {
 		t.await(g, "beside a stream that is delayed", func(r *model.Record) bool {
@@ -231,6 +259,7 @@ func (t *Team) finish() {
 			t.ask("EGROUP", "REPLAY", g.Name)
 		}
 		t.cured = false
+		t.checkRefiltered(g)
 	}
 	t.End()
 	w.GroupsDropped = true
@@ -315,7 +344,11 @@ func namesOf(records []*model.Record) (names []string) {
 // drain waits until a group has no lag, and returns how many events it says are parked.
 func (t *Team) drain(g *groupModel) (parked int) {
 	t.await(g, "in the end", func(*model.Record) bool { return false }, func() int {
-		for _, h := range g.stuck {
+		stuck := g.stuck
+		if t.retries && t.retryAll(g) {
+			stuck = nil
+		}
+		for _, h := range stuck {
 			h.fate.failures = []*world.Order{new(world.Order)} // of which nobody knows when it counts
 			t.ask("EGFAIL", g.Name, h.receipt)                 // this ends its delay, unless the leader changes within a second
 		}

@@ -36,7 +36,12 @@ func (k *worker) connect() {
 		k.upgradeSent = k.upgradeSent || !l.Lost()
 		l.Send(func(reply resp3.Value) { k.upgrades = k.upgrades && reply.IsError() }, "ECLUSTER", "UPGRADE")
 	}
-	l.Send(func(reply resp3.Value) { k.goOn(l, reply.IsError()) }, k.group.create()...)
+	words := []string{"EGROUP", "LIST"}
+	if k.needsCreate(k.group) {
+		words = k.group.create()
+	}
+	o := l.Send(func(reply resp3.Value) { k.goOn(l, reply.IsError()) }, words...)
+	o.OfScenario = k.group.changes // an update may overtake it
 }
 
 // goOn reads again, or after an error goes to another node.
@@ -52,6 +57,8 @@ func (k *worker) goOn(l *world.Line, failed bool) {
 	} else if k.rand.Chance(1, 20) {
 		name := k.group.name
 		l.Send(func(state resp3.Value) { k.w.Violate(k.checkPosition(name, &state)) }, "EGROUP", "STATE", name)
+	} else if k.retries && k.careless(15) {
+		k.retrySome(l)
 	}
 	words := []string{
 		"EGREAD", k.group.name, k.name, "COUNT", strconv.Itoa(world.Choose(k.rand, 1, 3, 10, world.WorkerCountMax)),
@@ -104,6 +111,8 @@ func (k *worker) renew(l *world.Line, got []*handed) []*handed {
 			}
 		}
 		return got[1:]
+	default:
+		k.inspectLease(l, got[0])
 	}
 	return got
 }
@@ -189,6 +198,9 @@ func (k *worker) fail(l *world.Line, h *handed, how ...string) *world.Order {
 				h.delayConfirmed(d)
 			}
 		}
+		if k.rand.Chance(1, 3) {
+			k.inspectDelay(l, h, d)
+		}
 	}
 	if k.w.Knobs.Deletes() && k.careless(4) { // the group has the event, and finds out when it hands it out again
 		k.w.Stir(k.rand, "ETRIM", h.Stream, "MINVERSION", strconv.Itoa(int(h.Version)+1), "PARTITION_KEY", h.Key.String())
@@ -225,6 +237,8 @@ func (k *worker) blunder(l *world.Line) {
 		{"WRONGPOS", "EREAD", "none", "FROM", foreign.String()}, {"WRONGPOS", "ESUB", "none", "FROM", foreign.String()},
 		{"WRONGPOS", "EPSUB", "*", "FROM", foreign.String()},
 		{"SYNTAX", "EGROUP", "DISCARD", name}, {"NOTFOUND", "EGROUP", "REPLAY", name, stray},
+		{"SYNTAX", "EGROUP", "RETRY", name}, {"NOTFOUND", "EGROUP", "RETRY", name, stray},
+		{"SYNTAX", "EGROUP", "UPDATE", name, "PREFIX", "s"}, {"NOTFOUND", "EGROUP", "CONSUMERS", "none"},
 		{"", "EGROUP", "LIST"}, {"", "EGROUP", "PARKED", name, "COUNT", "3"},
 	}
 	if k.w.Knobs.SegmentSize <= 4<<10 && k.w.Knobs.BulkMax == 0 && k.w.Knobs.MemoryBudget == 0 {

@@ -16,7 +16,7 @@ func (w *World) checkZonesOfMap(m *placement.Map) *model.Violation {
 		return nil
 	}
 	w.Checked("S28 zones")
-	if m.Zoned() && !w.Placed.Zoned() && !w.mayHaveFormat6() {
+	if m.Zoned() && !w.Placed.Zoned() && !w.MayHaveFormat6() {
 		return model.Violated("S28 zones", "map %d has zones, and no store has format 6", m.Number)
 	}
 	for node, n := range m.Nodes {
@@ -41,7 +41,7 @@ func (w *World) checkZonesOfMap(m *placement.Map) *model.Violation {
 	return nil
 }
 
-func (w *World) mayHaveFormat6() bool {
+func (w *World) MayHaveFormat6() bool {
 	return w.isOrdered() || w.hasFormat6 || slices.ContainsFunc(w.Machines, func(m *Machine) bool {
 		id, _, err := core.ReadIdentity(m.Disk.Mem)
 		return err == nil && id.Format >= segment.Format6

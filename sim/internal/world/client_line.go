@@ -54,7 +54,7 @@ func (o *Order) Code() string { return ErrorCode(o.Reply) }
 // Succeeded says whether the command got a reply that is no error.
 func (o *Order) Succeeded() bool { return o.Done && !o.Reply.IsError() }
 
-// MeetsParkedLimit says whether a replay or a discard was refused for a reason that the manual names.
+// MeetsParkedLimit says whether an EGROUP was refused for a limit or for the format of the store.
 func (o *Order) MeetsParkedLimit() bool {
 	return o.Words[0] == "EGROUP" && slices.ContainsFunc([]string{"ECLUSTER UPGRADE", " gaps", "more replayed events"},
 		func(why string) bool { return o.Reply.IsError() && strings.Contains(o.Reply.Text(), why) })

@@ -1,0 +1,85 @@
+package coordinator
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+
+	"sierradb/core/actor"
+	"sierradb/core/event"
+	"sierradb/node/feed"
+	"sierradb/node/wire"
+)
+
+func (r *rig) wantConsumers(want ...event.Consumer) {
+	r.Helper()
+	if got := r.ask(wire.GroupAsk{Op: wire.OpConsumers}).Answer.State.Consumers; !slices.Equal(got, want) {
+		r.Errorf("the consumers are %+v, want %+v", got, want)
+	}
+}
+
+func TestConsumers(t *testing.T) {
+	r := newRig6(t)
+	for _, name := range []string{"busy", "idle"} {
+		ask := dealing(10)
+		ask.Consumer = name
+		r.ask(ask)
+	}
+	r.pass(actor.Second)
+	r.wantConsumers(event.Consumer{Name: "busy", Pending: 3, Idle: actor.Second},
+		event.Consumer{Name: "idle", Idle: actor.Second})
+	r.pass(askerMax)
+	r.wantConsumers(event.Consumer{Name: "busy", Pending: 3, Idle: askerMax + actor.Second})
+	r.ask(wire.GroupAsk{Op: wire.OpWatch, Consumer: "waiting", Time: WatchMax})
+	r.wantConsumers(event.Consumer{Name: "busy", Pending: 3, Idle: askerMax + actor.Second},
+		event.Consumer{Name: "waiting"})
+	r.tell(ID(0), feed.SessionClosed, nil)
+	r.wantConsumers()
+}
+
+func TestPending_ReasonKeepsItsTable(t *testing.T) {
+	r := newRig6(t)
+	fail := about(wire.OpFail, r.deal(0, 1, 2)[0])
+	fail.Time, fail.Reason = 10*idleMax, "no mailbox"
+	r.ask(fail)
+	r.pass(2 * idleMax)
+	list := wire.GroupAsk{Op: wire.OpPending, Count: 10}
+	if got := r.ask(list).Answer.Dealt; len(got) != 1 || got[0].Reason != fail.Reason || got[0].Due != 8*idleMax {
+		t.Errorf("listed %+v", got)
+	}
+	r.startCoordinator(ID(0))
+	if got := r.ask(list).Answer.Dealt; len(got) != 1 || got[0].Reason != "" || got[0].Cause != event.Failed {
+		t.Errorf("the next leader lists %+v", got)
+	}
+	r.slow = true
+	retry := r.ask(wire.GroupAsk{Op: wire.OpRetry})
+	if retry.answered {
+		t.Error("the retry is answered before it is stored")
+	}
+	r.slow = false
+	r.run(r.unsynced...)
+	r.startCoordinator(ID(0))
+	if got := r.deal(0, 1, 2); got[0].Tries != 2 {
+		t.Errorf("after a retry, the next leader deals %+v", got)
+	}
+}
+
+func TestPending_ReasonsLeaveRoomForParkedEvents(t *testing.T) {
+	r := newRig6(t)
+	for i := range reasonsMin/event.ReasonMax + 1 {
+		r.appendTo(fmt.Sprint("s", i))
+	}
+	dealt := r.ask(dealing(event.DealMax)).Answer.Dealt[2:]
+	for i, d := range dealt {
+		fail := about(wire.OpFail, d)
+		fail.Time, fail.Reason, fail.Park = idleMax, strings.Repeat("x", event.ReasonMax), i == len(dealt)-1
+		r.slow = fail.Park
+		r.ask(fail)
+	}
+	d := r.actors[ID(0)].(*Coordinator)
+	d.countQueued()
+	if d.explained != reasonsMin/2 || d.unstored != event.ReasonMax {
+		t.Errorf("the reasons of open events take %d bytes, and those of parked events %d", d.explained, d.unstored)
+	}
+}

@@ -1,0 +1,88 @@
+package coordinator
+
+import (
+	"testing"
+
+	"sierradb/core/actor"
+	"sierradb/core/event"
+	"sierradb/node/group"
+	"sierradb/node/replica"
+	"sierradb/node/wire"
+)
+
+// setNames changes the filter of the rig's group in the catalog, and returns the ask that tells a leader.
+func (r *rig) setNames(names ...string) wire.GroupAsk {
+	r.Helper()
+	c := &Catalog{Update: &event.Group{ID: r.group.ID, Filter: event.Filter{Names: names}}, Refilter: true}
+	r.tell(ID(0), CatalogRequest, c)
+	if c.Err != nil {
+		r.Fatal(c.Err)
+	}
+	g := c.Groups[0]
+	return wire.GroupAsk{Op: wire.OpUpdate, Time: g.Timeout, Count: g.Tries, Skip: c.Version, Call: g.Revision}
+}
+
+// TestRefilter_FeedSkipsByTheNewFilter: for so many events at once, the feed asks the index.
+func TestRefilter_FeedSkipsByTheNewFilter(t *testing.T) {
+	r := newRig6(t)
+	r.setNames("old")
+	r.deal()
+	r.ask(r.setNames("e"))
+	a := &event.Append{Transaction: event.Transaction{ID: event.NewTransactionID(r.env.Rand)}}
+	for range 6 {
+		ev := event.NewEvent{ID: event.NewTransactionID(r.env.Rand), Stream: "s", Name: "e"}
+		a.Transaction.Events = append(a.Transaction.Events, ev)
+	}
+	r.tell(replica.ID(0), event.AppendRequest, a)
+	r.deal(3, 4, 5, 6, 7, 8)
+}
+
+// TestRefilter_FormerLeaderStoresNothing: a coordinator that has not heard of the update passes the new events.
+func TestRefilter_FormerLeaderStoresNothing(t *testing.T) {
+	r, former := newRig6(t), ID(1)
+	r.setNames("old")
+	r.startCoordinator(former)
+	r.askAt(former, dealing(10))
+	if e := r.ask(r.setNames("e", "old")); !e.answered || e.Answer.Err != nil {
+		t.Fatalf("the update is answered %t, %v", e.answered, e.Answer.Err)
+	}
+	r.appendTo("s")
+	r.pass(2 * passEvery)
+	r.startCoordinator(ID(0))
+	r.deal(3)
+}
+
+// TestRefilter_UpdateWhileATableLoads: the table has read the catalog before the update, and the progress after it.
+func TestRefilter_UpdateWhileATableLoads(t *testing.T) {
+	r := newRig6(t)
+	r.setNames("old")
+	stale := *r.group
+	stale.Filter.Names, stale.Revision = []string{"old"}, 1
+	r.ask(r.setNames("e"))
+	r.startCoordinator(ID(0))
+	c := r.actors[ID(0)].(*Coordinator)
+	late := &table{Coordinator: c, id: stale.ID, def: &stale}
+	r.env.Out = actor.Effects{}
+	c.readLast(&r.env, 0, group.ProgressStream(&stale), late.resume)
+	r.mail = nil
+	r.carryOut(ID(0), &r.env.Out)
+	r.run(r.mail...)
+	if late.g == nil || late.def.Revision != 2 {
+		t.Errorf("the table goes by %+v", late.def)
+	}
+}
+
+func TestRefilter_AnswerNeedsTheLead(t *testing.T) {
+	r := newRig6(t)
+	r.deal(0, 1, 2)
+	update := r.setNames("e")
+	r.slow = true
+	e := r.ask(update)
+	r.gateway.Leader, r.gateway.Term = 1, 2
+	r.slow = false
+	r.run(r.unsynced...)
+	r.pass(tickEvery)
+	if e.answered || len(r.sent) != 1 || r.sent[0].Asks[0].Call != 1 {
+		t.Errorf("answered %t, and sent %+v; want the update passed on to the new leader", e.answered, r.sent)
+	}
+}

@@ -1,0 +1,205 @@
+package node
+
+import (
+	"slices"
+	"strconv"
+	"strings"
+	"testing"
+)
+
+// drain acknowledges all events of a group, and returns their stream ids in ascending order.
+func (c *talker) drain(group string) []string {
+	c.t.Helper()
+	var streams []string
+	for {
+		events, _ := c.do("EGREAD", group, "w", "COUNT", "1000").Get("events")
+		for _, ev := range events.Elems {
+			streams = append(streams, textOf(ev, "stream_id"))
+			c.do("EGACK", group, textOf(ev, "receipt"))
+		}
+		if lag, _ := c.do("EGROUP", "STATE", group).Get("lag"); lag.Int == 0 {
+			slices.Sort(streams)
+			return streams
+		}
+	}
+}
+
+func (c *talker) wantDrained(group string, want ...string) {
+	c.t.Helper()
+	if got := c.drain(group); !slices.Equal(got, want) {
+		c.t.Errorf("group %s delivers %q, expected %q", group, got, want)
+	}
+}
+
+func TestGroup_UpdateFilter(t *testing.T) {
+	c := openFiltered(t, 2)
+	c.want("", "EGROUP CREATE g PREFIX o- EVENTS Paid TIMEOUT 3600000")
+	c.want("", "EAPPEND o-1 Paid")
+	leased := c.take("o-1@0 Paid")[0]
+	c.want("", "EAPPEND o-2 Paid")
+	c.send("EGROUP", "UPDATE", "g", "EVENTS", "Paid,PaidV2")
+	// A transaction of so many events lets the feed use the index. It does not wait for the reply to the update.
+	c.send(strings.Fields("EMAPPEND {o-3} o-3 PaidV2" + strings.Repeat(" o-3 Sent", 20))...)
+	if updated, appended := c.next(), c.next(); updated.IsError() || appended.IsError() {
+		t.Fatalf("answered %s and %s", &updated, &appended)
+	}
+	c.want("", "EAPPEND other PaidV2")
+	if n := c.do("EGACK", "g", leased).Int; n != 1 {
+		t.Errorf("the lease from before the update counts for %d events", n)
+	}
+	c.wantDrained("g", "o-2", "o-3")
+	c.want("", "EGROUP CREATE g PREFIX o- EVENTS PaidV2,Paid TIMEOUT 3600000")
+	c.want("INVALIDARG", "EGROUP CREATE g PREFIX o- EVENTS Paid TIMEOUT 3600000")
+
+	c.want("", "EGROUP UPDATE g TAG eu")
+	c.want("", "EAPPEND o-4 Paid")
+	c.want("", "EAPPEND o-5 Sent TAG eu")
+	c.wantDrained("g", "o-5")
+	c.want("", "EGROUP UPDATE g ALLEVENTS")
+	c.want("", "EAPPEND o-6 Sent")
+	c.wantDrained("g", "o-6")
+	c.wantState("timeout_ms", 3600000)
+}
+
+func TestGroup_Refilter(t *testing.T) {
+	c := openFiltered(t, 2)
+	c.want("", "EGROUP CREATE g EVENTS Paid")
+	c.want("", "EAPPEND a PaidV2")
+	c.want("", "EAPPEND a Paid")
+	c.wantDrained("g", "a")
+	at := textOf(c.do("EGROUP", "STATE", "g"), "position")
+	c.want("", "EAPPEND b PaidV2")
+	for _, line := range []string{"EPREAD * EVENTS PaidV2 FROM", "EGROUP CREATE new EVENTS PaidV2 FROM"} {
+		if refusal := c.want("INVALIDARG", line, at); !strings.Contains(refusal.Text(), "REFILTER") {
+			t.Errorf("%s is answered %s", line, &refusal)
+		}
+	}
+	c.want("", "EGROUP CREATE new EVENTS PaidV2 FROM", at, "REFILTER")
+	c.wantDrained("new", "b")
+	converted := textOf(c.want("", "EPREAD * EVENTS PaidV2 COUNT 0 REFILTER FROM", at), "position")
+	if _, got := dealtIn(c.want("", "EPREAD * EVENTS PaidV2 FROM", converted)); got != "b@0 PaidV2" {
+		t.Errorf("the reader gets %q", got)
+	}
+	c.want("INVALIDARG", "EPREAD * REFILTER FROM", textOf(c.want("", "EPREAD 0,1 FROM 0 EVENTS Paid"), "position"))
+}
+
+func TestGroup_TagsAndPrefixes(t *testing.T) {
+	c := openFiltered(t, 2)
+	for _, line := range []string{
+		"a-1 Paid TAG eu TAG vip", "a-2 Paid TAG eu", "a-3 Sent TAG eu TAG vip", "b-1 Lost", "b-2 Lost", "c-1 Lost",
+	} {
+		c.want("", "EAPPEND "+line)
+	}
+	c.want("", "ETRIM b-2 MAXLEN 0")
+	c.want("", "EGROUP CREATE g PREFIX a- PREFIX b- EVENTS Paid TAG eu TAG vip OR EVENTS Lost")
+	c.want("", "EGROUP CREATE g PREFIX b- PREFIX a- EVENTS Lost OR TAG vip TAG eu EVENTS Paid")
+	c.want("INVALIDARG", "EGROUP CREATE g PREFIX a- PREFIX b- EVENTS Paid TAG eu OR EVENTS Lost")
+	c.wantDrained("g", "a-1", "b-1")
+	c.wantState("missed", 1)
+	filter, _ := c.do("EGROUP", "STATE", "g").Get("filter")
+	words := []string{"EGROUP", "CREATE", "g"}
+	for _, word := range filter.Elems {
+		words = append(words, word.Text())
+	}
+	c.do(words...)
+}
+
+func TestGroup_NeedsFormat6(t *testing.T) {
+	c := openReleased(t, 2)
+	c.want("", "EAPPEND s E TAG a")
+	c.want("", "EGROUP CREATE g")
+	lines := []string{
+		"CREATE tagged TAG a", "CREATE two PREFIX a PREFIX b", "UPDATE g EVENTS A", "PENDING g", "CONSUMERS g", "RETRY g ALL",
+	}
+	for _, line := range lines {
+		if refusal := c.want("UNAVAILABLE", "EGROUP "+line); !strings.Contains(refusal.Text(), "ECLUSTER UPGRADE") {
+			t.Errorf("%s is answered %s", line, &refusal)
+		}
+	}
+	c.want("", "EGROUP UPDATE g TRIES 9")
+	c.want("", "ECLUSTER UPGRADE")
+	for _, line := range lines {
+		c.want("", "EGROUP "+line)
+	}
+}
+
+// pending returns the pending events of group g as "stream state consumer tries cause reason", and their receipts.
+func (c *talker) pending() (list []string, receipts map[string]string) {
+	receipts = make(map[string]string)
+	for from, more := int64(0), true; more; {
+		page := c.do("EGROUP", "PENDING", "g", "FROM", strconv.FormatInt(from, 10), "COUNT", "2")
+		events, _ := page.Get("events")
+		for _, ev := range events.Elems {
+			tries, _ := ev.Get("tries")
+			list = append(list, strings.Join([]string{
+				textOf(ev, "stream_id"), textOf(ev, "state"), textOf(ev, "consumer"), strconv.FormatInt(tries.Int, 10),
+				textOf(ev, "cause"), textOf(ev, "reason"),
+			}, "/"))
+			receipts[textOf(ev, "stream_id")] = textOf(ev, "receipt")
+		}
+		next, _ := page.Get("next")
+		flag, _ := page.Get("has_more")
+		from = next.Int
+		more, _ = flag.Bool()
+	}
+	slices.Sort(list)
+	return list, receipts
+}
+
+func (c *talker) wantPending(want ...string) map[string]string {
+	c.t.Helper()
+	got, receipts := c.pending()
+	if !slices.Equal(got, want) {
+		c.t.Fatalf("pending are %q, expected %q", got, want)
+	}
+	return receipts
+}
+
+func TestGroup_PendingAndRetry(t *testing.T) {
+	c := openFiltered(t, 2)
+	c.want("", "EGROUP CREATE g TIMEOUT 3600000")
+	ids := make(map[string]string)
+	for _, stream := range []string{"a", "b", "c", "d"} {
+		ids[stream] = textOf(c.do("EAPPEND", stream, "Made"), "event_id")
+		c.do("EGFAIL", "g", c.take(stream + "@0 Made")[0], "DELAY", "3600000", "REASON", "no "+stream)
+	}
+	c.want("", "EAPPEND a Sent")
+	c.want("", "EMAPPEND {e} e Made e Sent")
+	c.take("e@0 Made, e@1 Sent")
+	c.do("EERASE", ids["c"])
+	c.want("", "ETRIM d MAXLEN 0")
+	receipts := c.wantPending("a/delayed//1/failed/no a", "b/delayed//1/failed/no b", "c/delayed//1/failed/",
+		"e/leased/w/1//")
+	c.want("INVALIDARG", "EGACK g", receipts["e"])
+	if n := c.do("EGROUP", "RETRY", "g", receipts["e"], receipts["b"], receipts["b"]).Int; n != 1 {
+		t.Errorf("RETRY has ended %d delays", n)
+	}
+	c.take("b@0 Made")
+	c.do("EGFAIL", "g", receipts["c"], "PARK")
+	c.wantPending("a/delayed//1/failed/no a", "b/leased/w/2/failed/no b", "e/leased/w/1//")
+	if n := c.do("EGROUP", "RETRY", "g", "ALL").Int; n != 1 {
+		t.Errorf("RETRY ALL has ended %d delays", n)
+	}
+	c.take("a@0 Made", "COUNT", "1")
+}
+
+func TestGroups_Reports(t *testing.T) {
+	db, err := OpenMemory(Options{Buckets: 2, Partitions: 8})
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { db.Close() })
+	c := connect(t, db)
+	for i := range describedAtOnce {
+		c.do("EGROUP", "CREATE", strconv.Itoa(i), "PREFIX", "other-")
+	}
+	c.want("", "EGROUP CREATE last PREFIX a- PREFIX b-")
+	c.want("", "EAPPEND b-1 Made")
+	reports := db.Groups(t.Context())
+	if len(reports) != describedAtOnce+1 {
+		t.Fatalf("%d groups are reported", len(reports))
+	}
+	if r := reports[describedAtOnce]; r.Name != "last" || r.Lag != 1 || !slices.Equal(r.OtherPrefixes, []string{"b-"}) {
+		t.Errorf("the last report is %+v", r)
+	}
+}
