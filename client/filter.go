@@ -3,7 +3,8 @@ package client
 import "cmp"
 
 // Prefix returns [All] or [Partitions] with only the streams whose ids begin with prefix. The node passes over the
-// other events, and positions move on behind them. So they go with the same Prefix and Events only.
+// other events, and positions move on behind them. So they go with the same Prefix and Events only,
+// unless [Refilter] has converted them.
 func (s Selection) Prefix(prefix string) Selection {
 	if s.prefix != "" && s.prefix != prefix {
 		s.mistake = "a second call of Prefix replaces the first; for several prefixes, use a Query"

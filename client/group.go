@@ -6,6 +6,8 @@ import (
 	"strconv"
 	"strings"
 	"time"
+
+	"sierradb/core/event"
 )
 
 // A Group is a selection of events that workers share: see [Client.Work]. Fields that are zero have their default.
@@ -16,6 +18,7 @@ type Group struct {
 	From    string        // where it begins: Start, Latest, Since or a position
 	Timeout time.Duration // for which a worker may be silent about its events, 30 s
 	Tries   int           // after so many an event is parked, 5
+	Query   Query         // takes the place of Prefix and Events, for tags, several items or several prefixes
 }
 
 // CreateGroup makes a group, unless it exists with the same settings: each worker may call it when it starts.
@@ -23,6 +26,9 @@ func (c *Client) CreateGroup(ctx context.Context, g Group) error {
 	what := All().Prefix(g.Prefix)
 	if g.Events != nil {
 		what = what.Events(g.Events...)
+	}
+	if len(g.Query.Prefixes)+len(g.Query.Items) > 0 {
+		what = what.Query(g.Query)
 	}
 	if err := what.check(c); err != nil {
 		return err
@@ -36,7 +42,8 @@ func (c *Client) CreateGroup(ctx context.Context, g Group) error {
 	return c.runWithSettings(ctx, cmd, g.Timeout, g.Tries)
 }
 
-// Groups returns the groups that the user may use. Their From is empty.
+// Groups returns the groups that the user may use. Their From is empty. A group has a Query only if Prefix and
+// Events can't express its filter.
 func (c *Client) Groups(ctx context.Context) ([]Group, error) {
 	v, _, err := c.run(ctx, retryRead, newCommand("EGROUP", "LIST"))
 	if err != nil {
@@ -54,11 +61,64 @@ func (c *Client) Groups(ctx context.Context) ([]Group, error) {
 		if groups[i].Events, ok = textsFrom(&events); !ok && !events.IsNull() {
 			r.fail("a list of names as events")
 		}
+		if _, has := elem.Get("filter"); has {
+			groups[i].Prefix, groups[i].Events = "", nil
+			groups[i].Query = r.query("filter")
+		}
 		if r.err != nil {
 			return nil, r.err
 		}
 	}
 	return groups, nil
+}
+
+// query reads the words of a filter.
+func (r *fieldReader) query(name string) (q Query) {
+	var item QueryItem
+	for words := r.texts(name); len(words) > 0; {
+		if words[0] == "OR" {
+			q.Items = append(q.Items, item)
+			item = QueryItem{}
+			words = words[1:]
+			continue
+		}
+		var err error
+		switch {
+		case len(words) < 2:
+			r.fail("a filter as " + name)
+			return Query{}
+		case words[0] == "PREFIX":
+			q.Prefixes = append(q.Prefixes, words[1])
+		case words[0] == "EVENTS":
+			item.Names, err = event.ParseNames(words[1])
+		case words[0] == "TAG":
+			item.Tags = append(item.Tags, words[1])
+		}
+		if err != nil {
+			r.fail("a filter as " + name)
+		}
+		words = words[2:]
+	}
+	if len(item.Names)+len(item.Tags) > 0 {
+		q.Items = append(q.Items, item)
+	}
+	return q
+}
+
+// UpdateGroupFilter replaces all names and tags of a group by the items of a query; the zero Query selects every event
+// of the group's streams. The query must have no prefixes, because those of a group can't change. The group keeps its
+// progress, and the new filter selects all events that are stored after the call has returned.
+func (c *Client) UpdateGroupFilter(ctx context.Context, name string, q Query) error {
+	what := All().Query(q)
+	if err := what.check(c); err != nil {
+		return err
+	}
+	cmd := what.filter(newCommand("EGROUP", "UPDATE", name))
+	if len(q.Items) == 0 {
+		cmd.word("ALLEVENTS")
+	}
+	_, _, err := c.run(ctx, retryRead, cmd)
+	return err
 }
 
 // UpdateGroup changes the Timeout and the Tries of a group, each unless it is 0. The group keeps its progress.
@@ -119,7 +179,7 @@ func (c *Client) GroupState(ctx context.Context, name string) (GroupState, error
 }
 
 // GroupPosition returns a position up to which a group has done or parked all events. A group or a reader with the same
-// prefix and event names can begin there.
+// filter can begin there, and one with another filter after [Refilter].
 func (c *Client) GroupPosition(ctx context.Context, name string) (string, error) {
 	v, _, err := c.run(ctx, retryRead, newCommand("EGROUP", "STATE", name))
 	if err != nil {

@@ -9,19 +9,27 @@ import (
 
 // Parked returns an iterator over the events that a group has given up.
 func (c *Client) Parked(ctx context.Context, name string) iter.Seq2[Job, error] {
-	return func(yield func(Job, error) bool) {
+	return listGroup(ctx, c, "PARKED", name, (*fieldReader).jobs)
+}
+
+// listGroup returns an iterator over the events in the pages of EGROUP PARKED or EGROUP PENDING.
+func listGroup[T any](
+	ctx context.Context, c *Client, subcommand, name string, events func(*fieldReader) []T,
+) iter.Seq2[T, error] {
+	return func(yield func(T, error) bool) {
 		for next, more := uint64(0), true; more; {
-			v, _, err := c.run(ctx, retryRead, newCommand("EGROUP", "PARKED", name, "FROM").number(next))
+			v, _, err := c.run(ctx, retryRead, newCommand("EGROUP", subcommand, name, "FROM").number(next))
 			r := fieldReader{v: v, err: err}
-			jobs := r.jobs()
+			page := events(&r)
 			more, _ = r.get("has_more").Bool()
 			next = r.count("next")
 			if r.err != nil {
-				yield(Job{}, r.err)
+				var none T
+				yield(none, r.err)
 				return
 			}
-			for _, j := range jobs {
-				if !yield(j, nil) {
+			for _, e := range page {
+				if !yield(e, nil) {
 					return
 				}
 			}

@@ -1,7 +1,10 @@
 package client
 
 import (
+	"encoding/base64"
+	"encoding/binary"
 	"errors"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -40,6 +43,26 @@ func Reached(reader, wanted string) (bool, error) {
 		return false, &Error{Code: "INVALIDARG", Text: err.Error()}
 	}
 	return reached, nil
+}
+
+// Refilter returns a position that a reader or a new group with any filter can continue from. The events before it stay
+// behind it, even if the new filter matches them. It asks no node.
+func Refilter(position string) (string, error) {
+	if isOpen(position) {
+		return position, nil
+	}
+	if _, err := Reached(position, position); err != nil {
+		return "", err
+	}
+	// In the position of a reader, an odd number at selectionAt says that the digest of a filter follows that number.
+	const ofReader, selectionAt, digestLen = 1, 5, 4
+	b, _ := base64.RawURLEncoding.DecodeString(position)
+	if len(b) <= selectionAt || b[0] != ofReader || b[selectionAt]&1 == 0 {
+		return position, nil
+	}
+	b[selectionAt]--
+	_, n := binary.Uvarint(b[selectionAt:])
+	return base64.RawURLEncoding.EncodeToString(slices.Delete(b, selectionAt+n, selectionAt+n+digestLen)), nil
 }
 
 // positionIn returns the position that a page of EPREAD has.

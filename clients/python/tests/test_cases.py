@@ -333,8 +333,34 @@ class Run:
             self.db.version("s")  # waits until the server is there
             node.execute_command("ECLUSTER", "UPGRADE")
 
-    def create_group(self) -> None:
-        self.db.create_group("g", tries=1, timeout=3600)
+    def create_group(self, query: dict[str, Any] | None = None, after: str = "start", tries: int = 1) -> None:
+        wanted = None if query is None else query_of(query)
+        self.db.create_group("g", query=wanted, start=self.kept[after], tries=tries, timeout=3600)
+
+    def group_query(self) -> list[str]:
+        query = self.db.groups()[0].query
+        return ["+".join(query.prefixes), *(f"{'+'.join(item.names)}/{'+'.join(item.tags)}" for item in query.items)]
+
+    def update_filter(self, query: dict[str, Any]) -> None:
+        self.db.update_group("g", query=query_of(query))
+
+    def refilter(self, after: str, keep: str) -> None:
+        self.kept[keep] = sierradb.refilter(self.kept[after])
+
+    def consumers(self) -> list[str]:
+        return [f"{c.name}/{c.pending}/{round(c.idle / 3600)}" for c in self.db.group_consumers("g")]
+
+    def pending(self) -> list[str]:
+        return [
+            f"{e.version}/{e.state}/{e.consumer}/{round(e.due / 3600)}/{e.tries}/{e.cause}/"
+            + e.reason.removeprefix("ValueError: ")
+            for e in self.db.pending("g")
+        ]
+
+    def retry(self, versions: Sequence[int] | None = None, receipts: Sequence[str] | None = None) -> Any:
+        if versions is not None:
+            receipts = [e.receipt for e in self.db.pending("g") if e.version in versions]
+        return self.db.retry_all("g") if receipts is None else self.db.retry_events("g", *receipts)
 
     def update_group(self, tries: int) -> None:
         self.db.update_group("g", tries=tries)
@@ -345,7 +371,7 @@ class Run:
     def group_position(self, keep: str) -> None:
         self.kept[keep] = self.db.group_position("g")
 
-    def work(self, count: int, failing: bool = False) -> list[int]:
+    def work(self, count: int, failing: bool = False, **options: float) -> list[int]:
         worker, versions = self.client(self.url), []
 
         def handle(job: sierradb.Job) -> None:
@@ -362,11 +388,11 @@ class Run:
             if failing:
                 raise ValueError(job.name)
 
-        worker.work("g", handle_later if self.client is Awaited else handle)
+        worker.work("g", handle_later if self.client is Awaited else handle, **options)
         return versions
 
-    def fail(self, count: int) -> list[int]:
-        return self.work(count, failing=True)
+    def fail(self, count: int, delay: int = 1000) -> list[int]:
+        return self.work(count, failing=True, delay=delay / 1000)
 
     def parked(self) -> list[str]:
         jobs = self.db.parked("g")

@@ -6,8 +6,8 @@ import { checkData, checkEvent, decoded, event, keyed, sent, type Event, type Ev
 import { decideStream } from './decide-stream.js';
 import { behind, LATEST, type Batch, type Following, type Paging } from './follow.js';
 import * as forget from './forget.js';
-import { changes, checkDelay, checkLease, groupsOf, parkedOf, positionOf, settings, stateOf, unpark } from './groups.js';
-import type { Group, GroupState, Leased, ListedGroup, Parked } from './groups.js';
+import { changes, checkDelay, checkLease, consumersOf, groupsOf, parkedOf, pendingOf, positionOf, settings, stateOf, unpark } from './groups.js';
+import type { Group, GroupChanges, GroupConsumer, GroupState, Leased, ListedGroup, Parked, PendingEvent } from './groups.js';
 import type { Login, Word } from './link.js';
 import { Mistakes, strictOf, type Strictness } from './mistakes.js';
 import { Nodes } from './nodes.js';
@@ -346,8 +346,8 @@ export class SierraDB<E extends Events = Events> {
 
   /** Makes a group, unless it exists with the same settings: each worker may call it when it starts. */
   async createGroup(group: string, what: Group = {}): Promise<void> {
-    if ('query' in Object(what) || 'tags' in Object(what)) throw new TypeError('a group selects by prefix and events only');
-    this.#checkOptions('createGroup', what, ['prefix', 'events', 'from', 'timeout', 'tries', 'strict']);
+    if ('tags' in Object(what)) throw new TypeError('a group takes tags in its query');
+    this.#checkOptions('createGroup', what, ['prefix', 'events', 'query', 'from', 'timeout', 'tries', 'strict']);
     checkFilter(this.#mistakes, what, what);
     checkUndefined(this.#mistakes, what);
     checkStart(this.#mistakes, what.from);
@@ -392,16 +392,40 @@ export class SierraDB<E extends Events = Events> {
     return stateOf((...words) => this.#shared.ask(words), group);
   }
 
-  /** Changes settings of a group, which keeps its progress. */
-  async updateGroup(group: string, what: Pick<Group, 'timeout' | 'tries'>): Promise<void> {
-    this.#checkOptions('updateGroup', what, ['timeout', 'tries']);
+  /** Changes settings of a group, which keeps its progress. A new filter selects all events that are stored after the call has ended. */
+  async updateGroup(group: string, what: GroupChanges): Promise<void> {
+    if ('tags' in Object(what)) throw new TypeError('a group takes tags in its query');
+    this.#checkOptions('updateGroup', what, ['events', 'query', 'timeout', 'tries', 'strict']);
+    checkFilter(this.#mistakes, what, what);
     checkLease(this.#mistakes, 'timeout', what.timeout);
     await this.#shared.ask(['EGROUP', 'UPDATE', group, ...changes(what)]);
   }
 
-  /** A position up to which a group has done or parked all events. Another group or `follow` with the same filter can begin there. */
+  /** A position up to which a group has done or parked all events. Another group or `follow` with the same filter can begin there; see `refilter`. */
   groupPosition(group: string): Promise<string> {
     return positionOf((...words) => this.#shared.ask(words), group);
+  }
+
+  /** The workers that hold events of a group, or have asked for some in the last 30 seconds. */
+  groupConsumers(group: string): Promise<GroupConsumer[]> {
+    return consumersOf((...words) => this.#shared.ask(words), group);
+  }
+
+  /** The events that a group waits for. In a busy group, some may be skipped or repeated. */
+  pending(group: string): AsyncGenerator<PendingEvent<E>> {
+    return pendingOf<E>((...words) => this.#shared.ask(words), group);
+  }
+
+  /** Ends the delays of all events of a group, and returns how many they are. The events keep their tries. */
+  retryAll(group: string): Promise<number>;
+  async retryAll(group: string, ...more: unknown[]): Promise<number> {
+    checkNoMore(more, 'retryAll takes only a group, and ends all delays: pass receipts to retryEvents');
+    return this.#shared.ask(['EGROUP', 'RETRY', group, 'ALL']);
+  }
+
+  /** `retryAll` for the delayed events with some receipts. Without receipts it does nothing. */
+  retryEvents(group: string, ...receipts: string[]): Promise<number> {
+    return unpark((...words) => this.#shared.ask(words), 'RETRY', group, receipts);
   }
 
   /** The events that a group has given up. */

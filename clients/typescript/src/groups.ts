@@ -1,14 +1,24 @@
 import { SierraError } from './errors.js';
 import { event, type Event, type Events, type Stored } from './event.js';
-import { narrowing, type Filter } from './selection.js';
+import { narrowing, type Narrowed } from './selection.js';
 import type { Word } from './link.js';
 import type { Mistakes } from './mistakes.js';
+import type { Query } from './query.js';
 
 /**
  * Which events a group wants, from which position on. A worker may be silent about its events for `timeout` milliseconds,
  * 30,000. After `tries`, 5, an event is parked.
  */
-export type Group = Filter & { from?: string; timeout?: number; tries?: number };
+export type Group = Narrowed & { from?: string; timeout?: number; tries?: number };
+
+/**
+ * `events`, or the items of `query`, replace all names and tags of a group's filter; the query `{}` selects every event of
+ * the group's streams. The prefixes of a group can't change, so the query must have none.
+ */
+export type GroupChanges = Omit<Group, 'prefix' | 'from'>;
+
+/** A worker that holds `pending` events, and has sent its last request `idle` milliseconds ago. */
+export type GroupConsumer = { name: string; pending: number; idle: number };
 
 /**
  * `lag` counts the events that are neither done nor parked, and the oldest was stored `behind` milliseconds ago. Workers have
@@ -40,6 +50,12 @@ export type Parked<E extends Events = Events> = Job<E> & {
   reason: string;
 };
 
+/**
+ * The first event of a stream that is leased to the worker `consumer`, or delayed, for `due` more milliseconds. `cause` and
+ * `reason` are those of its last failure, and `receipt` names it for `retryEvents`.
+ */
+export type PendingEvent<E extends Events = Events> = Parked<E> & { state: 'leased' | 'delayed'; consumer: string; due: number };
+
 export type Ask = <Reply>(...words: Word[]) => Promise<Reply>;
 export type Dealt = Stored & { receipt: Buffer; tries: number };
 
@@ -61,22 +77,45 @@ export function settings({ from, timeout = 30_000, tries = 5, ...filter }: Group
   return [...narrowing(filter), 'FROM', ...(from || '0').split(' '), 'TIMEOUT', timeout, 'TRIES', tries];
 }
 
-export function changes({ timeout, tries }: Pick<Group, 'timeout' | 'tries'>): Word[] {
-  return [...(timeout === undefined ? [] : ['TIMEOUT', timeout]), ...(tries === undefined ? [] : ['TRIES', tries])];
+export function changes({ events, query, timeout, tries }: GroupChanges): Word[] {
+  const words = narrowing({ ...(events !== undefined && { events }), query });
+  if (query !== undefined && words.length === 0) words.push('ALLEVENTS');
+  if (timeout !== undefined) words.push('TIMEOUT', timeout);
+  if (tries !== undefined) words.push('TRIES', tries);
+  return words;
 }
 
-/** A group and its settings, as `createGroup` takes them. */
-export type ListedGroup = { name: string; prefix: string; events?: string[]; timeout: number; tries: number };
+/** A group and its settings, as `createGroup` takes them. It has a `query` only if `prefix` and `events` can't express its filter. */
+export type ListedGroup = { name: string; prefix: string; events?: string[]; query?: Query; timeout: number; tries: number };
 
 export async function groupsOf(ask: Ask): Promise<ListedGroup[]> {
-  type Reply = { group: Buffer; prefix: Buffer; events: Buffer[] | null; timeout_ms: number; tries: number };
+  type Reply = { group: Buffer; prefix: Buffer; events: Buffer[] | null; filter?: Buffer[]; timeout_ms: number; tries: number };
   return (await ask<Reply[]>('EGROUP', 'LIST')).map((g) => ({
     name: g.group.toString(),
-    prefix: g.prefix.toString(),
-    ...(g.events && { events: g.events.map(String) }),
+    prefix: g.filter ? '' : g.prefix.toString(),
+    ...(g.filter ? { query: queryOf(g.filter.map(String)) } : g.events && { events: g.events.map(String) }),
     timeout: g.timeout_ms,
     tries: g.tries,
   }));
+}
+
+/** The reverse of `filterOf`. */
+function queryOf(words: string[]): Query {
+  const prefixes: string[] = [];
+  const items: { names: string[]; tags: string[] }[] = [{ names: [], tags: [] }];
+  while (words.length > 0) {
+    const keyword = words.shift();
+    const { names, tags } = items.at(-1)!;
+    if (keyword === 'OR') items.push({ names: [], tags: [] });
+    else if (keyword === 'EVENTS') names.push(...words.shift()!.match(/(?:,,|[^,])+/g)!.map((name) => name.replaceAll(',,', ',')));
+    else (keyword === 'PREFIX' ? prefixes : tags).push(words.shift()!);
+  }
+  return { prefixes, items: items.filter(({ names, tags }) => names.length + tags.length > 0) };
+}
+
+export async function consumersOf(ask: Ask, group: string): Promise<GroupConsumer[]> {
+  const listed = await ask<{ consumer: Buffer; pending: number; idle_ms: number }[]>('EGROUP', 'CONSUMERS', group);
+  return listed.map((c) => ({ name: c.consumer.toString(), pending: c.pending, idle: c.idle_ms }));
 }
 
 export async function positionOf(ask: Ask, group: string): Promise<string> {
@@ -91,14 +130,28 @@ export async function stateOf(ask: Ask, group: string): Promise<GroupState> {
   return { lag, behind: lag_ms, pending, delayed, parked, ...(missed !== undefined && { missed }) };
 }
 
+type Listed = Dealt & { cause?: Buffer | string | null; reason?: Buffer | null };
+
+async function* listOf<Row>(ask: Ask, subcommand: string, group: string): AsyncGenerator<Row> {
+  for (let page = { has_more: true, next: 0, events: [] as Row[] }; page.has_more; ) {
+    page = await ask<typeof page>('EGROUP', subcommand, group, 'FROM', page.next);
+    yield* page.events;
+  }
+}
+
+function withFailure<E extends Events>(e: Listed): Parked<E> {
+  const [receipt, cause, reason] = [e.receipt, e.cause, e.reason].map((text) => text?.toString() ?? '');
+  return Object.assign(jobOf<E>(e), { receipt, cause, reason }) as Parked<E>;
+}
+
 export async function* parkedOf<E extends Events>(ask: Ask, group: string): AsyncGenerator<Parked<E>> {
-  type Listed = Dealt & { cause?: Buffer | string | null; reason?: Buffer | null };
-  for (let page = { has_more: true, next: 0, events: [] as Listed[] }; page.has_more; ) {
-    page = await ask<typeof page>('EGROUP', 'PARKED', group, 'FROM', page.next);
-    for (const e of page.events) {
-      const [receipt, cause, reason] = [e.receipt, e.cause, e.reason].map((text) => text?.toString() ?? '');
-      yield Object.assign(jobOf<E>(e), { receipt, cause, reason }) as Parked<E>;
-    }
+  for await (const e of listOf<Listed>(ask, 'PARKED', group)) yield withFailure<E>(e);
+}
+
+export async function* pendingOf<E extends Events>(ask: Ask, group: string): AsyncGenerator<PendingEvent<E>> {
+  for await (const e of listOf<Listed & { state: Buffer; consumer: Buffer | null; due_ms: number }>(ask, 'PENDING', group)) {
+    const state = e.state.toString() as PendingEvent['state'];
+    yield Object.assign(withFailure<E>(e), { state, consumer: e.consumer?.toString() ?? '', due: e.due_ms });
   }
 }
 

@@ -7,7 +7,7 @@ export { CertificateRefused, Matched, SierraError, Unknown, WrongVersion } from 
 export type { Event, Events, Expected, Keyed, New, Options } from './event.js';
 export { LATEST } from './follow.js';
 export { ERASED, type Deletion, type Erased, type Trim, type Trimmed } from './forget.js';
-export type { Group, GroupState, Job, Leased, ListedGroup, Parked } from './groups.js';
+export type { Group, GroupChanges, GroupConsumer, GroupState, Job, Leased, ListedGroup, Parked, PendingEvent } from './groups.js';
 export { Park, type Working } from './worker.js';
 export { idFrom } from './id-from.js';
 export type { Login } from './link.js';
@@ -17,4 +17,4 @@ export type { Query, QueryItem } from './query.js';
 export type { DryRun, Duration, Limits, Policy, Retention, Rule, Target } from './retention.js';
 export type { Filter } from './selection.js';
 export type { Appended } from './transaction.js';
-export { reached, since } from './position.js';
+export { reached, refilter, since } from './position.js';

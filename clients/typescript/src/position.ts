@@ -30,6 +30,16 @@ export function reached(reader: string | undefined, wanted: string): boolean {
   return have.places.every((place, bucket) => place >= want.places[bucket]!);
 }
 
+/**
+ * A position from which a reader or a new group with any filter can continue. The events before it stay behind it, even if
+ * the new filter matches them. No server is asked.
+ */
+export function refilter(position: string | undefined): string {
+  if (!position?.startsWith('A')) return position ?? '';
+  parse(position);
+  return unfiltered(position);
+}
+
 /** The position of a filtered read, as a read of the same partitions without the filter takes it. */
 export function unfiltered(position: string): string {
   const b = Buffer.from(position, 'base64url');

@@ -5,7 +5,7 @@ import { join } from 'node:path';
 import { test } from 'node:test';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { createClient } from 'redis';
-import { Cache, LATEST, Matched, reached, SierraDB, since, WrongVersion, type Event, type Expected, type Options, type Query, type Retention, type Target } from 'sierradb';
+import { Cache, LATEST, Matched, reached, refilter, SierraDB, since, WrongVersion, type Event, type Expected, type Options, type Query, type Retention, type Target } from 'sierradb';
 import { valueOf } from '../src/values.js';
 import { folder, list, Server, tool, wire } from './server.js';
 
@@ -51,6 +51,7 @@ type Step = {
   max_age?: number;
   max_length?: number;
   tries?: number;
+  delay?: number;
   transactions?: number;
   strict?: boolean;
   on_lost?: string[];
@@ -273,7 +274,25 @@ async function runInGroup(db: SierraDB, { url, kept }: Run, { do: what, ...step 
       return node.destroy();
     }
     case 'create_group':
-      return db.createGroup('g', { tries: 1, timeout: 3_600_000 });
+      return db.createGroup('g', { ...(step.query && { query: step.query }), from: kept.get(step.after ?? 'start')!, tries: step.tries ?? 1, timeout: 3_600_000 });
+    case 'group_query': {
+      const { prefixes, items } = (await db.groups())[0]!.query!;
+      return [prefixes!.join('+'), ...items!.map(({ names, tags }) => `${names!.join('+')}/${tags!.join('+')}`)];
+    }
+    case 'update_filter':
+      return db.updateGroup('g', { query: step.query });
+    case 'refilter':
+      return void kept.set(step.keep, refilter(kept.get(step.after)));
+    case 'consumers':
+      return (await db.groupConsumers('g')).map((c) => [c.name, c.pending, Math.round(c.idle / 3_600_000)].join('/'));
+    case 'pending':
+      return (await list(db.pending('g')))
+        .map((e) => [e.version, e.state, e.consumer, Math.round(e.due / 3_600_000), e.tries, e.cause, e.reason.replace('Error: ', '')].join('/'));
+    case 'retry': {
+      if (!step.versions && !step.receipts) return db.retryAll('g');
+      const events = (await list(db.pending('g'))).filter((e) => step.versions?.includes(e.version));
+      return db.retryEvents('g', ...(step.receipts ?? events.map((e) => e.receipt)));
+    }
     case 'update_group':
       return db.updateGroup('g', { tries: step.tries });
     case 'drop_group':
@@ -286,7 +305,7 @@ async function runInGroup(db: SierraDB, { url, kept }: Run, { do: what, ...step 
       await db.work('g', (job) => {
         if (versions.push(job.version) === step.count) enough.abort();
         if (what === 'fail') throw new Error(job.name);
-      }, { signal: enough.signal, onError: () => {} });
+      }, { signal: enough.signal, delay: step.delay ?? 1000, onError: () => {} });
       return versions;
     }
     case 'parked':
@@ -309,7 +328,7 @@ async function runInGroup(db: SierraDB, { url, kept }: Run, { do: what, ...step 
 const known = ['do', 'gives', 'fails', 'current', 'event', 'events', 'stream', 'from', 'backwards', 'id',
   'prefix', 'names', 'thousands', 'partition', 'after', 'keep', 'count', 'versions', 'receipts',
   'key', 'query', 'rivals', 'last', 'cache', 'snapshot', 'lost', 'next', 'sequence', 'stop', 'limit', 'words',
-  'streams', 'since', 'meanwhile', 'reader', 'wanted', 'max_age', 'max_length', 'tries', 'transactions', 'strict', 'on_lost'];
+  'streams', 'since', 'meanwhile', 'reader', 'wanted', 'max_age', 'max_length', 'tries', 'delay', 'transactions', 'strict', 'on_lost'];
 
 /** Compares the outcome of a step with what the case says. */
 async function check(step: Step, outcome: Promise<unknown>): Promise<void> {

@@ -51,7 +51,8 @@ test('a query with a wrong shape is refused, and does not match everything', asy
   }
   await assert.rejects(db.appendUnless('{s}', seats, take, { start: 3 } as never), TypeError);
   await assert.rejects(list(db.follow('', { tags: ['seat'] } as never)), /it is called query/);
-  await assert.rejects(db.createGroup('g', { query: seats } as never), TypeError);
+  await assert.rejects(db.createGroup('g', { tags: ['seat'] } as never), /in its query/);
+  await assert.rejects(db.updateGroup('g', { tags: ['seat'], tries: 3 } as never), /in its query/);
   assert.equal(await db.version('{s}log'), undefined);
 });
 

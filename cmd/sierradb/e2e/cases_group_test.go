@@ -21,7 +21,52 @@ func (s *caseStep) runInGroup(t *testing.T, db *client.Client) (any, error) {
 		_, err := db.Do(ctx, "ECLUSTER", "UPGRADE")
 		return nil, err
 	case "create_group":
-		return nil, db.CreateGroup(ctx, client.Group{Name: "g", Tries: 1, Timeout: time.Hour})
+		g := client.Group{Name: "g", Tries: max(s.Tries, 1), Timeout: time.Hour, From: s.kept[s.After]}
+		if s.Query != nil {
+			g.Query = *s.Query
+		}
+		return nil, db.CreateGroup(ctx, g)
+	case "group_query":
+		groups, err := db.Groups(ctx)
+		if err != nil {
+			return nil, err
+		}
+		lines := []string{strings.Join(groups[0].Query.Prefixes, "+")}
+		for _, item := range groups[0].Query.Items {
+			lines = append(lines, strings.Join(item.Names, "+")+"/"+strings.Join(item.Tags, "+"))
+		}
+		return lines, nil
+	case "update_filter":
+		return nil, db.UpdateGroupFilter(ctx, "g", *s.Query)
+	case "refilter":
+		var err error
+		s.kept[s.Keep], err = client.Refilter(s.kept[s.After])
+		return nil, err
+	case "pending":
+		events, err := list(db.Pending(ctx, "g"))
+		lines := []string{}
+		for _, e := range events {
+			lines = append(lines, fmt.Sprintf("%d/%s/%s/%.0f/%d/%s/%s", e.Version, e.State, e.Consumer, e.Due.Hours(),
+				e.Tries, e.Cause, e.Reason))
+		}
+		return lines, err
+	case "retry":
+		if s.Versions == nil && s.Receipts == nil {
+			return db.RetryAll(ctx, "g")
+		}
+		for _, e := range collect(t, db.Pending(ctx, "g")) {
+			if slices.Contains(s.Versions, e.Version) {
+				s.Receipts = append(s.Receipts, e.Receipt)
+			}
+		}
+		return db.RetryEvents(ctx, "g", s.Receipts...)
+	case "consumers":
+		consumers, err := db.GroupConsumers(ctx, "g")
+		lines := []string{}
+		for _, c := range consumers {
+			lines = append(lines, fmt.Sprintf("%s/%d/%.0f", c.Name, c.Pending, c.Idle.Hours()))
+		}
+		return lines, err
 	case "groups":
 		groups, err := db.Groups(ctx)
 		lines := []string{}
@@ -40,7 +85,8 @@ func (s *caseStep) runInGroup(t *testing.T, db *client.Client) (any, error) {
 		return nil, err
 	case "work", "fail":
 		var versions []uint64
-		err := db.Work(ctx, client.Worker{Group: "g", Handle: func(_ context.Context, j client.Job) error {
+		delay := time.Duration(s.Delay) * time.Millisecond
+		err := db.Work(ctx, client.Worker{Group: "g", Delay: delay, Handle: func(_ context.Context, j client.Job) error {
 			versions = append(versions, j.Version)
 			if len(versions) == s.Count {
 				stop()

@@ -100,7 +100,7 @@ type caseStep struct {
 	Reader, Wanted string
 	MaxAge         int64  `json:"max_age"`
 	MaxLength      uint64 `json:"max_length"`
-	Tries          int
+	Tries, Delay   int
 	Transactions   int
 	Strict         *bool
 	OnLost         []string `json:"on_lost"`

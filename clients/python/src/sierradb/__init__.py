@@ -34,10 +34,10 @@ from ._events import (
     WrongVersion,
 )
 from ._forget import ERASED, Deletion, Erased, Trimmed
-from ._groups import Group, GroupState, Job, Park
+from ._groups import Group, GroupConsumer, GroupState, Job, Park, PendingEvent
 from ._id_from import id_from
 from ._pages import Page, offers_packed
-from ._positions import reached, since
+from ._positions import reached, refilter, since
 from ._query import Query, QueryItem, narrowing
 from ._retention import Policy, PolicyEffect, Rule
 from ._selection import select
@@ -61,12 +61,14 @@ __all__ = [
     "Expected",
     "Found",
     "Group",
+    "GroupConsumer",
     "GroupState",
     "Job",
     "Matched",
     "New",
     "Page",
     "Park",
+    "PendingEvent",
     "Policy",
     "PolicyEffect",
     "Query",
@@ -81,6 +83,7 @@ __all__ = [
     "WrongVersion",
     "id_from",
     "reached",
+    "refilter",
     "since",
 ]
 
@@ -420,18 +423,31 @@ class SierraDB:
         *,
         prefix: str = "",
         events: Iterable[str] | None = None,
+        query: Query | None = None,
         start: str | None = None,
         timeout: Duration = 30,
         tries: int = 5,
         strict: bool | None = None,
     ) -> None:
         """Makes a group that wants the events behind the position `start`, unless it exists with the same settings. A
-        worker may be silent about its events for `timeout` seconds. After `tries` an event is parked."""
-        next(self._drive(_groups.create(self._commands, group, prefix, events, start, timeout, tries, strict)))
+        worker may be silent about its events for `timeout` seconds. After `tries` an event is parked. A `query` takes
+        the place of `prefix` and `events`."""
+        next(self._drive(_groups.create(self._commands, group, prefix, events, query, start, timeout, tries, strict)))
 
-    def update_group(self, group: str, *, timeout: Duration | None = None, tries: int | None = None) -> None:
-        """Changes settings of a group, which keeps its progress."""
-        next(self._drive(_groups.update(self._commands, group, timeout, tries)))
+    def update_group(
+        self,
+        group: str,
+        *,
+        events: Iterable[str] | None = None,
+        query: Query | None = None,
+        timeout: Duration | None = None,
+        tries: int | None = None,
+        strict: bool | None = None,
+    ) -> None:
+        """Changes settings of a group, which keeps its progress. `events`, or the items of `query`, replace all names
+        and tags of its filter, and select all events that are stored after the call has returned. `Query()` selects
+        every event of the group's streams. The prefixes of a group can't change, so the query must have none."""
+        next(self._drive(_groups.update(self._commands, group, events, query, timeout, tries, strict)))
 
     def work(
         self,
@@ -493,8 +509,8 @@ class SierraDB:
         return groups
 
     def group_position(self, group: str) -> str:
-        """A position up to which a group has done or parked all events. Another group or `follow` with the same prefix
-        and events can begin there."""
+        """A position up to which a group has done or parked all events. Another group or `follow` with the same filter
+        can begin there, and one with another filter after `refilter`."""
         at: str = next(self._drive(_groups.position(self._commands, group)))
         return at
 
@@ -502,6 +518,25 @@ class SierraDB:
         """How far a group is."""
         state: GroupState = next(self._drive(_groups.state(self._commands, group)))
         return state
+
+    def group_consumers(self, group: str) -> list[GroupConsumer]:
+        """The workers that hold events of a group, or have asked for some in the last 30 seconds."""
+        consumers: list[GroupConsumer] = next(self._drive(_groups.consumers(self._commands, group)))
+        return consumers
+
+    def pending(self, group: str) -> Iterator[PendingEvent]:
+        """The events that a group waits for. In a busy group, some may be skipped or repeated."""
+        return self._drive(_groups.pending(self._commands, group))
+
+    def retry_all(self, group: str) -> int:
+        """Ends the delays of all events of a group, and returns how many they are. The events keep their tries."""
+        count: int = next(self._drive(_groups.order(self._commands, "RETRY", group, "ALL")))
+        return count
+
+    def retry_events(self, group: str, *receipts: str) -> int:
+        """`retry_all` for the delayed events with some receipts. Without receipts it does nothing."""
+        count: int = next(self._drive(_groups.unpark(self._commands, "RETRY", group, receipts)))
+        return count
 
     def parked(self, group: str) -> Iterator[Job]:
         """The events that a group has given up."""

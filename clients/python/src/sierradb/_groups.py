@@ -1,8 +1,9 @@
 """The commands of groups. They are generators like those of `_core`."""
 
 import math
+import re
 import time
-from collections.abc import Iterable, Sequence
+from collections.abc import Callable, Iterable, Sequence
 from dataclasses import dataclass, fields
 from functools import cached_property
 from typing import Any
@@ -10,7 +11,7 @@ from typing import Any
 from ._core import Commands, Give, Steps
 from ._events import Duration, Event, SierraError, event, seconds
 from ._positions import check_since
-from ._query import narrowing
+from ._query import Query, QueryItem, narrowing
 
 
 @dataclass
@@ -41,6 +42,25 @@ class Job(Event):
 
 
 @dataclass(frozen=True)
+class PendingEvent(Job):
+    """The first event of a stream that is "leased" to the worker `consumer`, or "delayed", for `due` more seconds.
+    `cause` and `reason` are those of its last failure, and `receipt` names it for `retry_events`."""
+
+    state: str = ""
+    consumer: str = ""
+    due: float = 0
+
+
+@dataclass(frozen=True)
+class GroupConsumer:
+    """A worker that holds `pending` events, and has sent its last request `idle` seconds ago."""
+
+    name: str
+    pending: int
+    idle: float
+
+
+@dataclass(frozen=True)
 class GroupState:
     """`lag` counts the events that are neither done nor parked, and the oldest was stored `behind` seconds ago.
     Workers have `pending` of them, and `delayed` wait for their next try. `missed` events were trimmed or expired
@@ -56,13 +76,15 @@ class GroupState:
 
 @dataclass(frozen=True)
 class Group:
-    """A group and its settings, as `create_group` takes them."""
+    """A group and its settings, as `create_group` takes them. It has a `query` only if `prefix` and `events` can't
+    express its filter."""
 
     name: str
     prefix: str
     events: list[str] | None
     timeout: float  # seconds
     tries: int
+    query: Query | None = None
 
 
 class Park(Exception):
@@ -74,6 +96,7 @@ def create(
     group: str,
     prefix: str,
     events: Iterable[str] | None,
+    query: Query | None,
     start: str | None,
     timeout: Duration,
     tries: int,
@@ -81,14 +104,26 @@ def create(
 ) -> Steps:
     if start and not isinstance(start, str | bytes):
         raise TypeError(f"start is a {type(start).__name__}, expected a position, LATEST or since(time)")
-    only = narrowing(commands.strictness, None, prefix, events, None, strict)
+    only = narrowing(commands.strictness, None, prefix, events, query, strict)
     check_since(commands.strictness, start, strict)
     settings = ["FROM", *(start or "0").split(), *_timeout(commands, timeout, strict), "TRIES", tries]
     yield Give((yield from commands.ask(["EGROUP", "CREATE", group, *only, *settings])))
 
 
-def update(commands: Commands, group: str, timeout: Duration | None, tries: int | None) -> Steps:
-    settings: list[Any] = [] if timeout is None else _timeout(commands, timeout, None)
+def update(
+    commands: Commands,
+    group: str,
+    events: Iterable[str] | None,
+    query: Query | None,
+    timeout: Duration | None,
+    tries: int | None,
+    strict: bool | None,
+) -> Steps:
+    settings: list[Any] = narrowing(commands.strictness, None, "", events, query, strict)
+    if query is not None and not query.items:
+        settings.append("ALLEVENTS")
+    if timeout is not None:
+        settings += _timeout(commands, timeout, strict)
     if tries is not None:
         settings += ["TRIES", tries]
     yield Give((yield from commands.ask(["EGROUP", "UPDATE", group, *settings])))
@@ -103,10 +138,34 @@ def _timeout(commands: Commands, timeout: Duration, strict: bool | None) -> list
 
 def groups(commands: Commands) -> Steps:
     def group(g: dict[bytes, Any]) -> Group:
+        name, timeout = g[b"group"].decode(), g[b"timeout_ms"] / 1000
+        if b"filter" in g:
+            return Group(name, "", None, timeout, g[b"tries"], _query([word.decode() for word in g[b"filter"]]))
         events = g[b"events"] and [name.decode() for name in g[b"events"]]
-        return Group(g[b"group"].decode(), g[b"prefix"].decode(), events, g[b"timeout_ms"] / 1000, g[b"tries"])
+        return Group(name, g[b"prefix"].decode(), events, timeout, g[b"tries"])
 
     yield Give([group(g) for g in (yield from commands.ask(["EGROUP", "LIST"]))])
+
+
+def _query(words: list[str]) -> Query:
+    """The reverse of `filter_of`."""
+    prefixes: list[str] = []
+    items: list[tuple[list[str], list[str]]] = [([], [])]
+    rest = iter(words)
+    for keyword in rest:
+        names, tags = items[-1]
+        if keyword == "OR":
+            items.append(([], []))
+        elif keyword == "EVENTS":
+            names += [name.replace(",,", ",") for name in re.findall("(?:,,|[^,])+", next(rest))]
+        else:
+            (prefixes if keyword == "PREFIX" else tags).append(next(rest))
+    return Query([QueryItem(names, tags) for names, tags in items if names or tags], prefixes)
+
+
+def consumers(commands: Commands, group: str) -> Steps:
+    listed = yield from commands.ask(["EGROUP", "CONSUMERS", group])
+    yield Give([GroupConsumer(c[b"consumer"].decode(), c[b"pending"], c[b"idle_ms"] / 1000) for c in listed])
 
 
 def position(commands: Commands, group: str) -> Steps:
@@ -141,11 +200,26 @@ def state(commands: Commands, group: str) -> Steps:
 
 
 def parked(commands: Commands, group: str) -> Steps:
+    return _listed(commands, "PARKED", group, job)
+
+
+def pending(commands: Commands, group: str) -> Steps:
+    return _listed(commands, "PENDING", group, _pending_event)
+
+
+def _pending_event(e: dict[bytes, Any]) -> PendingEvent:
+    read = job(e)
+    common = {f.name: getattr(read, f.name) for f in fields(read)}
+    consumer = (e[b"consumer"] or b"").decode()
+    return PendingEvent(**common, state=e[b"state"].decode(), consumer=consumer, due=e[b"due_ms"] / 1000)
+
+
+def _listed(commands: Commands, subcommand: str, group: str, decode: Callable[[dict[bytes, Any]], Job]) -> Steps:
     at, more = 0, True
     while more:
-        page = yield from commands.ask(["EGROUP", "PARKED", group, "FROM", at])
+        page = yield from commands.ask(["EGROUP", subcommand, group, "FROM", at])
         for e in page[b"events"]:
-            yield Give(job(e))
+            yield Give(decode(e))
         at, more = page[b"next"], page[b"has_more"]
 
 

@@ -42,6 +42,15 @@ def reached(reader: str | bytes | None, wanted: str | bytes) -> bool:
     return all(a >= b for a, b in zip(have.places, want.places, strict=True))
 
 
+def refilter(position: str | bytes | None) -> str:
+    """A position from which a reader or a new group with any filter can continue. The events before it stay behind it,
+    even if the new filter matches them. No server is asked."""
+    text = position.decode() if isinstance(position, bytes) else position or ""
+    if text.startswith("A"):
+        _parse(text)
+    return unfiltered(text)
+
+
 def unfiltered(position: str) -> str:
     """The position of a filtered read, as a read of the same partitions without the filter takes it."""
     if not position.startswith("A"):

@@ -19,7 +19,7 @@ from ._cluster import Cluster
 from ._decide import AsyncDecider, Found
 from ._events import Appended, Closed, Duration, Event, Expected, Key, New, Stream, Time
 from ._forget import Deletion, Erased, Trimmed
-from ._groups import Group, GroupState, Job
+from ._groups import Group, GroupConsumer, GroupState, Job, PendingEvent
 from ._pages import Page, offers_packed
 from ._query import Query, narrowing
 from ._retention import Policy, PolicyEffect, Rule
@@ -302,21 +302,26 @@ class SierraDB:
         *,
         prefix: str = "",
         events: Iterable[str] | None = None,
+        query: Query | None = None,
         start: str | None = None,
         timeout: Duration = 30,  # noqa: ASYNC109 (it is that of the group, not of this call)
         tries: int = 5,
         strict: bool | None = None,
     ) -> None:
-        await anext(self._drive(_groups.create(self._commands, group, prefix, events, start, timeout, tries, strict)))
+        steps = _groups.create(self._commands, group, prefix, events, query, start, timeout, tries, strict)
+        await anext(self._drive(steps))
 
     async def update_group(
         self,
         group: str,
         *,
+        events: Iterable[str] | None = None,
+        query: Query | None = None,
         timeout: Duration | None = None,  # noqa: ASYNC109 (it is that of the group, not of this call)
         tries: int | None = None,
+        strict: bool | None = None,
     ) -> None:
-        await anext(self._drive(_groups.update(self._commands, group, timeout, tries)))
+        await anext(self._drive(_groups.update(self._commands, group, events, query, timeout, tries, strict)))
 
     async def work(
         self,
@@ -388,6 +393,21 @@ class SierraDB:
     async def group_state(self, group: str) -> GroupState:
         state: GroupState = await anext(self._drive(_groups.state(self._commands, group)))
         return state
+
+    async def group_consumers(self, group: str) -> list[GroupConsumer]:
+        consumers: list[GroupConsumer] = await anext(self._drive(_groups.consumers(self._commands, group)))
+        return consumers
+
+    def pending(self, group: str) -> AsyncIterator[PendingEvent]:
+        return self._drive(_groups.pending(self._commands, group))
+
+    async def retry_all(self, group: str) -> int:
+        count: int = await anext(self._drive(_groups.order(self._commands, "RETRY", group, "ALL")))
+        return count
+
+    async def retry_events(self, group: str, *receipts: str) -> int:
+        count: int = await anext(self._drive(_groups.unpark(self._commands, "RETRY", group, receipts)))
+        return count
 
     def parked(self, group: str) -> AsyncIterator[Job]:
         return self._drive(_groups.parked(self._commands, group))

@@ -2,11 +2,14 @@ package sierradb.client;
 
 import java.time.Duration;
 import java.util.Collections;
+import java.util.Iterator;
 import java.util.List;
 import java.util.Map;
 import java.util.Objects;
 import java.util.TreeMap;
 import java.util.function.Consumer;
+import java.util.function.Function;
+import java.util.regex.Pattern;
 import java.util.stream.Stream;
 
 /**
@@ -15,6 +18,7 @@ import java.util.stream.Stream;
  */
 public final class Group {
     private static final int RECEIPTS_MAX = 10_000;
+    private static final Pattern NAME_IN_LIST = Pattern.compile("(?:,,|[^,])++");
 
     private final Pool pool;
     private final Consumer<Loop> starter;
@@ -54,6 +58,45 @@ public final class Group {
         return this;
     }
 
+    /**
+     * Like {@link #create(GroupSettings, Position)}, for the events that match a query, which may have tags, several
+     * items and several prefixes. The settings must have neither a prefix nor names.
+     */
+    public Group create(Query query, GroupSettings settings, Position from) {
+        if (!settings.prefix().isEmpty() || !settings.names().isEmpty()) {
+            throw SierraException.invalid("a query goes with neither a prefix nor names in the settings: put them into "
+                    + "the query");
+        }
+        from.check(pool.mistakes());
+        pool.mistakes().checkLease("timeout", settings.timeout());
+        query.mistake().ifPresent(pool.mistakes()::warn);
+        pool.call(command("CREATE").add(query.words())
+                .add("FROM", from.words(), "TIMEOUT", settings.timeout().toMillis(), "TRIES", settings.tries()));
+        return this;
+    }
+
+    /** Returns the whole filter of the group. */
+    public Query query() {
+        Reply state = pool.call(command("STATE"));
+        return state.get("filter").optional(words -> queryOf(words.list(Reply::text))).orElseGet(() -> {
+            GroupSettings simple = GroupSettings.of(state);
+            return new Query(simple.prefix().isEmpty() ? List.of() : List.of(simple.prefix()),
+                    simple.names().isEmpty() ? List.of() : List.of(new Query.Item(simple.names(), List.of())));
+        });
+    }
+
+    /**
+     * Replaces all names and tags of the group by the items of a query; {@link Query#all()} selects every event of the
+     * group's streams. The group keeps its progress, and the new filter selects all events that are stored after the
+     * call has returned.
+     *
+     * @throws SierraException {@code SYNTAX} if the query has prefixes, because those of a group can't change
+     */
+    public void updateFilter(Query query) {
+        query.mistake().ifPresent(pool.mistakes()::warn);
+        pool.call(command("UPDATE").add(query.equals(Query.all()) ? List.of("ALLEVENTS") : query.words()));
+    }
+
     /** Changes the timeout and the number of tries. The group keeps its progress. */
     public void update(Duration timeout, int tries) {
         pool.mistakes().checkLease("timeout", timeout);
@@ -88,19 +131,43 @@ public final class Group {
         return GroupState.of(pool.call(command("STATE")));
     }
 
+    /** Returns the workers that hold events, or have asked for some in the last 30 seconds. */
+    public List<GroupConsumer> consumers() {
+        return pool.call(command("CONSUMERS")).list(GroupConsumer::of);
+    }
+
+    /** Returns the events that the group waits for. In a busy group, some may be skipped or repeated. */
+    public Stream<PendingEvent> pending() {
+        return listed("PENDING", PendingEvent::of);
+    }
+
+    /** Ends the delays of the events with some receipts, and returns their number. They keep their tries. */
+    public long retry(List<String> receipts) {
+        return unpark("RETRY", receipts);
+    }
+
+    /** Ends the delays of all events, and returns their number. They keep their tries. */
+    public long retryAll() {
+        return pool.call(command("RETRY").add("ALL")).number();
+    }
+
     /** Returns the parked events, which are read as the stream is consumed. */
     public Stream<ParkedEvent> parked() {
-        return new Paged<ParkedEvent>() {
+        return listed("PARKED", ParkedEvent::of);
+    }
+
+    private <T> Stream<T> listed(String subcommand, Function<Reply, T> decoder) {
+        return new Paged<T>() {
             private String next = "0";
 
             @Override
-            List<ParkedEvent> read() {
-                Reply page = pool.call(command("PARKED").add("FROM", next));
+            List<T> read() {
+                Reply page = pool.call(command(subcommand).add("FROM", next));
                 next = page.get("next").toString();
                 if (!page.get("has_more").isTrue()) {
                     end();
                 }
-                return page.get("events").list(ParkedEvent::of);
+                return page.get("events").list(decoder);
             }
         }.stream();
     }
@@ -135,6 +202,24 @@ public final class Group {
         pool.call(new Command("EGROUP", "LIST")).list()
                 .forEach(g -> groups.put(g.get("group").text(), GroupSettings.of(g)));
         return Collections.unmodifiableMap(groups);
+    }
+
+    /** The reverse of {@link Query#words}. */
+    private static Query queryOf(List<String> words) {
+        Query query = Query.all();
+        for (Iterator<String> rest = words.iterator(); rest.hasNext();) {
+            query = switch (rest.next()) {
+                case "OR" -> query.or();
+                case "PREFIX" -> query.prefixes(rest.next());
+                case "TAG" -> query.tags(rest.next());
+                default -> {
+                    List<String> names = NAME_IN_LIST.matcher(rest.next()).results()
+                            .map(name -> name.group().replace(",,", ",")).toList();
+                    yield query.names(names.get(0), names.stream().skip(1).toArray(String[]::new));
+                }
+            };
+        }
+        return query;
     }
 
     /** Sends nothing that a node would take for all events: neither an empty list nor the word ALL. */

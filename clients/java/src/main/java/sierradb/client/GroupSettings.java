@@ -5,7 +5,8 @@ import java.time.Duration;
 import java.util.List;
 
 /**
- * The settings of a consumer group.
+ * The settings of a consumer group. Of a group with tags, several items or several prefixes, they show only the first
+ * prefix and the names of the first item: {@link Group#query} returns its whole filter.
  *
  * @param prefix the group gets only streams whose ids begin with this
  * @param names the group gets only events with one of these names; an empty list excludes none
@@ -27,7 +28,7 @@ public record GroupSettings(String prefix, List<String> names, Duration timeout,
         return new GroupSettings("", List.of(), Duration.ofSeconds(30), 5);
     }
 
-    /** Sets the prefix. A group has only one, so a call that replaces another logs a warning. */
+    /** Sets the prefix. The settings have only one, so a call that replaces another logs a warning. */
     public GroupSettings prefix(String streamPrefix) {
         if (!prefix.isEmpty() && !streamPrefix.isEmpty() && !prefix.equals(streamPrefix)) {
             MISTAKES.warn("a second call of GroupSettings.prefix replaces the first; create a group for each prefix. "

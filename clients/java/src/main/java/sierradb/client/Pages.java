@@ -143,7 +143,7 @@ public final class Pages implements Iterable<Page>, AutoCloseable {
             return new Call(pool, read.get(), kind).run();
         } catch (SierraException e) {
             selection = selection.withoutPrefixes().filter(older -> e.is(SierraException.SYNTAX)).orElseThrow(() -> e);
-            position = position.isExact() ? new Position(Places.unfiltered(position.toString())) : position;
+            position = position.refilter();
             return new Call(pool, read.get(), kind).run();
         }
     }

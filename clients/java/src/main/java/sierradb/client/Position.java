@@ -64,6 +64,14 @@ public final class Position {
         return Deadline.after(timeout).poll(() -> parse(checkpoint.get()).reached(this), done -> done, POLL_MAX_MILLIS);
     }
 
+    /**
+     * Returns this position for a reader or a new group with any filter. The events before it stay behind it, even if
+     * the new filter matches them. No node is asked.
+     */
+    public Position refilter() {
+        return isExact() ? new Position(Places.unfiltered(text)) : this;
+    }
+
     /** Returns whether a node has returned this position. */
     boolean isExact() {
         return text.startsWith("A");

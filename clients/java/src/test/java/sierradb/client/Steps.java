@@ -120,13 +120,21 @@ final class Steps implements AutoCloseable {
             case "dry_run" -> describe(db.dryRun(Arguments.policy(s)));
             case "policies" -> db.policies().stream().map(Steps::describe).toList();
             case "rules" -> rules();
-            case "create_group" -> nothing(() -> group.create(GroupSettings.defaults().tries(1).timeout(HOUR)));
+            case "create_group" -> nothing(() -> createGroup(group, s));
+            case "group_query" -> describe(group.query());
+            case "update_filter" -> nothing(() -> group.updateFilter(Arguments.query(s)));
+            case "refilter" -> nothing(() -> kept.put(s.text("keep"), position(s, "after").refilter()));
+            case "consumers" ->
+                    group.consumers().stream().map(c -> join(c.name(), c.pending(), hours(c.idle()))).toList();
+            case "pending" -> group.pending().map(p -> join(p.event().version(), p.state(), p.consumer(),
+                    hours(p.due()), p.tries(), p.cause(), p.reason().replaceFirst("^IOException: ", ""))).toList();
+            case "retry" -> retry(group, s);
             case "update_group" -> nothing(() -> group.update(HOUR, (int) s.number("tries")));
             case "drop_group" -> nothing(group::drop);
             case "groups" -> db.groups().entrySet().stream().map(g -> describe(g.getKey(), g.getValue())).toList();
             case "group_position" -> nothing(() -> kept.put(s.text("keep"), group.state().position().orElseThrow()));
             case "group_state" -> describe(group.state());
-            case "work", "fail" -> work(s.number("count"), s.text("do").equals("fail"));
+            case "work", "fail" -> work(s.number("count"), s.text("do").equals("fail"), s.number("delay", 1000));
             case "parked" -> group.parked().map(p -> join(p.event().version(), p.tries(), p.cause(),
                     p.reason().replaceFirst("^IOException: ", ""))).toList();
             case "replay" -> s.has("versions") || s.has("receipts") ? group.replay(receipts(s)) : group.replayAll();
@@ -301,10 +309,32 @@ final class Steps implements AutoCloseable {
         }
     }
 
-    private List<Long> work(long count, boolean failing) throws Exception {
+    private void createGroup(Group group, Fields s) {
+        GroupSettings settings = GroupSettings.defaults().tries((int) s.number("tries", 1)).timeout(HOUR);
+        if (s.has("query")) {
+            group.create(Arguments.query(s), settings, s.has("after") ? position(s, "after") : Position.START);
+        } else {
+            group.create(settings);
+        }
+    }
+
+    private static long retry(Group group, Fields s) {
+        if (!s.has("versions")) {
+            return s.has("receipts") ? group.retry(s.texts("receipts")) : group.retryAll();
+        }
+        List<Long> versions = s.numbers("versions");
+        return group.retry(group.pending().filter(p -> versions.contains(p.event().version()))
+                .map(PendingEvent::receipt).toList());
+    }
+
+    private static long hours(Duration time) {
+        return time.plusMinutes(30).toHours();
+    }
+
+    private List<Long> work(long count, boolean failing, long delay) throws Exception {
         List<Long> versions = new ArrayList<>();
         CompletableFuture<Worker> worker = new CompletableFuture<>();
-        worker.complete(db.group("g").work(job -> {
+        worker.complete(db.group("g").work(WorkerOptions.defaults().delay(Duration.ofMillis(delay)), job -> {
             versions.add(job.event().version());
             if (versions.size() == count) {
                 worker.join().close();
@@ -332,6 +362,11 @@ final class Steps implements AutoCloseable {
             kept.put(s.text("keep"), position.apply(result));
         }
         return result;
+    }
+
+    private static List<String> describe(Query q) {
+        return Stream.concat(Stream.of(String.join("+", q.prefixes())),
+                q.items().stream().map(i -> join(String.join("+", i.names()), String.join("+", i.tags())))).toList();
     }
 
     private static String describe(String name, GroupSettings g) {
