@@ -150,12 +150,7 @@ class SierraDB:
         return self._drive(self._commands.read(stream, start, backwards, stop, limit, partition_key, strict))
 
     async def decide_stream(
-        self,
-        stream: str,
-        decider: AsyncDecider[list[Event]],
-        *,
-        partition_key: Key = None,
-        strict: bool | None = None,
+        self, stream: str, decider: AsyncDecider[list[Event]], *, partition_key: Key = None, strict: bool | None = None
     ) -> Appended | None:
         refuse_deferred("decider", decider, awaits=True)
         steps = self._drive(_decide_stream.decide_stream(self._commands, stream, partition_key, strict))
