@@ -104,8 +104,9 @@ func (c *Cluster) View(nodes int) *placement.View {
 			}
 			there := &c.Nodes[m.Node].Buckets[b]
 			// A replica on a full disk still stores changes of members, and only moves can relieve it.
-			hasFailed := there.Err != nil && !errors.Is(there.Err, ErrDiskFull)
-			return hasFailed || there.Absent || there.Voteless
+			isFull := errors.Is(there.Err, ErrDiskFull)
+			v.Buckets[b].Full = v.Buckets[b].Full || isFull
+			return there.Err != nil && !isFull || there.Absent || there.Voteless
 		})
 	}
 	return v

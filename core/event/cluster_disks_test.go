@@ -16,8 +16,8 @@ func TestCluster_FullDisks(t *testing.T) {
 	for node := range 3 {
 		c.Nodes[node].Buckets[0].Err = ErrDiskFull
 	}
-	if c.View(4).Buckets[0].Weak {
-		t.Error("full disks keep replicas from moving")
+	if b := c.View(4).Buckets[0]; b.Weak || !b.Full {
+		t.Errorf("full disks must be known, and must not keep replicas from moving: %+v", b)
 	}
 	want("")
 	c.Nodes[0].Buckets[0].LastIndex, c.Nodes[1].Buckets[0].LastIndex = 9, 9

@@ -210,13 +210,22 @@ func (m *Map) checkDrain(before *Map, nodes []int, v *View) error {
 	return m.checkZoneRoom(nodes, v)
 }
 
-// roomOf adds up the disks of some nodes, as far as these are active and up. The result is up if there is any.
-func (m *Map) roomOf(v *View, counts func(node int) bool) (sum NodeView) {
+// diskSum is the sum of several disks.
+type diskSum struct {
+	NodeView       // it is up if there is any disk
+	spare    int64 // the bytes that moves may take before each disk has only its headroom left
+}
+
+func (s *diskSum) hasRoom(bytes int64) bool { return bytes <= s.spare && s.NodeView.hasRoom(bytes) }
+
+// roomOf adds up the disks of some nodes, as far as these are active and up.
+func (m *Map) roomOf(v *View, counts func(node int) bool) (sum diskSum) {
 	for node := range m.Nodes {
 		if n := v.Nodes[node]; m.State(node) == Active && n.Up && counts(node) {
 			sum.Up = true
 			sum.Used += n.Used
 			sum.Free += min(n.Free, 1<<50)
+			sum.spare += max(0, min(n.Free, 1<<50)-n.headroom())
 		}
 	}
 	return sum

@@ -36,6 +36,10 @@ func TestChange_Refused(t *testing.T) {
 		c.v.Nodes[i].Used, c.v.Nodes[i].Free = 60<<20, 30<<20
 	}
 	wantRefused(t, c, Change{Kind: DrainNode, Nodes: []int{1}}, "take 60 MiB")
+	for i := range c.v.Nodes { // other programs have filled the disks
+		c.v.Nodes[i].Free, c.v.Nodes[i].Disk = 1<<30+10<<20, 100<<30
+	}
+	wantRefused(t, c, Change{Kind: DrainNode, Nodes: []int{1}}, "take 60 MiB")
 }
 
 func TestChange_DrainWaitsOnlyIfJoiningHelps(t *testing.T) {

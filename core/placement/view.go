@@ -46,6 +46,7 @@ type BucketView struct {
 	Placed  uint64 // number of the map that the leader goes by
 	Bytes   int64
 	Weak    bool // one of its voters can't do its part
+	Full    bool // one of its voters has a full disk, and so stores changes of members only
 }
 
 // has reports whether a node has a replica in a role, or in a higher one.
@@ -73,9 +74,11 @@ const (
 	headroomMax   = 1 << 30
 )
 
+func (n *NodeView) headroom() int64 { return min(n.Disk/headroomShare, headroomMax) }
+
 // hasRoom reports whether a node may get so many bytes more.
 func (n *NodeView) hasRoom(bytes int64) bool {
-	if n.Disk > 0 && n.Free-bytes < min(n.Disk/headroomShare, headroomMax) {
+	if n.Disk > 0 && n.Free-bytes < n.headroom() {
 		return false
 	}
 	return float64(n.Used+bytes) <= (float64(n.Used)+float64(n.Free))*FullPercent/100

@@ -40,7 +40,7 @@ func (v *View) keepsQuorums(stopping []int) bool {
 				left++
 			}
 		}
-		return b.Weak || 2*left <= voters
+		return b.Weak || b.Full || 2*left <= voters
 	})
 }
 

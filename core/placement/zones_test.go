@@ -160,6 +160,11 @@ func TestZones_Drain(t *testing.T) {
 		t.Errorf("buckets would lose their quorum: %v", err)
 	}
 	c.v.Nodes[0].Up = true
+	c.v.Buckets[0].Full = true
+	if err := wantRefused(t, c, last, "join in zone c first"); strings.Contains(err.Error(), "stop node") {
+		t.Errorf("a bucket would depend on a full disk: %v", err)
+	}
+	c.v.Buckets[0].Full = false
 	c.joinIn("c")
 	if err := wantRefused(t, c, last, "node 5 is still joining"); !errors.Is(err, ErrNotYet) {
 		t.Errorf("%v is final", err)
