@@ -37,6 +37,29 @@ def test_threads_and_tasks_share_a_cache(server: Server) -> None:
     assert cache.snapshot()[0] == list(range(7))
 
 
+def test_thread_overtakes_a_task(server: Server) -> None:
+    cache: Cache[list[int]] = Cache([], note)
+
+    async def compete(sync: SierraDB) -> None:
+        async with sierradb.asyncio.SierraDB(server.url) as db:
+            for _ in range(2):  # the cache gets the first event, and lacks the second
+                await db.decide("{s}", SEATS, take_one_of(9), cache=cache)
+            task = asyncio.create_task(db.decide("{s}", SEATS, take_one_of(9), cache=cache))
+            overtaken = asyncio.Event()
+
+            def overtake() -> None:  # the task waits for its first page by now
+                sync.decide("{s}", SEATS, take_one_of(9), cache=cache)
+                overtaken.set()
+
+            asyncio.get_running_loop().call_soon(overtake)
+            await overtaken.wait()
+            await task
+
+    with SierraDB(server.url) as sync:
+        asyncio.run(compete(sync))
+    assert cache.snapshot()[0] == [0, 1, 2]
+
+
 def test_failed_event_is_not_counted_twice(server: Server) -> None:
     forgotten = [2]
 

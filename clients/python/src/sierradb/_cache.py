@@ -36,6 +36,7 @@ class Cache(Generic[State]):
         self._evolve = evolve
         self._state = copy.deepcopy(state)  # valid only if there is a last event
         self._last: Checkpoint | None = None
+        self._changes = 0  # threads and tasks take turns only among themselves, so each looks for changes by the others
         self._thread_turn = threading.RLock()
         self._task_turn = asyncio.Lock()
 
@@ -52,12 +53,23 @@ class Cache(Generic[State]):
         if checkpoint and not match:
             raise SierraError(f"INVALIDARG {checkpoint!r} is not the checkpoint of a cache")
         with self._thread_turn:
+            self._changes += 1
             self._state = copy.deepcopy(state)
             self._last = Checkpoint(int(match[1]), match[2], match[3]) if match else None
 
-    def _fold(self, state: State, last: Checkpoint | None, events: Iterable[Event], scope: str) -> None:
-        """Makes the cache hold a state that ends at `last`, and then some further events."""
+    def _content(self) -> tuple[State, Checkpoint | None, int]:
         with self._thread_turn:
+            return self._state, self._last, self._changes
+
+    def _fold(
+        self, state: State, last: Checkpoint | None, changes: int, events: Iterable[Event], scope: str
+    ) -> tuple[State, Checkpoint | None, int] | None:
+        """Makes the cache hold a state that ends at `last`, and then some further events. Returns the new content, or
+        None if the cache has been changed more than `changes` times, because `state` may then have the events."""
+        with self._thread_turn:
+            if self._changes != changes:
+                return None
+            self._changes += 1
             self._last = None  # if evolve fails, it may have changed a part of the state
             for e in events:
                 evolved = self._evolve(state, e)
@@ -68,3 +80,4 @@ class Cache(Generic[State]):
                 last = Checkpoint(e.sequence, e.id, scope)
             self._state = state
             self._last = last
+            return self._content()

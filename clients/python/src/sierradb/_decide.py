@@ -178,7 +178,7 @@ def _update(commands: Commands, key: str, only: list[str], cache: Cache[Any]) ->
     """Adds the new events to a cache. The read begins at the last event that the state has, and so shows whether that
     event is still stored: a restore gives its sequence to another event."""
     scope = hashlib.sha256("\0".join([key, *_filter(only)]).encode()).hexdigest()[:16]
-    state, last = cache._state, cache._last
+    state, last, changes = cache._content()
     events: list[Event] = []
     if last and last.scope == scope:
         events, start, more = yield from _page(commands, key, only, last.sequence)
@@ -188,8 +188,10 @@ def _update(commands: Commands, key: str, only: list[str], cache: Cache[Any]) ->
         state, last = copy.deepcopy(cache._initial), None
         events, start, more = yield from _page(commands, key, only, 0)
     while True:
-        cache._fold(state, last, events, scope)
-        state, last = cache._state, cache._last
+        content = cache._fold(state, last, changes, events, scope)
+        if content is None:
+            return (yield from _update(commands, key, only, cache))
+        state, last, changes = content
         if not more:
             return Basis(state, last.sequence if last else -1, start)
         events, start, more = yield from _page(commands, key, only, start)
