@@ -22,8 +22,9 @@ type asker struct {
 const (
 	// askerMax is for how long a silent consumer without events is listed. Its node may have crashed.
 	askerMax = 30 * actor.Second
-	// askersMax is how many consumers a table remembers, beside those who hold events.
-	askersMax = 1024
+	// askersMax is how many consumers all tables of a bucket remember, beside those who hold events. namesMax is how many
+	// of a table's may be names of one connection, so that one worker can't hide the others.
+	askersMax, namesMax = 4096, 16
 )
 
 // noteAsker notes that the consumer of a request is there, or has left.
@@ -49,9 +50,31 @@ func (t *table) noteAsker(env *actor.Env, e *Request) {
 }
 
 func (t *table) addAsker(env *actor.Env, e *Request) {
-	t.dropSilentAskers(env)
-	if len(t.askers) < askersMax {
+	t.dropOldestName(e.Holder)
+	all := 0
+	for _, o := range t.tables {
+		o.dropSilentAskers(env)
+		all += len(o.askers)
+	}
+	if all < askersMax {
 		t.askers = append(t.askers, asker{holder: e.Holder, name: strings.Clone(e.Consumer), at: env.Now})
+	}
+}
+
+// dropOldestName makes room for another name of a connection.
+func (t *table) dropOldestName(holder uint64) {
+	oldest, names := -1, 0
+	for i, a := range t.askers {
+		if a.holder != holder {
+			continue
+		}
+		names++
+		if oldest < 0 || a.at < t.askers[oldest].at {
+			oldest = i
+		}
+	}
+	if names >= namesMax {
+		t.askers = slices.Delete(t.askers, oldest, oldest+1)
 	}
 }
 

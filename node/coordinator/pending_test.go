@@ -38,6 +38,37 @@ func TestConsumers(t *testing.T) {
 	r.wantConsumers()
 }
 
+func TestConsumers_NamesOfOneConnection(t *testing.T) {
+	r := newRig6(t)
+	r.deal(0, 1, 2)
+	for i := range 3 * namesMax {
+		ask := dealing(10)
+		ask.Consumer = fmt.Sprint("name-", i)
+		r.ask(ask)
+	}
+	listed := r.ask(wire.GroupAsk{Op: wire.OpConsumers}).Answer.State.Consumers
+	isLast := func(c event.Consumer) bool { return c.Name == fmt.Sprint("name-", 3*namesMax-1) }
+	if len(listed) > namesMax+1 || !slices.ContainsFunc(listed, isLast) {
+		t.Errorf("the consumers are %+v", listed)
+	}
+}
+
+func TestRetry_AnswerNeedsTheLead(t *testing.T) {
+	r := newRig6(t)
+	fail := about(wire.OpFail, r.deal(0, 1, 2)[0])
+	fail.Time = 10 * idleMax
+	r.ask(fail)
+	r.slow = true
+	e := r.ask(wire.GroupAsk{Op: wire.OpRetry})
+	r.gateway.Leader, r.gateway.Term = 1, 2
+	r.slow = false
+	r.run(r.unsynced...)
+	r.pass(tickEvery)
+	if e.answered || len(r.sent) != 1 {
+		t.Errorf("answered %t, and sent %+v; want the retry passed on to the new leader", e.answered, r.sent)
+	}
+}
+
 func TestPending_ReasonKeepsItsTable(t *testing.T) {
 	r := newRig6(t)
 	fail := about(wire.OpFail, r.deal(0, 1, 2)[0])

@@ -35,6 +35,9 @@ func (t *table) rereadCatalog(env *actor.Env, then afterDone) {
 // refilter takes the filter of a definition, unless the table has that one or a later one. The feed skips events by the
 // filter of the subscription, so the table subscribes again at the group's head, and ignores what it has asked before.
 func (t *table) refilter(env *actor.Env, def *event.Group) {
+	if def.Revision == t.def.Revision && !def.SameFilter(t.def) {
+		t.reopen(env) // bucket 0 has lost the end of the catalog, and has given the revision again
+	}
 	if def.Revision <= t.def.Revision {
 		return
 	}
@@ -45,10 +48,10 @@ func (t *table) refilter(env *actor.Env, def *event.Group) {
 	t.asking = false
 }
 
-// confirmFilter answers an OpUpdate whose progress is stored, if this node still leads in the same term. Otherwise the
-// gateway may have forwarded that progress to a new leader, whose table would deliver by the old filter until it tries
-// to save. The request then stays until the coordinator notices the change, and passes it on.
-func (t *table) confirmFilter(env *actor.Env, e *Request) {
+// answerIfLeading answers an OpUpdate or an OpRetry whose progress is stored, if this node still leads in the same
+// term. Otherwise the gateway may have forwarded that progress to a new leader, whose table would keep the old filter
+// or delays until it tries to save. The request then stays until the coordinator notices the change, and passes it on.
+func (t *table) answerIfLeading(env *actor.Env, e *Request) {
 	t.searches = append(t.searches, e)
 	t.askGateway(env, nil, func(env *actor.Env, s *replica.Survey) {
 		if t.goesOn(env, e, nil) && s.State.Leader == t.lead.Leader && s.State.Term == t.lead.Term {

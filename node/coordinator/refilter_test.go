@@ -86,3 +86,20 @@ func TestRefilter_AnswerNeedsTheLead(t *testing.T) {
 		t.Errorf("answered %t, and sent %+v; want the update passed on to the new leader", e.answered, r.sent)
 	}
 }
+
+// TestRefilter_RevisionIsGivenAgain: the table has a filter that the catalog has lost, with the revision of the next
+// one.
+func TestRefilter_RevisionIsGivenAgain(t *testing.T) {
+	r := newRig6(t)
+	r.deal(0, 1, 2)
+	open := r.actors[ID(0)].(*Coordinator).tables[0]
+	lost := *open.def
+	lost.Filter.Names, lost.Revision = []string{"lost"}, 1
+	open.refilter(&r.env, &lost)
+	r.ask(r.setNames("e"))
+	r.pass(tickEvery)
+	r.ask(dealing(10))
+	if def := r.actors[ID(0)].(*Coordinator).tables[0].def; def.SameFilter(&lost) {
+		t.Errorf("the table goes by %+v", def)
+	}
+}

@@ -113,8 +113,8 @@ func (t *table) saved(env *actor.Env, err error) {
 	case err == nil:
 		t.g.Stored(t.progress)
 		for _, e := range t.savedFor {
-			if e.Op == wire.OpUpdate {
-				t.confirmFilter(env, e)
+			if e.Op == wire.OpUpdate || e.Op == wire.OpRetry {
+				t.answerIfLeading(env, e)
 			} else {
 				t.answer(env, e, nil)
 			}
