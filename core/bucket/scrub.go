@@ -2,6 +2,7 @@ package bucket
 
 import (
 	"errors"
+	"fmt"
 	"io"
 	"path"
 	"slices"
@@ -68,11 +69,12 @@ func (b *Bucket) scrubSegment(i int) scrubStep {
 	if i == b.appliedSeg {
 		log.files[0].end = b.appliedOff + 1 // the frames behind that one may be replaced
 	}
+	fs, name := b.fs, b.segs[i].reader.Name()
 	return func(n int64) (read int64, done bool, err error) {
 		for read < n {
 			f, _, err := log.next()
 			if err == io.EOF {
-				return read, true, nil
+				return read, true, checkExists(fs, name)
 			} else if err != nil {
 				return read, false, err
 			}
@@ -80,6 +82,18 @@ func (b *Bucket) scrubSegment(i int) scrubStep {
 		}
 		return read, false, nil
 	}
+}
+
+// checkExists finds a segment that somebody has removed, and that only an open handle still reads.
+func checkExists(fs vfs.FS, name string) error {
+	f, err := fs.Open(name, vfs.Read)
+	if errors.Is(err, vfs.ErrNotExist) {
+		return fmt.Errorf("%s was removed, and is readable only while the server keeps it open: restart a node of a "+
+			"cluster, which then repairs it; export the events of a single server before it stops", name)
+	} else if err != nil {
+		return err
+	}
+	return f.Close()
 }
 
 // Distrust marks an index file as corrupt if the error found names one; NextIndexJob then rebuilds the file. Corruption

@@ -3,6 +3,7 @@ package bucket_test
 import (
 	"errors"
 	"slices"
+	"strings"
 	"testing"
 
 	"sierradb/core/bucket"
@@ -46,6 +47,31 @@ func TestScrub_FindsLaterCorruption(t *testing.T) {
 		t.Errorf("from the second segment on: corruption in %v, want %v", got, want)
 	}
 	must(t, b.Close())
+}
+
+func TestScrub_ReadsEachBlockOfAnIndexFile(t *testing.T) {
+	fs, _, _ := written(t, 40, 40, 300, true)
+	b := openIndexed(t, fs)
+	name := indexFiles(t, fs)[0]
+	data, err := fs.ReadFile(name)
+	must(t, err)
+	for at := int64(20); at < int64(len(data)); at += 4096 {
+		must(t, fs.FlipBit(name, at, 1))
+		if got := scrubAll(t, b, 0); !slices.Equal(got, []string{name}) {
+			t.Errorf("with a wrong bit at %d: corruption in %v", at, got)
+		}
+		must(t, fs.FlipBit(name, at, 1))
+	}
+	must(t, b.Close())
+}
+
+func TestScrub_FindsARemovedSegment(t *testing.T) {
+	fs, _, _ := written(t, 40, 40, 300, true)
+	b := open(t, fs)
+	must(t, fs.Remove(seg1))
+	if _, _, err := b.Scrub(0)()(1 << 30); err == nil || !strings.Contains(err.Error(), seg1+" was removed") {
+		t.Errorf("got %v", err)
+	}
 }
 
 // TestScrub_LeavesOutWhatIsKnown: neither entries that a leader may still replace nor a corrupt range are reported.

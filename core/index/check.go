@@ -6,7 +6,7 @@ import (
 	"sierradb/vfs"
 )
 
-// Check reads all records of an index file to find corruption, in steps. Any goroutine can do it. It opens the file for
+// Check reads all blocks of an index file to find corruption, in steps. Any goroutine can do it. It opens the file for
 // each step, so that it does not keep a file alive that was rebuilt to get rid of terms.
 type Check struct {
 	o          Options
@@ -22,7 +22,7 @@ type Check struct {
 func (x *Index) Checks() (list []*Check) {
 	for _, f := range x.files {
 		list = append(list, &Check{
-			o: x.o, name: f.name, footerSeed: fileSeed(x.o.Seed, f.first, f.Entry), seed: f.seed, end: int64(len(f.fence.ends)),
+			o: x.o, name: f.name, footerSeed: fileSeed(x.o.Seed, f.first, f.Entry), seed: f.seed, end: f.size/blockSize - 1,
 		})
 	}
 	return list
