@@ -173,6 +173,9 @@ func (s *Server) ready(w http.ResponseWriter, r *http.Request) {
 	fmt.Fprintln(w, "ok")
 }
 
+// hangsAfter is how long a sync may wait before the node is not ready.
+const hangsAfter = 5 * time.Second
+
 // notReady says why the node is not ready, or "". It becomes ready when the next node may be stopped. From then on it
 // stays so while any bucket has a leader: otherwise the trouble of one node would take all of them from their clients.
 func (s *Server) notReady(ctx context.Context) string {
@@ -190,6 +193,9 @@ func (s *Server) notReady(ctx context.Context) string {
 	cluster, _, err := (*n).State(ctx)
 	if err != nil {
 		return "a bucket does not answer: its disk may hang"
+	}
+	if waited := time.Duration(cluster.Nodes[cluster.Node].SyncWait); waited >= hangsAfter {
+		return fmt.Sprintf("a sync has been waiting for %s: the disk hangs", waited.Round(time.Second))
 	}
 	if !s.caughtUp.Load() {
 		if why := cluster.Lacks(); why != "" {

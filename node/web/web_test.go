@@ -189,13 +189,14 @@ func TestMetrics(t *testing.T) {
 // follower is a node whose one bucket is as a test wants it. The other node leads that, and has ten events.
 type follower struct {
 	Node
-	own event.BucketState
+	own      event.BucketState
+	syncWait actor.Instant
 }
 
 func (f follower) State(context.Context) (*event.Cluster, event.MemoryState, error) {
 	return &event.Cluster{Node: 1, Leaders: []event.Leadership{f.own.Leadership}, Nodes: []event.NodeState{
 		{Condition: event.Up, Buckets: []event.BucketState{{Events: 10}}},
-		{Condition: event.Up, Buckets: []event.BucketState{f.own}},
+		{Condition: event.Up, Buckets: []event.BucketState{f.own}, SyncWait: f.syncWait},
 	}}, event.MemoryState{}, nil
 }
 
@@ -203,7 +204,7 @@ func TestReady(t *testing.T) {
 	s := newSite(t, "app #\n")
 	f := func(own event.BucketState, status int, why string) {
 		t.Helper()
-		s.Open(follower{s.db, own})
+		s.Open(follower{Node: s.db, own: own})
 		if got := s.get(status, "/readyz"); !strings.Contains(got, why) {
 			t.Errorf("%+v: %q, want %s", own, got, why)
 		}
@@ -215,6 +216,10 @@ func TestReady(t *testing.T) {
 	f(event.BucketState{Events: 10, Err: event.ErrDiskFull}, 503, "takes no appends")
 	f(event.BucketState{Events: 10}, 200, "ok")
 	f(event.BucketState{Events: 9}, 200, "ok")
+	s.Open(follower{Node: s.db, own: event.BucketState{Events: 10}, syncWait: 8 * actor.Second})
+	if got := s.get(503, "/readyz"); !strings.Contains(got, "for 8s: the disk hangs") {
+		t.Errorf("while a sync hangs: %q", got)
+	}
 	f(leaderless, 503, "no bucket has a leader")
 	s.Stopping()
 	f(event.BucketState{Events: 10}, 503, "stopping")
