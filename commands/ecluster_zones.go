@@ -84,7 +84,8 @@ func zoneRemedy(c *event.Cluster, buckets []int) string {
 		if n.Gone {
 			continue
 		}
-		if n.Condition != event.Up && slices.ContainsFunc(buckets, func(b int) bool { return c.CountsOn(b, node) }) {
+		isNeeded := slices.ContainsFunc(buckets, func(b int) bool { return c.CountsOn(b, node) })
+		if n.Condition != event.Up && isNeeded && c.Map.State(node) != placement.Draining {
 			down = append(down, node)
 		}
 		if c.Map.State(node) != placement.Draining && c.Zone(node) != "" {

@@ -57,6 +57,10 @@ func TestECluster_ZoneAdvice(t *testing.T) {
 	if text := strings.Join(clusterLines(c), "\n"); strings.Count(text, ", in zone ") != 4 || zoneAtRisk(c, 0) != "a" {
 		t.Errorf("zone %q is at risk in\n%s", zoneAtRisk(c, 0), text)
 	}
+	c.Map.Nodes[2].State = placement.Draining
+	if got := zoneRemedy(c, []int{0}); got != "add a node in a third zone" {
+		t.Errorf("while the only node of zone c is drained: %s", got)
+	}
 }
 
 // TestECluster_JoinsWithoutZone: only a restart helps, so status --wait has nothing to wait for.

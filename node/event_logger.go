@@ -12,6 +12,7 @@ import (
 
 	"sierradb/commands"
 	"sierradb/core/actor"
+	"sierradb/core/bucket"
 	"sierradb/core/event"
 	"sierradb/core/index"
 	"sierradb/core/journal"
@@ -134,10 +135,9 @@ func (j *eventLogger) Observe(fact any) {
 		j.log.Info("reading the whole log of a bucket, because index files are missing or the log is corrupt",
 			"bucket", f.Bucket, "read_mib", f.Bytes>>20)
 	case *event.Repaired:
-		j.log.Warn("bucket repair finished", "bucket", f.Bucket, "what", f.What)
-		if m, ok := j.meter.(interface{ Repaired() }); ok && !f.Failed {
-			m.Repaired()
-		}
+		j.repaired(f)
+	case *bucket.Rebuilt:
+		j.repaired(&event.Repaired{Bucket: f.Bucket, What: f.What})
 	case *event.Amnesia:
 		j.amnesia(f)
 	case *event.Waiting:
@@ -175,6 +175,13 @@ func (j *eventLogger) Observe(fact any) {
 		j.unreadable(f)
 	default:
 		j.placement(fact)
+	}
+}
+
+func (j *eventLogger) repaired(f *event.Repaired) {
+	j.log.Warn("bucket repair finished", "bucket", f.Bucket, "what", f.What)
+	if m, ok := j.meter.(interface{ Repaired() }); ok && !f.Failed {
+		m.Repaired()
 	}
 }
 

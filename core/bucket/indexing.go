@@ -312,7 +312,11 @@ func (b *Bucket) reread(before index.Checkpoint) index.Reread {
 // IndexJobDone takes a job back, done or not. The index uses the new file from then on, and at the next start if
 // raft.state says that its entries are committed.
 func (b *Bucket) IndexJobDone(j *index.Job) error {
+	wasCorrupt := b.index.IsCorrupt()
 	err := b.index.Done(j)
+	if wasCorrupt && !b.index.IsCorrupt() {
+		b.opts.Hooks.Observe(&Rebuilt{Bucket: b.opts.Bucket, What: "the corrupt index files were rebuilt from the log"})
+	}
 	if j.Hopeless() && b.remakeSuspected != nil {
 		b.suspected = *b.remakeSuspected
 	}

@@ -31,6 +31,12 @@ type repairRange struct {
 	end     int64 // the offset after them
 }
 
+// Rebuilt reports that corruption was repaired from the bucket's own files.
+type Rebuilt struct {
+	Bucket event.BucketID
+	What   string
+}
+
 // lookBehind is how many bytes after the corruption are checked, too: they may be corrupt as well, and a Scanner has
 // read them anyway.
 const lookBehind = segment.Lookahead
@@ -152,7 +158,11 @@ func (b *Bucket) repairHeader(s *logFile, log *walk) (later []patch, err error) 
 	if packed.Is(s.file) {
 		return []patch{{data: head}}, nil
 	}
-	if err := b.overwrite(s, head, 0, func() { b.newHeader = s }); err != nil {
+	synced := func() {
+		b.newHeader = s
+		b.opts.Hooks.Observe(&Rebuilt{Bucket: b.opts.Bucket, What: "the header of " + s.reader.Name() + " was rewritten"})
+	}
+	if err := b.overwrite(s, head, 0, synced); err != nil {
 		return nil, err
 	}
 	b.newHeader = nil

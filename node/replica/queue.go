@@ -113,6 +113,9 @@ func (r *Replica) giveUp(env *actor.Env, in list, q request) {
 	case in == inForwarded:
 		env.Hooks.Sometimes("replica: forwarded append timed out")
 		why = event.ErrTimeout
+		if r.isSlow() {
+			reason = "the disk of this node is too slow to show what became of the append: go on at another node"
+		}
 	case in == inWaiters:
 		env.Hooks.Sometimes("replica: append timed out")
 		q.size = 0 // the waiter stays counted: Raft and the disk still hold the append

@@ -1,7 +1,9 @@
 package replica
 
 import (
+	"errors"
 	"slices"
+	"strings"
 	"testing"
 
 	"sierradb/core/actor"
@@ -54,6 +56,16 @@ func TestSlowDisk_LeaderHandsOverAndRests(t *testing.T) {
 }
 
 // TestSlowDisk_AllAreSlow: the leader stays, until it can't go on.
+func TestSlowDisk_TimeoutNamesTheDisk(t *testing.T) {
+	b := newBench(t, 1<<20)
+	b.r.leadership.slowUntil = slowRestTicks
+	a := appendTo("s", event.Expected{})
+	b.r.giveUp(b.env, inForwarded, request{from: asker, append: a})
+	if !errors.Is(a.Err, event.ErrTimeout) || !strings.Contains(a.Err.Error(), "the disk of this node is too slow") {
+		t.Errorf("got %v", a.Err)
+	}
+}
+
 func TestSlowDisk_AllAreSlow(t *testing.T) {
 	for name, fault := range map[string]func(c *cluster){
 		"stops":      func(c *cluster) { c.turn(0, actor.Event{Kind: HandOver}) },

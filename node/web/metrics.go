@@ -59,7 +59,7 @@ func NewMetrics(version string) *Metrics {
 			Name: prefix + "leader_changes_total", Help: "Times that this node has become the leader of a bucket.",
 		}),
 		repairs: prometheus.NewCounter(prometheus.CounterOpts{
-			Name: prefix + "repairs_total", Help: "Corrupt places that this node has repaired from other replicas.",
+			Name: prefix + "repairs_total", Help: "Corrupt places that this node has repaired.",
 		}),
 	}
 	build := prometheus.NewGauge(prometheus.GaugeOpts{
