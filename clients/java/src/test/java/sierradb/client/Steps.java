@@ -124,8 +124,7 @@ final class Steps implements AutoCloseable {
             case "group_query" -> describe(group.query());
             case "update_filter" -> nothing(() -> group.updateFilter(Arguments.query(s)));
             case "refilter" -> nothing(() -> kept.put(s.text("keep"), position(s, "after").refilter()));
-            case "consumers" ->
-                    group.consumers().stream().map(c -> join(c.name(), c.pending(), hours(c.idle()))).toList();
+            case "consumers" -> consumers(group);
             case "pending" -> group.pending().map(p -> join(p.event().version(), p.state(), p.consumer(),
                     hours(p.due()), p.tries(), p.cause(), p.reason().replaceFirst("^IOException: ", ""))).toList();
             case "retry" -> retry(group, s);
@@ -155,6 +154,10 @@ final class Steps implements AutoCloseable {
             case "close" -> nothing(db::close);
             default -> throw new AssertionError("unknown step");
         };
+    }
+
+    private static List<String> consumers(Group group) {
+        return group.consumers().stream().map(c -> join(c.name(), c.pending(), hours(c.idle()))).toList();
     }
 
     private List<Event> follow(Fields s) throws IOException {
