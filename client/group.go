@@ -106,8 +106,9 @@ func (r *fieldReader) query(name string) (q Query) {
 }
 
 // UpdateGroupFilter replaces all names and tags of a group by the items of a query; the zero Query selects every event
-// of the group's streams. The query must have no prefixes, because those of a group can't change. The group keeps its
-// progress, and the new filter selects all events that are stored after the call has returned.
+// of the group's streams. The query must have the group's prefixes or none. If the group selects by tag, a query with
+// only names fails with INVALIDARG. The group keeps its progress, and the new filter selects all events that are stored
+// after the call has returned.
 func (c *Client) UpdateGroupFilter(ctx context.Context, name string, q Query) error {
 	what := All().Query(q)
 	if err := what.check(c); err != nil {

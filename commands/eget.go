@@ -19,7 +19,7 @@ var EGet = Module{
 			"An id that a node has generated encodes the event's partition, which is searched first. A null reply means " +
 				"that all partitions were searched.",
 			"For a user who may read only some streams, the command searches those streams. If none of them has the event, " +
-				"it fails with NOPERM, whether or not another stream has it.",
+				"it fails with NOPERM, whether the event is in another stream, is trimmed, or has never existed.",
 			"While any partition has corrupt events, an id that is not found fails with READERR instead of returning " +
 				"null, because a corrupt event may have that id. After a repair, the answer is definite again.",
 		},

@@ -7,6 +7,7 @@ import (
 
 	"sierradb/core/actor"
 	"sierradb/core/event"
+	"sierradb/internal/guard"
 )
 
 // EGroup is the EGROUP module: it makes, describes and drops consumer groups.
@@ -14,7 +15,8 @@ var EGroup = Module{
 	Spec: Spec{
 		Name: "EGROUP",
 		Usage: "CREATE <group> " + usageFilter + " [FROM 0|<position>|LATEST|TIME <timestamp>] [REFILTER] " +
-			"[TIMEOUT <milliseconds>] [TRIES <tries>] | UPDATE <group> [" + usageItems + " | ALLEVENTS] " +
+			"[TIMEOUT <milliseconds>] [TRIES <tries>] | UPDATE <group> [PREFIX <prefix> ...] " +
+			"[" + usageItems + " | ALLEVENTS] [DROPTAGS] " +
 			"[TIMEOUT <milliseconds>] [TRIES <tries>] | LIST | STATE <group> | CONSUMERS <group> | " +
 			"PENDING <group> [FROM <number>] [COUNT <count>] | RETRY <group> (ALL | <receipt> [<receipt> ...]) | " +
 			"PARKED <group> [FROM <number>] [COUNT <count>] | " +
@@ -35,6 +37,8 @@ var EGroup = Module{
 			argOr,
 			{Name: "allevents", Token: "ALLEVENTS", Type: "pure-token", Optional: true,
 				About: "UPDATE: events with any name and any tags"},
+			{Name: "droptags", Token: "DROPTAGS", Type: "pure-token", Optional: true,
+				About: "UPDATE: lets EVENTS without any TAG replace a filter that has tags"},
 			{Name: "from", Token: "FROM", Type: "string", Optional: true,
 				About: "CREATE: where the group starts, as for EPREAD *; 0 by default. PARKED, PENDING: the `next` of the " +
 					"last page"},
@@ -54,7 +58,9 @@ var EGroup = Module{
 				"[consumer-groups.md](../guides/consumer-groups.md) explains how to use them.",
 			"UPDATE changes the settings that it names, and the group keeps its progress. Current leases keep their " +
 				"deadlines. EVENTS, TAG and OR together replace all names and tags of the filter, and ALLEVENTS removes " +
-				"them; the prefixes can't change. The new filter selects the events that are stored after the reply, and " +
+				"them. If the filter has tags, EVENTS without any TAG fails with INVALIDARG, unless DROPTAGS is given. The " +
+				"prefixes can't change: leave them out, or repeat all of them. " +
+				"The new filter selects the events that are stored after the reply, and " +
 				"either filter may select earlier events that are unfinished. After the error TIMEOUT, repeat the command. " +
 				"Workers that send CREATE at startup must use the new settings from then on.",
 			"Every command for a group needs the right to read each PREFIX of the group. If the user has a `groups=` " +
@@ -103,7 +109,7 @@ var EGroup = Module{
 		},
 		Errors: inTableOrder([]Code{Err, WrongPos, TooLarge, Busy, DiskFull, ReadOnly, Timeout}, groupErrors),
 		History: []Change{{"0.5.0", "Added CONSUMERS, PENDING and RETRY. CREATE also takes TAG, OR, several prefixes and " +
-			"REFILTER, and UPDATE takes EVENTS, TAG, OR and ALLEVENTS."}},
+			"REFILTER, and UPDATE takes PREFIX, EVENTS, TAG, OR, ALLEVENTS and DROPTAGS."}},
 	},
 	New: func() Command { return new(egroup) },
 }
@@ -114,8 +120,9 @@ var groupErrors = inTableOrder([]Code{Syntax, InvalidArg, NotFound}, readErrors)
 
 type egroup struct {
 	groupCommand
-	from pullCommand
-	sub  string
+	from      pullCommand
+	sub       string
+	dropsTags bool
 }
 
 var (
@@ -129,13 +136,14 @@ var (
 		"RETRY": event.RetryEvents,
 	}
 	createOptions = Keywords{"PREFIX", "EVENTS", "TAG", "OR", "FROM", "REFILTER", "TIMEOUT", "TRIES"}
-	updateOptions = Keywords{"EVENTS", "TAG", "OR", "ALLEVENTS", "TIMEOUT", "TRIES"}
+	updateOptions = Keywords{"EVENTS", "TAG", "OR", "ALLEVENTS", "DROPTAGS", "TIMEOUT", "TRIES"}
 	allEvents     = Keywords{"ALL"}
 	pageOptions   = Keywords{"FROM", "COUNT"}
 )
 
 func (c *egroup) Parse(a *Args) error {
 	c.from = pullCommand{}
+	c.dropsTags = false
 	c.sub = a.Choice("subcommand", egroupSubs)
 	op := egroupOps[c.sub]
 	c.init(op)
@@ -170,8 +178,8 @@ func (c *egroup) Parse(a *Args) error {
 
 func (c *egroup) isPaged() bool { return c.req.Op == event.ListParked || c.req.Op == event.ListPending }
 
-// parseSettings reads the options of CREATE or UPDATE, and says whether they include a part of a filter.
-func (c *egroup) parseSettings(a *Args, options Keywords) bool {
+// parseSettings reads the options of CREATE or UPDATE.
+func (c *egroup) parseSettings(a *Args, options Keywords) {
 	g := &c.req.Group
 	var filter *event.Filter
 	for a.filteredOption(options, &filter) {
@@ -186,6 +194,8 @@ func (c *egroup) parseSettings(a *Args, options Keywords) bool {
 			c.from.refilter = true
 		case "ALLEVENTS":
 			c.req.Refilter = true
+		case "DROPTAGS":
+			c.dropsTags = true
 		case "TIMEOUT":
 			g.Timeout = actor.Instant(a.positive("milliseconds", blockMax)) * actor.Millisecond
 		case "TRIES":
@@ -195,26 +205,35 @@ func (c *egroup) parseSettings(a *Args, options Keywords) bool {
 	if filter != nil {
 		g.Filter = *filter
 	}
-	return filter != nil
 }
 
 func (c *egroup) parseUpdate(a *Args) {
 	if !a.More() {
 		a.badUsage("missing EVENTS, TAG, ALLEVENTS, TIMEOUT or TRIES")
 	}
-	switch hasFilter := c.parseSettings(a, updateOptions); {
-	case a.hasPrefix:
-		a.Fail(errPrefixStays)
-	case hasFilter && c.req.Refilter:
+	c.parseSettings(a, updateOptions)
+	f := &c.req.Group.Filter
+	switch hasItems := f.Names != nil || f.Tags != nil; {
+	case hasItems && c.req.Refilter:
 		a.badUsage("ALLEVENTS excludes EVENTS, TAG and OR")
-	case hasFilter:
+	case c.dropsTags && (f.Names == nil || guard.HasTags(f)):
+		a.badUsage("DROPTAGS needs EVENTS with the names to select, and excludes TAG")
+	case hasItems:
 		c.req.Refilter = true
+	case a.hasPrefix && !c.req.Refilter:
+		a.badUsage("the prefixes of a group can't change, so PREFIX goes only with EVENTS, TAG or ALLEVENTS")
+	}
+	if c.dropsTags {
+		f.Tags = []string{} // see guard.CheckNewFilter
+	}
+	if a.hasPrefix && f.Prefix == "" { // otherwise PREFIX "" would count as left out
+		f.OtherPrefixes = append(f.OtherPrefixes, "")
 	}
 }
 
 // errPrefixStays has its reason in the sessions, which remember the prefixes of a group to check the rights.
-var errPrefixStays = Errorf(Syntax, "UPDATE takes no PREFIX, because the prefixes of a group can't change: leave it "+
-	"out, or create another group with FROM, the position of EGROUP STATE, and REFILTER")
+var errPrefixStays = Errorf(Syntax, "the group has other prefixes, and they can't change: leave PREFIX out, or "+
+	"create another group with FROM, the position of EGROUP STATE, and REFILTER")
 
 func (c *egroup) Run(call *Call) {
 	switch c.req.Op {
@@ -246,6 +265,8 @@ func (c *egroup) Done(call *Call) {
 		c.endPage(call)
 	case errors.Is(c.query.Err, event.ErrNotUpgraded), errors.Is(c.query.Err, event.ErrPartly):
 		call.Fail(Errorf(Err, "%v", c.query.Err))
+	case errors.Is(c.query.Err, guard.ErrOtherPrefixes):
+		call.Fail(errPrefixStays)
 	case call.Failed(c.query.Err):
 	case c.req.Op == event.ListGroups:
 		call.Array(len(c.req.Groups))

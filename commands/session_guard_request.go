@@ -229,8 +229,6 @@ func wrongNewFilter(g *event.GroupRequest) error {
 		return guard.Invalidf("an update changes the filter of a group only with Refilter")
 	case !g.Refilter:
 		return nil
-	case f.Prefix != "" || len(f.OtherPrefixes) > 0:
-		return guard.Invalidf("the prefixes of a group can't change: leave them out of the Filter")
 	}
 	return guard.CheckFilter(&g.Group.Filter)
 }

@@ -61,6 +61,51 @@ func TestGroup_UpdateFilter(t *testing.T) {
 	c.wantState("timeout_ms", 3600000)
 }
 
+func TestGroup_UpdateDropsTagsOnlyOnPurpose(t *testing.T) {
+	c := openFiltered(t, 2)
+	for _, filter := range []string{"EVENTS Lost OR TAG eu", "EVENTS Paid TAG eu"} {
+		c.want("", "EGROUP CREATE g "+filter)
+		refusal := c.want("INVALIDARG", "EGROUP UPDATE g EVENTS Paid,Sent TRIES 9")
+		if !strings.Contains(refusal.Text(), "DROPTAGS") {
+			t.Errorf("the update of %s is answered %s", filter, &refusal)
+		}
+		c.want("", "EGROUP CREATE g "+filter) // nothing has changed
+		c.want("", "EGROUP DROP g")
+	}
+	c.want("", "EGROUP CREATE g EVENTS Paid TAG eu")
+	c.want("", "EGROUP UPDATE g TRIES 9")
+	c.want("", "EGROUP UPDATE g EVENTS Lost OR EVENTS Paid,Sent TAG eu")
+	c.want("", "EAPPEND a Sent TAG eu")
+	c.want("", "EAPPEND b Sent TAG us")
+	c.wantDrained("g", "a")
+	for range 2 {
+		c.want("", "EGROUP UPDATE g EVENTS Sent DROPTAGS")
+	}
+	c.want("", "EAPPEND c Sent TAG us")
+	c.want("", "EAPPEND d Paid TAG eu")
+	c.wantDrained("g", "c")
+	c.want("", "EGROUP CREATE g EVENTS Sent TRIES 9")
+}
+
+func TestGroup_UpdateRepeatsPrefixes(t *testing.T) {
+	c := openFiltered(t, 2)
+	c.want("", "EGROUP CREATE g PREFIX a- PREFIX b- EVENTS Paid TAG eu")
+	c.want("", "EGROUP UPDATE g PREFIX b- PREFIX a- EVENTS Paid,Sent TAG eu")
+	c.want("SYNTAX", "EGROUP UPDATE g PREFIX a- ALLEVENTS")
+	c.want("SYNTAX", "EGROUP UPDATE g PREFIX a- PREFIX b- PREFIX c- ALLEVENTS")
+	c.want("SYNTAX", "EGROUP UPDATE g ALLEVENTS PREFIX", "")
+	c.want("SYNTAX", "EGROUP UPDATE g PREFIX a- PREFIX b- TRIES 9")
+	c.want("INVALIDARG", "EGROUP UPDATE g PREFIX a- PREFIX b- EVENTS Paid")
+	c.want("", "EGROUP CREATE g PREFIX a- PREFIX b- EVENTS Paid,Sent TAG eu")
+	c.want("", "EGROUP UPDATE g PREFIX a- PREFIX b- ALLEVENTS")
+	c.want("", "EGROUP CREATE g PREFIX a- PREFIX b-")
+
+	c.want("", "EGROUP CREATE all")
+	c.want("SYNTAX", "EGROUP UPDATE all PREFIX a- EVENTS Paid")
+	c.want("", "EGROUP UPDATE all EVENTS Paid PREFIX", "")
+	c.want("", "EGROUP CREATE all EVENTS Paid")
+}
+
 func TestGroup_Refilter(t *testing.T) {
 	c := openFiltered(t, 2)
 	c.want("", "EGROUP CREATE g EVENTS Paid")

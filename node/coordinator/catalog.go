@@ -9,6 +9,7 @@ import (
 
 	"sierradb/core/actor"
 	"sierradb/core/event"
+	"sierradb/internal/guard"
 	"sierradb/node/group"
 	"sierradb/node/replica"
 )
@@ -141,7 +142,7 @@ const catalogAround = 256
 // edit changes Groups as requested, and says whether they are others now.
 func (c *Catalog) edit(env *actor.Env) (bool, error) {
 	if c.Update != nil {
-		return c.update(), nil
+		return c.update()
 	}
 	if c.Create == nil {
 		before := len(c.Groups)
@@ -187,17 +188,22 @@ func withItems(g *event.Group, f *event.Filter) event.Group {
 }
 
 // update changes the settings of a group, and says whether they are others now.
-func (c *Catalog) update() bool {
+func (c *Catalog) update() (bool, error) {
 	i := slices.IndexFunc(c.Groups, func(g *event.Group) bool { return g.ID == c.Update.ID })
 	if i < 0 {
-		return false
+		return false, nil
 	}
 	was, now := c.Groups[i], *c.Groups[i]
+	if c.Refilter {
+		if err := guard.CheckNewFilter(was, &c.Update.Filter); err != nil {
+			return false, err
+		}
+	}
 	if changed := withItems(was, &c.Update.Filter); c.Refilter && !changed.SameFilter(was) {
 		now = changed
 		now.Revision++
 	}
 	now.Timeout, now.Tries = cmp.Or(c.Update.Timeout, was.Timeout), cmp.Or(c.Update.Tries, was.Tries)
 	c.Groups[i] = &now
-	return !now.SameSettings(was)
+	return !now.SameSettings(was), nil
 }

@@ -13,7 +13,8 @@ export type Group = Narrowed & { from?: string; timeout?: number; tries?: number
 
 /**
  * `events`, or the items of `query`, replace all names and tags of a group's filter; the query `{}` selects every event of
- * the group's streams. The prefixes of a group can't change, so the query must have none.
+ * the group's streams. The query must have the group's prefixes or none. If the group selects by tag, names alone fail with
+ * INVALIDARG: pass a query that repeats the tags.
  */
 export type GroupChanges = Omit<Group, 'prefix' | 'from'>;
 
@@ -79,7 +80,7 @@ export function settings({ from, timeout = 30_000, tries = 5, ...filter }: Group
 
 export function changes({ events, query, timeout, tries }: GroupChanges): Word[] {
   const words = narrowing({ ...(events !== undefined && { events }), query });
-  if (query !== undefined && words.length === 0) words.push('ALLEVENTS');
+  if (query !== undefined && [query.items ?? []].flat().length === 0) words.push('ALLEVENTS');
   if (timeout !== undefined) words.push('TIMEOUT', timeout);
   if (tries !== undefined) words.push('TRIES', tries);
   return words;

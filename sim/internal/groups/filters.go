@@ -143,9 +143,20 @@ func (t *Team) refilter(g *groupModel) {
 	isAsked := func(v revision) bool { return slices.Equal(wordsOf(v.items), wordsOf(items)) }
 	if words == nil {
 		words = []string{"ALLEVENTS"}
+	} else if !slices.Contains(words, "TAG") {
+		words = append(words, "DROPTAGS")
+	}
+	if len(g.demand.filters)%2 == 0 { // every other update repeats the prefixes
+		for _, prefix := range g.demand.prefixes {
+			words = append([]string{"PREFIX", prefix}, words...)
+		}
 	}
 	l.Send(func(reply resp3.Value) {
 		l.Close()
+		refusesWords := strings.Contains(reply.Text(), "PREFIX") || strings.Contains(reply.Text(), "DROPTAGS")
+		if refusesWords && !t.w.Model.LostAny() {
+			t.w.Violate(model.Violated("D12 filter", "the update of group %s to %q fails: %s", g.Name, words, reply.Text()))
+		}
 		if reply.IsError() || t.w.Model.LostAny() {
 			return
 		}

@@ -446,7 +446,8 @@ class SierraDB:
     ) -> None:
         """Changes settings of a group, which keeps its progress. `events`, or the items of `query`, replace all names
         and tags of its filter, and select all events that are stored after the call has returned. `Query()` selects
-        every event of the group's streams. The prefixes of a group can't change, so the query must have none."""
+        every event of the group's streams. The query must have the group's prefixes or none. If the group selects by
+        tag, names alone fail with INVALIDARG: pass a query that repeats the tags."""
         next(self._drive(_groups.update(self._commands, group, events, query, timeout, tries, strict)))
 
     def work(

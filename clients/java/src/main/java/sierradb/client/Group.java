@@ -90,11 +90,12 @@ public final class Group {
      * group's streams. The group keeps its progress, and the new filter selects all events that are stored after the
      * call has returned.
      *
-     * @throws SierraException {@code SYNTAX} if the query has prefixes, because those of a group can't change
+     * @throws SierraException {@code SYNTAX} if the query has prefixes other than the group's, which can't change;
+     *     {@code INVALIDARG} if the group selects by tag and the query has only names
      */
     public void updateFilter(Query query) {
         query.mistake().ifPresent(pool.mistakes()::warn);
-        pool.call(command("UPDATE").add(query.equals(Query.all()) ? List.of("ALLEVENTS") : query.words()));
+        pool.call(command("UPDATE").add(query.words()).add(query.items().isEmpty() ? List.of("ALLEVENTS") : List.of()));
     }
 
     /** Changes the timeout and the number of tries. The group keeps its progress. */
