@@ -43,7 +43,7 @@ func eventRefusal(u *access.User, _ *event.Query) *Error {
 // another stream has the event, and a program with too few rights would take the event for missing.
 func (c *Call) refuseUnreached() {
 	if q := c.req.query; q.MayReach != nil && q.Err == nil && !q.Found {
-		q.Err = Errorf(NoPerm, "no stream that user %s may read has the event %s: a search of all streams needs read=*, "+
-			"and the user has read=%s", c.user.Name, q.ID, c.user.Read)
+		q.Err = Errorf(NoPerm, "no stream that user %s may read has the event %s, or it is trimmed: a search of all "+
+			"streams needs read=*, and the user has read=%s", c.user.Name, q.ID, c.user.Read)
 	}
 }

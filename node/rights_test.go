@@ -111,6 +111,7 @@ func TestRights_GetOwnEventsOnly(t *testing.T) {
 	generated := textOf(admin.do("EAPPEND", "{a}order", "Sent"), "event_id")
 	readers[0].wantReply(t, "EGET "+generated, "Sent")
 	for _, foreign := range []string{id, generated, uuid.NewString()} {
-		readers[3].wantReply(t, "EGET "+foreign, "NOPERM no stream that user d may read has the event", "!order")
+		readers[3].wantReply(t, "EGET "+foreign, "NOPERM no stream that user d may read has the event", "!order",
+			"or it is trimmed")
 	}
 }

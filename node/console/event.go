@@ -143,7 +143,7 @@ func (p *eventPage) followCauses(ctx context.Context, v *visit) (whyNoMore strin
 		}
 		e, err := address{id: id}.get(ctx, v)
 		if codeOf(err) == "NOPERM" {
-			return "The cause is in none of the streams that you may read."
+			return "The cause is in none of the streams that you may read, or it is trimmed."
 		} else if err != nil {
 			return failureOf(err).Text
 		}

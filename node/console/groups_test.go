@@ -95,6 +95,7 @@ func TestGroups_SeveralPrefixes(t *testing.T) {
 	s := newSite(t, "orders # read=order-*\nboth # read=order-*,secret-*")
 	s.do("EGROUP", "CREATE", "mixed", "PREFIX", "order-", "PREFIX", "secret-", "TAG", "<b>", "OR", "EVENTS", "Paid")
 	s.as("both").get("/group?name=mixed", 200, "secret-</bdi>*", "&lt;b&gt;", "Paid")
+	s.as("both").get("/groups", 200, "secret-</bdi>*", "&lt;b&gt;", "Paid")
 	s.as("orders").get("/groups", 200, "!mixed")
 	s.as("orders").get("/group?name=mixed", 403, "!secret-")
 }

@@ -22,6 +22,7 @@ type searchPage struct {
 	Next                       string
 	IsOpen                     bool           // nothing is asked for yet, or the user's rights allow no such search
 	LeftOut                    access.Streams // that the user may read, but not by a prefix, which a search needs
+	MaySearch                  bool           // the user may read some prefix
 
 	from string // position
 }
@@ -88,6 +89,8 @@ func (p *searchPage) load(ctx context.Context, v *visit) error {
 	}
 	prefixes, exact := splitPatterns(patterns)
 	p.Limits, p.LeftOut = v.limits(), exact
+	isPrefix := func(right access.Pattern) bool { return right.Prefix }
+	p.MaySearch = len(prefixes) > 0 || slices.ContainsFunc(p.Limits, isPrefix)
 	p.IsOpen = p.IsBlank() || len(prefixes) == 0 || len(prefixes) > event.FilterPrefixesMax
 	if p.IsOpen {
 		return nil

@@ -86,3 +86,15 @@ func TestSearch_IDWithFewRights(t *testing.T) {
 	app.get("/?prefix="+own, 200, "Open the event with this id")
 	app.get("/event?id=+"+own, 200, "Paid", "Placed")
 }
+
+func TestSearch_OnlySingleStreams(t *testing.T) {
+	s := newSite(t, "exact # read=account-7\nmixed # read=account-7,order-*")
+	id := s.append(client.NewEvent{Stream: "account-7", Name: "Booked", Tags: []string{"eu"}})
+	exact := s.as("exact")
+	for _, path := range []string{"/search", "/search?tag=eu", "/search?prefix=order-"} {
+		exact.get(path, 200, "needs the right to read a prefix", "!Type a stream prefix", `action="event"`)
+	}
+	s.as("mixed").get("/search?prefix=account-", 200, "leaves out", "that your rights cover completely")
+	s.do("ETRIM", "account-7", "MAXLEN", 0)
+	exact.get("/event?id="+id, 403, "or it is trimmed")
+}
