@@ -75,7 +75,7 @@ func TestArchive_BadTargets(t *testing.T) {
 	for name, c := range map[string]struct{ dir, to, want string }{
 		"unreachable": {"", s3URL(porttest.Closed(t), "events"), "it is unreachable"},
 		"full":        {"", full, "it is full"},
-		"slow":        {"", slow, "raise backup.interval_ms"},
+		"slow":        {"", slow, "it is too slow"},
 		"not mounted": {"", filepath.Join(t.TempDir(), "archive"), "no such directory: mount its disk"},
 		"old format":  {old, t.TempDir(), "ECLUSTER UPGRADE"},
 	} {
