@@ -52,3 +52,27 @@ func TestReserve_NoneForASingleServer(t *testing.T) {
 	}
 	must(t, b.Close())
 }
+
+// TestReserve_IndexFilesLeaveItFree: else a full node could not store the map that moves its replicas away.
+func TestReserve_IndexFilesLeaveItFree(t *testing.T) {
+	fs, _, _ := written(t, 40, 40, 300, true)
+	o := ofThree()
+	o.TableEvents = 50
+	o.Reserve = reserve.New(fs)
+	b, err := bucket.Open(fs, dir, o)
+	must(t, err)
+	b.NextWork(0, 0)
+	fs.SetCapacity(fs.Used())
+	if !o.Reserve.Spend(1, 0) {
+		t.Fatal("there is no reserve")
+	}
+	before := len(indexFiles(t, fs))
+	if _, err := doJobs(b); !errors.Is(err, vfs.ErrNoSpace) || len(indexFiles(t, fs)) > before {
+		t.Errorf("in the space of the reserve: %v, files %v", err, indexFiles(t, fs))
+	}
+	fs.SetCapacity(0)
+	if _, err := doJobs(b); err != nil || len(indexFiles(t, fs)) == before {
+		t.Errorf("with room: %v, files %v", err, indexFiles(t, fs))
+	}
+	must(t, b.Close())
+}

@@ -31,6 +31,7 @@ func (b *Bucket) indexOptions() index.Options {
 	o.TableEvents = b.opts.TableEvents
 	o.TableBytes = b.opts.TableBytes
 	o.Names = b.opts.Names
+	o.MayKeep = func() bool { return b.opts.Reserve.Allows(0) } // the file system may give the reserve no space of its own
 	o.Deletions = func() *deletion.State {
 		b.opts.Hooks.Sometimes("index: a table is written without deleted terms")
 		return b.deletions.state.Snapshot()

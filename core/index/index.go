@@ -46,6 +46,8 @@ type Options struct {
 	Names *Names
 	// Deletions returns a snapshot of all deletions that Owe was told of. It may be nil if Owe is never called.
 	Deletions func() *deletion.State
+	// MayKeep says whether a file that has just been written may keep its disk space. It may be nil. Rebuilds don't ask.
+	MayKeep func() bool
 	// TableEvents is how many events a memtable takes before it is written to a file; 0 means no limit.
 	TableEvents int
 	// TableBytes is the most memory that a memtable takes; 0 means no limit. It is ignored if TableEvents is 0.

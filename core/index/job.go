@@ -292,6 +292,9 @@ func (j *Job) finish() error {
 	if err := errors.Join(w.block(le.AppendUint32(footer, seed)), w.flush()); err != nil {
 		return err
 	}
+	if j.o.MayKeep != nil && !j.o.MayKeep() {
+		return fmt.Errorf("%w: the rest is reserved", vfs.ErrNoSpace)
+	}
 	if err := w.file.Sync(); err != nil {
 		return err
 	}

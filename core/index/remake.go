@@ -82,6 +82,7 @@ func (x *Index) newRemake(i int, read Reread) *Job {
 	f.remade = true
 	made := New(x.o)
 	made.o.Deletions = nil // read leaves out their terms
+	made.o.MayKeep = nil
 	made.active.first, made.later, made.learned = f.first, f.first > 1, x.learned
 	if i > 0 {
 		for p, next := range x.files[i-1].next {
