@@ -101,6 +101,7 @@ var ECluster = Module{
 				"that was abandoned in the last 30 seconds with no later request served.",
 		},
 		Returns:  "Lines of text, also for ACCEPT-LOSS and RECOVER. STATE: a map. All others: OK.",
+		History:  []Change{{"0.5.0", "Added DEMOTE and UNDEMOTE."}},
 		Examples: []string{"ECLUSTER", "ECLUSTER STATE"},
 		Errors:   inTableOrder([]Code{Syntax, InvalidArg, Err}, recordErrors),
 	},
