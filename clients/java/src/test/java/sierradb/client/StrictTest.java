@@ -235,8 +235,8 @@ class StrictTest {
             Class<?> type = Class.forName("sierradb.client." + source.getFileName().toString().replace(".java", ""));
             boolean copies = Stream.of(type.getMethods())
                     .anyMatch(m -> m.getReturnType() == type && !Modifier.isStatic(m.getModifiers()));
-            // Group.create returns the same group, and Reply.get a part of the reply.
-            if (copies && type != Group.class && type != Reply.class) {
+            // Group.create and an EventBuilder return the same object, and Reply.get a part of the reply.
+            if (copies && type != Group.class && type != EventBuilder.class && type != Reply.class) {
                 assertTrue(type.isAnnotationPresent(CheckReturnValue.class), type::getName);
             }
         }
