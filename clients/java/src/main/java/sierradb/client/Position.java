@@ -1,5 +1,6 @@
 package sierradb.client;
 
+import com.google.errorprone.annotations.CheckReturnValue;
 import java.time.Duration;
 import java.time.Instant;
 import java.util.List;
@@ -10,6 +11,7 @@ import java.util.regex.Pattern;
  * A point in the history of a store, which is valid on every node. Store its {@link #toString() text} as a checkpoint,
  * and {@link #parse parse} it to resume.
  */
+@CheckReturnValue
 public final class Position {
     /** Before all events. */
     public static final Position START = new Position("0");
