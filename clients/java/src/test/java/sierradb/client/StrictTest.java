@@ -229,7 +229,7 @@ class StrictTest {
     void everyMethodThatReturnsAChangedCopyIsMarked() throws IOException, ClassNotFoundException {
         List<Path> sources;
         try (Stream<Path> files = Files.list(Path.of("src/main/java/sierradb/client"))) {
-            sources = files.filter(file -> !file.endsWith("package-info.java")).toList();
+            sources = files.filter(file -> Files.isRegularFile(file) && !file.endsWith("package-info.java")).toList();
         }
         for (Path source : sources) {
             Class<?> type = Class.forName("sierradb.client." + source.getFileName().toString().replace(".java", ""));
