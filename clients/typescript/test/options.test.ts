@@ -20,7 +20,7 @@ test('mistakes in options are refused', async () => {
     [() => db.read('a', { backwards: true } as never).next(), /^the version comes before the options/],
     [() => db.follow({ prefix: 'a' } as never, { untilEnd: true }).next(), /^the position comes before the options/],
     [() => db.follow('', { prefix: ['a', 'b'] as never, untilEnd: true }).next(), /the value of PREFIX is an array/],
-    [() => db.decide('{s}', {}, () => [], { lenient: true } as never), /decide takes \{ strict \}/],
+    [() => db.decide('{s}', {}, () => [], { lenient: true } as never), /decide takes \{ cache, last, strict \}/],
     [() => db.createGroup('mail', { from: new Date() as never }), /pass since\(date\)/],
     [() => db.follow('', { signal: new AbortController() as never }).next(), /pass its signal/],
     [() => db.trim('a', { keep: 1, dryRun: true } as never), /^trim has no dry run/],
