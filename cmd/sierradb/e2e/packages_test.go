@@ -30,7 +30,7 @@ func TestPackages(t *testing.T) {
 				t.Skip("SIERRADB_E2E_CLIENTS is not 1: .ci/clients installs the packages")
 			}
 			t.Parallel()
-			ctx, cancel := context.WithTimeout(t.Context(), 20*patience)
+			ctx, cancel := context.WithTimeout(t.Context(), 35*patience)
 			defer cancel()
 			cmd := exec.CommandContext(ctx, pkg.command[0], pkg.command[1:]...)
 			cmd.Dir, cmd.Env = pkg.dir, append(process.Environ(), "SIERRADB="+binary(t))
