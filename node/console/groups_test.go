@@ -58,7 +58,7 @@ func TestGroup(t *testing.T) {
 	}
 
 	s.append(client.NewEvent{Stream: "order-2", Name: "Placed"})
-	s.do("EGREAD", name, "<u>worker")
+	s.do("EGREAD", name, "<u>worker", "BLOCK", 60000)
 	s.get(path, 200, "&lt;u&gt;worker", "1 event")
 	s.get("/groups", 200, "&lt;b&gt;", "<strong>53</strong>")
 	s.do("EGROUP", "DROP", name)
@@ -77,7 +77,7 @@ func TestGroup_Pending(t *testing.T) {
 	var last string
 	for i := range rowsMax + 1 {
 		last = s.append(client.NewEvent{Stream: fmt.Sprint("order-", i), Name: "Placed"})
-		e := field(s.do("EGREAD", "g", "<u>worker"), "events").Elems[0]
+		e := field(s.do("EGREAD", "g", "<u>worker", "BLOCK", 60000), "events").Elems[0]
 		s.do("EGFAIL", "g", field(e, "receipt").Text(), "DELAY", 3600000, "REASON", fmt.Sprintf("<i>reason %d\u202e", i))
 	}
 	s.get(path, 200, "&lt;u&gt;worker", "!<i>", "!\u202e", "delayed</span> for 59\u00a0min")
@@ -87,7 +87,7 @@ func TestGroup_Pending(t *testing.T) {
 		t.Errorf("the pages have the reasons %v", got)
 	}
 	s.do("EGROUP", "RETRY", "g", "ALL")
-	s.do("EGREAD", "g", "<b>other", "COUNT", 1)
+	s.do("EGREAD", "g", "<b>other", "COUNT", 1, "BLOCK", 60000)
 	s.get(path, 200, "leased</span>", "&lt;b&gt;other", "!delayed</span>")
 }
 
