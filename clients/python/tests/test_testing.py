@@ -11,7 +11,8 @@ from servers import BINARY
 from sierradb import SierraDB, SierraError
 from sierradb.testing import TemporaryServer
 
-pytestmark = pytest.mark.filterwarnings("error")
+# The garbage of earlier tests may be collected during these.
+pytestmark = pytest.mark.filterwarnings("error", "ignore::pytest.PytestUnraisableExceptionWarning")
 
 
 @pytest.fixture(autouse=True)
