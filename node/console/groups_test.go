@@ -21,7 +21,7 @@ func (s site) do(words ...any) client.Value {
 // park parks the next event of a group, with further words for EGFAIL.
 func (s site) park(group string, more ...any) {
 	s.t.Helper()
-	e := field(s.do("EGREAD", group, "worker", "COUNT", 1), "events").Elems[0]
+	e := field(s.do("EGREAD", group, "worker", "COUNT", 1, "BLOCK", 60000), "events").Elems[0]
 	s.do(append([]any{"EGFAIL", group, field(e, "receipt").Text(), "PARK"}, more...)...)
 }
 
