@@ -10,7 +10,11 @@ PORT     ?= 9090
 LONG     ?= simlong
 HOURS    ?= 8
 RELEASED ?= 64b30dc
-ROWS     ?= append,scan,get,subscribe,fairness,filter,condition,decision,release,rebuild,pack,archive
+ROWS     ?= append,scan,get,subscribe,fairness,filter,condition,decision,release,rebuild,pack,archive,replication
+
+# The rows that a single server is measured for. Replication has a command of its own.
+comma  := ,
+single := $(filter-out replication,$(subst $(comma), ,$(ROWS)))
 
 .DEFAULT_GOAL := help
 .PHONY: help build release test test-all race sim sim-twice sim-long simrun-mutants mutants fuzz bench microbench golden e2e chaos quickstart lint check clean
@@ -59,8 +63,9 @@ fuzz: ## fuzz each target of PKG for FUZZTIME
 bench: ## measure the server and rewrite the tables of performance.md and README.md (ROWS; needs 25 GB)
 	mkdir -p bin && src=$$(mktemp -d) && git archive $(RELEASED) | tar x -C $$src && \
 		$(GO) build -C $$src -o $(CURDIR)/bin/sierradb-$(RELEASED) ./cmd/sierradb && rm -r $$src
-	$(GO) run ./cmd/bench --out docs/reference/performance.md --rows $(ROWS) \
-		$(if $(findstring release,$(ROWS))$(findstring rebuild,$(ROWS)),--before bin/sierradb-$(RELEASED))
+	$(if $(single),$(GO) run ./cmd/bench --out docs/reference/performance.md $(addprefix --rows ,$(single)) \
+		$(if $(filter release rebuild,$(single)),--before bin/sierradb-$(RELEASED)))
+	$(if $(findstring replication,$(ROWS)),$(GO) run ./cmd/bench replication --out docs/reference/performance.md)
 	$(if $(filter file,$(origin ROWS)),$(GO) run ./cmd/bench scale --rows move --seconds 4 --rounds 5 \
 		--set replication.transfer_bytes_per_second=2GiB --out docs/reference/performance.md)
 	$(GO) run ./cmd/bench readme

@@ -31,6 +31,7 @@ type sample struct {
 	latency   histogram     // of whole batches
 	serverCPU time.Duration // processor time during the window; -1: unknown
 	clientCPU time.Duration // the same for this process
+	usage     usage         // of a cluster during the window
 	errors    uint64        // replies that were not as expected, warm-up included
 	problem   string        // the first of these errors
 }

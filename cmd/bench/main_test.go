@@ -108,9 +108,11 @@ func TestRun_ErrFlags(t *testing.T) {
 	one(`unexpected argument "append"`, "append")
 	one("unknown flag", "--nope")
 	one(`unexpected argument "README.md"`, "readme", "README.md")
-	one("--rows all: expected before, idle, move, remote, room", "scale", "--rows", "all")
+	one("--rows all: expected idle, move, remote, room", "scale", "--rows", "all")
 	one("--nodes 3: expected 4 to 64", "scale", "--nodes", "3")
-	one("--rows before and --before BINARY need each other", "scale", "--rows", "before")
+	one("--rows all: expected 64x1, no-loops, leader,", "replication", "--rows", "all")
+	one("--buckets 2: expected 3 to 256", "replication", "--buckets", "4,2")
+	one("--rounds 0", "replication", "--rounds", "0")
 	if status, _, stderr := runBench(t, "--help"); status != 0 || !strings.Contains(stderr, "--rounds") {
 		t.Errorf("--help = %d, %q", status, stderr)
 	}

@@ -20,17 +20,15 @@ const scaleCommand = "scale"
 // A scaling measures clusters whose nodes are processes on this machine.
 type scaling struct {
 	bench
-	before    string // an older server
-	nodes     int    // of a large cluster
-	buckets   int    // of a large cluster
-	diskRate  int    // kB a second
+	nodes     int // of a large cluster
+	buckets   int // of a large cluster
+	diskRate  int // kB a second
 	moveBytes int64
 }
 
 // scaleRows are the measurements. Each returns its text.
 var scaleRows = map[string]func(*scaling, context.Context) (string, error){
-	"room": (*scaling).room, "remote": (*scaling).remote, "before": (*scaling).compare, "idle": (*scaling).idle,
-	"move": (*scaling).move,
+	"room": (*scaling).room, "remote": (*scaling).remote, "idle": (*scaling).idle, "move": (*scaling).move,
 }
 
 // runScale measures as the arguments say, and returns the exit status.
@@ -40,17 +38,16 @@ func runScale(ctx context.Context, args []string, stdout, stderr io.Writer) int 
 	f.SortFlags = false
 	f.SetOutput(stderr)
 	f.StringSliceVar(&s.groups, "rows", []string{"room", "remote", "idle", "move"},
-		"which tables: room (appends with slow disks), remote (scans through another node), before (against an older "+
-			"server), idle, move (a new node replaces a lost one)")
+		"which tables: room (appends with slow disks), remote (scans through another node), idle, "+
+			"move (a new node replaces a lost one)")
 	f.Float64Var(&s.seconds, "seconds", 10, "length of each measurement")
 	f.Float64Var(&s.warmup, "warmup", 2, "seconds of load before each measurement")
 	f.IntVar(&s.rounds, "rounds", 3, "measurements of each cell; the table has their median")
 	f.IntVar(&s.nodes, "nodes", 12, "nodes of the large cluster, for room and idle")
 	f.IntVar(&s.buckets, "buckets", 48, "buckets, for room and idle")
 	f.IntVar(&s.diskRate, "disk-rate", 4000, "kB that the disk of a node writes in a second, for room")
-	f.IntVar(&s.events, "events", 200_000, "events of the store that is scanned, for remote and before")
+	f.IntVar(&s.events, "events", 200_000, "events of the store that is scanned, for remote")
 	f.Int64Var(&s.moveBytes, "move-bytes", 1<<30, "size of the store, for move")
-	f.StringVar(&s.before, "before", "", "the older server binary")
 	f.StringVar(&s.binPath, "sierradb", "auto",
 		"server binary, except for room and for move with a round trip; auto: build ./cmd/sierradb")
 	f.StringArrayVar(&s.settings, "set", nil, "setting key=value for all servers, repeatable")
@@ -68,7 +65,7 @@ func runScale(ctx context.Context, args []string, stdout, stderr io.Writer) int 
 		return 2
 	}
 	s.command = commandLine("go run ./cmd/bench "+scaleCommand, f)
-	if err := s.tables(ctx, stdout); err != nil {
+	if err := s.inDirectory(ctx, func() error { return s.tables(ctx, stdout) }); err != nil {
 		fmt.Fprintf(stderr, "bench scale: %v\n", err)
 		return 1
 	}
@@ -86,12 +83,6 @@ func (s *scaling) check(rest []string) error {
 		}
 	}
 	switch {
-	case len(rest) > 0:
-		return fmt.Errorf("unexpected argument %q: all settings are flags", rest[0])
-	case !(s.seconds > 0 && s.seconds <= 3600) || !(s.warmup >= 0 && s.warmup <= 3600):
-		return fmt.Errorf("--seconds %g, --warmup %g: expected above 0 (0 for the warm-up) up to 3600", s.seconds, s.warmup)
-	case s.rounds < 1:
-		return fmt.Errorf("--rounds %d: expected at least 1", s.rounds)
 	case s.nodes < 4 || s.nodes > 64:
 		return fmt.Errorf("--nodes %d: expected 4 to 64", s.nodes)
 	case s.buckets < 1 || s.buckets > 1024:
@@ -102,14 +93,12 @@ func (s *scaling) check(rest []string) error {
 		return fmt.Errorf("--events %d: expected at least %d", s.events, scannedMin)
 	case s.moveBytes < 1:
 		return fmt.Errorf("--move-bytes %d: expected at least 1", s.moveBytes)
-	case slices.Contains(s.groups, "before") != (s.before != ""):
-		return errors.New("--rows before and --before BINARY need each other")
 	}
-	return nil
+	return s.checkTimes(rest)
 }
 
-// tables measures the selected rows and writes their tables.
-func (s *scaling) tables(ctx context.Context, stdout io.Writer) (err error) {
+// inDirectory makes the directory of a run and finds the server, for the time of a measurement.
+func (s *scaling) inDirectory(ctx context.Context, measure func() error) (err error) {
 	dir, err := os.MkdirTemp(s.parent, "sierradb-bench-")
 	if err != nil {
 		return fmt.Errorf("make a directory: %w", err)
@@ -118,14 +107,19 @@ func (s *scaling) tables(ctx context.Context, stdout io.Writer) (err error) {
 	if s.dir, err = filepath.Abs(dir); err != nil {
 		return fmt.Errorf("make a directory: %w", err)
 	}
-	if s.before != "" {
-		if s.before, err = findBinary("before", s.before); err != nil {
+	if s.beforePath != "" {
+		if s.beforePath, err = findBinary("before", s.beforePath); err != nil {
 			return err
 		}
 	}
 	if s.binary, err = findSierra(ctx, s.binPath, s.dir, false); err != nil {
 		return err
 	}
+	return measure()
+}
+
+// tables measures the selected rows and writes their tables.
+func (s *scaling) tables(ctx context.Context, stdout io.Writer) error {
 	for _, name := range s.groups {
 		text, err := scaleRows[name](s, ctx)
 		if err != nil {

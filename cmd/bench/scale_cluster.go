@@ -28,15 +28,17 @@ type cluster struct {
 
 // found starts a cluster whose nodes are given their indexes, and lets more join. The caller has to stop it, also after
 // an error.
-func (s *scaling) found(ctx context.Context, binary string, founders, joiners, buckets int) (*cluster, error) {
+func (s *scaling) found(
+	ctx context.Context, binary string, founders, joiners, buckets int, settings ...string,
+) (*cluster, error) {
 	c := &cluster{binary: binary}
 	var err error
 	if c.dir, err = os.MkdirTemp(s.dir, "cluster-"); err != nil {
 		return c, fmt.Errorf("make a directory for servers: %w", err)
 	}
-	c.settings = append([]string{
-		"cluster.name=" + filepath.Base(c.dir), bucketCount(buckets), "partition.count=" + strconv.Itoa(max(32, buckets)),
-	}, s.settings...)
+	c.settings = slices.Concat([]string{
+		"cluster.name=" + filepath.Base(c.dir), bucketCount(buckets), fmt.Sprint("partition.count=", partitionsFor(buckets)),
+	}, s.settings, settings)
 	peers, err := process.FreeAddresses(founders)
 	if err != nil {
 		return c, err
@@ -54,6 +56,9 @@ func (s *scaling) found(ctx context.Context, binary string, founders, joiners, b
 	}
 	return c, c.join(ctx, joiners)
 }
+
+// partitionsFor returns the number of partitions of a cluster: the default, unless that is too few.
+func partitionsFor(buckets int) int { return max(32, buckets) }
 
 func (c *cluster) start(settings ...string) error {
 	return c.startIn(strconv.Itoa(len(c.nodes)), settings...)
@@ -155,12 +160,8 @@ func (s *scaling) load(ctx context.Context, c *cluster, at []*server, l load) (*
 		running.Go(func() { samples[i], errs[i] = part.run(ctx) })
 	}
 	wait(ctx, l.warm)
-	before := c.cpuTimes()
-	wait(ctx, l.window)
-	total := &sample{elapsed: l.window}
-	for _, used := range c.cpuSince(before) {
-		total.serverCPU += used
-	}
+	used := c.meter(ctx, l.window)
+	total := &sample{elapsed: l.window, serverCPU: time.Duration(used.cpu), usage: used}
 	running.Wait()
 	if err := errors.Join(errs...); err != nil {
 		return nil, err

@@ -11,7 +11,7 @@ import (
 	"sierradb/commands/resp3"
 )
 
-// Clusters side by side: a node that has a bucket and one that has not, and this server and an older one.
+// Scans at a node that has a bucket, and at one that has not.
 
 // scanned is the partition that is scanned, and its bucket. Bucket 0 has more replicas than the others.
 const scanned = 1
@@ -86,56 +86,4 @@ func (c *cluster) reader(ctx context.Context, which int) (*server, error) {
 		return nil, fmt.Errorf("bucket %d has %d copies, expected 3", scanned, len(b.Replicas))
 	}
 	return c.nodes[at], nil
-}
-
-// compare measures one node and three of an older server and of this one, which can also make three by joining.
-func (s *scaling) compare(ctx context.Context) (string, error) {
-	var text strings.Builder
-	text.WriteString("Appends or scanned events a second, and µs of processor time that all nodes take for one:\n\n" +
-		"| nodes | load | before | now | now by before | µs: before, now |\n| --- | --- | --- | --- | --- | --- |\n")
-	for _, nodes := range []int{1, 3} {
-		if err := s.compareNodes(ctx, &text, nodes); err != nil {
-			return "", err
-		}
-	}
-	return text.String(), nil
-}
-
-func (s *scaling) compareNodes(ctx context.Context, text *strings.Builder, nodes int) error {
-	var clusters []*cluster
-	for i, binary := range []string{s.before, s.binary, s.binary}[:min(nodes+1, 3)] {
-		founders := []int{nodes, nodes, 1}[i]
-		c, err := s.found(ctx, binary, founders, nodes-founders, 4)
-		defer c.stop()
-		if err == nil {
-			err = c.nodes[0].fill(ctx, s.events)
-		}
-		if err != nil {
-			return err
-		}
-		clusters = append(clusters, c)
-	}
-	for _, row := range []struct{ conns, depth int }{{16, 0}, {1, 1}, {16, 1}, {64, 16}} {
-		scans, name := row.depth == 0, fmt.Sprintf("%d connections append, %d at once", row.conns, row.depth)
-		if scans {
-			name = fmt.Sprintf("%d connections scan %d", row.conns, scanEvents)
-		}
-		all, err := s.alternate(len(clusters), func(i int) (_ *sample, err error) {
-			c, l := clusters[i], s.appendLoad(row.conns, row.depth)
-			if scans {
-				if l, err = scanLoad(c.nodes[0], row.conns, scanEvents); err != nil {
-					return nil, err
-				}
-			}
-			return s.load(ctx, c, c.nodes, l)
-		})
-		if err != nil {
-			return err
-		}
-		for i, now := range all[1:] {
-			fmt.Fprintf(text, "| %d%s | %s | %s | %s | %.2f | %.2f, %.2f |\n", nodes, []string{"", ", joined"}[i], name,
-				all[0].rates(scans), now.rates(scans), now.rate(scans)/all[0].rate(scans), all[0].cost(scans), now.cost(scans))
-		}
-	}
-	return nil
 }

@@ -127,6 +127,25 @@ func (c *Cluster) AtRest(nodes int) error {
 	return nil
 }
 
+// Balanced returns no error if each bucket has a leader, and no node leads two buckets more than another one.
+func (c *Cluster) Balanced() error {
+	if err := c.Whole(len(c.Nodes)); err != nil {
+		return err
+	}
+	leads := make([]int, len(c.Nodes))
+	for i, n := range c.Nodes {
+		for _, b := range c.Buckets {
+			if b.Leader == n.Index {
+				leads[i]++
+			}
+		}
+	}
+	if slices.Max(leads)-slices.Min(leads) > 1 {
+		return fmt.Errorf("node %d says that the nodes lead %v buckets", c.Node, leads)
+	}
+	return nil
+}
+
 // Describe returns what ECLUSTER tells people, or why it does not.
 func Describe(address string) string {
 	v, err := Ask(address, "ECLUSTER")

@@ -34,13 +34,13 @@ func startEtcd(ctx context.Context, c *cluster) error {
 	}
 	var members []string
 	for i, p := range peers {
-		members = append(members, fmt.Sprintf("n%d=http://%s", i, p))
+		members = append(members, fmt.Sprintf("n%d=https://%s", i, p))
 	}
 	for i := range peers {
 		if err := c.launch(i, self, etcdServer, "--name", fmt.Sprintf("n%d", i),
 			"--data-dir", filepath.Join(c.dir, strconv.Itoa(i)), "--log-level", "error",
-			"--listen-peer-urls", "http://"+peers[i], "--initial-advertise-peer-urls", "http://"+peers[i],
-			"--quota-backend-bytes", strconv.Itoa(8<<30),
+			"--listen-peer-urls", "https://"+peers[i], "--initial-advertise-peer-urls", "https://"+peers[i],
+			"--peer-auto-tls", "--quota-backend-bytes", strconv.Itoa(8<<30),
 			"--listen-client-urls", "http://"+c.clients[i], "--advertise-client-urls", "http://"+c.clients[i],
 			"--initial-cluster", strings.Join(members, ",")); err != nil {
 			return err

@@ -1,5 +1,6 @@
 // Command cluster compares appends to three nodes of SierraDB with one node, and with etcd and NATS JetStream on
-// three nodes, all on this machine. Each system syncs every write on a majority before it answers.
+// three nodes, all on this machine. Each system uses TLS between its nodes, and syncs every write on a majority before
+// it answers.
 //
 // It is a module of its own, so that SierraDB does not depend on the others.
 package main
@@ -105,6 +106,9 @@ func run(
 	for i, s := range systems {
 		c := &cluster{system: &systems[i], dir: filepath.Join(dir, strconv.Itoa(i)), binary: binary}
 		clusters = append(clusters, c)
+		if err := os.Mkdir(c.dir, 0o700); err != nil {
+			return err
+		}
 		if err := s.start(ctx, c); err != nil {
 			return fmt.Errorf("start %s: %w", s.name, err)
 		}

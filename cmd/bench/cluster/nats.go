@@ -48,14 +48,16 @@ func startNATS(ctx context.Context, c *cluster) error {
 	if err != nil {
 		return err
 	}
+	certificate, err := writeCertificate(c.dir)
+	if err != nil {
+		return err
+	}
+	secured := fmt.Sprintf("tls { cert_file: %[1]q, key_file: %[1]q, ca_file: %[1]q }", certificate)
 	for i := range routes {
 		config := filepath.Join(c.dir, fmt.Sprintf("node%d.conf", i))
 		text := fmt.Sprintf("server_name: n%d\nlisten: %q\njetstream { store_dir: %q, sync_interval: always }\n"+
-			"cluster { name: bench, listen: %q, routes: [%s] }\n",
-			i, c.clients[i], filepath.Join(c.dir, fmt.Sprint(i)), routes[i], `"nats://`+strings.Join(routes, `", "nats://`)+`"`)
-		if err := os.MkdirAll(c.dir, 0o700); err != nil {
-			return err
-		}
+			"cluster { name: bench, listen: %q, routes: [%s], %s }\n", i, c.clients[i], filepath.Join(c.dir, fmt.Sprint(i)),
+			routes[i], `"nats://`+strings.Join(routes, `", "nats://`)+`"`, secured)
 		if err := os.WriteFile(config, []byte(text), 0o600); err != nil {
 			return err
 		}

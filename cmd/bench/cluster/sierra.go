@@ -1,10 +1,12 @@
 package main
 
 import (
-	"bytes"
 	"context"
+	"crypto/rand"
 	"errors"
 	"fmt"
+	random "math/rand/v2"
+	"os"
 	"path/filepath"
 	"strconv"
 	"strings"
@@ -25,24 +27,53 @@ func startSierra(count int) func(context.Context, *cluster) error {
 		if c.clients, err = process.FreeAddresses(count); err != nil {
 			return err
 		}
+		secret := filepath.Join(c.dir, "secret") // a secret brings TLS
+		if err := os.WriteFile(secret, []byte(rand.Text()), 0o600); err != nil {
+			return err
+		}
 		for i, address := range c.clients {
 			args := []string{"--dir", filepath.Join(c.dir, strconv.Itoa(i)), "--client-address", address}
 			if count > 1 {
 				args = append(args, "--cluster-address", peers[i], "--join", strings.Join(peers, ","),
-					"--node-count", strconv.Itoa(count),
+					"--node-count", strconv.Itoa(count), "--secret-file", secret,
 					"--node-index", strconv.Itoa(i), "--set", "cluster.name=bench"+filepath.Base(filepath.Dir(c.dir)))
 			}
 			if err := c.launch(i, c.binary, args...); err != nil {
 				return err
 			}
 		}
-		return c.ready(ctx)
+		if err := c.ready(ctx); err != nil {
+			return err
+		}
+		return awaitBalance(ctx, c)
 	}
 }
 
+// awaitBalance waits until the nodes share the leaders evenly.
+func awaitBalance(ctx context.Context, c *cluster) error {
+	ctx, cancel := context.WithTimeout(ctx, readyMax)
+	defer cancel()
+	return c.started[0].Await(ctx, func() error {
+		state, err := process.Survey(c.clients[0])
+		if err != nil {
+			return err
+		}
+		return state.Balanced()
+	})
+}
+
+// sierraAppends has an append for each stream. A client picks them at random, as in "bench replication".
+var sierraAppends = func() (commands [2048][]byte) {
+	for i := range commands {
+		commands[i] = resp3.AppendCommand(nil, "EAPPEND", fmt.Sprint("stream-", i), "Bench", "PAYLOAD",
+			strings.Repeat("x", payloadSize))
+	}
+	return commands
+}()
+
 type sierraClient struct {
-	conn    *process.Conn
-	command []byte
+	conn  *process.Conn
+	batch []byte
 }
 
 func dialSierra(_ context.Context, c *cluster, i int) (client, error) {
@@ -50,13 +81,15 @@ func dialSierra(_ context.Context, c *cluster, i int) (client, error) {
 	if err != nil {
 		return nil, err
 	}
-	command := resp3.AppendCommand(nil, "EAPPEND", fmt.Sprintf("stream-%d", i), "Bench", "PAYLOAD",
-		strings.Repeat("x", payloadSize))
-	return &sierraClient{conn, command}, nil
+	return &sierraClient{conn: conn}, nil
 }
 
 func (c *sierraClient) append(n int) error {
-	err := c.conn.Send(bytes.Repeat(c.command, n))
+	c.batch = c.batch[:0]
+	for range n {
+		c.batch = append(c.batch, sierraAppends[random.N(len(sierraAppends))]...)
+	}
+	err := c.conn.Send(c.batch)
 	for ; n > 0 && err == nil; n-- {
 		_, err = c.conn.Result()
 	}
