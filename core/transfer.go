@@ -156,7 +156,7 @@ func (t *Transfer) finish() error {
 	s, b, last := t.store, t.bucket, t.log.last
 	t.next = nil
 	// raft.state gets a valid mark (marks.go). Without it, recovery would suspect that confirmed entries are lost.
-	state := segment.State{Term: last.term, Commit: last.index, Batch: segment.Batch{First: last.index + 1},
+	state := segment.State{Term: last.Term, Commit: last.Index, Batch: segment.Batch{First: last.Index + 1},
 		Mark: s.marks().Running}
 	info := ReplicaInfo{ID: t.id, Filling: true, Shared: true, Unconfirmed: true}
 	err := inTurn(t.fs.SyncDir(bucketDir(b)),
@@ -175,7 +175,7 @@ func (t *Transfer) finish() error {
 	if err != nil {
 		return err
 	}
-	if !made.IsWhole() || made.Frozen() != nil || made.LastIndex() != last.index {
+	if !made.IsWhole() || made.Frozen() != nil || made.LastIndex() != last.Index {
 		return errors.Join(fmt.Errorf("%w: the transferred log does not read as it was written", vfs.ErrIO), made.Close())
 	}
 	s.buckets[b], s.errs[b], s.replicas[b] = made, nil, info

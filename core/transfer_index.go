@@ -33,7 +33,7 @@ func (t *Transfer) nextIndexFile() error {
 	if err != nil {
 		return err
 	}
-	chain := index.Chain(slices.Concat(names, x.names), t.log.last.index)
+	chain := index.Chain(slices.Concat(names, x.names), t.log.last.Index)
 	i := slices.IndexFunc(chain, func(name string) bool { return !slices.Contains(x.names, name) })
 	if i < 0 {
 		return nil
@@ -71,7 +71,7 @@ func (t *Transfer) checkIndexFiles() error {
 	s, x := t.store, &t.indexes
 	x.copying = false
 	o := bucket.IndexOptions(t.fs, bucketDir(t.bucket), s.Salt(), t.bucket, s.identity.partitions)
-	opened, _ := index.Open(o, x.names, t.log.last.index) // recovery leaves out a file that can't be opened
+	opened, _ := index.Open(o, x.names, t.log.last.Index) // recovery leaves out a file that can't be opened
 	x.checks = opened.Checks()
 	t.next = func() error {
 		if len(x.checks) == 0 {

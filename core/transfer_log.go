@@ -16,11 +16,11 @@ import (
 
 // transferredLog is the progress of a transfer with the log.
 type transferredLog struct {
-	prepared bool     // the directory has the marker files of a transfer
-	number   uint64   // of the last local segment
-	last     logPlace // the last frame of that segment
-	end      int64    // the offset behind that frame
-	isPacked bool     // that segment is packed (compressed), and so takes no further frames
+	prepared bool         // the directory has the marker files of a transfer
+	number   uint64       // of the last local segment
+	last     segment.Tail // the last frame of that segment
+	end      int64        // the offset behind that frame
+	isPacked bool         // that segment is packed (compressed), and so takes no further frames
 
 	commit uint64 // up to which entry this round copies
 	rounds int
@@ -28,12 +28,6 @@ type transferredLog struct {
 
 	source vfs.File // the segment that is being read: the source's, or a local file that is checked
 	scan   *segment.Scanner
-}
-
-// logPlace is what the next frame has to continue.
-type logPlace struct {
-	index, term uint64
-	crc         uint32
 }
 
 const (
@@ -81,12 +75,12 @@ func (t *Transfer) open(fs vfs.FS, name string, number uint64) (h segment.Header
 // It returns true if the segment has no further frame that continues the log.
 func (t *Transfer) take(last uint64, keep func(frame []byte) error) (ended bool, err error) {
 	l, format := &t.log, segment.StoreFormat(0)
-	for t.spent < t.step && l.last.index < last {
+	for t.spent < t.step && l.last.Index < last {
 		f, flaw, err := l.scan.Frame(l.end)
 		if err != nil {
 			return false, err
 		}
-		if e := &f.Entry; flaw != nil || e.Index != l.last.index+1 || f.PrevCRC != l.last.crc || e.Term < l.last.term {
+		if flaw != nil || !l.last.IsContinuedBy(&f) {
 			return true, nil
 		}
 		if needs := segment.FormatOf(f.Entry); needs > format {
@@ -102,7 +96,9 @@ func (t *Transfer) take(last uint64, keep func(frame []byte) error) (ended bool,
 			}
 		}
 		l.taken += f.Size
-		l.last, l.end, t.spent = logPlace{f.Entry.Index, f.Entry.Term, f.CRC}, l.end+f.Size, t.spent+f.Size
+		l.last = f.Tail()
+		l.end += f.Size
+		t.spent += f.Size
 	}
 	return false, nil
 }
@@ -111,7 +107,7 @@ func (t *Transfer) take(last uint64, keep func(frame []byte) error) (ended bool,
 func (t *Transfer) resume() error {
 	l := &t.log
 	if l.number == 0 {
-		l.last, t.next = logPlace{}, t.beginRound
+		l.last, t.next = segment.Tail{}, t.beginRound
 		return nil
 	}
 	name := t.path(bucket.SegmentName(l.number))
@@ -121,7 +117,9 @@ func (t *Transfer) resume() error {
 	}
 	h, start, flaw, err := t.open(t.fs, name, l.number)
 	t.kept -= size
-	l.last, l.end, l.isPacked = logPlace{h.Base - 1, h.PrevTerm, h.PrevCRC}, start, packed.Is(l.source)
+	l.last = h.Before()
+	l.end = start
+	l.isPacked = packed.Is(l.source)
 	t.next = func() error {
 		if flaw == nil {
 			if ended, err := t.take(^uint64(0), nil); err != nil || !ended {
@@ -163,7 +161,7 @@ func (t *Transfer) beginRound() (err error) {
 		}
 	}
 	l.rounds, l.taken, t.next = l.rounds+1, 0, t.nextSegment
-	if l.last.index >= l.commit {
+	if l.last.Index >= l.commit {
 		return t.endLog()
 	}
 	if l.number > 0 && !l.isPacked {
@@ -183,9 +181,9 @@ func (t *Transfer) commitOf(other vfs.FS) (commit uint64, err error) {
 		return 0, err
 	}
 	state, err := vfs.ReadFile(other, t.path(bucket.StateName), segment.StateSize)
-	for off := 0; off < len(state); off += segment.SlotSize {
-		_, st, _ := segment.DecodeSlot(t.seed(0), state[off:])
-		commit = max(commit, st.Commit)
+	slots := segment.DecodeSlots(t.seed(0), state)
+	if i := slots.Newest(); i >= 0 {
+		commit = slots[i].State.Commit
 	}
 	return commit, err
 }
@@ -195,8 +193,8 @@ func (t *Transfer) nextSegment() error {
 	l := &t.log
 	name := t.path(bucket.SegmentName(l.number + 1))
 	h, start, flaw, err := t.open(t.from, name, l.number+1)
-	if err == nil && (flaw != nil || (logPlace{h.Base - 1, h.PrevTerm, h.PrevCRC}) != l.last) {
-		err = fmt.Errorf("%s after entry %d: %w", name, l.last.index, errOtherLog)
+	if err == nil && (flaw != nil || !l.last.IsNamedBy(&h)) {
+		err = fmt.Errorf("%s after entry %d: %w", name, l.last.Index, errOtherLog)
 	}
 	if err = inTurn(err, t.closeOutput, func() error { return t.fs.SyncDir(bucketDir(t.bucket)) }); err != nil {
 		return err
@@ -219,7 +217,7 @@ func (t *Transfer) copyFrames() error {
 		return err
 	case ended:
 		t.next = t.nextSegment
-	case l.last.index >= l.commit:
+	case l.last.Index >= l.commit:
 		t.next = t.endRound
 	}
 	return t.out.flush()
@@ -234,14 +232,14 @@ func (t *Transfer) checkPacked(name string) error {
 			return err
 		}
 		if flaw != nil || !packed.Is(l.source) || l.end == start || l.end != l.scan.Size() {
-			return fmt.Errorf("%s after entry %d: %w", name, l.last.index, errOtherLog)
+			return fmt.Errorf("%s after entry %d: %w", name, l.last.Index, errOtherLog)
 		}
 		if err := t.store.RaiseFormat(segment.FormatOfFile(l.source)); err != nil {
 			return err
 		}
 		t.store.o.Hooks.Sometimes("transfer: packed segment")
 		l.closeSource()
-		if l.last.index < l.commit {
+		if l.last.Index < l.commit {
 			t.next = t.nextSegment
 		} else {
 			t.next = t.endRound
@@ -261,7 +259,7 @@ func (t *Transfer) endRound() error {
 
 func (t *Transfer) endLog() error {
 	t.log.closeSource()
-	if t.log.last.index == 0 {
+	if t.log.last.Index == 0 {
 		return ErrNothingToTransfer
 	}
 	t.next = t.nextIndexFile

@@ -34,7 +34,7 @@ func (r *recovery) nextIsMisfiled() bool {
 // wasDurable says whether entry i is known to have been durable on this node: the entry is committed, or the batch note
 // in raft.state says that all entries up to a later one were synced.
 func (r *recovery) wasDurable(i uint64) bool {
-	return i <= r.commitIndex || i < r.savedState.Batch.First
+	return i <= r.savedState.Batch.Durable(r.commitIndex)
 }
 
 // findCommitIndex searches after X for valid frames that name a commit index of at least X's index. Such a frame proves

@@ -70,7 +70,7 @@ func (r *recovery) recheckNextSegment(number uint64) (err error) {
 	if err != nil || flaw != nil {
 		return err
 	}
-	if !b.headerContinues(&h) || !b.sequencesContinue(h.NextSequences, false) {
+	if !b.tail().IsNamedBy(&h) || !b.sequencesContinue(h.NextSequences, false) {
 		return nil
 	}
 	s.start, s.end = size, size

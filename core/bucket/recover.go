@@ -231,7 +231,7 @@ func (r *recovery) readSegment(s *logFile) (adopted bool, err error) {
 	if err != nil {
 		return false, err
 	}
-	if flaw == nil && !b.headerContinues(&h) {
+	if flaw == nil && !b.tail().IsNamedBy(&h) {
 		flaw = errors.New("the segment's header does not continue the log")
 	}
 	if flaw == nil && !b.sequencesContinue(h.NextSequences, false) {
@@ -290,9 +290,9 @@ func (r *recovery) readSegment(s *logFile) (adopted bool, err error) {
 	return true, r.readFrames(s, scan)
 }
 
-// headerContinues says whether a segment's header names the last entry of the log as its predecessor.
-func (b *Bucket) headerContinues(h *segment.Header) bool {
-	return h.Base == b.lastIndex+1 && h.PrevTerm == b.lastTerm && h.PrevCRC == b.lastCRC
+// tail returns the last entry of the log.
+func (b *Bucket) tail() segment.Tail {
+	return segment.Tail{Index: b.lastIndex, Term: b.lastTerm, CRC: b.lastCRC}
 }
 
 // readFrames adds the frames from s.end on to the log, as long as they continue it. s is the last segment.
@@ -336,20 +336,13 @@ func (b *Bucket) headerSize(s *logFile) int64 {
 
 // continues returns the reason why a frame does not continue the log, or nil if it does.
 func (r *recovery) continues(s *logFile, f segment.Frame, flaw error) error {
-	b, e := r.b, f.Entry
-	switch {
-	case flaw != nil:
-		return flaw
-	case e.Index != b.lastIndex+1:
-		return fmt.Errorf("a frame has index %d", e.Index)
-	case f.PrevCRC != b.lastCRC:
-		return errors.New("a frame continues another log")
-	case e.Term < b.lastTerm:
-		return fmt.Errorf("a frame has term %d after %d", e.Term, b.lastTerm)
-	case !s.headerIsCorrupt && !s.fits(s.end, f.Size, b.opts.SegmentSize):
-		return errors.New("a frame reaches over the end of its segment")
+	if flaw == nil {
+		flaw = r.b.tail().Check(&f)
 	}
-	return nil
+	if flaw == nil && !s.headerIsCorrupt && !s.fits(s.end, f.Size, r.b.opts.SegmentSize) {
+		flaw = errors.New("a frame reaches over the end of its segment")
+	}
+	return flaw
 }
 
 // readingEvery is the number of bytes between two reports of recovery's progress.

@@ -79,22 +79,24 @@ func (b *Bucket) FindRepairRange(found error) (entry uint64, err error) {
 			return 0, err
 		}
 		if flaw == nil {
-			log.off, log.entry, log.prev = at, entry, f.PrevCRC
+			log.moveTo(at, f.Before())
 			break
 		}
 		off = at - back
 	}
-	for log.off < min(corruption.Offset+lookBehind, b.segs[i].end) && log.entry <= b.applied {
+	for log.off < min(corruption.Offset+lookBehind, b.segs[i].end) && log.last.Index < b.applied {
 		f, err := log.read()
 		if errors.Is(err, event.ErrCorrupt) {
+			entry := log.last.Index + 1
 			b.repairRange = repairRange{
-				file: b.segs[i], entry: log.entry, last: b.applied, off: log.off, prev: log.prev, scan: log.scan, head: head,
+				file: b.segs[i], entry: entry, last: b.applied, off: log.off, prev: log.last.CRC,
+				scan: log.scan, head: head,
 			}
-			return log.entry, nil
+			return entry, nil
 		} else if err != nil {
 			return 0, err
 		}
-		log.off, log.entry, log.prev = log.off+f.Size, log.entry+1, f.CRC
+		log.pass(&f)
 	}
 	if head != nil {
 		b.wantUnpacked(b.segs[i], head)
@@ -112,7 +114,7 @@ func (b *Bucket) IsRepairRangePacked() bool {
 // openHeadless is walk.open for a segment whose header is corrupt. It takes the checksum that the header would name
 // from the last frame of the previous segment. The next start derives the header again.
 func (b *Bucket) openHeadless(log *walk, s *logFile) (err error) {
-	log.off, log.entry, log.prev = s.start, s.base, 0
+	log.moveTo(s.start, segment.Tail{Index: s.base - 1})
 	if s.base > 1 {
 		before, off, err := b.locateBy(b.nearIfWhole, s.base-1)
 		if err != nil {
@@ -129,7 +131,7 @@ func (b *Bucket) openHeadless(log *walk, s *logFile) (err error) {
 		if flaw != nil || f.Entry.Index != s.base-1 { // a bad read can return another frame that is whole
 			return corrupt(before.reader.Name(), off, fmt.Sprintf("entry %d can't be read", s.base-1))
 		}
-		log.prev = f.CRC
+		log.last = f.Tail()
 	}
 	log.scan, err = segment.NewScanner(s.reader, log.limit)
 	return err
@@ -139,7 +141,9 @@ func (b *Bucket) openHeadless(log *walk, s *logFile) (err error) {
 // segment's first frame. The header of a packed segment is not written but returned as a patch: its compressed block
 // also holds frames, which another node has to send first.
 func (b *Bucket) repairHeader(s *logFile, log *walk) (later []patch, err error) {
-	h := segment.Header{Seed: s.seed, Number: s.number, Base: s.base, PrevTerm: b.termOf(s.base - 1), PrevCRC: log.prev}
+	h := segment.Header{
+		Seed: s.seed, Number: s.number, Base: s.base, PrevTerm: b.termOf(s.base - 1), PrevCRC: log.last.CRC,
+	}
 	for p := range b.nextSequences {
 		p := event.PartitionID(p)
 		before := sort.Search(int(b.NextSequence(p)), func(n int) bool {

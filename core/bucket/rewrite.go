@@ -205,7 +205,7 @@ func (w *rewrite) finish() error {
 func (w *rewrite) check(n int64) (done bool, err error) {
 	for n > 0 {
 		f, _, err := w.log.next()
-		if err == io.EOF && w.log.prev == w.crc && placeOf(packed.LabelOf(w.copy)).CRC == w.through.CRC {
+		if err == io.EOF && w.log.last.CRC == w.crc && placeOf(packed.LabelOf(w.copy)).CRC == w.through.CRC {
 			return true, nil
 		} else if err != nil {
 			// Not wrapped: no segment is corrupt.

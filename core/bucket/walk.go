@@ -20,10 +20,10 @@ type walk struct {
 	headless bool
 	behind   *index.Checkpoint // a frame of the first file, behind which the walk begins if it can be read; may be nil
 
-	scan  *segment.Scanner // of the first of files, nil until it is open
-	off   int64            // of the next frame
-	entry uint64           // its index, 0 if the segment's header is to say it
-	prev  uint32           // crc of the frame before it
+	scan    *segment.Scanner // of the first of files, nil until it is open
+	off     int64            // of the next frame
+	last    segment.Tail     // what the next frame has to continue
+	hasLast bool             // if false, the segment's header is to say what last is
 }
 
 // walked is the part of a segment that is applied.
@@ -64,13 +64,13 @@ func (w *walk) next() (f segment.Frame, at index.Location, err error) {
 		if errors.Is(err, event.ErrCorrupt) {
 			w.files = w.files[1:]
 			w.scan = nil
-			w.entry = 0
+			w.hasLast = false
 		}
 		if err != nil {
 			return f, at, err
 		}
 		at = index.Location{Segment: w.files[0].number, Offset: w.off}
-		w.off, w.entry, w.prev = w.off+f.Size, w.entry+1, f.CRC
+		w.pass(&f)
 		return f, at, nil
 	}
 	return f, at, io.EOF
@@ -102,21 +102,31 @@ func (w *walk) open() error {
 	if w.scan == nil {
 		w.off = s.start
 	}
-	if w.entry == 0 {
-		w.entry, w.prev = h.Base, h.PrevCRC
+	if !w.hasLast {
+		w.moveTo(w.off, h.Before())
 	}
 	if c := w.behind; c != nil {
 		if f, flaw, err := scan.Frame(c.Offset); err == nil && flaw == nil && f.CRC == c.CRC {
-			w.off, w.entry, w.prev = c.Offset+f.Size, c.Entry+1, c.CRC
+			w.moveTo(c.Offset+f.Size, segment.Tail{Index: c.Entry, CRC: c.CRC})
 		}
 	}
 	w.scan, w.behind = scan, nil
 	return nil
 }
 
+// moveTo makes the walk go on at an offset, with the frame that continues last.
+func (w *walk) moveTo(off int64, last segment.Tail) {
+	w.off = off
+	w.last = last
+	w.hasLast = true
+}
+
+// pass moves the walk behind the frame that read has returned.
+func (w *walk) pass(f *segment.Frame) { w.moveTo(w.off+f.Size, f.Tail()) }
+
 func (w *walk) read() (segment.Frame, error) {
 	f, flaw, err := w.scan.Frame(w.off)
-	if err == nil && flaw == nil && (f.Entry.Index != w.entry || f.PrevCRC != w.prev) {
+	if err == nil && flaw == nil && !w.last.IsContinuedBy(&f) {
 		flaw = errors.New("another entry stands there than the log goes on with")
 	}
 	if err == nil && flaw != nil {

@@ -45,8 +45,7 @@ type followed struct {
 // frameEnd is the place behind a frame, or the start of segment 1 in an empty log.
 type frameEnd struct {
 	place
-	index uint64
-	crc   uint32
+	segment.Tail
 }
 
 // NewCut prepares to find a cut.
@@ -82,7 +81,7 @@ func (c *Cut) Step() (more bool) {
 // replica, or if the log ended with corruption.
 func (c *Cut) End(b event.BucketID) (index uint64, crc uint32, ok bool) {
 	if f := c.logs[b]; f != nil {
-		return f.last.index, f.last.crc, true
+		return f.last.Index, f.last.CRC, true
 	}
 	return 0, 0, false
 }
@@ -120,7 +119,7 @@ func (c *Cut) findFloor(b event.BucketID) (*followed, error) {
 	if err := l.Walk(endChecker{}); err != nil {
 		return nil, err
 	}
-	floor := frameEnd{place: l.end, index: l.last, crc: l.lastCRC}
+	floor := frameEnd{place: l.end, Tail: l.last}
 	floor.segment = max(floor.segment, 1)
 	return &followed{bucket: b, read: floor, last: floor}, nil
 }
@@ -179,18 +178,18 @@ func followSegment(s *Segment, at *frameEnd, accept func(*segment.Body, frameEnd
 	off := at.off
 	if s.Number != at.segment || off == 0 {
 		h, size, flaw, err := s.scan.Header()
-		if err != nil || flaw != nil || h.Base != at.index+1 {
+		if err != nil || flaw != nil || !at.IsNamedBy(&h) {
 			return false, err
 		}
 		off = size
 	}
 	for {
 		f, flaw, err := s.scan.Frame(off)
-		if err != nil || flaw != nil || f.Entry.Index != at.index+1 || f.PrevCRC != at.crc {
+		if err != nil || flaw != nil || !at.IsContinuedBy(&f) {
 			return true, err
 		}
 		off += f.Size
-		end := frameEnd{place: place{s.Number, off}, index: f.Entry.Index, crc: f.CRC}
+		end := frameEnd{place: place{s.Number, off}, Tail: f.Tail()}
 		if f.Entry.Kind == segment.Transaction {
 			body, err := segment.DecodeBody(f.Entry.Index, f.Entry.Data)
 			if err != nil || !accept(&body, end) {
@@ -209,10 +208,10 @@ func (l *Log) EndsWith(index uint64) bool { return l.cut != nil && index >= *l.c
 
 // endAtCut ends the walk if it has reached the entry that StopBehind has named, and reports whether it has.
 func (l *Log) endAtCut() bool {
-	if !l.EndsWith(l.last) {
+	if !l.EndsWith(l.last.Index) {
 		return false
 	}
 	l.done = true
-	l.Commit = min(l.Commit, l.last)
+	l.Commit = min(l.Commit, l.last.Index)
 	return true
 }

@@ -27,7 +27,7 @@ func ReadEnd(fs vfs.FS, id core.Identity, b event.BucketID) (End, error) {
 		return End{}, err
 	}
 	err = l.Walk(passer{})
-	return End{Term: l.lastTerm, Index: l.last, Commit: l.Commit}, err
+	return End{Term: l.last.Term, Index: l.last.Index, Commit: l.Commit}, err
 }
 
 // skipToEntry makes the walk start at the segment that has an entry, or at an earlier one.

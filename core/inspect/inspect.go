@@ -118,9 +118,7 @@ type Log struct {
 	checked  bool // raft.state was compared with the log
 
 	// The log so far.
-	last          uint64 // index
-	lastTerm      uint64
-	lastCRC       uint32
+	last          segment.Tail
 	next          []event.Sequence // by partition
 	corruptRanges bool             // entries are missing, so that next may be too low
 	givenUp       bool             // the loss of the last missing entries was accepted
@@ -187,11 +185,10 @@ func ReadState(fs vfs.FS, id core.Identity, b event.BucketID) (st State, err err
 			return State{}, err
 		}
 		st.Exists = true
-		for off := 0; off+segment.SlotUsed <= len(data); off += segment.SlotSize {
-			if seq, s, ok := segment.DecodeSlot(seed, data[off:]); ok && seq > newest {
-				newest = seq
-				st.State, st.Valid = s, true
-			}
+		slots := segment.DecodeSlots(seed, data)
+		if i := slots.Newest(); i >= 0 && slots[i].Seq > newest {
+			newest = slots[i].Seq
+			st.State, st.Valid = slots[i].State, true
 		}
 	}
 	return st, nil
@@ -212,7 +209,7 @@ func readFile(fs vfs.FS, name string, limit int) ([]byte, error) {
 }
 
 // Last returns the index of the last entry that was read, its term and the crc of its frame.
-func (l *Log) Last() (index, term uint64, crc uint32) { return l.last, l.lastTerm, l.lastCRC }
+func (l *Log) Last() (index, term uint64, crc uint32) { return l.last.Index, l.last.Term, l.last.CRC }
 
 // NextFile returns the number of the segment file that Step reads next, 0 at the end.
 func (l *Log) NextFile() uint64 {
@@ -269,7 +266,7 @@ func (l *Log) rescan(f vfs.File, s *Segment) error {
 // header returns the header of a segment that starts at the present end of the log.
 func (l *Log) header(number uint64) segment.Header {
 	h := segment.Header{Seed: segment.Seed(l.identity.Salt, l.Bucket, number), Number: number,
-		Base: l.last + 1, PrevTerm: l.lastTerm, PrevCRC: l.lastCRC}
+		Base: l.last.Index + 1, PrevTerm: l.last.Term, PrevCRC: l.last.CRC}
 	for p, n := range l.next {
 		if n > 0 {
 			h.NextSequences = append(h.NextSequences, segment.NextSequence{Partition: event.PartitionID(p), Sequence: n})

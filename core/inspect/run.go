@@ -47,13 +47,14 @@ func ReadRun(fs vfs.FS, id core.Identity, b event.BucketID, w Want) (run Run, er
 		return run, err
 	}
 	defer func() { err = errors.Join(err, f.Close()) }()
+	last := segment.Tail{Index: run.Last, CRC: run.LastCRC}
 	off := w.From
 	if off == 0 {
 		h, size, flaw, err := s.scan.Header()
 		if err != nil || flaw != nil {
 			return run, err
 		}
-		if h.Base != w.First || h.PrevCRC != w.PrevCRC {
+		if !last.IsNamedBy(&h) {
 			return run, nil
 		}
 		off = size
@@ -66,13 +67,13 @@ func ReadRun(fs vfs.FS, id core.Identity, b event.BucketID, w Want) (run Run, er
 		if err != nil || flaw != nil {
 			return run, err
 		}
-		continues := f.Entry.Index == run.Last+1 && f.PrevCRC == run.LastCRC
 		fits := w.To <= 0 || off+f.Size <= w.To
-		if !continues || !fits {
+		if !last.IsContinuedBy(&f) || !fits {
 			return run, nil
 		}
 		off += f.Size
-		run = Run{To: off, Last: f.Entry.Index, LastCRC: f.CRC}
+		last = f.Tail()
+		run = Run{To: off, Last: last.Index, LastCRC: last.CRC}
 	}
 	return run, nil
 }
@@ -247,12 +248,10 @@ func hasDeletion(e *segment.Entry, partitions int) bool {
 // no frames, because the next segment's header says with which frame a segment ends.
 func SameSegment(a, b vfs.FS, id core.Identity, bucket event.BucketID, number uint64) (bool, error) {
 	type ends struct {
-		size              int64
-		base, next        uint64
-		prevCRC, lastCRC  uint32
-		prevTerm, endTerm uint64
-		label             packed.Label
-		content           uint32
+		size         int64
+		before, last segment.Tail
+		label        packed.Label
+		content      uint32
 	}
 	read := func(fs vfs.FS) (e ends, ok bool, err error) {
 		l := &Log{Bucket: bucket, fs: fs, identity: id}
@@ -270,13 +269,13 @@ func SameSegment(a, b vfs.FS, id core.Identity, bucket event.BucketID, number ui
 			}
 			if i == 0 {
 				e.size = s.Size
-				e.base, e.prevCRC, e.prevTerm = h.Base, h.PrevCRC, h.PrevTerm
+				e.before = h.Before()
 				if p, ok := f.(*packed.File); ok {
 					e.label = packed.LabelOf(f)
 					e.content = p.Fingerprint()
 				}
 			} else {
-				e.next, e.lastCRC, e.endTerm = h.Base, h.PrevCRC, h.PrevTerm
+				e.last = h.Before()
 			}
 		}
 		return e, true, nil
@@ -318,7 +317,7 @@ func (l *Log) Skip() (size int64, err error) {
 	l.started = true
 	l.files = l.files[1:]
 	l.segment, l.offset = s.Number-1, 0
-	l.last, l.lastTerm, l.lastCRC = h.Base-1, h.PrevTerm, h.PrevCRC
+	l.last = h.Before()
 	clear(l.next)
 	for _, n := range h.NextSequences {
 		if int(n.Partition) < len(l.next) {

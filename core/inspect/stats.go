@@ -122,7 +122,7 @@ func (l *Log) skipTo(number uint64) error {
 		return &event.CorruptionError{File: s.Name, Reason: flaw.Error()}
 	}
 	l.started, l.segment = true, number
-	l.last, l.lastTerm, l.lastCRC = h.Base-1, h.PrevTerm, h.PrevCRC
+	l.last = h.Before()
 	for _, n := range h.NextSequences {
 		if int(n.Partition) < len(l.next) {
 			l.next[n.Partition] = n.Sequence

@@ -24,7 +24,7 @@ func (l *Log) stop(v Visitor, s, at *Segment, off int64, flaw error) (again bool
 	if err := l.findCommit(s, off); err != nil {
 		return false, err
 	}
-	if l.Commit <= l.last && !segment.Foreign(flaw) {
+	if l.Commit <= l.last.Index && !segment.Foreign(flaw) {
 		foreign, err := l.nextIsForeign()
 		l.done = !foreign // a foreign file must still be reported
 		return false, err
@@ -39,7 +39,7 @@ func (l *Log) stop(v Visitor, s, at *Segment, off int64, flaw error) (again bool
 		}
 	}
 	d := &Corruption{CorruptionError: event.CorruptionError{File: at.Name, Offset: off, Reason: flaw.Error()},
-		Segment: at.Number, From: off, First: l.last + 1, PrevCRC: l.lastCRC, Last: l.Commit,
+		Segment: at.Number, From: off, First: l.last.Index + 1, PrevCRC: l.last.CRC, Last: l.Commit,
 		Foreign: flaw == segment.ErrForeign}
 	resume := func(number uint64, off int64, index uint64, prev uint32) {
 		d.Next, d.To = number, off
@@ -86,7 +86,7 @@ func (l *Log) stop(v Visitor, s, at *Segment, off int64, flaw error) (again bool
 		return false, nil
 	}
 	l.corruptRanges = l.corruptRanges || d.Missing() > 0
-	l.last, l.lastCRC = d.Last, d.NextCRC
+	l.last.Index, l.last.CRC = d.Last, d.NextCRC
 	l.segment, l.offset = d.Next, d.To
 	return false, nil
 }
@@ -130,7 +130,7 @@ func (l *Log) nextContinues(ends bool) (bool, error) {
 		return false, unlessMissing(err)
 	}
 	h, _, flaw, err := s.scan.Header()
-	ok := flaw == nil && h.Base == l.last+1 && h.PrevCRC == l.lastCRC
+	ok := flaw == nil && l.isNamedBy(&h)
 	isInvalid := err == nil && flaw != nil
 	isBlank := flaw == segment.ErrZeros || flaw == segment.ErrEnd
 	if isInvalid && ends {
@@ -161,10 +161,10 @@ func (l *Log) nextIsForeign() (bool, error) {
 func (l *Log) firstFrame(s *Segment) (start int64, err error) {
 	last := segment.HeaderSize + segment.TableSize(len(l.next))
 	_, err = s.scan.Search(segment.HeaderSize, func(off int64, index uint64) bool {
-		return index == l.last+1 && off <= last
+		return index == l.last.Index+1 && off <= last
 	},
 		func(off int64, f segment.Frame) bool {
-			if f.PrevCRC == l.lastCRC {
+			if l.last.IsContinuedBy(&f) {
 				start = off
 			}
 			return start == 0
@@ -175,8 +175,8 @@ func (l *Log) firstFrame(s *Segment) (start int64, err error) {
 // findFrame searches a segment for the next valid frame, and passes it to resume. stop is the offset at which the log
 // has stopped, or 0 if the log has stopped in an earlier segment.
 func (l *Log) findFrame(s *Segment, stop int64, resume func(uint64, int64, uint64, uint32)) error {
-	next := l.last + 1
-	f, off, err := s.scan.Resume(max(stop, segment.HeaderSize), next, l.lastTerm, l.lastCRC,
+	next := l.last.Index + 1
+	f, off, err := s.scan.Resume(max(stop, segment.HeaderSize), next, l.last.Term, l.last.CRC,
 		func(off int64, index uint64) bool {
 			if index-1 > l.Commit {
 				return false
@@ -198,7 +198,7 @@ func (l *Log) findSegment(number uint64, resume func(uint64, int64, uint64, uint
 	h, _, flaw, err := s.scan.Header()
 	switch {
 	case err != nil:
-	case flaw == nil && h.Base > l.last:
+	case flaw == nil && h.Base > l.last.Index:
 		resume(number, 0, h.Base, h.PrevCRC)
 	case flaw != nil:
 		err = l.findFrame(s, 0, resume)
@@ -210,7 +210,7 @@ func (l *Log) findSegment(number uint64, resume func(uint64, int64, uint64, uint
 // proves that the log is corrupt and does not end here. s is the segment in which the log stops, or nil if the file is
 // missing.
 func (l *Log) findCommit(s *Segment, off int64) error {
-	if l.Commit > l.last || l.searched {
+	if l.Commit > l.last.Index || l.searched {
 		return nil
 	}
 	l.searched = true
@@ -253,11 +253,11 @@ func (l *Log) checkState(v Visitor) error {
 	}
 	d := &Corruption{CorruptionError: event.CorruptionError{File: StatePath(l.Bucket)}}
 	switch {
-	case !st.Exists && (l.identity.Complete || l.last > 0):
+	case !st.Exists && (l.identity.Complete || l.last.Index > 0):
 		d.Reason = "the file is missing"
-	case !st.Valid && l.last > 0:
+	case !st.Valid && l.last.Index > 0:
 		d.Reason = "no slot is valid, but the log has entries"
-	case st.Valid && st.Term < l.lastTerm:
+	case st.Valid && st.Term < l.last.Term:
 		d.Reason = "its term is below that of the log"
 	default:
 		l.State = st

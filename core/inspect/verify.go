@@ -62,7 +62,7 @@ func (r *reporter) verify(fs vfs.FS, id core.Identity) error {
 	l.Evict = true
 	r.keys = l.keys
 	err = l.Walk(r)
-	r.Last, r.Lost = l.last, l.Lost
+	r.Last, r.Lost = l.last.Index, l.Lost
 	r.Frail = slices.DeleteFunc(r.Frail, func(name string) bool {
 		return slices.ContainsFunc(r.Report.Corruption, func(d Corruption) bool { return d.File == name })
 	})

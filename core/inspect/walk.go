@@ -114,10 +114,10 @@ func (l *Log) begin(v Visitor, f vfs.File, s *Segment) (bool, error) {
 		return true, v.Segment(s)
 	}
 	if l.offset > 0 { // the start of the file was reported as corrupt
-		s.Base, s.Start = l.last+1, l.offset
+		s.Base, s.Start = l.last.Index+1, l.offset
 		return true, v.Segment(s)
 	}
-	next := l.last + 1
+	next := l.last.Index + 1
 	if err := l.findCommit(s, 0); err != nil {
 		return false, err
 	}
@@ -160,8 +160,8 @@ func (l *Log) begin(v Visitor, f vfs.File, s *Segment) (bool, error) {
 		return false, err
 	}
 	return true, v.Corruption(&Corruption{CorruptionError: event.CorruptionError{File: s.Name, Reason: flaw.Error()},
-		Segment: s.Number, First: next, PrevCRC: l.lastCRC, Next: s.Number, To: s.Start, Last: l.last,
-		NextCRC: l.lastCRC, Header: right})
+		Segment: s.Number, First: next, PrevCRC: l.last.CRC, Next: s.Number, To: s.Start, Last: l.last.Index,
+		NextCRC: l.last.CRC, Header: right})
 }
 
 // readHeader reads a segment's header and its table of sequences, and checks that both continue the log.
@@ -170,9 +170,7 @@ func (l *Log) readHeader(s *Segment) (flaw, err error) {
 	if err != nil || flaw != nil {
 		return flaw, err
 	}
-	want := l.header(s.Number)
-	termDiffers := h.PrevTerm != want.PrevTerm && !l.corruptRanges
-	if h.Base != want.Base || h.PrevCRC != want.PrevCRC || termDiffers {
+	if !l.isNamedBy(&h) {
 		return errors.New("the segment's header does not continue the log"), nil
 	}
 	if l.corruptRanges { // the table shows which sequences the missing entries had
@@ -181,12 +179,21 @@ func (l *Log) readHeader(s *Segment) (flaw, err error) {
 				l.lose(n.Partition, n.Sequence)
 			}
 		}
-		l.lastTerm, l.corruptRanges = h.PrevTerm, false
+		l.last.Term, l.corruptRanges = h.PrevTerm, false
 	} else if !l.fitsTable(h.NextSequences) {
 		return errors.New("the segment's table of sequences does not continue the log"), nil
 	}
 	s.Base, s.Start = h.Base, size
 	return nil, nil
+}
+
+// isNamedBy reports whether a header names the last entry of the log. The term of a missing entry is unknown.
+func (l *Log) isNamedBy(h *segment.Header) bool {
+	last := l.last
+	if l.corruptRanges {
+		last.Term = 0
+	}
+	return last.IsNamedBy(h)
 }
 
 // fitsTable reports whether a segment's table of sequences agrees with the log before the segment. A row is Unsure if
@@ -223,17 +230,10 @@ func (l *Log) lose(p event.PartitionID, next event.Sequence) {
 
 // continues returns why a frame does not continue the log, or nil if it does.
 func (l *Log) continues(f *segment.Frame, flaw error) error {
-	switch {
-	case flaw != nil:
+	if flaw != nil {
 		return flaw
-	case f.Entry.Index != l.last+1:
-		return fmt.Errorf("a frame has index %d", f.Entry.Index)
-	case f.PrevCRC != l.lastCRC:
-		return errors.New("a frame continues another log")
-	case f.Entry.Term < l.lastTerm:
-		return fmt.Errorf("a frame has term %d after %d", f.Entry.Term, l.lastTerm)
 	}
-	return nil
+	return l.last.Check(f)
 }
 
 // take adds a frame to the log.
@@ -256,7 +256,7 @@ func (l *Log) take(v Visitor, s *Segment, f *segment.Frame) error {
 		return err
 	}
 	l.Grown = l.Grown || e.Kind == segment.ConfChange && e.Term > l.identity.RestoredAt()
-	l.last, l.lastTerm, l.lastCRC = e.Index, e.Term, f.CRC
+	l.last = f.Tail()
 	l.offset += f.Size
 	l.end = place{s.Number, l.offset}
 	return nil

@@ -17,6 +17,7 @@ func RepairFrame(seed uint32, b []byte, index uint64, prev uint32) []byte {
 	if len(b) < FrameMin {
 		return nil
 	}
+	before := Tail{Index: index - 1, CRC: prev}
 	stored := binary.LittleEndian.Uint32(b)
 	for flip := range 33 {
 		n := stored
@@ -31,7 +32,7 @@ func RepairFrame(seed uint32, b []byte, index uint64, prev uint32) []byte {
 		if flip == 0 {
 			flipBack(seed, repaired, int(n))
 		}
-		if f, err := DecodeFrame(seed, repaired); err == nil && f.Entry.Index == index && f.PrevCRC == prev {
+		if f, err := DecodeFrame(seed, repaired); err == nil && before.IsContinuedBy(&f) {
 			return repaired
 		}
 	}

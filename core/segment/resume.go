@@ -37,7 +37,7 @@ func (s *Scanner) Resume(
 		}
 		f.Entry.Data = nil
 		found, misplaced, wentOn := run{}, false, false
-		if f.Entry.Index == want && f.PrevCRC == prev {
+		if (Tail{Index: want - 1, CRC: prev}).IsContinuedBy(&f) {
 			if found, err = s.follow(off, f, 0); err != nil {
 				return false
 			}
@@ -116,7 +116,7 @@ func (s *Scanner) follow(off int64, f Frame, before uint64) (run, error) {
 	found := run{first: f.Entry.Index, last: f.Entry.Index, start: off, end: off + f.Size, term: f.Entry.Term, crc: f.CRC}
 	for found.last-found.first < runMax && found.last+1 != before {
 		next, flaw, err := s.Frame(found.end)
-		if err != nil || flaw != nil || next.PrevCRC != f.CRC || next.Entry.Index != found.last+1 {
+		if err != nil || flaw != nil || !f.Tail().IsContinuedBy(&next) {
 			return found, err
 		}
 		found.last++
@@ -134,7 +134,7 @@ func (s *Scanner) lacksRoomFor(a, b run) (bool, error) {
 		return true, nil
 	}
 	next, flaw, err := s.Frame(a.end + b.end - b.start)
-	return flaw != nil || next.Entry.Index != b.last+1 || next.PrevCRC != b.crc, err
+	return flaw != nil || !Tail{Index: b.last, Term: b.term, CRC: b.crc}.IsContinuedBy(&next), err
 }
 
 // hasZeros says whether n zeros stand in a row between two offsets.

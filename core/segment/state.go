@@ -106,6 +106,38 @@ func DecodeSlot(seed uint32, b []byte) (seq uint64, st State, ok bool) {
 	return le.Uint64(b[16:]), st, true
 }
 
+// Slot is a decoded slot of raft.state.
+type Slot struct {
+	Seq   uint64 // number of the write; 0: the slot is not valid, and State is zero
+	State State
+	Torn  bool // the slot was written, but is not valid
+}
+
+// Slots are the two slots of raft.state.
+type Slots [2]Slot
+
+// DecodeSlots decodes the content of raft.state, which may be cut off.
+func DecodeSlots(seed uint32, file []byte) (slots Slots) {
+	for i := range slots {
+		b := file[min(i*SlotSize, len(file)):]
+		seq, st, ok := DecodeSlot(seed, b)
+		slots[i] = Slot{Seq: seq, State: st, Torn: !ok && !Blank(b)}
+	}
+	return slots
+}
+
+// Newest returns the index of the slot that counts, which is the valid one with the higher number, or -1 if neither
+// slot is valid.
+func (s *Slots) Newest() int {
+	switch {
+	case s[1].Seq > s[0].Seq:
+		return 1
+	case s[0].Seq > 0:
+		return 0
+	}
+	return -1
+}
+
 // Batch names the entries that were written last. It was written before them, and says two
 // things: entries before First were synced; and a crash may have torn any of the batch while
 // others of it are whole. Once they are synced, First moves behind them and Count is 0.
@@ -113,6 +145,10 @@ type Batch struct {
 	First uint64 // index of its first entry; 0: there is none
 	Count uint32
 }
+
+// Durable returns up to which entry a log is known to have been durable on this node: the entries are committed, or
+// they were synced before the batch. A log that stops before that entry is corrupt, and not torn.
+func (b Batch) Durable(commit uint64) uint64 { return max(commit, max(b.First, 1)-1) }
 
 // Proof returns up to which entry a frame proves that entries were durable, if the log stops
 // before it. commit is the commit index that the frame of entry index names. If the frame is of

@@ -127,7 +127,7 @@ func DecodePiece(p Piece, seed uint32, object []byte) (Content, error) {
 	}
 	end := p.Before()
 	err = c.Walk(func(_ int64, f *segment.Frame) error {
-		if !end.isFollowedBy(f) {
+		if !end.IsContinuedBy(f) {
 			return errOtherFrames
 		}
 		end = End{Index: f.Entry.Index, CRC: f.CRC}
@@ -182,7 +182,7 @@ func (b *builder) removeDeleted(judge segment.Judge, partitions int, start int64
 }
 
 func (b *builder) add(f *segment.Frame) (err error) {
-	if !b.End().isFollowedBy(f) {
+	if !b.End().IsContinuedBy(f) {
 		return errOtherHistory
 	}
 	entry := f.Entry

@@ -20,8 +20,9 @@ type End struct {
 	CRC   uint32 // of its frame
 }
 
-func (e End) isFollowedBy(f *segment.Frame) bool {
-	return f.Entry.Index == e.Index+1 && f.PrevCRC == e.CRC
+// IsContinuedBy reports whether a valid frame continues the log.
+func (e End) IsContinuedBy(f *segment.Frame) bool {
+	return segment.Tail{Index: e.Index, CRC: e.CRC}.IsContinuedBy(f)
 }
 
 // A PointName names a point. It has all that is needed to convert a time to a tick, so a listing is enough for that.

@@ -27,7 +27,7 @@ func (b *builder) read(from segment.Extent, bytesMax int64) (nextBytes int64, er
 		}
 		f, flaw, readErr := scan.Frame(off)
 		// Only the first frame can be of another history than the piece before it.
-		if flaw == nil && (f.Entry.Index != b.Last+1 || b.Bytes > 0 && f.PrevCRC != b.CRC) {
+		if flaw == nil && (f.Entry.Index != b.Last+1 || b.Bytes > 0 && !b.End().IsContinuedBy(&f)) {
 			flaw = fmt.Errorf("the frame there is not that of entry %d", b.Last+1)
 		}
 		switch {

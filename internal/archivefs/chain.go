@@ -154,7 +154,7 @@ func (fs *FS) extend(l *log) (term uint64, err error) {
 		}
 		if err == nil {
 			err = content.Walk(func(_ int64, f *segment.Frame) error {
-				if f.Entry.Index == l.end.Index+1 && f.PrevCRC == l.end.CRC {
+				if l.end.IsContinuedBy(f) {
 					l.end = archive.End{Index: f.Entry.Index, CRC: f.CRC}
 					term = f.Entry.Term
 				}
