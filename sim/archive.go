@@ -1,9 +1,10 @@
 package sim
 
 import (
-	"strings"
+	"slices"
 
 	"sierradb/core/actor"
+	"sierradb/sim/internal/model"
 	"sierradb/sim/internal/world"
 	"sierradb/sim/plan"
 )
@@ -36,22 +37,24 @@ func (w *runner) checkArchive() bool {
 // purgeArchive sends EDELETED with BACKUP until the archive is done with the last deletion. It returns false when the
 // run is over.
 func (w *runner) purgeArchive() bool {
-	if !w.PlacesHold() || !w.Archive.HasOneDirectory() {
+	if w.SkipsPlaces() || !w.Archive.HasOneDirectory() {
 		return true
 	}
 	c, p := w.AddClient(w.AnyMachine().Index), w.Proofs[len(w.Proofs)-1]
 	defer c.Disconnect()
+	began := w.Sched.Now()
 	w.Archive.Await(func() string {
 		req := w.AskPurge(p)
 		if !w.Insist(c, req) || world.FieldBool(&req.Reply, "backup_done") {
 			return ""
 		}
+		w.Pass(400 * actor.Millisecond)
 		// A wrong clock may pause retention until an operator acts, and a position is proved only with its new policies.
-		isPaused := strings.Contains(world.FieldText(&req.Reply, "backup_reason"), "policy is still being applied")
-		if isPaused && w.Plan.Has(plan.ClockJump, plan.ClockDrift, plan.WrongClock, plan.Suspend) {
+		mayBePaused := w.Plan.Has(plan.ClockJump, plan.ClockDrift, plan.WrongClock, plan.Suspend) &&
+			slices.ContainsFunc(w.Model.Buckets, func(b *model.BucketLog) bool { return len(b.Rules) > 0 })
+		if mayBePaused && w.Sched.Now() > began+world.CatchUpMax && w.Excuse("policy held up by a wrong clock") {
 			return ""
 		}
-		w.Pass(400 * actor.Millisecond)
 		return req.String() + " is answered " + req.Reply.String()
 	})
 	w.Archive.AwaitLateRequests()
@@ -62,7 +65,7 @@ func (w *runner) purgeArchive() bool {
 // archive of the first one must stay restorable, and the second one must get an archive of its own.
 func (w *runner) startClone() {
 	m := w.Machines[0]
-	if !w.Archive.CanWork() || len(w.Machines) > 1 || w.HasGroups || !w.PlacesHold() || w.Rand.Chance(2, 3) {
+	if !w.Archive.CanWork() || len(w.Machines) > 1 || w.HasGroups || w.SkipsPlaces() || w.Rand.Chance(2, 3) {
 		return
 	}
 	replace := m.CopyDirectory()

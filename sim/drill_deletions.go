@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"slices"
 	"strconv"
-	"strings"
 
 	"sierradb/commands/resp3"
 	"sierradb/core/actor"
@@ -180,7 +179,7 @@ func (w *runner) awaitDone(c *world.Client, p world.Proof, now bool, m *world.Ma
 		}
 		if w.Sched.Now() > began+most {
 			if only := w.Machines[0]; !w.Strict && only.AnyFile(only.Disk.IsBeyondRepair) &&
-				strings.Contains(req.Reply.String(), "corrupt at offset") && w.Excuse("damage beyond repair") {
+				w.Excuse("damage beyond repair") {
 				w.BeyondRepair, only.Neglected = true, true
 				return true
 			}

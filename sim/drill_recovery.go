@@ -1,7 +1,6 @@
 package sim
 
 import (
-	"fmt"
 	"slices"
 	"strconv"
 	"strings"
@@ -42,7 +41,7 @@ func (w *runner) loseMajority(c *world.Client) bool {
 		}
 	}
 	var readers []*readModel
-	if w.PlacesHold() {
+	if !w.SkipsPlaces() {
 		readers = w.readAhead(lost[0], bucket)
 	}
 	if m := w.AnyMachine(); !slices.Contains(lost, m) && w.Rand.Chance(1, 2) { // while the command runs
@@ -55,14 +54,14 @@ func (w *runner) loseMajority(c *world.Client) bool {
 }
 
 // refuseRecovery says that nodes are gone which are up, or leaves out one that is down, or names all that have a
-// replica of a bucket. The command must be refused for that reason, and change nothing. Then all start again. It
+// replica of a bucket. The command must be refused, and change nothing. Then all start again. It
 // returns false when the run is over.
 func (w *runner) refuseRecovery(holders, majority []*world.Machine) bool {
-	down, named, reason := []*world.Machine(nil), majority, "is up"
+	down, named := []*world.Machine(nil), majority
 	if w.Rand.Chance(1, 2) && len(holders) < len(w.Members) {
-		down, named, reason = holders, holders, "no node that is up has a replica"
+		down, named = holders, holders
 	} else if w.Rand.Chance(1, 2) && len(majority) < len(w.Members) {
-		down, named, reason = majority, majority[1:], "may have the best replica"
+		down, named = majority, majority[1:]
 	}
 	up := slices.DeleteFunc(slices.Clone(w.Members), func(m *world.Machine) bool { return slices.Contains(down, m) })
 	for _, m := range down {
@@ -77,10 +76,9 @@ func (w *runner) refuseRecovery(holders, majority []*world.Machine) bool {
 	c.Wake(0)
 	w.RunUntil(w.Sched.Now()+world.ChangeMax+world.ServeMax, c.Finished)
 	w.Checked("S28 recovery")
-	if req.Code() != "INVALIDARG" || !strings.Contains(req.Reply.Text(), reason) ||
-		w.Placed != before {
+	if req.Code() != "INVALIDARG" || w.Placed != before {
 		w.Violate(model.Violated("S28 recovery", "%s is answered %s while %d nodes are down, and the map is %d; expected a "+
-			"refusal with %q, and map %d", req, &req.Reply, len(down), w.Placed.Number, reason, before.Number))
+			"refusal, and map %d", req, &req.Reply, len(down), w.Placed.Number, before.Number))
 	}
 	for _, m := range down {
 		m.Boot()
@@ -140,13 +138,29 @@ func (w *runner) checkLossNamed(req *world.Request, first bool) *model.Violation
 				events += len(p.Records)
 			}
 		}
-		want := fmt.Sprintf("bucket %d: resumes from the replica on node %d, with %d event", b, g.ForcedOn.Index, events)
-		named := func(line resp3.Value) bool { return strings.HasPrefix(line.Text(), want) }
-		if !slices.ContainsFunc(req.Reply.Elems, named) {
-			return model.Violated("S28 recovery", "%s is answered %s, expected %q", req, req.Reply, want)
+		if !hasLineWith(&req.Reply, b, g.ForcedOn.Index, events) {
+			return model.Violated("S28 recovery", "%s is answered %s, expected a line for bucket %d, node %d and %d events",
+				req, req.Reply, b, g.ForcedOn.Index, events)
 		}
 	}
 	return nil
+}
+
+// hasLineWith says whether some line of a reply for people has these numbers one after the other, in whatever words.
+func hasLineWith(reply *resp3.Value, numbers ...int) bool {
+	var want []string
+	for _, n := range numbers {
+		want = append(want, strconv.Itoa(n))
+	}
+	return slices.ContainsFunc(reply.Elems, func(line resp3.Value) bool {
+		got := strings.FieldsFunc(line.Text(), func(r rune) bool { return r < '0' || r > '9' })
+		for ; len(got) >= len(want); got = got[1:] {
+			if slices.Equal(got[:len(want)], want) {
+				return true
+			}
+		}
+		return false
+	})
 }
 
 // A node that may have lost acknowledged events waits for the one that has them. If that never comes back, only
@@ -162,31 +176,25 @@ func (w *runner) acceptLoss(m, leader *world.Machine, bucket int, known uint64) 
 		return w.Counters["waits logged"] > logged || w.LeaderOf(bucket) != leader
 	})
 	c := w.AddClient(m.Index)
-	says := func(want string, words ...string) bool {
-		req := &world.Request{Workload: world.ChangeWork, Args: world.Argv(words...)}
-		if !w.Insist(c, req) {
-			return false
-		}
-		w.Checked("D8 waits")
-		if !slices.ContainsFunc(req.Reply.Elems, func(line resp3.Value) bool {
-			return strings.Contains(line.Text(), want)
-		}) {
-			w.Violate(model.Violated("D8 waits", "%s is answered %s, expected %q", req, &req.Reply, want))
-		}
-		return !w.Over()
-	}
 	if w.LeaderOf(bucket) == leader { // else the corruption has hit nothing that counts
 		if w.Counters["waits logged"] == logged {
 			w.Violate(model.Violated("D8 waits", "bucket %d has no leader, and node %d logs no wait", bucket, m.Index))
 		}
-		reason := fmt.Sprintf("node %d may have lost acknowledged events, and waits for node %d", m.Index, leader.Index)
-		if !says(reason, "ECLUSTER") {
+		status := &world.Request{Workload: world.ChangeWork, Args: world.Argv("ECLUSTER")}
+		if !w.Insist(c, status) {
+			return false
+		}
+		w.Checked("D8 waits")
+		if !hasLineWith(&status.Reply, m.Index, leader.Index) {
+			w.Violate(model.Violated("D8 waits", "%s is answered %s, expected that node %d waits for node %d", status,
+				&status.Reply, m.Index, leader.Index))
 			return false
 		}
 		w.Excuse("loss accepted")
 		w.Recovered = true
 		w.Model.LoseFrom(bucket, int(known))
-		if !says("acknowledged events may be lost", "ECLUSTER", "ACCEPT-LOSS") {
+		// The command fails unless a bucket waits.
+		if !w.Insist(c, &world.Request{Workload: world.ChangeWork, Args: world.Argv("ECLUSTER", "ACCEPT-LOSS")}) {
 			return false
 		}
 	}

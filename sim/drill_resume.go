@@ -196,9 +196,9 @@ func (w *runner) resume(r *readModel, kept []uint64) {
 	count := world.Choose(w.Rand, 0, 1, 1000)
 	for pages, failures, more := 0, 0, true; more; {
 		page, ok := w.askPage(c, r.read(count))
-		if isRefused := !ok && strings.HasPrefix(page.Text(), "WRONGPOS"); isRefused {
+		if !ok && world.ErrorCode(*page) == "WRONGPOS" {
 			w.Counters.Add("readers that RESUME has refused", 1)
-			if !r.isInDoubt || pages > 0 {
+			if pages > 0 || !(r.isInDoubt && w.Excuse("fork that the store does not know")) {
 				w.Violate(model.Violated("D5 resume", "page %d of a reader with RESUME is answered %s", pages+1, page))
 			}
 			return
@@ -237,11 +237,10 @@ func (w *runner) checkLost(r *readModel, p event.PartitionID, from uint64, kept 
 		return model.Violated("D5 resume", "page %d of a reader of partitions %v reports a loss in partition %d",
 			page+1, r.partitions, p)
 	}
-	if r.isInDoubt {
-		return nil // checkHeld shows whether the reader was taken back far enough
-	}
 	log := w.Model.Partitions[p]
-	if want := len(model.RecordsUpTo(log.Records, kept[log.Bucket])); from != uint64(want) {
+	want := len(model.RecordsUpTo(log.Records, kept[log.Bucket]))
+	// If the fork is in doubt, checkHeld shows whether the reader was taken back far enough.
+	if from != uint64(want) && !(r.isInDoubt && w.Excuse("fork that the store does not know")) {
 		return model.Violated("D5 resume", "partition %d is said to be lost from sequence %d, expected %d", p, from, want)
 	}
 	return nil

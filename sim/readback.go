@@ -1,9 +1,9 @@
 package sim
 
 import (
+	"cmp"
 	"slices"
 	"strconv"
-	"strings"
 
 	"sierradb/commands/resp3"
 	"sierradb/core/actor"
@@ -302,7 +302,10 @@ func (w *runner) askCluster(c *world.Client) bool {
 	asked := w.Machines[c.At]
 	dead := w.NextMember(asked, 1)
 	ask := func(down *world.Machine) bool {
-		since, askedAgain := w.Sched.Now(), false
+		since := w.Sched.Now()
+		// The nodes may balance their leaderships at any time, so one reply may show buckets between two leaders.
+		var between []int
+		var seenAt actor.Instant
 		for settled := false; !settled; {
 			w.Pass(500 * actor.Millisecond)
 			w.Checked("S26 cluster")
@@ -311,9 +314,10 @@ func (w *runner) askCluster(c *world.Client) bool {
 			settled = w.Sched.Now() > since+world.HeardWithin+w.Net.Longest()
 			if settled && (down == nil || !down.Process.Alive()) { // somebody may have started it again
 				req.WantReply = func(r *resp3.Value) bool {
-					if !askedAgain && slices.ContainsFunc(world.FieldList(r, "buckets"), isHandedOver) {
-						askedAgain, settled = true, false
-					} else if wrong := w.WrongInCluster(r, down); wrong != "" {
+					if between == nil && leaderless(r) != nil {
+						between, seenAt = leaderless(r), w.Sched.Now()
+						settled = false
+					} else if wrong := cmp.Or(w.WrongInCluster(r, down), w.notHandedOver(between, seenAt)); wrong != "" {
 						w.Violate(model.Violated("S26 cluster", "%s: node %d says %s", wrong, asked.Index, r))
 					}
 					return true
@@ -336,17 +340,32 @@ func (w *runner) askCluster(c *world.Client) bool {
 	return ok && w.Violation == nil
 }
 
-// isHandedOver says whether a bucket is between two leaders because the nodes balance their leaderships, which they may
-// do at any time.
-func isHandedOver(bucket resp3.Value) bool {
-	leader, _ := bucket.Get("leader")
-	return leader.IsNull() && strings.HasPrefix(world.FieldText(&bucket, "reason"), "handed over")
+// leaderless returns the buckets that have no leader in a reply to ECLUSTER STATE.
+func leaderless(state *resp3.Value) (buckets []int) {
+	for _, b := range world.FieldList(state, "buckets") {
+		if leader, _ := b.Get("leader"); leader.IsNull() {
+			buckets = append(buckets, int(world.Field64(&b, "bucket")))
+		}
+	}
+	return buckets
+}
+
+// notHandedOver names a bucket that a node has shown without a leader at an instant, though its leader has not changed
+// around then. It returns "" if there is none.
+func (w *runner) notHandedOver(buckets []int, seenAt actor.Instant) string {
+	for _, b := range buckets {
+		leaders := w.Model.Buckets[b].Leaders
+		if leaders[len(leaders)-1].Since < seenAt-world.HeardWithin-w.Net.Longest() {
+			return "bucket " + strconv.Itoa(b) + " has kept its leader, and the reply before showed none"
+		}
+	}
+	return ""
 }
 
 // compareReadings reads everything from 0 on two nodes with different COUNT. The events with ticks that were stored
 // before the first reading have to come in the same order both times. It returns false when the run is over.
 func (w *runner) compareReadings() bool {
-	if w.Knobs.Buckets == 1 || w.Plan.Script != nil || w.BeyondRepair || w.Model.MayHaveLostOrder() {
+	if w.Knobs.Buckets == 1 || w.Plan.Script != nil || w.BeyondRepair || w.Model.SkipsOrder() {
 		return true
 	}
 	before, node := w.Model.Step, w.AnyMachine().Index

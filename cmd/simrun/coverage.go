@@ -48,17 +48,23 @@ func (t *tally) coverage(out io.Writer, asked bool) (complete bool) {
 	return complete
 }
 
-// excuses prints the share of the seeds that needed each excuse. It returns false if one is above its budget.
+// excuses prints how often each excuse was needed, and by which share of the seeds. It returns false if one is above
+// its budget.
 func (t *tally) excuses(out io.Writer) (inBudget bool) {
 	inBudget = true
-	fmt.Fprintf(out, "%-34s %-18s %8s %8s %8s\n", "excuse", "property", "seeds", "share", "budget")
+	fmt.Fprintf(out, "%-34s %-18s %-8s %9s %8s %8s %8s\n",
+		"excuse", "property", "check", "times", "seeds", "share", "budget")
 	for _, e := range coverage.Excuses() {
 		seeds, verdict := t.seeds[e.Counter()], ""
 		if e.Exceeds(seeds, t.runs) {
 			inBudget, verdict = false, "  ABOVE ITS BUDGET"
 		}
-		fmt.Fprintf(out, "%-34s %-18s %8d %7.2f%% %7.2f%%%s\n",
-			e.Name, e.Property, seeds, 100*float64(seeds)/float64(t.runs), e.Budget, verdict)
+		check := "failed"
+		if e.Skips {
+			check = "skipped"
+		}
+		fmt.Fprintf(out, "%-34s %-18s %-8s %9d %8d %7.2f%% %7.2f%%%s\n", e.Name, e.Property, check,
+			t.counters[e.Counter()], seeds, 100*float64(seeds)/float64(t.runs), e.Budget, verdict)
 	}
 	return inBudget
 }

@@ -175,7 +175,7 @@ func (r *Replica) resolveForwarded(env *actor.Env) {
 	lost, refused := f.splitLostAndRefused()
 	for _, q := range refused {
 		if !r.answerStored(env, q) {
-			r.replyAppend(env, q, q.refusal(r.o.Bucket))
+			r.replyAppend(env, q, q.refusal(env, r.o.Bucket))
 		}
 	}
 	r.forwarded = forwarding{term: r.term, first: 1}

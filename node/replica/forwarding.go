@@ -177,9 +177,10 @@ func (f *forwarding) splitLostAndRefused() (lost, refused []request) {
 }
 
 // refusal returns why a leader that is gone has refused an append, as far as that is known.
-func (q *request) refusal(b event.BucketID) error {
+func (q *request) refusal(env *actor.Env, b event.BucketID) error {
 	if q.append.Err != nil {
 		return q.append.Err
 	}
+	env.Hooks.Sometimes("replica: refusal lost with its leader")
 	return fmt.Errorf("bucket %d: %w: its leader refused the append and is gone", b, event.ErrUnavailable)
 }

@@ -176,7 +176,7 @@ func (y *Relay) resolve(env *actor.Env) bool {
 	}
 	lost, refused := f.splitLostAndRefused()
 	for _, q := range refused {
-		y.replyAppend(env, q, q.refusal(y.o.Bucket))
+		y.replyAppend(env, q, q.refusal(env, y.o.Bucket))
 	}
 	y.queue, y.given = append(lost, y.queue...), forwarding{term: y.finder.term, first: 1}
 	clear(y.missing)

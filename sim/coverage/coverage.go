@@ -66,7 +66,7 @@ func Requirements() (list []Requirement) {
 		})
 	}
 	for _, e := range excuses { // one that no run needs has to go
-		list = append(list, Requirement{Counter: e.Counter(), Rare: true})
+		list = append(list, Requirement{Counter: e.Counter(), Rare: true, Optional: e.Optional})
 	}
 	for _, s := range sites {
 		list = append(list, Requirement{Counter: "mark " + sitePrefix + s.Name, Rare: slices.Contains(rareSites, s.Name)})

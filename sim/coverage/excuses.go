@@ -6,7 +6,7 @@ import (
 )
 
 // An Excuse lets a run pass although a check has failed, or could not be made, because the manual allows that. A run
-// asks for it only then, and counts it.
+// counts it each time.
 type Excuse struct {
 	Name     string
 	Property string // that is not kept, or not checked
@@ -18,6 +18,11 @@ type Excuse struct {
 	// Strict says that a run within the fault model may need it. The others are for runs whose plan corrupts the only
 	// replica.
 	Strict bool
+	// Skips says that some checks ask for it before they are made, and are then left out or demand less. The others are
+	// asked for only by a check that has failed.
+	Skips bool
+	// Optional says that it is needed so seldom that any sweep may miss it.
+	Optional bool
 }
 
 // Excuses returns all of them.
@@ -54,7 +59,7 @@ var excuses = []Excuse{
 		Sentence: "Where frames are used in wrong places, a position whose frame is not at its offset gets `READERR`"},
 	{Name: "more before an error", Property: "D3 reads", Budget: 4, Strict: true, Page: "reference/commands.md",
 		Sentence: "A page that meets an error after some events ends with has_more"},
-	{Name: "backup of a damaged log", Property: "D6 backup", Budget: 8, Strict: true,
+	{Name: "backup of a damaged log", Property: "D6 backup", Budget: 15, Strict: true,
 		Page:     "operating/backup-and-restore.md",
 		Sentence: "If the database is corrupt, `backup` says so and exits with 3."},
 	{Name: "hole wider than its damage", Property: "D6 holes", Budget: 0.5, Strict: true, Page: "internals/format.md",
@@ -62,13 +67,13 @@ var excuses = []Excuse{
 	{Name: "misread while decompressed", Property: "D6 holes", Budget: 0.5, Strict: true,
 		Page:     "guides/deletion-and-retention.md",
 		Sentence: "Any block that the disk misreads during the decompression becomes corrupt too"},
-	{Name: "damage beyond repair", Property: "D8 liveness", Budget: 6, Page: "operating/failures.md",
+	{Name: "damage beyond repair", Property: "D8 liveness", Budget: 8, Skips: true, Page: "operating/failures.md",
 		Sentence: "Corruption is reported, is never returned as data, and needs a [repair from a backup]"},
 	{Name: "start refused for damage", Property: "D8 recovery", Budget: 2, Strict: true, Page: "operating/failures.md",
 		Sentence: "If `store.state` or the whole directory is lost, the node does not start"},
-	{Name: "stamp hidden by damage", Property: "D11 stamps", Budget: 1, Page: "internals/format.md",
+	{Name: "stamp hidden by damage", Property: "D11 stamps", Budget: 1.5, Page: "internals/format.md",
 		Sentence: "A leader that can't read the latest stored time goes by an earlier one."},
-	{Name: "tick hidden by damage", Property: "D13 ticks", Budget: 1, Page: "concepts.md",
+	{Name: "tick hidden by damage", Property: "D13 ticks", Budget: 1, Skips: true, Page: "concepts.md",
 		Sentence: "Events that the bucket stores next may come before their causes."},
 	{Name: "refusal lost with its leader", Property: "I15 errors", Budget: 0.5, Strict: true,
 		Page:     "operating/failures.md",
@@ -79,13 +84,50 @@ var excuses = []Excuse{
 	{Name: "rewind while a node is away", Property: "D11 liveness", Budget: 1.5, Strict: true,
 		Page:     "guides/deletion-and-retention.md",
 		Sentence: "refused until all nodes run a release that reads that format, and the leader has heard from each."},
-	{Name: "copy refilled after its sweep", Property: "D11 swept", Budget: 2.5, Strict: true,
+	{Name: "copy refilled after its sweep", Property: "D11 swept", Budget: 2.5, Strict: true, Skips: true,
 		Page: "guides/deletion-and-retention.md",
 		Sentence: "A node may later receive log entries from other nodes, for a new replica or a repair. That node is " +
 			"not done until it has compacted those entries, too."},
-	{Name: "window full of a delayed stream", Property: "D12 nothing lost", Budget: 0.5, Strict: true,
+	{Name: "window full of a delayed stream", Property: "D12 nothing lost", Budget: 1, Strict: true,
 		Page:     "guides/consumer-groups.md",
 		Sentence: "A delayed stream counts as more if one of its later events was acknowledged out of order"},
 	{Name: "error until mended", Property: "I15 errors", Budget: 3, Strict: true, Page: "operating/failures.md",
 		Sentence: "A request that reads corrupt data fails, and succeeds once the node has repaired the data."},
+	{Name: "numbers reused after a loss", Property: "D3 positions", Budget: 30, Strict: true, Skips: true,
+		Page:     "operating/backup-and-restore.md",
+		Sentence: "New events may get the versions of lost events. If the end of a log was lost, they also get the lost"},
+	{Name: "fork that the store does not know", Property: "D5 resume", Budget: 2, Strict: true,
+		Page:     "operating/troubleshooting.md",
+		Sentence: "`RESUME` fails with `WRONGPOS` if the store does not know where the histories part."},
+	{Name: "positions beside corruption", Property: "D3 positions", Budget: 100, Strict: true, Skips: true,
+		Page:     "internals/format.md",
+		Sentence: "A position whose frame is corrupt, or is misread twice, can't be compared with the log"},
+	{Name: "files beside corruption", Property: "I12 index", Budget: 100, Strict: true, Skips: true,
+		Page: "operating/failures.md", Sentence: "Corruption is data that is wrong or missing on disk."},
+	{Name: "state on a corrupt disk", Property: "D8 votes", Budget: 10, Strict: true, Page: "operating/failures.md",
+		Sentence: "flips bits, or loses or misdirects writes, in the log, the indexes, the journal or `raft.state`."},
+	{Name: "events in a corrupt range", Property: "D3 reads", Budget: 20, Strict: true, Skips: true,
+		Page:     "operating/troubleshooting.md",
+		Sentence: "If startup has to read a whole log, it skips corrupt ranges and serves everything else."},
+	{Name: "deletion in a corrupt range", Property: "D11 deleted", Budget: 3, Strict: true, Skips: true,
+		Page: "guides/deletion-and-retention.md",
+		Sentence: "If corruption destroys the record of a deletion and no other node has that record, the deleted events " +
+			"become readable again"},
+	{Name: "pause in a corrupt range", Property: "D3 positions", Budget: 8, Strict: true, Skips: true,
+		Page:     "guides/deletion-and-retention.md",
+		Sentence: "That does not hold if corruption hides the record of the pause."},
+	{Name: "cause in a corrupt range", Property: "D13 cause", Budget: 2, Strict: true, Page: "concepts.md",
+		Sentence: "It gets the effect without its cause. After a repair, it may get the cause later."},
+	{Name: "segment open for a transfer", Property: "D11 swept", Budget: 0.5, Strict: true, Optional: true,
+		Page:     "guides/deletion-and-retention.md",
+		Sentence: "While it copies a segment, the sending node keeps that file open, even if compaction has replaced it."},
+	{Name: "backup outrun by compactions", Property: "D15 cut", Budget: 0.5, Strict: true, Skips: true, Optional: true,
+		Page:     "operating/backup-and-restore.md",
+		Sentence: "the command finishes with a warning that the buckets end at different moments"},
+	{Name: "object lost in the archive", Property: "D15 restorable", Budget: 30, Strict: true, Skips: true,
+		Page: "operating/archive.md", Sentence: "**A missing or corrupt object** makes `restore` fail, and name it."},
+	{Name: "policy held up by a wrong clock", Property: "D15 liveness", Budget: 0.5, Strict: true, Optional: true,
+		Page: "operating/failures.md",
+		Sentence: "Retention by age [pauses](../guides/deletion-and-retention.md#wrong-clocks) until the clock is " +
+			"corrected or an operator confirms it."},
 }

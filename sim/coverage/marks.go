@@ -236,6 +236,8 @@ var marks = []Mark{
 	{Name: "replica: deletion beyond the memory limit", Meaning: "a trim or erasure was refused for lack of memory"},
 	{Name: "keeper: stream left out for the memory limit", Meaning: "a MAXLEN policy skipped a stream for that reason"},
 	{Name: "replica: reason meets a deletion", Meaning: "a reason was refused, since a record might delete its subject"},
+	{Name: "replica: refusal lost with its leader", Rare: true,
+		Meaning: "a former leader had refused a forwarded append, and its answer never arrived"},
 	{Name: "replica: refusal waits for commit",
 		Meaning: "a refusal rested on entries that were not committed and waited for them"},
 	{Name: "replica: retry finds its original", Meaning: "a retry was answered with the result of the first attempt"},

@@ -5,8 +5,6 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/google/uuid"
-
 	"sierradb/core/event"
 )
 
@@ -88,8 +86,8 @@ func (p *Partition) wrongVersionAt(a *Append, r *Request) (holds []lengths) {
 		ev := &a.Events[i]
 		n := before[ev.Stream]
 		sequences := p.streams[event.StreamKey{Key: a.Key, ID: ev.Stream}]
-		next := event.Version(told)
-		if r.Error == wrongVersionText(a.Key, ev, next) && !ev.Expected.Holds(next) && told >= n {
+		isNamed := strings.Contains(r.Error, strconv.Quote(ev.Stream))
+		if isNamed && !ev.Expected.Holds(event.Version(told)) && told >= n {
 			holds = append(holds, open.and(p.exactly(sequences, told-n)))
 		}
 		open = open.and(p.mayHoldAt(a, ev, n, r))
@@ -139,7 +137,7 @@ func (p *Partition) eventsInFlight(a *Append, stream string, until uint64) (n ui
 	return n
 }
 
-// versionIn reads from a WRONGVER how many events the stream has.
+// versionIn reads from a WRONGVER how many events the stream has, as the client packages do.
 func versionIn(text string) (events uint64, ok bool) {
 	text, ok = strings.CutPrefix(text, "WRONGVER current stream version is ")
 	version, _, found := strings.Cut(text, " ")
@@ -150,23 +148,12 @@ func versionIn(text string) (events uint64, ok bool) {
 	return n + 1, ok && found && err == nil
 }
 
-// wrongVersionText is the refusal for which one event is the reason.
-func wrongVersionText(key uuid.UUID, ev *event.NewEvent, next event.Version) string {
-	current := "empty"
-	if next > 0 {
-		current = strconv.FormatUint(uint64(next-1), 10)
-	}
-	return "WRONGVER current stream version is " + current + " but expected " + ev.Expected.String() +
-		" for partition key " + key.String() + " and stream id " + strconv.Quote(ev.Stream)
-}
-
 // conflictAt returns the lengths at which IDCONFLICT is the right answer: the id that
 // it names is taken by another append.
 func (p *Partition) conflictAt(a *Append, r *Request) (holds []lengths) {
 	for i := range a.Events {
 		id := a.Events[i].ID.String()
-		text := "IDCONFLICT event id " + id + " is taken by another event or another transaction"
-		if e := p.byID[id]; a.Events[i].GivenID && e != nil && e.append != a && r.Error == text {
+		if e := p.byID[id]; a.Events[i].GivenID && e != nil && e.append != a && strings.Contains(r.Error, id) {
 			holds = append(holds, lengths{int(e.Sequence) + 1, p.length})
 		}
 	}

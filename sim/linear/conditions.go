@@ -23,7 +23,7 @@ func (p *Partition) matches(c *Condition, sequence uint64) (yes, sure bool) {
 // matchedAt returns the lengths at which MATCHED is the right answer: those above the sequence that it names.
 func (p *Partition) matchedAt(r *Request) []lengths {
 	var sequence uint64
-	_, err := fmt.Sscanf(r.Error, "MATCHED the event with sequence %d matches the condition", &sequence)
+	_, err := fmt.Sscanf(r.Error, "MATCHED the event with sequence %d", &sequence)
 	if err != nil || r.Unless == nil || p.at[sequence] == nil {
 		return nil
 	}

@@ -77,7 +77,7 @@ func (t *Team) checkRunningTries(g *groupModel, bucket int, p *stored.Progress) 
 // checkPosition demands that the position in a reply to EGROUP STATE passes no event that is open.
 func (t *Team) checkPosition(name string, state *resp3.Value) *model.Violation {
 	g := t.modelOf(name)
-	if state.IsError() || g == nil || t.w.Model.LostAny() {
+	if state.IsError() || g == nil || t.w.Model.SkipsAfterLoss() {
 		return nil
 	}
 	at, err := event.ParsePosition([]byte(world.FieldText(state, "position")), t.w.Knobs.Buckets, t.w.Knobs.Partitions)

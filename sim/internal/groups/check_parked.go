@@ -170,7 +170,7 @@ func (k *worker) meddle(l *world.Line) {
 	name, asked := k.group.name, k.w.Model.Step
 	l.Send(func(page resp3.Value) {
 		events := world.FieldList(&page, "events")
-		if len(events) == 0 || k.reliable || k.w.Model.LostAny() || l.Lost() {
+		if len(events) == 0 || k.reliable || k.w.Model.SkipsAfterLoss() || l.Lost() {
 			return
 		}
 		text, how := world.FieldText(&events[k.rand.Intn(len(events))], "receipt"), world.Choose(k.rand, "REPLAY", "DISCARD")

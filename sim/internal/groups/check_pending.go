@@ -24,7 +24,7 @@ type waiting struct {
 func (k *worker) askPending(l *world.Line, want waiting) {
 	asked := k.w.Model.Step
 	l.Send(func(page resp3.Value) {
-		if !page.IsError() && !k.w.Model.LostAny() {
+		if !page.IsError() && !k.w.Model.SkipsAfterLoss() {
 			k.w.Violate(k.checkPending(&page, asked, want))
 		}
 	}, "EGROUP", "PENDING", k.group.name, "COUNT", world.Choose(k.rand, "2", "1000", "1000"))
@@ -69,7 +69,7 @@ func (k *worker) inspectLease(l *world.Line, h *handed) {
 		isListed := slices.ContainsFunc(reply.Elems, func(c resp3.Value) bool {
 			return world.FieldText(&c, "consumer") == k.name && world.Field64(&c, "pending") > 0
 		})
-		if !reply.IsError() && !k.w.Model.LostAny() && holds() && !isListed {
+		if !reply.IsError() && !isListed && !k.w.Model.SkipsAfterLoss() && holds() {
 			k.w.Violate(model.Violated("D12 pending", "%s has %s, and EGROUP CONSUMERS says %s", k.name, h.Name, &reply))
 		}
 	}, "EGROUP", "CONSUMERS", k.group.name)
@@ -103,7 +103,7 @@ func (k *worker) retrySome(l *world.Line) {
 	l.Send(func(page resp3.Value) {
 		events := world.FieldList(&page, "events")
 		i := slices.IndexFunc(events, func(ev resp3.Value) bool { return world.FieldText(&ev, "state") == "delayed" })
-		if i < 0 || k.reliable || k.w.Model.LostAny() || l.Lost() {
+		if i < 0 || k.reliable || k.w.Model.SkipsAfterLoss() || l.Lost() {
 			return
 		}
 		text := world.FieldText(&events[i], "receipt")
@@ -118,7 +118,7 @@ func (k *worker) retrySome(l *world.Line) {
 func (t *Team) retryAll(g *groupModel) bool {
 	g.retriedAll = true
 	sent := t.w.Sched.Now()
-	if reply := t.ask("EGROUP", "RETRY", g.Name, "ALL"); reply.IsError() || t.w.Over() || t.w.Model.LostAny() {
+	if reply := t.ask("EGROUP", "RETRY", g.Name, "ALL"); reply.IsError() || t.w.Over() || t.w.Model.SkipsAfterLoss() {
 		return false
 	}
 	t.w.Violate(t.checkRetried(g, sent))

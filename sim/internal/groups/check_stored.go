@@ -160,7 +160,8 @@ func (t *Team) checkProgress(g *groupModel, bucket int, p *stored.Progress) *mod
 // upTo returns the events of a bucket that are known to stand at a place or before it.
 func (t *Team) upTo(bucket int, head event.Place) (records []*model.Record) {
 	// A node without peers serves frames from where its disk has put them, and the known places are the intended ones.
-	if len(t.w.Machines) == 1 && slices.Contains(t.w.Machines[0].StrayIn, bucket) {
+	if len(t.w.Machines) == 1 && slices.Contains(t.w.Machines[0].StrayIn, bucket) &&
+		t.w.Excuse("positions beside corruption") {
 		return nil
 	}
 	known := false

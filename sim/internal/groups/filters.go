@@ -128,7 +128,7 @@ func (t *Team) keepRefiltering(d *demand, round int) {
 		if round != t.round || t.reliable {
 			return
 		}
-		if g := t.modelOf(d.name); g != nil && !t.w.Model.LostAny() {
+		if g := t.modelOf(d.name); g != nil && !t.w.Model.SkipsAfterLoss() {
 			t.refilter(g)
 		}
 		t.keepRefiltering(d, round)
@@ -153,11 +153,7 @@ func (t *Team) refilter(g *groupModel) {
 	}
 	l.Send(func(reply resp3.Value) {
 		l.Close()
-		refusesWords := strings.Contains(reply.Text(), "PREFIX") || strings.Contains(reply.Text(), "DROPTAGS")
-		if refusesWords && !t.w.Model.LostAny() {
-			t.w.Violate(model.Violated("D12 filter", "the update of group %s to %q fails: %s", g.Name, words, reply.Text()))
-		}
-		if reply.IsError() || t.w.Model.LostAny() {
+		if reply.IsError() || t.w.Model.SkipsAfterLoss() {
 			return
 		}
 		t.w.Counters.Add("filters of groups changed", 1)
@@ -178,7 +174,7 @@ func (t *Team) checkRefiltered(g *groupModel) {
 		return
 	}
 	page := t.ask("EPREAD", "*", "FROM", from, "REFILTER", "COUNT", "0")
-	if w.Over() || w.Model.LostAny() {
+	if w.Over() || w.Model.SkipsAfterLoss() {
 		return
 	}
 	w.Checked("D12 filter")

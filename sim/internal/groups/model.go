@@ -163,7 +163,7 @@ func (f *groupFate) mayBeParked() bool {
 // observe takes the facts that concern groups. It ignores all facts once the groups are being dropped, or events are
 // lost.
 func (t *Team) observe(m *world.Machine, fact any) {
-	if t.w.GroupsDropped || t.w.Model.LostAny() || len(m.Files) > 0 {
+	if t.w.GroupsDropped || t.w.Model.SkipsAfterLoss() || len(m.Files) > 0 {
 		return
 	}
 	switch f := fact.(type) {
@@ -301,7 +301,7 @@ func (t *Team) received(
 	on *world.Line, words []string, asked uint64, reply *resp3.Value,
 ) (got []*handed, _ *model.Violation) {
 	w, events := t.w, world.FieldList(reply, "events")
-	if w.Model.LostAny() {
+	if w.Model.SkipsAfterLoss() {
 		return nil, nil
 	}
 	if count, _ := strconv.Atoi(words[4]); len(events) > count {
@@ -337,8 +337,9 @@ func (t *Team) received(
 // step asked.
 func showsRecord(w *world.World, ev *resp3.Value, r *model.Record, asked uint64) bool {
 	payload, _ := ev.Get("payload")
-	name, before := world.FieldText(ev, "event_name"), world.Horizon{Step: asked, IsLost: func(entry uint64) bool {
-		return len(w.Machines) == 1 && w.Machines[0].IsLost(w.Model.BucketOf(r.Partition), entry)
+	name, before := world.FieldText(ev, "event_name"), world.Horizon{Step: asked, Excuses: func(entry uint64) bool {
+		return len(w.Machines) == 1 && w.Machines[0].IsLost(w.Model.BucketOf(r.Partition), entry) &&
+			w.Excuse("deletion in a corrupt range")
 	}}
 	whole := name == r.Name && bytes.Equal(payload.Str, r.Payload) && !before.Sees(r.Erased)
 	erased := name == model.ErasedName && len(payload.Str) == 0 && r.Erased.Happened()

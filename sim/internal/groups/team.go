@@ -117,7 +117,7 @@ func (t *Team) End() {
 
 // DemandProgress demands that reliable workers get through all events, with the faults of the liveness phase.
 func (t *Team) DemandProgress() {
-	if t == nil || t.w.Over() || t.w.Model.LostAny() {
+	if t == nil || t.w.Over() || t.w.Model.SkipsAfterLoss() {
 		return
 	}
 	t.reliable = true
@@ -132,7 +132,7 @@ func (t *Team) DemandProgress() {
 // Drill runs the phase of the groups. It returns false when the run is over.
 func (t *Team) Drill() bool {
 	w := t.w
-	if w.Over() || w.Model.LostAny() {
+	if w.Over() || w.Model.SkipsAfterLoss() {
 		return !w.Over()
 	}
 	w.Counters.Add("runs with groups", 1)

@@ -128,8 +128,11 @@ func (m *Model) checkTick(b *BucketLog, r *Record) *Violation {
 	return Violated("D13 ticks", "entry %d has the tick %d, expected at least %d", r.Index, r.Rank, least)
 }
 
-// MayHaveLostOrder says whether ticks have gone back, or events are lost that the model may still expect.
-func (m *Model) MayHaveLostOrder() bool { return m.orderLost || m.LostAny() }
+// SkipsOrder says whether a check of the order across buckets is left out, because ticks have gone back or the model
+// has lost events. It counts that as an excuse.
+func (m *Model) SkipsOrder() bool {
+	return m.orderLost && m.Excuse("tick hidden by damage") || m.SkipsAfterLoss()
+}
 
 // BeginsEntry says whether an event is the first one of its entry.
 func (m *Model) BeginsEntry(r *Record) bool {

@@ -86,7 +86,7 @@ type logEntry struct {
 type PartitionLog struct {
 	Bucket          int
 	Records         []*Record // by sequence
-	LostEvents      bool      // a corruption cost entries: the history has a gap
+	hasLost         bool      // a corruption cost entries: the history has a gap
 	HadCorruptRange bool      // in some life, a corrupt range has hidden events of the partition, or may have
 }
 
@@ -364,7 +364,7 @@ func (m *Model) LoseFrom(bucket, at int) {
 			continue
 		}
 		e.Append.Landed, e.Append.LostToCorruption = nil, true
-		m.Partitions[e.Append.Partition].LostEvents = true
+		m.Partitions[e.Append.Partition].hasLost = true
 	}
 	own := RecordsUpTo(b.Own, uint64(at))
 	m.lostOwn = m.lostOwn || len(own) < len(b.Own)

@@ -98,9 +98,16 @@ func (m *Model) MeetsDeleted(s *event.Selection) bool {
 	return false
 }
 
-// LostAny says whether corruption has taken events from the model, so that places in the log have moved.
-func (m *Model) LostAny() bool {
-	return m.lostOwn || slices.ContainsFunc(m.Partitions, func(p *PartitionLog) bool { return p.LostEvents })
+// SkipsAfterLoss says whether a check, or a request for it, is left out because the model has lost events, so that
+// places in the log have moved. It counts that as an excuse.
+func (m *Model) SkipsAfterLoss() bool {
+	hasLost := m.lostOwn || slices.ContainsFunc(m.Partitions, func(p *PartitionLog) bool { return p.hasLost })
+	return hasLost && m.Excuse("numbers reused after a loss")
+}
+
+// SkipsAfterLossIn is SkipsAfterLoss for a check that concerns only one partition.
+func (m *Model) SkipsAfterLossIn(id event.PartitionID) bool {
+	return m.Partitions[id].hasLost && m.Excuse("numbers reused after a loss")
 }
 
 // TagPattern finds the hash tag in the id of a stream.

@@ -290,7 +290,7 @@ func checkAppendPosition(w *world.World, req *world.Request) *model.Violation {
 		return nil
 	case position.Kind != resp3.KindBulk || text == "":
 		return model.Violated("D3 positions", "%s is answered without a position: %s", req, &req.Reply)
-	case !w.PlacesHold():
+	case w.SkipsPlaces():
 		return nil
 	case ap.Position != "" && ap.Position != text:
 		return model.Violated("D3 positions", "%s is answered with position %s, and was with %s before", req,

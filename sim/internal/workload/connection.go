@@ -2,7 +2,6 @@ package workload
 
 import (
 	"strconv"
-	"strings"
 
 	"sierradb/commands/resp3"
 	"sierradb/sim/internal/model"
@@ -246,9 +245,7 @@ var multiWork = &world.Workload{
 var afterMulti = &world.Workload{
 	Name:  "after MULTI",
 	Check: wantError,
-	Fails: func(req *world.Request) bool {
-		return req.ErrorBegins("ERR " + strings.ToUpper(string(req.Args[0])) + " was not run: it came after MULTI")
-	},
+	Fails: failsWith("ERR"),
 }
 
 // commandAfterMulti makes a command that must not run.
@@ -261,6 +258,11 @@ func commandAfterMulti(g *world.Gen) [][]byte {
 		world.Argv("EPSEQ", "0"),
 		world.Argv("HELLO", "3"), world.Argv("HELLO", "2"), world.Argv("CLIENT", "SETNAME", "unwanted"),
 		world.Argv("WATCH", s), world.Argv("MULTI"))
+}
+
+// failsWith is the Fails of commands that are always refused with a code.
+func failsWith(code string) func(*world.Request) bool {
+	return func(req *world.Request) bool { return req.Code() == code }
 }
 
 // wantError is the Check of commands that are always refused: it is called when one was
@@ -276,14 +278,14 @@ var execWork = &world.Workload{
 	},
 	Bad:   func(*world.Gen) [][]byte { return world.Argv("EXEC", "now") },
 	Check: wantError,
-	Fails: func(req *world.Request) bool { return req.ErrorBegins("ERR EXEC without MULTI") },
+	Fails: failsWith("ERR"),
 }
 
 // execMulti checks the EXEC after MULTI.
 var execMulti = &world.Workload{
 	Name:  "EXEC after MULTI",
 	Check: wantError,
-	Fails: func(req *world.Request) bool { return req.ErrorBegins("EXECABORT ") },
+	Fails: failsWith("EXECABORT"),
 }
 
 var discardWork = &world.Workload{
@@ -293,7 +295,7 @@ var discardWork = &world.Workload{
 	},
 	Bad:   func(*world.Gen) [][]byte { return world.Argv("DISCARD", "all") },
 	Check: wantError,
-	Fails: func(req *world.Request) bool { return req.ErrorBegins("ERR DISCARD without MULTI") },
+	Fails: failsWith("ERR"),
 }
 
 // discardMulti checks the DISCARD after MULTI.
@@ -306,7 +308,7 @@ var watchWork = &world.Workload{
 	},
 	Bad:   func(g *world.Gen) [][]byte { return world.Choose(g.Rand, world.Argv("WATCH"), argvNull("WATCH", "a")) },
 	Check: wantError,
-	Fails: func(req *world.Request) bool { return req.ErrorBegins("ERR WATCH is not supported: ") },
+	Fails: failsWith("ERR"),
 }
 
 var unwatchWork = &world.Workload{

@@ -108,9 +108,8 @@ func (r *race) Next(g *world.Gen) *world.Request {
 }
 
 func (r *race) Answered(w *world.World, req *world.Request) *model.Violation {
-	p := w.Model.Partitions[route.PartitionOf(r.name.Key, w.Knobs.Partitions)]
 	switch {
-	case p.LostEvents:
+	case w.Model.SkipsAfterLossIn(route.PartitionOf(r.name.Key, w.Knobs.Partitions)):
 		r.requestsLeft = 0 // what the client knows may be lost
 		return nil
 	case req.Append == nil && req.Succeeded():
@@ -206,7 +205,7 @@ func (p *transactionRead) Next(g *world.Gen) *world.Request {
 }
 
 func (p *transactionRead) Answered(w *world.World, req *world.Request) *model.Violation {
-	if !req.Succeeded() || w.Model.Partitions[p.append.Partition].LostEvents ||
+	if !req.Succeeded() || w.Model.SkipsAfterLossIn(p.append.Partition) ||
 		slices.ContainsFunc(p.append.Landed, (*model.Record).IsDeleted) {
 		return nil
 	}
@@ -271,7 +270,7 @@ func (d *decision) Next(g *world.Gen) *world.Request {
 
 func (d *decision) Answered(w *world.World, req *world.Request) *model.Violation {
 	switch sequence, matched := world.MatchedSequence(req); {
-	case w.Model.Partitions[d.partition].LostEvents: // what the client knows may be lost
+	case w.Model.SkipsAfterLossIn(d.partition): // what the client knows may be lost
 		d.requestsLeft = 0
 	case req.Append == nil && req.Succeeded():
 		d.from = world.Field64(&req.Reply, "next_sequence")

@@ -76,7 +76,7 @@ func (p *pagedRead) Next(g *world.Gen) *world.Request {
 }
 
 func (p *pagedRead) Answered(w *world.World, req *world.Request) *model.Violation {
-	if w.Model.Partitions[p.selection.Partition].LostEvents {
+	if w.Model.SkipsAfterLossIn(p.selection.Partition) {
 		p.done = true // events may be lost and their numbers used again
 		return nil
 	}
@@ -199,7 +199,7 @@ func (p *projection) Next(g *world.Gen) *world.Request {
 
 func (p *projection) Answered(w *world.World, req *world.Request) *model.Violation {
 	switch behind := req.Pulled.GoOn; {
-	case w.Model.LostAny() || w.Violation != nil:
+	case w.Model.SkipsAfterLoss() || w.Violation != nil:
 		p.done = true // corruption has taken events: what positions mean has changed
 	case req.Succeeded():
 		more, _ := req.Reply.Get("has_more")

@@ -62,7 +62,8 @@ func TestRace(t *testing.T) {
 	m := newHandmade(t)
 	r := &race{name: event.StreamKey{Key: uuid.Max, ID: "a"}, requestsLeft: 9}
 	world.WantBroken(t, answerTo(m, r, read(m), world.NumberValue(4)), "")
-	m.World.Model.Partitions[0].LostEvents = true // corruption cost events: nothing is known any more
+	m.Land(1, m.Wants("a"))
+	m.World.Model.LoseFrom(0, 0) // corruption cost events: nothing is known any more
 	world.WantBroken(t, answerTo(m, r, read(m), world.NumberValue(1)), "")
 	if r.Next(&m.World.Clients[0].Gen) != nil {
 		t.Error("the race goes on though what the client knows was lost")

@@ -18,7 +18,7 @@ import (
 // if there is none, or events are lost.
 func ExactPosition(g *world.Gen) (string, *world.PullPosition) {
 	h := &g.World.Positions
-	if len(h.Texts) == 0 || g.World.Model.LostAny() {
+	if len(h.Texts) == 0 || g.World.Model.SkipsAfterLoss() {
 		return "", nil
 	}
 	text := h.Texts[g.Intn(len(h.Texts))]
@@ -196,7 +196,7 @@ func readPull(req *world.Request, partitions int) bool {
 // checkPull checks an EPREAD of several partitions, and learns what its position means.
 func checkPull(w *world.World, req *world.Request) *model.Violation {
 	p := req.Pulled
-	if p.Unknown || p.Forked || w.Model.LostAny() {
+	if p.Unknown || p.Forked || w.Model.SkipsAfterLoss() {
 		return nil // corruption has taken events, and places in the log have moved
 	}
 	if p.Numbered {
@@ -262,7 +262,8 @@ func checkPull(w *world.World, req *world.Request) *model.Violation {
 			}
 			left = true
 			had := p.Filter.Wants(r) && at.Places[b].Hi.IsBefore(r) && r.Step <= max(req.Call, req.Conn.AckedStep[b])
-			if had && !more && req.Selection.Limit > 0 && !req.Conn.Machine.CorruptRangeIn(r.Partition) {
+			if had && !more && req.Selection.Limit > 0 &&
+				!(req.Conn.Machine.CorruptRangeIn(r.Partition) && w.Excuse("events in a corrupt range")) {
 				return model.Violated("D3 positions", "%s ends before entry %d of bucket %d, which was visible when it was "+
 					"sent, and says that there is no more", req, r.Index, b)
 			}

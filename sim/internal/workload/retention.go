@@ -133,9 +133,18 @@ func checkRules(w *world.World, req *world.Request) *model.Violation {
 	if req.Reply.Kind != resp3.KindArray || req.Reply.IsNull() {
 		return model.Violated("replies", "%s is answered %s, expected an array", req, world.Shorten(req.Reply.String()))
 	}
-	if w.CorruptRangesFor(req) {
+	return unlessHidden(w, req, compareRules(w, req))
+}
+
+// unlessHidden returns a violation, unless a corrupt range excuses it.
+func unlessHidden(w *world.World, req *world.Request, v *model.Violation) *model.Violation {
+	if v != nil && w.ExcusesHidden(req) {
 		return nil
 	}
+	return v
+}
+
+func compareRules(w *world.World, req *world.Request) *model.Violation {
 	fields := 4
 	if req.Deletion.Lists {
 		fields = 6
@@ -188,19 +197,19 @@ func listedRule(e *resp3.Value) event.Rule {
 // checkStrictAcceptance checks that nothing which existed all the time stood against a strict policy.
 func checkStrictAcceptance(w *world.World, req *world.Request) *model.Violation {
 	want := *req.Deletion.Policy()
-	if !req.Deletion.Strict || !want.Limits() || w.CorruptRangesFor(req) {
+	if !req.Deletion.Strict || !want.Limits() {
 		return nil
 	}
 	w.Checked("D11 strict")
 	for i, b := range w.Model.Buckets {
 		for _, r := range b.RulesNow() {
-			if world.RulesConflict(want, r) && b.KeptRule(r, req.Call) {
+			if world.RulesConflict(want, r) && b.KeptRule(r, req.Call) && !w.ExcusesHidden(req) {
 				return model.Violated("D11 strict", "%s is accepted, though bucket %d has the rule %+v", req, i, r)
 			}
 		}
 		for r := range b.Events {
 			isThere := r.Append != nil && r.Step <= req.Call && !r.Trimmed.Happened()
-			if isThere && !want.Exact && r.Stream == want.Prefix {
+			if isThere && !want.Exact && r.Stream == want.Prefix && !w.ExcusesHidden(req) {
 				return model.Violated("D11 strict", "%s is accepted, though its prefix is the stream of %s", req, r)
 			}
 		}
@@ -213,9 +222,13 @@ func checkDryRun(w *world.World, req *world.Request) *model.Violation {
 	if v := world.WantMap(req, &req.Reply, 7); v != nil {
 		return v
 	}
-	if w.CorruptRangesFor(req) || w.Model.LostAny() {
+	if w.Model.SkipsAfterLoss() {
 		return nil
 	}
+	return unlessHidden(w, req, compareDryRun(w, req))
+}
+
+func compareDryRun(w *world.World, req *world.Request) *model.Violation {
 	w.Checked("D11 dry run")
 	rule := *req.Deletion.Tried
 	for _, example := range world.FieldList(&req.Reply, "examples") {

@@ -171,12 +171,16 @@ func checkSurvey(w *world.World, req *world.Request, info string) *model.Violati
 		case m.IsHalted[b] && m.HaltedStep[b] < req.Call:
 			readOnly++
 			readOnlyMax++
-		case m.IsHalted[b] || m.HasCorruptRanges(b):
+		case m.IsHalted[b] || m.HasCorruptRanges(b) && w.Excuse("events in a corrupt range"):
 			readOnlyMax++ // it halted meanwhile, or its log can't go on after the corruption
 		}
 	}
 	for _, state := range []string{"ok", "full", "read_only", "damaged", "unavailable"} {
 		all += field("buckets_" + state)
+	}
+	// Where the end of a log is corrupt, nobody knows how many events are lost.
+	mayCountFewer := func(bucket int) bool {
+		return m.HadCorruptRanges(bucket, req.CallAt) && w.Excuse("events in a corrupt range")
 	}
 	least, most := 0, 0
 	for p := range w.Model.Partitions {
@@ -190,15 +194,15 @@ func checkSurvey(w *world.World, req *world.Request, info string) *model.Violati
 		if len(w.Machines) > 1 {
 			b, records := w.Model.BucketOf(event.PartitionID(p)), w.Model.Partitions[p].Records
 			most += len(model.RecordsUpTo(records, m.Log(b).VisibleAt(req.Return)))
-			if !m.HadCorruptRanges(b, req.CallAt) {
+			if !mayCountFewer(b) {
 				least += len(model.RecordsUpTo(records, m.Log(b).VisibleAt(req.Call)))
 			}
 			continue
 		}
 		lengths := world.LengthsIn(w.Model.Partitions[p].Records, world.StepRange{From: req.Call, To: req.Return + 1})
 		most += lengths[len(lengths)-1]
-		if !m.HadCorruptRanges(w.Model.BucketOf(event.PartitionID(p)), req.CallAt) {
-			least += lengths[0] // where the end of a log is corrupt, nobody knows how many are lost
+		if !mayCountFewer(w.Model.BucketOf(event.PartitionID(p))) {
+			least += lengths[0]
 		}
 	}
 	unserved := field("buckets_damaged") + field("buckets_unavailable")

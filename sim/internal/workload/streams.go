@@ -103,7 +103,10 @@ func checkStreams(w *world.World, req *world.Request) *model.Violation {
 		records := w.Model.Streams[name].Records
 		lengths := world.LengthsIn(records, iv)
 		most := lengths[len(lengths)-1]
-		hurt := req.Conn.Machine.HasCorruptRanges(w.Model.BucketOf(route.PartitionOf(name.Key, w.Knobs.Partitions)))
+		isExcused := func() bool {
+			bucket := w.Model.BucketOf(route.PartitionOf(name.Key, w.Knobs.Partitions))
+			return req.Conn.Machine.HasCorruptRanges(bucket) && w.Excuse("events in a corrupt range")
+		}
 		shown := next < len(got) && world.WantField(req, &got[next], "stream_id", world.BulkValue(name.ID)) == nil &&
 			world.WantField(req, &got[next], "partition_key", world.SimpleValue(name.Key.String())) == nil
 		switch {
@@ -116,7 +119,7 @@ func checkStreams(w *world.World, req *world.Request) *model.Violation {
 				return v
 			}
 			last := world.Field64(&got[next], "stream_version")
-			if !hurt && !slices.Contains(lengths, int(last)+1) || int(last) >= most {
+			if int(last) >= most || !slices.Contains(lengths, int(last)+1) && !isExcused() {
 				return model.Violated("D3 streams", "%s shows version %d of %v, but between call and return there were %v events",
 					req, last, name, lengths)
 			}
@@ -128,7 +131,7 @@ func checkStreams(w *world.World, req *world.Request) *model.Violation {
 			following = following || most > 0
 		case most > 0 && records[max(1, lengths[0])-1].Trimmed.Happened():
 			following = true // it has taken the place of one that would tell whether there are more
-		case lengths[0] > 0 && !hurt:
+		case lengths[0] > 0 && !isExcused():
 			return model.Violated("D3 streams", "%s lacks stream %v, which had %d events; it has %d others before",
 				req, name, lengths[0], next)
 		}

@@ -2,6 +2,7 @@ package world
 
 import (
 	"slices"
+	"strings"
 
 	"github.com/google/uuid"
 
@@ -35,7 +36,7 @@ func (w *World) checkConflict(req *Request) *model.Violation {
 	w.Checked("D4 once")
 	for i := range ap.Events {
 		id := ap.Events[i].ID
-		if !ap.Events[i].GivenID || req.Reply.Text() != conflictText(id.String()) {
+		if !ap.Events[i].GivenID || !strings.Contains(req.Reply.Text(), id.String()) {
 			continue
 		}
 		for _, r := range m.ByID[id] {
@@ -46,11 +47,6 @@ func (w *World) checkConflict(req *Request) *model.Violation {
 	}
 	return model.Violated("D4 once", "%s is answered %s, but no such event id of it is in partition %d with other content",
 		req, req.Reply, ap.Partition)
-}
-
-// conflictText is the error for an event id that is taken.
-func conflictText(id string) string {
-	return "IDCONFLICT event id " + id + " is taken by another event or another transaction"
 }
 
 // A bucket whose queue has a limit of a few bytes answers an append with BUSY only

@@ -324,14 +324,16 @@ func (a *Archive) checkRemoved(name string, o *object) *model.Violation {
 	a.w.Checked("D15 restorable")
 	for _, f := range o.frames {
 		f.objects--
-		if f.objects == 0 && !f.wasLost {
+		if f.objects == 0 && !(f.wasLost && a.w.Excuse("object lost in the archive")) {
 			return model.Violated("D15 restorable", "a node deletes %s, and no other object has entry %d", name, f.Index)
 		}
 	}
-	if o.point == nil || o.dir.hasLostPoint {
+	if o.point == nil {
 		return nil
 	}
-	if last := a.lastPoint(o.dir); last == nil || last.Entries < o.point.Entries {
+	last := a.lastPoint(o.dir)
+	isLast := last == nil || last.Entries < o.point.Entries
+	if isLast && !(o.dir.hasLostPoint && a.w.Excuse("object lost in the archive")) {
 		return model.Violated("D15 restorable", "a node deletes %s, which is the last point", name)
 	}
 	return nil
@@ -406,7 +408,7 @@ func (a *Archive) CheckDone(req *Request) *model.Violation {
 		return model.Violated("replies", "%s is answered %s, expected a reason exactly if the archive is not done", req,
 			&req.Reply)
 	}
-	if !isDone || a.w.Model.LostAny() {
+	if !isDone || a.w.Model.SkipsAfterLoss() {
 		return nil
 	}
 	a.w.Counters.Add("deletions proved in the archive", 1)

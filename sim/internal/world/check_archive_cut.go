@@ -89,7 +89,7 @@ func (a *Archive) checkPoint(m *Machine, d *directory, p *archive.Point) *model.
 		}
 		for f := last; f != nil; f = f.prev {
 			switch {
-			case f.wasLost:
+			case (f.objects == 0 || f.needs > end.Index) && f.wasLost && w.Excuse("object lost in the archive"):
 			case f.objects == 0:
 				return model.Violated("D15 restorable", "the point %s needs entry %d of bucket %d, which no object has",
 					p, f.Index, b)
@@ -100,7 +100,7 @@ func (a *Archive) checkPoint(m *Machine, d *directory, p *archive.Point) *model.
 		}
 		isInModel = isInModel && a.isInModel(l, last)
 	}
-	if !isInModel || w.Model.MayHaveLostOrder() {
+	if !isInModel || w.Model.SkipsOrder() {
 		return nil
 	}
 	w.Checked("D15 cut")

@@ -30,7 +30,7 @@ func (a *Archive) restoreBeside() {
 	began, hadPoint := w.Sched.Now(), a.lastPoint(d) != nil
 	w.Sched.Go(func() {
 		_, v, err := a.restore(&storeClient{Archive: a}, d)
-		if err != nil && hadPoint && a.lagUntil < began && !d.hasLostObject() {
+		if err != nil && hadPoint && a.lagUntil < began && !(d.hasLostObject() && w.Excuse("object lost in the archive")) {
 			v = model.Violated("D15 restorable", "%s can't be restored while the nodes run: %v", d.name, err)
 		}
 		w.Violate(v)
@@ -114,13 +114,13 @@ func (a *Archive) CanWork() bool {
 	}
 	return !slices.ContainsFunc(a.w.Members, func(m *Machine) bool {
 		return !m.Up() || m.Process.Speaks < wire.Archiving || m.Node.Store().Format() < segment.Format6 ||
-			len(a.w.Machines) == 1 && (m.IsCorrupt() || m.IsHurt())
+			len(a.w.Machines) == 1 && (m.IsCorrupt() || m.IsHurt()) && a.w.Excuse("files beside corruption")
 	})
 }
 
-// catchUpMax is how long the archive may take for all that it has left to do, once nothing fails. A new leader takes
+// CatchUpMax is how long the archive may take for all that it has left to do, once nothing fails. A new leader takes
 // up to twice the put limit to be sure of the objects.
-const catchUpMax = 90 * actor.Second
+const CatchUpMax = 90 * actor.Second
 
 // Await waits until pending, which says what the archive has left to do, returns "". It returns false when the run is
 // over, or the nodes can't keep an archive any more.
@@ -130,12 +130,12 @@ func (a *Archive) Await(pending func() string) bool {
 	for a.CanWork() {
 		left := pending()
 		if left == "" {
-			w.Peak("time until the archive has caught up, % of its bound", uint64(w.Sched.Now()-began), uint64(catchUpMax))
+			w.Peak("time until the archive has caught up, % of its bound", uint64(w.Sched.Now()-began), uint64(CatchUpMax))
 			return true
 		}
-		if w.Sched.Now() > began+catchUpMax {
+		if w.Sched.Now() > began+CatchUpMax {
 			w.Violate(model.Violated("D15 liveness", "after %s without faults, %s; node %d is told %+v",
-				model.Seconds(catchUpMax), left, w.Members[0].Index, w.Members[0].archiveState))
+				model.Seconds(CatchUpMax), left, w.Members[0].Index, w.Members[0].archiveState))
 		}
 		w.Pass(100 * actor.Millisecond)
 	}
@@ -175,7 +175,7 @@ func (a *Archive) lacks(lengths []uint64, whole bool) string {
 // AwaitPoint demands a point with all that is visible now. A node notices the loss of an object only when it lists
 // them, so it does not demand that these are written again.
 func (a *Archive) AwaitPoint() {
-	if a.CanWork() && !a.current().hasLostPoint {
+	if a.CanWork() && !(a.current().hasLostPoint && a.w.Excuse("object lost in the archive")) {
 		lengths := a.entries()
 		a.Await(func() string { return a.lacks(lengths, false) })
 	}
@@ -184,7 +184,7 @@ func (a *Archive) AwaitPoint() {
 // AwaitClean demands that the archive gets done with all deletions so far, if they are due soon.
 func (a *Archive) AwaitClean() {
 	w := a.w
-	if !a.CanWork() || w.Knobs.ArchiveUndo > catchUpMax/8 || w.clocksAreWild() ||
+	if !a.CanWork() || w.Knobs.ArchiveUndo > CatchUpMax/8 || w.clocksAreWild() ||
 		w.Plan.Has(plan.WrongClock, plan.Suspend) {
 		return
 	}
@@ -224,7 +224,7 @@ func (a *Archive) Check() bool {
 	}
 	w, current := a.w, a.current()
 	for _, d := range a.directories {
-		if d != current && (d.hasLostObject() || a.lastPoint(d) == nil) {
+		if d != current && (d.hasLostObject() && w.Excuse("object lost in the archive") || a.lastPoint(d) == nil) {
 			continue
 		}
 		store := a.snapshot(d)
@@ -248,6 +248,8 @@ func (a *Archive) checkRevisions(fs *archivefs.FS) {
 		if c.readSources() {
 			a.w.Counters.Add("revisions of the archive", 1)
 			c.check()
+		} else {
+			c.countSkip()
 		}
 	}
 }
@@ -290,7 +292,7 @@ func (m *Machine) finishArchive(done func()) {
 	}
 	// What the archiver knows when it answers reaches the reporter a moment later.
 	check := func(answeredAt actor.Instant) {
-		if m.Node != n || answeredAt-began >= finishMax || m.archiveMayFail(began) || w.Model.LostAny() {
+		if m.Node != n || answeredAt-began >= finishMax || m.archiveMayFail(began) || w.Model.SkipsAfterLoss() {
 			return
 		}
 		w.Checked("D15 stop")

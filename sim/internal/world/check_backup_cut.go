@@ -19,7 +19,7 @@ type writeTimes struct {
 // HasCuts says whether the backups of the machine promise a cut.
 func (m *Machine) HasCuts() bool {
 	w := m.World
-	return len(w.Machines) == 1 && w.Knobs.Buckets > 1 && !m.wasCorrupt() && !w.Model.MayHaveLostOrder()
+	return len(w.Machines) == 1 && w.Knobs.Buckets > 1 && !m.skipsFiles() && !w.Model.SkipsOrder()
 }
 
 // noteWrites looks at the ends of the logs while a backup does so.
@@ -42,7 +42,8 @@ func (m *Machine) noteWrites(run *backupRun) {
 // checkBackupCut checks the logs that a complete backup restores to.
 func (m *Machine) checkBackupCut(run *backupRun, logs []restoredLog) *model.Violation {
 	isRefused := func(b backup.Bucket) bool { return b.Err != nil }
-	if !m.HasCuts() || run.copy.Uncut || slices.ContainsFunc(run.copy.Buckets, isRefused) {
+	if !m.HasCuts() || run.copy.Uncut && m.World.Excuse("backup outrun by compactions") ||
+		slices.ContainsFunc(run.copy.Buckets, isRefused) {
 		return nil
 	}
 	w := m.World

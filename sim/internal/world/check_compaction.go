@@ -98,17 +98,8 @@ func (m *Machine) CheckCompacted(req *Request) *model.Violation {
 			left += " after a power cut"
 		}
 	}
-	unnamed := m.Disk.Unnamed()
-	if m.servesTransfer() { // it keeps the segment open that the other node is reading, and that node is not done
-		unnamed = nil
-	}
-	for _, data := range unnamed {
-		if r := secrets.findIn(data); r != nil && left == "" {
-			left = fmt.Sprintf("%s is in a file that is open and has no name", r)
-		}
-		if r := terms.findIn(data); r != nil && left == "" {
-			left = fmt.Sprintf("a term of %s is in a file that is open and has no name", r)
-		}
+	if left == "" {
+		left = m.findInOpenFiles(secrets, terms)
 	}
 	if left != "" {
 		return model.Violated("D11 swept", "%s is answered that node %d is done, but %s", req, m.Index, left)
@@ -117,6 +108,23 @@ func (m *Machine) CheckCompacted(req *Request) *model.Violation {
 		m.compacted[b] = max(m.compacted[b], entry)
 	}
 	return nil
+}
+
+// findInOpenFiles says which deleted event is in a file that has lost its name, "" if none is. The sender of a transfer
+// may keep the segment open that the other node is reading, since that node is not done.
+func (m *Machine) findInOpenFiles(secrets secrets, terms deletedTerms) (left string) {
+	for _, data := range m.Disk.Unnamed() {
+		if r := secrets.findIn(data); r != nil && left == "" {
+			left = fmt.Sprintf("%s is in a file that is open and has no name", r)
+		}
+		if r := terms.findIn(data); r != nil && left == "" {
+			left = fmt.Sprintf("a term of %s is in a file that is open and has no name", r)
+		}
+	}
+	if left != "" && m.servesTransfer() && m.World.Excuse("segment open for a transfer") {
+		return ""
+	}
+	return left
 }
 
 // refill notes that the node gets entries of a bucket from others that it may have compacted before.
@@ -195,13 +203,18 @@ func (m *Machine) secrets(upTo []uint64) secrets {
 		for r := range b.Events {
 			for i, content := range [][]byte{r.Payload, r.Metadata, r.SecretTag()} {
 				if (r.Append != nil || r.Subject != nil && i == 0) && isDeletedBy(r, upTo[bucket]) && len(content) >= 8 &&
-					!bytes.Contains(content[:8], []byte{0}) && !bytes.Contains(m.strayBytes, content[:8]) {
+					!bytes.Contains(content[:8], []byte{0}) && !m.skipsStray(content[:8]) {
 					s[binary.LittleEndian.Uint64(content)] = r
 				}
 			}
 		}
 	}
 	return s
+}
+
+// skipsStray says whether deleted bytes are not searched for, because the disk has written them to a wrong place.
+func (m *Machine) skipsStray(deleted []byte) bool {
+	return bytes.Contains(m.strayBytes, deleted) && m.World.Excuse("files beside corruption")
 }
 
 // findIn returns one that stands in a file, as it is or unpacked; nil if there is none.
@@ -258,7 +271,7 @@ func (m *Machine) deletedTerms(upTo []uint64) deletedTerms {
 					continue
 				}
 				d.postings[posting{term, r.Partition, uint64(r.Sequence)}] = r
-				if !bytes.Contains(m.strayBytes, binary.BigEndian.AppendUint64(nil, key)) {
+				if !m.skipsStray(binary.BigEndian.AppendUint64(nil, key)) {
 					d.keys[key] = r
 				}
 			}

@@ -3,7 +3,6 @@ package world
 import (
 	"fmt"
 	"slices"
-	"strings"
 
 	"sierradb/core/event"
 	"sierradb/sim/internal/model"
@@ -39,13 +38,13 @@ func (w *World) checkConditionOf(req *Request) *model.Violation {
 	if c.From > uint64(len(part.Records)) {
 		return model.Violated("D14 condition", "%s lands at sequence %d, which is below its FROM", req, len(part.Records))
 	}
-	isLost := func(entry uint64) bool { return w.mayLack(req, part.Bucket, entry) }
 	for _, r := range part.Records[c.From:] {
 		shown := r
 		if r.Erased.Holds() {
 			shown = r.Tombstone()
 		}
-		if !r.Trimmed.Holds() && c.Filter.Takes(shown) && !isLost(r.Index) && !(shown != r && isLost(r.Erased.Entry)) {
+		if !r.Trimmed.Holds() && c.Filter.Takes(shown) &&
+			!(shown != r && w.mayLack(req, part.Bucket, r.Erased.Entry) && w.Excuse("deletion in a corrupt range")) {
 			return model.Violated("D14 condition", "%s lands at sequence %d, though %s with the tags %q matches its condition",
 				req, len(part.Records), r, shown.Tags.List())
 		}
@@ -80,8 +79,8 @@ func (w *World) checkBlind(req *Request) *model.Violation {
 	return nil
 }
 
-// MatchedText is the format of the error that refuses a conditional append.
-const MatchedText = "MATCHED the event with sequence %d matches the condition"
+// MatchedText is how the error begins that refuses a conditional append. The client packages parse that much.
+const MatchedText = "MATCHED the event with sequence %d"
 
 // MatchedSequence returns the sequence that the reply MATCHED names.
 func MatchedSequence(req *Request) (sequence uint64, ok bool) {
@@ -126,17 +125,16 @@ func (w *World) checkWrongFrom(req *Request) *model.Violation {
 	return w.checkNoRetry(req)
 }
 
-// searchWasLong says whether a request is refused for the work that its condition needs, and there was any.
+// searchWasLong says whether TOOLARGE may be for the work that the condition of a request needs: there was any.
 func (w *World) searchWasLong(req *Request) bool {
-	return req.Unless != nil && strings.Contains(req.Reply.Text(), "give next_sequence as FROM") &&
-		req.Unless.From < uint64(len(w.Model.Partitions[req.Append.Partition].Records))
+	return req.Unless != nil && req.Unless.From < uint64(len(w.Model.Partitions[req.Append.Partition].Records))
 }
 
 // tagsHadToWait says whether an append is refused because some node may not have said that it knows tags: it has an old
 // program, or the node that decides has not met it.
 func (w *World) tagsHadToWait(req *Request) bool {
 	if req.Append == nil || req.Unless == nil && !req.Append.HasTags() ||
-		!strings.Contains(req.Reply.Text(), "tags and conditions need format 5") {
+		!w.markedSince("replica: tags have to wait", req.CallAt) {
 		return false
 	}
 	return !w.SettledSince(req.CallAt-HeardWithin) || slices.ContainsFunc(w.Machines, (*Machine).isOld)

@@ -31,7 +31,8 @@ func (m *Machine) checkCorruptionReport(bucket int, err error) *model.Violation 
 	state, _ := m.Disk.ReadFile(inspect.StatePath(event.BucketID(bucket)))
 	isBlank := bytes.Equal(state, make([]byte, segment.StateSize))
 	interrupted := m.SpaceShort || m.halfRepaired[bucket] || isBlank || m.diedBooting && m.Disk.NamesRemovedFile(err)
-	if interrupted && len(m.World.Machines) > 1 && m.Disk.WasCorrupt(bucket) && !m.Disk.IsCorrupt(bucket) {
+	if interrupted && len(m.World.Machines) > 1 && m.Disk.WasCorrupt(bucket) && !m.Disk.IsCorrupt(bucket) &&
+		m.World.Excuse("state on a corrupt disk") {
 		m.halfRepaired[bucket] = true
 		return nil
 	}
@@ -107,7 +108,7 @@ func (m *Machine) checkSkip(
 	w := m.World
 	_, text, _ = strings.Cut(reason, ", go on from ")
 	text, _, _ = strings.Cut(text, ":")
-	if !strings.HasPrefix(text, string(event.PositionBegins)) || w.Model.LostAny() {
+	if !strings.HasPrefix(text, string(event.PositionBegins)) || w.Model.SkipsAfterLoss() {
 		return "", nil
 	}
 	w.Checked("D3 positions")
@@ -121,7 +122,7 @@ func (m *Machine) checkSkip(
 		if place == old.Place(event.BucketID(b)) {
 			continue
 		}
-		if m.Disk.IsBeyondRepair(b) {
+		if m.Disk.IsBeyondRepair(b) && w.Excuse("positions beside corruption") {
 			return "", nil
 		}
 		last, lost := m.lastBefore(b, place)
@@ -168,7 +169,7 @@ func (m *Machine) lastBefore(bucket int, at event.Place) (entry, lost uint64) {
 // repaired, one more entry is corrupt there. The store must go on in all partitions then, and have every entry that
 // nobody corrupted.
 func (m *Machine) AcceptLoss() *model.Violation {
-	if len(m.World.Machines) > 1 || m.Disk.IsCorrupt(-1) || m.Disk.Salt == 0 {
+	if len(m.World.Machines) > 1 || m.Disk.Salt == 0 || m.Disk.IsCorrupt(-1) && m.World.Excuse("files beside corruption") {
 		return nil
 	}
 	disk := m.Disk.Clone()
@@ -246,7 +247,8 @@ func (m *Machine) checkAccepted(
 			case err == nil && !m.World.Model.IsEntry(&log.Entries[at], index, e.Data):
 				return model.Violated("D6 accepted loss", "entry %d of bucket %d is another one: %s",
 					index, i, m.World.Model.Describe(index, e.Data))
-			case err != nil && !isHit(i, index) && !m.Disk.IsBeyondRepair(i):
+			case err != nil && !isHit(i, index) &&
+				!(m.Disk.IsBeyondRepair(i) && m.World.Excuse("hole wider than its damage")):
 				return model.Violated("D6 accepted loss", "entry %d of bucket %d is given up, and nobody damaged it: %v",
 					index, i, err)
 			}

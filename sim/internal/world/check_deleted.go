@@ -17,19 +17,22 @@ import (
 // Horizon says which deletions a reader must see: those that were visible at a step, and those up to an entry.
 type Horizon struct {
 	Step, entry uint64
-	IsLost      func(entry uint64) bool // corruption may hide the record from it; nil: it hides none
+	// Excuses says whether the reader may miss the record in an entry, because corruption hides it; nil: it hides none.
+	Excuses func(entry uint64) bool
 }
 
 // Sees says whether the reader must see a deletion.
 func (h Horizon) Sees(d model.Deleter) bool {
-	return d.Holds() && (d.Step <= h.Step || d.Entry <= h.entry) && (h.IsLost == nil || !h.IsLost(d.Entry))
+	return d.Holds() && (d.Step <= h.Step || d.Entry <= h.entry) && (h.Excuses == nil || !h.Excuses(d.Entry))
 }
 
 // HorizonOf returns what a request must see in the bucket of a partition.
 func (req *Request) HorizonOf(p event.PartitionID) Horizon {
 	cn := req.Conn
 	bucket := cn.w.Model.BucketOf(p)
-	h := Horizon{Step: req.Call, IsLost: func(entry uint64) bool { return cn.w.mayLack(req, bucket, entry) }}
+	h := Horizon{Step: req.Call, Excuses: func(entry uint64) bool {
+		return cn.w.mayLack(req, bucket, entry) && cn.w.Excuse("deletion in a corrupt range")
+	}}
 	switch log := cn.Machine.Log(bucket); {
 	case req.Append != nil: // a leader answers a retry by what it has applied, and its followers may be ahead of that
 		h.Step, h.entry = 0, log.VisibleAt(req.Call)
@@ -116,7 +119,7 @@ func (req *Request) FirstVersions(name event.StreamKey) (lo, hi uint64) {
 	w, hidden := req.Conn.w, false // a node can't tell whether a lost event has expired
 	for i, r := range s.Records {
 		if r.Trimmed.Happened() {
-			hidden = hidden || w.mayLack(req, w.Model.BucketOf(s.Partition), r.Index)
+			hidden = hidden || w.mayLack(req, w.Model.BucketOf(s.Partition), r.Index) && w.Excuse("events in a corrupt range")
 			hi = uint64(i) + 1
 			if !hidden && req.HorizonOf(s.Partition).Sees(r.Trimmed) {
 				lo = hi
@@ -148,8 +151,9 @@ func (w *World) checkNotFound(req *Request) *model.Violation {
 		return w.CheckAbsent(req, w.Model.ByID[*d.ID])
 	case d.Stream.ID != "" && LengthsIn(w.Model.RecordsOf(&req.Selection), req.StepRange(w.Model))[0] == 0:
 		return w.CheckEmpty(req)
-	case d.Rule != nil && !d.Rule.Limits() && (w.CorruptRangesFor(req) ||
-		!slices.ContainsFunc(w.Model.Buckets, func(b *model.BucketLog) bool { return !b.HadRule(*d.Rule, req.Call) })):
+	case d.Rule != nil && !d.Rule.Limits() &&
+		(!slices.ContainsFunc(w.Model.Buckets, func(b *model.BucketLog) bool { return !b.HadRule(*d.Rule, req.Call) }) ||
+			w.ExcusesHidden(req)):
 		return nil
 	}
 	return model.Violated("D11 acknowledged", "%s is answered %s, though there was what it names", req, &req.Reply)
@@ -161,11 +165,11 @@ func (w *World) checkDeletionError(req *Request) *model.Violation {
 	if req.Code() == "NOTFOUND" {
 		return w.checkNotFound(req)
 	}
-	if d := req.Deletion; req.ErrorBegins("INVALIDARG MINVERSION must be at most") && !d.MaxLen &&
+	if d := req.Deletion; req.Code() == "INVALIDARG" && d.Stream.ID != "" && !d.MaxLen &&
 		d.Number > uint64(LengthsIn(w.Model.RecordsOf(&req.Selection), req.StepRange(w.Model))[0]) {
 		return nil
 	}
-	if req.ErrorBegins("INVALIDARG STRICT:") {
+	if req.isStrictRefusal() {
 		return w.checkStrictRefusal(req)
 	}
 	if w.format6MayLack(req) {
@@ -178,11 +182,11 @@ func (w *World) checkDeletionError(req *Request) *model.Violation {
 	if isClockRefusal(req) || w.isAtDeletionLimit(req) {
 		return nil
 	}
-	if w.gateMayBeClosed(req) || strings.Contains(req.Reply.Text(), event.ErrReadOnly.Error()) && w.CorruptRangesFor(req) {
+	if w.gateMayBeClosed(req) || req.mayStandFor("READONLY") && w.corruptRangesFor(req) {
 		return nil
 	}
 	codes := []string{req.Code()}
-	if req.ErrorBegins("TIMEOUT outcome unknown: only some buckets have it") { // another one has said something else
+	if req.Code() == "TIMEOUT" { // see mayStandFor
 		codes = []string{"TIMEOUT", "BUSY", "DISKFULL", "READONLY", "UNAVAILABLE", "READERR", "DBOPFAILED"}
 	}
 	for p, part := range w.Model.Partitions {
@@ -200,8 +204,20 @@ func (w *World) checkDeletionError(req *Request) *model.Violation {
 	return v
 }
 
-// CorruptRangesFor says whether some node lacks entries of a bucket that a request touches. Records may be among them.
-func (w *World) CorruptRangesFor(req *Request) bool {
+// mayStandFor says whether a bucket may have refused a deletion with a code. The client gets TIMEOUT in place of that
+// code if another bucket may have the record.
+func (req *Request) mayStandFor(code string) bool {
+	return req.Code() == code || req.Code() == "TIMEOUT"
+}
+
+// ExcusesHidden says whether a reply may be wrong about retention policies, or about the events that they cover,
+// because a corrupt range may hide some of either.
+func (w *World) ExcusesHidden(req *Request) bool {
+	return w.corruptRangesFor(req) && w.Excuse("events in a corrupt range")
+}
+
+// corruptRangesFor says whether some node lacks entries of a bucket that a request touches. Records may be among them.
+func (w *World) corruptRangesFor(req *Request) bool {
 	return slices.ContainsFunc(w.Machines, func(m *Machine) bool { return m.hasCorruptRangesFor(req) })
 }
 
@@ -211,8 +227,7 @@ func (w *World) isAtDeletionLimit(req *Request) bool {
 	if req.Deletion.ID != nil {
 		kind = deletion.Erase
 	}
-	return req.Code() == "BUSY" && strings.Contains(req.Reply.Text(), "raise limits.memory") &&
-		req.Deletion.Rule == nil && l.Limit > 0 && l.IsFull(kind)
+	return req.Code() == "BUSY" && req.Deletion.Rule == nil && l.Limit > 0 && l.IsFull(kind)
 }
 
 // LiftDeletionLimit ends the limit, as an operator would by raising the setting, and checks that it has held. That is
@@ -227,9 +242,9 @@ func (w *World) LiftDeletionLimit() {
 			m.Node.Store().DeletionMemory().SetLimit(0)
 		}
 	}
-	if len(w.Machines) == 1 && w.Knobs.Buckets == 1 && !w.Machines[0].wasCorrupt() {
+	if len(w.Machines) == 1 && w.Knobs.Buckets == 1 {
 		w.Checked("D7 limits")
-		if l.Exceeded != nil {
+		if l.Exceeded != nil && !w.Machines[0].excusesState() {
 			w.Violate(model.Violated("D7 limits", "deletions had reached their limit of %d bytes, and %s has taken more",
 				l.Limit, l.Exceeded))
 		}
@@ -257,9 +272,6 @@ func (w *World) checkStrictRefusal(req *Request) *model.Violation {
 	if want == nil || !want.Limits() || !req.Deletion.Strict {
 		return model.Violated("D11 strict", "%s is answered %s, though it sets no strict policy", req, &req.Reply)
 	}
-	if w.CorruptRangesFor(req) || w.Model.LostAny() {
-		return nil // the node may not know that the other policy was removed
-	}
 	for _, b := range w.Model.Buckets {
 		stoodAgainst := func(r model.Rule) bool { return RulesConflict(*want, r.Rule) && b.HadRule(r.Rule, req.Call) }
 		if slices.ContainsFunc(b.Rules, stoodAgainst) {
@@ -270,6 +282,9 @@ func (w *World) checkStrictRefusal(req *Request) *model.Violation {
 				return nil
 			}
 		}
+	}
+	if w.ExcusesHidden(req) || w.Model.SkipsAfterLoss() {
+		return nil // the node may not know that the other policy was removed
 	}
 	return model.Violated("D11 strict", "%s is answered %s, though nothing conflicts with it", req, &req.Reply)
 }

@@ -2,7 +2,6 @@ package world
 
 import (
 	"slices"
-	"strings"
 
 	"sierradb/commands"
 	"sierradb/core/actor"
@@ -21,6 +20,18 @@ import (
 // WRONGVER, is compared with the model. Any other error needs a fault, a setting or an excuse that explains it.
 func (w *World) checkError(req *Request) *model.Violation {
 	w.Checked("I15 errors")
+	v := w.checkCause(req)
+	if v == nil || !w.keyWasUnreadable(req) {
+		return v
+	}
+	if req.NoExcuse {
+		w.Clients[req.Client].askAgain(req)
+	}
+	return nil
+}
+
+// checkCause looks for the cause of an error among those that concern the request's own buckets.
+func (w *World) checkCause(req *Request) *model.Violation {
 	m := req.Conn.Machine
 	code := req.Code()
 	switch code {
@@ -40,22 +51,17 @@ func (w *World) checkError(req *Request) *model.Violation {
 			req, req.Reply, w.Knobs.SegmentSize)
 	}
 	switch {
-	case req.Unless != nil && req.ErrorBegins("INVALIDARG STRICT:"):
+	case req.Unless != nil && req.isStrictRefusal():
 		return w.checkBlind(req)
 	case code == "WRONGPOS" && req.Unless != nil:
 		return w.checkWrongFrom(req)
 	case code == "UNAVAILABLE" && w.tagsHadToWait(req):
 		return nil
 	case req.Pulled != nil && req.Pulled.Unknown && (code == "WRONGPOS" || code == "INVALIDARG") ||
-		code == "WRONGPOS" && (w.Model.LostAny() || m.failuresExplainRead(req) ||
+		code == "WRONGPOS" && (w.Model.SkipsAfterLoss() || m.failuresExplainRead(req) ||
 			m.wasCorrupt() && w.Excuse("position in a damaged log")):
 		return nil
 	case req.calledBack(code):
-		return nil
-	case w.keyWasUnreadable(req):
-		if req.NoExcuse {
-			w.Clients[req.Client].askAgain(req)
-		}
 		return nil
 	case code == "BUSY" && req.Sub != nil:
 		if w.subscriptionsWereFull(req.Sub) {
@@ -108,10 +114,11 @@ func (w *World) checkPlanned(req *Request) *model.Violation {
 	return model.Violated("S28 planned", "%s is answered %s, though nothing has failed", req, req.Reply)
 }
 
-// refusalWasLost says whether the reply to an append says that a former leader refused it, and the bucket has indeed
-// got a new leader since the call.
+// refusalWasLost says whether a node has lost the refusal of a former leader since an append was sent, and its bucket
+// has indeed got a new leader.
 func (w *World) refusalWasLost(req *Request) bool {
-	if req.Append == nil || !strings.Contains(req.Reply.Text(), "refused the append and is gone") {
+	if req.Append == nil || req.Code() != "UNAVAILABLE" ||
+		!w.markedSince("replica: refusal lost with its leader", req.CallAt) {
 		return false
 	}
 	leaders := w.Model.Buckets[w.Model.Partitions[req.Append.Partition].Bucket].Leaders
@@ -171,7 +178,7 @@ func (m *Machine) faultExplains(req *Request, code string) bool {
 			slow && req.ReturnAt-req.CallAt >= w.Knobs.AppendTimeout
 	case "READERR":
 		return touched(m.CorruptBuckets) || m.failuresExplainRead(req) || m.corruptionExplains(req) ||
-			strings.Contains(req.Reply.Text(), "the position is not found") && m.logIsCorrupt(req) &&
+			req.Code() == code && (req.Sub != nil || req.Pulled != nil) && m.logIsCorrupt(req) &&
 				w.Excuse("position in a damaged log")
 	case "DBOPFAILED":
 		return m.failuresExplainRead(req) || touched(m.CorruptBuckets)
@@ -238,7 +245,7 @@ func (w *World) checkDeclared(req *Request, code string) *model.Violation {
 		return nil
 	}
 	m, known := builtin.Lookup(req.Args[0])
-	if !known || req.ErrorBegins("ERR "+strings.ToUpper(m.Spec.Name)+" was not run: ") {
+	if !known || code == "ERR" && (slices.Contains(w.Traffic.AfterMulti, req.Workload) || len(req.refusing) > 0) {
 		return nil // any command may get this after MULTI, or beside a subscription
 	}
 	if req.calledBack(code) {

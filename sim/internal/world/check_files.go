@@ -36,7 +36,7 @@ func (w *World) CheckIndexes(m *Machine) {
 	disk.SetCapacity(0)
 	image, err := core.Open(disk, core.Options{ReadOnly: true, Owner: "a reader"})
 	if err != nil {
-		if !m.Disk.IsCorrupt(-1) {
+		if !(m.Disk.IsCorrupt(-1) && w.Excuse("state on a corrupt disk")) {
 			w.Violate(model.Violated("I12 index", "the image of a disk that is in use can't be opened for reading: %v", err))
 		}
 		return
@@ -45,7 +45,8 @@ func (w *World) CheckIndexes(m *Machine) {
 	rand := actor.NewRand(actor.Mix(w.Plan.Seed ^ w.Sched.Steps()))
 	for i := range w.Knobs.Buckets {
 		id := event.BucketID(i)
-		if m.CorruptBuckets[i] || m.Disk.IsCorrupt(i) || m.HasCorruptRanges(i) || w.IsSpread() && m.Served(i) == nil {
+		if (m.CorruptBuckets[i] || m.Disk.IsCorrupt(i) || m.HasCorruptRanges(i)) && w.Excuse("files beside corruption") ||
+			w.IsSpread() && m.Served(i) == nil {
 			continue
 		}
 		live, err := m.Node.Store().Bucket(id)
@@ -77,7 +78,7 @@ func (m *Machine) checkRemade(bucket int) {
 			return
 		}
 		m.Disk.Review()
-		if !m.Disk.IsCorrupt(bucket) && !m.CorruptBuckets[bucket] {
+		if !((m.Disk.IsCorrupt(bucket) || m.CorruptBuckets[bucket]) && w.Excuse("files beside corruption")) {
 			w.Counters.Add("remade indexes checked", 1)
 			w.Violate(m.CheckBucket(m.Disk.Clone(), event.BucketID(bucket), "the process", b,
 				actor.NewRand(actor.Mix(w.Plan.Seed^w.Sched.Steps()))))
@@ -123,7 +124,7 @@ func (w *World) CheckSegments() *model.Violation {
 		}
 		var first map[string][]byte
 		for _, m := range holders {
-			if m.IsHurt() || m.Disk.IsCorrupt(i) || m.hadCorruptRange[i] {
+			if (m.IsHurt() || m.Disk.IsCorrupt(i) || m.hadCorruptRange[i]) && w.Excuse("files beside corruption") {
 				continue // after corruption its segments may be longer (docs/internals/format.md)
 			}
 			w.Checked("D3 same bytes")

@@ -47,7 +47,7 @@ func (req *Request) keyless() (names []event.StreamKey) {
 				names = append(names, s)
 			}
 		}
-	case req.Append != nil && !req.Append.Multi && !hasKey(req.Args, 3, len(req.Args)):
+	case req.Append != nil && len(req.Append.Events) > 0 && !req.Append.Multi && !hasKey(req.Args, 3, len(req.Args)):
 		names = append(names, event.StreamKey{Key: req.Append.Key, ID: req.Append.Events[0].Stream})
 	case req.Append == nil && req.Selection.Stream.ID != "" && req.Selection.Kind != event.ListStreams &&
 		!hasKey(req.Args, 2, len(req.Args)):
@@ -84,10 +84,10 @@ func (w *World) checkElsewhere(req *Request) *model.Violation {
 		req, req.Reply)
 }
 
-// keyWasUnreadable says whether a node has rightly answered that it cannot look up the key of a stream. The index file
-// may be one of any bucket.
+// keyWasUnreadable says whether a node may have been unable to look up the key of a stream. The index file may
+// be one of any bucket.
 func (w *World) keyWasUnreadable(req *Request) bool {
-	if !strings.Contains(req.Reply.Text(), "probably has a partition key") || len(req.keyless()) == 0 {
+	if req.Code() != "UNAVAILABLE" || len(req.keyless()) == 0 {
 		return false
 	}
 	failed := func(f ioFailures) bool { return f.ever && f.readAt >= req.CallAt }

@@ -21,12 +21,13 @@ func (w *World) CheckLinear() (v *model.Violation, undecided int) {
 	if w.unchecked["D4 linearizable"] || w.HasScenario { // package linear must know each append
 		return nil, 0
 	}
-	parts, err := linear.Split(w.plainHistory())
+	history := w.plainHistory()
+	parts, err := linear.Split(history)
 	if err != nil {
 		return model.Violated("D4 linearizable", "%v", err), 0
 	}
 	for i, p := range parts {
-		if w.hasGap(w.Model.Partitions[i]) || w.ReadBackFrom == 0 {
+		if history.Lost[i] || w.ReadBackFrom == 0 {
 			// Events are gone that were seen, or nobody read everything back: what was
 			// not seen may have been there.
 			w.Counters.Add("partitions that porcupine can't judge", 1)
@@ -47,17 +48,20 @@ func (w *World) CheckLinear() (v *model.Violation, undecided int) {
 // checkedAfterRun counts a check that is made after the run.
 func (w *World) checkedAfterRun(property string) { w.Counters.Add("checked "+property, 1) }
 
-// hasGap says whether events of a partition are lost, or were hidden from the last read by corruption beyond repair.
-func (w *World) hasGap(p *model.PartitionLog) bool {
-	return p.LostEvents || w.BeyondRepair && (p.HadCorruptRange || w.Machines[0].CorruptBuckets[p.Bucket])
+// skipsGap says whether a partition is not judged, because events of it are lost, or were hidden from the last read by
+// corruption beyond repair.
+func (w *World) skipsGap(id event.PartitionID) bool {
+	p := w.Model.Partitions[id]
+	return w.Model.SkipsAfterLossIn(id) || w.BeyondRepair &&
+		(p.HadCorruptRange || w.Machines[0].CorruptBuckets[p.Bucket]) && w.Excuse("damage beyond repair")
 }
 
 // plainHistory is what clients asked and were answered, without anything that the world
 // or the model knows besides, but for which of several variants landed, and the events that the read-back can't show.
 func (w *World) plainHistory() *linear.History {
 	h := &linear.History{Partitions: w.Knobs.Partitions, Deleted: make(map[string]bool)}
-	for _, p := range w.Model.Partitions {
-		h.Lost = append(h.Lost, w.hasGap(p))
+	for id := range w.Model.Partitions {
+		h.Lost = append(h.Lost, w.skipsGap(event.PartitionID(id)))
 	}
 	plain := make(map[*model.Append]*linear.Append)
 	for ap := range w.Model.AllAppends {

@@ -97,9 +97,9 @@ func TestCheck_Linear(t *testing.T) {
 	const bad = "D4 linearizable"
 	f("a right history", func(*history) {}, "")
 	f("events that damage cost", func(s *history) {
-		s.World.Model.Partitions[0].LostEvents = true
 		s.one.Landed[0].Sequence = 7
 		s.setReply(s.ackOne, AppendReply(s.one))
+		s.World.Model.LoseFrom(0, 2)
 	}, "")
 	f("the unknown append never landed", func(s *history) {
 		first, second := s.one.Landed[0], s.two.Landed

@@ -41,9 +41,23 @@ type clockLag struct {
 // CheckMerge checks that a reader may get an event while next, of another bucket, is due to it. begun is the entry of
 // the last event that the reader has got of that bucket.
 func (w *World) CheckMerge(req *Request, got, next *model.Record, begun uint64) *model.Violation {
-	if w.Model.MayHaveLostOrder() || len(w.Machines) == 1 && w.CorruptRangesFor(req) { // next may be in the corrupt range
+	if w.Model.SkipsOrder() {
 		return nil
 	}
+	v := w.checkNotOvertaken(req, got, next, begun)
+	if v == nil || len(w.Machines) > 1 {
+		return v
+	}
+	// next may be in a corrupt range. A reader that skipped one may also have begun this transaction before a repair
+	// brought next back, and must finish it.
+	mustFinish := v.Property == "D13 cause" && !w.Model.BeginsEntry(got)
+	if (w.corruptRangesFor(req) || mustFinish && w.Machines[0].wasCorrupt()) && w.Excuse("cause in a corrupt range") {
+		return nil
+	}
+	return v
+}
+
+func (w *World) checkNotOvertaken(req *Request, got, next *model.Record, begun uint64) *model.Violation {
 	w.Checked("D13 whole")
 	if next.Index == begun {
 		return model.Violated("D13 whole", "%s gets %s in the middle of %s", req, got.Append, next.Append)
@@ -55,11 +69,6 @@ func (w *World) CheckMerge(req *Request, got, next *model.Record, begun uint64) 
 			req, got, next)
 	}
 	if got.Rank == 0 || got.Append == nil || next.Append == nil || len(got.Append.Variants) > 0 || got.Append.Variant > 0 {
-		return nil
-	}
-	// A reader that skipped a corrupt range may have begun this transaction before a repair brought next back, and must
-	// finish it.
-	if len(w.Machines) == 1 && w.Machines[0].wasCorrupt() && !w.Model.BeginsEntry(got) {
 		return nil
 	}
 	w.Checked("D13 cause")
@@ -75,11 +84,11 @@ func (w *World) CheckMerge(req *Request, got, next *model.Record, begun uint64) 
 // entries before the clock is set, and one after a repair or a transfer runs beside the other buckets.
 func (m *Machine) checkClockPassed(f *event.Applied) *model.Violation {
 	head, err := segment.DecodeHead(f.Index, f.Data)
-	if err != nil || segment.EntryKind(f.Kind) != segment.Transaction || m.Node == nil || m.Renews || m.wasCorrupt() {
+	if err != nil || segment.EntryKind(f.Kind) != segment.Transaction || m.Node == nil || m.Renews {
 		return nil
 	}
 	m.World.Checked("D13 ticks")
-	if m.Process.ClockShows() < head.Tick {
+	if m.Process.ClockShows() < head.Tick && !m.excusesState() {
 		return model.Violated("D13 ticks",
 			"node %d has applied entry %d of bucket %d with the tick %d, and its clock shows %d",
 			m.Index, f.Index, f.Bucket, head.Tick, m.Process.ClockShows())
@@ -155,4 +164,6 @@ func (w *World) checkTrueAge(r *model.Record, maxAge int64) *model.Violation {
 
 // mayHaveLostRule says whether corruption may have taken the retention policy with MAXAGE from the only replica, which
 // then follows its clock.
-func (w *World) mayHaveLostRule() bool { return w.Model.LostAny() && w.Excuse("last batches lost") }
+func (w *World) mayHaveLostRule() bool {
+	return w.Model.SkipsAfterLoss() && w.Excuse("last batches lost")
+}

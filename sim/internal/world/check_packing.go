@@ -44,19 +44,23 @@ func (m *Machine) checkCodec(op vfs.Op) *model.Violation {
 		return nil
 	}
 	m.World.Counters.Add("segments compressed by zstd", 1)
-	if m.wasCorrupt() { // store.state may have lost a write
-		return nil
+	if v := m.checkFormatOfZstd(op); v != nil && !m.excusesState() { // store.state may have lost a write
+		return v
 	}
+	return nil
+}
+
+func (m *Machine) checkFormatOfZstd(op vfs.Op) *model.Violation {
 	m.World.Checked("packing")
 	state, err := m.Disk.Durable("store.state")
 	alone := vfs.NewMem(vfs.MemOptions{})
 	if err == nil {
 		err = vfs.WriteFile(alone, "store.state", state)
 	}
-	if err != nil {
-		panic("sim: " + err.Error())
+	var id core.Identity
+	if err == nil {
+		id, _, err = core.ReadIdentity(alone)
 	}
-	id, _, err := core.ReadIdentity(alone)
 	if err != nil {
 		return model.Violated("packing", "node %d gets %s compressed by zstd, and its store has no durable format: %v",
 			m.Index, op.To, err)
@@ -72,7 +76,7 @@ func (m *Machine) checkCodec(op vfs.Op) *model.Violation {
 // event that is deleted up to the record which its label names, because nobody looks there for such events again.
 func (m *Machine) checkLabel(op vfs.Op) *model.Violation {
 	w := m.World
-	if m.PlainSegments() == 0 || m.wasCorrupt() || w.Model.LostAny() {
+	if m.PlainSegments() == 0 || m.skipsFiles() || w.Model.SkipsAfterLoss() {
 		return nil
 	}
 	data, err := m.Disk.ReadFile(op.Name)

@@ -75,12 +75,13 @@ func (w *World) checkMap(m *Machine, f *event.Remapped) *model.Violation {
 // it has lost the end of a log, it must know each node that it may have given a vote.
 func (m *Machine) checkMapStored(used *placement.Map) *model.Violation {
 	stored, err := core.ReadMap(m.Disk.Mem, core.Identity{Salt: m.Disk.Salt, Buckets: m.World.Knobs.Buckets})
-	if err != nil || !stored.Known() && m.Disk.WasCorrupt(-1) {
+	if err != nil {
 		return nil
 	}
 	mayVote := func(s placement.State) bool { return s == placement.Active || s == placement.Draining }
 	for node := range used.Nodes {
-		if mayVote(used.State(node)) && !mayVote(stored.State(node)) {
+		if mayVote(used.State(node)) && !mayVote(stored.State(node)) &&
+			!(!stored.Known() && m.Disk.WasCorrupt(-1) && m.World.Excuse("state on a corrupt disk")) {
 			return model.Violated("S28 map", "node %d goes by map %d, in which node %d takes part, and has stored only map %d",
 				m.Index, used.Number, node, stored.Number)
 		}
@@ -107,7 +108,8 @@ func (w *World) checkRegrouped(f *event.Regrouped) *model.Violation {
 		if slices.ContainsFunc(f.Voters[:i], func(o event.Member) bool { return o.Node == m.Node }) {
 			return model.Violated("S28 members", "node %d has two votes in bucket %d: %v", m.Node, f.Bucket, f.Voters)
 		}
-		if o := w.Machines[m.Node]; slices.Contains(learners, m) && len(o.Disk.Log(int(f.Bucket))) == 0 && !o.wasCorrupt() {
+		o := w.Machines[m.Node]
+		if slices.Contains(learners, m) && len(o.Disk.Log(int(f.Bucket))) == 0 && !o.excusesState() {
 			return model.Violated("S28 members", "node %d gets a vote in bucket %d, and has nothing of its log",
 				m.Node, f.Bucket)
 		}

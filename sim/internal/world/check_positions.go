@@ -13,15 +13,17 @@ import (
 // behind an event that it wants and has not got (rule D5). The positions that appends are answered with show where a
 // reader's position is.
 
-// PlacesHold says whether events stand where they stood.
-func (w *World) PlacesHold() bool {
-	return !w.Model.LostAny() && !slices.ContainsFunc(w.Machines, (*Machine).wasCorrupt)
+// SkipsPlaces says whether a check is left out because events may not stand where they stood. It counts that as an
+// excuse.
+func (w *World) SkipsPlaces() bool {
+	return w.Model.SkipsAfterLoss() ||
+		slices.ContainsFunc(w.Machines, (*Machine).wasCorrupt) && w.Excuse("positions beside corruption")
 }
 
 // reaches says whether a position is behind an event. That is known of the last one of an acknowledged append.
 func (w *World) reaches(position string, r *model.Record) (reached, known bool) {
 	ap := r.Append
-	if ap.Position == "" || !w.PlacesHold() || r != ap.Landed[len(ap.Landed)-1] {
+	if ap.Position == "" || r != ap.Landed[len(ap.Landed)-1] || w.SkipsPlaces() {
 		return false, false
 	}
 	reached, _ = event.Reached(position, ap.Position)
@@ -132,7 +134,7 @@ func (req *Request) ToPass(m *model.Model) (n int) {
 // timeRange says where a reader from a time on begins in a bucket, who is answered by a given step: not before all
 // transactions that come before the first one of that time, and not behind the last older one.
 func (w *World) timeRange(req *Request, bucket int, since int64, until uint64) (from PlaceRange) {
-	reached := !w.PlacesHold()                          // an older event may be lost, and then the reader begins before it
+	reached := w.SkipsPlaces()                          // an older event may be lost, and then the reader begins before it
 	for _, e := range w.Model.Buckets[bucket].Entries { // those of its own partition count, too
 		landed := e.Records
 		if landed == nil || e.Step > until {
@@ -143,7 +145,7 @@ func (w *World) timeRange(req *Request, bucket int, since int64, until uint64) (
 		// a tombstone knows no more than its day
 		unsure := r.Stored == 0 && slices.ContainsFunc(landed, (*model.Record).IsDeleted)
 		unsure = unsure || r.CorrectedAt > req.Call ||
-			r.Commit != r.Stored && req.Conn.Machine.hadCorruptRange[bucket] // the record that corrects it may be lost
+			r.Commit != r.Stored && req.Conn.Machine.hadCorruptRange[bucket] && w.Excuse("pause in a corrupt range")
 		reached = reached || !older || unsure || r.Step > max(req.Call, req.Conn.AckedStep[bucket])
 		if !reached {
 			from.Lo = PlaceBehind(r)
@@ -232,9 +234,8 @@ func (w *World) PullFrom(req *Request, p *Pulled, bucket int, until uint64) (fro
 // endsBefore says whether corruption has ended the log before an entry. What comes after that may be back after a
 // repair.
 func (m *Machine) endsBefore(bucket int, entry uint64) bool {
-	return slices.ContainsFunc(m.Lost[bucket], func(l event.EntriesLost) bool {
-		return l.First <= entry && l.Last == math.MaxUint64
-	})
+	hides := func(l event.EntriesLost) bool { return l.First <= entry && l.Last == math.MaxUint64 }
+	return slices.ContainsFunc(m.Lost[bucket], hides) && m.World.Excuse("events in a corrupt range")
 }
 
 // PlaceBehind returns the place that follows an event.

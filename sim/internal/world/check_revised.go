@@ -33,15 +33,19 @@ type revisionCheck struct {
 // CheckRevisions does that, unless the nodes' logs are not exactly those of the model just now. It returns false
 // when the run is over.
 func (w *World) CheckRevisions() bool {
-	if c := w.newRevisionCheck(); c != nil && c.gather() && c.readSources() {
-		c.check()
+	if c := w.newRevisionCheck(); c != nil {
+		if c.gather() && c.readSources() {
+			c.check()
+		} else {
+			c.countSkip()
+		}
 	}
 	return !w.Over()
 }
 
 // newRevisionCheck returns a check without sources, or nil if the run has none now.
 func (w *World) newRevisionCheck() *revisionCheck {
-	if w.Over() || w.Recovered || w.Model.MayHaveLostOrder() {
+	if w.Over() || w.Model.SkipsOrder() || w.Recovered && w.Excuse("numbers reused after a loss") {
 		return nil
 	}
 	c := &revisionCheck{
@@ -52,6 +56,15 @@ func (w *World) newRevisionCheck() *revisionCheck {
 		return nil
 	}
 	return c
+}
+
+// countSkip counts that the sources do not have the model's logs. Entries that are not committed yet cause that without
+// any fault, so it needs no excuse, but counts as one beside corruption.
+func (c *revisionCheck) countSkip() {
+	c.Counters.Add("revisions that can't be judged", 1)
+	if slices.ContainsFunc(c.Machines, (*Machine).wasCorrupt) {
+		c.Excuse("files beside corruption")
+	}
 }
 
 func (c *revisionCheck) check() {

@@ -303,7 +303,7 @@ func (w *World) mayClose(sub *Subscription, code string) bool {
 		return false
 	}
 	if code == "WRONGPOS" { // another replica checks the position when it takes over
-		return w.Model.LostAny() ||
+		return w.Model.SkipsAfterLoss() ||
 			slices.ContainsFunc(w.Machines, (*Machine).wasCorrupt) && w.Excuse("position in a damaged log")
 	}
 	req := *sub.Request

@@ -2,7 +2,6 @@ package world
 
 import (
 	"slices"
-	"strings"
 
 	"sierradb/core/actor"
 	"sierradb/core/event"
@@ -36,10 +35,8 @@ func (m *Machine) isOld() bool { return m.Process.Speaks == 1 }
 // gateMayBeClosed says whether a bucket may have refused its first own event, since some node had not said that it
 // reads that.
 func (w *World) gateMayBeClosed(req *Request) bool {
-	if !strings.Contains(req.Reply.Text(), "format 3") {
-		return false
-	}
-	return !w.SettledSince(req.CallAt-HeardWithin) || slices.ContainsFunc(w.Machines, (*Machine).isOld)
+	hadToWait := w.markedSince("replica: format 3 has to wait", req.CallAt) && !w.SettledSince(req.CallAt-HeardWithin)
+	return req.mayStandFor("UNAVAILABLE") && (hadToWait || slices.ContainsFunc(w.Machines, (*Machine).isOld))
 }
 
 // checkGate checks that no leader has begun the own partition of a bucket while another node has an old program. The
@@ -107,14 +104,14 @@ func (w *World) checkFormat6(f *event.Applied) *model.Violation {
 
 // format6MayLack says whether a request is refused for a format or a release that the store may not have had.
 func (w *World) format6MayLack(req *Request) bool {
-	switch text := req.Reply.Text(); {
+	switch {
 	case req.Deletion.Purges:
-		return !w.isOrdered() && strings.Contains(text, "needs format 6")
+		return !w.isOrdered() && req.needsFormat(6)
 	case w.isOrdered() || req.Deletion.Policy() == nil:
 		return false
-	case strings.Contains(text, "needs format 6"):
+	case req.needsFormat(6):
 		return req.Deletion.Policy().Exact && !(w.UpgradedAt > 0 && w.UpgradedAt < req.Call)
-	case strings.Contains(text, "DRYRUN needs version"):
+	case req.Deletion.Tried != nil && req.Code() == "UNAVAILABLE":
 		return w.HasVersion6() || w.HasOldVersions() || !w.SettledSince(req.CallAt-HeardWithin)
 	}
 	return false

@@ -66,7 +66,7 @@ func (cn *Conn) CutFrames(out []byte, consumed int) {
 		switch {
 		case isPush(&v):
 			w.Violate(cn.pushLeft(f))
-		case len(cn.Unanswered) == 0 && cn.Closing && v.IsError() && strings.HasPrefix(v.Text(), "BUSY "):
+		case len(cn.Unanswered) == 0 && cn.Closing && ErrorCode(v) == "BUSY":
 			// Half a request stood at the end, and more of it did not come in time: see halfClose.
 		case len(cn.Unanswered) == 0:
 			w.Violate(model.Violated("replies", "%s sends a reply that nobody asked for: %v", cn.ID, v))
@@ -133,7 +133,7 @@ func (cn *Conn) subscriptionOpened(sub *Subscription, v *resp3.Value) *model.Vio
 		if s.latest {
 			s.starts = LengthsIn(s.records(cn.w.Model), cn.stepsOf(sub.Request, cn.w.Model.BucketOf(s.Partition)))
 			for n := range s.records(cn.w.Model) {
-				if cn.Machine.CorruptRangeIn(s.Partition) { // the latest events may be hidden
+				if cn.Machine.CorruptRangeIn(s.Partition) && cn.w.Excuse("events in a corrupt range") {
 					s.starts = append(s.starts, n)
 				}
 			}
@@ -445,8 +445,7 @@ func (w *World) checkBesideEvents(req *Request) (refused bool, v *model.Violatio
 		return false, nil
 	}
 	w.Checked("D5 RESP2")
-	if req.ErrorBegins("ERR " + strings.ToUpper(string(req.Args[0])) +
-		" was not run: this connection has a subscription") {
+	if req.Code() == "ERR" {
 		w.Counters.Add("requests refused beside events", 1)
 		return true, nil
 	}

@@ -56,8 +56,12 @@ func (o *Order) Succeeded() bool { return o.Done && !o.Reply.IsError() }
 
 // MeetsParkedLimit says whether an EGROUP was refused for a limit or for the format of the store.
 func (o *Order) MeetsParkedLimit() bool {
-	return o.Words[0] == "EGROUP" && slices.ContainsFunc([]string{"ECLUSTER UPGRADE", " gaps", "more replayed events"},
-		func(why string) bool { return o.Reply.IsError() && strings.Contains(o.Reply.Text(), why) })
+	if o.Words[0] != "EGROUP" || !o.Reply.IsError() {
+		return false
+	}
+	namesEvents := len(o.Words) > 3 && (o.Words[1] == "REPLAY" || o.Words[1] == "DISCARD")
+	return namesEvents && (o.Code() == "BUSY" || o.Code() == "TOOLARGE") ||
+		strings.Contains(o.Reply.Text(), "ECLUSTER UPGRADE")
 }
 
 func (m *Machine) openLine() *Line { return &Line{Machine: m, node: m.Node, ID: m.Node.Connect()} }
@@ -219,9 +223,9 @@ func (w *World) checkCode(o *Order) *model.Violation {
 	}
 	mistake := code == "SYNTAX" || code == "INVALIDARG" || code == "NOTFOUND" || code == "WRONGPOS" || code == "TOOLARGE"
 	switch {
-	case code == o.Expect || w.Model.LostAny() || o.MeetsParkedLimit():
+	case code == o.Expect || o.MeetsParkedLimit() || w.Model.SkipsAfterLoss():
 	case code != "" && !slices.ContainsFunc(spec.Spec.Errors, func(c commands.Code) bool { return string(c) == code }):
-		if !strings.Contains(o.Reply.Text(), "limits.memory") {
+		if code != "BUSY" { // any command may find too little memory
 			return model.Violated("replies", "%s is answered %s, a code that it does not declare", o, o.Reply.String())
 		}
 	case o.OfScenario:

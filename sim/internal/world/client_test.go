@@ -35,8 +35,13 @@ func TestDeclared(t *testing.T) {
 	f("ESVER", "DBOPFAILED x", "")
 	f("ESVER", "TIMEOUT x", "replies")
 	f("PING", "WRONGVER x", "replies")
-	f("EGET", "ERR EGET was not run: it came after MULTI", "")
+	f("EGET", "ERR x", "replies")
 	f("NOSUCH", "ERR unknown command", "")
+
+	m := newHandmade(t)
+	afterMulti := m.Request(1, 2, "EGET")
+	afterMulti.Workload = m.World.Traffic.AfterMulti[0]
+	WantBroken(t, m.World.checkDeclared(afterMulti, "ERR"), "")
 }
 
 // TestCheck_BesideEvents: in RESP2 a request is refused while a subscription surely goes on, and may be

@@ -3,6 +3,7 @@ package world
 import (
 	"sort"
 
+	"sierradb/core/actor"
 	"sierradb/sim/coverage"
 )
 
@@ -31,7 +32,17 @@ func (c Counters) Names() []string {
 }
 
 // Mark implements [sched.Environment].
-func (w *World) Mark(name string) { w.Counters.Add("mark "+name, 1) }
+func (w *World) Mark(name string) {
+	w.Counters.Add("mark "+name, 1)
+	w.markedAt[name] = w.Sched.Now()
+}
+
+// markedSince says whether some node has reached a marked state at an instant or later. That tells the causes apart
+// that share an error code.
+func (w *World) markedSince(name string, since actor.Instant) bool {
+	at, isMarked := w.markedAt[name]
+	return isMarked && at >= since
+}
 
 // Checked counts a check of a property. These counters show which checkers a sweep has used; properties that are
 // switched off are not counted.

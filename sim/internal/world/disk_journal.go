@@ -92,7 +92,7 @@ func (m *Machine) redoJournal(backup vfs.FS) error {
 			"a power cut would bring the journal back, after the repair has changed segments"))
 	}
 	m.Disk.Review()
-	if err != nil && !m.Disk.IsCorrupt(-1) {
+	if err != nil && !(m.Disk.IsCorrupt(-1) && m.World.Excuse("state on a corrupt disk")) {
 		m.World.Violate(model.Violated("D6 repair", "the journal can't be redone: %v", err))
 	}
 	return err

@@ -29,3 +29,8 @@ func TransactionReply(ap *model.Append) resp3.Value {
 		NumberValue(uint64(first.Sequence)),
 		"last_partition_sequence", NumberValue(uint64(last.Sequence)), "events", list)
 }
+
+// conflictText is the error for an event id that is taken.
+func conflictText(id string) string {
+	return "IDCONFLICT event id " + id + " is taken by another event or another transaction"
+}

@@ -451,5 +451,15 @@ func (m *Machine) AnyFile(is func(bucket int) bool) bool {
 // IsCorrupt says whether any file has corrupted bytes.
 func (m *Machine) IsCorrupt() bool { return m.AnyFile(m.Disk.IsCorrupt) }
 
+// excusesState says whether a check of what the node has stored or recovered may fail, because its disk was corrupt.
+func (m *Machine) excusesState() bool {
+	return m.wasCorrupt() && m.World.Excuse("state on a corrupt disk")
+}
+
+// skipsFiles says whether a check of the node's files is left out, because its disk was corrupt.
+func (m *Machine) skipsFiles() bool {
+	return m.wasCorrupt() && m.World.Excuse("files beside corruption")
+}
+
 // wasCorrupt says whether any file has corrupted bytes, or had some.
 func (m *Machine) wasCorrupt() bool { return m.AnyFile(m.Disk.WasCorrupt) }

@@ -93,7 +93,7 @@ func (m *Machine) beginBackup(r *actor.Rand) *backupRun {
 		c, err = backup.New(left.Files, k.disk, backup.Options{})
 	}
 	if err != nil {
-		if !m.Disk.IsCorrupt(-1) {
+		if !(m.Disk.IsCorrupt(-1) && m.World.Excuse("backup of a damaged log")) {
 			m.World.Violate(model.Violated("D6 backup", "no backup can be taken: %v", err))
 		}
 		return nil
@@ -231,7 +231,7 @@ func (m *Machine) isRestored(bucket int, log restoredLog, at int) bool {
 // entries unnoticed. But the backup may be corrupt only if it has said so, or if an operator has accepted the loss.
 func (m *Machine) mayBeFlawed(bucket int, log restoredLog) bool {
 	k := &m.backups
-	return k.costly[bucket] && (log.err == nil || k.warned[bucket] || log.accepted || m.World.Model.LostAny())
+	return k.costly[bucket] && (log.err == nil || k.warned[bucket] || log.accepted || m.World.Model.SkipsAfterLoss())
 }
 
 // checkRestored checks one bucket of a restored backup.
@@ -300,7 +300,8 @@ func (m *Machine) repairByTool() {
 	if k := &m.backups; k.disk != nil && k.running == nil && m.Rand.Chance(3, 4) {
 		if _, err := k.disk.ReadFile("store.state"); err == nil {
 			disk := k.disk.Clone()
-			if m.Rand.Chance(1, 2) && !m.World.Model.LostAny() { // the model can't get back a part of what it has given up
+			// The model can't get back a part of what it has given up.
+			if m.Rand.Chance(1, 2) && !m.World.Model.SkipsAfterLoss() {
 				m.flipBits(disk)
 			}
 			from = disk
@@ -315,7 +316,7 @@ func (m *Machine) repairByTool() {
 		err = p.Apply()
 	}
 	if err != nil {
-		if !m.Disk.IsCorrupt(-1) && !errors.Is(err, event.ErrCorrupt) {
+		if !((m.Disk.IsCorrupt(-1) || errors.Is(err, event.ErrCorrupt)) && m.World.Excuse("state on a corrupt disk")) {
 			m.World.Violate(model.Violated("D6 repair", "the disk can't be repaired: %v", err))
 		}
 		return

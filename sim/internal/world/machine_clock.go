@@ -3,7 +3,6 @@ package world
 import (
 	"slices"
 	"strconv"
-	"strings"
 
 	"sierradb/core/actor"
 	"sierradb/core/event"
@@ -133,7 +132,7 @@ func (w *World) mayVoteAlone() bool { return len(w.Machines) < 3 || w.IsSpread()
 // first commit time may be that of a wrong clock, whose correction is a jump.
 func (w *World) needsOperator() bool {
 	return w.clocksAreWild() ||
-		w.mayVoteAlone() && (w.Plan.Has(plan.Suspend) || w.Plan.Has(plan.WrongClock) && w.Model.LostAny())
+		w.mayVoteAlone() && (w.Plan.Has(plan.Suspend) || w.Plan.Has(plan.WrongClock) && w.Model.SkipsAfterLoss())
 }
 
 // WatchClocks starts the operator.
@@ -247,27 +246,24 @@ func (w *World) CorrectClocks(c *Client) bool {
 	return w.Insist(c, c.Gen.Understood("EKEEP", "PREFIX", "aged-", "MAXAGE", "1000"))
 }
 
-const needsFormat5 = "REWIND needs format 5"
-
 // rewindHasToWait says whether REWIND is refused for a node that is away. That may begin with any try: a new leader
 // need not have seen the node, though the last one had.
 func (w *World) rewindHasToWait(req *Request) bool {
-	return len(w.Healthy()) < len(w.Machines) && strings.Contains(req.Reply.Text(), needsFormat5) &&
+	return len(w.Healthy()) < len(w.Machines) && req.Deletion != nil && req.Deletion.SetsTime && req.needsFormat(5) &&
 		w.Excuse("rewind while a node is away")
 }
 
-// isClockRefusal says whether ACCEPT-CLOCK or REWIND is refused as the manual says. That it succeeds when the faults
-// are over is demanded by CorrectClocks.
+// isClockRefusal says whether ACCEPT-CLOCK or REWIND may be refused for the state of the clocks. That it succeeds when
+// the faults are over is demanded by CorrectClocks.
 func isClockRefusal(req *Request) bool {
-	return req.Deletion.SetsTime && slices.ContainsFunc([]string{
-		event.ClocksDisagree.Explain(), event.ClockJumped.Explain(), event.ClockBehind.Explain(), needsFormat5,
-	}, func(reason string) bool { return strings.Contains(req.Reply.Text(), reason) })
+	return req.Deletion.SetsTime && req.mayStandFor("UNAVAILABLE")
 }
 
 // holdMayFail says whether an append is refused since corruption keeps a leader from recording a pause of retention. A
 // cluster may pause without a wrong clock, while the clocks of other nodes are not heard.
 func (w *World) holdMayFail(req *Request) bool {
-	return req.Append != nil && strings.Contains(req.Reply.Text(), "the time is in doubt, and corruption") &&
+	return req.Append != nil && req.Code() == "UNAVAILABLE" &&
+		w.markedSince("replica: corruption prevents a hold", req.CallAt) &&
 		(len(w.Machines) > 1 || w.clocksAreWild() || w.Plan.Has(plan.WrongClock, plan.Suspend)) &&
 		slices.ContainsFunc(w.Machines, func(m *Machine) bool {
 			return m.HadCorruptRanges(w.Model.Partitions[req.Append.Partition].Bucket, req.CallAt)

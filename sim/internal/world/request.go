@@ -162,17 +162,21 @@ type Dialogue interface {
 // Succeeded says whether the request got a reply that is no error.
 func (req *Request) Succeeded() bool { return req.Outcome == model.Done }
 
-// ErrorBegins says whether the reply is an error that begins with text.
-func (req *Request) ErrorBegins(words string) bool {
-	return req.Reply.IsError() && strings.HasPrefix(string(req.Reply.Str), words)
+// isStrictRefusal says whether STRICT has refused the request. The client packages know that by the same words.
+func (req *Request) isStrictRefusal() bool {
+	return req.Reply.IsError() && strings.HasPrefix(req.Reply.Text(), "INVALIDARG STRICT:")
+}
+
+// needsFormat says whether the request is refused for a format that the store lacks. The client packages look for the
+// same words.
+func (req *Request) needsFormat(format int) bool {
+	return req.Reply.IsError() && strings.Contains(req.Reply.Text(), fmt.Sprintf("needs format %d", format))
 }
 
 // NotFoundIsRight says whether NOTFOUND is the only or a possible answer to an EACK or
-// EUNSUB: the connection has no such subscription, or the node ended it. The error says that each
-// connection has its own.
+// EUNSUB: the connection has no such subscription, or the node ended it.
 func (req *Request) NotFoundIsRight() bool {
-	notFound := req.ErrorBegins("NOTFOUND this connection has no subscription " +
-		IDIn(string(req.Args[1])).String() + ": ")
+	notFound := req.Code() == "NOTFOUND"
 	switch {
 	case req.AcksSub == nil || req.acksState == subEnded:
 		return req.Code() == "" || notFound

@@ -116,5 +116,5 @@ func (h *HandedOut) Best(text string) *PullPosition { return cmp.Or(h.exact[text
 // haveMoved says whether the words of a request have a position that means something else now, because corruption has
 // taken events from the model.
 func (h *HandedOut) haveMoved(m *model.Model, args [][]byte) bool {
-	return m.LostAny() && slices.ContainsFunc(args, func(word []byte) bool { return h.Known[string(word)] != nil })
+	return slices.ContainsFunc(args, func(word []byte) bool { return h.Known[string(word)] != nil }) && m.SkipsAfterLoss()
 }

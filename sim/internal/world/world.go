@@ -55,7 +55,8 @@ type World struct {
 	InSecondBurst bool          // clients send the second burst: more requests, after all faults have ended
 	Leaving       bool          // clients don't subscribe again
 	Counters      Counters
-	checks, peaks Counters // see [World.Checked] and [World.Peak]
+	checks, peaks Counters                 // see [World.Checked] and [World.Peak]
+	markedAt      map[string]actor.Instant // when each marked state was last reached
 	Violation     *model.Violation
 	unchecked     map[string]bool // properties that are switched off
 	ReadBackFrom  uint64          // the step at which the last read-back began; 0: none has
@@ -97,6 +98,7 @@ func New(p *plan.Plan, traffic *Traffic, o Options) *World {
 	w := &World{Plan: p, Knobs: &p.Knobs, options: o, Traffic: traffic, Commands: builtin,
 		Rand:     actor.NewRand(actor.Mix(p.Seed) + 0x3d),
 		Counters: make(Counters), checks: make(Counters), peaks: make(Counters), dialled: make(map[session]bool)}
+	w.markedAt = make(map[string]actor.Instant)
 	k := w.Knobs
 	w.Strict = p.Strict()
 	w.recorder = newRecorder(w, o.Spans)
