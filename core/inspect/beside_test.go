@@ -1,6 +1,7 @@
 package inspect_test
 
 import (
+	"errors"
 	"testing"
 
 	"sierradb/core"
@@ -82,5 +83,60 @@ func TestVerify_BesideServer(t *testing.T) {
 	}
 	if restarts < seeds {
 		t.Errorf("the servers started again %d times", restarts)
+	}
+}
+
+// TestVerify_BesideFollower: at any moment of a walk, a follower may replace the entries that are not committed.
+// Neither its old note that they were synced nor the new leader's commit index makes that look like corruption.
+func TestVerify_BesideFollower(t *testing.T) {
+	f := func(last uint64, commits bool) {
+		t.Helper()
+		for moment := 1; ; moment++ {
+			s, err := storetest.NewFollower(uint64(moment))
+			if err != nil {
+				t.Fatal(err)
+			}
+			id, _, err := core.ReadIdentity(s.FS)
+			var replaceErr error
+			fs, done := storetest.Meanwhile(s.FS, moment, func() { replaceErr = s.FollowNewLeader(last, commits) })
+			rep, verifyErr := inspect.Verify(fs, id, 0, nil)
+			if err := errors.Join(err, replaceErr, verifyErr, s.Close()); err != nil {
+				t.Fatal(err)
+			}
+			if len(rep.Corruption) > 0 || rep.Last < storetest.FollowerCommit {
+				t.Fatalf("new log up to %d at operation %d: %d entries, %+v", last, moment, rep.Last, rep.Corruption)
+			}
+			if !done() {
+				return
+			}
+		}
+	}
+	f(storetest.FollowerCommit+1, false)
+	f(storetest.FollowerLast, false)
+	f(storetest.FollowerLast+15, true)
+}
+
+// TestVerify_CorruptBesideFollower: a follower's writes do not hide corruption before the entries that it replaces.
+func TestVerify_CorruptBesideFollower(t *testing.T) {
+	for moment := 1; ; moment++ {
+		s, err := storetest.NewFollower(1)
+		if err != nil {
+			t.Fatal(err)
+		}
+		at, _ := walk(t, s.FS)
+		id, _, err := core.ReadIdentity(s.FS)
+		err = errors.Join(err, s.FS.FlipBit(at.files[5], at.offsets[5]+40, 0))
+		var replaceErr error
+		fs, done := storetest.Meanwhile(s.FS, moment, func() { replaceErr = s.FollowNewLeader(40, true) })
+		rep, verifyErr := inspect.Verify(fs, id, 0, nil)
+		if err := errors.Join(err, replaceErr, verifyErr, s.Close()); err != nil {
+			t.Fatal(err)
+		}
+		if len(rep.Corruption) != 1 || rep.Corruption[0].First != 5 {
+			t.Fatalf("operation %d: %+v, want entry 5", moment, rep.Corruption)
+		}
+		if !done() {
+			return
+		}
 	}
 }

@@ -5,7 +5,8 @@
 // A [Log] reads the log as recovery would find it, by the numbered rules of docs/internals/format.md. Entries up to the
 // commit index, which raft.state and the frames name, never change. So a missing or invalid frame up to that index is
 // corruption, which the Log reports before it goes on with the next valid frame. The first missing or invalid frame
-// above the commit index is the end of the log: a server is writing there now, or a crash has torn a write.
+// above the commit index is the end of the log: a server is writing there now, or a crash has torn a write. But if
+// raft.state notes that the entry was synced, the Log reports that end as corruption, too.
 //
 // Throughout the package, a result named flaw says why stored bytes are invalid, and err says that reading failed.
 package inspect
@@ -69,6 +70,9 @@ type Corruption struct {
 
 	// Foreign says that Segment is intact, but belongs to another store, bucket or number.
 	Foreign bool
+	// Uncommitted says that the missing entries were synced, but are not known to be committed. That happens only to a
+	// replica of several, and the log does not go on behind them.
+	Uncommitted bool
 	// Header has the right bytes of the segment's header and table of sequences, if nothing else is corrupt.
 	Header []byte
 }
@@ -86,6 +90,7 @@ type State struct {
 	segment.State
 	Valid  bool // at least one of the file's two slots, which each hold a whole state, is valid
 	Exists bool
+	seq    uint64 // number of the write
 }
 
 // Log reads the log of one bucket. It is not safe for concurrent use.
@@ -175,7 +180,6 @@ const stateTries = 3
 // slot and so bring back an older term and vote. A bad read can't make up a valid slot.
 func ReadState(fs vfs.FS, id core.Identity, b event.BucketID) (st State, err error) {
 	seed := segment.Seed(id.Salt, b, 0)
-	var newest uint64
 	for try := 0; try < 2 || try < stateTries && !st.Valid; try++ {
 		data, err := readFile(fs, StatePath(b), segment.StateSize)
 		if errors.Is(err, vfs.ErrNotExist) {
@@ -186,8 +190,8 @@ func ReadState(fs vfs.FS, id core.Identity, b event.BucketID) (st State, err err
 		}
 		st.Exists = true
 		slots := segment.DecodeSlots(seed, data)
-		if i := slots.Newest(); i >= 0 && slots[i].Seq > newest {
-			newest = slots[i].Seq
+		if i := slots.Newest(); i >= 0 && slots[i].Seq > st.seq {
+			st.seq = slots[i].Seq
 			st.State, st.Valid = slots[i].State, true
 		}
 	}

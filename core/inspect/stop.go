@@ -2,6 +2,7 @@ package inspect
 
 import (
 	"errors"
+	"math"
 	"slices"
 
 	"sierradb/core/event"
@@ -27,7 +28,10 @@ func (l *Log) stop(v Visitor, s, at *Segment, off int64, flaw error) (again bool
 	if l.Commit <= l.last.Index && !segment.Foreign(flaw) {
 		foreign, err := l.nextIsForeign()
 		l.done = !foreign // a foreign file must still be reported
-		return false, err
+		if err != nil || foreign {
+			return false, err
+		}
+		return false, l.checkSynced(v, at, off, flaw)
 	}
 	// The frame that proves corruption may have been written after this place was read, so read the place once more.
 	if again, err := l.isThereNow(s, at.Number, off); err != nil || again {
@@ -38,9 +42,10 @@ func (l *Log) stop(v Visitor, s, at *Segment, off int64, flaw error) (again bool
 			return false, err
 		}
 	}
-	d := &Corruption{CorruptionError: event.CorruptionError{File: at.Name, Offset: off, Reason: flaw.Error()},
-		Segment: at.Number, From: off, First: l.last.Index + 1, PrevCRC: l.last.CRC, Last: l.Commit,
-		Foreign: flaw == segment.ErrForeign}
+	if ended, err := l.endIfReplaced(); err != nil || ended {
+		return false, err
+	}
+	d := l.corruptionAt(at, off, flaw)
 	resume := func(number uint64, off int64, index uint64, prev uint32) {
 		d.Next, d.To = number, off
 		d.Last, d.NextCRC = index-1, prev
@@ -65,15 +70,7 @@ func (l *Log) stop(v Visitor, s, at *Segment, off int64, flaw error) (again bool
 			l.files = l.files[1:]
 		}
 	}
-	isFull := ends && off > l.identity.SegmentSize*7/8
-	endsCleanly := off > 0 && (flaw == segment.ErrZeros || ends)
-	if endsCleanly && d.Next == 0 && !isFull {
-		d.Reason = "the log ends, but it went on: here, or in segments that are missing"
-	} else if endsCleanly && d.Next != at.Number && d.Next != at.Number+1 {
-		// The segment ends with its last frame, as it should, and the next segment is missing.
-		d.File, d.Offset = SegmentPath(l.Bucket, at.Number+1), 0
-		d.Reason = errMissing.Error()
-	}
+	l.explainCleanEnd(d, flaw)
 	given := d.Next > 0 && d.Missing() > 0 && l.accepted.Has(d.First, d.Last)
 	l.givenUp = given && (l.givenUp || !l.corruptRanges)
 	if !given {
@@ -89,6 +86,40 @@ func (l *Log) stop(v Visitor, s, at *Segment, off int64, flaw error) (again bool
 	l.last.Index, l.last.CRC = d.Last, d.NextCRC
 	l.segment, l.offset = d.Next, d.To
 	return false, nil
+}
+
+// corruptionAt returns the corruption of a log that stops at an offset of a segment, and does not go on.
+func (l *Log) corruptionAt(at *Segment, off int64, flaw error) *Corruption {
+	return &Corruption{CorruptionError: event.CorruptionError{File: at.Name, Offset: off, Reason: flaw.Error()},
+		Segment: at.Number, From: off, First: l.last.Index + 1, PrevCRC: l.last.CRC, Last: l.Commit,
+		Foreign: flaw == segment.ErrForeign}
+}
+
+// explainCleanEnd gives d a better reason than flaw if there is no trace of a frame where the log stops.
+func (l *Log) explainCleanEnd(d *Corruption, flaw error) {
+	ends := flaw == segment.ErrEnd
+	isFull := ends && d.From > l.identity.SegmentSize*7/8
+	endsCleanly := d.From > 0 && (flaw == segment.ErrZeros || ends)
+	if endsCleanly && d.Next == 0 && !isFull {
+		d.Reason = "the log ends, but it went on: here, or in segments that are missing"
+	} else if endsCleanly && d.Next != d.Segment && d.Next != d.Segment+1 {
+		// The segment ends with its last frame, as it should, and the next segment is missing.
+		d.File, d.Offset = SegmentPath(l.Bucket, d.Segment+1), 0
+		d.Reason = errMissing.Error()
+	}
+}
+
+// checkSynced reports the end of a log as corruption if the next entry was synced, although it is not known to be
+// committed. Recovery freezes the bucket there, because a leader may have counted on the entry.
+func (l *Log) checkSynced(v Visitor, at *Segment, off int64, flaw error) error {
+	if lacks, err := l.lacksSynced(); err != nil || !lacks {
+		return err
+	}
+	d := l.corruptionAt(at, off, flaw)
+	d.Last = l.State.Batch.Durable(l.Commit)
+	d.Uncommitted = true
+	l.explainCleanEnd(d, flaw)
+	return v.Corruption(d)
 }
 
 // isThereNow reports whether a server has meanwhile written a frame that continues the log at offset off. If s is nil,
@@ -160,7 +191,7 @@ func (l *Log) nextIsForeign() (bool, error) {
 // if no such frame stands at an offset where the header's table of sequences can end.
 func (l *Log) firstFrame(s *Segment) (start int64, err error) {
 	last := segment.HeaderSize + segment.TableSize(len(l.next))
-	_, err = s.scan.Search(segment.HeaderSize, func(off int64, index uint64) bool {
+	_, err = s.scan.Search(segment.HeaderSize+segment.TableSize(0), func(off int64, index uint64) bool {
 		return index == l.last.Index+1 && off <= last
 	},
 		func(off int64, f segment.Frame) bool {
@@ -176,7 +207,8 @@ func (l *Log) firstFrame(s *Segment) (start int64, err error) {
 // has stopped, or 0 if the log has stopped in an earlier segment.
 func (l *Log) findFrame(s *Segment, stop int64, resume func(uint64, int64, uint64, uint32)) error {
 	next := l.last.Index + 1
-	f, off, err := s.scan.Resume(max(stop, segment.HeaderSize), next, l.last.Term, l.last.CRC,
+	earliest := segment.HeaderSize + segment.TableSize(0)
+	f, off, err := s.scan.Resume(max(stop, earliest), next, l.last.Term, l.last.CRC,
 		func(off int64, index uint64) bool {
 			if index-1 > l.Commit {
 				return false
@@ -251,12 +283,20 @@ func (l *Log) checkState(v Visitor) error {
 	if err != nil {
 		return err
 	}
+	last := l.last.Index
+	if !st.Valid && last == 0 { // the first frame may be corrupt, too
+		if last, _, err = LastFrame(l.fs, l.identity, l.Bucket, math.MaxUint64); unlessMissing(err) != nil {
+			return err
+		}
+	}
 	d := &Corruption{CorruptionError: event.CorruptionError{File: StatePath(l.Bucket)}}
 	switch {
-	case !st.Exists && (l.identity.Complete || l.last.Index > 0):
+	case !st.Exists && (l.identity.Complete || last > 0):
 		d.Reason = "the file is missing"
-	case !st.Valid && l.last.Index > 0:
+	case !st.Valid && last > 0:
 		d.Reason = "no slot is valid, but the log has entries"
+	case !st.Valid && l.identity.Complete && l.identity.HasPeers():
+		d.Reason = "no slot is valid, and the replica may have voted"
 	case st.Valid && st.Term < l.last.Term:
 		d.Reason = "its term is below that of the log"
 	default:

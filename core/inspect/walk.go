@@ -122,8 +122,10 @@ func (l *Log) begin(v Visitor, f vfs.File, s *Segment) (bool, error) {
 		return false, err
 	}
 	if l.Commit < next && !segment.Foreign(flaw) {
-		l.done = true
-		return false, nil
+		if lacks, err := l.lacksSynced(); err != nil || !lacks {
+			l.done = true
+			return false, err
+		}
 	}
 	// The frame that proves corruption may have been written after the header was read, so read the header once more.
 	if err := l.rescan(f, s); err != nil {
@@ -134,6 +136,9 @@ func (l *Log) begin(v Visitor, f vfs.File, s *Segment) (bool, error) {
 	}
 	if flaw == nil {
 		return true, v.Segment(s)
+	}
+	if ended, err := l.endIfReplaced(); err != nil || ended {
+		return false, err
 	}
 	// If the first frame is where it should be, only the header or the table is corrupt.
 	right := segment.AppendHeader(nil, l.header(s.Number))

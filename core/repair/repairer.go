@@ -95,6 +95,13 @@ func (r *repairer) Corruption(d *inspect.Corruption) error {
 		r.state = d
 		return nil
 	}
+	if d.Uncommitted {
+		// Only the bucket's leader knows whether these entries count. A running node notes the loss and asks it.
+		if !r.o.Peer {
+			r.left = append(r.left, *d)
+		}
+		return nil
+	}
 	at := place{d.Segment, d.From, d.Last}
 	if r.tried[at] {
 		// An earlier walk has restored the bytes as they were written, and they are still invalid.

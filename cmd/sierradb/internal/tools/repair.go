@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"slices"
 
 	"github.com/spf13/pflag"
 
@@ -241,6 +242,9 @@ func printRepair(c *repairCall, p *repair.Plan, lost *givenUp) {
 		c.printf("start the node; if no other node has a replica, restore the backups of all nodes")
 	case p.Acceptable:
 		c.printf("another backup may have what is missing (--from OUT); --accept-loss gives it up")
+	case len(p.Left) > 0 && !slices.ContainsFunc(p.Left, func(d inspect.Corruption) bool { return !d.Uncommitted }):
+		c.printf("start the node: the missing entries are not known to be committed, so only the other nodes " +
+			"can supply them")
 	case len(p.Left) > 0 && p.HasPeers:
 		c.printf("a node of a cluster does not accept a loss: other nodes may have what is missing. If none has, " +
 			"back up all nodes, restore the backups, and accept the loss there")
