@@ -158,18 +158,23 @@ func decideOn[T any](
 		if attempts == decisionAttempts || !errors.Is(err, ErrMatched) && !errors.Is(err, ErrTooLarge) {
 			return placed, position, err
 		}
-		if round == 0 {
-			pauses = c.o.Retry.begin()
-			continue
-		}
-		pause, ok := pauses.next()
-		if !ok {
-			return nil, "", err
-		}
-		if err := c.wait(ctx, pause); err != nil {
+		if err := c.awaitNextRound(ctx, &pauses, err); err != nil {
 			return nil, "", err
 		}
 	}
+}
+
+// awaitNextRound pauses after a refused decision, except after the first. It returns the refusal if the time is up.
+func (c *Client) awaitNextRound(ctx context.Context, pauses *backoff, refusal error) error {
+	if pauses.until.IsZero() {
+		*pauses = c.o.Retry.begin()
+		return nil
+	}
+	pause, ok := pauses.next()
+	if !ok {
+		return refusal
+	}
+	return c.wait(ctx, pause)
 }
 
 // checkPrefixes refuses a decision that the prefixes of its own query would hide from the next one.

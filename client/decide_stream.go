@@ -25,7 +25,7 @@ func (c *Client) DecideStream(
 		next   uint64 // the version of the stream's next event
 		pauses backoff
 	)
-	for round := 0; ; round++ {
+	for {
 		var history []Event
 		for e, err := range c.ScanStream(ctx, stream.ID, ScanOptions{PartitionKey: stream.PartitionKey}) {
 			if err != nil {
@@ -54,15 +54,7 @@ func (c *Client) DecideStream(
 			return nil, "", refusal // it is about another stream of the decision
 		}
 		next = last + 1
-		if round == 0 {
-			pauses = c.o.Retry.begin()
-			continue
-		}
-		pause, ok := pauses.next()
-		if !ok {
-			return nil, "", refusal
-		}
-		if err := c.wait(ctx, pause); err != nil {
+		if err := c.awaitNextRound(ctx, &pauses, refusal); err != nil {
 			return nil, "", err
 		}
 	}
