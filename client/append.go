@@ -51,14 +51,14 @@ type Appended struct {
 // Any other error means that it was not and will not be. After [ErrWrongVersion], read the
 // stream again and decide anew.
 func (c *Client) Append(ctx context.Context, e NewEvent) (Appended, error) {
-	if e.PartitionKey == uuid.Nil {
-		e.ID = idOr(e.ID, route.HomeOf(e.Stream))
-	} else {
-		e.ID = idOr(e.ID, e.PartitionKey)
+	key := e.PartitionKey
+	if key == uuid.Nil {
+		key = route.HomeOf(e.Stream)
 	}
+	e.ID = idOr(e.ID, key)
 	cmd := newCommand("EAPPEND", e.Stream, e.Name).key(e.PartitionKey)
 	e.options(cmd)
-	v, err := c.append(ctx, cmd, []NewEvent{e})
+	v, err := c.append(ctx, key, cmd, []NewEvent{e})
 	if err != nil {
 		return Appended{}, err
 	}
@@ -147,7 +147,7 @@ func (c *Client) appendAll(
 	if err != nil {
 		return nil, "", err
 	}
-	v, err := c.append(ctx, cmd, events)
+	v, err := c.append(ctx, key, cmd, events)
 	if err != nil {
 		return nil, "", err
 	}
@@ -245,14 +245,23 @@ func (e *NewEvent) options(cmd *command) {
 }
 
 // append sends an append. It returns an [*UnknownError] if the outcome is unknown.
-func (c *Client) append(ctx context.Context, cmd *command, events []NewEvent) (Value, error) {
+func (c *Client) append(ctx context.Context, key uuid.UUID, cmd *command, events []NewEvent) (Value, error) {
 	if err := c.suspect(mistakeInEvents(events)); err != nil {
 		return Value{}, err
 	}
 	cmd.late = 0
 	cmd.seeksNewer = true
+	atLeader, final := c.appendAtLeader(ctx, key, cmd)
+	if final {
+		return atLeader.v, atLeader.err
+	}
 	v, a, err := c.run(ctx, retryAppend, cmd)
-	mayBeOlder := len(c.nodes.addrs) > 1 && isUnknownToNode(err) // than the node that may have stored the events
+	if atLeader.sent {
+		a.n++
+		a.uncertain = true
+	}
+	severalNodes := len(c.nodes.addrs) > 1 || atLeader.sent
+	mayBeOlder := severalNodes && isUnknownToNode(err) // than the node that may have stored the events
 	if err == nil || !a.uncertain || !mayBeOlder && provesNotAppended(err, cmd, events) {
 		return v, err
 	}

@@ -53,6 +53,8 @@ type shared struct {
 	nodes nodes
 	pool  pool
 
+	leaders leaders // for Options.AppendToLeaders
+
 	reached  atomic.Bool // a node has answered HELLO once
 	retries  retries
 	givenLog *slog.Logger // Options.Logger as it was given
@@ -85,6 +87,7 @@ func New(o Options) (*Client, error) {
 	}
 	c.life, c.end = context.WithCancel(context.Background())
 	c.pool = newPool(c, o.Connections)
+	c.leaders.conns = map[string]*conn{}
 	return c, nil
 }
 
@@ -99,6 +102,7 @@ func (c *Client) Close() error {
 	c.closed = true
 	c.mu.Unlock()
 	c.end()
+	defer c.leaders.awaitEnd()
 	for {
 		c.mu.Lock()
 		var one *conn

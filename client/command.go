@@ -1,6 +1,7 @@
 package client
 
 import (
+	"context"
 	"fmt"
 	"slices"
 	"strconv"
@@ -85,6 +86,14 @@ func (c *command) fits(n *Node) error {
 		}
 	}
 	return nil
+}
+
+// sendOn is [conn.do], with the check of the command's condition if it has one.
+func (c *command) sendOn(ctx context.Context, n *conn) (v Value, sent bool, err error) {
+	if c.check != nil {
+		return c.check.do(ctx, n, c)
+	}
+	return n.do(ctx, c)
 }
 
 // appendTo appends the encoded request to b.

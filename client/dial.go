@@ -26,6 +26,7 @@ func (c *Client) dial(ctx context.Context, f *pushQueue) (n *conn, err error) {
 				return n, err
 			}
 			c.nodes.leave(turn)
+			c.leaders.dropAll() // they may be why a node has no room for another connection
 			if isRefusal(err) {
 				refusal = err
 			} else {

@@ -50,13 +50,18 @@ func (n *nodes) leave(turn uint64) {
 	}
 }
 
-// leaveAfter leaves the node of a connection if err says that another one may serve: this one has lost the others of
-// its cluster, is being started or stopped, lacks their users, or does not answer in time.
+// leaveAfter leaves the node of a connection if err says so.
 func (n *nodes) leaveAfter(err error, c *conn) {
-	switch code := codeOf(err); {
-	case code == "UNAVAILABLE", code == "LOADING", code == "TIMEOUT", code == "DENIED", errors.Is(err, errSilent):
+	if saysLeave(err) {
 		n.leave(c.turn)
 	}
+}
+
+// saysLeave reports whether err says that another node may serve: this one has lost the others of its cluster, is being
+// started or stopped, lacks their users, or does not answer in time.
+func saysLeave(err error) bool {
+	code := codeOf(err)
+	return code == "UNAVAILABLE" || code == "LOADING" || code == "TIMEOUT" || code == "DENIED" || errors.Is(err, errSilent)
 }
 
 // quietMax is how long a node may be silent before the client looks whether it is still there, and how long it may then

@@ -31,6 +31,12 @@ type Options struct {
 	// the default limit of a node. Further commands wait.
 	Inflight int
 
+	// AppendToLeaders sends each append to the node that leads its bucket, which spares a cluster the forwarding. It
+	// takes one more connection to each node that leads. If a leader can't be reached, its appends take the usual way,
+	// as pipelines and all other commands do. Appends to different buckets then go through different nodes, so their
+	// order for a reader of several buckets has the limits that the manual states for clients of different nodes.
+	AppendToLeaders bool
+
 	// DialTimeout is the time limit for connecting, including HELLO, 5 s.
 	DialTimeout time.Duration
 	// ReplyTimeout is how long a node may be silent while it owes a reply, 30 s. After that the

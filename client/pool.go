@@ -54,11 +54,7 @@ func (p *pool) do(ctx context.Context, cmd *command) attempt {
 		ctx = limited
 	}
 	a := attempt{turn: n.turn}
-	if cmd.check != nil {
-		a.v, a.sent, a.err = cmd.check.do(ctx, n, cmd)
-	} else {
-		a.v, a.sent, a.err = n.do(ctx, cmd)
-	}
+	a.v, a.sent, a.err = cmd.sendOn(ctx, n)
 	if errors.Is(a.err, errLate) {
 		cmd.late++
 	}
