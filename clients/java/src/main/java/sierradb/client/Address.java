@@ -9,6 +9,7 @@ import java.util.ArrayList;
 import java.util.List;
 import java.util.Locale;
 import java.util.Objects;
+import java.util.Optional;
 import java.util.regex.Matcher;
 import java.util.regex.Pattern;
 import java.util.stream.Stream;
@@ -55,6 +56,16 @@ record Address(String host, int port, String user, String password, boolean tls)
             throw new IllegalArgumentException("no address of a node: expected host:port, or several with commas");
         }
         return addresses;
+    }
+
+    /** Returns the address that a node reports with the login and the TLS of this one, unless it is malformed. */
+    Optional<Address> at(String reported) {
+        try {
+            Address other = parse(null, null, reported);
+            return Optional.of(new Address(other.host, other.port, user, password, tls));
+        } catch (IllegalArgumentException e) {
+            return Optional.empty();
+        }
     }
 
     private static Address parse(String scheme, String login, String text) {

@@ -34,14 +34,14 @@ final class Append {
 
     Commit run(Pool pool) {
         NewEvent first = events.get(0);
+        String key = first.partitionKey() == null ? "{" + first.stream() + "}" : first.partitionKey().toString();
         if (events.size() > 1) {
             boolean tagged = events.stream().anyMatch(NewEvent::hasTags); // older releases have only EMAPPEND
-            String key = first.partitionKey() == null ? "{" + first.stream() + "}" : first.partitionKey().toString();
             return transact(pool, new Command(tagged ? "ETAPPEND" : "EMAPPEND", "WITHPOSITION"), key, false);
         }
         Command command = new Command("EAPPEND");
         first.addTo(command);
-        Reply reply = send(pool, command.option("PARTITION_KEY", first.partitionKey()).add("WITHPOSITION"), false);
+        Reply reply = send(pool, command.option("PARTITION_KEY", first.partitionKey()).add("WITHPOSITION"), key, false);
         return commit(reply, List.of(reply.get("stream_version").number()), "partition_sequence");
     }
 
@@ -71,7 +71,7 @@ final class Append {
             }
             e.addTo(command);
         }
-        Reply reply = send(pool, command, conditional);
+        Reply reply = send(pool, command, key, conditional);
         return commit(reply, reply.get("events").list(e -> e.get("stream_version").number()),
                 "first_partition_sequence");
     }
@@ -82,17 +82,17 @@ final class Append {
                 reply.get("position").optional(Reply::position).orElse(Position.LATEST));
     }
 
-    private Reply send(Pool pool, Command command, boolean conditional) {
+    private Reply send(Pool pool, Command command, String key, boolean conditional) {
         events.forEach(event -> event.check(pool.mistakes(), strictness));
         Call call = new Call(pool, command.seekNewer(), Call.Kind.APPEND,
                 check == null ? Connection::exchange : check::exchange);
         try {
-            return call.run();
+            return call.runAppend(key);
         } catch (SierraException e) {
             // How long the search for a condition takes depends on the leader's index, so another try may have passed.
             boolean mayVary = conditional && e.is(TOOLARGE);
             // A node that does not know the command may be older than the one that has stored the events.
-            boolean mayBeOlder = pool.nodes() > 1 && Call.isUnknownToNode(e);
+            boolean mayBeOlder = call.hasSeveralNodes() && Call.isUnknownToNode(e);
             boolean certain = CERTAIN.contains(e.code()) && !mayVary && !mayBeOlder
                     && !(check != null && check.wasEscaped(e));
             throw call.isUncertain() && !certain && !isOvertaken(e) ? new UnknownOutcomeException(events, e) : e;

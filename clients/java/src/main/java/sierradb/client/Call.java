@@ -6,20 +6,25 @@ import static sierradb.client.SierraException.CONNECTION;
 import static sierradb.client.SierraException.DBOPFAILED;
 import static sierradb.client.SierraException.DENIED;
 import static sierradb.client.SierraException.ERR;
+import static sierradb.client.SierraException.IDCONFLICT;
 import static sierradb.client.SierraException.INTERRUPTED;
 import static sierradb.client.SierraException.LOADING;
+import static sierradb.client.SierraException.MATCHED;
 import static sierradb.client.SierraException.NOTLEADER;
 import static sierradb.client.SierraException.SYNTAX;
 import static sierradb.client.SierraException.TIMEOUT;
 import static sierradb.client.SierraException.UNAVAILABLE;
+import static sierradb.client.SierraException.WRONGVER;
 
 import java.lang.System.Logger.Level;
 import java.util.HashSet;
 import java.util.Map;
+import java.util.Optional;
 import java.util.Set;
 import java.util.TreeMap;
 import java.util.concurrent.ThreadLocalRandom;
 import java.util.concurrent.TimeUnit;
+import java.util.function.Supplier;
 import java.util.regex.Pattern;
 
 /** One command, from its first try to its reply or its final error. */
@@ -50,6 +55,8 @@ final class Call {
     private static final Set<String> UNCERTAIN = Set.of(CONNECTION, INTERRUPTED, TIMEOUT, DBOPFAILED);
     // These are final once every node has said so.
     private static final Set<String> REFUSALS = Set.of(CERTIFICATE, DENIED);
+    // Any other error of a leader may be that of its node alone, with its release, its users or its limits.
+    private static final Set<String> FINAL_AT_LEADER = Set.of(WRONGVER, MATCHED, IDCONFLICT, INTERRUPTED);
     // After these commands, a connection is of no use to other calls.
     private static final Set<String> STATEFUL =
             Set.of("HELLO", "AUTH", "RESET", "QUIT", "MULTI", "CLIENT", "ESUB", "EPSUB");
@@ -74,6 +81,7 @@ final class Call {
     private final Map<Integer, String> lastErrors = new TreeMap<>();
     private Deadline deadline;
     private boolean uncertain;
+    private boolean uncertainAtLeader;
     private SierraException needsUpgrade;
     private int olderRefusals;
 
@@ -89,6 +97,15 @@ final class Call {
     }
 
     Reply run() {
+        return inTurn(this::retry);
+    }
+
+    /** Runs an append, which first goes to the leader for its partition key if the pool has a link to that node. */
+    Reply runAppend(String key) {
+        return inTurn(() -> pool.leaderOf(key).flatMap(this::attemptAtLeader).orElseGet(this::retry));
+    }
+
+    private Reply inTurn(Supplier<Reply> tries) {
         deadline = Deadline.after(pool.patience());
         try {
             pool.beginTurn(deadline);
@@ -96,7 +113,7 @@ final class Call {
             throw SierraException.interrupted(e);
         }
         try {
-            return retry();
+            return tries.get();
         } finally {
             pool.endTurn();
         }
@@ -104,7 +121,35 @@ final class Call {
 
     /** Returns whether a try that failed may have had an effect, or may still have one. */
     boolean isUncertain() {
-        return uncertain;
+        return uncertain || uncertainAtLeader;
+    }
+
+    /** Returns whether the tries may have gone to different nodes. */
+    boolean hasSeveralNodes() {
+        return pool.nodes() > 1 || uncertainAtLeader;
+    }
+
+    /** Returns nothing if the append has to take the usual way, which its event ids make safe. */
+    private Optional<Reply> attemptAtLeader(Leaders.Link link) {
+        Connection connection = null;
+        try {
+            connection = link.take();
+            return Optional.of(exchange.exchange(connection, command, Leaders.PATIENCE_MILLIS));
+        } catch (SierraException e) {
+            uncertainAtLeader = connection != null && UNCERTAIN.contains(e.code());
+            if (FINAL_AT_LEADER.contains(e.code())) {
+                throw e;
+            }
+            if (connection == null || FAIL_OVER.contains(e.code()) || REFUSALS.contains(e.code())) {
+                link.drop();
+            }
+            deadline = Deadline.after(pool.patience());
+            return Optional.empty();
+        } finally {
+            if (connection != null) {
+                link.giveBack(connection);
+            }
+        }
     }
 
     private Reply retry() {

@@ -36,6 +36,8 @@ final class Connection {
     private volatile boolean closed;
     private InetAddress ip;
     private Wire wire;
+    private String nodeId = "";
+    private int partitions;
     private boolean packs;
     private boolean mayKnowStrict = true;
     private long argumentMax = Long.MAX_VALUE;
@@ -63,6 +65,8 @@ final class Connection {
             hello.add("AUTH", address.user().isEmpty() ? "default" : address.user(), address.password());
         }
         Reply node = exchange(hello.option("SETNAME", options.name().isEmpty() ? null : options.name()), timeoutMillis);
+        nodeId = node.get("peer_id").textOrEmpty();
+        partitions = node.get("num_partitions").optionalInteger().orElse(0);
         packs = node.get("packed_pages").numberOr(0) >= 1;
         argumentMax = node.get("max_argument_bytes").numberOr(Long.MAX_VALUE);
         commandMax = node.get("max_command_bytes").numberOr(Long.MAX_VALUE);
@@ -89,6 +93,18 @@ final class Connection {
             socket.close();
             socket = new Socket();
         }
+    }
+
+    Address address() {
+        return address;
+    }
+
+    String nodeId() {
+        return nodeId;
+    }
+
+    int partitions() {
+        return partitions;
     }
 
     /** Makes the next connections to the host try its other IP addresses first. */

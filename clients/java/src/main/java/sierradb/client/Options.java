@@ -28,6 +28,7 @@ public final class Options {
     private Duration firstContact = Duration.ofSeconds(2);
     private int maxConnections = 64;
     private boolean strict;
+    private boolean appendToLeaders;
 
     private Options() {
     }
@@ -126,6 +127,22 @@ public final class Options {
         return o;
     }
 
+    /**
+     * Sets whether each append goes to the node that leads its bucket, which spares a cluster the forwarding; false by
+     * default. If a leader can't be reached, its appends take the usual way, as all other calls do. Appends to
+     * different buckets then go through different nodes, so their order for a reader of several buckets has the limits
+     * that the manual states for clients of different nodes.
+     */
+    public Options appendToLeaders(boolean enabled) {
+        Options o = copy();
+        o.appendToLeaders = enabled;
+        return o;
+    }
+
+    boolean appendsToLeaders() {
+        return appendToLeaders;
+    }
+
     boolean isStrict() {
         return strict;
     }
@@ -165,6 +182,7 @@ public final class Options {
         o.firstContact = firstContact;
         o.maxConnections = maxConnections;
         o.strict = strict;
+        o.appendToLeaders = appendToLeaders;
         return o;
     }
 }

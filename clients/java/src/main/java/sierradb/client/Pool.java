@@ -4,6 +4,7 @@ import java.time.Duration;
 import java.util.ArrayList;
 import java.util.Deque;
 import java.util.List;
+import java.util.Optional;
 import java.util.Set;
 import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.ConcurrentLinkedDeque;
@@ -24,17 +25,20 @@ final class Pool {
     private final List<Deque<Connection>> idle = new ArrayList<>();
     private final Set<Connection> open = ConcurrentHashMap.newKeySet();
     private final CountDownLatch stopped = new CountDownLatch(1);
+    private final Leaders leaders;
     private volatile boolean closed;
 
     Pool(List<Host> hosts, Options options) {
-        this(hosts, options, new Mistakes(options.isStrict()), new AtomicBoolean(), 0);
+        this(hosts, options, new Mistakes(options.isStrict()), new AtomicBoolean(), 0, null);
     }
 
-    private Pool(List<Host> hosts, Options options, Mistakes mistakes, AtomicBoolean answered, int node) {
+    private Pool(List<Host> hosts, Options options, Mistakes mistakes, AtomicBoolean answered, int node,
+            Leaders shared) {
         this.hosts = hosts;
         this.options = options;
         this.mistakes = mistakes;
         this.answered = answered;
+        leaders = shared == null ? new Leaders(this) : shared;
         current = new AtomicInteger(node);
         turns = new Semaphore(options.maxConnections(), true);
         hosts.forEach(host -> idle.add(new ConcurrentLinkedDeque<>()));
@@ -43,7 +47,7 @@ final class Pool {
     /** Returns a pool for one loop. The server ties lag and leases to a connection, and a blocking read occupies it. */
     Pool dedicated() {
         checkOpen();
-        return new Pool(hosts, options, mistakes, answered, current.get());
+        return new Pool(hosts, options, mistakes, answered, current.get(), leaders);
     }
 
     /** Sends a command that is safe to repeat until it is answered, or the patience is used up. */
@@ -87,6 +91,15 @@ final class Pool {
         return hosts.get(node).address();
     }
 
+    List<Host> hosts() {
+        return hosts;
+    }
+
+    /** Returns the link to the leader for the partition key of an append, if the program wants that. */
+    Optional<Leaders.Link> leaderOf(String key) {
+        return options.appendsToLeaders() && !closed ? leaders.linkFor(key) : Optional.empty();
+    }
+
     int nodes() {
         return hosts.size();
     }
@@ -126,7 +139,17 @@ final class Pool {
         if (connection != null) {
             return connection;
         }
-        connection = new Connection(hosts.get(node));
+        try {
+            return connect(hosts.get(node), timeoutMillis);
+        } catch (SierraException e) {
+            leaders.dropAll(); // they may be why the node has no room for another connection
+            throw e;
+        }
+    }
+
+    /** Opens a connection, which is closed with the pool at the latest. */
+    Connection connect(Host host, int timeoutMillis) {
+        Connection connection = new Connection(host);
         open.add(connection);
         try {
             checkOpen(); // close may have missed the new connection

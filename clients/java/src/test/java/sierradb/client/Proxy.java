@@ -5,6 +5,8 @@ import static java.nio.charset.StandardCharsets.ISO_8859_1;
 import java.io.IOException;
 import java.net.InetAddress;
 import java.net.Socket;
+import java.util.Map;
+import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.atomic.AtomicBoolean;
 import java.util.concurrent.atomic.AtomicInteger;
 import java.util.function.UnaryOperator;
@@ -13,6 +15,7 @@ import java.util.function.UnaryOperator;
 final class Proxy implements AutoCloseable {
     private final AtomicBoolean loseNextAppend = new AtomicBoolean();
     private final AtomicInteger packedReads = new AtomicInteger();
+    private final Map<String, String> replaced = new ConcurrentHashMap<>();
     private final Listener listener;
     private volatile boolean older;
 
@@ -26,6 +29,11 @@ final class Proxy implements AutoCloseable {
 
     void loseNextAppend() {
         loseNextAppend.set(true);
+    }
+
+    /** Replaces a whole string of a reply by another one. */
+    void replaceInReplies(String text, String replacement) {
+        replaced.put(FakeNode.encode(text), FakeNode.encode(replacement));
     }
 
     boolean hasLost() {
@@ -54,8 +62,16 @@ final class Proxy implements AutoCloseable {
                 lose.compareAndSet(false, request.contains("APPEND") && loseNextAppend.getAndSet(false));
                 return older && request.split("PREFIX").length > 2 ? request.replace("PREFIX", "FUTURE") : request;
             }));
-            pump(node, client, reply -> lose.get() ? null : older ? reply.replace("packed_", "future_") : reply);
+            pump(node, client, reply -> lose.get() ? null : rewrite(reply));
         }
+    }
+
+    private String rewrite(String reply) {
+        String text = older ? reply.replace("packed_", "future_") : reply;
+        for (Map.Entry<String, String> pair : replaced.entrySet()) {
+            text = text.replace(pair.getKey(), pair.getValue());
+        }
+        return text;
     }
 
     /** Copies bytes through a function, which sees one character for each, and closes both sides by returning null. */

@@ -1,0 +1,184 @@
+package sierradb.client;
+
+import java.lang.System.Logger.Level;
+import java.net.InetAddress;
+import java.time.Duration;
+import java.util.ArrayDeque;
+import java.util.ArrayList;
+import java.util.Deque;
+import java.util.LinkedHashMap;
+import java.util.List;
+import java.util.Map;
+import java.util.Optional;
+import java.util.UUID;
+import java.util.concurrent.ConcurrentHashMap;
+import java.util.concurrent.atomic.AtomicBoolean;
+
+/**
+ * Knows which node leads each bucket, and has connections to those nodes, except for the current node of the pool. A
+ * thread refreshes both while the program appends, so no append waits for the table or for a node that is out of reach.
+ */
+final class Leaders {
+    /** How long an append waits for a leader. A cluster replaces a silent leader in about that time. */
+    static final int PATIENCE_MILLIS = 500;
+
+    private static final Duration MAX_AGE = Duration.ofSeconds(2);
+    private static final int PROBE_MILLIS = 2000;
+
+    /** The ids of the leaders' nodes, by bucket. An id is empty if it is unknown, or that of the pool's node. */
+    private record Table(int partitions, List<String> ids) {
+        static final Table EMPTY = new Table(0, List.of());
+    }
+
+    private final Pool pool;
+    private final Map<String, Link> links = new ConcurrentHashMap<>();
+    private final AtomicBoolean refreshing = new AtomicBoolean();
+    private volatile Table table = Table.EMPTY;
+    private volatile Deadline refreshAt = Deadline.after(Duration.ZERO);
+
+    Leaders(Pool pool) {
+        this.pool = pool;
+    }
+
+    /** Returns the link to the leader for the partition key of a command, if there is one. */
+    Optional<Link> linkFor(String key) {
+        if (refreshAt.passed() && refreshing.compareAndSet(false, true)) {
+            Thread thread = new Thread(this::refresh, "sierradb-leaders");
+            thread.setDaemon(true);
+            thread.start();
+        }
+        Table known = table;
+        if (known.ids().isEmpty() || known.partitions() == 0) {
+            return Optional.empty();
+        }
+        return Route.parseKey(key)
+                .map(id -> links.get(known.ids().get(Route.bucketOf(id, known.partitions(), known.ids().size()))));
+    }
+
+    /** Gives up all connections, until the next refresh. */
+    void dropAll() {
+        links.values().forEach(Link::drop);
+    }
+
+    private void refresh() {
+        try {
+            new Survey().run();
+        } catch (SierraException e) {
+            SierraDB.LOG.log(Level.DEBUG, () -> "the leaders are unknown, so appends are forwarded: " + e.getMessage());
+            table = Table.EMPTY;
+            dropAll();
+        } finally {
+            refreshAt = Deadline.after(MAX_AGE);
+            refreshing.set(false);
+        }
+    }
+
+    /** Asks the current node of the pool for the leaders, and connects to them. */
+    private final class Survey {
+        private Connection home;
+
+        void run() {
+            Call call = new Call(pool, new Command("ECLUSTER", "STATE"), Call.Kind.SINGLE_TRY, this::exchange);
+            ClusterState state = ClusterState.of(call.run());
+            Map<String, String> reported = new LinkedHashMap<>(); // addresses by id
+            List<String> ids = new ArrayList<>();
+            for (ClusterState.Bucket bucket : state.buckets()) {
+                Optional<ClusterState.Node> leader = state.nodes().stream()
+                        .filter(n -> n.index() == bucket.leader().orElse(-1) && n.index() != state.node()).findFirst();
+                String id = leader.flatMap(ClusterState.Node::id).map(UUID::toString).orElse("");
+                ids.add(id);
+                if (!id.isEmpty()) {
+                    reported.put(id, leader.get().address());
+                }
+            }
+            table = new Table(home.partitions(), ids);
+            links.values().stream().filter(link -> !reported.containsKey(link.id)).forEach(Link::drop);
+            for (Host host : candidates(reported)) {
+                boolean known = links.values().stream().anyMatch(link -> link.host.address().equals(host.address()));
+                if (!known && !links.keySet().containsAll(reported.keySet())) {
+                    probe(host);
+                }
+            }
+        }
+
+        private Reply exchange(Connection connection, Command command, int timeoutMillis) {
+            home = connection;
+            return connection.exchange(command, timeoutMillis);
+        }
+
+        /** The program's addresses come first, since a reported one may be of no use outside its network. */
+        private List<Host> candidates(Map<String, String> reported) {
+            Map<Address, Host> all = new LinkedHashMap<>();
+            pool.hosts().forEach(host -> all.put(host.address(), host));
+            for (Map.Entry<String, String> node : reported.entrySet()) {
+                if (!links.containsKey(node.getKey())) {
+                    home.address().at(node.getValue())
+                            .ifPresent(a -> all.putIfAbsent(a, new Host(a, InetAddress::getAllByName)));
+                }
+            }
+            all.remove(home.address());
+            return List.copyOf(all.values());
+        }
+
+        /** The node's id decides, because an address such as 127.0.0.1 may lead to another store. */
+        private void probe(Host host) {
+            try {
+                Connection connection = pool.connect(host, PROBE_MILLIS);
+                String id = connection.nodeId();
+                if (id.isEmpty() || !table.ids().contains(id) || links.containsKey(id)) {
+                    pool.discard(connection);
+                    return;
+                }
+                Link link = new Link(id, host);
+                link.giveBack(connection);
+                links.put(id, link);
+            } catch (SierraException e) {
+                pool.checkOpen();
+                SierraDB.LOG.log(Level.DEBUG, () -> "a leader may be out of reach: " + e.getMessage());
+            }
+        }
+    }
+
+    /** The connections to a node that has been reached at an address. */
+    final class Link {
+        private final String id;
+        private final Host host;
+        private final Deque<Connection> idle = new ArrayDeque<>(); // guarded by this, as is dropped
+        private boolean dropped;
+
+        private Link(String id, Host host) {
+            this.id = id;
+            this.host = host;
+        }
+
+        Connection take() {
+            synchronized (this) {
+                if (!idle.isEmpty()) {
+                    return idle.removeFirst();
+                }
+            }
+            Connection connection = pool.connect(host, PATIENCE_MILLIS);
+            if (!connection.nodeId().equals(id)) {
+                pool.discard(connection);
+                throw new SierraException(SierraException.CONNECTION, "another node is at " + host.address() + " now");
+            }
+            return connection;
+        }
+
+        synchronized void giveBack(Connection connection) {
+            if (dropped || connection.isClosed()) {
+                pool.discard(connection);
+            } else {
+                idle.addFirst(connection);
+            }
+        }
+
+        /** Gives the node up until the next refresh. A connection that is in use is closed after its reply. */
+        synchronized void drop() {
+            links.remove(id, this);
+            dropped = true;
+            idle.forEach(pool::discard);
+            idle.clear();
+        }
+    }
+}
