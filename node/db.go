@@ -42,6 +42,7 @@ type DB struct {
 	runner  *runner.Runner
 	network Network // nil: there are no other nodes
 	hooks   actor.Hooks
+	log     *slog.Logger
 	node    *Node
 	report  Report
 	journal *journal.Journal // kept here, since the store drops its reference when it is closed
@@ -131,6 +132,7 @@ func openIn(ctx context.Context, disk vfs.FS, dir string, o Options) (*DB, error
 	if o.Logger == nil {
 		o.Logger = slog.New(slog.DiscardHandler)
 	}
+	db.log = o.Logger
 	syncs := &syncWatch{log: o.Logger}
 	files.Watcher = syncs
 	hooks := newEventLogger(o.Logger)
@@ -372,6 +374,8 @@ func (c *collected) Event(ev *event.Event) bool {
 // disconnect ends all actors and connections.
 func (db *DB) disconnect() error {
 	db.runner.Close()
+	onLoops, onGoroutines := db.runner.LogBarriers()
+	db.log.Debug("barriers of logs", "on_loops", onLoops, "on_goroutines", onGoroutines) // cmd/chaos reads it
 	if db.network == nil {
 		return nil
 	}

@@ -15,6 +15,22 @@ const syncSlow = time.Millisecond
 type logSyncs struct {
 	open atomic.Int32 // asked for, and not done
 	pace atomic.Int64 // how long they took lately, in ns
+
+	onLoops, onGoroutines atomic.Int64 // how many have run there
+}
+
+// LogBarriers returns how many barriers of logs the event loops have run themselves, and how many ran on goroutines.
+func (r *Runner) LogBarriers() (onLoops, onGoroutines int64) {
+	return r.syncs.onLoops.Load(), r.syncs.onGoroutines.Load()
+}
+
+// begins counts a barrier that runs in a turn.
+func (s *logSyncs) begins(turn loop.Turn) {
+	if turn.Loop() != nil {
+		s.onLoops.Add(1)
+	} else {
+		s.onGoroutines.Add(1)
+	}
 }
 
 // ended notes how long a barrier took. If two do so at once, one of them is not counted.
@@ -59,6 +75,9 @@ func (b *barrier) Run(turn loop.Turn) {
 		return
 	}
 	defer r.running.Done()
+	if b.syncsLog() {
+		r.syncs.begins(turn)
+	}
 	began := time.Now()
 	err := r.sync(b.Barrier)
 	took := time.Since(began)
