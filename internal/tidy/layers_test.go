@@ -15,9 +15,9 @@ const module = "sierradb"
 // that ends in "/..." stands for all packages below.
 var layers = [][]string{
 	0: {"vfs", "core/actor", "core/route", "core/access", "core/placement", "core/varint", "commands/resp3", "node/loop",
-		"internal/heavy", "internal/porttest", "internal/shares", "internal/tidy"},
+		"internal/heavy", "internal/porttest", "internal/shares", "internal/tidy", "cmd/chaos/internal/strace"},
 	1: {"core/event", "internal/ticks", "internal/allowance", "internal/deferred", "internal/reserve",
-		"core/machinetest", "netsim", "vfs/vfstest", "vfs/packed"},
+		"core/machinetest", "netsim", "vfs/vfstest", "vfs/packed", "cmd/chaos/internal/replay"},
 	2: {"core/segment", "core/journal", "core/index", "core/deletion", "internal/guard",
 		"sim/sched", "sim/plan", "sim/rights", "client"},
 	3: {"sim/timeline", "sim/damage", "sim/fullscan", "sim/linear", "core/bucket", "node/feed", "node/wire",
