@@ -26,6 +26,21 @@ type cluster struct {
 
 // newCluster starts a new cluster below dir and waits until it serves clients.
 func newCluster(ctx context.Context, o *options, dir string, settings []string) (*cluster, error) {
+	c, err := prepareCluster(o, dir, dir, settings)
+	if err != nil {
+		return nil, err
+	}
+	for _, s := range c.servers[:o.nodes] {
+		s.member.Store(true)
+		if err := s.start(); err != nil {
+			return c, err
+		}
+	}
+	return c, c.ready(ctx)
+}
+
+// prepareCluster returns a cluster whose servers have not started. Their logs are in dir, their directories in data.
+func prepareCluster(o *options, dir, data string, settings []string) (*cluster, error) {
 	all := o.nodes + joiners(o.scale)
 	free, err := process.FreeAddresses(2 * all)
 	if err != nil {
@@ -42,8 +57,8 @@ func newCluster(ctx context.Context, o *options, dir string, settings []string) 
 	}
 	for i := range all {
 		s := &server{
-			index: i, client: free[all+i], dir: filepath.Join(dir, fmt.Sprint("node", i)),
-			log: filepath.Join(dir, fmt.Sprintf("node%d.log", i)),
+			index: i, client: free[all+i], dir: nodeDir(data, i),
+			log: filepath.Join(dir, fmt.Sprintf("node%d.log", i)), temp: filepath.Join(dir, fmt.Sprint("tmp", i)),
 		}
 		if c.disk != nil && i == all-1 {
 			s.dir = filepath.Join(c.disk.dir, "data")
@@ -68,21 +83,17 @@ func newCluster(ctx context.Context, o *options, dir string, settings []string) 
 		}
 		// With a folder of its own, a node meets no other server of this machine by chance. Without options, the race
 		// detector reports to the log.
-		s.env = append(process.Environ(), mutants.Variable+"="+o.bug, "XDG_RUNTIME_DIR=", "GORACE=",
-			"TMPDIR="+filepath.Join(dir, fmt.Sprint("tmp", i)))
+		s.env = append(process.Environ(), mutants.Variable+"="+o.bug, "XDG_RUNTIME_DIR=", "GORACE=", "TMPDIR="+s.temp)
 		if o.cutsLinks() {
 			s.env = append(s.env, detoursVariable+"="+c.network.detours(i))
 		}
 		c.servers = append(c.servers, s)
 	}
-	for _, s := range c.servers[:o.nodes] {
-		s.member.Store(true)
-		if err := s.start(); err != nil {
-			return c, err
-		}
-	}
-	return c, c.ready(ctx)
+	return c, nil
 }
+
+// nodeDir returns the data directory of a node below a folder.
+func nodeDir(dir string, node int) string { return filepath.Join(dir, fmt.Sprint("node", node)) }
 
 // members returns the servers that are part of the cluster now, whether they run or not.
 func (c *cluster) members() []*server {
@@ -165,6 +176,10 @@ func (c *cluster) heal() error {
 	c.disk.free()
 	var all error
 	for _, s := range c.members() {
+		if s.broken {
+			s.kill()
+		}
+		s.release()
 		s.signal(syscall.SIGCONT)
 		if s.told() && s.await(stopMax) {
 			all = errors.Join(all, s.start())

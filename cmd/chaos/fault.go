@@ -99,7 +99,13 @@ var faults = []fault{
 		}
 		return r.cluster.others(len(r.cluster.servers) - 1), r.cluster.disk.fill()
 	}, 4 * time.Second},
+	{"sync-fails", "all syncs of a node fail, until it restarts", failSyncs, 4 * time.Second},
+	{"sync-hangs", "all syncs of a node hang", hangSyncs, 6 * time.Second},
 }
+
+// firstOnly are the faults that strike no cluster which has another one. Without the other nodes, a node can't end in
+// order, two replicas would be corrupt, and nobody would serve in the place of a node without syncs.
+var firstOnly = []string{"stop", "damage", "sync-fails", "sync-hangs"}
 
 // linkFaults are those that need a server which dials proxies.
 var linkFaults = []string{"isolate", "mute", "deaf", "split", "slow", "reset"}
@@ -126,12 +132,9 @@ func (r *round) strike(ctx context.Context, f *fault, node int, lasts time.Durat
 	}
 	r.struck[f.name]++
 	if len(survivors) > 0 && !r.fragile {
-		took, err := r.awaitAppends(r.ctx, began, survivors)
-		if err != nil {
+		if err := r.awaitRecovery(f.name, began, survivors); err != nil {
 			return fmt.Errorf("after %s of node %d: %w", f.name, node, err)
 		}
-		r.recoveries = append(r.recoveries, recovery{f.name + r.phase, took})
-		r.history.note("all buckets took appends %s after %s of node %d", took, f.name, node)
 	}
 	rest(ctx, lasts-time.Since(began))
 	if also != nil {
@@ -149,6 +152,17 @@ func (r *round) strike(ctx context.Context, f *fault, node int, lasts time.Durat
 	return r.awaitRepaired()
 }
 
+// awaitRecovery waits until all buckets take appends through some nodes, and notes how long that took since a fault.
+func (r *round) awaitRecovery(fault string, began time.Time, survivors []int) error {
+	took, err := r.awaitAppends(r.ctx, began, survivors)
+	if err != nil {
+		return err
+	}
+	r.recoveries = append(r.recoveries, recovery{fault + r.phase, took})
+	r.history.note("all buckets took appends %s after %s", took, fault)
+	return nil
+}
+
 // awaitRepaired waits until a corrupt node has its replicas again. One more fault before that may take what only the
 // next node has, and then the cluster is right to refuse appends.
 func (r *round) awaitRepaired() error {
@@ -162,8 +176,8 @@ func (r *round) awaitRepaired() error {
 func (r *round) strikeToo(f *fault) error {
 	node := pick(r.rand, r.cluster.others())
 	r.history.note("%s too, node %d", f.name, node)
-	if r.cluster.servers[node].told() || f.name == "stop" || f.name == "damage" {
-		return nil // it is down, or can't end in order without the others, or two replicas would be corrupt
+	if r.cluster.servers[node].told() || slices.Contains(firstOnly, f.name) {
+		return nil
 	}
 	if _, err := f.strike(r, node); err != nil && !errors.Is(err, errSkipped) {
 		return fmt.Errorf("%s of node %d: %w", f.name, node, err)

@@ -151,6 +151,43 @@ func (h *history) linear() *linear.History {
 	return out
 }
 
+// appended returns how many appends the clients have made.
+func (h *history) appended() int {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	return len(h.appends)
+}
+
+// until returns a copy of the history as it would be if all nodes had ended at a tick: later operations were not sent,
+// and those under way have no answers. Nothing may be added to h any more.
+func (h *history) until(tick uint64) *history {
+	earlier := &history{start: h.start, partitions: h.partitions}
+	for _, a := range h.appends {
+		unsent := &linear.Append{Number: a.Number, Key: a.Key, Partition: a.Partition, Events: a.Events}
+		unsent.Stringer = described{unsent}
+		earlier.appends = append(earlier.appends, unsent)
+	}
+	for _, original := range h.operations {
+		if original.Call > tick {
+			continue
+		}
+		op := *original
+		if op.Return > tick {
+			op.Request = linear.Request{
+				Client: op.Client, Call: op.Call, Return: tick, Selection: op.Selection, Unless: op.Unless,
+			}
+			op.answer, op.outcome = "no answer: the power is cut", "unknown"
+		}
+		op.Stringer = &op
+		if op.append != nil {
+			op.append = earlier.appends[op.append.Number]
+			op.append.Attempts = append(op.append.Attempts, &op.Request)
+		}
+		earlier.operations = append(earlier.operations, &op)
+	}
+	return earlier
+}
+
 // write writes everything, in the order of time.
 func (h *history) write(w io.Writer) error {
 	h.mu.Lock()

@@ -16,13 +16,26 @@ var clusterBugs = []string{
 	"condition-skips-uncommitted",
 }
 
-// huntRounds is how many rounds a planted bug may take.
+// powerBugs returns the planted bugs that only power cuts find.
+func powerBugs() (names []string) {
+	for _, bug := range mutants.All() {
+		if bug.Group == "power" {
+			names = append(names, bug.Name)
+		}
+	}
+	return names
+}
+
+// huntRounds is how many rounds, or runs of --power-cuts, a planted bug may take.
 const huntRounds = 6
 
 // hunt plants one bug after the other and returns true if one is not found.
 func (o *options) hunt(ctx context.Context) (missed bool, err error) {
 	if slices.Equal(o.bugs, []string{"all"}) {
 		o.bugs = clusterBugs
+		if o.powerCuts > 0 {
+			o.bugs = powerBugs()
+		}
 	}
 	for _, bug := range o.bugs {
 		if !mutants.Known(bug) {
@@ -34,12 +47,12 @@ func (o *options) hunt(ctx context.Context) (missed bool, err error) {
 		o.bug = bug
 		found := ""
 		for seed := uint64(1); seed <= huntRounds && found == "" && ctx.Err() == nil; seed++ {
-			r, err := o.hold(ctx, seed, o.round)
+			violations, err := o.huntRound(ctx, seed)
 			if err != nil {
 				return true, err
 			}
-			if len(r.violations) > 0 {
-				found = fmt.Sprintf("found in round %d: %.200s", seed, r.violations[0])
+			if len(violations) > 0 {
+				found = fmt.Sprintf("found in round %d: %.200s", seed, violations[0])
 			}
 		}
 		if found == "" {
@@ -48,4 +61,16 @@ func (o *options) hunt(ctx context.Context) (missed bool, err error) {
 		fmt.Fprintf(o.out, "%-24s %s (%s)\n", bug, found, time.Since(began).Round(time.Second))
 	}
 	return missed, ctx.Err()
+}
+
+// huntRound returns the violations of one round, or of one run of --power-cuts.
+func (o *options) huntRound(ctx context.Context, seed uint64) ([]string, error) {
+	if o.powerCuts > 0 {
+		return o.cutPower(ctx, seed)
+	}
+	r, err := o.hold(ctx, seed, o.round)
+	if err != nil {
+		return nil, err
+	}
+	return r.violations, nil
 }

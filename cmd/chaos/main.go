@@ -11,6 +11,7 @@
 //	chaos --slow-disk 5m             what syncs of 2 s on one node cost the clients of the others
 //	chaos --recovery 50              how long appends fail after a node or a link is lost
 //	chaos --bugs all                 show that planted bugs are found
+//	chaos --power-cuts 300           servers start on what power cuts would have left of their disks
 //
 // Five nodes have three replicas of each bucket, or five with --set replication.factor=5.
 //
@@ -23,6 +24,10 @@
 // Readers of all partitions, live and from 0, must get each cause before its effect and each transaction whole, and
 // the readings from 0 must agree. Cause and effect are two operations through one life of a node, or through any nodes
 // when the faults are over.
+//
+// With --power-cuts, strace records short rounds of one node and of three, with and without the journal and the event
+// loops. No event may be sent to a client before a majority has synced it, and servers that start on the disks of a
+// random moment must have all that clients were told until then.
 //
 // Its exit status is 0 if nothing was found, 1 if something was, and 2 if it could not be tried.
 package main
@@ -76,6 +81,9 @@ type options struct {
 	bugs     []string
 	bug      string // that is planted into the servers
 
+	powerCuts int
+	sizes     []int // of the clusters whose power is cut
+
 	out  io.Writer
 	mu   sync.Mutex
 	said map[string]bool
@@ -112,7 +120,7 @@ func parse(args []string, stdout io.Writer) (*options, error) {
 	f := pflag.NewFlagSet("chaos", pflag.ContinueOnError)
 	f.SortFlags = false
 	f.SetOutput(stdout)
-	f.IntVar(&o.nodes, "nodes", 3, "nodes of the cluster: 3 or 5")
+	f.IntVar(&o.nodes, "nodes", 3, "nodes of the cluster: 3 or 5; with --power-cuts also 1, and by default 1 and 3")
 	f.IntSliceVar(&o.scale, "scale", nil, "instead, numbers of nodes that each round goes through, such as 1,3,5,12,5")
 	f.IntVar(&o.zones, "zones", 0, "with --scale, zones of the nodes; each in turn is killed and cut off")
 	f.IntVar(&o.buckets, "buckets", 4, "buckets of the cluster; with --scale 32")
@@ -121,7 +129,7 @@ func parse(args []string, stdout io.Writer) (*options, error) {
 	f.DurationVar(&o.round, "round", 30*time.Second, "how long faults strike one cluster")
 	f.Uint64Var(&o.seed, "seed", 0, "hold one round, with this seed; 0: many rounds with new ones")
 	f.IntVar(&o.clients, "clients", 8, "clients that append and read; with --scale at least one for each node")
-	f.Float64Var(&o.rate, "rate", 100, "what all clients do in a second")
+	f.Float64Var(&o.rate, "rate", 100, "what all clients do in a second; with --power-cuts "+fmt.Sprint(powerRate))
 	f.StringSliceVar(&o.only, "faults", nil, "only these faults, or "+noFaults+": "+strings.Join(faultNames(), ", "))
 	f.StringSliceVar(&o.without, "without", nil, "all faults but these")
 	f.StringVar(&o.dir, "dir", "", "where to put clusters; by default a temporary folder")
@@ -132,21 +140,23 @@ func parse(args []string, stdout io.Writer) (*options, error) {
 	f.IntVar(&o.recovery, "recovery", 0, "instead, measure how long appends fail: so many times for each kind of loss")
 	f.DurationVar(&o.slowDisk, "slow-disk", 0,
 		"instead, compare appends beside a node with slow syncs and beside a stopped one for so long; needs strace")
-	f.StringSliceVar(&o.bugs, "bugs", nil,
-		"instead, plant these bugs of sim/mutants one by one, and want them found; all: those that need a real cluster")
+	f.IntVar(&o.powerCuts, "power-cuts", 0,
+		"instead, restart the servers on what so many power cuts would have left of their disks; needs strace")
+	f.StringSliceVar(&o.bugs, "bugs", nil, "instead, plant these bugs of sim/mutants one by one, and want them found; "+
+		"all: those that need a real cluster, or with --power-cuts those that need power cuts")
 	if err := f.Parse(args); err != nil {
 		return nil, err
 	}
 	if o.hours > 0 {
 		o.lasts = time.Duration(o.hours * float64(time.Hour))
 	}
-	if err := errors.Join(o.takeScale(f), o.takeZones(), o.takeSlowDisk()); err != nil {
+	if err := errors.Join(o.takeScale(f), o.takeZones(), o.takeSlowDisk(), o.takePowerCuts(f)); err != nil {
 		return nil, err
 	}
 	switch {
 	case f.NArg() > 0:
 		return nil, fmt.Errorf("unexpected argument %q", f.Arg(0))
-	case len(o.scale) == 0 && o.nodes != 3 && o.nodes != 5:
+	case len(o.scale) == 0 && o.nodes != 3 && o.nodes != 5 && (o.nodes != 1 || o.powerCuts == 0):
 		return nil, fmt.Errorf("--nodes must be 3 or 5, got %d", o.nodes)
 	case o.buckets < 1 || o.buckets > bucketsMax:
 		return nil, fmt.Errorf("--buckets must be 1 to %d, got %d", bucketsMax, o.buckets)
@@ -229,6 +239,11 @@ func (o *options) once(line string) {
 
 // run does what the command line asks for.
 func (o *options) run(ctx context.Context) (found bool, err error) {
+	if o.powerCuts > 0 {
+		if err := checkStrace(ctx); err != nil {
+			return false, fmt.Errorf("--power-cuts: %w", err)
+		}
+	}
 	if o.dir == "" {
 		if o.dir, err = os.MkdirTemp("", "sierradb-chaos-"); err != nil {
 			return false, err
@@ -254,6 +269,8 @@ func (o *options) run(ctx context.Context) (found bool, err error) {
 	switch {
 	case len(o.bugs) > 0:
 		return o.hunt(ctx)
+	case o.powerCuts > 0:
+		return o.runPowerCuts(ctx)
 	case o.recovery > 0:
 		return o.measure(ctx)
 	case o.slowDisk > 0:

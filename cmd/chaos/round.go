@@ -52,20 +52,26 @@ type round struct {
 	violations []string
 }
 
-// newRound starts a cluster in a new folder below dir.
-func newRound(ctx context.Context, o *options, seed uint64, dir string) (*round, error) {
+// prepareRound returns a round that has no cluster yet.
+func prepareRound(ctx context.Context, o *options, seed uint64, dir string) *round {
 	partitions := o.partitions()
 	r := &round{options: o, ctx: ctx, seed: seed, dir: dir, history: newHistory(partitions), struck: make(map[string]int)}
 	r.rand = rand.New(rand.NewPCG(seed, 0))
-	if err := os.MkdirAll(dir, 0o700); err != nil {
-		return nil, err
-	}
 	r.keys = keysFor(partitions, r.rand)
 	for _, key := range r.keys {
 		for _, name := range streamNames {
 			r.streams = append(r.streams, event.StreamKey{Key: key, ID: name})
 		}
 	}
+	return r
+}
+
+// newRound starts a cluster in a new folder below dir.
+func newRound(ctx context.Context, o *options, seed uint64, dir string) (*round, error) {
+	if err := os.MkdirAll(dir, 0o700); err != nil {
+		return nil, err
+	}
+	r := prepareRound(ctx, o, seed, dir)
 	settings := []string{fmt.Sprintf("segment.size_bytes=%d", 64<<10<<r.rand.IntN(5))}
 	if len(o.scale) == 0 { // a short one would hide how long clients have to wait
 		settings = append(settings, fmt.Sprintf("append.timeout_ms=%d", 500<<r.rand.IntN(5)))

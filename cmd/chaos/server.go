@@ -31,6 +31,8 @@ type server struct {
 	command []string
 	env     []string
 	log     string // file with the output of all its lives
+	temp    string // its folder for temporary files
+	broken  bool   // a sync of this life has failed, so it needs a restart; belongs to the goroutine of the faults
 
 	member atomic.Bool  // it has joined, and clients have not been sent away
 	use    sync.RWMutex // each client holds it while it waits for the server
@@ -40,10 +42,12 @@ type server struct {
 	life   *process.Process // the present or last one; nil before the first
 	ending bool             // it was told to end
 	before int64            // size of the log when that life began
+	tracer *process.Process // changes its syncs; nil if none does
 }
 
 // start begins a new life. It does not wait until the node is ready.
 func (s *server) start() error {
+	s.broken = false
 	before := s.logSize()
 	cmd := exec.Command(s.command[0], s.command[1:]...)
 	cmd.Env = s.env
@@ -79,6 +83,7 @@ func (s *server) signal(sig os.Signal) {
 // kill ends the process without warning.
 func (s *server) kill() {
 	s.signal(syscall.SIGKILL)
+	s.release() // a thread that strace holds can't end
 	s.await(stopMax)
 }
 

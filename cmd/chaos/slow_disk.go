@@ -4,10 +4,8 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"os/exec"
 	"path/filepath"
 	"slices"
-	"strconv"
 	"sync"
 	"time"
 
@@ -65,11 +63,11 @@ func (o *options) measureSlowDisk(ctx context.Context) (missed bool, err error) 
 			return false, err
 		}
 	}
-	tracer, err := delaySyncs(slow.cluster.servers[last], filepath.Join(slow.dir, "strace.log"))
-	if err != nil {
-		return false, err
+	delayed := slow.cluster.servers[last]
+	if err := delayed.tamper(ctx, fmt.Sprint("delay_enter=", slowSync.Microseconds())); err != nil {
+		return false, fmt.Errorf("--slow-disk needs strace: %w", err)
 	}
-	defer tracer.Kill()
+	tracer := delayed.tracer
 	if err := stopped.cluster.servers[last].stop(); err != nil {
 		return false, err
 	}
@@ -88,7 +86,7 @@ func (o *options) measureSlowDisk(ctx context.Context) (missed bool, err error) 
 	if err == nil {
 		o.compare(slow, stopped)
 	}
-	tracer.Kill()
+	delayed.release()
 	for _, t := range trials {
 		if err := t.cluster.died(); err != nil {
 			t.violate("%v", err)
@@ -96,17 +94,6 @@ func (o *options) measureSlowDisk(ctx context.Context) (missed bool, err error) 
 		t.end()
 	}
 	return len(slow.violations)+len(stopped.violations) > 0, errors.Join(slow.report(o.out), stopped.report(o.out))
-}
-
-// delaySyncs makes each sync of a running server wait, until the process that it returns has ended.
-func delaySyncs(s *server, log string) (*process.Process, error) {
-	tracer, err := process.Start(exec.Command("strace", "-f", "-qq", "-o", "/dev/null",
-		"-p", strconv.Itoa(s.life.Cmd.Process.Pid), "-e", "trace=fdatasync,fsync",
-		"-e", fmt.Sprint("inject=fdatasync,fsync:delay_enter=", slowSync.Microseconds())), log)
-	if err != nil {
-		return nil, fmt.Errorf("--slow-disk needs strace: %w", err)
-	}
-	return tracer, nil
 }
 
 // awaitLeading waits until all buckets have leaders, and a node is among them or is not. It appends meanwhile, since a

@@ -3,6 +3,7 @@ package main
 import (
 	"fmt"
 	"io"
+	"slices"
 	"sort"
 	"sync"
 	"time"
@@ -84,7 +85,10 @@ func huntOrder(first, last uint64) (next func() (uint64, bool)) {
 	}
 }
 
-// huntAll looks for each planted bug from several first seeds.
+// unsimulated are the groups of planted bugs in code that the simulator does not run.
+var unsimulated = []string{"formation", "loops", "power"}
+
+// huntAll looks for each other planted bug from several first seeds.
 func huntAll(f *flags, stdout, stderr io.Writer) int {
 	budget := f.to - f.from + 1
 	fmt.Fprintf(stdout, "seeds until found, from %d starts, at most %d seeds each (-: not found)\n", f.starts, budget)
@@ -92,6 +96,9 @@ func huntAll(f *flags, stdout, stderr io.Writer) int {
 		"planted bug", "group", "median", "worst", "each start", "first found as")
 	status := exitClean
 	for _, a := range mutants.All() {
+		if slices.Contains(unsimulated, a.Group) {
+			continue
+		}
 		counts, as, err := huntFrom(a.Name, f, budget, stderr)
 		if err != nil {
 			fmt.Fprintln(stderr, "simrun:", err)
