@@ -60,7 +60,7 @@ mutants: simrun-mutants ## show that the simulator finds the planted bug MUTANT 
 fuzz: ## fuzz each target of PKG for FUZZTIME
 	@GO=$(GO) FUZZTIME=$(FUZZTIME) JOBS=$(JOBS) .ci/fuzz $(PKG)
 
-bench: ## measure the server and rewrite the tables of performance.md and README.md (ROWS; needs 25 GB)
+bench: ## measure the server and rewrite the tables of performance.md and README.md (ROWS; needs 35 GB)
 	mkdir -p bin && src=$$(mktemp -d) && git archive $(RELEASED) | tar x -C $$src && \
 		$(GO) build -C $$src -o $(CURDIR)/bin/sierradb-$(RELEASED) ./cmd/sierradb && rm -r $$src
 	$(if $(single),$(GO) run ./cmd/bench --out docs/reference/performance.md $(addprefix --rows ,$(single)) \

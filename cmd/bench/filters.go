@@ -24,9 +24,13 @@ const (
 	commonNames = 9
 	// filterSizeUnit is what the number of events must be a multiple of.
 	filterSizeUnit = matchCount * searchCount
-	// loadBatch is how many events a transaction has while the store is filled.
+	// loadBatch is how many events in a row have the same partition key.
 	loadBatch = 100
 )
+
+// transactionSizes are the events in a transaction, with a store for each. They divide loadBatch. A read checks the
+// whole transaction of each event that it returns.
+var transactionSizes = []int{1, loadBatch}
 
 // A haystack is the contents of a store with so many events. Its methods and its SQL describe the same events.
 type haystack int
@@ -79,25 +83,25 @@ INSERT INTO event_tags SELECT %[7]s, i FROM generate_series(0::bigint, %[9]d) AS
 
 func (h haystack) database() string { return fmt.Sprint("events", int(h)) }
 
-// store appends the events to SierraDB.
-func (h haystack) store(ctx context.Context, s *server) error {
+// store appends the events to SierraDB, in transactions of a size.
+func (h haystack) store(ctx context.Context, s *server, size int) error {
 	c, err := greet(s.addr)
 	if err != nil {
 		return err
 	}
 	defer c.Close()
-	const depth = filterSizeUnit / loadBatch
+	depth := min(filterSizeUnit/size, 1000) // a node takes 1,024 commands before its replies are read
 	payload := string(newPayload(0))
 	for first := 0; first < int(h) && ctx.Err() == nil; {
 		for range depth {
 			key := fmt.Sprintf("{%d}", first/loadBatch%h.keys())
 			words := []string{"ETAPPEND", key}
-			for i := range loadBatch {
-				words = append(words, "order-"+key+"-"+strconv.Itoa(i), h.name(first+i), "TAG", h.tag(first+i))
+			for i := first; i < first+size; i++ {
+				words = append(words, "order-"+key+"-"+strconv.Itoa(i%loadBatch), h.name(i), "TAG", h.tag(i))
 				words = append(words, "PAYLOAD", payload)
 			}
 			c.Add(words...)
-			first += loadBatch
+			first += size
 		}
 		err := c.Flush()
 		for i := 0; i < depth && err == nil; i++ {
@@ -180,21 +184,29 @@ func (b *bench) filters(ctx context.Context, where string) (_ string, err error)
 			return "", err
 		}
 	}
-	servers := make([]*server, len(b.filterSizes))
-	for i, size := range b.filterSizes {
-		fmt.Fprintf(b.stderr, "%s: storing %s events\n", filterRows, thousands(float64(size)))
-		dir := filepath.Join(b.dir, fmt.Sprint(filterRows, i))
-		if servers[i], err = startSierra(ctx, b.binary, dir, b.settings); err != nil {
+	for i := 0; pg != nil && i < len(b.filterSizes); i++ {
+		h := haystack(b.filterSizes[i])
+		if err := pg.create(ctx, h.database(), h.sql()); err != nil {
 			return "", err
 		}
-		defer func() { err = errors.Join(err, servers[i].discard()) }()
-		if err = haystack(size).store(ctx, servers[i]); err == nil && pg != nil {
-			err = pg.create(ctx, haystack(size).database(), haystack(size).sql())
+	}
+	var servers []*server // for each size of transactions, one of each size of the store
+	for _, transaction := range transactionSizes {
+		for _, size := range b.filterSizes {
+			fmt.Fprintf(b.stderr, "%s: storing %s events, %d in a transaction\n", filterRows, thousands(float64(size)),
+				transaction)
+			var s *server
+			s, err = startSierra(ctx, b.binary, filepath.Join(b.dir, fmt.Sprint(filterRows, len(servers))), b.settings)
+			if err != nil {
+				return "", err
+			}
+			defer func() { err = errors.Join(err, s.discard()) }()
+			servers = append(servers, s)
+			if err := haystack(size).store(ctx, s, transaction); err != nil {
+				return "", err
+			}
+			s.awaitIdle(ctx)
 		}
-		if err != nil {
-			return "", err
-		}
-		servers[i].awaitIdle(ctx)
 	}
 	var text strings.Builder
 	fmt.Fprintf(&text, "`%s` on %s.\n\nMilliseconds to read %d events on one connection, p50 / p99:\n\n| events |",
@@ -224,7 +236,7 @@ func (b *bench) searchRows(
 		}
 		cells = append(cells, cell)
 	}
-	for i := 0; pg != nil && i < len(servers); i++ {
+	for i := 0; pg != nil && i < len(b.filterSizes); i++ {
 		cell, err := q.inPostgres(ctx, pg, haystack(b.filterSizes[i]), l)
 		if err != nil {
 			return err
@@ -235,8 +247,12 @@ func (b *bench) searchRows(
 	if err != nil {
 		return err
 	}
-	for i, row := range slices.Collect(slices.Chunk(all, len(servers))) {
-		fmt.Fprintf(text, "| %s, by %s |", []string{"SierraDB", "PostgreSQL"}[i], q.label)
+	for i, row := range slices.Collect(slices.Chunk(all, len(b.filterSizes))) {
+		if i < len(transactionSizes) {
+			fmt.Fprintf(text, "| SierraDB, by %s, %d in a transaction |", q.label, transactionSizes[i])
+		} else {
+			fmt.Fprintf(text, "| PostgreSQL, by %s |", q.label)
+		}
 		for _, cell := range row {
 			fmt.Fprintf(text, " %.2f / %.2f |", cell.millis(0.5), cell.millis(0.99))
 		}

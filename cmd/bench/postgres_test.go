@@ -46,7 +46,8 @@ func TestRun_BesidePostgres(t *testing.T) {
 		t.Fatalf("status %d:\n%s", status, stderr)
 	}
 	want := []string{
-		"| SierraDB, by name |", "| SierraDB, by tag |", "| SierraDB, conditional |", "| now / before |",
+		"| SierraDB, by name, 1 in a transaction |", "| SierraDB, by tag, 100 in a transaction |",
+		"| SierraDB, conditional |", "| now / before |",
 		"| SierraDB, older release |", "| Go, `Pages` | 32 |", "| at most 12 |",
 		"| the second, after 64 small events |",
 	}
