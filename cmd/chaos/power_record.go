@@ -101,7 +101,13 @@ func (o *options) record(
 	if drift := now.Round(0).Sub(start.Round(0)) - now.Sub(start); drift.Abs() > 100*time.Microsecond {
 		return nil, errClockSet
 	}
-	return rec, rec.read()
+	if err := rec.read(); err != nil {
+		return nil, err
+	}
+	if len(rec.shown) == 0 && !repeated && rec.syncHasFailed() {
+		return nil, errStartFailed
+	}
+	return rec, nil
 }
 
 // newMemoryDir makes the folder for the data directories of a recording. The servers restart below dir, which must be

@@ -21,6 +21,8 @@ const (
 	attachMax = 20 * time.Second
 	// hangNoticed is after how long other nodes serve the clients of a node whose syncs hang.
 	hangNoticed = 3 * time.Second
+	// serviceMax is how long new appends are tried through that node afterwards.
+	serviceMax = 20 * time.Second
 )
 
 // errNoPtrace is the remedy if strace is there and does not work.
@@ -128,6 +130,11 @@ func hangSyncs(r *round, node int) ([]int, error) {
 		return nil, err
 	}
 	rest(r.ctx, hangNoticed) // by now a sync of each bucket hangs
-	_, err := r.awaitAppends(r.ctx, time.Now(), []int{node})
-	return nil, err
+	// The node counts that time in ticks, which strace stretches, and an append that comes too early may time out.
+	for end := time.Now().Add(serviceMax); ; {
+		_, err := r.awaitAppends(r.ctx, time.Now(), []int{node})
+		if err == nil || r.ctx.Err() != nil || time.Now().After(end) {
+			return nil, err
+		}
+	}
 }
