@@ -257,8 +257,8 @@ func (n *Node) replicaOptions(id event.BucketID) replica.Options {
 		QueueBytes: n.o.QueueBytes, Timeout: actor.Instant(n.o.Timeout), Names: n.store.Names(),
 		Journal: n.store.Journal(), FeedBytes: n.o.bucketShare(shares.Feeds, shares.FeedBytesMin),
 		CompactionAfter: actor.Instant(n.o.SweepAfter), KeepEvery: actor.Instant(n.o.KeepEvery), KeepPaused: n.o.KeepPaused,
-		ScrubEvery: actor.Instant(max(n.o.ScrubEvery, 0)),
-		ClockJump:  actor.Instant(n.o.ClockJump), Clocks: &n.clocks, DeletionMemory: n.store.DeletionMemory(),
+		ScrubEvery: actor.Instant(max(n.o.ScrubEvery, 0)), LeaderTimeout: actor.Instant(n.o.LeaderTimeout),
+		ClockJump: actor.Instant(n.o.ClockJump), Clocks: &n.clocks, DeletionMemory: n.store.DeletionMemory(),
 		Members: n.store.Members(), RestoredAt: n.store.RestoredAt(), Nodes: n.nodes(),
 		Node: uint32(n.store.Node()), Life: n.store.Life(), Map: n.maps.Get(), FilesOf: n.dialFiles,
 		Archived: n.o.Archive != nil}

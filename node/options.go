@@ -13,6 +13,7 @@ import (
 	"sierradb/core/journal"
 	"sierradb/core/placement"
 	"sierradb/internal/shares"
+	"sierradb/node/replica"
 )
 
 // Options are the settings of a node. The zero value of each field means its
@@ -37,6 +38,8 @@ type Options struct {
 	Factor int // replication.factor: 1, 3 or 5 replicas of each bucket in a new cluster; 3
 	// RepairAfter is replication.repair_after_ms: after so long a silence, the replicas of a node are made anew; 10 min.
 	RepairAfter time.Duration
+	// LeaderTimeout is replication.leader_timeout_ms: a leader that is silent for so long is replaced; 400 ms.
+	LeaderTimeout time.Duration
 	// Zone is node.zone: the replicas of each bucket are spread over the zones once all nodes have one.
 	Zone string
 	// ClientAddress is where clients connect, for the other nodes to tell.
@@ -112,6 +115,7 @@ const (
 	DefaultQueueBytes      = 64 << 20
 	DefaultTimeout         = 10 * time.Second
 	DefaultRepairAfter     = 10 * time.Minute
+	DefaultLeaderTimeout   = time.Duration(replica.DefaultLeaderTimeout)
 	DefaultCompactionAfter = 7 * 24 * time.Hour
 	DefaultCompactionRate  = 48 << 20
 	DefaultTransferRate    = 400 << 20
@@ -127,6 +131,9 @@ const (
 	QueueBytesMax  = 512 << 20
 	RepairAfterMin = 5 * time.Second
 	ClockJumpMin   = time.Minute
+
+	LeaderTimeoutMin = time.Duration(replica.LeaderTimeoutMin)
+	LeaderTimeoutMax = time.Duration(replica.LeaderTimeoutMax)
 
 	ArchiveIntervalMin = 100 * time.Millisecond
 	ArchiveIntervalMax = time.Hour
@@ -153,6 +160,7 @@ func (o Options) withDefaults() Options {
 	o.JournalSize, o.ClockJump = cmp.Or(o.JournalSize, DefaultJournalSize), cmp.Or(o.ClockJump, DefaultClockJump)
 	o.SweepAfter, o.KeepEvery = cmp.Or(o.SweepAfter, DefaultCompactionAfter), cmp.Or(o.KeepEvery, DefaultKeepEvery)
 	o.SweepRate, o.TransferRate = cmp.Or(o.SweepRate, DefaultCompactionRate), cmp.Or(o.TransferRate, DefaultTransferRate)
+	o.LeaderTimeout = cmp.Or(o.LeaderTimeout, DefaultLeaderTimeout)
 	o.ScrubEvery = cmp.Or(o.ScrubEvery, DefaultScrubEvery)
 	o.ArchiveInterval = cmp.Or(o.ArchiveInterval, DefaultArchiveInterval)
 	o.ArchiveUndo = cmp.Or(o.ArchiveUndo, DefaultArchiveUndo)
@@ -188,6 +196,9 @@ func (o Options) Check() error {
 	case o.RepairAfter < RepairAfterMin:
 		return fmt.Errorf("%w: replication.repair_after_ms must be at least %d",
 			event.ErrInvalid, RepairAfterMin.Milliseconds())
+	case o.LeaderTimeout < LeaderTimeoutMin || o.LeaderTimeout > LeaderTimeoutMax:
+		return fmt.Errorf("%w: replication.leader_timeout_ms must be %d to %d, got %s",
+			event.ErrInvalid, LeaderTimeoutMin.Milliseconds(), LeaderTimeoutMax.Milliseconds(), o.LeaderTimeout)
 	case !placement.IsZone(o.Zone):
 		return fmt.Errorf("%w: node.zone must be up to %d letters, digits and ._-, got %q",
 			event.ErrInvalid, placement.ZoneMax, o.Zone)

@@ -22,6 +22,7 @@ import (
 type setting struct {
 	nodes, founders, replicas int
 	timeout                   actor.Instant // of appends; 0: 10 s
+	noCopies                  bool          // no message arrives twice
 }
 
 // stage is a world in which only the scene acts.
@@ -39,6 +40,10 @@ func newStage(t *testing.T, seed uint64, s setting) *stage {
 	k.Requests, k.Retries, k.NeverReads, k.LinkDropOneIn, k.LinkLateOneIn, k.LinkInOrder = 0, 0, false, 0, 0, true
 	k.QueueBytes, k.Inflight, k.InflightBytes, k.OutputMax, k.MemoryBudget = 64<<20, 1024, 8<<20, 1<<20, 0
 	k.Depth = 16
+	k.LeaderTimeout = 0
+	if s.noCopies {
+		k.LinkCopyOneIn = 0
+	}
 	k.Zones, k.HollowReserve = "", false
 	if s.replicas > 0 {
 		k.Founders, k.RepairAfter = s.founders, 6*actor.Second

@@ -26,6 +26,7 @@ type Options struct {
 
 	FeedBytes int64 // memory of the feed beyond its subscribers themselves; 0: the most that is of use
 
+	LeaderTimeout   actor.Instant // after which a follower suspects a silent leader; 0: DefaultLeaderTimeout
 	CompactionAfter actor.Instant // how long deleted content may stay in the files
 	ScrubEvery      actor.Instant // from one round of the scrub to the next; 0: only a start brings a round
 	KeepEvery       actor.Instant // how often retention policies are applied

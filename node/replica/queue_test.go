@@ -14,7 +14,7 @@ func TestRequests_CutOff(t *testing.T) {
 	c.elect(0)
 	c.cut[1][0], c.cut[1][2], c.cut[0][1], c.cut[2][1] = true, true, true, true
 	c.append(1, "sent", event.Expected{}, false)
-	for range 3 * electTicks { // it asks for votes, and hears of no leader
+	for range 2 * electTicks { // it asks for votes, and hears of no leader
 		c.tick(1, 1)
 	}
 	if c.nodes[1].replica.leader != 0 {

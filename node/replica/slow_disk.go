@@ -17,6 +17,9 @@ const (
 	// slowBelievedTicks is how long a leader believes that a follower is slow. The follower may say nothing for seconds,
 	// while it waits for the sync of its vote.
 	slowBelievedTicks = 100
+	// lateVoteTicks is after how many ticks of a sync a voter tells its candidate to wait, and how long the candidate
+	// believes that.
+	lateVoteTicks = 5
 	// offersMax is how often the pause between optional hand-overs doubles.
 	offersMax = 5
 )
@@ -34,14 +37,37 @@ func (r *Replica) tickSlow() {
 
 func (r *Replica) isSlow() bool { return r.ticks < r.leadership.slowUntil }
 
-// declineAsSlow tells the leader on a node that this replica is slow. An older release takes that for any other
-// refusal to lead.
+// announceSlowVote tells a candidate that this replica's vote for it waits for a slow disk. The candidate would
+// otherwise begin the next election before the vote arrives, and need another one.
+func (r *Replica) announceSlowVote(env *actor.Env) {
+	d := &r.disk
+	isLate := d.barrierInFlight && d.syncTicks >= lateVoteTicks
+	isHopeless := d.full || d.barrierInFlight && d.syncTicks >= 2*hangTicks // a vote has two syncs
+	if !r.isSlow() && !isLate || isHopeless {
+		return
+	}
+	st := r.raft.BasicStatus()
+	isUnsaved := st.GetTerm() != d.saved.Term || st.GetVote() != d.saved.Vote
+	if node, ok := r.group.nodeOf(st.GetVote()); ok && isUnsaved && st.Lead == 0 && st.GetVote() != r.group.self {
+		r.declineAsSlow(env, node)
+	}
+}
+
+// awaitsSlowVote says whether this candidate has just heard that a slow disk is saving a vote for it.
+func (r *Replica) awaitsSlowVote() bool { return r.ticks < r.leadership.slowVote }
+
+// declineAsSlow tells the leader or candidate on a node that this replica is slow. An older release takes that for any
+// other refusal to lead.
 func (r *Replica) declineAsSlow(env *actor.Env, node uint32) {
 	env.Send(actor.Send{Node: node, To: env.Self, Body: []byte{wire.KindDeclined, wire.OnlySlow}, Basic: 1})
 }
 
 // stepSlow takes the word of the replica on a node that it is slow.
-func (r *Replica) stepSlow(node uint32) {
+func (r *Replica) stepSlow(env *actor.Env, node uint32) {
+	if r.leadership.candidate {
+		env.Hooks.Sometimes("replica: a candidate waits for a slow vote")
+		r.leadership.slowVote = r.ticks + lateVoteTicks
+	}
 	if !r.isLeader {
 		return
 	}

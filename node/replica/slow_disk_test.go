@@ -6,6 +6,8 @@ import (
 	"strings"
 	"testing"
 
+	pb "go.etcd.io/raft/v3/raftpb"
+
 	"sierradb/core/actor"
 	"sierradb/core/event"
 	"sierradb/node/wire"
@@ -128,5 +130,43 @@ func TestSlowDisk_OffersBecomeRarer(t *testing.T) {
 	}
 	if want := []int{1, 2, 4, 8, 16}; !slices.Equal(offeredAt, want) {
 		t.Errorf("the leadership is offered at the looks %v, want %v", offeredAt, want)
+	}
+}
+
+// The only candidate needs a vote that takes four seconds to save. Its first election must not end before that.
+func TestSlowDisk_CandidateWaitsForTheVote(t *testing.T) {
+	for _, knownAsSlow := range []bool{false, true} {
+		c := newTestCluster(t)
+		c.elect(0)
+		candidate, voter := c.nodes[1].replica, c.nodes[2].replica
+		if knownAsSlow {
+			voter.leadership.slowUntil = slowRestTicks
+		}
+		c.do(step{do: isolate, a: 0})
+		c.turn(2, actor.Event{Kind: actor.PeerLost, Token: 0})
+		c.do(step{do: campaign, a: 1})
+		c.do(step{do: deliver, a: 1, b: 2})
+		c.do(step{do: deliver, a: 2, b: 1})
+		voter.disk.beginBarrier() // the vote waits behind this sync
+		voter.disk.syncing = []*pb.Message{{}}
+		term := candidate.term
+		for range 40 {
+			for _, link := range [][2]int{{1, 2}, {2, 1}} {
+				for len(c.links[link[0]][link[1]]) > 0 {
+					c.do(step{do: deliver, a: link[0], b: link[1]})
+				}
+			}
+			if knownAsSlow {
+				c.turn(1, actor.Event{Kind: actor.Tick, Token: campaignToken})
+			}
+			c.tick(2, 1)
+			c.tick(1, 1)
+		}
+		c.turn(2, actor.Event{Kind: actor.BarrierDone, Token: voter.disk.token})
+		c.settle(-1)
+		if !candidate.isLeader || candidate.term != term {
+			t.Errorf("known as slow %t: the candidate of term %d is in term %d, and leads: %t",
+				knownAsSlow, term, candidate.term, candidate.isLeader)
+		}
 	}
 }

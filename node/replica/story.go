@@ -30,6 +30,7 @@ const (
 	whyUnreachable = "the connection to node %d broke"
 	whyHalted      = "node %d can write no more"
 	whySilent      = "no word from node %d"
+	whyTimedOut    = "node %d missed its heartbeats"
 	whyNoMajority  = "node %d reached no majority"
 	whyUnanswered  = "node %d answered no requests"
 	whyUnheard     = "node %d and another one could not hear each other"

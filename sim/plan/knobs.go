@@ -57,6 +57,7 @@ type Knobs struct {
 	Founders      int           // with Copies: so many nodes found the cluster, and the others join
 	Spares        int           // with Copies: so many of the Nodes join only when the plan says so
 	RepairAfter   actor.Instant // with Copies: after so long a silence the replicas of a node are made anew
+	LeaderTimeout actor.Instant // after so long a silence a follower suspects its leader; 0: the default
 	Zones         string        // with Copies: a letter for each machine, which is its zone; "": there are none
 	ZonesLate     bool          // the founders have no zone before their first restart
 	LinkDelayMax  actor.Instant // usual delay of a message between nodes

@@ -90,6 +90,8 @@ func draw(seed uint64, shares []Share, nodes, replicas int) *Plan {
 	cluster := actor.NewRand(actor.Mix(seed) + 0xc1)
 	if nodes > 1 {
 		drawCluster(cluster, &p.Knobs, nodes, p.Mode == "calm")
+		p.Knobs.LeaderTimeout = choose(actor.NewRand(actor.Mix(seed)+0x1ead),
+			0, 0, 0, 300*actor.Millisecond, 700*actor.Millisecond, 1300*actor.Millisecond)
 	}
 	if replicas > 0 {
 		p.Knobs.drawSpread(cluster, replicas)

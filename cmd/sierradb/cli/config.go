@@ -70,6 +70,7 @@ type config struct {
 	}
 	Replication struct {
 		Factor        int
+		LeaderTimeout time.Duration
 		RepairAfter   time.Duration
 		TransferRate  int64
 		BufferSize    int
@@ -381,6 +382,7 @@ func (c *config) nodeOptions() node.Options {
 	return node.Options{
 		Commands:      c.Commands,
 		Factor:        factor,
+		LeaderTimeout: c.Replication.LeaderTimeout,
 		RepairAfter:   c.Replication.RepairAfter,
 		TransferRate:  c.Replication.TransferRate,
 		SweepAfter:    max(time.Duration(c.Compaction.Days*float64(24*time.Hour)), time.Nanosecond), // 0 is the default there

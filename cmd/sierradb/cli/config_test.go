@@ -106,7 +106,7 @@ func TestDefaults(t *testing.T) {
 		Buckets: node.DefaultBuckets, Partitions: node.DefaultPartitions, Nodes: 1,
 		QueueBytes: node.DefaultQueueBytes, Timeout: node.DefaultTimeout, RepairAfter: node.DefaultRepairAfter,
 		TransferRate: node.DefaultTransferRate, SweepRate: node.DefaultCompactionRate,
-		ScrubEvery: node.DefaultScrubEvery,
+		ScrubEvery: node.DefaultScrubEvery, LeaderTimeout: node.DefaultLeaderTimeout,
 		SweepAfter: node.DefaultCompactionAfter, JournalSize: node.DefaultJournalSize, ClockJump: node.DefaultClockJump,
 		ArchiveInterval: node.DefaultArchiveInterval, ArchiveUndo: node.DefaultArchiveUndo,
 		Session: commands.Options{

@@ -223,6 +223,11 @@ var keys = []key{
 			"nothing and stays available as long as a quorum of its replicas is reachable. ECLUSTER FACTOR changes the " +
 			"factor later.",
 		field: func(c *config) any { return &c.Replication.Factor }},
+	{name: "replication.leader_timeout_ms", kind: millis, def: "400", min: 200, max: 1300,
+		about: "When a majority has heard nothing from the leader of a bucket for this long, it elects another one. The " +
+			"time is rounded up to 100 ms, and need not cover the round trip between the nodes. Raise it if healthy " +
+			"nodes often stall for longer. Use the same value on all nodes.",
+		field: func(c *config) any { return &c.Replication.LeaderTimeout }},
 	{name: "replication.repair_after_ms", kind: millis, def: "600000", min: 5000, max: 365 * 86_400_000,
 		about: "When a node has been unreachable for this long, its replicas are rebuilt on other nodes. Use the same " +
 			"value on all nodes.",

@@ -252,6 +252,7 @@ func (m *Machine) options() node.Options {
 		o.ArchiveInterval, o.ArchiveUndo = time.Duration(k.ArchiveInterval), time.Duration(k.ArchiveUndo)
 	}
 	o.ScrubEvery = time.Duration(k.ScrubEvery)
+	o.LeaderTimeout = time.Duration(k.LeaderTimeout)
 	o.Factor = m.Factor
 	o.Zone = m.zone
 	o.PlainSegments = m.PlainSegments()
