@@ -81,6 +81,7 @@ type cluster struct {
 	clients  [nodeCount]testClient
 	ops      []*operation
 	steps    int
+	sent     int      // messages between the nodes
 	known    uint64   // events of the log that somebody has seen
 	log      []string // payloads in the order of the log, as applied first
 	streams  []string // their streams
@@ -212,6 +213,7 @@ func (c *cluster) turn(i int, events ...actor.Event) {
 			n.durable.state.Term, n.durable.state.Vote, n.durable.state.Amnesia = st.Term, st.Vote, st.Amnesia // synced at once
 		}
 		n.durable.state.Commit = max(n.durable.state.Commit, n.log.synced)
+		c.sent += len(out.Sends)
 		for _, s := range out.Sends {
 			if !c.cut[i][s.Node] {
 				if c.limits.later {

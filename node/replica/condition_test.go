@@ -51,6 +51,7 @@ func TestCondition_SearchesShareATurn(t *testing.T) {
 		appends = append(appends, claimOf(strconv.Itoa(i), 1))
 	}
 	n.offer(appends...)
+	n.replica.disk.syncTicks = 1 // the sync is late, so the appends don't wait for its end
 	for left := 2 * each; left > 0; left -= each {
 		if len(n.replica.queue) != left || !n.replica.resumePending {
 			t.Fatalf("%d appends wait, expected %d; another turn follows: %t",

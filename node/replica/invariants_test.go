@@ -41,6 +41,7 @@ func (r *Replica) broken() string {
 		"messages are being synced if a barrier is in flight": d.barrierInFlight == (len(d.syncing) > 0),
 		"forwarded appends are counted":                       open == r.forwarded.left && r.forwarded.term <= r.term,
 		"queuedBytes is the sum of all sizes":                 held == r.queuedBytes,
+		"all messages are sent":                               len(r.outgoing.unsent) == 0,
 		"the batch is empty":                                  len(r.batch.forSuccessor) == 0,
 	} {
 		if !holds {

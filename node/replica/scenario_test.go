@@ -25,8 +25,8 @@ var scenarios = []struct {
 		[]step{{elect, 2, 0, 0}, {appends, 0, 1, 0}, {isolate, 2, 0, 0}, {elect, 1, 0, 0}, {reads, 2, 1, 0}}},
 	{"read-context-reused", "the answer to a read of an earlier life arrives", "stale read",
 		[]step{
-			{elect, 0, 0, 0}, {reads, 1, 0, 0}, {appends, 2, 0, 0}, {deliver, 1, 0, 0}, {settle, 1, 0, 0},
-			{powerOff, 1, 0, 0}, {reads, 1, 0, 0},
+			{elect, 0, 0, 0}, {reads, 1, 0, 0}, {appends, 2, 0, 0}, {tick, 0, 0, 0}, {deliver, 1, 0, 0},
+			{settle, 1, 0, 0}, {powerOff, 1, 0, 0}, {reads, 1, 0, 0},
 		}},
 	{"deposed-refuses", "a deposed leader hears late that an entry is stored, on which a refusal rests", "false refusal",
 		[]step{
@@ -76,8 +76,8 @@ var scenarios = []struct {
 		"order",
 		[]step{
 			{elect, 0, 0, 0}, {settleAll, 0, 0, 0}, {appends, 0, 0, 1}, {dropAll, 0, 1, 0}, {dropAll, 0, 2, 0},
-			{appends, 0, 0, 12}, {deliver, 0, 1, 0}, {deliver, 1, 0, 0}, {isolate, 0, 0, 0}, {elect, 1, 0, 0},
-			{appends, 1, 0, 0}, {settleAll, 0, 0, 0},
+			{synced, 0, 0, 0}, {appends, 0, 0, 12}, {deliver, 0, 1, 0}, {deliver, 1, 0, 0}, {isolate, 0, 0, 0},
+			{elect, 1, 0, 0}, {appends, 1, 0, 0}, {settleAll, 0, 0, 0},
 		}},
 	{"amnesia-times-out", "one of two that have an entry forgets it, and the third asks for its vote for a minute",
 		"fork",

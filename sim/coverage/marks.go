@@ -333,6 +333,7 @@ var sites = []Site{
 	{"replica/join-when-level", "a learner gets no vote while it lacks any entry"},
 	{"replica/move-when-level", "the preferred replica is not given the leadership while it lacks any entry"},
 	{"replica/postpone-apply", "even a short apply gets a turn of its own"},
+	{"replica/propose-during-sync", "a leader proposes appends although its own sync is in flight"},
 	{"replica/resend", "appends are forwarded again although the leader was not silent"},
 	{"replica/short-search", "a search for a condition or for the last events may take only three lookups"},
 	{"replica/short-turn", "the appends behind one with a condition wait for the next turn of the replica"},
