@@ -91,7 +91,6 @@ type Coordinator struct {
 }
 
 const (
-	tickEvery = 100 * actor.Millisecond
 	tickToken = 1
 	// leaderlessMax is how long asks wait for a leader that nobody knows, as appends do.
 	leaderlessMax = 3 * replica.RoundTripMax
@@ -206,7 +205,7 @@ func (c *Coordinator) Flush(env *actor.Env) {
 		return
 	}
 	c.timed = true
-	env.After(tickEvery, tickToken)
+	env.After(replica.UntilTick(env.Now), tickToken)
 	if !c.known {
 		c.survey(env)
 	}

@@ -17,6 +17,9 @@ import (
 	"sierradb/vfs"
 )
 
+// tickEvery is the period of the coordinator's timer.
+const tickEvery = 100 * actor.Millisecond
+
 // rig is a node with one bucket, whose only partition has three events of one stream, and a group. Its actors take
 // their events at once, and so does its disk unless that is slow.
 type rig struct {

@@ -259,7 +259,7 @@ func (g *Gateway) Flush(env *actor.Env) {
 	}
 	if !g.timed && (g.relay != nil || g.replicaNeedsTicks()) {
 		g.timed = true
-		env.After(tickEvery, tickToken)
+		env.After(replica.UntilTick(env.Now), tickToken)
 	}
 }
 
