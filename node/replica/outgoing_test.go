@@ -206,7 +206,7 @@ func (s *messageScript) result(t *testing.T) string {
 }
 
 func TestMessageScripts(t *testing.T) {
-	for _, s := range outgoingScripts {
+	for _, s := range slices.Concat(outgoingScripts, readIndexScripts) {
 		if got := s.result(t); got != s.want {
 			t.Errorf("%s: got %q, want %q", s.name, got, s.want)
 		}
@@ -214,7 +214,7 @@ func TestMessageScripts(t *testing.T) {
 }
 
 func TestMessageScripts_ShowBugs(t *testing.T) {
-	for _, s := range outgoingScripts {
+	for _, s := range slices.Concat(outgoingScripts, readIndexScripts) {
 		if s.bug == "" {
 			continue
 		}

@@ -229,6 +229,7 @@ var marks = []Mark{
 	{Name: "replica: leader suspected too early", Meaning: "a silent leader was back soon, and the timeout doubled"},
 	{Name: "replica: silent leader suspected", Meaning: "a follower gave up a leader that had missed its heartbeats"},
 	{Name: "replica: a candidate waits for a slow vote", Meaning: "a voter said that a slow disk is saving its vote"},
+	{Name: "replica: read index without heartbeats", Meaning: "a leader and the follower that asked were a majority"},
 	{Name: "replica: learner added", Meaning: "a replica without a vote was taken into its group"},
 	{Name: "replica: member replaced", Meaning: "a replica got the vote of one whose disk was lost"},
 	{Name: "replica: members added", Meaning: "replicas of new nodes got their votes"},
