@@ -209,6 +209,7 @@ var scenes = []struct {
 		m.SwitchOff()
 	}},
 	{"one link is broken for long", fourByThree, "link-is-loss", func(s *stage) {
+		s.Pass(7 * actor.Second) // the preferred leaders take over
 		before := s.Placed
 		s.cut(s.LeaderOf(0), s.stranger(0))
 		s.Pass(5 * s.Knobs.RepairAfter)
