@@ -432,6 +432,30 @@ func TestGroup_SparedLeaseCostsNoTry(t *testing.T) {
 	w.next(t, 9) // this time-out is a failure, and parks them
 }
 
+func TestGroup_SparesSeveralConnections(t *testing.T) {
+	w := offered(8, 1, "ab")
+	w.feed()
+	for holder := range uint64(2) {
+		w.g.Deal(group.Demand{Holder: holder, Count: 1, Bytes: 100, First: true}, w.now)
+	}
+	w.g.Spare(0)
+	w.g.Spare(1)
+	w.now += w.o.Timeout
+	w.next(t, 9, 0, 1) // neither event has lost its only try
+}
+
+func TestGroup_LeaseEndsBesideAnExtendedOne(t *testing.T) {
+	w := offered(8, 5, "ab")
+	extended := w.next(t, 1, 0)[0].Receipt
+	w.now++
+	w.next(t, 1, 1)
+	for range 5 {
+		w.now += w.o.Timeout / 2
+		w.g.Extend(extended, w.now)
+	}
+	w.next(t, 9, 1)
+}
+
 func TestGroup_PruneLeavesWhatConsumersHave(t *testing.T) {
 	w := offered(8, 5, "aabb")
 	w.next(t, 1, 0)
