@@ -67,7 +67,11 @@ func (w *runner) chainBesideSlowLink() bool {
 		}
 		bucket, crowd := (1+w.Rand.Intn(w.Knobs.Buckets-1))*(1-link%2), writers[:world.Choose(w.Rand, 1, 1, len(writers))]
 		for _, c := range crowd {
-			c.Queue = []*world.Request{appendLink(&c.Gen, bucket)}
+			for i := range min(len(crowd), w.Knobs.Depth) { // a pipeline that is overtaken gets ticks ahead of the clock
+				req := appendLink(&c.Gen, bucket)
+				req.Pipelined = i > 0
+				c.Queue = append(c.Queue, req)
+			}
 			c.Wake(0)
 		}
 		for _, c := range crowd {
@@ -75,8 +79,30 @@ func (w *runner) chainBesideSlowLink() bool {
 		}
 	}
 	w.Pass(4 * lag)
+	if reader.At != slow.Index {
+		w.chainBesideEarlierCheck(slow, reader.At, writers[0])
+	}
 	reader.Disconnect()
 	return !w.Over()
+}
+
+// chainBesideEarlierCheck lets a second subscriber on the node of the first one wait for a read index of bucket 0,
+// which is idle. Then the chain goes from that bucket to another one. The read index is too old for that effect.
+func (w *runner) chainBesideEarlierCheck(slow *world.Machine, node int, writer *world.Client) {
+	lag, g := w.Knobs.ChainLag, &writer.Gen
+	other := w.AddClient(node)
+	other.Queue = []*world.Request{other.Gen.Understood("EPSUB", "*", "FROM", "LATEST", "PREFIX", "other-")}
+	w.RunClient(other, "D8 liveness", "EPSUB is not answered")
+	for round := 0; round < 2 && !w.Over(); round++ {
+		bucket := 1 + w.Rand.Intn(w.Knobs.Buckets-1)
+		w.Net.Slow(slow.Index, node, w.Sched.Now()+2*lag, lag)
+		writer.Queue = []*world.Request{
+			g.AppendTo(g.StreamIn(bucket, "other-"), event.Expected{}), appendLink(g, 0), appendLink(g, bucket),
+		}
+		w.RunClient(writer, "D8 liveness", "an append of a chain is not answered")
+		w.Pass(4 * lag)
+	}
+	other.Disconnect()
 }
 
 // appendLink makes an append of the chain. Some begin with an event that its subscriber passes over.

@@ -43,7 +43,7 @@ func (w *runner) deleteForGood(c *world.Client) bool {
 	if !w.Knobs.Deletes() {
 		return true
 	}
-	if !w.CorrectClocks(c) || !w.awaitRules() || !w.endRules(c) {
+	if !w.endRetention(c) {
 		return false
 	}
 	m, known := w.AnyMachine(), len(w.Proofs)
@@ -82,6 +82,12 @@ func (w *runner) deleteForGood(c *world.Client) bool {
 	return !w.Over()
 }
 
+// endRetention demands that the retention policies delete what they should, and ends them. It returns false when the
+// run is over.
+func (w *runner) endRetention(c *world.Client) bool {
+	return !w.Knobs.Deletes() || w.CorrectClocks(c) && w.awaitRules() && w.endRules(c)
+}
+
 // awaitPacking waits until the nodes have packed their older segments. It is for calm runs: after failures,
 // packing pauses for minutes.
 func (w *runner) awaitPacking() {
@@ -97,8 +103,8 @@ func (w *runner) awaitPacking() {
 	}
 }
 
-// deleteOnFullDisks lets other files take all free space of all nodes. An erased event must leave the files all the
-// same.
+// deleteOnFullDisks lets other files take all free space of all nodes. Deleted events must leave the files all the
+// same, also if they are in several segments, and the first compaction fails.
 func (w *runner) deleteOnFullDisks(c *world.Client) bool {
 	if w.Knobs.HollowReserve {
 		return true // the other files would take that space too
@@ -107,14 +113,25 @@ func (w *runner) deleteOnFullDisks(c *world.Client) bool {
 	if !w.Insist(c, secret) {
 		return false
 	}
+	r := secret.Append.Landed[0]
+	deletion := c.Gen.Understood("EERASE", r.ID.String())
+	if w.Rand.Chance(2, 3) {
+		deletion = c.Gen.Understood("ETRIM", r.Stream, "MAXLEN", "0")
+		for range 8 {
+			if !w.Insist(c, c.Gen.Attempt(w.largeAppend(c, r.Stream))) {
+				return false
+			}
+		}
+	}
 	w.Pass(2 * actor.Second) // all replicas get the event, and their reserves grow with it
 	w.Counters.Add("deletions on full disks", 1)
 	for _, m := range w.Members {
 		m.FillDisk()
+		m.FailsOnce = w.Rand.Chance(1, 2)
 	}
-	done := w.Insist(c, c.Gen.Understood("EERASE", secret.Append.Landed[0].ID.String())) &&
-		(len(w.Proofs) == known || w.awaitDone(c, w.Proofs[known], true, nil))
+	done := w.Insist(c, deletion) && (len(w.Proofs) == known || w.awaitDone(c, w.Proofs[known], true, nil))
 	for _, m := range w.Machines {
+		m.FailsOnce = false
 		m.EmptyDisk()
 	}
 	w.AwaitLeaders()
@@ -146,6 +163,18 @@ func (w *runner) deleteByRule(c *world.Client) bool {
 		w.Violate(m.CheckCompacted(asked))
 	}
 	return !w.Over() && w.endRules(c)
+}
+
+// eraseNew appends an event to a bucket, erases it, and waits until all nodes have compacted its segment. No retention
+// policy may be in force.
+func (w *runner) eraseNew(c *world.Client, bucket int) (erased *model.Record, ok bool) {
+	secret := appendSecret(&c.Gen, bucket)
+	if !w.Insist(c, secret) {
+		return nil, false
+	}
+	erased = secret.Append.Landed[0]
+	return erased, w.Insist(c, c.Gen.Understood("EERASE", erased.ID.String())) &&
+		w.awaitDone(c, w.Proofs[len(w.Proofs)-1], true, nil) && !w.BeyondRepair
 }
 
 // appendSecret appends an event that can be told in any file.

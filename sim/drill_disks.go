@@ -21,10 +21,14 @@ const roundMax = 8 * actor.Second
 
 // fillDisks does that in some runs of three nodes. It returns false when the run is over.
 func (w *runner) fillDisks(c *world.Client) bool {
-	if w.Plan.Mode == "calm" || len(w.Machines) != 3 || actor.Mix(w.Plan.Seed+0xf0)%2 != 1 {
+	return w.Plan.Mode == "calm" || actor.Mix(w.Plan.Seed+0xf0)%2 != 1 || w.fillDisksBut(c, w.Rand.Intn(3))
+}
+
+// fillDisksBut does it in any run of three nodes. The node with the index room, if there is one, keeps its space.
+func (w *runner) fillDisksBut(c *world.Client, room int) bool {
+	if len(w.Machines) != 3 || w.IsSpread() {
 		return true
 	}
-	room := w.Rand.Intn(3)
 	for _, m := range w.Machines {
 		if m.Index != room {
 			m.FillDisk()
@@ -40,6 +44,8 @@ func (w *runner) fillDisks(c *world.Client) bool {
 	}
 	if refused {
 		w.Counters.Add("clusters with too many full disks", 1)
+		w.Pass(2 * actor.Second) // the leader hears of all full disks
+		w.followAnswers(c, bucket)
 	}
 	for _, m := range w.Machines {
 		m.EmptyDisk()
@@ -48,12 +54,19 @@ func (w *runner) fillDisks(c *world.Client) bool {
 	return !w.Over()
 }
 
+// largeAppend makes an append that takes an eighth of a segment, and may be repeated.
+func (w *runner) largeAppend(c *world.Client, stream string) *model.Append {
+	ap := c.Gen.AppendTo(stream, event.Expected{}).Append
+	ev := &ap.Events[0]
+	ev.ID, ev.GivenID = c.Gen.FreshID(ap.Key), true
+	ev.Payload = make([]byte, w.Knobs.SegmentSize/8)
+	return ap
+}
+
 // followAnswers makes an append, and goes where the answers send it. It reports whether that ends because disks are
 // full.
 func (w *runner) followAnswers(c *world.Client, bucket int) (refused bool) {
-	ap := c.Gen.AppendTo(c.Gen.SharedStream(bucket).ID, event.Expected{}).Append
-	ev := &ap.Events[0]
-	ev.ID, ev.GivenID, ev.Payload = c.Gen.FreshID(ap.Key), true, make([]byte, w.Knobs.SegmentSize/8)
+	ap := w.largeAppend(c, c.Gen.SharedStream(bucket).ID)
 	req := c.Gen.Attempt(ap)
 	since := w.Sched.Now()
 	var codes []string
@@ -124,13 +137,7 @@ func (w *runner) corruptNode(c *world.Client) bool {
 		partition, isTransaction := f.Entry.Partition()
 		isRead := isTransaction && !event.IsOwn(partition, w.Knobs.Partitions)
 		if isRead && f.Entry.Index <= m.Served(bucket).Applied() {
-			data, err := m.Disk.ReadFile(f.File)
-			if err != nil {
-				panic("sim: " + err.Error())
-			}
-			at := f.Offset + int64(w.Rand.Intn(segment.FrameHead+len(f.Entry.Data)))
-			if m.Disk.Inject(f.File, at, []byte{data[at] ^ 1<<w.Rand.Intn(8)},
-				fmt.Sprintf("a bit of entry %d flips", f.Entry.Index)) {
+			if hasFlipped := w.flipBitOf(m, f); hasFlipped {
 				corruptions++
 			}
 		}
@@ -142,11 +149,24 @@ func (w *runner) corruptNode(c *world.Client) bool {
 	return w.awaitRepair(c, m, bucket, func() bool { return m.Disk.IsRestored(bucket) })
 }
 
+// flipBitOf flips a bit of a frame in a plain file, and says whether that was possible.
+func (w *runner) flipBitOf(m *world.Machine, f damage.Frame) bool {
+	data, err := m.Disk.ReadFile(f.File)
+	if err != nil {
+		panic("sim: " + err.Error())
+	}
+	at := f.Offset + int64(w.Rand.Intn(segment.FrameHead+len(f.Entry.Data)))
+	what := fmt.Sprintf("a bit of entry %d flips", f.Entry.Index)
+	return m.Disk.Inject(f.File, at, []byte{data[at] ^ 1<<w.Rand.Intn(8)}, what)
+}
+
 // awaitRepair reads everything, and waits until a node has repaired what that finds.
 func (w *runner) awaitRepair(c *world.Client, m *world.Machine, bucket int, repaired func() bool) bool {
-	if !w.readEverything(c) {
-		return false
-	}
+	return w.readEverything(c) && w.demandRepair(m, bucket, repaired)
+}
+
+// demandRepair waits until a node has repaired the corruption that it has found.
+func (w *runner) demandRepair(m *world.Machine, bucket int, repaired func() bool) bool {
 	for end := w.Sched.Now() + repairedWithin; w.Sched.Now() < end && !w.Over() && !repaired(); {
 		w.Pass(world.ReplicaTick)
 	}
@@ -177,16 +197,10 @@ func (w *runner) corruptCompacted(c *world.Client, m *world.Machine, bucket int)
 	if !live {
 		m.Kill("to lose a block of a packed segment")
 	}
-	f := m.Disk.Log(bucket)[secret.Append.Index-1]
-	data, err := m.Disk.ReadFile(f.File)
-	if err != nil || !f.Packed {
-		w.Violate(model.Violated("D11 swept", "node %d is done, and %s is not packed: %v", m.Index, f.File, err))
+	w.corruptBlock(m, bucket, secret.Append.Index)
+	if w.Over() {
 		return false
 	}
-	at, size := damage.BlockOf(data, f.Offset)
-	at += int64(w.Rand.Intn(int(size)))
-	m.Disk.Inject(f.File, at, []byte{^data[at]}, "a byte of a packed segment is wrong") // one bit would need no help
-	w.Counters.Add("wounds of swept segments", 1)
 	if live {
 		m.Evict(bucket, secret.Append.Landed[0])
 	} else {
@@ -204,6 +218,20 @@ func (w *runner) corruptCompacted(c *world.Client, m *world.Machine, bucket int)
 		o.CannotCompact = false
 	}
 	return w.awaitDone(c, erased, false, nil)
+}
+
+// corruptBlock corrupts the block with an entry whose segment the node has compacted.
+func (w *runner) corruptBlock(m *world.Machine, bucket int, entry uint64) {
+	f := m.Disk.Log(bucket)[entry-1]
+	data, err := m.Disk.ReadFile(f.File)
+	if err != nil || !f.Packed {
+		w.Violate(model.Violated("D11 swept", "node %d is done, and %s is not packed: %v", m.Index, f.File, err))
+		return
+	}
+	at, size := damage.BlockOf(data, f.Offset)
+	at += int64(w.Rand.Intn(int(size)))
+	m.Disk.Inject(f.File, at, []byte{^data[at]}, "a byte of a packed segment is wrong") // one bit would need no help
+	w.Counters.Add("wounds of swept segments", 1)
 }
 
 // replaceNode does that in some runs. It returns false when the run is over.

@@ -1,10 +1,8 @@
 package sim
 
 import (
-	"fmt"
 	"slices"
 
-	"sierradb/core/segment"
 	"sierradb/sim/damage"
 	"sierradb/sim/internal/model"
 	"sierradb/sim/internal/world"
@@ -28,13 +26,7 @@ func (w *runner) corruptUnread(c *world.Client) bool {
 		return true
 	}
 	f := world.Choose(w.Rand, frames...)
-	data, err := m.Disk.ReadFile(f.File)
-	if err != nil {
-		panic("sim: " + err.Error())
-	}
-	at := f.Offset + int64(w.Rand.Intn(segment.FrameHead+len(f.Entry.Data)))
-	what := fmt.Sprintf("a bit of entry %d flips", f.Entry.Index)
-	if !m.Disk.Inject(f.File, at, []byte{data[at] ^ 1<<w.Rand.Intn(8)}, what) {
+	if hasFlipped := w.flipBitOf(m, f); !hasFlipped {
 		return true
 	}
 	w.Counters.Add("bits flipped between scrubs", 1)

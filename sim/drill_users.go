@@ -34,7 +34,9 @@ func (w *runner) runWithUsers() {
 		return
 	}
 	w.Counters.Add("runs with users", 1)
-	for _, scene := range []func(){w.watchConsumers, w.changeUsers, w.awaitReady, w.startWithoutUsers} {
+	for _, scene := range []func(){
+		w.watchConsumers, w.changeUsers, w.revokeReading, w.awaitReady, w.startWithoutUsers,
+	} {
 		if !w.Over() {
 			scene()
 		}
@@ -90,6 +92,27 @@ func (w *runner) changeUsers() {
 			w.Violate(v.CheckStillThere())
 			v.Leave()
 		}
+	}
+}
+
+// revokeReading takes the right to read a stream from a subscriber who keeps its password, and appends to that stream.
+func (w *runner) revokeReading() {
+	m, i, login := w.AnyMachine(), w.Rand.Intn(len(rights.Streams)), rights.DrawLogin(w.Rand)
+	subscribe := readVisit(1<<i, "ESUB", rights.Streams[i])
+	giveFileWith := func(verdict string) {
+		file := m.File()
+		for file.Verdict(login, subscribe.Needs) != verdict {
+			file = file.Changed(w.Rand)
+		}
+		m.GiveFile(file)
+	}
+	giveFileWith("")
+	m.Visit().Ask(logIn(login), subscribe)
+	giveFileWith("NOPERM")
+	visitAsRoot(m).Ask(w.appendVisit(i))
+	w.Pass(100 * actor.Millisecond)
+	for _, v := range slices.Clone(m.Visitors) {
+		v.Leave()
 	}
 }
 

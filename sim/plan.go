@@ -31,6 +31,11 @@ func NewSpreadPlan(seed uint64, nodes, replicas int) *plan.Plan {
 	return plan.NewSpread(seed, workload.Traffic().Shares(), nodes, replicas)
 }
 
+// DrawPlan draws the plan that a sweep runs for a seed. Unlike those of the functions above, it may have a profile.
+func DrawPlan(seed uint64, c plan.Choice) *plan.Plan {
+	return plan.Draw(seed, workload.Traffic().Shares(), c)
+}
+
 // ParsePlan reads a plan from text. The error names the line or the request.
 func ParsePlan(text []byte) (*plan.Plan, error) {
 	p, err := plan.Parse(text)
@@ -44,6 +49,9 @@ func ParsePlan(text []byte) (*plan.Plan, error) {
 func CheckPlan(p *plan.Plan) error {
 	if err := p.Check(); err != nil {
 		return err
+	}
+	if name := p.Knobs.Drill; name != "" && singleDrills[name] == nil {
+		return fmt.Errorf("the knob Drill: no drill is called %q", name)
 	}
 	traffic := workload.Traffic()
 	if p.Script == nil && len(p.Knobs.Weights) != len(traffic.Workloads) {

@@ -41,6 +41,8 @@ func (w *runner) runPhases() {
 		w.CheckRevisions() && w.checkArchive() {
 		if w.Knobs.Drills {
 			w.drill()
+		} else if w.Knobs.Drill != "" {
+			w.drillOnce()
 		} else {
 			w.startClone()
 		}

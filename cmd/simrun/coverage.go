@@ -56,7 +56,7 @@ func (t *tally) excuses(out io.Writer) (inBudget bool) {
 		"excuse", "property", "check", "times", "seeds", "share", "budget")
 	for _, e := range coverage.Excuses() {
 		seeds, verdict := t.seeds[e.Counter()], ""
-		if e.Exceeds(seeds, t.runs) {
+		if e.Exceeds(seeds-t.intended[e.Name], t.runs) {
 			inBudget, verdict = false, "  ABOVE ITS BUDGET"
 		}
 		check := "failed"

@@ -5,6 +5,7 @@ import (
 	"strings"
 	"testing"
 
+	"sierradb/sim"
 	"sierradb/sim/coverage"
 )
 
@@ -55,5 +56,19 @@ func TestRequireAll(t *testing.T) {
 	status, out := call("--seeds", "1..1", "--require-all")
 	if status != exitViolation || !strings.Contains(out, "NEVER SEEN") {
 		t.Errorf("one seed sees all: status %d\n%s", status, out)
+	}
+}
+
+// TestExcuses_OfAProfileHaveNoBudget: an excuse counts against its budget unless the profile of the run names it.
+func TestExcuses_OfAProfileHaveNoBudget(t *testing.T) {
+	for profile, want := range map[string]bool{"": false, "moves": false, "remote-buckets": true} {
+		sum := newTally()
+		for range 100 {
+			sum.add(report{Profile: profile, Counters: sim.Counters{coverage.ExcuseNamed("loss accepted").Counter(): 1}})
+		}
+		var out bytes.Buffer
+		if got := sum.excuses(&out); got != want {
+			t.Errorf("profile %q: within the budgets: %t\n%s", profile, got, &out)
+		}
 	}
 }

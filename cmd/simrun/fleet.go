@@ -23,6 +23,7 @@ type fleet struct {
 	replicas int
 	journal  bool
 	archive  bool
+	profile  string
 	cpu      time.Duration // of one run
 	wall     time.Duration // of one run
 	stderr   io.Writer
@@ -33,7 +34,7 @@ type fleet struct {
 func (f *flags) fleet(stderr io.Writer) *fleet {
 	return &fleet{
 		jobs: f.jobs, twice: f.twice, mutant: f.mutant, without: f.without, nodes: f.nodes, replicas: f.replicas,
-		journal: f.journal, archive: f.archive,
+		journal: f.journal, archive: f.archive, profile: f.profile,
 		cpu:  f.cpuLimit,
 		wall: wallMax, stderr: stderr,
 	}

@@ -31,8 +31,8 @@ func TestHuntOrder(t *testing.T) {
 }
 
 func TestPlanFlags_RepeatWhatIsLeftOut(t *testing.T) {
-	f := flags{nodes: 3, journal: true, without: "pause,D3 reads"}
-	if got, want := f.planFlags(), " --nodes 3 --without 'pause,D3 reads'"; got != want {
+	f := flags{nodes: 3, journal: true, profile: "workers", without: "pause,D3 reads"}
+	if got, want := f.planFlags(), " --nodes 3 --profile workers --without 'pause,D3 reads'"; got != want {
 		t.Errorf("got %q, want %q", got, want)
 	}
 }

@@ -152,7 +152,10 @@ func (l *long) load() error {
 // keep writes a finding into files: its plan, and what it broke.
 func (l *long) keep(r report) error {
 	name := filepath.Join(l.dir, foundDir, fmt.Sprintf("seed-%d", r.Seed))
-	asked := &flags{nodes: l.fleet.nodes, replicas: l.fleet.replicas, journal: l.fleet.journal, archive: l.fleet.archive}
+	asked := &flags{
+		nodes: l.fleet.nodes, replicas: l.fleet.replicas, journal: l.fleet.journal, archive: l.fleet.archive,
+		profile: l.fleet.profile,
+	}
 	verdict := fmt.Sprintf("seed     %d\ncommit   %s\nbroke    %s\nreplay   %s\n"+
 		"or       go run ./cmd/simrun --plan %s\n\n%s\n%s",
 		r.Seed, l.commit, r.Property, asked.replay(r), filepath.Base(name)+".plan", r.Violation, r.Stack)

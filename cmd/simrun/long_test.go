@@ -14,6 +14,7 @@ import (
 
 	"sierradb/internal/heavy"
 	"sierradb/sim"
+	"sierradb/sim/plan"
 	"sierradb/vfs"
 )
 
@@ -103,9 +104,7 @@ func TestLong_Findings(t *testing.T) {
 		}
 	}
 	text, err := os.ReadFile(filepath.Join(dir, foundDir, "seed-3.plan"))
-	want := sim.NewClusterPlan(3, 0)
-	want.AddJournal()
-	want.AddArchive(false)
+	want := sim.DrawPlan(3, plan.Choice{Journal: true})
 	if err != nil || !bytes.Equal(text, want.Text()) {
 		t.Errorf("%v: the plan is not that of the seed: %s", err, text)
 	}

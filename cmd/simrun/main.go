@@ -47,6 +47,7 @@ type flags struct {
 	replicas    int
 	journal     bool
 	archive     bool
+	profile     string
 	trace       string
 	level       sim.Level // of trace
 	lines       int
@@ -92,6 +93,10 @@ func run(args []string, stdin io.Reader, stdout, stderr io.Writer) int {
 	}
 	if f.without == "list" {
 		listClasses(stdout)
+		return exitClean
+	}
+	if f.profile == "list" {
+		listProfiles(stdout)
 		return exitClean
 	}
 	if (f.mutant != "" || f.mutants) && !mutants.Built {
@@ -150,6 +155,8 @@ func parse(args []string, stderr io.Writer) (*flags, error) {
 	s.BoolVar(&f.journal, "journal", true, "with --seed, --seeds: the buckets of a node may share a journal")
 	s.BoolVar(&f.archive, "archive", false, "with --seed, --seeds: the nodes have an archive in each seed")
 	s.IntVar(&f.replicas, "copies", 0, "with --nodes: a bucket has so many copies, and nodes join, leave and are lost")
+	s.StringVar(&f.profile, "profile", "", "with --seed, --seeds: each seed concentrates on this profile; "+
+		"\"none\": no seed does; \"list\" shows the profiles")
 	s.BoolVar(&f.twice, "twice", false,
 		"with --seeds or --long: run each seed in two processes that differ in GOMAXPROCS and GOGC, and compare")
 	s.BoolVar(&f.hashes, "hashes", false, "with --seeds: print only the hashes of each seed's trace and counters, "+
@@ -207,11 +214,16 @@ func (f *flags) check() error {
 			return fmt.Errorf("--without: %w", err)
 		}
 	}
+	if err := f.choice().Check(); err != nil && f.profile != "list" {
+		return fmt.Errorf("--profile: %w; --profile list shows the profiles and what they fit", err)
+	}
 	switch {
 	case f.lines < 0:
 		return fmt.Errorf("--timeline must be 0 or more, got %d", f.lines)
 	case f.html != "" && !given("seed") && !given("plan"):
 		return errors.New("--html goes with --seed and --plan")
+	case f.profile != "" && f.plan != "":
+		return errors.New("--profile goes with seeds: a plan in a file has its knobs and faults already")
 	case f.nodes < 0 || f.nodes > 7:
 		return fmt.Errorf("--nodes must be 0 to 7, got %d", f.nodes)
 	case f.replicas != 0 && (f.replicas != 1 && f.replicas != 3 && f.replicas != 5 || f.replicas > f.nodes):
@@ -226,7 +238,7 @@ func (f *flags) check() error {
 		return errors.New("--hashes goes with --seeds, without planted bugs and without --require-all")
 	case f.list && !f.mutants:
 		return errors.New("--list goes with --mutants")
-	case f.list, f.without == "list":
+	case f.list, f.without == "list", f.profile == "list":
 		return nil
 	case f.mutants && f.mutant != "":
 		return errors.New("--mutant names one planted bug, --mutants means all: give one of them")

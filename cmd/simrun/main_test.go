@@ -55,6 +55,9 @@ func TestUsage(t *testing.T) {
 	f("--hours goes with", "--seeds", "1..2", "--hours", "1")
 	f("--cpu-limit must be", "--seeds", "1..2", "--cpu-limit", "10ms")
 	f("takes no --without", "--long", "dir", "--without", "pause")
+	f("no profile is called", "--seeds", "1..2", "--profile", "no-such-profile")
+	f("does not fit", "--seeds", "1..2", "--profile", "moves", "--nodes", "1")
+	f("--profile goes with seeds", "--plan", "run.plan", "--profile", "memory")
 	f("--without: ", "--seeds", "1..2", "--without", "no-such-class")
 	f("does not know its own", "--long", "dir")
 	if !mutants.Built {

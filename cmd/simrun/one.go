@@ -89,6 +89,9 @@ func describePlan(out io.Writer, p *plan.Plan) {
 	fmt.Fprintf(out, "seed %d, mode %s: %d buckets, %d partitions, segments of %d bytes, sectors of %d; "+
 		"%d clients with %d requests each, %d in flight\n",
 		p.Seed, p.Mode, k.Buckets, k.Partitions, k.SegmentSize, k.Sector, k.Clients, k.Requests, k.Depth)
+	if p.Profile != "" {
+		fmt.Fprintf(out, "  profile %s\n", p.Profile)
+	}
 	for i := range p.Faults {
 		fmt.Fprintf(out, "  fault %d: %s\n", i, p.Faults[i].String())
 	}

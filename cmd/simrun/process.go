@@ -120,6 +120,9 @@ func (f *fleet) startWorker(env []string) (*worker, error) {
 	if f.archive {
 		args = append(args, "--archive")
 	}
+	if f.profile != "" {
+		args = append(args, "--profile", f.profile)
+	}
 	if f.without != "" {
 		args = append(args, "--without", f.without)
 	}

@@ -83,13 +83,11 @@ func leaveOut(p *plan.Plan, classes string) error {
 }
 
 // planOf returns the plan of a seed for the nodes that the flags name.
-func (f *flags) planOf(seed uint64) *plan.Plan {
-	p := sim.NewSpreadPlan(seed, f.nodes, f.replicas)
-	if f.journal {
-		p.AddJournal()
-	}
-	p.AddArchive(f.archive)
-	return p
+func (f *flags) planOf(seed uint64) *plan.Plan { return sim.DrawPlan(seed, f.choice()) }
+
+// choice returns what the flags decide about the plans of seeds.
+func (f *flags) choice() plan.Choice {
+	return plan.Choice{Nodes: f.nodes, Replicas: f.replicas, Journal: f.journal, Archive: f.archive, Profile: f.profile}
 }
 
 // draw makes the plan of a seed, without the classes that are left out; they
@@ -109,5 +107,14 @@ func listClasses(out io.Writer) {
 	}
 	for _, a := range plan.Simplifications() {
 		fmt.Fprintf(out, "%-20s %s\n", a.Name, a.Meaning)
+	}
+}
+
+// listProfiles shows what --profile can choose, and the share of each profile among the seeds of each shape.
+func listProfiles(out io.Writer) {
+	fmt.Fprintf(out, "%-16s %8s %8s %8s\n", "profile", "one node", "cluster", "--copies")
+	for _, p := range plan.Profiles() {
+		fmt.Fprintf(out, "%-16s %7d%% %7d%% %7d%%  %s\n", p.Name, p.Shares.Single, p.Shares.Cluster, p.Shares.Spread,
+			p.Meaning)
 	}
 }

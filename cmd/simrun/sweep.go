@@ -3,11 +3,14 @@ package main
 import (
 	"fmt"
 	"io"
+	"slices"
 	"sort"
 	"strings"
 	"time"
 
 	"sierradb/sim"
+	"sierradb/sim/coverage"
+	"sierradb/sim/plan"
 )
 
 // reportedInFull is how many failing seeds are run again and reported in full.
@@ -19,10 +22,13 @@ type tally struct {
 	virtual  float64 // seconds
 	counters sim.Counters
 	seeds    map[string]uint64 // by counter: the seeds that counted it
+	intended map[string]uint64 // by excuse: the seeds that needed it, and whose profile names it
 	failed   []report
 }
 
-func newTally() *tally { return &tally{counters: sim.Counters{}, seeds: map[string]uint64{}} }
+func newTally() *tally {
+	return &tally{counters: sim.Counters{}, seeds: map[string]uint64{}, intended: map[string]uint64{}}
+}
 
 func (t *tally) add(r report) {
 	t.runs++
@@ -34,6 +40,13 @@ func (t *tally) add(r report) {
 			t.counters.Add(name, r.Counters[name])
 		}
 		t.seeds[name]++
+	}
+	if profile := plan.ProfileNamed(r.Profile); profile != nil {
+		for _, e := range coverage.Excuses() {
+			if slices.Contains(profile.Excuses, e.Name) && r.Counters[e.Counter()] > 0 {
+				t.intended[e.Name]++
+			}
+		}
 	}
 	if r.Violation != "" {
 		t.failed = append(t.failed, r)
@@ -78,13 +91,14 @@ func sweep(f *flags, stdout, stderr io.Writer) int {
 			fmt.Fprintf(stdout, "seed %d: %s\n%sreplay: %s\n", r.Seed, r.Violation, r.Stack, f.replay(r))
 		case i < reportedInFull:
 			runOne(&flags{seed: r.Seed, lines: f.lines, without: f.without, nodes: f.nodes, replicas: f.replicas,
-				journal: f.journal, archive: f.archive},
+				journal: f.journal, archive: f.archive, profile: f.profile},
 				stdout, stderr)
 		default:
 			fmt.Fprintf(stdout, "seed %d: %.400s\nreplay: %s\n", r.Seed, r.Violation, f.replay(r))
 		}
 	}
 	status := worst(t.failed)
+	inBudget = inBudget || plan.ProfileNamed(f.profile) != nil // the budgets are those of a mix of profiles
 	if status == exitClean && (f.requireAll && !complete || !inBudget) {
 		status = exitViolation
 	}
@@ -114,6 +128,9 @@ func (f *flags) planFlags() (words string) {
 	}
 	if f.archive {
 		words += " --archive"
+	}
+	if f.profile != "" {
+		words += " --profile " + f.profile
 	}
 	if f.without != "" {
 		words += " --without " + shellWord(f.without)

@@ -33,6 +33,7 @@ type job struct {
 // report is a result as a worker sends it.
 type report struct {
 	Seed        uint64
+	Profile     string `json:",omitempty"`
 	Hash        uint64
 	Checkpoints []uint64
 	Records     uint64
@@ -140,11 +141,12 @@ func (w *workerLoop) run(j job) report {
 			}
 		}
 	}
-	r := play(w.draw(j.Seed), o)
+	p := w.draw(j.Seed)
+	r := play(p, o)
 	sums := sumsOf(r)
 	checkLinear(r)
 	out := report{Seed: j.Seed, Hash: r.Hash, Checkpoints: r.Checkpoints, Records: r.Records, Virtual: int64(r.Virtual),
-		Counters: r.Counters, SumsHash: sums, Stack: string(r.Stack), Window: window}
+		Counters: r.Counters, SumsHash: sums, Stack: string(r.Stack), Window: window, Profile: p.Profile}
 	if r.Violation != nil {
 		out.Property, out.Violation = r.Violation.Property, r.Violation.Error()
 	}

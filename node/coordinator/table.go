@@ -176,7 +176,15 @@ type Opened struct {
 type Dealing struct {
 	Bucket event.BucketID
 	Group  uint32
+	Holder uint64 // the consumer's connection
 	Dealt  []event.Dealt
+}
+
+// Spared is the fact that a coordinator has heard that a node has closed a consumer's connection to stop in order.
+type Spared struct {
+	Bucket event.BucketID
+	Group  uint32
+	Holder uint64
 }
 
 // close ends the table, and returns the requests that have no answer.
@@ -282,6 +290,7 @@ func (t *table) carryOut(env *actor.Env, e *Request) {
 		t.watches, t.patient = t.end(env, t.watches, same), t.end(env, t.patient, same)
 		if e.Orderly {
 			env.Hooks.Sometimes("coordinator: leases outlast an orderly stop")
+			env.Hooks.Observe(&Spared{Bucket: t.o.Bucket, Group: t.id, Holder: e.Holder})
 			t.g.Spare(e.Holder)
 		} else {
 			t.g.Leave(e.Holder)
@@ -345,7 +354,7 @@ func (t *table) tryPatient(env *actor.Env, e *Request) bool {
 	case e.Op == wire.OpDeal && ready > 0:
 		w := group.Demand{Holder: e.Holder, Consumer: e.Consumer, Count: e.Count, Bytes: e.Bytes, First: e.First}
 		e.Answer.Dealt, e.Answer.Alone = t.g.Deal(w, env.Now)
-		env.Hooks.Observe(&Dealing{Bucket: t.o.Bucket, Group: t.id, Dealt: e.Answer.Dealt})
+		env.Hooks.Observe(&Dealing{Bucket: t.o.Bucket, Group: t.id, Holder: e.Holder, Dealt: e.Answer.Dealt})
 		t.woken = max(t.woken-1, 0)
 		t.answer(env, e, nil)
 	default:

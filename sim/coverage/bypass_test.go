@@ -25,14 +25,15 @@ var faultFacts = strings.Fields(`
 // that exempts nothing.
 var mayAskFaultFacts = map[string]string{
 	"keeps a fact, or derives another one from it": `
-		New LoseFrom checkTick noteLost noteMisread noteCostly entriesLost misplace takeDisk dropReplica restoreOlder
-		resumeRecovered checkRecovered entryAt repairLater
+		New LoseFrom checkTick noteLost noteMisread noteCostly entriesLost injectStray takeDisk dropReplica restoreOlder
+		resumeRecovered noteCompaction checkRecovered entryAt repairLater
 		hasLostObject isHidden hasCorruptRangesFor corruptRangesFor HadCorruptRanges mayLack IsHurt IsCorrupt wasCorrupt`,
 	"chooses a request, a fault or what the operator does": `
-		drawSearchForLost CorruptEnd repairByTool repairOnlyReplica`,
+		drawSearchForLost corruptFrames MisplaceEntry repairByTool repairOnlyReplica`,
 	"demands the report, the error or the repair that must follow corruption, and none without it": `
 		checkCorruptionReport checkCorruptRanges checkUnreadable checkVote checkSkip checkDeletionError
-		corruptionExplains faultExplains leaderHasCorruptRange corruptCompacted corruptUnread awaitRepaired`,
+		corruptionExplains faultExplains leaderHasCorruptRange corruptCompacted corruptUnread awaitRepaired
+		readUntilRepaired`,
 	"leaves the excuse to a later line, or to its only caller": `
 		SkipsAfterLoss countSkip checkPull startRefused AwaitStart holdMayFail MayTakeStalePlace`,
 }

@@ -45,6 +45,7 @@ var properties = []Property{
 	{"D12 extended", "EGEXTEND names the events that a consumer still has, and no others."},
 	{"D12 filter", "A group is stored with a filter that was asked for, in its format; REFILTER moves no position."},
 	{"D12 in order", "A group hands out the events that it wants, those of a stream in order, and replies show them."},
+	{"D12 lease ends", "A lease that nobody renews ends with its timeout, whatever other consumers do with theirs."},
 	{"D12 nothing lost", "In the end each event of a group is processed or listed as parked; a delay stops no other."},
 	{"D12 one consumer", "A leader gives a stream to nobody else while a consumer has events of it."},
 	{"D12 parked once", "An event is parked only after its tries or by wish, and once until it is replayed."},

@@ -18,7 +18,7 @@ type FaultClass struct {
 // Classes lists the classes of faults. Their order is part of what a seed means.
 func Classes() []FaultClass {
 	return slices.Concat(classes, clusterClasses, plannedClasses, spreadClasses,
-		[]FaultClass{compactionClass, clockClass, tickClass, storeClass, zoneClass, demotionClass})
+		[]FaultClass{compactionClass, clockClass, tickClass, storeClass, zoneClass, demotionClass}, aimedClasses)
 }
 
 // Without removes a class of faults or one of [Simplifications] from a plan. The rest of the
@@ -66,7 +66,7 @@ var simplifications = []Simplification{
 	{"crashes", "no death and no power cut but those of the last phase", func(p *Plan) {
 		p.Faults = slices.DeleteFunc(p.Faults, func(f Fault) bool { return faultKinds[f.Kind].killsProcess })
 	}},
-	{"drill", "no drills after the faults", func(p *Plan) { p.Knobs.Drills = false }},
+	{"drill", "no drills after the faults", func(p *Plan) { p.Knobs.Drills, p.Knobs.Drill = false, "" }},
 	{"groups", "no consumer groups", func(p *Plan) { p.Knobs.Workers = 0 }},
 	{"archive", "no archive", (*Plan).removeArchive},
 	{"pipelines", "one request in flight on a connection", func(p *Plan) { p.Knobs.Depth = 1 }},

@@ -7,6 +7,9 @@ import "sierradb/core/actor"
 // CompactionPhase is how long faults strike at least in such a run: compactions begin when most clients have finished.
 const CompactionPhase = 4 * actor.Second
 
+// recognizedPayload is enough bytes for a payload to be recognized in a file.
+const recognizedPayload = 40
+
 // Deletes says whether clients delete events and set retention policies.
 func (k *Knobs) Deletes() bool { return k.SweepAfter > 0 }
 
@@ -15,7 +18,7 @@ func (k *Knobs) drawDeletions(r *actor.Rand, shares []Share) {
 	if r.Chance(1, 3) {
 		k.SweepAfter = choose(r, 200*actor.Millisecond, 3*actor.Second, 3600*actor.Second)
 		k.KeepEvery = choose(r, actor.Second, 4*actor.Second)
-		k.PayloadMax = max(k.PayloadMax, 40) // enough to be recognized in a file
+		k.PayloadMax = max(k.PayloadMax, recognizedPayload)
 		k.PlainSegments = choose(r, 0, 0, 1, 2)
 		return
 	}

@@ -136,6 +136,7 @@ type Fault struct {
 	Drop  bool
 	Live  bool
 	Arg   int64
+	File  string // of BitFlip and ZeroSector: how the name of the file ends; "": Arg chooses that, too
 
 	InSweep bool // Op counts the file operations of compactions only, of all lives
 }
@@ -159,6 +160,9 @@ func (f *Fault) String() string {
 		s += strings.TrimRight(fmt.Sprintf(" life %d number %d %s", f.Life, f.Op, f.Where), " ")
 	default:
 		s += " at " + seconds(f.At)
+	}
+	if f.File != "" {
+		s += " of " + f.File
 	}
 	if f.Cut != "" {
 		s += " " + f.Cut

@@ -44,7 +44,8 @@ type Knobs struct {
 	TellMax, TurnMax actor.Instant
 	BatchMax         int
 	LateOneIn        int
-	HoldEffects      bool // effects leave at the end of a batch
+	HoldEffects      bool   // effects leave at the end of a batch
+	Sites            string // of Buggify, with commas, that are switched on beside those that the seed chooses
 
 	// Of the disk.
 	Sector           int
@@ -60,6 +61,7 @@ type Knobs struct {
 	LeaderTimeout actor.Instant // after so long a silence a follower suspects its leader; 0: the default
 	Zones         string        // with Copies: a letter for each machine, which is its zone; "": there are none
 	ZonesLate     bool          // the founders have no zone before their first restart
+	NoTransfers   bool          // with Copies: a new replica begins empty, and gets its whole log from its leader
 	LinkDelayMax  actor.Instant // usual delay of a message between nodes
 	LinkLateOneIn int           // of so many messages one takes much longer; 0: none
 	LinkDropOneIn int           // of so many messages one is lost while faults strike; 0: none
@@ -101,6 +103,7 @@ type Knobs struct {
 	// Of the last phase; for [Simplifications].
 	LastCuts string // power cuts of the world's own: "" tear, "whole" lose all or nothing, "nothing" lose nothing
 	Drills   bool   // single faults are tried one after the other, when all others are over
+	Drill    string // without Drills: the name of the only one that is tried; "": none
 }
 
 // NodeCount is how many nodes the cluster has.

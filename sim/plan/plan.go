@@ -2,8 +2,8 @@
 // scheduler, disk and clients, the faults and when they strike, and, if somebody
 // wrote them down, the requests.
 //
-// [New] draws a plan from a seed. [Plan.Text] writes it in a form that people read
-// and edit, and [Parse] reads it back. Taking a fault or a class of faults out of a
+// [New] draws a general plan from a seed, and [Draw] lets some seeds concentrate on a [Profile]. [Plan.Text] writes a
+// plan in a form that people read and edit, and [Parse] reads it back. Taking a fault or a class of faults out of a
 // plan ([Plan.Without]) changes nothing else of it.
 package plan
 
@@ -17,6 +17,7 @@ import (
 type Plan struct {
 	Seed    uint64
 	Mode    string // "all", "swarm" or "calm"
+	Profile string // the name of the [Profile] that it was drawn with; "": it is a general plan
 	Knobs   Knobs
 	Faults  []Fault
 	Skip    []RequestID // requests that are drawn but not sent
@@ -42,6 +43,7 @@ const DrillsEvery = 20
 
 // Share is how often the requests of one command are made.
 type Share struct {
+	Command  string
 	Weight   int  // relative to the other commands
 	Optional bool // some seeds leave it out
 	Deletes  bool // only runs with deletions have it
@@ -58,12 +60,21 @@ func New(seed uint64, shares []Share, nodes int) *Plan {
 	if nodes > 0 {
 		return draw(seed, shares, nodes, 0)
 	}
+	nodes, replicas := drawShape(seed)
+	if replicas > 0 {
+		return NewSpread(seed, shares, nodes, replicas)
+	}
+	return draw(seed, shares, nodes, 0)
+}
+
+// drawShape draws the size of a cluster and, if that is spread, the number of replicas of a bucket.
+func drawShape(seed uint64) (nodes, replicas int) {
 	r := actor.NewRand(actor.Mix(seed) + 0x40de5)
 	nodes = choose(r, 1, 1, 1, 1, 3, 3, 3, 5)
 	if nodes == 5 && r.Chance(2, 3) {
-		return NewSpread(seed, shares, nodes, 3)
+		return nodes, 3
 	}
-	return draw(seed, shares, nodes, 0)
+	return nodes, 0
 }
 
 // NewSpread draws the plan of a cluster that begins with so many nodes, and has so many replicas of a bucket. Nodes

@@ -87,6 +87,9 @@ func TestParse_Refuses(t *testing.T) {
 // TestWithout removes each class of faults from a plan, and nothing else.
 func TestWithout(t *testing.T) {
 	for _, c := range Classes() {
+		if slices.ContainsFunc(aimedClasses, named(c.Name)) {
+			continue // only profiles have it
+		}
 		seen, nodes, replicas := 0, 1, 0
 		isIt := func(o FaultClass) bool { return o.Name == c.Name }
 		if slices.ContainsFunc(clusterClasses, isIt) {

@@ -99,6 +99,11 @@ func (p *Plan) drawSpreadFaults(d faultGen, corrupt int) {
 			}
 		}
 	}
+	p.keepLastReplicas()
+}
+
+// keepLastReplicas removes the faults that would let corruption strike the only replica of a bucket.
+func (p *Plan) keepLastReplicas() {
 	if p.Knobs.Copies == 1 { // runs of one node try what corruption does to an only replica
 		p.Faults = slices.DeleteFunc(p.Faults, Fault.corrupts)
 	}

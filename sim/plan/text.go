@@ -26,7 +26,8 @@ import (
 // and the earliest time. Without it the clients draw their requests from the seed,
 // except those that a line "skip CLIENT NUMBER" names. Knobs that are not named are
 // zero. "finds BUG PROPERTY" says that the plan finds this planted bug because it
-// breaks that property; without a planted bug no plan may break any.
+// breaks that property; without a planted bug no plan may break any. "profile NAME" only
+// says where the knobs and faults came from.
 
 // Text returns the plan as text. [Parse] reads it back.
 func (p *Plan) Text() []byte {
@@ -35,6 +36,9 @@ func (p *Plan) Text() []byte {
 		b.WriteString(strings.TrimRight("# "+line, " ") + "\n")
 	}
 	fmt.Fprintf(&b, "seed %d\nmode %s\n", p.Seed, p.Mode)
+	if p.Profile != "" {
+		fmt.Fprintf(&b, "profile %s\n", p.Profile)
+	}
 	for _, f := range p.Finds {
 		fmt.Fprintf(&b, "finds %s %s\n", word(string(f.Bug)), word(f.Property))
 	}
@@ -91,10 +95,10 @@ func (p *Plan) line(line string) error {
 		return nil
 	}
 	need := map[string]int{"seed": 1, "mode": 1, "knob": 1, "fault": 1, "skip": 2, "off": 1,
-		"request": 3, "finds": 2}[what]
+		"profile": 1, "request": 3, "finds": 2}[what]
 	if need == 0 {
-		return fmt.Errorf("a line begins with seed, mode, knob, fault, skip, scripted, request, finds or #, not with %q",
-			what)
+		return fmt.Errorf("a line begins with seed, mode, profile, knob, fault, skip, scripted, request, finds or #, "+
+			"not with %q", what)
 	}
 	if len(args) < need {
 		return fmt.Errorf("%s needs %d words after it", what, need)
@@ -104,6 +108,8 @@ func (p *Plan) line(line string) error {
 		p.Seed, err = strconv.ParseUint(args[0], 10, 64)
 	case "mode":
 		p.Mode = args[0]
+	case "profile":
+		p.Profile = args[0]
 	case "knob":
 		err = set(&p.Knobs, args)
 	case "fault":

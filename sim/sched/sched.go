@@ -27,6 +27,7 @@ type Knobs struct {
 	BatchMax    int           // most events before Flush, 1 to 64
 	LateOneIn   int           // of so many delays one is 20 times longer; 0: none
 	HoldEffects bool          // effects are carried out after each batch, as in production, not after each Step
+	Sites       []string      // of Buggify, that are switched on beside those that the seed chooses
 }
 
 // Options are what a scheduler needs besides its seed.

@@ -6,6 +6,7 @@ import (
 	"sierradb/commands/resp3"
 	"sierradb/core/actor"
 	"sierradb/core/event"
+	"sierradb/node/coordinator"
 	stored "sierradb/node/group"
 	"sierradb/sim/internal/model"
 	"sierradb/sim/internal/world"
@@ -34,6 +35,51 @@ func (h *handed) isLeased(now actor.Instant) bool {
 func (h *handed) renewed(sent, now actor.Instant) {
 	if h.isLeased(now) {
 		h.lease.until = max(h.lease.until, sent+h.fate.g.Timeout)
+	}
+}
+
+// hasEnded says whether the lease has surely ended by a time, if its timeout is at most so long. A request without a
+// successful reply may renew it at any time, and so may any request that a former leader gets late.
+func (l *lease) hasEnded(g *groupModel, by, timeout actor.Instant) bool {
+	began := l.at
+	for _, o := range l.renewals {
+		if !o.Succeeded() || !g.isInForce(l.table) {
+			return false
+		}
+		began = max(began, o.DoneAt)
+	}
+	return by > began+timeout
+}
+
+// checkLeasesEnd demands that the reply to an EGROUP PENDING, which was sent at a time, lists no lease that had to end
+// before. What other workers do with their leases must not matter.
+func (t *Team) checkLeasesEnd(g *groupModel, page *resp3.Value, sent actor.Instant) *model.Violation {
+	for _, ev := range world.FieldList(page, "events") {
+		receipt, _ := event.ParseReceipt([]byte(world.FieldText(&ev, "receipt")))
+		r := t.w.Model.RecordOf(receipt.Ref)
+		if r == nil || world.FieldText(&ev, "state") != "leased" {
+			continue
+		}
+		t.w.Checked("D12 lease ends")
+		if !slices.ContainsFunc(g.fate(r).leases, func(l *lease) bool { return !l.hasEnded(g, sent, g.demand.timeout) }) {
+			return model.Violated("D12 lease ends", "group %s lists %s as leased after %s, though nobody has got it or "+
+				"renewed its lease for %s", g.Name, r.Name, model.Seconds(sent), model.Seconds(g.demand.timeout))
+		}
+	}
+	return nil
+}
+
+// spared notes that the running leases of a connection cost no try when they end, since its node has stopped in order.
+func (t *Team) spared(g *groupModel, m *world.Machine, f *coordinator.Spared) {
+	table := g.tables[[2]int{m.Index, int(f.Bucket)}]
+	for _, l := range table.leases { //det:ok each lease is changed by itself
+		if l.holder != f.Holder || !l.line.KeepsLeases() || t.w.Sched.Now() >= l.until || !g.isInForce(table) {
+			continue
+		}
+		t.w.Counters.Add("leases spared", 1)
+		for _, h := range l.events {
+			h.free = h.free || h.held
+		}
 	}
 }
 

@@ -22,10 +22,11 @@ type waiting struct {
 
 // askPending lists the pending events of the worker's group. They must include one that the worker knows.
 func (k *worker) askPending(l *world.Line, want waiting) {
-	asked := k.w.Model.Step
+	asked, sent := k.w.Model.Step, k.w.Sched.Now()
 	l.Send(func(page resp3.Value) {
 		if !page.IsError() && !k.w.Model.SkipsAfterLoss() {
 			k.w.Violate(k.checkPending(&page, asked, want))
+			k.w.Violate(k.checkLeasesEnd(want.fate.g, &page, sent))
 		}
 	}, "EGROUP", "PENDING", k.group.name, "COUNT", world.Choose(k.rand, "2", "1000", "1000"))
 }

@@ -43,6 +43,7 @@ type groupFate struct {
 	parkDemanded bool
 	discarded    bool           // an operator was told that the parked event is discarded
 	reasons      []string       // that workers have given
+	leases       []*lease       // all in which it was handed out
 	exhausted    []*handed      // the deals that were its last allowed try, or a later one
 	failures     []*world.Order // all EGFAIL requests for the event
 	retries      []*world.Order // the EGROUP RETRY requests that name it
@@ -86,6 +87,9 @@ type lease struct {
 	events []*handed
 	line   *world.Line // nil: they have not reached a worker
 	next   *lease
+
+	holder   uint64         // the connection, as the coordinator names it
+	renewals []*world.Order // all EGACK and EGEXTEND requests with one of its receipts
 }
 
 // handed is one deal: an event as a part of one lease.
@@ -100,7 +104,7 @@ type handed struct {
 	acked   bool // the worker has sent its receipt with EGACK, or a later one of the lease
 	failed  bool // the worker has sent its receipt with EGFAIL
 	untried bool // the worker has sent its receipt with EGRELEASE
-	free    bool // that EGRELEASE came in time, so the deal costs no try
+	free    bool // that EGRELEASE came in time, or its node has stopped in order, so the deal costs no try
 }
 
 // isPoison picks one event in 13, which workers fail on purpose.
@@ -173,6 +177,8 @@ func (t *Team) observe(m *world.Machine, fact any) {
 		t.opened(t.groups[f.Group], m, f)
 	case *coordinator.Dealing:
 		t.w.Violate(t.checkDeal(t.groups[f.Group], m, f))
+	case *coordinator.Spared:
+		t.spared(t.groups[f.Group], m, f)
 	}
 }
 
@@ -262,7 +268,7 @@ func (t *Team) checkDeal(g *groupModel, m *world.Machine, f *coordinator.Dealing
 		}
 		l, fate := leases[r.StreamKey()], g.fate(r)
 		if l == nil {
-			l = &lease{table: table, at: w.Sched.Now(), until: w.Sched.Now() + g.Timeout}
+			l = &lease{table: table, at: w.Sched.Now(), until: w.Sched.Now() + g.Timeout, holder: f.Holder}
 			if before := table.leases[r.StreamKey()]; before != nil {
 				before.next = l
 				if before.overlaps() {
@@ -288,6 +294,7 @@ func (t *Team) checkDeal(g *groupModel, m *world.Machine, f *coordinator.Dealing
 		}
 		h := &handed{Record: r, fate: fate, lease: l, nth: len(l.events), tries: d.Tries}
 		l.events, table.last[d.Ref] = append(l.events, h), h
+		fate.leases = append(fate.leases, l)
 		if d.Tries >= g.Tries {
 			fate.exhausted = append(fate.exhausted, h)
 		}

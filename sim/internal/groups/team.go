@@ -25,6 +25,7 @@ type Team struct {
 	reliable    bool // workers fail nothing but poison
 	cured       bool // nor that
 	stuck       bool // they delay stuckStream for an hour
+	stalls      bool // they keep what they get for twice the timeout
 	upgrades    bool // workers raise the store to format 5
 	upgradeSent bool // one has begun to
 	retries     bool // operators end delays with EGROUP RETRY
@@ -152,6 +153,7 @@ func (t *Team) Drill() bool {
 	if w.Net != nil {
 		w.Net.Heal()
 	}
+	t.stallWorkers()
 	t.reliable = true
 	if !w.Over() && w.AwaitStart() {
 		t.finish()
@@ -159,6 +161,32 @@ func (t *Team) Drill() bool {
 	t.End()
 	w.Pass(actor.Second)
 	return !w.Over()
+}
+
+// stallWorkers lets several workers hold streams of one bucket for long, twice. The second time, a node stops in order
+// meanwhile.
+func (t *Team) stallWorkers() {
+	w := t.w
+	if w.Over() || !w.AwaitStart() {
+		return
+	}
+	bucket, timeout := t.rand.Intn(w.Knobs.Buckets), min(t.demands[0].timeout, stallTimeoutMax)
+	produce := func() {
+		for i := range w.Knobs.Workers {
+			t.produce(w.Clients[0].Gen.StreamIn(bucket, "s1-held-"+strconv.Itoa(i)+"-"), 1)
+			w.Pass(timeout / 16)
+		}
+	}
+	t.stalls = true
+	produce()
+	w.Pass(2 * timeout)
+	if w.Plan.Mode != "calm" {
+		produce()
+		world.Choose(t.rand, w.Members...).Stop()
+		w.SettledAt = 0
+		w.Pass(3 * actor.Second)
+	}
+	t.stalls = false
 }
 
 func (t *Team) create(g *demand) {

@@ -71,6 +71,10 @@ func (k *worker) goOn(l *world.Line, failed bool) {
 		got, v := k.received(l, words, asked, &reply)
 		pause := actor.Instant(k.rand.Uint64n(uint64(10 * actor.Millisecond)))
 		k.w.Violate(v)
+		if len(got) > 0 && k.stalls && k.group.timeout <= stallTimeoutMax {
+			k.stall(l, got, k.w.Sched.Now()+2*k.group.timeout, k.rand.Chance(1, 2))
+			return
+		}
 		if len(got) == 0 {
 			pause *= 20
 		} else if k.careless(15) {
@@ -92,15 +96,7 @@ func (k *worker) renew(l *world.Line, got []*handed) []*handed {
 	switch how := k.rand.Intn(3); {
 	case k.round != k.Team.round || l.Lost():
 	case how == 0:
-		words := []string{"EGEXTEND", k.group.name}
-		for _, h := range got {
-			words = append(words, h.receipt)
-		}
-		l.Send(func(reply resp3.Value) {
-			if !reply.IsError() {
-				k.w.Violate(k.checkExtended(got, sent, &reply))
-			}
-		}, words...)
+		k.extend(l, got)
 	case how == 1 && !got[0].isPoison() && got[0].Stream != stuckStream:
 		o := k.ack(l, got[0])
 		confirm := o.Then
@@ -115,6 +111,48 @@ func (k *worker) renew(l *world.Line, got []*handed) []*handed {
 		k.inspectLease(l, got[0])
 	}
 	return got
+}
+
+// extend renews the leases of some events.
+func (k *worker) extend(l *world.Line, got []*handed) {
+	words, sent := []string{"EGEXTEND", k.group.name}, k.w.Sched.Now()
+	for _, h := range got {
+		words = append(words, h.receipt)
+	}
+	noteRenewal(got, l.Send(func(reply resp3.Value) {
+		if !reply.IsError() {
+			k.w.Violate(k.checkExtended(got, sent, &reply))
+		}
+	}, words...))
+}
+
+func noteRenewal(of []*handed, o *world.Order) {
+	for _, h := range of {
+		h.lease.renewals = append(h.lease.renewals, o)
+	}
+}
+
+// stallTimeoutMax is the longest timeout of a group whose workers stall. Longer ones would take most of a run.
+const stallTimeoutMax = 2 * actor.Second
+
+// stall keeps events unanswered until a time. Meanwhile the worker either extends its leases again and again, or only
+// looks at what is pending, so that its leases have to end.
+func (k *worker) stall(l *world.Line, got []*handed, until actor.Instant, extends bool) {
+	k.w.Sched.After(k.group.timeout/3, func() {
+		switch {
+		case k.round != k.Team.round || l.Lost():
+			return
+		case k.w.Sched.Now() >= until:
+			k.process(l, got)
+			k.goOn(l, false)
+			return
+		case extends:
+			k.extend(l, got)
+		default:
+			k.inspectLease(l, got[0])
+		}
+		k.stall(l, got, until, extends)
+	})
 }
 
 func (k *worker) careless(oneIn int) bool { return !k.reliable && k.rand.Chance(1, oneIn) }
@@ -174,13 +212,15 @@ func (k *worker) ack(l *world.Line, done ...*handed) *world.Order {
 			o.acked = true
 		}
 	}
-	return l.Send(func(reply resp3.Value) {
+	o := l.Send(func(reply resp3.Value) {
 		for _, h := range done {
 			if !reply.IsError() {
 				h.confirmed()
 			}
 		}
 	}, words...)
+	noteRenewal(done, o)
+	return o
 }
 
 func (k *worker) fail(l *world.Line, h *handed, how ...string) *world.Order {

@@ -16,6 +16,10 @@ import (
 var etappendWork = &world.Workload{
 	Name: "ETAPPEND", Weight: 20, Tags: true,
 	Gen: func(g *world.Gen) *world.Request {
+		if r := beingErased(g); r != nil && g.Chance(1, 2) {
+			f, _ := world.FilterWith((*model.Filter)(nil), []byte("EVENTS"), []byte(model.ErasedName))
+			return g.AppendUnless(r.StreamKey(), "", &model.Condition{Filter: f, From: uint64(r.Sequence)})
+		}
 		if g.Chance(1, 8) {
 			return strictClaim(g)
 		}
@@ -53,6 +57,25 @@ var (
 		{"FROM", "1", "FROM", "1"}, {"STRICT", "STRICT"},
 	}
 )
+
+// beingErased returns the event that the last deletion is about to erase, or nil. Its tombstone will match a condition
+// that the event does not match.
+func beingErased(g *world.Gen) *model.Record {
+	m := g.World.Model
+	if len(m.Deletions) == 0 {
+		return nil
+	}
+	last := m.Deletions[len(m.Deletions)-1].(*world.Request)
+	if last.Outcome != model.Pending || last.Deletion.ID == nil {
+		return nil
+	}
+	for _, r := range m.ByID[*last.Deletion.ID] {
+		if r.Append != nil && !r.IsDeleted() {
+			return r
+		}
+	}
+	return nil
+}
 
 // readCondition reads the words behind UNLESS, and returns those that follow the condition.
 func readCondition(words [][]byte) (*model.Condition, [][]byte) {

@@ -2,6 +2,7 @@ package world
 
 import (
 	"bytes"
+	"slices"
 
 	"sierradb/core/actor"
 	"sierradb/core/event"
@@ -85,12 +86,39 @@ func (w *World) ledByOther(m *Machine, from int) (bucket, leader int) {
 
 // CorruptEnd destroys the frames of a bucket's log from an entry on, as far as they are in plain files.
 func (m *Machine) CorruptEnd(bucket int, from uint64, leavesZeros bool) {
+	m.corruptFrames(bucket, func(index uint64) bool { return index >= from }, leavesZeros, "the end of a log is damaged")
+}
+
+// CorruptEntries destroys the frames of some entries of a node that is down, as far as they are in plain files.
+func (m *Machine) CorruptEntries(bucket int, entries ...uint64) {
+	m.corruptFrames(bucket, func(index uint64) bool { return slices.Contains(entries, index) }, false,
+		"an entry is corrupted")
+}
+
+// MisplaceEntry moves the frame of an entry over that of a later one, as a misdirected write does, on a node that is
+// down. It does nothing unless the frames have the same size and are in the same plain file.
+func (m *Machine) MisplaceEntry(bucket int, entry, over uint64) {
+	if m.Disk.IsCorrupt(-1) || m.redoJournal(nil) != nil {
+		return
+	}
+	log := m.Disk.Log(bucket)
+	from, to := log[entry-1], log[over-1]
+	data, err := m.Disk.ReadFile(from.File)
+	if err != nil || from.Packed || from.File != to.File || from.Size != to.Size {
+		return
+	}
+	moved := bytes.Clone(data[from.Offset:][:from.Size])
+	m.Spoil(from.File, from.Offset, from.Size, true, "a write is lost")
+	m.injectStray(to.File, to.Offset, moved)
+}
+
+func (m *Machine) corruptFrames(bucket int, isHit func(index uint64) bool, leavesZeros bool, why string) {
 	if m.Disk.IsCorrupt(-1) || m.SpaceShort || m.redoJournal(nil) != nil { // a redo would repair the corruption
 		return
 	}
 	for _, f := range m.Disk.Log(bucket) {
-		if f.Entry.Index >= from && !f.Packed {
-			m.Spoil(f.File, f.Offset, f.Size, leavesZeros, "the end of a log is damaged")
+		if isHit(f.Entry.Index) && !f.Packed {
+			m.Spoil(f.File, f.Offset, f.Size, leavesZeros, why)
 		}
 	}
 }

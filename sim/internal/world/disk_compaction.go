@@ -24,6 +24,7 @@ type compactions struct {
 	syncing       []string // files that barriers in flight cover
 	RollsSlowly   bool     // the sync at the end of a segment takes so long that a compaction could overtake it
 	CannotCompact bool     // there is no room for the compacted copy of a segment
+	FailsOnce     bool     // there is none for the next copy
 
 	strayBytes []byte   // that the disk has written to wrong places
 	StrayIn    []int    // the buckets of those places
@@ -48,6 +49,9 @@ func (m *Machine) noteCompaction(op vfs.Op) bool {
 	case vfs.OpTruncate:
 		w.Sched.After(0, func() { m.eraseIn(name) })
 	case vfs.OpRename:
+		if len(w.Machines) > 1 && m.Disk.IsCorrupt(damage.BucketOf(name)) {
+			m.Disk.Review() // only the old file shows that the node has repaired it
+		}
 		w.Violate(m.checkLabel(op))
 		m.renamedIn[path.Dir(name)] = true
 		w.Checked("D11 barriers")
@@ -61,6 +65,10 @@ func (m *Machine) noteCompaction(op vfs.Op) bool {
 		w.Counters.Add("faults in sweeps", 1)
 		now := opKey{m.Process.Life, m.fileOps}
 		m.byOp[now] = append(m.byOp[now], f)
+	}
+	if m.FailsOnce && op.Kind == vfs.OpWrite {
+		m.FailsOnce = false
+		return false
 	}
 	return !m.CannotCompact || op.Kind != vfs.OpWrite
 }

@@ -56,7 +56,8 @@ func (m *Machine) watchJournal(op vfs.Op) {
 }
 
 // spoilJournal flips a bit of the journal. A machine that is down loses power first, so that the journal is needed.
-func (m *Machine) spoilJournal(r *actor.Rand) {
+// isAimed chooses the beginning of the first batch, which later ones prove to have been synced.
+func (m *Machine) spoilJournal(r *actor.Rand, isAimed bool) {
 	if !m.Process.Alive() {
 		m.Disk.PowerCut(m.Rand, vfs.CutLosesAll)
 		m.Disk.Review()
@@ -70,6 +71,9 @@ func (m *Machine) spoilJournal(r *actor.Rand) {
 	at := r.Intn(used)
 	if used > slots && r.Chance(3, 4) {
 		at = slots + r.Intn(used-slots)
+	}
+	if used > slots && isAimed {
+		at = slots + r.Intn(min(used-slots, 64))
 	}
 	bit := r.Intn(8)
 	if m.Disk.Inject(journal.Name, int64(at), []byte{data[at] ^ 1<<bit}, fmt.Sprintf("bit %d flips", bit)) {

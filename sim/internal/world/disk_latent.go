@@ -10,6 +10,7 @@ import (
 	"sierradb/core/actor"
 	"sierradb/core/event"
 	"sierradb/core/index"
+	"sierradb/core/journal"
 	"sierradb/core/segment"
 	"sierradb/internal/reserve"
 	"sierradb/sim/damage"
@@ -24,9 +25,9 @@ import (
 // CorruptAtRest corrupts a bit or a sector at a place that f.Arg chooses.
 func (m *Machine) CorruptAtRest(f *plan.Fault) {
 	r := actor.NewRand(uint64(f.Arg))
-	name, end := m.chooseFile(r)
-	if m.World.Knobs.JournalSize > 0 && r.Chance(1, 3) {
-		m.spoilJournal(r)
+	name, end := m.chooseFile(r, f.File)
+	if m.World.Knobs.JournalSize > 0 && (f.File == journal.Name || f.File == "" && r.Chance(1, 3)) {
+		m.spoilJournal(r, f.File == journal.Name)
 		return
 	}
 	if end == 0 {
@@ -58,10 +59,12 @@ func (m *Machine) CorruptAtRest(f *plan.Fault) {
 
 // chooseFile chooses a file of the store and returns where its data end. Often it is
 // the last segment of a bucket or the one before: only the segment after it tells that
-// corrupted frames at its end are no torn tail.
-func (m *Machine) chooseFile(r *actor.Rand) (name string, end int) {
-	want := Choose(r, ".seg", ".seg", ".seg", ".seg", ".seg", "raft.state", "raft.state", "store.state",
-		index.Ext, index.Ext, "")
+// corrupted frames at its end are no torn tail. want, unless it is empty, is how the name must end.
+func (m *Machine) chooseFile(r *actor.Rand, want string) (name string, end int) {
+	if want == "" {
+		want = Choose(r, ".seg", ".seg", ".seg", ".seg", ".seg", "raft.state", "raft.state", "store.state",
+			index.Ext, index.Ext, "")
+	}
 	newest, before := r.Chance(1, 2), r.Chance(1, 2)
 	if want == index.Ext {
 		newest, before = false, false // what stands in front of other files shows whether they stay in order
@@ -252,13 +255,18 @@ func (m *Machine) misplace(f *plan.Fault, writes []unsyncedWrite) {
 	name, sector := wr.name, from/unit+int64(Choose(r, -5, -4, -3, -2, -1, 1, 2, 8))
 	if r.Chance(1, 3) {
 		var end int
-		name, end = m.chooseFile(r)
+		name, end = m.chooseFile(r, "")
 		sector = int64(r.Intn(end+1)) / unit
 	}
 	if sector >= 0 && (name != wr.name || sector != from/unit) { // not its own place
-		if m.Disk.Inject(name, sector*unit+from%unit, moved, "a write lands elsewhere") {
-			m.strayBytes = append(m.strayBytes, moved...)
-			m.StrayIn = append(m.StrayIn, damage.BucketOf(name))
-		}
+		m.injectStray(name, sector*unit+from%unit, moved)
+	}
+}
+
+// injectStray puts the bytes of a misdirected write into a file.
+func (m *Machine) injectStray(name string, off int64, moved []byte) {
+	if m.Disk.Inject(name, off, moved, "a write lands elsewhere") {
+		m.strayBytes = append(m.strayBytes, moved...)
+		m.StrayIn = append(m.StrayIn, damage.BucketOf(name))
 	}
 }

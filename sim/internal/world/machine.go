@@ -190,7 +190,7 @@ func (m *Machine) Boot() {
 	ended := m.Process.Guard(func() {
 		n, err = node.New(m.Process, fs, m.options(), node.Startup{
 			Rand: m.Process.Rand().Fork(1), LockOwner: fmt.Sprintf("life %d", m.Process.Life), Hooks: m.Process.Hooks(),
-			Boot: m.Disk.Boot(), Version: "sim", FilesOf: m.filesOf(), DialFiles: m.dialFiles,
+			Boot: m.Disk.Boot(), Version: "sim", FilesOf: m.filesOf(), DialFiles: m.transferDialer(),
 			TuneArchive: w.Archive.tune,
 		})
 		if err != nil {

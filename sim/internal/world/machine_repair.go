@@ -77,6 +77,14 @@ func (m *Machine) filesOf() func(node int) vfs.FS {
 	return func(node int) vfs.FS { return disks[node] }
 }
 
+// transferDialer returns how the node reaches the files of others for a transfer, or nil if the run has no transfers.
+func (m *Machine) transferDialer() func(node int) vfs.FS {
+	if m.World.Knobs.NoTransfers {
+		return nil
+	}
+	return m.dialFiles
+}
+
 // dialFiles returns the disk of another machine as a transfer reads it. Nodes of older releases unpack their segments.
 func (m *Machine) dialFiles(node int) vfs.FS {
 	d := &remoteDisk{machine: m.World.Machines[node], reader: m, rand: m.Process.Rand().Fork(4)}

@@ -53,7 +53,9 @@ type Traffic struct {
 // Shares tells package plan how often each workload is drawn.
 func (t *Traffic) Shares() (all []plan.Share) {
 	for _, wl := range t.Workloads {
-		all = append(all, plan.Share{Weight: wl.Weight, Optional: wl.Optional, Deletes: wl.Deletes, Tags: wl.Tags})
+		all = append(all, plan.Share{
+			Command: wl.Name, Weight: wl.Weight, Optional: wl.Optional, Deletes: wl.Deletes, Tags: wl.Tags,
+		})
 	}
 	return all
 }

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"slices"
+	"strings"
 
 	"sierradb/commands"
 	"sierradb/core"
@@ -105,6 +106,7 @@ func New(p *plan.Plan, traffic *Traffic, o Options) *World {
 	options := sched.Options{
 		Knobs: sched.Knobs{
 			TellMax: k.TellMax, TurnMax: k.TurnMax, BatchMax: k.BatchMax, LateOneIn: k.LateOneIn, HoldEffects: k.HoldEffects,
+			Sites: strings.Split(k.Sites, ","),
 		},
 		Environment: w, Digest: digest, Describe: describe, Entropy: o.Entropy, Stack: o.Stack, Record: o.Record,
 		Text: o.Text, Wants: o.Level.wants, MailArrived: w.checkMailbox, Stepped: w.actorStepped,
@@ -284,6 +286,9 @@ func (w *World) Finish() Counters {
 	w.Counters.Add("steps", w.Sched.Steps())
 	w.checkedTimes("D7 no panic", w.Sched.Steps())
 	w.Checked("liveness")
+	if w.Plan.Profile != "" {
+		w.Counters.Add("profile "+w.Plan.Profile, 1)
+	}
 	if w.ReadBackFrom > 0 && !w.Over() {
 		w.Counters.Add(CheckedToTheEnd, 1)
 	}

@@ -1,0 +1,118 @@
+package plan
+
+import "sierradb/core/actor"
+
+// profiles are all profiles. Their order and their shares are part of what a seed means. In each column, the shares
+// add up to 50 at most, since a bug that no profile expects needs the general plans.
+var profiles = []Profile{
+	{
+		Name: "full-disk", Meaning: "disks fill up while clients delete, and compactions fail",
+		Shares: Shares{Single: 3, Cluster: 11},
+		Knobs: "SweepAfter=200ms|3s DeletionMemory=0 Buckets=1|2 SegmentSize=4096|5000 PayloadMax=200|800 Workers=0 " +
+			"Depth=4 ThinkMax=100ms Sites=bucket/early-seal,replica/commit-unsaved Drill=full-disks",
+		Weights: "ETRIM=10 EERASE=10 EDELETED=6 EAPPEND=90",
+		Faults:  []string{"all-disks-full", "disk-full", "in-sweep"},
+		Within:  2 * actor.Second,
+	},
+	{
+		Name: "conditions", Meaning: "conditional appends and reads of last events beside deletions, with a coarse clock",
+		Shares: Shares{Single: 4, Cluster: 2},
+		Knobs: "Tags=2|5 SweepAfter=200ms|3s DeletionMemory=0 Buckets=1|2 Depth=16|40 SyncMax=20ms TickStep=1s " +
+			"TellMax=2ms Workers=0",
+		Weights: "ETAPPEND=200 EERASE=40 ETRIM=15 EPSCAN=40",
+		Faults:  []string{"process-death", "power-loss", "sync-stall", "leader-cut"},
+		Within:  3 * actor.Second,
+	},
+	{
+		Name: "retention", Meaning: "policies trim many streams with little memory, beside packing and crashes",
+		Shares: Shares{Single: 10, Cluster: 2},
+		Knobs: "SweepAfter=200ms KeepEvery=1s DeletionMemory=40|200 PlainSegments=0|1 Streams=30 Skew=0|1 Tags=5|20 " +
+			"PayloadMax=40|200 Depth=4|16 Workers=0 Sites=bucket/early-seal,replica/commit-unsaved",
+		Weights: "EKEEP=120 EAPPEND=120 EMAPPEND=60",
+		Faults:  []string{"power-loss", "process-death", "in-sweep"},
+		Within:  4 * actor.Second,
+	},
+	{
+		Name: "users", Meaning: "users lose rights while they subscribe, consume groups and delete",
+		Shares: Shares{Single: 3, Cluster: 2},
+		Knobs:  "Sites=roster/measure-few Drill=users",
+		Faults: []string{"connection-loss", "process-death"},
+		Within: 3 * actor.Second,
+	},
+	{
+		Name: "memory", Meaning: "slow readers and waiting reads share a small memory budget",
+		Shares: Shares{Single: 13},
+		Knobs: "MemoryBudget=1024|4096 FreeBytes=600 PayloadMax=800 Depth=16|40 Clients=5 Inflight=1024 " +
+			"OutputTimeout=60s ChunkMax=0 ReadMax=0 SweepAfter=0s Workers=0 OutputMax=1048576 InflightBytes=8388608",
+		Weights: "EREAD=140 EPREAD=40 ESCAN=60 EPSCAN=40",
+		Faults:  []string{"slow-readers", "connection-loss"},
+		Within:  2 * actor.Second,
+	},
+	{
+		Name: "archive", Meaning: "the archive loses pieces beside deletions; then readers resume after a restore",
+		Shares: Shares{Single: 13, Cluster: 1}, Archive: true,
+		Knobs: "SweepAfter=200ms ArchiveInterval=100ms|300ms ArchiveUndo=2s ArchiveListEvery=0s Ordered=true " +
+			"ThinkMax=20ms|100ms Workers=0 Drill=restore",
+		Weights: "ETRIM=10 EERASE=10 EDELETED=10",
+		Faults:  []string{"lost-objects", "backup", "orderly-stop"},
+		Excuses: []string{"fork that the store does not know", "numbers reused after a loss", "object lost in the archive"},
+		Within:  3 * actor.Second,
+	},
+	{
+		Name: "index", Meaning: "index files are corrupted while clients search them and the scrub reads them",
+		Shares:  Shares{Single: 1},
+		Knobs:   "Tags=5|20 ScrubEvery=0s|3s Workers=0 Depth=4 ThinkMax=100ms Sites=bucket/early-seal",
+		Weights: "EGET=40 ESVER=30",
+		Faults:  []string{"index-corruption", "process-death"},
+		Within:  3 * actor.Second,
+	},
+	{
+		Name: "workers", Meaning: "many workers hold leases while nodes stop in order, leaders change and filters change",
+		Shares: Shares{Single: 3, Cluster: 4},
+		Knobs:  "Workers=4|6 Buckets=1|2 Streams=30 SweepAfter=0s|0s|3s Ordered=true Drill=groups",
+		Faults: []string{"orderly-stop", "orderly-stop", "leader-cut", "link-clog", "pause"},
+		Within: 3 * actor.Second,
+	},
+	{
+		Name: "idle-buckets", Meaning: "readers merge buckets that are mostly idle, beside slow links and coarse clocks",
+		Shares: Shares{Cluster: 5},
+		Knobs: "Buckets=4 Ordered=true Streams=1|3 Keys=1 Chain=40 ChainLag=40ms|150ms TickStep=0s|1s TellMax=2ms " +
+			"SweepAfter=0s Workers=0",
+		Weights: "EPSUB=20 EPREAD=30",
+		Faults:  []string{"link-clog", "leader-cut", "tick-clock"},
+		Within:  3 * actor.Second,
+	},
+	{
+		Name: "slow-disks", Meaning: "followers sync slowly and lose power while their leader is cut off",
+		Shares: Shares{Cluster: 6},
+		Knobs:  "Buckets=2|4 SyncMax=20ms Depth=4 ThinkMax=100ms SweepAfter=0s Workers=0",
+		Faults: []string{"unsynced-majority"},
+		Within: 3 * actor.Second,
+	},
+	{
+		Name: "corruption", Meaning: "the journal and segments of one node are corrupted; then those of two nodes",
+		Shares: Shares{Cluster: 11},
+		Knobs: "Buckets=2|4 SweepAfter=3600s PlainSegments=0|0|1 ScrubEvery=0s|3s Workers=0 Depth=4 ThinkMax=100ms " +
+			"Sites=journal/crowded,replica/heal-in-pieces Drill=corruption",
+		Faults: []string{"journal-corruption", "segment-corruption"},
+		Within: 3 * actor.Second,
+	},
+	{
+		Name: "moves", Meaning: "replicas move back and forth between zones, slowly, and nodes stop or are demoted",
+		Shares: Shares{Spread: 28},
+		Knobs: "Buckets=4 Zones=|abc|aab Ordered=true NoTransfers=false|false|false|true SweepAfter=0s Workers=0 " +
+			"Sites=indexer/slow-transfer",
+		Faults: []string{
+			"join-and-stop", "drain", "factor-twice", "starved-copy", "demote", "zones", "map-corruption", "remote-reads",
+		},
+		Within: 12 * actor.Second,
+	},
+	{
+		Name: "remote-buckets", Meaning: "nodes misread for nodes without a replica; then a bucket loses its majority",
+		Shares:  Shares{Spread: 22},
+		Knobs:   "Buckets=4 SweepAfter=0s Workers=0 Depth=4 ThinkMax=100ms Drill=lost-majority",
+		Faults:  []string{"remote-reads", "map-corruption"},
+		Excuses: []string{"loss accepted", "fork that the store does not know", "numbers reused after a loss"},
+		Within:  3 * actor.Second,
+	},
+}
