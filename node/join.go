@@ -14,6 +14,7 @@ import (
 	"sierradb/core/actor"
 	"sierradb/core/event"
 	"sierradb/core/placement"
+	"sierradb/internal/shares"
 	"sierradb/node/coordinator"
 	"sierradb/node/formation"
 	"sierradb/node/internal/archiver"
@@ -116,7 +117,8 @@ func (db *DB) join(ctx context.Context, files vfs.FS, o Options, startup *Startu
 			coordinator.ID(event.BucketID(b)))
 	}
 	var err error
-	if db.network, err = o.Connect(self, runner.PeerInbox{Runner: db.runner}); err != nil {
+	inbox := db.runner.PeerInbox(shares.PeerMessageBytes(o.Memory), max(o.Loops, 1))
+	if db.network, err = o.Connect(self, inbox); err != nil {
 		return errors.Join(&openFailure{"connect with the other nodes: " + err.Error(), err}, d.close())
 	}
 	peers, known := db.network.(runner.Peers)

@@ -45,6 +45,9 @@ type Options struct {
 	// ClientAddress is where clients connect, for the other nodes to tell.
 	ClientAddress string
 
+	// Loops is of Open: how many event loops run the replicas of a cluster and its connections, on Linux; 1.
+	Loops int
+
 	// OpenFiles is of Open: about how many segments may be open at the same time, 512. Each bucket keeps a few more
 	// open while it writes to them.
 	OpenFiles int

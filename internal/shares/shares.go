@@ -23,6 +23,8 @@ const (
 	Deletions = 3
 	// Archive is for the pieces on their way to the archive, and for the records of a purge.
 	Archive = 8
+	// PeerMessages is for the messages of other nodes that wait for an actor.
+	PeerMessages = 32
 )
 
 // ErasureReserve is the part of the share of deletions that trims must leave to erasures, as a divisor. The law may
@@ -41,6 +43,8 @@ const (
 	MemoryMin = 256 << 20
 	// ArchiveMax is the most that the share of the archive has, however much memory there is.
 	ArchiveMax = 128 << 20
+	// PeerMessagesMax is the most that the share of messages has, however much memory there is.
+	PeerMessagesMax = 64 << 20
 	// BudgetMin is the least memory budget, however much the shares take.
 	BudgetMin = 64 << 20
 	// ProgramBytes is what the program takes without events, clients and the checksums of large transactions.
@@ -61,4 +65,12 @@ func PerBucket(memory, share int64, buckets int, least int64) int64 {
 // QueueBytes returns the most bytes of appends in the queue of one bucket.
 func QueueBytes(memory int64, buckets int) int64 {
 	return PerBucket(memory, Queues*QueueCopies, buckets, QueueBytesMin)
+}
+
+// PeerMessageBytes returns the share of the messages of other nodes. A memory of 0 has no limit.
+func PeerMessageBytes(memory int64) int64 {
+	if memory == 0 {
+		return PeerMessagesMax
+	}
+	return min(max(memory/PeerMessages, 1), PeerMessagesMax)
 }

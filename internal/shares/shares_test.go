@@ -66,6 +66,7 @@ func TestShares_MatchManual(t *testing.T) {
 	want("| %s, or up to %s while workers hold many events |", part(shares.Groups), part(shares.Groups/2))
 	want("| up to %s | [deletions]", part(shares.Deletions))
 	want("| with `backup.to`, %s, and at most %s |", part(shares.Archive), size(shares.ArchiveMax))
+	want("| in a cluster, %s, and at most %s |", part(shares.PeerMessages), size(shares.PeerMessagesMax))
 	want("| the rest, at least %s |", size(shares.BudgetMin))
 
 	sum := program + shares.BudgetMin
@@ -74,7 +75,8 @@ func TestShares_MatchManual(t *testing.T) {
 		sum += memory / share
 	}
 	want("At %s they add up to %s, or to %s with", size(memory), size(sum), size(sum+memory/shares.Groups))
-	want("The archive adds %s to that", size(memory/shares.Archive))
+	want("The archive adds %s to that, and a cluster %s", size(memory/shares.Archive),
+		size(int(shares.PeerMessageBytes(memory))))
 
 	// The tables of consumer groups and of deletions.
 	want("| %s | Groups without active workers stop", part(shares.Groups*2))

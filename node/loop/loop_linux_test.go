@@ -32,14 +32,17 @@ func TestLoop_Order(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer p.close()
-	l := &Loop{poller: p, step: len(round) - 1}
+	l := &Loop{poller: p, users: 1, step: len(round) - 1}
 	var order []string
 	post := func(name string, when Phase, then func()) {
 		l.Post(taskFunc(func(Turn) { order = append(order, name); then() }), when)
 	}
 	post("request 1", Soon, func() {
 		post("replica", Gathered, func() {
-			post("sync", Last, func() { post("ack", Soon, func() {}) })
+			post("sync", Last, func() {
+				post("ack", Soon, func() { post("answer to the leader", Send, func() {}) })
+			})
+			post("entries to a follower", Send, func() {})
 			post("read", Soon, func() {})
 		})
 	})
@@ -49,7 +52,10 @@ func TestLoop_Order(t *testing.T) {
 			l.queues[round[l.step]].pop().Run(Turn{})
 		}
 	}
-	if want := []string{"request 1", "request 2", "replica", "read", "sync", "ack"}; !slices.Equal(order, want) {
+	want := []string{
+		"request 1", "request 2", "replica", "entries to a follower", "read", "sync", "ack", "answer to the leader",
+	}
+	if !slices.Equal(order, want) {
 		t.Errorf("one round ran %q, want %q", order, want)
 	}
 }
@@ -118,6 +124,46 @@ func pair(t *testing.T) (*Socket, net.Conn) {
 	}
 	t.Cleanup(func() { s.Close(); other.Close() })
 	return s, other
+}
+
+// A database may be closed before its server, whose connections must still end in order.
+func TestLoop_ServesSocketsAfterClose(t *testing.T) {
+	s, other := pair(t)
+	s.Loop().Close()
+	got := make(chan error)
+	go func() {
+		_, err := s.Read(make([]byte, 1))
+		got <- err
+	}()
+	other.Write([]byte{1})
+	if err := <-got; err != nil {
+		t.Fatal(err)
+	}
+	s.Close()
+	<-s.Loop().ended
+}
+
+// The reader of a socket waits for input that only the loop can report, so it has to leave the loop.
+func TestSocket_ReaderWaitsOffTheLoop(t *testing.T) {
+	s, other := pair(t)
+	began, got := make(chan struct{}), make(chan string)
+	s.OnInput(taskFunc(func(Turn) {
+		var first, second [1]byte
+		if n, _ := s.ReadNow(first[:]); n == 0 {
+			return
+		}
+		began <- struct{}{}
+		s.Read(second[:])
+		got <- string(first[:]) + string(second[:])
+	}))
+	for _, text := range []string{"ab", "cd", "ef"} {
+		other.Write([]byte{text[0]})
+		<-began
+		other.Write([]byte{text[1]})
+		if pair := <-got; pair != text {
+			t.Fatalf("read %q, want %q", pair, text)
+		}
+	}
 }
 
 func TestSocket_WaitsEnd(t *testing.T) {

@@ -30,5 +30,14 @@ func (*Socket) Loop() *Loop { return nil }
 // Feed lets the loop give input to a taker.
 func (*Socket) Feed(Taker) {}
 
+// OnInput has the loop run a reader whenever the socket has input.
+func (*Socket) OnInput(Task) {}
+
+// Use lets a task call Read and Write.
+func (*Socket) Use(Turn) {}
+
+// ReadNow reads what has arrived.
+func (*Socket) ReadNow([]byte) (int, error) { return 0, errors.ErrUnsupported }
+
 // WriteNow writes what the system takes at once.
 func (*Socket) WriteNow([]byte) int { return 0 }

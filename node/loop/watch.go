@@ -41,6 +41,7 @@ func (w *watch) run(l *Loop) {
 		case turns != turnsBefore:
 		case turns%2 == 1:
 			Turn{l, turns}.Leave()
+		case w.cold.Load() > 0: // a cold loop may get no task that would start the watch again
 		default:
 			// A task that has begun just now may have found the watch running.
 			w.running.Store(false)

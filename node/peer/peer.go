@@ -10,8 +10,9 @@
 // its stop or crash, and each life has a higher number than the one before. Nothing here blocks a sender: a message
 // that does not fit into a bounded queue is dropped, and the loss is reported.
 //
-// Nodes prove to each other that they belong together by certificates, a shared secret, or both; see [Options].
-// docs/internals/peer-protocol.md describes every byte.
+// Event loops read and write the connections if the inbox has loops; see link.go. Nodes prove to each other that they
+// belong together by certificates, a shared secret, or both; see [Options]. docs/internals/peer-protocol.md describes
+// every byte.
 package peer
 
 import (
@@ -29,6 +30,7 @@ import (
 
 	"sierradb/core/actor"
 	"sierradb/core/placement"
+	"sierradb/node/loop"
 	"sierradb/node/wire"
 	"sierradb/vfs"
 
@@ -58,6 +60,14 @@ type Inbox interface {
 type clockInbox interface {
 	ReadTick() int64
 	HearTick(tick int64)
+}
+
+// loopInbox is an Inbox whose actors run on event loops. The transport reads and writes its messages there, too.
+type loopInbox interface {
+	// Loop returns the loop for the connections with a node, or nil. An error says why loops are missing.
+	Loop(node uint32) (*loop.Loop, error)
+	// TryPost is like Post, but reports false instead of blocking.
+	TryPost(to actor.ID, ev actor.Event) bool
 }
 
 // Options are the settings of a transport. Zero fields mean their defaults.
@@ -145,6 +155,7 @@ func (o *Options) validate() error {
 // Transport sends and receives messages. It is safe for concurrent use.
 type Transport struct {
 	o       Options
+	started time.Time
 	guard   *guard
 	log     limitedLog
 	actors  map[actor.ID]bool
@@ -206,6 +217,7 @@ func newTransport(ctx context.Context, o Options) (*Transport, error) {
 	}
 	o.Self.process, o.Self.speaks = rand.Uint64(), cmp.Or(o.Self.speaks, wire.Version)
 	t := &Transport{o: o, guard: g, self: o.Self, actors: make(map[actor.ID]bool), streams: make(chan net.Conn)}
+	t.started = time.Now()
 	t.log.logger = o.Logger
 	t.notesDue = make(chan struct{}, 1)
 	t.ctx, t.cancel = context.WithCancel(ctx)

@@ -2,6 +2,7 @@ package peer
 
 import (
 	"bytes"
+	"errors"
 	"fmt"
 	"log/slog"
 	"net"
@@ -13,6 +14,7 @@ import (
 
 	"sierradb/core/actor"
 	"sierradb/node"
+	"sierradb/node/loop"
 
 	"github.com/google/uuid"
 )
@@ -29,6 +31,8 @@ var _ Inbox = (*node.Runner)(nil)
 
 // testInbox keeps what is posted.
 type testInbox struct {
+	loop *loop.Loop // nil: goroutines serve the connections
+
 	mu      sync.Mutex
 	changed chan struct{} // closed and replaced with each event
 	events  []posted
@@ -48,6 +52,13 @@ func (b *testInbox) Post(to actor.ID, ev actor.Event) {
 	close(b.changed)
 	b.changed = make(chan struct{})
 }
+
+func (b *testInbox) TryPost(to actor.ID, ev actor.Event) bool {
+	b.Post(to, ev)
+	return true
+}
+
+func (b *testInbox) Loop(uint32) (*loop.Loop, error) { return b.loop, nil }
 
 // await waits for the first event that matches and returns it with the events before it, which it
 // removes.
@@ -159,6 +170,12 @@ func startNode(t testing.TB, index uint32, change func(*Options)) *testNode {
 		Self: testIdentity(index), Nodes: 3, Listener: ln, Inbox: n.inbox, Actors: []actor.ID{replica0, replica1},
 		Logger: slog.New(slog.NewTextHandler(n.log, nil)),
 	}
+	if l, err := loop.New(); err == nil {
+		n.inbox.loop = l
+		t.Cleanup(l.Close)
+	} else if !errors.Is(err, errors.ErrUnsupported) {
+		t.Fatal(err)
+	}
 	if change != nil {
 		change(&o)
 	}
@@ -172,6 +189,31 @@ func startNode(t testing.TB, index uint32, change func(*Options)) *testNode {
 		}
 	})
 	return n
+}
+
+// A way is a way to serve connections. It starts a node as startNode does.
+type way func(t testing.TB, index uint32, change func(*Options)) *testNode
+
+// inEachWay runs a test with goroutines, with loops, and with TLS on loops.
+func inEachWay(t *testing.T, test func(t *testing.T, start way)) {
+	t.Parallel()
+	for name, first := range map[string]func(*Options){
+		"goroutines": func(o *Options) { o.Inbox.(*testInbox).loop = nil },
+		"loop":       func(*Options) {},
+		"TLS":        func(o *Options) { o.Secret = []byte("a secret of 24 bytes ...") },
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			test(t, func(t testing.TB, index uint32, change func(*Options)) *testNode {
+				return startNode(t, index, func(o *Options) {
+					first(o)
+					if change != nil {
+						change(o)
+					}
+				})
+			})
+		})
+	}
 }
 
 // send sends a text from replica-0 to replica-1 of another node.

@@ -61,8 +61,8 @@ func sendUntil(t *testing.T, from, to *testNode, node uint32, text string) {
 	}
 }
 
-// A link is a connection between two nodes that can be cut without either noticing.
-type link struct {
+// A proxy is a connection between two nodes that can be cut without either noticing.
+type proxy struct {
 	net.Listener
 	moved   atomic.Int64 // bytes, in both directions
 	mu      sync.Mutex
@@ -71,13 +71,13 @@ type link struct {
 	conns   []net.Conn
 }
 
-// startLink returns a link to an address.
-func startLink(t *testing.T, to string) *link {
+// startProxy returns a link to an address.
+func startProxy(t *testing.T, to string) *proxy {
 	ln, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)
 	}
-	l := &link{Listener: ln}
+	l := &proxy{Listener: ln}
 	l.moving.L = &l.mu
 	t.Cleanup(func() {
 		ln.Close()
@@ -104,7 +104,7 @@ func startLink(t *testing.T, to string) *link {
 	return l
 }
 
-func (l *link) stop(stopped bool) {
+func (l *proxy) stop(stopped bool) {
 	l.mu.Lock()
 	l.stopped = stopped
 	l.mu.Unlock()
@@ -112,7 +112,7 @@ func (l *link) stop(stopped bool) {
 }
 
 // reset breaks all connections.
-func (l *link) reset() {
+func (l *proxy) reset() {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	for _, c := range l.conns {
@@ -121,7 +121,7 @@ func (l *link) reset() {
 	l.conns = nil
 }
 
-func (l *link) forward(from, to net.Conn) {
+func (l *proxy) forward(from, to net.Conn) {
 	defer from.Close()
 	defer to.Close()
 	b := make([]byte, 64<<10)
@@ -139,11 +139,12 @@ func (l *link) forward(from, to net.Conn) {
 	}
 }
 
-func TestTransport_SilentPeerIsLost(t *testing.T) {
-	t.Parallel()
+func TestTransport_SilentPeerIsLost(t *testing.T) { inEachWay(t, silentPeerIsLost) }
+
+func silentPeerIsLost(t *testing.T, start way) {
 	quick := func(o *Options) { o.SilenceMax = time.Second }
-	a, b := startNode(t, 0, quick), startNode(t, 1, quick)
-	l := startLink(t, b.address)
+	a, b := start(t, 0, quick), start(t, 1, quick)
+	l := startProxy(t, b.address)
 	a.SetAddress(1, l.Addr().String())
 	sendUntil(t, a, b, 1, "one")
 	l.stop(true)
@@ -155,17 +156,22 @@ func TestTransport_SilentPeerIsLost(t *testing.T) {
 }
 
 // An idle connection stays: both sides send keep-alives.
-func TestTransport_IdleConnectionStays(t *testing.T) {
-	t.Parallel()
+func TestTransport_IdleConnectionStays(t *testing.T) { inEachWay(t, idleConnectionStays) }
+
+func idleConnectionStays(t *testing.T, start way) {
 	quick := func(o *Options) { o.SilenceMax = 2 * time.Second }
-	a, b := startNode(t, 0, quick), startNode(t, 1, quick)
-	l := startLink(t, b.address)
+	a, b := start(t, 0, quick), start(t, 1, quick)
+	l := startProxy(t, b.address)
 	a.SetAddress(1, l.Addr().String())
 	a.send(1, "one", false)
 	b.inbox.await(t, "one", isMessage("one"))
 	began := l.moved.Load()
+	size := int64(frameHead)
+	if a.o.Secret != nil {
+		size += 22 // of a TLS record
+	}
 	awaitTrue(t, "6 keep-alives (4 span SilenceMax) on two connections in each direction", func() bool {
-		return l.moved.Load() >= began+4*6*frameHead
+		return l.moved.Load() >= began+4*6*size
 	})
 	a.send(1, "two", false)
 	if _, before := b.inbox.await(t, "two", isMessage("two")); len(before) > 0 {
@@ -186,12 +192,19 @@ func (b gatedInbox) Post(to actor.ID, ev actor.Event) {
 	b.testInbox.Post(to, ev)
 }
 
+func (b gatedInbox) TryPost(to actor.ID, ev actor.Event) bool {
+	body, _ := ev.Body.([]byte)
+	return len(body) <= 1<<10 && b.testInbox.TryPost(to, ev)
+}
+
 // An actor that takes no more entries slows their sender down until its queue is full, but urgent
 // messages pass.
-func TestTransport_BulkIsBlocked(t *testing.T) {
+func TestTransport_BulkIsBlocked(t *testing.T) { inEachWay(t, bulkIsBlocked) }
+
+func bulkIsBlocked(t *testing.T, start way) {
 	gate := make(chan struct{})
-	a := startNode(t, 0, func(o *Options) { o.Bulk = QueueLimit{Bytes: 1 << 20, Messages: 100} })
-	b := startNode(t, 1, func(o *Options) { o.Inbox = gatedInbox{o.Inbox.(*testInbox), gate} })
+	a := start(t, 0, func(o *Options) { o.Bulk = QueueLimit{Bytes: 1 << 20, Messages: 100} })
+	b := start(t, 1, func(o *Options) { o.Inbox = gatedInbox{o.Inbox.(*testInbox), gate} })
 	a.SetAddress(1, b.address)
 	filler := strings.Repeat("x", 100<<10)
 	sent := 0
@@ -218,8 +231,10 @@ func TestTransport_BulkIsBlocked(t *testing.T) {
 }
 
 // Messages of all sizes arrive whole, also large ones that are received in steps.
-func TestTransport_LargeMessages(t *testing.T) {
-	a, b := startNode(t, 0, nil), startNode(t, 1, nil)
+func TestTransport_LargeMessages(t *testing.T) { inEachWay(t, largeMessages) }
+
+func largeMessages(t *testing.T, start way) {
+	a, b := start(t, 0, nil), start(t, 1, nil)
 	a.SetAddress(1, b.address)
 	for _, size := range []int{0, 1, writeBuffer - frameHead, writeBuffer, bodyStep, bodyStep + 1, 9<<20 + 5} {
 		body := make([]byte, size)
@@ -287,9 +302,11 @@ func TestTransport_Streams(t *testing.T) {
 
 // Over connections that break at any time, messages get lost, but those of one kind stay in order,
 // and none is repeated.
-func TestTransport_BrokenConnections(t *testing.T) {
-	a, b := startNode(t, 0, nil), startNode(t, 1, nil)
-	l := startLink(t, b.address)
+func TestTransport_BrokenConnections(t *testing.T) { inEachWay(t, brokenConnections) }
+
+func brokenConnections(t *testing.T, start way) {
+	a, b := start(t, 0, nil), start(t, 1, nil)
+	l := startProxy(t, b.address)
 	a.SetAddress(1, l.Addr().String())
 	padding := strings.Repeat(".", 10_000)
 	arrived := 0

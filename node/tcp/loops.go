@@ -23,16 +23,15 @@ func DefaultLoops(cores int) int {
 	return NoLoops
 }
 
-// startLoops starts as many loops as the options and the system allow.
-func (s *Server) startLoops() {
-	for range s.o.Loops {
-		l, err := loop.New()
-		if err != nil {
-			s.o.Logger.Warn("threads.loops is lowered", "asked", s.o.Loops, "used", len(s.loops), "error", err)
-			return
-		}
-		s.loops = append(s.loops, l)
+// useLoops takes as many loops of the database as the options and the system allow.
+func (s *Server) useLoops(db *node.DB) {
+	loops, err := db.Loops(s.o.Loops)
+	if err != nil {
+		s.o.Logger.Warn("threads.loops is lowered", "asked", s.o.Loops, "used", len(loops), "error", err)
 	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.loops = loops
 }
 
 // adopt gives a connection without TLS to the next loop, before it has a session. One that no loop can take, for lack

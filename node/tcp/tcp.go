@@ -52,7 +52,6 @@ type Server struct {
 	o       Options
 	machine machine
 	log     rareLog
-	loops   []*loop.Loop
 	done    sync.WaitGroup // the accept loop and the readers
 
 	mu        sync.Mutex // guards the fields below, and those that say so in each conn
@@ -60,6 +59,7 @@ type Server struct {
 	count     [stages]int // of conns
 	anonymous list.List   // the conns that are not loggedIn, the oldest first
 	draining  bool
+	loops     []*loop.Loop
 	adopted   uint // connections that were given to loops
 }
 
@@ -72,8 +72,7 @@ func Serve(db *node.DB, ln net.Listener, o Options) *Server {
 	o.Loops = cmp.Or(o.Loops, DefaultLoops(runtime.GOMAXPROCS(0)))
 	o.Logger = cmp.Or(o.Logger, slog.New(slog.DiscardHandler))
 	s := &Server{ln: ln, o: o, conns: make(map[*conn]struct{})}
-	s.db.Store(db)
-	s.startLoops()
+	s.Open(db)
 	s.done.Add(1)
 	go s.accept(func() (io.Closer, error) { return os.Open(os.DevNull) })
 	return s
@@ -83,7 +82,12 @@ func Serve(db *node.DB, ln net.Listener, o Options) *Server {
 func Listen(ln net.Listener, o Options) *Server { return Serve(nil, ln, o) }
 
 // Open gives the server of Listen its database.
-func (s *Server) Open(db *node.DB) { s.db.Store(db) }
+func (s *Server) Open(db *node.DB) {
+	if db != nil {
+		s.useLoops(db)
+	}
+	s.db.Store(db)
+}
 
 // Shutdown stops accepting, lets every session finish what is in flight, and
 // returns when all connections are closed. When ctx ends first, what is left is
@@ -103,9 +107,6 @@ func (s *Server) Shutdown(ctx context.Context) error {
 	finished := make(chan struct{})
 	go func() {
 		s.done.Wait()
-		for _, l := range s.loops {
-			l.Close()
-		}
 		close(finished)
 	}()
 	select {

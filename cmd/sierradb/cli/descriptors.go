@@ -51,6 +51,9 @@ func (c *config) countDescriptors(limit uint64, loops int) descriptors {
 	} else {
 		d.replicas = (c.Bucket.Count*min(c.Replication.Factor, c.Node.Count) + c.Node.Count - 1) / c.Node.Count
 	}
+	if d.peers > 0 {
+		d.loops = max(d.loops, c.replicaLoops())
+	}
 	return d
 }
 

@@ -176,6 +176,15 @@ func serve(c *config, log *slog.Logger, m dependencies) int {
 	return s.stop()
 }
 
+// replicaLoops returns how many event loops run the replicas of a cluster. They are those of the clients, if
+// threads.loops names a number. Otherwise half of the cores are left to the goroutines of the clients.
+func (c *config) replicaLoops() int {
+	if c.Threads.Loops > 0 {
+		return min(c.Threads.Loops, cores)
+	}
+	return max(min(cores/2, c.Bucket.Count), 1)
+}
+
 // keepCounts leaves the numbers of buckets and partitions to an existing directory, as far as they are not set. Whoever
 // opens the directory reports what is wrong with it.
 func (c *config) keepCounts() {
@@ -228,6 +237,7 @@ func (s *serverRun) open(users *access.Users, meter node.Meter) (code int, ok bo
 		o.OpenFiles, o.ReservedFiles = s.files.segments(s.conns), s.files.reserved()
 		o.Logger, o.Users, o.Meter = s.log, users, meter
 		o.Archive = s.archive
+		o.Loops = s.c.replicaLoops()
 		o.Connect = connectWith(s.c, s.log)
 		o.ClientAddress = clientAddress(s.ln.Addr())
 		s.db, err = s.deps.open(ctx, s.c.Dir, o)

@@ -8,7 +8,8 @@ import (
 )
 
 // How actors run on event loops. Any goroutine may run an actor that is idle, so a loop is only another one that does:
-// it runs its sessions, the actors that they ask, and their syncs. See docs/decisions/0141-event-loops.md.
+// it runs its sessions, the actors that they ask, and their syncs. In a cluster each replica has a home among the
+// loops, which runs it whoever has mail for it. See docs/decisions/0141-event-loops.md.
 
 // InputOnLoop is [Runner.Input] for the loop of the connection, which runs the session afterwards. It waits for no
 // actor.
@@ -26,8 +27,36 @@ const loopBatches = 2
 // Run implements [loop.Task].
 func (w *worker) Run(turn loop.Turn) { w.drain(turn) }
 
+// batchSlow is from when on a batch takes too long for a loop. An actor whose last batch took so long runs on its own
+// goroutine: that costs little beside such work, and a slow disk or large events then keep no other replica waiting.
+const batchSlow = actor.Millisecond
+
+// home returns the loop that runs an actor which takes part in replication, or nil. It is that of the actor's bucket.
+func (w *worker) home() *loop.Loop {
+	switch self := w.env.Self; self.Role {
+	case actor.Replica, actor.Coordinator, actor.Journal:
+		return w.runner.loops.home(self.N)
+	}
+	return nil
+}
+
+// phase returns when an actor runs on its home.
+func (w *worker) phase() loop.Phase {
+	if w.env.Self.Role == actor.Journal {
+		return loop.Soon
+	}
+	return loop.Gathered
+}
+
+// mayRunOn reports whether a loop that has mail for the actor may run it.
+func (w *worker) mayRunOn(l *loop.Loop) bool {
+	home := w.home()
+	return isBrief(w.env.Self.Role) && (home == nil || home == l) && !w.slow.Load() && !l.Cold()
+}
+
 // A replica for which pipelinedMax requests wait begins on its own goroutine, while the loop parses more.
 // That gains nothing with sessions that tell fewer than pipelineMin things at once: their time goes to system calls.
+// A replica of a cluster stays on its home, where its messages share their writes with those of the others.
 const pipelineMin, pipelinedMax = 4, 192
 
 // tell hands an event to another actor, as one of so many that w tells.
@@ -35,7 +64,7 @@ func (w *worker) tell(to *worker, ev actor.Event, told int) {
 	switch place, wake := to.enqueue(ev); {
 	case wake:
 		w.rouse(to)
-	case place == pipelinedMax && told >= pipelineMin && w.turn.Loop() != nil:
+	case place == pipelinedMax && told >= pipelineMin && w.turn.Loop() != nil && to.home() == nil:
 		to.signal()
 	}
 }
@@ -45,7 +74,7 @@ func (w *worker) tell(to *worker, ev actor.Event, told int) {
 // the clients would fall into two groups, each with syncs of its own.
 func (w *worker) rouse(to *worker) {
 	switch l := w.turn.Loop(); {
-	case l == nil || !isBrief(to.env.Self.Role) || l.Cold():
+	case l == nil || !to.mayRunOn(l):
 		to.signal()
 	case w.env.Self.Role == actor.Journal || to.env.Self.Role == actor.Journal:
 		l.Post(to, loop.Soon)
