@@ -76,8 +76,9 @@ func (r *Replica) replyAppend(env *actor.Env, q request, err error) {
 const leaderlessMax = 3 * RoundTripMax
 
 // isCutOff says whether this replica has known no leader for so long that requests are better off at another node.
+// A replica that is alone only waits for its own disk or process, and no other node could do better.
 func (r *Replica) isCutOff(now actor.Instant) bool {
-	return r.leader == 0 && !r.isLeader && now-r.leadership.story.gone >= leaderlessMax
+	return r.leader == 0 && !r.isLeader && !r.group.alone() && now-r.leadership.story.gone >= leaderlessMax
 }
 
 // expireRequests refuses the requests whose deadline has passed. It does not wait for the deadline if the replica is

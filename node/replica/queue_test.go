@@ -4,6 +4,7 @@ import (
 	"errors"
 	"testing"
 
+	"sierradb/core/actor"
 	"sierradb/core/event"
 )
 
@@ -37,4 +38,22 @@ func TestRequests_CutOff(t *testing.T) {
 		t.Errorf("an append behind them waits: %v", late.err)
 	}
 	f(int(c.limits.timeout/tickEvery), event.ErrTimeout, event.ErrUnavailable)
+}
+
+// A single node may stand still between its start and the sync of its own vote.
+func TestRequests_AloneIsNeverCutOff(t *testing.T) {
+	b := &bench{t: t, log: newFakeLog(), env: &actor.Env{Rand: actor.NewRand(1), Hooks: actor.NoHooks{}}}
+	var err error
+	b.r, err = New(b.log, Options{Partitions: 4, QueueBytes: 1 << 20, Timeout: 10 * actor.Second})
+	if err != nil {
+		t.Fatal(err)
+	}
+	b.r.Step(b.env, &actor.Event{Kind: actor.Start})
+	b.env.Now += 2 * leaderlessMax
+	a := appendTo("s", event.Expected{})
+	b.turn(appending(a), actor.Event{Kind: actor.Tick, Token: tickToken})
+	b.syncAll()
+	if answers := b.taken(); len(answers) == 0 || a.Err != nil {
+		t.Errorf("%d answers, and the append has the error %v", len(answers), a.Err)
+	}
 }
