@@ -38,8 +38,8 @@ test: ## test every package, a real server and some seeds, without the heavy tes
 test-all: ## run all tests in full (several minutes)
 	$(GO) test -count=1 -timeout 20m ./...
 
-race: ## run the tests of the concurrent packages under the race detector
-	$(GO) test -race -timeout 20m ./client/... ./node/... ./vfs/... ./cmd/sierradb/...
+race: ## run the tests of all packages with a goroutine or a lock under the race detector
+	$(GO) test -race -timeout 60m $$(.ci/concurrent) ./cmd/sierradb/e2e
 
 sim: ## run the simulator over SEEDS
 	$(GO) run ./cmd/simrun --seeds $(SEEDS) --jobs $(JOBS)
