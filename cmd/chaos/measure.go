@@ -11,6 +11,10 @@ import (
 // node leads some when it is lost.
 const settleTime = 4 * time.Second
 
+// lossTime is how long a fault lasts at least. A leader that is back sooner makes its followers more patient, and the
+// next measurement would show that.
+const lossTime = 2 * time.Second
+
 // measure lets nodes and links be lost, one at a time and without other load, and prints how long appends
 // fail.
 func (o *options) measure(ctx context.Context) (missed bool, err error) {
@@ -36,7 +40,7 @@ func (o *options) measure(ctx context.Context) (missed bool, err error) {
 			case <-ctx.Done():
 				return false, ctx.Err()
 			}
-			if err := r.strike(ctx, faultNamed(name), i%o.nodes, 0, nil); err != nil {
+			if err := r.strike(ctx, faultNamed(name), i%o.nodes, lossTime, nil); err != nil {
 				return true, errors.Join(err, r.writeHistory())
 			}
 			if err := r.cluster.ready(ctx); err != nil {
