@@ -18,8 +18,9 @@ type ahead struct {
 	// at is the place of the next event; with lost, the end of the corruption, or the zero Place if nobody knows that.
 	at event.Place
 
-	sequences []uint64 // of places, if they are candidates; else empty
-	lookups   uint16   // that it took to find them, until the subscriber is told
+	sequences    []uint64 // of places, if they are candidates; else empty
+	lookups      uint16   // that it took to find them, until the subscriber is told
+	lastUnwanted bool     // the last of places is no candidate, and only marks the end of the partition
 }
 
 // aheadHeap holds the sources that have events: the one whose event comes next in the log is first.
@@ -56,6 +57,7 @@ func (f *Feed) lookAhead(sub *Subscriber, a *ahead) bool {
 	clear(a.places)
 	a.places, a.passed, a.lost, a.at = a.places[:0], 0, nil, event.Place{}
 	a.sequences, a.lookups = a.sequences[:0], 0
+	a.lastUnwanted = false
 	next, unknown := f.NextNumber(s.source())
 	if s.next >= next {
 		if unknown != nil && !(s.latest && f.mayHaveLost(s.partition)) {
@@ -118,8 +120,9 @@ func (f *Feed) enqueueSource(sub *Subscriber, source int32) {
 	f.watches.add(sub, source)
 }
 
-// goOn takes the event that comes first in the log, and returns it.
-func (f *Feed) goOn(sub *Subscriber) FetchedEvent {
+// goOn takes the event that comes first in the log, and returns it. onlyEnds says that the filter does not want the
+// event, and that its source has no later one.
+func (f *Feed) goOn(sub *Subscriber) (_ FetchedEvent, onlyEnds bool) {
 	a := sub.ready[0]
 	ev := FetchedEvent{Position: a.places[a.passed], Source: a.source}
 	if sub.at != nil {
@@ -131,14 +134,15 @@ func (f *Feed) goOn(sub *Subscriber) FetchedEvent {
 	}
 	sub.sources[a.source].next++
 	a.passed++
+	unwanted := a.lastUnwanted // lookAhead resets it
 	if a.passed < len(a.places) {
 		a.at = a.places[a.passed].Place(0)
 	} else if !f.lookAhead(sub, a) {
 		f.watchFirst(sub)
-		return ev
+		return ev, unwanted
 	}
 	heap.Fix(&sub.ready, 0)
-	return ev
+	return ev, false
 }
 
 // watchFirst has the source at the front watched, since it has no events any more.

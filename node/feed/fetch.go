@@ -25,6 +25,7 @@ type Fetch struct {
 	// Events are those that come next, of each source in order. The memory is reused
 	// when the Fetch is.
 	Events []FetchedEvent
+	Ends   []End       // of sources, in the order of the log; only for a subscriber that takes them
 	Err    error       // there are no Events: the next one of a source is lost, or may be
 	Behind event.Place // with Err: where to go on without it; the zero Place if nobody knows
 
@@ -120,6 +121,8 @@ func (f *Feed) fill(env *actor.Env, sub *Subscriber, q *Fetch) bool {
 	}
 	clear(q.Events)
 	q.Events, q.Err, q.Behind, q.Broken, q.Seen = q.Events[:0], nil, event.Place{}, false, f.applied
+	q.Ends = nil
+	lastOnlyEnds := false
 	for len(sub.ready) > 0 && len(q.Events) < q.Limit {
 		q.Broken = len(q.Events) == limit || f.lookups <= 0 && len(q.Events) > 0
 		if q.Broken {
@@ -144,7 +147,12 @@ func (f *Feed) fill(env *actor.Env, sub *Subscriber, q *Fetch) bool {
 			heap.Fix(&sub.ready, 0)
 			continue
 		}
-		q.Events = append(q.Events, f.goOn(sub))
+		ev, onlyEnds := f.goOn(sub)
+		if lastOnlyEnds && sub.takesEnds {
+			q.replaceLastByEnd()
+		}
+		q.Events = append(q.Events, ev)
+		lastOnlyEnds = onlyEnds
 	}
 	if err := f.indexCorruption; err != nil {
 		f.indexCorruption = nil

@@ -10,7 +10,27 @@ import (
 
 // A subscriber with a filter gets only the candidates that the index names, and is told how many events were skipped
 // before each. It still has to apply the filter. The last event of a partition always counts as a candidate, because
-// passing over it moves the subscriber's position to the end.
+// passing over it moves the subscriber's position to the end. If a later event of the same fetch does that, a
+// subscriber that takes ends gets an End in place of the last event, and need not read it.
+
+// End says that the filter wants none of the remaining events of a source. The subscriber passes over them when it
+// takes a later event, and no sooner: only the checksum in that event's position proves to another replica that the
+// numbers before it still belong to the same events.
+type End struct {
+	Source  int32  // index in the sources of the subscriber
+	Before  int32  // index of that later event in the Events of the fetch
+	Lookups uint16 // in the index, that it took to find the end
+	Skipped uint64 // the remaining events
+}
+
+// replaceLastByEnd turns the last event of a fetch, which the filter does not want, into an End. Another event must
+// follow.
+func (q *Fetch) replaceLastByEnd() {
+	at := len(q.Events) - 1
+	last := q.Events[at]
+	q.Events = q.Events[:at]
+	q.Ends = append(q.Ends, End{Source: last.Source, Before: int32(at), Lookups: last.Lookups, Skipped: last.Skipped + 1})
+}
 
 const (
 	// lookupsMax is how many lookups in the index one answer may take, or all answers after a commit: some
@@ -79,9 +99,11 @@ func (f *Feed) locateCandidates(sub *Subscriber, a *ahead, end uint64, limit int
 	case next < end && next-s.next-uint64(len(found)) < skippedEach*used:
 		s.scanTo = next + scannedEach*used
 	}
+	unwanted := false
 	// A search that has ended early goes on behind the event at which it stands.
 	if last := min(next, end-1); len(found) == 0 || next >= end && found[len(found)-1] < last {
 		found = append(found, last)
+		unwanted = next >= end
 	}
 	for rest := found; len(rest) > 0 && err == nil; {
 		first := rest[0]
@@ -102,5 +124,6 @@ func (f *Feed) locateCandidates(sub *Subscriber, a *ahead, end uint64, limit int
 		return false
 	}
 	a.sequences, a.lookups = found, uint16(used)
+	a.lastUnwanted = unwanted
 	return true
 }

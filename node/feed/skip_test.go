@@ -6,6 +6,7 @@ import (
 
 	"sierradb/core/actor"
 	"sierradb/core/event"
+	"sierradb/core/segment"
 )
 
 // searchedLog is a log whose searches get so many events further with each lookup.
@@ -107,6 +108,66 @@ func TestSkip_CommitHasOneBudget(t *testing.T) {
 			t.Errorf("%d new events: %d lookups, %d answers", events, log.lookups, len(env.Out.Tells))
 		}
 	}
+}
+
+// interleavedLog has the events of its partitions by turns. Only one partition has a candidate: its last event.
+type interleavedLog struct {
+	partitionLog
+	partitions int
+	matching   event.PartitionID
+}
+
+func (l *interleavedLog) Candidates(
+	dst []uint64, p event.PartitionID, _ *event.Filter, _ uint64, _ int, lookups *int,
+) ([]uint64, uint64, error) {
+	*lookups--
+	if p == l.matching {
+		dst = append(dst, uint64(l.next)-1)
+	}
+	return dst, uint64(l.next), nil
+}
+
+func (l *interleavedLog) PartitionPositions(
+	dst []segment.Position, p event.PartitionID, from, to uint64, limit int, _ bool,
+) ([]segment.Position, error) {
+	for n := from; n <= to && len(dst) < limit; n++ {
+		dst = append(dst, segment.Position{Segment: someSegment, Offset: int64(n)*int64(l.partitions) + int64(p)})
+	}
+	return dst, nil
+}
+
+// TestSkip_EndsAreNotRead counts the events of a fetch, each of which the subscriber reads from the log.
+func TestSkip_EndsAreNotRead(t *testing.T) {
+	const partitions, events = 8, 1000
+	one := func(takesEnds bool, limit int, wantRead []int32, wantBefore []int32) {
+		t.Helper()
+		log := &interleavedLog{partitionLog{next: events}, partitions, 2}
+		q := &Fetch{Limit: limit}
+		want := &Subscription{Next: make([]uint64, partitions), Filter: new(event.Filter), Fetch: q, TakesEnds: takesEnds}
+		for p := range event.PartitionID(partitions) {
+			want.Sources = append(want.Sources, event.Source{Partition: p})
+		}
+		if _, err := New(log, 0, nil).Subscribe(&actor.Env{Hooks: actor.NoHooks{}}, actor.ID{}, want); err != nil {
+			t.Fatal(err)
+		}
+		var read, before []int32
+		for _, e := range q.Events {
+			read = append(read, e.Source)
+		}
+		for _, end := range q.Ends {
+			before = append(before, end.Before)
+			if end.Skipped != events || slices.Contains(read, end.Source) {
+				t.Errorf("partition %d ends after %d events, and those of %v are read", end.Source, end.Skipped, read)
+			}
+		}
+		if !slices.Equal(read, wantRead) || !slices.Equal(before, wantBefore) {
+			t.Errorf("events of the partitions %v are read, with ends before %v; want %v and %v",
+				read, before, wantRead, wantBefore)
+		}
+	}
+	one(true, 100, []int32{2, 7}, []int32{0, 0, 1, 1, 1, 1})
+	one(true, 2, []int32{2, 3}, []int32{0, 0}) // an event follows each end, also in a full fetch
+	one(false, 100, []int32{0, 1, 2, 3, 4, 5, 6, 7}, nil)
 }
 
 func TestWithDeleted(t *testing.T) {

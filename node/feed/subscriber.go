@@ -32,6 +32,7 @@ type Subscriber struct {
 	fetch      *Fetch        // the one that waits for events, nil if there is none
 	located    int32         // events of its last answer, which count in Feed.locatable
 	ofPage     bool          // it began with a fetch, and ends with the page
+	takesEnds  bool          // see End
 	woken      bool          // the subscriber is in Feed.woken
 	gone       bool          // the subscriber was dropped; all other fields are zero
 }
@@ -62,6 +63,8 @@ type Subscription struct {
 	Fetch   *Fetch         // if not nil: is filled with the events that are there already
 	First   uint64         // the answer: the firstNumber of the last source
 	Skipped uint64         // the answer: how many events were asked for that stand below the firstNumber of their sources
+
+	TakesEnds bool // the subscriber looks at Fetch.Ends
 }
 
 // Subscribe makes a subscriber, which belongs to a session.
@@ -73,6 +76,7 @@ func (f *Feed) Subscribe(env *actor.Env, session actor.ID, want *Subscription) (
 	}
 	sub := &Subscriber{
 		sources: make([]subscribedSource, len(want.Sources)), filter: want.Filter, ofPage: want.Fetch != nil,
+		takesEnds: want.TakesEnds,
 	}
 	for i, src := range want.Sources {
 		latest := want.Next[i] == event.Latest

@@ -129,6 +129,8 @@ var marks = []Mark{
 	{Name: "recovery: index file knows a later deletion", Rare: true,
 		Meaning: "a start found an index file that was made after a deletion which the log lacks"},
 	{Name: "subscription: events skipped by the index", Meaning: "a reader with a filter did not have to read all events"},
+	{Name: "subscription: last event of a partition not read",
+		Meaning: "a reader with a filter passed the end of a partition together with a later event"},
 	{Name: "subscription: skipped event comes after all", Rare: true, Test: "TestMerge_PositionNeverMovesBack",
 		Meaning: "a reader with a filter subscribed anew, and got an event that had been skipped for it"},
 	{Name: "indexer: all was read", Meaning: "what a start had not read was read later, and is whole"},

@@ -219,6 +219,7 @@ func (m *merge) deliver(c *bucketCursor, h *reader) bool {
 	if f.Skipped > 0 {
 		m.env.Hooks.Sometimes("subscription: events skipped by the index")
 	}
+	c.passEnds(m.env)
 	c.delivered++
 	c.last = max(c.last, deletion.MarkOf(behind))
 	c.ranked = false

@@ -55,6 +55,20 @@ func (r *Router) offer(env *actor.Env, sub *subscription, source int, ev *event.
 	return true
 }
 
+// passEnds moves the numbers of the sources that end before the event which a cursor delivers now.
+func (c *bucketCursor) passEnds(env *actor.Env) {
+	f := c.fetch
+	for len(f.Ends) > 0 && f.Ends[0].Before <= c.delivered {
+		env.Hooks.Sometimes("subscription: last event of a partition not read")
+		end := f.Ends[0]
+		f.Ends = f.Ends[1:]
+		c.sub.Next[c.source(end.Source)] += end.Skipped
+		if p := c.sub.page; p != nil {
+			p.passed += lookupBytes * int(end.Lookups)
+		}
+	}
+}
+
 // pass counts an event that is not for the page. It returns false if the page ends before it. One that has all its
 // events does not search for another just to tell whether there is one.
 func (p *page) pass(env *actor.Env, ev *event.Event) bool {

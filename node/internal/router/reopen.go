@@ -28,6 +28,7 @@ func (r *Router) reopen(env *actor.Env, c *bucketCursor) {
 		l.Behind, l.Known = &place, true
 	}
 	l.Filter = c.sub.filterForBucket(env)
+	l.TakesEnds = true
 	l.Sources = slices.Clone(l.Sources)
 	for i := range l.Sources {
 		l.Sources[i].Home = false // it is the stream that was meant, whatever has come under its name since

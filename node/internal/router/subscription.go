@@ -101,6 +101,7 @@ func (r *Router) open(env *actor.Env, sub *subscription) {
 		}
 		l.Sources, l.Next = c.selection()
 		l.Filter = sub.filterForBucket(env)
+		l.TakesEnds = true
 		c.cleared = env.NextTick() // the lookup waits for a read index
 		r.sendLookup(env, l, c.bucket)
 	}
