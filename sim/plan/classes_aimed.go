@@ -69,6 +69,16 @@ var aimedClasses = []FaultClass{
 			}
 			return out
 		}},
+	{"drain-taken-back", "nodes are drained, and undrained before their replicas have moved",
+		func(d faultGen) (out []Fault) {
+			for range 2 {
+				out = append(out, Fault{
+					Kind: Drain, Node: d.Intn(d.k.Nodes - d.k.Spares), At: d.duration(10_000),
+					For: actor.Second + d.duration(2500),
+				})
+			}
+			return out
+		}},
 	{"factor-twice", "five copies are wished twice, so that nodes get the same buckets again", func(d faultGen) []Fault {
 		at := d.duration(1000)
 		return []Fault{

@@ -103,7 +103,8 @@ var profiles = []Profile{
 		Knobs: "Buckets=4 Zones=|abc|aab Ordered=true NoTransfers=false|false|false|true SweepAfter=0s Workers=0 " +
 			"Sites=indexer/slow-transfer",
 		Faults: []string{
-			"join-and-stop", "drain", "factor-twice", "starved-copy", "demote", "zones", "map-corruption", "remote-reads",
+			"join-and-stop", "drain-taken-back", "factor-twice", "starved-copy", "demote", "zones", "map-corruption",
+			"remote-reads",
 		},
 		Within: 12 * actor.Second,
 	},
