@@ -81,6 +81,48 @@ func TestRights_Condition(t *testing.T) {
 	}
 }
 
+// A right for one stream covers no prefix, not even one with the same text, since other streams may begin with that.
+func TestRights_StreamIsNoPrefix(t *testing.T) {
+	const ofPrefix, ofStream = true, false
+	for line, namesPrefix := range map[string]bool{
+		"EKEEP PREFIX {a}1":                                  ofPrefix,
+		"EKEEP PREFIX {a}1 MAXLEN 1":                         ofPrefix,
+		"EKEEP PREFIX {a}1 MAXAGE 1000 STRICT":               ofPrefix,
+		"EKEEP PREFIX {a}1 MAXLEN 1 DRYRUN":                  ofPrefix,
+		"ESTREAMS PREFIX {a}1":                               ofPrefix,
+		"EPSCAN {a} + - PREFIX {a}1":                         ofPrefix,
+		"EPREAD * FROM 0 PREFIX {a}1":                        ofPrefix,
+		"EPSUB * PREFIX {a}1":                                ofPrefix,
+		"ETAPPEND UNLESS PREFIX {a}1 TAG t {a} {a}1 Created": ofPrefix,
+		"EKEEP STREAM {a}1":                                  ofStream,
+		"EKEEP STREAM {a}1 MAXLEN 1":                         ofStream,
+		"EKEEP STREAM {a}1 MAXLEN 1 DRYRUN":                  ofStream,
+		"ETRIM {a}1 MAXLEN 0":                                ofStream,
+		"ESCAN {a}1 - +":                                     ofStream,
+		"EREAD {a}1 FROM 0":                                  ofStream,
+		"ESUB {a}1":                                          ofStream,
+	} {
+		// The user of each right has all other rights without limit, so that those can't hide a wrong check.
+		isRefused := func(pattern string) (refused bool) {
+			for _, rights := range []string{"read=" + pattern + " delete=*", "read=* delete=" + pattern} {
+				h := guarded(t, Builtin(), usersOf(t, "default write=* "+rights))
+				h.do("HELLO", "3")
+				reply := h.do(strings.Fields(line)...)
+				if strings.HasPrefix(reply, "-SYNTAX") {
+					t.Fatalf("%s: %q", line, reply)
+				}
+				refused = refused || strings.HasPrefix(reply, "-NOPERM")
+			}
+			return refused
+		}
+		for pattern, want := range map[string]bool{"{a}1*": false, "{a}1": namesPrefix, "{a}": true, "{a}10*": true} {
+			if isRefused(pattern) != want {
+				t.Errorf("%s with a right for %s should be refused: %t", line, pattern, want)
+			}
+		}
+	}
+}
+
 func TestRights_ModuleThatNamesNone(t *testing.T) {
 	set, m := Builtin(), XLast
 	m.Spec.Right = Spec{}.Right
