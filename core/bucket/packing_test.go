@@ -211,6 +211,37 @@ func (f *deletingLog) repair(entries []segment.Entry) error {
 	return err
 }
 
+// Each work that replaces the file of a segment has made the new content and its name durable when it ends.
+func TestReplacedSegment_IsDurable(t *testing.T) {
+	for name, replace := range map[string]func(*deletingLog){
+		"compaction": func(f *deletingLog) {
+			f.record(trim("a", 3), hurry)
+			f.wantCompacted(1000, 1)
+		},
+		"packing": (*deletingLog).packAll,
+		"repair": func(f *deletingLog) {
+			f.packAll()
+			must(t, f.fs.Corrupt(firstFile, 100, []byte("rotten")))
+			_, err := f.FindRepairRange(&event.CorruptionError{File: firstFile})
+			must(t, err)
+			if _, _, err := f.Repair(f.log); !errors.Is(err, deletion.ErrUnpacking) {
+				t.Fatalf("Repair returns %v", err)
+			}
+			must(t, f.finish(f.NextUnpacking()))
+		},
+	} {
+		f := newDeletingLog(t)
+		f.reopenPacking(segment.Format6, 1)
+		replace(f)
+		want, err := f.fs.ReadFile(firstFile)
+		must(t, err)
+		if got, err := f.fs.Durable(firstFile); err != nil || !slices.Equal(got, want) {
+			t.Errorf("after a %s, the segment has %d bytes, and a power cut leaves %d others; %v", name, len(want),
+				len(got), err)
+		}
+	}
+}
+
 func TestRepair_UnpacksBesideTheBucket(t *testing.T) {
 	f := newDeletingLog(t)
 	f.reopenPacking(segment.Format6, 1)
