@@ -41,6 +41,51 @@ func TestReserve_InAClusterWithoutDeletions(t *testing.T) {
 	must(t, b.Close())
 }
 
+// Whatever has used the reserve, or has tried to, ordinary events don't get it when the disk is full the next time.
+func TestReserve_IsGrantedForOneCall(t *testing.T) {
+	for name, use := range map[string]func(*bucket.Bucket, segment.Entry) error{
+		"a backlog": func(b *bucket.Bucket, e segment.Entry) error { return b.AppendBacklog([]segment.Entry{e}) },
+		"a record":  func(b *bucket.Bucket, e segment.Entry) error { return b.ReserveRecord(1, int64(len(e.Data))) },
+		"a change of members": func(b *bucket.Bucket, e segment.Entry) error {
+			e.Kind = segment.ConfChange
+			return b.Append([]segment.Entry{e})
+		},
+	} {
+		for _, fails := range []bool{false, true} {
+			fs, o := vfs.NewMem(vfs.MemOptions{}), options
+			o.Voters = 3
+			o.SegmentSize = 1 << 20
+			o.Reserve = reserve.New(fs)
+			b, err := bucket.Open(fs, dir, o)
+			must(t, err)
+			must(t, b.SaveState(segment.State{Term: 1}, true))
+			fill := func() {
+				fs.SetCapacity(0)
+				b.NextWork(0, 0) // it fills the reserve
+				fs.SetCapacity(fs.Used())
+			}
+			fill()
+			if fails {
+				o.Reserve.Claim() // another bucket takes all of it
+				fs.SetCapacity(fs.Used())
+			}
+			script := newScript(1, nil)
+			if err := use(b, script.txn(1, 1, 0, 1, 100<<10)); (err != nil) != fails {
+				t.Fatalf("%s gets %v, and was meant to fail: %t", name, err, fails)
+			}
+			if fails {
+				o.Reserve.Return()
+			}
+			fill()
+			err = b.Append([]segment.Entry{script.txn(1, b.LastIndex()+1, 0, 1, 300<<10)})
+			if !errors.Is(err, vfs.ErrNoSpace) {
+				t.Errorf("after %s (failed: %t), events on a full disk get %v", name, fails, err)
+			}
+			must(t, b.Close())
+		}
+	}
+}
+
 func TestReserve_NoneForASingleServer(t *testing.T) {
 	fs, o := vfs.NewMem(vfs.MemOptions{}), options
 	o.Reserve = reserve.New(fs)
