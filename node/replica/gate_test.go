@@ -4,7 +4,9 @@ import (
 	"testing"
 
 	"sierradb/core/actor"
+	"sierradb/core/deletion"
 	"sierradb/core/event"
+	"sierradb/core/segment"
 	groups "sierradb/node/group"
 	"sierradb/node/wire"
 )
@@ -28,6 +30,42 @@ func TestGate_ProgressOfAGroup(t *testing.T) {
 		own := &event.Transaction{Partition: event.PartitionID(r.o.Partitions), Events: []event.NewEvent{{Stream: tc.stream}}}
 		if err := r.format3Gate(env, own); (err == nil) != tc.passes {
 			t.Errorf("%+v: %v", tc, err)
+		}
+	}
+}
+
+// Each gate opens exactly if all other nodes have said the version that it needs. A node that has not been connected
+// since this one started is listed with version 1, or not at all.
+func TestGates_WaitForEachNode(t *testing.T) {
+	r := newTestCluster(t).nodes[0].replica
+	upgrade := (&deletion.Record{Kind: deletion.Upgrade}).Transaction(event.PartitionID(r.o.Partitions))
+	upgradesTo := func(format segment.StoreFormat) func(*actor.Env) bool {
+		return func(env *actor.Env) bool { return r.neededFormat(env, &upgrade) >= format }
+	}
+	conditional := &event.Transaction{Unless: new(event.AppendCondition)}
+	for _, gate := range []struct {
+		name   string
+		needs  uint8
+		isOpen func(*actor.Env) bool
+	}{
+		{"a record", wire.Deleting, func(env *actor.Env) bool { return r.format3Gate(env, &upgrade) == nil }},
+		{"the journal", wire.Journalling, r.othersReadJournal},
+		{"a condition", wire.Tagging, func(env *actor.Env) bool { return r.tagsGate(env, conditional) == nil }},
+		{"REWIND", wire.Rewinding, func(env *actor.Env) bool { return r.o.OldestNode(env.Peers).RewindGate() == nil }},
+		{"DRYRUN", wire.Format6, func(env *actor.Env) bool { return r.o.OldestNode(env.Peers).DryRunGate() == nil }},
+		{"format 5", wire.Ticking, upgradesTo(segment.FormatUpgraded)},
+		{"format 6", wire.Format6, upgradesTo(segment.Format6)},
+	} {
+		want := func(isOpen bool, peers ...uint8) {
+			if gate.isOpen(&actor.Env{Hooks: actor.NoHooks{}, Peers: peers}) != isOpen {
+				t.Errorf("with the versions %v, the gate for %s should be open: %t", peers, gate.name, isOpen)
+			}
+		}
+		want(false, wire.Version, wire.Version)
+		for first := uint8(1); first <= wire.Version; first++ {
+			for second := uint8(1); second <= wire.Version; second++ {
+				want(min(first, second) >= gate.needs, wire.Version, first, second)
+			}
 		}
 	}
 }
