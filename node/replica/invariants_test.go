@@ -29,13 +29,14 @@ func (r *Replica) broken() string {
 		}
 		attempt = b.attempt
 	}
-	u := &r.uncommitted
+	u, stored := &r.uncommitted, r.log.HardState()
 	for what, holds := range map[string]bool{ //det:ok any of them
 		"a leader is the leader": !r.isLeader || r.leader == r.group.self,
 		"only a leader has what is a leader's": r.isLeader ||
 			r.termStart+r.changeIndex == 0 && waiting+len(u.streams)+len(u.ids)+len(u.sequences) == 0,
 		"applied entries are committed":                       r.log.Applied() <= d.commit,
 		"applied entries are synced, which sweeps rely on":    r.log.Applied() <= d.synced,
+		"the saved term and vote are those of raft.state":     d.saved.Term == stored.Term && d.saved.Vote == stored.Vote,
 		"committed entries are Raft's":                        d.commit <= r.lastIndex,
 		"what waits for the disk is counted":                  entries == d.waitingEntries && bytes == d.waitingBytes,
 		"messages are being synced if a barrier is in flight": d.barrierInFlight == (len(d.syncing) > 0),

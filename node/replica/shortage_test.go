@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"sierradb/core/event"
+	"sierradb/core/segment"
 	"sierradb/vfs"
 )
 
@@ -180,4 +181,45 @@ func TestDisk_RepeatedAnswersWaitOnce(t *testing.T) {
 	}
 	c.nodes[2].log.appendErr = nil
 	c.finish()
+}
+
+// onceUnsavable is a log of which one write of raft.state finds no space.
+type onceUnsavable struct {
+	Log
+	writes, failing int
+}
+
+func (l *onceUnsavable) SaveState(st segment.State, sync bool) error {
+	l.writes++
+	if l.writes == l.failing {
+		return vfs.ErrNoSpace
+	}
+	return l.Log.SaveState(st, sync)
+}
+
+// Whichever write of raft.state finds no space, the replica does not take it for done, which the cluster checks after
+// each turn. It writes the term and the vote again, and goes on.
+func TestDisk_StateFindsNoSpace(t *testing.T) {
+	for i := range nodeCount {
+		for failing := 1; ; failing++ {
+			c := newTestCluster(t)
+			n := c.nodes[i]
+			log := &onceUnsavable{Log: n.log, failing: failing}
+			n.replica.log = log
+			for leader := range 2 {
+				c.elect(leader)
+				c.steps++
+				c.append(leader, "s", event.Expected{}, false)
+				c.pass(2)
+			}
+			c.finish()
+			if n.replica.log != log || n.log.state.Term != n.replica.term {
+				t.Errorf("node %d has halted after its write %d, or has saved %+v in term %d", i, failing, n.log.state,
+					n.replica.term)
+			}
+			if log.writes < failing {
+				break
+			}
+		}
+	}
 }
