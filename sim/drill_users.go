@@ -247,7 +247,8 @@ func (w *runner) lastOf(i int) (id string, found bool) {
 // clerkVisits draws a pipeline in which rights.Clerk goes beyond its rights. Only a user whose rights never change can
 // try to erase a stored event, since the model expects no deletion.
 func (w *runner) clerkVisits() []*world.Order {
-	visits := []*world.Order{logIn(rights.Clerk)}
+	// The clerk's right for one stream does not cover the prefix with the same text.
+	visits := []*world.Order{logIn(rights.Clerk), deleteVisit(rights.ListA, "EKEEP", "PREFIX", rights.Streams[1])}
 	i := world.Choose(w.Rand, 0, 2, 3)
 	if id, found := w.lastOf(i); found {
 		visits = append(visits, deleteVisit(1<<i, "EERASE", id))
