@@ -23,6 +23,7 @@ var properties = []Property{
 	{"D1 acknowledged", "An append that was acknowledged is in the log, at the place that the acknowledgement names."},
 	{"D1 leaders", "Whatever was visible is in the log of every replica that leads later."},
 	{"D1 reads", "An event that was acknowledged before a read by its id began is found by it."},
+	{"D1 renames", "A temporary file gets its final name only when all its bytes are synced."},
 	{"D10 digests", "Nodes tell the same digest of their users exactly if they have the same file."},
 	{"D10 revoked", "A session ends when its password or a right goes, and only then, and gets no event of after that."},
 	{"D10 rights",

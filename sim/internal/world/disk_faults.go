@@ -35,6 +35,7 @@ func (m *Machine) verdict(op vfs.Op) vfs.Verdict {
 	m.noteOperation(op)
 	m.noteUnpacking(op)
 	m.World.Violate(m.checkCodec(op))
+	m.World.Violate(m.checkRename(op))
 	m.World.Violate(m.checkNoSyncInStep(op))
 	b := damage.BucketOf(op.Name)
 	cuts := op.Kind == vfs.OpTruncate || op.Kind == vfs.OpRemove // the sync may have covered only a new segment
