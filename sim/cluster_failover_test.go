@@ -50,6 +50,17 @@ var failoverScenes = []struct {
 		}
 		s.expectElections(before, 0, 0)
 	}},
+	{"one link stalls twice", "two-stalls-depose", func(s *stage) {
+		before, leader := s.beginFailover(0), s.LeaderOf(1)
+		for follower := 1; follower <= 2; follower++ { // the one whose link is good may be the first to take over, or not
+			link := s.NextMember(leader, follower).Index
+			s.Net.Clog(leader.Index, link, s.Sched.Now()+650*ms)
+			s.Pass(2950 * ms)
+			s.Net.Clog(leader.Index, link, s.Sched.Now()+1100*ms)
+			s.Pass(8 * actor.Second)
+		}
+		s.expectElections(before, 0, 0)
+	}},
 	{"the leader stalls again and again", "timeout-never-doubles", func(s *stage) {
 		before := s.beginFailover(0)
 		for range 6 {

@@ -39,6 +39,9 @@ const (
 	deafTicks      = 3 * roundTripTicks
 	deafPauseTicks = 2*electTicks + roundTripTicks
 	contactTicks   = roundTripTicks + 2*askEndsTicks
+	// deafSeconds is in how many different seconds it must have asked. Two short stalls of one link can be deafTicks
+	// apart, too, and each makes the voter ask for a moment.
+	deafSeconds = 3
 	// rankTicks is how much later than the one before it each follower takes over, so that they don't compete.
 	rankTicks = roundTripTicks
 	// askEndsTicks is how often questions and complaints are repeated.
@@ -52,11 +55,11 @@ const (
 // takeover is what a replica knows about grounds to lead.
 type takeover struct {
 	appends, reads delay
-	passed         span               // when appends of relays were passed on to the leader, since its last answer
-	deaf           map[uint64]span    // voters that ask for votes though there is a leader, and when
-	contacts       map[uint64]contact // with those that have answered since there is any doubt in the leader
-	again          int                // the tick from which on this replica may take over again
-	rests          int                // up to which tick it does not want to lead
+	passed         span                 // when appends of relays were passed on to the leader, since its last answer
+	deaf           map[uint64]candidacy // voters that ask for votes though there is a leader, and when
+	contacts       map[uint64]contact   // with those that have answered since there is any doubt in the leader
+	again          int                  // the tick from which on this replica may take over again
+	rests          int                  // up to which tick it does not want to lead
 	stall          stall
 }
 
@@ -95,6 +98,13 @@ func (d *delay) measure(number uint64, u *Unserved) int {
 
 type span struct{ first, last int } // ticks
 
+// candidacy is a time in which a voter has asked for votes again and again.
+type candidacy struct {
+	span
+	seconds    int // in which it has asked
+	nextSecond int // the tick from which a request counts for another one
+}
+
 // contact is a time in which a member has answered again and again.
 type contact struct {
 	span
@@ -122,11 +132,15 @@ func (r *Replica) heardCandidate(id uint64) {
 	}
 	t := &r.takeover
 	if t.deaf == nil {
-		t.deaf = make(map[uint64]span)
+		t.deaf = make(map[uint64]candidacy)
 	}
 	d, known := t.deaf[id]
 	if !known || r.ticks-d.last > deafPauseTicks {
-		d.first = r.ticks
+		d = candidacy{span: span{first: r.ticks}}
+	}
+	if r.ticks >= d.nextSecond {
+		d.seconds++
+		d.nextSecond = r.ticks + int(actor.Second/tickEvery)
 	}
 	d.last = r.ticks
 	t.deaf[id] = d
@@ -214,7 +228,8 @@ func (r *Replica) someoneComplains() bool {
 func (r *Replica) deafVoter(ticks int) uint64 {
 	for _, id := range r.group.conf.Voters {
 		d, c := r.takeover.deaf[id], r.takeover.contacts[id]
-		if d.last-max(d.first, c.first) >= ticks && r.ticks-d.last <= deafPauseTicks && r.ticks-c.last <= contactTicks {
+		forLong := d.last-max(d.first, c.first) >= ticks && d.seconds >= deafSeconds
+		if forLong && r.ticks-d.last <= deafPauseTicks && r.ticks-c.last <= contactTicks {
 			return id
 		}
 	}

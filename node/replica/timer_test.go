@@ -11,7 +11,8 @@ func TestTimer_TicksAreAligned(t *testing.T) {
 	c := newTestCluster(t)
 	n := c.nodes[0]
 	for _, test := range []struct{ now, want actor.Instant }{
-		{0, 100 * ms}, {103 * ms, 200 * ms}, {299 * ms, 400 * ms}, {470 * ms, 500 * ms}, {7012 * ms, 7100 * ms},
+		{0, 100 * ms}, {103 * ms, 200 * ms}, {299 * ms, 400 * ms},
+		{440 * ms, 500 * ms}, {570 * ms, 700 * ms}, {7012 * ms, 7100 * ms},
 	} {
 		n.env.Now = test.now
 		n.replica.Step(n.env, &actor.Event{Kind: actor.Tick, Token: tickToken})
