@@ -255,8 +255,8 @@ func (g *Gateway) Flush(env *actor.Env) {
 	}
 	if g.relay != nil {
 		g.reader.Flush(env)
-		g.loopBack(env)
 	}
+	g.loopBack(env)
 	if !g.timed && (g.relay != nil || g.replicaNeedsTicks()) {
 		g.timed = true
 		env.After(replica.UntilTick(env.Now), tickToken)
@@ -279,13 +279,14 @@ func (g *Gateway) tick(env *actor.Env) {
 }
 
 // loopBack delivers the messages that are addressed to this node itself. The relay and the replica exchange such
-// messages when the replica begins to lead while the relay still has appends.
+// messages when the replica begins to lead while the relay still has appends. Those of a relay that has just been
+// dropped, or for it, are of no use.
 func (g *Gateway) loopBack(env *actor.Env) {
 	kept := env.Out.Sends[:0]
 	for _, s := range env.Out.Sends {
 		if s.Node != g.o.Node {
 			kept = append(kept, s)
-		} else if g.replica != nil {
+		} else if g.replica != nil && g.relay != nil {
 			env.Tell(env.Self, actor.Event{Kind: actor.Received, Token: uint64(s.Node), Body: s.Body})
 		}
 	}

@@ -194,3 +194,16 @@ func TestCorruptionFound_BlamesTheHostOnlyForItsFrames(t *testing.T) {
 		}
 	}
 }
+
+// A relay asks its own node who leads, and may be dropped before the answer.
+func TestGateway_SendsNothingToItself(t *testing.T) {
+	r := newRig(t, 1, false)
+	if out := r.receive(2, []byte{wire.KindAskLeader}); len(out.Sends) == 0 {
+		t.Fatal("another node gets no answer")
+	}
+	for _, s := range r.receive(1, []byte{wire.KindAskLeader}).Sends {
+		if s.Node == 1 {
+			t.Errorf("the network gets a message of kind %d for the node itself", s.Body[0])
+		}
+	}
+}
