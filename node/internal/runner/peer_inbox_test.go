@@ -149,7 +149,8 @@ func TestTimers_ShareAnInstant(t *testing.T) {
 		t.Fatalf("three timers at two instants take %d timers of the runtime", len(r.timers.at))
 	}
 	r.timers.at[at].fire()
-	if tokens := <-ticks | <-ticks; tokens != 1|2 || len(r.timers.at) != 1 {
+	first, second := <-ticks, <-ticks
+	if tokens := first | second; tokens != 1|2 || len(r.timers.at) != 1 {
 		t.Errorf("the ticks have the tokens %b, and %d instants are left", tokens, len(r.timers.at))
 	}
 }
