@@ -106,6 +106,8 @@ func (db *DB) join(ctx context.Context, files vfs.FS, o Options, startup *Startu
 		Nodes: max(o.Nodes, 1), Buckets: o.Buckets, Partitions: o.Partitions, SegmentSize: o.SegmentSize,
 	}
 	if d.store != nil {
+		startup.Phase(recoveryPhase, recovered(d.store))
+		startup.recoveryTimed = true
 		self.Cluster, self.ID, self.Life, settings.SegmentSize = d.store.Cluster(), d.store.ID(), d.store.Life(),
 			d.store.SegmentSize()
 		if m := d.store.Map(); m != nil {

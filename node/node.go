@@ -71,7 +71,11 @@ type Startup struct {
 
 	usage *usage     // nil: nothing is counted
 	syncs *syncWatch // nil: no sync is timed
+
+	recoveryTimed bool // Phase was called for the recovery of Store
 }
+
+const recoveryPhase = "recover the store"
 
 // Node is an open store with its actors. It is not safe for concurrent use: the code that runs the host serialises the
 // calls.
@@ -116,7 +120,9 @@ func New(host Host, fs vfs.FS, o Options, startup Startup) (*Node, error) {
 			return nil, err
 		}
 	}
-	startup.Phase("recover the store", recovered(store))
+	if !startup.recoveryTimed {
+		startup.Phase(recoveryPhase, recovered(store))
+	}
 	n := &Node{host: host, o: o, store: store, set: o.Commands, maps: cmp.Or(startup.Maps, new(placement.Current)),
 		found: startup.Found, repairer: repairer{fs: fs, store: store, filesOf: startup.filesOf(o.Node),
 			hooks: startup.Hooks}}
