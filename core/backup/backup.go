@@ -277,6 +277,7 @@ func (c *Copy) begin(id event.BucketID) (err error) {
 	if err != nil {
 		return err
 	}
+	log.IgnoresSynced = c.plan != nil // no leader counts on the entries of a restored log
 	if c.accepted, err = bucket.ReadAccepted(c.from, dir, segment.Seed(c.Identity.Salt, id, 0)); err != nil {
 		return err
 	}

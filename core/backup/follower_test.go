@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"sierradb/core"
+	"sierradb/core/actor"
 	"sierradb/core/backup"
 	"sierradb/core/inspect"
 	"sierradb/core/storetest"
@@ -40,4 +41,32 @@ func TestCopy_BesideFollower(t *testing.T) {
 	}
 	f(storetest.FollowerCommit+1, false)
 	f(storetest.FollowerLast+15, true)
+	f(storetest.FollowerCommit+11, true) // the third segment commits replacements of what the second one had
+}
+
+// TestRestore_WithoutSyncedEntries: the directory of a node that has lost only entries which are not known to be
+// committed is restored with all the others.
+func TestRestore_WithoutSyncedEntries(t *testing.T) {
+	s, err := storetest.NewFollower(1)
+	must(t, err)
+	id, _, err := core.ReadIdentity(s.FS)
+	must(t, err, s.Close())
+	number, err := inspect.SegmentOf(s.FS, id, 0, storetest.FollowerLast)
+	must(t, err, s.FS.Remove(inspect.SegmentPath(0, number)))
+	rep, err := inspect.Verify(s.FS, id, 0, nil)
+	if err != nil || len(rep.Corruption) != 1 || !rep.Corruption[0].Uncommitted {
+		t.Fatalf("verify finds %+v, %v", rep.Corruption, err)
+	}
+	f := func(buckets int) {
+		t.Helper()
+		p, err := backup.NewPlan([]backup.Source{{Name: "node", FS: s.FS}}, backup.PlanOptions{Buckets: buckets})
+		must(t, err)
+		made, _, err := p.Restore(newDisk(), actor.NewRand(1), nil)
+		must(t, err)
+		if len(made[0].Corruption) > 0 || made[0].Entries < rep.Last {
+			t.Errorf("%d buckets: %+v, want %d entries", buckets, made[0], rep.Last)
+		}
+	}
+	f(1)
+	f(2) // the logs are written anew
 }

@@ -169,6 +169,7 @@ func (o *oldLog) read(g *gapless) error {
 	log, err := inspect.Open(o.FS, o.identity, o.bucket)
 	if err == nil {
 		o.term = max(o.term, log.State.Term)
+		log.IgnoresSynced = true
 		err = log.Walk(g)
 	}
 	switch {

@@ -7,6 +7,7 @@ import (
 	"sierradb/core"
 	"sierradb/core/actor"
 	"sierradb/core/inspect"
+	"sierradb/core/segment"
 	"sierradb/core/storetest"
 	"sierradb/internal/heavy"
 	"sierradb/vfs"
@@ -137,6 +138,51 @@ func TestVerify_CorruptBesideFollower(t *testing.T) {
 		}
 		if !done() {
 			return
+		}
+	}
+}
+
+// frameVisitor is a function that gets the frames of a walk. Corruption ends the walk.
+type frameVisitor func(*segment.Frame) error
+
+func (frameVisitor) Segment(*inspect.Segment) error { return nil }
+
+func (v frameVisitor) Frame(_ int64, f *segment.Frame) error { return v(f) }
+
+func (frameVisitor) Corruption(d *inspect.Corruption) error { return &d.CorruptionError }
+
+// TestWalk_CommitOfReplacedEntries: a new leader's commit index does not count for the replaced entries that a walk has
+// read, wherever the new log ends.
+func TestWalk_CommitOfReplacedEntries(t *testing.T) {
+	f := func(seed, replaceAt, last uint64) {
+		t.Helper()
+		s, err := storetest.NewFollower(seed)
+		if err != nil {
+			t.Fatal(err)
+		}
+		id, _, idErr := core.ReadIdentity(s.FS)
+		log, err := inspect.Open(s.FS, id, 0)
+		if err := errors.Join(idErr, err); err != nil {
+			t.Fatal(err)
+		}
+		err = log.Walk(frameVisitor(func(f *segment.Frame) error {
+			if f.Entry.Index != replaceAt {
+				return nil
+			}
+			return s.FollowNewLeader(last, true)
+		}))
+		if err := errors.Join(err, s.Close()); err != nil {
+			t.Fatal(err)
+		}
+		if log.Commit != storetest.FollowerCommit {
+			t.Errorf("seed %d, new log up to %d after entry %d was read: the commit index is %d", seed, last, replaceAt,
+				log.Commit)
+		}
+	}
+	for seed := range uint64(4) {
+		for last := uint64(storetest.FollowerCommit + 2); last <= storetest.FollowerLast+2; last++ {
+			f(seed, storetest.FollowerCommit+3, last)
+			f(seed, storetest.FollowerLast, last)
 		}
 	}
 }

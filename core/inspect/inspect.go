@@ -102,6 +102,8 @@ type Log struct {
 	Commit uint64
 	// Evict makes the log read from the disk and not from the page cache.
 	Evict bool
+	// IgnoresSynced makes the log end without corruption if it lacks only entries that are not known to be committed.
+	IgnoresSynced bool
 	// Lost are the events that are lost to corruption, as far as later entries tell.
 	Lost []Lost
 	// Grown says that the members of the Raft group have changed since the founding.

@@ -246,6 +246,15 @@ func (l *Log) findCommit(s *Segment, off int64) error {
 		return nil
 	}
 	l.searched = true
+	known := l.Commit
+	if err := l.searchBehind(s, off); err != nil {
+		return err
+	}
+	return l.confirmCommit(known)
+}
+
+// searchBehind calls findProof for the rest of the segment s, if that is not nil, and for all later segments.
+func (l *Log) searchBehind(s *Segment, off int64) error {
 	if s != nil {
 		if err := l.findProof(s, off, s.Size); err != nil {
 			return err

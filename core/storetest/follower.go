@@ -15,10 +15,10 @@ const (
 	FollowerLast   = 30
 )
 
-// NewFollower creates the store of one of three nodes, with one bucket. The entries that are not committed reach over
-// several segments.
+// NewFollower creates the store of one of three nodes, with one bucket. All events are in the first of its two
+// partitions. The entries that are not committed reach over several segments.
 func NewFollower(seed uint64) (*Store, error) {
-	s, err := NewOfCluster(seed, 1, 1, 3)
+	s, err := NewOfCluster(seed, 1, 2, 3)
 	if err != nil {
 		return nil, err
 	}
@@ -50,6 +50,10 @@ func (s *Store) receive(term, first, last, commit uint64) error {
 	for index := first; index <= last; index++ {
 		stream := fmt.Sprintf("stream-%d", index)
 		key := route.KeyOf(stream)
+		for route.PartitionOf(key, s.partitions) != 0 {
+			stream += "+"
+			key = route.KeyOf(stream)
+		}
 		payload := make([]byte, s.rand.Range(200, 400))
 		s.rand.Read(payload)
 		placed := []event.Assigned{{ID: event.NewID(s.rand, s.Now(), key)}}
