@@ -216,8 +216,10 @@ func (p *Plan) bucket(b event.BucketID, h inspect.Holding) error {
 			return nil
 		}
 		if p.hasPeers(log) {
-			r.state.Reason += "; it held the vote of a replica of several, which must not vote again without " +
-				"it: replace this node"
+			r.state.Reason += "; it held the vote of a replica of several, so the repair needs the other nodes"
+			if !p.o.Peer {
+				r.state.Reason += ": start the node"
+			}
 			p.Left = append(p.Left, *r.state)
 			return nil
 		}

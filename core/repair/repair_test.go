@@ -229,7 +229,7 @@ func TestRepair_Vote(t *testing.T) {
 	}
 	for _, from := range []vfs.FS{nil, copyOf(t, whole)} {
 		p := apply(t, s.FS, from)
-		if len(p.Actions) > 0 || len(p.Left) != 1 || !strings.Contains(p.Left[0].Reason, "replace this node") {
+		if len(p.Actions) > 0 || len(p.Left) != 1 || !strings.Contains(p.Left[0].Reason, "start the node") {
 			t.Errorf("%+v", p)
 		}
 	}
@@ -246,7 +246,7 @@ func TestRepair_VoteOfGrown(t *testing.T) {
 		t.Fatal(err)
 	}
 	p := apply(t, fs, nil)
-	if len(p.Actions) > 0 || len(p.Left) != 1 || !strings.Contains(p.Left[0].Reason, "replace this node") {
+	if len(p.Actions) > 0 || len(p.Left) != 1 || !strings.Contains(p.Left[0].Reason, "start the node") {
 		t.Errorf("%+v", p)
 	}
 }
