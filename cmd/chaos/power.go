@@ -126,16 +126,24 @@ func (o *options) cutPower(ctx context.Context, seed uint64) ([]string, error) {
 		return t.violations, err
 	}
 	t.print(o, seed)
-	missing := t.missing()
-	switch {
-	case len(t.violations) > 0 || len(missing) == 0:
-	case o.powerCuts >= thoroughCuts && len(o.set) == 0:
-		return nil, fmt.Errorf("the recordings prove too little, perhaps because the machine is busy: they have no %s",
-			strings.Join(missing, ", no "))
-	default:
-		fmt.Fprintln(o.out, "warning: the recordings have no", strings.Join(missing, ", no "))
+	if len(t.violations) > 0 {
+		return t.violations, nil
 	}
-	return t.violations, nil
+	return nil, o.checkMissing(t.missing())
+}
+
+// checkMissing fails if the recordings lack too much, and warns of the rest. A run in which no client saw an event has
+// checked nothing, whatever its size and settings.
+func (o *options) checkMissing(missing []string) error {
+	if len(missing) == 0 {
+		return nil
+	}
+	list := strings.Join(missing, ", no ")
+	if slices.Contains(missing, eventsShown) || o.powerCuts >= thoroughCuts && len(o.set) == 0 {
+		return fmt.Errorf("the recordings prove too little, perhaps because the machine is busy: they have no %s", list)
+	}
+	fmt.Fprintln(o.out, "warning: the recordings have no", list)
+	return nil
 }
 
 // recordAndCut makes one recording and its power cuts. restarts has a token for each cluster that runs after a cut.

@@ -103,3 +103,17 @@ func TestPowerCuts_WithoutStrace(t *testing.T) {
 		t.Errorf("exit status %d, %q", code, &out)
 	}
 }
+
+func TestCheckMissing(t *testing.T) {
+	f := func(cuts int, fails bool, missing ...string) {
+		t.Helper()
+		o := &options{powerCuts: cuts, out: io.Discard}
+		if err := o.checkMissing(missing); (err != nil) != fails {
+			t.Errorf("%d cuts without %q: %v", cuts, missing, err)
+		}
+	}
+	f(thoroughCuts, false)
+	f(thoroughCuts, true, onLoop)
+	f(1, false, onLoop)
+	f(1, true, eventsShown, onLoop)
+}
