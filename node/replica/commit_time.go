@@ -95,7 +95,7 @@ func (r *Replica) ensureHoldRecord(env *actor.Env, q request) bool {
 	a.Transaction.Events[0].Expected = event.Expected{} // after a failed read, the expected version would be wrong
 	mark := len(r.uncommitted.versionUndo)
 	index := r.lastIndex + uint64(len(r.batch.ends)) + 1
-	if _, err := r.assignVersions(a, index); err != nil { // the index can't be read
+	if _, err := r.assignVersions(env, a, index); err != nil { // the index can't be read
 		r.unreadable(env, err)
 		r.delayRefusal(env, q, err, 0)
 		return false

@@ -57,7 +57,7 @@ func (r *Replica) evaluate(env *actor.Env, q request) {
 	b := &r.batch
 	mark := len(r.uncommitted.versionUndo)
 	index := r.lastIndex + uint64(len(b.ends)) + 1
-	if dependsOn, refusal := r.assignVersions(a, index); refusal != nil {
+	if dependsOn, refusal := r.assignVersions(env, a, index); refusal != nil {
 		r.uncommitted.undoVersionsTo(mark)
 		if errors.Is(refusal, event.ErrCorrupt) {
 			r.unreadable(env, refusal)
@@ -133,7 +133,7 @@ func (r *Replica) validate(t *event.Transaction) error {
 // assignVersions checks the expected versions of an append, counting uncommitted entries, and fills in a.Assigned.
 // index is that of the append's entry. With a refusal, dependsOn is the index of the uncommitted entry that caused the
 // refusal, or 0 if there is none.
-func (r *Replica) assignVersions(a *event.Append, index uint64) (dependsOn uint64, refusal error) {
+func (r *Replica) assignVersions(env *actor.Env, a *event.Append, index uint64) (dependsOn uint64, refusal error) {
 	t := &a.Transaction
 	a.Assigned = a.Assigned[:0]
 	mark := len(r.uncommitted.versionUndo)
@@ -150,7 +150,7 @@ func (r *Replica) assignVersions(a *event.Append, index uint64) (dependsOn uint6
 			stream = uncommittedVersion{next: next}
 		}
 		if stream.next == 0 && t.Home {
-			if err := r.checkNoOtherKey(ev.Stream); err != nil {
+			if err := r.checkNoOtherKey(env, ev.Stream); err != nil {
 				return 0, err
 			}
 		}
@@ -170,11 +170,12 @@ func (r *Replica) assignVersions(a *event.Append, index uint64) (dependsOn uint6
 
 // checkNoOtherKey is for a stream that a client named without a partition key, and that is empty under its default key.
 // It returns an error if a stream with this id exists under another key, which the client probably meant.
-func (r *Replica) checkNoOtherKey(stream string) error {
+func (r *Replica) checkNoOtherKey(env *actor.Env, stream string) error {
 	switch key, ok, err := r.o.Names.Find(stream); {
 	case ok:
 		return &event.ElsewhereError{Stream: strings.Clone(stream), Key: key}
 	case err != nil: // not wrapped, since the file may be one of another bucket
+		env.Hooks.Sometimes("replica: key of a stream is unreadable")
 		return fmt.Errorf("%w: the stream probably has a partition key, which cannot be read: %v", event.ErrUnavailable, err)
 	}
 	return nil

@@ -24,7 +24,7 @@ func (r *Replica) subscribe(env *actor.Env, from actor.ID, l *Lookup) {
 			continue
 		}
 		if next, lost := r.feed.NextNumber(src); next == 0 && lost == nil {
-			l.Err = r.checkNoOtherKey(src.Stream.ID)
+			l.Err = r.checkNoOtherKey(env, src.Stream.ID)
 			if l.Err != nil {
 				return
 			}

@@ -85,7 +85,7 @@ func (r *Router) continueDeletion(env *actor.Env, a *event.Append, q *event.Quer
 	r.awaited = slices.Delete(r.awaited, i, i+1)
 	switch d := f.Deletion; {
 	case a != nil:
-		f.recorded(a)
+		f.recorded(env, a)
 	case q.Err != nil:
 		f.Err = q.Err
 	case d.Kind == event.ProveCompacted:
@@ -94,15 +94,16 @@ func (r *Router) continueDeletion(env *actor.Env, a *event.Append, q *event.Quer
 		f.Found, d.Partition = true, f.found.Partition
 		r.appendRecord(env, f, &deletion.Record{Kind: deletion.Erase, Event: f.found}, r.Bucket(d.Partition))
 	}
-	return nil, f.ifDone()
+	return nil, f.ifDone(env)
 }
 
 // ifDone returns the query unless it waits for something.
-func (f *deleting) ifDone() *event.Query {
+func (f *deleting) ifDone(env *actor.Env) *event.Query {
 	if f.unanswered > 0 {
 		return nil
 	}
 	if f.Err != nil && f.appended > 0 {
+		env.Hooks.Sometimes("router: record in only some buckets")
 		// The error is not wrapped: the refusal of one bucket must not tell the client that nothing was done.
 		f.Err = fmt.Errorf("%w: only some buckets have it, so repeat the command: %v", event.ErrTimeout, f.Err)
 	}
@@ -119,7 +120,7 @@ func (f *deleting) Event(ev *event.Event) bool {
 // lookedUp takes the ends of a stream, or a bucket's answer to askEverywhere.
 func (f *deleting) lookedUp(r *Router, env *actor.Env, l *replica.Lookup) *event.Query {
 	if onlyWarns := l.Kind == event.ListStreams && !f.Deletion.Strict; !onlyWarns {
-		f.Err = cmp.Or(f.Err, ofOlderNode(l.Err))
+		f.Err = cmp.Or(f.Err, ofOlderNode(env, l.Err))
 	}
 	if l.Kind != event.LastVersion {
 		f.noteBucket(l)
@@ -153,7 +154,7 @@ func (f *deleting) lookedUp(r *Router, env *actor.Env, l *replica.Lookup) *event
 			}, r.Bucket(l.Partition))
 		}
 	}
-	return f.ifDone()
+	return f.ifDone(env)
 }
 
 // noteBucket takes one answer to askEverywhere.
@@ -201,11 +202,11 @@ func (r *Router) appendRecord(env *actor.Env, f *deleting, record *deletion.Reco
 }
 
 // recorded takes the answer to an append of appendRecord.
-func (f *deleting) recorded(a *event.Append) {
+func (f *deleting) recorded(env *actor.Env, a *event.Append) {
 	f.unanswered--
 	if a.Err != nil {
 		if f.Err == nil || errors.Is(a.Err, event.ErrTimeout) { // it may commit, whatever other buckets have refused
-			f.Err = ofOlderNode(a.Err)
+			f.Err = ofOlderNode(env, a.Err)
 		}
 		return
 	}
@@ -215,8 +216,9 @@ func (f *deleting) recorded(a *event.Append) {
 
 // ofOlderNode rewords event.ErrInvalid for a request that is valid: only a node of an older release takes such a
 // request for invalid.
-func ofOlderNode(err error) error {
+func ofOlderNode(env *actor.Env, err error) error {
 	if errors.Is(err, event.ErrInvalid) {
+		env.Hooks.Sometimes("router: older node refuses a deletion")
 		return fmt.Errorf("%w: deletions need format 3, and another node runs an older program: upgrade it",
 			event.ErrUnavailable)
 	}

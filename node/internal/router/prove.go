@@ -59,7 +59,7 @@ func (p *proof) lookedUp(r *Router, env *actor.Env, l *replica.Lookup) *event.Qu
 		p.Err = fmt.Errorf("%w: the log was another one at this position, and may have lost the deletion: "+
 			"delete again, which returns a new one", event.ErrWrongPosition)
 	case l.Err != nil:
-		p.err = ofOlderNode(l.Err)
+		p.err = ofOlderNode(env, l.Err)
 	case !l.Found:
 		p.mark = 0
 	default:

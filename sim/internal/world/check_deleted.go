@@ -182,11 +182,12 @@ func (w *World) checkDeletionError(req *Request) *model.Violation {
 	if isClockRefusal(req) || w.isAtDeletionLimit(req) {
 		return nil
 	}
-	if w.gateMayBeClosed(req) || req.mayStandFor("READONLY") && w.corruptRangesFor(req) {
+	mayBeReadOnly := req.mayStandFor("READONLY") || req.Code() == "TIMEOUT" && w.markedSince("replica: halted", req.CallAt)
+	if w.gateMayBeClosed(req) || mayBeReadOnly && w.corruptRangesFor(req) {
 		return nil
 	}
 	codes := []string{req.Code()}
-	if req.Code() == "TIMEOUT" { // see mayStandFor
+	if req.mayBePartial() {
 		codes = []string{"TIMEOUT", "BUSY", "DISKFULL", "READONLY", "UNAVAILABLE", "READERR", "DBOPFAILED"}
 	}
 	for p, part := range w.Model.Partitions {
@@ -204,10 +205,15 @@ func (w *World) checkDeletionError(req *Request) *model.Violation {
 	return v
 }
 
-// mayStandFor says whether a bucket may have refused a deletion with a code. The client gets TIMEOUT in place of that
-// code if another bucket may have the record.
+// mayStandFor says whether a bucket may have refused a deletion with a code.
 func (req *Request) mayStandFor(code string) bool {
-	return req.Code() == code || req.Code() == "TIMEOUT"
+	return req.Code() == code || req.mayBePartial()
+}
+
+// mayBePartial says whether the client may have got TIMEOUT in place of the error of one bucket, since another bucket
+// has the record.
+func (req *Request) mayBePartial() bool {
+	return req.Code() == "TIMEOUT" && req.Conn.w.markedSince("router: record in only some buckets", req.CallAt)
 }
 
 // ExcusesHidden says whether a reply may be wrong about retention policies, or about the events that they cover,

@@ -87,7 +87,8 @@ func (w *World) checkElsewhere(req *Request) *model.Violation {
 // keyWasUnreadable says whether a node may have been unable to look up the key of a stream. The index file may
 // be one of any bucket.
 func (w *World) keyWasUnreadable(req *Request) bool {
-	if req.Code() != "UNAVAILABLE" || len(req.keyless()) == 0 {
+	if req.Code() != "UNAVAILABLE" || len(req.keyless()) == 0 ||
+		!w.markedSince("replica: key of a stream is unreadable", req.CallAt) {
 		return false
 	}
 	failed := func(f ioFailures) bool { return f.ever && f.readAt >= req.CallAt }

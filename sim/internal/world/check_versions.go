@@ -35,8 +35,10 @@ func (m *Machine) isOld() bool { return m.Process.Speaks == 1 }
 // gateMayBeClosed says whether a bucket may have refused its first own event, since some node had not said that it
 // reads that.
 func (w *World) gateMayBeClosed(req *Request) bool {
-	hadToWait := w.markedSince("replica: format 3 has to wait", req.CallAt) && !w.SettledSince(req.CallAt-HeardWithin)
-	return req.mayStandFor("UNAVAILABLE") && (hadToWait || slices.ContainsFunc(w.Machines, (*Machine).isOld))
+	wasRefused := w.markedSince("replica: format 3 has to wait", req.CallAt) ||
+		w.markedSince("router: older node refuses a deletion", req.CallAt)
+	return wasRefused && req.mayStandFor("UNAVAILABLE") &&
+		(!w.SettledSince(req.CallAt-HeardWithin) || slices.ContainsFunc(w.Machines, (*Machine).isOld))
 }
 
 // checkGate checks that no leader has begun the own partition of a bucket while another node has an old program. The
