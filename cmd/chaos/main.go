@@ -29,7 +29,8 @@
 // loops. No event may be sent to a client before a majority has synced it, and servers that start on the disks of a
 // random moment must have all that clients were told until then.
 //
-// Its exit status is 0 if nothing was found, 1 if something was, and 2 if it could not be tried.
+// Its exit status is 0 if nothing was found, 1 if something was, and 2 if it could not be tried. An interrupt ends
+// the rounds as their time does. Any other mode is incomplete then: it says so, and its status is not 0.
 package main
 
 import (
@@ -39,6 +40,7 @@ import (
 	"io"
 	"math/rand/v2"
 	"os"
+	"os/exec"
 	"os/signal"
 	"path/filepath"
 	"slices"
@@ -83,6 +85,7 @@ type options struct {
 
 	powerCuts int
 	sizes     []int // of the clusters whose power is cut
+	cutsMade  int   // in recordings that were judged to their end
 
 	out  io.Writer
 	mu   sync.Mutex
@@ -101,16 +104,25 @@ func run(ctx context.Context, args []string, stdout, stderr io.Writer) int {
 	if errors.Is(err, pflag.ErrHelp) {
 		return exitClean
 	}
-	found := false
-	if err == nil {
-		found, err = o.run(ctx)
+	if err != nil {
+		fmt.Fprintln(stderr, "chaos:", err)
+		return exitError
 	}
+	found, err := o.run(ctx)
 	switch {
 	case err != nil && ctx.Err() == nil:
 		fmt.Fprintln(stderr, "chaos:", err)
 		return exitError
+	case err != nil && o.powerCuts > 0 && len(o.bugs) == 0:
+		fmt.Fprintf(stderr, "chaos: interrupted after %d of %d cuts\n", o.cutsMade, o.powerCuts)
+	case err != nil:
+		fmt.Fprintln(stderr, "chaos: interrupted")
+	}
+	switch {
 	case found:
 		return exitFound
+	case err != nil:
+		return exitError
 	}
 	return exitClean
 }
@@ -156,7 +168,9 @@ func parse(args []string, stdout io.Writer) (*options, error) {
 	switch {
 	case f.NArg() > 0:
 		return nil, fmt.Errorf("unexpected argument %q", f.Arg(0))
-	case len(o.scale) == 0 && o.nodes != 3 && o.nodes != 5 && (o.nodes != 1 || o.powerCuts == 0):
+	case o.powerCuts > 0 && o.nodes != 1 && o.nodes != 3 && o.nodes != 5:
+		return nil, fmt.Errorf("with --power-cuts, --nodes must be 1, 3 or 5, got %d", o.nodes)
+	case o.powerCuts == 0 && len(o.scale) == 0 && o.nodes != 3 && o.nodes != 5:
 		return nil, fmt.Errorf("--nodes must be 3 or 5, got %d", o.nodes)
 	case o.buckets < 1 || o.buckets > bucketsMax:
 		return nil, fmt.Errorf("--buckets must be 1 to %d, got %d", bucketsMax, o.buckets)
@@ -244,11 +258,16 @@ func (o *options) run(ctx context.Context) (found bool, err error) {
 			return false, fmt.Errorf("--power-cuts: %w", err)
 		}
 	}
+	if o.binary != "" {
+		if o.binary, err = findProgram(o.binary); err != nil {
+			return false, fmt.Errorf("--binary: %w; name a server, or leave the flag out to build one", err)
+		}
+	}
 	if o.dir == "" {
 		if o.dir, err = os.MkdirTemp("", "sierradb-chaos-"); err != nil {
 			return false, err
 		}
-		defer os.Remove(o.dir) // unless something was found
+		defer o.removeEmptyDir()
 	}
 	if o.dir, err = filepath.Abs(o.dir); err == nil {
 		err = os.MkdirAll(o.dir, 0o700)
@@ -295,6 +314,22 @@ func (o *options) run(ctx context.Context) (found bool, err error) {
 	}
 	t.print(o.out)
 	return t.violations > 0, nil
+}
+
+// findProgram returns the absolute path of a program, since servers run in folders of their own.
+func findProgram(name string) (string, error) {
+	path, err := exec.LookPath(name)
+	if err != nil {
+		return "", err
+	}
+	return filepath.Abs(path)
+}
+
+// removeEmptyDir removes the temporary folder, or names it if something is kept in it.
+func (o *options) removeEmptyDir() {
+	if err := os.Remove(o.dir); errors.Is(err, syscall.ENOTEMPTY) {
+		fmt.Fprintln(o.out, "files are kept in", o.dir)
+	}
 }
 
 // hold holds one round and reports it.

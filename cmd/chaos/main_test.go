@@ -72,6 +72,8 @@ func TestRun_BadUsage(t *testing.T) {
 	f("--slow-disk must be at least 1s", "--slow-disk", "5ms")
 	f("raise --buckets to 5", "--slow-disk", "1m", "--nodes", "5")
 	f("--nodes must be 3 or 5, got 1", "--nodes", "1")
+	f("--nodes must be 1, 3 or 5, got 2", "--power-cuts", "2", "--nodes", "2")
+	f("no such file or directory; name a server", "--binary", "./no-such-server")
 	f("--power-cuts must be at least 1, got 0", "--power-cuts", "0")
 	f("--power-cuts takes the place of --scale, --faults", "--power-cuts", "5", "--faults", "kill")
 	f("--race builds a server", "--race", "--binary", "sierradb")

@@ -122,6 +122,7 @@ func (o *options) cutPower(ctx context.Context, seed uint64) ([]string, error) {
 		})
 	}
 	running.Wait()
+	o.cutsMade = t.counts[powerCutsMade]
 	if err := errors.Join(ctx.Err(), t.err); err != nil || o.bug != "" {
 		return t.violations, err
 	}
@@ -173,13 +174,16 @@ func (o *options) recordAndCut(
 func (t *powerTotal) add(rec *recording, s shape, err error) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
+	if rec != nil && rec.ctx.Err() != nil { // not all of its cuts were judged, so only its violations count
+		t.violations = append(t.violations, rec.violations...)
+		t.err = errors.Join(t.err, rec.report(rec.out))
+		return
+	}
 	if err != nil {
 		t.err = errors.Join(t.err, fmt.Errorf("%s: %w", s, err))
 		return
 	}
-	if rec.ctx.Err() != nil {
-		return
-	}
+	t.counts[eventsRead] += int(rec.readBack.Load())
 	for what, n := range rec.counts {
 		t.counts[what] += n
 	}
@@ -194,6 +198,7 @@ func (t *powerTotal) add(rec *recording, s shape, err error) {
 const (
 	powerCutsMade = "power cuts"
 	eventsShown   = "events shown to clients"
+	eventsRead    = "events read back after the cuts"
 	erasures      = "erasures"
 	onLoop        = "barriers that a loop ran"
 	offLoop       = "barriers on goroutines beside loops"
@@ -214,7 +219,7 @@ func (t *powerTotal) print(o *options, seed uint64) {
 	fmt.Fprintf(o.out, "\nseed %d\n", seed)
 	for _, what := range []string{
 		eventsShown, erasures, onLoop, offLoop, withoutLoops, failedSyncs, newSegments, indexFiles, compactions,
-		journalReuses, powerCutsMade, lostSectors, tornSectors, keptSectors, lostNames, keptNames,
+		journalReuses, powerCutsMade, lostSectors, tornSectors, keptSectors, lostNames, keptNames, eventsRead,
 	} {
 		fmt.Fprintf(o.out, "%7d %s\n", t.counts[what], what)
 	}

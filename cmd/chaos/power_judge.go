@@ -22,6 +22,9 @@ func (rec *recording) judgeCut(c *powerCut) {
 	r.connections.Store(rec.connections.Load())
 	final, err := r.restart(rec.settings)
 	if err == nil {
+		for _, events := range final {
+			rec.readBack.Add(int64(len(events)))
+		}
 		err = errors.Join(rec.judgeShown(final, c.step), rec.judgeErased(final, tick))
 		for _, op := range r.history.operations {
 			if op.Call > tick {

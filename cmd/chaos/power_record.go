@@ -13,6 +13,7 @@ import (
 	"strconv"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"syscall"
 	"time"
 
@@ -51,6 +52,7 @@ type recording struct {
 	steps    []strace.Step
 	shown    map[uuid.UUID]int // by event: the step with which a client was first sent its id
 	counts   map[string]int
+	readBack atomic.Int64 // events that servers had after the power cuts
 }
 
 // These errors make a recording useless by chance, so that it is worth repeating.
@@ -157,18 +159,23 @@ func (rec *recording) injection() string {
 }
 
 // script returns a shell script that starts all servers, stops them when its input ends, and fails if one of them does.
-func (c *cluster) script() string {
+// It writes the ids of their processes to pidsFile.
+func (c *cluster) script(pidsFile string) string {
 	var b strings.Builder
 	for _, s := range c.servers {
 		for _, word := range slices.Concat([]string{"env", "TMPDIR=" + s.temp}, s.command) {
-			b.WriteString("'" + strings.ReplaceAll(word, "'", `'\''`) + "' ")
+			b.WriteString(quoted(word) + " ")
 		}
 		b.WriteString("& pids=\"$pids $!\"\n")
 	}
+	b.WriteString("echo $pids >" + quoted(pidsFile) + "\n")
 	b.WriteString("read -r line; kill $pids; status=0; for pid in $pids; do wait $pid || status=$?; done; exit $status")
 	return b.String()
 }
 
+func quoted(word string) string { return "'" + strings.ReplaceAll(word, "'", `'\''`) + "'" }
+
+func (rec *recording) pidsPath() string  { return filepath.Join(rec.dir, "pids") }
 func (rec *recording) tracePath() string { return filepath.Join(rec.dir, "trace") }
 func (rec *recording) logPath() string   { return filepath.Join(rec.dir, "recording.log") }
 
@@ -183,7 +190,7 @@ func (rec *recording) trace() error {
 	// The question marks allow for calls that a processor does not have.
 	cmd := exec.Command("strace", slices.Concat(strace.Format, []string{
 		"--seccomp-bpf", "-e", "trace=!?" + strings.Join(replay.Harmless, ",?"), "-e", rec.injection(),
-		"-o", rec.tracePath(), "sh", "-c", rec.cluster.script(),
+		"-o", rec.tracePath(), "sh", "-c", rec.cluster.script(rec.pidsPath()),
 	})...)
 	cmd.Env = rec.cluster.servers[0].env
 	// Linux schedules each session as a group. Otherwise every traced call would queue behind other work, twice.
@@ -224,15 +231,29 @@ func (rec *recording) awaitReady(tracer *process.Process) error {
 	ctx, cancel := context.WithTimeout(rec.ctx, readyMax)
 	defer cancel()
 	err := tracer.Await(ctx, func() error {
-		if ready := rec.logged(`msg="ready for clients"`); ready < rec.nodes && !rec.syncHasFailed() {
+		ready := rec.logged(`msg="ready for clients"`)
+		if ready < rec.nodes && !rec.syncHasFailed() && !rec.hasExited() {
 			return fmt.Errorf("%d of %d servers are ready", ready, rec.nodes)
 		}
 		return nil
 	})
-	if rec.syncHasFailed() {
+	exited := rec.hasExited() // first, so that the log is complete
+	switch {
+	case rec.syncHasFailed():
 		return errStartFailed
+	case exited:
+		return fmt.Errorf("a server exited while it started: %s", tracer.LastWords())
 	}
 	return err
+}
+
+// hasExited says whether a server has ended. strace does not tell, since it lives as long as the shell of the servers.
+func (rec *recording) hasExited() bool {
+	line, _ := os.ReadFile(rec.pidsPath()) // the shell may not have written it yet
+	return slices.ContainsFunc(strings.Fields(string(line)), func(pid string) bool {
+		status, err := os.ReadFile(filepath.Join("/proc", pid, "status"))
+		return errors.Is(err, os.ErrNotExist) || strings.Contains(string(status), "\nState:\tZ")
+	})
 }
 
 func (rec *recording) syncHasFailed() bool { return rec.logged(syscall.EIO.Error()) > 0 }

@@ -1,9 +1,12 @@
 package main
 
 import (
+	"context"
 	"errors"
 	"io"
 	"math"
+	"os"
+	"path/filepath"
 	"strings"
 	"testing"
 
@@ -116,4 +119,55 @@ func TestCheckMissing(t *testing.T) {
 	f(thoroughCuts, true, onLoop)
 	f(1, false, onLoop)
 	f(1, true, eventsShown, onLoop)
+}
+
+func TestPowerCuts_Interrupted(t *testing.T) {
+	ctx, interrupt := context.WithCancel(t.Context())
+	interrupt()
+	var out strings.Builder
+	code := run(ctx, []string{"--power-cuts", "20"}, &out, &out)
+	if code != exitError || !strings.Contains(out.String(), "interrupted after 0 of 20 cuts") {
+		t.Errorf("exit status %d, %q", code, &out)
+	}
+}
+
+// TestPowerTotal_Add_Interrupted shows that the folder of an interrupted recording is either removed or named.
+func TestPowerTotal_Add_Interrupted(t *testing.T) {
+	ctx, interrupt := context.WithCancel(t.Context())
+	interrupt()
+	f := func(kept bool, violations ...string) {
+		t.Helper()
+		var out strings.Builder
+		rec := &recording{round: prepareRound(ctx, &options{out: &out}, 1, t.TempDir())}
+		rec.violations = violations
+		new(powerTotal).add(rec, shape{}, nil)
+		_, err := os.Stat(rec.dir)
+		if (err == nil) != kept || strings.Contains(out.String(), rec.dir) != kept {
+			t.Errorf("violations %q: the folder gives %v, and the output is %q", violations, err, &out)
+		}
+	}
+	f(false)
+	f(true, "an event is lost")
+}
+
+func TestPowerCuts_ServerExits(t *testing.T) {
+	if err := checkStrace(t.Context()); err != nil {
+		t.Skip(err)
+	}
+	dir := t.TempDir()
+	t.Setenv("TMPDIR", dir)
+	server := filepath.Join(dir, "server")
+	if err := os.WriteFile(server, []byte("#!/bin/sh\necho no such setting; exit 2\n"), 0o700); err != nil {
+		t.Fatal(err)
+	}
+	var out strings.Builder
+	code := run(t.Context(), []string{"--power-cuts", "1", "--binary", server}, &out, &out)
+	if strings.Contains(out.String(), "--power-cuts needs a") {
+		t.Skip(&out)
+	}
+	for _, want := range []string{"a server exited while it started: no such setting", "files are kept in " + dir} {
+		if code != exitError || !strings.Contains(out.String(), want) {
+			t.Errorf("exit status %d, want %q in %q", code, want, &out)
+		}
+	}
 }
