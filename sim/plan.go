@@ -50,6 +50,9 @@ func CheckPlan(p *plan.Plan) error {
 	if err := p.Check(); err != nil {
 		return err
 	}
+	if p.Profile != "" && plan.ProfileNamed(p.Profile) == nil {
+		return fmt.Errorf("no profile is called %q: remove that line, or take a name from simrun --profile list", p.Profile)
+	}
 	if name := p.Knobs.Drill; name != "" && singleDrills[name] == nil {
 		return fmt.Errorf("the knob Drill: no drill is called %q", name)
 	}

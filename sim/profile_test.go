@@ -78,3 +78,11 @@ func TestProfiles_LeaveHalfOfTheSeedsGeneral(t *testing.T) {
 		}
 	}
 }
+
+func TestParsePlan_RefusesUnknownProfile(t *testing.T) {
+	p := NewPlan(1)
+	p.Profile = "retentoin"
+	if _, err := ParsePlan(p.Text()); err == nil || !strings.Contains(err.Error(), "--profile list") {
+		t.Errorf("got %v", err)
+	}
+}

@@ -59,11 +59,11 @@ func (t *tally) excuses(out io.Writer) (inBudget bool) {
 		if e.Exceeds(seeds-t.intended[e.Name], t.runs) {
 			inBudget, verdict = false, "  ABOVE ITS BUDGET"
 		}
-		check := "failed"
+		check := "if it fails"
 		if e.Skips {
 			check = "skipped"
 		}
-		fmt.Fprintf(out, "%-34s %-18s %-8s %9d %8d %7.2f%% %7.2f%%%s\n", e.Name, e.Property, check,
+		fmt.Fprintf(out, "%-34s %-18s %-11s %6d %8d %7.2f%% %7.2f%%%s\n", e.Name, e.Property, check,
 			t.counters[e.Counter()], seeds, 100*float64(seeds)/float64(t.runs), e.Budget, verdict)
 	}
 	return inBudget

@@ -54,7 +54,7 @@ func TestCoverage(t *testing.T) {
 
 func TestRequireAll(t *testing.T) {
 	status, out := call("--seeds", "1..1", "--require-all")
-	if status != exitViolation || !strings.Contains(out, "NEVER SEEN") {
+	if status != exitViolation || !strings.Contains(out, "NEVER SEEN") || !strings.Contains(out, "\nFAIL: ") {
 		t.Errorf("one seed sees all: status %d\n%s", status, out)
 	}
 }

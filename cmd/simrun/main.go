@@ -108,6 +108,9 @@ func run(args []string, stdin io.Reader, stdout, stderr io.Writer) int {
 		fmt.Fprintf(stderr, "simrun: no planted bug is called %q; --mutants --list shows them\n", f.mutant)
 		return exitUsage
 	}
+	if !f.worker {
+		f.warnOfProfile(stderr)
+	}
 	switch {
 	case f.worker:
 		return work(stdin, stdout, stderr, f.draw, f.cpuLimit)
@@ -214,8 +217,8 @@ func (f *flags) check() error {
 			return fmt.Errorf("--without: %w", err)
 		}
 	}
-	if err := f.choice().Check(); err != nil && f.profile != "list" {
-		return fmt.Errorf("--profile: %w; --profile list shows the profiles and what they fit", err)
+	if err := f.checkProfile(); err != nil {
+		return err
 	}
 	switch {
 	case f.lines < 0:

@@ -57,6 +57,7 @@ func TestUsage(t *testing.T) {
 	f("takes no --without", "--long", "dir", "--without", "pause")
 	f("no profile is called", "--seeds", "1..2", "--profile", "no-such-profile")
 	f("does not fit", "--seeds", "1..2", "--profile", "moves", "--nodes", "1")
+	f("use for example --nodes 5 --copies 3,", "--seeds", "1..2", "--profile", "moves", "--nodes", "3")
 	f("--profile goes with seeds", "--plan", "run.plan", "--profile", "memory")
 	f("--without: ", "--seeds", "1..2", "--without", "no-such-class")
 	f("does not know its own", "--long", "dir")
@@ -127,7 +128,7 @@ func TestSweep(t *testing.T) {
 	status, out := call("--seeds", "1..8", "--jobs", "2")
 	for _, want := range []string{
 		"8 runs in", "seeds a second", "runs for a second of CPU time", "violations 0", "states worth reaching",
-		"log rolled", "power cuts",
+		"log rolled", "power cuts", "if it fails", "\nPASS: 0 of 8 runs found a violation\n",
 	} {
 		if status != exitClean || !strings.Contains(out, want) {
 			t.Errorf("status %d, expected %q in:\n%s", status, want, out)

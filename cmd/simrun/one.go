@@ -67,7 +67,7 @@ func (f *flags) loadPlan() (*plan.Plan, string, error) {
 	again := fmt.Sprintf("go run %s./cmd/simrun --seed %d%s", flag, f.seed, f.planFlags())
 	p := f.planOf(f.seed)
 	if f.plan != "" {
-		again = fmt.Sprintf("go run %s./cmd/simrun --plan %s%s", flag, f.plan, f.planFlags())
+		again = fmt.Sprintf("go run %s./cmd/simrun --plan %s%s", flag, shellWord(f.plan), f.withoutFlag())
 		text, err := os.ReadFile(f.plan)
 		if err != nil {
 			return nil, "", err

@@ -99,10 +99,30 @@ func sweep(f *flags, stdout, stderr io.Writer) int {
 	}
 	status := worst(t.failed)
 	inBudget = inBudget || plan.ProfileNamed(f.profile) != nil // the budgets are those of a mix of profiles
-	if status == exitClean && (f.requireAll && !complete || !inBudget) {
+	complete = complete || !f.requireAll
+	if status == exitClean && (!complete || !inBudget) {
 		status = exitViolation
 	}
+	fmt.Fprintln(stdout, t.verdict(complete, inBudget))
 	return status
+}
+
+// verdict is the last line of a sweep.
+func (t *tally) verdict(complete, inBudget bool) string {
+	var reasons []string
+	if len(t.failed) > 0 {
+		reasons = append(reasons, fmt.Sprintf("%d of %d runs found a violation", len(t.failed), t.runs))
+	}
+	if !inBudget {
+		reasons = append(reasons, "an excuse is above its budget")
+	}
+	if !complete {
+		reasons = append(reasons, "the coverage is not what --require-all demands")
+	}
+	if len(reasons) == 0 {
+		return fmt.Sprintf("PASS: 0 of %d runs found a violation", t.runs)
+	}
+	return "FAIL: " + strings.Join(reasons, "; ")
 }
 
 // perCPU is the number of runs in a second of CPU time, which hardly depends on what
@@ -132,10 +152,15 @@ func (f *flags) planFlags() (words string) {
 	if f.profile != "" {
 		words += " --profile " + f.profile
 	}
-	if f.without != "" {
-		words += " --without " + shellWord(f.without)
+	return words + f.withoutFlag()
+}
+
+// withoutFlag repeats --without, which is the only one of those flags that also changes a plan from a file.
+func (f *flags) withoutFlag() string {
+	if f.without == "" {
+		return ""
 	}
-	return words
+	return " --without " + shellWord(f.without)
 }
 
 // shellWord quotes a value with spaces, as the names of properties have.
