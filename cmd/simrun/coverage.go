@@ -52,11 +52,12 @@ func (t *tally) coverage(out io.Writer, asked bool) (complete bool) {
 // its budget.
 func (t *tally) excuses(out io.Writer) (inBudget bool) {
 	inBudget = true
-	fmt.Fprintf(out, "%-34s %-18s %-8s %9s %8s %8s %8s\n",
+	fmt.Fprintf(out, "%-34s %-18s %-11s %6s %8s %8s %8s\n",
 		"excuse", "property", "check", "times", "seeds", "share", "budget")
 	for _, e := range coverage.Excuses() {
 		seeds, verdict := t.seeds[e.Counter()], ""
-		if e.Exceeds(seeds-t.intended[e.Name], t.runs) {
+		counted := seeds - t.intended[e.Name]
+		if e.Exceeds(counted, t.runs) {
 			inBudget, verdict = false, "  ABOVE ITS BUDGET"
 		}
 		check := "if it fails"
@@ -64,7 +65,7 @@ func (t *tally) excuses(out io.Writer) (inBudget bool) {
 			check = "skipped"
 		}
 		fmt.Fprintf(out, "%-34s %-18s %-11s %6d %8d %7.2f%% %7.2f%%%s\n", e.Name, e.Property, check,
-			t.counters[e.Counter()], seeds, 100*float64(seeds)/float64(t.runs), e.Budget, verdict)
+			t.counters[e.Counter()], seeds, 100*float64(counted)/float64(t.runs), e.Budget, verdict)
 	}
 	return inBudget
 }
