@@ -149,8 +149,19 @@ func compare(server verdict, tool *found) (difference string, isAllowed bool) {
 		return "none", true
 	case goesOn && (server.isRefused || slices.ContainsFunc(tool.corruption, isAtStop)):
 		return "the walk goes on where recovery stops", true
+	case slices.Equal(withoutMisplaced(server.entries, tool.corruption), tool.entries):
+		return "the walk counts a misplaced frame as lost", true
 	}
 	return "the walk reads other entries", false
+}
+
+// withoutMisplaced leaves out the entries whose frames stand exactly where an earlier one belongs.
+func withoutMisplaced(entries []uint64, corruption []inspect.Corruption) []uint64 {
+	return slices.DeleteFunc(slices.Clone(entries), func(entry uint64) bool {
+		return slices.ContainsFunc(corruption, func(c inspect.Corruption) bool {
+			return c.First < entry && entry <= c.Last && c.Reason == fmt.Sprint("a frame has index ", entry)
+		})
+	})
 }
 
 // TestWalk_AgreesWithRecovery corrupts stores at random, and compares the verdicts of recovery and of a walk.
