@@ -87,26 +87,33 @@ func (ps pieces) obsolete() (list []Piece) {
 	return list
 }
 
-// joinCount is how many pieces of a segment that still grows are joined at a time.
-const joinCount = 16
+// A join takes joinCount pieces of a segment that still grows. It takes up to joinCountMax if one of them is larger
+// than all the others together, or else a large piece at regular intervals would prevent every join.
+const (
+	joinCount    = 16
+	joinCountMax = 4 * joinCount
+)
 
 // toJoin returns consecutive pieces that should become one of at most bytesMax, or nil. No piece may be obsolete or
 // missing. While a segment grows, no piece may have more than half of the bytes. So each join at least doubles the size
 // of the piece that a frame is in, and the frame is written only a few times.
 func (ps pieces) toJoin(bytesMax int64) pieces {
 	for i := range ps {
+		isSealed := ps[i].Segment < ps[len(ps)-1].Segment
 		var bytes, largest int64
 		n := 0
-		for _, s := range ps[i:min(i+joinCount, len(ps))] {
+		for _, s := range ps[i:min(i+joinCountMax, len(ps))] {
 			if s.Segment != ps[i].Segment || bytes+s.Bytes > bytesMax {
 				break
 			}
 			bytes += s.Bytes
 			largest = max(largest, s.Bytes)
 			n++
+			if n >= joinCount && (isSealed || 2*largest <= bytes) {
+				return ps[i : i+n]
+			}
 		}
-		isSealed := ps[i].Segment < ps[len(ps)-1].Segment
-		if isSealed && n > 1 || n == joinCount && 2*largest <= bytes {
+		if isSealed && n > 1 {
 			return ps[i : i+n]
 		}
 	}

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"math/bits"
 	"reflect"
+	"slices"
 	"testing"
 
 	"pgregory.net/rapid"
@@ -69,30 +70,43 @@ func TestPieces_LeadersNeverDeleteTheLastCopy(t *testing.T) {
 
 func TestPieces_JoinsStayCheap(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
-		const shipments, bytesMax = 1000, 1 << 20
-		sizes := rapid.SliceOfN(rapid.Int64Range(32, 1000), 1, 40).Draw(t, "sizes")
-		var ps pieces
-		var shipped, written int64
-		for i := range uint64(shipments) {
-			size := sizes[i%uint64(len(sizes))]
-			ps.add(stored{Piece: Piece{Segment: 1, First: i + 1, Last: i + 1, Offset: shipped, Bytes: size}})
-			shipped += size
-			for parts := ps.toJoin(bytesMax); parts != nil; parts = ps.toJoin(bytesMax) {
-				joined, last := parts[0], parts[len(parts)-1]
-				joined.Last, joined.Bytes = last.Last, last.Offset+last.Bytes-joined.Offset
-				written += joined.Bytes
-				ps.add(joined)
-				ps.remove(ps.obsolete()...)
-			}
-		}
-		if last, next := ps.whole(); last.Last != shipments || next != 0 {
-			t.Fatalf("the pieces reach entry %d, and go on at %d", last.Last, next)
-		}
-		doublings := bits.Len64(uint64(shipped / 32))
-		if len(ps) > joinCount*doublings/2 || written > int64(doublings)*shipped {
-			t.Fatalf("%d pieces are left, and %d bytes were written for %d", len(ps), written, shipped)
-		}
+		checkJoins(t, rapid.SliceOfN(rapid.Int64Range(32, 1000), 1, 40).Draw(t, "sizes"))
 	})
+}
+
+func TestPieces_LargeOnesAtIntervalsAreJoined(t *testing.T) {
+	for interval := 2; interval <= 2*joinCount; interval++ {
+		for _, large := range []int64{1000, 10_000} {
+			checkJoins(t, append(slices.Repeat([]int64{32}, interval-1), large))
+		}
+	}
+}
+
+// checkJoins ships pieces whose sizes repeat, and checks that few are left and that each byte was written few times.
+func checkJoins(t rapid.TB, sizes []int64) {
+	const shipments, bytesMax = 1000, 1 << 20
+	var ps pieces
+	var shipped, written int64
+	for i := range uint64(shipments) {
+		size := sizes[i%uint64(len(sizes))]
+		ps.add(stored{Piece: Piece{Segment: 1, First: i + 1, Last: i + 1, Offset: shipped, Bytes: size}})
+		shipped += size
+		for parts := ps.toJoin(bytesMax); parts != nil; parts = ps.toJoin(bytesMax) {
+			joined, last := parts[0], parts[len(parts)-1]
+			joined.Last, joined.Bytes = last.Last, last.Offset+last.Bytes-joined.Offset
+			written += joined.Bytes
+			ps.add(joined)
+			ps.remove(ps.obsolete()...)
+		}
+	}
+	if last, next := ps.whole(); last.Last != shipments || next != 0 {
+		t.Fatalf("the pieces reach entry %d, and go on at %d", last.Last, next)
+	}
+	doublings := bits.Len64(uint64(shipped / 32))
+	if len(ps) > joinCount*doublings/2 || written > int64(doublings)*shipped {
+		t.Fatalf("with the sizes %v, %d pieces are left, and %d bytes were written for %d",
+			sizes, len(ps), written, shipped)
+	}
 }
 
 func TestPieces_ListingMayLackRecentOnes(t *testing.T) {
