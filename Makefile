@@ -31,9 +31,9 @@ release: ## build the server for Linux and macOS, and all packages for pip, npm 
 	@GO=$(GO) deploy/release
 
 # Many tests wait for a server or a timer, so more packages run at once than two cores would get by default.
-# The compiler is a tenth faster with GOGC=400; the tests run without it.
+# The compiler is a tenth faster with GOGC=400; the tests run without it. The property tests draw the same cases each time.
 test: ## test every package, a real server and some seeds, without the heavy tests
-	GOGC=400 $(GO) test -short -tags short -count=1 -vet=off -p 4 -exec 'env -u GOGC' ./...
+	RAPID_SEED=1 GOGC=400 $(GO) test -short -tags short -count=1 -vet=off -p 4 -exec 'env -u GOGC' ./...
 
 test-all: ## run all tests in full (several minutes)
 	$(GO) test -count=1 -timeout 20m ./...
