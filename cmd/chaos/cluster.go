@@ -78,6 +78,9 @@ func prepareCluster(o *options, dir, data string, settings []string) (*cluster, 
 			s.zone = fmt.Sprint("zone", i%o.zones)
 			s.command = append(s.command, "--zone", s.zone)
 		}
+		if i%2 == 1 { // a small machine would have only one loop; a later setting overrides this
+			s.command = append(s.command, "--set", "threads.loops=2")
+		}
 		for _, setting := range settings {
 			s.command = append(s.command, "--set", setting)
 		}

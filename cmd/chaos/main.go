@@ -13,7 +13,8 @@
 //	chaos --bugs all                 show that planted bugs are found
 //	chaos --power-cuts 300           servers start on what power cuts would have left of their disks
 //
-// Five nodes have three replicas of each bucket, or five with --set replication.factor=5.
+// Five nodes have three replicas of each bucket, or five with --set replication.factor=5. Every second node has
+// two event loops, unless --set threads.loops says otherwise.
 //
 // A round is the life of one cluster. A seed decides the settings, the faults and what clients want;
 // when things happen is up to the machine, so a seed does not fail each time. In the end all nodes must

@@ -8,12 +8,13 @@ import (
 )
 
 // TestGroups_Cluster takes events at each node in turn, and acknowledges them at the next. Each bucket has one replica,
-// so most requests go to a node that has none. A node that stops in order loses no acknowledgement.
+// so most requests go to a node that has none. A node that stops in order loses no acknowledgement. The nodes have two
+// event loops, so that the race detector sees requests that pass from one to the other.
 func TestGroups_Cluster(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t)
 	for i := range c.nodes {
-		c.launch(t, i, filepath.Join(t.TempDir(), "data"), "--set", "replication.factor=1")
+		c.launch(t, i, filepath.Join(t.TempDir(), "data"), "--set", "replication.factor=1", "--set", "threads.loops=2")
 	}
 	c.awaitWell(t)
 	conns := []*conn{dial(t, c.nodes[0].addr), dial(t, c.nodes[1].addr), dial(t, c.nodes[2].addr)}
