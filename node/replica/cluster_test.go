@@ -30,6 +30,8 @@ type testNode struct {
 	seen       uint64    // entries that were compared
 	events     int       // of these, transactions
 	hadAmnesia bool      // entries that it had confirmed
+
+	campaignAt actor.Instant // when the last timer for a campaign is due
 }
 
 type diskImage struct {
@@ -213,6 +215,11 @@ func (c *cluster) turn(i int, events ...actor.Event) {
 			n.durable.state.Term, n.durable.state.Vote, n.durable.state.Amnesia = st.Term, st.Vote, st.Amnesia // synced at once
 		}
 		n.durable.state.Commit = max(n.durable.state.Commit, n.log.synced)
+		for _, timer := range out.Timers {
+			if timer.Token == campaignToken {
+				n.campaignAt = n.env.Now + timer.After
+			}
+		}
 		c.sent += len(out.Sends)
 		for _, s := range out.Sends {
 			if !c.cut[i][s.Node] {
