@@ -50,6 +50,9 @@ func TestFloodedNode(t *testing.T) {
 			tracer := delayCalls(t, flooded, test.calls, test.delay)
 			flood(t, c.nodes[:2], 2*floodedLimit)
 			tracer.Kill()
+			for _, node := range test.demoted { // one may lead by now, and status would wait minutes for it to hand over
+				dial(t, c.nodes[0].addr).must(t, "ECLUSTER", "UNDEMOTE", strconv.Itoa(node))
+			}
 			c.awaitWell(t)
 			checkMemory(t, flooded, "VmHWM", floodedMax)
 		})
