@@ -34,10 +34,10 @@ var xlastWork = &world.Workload{
 		var v *model.Violation
 		for _, n := range world.LengthsIn(records, req.StepRange(w.Model)) {
 			switch {
+			case wantNull(req, &req.Reply) && (n == 0 || records[n-1].Trimmed.Happened()):
+				v = nil
 			case n > 0:
 				v = world.WantEvent(req, &req.Reply, records[n-1])
-			case wantNull(req, &req.Reply):
-				v = nil
 			default:
 				v = model.Violated("D3 reads", "%s is answered %s, but the stream was empty", req, &req.Reply)
 			}
