@@ -26,6 +26,7 @@ type Args struct {
 	seen       uint64 // options given so far, as bits in the order of their Keywords
 	keyOwner   []byte // the stream whose default key PartitionKey was to return, nil if it was given a UUID
 	hasPrefix  bool   // the filter has got a PREFIX
+	afterTick  int64  // the value of AFTER_TICK, which the session waits for
 	err        *Error
 
 	// The last answer of defaultKeyOf, which outlasts a command.

@@ -15,7 +15,7 @@ var EAppend = Module{
 		Name: "EAPPEND",
 		Usage: "<stream_id> <event_name> [EVENT_ID <event_id>] [PARTITION_KEY <partition_key>] " +
 			"[EXPECTED_VERSION <version>] [TIMESTAMP <timestamp>] [PAYLOAD <payload>] [METADATA <metadata>] " +
-			"[TAG <tag> ...] [WITHPOSITION]",
+			"[TAG <tag> ...] [WITHPOSITION] [AFTER_TICK <tick>]",
 		Summary: "Append an event to a stream.",
 		Group:   "event",
 		Flags:   Write,
@@ -26,7 +26,7 @@ var EAppend = Module{
 			{Name: "partition_key", Token: "PARTITION_KEY", Type: "string", Optional: true,
 				About: "selects the partition: a UUID, or a stream id in braces. By default the key is derived from the " +
 					"stream id"},
-			argExpected, argTimestamp, argPayload, argMetadata, argTags, argWithPosition,
+			argExpected, argTimestamp, argPayload, argMetadata, argTags, argWithPosition, argAfterTick,
 		},
 		Notes: []string{
 			"The node replies once the event is on disk on a quorum of its bucket's replicas. Every later read sees the " +
@@ -34,6 +34,7 @@ var EAppend = Module{
 			noteTags,
 			noteRetry,
 			noteAppended,
+			noteAfterTick,
 			"If the stream id contains a hash tag, the text between the first { and the next }, only the tag selects the " +
 				"partition. So order-{9} and invoice-{9} share a partition, and one EMAPPEND can append to both.",
 			"The same stream id with another PARTITION_KEY, or without one, is another stream: reads need the same key.",
@@ -44,7 +45,7 @@ var EAppend = Module{
 			`EAPPEND orders OrderPlaced EVENT_ID 550e8400-e29b-41d4-a716-446655440000 EXPECTED_VERSION empty`,
 		},
 		Errors:  inTableOrder([]Code{Syntax, InvalidArg, WrongKey}, appendErrors),
-		History: []Change{{"0.2.0", "Added TAG and WITHPOSITION."}},
+		History: []Change{{"0.2.0", "Added TAG and WITHPOSITION."}, {"0.5.0", "Added AFTER_TICK."}},
 	},
 	New: func() Command { return new(eappend) },
 }
@@ -90,14 +91,15 @@ const noteRetry = "An append with an EVENT_ID is idempotent. If a client does no
 // eappend is one EAPPEND in flight. The session calls Parse, then Run, and Done once the store has answered. It reuses
 // the value for later commands.
 type eappend struct {
-	req          event.Append
-	ev           [1]event.NewEvent // the events of the transaction
-	unversioned  int               // 0 if EXPECTED_VERSION is missing, otherwise -1, as checkStrict takes it
-	withPosition bool
+	req         event.Append
+	ev          [1]event.NewEvent // the events of the transaction
+	unversioned int               // 0 if EXPECTED_VERSION is missing, otherwise -1, as checkStrict takes it
+	wants       replyFields
 }
 
 var eappendOptions = Keywords{
 	"EVENT_ID", "PARTITION_KEY", "EXPECTED_VERSION", "TIMESTAMP", "PAYLOAD", "METADATA", "TAG", "WITHPOSITION",
+	"AFTER_TICK",
 }
 
 // option moves to the next option, and reads the tags that stand before that option.
@@ -110,7 +112,7 @@ func (c *eappend) option(a *Args) bool {
 }
 
 func (c *eappend) Parse(a *Args) error {
-	c.unversioned, c.withPosition = 0, false
+	c.unversioned, c.wants = 0, replyFields{}
 	c.ev[0] = event.NewEvent{Stream: a.Stream(), Name: a.Name()}
 	c.req.Transaction = event.Transaction{Key: a.defaultKeyOf(c.ev[0].Stream), Home: true, Events: c.ev[:]}
 	for c.option(a) {
@@ -122,7 +124,7 @@ func (c *eappend) Parse(a *Args) error {
 		if a.Keyword == "EXPECTED_VERSION" {
 			c.unversioned = -1
 		}
-		c.withPosition = c.withPosition || a.Keyword == "WITHPOSITION"
+		c.wants.read(a, a.Keyword)
 		parseEventOption(a, &c.ev[0])
 	}
 	return a.End()
@@ -178,7 +180,7 @@ func (c *eappend) Done(call *Call) {
 		return
 	}
 	t, assigned := &c.req.Transaction, &c.req.Assigned[0]
-	call.appendedMap(6, c.withPosition)
+	call.appendedMap(6, c.wants)
 	call.Simple("event_id")
 	call.UUID(assigned.ID)
 	call.Simple("partition_key")
@@ -191,9 +193,7 @@ func (c *eappend) Done(call *Call) {
 	call.Uint(uint64(assigned.Version))
 	call.Simple("timestamp")
 	call.Int(assigned.Timestamp)
-	if c.withPosition {
-		call.appended(&c.req)
-	}
+	call.endAppended(&c.req, c.wants)
 }
 
 // reset drops references to the client's input.

@@ -13,7 +13,7 @@ import (
 var EMAppend = Module{
 	Spec: Spec{
 		Name: "EMAPPEND",
-		Usage: "[WITHPOSITION] <partition_key> <stream_id> <event_name> [EVENT_ID <event_id>] " +
+		Usage: "[AFTER_TICK <tick>] [WITHPOSITION] <partition_key> <stream_id> <event_name> [EVENT_ID <event_id>] " +
 			"[EXPECTED_VERSION <version>] [TIMESTAMP <timestamp>] [PAYLOAD <payload>] [METADATA <metadata>] " +
 			"[<stream_id> <event_name> ...]",
 		Summary: "Append events to streams of one partition in one transaction.",
@@ -21,7 +21,7 @@ var EMAppend = Module{
 		Flags:   Write,
 		Right:   NeedsWrite,
 		Args: []Arg{
-			argWithPosition, argSharedKey,
+			argAfterTick, argWithPosition, argSharedKey,
 			{Name: "event", Type: "block", Multiple: true, About: "one event", Args: []Arg{
 				argStream, argName, argEventID, argExpected, argTimestamp, argPayload, argMetadata,
 			}},
@@ -36,6 +36,7 @@ var EMAppend = Module{
 				"So a stream called PAYLOAD can only belong to the first event. The value of an option may be any word.",
 			noteRetry,
 			noteAppended,
+			noteAfterTick,
 		},
 		Returns: "A map with partition_key, partition_id, first_partition_sequence, last_partition_sequence and events: " +
 			"for each event, in order, a map with event_id, stream_id, stream_version and timestamp.",
@@ -44,7 +45,7 @@ var EMAppend = Module{
 			`EMAPPEND 550e8400-e29b-41d4-a716-446655440000 stream1 EventA PAYLOAD '{"data":"value1"}' stream2 EventB PAYLOAD '{"data":"value2"}'`,
 		},
 		Errors:  inTableOrder([]Code{Syntax, InvalidArg}, appendErrors),
-		History: []Change{{"0.2.0", "Added WITHPOSITION."}},
+		History: []Change{{"0.2.0", "Added WITHPOSITION."}, {"0.5.0", "Added AFTER_TICK."}},
 	},
 	New: func() Command { return new(emappend) },
 }
@@ -56,27 +57,39 @@ var argSharedKey = Arg{
 
 // emappend is also the command of ETAPPEND.
 type emappend struct {
-	tagged       bool // it is ETAPPEND
-	req          event.Append
-	events       []event.NewEvent
-	unversioned  int         // index of the first event without EXPECTED_VERSION, -1 if all have one
-	ids          []uuid.UUID // given by the client; used during Parse only
-	withPosition bool
-	strict       bool // the condition has STRICT
+	tagged      bool // it is ETAPPEND
+	req         event.Append
+	events      []event.NewEvent
+	unversioned int         // index of the first event without EXPECTED_VERSION, -1 if all have one
+	ids         []uuid.UUID // given by the client; used during Parse only
+	wants       replyFields
+	strict      bool // the condition has STRICT
 }
 
 var emappendOptions = Keywords{"EVENT_ID", "EXPECTED_VERSION", "TIMESTAMP", "PAYLOAD", "METADATA", "PARTITION_KEY"}
 
-// withPositionWord comes first, since behind the key any word may be the id of a stream.
+// withPositionWord comes before the key, since behind it any word may be the id of a stream.
 var withPositionWord = Keywords{"WITHPOSITION"}
 
+// readWanted reads WITHPOSITION and AFTER_TICK, in either order.
+func (c *emappend) readWanted(a *Args) {
+	if !c.wants.tick {
+		c.wants.read(a, a.Word(afterTickWord))
+	}
+	c.wants.read(a, a.Word(withPositionWord))
+	if !c.wants.tick {
+		c.wants.read(a, a.Word(afterTickWord))
+	}
+}
+
 func (c *emappend) Parse(a *Args) error {
-	c.withPosition = a.Word(withPositionWord) != ""
+	c.wants = replyFields{}
+	c.readWanted(a)
 	c.events, c.unversioned, c.ids = c.events[:0], -1, c.ids[:0]
 	var unless *event.AppendCondition
 	if c.tagged {
 		unless, c.strict = a.condition()
-		c.withPosition = c.withPosition || a.Word(withPositionWord) != ""
+		c.readWanted(a)
 		a.NextGroup()
 		a.expectKey(unless != nil)
 	}
@@ -151,7 +164,7 @@ func (c *emappend) Done(call *Call) {
 		return
 	}
 	t := &c.req.Transaction
-	call.appendedMap(5, c.withPosition)
+	call.appendedMap(5, c.wants)
 	call.Simple("partition_key")
 	call.UUID(t.Key)
 	call.Simple("partition_id")
@@ -174,9 +187,7 @@ func (c *emappend) Done(call *Call) {
 		call.Simple("timestamp")
 		call.Int(assigned.Timestamp)
 	}
-	if c.withPosition {
-		call.appended(&c.req)
-	}
+	call.endAppended(&c.req, c.wants)
 }
 
 // keepEvents is the largest transaction whose memory is kept for reuse.

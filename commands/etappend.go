@@ -13,7 +13,7 @@ import (
 var ETAppend = Module{
 	Spec: Spec{
 		Name: "ETAPPEND",
-		Usage: "[WITHPOSITION] [UNLESS [STRICT] " + usageFilter + " [FROM <sequence>]] " +
+		Usage: "[AFTER_TICK <tick>] [WITHPOSITION] [UNLESS [STRICT] " + usageFilter + " [FROM <sequence>]] " +
 			"<partition_key> <stream_id> <event_name> [TAG <tag> ...] [EVENT_ID <event_id>] " +
 			"[EXPECTED_VERSION <version>] [TIMESTAMP <timestamp>] [PAYLOAD <payload>] [METADATA <metadata>] " +
 			"[<stream_id> <event_name> ...]",
@@ -23,7 +23,7 @@ var ETAppend = Module{
 		Flags:   Write,
 		Right:   NeedsWrite,
 		Args: []Arg{
-			argWithPosition,
+			argAfterTick, argWithPosition,
 			{Name: "condition", Token: "UNLESS", Type: "block", Optional: true,
 				About: "append only if no event of the partition matches this [filter](#filters)", Args: []Arg{
 					{Name: "strict", Token: "STRICT", Type: "pure-token", Optional: true,
@@ -64,6 +64,7 @@ var ETAppend = Module{
 			noteTags,
 			noteRetry,
 			noteAppended,
+			noteAfterTick,
 		},
 		Returns: "The reply of EMAPPEND.",
 		Examples: []string{
@@ -72,7 +73,7 @@ var ETAppend = Module{
 			`ETAPPEND UNLESS STRICT PREFIX {school} TAG course:1 OR EVENTS Joined TAG student:7 FROM 1 {school} {school}log Joined TAG course:1 TAG student:7`,
 		},
 		Errors:  inTableOrder([]Code{Syntax, InvalidArg, WrongPos, Matched}, appendErrors),
-		History: []Change{{"0.5.0", "Added STRICT."}},
+		History: []Change{{"0.5.0", "Added STRICT and AFTER_TICK."}},
 	},
 	New: func() Command { return &emappend{tagged: true} },
 }

@@ -167,13 +167,39 @@ func (s *Session) positionMax(sources []event.Source) int {
 		len("+position\r\n$1000000\r\n\r\n")
 }
 
-// appendedMap begins the reply to an append. It has a position only on request: there are programs that count its
-// fields.
-func (c *Call) appendedMap(pairs int, withPosition bool) {
-	if withPosition {
+// replyFields says which optional fields the reply to an append has.
+type replyFields struct{ position, tick bool }
+
+// read takes an option of an append, if it is one that asks for a field.
+func (f *replyFields) read(a *Args, keyword string) {
+	switch keyword {
+	case "WITHPOSITION":
+		f.position = true
+	case "AFTER_TICK":
+		f.tick = true
+		a.readAfterTick()
+	}
+}
+
+// appendedMap begins the reply to an append, which has so many pairs before the optional ones.
+func (c *Call) appendedMap(pairs int, optional replyFields) {
+	if optional.position {
+		pairs++
+	}
+	if optional.tick {
 		pairs++
 	}
 	c.Map(pairs)
+}
+
+// endAppended adds the optional fields to the reply to an append.
+func (c *Call) endAppended(a *event.Append, optional replyFields) {
+	if optional.tick {
+		c.tickField()
+	}
+	if optional.position {
+		c.appended(a)
+	}
 }
 
 // appended adds the position behind the events of an append to its reply.

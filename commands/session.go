@@ -309,6 +309,9 @@ func (s *Session) parseAndRun(c *Call, args [][]byte) {
 		c.Fail(err)
 		return
 	}
+	if s.isBehind(s.args.afterTick) {
+		cmd = &catchUp{Command: cmd, tick: s.args.afterTick}
+	}
 	c.cmd = cmd
 	cmd.Run(c)
 }

@@ -64,6 +64,9 @@ func requestRefusal(u *access.User, r *request) *Error {
 	if u == nil {
 		return errNoAuth
 	}
+	if r.catchesUp {
+		return nil
+	}
 	if r.append != nil {
 		for i := range r.append.Transaction.Events {
 			if p := (access.Pattern{Text: r.append.Transaction.Events[i].Stream}); !u.Write.Cover(p) {

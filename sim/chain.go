@@ -9,7 +9,8 @@ import (
 )
 
 // A chain is a series of appends of which each is sent after the reply to the one before, through any node and to any
-// bucket. So each is a cause of all later ones. One subscriber follows the chain with a filter.
+// bucket. So each is a cause of all later ones. One subscriber follows the chain with a filter. In half of the
+// clusters the writers carry ticks, so that the order must hold whatever the clocks of their nodes show.
 
 // writeChain starts the writers of the chain, and its subscriber.
 func (w *runner) writeChain() {
@@ -22,6 +23,9 @@ func (w *runner) writeChain() {
 	var writers []*world.Client
 	for node := range min(len(w.Members), 3) {
 		writers = append(writers, w.AddClient(node))
+	}
+	if len(w.Members) > 1 && reader.Rand.Chance(1, 2) {
+		carryTicks(writers)
 	}
 	c := writers[0]
 	var next func()
@@ -38,9 +42,20 @@ func (w *runner) writeChain() {
 			c = world.Choose(c.Rand, writers...)
 		}
 		c.Queue = []*world.Request{appendLink(&c.Gen, c.Rand.Intn(w.Knobs.Buckets))}
+		if c.Gen.Carrier != nil && c.Rand.Chance(1, 4) { // all that its node has shown becomes a cause
+			c.Queue = []*world.Request{c.Gen.AskTick()}
+		}
 		c.Wake(0)
 	}
 	w.Sched.After(0, next)
+}
+
+// carryTicks makes some clients the connections of one program, which names the tick of each reply in its next request.
+func carryTicks(clients []*world.Client) {
+	carrier := new(world.TickCarrier)
+	for _, c := range clients {
+		c.Gen.Carrier = carrier
+	}
 }
 
 // chainBesideSlowLink writes a short chain when all nodes are well, since faults leave few links of the other one. The
@@ -81,6 +96,7 @@ func (w *runner) chainBesideSlowLink() bool {
 	w.Pass(4 * lag)
 	if reader.At != slow.Index {
 		w.chainBesideEarlierCheck(slow, reader.At, writers[0])
+		w.chainBehindFastClock(slow, reader.At)
 	}
 	reader.Disconnect()
 	return !w.Over()
@@ -103,6 +119,31 @@ func (w *runner) chainBesideEarlierCheck(slow *world.Machine, node int, writer *
 		w.Pass(4 * lag)
 	}
 	other.Disconnect()
+}
+
+// chainBehindFastClock lets a program that carries ticks append at the leader of bucket 0, whose clock runs fast, and
+// then at a node that hears all others late. Only a later reader can get the two events in the wrong order.
+func (w *runner) chainBehindFastClock(fast *world.Machine, late int) {
+	lag := w.Knobs.ChainLag
+	writers := []*world.Client{w.AddClient(fast.Index), w.AddClient(late)}
+	carryTicks(writers)
+	for _, m := range w.Machines {
+		if m.Index != late {
+			w.Net.Slow(m.Index, late, w.Sched.Now()+3*lag, lag)
+		}
+	}
+	fast.Process.DriftTicks(3000)
+	w.Pass(lag)
+	for i, c := range writers {
+		bucket := i * (1 + w.Rand.Intn(w.Knobs.Buckets-1))
+		c.Queue = []*world.Request{c.Gen.AppendTo(c.Gen.StreamIn(bucket, "fast-"), event.Expected{})}
+		w.RunClient(c, "D8 liveness", "an append of a chain is not answered")
+	}
+	fast.Process.DriftTicks(1000)
+	w.Pass(4 * lag)
+	reader := w.AddClient(fast.Index)
+	reader.Queue = []*world.Request{reader.Gen.Understood("EPREAD", "*", "FROM", "0", "PREFIX", "fast-")}
+	w.RunClient(reader, "D8 liveness", "EPREAD is not answered")
 }
 
 // appendLink makes an append of the chain. Some begin with an event that its subscriber passes over.

@@ -17,6 +17,7 @@ var rareErrors = []string{
 	"answer EGROUP DISKFULL", "answer EGROUP BUSY", "answer EGROUP READONLY", "answer EGROUP TIMEOUT",
 	"answer EGROUP TOOLARGE", "answer EGACK UNAVAILABLE", "answer EGFAIL UNAVAILABLE", "answer EGFAIL TIMEOUT",
 	"answer EGEXTEND UNAVAILABLE", "answer EGEXTEND TIMEOUT", "answer EGRELEASE UNAVAILABLE", "answer EGRELEASE TIMEOUT",
+	"answer ETICK UNAVAILABLE",
 }
 
 // isLeftToChance says whether an error is so rare that even a long sweep may miss it. One table maps the store's errors

@@ -71,6 +71,7 @@ var marks = []Mark{
 		"since others waited for the memory of later replies", Rare: true},
 	{Name: "node: a loan beyond the budget",
 		Meaning: "the session that had waited longest borrowed more than the budget has"},
+	{Name: "commands/clock-catches-up", Meaning: "a node read from the buckets, since a client had named a later tick"},
 	{Name: "commands/passed", Meaning: "a subscriber was told that its position has moved without an event"},
 	{Name: "commands/pushes-wait", Meaning: "a subscription waited for room in the output, or for its turn in it"},
 	{Name: "commands/request-waits-for-earlier", Meaning: "a request waited for an earlier one of its connection"},

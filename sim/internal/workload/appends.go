@@ -2,6 +2,7 @@ package workload
 
 import (
 	"bytes"
+	"cmp"
 	"slices"
 
 	"sierradb/commands/resp3"
@@ -41,13 +42,14 @@ var eappendWork = &world.Workload{
 			world.Argv("EAPPEND", s, "n", "TIMESTAMP", "281474976710656"), world.Argv("EAPPEND", s, "n", "TIMESTAMP", "1e3"),
 			world.Argv("EAPPEND", s, "n", "PARTITION_KEY", "42"), world.Argv("EAPPEND", s, "n", "PAYLOAD", "a", "PAYLOAD", "b"),
 			world.Argv("EAPPEND", s+string(make([]byte, 300)), "n"), argvNull("EAPPEND", s, "n", "PAYLOAD"),
-			world.Argv("EAPPEND", s, "n", "COUNT", "1"))
+			world.Argv("EAPPEND", s, "n", "COUNT", "1"), world.Argv("EAPPEND", s, "n", "AFTER_TICK", "-1"))
 	},
 	Read: func(req *world.Request, _ *plan.Knobs) error {
 		if err := needWords(req, 3); err != nil {
 			return err
 		}
-		args := req.ReadPosition((len(req.Args) - 1) | 1) // behind the pairs
+		args := req.ReadTick(len(req.Args) - 2)
+		args = req.ReadPosition(args, (len(args)-1)|1) // behind the pairs
 		return readAppend(req, &model.Append{Key: model.HomeOf(string(args[1]))}, args[1:])
 	},
 	Check: func(w *world.World, req *world.Request) *model.Violation {
@@ -65,7 +67,7 @@ var eappendWork = &world.Workload{
 			{"partition_sequence", world.NumberValue(uint64(rec.Sequence))},
 			{"stream_version", world.NumberValue(uint64(rec.Version))}, {"timestamp", req.TimestampTold(r, rec)},
 		}
-		if v := world.WantMap(req, r, req.FieldsWithPosition(len(want))); v != nil {
+		if v := world.WantMap(req, r, req.FieldsWithOptional(len(want))); v != nil {
 			return v
 		}
 		for _, f := range want {
@@ -142,7 +144,7 @@ var emappendWork = &world.Workload{
 		if err := needWords(req, 4); err != nil {
 			return err
 		}
-		args := req.ReadPosition(1)
+		args := req.ReadPosition(req.ReadTick(1), 1)
 		return readAppend(req, &model.Append{Key: world.KeyIn(string(args[1])), Multi: true}, args[2:])
 	},
 	Check: checkTransactionReply,
@@ -195,7 +197,7 @@ func checkTransactionReply(w *world.World, req *world.Request) *model.Violation 
 		{"first_partition_sequence", world.NumberValue(uint64(first.Sequence))},
 		{"last_partition_sequence", world.NumberValue(uint64(last.Sequence))},
 	}
-	if v := world.WantMap(req, r, req.FieldsWithPosition(len(want)+1)); v != nil {
+	if v := world.WantMap(req, r, req.FieldsWithOptional(len(want)+1)); v != nil {
 		return v
 	}
 	for _, f := range want {
@@ -244,7 +246,7 @@ func checkLanded(w *world.World, req *world.Request) *model.Violation {
 	if ap.Landed == nil {
 		return model.Violated("D1 acknowledged", "%s is acknowledged before it is visible", ap)
 	}
-	if v := checkAppendPosition(w, req); v != nil {
+	if v := cmp.Or(checkAppendPosition(w, req), w.CheckTick(req)); v != nil {
 		return v
 	}
 	b := w.Model.BucketOf(ap.Partition)

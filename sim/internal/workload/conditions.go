@@ -38,7 +38,7 @@ var etappendWork = &world.Workload{
 		if err := needWords(req, 4); err != nil {
 			return err
 		}
-		args := req.ReadPosition(1)[1:]
+		args := req.ReadPosition(req.ReadTick(1), 1)[1:]
 		if world.IsOption(args[0], "UNLESS") {
 			req.Unless, args = readCondition(args[1:])
 		}

@@ -150,6 +150,26 @@ var timeWork = &world.Workload{
 	},
 }
 
+// etickWork names no tick in most clients. The writers of the chain do.
+var etickWork = &world.Workload{
+	Name: "ETICK", Weight: 1, Optional: true,
+	Gen: (*world.Gen).AskTick,
+	Bad: func(g *world.Gen) [][]byte {
+		return world.Choose(g.Rand, world.Argv("ETICK", "1"), world.Argv("ETICK", "AFTER_TICK"),
+			world.Argv("ETICK", "AFTER_TICK", "9223372036854775808"))
+	},
+	Read: func(req *world.Request, _ *plan.Knobs) error {
+		req.ReadTick(1)
+		return nil
+	},
+	Check: func(w *world.World, req *world.Request) *model.Violation {
+		if v := world.WantMap(req, &req.Reply, 1); v != nil {
+			return v
+		}
+		return w.CheckTick(req)
+	},
+}
+
 // checkSurvey checks what INFO says about the buckets (rule S26).
 func checkSurvey(w *world.World, req *world.Request, info string) *model.Violation {
 	w.Checked("S26 survey")

@@ -11,7 +11,7 @@ func Traffic() *world.Traffic {
 			quitWork, resetWork, timeWork, readonlyWork, readwriteWork,
 			multiWork, execWork, discardWork, watchWork, unwatchWork,
 			esubWork, epsubWork, eackWork, eunsubWork, ereadWork, epreadWork, eclusterWork, estreamsWork, clusterWork,
-			etrimWork, eeraseWork, ekeepWork, edeletedWork, etappendWork,
+			etrimWork, eeraseWork, ekeepWork, edeletedWork, etappendWork, etickWork,
 		},
 		AfterMulti:         []*world.Workload{afterMulti, execMulti, discardMulti},
 		Request:            drawRequest,

@@ -129,10 +129,10 @@ func (w *World) refusalWasLost(req *Request) bool {
 // waits for that leader no longer than an append would.
 func (w *World) settingsExplain(req *Request, code string) bool {
 	late := w.Knobs.AppendTimeout < 10*actor.Second && req.ReturnAt-req.CallAt > w.Knobs.AppendTimeout
-	if req.Append == nil {
-		return code == "UNAVAILABLE" && late && len(w.Machines) > 1
+	if reads := req.Append == nil || w.catchUpReads(req) > 0; reads && code == "UNAVAILABLE" {
+		return late && len(w.Machines) > 1
 	}
-	return code == "TIMEOUT" && late || code == "BUSY" && w.QueueWasFull(req)
+	return req.Append != nil && (code == "TIMEOUT" && late || code == "BUSY" && w.QueueWasFull(req))
 }
 
 // checkLost checks a request that got no reply. In the second burst no connection is

@@ -68,6 +68,7 @@ func (w *World) checkLatency(req *Request) *model.Violation {
 	w.Checked("D8 liveness")
 	waited, most := wr.at(w.Sched.Now())-req.idleBefore,
 		LatencyMax(w.Knobs, wr.eventsShown-req.eventsBefore, wr.posted-req.takenBefore)+req.blockedAhead
+	most += actor.Instant(w.catchUpReads(req)) * LatencyMax(w.Knobs, 0, 0)
 	most += actor.Instant(wr.pieces-req.piecesBefore) * 2 * hopMax(w.Knobs) // each is asked for, and answered
 	w.Peak("latency, % of its bound", uint64(waited), uint64(most))
 	if waited > most {
@@ -183,6 +184,7 @@ func (w *World) checkWait(req *Request) *model.Violation {
 	if len(w.Machines) > 1 {
 		most += readIndexTicks * ReplicaTick
 	}
+	catchUp := actor.Instant(w.catchUpReads(req)) * (2*most + backlogMax(w.Knobs, 0, 0))
 	rechecked := actor.Instant(0)
 	if req.Pulled != nil && len(w.Machines) > 1 { // each check is a read, and one that fails is followed by another
 		rechecked = 2 * most * actor.Instant(cn.idle.checks-cn.oldestChecks)
@@ -216,7 +218,7 @@ func (w *World) checkWait(req *Request) *model.Violation {
 		piece += replica.RoundTripMax
 	}
 	most += cn.Machine.undecidedSince(cn.oldest) + actor.Instant(cn.idle.pieces-cn.oldestPieces)*piece
-	most += cn.Machine.catchingUpSince(cn.oldest) + rechecked
+	most += cn.Machine.catchingUpSince(cn.oldest) + rechecked + catchUp
 	w.Peak("wait while faults strike, % of its bound", uint64(waited), uint64(most))
 	if waited > most {
 		return model.Violated("D8 liveness", "%s waited for %s in which nothing was on its connection and no request was "+

@@ -97,15 +97,21 @@ func (m *Machine) checkClockPassed(f *event.Applied) *model.Violation {
 }
 
 // isCauseOf says whether an append has to come after the event. That is so if its own node had acknowledged or shown
-// the event. If another node had, it is so once the clock of its node can't be behind the rank of the event any more.
+// the event. If another node had, it is so if the append names a tick for the event, or once the clock of its node
+// can't be behind the rank of the event any more.
 func isCauseOf(r *model.Record, sent *Request) bool {
-	cn := sent.Conn
-	if cn == nil || sent.lag.mixed {
+	if sent.Conn == nil || sent.lag.mixed {
 		return false
 	}
 	caughtUp := r.At > sent.lag.since && sent.CallAt-r.At-actor.Microsecond > sent.lag.most
+	return wasToldBefore(r, sent, caughtUp) || namesTickOf(r, sent)
+}
+
+// wasToldBefore says whether the node of a request, or any node, had acknowledged or shown the event before that.
+func wasToldBefore(r *model.Record, sent *Request, byAnyNode bool) bool {
+	cn := sent.Conn
 	knew := func(node, life int, step uint64) bool {
-		return step < sent.Call && (caughtUp || node == cn.Machine.Index && life == cn.life)
+		return step < sent.Call && (byAnyNode || node == cn.Machine.Index && life == cn.life)
 	}
 	return slices.ContainsFunc(r.Shown, func(s model.Showing) bool { return knew(s.Node, s.Life, s.Step) }) ||
 		AnyRequest(r.Append.Attempts, func(ack *Request) bool {

@@ -92,7 +92,7 @@ func (cn *Conn) Send(req *Request) {
 	req.Proto = cn.Proto
 	cn.client.resolveSubscription(req)
 	req.Call, req.CallAt, req.Outcome = w.Sched.Steps(), w.Sched.Now(), model.Pending
-	if req.Append != nil {
+	if req.Append != nil || req.getsTick {
 		req.lag.most, req.lag.since = cn.Machine.Process.ClockLag()
 		req.lag.mixed = slices.ContainsFunc(w.Machines, (*Machine).isOld)
 	}

@@ -26,9 +26,10 @@ type Request struct {
 	Append       *model.Append    // of an append
 	Unless       *model.Condition // of an append; nil: it has none
 	WithPosition bool             // of an append: its reply has one
-	lag          clockLag         // of an append: that of its node when it was sent
+	lag          clockLag         // of an append or ETICK: that of its node when it was sent
 	Selection    event.Selection  // of a read
 	Deletion     *model.Deletion
+	tickUse
 
 	Call, Return     uint64 // steps
 	CallAt, ReturnAt actor.Instant
@@ -186,18 +187,21 @@ func (req *Request) NotFoundIsRight() bool {
 	return false
 }
 
-// ReadPosition returns the words of an append without the WITHPOSITION that it may have at a place.
-func (req *Request) ReadPosition(at int) [][]byte {
-	req.WithPosition = at < len(req.Args) && IsOption(req.Args[at], "WITHPOSITION")
+// ReadPosition returns the words of an append without the WITHPOSITION that they may have at a place.
+func (req *Request) ReadPosition(words [][]byte, at int) [][]byte {
+	req.WithPosition = at < len(words) && IsOption(words[at], "WITHPOSITION")
 	if req.WithPosition {
-		return slices.Delete(slices.Clone(req.Args), at, at+1)
+		return slices.Delete(slices.Clone(words), at, at+1)
 	}
-	return req.Args
+	return words
 }
 
-// FieldsWithPosition is how many fields the reply to an append has.
-func (req *Request) FieldsWithPosition(n int) int {
+// FieldsWithOptional is how many fields the reply to an append has.
+func (req *Request) FieldsWithOptional(n int) int {
 	if req.WithPosition {
+		n++
+	}
+	if req.getsTick {
 		n++
 	}
 	return n

@@ -20,14 +20,15 @@ func (g *Gen) Attempt(ap *model.Append) *Request {
 			name = "ETAPPEND"
 		}
 		req := &Request{Workload: g.WorkloadOf(name), Append: ap, Unless: ap.Unless, Args: g.transactionArgs(name, ap)}
-		return g.askPosition(req, 1)
+		return g.nameTick(g.askPosition(req, 1), 1)
 	}
 	ev := &ap.Events[0]
 	args := append(Argv(g.MixCase("EAPPEND"), ev.Stream, ev.Name), g.options(ev)...)
 	if g.GivesKey(event.StreamKey{Key: ap.Key, ID: ev.Stream}, ap.Key != model.HomeOf(ev.Stream) || g.Chance(1, 20)) {
 		args = append(args, []byte("PARTITION_KEY"), []byte(g.KeyText(ap.Key, ev.Stream)))
 	}
-	return g.askPosition(&Request{Workload: g.WorkloadOf("EAPPEND"), Append: ap, Args: args}, len(args))
+	req := g.askPosition(&Request{Workload: g.WorkloadOf("EAPPEND"), Append: ap, Args: args}, len(args))
+	return g.nameTick(req, len(req.Args))
 }
 
 // askPosition mostly puts WITHPOSITION among the words of an append.

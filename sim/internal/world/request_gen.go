@@ -21,6 +21,8 @@ type Gen struct {
 	Client *Client
 	Knobs  *plan.Knobs
 
+	Carrier *TickCarrier // nil: appends name no tick
+
 	AppendsFirst int    // appends to make next, so that they share a sync
 	onlyStream   string // the only stream of a burst, "" for all
 }

@@ -67,6 +67,7 @@ type World struct {
 	recorder      *recorder               // nil: no timeline is wanted
 	History       []*Request              // all requests, in order
 	Disconnects   []plan.Fault            // connections that clients dropped on purpose, for a script
+	toldTicks     []*Request              // those that have got a tick
 	skip          map[plan.RequestID]bool // requests that the plan leaves out
 	Positions     HandedOut
 	Proofs        []Proof
