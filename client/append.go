@@ -251,9 +251,10 @@ func (c *Client) append(ctx context.Context, key uuid.UUID, cmd *command, events
 	}
 	cmd.late = 0
 	cmd.seeksNewer = true
-	atLeader, final := c.appendAtLeader(ctx, key, cmd)
-	if final {
-		return atLeader.v, atLeader.err
+	cmd.takesTick = true
+	atLeader, stored := c.appendAtLeader(ctx, key, cmd)
+	if stored {
+		return atLeader.v, nil
 	}
 	v, a, err := c.run(ctx, retryAppend, cmd)
 	if atLeader.sent {

@@ -53,7 +53,8 @@ type shared struct {
 	nodes nodes
 	pool  pool
 
-	leaders leaders // for Options.AppendToLeaders
+	leaders leaders // for Options.AppendToLeaders, as is ticks
+	ticks   ticks
 
 	reached  atomic.Bool // a node has answered HELLO once
 	retries  retries
@@ -88,6 +89,7 @@ func New(o Options) (*Client, error) {
 	c.life, c.end = context.WithCancel(context.Background())
 	c.pool = newPool(c, o.Connections)
 	c.leaders.conns = map[string]*conn{}
+	c.ticks.asking = make(chan struct{}, 1)
 	return c, nil
 }
 

@@ -24,6 +24,8 @@ type command struct {
 	takesTags   bool // it is ETAPPEND
 	conditional bool // it has UNLESS
 	seeksNewer  bool // if a node does not know it, the other nodes are asked
+	takesTick   bool // it gets AFTER_TICK on a connection that uses ticks
+	hasTick     bool // it has AFTER_TICK
 
 	check *conditionCheck // nil: the command has no condition, or that is not checked
 }
@@ -69,6 +71,20 @@ func (c *command) key(key uuid.UUID) *command {
 		c.word("PARTITION_KEY").word(key.String())
 	}
 	return c
+}
+
+// afterTick returns a copy that has AFTER_TICK. EAPPEND takes that at its end, and other commands behind their name.
+func (c *command) afterTick(tick uint64) *command {
+	option := newCommand("AFTER_TICK").number(tick)
+	name, size, _ := resp3.Parse(c.body)
+	if name.Text() == "EAPPEND" {
+		size = len(c.body)
+	}
+	other := *c
+	other.body = slices.Concat(c.body[:size], option.body, c.body[size:])
+	other.n += option.n
+	other.takesTick, other.hasTick = false, true
+	return &other
 }
 
 // fits returns an error if the node would close the connection because of the command's size.

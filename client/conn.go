@@ -29,6 +29,8 @@ type conn struct {
 	node   Node          // the reply to HELLO
 	events messageReader // for replyReaders; owned by readLoop
 
+	usesTicks bool // the client appends at the leaders, and the node knows AFTER_TICK
+
 	credits chan struct{} // one element for each command without a reply
 	load    atomic.Int64  // number of commands without a reply
 	retired atomic.Bool   // no more commands come: see retire
@@ -51,9 +53,10 @@ type conn struct {
 
 // A call is a command without a reply.
 type call struct {
-	end   uint64      // conn.queued after the command
-	reply chan result // receives the reply; nil: nobody waits for it
-	read  replyReader // of the command
+	end      uint64      // conn.queued after the command
+	reply    chan result // receives the reply; nil: nobody waits for it
+	read     replyReader // of the command
+	getsTick bool        // a reply that is no error has a tick
 }
 
 // result is a reply, or the reason why there is none.
@@ -91,6 +94,9 @@ func newConn(c *Client, nc net.Conn, addr string, turn uint64, f *pushQueue) (*c
 // do sends a command and waits for its reply. If there is an error, sent says whether the node
 // may have received the command.
 func (n *conn) do(ctx context.Context, cmd *command) (v Value, sent bool, err error) {
+	if cmd.takesTick && n.usesTicks {
+		return n.doAfterTick(ctx, cmd)
+	}
 	reply, err := n.begin(ctx, cmd)
 	if err != nil {
 		return Value{}, false, err
@@ -163,7 +169,7 @@ func (n *conn) send(cmd *command, reply chan result) error {
 	before := len(n.out)
 	n.out = cmd.appendTo(n.out)
 	n.queued += uint64(len(n.out) - before)
-	n.waiting = append(n.waiting, &call{end: n.queued, reply: reply, read: cmd.read})
+	n.waiting = append(n.waiting, &call{end: n.queued, reply: reply, read: cmd.read, getsTick: cmd.hasTick})
 	if !n.hasDeadline {
 		n.expectReply()
 	}
@@ -227,6 +233,9 @@ func (n *conn) readReplies() error {
 	for {
 		got, err := n.nc.Read(buf)
 		dec.Feed(buf[:got])
+		if n.pushes != nil && got > 0 {
+			n.c.noteReceived()
+		}
 		for {
 			if n.pushes != nil {
 				taken, err := n.pushes.readMessage(n.dead, dec.Bytes())
@@ -305,6 +314,9 @@ func (n *conn) dispatch(v Value) error {
 	n.waiting[0] = nil
 	n.waiting = n.waiting[1:]
 	n.mu.Unlock()
+	if !c.getsTick || v.IsError() {
+		n.c.noteReceived()
+	}
 	n.complete(c, result{v: v, sent: true})
 	return nil
 }

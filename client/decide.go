@@ -81,6 +81,7 @@ func (c *Client) AppendUnless(
 		return c.appendAll(ctx, id, cmd, events)
 	}
 	cmd.check = &conditionCheck{strict: begin("UNLESS", "STRICT"), refuses: c.strictness == refuseMistakes}
+	cmd.check.strict.takesTick = true
 	events, err = addEvents(cmd.check.strict, id, events) // both forms get the same ids
 	if err != nil {
 		return nil, "", err

@@ -85,6 +85,9 @@ func (c *Client) dialNode(
 	if err == nil || codeOf(err) == "LOADING" {
 		c.reached.Store(true)
 	}
+	if err == nil && c.o.AppendToLeaders {
+		n.usesTicks, err = n.knowsTicks(ctx)
+	}
 	if err != nil {
 		n.close(err)
 		return nil, c.dialError(ctx, addr, err)

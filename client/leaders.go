@@ -34,15 +34,16 @@ type leaders struct {
 	refresher sync.WaitGroup
 }
 
-// appendAtLeader sends an append to the leader of its bucket, if the client has a connection to that node. Unless the
-// result is final, the caller has to send the append the usual way, which its event ids make safe. The result's sent
-// says whether this attempt may have succeeded, or may still succeed.
-func (c *Client) appendAtLeader(ctx context.Context, key uuid.UUID, cmd *command) (r result, final bool) {
+// appendAtLeader sends an append to the leader of its bucket, if the client has a connection to that node. Unless it is
+// stored there, the caller has to send it the usual way, which its event ids make safe. That includes a refusal such as
+// WRONGVER, which tells of an event but has no tick. The result's sent says whether this attempt may have succeeded, or
+// may still succeed.
+func (c *Client) appendAtLeader(ctx context.Context, key uuid.UUID, cmd *command) (r result, stored bool) {
 	if !c.o.AppendToLeaders {
 		return result{}, false
 	}
 	n := c.leaderOf(key)
-	if n == nil {
+	if n == nil || !c.askForTick(ctx) {
 		return result{}, false
 	}
 	limited, cancel := context.WithTimeoutCause(ctx, leaderPatience, errLate)
@@ -52,13 +53,12 @@ func (c *Client) appendAtLeader(ctx context.Context, key uuid.UUID, cmd *command
 		r.err = parseError(r.v.Text())
 		r.sent = errors.Is(r.err, ErrTimeout) || errors.Is(r.err, ErrDatabase)
 	}
-	switch code := codeOf(r.err); {
-	case r.err == nil, code == "WRONGVER", code == "MATCHED", code == "IDCONFLICT":
-		return r, true // any other error may be that of this node alone, with its release, its users or its limits
-	case errors.Is(r.err, ErrConnection), saysLeave(r.err):
+	if r.err == nil {
+		c.ticks.atLeaders.note()
+	} else if errors.Is(r.err, ErrConnection) || saysLeave(r.err) {
 		c.leaders.drop(func(_ string, other *conn) bool { return other == n })
 	}
-	return r, false
+	return r, r.err == nil
 }
 
 // leaderOf returns the connection to the leader for a partition key, or nil. It has an old table refreshed.
@@ -88,6 +88,7 @@ func (c *Client) refreshLeaders() {
 		dials.Go(func() { c.dialLeader(addr) })
 	}
 	dials.Wait()
+	c.askForTick(c.life) // or the next append would have to, because of the replies above
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.refreshing = false
@@ -102,6 +103,9 @@ func (c *Client) askForLeaders() (addrs []string, _ error) {
 	home, err := c.pool.pickSlot().get(ctx, c)
 	if err != nil {
 		return nil, err
+	}
+	if !home.usesTicks {
+		return nil, errors.New("the node can't order its appends after those at other nodes")
 	}
 	v, err := home.ask(ctx, newCommand("ECLUSTER", "STATE"))
 	if err != nil {
@@ -155,7 +159,7 @@ func (l *leaders) adopt(n *conn) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	id := n.node.PeerID
-	if id == "" || !slices.Contains(l.ids, id) || l.conns[id] != nil {
+	if id == "" || !n.usesTicks || !slices.Contains(l.ids, id) || l.conns[id] != nil {
 		return false
 	}
 	l.conns[id] = n

@@ -106,6 +106,9 @@ func (c *Client) Do(ctx context.Context, words ...any) (Value, error) {
 	if err != nil {
 		return Value{}, err
 	}
+	if err := c.tellTick(ctx); err != nil {
+		return Value{}, err
+	}
 	v, _, err := c.run(ctx, retryUnsent, cmd)
 	return v, err
 }

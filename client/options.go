@@ -33,8 +33,7 @@ type Options struct {
 
 	// AppendToLeaders sends each append to the node that leads its bucket, which spares a cluster the forwarding. It
 	// takes one more connection to each node that leads. If a leader can't be reached, its appends take the usual way,
-	// as pipelines and all other commands do. Appends to different buckets then go through different nodes, so their
-	// order for a reader of several buckets has the limits that the manual states for clients of different nodes.
+	// as pipelines and all other commands do. The order of causes and effects stays that of a client without the option.
 	AppendToLeaders bool
 
 	// DialTimeout is the time limit for connecting, including HELLO, 5 s.

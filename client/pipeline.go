@@ -72,7 +72,11 @@ func (c *Client) pipeline(
 	if count == 0 {
 		return
 	}
-	n, lost := c.pool.pickSlot().get(ctx, c)
+	var n *conn
+	lost := c.tellTick(ctx)
+	if lost == nil {
+		n, lost = c.pool.pickSlot().get(ctx, c)
+	}
 	sent := make([]chan result, count)
 	for i := range sent {
 		cmd, err := encode(i)

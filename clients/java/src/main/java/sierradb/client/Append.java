@@ -84,7 +84,7 @@ final class Append {
 
     private Reply send(Pool pool, Command command, String key, boolean conditional) {
         events.forEach(event -> event.check(pool.mistakes(), strictness));
-        Call call = new Call(pool, command.seekNewer(), Call.Kind.APPEND,
+        Call call = new Call(pool, command.seekNewer().takeTick(), Call.Kind.APPEND,
                 check == null ? Connection::exchange : check::exchange);
         try {
             return call.runAppend(key);

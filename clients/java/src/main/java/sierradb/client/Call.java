@@ -6,15 +6,12 @@ import static sierradb.client.SierraException.CONNECTION;
 import static sierradb.client.SierraException.DBOPFAILED;
 import static sierradb.client.SierraException.DENIED;
 import static sierradb.client.SierraException.ERR;
-import static sierradb.client.SierraException.IDCONFLICT;
 import static sierradb.client.SierraException.INTERRUPTED;
 import static sierradb.client.SierraException.LOADING;
-import static sierradb.client.SierraException.MATCHED;
 import static sierradb.client.SierraException.NOTLEADER;
 import static sierradb.client.SierraException.SYNTAX;
 import static sierradb.client.SierraException.TIMEOUT;
 import static sierradb.client.SierraException.UNAVAILABLE;
-import static sierradb.client.SierraException.WRONGVER;
 
 import java.lang.System.Logger.Level;
 import java.util.HashSet;
@@ -55,8 +52,6 @@ final class Call {
     private static final Set<String> UNCERTAIN = Set.of(CONNECTION, INTERRUPTED, TIMEOUT, DBOPFAILED);
     // These are final once every node has said so.
     private static final Set<String> REFUSALS = Set.of(CERTIFICATE, DENIED);
-    // Any other error of a leader may be that of its node alone, with its release, its users or its limits.
-    private static final Set<String> FINAL_AT_LEADER = Set.of(WRONGVER, MATCHED, IDCONFLICT, INTERRUPTED);
     // After these commands, a connection is of no use to other calls.
     private static final Set<String> STATEFUL =
             Set.of("HELLO", "AUTH", "RESET", "QUIT", "MULTI", "CLIENT", "ESUB", "EPSUB");
@@ -129,7 +124,10 @@ final class Call {
         return pool.nodes() > 1 || uncertainAtLeader;
     }
 
-    /** Returns nothing if the append has to take the usual way, which its event ids make safe. */
+    /**
+     * Returns nothing if the append has to take the usual way, which its event ids make safe. That includes a refusal
+     * such as WRONGVER, which tells of an event but has no tick.
+     */
     private Optional<Reply> attemptAtLeader(Leaders.Link link) {
         Connection connection = null;
         try {
@@ -137,7 +135,7 @@ final class Call {
             return Optional.of(exchange.exchange(connection, command, Leaders.PATIENCE_MILLIS));
         } catch (SierraException e) {
             uncertainAtLeader = connection != null && UNCERTAIN.contains(e.code());
-            if (FINAL_AT_LEADER.contains(e.code())) {
+            if (e.is(INTERRUPTED)) {
                 throw e;
             }
             if (connection == null || FAIL_OVER.contains(e.code()) || REFUSALS.contains(e.code())) {
@@ -187,7 +185,8 @@ final class Call {
         boolean sent = false;
         try {
             if (kind == Kind.AT_MOST_ONCE) {
-                connection.exchange(new Command("PING"), timeout); // an idle connection may have broken unnoticed
+                // An idle connection may have broken unnoticed. And the command may be an append, which names no tick.
+                connection.exchange(connection.usesTicks() ? Ticks.request() : new Command("PING"), timeout);
             }
             sent = true;
             return exchange.exchange(connection, command, timeout);

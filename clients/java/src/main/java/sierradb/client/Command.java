@@ -14,6 +14,7 @@ final class Command {
     private List<byte[]> packing = List.of();
     private int blockMillis;
     private boolean seeksNewer;
+    private boolean takesTick;
 
     Command(Object... first) {
         add(first);
@@ -53,7 +54,24 @@ final class Command {
         Command copy = new Command(words).takesUpTo(blockMillis);
         copy.words.add(index, encode(word));
         copy.packing = packing;
+        copy.takesTick = takesTick;
         return copy;
+    }
+
+    /** Lets the command get AFTER_TICK on a connection that uses ticks. */
+    Command takeTick() {
+        takesTick = true;
+        return this;
+    }
+
+    boolean takesTick() {
+        return takesTick;
+    }
+
+    /** Returns a copy that has AFTER_TICK. EAPPEND takes that at its end, and other commands behind their name. */
+    Command afterTick(long tick) {
+        int index = name().equals("EAPPEND") ? words.size() : 1;
+        return new Command(words.subList(0, index), "AFTER_TICK", tick, words.subList(index, words.size()));
     }
 
     /** Asks for a packed page from each node that offers it. */

@@ -32,6 +32,7 @@ final class Connection {
 
     private final Host host;
     private final Address address;
+    private final Ticks ticks;
     private volatile Socket socket = new Socket();
     private volatile boolean closed;
     private InetAddress ip;
@@ -39,12 +40,14 @@ final class Connection {
     private String nodeId = "";
     private int partitions;
     private boolean packs;
+    private boolean usesTicks;
     private boolean mayKnowStrict = true;
     private long argumentMax = Long.MAX_VALUE;
     private long commandMax = Long.MAX_VALUE;
 
-    Connection(Host host) {
+    Connection(Host host, Ticks ticks) {
         this.host = host;
+        this.ticks = ticks;
         address = host.address();
     }
 
@@ -70,6 +73,24 @@ final class Connection {
         packs = node.get("packed_pages").numberOr(0) >= 1;
         argumentMax = node.get("max_argument_bytes").numberOr(Long.MAX_VALUE);
         commandMax = node.get("max_command_bytes").numberOr(Long.MAX_VALUE);
+        usesTicks = options.appendsToLeaders() && knowsTicks(timeoutMillis);
+    }
+
+    private boolean knowsTicks(int timeoutMillis) {
+        try {
+            exchange(new Command("ETICK"), timeoutMillis);
+            return true;
+        } catch (SierraException e) {
+            if (Call.isUnknownToNode(e)) {
+                return false;
+            }
+            throw e;
+        }
+    }
+
+    /** Returns whether the client appends at the leaders, and the node knows AFTER_TICK. */
+    boolean usesTicks() {
+        return usesTicks;
     }
 
     /** Connects to the first IP address of the host that accepts. The addresses share the time. */
@@ -133,6 +154,24 @@ final class Connection {
 
     /** Sends a command and returns its reply. After an error other than a reply, the connection is closed. */
     Reply exchange(Command command, int timeoutMillis) {
+        boolean gotTick = false;
+        try {
+            if (!usesTicks || !command.takesTick()) {
+                return transmit(command, timeoutMillis);
+            }
+            long named = ticks.highest();
+            Reply reply = transmit(command.afterTick(named), timeoutMillis);
+            ticks.note(named, reply.get("tick").numberOr(named));
+            gotTick = true;
+            return reply;
+        } finally {
+            if (!gotTick) {
+                ticks.noteReceived();
+            }
+        }
+    }
+
+    private Reply transmit(Command command, int timeoutMillis) {
         List<byte[]> words = command.words(packs);
         long size = checkSize(words);
         boolean answered = false;

@@ -31,6 +31,7 @@ final class Leaders {
     }
 
     private final Pool pool;
+    private final Ticks ticks = new Ticks();
     private final Map<String, Link> links = new ConcurrentHashMap<>();
     private final AtomicBoolean refreshing = new AtomicBoolean();
     private volatile Table table = Table.EMPTY;
@@ -53,6 +54,10 @@ final class Leaders {
         }
         return Route.parseKey(key)
                 .map(id -> links.get(known.ids().get(Route.bucketOf(id, known.partitions(), known.ids().size()))));
+    }
+
+    Ticks ticks() {
+        return ticks;
     }
 
     /** Gives up all connections, until the next refresh. */
@@ -80,6 +85,10 @@ final class Leaders {
         void run() {
             Call call = new Call(pool, new Command("ECLUSTER", "STATE"), Call.Kind.SINGLE_TRY, this::exchange);
             ClusterState state = ClusterState.of(call.run());
+            if (!home.usesTicks()) {
+                throw new SierraException(SierraException.ERR,
+                        "node " + home.address() + " can't order its appends after those at other nodes");
+            }
             Map<String, String> reported = new LinkedHashMap<>(); // addresses by id
             List<String> ids = new ArrayList<>();
             for (ClusterState.Bucket bucket : state.buckets()) {
@@ -98,6 +107,9 @@ final class Leaders {
                 if (!known && !links.keySet().containsAll(reported.keySet())) {
                     probe(host);
                 }
+            }
+            if (!links.isEmpty()) { // or the next append would have to ask, because of the replies above
+                new Call(pool, Ticks.request(), Call.Kind.SINGLE_TRY, ticks::ask).run();
             }
         }
 
@@ -125,7 +137,7 @@ final class Leaders {
             try {
                 Connection connection = pool.connect(host, PROBE_MILLIS);
                 String id = connection.nodeId();
-                if (id.isEmpty() || !table.ids().contains(id) || links.containsKey(id)) {
+                if (id.isEmpty() || !connection.usesTicks() || !table.ids().contains(id) || links.containsKey(id)) {
                     pool.discard(connection);
                     return;
                 }
@@ -158,9 +170,10 @@ final class Leaders {
                 }
             }
             Connection connection = pool.connect(host, PATIENCE_MILLIS);
-            if (!connection.nodeId().equals(id)) {
+            if (!connection.nodeId().equals(id) || !connection.usesTicks()) {
                 pool.discard(connection);
-                throw new SierraException(SierraException.CONNECTION, "another node is at " + host.address() + " now");
+                throw new SierraException(SierraException.CONNECTION,
+                        "another node or an older release is at " + host.address() + " now");
             }
             return connection;
         }

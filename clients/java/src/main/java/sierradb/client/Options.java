@@ -129,9 +129,8 @@ public final class Options {
 
     /**
      * Sets whether each append goes to the node that leads its bucket, which spares a cluster the forwarding; false by
-     * default. If a leader can't be reached, its appends take the usual way, as all other calls do. Appends to
-     * different buckets then go through different nodes, so their order for a reader of several buckets has the limits
-     * that the manual states for clients of different nodes.
+     * default. If a leader can't be reached, its appends take the usual way, as all other calls do. The order of
+     * causes and effects stays that of a client without this option.
      */
     public Options appendToLeaders(boolean enabled) {
         Options o = copy();

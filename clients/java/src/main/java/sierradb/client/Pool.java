@@ -95,9 +95,12 @@ final class Pool {
         return hosts;
     }
 
-    /** Returns the link to the leader for the partition key of an append, if the program wants that. */
+    /** Returns the link to the leader for the partition key of an append, if the append may go there. */
     Optional<Leaders.Link> leaderOf(String key) {
-        return options.appendsToLeaders() && !closed ? leaders.linkFor(key) : Optional.empty();
+        if (!options.appendsToLeaders() || closed) {
+            return Optional.empty();
+        }
+        return leaders.linkFor(key).filter(link -> leaders.ticks().askIfNeeded(this));
     }
 
     int nodes() {
@@ -149,7 +152,7 @@ final class Pool {
 
     /** Opens a connection, which is closed with the pool at the latest. */
     Connection connect(Host host, int timeoutMillis) {
-        Connection connection = new Connection(host);
+        Connection connection = new Connection(host, leaders.ticks());
         open.add(connection);
         try {
             checkOpen(); // close may have missed the new connection

@@ -25,10 +25,14 @@ final class FakeNode {
     }
 
     static void serve(Socket socket, Script script) throws IOException, InterruptedException {
+        serve(socket, Map.of("proto", 3), script);
+    }
+
+    static void serve(Socket socket, Map<String, ?> hello, Script script) throws IOException, InterruptedException {
         RedisInputStream in = new RedisInputStream(socket.getInputStream());
         while (true) {
             List<String> words = readCommand(in);
-            String reply = words.get(0).equals("HELLO") ? encode(Map.of("proto", 3)) : script.answer(words);
+            String reply = words.get(0).equals("HELLO") ? encode(hello) : script.answer(words);
             if (reply == null) {
                 return;
             }

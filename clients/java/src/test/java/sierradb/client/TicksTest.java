@@ -1,0 +1,204 @@
+package sierradb.client;
+
+import static java.nio.charset.StandardCharsets.UTF_8;
+import static org.junit.jupiter.api.Assertions.assertEquals;
+import static org.junit.jupiter.api.Assertions.assertThrows;
+import static org.junit.jupiter.api.Assertions.assertTrue;
+
+import java.io.IOException;
+import java.util.ArrayList;
+import java.util.HashMap;
+import java.util.List;
+import java.util.Map;
+import java.util.UUID;
+import java.util.concurrent.atomic.AtomicInteger;
+import java.util.function.Consumer;
+import java.util.stream.IntStream;
+import java.util.stream.Stream;
+import org.junit.jupiter.api.DynamicTest;
+import org.junit.jupiter.api.Test;
+import org.junit.jupiter.api.TestFactory;
+
+/** The order of appends with {@link Options#appendToLeaders}, at nodes whose clocks differ. */
+class TicksTest {
+    private static final Map<String, Consumer<SierraDB>> CAUSES = Map.of(
+            "append at the current node", db -> db.append(eventIn(0, "Cause")),
+            "append at the leader", db -> db.append(eventIn(1, "Cause")),
+            "append after a timeout", db -> db.append(causeWith("unknown")),
+            "refusal", db -> assertThrows(SierraException.class, () -> db.append(causeWith("refused"))),
+            "read", db -> db.version("s"));
+    private static final Map<String, Consumer<SierraDB>> EFFECTS = Map.of(
+            "append at the current node", db -> db.append(eventIn(0, "Effect")),
+            "append at the leader", db -> db.append(eventIn(1, "Effect")),
+            "condition", db -> db.appendUnless(streamIn(1), Query.all(), 0, List.of(eventIn(1, "Effect"))),
+            "raw command", db -> db.execute("EAPPEND", "s", "Effect"));
+
+    @TestFactory
+    Stream<DynamicTest> aCauseComesBeforeItsEffect() {
+        return CAUSES.keySet().stream().flatMap(cause -> EFFECTS.keySet().stream()
+                .map(effect -> DynamicTest.dynamicTest(cause + ", then " + effect, () -> {
+                    try (Pair pair = new Pair(-1)) {
+                        pair.awaitRouting();
+                        CAUSES.get(cause).accept(pair.db);
+                        EFFECTS.get(effect).accept(pair.db);
+                        pair.assertOrder();
+                    }
+                })));
+    }
+
+    @Test
+    void appendsAloneAskForNoTick() throws IOException, InterruptedException {
+        try (Pair pair = new Pair(-1)) {
+            pair.awaitRouting();
+            IntStream.range(0, 100).forEach(i -> pair.db.append(eventIn(i % 2, "Plain")));
+            // Each connection and each refresh of the leaders asks once.
+            assertTrue(pair.count(0, "ETICK") + pair.count(1, "ETICK") < 25);
+        }
+    }
+
+    @Test
+    void aReplyReplacesOnlyTheTickThatWasNamed() {
+        Ticks ticks = new Ticks();
+        ticks.note(0, 1000);
+        ticks.note(0, 7);
+        assertEquals(1000, ticks.highest());
+        ticks.note(1000, 5);
+        assertEquals(7, ticks.highest());
+    }
+
+    @Test
+    void anOlderNodeMeansTheUsualWay() throws IOException, InterruptedException {
+        for (int old = 0; old < 2; old++) {
+            try (Pair pair = new Pair(old)) {
+                Servers.waitFor(() -> {
+                    pair.db.append(eventIn(1, "Plain"));
+                    return pair.count(0, "ECLUSTER") > 0 && Thread.getAllStackTraces().keySet().stream()
+                            .noneMatch(thread -> thread.getName().equals("sierradb-leaders"));
+                });
+                pair.db.append(eventIn(1, "Plain"));
+                assertEquals(0, pair.count(1, "EAPPEND"));
+            }
+        }
+    }
+
+    /** The connections to the leaders may be why a node has no room for one that the client needs more. */
+    @Test
+    void aFailedDialGivesUpTheConnectionsToTheLeaders() throws IOException, InterruptedException {
+        try (Pair pair = new Pair(-1)) {
+            pair.awaitRouting();
+            pair.isFull = true;
+            Listener.beside(() -> pair.db.version("s")); // unlike an append, it does not have the leaders refreshed
+            Servers.waitFor(() -> pair.openAtLeader.get() == 0);
+        }
+    }
+
+    private static String streamIn(int bucket) {
+        return IntStream.iterate(0, i -> i + 1).mapToObj(i -> "{" + i + "}")
+                .filter(stream -> Route.bucketOf(Route.keyOf(stream), 2, 2) == bucket).findFirst().orElseThrow();
+    }
+
+    private static NewEvent eventIn(int bucket, String name) {
+        return NewEvent.of(streamIn(bucket), name);
+    }
+
+    /** The payload tells the nodes which error to answer. */
+    private static NewEvent causeWith(String payload) {
+        return NewEvent.of(streamIn(1), "Cause", payload.getBytes(UTF_8));
+    }
+
+    /**
+     * Two nodes whose clocks never hear of each other. Node i leads bucket i, and the client's current node is 0. An
+     * event with the name Cause gets a tick far above both clocks.
+     */
+    private static final class Pair implements AutoCloseable {
+        private final List<Listener> nodes = new ArrayList<>();
+        private final AtomicInteger openAtLeader = new AtomicInteger();
+        private final int old; // the node that does not know ticks
+        private final SierraDB db;
+        private final Map<String, Integer> commands = new HashMap<>(); // guarded by this, as are the ticks
+        private final long[] clocks = new long[2];
+        private long cause;
+        private long effect;
+        private volatile boolean isFull; // node 0 closes each connection
+
+        Pair(int old) throws IOException {
+            this.old = old;
+            for (int node : List.of(0, 1)) {
+                Map<String, Object> hello = Map.of("proto", 3, "peer_id", id(node), "num_partitions", 2);
+                nodes.add(new Listener(socket -> {
+                    openAtLeader.addAndGet(node);
+                    try {
+                        FakeNode.serve(socket, hello, words -> node == 0 && isFull ? null : answer(node, words));
+                    } finally {
+                        openAtLeader.addAndGet(-node);
+                    }
+                }));
+            }
+            Options options = Options.defaults().patience(Servers.LONG).appendToLeaders(true);
+            db = SierraDB.connect(nodes.get(0).address(), options);
+        }
+
+        private static String id(int node) {
+            return new UUID(1, node).toString();
+        }
+
+        void awaitRouting() throws InterruptedException {
+            Servers.waitFor(() -> {
+                db.append(eventIn(1, "First"));
+                return count(1, "EAPPEND") > 0;
+            });
+        }
+
+        synchronized int count(int node, String command) {
+            return commands.getOrDefault(node + command, 0);
+        }
+
+        synchronized void assertOrder() {
+            assertTrue(effect > cause, "the effect has the tick " + effect + ", and its cause " + cause);
+        }
+
+        private synchronized String answer(int node, List<String> words) {
+            String name = words.get(0);
+            commands.merge(node + name, 1, Integer::sum);
+            int at = words.indexOf("AFTER_TICK");
+            if (node == old && name.equals("ETICK")) {
+                return FakeNode.error("ERR unknown command 'ETICK'");
+            }
+            if (at >= 0 && (node == old || (name.equals("EAPPEND") ? at < 3 : at != 1))) {
+                return FakeNode.error("SYNTAX unexpected AFTER_TICK");
+            }
+            clocks[node] = Math.max(clocks[node], at < 0 ? 0 : Long.parseLong(words.get(at + 1))) + 1;
+            if (name.equals("ESVER") || words.contains("Cause")) {
+                cause = Math.max(clocks[0], clocks[1]) + 1_000_000;
+                clocks[node] = cause;
+            } else if (words.contains("Effect")) {
+                effect = clocks[node];
+            }
+            if (words.contains("refused") || (node == 1 && words.contains("unknown"))) {
+                return FakeNode.error(words.contains("refused") ? "IDCONFLICT taken" : "DBOPFAILED unknown outcome");
+            }
+            return FakeNode.encode(switch (name) {
+                case "ECLUSTER" -> state();
+                case "ESVER" -> 0;
+                default -> Map.of("partition_id", 0, "partition_sequence", 0, "first_partition_sequence", 0,
+                        "stream_version", 0, "events", List.of(Map.of("stream_version", 0)), "tick", clocks[node]);
+            });
+        }
+
+        private Map<String, Object> state() {
+            return Map.of("node", 0,
+                    "nodes", Stream.of(0, 1).map(i -> Map.of("node", i, "state", "up", "node_id", id(i),
+                            "address", nodes.get(i).address(), "leads", 1)).toList(),
+                    "buckets", Stream.of(0, 1).map(i -> Map.of("bucket", i, "state", "ok", "leader", i, "term", 1,
+                            "replicas", List.of())).toList());
+        }
+
+        @Override
+        public void close() throws IOException {
+            db.close();
+            for (Listener node : nodes) {
+                node.close();
+            }
+        }
+    }
+}
