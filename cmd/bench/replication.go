@@ -171,7 +171,7 @@ func (r *replication) prepare(ctx context.Context, c *cluster) error {
 		return err
 	}
 	defer conn.Close()
-	for commands := range slices.Chunk(commandsFor(appendTo, allStreams), 256) {
+	for commands := range slices.Chunk(commandsFor(appendTo, streamsFor(allStreams)), 256) {
 		err := conn.Send(slices.Concat(commands...))
 		for i := 0; i < len(commands) && err == nil; i++ {
 			_, err = conn.Result()

@@ -1,11 +1,15 @@
 package main
 
 import (
-	"bytes"
 	"math"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
+
+	"github.com/google/uuid"
+
+	"sierradb/commands/resp3"
 )
 
 func TestWork_Plan(t *testing.T) {
@@ -27,8 +31,24 @@ func TestWork_Plan(t *testing.T) {
 		t.Errorf("the nodes lead %d streams, want each of %d once", total, replicatedStreams)
 	}
 	_, reads = work{target: readsAtFollower}.plan(nodes[:1], []*server{nodes[0], nodes[0], nodes[0]})
-	if got := reads[nodes[0]]; len(got) != replicatedStreams || !bytes.Contains(got[0], []byte("ESVER")) {
+	if got := reads[nodes[0]]; len(got) != replicatedStreams {
 		t.Errorf("a single node gets %d reads, want one of each stream", len(got))
+	}
+}
+
+func TestRoutedAppends(t *testing.T) {
+	s := newRoutedAppends([]string{"a"}, new(atomic.Int64))
+	for _, tick := range []string{"9", "7"} {
+		if wrong := s.check(summarize([]byte("%1\r\n+tick\r\n:" + tick + "\r\n"))); wrong != "" {
+			t.Fatal(wrong)
+		}
+	}
+	v, _, err := resp3.Parse(s.batch(nil, 1))
+	if err != nil || len(v.Elems) != 9 {
+		t.Fatalf("the command is %s, %v", v, err)
+	}
+	if uuid.Validate(v.Elems[4].Text()) != nil || v.Elems[8].Text() != "9" {
+		t.Errorf("the command is %s, want an event id and the highest tick", v)
 	}
 }
 

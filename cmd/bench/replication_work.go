@@ -4,8 +4,10 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"sync/atomic"
 	"time"
 
+	"sierradb/cmd/process"
 	"sierradb/commands/resp3"
 	"sierradb/core/route"
 )
@@ -56,37 +58,65 @@ func appendTo(stream string) []byte {
 
 func versionOf(stream string) []byte { return resp3.AppendCommand(nil, "ESVER", stream) }
 
-// commandsFor returns a command for each stream that is wanted.
-func commandsFor(command func(stream string) []byte, wanted func(stream string) bool) (commands [][]byte) {
+// streamsFor returns the streams that are wanted.
+func streamsFor(wanted func(stream string) bool) (streams []string) {
 	for i := range replicatedStreams {
 		if stream := fmt.Sprint("stream-", i); wanted(stream) {
-			commands = append(commands, command(stream))
+			streams = append(streams, stream)
 		}
+	}
+	return streams
+}
+
+// commandsFor returns a command for each stream.
+func commandsFor(command func(stream string) []byte, streams []string) (commands [][]byte) {
+	for _, stream := range streams {
+		commands = append(commands, command(stream))
 	}
 	return commands
 }
 
-// plan returns the nodes over which the connections are spread, and the commands for each of them.
-func (w work) plan(nodes, leaders []*server) (at []*server, commands map[*server][][]byte) {
+// plan returns the nodes over which the connections are spread, and the streams for each of them.
+func (w work) plan(nodes, leaders []*server) (at []*server, streams map[*server][]string) {
 	leaderOf := func(stream string) *server {
 		partition := route.PartitionOf(route.HomeOf(stream), partitionsFor(len(leaders)))
 		return leaders[route.BucketOf(partition, len(leaders))]
 	}
-	commands = map[*server][][]byte{}
+	streams = map[*server][]string{}
 	for _, n := range nodes {
 		switch w.target {
 		case appendsAnywhere:
-			commands[n] = commandsFor(appendTo, allStreams)
+			streams[n] = streamsFor(allStreams)
 		case appendsAtLeaders:
-			commands[n] = commandsFor(appendTo, func(stream string) bool { return leaderOf(stream) == n })
+			streams[n] = streamsFor(func(stream string) bool { return leaderOf(stream) == n })
 		case readsAtFollower:
-			commands[n] = commandsFor(versionOf, func(stream string) bool { return leaderOf(stream) != n || len(nodes) == 1 })
+			streams[n] = streamsFor(func(stream string) bool { return leaderOf(stream) != n || len(nodes) == 1 })
 		}
 	}
 	if w.target == appendsAtLeaders && len(nodes) > 1 {
-		return leaders, commands // a node that leads more buckets gets more connections
+		return leaders, streams // a node that leads more buckets gets more connections
 	}
-	return nodes, commands
+	return nodes, streams
+}
+
+// scripts returns what makes the script of each connection.
+func (w work) scripts(at []*server, streams map[*server][]string) func(conn int) script {
+	if w.target == appendsAtLeaders {
+		var tick *atomic.Int64
+		if v, err := process.Ask(at[0].addr, "ETICK"); err == nil && !v.IsError() {
+			tick = new(atomic.Int64)
+		}
+		return func(conn int) script { return newRoutedAppends(streams[at[conn%len(at)]], tick) }
+	}
+	command := appendTo
+	if w.target == readsAtFollower {
+		command = versionOf
+	}
+	commands := map[*server][][]byte{}
+	for n, list := range streams {
+		commands[n] = commandsFor(command, list)
+	}
+	return func(conn int) script { return newReads(commands[at[conn%len(at)]], -1, conn) }
 }
 
 // measureWork takes one sample of a cluster.
@@ -98,15 +128,13 @@ func (r *replication) measureWork(ctx context.Context, c *cluster, w work) (*sam
 	if err != nil {
 		return nil, err
 	}
-	at, commands := w.plan(c.nodes, leaders)
+	at, streams := w.plan(c.nodes, leaders)
+	scripts := w.scripts(at, streams)
 	before, err := c.readMetrics(ctx)
 	if err != nil {
 		return nil, err
 	}
-	got, err := r.load(ctx, c, at, load{
-		conns: w.conns, depth: w.depth,
-		script: func(conn int) script { return newReads(commands[at[conn%len(at)]], -1, conn) },
-	})
+	got, err := r.load(ctx, c, at, load{conns: w.conns, depth: w.depth, script: scripts})
 	if err != nil {
 		return nil, err
 	}
