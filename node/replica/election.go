@@ -27,14 +27,20 @@ type election struct {
 	// supporters have granted their pre-votes, and have not answered with their votes yet.
 	supporters []uint64
 	refused    bool // a voter has refused its vote
-	hasRival   bool
-	rivalAt    actor.Instant // when the first rival with precedence asked for a pre-vote
+	rival      rival
+}
+
+// rival is the first request for a pre-vote in a term that came from a replica with precedence. That term may be the
+// one after this replica's own election.
+type rival struct {
+	term uint64
+	at   actor.Instant
 }
 
 // enter forgets an election of another term.
 func (e *election) enter(term uint64) {
 	if e.term != term {
-		*e = election{term: term}
+		*e = election{term: term, rival: e.rival}
 	}
 }
 
@@ -44,7 +50,7 @@ func (e *election) isSplit() bool { return e.refused && len(e.supporters) == 0 }
 // yields says whether a rival's request for votes may still be on its way. That request follows a round trip after the
 // one for pre-votes. A rival that hears no answers asks for ever, so only its first request counts.
 func (e *election) yields(now actor.Instant) bool {
-	return e.hasRival && now < e.rivalAt+min(2*e.roundTrip+campaignDelay, yieldMax)
+	return e.rival.term == e.term && now < e.rival.at+min(2*e.roundTrip+campaignDelay, yieldMax)
 }
 
 // dropRequest forgets the request to a voter.
@@ -71,9 +77,8 @@ func (r *Replica) hearElection(env *actor.Env, m *pb.Message) bool {
 	e, from := &r.leadership.election, m.GetFrom()
 	switch t := m.GetType(); {
 	case t == pb.MsgPreVote && r.isRival(m):
-		e.enter(m.GetTerm())
-		if !e.hasRival {
-			e.hasRival, e.rivalAt = true, env.Now
+		if e.rival.term != m.GetTerm() {
+			e.rival = rival{m.GetTerm(), env.Now}
 		}
 	case m.GetTerm() != e.term || len(e.requests) == 0:
 	case t == pb.MsgPreVoteResp && !m.GetReject():

@@ -177,6 +177,23 @@ func awaitWinner(t *testing.T) error {
 	return c.expectLeader(RoundTripMax, voter.term)
 }
 
+// A rival may ask for pre-votes for the next term while this replica still waits for its votes.
+func TestElection_RivalLeavesTheCandidacyAlone(t *testing.T) {
+	c := newTimedCluster(t, 300*ms, 1)
+	n := c.nodes[2]
+	r, term := n.replica, n.replica.term
+	_ = r.raft.Step(&pb.Message{Type: pb.MsgTimeoutNow.Enum(), From: ptr(r.leader), To: ptr(r.ID()), Term: &term})
+	c.turn(2)
+	end := r.logEnd()
+	r.hearElection(n.env, &pb.Message{
+		Type: pb.MsgPreVote.Enum(), From: ptr(c.nodes[1].replica.ID()), Term: ptr(term + 2),
+		LogTerm: &end.term, Index: ptr(end.index + 1),
+	})
+	if e := r.leadership.election; e.rival.term != term+2 || e.term != term+1 || len(e.requests) != 2 {
+		t.Errorf("the candidate of term %d has the election %+v", term+1, e)
+	}
+}
+
 var electionCases = []struct {
 	name  string
 	finds []string // planted bugs
