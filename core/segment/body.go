@@ -249,6 +249,19 @@ func DecodeHead(index uint64, data []byte) (Head, error) {
 	}, err
 }
 
+// DecodeTransaction returns only the transaction id of a body. It spares the hash that derives the partition key.
+func DecodeTransaction(index uint64, data []byte) (uuid.UUID, error) {
+	b, err := decodeHead(index, data)
+	if err != nil || data[0]&bodyEventID == 0 {
+		return b.Transaction, err
+	}
+	first, err := b.eventAt(b.eventsStart)
+	if err != nil {
+		return uuid.Nil, err
+	}
+	return uuid.UUID(data[first.start : first.start+16]), nil
+}
+
 // eventHead says where the parts of an event are, as offsets into the body, and how long they
 // are.
 type eventHead struct {

@@ -65,6 +65,9 @@ func TestBody_RoundTrip(t *testing.T) {
 		if err != nil || h != (Head{txn.Partition, first, len(placed), commit, 0, 0}) {
 			t.Fatalf("head %+v, %v", h, err)
 		}
+		if id, err := DecodeTransaction(index, data); err != nil || id != txn.ID {
+			t.Fatalf("the transaction id is %v, %v; want %v", id, err, txn.ID)
+		}
 		for range 2 {
 			var ev event.Event
 			n := 0

@@ -117,14 +117,17 @@ func (r *Replica) answerLanded(env *actor.Env, e segment.Entry) {
 	if f.left == 0 || e.Kind != segment.Transaction {
 		return
 	}
+	id, _ := segment.DecodeTransaction(e.Index, e.Data) // the entry was decoded when it was applied
+	number, isOpen := f.byID[id]
+	if !isOpen && !f.same {
+		return
+	}
 	body, err := segment.DecodeBody(e.Index, e.Data)
 	if err != nil {
-		return // it was decoded when it was applied
+		return
 	}
 	if !f.same {
-		if number, ok := f.byID[body.Transaction]; ok {
-			r.landed(env, number, e.Term, &body)
-		}
+		r.landed(env, number, e.Term, &body)
 		return
 	}
 	f.each(func(number uint64, q *request) {
