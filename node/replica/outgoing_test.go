@@ -197,6 +197,50 @@ var outgoingScripts = []messageScript{
 		c.tick(0, 1)
 		return fmt.Sprint(strings.Contains(c.onLink(0, 1), "App 2+1"))
 	}},
+	{"appends follow a batch that is in time", "held-for-distance", "App 2+1 commit 2, App 3+1 commit 2, App 4+1 commit 2",
+		func(c *cluster) string {
+			c.commitIn(10 * ms)
+			c.appendEach(0, 10*ms, 10*ms)
+			return c.onLink(0, 1)
+		}},
+	{"appends wait for a late batch", "", "App 2+1 commit 2, App 3+2 commit 3", func(c *cluster) string {
+		c.commitIn(10 * ms)
+		c.appendEach(0, 21*ms, 10*ms)
+		c.deliverAtOnce(0, 2)
+		c.sync(2, nil)
+		c.deliverAtOnce(2, 0)
+		return c.onLink(0, 1)
+	}},
+	{"appends don't wait for followers that are gone", "held-without-followers", "App 2+1 commit 2, App 3+2 commit 2",
+		func(c *cluster) string {
+			c.commitIn(10 * ms)
+			c.appendEach(0, 21*ms, tickEvery)
+			return c.onLink(0, 1)
+		}},
+	{"a longer distance becomes usual", "distance-never-grows", "App 3+1 commit 3, App 4+1 commit 3",
+		func(c *cluster) string {
+			c.commitIn(ms)
+			c.nodes[0].env.Now += quickestFor
+			c.commitIn(20 * ms)
+			c.appendEach(0, 10*ms)
+			return c.onLink(0, 1)
+		}},
+}
+
+// commitIn lets node 0 commit an append in a round that takes some time.
+func (c *cluster) commitIn(round actor.Instant) {
+	c.appendAt(0)
+	c.nodes[0].env.Now += round
+	c.settle(-1)
+}
+
+// appendEach gives node 0 an append after each pause. Its own syncs take no time.
+func (c *cluster) appendEach(pauses ...actor.Instant) {
+	for _, pause := range pauses {
+		c.nodes[0].env.Now += pause
+		c.appendAt(0)
+		c.sync(0, nil)
+	}
 }
 
 func (s *messageScript) result(t *testing.T) string {

@@ -218,6 +218,7 @@ var marks = []Mark{
 	{Name: "replica: appends of an earlier leader resolved",
 		Meaning: "the log told what had become of appends when a leader was gone"},
 	{Name: "replica: apply behind the barrier", Meaning: "a long apply was left to a turn of its own"},
+	{Name: "replica: appends wait for a late batch", Meaning: "a leader's last batch took twice the time of its quickest"},
 	{Name: "replica: batch proposed", Meaning: "appends were given to Raft"},
 	{Name: "replica: condition matches an uncommitted event",
 		Meaning: "an append was refused for an event that was proposed and not applied"},
