@@ -8,13 +8,19 @@ import (
 	"sierradb/node/loop"
 )
 
-// syncSlow is from when on syncs take too long for the sessions of a loop to wait for them.
-const syncSlow = time.Millisecond
+const (
+	// syncSlow is from when on syncs take too long for the sessions of a loop to wait for them.
+	syncSlow = time.Millisecond
+	// If a disk can sync in syncQuick, slower syncs show a busy machine. The loops of a cluster then wait for up to
+	// syncSlowIfBusy, and for two syncs in a row: the messages that gather meanwhile share a round, which lowers the load.
+	syncQuick      = 500 * time.Microsecond
+	syncSlowIfBusy = 4 * time.Millisecond
+)
 
 // logSyncs is what is known of the barriers of replicas and of their journal.
 type logSyncs struct {
 	open atomic.Int32 // asked for, and not done
-	pace atomic.Int64 // how long they took lately, in ns
+	pace pace
 
 	onLoops, onGoroutines atomic.Int64 // how many have run there
 }
@@ -33,11 +39,19 @@ func (s *logSyncs) begins(turn loop.Turn) {
 	}
 }
 
-// ended notes how long a barrier took. If two do so at once, one of them is not counted.
+// ended notes how long a barrier took.
 func (s *logSyncs) ended(took time.Duration) {
 	s.open.Add(-1)
-	pace := s.pace.Load()
-	s.pace.Store(pace + (int64(took)-pace)/8)
+	s.pace.note(took)
+}
+
+// fitLoop reports whether a loop should wait for a sync itself. It does so for a single quick one, since handing it to
+// another thread and hearing of its end would cost more. Several go to the disk side by side.
+func (s *logSyncs) fitLoop(inCluster bool) bool {
+	if inCluster && s.pace.quickest() < syncQuick {
+		return s.open.Load() <= 2 && s.pace.usual() < syncSlowIfBusy
+	}
+	return s.open.Load() <= 1 && s.pace.usual() < syncSlow
 }
 
 // barrier is a barrier that an actor has asked for.
@@ -66,11 +80,10 @@ func (w *worker) startBarrier(of actor.Barrier) {
 	go b.Run(loop.Turn{})
 }
 
-// Run implements [loop.Task]. A loop waits for a single quick sync itself, since handing it to another thread and
-// hearing of its end would cost more. Several go to the disk side by side.
+// Run implements [loop.Task].
 func (b *barrier) Run(turn loop.Turn) {
 	w, r := b.of, b.of.runner
-	if turn.Loop() != nil && (r.syncs.open.Load() > 1 || r.syncs.pace.Load() >= int64(syncSlow)) {
+	if turn.Loop() != nil && !r.syncs.fitLoop(w.home() != nil) {
 		go b.Run(loop.Turn{})
 		return
 	}

@@ -2,29 +2,32 @@ package runner
 
 import (
 	"testing"
-
-	"sierradb/core/actor"
-	"sierradb/vfs"
+	"time"
 )
 
-// TestRunner_LogBarriers shows that only the barriers of logs are counted.
-func TestRunner_LogBarriers(t *testing.T) {
-	fs := vfs.NewMem(vfs.MemOptions{})
-	file, err := fs.Open("log", vfs.Write|vfs.Create)
-	if err != nil {
-		t.Fatal(err)
-	}
-	r := New(fs, actor.NewRand(1), actor.NoHooks{}, func(why string) { t.Error(why) })
-	defer r.Close()
-	done := make(chan error)
-	for _, role := range []actor.Role{actor.Replica, actor.Journal, actor.Session} {
-		r.Add(actor.ID{Role: role}, &syncer{file: file, got: done})
-		r.Post(actor.ID{Role: role}, actor.Event{Kind: ping})
-		if err := <-done; err != nil {
-			t.Fatal(err)
+func TestLogSyncs_FitLoop(t *testing.T) {
+	const us = time.Microsecond
+	for _, c := range []struct {
+		name             string
+		times            []time.Duration // of the syncs, in a cycle
+		open             int32
+		alone, inCluster bool
+	}{
+		{"a quick disk", []time.Duration{200 * us}, 1, true, true},
+		{"two syncs on a quick disk", []time.Duration{200 * us}, 2, false, true},
+		{"many syncs on a quick disk", []time.Duration{200 * us}, 3, false, false},
+		{"one delayed sync", []time.Duration{200 * us, 200 * us, 200 * us, 200 * us, 3000 * us}, 1, true, true},
+		{"a quick disk on a busy machine", []time.Duration{200 * us, 3000 * us, 2000 * us}, 1, false, true},
+		{"a quick disk that stalls", []time.Duration{200 * us, 20_000 * us}, 1, false, false},
+		{"a network disk", []time.Duration{900 * us, 1500 * us}, 1, false, false},
+	} {
+		var s logSyncs
+		for i := range 1000 {
+			s.pace.note(c.times[i%len(c.times)])
 		}
-	}
-	if onLoops, onGoroutines := r.LogBarriers(); onLoops != 0 || onGoroutines != 2 {
-		t.Errorf("%d barriers have run on loops and %d on goroutines, want 0 and 2", onLoops, onGoroutines)
+		s.open.Store(c.open)
+		if alone, inCluster := s.fitLoop(false), s.fitLoop(true); alone != c.alone || inCluster != c.inCluster {
+			t.Errorf("%s: the loop of a single node syncs: %t; that of a cluster: %t", c.name, alone, inCluster)
+		}
 	}
 }

@@ -3,6 +3,7 @@ package runner
 import (
 	"runtime"
 	"testing"
+	"time"
 
 	"sierradb/core/actor"
 	"sierradb/node/loop"
@@ -110,7 +111,7 @@ func TestPeerInbox_ReplicasRunOnTheirHomes(t *testing.T) {
 	}
 	for bucket := range uint32(4) {
 		var l *loop.Loop
-		for l == nil { // on a busy machine a batch is slow, and the next one runs on a goroutine
+		for l == nil { // on a busy machine a batch is slow, and the next ones run on a goroutine
 			l = loopOf(r, replicaID(bucket), ran)
 		}
 		if l != homes[bucket%2] {
@@ -125,13 +126,13 @@ func TestPeerInbox_SlowReplicaLeavesItsLoop(t *testing.T) {
 	ran := make(chan *loop.Loop, 1)
 	r.Add(replicaID(0), stepper(func(env *actor.Env, _ *actor.Event) {
 		ran <- r.find(env.Self).turn.Loop()
-		for r.now()-env.Now < batchSlow {
+		for time.Duration(r.now()-env.Now) < 10*batchSlow {
 			runtime.Gosched()
 		}
 	}))
 	loopOf(r, replicaID(0), ran)
 	if loopOf(r, replicaID(0), ran) != nil {
-		t.Error("after a slow batch, the next one runs on the loop")
+		t.Error("after a very slow batch, the next one runs on the loop")
 	}
 }
 

@@ -27,9 +27,19 @@ const loopBatches = 2
 // Run implements [loop.Task].
 func (w *worker) Run(turn loop.Turn) { w.drain(turn) }
 
-// batchSlow is from when on a batch takes too long for a loop. An actor whose last batch took so long runs on its own
-// goroutine: that costs little beside such work, and a slow disk or large events then keep no other replica waiting.
-const batchSlow = actor.Millisecond
+// An actor whose batches take batchSlow runs on its own goroutine: that costs little beside such work, and a slow disk
+// or large events then keep no other replica waiting. While the process reads from a disk, batchSlowIfCold suggests
+// that the actor is one of the readers, and those should wait side by side.
+const (
+	batchSlow       = time.Millisecond
+	batchSlowIfCold = 200 * time.Microsecond
+)
+
+// isSlowFor reports whether the batches of an actor take too long for its home.
+func (w *worker) isSlowFor(home *loop.Loop) bool {
+	usual := w.pace.usual()
+	return usual >= batchSlow || usual >= batchSlowIfCold && home.Cold()
+}
 
 // home returns the loop that runs an actor which takes part in replication, or nil. It is that of the actor's bucket.
 func (w *worker) home() *loop.Loop {
@@ -50,8 +60,10 @@ func (w *worker) phase() loop.Phase {
 
 // mayRunOn reports whether a loop that has mail for the actor may run it.
 func (w *worker) mayRunOn(l *loop.Loop) bool {
-	home := w.home()
-	return isBrief(w.env.Self.Role) && (home == nil || home == l) && !w.slow.Load() && !l.Cold()
+	if home := w.home(); home != nil {
+		return home == l && !w.isSlowFor(l)
+	}
+	return isBrief(w.env.Self.Role) && !l.Cold()
 }
 
 // A replica for which pipelinedMax requests wait begins on its own goroutine, while the loop parses more.
