@@ -36,6 +36,16 @@ func TestAfterTick_ReachedCostsNothing(t *testing.T) {
 	}
 }
 
+func TestETick_StandsForEarlierCommandsOfItsPipeline(t *testing.T) {
+	h := newTickHarness(t)
+	h.input(lines("EAPPEND a e\nETICK"))
+	h.env.PassTick(20_000_000)
+	h.settle()
+	if got := h.frames()[1]; !strings.HasSuffix(got, "+tick\r\n:20000001\r\n") {
+		t.Errorf("the reply is %q, want a tick above that of the event", got)
+	}
+}
+
 func TestAfterTick_ReadsUntilTheClockHasPassed(t *testing.T) {
 	h := newTickHarness(t)
 	h.input(lines("EAPPEND a e AFTER_TICK 2000000\nEAPPEND b e"))

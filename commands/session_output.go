@@ -34,6 +34,7 @@ func (s *Session) flushReplies() {
 		if c.state != callDone {
 			break
 		}
+		s.renewTick(c)
 		reply := c.buf[c.start:]
 		if s.unsent == 0 {
 			s.lastProgress = s.env.Now
