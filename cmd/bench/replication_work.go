@@ -100,13 +100,17 @@ func (w work) plan(nodes, leaders []*server) (at []*server, streams map[*server]
 }
 
 // scripts returns what makes the script of each connection.
-func (w work) scripts(at []*server, streams map[*server][]string) func(conn int) script {
+func (w work) scripts(at []*server, streams map[*server][]string) (func(conn int) script, error) {
 	if w.target == appendsAtLeaders {
+		v, err := process.Ask(at[0].addr, "ETICK")
+		if err != nil {
+			return nil, err
+		}
 		var tick *atomic.Int64
-		if v, err := process.Ask(at[0].addr, "ETICK"); err == nil && !v.IsError() {
+		if !v.IsError() { // an older release does not know the command
 			tick = new(atomic.Int64)
 		}
-		return func(conn int) script { return newRoutedAppends(streams[at[conn%len(at)]], tick) }
+		return func(conn int) script { return newRoutedAppends(streams[at[conn%len(at)]], tick) }, nil
 	}
 	command := appendTo
 	if w.target == readsAtFollower {
@@ -116,7 +120,7 @@ func (w work) scripts(at []*server, streams map[*server][]string) func(conn int)
 	for n, list := range streams {
 		commands[n] = commandsFor(command, list)
 	}
-	return func(conn int) script { return newReads(commands[at[conn%len(at)]], -1, conn) }
+	return func(conn int) script { return newReads(commands[at[conn%len(at)]], -1, conn) }, nil
 }
 
 // measureWork takes one sample of a cluster.
@@ -129,7 +133,10 @@ func (r *replication) measureWork(ctx context.Context, c *cluster, w work) (*sam
 		return nil, err
 	}
 	at, streams := w.plan(c.nodes, leaders)
-	scripts := w.scripts(at, streams)
+	scripts, err := w.scripts(at, streams)
+	if err != nil {
+		return nil, err
+	}
 	before, err := c.readMetrics(ctx)
 	if err != nil {
 		return nil, err
