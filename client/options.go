@@ -33,7 +33,7 @@ type Options struct {
 
 	// AppendToLeaders sends each append to the node that leads its bucket, which spares a cluster the forwarding. It
 	// takes one more connection to each node that leads. If a leader can't be reached, its appends take the usual way,
-	// as pipelines and all other commands do. The order of causes and effects stays that of a client without the option.
+	// as pipelines and all other commands do. An append still comes after all that this client has appended or read.
 	AppendToLeaders bool
 
 	// DialTimeout is the time limit for connecting, including HELLO, 5 s.

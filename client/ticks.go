@@ -36,7 +36,7 @@ func (t *ticks) note(named, got uint64) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	t.below = max(got, t.below)
-	if got >= t.highest || named == t.highest {
+	if got > t.highest || named == t.highest {
 		t.highest, t.below = t.below, 0
 	}
 }

@@ -129,8 +129,8 @@ public final class Options {
 
     /**
      * Sets whether each append goes to the node that leads its bucket, which spares a cluster the forwarding; false by
-     * default. If a leader can't be reached, its appends take the usual way, as all other calls do. The order of
-     * causes and effects stays that of a client without this option.
+     * default. If a leader can't be reached, its appends take the usual way, as all other calls do. An append still
+     * comes after all that this client has appended or read.
      */
     public Options appendToLeaders(boolean enabled) {
         Options o = copy();

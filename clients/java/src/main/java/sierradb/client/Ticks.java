@@ -34,7 +34,7 @@ final class Ticks {
      */
     synchronized void note(long named, long got) {
         below = Math.max(got, below);
-        if (got >= highest || named == highest) {
+        if (got > highest || named == highest) {
             highest = below;
             below = 0;
         }
