@@ -155,7 +155,7 @@ func (rec *recording) injection() string {
 		}
 		return fmt.Sprintf("inject=fdatasync:error=EIO:when=%d+%d", first, 2*first)
 	}
-	return "inject=fdatasync:delay_enter=10000:when=30+60"
+	return "inject=fdatasync:delay_enter=40000:when=30+60"
 }
 
 // script returns a shell script that starts all servers, stops them when its input ends, and fails if one of them does.
@@ -303,8 +303,8 @@ func (rec *recording) work() {
 	rec.nameErased()
 }
 
-// appendAlone lets one client append while nothing else happens. A loop runs a barrier itself only if that is the only
-// one, and if the last syncs were quick.
+// appendAlone lets one client append while nothing else happens. A loop runs a barrier itself only if few are open,
+// and if the last syncs were quick.
 func (rec *recording) appendAlone(ctx context.Context) {
 	c := newClient(rec.round, 0)
 	defer c.disconnect()

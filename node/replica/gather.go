@@ -6,7 +6,7 @@ import "sierradb/core/actor"
 // would only wait behind an earlier one (decision 0240).
 
 const (
-	// gatherBytes is from how many bytes of waiting appends on a batch is worth its messages.
+	// gatherBytes is the size of the waiting and uncommitted appends above which a batch is proposed at once.
 	gatherBytes = 256 << 10
 	// quickestFor is how long the time of a round stands for the distance to the followers.
 	quickestFor = 10 * actor.Second

@@ -46,7 +46,7 @@ func (s *logSyncs) ended(took time.Duration) {
 }
 
 // fitLoop reports whether a loop should wait for a sync itself. It does so for a single quick one, since handing it to
-// another thread and hearing of its end would cost more. Several go to the disk side by side.
+// another thread and hearing of its end would cost more. Several go to the disk side by side, except as syncQuick says.
 func (s *logSyncs) fitLoop(inCluster bool) bool {
 	if inCluster && s.pace.quickest() < syncQuick {
 		return s.open.Load() <= 2 && s.pace.usual() < syncSlowIfBusy

@@ -5,6 +5,20 @@ import (
 	"time"
 )
 
+func TestPace_SlowDiskIsNeverQuick(t *testing.T) {
+	var p pace
+	for i := range 100 {
+		took := 2 * time.Millisecond
+		if i == 50 { // a sync that had nothing to write
+			took = 50 * time.Microsecond
+		}
+		p.note(took)
+		if p.quickest() < syncQuick {
+			t.Fatalf("after %d syncs, the quickest ones seem to take %v", i+1, p.quickest())
+		}
+	}
+}
+
 func TestLogSyncs_FitLoop(t *testing.T) {
 	const us = time.Microsecond
 	for _, c := range []struct {

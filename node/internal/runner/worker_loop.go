@@ -33,6 +33,8 @@ func (w *worker) Run(turn loop.Turn) { w.drain(turn) }
 const (
 	batchSlow       = time.Millisecond
 	batchSlowIfCold = 200 * time.Microsecond
+	// batchCounted is the most that one batch counts for, because it may only have waited for a processor.
+	batchCounted = 8 * batchSlow
 )
 
 // isSlowFor reports whether the batches of an actor take too long for its home.
