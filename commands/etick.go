@@ -12,9 +12,9 @@ var ETick = Module{
 		Right:   NeedsLogin,
 		Args:    []Arg{argAfterTick},
 		Notes: []string{
-			"A tick stands for all events that the node has acknowledged or shown to any client so far, also in its " +
-				"replies to earlier commands of the pipeline. An append with " +
-				"that tick as AFTER_TICK [comes after those events](../concepts.md#ordering), whichever node takes it. So " +
+			"A tick stands for all events that the node has acknowledged or shown to any client so far. That of " +
+				"ETICK also stands for the events in the replies to earlier commands of its pipeline. An append with " +
+				"a tick as AFTER_TICK [comes after those events](../concepts.md#ordering), whichever node takes it. So " +
 				"does every append that a node gets after its reply to ETICK with that AFTER_TICK. The Go and Java clients " +
 				"do this when they [append at the leaders](../guides/clients.md#append-at-the-leaders).",
 			"The tick in a reply also stands for the events of the command's AFTER_TICK, even if it is lower. A client " +
@@ -22,7 +22,8 @@ var ETick = Module{
 			"AFTER_TICK never sets a clock. If the node's clock has not reached the tick, the node first reads from one " +
 				"bucket after the other, until the clock has reached it or all buckets have answered. Later reads and " +
 				"appends of the connection wait meanwhile. If a bucket can't be read, the command fails with UNAVAILABLE and " +
-				"stores nothing. So a tick that is made up, or is from another store, costs time and needs all buckets.",
+				"stores nothing. So a tick that is made up, or is from another store, costs time, and " +
+				"works only while all buckets can be read.",
 		},
 		Returns:  "A map with tick, a number below 2^63.",
 		Examples: []string{"ETICK", "ETICK AFTER_TICK 1760745600000000000"},
@@ -60,7 +61,7 @@ func (etick) Done(*Call) {}
 // renewTick writes the reply to ETICK anew when it is sent. Earlier commands of a pipeline may have ended since it ran,
 // and the tick has to stand for their events.
 func (s *Session) renewTick(c *Call) {
-	if cmd, ok := c.cmd.(etick); ok {
+	if cmd, ok := c.cmd.(etick); ok && c.code == "" {
 		s.heldBytes -= len(c.buf)
 		c.buf = c.buf[:c.start]
 		cmd.Run(c)
