@@ -86,6 +86,7 @@ func (c *Client) dialNode(
 		c.reached.Store(true)
 	}
 	if err == nil && c.o.AppendToLeaders {
+		c.leaders.notePartitions(n.node.Partitions)
 		n.usesTicks, err = n.knowsTicks(ctx)
 	}
 	if err != nil {

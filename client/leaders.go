@@ -16,6 +16,11 @@ import (
 const (
 	// leadersMaxAge is how long the table of leaders is used before an append has it refreshed.
 	leadersMaxAge = 2 * time.Second
+	// The table costs the node and the client about as much as one append for each bucket, so a client that appends
+	// little must not ask for it. A refresh waits for appendsPerPartition, since HELLO gives only the number of
+	// partitions, but for no more than appendsPerRefreshMax.
+	appendsPerPartition  = 4
+	appendsPerRefreshMax = 4096
 	// leaderPatience is how long an append waits for a leader before it takes the usual way. A cluster replaces a silent
 	// leader in about that time.
 	leaderPatience = 500 * time.Millisecond
@@ -30,6 +35,8 @@ type leaders struct {
 	conns      map[string]*conn // by the id of the node
 	refreshAt  time.Time
 	refreshing bool
+	appends    int // since the last refresh began
+	appendsDue int // before the next one; 0 until a node has answered
 
 	refresher sync.WaitGroup
 }
@@ -66,14 +73,24 @@ func (c *Client) leaderOf(key uuid.UUID) *conn {
 	l := &c.leaders
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if !l.refreshing && time.Now().After(l.refreshAt) && c.life.Err() == nil {
+	l.appends++
+	isWorthIt := l.appendsDue > 0 && l.appends >= l.appendsDue
+	if isWorthIt && !l.refreshing && time.Now().After(l.refreshAt) && c.life.Err() == nil {
 		l.refreshing = true
+		l.appends = 0
 		l.refresher.Go(c.refreshLeaders)
 	}
 	if len(l.ids) == 0 {
 		return nil
 	}
 	return l.conns[l.ids[route.BucketOf(route.PartitionOf(key, l.partitions), len(l.ids))]]
+}
+
+// notePartitions takes the number of partitions that a node has reported.
+func (l *leaders) notePartitions(partitions int) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.appendsDue = min(appendsPerPartition*partitions, appendsPerRefreshMax)
 }
 
 // refreshLeaders asks the node of the pool for the leaders, and connects to them.

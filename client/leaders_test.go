@@ -294,6 +294,22 @@ func TestAppendToLeaders_AppendsAloneAskForNoTick(t *testing.T) {
 	}
 }
 
+// appendsBeforeRefresh is four for each partition of a pair.
+const appendsBeforeRefresh = 8
+
+func TestAppendToLeaders_FewAppendsAskForNoLeaders(t *testing.T) {
+	p := newPair(t, func(*pair) {})
+	for range appendsBeforeRefresh - 1 {
+		p.mustAppend(1, "Plain")
+	}
+	eventually(t, func() bool { return !strings.Contains(stacks(), "refreshLeaders") })
+	if n := p.count(0, "ECLUSTER"); n > 0 {
+		t.Errorf("the client has asked for the leaders %d times", n)
+	}
+	p.mustAppend(1, "Plain")
+	eventually(t, func() bool { return p.count(0, "ECLUSTER") == 1 })
+}
+
 func TestAppendToLeaders_DropsATickThatNoClockReaches(t *testing.T) {
 	p := routedPair(t)
 	const lost = 1 << 60
@@ -311,6 +327,9 @@ func TestAppendToLeaders_OlderNodeMeansTheUsualWay(t *testing.T) {
 	for old := range 2 {
 		t.Run(fmt.Sprint("node ", old), func(t *testing.T) {
 			p := newPair(t, func(p *pair) { p.nodes[old].isOld = true })
+			for range appendsBeforeRefresh {
+				p.mustAppend(1, "Plain")
+			}
 			eventually(t, func() bool {
 				p.mustAppend(1, "Plain")
 				return !strings.Contains(stacks(), "refreshLeaders") && !strings.Contains(stacks(), "WaitGroup).Go")

@@ -13,6 +13,7 @@ import java.util.Optional;
 import java.util.UUID;
 import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.atomic.AtomicBoolean;
+import java.util.concurrent.atomic.AtomicLong;
 
 /**
  * Knows which node leads each bucket, and has connections to those nodes, except for the current node of the pool. A
@@ -25,6 +26,14 @@ final class Leaders {
     private static final Duration MAX_AGE = Duration.ofSeconds(2);
     private static final int PROBE_MILLIS = 2000;
 
+    /**
+     * The table costs the node and the client about as much as one append for each bucket, so a client that appends
+     * little must not ask for it. A refresh waits for so many appends for each partition, since HELLO gives only the
+     * number of partitions.
+     */
+    private static final int APPENDS_PER_PARTITION = 4;
+    private static final int APPENDS_PER_REFRESH_MAX = 4096;
+
     /** The ids of the leaders' nodes, by bucket. An id is empty if it is unknown, or that of the pool's node. */
     private record Table(int partitions, List<String> ids) {
         static final Table EMPTY = new Table(0, List.of());
@@ -34,6 +43,8 @@ final class Leaders {
     private final Ticks ticks = new Ticks();
     private final Map<String, Link> links = new ConcurrentHashMap<>();
     private final AtomicBoolean refreshing = new AtomicBoolean();
+    private final AtomicLong appends = new AtomicLong(); // since the last refresh began
+    private volatile long appendsDue = Long.MAX_VALUE;
     private volatile Table table = Table.EMPTY;
     private volatile Deadline refreshAt = Deadline.after(Duration.ZERO);
 
@@ -43,7 +54,9 @@ final class Leaders {
 
     /** Returns the link to the leader for the partition key of a command, if there is one. */
     Optional<Link> linkFor(String key) {
-        if (refreshAt.passed() && refreshing.compareAndSet(false, true)) {
+        boolean isWorthIt = appends.incrementAndGet() >= appendsDue;
+        if (isWorthIt && refreshAt.passed() && refreshing.compareAndSet(false, true)) {
+            appends.set(0);
             Thread thread = new Thread(this::refresh, "sierradb-leaders");
             thread.setDaemon(true);
             thread.start();
@@ -54,6 +67,11 @@ final class Leaders {
         }
         return Route.parseKey(key)
                 .map(id -> links.get(known.ids().get(Route.bucketOf(id, known.partitions(), known.ids().size()))));
+    }
+
+    /** Takes the number of partitions that a node has reported. */
+    void notePartitions(int partitions) {
+        appendsDue = Math.min((long) APPENDS_PER_PARTITION * partitions, APPENDS_PER_REFRESH_MAX);
     }
 
     Ticks ticks() {

@@ -157,6 +157,7 @@ final class Pool {
         try {
             checkOpen(); // close may have missed the new connection
             connection.open(options, timeoutMillis);
+            leaders.notePartitions(connection.partitions());
             noteAnswer();
             return connection;
         } catch (RuntimeException e) {

@@ -67,6 +67,20 @@ class TicksTest {
     }
 
     @Test
+    void fewAppendsAskForNoLeaders() throws IOException, InterruptedException {
+        try (Pair pair = new Pair(-1)) {
+            for (int i = 1; i < 8; i++) { // a refresh needs four for each partition
+                pair.db.append(eventIn(1, "Plain"));
+            }
+            Servers.waitFor(() -> Thread.getAllStackTraces().keySet().stream()
+                    .noneMatch(thread -> thread.getName().equals("sierradb-leaders")));
+            assertEquals(0, pair.count(0, "ECLUSTER"));
+            pair.db.append(eventIn(1, "Plain"));
+            Servers.waitFor(() -> pair.count(0, "ECLUSTER") == 1);
+        }
+    }
+
+    @Test
     void anOlderNodeMeansTheUsualWay() throws IOException, InterruptedException {
         for (int old = 0; old < 2; old++) {
             try (Pair pair = new Pair(old)) {
