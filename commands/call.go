@@ -27,6 +27,7 @@ type Call struct {
 	subscription *subscription // starts after the reply
 	protoAfter   resp3.Proto   // of the connection after this command
 	bytes        int           // of the command on the wire
+	countedEarly int           // the part of bytes that is for an append whose request has not been made yet
 	buf          []byte
 	start        int // the reply is buf[start:]
 

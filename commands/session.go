@@ -227,8 +227,7 @@ func (s *Session) runCommands() {
 		}
 		if n := before - s.reader.Buffered(); !ok && err == nil && n > 0 && s.outstanding() > 0 {
 			// Blank lines: they share memory with the arguments of the last command.
-			s.at(s.tail - 1).bytes += n
-			s.bytes += n
+			s.countBytes(s.at(s.tail-1), n)
 		}
 		s.flushReplies()
 	}

@@ -28,7 +28,19 @@ type catchUp struct {
 
 func (u *catchUp) Run(call *Call) {
 	call.s.env.Hooks.Sometimes("commands/clock-catches-up")
+	switch cmd := u.Command.(type) {
+	case *emappend:
+		u.countEarly(call, &cmd.req.Transaction)
+	case *eappend:
+		u.countEarly(call, &cmd.req.Transaction)
+	}
 	u.read(call, 0)
+}
+
+// countEarly counts the memory of an append that waits, so that the session takes no further commands beyond its limit.
+func (u *catchUp) countEarly(call *Call, t *event.Transaction) {
+	call.countedEarly = copiedBytes(t)
+	call.s.countBytes(call, call.countedEarly)
 }
 
 // read asks for the last sequence of a partition. The first partitions are in one bucket each.

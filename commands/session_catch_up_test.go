@@ -56,6 +56,22 @@ func TestAfterTick_ReadsUntilTheClockHasPassed(t *testing.T) {
 	wantStarted(t, h, "query ", "query ", "append a", "append b")
 }
 
+func TestAfterTick_WaitingAppendCountsItsMemory(t *testing.T) {
+	for _, command := range []string{
+		"EAPPEND a e TAG t AFTER_TICK 2000000", "ETAPPEND AFTER_TICK 2000000 UNLESS TAG t {a} a e TAG t",
+	} {
+		h := newTickHarness(t)
+		h.input(lines(command))
+		waiting := h.s.Usage().Bytes
+		h.env.PassTick(2_000_000)
+		h.answer(0)
+		wantStarted(t, h, "query ", "append a")
+		if sent := h.s.Usage().Bytes; waiting != sent || sent <= len(lines(command)) {
+			t.Errorf("%s counts %d bytes while it waits, and %d afterwards", command, waiting, sent)
+		}
+	}
+}
+
 func TestAfterTick_MadeUpTickSetsNoClock(t *testing.T) {
 	for _, partitions := range []int{32, 3} {
 		store := newFakeStore()

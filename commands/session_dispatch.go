@@ -57,8 +57,8 @@ func (s *Session) dispatch(c *Call) {
 		return
 	}
 	if c.req.append != nil {
-		n := copiedBytes(&c.req.append.Transaction)
-		c.bytes, s.bytes = c.bytes+n, s.bytes+n
+		s.countBytes(c, copiedBytes(&c.req.append.Transaction)-c.countedEarly)
+		c.countedEarly = 0
 	}
 	blocked := s.requests.blocks(&c.req)
 	s.requests.count(&c.req, 1)
@@ -74,6 +74,12 @@ func (s *Session) dispatch(c *Call) {
 		return
 	}
 	s.sendRequest(c)
+}
+
+// countBytes adds to the memory that a command holds until it is answered.
+func (s *Session) countBytes(c *Call, n int) {
+	c.bytes += n
+	s.bytes += n
 }
 
 // copiedBytes is the memory of those parts of a transaction that are not shared with the client's input.
