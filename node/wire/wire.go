@@ -29,12 +29,13 @@ import (
 //	5  a store may be of format 4: see Journalling
 //	6  a store may be of format 5: see Rewinding, Ticking and Tagging
 //	7  a store may be of format 6: see Format6
+//	8  a store may be of format 7: see Format7
 //
 // So a later version adds a field at the end of a message, behind all others, and names in actor.Send.Basic how much of
 // it was there in version 1. If the message ends with a list of unknown length, a zero comes first, where the next item
 // would begin. Before a new kind of message is sent, or one whose old fields mean something else, ask
 // actor.Versions.Read.
-const Version = 7
+const Version = 8
 
 // Placing is the version that brought maps, and all that a node needs to serve a bucket without a replica of it.
 const Placing = 3
@@ -67,6 +68,9 @@ const Resuming = 7
 
 // Archiving is the version that brought the messages of archivers.
 const Archiving = 7
+
+// Format7 is the version that brought format 7.
+const Format7 = 8
 
 // NewestFormat returns the newest format of logs that a node reads which speaks a version.
 func NewestFormat(version uint8) segment.StoreFormat {
