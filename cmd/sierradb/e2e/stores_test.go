@@ -22,12 +22,14 @@ import (
 
 // storeContents is all that clients can read of a store of testdata/stores.
 type storeContents struct {
-	Events  [][]client.Event // by partition
-	Streams []client.ListedStream
-	First   map[string]uint64 // the first version that is kept, by stream
-	Rules   []client.ListedRule
-	Tagged  map[string][]uuid.UUID // the events that a filter finds, by tag
-	Group   *groupContents
+	Events   [][]client.Event // by partition
+	Streams  []client.ListedStream
+	First    map[string]uint64 // the first version that is kept, by stream
+	Rules    []client.ListedRule
+	Tagged   map[string][]uuid.UUID // the events that a filter finds, by tag
+	Group    *groupContents
+	Exact    []client.ListedPolicy // the retention policies for single streams
+	Filtered []client.Group        // the groups whose filters need format 6
 	// Position is one that the release gave to a consumer of all events, and Behind the number of events after it.
 	Position string
 	Behind   int
@@ -46,7 +48,7 @@ const (
 
 // TestStores opens the stores that a release has written, and wants all that the release itself read of them.
 func TestStores(t *testing.T) {
-	for _, name := range []string{"format2", "format3", "format4", "format5"} {
+	for _, name := range []string{"format2", "format3", "format4", "format5", "format6"} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			dir, want := unpackStore(t, name)
@@ -58,18 +60,20 @@ func TestStores(t *testing.T) {
 		eraseUnsynced(t, dir, want)
 		wantWhole(t, dir, want)
 	})
-	t.Run("format5 from its backup", func(t *testing.T) {
-		t.Parallel()
-		dir, want := unpackStore(t, "format5")
-		backup, restored := backupOf(dir), filepath.Join(t.TempDir(), "data")
-		wantTool(t, 0, "no corruption", "verify", "--dir", backup)
-		wantTool(t, 0, "copied", "restore", backup, restored)
-		wantWhole(t, restored, want)
-	})
+	for _, c := range []struct{ name, from string }{{"format5", "backup"}, {"format6", "backup"}, {"format6", "archive"}} {
+		t.Run(c.name+" from its "+c.from, func(t *testing.T) {
+			t.Parallel()
+			dir, want := unpackStore(t, c.name)
+			from, restored := beside(dir, c.from), filepath.Join(t.TempDir(), "data")
+			wantTool(t, 0, "no corruption", "verify", "--dir", from)
+			wantTool(t, 0, "copied", "restore", from, restored)
+			wantWhole(t, restored, want)
+		})
+	}
 }
 
-// backupOf returns where an archive has the backup of its data directory.
-func backupOf(dir string) string { return filepath.Join(filepath.Dir(dir), "backup") }
+// beside returns where a zip file has the backup or the archive of its data directory.
+func beside(dir, name string) string { return filepath.Join(filepath.Dir(dir), name) }
 
 func unpackStore(t *testing.T, name string) (dir string, want storeContents) {
 	t.Helper()
@@ -194,7 +198,25 @@ func readStore(t *testing.T, db *client.Client, position string, hasGroup bool) 
 	if got.Rules, err = db.Rules(ctx); err != nil {
 		t.Fatal(err)
 	}
+	policies, err := db.Policies(ctx)
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, p := range policies {
+		if p.Stream != "" {
+			got.Exact = append(got.Exact, p)
+		}
+	}
 	if hasGroup {
+		groups, err := db.Groups(ctx)
+		if err != nil {
+			t.Fatal(err)
+		}
+		for _, g := range groups {
+			if len(g.Query.Items) > 0 {
+				got.Filtered = append(got.Filtered, g)
+			}
+		}
 		state, err := db.GroupState(ctx, storedGroup)
 		if err != nil {
 			t.Fatal(err)

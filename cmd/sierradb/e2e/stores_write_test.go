@@ -76,7 +76,29 @@ func TestStores_Write(t *testing.T) {
 		w.deleteAndDeal()
 		w.keepNewest("keyed", 5)
 		w.s.stop(t)
-		wantTool(t, 0, "copied", "backup", "--dir", w.s.dir, backupOf(w.s.dir))
+		wantTool(t, 0, "copied", "backup", "--dir", w.s.dir, beside(w.s.dir, "backup"))
+	})
+	write(6, func(w *storeWriter) {
+		w.withTags = true
+		w.reason = "no such customer: Zoë"
+		w.begin("--zone", "east")
+		w.moveToAnotherNode("--zone", "west")
+		w.s.stop(t)
+		archive := beside(w.s.dir, "archive")
+		w.ok(nil, os.Mkdir(archive, 0o700))
+		w.use(start(t, w.s.dir, append(w.s.args, "--set", "backup.to="+archive, "--set", "backup.interval_ms=1000",
+			"--set", "pack.after_segments=1")...))
+		w.keepStream("user-4", 5) // before the file of deletions is written, as is the purge
+		w.purge("user-5")
+		w.saveDeletions()
+		w.deleteAndDeal()
+		w.keepStream("user-4", 3)
+		c := dial(t, w.s.addr)
+		c.must(t, strings.Fields("EGROUP CREATE audit PREFIX order- PREFIX user- TAG seat:1")...)
+		c.must(t, strings.Fields("EGROUP UPDATE audit TAG seat:2 OR EVENTS Step0")...)
+		w.s.stop(t) // stores the progress of the groups, which the next life ships
+		w.s.restart(t).stop(t)
+		wantTool(t, 0, "copied", "backup", "--dir", w.s.dir, beside(w.s.dir, "backup"))
 	})
 }
 
@@ -206,6 +228,25 @@ func (w *storeWriter) keepNewest(prefix string, length int) {
 	options := client.ScanOptions{PartitionKey: stream.PartitionKey}
 	eventually(w.T, "the policy is applied", func() bool {
 		return len(collect(w.T, w.db.ScanStream(w.Context(), stream.ID, options))) == length
+	})
+}
+
+// keepStream sets a retention policy for one stream, and waits until that is applied.
+func (w *storeWriter) keepStream(stream string, length int) {
+	w.ok(nil, w.db.SetPolicy(w.Context(), client.Policy{Stream: stream, MaxLength: uint64(length)}))
+	eventually(w.T, "the policy is applied", func() bool {
+		return len(collect(w.T, w.db.ScanStream(w.Context(), stream, client.ScanOptions{}))) == length
+	})
+}
+
+// purge erases the first event of a stream, and waits until the archive has lost it, too.
+func (w *storeWriter) purge(stream string) {
+	c := dial(w.T, w.s.addr)
+	position := erase(w.T, c, collect(w.T, w.db.ScanStream(w.Context(), stream, client.ScanOptions{}))[0].ID.String())
+	eventually(w.T, "the archive is purged", func() bool {
+		reply, _ := c.must(w.T, "EDELETED", position, "NOW", "BACKUP").Get("backup_done")
+		done, _ := reply.Bool()
+		return done
 	})
 }
 
