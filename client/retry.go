@@ -14,7 +14,7 @@ import (
 // Retry says how long a command is retried. These are retried: any command that did not reach
 // the node; reads and appends whose connection was lost; commands that failed with BUSY,
 // UNAVAILABLE, NOTLEADER or TIMEOUT; appends that failed with DBOPFAILED. All other errors are
-// final, and so is the UNAVAILABLE of a command that needs ECLUSTER UPGRADE for store format 6.
+// final, and so is the UNAVAILABLE of a command that needs ECLUSTER UPGRADE for a store format.
 type Retry struct {
 	// For is how long a command is retried, counted from the first attempt, 30 s. If it is
 	// negative, each command is tried once. The context of a command may end it sooner. As long as no node was ever
@@ -161,7 +161,7 @@ func (k retryMode) allows(err error, sent bool) bool {
 
 // awaitsOperator reports whether err is an UNAVAILABLE that lasts until an operator upgrades the store's format.
 func awaitsOperator(err error) bool {
-	return codeOf(err) == "UNAVAILABLE" && strings.Contains(err.Error(), "needs format 6: send ECLUSTER UPGRADE")
+	return codeOf(err) == "UNAVAILABLE" && strings.Contains(err.Error(), ": send ECLUSTER UPGRADE")
 }
 
 // transient reports whether an error of a node may disappear after a while.

@@ -95,7 +95,7 @@ func TestSetPolicy_DoesNotWaitForAnOperator(t *testing.T) {
 		c.next()
 		c.write("-UNAVAILABLE STREAM needs format 6, and node 2 has not said that it reads that\r\n")
 		c.next()
-		c.write("-UNAVAILABLE STREAM needs format 6: send ECLUSTER UPGRADE\r\n")
+		c.write("-UNAVAILABLE STREAM needs format 7: send ECLUSTER UPGRADE\r\n")
 		c.awaitClose()
 	}).client()
 	err := c.SetPolicy(within(t), client.Policy{Stream: "a", MaxLength: 2})

@@ -47,10 +47,9 @@ var ECluster = Module{
 				"quorum resumes from its most complete surviving replica, so acknowledged events may be lost and " +
 				"acknowledged deletions undone. The reply names those buckets. All other nodes must be up. Without " +
 				"arguments, RECOVER restarts buckets in which a majority of the nodes was replaced at the same time.",
-			"UPGRADE raises the store format to the newest one that all nodes support, 3, 5 or 6, and deletes nothing: see " +
+			"UPGRADE raises the store format to the newest one that all nodes support, and deletes nothing: see " +
 				"[upgrading.md](../operating/upgrading.md#disk-formats). Releases that do not support that format can no longer " +
-				"open the store. Format 5 orders new events across buckets, and lets them be erased without leaving a checksum. " +
-				"Format 6 has retention policies for single streams. A new store has it from the start, and needs no UPGRADE. " +
+				"open the store, its new backups or its archive. A new store has the newest format, and needs no UPGRADE. " +
 				"For an older store, the text of ECLUSTER has a note until every bucket has it.",
 			"ACCEPT-CLOCK and REWIND declare that the clock is correct. Check the clock first, because retention then " +
 				"deletes the events that are too old by it. ACCEPT-CLOCK resumes retention by age after the clock has jumped " +
@@ -101,7 +100,7 @@ var ECluster = Module{
 				"that was abandoned in the last 30 seconds with no later request served.",
 		},
 		Returns:  "Lines of text, also for ACCEPT-LOSS and RECOVER. STATE: a map. All others: OK.",
-		History:  []Change{{"0.5.0", "Added DEMOTE and UNDEMOTE."}},
+		History:  []Change{{"0.5.0", "Added DEMOTE and UNDEMOTE."}, {"0.6.0", "UPGRADE goes up to format 7."}},
 		Examples: []string{"ECLUSTER", "ECLUSTER STATE"},
 		Errors:   inTableOrder([]Code{Syntax, InvalidArg, Err}, recordErrors),
 	},

@@ -16,8 +16,11 @@ import (
 func clusterLines(c *event.Cluster) []string {
 	lines := []string{fmt.Sprintf("nodes up: %d of %d, buckets with a leader: %d of %d, as node %d sees it",
 		nodesUp(c), c.Size(), len(c.Leaders)-ledBy(c, -1), len(c.Leaders), c.Node)}
-	if older, unknown := bucketsWithout(c, hasFormat6); len(older)+unknown == 0 {
-		lines[0] += "; store format 6"
+	for format := newestFormat; format >= 6; format-- {
+		if older, unknown := bucketsWithout(c, hasFormat(format)); len(older)+unknown == 0 {
+			lines[0] += fmt.Sprint("; store format ", format)
+			break
+		}
 	}
 	if slices.ContainsFunc(c.Nodes, func(n event.NodeState) bool { return isOlder(c, &n) }) {
 		lines[0] += "; an upgrade is in progress"
@@ -40,7 +43,15 @@ func clusterLines(c *event.Cluster) []string {
 	return slices.Concat(lines, archiveLines(c.Archive), formatLines(c), adviceLines(c, &outlook), zoneAdvice(c))
 }
 
-// formatLines say what a store from before format 6 lacks. That is no advice, since an operator may want to keep the
+// formatLacks says what each format lacks, from format 5 to the one before the newest.
+var formatLacks = [...]string{
+	5: "a retention policy can't be set for a single stream",
+	6: "features that need a later format are refused",
+}
+
+const newestFormat = len(formatLacks)
+
+// formatLines say what a store of an older format lacks. That is no advice, since an operator may want to keep the
 // way back to an earlier release.
 func formatLines(c *event.Cluster) []string {
 	format, ends := "a format before 5", "ends that for new events"
@@ -49,10 +60,10 @@ func formatLines(c *event.Cluster) []string {
 		lacks = "readers may get an effect before its cause in another bucket, and " + lacks
 	}
 	buckets, unknown := bucketsWithout(c, isOrdered)
-	if len(buckets) == 0 {
-		format, ends = "format 5", "moves it to format 6"
-		lacks = "a retention policy can't be set for a single stream"
-		buckets, unknown = bucketsWithout(c, hasFormat6)
+	for older := 5; older < newestFormat && len(buckets) == 0; older++ {
+		format, ends = fmt.Sprint("format ", older), fmt.Sprint("moves it to format ", newestFormat)
+		lacks = formatLacks[older]
+		buckets, unknown = bucketsWithout(c, hasFormat(older+1))
 	}
 	if len(buckets) == 0 {
 		return nil

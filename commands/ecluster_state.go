@@ -171,7 +171,10 @@ func replyBucket(call *Call, c *event.Cluster, bucket int) {
 // isOrdered says whether a replica gives new events ticks when it leads.
 func isOrdered(s *event.BucketState) bool { return s.Ordered }
 
-func hasFormat6(s *event.BucketState) bool { return s.Format6 }
+// hasFormat returns whether the store of a replica has a format, from 5 on, or a later one.
+func hasFormat(format int) func(*event.BucketState) bool {
+	return func(s *event.BucketState) bool { return s.Format >= format }
+}
 
 // bucketHas says whether a bucket has what a store format brings, if that is known. Its leader decides. Without one, a
 // replica that has it counts, but one that lacks it may only be behind.

@@ -23,6 +23,7 @@ func clusterOfOne(buckets []event.BucketState) *event.Cluster {
 	for b := range buckets {
 		buckets[b].Ordered = true
 		buckets[b].Format6 = true
+		buckets[b].Format = 7
 		c.Leaders = append(c.Leaders, event.Leadership{Term: 3, For: 64 * actor.Second, Reason: "first start"})
 	}
 	return c
@@ -31,8 +32,8 @@ func clusterOfOne(buckets []event.BucketState) *event.Cluster {
 // troubledCluster has lost node 2 and the leader of bucket 1; node 1 has no space, and node 0 repairs corruption.
 func troubledCluster() *event.Cluster {
 	ok := []event.BucketState{
-		{Bucket: 0, Served: true, Ordered: true, Format6: true, Mending: true},
-		{Bucket: 1, Served: true, Ordered: true, Format6: true},
+		{Bucket: 0, Served: true, Ordered: true, Format6: true, Format: 7, Mending: true},
+		{Bucket: 1, Served: true, Ordered: true, Format6: true, Format: 7},
 	}
 	full := []event.BucketState{
 		{Bucket: 0, Served: true, Err: fmt.Errorf("bucket 0: %w", event.ErrDiskFull)},
@@ -57,7 +58,7 @@ func troubledCluster() *event.Cluster {
 }
 
 func TestECluster_Lines(t *testing.T) {
-	want := `nodes up: 2 of 4, buckets with a leader: 1 of 2, as node 0 sees it; store format 6; an upgrade is in progress
+	want := `nodes up: 2 of 4, buckets with a leader: 1 of 2, as node 0 sees it; store format 7; an upgrade is in progress
 node 0: up for 1s, leads 1 of 2 buckets, version 1.0.0
 node 1: up for 26h0m0s, leads 0 of 2 buckets, but node 0 can't reach it (refused), version 1.0.0
 node 2: unreachable, last contact 12s ago, clients connect to db3:9090, version 0.9.0, older than others
@@ -76,7 +77,7 @@ advice: make room on the disk of node 1, or add nodes`
 func TestECluster_Service(t *testing.T) {
 	c := &event.Cluster{Leaders: []event.Leadership{{}}, Nodes: []event.NodeState{
 		{Condition: event.Up, Version: "1", Wall: 1e9,
-			Buckets: []event.BucketState{{Served: true, Ordered: true, Format6: true, ReadsWait: actor.Second}}},
+			Buckets: []event.BucketState{{Served: true, Ordered: true, Format6: true, Format: 7, ReadsWait: actor.Second}}},
 		{Condition: event.Up, Version: "1", Wall: 1e9 + 5*3600*1000,
 			Buckets: []event.BucketState{{Served: true, AppendsWait: 7 * actor.Second}}},
 		{Condition: event.Up, Version: "1", Wall: 1e9 - 4000, Buckets: []event.BucketState{{Served: true}}},
@@ -133,15 +134,20 @@ func TestECluster_Ordered(t *testing.T) {
 			t.Errorf("ordered is %s, want %s", got, wantFlags)
 		}
 	}
-	old, upgraded := event.BucketState{Served: true}, event.BucketState{Served: true, Ordered: true, Format6: true}
+	old := event.BucketState{Served: true}
+	upgraded := event.BucketState{Served: true, Ordered: true, Format6: true, Format: 7}
 	f("", ":1 :1 :1", upgraded, upgraded)
 	f("", ":1 $-1 $-1", upgraded, event.BucketState{Err: event.ErrCorrupt})
 	f("the store has a format before 5: readers may get an effect before its cause", ":0 :0 :0", old, old)
 	f("the store has a format before 5: erasing an event may leave a checksum", ":0 :0", old)
 	f("the leaders of bucket 1 have a format before 5", ":1 :0 :0", upgraded, old)
-	format5 := event.BucketState{Served: true, Ordered: true}
+	format5 := event.BucketState{Served: true, Ordered: true, Format: 5}
 	f("the store has format 5: a retention policy can't be set for a single stream", ":1 :1", format5)
 	f("the leaders of bucket 0 have format 5", ":1 :1 :1", format5, upgraded)
+	format6 := event.BucketState{Served: true, Ordered: true, Format6: true, Format: 6}
+	f("the store has format 6: features that need a later format are refused. ECLUSTER UPGRADE moves it to format 7",
+		":1 :1", format6)
+	f("the leaders of bucket 1 have format 6", ":1 :1 :1", upgraded, format6)
 }
 
 // TestECluster_KeepPaused: the advice leaves out a node that is down, since it may start without the setting.

@@ -93,6 +93,7 @@ func TestFormat_Number(t *testing.T) {
 	f(segment.FormatUpgraded, journalMax, true, 5)
 	f(segment.Format6, 0, false, 6)
 	f(segment.Format6, journalMax, true, 6)
+	f(segment.Format7, journalMax, true, 7)
 }
 
 func TestFormat_Member(t *testing.T) {

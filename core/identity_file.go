@@ -64,7 +64,8 @@ const (
 	formatCommitTimes = 3 // 1 or 2, with commit times, tombstones, own partitions and packed segments
 	formatJournal     = 4 // 1, 2 or 3, with a journal
 	formatUpgraded    = 5 // formatCommitTimes with or without a journal, and frames that need segment.FormatUpgraded
-	formatNewest      = 6 // the same with segment.Format6
+
+	formatNewest = uint32(segment.FormatNewest) // from formatUpgraded on, the number is that of the frames
 
 	journalMax = 1<<30 - 1 // the highest id of a journal
 )

@@ -223,13 +223,13 @@ func TestOpen_NewerFormat(t *testing.T) {
 	}
 	id := identity{seq: 9, buckets: 3}
 	b := id.encode()
-	b[8] = formatNewest + 1
+	b[8] = byte(formatNewest + 1)
 	setChecksum(b)
 	if err := fs.Corrupt(stateName, 0, b); err != nil {
 		t.Fatal(err)
 	}
-	if _, err := Open(fs, settings(1)); !errors.Is(err, errFormat) || !strings.Contains(err.Error(), "it is 7") {
-		t.Errorf("format 7: %v", err)
+	if _, err := Open(fs, settings(1)); !errors.Is(err, errFormat) || !strings.Contains(err.Error(), "it is 8") {
+		t.Errorf("format 8: %v", err)
 	}
 }
 

@@ -81,12 +81,7 @@ const knockEvery = 500 * time.Millisecond
 func reportedFormat(c *event.Cluster) (format segment.StoreFormat) {
 	for i := range c.Nodes {
 		for _, state := range c.Nodes[i].Buckets {
-			if state.Format6 {
-				return segment.Format6
-			}
-			if state.Ordered {
-				format = segment.FormatUpgraded
-			}
+			format = max(format, segment.StoreFormat(state.Format))
 		}
 	}
 	return format

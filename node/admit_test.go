@@ -13,9 +13,8 @@ func TestReportedFormat(t *testing.T) {
 		{Buckets: []event.BucketState{{Absent: true}}}, {Buckets: []event.BucketState{{}}}, {},
 	}}
 	other := &c.Nodes[1].Buckets[0]
-	for _, want := range []segment.StoreFormat{0, segment.FormatUpgraded, segment.Format6} {
-		other.Ordered = want >= segment.FormatUpgraded
-		other.Format6 = want >= segment.Format6
+	for _, want := range []segment.StoreFormat{0, segment.FormatUpgraded, segment.Format6, segment.Format7} {
+		other.Format = int(want)
 		if got := reportedFormat(c); got != want {
 			t.Errorf("the format is %d, want %d", got, want)
 		}
@@ -23,8 +22,8 @@ func TestReportedFormat(t *testing.T) {
 }
 
 func TestAdmit_RefusesTheLastRelease(t *testing.T) {
-	const knock = `{"Kind":"join","Node":"550e8400-e29b-41d4-a716-446655440000","Speaks":6}`
-	if answer := openFiltered(t, 1).db.admit(t.Context(), []byte(knock)); !strings.Contains(string(answer), "format 6") {
+	const knock = `{"Kind":"join","Node":"550e8400-e29b-41d4-a716-446655440000","Speaks":7}`
+	if answer := openFiltered(t, 1).db.admit(t.Context(), []byte(knock)); !strings.Contains(string(answer), "format 7") {
 		t.Errorf("the answer is %s", answer)
 	}
 }

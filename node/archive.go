@@ -42,14 +42,16 @@ func (n *Node) newArchiver(tune func(*archive.Options)) *archiver.Archiver {
 	return archiver.New(options)
 }
 
-// archivedIdentity returns the store.state under which the archive appears. It is that of a node with all buckets,
-// which no real node has been.
-func archivedIdentity(store *core.Store) []byte {
-	id := store.Identity()
-	id = id.Alone(id.RestoredAt())
-	id.Node = id.Cluster
-	id.Format = segment.Format6
-	return core.EncodeIdentity(id)
+// archivedIdentity returns what makes the store.state under which the archive appears in a format. It is that of a node
+// with all buckets, which no real node has been.
+func archivedIdentity(store *core.Store) func(segment.StoreFormat) []byte {
+	own := store.Identity()
+	return func(format segment.StoreFormat) []byte {
+		id := own.Alone(own.RestoredAt())
+		id.Node = id.Cluster
+		id.Format = format
+		return core.EncodeIdentity(id)
+	}
 }
 
 // otherNodes returns the indexes of the other nodes of the cluster. It may be called from any goroutine.

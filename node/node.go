@@ -221,7 +221,7 @@ func (o Options) storeOptions(startup Startup) core.Options {
 		JournalSize: max(o.JournalSize, 0), QueueBytes: o.QueueBytes, PlainSegments: o.PlainSegments,
 		TableBytes: o.bucketShare(shares.IndexTables, shares.IndexTableBytesMin),
 		Rand:       startup.Rand, Owner: startup.LockOwner, Boot: startup.Boot, Hooks: startup.Hooks,
-		Nodes: o.Nodes, Node: o.Node, Founding: o.Founding, Format: segment.Format6,
+		Nodes: o.Nodes, Node: o.Node, Founding: o.Founding, Format: segment.FormatNewest,
 	}
 }
 

@@ -26,7 +26,8 @@ type BucketState struct {
 	// nodes that Reason names. ECLUSTER ACCEPT-LOSS ends that.
 	Waiting bool
 	Ordered bool // the replica gives new events ticks when it leads, so that readers get causes before effects
-	Format6 bool // the store of the node has format 6
+	Format6 bool // the store of the node has format 6 or a later one
+	Format  int  // of the store of the node, if Ordered; else 0
 	// ScrubAge is the time since the last whole round of the scrub began, or else since the replica started. It is 0 if
 	// the scrub does not repeat. A node says that only of itself.
 	ScrubAge   actor.Instant

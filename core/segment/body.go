@@ -2,6 +2,7 @@ package segment
 
 import (
 	"encoding/binary"
+	"math"
 	"unsafe"
 
 	"sierradb/core/event"
@@ -50,10 +51,10 @@ const (
 	bodyUpgraded               // the store has to be of format 5
 	bodyTagged                 // some events have tags
 
-	// bodyFormat6 says that the store has to be of format 6. No bit is left for that, but format 5 never combines these
-	// two flags: it sets bodyUpgraded only in a bucket's own partition, which holds the bucket's records and has no
-	// tags.
-	bodyFormat6 = bodyUpgraded | bodyTagged
+	// bodyGated says that the store has to be of format 6 or later. No bit is left for that, but format 5 never combines
+	// these two flags: it sets bodyUpgraded only in a bucket's own partition, which holds the bucket's records and has
+	// no tags. From format 7 on, each event has the format in the place of its tags: see formatTag.
+	bodyGated = bodyUpgraded | bodyTagged
 )
 
 // CommitTime holds the fields that later formats add to a transaction of format 1. A transaction may have a stored
@@ -366,7 +367,9 @@ func (b *Body) Next(ev *event.Event) bool {
 	ev.Tags = ""
 	if h.tagsStart > 0 {
 		metadata = h.tagsStart + h.tags
-		ev.Tags = event.Tags(text(d[h.tagsStart:metadata]))
+		if d[0]&bodyGated != bodyGated {
+			ev.Tags = event.Tags(text(d[h.tagsStart:metadata]))
+		}
 	}
 	ev.Metadata = d[metadata:payload:payload]
 	ev.Payload, ev.Fate = d[payload:h.end:h.end], event.Kept
@@ -423,20 +426,46 @@ const (
 	FormatCommitTimes StoreFormat = 3 // commit times, tombstones, own partitions and packed segments
 	FormatUpgraded    StoreFormat = 5 // ticks, tags, commit times that go back, reasons, and gaps among parked events
 	Format6           StoreFormat = 6 // retention policies for one stream, and segments packed by zstd
+	Format7           StoreFormat = 7 // own transactions that name their format
+
+	FormatNewest = Format7 // that of a new store
 )
+
+// formatTag returns the tags by which an event of an own partition names its format: none in format 6, and later one
+// tag, whose only byte is the format.
+func formatTag(format StoreFormat) event.Tags {
+	if format == Format6 {
+		return ""
+	}
+	return event.Tags([]byte{1, byte(format)})
+}
+
+// namedFormat returns the format that a body with bodyGated names. A tombstone names none, and needs none after 6.
+func namedFormat(data []byte) StoreFormat {
+	b, err := decodeHead(math.MaxUint64, data)
+	for h := (eventHead{end: b.eventsStart}); err == nil && h.end < len(data); {
+		if h, err = b.eventAt(h.end); err == nil && h.tags == 2 {
+			return max(Format6, StoreFormat(data[h.tagsStart+1]))
+		}
+	}
+	return Format6
+}
 
 // FormatOf returns the format that some entries need.
 func FormatOf(entries ...Entry) StoreFormat {
 	var flags byte
+	var named StoreFormat
 	for i := range entries {
 		if e := &entries[i]; e.Kind == Transaction && len(e.Data) > 0 {
-			if e.Data[0]&bodyFormat6 == bodyFormat6 {
-				return Format6
+			if e.Data[0]&bodyGated == bodyGated {
+				named = max(named, namedFormat(e.Data))
 			}
 			flags |= e.Data[0]
 		}
 	}
 	switch {
+	case named > 0:
+		return named
 	case flags&(bodyUpgraded|bodyTicked|bodyTagged) != 0:
 		return FormatUpgraded
 	case flags&(bodyCommitTime|bodyCompacted) != 0:

@@ -52,7 +52,7 @@ func (s CommitTime) AppendBody(
 		flags |= bodyUpgraded
 	}
 	if s.Format >= Format6 {
-		flags |= bodyFormat6
+		flags |= bodyGated
 	}
 	if txn.HasTags() {
 		flags |= bodyTagged
@@ -81,18 +81,23 @@ func (s CommitTime) AppendBody(
 		dst = append(dst, txn.ID[:]...)
 	}
 	for i := range txn.Events {
-		dst = appendEvent(dst, &txn.Events[i], assigned[i], flags)
+		ev := &txn.Events[i]
+		tags := ev.Tags
+		if s.Format >= Format6 {
+			tags = formatTag(s.Format)
+		}
+		dst = appendEvent(dst, ev, tags, assigned[i], flags)
 	}
 	return dst
 }
 
-func appendEvent(dst []byte, ev *event.NewEvent, at event.Assigned, flags byte) []byte {
+func appendEvent(dst []byte, ev *event.NewEvent, tags event.Tags, at event.Assigned, flags byte) []byte {
 	if n := len(ev.Stream); n == 0 || n > event.StreamMax || len(ev.Name) == 0 || len(ev.Name) > event.NameMax {
 		panic("segment: stream id and event name are checked before they are written")
 	}
 	metadata := len(ev.Metadata)
 	if flags&bodyTagged != 0 {
-		metadata += uvarintSize(uint64(len(ev.Tags))) + len(ev.Tags)
+		metadata += uvarintSize(uint64(len(tags))) + len(tags)
 	}
 	if flags&bodySingle == 0 {
 		n := 24 + uvarintSize(uint64(at.Version)) + uvarintSize(uint64(metadata)) +
@@ -109,14 +114,14 @@ func appendEvent(dst []byte, ev *event.NewEvent, at event.Assigned, flags byte) 
 	dst = append(dst, ev.Stream...)
 	dst = append(dst, ev.Name...)
 	if flags&bodyTagged != 0 {
-		dst = append(binary.AppendUvarint(dst, uint64(len(ev.Tags))), ev.Tags...)
+		dst = append(binary.AppendUvarint(dst, uint64(len(tags))), tags...)
 	}
 	dst = append(dst, ev.Metadata...)
 	return append(dst, ev.Payload...)
 }
 
 // BodyMax returns an upper bound of the size in bytes of a transaction's body. No number takes all the
-// bytes that it counts, which leaves room for a commit time with a tick, and for the length of the tags.
+// bytes that it counts, which leaves room for a commit time with a tick, the length of the tags, and a formatTag.
 func BodyMax(txn *event.Transaction) int {
 	const head = 1 + 2 + 3*binary.MaxVarintLen64 + 16 + 16
 	const each = 16 + 6 + 2 + 3*binary.MaxVarintLen64

@@ -127,13 +127,17 @@ func TestDecodeBody_Refuses(t *testing.T) {
 	if got := FormatOf(Entry{Kind: Transaction, Data: tagged}); got != FormatUpgraded {
 		t.Errorf("tags need format %d", got)
 	}
-	for _, format := range []StoreFormat{FormatUpgraded, Format6} {
+	for _, format := range []StoreFormat{FormatUpgraded, Format6, Format7} {
 		own := event.Transaction{Events: []event.NewEvent{{Stream: "s", Name: "n"}}}
 		marked := Entry{Kind: Transaction, Data: CommitTime{Stored: 1, Format: format}.AppendBody(nil, &own, 5, placed, 10,
 			9)}
 		refuse("marked with a format", 10, marked.Data, nil)
 		if got := FormatOf(Entry{Kind: Transaction, Data: tagged}, marked); got != format {
 			t.Errorf("tags and a transaction of format %d need format %d", format, got)
+		}
+		var ev event.Event
+		if body, _ := DecodeBody(10, marked.Data); !body.Next(&ev) || ev.Tags != "" || len(ev.Metadata) > 0 {
+			t.Errorf("the mark of format %d shows in the event %+v", format, ev)
 		}
 	}
 	for n := range good2 {

@@ -48,7 +48,7 @@ type Options struct {
 	Salt       uint64
 	Buckets    int
 	Partitions int
-	Identity   []byte // the store.state that a point has
+	Identity   func(segment.StoreFormat) []byte // returns the store.state of a point
 
 	Interval   actor.Instant // from one round to the next
 	Undo       actor.Instant // for so long, at least, the archive keeps the content that a deletion has removed

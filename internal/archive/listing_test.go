@@ -6,6 +6,7 @@ import (
 	"sierradb/core/actor"
 	"sierradb/core/deletion"
 	"sierradb/core/event"
+	"sierradb/core/segment"
 )
 
 // A store may take until half of the put limit after a Put's deadline to list the object. A shipper that forgot the
@@ -56,6 +57,28 @@ func TestPointWriter_ListsAgainOnRequest(t *testing.T) {
 		w.Take(&Report{WantsListing: true}, 0)
 		if job := w.Step(&actor.Env{Now: o.Interval}, 0, false); (job != nil) != (others != nil) {
 			t.Errorf("with the other directories %q, the next job is %v", others, job)
+		}
+	}
+}
+
+// An upgrade may have reached only the node of another bucket, and a later report of an older format undoes nothing.
+func TestPointWriter_TakesTheNewestFormat(t *testing.T) {
+	var identity segment.StoreFormat
+	o := &Options{Interval: actor.Second, Buckets: 2, Identity: func(format segment.StoreFormat) []byte {
+		identity = format
+		return nil
+	}}
+	for _, c := range []struct{ first, second, want segment.StoreFormat }{
+		{0, 0, segment.Format6},
+		{segment.Format6, segment.Format7, segment.Format7},
+		{segment.Format7, segment.Format6, segment.Format7},
+	} {
+		w := NewPointWriter(o, 0, 0, 0)
+		w.round.tick = 1
+		w.Take(&Report{Format: c.first, Buckets: []Progress{{Bucket: 0, Tick: 1}}}, 0)
+		w.Take(&Report{Format: c.second, Buckets: []Progress{{Bucket: 1, Tick: 1}}}, 0)
+		if job := w.endRound(new(actor.Env)); job == nil || identity != c.want {
+			t.Errorf("%+v: the job %v writes an identity of format %d", c, job, identity)
 		}
 	}
 }

@@ -6,6 +6,7 @@ import (
 
 	"sierradb/core/actor"
 	"sierradb/core/event"
+	"sierradb/core/segment"
 	"sierradb/core/varint"
 )
 
@@ -48,7 +49,9 @@ type Report struct {
 	Wanted int64 // if not 0, the node is about to stop, and waits for a point with this tick
 	// WantsListing says that a client waits for other directories to be deleted.
 	WantsListing bool
-	Buckets      []Progress
+	// Format is that of the node's store once it has taken the cuts. A node of protocol version 7 says none.
+	Format  segment.StoreFormat
+	Buckets []Progress
 }
 
 // The first byte of a message. A later version may add fields at the end of a message.
@@ -93,7 +96,7 @@ func (r *Report) Encode() []byte {
 			number(p.TooLate), p.Shipped, p.Least, number(p.Foreign))
 		b = appendProof(varint.AppendBytes(b, p.Err), p.Proof)
 	}
-	return b
+	return varint.Append(b, uint64(r.Format))
 }
 
 func appendProof(b []byte, p event.ArchiveProof) []byte {
@@ -170,6 +173,9 @@ func (r *reader) report() *Report {
 			Tick: r.tick(), Cut: r.end(), TooLate: r.Uint() > 0,
 			Shipped: r.Uint(), Least: r.Uint(), Foreign: r.Uint() > 0, Err: r.text(), Proof: r.proof(),
 		})
+	}
+	if len(r.Rest) > 0 {
+		report.Format = segment.StoreFormat(r.AtMost(uint64(segment.FormatNewest)))
 	}
 	return report
 }

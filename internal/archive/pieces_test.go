@@ -10,6 +10,7 @@ import (
 	"pgregory.net/rapid"
 
 	"sierradb/core/event"
+	"sierradb/core/segment"
 )
 
 func TestPiece_Name(t *testing.T) {
@@ -124,7 +125,7 @@ var (
 	exampleAsk = &Ask{Term: 1, Serial: 2, History: 3, Ready: true, Tick: 4, Saved: []End{{5, 6}, {7, 8}}, SavedTick: 9,
 		State: event.ArchiveState{Directory: "d", Age: 10, Err: "e", Others: []string{"o"},
 			Proofs: []event.ArchiveProof{{Term: 11, Clean: 12, Why: event.ArchiveKeeps}, {}}}}
-	exampleReport = &Report{Wanted: 1, WantsListing: true, Buckets: []Progress{{}, {
+	exampleReport = &Report{Wanted: 1, WantsListing: true, Format: segment.Format7, Buckets: []Progress{{}, {
 		Bucket: 1, Term: 2, History: 3, Tick: 4, Cut: End{5, 6}, TooLate: true, Shipped: 7, Least: 8, Foreign: true,
 		Err: "e", Proof: event.ArchiveProof{Term: 9, Clean: 10, Why: event.ArchivePurging, Purged: 11},
 	}}}
@@ -140,7 +141,11 @@ func TestDecode(t *testing.T) {
 			t.Errorf("a store with one bucket accepts %+v", got)
 		}
 		for n := range body {
-			if got, err := Decode(body[:n], 2); err == nil {
+			got, err := Decode(body[:n], 2)
+			if older, ok := got.(*Report); ok && n == len(body)-1 && older.Format == 0 {
+				continue // as a node of version 7 sends it
+			}
+			if err == nil {
 				t.Errorf("the first %d bytes are decoded as %+v", n, got)
 			}
 		}
@@ -149,7 +154,7 @@ func TestDecode(t *testing.T) {
 
 func TestPoint_EachFlippedBitIsFound(t *testing.T) {
 	p := &Point{PointName: PointName{Entries: 12, Tick: 5, Time: 7}, Identity: []byte("id"), Term: 3}
-	p.Ends = exampleAsk.Saved
+	p.Format, p.Ends = segment.Format7, exampleAsk.Saved
 	object := p.encode()
 	if got, err := decodePoint(p.PointName, object); err != nil || !reflect.DeepEqual(got, p) {
 		t.Fatalf("the point is decoded as %+v: %v", got, err)

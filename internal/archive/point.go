@@ -68,22 +68,26 @@ func ListPoints(store Store, dir string) (points []PointName, unfinished []strin
 // A Point says where the logs end at a cut.
 type Point struct {
 	PointName
-	Identity []byte // a store.state for these logs
-	Term     uint64 // no entry of any log has a higher one
-	Ends     []End  // by bucket
+	Format   segment.StoreFormat // no entry of any log needs a later one
+	Identity []byte              // a store.state for these logs
+	Term     uint64              // no entry of any log has a higher one
+	Ends     []End               // by bucket
 }
 
 const (
-	pointMagic   = "SIERRAPT"
-	pointVersion = 1
-	pointMax     = 4 << 20 // bytes, uncompressed
+	pointMagic = "SIERRAPT"
+	pointMax   = 4 << 20 // bytes, uncompressed
 )
+
+// pointVersion returns the version of the points of a store format, from 1 for format 6. A release that can't read the
+// store refuses its points by that version.
+func pointVersion(format segment.StoreFormat) uint64 { return uint64(format-segment.Format6) + 1 }
 
 // ErrNewerPoint says that a later version has written a point.
 var ErrNewerPoint = errors.New("the archive was written by a newer version of SierraDB: use that version")
 
 func (p *Point) encode() []byte {
-	b := varint.Append([]byte(pointMagic), pointVersion, p.Entries, uint64(p.Tick), uint64(p.Time), p.Term)
+	b := varint.Append([]byte(pointMagic), pointVersion(p.Format), p.Entries, uint64(p.Tick), uint64(p.Time), p.Term)
 	b = varint.Append(varint.AppendBytes(b, p.Identity), uint64(len(p.Ends)))
 	for _, end := range p.Ends {
 		b = varint.Append(b, end.Index, uint64(end.CRC))
@@ -110,10 +114,12 @@ func decodePoint(name PointName, object []byte) (*Point, error) {
 	}
 	rest, isPoint := bytes.CutPrefix(plain, []byte(pointMagic))
 	r := varint.Reader{Rest: rest}
-	if version := r.Uint(); isPoint && version > pointVersion {
+	version := r.Uint()
+	if isPoint && version > pointVersion(segment.FormatNewest) {
 		return nil, nil
 	}
 	p := &Point{PointName: PointName{Entries: r.Uint(), Tick: int64(r.Uint()), Time: int64(r.Uint())}}
+	p.Format = segment.Format6 + segment.StoreFormat(version) - 1
 	p.Term = r.Uint()
 	p.Identity = r.Bytes()
 	for range r.Count(2) {

@@ -9,6 +9,7 @@ import (
 
 	"sierradb/core/actor"
 	"sierradb/core/event"
+	"sierradb/core/segment"
 	"sierradb/vfs"
 )
 
@@ -25,6 +26,10 @@ type PointWriter struct {
 	unfinished []string
 	last       *Point   // nil if there is none
 	others     []string // see event.ArchiveState
+
+	// format is the newest of the last point and of all reports. The store of this node is no guide: an upgrade may have
+	// reached only buckets of which it has no replica.
+	format segment.StoreFormat
 
 	round     round
 	nextAt    actor.Instant // of the next round
@@ -57,7 +62,7 @@ type heard struct {
 func NewPointWriter(o *Options, history uint64, now, savedAt actor.Instant) *PointWriter {
 	w := &PointWriter{
 		o: o, history: history, dir: Directory(o.Cluster, history), buckets: make([]heard, o.Buckets),
-		nextAt: now, savedAt: savedAt, hasNews: true,
+		nextAt: now, savedAt: savedAt, hasNews: true, format: segment.Format6,
 	}
 	for b := range w.buckets {
 		w.buckets[b].at = now
@@ -68,6 +73,7 @@ func NewPointWriter(o *Options, history uint64, now, savedAt actor.Instant) *Poi
 // Take takes the report of a node.
 func (w *PointWriter) Take(r *Report, now actor.Instant) {
 	w.wanted = max(w.wanted, r.Wanted)
+	w.format = max(w.format, r.Format)
 	if r.WantsListing && len(w.others) > 0 {
 		w.listAt = min(w.listAt, now+w.o.Interval)
 	}
@@ -142,7 +148,7 @@ func (w *PointWriter) endRound(env *actor.Env) *Job {
 	if w.round.tick == 0 || slices.ContainsFunc(w.buckets, isWaiting) {
 		return nil
 	}
-	p := &Point{PointName: PointName{Tick: w.round.tick, Time: w.round.time}, Identity: w.o.Identity}
+	p := &Point{PointName: PointName{Tick: w.round.tick, Time: w.round.time}, Format: w.format}
 	for b := range w.buckets {
 		h := &w.buckets[b]
 		p.Ends = append(p.Ends, h.cut)
@@ -158,6 +164,7 @@ func (w *PointWriter) endRound(env *actor.Env) *Job {
 		w.round = round{}
 		w.nextAt = env.Now
 	case w.writing.isDue(env.Now):
+		p.Identity = w.o.Identity(p.Format)
 		return w.writeJob(p)
 	}
 	return nil
@@ -257,6 +264,9 @@ func (w *PointWriter) listJob(began actor.Instant, a *attempts) *Job {
 			w.others = others
 			w.points, w.unfinished = points, unfinished
 			w.last = last
+			if last != nil {
+				w.format = max(w.format, last.Format)
+			}
 			w.isListed = true
 			w.listAt = began + o.listEvery()
 		},

@@ -9,6 +9,7 @@ import (
 
 	"sierradb/core/actor"
 	"sierradb/core/event"
+	"sierradb/core/segment"
 	"sierradb/internal/guard"
 	"sierradb/node/group"
 	"sierradb/node/replica"
@@ -124,7 +125,7 @@ func (c *Coordinator) checkFormat6(env *actor.Env, then afterDone) {
 	for b := range c.o.Buckets {
 		l := &replica.Lookup{Selection: event.Selection{Kind: event.AskDeletions}}
 		lookUp(env, event.BucketID(b), l, func(env *actor.Env, l *replica.Lookup) {
-			if l.Err == nil && !l.Format6 {
+			if l.Err == nil && l.Format < segment.Format6 {
 				failed = ErrLacksFormat6
 			}
 			failed = cmp.Or(failed, l.Err)

@@ -85,6 +85,8 @@ func TestVersions_Format(t *testing.T) {
 	f(segment.FormatUpgraded, wire.Rewinding, "")
 	f(segment.Format6, wire.Rewinding, "format 6")
 	f(segment.Format6, wire.Format6, "")
+	f(segment.Format7, wire.Format6, "format 7")
+	f(segment.Format7, wire.Format7, "")
 }
 
 func TestVersions_Read(t *testing.T) {

@@ -234,7 +234,7 @@ func (rs *ReadServer) lookedUp(env *actor.Env, l *replica.Lookup) {
 	m := &req.reply
 	m.Err, m.EndLost, m.Found, m.Last, m.Next, m.Streams = l.Err, l.EndLost, l.Found, l.Last, l.Next, l.Streams
 	m.First, m.Rules = l.First, l.Rules
-	m.Format6 = l.Format6
+	m.Format = l.Format
 	m.Purged = l.Purged
 	m.Lost = l.Lost
 	if l.Behind != nil {

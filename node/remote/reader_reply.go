@@ -139,7 +139,7 @@ func (r *Reader) answer(env *actor.Env, q *question, m *wire.Reply, size int) {
 	l := q.lookup
 	l.Err, l.EndLost, l.Found, l.Last, l.Streams, l.By = m.Err, m.EndLost, m.Found, m.Last, m.Streams, nil
 	l.First, l.Rules = m.First, m.Rules
-	l.Format6 = m.Format6
+	l.Format = m.Format
 	l.Purged = m.Purged
 	l.Lost = m.Lost
 	if l.Resume && errors.Is(l.Err, event.ErrWrongPosition) && !r.hostResumes(env) {

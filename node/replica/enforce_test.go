@@ -114,7 +114,7 @@ func TestEnforce_ReportsARoundWhoseRuleIsRemoved(t *testing.T) {
 	}
 }
 
-func TestFormat6Gate(t *testing.T) {
+func TestFormatGate(t *testing.T) {
 	b := newClockBench(t)
 	b.r.o.Nodes = 2
 	exact := *deletion.RuleRecord(event.Rule{Prefix: "s", MaxLength: 1, Exact: true})
@@ -128,8 +128,17 @@ func TestFormat6Gate(t *testing.T) {
 	}
 	b.must(b.record(deletion.Record{Kind: deletion.Upgrade}))
 	b.env.Peers[1] = 1 // a node that is down stops nothing now
-	b.must(b.record(exact))
-	if e, err := b.bucket.Entry(b.bucket.Applied()); err != nil || segment.FormatOf(e) != segment.Format6 {
-		t.Errorf("the last entry needs format %d: %v", segment.FormatOf(e), err)
+	wantFormat := func(record deletion.Record, want segment.StoreFormat) {
+		t.Helper()
+		b.must(b.record(record))
+		if e, err := b.bucket.Entry(b.bucket.Applied()); err != nil || segment.FormatOf(e) != want {
+			t.Errorf("the %s record needs format %d, want %d: %v", record.Kind, segment.FormatOf(e), want, err)
+		}
 	}
+	wantFormat(exact, segment.Format6)
+	b.env.Peers[1] = wire.Format7
+	wantFormat(exact, segment.Format6)
+	wantFormat(deletion.Record{Kind: deletion.Upgrade}, segment.Format7)
+	b.env.Peers[1] = 1
+	wantFormat(exact, segment.Format7)
 }

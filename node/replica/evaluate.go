@@ -43,7 +43,7 @@ func (r *Replica) evaluate(env *actor.Env, q request) {
 	// The two gates refuse what an older release on some node could not read. The others concern only the own partition:
 	// a record that sets a time that the leader doubts, a consumer's reason for an event that may be deleted, and a
 	// deletion beyond the memory limit.
-	err := cmp.Or(r.tagsGate(env, t), r.format6Gate(env, t),
+	err := cmp.Or(r.tagsGate(env, t), r.formatGate(env, t),
 		r.admitTime(env, t), r.admitReasons(env, t), r.admitDeletion(env, a))
 	if err != nil {
 		r.replyAppend(env, q, err)

@@ -14,8 +14,7 @@ import (
 
 // A gate is a check that refuses a transaction while some node's release could not read it, which keeps a cluster
 // working during a rolling upgrade. The first event in the bucket's own partition begins format 3 in its log, and from
-// then on transactions have commit times. Tags and conditions need format 5, and a retention policy for one stream,
-// the records about the archive, and groups with further or changed filters need format 6.
+// then on transactions have commit times. Tags and conditions need format 5. All later formats share formatGate.
 
 // hasCommitTimes says whether the log has begun format 3: the own partition has an event, or this leader has proposed
 // one. If corruption may hide those events, a commit time on any other event proves the same.
@@ -155,24 +154,32 @@ func (r *Replica) neededFormat(env *actor.Env, t *event.Transaction) segment.Sto
 	return r.log.Format()
 }
 
-// format6Gate refuses a transaction that needs format 6 until the store has that format. Only ECLUSTER UPGRADE begins
-// it, because an older release would pass over such a transaction in silence.
-func (r *Replica) format6Gate(env *actor.Env, t *event.Transaction) error {
-	if r.log.Format() >= segment.Format6 {
+// formatGate refuses a transaction until the store has the format of its feature. Only ECLUSTER UPGRADE begins a format
+// from 6 on, because an older release would pass over such a transaction in silence.
+func (r *Replica) formatGate(env *actor.Env, t *event.Transaction) error {
+	if r.log.Format() >= segment.FormatNewest {
 		return nil
 	}
+	if feature, format := r.gatedFeature(t); r.log.Format() < format {
+		return r.o.OldestNode(env.Peers).NeedsFormat(format, feature)
+	}
+	return nil
+}
+
+// gatedFeature returns the feature of a transaction that waits for ECLUSTER UPGRADE, and its format, or 0.
+func (r *Replica) gatedFeature(t *event.Transaction) (string, segment.StoreFormat) {
 	switch r.recordKind(t) {
 	case deletion.KeepStream:
-		return r.o.OldestNode(env.Peers).NeedsFormat6("a retention policy for one stream")
+		return "a retention policy for one stream", segment.Format6
 	case deletion.Purge, deletion.History:
-		return r.o.OldestNode(env.Peers).NeedsFormat6("the archive")
+		return "the archive", segment.Format6
 	}
 	if event.IsOwn(t.Partition, r.o.Partitions) && t.Events[0].Stream == groups.CatalogStream {
 		if all, _ := groups.DecodeCatalog(t.Events[0].Payload); slices.ContainsFunc(all, groups.NeedsFormat6) {
-			return r.o.OldestNode(env.Peers).NeedsFormat6("this filter of a group")
+			return "this filter of a group", segment.Format6
 		}
 	}
-	return nil
+	return "", 0
 }
 
 // hasReasons says whether a transaction stores reasons. A reason is the text with which a consumer has given up on an

@@ -55,6 +55,7 @@ func TestGates_WaitForEachNode(t *testing.T) {
 		{"DRYRUN", wire.Format6, func(env *actor.Env) bool { return r.o.OldestNode(env.Peers).DryRunGate() == nil }},
 		{"format 5", wire.Ticking, upgradesTo(segment.FormatUpgraded)},
 		{"format 6", wire.Format6, upgradesTo(segment.Format6)},
+		{"format 7", wire.Format7, upgradesTo(segment.Format7)},
 	} {
 		want := func(isOpen bool, peers ...uint8) {
 			if gate.isOpen(&actor.Env{Hooks: actor.NoHooks{}, Peers: peers}) != isOpen {

@@ -5,6 +5,7 @@ import (
 
 	"sierradb/core/actor"
 	"sierradb/core/event"
+	"sierradb/core/segment"
 	"sierradb/node/wire"
 )
 
@@ -49,12 +50,13 @@ func (n OldestNode) DryRunGate() error {
 		event.ErrUnavailable, n.Node, upgradeNode)
 }
 
-// NeedsFormat6 returns the error for a feature of format 6 that an older store is asked for.
-func (n OldestNode) NeedsFormat6(feature string) error {
-	if n.Version >= wire.Format6 {
-		return fmt.Errorf("%w: %s needs format 6: send ECLUSTER UPGRADE, after which earlier releases can't open the store",
-			event.ErrUnavailable, feature)
+// NeedsFormat returns the error for a feature that a store of an older format is asked for. Clients know by its text
+// whether only an operator can end it.
+func (n OldestNode) NeedsFormat(format segment.StoreFormat, feature string) error {
+	if wire.NewestFormat(n.Version) >= format {
+		return fmt.Errorf("%w: %s needs format %d: send ECLUSTER UPGRADE, after which earlier releases can't open the store",
+			event.ErrUnavailable, feature, format)
 	}
-	return fmt.Errorf("%w: %s needs format 6, and node %d has not said that it reads that: %s, and then send "+
-		"ECLUSTER UPGRADE", event.ErrUnavailable, feature, n.Node, upgradeNode)
+	return fmt.Errorf("%w: %s needs format %d, and node %d has not said that it reads that: %s, and then send "+
+		"ECLUSTER UPGRADE", event.ErrUnavailable, feature, format, n.Node, upgradeNode)
 }

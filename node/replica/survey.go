@@ -60,6 +60,9 @@ func (r *Replica) State(now actor.Instant) event.BucketState {
 		Ordered: r.log.Upgraded(), Format6: r.log.Format() >= segment.Format6, Stored: r.log.StoredBytes(),
 		KeepPaused: r.o.KeepPaused, ScrubAge: r.scrubAge(now),
 	}
+	if s.Ordered {
+		s.Format = int(r.log.Format())
+	}
 	if r.o.Map != nil {
 		s.Placed = r.o.Map.Number
 	}

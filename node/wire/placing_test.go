@@ -309,13 +309,13 @@ func FuzzDecodePlacing(f *testing.F) {
 func TestReply_ExactRules(t *testing.T) {
 	prefix, exact := event.Rule{Prefix: "p", MaxAge: 1000}, event.Rule{Prefix: "p", MaxLength: 1, Exact: true}
 	older := AppendReply(nil, &Reply{Rules: []event.Rule{prefix}}, nil)
-	encoded := AppendReply(nil, &Reply{Rules: []event.Rule{exact, prefix}, Format6: true}, nil)
-	if want := string(older) + "\x03\x01\x01p\x00\x01"; string(encoded) != want {
+	encoded := AppendReply(nil, &Reply{Rules: []event.Rule{exact, prefix}, Format: segment.Format7}, nil)
+	if want := string(older) + "\x03\x01\x01p\x00\x01\x06\x07"; string(encoded) != want {
 		t.Errorf("the reply is %x, want %x", encoded, want)
 	}
 	var got Reply
 	err := DecodeReply(encoded, &got)
-	if err != nil || !got.Format6 || len(got.Rules) != 2 || got.Rules[0] != prefix || got.Rules[1] != exact {
+	if err != nil || got.Format != segment.Format7 || !slices.Equal(got.Rules, []event.Rule{prefix, exact}) {
 		t.Errorf("the reply is decoded as %+v: %v", got, err)
 	}
 }

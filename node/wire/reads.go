@@ -224,12 +224,13 @@ func DecodeAsk(b []byte) (Ask, error) {
 // preview: 1, its place, source, partition, sequence and rank. Then, if there are skips: 2, their count, and the two
 // numbers of each. Since version 7, if the store has format 6: 3, and the exact policies, which the first list leaves
 // out. Then, if a subscriber has resumed at a fork: 4, and the list Lost. Then, if it is not 0: 5, and Purged.
+// Since version 8, if the store has a format after 6: 6, and that format.
 type Reply struct {
 	ID                     uint64
 	Found, Broken          bool
 	First, Last, Purged    uint64
 	Rules                  []event.Rule
-	Format6                bool // the store of the node has it; set only beside Rules
+	Format                 segment.StoreFormat // of the store of the node, from 6 on; set only beside Rules
 	Err, EndLost, FetchErr error
 	Behind, FetchBehind    event.Place
 	Next, Lost             []uint64
@@ -277,7 +278,7 @@ func AppendReply(dst []byte, m *Reply, events []byte) []byte {
 			dst = varint.Append(dst, s.Events, uint64(s.Lookups))
 		}
 	}
-	if m.Format6 {
+	if m.Format >= segment.Format6 {
 		dst = appendRules(append(dst, 3), exact)
 	}
 	if len(m.Lost) > 0 {
@@ -285,6 +286,9 @@ func AppendReply(dst []byte, m *Reply, events []byte) []byte {
 	}
 	if m.Purged > 0 {
 		dst = varint.Append(append(dst, 5), m.Purged)
+	}
+	if m.Format > segment.Format6 {
+		dst = append(dst, 6, byte(m.Format))
 	}
 	return dst
 }
@@ -351,7 +355,7 @@ func DecodeReply(b []byte, m *Reply) error {
 		}
 	}
 	if r.goesOnWith(3) {
-		m.Format6 = true
+		m.Format = segment.Format6
 		m.Rules = r.rules(m.Rules, true)
 	}
 	if r.goesOnWith(4) {
@@ -359,6 +363,9 @@ func DecodeReply(b []byte, m *Reply) error {
 	}
 	if r.goesOnWith(5) {
 		m.Purged = r.Uint()
+	}
+	if r.goesOnWith(6) {
+		m.Format = segment.StoreFormat(r.byte())
 	}
 	return r.end()
 }

@@ -10,6 +10,7 @@ import (
 	"sierradb/core/actor"
 	"sierradb/core/event"
 	"sierradb/core/placement"
+	"sierradb/core/segment"
 	"sierradb/core/varint"
 )
 
@@ -66,7 +67,8 @@ const ReportBucketsMax = 64
 //	code      u8   0: it takes appends, else as in an answer, with the text of the error
 //	flags     u8   1: it is served, 2: its replica is voteless, 4: it repairs corruption,
 //	               since version 6 also 8: it waits, 16: new events get ticks,
-//	               since version 7 also 32: the store has format 6, 64: the node has keep.paused
+//	               since version 7 also 32: the store has format 6, 64: the node has keep.paused,
+//	               since version 8 also 128: the store has format 7
 //	events, queued bytes, corrupt partitions
 //	leader    plus 1
 //	term
@@ -84,6 +86,7 @@ const (
 	orderedFlag   = 16
 	format6Flag   = 32
 	pausedFlag    = 64
+	format7Flag   = 128
 
 	lineMax = 200 // bytes of a text
 	nodeMax = 1 << 16
@@ -182,6 +185,9 @@ func appendState(dst []byte, b *event.BucketState) []byte {
 	if b.Format6 {
 		flags |= format6Flag
 	}
+	if b.Format >= int(segment.Format7) {
+		flags |= format7Flag
+	}
 	if b.KeepPaused {
 		flags |= pausedFlag
 	}
@@ -267,6 +273,14 @@ func (r *reader) state(b *event.BucketState) {
 	b.Served, b.Voteless, b.Mending = flags&servedFlag != 0, flags&votelessFlag != 0, flags&repairingFlag != 0
 	b.Waiting, b.Ordered = flags&waitingFlag != 0, flags&orderedFlag != 0
 	b.Format6 = flags&format6Flag != 0
+	switch {
+	case flags&format7Flag != 0:
+		b.Format = int(segment.Format7)
+	case b.Format6:
+		b.Format = int(segment.Format6)
+	case b.Ordered:
+		b.Format = int(segment.FormatUpgraded)
+	}
 	b.KeepPaused = flags&pausedFlag != 0
 	b.Events, b.QueueBytes, b.Damaged = r.Uint(), int64(r.AtMost(1<<62)), int(r.AtMost(1<<16))
 	b.Leader, b.Term = int(r.AtMost(nodeMax))-1, r.Uint()

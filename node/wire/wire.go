@@ -75,6 +75,8 @@ const Format7 = 8
 // NewestFormat returns the newest format of logs that a node reads which speaks a version.
 func NewestFormat(version uint8) segment.StoreFormat {
 	switch {
+	case version >= Format7:
+		return segment.Format7
 	case version >= Format6:
 		return segment.Format6
 	case version >= Ticking:

@@ -270,3 +270,18 @@ func TestReport_KeepPaused(t *testing.T) {
 		t.Errorf("got %+v, %v from %x; without the setting the report is %x", got, err, paused, plain)
 	}
 }
+
+func TestReport_Format(t *testing.T) {
+	sent := []event.BucketState{
+		{}, {Ordered: true, Format: 5}, {Ordered: true, Format6: true, Format: 6}, {Ordered: true, Format6: true, Format: 7},
+	}
+	got, err := DecodeReport(reportOf(&Report{Buckets: sent}))
+	if err != nil {
+		t.Fatal(err)
+	}
+	for i, want := range sent {
+		if b := got.Buckets[i]; b.Format != want.Format || b.Format6 != want.Format6 {
+			t.Errorf("format %d is read as %+v", want.Format, b)
+		}
+	}
+}

@@ -64,7 +64,7 @@ def test_verdict_after_an_older_node_may_have_stored(client: Any) -> None:
 
 @both
 def test_keep_does_not_wait_for_an_operator(client: Any) -> None:
-    address, got = scripted(WAITING, b"-UNAVAILABLE STREAM needs format 6: send ECLUSTER UPGRADE\r\n", b"+OK\r\n")
+    address, got = scripted(WAITING, b"-UNAVAILABLE STREAM needs format 7: send ECLUSTER UPGRADE\r\n", b"+OK\r\n")
     with pytest.raises(sierradb.SierraError, match="ECLUSTER UPGRADE"):
         client(address).keep(stream="a", max_length=2)
     assert len(got) == 2

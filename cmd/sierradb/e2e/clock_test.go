@@ -130,8 +130,8 @@ func clockAlone(t *testing.T, ahead func(days int) []string) {
 	eventually(t, "the event ages again", func() bool { return eventsLeft(t, s, "s") == 0 })
 	s.stop(t)
 	wantTool(t, 0, "", "verify", "--dir", s.dir)
-	if state, err := os.ReadFile(filepath.Join(s.dir, "store.state")); err != nil || state[8] != 6 {
-		t.Errorf("the store has not kept the format 6 of a new store: %v", err)
+	if state, err := os.ReadFile(filepath.Join(s.dir, "store.state")); err != nil || state[8] != 7 {
+		t.Errorf("the store has not kept the format 7 of a new store: %v", err)
 	}
 }
 

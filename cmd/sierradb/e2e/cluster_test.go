@@ -2,6 +2,7 @@ package e2e
 
 import (
 	"path/filepath"
+	"slices"
 	"strconv"
 	"strings"
 	"testing"
@@ -11,6 +12,7 @@ import (
 
 // A cluster is three servers, of which each has the same events.
 type cluster struct {
+	args      []string // of all nodes
 	nodes     [3]*server
 	addresses [3]string // for the other nodes
 }
@@ -33,8 +35,8 @@ func (c *cluster) launch(t *testing.T, node int, dir string, args ...string) {
 func (c *cluster) launchBy(t *testing.T, wrapper []string, node int, addr, dir string, args ...string) {
 	t.Helper()
 	c.nodes[node] = launchIn(t, wrapper, addr, dir,
-		append([]string{"--node-index", strconv.Itoa(node), "--node-count", "3",
-			"--cluster-address", c.addresses[node], "--join", strings.Join(c.addresses[:], ",")}, args...)...)
+		slices.Concat([]string{"--node-index", strconv.Itoa(node), "--node-count", "3",
+			"--cluster-address", c.addresses[node], "--join", strings.Join(c.addresses[:], ",")}, c.args, args)...)
 }
 
 // relaunch starts a node again that has ended, on its directory.

@@ -22,8 +22,11 @@ const oldRelease = "4894c51"
 // format4Release is the last commit with the version 0.1.0. It writes formats 1 to 4.
 const format4Release = "1d05653"
 
-// lastRelease is the latest commit whose program is in use: version 0.2.0, whose new stores have format 5.
-const lastRelease = "64b30dc"
+// format5Release is version 0.2.0, whose new stores have format 5.
+const format5Release = "64b30dc"
+
+// lastRelease is the latest commit whose program is in use: version 0.5.0, whose new stores have format 6.
+const lastRelease = "216da98e"
 
 // TestUpgrade upgrades a cluster of an old release node by node, takes nodes back before and after all are new, but
 // not once the cluster was changed, and appends and reads all the time.
@@ -160,11 +163,11 @@ func TestUpgrade_Format4Release(t *testing.T) {
 	}
 }
 
-// TestUpgrade_LastRelease upgrades a cluster of the last release node by node, takes a node back after all were new,
+// TestUpgrade_Format5Release upgrades a cluster of that release node by node, takes a node back after all were new,
 // and appends all the time. Tags and conditions work across the releases. Only ECLUSTER UPGRADE, once all nodes are
-// new, brings format 6 with its features and closes the way back.
-func TestUpgrade_LastRelease(t *testing.T) {
-	last := buildRelease(t, lastRelease)
+// new, brings the features of format 6 and closes the way back.
+func TestUpgrade_Format5Release(t *testing.T) {
+	last := buildRelease(t, format5Release)
 	c := newCluster(t)
 	for i := range c.nodes {
 		c.launchBy(t, last, i, freeAddr(t), filepath.Join(t.TempDir(), "data"))
@@ -189,15 +192,11 @@ func TestUpgrade_LastRelease(t *testing.T) {
 	for _, n := range c.nodes {
 		n.wantError(t, keep, "UNAVAILABLE", "needs format 6", "ECLUSTER UPGRADE")
 	}
-	wantTool(t, 0, "ECLUSTER UPGRADE moves it to format 6", "status", "--address", c.nodes[0].addr)
+	wantTool(t, 0, "ECLUSTER UPGRADE moves it to format 7", "status", "--address", c.nodes[0].addr)
 	change("node 2 is taken back though all were new", 2, last)
 	change("node 2 gets the new program again", 2, nil)
 
-	eventually(t, "the store has format 6", func() bool {
-		c.nodes[0].ecluster(t, "UPGRADE") // a leader may not have heard from node 2 yet
-		return strings.Contains(c.nodes[0].ecluster(t, ""), "store format 6")
-	})
-	c.nodes[2].awaitLine(t, "store format 6")
+	c.upgrade(t)
 	db := dial(t, c.nodes[2].addr)
 	db.must(t, keep...)
 	eventually(t, "the policy has trimmed the stream", func() bool {
@@ -206,13 +205,89 @@ func TestUpgrade_LastRelease(t *testing.T) {
 	})
 	c.nodes[2].stop(t)
 	c.launchBy(t, last, 2, c.nodes[2].addr, c.nodes[2].dir)
-	c.nodes[2].wantEnd(t, 1, "the format is not known to this version: it is 6, expected 1 to 5")
+	c.nodes[2].wantEnd(t, 1, "the format is not known to this version: it is 7, expected 1 to 5")
 	c.launchBy(t, nil, 2, c.nodes[2].addr, c.nodes[2].dir)
 	c.awaitWell(t)
 	l.stop()
 	for _, n := range c.nodes {
 		l.check(t, n)
 	}
+}
+
+// TestUpgrade_LastRelease upgrades a cluster of the last release and its archive. The features of format 6 work all the
+// time. That release opens the store and restores the archive until ECLUSTER UPGRADE, and refuses both afterwards.
+func TestUpgrade_LastRelease(t *testing.T) {
+	last := buildRelease(t, lastRelease)
+	c, archive := newCluster(t), t.TempDir()
+	c.args = []string{"--set", "backup.to=" + archive, "--set", "backup.interval_ms=200"}
+	for i := range c.nodes {
+		c.launchBy(t, last, i, freeAddr(t), filepath.Join(t.TempDir(), "data"))
+	}
+	c.awaitWell(t)
+	l := startAppends(t, c)
+	change := l.changer(t, c)
+	// useFormat6 returns once the archive has a point behind all that it has done.
+	useFormat6 := func(n *server, stream string) {
+		t.Helper()
+		db := dial(t, n.addr)
+		db.must(t, "EAPPEND", stream, "Happened")
+		db.must(t, "EAPPEND", stream, "Happened")
+		db.must(t, "EGROUP", "CREATE", stream, "PREFIX", stream, "TAG", "seat:1")
+		db.must(t, "EKEEP", "STREAM", stream, "MAXLEN", "1")
+		eventually(t, "the policy has trimmed the stream", func() bool {
+			events, err := db.scanStream(stream, "")
+			return err == nil && len(events) == 1
+		})
+		used := time.Now()
+		eventually(t, "the archive has that", func() bool {
+			waited := time.Since(used)
+			state, _ := db.must(t, "ECLUSTER", "STATE").Get("backup")
+			age, _ := state.Get("age_ms")
+			return time.Duration(age.Int)*time.Millisecond < waited-clocksApart
+		})
+	}
+	restore := func(program []string, code int, text string) string {
+		t.Helper()
+		dir := filepath.Join(t.TempDir(), "restored")
+		wantToolIn(t, program, code, text, "restore", archive, dir)
+		return dir
+	}
+	for i := range c.nodes {
+		change(fmt.Sprintf("node %d gets the new program", i), i, nil)
+		if i < len(c.nodes)-1 { // too early: a node is still old
+			c.nodes[i].wantReply(t, "UPGRADE", "OK")
+		}
+		useFormat6(c.nodes[(i+1)%len(c.nodes)], fmt.Sprint("mixed-", i))
+	}
+	wantTool(t, 0, "ECLUSTER UPGRADE moves it to format 7", "status", "--address", c.nodes[0].addr)
+	wantToolIn(t, last, 0, "store format 6", "status", "--address", c.nodes[0].addr)
+	wantToolIn(t, last, 0, "no corruption", "verify", "--dir", restore(last, 0, "copied"))
+	change("node 2 is taken back though all were new", 2, last)
+	change("node 2 gets the new program again", 2, nil)
+
+	c.upgrade(t)
+	useFormat6(c.nodes[0], "upgraded")
+	restore(last, 1, "the archive was written by a newer version")
+	wantTool(t, 0, "format 7", "dump", filepath.Join(restore(nil, 0, "copied"), "store.state"))
+	c.nodes[2].stop(t)
+	c.launchBy(t, last, 2, c.nodes[2].addr, c.nodes[2].dir)
+	c.nodes[2].wantEnd(t, 1, "the format is not known to this version: it is 7, expected 1 to 6")
+	c.launchBy(t, nil, 2, c.nodes[2].addr, c.nodes[2].dir)
+	c.awaitWell(t)
+	l.stop()
+	for _, n := range c.nodes {
+		l.check(t, n)
+	}
+}
+
+// upgrade sends ECLUSTER UPGRADE until the store has the newest format, and node 2 knows that.
+func (c *cluster) upgrade(t *testing.T) {
+	t.Helper()
+	eventually(t, "the store has format 7", func() bool {
+		c.nodes[0].ecluster(t, "UPGRADE") // a leader may not have heard from node 2 yet
+		return strings.Contains(c.nodes[0].ecluster(t, ""), "store format 7")
+	})
+	c.nodes[2].awaitLine(t, "store format 7")
 }
 
 // wantError sends a command, and wants an error that contains some texts.
@@ -239,19 +314,23 @@ func (l *appends) changer(t *testing.T, c *cluster) func(what string, node int, 
 	}
 }
 
-// buildRelease builds a release from the history of this repository. It returns a command that runs it with the
-// arguments of the command line that follows, whose program it leaves out.
+// buildRelease builds a release from the history of this repository unless that is cached, and lets the test run in
+// parallel. It returns a command that runs the release with the arguments of the command line that follows, whose
+// program it leaves out.
 func buildRelease(t *testing.T, commit string) []string {
 	t.Helper()
 	if os.Getenv("SIERRADB_UPGRADE") == "" {
-		t.Skip("builds an old release and takes a minute: set SIERRADB_UPGRADE=1, as CI does")
+		t.Skip("needs an old release, which takes a minute to build: set SIERRADB_UPGRADE=1, as CI does")
 	}
-	dir := t.TempDir()
-	binary := filepath.Join(dir, "sierradb-old")
-	build := exec.Command("sh", "-ec", `git -C ../../.. archive "$0" | tar -x -C "$1"; cd "$1"; go build -o "$2" ./cmd/sierradb`, commit, dir, binary)
-	if out, err := build.CombinedOutput(); err != nil {
-		t.Fatalf("build %s, which needs the history of the repository: %v\n%s", commit, err, out)
+	t.Parallel()
+	var problems strings.Builder
+	build := exec.Command("../../../.ci/released", commit)
+	build.Stderr = &problems
+	out, err := build.Output()
+	if err != nil {
+		t.Fatalf("build %s: %v\n%s", commit, err, &problems)
 	}
+	binary := strings.TrimSpace(string(out))
 	return []string{"sh", "-c", `shift; exec "$0" "$@"`, binary}
 }
 

@@ -115,6 +115,7 @@ func (a *Archiver) Step(env *actor.Env, ev *actor.Event) {
 func (a *Archiver) Flush(env *actor.Env) {
 	if report := a.report; report.Wanted > 0 || report.WantsListing || len(report.Buckets) > 0 {
 		a.report = archive.Report{}
+		report.Format = a.o.Format()
 		a.send(env, a.asker, &report)
 	}
 	a.stepPoints(env)

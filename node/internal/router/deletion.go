@@ -10,6 +10,7 @@ import (
 	"sierradb/core/actor"
 	"sierradb/core/deletion"
 	"sierradb/core/event"
+	"sierradb/core/segment"
 	"sierradb/node/replica"
 )
 
@@ -23,13 +24,13 @@ type deleting struct {
 	proofs         []proof           // by bucket
 	unanswered     int               // lookups or appends
 	appended       int
-	hasCommitTimes bool // some bucket has commit times
-	lacksFormat6   bool // some bucket lacks format 6
+	hasCommitTimes bool                // some bucket has commit times
+	format         segment.StoreFormat // the lowest that a bucket has answered
 }
 
 // startDeletion begins a query of kind event.Delete.
 func (r *Router) startDeletion(env *actor.Env, q *event.Query) {
-	f := &deleting{Query: q}
+	f := &deleting{Query: q, format: segment.FormatNewest}
 	switch q.Deletion.Kind {
 	case event.TrimToLength, event.TrimToVersion:
 		l := &replica.Lookup{Owner: f, Selection: q.Selection}
@@ -168,7 +169,7 @@ func (f *deleting) noteBucket(l *replica.Lookup) {
 	}
 	f.rules = append(f.rules, l.Rules)
 	f.hasCommitTimes = f.hasCommitTimes || l.Found
-	f.lacksFormat6 = f.lacksFormat6 || !l.Format6
+	f.format = min(f.format, l.Format)
 }
 
 // setTime tells all buckets that the clock is right. A store without commit times has nothing to correct, and keeps its

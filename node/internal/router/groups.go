@@ -8,6 +8,7 @@ import (
 
 	"sierradb/core/actor"
 	"sierradb/core/event"
+	"sierradb/core/segment"
 	"sierradb/node/coordinator"
 	"sierradb/node/wire"
 )
@@ -253,7 +254,7 @@ func (r *Router) catalogRead(env *actor.Env, c *groupCall, answer *coordinator.C
 }
 
 func (r *Router) needsFormat6(env *actor.Env, feature string) error {
-	return r.o.OldestNode(env.Peers).NeedsFormat6(feature)
+	return r.o.OldestNode(env.Peers).NeedsFormat(segment.Format6, feature)
 }
 
 func noGroup(name string) error {

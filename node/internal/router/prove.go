@@ -53,7 +53,9 @@ func (r *Router) askNodes(env *actor.Env, f *deleting) {
 func (p *proof) lookedUp(r *Router, env *actor.Env, l *replica.Lookup) *event.Query {
 	p.hurried = deletion.Mark(l.Last) >= p.mark
 	p.purged = deletion.Mark(l.Purged)
-	p.lacksFormat6 = p.lacksFormat6 || l.Err == nil && !l.Format6
+	if l.Err == nil {
+		p.format = min(p.format, l.Format)
+	}
 	switch { // a hurry holds for the rest of its round
 	case errors.Is(l.Err, event.ErrWrongPosition):
 		p.Err = fmt.Errorf("%w: the log was another one at this position, and may have lost the deletion: "+

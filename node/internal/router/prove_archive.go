@@ -7,6 +7,7 @@ import (
 	"sierradb/core/actor"
 	"sierradb/core/deletion"
 	"sierradb/core/event"
+	"sierradb/core/segment"
 	"sierradb/internal/archive"
 	"sierradb/node/internal/archiver"
 )
@@ -20,8 +21,8 @@ func (r *Router) purgeGate(env *actor.Env, f *deleting, c *event.Cluster) error 
 	case c.Archive == nil:
 		return fmt.Errorf("%w: BACKUP removes deleted content from the archive, and this node has no backup.to: send NOW "+
 			"instead; a directory backup loses the content at its next run", event.ErrInvalid)
-	case f.lacksFormat6:
-		return r.o.OldestNode(env.Peers).NeedsFormat6("BACKUP")
+	case f.format < segment.Format6:
+		return r.o.OldestNode(env.Peers).NeedsFormat(segment.Format6, "BACKUP")
 	}
 	return nil
 }

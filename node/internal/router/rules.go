@@ -8,6 +8,7 @@ import (
 	"sierradb/core/actor"
 	"sierradb/core/deletion"
 	"sierradb/core/event"
+	"sierradb/core/segment"
 )
 
 // listedRules goes on with the retention policies of all buckets: it lists them, or checks a new one and stores or
@@ -62,12 +63,12 @@ func (r *Router) checkRule(env *actor.Env, f *deleting, known bool) error {
 		}
 	}
 	switch {
-	case !f.lacksFormat6: // no older node can be in the cluster, so a node that is down stops nothing
+	case f.format >= segment.Format6: // no older node can be in the cluster, so a node that is down stops nothing
 	case d.Kind == event.TryRule:
 		return r.o.OldestNode(env.Peers).DryRunGate()
 	case d.Rule.Exact:
 		// The leaders ask this, too, but an older one would append the record and never apply it.
-		return r.o.OldestNode(env.Peers).NeedsFormat6("a retention policy for one stream")
+		return r.o.OldestNode(env.Peers).NeedsFormat(segment.Format6, "a retention policy for one stream")
 	}
 	return nil
 }

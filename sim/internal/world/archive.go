@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"sierradb/core/actor"
+	"sierradb/core/segment"
 	"sierradb/internal/archive"
 	"sierradb/sim/internal/model"
 	"sierradb/sim/plan"
@@ -69,9 +70,10 @@ func (a *Archive) tune(o *archive.Options) {
 	o.PutMax, o.ListEvery = k.ArchivePutLimit, k.ArchiveListEvery
 }
 
-// scheduleUpgrade lets an operator raise an older format while the faults strike, since the archive needs format 6.
+// scheduleUpgrade lets an operator raise an older format while the faults strike: the archive needs format 6,
+// and its points follow the format of the store.
 func (a *Archive) scheduleUpgrade() {
-	if a != nil && !a.w.isOrdered() && !a.w.HasOldVersions() {
+	if a != nil && a.w.foundingFormat() < segment.FormatNewest && !a.w.HasOldVersions() {
 		a.w.Sched.After(a.upTo(2*actor.Second), func() { a.w.Stir(a.rand, "ECLUSTER", "UPGRADE") })
 	}
 }

@@ -59,6 +59,8 @@ type archivedFrame struct {
 	step uint64 // in which it became visible
 	mark deletion.Mark
 
+	format segment.StoreFormat // that it needs
+
 	objects int          // that have it and are intact
 	wasLost bool         // a fault has struck one of them
 	fates   []event.Fate // by event: the highest that any piece has had
@@ -210,6 +212,7 @@ func (a *Archive) checkFrame(o *object, f *segment.Frame, mark deletion.Mark, is
 		frame = &archivedFrame{
 			End: end, prev: l.frames[archive.End{Index: index - 1, CRC: f.PrevCRC}], term: e.Term, data: e.Data, step: e.Step,
 			mark: mark, fates: make([]event.Fate, len(e.Records)), needs: uint64(len(entries)),
+			format: segment.FormatOf(f.Entry),
 		}
 		if frame.prev == nil && index > 1 {
 			return model.Violated("D15 shipped", "no piece has the entry before %d", index)

@@ -79,6 +79,9 @@ func (t *archiveTicks) began(m *Machine, tick int64) uint64 {
 func (a *Archive) checkPoint(m *Machine, d *directory, p *archive.Point) *model.Violation {
 	w := a.w
 	w.Checked("D15 restorable")
+	if v := w.checkFormatGate("the archive", p.Format); v != nil {
+		return v
+	}
 	isInModel := true
 	for b, end := range p.Ends {
 		l := d.logs[b]
@@ -93,6 +96,9 @@ func (a *Archive) checkPoint(m *Machine, d *directory, p *archive.Point) *model.
 			case f.objects == 0:
 				return model.Violated("D15 restorable", "the point %s needs entry %d of bucket %d, which no object has",
 					p, f.Index, b)
+			case f.format > p.Format:
+				return model.Violated("versions", "the point %s has format %d, and entry %d of bucket %d needs format %d",
+					p, p.Format, f.Index, b, f.format)
 			case f.needs > end.Index:
 				return model.Violated("D15 restorable", "the point %s ends with entry %d of bucket %d, and entry %d has a "+
 					"tombstone for the deletion in entry %d", p, end.Index, b, f.Index, f.needs)

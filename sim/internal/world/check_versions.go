@@ -1,6 +1,8 @@
 package world
 
 import (
+	"cmp"
+	"fmt"
 	"slices"
 
 	"sierradb/core/actor"
@@ -17,9 +19,9 @@ import (
 // speaks returns which version a life of the node speaks. It follows from the seed alone, but old programs have no
 // users. Where clients delete or use tags, no upgrade is taken back, and all are made when the faults end.
 func (m *Machine) speaks(life int) uint8 {
-	if m.World.HasVersion6() && m.Index > 0 && !m.World.Healed &&
+	if older := m.World.olderRelease(); older > 0 && m.Index > 0 && !m.World.Healed &&
 		life <= 1+int(actor.Mix(m.World.Plan.Seed+uint64(m.Index))%3) {
-		return wire.Format6 - 1
+		return older
 	}
 	if mixed := actor.Mix(m.World.Plan.Seed + 0x5ea); !m.World.HasOldVersions() || len(m.Files) > 0 ||
 		(m.World.Knobs.Deletes() || m.World.Knobs.Tags > 0) && (m.World.Healed || m.Process.Speaks == wire.Version) ||
@@ -75,16 +77,39 @@ func (w *World) HasOldVersions() bool {
 	return len(w.Machines) > 1 && !w.IsSpread() && actor.Mix(w.Plan.Seed+0x5ea)%3 == 0
 }
 
-// HasVersion6 says whether the first lives of all nodes but one have the release before format 6.
-func (w *World) HasVersion6() bool {
-	return len(w.Machines) > 1 && !w.IsSpread() && !w.Knobs.Ordered && actor.Mix(w.Plan.Seed+0x5ea)%3 == 1
+// olderRelease returns the version that the first lives of all nodes but one speak, if that is the one before format 6
+// or 7, and else 0.
+func (w *World) olderRelease() uint8 {
+	switch choice := actor.Mix(w.Plan.Seed+0x5ea) % 6; {
+	case len(w.Machines) == 1 || w.IsSpread():
+	case choice == 1:
+		return wire.Format7 - 1
+	case choice == 4 && !w.Knobs.Ordered:
+		return wire.Format6 - 1
+	}
+	return 0
 }
 
-// checkFormat6 checks that an entry which needs format 6 says so, and that no leader has begun that format while
-// another node had an older release. As in checkGate, the leader itself may have one.
-func (w *World) checkFormat6(f *event.Applied) *model.Violation {
+// HasVersion6 says whether the first lives of all nodes but one have the release before format 6.
+func (w *World) HasVersion6() bool { return w.olderRelease() == wire.Format6-1 }
+
+// foundingFormat returns the format in which the store is founded.
+func (w *World) foundingFormat() segment.StoreFormat {
+	if !w.isOrdered() {
+		return 0
+	}
+	return formatRead[cmp.Or(w.olderRelease(), wire.Version)]
+}
+
+// formatRead has the newest format that the release of each version reads. It repeats wire.NewestFormat, so that a
+// mistake there is found.
+var formatRead = [wire.Version + 1]segment.StoreFormat{6: 5, 7: 6, 8: 7}
+
+// checkFormat checks that an entry which needs format 6 says so, and that its format has passed the gate.
+func (w *World) checkFormat(f *event.Applied) *model.Violation {
 	entry := segment.Entry{Kind: segment.EntryKind(f.Kind), Index: f.Index, Data: f.Data}
-	if segment.FormatOf(entry) < segment.Format6 {
+	format := segment.FormatOf(entry)
+	if format < segment.Format6 {
 		rules := w.Model.Buckets[f.Bucket].Rules
 		if n := len(rules); n > 0 && rules[n-1].Exact && rules[n-1].By.Index == f.Index {
 			return model.Violated("versions", "entry %d of bucket %d has a rule for one stream, but not format 6",
@@ -92,14 +117,22 @@ func (w *World) checkFormat6(f *event.Applied) *model.Violation {
 		}
 		return nil
 	}
-	if w.hasFormat6 {
+	return w.checkFormatGate(fmt.Sprint("bucket ", f.Bucket), format)
+}
+
+// checkFormatGate checks that no log and no archive begins a format while another node has an older release. As in
+// checkGate, the leader itself may have one.
+func (w *World) checkFormatGate(who string, format segment.StoreFormat) *model.Violation {
+	if format <= w.format {
 		return nil
 	}
-	w.hasFormat6 = true
-	older := slices.DeleteFunc(slices.Clone(w.Machines), func(m *Machine) bool { return m.Process.Speaks >= wire.Format6 })
-	if w.HasVersion6() && !w.alone && len(older) > 1 {
-		return model.Violated("versions", "bucket %d begins format 6, and nodes %d and %d could not read that",
-			f.Bucket, older[0].Index, older[1].Index)
+	w.format = format
+	older := slices.DeleteFunc(slices.Clone(w.Machines), func(m *Machine) bool {
+		return formatRead[m.Process.Speaks] >= format
+	})
+	if w.olderRelease() > 0 && !w.alone && len(older) > 1 {
+		return model.Violated("versions", "%s begins format %d, and nodes %d and %d could not read that",
+			who, format, older[0].Index, older[1].Index)
 	}
 	return nil
 }

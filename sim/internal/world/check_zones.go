@@ -42,7 +42,7 @@ func (w *World) checkZonesOfMap(m *placement.Map) *model.Violation {
 }
 
 func (w *World) MayHaveFormat6() bool {
-	return w.isOrdered() || w.hasFormat6 || slices.ContainsFunc(w.Machines, func(m *Machine) bool {
+	return w.isOrdered() || w.format >= segment.Format6 || slices.ContainsFunc(w.Machines, func(m *Machine) bool {
 		id, _, err := core.ReadIdentity(m.Disk.Mem)
 		return err == nil && id.Format >= segment.Format6
 	})

@@ -8,7 +8,6 @@ import (
 	"sierradb/core"
 	"sierradb/core/actor"
 	"sierradb/core/event"
-	"sierradb/core/segment"
 	"sierradb/netsim"
 	"sierradb/node/gateway"
 	"sierradb/node/replica"
@@ -39,15 +38,13 @@ func (w *World) connectMachines() {
 	}
 }
 
-// isOrdered says whether the store is founded in format 6.
+// isOrdered says whether the store is founded in format 6 or a later one.
 func (w *World) isOrdered() bool { return w.Knobs.Ordered && !w.HasOldVersions() }
 
 // newFounding returns the founding of a cluster of n nodes.
 func (w *World) newFounding(r *actor.Rand, n int) *core.Founding {
 	f := core.NewFounding(r, n)
-	if w.isOrdered() {
-		f.Format = segment.Format6
-	}
+	f.Format = w.foundingFormat()
 	return f
 }
 

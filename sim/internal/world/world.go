@@ -11,6 +11,7 @@ import (
 	"sierradb/core/actor"
 	"sierradb/core/event"
 	"sierradb/core/journal"
+	"sierradb/core/segment"
 	"sierradb/netsim"
 	"sierradb/node"
 	"sierradb/node/gateway"
@@ -38,14 +39,14 @@ type World struct {
 	spread
 	clockRun
 	Net         *netsim.Net
-	began       actor.Instant  // the times of the plan count from here
-	hasTags     bool           // an event with tags has landed
-	hasFormat6  bool           // some log has begun format 6
-	UpgradedAt  uint64         // the step from which on all buckets have format 6 by ECLUSTER UPGRADE; 0: not known
-	rivalsUntil actor.Instant  // the first phase lasts until then: the plan has rivalries, moves or compactions
-	SlowUntil   actor.Instant  // all links are slow before, unless they are healed
-	founding    *core.Founding // nil: the node is alone
-	alone       bool           // the first node still runs as a single server; the cluster grows later
+	began       actor.Instant       // the times of the plan count from here
+	hasTags     bool                // an event with tags has landed
+	format      segment.StoreFormat // the newest that a log or the archive has begun, from 6 on
+	UpgradedAt  uint64              // the step from which on all buckets have format 6 by ECLUSTER UPGRADE; 0: not known
+	rivalsUntil actor.Instant       // the first phase lasts until then: the plan has rivalries, moves or compactions
+	SlowUntil   actor.Instant       // all links are slow before, unless they are healed
+	founding    *core.Founding      // nil: the node is alone
+	alone       bool                // the first node still runs as a single server; the cluster grows later
 	Model       *model.Model
 	Clients     []*Client
 	Archive     *Archive // nil: the nodes have none
@@ -440,7 +441,7 @@ func (w *World) Observe(p *sched.Process, fact any) {
 		w.recorder.applied(p, f, v)
 		w.Violate(v)
 		w.Violate(w.checkGate(int(f.Bucket)))
-		w.Violate(w.checkFormat6(f))
+		w.Violate(w.checkFormat(f))
 		w.Violate(m.checkClockPassed(f))
 		w.noteRemovals(m, f)
 	case *event.Served:

@@ -367,7 +367,7 @@ def _wrong_type(words: list[Any]) -> Exception | None:
 
 def _may_pass(code: str, error: Exception) -> bool:
     """Whether another try may succeed. Only an operator can upgrade the format of a store."""
-    return code in PASSING and "needs format 6: send ECLUSTER UPGRADE" not in str(error)
+    return code in PASSING and ": send ECLUSTER UPGRADE" not in str(error)
 
 
 def _is_unknown(code: str, error: Exception) -> bool:
