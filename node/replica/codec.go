@@ -105,6 +105,26 @@ func decodeRaft(b []byte) (*pb.Message, error) {
 	return m, proto.Unmarshal(b, m)
 }
 
+// RaftHeader is what a message of Raft says besides its entries, for checkers that may not import Raft.
+type RaftHeader struct {
+	Type                 string // as Raft names it, such as "MsgVote"
+	From, To             uint64
+	Term, LogTerm, Index uint64
+	Reject               bool
+}
+
+// RaftHeaderOf decodes the body of a message between replicas. It returns false if that is no message of Raft.
+func RaftHeaderOf(body []byte) (RaftHeader, bool) {
+	if len(body) == 0 || body[0] != wire.KindRaft {
+		return RaftHeader{}, false
+	}
+	m, err := decodeRaft(body[1:])
+	return RaftHeader{
+		Type: pb.MessageType_name[int32(m.GetType())], From: m.GetFrom(), To: m.GetTo(),
+		Term: m.GetTerm(), LogTerm: m.GetLogTerm(), Index: m.GetIndex(), Reject: m.GetReject(),
+	}, err == nil
+}
+
 // field is a number or a string of bytes in a message.
 type field struct {
 	tag    byte // 0, which no field has, if the field is malformed or of another kind

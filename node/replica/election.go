@@ -27,6 +27,7 @@ type election struct {
 	// supporters have granted their pre-votes, and have not answered with their votes yet.
 	supporters []uint64
 	refused    bool // a voter has refused its vote
+	held       bool // the requests for votes wait until raft.state has the term and this replica's own vote
 	rival      rival
 }
 
@@ -69,6 +70,32 @@ func (e *election) noteRequest(now actor.Instant, m *pb.Message) {
 	}
 	e.dropRequest(m.GetTo())
 	e.requests = append(e.requests, m)
+}
+
+// hold notes that a message was not sent. Only requests for votes are sent later: the leader repeats what any other
+// message would have answered.
+func (e *election) hold(m *pb.Message) {
+	if m.GetType() == pb.MsgVote && m.GetTerm() == e.term {
+		e.held = true
+	}
+}
+
+// releaseVoteRequests sends the requests for votes that have waited for the disk.
+func (r *Replica) releaseVoteRequests(env *actor.Env) {
+	e := &r.leadership.election
+	if !e.held || r.disk.saved.Term < e.term || r.halted != "" {
+		return
+	}
+	e.held = false
+	if r.leadership.candidate && r.term == e.term {
+		r.sendRequests(env)
+	}
+}
+
+func (r *Replica) sendRequests(env *actor.Env) {
+	for _, m := range r.leadership.election.requests {
+		r.sendRaft(env, m)
+	}
 }
 
 // hearElection notes what a message of another member says about this replica's election. It reports whether Raft may
@@ -118,9 +145,7 @@ func (r *Replica) campaign(env *actor.Env) {
 	awaitsWinner := votedForOther && r.leadership.story.term != st.GetTerm()
 	switch {
 	case awaitsAnswers:
-		for _, m := range e.requests {
-			r.sendRaft(env, m)
-		}
+		r.sendRequests(env)
 	case st.Lead == 0 && !awaitsWinner:
 		_ = r.raft.Campaign() // it returns no error
 	}

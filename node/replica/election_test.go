@@ -2,11 +2,13 @@ package replica
 
 import (
 	"fmt"
+	"slices"
 	"testing"
 
 	pb "go.etcd.io/raft/v3/raftpb"
 
 	"sierradb/core/actor"
+	"sierradb/core/event"
 	"sierradb/sim/mutants"
 )
 
@@ -227,5 +229,43 @@ func TestElection_FindsBugs(t *testing.T) {
 				t.Log(err)
 			})
 		}
+	}
+}
+
+// typesSent returns the types of Raft's messages that wait on the links from a node.
+func (c *cluster) typesSent(from int) (types []string) {
+	for _, s := range slices.Concat(c.links[from][:]...) {
+		if h, ok := RaftHeaderOf(s.Body); ok {
+			types = append(types, h.Type)
+		}
+	}
+	return types
+}
+
+func TestElection_VotesAreAskedForAfterTheSync(t *testing.T) {
+	c := newTestCluster(t)
+	c.elect(0)
+	c.append(0, "s", event.Expected{}, false)
+	c.settle(1)
+	for _, s := range c.links[0][1] { // the sync of these entries hangs, and the new term waits behind it
+		c.deliver(0, 1, s)
+	}
+	c.links[0][1] = nil
+	c.links[1] = [nodeCount][]actor.Send{}
+	r := c.nodes[1].replica
+	_ = r.raft.Step(&pb.Message{Type: pb.MsgTimeoutNow.Enum(), From: ptr(r.leader), To: ptr(r.ID()), Term: ptr(r.term)})
+	c.turn(1)
+	r.campaign(c.nodes[1].env)
+	c.tick(1, 5)
+	if sent := c.typesSent(1); !r.leadership.candidate || len(sent) > 0 {
+		t.Fatalf("a candidate (%t) whose term is not durable has sent %v", r.leadership.candidate, sent)
+	}
+	c.sync(1, nil)
+	if sent := c.typesSent(1); !slices.Contains(sent, "MsgVote") {
+		t.Fatalf("after its sync the candidate has sent %v", sent)
+	}
+	c.settle(-1)
+	if !r.isLeader {
+		t.Error("the candidate is not elected")
 	}
 }

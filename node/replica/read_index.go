@@ -12,10 +12,11 @@ import (
 // follower names its term in the request, and the leader answers at once. Decision 0240 has the proof.
 
 // nameTerm puts this replica's present term into its own request for a read index. Raft has no use for that field, and
-// neither has an older node. A replica with amnesia names no term, because it may have forgotten a later one.
+// neither has an older node. A replica with amnesia names no term, because it may have forgotten a later one, and no
+// replica names a term that its disk lacks.
 func (r *Replica) nameTerm(m *pb.Message) {
 	isOwn := m.GetFrom() == r.group.self // Raft also passes on the requests of others
-	if isOwn && r.amnesia == nil {
+	if isOwn && r.amnesia == nil && r.term == r.disk.saved.Term {
 		m.LogTerm = ptr(r.term)
 	}
 }

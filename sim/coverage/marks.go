@@ -235,6 +235,7 @@ var marks = []Mark{
 	{Name: "replica: leader gave up", Meaning: "a replica that led told the others that it leads no more"},
 	{Name: "replica: leader lost", Meaning: "a replica heard that its leader is gone, and did not wait for the timeout"},
 	{Name: "replica: leader suspected too early", Meaning: "a silent leader was back soon, and the timeout doubled"},
+	{Name: "replica: a message waits for its term", Meaning: "a message named a term that raft.state did not have yet"},
 	{Name: "replica: a pre-candidate yields to a rival", Meaning: "two replicas asked for pre-votes at the same time"},
 	{Name: "replica: silent leader suspected", Meaning: "a follower gave up a leader that had missed its heartbeats"},
 	{Name: "replica: a candidate waits for a slow vote", Meaning: "a voter said that a slow disk is saving its vote"},

@@ -90,8 +90,9 @@ func (m *Model) Lead(node, life int, f *event.Leading, now actor.Instant) *Viola
 	b := m.Buckets[f.Bucket]
 	m.Checked("one leader")
 	for _, l := range b.Leaders {
-		if l.Term == f.Term && l.Node != node {
-			return Violated("one leader", "nodes %d and %d both lead bucket %d in term %d", l.Node, node, f.Bucket, f.Term)
+		if l.Term == f.Term {
+			return Violated("one leader", "node %d wins term %d of bucket %d, which node %d has won before",
+				node, f.Term, f.Bucket, l.Node)
 		}
 	}
 	b.Leaders = append(b.Leaders, Leader{node, f.Term, f.First, life, now})

@@ -3,10 +3,7 @@ package world
 import (
 	"slices"
 
-	"sierradb/core"
 	"sierradb/core/actor"
-	"sierradb/core/segment"
-	"sierradb/node/replica"
 	"sierradb/sim/internal/model"
 	"sierradb/sim/sched"
 	"sierradb/vfs"
@@ -29,21 +26,6 @@ func (m *Machine) checkNoSyncInStep(op vfs.Op) *model.Violation {
 		return nil
 	}
 	return model.Violated("S30 no sync in a step", "%s of node %d waits for %v", s.Running(), m.Index, op)
-}
-
-// checkVoteIsDurable checks a vote against rule S6: each slot of raft.state has it, or a later term. Only corruption
-// may have taken that from a slot.
-func (m *Machine) checkVoteIsDurable(f *replica.VoteGiven) *model.Violation {
-	m.World.Checked("D8 votes")
-	file, _ := m.Disk.Durable(core.BucketDir(f.Bucket) + "/raft.state")
-	for slot := range slices.Chunk(file, segment.SlotSize) {
-		_, st, _ := segment.DecodeSlot(segment.Seed(m.Disk.Salt, f.Bucket, 0), slot)
-		if (st.Term < f.Term || st.Term == f.Term && st.Vote != f.For) && !m.excusesState() {
-			return model.Violated("D8 votes", "node %d sends its vote of term %d in bucket %d, and its disk has %+v",
-				m.Index, f.Term, f.Bucket, st)
-		}
-	}
-	return nil
 }
 
 // workTime returns how long one of the syncs takes that a replica or a planner has deferred.

@@ -82,6 +82,7 @@ type Machine struct {
 	inspected      bool         // a checker asks the node's store: what it reads is no operation of the node
 	failures       []ioFailures // of the store's own files, then by bucket: see failuresOf
 	forwarded      map[actor.ID]forwarding
+	durableTerms   []durableTerm   // by bucket
 	corruptUntil   []actor.Instant // by bucket: end of the last life in which its log was corrupt
 	SpaceShort     bool            // space is limited now
 	spaceShortAt   actor.Instant   // when space was last limited
@@ -137,7 +138,7 @@ func newMachine(w *World, index int) *Machine {
 		IsHalted: make([]bool, w.Knobs.Buckets), HaltedStep: make([]uint64, w.Knobs.Buckets),
 		CorruptBuckets: make([]bool, w.Knobs.Buckets), failures: make([]ioFailures, w.Knobs.Buckets+1),
 		Lost: make(map[int][]event.EntriesLost), holed: make(map[event.PartitionID]bool),
-		corruptUntil: make([]actor.Instant, w.Knobs.Buckets),
+		corruptUntil: make([]actor.Instant, w.Knobs.Buckets), durableTerms: make([]durableTerm, w.Knobs.Buckets),
 		compactions: compactions{
 			byCompactionOp: make(map[int]*plan.Fault), renamedIn: make(map[string]bool),
 			compacted:  make([]uint64, w.Knobs.Buckets),

@@ -15,7 +15,6 @@ import (
 	"sierradb/netsim"
 	"sierradb/node"
 	"sierradb/node/gateway"
-	"sierradb/node/replica"
 	"sierradb/sim/internal/model"
 	"sierradb/sim/plan"
 	"sierradb/sim/sched"
@@ -465,8 +464,6 @@ func (w *World) Observe(p *sched.Process, fact any) {
 			m.Disk.NoteSkipped(int(f.Bucket), 0)
 		}
 		m.reopened(int(f.Bucket), f.Changed)
-	case *replica.VoteGiven:
-		w.Violate(m.checkVoteIsDurable(f))
 	case *event.Unreadable:
 		w.Violate(w.checkUnreadable(m, f.Err))
 	case *event.Skipped:
