@@ -75,7 +75,8 @@ type ClusterMove struct {
 type ClusterReplica struct {
 	Node int
 	// State is as that of a bucket, or "voteless" while it does not count towards a majority yet, or "mending". A
-	// replica that no majority counts on is "filling", "standby" or "leaving".
+	// replica that no majority counts on is "filling", "standby" or "leaving". One whose log differs from that of another
+	// voter is "diverged", or "disputed" if no majority agrees.
 	State         string
 	EntriesBehind int           // committed transactions that it has not stored; -1: not known
 	Behind        time.Duration // what was committed before that has arrived; -1: not known

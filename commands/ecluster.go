@@ -87,11 +87,13 @@ var ECluster = Module{
 				"replica or is assigned one. `ordered` is 1 if its new events are ordered with those of other buckets, 0 if " +
 				"that needs UPGRADE, and null if unknown. `zone_at_risk` is a zone without which the voters that are up " +
 				"have no quorum. It is null if there is no such zone, or if the quorum is lost already.",
-			"Each of the `replicas` has `node` and `state`. The state is that of a bucket, or one of five others: " +
+			"Each of the `replicas` has `node` and `state`. The state is that of a bucket, or one of these: " +
 				"voteless while the replica does not count towards the quorum yet, because it is joining or may have lost " +
 				"entries that it had confirmed; mending while it repairs corruption from other nodes; filling for a learner " +
-				"that is catching up; standby for a learner that has caught up; and leaving once the replica has moved to " +
-				"another node. `waiting` is 1 while the bucket has no leader because this replica waits for a node that is " +
+				"that is catching up; standby for a learner that has caught up; leaving once the replica has moved to " +
+				"another node; diverged if its log differs from those of a majority; and disputed if logs differ and no " +
+				"majority agrees. In the last two states `differs_at` is the first entry that differs, and else null. " +
+				"`waiting` is 1 while the bucket has no leader because this replica waits for a node that is " +
 				"down. `partitions_damaged` is the number of partitions in which the replica has lost events. " +
 				"`entries_behind` is the number of committed transactions that it has not stored, and it has every " +
 				"transaction that was committed more than `behind_ms` ago. The leader measures both from the start of its " +

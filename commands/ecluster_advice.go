@@ -47,6 +47,15 @@ func adviceLines(c *event.Cluster, outlook *event.Outlook) (lines []string) {
 				"that is down; if no node has them, see Corruption in docs/operating/failures.md", i)
 		}
 	}
+	const divergence = "see A replica has diverged in docs/operating/failures.md"
+	if nodes := nodesWithReplica(c, stateDiverged); len(nodes) > 0 {
+		say("other nodes serve the diverged replicas of %s: compare both histories before you replace a node; %s",
+			numbered("node", nodes), divergence)
+	}
+	if nodes := nodesWithReplica(c, stateDisputed); len(nodes) > 0 {
+		say("clients of %s may read different events: start and upgrade all voters, so that a majority can decide; %s",
+			numbered("node", nodes), divergence)
+	}
 	for _, node := range outlook.Drained {
 		if c.Map.State(node) == placement.Draining {
 			say("node %d is drained: move its clients to other nodes, and remove it with ECLUSTER REMOVE %[1]d", node)
@@ -145,4 +154,17 @@ func orphanedBuckets(c *event.Cluster) (buckets []int) {
 		}
 	}
 	return buckets
+}
+
+// nodesWithReplica returns the nodes that have a replica in a state which [differsOn] explains.
+func nodesWithReplica(c *event.Cluster, state string) (nodes []int) {
+	for node := range c.Nodes {
+		for bucket := range c.Nodes[node].Buckets {
+			if differsOn(c, bucket, node) > 0 && replicaState(c, bucket, node) == state {
+				nodes = append(nodes, node)
+				break
+			}
+		}
+	}
+	return nodes
 }

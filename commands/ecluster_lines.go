@@ -214,6 +214,11 @@ func bucketLine(c *event.Cluster, bucket int) string {
 			if c.Nodes[node].Buckets[bucket].Absent {
 				line += ", and is copying files" + progressText(c, bucket, node)
 			}
+		case stateDiverged:
+			line += fmt.Sprintf("; node %d has diverged from the majority at entry %d", node, differsOn(c, bucket, node))
+		case stateDisputed:
+			line += fmt.Sprintf("; node %d differs from another voter at entry %d, and no majority agrees",
+				node, differsOn(c, bucket, node))
 		case stateRepairing:
 			line += fmt.Sprintf("; node %d is repairing corruption", node)
 		default:

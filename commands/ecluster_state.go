@@ -144,7 +144,8 @@ func replyBucket(call *Call, c *event.Cluster, bucket int) {
 	for _, node := range holders {
 		behind, known := behindOf(l, node)
 		appends, reads := waitsOn(c, bucket, node)
-		call.Map(8)
+		differsAt := differsOn(c, bucket, node)
+		call.Map(9)
 		call.Simple("node")
 		call.Int(int64(node))
 		call.Simple("state")
@@ -161,6 +162,8 @@ func replyBucket(call *Call, c *event.Cluster, bucket int) {
 		call.Int(int64(reads / actor.Millisecond))
 		call.Simple("waiting")
 		call.Int(waitingOn(c, bucket, node))
+		call.Simple("differs_at")
+		call.intOrNull(int64(differsAt), differsAt > 0)
 	}
 	call.Simple("ordered")
 	call.flagOrNull(bucketHas(c, bucket, isOrdered))
@@ -325,6 +328,20 @@ func corruptOn(c *event.Cluster, bucket, node int) int {
 	return 0
 }
 
+// differsOn returns the first entry in which the log of a node differs from that of another voter, or 0.
+func differsOn(c *event.Cluster, bucket, node int) uint64 {
+	if b := c.Nodes[node].Buckets; len(b) > 0 {
+		return b[bucket].DiffersAt
+	}
+	return 0
+}
+
+// The states of a replica whose log differs from that of another voter.
+const (
+	stateDiverged = "diverged" // a majority has another log
+	stateDisputed = "disputed" // no majority agrees
+)
+
 // stateVoteless is the state of a replica that does its part but does not count towards a majority yet.
 const stateVoteless = "voteless"
 
@@ -347,6 +364,12 @@ func replicaState(c *event.Cluster, bucket, node int) string {
 		return stateUnavailable
 	}
 	b := &n.Buckets[bucket]
+	switch {
+	case b.Diverged:
+		return stateDiverged
+	case b.DiffersAt > 0 && b.Err == nil:
+		return stateDisputed
+	}
 	if !leads && !c.CountsOn(bucket, node) && c.Map.Known() && (b.Err == nil || errors.Is(b.Err, event.ErrUnavailable)) {
 		switch l := c.Leading(bucket); {
 		case !c.Map.IsHome(bucket, node):

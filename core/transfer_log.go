@@ -177,6 +177,9 @@ func (t *Transfer) commitOf(other vfs.FS) (commit uint64, err error) {
 	if err == nil && slices.Contains(names, removedName) {
 		err = fmt.Errorf("%w: it has no replica of the bucket", vfs.ErrNotExist)
 	}
+	if err == nil {
+		err = bucket.CheckNotDiverged(names)
+	}
 	if err != nil {
 		return 0, err
 	}

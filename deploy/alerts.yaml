@@ -27,6 +27,15 @@ groups:
             sierradb status names that node: start it. If it won't come back, ECLUSTER ACCEPT-LOSS on
             {{ $labels.instance }} goes on without it.
 
+      - alert: SierraLogsDiffer
+        expr: sierradb_log_differs_at_entry > 0
+        for: 30s
+        labels: {severity: page}
+        annotations:
+          summary: >-
+            The log of bucket {{ $labels.bucket }} on {{ $labels.instance }} differs from that of another node,
+            from entry {{ $value | printf "%.0f" }} on
+
       # A node that is cut off misses all others, so the majority decides. A node without replicas endangers no bucket.
       - alert: SierraNodeGone
         expr: >-

@@ -47,6 +47,19 @@ tests:
                 sierradb status names that node: start it. If it won't come back, ECLUSTER ACCEPT-LOSS on
                 b goes on without it.
 
+  - name: the first entry that differs is named
+    interval: 1m
+    input_series:
+      - {series: 'sierradb_log_differs_at_entry{job="sierradb",instance="a",bucket="2"}', values: _x4 123456789x4}
+    alert_rule_test:
+      - {alertname: SierraLogsDiffer, eval_time: 3m, exp_alerts: []}
+      - alertname: SierraLogsDiffer
+        eval_time: 6m
+        exp_alerts:
+          - exp_labels: {severity: page, job: sierradb, instance: a, bucket: "2"}
+            exp_annotations:
+              summary: "The log of bucket 2 on a differs from that of another node, from entry 123456789 on"
+
   - name: only the node that is cut off is named
     interval: 1m
     input_series:

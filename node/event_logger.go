@@ -17,7 +17,9 @@ import (
 	"sierradb/core/index"
 	"sierradb/core/journal"
 	"sierradb/internal/guard"
+	"sierradb/node/coordinator"
 	"sierradb/node/internal/archiver"
+	"sierradb/node/replica"
 	"sierradb/vfs"
 )
 
@@ -138,6 +140,11 @@ func (j *eventLogger) Observe(fact any) {
 		j.repaired(f)
 	case *bucket.Rebuilt:
 		j.repaired(&event.Repaired{Bucket: f.Bucket, What: f.What})
+	case *coordinator.Rewound:
+		j.log.Warn("a consumer group has its progress from a diverged replica, and goes on before the first difference",
+			"group", f.Group, "bucket", f.Bucket)
+	case *replica.Divergence:
+		j.divergence(f)
 	case *event.Amnesia:
 		j.amnesia(f)
 	case *event.Waiting:

@@ -3,6 +3,7 @@ package node
 import (
 	"sierradb/core/event"
 	"sierradb/core/placement"
+	"sierradb/node/replica"
 )
 
 // What is logged when a node may have lost events that it had confirmed.
@@ -50,4 +51,18 @@ func (j *eventLogger) isAccepted(b event.BucketID) bool {
 	j.mu.Lock()
 	defer j.mu.Unlock()
 	return j.accepted[b]
+}
+
+func (j *eventLogger) divergence(f *replica.Divergence) {
+	const advice = "see A replica has diverged in docs/operating/failures.md"
+	switch {
+	case f.Diverged:
+		j.log.Error("the log differs from those of the majority, so other nodes serve the bucket: "+advice,
+			"bucket", f.Bucket, "entry", f.Entry, "file", f.File)
+	case f.Entry > 0:
+		j.log.Error("the log differs from that of another voter, and no majority agrees: "+advice,
+			"bucket", f.Bucket, "entry", f.Entry, "file", f.File)
+	default:
+		j.log.Info("a majority agrees with the log again", "bucket", f.Bucket)
+	}
 }

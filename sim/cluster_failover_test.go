@@ -10,6 +10,7 @@ import (
 	"sierradb/sim/internal/model"
 	"sierradb/sim/internal/world"
 	"sierradb/sim/mutants"
+	"sierradb/sim/plan"
 )
 
 // Scenes about the leader of bucket 1 in a cluster of three: a silent one is replaced soon, and a live one is kept.
@@ -116,4 +117,18 @@ func TestCluster_FailoverFindsBugs(t *testing.T) {
 			t.Log(world.Shorten(fmt.Sprint(v)))
 		})
 	}
+}
+
+// The checks of messages, leaders and logs would each end the run before a client could notice.
+func TestTermWonTwice_ReachesClients(t *testing.T) {
+	mutants.Plant(t, "term-not-awaited")
+	o := options(t)
+	o.Off = []string{"S6 durable before sent", "one leader", "D1 leaders", "D3 same everywhere", "D16 divergence"}
+	for seed := uint64(1); seed <= 100; seed++ {
+		p := DrawPlan(seed, plan.Choice{Nodes: 3, Journal: true, Profile: "slow-disks"})
+		if v := Run(p, o).Violation; v != nil && v.Property == "D1 reads" {
+			return
+		}
+	}
+	t.Error("no client misses an acknowledged event")
 }

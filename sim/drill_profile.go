@@ -34,6 +34,8 @@ var singleDrills = map[string]func(w *runner, c *world.Client){
 			w.checkFiles()
 		}
 	},
+	"term-won-twice": (*runner).winTermTwice,
+	"divergence":     (*runner).divergeReplica,
 	"lost-majority": func(w *runner, c *world.Client) {
 		if w.IsSpread() && w.loseMajority(c) && w.checkFiles() {
 			w.Archive.Check()

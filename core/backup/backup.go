@@ -268,7 +268,14 @@ func (c *Copy) begin(id event.BucketID) (err error) {
 		return writeState(c.to, c.Identity, id, segment.State{Term: c.Identity.RestoredAt()})
 	case c.plan == nil && b.Holding != inspect.ReplicaWhole:
 		return c.leaveOut(b)
-	case c.plan == nil && c.Identity.Placed:
+	}
+	if err := inspect.CheckNotDiverged(c.from, id); errors.Is(err, bucket.ErrDiverged) {
+		b.Err = err
+		return nil
+	} else if err != nil {
+		return err
+	}
+	if c.plan == nil && c.Identity.Placed {
 		if err := c.markUntilCopied(id); err != nil {
 			return err
 		}

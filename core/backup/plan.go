@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"sierradb/core"
+	"sierradb/core/bucket"
 	"sierradb/core/event"
 	"sierradb/core/inspect"
 	"sierradb/core/placement"
@@ -178,11 +179,24 @@ func (s *source) goesWith(other *source) error {
 func choose(sources []source, b event.BucketID) (Choice, error) {
 	id, lossy := sources[0].id, true
 	var logs []Choice
+	var diverged error
 	for i := range sources {
-		if s := &sources[i]; s.looks[b].Holding.HasLog() {
-			logs = append(logs, Choice{Source: s.Source, id: s.id, look: s.looks[b]})
-			lossy = lossy && s.looks[b].Holding != inspect.ReplicaWhole
+		s := &sources[i]
+		if !s.looks[b].Holding.HasLog() {
+			continue
 		}
+		if err := inspect.CheckNotDiverged(s.FS, b); err != nil {
+			diverged = fmt.Errorf("%s: bucket %d: %w", s.Name, b, err)
+			if !errors.Is(err, bucket.ErrDiverged) {
+				return Choice{}, diverged
+			}
+			continue
+		}
+		logs = append(logs, Choice{Source: s.Source, id: s.id, look: s.looks[b]})
+		lossy = lossy && s.looks[b].Holding != inspect.ReplicaWhole
+	}
+	if len(logs) == 0 && diverged != nil {
+		return Choice{}, diverged
 	}
 	if len(logs) == 0 {
 		return Choice{Lossy: true, look: inspect.Look{Holding: inspect.ReplicaAbsent}}, nil

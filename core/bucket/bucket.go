@@ -157,6 +157,8 @@ type Bucket struct {
 	covered  uint64
 	unsealed int64 // bytes of the entries that the active memtable covers
 
+	divergence segment.Divergence // as the directory has it
+
 	// What is corrupt. Without corrupt ranges, indexCorruptRanges and suspects are nil.
 	accepted           segment.Accepted     // lost entries that an operator has given up
 	corruptRanges      []event.CorruptRange // entries that recovery stepped over, in the order of the log

@@ -135,6 +135,7 @@ func (r *recovery) listSegments() error {
 		}
 	}
 	slices.Sort(r.files)
+	b.divergence = divergenceIn(names)
 	b.accepted, err = ReadAccepted(b.fs, b.dir, segment.Seed(b.opts.Salt, b.opts.Bucket, 0))
 	return err
 }

@@ -55,6 +55,11 @@ type BucketState struct {
 	Clock        ClockDoubt
 	CommitsAhead int64
 
+	// DiffersAt is the first entry in which the log differs from that of another voter, unless a majority has this log; 0:
+	// none. Diverged says that a majority has another log, so that this replica serves nobody.
+	DiffersAt uint64
+	Diverged  bool
+
 	// Absent says that the node has no replica, and serves the bucket through other nodes. What follows is zero then, and
 	// so are Events and IndexBytes.
 	Absent              bool

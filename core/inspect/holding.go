@@ -44,6 +44,16 @@ func LostReplica(b event.BucketID) Corruption {
 		Reason: "the node's replica of the bucket is missing; a running node gets it anew from the others"}}
 }
 
+// CheckNotDiverged returns an error that wraps [bucket.ErrDiverged] if a store's replica of a bucket has diverged, or
+// else the error of listing its directory.
+func CheckNotDiverged(fs vfs.FS, b event.BucketID) error {
+	names, err := fs.List(core.BucketDir(b))
+	if err != nil {
+		return unlessMissing(err)
+	}
+	return bucket.CheckNotDiverged(names)
+}
+
 // Look is what a store had of a bucket at one moment. A running node deletes replicas and makes new replicas, so what
 // was read from a replica counts only if the Looks before and after the reading are equal.
 type Look struct {

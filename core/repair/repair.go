@@ -149,7 +149,10 @@ func newPlan(fs vfs.FS, o Options) *Plan {
 func (p *Plan) bucket(b event.BucketID, h inspect.Holding) error {
 	var source inspect.State
 	if p.o.From != nil {
-		var err error
+		err := inspect.CheckNotDiverged(p.o.From, b)
+		if err != nil {
+			return fmt.Errorf("bucket %d of the source: %w", b, err)
+		}
 		if source, err = inspect.ReadState(p.o.From, p.identity, b); err != nil {
 			return err
 		}

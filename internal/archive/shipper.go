@@ -22,6 +22,8 @@ type Log interface {
 	IsWhole() bool
 	// CorruptRanges returns those that await a repair.
 	CorruptRanges() []event.CorruptRange
+	// Divergence says where the logs of the bucket have once differed.
+	Divergence() segment.Divergence
 	// PlaceOf returns where the frame of an applied entry is, with its crc.
 	PlaceOf(index uint64) (event.Place, error)
 	// Extent returns where the applied frames from an entry on are, as far as they stand in the same segment.
@@ -63,14 +65,15 @@ type Shipper struct {
 	dir    string
 	since  actor.Instant // of its first visit
 
-	pieces     pieces
-	unfinished []string // objects that an interrupted Put has left
-	isListed   bool
-	listAt     actor.Instant
-	listedAt   actor.Instant // when the last listing began
-	settledAt  actor.Instant // a listing that begins from then on has every object that is not in pieces yet
-	unchecked  []End         // that are in the archive, and have to be compared with the log
-	isForeign  bool          // one of them is not of the log
+	pieces      pieces
+	unfinished  []string // objects that an interrupted Put has left
+	isListed    bool
+	listAt      actor.Instant
+	listedAt    actor.Instant // when the last listing began
+	settledAt   actor.Instant // a listing that begins from then on has every object that is not in pieces yet
+	unchecked   []End         // that are in the archive, and have to be compared with the log
+	isForeign   bool          // one of them is not of the log
+	forkChecked uint64        // see forkJob
 
 	saved          End           // of the last point
 	savedMark      deletion.Mark // of that entry, or of an earlier one if isSavedCorrupt
@@ -196,6 +199,9 @@ func (s *Shipper) nextJob(v *Visit) *Job {
 		return s.listJob(v, &s.upkeep)
 	}
 	job := s.deleteJob()
+	if job == nil && !isMissing {
+		job = s.forkJob(v)
+	}
 	if job == nil && !isMissing {
 		job = s.purgeJob(v)
 	}

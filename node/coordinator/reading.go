@@ -131,6 +131,7 @@ func (t *table) subscribe(env *actor.Env) {
 	if t.byTime && atStart {
 		l.Since = max(t.def.Created, 1)
 	}
+	l.ToFork = !atStart
 	t.asking = true
 	revision := t.def.Revision
 	lookUp(env, t.o.Bucket, l, func(env *actor.Env, l *replica.Lookup) {
@@ -144,6 +145,10 @@ func (t *table) subscribe(env *actor.Env) {
 			t.unsubscribe(env)
 		case errors.Is(l.Err, event.ErrWrongPosition) && atStart && !t.byTime:
 			t.byTime = true // bucket 0 was restored to a later state than this one
+		case errors.Is(l.Err, event.ErrWrongPosition) && l.Lost != nil:
+			t.subscriber = nil
+			t.pausedTo = env.Now + retryAfter
+			t.rewind(env, *l.Behind, l.Lost)
 		case errors.Is(l.Err, event.ErrWrongPosition): // the progress is in the same log, so no restore explains that
 			t.subscriber = nil
 			t.pause(env, fmt.Errorf("bucket %d: %w: the checkpoint of group %q is not in the log; sierradb repair may "+

@@ -17,6 +17,7 @@ type saving struct {
 	version   uint64          // of the next progress
 	progress  *group.Progress // that is not known to be stored; it is repeated until that is known
 	eventID   uuid.UUID       // of its event
+	isRewound bool            // that progress is before the group's head, so the group is loaded again from it
 	writing   bool            // the gateway has an append
 	failed    bool            // the last one was not confirmed
 	failedAt  actor.Instant   // when that was said
@@ -89,6 +90,33 @@ func (t *table) save(env *actor.Env) {
 		[][]byte{t.progress.Encode()}, t.saved)
 }
 
+// rewind stores a progress that stands at a fork of the log, because the group has its head from a replica that has
+// diverged there. lost has, by source, the first sequence behind the fork. The group gets all later events again.
+func (t *table) rewind(env *actor.Env, fork event.Place, lost []uint64) {
+	if t.progress != nil || t.writing {
+		return // the next subscription is refused, too
+	}
+	env.Hooks.Observe(&Rewound{Bucket: t.o.Bucket, Group: t.def.Name})
+	p := t.g.Progress(env.Now, t.savedTime(env))
+	p.Head = fork
+	if start := t.def.Start[t.o.Bucket]; start.Compare(fork) > 0 {
+		p.Head = start
+	}
+	p.Open = slices.DeleteFunc(p.Open, func(o group.Open) bool {
+		i := slices.IndexFunc(t.sources, func(s event.Source) bool { return s.Partition == o.Partition })
+		return uint64(o.Sequence) >= lost[i]
+	})
+	t.progress = p
+	t.eventID = event.NewTransactionID(env.Rand)
+	t.isRewound = true
+}
+
+// Rewound is the fact that a group goes back to the place at which a replica has diverged.
+type Rewound struct {
+	Bucket event.BucketID
+	Group  string
+}
+
 // savedTime returns the time for a progress. If that is in doubt, it is one that no leader will find to have passed:
 // delays may last longer than they were asked to, but never shorter.
 func (t *table) savedTime(env *actor.Env) int64 {
@@ -109,6 +137,8 @@ func (t *table) saved(env *actor.Env, err error) {
 	case t.closed:
 	case errors.Is(err, event.ErrWrongVersion):
 		env.Hooks.Sometimes("coordinator: another one has saved the group")
+		t.reopen(env)
+	case err == nil && t.isRewound:
 		t.reopen(env)
 	case err == nil:
 		t.g.Stored(t.progress)

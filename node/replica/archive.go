@@ -38,7 +38,8 @@ const proposalsKept = int64(5 * actor.Second)
 // ShipsLog says whether this replica is the one that ships its bucket. The only replica of a bucket also does so when
 // its disk has failed, unless its log has lost its end.
 func (r *Replica) ShipsLog() bool {
-	return r.isLeader && r.termStart > 0 && r.halted == "" || r.group.alone() && r.log.Frozen() == nil
+	leads := r.isLeader && r.termStart > 0 && r.halted == ""
+	return leads && !r.hasDiverged() || r.group.alone() && r.log.Frozen() == nil
 }
 
 // ArchiveLog returns the log and the present term.

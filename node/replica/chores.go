@@ -25,6 +25,7 @@ const (
 	savingSole
 	savingConfirmed
 	savingFilled
+	savingDivergence
 	findingCorruption
 	writingRepair
 )

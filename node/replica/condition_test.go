@@ -32,6 +32,8 @@ func leaderOfNew(t *testing.T) *testNode {
 	c.append(0, "a", event.Expected{}, false)
 	c.settle(-1)
 	c.nodes[0].env.Peers = slices.Repeat(actor.Versions{wire.Version}, nodeCount)
+	c.turn(0)
+	c.settle(-1) // the leader compares its log
 	return c.nodes[0]
 }
 

@@ -42,6 +42,7 @@ type fakeLog struct {
 	saves        int
 	synced       uint64 // the commit index that was synced last
 	badIndex     bool
+	divergence   segment.Divergence
 }
 
 func newFakeLog() *fakeLog {
@@ -324,3 +325,21 @@ func (l *fakeLog) Extent(uint64) (segment.Extent, error)                  { retu
 func (l *fakeLog) Entry(index uint64) (segment.Entry, error)              { return l.entries[index-1], nil }
 func (l *fakeLog) Records(deletion.Mark, int) ([]segment.Position, error) { return nil, nil }
 func (l *fakeLog) Debt(uint64) (last, shown deletion.Mark, start int64)   { return 0, 0, 0 }
+
+func (l *fakeLog) Fingerprint(after, index uint64) segment.Fingerprint {
+	f := segment.Fingerprint{After: after, Index: index, IsRead: index > 0}
+	for _, e := range l.entries[:index] {
+		_, f.CRC = segment.AppendFrame(nil, 0, f.CRC, e)
+		f.Term = e.Term
+	}
+	return f
+}
+
+func (l *fakeLog) SegmentOf(uint64) string                 { return "segment" }
+func (l *fakeLog) PlaceBefore(uint64) (event.Place, error) { return event.Place{}, nil }
+func (l *fakeLog) Divergence() segment.Divergence          { return l.divergence }
+
+func (l *fakeLog) SaveDivergence(d segment.Divergence) error {
+	l.divergence = d
+	return nil
+}

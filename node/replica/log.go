@@ -28,6 +28,7 @@ type Log interface {
 	raftLog
 	indexLog
 	repairLog
+	compareLog
 	scrubLog
 	retentionLog
 }

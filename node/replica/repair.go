@@ -227,10 +227,11 @@ func (r *Replica) tickRepair(env *actor.Env) {
 // corrupt leader may have been unable to tell it. That is safe, because the asker takes only entries with the terms
 // that it has applied.
 func (r *Replica) stepAskEntries(env *actor.Env, node uint32, m *wire.AskEntries) {
-	if m.First == 0 || m.First > r.log.LastIndex() {
+	end := earlier(r.log.LastIndex()+1, r.divergence.Entry)
+	if m.First == 0 || m.First >= end {
 		return
 	}
-	entries, err := r.log.Entries(nil, m.First, r.log.LastIndex()+1, int64(min(m.Bytes, wire.EntriesBytesMax)))
+	entries, err := r.log.Entries(nil, m.First, end, int64(min(m.Bytes, wire.EntriesBytesMax)))
 	if err != nil {
 		r.unreadable(env, err)
 		return

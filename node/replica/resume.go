@@ -8,6 +8,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"sierradb/core/actor"
+	"sierradb/core/event"
 	"sierradb/core/segment"
 	"sierradb/node/feed"
 )
@@ -21,18 +22,27 @@ func (r *Replica) resume(env *actor.Env, from actor.ID, l *Lookup) (*feed.Subscr
 	if err != nil {
 		return nil, err
 	}
-	lost := make([]uint64, len(l.Sources))
-	for i, src := range l.Sources {
-		lost[i], err = r.feed.SequenceBehind(src.Partition, fork)
-		if err != nil {
-			return nil, err
-		}
+	lost, err := r.sequencesBehind(l.Sources, fork)
+	if err != nil {
+		return nil, err
 	}
 	env.Hooks.Sometimes("replica: a reader resumes at a fork")
 	l.Lost = lost
 	*l.Behind = fork
 	l.Known = false // the session's numbers are those of the lost history
 	return r.feed.Subscribe(env, from, &l.Subscription)
+}
+
+// sequencesBehind returns, by source, the first sequence of the source's partition behind a place.
+func (r *Replica) sequencesBehind(sources []event.Source, p event.Place) (first []uint64, err error) {
+	first = make([]uint64, len(sources))
+	for i, src := range sources {
+		first[i], err = r.feed.SequenceBehind(src.Partition, p)
+		if err != nil {
+			return nil, err
+		}
+	}
+	return first, nil
 }
 
 // lastShared returns the last entry that the lost replicas certainly had too, for a replica that is about to go on

@@ -101,7 +101,7 @@ func (r *Replica) tickRetention(env *actor.Env) {
 	k := r.retention.enter(r.term)
 	k.reportRounds(env, r.isLeader)
 	awaitsRecord := k.sent != nil || k.ruleEntry > r.log.Applied()
-	if !r.canAppend() || r.log.Stored() == 0 || awaitsRecord {
+	if !r.mayEvaluate() || r.log.Stored() == 0 || awaitsRecord {
 		return
 	}
 	k.follow(r.log.Rules())

@@ -34,6 +34,9 @@ func (r *Replica) subscribe(env *actor.Env, from actor.ID, l *Lookup) {
 	if l.Resume && errors.Is(l.Err, event.ErrWrongPosition) {
 		l.Subscriber, l.Err = r.resume(env, from, l)
 	}
+	if l.ToFork && errors.Is(l.Err, event.ErrWrongPosition) {
+		r.goBackToFork(l)
+	}
 }
 
 // stepFetch takes a Fetch.
@@ -41,6 +44,8 @@ func (r *Replica) stepFetch(env *actor.Env, f *feed.Fetch) {
 	var over error
 	if r.halted != "" && !r.group.alone() {
 		over = r.haltedError()
+	} else if r.hasDiverged() {
+		over = r.divergedError()
 	}
 	r.feed.Fetch(env, f, over)
 }

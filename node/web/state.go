@@ -3,6 +3,7 @@ package web
 import (
 	"context"
 	"slices"
+	"strconv"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
@@ -120,6 +121,20 @@ func (s scrape) buckets(c *event.Cluster) {
 	s.gauge("scrub_age_seconds", "Longest time for which the scrub may not have read a file here.", seconds(scrubAge))
 	s.gauge("sync_waiting_seconds", "How long the oldest unfinished sync has waited.", seconds(c.Nodes[c.Node].SyncWait))
 	s.gauge("unserved_seconds", "Longest time for which a bucket has not served clients here.", seconds(unserved))
+	s.differences(c.Nodes[c.Node].Buckets)
+}
+
+// differences has a series only for a bucket whose log differs, since a store may have thousands of buckets.
+func (s scrape) differences(buckets []event.BucketState) {
+	const name, help = "log_differs_at_entry", "First entry in which a log here differs from that of another voter."
+	if !slices.ContainsFunc(buckets, func(b event.BucketState) bool { return b.DiffersAt > 0 }) {
+		s.gaugeBy("bucket", "", name, help, 0)
+	}
+	for i := range buckets {
+		if entry := buckets[i].DiffersAt; entry > 0 {
+			s.gaugeBy("bucket", strconv.Itoa(i), name, help, float64(entry))
+		}
+	}
 }
 
 func (s scrape) clocks(buckets []event.BucketState) {

@@ -26,6 +26,10 @@ const (
 	KindLeave     // a Leave
 	KindForce     // a Force
 	KindReplies   // a Packet with replies, from a read server
+
+	// Since version 8.
+	KindAskFingerprint // an AskFingerprint
+	KindFingerprint    // a Fingerprint
 )
 
 // OnlySlow follows KindDeclined, since version 7, if the sender's disk is slow and nothing else keeps it from leading.

@@ -19,7 +19,7 @@ var sentEntries = []segment.Entry{
 	{Kind: segment.Transaction, Term: 3, Index: 7, Data: []byte("one")}, {Kind: segment.Empty, Term: 4, Index: 8},
 }
 
-// members has one of each message between replicas, as nodes of version 1 send and expect them.
+// members has one of each message between replicas, as the version that has brought it sends and expects it.
 var members = []struct {
 	name    string
 	message []byte
@@ -55,6 +55,10 @@ var members = []struct {
 		"0b" + "0700000000000000" + "03" + "0300000000000000" + "03000000" + "6f6e65" + "01" +
 			"0400000000000000" + "00000000"},
 	{"ask votes", AskVotes{Nonce: 0x0102030405060708}.Encode(), "0c" + "0807060504030201"},
+	{"ask fingerprint", AskFingerprint{Nonce: 1, Replica: 12, After: 2, Index: 300}.Encode(), "15" + "010c02ac02"},
+	{"fingerprint", Fingerprint{Nonce: 1, Replica: 12, Fork: 6, Fingerprint: segment.Fingerprint{
+		After: 2, Index: 300, Terms: 3, IsRead: true, Term: 4, CRC: 5,
+	}}.Encode(), "16" + "010c02ac02" + "03010405" + "06"},
 }
 
 func TestMembers_Golden(t *testing.T) {
@@ -85,6 +89,12 @@ func recode(b []byte) ([]byte, error) {
 		return m.Encode(), err
 	case KindAskVotes:
 		m, err := DecodeAskVotes(body)
+		return m.Encode(), err
+	case KindAskFingerprint:
+		m, err := DecodeAskFingerprint(body)
+		return m.Encode(), err
+	case KindFingerprint:
+		m, err := DecodeFingerprint(body)
 		return m.Encode(), err
 	case KindEntries:
 		entries, err := DecodeEntries(body)

@@ -61,6 +61,7 @@ const ReportBucketsMax = 64
 //	stored    since version 6: for each bucket its bytes on disk
 //	disk      since version 7: its size; 1 if a map is not stored, else 0; a slow sync in milliseconds
 //	zone      since version 7: with its length before it
+//	differs   since version 8: for each bucket the first entry that differs, and 1 if the replica has diverged, else 0
 //
 // and a bucket as
 //
@@ -133,7 +134,11 @@ func AppendReport(dst []byte, m *Report) (report []byte, basic int) {
 	}
 	dst = appendFlag(varint.Append(dst, uint64(m.DiskSize)), m.MapUnsaved)
 	dst = appendTime(dst, m.SlowSync)
-	return appendLine(dst, m.Zone), basic
+	dst = appendLine(dst, m.Zone)
+	for i := range m.Buckets {
+		dst = appendFlag(varint.Append(dst, m.Buckets[i].DiffersAt), m.Buckets[i].Diverged)
+	}
+	return dst, basic
 }
 
 func appendReplica(dst []byte, b *event.BucketState) []byte {
@@ -260,6 +265,12 @@ func DecodeReport(b []byte) (Report, error) {
 		m.Zone = r.line()
 		if !placement.IsZone(m.Zone) {
 			r.Fail()
+		}
+	}
+	if len(r.Rest) > 0 {
+		for i := range m.Buckets {
+			m.Buckets[i].DiffersAt = r.entry()
+			m.Buckets[i].Diverged = r.byte() != 0
 		}
 	}
 	return m, r.end()

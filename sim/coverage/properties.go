@@ -146,6 +146,8 @@ var properties = []Property{
 	{"D8 waits", "A node that waits for the only replica of events names the node that has it, and goes on when told to."},
 	{"D9 failed sync", "After a failed sync a bucket makes nothing visible until it has started anew, or, " +
 		"if there was only no space, until it has written again what that covered."},
+	{"D16 divergence", "Only a replica whose log differs reports so, with the first different entry, and it serves " +
+		"nobody."},
 	{"I12 index", "Every index answers as a full scan of the log does."},
 	{"I15 errors", "A well-formed request fails only for a reason that the world gave."},
 	{"S11 transaction id", "A transaction of one event has that event's id, one of several events an id of its own."},

@@ -7,7 +7,7 @@ import "sierradb/core/actor"
 var profiles = []Profile{
 	{
 		Name: "full-disk", Meaning: "disks fill up while clients delete, and compactions fail",
-		Shares: Shares{Single: 3, Cluster: 11},
+		Shares: Shares{Single: 3, Cluster: 9},
 		Knobs: "SweepAfter=200ms|3s DeletionMemory=0 Buckets=1|2 SegmentSize=4096|5000 PayloadMax=200|800 Workers=0 " +
 			"Depth=4 ThinkMax=100ms Sites=bucket/early-seal,replica/commit-unsaved Drill=full-disks",
 		Weights: "ETRIM=10 EERASE=10 EDELETED=6 EAPPEND=90",
@@ -83,23 +83,31 @@ var profiles = []Profile{
 		Within:  3 * actor.Second,
 	},
 	{
-		Name: "slow-disks", Meaning: "followers sync slowly and lose power while their leader is cut off",
+		Name: "slow-disks", Meaning: "followers sync slowly and lose power; then a candidate's syncs hang",
 		Shares: Shares{Cluster: 6},
-		Knobs:  "Buckets=2|4 SyncMax=20ms Depth=4 ThinkMax=100ms SweepAfter=0s Workers=0",
+		Knobs:  "Buckets=2|4 SyncMax=20ms Depth=4 ThinkMax=100ms SweepAfter=0s Workers=0 Drill=term-won-twice",
 		Faults: []string{"unsynced-majority"},
 		Within: 3 * actor.Second,
 	},
 	{
 		Name: "corruption", Meaning: "the journal and segments of one node are corrupted; then those of two nodes",
-		Shares: Shares{Cluster: 11},
+		Shares: Shares{Cluster: 9},
 		Knobs: "Buckets=2|4 SweepAfter=3600s PlainSegments=0|0|1 ScrubEvery=0s|3s Workers=0 Depth=4 ThinkMax=100ms " +
 			"Sites=journal/crowded,replica/heal-in-pieces Drill=corruption",
 		Faults: []string{"journal-corruption", "segment-corruption"},
 		Within: 3 * actor.Second,
 	},
 	{
+		Name: "divergence", Meaning: "replicas compare their logs often; then one of them gets another history",
+		Shares: Shares{Cluster: 4, Spread: 3},
+		Knobs: "Buckets=1|2 SweepAfter=3600s DeletionMemory=0 Workers=0 Depth=4 ThinkMax=100ms " +
+			"Sites=replica/compare-soon Drill=divergence",
+		Faults: []string{"process-death", "leader-cut", "segment-corruption"},
+		Within: 2 * actor.Second,
+	},
+	{
 		Name: "moves", Meaning: "replicas move back and forth between zones, slowly, and nodes stop or are demoted",
-		Shares: Shares{Spread: 28},
+		Shares: Shares{Spread: 25},
 		Knobs: "Buckets=4 Zones=|abc|aab Ordered=true NoTransfers=false|false|false|true SweepAfter=0s Workers=0 " +
 			"Sites=indexer/slow-transfer",
 		Faults: []string{

@@ -9,6 +9,7 @@ import (
 	"sierradb/core"
 	"sierradb/core/actor"
 	"sierradb/core/backup"
+	"sierradb/core/event"
 	"sierradb/node/replica"
 	"sierradb/sim/internal/model"
 	"sierradb/vfs"
@@ -229,6 +230,7 @@ func (m *Machine) takeDisk(files *vfs.Mem) {
 	m.Disk = m.diskOf(files)
 	m.Disk.Salt = salt
 	m.PeerID, m.backups, m.unsynced, m.bootID, m.rebootedAt = "", backups{}, nil, m.Disk.Boot(), 0
+	m.forgery = nil
 	clear(m.hadCorruptRange)
 	for i, b := range m.World.Model.Buckets {
 		b.Nodes[m.Index] = &model.NodeLog{Next: 1, Loss: m.Disk.Loss(i)}
@@ -257,4 +259,10 @@ func (m *Machine) startOn(o core.Options) {
 		panic("sim: " + err.Error())
 	}
 	m.Boot()
+}
+
+// VotesIn says whether the node's replica of a bucket counts towards a majority.
+func (m *Machine) VotesIn(bucket int) bool {
+	r := ReplicaAt(m.Process, replica.ID(event.BucketID(bucket)))
+	return r != nil && r.Votes()
 }

@@ -42,7 +42,7 @@ func (m *Machine) causeAmnesia(f *plan.Fault) {
 			w.Net.Cut(leader, o.Index, w.Sched.Now()+alone)
 		}
 	}
-	w.appendOnce(w.Machines[leader], i)
+	w.AppendOnce(w.Machines[leader], i)
 	w.Sched.After(alone, func() {
 		if w.Healed || w.Violation != nil || m.Process.Life != life || !m.Process.Alive() {
 			return
@@ -64,8 +64,8 @@ func (m *Machine) causeAmnesia(f *plan.Fault) {
 	})
 }
 
-// appendOnce lets a new client append to a bucket through a node, whether that works or not.
-func (w *World) appendOnce(m *Machine, bucket int) {
+// AppendOnce lets a new client append to a bucket through a node, whether that works or not.
+func (w *World) AppendOnce(m *Machine, bucket int) {
 	if w.Plan.Script == nil {
 		c := w.AddClient(m.Index)
 		c.Queue = []*Request{c.Gen.AppendTo(c.Gen.SharedStream(bucket).ID, event.Expected{})}

@@ -38,6 +38,8 @@ type Machine struct {
 	conversations      map[uint64]conversation // of its readers, by id
 	PeerID             string                  // is set by the first HELLO, and stays the same as long as the disk does
 
+	forgery *forgery // nil: its logs are those of the other nodes
+
 	usersFiles
 	compactions
 

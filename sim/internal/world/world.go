@@ -15,6 +15,7 @@ import (
 	"sierradb/netsim"
 	"sierradb/node"
 	"sierradb/node/gateway"
+	"sierradb/node/replica"
 	"sierradb/sim/internal/model"
 	"sierradb/sim/plan"
 	"sierradb/sim/sched"
@@ -436,6 +437,7 @@ func (w *World) Observe(p *sched.Process, fact any) {
 		}, 6, uint64(f.Bucket), f.Index, f.Term, sched.DigestBytes(uint64(f.Kind), f.Data))
 		w.Counters.Add("entries applied", 1)
 		w.Model.EntryAt = m.entryAt
+		f = m.unforged(f)
 		v := w.Model.Apply(p.Node(), f)
 		w.recorder.applied(p, f, v)
 		w.Violate(v)
@@ -475,6 +477,8 @@ func (w *World) Observe(p *sched.Process, fact any) {
 		w.Violate(m.entriesLost(f))
 	case *event.Leading:
 		w.Violate(w.Model.Lead(p.Node(), p.Life, f, w.Sched.Now()))
+	case *replica.Divergence:
+		w.Violate(m.checkDivergence(f))
 	case *event.Amnesia:
 		m.Logf("amnesia: %+v", *f)
 	case *event.Waiting:

@@ -28,8 +28,8 @@ Usage:
 The exit code is 3 if:
   - a node is unreachable or has found corruption;
   - a bucket has no leader;
-  - a replica has failed, does not vote yet, is being repaired, or lags by more
-    than 10 seconds;
+  - a replica has failed, does not vote yet, is being repaired, differs from
+    other replicas, or lags by more than 10 seconds;
   - the clients of a node have not been served for 5 seconds;
   - retention is paused because a clock can't be trusted; or
   - the archive of backup.to does not work, unless --wait is given.

@@ -9,6 +9,7 @@ import (
 
 	"sierradb/cmd/sierradb/internal/cmdline"
 	"sierradb/core"
+	"sierradb/core/bucket"
 	"sierradb/core/event"
 	"sierradb/core/inspect"
 	"sierradb/internal/archivefs"
@@ -148,6 +149,12 @@ func (c *verifyCall) run() (int, error) {
 			return 0, storeError(c.dir, err)
 		}
 		corruption, remnants = append(corruption, r.Corruption...), append(remnants, left...)
+		if err := inspect.CheckNotDiverged(fs, event.BucketID(b)); errors.Is(err, bucket.ErrDiverged) {
+			diverged := event.CorruptionError{File: core.BucketDir(r.Bucket), Reason: err.Error()}
+			corruption = append(corruption, inspect.Corruption{CorruptionError: diverged})
+		} else if err != nil {
+			return 0, storeError(c.dir, err)
+		}
 		for _, name := range r.Frail {
 			d := inspect.FrailCorruption(name)
 			d.Reason += "; nothing is lost, and repair fixes it"
