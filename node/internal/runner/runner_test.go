@@ -66,18 +66,16 @@ func TestRunner_KeepsOrderAndLosesNothing(t *testing.T) {
 	r.Close()
 }
 
-// syncer asks for barriers and reports what they answered.
+// syncer asks for a barrier and reports what it answered.
 type syncer struct {
-	file vfs.File
-	got  chan error
+	barrier actor.Barrier
+	got     chan error
 }
 
 func (a *syncer) Step(env *actor.Env, ev *actor.Event) {
 	switch ev.Kind {
 	case ping:
-		env.Out.Barriers = append(env.Out.Barriers, actor.Barrier{
-			Files: []vfs.File{a.file}, Dirs: []string{"."}, Token: ev.Token,
-		})
+		env.Out.Barriers = append(env.Out.Barriers, a.barrier)
 	case actor.BarrierDone:
 		a.got <- ev.Err
 	}
@@ -90,25 +88,45 @@ type failing struct{ vfs.File }
 
 func (failing) Sync() error { return vfs.ErrIO }
 
-func TestRunner_Barrier(t *testing.T) {
+// A later sync that succeeds must not hide a failure, and the work must not run after one.
+func TestRunner_BarrierReportsEachFailure(t *testing.T) {
 	fs := vfs.NewMem(vfs.MemOptions{})
-	f, err := fs.Open("a", vfs.Write|vfs.Create)
+	good, err := fs.Open("a", vfs.Write|vfs.Create)
 	if err != nil {
 		t.Fatal(err)
 	}
+	bad := failing{good}
 	r := New(fs, actor.NewRand(1), actor.NoHooks{}, func(why string) { t.Error(why) })
 	defer r.Close()
-	got := make(chan error, 1)
-	good, bad := actor.ID{Role: actor.Replica, N: 1}, actor.ID{Role: actor.Replica, N: 2}
-	r.Add(good, &syncer{f, got})
-	r.Add(bad, &syncer{failing{f}, got})
-	r.Post(good, actor.Event{Kind: ping, Token: 1})
-	if err := <-got; err != nil {
-		t.Fatalf("a barrier over a good file: %v", err)
-	}
-	r.Post(bad, actor.Event{Kind: ping, Token: 1})
-	if err := <-got; !errors.Is(err, vfs.ErrIO) {
-		t.Fatalf("a barrier over a failing file: %v, want an i/o error", err)
+	for i, c := range []struct {
+		name  string
+		files []vfs.File
+		dirs  []string
+		want  error
+	}{
+		{"nothing", []vfs.File{good, good}, []string{"."}, nil},
+		{"the first file", []vfs.File{bad, good, good}, nil, vfs.ErrIO},
+		{"a file in the middle", []vfs.File{good, bad, good}, nil, vfs.ErrIO},
+		{"the last file", []vfs.File{good, bad}, nil, vfs.ErrIO},
+		{"the file before a directory", []vfs.File{bad}, []string{"."}, vfs.ErrIO},
+		{"the first directory", []vfs.File{good}, []string{"missing", "."}, vfs.ErrNotExist},
+	} {
+		for j, hasWork := range []bool{false, true} {
+			a := &syncer{actor.Barrier{Files: c.files, Dirs: c.dirs}, make(chan error, 1)}
+			hasWorked := false
+			if hasWork {
+				a.barrier.Work = func() error {
+					hasWorked = true
+					return nil
+				}
+			}
+			id := actor.ID{Role: actor.Replica, N: uint32(2*i + j)}
+			r.Add(id, a)
+			r.Post(id, actor.Event{Kind: ping})
+			if err := <-a.got; !errors.Is(err, c.want) || hasWorked != (hasWork && c.want == nil) {
+				t.Errorf("%s fails: the barrier reports %v, want %v; its work has run: %t", c.name, err, c.want, hasWorked)
+			}
+		}
 	}
 }
 
