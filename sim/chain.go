@@ -96,7 +96,7 @@ func (w *runner) chainBesideSlowLink() bool {
 	w.Pass(4 * lag)
 	if reader.At != slow.Index {
 		w.chainBesideEarlierCheck(slow, reader.At, writers[0])
-		w.chainBehindFastClock(slow, reader.At)
+		w.chainBehindFastClock(reader.At)
 	}
 	reader.Disconnect()
 	return !w.Over()
@@ -121,10 +121,21 @@ func (w *runner) chainBesideEarlierCheck(slow *world.Machine, node int, writer *
 	other.Disconnect()
 }
 
-// chainBehindFastClock lets a program that carries ticks append at the leader of bucket 0, whose clock runs fast, and
+// chainBehindFastClock lets a program that carries ticks append at the leader of a bucket, whose clock runs fast, and
 // then at a node that hears all others late. Only a later reader can get the two events in the wrong order.
-func (w *runner) chainBehindFastClock(fast *world.Machine, late int) {
-	lag := w.Knobs.ChainLag
+func (w *runner) chainBehindFastClock(late int) {
+	var ledByOthers []int
+	for bucket := range w.Knobs.Buckets {
+		if w.LeaderOf(bucket).Index != late {
+			ledByOthers = append(ledByOthers, bucket)
+		}
+	}
+	if len(ledByOthers) == 0 {
+		return
+	}
+	cause := world.Choose(w.Rand, ledByOthers...)
+	effect := (cause + 1 + w.Rand.Intn(w.Knobs.Buckets-1)) % w.Knobs.Buckets
+	fast, lag := w.LeaderOf(cause), w.Knobs.ChainLag
 	writers := []*world.Client{w.AddClient(fast.Index), w.AddClient(late)}
 	carryTicks(writers)
 	for _, m := range w.Machines {
@@ -134,8 +145,8 @@ func (w *runner) chainBehindFastClock(fast *world.Machine, late int) {
 	}
 	fast.Process.DriftTicks(3000)
 	w.Pass(lag)
-	for i, c := range writers {
-		bucket := i * (1 + w.Rand.Intn(w.Knobs.Buckets-1))
+	for i, bucket := range []int{cause, effect} {
+		c := writers[i]
 		c.Queue = []*world.Request{c.Gen.AppendTo(c.Gen.StreamIn(bucket, "fast-"), event.Expected{})}
 		w.RunClient(c, "D8 liveness", "an append of a chain is not answered")
 	}
