@@ -317,7 +317,7 @@ func (w *runner) askCluster(c *world.Client) bool {
 					if between == nil && leaderless(r) != nil {
 						between, seenAt = leaderless(r), w.Sched.Now()
 						settled = false
-					} else if wrong := cmp.Or(w.WrongInCluster(r, down), w.notHandedOver(between, seenAt)); wrong != "" {
+					} else if wrong := cmp.Or(w.wrongInState(r, down), w.notHandedOver(between, seenAt)); wrong != "" {
 						w.Violate(model.Violated("S26 cluster", "%s: node %d says %s", wrong, asked.Index, r))
 					}
 					return true
@@ -338,6 +338,14 @@ func (w *runner) askCluster(c *world.Client) bool {
 	dead.Boot()
 	w.AwaitLeaders()
 	return ok && w.Violation == nil
+}
+
+// wrongInState says what is wrong in a reply to ECLUSTER STATE of a cluster that has settled, or "".
+func (w *runner) wrongInState(state *resp3.Value, down *world.Machine) string {
+	if wrong := w.WrongInCluster(state, down); wrong != "" {
+		return wrong
+	}
+	return w.WrongLag(state, down)
 }
 
 // leaderless returns the buckets that have no leader in a reply to ECLUSTER STATE.

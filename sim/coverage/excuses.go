@@ -129,6 +129,9 @@ var excuses = []Excuse{
 		Sentence: "the command finishes with a warning that the buckets end at different moments"},
 	{Name: "object lost in the archive", Property: "D15 restorable", Budget: 10, Strict: true, Skips: true,
 		Page: "operating/archive.md", Sentence: "**A missing or corrupt object** makes `restore` fail, and name it."},
+	{Name: "lag of a new entry", Property: "S26 cluster", Budget: 0.5, Strict: true, Optional: true,
+		Page:     "reference/commands.md",
+		Sentence: "`entries_behind` is the number of committed transactions that it has not stored"},
 	{Name: "policy held up by a wrong clock", Property: "D15 liveness", Budget: 0.5, Strict: true, Optional: true,
 		Page: "operating/failures.md",
 		Sentence: "Retention by age [pauses](../guides/deletion-and-retention.md#wrong-clocks) until the clock is " +

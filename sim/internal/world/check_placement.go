@@ -288,7 +288,7 @@ func (w *World) TermKnown(req *Request, bucket int) (term uint64) {
 const HeardWithin = 5 * actor.Second
 
 // WrongInCluster says what is wrong in a description of a cluster in which all nodes are well but
-// one, or all (nil).
+// one, or all (nil). [World.WrongLag] judges the replication lag.
 func (w *World) WrongInCluster(r *resp3.Value, down *Machine) string {
 	if nodes := FieldList(r, "nodes"); len(nodes) != len(w.Members) {
 		return fmt.Sprintf("there are %d nodes, not %d", len(w.Members), len(nodes))
@@ -314,10 +314,6 @@ func (w *World) WrongInCluster(r *resp3.Value, down *Machine) string {
 			i := int(Field64(&n, "node"))
 			if got := FieldText(&n, "state"); down == nil && got != "ok" {
 				return fmt.Sprintf("a bucket on node %d is %s", i, got)
-			}
-			if (down == nil || i != down.Index) && Field64(&b, "leader_ms") > 1000 &&
-				(Field64(&n, "entries_behind") > 0 || Field64(&n, "behind_ms") > 0) {
-				return fmt.Sprintf("node %d lacks nothing", i)
 			}
 		}
 	}

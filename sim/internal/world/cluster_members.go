@@ -184,6 +184,9 @@ func (w *World) AwaitWell(c *Client) bool {
 		c.Queue = []*Request{{Workload: w.WorkloadOf("ECLUSTER"), Args: Argv("ECLUSTER", "STATE"), NoExcuse: true,
 			WantReply: func(r *resp3.Value) bool {
 				wrong = w.WrongInCluster(r, nil)
+				if lags := lagsIn(r, nil); wrong == "" && len(lags) > 0 {
+					wrong = lags[0].String()
+				}
 				if slices.ContainsFunc(FieldList(r, "nodes"), w.isOfEarlierLife) {
 					wrong = "a node is known from before its start only"
 				}
