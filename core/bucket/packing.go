@@ -23,7 +23,7 @@ func (b *Bucket) NextPacking() deletion.Work {
 	for n := range older {
 		i := (b.packingTurn + n) % older
 		s := b.segs[i]
-		if packed.Is(s.file) || !b.isReplaceable(i) {
+		if packed.Is(s.file) || !b.isReplaceable(i) || b.hasDebt(i) && b.awaitsArchive(i) {
 			continue
 		}
 		if !b.opts.Reserve.BeginPacking(s.end) {
@@ -37,6 +37,11 @@ func (b *Bucket) NextPacking() deletion.Work {
 		return w
 	}
 	return nil
+}
+
+// hasDebt says whether a rewrite of segs[i] may remove content.
+func (b *Bucket) hasDebt(i int) bool {
+	return i < len(b.deletions.debts) && b.deletions.debts[i].first > 0
 }
 
 // endPacking lets other buckets pack, if w was packing.

@@ -98,6 +98,45 @@ func TestCompaction_CodecFollowsTheFormat(t *testing.T) {
 	}
 }
 
+// An undo needs the deleted content in the archive, so only a compaction that is due may remove it sooner.
+func TestAwaitArchive(t *testing.T) {
+	for name, remove := range map[string]func(*deletingLog){
+		"packing": (*deletingLog).packAll,
+		"early compaction": func(f *deletingLog) {
+			_, err := f.work(1000)
+			must(t, err)
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			f := newDeletingLog(t)
+			f.reopenPacking(segment.Format6, 1)
+			f.record(trim("a", eachStream), trim("b", eachStream))
+			first, err := f.Extent(1)
+			must(t, err)
+			f.AwaitArchive(first.Last)
+			remove(f)
+			if !f.inFiles("a", 0) {
+				t.Fatal("a segment has lost content before its last entry was shipped")
+			}
+			f.AwaitArchive(first.Last + 1)
+			remove(f)
+			if f.inFiles("a", 0) || !f.inFiles("a", int(first.Last)/2+1) {
+				t.Error("the content is not removed from just the segment that is shipped")
+			}
+		})
+	}
+}
+
+func TestPacking_WithoutDeletionsAwaitsNoArchive(t *testing.T) {
+	f := newDeletingLog(t)
+	f.reopenPacking(segment.Format6, 1)
+	f.AwaitArchive(1)
+	f.packAll()
+	if got := f.formats(); got[0] != segment.Format6 {
+		t.Errorf("the segments need the formats %v", got)
+	}
+}
+
 func TestPacking_RemovesWhatIsDeleted(t *testing.T) {
 	f := newDeletingLog(t)
 	f.reopenPacking(segment.Format6, 1)
