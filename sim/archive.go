@@ -65,7 +65,7 @@ func (w *runner) purgeArchive() bool {
 // archive of the first one must stay restorable, and the second one must get an archive of its own.
 func (w *runner) startClone() {
 	m := w.Machines[0]
-	if !w.Archive.CanWork() || len(w.Machines) > 1 || w.HasGroups || w.SkipsPlaces() || w.Rand.Chance(2, 3) {
+	if !w.Archive.CanWork() || len(w.Machines) > 1 || w.HasGroups || w.SkipsPlaces() {
 		return
 	}
 	replace := m.CopyDirectory()

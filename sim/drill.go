@@ -2,6 +2,7 @@ package sim
 
 import (
 	"slices"
+	"strconv"
 	"strings"
 
 	"sierradb/core/actor"
@@ -79,8 +80,8 @@ func (w *runner) drillCluster(c *world.Client) bool {
 	return w.RestoreAll() && w.readEverything(c)
 }
 
-// flipBitOfIndex corrupts the first records of an index file, and asks for all ids and versions: the corruption must
-// not be taken for their absence.
+// flipBitOfIndex corrupts the records of an index file, searches with filters, and asks for all ids and versions: the
+// corruption must not be taken for their absence.
 func (w *runner) flipBitOfIndex(m *world.Machine) {
 	names := slices.DeleteFunc(m.Disk.Names(), func(name string) bool { return !strings.HasSuffix(name, index.Ext) })
 	if len(names) == 0 {
@@ -89,7 +90,9 @@ func (w *runner) flipBitOfIndex(m *world.Machine) {
 	m.Kill("to flip a bit of an index")
 	name := world.Choose(w.Rand, names...)
 	if data, err := m.Disk.ReadFile(name); err == nil && len(data) > 0 {
-		m.Disk.Inject(name, 0, []byte{data[0] ^ 1}, "bit 0 flips")
+		for at := 0; at <= len(data)/2; at += 1 + w.Rand.Intn(400) {
+			m.Disk.Inject(name, int64(at), []byte{data[at] ^ 1}, "bit 0 flips")
+		}
 	}
 	m.RebootIn(m.Downtime())
 	w.RunUntil(w.Sched.Now()+world.ServeMax, m.Up)
@@ -98,7 +101,26 @@ func (w *runner) flipBitOfIndex(m *world.Machine) {
 		req.NoExcuse = false
 		return string(req.Args[0]) != "ESVER" && string(req.Args[0]) != "EGET"
 	})
+	if w.Rand.Chance(2, 3) { // the first request that meets the corruption has the file rebuilt
+		c.Queue = append(searchRequests(&c.Gen), c.Queue...)
+	}
 	w.RunClient(c, "D8 liveness", "reading through a damaged index does not end")
+}
+
+// searchRequests makes reads with a filter for some early event of each partition, all forward or all backward.
+func searchRequests(g *world.Gen) (requests []*world.Request) {
+	isForward := g.Chance(1, 2)
+	for i, p := range g.World.Model.Partitions {
+		for n := 0; n < len(p.Records); n += 1 + n + g.Intn(8) {
+			partition, name := strconv.Itoa(i), p.Records[n].Name
+			if isForward {
+				requests = append(requests, g.Understood("EPREAD", partition, "FROM", "0", "EVENTS", name))
+			} else {
+				requests = append(requests, g.Understood("EPSCAN", partition, "+", "-", "EVENTS", name))
+			}
+		}
+	}
+	return requests
 }
 
 // flipBitAtRest corrupts one bit of the newest segment: the node must report it, or

@@ -15,6 +15,12 @@ var singleDrills = map[string]func(w *runner, c *world.Client){
 			w.Archive.Check()
 		}
 	},
+	"clone": func(w *runner, _ *world.Client) { w.startClone() },
+	"index": func(w *runner, _ *world.Client) {
+		if len(w.Machines) == 1 {
+			w.flipBitOfIndex(w.Machines[0])
+		}
+	},
 	"full-disks": func(w *runner, c *world.Client) {
 		if !w.Knobs.Deletes() {
 			return

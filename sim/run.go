@@ -38,12 +38,12 @@ func (w *runner) runPhases() {
 		w.awaitPacking()
 	}
 	if !w.Over() && w.demandLiveness() && w.healAll() && w.readBack() && w.scenario.check() &&
-		w.CheckRevisions() && w.checkArchive() {
+		w.CheckRevisions() && w.CheckCorruptBackup() && w.checkArchive() {
 		if w.Knobs.Drills {
 			w.drill()
 		} else if w.Knobs.Drill != "" {
 			w.drillOnce()
-		} else {
+		} else if w.Archive != nil && w.Rand.Chance(1, 3) {
 			w.startClone()
 		}
 	}

@@ -73,6 +73,7 @@ var properties = []Property{
 	{"D15 shipped", "A piece of the archive has only committed entries."},
 	{"D15 stop", "A node that stops in order waits for a point with all that it has applied, unless the archive fails."},
 	{"D15 undo", "The archive keeps deleted content until the undo time has passed, or a purge is asked for."},
+	{"D15 waits", "A leader compacts or packs deleted events only in segments that are shipped, unless that is due."},
 	{"D2 whole", "A transaction is one entry of the log: all of its events, and no other."},
 	{"D3 cut for good", "The journal has nothing that was cut from a segment, so that no redo brings it back."},
 	{"D3 gapless", "Entries, sequences of a partition and versions of a stream are numbered without a gap."},
@@ -116,6 +117,7 @@ var properties = []Property{
 		"When an operator gives up corrupt entries, all partitions take appends again, and nothing else is missing."},
 	{"D6 backup", "A restored backup opens, and has of each bucket the beginning of its log, " +
 		"with everything that was acknowledged before the backup began."},
+	{"D6 buckets", "A restore to another number of buckets keeps events, their order, deletions and retention policies."},
 	{"D6 damage is left alone", "Recovery changes no byte of a bucket that is corrupt."},
 	{"D6 damage is mended", "A node of a cluster repairs what a read finds corrupt, while it serves."},
 	{"D6 damage is named", "A report of corruption names the file."},

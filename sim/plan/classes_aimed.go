@@ -41,6 +41,21 @@ var aimedClasses = []FaultClass{
 		}
 		return out
 	}},
+	{"store-outage", "the archive's store fails for seconds, and then refuses some objects", func(d faultGen) []Fault {
+		at, outage := d.duration(1000), actor.Second+d.duration(1500)
+		return []Fault{
+			{Kind: choose(d.Rand, StoreErrors, StoreFull), At: at, For: outage, Arg: 1},
+			{Kind: choose(d.Rand, StoreErrors, StoreFull), At: at + outage, For: d.duration(3000), Arg: 3},
+		}
+	}},
+	{"corrupt-backups", "one node takes backups before and after its segments are corrupted, and restarts",
+		func(d faultGen) []Fault {
+			out := append(d.corruptions(1, ".seg", true), d.corruptions(2, ".seg", false)...)
+			for i := range actor.Instant(6) {
+				out = append(out, Fault{Kind: Backup, At: i*500*actor.Millisecond + d.duration(500), Arg: d.place()})
+			}
+			return out
+		}},
 	{"unsynced-majority", "the followers of a bucket have slow disks and lose power, and their leader is cut off",
 		func(d faultGen) []Fault {
 			const slow, away = 400 * actor.Millisecond, 8 * actor.Second

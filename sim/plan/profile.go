@@ -179,7 +179,8 @@ func (profile *Profile) setWeights(k *Knobs, shares []Share) {
 	}
 }
 
-// replaceFaults keeps only the faults of the object store. As in a general plan, latent faults strike one node.
+// replaceFaults keeps only the faults of the object store. As in a general plan, latent faults strike one node. That
+// node takes the backups.
 func (profile *Profile) replaceFaults(d faultGen, p *Plan) {
 	p.Faults = slices.DeleteFunc(p.Faults, func(f Fault) bool { return !f.IsOfStore() })
 	corrupt := d.Intn(d.k.NodeCount() - d.k.Spares)
@@ -195,7 +196,7 @@ func (profile *Profile) replaceFaults(d faultGen, p *Plan) {
 		for _, f := range Classes()[i].draw(d) {
 			f.Class = name
 			f.At %= profile.Within
-			if f.corrupts() {
+			if f.corrupts() || f.Kind == Backup {
 				f.Node = corrupt
 			} else if slices.ContainsFunc(classes, named(name)) { // these don't name their nodes
 				f.Node = d.Intn(d.k.NodeCount())

@@ -16,7 +16,7 @@ var profiles = []Profile{
 	},
 	{
 		Name: "conditions", Meaning: "conditional appends and reads of last events beside deletions, with a coarse clock",
-		Shares: Shares{Single: 4, Cluster: 2},
+		Shares: Shares{Single: 3, Cluster: 2},
 		Knobs: "Tags=2|5 SweepAfter=200ms|3s DeletionMemory=0 Buckets=1|2 Depth=16|40 SyncMax=20ms TickStep=1s " +
 			"TellMax=2ms Workers=0",
 		Weights: "ETAPPEND=200 EERASE=40 ETRIM=15 EPSCAN=40",
@@ -25,7 +25,7 @@ var profiles = []Profile{
 	},
 	{
 		Name: "retention", Meaning: "policies trim many streams with little memory, beside packing and crashes",
-		Shares: Shares{Single: 10, Cluster: 2},
+		Shares: Shares{Single: 8, Cluster: 2},
 		Knobs: "SweepAfter=200ms KeepEvery=1s DeletionMemory=40|200 PlainSegments=0|1 Streams=30 Skew=0|1 Tags=5|20 " +
 			"PayloadMax=40|200 Depth=4|16 Workers=0 Sites=bucket/early-seal,replica/commit-unsaved",
 		Weights: "EKEEP=120 EAPPEND=120 EMAPPEND=60",
@@ -41,7 +41,7 @@ var profiles = []Profile{
 	},
 	{
 		Name: "memory", Meaning: "slow readers and waiting reads share a small memory budget",
-		Shares: Shares{Single: 13},
+		Shares: Shares{Single: 9},
 		Knobs: "MemoryBudget=1024|4096 FreeBytes=600 PayloadMax=800 Depth=16|40 Clients=5 Inflight=1024 " +
 			"OutputTimeout=60s ChunkMax=0 ReadMax=0 SweepAfter=0s Workers=0 OutputMax=1048576 InflightBytes=8388608",
 		Weights: "EREAD=140 EPREAD=40 ESCAN=60 EPSCAN=40",
@@ -50,7 +50,7 @@ var profiles = []Profile{
 	},
 	{
 		Name: "archive", Meaning: "the archive loses pieces beside deletions; then readers resume after a restore",
-		Shares: Shares{Single: 13, Cluster: 1}, Archive: true,
+		Shares: Shares{Single: 9, Cluster: 1}, Archive: true,
 		Knobs: "SweepAfter=200ms ArchiveInterval=100ms|300ms ArchiveUndo=2s ArchiveListEvery=0s Ordered=true " +
 			"ThinkMax=20ms|100ms Workers=0 Drill=restore",
 		Weights: "ETRIM=10 EERASE=10 EDELETED=10",
@@ -59,11 +59,38 @@ var profiles = []Profile{
 		Within:  3 * actor.Second,
 	},
 	{
-		Name: "index", Meaning: "index files are corrupted while clients search them and the scrub reads them",
-		Shares:  Shares{Single: 1},
-		Knobs:   "Tags=5|20 ScrubEvery=0s|3s Workers=0 Depth=4 ThinkMax=100ms Sites=bucket/early-seal",
-		Weights: "EGET=40 ESVER=30",
+		Name: "outage", Meaning: "the archive's store is down while leaders compact and pack; then a clone starts",
+		Shares: Shares{Single: 4, Cluster: 2}, Archive: true,
+		Knobs: "SweepAfter=3600s PlainSegments=0|1|1 ArchiveInterval=100ms ArchiveListEvery=2s ArchivePutLimit=1s " +
+			"ArchivePiece=3000|8388608 SegmentSize=4096|4096|65536 Buckets=1|2 Streams=3 PayloadMax=200 Ordered=true " +
+			"DeletionMemory=0 Depth=1|4 ThinkMax=100ms Workers=0 Drill=clone",
+		Weights: "ETRIM=40 EDELETED=0 EAPPEND=120",
+		Faults:  []string{"store-outage", "leader-cut"},
+		Excuses: []string{"numbers reused after a loss"},
+		Within:  4 * actor.Second,
+	},
+	{
+		Name: "backups", Meaning: "segments are corrupted between backups, while the archive and filters read them",
+		Shares: Shares{Single: 4, Cluster: 2}, Archive: true,
+		Knobs: "SweepAfter=0s|200ms|3600s PlainSegments=0|1 ArchiveInterval=300ms|1s Tags=5 Buckets=1|2 Ordered=true " +
+			"Depth=1|4 ThinkMax=100ms Workers=0 Sites=bucket/early-seal,recovery/read-all",
+		Weights: "EPREAD=40 EPSUB=15 EPSCAN=40",
+		Faults:  []string{"corrupt-backups"},
+		Excuses: []string{
+			"backup of a damaged log", "damage beyond repair", "last batches lost", "events in a corrupt range",
+			"deletion in a corrupt range", "more before an error", "numbers reused after a loss", "error until mended",
+			"files beside corruption", "pause in a corrupt range", "cause in a corrupt range", "stamp hidden by damage",
+		},
+		Within: 4 * actor.Second,
+	},
+	{
+		Name: "index", Meaning: "index files are corrupt or have no terms while filters search them and the scrub reads them",
+		Shares: Shares{Single: 4, Cluster: 2},
+		Knobs: "Tags=0|0|5|20 ScrubEvery=0s|3s Workers=0 Depth=1|4 ThinkMax=100ms Buckets=1|2 " +
+			"Sites=bucket/early-seal,bucket/index-format-1,indexer/small-steps Drill=index",
+		Weights: "EGET=40 ESVER=30 EPSCAN=60 EPREAD=60 EPSUB=15 EAPPEND=120",
 		Faults:  []string{"index-corruption", "process-death"},
+		Excuses: []string{"files beside corruption"},
 		Within:  3 * actor.Second,
 	},
 	{

@@ -58,6 +58,9 @@ func (t *Team) drawItems() []model.FilterItem {
 	if t.w.Knobs.Tags > 0 {
 		choices = append(choices, []model.FilterItem{tags("t0")}, []model.FilterItem{tags("t0", "t1"), tags("t2")})
 	}
+	if t.rand.Chance(1, 6) { // the largest filter has no room for the item that finds the deleted events
+		return slices.Repeat([]model.FilterItem{names(2)}, event.FilterItemsMax)
+	}
 	return world.Choose(t.rand, choices...)
 }
 

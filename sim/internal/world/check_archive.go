@@ -25,6 +25,8 @@ type archiveChecks struct {
 	directories []*directory
 	histories   []uint64 // that bucket 0 has ever named
 	ticks       archiveTicks
+	// landedAtWork has the replicas whose present work has to wait for the archive, and what that had when it began.
+	landedAtWork map[nodeBucket]uint64
 }
 
 // directory has one history of the logs.
@@ -40,6 +42,7 @@ type archivedLog struct {
 	frames map[archive.End]*archivedFrame
 	sent   []*archivedFrame // in that order
 	starts map[uint64]int64 // by segment: the offset of its first frame
+	landed uint64           // the highest entry that a piece in the store has had
 	saved  uint64           // the highest entry that a point has had
 	proved model.Deleter    // no object may have what the entries up to this one have deleted
 	mark   deletion.Mark    // of the last proof
@@ -77,7 +80,7 @@ type objectContent struct {
 }
 
 func newArchiveChecks(w *World) archiveChecks {
-	return archiveChecks{histories: []uint64{0}, ticks: newArchiveTicks(w)}
+	return archiveChecks{histories: []uint64{0}, ticks: newArchiveTicks(w), landedAtWork: make(map[nodeBucket]uint64)}
 }
 
 // directoryOf returns the directory that has an object.
@@ -109,6 +112,9 @@ func (d *directory) logIn(dir string) *archivedLog {
 
 // observe takes the facts of the nodes.
 func (a *Archive) observe(m *Machine, fact any) {
+	if f, ok := fact.(*event.Compacted); ok {
+		a.w.Violate(a.checkWaited(m, f))
+	}
 	f, ok := fact.(*event.Applied)
 	if !ok || a.w.Over() {
 		return
@@ -125,6 +131,7 @@ func (a *Archive) observe(m *Machine, fact any) {
 // actorStepped looks at what the actors of a node tell each other.
 func (a *Archive) actorStepped(m *Machine, id actor.ID, ev *actor.Event) {
 	a.ticks.noteStep(m, id, ev)
+	a.noteWork(m, id, ev)
 	if state, ok := ev.Body.(*event.ArchiveState); ok {
 		m.archiveState = state
 		if state.Err != "" {
@@ -313,6 +320,7 @@ func (a *Archive) noteLost(o *object) {
 func (a *Archive) checkLanded(name string, o *object) *model.Violation {
 	for _, f := range o.frames {
 		f.objects++
+		o.log.landed = max(o.log.landed, f.Index)
 	}
 	if o.point != nil {
 		for b, end := range o.point.Ends {

@@ -2,6 +2,7 @@ package world
 
 import (
 	"errors"
+	"path"
 	"slices"
 	"strings"
 
@@ -16,6 +17,7 @@ import (
 	"sierradb/node/wire"
 	"sierradb/sim/internal/model"
 	"sierradb/sim/plan"
+	"sierradb/vfs"
 )
 
 // An operator restores the archive as the tools do: while the nodes change it, once it has caught up, and after the
@@ -46,21 +48,13 @@ func (d *directory) hasLostObject() bool {
 
 // restore restores a directory. Unless that fails, each log must have exactly the entries of the point.
 func (a *Archive) restore(store archive.Store, d *directory) (*archivefs.FS, *model.Violation, error) {
-	fs, err := archivefs.Open(store, d.name, archivefs.Options{})
-	var p *backup.Plan
-	if err == nil {
-		p, err = backup.NewPlan([]backup.Source{{Name: "archive", FS: fs}}, backup.PlanOptions{})
-	}
-	if err != nil {
-		return nil, nil, err
-	}
-	disk, err := restoreToDisk(p, a.rand)
+	fs, disk, err := a.copyToDisk(store, d, false)
 	if err != nil {
 		return nil, nil, err
 	}
 	a.w.Checked("D15 restorable")
 	a.w.Counters.Add("restores from the archive", 1)
-	logs, err := openRestored(disk, p.Identity)
+	logs, err := openRestored(disk)
 	if err != nil {
 		return nil, model.Violated("D15 restorable", "what is restored from %s can't be served: %v", d.name, err), nil
 	}
@@ -71,15 +65,33 @@ func (a *Archive) restore(store archive.Store, d *directory) (*archivefs.FS, *mo
 				b, len(log.frames), fs.Point, end.Index), nil
 		}
 		for f := d.logs[b].frames[end]; f != nil; f = f.prev {
-			got := &log.frames[f.Index-1].entry
-			isSame := string(got.Data) == string(f.data) || got.HasTombstones() && len(got.Data) == len(f.data)
-			if got.Term != f.term || !isSame {
+			if !f.is(&log.frames[f.Index-1].entry) {
 				return nil, model.Violated("D15 restorable", "entry %d of bucket %d is another one after the restore",
 					f.Index, b), nil
 			}
 		}
 	}
 	return fs, nil, nil
+}
+
+// copyToDisk runs `sierradb restore` on a directory, with or without --accept-loss.
+func (a *Archive) copyToDisk(store archive.Store, d *directory, acceptsLoss bool) (*archivefs.FS, *vfs.Mem, error) {
+	fs, err := archivefs.Open(store, d.name, archivefs.Options{AcceptMissing: acceptsLoss, BehindPoint: acceptsLoss})
+	if err != nil {
+		return nil, nil, err
+	}
+	p, err := backup.NewPlan([]backup.Source{{Name: "archive", FS: fs}}, backup.PlanOptions{AcceptLoss: acceptsLoss})
+	if err != nil {
+		return nil, nil, err
+	}
+	disk, err := restoreToDisk(p, a.rand)
+	return fs, disk, err
+}
+
+// is says whether a restored entry is that of the frame, with or without tombstones.
+func (f *archivedFrame) is(got *segment.Entry) bool {
+	isSame := string(got.Data) == string(f.data) || got.HasTombstones() && len(got.Data) == len(f.data)
+	return got.Term == f.term && isSame
 }
 
 // snapshot returns a store with the objects of a directory, which answers at once.
@@ -236,6 +248,7 @@ func (a *Archive) Check() bool {
 		if v == nil && d == current {
 			a.checkRevisions(fs)
 			w.Violate(a.checkLoss(store, d, fs.Point))
+			w.Violate(a.checkAcceptedLoss(d, fs))
 		}
 	}
 	return !w.Over()
@@ -245,6 +258,7 @@ func (a *Archive) Check() bool {
 func (a *Archive) checkRevisions(fs *archivefs.FS) {
 	if c := a.w.newRevisionCheck(); c != nil {
 		c.sources = []backup.Source{{Name: "archive", FS: fs}}
+		c.points = fs.Points
 		if c.readSources() {
 			a.w.Counters.Add("revisions of the archive", 1)
 			c.check()
@@ -259,16 +273,10 @@ func (a *Archive) checkRevisions(fs *archivefs.FS) {
 func (a *Archive) checkLoss(store *archivetest.Memory, d *directory, last *archive.Point) *model.Violation {
 	a.w.Checked("D15 loss reported")
 	name := Choose(a.rand, store.Names()...)
-	data, err := store.Get(name)
-	isDeleted := a.rand.Chance(1, 2)
-	if isDeleted {
-		err = errors.Join(err, store.Delete(name))
-	} else {
-		err = errors.Join(err, store.Put(name, flipped(a.rand, data)))
+	if a.rand.Chance(1, 4) {
+		name = archive.PointDirectory(d.name) + last.String()
 	}
-	if err != nil {
-		panic("sim: " + err.Error())
-	}
+	isDeleted := a.spoil(store, name)
 	fs, v, err := a.restore(store, d)
 	switch {
 	case v != nil:
@@ -279,6 +287,79 @@ func (a *Archive) checkLoss(store *archivetest.Memory, d *directory, last *archi
 			name, fs.Point)
 	}
 	return nil
+}
+
+// spoil deletes an object, or corrupts it.
+func (a *Archive) spoil(store *archivetest.Memory, name string) (isDeleted bool) {
+	data, err := store.Get(name)
+	isDeleted = a.rand.Chance(1, 2)
+	if isDeleted {
+		err = errors.Join(err, store.Delete(name))
+	} else {
+		err = errors.Join(err, store.Put(name, flipped(a.rand, data)))
+	}
+	if err != nil {
+		panic("sim: " + err.Error())
+	}
+	return isDeleted
+}
+
+// checkAcceptedLoss restores a directory with --accept-loss, without one piece or without the points behind an earlier
+// one. whole is that directory before the loss.
+func (a *Archive) checkAcceptedLoss(d *directory, whole *archivefs.FS) *model.Violation {
+	store := a.snapshot(d)
+	var lost []string
+	if a.rand.Chance(1, 3) {
+		for _, p := range whole.Points[1:] {
+			lost = append(lost, archive.PointDirectory(d.name)+p.String())
+		}
+	} else if pieces := slices.DeleteFunc(store.Names(), a.isNoPiece); len(pieces) > 0 {
+		lost = append(lost, Choose(a.rand, pieces...))
+	}
+	mayLack := make(map[*archivedFrame]bool)
+	for _, name := range lost {
+		a.spoil(store, name)
+		a.noteDependents(name, mayLack)
+	}
+	a.w.Checked("D15 loss reported")
+	fs, disk, err := a.copyToDisk(store, d, true)
+	if err != nil {
+		return model.Violated("D15 loss reported", "without %v, a restore that accepts the loss fails: %v", lost, err)
+	}
+	for b, l := range d.logs {
+		log, err := readLog(disk, fs.Identity, b)
+		if err != nil {
+			return model.Violated("D15 loss reported", "without %v, bucket %d can't be read: %v", lost, b, err)
+		}
+		restored := make(map[uint64]*segment.Entry)
+		for i := range log.frames {
+			restored[log.frames[i].entry.Index] = &log.frames[i].entry
+		}
+		isReported := log.isCorrupt && len(fs.Missing()) > 0
+		for f := l.frames[whole.Point.Ends[b]]; f != nil; f = f.prev {
+			if got := restored[f.Index]; got == nil && !(mayLack[f] && isReported) || got != nil && !f.is(got) {
+				return model.Violated("D15 loss reported", "without %v, a restore that accepts the loss lacks entry %d of "+
+					"bucket %d; it reports %v, and corruption: %t", lost, f.Index, b, fs.Missing(), log.isCorrupt)
+			}
+		}
+	}
+	return nil
+}
+
+func (a *Archive) isNoPiece(name string) bool { return a.objects[name].frames == nil }
+
+// noteDependents notes the frames that a restore may lack without an object: its own, or all of a segment whose header
+// it has.
+func (a *Archive) noteDependents(name string, frames map[*archivedFrame]bool) {
+	o := a.objects[name]
+	for _, f := range o.frames {
+		frames[f] = true
+	}
+	if p, isPiece := archive.ParsePiece(path.Base(name)); isPiece && p.Offset == 0 {
+		for _, f := range o.log.sent {
+			frames[f] = frames[f] || f.mark.Segment() == p.Segment
+		}
+	}
 }
 
 // finishArchive lets the archive take what is left, as a server does when it stops. If the node goes on early and knows

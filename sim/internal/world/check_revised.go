@@ -13,12 +13,13 @@ import (
 	"sierradb/core/event"
 	"sierradb/core/inspect"
 	"sierradb/core/segment"
+	"sierradb/internal/archive"
 	"sierradb/sim/internal/model"
 	"sierradb/vfs"
 )
 
-// An operator restores the nodes' directories with an undo, and to an earlier moment. The results are compared with the
-// model without the records that were taken back. The nodes don't notice that.
+// An operator restores the nodes' directories with an undo, to an earlier moment, and to another number of buckets. The
+// results are compared with the model without the records that were taken back. The nodes don't notice that.
 
 // revisionCheck has the sources of such restores.
 type revisionCheck struct {
@@ -26,6 +27,7 @@ type revisionCheck struct {
 	rand    *actor.Rand
 	sources []backup.Source
 	older   []backup.Source
+	points  []archive.PointName // if the source is an archive
 	// readable has the events whose content some source has.
 	readable map[*model.Record]bool
 }
@@ -72,6 +74,9 @@ func (c *revisionCheck) check() {
 		c.Violate(c.checkUndo())
 	}
 	c.Violate(c.checkUntil())
+	if c.rand.Chance(1, 3) {
+		c.Violate(c.checkRebucket())
+	}
 }
 
 // gather copies the directories and finds the backups. It returns false if a journal can't be read.
@@ -231,7 +236,7 @@ func (c *revisionCheck) restoreLogs(p *backup.Plan) ([]*frameList, error) {
 	if err != nil {
 		return nil, err
 	}
-	return openRestored(disk, p.Identity)
+	return openRestored(disk)
 }
 
 // restoreToDisk carries out a plan, and returns what a power cut leaves of the result.
@@ -244,7 +249,11 @@ func restoreToDisk(p *backup.Plan, r *actor.Rand) (*vfs.Mem, error) {
 	return disk, nil
 }
 
-func openRestored(disk *vfs.Mem, id core.Identity) (logs []*frameList, err error) {
+func openRestored(disk *vfs.Mem) (logs []*frameList, err error) {
+	id, _, err := core.ReadIdentity(disk)
+	if err != nil {
+		return nil, err
+	}
 	s, err := core.Open(disk, core.Options{ReadOnly: true, Owner: "the simulator"})
 	if err != nil {
 		return nil, err

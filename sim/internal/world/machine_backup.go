@@ -206,11 +206,9 @@ func (m *Machine) checkBackup() *model.Violation {
 	k.had = logs
 	for i, log := range logs {
 		if older != nil {
-			for at := range min(older[i].commit, uint64(len(older[i].entries))) {
-				if m.isRestored(i, older[i], int(at)) && !m.isRestored(i, log, int(at)) {
-					return model.Violated("D6 backup", "a backup lacks entry %d of bucket %d, which the older one in its place had",
-						at+1, i)
-				}
+			if index := m.firstLacking(i, log, older[i]); index > 0 {
+				return model.Violated("D6 backup", "a backup lacks entry %d of bucket %d, which the older one in its place had",
+					index, i)
 			}
 		}
 		if v := m.checkRestored(i, log); v != nil && !(m.mayBeFlawed(i, log) && m.World.Excuse("backup of a damaged log")) {
@@ -218,6 +216,16 @@ func (m *Machine) checkBackup() *model.Violation {
 		}
 	}
 	return nil
+}
+
+// firstLacking returns the first committed entry that one restored log lacks and another one has, or 0.
+func (m *Machine) firstLacking(bucket int, log, other restoredLog) uint64 {
+	for at := range min(other.commit, uint64(len(other.entries))) {
+		if m.isRestored(bucket, other, int(at)) && !m.isRestored(bucket, log, int(at)) {
+			return at + 1
+		}
+	}
+	return 0
 }
 
 // isRestored says whether a restored log has the entry that the model has at a position, counted from 0.

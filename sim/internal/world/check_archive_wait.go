@@ -1,0 +1,96 @@
+package world
+
+import (
+	"slices"
+
+	"sierradb/core/actor"
+	"sierradb/core/deletion"
+	"sierradb/core/event"
+	"sierradb/core/inspect"
+	"sierradb/node/gateway"
+	"sierradb/node/replica"
+	"sierradb/sim/internal/model"
+	"sierradb/sim/plan"
+)
+
+// A leader removes deleted content from a segment only after the archive has got the segment, unless NOW, sweep.days or
+// a full disk ask for the compaction. That holds for packing too.
+
+// nodeBucket names a replica.
+type nodeBucket struct{ node, bucket int }
+
+// noteWork notes how much of a log the archive has when an indexer takes work that has to wait for it.
+func (a *Archive) noteWork(m *Machine, id actor.ID, ev *actor.Event) {
+	if _, isWork := ev.Body.(deletion.Purposeful); !isWork || id.Role != actor.Indexer {
+		return
+	}
+	at := nodeBucket{m.Index, int(id.N)}
+	delete(a.landedAtWork, at)
+	if !m.leadsSince(at.bucket, a.w.Sched.Sent()) || !a.w.isOrdered() || m.spaceWasShort(0) {
+		return
+	}
+	a.landedAtWork[at] = 0
+	for _, d := range a.directories {
+		a.landedAtWork[at] = max(a.landedAtWork[at], d.logs[at.bucket].landed)
+	}
+}
+
+// leadsSince says whether the node leads a bucket, in a term that began before an instant.
+func (m *Machine) leadsSince(bucket int, since actor.Instant) bool {
+	var r *replica.Replica
+	switch a := m.Process.Actor(replica.ID(event.BucketID(bucket))).(type) {
+	case *replica.Replica:
+		r = a
+	case *gateway.Gateway:
+		r = a.Replica()
+	}
+	if r == nil || !r.ShipsLog() {
+		return false
+	}
+	_, term := r.ArchiveLog()
+	return slices.ContainsFunc(m.World.Model.Buckets[bucket].Leaders, func(l model.Leader) bool {
+		return l.Term == term && l.Node == m.Index && l.Life == m.Process.Life && l.Since < since
+	})
+}
+
+// checkWaited checks a compaction that has removed content.
+func (a *Archive) checkWaited(m *Machine, f *event.Compacted) *model.Violation {
+	w, bucket := a.w, int(f.Bucket)
+	landed, hadToWait := a.landedAtWork[nodeBucket{m.Index, bucket}]
+	if !hadToWait || !w.deletionsAreYoung() {
+		return nil
+	}
+	var first, last uint64
+	file := inspect.SegmentPath(f.Bucket, f.Segment)
+	for _, frame := range m.Disk.Log(bucket) {
+		if frame.File != file {
+			continue
+		}
+		if first == 0 {
+			first = frame.Entry.Index
+		}
+		last = frame.Entry.Index
+	}
+	if isHurried(w.Model.Buckets[bucket], first) {
+		return nil
+	}
+	w.Checked("D15 waits")
+	if last <= landed || m.skipsFiles() || w.Model.SkipsAfterLoss() {
+		return nil
+	}
+	return model.Violated("D15 waits", "node %d leads bucket %d and removes %d events from %s, which ends with entry %d; "+
+		"the archive had the log up to entry %d", m.Index, bucket, f.Events, file, last, landed)
+}
+
+// deletionsAreYoung says whether no deletion is old enough for a compaction, by any clock of the run.
+func (w *World) deletionsAreYoung() bool {
+	return w.Sched.Now() < w.Knobs.SweepAfter/2 && w.Knobs.SweepAfter > 10*60*actor.Second && !w.clocksAreWild() &&
+		!w.Plan.Has(plan.WrongClock, plan.Suspend)
+}
+
+// isHurried says whether a record from an entry on asks for a compaction at once.
+func isHurried(b *model.BucketLog, from uint64) bool {
+	return slices.ContainsFunc(recordsOf(b), func(r *model.Record) bool {
+		return r.Index >= from && deletion.Decode(&r.Event).Kind == deletion.Hurry
+	})
+}
