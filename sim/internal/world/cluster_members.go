@@ -124,12 +124,17 @@ func (m *Machine) CopyDirectory() (replace func()) {
 	m.Kill("to copy its directory")
 	copied := m.Disk.Clone()
 	kept := w.Archive.entries()
+	var leaders [][]model.Leader
+	for _, b := range w.Model.Buckets {
+		leaders = append(leaders, slices.Clone(b.Leaders))
+	}
 	m.Boot()
 	return func() {
 		m.LoseDisk()
 		w.Recovered = true
 		for b, entries := range kept {
 			w.Model.LoseFrom(b, int(entries))
+			w.Model.Buckets[b].Leaders = leaders[b] // the copy knows nothing of later terms, and wins them again
 		}
 		m.takeDisk(copied)
 		m.Boot()
