@@ -74,6 +74,8 @@ var properties = []Property{
 	{"D15 stop", "A node that stops in order waits for a point with all that it has applied, unless the archive fails."},
 	{"D15 undo", "The archive keeps deleted content until the undo time has passed, or a purge is asked for."},
 	{"D15 waits", "A leader compacts or packs deleted events only in segments that are shipped, unless that is due."},
+	{"D16 divergence", "Only a replica whose log differs reports so, with the first different entry, and it serves " +
+		"nobody."},
 	{"D2 whole", "A transaction is one entry of the log: all of its events, and no other."},
 	{"D3 cut for good", "The journal has nothing that was cut from a segment, so that no redo brings it back."},
 	{"D3 gapless", "Entries, sequences of a partition and versions of a stream are numbered without a gap."},
@@ -148,8 +150,6 @@ var properties = []Property{
 	{"D8 waits", "A node that waits for the only replica of events names the node that has it, and goes on when told to."},
 	{"D9 failed sync", "After a failed sync a bucket makes nothing visible until it has started anew, or, " +
 		"if there was only no space, until it has written again what that covered."},
-	{"D16 divergence", "Only a replica whose log differs reports so, with the first different entry, and it serves " +
-		"nobody."},
 	{"I12 index", "Every index answers as a full scan of the log does."},
 	{"I15 errors", "A well-formed request fails only for a reason that the world gave."},
 	{"S11 transaction id", "A transaction of one event has that event's id, one of several events an id of its own."},
@@ -175,8 +175,8 @@ var properties = []Property{
 	{"S28 settled", "In the end replicas are where the map says, evenly; nothing is left of others, and nothing moves."},
 	{"S28 zones", "A map has the zones of all nodes or of none, and no move puts a safe bucket at risk needlessly."},
 	{"S29 true time", "While a minority of clocks is wrong, no stamp is ahead and no event expires early."},
-	{"S6 durable before sent", "No message of Raft leaves a node before its term, vote or confirmed entry is durable."},
 	{"S30 no sync in a step", "No step of an actor that clients wait for waits for a sync."},
+	{"S6 durable before sent", "No message of Raft leaves a node before its term, vote or confirmed entry is durable."},
 	{"conversations",
 		"A node that reads through another one takes the replies of one read server only in a conversation."},
 	{"forwarding", "A replica sends each append to the leader in one message of a turn."},

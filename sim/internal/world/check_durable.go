@@ -18,8 +18,6 @@ import (
 // What must be durable before a message of Raft leaves a node: the table of rule S6 in docs/internals/ARCHITECTURE.md.
 // The check reads the medium, and believes nothing that the replica says of its syncs.
 
-const durableBefore = "S6 durable before sent"
-
 // durableTerm is a term that a life of the node was seen to have on its disk, which spares most readings.
 type durableTerm struct {
 	life    int
@@ -37,7 +35,7 @@ func (m *Machine) checkDurableBefore(from actor.ID, s *actor.Send) *model.Violat
 		return nil
 	}
 	bucket := event.BucketID(from.N)
-	m.World.Checked(durableBefore)
+	m.World.Checked("S6 durable before sent")
 	lacks := ""
 	switch {
 	case h.Type == "MsgPreVote" || h.Type == "MsgPreVoteResp":
@@ -58,11 +56,10 @@ func (m *Machine) checkDurableBefore(from actor.ID, s *actor.Send) *model.Violat
 	if lacks == "" {
 		return nil
 	}
-	if wasCorrupt := m.Disk.WasCorrupt(int(bucket)) || m.Disk.WasCorrupt(-1); wasCorrupt &&
-		m.World.Excuse("synced write lost by the disk") {
+	if (m.Disk.WasCorrupt(int(bucket)) || m.Disk.WasCorrupt(-1)) && m.World.Excuse("synced write lost by the disk") {
 		return nil
 	}
-	return model.Violated(durableBefore, "node %d sends %+v in bucket %d, and its disk lacks the %s",
+	return model.Violated("S6 durable before sent", "node %d sends %+v in bucket %d, and its disk lacks the %s",
 		m.Index, h, bucket, lacks)
 }
 
