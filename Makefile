@@ -9,7 +9,7 @@ PKG      ?= ./...
 PORT     ?= 9090
 LONG     ?= simlong
 HOURS    ?= 8
-RELEASED ?= 64b30dc
+RELEASED ?= 216da98e
 ROWS     ?= append,scan,get,subscribe,fairness,filter,condition,decision,release,rebuild,pack,archive,replication
 
 # The rows that a single server is measured for. Replication has a command of its own.
@@ -30,10 +30,15 @@ build: ## build the server and the simulator into bin/
 release: ## build the server for Linux and macOS, and all packages for pip, npm and Maven, into bin/release
 	@GO=$(GO) deploy/release
 
+# Compiling takes most of the time. So the compiler collects garbage less often and writes no data for debuggers, also
+# when a test builds the server, and the tests of the development tools are left to test-all.
 # Many tests wait for a server or a timer, so more packages run at once than two cores would get by default.
-# The compiler is a tenth faster with GOGC=400; the tests run without it. The property tests draw the same cases each time.
-test: ## test every package, a real server and some seeds, without the heavy tests
-	RAPID_SEED=1 GOGC=400 $(GO) test -short -tags short -count=1 -vet=off -p 4 -exec 'env -u GOGC' ./...
+# The property tests draw the same cases each time.
+tools := cmd/(bench|chaos|detlint|mutants|simrun).*|netsim|sim/.*
+test: ## test the product's packages, a real server and some seeds, without the heavy tests
+	RAPID_SEED=1 GOGC=400 GOFLAGS="$$($(GO) env GOFLAGS) -gcflags=sierradb/...=-dwarf=false" \
+		$(GO) test -short -tags short -count=1 -vet=off -p 4 -exec 'env -u GOGC' \
+		$$($(GO) list ./... | grep -vxE 'sierradb/($(tools))') ./sim/crashenum ./sim/simtest
 
 test-all: ## run all tests in full (several minutes)
 	$(GO) test -count=1 -timeout 20m ./...

@@ -10,6 +10,7 @@ import (
 
 	"sierradb/client"
 	"sierradb/core/route"
+	"sierradb/internal/heavy"
 )
 
 // A countingConn counts what is read.
@@ -69,6 +70,7 @@ func TestFollow_BoundedMemory(t *testing.T) {
 // A node that is lost without a trace is noticed by a loop that has
 // nothing to do.
 func TestFollow_SilentNode(t *testing.T) {
+	heavy.Skip(t)
 	t.Parallel()
 	node := play(t, func(c *fakeConn) {
 		c.want("ESUB", "s", "FROM", behind(4), "WINDOW", "1024")

@@ -16,6 +16,7 @@ import (
 	"time"
 
 	"sierradb/client"
+	"sierradb/internal/heavy"
 	"sierradb/internal/porttest"
 )
 
@@ -382,6 +383,7 @@ func TestConn_TLS(t *testing.T) {
 
 // TestConn_NeverReached: an address where nothing listens is reported soon, and the log has said why.
 func TestConn_NeverReached(t *testing.T) {
+	heavy.Skip(t)
 	t.Parallel()
 	addr := porttest.Closed(t)
 	var log strings.Builder

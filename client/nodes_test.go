@@ -8,6 +8,7 @@ import (
 	"github.com/google/uuid"
 
 	"sierradb/client"
+	"sierradb/internal/heavy"
 )
 
 // TestNodes_GoesOnElsewhere: the first node has lost the others of its cluster, the second dies
@@ -151,6 +152,7 @@ func TestNodes_WaitsForSlowNode(t *testing.T) {
 // TestNodes_TakesAppendsAlong: a node without a leader keeps an append that it had taken. The client takes it to
 // another node.
 func TestNodes_TakesAppendsAlong(t *testing.T) {
+	heavy.Skip(t)
 	t.Parallel()
 	alone, stopAlone := playEach(t, func(i int, c *fakeConn) {
 		for {

@@ -17,6 +17,7 @@ import (
 	"sierradb/client"
 	"sierradb/cmd/process"
 	"sierradb/core/access"
+	"sierradb/internal/heavy"
 )
 
 // exampleVariable makes the test binary the program of example_test.go.
@@ -52,6 +53,7 @@ func TestExample_Help(t *testing.T) {
 // TestExample_Cluster checks that a server with a command of its own is the whole product: it reads flags and a file of
 // settings, forms a cluster, checks rights, serves health, metrics and the console, and shuts down gracefully.
 func TestExample_Cluster(t *testing.T) {
+	heavy.Skip(t)
 	ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute)
 	defer cancel()
 	nodes, addresses := startExample(t, 3)

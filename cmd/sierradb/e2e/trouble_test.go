@@ -223,6 +223,7 @@ func admitted(t *testing.T, s *server, n int) (conns []*conn) {
 // TestTrouble_OpenFiles lets the database run out of file descriptors, since the process has inherited many. The server
 // says so, calls it neither a full disk nor corruption, and still accepts clients, also at the next start.
 func TestTrouble_OpenFiles(t *testing.T) {
+	heavy.Skip(t)
 	config := writeConfig(t, smallSegments+"[bucket]\ncount = 16\n")
 	dir := filepath.Join(t.TempDir(), "data")
 	launch := func(inherited int) *server {
