@@ -123,6 +123,8 @@ func (s *Scanner) Search(
 ) (end int64, err error) {
 	end = off
 	off = (off + FrameAlign - 1) &^ (FrameAlign - 1)
+	// No frame stands inside a valid one, but its payload may look like the heads of many long frames.
+	var validUpTo int64
 	for off < s.size {
 		b, err := s.Bytes(off, Lookahead)
 		if err != nil || len(b) == 0 {
@@ -140,12 +142,19 @@ func (s *Scanner) Search(
 				next = at // the next read starts here, so that it has the whole head
 				break
 			}
-			if len(b)-i < FrameHead || !s.plausible(b[i:], at, likely) {
+			if at < validUpTo || len(b)-i < FrameHead || !s.plausible(b[i:], at, likely) {
 				continue
 			}
 			f, flaw, err := s.Frame(at)
 			if err != nil || flaw == nil && !found(at, f) {
 				return end, err
+			}
+			if flaw == nil {
+				validUpTo = at + f.Size
+			}
+			if validUpTo > next { // the rest of b is not needed again
+				next = at + FrameAlign
+				break
 			}
 			// Frame may have replaced the buffer that b points into.
 			if b, err = s.Bytes(off, Lookahead); err != nil {
