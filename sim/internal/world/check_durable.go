@@ -63,6 +63,19 @@ func (m *Machine) checkDurableBefore(from actor.ID, s *actor.Send) *model.Violat
 		m.Index, h, bucket, lacks)
 }
 
+// checkLeading checks a replica that begins to lead. A sole voter syncs its term in one slot only, so it wins that term
+// again if the disk loses that write.
+func (m *Machine) checkLeading(f *event.Leading) *model.Violation {
+	w := m.World
+	b, r := w.Model.Buckets[f.Bucket], ReplicaAt(m.Process, replica.ID(f.Bucket))
+	isOwnWin := func(l model.Leader) bool { return l.Term == f.Term && l.Node == m.Index }
+	if slices.ContainsFunc(b.Leaders, isOwnWin) && r != nil && r.Alone() &&
+		m.Disk.WasCorrupt(int(f.Bucket)) && w.Excuse("synced write lost by the disk") {
+		b.Leaders = slices.DeleteFunc(b.Leaders, isOwnWin)
+	}
+	return w.Model.Lead(m.Index, m.Process.Life, f, w.Sched.Now())
+}
+
 // everySlot says whether each durable slot of a bucket's raft.state has a property.
 func (m *Machine) everySlot(bucket event.BucketID, has func(segment.State) bool) bool {
 	file, err := m.Disk.Durable(core.BucketDir(bucket) + "/raft.state")

@@ -476,7 +476,7 @@ func (w *World) Observe(p *sched.Process, fact any) {
 	case *event.EntriesLost:
 		w.Violate(m.entriesLost(f))
 	case *event.Leading:
-		w.Violate(w.Model.Lead(p.Node(), p.Life, f, w.Sched.Now()))
+		w.Violate(m.checkLeading(f))
 	case *replica.Divergence:
 		w.Violate(m.checkDivergence(f))
 	case *event.Amnesia:
