@@ -92,7 +92,7 @@ var ECluster = Module{
 				"entries that it had confirmed; mending while it repairs corruption from other nodes; filling for a learner " +
 				"that is catching up; standby for a learner that has caught up; leaving once the replica has moved to " +
 				"another node; diverged if its log differs from those of a majority; and disputed if logs differ and no " +
-				"majority agrees. In the last two states `differs_at` is the first entry that differs, and else null. " +
+				"majority agrees. `differs_at` is the first entry that differs, or null. " +
 				"`waiting` is 1 while the bucket has no leader because this replica waits for a node that is " +
 				"down. `partitions_damaged` is the number of partitions in which the replica has lost events. " +
 				"`entries_behind` is the number of committed transactions that it has not stored, and it has every " +

@@ -49,7 +49,7 @@ func adviceLines(c *event.Cluster, outlook *event.Outlook) (lines []string) {
 	}
 	const divergence = "see A replica has diverged in docs/operating/failures.md"
 	if nodes := nodesWithReplica(c, stateDiverged); len(nodes) > 0 {
-		say("other nodes serve the diverged replicas of %s: compare both histories before you replace a node; %s",
+		say("the diverged replicas of %s serve no client: compare both histories before you replace a node; %s",
 			numbered("node", nodes), divergence)
 	}
 	if nodes := nodesWithReplica(c, stateDisputed); len(nodes) > 0 {

@@ -54,6 +54,9 @@ func recoveryLines(nodes []int, recovered []event.Recovery) (lines []string) {
 		} else {
 			line += "no node is known to have had more"
 		}
+		if r.DiffersAt > 0 {
+			line += fmt.Sprintf("; other replicas had other events from entry %d on, and those are lost", r.DiffersAt)
+		}
 		lines = append(lines, line)
 	}
 	if len(recovered) == 0 {

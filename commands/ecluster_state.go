@@ -336,6 +336,14 @@ func differsOn(c *event.Cluster, bucket, node int) uint64 {
 	return 0
 }
 
+// hasDivergedAt says whether a majority has decided against some replica at an entry. That explains why another replica
+// differs there, which has restarted and has not heard the majority since.
+func hasDivergedAt(c *event.Cluster, bucket int, entry uint64) bool {
+	return slices.ContainsFunc(c.Nodes, func(n event.NodeState) bool {
+		return len(n.Buckets) > 0 && n.Buckets[bucket].Diverged && n.Buckets[bucket].DiffersAt == entry
+	})
+}
+
 // The states of a replica whose log differs from that of another voter.
 const (
 	stateDiverged = "diverged" // a majority has another log
@@ -367,7 +375,7 @@ func replicaState(c *event.Cluster, bucket, node int) string {
 	switch {
 	case b.Diverged:
 		return stateDiverged
-	case b.DiffersAt > 0 && b.Err == nil:
+	case b.DiffersAt > 0 && b.Err == nil && !hasDivergedAt(c, bucket, b.DiffersAt):
 		return stateDisputed
 	}
 	if !leads && !c.CountsOn(bucket, node) && c.Map.Known() && (b.Err == nil || errors.Is(b.Err, event.ErrUnavailable)) {

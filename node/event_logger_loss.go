@@ -63,6 +63,6 @@ func (j *eventLogger) divergence(f *replica.Divergence) {
 		j.log.Error("the log differs from that of another voter, and no majority agrees: "+advice,
 			"bucket", f.Bucket, "entry", f.Entry, "file", f.File)
 	default:
-		j.log.Info("a majority agrees with the log again", "bucket", f.Bucket)
+		j.log.Warn("the log counts as right again: a majority of the present voters has it", "bucket", f.Bucket)
 	}
 }

@@ -293,6 +293,9 @@ func (c *Copy) begin(id event.BucketID) (err error) {
 	if err != nil || why != nil {
 		return err
 	}
+	if err := bucket.CopyFork(c.from, c.to, dir); err != nil {
+		return err
+	}
 	log.Commit = max(log.Commit, commit) // raft.state may name less
 	r, err := c.newLogCopy(log)
 	if err != nil {

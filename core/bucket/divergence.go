@@ -124,6 +124,19 @@ func firstEntryIn(names []string, prefix string) (first uint64) {
 	return first
 }
 
+// CopyFork gives the copy of a bucket's directory the first known difference of the original, since the progress of a
+// group may still be of the other history.
+func CopyFork(from, to vfs.FS, dir string) error {
+	names, err := from.List(dir)
+	if fork := firstEntryIn(names, forkPrefix); fork > 0 {
+		return vfs.WriteFile(to, path.Join(dir, entryName(forkPrefix, fork)), nil)
+	}
+	if errors.Is(err, vfs.ErrNotExist) {
+		return nil
+	}
+	return err
+}
+
 // CheckNotDiverged returns an error that wraps [ErrDiverged] if the names in a bucket's directory mark its replica as
 // diverged. Nothing may be copied from such a replica.
 func CheckNotDiverged(names []string) error {

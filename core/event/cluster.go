@@ -130,6 +130,8 @@ type Recovery struct {
 	Events uint64 // that it has
 	// Reported is the most events that any node had reported of the bucket, a second before it was last heard or sooner.
 	Reported uint64
+	// DiffersAt is the first entry in which that replica was known to differ from others; 0: none.
+	DiffersAt uint64
 }
 
 // Planner is the actor that keeps the map of the cluster.

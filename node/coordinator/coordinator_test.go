@@ -78,7 +78,10 @@ func newRig(t *testing.T) *rig { return newRigOf(t, 0) }
 
 func newRig6(t *testing.T) *rig { return newRigOf(t, segment.Format6) }
 
-func newRigOf(t *testing.T, format segment.StoreFormat) *rig {
+func newRigOf(t *testing.T, format segment.StoreFormat) *rig { return newForkedRig(t, format, 0) }
+
+// newForkedRig returns a rig whose log has differed from another one at an entry, unless that is 0.
+func newForkedRig(t *testing.T, format segment.StoreFormat, fork uint64) *rig {
 	r := &rig{T: t, env: actor.Env{Rand: actor.NewRand(1), Hooks: actor.NoHooks{}}, actors: map[actor.ID]actor.Actor{}}
 	store, err := core.Open(vfs.NewMem(vfs.MemOptions{}), core.Options{
 		Buckets: 1, Partitions: 1, SegmentSize: 64 << 10, Rand: r.env.Rand, Format: format,
@@ -87,6 +90,9 @@ func newRigOf(t *testing.T, format segment.StoreFormat) *rig {
 		t.Fatal(err)
 	}
 	log, _ := store.Bucket(0)
+	if err := log.SaveDivergence(segment.Divergence{Fork: fork}); err != nil {
+		t.Fatal(err)
+	}
 	r.gateway.Replica, err = replica.New(log, replica.Options{
 		Buckets: 1, Partitions: 1, QueueBytes: 1 << 20, Timeout: timeout, Names: store.Names(), KeepEvery: actor.Second,
 	})

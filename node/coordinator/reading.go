@@ -115,7 +115,8 @@ func (t *table) read(env *actor.Env) {
 	}
 }
 
-func (t *table) subscribe(env *actor.Env) {
+// subscription returns the lookup that subscribes to the events behind a place.
+func (t *table) subscription(behind event.Place) *replica.Lookup {
 	if t.sources == nil {
 		for p := range t.o.Partitions {
 			if id := event.PartitionID(p); route.BucketOf(id, t.o.Buckets) == t.o.Bucket {
@@ -123,10 +124,15 @@ func (t *table) subscribe(env *actor.Env) {
 			}
 		}
 	}
-	head := t.g.Head()
 	l := &replica.Lookup{Selection: event.Selection{Kind: event.Subscribe}}
-	l.Sources, l.Next, l.Behind = t.sources, make([]uint64, len(t.sources)), &head
+	l.Sources, l.Next, l.Behind = t.sources, make([]uint64, len(t.sources)), &behind
 	l.Filter = feed.WithDeleted(&t.def.Filter) // the group counts trimmed events as missed
+	return l
+}
+
+func (t *table) subscribe(env *actor.Env) {
+	head := t.g.Head()
+	l := t.subscription(head)
 	atStart := head == t.def.Start[t.o.Bucket]
 	if t.byTime && atStart {
 		l.Since = max(t.def.Created, 1)

@@ -90,33 +90,6 @@ func (t *table) save(env *actor.Env) {
 		[][]byte{t.progress.Encode()}, t.saved)
 }
 
-// rewind stores a progress that stands at a fork of the log, because the group has its head from a replica that has
-// diverged there. lost has, by source, the first sequence behind the fork. The group gets all later events again.
-func (t *table) rewind(env *actor.Env, fork event.Place, lost []uint64) {
-	if t.progress != nil || t.writing {
-		return // the next subscription is refused, too
-	}
-	env.Hooks.Observe(&Rewound{Bucket: t.o.Bucket, Group: t.def.Name})
-	p := t.g.Progress(env.Now, t.savedTime(env))
-	p.Head = fork
-	if start := t.def.Start[t.o.Bucket]; start.Compare(fork) > 0 {
-		p.Head = start
-	}
-	p.Open = slices.DeleteFunc(p.Open, func(o group.Open) bool {
-		i := slices.IndexFunc(t.sources, func(s event.Source) bool { return s.Partition == o.Partition })
-		return uint64(o.Sequence) >= lost[i]
-	})
-	t.progress = p
-	t.eventID = event.NewTransactionID(env.Rand)
-	t.isRewound = true
-}
-
-// Rewound is the fact that a group goes back to the place at which a replica has diverged.
-type Rewound struct {
-	Bucket event.BucketID
-	Group  string
-}
-
 // savedTime returns the time for a progress. If that is in doubt, it is one that no leader will find to have passed:
 // delays may last longer than they were asked to, but never shorter.
 func (t *table) savedTime(env *actor.Env) int64 {

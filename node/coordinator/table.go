@@ -145,7 +145,7 @@ func (t *table) load(env *actor.Env, p *group.Progress) {
 	}
 	done := func(env *actor.Env, err error) {
 		if err != nil {
-			t.fail(env, wire.GroupAnswer{Err: err})
+			t.loadWithoutForeign(env, p, err)
 			return
 		}
 		t.g, t.loaded = g, env.Now

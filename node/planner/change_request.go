@@ -1,6 +1,7 @@
 package planner
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"slices"
@@ -207,7 +208,7 @@ func (p *Planner) decide(env *actor.Env, from int, req *wire.ChangeRequest) {
 		view := p.cluster.View(len(m.Nodes))
 		view.Format6 = p.o.Format() >= segment.Format6 // the last review may be older than the reply to an UPGRADE
 		if next, err = m.With(&req.Change, view); err == nil {
-			err = p.checkSize(next)
+			err = cmp.Or(p.checkSize(next), p.checkLogsAgree(m, next))
 		}
 	}
 	if err != nil {
@@ -218,6 +219,19 @@ func (p *Planner) decide(env *actor.Env, from int, req *wire.ChangeRequest) {
 		return
 	}
 	p.send(env, from, v.Encode())
+}
+
+// checkLogsAgree refuses a lower replication factor while logs differ, because the wrong log might be the one that stays.
+func (p *Planner) checkLogsAgree(before, after *placement.Map) error {
+	for i := range p.cluster.Nodes {
+		for _, s := range p.cluster.Nodes[i].Buckets {
+			if s.DiffersAt > 0 && after.Factor < before.Factor {
+				return fmt.Errorf("the log of bucket %d on node %d differs from that of another voter: see A replica has "+
+					"diverged in docs/operating/failures.md, and lower the factor afterwards", s.Bucket, i)
+			}
+		}
+	}
+	return nil
 }
 
 // hasHeard reports whether a store is that of a node that has reported.

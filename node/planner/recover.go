@@ -157,7 +157,7 @@ func isServedSomewhere(c *event.Cluster, bucket int) bool {
 }
 
 // bestReplica returns the node whose log of a bucket Raft would prefer, -1 if all are empty. A longer one of an earlier
-// term may be what a leader wrote that was cut off.
+// term may be what a leader wrote that was cut off. A diverged log is the last choice.
 func bestReplica(c *event.Cluster, bucket int) (node int, err error) {
 	node, best := -1, &event.BucketState{}
 	for i := range c.Nodes {
@@ -174,6 +174,12 @@ func bestReplica(c *event.Cluster, bucket int) (node int, err error) {
 				bucket, i, s.Err)
 		}
 		order := cmp.Or(cmp.Compare(s.LastTerm, best.LastTerm), cmp.Compare(s.LastIndex, best.LastIndex))
+		if s.Diverged != best.Diverged && s.LastIndex > 0 && node >= 0 {
+			order = 1
+			if s.Diverged {
+				order = -1
+			}
+		}
 		if order > 0 || order == 0 && s.Damaged < best.Damaged {
 			node, best = i, s
 		}
@@ -254,9 +260,10 @@ func (p *Planner) forceBucket(env *actor.Env, r *recovery, bucket int) error {
 		if err != nil {
 			return err
 		}
+		state := &c.Nodes[node].Buckets[bucket]
 		i = len(r.forced)
-		r.forced = append(r.forced, event.Recovery{Bucket: id, Node: node})
-		r.terms = append(r.terms, c.Nodes[node].Buckets[bucket].Term)
+		r.forced = append(r.forced, event.Recovery{Bucket: id, Node: node, DiffersAt: state.DiffersAt})
+		r.terms = append(r.terms, state.Term)
 	}
 	node := r.forced[i].Node
 	if c.Nodes[node].Condition != event.Up {

@@ -147,3 +147,28 @@ func TestRecover_WaitsForACopyThatCannotBeUsed(t *testing.T) {
 		t.Errorf("answered %v", q.Err)
 	}
 }
+
+func TestRecover_DivergedLogIsTheLastChoice(t *testing.T) {
+	for diverged := range 2 {
+		r := newRig()
+		r.lose(stuckAfter, 2)
+		s := &r.cluster.Nodes[diverged].Buckets[0]
+		s.LastIndex, s.DiffersAt, s.Diverged = 99, 3, true
+		if node, err := bestReplica(r.cluster, 0); node != 1-diverged || err != nil {
+			t.Errorf("node %d has diverged, and the bucket goes on from node %d: %v", diverged, node, err)
+		}
+		r.lose(stuckAfter, 1-diverged)
+		if node, err := bestReplica(r.cluster, 0); node != diverged || err != nil {
+			t.Errorf("only node %d is left, and the bucket goes on from node %d: %v", diverged, node, err)
+		}
+	}
+}
+
+func TestDecide_NoLowerFactorWhileLogsDiffer(t *testing.T) {
+	r := newRig()
+	r.cluster.Nodes[1].Buckets[0].DiffersAt = 3
+	lower := wire.ChangeRequest{Base: r.stored.Number, Change: placement.Change{Kind: placement.SetFactor, Factor: 1}}
+	if proposed, verdict := r.decide(lower); proposed != nil || !strings.Contains(verdict.Refusal, "differs") {
+		t.Errorf("the map %v is proposed, and the verdict is %+v", proposed, verdict)
+	}
+}

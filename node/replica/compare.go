@@ -37,8 +37,10 @@ const (
 
 // comparison is what a replica knows about its log and the log of one other voter.
 type comparison struct {
-	voter   event.Member
-	equal   uint64              // the highest entry up to which the logs were found equal; it is below differs
+	voter event.Member
+	equal uint64 // the highest entry up to which the logs were found equal; it is below differs
+	// passed is the highest entry that the search has left behind. It is above equal if corruption has hidden an entry.
+	passed  uint64
 	differs uint64              // the lowest entry at which they were found to differ; 0: none
 	theirs  segment.Fingerprint // of the voter at differs
 
@@ -50,13 +52,13 @@ type comparison struct {
 
 // firstDifference returns the first entry in which the logs differ, or 0 if they are equal or the search goes on.
 func (c *comparison) firstDifference() uint64 {
-	if c.differs != c.equal+1 {
+	if c.differs != c.passed+1 {
 		return 0
 	}
 	return c.differs
 }
 
-func (c *comparison) isSearching() bool { return c.differs > c.equal+1 }
+func (c *comparison) isSearching() bool { return c.differs > c.passed+1 }
 
 // note takes the fingerprints of both logs at one entry.
 func (c *comparison) note(ours, theirs segment.Fingerprint) {
@@ -66,14 +68,17 @@ func (c *comparison) note(ours, theirs segment.Fingerprint) {
 	case ours.Contradicts(theirs):
 		c.differs = index
 		c.theirs = theirs
-		if c.equal >= index {
-			c.equal = 0
+		if c.passed >= index {
+			c.equal, c.passed = 0, 0
 		}
-	case index < c.differs: // a corrupt entry must not stop the search
-		c.equal = max(c.equal, index)
 	case isProven:
 		c.equal = max(c.equal, index)
-		c.differs = 0
+		c.passed = max(c.passed, index)
+		if index >= c.differs {
+			c.differs = 0
+		}
+	case index < c.differs: // a corrupt entry must not stop the search
+		c.passed = max(c.passed, index)
 	}
 }
 
@@ -83,7 +88,7 @@ func (r *Replica) nextIndex(c *comparison) uint64 {
 	index := r.log.Applied()
 	switch diverged := r.divergence.Entry; {
 	case c.isSearching():
-		return c.equal + (c.differs-c.equal)/2
+		return c.passed + (c.differs-c.passed)/2
 	case c.differs > 0:
 		return c.differs
 	case c.equal < diverged:
@@ -117,6 +122,9 @@ func (r *Replica) compareLogs(env *actor.Env) {
 // askFingerprint sends the next question to a voter, or repeats the open one.
 func (r *Replica) askFingerprint(env *actor.Env, c *comparison) {
 	if c.question.Nonce == 0 {
+		if !c.isSearching() {
+			c.passed = c.equal // what was corrupt may be repaired by now
+		}
 		index := r.nextIndex(c)
 		r.divergence.questions++
 		c.question = wire.AskFingerprint{

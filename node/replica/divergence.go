@@ -59,10 +59,13 @@ func (r *Replica) divergedError() error {
 }
 
 // awaitsComparison says whether reads and appends have to wait, because the log has not been compared since the start
-// and a voter is about to answer.
+// and a voter is about to answer. Right after the start, the voter that would end a dispute may not be met yet.
 func (r *Replica) awaitsComparison() bool {
 	d := &r.divergence
-	return !d.isVouchedFor && !r.hasDiverged() && slices.ContainsFunc(d.comparisons, func(c *comparison) bool {
+	if d.isVouchedFor || r.hasDiverged() {
+		return false
+	}
+	return d.disputed > 0 && r.ticks < answerTicks || slices.ContainsFunc(d.comparisons, func(c *comparison) bool {
 		return c.question.Nonce != 0 && (!c.answered || c.isSearching()) && r.ticks-c.askedAt < answerTicks
 	})
 }
@@ -105,7 +108,6 @@ func (r *Replica) judgeComparisons(env *actor.Env) {
 	if diverged > 0 && r.isBacked(diverged) && !r.group.mayHaveOthers() {
 		diverged = 0
 	}
-	isSearching := slices.ContainsFunc(d.comparisons, (*comparison).isSearching)
 	for _, c := range d.comparisons {
 		d.isVouchedFor = d.isVouchedFor || c.equal > 0 && c.differs == 0
 		entry := c.firstDifference()
@@ -114,9 +116,12 @@ func (r *Replica) judgeComparisons(env *actor.Env) {
 		case entry == 0 || r.isBacked(entry):
 		case r.isOutvoted(c):
 			diverged = entry
-		case !isSearching || entry == d.disputed:
+		default:
 			disputed = earlier(disputed, entry)
 		}
+	}
+	if slices.ContainsFunc(d.comparisons, (*comparison).isSearching) {
+		disputed = d.disputed // a majority may be about to agree
 	}
 	if diverged > 0 {
 		disputed = 0
@@ -165,10 +170,11 @@ func (r *Replica) tickComparisons(env *actor.Env) {
 }
 
 // goBackToFork answers a lookup with ToFork whose place the log has refused. It leaves the lookup as it is unless two
-// logs of the bucket have differed before that place.
+// logs of the bucket have differed before that place, and a majority has this log there. During a dispute each change of
+// leader would otherwise send all groups back.
 func (r *Replica) goBackToFork(l *Lookup) {
 	entry := r.divergence.Fork
-	if entry == 0 || entry > r.log.Applied() {
+	if entry == 0 || entry > r.log.Applied() || !r.isBacked(entry) {
 		return
 	}
 	fork, err := r.log.PlaceBefore(entry)

@@ -147,3 +147,16 @@ func TestDivergence_EndsWhenAMajorityAgrees(t *testing.T) {
 	c.compareFor(2*compareTicks, allCompare)
 	c.wantVerdicts(t, verdict{7, true}, verdict{}, verdict{})
 }
+
+func TestDivergence_CorruptEntriesBackNobody(t *testing.T) {
+	c := comparingCluster(t)
+	c.forge(0, 7, 1)
+	c.nodes[1].log.unreadUpTo = 12
+	c.compareFor(2, allCompare)
+	if r := c.nodes[0].replica; r.divergence.disputed != 7 || r.hasDiverged() {
+		t.Errorf("beside a corrupt voter, the replica concludes %+v", r.divergence)
+	}
+	c.nodes[1].log.unreadUpTo = 0
+	c.compareFor(2*compareTicks, allCompare)
+	c.wantVerdicts(t, verdict{7, true}, verdict{}, verdict{})
+}

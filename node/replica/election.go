@@ -48,8 +48,9 @@ func (e *election) enter(term uint64) {
 // isSplit says whether the votes have gone to several candidates: all that this one could expect have arrived.
 func (e *election) isSplit() bool { return e.refused && len(e.supporters) == 0 }
 
-// yields says whether a rival's request for votes may still be on its way. That request follows a round trip after the
-// one for pre-votes. A rival that hears no answers asks for ever, so only its first request counts.
+// yields says whether a rival's request for votes may still be on its way. That request follows a round trip and the
+// sync of a vote after the one for pre-votes, and campaignDelay is the margin for that sync. A rival that hears no
+// answers asks for ever, so only its first request counts.
 func (e *election) yields(now actor.Instant) bool {
 	return e.rival.term == e.term && now < e.rival.at+min(2*e.roundTrip+campaignDelay, yieldMax)
 }

@@ -43,6 +43,7 @@ type fakeLog struct {
 	synced       uint64 // the commit index that was synced last
 	badIndex     bool
 	divergence   segment.Divergence
+	unreadUpTo   uint64 // fingerprints up to this entry lack the entry itself
 }
 
 func newFakeLog() *fakeLog {
@@ -327,7 +328,7 @@ func (l *fakeLog) Records(deletion.Mark, int) ([]segment.Position, error) { retu
 func (l *fakeLog) Debt(uint64) (last, shown deletion.Mark, start int64)   { return 0, 0, 0 }
 
 func (l *fakeLog) Fingerprint(after, index uint64) segment.Fingerprint {
-	f := segment.Fingerprint{After: after, Index: index, IsRead: index > 0}
+	f := segment.Fingerprint{After: after, Index: index, IsRead: index > l.unreadUpTo}
 	for _, e := range l.entries[:index] {
 		_, f.CRC = segment.AppendFrame(nil, 0, f.CRC, e)
 		f.Term = e.Term

@@ -58,7 +58,7 @@ var handOverReasons = [...]string{
 	handOverMoving:  "the replica of node %d moves away",
 	handOverSlow:    "the disk of node %d is slow",
 	handOverHanging: "a sync of node %d hangs",
-	handOverCorrupt: "the replica of node %d is corrupt, or may lack entries",
+	handOverCorrupt: "the replica of node %d is corrupt, has diverged, or may lack entries",
 	handOverDemoted: "node %d is demoted",
 }
 

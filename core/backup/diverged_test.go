@@ -1,0 +1,25 @@
+package backup_test
+
+import (
+	"errors"
+	"testing"
+
+	"sierradb/core"
+	"sierradb/core/backup"
+	"sierradb/core/bucket"
+	"sierradb/vfs"
+)
+
+func TestCopy_DivergedReplica(t *testing.T) {
+	s, out := newStore(t), vfs.NewMem(vfs.MemOptions{})
+	fork := core.BucketDir(0) + "/fork-3"
+	noError(t, vfs.WriteFile(s.FS, fork, nil))
+	noError(t, vfs.WriteFile(s.FS, core.BucketDir(1)+"/diverged-3", nil))
+	c := run(t, s.FS, out, backup.Options{}, nil)
+	if c.Buckets[0].Err != nil || !errors.Is(c.Buckets[1].Err, bucket.ErrDiverged) {
+		t.Errorf("bucket 1 has diverged, and the buckets get %v and %v", c.Buckets[0].Err, c.Buckets[1].Err)
+	}
+	if _, err := out.ReadFile(fork); err != nil {
+		t.Errorf("the backup lacks the first difference: %v", err)
+	}
+}

@@ -1,0 +1,42 @@
+package coordinator
+
+import (
+	"testing"
+
+	"sierradb/core/event"
+	"sierradb/core/segment"
+	"sierradb/node/group"
+	"sierradb/node/replica"
+	"sierradb/node/wire"
+)
+
+// The progress has a place that the log lacks, and an open event that only the other history has.
+func TestRewind_OpenEventOfAnotherHistory(t *testing.T) {
+	const firstEvents = 2 // the entry behind the first one of the term
+	for _, fork := range []uint64{firstEvents, 0} {
+		r := newForkedRig(t, segment.Format6, fork)
+		foreign := group.Progress{
+			Head: event.Place{Segment: 1, Offset: 1 << 15, CRC: 1},
+			Open: []group.Open{{Ref: event.Ref{Sequence: 7}}},
+		}
+		id := event.NewTransactionID(r.env.Rand)
+		own := r.actors[ID(0)].(*Coordinator).ownStream(group.ProgressStream(r.group))
+		save := &event.Append{Transaction: event.Transaction{
+			ID: id, Key: own.Stream.Key, Partition: own.Partition,
+			Events: []event.NewEvent{{ID: id, Stream: own.Stream.ID, Name: "progress", Payload: foreign.Encode()}},
+		}}
+		r.tell(replica.ID(0), event.AppendRequest, save)
+		if save.Err != nil {
+			t.Fatal(save.Err)
+		}
+		r.startCoordinator(ID(0))
+		r.ask(wire.GroupAsk{Op: wire.OpState}) // loads the group
+		r.pass(timeout / 2)
+		switch got := r.ask(dealing(1)).Answer; {
+		case fork == 0 && got.Err == nil:
+			t.Errorf("no difference explains the progress, and the group deals %+v", got.Dealt)
+		case fork > 0 && (got.Err != nil || len(got.Dealt) != 1 || got.Dealt[0].Sequence != 0):
+			t.Errorf("the group deals %+v, want the first event: %v", got.Dealt, got.Err)
+		}
+	}
+}
