@@ -202,3 +202,24 @@ func TestSegments_MissingDirectory(t *testing.T) {
 		t.Errorf("%v, %v", n, err)
 	}
 }
+
+// A segment that was begun while the log was corrupt keeps a table whose sequences are too low, also after the repair.
+func TestWalk_UnsureTableBehindALoss(t *testing.T) {
+	s, err := storetest.New(1, 1, 1)
+	must(t, err)
+	must(t, s.Append(60, 300))
+	must(t, s.SaveCommits())
+	id, _, err := core.ReadIdentity(s.FS)
+	must(t, err)
+	file, err := s.FS.ReadFile(inspect.SegmentPath(0, 3))
+	must(t, err)
+	h, _, err := segment.DecodeHeader(segment.Seed(id.Salt, 0, 3), 3, file)
+	must(t, err)
+	h.NextSequences[0].Sequence--
+	h.NextSequences[0].Unsure = true
+	must(t, s.FS.Corrupt(inspect.SegmentPath(0, 3), 0, segment.AppendHeader(nil, h)))
+	must(t, s.FS.Remove(inspect.SegmentPath(0, 2)))
+	if got, _ := walk(t, s.FS); len(got.corruption) != 1 {
+		t.Errorf("only segment 2 is lost, and the walk finds %v", got.corruption)
+	}
+}

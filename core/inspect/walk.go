@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"slices"
 
 	"sierradb/core/event"
 	"sierradb/core/segment"
@@ -184,7 +185,9 @@ func (l *Log) readHeader(s *Segment) (flaw, err error) {
 				l.lose(n.Partition, n.Sequence)
 			}
 		}
-		l.last.Term, l.corruptRanges = h.PrevTerm, false
+		l.last.Term = h.PrevTerm
+		// A row that is Unsure may be too low, so only the partition's next frame shows what it has lost.
+		l.corruptRanges = slices.ContainsFunc(h.NextSequences, func(n segment.NextSequence) bool { return n.Unsure })
 	} else if !l.fitsTable(h.NextSequences) {
 		return errors.New("the segment's table of sequences does not continue the log"), nil
 	}
