@@ -46,7 +46,8 @@ const (
 	rankTicks = roundTripTicks
 	// askEndsTicks is how often questions and complaints are repeated.
 	askEndsTicks = 3
-	// againTicks is after how many ticks a follower tries again to take over.
+	// againTicks is after how many ticks a follower tries again to take over. If it has not even won its election, as
+	// when a vote was lost, it waits only restingTicks: nothing has shown yet that it can't do better.
 	againTicks = 300
 	// restTicks is how long a replica does not lead after another one had grounds to take over from it.
 	restTicks = 3000
@@ -59,6 +60,7 @@ type takeover struct {
 	deaf           map[uint64]candidacy // voters that ask for votes though there is a leader, and when
 	contacts       map[uint64]contact   // with those that have answered since there is any doubt in the leader
 	again          int                  // the tick from which on this replica may take over again
+	triedIn        uint64               // the term in which it last began to take over
 	rests          int                  // up to which tick it does not want to lead
 	stall          stall
 }
@@ -207,12 +209,20 @@ func (r *Replica) tickTakeover(env *actor.Env) {
 	case min(waits, r.ticks-t.stall.since) >= restingTicks && r.ticks >= t.stall.quiet && !r.isUnfit() && !r.isElectable():
 		t.stall.complained = true
 		r.complain(env)
-	case r.ticks < t.again || r.disk.full || r.disk.shortage != nil || r.isFaulty() || !r.isElectable():
+	case r.ticks < r.nextTakeover() || r.disk.full || r.disk.shortage != nil || r.isFaulty() || !r.isElectable():
 	case deaf != 0:
 		r.takeOver(env, whyUnheard, deaf)
 	case heard && (waits >= unansweredTicks+later && !r.rests() || waits >= restingTicks+later):
 		r.takeOver(env, whyUnanswered, 0)
 	}
+}
+
+// nextTakeover returns the tick from which on this replica may take over again.
+func (r *Replica) nextTakeover() int {
+	if t := &r.takeover; r.leadership.led <= t.triedIn {
+		return t.again - againTicks + restingTicks
+	}
+	return r.takeover.again
 }
 
 // someoneComplains says whether a voter has asked for votes lately though there is a leader.
@@ -287,6 +297,7 @@ func (r *Replica) takeOver(env *actor.Env, why string, deaf uint64) {
 	t, node := &r.takeover, uint32(0)
 	node, _ = r.group.nodeOf(r.leader)
 	r.leadership.story.why(why, node)
+	t.triedIn = r.term
 	r.decline(r.leader, restTicks)
 	r.decline(deaf, restTicks)
 	t.again, t.contacts = r.ticks+againTicks, nil

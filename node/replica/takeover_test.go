@@ -266,3 +266,22 @@ func TestTakeover_WhileMembersChange(t *testing.T) {
 		t.Errorf("a majority of the old voters and one of the new ones have answered: %v", r.takeover.contacts)
 	}
 }
+
+// The whole pause would be longer than the 30 seconds within which a healthy majority has to serve.
+func TestTakeover_LostElectionIsRepeatedSooner(t *testing.T) {
+	c := newTestCluster(t)
+	c.elect(0)
+	c.cut[1][0], c.cut[1][2] = true, true
+	r := c.nodes[1].replica
+	r.takeOver(c.nodes[1].env, whyUnanswered, 0)
+	c.turn(1)
+	c.settle(-1)
+	if got := r.nextTakeover() - r.ticks; got != restingTicks {
+		t.Errorf("after a lost election the next try is %d ticks ahead, want %d", got, restingTicks)
+	}
+	c.cut = [nodeCount][nodeCount]bool{}
+	c.elect(1)
+	if got := r.nextTakeover() - r.ticks; !r.isLeader || got != againTicks {
+		t.Errorf("after it has led (%t), the next try is %d ticks ahead, want %d", r.isLeader, got, againTicks)
+	}
+}
