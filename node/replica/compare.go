@@ -101,14 +101,14 @@ func (r *Replica) nextIndex(c *comparison) uint64 {
 // which transfer.go finds out, so it takes no part until a leader has confirmed it.
 func (r *Replica) compareLogs(env *actor.Env) {
 	d := &r.divergence
-	if r.o.Confirm != nil || r.halted != "" {
+	speaks := func(node uint32) bool { return int(node) < len(env.Peers) && env.Peers[node] >= wire.Comparing }
+	if r.o.Confirm != nil || r.halted != "" || !speaks(r.o.Node) {
 		return
 	}
 	d.comparisons = slices.DeleteFunc(d.comparisons, func(c *comparison) bool { return !r.group.votes(c.voter.ID) })
 	for _, id := range r.group.conf.Voters {
 		node, isKnown := r.group.nodeOf(id)
-		compares := isKnown && node != r.o.Node && int(node) < len(env.Peers) && env.Peers[node] >= wire.Comparing
-		if compares && d.comparisonWith(id) == nil {
+		if isKnown && node != r.o.Node && speaks(node) && d.comparisonWith(id) == nil {
 			d.comparisons = append(d.comparisons, &comparison{voter: event.Member{ID: id, Node: node}})
 		}
 	}

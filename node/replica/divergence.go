@@ -22,7 +22,9 @@ type divergence struct {
 	comparisons  []*comparison
 	questions    uint64 // sent in this life
 	isVouchedFor bool   // some voter was found to have the same log in this life
-	saveAt       int    // the timer tick before which a failed save is not repeated
+	// hasServed says that the replica has had a leader for a while. A voter that is upgraded later must not hold it up.
+	hasServed bool
+	saveAt    int // the timer tick before which a failed save is not repeated
 }
 
 // Divergence is observed when a replica comes to a new conclusion about its log.
@@ -62,7 +64,7 @@ func (r *Replica) divergedError() error {
 // and a voter is about to answer. Right after the start, the voter that would end a dispute may not be met yet.
 func (r *Replica) awaitsComparison() bool {
 	d := &r.divergence
-	if d.isVouchedFor || r.hasDiverged() {
+	if d.isVouchedFor || d.hasServed || r.hasDiverged() {
 		return false
 	}
 	return d.disputed > 0 && r.ticks < answerTicks || slices.ContainsFunc(d.comparisons, func(c *comparison) bool {
@@ -167,6 +169,9 @@ func (r *Replica) saveDivergence(env *actor.Env) {
 func (r *Replica) tickComparisons(env *actor.Env) {
 	r.compareLogs(env)
 	r.judgeComparisons(env)
+	if r.ticks >= answerTicks && r.KnowsLeader() && !r.awaitsComparison() {
+		r.divergence.hasServed = true
+	}
 }
 
 // goBackToFork answers a lookup with ToFork whose place the log has refused. It leaves the lookup as it is unless two

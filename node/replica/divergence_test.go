@@ -160,3 +160,14 @@ func TestDivergence_CorruptEntriesBackNobody(t *testing.T) {
 	c.compareFor(2*compareTicks, allCompare)
 	c.wantVerdicts(t, verdict{7, true}, verdict{}, verdict{})
 }
+
+// A node speaks the new version as soon as it is connected, which may be long before its replicas answer.
+func TestDivergence_UpgradeOfAnotherNodeHoldsUpNobody(t *testing.T) {
+	c := comparingCluster(t)
+	c.compareFor(2*answerTicks, actor.Versions{wire.Version, wire.Comparing - 1, wire.Comparing - 1})
+	c.cut[1][0] = true
+	c.compareFor(1, actor.Versions{wire.Version, wire.Version, wire.Comparing - 1})
+	if r := c.nodes[0].replica; len(r.divergence.comparisons) != 1 || !r.mayEvaluate() {
+		t.Errorf("the leader has %d comparisons, and evaluates appends: %t", len(r.divergence.comparisons), r.mayEvaluate())
+	}
+}
