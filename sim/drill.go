@@ -9,7 +9,6 @@ import (
 	"sierradb/core/index"
 	"sierradb/sim/internal/world"
 	"sierradb/sim/plan"
-	"sierradb/vfs"
 )
 
 // A drill is a scripted fault with a known result. Runs with the knob Drills perform one drill after the other, once
@@ -131,7 +130,7 @@ func (w *runner) flipBitAtRest(m *world.Machine) {
 	m.Kill("to flip a bit at rest")
 	if m.Rand.Chance(1, 2) {
 		// Drop what was only in the page cache. Then the frames are the only evidence of what is committed.
-		m.Disk.PowerCut(m.Rand, vfs.CutLosesAll)
+		m.LoseUnsynced()
 	}
 	m.CorruptAtRest(&plan.Fault{Kind: plan.BitFlip, Node: m.Index, Arg: int64(w.Rand.Uint64() >> 1)})
 	w.Violate(m.AcceptLoss())

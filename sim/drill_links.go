@@ -7,7 +7,6 @@ import (
 	"sierradb/sim/internal/model"
 	"sierradb/sim/internal/world"
 	"sierradb/sim/plan"
-	"sierradb/vfs"
 )
 
 // When nothing is wrong with a cluster, a leader is cut off with a client, and the others elect and go on. What the
@@ -62,7 +61,7 @@ func (w *runner) loseEnd(m, leader *world.Machine, bucket int, known uint64) boo
 	w.Net.Heal()
 	how := w.Rand.Intn(4)
 	if how >= 2 {
-		m.Disk.PowerCut(m.Rand, vfs.CutLosesAll) // and with it the notes of what it has confirmed
+		m.LoseUnsynced() // and with it the notes of what it has confirmed
 	}
 	m.CorruptEnd(bucket, known+1, how == 3 || how < 2 && w.Rand.Chance(1, 2))
 	if how == 1 { // it knows no more than that it has lost how it voted

@@ -88,9 +88,16 @@ func (w *World) deletionsAreYoung() bool {
 		!w.Plan.Has(plan.WrongClock, plan.Suspend)
 }
 
-// isHurried says whether a record from an entry on asks for a compaction at once.
+// isHurried says whether a record from an entry on asks for a compaction at once. NOW also covers all that the running
+// round of a policy deletes, up to the record that ends the round.
 func isHurried(b *model.BucketLog, from uint64) bool {
-	return slices.ContainsFunc(recordsOf(b), func(r *model.Record) bool {
-		return r.Index >= from && deletion.Decode(&r.Event).Kind == deletion.Hurry
-	})
+	isRoundHurried := false
+	for _, r := range recordsOf(b) {
+		kind := deletion.Decode(&r.Event).Kind
+		isRoundHurried = isRoundHurried || kind == deletion.Hurry
+		if r.Index >= from && (kind == deletion.Hurry || kind == deletion.Applied && isRoundHurried) {
+			return true
+		}
+	}
+	return false
 }

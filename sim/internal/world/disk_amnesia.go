@@ -53,7 +53,7 @@ func (m *Machine) causeAmnesia(f *plan.Fault) {
 			m.keepNotes()
 		}
 		if m.Rand.Chance(2, 3) {
-			m.Disk.PowerCut(m.Rand, vfs.CutLosesAll) // raft.state may name the last entries
+			m.LoseUnsynced() // raft.state may name the last entries
 		}
 		if log := m.Disk.Log(i); len(log) > 0 {
 			last := log[len(log)-1].Entry.Index

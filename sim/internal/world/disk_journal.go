@@ -59,7 +59,7 @@ func (m *Machine) watchJournal(op vfs.Op) {
 // isAimed chooses the beginning of the first batch, which later ones prove to have been synced.
 func (m *Machine) spoilJournal(r *actor.Rand, isAimed bool) {
 	if !m.Process.Alive() {
-		m.Disk.PowerCut(m.Rand, vfs.CutLosesAll)
+		m.LoseUnsynced()
 		m.Disk.Review()
 	}
 	data, err := m.Disk.ReadFile(journal.Name)

@@ -4,7 +4,6 @@ import (
 	"sierradb/core/actor"
 	"sierradb/sim/internal/model"
 	"sierradb/sim/plan"
-	"sierradb/vfs"
 )
 
 // schedule prepares a fault of the plan.
@@ -156,7 +155,7 @@ func (m *Machine) injectIntoProcess(f *plan.Fault) {
 		if m.Rand.Chance(1, 2) {
 			// Without what was only cached: then frames are the only evidence of what
 			// is committed.
-			m.Disk.PowerCut(m.Rand, vfs.CutLosesAll)
+			m.LoseUnsynced()
 		}
 		m.CorruptAtRest(f)
 		m.RebootIn(m.Downtime())

@@ -12,6 +12,7 @@ import (
 	"sierradb/sim/internal/model"
 	"sierradb/sim/plan"
 	"sierradb/sim/sched"
+	"sierradb/vfs"
 )
 
 // How a life of a machine's process ends.
@@ -237,4 +238,10 @@ func (m *Machine) lastCut() string {
 		}
 	}
 	return cut
+}
+
+// LoseUnsynced cuts the power of a machine whose node is down. A backup that runs there ends, too.
+func (m *Machine) LoseUnsynced() {
+	m.interruptBackup()
+	m.Disk.PowerCut(m.Rand, vfs.CutLosesAll)
 }
