@@ -221,7 +221,7 @@ func (p *Planner) decide(env *actor.Env, from int, req *wire.ChangeRequest) {
 	p.send(env, from, v.Encode())
 }
 
-// checkLogsAgree refuses a lower replication factor while logs differ, because the wrong log might be the one that stays.
+// checkLogsAgree refuses a lower replication factor while logs differ, because only the wrong log might stay.
 func (p *Planner) checkLogsAgree(before, after *placement.Map) error {
 	for i := range p.cluster.Nodes {
 		for _, s := range p.cluster.Nodes[i].Buckets {

@@ -175,7 +175,7 @@ func (r *Replica) tickComparisons(env *actor.Env) {
 }
 
 // goBackToFork answers a lookup with ToFork whose place the log has refused. It leaves the lookup as it is unless two
-// logs of the bucket have differed before that place, and a majority has this log there. During a dispute each change of
+// logs of the bucket have differed before that place, and a majority has this log there. In a dispute each change of
 // leader would otherwise send all groups back.
 func (r *Replica) goBackToFork(l *Lookup) {
 	entry := r.divergence.Fork
