@@ -149,8 +149,12 @@ func (w *runner) corruptNode(c *world.Client) bool {
 	return w.awaitRepair(c, m, bucket, func() bool { return m.Disk.IsRestored(bucket) })
 }
 
-// flipBitOf flips a bit of a frame in a plain file, and says whether that was possible.
+// flipBitOf flips a bit of a frame in a plain file, and says whether that was possible. It spares a file that a
+// compacted copy is about to replace: the node would have nothing to find or to repair.
 func (w *runner) flipBitOf(m *world.Machine, f damage.Frame) bool {
+	if slices.Contains(m.Disk.Names(), f.File+damage.CompactedSuffix) {
+		return false
+	}
 	data, err := m.Disk.ReadFile(f.File)
 	if err != nil {
 		panic("sim: " + err.Error())
