@@ -56,6 +56,9 @@ func (m *Machine) checkDurableBefore(from actor.ID, s *actor.Send) *model.Violat
 	if lacks == "" {
 		return nil
 	}
+	if lacks == "term" && m.isSoleVoterIn(bucket, h.Term) && m.World.Excuse("one slot of a sole voter") {
+		return nil
+	}
 	if (m.Disk.WasCorrupt(int(bucket)) || m.Disk.WasCorrupt(-1)) && m.World.Excuse("synced write lost by the disk") {
 		return nil
 	}
@@ -85,6 +88,14 @@ func (m *Machine) everySlot(bucket event.BucketID, has func(segment.State) bool)
 		}
 	}
 	return err == nil
+}
+
+// isSoleVoterIn says whether the node is the only voter of a bucket, and a durable slot of raft.state has a term.
+func (m *Machine) isSoleVoterIn(bucket event.BucketID, term uint64) bool {
+	r := ReplicaAt(m.Process, replica.ID(bucket))
+	_, err := m.Disk.Durable(core.BucketDir(bucket) + "/raft.state")
+	return r != nil && r.Alone() && err == nil &&
+		!m.everySlot(bucket, func(st segment.State) bool { return st.Term < term })
 }
 
 func (m *Machine) lacksVote(bucket event.BucketID, term, vote uint64) string {
