@@ -85,6 +85,8 @@ type Coordinator struct {
 	unstored  int           // bytes of the reasons of parked events that the tables have in memory
 	explained int           // and of the reasons of open events
 	checkedAt actor.Instant // when the catalog was last asked whether the groups of the tables still exist
+	roundAt   actor.Instant // when the groups that had changed were last asked for their progress
+	passedAt  actor.Instant // and those that had only passed over events
 
 	cursor  segment.Cursor
 	appends map[*event.Append]afterAppend // that are under way
@@ -128,7 +130,8 @@ func (c *Coordinator) Step(env *actor.Env, ev *actor.Event) {
 		c.take(env, ev.From, &Request{GroupAsk: wire.GroupAsk{Op: wire.OpLeave, Orderly: ev.Token == Orderly}})
 	case SaveRequest:
 		e := ev.Body.(*Request)
-		e.session, e.came, c.stops, c.hurried = ev.From, env.Now, append(c.stops, e), true
+		e.session, e.came, c.stops = ev.From, env.Now, append(c.stops, e)
+		c.hurry()
 	case CatalogRequest:
 		c.editCatalog(env, ev.From, ev.Body.(*Catalog), env.Now+c.o.Timeout)
 	default:
@@ -192,6 +195,10 @@ func (c *Coordinator) Flush(env *actor.Env) {
 	c.countQueued()
 	for _, t := range c.tables {
 		t.work(env)
+	}
+	c.beginRound(env)
+	for _, t := range c.tables {
+		t.save(env)
 	}
 	c.tables = slices.DeleteFunc(c.tables, func(t *table) bool { return t.closed })
 	c.speak(env)

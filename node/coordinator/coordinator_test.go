@@ -9,6 +9,7 @@ import (
 
 	"sierradb/core"
 	"sierradb/core/actor"
+	"sierradb/core/bucket"
 	"sierradb/core/event"
 	"sierradb/core/segment"
 	"sierradb/node/group"
@@ -32,6 +33,7 @@ type rig struct {
 	unsynced []actor.Tell // the ends of the syncs of a slow disk
 	sent     []wire.Talk  // to other nodes
 	gateway  gateway
+	log      *bucket.Bucket
 	group    *event.Group
 }
 
@@ -90,6 +92,7 @@ func newForkedRig(t *testing.T, format segment.StoreFormat, fork uint64) *rig {
 		t.Fatal(err)
 	}
 	log, _ := store.Bucket(0)
+	r.log = log
 	if err := log.SaveDivergence(segment.Divergence{Fork: fork}); err != nil {
 		t.Fatal(err)
 	}

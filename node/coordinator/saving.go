@@ -18,6 +18,7 @@ type saving struct {
 	progress  *group.Progress // that is not known to be stored; it is repeated until that is known
 	eventID   uuid.UUID       // of its event
 	isRewound bool            // that progress is before the group's head, so the group is loaded again from it
+	isDue     bool            // a round has asked for the next one
 	writing   bool            // the gateway has an append
 	failed    bool            // the last one was not confirmed
 	failedAt  actor.Instant   // when that was said
@@ -32,8 +33,9 @@ type saving struct {
 
 const (
 	saveEvery = actor.Second
-	// passEvery is how often a progress is saved that has only passed over events.
-	passEvery = 10 * saveEvery
+	// passEvery is how often a progress is saved that has only passed over events. A new leader reads these events
+	// again, and delivers none of them.
+	passEvery = 300 * saveEvery
 	// parkEvery is how often one is saved that parked events wait for.
 	parkEvery = saveEvery / 10
 	// recordBytes is more than the record of a parked event takes in a transaction.
@@ -53,23 +55,62 @@ func (t *table) isUnsaved() bool {
 		return false
 	}
 	changed, _, _ := t.g.Unsaved()
-	return changed || t.writing
+	return changed || t.isDue || t.writing
+}
+
+// beginRound asks all groups that have changed for their progress, unless that was done in the last second.
+func (c *Coordinator) beginRound(env *actor.Env) {
+	if env.Now-c.roundAt < saveEvery {
+		return
+	}
+	savesPasses := env.Now-c.passedAt >= passEvery
+	for _, t := range c.tables {
+		if t.g == nil {
+			continue
+		}
+		changed, moved, _ := t.g.Unsaved()
+		if !changed && moved && savesPasses {
+			c.passedAt = env.Now
+		}
+		if changed || moved && (savesPasses || t.owesLastPass(env)) {
+			t.isDue = true
+			c.roundAt = env.Now
+		}
+	}
+}
+
+// owesLastPass says whether the table is idle, and has saved nothing since then. A group whose workers come seldom
+// would otherwise read the same events again each time.
+func (t *table) owesLastPass(env *actor.Env) bool {
+	idleAt := t.used + idleMax
+	return t.savedAt < idleAt && idleAt <= env.Now
+}
+
+// hurry has all progress saved at once, since the node is about to stop.
+func (c *Coordinator) hurry() {
+	c.hurried = true
+	for _, t := range c.tables {
+		if t.g != nil {
+			_, moved, _ := t.g.Unsaved()
+			t.isDue = t.isDue || moved
+		}
+	}
 }
 
 // save begins the next append, if one is due.
 func (t *table) save(env *actor.Env) {
 	since := env.Now - t.savedAt
-	if t.writing || t.failed && env.Now-t.failedAt < retryAfter {
+	if t.g == nil || t.closed || !t.begun || t.writing || t.failed && env.Now-t.failedAt < retryAfter {
 		return
 	}
-	changed, moved, parked := t.g.Unsaved()
+	changed, _, parked := t.g.Unsaved()
 	if first, list := t.g.Unrecorded(); t.progress == nil && len(list) > 0 {
 		t.record(env, first, list)
 		return
 	}
 	if t.progress == nil {
-		due := changed && (since >= saveEvery || t.hurried || t.version == 0 || env.Hooks.Buggify("dealer/save-at-once")) ||
-			moved && since >= passEvery || parked && since >= parkEvery || len(t.replays) > 0
+		due := t.isDue || changed && (t.hurried || t.version == 0 || env.Hooks.Buggify("dealer/save-at-once")) ||
+			parked && since >= parkEvery || len(t.replays) > 0
 		// A progress waits for the reasons of its parked events, but not for ever if new ones keep coming.
 		if len(t.g.Reasons()) > 0 && !(due && t.reasoned && (since >= saveEvery || t.hurried)) {
 			t.reasoned = true
@@ -82,6 +123,7 @@ func (t *table) save(env *actor.Env) {
 			return
 		}
 		t.reasoned = false
+		t.isDue = false
 		t.progress, t.eventID = t.g.Progress(env.Now, t.savedTime(env)), event.NewTransactionID(env.Rand)
 		t.savedFor, t.replays = t.replays, nil
 	}

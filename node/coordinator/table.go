@@ -221,7 +221,8 @@ func (t *table) tick(env *actor.Env) {
 	}
 	idle := env.Now-t.used >= idleMax || env.Now-t.used > WatchMax && env.Hooks.Buggify("dealer/close-idle")
 	idle = idle && t.g.ReasonBytes() == 0 // only the table has these reasons
-	if changed, moved, _ := t.g.Unsaved(); idle && t.g.Idle() && !changed && !moved && !t.isUnsaved() {
+	changed, moved, _ := t.g.Unsaved()
+	if idle && t.g.Idle() && !changed && !(moved && t.owesLastPass(env)) && !t.isUnsaved() {
 		t.reopen(env)
 	}
 }
@@ -246,7 +247,6 @@ func (t *table) work(env *actor.Env) {
 	t.patient = slices.DeleteFunc(t.patient, func(e *Request) bool { return t.tryPatient(env, e) })
 	t.wake(env)
 	t.read(env)
-	t.save(env)
 }
 
 // carryOut answers a request, or lets it wait.

@@ -52,6 +52,7 @@ var properties = []Property{
 	{"D12 parked once", "An event is parked only after its tries or by wish, and once until it is replayed."},
 	{"D12 pending", "A group lists its leased and delayed events and their workers, and stores the end of a delay."},
 	{"D12 progress", "The stored progress of a group passes only processed and parked events, and never goes back."},
+	{"D12 saved", "Once the faults are over, a confirmed acknowledgement is stored within seconds."},
 	{"D13 cause", "A reader gets an event after all that were acknowledged or shown before it was sent."},
 	{"D13 merge", "A reader gets an event after all that have a lower tick and were committed before it."},
 	{"D13 moment", "A restore to a moment has a prefix of each log, no effect without its cause, and later erasures."},

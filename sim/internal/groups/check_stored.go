@@ -2,8 +2,10 @@ package groups
 
 import (
 	"cmp"
+	"math"
 	"slices"
 
+	"sierradb/core/actor"
 	"sierradb/core/event"
 	"sierradb/core/segment"
 	stored "sierradb/node/group"
@@ -155,6 +157,40 @@ func (t *Team) checkProgress(g *groupModel, bucket int, p *stored.Progress) *mod
 		}
 	}
 	return nil
+}
+
+// savedWithin is how long an acknowledgement may stay unsaved once the faults are over.
+const savedWithin = 20 * actor.Second
+
+// awaitSaved demands that the acknowledgements which the present leaders have confirmed get into a stored progress.
+// It begins with an event whose acknowledgement is the only cause for a save.
+func (t *Team) awaitSaved() {
+	w := t.w
+	w.Pass(actor.Second)
+	t.produce("s1-last", 1)
+	w.Pass(actor.Second)
+	w.Checked("D12 saved")
+	end := w.Sched.Now() + savedWithin
+	for _, g := range t.made {
+		for b := range w.Knobs.Buckets {
+			for _, r := range t.upTo(b, event.Place{Segment: math.MaxUint64}) {
+				for !w.Over() && t.isUnsaved(g, b, r) {
+					if w.Sched.Now() >= end {
+						w.Violate(model.Violated("D12 saved", "group %s has not stored that %s is done", g.Name, r.Name))
+					}
+					w.Pass(200 * actor.Millisecond)
+				}
+			}
+		}
+	}
+}
+
+// isUnsaved says whether an event is done in the present table, and checkProgress has not seen that, though it would.
+func (t *Team) isUnsaved(g *groupModel, bucket int, r *model.Record) bool {
+	fate := g.fate(r)
+	_, isPlaced := t.places[[2]int{bucket, int(r.Index)}]
+	return fate.doneAt != nil && g.isInForce(fate.doneAt) && fate.storedDone == 0 && !fate.mayBeParked() && isPlaced &&
+		g.wants(r) && !r.Trimmed.Happened() && !t.w.Model.SkipsAfterLoss()
 }
 
 // upTo returns the events of a bucket that are known to stand at a place or before it.

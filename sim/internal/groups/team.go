@@ -275,6 +275,7 @@ func (t *Team) finish() {
 				g.mayBeClogged(w.Model.BucketOf(r.Partition), w.Model) && w.Excuse("window full of a delayed stream")
 		}, nil)
 	}
+	t.awaitSaved()
 	t.stuck = false
 	for _, g := range t.made {
 		for !w.Over() {
