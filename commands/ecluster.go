@@ -58,8 +58,8 @@ var ECluster = Module{
 				"of each bucket's voters agree, and both are safe to repeat: see " +
 				"[deletion-and-retention.md](../guides/deletion-and-retention.md#wrong-clocks).",
 			"STATE returns a map with `node`, the index of the node that answers; the lists `nodes` and `buckets`; " +
-				"`factor`, the target replication factor; `settled`, 1 if no replica is moving or about to move, and no " +
-				"demoted node has yet to transfer a leadership; " +
+				"`factor`, the target replication factor; `settled`, 1 if no replica is moving, is about to move or has " +
+				"yet to compare its log after a start, and no demoted node has yet to transfer a leadership; " +
 				"`waiting`, a text for each move that is blocked, with the reason; and `ordered`, 1 if every bucket is " +
 				"ordered, 0 if one is not, and otherwise null. All times are in milliseconds.",
 			"If the node has backup.to, STATE also has `backup`, a map about the archive. The archive has everything that " +

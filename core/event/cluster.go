@@ -143,14 +143,14 @@ type Outlook struct {
 	Remaining int      // replicas that are to be made after these, about
 	Drained   []int    // nodes that are draining or lost, and have no part in any bucket
 	Waiting   []string // what should move, and why it does not
-	Settled   bool     // nothing moves or is about to, and no node is still joining, draining or handing over
+	Settled   bool     // nothing moves or is about to, and no node is joining, draining, handing over or comparing
 }
 
 // Outlook returns what the next moves are planned from, in short.
 func (c *Cluster) Outlook() Outlook {
 	m := c.Map
 	if !m.Known() {
-		return Outlook{Waiting: c.diskWaits(), Settled: m == nil}
+		return Outlook{Waiting: c.diskWaits(), Settled: m == nil && !c.awaitsComparison()}
 	}
 	v := c.View(len(m.Nodes))
 	next, held := placement.Plan(m, v)
@@ -173,7 +173,23 @@ func (c *Cluster) Outlook() Outlook {
 		}
 	}
 	c.awaitHandOvers(&o)
+	o.Settled = o.Settled && !c.awaitsComparison()
 	return o
+}
+
+// comparing is the version of the protocol between nodes in which replicas compare their logs.
+const comparing = 8
+
+// awaitsComparison says whether some replica has yet to compare its log with voters that could all answer. Until then
+// it may serve another history than they do.
+func (c *Cluster) awaitsComparison() bool {
+	isMute := func(m placement.Member) bool {
+		return m.Node >= len(c.Nodes) || c.Nodes[m.Node].Condition != Up || c.Nodes[m.Node].Speaks < comparing
+	}
+	awaits := func(b BucketState) bool { return b.Uncompared && !slices.ContainsFunc(b.Members, isMute) }
+	return slices.ContainsFunc(c.Nodes, func(n NodeState) bool {
+		return n.Condition == Up && slices.ContainsFunc(n.Buckets, awaits)
+	})
 }
 
 // Role says in a word what a node is to the cluster, as ECLUSTER and the metrics have it.

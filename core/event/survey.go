@@ -59,6 +59,8 @@ type BucketState struct {
 	// none. Diverged says that a majority has another log, so that this replica serves nobody.
 	DiffersAt uint64
 	Diverged  bool
+	// Uncompared says that the replica has not compared its log with those of all other voters since it has started.
+	Uncompared bool
 
 	// Absent says that the node has no replica, and serves the bucket through other nodes. What follows is zero then, and
 	// so are Events and IndexBytes.

@@ -72,6 +72,14 @@ func (r *Replica) awaitsComparison() bool {
 	})
 }
 
+// isUncompared says whether the first comparison with some other voter has yet to end.
+func (r *Replica) isUncompared() bool {
+	return r.halted == "" && slices.ContainsFunc(r.group.conf.Voters, func(id uint64) bool {
+		c := r.divergence.comparisonWith(id)
+		return id != r.group.self && (c == nil || !c.answered || c.isSearching())
+	})
+}
+
 // mayEvaluate says whether this replica may decide on appends.
 func (r *Replica) mayEvaluate() bool {
 	return r.canAppend() && !r.hasDiverged() && !r.awaitsComparison()

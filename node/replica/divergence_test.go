@@ -171,3 +171,16 @@ func TestDivergence_UpgradeOfAnotherNodeHoldsUpNobody(t *testing.T) {
 		t.Errorf("the leader has %d comparisons, and evaluates appends: %t", len(r.divergence.comparisons), r.mayEvaluate())
 	}
 }
+
+func TestDivergence_UncomparedUntilAllVotersHaveAnswered(t *testing.T) {
+	c := comparingCluster(t)
+	n := c.nodes[0]
+	c.compareFor(2, actor.Versions{wire.Version, wire.Version, wire.Comparing - 1})
+	if !n.replica.State(n.env.Now).Uncompared {
+		t.Error("the replica has compared its log with a voter that can't answer")
+	}
+	c.compareFor(2, allCompare)
+	if n.replica.State(n.env.Now).Uncompared {
+		t.Error("the replica has not compared its log although all voters have answered")
+	}
+}

@@ -59,7 +59,7 @@ func (r *Replica) State(now actor.Instant) event.BucketState {
 		Bytes: r.log.Bytes(), LastTerm: end.term, LastIndex: end.index, Members: r.members(),
 		Ordered: r.log.Upgraded(), Format6: r.log.Format() >= segment.Format6, Stored: r.log.StoredBytes(),
 		KeepPaused: r.o.KeepPaused, ScrubAge: r.scrubAge(now),
-		DiffersAt: r.divergence.firstEntry(), Diverged: r.hasDiverged(),
+		DiffersAt: r.divergence.firstEntry(), Diverged: r.hasDiverged(), Uncompared: r.isUncompared(),
 	}
 	if s.Ordered {
 		s.Format = int(r.log.Format())

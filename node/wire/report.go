@@ -61,7 +61,7 @@ const ReportBucketsMax = 64
 //	stored    since version 6: for each bucket its bytes on disk
 //	disk      since version 7: its size; 1 if a map is not stored, else 0; a slow sync in milliseconds
 //	zone      since version 7: with its length before it
-//	differs   since version 8: for each bucket the first entry that differs, and 1 if the replica has diverged, else 0
+//	differs   since version 8: for each bucket the first entry that differs, and the flags Diverged and Uncompared
 //
 // and a bucket as
 //
@@ -136,7 +136,8 @@ func AppendReport(dst []byte, m *Report) (report []byte, basic int) {
 	dst = appendTime(dst, m.SlowSync)
 	dst = appendLine(dst, m.Zone)
 	for i := range m.Buckets {
-		dst = appendFlag(varint.Append(dst, m.Buckets[i].DiffersAt), m.Buckets[i].Diverged)
+		b := &m.Buckets[i]
+		dst = appendFlag(appendFlag(varint.Append(dst, b.DiffersAt), b.Diverged), b.Uncompared)
 	}
 	return dst, basic
 }
@@ -271,6 +272,7 @@ func DecodeReport(b []byte) (Report, error) {
 		for i := range m.Buckets {
 			m.Buckets[i].DiffersAt = r.entry()
 			m.Buckets[i].Diverged = r.byte() != 0
+			m.Buckets[i].Uncompared = r.byte() != 0
 		}
 	}
 	return m, r.end()

@@ -172,7 +172,9 @@ func TestReport_Waiting(t *testing.T) {
 
 func TestReport_Diverged(t *testing.T) {
 	sent := report
-	sent.Buckets = []event.BucketState{{Bucket: 7, DiffersAt: 300, Diverged: true}, {Bucket: 8, DiffersAt: 2}}
+	sent.Buckets = []event.BucketState{
+		{Bucket: 7, DiffersAt: 300, Diverged: true}, {Bucket: 8, DiffersAt: 2, Uncompared: true},
+	}
 	got, err := DecodeReport(reportOf(&sent))
 	if err != nil || !reflect.DeepEqual(got.Buckets, sent.Buckets) {
 		t.Errorf("the report is read as %+v, %v", got, err)
@@ -207,7 +209,7 @@ const (
 	reportStored   = "ac0200"
 	reportDisk     = "ac0201d00f"
 	reportZone     = "0161"
-	reportVersion8 = "0000" + "0000"
+	reportVersion8 = "000000" + "000000"
 )
 
 func TestReport_RoundTrip(t *testing.T) {

@@ -35,11 +35,12 @@ The exit code is 3 if:
   - the archive of backup.to does not work, unless --wait is given.
 
 With --wait, the exit code is also 3 if a replica lags by more than a second, if
-replicas are moving or about to move, if a demoted node has yet to transfer a
-leadership, or if the nodes have different users. Use --wait before you stop,
-replace or remove the next node, and after you have revoked a password. It does
-not wait for moves that are blocked, which the report names. Nor does it wait
-for the archive, so that an outage of the object store can't block an upgrade.
+replicas are moving, are about to move or have yet to compare their logs, if a
+demoted node has yet to transfer a leadership, or if the nodes have different
+users. Use --wait before you stop, replace or remove the next node, and after
+you have revoked a password. It does not wait for moves that are blocked, which
+the report names. Nor does it wait for the archive, so that an outage of the
+object store can't block an upgrade.
 `,
 	newRun: func(c *toolCall) toolRun { return &statusCall{serverCall: serverCall{toolCall: c}} },
 }
