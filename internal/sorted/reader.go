@@ -1,0 +1,221 @@
+package sorted
+
+import (
+	"bytes"
+
+	"github.com/bits-and-blooms/bloom/v3"
+)
+
+// Prefix is the beginning of some keys, as [Writer.Add] was told. It is hashed once for all files.
+type Prefix struct {
+	Key    []byte
+	hashes []uint64
+}
+
+// Reader looks up records in any files. It remembers the last block that it has read, and so belongs to one goroutine
+// at a time. The zero value is ready.
+type Reader struct {
+	// Key and Value are those of the record that was found. They are valid until the next lookup.
+	Key, Value []byte
+	// Reads counts the blocks that the reader has read from files.
+	Reads int
+
+	file  *File // of block; nil if block has nothing
+	have  int64 // its number
+	block []byte
+	at    records
+}
+
+// MayHave says whether a file may have a record with a prefix. If a block can't be read, it says yes, and leaves the
+// error to the lookup that follows.
+func (r *Reader) MayHave(f *File, p *Prefix) bool {
+	switch {
+	case f.lost != nil:
+		return true
+	case f.flat != nil:
+		return f.flat.filter.Test(p.Key)
+	case f.rootAt < 0:
+		return false
+	}
+	leaf, err := r.leafOf(f, p.Key)
+	if err != nil {
+		return true
+	}
+	if p.hashes == nil {
+		p.hashes = bloom.Locations(p.Key, filterProbes)
+	}
+	return leaf.filter.TestLocations(p.hashes)
+}
+
+// leafOf returns the last leaf that begins at or before a key, or else the first leaf. The file must have a root.
+func (r *Reader) leafOf(f *File, key []byte) (*node, error) {
+	var parent *node
+	for slot, number := &f.root, f.rootAt; ; {
+		n := slot.Load()
+		if n != nil {
+			n.touch()
+		} else {
+			if err := r.read(f, number); err != nil {
+				return nil, err
+			}
+			n = decodeNode(r.block, number, &r.at)
+			if n == nil {
+				return nil, r.Corruption("a block has no valid keys")
+			}
+			f.cache.keep(f, parent, slot, n)
+		}
+		if n.filter != nil {
+			return n, nil
+		}
+		i := max(0, n.firsts.floor(key))
+		parent, slot, number = n, &n.children[i], n.blocks[i]
+	}
+}
+
+// blockOf returns the number of the last block of records that begins at or before a key, -1 for none.
+func (r *Reader) blockOf(f *File, key []byte) (int64, error) {
+	switch {
+	case f.lost != nil:
+		return -1, f.lost
+	case f.flat != nil:
+		return int64(f.flat.firsts.floor(key)), nil
+	case f.rootAt < 0:
+		return -1, nil
+	}
+	leaf, err := r.leafOf(f, key)
+	if err != nil {
+		return -1, err
+	}
+	if i := leaf.firsts.floor(key); i >= 0 {
+		return leaf.blocks[i], nil
+	}
+	return -1, nil
+}
+
+func (r *Reader) read(f *File, n int64) error {
+	if r.file == f && r.have == n {
+		return nil
+	}
+	if r.block == nil {
+		r.block = make([]byte, BlockSize)
+	}
+	r.file = nil
+	r.Reads++
+	if err := f.blocks.read(r.block, n); err != nil {
+		return err
+	}
+	r.file, r.have = f, n
+	return nil
+}
+
+// Floor finds the last record of a file whose key is not above the one given, or returns false if there is none.
+func (r *Reader) Floor(f *File, key []byte) (found bool, err error) {
+	n, err := r.blockOf(f, key)
+	if n < 0 {
+		return false, err
+	}
+	if err := r.read(f, n); err != nil {
+		return false, err
+	}
+	for r.at.beginUnlessKeys(r.block); r.at.left > 0; found = true {
+		if _, err := r.at.next(); err != nil {
+			return false, r.Corruption(err.Error())
+		}
+		if bytes.Compare(r.at.key, key) > 0 {
+			break
+		}
+		r.Key, r.Value = append(r.Key[:0], r.at.key...), r.at.value
+	}
+	return found, nil
+}
+
+// Ceiling finds the first record of a file whose key is not below the one given, or returns false if there is none.
+func (r *Reader) Ceiling(f *File, key []byte) (found bool, err error) {
+	n, err := r.blockOf(f, key)
+	if err != nil {
+		return false, err
+	}
+	for n = max(0, n); n < f.end; n++ {
+		if err := r.read(f, n); err != nil {
+			return false, err
+		}
+		for r.at.beginUnlessKeys(r.block); r.at.left > 0; {
+			if _, err := r.at.next(); err != nil {
+				return false, r.Corruption(err.Error())
+			}
+			if bytes.Compare(r.at.key, key) >= 0 {
+				r.Key, r.Value = append(r.Key[:0], r.at.key...), r.at.value
+				return true, nil
+			}
+		}
+	}
+	return false, nil
+}
+
+// Corruption returns the error for a record that was found and makes no sense.
+func (r *Reader) Corruption(reason string) error { return r.file.blocks.corruption(r.have, reason) }
+
+// Scanner reads the records of a file in order. Its blocks go past the cache.
+type Scanner struct {
+	file    *File
+	err     error  // of the search for the first block
+	from    []byte // records below this key are left out; nil once one was returned
+	next    int64  // block
+	ahead   []byte // blocks that were read and not taken
+	size    int64  // how many blocks are read at once: more each time
+	buf     []byte
+	records records
+}
+
+// Scan returns a scanner for all records of a file.
+func (f *File) Scan() *Scanner { return &Scanner{file: f, err: f.lost} }
+
+// Seek returns a scanner for the records of a file whose keys are not below the one given.
+func (r *Reader) Seek(f *File, key []byte) *Scanner {
+	n, err := r.blockOf(f, key)
+	return &Scanner{file: f, err: err, from: bytes.Clone(key), next: max(0, n)}
+}
+
+// Next goes to the next record, and returns false at the end.
+func (s *Scanner) Next() (bool, error) {
+	for s.err == nil {
+		ok, err := s.records.next()
+		switch {
+		case err != nil:
+			s.err = s.Corruption(err.Error())
+		case !ok && len(s.ahead) > 0:
+			s.records.beginUnlessKeys(s.ahead)
+			s.ahead = s.ahead[BlockSize:]
+		case !ok && s.next >= s.file.end:
+			return false, nil
+		case !ok:
+			s.err = s.readAhead()
+		case s.from == nil || bytes.Compare(s.records.key, s.from) >= 0:
+			s.from = nil
+			return true, nil
+		}
+	}
+	return false, s.err
+}
+
+// scanMax is the most blocks that a scanner reads at once.
+const scanMax = 16
+
+func (s *Scanner) readAhead() error {
+	s.size = min(max(1, 2*s.size), scanMax)
+	n := min(s.file.end-s.next, s.size)
+	if int64(len(s.buf)) < n*BlockSize {
+		s.buf = make([]byte, n*BlockSize)
+	}
+	s.ahead = s.buf[:n*BlockSize]
+	s.next += n
+	return s.file.blocks.read(s.ahead, s.next-n)
+}
+
+// Record returns the current record, which the next call of Next overwrites.
+func (s *Scanner) Record() (key, value []byte) { return s.records.key, s.records.value }
+
+// Corruption returns the error for a current record that makes no sense.
+func (s *Scanner) Corruption(reason string) error {
+	return s.file.blocks.corruption(s.next-1-int64(len(s.ahead)/BlockSize), reason)
+}

@@ -1,0 +1,138 @@
+package sorted
+
+import (
+	"bytes"
+	"encoding/binary"
+	"errors"
+	"sort"
+)
+
+// A block of records is a head (u16), and then each record as
+//
+//	shared uvarint | length uvarint | value uvarint | rest of the key | value
+//
+// where shared is how many bytes its key has in common with the one before it in the block. The head is the count of
+// the records, and the flags of a key block.
+const (
+	headSize  = 2
+	keyFlag   = 1 << 15 // the records of the block are the first keys of other blocks, with their numbers as values
+	leafFlag  = 1 << 14 // those are blocks of the caller's records, and a filter takes the rest of this block
+	countMask = leafFlag - 1
+	// recordOverhead is the most bytes of a record besides its key and its value.
+	recordOverhead = 3 * binary.MaxVarintLen16
+)
+
+// ErrRecord says that a record can't be decoded.
+var ErrRecord = errors.New("a record has no valid key or value")
+
+func headOf(block []byte) uint16 { return binary.LittleEndian.Uint16(block) }
+
+// blockBuilder collects the records of a block.
+type blockBuilder struct {
+	data  []byte
+	count int
+	first []byte // key
+	last  []byte // key
+}
+
+// room returns how many bytes would be left in the block behind one more record.
+func (b *blockBuilder) room(key, value []byte) int {
+	return blockRoom - max(len(b.data), headSize) - recordOverhead - len(key) - len(value)
+}
+
+// add appends a record, whose key is above that of the last one.
+func (b *blockBuilder) add(key, value []byte) {
+	shared := 0
+	if b.count == 0 {
+		b.data = append(b.data[:0], 0, 0)
+		b.first = append(b.first[:0], key...)
+	} else {
+		for shared < len(b.last) && shared < len(key) && b.last[shared] == key[shared] {
+			shared++
+		}
+	}
+	for _, n := range [...]int{shared, len(key) - shared, len(value)} {
+		b.data = binary.AppendUvarint(b.data, uint64(n))
+	}
+	b.data = append(append(b.data, key[shared:]...), value...)
+	b.last = append(b.last[:0], key...)
+	b.count++
+}
+
+// end returns the block, which is valid until the next record is added, and begins the next one.
+func (b *blockBuilder) end(flags uint16) []byte {
+	block := b.data
+	binary.LittleEndian.PutUint16(block, flags|uint16(b.count))
+	b.data, b.count = b.data[:0], 0
+	return block
+}
+
+// records are those of a block, one after another.
+type records struct {
+	rest  []byte
+	left  int
+	key   []byte // of the current one; it is overwritten by the next
+	value []byte
+}
+
+// begin goes to the beginning of a block of any kind.
+func (r *records) begin(block []byte) {
+	r.left, r.rest, r.key = int(headOf(block)&countMask), block[headSize:blockRoom], r.key[:0]
+}
+
+// beginUnlessKeys is begin for a reader of the caller's records, to whom a key block is empty.
+func (r *records) beginUnlessKeys(block []byte) {
+	r.begin(block)
+	if headOf(block)&keyFlag != 0 {
+		r.left = 0
+	}
+}
+
+// next goes to the next record, and returns false if there is none in the block.
+func (r *records) next() (bool, error) {
+	if r.left == 0 {
+		return false, nil
+	}
+	var sizes [3]uint64
+	for i := range sizes {
+		n, size := binary.Uvarint(r.rest)
+		if size <= 0 || n > blockRoom {
+			return false, ErrRecord
+		}
+		sizes[i], r.rest = n, r.rest[size:]
+	}
+	shared, rest, value := sizes[0], sizes[1], sizes[2]
+	if shared > uint64(len(r.key)) || shared+rest == 0 || rest+value > uint64(len(r.rest)) {
+		return false, ErrRecord
+	}
+	r.key = append(r.key[:shared], r.rest[:rest]...)
+	r.value, r.rest = r.rest[rest:][:value], r.rest[rest+value:]
+	r.left--
+	return true, nil
+}
+
+// keyList holds keys one after another, without a pointer for each.
+type keyList struct {
+	ends []uint32 // of the keys
+	keys []byte
+}
+
+func (l *keyList) add(key []byte) {
+	l.keys = append(l.keys, key...)
+	l.ends = append(l.ends, uint32(len(l.keys)))
+}
+
+func (l *keyList) reset() { l.ends, l.keys = l.ends[:0], l.keys[:0] }
+
+// floor returns the index of the last key of a sorted list that is not above another key, -1 for none.
+func (l *keyList) floor(key []byte) int {
+	return sort.Search(len(l.ends), func(i int) bool { return bytes.Compare(l.key(i), key) > 0 }) - 1
+}
+
+func (l *keyList) key(i int) []byte {
+	from := uint32(0)
+	if i > 0 {
+		from = l.ends[i-1]
+	}
+	return l.keys[from:l.ends[i]]
+}
