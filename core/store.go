@@ -116,6 +116,7 @@ type Store struct {
 	blocks       packed.Cache
 	names        index.Names
 	deletions    deletion.Memory
+	backlog      deletion.Backlog
 	outlines     *segment.Outlines
 	buckets      []*bucket.Bucket
 	errs         []error        // by bucket: why it could not be opened, or ErrNoReplica
@@ -233,6 +234,9 @@ func (s *Store) Names() *index.Names { return &s.names }
 // DeletionMemory counts the memory that the deletions of all buckets take.
 func (s *Store) DeletionMemory() *deletion.Memory { return &s.deletions }
 
+// Backlog counts what compaction has to do in all buckets.
+func (s *Store) Backlog() *deletion.Backlog { return &s.backlog }
+
 func (s *Store) openBucket(id event.BucketID, existing bool) (*bucket.Bucket, error) {
 	voters := max(len(s.Members()), s.o.Nodes)
 	if s.identity.placed || !existing && s.identity.bucketsMade {
@@ -245,7 +249,7 @@ func (s *Store) openBucket(id event.BucketID, existing bool) (*bucket.Bucket, er
 		RestoredAt: s.identity.group.restoredAt, DeletionMemory: &s.deletions, QueueBytes: s.o.QueueBytes,
 		Format: s.format.ofLogs(), RaiseFormat: s.format.raiseLogs, CurrentFormat: s.format.ofLogs,
 		Journalled: s.journal != nil, Reserve: s.reserve, PlainSegments: s.o.PlainSegments, Blocks: &s.blocks,
-		ParentRestoredAt: parentRestoredAt(s.Cluster(), s.RestoredAt()),
+		ParentRestoredAt: parentRestoredAt(s.Cluster(), s.RestoredAt()), Backlog: &s.backlog,
 	})
 }
 

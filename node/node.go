@@ -176,6 +176,7 @@ func (o Options) bucketShare(share, least int64) int64 {
 func (n *Node) addActors(gateways []*gateway.Gateway) {
 	host, o := n.host, &n.o
 	n.store.DeletionMemory().SetLimit(o.MemoryDeletions)
+	n.store.Backlog().SetRate(o.SweepRate)
 	open := o.Joinable || n.nodes() > 1 || n.maps.Get() != nil
 	host.Add(event.Planner, planner.New(planner.Options{
 		Node: o.Node, Buckets: o.Buckets, Founders: len(n.store.Members()), Factor: o.Factor, Closed: !open,

@@ -51,6 +51,7 @@ var exempt = []exemption{
 	{"core/access/policy.go", "sessions read the users of their node through an atomic pointer, which one actor writes"},
 	{"core/placement/current.go", "actors read the map of their node through an atomic pointer, which one actor writes"},
 	{"core/deletion/memory.go", "buckets add up the memory of deletions in an atomic; the simulator runs them in turn"},
+	{"core/deletion/backlog.go", "buckets add up their debts in an atomic; the simulator runs them in turn"},
 	{"core/deletion/current.go", "sessions read what is deleted through an atomic pointer, which one actor writes"},
 	{"node/replica/clocks.go", "replicas read other nodes' clocks through an atomic pointer, which one actor writes"},
 	{"internal/ticks/ticks.go", "the actors of a node share its clock through atomics; the simulator runs them in turn"},

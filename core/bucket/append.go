@@ -417,6 +417,7 @@ func (b *Bucket) truncateFrom(first uint64) error {
 		b.doomed = append(b.doomed, b.segs[n])
 		b.segs = b.segs[:n]
 	}
+	b.clean = min(b.clean, max(0, len(b.segs)-1))
 	if len(b.segs) > 0 {
 		if s := b.segs[len(b.segs)-1]; first < s.nextIndex() {
 			if off := s.offset(first); off < s.end { // else writing them failed
@@ -454,12 +455,13 @@ func (b *Bucket) truncateFrom(first uint64) error {
 // Unsynced appends to files and dirs everything that changed since the last call and must be
 // synced, with older segments first.
 func (b *Bucket) Unsynced(files []vfs.File, dirs []string) ([]vfs.File, []string) {
-	for _, s := range b.segs {
+	for _, s := range b.segs[b.clean:] {
 		if s.dirty {
 			files = append(files, s.file)
 			s.dirty = false
 		}
 	}
+	b.clean = max(0, len(b.segs)-1)
 	if b.dirDirty {
 		dirs = append(dirs, b.dir)
 	}

@@ -70,7 +70,7 @@ func (b *Bucket) Records(behind deletion.Mark, limit int) ([]segment.Position, e
 // compacted only when that is due or the disk is short, so that an undo finds their content in the archive.
 func (b *Bucket) AwaitArchive(first uint64) { b.unshipped = first }
 
-// awaitsArchive says whether the early compaction of segs[i], which is not the last segment, has to wait.
+// awaitsArchive says whether the early compaction of segs[i] has to wait. That of all later segments then has to, too.
 func (b *Bucket) awaitsArchive(i int) bool {
-	return b.unshipped > 0 && b.unshipped < b.segs[i+1].base && !b.opts.Reserve.IsShort()
+	return b.unshipped > 0 && (i+1 == len(b.segs) || b.unshipped < b.segs[i+1].base) && !b.opts.Reserve.IsShort()
 }

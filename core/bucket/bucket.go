@@ -71,7 +71,8 @@ type Options struct {
 	Names            *index.Names // collects the streams that are not under their default partition key; may be nil
 	// DeletionMemory counts the memory of deletions, together with that of the other buckets; it may be nil.
 	DeletionMemory *deletion.Memory
-	Hooks          actor.Hooks // nil: none
+	Backlog        *deletion.Backlog // of the store; may be nil
+	Hooks          actor.Hooks       // nil: none
 
 	// PlainSegments is how many of the newest segments, with the one that is written, packing leaves alone; 0: all.
 	PlainSegments int
@@ -120,6 +121,8 @@ type Bucket struct {
 	segs       []*logFile // in order
 	prepared   []*logFile // empty segments that Reserve has created
 	doomed     []*logFile // segments that are to be deleted before anything else is written, see removeDoomed
+	clean      int        // segs[:clean] are not dirty
+	tallies    tallies    // over segs and their debts
 	replacing  bool       // entries were cut off to be replaced, and that is not synced yet
 	lowOnSpace bool       // see LowOnSpace
 	spending   bool       // space may come from the store's reserve for deletions
@@ -155,6 +158,7 @@ type Bucket struct {
 	// covered is the last entry that the index files had at Open, if recovery reads the whole log nevertheless. Entries
 	// up to covered are not indexed again.
 	covered  uint64
+	located  int   // segs[:located] keep no offsets, since the index files have them
 	unsealed int64 // bytes of the entries that the active memtable covers
 
 	divergence segment.Divergence // as the directory has it
@@ -284,9 +288,10 @@ func (b *Bucket) Close() error {
 			add(s.file.Close())
 		}
 	}
-	b.segs, b.prepared, b.doomed = nil, nil, nil
+	b.segs, b.prepared, b.doomed, b.clean = nil, nil, nil, 0
 	b.noteClosed()
 	b.countDeletions(0)
+	b.countBacklog(0)
 	add(b.index.Close())
 	add(b.state.close())
 	b.poison(event.ErrClosed)
@@ -300,25 +305,10 @@ func (b *Bucket) Report() Report { return b.report }
 func (b *Bucket) IndexBytes() int64 { return b.index.Bytes() }
 
 // Bytes returns the size of the log.
-func (b *Bucket) Bytes() (n int64) {
-	for _, s := range b.segs {
-		n += s.end
-	}
-	return n
-}
+func (b *Bucket) Bytes() int64 { return b.total().bytes }
 
 // StoredBytes returns the bytes on disk of the segments and index files, without space that is only reserved.
-func (b *Bucket) StoredBytes() int64 {
-	n := b.index.StoredBytes()
-	for _, s := range b.segs {
-		if p, ok := s.file.(*packed.File); ok {
-			n += p.Stored()
-		} else {
-			n += s.end
-		}
-	}
-	return n
-}
+func (b *Bucket) StoredBytes() int64 { return b.index.StoredBytes() + b.total().stored }
 
 // IndexParts returns the number of memtables and files in the index.
 func (b *Bucket) IndexParts() int { return b.index.Parts() }

@@ -28,6 +28,18 @@ func (b *Bucket) isDue(o *debt, wall, patience int64) bool {
 	return o.first > 0 && (o.first <= b.deletions.hurry || age >= patience-slack || age < -slack)
 }
 
+// isPressing says whether the compaction of what was deleted at a time has to begin before it is due, since the store
+// has more to compact than fits into the slack. The backlog counts twice, for reading each copy back and for new debts.
+func (b *Bucket) isPressing(since, wall, patience int64) bool {
+	millis := b.opts.Backlog.Millis()
+	return millis > 0 && wall-since >= patience-2*millis
+}
+
+func (b *Bucket) countBacklog(bytes int64) {
+	b.opts.Backlog.Add(bytes - b.deletions.backlog)
+	b.deletions.backlog = bytes
+}
+
 // Overdue says whether deleted content has been in the files for longer than patience, or will stay there until an
 // operator acts.
 func (b *Bucket) Overdue(wall, patience int64) bool {
@@ -43,7 +55,8 @@ func (b *Bucket) Overdue(wall, patience int64) bool {
 	}
 	hasLeftovers := d.left != "" && d.left != notLooked
 	needsOperator := !b.IsWhole() || hasLeftovers
-	return d.state.Any() && (needsOperator || slices.ContainsFunc(d.debts, late))
+	all := b.total()
+	return d.state.Any() && (needsOperator || all.indebted > 0 && late(debt{first: all.first, since: all.oldestKnown}))
 }
 
 // NeedsSeal says whether the last segment has to be compacted. The last segment is never compacted, so a seal has to
@@ -81,6 +94,8 @@ func (b *Bucket) NextWork(wall, patience int64) deletion.Work {
 		return nil
 	}
 	b.wantReserve()
+	all := b.total()
+	b.countBacklog(all.indebtedBytes + b.index.StaleBytes(all.bytes))
 	if d.records == 0 {
 		if b.replicated() {
 			b.opts.Reserve.Refill()
@@ -100,21 +115,23 @@ func (b *Bucket) NextWork(wall, patience int64) deletion.Work {
 	}
 	// The segments and the index take turns, so that a segment which keeps failing, or always has new debts, does not
 	// starve the others.
-	for range len(d.debts) + 1 {
-		d.turn = (d.turn + 1) % (len(d.debts) + 1)
-		if d.turn == len(d.debts) {
-			d.work = b.nextReindex(wall, patience)
-			if d.work != nil {
-				return d.work
-			}
-			continue
-		}
-		if b.isReplaceable(d.turn) && b.needsCompaction(d.turn, wall, patience) {
-			if b.mayCompact() {
-				d.work = b.newRewrite(b.segs[d.turn])
-			}
+	n := len(d.debts)
+	turn := (d.turn + 1) % (n + 1)
+	i := b.findCompaction(turn, n, wall, patience)
+	if i < 0 {
+		d.work = b.nextReindex(wall, patience)
+		if d.work != nil {
+			d.turn = n
 			return d.work
 		}
+		i = b.findCompaction(0, turn, wall, patience)
+	}
+	if i >= 0 {
+		d.turn = i
+		if b.mayCompact() {
+			d.work = b.newRewrite(b.segs[i])
+		}
+		return d.work
 	}
 	b.opts.Reserve.Refill()
 	if d.probed {
@@ -136,14 +153,17 @@ func (b *Bucket) isReplaceable(i int) bool {
 	return isSealed && !b.segs[i].dirty && !b.touchesCorruptRange(i)
 }
 
-// needsCompaction says whether segs[i], which is not the last segment, is worth compacting now.
-func (b *Bucket) needsCompaction(i int, wall, patience int64) bool {
-	o := &b.deletions.debts[i]
-	mostlyDead := 2*o.dead > b.segs[i+1].before-b.segs[i].before
-	if b.isDue(o, wall, patience) || (o.expired || mostlyDead) && !b.awaitsArchive(i) {
-		return true
-	}
-	return o.first > 0 && b.opts.Reserve.IsShort()
+// findCompaction returns the index of the first of segs[from:to] that is worth compacting now, or -1.
+func (b *Bucket) findCompaction(from, to int, wall, patience int64) int {
+	isDue := func(t tally, since int64) bool { return b.isDue(&debt{first: t.first, since: since}, wall, patience) }
+	return b.findSegment(from, to, func(first int, t tally) bool {
+		hasDebt := t.indebted > 0
+		if hasDebt && (isDue(t, t.oldest) || isDue(t, t.newest) || b.opts.Reserve.IsShort()) {
+			return true
+		}
+		isEarly := t.wasteful > 0 || hasDebt && b.isPressing(t.oldest, wall, patience)
+		return isEarly && !b.awaitsArchive(first)
+	}, b.isReplaceable)
 }
 
 // touchesCorruptRange says whether corrupt bytes may stand in a full segment, before, between or behind its entries.
@@ -212,7 +232,7 @@ func (b *Bucket) replace(w *rewrite) (deletion.Work, error) {
 	}
 	next.old = s.file
 	next.replaced = true
-	s.use(w.copy)
+	b.use(s, w.copy)
 	if w.purpose == deletion.ForPacking {
 		b.opts.Hooks.Sometimes("compaction: segment packed")
 	}
@@ -277,11 +297,10 @@ func (b *Bucket) Compacted() (through deletion.Mark, why string) {
 	case d.left != "" && d.state.Any() || NamesMisfiled(d.left):
 		return 0, d.left
 	}
-	left := 0
-	for _, o := range d.debts {
-		if o.first > 0 {
-			through, left = min(through, o.first-1), left+1
-		}
+	all := b.total()
+	left := all.indebted
+	if left > 0 {
+		through = min(through, all.first-1)
 	}
 	stale := 0
 	for o := range b.index.Debts() {

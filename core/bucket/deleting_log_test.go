@@ -92,6 +92,9 @@ func (f *deletingLog) work(wall int64) (compacted int, err error) {
 			}
 		}
 	}
+	if broken := f.Broken(); broken != "" {
+		f.t.Fatal(broken)
+	}
 	return compacted, err
 }
 

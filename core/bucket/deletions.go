@@ -18,6 +18,7 @@ type deletions struct {
 	state    *deletion.State
 	current  *deletion.Current                    // a snapshot of state, for all who read frames
 	counted  int64                                // of its bytes, in Options.DeletionMemory
+	backlog  int64                                // what is counted in Options.Backlog
 	loaded   bool                                 // records count from now on: recovery is over
 	records  uint64                               // how many of them state has
 	last     event.Place                          // of the last one
@@ -114,12 +115,13 @@ func (b *Bucket) delete(r *appliedRecord) {
 	d.unsaved += 1 + len(r.Firsts) + 10*r.searches
 }
 
-// debtOf returns the debt of the segment with a number.
+// debtOf returns the debt of the segment with a number, for a change.
 func (b *Bucket) debtOf(number uint64) *debt {
 	d := &b.deletions
 	for uint64(len(d.debts)) < number {
 		d.debts = append(d.debts, debt{})
 	}
+	b.tallies.touch(int(number) - 1)
 	return &d.debts[number-1]
 }
 

@@ -68,9 +68,10 @@ func (b *Bucket) openSegment(number uint64, flag vfs.Flag) (*logFile, error) {
 }
 
 // use switches the bucket and all readers to another file, which has every frame at the same offset.
-func (s *logFile) use(file vfs.File) {
+func (b *Bucket) use(s *logFile, file vfs.File) {
 	s.file = file
 	s.reader.Replace(file)
+	b.tallies.touch(int(s.number) - 1)
 }
 
 // begin sets the index of the first entry of an empty segment.

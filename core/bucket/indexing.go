@@ -322,7 +322,8 @@ func (b *Bucket) IndexJobDone(j *index.Job) error {
 		b.suspected = *b.remakeSuspected
 	}
 	written := b.index.Written()
-	for i := 1; i <= b.appliedSeg && b.segs[i].base <= written+1; i++ {
+	for i := b.located + 1; i <= b.appliedSeg && b.segs[i].base <= written+1; i++ {
+		b.located = i
 		if s := b.segs[i-1]; len(s.offsets) > 0 {
 			s.known, s.offsets = b.segs[i].base, nil // the index can find them
 		}

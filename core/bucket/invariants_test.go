@@ -2,6 +2,7 @@ package bucket
 
 import (
 	"fmt"
+	"slices"
 
 	"sierradb/core/event"
 )
@@ -10,6 +11,20 @@ import (
 func (b *Bucket) Broken() string {
 	if b.failed != nil {
 		return ""
+	}
+	var sum tally
+	for i, s := range b.segs {
+		t := b.tallyOf(i)
+		sum.add(&t)
+		if i < b.clean && s.dirty {
+			return fmt.Sprintf("segment %d is dirty, and Unsynced begins behind it", s.number)
+		}
+	}
+	if all := b.total(); all != sum {
+		return fmt.Sprintf("the segments add up to %+v, and their tally is %+v", sum, all)
+	}
+	if b.clean > max(0, len(b.segs)-1) {
+		return "Unsynced begins behind the last segment"
 	}
 	for i, s := range append(b.segs[:len(b.segs):len(b.segs)], b.prepared...) {
 		if s.number != uint64(i)+1 {
@@ -46,4 +61,16 @@ func (b *Bucket) Broken() string {
 			b.suspects)
 	}
 	return ""
+}
+
+// HideSegments makes a look at the first n segments panic, until show is called. A search of the tallies may look at
+// the two with which a range begins.
+func (b *Bucket) HideSegments(n int) (show func()) {
+	hidden := slices.Clone(b.segs[:n])
+	for i := range n {
+		if i%(1<<tallyBits) >= 2 {
+			b.segs[i] = nil
+		}
+	}
+	return func() { copy(b.segs, hidden) }
 }

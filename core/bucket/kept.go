@@ -3,7 +3,6 @@ package bucket
 import (
 	"cmp"
 	"errors"
-	"slices"
 	"sort"
 
 	"sierradb/core/deletion"
@@ -131,7 +130,8 @@ func (d *deletions) noteRound(r *appliedRecord) {
 // EndOfRound returns the end of the round that a mark is in, or else the mark.
 func (b *Bucket) EndOfRound(at deletion.Mark) deletion.Mark {
 	rounds := b.deletions.rounds
-	if i := slices.IndexFunc(rounds, func(r round) bool { return r.from <= at && at <= r.to }); i >= 0 {
+	i := sort.Search(len(rounds), func(i int) bool { return at <= rounds[i].to })
+	if i < len(rounds) && rounds[i].from <= at {
 		return rounds[i].to
 	}
 	return at

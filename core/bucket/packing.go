@@ -3,7 +3,6 @@ package bucket
 import (
 	"sierradb/core/deletion"
 	"sierradb/core/segment"
-	"sierradb/vfs/packed"
 )
 
 // Packing compresses older segments that no deletion has had compacted. It is a rewrite that is always needed, so it
@@ -15,33 +14,28 @@ import (
 func (b *Bucket) NextPacking() deletion.Work {
 	d := &b.deletions
 	older := len(b.segs) - b.opts.PlainSegments
-	if b.opts.PlainSegments == 0 || b.Format() < segment.Format6 || !b.mayWork() || b.frozen != nil ||
+	if b.opts.PlainSegments == 0 || older <= 0 || b.Format() < segment.Format6 || !b.mayWork() || b.frozen != nil ||
 		len(b.CorruptRanges()) > 0 {
 		return nil
 	}
 	// The search goes on behind the segment that was tried last, so that one which keeps failing does not starve others.
-	for n := range older {
-		i := (b.packingTurn + n) % older
-		s := b.segs[i]
-		if packed.Is(s.file) || !b.isReplaceable(i) || b.hasDebt(i) && b.awaitsArchive(i) {
-			continue
-		}
-		if !b.opts.Reserve.BeginPacking(s.end) {
-			return nil
-		}
-		b.packingTurn = i + 1
-		w := b.newRewrite(s)
-		w.needed = true
-		w.purpose = deletion.ForPacking
-		d.work = w
-		return w
+	mayPack := func(first int, t tally) bool {
+		return t.plain > t.plainIndebted || t.plain > 0 && !b.awaitsArchive(first)
 	}
-	return nil
-}
-
-// hasDebt says whether a rewrite of segs[i] may remove content.
-func (b *Bucket) hasDebt(i int) bool {
-	return i < len(b.deletions.debts) && b.deletions.debts[i].first > 0
+	turn := b.packingTurn % older
+	i := b.findSegment(turn, older, mayPack, b.isReplaceable)
+	if i < 0 {
+		i = b.findSegment(0, turn, mayPack, b.isReplaceable)
+	}
+	if i < 0 || !b.opts.Reserve.BeginPacking(b.segs[i].end) {
+		return nil
+	}
+	b.packingTurn = i + 1
+	w := b.newRewrite(b.segs[i])
+	w.needed = true
+	w.purpose = deletion.ForPacking
+	d.work = w
+	return w
 }
 
 // endPacking lets other buckets pack, if w was packing.

@@ -4,7 +4,7 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
-	"slices"
+	"path"
 	"sort"
 
 	"sierradb/core/deletion"
@@ -51,8 +51,9 @@ func (b *Bucket) FindRepairRange(found error) (entry uint64, err error) {
 	if !errors.As(found, &corruption) || !canRepair {
 		return 0, nil
 	}
-	i := slices.IndexFunc(b.segs, func(s *logFile) bool { return s.reader.Name() == corruption.File })
-	if i < 0 {
+	number, _ := segmentNumber(path.Base(corruption.File))
+	i := int(number) - 1
+	if i < 0 || i >= len(b.segs) || b.segs[i].reader.Name() != corruption.File {
 		return 0, nil
 	}
 	log := b.walk(b.segs[i : i+1])

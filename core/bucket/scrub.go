@@ -9,6 +9,7 @@ import (
 
 	"sierradb/core/event"
 	"sierradb/core/index"
+	"sierradb/core/segment"
 	"sierradb/vfs"
 )
 
@@ -70,17 +71,19 @@ func (b *Bucket) scrubSegment(i int) scrubStep {
 		log.files[0].end = b.appliedOff + 1 // the frames behind that one may be replaced
 	}
 	fs, name := b.fs, b.segs[i].reader.Name()
+	t := b.tallyOf(i)
 	return func(n int64) (read int64, done bool, err error) {
-		for read < n {
-			f, _, err := log.next()
-			if err == io.EOF {
-				return read, true, checkExists(fs, name)
-			} else if err != nil {
-				return read, false, err
+		for read < n && err == nil {
+			var f segment.Frame
+			if f, _, err = log.next(); err == nil {
+				read += f.Size
 			}
-			read += f.Size
 		}
-		return read, false, nil
+		if err == io.EOF {
+			done, err = true, checkExists(fs, name)
+		}
+		// The frames bound the work of a step, but only the stored bytes of a packed segment come from the disk.
+		return int64(float64(read) * float64(t.stored) / float64(max(t.bytes, 1))), done, err
 	}
 }
 

@@ -148,7 +148,7 @@ func (b *Bucket) replaceUnpacked(w *unpacking, failed error) (deletion.Work, err
 		}
 		return nil, failed
 	}
-	s.use(w.copy)
+	b.use(s, w.copy)
 	return &retire{fs: b.fs, dir: b.dir, old: w.file, purpose: deletion.ForRepair}, nil
 }
 
@@ -169,7 +169,7 @@ func (r *recovery) unpackCut() error {
 			return err
 		}
 		old := s.file
-		s.use(plain)
+		b.use(s, plain)
 		if err := old.Close(); err != nil {
 			return err
 		}

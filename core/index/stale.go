@@ -136,6 +136,17 @@ func (x *Index) RebuildBytes() (n int64) {
 	return n
 }
 
+// StaleBytes estimates for how many bytes the rebuilds of all stale files count, if the log has logBytes.
+func (x *Index) StaleBytes(logBytes int64) (n int64) {
+	perEntry := logBytes / int64(max(x.Written(), 1))
+	for _, f := range x.files {
+		if f.debt.First > 0 {
+			n += int64(f.Entry-f.first+1)*perEntry + 2*f.size
+		}
+	}
+	return n
+}
+
 // Outdated returns how many files an older release has written. They have no terms.
 func (x *Index) Outdated() (n int) {
 	for _, f := range x.files {

@@ -21,6 +21,8 @@ const (
 	turnsEnded
 	// turnTaken reports the bytes of a finished step in Token, if they were not known beforehand.
 	turnTaken actor.Kind = 93
+	// rateWanted says in Token how many bytes a second the sender needs from now on.
+	rateWanted actor.Kind = 94
 
 	// turnReply answers a turnRequest: Token is the time until the step may begin, and Body is that of the request. The
 	// two can share a number, because only pacers get requests and only indexers get replies.
@@ -35,12 +37,14 @@ const creditMax = 100 * actor.Millisecond
 // beginnings of steps by their bytes (the leaky bucket algorithm), so the time that a step takes is a part of the
 // pause.
 type Pacer struct {
-	Rate int64 // bytes a second
+	Rate int64 // bytes a second, unless the buckets together want more
 	Most int   // how many buckets get turns at a time, each until its turnsEnded; 0: all
 
 	next    actor.Instant // when the next step may begin
 	running []actor.ID
 	waiting []actor.Event
+	wants   map[actor.ID]int64 // the last rateWanted of each sender
+	wanted  int64              // their sum
 }
 
 // Step implements [actor.Actor].
@@ -50,6 +54,12 @@ func (p *Pacer) Step(env *actor.Env, ev *actor.Event) {
 		p.waiting = append(p.waiting, *ev)
 	case turnTaken:
 		p.next = max(p.next, env.Now-creditMax) + p.timeFor(ev.Token)
+	case rateWanted:
+		if p.wants == nil {
+			p.wants = make(map[actor.ID]int64)
+		}
+		p.wanted += int64(ev.Token) - p.wants[ev.From]
+		p.wants[ev.From] = int64(ev.Token)
 	case turnsEnded:
 		p.running = slices.DeleteFunc(p.running, func(id actor.ID) bool { return id == ev.From })
 		p.waiting = slices.DeleteFunc(p.waiting, func(q actor.Event) bool { return q.From == ev.From })
@@ -75,7 +85,7 @@ func (p *Pacer) grant(env *actor.Env, q *actor.Event) bool {
 }
 
 func (p *Pacer) timeFor(bytes uint64) actor.Instant {
-	return actor.Instant(bytes) * actor.Second / actor.Instant(p.Rate)
+	return actor.Instant(bytes) * actor.Second / actor.Instant(max(p.Rate, p.wanted))
 }
 
 // Flush implements [actor.Actor].

@@ -52,3 +52,18 @@ func TestPacer_OneRateForAllBuckets(t *testing.T) {
 		}
 	}
 }
+
+func TestPacer_RisesToWhatTheBucketsWant(t *testing.T) {
+	pacer, env := &Pacer{Rate: 100}, &actor.Env{Hooks: actor.NoHooks{}}
+	f := func(bucket event.BucketID, rate uint64, want actor.Instant) {
+		t.Helper()
+		pacer.Step(env, &actor.Event{Kind: rateWanted, From: ID(bucket), Token: rate})
+		if got := pacer.timeFor(1000); got != want {
+			t.Errorf("bucket %d wants %d bytes a second: 1000 bytes take %d ns, want %d", bucket, rate, got, want)
+		}
+	}
+	f(0, 50, 10*actor.Second)
+	f(1, 150, 5*actor.Second)
+	f(1, 450, 2*actor.Second)
+	f(1, 10, 10*actor.Second)
+}

@@ -26,7 +26,8 @@ type scrubLog interface {
 }
 
 const (
-	// ScrubRate is how many bytes a second the scrub reads on a node.
+	// ScrubRate is how many bytes a second the scrub reads on a node, unless a round would then take more than half of
+	// Options.ScrubEvery.
 	ScrubRate  = 10_000_000
 	scrubBytes = 1 << 20 // of one step
 	// scrubDelay is the time from a start to the round that reads what recovery has skipped.
@@ -76,6 +77,9 @@ func (r *Replica) tickScrub(env *actor.Env) {
 	s.next = r.log.Scrub(env.Rand.Uint64())
 	s.began = env.Now
 	s.hasFailed = false
+	if half := r.o.ScrubEvery / 2 / actor.Second; half > 0 {
+		env.Tell(ScrubPacerID, actor.Event{Kind: rateWanted, Token: uint64(r.log.StoredBytes() / int64(half))})
+	}
 	r.scrubNextFile(env)
 }
 

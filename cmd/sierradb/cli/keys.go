@@ -180,8 +180,9 @@ var keys = []key{
 			"segments several times slower. It needs format 6, which an older store gets by ECLUSTER UPGRADE.",
 		field: func(c *config) any { return &c.Pack.AfterSegments }},
 	{name: "scrub.days", kind: days, def: "30", min: 0, max: 3650,
-		about: "How often this node reads all of its segments and index files again, at 10 MB per second, to find " +
-			"corruption before a client does; 0 means only once after each start.",
+		about: "How often this node reads all of its segments and index files again, to find corruption before a " +
+			"client does; 0 means only once after each start. It reads 10 MB per second, or as much as ends a round in " +
+			"half of that time.",
 		field: func(c *config) any { return &c.Scrub.Days }},
 	{name: "keep.paused", kind: boolean, def: "false",
 		about: "Do not apply retention policies in the buckets that this node leads. Use this for a restored store, " +

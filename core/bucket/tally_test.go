@@ -1,0 +1,178 @@
+package bucket_test
+
+import (
+	"strings"
+	"testing"
+
+	"sierradb/core/bucket"
+	"sierradb/core/deletion"
+	"sierradb/core/event"
+	"sierradb/core/segment"
+	"sierradb/internal/heavy"
+	"sierradb/internal/reserve"
+	"sierradb/sim/mutants"
+	"sierradb/vfs"
+)
+
+// addSegments appends n events to a stream, of which each fills a segment.
+func (f *deletingLog) addSegments(id string, n int) {
+	txn := event.Transaction{Key: keyOf(id).Key, Partition: 1,
+		Events: []event.NewEvent{{Stream: id, Name: "n", Payload: make([]byte, 3000)}}}
+	for range n {
+		f.commit(txn, segment.CommitTime{})
+	}
+}
+
+// reopenWith opens the bucket again with other options, on a file system that has the files of f.fs.
+func (f *deletingLog) reopenWith(fs vfs.FS, o bucket.Options) {
+	must(f.t, f.Close())
+	var err error
+	f.Bucket, err = bucket.Open(fs, dir, o)
+	must(f.t, err)
+}
+
+// tick asks what a replica asks in each tick, and expects no work.
+func (f *deletingLog) tick() {
+	f.t.Helper()
+	if f.Overdue(1000, week) || f.NeedsSeal(1000, week) || f.NextWork(1000, week) != nil || f.NextPacking() != nil {
+		f.t.Fatal("there is work")
+	}
+	if _, why := f.Compacted(); !strings.HasPrefix(why, "segments to sweep") || f.Bytes() == 0 || f.StoredBytes() == 0 {
+		f.t.Fatalf("%d bytes, %d on the disk, left: %q", f.Bytes(), f.StoredBytes(), why)
+	}
+}
+
+// segmentCalls counts the opens and reads of segments.
+type segmentCalls struct {
+	vfs.FS
+	n int
+}
+
+type countedSegment struct {
+	vfs.File
+	calls *segmentCalls
+}
+
+func (c *segmentCalls) Open(name string, flag vfs.Flag) (vfs.File, error) {
+	f, err := c.FS.Open(name, flag)
+	if err != nil || !strings.HasSuffix(name, ".seg") {
+		return f, err
+	}
+	c.n++
+	return &countedSegment{f, c}, nil
+}
+
+func (f *countedSegment) ReadAt(p []byte, off int64) (int, error) {
+	f.calls.n++
+	return f.File.ReadAt(p, off)
+}
+
+// Each old segment has a debt that is not due. Appends and ticks must not even look at those segments.
+func TestTally_WorkDoesNotGrowWithSegments(t *testing.T) {
+	for _, segments := range []int{200, heavy.Size(20_000, 1_000)} {
+		f := newDeletingLog(t)
+		f.addSegments("c", segments)
+		f.record(trim("c", event.Version(segments)), deletion.Record{Kind: deletion.Applied})
+		o, calls := options, &segmentCalls{FS: f.fs}
+		o.Format, o.PlainSegments, o.Reserve, o.TableEvents = segment.Format6, 1, reserve.New(f.fs), 1<<17
+		f.reopenWith(f.fs, o)
+		must(t, f.Finish())
+		f.reopenWith(calls, o)
+		if calls.n > 5*segments {
+			t.Errorf("a start with %d segments opens and reads them %d times", segments, calls.n)
+		}
+		f.AwaitArchive(1)
+		f.packAll()
+		f.wantCompacted(1000, 0)
+		f.addSegments("d", 1)
+		f.tick()
+
+		show := f.HideSegments(segments - 40)
+		calls.n = 0
+		f.commit(event.Transaction{Key: keyOf("e").Key, Events: []event.NewEvent{{Stream: "e", Name: "n"}}},
+			segment.CommitTime{})
+		f.tick()
+		if calls.n > 0 {
+			t.Errorf("an append and a tick with %d segments open and read them %d times", segments, calls.n)
+		}
+		f.addSegments("d", 2)
+		f.packAll()
+		f.tick()
+		show()
+		if broken := f.Broken(); broken != "" {
+			t.Error(broken)
+		}
+	}
+}
+
+func TestCompaction_BeginsInTimeForTheBacklog(t *testing.T) {
+	const day = week / 7
+	f := newDeletingLog(t)
+	o := options
+	o.Backlog = new(deletion.Backlog)
+	o.Backlog.SetRate(1000)
+	o.Backlog.Add(2 * day) // other buckets need two days
+	f.reopenWith(f.fs, o)
+	f.record(trim("a", 3))
+	f.wantCompacted(2*day, 0)
+	if own := o.Backlog.Millis() - 2*day; own < 3000 || own > segment.SizeMin+200 {
+		t.Errorf("a debt of one segment takes %d ms", own)
+	}
+	f.AwaitArchive(1)
+	f.wantCompacted(3*day, 0)
+	f.AwaitArchive(0)
+	f.wantCompacted(3*day, 1)
+	if o.Backlog.Millis() != 2*day {
+		t.Errorf("%d ms are left, want %d", o.Backlog.Millis(), 2*day)
+	}
+}
+
+// backlogWithIndex returns how many bytes a debt of one segment counts if an index file covers that segment.
+func backlogWithIndex(t *testing.T) int64 {
+	f := newDeletingLog(t)
+	o := options
+	o.TableEvents, o.Backlog = 1000, new(deletion.Backlog)
+	o.Backlog.SetRate(1000)
+	f.reopenWith(f.fs, o)
+	must(t, f.Finish())
+	f.record(trim("a", 3))
+	f.wantCompacted(1000, 0)
+	bytes := o.Backlog.Millis()
+	f.reopen()
+	if millis := o.Backlog.Millis(); millis != 0 {
+		t.Errorf("a closed bucket takes %d ms", millis)
+	}
+	return bytes
+}
+
+func TestCompaction_BacklogHasTheIndex(t *testing.T) {
+	if bytes := backlogWithIndex(t); bytes < 2*segment.SizeMin {
+		t.Errorf("one segment and an index file count %d bytes", bytes)
+	}
+}
+
+func TestCompaction_BacklogMutant(t *testing.T) {
+	mutants.Plant(t, "backlog-without-index")
+	if backlogWithIndex(t) >= 2*segment.SizeMin {
+		t.Error("it was not noticed")
+	}
+}
+
+func TestScrub_CountsStoredBytes(t *testing.T) {
+	f := newDeletingLog(t)
+	f.addSegments("c", 20)
+	f.reopenPacking(segment.Format6, 1)
+	f.packAll()
+	var sum int64
+	next := f.Scrub(0)
+	for step := next(); step != nil; step = next() {
+		read, done, err := step(1 << 20)
+		if !done || err != nil {
+			t.Fatalf("done: %t, %v", done, err)
+		}
+		sum += read
+	}
+	if stored := f.StoredBytes(); sum > stored || sum < stored/2 || stored > f.Bytes()/2 {
+		t.Errorf("the scrub counts %d bytes of %d, of which %d are stored", sum, f.Bytes(), stored)
+	}
+}
