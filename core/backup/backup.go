@@ -90,7 +90,7 @@ type Copy struct {
 
 	// Of the last of Buckets.
 	look     inspect.Look     // when it was begun
-	older    uint64           // its commit index in the older backup
+	older    inspect.Newest   // of the older backup
 	accepted segment.Accepted // lost entries that were given up
 	again    bool             // it is read for the second time
 	reading  *logCopy         // nil: it is complete
@@ -347,13 +347,12 @@ func (c *Copy) syncInterrupted(b event.BucketID, number uint64) error {
 // has committed entries that the bucket lacks, which copying would destroy for good.
 func (c *Copy) checkHistory(id event.BucketID) (commit uint64, why, err error) {
 	old, err := inspect.ReadState(c.to, c.Identity, id)
-	if err == nil { // it may be missing, corrupt, or older than the segments of an interrupted backup
-		var named uint64
-		named, err = inspect.Committed(c.to, c.Identity, id)
-		old.Commit = max(old.Commit, named)
+	if err != nil {
+		return 0, nil, err
 	}
-	c.older = old.Commit
-	if err != nil || old.Commit == 0 {
+	// raft.state may be missing, corrupt, or older than the segments of an interrupted backup.
+	c.older, err = inspect.ReadNewest(c.to, c.Identity, id, old.Commit)
+	if err != nil || c.older.Commit == 0 {
 		return 0, nil, err
 	}
 	accepted, err := bucket.ReadAccepted(c.to, core.BucketDir(id), segment.Seed(c.Identity.Salt, id, 0))
@@ -364,25 +363,25 @@ func (c *Copy) checkHistory(id event.BucketID) (commit uint64, why, err error) {
 		return 0, fmt.Errorf("the older backup may have entries of bucket %d that the store has given up: "+
 			"repair it from there, or back up to a new directory", id), nil
 	}
-	var crc uint32
-	if old.Commit, crc, err = inspect.LastFrame(c.to, c.Identity, id, old.Commit); err != nil || old.Commit == 0 {
-		return 0, nil, err
+	commit = c.older.Committed.Index
+	if commit == 0 {
+		return 0, nil, nil
 	}
-	now, ok, err := inspect.FrameCRC(c.from, c.Identity, id, old.Commit)
+	has, err := c.older.Committed.IsIn(c.from, c.Identity, id)
 	switch {
-	case err != nil || ok && crc == now:
+	case err != nil || has:
 	case c.restored:
 		c.stale = false // the backup keeps the identity of the store whose entries it keeps
 		why = fmt.Errorf("the backup there has entry %d of bucket %d, which this store lacks; "+
-			"their histories differ since a restore: back up to a new directory", old.Commit, id)
+			"their histories differ since a restore: back up to a new directory", commit, id)
 	case c.Identity.HasPeers(): // what a follower had not synced yet, it may lose
 		why = fmt.Errorf("the older backup has entry %d of bucket %d, which this node lacks: "+
-			"wait until it has caught up with the others, or back up to a new directory", old.Commit, id)
+			"wait until it has caught up with the others, or back up to a new directory", commit, id)
 	default:
 		why = fmt.Errorf("the older backup has entry %d of bucket %d, which the store has lost: "+
-			"repair it from there, or back up to a new directory", old.Commit, id)
+			"repair it from there, or back up to a new directory", commit, id)
 	}
-	return old.Commit, why, err
+	return commit, why, err
 }
 
 // step copies the next segment of the present bucket.

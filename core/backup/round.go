@@ -50,7 +50,7 @@ func (c *Copy) stopAtCut(log *inspect.Log) uint64 {
 		return math.MaxUint64
 	}
 	last, _, ok := c.round.cut.End(log.Bucket)
-	if !ok || last < c.older { // a follower may have caught up with the older backup only since the cut
+	if !ok || last < c.older.Commit { // a follower may have caught up with the older backup only since the cut
 		return math.MaxUint64
 	}
 	log.StopBehind(last)

@@ -2,7 +2,6 @@ package backup
 
 import (
 	"fmt"
-	"math"
 
 	"sierradb/core/event"
 	"sierradb/core/inspect"
@@ -19,19 +18,18 @@ type olderTail struct {
 // readTail finds the unconfirmed entries of the older backup, which has the segments files. Frames are chained by their
 // checksums, so the last frame confirms all earlier ones.
 func (c *Copy) readTail(b event.BucketID, files []uint64) (olderTail, error) {
-	last, crc, err := inspect.LastFrame(c.to, c.Identity, b, math.MaxUint64)
-	if err != nil || last <= c.older {
+	last, first := c.older.Last.Index, c.older.Commit+1
+	if last < first {
+		return olderTail{}, nil
+	}
+	if isConfirmed, err := c.older.Last.IsIn(c.from, c.Identity, b); err != nil || isConfirmed {
 		return olderTail{}, err
 	}
-	inStore, found, err := inspect.FrameCRC(c.from, c.Identity, b, last)
-	if err != nil || found && inStore == crc {
-		return olderTail{}, err
-	}
-	from, err := inspect.SegmentOf(c.to, c.Identity, b, c.older+1)
+	from, err := inspect.SegmentOf(c.to, c.Identity, b, first)
 	for len(files) > 0 && files[0] < from {
 		files = files[1:]
 	}
-	return olderTail{first: c.older + 1, last: last, files: files}, err
+	return olderTail{first: first, last: last, files: files}, err
 }
 
 // check refuses to go on behind a corrupt range that keeps a segment of the tail from being replaced. Unconfirmed

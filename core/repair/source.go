@@ -20,11 +20,11 @@ func (r *repairer) committed(d *inspect.Corruption, parts []inspect.Part) ([]ins
 		last = parts[len(parts)-1].Last
 	}
 	if last > r.source.Commit && !r.scanned {
-		commit, err := inspect.Committed(r.o.From, r.identity, r.bucket)
+		newest, err := inspect.ReadNewest(r.o.From, r.identity, r.bucket, r.source.Commit)
 		if err != nil {
 			return nil, err
 		}
-		r.source.Commit, r.scanned = max(r.source.Commit, commit), true
+		r.source.Commit, r.scanned = newest.Commit, true
 	}
 	if r.o.Peer {
 		if d.Next > 0 || last > r.source.Commit {

@@ -125,8 +125,10 @@ func (s *Scanner) Search(
 	off = (off + FrameAlign - 1) &^ (FrameAlign - 1)
 	// No frame stands inside a valid one, but its payload may look like the heads of many long frames.
 	var validUpTo int64
+	// A frame that reaches beyond a piece is read with what follows it. That read then has the next piece, too.
+	const piece = Lookahead - FrameAlign
 	for off < s.size {
-		b, err := s.Bytes(off, Lookahead)
+		b, err := s.Bytes(off, piece)
 		if err != nil || len(b) == 0 {
 			return end, err
 		}
@@ -157,7 +159,7 @@ func (s *Scanner) Search(
 				break
 			}
 			// Frame may have replaced the buffer that b points into.
-			if b, err = s.Bytes(off, Lookahead); err != nil {
+			if b, err = s.Bytes(off, piece); err != nil {
 				return end, err
 			}
 		}
