@@ -14,7 +14,7 @@ import (
 // growthRows is the name of the growth tables in --rows.
 const growthRows = "growth"
 
-// sizeMin is the smallest store that has streams of all lengths.
+// sizeMin is the smallest store that has enough streams for all questions.
 const sizeMin = 10_000
 
 const (
@@ -28,27 +28,23 @@ const (
 // turns, so that other load on the machine affects all alike.
 type growth struct {
 	*bench
-	subjects  []*subject
-	totals    []growthRow
-	latencies []growthRow
-	merging   []growthRow // of requests while index files are merged
-	written   growthRow   // how much a server writes for the index of an event
+	subjects []*subject
+	totals   []growthRow
+	merging  []growthRow // of requests while index files are merged
+	written  growthRow   // how much a server writes for the index of an event
 }
 
 // growth measures how a store's size affects it, and returns the text of the section.
 func (b *bench) growth(ctx context.Context, where string) (text string, err error) {
 	rounds := func() [][][]float64 { return make([][][]float64, len(b.sizes)) }
-	g := &growth{bench: b, written: growthRow{"index files: bytes written for an event, merges included", rounds()},
-		merging: []growthRow{
-			{"ESVER of a cold stream, while files are merged", rounds()},
-			{"EAPPEND to a cold stream, while files are merged", rounds()}}}
-	defer func() {
-		for _, s := range g.subjects {
-			err = errors.Join(err, s.stop(), os.RemoveAll(s.dir))
-		}
-	}()
+	g := &growth{bench: b}
+	g.written = growthRow{name: "index files: bytes written for an event, merges included", rounds: rounds()}
+	for _, t := range mergingTopics {
+		g.merging = append(g.merging, growthRow{name: t.name, rounds: rounds()})
+	}
+	defer func() { err = errors.Join(err, g.discard()) }()
 	for i, events := range b.sizes {
-		s, err := newSubject(events, filepath.Join(b.dir, fmt.Sprintf("growth-%d", events)))
+		s, err := newSubject(bulk.Options{Events: events, Seed: 1}, filepath.Join(b.dir, fmt.Sprintf("growth-%d", events)))
 		if err != nil {
 			return "", err
 		}
@@ -57,13 +53,21 @@ func (b *bench) growth(ctx context.Context, where string) (text string, err erro
 			return "", err
 		}
 	}
-	for _, step := range []func(context.Context) error{g.starts, g.replies, g.fullSpeed} {
+	for _, step := range []func(context.Context) error{g.starts, g.fullSpeed, g.space} {
 		if err := step(ctx); err != nil {
 			return "", err
 		}
 	}
-	g.totals, g.latencies = append(g.totals, g.written), append(g.latencies, g.merging...)
+	g.totals = append(g.totals, g.written)
 	return g.text(where, b.out == ""), nil
+}
+
+// discard ends the servers and removes their stores.
+func (g *growth) discard() (err error) {
+	for _, s := range g.subjects {
+		err = errors.Join(err, s.stop(), os.RemoveAll(s.dir))
+	}
+	return err
 }
 
 // load loads a store, and lets a server make of it what it wants.
@@ -104,7 +108,7 @@ func (g *growth) measure(
 				return row, fmt.Errorf("%s, %s: %w", name, s, err)
 			}
 			row.rounds[i] = append(row.rounds[i], numbers)
-			fmt.Fprintf(g.stderr, "growth, %s, %s, round %d: %s\n", name, s, round+1, figures(numbers))
+			fmt.Fprintf(g.stderr, "%s, %s, round %d: %s\n", name, s, round+1, figures(numbers))
 		}
 	}
 	return row, nil
@@ -141,20 +145,8 @@ func (g *growth) starts(ctx context.Context) error {
 	})
 }
 
-// replies measures how long single requests take, and then the memory of the servers.
-func (g *growth) replies(ctx context.Context) error {
-	for _, s := range g.subjects {
-		if err := s.read(ctx); err != nil {
-			return err
-		}
-	}
-	for _, t := range topics {
-		row, err := g.measure(ctx, t.name, g.rounds, func(s *subject) ([]float64, error) { return g.ask(ctx, s, t) })
-		if err != nil {
-			return err
-		}
-		g.latencies = append(g.latencies, row)
-	}
+// space measures the memory and the disk that the stores take.
+func (g *growth) space(ctx context.Context) error {
 	const memory = "memory: MB now / at most since the start, with mapped files"
 	err := g.total(ctx, memory, 1, func(s *subject) ([]float64, error) {
 		now, _ := s.server.Memory(ownMemory) // 0 where it is unknown
@@ -197,6 +189,11 @@ func micros(d time.Duration) float64 { return float64(d) / float64(time.Microsec
 
 // fullSpeed measures how many events a second many connections can append.
 func (g *growth) fullSpeed(ctx context.Context) error {
+	for _, s := range g.subjects {
+		if err := s.read(ctx); err != nil {
+			return err
+		}
+	}
 	return g.total(ctx, "appends at full speed: a second / processor µs of the server for each", g.rounds,
 		func(s *subject) ([]float64, error) {
 			l := load{addr: s.server.addr, pid: s.server.pid(), conns: growthConns, depth: growthDepth, warm: g.warm(),

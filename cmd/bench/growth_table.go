@@ -1,7 +1,9 @@
 package main
 
 import (
+	"cmp"
 	"fmt"
+	"slices"
 	"strconv"
 	"strings"
 )
@@ -11,6 +13,7 @@ import (
 type growthRow struct {
 	name   string
 	rounds [][][]float64
+	target string // for the last store over the first, in a table whose rows have targets
 }
 
 // medians returns the median of each number over the rounds of a store, nil if there was none.
@@ -37,9 +40,8 @@ func (g *growth) text(where string, withRequests bool) string {
 		return b.String()
 	}
 	fmt.Fprintf(&b, "\nOne request after the other on one connection, in µs: median / 99th percentile of the time "+
-		"until the reply / processor time of the server. "+
-		"A list has %d streams:\n\n", pageEvents)
-	b.WriteString(growthTable(g.sizes, g.latencies))
+		"until the reply / processor time of the server:\n\n")
+	b.WriteString(growthTable(g.sizes, g.merging))
 	return b.String()
 }
 
@@ -54,6 +56,10 @@ func growthTable(sizes []int, rows []growthRow) string {
 	if len(sizes) > 1 {
 		heads = append(heads, "last / first")
 	}
+	hasTargets := slices.ContainsFunc(rows, func(r growthRow) bool { return r.target != "" })
+	if hasTargets {
+		heads = append(heads, "target")
+	}
 	line := func(cells []string) { fmt.Fprintf(&b, "| %s |\n", strings.Join(cells, " | ")) }
 	line(heads)
 	line(strings.Split("---"+strings.Repeat(" ---:", len(heads)-1), " "))
@@ -64,6 +70,9 @@ func growthTable(sizes []int, rows []growthRow) string {
 		}
 		if last := len(sizes) - 1; last > 0 {
 			cells = append(cells, quotient(r.medians(last), r.medians(0)))
+		}
+		if hasTargets {
+			cells = append(cells, cmp.Or(r.target, absent))
 		}
 		line(cells)
 	}

@@ -6,6 +6,7 @@ import (
 	"strings"
 	"testing"
 
+	"sierradb/cmd/bench/bulk"
 	"sierradb/commands/resp3"
 	"sierradb/internal/heavy"
 )
@@ -22,7 +23,7 @@ func TestRun_Growth(t *testing.T) {
 		"| events | 10,000 | 12,000 | last / first |", "| start after `kill -9`: s / processor s | ",
 		"| appends at full speed: ",
 	}
-	for _, topic := range topics {
+	for _, topic := range mergingTopics {
 		wants = append(wants, "\n| "+topic.name+" | ")
 	}
 	for _, want := range wants {
@@ -32,12 +33,23 @@ func TestRun_Growth(t *testing.T) {
 	}
 }
 
+// TestRun_Age measures two small stores with the real server, which gives the expected replies to all questions.
+func TestRun_Age(t *testing.T) {
+	heavy.Skip(t)
+	status, stdout, stderr := runBench(t, "--redis", "none", "--rows", "age", "--dir", t.TempDir(),
+		"--age-sizes", "10000,12000", "--seconds", "0.02", "--rounds", "1")
+	if status != 0 || !strings.Contains(stdout, "| events | 10,000 | 12,000 | last / first | target |") ||
+		strings.Contains(stdout, "NaN") {
+		t.Errorf("status %d, output\n%s\nerrors\n%s", status, stdout, stderr)
+	}
+}
+
 func TestGrowthTable(t *testing.T) {
 	rows := []growthRow{
-		{"start, s", [][][]float64{{{2}, {1.5}, {9}}, {{20}, {18}, {19.5}}}},
-		{"ESVER", [][][]float64{{{40, 90}, {60, 110}}, {{51.26, 4000}}}},
-		{"nothing", [][][]float64{{{0}}, {{1}}}},
-		{"merges", [][][]float64{nil, {{1}}}},
+		{name: "start, s", rounds: [][][]float64{{{2}, {1.5}, {9}}, {{20}, {18}, {19.5}}}},
+		{name: "ESVER", rounds: [][][]float64{{{40, 90}, {60, 110}}, {{51.26, 4000}}}},
+		{name: "nothing", rounds: [][][]float64{{{0}}, {{1}}}},
+		{name: "merges", rounds: [][][]float64{nil, {{1}}}},
 	}
 	compare(t, growthTable([]int{10_000, 1_000_000}, rows), `
 | events | 10,000 | 1,000,000 | last / first |
@@ -97,7 +109,7 @@ func TestRun_ErrLoadFlags(t *testing.T) {
 // TestQuestion_FindsWrongReplies gives questions the replies of a server that has lost or confused
 // something.
 func TestQuestion_FindsWrongReplies(t *testing.T) {
-	s, err := newSubject(sizeMin, t.TempDir())
+	s, err := newSubject(bulk.Options{Events: sizeMin, Seed: 1}, t.TempDir())
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -120,9 +132,9 @@ func TestQuestion_FindsWrongReplies(t *testing.T) {
 	f("expected 6", s.lastVersion(3), "_\r\n")
 	f("", s.append(3), "%1\r\n+stream_version\r\n:7\r\n")
 	f("as version 7, expected 8", s.append(3), "%1\r\n+stream_version\r\n:7\r\n")
-	f("not as it was stored", s.get(true), "_\r\n")
-	f("0 events", s.scan(), "%1\r\n+events\r\n*0\r\n")
-	f("is version 1 of x", s.scan(), "%1\r\n+events\r\n*1\r\n%2\r\n+stream_id\r\n+x\r\n+stream_version\r\n:1\r\n")
+	f("not as it was stored", s.get(), "%0\r\n")
+	f("0 events", s.scan(3), "%1\r\n+events\r\n*0\r\n")
+	f("is version 1 of x", s.scan(3), "%1\r\n+events\r\n*1\r\n%2\r\n+stream_id\r\n+x\r\n+stream_version\r\n:1\r\n")
 
 	list := func(more, id, version string) string {
 		return "%2\r\n+has_more\r\n#" + more + "\r\n+streams\r\n*1\r\n%2\r\n+stream_id\r\n+" + id +
@@ -138,7 +150,7 @@ func TestQuestion_FindsWrongReplies(t *testing.T) {
 
 // TestAppendsDrawn_ConnectionsShareNoStream: each connection must know the versions of its streams.
 func TestAppendsDrawn_ConnectionsShareNoStream(t *testing.T) {
-	s, err := newSubject(sizeMin, t.TempDir())
+	s, err := newSubject(bulk.Options{Events: sizeMin, Seed: 1}, t.TempDir())
 	if err != nil {
 		t.Fatal(err)
 	}

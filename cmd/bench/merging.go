@@ -17,31 +17,41 @@ import (
 // settledAfter is for how long no index file appears, grows or goes once all merges are done.
 const settledAfter = 3 * time.Second
 
+var mergingTopics = []topic{
+	{"ESVER of a cold stream, while files are merged", func(s *subject) question { return s.lastVersion(s.cold()) }},
+	{"EAPPEND to a cold stream, while files are merged", func(s *subject) question { return s.append(s.cold()) }},
+}
+
 // whileMerging measures requests while the server merges index files, if it does, and then how much it has written.
 func (g *growth) whileMerging(ctx context.Context, store int) error {
 	s := g.subjects[store]
-	for i, name := range []string{"ESVER of a cold stream", "EAPPEND to a cold stream"} {
-		row := &g.merging[i]
-		for _, t := range topics {
-			if t.name != name {
-				continue
-			}
-			before, err := s.indexFiles()
-			if err != nil {
-				return err
-			}
-			numbers, err := g.ask(ctx, s, t)
-			if err != nil {
-				return err
-			}
-			if after, err := s.indexFiles(); err != nil {
-				return err
-			} else if before != after { // it has merged some meanwhile
-				row.rounds[store] = append(row.rounds[store], numbers)
-				fmt.Fprintf(g.stderr, "growth, %s, while files are merged, %s: %s\n", name, s, figures(numbers))
-			}
+	for i, t := range mergingTopics {
+		before, err := s.indexFiles()
+		if err != nil {
+			return err
+		}
+		numbers, err := g.ask(ctx, s, t)
+		if err != nil {
+			return err
+		}
+		if after, err := s.indexFiles(); err != nil {
+			return err
+		} else if before != after { // it has merged some meanwhile
+			g.merging[i].rounds[store] = append(g.merging[i].rounds[store], numbers)
+			fmt.Fprintf(g.stderr, "growth, %s, %s: %s\n", t.name, s, figures(numbers))
 		}
 	}
+	if err := s.awaitMerges(ctx); err != nil {
+		return err
+	}
+	written := float64(written(s.server.pid())) / float64(s.contents.Events())
+	g.written.rounds[store] = append(g.written.rounds[store], []float64{written})
+	fmt.Fprintf(g.stderr, "growth, %s: %.1f bytes were written for each event\n", s, written)
+	return nil
+}
+
+// awaitMerges waits until the index files no longer change.
+func (s *subject) awaitMerges(ctx context.Context) error {
 	files := ""
 	for since := time.Now(); time.Since(since) < settledAfter; time.Sleep(settledAfter / 30) {
 		now, err := s.indexFiles()
@@ -52,9 +62,6 @@ func (g *growth) whileMerging(ctx context.Context, store int) error {
 			files, since = now, time.Now()
 		}
 	}
-	written := float64(written(s.server.pid())) / float64(s.contents.Events())
-	g.written.rounds[store] = append(g.written.rounds[store], []float64{written})
-	fmt.Fprintf(g.stderr, "growth, %s: %.1f bytes were written for each event\n", s, written)
 	return nil
 }
 

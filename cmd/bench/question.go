@@ -3,8 +3,8 @@ package main
 import (
 	"bytes"
 	"fmt"
-	"math"
 	"strconv"
+	"strings"
 
 	"sierradb/cmd/bench/bulk"
 	"sierradb/commands/resp3"
@@ -13,7 +13,7 @@ import (
 	"github.com/google/uuid"
 )
 
-// pageEvents is how many events or streams a page has.
+// pageEvents is how many streams a page has.
 const pageEvents = 100
 
 // A question is a command and what checks the reply to it.
@@ -26,41 +26,6 @@ type question struct {
 type topic struct {
 	name string
 	next func(s *subject) question
-}
-
-// topics are measured in this order. Those that make streams come last, because lists of streams
-// are compared with what was loaded.
-var topics = []topic{
-	{"ESVER of a hot stream", func(s *subject) question { return s.lastVersion(s.hot()) }},
-	{"ESVER of a cold stream", func(s *subject) question { return s.lastVersion(s.cold()) }},
-	{"ESVER of an unknown stream", func(s *subject) question {
-		return question{resp3.AppendCommand(nil, "ESVER", s.unknown()), checkNull}
-	}},
-	{"EGET, id made by the server", func(s *subject) question { return s.get(false) }},
-	{"EGET, id made by a client", func(s *subject) question { return s.get(true) }},
-	{"EGET of an unknown id", func(s *subject) question {
-		return question{resp3.AppendCommand(nil, "EGET", s.newID()), checkNull}
-	}},
-	{"ESCAN of 100 events that are far apart", (*subject).scan},
-	{"ESTREAMS, first page", func(s *subject) question {
-		return question{resp3.AppendCommand(nil, "ESTREAMS"), s.checkStreams(0, s.contents.Streams())}
-	}},
-	{"ESTREAMS AFTER any stream", func(s *subject) question {
-		stream := s.chance.Intn(s.contents.Streams())
-		return question{
-			resp3.AppendCommand(nil, "ESTREAMS", "AFTER", s.contents.Stream(stream)),
-			s.checkStreams(stream+1, s.contents.Streams()),
-		}
-	}},
-	{"ESTREAMS PREFIX", (*subject).prefixed},
-	{"EAPPEND to a hot stream", func(s *subject) question { return s.append(s.hot()) }},
-	{"EAPPEND to a hot stream with a new EVENT_ID", func(s *subject) question {
-		return s.append(s.hot(), "EVENT_ID", s.newID())
-	}},
-	{"EAPPEND to a cold stream", func(s *subject) question { return s.append(s.cold()) }},
-	{"EAPPEND to a new stream", func(s *subject) question {
-		return question{appendCommand(s.unknown(), "empty"), checkVersion(0)}
-	}},
 }
 
 // append returns an append that expects the stream's version.
@@ -100,28 +65,27 @@ func (s *subject) lastVersion(stream int) question {
 	}}
 }
 
-func checkNull(v resp3.Value) error {
-	if v.Kind != resp3.KindNull {
-		return fmt.Errorf("a reply of type %q, expected null: nothing like that was stored", v.Kind)
-	}
-	return nil
-}
-
 // unknown returns the id of a stream that does not exist. It may stand anywhere among the others.
 func (s *subject) unknown() string { return fmt.Sprintf("order-%016x", s.chance.Uint64()) }
 
 // newID returns an id as clients make them.
 func (s *subject) newID() string { return event.NewTransactionID(s.chance).String() }
 
-// get asks for a loaded event whose id was made by a client or by a server.
-func (s *subject) get(ownID bool) question {
-	i := s.chance.Intn(s.contents.Events())
-	for bulk.OwnID(i) != ownID {
-		i = s.chance.Intn(s.contents.Events())
-	}
+// kept returns a stream that has not expired.
+func (s *subject) kept() int {
+	_, expired := s.contents.Prefixed(expiredPrefix)
+	return expired + s.chance.Intn(s.contents.Streams()-expired)
+}
+
+// get asks for a loaded event, which may be deleted.
+func (s *subject) get() question {
 	want := new(bulk.Event)
-	s.contents.Event(i, want)
+	s.contents.Event(s.chance.Intn(s.contents.Events()), want)
+	mayBeDeleted := s.contents.First(want.Stream) > 0 || strings.HasPrefix(want.StreamID, expiredPrefix)
 	return question{resp3.AppendCommand(nil, "EGET", want.ID.String()), func(v resp3.Value) error {
+		if v.Kind == resp3.KindNull && mayBeDeleted {
+			return nil
+		}
 		id, err := uuid.ParseBytes(field(v, "event_id").Str)
 		if err != nil || id != want.ID || string(field(v, "stream_id").Str) != want.StreamID ||
 			!bytes.Equal(field(v, "payload").Str, want.Payload[:]) {
@@ -131,32 +95,22 @@ func (s *subject) get(ownID bool) question {
 	}}
 }
 
-// scan asks for the first events of a stream, which are scattered over the whole log.
-func (s *subject) scan() question {
-	name := s.contents.Stream(s.spread[s.chance.Intn(len(s.spread))])
-	return question{resp3.AppendCommand(nil, "ESCAN", name, "-", "+", "COUNT", strconv.Itoa(pageEvents)),
-		func(v resp3.Value) error {
-			events := field(v, "events").Elems
-			for i, ev := range events {
-				if string(field(ev, "stream_id").Str) != name || field(ev, "stream_version").Int != int64(i) {
-					return fmt.Errorf("event %d of %s is version %d of %s",
-						i, name, field(ev, "stream_version").Int, field(ev, "stream_id").Str)
-				}
+// scan asks for the events of a stream, which are scattered over the whole log.
+func (s *subject) scan(stream int) question {
+	name, first := s.contents.Stream(stream), s.contents.First(stream)
+	return question{resp3.AppendCommand(nil, "ESCAN", name, "-", "+"), func(v resp3.Value) error {
+		events := field(v, "events").Elems
+		for i, ev := range events {
+			if string(field(ev, "stream_id").Str) != name || field(ev, "stream_version").Int != int64(first+i) {
+				return fmt.Errorf("event %d of %s is version %d of %s",
+					i, name, field(ev, "stream_version").Int, field(ev, "stream_id").Str)
 			}
-			if len(events) != pageEvents {
-				return fmt.Errorf("%d events of %s, expected %d", len(events), name, pageEvents)
-			}
-			return nil
-		}}
-}
-
-// prefixed asks for streams by a prefix that more than a page of them have.
-func (s *subject) prefixed() question {
-	name := s.contents.Stream(s.chance.Intn(s.contents.Streams()))
-	digits := int(math.Log(float64(s.contents.Streams())/pageEvents) / math.Log(16))
-	prefix := name[:bulk.StreamBytes-16+max(digits, 0)]
-	first, end := s.contents.Prefixed(prefix)
-	return question{resp3.AppendCommand(nil, "ESTREAMS", "PREFIX", prefix), s.checkStreams(first, end)}
+		}
+		if want := int(s.next[stream]) - first; len(events) != want {
+			return fmt.Errorf("%d events of %s, expected %d", len(events), name, want)
+		}
+		return nil
+	}}
 }
 
 // checkStreams checks a page of those streams from first to end-1 that exist since the store was

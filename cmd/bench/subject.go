@@ -8,7 +8,6 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
-	"slices"
 	"time"
 
 	"sierradb/cmd/bench/bulk"
@@ -25,41 +24,24 @@ type subject struct {
 	asker    *process.Conn
 	next     []uint32 // the next version of each stream
 	chance   *actor.Rand
-	longest  []int // streams that get many events, also a moment ago
-	spread   []int // streams that have a page of events, far from each other
 	bytes    int64 // on disk, for what was loaded
+	trims    int   // so far
 }
 
-const (
-	// longestStreams is how many streams count as hot.
-	longestStreams = 16
-	// coldMax is the most events that a cold stream has.
-	coldMax = 10
-)
+// coldMax is the most events that a cold stream has.
+const coldMax = 10
 
 // newSubject describes a store that will be below dir.
-func newSubject(events int, dir string) (*subject, error) {
-	contents, err := bulk.New(bulk.Options{Events: events, Seed: 1})
+func newSubject(o bulk.Options, dir string) (*subject, error) {
+	contents, err := bulk.New(o)
 	if err != nil {
 		return nil, err
 	}
 	s := &subject{
-		contents: contents, dir: dir, next: make([]uint32, contents.Streams()), chance: actor.NewRand(uint64(events)),
+		contents: contents, dir: dir, next: make([]uint32, contents.Streams()), chance: actor.NewRand(uint64(o.Events)),
 	}
 	for stream := range s.next {
-		n := contents.Length(stream)
-		s.next[stream] = uint32(n)
-		if n >= pageEvents {
-			s.longest = append(s.longest, stream)
-		}
-		if n >= pageEvents && n < 2*pageEvents {
-			s.spread = append(s.spread, stream)
-		}
-	}
-	slices.SortFunc(s.longest, func(a, b int) int { return contents.Length(b) - contents.Length(a) })
-	s.longest = s.longest[:min(len(s.longest), longestStreams)]
-	if len(s.spread) == 0 {
-		return nil, fmt.Errorf("%d events: no stream has %d to %d of them", events, pageEvents, 2*pageEvents-1)
+		s.next[stream] = uint32(contents.Length(stream))
 	}
 	return s, nil
 }
@@ -76,8 +58,8 @@ func (s *subject) start(ctx context.Context, binary string, settings []string) (
 	if err != nil {
 		return 0, err
 	}
-	most := startMax + time.Duration(s.contents.Events())*20*time.Microsecond
-	q := s.lastVersion(s.longest[0])
+	most := startMax + time.Duration(s.contents.Events())*100*time.Microsecond
+	q := s.lastVersion(0)
 	var first resp3.Value
 	s.server, err = server.ready(ctx, most, func() error {
 		c, err := greet(server.addr)
@@ -143,9 +125,6 @@ func (s *subject) pose(q question) (time.Duration, error) {
 
 // drawn returns the stream of a random event: long streams come often.
 func (s *subject) drawn() int { return s.contents.StreamOf(s.chance.Intn(s.contents.Events())) }
-
-// hot returns one of the longest streams.
-func (s *subject) hot() int { return s.longest[s.chance.Intn(len(s.longest))] }
 
 // cold returns a stream with few events, none of which was appended since the store was loaded.
 // If it finds none, it returns any stream.

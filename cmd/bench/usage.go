@@ -50,20 +50,27 @@ func (c *cluster) readUsage() usage {
 	u := usage{socketWrites: netStatistic(readProc("/proc/net/netstat"), "TCPOrigDataSent")}
 	for _, n := range c.nodes {
 		u.writes += numberAfter(readProc(fmt.Sprintf("/proc/%d/io", n.pid())), "syscw:")
-		// The times of the scheduler are exact, while cpuTime is too coarse for an idle node. Go keeps its threads.
-		threads, _ := filepath.Glob(fmt.Sprintf("/proc/%d/task/*/schedstat", n.pid()))
-		if len(threads) == 0 {
-			u.cpu += float64(cpuTime(n.pid()))
-			u.switches = math.NaN()
-		}
-		for _, thread := range threads {
-			if fields := strings.Fields(readProc(thread)); len(fields) == 3 {
-				u.cpu += parseNumber(fields[0])
-				u.switches += parseNumber(fields[2])
-			}
-		}
+		cpu, switches := scheduled(n.pid())
+		u.cpu += cpu
+		u.switches += switches
 	}
 	return u
+}
+
+// scheduled returns the processor time of a process in nanoseconds, and how often its threads got a core. The times of
+// the scheduler are exact, while cpuTime is too coarse for an idle node. Go keeps its threads.
+func scheduled(pid int) (cpu, switches float64) {
+	threads, _ := filepath.Glob(fmt.Sprintf("/proc/%d/task/*/schedstat", pid))
+	if len(threads) == 0 {
+		return float64(cpuTime(pid)), math.NaN()
+	}
+	for _, thread := range threads {
+		if fields := strings.Fields(readProc(thread)); len(fields) == 3 {
+			cpu += parseNumber(fields[0])
+			switches += parseNumber(fields[2])
+		}
+	}
+	return cpu, switches
 }
 
 // counters are some metrics of a cluster.

@@ -22,6 +22,12 @@ type Options struct {
 	Events  int // 1 to EventsMax
 	Streams int // 1 to StreamsMax and at most Events; 0: one for 20 events
 	Seed    uint64
+
+	Even        bool  // the streams have equal lengths
+	Buckets     int   // 0: the default of the server
+	SegmentSize int64 // 0: the default of the server
+	TagEach     int   // one in so many events has a tag of its own; 0: none has
+	Trimmed     bool  // 7 in 10 streams lose the older half of their events: see [Contents.Trim]
 }
 
 // Limits of the options. They keep the memory that a description takes below 1 GiB.
@@ -37,7 +43,7 @@ const (
 )
 
 // Contents are the events of a store. Events are numbered in the order of the log, streams in the
-// order of their ids. The lengths of streams follow Zipf's law: the n-th longest has about 1/n of
+// order of their ids. Unless they are even, the lengths of streams follow Zipf's law: the n-th longest has about 1/n of
 // the events of the longest. Which one that is, and where in the log its events are, is random.
 type Contents struct {
 	o      Options
@@ -60,6 +66,9 @@ func New(o Options) (*Contents, error) {
 	lengths, ranks := zipf(o.Events, o.Streams), newShuffle(o.Streams, ^o.Seed)
 	for s := range o.Streams {
 		c.starts[s+1] = c.starts[s] + lengths[ranks.at(s)]
+		if o.Even {
+			c.starts[s+1] = uint32((s + 1) * o.Events / o.Streams)
+		}
 	}
 	return c, nil
 }
@@ -90,6 +99,14 @@ func (c *Contents) Streams() int { return c.o.Streams }
 
 // Length returns the number of events of stream s.
 func (c *Contents) Length(s int) int { return int(c.starts[s+1] - c.starts[s]) }
+
+// First returns the first version of stream s that is not trimmed.
+func (c *Contents) First(s int) int {
+	if !c.o.Trimmed || s%10 >= 7 {
+		return 0
+	}
+	return c.Length(s) / 2
+}
 
 // StreamOf returns the stream of event i.
 func (c *Contents) StreamOf(i int) int {

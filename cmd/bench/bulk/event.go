@@ -2,6 +2,7 @@ package bulk
 
 import (
 	"encoding/binary"
+	"strconv"
 
 	"sierradb/core/actor"
 	"sierradb/core/event"
@@ -28,6 +29,7 @@ type Event struct {
 	StreamID string    // and its id
 	Key      uuid.UUID // partition key, derived from that id
 	Time     int64     // milliseconds since 1970
+	Tag      string    // "" if it has none
 	Payload  [PayloadBytes]byte
 }
 
@@ -42,6 +44,10 @@ func (c *Contents) Event(i int, ev *Event) {
 	ev.Stream, ev.Time = c.StreamOf(i), firstTime+int64(i)
 	ev.StreamID = c.Stream(ev.Stream)
 	ev.Key = route.KeyOf(ev.StreamID)
+	ev.Tag = ""
+	if c.o.TagEach > 0 && i%c.o.TagEach == 0 {
+		ev.Tag = "customer:" + strconv.Itoa(i)
+	}
 	if OwnID(i) {
 		ev.ID = event.NewTransactionID(&chance)
 	} else {

@@ -1,6 +1,7 @@
 package bulk
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -14,7 +15,7 @@ import (
 	"sierradb/vfs"
 )
 
-// The counts of a loaded store are the defaults of the server.
+// These counts are the defaults of the server.
 const (
 	buckets    = 4
 	partitions = 32
@@ -29,7 +30,7 @@ const (
 	syncEvents = 1 << 18
 	// entryBytes is more than an event takes in the log.
 	entryBytes = 384
-	// term is that of the only leader which the log ever had.
+	// term is that of the first leader.
 	term = 1
 )
 
@@ -43,14 +44,13 @@ func (c *Contents) Load(ctx context.Context, fs vfs.FS, progress func(events int
 	if err := c.checkRoot(fs); err != nil {
 		return err
 	}
-	store, err := core.Open(fs, core.Options{
-		Buckets: buckets, Partitions: partitions, Rand: actor.NewRand(c.o.Seed), Owner: "a loader",
-	})
+	o := c.storeOptions()
+	store, err := core.Open(fs, o)
 	if err != nil {
 		return fmt.Errorf("make a store: %w", err)
 	}
 	defer func() { err = errors.Join(err, store.Close()) }()
-	l := &loader{contents: c, fs: fs, versions: make([]uint32, c.o.Streams)}
+	l := &loader{contents: c, fs: fs, logs: make([]log, o.Buckets), versions: make([]uint32, c.o.Streams)}
 	for i := range l.logs {
 		if err := l.logs[i].begin(store, event.BucketID(i)); err != nil {
 			return err
@@ -70,6 +70,17 @@ func (c *Contents) Load(ctx context.Context, fs vfs.FS, progress func(events int
 		}
 	}
 	return l.commit()
+}
+
+func (c *Contents) storeOptions() core.Options {
+	o := core.Options{
+		Buckets: cmp.Or(c.o.Buckets, buckets), Partitions: partitions, SegmentSize: c.o.SegmentSize,
+		Rand: actor.NewRand(c.o.Seed), Owner: "a loader",
+	}
+	if c.o.Trimmed {
+		o.Format = segment.FormatNewest
+	}
+	return o
 }
 
 // checkRoot returns an error unless fs is empty and has room for the events.
@@ -95,21 +106,24 @@ func (c *Contents) checkRoot(fs vfs.FS) error {
 type loader struct {
 	contents  *Contents
 	fs        vfs.FS
-	logs      [buckets]log
+	logs      []log
 	versions  []uint32 // of the next event, by stream
 	sequences [partitions]event.Sequence
 	event     Event
 }
 
 // add adds event i to its log.
-func (l *loader) add(i int) error {
+func (l *loader) add(i int) (err error) {
 	ev := &l.event
 	l.contents.Event(i, ev)
 	p := route.PartitionOf(ev.Key, partitions)
 	txn := event.Transaction{ID: ev.ID, Key: ev.Key, Home: true, Partition: p,
 		Events: []event.NewEvent{{Stream: ev.StreamID, Name: EventName, Payload: ev.Payload[:]}}}
 	at := []event.Assigned{{ID: ev.ID, Version: event.Version(l.versions[ev.Stream]), Timestamp: ev.Time}}
-	err := l.logs[route.BucketOf(p, buckets)].add(&txn, l.sequences[p], at)
+	if ev.Tag != "" {
+		txn.Events[0].Tags, err = event.NewTags(ev.Tag)
+	}
+	err = errors.Join(err, l.logs[route.BucketOf(p, len(l.logs))].add(segment.CommitTime{}, &txn, l.sequences[p], at))
 	l.versions[ev.Stream]++
 	l.sequences[p]++
 	return err
@@ -129,7 +143,9 @@ func (l *loader) sync() error {
 func (l *loader) commit() error {
 	for i := range l.logs {
 		b := l.logs[i].bucket
-		if err := b.SaveState(segment.State{Term: term, Vote: 1, Commit: b.LastIndex()}, true); err != nil {
+		state := b.HardState()
+		state.Commit = b.LastIndex()
+		if err := b.SaveState(state, true); err != nil {
 			return err
 		}
 	}
@@ -155,11 +171,15 @@ func (l *log) begin(store *core.Store, id event.BucketID) (err error) {
 }
 
 // add adds a transaction, and writes the batch if that is full.
-func (l *log) add(txn *event.Transaction, first event.Sequence, assigned []event.Assigned) error {
+func (l *log) add(
+	when segment.CommitTime, txn *event.Transaction, first event.Sequence, assigned []event.Assigned,
+) error {
 	commit := l.bucket.LastIndex()
 	index, start := commit+uint64(len(l.waiting))+1, len(l.data)
-	l.data = segment.AppendBody(l.data, txn, first, assigned, index, commit)
-	l.waiting = append(l.waiting, segment.Entry{Kind: segment.Transaction, Term: term, Index: index, Data: l.data[start:]})
+	l.data = when.AppendBody(l.data, txn, first, assigned, index, commit)
+	l.waiting = append(l.waiting, segment.Entry{
+		Kind: segment.Transaction, Term: l.bucket.HardState().Term, Index: index, Data: l.data[start:],
+	})
 	if len(l.waiting) < batchEntries {
 		return nil
 	}

@@ -1,0 +1,335 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+	"strconv"
+	"time"
+
+	"sierradb/cmd/bench/bulk"
+	"sierradb/cmd/process"
+	"sierradb/vfs"
+)
+
+// ageRows is the name of the table that compares an old store with a young one, in --rows.
+const ageRows = "age"
+
+const (
+	// Each of these prefixes has a sixteenth of the streams.
+	expiredPrefix, limitedPrefix = "order-0", "order-f"
+
+	ageLength  = 7   // events of each stream
+	ageDepth   = 64  // of the pipelines of appends
+	ageTagEach = 100 // one in so many events has a tag of its own
+)
+
+// agePatches give a store of millions of events as many index files as one of billions has, and let retention policies
+// make a round each second.
+var agePatches = []process.Patch{
+	{File: "core/store.go", Source: "package core",
+		Edits: map[string]string{"tableEvents = 1 << 17": "tableEvents = 1024"}},
+	{File: "node/options.go", Source: "package node",
+		Edits: map[string]string{"= time.Hour\n\tDefault": "= time.Second\n\tDefault"}},
+}
+
+// An age measures processor time and bytes, which other load on the machine affects less than it does the clock.
+type age struct{ growth }
+
+// age compares what the same work costs in a young store and in an old one, and returns the text of the section.
+func (b *bench) age(ctx context.Context, where string) (text string, err error) {
+	own := *b
+	own.settings = slices.Concat([]string{bucketCount(1), "limits.memory=256MiB", "scrub.days=0",
+		"sweep.bytes_per_second=1GiB"}, b.settings)
+	if own.binary, err = buildAged(ctx, b.dir); err != nil {
+		return "", err
+	}
+	a := &age{growth{bench: &own}}
+	defer func() { err = errors.Join(err, a.discard()) }()
+	for i, events := range b.ageSizes {
+		s, err := newSubject(bulk.Options{
+			Events: events, Streams: events / ageLength, Even: true, Seed: 1, Buckets: 1, SegmentSize: 1 << 20,
+			TagEach: ageTagEach, Trimmed: true,
+		}, filepath.Join(b.dir, fmt.Sprintf("age-%d", i)))
+		if err != nil {
+			return "", err
+		}
+		a.subjects = append(a.subjects, s)
+		if err := a.prepare(ctx, s); err != nil {
+			return "", fmt.Errorf("prepare the store of %s: %w", s, err)
+		}
+	}
+	for _, r := range a.rows() {
+		row, err := a.measure(ctx, r.name, r.rounds, func(s *subject) ([]float64, error) {
+			number, err := r.measure(ctx, s)
+			return []float64{number}, err
+		})
+		if err != nil {
+			return "", err
+		}
+		row.target = r.target
+		a.totals = append(a.totals, row)
+	}
+	return fmt.Sprintf("`%s` on %s.\n\n%s", b.command, where, growthTable(b.ageSizes, a.totals)), nil
+}
+
+// buildAged builds the server with agePatches and profileSource into dir.
+func buildAged(ctx context.Context, dir string) (string, error) {
+	file, err := overlay(ctx, dir)
+	for _, p := range agePatches {
+		if err == nil {
+			file, err = p.Overlay(ctx, dir, file)
+		}
+	}
+	if err != nil {
+		return "", err
+	}
+	path := filepath.Join(dir, "sierradb-aged")
+	return path, process.Build(ctx, path, process.Server, "-overlay", file)
+}
+
+// prepare loads a store, trims streams, lets others expire, and waits for compaction and the index.
+func (a *age) prepare(ctx context.Context, s *subject) error {
+	began := time.Now()
+	if err := loadStore(ctx, s.contents, s.data(), a.stderr); err != nil {
+		return err
+	}
+	if _, err := a.restart(ctx, s); err != nil { // this start makes the index
+		return err
+	}
+	files, err := vfs.OpenOS(s.data())
+	if err = errors.Join(err, s.awaitMerges(ctx), s.stop()); err != nil {
+		return err
+	}
+	fmt.Fprintf(a.stderr, "age, %s: indexed after %.0f s\n", s, time.Since(began).Seconds())
+	if err := s.contents.Trim(files, time.Now().UnixMilli()); err != nil {
+		return err
+	}
+	if _, err := a.restart(ctx, s); err != nil {
+		return err
+	}
+	fmt.Fprintf(a.stderr, "age, %s: trimmed after %.0f s\n", s, time.Since(began).Seconds())
+	wait(ctx, time.Second) // until the events are old enough
+	if _, err := s.asker.Do("EKEEP", "PREFIX", expiredPrefix, "MAXAGE", "1000"); err != nil {
+		return err
+	}
+	if err := s.awaitCompaction(ctx); err != nil {
+		return err
+	}
+	_, err = s.asker.Do("EKEEP", "PREFIX", expiredPrefix)
+	err = errors.Join(err, s.awaitMerges(ctx))
+	fmt.Fprintf(a.stderr, "age, %s: compacted after %.0f s\n", s, time.Since(began).Seconds())
+	return err
+}
+
+// An ageRow says how a row is measured, and at most how many times as much the old store may need.
+type ageRow struct {
+	name, target string
+	rounds       int
+	measure      func(context.Context, *subject) (float64, error)
+}
+
+// rows are measured in this order: reads are compared with what was loaded, so they come before all changes.
+func (a *age) rows() []ageRow {
+	n := a.rounds
+	return []ageRow{
+		{"start, ms", "3", n, a.restart},
+		{"`EGET`, µs", "2", n, a.each(1, (*subject).get)},
+		{"`ESCAN` of a stream, µs", "2", n, a.each(1, func(s *subject) question { return s.scan(s.kept()) })},
+		{"a page of `ESTREAMS`, µs", "2", n, a.each(1, (*subject).page)},
+		{"`ESTREAMS` over expired streams, µs", "2", n, a.each(1, (*subject).expiredPage)},
+		{"erase an event with a tag of its own, MB read and written", "", 1, a.erase},
+		{"a later round of `MAXLEN`, ms", "2", 1, a.laterRound},
+		{"append with a random id to a new stream, µs", "1.5", n, a.each(ageDepth, (*subject).appendNew)},
+		{"append with a condition on a new tag, µs", "1.5", n, a.each(ageDepth, (*subject).appendUnless)},
+		{"append by one waiting client, µs", "1.5", n, a.each(1, func(s *subject) question { return s.append(s.kept()) })},
+		{"`ETRIM`, µs", "2", n, a.each(1, (*subject).trim)},
+		{"heap after a start and some load, MB", "1.25", 1, a.heap},
+		{"second backup, MB read and written", "2", 1, a.secondBackup},
+		{"first start of that backup, restored, ms", "", 1, a.startRestored},
+		{"entries a second, with 2 and with 200 busy groups", "1.2", 1, a.busyGroups},
+	}
+}
+
+// cpu returns the processor time that the server has used.
+func (s *subject) cpu() time.Duration {
+	nanoseconds, _ := scheduled(s.server.pid())
+	return time.Duration(nanoseconds)
+}
+
+// restart returns the processor time of a start after a clean stop, in milliseconds.
+func (a *age) restart(ctx context.Context, s *subject) (float64, error) {
+	if err := s.stop(); err != nil {
+		return 0, err
+	}
+	if _, err := s.start(ctx, a.binary, a.settings); err != nil {
+		return 0, err
+	}
+	used := s.cpu()
+	s.server.awaitIdle(ctx)
+	return micros(used) / 1000, nil
+}
+
+// each returns what measures the server's processor time for one question, in microseconds. So many are sent at once.
+func (a *age) each(depth int, next func(*subject) question) func(context.Context, *subject) (float64, error) {
+	return func(ctx context.Context, s *subject) (float64, error) {
+		before, asked := s.cpu(), 0
+		for end := time.Now().Add(a.window()); asked == 0 || asked < askedMax && time.Now().Before(end); asked += depth {
+			var questions []question
+			var commands []byte
+			for i := range depth {
+				questions = append(questions, next(s))
+				commands = append(commands, questions[i].command...)
+			}
+			if err := errors.Join(s.asker.Send(commands), ctx.Err()); err != nil {
+				return 0, err
+			}
+			for _, q := range questions {
+				v, err := s.asker.Result()
+				if err == nil {
+					err = q.check(v)
+				}
+				if err != nil {
+					return 0, err
+				}
+			}
+		}
+		return micros(s.cpu()-before) / float64(asked), nil
+	}
+}
+
+// poll calls done until it returns true or an error.
+func poll(ctx context.Context, done func() (bool, error)) error {
+	for ctx.Err() == nil {
+		if ok, err := done(); ok || err != nil {
+			return err
+		}
+		wait(ctx, 100*time.Millisecond)
+	}
+	return ctx.Err()
+}
+
+// awaitCompaction asks for a compaction, and waits until all deletions so far have left the files.
+func (s *subject) awaitCompaction(ctx context.Context) error {
+	end, err := s.asker.Do("EPREAD", "*", "FROM", "LATEST", "COUNT", "0")
+	if err != nil {
+		return err
+	}
+	position := field(end, "position").Text()
+	return poll(ctx, func() (bool, error) {
+		v, err := s.asker.Do("EDELETED", position, "NOW")
+		done, _ := field(v, "done").Bool()
+		return done, err
+	})
+}
+
+// traffic returns how many megabytes a process, and its children that have ended, have read and written.
+func traffic(pid int) float64 {
+	io := readProc(fmt.Sprintf("/proc/%d/io", pid))
+	return (numberAfter(io, "rchar:") + numberAfter(io, "wchar:")) / 1e6
+}
+
+// erase returns the megabytes that it takes to remove one of the oldest events from the files.
+func (a *age) erase(ctx context.Context, s *subject) (float64, error) {
+	var ev bulk.Event
+	_, expired := s.contents.Prefixed(expiredPrefix)
+	for i := 0; ev.Stream < expired || s.contents.First(ev.Stream) > 0; i += ageTagEach {
+		s.contents.Event(i, &ev)
+	}
+	before := traffic(s.server.pid())
+	if _, err := s.asker.Do("EERASE", ev.ID.String()); err != nil {
+		return 0, err
+	}
+	err := s.awaitCompaction(ctx)
+	return traffic(s.server.pid()) - before, err
+}
+
+// laterRound returns the processor time of a round of a policy that finds one stream too long, in milliseconds.
+func (a *age) laterRound(ctx context.Context, s *subject) (float64, error) {
+	const rounds, length = 3, ageLength + 1
+	if _, err := s.asker.Do("EKEEP", "PREFIX", limitedPrefix, "MAXLEN", strconv.Itoa(length)); err != nil {
+		return 0, err
+	}
+	stream := s.contents.Streams() - 1 // the last that a round visits
+	var before time.Duration
+	for round := range 1 + rounds {
+		for range length + 1 {
+			if _, err := s.pose(s.append(stream)); err != nil {
+				return 0, err
+			}
+		}
+		err := poll(ctx, func() (bool, error) {
+			v, err := s.asker.Do("ESCAN", s.contents.Stream(stream), "-", "+")
+			return len(field(v, "events").Elems) == length, err
+		})
+		if err != nil {
+			return 0, err
+		}
+		if round == 0 {
+			before = s.cpu()
+		}
+	}
+	used := s.cpu() - before
+	_, err := s.asker.Do("EKEEP", "PREFIX", limitedPrefix)
+	return micros(used) / 1000 / rounds, err
+}
+
+// busyGroups returns how many entries a second the log gets while groups follow one event a second: 2 groups in the
+// young store, and 200 in the old one.
+func (a *age) busyGroups(ctx context.Context, s *subject) (float64, error) {
+	const seconds = 5
+	groups := 200
+	if s == a.subjects[0] {
+		groups = 2
+	}
+	for g := range groups {
+		if _, err := s.asker.Do("EGROUP", "CREATE", "group-"+strconv.Itoa(g), "FROM", "LATEST"); err != nil {
+			return 0, err
+		}
+	}
+	before, err := s.entries()
+	if err != nil {
+		return 0, err
+	}
+	if _, err := s.start(ctx, a.binary, a.settings); err != nil {
+		return 0, err
+	}
+	for range seconds {
+		began := time.Now()
+		if _, err := s.pose(s.appendNew()); err != nil {
+			return 0, err
+		}
+		for g := range groups {
+			if err := s.work("group-" + strconv.Itoa(g)); err != nil {
+				return 0, err
+			}
+		}
+		wait(ctx, max(time.Second-time.Since(began), time.Second/2))
+	}
+	after, err := s.entries()
+	return float64(after-before) / seconds, err
+}
+
+// secondBackup returns the megabytes that a backup reads and writes if nothing is new.
+func (a *age) secondBackup(ctx context.Context, s *subject) (used float64, err error) {
+	s.server.awaitIdle(ctx)
+	for i := 0; i < 2 && err == nil; i++ {
+		before := traffic(ownPID)
+		err = a.tool(ctx, "backup", "--dir", s.data(), filepath.Join(s.dir, "backup"))
+		used = traffic(ownPID) - before
+	}
+	return used, err
+}
+
+// startRestored returns the processor time of the first start of the restored backup, in milliseconds.
+func (a *age) startRestored(ctx context.Context, s *subject) (_ float64, err error) {
+	restored := &subject{contents: s.contents, next: s.next, dir: filepath.Join(s.dir, "restored")}
+	defer func() { err = errors.Join(err, restored.stop(), os.RemoveAll(restored.dir)) }()
+	if err := a.tool(ctx, "restore", filepath.Join(s.dir, "backup"), restored.data()); err != nil {
+		return 0, err
+	}
+	return a.restart(ctx, restored)
+}
