@@ -85,7 +85,7 @@ func TestCompaction_ForSpace(t *testing.T) {
 			through = deletion.MarkOf(f.PositionOf(uint64(want)).Place(0))
 			f.record(deletion.Record{Kind: deletion.Expire, Expiry: deletion.Expiry{Through: through}})
 		}
-		if first, err := f.FirstSequence(1); first != want || err != nil {
+		if first, err := f.FirstSequence(1, nil); first != want || err != nil {
 			t.Errorf("the partition begins with %d, want %d", first, want)
 		}
 	}
@@ -240,7 +240,7 @@ func TestFirstVersion_FailedRead(t *testing.T) {
 	if first, err := f.FirstVersion(1, keyOf("a"), eachStream); !errors.Is(err, vfs.ErrIO) {
 		t.Errorf("the stream begins at %d, %v", first, err)
 	}
-	if first, err := f.FirstSequence(1); !errors.Is(err, vfs.ErrIO) {
+	if first, err := f.FirstSequence(1, nil); !errors.Is(err, vfs.ErrIO) {
 		t.Errorf("the partition begins at %d, %v", first, err)
 	}
 	failing = false

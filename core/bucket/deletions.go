@@ -16,25 +16,25 @@ import (
 // deletions holds what the records in the bucket's own partition have deleted, and which segments still contain it.
 type deletions struct {
 	state    *deletion.State
-	current  *deletion.Current                    // a snapshot of state, for all who read frames
-	counted  int64                                // of its bytes, in Options.DeletionMemory
-	backlog  int64                                // what is counted in Options.Backlog
-	loaded   bool                                 // records count from now on: recovery is over
-	records  uint64                               // how many of them state has
-	last     event.Place                          // of the last one
-	hurry    deletion.Mark                        // of the last record that asks for compaction at once
-	clients  deletion.Mark                        // no event of a client stands behind it
-	firsts   map[event.PartitionID]event.Sequence // what FirstSequence has found since the last expiry
-	rounds   []round                              // in the order of the log
-	debts    []debt                               // by segment, counted from 0
-	unsaved  int                                  // streams and records that the file DeletionsName lacks
-	left     string                               // what Leftovers has said last
-	searched bool                                 // the last work was the search for leftovers
-	failed   error                                // why the last work for deletions has failed, until some succeeds
-	turn     int                                  // the segment that was looked at last
-	work     deletion.Work                        // that is under way
-	claims   bool                                 // work has claimed the store's reserve
-	probed   bool                                 // a segment had nothing to remove, and that is not saved
+	current  *deletion.Current              // a snapshot of state, for all who read frames
+	counted  int64                          // of its bytes, in Options.DeletionMemory
+	backlog  int64                          // what is counted in Options.Backlog
+	loaded   bool                           // records count from now on: recovery is over
+	records  uint64                         // how many of them state has
+	last     event.Place                    // of the last one
+	hurry    deletion.Mark                  // of the last record that asks for compaction at once
+	clients  deletion.Mark                  // no event of a client stands behind it
+	firsts   map[expiredPart]event.Sequence // what FirstSequence has found since the last expiry
+	rounds   []round                        // in the order of the log
+	debts    []debt                         // by segment, counted from 0
+	unsaved  int                            // streams and records that the file DeletionsName lacks
+	left     string                         // what Leftovers has said last
+	searched bool                           // the last work was the search for leftovers
+	failed   error                          // why the last work for deletions has failed, until some succeeds
+	turn     int                            // the segment that was looked at last
+	work     deletion.Work                  // that is under way
+	claims   bool                           // work has claimed the store's reserve
+	probed   bool                           // a segment had nothing to remove, and that is not saved
 }
 
 // debt says which deletions a segment's file does not reflect yet. A compaction settles the debt.

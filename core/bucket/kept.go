@@ -53,12 +53,26 @@ func (b *Bucket) unlessCorruptRange(err error) error {
 	return err
 }
 
-// FirstSequence returns a sequence of a partition below which all events are trimmed. It is above 0 only if all
-// streams expire, and then spares readers most of the log.
-func (b *Bucket) FirstSequence(p event.PartitionID) (_ event.Sequence, failed error) {
+// expiredPart is the part of a partition up to the frame of an expiry.
+type expiredPart struct {
+	partition event.PartitionID
+	through   deletion.Mark
+}
+
+// expiredPartsMax is how many results FirstSequence keeps, unless the store has more partitions.
+const expiredPartsMax = 4096
+
+// FirstSequence returns a sequence of a partition below which all events are trimmed that a filter may want; nil wants
+// all. It is above 0 only if all prefixes of the filter expire, and then spares readers most of the log.
+func (b *Bucket) FirstSequence(p event.PartitionID, filter *event.Filter) (_ event.Sequence, failed error) {
 	d := &b.deletions
-	through := d.state.Expired("")
-	if first, known := d.firsts[p]; known || through == 0 || event.IsOwn(p, b.opts.Partitions) {
+	filter = cmp.Or(filter, &event.Filter{})
+	through := deletion.Never
+	for i := range filter.PrefixCount() {
+		through = min(through, d.state.Expired(filter.PrefixAt(i)))
+	}
+	part := expiredPart{p, through}
+	if first, known := d.firsts[part]; known || through == 0 || event.IsOwn(p, b.opts.Partitions) {
 		return first, nil
 	}
 	var room [1]segment.Position
@@ -71,10 +85,10 @@ func (b *Bucket) FirstSequence(p event.PartitionID) (_ event.Sequence, failed er
 		return len(found) == 0 || deletion.MarkOf(found[0].Place(0)) > through
 	}))
 	if whole {
-		if d.firsts == nil {
-			d.firsts = make(map[event.PartitionID]event.Sequence)
+		if d.firsts == nil || len(d.firsts) >= max(expiredPartsMax, b.opts.Partitions) {
+			d.firsts = make(map[expiredPart]event.Sequence)
 		}
-		d.firsts[p] = first
+		d.firsts[part] = first
 	}
 	return first, failed
 }
@@ -101,11 +115,12 @@ func (b *Bucket) Expiry(prefix string, millis int64) (deletion.Expiry, bool, err
 	return deletion.Expiry{Prefix: prefix, Through: deletion.MarkOf(at)}, deletion.MarkOf(at) > from, err
 }
 
-// AllStreams is Streams with those of the bucket's own partition.
+// AllStreams is Streams with those of the bucket's own partition. It may leave out the streams that have no event
+// behind the entry since.
 func (b *Bucket) AllStreams(
-	dst []event.StreamEnd, prefix string, after event.StreamKey, limit int,
+	dst []event.StreamEnd, prefix string, after event.StreamKey, limit int, since uint64,
 ) ([]event.StreamEnd, error) {
-	return b.index.AllStreams(dst, prefix, after, limit)
+	return b.index.AllStreams(dst, prefix, after, limit, since)
 }
 
 // round is the part of the log in which new retention policies are applied for the first time. What a policy deletes

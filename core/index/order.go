@@ -208,7 +208,7 @@ func (x *Index) KeptStreams(
 	// Later rounds ask for two at least, since the first may be the stream that the round before ended with.
 	for had, want := len(dst), limit; ; want = max(2, limit) {
 		before := len(dst)
-		if dst, err = x.list(dst, prefix, after, want, gone); err != nil {
+		if dst, err = x.list(dst, prefix, after, want, gone, 0); err != nil {
 			return dst[:had], err
 		}
 		more := want > 0 && len(dst)-before == want
@@ -222,15 +222,16 @@ func (x *Index) KeptStreams(
 	}
 }
 
-// AllStreams does the same with those of the bucket's own partition.
+// AllStreams does the same with those of the bucket's own partition. It may leave out the streams that have no event
+// behind the entry since.
 func (x *Index) AllStreams(
-	dst []event.StreamEnd, prefix string, after event.StreamKey, limit int,
+	dst []event.StreamEnd, prefix string, after event.StreamKey, limit int, since uint64,
 ) ([]event.StreamEnd, error) {
-	return x.list(dst, prefix, after, limit, nil)
+	return x.list(dst, prefix, after, limit, nil, since)
 }
 
 func (x *Index) list(
-	dst []event.StreamEnd, prefix string, after event.StreamKey, limit int, gone Gone,
+	dst []event.StreamEnd, prefix string, after event.StreamKey, limit int, gone Gone, since uint64,
 ) (_ []event.StreamEnd, err error) {
 	from := streamKey{maxPartition, after}
 	if prefix > after.ID {
@@ -240,6 +241,9 @@ func (x *Index) list(
 	// further.
 	had, l := len(dst), listing{prefix: prefix, from: from, limit: limit, gone: gone}
 	for _, f := range x.files {
+		if f.Entry <= since {
+			continue
+		}
 		before := len(dst)
 		if dst, err = f.listStreams(dst, &l); err != nil {
 			return dst[:had], err

@@ -127,6 +127,7 @@ func (t *table) subscription(behind event.Place) *replica.Lookup {
 	l := &replica.Lookup{Selection: event.Selection{Kind: event.Subscribe}}
 	l.Sources, l.Next, l.Behind = t.sources, make([]uint64, len(t.sources)), &behind
 	l.Filter = feed.WithDeleted(&t.def.Filter) // the group counts trimmed events as missed
+	l.CountsMissed = true
 	return l
 }
 

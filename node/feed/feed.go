@@ -47,8 +47,8 @@ type Log interface {
 
 	// FirstVersion is the first version of the stream that is kept, or next if none below that is.
 	FirstVersion(p event.PartitionID, key event.StreamKey, next event.Version) (event.Version, error)
-	// FirstSequence is a sequence of p below which all events are trimmed.
-	FirstSequence(p event.PartitionID) (event.Sequence, error)
+	// FirstSequence is a sequence of p below which all events are trimmed that a filter may want; nil wants all.
+	FirstSequence(p event.PartitionID, filter *event.Filter) (event.Sequence, error)
 	// StreamPositions appends to dst where events from to to of a stream are,
 	// at most limit, ascending or (reverse) descending from to. They end before
 	// the first lost event, and the error says what happened to it.

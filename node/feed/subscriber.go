@@ -64,7 +64,8 @@ type Subscription struct {
 	First   uint64         // the answer: the firstNumber of the last source
 	Skipped uint64         // the answer: how many events were asked for that stand below the firstNumber of their sources
 
-	TakesEnds bool // the subscriber looks at Fetch.Ends
+	TakesEnds    bool // the subscriber looks at Fetch.Ends
+	CountsMissed bool // the subscriber counts the trimmed events that its filter wants
 }
 
 // Subscribe makes a subscriber, which belongs to a session.
@@ -88,7 +89,7 @@ func (f *Feed) Subscribe(env *actor.Env, session actor.ID, want *Subscription) (
 			}
 		}
 		var err error
-		if want.First, err = f.firstNumber(src); err != nil {
+		if want.First, err = f.firstNumber(src, want); err != nil {
 			return nil, err
 		}
 		want.Skipped += want.First - min(want.First, want.Next[i])
@@ -141,13 +142,17 @@ func (f *Feed) NextNumber(src event.Source) (next uint64, lost error) {
 	return uint64(f.log.NextSequence(src.Partition)), lost
 }
 
-// firstNumber is the number below which all events of a source are known to be trimmed.
-func (f *Feed) firstNumber(src event.Source) (uint64, error) {
+// firstNumber is the number below which all events of a source that a subscription wants are known to be trimmed.
+func (f *Feed) firstNumber(src event.Source, want *Subscription) (uint64, error) {
 	if f.log.Stored() == 0 {
 		return 0, nil
 	}
 	if src.Stream == nil {
-		first, err := f.log.FirstSequence(src.Partition)
+		filter := want.Filter
+		if want.CountsMissed { // Skipped would include the events of other prefixes
+			filter = nil
+		}
+		first, err := f.log.FirstSequence(src.Partition, filter)
 		return uint64(first), err
 	}
 	next, _ := f.NextNumber(src) // with an error, the stream is at least so long

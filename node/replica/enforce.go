@@ -1,6 +1,7 @@
 package replica
 
 import (
+	"cmp"
 	"slices"
 
 	"sierradb/core/actor"
@@ -84,7 +85,19 @@ func (r *Replica) endRound(env *actor.Env, t *task) {
 	}
 	completed := !t.failed && !t.waits && !t.partial
 	once := t.once || completed
-	*t = task{Rule: t.Rule, own: t.own, once: once, waits: t.waits, at: env.Now + every}
+	*t = task{Rule: t.Rule, own: t.own, once: once, waits: t.waits, at: env.Now + every, visited: r.visitedBy(t)}
+}
+
+// visitedBy returns the entry up to which the rounds of a task, with the one that ends now, leave nothing to trim. Only
+// a length is exceeded by new events alone: an exact policy also applies its age, and own streams follow other rules.
+func (r *Replica) visitedBy(t *task) uint64 {
+	if t.Exact || t.own {
+		return 0
+	}
+	if t.failed || t.partial || !r.log.IsWhole() {
+		return t.visited
+	}
+	return t.began
 }
 
 // lacksStreams reports whether the bucket surely has no stream with a prefix. An expiry would then only make each
@@ -93,7 +106,7 @@ func (r *Replica) lacksStreams(prefix string) bool {
 	if prefix == "" || !r.log.IsWhole() || !r.log.SortStreams(sortAtOnce) {
 		return false
 	}
-	streams, err := r.log.AllStreams(nil, prefix, event.StreamKey{}, 1)
+	streams, err := r.log.AllStreams(nil, prefix, event.StreamKey{}, 1, 0)
 	return err == nil && len(streams) == 0
 }
 
@@ -106,7 +119,8 @@ func (r *Replica) tooLong(env *actor.Env, t *task) (firsts []deletion.First, mor
 	if t.Exact {
 		limit = exactListedMax
 	}
-	streams, err := r.log.AllStreams(nil, t.Prefix, t.after, limit)
+	t.began = cmp.Or(t.began, r.log.Applied())
+	streams, err := r.log.AllStreams(nil, t.Prefix, t.after, limit, t.visited)
 	if err != nil {
 		r.failRound(env, t, err)
 	}

@@ -308,13 +308,15 @@ func (l *fakeLog) Compacted() (deletion.Mark, string) { return 0, "" }
 func (l *fakeLog) FirstVersion(event.PartitionID, event.StreamKey, event.Version) (event.Version, error) {
 	return 0, nil
 }
-func (l *fakeLog) AllStreams([]event.StreamEnd, string, event.StreamKey, int) ([]event.StreamEnd, error) {
+func (l *fakeLog) AllStreams([]event.StreamEnd, string, event.StreamKey, int, uint64) ([]event.StreamEnd, error) {
 	return nil, nil
 }
-func (l *fakeLog) FirstSequence(event.PartitionID) (event.Sequence, error) { return 0, nil }
-func (l *fakeLog) Hurried() deletion.Mark                                  { return 0 }
-func (l *fakeLog) EndOfRound(at deletion.Mark) deletion.Mark               { return at }
-func (l *fakeLog) Overdue(int64, int64) bool                               { return false }
+func (l *fakeLog) FirstSequence(event.PartitionID, *event.Filter) (event.Sequence, error) {
+	return 0, nil
+}
+func (l *fakeLog) Hurried() deletion.Mark                    { return 0 }
+func (l *fakeLog) EndOfRound(at deletion.Mark) deletion.Mark { return at }
+func (l *fakeLog) Overdue(int64, int64) bool                 { return false }
 
 // The fake has no archive.
 

@@ -20,8 +20,11 @@ type indexLog interface {
 	// limit. It leaves out most of those that have no event left. SortStreams must have returned true, with
 	// nothing applied since.
 	Streams(dst []event.StreamEnd, prefix string, after event.StreamKey, limit int) ([]event.StreamEnd, error)
-	// AllStreams does the same with those of the bucket's own partition.
-	AllStreams(dst []event.StreamEnd, prefix string, after event.StreamKey, limit int) ([]event.StreamEnd, error)
+	// AllStreams does the same with those of the bucket's own partition. It may leave out the streams that have no event
+	// behind the entry since.
+	AllStreams(
+		dst []event.StreamEnd, prefix string, after event.StreamKey, limit int, since uint64,
+	) ([]event.StreamEnd, error)
 	// Find returns where the event with an id is, in a partition or, with any
 	// set, in all of the bucket. With an error it is not found and may be there all the same.
 	Find(id uuid.UUID, p event.PartitionID, any bool) (segment.Position, bool, error)

@@ -82,6 +82,8 @@ type task struct {
 	expired bool            // its age is applied in this round
 	through deletion.Mark   // of an exact policy: the frames up to it are too old in this round
 	after   event.StreamKey // trims are, up to this stream
+	began   uint64          // the entry that was applied when this round began to list streams
+	visited uint64          // the same of the last complete round: a stream without a later event is short enough
 }
 
 const (

@@ -160,7 +160,7 @@ func (b *clockBench) store() { b.must(b.do(appendTo("s", event.Expected{}))) }
 func (b *clockBench) want(expired event.Sequence, doubt event.ClockDoubt) {
 	b.t.Helper()
 	b.pass(0)
-	got, err := b.bucket.FirstSequence(1)
+	got, err := b.bucket.FirstSequence(1, nil)
 	if state := b.r.State(b.env.Now); err != nil || got != expired || state.Clock != doubt {
 		b.t.Fatalf("%d events have expired and the clock is %q, want %d and %q", got, state.Clock, expired, doubt)
 	}
