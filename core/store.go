@@ -12,6 +12,7 @@
 package core
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"io"
@@ -46,6 +47,8 @@ type Options struct {
 	Boot string
 	// JournalSize is the size in bytes of a journal through which several buckets share their syncs; 0: there is none.
 	JournalSize int64
+	// TableEvents is how many events the memtable of each bucket's index takes; 0: the default. It is for trials.
+	TableEvents int
 	// TableBytes limits the memtable of each bucket's index, which has the newest events; 0: only the number of events
 	// is limited.
 	TableBytes int64
@@ -245,7 +248,7 @@ func (s *Store) openBucket(id event.BucketID, existing bool) (*bucket.Bucket, er
 	return bucket.Open(s.fs, bucketDir(id), bucket.Options{
 		Bucket: id, Partitions: s.identity.partitions, SegmentSize: s.identity.segmentSize, Salt: s.identity.salt,
 		Voters: voters, Marks: s.marks(), Hooks: s.o.Hooks, Existing: existing, ReadOnly: s.o.ReadOnly,
-		TableEvents: tableEvents, TableBytes: s.o.TableBytes, Names: &s.names, Outlines: s.outlines,
+		TableEvents: cmp.Or(s.o.TableEvents, tableEvents), TableBytes: s.o.TableBytes, Names: &s.names, Outlines: s.outlines,
 		RestoredAt: s.identity.group.restoredAt, DeletionMemory: &s.deletions, QueueBytes: s.o.QueueBytes,
 		Format: s.format.ofLogs(), RaiseFormat: s.format.raiseLogs, CurrentFormat: s.format.ofLogs,
 		Journalled: s.journal != nil, Reserve: s.reserve, PlainSegments: s.o.PlainSegments, Blocks: &s.blocks,
