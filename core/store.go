@@ -29,6 +29,7 @@ import (
 	"sierradb/core/placement"
 	"sierradb/core/segment"
 	"sierradb/internal/reserve"
+	"sierradb/internal/sorted"
 	"sierradb/vfs"
 	"sierradb/vfs/packed"
 )
@@ -52,6 +53,8 @@ type Options struct {
 	// TableBytes limits the memtable of each bucket's index, which has the newest events; 0: only the number of events
 	// is limited.
 	TableBytes int64
+	// CacheBytes is the first size of the cache for the key blocks of index files; 0 means 16 MiB. See [Store.Cache].
+	CacheBytes int64
 	// QueueBytes limits the memory of the appends that wait in one bucket; 0: no limit.
 	QueueBytes int64
 	// PlainSegments is how many of the newest segments of each bucket are not packed; 0: nothing is packed.
@@ -118,6 +121,7 @@ type Store struct {
 	reserve      *reserve.Reserve
 	blocks       packed.Cache
 	names        index.Names
+	keys         *sorted.Cache
 	deletions    deletion.Memory
 	backlog      deletion.Backlog
 	outlines     *segment.Outlines
@@ -146,6 +150,7 @@ func Open(fs vfs.FS, o Options) (*Store, error) {
 		return nil, err
 	}
 	s := &Store{fs: fs, o: o, lock: lock, identityFile: newIdentityFile(fs, o.Hooks), reserve: reserve.New(fs)}
+	s.keys = sorted.NewCache(cmp.Or(o.CacheBytes, defaultCacheBytes))
 	s.reserve.OnUnallocated = func() { o.Hooks.Observe(&reserve.Unallocated{}) }
 	if err := s.open(fs, o); err != nil {
 		return nil, errors.Join(err, s.Close())
@@ -234,6 +239,12 @@ const tableEvents = 1 << 17
 // Names returns the streams whose partition key is not their default key. All buckets share this table.
 func (s *Store) Names() *index.Names { return &s.names }
 
+// defaultCacheBytes is for the tools, which have no memory limit to divide.
+const defaultCacheBytes = 16 << 20
+
+// Cache returns the cache that the index files of all buckets share.
+func (s *Store) Cache() *sorted.Cache { return s.keys }
+
 // DeletionMemory counts the memory that the deletions of all buckets take.
 func (s *Store) DeletionMemory() *deletion.Memory { return &s.deletions }
 
@@ -252,7 +263,7 @@ func (s *Store) openBucket(id event.BucketID, existing bool) (*bucket.Bucket, er
 		RestoredAt: s.identity.group.restoredAt, DeletionMemory: &s.deletions, QueueBytes: s.o.QueueBytes,
 		Format: s.format.ofLogs(), RaiseFormat: s.format.raiseLogs, CurrentFormat: s.format.ofLogs,
 		Journalled: s.journal != nil, Reserve: s.reserve, PlainSegments: s.o.PlainSegments, Blocks: &s.blocks,
-		ParentRestoredAt: parentRestoredAt(s.Cluster(), s.RestoredAt()), Backlog: &s.backlog,
+		ParentRestoredAt: parentRestoredAt(s.Cluster(), s.RestoredAt()), Backlog: &s.backlog, Keys: s.keys,
 	})
 }
 

@@ -157,7 +157,7 @@ func TestPage_EndLost(t *testing.T) {
 		t.Fatal(err)
 	}
 	corruptEnd(t, filepath.Join(dir, "buckets/00000/0000000001.seg"))
-	names, _ := filepath.Glob(filepath.Join(dir, "buckets/00000/*.idx"))
+	names, _ := filepath.Glob(filepath.Join(dir, "buckets/00000/*[0-9].idx"))
 	if len(names) != 1 || os.Remove(names[0]) != nil {
 		t.Fatalf("there are the index files %v", names)
 	}
@@ -194,7 +194,7 @@ func TestPage_IndexCorrupt(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer db.Close()
-	names, _ := filepath.Glob(filepath.Join(dir, "buckets/00000/*.idx"))
+	names, _ := filepath.Glob(filepath.Join(dir, "buckets/00000/*[0-9].idx"))
 	if len(names) != 1 {
 		t.Fatalf("there are the index files %v", names)
 	}

@@ -44,6 +44,7 @@ import (
 	"sierradb/core/index"
 	"sierradb/core/segment"
 	"sierradb/internal/reserve"
+	"sierradb/internal/sorted"
 	"sierradb/vfs"
 	"sierradb/vfs/packed"
 )
@@ -81,6 +82,7 @@ type Options struct {
 	Reserve *reserve.Reserve
 
 	Outlines *segment.Outlines // of the store; nil: large transactions are always read whole
+	Keys     *sorted.Cache     // of the store; nil: the index has a small one of its own
 	Blocks   *packed.Cache     // of the store; nil: each packed segment keeps its blocks
 
 	// Format is the store's format, which says what frames may contain. RaiseFormat raises the format, durably, before
@@ -150,8 +152,9 @@ type Bucket struct {
 	changes    []segment.Entry // changes of members among the applied entries
 	grown      bool            // the log changes the members of the Raft group
 
-	index     *index.Index
-	deletions deletions
+	index         *index.Index
+	hasSmallIndex bool // only in the simulator
+	deletions     deletions
 	// packingTurn is the index in segs at which the search for a segment to pack begins.
 	packingTurn int
 	unshipped   uint64 // see AwaitArchive
@@ -252,6 +255,7 @@ func open(fs vfs.FS, dir string, o Options, from indexSource) (*Bucket, error) {
 		nextSequences: make([]event.Sequence, event.WithOwn(o.Partitions)),
 		keys:          segment.NewKeyCache(keyCacheSize(o)),
 	}
+	b.hasSmallIndex = b.opts.Hooks.Buggify("index/small-shapes")
 	b.index = index.New(b.indexOptions())
 	b.deletions = deletions{state: deletion.NewState(o.Partitions), current: new(deletion.Current)}
 	err := b.recover(from)

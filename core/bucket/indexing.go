@@ -10,6 +10,7 @@ import (
 	"sierradb/core/event"
 	"sierradb/core/index"
 	"sierradb/core/segment"
+	"sierradb/internal/sorted"
 	"sierradb/vfs"
 )
 
@@ -31,6 +32,11 @@ func (b *Bucket) indexOptions() index.Options {
 	o.TableEvents = b.opts.TableEvents
 	o.TableBytes = b.opts.TableBytes
 	o.Names = b.opts.Names
+	o.Cache = b.opts.Keys
+	o.IsFormat7 = func() bool { return b.Format() >= segment.Format7 }
+	if b.hasSmallIndex {
+		o.Small, o.Cache = true, sorted.NewCache(3*sorted.BlockSize)
+	}
 	o.MayKeep = func() bool { return b.opts.Reserve.Allows(0) } // the file system may give the reserve no space of its own
 	o.Deletions = func() *deletion.State {
 		b.opts.Hooks.Sometimes("index: a table is written without deleted terms")

@@ -49,6 +49,11 @@ func (b *Bucket) PartitionPositions(
 	return b.positions(dst), err
 }
 
+// LookAhead keeps the lookups of the leader's appends within the budget of a turn: see [index.Index.LookAhead].
+func (b *Bucket) LookAhead(t *event.Transaction, beginsTurn bool) bool {
+	return b.index.LookAhead(t, beginsTurn)
+}
+
 // Candidates appends to dst the sequences of a partition whose events a filter may want: see [index.Index.Candidates].
 func (b *Bucket) Candidates(
 	dst []uint64, p event.PartitionID, f *event.Filter, from uint64, limit int, lookups *int,

@@ -8,9 +8,9 @@ import (
 )
 
 // Index files lose the terms of deleted events as segments lose their content: when the deletion is due, and at the
-// pace of compactions. Files of older releases get their terms in the same way.
+// pace of compactions. Files of older formats are rebuilt in the same way.
 
-// reindex is the work of rebuilding an index file.
+// reindex is the work of purging or rebuilding an index file.
 type reindex struct{ job *index.Job }
 
 // nextReindex returns that work, or nil.
@@ -26,7 +26,11 @@ func (b *Bucket) nextReindex(wall, patience int64) deletion.Work {
 		b.returnReserve()
 		return nil
 	}
-	b.opts.Hooks.Sometimes("index: a file is rebuilt for its terms")
+	if j.IsPurge() {
+		b.opts.Hooks.Sometimes("index: a terms file is purged")
+	} else {
+		b.opts.Hooks.Sometimes("index: a file is rebuilt for its terms")
+	}
 	return &reindex{j}
 }
 

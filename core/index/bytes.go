@@ -2,7 +2,7 @@ package index
 
 import "unsafe"
 
-// Bytes estimates the memory that the index takes: the capacity of its slices and, for the map
+// Bytes estimates the memory that the index takes beside its cache: the capacity of its slices and, for the map
 // of streams, the size of an entry with its share of free slots.
 func (x *Index) Bytes() int64 {
 	n := x.active.bytes() + int64(cap(x.sealedTo.Segments)+cap(x.sealedTo.Terms))*int64(unsafe.Sizeof(Segment{}))
@@ -12,7 +12,12 @@ func (x *Index) Bytes() int64 {
 	for _, f := range x.files {
 		n += f.bytes()
 	}
-	return n
+	for _, j := range x.jobs {
+		if j.purge != nil {
+			n += j.purge.bytes(x.shape.window)
+		}
+	}
+	return n + int64(len(x.ahead.absent)+len(x.ahead.streams))*mapEntrySize
 }
 
 // Parts returns the number of tables and files.
@@ -42,8 +47,7 @@ func (t *memtable) bytes() int64 {
 }
 
 func (f *file) bytes() int64 {
-	n := int64(unsafe.Sizeof(*f)) + int64(len(f.filter.BitSet().Words()))*8 +
-		int64(cap(f.fence.keys)+4*cap(f.fence.ends)+8*cap(f.next)+cap(f.block))
+	n := int64(unsafe.Sizeof(*f)) + f.records.PinnedBytes() + int64(8*cap(f.next))
 	if f.names != nil {
 		n += int64(f.names.Cap() / 8)
 	}

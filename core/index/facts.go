@@ -6,6 +6,8 @@ import (
 
 	"sierradb/core/deletion"
 	"sierradb/core/event"
+	"sierradb/core/varint"
+	"sierradb/internal/sorted"
 )
 
 // Checkpoint says what part of the log an index covers: enough to compare it with the log, and to go on behind it
@@ -56,11 +58,37 @@ type facts struct {
 	// Since format 2.
 	terms    uint64 // posting lists, at most so many
 	postings uint64
-	clean    deletion.Mark // it has no term of an event that a record up to this one has deleted
-	learned  event.Place   // of the last record that was known when it was made: it may lack terms that this has deleted
+	keyed    uint64 // streams with a key of their own, at most so many; format 2 does not store it
+	// In format 3 the terms file has these two.
+	clean   deletion.Mark // it has no term of an event that a record up to this one has deleted
+	learned event.Place   // of the last record that was known when it was made: it may lack terms that this has deleted
 }
 
-func appendFacts(dst []byte, f *facts) []byte {
+// termsFacts are what a terms file says about itself.
+type termsFacts struct {
+	crc     uint32 // of the last entry
+	clean   deletion.Mark
+	learned event.Place
+	pass    uint64 // differs between purges that may write different records, so that each gives another edition
+}
+
+func (t termsFacts) encode() []byte {
+	return varint.Append(nil, uint64(t.crc), uint64(t.clean), uint64(deletion.MarkOf(t.learned)), uint64(t.learned.CRC),
+		t.pass)
+}
+
+func decodeTermsFacts(b []byte) (t termsFacts, err error) {
+	r := varint.Reader{Rest: b}
+	t.crc, t.clean = uint32(r.Uint()), deletion.Mark(r.Uint())
+	t.learned = deletion.Mark(r.Uint()).Place(uint32(r.Uint()))
+	t.pass = r.Uint()
+	if r.Bad {
+		return t, errRecord
+	}
+	return t, nil
+}
+
+func appendFacts(dst []byte, f *facts, format int) []byte {
 	for _, n := range []uint64{
 		f.first, f.Entry, uint64(f.Offset), uint64(f.CRC), f.level, f.events, f.streams, uint64(len(f.next)),
 	} {
@@ -82,15 +110,14 @@ func appendFacts(dst []byte, f *facts) []byte {
 		dst = binary.AppendUvarint(binary.AppendUvarint(dst, c.Index), c.Term)
 		dst = append(binary.AppendUvarint(dst, uint64(len(c.Data))), c.Data...)
 	}
-	for _, n := range []uint64{
-		f.terms, f.postings, uint64(f.clean), uint64(deletion.MarkOf(f.learned)), uint64(f.learned.CRC),
-	} {
-		dst = binary.AppendUvarint(dst, n)
+	if format >= sorted.Format {
+		return varint.Append(dst, f.terms, f.postings, f.keyed)
 	}
-	return dst
+	return varint.Append(dst, f.terms, f.postings, uint64(f.clean), uint64(deletion.MarkOf(f.learned)),
+		uint64(f.learned.CRC))
 }
 
-func decodeFacts(b []byte, format uint32) (f facts, err error) {
+func decodeFacts(b []byte, format int) (f facts, err error) {
 	number := func() uint64 {
 		n, size := binary.Uvarint(b)
 		if size <= 0 {
@@ -129,7 +156,9 @@ func decodeFacts(b []byte, format uint32) (f facts, err error) {
 		c.Data, b = b[:n:n], b[n:]
 		f.Changes[i] = c
 	}
-	if format > 1 {
+	if format >= sorted.Format {
+		f.terms, f.postings, f.keyed = number(), number(), number()
+	} else if format > 1 {
 		f.terms, f.postings, f.clean = number(), number(), deletion.Mark(number())
 		f.learned = deletion.Mark(number()).Place(uint32(number()))
 	}
@@ -139,11 +168,12 @@ func decodeFacts(b []byte, format uint32) (f facts, err error) {
 // mergeFacts returns those of a file that has the content of neighbouring ones.
 func mergeFacts(in []*file) facts {
 	last := in[len(in)-1]
-	f := facts{first: in[0].first, level: last.level + 1, next: last.next}
+	f := facts{first: in[0].first, next: last.next}
 	for _, x := range in {
 		f.extend(x.Checkpoint)
 		f.events, f.streams = f.events+x.events, f.streams+x.streams
-		f.terms, f.postings = f.terms+x.terms, f.postings+x.postings
+		f.terms, f.postings = f.terms+x.facts.terms, f.postings+x.postings
+		f.keyed, f.level = f.keyed+x.keyed, max(f.level, x.level+1)
 	}
 	return f
 }

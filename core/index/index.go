@@ -5,7 +5,8 @@
 // are in a memtable, which this package also calls a table. A full memtable is sealed, so that it takes no more events,
 // and is then written to an index file. Neighbouring files of similar size are merged into a larger file. So each event
 // is in one place, and the newest place that has a stream knows the stream's last version. Only committed events are
-// added, so no event is ever removed. The files may be lost, because they can be rebuilt from the log.
+// added, so no event is ever removed. The files may be lost, because they can be rebuilt from the log. Their number is
+// logarithmic in the events, and nothing of them stays in memory outside a cache of bounded size.
 //
 // Where the log is corrupt, sequences and versions are missing. The index knows which, and returns an error if the
 // answer may be among the missing events. The whole index then stays in memory.
@@ -22,6 +23,7 @@ import (
 	"sierradb/core/deletion"
 	"sierradb/core/event"
 	"sierradb/core/route"
+	"sierradb/internal/sorted"
 	"sierradb/vfs"
 
 	"github.com/google/uuid"
@@ -33,6 +35,10 @@ type Location struct {
 	Segment int
 	Offset  int64
 	Item    uint16
+}
+
+func (at Location) mark() deletion.Mark {
+	return deletion.MarkOf(event.Place{Segment: uint64(at.Segment) + 1, Offset: at.Offset})
 }
 
 // Options are the settings of an index.
@@ -52,7 +58,17 @@ type Options struct {
 	TableEvents int
 	// TableBytes is the most memory that a memtable takes; 0 means no limit. It is ignored if TableEvents is 0.
 	TableBytes int64
+	// Cache keeps the key blocks of the files; nil: the index has a small one of its own.
+	Cache *sorted.Cache
+	// IsFormat7 says whether the store has format 7, so that new files get format 3; nil: it has not.
+	IsFormat7 func() bool
+	// Small shrinks blocks, merges and budgets, so that a few hundred events reach all that an old store does. It is for
+	// tests and the simulator.
+	Small bool
 }
+
+// ownCacheBytes is the size of the cache of an index that shares none.
+const ownCacheBytes = 4 << 20
 
 // Index is the index of a bucket. Make it with New or Open.
 type Index struct {
@@ -61,10 +77,9 @@ type Index struct {
 	sealed []*memtable // full memtables that wait to be written to files, oldest first
 	files  []*file     // oldest first
 
-	flush   *Job // writes the oldest sealed table
-	merge   *Job // merges files, or rebuilds a corrupt file
-	rebuild *Job // see NextRebuild
-	turn    int  // the file that NextRebuild has looked at last
+	shape shape
+	jobs  []*Job // that are under way
+	turn  int    // the file that NextRebuild has looked at last
 
 	learned event.Place // see Learn
 
@@ -75,15 +90,22 @@ type Index struct {
 	lost          map[event.PartitionID]int // the last corrupt range that took, or may have taken, events of a partition
 	missed        map[event.PartitionID]int // the same without corrupt ranges that are accepted
 
-	ordinals []uint32 // reused by lookups, as are source, key and search
-	source   []byte
-	key      []byte
+	finder   finder
+	ahead    lookahead
+	ordinals []uint32 // reused by lookups, as are listed and search
+	listed   run
 	search   search
 }
 
 // New returns an empty index.
 func New(o Options) *Index {
-	x := &Index{o: o, active: newMemtable(o.Partitions, o.Salt)}
+	if o.Cache == nil {
+		o.Cache = sorted.NewCache(ownCacheBytes)
+	}
+	x := &Index{o: o, active: newMemtable(o.Partitions, o.Salt), shape: usualShape}
+	if o.Small {
+		x.shape = smallShape
+	}
 	x.active.first = 1
 	return x
 }
@@ -167,14 +189,25 @@ func (x *Index) NextVersion(p event.PartitionID, key event.StreamKey) (event.Ver
 	if known {
 		return event.Version(next), nil
 	}
-	x.source = appendStreamKey(x.source[:0], &s)
+	next, err := x.nextInFiles(s)
+	return event.Version(next), err
+}
+
+// nextInFiles returns the version of a stream's next event, as far as the files know it.
+func (x *Index) nextInFiles(s streamKey) (uint64, error) {
+	r := &x.finder
+	r.want(appendStreamKey(r.spare(), &s))
+	earlier, isAhead := x.ahead.streams[s]
 	for _, f := range slices.Backward(x.files) {
-		if !f.mayHave(x.source) {
+		if isAhead && f.Entry <= x.ahead.through {
+			return earlier, nil
+		}
+		if !r.mayHave(f.records) {
 			continue
 		}
-		count, first, ok, err := f.holding(x.source, numberMax, &x.key)
+		count, first, ok, err := r.holding(f, numberMax)
 		if ok || err != nil {
-			return event.Version(first + count), err
+			return first + count, err
 		}
 	}
 	return 0, nil
@@ -203,10 +236,14 @@ func (x *Index) Find(id uuid.UUID, p event.PartitionID, any bool) (Location, boo
 		}
 	}
 	if len(x.files) > 0 {
-		x.source = appendIDKey(x.source[:0], &id)
+		x.finder.want(appendIDKey(x.finder.spare(), &id))
 	}
+	isAhead := !any && x.ahead.absent[idKey{p, id}]
 	for _, f := range slices.Backward(x.files) {
-		at, q, ok, err := f.find(x.source, p, any, &x.key)
+		if isAhead && f.Entry <= x.ahead.through {
+			break
+		}
+		at, q, ok, err := x.finder.find(f, p, any)
 		if err != nil {
 			return best, false, err
 		}

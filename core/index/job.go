@@ -2,49 +2,51 @@ package index
 
 import (
 	"bytes"
-	"encoding/binary"
 	"errors"
 	"fmt"
-
-	"github.com/bits-and-blooms/bloom/v3"
+	"math"
+	"slices"
 
 	"sierradb/core/event"
+	"sierradb/internal/sorted"
 	"sierradb/vfs"
 )
 
-// Job writes an index file: from a sealed table, or from files that become one. It needs nothing of the index that it
-// is for, and can be done by another goroutine. Give it back with [Index.Done].
+// Job writes an index file: from a sealed table, or from files that become one. Or it purges the terms file of one
+// file. It needs nothing of the index that it is for, and can be done by another goroutine. Give it back with
+// [Index.Done].
 type Job struct {
 	o    Options
 	name string
 
 	table  *memtable
 	files  []*file // neighbours, oldest first; nil if table is set
-	remake *remake // set if a file is made anew, and then nothing of what follows
-	in     []input
+	remake *remake // set if a file is made anew, and then nothing of what follows but later
+	later  Debt    // of a purged or remade file: what was deleted since the job began. It belongs to the index
 
-	format1 bool // see UseFormat1
-	facts   facts
-	out     *recordWriter
-	probe   *bloom.BloomFilter
-	names   *bloom.BloomFilter
-	done    *file
+	isRebuild bool // NextRebuild has returned it
+
+	facts facts
+	purge *purge // nil: all postings stay
+	in    []input
+	out   builder
+	parts []part // that are being written, the terms file first
+	done  *file  // of a purge only its terms count
+	// passed is the terms file that the last pass of a purge has written.
+	passed *sorted.File
 
 	discarded bool // discard has run
 	gone      bool // and no attempt to write the file has left anything
 
-	// The run that was begun: the next records may continue it.
-	source []byte
-	first  uint64
-	run    []Location
-	key    []byte
-	value  []byte
-	added  []byte // the last stream that is in the filter
-
-	// The same for a posting list.
-	term     []byte
-	postings []uint64
+	run      run // the record that was taken last, as is decoded
 	decoded  []uint64
+	inStream bool // the purge has yet to end a stream
+}
+
+// part is a sorted file that a job writes.
+type part struct {
+	name string
+	*sorted.Writer
 }
 
 // RecordBytes is how many bytes of the log count as one record in [Job.Step].
@@ -52,47 +54,59 @@ const RecordBytes = 32
 
 // input is where the records of a job come from.
 type input interface {
-	// next goes to the next record, and returns false at the end.
-	next() (bool, error)
-	// record returns the current one, which the next call of next overwrites.
-	record() (key, value []byte)
+	// Next goes to the next record, and returns false at the end.
+	Next() (bool, error)
+	// Record returns the current one, which the next call of Next overwrites.
+	Record() (key, value []byte)
 }
 
 func (x *Index) newJob(table *memtable, files []*file) *Job {
 	o := x.o
-	j := &Job{o: o, table: table, files: files}
+	j := &Job{o: o, table: table, files: files, out: builder{format: x.format()}}
 	if table != nil {
 		j.facts = table.facts()
 		if own := j.facts.next[o.Partitions:]; len(own) > 0 && own[0] == 0 { // older programs can use the file then
 			j.facts.next = j.facts.next[:o.Partitions]
 		}
-		in := &tableInput{t: table}
 		table.onDisk = true
 		if table.stale {
-			state := o.Deletions()
-			in.purge = func() *memtable { return table.purged(state, o.Partitions) }
+			j.purge = x.newPurge(table.starts(), j.facts.next)
+			j.purge.to = j.purge.events() // the table itself is much larger than its bitmap
 		}
-		j.in = []input{in}
 	} else {
 		j.facts = mergeFacts(files)
-		for _, f := range files {
-			j.in = append(j.in, &fileInput{f: &f.blockReader, end: int64(len(f.fence.ends))})
-		}
+		j.out.format = files[len(files)-1].format
 	}
 	j.facts.clean, j.facts.learned = x.cleanThrough(j.debt()), x.learned
 	j.name = o.Dir + "/" + fileName(j.facts.first, j.facts.Entry)
-	j.out = new(recordWriter)
 	return j
 }
+
+// newPurgeJob returns the work of purging the terms file of the file with an index. Unless hasRoom is set, the
+// file gets no records of streams without events.
+func (x *Index) newPurgeJob(i int, hasRoom bool) *Job {
+	f := x.files[i]
+	j := &Job{o: x.o, name: f.name, files: []*file{f}, facts: f.facts, out: builder{format: f.format}}
+	j.purge = x.newPurge(x.startsOf(i), f.next)
+	if !hasRoom {
+		j.purge.goneRun = math.MaxInt
+	}
+	j.facts.clean, j.facts.learned = x.cleanThrough(Debt{}), x.learned
+	return j
+}
+
+// IsPurge says whether the job only writes a terms file.
+func (j *Job) IsPurge() bool { return j.table == nil && j.purge != nil }
 
 // UseFormat1 lets a job that has not begun write the file that an older release would, and reports whether it can: such
 // a release merges no terms and knows no tags. It is for tests and the simulator.
 func (j *Job) UseFormat1() bool {
-	j.format1 = j.table != nil && !j.table.hasTags
-	if j.format1 {
-		j.facts.terms, j.facts.postings, j.facts.clean, j.facts.learned = 0, 0, 0, event.Place{}
+	if j.table == nil || j.table.hasTags {
+		return false
 	}
-	return j.format1
+	j.out.format, j.purge = 1, nil
+	j.facts.terms, j.facts.postings, j.facts.clean, j.facts.learned = 0, 0, 0, event.Place{}
+	return true
 }
 
 // debt returns that of what the job is made from.
@@ -106,215 +120,277 @@ func (j *Job) debt() (d Debt) {
 	return d
 }
 
-func (j *Job) footerSeed() uint32 { return fileSeed(j.o.Seed, j.facts.first, j.facts.Entry) }
-
 // Step does a part of the work: it takes up to n records. It returns true once the file is durable. After an error the
 // job must be given back, and is done again later.
 func (j *Job) Step(n int) (done bool, err error) {
 	if j.remake != nil {
 		return j.remake.step(n)
 	}
-	done, err = j.advance(n)
-	if err != nil && j.table != nil && j.o.Deletions != nil {
+	if done, err = j.advance(n); err == nil {
+		return done, nil
+	}
+	if j.table != nil && j.o.Deletions != nil {
 		_ = j.discard()     // isGone tries again
 		j.gone = j.isGone() // here, since Index.Done must not wait for a sync
 	}
-	return done, err
+	return false, fmt.Errorf("write %s: %w", j.name, err)
 }
 
 func (j *Job) advance(n int) (done bool, err error) {
-	if j.IsMerge() { // others write, too
+	if j.IsMerge() && !j.IsPurge() { // others write, too
 		if err := j.checkSpace(); err != nil {
-			return false, j.failed(err)
+			return false, err
 		}
 	}
-	if j.out.blocks.file == nil {
+	if len(j.parts) == 0 {
 		if err := j.begin(); err != nil {
-			return false, j.failed(err)
+			return false, err
 		}
 	}
-	for range n {
-		more, err := j.record()
-		if err != nil {
-			return false, j.failed(err)
-		}
-		if !more {
-			if err := j.finish(); err != nil {
-				return false, j.failed(err)
-			}
-			return true, nil
+	for ; n > 0 && len(j.in) > 0; n-- {
+		if err := j.takeLowest(); err != nil {
+			return false, err
 		}
 	}
-	return false, nil
+	if len(j.in) > 0 {
+		return false, nil
+	}
+	if err := j.finish(); err != nil {
+		return false, err
+	}
+	if j.IsPurge() && !j.purge.isLastPass() {
+		j.passed, j.done, j.parts = j.done.terms, nil, nil
+		j.purge.nextPass()
+	}
+	return j.done != nil, nil
 }
 
-func (j *Job) failed(err error) error { return fmt.Errorf("write %s: %w", j.name, err) }
+// inputs returns where the records come from.
+func (j *Job) inputs() (list []input) {
+	switch {
+	case j.table != nil:
+		return []input{&tableInput{t: j.table, format: j.out.format}}
+	case j.IsPurge():
+		var r sorted.Reader
+		terms := j.files[0].terms
+		if j.passed != nil {
+			terms = j.passed
+		}
+		return []input{&fileInput{r.Seek(j.files[0].records, []byte{streamRecord}), terms}}
+	}
+	for _, f := range j.files {
+		in := &fileInput{Scanner: f.records.Scan()}
+		if f.hasTermsFile() {
+			in.terms = f.terms
+		}
+		list = append(list, in)
+	}
+	return list
+}
 
 func (j *Job) begin() (err error) {
-	j.out.blocks.seed = j.footerSeed()
-	if !j.format1 {
-		j.out.blocks.seed = blockSum(j.footerSeed(), 0, appendFacts(nil, &j.facts))
-	}
-	bits, probes := bloom.EstimateParameters(uint(max(1, j.facts.events+j.facts.streams+j.facts.terms)), falseRate)
-	j.probe = bloom.From(make([]uint64, bits/64+1), probes) // as it will be read: with whole words
-	kept := j.in[:0]
-	for _, in := range j.in {
-		more, err := in.next()
+	for _, in := range j.inputs() {
+		more, err := in.Next()
 		if err != nil {
 			return err
 		}
 		if more {
-			kept = append(kept, in)
+			j.in = append(j.in, in)
 		}
 	}
-	j.in = kept
-	j.out.blocks.file, err = j.o.FS.Open(j.name+vfs.TempSuffix, vfs.Write|vfs.Create)
-	if err == nil {
-		err = j.out.blocks.file.Truncate(0) // an earlier attempt may have left it
+	if j.out.format >= sorted.Format {
+		if j.out.terms, err = j.create(termsName(j.name), j.termsFacts().encode()); err != nil || j.IsPurge() {
+			return err
+		}
+	}
+	j.out.records, err = j.create(j.name, appendFacts(nil, &j.facts, j.out.format))
+	if j.out.format < sorted.Format {
+		j.out.terms = j.out.records
 	}
 	return err
+}
+
+// termsFacts returns those of the terms file. Until its last pass a purge has cleaned only a part of it.
+func (j *Job) termsFacts() termsFacts {
+	t := termsFacts{crc: j.facts.CRC, clean: j.facts.clean, learned: j.facts.learned}
+	if j.purge != nil {
+		t.pass = j.purge.to ^ uint64(j.purge.goneRun)<<32
+		if !j.purge.isLastPass() {
+			t.clean = j.files[0].clean
+		}
+	}
+	return t
+}
+
+func (j *Job) create(name string, facts []byte) (*sorted.Writer, error) {
+	prefixes := j.facts.events + j.facts.streams + j.facts.terms
+	w, err := sorted.Create(j.o.path(name), sorted.Layout{Format: j.out.format, Prefixes: prefixes, Sparse: j.o.Small},
+		facts)
+	if w != nil {
+		j.parts = append(j.parts, part{name, w})
+	}
+	return w, err
 }
 
 // checkSpace returns an error unless the disk has room for the rest of the merged file, and for as much as all of it
 // once more: the log needs it more.
 func (j *Job) checkSpace() error {
-	var size uint64
+	var size, written int64
 	for _, f := range j.files {
-		size += uint64(len(f.fence.ends)) * blockSize
+		for _, part := range f.parts() {
+			size += part.RecordBytes()
+		}
+	}
+	for _, p := range j.parts {
+		written += p.Size()
 	}
 	free, err := j.o.FS.Free(j.o.Dir)
-	if left := size - min(size, uint64(j.out.blocks.next)*blockSize); err == nil && free < left+size {
+	if left := max(0, size-written); err == nil && free < uint64(left+size) {
 		err = fmt.Errorf("%w: merging needs %d MiB, and %d have to stay free", vfs.ErrNoSpace, left>>20, size>>20)
 	}
 	return err
 }
 
-// record takes the lowest record of all inputs. It returns false at the end.
-func (j *Job) record() (more bool, err error) {
-	if len(j.in) == 0 {
-		return false, errors.Join(j.endRun(), j.endPostings())
-	}
+// takeLowest takes the lowest record of all inputs.
+func (j *Job) takeLowest() error {
 	lowest := 0
-	key, value := j.in[0].record()
+	key, value := j.in[0].Record()
 	for i := 1; i < len(j.in); i++ {
-		if k, v := j.in[i].record(); bytes.Compare(k, key) < 0 {
+		if k, v := j.in[i].Record(); bytes.Compare(k, key) < 0 {
 			lowest, key, value = i, k, v
 		}
 	}
-	switch key[0] {
-	case entryRecord:
-		err = j.out.add(key, value)
-	case idRecord:
-		j.probe.Add(key[:1+16])
-		err = j.out.add(key, value)
-	case keyedRecord:
-		if !bytes.Equal(key, j.out.last) { // else another file has the stream, too
-			j.names = withName(j.names, j.facts.streams, key)
-			err = j.out.add(key, value)
-		}
-	case termRecord:
-		if !j.format1 {
-			err = j.extendPostings(key, value)
-		}
-	default:
-		err = j.extendRun(key, value)
+	err := j.take(key, value)
+	if in, ok := j.in[lowest].(*fileInput); ok && errors.Is(err, errRecord) {
+		err = in.Corruption(err.Error())
 	}
 	if err != nil {
-		return false, err
+		return err
 	}
-	more, err = j.in[lowest].next()
+	more, err := j.in[lowest].Next()
 	if !more {
-		j.in = append(j.in[:lowest], j.in[lowest+1:]...)
+		j.in = slices.Delete(j.in, lowest, lowest+1)
 	}
-	return true, err
-}
-
-// extendRun joins short runs of a source. Files hold them in the order of the log, so that each one continues the last.
-func (j *Job) extendRun(key, value []byte) error {
-	source, first, err := splitNumber(key)
-	count, size := binary.Uvarint(value)
-	if err != nil || size <= 0 {
-		return errRecord
-	}
-	if !bytes.Equal(source, j.source) || first != j.first+uint64(len(j.run)) || len(j.run)+int(count) > runLength {
-		if err := j.endRun(); err != nil {
-			return err
-		}
-		j.source, j.first = append(j.source[:0], source...), first
-	}
-	j.run, err = decodeLocations(j.run, value[size:], count)
 	return err
 }
 
-func (j *Job) endRun() error {
-	if len(j.run) == 0 {
-		return nil
+func (j *Job) take(key, value []byte) error {
+	switch key[0] {
+	case categoryRecord, termRecord:
+		return j.takePostings(key, value)
+	case partitionRecord, streamRecord:
+		return j.takeRun(key, value)
 	}
-	if j.source[0] == streamRecord && !bytes.Equal(j.source, j.added) {
-		j.probe.Add(j.source)
-		j.added = append(j.added[:0], j.source...)
-	}
-	j.key = appendNumber(append(j.key[:0], j.source...), j.first)
-	j.value = appendLocations(binary.AppendUvarint(j.value[:0], uint64(len(j.run))), j.run)
-	j.run = j.run[:0]
-	return j.out.add(j.key, j.value)
+	return j.out.add(key, value)
 }
 
-// finish writes what comes after the records, and gives the file its name once it is durable.
-func (j *Job) finish() error {
-	if err := j.out.endBlock(); err != nil {
+func (j *Job) takeRun(key, value []byte) error {
+	if err := j.run.decode(key, value); err != nil {
 		return err
 	}
-	le := binary.LittleEndian
-	w, fence := &j.out.blocks, j.out.fence
-	ends := make([]byte, 0, 4*len(fence.ends))
-	for _, n := range fence.ends {
-		ends = le.AppendUint32(ends, n)
-	}
-	words := j.probe.BitSet().Words()
-	filter := make([]byte, 0, 8*len(words))
-	for _, n := range words {
-		filter = le.AppendUint64(filter, n)
-	}
-	format := uint32(fileFormat)
-	if j.format1 {
-		format = 1
-	}
-	footer := le.AppendUint32(le.AppendUint32([]byte(fileMagic), format), uint32(j.probe.K()))
-	for _, section := range [][]byte{fence.keys, ends, filter, appendFacts(nil, &j.facts)} {
-		footer = le.AppendUint64(le.AppendUint64(footer, uint64(w.next)), uint64(len(section)))
-		if err := w.bytes(section); err != nil {
+	if j.purge != nil && key[0] == streamRecord {
+		if len(j.run.sequences) == 0 {
+			return errRecord
+		}
+		j.inStream = true
+		if err := j.purge.takeRun(&j.out, &j.run); err != nil || j.IsPurge() {
 			return err
 		}
 	}
-	seed := w.seed
-	w.seed = j.footerSeed()
-	if err := errors.Join(w.block(le.AppendUint32(footer, seed)), w.flush()); err != nil {
+	return j.out.addRun(&j.run)
+}
+
+func (j *Job) takePostings(key, value []byte) (err error) {
+	if j.decoded, err = decodePostings(j.decoded[:0], key, value); err != nil || j.out.format == 1 {
 		return err
 	}
-	if j.o.MayKeep != nil && !j.o.MayKeep() {
+	term := key[:termKeySize]
+	if j.purge == nil || key[0] == categoryRecord {
+		return j.out.post(term, j.decoded...)
+	}
+	if err := j.endStreams(); err != nil {
+		return err
+	}
+	if j.table == nil || !j.table.isCategory(term) { // format 2 has categories among the terms
+		return j.purge.takePostings(&j.out, term, j.decoded)
+	}
+	if err := j.purge.passTerm(&j.out, term); err != nil {
+		return err
+	}
+	return j.out.post(term, j.decoded...)
+}
+
+// endStreams tells the purge that no more streams follow.
+func (j *Job) endStreams() error {
+	if !j.inStream {
+		return nil
+	}
+	j.inStream = false
+	return j.purge.endStream(&j.out, true)
+}
+
+// finish writes what comes after the records, and gives the files their names once they are durable.
+func (j *Job) finish() (err error) {
+	if j.purge != nil {
+		if err := errors.Join(j.endStreams(), j.purge.postDeleted(&j.out)); err != nil {
+			return err
+		}
+	}
+	if err := j.out.end(); err != nil {
+		return err
+	}
+	written := make([]*sorted.File, len(j.parts))
+	for i, p := range j.parts {
+		if written[i], err = p.Finish(); err != nil {
+			return err
+		}
+	}
+	f := newFile(written[len(written)-1])
+	f.facts, f.terms = j.facts, written[0]
+	if j.o.Names != nil && j.facts.keyed > 0 && !f.hasTermsFile() {
+		if err := f.readNames(); err != nil {
+			return err
+		}
+	}
+	if j.o.MayKeep != nil && !j.IsPurge() && !j.o.MayKeep() {
 		return fmt.Errorf("%w: the rest is reserved", vfs.ErrNoSpace)
 	}
-	if err := w.file.Sync(); err != nil {
+	// The terms file comes first, since a start that finds an index file without it has to read the log again.
+	for _, p := range j.parts {
+		if err := j.install(p); err != nil {
+			return err
+		}
+	}
+	if err := j.closePassed(); err != nil {
 		return err
 	}
-	if err := j.o.FS.Rename(j.name+vfs.TempSuffix, j.name); err != nil {
-		return err
-	}
-	if err := j.o.FS.SyncDir(j.o.Dir); err != nil {
-		return err
-	}
-	j.done = &file{
-		blockReader: blockReader{file: w.file, name: j.name, seed: seed}, facts: j.facts, fence: fence,
-		filter: j.probe, nameFilter: nameFilter{names: j.names}, have: -1, outdated: j.format1, size: w.next * blockSize,
-	}
+	j.done = f
 	return nil
+}
+
+func (j *Job) install(p part) error {
+	if err := p.Sync(); err != nil {
+		return err
+	}
+	if err := j.o.FS.Rename(p.name+vfs.TempSuffix, p.name); err != nil {
+		return err
+	}
+	return j.o.FS.SyncDir(j.o.Dir)
+}
+
+func (j *Job) closePassed() error {
+	passed := j.passed
+	j.passed = nil
+	if passed == nil {
+		return nil
+	}
+	return passed.Close()
 }
 
 // IsMerge says whether the job is made from files. Nothing waits for that.
 func (j *Job) IsMerge() bool { return j.table == nil }
 
-// Abandon closes the file of a job that is not done, and will not be given back.
+// Abandon closes the files of a job that is not done, and will not be given back.
 func (j *Job) Abandon() { _ = j.close() }
 
 // giveUp takes back a job that is not done.
@@ -326,78 +402,63 @@ func (j *Job) giveUp() error {
 	return j.discard()
 }
 
-// discard removes what the job has written, once.
+// discard removes what the job has written under temporary names, once.
 func (j *Job) discard() error {
-	if j.discarded || j.out.blocks.file == nil {
+	if j.discarded {
 		return nil
 	}
-	err := errors.Join(j.close(), j.o.FS.Remove(j.name+vfs.TempSuffix))
+	err := j.close()
+	for _, p := range j.parts {
+		err = errors.Join(err, removeIfThere(j.o.FS, p.name+vfs.TempSuffix))
+	}
 	j.discarded = true
 	return err
 }
 
+func removeIfThere(fs vfs.FS, name string) error {
+	if err := fs.Remove(name); !errors.Is(err, vfs.ErrNotExist) {
+		return err
+	}
+	return nil
+}
+
 // isGone makes sure that no attempt to write the file has left anything, even after a power cut.
 func (j *Job) isGone() bool {
-	for _, name := range []string{j.name, j.name + vfs.TempSuffix} {
-		if err := j.o.FS.Remove(name); err != nil && !errors.Is(err, vfs.ErrNotExist) {
+	for _, name := range []string{j.name, termsName(j.name)} {
+		if removeIfThere(j.o.FS, name) != nil || removeIfThere(j.o.FS, name+vfs.TempSuffix) != nil {
 			return false
 		}
 	}
 	return j.o.FS.SyncDir(j.o.Dir) == nil
 }
 
-// close closes the file, whole or not. What is not whole is removed at the next start, or written over.
+// close closes the files, whole or not. What is not whole is removed at the next start, or written over.
 func (j *Job) close() error {
 	if j.remake != nil {
 		return j.remake.made.Close()
 	}
-	if j.out.blocks.file == nil || j.discarded {
+	if j.discarded {
 		return nil
 	}
-	return j.out.blocks.file.Close()
+	err := j.closePassed()
+	for _, p := range j.parts {
+		err = errors.Join(err, p.Close())
+	}
+	return err
 }
 
-// fileInput reads the records of a file in order.
+// fileInput reads the records of a file in order, and then the posting lists of its terms file.
 type fileInput struct {
-	f       *blockReader
-	lost    error // that of the file
-	from    int64 // the next block
-	end     int64
-	ahead   []byte // blocks that were read and not taken
-	size    int64  // how many blocks are read at once: more each time
-	buf     []byte
-	records records
+	*sorted.Scanner
+	terms *sorted.File // nil if there is none, or it is being read
 }
 
-// readMax is the most blocks that are read at once.
-const readMax = 32
-
-func (in *fileInput) next() (bool, error) {
-	if in.lost != nil {
-		return false, in.lost
+func (in *fileInput) Next() (bool, error) {
+	more, err := in.Scanner.Next()
+	if more || err != nil || in.terms == nil {
+		return more, err
 	}
-	for {
-		if ok, err := in.records.next(); ok || err != nil {
-			return ok, err
-		}
-		if len(in.ahead) == 0 {
-			in.size = min(max(1, 2*in.size), readMax)
-			n := min(in.end-in.from, in.size)
-			if n == 0 {
-				return false, nil
-			}
-			if int64(len(in.buf)) < n*blockSize {
-				in.buf = make([]byte, n*blockSize)
-			}
-			in.ahead = in.buf[:n*blockSize]
-			if err := in.f.read(in.ahead, in.from); err != nil {
-				return false, err
-			}
-			in.from += n
-		}
-		in.records.begin(in.ahead)
-		in.ahead = in.ahead[blockSize:]
-	}
+	var r sorted.Reader
+	in.Scanner, in.terms = r.Seek(in.terms, []byte{termRecord}), nil
+	return in.Scanner.Next()
 }
-
-func (in *fileInput) record() (key, value []byte) { return in.records.key, in.records.value }

@@ -3,9 +3,9 @@ package index
 import (
 	"bytes"
 	"encoding/binary"
-	"errors"
 
 	"sierradb/core/event"
+	"sierradb/internal/sorted"
 
 	"github.com/google/uuid"
 )
@@ -13,16 +13,21 @@ import (
 // An index file is a sorted list of records. There is one for each event id, and one for each run of events of a
 // partition or stream, which says where they are. Some entries of the log have one, too, and some streams:
 //
+//	c | as t, for a category; in format 2 such a record begins with t
 //	e | entry u48                                                    location
+//	g | key of the last stream, without s and number                 the first one's, with s: all have no events left
 //	i | id 16 | partition u16                                        location
 //	k | stream id, escaped | key 16 | partition u16                  nothing: the stream lives under a key of its own
 //	p | partition u16 | first sequence u48                           count uvarint | locations
-//	s | stream id, escaped | key 16 | partition u16 | first u48      count uvarint | locations
+//	s | stream id, escaped | key 16 | partition u16 | first u48      count uvarint | locations | sequences (format 3)
 //	t | hash of a term u64 | partition u16 | last sequence u48       distances to the sequences before it, uvarints
 //
-// Numbers in keys are big endian, so that the order of the bytes is that of the numbers.
+// In format 3 the terms file has the records g and t. Numbers in keys are big endian, so that the order of the bytes is
+// that of the numbers.
 const (
+	categoryRecord  = 'c'
 	entryRecord     = 'e'
+	goneRecord      = 'g'
 	idRecord        = 'i'
 	keyedRecord     = 'k'
 	partitionRecord = 'p'
@@ -35,6 +40,8 @@ const (
 	numberMax  = 1<<(8*numberSize) - 1
 	// runLength is the most events of one record.
 	runLength = 128
+	// idKeySize is the length of an id's key without its partition.
+	idKeySize = 1 + 16
 )
 
 func appendIDKey(dst []byte, id *uuid.UUID) []byte {
@@ -54,6 +61,12 @@ func appendStreamKey(dst []byte, s *streamKey) []byte {
 	return binary.BigEndian.AppendUint16(dst, uint16(s.partition))
 }
 
+// appendGoneKey appends the key of a run of streams without events that ends with the stream whose key is source.
+func appendGoneKey(dst, source []byte) []byte { return append(append(dst, goneRecord), source[1:]...) }
+
+// nameOf returns the key of a stream up to the end of its id.
+func nameOf(key []byte) []byte { return key[:max(0, len(key)-len(uuid.UUID{})-2)] }
+
 func appendEscaped(dst []byte, id string) []byte {
 	for i := range len(id) {
 		dst = append(dst, id[i])
@@ -64,7 +77,7 @@ func appendEscaped(dst []byte, id string) []byte {
 	return dst
 }
 
-var errRecord = errors.New("a record has no valid key or value")
+var errRecord = sorted.ErrRecord
 
 // decodeStreamKey returns the stream of a key that appendStreamKey made.
 func decodeStreamKey(b []byte) (s streamKey, err error) {
@@ -120,8 +133,8 @@ func appendLocations(dst []byte, list []Location) []byte {
 	return dst
 }
 
-// decodeLocations appends n locations to dst.
-func decodeLocations(dst []Location, b []byte, n uint64) ([]Location, error) {
+// decodeLocations appends n locations to dst, and returns the bytes behind them.
+func decodeLocations(dst []Location, b []byte, n uint64) (_ []Location, rest []byte, err error) {
 	number := func() (n uint64) {
 		if n, size := binary.Uvarint(b); size > 0 {
 			b = b[size:]
@@ -133,7 +146,7 @@ func decodeLocations(dst []Location, b []byte, n uint64) ([]Location, error) {
 	var last Location
 	for range n {
 		if len(b) < 2 {
-			return dst, errRecord
+			return dst, nil, errRecord
 		}
 		further, offset := number(), number()
 		at := Location{Segment: last.Segment + int(further/2), Offset: int64(offset) * 8}
@@ -145,5 +158,5 @@ func decodeLocations(dst []Location, b []byte, n uint64) ([]Location, error) {
 		}
 		dst, last = append(dst, at), at
 	}
-	return dst, nil
+	return dst, b, nil
 }

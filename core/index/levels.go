@@ -7,43 +7,23 @@ import (
 	"sierradb/core/event"
 )
 
-const (
-	// fanIn is how many neighbouring files of one level become one of the next.
-	fanIn = 8
-	// fileEventsMax is the most events of a merged file: so many are indexed anew in minutes if it is corrupt. A table can
-	// have some more events than it should, since a transaction is in one.
-	fileEventsMax = 1<<26 + 1<<20
-	// postingsEach is how many postings count as one event towards that and towards Options.TableEvents, if that is more.
-	postingsEach = 4
-)
-
 // Open returns the index that the files among names make up: from the first entry of the log on always the one that
 // reaches furthest, and none beyond entry last. Files that can't be used are left out, and flaws says why. What they
-// have is to be added again.
+// have is to be added again. A file without its terms file is used, and rebuilt later.
 func Open(o Options, names []string, last uint64) (x *Index, flaws []error) {
 	x = New(o)
+	ends := endsOf(names, last)
 	for {
-		var ends []uint64 // of the files that go on
-		for _, name := range names {
-			if first, end, ok := ParseName(name); ok && first == x.active.first && end <= last {
-				ends = append(ends, end)
-			}
-		}
-		slices.Sort(ends)
 		var f *file
-		for _, end := range slices.Backward(ends) {
-			var err error
-			f, err = openFile(o.FS, o.Dir, o.Seed, x.active.first, end)
-			if err == nil && len(f.next) != o.Partitions && len(f.next) != event.WithOwn(o.Partitions) {
-				err = errors.Join(f.corruption(0, "it has another number of partitions"), f.file.Close())
+		for _, end := range slices.Backward(ends[x.active.first]) {
+			var flaw error
+			f, flaw = x.open(x.active.first, end)
+			if flaw != nil {
+				flaws = append(flaws, flaw)
 			}
-			if err == nil {
-				if f.lost != nil {
-					flaws = append(flaws, f.lost)
-				}
+			if f != nil {
 				break
 			}
-			f, flaws = nil, append(flaws, err)
 		}
 		if f == nil {
 			return x, append(flaws, x.readNames()...)
@@ -57,26 +37,51 @@ func Open(o Options, names []string, last uint64) (x *Index, flaws []error) {
 	}
 }
 
-// Chain returns the names of the files that Open would use if all were whole.
-func Chain(names []string, last uint64) (chain []string) {
-	for next := uint64(1); ; {
-		furthest := uint64(0)
-		for _, name := range names {
-			if first, end, ok := ParseName(name); ok && first == next && end <= last {
-				furthest = max(furthest, end)
-			}
-		}
-		if furthest == 0 {
-			return chain
-		}
-		chain, next = append(chain, fileName(next, furthest)), furthest+1
+// open returns a file unless it can't be used at all, and what is wrong with it.
+func (x *Index) open(first, last uint64) (*file, error) {
+	f, err := openFile(&x.o, first, last)
+	if err != nil {
+		return nil, err
 	}
+	if err := f.checkPartitions(x.o.Partitions); err != nil {
+		return nil, errors.Join(err, f.close())
+	}
+	if f.hasTermsFile() {
+		return f, f.openTerms(&x.o)
+	}
+	return f, f.records.Lost()
+}
+
+// endsOf returns the last entries of the index files among names, up to one, in ascending order and by first entry.
+func endsOf(names []string, last uint64) map[uint64][]uint64 {
+	ends := make(map[uint64][]uint64)
+	for _, name := range names {
+		if first, end, ok := ParseName(name); ok && end <= last && !IsTerms(name) {
+			at, _ := slices.BinarySearch(ends[first], end)
+			ends[first] = slices.Insert(ends[first], at, end)
+		}
+	}
+	return ends
+}
+
+// Chain returns the names of the files that Open would use if all were whole. A terms file comes before its index file.
+func Chain(names []string, last uint64) (chain []string) {
+	ends := endsOf(names, last)
+	for next := uint64(1); len(ends[next]) > 0; {
+		furthest := slices.Max(ends[next])
+		name := fileName(next, furthest)
+		if slices.Contains(names, termsName(name)) {
+			chain = append(chain, termsName(name))
+		}
+		chain, next = append(chain, name), furthest+1
+	}
+	return chain
 }
 
 // StoredBytes returns the size of the files that the index uses.
 func (x *Index) StoredBytes() (n int64) {
 	for _, f := range x.files {
-		n += f.size
+		n += f.size()
 	}
 	return n
 }
@@ -87,7 +92,7 @@ func (x *Index) readNames() (flaws []error) {
 		return nil
 	}
 	for _, f := range x.files {
-		if err := f.readNames(); err != nil && f.lost == nil {
+		if err := f.readNames(); err != nil && f.records.Lost() == nil {
 			f.corrupt = true
 			flaws = append(flaws, err)
 		}
@@ -130,8 +135,21 @@ func (x *Index) Events() (n uint64) {
 func (x *Index) Unused(names []string) []string {
 	return slices.DeleteFunc(slices.Clone(names), func(name string) bool {
 		_, _, ok := ParseName(name)
-		return !ok || slices.ContainsFunc(x.files, func(f *file) bool { return f.name == x.o.Dir+"/"+name })
+		return !ok || x.uses(x.o.Dir+"/"+name)
 	})
+}
+
+func (x *Index) uses(name string) bool {
+	return slices.ContainsFunc(x.files, func(f *file) bool { return f.uses(name) })
+}
+
+// startsOf returns the first sequence of each partition in the file with an index.
+func (x *Index) startsOf(i int) []uint64 {
+	starts := make([]uint64, event.WithOwn(x.o.Partitions))
+	if i > 0 {
+		copy(starts, x.files[i-1].next)
+	}
+	return starts
 }
 
 // IsFull says whether the table in memory has enough events or bytes to be sealed. early says that any will do.
@@ -163,103 +181,17 @@ func (x *Index) Seal(c Checkpoint) {
 	}
 }
 
-// NextFlush returns the work of writing the next sealed table, nil if there is none or one is being written.
-func (x *Index) NextFlush() *Job {
-	if x.flush != nil || len(x.sealed) == 0 {
-		return nil
-	}
-	x.flush = x.newJob(x.sealed[0], nil)
-	return x.flush
-}
-
-// NextMerge returns the work of merging files, nil if there is none. That can be done while a table is written.
-func (x *Index) NextMerge() *Job {
-	if x.merge != nil {
-		return nil
-	}
-	if files := x.mergeable(); files != nil {
-		x.merge = x.newJob(nil, files)
-	}
-	return x.merge
-}
-
-func (x *Index) nextJob() *Job {
-	if j := x.NextFlush(); j != nil {
-		return j
-	}
-	return x.NextMerge()
-}
-
-// mergeable returns neighbouring files that are to become one, nil for none.
-func (x *Index) mergeable() []*file {
-	first, events := 0, uint64(0)
-	for i, f := range x.files {
-		// A merged file would lack the terms that one of its inputs lacks.
-		if f.corrupt || f.outdated || f.doubted || x.remakeOf(f) != nil {
-			first, events = i+1, 0
-			continue
-		}
-		if f.level != x.files[first].level {
-			first, events = i, 0
-		}
-		size := max(f.events, f.postings/postingsEach)
-		events += size
-		if events > fileEventsMax {
-			first, events = i, size
-		}
-		if i-first+1 == fanIn {
-			return slices.Clone(x.files[first : i+1])
-		}
-	}
-	return nil
-}
-
-// Done takes a job back. If it is done, its file takes the place of what it was made from.
-func (x *Index) Done(j *Job) error {
-	if x.flush == j {
-		x.flush = nil
-	} else if x.merge == j {
-		x.merge = nil
-	} else if x.rebuild == j {
-		x.rebuild = nil
-	}
-	if j.remake != nil {
-		return x.remade(j.remake)
-	}
-	if j.done == nil {
-		return j.giveUp()
-	}
-	x.o.Names.addFile(j.done)
-	j.done.debt = j.debt()
-	if j.table != nil {
-		x.o.Names.removeTable(j.table)
-		x.sealed = slices.Delete(x.sealed, 0, 1)
-		x.files = append(x.files, j.done)
-		return nil
-	}
-	at := slices.Index(x.files, j.files[0])
-	x.files = slices.Replace(x.files, at, at+len(j.files), j.done)
-	var errs []error
-	for _, f := range j.files {
-		// The new file is durable. If an old one stays, the next start removes it.
-		errs = append(errs, x.o.Names.closeFile(f), x.o.FS.Remove(f.name))
-	}
-	return errors.Join(errs...)
-}
-
 // Close closes the files. No job may be running.
 func (x *Index) Close() error {
 	var errs []error
-	for _, j := range []*Job{x.flush, x.merge, x.rebuild} {
-		if j != nil {
-			errs = append(errs, j.close())
-		}
+	for _, j := range x.jobs {
+		errs = append(errs, j.close())
 	}
 	for _, f := range x.files {
 		errs = append(errs, x.o.Names.closeFile(f))
 	}
 	x.removeNames()
-	x.flush, x.merge, x.rebuild, x.files = nil, nil, nil, nil
+	x.jobs, x.files = nil, nil
 	return errors.Join(errs...)
 }
 

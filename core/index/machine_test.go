@@ -9,6 +9,7 @@ import (
 	"testing"
 	"unsafe"
 
+	"sierradb/core/deletion"
 	"sierradb/core/event"
 	"sierradb/core/machinetest"
 	"sierradb/vfs"
@@ -24,6 +25,8 @@ type machine struct {
 	log      []indexed
 	segments []Segment
 	jobs     []*Job
+
+	isFormat7 bool
 }
 
 // indexed is an event and where it is.
@@ -39,9 +42,12 @@ func startMachine(t *rapid.T) map[string]func(*rapid.T) {
 	m := &machine{o: Options{FS: vfs.NewMem(vfs.MemOptions{}), Dir: "bucket", Partitions: machinePartitions,
 		Names: new(Names), Salt: rapid.Uint64().Draw(t, "salt"),
 		TableEvents: rapid.SampledFrom([]int{0, 1, 3, 20}).Draw(t, "events of a table")}, segments: []Segment{{Base: 1}}}
+	m.o.Small, m.isFormat7 = rapid.Bool().Draw(t, "small"), rapid.IntRange(0, 3).Draw(t, "format") > 0
+	m.o.IsFormat7 = func() bool { return m.isFormat7 }
 	if err := m.o.FS.MkdirAll(m.o.Dir); err != nil {
 		t.Fatal(err)
 	}
+	m.o.Deletions = func() *deletion.State { return deletion.NewState(machinePartitions) }
 	m.x = New(m.o)
 	return map[string]func(*rapid.T){
 		"begin": m.begin,
@@ -61,6 +67,8 @@ func startMachine(t *rapid.T) map[string]func(*rapid.T) {
 		"catch up":  m.catchUp,
 		"reopen":    m.reopen,
 		"distrust":  m.distrust,
+		"upgrade":   func(*rapid.T) { m.isFormat7 = true },
+		"ahead":     m.lookAhead,
 		"":          m.check,
 	}
 }
@@ -116,7 +124,27 @@ func (m *machine) nextJob() *Job {
 	if before, found := m.x.Corrupt(); found {
 		return m.x.Remake(m.reread(before.Entry))
 	}
-	return m.x.nextJob()
+	if j := m.x.nextJob(); j != nil {
+		return j
+	}
+	return m.x.NextRebuild(nil, true, func(before Checkpoint) Reread { return m.reread(before.Entry) })
+}
+
+// lookAhead looks ahead at events that may come later. All answers have to stay right when they do.
+func (m *machine) lookAhead(t *rapid.T) {
+	s := drawStream(t)
+	tx := &event.Transaction{Partition: s.partition, Key: s.key.Key}
+	for i := range 30 {
+		n := len(m.log) + i
+		tx.Events = append(tx.Events, event.NewEvent{
+			ID: uuid.UUID{byte(n >> 8), byte(n)}, GivenID: true, Stream: drawStream(t).key.ID,
+		})
+	}
+	for turns := 0; !m.x.LookAhead(tx, true); turns++ {
+		if turns > len(tx.Events) {
+			t.Fatal("a turn has made no progress")
+		}
+	}
 }
 
 // reread adds the entries of the model behind one of them.

@@ -37,17 +37,18 @@ func (x *Index) Near(entry uint64) (uint64, Location, error) {
 		if f.first > entry {
 			continue
 		}
-		x.key = appendNumber(append(x.key[:0], entryRecord), entry)
-		found, err := f.floor(x.key)
+		r := &x.finder
+		r.key = appendNumber(append(r.key[:0], entryRecord), entry)
+		found, err := r.Floor(f.records, r.key)
 		if err != nil || !found {
 			return 0, Location{}, err
 		}
-		_, first, err := splitNumber(f.key)
-		list, flaw := decodeLocations(f.one[:0], f.value, 1)
-		if err != nil || flaw != nil {
-			return 0, Location{}, f.corruption(f.have, errRecord.Error())
+		_, first, err := splitNumber(r.Key)
+		if err != nil || r.Key[0] != entryRecord {
+			return 0, Location{}, r.Corruption(errRecord.Error())
 		}
-		return first, list[0], nil
+		at, err := r.location()
+		return first, at, err
 	}
 	return 0, Location{}, nil
 }
@@ -57,5 +58,5 @@ func (in *tableInput) nextMark() {
 	m := in.marks[0]
 	in.marks = in.marks[1:]
 	in.key = appendNumber(append(in.key[:0], entryRecord), m.entry)
-	in.value = appendLocations(in.value[:0], append(in.list[:0], m.at))
+	in.value = appendLocations(in.value[:0], append(in.run.at[:0], m.at))
 }

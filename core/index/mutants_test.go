@@ -12,10 +12,22 @@ func TestMutants_Machine(t *testing.T) {
 	for _, bug := range []struct {
 		name     string
 		stepsMax int
-	}{{"grow-drops-last", 8}, {"chunk-edge", 8}, {"segment-edge", 8}, {"remade-comes-last", 12}} {
+	}{
+		{"grow-drops-last", 8}, {"chunk-edge", 8}, {"segment-edge", 8}, {"remade-comes-last", 12},
+		{"ahead-hides-new-files", 20},
+	} {
 		t.Run(bug.name, func(t *testing.T) {
 			mutants.Plant(t, bug.name)
 			machinetest.FindsBug(t, bug.stepsMax, startMachine)
+		})
+	}
+}
+
+func TestMutants_Purge(t *testing.T) {
+	for _, name := range []string{"purge-forgets-deleted", "purge-loses-debt", "gone-run-hides-stream"} {
+		t.Run(name, func(t *testing.T) {
+			mutants.Plant(t, name)
+			machinetest.FindsBug(t, 20, startPurges)
 		})
 	}
 }

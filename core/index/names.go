@@ -11,13 +11,13 @@ import (
 	"github.com/google/uuid"
 
 	"sierradb/core/event"
+	"sierradb/internal/sorted"
 )
 
 // Names finds the streams of a store that have an explicit partition key, by their ids, so that a client that omits the
 // key can be told so. All buckets add to it before an append is answered. It is safe for concurrent use.
 //
-// It holds only the ids that are in the tables in memory. All others are looked up in the index files, of which each
-// has a bloom filter for this purpose.
+// It holds only the ids that are in the tables in memory. All others are looked up in the index files.
 type Names struct {
 	some   atomic.Bool // most stores have none
 	mu     sync.RWMutex
@@ -25,12 +25,13 @@ type Names struct {
 
 	// Lookups hold this lock while they read the disk, so it is not the one that appends need.
 	filesMu sync.RWMutex
-	files   []*file // those that list any such stream
+	files   []*file   // those that list any such stream
+	readers sync.Pool // of *sorted.Reader
 }
 
 // nameFilter is the part of a file that lookups of names use, on any goroutine.
 type nameFilter struct {
-	names        *bloom.BloomFilter // over the ids of its streams with a key of their own; nil if it lists none
+	names        *bloom.BloomFilter // before format 3, over the ids of its streams with a key of their own
 	namesCorrupt atomic.Bool        // a lookup has found corruption
 }
 
@@ -43,7 +44,7 @@ type recentName struct {
 const (
 	// nameBytes is about how much memory a recent name takes. It shares the bytes of its id with the table.
 	nameBytes = 96
-	// One lookup asks the filters of all buckets, so each has to be wrong less often than falseRate: once in 10,000.
+	// One lookup asks the filters of all buckets, so each has to be wrong less often than others: once in 10,000.
 	nameBits, nameProbes = 20, 13
 )
 
@@ -64,13 +65,22 @@ func (n *Names) Find(id string) (key uuid.UUID, ok bool, failed error) {
 	if len(n.files) == 0 {
 		return key, false, nil
 	}
-	prefix := append(appendEscaped(append(make([]byte, 0, 64), keyedRecord), id), 0, 1)
-	probes := bloom.Locations(prefix, nameProbes)
+	prefix := sorted.Prefix{Key: append(appendEscaped(append(make([]byte, 0, 64), keyedRecord), id), 0, 1)}
+	var probes []uint64
+	r, _ := n.readers.Get().(*sorted.Reader)
+	if r == nil {
+		r = new(sorted.Reader)
+	}
+	defer n.readers.Put(r)
+	r.Reset() // the pool is not deterministic, so no read may depend on which reader it returns
 	for _, f := range n.files {
-		if !f.names.TestLocations(probes) {
+		if f.names != nil && probes == nil {
+			probes = bloom.Locations(prefix.Key, nameProbes)
+		}
+		if f.names != nil && !f.names.TestLocations(probes) || f.names == nil && !r.MayHave(f.records, &prefix) {
 			continue
 		}
-		switch key, ok, err := f.keyOf(prefix); {
+		switch key, ok, err := f.keyOf(r, prefix.Key); {
 		case ok:
 			return key, true, nil
 		case errors.Is(err, event.ErrCorrupt):
@@ -84,36 +94,33 @@ func (n *Names) Find(id string) (key uuid.UUID, ok bool, failed error) {
 }
 
 // keyOf returns the partition key in the first record that begins with prefix. Any goroutine may call it.
-func (f *file) keyOf(prefix []byte) (key uuid.UUID, ok bool, err error) {
-	for in := f.seek(prefix); ; {
-		if more, err := in.next(); !more || err != nil {
-			return key, false, err
-		}
-		if record := in.records.key; bytes.Compare(record, prefix) >= 0 {
-			rest, ok := bytes.CutPrefix(record, prefix)
-			return key, ok && copy(key[:], rest) == len(key), nil
-		}
+func (f *file) keyOf(r *sorted.Reader, prefix []byte) (key uuid.UUID, ok bool, err error) {
+	if found, err := r.Ceiling(f.records, prefix); !found {
+		return key, false, err
 	}
+	rest, ok := bytes.CutPrefix(r.Key, prefix)
+	return key, ok && copy(key[:], rest) == len(key), nil
 }
 
-// withName adds the id in the key of a record to a filter, which is made for so many streams if it is nil.
-func withName(filter *bloom.BloomFilter, streams uint64, record []byte) *bloom.BloomFilter {
-	if filter == nil {
-		filter = bloom.New(uint(streams)*nameBits+64, nameProbes)
-	}
-	return filter.Add(record[:max(0, len(record)-len(uuid.UUID{})-2)])
-}
-
-// readNames makes the filter of a file that was opened. After an error, the filter has what came before it.
+// readNames makes the filter of a file before format 3, whose own filter lacks these ids. After an error, the filter
+// has what came before it.
 func (f *file) readNames() error {
-	in := f.seek([]byte{keyedRecord})
-	more, err := in.next()
-	for ; more && err == nil && in.records.key[0] <= keyedRecord; more, err = in.next() {
-		if in.records.key[0] == keyedRecord {
-			f.names = withName(f.names, f.streams, in.records.key)
-		}
+	if f.hasTermsFile() {
+		return nil
 	}
-	return err
+	var r sorted.Reader
+	for in := r.Seek(f.records, []byte{keyedRecord}); ; {
+		more, err := in.Next()
+		key, _ := in.Record()
+		if !more || key[0] != keyedRecord {
+			return err
+		}
+		if f.names == nil {
+			f.names = bloom.New(uint(f.streams)*nameBits+64, nameProbes)
+			f.keyed = f.streams
+		}
+		f.names.Add(nameOf(key))
+	}
 }
 
 // add notes a stream that begins in a table.
@@ -132,7 +139,7 @@ func (n *Names) add(id string, key uuid.UUID) {
 
 // addFile makes the streams of a file known. It has to come before the removal of what the file was made from.
 func (n *Names) addFile(f *file) {
-	if n == nil || f.names == nil {
+	if n == nil || f.keyed == 0 {
 		return
 	}
 	n.filesMu.Lock()
@@ -162,10 +169,10 @@ func (n *Names) removeTable(t *memtable) {
 
 // closeFile closes a file once no lookup reads it any more.
 func (n *Names) closeFile(f *file) error {
-	if n != nil && f.names != nil {
+	if n != nil && f.keyed > 0 {
 		n.filesMu.Lock()
 		n.files = slices.DeleteFunc(n.files, func(other *file) bool { return other == f })
 		n.filesMu.Unlock()
 	}
-	return f.file.Close()
+	return f.close()
 }

@@ -9,12 +9,14 @@ import (
 	"github.com/google/uuid"
 
 	"sierradb/core/event"
+	"sierradb/internal/sorted"
 	"sierradb/vfs"
 )
 
 // keyedIndex returns an index whose files have n streams with a key of their own. Their ids begin with prefix.
 func keyedIndex(t testing.TB, names *Names, prefix string, n int) *Index {
 	x := New(Options{FS: vfs.NewMem(vfs.MemOptions{}), Dir: "bucket", Partitions: 1, Names: names, TableEvents: 1000})
+	x.o.IsFormat7 = func() bool { return true }
 	if err := x.o.FS.MkdirAll(x.o.Dir); err != nil {
 		t.Fatal(err)
 	}
@@ -58,13 +60,20 @@ func TestNames_AreFoundInFiles(t *testing.T) {
 	}
 }
 
+// offsetOf returns where the block begins that has the first record from a key on.
+func offsetOf(f *file, key string) int64 {
+	var r sorted.Reader
+	healthy(r.Ceiling(f.records, []byte(key)))
+	return r.Corruption("").(*event.CorruptionError).Offset
+}
+
 // A stream must not count as absent because its record cannot be read: an append would begin a second one.
 func TestNames_CorruptFile(t *testing.T) {
 	var names Names
 	x := keyedIndex(t, &names, "order-", 1000)
 	f := x.files[0]
 	h := healthy(x.o.FS.Open(f.name, vfs.Write))
-	healthy(h.WriteAt([]byte("wrong"), int64(f.fence.blockOf([]byte("korder-5\x00\x01")))*blockSize))
+	healthy(h.WriteAt([]byte("wrong"), offsetOf(f, "korder-5\x00\x01")))
 	if _, ok, err := names.Find("order-5"); ok || !errors.Is(err, event.ErrCorrupt) {
 		t.Errorf("a stream in a corrupt block is found: %t, %v", ok, err)
 	}

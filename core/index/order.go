@@ -3,7 +3,6 @@ package index
 import (
 	"bytes"
 	"cmp"
-	"encoding/binary"
 	"math"
 	"slices"
 	"strings"
@@ -67,6 +66,7 @@ type listing struct {
 	limit  int
 	gone   Gone // nil: all streams are wanted
 	passed int  // streams that are gone
+	inRow  int  // of those, since the last stream that has events
 }
 
 // Gone reports whether all events of a stream are deleted, up to its last one in a part of the index, which is at a
@@ -80,9 +80,11 @@ const passEach = 32
 // leavesOut reports whether a stream is left out of the list. A newer part of the index may still have events of it.
 func (l *listing) leavesOut(s *event.StreamEnd, last Location) bool {
 	if !l.gone(s, last) {
+		l.inRow = 0
 		return false
 	}
 	l.passed++
+	l.inRow++
 	return l.passed%passEach != 0
 }
 
@@ -115,70 +117,6 @@ func (t *memtable) listStreams(dst []event.StreamEnd, l *listing) []event.Stream
 		return true
 	})
 	return dst
-}
-
-// listStreams does the same in a file.
-func (f *file) listStreams(dst []event.StreamEnd, l *listing) ([]event.StreamEnd, error) {
-	low := appendStreamKey(nil, &l.from)
-	within := appendEscaped([]byte{streamRecord}, l.prefix)
-	in := f.seek(low)
-	var last, scratch []byte // the stream before this one
-	var run []Location       // of its last record so far; empty if all streams are wanted
-	endStream := func() {
-		if len(run) > 0 && l.leavesOut(&dst[len(dst)-1], run[len(run)-1]) {
-			dst = dst[:len(dst)-1]
-		}
-	}
-	for had := len(dst); ; {
-		more, err := in.next()
-		if err != nil {
-			return dst, err
-		}
-		key, value := in.record()
-		if more && key[0] < streamRecord {
-			continue // the block begins with other records
-		}
-		if !more || !bytes.HasPrefix(key, within) && bytes.Compare(key, low) >= 0 {
-			endStream()
-			return dst, nil
-		}
-		source, first, err := splitNumber(key)
-		count, size := binary.Uvarint(value)
-		if err != nil || size <= 0 {
-			return dst, f.corruption(in.from-1, errRecord.Error())
-		}
-		if bytes.Compare(source, low) < 0 {
-			continue
-		}
-		if bytes.Equal(source, last) { // it is long: go to its last record
-			if count, first, _, err = f.holding(last, numberMax, &scratch); err != nil {
-				return dst, err
-			}
-			for in = f.seek(f.key); more && !bytes.Equal(in.records.key, f.key); {
-				if more, err = in.next(); err != nil {
-					return dst, err
-				}
-			}
-		} else {
-			s, err := decodeStreamKey(source)
-			if err != nil {
-				return dst, f.corruption(in.from-1, err.Error())
-			}
-			endStream()
-			if len(dst)-had == l.limit || !l.goesTo(s) {
-				return dst, nil
-			}
-			dst, last = append(dst, event.StreamEnd{Stream: s.key, Partition: s.partition}), append(last[:0], source...)
-		}
-		dst[len(dst)-1].Last = event.Version(first + count - 1)
-		if l.gone != nil {
-			_, value = in.record()
-			_, size = binary.Uvarint(value)
-			if run, err = decodeLocations(run[:0], value[max(size, 0):], count); err != nil {
-				return dst, f.corruption(in.from-1, err.Error())
-			}
-		}
-	}
 }
 
 // SortStreams makes the list of streams ready for [Index.Streams], in steps of n streams. It returns true once that
@@ -245,7 +183,7 @@ func (x *Index) list(
 			continue
 		}
 		before := len(dst)
-		if dst, err = f.listStreams(dst, &l); err != nil {
+		if dst, err = x.listStreams(dst, f, &l); err != nil {
 			return dst[:had], err
 		}
 		l.narrow(dst[before:])

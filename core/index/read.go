@@ -6,7 +6,7 @@ import (
 	"fmt"
 
 	"sierradb/core/event"
-	"sierradb/vfs"
+	"sierradb/internal/sorted"
 
 	"github.com/google/uuid"
 )
@@ -24,8 +24,9 @@ type Summary struct {
 
 // Record is a record of an index file: where an entry of the log is, or the event with an id, or a run of events of a
 // partition or stream. One of a stream without places says that it lives under a partition key of its own. One with
-// Sequences is a part of a posting list.
+// Sequences is a part of a posting list. One with GoneFrom says that the streams from there to Stream have no events.
 type Record struct {
+	GoneFrom  event.StreamKey
 	Entry     uint64 // 0 if it is about something else, as are the following ones
 	ID        uuid.UUID
 	Stream    event.StreamKey
@@ -43,51 +44,43 @@ func ReadFile(o Options, name string, each func(*Record) error) (s Summary, err 
 	if !ok {
 		return s, fmt.Errorf("%w: %s is not the name of an index file", event.ErrInvalid, name)
 	}
-	f, err := openFile(o.FS, o.Dir, o.Seed, first, last)
+	var part *sorted.File
+	if IsTerms(name) {
+		part, _, err = sorted.Open(o.path(name))
+		s = Summary{First: first, Last: last}
+	} else if f, flaw := openFile(&o, first, last); flaw != nil {
+		err = flaw
+	} else {
+		part = f.records
+		s = Summary{First: first, Last: last, Events: f.events, Streams: f.streams, Terms: f.facts.terms, Level: f.level}
+	}
 	if err != nil {
+		return Summary{}, err
+	}
+	defer func() { err = errors.Join(err, part.Close()) }()
+	s.Format, s.Size = part.Format(), part.Size()
+	if err := part.Evict(); err != nil {
 		return s, err
 	}
-	defer func() { err = errors.Join(err, f.file.Close()) }()
-	if err := f.file.Evict(); err != nil {
-		return s, err
-	}
-	s = Summary{First: f.first, Last: f.Entry, Events: f.events, Streams: f.streams, Terms: f.terms, Level: f.level}
-	s.Format = fileFormat
-	if f.outdated {
-		s.Format = 1
-	}
-	if s.Size, err = f.file.Size(); err != nil {
-		return s, err
-	}
-	in := f.seek(nil)
+	return s, readRecords(part, each)
+}
+
+func readRecords(f *sorted.File, each func(*Record) error) error {
 	var r Record
-	for {
-		more, err := in.next()
-		if !more || err != nil {
-			return s, err
+	for in := f.Scan(); ; {
+		more, err := in.Next()
+		if !more {
+			return err
 		}
-		if err := r.decode(in.record()); err != nil {
-			return s, f.corruption(in.from-1, err.Error())
+		if err := r.decode(in.Record()); err != nil {
+			return in.Corruption(err.Error())
 		}
 		if each != nil {
 			if err := each(&r); err != nil {
-				return s, err
+				return err
 			}
 		}
 	}
-}
-
-// Edition returns a number that tells index files with one name apart: a file that is rebuilt with other terms has
-// another one.
-func Edition(o Options, name string) (uint32, error) {
-	first, last, _ := ParseName(name)
-	r := blockReader{name: o.Dir + "/" + name, seed: fileSeed(o.Seed, first, last)}
-	var err error
-	if r.file, err = o.FS.Open(r.name, vfs.Read); err != nil {
-		return 0, err
-	}
-	_, _, err = r.readFooter()
-	return r.seed, errors.Join(err, r.file.Close())
 }
 
 // decode sets r to a record with a key and a value.
@@ -107,9 +100,14 @@ func (r *Record) decode(key, value []byte) (err error) {
 		s, err := decodeStreamKey(key)
 		r.Stream, r.Partition = s.key, s.partition
 		return err
-	case termRecord:
+	case goneRecord:
+		last, err := decodeStreamKey(key)
+		first, flaw := decodeStreamKey(value)
+		r.Stream, r.GoneFrom = last.key, first.key
+		return errors.Join(err, flaw)
+	case categoryRecord, termRecord:
 		if r.Sequences, err = decodePostings(r.Sequences, key, value); err == nil {
-			r.Term, r.Partition = binary.BigEndian.Uint64(key[1:]), event.PartitionID(binary.BigEndian.Uint16(key[9:]))
+			r.Term, r.Partition = binary.BigEndian.Uint64(key[1:]), partitionOfTerm(key)
 		}
 		return err
 	case partitionRecord, streamRecord:
@@ -136,6 +134,6 @@ func (r *Record) decode(key, value []byte) (err error) {
 	if err != nil {
 		return err
 	}
-	r.At, err = decodeLocations(r.At, value, count)
+	r.At, _, err = decodeLocations(r.At, value, count)
 	return err
 }

@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"sierradb/core/event"
+	"sierradb/internal/sorted"
 	"sierradb/vfs"
 )
 
@@ -24,7 +25,6 @@ type remake struct {
 	left Checkpoint // what old says of the log that made does not have yet
 	job  *Job       // writes or merges files of made
 	at   int64      // offset of the entry that was read last
-	debt Debt       // of the new files: what was deleted since the work began. It belongs to the index
 
 	done      bool
 	hopeless  bool
@@ -37,12 +37,14 @@ func (j *Job) Hopeless() bool { return j.remake != nil && j.remake.hopeless }
 // Distrust notes that a file is corrupt, if it is in use.
 func (x *Index) Distrust(name string) {
 	for _, f := range x.files {
-		f.corrupt = f.corrupt || f.name == name
+		f.corrupt = f.corrupt || f.uses(name)
 	}
 }
 
 // Remakes says whether a corrupt file is being made anew.
-func (x *Index) Remakes() bool { return x.merge != nil && x.merge.remake != nil }
+func (x *Index) Remakes() bool {
+	return slices.ContainsFunc(x.jobs, func(j *Job) bool { return j.remake != nil && !j.isRebuild })
+}
 
 // IsCorrupt says whether some file can't be used, so that events are not found.
 func (x *Index) IsCorrupt() bool {
@@ -54,7 +56,7 @@ func (x *Index) IsCorrupt() bool {
 func (x *Index) Corrupt() (before Checkpoint, found bool) {
 	for i, f := range x.files {
 		f.corrupt = f.corrupt || f.namesCorrupt.Load()
-		if f.corrupt && x.merge == nil && x.remakeOf(f) == nil {
+		if f.corrupt && f.job == nil && !x.Remakes() {
 			return x.before(i), true
 		}
 	}
@@ -72,9 +74,8 @@ func (x *Index) before(i int) Checkpoint {
 // Remake returns the work of rebuilding the oldest corrupt file. read must begin with the entry after the checkpoint
 // that Corrupt returned.
 func (x *Index) Remake(read Reread) *Job {
-	i := slices.IndexFunc(x.files, func(f *file) bool { return f.corrupt && x.remakeOf(f) == nil })
-	x.merge = x.newRemake(i, read)
-	return x.merge
+	i := slices.IndexFunc(x.files, func(f *file) bool { return f.corrupt && f.job == nil })
+	return x.start(x.newRemake(i, read))
 }
 
 func (x *Index) newRemake(i int, read Reread) *Job {
@@ -83,11 +84,11 @@ func (x *Index) newRemake(i int, read Reread) *Job {
 	made := New(x.o)
 	made.o.Deletions = nil // read leaves out their terms
 	made.o.MayKeep = nil
+	isFormat7 := x.format() >= sorted.Format
+	made.o.IsFormat7 = func() bool { return isFormat7 } // its files must have one format, or they could not be merged
 	made.active.first, made.later, made.learned = f.first, f.first > 1, x.learned
-	if i > 0 {
-		for p, next := range x.files[i-1].next {
-			made.active.byPartition[p].start = next
-		}
+	for p, start := range x.startsOf(i) {
+		made.active.byPartition[p].start = start
 	}
 	return &Job{
 		o: x.o, name: f.name, files: []*file{f}, remake: &remake{old: f, read: read, made: made, left: f.Checkpoint},
@@ -147,8 +148,7 @@ func (r *remake) next() (done bool) {
 	case !written:
 		r.job = x.NextMerge()
 	case len(x.files) > 1: // else each rebuild would leave more files
-		x.merge = x.newJob(nil, slices.Clone(x.files))
-		r.job = x.merge
+		r.job = x.start(x.newJob(nil, slices.Clone(x.files)))
 	}
 	if j := r.job; j != nil && j.facts.first == r.old.first && j.facts.Entry == r.old.Entry {
 		j.facts.level = r.old.level // so it is merged with the same neighbours
@@ -172,7 +172,8 @@ func takeUpTo[T any](list *[]T, entry uint64, begins func(T) uint64) []T {
 }
 
 // remade puts the new files in the place of the old one. If they are not whole, it removes them.
-func (x *Index) remade(r *remake) error {
+func (x *Index) remade(j *Job) error {
+	r := j.remake
 	isNew := func(f *file) bool { return f.name == r.old.name } // a single new file has the name of the old one
 	if !r.done {
 		r.old.hopeless = r.hopeless
@@ -182,25 +183,19 @@ func (x *Index) remade(r *remake) error {
 		}
 		r.made.removeNames()
 		for _, f := range r.made.files {
-			errs = append(errs, x.o.Names.closeFile(f))
-			if !isNew(f) {
-				errs = append(errs, x.o.FS.Remove(f.name))
+			if isNew(f) {
+				errs = append(errs, x.o.Names.closeFile(f))
+			} else {
+				errs = append(errs, x.remove(f))
 			}
 		}
 		return errors.Join(errs...)
 	}
 	at := slices.Index(x.files, r.old)
 	x.files = slices.Replace(x.files, at, at+1, r.made.files...)
-	err := x.o.Names.closeFile(r.old)
-	removed, removeErr := x.removeUnused(r.old)
-	err = errors.Join(err, removeErr)
-	// Some file may still have the old terms, or come back with them after a power cut. The next rebuild syncs the
-	// directory, which Done must not wait for.
-	if err != nil || removed {
-		r.debt = r.debt.and(r.old.debt)
-	}
+	debt, err := x.debtAfter(j, x.o.Names.closeFile(r.old))
 	for _, f := range r.made.files {
-		f.debt = r.debt
+		f.debt = debt
 	}
 	return err
 }
@@ -212,8 +207,7 @@ func (x *Index) removeUnused(former *file) (removed bool, err error) {
 	for _, name := range names {
 		first, last, ok := ParseName(strings.TrimSuffix(name, vfs.TempSuffix))
 		name = x.o.Dir + "/" + name
-		if ok && first <= former.Entry && last >= former.first &&
-			!slices.ContainsFunc(x.files, func(f *file) bool { return f.name == name }) {
+		if ok && first <= former.Entry && last >= former.first && !x.uses(name) {
 			err, removed = errors.Join(err, x.o.FS.Remove(name)), true
 		}
 	}

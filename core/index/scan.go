@@ -19,7 +19,7 @@ func (x *Index) Partition(
 	}
 	next := x.active.byPartition[p].next()
 	if len(x.files) > 0 {
-		x.source = appendPartitionKey(x.source[:0], p)
+		x.finder.want(appendPartitionKey(x.finder.spare(), p))
 	}
 	return x.scan(dst, func(t *memtable) *source { return &t.byPartition[p] }, "sequence", next, from, to, limit, reverse)
 }
@@ -34,12 +34,12 @@ func (x *Index) Stream(
 	}
 	s := streamKey{p, key}
 	if len(x.files) > 0 {
-		x.source = appendStreamKey(x.source[:0], &s)
+		x.finder.want(appendStreamKey(x.finder.spare(), &s))
 	}
 	return x.scan(dst, func(t *memtable) *source { return t.stream(s) }, "version", uint64(next), from, to, limit, reverse)
 }
 
-// scan finds events of one source: in returns what a table in memory has of it, and x.source is its key in files.
+// scan finds events of one source: in returns what a table in memory has of it, and x.finder wants its key.
 // number is what its events are counted by, and next the number that comes after the last one.
 func (x *Index) scan(
 	dst []Location, in func(*memtable) *source, number string, next, from, to uint64, limit int, reverse bool,
@@ -91,6 +91,7 @@ func (x *Index) run(
 			return dst, nil
 		}
 	}
+	r, source := &x.finder, x.finder.wanted.Key
 	i, step := len(x.files)-1, -1
 	if *file >= 0 { // they are not far away
 		i = *file
@@ -100,14 +101,14 @@ func (x *Index) run(
 	}
 	for ; i >= 0 && i < len(x.files); i += step {
 		f := x.files[i]
-		if x.source[0] == streamRecord && !f.mayHave(x.source) {
+		if source[0] == streamRecord && !r.mayHave(f.records) {
 			continue
 		}
-		if x.source[0] == partitionRecord && i > 0 && n < x.files[i-1].nextOf(x.source) {
+		if source[0] == partitionRecord && i > 0 && n < x.files[i-1].nextOf(source) {
 			continue // an older file has it
 		}
 		had := len(dst)
-		all, first, ok, err := f.run(dst, x.source, n, &x.key)
+		all, first, ok, err := r.run(dst, f, n)
 		if err != nil {
 			return dst, err
 		}

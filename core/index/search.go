@@ -209,26 +209,31 @@ func (s *search) read(c *cursor, from uint64) ([]uint64, error) {
 		from = max(from, x.files[c.part-1].next[s.p])
 	}
 	switch {
-	case from >= f.next[s.p] || f.outdated && c.kind == TagTerm: // such a file is older than tags
+	case from >= f.next[s.p] || f.format == 1 && c.kind == TagTerm: // such a file is older than tags
 		return run, nil
-	case f.outdated || f.doubted: // any of its events may have the term
+	case f.format == 1 || f.doubted: // any of its events may have the term
 		for *s.lookups--; from < f.next[s.p] && len(run) < runLength; from++ {
 			run = append(run, from)
 		}
 		return run, nil
 	}
-	x.key = appendNumber(appendTermKey(x.key[:0], c.hash, s.p), from)
+	r, in, record := &x.finder, f.terms, recordOf(c.kind, f.format)
+	if record == categoryRecord {
+		in = f.records
+	}
+	r.want(appendTermKey(r.spare(), record, c.hash, s.p))
 	s.probe()
-	if !f.mayHave(x.key[:termKeySize]) {
+	if !r.mayHave(in) {
 		return run, nil
 	}
 	*s.lookups--
-	found, err := f.ceiling(x.key)
-	if err != nil || !found || !bytes.HasPrefix(f.at.key, x.key[:termKeySize]) {
+	r.key = appendNumber(append(r.key[:0], r.wanted.Key...), from)
+	found, err := r.Ceiling(in, r.key)
+	if err != nil || !found || !bytes.HasPrefix(r.Key, r.wanted.Key) {
 		return run, err
 	}
-	if run, err = decodePostings(run, f.at.key, f.at.value); err != nil {
-		return run, f.corruption(f.have, err.Error())
+	if run, err = decodePostings(run, r.Key, r.Value); err != nil {
+		return run, r.Corruption(err.Error())
 	}
 	return run, nil
 }

@@ -10,6 +10,7 @@ import (
 	"pgregory.net/rapid"
 
 	"sierradb/core/event"
+	"sierradb/internal/sorted"
 	"sierradb/vfs"
 )
 
@@ -20,11 +21,14 @@ type tagged struct {
 	fs      *vfs.Mem
 	events  []event.Event
 	format1 bool // tables are written without their terms
+
+	isFormat7 bool
 }
 
 func newTagged(t rapid.TB, tableEvents int) *tagged {
 	fs := vfs.NewMem(vfs.MemOptions{})
 	x := &tagged{t: t, fs: fs, Index: New(Options{FS: fs, Dir: "b", Partitions: 2, Salt: 7, TableEvents: tableEvents})}
+	x.o.IsFormat7 = func() bool { return x.isFormat7 }
 	x.must(fs.MkdirAll("b"))
 	return x
 }
@@ -92,6 +96,7 @@ func TestCandidates_Exact(t *testing.T) {
 		names := func(least int) []string { return some("names", least, "A", "B", "a-") }
 		tags := func() []string { return some("tags", 0, "x", "y", "A") }
 		x := newTagged(t, rapid.SampledFrom([]int{0, 11, 60, 300}).Draw(t, "events of a table"))
+		x.isFormat7, x.o.Small = rapid.Bool().Draw(t, "format 7"), rapid.Bool().Draw(t, "sparse")
 		for range rapid.IntRange(0, 9).Draw(t, "bursts") {
 			p, prefix, name, tags := rapid.IntRange(0, 1).Draw(t, "partition"), prefixes()[0], names(1)[0], tags()
 			for range rapid.SampledFrom([]int{1, 2, 30, 200}).Draw(t, "events") {
@@ -243,7 +248,7 @@ func TestEditions(t *testing.T) {
 		t.Errorf("a check of the old file: %v, %v", done, err)
 	}
 	mixed := healthy(x.fs.ReadFile(f.name))
-	copy(mixed, old[:blockSize])
+	copy(mixed, old[:sorted.BlockSize])
 	x.must(vfs.WriteFile(x.fs, f.name, mixed))
 	if _, err := ReadFile(x.o, fileName(1, 500), nil); !errors.Is(err, event.ErrCorrupt) {
 		t.Errorf("a mixture of both is read with %v", err)

@@ -1,6 +1,7 @@
 package index
 
 import (
+	"errors"
 	"iter"
 	"slices"
 
@@ -9,8 +10,8 @@ import (
 )
 
 // The hash of a name or a tag confirms a guess, so it has to go with its event (contract D11). A table or file that may
-// have terms of deleted events is stale. A stale file is rebuilt from the log, without those terms. A stale table loses
-// them when it is written.
+// have terms of deleted events is stale. The terms file of a stale file is purged, and a stale table is purged when it
+// is written. A stale file of an older format is rebuilt from the log.
 
 // Debt says since when a part of the index is stale. The zero value says that it is not.
 type Debt struct {
@@ -49,7 +50,7 @@ func (x *Index) cleanThrough(d Debt) deletion.Mark {
 // and it is rebuilt. Verify returns whether there is one.
 func (x *Index) Verify(hasRecord func(event.Place) bool) (doubted bool) {
 	for _, f := range x.files {
-		if f.learned.Segment == 0 || hasRecord(f.learned) {
+		if !f.doubted && (f.learned.Segment == 0 || hasRecord(f.learned)) {
 			x.Learn(f.learned)
 		} else {
 			f.doubted, f.clean, doubted = true, 0, true
@@ -79,8 +80,8 @@ func (x *Index) Owe(segment uint64, d Debt, last deletion.Mark) {
 	}
 	for _, f := range x.files {
 		more := owed(f.first, &f.Checkpoint, f.clean, f.postings > 0 || f.remade)
-		if r := x.remakeOf(f); r != nil {
-			r.debt = r.debt.and(more)
+		if f.job != nil {
+			f.job.later = f.job.later.and(more)
 		}
 		f.debt = f.debt.and(more)
 	}
@@ -107,62 +108,101 @@ func (x *Index) Debts() iter.Seq[Debt] {
 	}
 }
 
-// NextRebuild returns the work of rebuilding a file whose debt is due or, if upgrades is set, one that searches can't
-// use. It returns nil if there is none, or one is being rebuilt. Files take turns, so that one which fails does not
-// hold up the others. reread gets what comes before the file.
+// NextRebuild returns the work of purging or rebuilding a file whose debt is due. If upgrades is set, the disk also
+// has room for what only makes lookups faster. It returns nil if there is none, or one is under way. Files take turns,
+// so that one which fails does not hold up the others. reread gets what comes before the file.
 func (x *Index) NextRebuild(isDue func(Debt) bool, upgrades bool, reread func(before Checkpoint) Reread) *Job {
-	if x.rebuild != nil {
+	if slices.ContainsFunc(x.jobs, func(j *Job) bool { return j.isRebuild }) {
 		return nil
 	}
 	for range x.files {
 		x.turn = (x.turn + 1) % len(x.files)
 		f := x.files[x.turn]
 		// A debt counts in a corrupt file, too: a single server tries only once to make that anew for its corruption.
-		wanted := f.debt.First > 0 && isDue(f.debt) || upgrades && (f.outdated || f.doubted) && !f.hopeless && !f.corrupt
-		if wanted && (x.merge == nil || !slices.Contains(x.merge.files, f)) {
-			x.rebuild = x.newRemake(x.turn, reread(x.before(x.turn)))
-			return x.rebuild
+		owes := f.debt.First > 0 && isDue(f.debt)
+		var j *Job
+		switch {
+		case f.job != nil:
+		case f.canBePurged():
+			if owes || upgrades && f.passedGone >= max(x.shape.goneWalk, f.streams/goneWalkShare) {
+				j = x.newPurgeJob(x.turn, upgrades)
+			}
+		case owes || upgrades && (x.isOutdated(f) || f.doubted) && !f.hopeless && !f.corrupt:
+			j = x.newRemake(x.turn, reread(x.before(x.turn)))
+		}
+		if j != nil {
+			j.isRebuild = true
+			return x.start(j)
 		}
 	}
 	return nil
 }
 
-// RebuildBytes returns the free space that is enough to rebuild any file. On a full disk the new parts stay unmerged,
-// and each of them has its own records for streams and terms.
-func (x *Index) RebuildBytes() (n int64) {
-	for _, f := range x.files {
-		n = max(n, 2*f.size)
-	}
-	return n
+// goneWalkShare says how many streams without events lists walk over before a file is purged for their sake, as a
+// divisor of its streams. So the purge costs no more than a few times what the lists have spent.
+const goneWalkShare = 4
+
+// canBePurged says whether the file can lose terms without a look at the log.
+func (f *file) canBePurged() bool { return f.hasTermsFile() && !f.doubted && !f.corrupt }
+
+// purged puts the new terms file in the place of the old one, whose name it has.
+func (x *Index) purged(j *Job) error {
+	f := j.files[0]
+	err := f.terms.Close()
+	f.terms, f.clean, f.learned, f.passedGone = j.done.terms, j.facts.clean, j.facts.learned, 0
+	f.debt, err = x.debtAfter(j, err)
+	return err
 }
 
-// StaleBytes estimates for how many bytes the rebuilds of all stale files count, if the log has logBytes.
-func (x *Index) StaleBytes(logBytes int64) (n int64) {
-	perEntry := logBytes / int64(max(x.Written(), 1))
+// debtAfter removes what is left of the file that a job has purged or rebuilt, and returns the debt of the new files.
+// err is that of closing the old file.
+func (x *Index) debtAfter(j *Job, err error) (Debt, error) {
+	old := j.files[0]
+	removed, removeErr := x.removeUnused(old)
+	// Some file may still have the old terms, or come back with them after a power cut. The next purge syncs the
+	// directory, which Done must not wait for.
+	if err = errors.Join(err, removeErr); err != nil || removed {
+		return j.later.and(old.debt), err
+	}
+	return j.later, nil
+}
+
+// RebuildBytes returns the free space that is enough to purge or rebuild any file. A purge may keep the output of two
+// passes. On a full disk the parts of a rebuilt file stay unmerged, and each of them has its own records for streams
+// and terms.
+func (x *Index) RebuildBytes() (n int64) {
 	for _, f := range x.files {
-		if f.debt.First > 0 {
-			n += int64(f.Entry-f.first+1)*perEntry + 2*f.size
+		if f.canBePurged() {
+			n = max(n, 2*f.terms.Size())
+		} else {
+			n = max(n, 2*f.size())
 		}
 	}
 	return n
 }
 
-// Outdated returns how many files an older release has written. They have no terms.
+// StaleBytes estimates for how many bytes the work on all stale files counts, if the log has logBytes.
+func (x *Index) StaleBytes(logBytes int64) (n int64) {
+	perEntry := logBytes / int64(max(x.Written(), 1))
+	for _, f := range x.files {
+		switch {
+		case f.debt.First == 0:
+		case f.canBePurged():
+			records := f.streams + f.facts.terms + (f.events+f.postings)/runLength
+			n += int64((1 + f.events/x.shape.window) * records * RecordBytes)
+		default:
+			n += int64(f.Entry-f.first+1)*perEntry + 2*f.size()
+		}
+	}
+	return n
+}
+
+// Outdated returns how many files have an older format than the store allows.
 func (x *Index) Outdated() (n int) {
 	for _, f := range x.files {
-		if f.outdated {
+		if x.isOutdated(f) {
 			n++
 		}
 	}
 	return n
-}
-
-// remakeOf returns the work on a file that is being made anew, or nil.
-func (x *Index) remakeOf(f *file) *remake {
-	for _, j := range [...]*Job{x.merge, x.rebuild} {
-		if j != nil && j.remake != nil && j.remake.old == f {
-			return j.remake
-		}
-	}
-	return nil
 }

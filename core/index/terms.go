@@ -1,7 +1,6 @@
 package index
 
 import (
-	"bytes"
 	"cmp"
 	"encoding/binary"
 	"slices"
@@ -10,6 +9,7 @@ import (
 
 	"sierradb/core/actor"
 	"sierradb/core/event"
+	"sierradb/internal/sorted"
 )
 
 // A term is something that a filter can ask for: an event name, a tag, or the category of a stream. The index knows a
@@ -142,28 +142,44 @@ func (t *memtable) postingsFrom(dst []uint64, l *list, start, from uint64, scrat
 	return dst
 }
 
-// sortedTerms returns the terms in the order of their keys.
-func (t *memtable) sortedTerms() []term {
-	sorted := slices.Clone(t.terms)
-	slices.SortFunc(sorted, func(a, b term) int {
+// isCategory says whether the term with a key is a category.
+func (m *termTable) isCategory(key []byte) bool {
+	return m.terms[*m.slot(binary.BigEndian.Uint64(key[1:]), partitionOfTerm(key))-1].kind == CategoryTerm
+}
+
+// recordOf returns how the keys of a kind of terms begin, in a file of some format.
+func recordOf(kind TermKind, format int) byte {
+	if kind == CategoryTerm && format >= sorted.Format {
+		return categoryRecord
+	}
+	return termRecord
+}
+
+// sortedTerms returns the terms in the order of their keys in a file of some format.
+func (t *memtable) sortedTerms(format int) []term {
+	list := slices.Clone(t.terms)
+	slices.SortFunc(list, func(a, b term) int {
+		if first, second := recordOf(a.kind, format), recordOf(b.kind, format); first != second {
+			return cmp.Compare(first, second)
+		}
 		if a.hash != b.hash {
 			return cmp.Compare(a.hash, b.hash)
 		}
 		return cmp.Compare(a.partition, b.partition)
 	})
-	return sorted
+	return list
 }
 
-// nextPostings makes the next record of a posting list, and returns false if there is none.
-func (in *tableInput) nextPostings() bool {
-	if len(in.terms) == 0 {
+// nextPostings makes the next record of a posting list, and returns false unless there is one of a kind.
+func (in *tableInput) nextPostings(record byte) bool {
+	if len(in.terms) == 0 || recordOf(in.terms[0].kind, in.format) != record {
 		return false
 	}
-	t, next := in.lists, &in.terms[0]
+	t, next := in.t, &in.terms[0]
 	start := t.byPartition[next.partition].start
 	in.postings = t.postingsFrom(in.postings[:0], &next.list, start, in.posted, &in.ordinals)
 	last := in.postings[len(in.postings)-1]
-	in.key = appendNumber(appendTermKey(in.key[:0], next.hash, next.partition), last)
+	in.key = appendNumber(appendTermKey(in.key[:0], record, next.hash, next.partition), last)
 	in.value = appendPostings(in.value[:0], in.postings)
 	in.posted = last + 1
 	if last == start+uint64(t.lists.last(&next.list)) {
@@ -175,8 +191,12 @@ func (in *tableInput) nextPostings() bool {
 // termKeySize is the length of a term's key without a number.
 const termKeySize = 1 + 8 + 2
 
-func appendTermKey(dst []byte, hash uint64, p event.PartitionID) []byte {
-	return binary.BigEndian.AppendUint16(binary.BigEndian.AppendUint64(append(dst, termRecord), hash), uint16(p))
+func appendTermKey(dst []byte, record byte, hash uint64, p event.PartitionID) []byte {
+	return binary.BigEndian.AppendUint16(binary.BigEndian.AppendUint64(append(dst, record), hash), uint16(p))
+}
+
+func partitionOfTerm(key []byte) event.PartitionID {
+	return event.PartitionID(binary.BigEndian.Uint16(key[termKeySize-2:]))
 }
 
 // appendPostings appends the value of a record: the distances between its sequences, from the last one backwards.
@@ -203,32 +223,4 @@ func decodePostings(dst []uint64, key, value []byte) ([]uint64, error) {
 	}
 	slices.Reverse(dst[had:])
 	return dst, nil
-}
-
-// extendPostings joins short records of a term, as extendRun does for a source.
-func (j *Job) extendPostings(key, value []byte) (err error) {
-	if err := j.endRun(); err != nil {
-		return err
-	}
-	if j.decoded, err = decodePostings(j.decoded[:0], key, value); err != nil {
-		return err
-	}
-	if !bytes.Equal(key[:termKeySize], j.term) || len(j.postings)+len(j.decoded) > runLength {
-		if err := j.endPostings(); err != nil {
-			return err
-		}
-		j.term = append(j.term[:0], key[:termKeySize]...)
-	}
-	j.postings = append(j.postings, j.decoded...)
-	return nil
-}
-
-func (j *Job) endPostings() error {
-	if len(j.postings) == 0 {
-		return nil
-	}
-	j.probe.Add(j.term)
-	j.key = appendNumber(append(j.key[:0], j.term...), j.postings[len(j.postings)-1])
-	j.value, j.postings = appendPostings(j.value[:0], j.postings), j.postings[:0]
-	return j.out.add(j.key, j.value)
 }

@@ -157,6 +157,9 @@ func (f *File) Format() int { return int(f.format) }
 // Size returns the bytes of the file on the disk.
 func (f *File) Size() int64 { return f.size }
 
+// RecordBytes returns about how much of that a merge writes again.
+func (f *File) RecordBytes() int64 { return f.end * BlockSize }
+
 // Evict lets the next reads of records come from the disk.
 func (f *File) Evict() error { return f.blocks.file.Evict() }
 

@@ -26,6 +26,9 @@ type Reader struct {
 	at    records
 }
 
+// Reset drops the last block, so that the next lookup reads it again.
+func (r *Reader) Reset() { r.file = nil }
+
 // MayHave says whether a file may have a record with a prefix. If a block can't be read, it says yes, and leaves the
 // error to the lookup that follows.
 func (r *Reader) MayHave(f *File, p *Prefix) bool {

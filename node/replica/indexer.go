@@ -28,6 +28,9 @@ type indexLog interface {
 	// Find returns where the event with an id is, in a partition or, with any
 	// set, in all of the bucket. With an error it is not found and may be there all the same.
 	Find(id uuid.UUID, p event.PartitionID, any bool) (segment.Position, bool, error)
+	// LookAhead has to return true before the ids and streams of a transaction are looked up. It returns false if the
+	// lookups of this turn are used up. beginsTurn is set for the first call of a turn.
+	LookAhead(t *event.Transaction, beginsTurn bool) bool
 	// Transaction reads the whole transaction that an event at pos belongs to;
 	// for telling a retry from a conflict.
 	Transaction(pos segment.Position) (segment.Stored, error)

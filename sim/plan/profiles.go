@@ -7,7 +7,7 @@ import "sierradb/core/actor"
 var profiles = []Profile{
 	{
 		Name: "full-disk", Meaning: "disks fill up while clients delete, and compactions fail",
-		Shares: Shares{Single: 3, Cluster: 9},
+		Shares: Shares{Single: 3, Cluster: 8},
 		Knobs: "SweepAfter=200ms|3s DeletionMemory=0 Buckets=1|2 SegmentSize=4096|5000 PayloadMax=200|800 Workers=0 " +
 			"Depth=4 ThinkMax=100ms Sites=bucket/early-seal,replica/commit-unsaved Drill=full-disks",
 		Weights: "ETRIM=10 EERASE=10 EDELETED=6 EAPPEND=90",
@@ -25,7 +25,7 @@ var profiles = []Profile{
 	},
 	{
 		Name: "retention", Meaning: "policies trim many streams with little memory, beside packing and crashes",
-		Shares: Shares{Single: 8, Cluster: 2},
+		Shares: Shares{Single: 7, Cluster: 2},
 		Knobs: "SweepAfter=200ms KeepEvery=1s DeletionMemory=40|200 PlainSegments=0|1 Streams=30 Skew=0|1 Tags=5|20 " +
 			"PayloadMax=40|200 Depth=4|16 Workers=0 Sites=bucket/early-seal,replica/commit-unsaved",
 		Weights: "EKEEP=120 EAPPEND=120 EMAPPEND=60",
@@ -41,7 +41,7 @@ var profiles = []Profile{
 	},
 	{
 		Name: "memory", Meaning: "slow readers and waiting reads share a small memory budget",
-		Shares: Shares{Single: 9},
+		Shares: Shares{Single: 7},
 		Knobs: "MemoryBudget=1024|4096 FreeBytes=600 PayloadMax=800 Depth=16|40 Clients=5 Inflight=1024 " +
 			"OutputTimeout=60s ChunkMax=0 ReadMax=0 SweepAfter=0s Workers=0 OutputMax=1048576 InflightBytes=8388608",
 		Weights: "EREAD=140 EPREAD=40 ESCAN=60 EPSCAN=40",
@@ -50,7 +50,7 @@ var profiles = []Profile{
 	},
 	{
 		Name: "archive", Meaning: "the archive loses pieces beside deletions; then readers resume after a restore",
-		Shares: Shares{Single: 9, Cluster: 1}, Archive: true,
+		Shares: Shares{Single: 8, Cluster: 1}, Archive: true,
 		Knobs: "SweepAfter=200ms ArchiveInterval=100ms|300ms ArchiveUndo=2s ArchiveListEvery=0s Ordered=true " +
 			"ThinkMax=20ms|100ms Workers=0 Drill=restore",
 		Weights: "ETRIM=10 EERASE=10 EDELETED=10",
@@ -87,11 +87,21 @@ var profiles = []Profile{
 		Name: "index", Meaning: "index files are corrupt or have no terms while filters search them and the scrub reads them",
 		Shares: Shares{Single: 4, Cluster: 2},
 		Knobs: "Tags=0|0|5|20 ScrubEvery=0s|3s Workers=0 Depth=1|4 ThinkMax=100ms Buckets=1|2 " +
-			"Sites=bucket/early-seal,bucket/index-format-1,indexer/small-steps Drill=index",
+			"Sites=bucket/early-seal,bucket/index-format-1,indexer/small-steps,index/small-shapes Drill=index",
 		Weights: "EGET=40 ESVER=30 EPSCAN=60 EPREAD=60 EPSUB=15 EAPPEND=120",
 		Faults:  []string{"index-corruption", "process-death"},
 		Excuses: []string{"files beside corruption"},
 		Within:  3 * actor.Second,
+	},
+	{
+		Name: "aged", Meaning: "index files have many levels and deep trees, and are purged while clients delete and list",
+		Shares: Shares{Single: 4, Cluster: 2},
+		Knobs: "Ordered=true SweepAfter=200ms KeepEvery=1s DeletionMemory=0 Buckets=1|2 Streams=30|100 Skew=0 Tags=5|20 " +
+			"PayloadMax=40 Depth=4|16 ThinkMax=100ms Workers=0 " +
+			"Sites=bucket/early-seal,index/small-shapes,indexer/small-steps",
+		Weights: "EAPPEND=120 EMAPPEND=120 ETRIM=40 EERASE=20 EDELETED=15 ESTREAMS=30 EPREAD=30 ESVER=20 EGET=20",
+		Faults:  []string{"power-loss", "process-death", "in-sweep"},
+		Within:  4 * actor.Second,
 	},
 	{
 		Name: "workers", Meaning: "many workers hold leases while nodes stop in order, leaders change and filters change",
@@ -118,7 +128,7 @@ var profiles = []Profile{
 	},
 	{
 		Name: "corruption", Meaning: "the journal and segments of one node are corrupted; then those of two nodes",
-		Shares: Shares{Cluster: 9},
+		Shares: Shares{Cluster: 8},
 		Knobs: "Buckets=2|4 SweepAfter=3600s PlainSegments=0|0|1 ScrubEvery=0s|3s Workers=0 Depth=4 ThinkMax=100ms " +
 			"Sites=journal/crowded,replica/heal-in-pieces Drill=corruption",
 		Faults: []string{"journal-corruption", "segment-corruption"},

@@ -17,6 +17,7 @@ type dumpedRecord struct {
 	Entry     uint64             `json:"entry,omitempty"`
 	Event     string             `json:"event_id,omitempty"`
 	Stream    string             `json:"stream_id,omitempty"`
+	GoneFrom  string             `json:"deleted_from,omitempty"` // the streams from this one to Stream have no events
 	Key       string             `json:"partition_key,omitempty"`
 	Partition *event.PartitionID `json:"partition_id,omitempty"`
 	First     *uint64            `json:"first,omitempty"`     // version of a stream, or sequence of a partition
@@ -45,7 +46,9 @@ func (c *toolCall) dumpIndex(o index.Options, name string) (int, error) {
 	} else if err != nil {
 		return 0, err
 	}
-	if !c.json {
+	if !c.json && index.IsTerms(name) {
+		c.printf("names and tags of the entries %d to %d, %s, format %d", s.First, s.Last, bytesText(s.Size), s.Format)
+	} else if !c.json {
 		c.printf("entries %d to %d, %s, at most %s and %s, merged %s, %s, format %d",
 			s.First, s.Last, cmdline.Plural(s.Events, "event"), cmdline.Plural(s.Streams, "stream"),
 			cmdline.Plural(s.Terms, "term"), cmdline.Plural(s.Level, "time"), bytesText(s.Size), s.Format)
@@ -62,6 +65,9 @@ func (*toolCall) printRecord(w *bufio.Writer, r *index.Record) error {
 		for _, n := range r.Sequences {
 			fmt.Fprintf(w, " %d", n)
 		}
+	case r.GoneFrom.ID != "":
+		fmt.Fprintf(w, "no events are left of the streams %s to %s",
+			appendPrintable(nil, []byte(r.GoneFrom.ID)), appendPrintable(nil, []byte(r.Stream.ID)))
 	case r.ID != uuid.Nil:
 		fmt.Fprintf(w, "event %s  partition %d", r.ID, r.Partition)
 	case r.Stream.ID != "":
@@ -83,9 +89,9 @@ func (*toolCall) printRecord(w *bufio.Writer, r *index.Record) error {
 }
 
 func (*toolCall) encodeRecord(w *bufio.Writer, r *index.Record) error {
-	d := dumpedRecord{Entry: r.Entry, Stream: r.Stream.ID}
+	d := dumpedRecord{Entry: r.Entry, Stream: r.Stream.ID, GoneFrom: r.GoneFrom.ID}
 	switch {
-	case r.Entry > 0:
+	case r.Entry > 0 || r.GoneFrom.ID != "":
 	case len(r.Sequences) > 0:
 		d.Term, d.Partition, d.Sequences = fmt.Sprintf("%016x", r.Term), &r.Partition, r.Sequences
 	case r.ID != uuid.Nil:

@@ -1,0 +1,151 @@
+package index
+
+import (
+	"errors"
+	"slices"
+
+	"sierradb/internal/sorted"
+)
+
+// shape has the sizes that give an index its form.
+type shape struct {
+	fanIn       int    // how many neighbouring files of one level become one of the next
+	window      uint64 // how many events a pass of a purge covers
+	goneRun     int    // how many neighbouring streams without events a list skips at once, at least
+	goneWalk    uint64 // how many such streams lists walk over in a file before it is purged for their sake, at least
+	turnReads   int
+	smallProbes int
+}
+
+const fanIn = 8
+
+var (
+	usualShape = shape{
+		fanIn: fanIn, window: 1 << 27, goneRun: 16, goneWalk: 1024, turnReads: turnReads, smallProbes: smallProbes,
+	}
+	smallShape = shape{fanIn: 2, window: 16, goneRun: 2, goneWalk: 1, turnReads: 2, smallProbes: 1}
+)
+
+const (
+	// flatEventsMax is the most events of a merged file before format 3. Its filter is built in memory, and each deletion
+	// has it rebuilt from the log. A table can have some more events than it should, since a transaction is in one.
+	flatEventsMax = 1<<26 + 1<<20
+	// postingsEach is how many postings count as one event towards that and towards Options.TableEvents, if that is more.
+	postingsEach = 4
+)
+
+// format returns that of the files which the index writes now.
+func (x *Index) format() int {
+	if x.o.IsFormat7 != nil && x.o.IsFormat7() {
+		return sorted.Format
+	}
+	return 2
+}
+
+// isOutdated says whether a file is to be rebuilt in a newer format.
+func (x *Index) isOutdated(f *file) bool { return f.format < x.format() }
+
+// NextFlush returns the work of writing the next sealed table, nil if there is none or one is being written.
+func (x *Index) NextFlush() *Job {
+	if len(x.sealed) == 0 || slices.ContainsFunc(x.jobs, func(j *Job) bool { return j.table != nil }) {
+		return nil
+	}
+	return x.start(x.newJob(x.sealed[0], nil))
+}
+
+// NextMerge returns the work of merging files, nil if there is none. Each level has its own merge, because the merge of
+// large files may take hours, and the small files must not pile up meanwhile.
+func (x *Index) NextMerge() *Job {
+	if files := x.mergeable(); files != nil {
+		return x.start(x.newJob(nil, files))
+	}
+	return nil
+}
+
+func (x *Index) nextJob() *Job {
+	if j := x.NextFlush(); j != nil {
+		return j
+	}
+	return x.NextMerge()
+}
+
+// start notes that a job is under way.
+func (x *Index) start(j *Job) *Job {
+	x.jobs = append(x.jobs, j)
+	for _, f := range j.files {
+		f.job = j
+	}
+	return j
+}
+
+// mergeable returns neighbouring files that are to become one, nil for none. The lowest level comes first, so that a
+// large merge which lacks disk space holds up no other. A file that was busy while its neighbours were merged counts as
+// one of their new level, or it would separate the files of that level for ever.
+func (x *Index) mergeable() []*file {
+	for end := len(x.files); end >= x.shape.fanIn; {
+		level, begin := x.files[end-1].level, end-1
+		for begin > 0 && x.files[begin-1].level <= level {
+			begin--
+		}
+		if files := x.mergeableOf(x.files[begin:end]); files != nil {
+			return files
+		}
+		end = begin
+	}
+	return nil
+}
+
+// mergeableOf returns the oldest files of a level that can be merged, nil for none.
+func (x *Index) mergeableOf(level []*file) []*file {
+	if slices.ContainsFunc(level, func(f *file) bool { return f.job != nil && len(f.job.files) > 1 }) {
+		return nil
+	}
+	first, events := 0, uint64(0)
+	for i, f := range level {
+		// A merged file would lack the terms that one of its inputs lacks.
+		if f.corrupt || x.isOutdated(f) || f.doubted || f.job != nil {
+			first, events = i+1, 0
+			continue
+		}
+		size := max(f.events, f.postings/postingsEach)
+		events += size
+		if events > flatEventsMax && f.format < sorted.Format || f.format != level[first].format {
+			first, events = i, size
+		}
+		if i-first+1 == x.shape.fanIn {
+			return slices.Clone(level[first : i+1])
+		}
+	}
+	return nil
+}
+
+// Done takes a job back. If it is done, its file takes the place of what it was made from.
+func (x *Index) Done(j *Job) error {
+	x.jobs = slices.DeleteFunc(x.jobs, func(other *Job) bool { return other == j })
+	for _, f := range j.files {
+		f.job = nil
+	}
+	switch {
+	case j.remake != nil:
+		return x.remade(j)
+	case j.done == nil:
+		return j.giveUp()
+	case j.IsPurge():
+		return x.purged(j)
+	}
+	x.o.Names.addFile(j.done)
+	j.done.debt = j.debt()
+	if j.table != nil {
+		x.o.Names.removeTable(j.table)
+		x.sealed = slices.Delete(x.sealed, 0, 1)
+		x.files = append(x.files, j.done)
+		return nil
+	}
+	at := slices.Index(x.files, j.files[0])
+	x.files = slices.Replace(x.files, at, at+len(j.files), j.done)
+	var errs []error
+	for _, f := range j.files {
+		errs = append(errs, x.remove(f)) // the new file is durable. If an old one stays, the next start removes it
+	}
+	return errors.Join(errs...)
+}

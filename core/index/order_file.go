@@ -1,0 +1,80 @@
+package index
+
+import (
+	"bytes"
+
+	"sierradb/core/event"
+)
+
+// listStreams appends to dst the streams of a file that are wanted.
+func (x *Index) listStreams(dst []event.StreamEnd, f *file, l *listing) ([]event.StreamEnd, error) {
+	r, last := &x.finder, &x.listed
+	within := appendEscaped([]byte{streamRecord}, l.prefix)
+	in := r.Seek(f.records, appendStreamKey(nil, &l.from))
+	l.inRow = 0
+	more, err := in.Next()
+	for had := len(dst); more && len(dst)-had < l.limit; {
+		key, value := in.Record()
+		if !bytes.HasPrefix(key, within) {
+			break
+		}
+		if err := last.decode(key, value); err != nil {
+			return dst, in.Corruption(err.Error())
+		}
+		r.want(append(r.spare(), last.source...))
+		source := r.wanted.Key
+		s, flaw := decodeStreamKey(source)
+		if flaw != nil {
+			return dst, in.Corruption(flaw.Error())
+		}
+		if !l.goesTo(s) {
+			break
+		}
+		if more, err = in.Next(); err != nil {
+			break
+		}
+		key, _ = in.Record()
+
+		var behind []byte // the stream behind which the list goes on, unless that is the next one
+		if more && bytes.HasPrefix(key, source) {
+			// The stream is long: go to its last record.
+			if last.at, last.first, _, err = r.run(last.at[:0], f, numberMax); err != nil {
+				break
+			}
+			behind = source
+		}
+		dst = append(dst, event.StreamEnd{
+			Stream: s.key, Partition: s.partition, Last: event.Version(last.first + uint64(len(last.at)) - 1),
+		})
+		if l.gone != nil && l.leavesOut(&dst[len(dst)-1], last.at[len(last.at)-1]) {
+			dst = dst[:len(dst)-1]
+		}
+		if end, flaw := x.endOfGone(f, l, source); flaw != nil {
+			return dst, flaw
+		} else if end != nil {
+			behind = end
+		}
+		if behind != nil {
+			in = r.Seek(f.records, append(appendNumber(bytes.Clone(behind), numberMax), 0))
+			more, err = in.Next()
+		}
+	}
+	return dst, err
+}
+
+// endOfGone returns the key of the last stream in a run of streams without events, if a list has just come to a stream
+// of that run and the terms file knows it. Otherwise it returns nil.
+func (x *Index) endOfGone(f *file, l *listing, source []byte) ([]byte, error) {
+	if l.inRow < x.shape.goneRun || !f.canBePurged() {
+		return nil, nil
+	}
+	l.inRow = 0
+	r := &x.finder
+	r.key = appendGoneKey(r.key[:0], source)
+	found, err := r.Ceiling(f.terms, r.key)
+	if !found || r.Key[0] != goneRecord || bytes.Compare(r.Value, source) > 0 {
+		f.passedGone += uint64(x.shape.goneRun)
+		return nil, err
+	}
+	return append([]byte{streamRecord}, r.Key[1:]...), nil
+}
