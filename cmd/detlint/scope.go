@@ -62,6 +62,7 @@ var exempt = []exemption{
 	{"node/feed/waiting.go", "sessions read through atomics whether a fetch waits; the simulator runs them in turn"},
 	{"node/internal/router/readers.go", "sessions borrow read buffers under a lock; the simulator runs them in turn"},
 	{"core/segment/reader.go", "readers go on with the file that takes the place of a swept one, and reads the same"},
+	{"core/bucket/unopened.go", "the first reader opens a segment under a lock; the simulator runs them in turn"},
 	{"core/segment/outline.go", "readers share the outlines of large transactions under a lock; each would make the same"},
 	{"core/journal/journal.go", "buckets put their writes into one journal under a lock; the simulator runs them in turn"},
 	{"core/journal/files.go", "asks that journal, under its lock, what it has"},

@@ -153,6 +153,7 @@ type Bucket struct {
 	grown      bool            // the log changes the members of the Raft group
 
 	index         *index.Index
+	inventory     inventory
 	hasSmallIndex bool // only in the simulator
 	deletions     deletions
 	// packingTurn is the index in segs at which the search for a segment to pack begins.

@@ -94,6 +94,10 @@ func (b *Bucket) NextWork(wall, patience int64) deletion.Work {
 		return nil
 	}
 	b.wantReserve()
+	d.work = b.nextInventoryWork()
+	if d.work != nil {
+		return d.work
+	}
 	all := b.total()
 	b.countBacklog(all.indebtedBytes + b.index.StaleBytes(all.bytes))
 	if d.records == 0 {
@@ -185,6 +189,8 @@ func (b *Bucket) WorkDone(w deletion.Work, failed error) (next deletion.Work, er
 		d.left = w.found
 		d.work = nil
 		return nil, nil
+	case *opening:
+		next, failed = b.endOpening(w, failed)
 	case *rewrite:
 		if failed == nil {
 			next, failed = b.replace(w)
@@ -296,6 +302,8 @@ func (b *Bucket) Compacted() (through deletion.Mark, why string) {
 		return 0, fmt.Sprintf("entries are lost in %s, which is not compacted: repair it", b.corruptRanges[0].File)
 	case d.left != "" && d.state.Any() || NamesMisfiled(d.left):
 		return 0, d.left
+	case b.inventory.opened < b.inventory.unopened && d.state.Any():
+		return 0, fmt.Sprintf("segments to check after the start: %d", b.inventory.unopened-b.inventory.opened)
 	}
 	all := b.total()
 	left := all.indebted

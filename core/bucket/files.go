@@ -61,14 +61,23 @@ func (b *Bucket) openSegment(number uint64, flag vfs.Flag) (*logFile, error) {
 	if err != nil {
 		return nil, err
 	}
+	return b.newLogFile(f, name, number), nil
+}
+
+func (b *Bucket) newLogFile(f vfs.File, name string, number uint64) *logFile {
 	seed := segment.Seed(b.opts.Salt, b.opts.Bucket, number)
 	s := &logFile{file: f, reader: segment.NewReader(f, name, number, seed), number: number, seed: seed}
 	s.reader.Judge, s.reader.Outlines = b.deletions.current, b.opts.Outlines
-	return s, nil
+	return s
 }
 
-// use switches the bucket and all readers to another file, which has every frame at the same offset.
+// use switches the bucket and all readers to a new file, which has every frame at the same offset.
 func (b *Bucket) use(s *logFile, file vfs.File) {
+	b.switchTo(s, file)
+	b.inventory.changed++
+}
+
+func (b *Bucket) switchTo(s *logFile, file vfs.File) {
 	s.file = file
 	s.reader.Replace(file)
 	b.tallies.touch(int(s.number) - 1)

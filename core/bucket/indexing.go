@@ -2,7 +2,6 @@ package bucket
 
 import (
 	"errors"
-	"io"
 	"math"
 	"slices"
 
@@ -97,9 +96,17 @@ func (r *recovery) skipIndexed() error {
 	if c.Entry == 0 || b.opts.ReadOnly || b.opts.Hooks.Buggify("recovery/read-all") {
 		return nil
 	}
+	listed := r.readInventory(c)
+	if len(listed) > 0 {
+		b.opts.Hooks.Sometimes("recovery: segments stay unopened")
+	}
 	for i, known := range c.Segments {
 		if i >= len(r.files) || r.files[i] != uint64(i)+1 {
 			return errIndexMismatch
+		}
+		if i < len(listed) {
+			b.addUnopened(listed[i], c.Segments[i+1].Base)
+			continue
 		}
 		s, err := b.openSegment(uint64(i)+1, r.openFlag())
 		if err != nil {
@@ -182,15 +189,9 @@ func (b *Bucket) checkEnds() error {
 // beginsAs says whether the header of a segment is whole and says what the index knows of it. So files that were
 // exchanged, cut to nothing or brought from elsewhere are found at once. It notes how many events come before it.
 func (s *logFile) beginsAs(known index.Segment) (bool, error) {
-	b := make([]byte, known.Start)
-	if n, err := s.file.ReadAt(b, 0); err != nil && !errors.Is(err, io.EOF) {
-		return false, err
-	} else if n < len(b) {
-		return false, nil
-	}
-	h, size, flaw := segment.DecodeHeader(s.seed, s.number, b)
+	h, isWhole, err := readHeader(s.file, s.seed, s.number, known)
 	s.before = eventsBefore(h)
-	return flaw == nil && size == known.Start && h.Base == known.Base, nil
+	return isWhole && h.Base == known.Base, err
 }
 
 // endIndexed is called after each applied entry. If the entry is the last that the index files cover, it compares the
@@ -216,7 +217,11 @@ func (b *Bucket) Finish() error {
 	if b.index.IsFull(true) {
 		b.sealIndex()
 	}
-	return errors.Join(b.flushSealed(), b.releaseReserved())
+	err := errors.Join(b.flushSealed(), b.releaseReserved())
+	if w := b.nextInventorySaving(1); w != nil && b.deletions.work == nil {
+		_, _ = w.Step(0)
+	}
+	return err
 }
 
 // sealedMax is how many sealed memtables may wait while recovery reads a log that has no index files. Those that still

@@ -28,6 +28,7 @@ type recovery struct {
 	indexFiles     []string // names
 	from           indexSource
 	suspect        bool // the file SuspectName exists, so the index files are not used
+	hasInventory   bool // the file InventoryName exists
 	flushFailed    bool // no index file could be written
 	savedState     segment.State
 	stateFound     bool             // raft.state has a valid slot, savedState
@@ -130,6 +131,8 @@ func (r *recovery) listSegments() error {
 			r.indexFiles = append(r.indexFiles, name)
 		} else if strings.HasSuffix(name, misfiledSuffix) {
 			r.setAside = true
+		} else if name == InventoryName {
+			r.hasInventory = true
 		} else if name == SuspectName {
 			r.suspect, r.from = true, max(r.from, indexFromLog)
 		}
@@ -427,6 +430,9 @@ func (r *recovery) truncate() error {
 	b.report.IndexedTo = r.indexedBeyondLog()
 	if b.opts.ReadOnly {
 		return nil
+	}
+	if r.hasInventory && b.inventory.listed == 0 {
+		r.unfinished = append(r.unfinished, InventoryName)
 	}
 	for _, name := range append(r.unfinished, b.index.Unused(r.indexFiles)...) {
 		// An index file that was begun earlier may have been finished meanwhile.

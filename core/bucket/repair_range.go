@@ -56,6 +56,9 @@ func (b *Bucket) FindRepairRange(found error) (entry uint64, err error) {
 	if i < 0 || i >= len(b.segs) || b.segs[i].reader.Name() != corruption.File {
 		return 0, nil
 	}
+	if err := b.takeOpened(b.segs[i]); err != nil {
+		return 0, err
+	}
 	log := b.walk(b.segs[i : i+1])
 	var head []patch
 	hasNewHeader := b.newHeader == b.segs[i] // a disk that has lost that write must not get it again and again

@@ -5,7 +5,6 @@ import (
 	"math"
 
 	"sierradb/core/deletion"
-	"sierradb/vfs/packed"
 )
 
 // A bucket may have tens of thousands of segments, and each tick asks about all of them. So the bucket keeps a tree of
@@ -84,8 +83,8 @@ func (b *Bucket) touchOpen() {
 func (b *Bucket) tallyOf(i int) tally {
 	s := b.segs[i]
 	t := tally{bytes: s.end, stored: s.end, plain: 1}
-	if p, ok := s.file.(*packed.File); ok {
-		t.stored, t.plain = p.Stored(), 0
+	if stored := s.packedBytes(); stored > 0 {
+		t.stored, t.plain = stored, 0
 	}
 	if i >= len(b.deletions.debts) {
 		return t

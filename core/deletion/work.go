@@ -20,6 +20,7 @@ const (
 	ForPacking           // a segment is compressed, only to save space
 	ForRepair            // a packed segment becomes a plain one, which can be written
 	ForLeftovers         // files that repairs have kept are looked for
+	ForInventory         // segments are opened after a start, or listed for the next one
 )
 
 // Purposeful is [Work] that may be for something else than deletions.

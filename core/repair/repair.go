@@ -319,6 +319,9 @@ func (p *Plan) Apply() error {
 	if i := slices.Index(names, identityFile); i > 0 && p.Format > 0 { // before the frames that need its format
 		names = slices.Insert(slices.Delete(names, i, i+1), 0, identityFile)
 	}
+	if err := p.removeInventories(names); err != nil {
+		return err
+	}
 	err := p.apply(names)
 	if err != nil && p.o.Peer {
 		for _, name := range names {
@@ -328,6 +331,17 @@ func (p *Plan) Apply() error {
 		}
 	}
 	return err
+}
+
+// removeInventories makes the next start open each segment of the buckets in which some files are about to change.
+func (p *Plan) removeInventories(names []string) error {
+	for _, name := range names {
+		err := p.fs.Remove(path.Join(path.Dir(name), bucket.InventoryName))
+		if err != nil && !errors.Is(err, vfs.ErrNotExist) {
+			return err
+		}
+	}
+	return nil
 }
 
 func (p *Plan) apply(names []string) error {

@@ -55,7 +55,7 @@ func (r *Replica) stepWorked(env *actor.Env, w deletion.Work, failed error) {
 	next, err := r.log.WorkDone(w, failed)
 	r.sendWork(env, next)
 	switch purpose := deletion.PurposeOf(w); {
-	case purpose == deletion.ForDeletions:
+	case purpose == deletion.ForDeletions || purpose == deletion.ForInventory:
 		r.compactionEnded(env, err)
 	case purpose == deletion.ForLeftovers:
 		r.compactionAt = r.ticks

@@ -87,7 +87,8 @@ var profiles = []Profile{
 		Name: "index", Meaning: "index files are corrupt or have no terms while filters search them and the scrub reads them",
 		Shares: Shares{Single: 4, Cluster: 2},
 		Knobs: "Tags=0|0|5|20 ScrubEvery=0s|3s Workers=0 Depth=1|4 ThinkMax=100ms Buckets=1|2 " +
-			"Sites=bucket/early-seal,bucket/index-format-1,indexer/small-steps,index/small-shapes Drill=index",
+			"Sites=bucket/early-seal,bucket/index-format-1,indexer/small-steps,index/small-shapes,bucket/save-inventory " +
+			"Drill=index",
 		Weights: "EGET=40 ESVER=30 EPSCAN=60 EPREAD=60 EPSUB=15 EAPPEND=120",
 		Faults:  []string{"index-corruption", "process-death"},
 		Excuses: []string{"files beside corruption"},
@@ -98,7 +99,7 @@ var profiles = []Profile{
 		Shares: Shares{Single: 4, Cluster: 2},
 		Knobs: "Ordered=true SweepAfter=200ms KeepEvery=1s DeletionMemory=0 Buckets=1|2 Streams=30|100 Skew=0 Tags=5|20 " +
 			"PayloadMax=40 Depth=4|16 ThinkMax=100ms Workers=0 " +
-			"Sites=bucket/early-seal,index/small-shapes,indexer/small-steps",
+			"SegmentSize=4096|5000 Sites=bucket/early-seal,index/small-shapes,indexer/small-steps,bucket/save-inventory",
 		Weights: "EAPPEND=120 EMAPPEND=120 ETRIM=40 EERASE=20 EDELETED=15 ESTREAMS=30 EPREAD=30 ESVER=20 EGET=20",
 		Faults:  []string{"power-loss", "process-death", "in-sweep"},
 		Within:  4 * actor.Second,
@@ -130,7 +131,7 @@ var profiles = []Profile{
 		Name: "corruption", Meaning: "the journal and segments of one node are corrupted; then those of two nodes",
 		Shares: Shares{Cluster: 8},
 		Knobs: "Buckets=2|4 SweepAfter=3600s PlainSegments=0|0|1 ScrubEvery=0s|3s Workers=0 Depth=4 ThinkMax=100ms " +
-			"Sites=journal/crowded,replica/heal-in-pieces Drill=corruption",
+			"Sites=journal/crowded,replica/heal-in-pieces,bucket/save-inventory Drill=corruption",
 		Faults: []string{"journal-corruption", "segment-corruption"},
 		Within: 3 * actor.Second,
 	},

@@ -39,19 +39,29 @@ func (p *File) CopyTo(to vfs.File) (whole bool, err error) {
 		return false, nil
 	}
 	w := NewWriter(to, p.summary.size, p.summary.label, p.summary.codec)
-	w.taken, w.lengths = p.summary.size, p.table.lengths
+	w.taken = p.summary.size
 	var piece []byte
+	var g group
+	var lengths [entrySize * groupBlocks]byte
 	for first := int64(0); first < p.summary.blocks() && w.err == nil; first += readBlocks {
+		if first%groupBlocks == 0 {
+			var ok bool
+			g, ok, err = p.groupOf(first, &lengths)
+			if !ok {
+				return false, err
+			}
+			w.lengths = append(w.lengths, g.lengths...)
+		}
 		last := min(first+readBlocks, p.summary.blocks()) - 1
-		from, size := p.table.span(first, last)
+		from, size := g.span(first, last)
 		if piece, err = p.readStored(resized(piece, size), from); err != nil || int64(len(piece)) < size {
 			return false, err
 		}
 		for number, rest := first, piece; number <= last; number++ {
-			if !p.isIntact(number, rest[:p.table.length(number)]) {
+			if !p.isIntact(number, rest[:g.length(number)]) {
 				return false, nil
 			}
-			rest = rest[p.table.length(number):]
+			rest = rest[g.length(number):]
 		}
 		w.out.Write(piece)
 		if w.out.Len() >= writeSize {

@@ -17,8 +17,8 @@ var ErrPacked = errors.New("a packed file can't be changed")
 // readBlocks is the largest number of blocks that one read of the disk brings.
 const readBlocks = 16
 
-// A File is a packed file that reads like the plain one. It keeps two bytes for each block in memory, and the last two
-// blocks of which a part was read, until its [Cache] drops them.
+// A File is a packed file that reads like the plain one. It keeps the last two blocks of which a part was read in
+// memory, until its [Cache] drops them.
 type File struct {
 	file    vfs.File
 	name    string
@@ -72,23 +72,32 @@ func (p *File) readSome(b []byte, off int64) (n int, err error) {
 	if known := p.recent.find(first); known != nil {
 		return copy(b, known.data[skip:]), nil
 	}
-	last := min((off+int64(len(b))-1)/blockSize, first+readBlocks-1)
-	from, size := p.table.span(first, last)
+	lengths := groupBuffers.Get().(*[entrySize * groupBlocks]byte)
+	defer groupBuffers.Put(lengths)
+	g, ok, err := p.groupOf(first, lengths)
+	if err != nil {
+		return 0, err
+	}
+	if !ok {
+		return lose(b[:min(int64(len(b)), blockSize-skip)]), nil
+	}
+	last := min((off+int64(len(b))-1)/blockSize, first+readBlocks-1, g.last())
+	from, size := g.span(first, last)
 	buffer := buffers.Get().(*[]byte)
 	defer buffers.Put(buffer)
 	*buffer = resized(*buffer, size)
 	stored, err := p.readStored(*buffer, from)
 	for number := first; number <= last && err == nil; number++ {
-		length := min(p.table.length(number), int64(len(stored)))
+		length := min(g.length(number), int64(len(stored)))
 		var got int
-		got, err = p.readBlock(b[n:], number, skip, stored[:length])
+		got, err = p.readBlock(b[n:], &g, number, skip, stored[:length])
 		n, skip, stored = n+got, 0, stored[length:]
 	}
 	return n, err
 }
 
 // readBlock fills a beginning of b with a block, less its first skip bytes. stored is what the disk has returned.
-func (p *File) readBlock(b []byte, number, skip int64, stored []byte) (n int, err error) {
+func (p *File) readBlock(b []byte, g *group, number, skip int64, stored []byte) (n int, err error) {
 	size := min(blockSize, p.summary.size-number*blockSize)
 	b = b[:min(int64(len(b)), size-skip)]
 	data, isPart := b, int64(len(b)) < size
@@ -102,7 +111,7 @@ func (p *File) readBlock(b []byte, number, skip int64, stored []byte) (n int, er
 		if reading == readings {
 			return lose(b), nil
 		}
-		if stored, err = p.readStored(make([]byte, p.table.length(number)), p.table.offset(number)); err != nil {
+		if stored, err = p.readStored(make([]byte, g.length(number)), g.offset(number)); err != nil {
 			return 0, err
 		}
 	}

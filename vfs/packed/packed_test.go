@@ -121,7 +121,7 @@ func TestFile_ReadsLikeThePlainOne(t *testing.T) {
 }
 
 func TestFile_ManyReadAtOnce(t *testing.T) {
-	plain := content(1, (2*markEvery+3)*blockSize+5)
+	plain := content(1, (2*keptBlocks+3)*blockSize+5)
 	f := open(t, diskWith(t, pack(t, plain, 1<<20)))
 	var readers sync.WaitGroup
 	for _, piece := range []int{1000, blockSize, 70_001, len(plain)} {
@@ -135,6 +135,37 @@ func TestFile_ManyReadAtOnce(t *testing.T) {
 		})
 	}
 	readers.Wait()
+}
+
+// A large file reads its table again and again, so a table may become corrupt while the file is open.
+func TestFile_ReadsLengthsFromEitherTable(t *testing.T) {
+	plain := make([]byte, (groupBlocks+3)*blockSize)
+	for i := 0; i < len(plain); i += 1000 {
+		plain[i] = byte(i / 7000)
+	}
+	stored := pack(t, plain, 1<<20)
+	fs := diskWith(t, stored)
+	f := open(t, fs).(*File)
+	lost := func() int {
+		got := make([]byte, len(plain))
+		_, err := f.ReadAt(got, 0)
+		must(t, err)
+		return lostBlocks(t, got, plain)
+	}
+	const secondGroup = entrySize * groupBlocks
+	must(t, fs.FlipBit(name, summarySize+secondGroup, 1))
+	to := diskWith(t, nil)
+	target, err := to.Open(name, vfs.Write)
+	must(t, err)
+	whole, err := f.CopyTo(target)
+	must(t, err)
+	if copied, _ := to.ReadFile(name); lost() != 0 || !whole || !bytes.Equal(copied, stored) || f.table.lengths != nil {
+		t.Errorf("with one corrupt table %d blocks are lost, and a copy is whole: %t", lost(), whole)
+	}
+	must(t, fs.FlipBit(name, f.stored-f.summary.blocksStart()+secondGroup, 1))
+	if lost() != 3 {
+		t.Errorf("%d blocks are lost with the second group of both tables", lost())
+	}
 }
 
 func TestFile_CorruptionCostsOnlyItsBlock(t *testing.T) {
@@ -169,8 +200,9 @@ func TestFile_CutKeepsTheBlocksBefore(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		cut := rapid.Int64Range(summarySize, whole.stored).Draw(t, "cut")
 		want := 0
+		g, _, _ := whole.groupOf(0, nil)
 		for number := range whole.summary.blocks() {
-			if whole.table.offset(number)+whole.table.length(number) > cut {
+			if g.offset(number+1) > cut {
 				want++
 			}
 		}

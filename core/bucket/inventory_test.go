@@ -1,0 +1,151 @@
+package bucket_test
+
+import (
+	"errors"
+	"strings"
+	"testing"
+
+	"sierradb/core/bucket"
+	"sierradb/core/deletion"
+	"sierradb/core/event"
+	"sierradb/core/segment"
+	"sierradb/internal/heavy"
+	"sierradb/internal/reserve"
+	"sierradb/sim/mutants"
+	"sierradb/vfs"
+)
+
+const inventoryFile = dir + "/" + bucket.InventoryName
+
+// newListedLog returns a log of format 7 that has been stopped once with so many further segments.
+func newListedLog(t *testing.T, segments int) (*deletingLog, bucket.Options) {
+	f, o := newDeletingLog(t), options
+	o.Format, o.Reserve, o.TableEvents = segment.Format7, reserve.New(f.fs), 1<<17
+	f.addSegments("c", segments)
+	f.reopenWith(f.fs, o)
+	must(t, f.Finish())
+	return f, o
+}
+
+func (f *deletingLog) readFirst() error {
+	positions, err := f.PartitionPositions(nil, 1, 0, 0, 1, false)
+	must(f.t, err)
+	var cursor segment.Cursor
+	return cursor.Event(positions[0], new(event.Event))
+}
+
+func TestInventory_StartOpensNoOlderSegment(t *testing.T) {
+	var opened []int
+	for _, segments := range []int{200, heavy.Size(20_000, 600)} {
+		f, o := newListedLog(t, segments)
+		bytes, calls := f.StoredBytes(), &segmentCalls{FS: f.fs}
+		f.reopenWith(calls, o)
+		opened = append(opened, calls.n)
+		if f.StoredBytes() != bytes {
+			t.Errorf("the bucket has %d bytes on the disk, and had %d", f.StoredBytes(), bytes)
+		}
+		must(t, f.readFirst())
+		_, err := f.work(1000)
+		must(t, err)
+		if calls.n < segments {
+			t.Errorf("the work after the start has opened and read %d segments %d times", segments, calls.n)
+		}
+	}
+	if opened[1] > opened[0] {
+		t.Errorf("the starts open and read segments %v times", opened)
+	}
+}
+
+// provesOldCopy puts a segment back as it was before its compaction, and says whether the deletion ever counts as done
+// while its content is in the files.
+func provesOldCopy(t *testing.T) bool {
+	f, o := newListedLog(t, 70)
+	old, err := f.fs.ReadFile(firstFile)
+	must(t, err)
+	f.record(trim("a", 3), hurry, seal)
+	_, err = f.work(1000)
+	must(t, errors.Join(err, f.Finish()))
+	f.wantGone(3, true)
+	must(t, vfs.WriteFile(f.fs, firstFile, old))
+	f.reopenWith(f.fs, o)
+	isProven := func() bool {
+		through, _ := f.Compacted()
+		return through == deletion.MarkOf(f.End())
+	}
+	early := isProven()
+	_, err = f.work(1000)
+	if err != nil || !isProven() {
+		t.Fatalf("the deletion is not done: %v", err)
+	}
+	return early || f.inFiles("a", 0)
+}
+
+func TestInventory_OlderCopyIsCompactedAgain(t *testing.T) {
+	if provesOldCopy(t) {
+		t.Error("the deletion is done, and its content is in a file")
+	}
+}
+
+func TestInventory_Mutants(t *testing.T) {
+	for _, name := range []string{"done-before-opened", "listed-label-believed"} {
+		t.Run(name, func(t *testing.T) {
+			mutants.Plant(t, name)
+			if !provesOldCopy(t) {
+				t.Error("it was not noticed")
+			}
+		})
+	}
+}
+
+func TestInventory_CorruptHeaderCostsNoEvent(t *testing.T) {
+	f, o := newListedLog(t, 70)
+	must(t, f.fs.FlipBit(firstFile, 20, 1))
+	f.reopenWith(f.fs, o)
+	must(t, f.readFirst())
+	if _, err := f.work(1000); !errors.Is(err, event.ErrCorrupt) || !strings.Contains(err.Error(), firstFile) {
+		t.Errorf("the work after the start ends with %v", err)
+	}
+	_, err := f.work(1000)
+	must(t, errors.Join(err, f.Finish()))
+	if _, err := f.fs.ReadFile(inventoryFile); !errors.Is(err, vfs.ErrNotExist) {
+		t.Errorf("the next start would not look at the segment: %v", err)
+	}
+}
+
+func TestInventory_SegmentOfAnotherLogIsNotServed(t *testing.T) {
+	const name = dir + "/0000000020.seg"
+	other := newDeletingLog(t)
+	other.record(hurry)
+	other.addSegments("c", 70)
+	data, err := other.fs.ReadFile(name)
+	must(t, err)
+	f, o := newListedLog(t, 70)
+	must(t, vfs.WriteFile(f.fs, name, data))
+	f.reopenWith(f.fs, o)
+	positions, err := f.PartitionPositions(nil, 1, 0, event.NoVersion, 1000, false)
+	must(t, err)
+	refused := 0
+	for _, p := range positions {
+		_, _, err := p.Segment.ReadFrame(p.Offset, nil)
+		if errors.Is(err, event.ErrCorrupt) != (p.Segment.Name() == name) {
+			t.Fatalf("%s is read with %v", p.Segment.Name(), err)
+		} else if err != nil {
+			refused++
+		}
+	}
+	if _, err := f.work(1000); refused == 0 || !errors.Is(err, event.ErrCorrupt) {
+		t.Errorf("%d reads were refused, and the work after the start ends with %v", refused, err)
+	}
+}
+
+func TestInventory_OfAnotherHistoryIsRemoved(t *testing.T) {
+	other, _ := newListedLog(t, 71)
+	data, err := other.fs.ReadFile(inventoryFile)
+	must(t, err)
+	f, o := newListedLog(t, 70)
+	must(t, vfs.WriteFile(f.fs, inventoryFile, data))
+	f.reopenWith(f.fs, o)
+	if _, err := f.fs.ReadFile(inventoryFile); !errors.Is(err, vfs.ErrNotExist) {
+		t.Errorf("the file is kept: %v", err)
+	}
+}
