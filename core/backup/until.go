@@ -1,13 +1,11 @@
 package backup
 
 import (
-	"bytes"
 	"slices"
 	"strings"
 
 	"sierradb/core/deletion"
 	"sierradb/core/event"
-	"sierradb/core/route"
 	"sierradb/core/segment"
 	"sierradb/internal/archive"
 
@@ -24,7 +22,7 @@ type Until struct {
 	Points []archive.PointName
 	// DropGroups takes the groups whose progress is lost out of their stored list. It is group.WithoutLost, since the
 	// store does not know what groups are.
-	DropGroups func(catalog []byte, lostStreams []string) (edited []byte, dropped []string, err error)
+	DropGroups func(catalog []byte, isLost func(id uint32, stream string) bool) (_ []byte, dropped []string, _ error)
 }
 
 // LastEvent is the latest event that a restore keeps.
@@ -41,9 +39,6 @@ type LastEvent struct {
 // two buckets may differ a little, and a progress must not outlive the append that its handler has made.
 const groupsEarlier = 2000
 
-// catalogStream is the stream of bucket 0 whose last event has all groups.
-const catalogStream = event.LatestPrefix + "groups"
-
 // planUntil decides where the logs end.
 func (p *Plan) planUntil(logs []*revision, u *Until) error {
 	m, err := findMoment(logs, u)
@@ -52,49 +47,25 @@ func (p *Plan) planUntil(logs []*revision, u *Until) error {
 	}
 	p.Revised.TickIsTime = m.tickIsTime
 	p.until = m.time
-	var lost []string
-	var catalog []byte
-	for _, r := range logs {
+	groups := make([]groupsAtEnd, len(logs))
+	for i, r := range logs {
 		c := &cutter{revision: r, moment: m, report: p.Revised}
 		if err := c.cut(); err != nil {
 			return err
 		}
-		var isLost []string // the streams whose last event so far is a tombstone
 		err := r.review(p.Revised, func(ev *event.Event, _ event.Place, _ uint64, _ int64) {
-			if r.isOfClient(ev) || !strings.HasPrefix(ev.Stream, event.LatestPrefix) {
-				return
-			}
-			isLost = slices.DeleteFunc(isLost, func(id string) bool { return id == ev.Stream })
-			if ev.Fate != event.Kept {
-				isLost = append(isLost, strings.Clone(ev.Stream))
-			} else if ev.Stream == catalogStream {
-				catalog = bytes.Clone(ev.Payload)
+			if !r.isOfClient(ev) {
+				groups[i].take(ev)
 			}
 		})
 		if err != nil {
 			return err
 		}
-		lost = append(lost, isLost...)
 	}
-	return p.dropGroups(logs, u, catalog, lost)
-}
-
-// dropGroups ends bucket 0 with a list of groups that lacks those whose progress is lost.
-func (p *Plan) dropGroups(logs []*revision, u *Until, catalog []byte, lostStreams []string) error {
-	all := slices.Contains(lostStreams, catalogStream)
-	if len(lostStreams) == 0 || catalog == nil && !all || p.Buckets != p.Identity.Buckets {
+	if p.Buckets != p.Identity.Buckets {
 		return nil // another number of buckets leaves out all groups
 	}
-	edited, dropped, err := u.DropGroups(catalog, lostStreams)
-	if err != nil || len(dropped) == 0 && !all {
-		return err
-	}
-	p.Revised.Lost.Groups, p.Revised.Lost.AllGroups = dropped, all
-	logs[0].added = append(logs[0].added, event.Transaction{
-		Key: route.HomeOf(catalogStream), Partition: event.PartitionID(p.Identity.Partitions),
-		Events: []event.NewEvent{{Stream: catalogStream, Name: "groups", Payload: edited}},
-	})
-	return nil
+	return p.dropGroups(logs, u, groups)
 }
 
 // A cutter finds the end of one log at a moment. The log ends before its first transaction of a client above the tick.

@@ -194,12 +194,13 @@ func (b *Bucket) oweErasure(r *appliedRecord) {
 // for their removal: they only count as dead.
 func (b *Bucket) oweTrim(r *appliedRecord, f deletion.First) {
 	own := event.IsOwn(f.Partition, b.opts.Partitions)
+	batchBytes := b.trimmedBatchBytes(f)
 	lose := func(number, events uint64) {
 		if !own {
 			b.owe(r, number)
 		}
 		if deletion.MarkOf(r.at) > b.segs[number-1].compacted {
-			b.debtOf(number).dead += events
+			b.debtOf(number).dead += b.weigh(number, events, batchBytes)
 		}
 	}
 	var first, last deletion.Mark

@@ -39,5 +39,6 @@ func OwnPartition(partitions int) (PartitionID, error) {
 	return PartitionID(partitions), nil
 }
 
-// LatestPrefix begins the ids of streams in the own partition of which only the last event is kept.
+// LatestPrefix begins the ids of streams in the own partition of which only the last event is kept, or in the
+// case of the batches with the progress of groups, the last few.
 const LatestPrefix = "latest/"

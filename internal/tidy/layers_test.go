@@ -19,7 +19,7 @@ var layers = [][]string{
 	1: {"core/event", "internal/ticks", "internal/allowance", "internal/deferred", "internal/reserve",
 		"core/machinetest", "netsim", "vfs/vfstest", "vfs/packed", "cmd/chaos/internal/replay"},
 	2: {"core/segment", "core/journal", "core/index", "core/deletion", "internal/guard", "internal/sorted",
-		"sim/sched", "sim/plan", "sim/rights", "client"},
+		"internal/progress", "sim/sched", "sim/plan", "sim/rights", "client"},
 	3: {"sim/timeline", "sim/damage", "sim/fullscan", "sim/linear", "core/bucket", "node/feed", "node/wire",
 		"node/group", "internal/archive", "client/examples/...", "node/console"},
 	4: {"core", "internal/archive/archivetest", "commands", "node/replica", "sim/internal/model"},

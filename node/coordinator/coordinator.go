@@ -3,9 +3,9 @@
 //
 // A session sends an ask, one operation on a group, to the coordinator of its own node. If that node leads the bucket,
 // the coordinator keeps a table for each group that is in use: the state of the group (node/group) and the asks that
-// wait for it. Otherwise the coordinator passes the asks on to the coordinator of the leader (channel.go). A table
-// stores its progress by appends with an expected version, so of two coordinators that both believe that they lead,
-// only one can go on.
+// wait for it. Otherwise the coordinator passes the asks on to the coordinator of the leader (channel.go). Progress is
+// stored by appends with an expected version (saving.go, batches.go), so of two coordinators that both believe that
+// they lead, only one can go on.
 //
 // A coordinator that nobody asks does nothing, and has no timer.
 package coordinator
@@ -80,6 +80,9 @@ type Coordinator struct {
 	tables   []*table
 	stops    []*Request // SaveRequests that wait until all progress is saved
 	hurried  bool       // the node is about to stop: progress is saved at once
+
+	usesBatches bool     // the store has format 7, as far as the gateway has said
+	batches     *batches // nil until a table needs them
 
 	queued    int           // events that all tables have in memory, as of this batch
 	unstored  int           // bytes of the reasons of parked events that the tables have in memory
@@ -200,7 +203,11 @@ func (c *Coordinator) Flush(env *actor.Env) {
 	for _, t := range c.tables {
 		t.save(env)
 	}
+	c.saveBatch(env)
 	c.tables = slices.DeleteFunc(c.tables, func(t *table) bool { return t.closed })
+	if len(c.tables) == 0 {
+		c.batches = nil
+	}
 	c.speak(env)
 	if len(c.stops) > 0 && !slices.ContainsFunc(c.tables, func(t *table) bool { return t.isUnsaved() }) {
 		for _, e := range c.stops {
@@ -251,18 +258,18 @@ func (c *Coordinator) serve(env *actor.Env, e *Request) {
 		c.answer(env, e, nil)
 		return
 	}
-	i := slices.IndexFunc(c.tables, func(t *table) bool { return t.id == e.Group && !t.closed })
-	if e.Op == wire.OpDropped || i < 0 && e.Op == wire.OpUnwatch {
-		if i >= 0 {
-			c.tables[i].fail(env, wire.GroupAnswer{Gone: true})
+	t := c.tableOf(e.Group)
+	if e.Op == wire.OpDropped || t == nil && e.Op == wire.OpUnwatch {
+		if t != nil {
+			t.fail(env, wire.GroupAnswer{Gone: true})
 		}
 		c.answer(env, e, nil)
 		return
 	}
-	if i < 0 {
-		i, c.tables = len(c.tables), append(c.tables, c.openTable(env, e.Group))
+	if t == nil {
+		t = c.openTable(env, e.Group)
+		c.tables = append(c.tables, t)
 	}
-	t := c.tables[i]
 	t.queue, t.used, t.consumed = append(t.queue, e), env.Now, t.consumed || e.Op == wire.OpDeal || e.Op == wire.OpWatch
 }
 
@@ -291,6 +298,7 @@ func (c *Coordinator) survey(env *actor.Env) {
 	c.askGateway(env, nil, func(env *actor.Env, s *replica.Survey) {
 		was := c.lead
 		c.time, c.upgraded = s.Time, s.Upgraded
+		c.usesBatches = c.usesBatches || s.Format >= segment.Format7
 		c.surveyed, c.lead, c.known = false, s.State.Leadership, c.timed || c.isBusy()
 		if was.Leader != c.lead.Leader || was.Term != c.lead.Term {
 			c.beginAnew(env)
@@ -301,8 +309,8 @@ func (c *Coordinator) survey(env *actor.Env) {
 // beginAnew drops what was known under an earlier leader. The asks that have no answer go to the next leader.
 func (c *Coordinator) beginAnew(env *actor.Env) {
 	c.hangUp()
-	for _, t := range c.tables {
+	if len(c.tables) > 0 {
 		env.Hooks.Sometimes("coordinator: group given up with the lead")
-		t.reopen(env)
 	}
+	c.dropBatches(env)
 }

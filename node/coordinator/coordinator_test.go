@@ -12,6 +12,7 @@ import (
 	"sierradb/core/bucket"
 	"sierradb/core/event"
 	"sierradb/core/segment"
+	"sierradb/internal/progress"
 	"sierradb/node/group"
 	"sierradb/node/replica"
 	"sierradb/node/wire"
@@ -43,6 +44,7 @@ type gateway struct {
 	event.Leadership
 	lostPlaces bool   // frames stand in wrong places
 	lostFrom   uint64 // corruption hides the versions of client streams from this one on; 0: none
+	lostBatch  uint64 // the version of a corrupt batch; 0: none
 }
 
 func (g *gateway) Step(env *actor.Env, ev *actor.Event) {
@@ -50,6 +52,7 @@ func (g *gateway) Step(env *actor.Env, ev *actor.Event) {
 		s.State.Leadership, s.Time = g.Leadership, g.Replica.Time(env)
 		s.Deletions = g.Replica.Deletions()
 		s.Upgraded, s.State.Format6 = g.Replica.Upgraded(), g.Replica.State(env.Now).Format6
+		g.SurveyProgress(s)
 		env.Tell(ev.From, actor.Event{Kind: replica.SurveyReply, Body: s})
 	} else {
 		g.Replica.Step(env, ev)
@@ -60,6 +63,13 @@ func (g *gateway) Step(env *actor.Env, ev *actor.Event) {
 func (g *gateway) hide(l *replica.Lookup) {
 	if g.lostPlaces && l.Kind == event.Subscribe {
 		l.Err = event.ErrWrongPosition
+	}
+	if last := min(l.To, l.Last); g.lostBatch > 0 && l.Kind == event.ScanStream && l.Stream == progress.Key &&
+		last >= g.lostBatch {
+		l.Positions = l.Positions[:min(uint64(len(l.Positions)), last-g.lostBatch)]
+		if last == g.lostBatch {
+			l.Err = event.ErrCorrupt
+		}
 	}
 	if g.lostFrom > 0 && l.Kind == event.ScanStream && l.Partition == 0 {
 		l.Last, l.EndLost = g.lostFrom-1, event.ErrCorrupt

@@ -121,7 +121,7 @@ func (c *Coordinator) readFound(l *replica.Lookup, visit func(group.Event) bool)
 	for i, pos := range l.Positions {
 		version := max(l.From, l.First) + uint64(i)
 		if l.Reverse {
-			version = l.Last - uint64(i)
+			version = min(l.To, l.Last) - uint64(i)
 		}
 		ev, err := read(&c.cursor, pos, &stored, func() bool { return source.Has(&stored, version) })
 		if err != nil {

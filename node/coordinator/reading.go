@@ -46,9 +46,12 @@ func (t *table) wantsMore() bool {
 	return ready < aheadMax && t.room() > 0
 }
 
-// countQueued notes how many events and reasons the tables have in memory.
+// countQueued notes how many events and reasons the tables have in memory. Stored progress counts as events.
 func (c *Coordinator) countQueued() {
 	c.queued, c.unstored, c.explained = 0, 0, 0
+	if c.batches != nil {
+		c.queued = c.batches.bytes / eventBytes
+	}
 	for _, t := range c.tables {
 		if t.g == nil {
 			continue

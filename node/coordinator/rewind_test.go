@@ -5,6 +5,7 @@ import (
 
 	"sierradb/core/event"
 	"sierradb/core/segment"
+	"sierradb/internal/progress"
 	"sierradb/node/group"
 	"sierradb/node/replica"
 	"sierradb/node/wire"
@@ -13,17 +14,23 @@ import (
 // The progress has a place that the log lacks, and an open event that only the other history has.
 func TestRewind_OpenEventOfAnotherHistory(t *testing.T) {
 	const firstEvents = 2 // the entry behind the first one of the term
-	for _, fork := range []uint64{firstEvents, 0} {
-		r := newForkedRig(t, segment.Format6, fork)
+	for i, fork := range []uint64{firstEvents, 0, firstEvents, 0} {
+		format := segment.Format6 + segment.StoreFormat(i/2)
+		r := newForkedRig(t, format, fork)
 		foreign := group.Progress{
 			Head: event.Place{Segment: 1, Offset: 1 << 15, CRC: 1},
 			Open: []group.Open{{Ref: event.Ref{Sequence: 7}}},
 		}
 		id := event.NewTransactionID(r.env.Rand)
 		own := r.actors[ID(0)].(*Coordinator).ownStream(group.ProgressStream(r.group))
+		payload := foreign.Encode()
+		if format == segment.Format7 {
+			batch := progress.Batch{Entries: []progress.Entry{{Group: r.group.ID, Progress: payload}}}
+			own.Stream, payload = progress.Key, batch.Encode()
+		}
 		save := &event.Append{Transaction: event.Transaction{
 			ID: id, Key: own.Stream.Key, Partition: own.Partition,
-			Events: []event.NewEvent{{ID: id, Stream: own.Stream.ID, Name: "progress", Payload: foreign.Encode()}},
+			Events: []event.NewEvent{{ID: id, Stream: own.Stream.ID, Name: "progress", Payload: payload}},
 		}}
 		r.tell(replica.ID(0), event.AppendRequest, save)
 		if save.Err != nil {

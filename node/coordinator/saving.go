@@ -14,7 +14,9 @@ import (
 
 // saving is how a table stores its progress, and the records of parked events.
 type saving struct {
-	version   uint64          // of the next progress
+	version   uint64          // of the next progress in the group's own stream
+	batch     uint64          // 1 more than the version of the batch that the group was loaded from; 0: none
+	isFenced  bool            // the own stream has got its last progress, so the table may store batches
 	progress  *group.Progress // that is not known to be stored; it is repeated until that is known
 	eventID   uuid.UUID       // of its event
 	isRewound bool            // that progress is before the group's head, so the group is loaded again from it
@@ -51,11 +53,11 @@ func (t *table) awaitProgress(env *actor.Env, e *Request) {
 
 // isUnsaved says whether what consumers have done is not stored, and may be soon.
 func (t *table) isUnsaved() bool {
-	if t.g == nil || t.failed {
+	if t.g == nil || t.failed || t.batches != nil && t.batches.refused {
 		return false
 	}
 	changed, _, _ := t.g.Unsaved()
-	return changed || t.isDue || t.writing
+	return changed || t.isDue || t.writing || t.progress != nil
 }
 
 // beginRound asks all groups that have changed for their progress, unless that was done in the last second.
@@ -97,7 +99,7 @@ func (c *Coordinator) hurry() {
 	}
 }
 
-// save begins the next append, if one is due.
+// save begins the next append, if one is due. From format 7 on it leaves the progress to saveBatch.
 func (t *table) save(env *actor.Env) {
 	since := env.Now - t.savedAt
 	if t.g == nil || t.closed || !t.begun || t.writing || t.failed && env.Now-t.failedAt < retryAfter {
@@ -109,7 +111,8 @@ func (t *table) save(env *actor.Env) {
 		return
 	}
 	if t.progress == nil {
-		due := t.isDue || changed && (t.hurried || t.version == 0 || env.Hooks.Buggify("dealer/save-at-once")) ||
+		isFirst := t.version == 0 && t.batch == 0
+		due := t.isDue || changed && (t.hurried || isFirst || env.Hooks.Buggify("dealer/save-at-once")) ||
 			parked && since >= parkEvery || len(t.replays) > 0
 		// A progress waits for the reasons of its parked events, but not for ever if new ones keep coming.
 		if len(t.g.Reasons()) > 0 && !(due && t.reasoned && (since >= saveEvery || t.hurried)) {
@@ -125,11 +128,15 @@ func (t *table) save(env *actor.Env) {
 		t.reasoned = false
 		t.isDue = false
 		t.progress, t.eventID = t.g.Progress(env.Now, t.savedTime(env)), event.NewTransactionID(env.Rand)
-		t.savedFor, t.replays = t.replays, nil
+		t.savedFor, t.replays, t.savedAt = t.replays, nil, env.Now
 	}
-	t.writing, t.savedAt = true, env.Now
-	t.appendOwn(env, t.o.Bucket, group.ProgressStream(t.def), "progress", t.version, t.eventID,
-		[][]byte{t.progress.Encode()}, t.saved)
+	if !t.usesBatches {
+		t.writing, t.savedAt = true, env.Now
+		t.appendOwn(env, t.o.Bucket, group.ProgressStream(t.def), "progress", t.version, t.eventID,
+			[][]byte{t.progress.Encode()}, t.saved)
+	} else if !t.isFenced {
+		t.fence(env)
+	}
 }
 
 // savedTime returns the time for a progress. If that is in doubt, it is one that no leader will find to have passed:

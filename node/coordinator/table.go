@@ -49,6 +49,14 @@ func (c *Coordinator) openTable(env *actor.Env, id uint32) *table {
 	return &table{Coordinator: c, id: id}
 }
 
+// tableOf returns the open table of a group, or nil.
+func (c *Coordinator) tableOf(id uint32) *table {
+	if i := slices.IndexFunc(c.tables, func(t *table) bool { return t.id == id && !t.closed }); i >= 0 {
+		return c.tables[i]
+	}
+	return nil
+}
+
 // loadTables begins to load the groups of some new tables: their definitions, their progress, and the events that are
 // open in that. The tables share one read of the catalog.
 func (c *Coordinator) loadTables(env *actor.Env, tables []*table) {
@@ -57,8 +65,28 @@ func (c *Coordinator) loadTables(env *actor.Env, tables []*table) {
 			if err != nil {
 				t.fail(env, wire.GroupAnswer{Err: err})
 			} else if t.findIn(env, groups, version) {
-				c.readLast(env, c.o.Bucket, group.ProgressStream(t.def), t.resume)
+				t.readProgress(env)
 			}
+		}
+	})
+}
+
+// readProgress reads the group's newest progress. Its own stream counts only if no batch has the group.
+func (t *table) readProgress(env *actor.Env) {
+	if !t.usesBatches {
+		t.readLast(env, t.o.Bucket, group.ProgressStream(t.def), t.resume)
+		return
+	}
+	t.findInBatches(env, func(env *actor.Env, b *batches, s *storedProgress, err error) {
+		t.isFenced = b.next > 0
+		switch {
+		case err != nil:
+			t.fail(env, wire.GroupAnswer{Err: err})
+		case s != nil:
+			t.batch = s.version + 1
+			t.resume(env, s.Progress, 0, nil)
+		default:
+			t.readLast(env, t.o.Bucket, group.ProgressStream(t.def), t.resume)
 		}
 	})
 }
@@ -71,11 +99,14 @@ func (c *Coordinator) checkCatalog(env *actor.Env) {
 	c.checkedAt = env.Now
 	// A table that is still being loaded may be of a group that is newer than the answer.
 	tables := slices.DeleteFunc(slices.Clone(c.tables), func(t *table) bool { return t.g == nil })
+	dropMissing := c.batches.dropper()
 	c.readCatalog(env, func(env *actor.Env, groups []*event.Group, version uint64, err error) {
+		if err != nil {
+			return
+		}
+		dropMissing(groups)
 		for _, t := range tables {
-			if err == nil {
-				t.findIn(env, groups, version)
-			}
+			t.findIn(env, groups, version)
 		}
 	})
 }
@@ -105,14 +136,14 @@ func (t *table) update(version uint64, timeout actor.Instant, tries int) {
 	}
 }
 
-// resume takes the last progress, if there is one.
+// resume takes the last progress, if there is one. next counts the events that were found in the group's own stream.
 func (t *table) resume(env *actor.Env, payload []byte, next uint64, err error) {
 	if t.closed {
 		return
 	}
 	t.version = next
 	var p *group.Progress
-	if err == nil && next > 0 {
+	if err == nil && next+t.batch > 0 {
 		p, err = group.DecodeProgress(payload)
 	}
 	switch {
@@ -149,7 +180,7 @@ func (t *table) load(env *actor.Env, p *group.Progress) {
 			return
 		}
 		t.g, t.loaded = g, env.Now
-		env.Hooks.Observe(&Opened{Bucket: t.o.Bucket, Group: t.id, Saved: t.version, Term: t.lead.Term})
+		env.Hooks.Observe(&Opened{Bucket: t.o.Bucket, Group: t.id, Saved: t.version, Batch: t.batch, Term: t.lead.Term})
 	}
 	open, refs := p.Open, make([]event.Ref, len(p.Open))
 	for i := range open {
@@ -168,7 +199,8 @@ func (t *table) load(env *actor.Env, p *group.Progress) {
 type Opened struct {
 	Bucket event.BucketID
 	Group  uint32
-	Saved  uint64 // how often its progress had been
+	Saved  uint64 // how many events the group's own stream had, if the progress is from there
+	Batch  uint64 // otherwise 1 more than the version of its batch
 	Term   uint64 // in which the coordinator takes its node for the leader
 }
 

@@ -195,6 +195,7 @@ func (g *Gateway) survey(env *actor.Env, ev *actor.Event) {
 	case g.replica != nil:
 		s.Deletions, s.Upgraded = g.replica.Deletions(), g.replica.Upgraded()
 		*state, s.Time = g.replica.State(env.Now), g.replica.Time(env)
+		g.replica.SurveyProgress(s)
 		if g.isRemoved() {
 			state.Err = nil // the replica has ended, but nothing has failed, and others serve until the node stops
 		}

@@ -22,7 +22,8 @@ const progressPrefix = "latest/group/"
 // IsProgressStream says whether a stream of an own partition is the ProgressStream of some group.
 func IsProgressStream(id string) bool { return strings.HasPrefix(id, progressPrefix) }
 
-// ProgressStream is the stream of each bucket whose last event is the Progress of a group.
+// ProgressStream is a group's own stream in each bucket. Its last event is the group's Progress, unless a batch of
+// format 7 has a later one.
 func ProgressStream(g *event.Group) string {
 	return fmt.Sprintf("%s%s/%08x", progressPrefix, g.Name, g.ID)
 }
@@ -234,18 +235,18 @@ func DecodeCatalog(b []byte) (groups []*event.Group, err error) {
 }
 
 // WithoutLost returns a stored catalog without the groups whose progress is lost, and the names of these groups.
-// streams are those of the system partitions whose last event is lost. If the catalog is among them, no group is left.
-func WithoutLost(catalog []byte, streams []string) (edited []byte, dropped []string, err error) {
-	if slices.Contains(streams, CatalogStream) {
+// isLost gets the ID of a group and its ProgressStream. A nil catalog stands for one that is lost.
+func WithoutLost(catalog []byte, isLost func(id uint32, stream string) bool) (_ []byte, dropped []string, _ error) {
+	if catalog == nil {
 		return EncodeCatalog(nil), nil, nil
 	}
 	groups, err := DecodeCatalog(catalog)
 	groups = slices.DeleteFunc(groups, func(g *event.Group) bool {
-		isLost := slices.Contains(streams, ProgressStream(g))
-		if isLost {
+		lost := isLost(g.ID, ProgressStream(g))
+		if lost {
 			dropped = append(dropped, g.Name)
 		}
-		return isLost
+		return lost
 	})
 	return EncodeCatalog(groups), dropped, err
 }

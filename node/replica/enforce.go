@@ -7,6 +7,7 @@ import (
 	"sierradb/core/actor"
 	"sierradb/core/deletion"
 	"sierradb/core/event"
+	"sierradb/internal/progress"
 )
 
 // How a leader finds what a retention policy deletes. A policy for a prefix applies its age by one expire record, and
@@ -155,6 +156,9 @@ func (r *Replica) excessOf(env *actor.Env, t *task, s event.StreamEnd) (_ deleti
 		return deletion.First{}, 0
 	}
 	first, err := r.firstToKeep(s, 0, kept{length: t.MaxLength, behind: t.through})
+	if t.own && s.Stream == progress.Key {
+		first, err = r.firstNeededBatch(s.Last)
+	}
 	if err != nil {
 		r.failRound(env, t, err)
 	}

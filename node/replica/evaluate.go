@@ -41,9 +41,9 @@ func (r *Replica) evaluate(env *actor.Env, q request) {
 		return
 	}
 	// The two gates refuse what an older release on some node could not read. The others concern only the own partition:
-	// a record that sets a time that the leader doubts, a consumer's reason for an event that may be deleted, and a
-	// deletion beyond the memory limit.
-	err := cmp.Or(r.tagsGate(env, t), r.formatGate(env, t),
+	// a progress of an earlier format, a record that sets a time that the leader doubts, a consumer's reason for an event
+	// that may be deleted, and a deletion beyond the memory limit.
+	err := cmp.Or(r.tagsGate(env, t), r.formatGate(env, t), r.admitProgress(t),
 		r.admitTime(env, t), r.admitReasons(env, t), r.admitDeletion(env, a))
 	if err != nil {
 		r.replyAppend(env, q, err)

@@ -8,6 +8,7 @@ import (
 	"sierradb/core/deletion"
 	"sierradb/core/event"
 	"sierradb/core/segment"
+	"sierradb/internal/progress"
 	groups "sierradb/node/group"
 	"sierradb/node/wire"
 )
@@ -33,8 +34,9 @@ func (r *Replica) format3Gate(env *actor.Env, t *event.Transaction) error {
 	if !event.IsOwn(t.Partition, r.o.Partitions) || r.hasCommitTimes() {
 		return nil
 	}
+	isProgress := groups.IsProgressStream(t.Events[0].Stream) || t.Events[0].Stream == progress.Stream
 	for node := range r.o.Others() {
-		if groups.IsProgressStream(t.Events[0].Stream) && r.isUnmet(env, node) {
+		if isProgress && r.isUnmet(env, node) {
 			continue
 		}
 		if err := r.tooOld(env, node); err != nil {
@@ -173,6 +175,9 @@ func (r *Replica) gatedFeature(t *event.Transaction) (string, segment.StoreForma
 		return "a retention policy for one stream", segment.Format6
 	case deletion.Purge, deletion.History:
 		return "the archive", segment.Format6
+	}
+	if event.IsOwn(t.Partition, r.o.Partitions) && t.Events[0].Stream == progress.Stream {
+		return "a batch with the progress of groups", segment.Format7
 	}
 	if event.IsOwn(t.Partition, r.o.Partitions) && t.Events[0].Stream == groups.CatalogStream {
 		if all, _ := groups.DecodeCatalog(t.Events[0].Payload); slices.ContainsFunc(all, groups.NeedsFormat6) {

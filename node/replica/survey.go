@@ -21,6 +21,12 @@ type Survey struct {
 	Deletions *deletion.Current
 	// Upgraded says whether the store of its replica is of format 5.
 	Upgraded bool
+	// Format is that of this store; 0 if the node has no replica.
+	Format segment.StoreFormat
+	// Batch, unless it is nil, is the version of a batch with the progress of groups that can't be read. BatchIsGivenUp
+	// says whether an operator has accepted its loss.
+	Batch          *uint64
+	BatchIsGivenUp bool
 	// AcceptLoss ends the wait of a replica whose State is Waiting.
 	AcceptLoss bool
 

@@ -41,6 +41,7 @@ var properties = []Property{
 	{"D11 strict", "EKEEP STRICT refuses a policy if and only if it conflicts with another one, or names a stream."},
 	{"D11 swept", "Nothing deleted, nor its hash, is in a file of a node that says done, even after a power cut."},
 	{"D11 undo", "A restore with an undo equals the log without those records, keeps erasures, and reports each loss."},
+	{"D12 batches", "No batch that has the newest progress of a group is trimmed, and no older form follows a batch."},
 	{"D12 counted", "A group counts each acknowledgement, also a late one, and one try for each failure of an event."},
 	{"D12 delayed", "An event is not handed out before the end of its DELAY, also by a leader that finds that stored."},
 	{"D12 extended", "EGEXTEND names the events that a consumer still has, and no others."},

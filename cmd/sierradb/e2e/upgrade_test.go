@@ -246,6 +246,31 @@ func TestUpgrade_LastRelease(t *testing.T) {
 			return time.Duration(age.Int)*time.Millisecond < waited-clocksApart
 		})
 	}
+	// A group acknowledges one event at each stage, and must go on behind it, whichever release has stored that.
+	dial(t, c.nodes[0].addr).must(t, "EGROUP", "CREATE", "worker", "PREFIX", "job")
+	jobs := 0
+	work := func(n *server) {
+		t.Helper()
+		db := dial(t, n.addr)
+		db.must(t, "EAPPEND", "job", "Queued")
+		isRead := false
+		eventually(t, "the group has stored that the job is done", func() bool { // a new leader may deliver it again
+			events, _ := db.must(t, "EGREAD", "worker", "w").Get("events")
+			for _, ev := range events.Elems {
+				if version, _ := ev.Get("stream_version"); version.Int != int64(jobs) {
+					t.Fatalf("the group gets job %d, want %d", version.Int, jobs)
+				}
+				receipt, _ := ev.Get("receipt")
+				db.must(t, "EGACK", "worker", receipt.Text())
+				isRead = true
+			}
+			db.must(t, "EGROUP", "REPLAY", "worker") // answered once the progress is stored
+			lag, _ := db.must(t, "EGROUP", "STATE", "worker").Get("lag")
+			return isRead && lag.Int == 0
+		})
+		jobs++
+	}
+	work(c.nodes[0])
 	restore := func(program []string, code int, text string) string {
 		t.Helper()
 		dir := filepath.Join(t.TempDir(), "restored")
@@ -258,14 +283,21 @@ func TestUpgrade_LastRelease(t *testing.T) {
 			c.nodes[i].wantReply(t, "UPGRADE", "OK")
 		}
 		useFormat6(c.nodes[(i+1)%len(c.nodes)], fmt.Sprint("mixed-", i))
+		work(c.nodes[i])
 	}
 	wantTool(t, 0, "ECLUSTER UPGRADE moves it to format 7", "status", "--address", c.nodes[0].addr)
 	wantToolIn(t, last, 0, "store format 6", "status", "--address", c.nodes[0].addr)
 	wantToolIn(t, last, 0, "no corruption", "verify", "--dir", restore(last, 0, "copied"))
 	change("node 2 is taken back though all were new", 2, last)
+	work(c.nodes[2])
 	change("node 2 gets the new program again", 2, nil)
 
 	c.upgrade(t)
+	work(c.nodes[0])
+	for i := range c.nodes {
+		change(fmt.Sprintf("node %d is restarted in format 7", i), i, nil)
+		work(c.nodes[i])
+	}
 	useFormat6(c.nodes[0], "upgraded")
 	restore(last, 1, "the archive was written by a newer version")
 	wantTool(t, 0, "format 7", "dump", filepath.Join(restore(nil, 0, "copied"), "store.state"))

@@ -6,8 +6,10 @@ import (
 	"slices"
 
 	"sierradb/core/actor"
+	"sierradb/core/deletion"
 	"sierradb/core/event"
 	"sierradb/core/segment"
+	"sierradb/internal/progress"
 	stored "sierradb/node/group"
 	"sierradb/sim/internal/model"
 	"sierradb/sim/internal/world"
@@ -49,15 +51,16 @@ func (t *Team) checkStored(bucket int, r *model.Record) *model.Violation {
 	if r.Subject != nil {
 		return t.checkAllowed(r)
 	}
+	if r.Stream == progress.Stream {
+		return t.checkBatch(bucket, r)
+	}
+	if deletion.IsRecord(&r.Event) {
+		return t.checkBatchesKept(bucket, r)
+	}
 	for _, g := range t.made {
 		switch r.Stream {
 		case stored.ProgressStream(g.Group):
-			p, err := stored.DecodeProgress(r.Payload)
-			g.progress[bucket] = append(g.progress[bucket], p)
-			if err != nil {
-				return undecodable(r, err)
-			}
-			return cmp.Or(t.checkProgress(g, bucket, p), t.checkRunningTries(g, bucket, p))
+			return cmp.Or(t.checkBeforeBatches(bucket, r), t.addProgress(g, bucket, r, r.Payload))
 		case stored.ParkedStream(g.Group):
 			d, err := stored.DecodeParked(r.Payload)
 			g.parked[bucket] = append(g.parked[bucket], d)
@@ -69,6 +72,16 @@ func (t *Team) checkStored(bucket int, r *model.Record) *model.Violation {
 		}
 	}
 	return nil
+}
+
+// addProgress checks the next progress of a group, which an event has.
+func (t *Team) addProgress(g *groupModel, bucket int, r *model.Record, encoded []byte) *model.Violation {
+	p, err := stored.DecodeProgress(encoded)
+	g.progress[bucket] = append(g.progress[bucket], p)
+	if err != nil {
+		return undecodable(r, err)
+	}
+	return cmp.Or(t.checkProgress(g, bucket, p), t.checkRunningTries(g, bucket, p))
 }
 
 // isSameParked compares a parked event of a progress with its record. Its reason may have been stored in between.
@@ -91,7 +104,7 @@ func (t *Team) addGroup(g *event.Group) {
 		fates: make(map[*model.Record]*groupFate), delayed: make(map[event.StreamKey]bool),
 		tables: make(map[[2]int]*groupTable), newest: make(map[int]*groupTable), leases: make(map[event.Receipt]*lease),
 		progress: make(map[int][]*stored.Progress), parked: make(map[int][]stored.Parked),
-		left: make(map[event.StreamKey]bool),
+		left: make(map[event.StreamKey]bool), batched: make(map[int][]batched),
 	}
 	t.made = append(t.made, t.groups[g.ID])
 }

@@ -32,6 +32,7 @@ type groupModel struct {
 	newest   map[int]*groupTable      // the table that was opened last, by bucket
 	leases   map[event.Receipt]*lease // by the receipt of each of their events
 	progress map[int][]*stored.Progress
+	batched  map[int][]batched       // the batches that have the group, by bucket
 	parked   map[int][]stored.Parked // the stored records of parked events, by bucket
 	stuck    []*handed               // deals that a worker has delayed for an hour
 }
@@ -187,7 +188,7 @@ func (t *Team) observe(m *world.Machine, fact any) {
 func (t *Team) opened(g *groupModel, m *world.Machine, f *coordinator.Opened) {
 	b, now := int(f.Bucket), t.w.Sched.Now()
 	table := &groupTable{
-		bucket: b, saved: int(f.Saved), leases: make(map[event.StreamKey]*lease), last: make(map[event.Ref]*handed),
+		bucket: b, saved: g.numberOf(f), leases: make(map[event.StreamKey]*lease), last: make(map[event.Ref]*handed),
 		stored: make(map[event.Ref]storedTries), delays: make(map[event.Ref]delay),
 	}
 	table.term = f.Term
@@ -195,10 +196,10 @@ func (t *Team) opened(g *groupModel, m *world.Machine, f *coordinator.Opened) {
 		table.term, table.deposed = g.newest[b].term, true
 	}
 	g.tables[[2]int{m.Index, b}], g.newest[b] = table, table
-	if f.Saved == 0 {
+	if table.saved == 0 {
 		return
 	}
-	p, seen := g.progress[b][f.Saved-1], make(map[event.StreamKey]bool)
+	p, seen := g.progress[b][table.saved-1], make(map[event.StreamKey]bool)
 	ago := actor.Instant(min(max(t.w.LatestTime()-p.Saved, 0), 1<<32)) * actor.Millisecond
 	for _, o := range p.Open {
 		if o.Rest {

@@ -34,6 +34,9 @@ type Team struct {
 	made   []*groupModel
 	places map[[2]int]event.Place // by bucket and index, of most entries: reading them from a disk takes too long
 	seen   []int                  // by bucket: own events that were checked
+
+	from          map[int]uint64 // by bucket: the From of its last batch, if it has one
+	hasOwnStreams map[int]bool   // by bucket: a group has stored its progress there before format 7
 }
 
 // demand is the settings of a group.
@@ -71,7 +74,8 @@ func New(w *world.World) *Team {
 	r := actor.NewRand(actor.Mix(w.Plan.Seed) + 0x960)
 	t := &Team{
 		w: w, rand: r, groups: make(map[uint32]*groupModel), places: make(map[[2]int]event.Place),
-		seen: make([]int, w.Knobs.Buckets), upgrades: r.Chance(3, 4), retries: r.Chance(1, 2),
+		seen: make([]int, w.Knobs.Buckets), upgrades: r.Chance(1, 2), retries: r.Chance(1, 2),
+		from: make(map[int]uint64), hasOwnStreams: make(map[int]bool),
 	}
 	w.HasGroups = true
 	w.Observers = append(w.Observers, t.observe)
@@ -143,7 +147,11 @@ func (t *Team) Drill() bool {
 	for i := 0; t.stuck && i < 8; i++ {
 		t.produce(stuckStream, 10)
 	}
+	upgradeAt := t.rand.Intn(40)
 	for n := 0; n < 30 && !w.Over(); n++ {
+		if n == upgradeAt {
+			t.upgrade()
+		}
 		t.produce("s"+strconv.Itoa(8+t.rand.Intn(6)), t.rand.Range(1, 4))
 		if w.Plan.Mode != "calm" && t.rand.Chance(1, 8) {
 			t.strike()
@@ -161,6 +169,14 @@ func (t *Team) Drill() bool {
 	t.End()
 	w.Pass(actor.Second)
 	return !w.Over()
+}
+
+// upgrade may raise the format while the groups are at work, whose progress then goes on in batches.
+func (t *Team) upgrade() {
+	if l := t.dial(); !l.Lost() {
+		t.upgradeSent = true
+		l.Send(func(resp3.Value) { l.Close() }, "ECLUSTER", "UPGRADE")
+	}
 }
 
 // stallWorkers lets several workers hold streams of one bucket for long, twice. The second time, a node stops in order

@@ -8,6 +8,7 @@ import (
 	"sierradb/core/backup"
 	"sierradb/core/deletion"
 	"sierradb/core/event"
+	"sierradb/internal/progress"
 	"sierradb/node/group"
 	"sierradb/sim/internal/model"
 )
@@ -196,7 +197,7 @@ func (c *revisionCheck) checkPrefix(bucket, end int, log *frameList, u *backup.U
 			added = append(added, d.Event)
 		} else if deletion.IsRecord(ev) {
 			repeated = append(repeated, d)
-		} else if ev.Stream != group.CatalogStream {
+		} else if ev.Stream != group.CatalogStream && ev.Stream != progress.Stream {
 			return 0, model.Violated("D13 moment", "a restore adds %s to bucket %d", ev.Name, bucket)
 		}
 	}
@@ -248,10 +249,14 @@ func (c *revisionCheck) checkGroupsRestored(logs []*frameList) *model.Violation 
 	var groups []*event.Group
 	for i, log := range logs {
 		last := make(map[string]event.Event)
+		var batches []event.Event
 		for _, f := range log.frames {
 			for _, ev := range f.events() {
 				if event.IsOwn(ev.Partition, c.Model.PartitionCount) {
 					last[ev.Stream] = ev
+				}
+				if event.IsOwn(ev.Partition, c.Model.PartitionCount) && ev.Stream == progress.Stream {
+					batches = append(batches, ev)
 				}
 			}
 		}
@@ -261,11 +266,48 @@ func (c *revisionCheck) checkGroupsRestored(logs []*frameList) *model.Violation 
 				return model.Violated("D13 moment", "the list of groups is restored with the fate %d: %v", catalog.Fate, err)
 			}
 		}
+		from, v := checkBatchesRestored(i, batches)
+		if v != nil {
+			return v
+		}
 		for _, g := range groups {
-			if last[group.ProgressStream(g)].Fate != event.Kept {
+			version, isBatched := c.newestBatchOf(g, i, batches)
+			if isBatched && version < from || !isBatched && last[group.ProgressStream(g)].Fate != event.Kept {
 				return model.Violated("D13 moment", "group %s is restored without its progress in bucket %d", g.Name, i)
 			}
 		}
 	}
 	return nil
+}
+
+// checkBatchesRestored checks that a restored log has all batches that a leader reads, and returns the first of these.
+func checkBatchesRestored(bucket int, batches []event.Event) (from uint64, _ *model.Violation) {
+	for i, ev := range slices.Backward(batches) {
+		batch, err := progress.Decode(&ev)
+		if err != nil || ev.Fate != event.Kept || int(ev.Version) != i {
+			return 0, model.Violated("D13 moment", "batch %d of bucket %d is restored as version %d with the fate %d: %v",
+				i, bucket, ev.Version, ev.Fate, err)
+		}
+		if i == len(batches)-1 {
+			from = batch.From
+		}
+		if uint64(i) == from {
+			break
+		}
+	}
+	return from, nil
+}
+
+// newestBatchOf returns the last of some restored batches that had a group when it was appended, if any had.
+func (c *revisionCheck) newestBatchOf(g *event.Group, bucket int, batches []event.Event) (version uint64, ok bool) {
+	for _, r := range c.Model.Buckets[bucket].Own {
+		if r.Stream != progress.Stream || int(r.Version) >= len(batches) || batches[r.Version].ID != r.ID {
+			continue
+		}
+		batch, _ := progress.Decode(&r.Event)
+		if slices.ContainsFunc(batch.Entries, func(e progress.Entry) bool { return e.Group == g.ID }) {
+			version, ok = uint64(r.Version), true
+		}
+	}
+	return version, ok
 }

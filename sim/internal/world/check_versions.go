@@ -120,6 +120,9 @@ func (w *World) checkFormat(f *event.Applied) *model.Violation {
 	return w.checkFormatGate(fmt.Sprint("bucket ", f.Bucket), format)
 }
 
+// Format returns the highest format from 6 on that a log or an archive has begun.
+func (w *World) Format() segment.StoreFormat { return w.format }
+
 // checkFormatGate checks that no log and no archive begins a format while another node has an older release. As in
 // checkGate, the leader itself may have one.
 func (w *World) checkFormatGate(who string, format segment.StoreFormat) *model.Violation {

@@ -171,16 +171,15 @@ func TestRestore_UntilDropsGroupWithoutProgress(t *testing.T) {
 		return strings.Count(runTool("dump", "data/buckets/00000/0000000001.seg").stdout, text)
 	}
 	work := func(c *client.Client) {
-		saved := inLog("own  latest/group/busy")
+		saved := max(inLog("own  latest/progress"), 1) // the first batch is empty
 		events, _ := ask(t, c, "EGREAD", "busy", "worker").Get("events")
 		receipt, _ := events.Elems[len(events.Elems)-1].Get("receipt")
 		ask(t, c, "EGACK", "busy", receipt.Text())
-		pollUntil(t, "a progress", func() bool { return inLog("own  latest/group/busy") > saved })
+		pollUntil(t, "a progress", func() bool { return inLog("own  latest/progress") > saved })
 	}
 	var wrong string
 	withServer(t, "data", 1, func(_ string, _ *node.DB, c *client.Client) {
 		ask(t, c, "EGROUP", "CREATE", "busy")
-		ask(t, c, "EGROUP", "CREATE", "idle")
 		ask(t, c, "EAPPEND", "order-1", "Placed")
 		work(c)
 		ask(t, c, "EAPPEND", "order-1", "Paid")
@@ -189,7 +188,8 @@ func TestRestore_UntilDropsGroupWithoutProgress(t *testing.T) {
 	})
 	succeeds(t, "backup --dir data night")
 	withServer(t, "data", 1, func(_ string, _ *node.DB, c *client.Client) {
-		pollUntil(t, "a trim of the progress", func() bool { return inLog(`trim "latest/group/busy`) > 0 })
+		trim := fmt.Sprintf(`trim "latest/progress" before version %d`, inLog("own  latest/progress")-1)
+		pollUntil(t, "a trim of the progress", func() bool { return inLog(trim) > 0 })
 		ask(t, c, "EERASE", wrong)
 		awaitCompaction(t, c)
 	})
@@ -203,7 +203,8 @@ func TestRestore_UntilDropsGroupWithoutProgress(t *testing.T) {
 				t.Errorf("%s has the groups %s", dir, list)
 			}
 			ask(t, c, "EGROUP", "CREATE", "busy")
-			for _, group := range []string{"busy", "idle"} {
+			ask(t, c, "EGROUP", "CREATE", "new")
+			for _, group := range []string{"busy", "new"} {
 				if got := ask(t, c, "EGREAD", group, "worker").String(); !strings.Contains(got, "Paid") {
 					t.Errorf("%s: group %s gets %s", dir, group, got)
 				}

@@ -1,0 +1,222 @@
+package coordinator
+
+import (
+	"errors"
+	"slices"
+	"strconv"
+	"testing"
+
+	"sierradb/core/actor"
+	"sierradb/core/deletion"
+	"sierradb/core/event"
+	"sierradb/core/segment"
+	"sierradb/internal/progress"
+	"sierradb/node/group"
+	"sierradb/node/replica"
+	"sierradb/node/wire"
+)
+
+// newBatchRig returns a rig of format 7 with some groups, which have acknowledged all events.
+func newBatchRig(t *testing.T, n int) (*rig, []*event.Group) {
+	r := newRigOf(t, segment.Format7)
+	groups := []*event.Group{r.group}
+	for len(groups) < n {
+		groups = r.create("g"+strconv.Itoa(len(groups)), 5).Groups
+	}
+	r.work(groups...)
+	return r, groups
+}
+
+// work lets some groups acknowledge all that they get, and then a second pass.
+func (r *rig) work(groups ...*event.Group) {
+	r.Helper()
+	for _, r.group = range groups {
+		a := r.ask(dealing(1000)).Answer
+		if len(a.Dealt) == 0 {
+			r.Fatalf("group %s gets nothing: %v", r.group.Name, a.Err)
+		}
+		r.ask(about(wire.OpAck, a.Dealt[len(a.Dealt)-1]))
+	}
+	r.pass(saveEvery)
+}
+
+// keepBusy gives some groups an event a second.
+func (r *rig) keepBusy(seconds int, groups ...*event.Group) {
+	r.Helper()
+	for range seconds {
+		r.appendTo("s")
+		r.work(groups...)
+	}
+}
+
+// keptBatches returns the first version that is not trimmed, and the next one.
+func (r *rig) keptBatches() (first, next event.Version) {
+	next, _ = r.log.NextVersion(1, progress.Key)
+	first, _ = r.log.FirstVersion(1, progress.Key, next)
+	return first, next
+}
+
+// wantNext demands that the next event of a group has a sequence.
+func (r *rig) wantNext(g *event.Group, want event.Sequence) {
+	r.Helper()
+	r.group = g
+	if a := r.ask(dealing(1)).Answer; len(a.Dealt) != 1 || a.Dealt[0].Sequence != want {
+		r.Errorf("group %s gets %+v, %v; want sequence %d", g.Name, a.Dealt, a.Err, want)
+	}
+}
+
+func (r *rig) upgrade() {
+	r.Helper()
+	a := &event.Append{Transaction: (&deletion.Record{Kind: deletion.Upgrade}).Transaction(1)}
+	a.Transaction.ID = event.NewTransactionID(r.env.Rand)
+	a.Transaction.Events[0].ID = a.Transaction.ID
+	r.tell(replica.ID(0), event.AppendRequest, a)
+	if a.Err != nil || r.log.Format() != segment.Format7 {
+		r.Fatalf("the store has format %d: %v", r.log.Format(), a.Err)
+	}
+}
+
+func TestBatches_OneASecondForAllGroups(t *testing.T) {
+	for _, n := range []int{2, 200} {
+		r, groups := newBatchRig(t, n)
+		_, before := r.keptBatches()
+		r.keepBusy(10, groups...)
+		if _, next := r.keptBatches(); next-before != 10 {
+			t.Errorf("%d groups have stored %d batches in 10 seconds", n, next-before)
+		}
+		r.appendTo("s")
+		r.startCoordinator(ID(0))
+		for _, g := range groups {
+			r.wantNext(g, 13)
+		}
+	}
+}
+
+func TestBatches_IdleGroupIsRepeated(t *testing.T) {
+	r, groups := newBatchRig(t, 2)
+	r.keepBusy(3*repeatAfter, groups[0])
+	if first, next := r.keptBatches(); next-first > repeatAfter+2 {
+		t.Errorf("the batches from %d to %d are kept", first, next)
+	}
+	r.startCoordinator(ID(0))
+	r.wantNext(groups[1], 3)
+}
+
+func TestBatches_DroppedGroupNeedsNone(t *testing.T) {
+	r, groups := newBatchRig(t, 2)
+	r.tell(ID(0), CatalogRequest, &Catalog{Drop: groups[1].ID})
+	r.keepBusy(int(checkEvery/saveEvery)+3, groups[0])
+	r.pass(2 * actor.Second)
+	if first, next := r.keptBatches(); next-first != 1 {
+		t.Errorf("the batches from %d to %d are kept", first, next)
+	}
+}
+
+func TestBatches_OnlyOneOfTwoCoordinatorsGoesOn(t *testing.T) {
+	r, groups := newBatchRig(t, 2)
+	r.appendTo("s")
+	other := ID(1)
+	r.startCoordinator(other)
+	r.askAt(other, about(wire.OpAck, r.askAt(other, dealing(1)).Answer.Dealt[0]))
+	r.pass(2 * saveEvery)
+	r.work(groups[0]) // its batch is refused, and the other group is loaded again, too
+	r.appendTo("s")
+	r.wantNext(groups[1], 4)
+}
+
+// The second table of a group is loaded before the batch with the progress of the first one is committed.
+func TestBatches_TableClosesWhileItsBatchIsUnderWay(t *testing.T) {
+	r, groups := newBatchRig(t, 2)
+	r.appendTo("s")
+	r.slow = true
+	r.work(groups[1])
+	r.actors[ID(0)].(*Coordinator).tableOf(groups[1].ID).reopen(&r.env)
+	r.deal(3)
+	r.slow = false
+	r.run(r.unsynced...)
+	r.ask(wire.GroupAsk{Op: wire.OpLeave})
+	r.deal()
+}
+
+func TestBatches_CorruptOneStopsOnlyTheGroupsThatNeedIt(t *testing.T) {
+	r, groups := newBatchRig(t, 2)
+	_, next := r.keptBatches()
+	r.keepBusy(2, groups[0])
+	r.gateway.lostBatch = uint64(next - 1)
+	r.startCoordinator(ID(0))
+	r.keepBusy(2*repeatAfter, groups[0])
+	r.group = groups[1]
+	if err := r.ask(dealing(1)).Answer.Err; !errors.Is(err, event.ErrCorrupt) {
+		t.Errorf("the group of the corrupt batch gets %v", err)
+	}
+	r.gateway.lostBatch = 0
+	r.wantNext(groups[1], 3)
+	r.keepBusy(3, groups[0])
+	if first, _ := r.keptBatches(); first < next {
+		t.Errorf("after the repair, the batches from %d on are kept", first)
+	}
+}
+
+func TestBatches_UpgradeKeepsLeasesAndProgress(t *testing.T) {
+	r := newRig6(t)
+	groups := r.create("idle", 5).Groups
+	r.work(groups[1])
+	r.group = groups[0]
+	dealt := r.deal(0, 1, 2)
+	r.upgrade()
+	r.ask(about(wire.OpAck, dealt[1])) // the coordinator has not noticed yet, so its append is refused
+	r.pass(2 * saveEvery)
+	r.deal()
+	if _, next := r.keptBatches(); next != 2 {
+		t.Errorf("%d batches, want an empty one and one with the group", next)
+	}
+	r.appendTo("s")
+	r.startCoordinator(ID(0))
+	r.wantNext(groups[0], 2)
+	r.wantNext(groups[1], 3)
+}
+
+// A former leader stores a progress just before the upgrade, when the new leader has loaded the group already.
+func TestBatches_UpgradeKeepsTheFence(t *testing.T) {
+	r, former := newRig6(t), ID(1)
+	r.deal(0, 1, 2)
+	r.startCoordinator(former)
+	r.askAt(former, about(wire.OpAck, r.askAt(former, dealing(10)).Answer.Dealt[2]))
+	r.pass(2 * saveEvery)
+	r.upgrade()
+	r.pass(tickEvery)
+	r.ask(wire.GroupAsk{Op: wire.OpLeave})
+	r.pass(2 * saveEvery)
+	r.deal()
+}
+
+func TestBatches_CountInTheMemory(t *testing.T) {
+	r, groups := newBatchRig(t, 100)
+	r.startCoordinator(ID(0))
+	r.deal()
+	if queued := r.actors[ID(0)].(*Coordinator).queued; queued < len(groups)*storedBytes/eventBytes {
+		t.Errorf("the progress of %d groups counts as %d events", len(groups), queued)
+	}
+}
+
+func TestCompose_LargeChangesAndRepeatsTakeTurns(t *testing.T) {
+	b := &batches{next: 100, newest: make(map[uint32]storedProgress), batchReading: batchReading{hasEnd: true}}
+	for id := range uint32(3) {
+		b.keep(progress.Entry{Group: id}, uint64(id))
+	}
+	busy := []*table{{id: 7, saving: saving{progress: new(group.Progress)}}}
+	var got []uint32
+	var from []uint64
+	for range 4 {
+		s := b.compose(busy, 0, 1)
+		for _, e := range s.Entries {
+			b.keep(e, b.next)
+			got = append(got, e.Group)
+		}
+		from = append(from, s.From)
+		b.next++
+	}
+	if !slices.Equal(got, []uint32{0, 7, 1, 7}) || !slices.Equal(from, []uint64{1, 1, 2, 2}) {
+		t.Errorf("the batches have the groups %v, and need those from %v on", got, from)
+	}
+}
