@@ -65,26 +65,24 @@ type listing struct {
 	to     *streamKey // nil: there is no end
 	limit  int
 	gone   Gone // nil: all streams are wanted
-	passed int  // streams that are gone
-	inRow  int  // of those, since the last stream that has events
+	passed int  // streams that are gone, in this part of the index and since the last one that has events
 }
 
 // Gone reports whether all events of a stream are deleted, up to its last one in a part of the index, which is at a
 // location.
 type Gone func(s *event.StreamEnd, last Location) bool
 
-// passEach is how many streams that are gone stand for one in a list. That one shows how far the list has come, and so
-// bounds the work for it.
+// passEach is how many neighbouring streams that are gone stand for one in a list. That one shows how far the list has
+// come, and so bounds the work for it.
 const passEach = 32
 
 // leavesOut reports whether a stream is left out of the list. A newer part of the index may still have events of it.
 func (l *listing) leavesOut(s *event.StreamEnd, last Location) bool {
 	if !l.gone(s, last) {
-		l.inRow = 0
+		l.passed = 0
 		return false
 	}
 	l.passed++
-	l.inRow++
 	return l.passed%passEach != 0
 }
 
@@ -101,6 +99,7 @@ func (l *listing) narrow(found []event.StreamEnd) {
 // listStreams appends to dst the streams that are wanted.
 func (t *memtable) listStreams(dst []event.StreamEnd, l *listing) []event.StreamEnd {
 	limit := l.limit
+	l.passed = 0
 	t.order.tree.AscendGreaterOrEqual(namedStream{streamKey: l.from}, func(s namedStream) bool {
 		if limit == 0 || !strings.HasPrefix(s.key.ID, l.prefix) || !l.goesTo(s.streamKey) {
 			return false

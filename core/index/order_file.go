@@ -11,9 +11,9 @@ func (x *Index) listStreams(dst []event.StreamEnd, f *file, l *listing) ([]event
 	r, last := &x.finder, &x.listed
 	within := appendEscaped([]byte{streamRecord}, l.prefix)
 	in := r.Seek(f.records, appendStreamKey(nil, &l.from))
-	l.inRow = 0
+	l.passed = 0
 	more, err := in.Next()
-	for had := len(dst); more && len(dst)-had < l.limit; {
+	for had, isFirst := len(dst), true; more && len(dst)-had < l.limit; isFirst = false {
 		key, value := in.Record()
 		if !bytes.HasPrefix(key, within) {
 			break
@@ -49,10 +49,17 @@ func (x *Index) listStreams(dst []event.StreamEnd, f *file, l *listing) ([]event
 		if l.gone != nil && l.leavesOut(&dst[len(dst)-1], last.at[len(last.at)-1]) {
 			dst = dst[:len(dst)-1]
 		}
-		if end, flaw := x.endOfGone(f, l, source); flaw != nil {
-			return dst, flaw
-		} else if end != nil {
-			behind = end
+		// A list often begins in the middle of a run. Elsewhere most runs are too short to have a record.
+		if l.passed > 0 && (isFirst || l.passed%x.shape.goneRun == 0) {
+			end, err := x.endOfGone(f, source)
+			if err != nil {
+				return dst, err
+			}
+			if end != nil {
+				behind, l.passed = end, 0
+			} else if !isFirst {
+				f.passedGone += uint64(x.shape.goneRun)
+			}
 		}
 		if behind != nil {
 			in = r.Seek(f.records, append(appendNumber(bytes.Clone(behind), numberMax), 0))
@@ -62,18 +69,16 @@ func (x *Index) listStreams(dst []event.StreamEnd, f *file, l *listing) ([]event
 	return dst, err
 }
 
-// endOfGone returns the key of the last stream in a run of streams without events, if a list has just come to a stream
-// of that run and the terms file knows it. Otherwise it returns nil.
-func (x *Index) endOfGone(f *file, l *listing, source []byte) ([]byte, error) {
-	if l.inRow < x.shape.goneRun || !f.canBePurged() {
+// endOfGone returns the key of the last stream in the run of streams without events that has a stream, or nil if the
+// terms file knows no such run.
+func (x *Index) endOfGone(f *file, source []byte) ([]byte, error) {
+	if !f.canBePurged() {
 		return nil, nil
 	}
-	l.inRow = 0
 	r := &x.finder
 	r.key = appendGoneKey(r.key[:0], source)
 	found, err := r.Ceiling(f.terms, r.key)
 	if !found || r.Key[0] != goneRecord || bytes.Compare(r.Value, source) > 0 {
-		f.passedGone += uint64(x.shape.goneRun)
 		return nil, err
 	}
 	return append([]byte{streamRecord}, r.Key[1:]...), nil

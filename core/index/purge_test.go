@@ -278,7 +278,7 @@ func TestList_SkipsExpiredStreams(t *testing.T) {
 		x.finish(j)
 		j = x.NextRebuild(func(Debt) bool { return false }, true, nil)
 	}
-	if passed := walk(); passed > 2*usualShape.goneRun+10 || len(x.keptStreams()) != 10 {
+	if passed := walk(); passed > len(x.files)+10 || len(x.keptStreams()) != 10 {
 		t.Errorf("the second list has walked over %d streams, and %d have events", passed, len(x.keptStreams()))
 	}
 }
