@@ -83,6 +83,15 @@ func (b *Bucket) NeedsSeal(wall, patience int64) bool {
 // All applied entries must be durable, since no file may name a record that a crash can still take away. Raft ensures
 // that: it hands out for applying only what the replica has synced.
 func (b *Bucket) NextWork(wall, patience int64) deletion.Work {
+	w := b.nextWork(wall, patience)
+	if w == nil && b.mayWork() {
+		w = b.nextReopening()
+		b.deletions.work = w
+	}
+	return w
+}
+
+func (b *Bucket) nextWork(wall, patience int64) deletion.Work {
 	d := &b.deletions
 	if d.work == nil && !b.opts.ReadOnly {
 		d.work = b.nextLeftoverSearch()
@@ -154,7 +163,7 @@ func (b *Bucket) mayWork() bool {
 // barrier covers this segment, and Raft never truncates it.
 func (b *Bucket) isReplaceable(i int) bool {
 	isSealed := i+1 < len(b.segs) && b.segs[i+1].base <= b.applied
-	return isSealed && !b.segs[i].dirty && !b.touchesCorruptRange(i)
+	return isSealed && !b.segs[i].dirty && !b.segs[i].isUnopened() && !b.touchesCorruptRange(i)
 }
 
 // findCompaction returns the index of the first of segs[from:to] that is worth compacting now, or -1.
@@ -190,7 +199,7 @@ func (b *Bucket) WorkDone(w deletion.Work, failed error) (next deletion.Work, er
 		d.work = nil
 		return nil, nil
 	case *opening:
-		next, failed = b.endOpening(w, failed)
+		next, failed = b.endOpening(w)
 	case *rewrite:
 		if failed == nil {
 			next, failed = b.replace(w)
@@ -302,8 +311,8 @@ func (b *Bucket) Compacted() (through deletion.Mark, why string) {
 		return 0, fmt.Sprintf("entries are lost in %s, which is not compacted: repair it", b.corruptRanges[0].File)
 	case d.left != "" && d.state.Any() || NamesMisfiled(d.left):
 		return 0, d.left
-	case b.inventory.opened < b.inventory.unopened && d.state.Any():
-		return 0, fmt.Sprintf("segments to check after the start: %d", b.inventory.unopened-b.inventory.opened)
+	case d.state.Any() && b.whyUnopened() != "":
+		return 0, b.whyUnopened()
 	}
 	all := b.total()
 	left := all.indebted

@@ -82,7 +82,11 @@ var hurry, seal = deletion.Record{Kind: deletion.Hurry}, deletion.Record{Kind: d
 
 // work does all that is due at a time, and returns how many segments were compacted.
 func (f *deletingLog) work(wall int64) (compacted int, err error) {
-	for w := f.NextWork(wall, week); w != nil && err == nil; w = f.NextWork(wall, week) {
+	for err == nil {
+		w := f.NextWork(wall, week)
+		if w == nil {
+			break
+		}
 		for first := true; w != nil; first = false {
 			for done := false; !done && err == nil; {
 				done, err = w.Step(500)

@@ -189,9 +189,9 @@ func (b *Bucket) checkEnds() error {
 // beginsAs says whether the header of a segment is whole and says what the index knows of it. So files that were
 // exchanged, cut to nothing or brought from elsewhere are found at once. It notes how many events come before it.
 func (s *logFile) beginsAs(known index.Segment) (bool, error) {
-	h, isWhole, err := readHeader(s.file, s.seed, s.number, known)
+	h, flaw, err := readHeader(s.file, s.seed, s.number, known)
 	s.before = eventsBefore(h)
-	return isWhole && h.Base == known.Base, err
+	return err == nil && flaw == nil && h.Base == known.Base, err
 }
 
 // endIndexed is called after each applied entry. If the entry is the last that the index files cover, it compares the

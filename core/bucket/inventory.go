@@ -41,6 +41,8 @@ type inventory struct {
 
 	// segs[opened:unopened] have yet to be compared with it.
 	opened, unopened int
+	failed           []*logFile // could not be opened, and are tried again when there is no other work
+	failure          error      // the last
 }
 
 // listing is the entry of a segment.
@@ -100,7 +102,7 @@ func (b *Bucket) nextInventorySaving(least int) *inventorySaving {
 	v, c := &b.inventory, b.index.Sealed()
 	n := len(c.Segments) - 1
 	news := n - v.listed + v.changed
-	if n < 1 || news < 1 || v.isWrong || v.opened < v.unopened || b.Format() < segment.Format7 || !b.IsWhole() ||
+	if n < 1 || news < 1 || v.isWrong || b.whyUnopened() != "" || b.Format() < segment.Format7 || !b.IsWhole() ||
 		b.opts.Reserve.IsShort() || b.lowOnSpace {
 		return nil
 	}

@@ -1,6 +1,7 @@
 package bucket_test
 
 import (
+	"bytes"
 	"errors"
 	"strings"
 	"testing"
@@ -38,11 +39,11 @@ func TestInventory_StartOpensNoOlderSegment(t *testing.T) {
 	var opened []int
 	for _, segments := range []int{200, heavy.Size(20_000, 600)} {
 		f, o := newListedLog(t, segments)
-		bytes, calls := f.StoredBytes(), &segmentCalls{FS: f.fs}
+		stored, calls := f.StoredBytes(), &segmentCalls{FS: f.fs}
 		f.reopenWith(calls, o)
 		opened = append(opened, calls.n)
-		if f.StoredBytes() != bytes {
-			t.Errorf("the bucket has %d bytes on the disk, and had %d", f.StoredBytes(), bytes)
+		if f.StoredBytes() != stored {
+			t.Errorf("the bucket has %d bytes on the disk, and had %d", f.StoredBytes(), stored)
 		}
 		must(t, f.readFirst())
 		_, err := f.work(1000)
@@ -147,5 +148,64 @@ func TestInventory_OfAnotherHistoryIsRemoved(t *testing.T) {
 	f.reopenWith(f.fs, o)
 	if _, err := f.fs.ReadFile(inventoryFile); !errors.Is(err, vfs.ErrNotExist) {
 		t.Errorf("the file is kept: %v", err)
+	}
+}
+
+// A running replica must not repair such a file: it would write a header for the empty one, and overwrite the other.
+func TestInventory_CutOrMisfiledSegmentIsLeftToTheNextStart(t *testing.T) {
+	for _, isCut := range []bool{true, false} {
+		f, o := newListedLog(t, 70)
+		const name = dir + "/0000000020.seg"
+		data, err := f.fs.ReadFile(dir + "/0000000021.seg")
+		must(t, err)
+		if isCut {
+			data = nil
+		}
+		must(t, vfs.WriteFile(f.fs, name, data))
+		f.reopenWith(f.fs, o)
+		_, found := f.work(1000)
+		entry, err := f.FindRepairRange(found)
+		left, _ := f.fs.ReadFile(name)
+		if !errors.Is(found, event.ErrCorrupt) || entry != 0 || err == nil || !bytes.Equal(left, data) {
+			t.Errorf("cut: %t; the work ends with %v, and a repair begins at entry %d: %v", isCut, found, entry, err)
+		}
+		f.reopenWith(f.fs, o)
+		if f.IsWhole() {
+			t.Errorf("cut: %t; the next start has not noticed the loss", isCut)
+		}
+	}
+}
+
+// unopenable refuses to open the first segment.
+type unopenable struct {
+	vfs.FS
+	refuses bool
+}
+
+func (u *unopenable) Open(name string, flag vfs.Flag) (vfs.File, error) {
+	if u.refuses && name == firstFile {
+		return nil, vfs.ErrIO
+	}
+	return u.FS.Open(name, flag)
+}
+
+func TestInventory_UnreadableSegmentHoldsUpNoOther(t *testing.T) {
+	f, o := newListedLog(t, 70)
+	fs := &unopenable{FS: f.fs, refuses: true}
+	f.reopenWith(fs, o)
+	f.record(trim("c", 70), hurry, seal)
+	before := f.StoredBytes()
+	for range 2 {
+		if _, err := f.work(1000); !errors.Is(err, vfs.ErrIO) {
+			t.Fatalf("the work ends with %v", err)
+		}
+	}
+	if _, why := f.Compacted(); !strings.Contains(why, "can't be opened") || f.StoredBytes() > before-70*2000 {
+		t.Errorf("%d of %d bytes are left: %q", f.StoredBytes(), before, why)
+	}
+	fs.refuses = false
+	_, err := f.work(1000)
+	if _, why := f.Compacted(); err != nil || why != "" {
+		t.Errorf("the deletion is not done: %q, %v", why, err)
 	}
 }

@@ -1,10 +1,12 @@
 package bucket
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"io"
 	"path"
+	"slices"
 	"sync"
 
 	"sierradb/core/deletion"
@@ -17,7 +19,7 @@ import (
 
 // A start takes the older segments from the file InventoryName without opening them. Any reader may then be the first
 // to need one. The first background work opens all of them and compares them with what the start has assumed, since a
-// repair or an operator may have put another file there. Until then nothing is compacted, and no deletion is proven.
+// repair or an operator may have put another file there. Until then no deletion is proven.
 
 // unopened is the file of such a segment. It is safe for concurrent use.
 type unopened struct {
@@ -31,8 +33,11 @@ type unopened struct {
 	mu       sync.Mutex
 	file     vfs.File // nil until it is opened
 	isClosed bool
-	flaw     error // of its header
-	isOther  bool  // that header is whole, and is that of another log
+	flaw     error // of its header or its size
+	// needsStart says that only a start which reads the whole log can deal with that flaw. It can step over a missing
+	// range, and sets a file of another log aside, whereas a repair of the running replica would overwrite it.
+	needsStart bool
+	isOther    bool // its frames would pass for those of this log, and are not
 }
 
 // addUnopened adds a segment to the log without opening it.
@@ -61,7 +66,7 @@ func (u *unopened) open() (vfs.File, error) {
 		if err != nil {
 			return nil, err
 		}
-		if err := u.checkHeader(file); err != nil {
+		if err := u.check(file); err != nil {
 			return nil, errors.Join(err, file.Close())
 		}
 		u.file = file
@@ -72,30 +77,40 @@ func (u *unopened) open() (vfs.File, error) {
 	return u.file, nil
 }
 
-func (u *unopened) checkHeader(file vfs.File) error {
-	h, isWhole, err := readHeader(file, u.seed, u.number, u.Segment)
-	switch {
-	case err != nil:
+func (u *unopened) check(file vfs.File) error {
+	size, err := file.Size()
+	if err != nil {
 		return err
-	case !isWhole:
-		u.flaw = corrupt(u.name, 0, "the segment's header is corrupt")
-	case h.Base != u.Base:
-		u.flaw, u.isOther = corrupt(u.name, 0, "the segment is one of another log: restart the node"), true
+	}
+	h, flaw, err := readHeader(file, u.seed, u.number, u.Segment)
+	if err != nil {
+		return err
+	}
+	u.isOther = flaw == nil && h.Base != u.Base
+	u.needsStart = u.isOther || segment.Foreign(flaw) || size != u.end
+	switch {
+	case u.needsStart:
+		u.flaw = corrupt(u.name, 0, "the segment was cut or exchanged while the node was stopped: restart the node")
+	case flaw != nil:
+		u.flaw = corrupt(u.name, 0, "the segment's header is corrupt: "+flaw.Error())
 	}
 	return nil
 }
 
-// readHeader reads the header of a segment, and says whether it is whole and as long as the index knows.
-func readHeader(
-	file vfs.File, seed uint32, number uint64, known index.Segment,
-) (h segment.Header, isWhole bool, err error) {
+var errHeaderSize = errors.New("it has another size than the index says")
+
+// readHeader reads the header of a segment. flaw says why that is not whole.
+func readHeader(file vfs.File, seed uint32, number uint64, known index.Segment) (h segment.Header, flaw, err error) {
 	b := make([]byte, known.Start)
 	n, err := file.ReadAt(b, 0)
 	if err != nil && !errors.Is(err, io.EOF) {
-		return h, false, err
+		return h, nil, err
 	}
 	h, size, flaw := segment.DecodeHeader(seed, number, b[:n])
-	return h, flaw == nil && size == known.Start, nil
+	if flaw == nil && size != known.Start {
+		flaw = errHeaderSize
+	}
+	return h, flaw, nil
 }
 
 func (u *unopened) do(op func(vfs.File) error) error {
@@ -152,6 +167,12 @@ func (u *unopened) Close() error {
 	return u.file.Close()
 }
 
+// isUnopened says whether the bucket only assumes what the segment's file has.
+func (s *logFile) isUnopened() bool {
+	_, is := s.file.(*unopened)
+	return is
+}
+
 // packedBytes returns the bytes of a packed segment on the disk, and 0 for a plain one.
 func (s *logFile) packedBytes() int64 {
 	switch f := s.file.(type) {
@@ -173,12 +194,10 @@ func (b *Bucket) takeOpened(s *logFile) error {
 	if err != nil {
 		return err
 	}
-	size, err := file.Size()
-	if err != nil {
-		return err
+	if u.needsStart {
+		return u.flaw
 	}
 	b.switchTo(s, file)
-	s.end, s.length = size, size
 	label := placeOf(packed.LabelOf(file))
 	compacted := deletion.MarkOf(label)
 	if !b.hasRecord(label) {
@@ -189,7 +208,7 @@ func (b *Bucket) takeOpened(s *logFile) error {
 		s.compacted = compacted
 		b.debtOf(s.number).restart(compacted)
 	}
-	if size != u.end || s.packedBytes() != u.stored || compacted != u.compacted {
+	if s.packedBytes() != u.stored || compacted != u.compacted {
 		b.inventory.changed++
 	}
 	return nil
@@ -199,26 +218,35 @@ func (b *Bucket) takeOpened(s *logFile) error {
 // the record that each label names.
 const openingMax = 32
 
-// openingBytes is what the opening of a segment counts for in the rate of background work.
-const openingBytes = 4 << 10
-
 // opening is the work of opening some segments.
 type opening struct {
-	fs    vfs.FS
-	dir   string
-	files []*unopened // that are left
-	to    int         // the index of the segment behind them
-	flaw  error       // the first
+	fs       vfs.FS
+	dir      string
+	segments []*logFile  // only for the bucket's goroutine
+	files    []*unopened // of these
+	flaw     error       // the first
 }
 
-// nextOpening returns that work, or nil once all segments are open.
+// nextOpening returns that work for the next segments, or nil once it was tried for all.
 func (b *Bucket) nextOpening() deletion.Work {
 	v := &b.inventory
-	if v.opened == v.unopened {
+	from := v.opened
+	v.opened = min(v.unopened, from+openingMax)
+	return b.newOpening(b.segs[from:v.opened])
+}
+
+// nextReopening returns that work for segments at which it has failed, or nil.
+func (b *Bucket) nextReopening() deletion.Work {
+	v := &b.inventory
+	return b.newOpening(v.failed[:min(len(v.failed), openingMax)])
+}
+
+func (b *Bucket) newOpening(segments []*logFile) deletion.Work {
+	if len(segments) == 0 {
 		return nil
 	}
-	w := &opening{fs: b.fs, dir: b.dir, to: min(v.unopened, v.opened+openingMax)}
-	for _, s := range b.segs[v.opened:w.to] {
+	w := &opening{fs: b.fs, dir: b.dir, segments: slices.Clone(segments)}
+	for _, s := range segments {
 		if u, ok := s.file.(*unopened); ok {
 			w.files = append(w.files, u)
 		}
@@ -226,24 +254,17 @@ func (b *Bucket) nextOpening() deletion.Work {
 	return w
 }
 
-// Step implements [deletion.Work].
-func (w *opening) Step(n int64) (bool, error) {
-	for ; n > 0 && len(w.files) > 0; n -= openingBytes {
-		u := w.files[0]
-		if _, err := u.open(); err != nil && !errors.Is(err, event.ErrCorrupt) {
-			return false, err
-		}
-		w.files = w.files[1:]
-		if u.flaw == nil || w.flaw != nil {
-			continue
-		}
-		// A start that opens all segments can step over such corruption, and has a cluster repair it.
-		w.flaw = u.flaw
-		if err := w.fs.Remove(path.Join(w.dir, InventoryName)); err != nil && !errors.Is(err, vfs.ErrNotExist) {
-			return false, err
+// Step implements [deletion.Work]. endOpening meets the errors again, unless they have passed.
+func (w *opening) Step(int64) (bool, error) {
+	for _, u := range w.files {
+		if _, err := u.open(); w.flaw == nil && (err == nil || errors.Is(err, event.ErrCorrupt)) {
+			w.flaw = u.flaw
 		}
 	}
-	return len(w.files) == 0, nil
+	if w.flaw != nil { // so that the next start looks at all segments
+		_ = w.fs.Remove(path.Join(w.dir, InventoryName)) // or else that start finds the flaw in this way again
+	}
+	return true, nil
 }
 
 // Abandon implements [deletion.Work]. The bucket closes the files.
@@ -252,19 +273,19 @@ func (*opening) Abandon() {}
 // Purpose implements [deletion.Purposeful].
 func (*opening) Purpose() deletion.Purpose { return deletion.ForInventory }
 
-// endOpening takes the segments over. It returns the next such work, or else the corruption that was found.
-func (b *Bucket) endOpening(w *opening, failed error) (deletion.Work, error) {
+// endOpening takes the segments over. It returns the next such work, or else what was wrong.
+func (b *Bucket) endOpening(w *opening) (next deletion.Work, err error) {
 	v := &b.inventory
-	for failed == nil && v.opened < w.to {
-		s := b.segs[v.opened]
-		if u, ok := s.file.(*unopened); ok && u.isOther {
+	v.failed = slices.DeleteFunc(v.failed, func(s *logFile) bool { return slices.Contains(w.segments, s) })
+	for _, s := range w.segments {
+		switch failure := b.takeOpened(s); {
+		case errors.Is(failure, event.ErrCorrupt):
 			s.compacted = 0
 			b.debtOf(s.number).restart(0)
-		} else {
-			failed = b.takeOpened(s)
-		}
-		if failed == nil {
-			v.opened++
+			w.flaw = cmp.Or(w.flaw, failure)
+		case failure != nil:
+			v.failed = append(v.failed, s)
+			err = failure
 		}
 	}
 	if w.flaw != nil {
@@ -272,8 +293,22 @@ func (b *Bucket) endOpening(w *opening, failed error) (deletion.Work, error) {
 		v.isWrong = true
 		return nil, w.flaw
 	}
-	if failed != nil {
-		return nil, failed
+	if err != nil {
+		v.failure = err
+		return nil, err
 	}
 	return b.nextOpening(), nil
+}
+
+// whyUnopened says why some segments are only known from the inventory, or returns "".
+func (b *Bucket) whyUnopened() string {
+	v := &b.inventory
+	_, isOpening := b.deletions.work.(*opening)
+	switch {
+	case len(v.failed) > 0:
+		return "a segment can't be opened: " + v.failure.Error()
+	case isOpening || v.opened < v.unopened:
+		return "the segments have not been checked since the start"
+	}
+	return ""
 }

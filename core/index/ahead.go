@@ -42,14 +42,15 @@ func (x *Index) cost() int { return x.finder.Reads + x.finder.probes/probesEachR
 
 // LookAhead has to return true before the ids and streams of a transaction are looked up. It returns false if the
 // lookups of this turn are used up, and then goes on in the next turn. beginsTurn is set for the first call of a turn.
+// With a nil transaction it only frees the memory of the last one.
 func (x *Index) LookAhead(t *event.Transaction, beginsTurn bool) bool {
 	a := &x.ahead
 	if beginsTurn {
 		a.turnEnd = x.cost() + x.shape.turnReads
 	}
-	if a.of != t {
+	if a.of != t || t == nil {
 		*a = lookahead{turnEnd: a.turnEnd}
-		if len(t.Events)*len(x.files) <= x.shape.smallProbes {
+		if t == nil || len(t.Events)*len(x.files) <= x.shape.smallProbes {
 			return x.cost() < a.turnEnd
 		}
 		a.of, a.through = t, x.Written()
@@ -68,7 +69,7 @@ func (x *Index) LookAhead(t *event.Transaction, beginsTurn bool) bool {
 }
 
 // lookAheadAt looks up one event. It returns false if the leader will come no further than to this event, because its
-// id is known or a lookup fails.
+// id is known or can't be looked up.
 func (x *Index) lookAheadAt(t *event.Transaction, ev *event.NewEvent) bool {
 	a := &x.ahead
 	if ev.GivenID {
@@ -84,10 +85,9 @@ func (x *Index) lookAheadAt(t *event.Transaction, ev *event.NewEvent) bool {
 	if _, known := x.nextInMemory(s, x.active.stream(s)); known {
 		return true
 	}
-	next, err := x.nextInFiles(s)
-	if err == nil {
+	if next, err := x.nextInFiles(s); err == nil {
 		s.key.ID = strings.Clone(s.key.ID)
 		a.streams[s] = next
 	}
-	return err == nil
+	return true
 }

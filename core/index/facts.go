@@ -173,6 +173,9 @@ func mergeFacts(in []*file) facts {
 		f.extend(x.Checkpoint)
 		f.events, f.streams = f.events+x.events, f.streams+x.streams
 		f.terms, f.postings = f.terms+x.facts.terms, f.postings+x.postings
+		if deletion.MarkOf(x.learned) > deletion.MarkOf(f.learned) { // a merge itself drops no term
+			f.learned = x.learned
+		}
 		f.keyed, f.level = f.keyed+x.keyed, max(f.level, x.level+1)
 	}
 	return f

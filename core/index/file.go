@@ -9,6 +9,7 @@ import (
 
 	"sierradb/core/event"
 	"sierradb/internal/sorted"
+	"sierradb/vfs"
 )
 
 // file is the index of a range of entries on the disk. Its name says which entries it covers.
@@ -49,6 +50,9 @@ func IsTerms(name string) bool { return strings.HasSuffix(name, termsExt) }
 
 // ParseName returns which entries the file with a name covers, or false if it is no index file.
 func ParseName(name string) (first, last uint64, ok bool) {
+	if !strings.HasSuffix(name, Ext) { // most names are those of segments
+		return 0, 0, false
+	}
 	if IsTerms(name) {
 		name = strings.TrimSuffix(name, termsExt) + Ext
 	}
@@ -98,6 +102,9 @@ func (f *file) hasTermsFile() bool { return f.format >= sorted.Format }
 func (f *file) openTerms(o *Options) error {
 	f.doubted = true
 	terms, b, err := sorted.Open(o.path(termsName(f.name)))
+	if errors.Is(err, vfs.ErrIO) { // one failed read must not cost a rebuild from the log
+		terms, b, err = sorted.Open(o.path(termsName(f.name)))
+	}
 	if err != nil {
 		return err
 	}
@@ -138,12 +145,25 @@ func (f *file) close() (err error) {
 }
 
 // remove closes a file and removes its parts.
-func (x *Index) remove(f *file) error {
-	err := x.o.Names.closeFile(f)
+func (x *Index) remove(f *file) (err error) {
 	for _, part := range f.parts() {
 		err = errors.Join(err, x.o.FS.Remove(part.Name()))
 	}
-	return err
+	return errors.Join(err, x.retire(f))
+}
+
+// retire closes a file that has lost its name. The file system frees its blocks then, which may take seconds for a
+// large one. So a job closes that, unless it has terms, for whose removal a deletion may wait.
+func (x *Index) retire(f *file) error {
+	x.o.Names.removeFile(f)
+	if !f.hasTermsFile() || f.records.Size() < x.shape.largeBytes {
+		return f.close()
+	}
+	x.retired = append(x.retired, f.records)
+	if f.terms == nil {
+		return nil
+	}
+	return f.terms.Close()
 }
 
 // Check reads all blocks of an index file to find corruption, in steps. Any goroutine can do it.

@@ -6,7 +6,7 @@
 // and is then written to an index file. Neighbouring files of similar size are merged into a larger file. So each event
 // is in one place, and the newest place that has a stream knows the stream's last version. Only committed events are
 // added, so no event is ever removed. The files may be lost, because they can be rebuilt from the log. Their number is
-// logarithmic in the events, and nothing of them stays in memory outside a cache of bounded size.
+// logarithmic in the events, and from format 3 on nothing of them stays in memory outside a cache of bounded size.
 //
 // Where the log is corrupt, sequences and versions are missing. The index knows which, and returns an error if the
 // answer may be among the missing events. The whole index then stays in memory.
@@ -77,9 +77,11 @@ type Index struct {
 	sealed []*memtable // full memtables that wait to be written to files, oldest first
 	files  []*file     // oldest first
 
-	shape shape
-	jobs  []*Job // that are under way
-	turn  int    // the file that NextRebuild has looked at last
+	shape     shape
+	retired   []*sorted.File // see retire
+	hasFailed bool           // some job may have left files behind since the start
+	jobs      []*Job         // that are under way
+	turn      int            // the file that NextRebuild has looked at last
 
 	learned event.Place // see Learn
 

@@ -7,6 +7,7 @@ import (
 	"math"
 	"slices"
 
+	"sierradb/core/deletion"
 	"sierradb/core/event"
 	"sierradb/internal/sorted"
 	"sierradb/vfs"
@@ -24,7 +25,8 @@ type Job struct {
 	remake *remake // set if a file is made anew, and then nothing of what follows but later
 	later  Debt    // of a purged or remade file: what was deleted since the job began. It belongs to the index
 
-	isRebuild bool // NextRebuild has returned it
+	closing   []*sorted.File // set if the job only closes these files
+	isRebuild bool           // NextRebuild has returned it
 
 	facts facts
 	purge *purge // nil: all postings stay
@@ -68,6 +70,7 @@ func (x *Index) newJob(table *memtable, files []*file) *Job {
 		if own := j.facts.next[o.Partitions:]; len(own) > 0 && own[0] == 0 { // older programs can use the file then
 			j.facts.next = j.facts.next[:o.Partitions]
 		}
+		j.facts.learned = x.learned
 		table.onDisk = true
 		if table.stale {
 			j.purge = x.newPurge(table.starts(), j.facts.next)
@@ -77,7 +80,7 @@ func (x *Index) newJob(table *memtable, files []*file) *Job {
 		j.facts = mergeFacts(files)
 		j.out.format = files[len(files)-1].format
 	}
-	j.facts.clean, j.facts.learned = x.cleanThrough(j.debt()), x.learned
+	j.facts.clean = min(x.cleanThrough(j.debt()), deletion.MarkOf(j.facts.learned))
 	j.name = o.Dir + "/" + fileName(j.facts.first, j.facts.Entry)
 	return j
 }
@@ -125,6 +128,9 @@ func (j *Job) debt() (d Debt) {
 func (j *Job) Step(n int) (done bool, err error) {
 	if j.remake != nil {
 		return j.remake.step(n)
+	}
+	if j.name == "" {
+		return true, j.close()
 	}
 	if done, err = j.advance(n); err == nil {
 		return done, nil
@@ -444,6 +450,10 @@ func (j *Job) close() error {
 	for _, p := range j.parts {
 		err = errors.Join(err, p.Close())
 	}
+	for _, f := range j.closing {
+		err = errors.Join(err, f.Close())
+	}
+	j.closing = nil
 	return err
 }
 

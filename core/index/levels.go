@@ -190,8 +190,11 @@ func (x *Index) Close() error {
 	for _, f := range x.files {
 		errs = append(errs, x.o.Names.closeFile(f))
 	}
+	for _, f := range x.retired {
+		errs = append(errs, f.Close())
+	}
 	x.removeNames()
-	x.jobs, x.files = nil, nil
+	x.jobs, x.files, x.retired = nil, nil, nil
 	return errors.Join(errs...)
 }
 

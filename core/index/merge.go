@@ -13,6 +13,7 @@ type shape struct {
 	window      uint64 // how many events a pass of a purge covers
 	goneRun     int    // how many neighbouring streams without events a list skips at once, at least
 	goneWalk    uint64 // how many such streams lists walk over in a file before it is purged for their sake, at least
+	largeBytes  int64  // the least size of a file that a job closes
 	turnReads   int
 	smallProbes int
 }
@@ -21,7 +22,8 @@ const fanIn = 8
 
 var (
 	usualShape = shape{
-		fanIn: fanIn, window: 1 << 27, goneRun: 16, goneWalk: 1024, turnReads: turnReads, smallProbes: smallProbes,
+		fanIn: fanIn, window: 1 << 27, goneRun: 16, goneWalk: 1024, largeBytes: 64 << 20,
+		turnReads: turnReads, smallProbes: smallProbes,
 	}
 	smallShape = shape{fanIn: 2, window: 16, goneRun: 2, goneWalk: 1, turnReads: 2, smallProbes: 1}
 )
@@ -53,9 +55,14 @@ func (x *Index) NextFlush() *Job {
 	return x.start(x.newJob(x.sealed[0], nil))
 }
 
-// NextMerge returns the work of merging files, nil if there is none. Each level has its own merge, because the merge of
-// large files may take hours, and the small files must not pile up meanwhile.
+// NextMerge returns the work of merging files, or of closing merged ones; nil if there is none. Each level has its own
+// merge, because that of large files may take hours, and the small files must not pile up meanwhile.
 func (x *Index) NextMerge() *Job {
+	if len(x.retired) > 0 {
+		j := &Job{closing: x.retired}
+		x.retired = nil
+		return x.start(j)
+	}
 	if files := x.mergeable(); files != nil {
 		return x.start(x.newJob(nil, files))
 	}
@@ -125,6 +132,7 @@ func (x *Index) Done(j *Job) error {
 	for _, f := range j.files {
 		f.job = nil
 	}
+	x.hasFailed = x.hasFailed || j.name != "" && j.done == nil && (j.remake == nil || !j.remake.done)
 	switch {
 	case j.remake != nil:
 		return x.remade(j)
@@ -147,5 +155,7 @@ func (x *Index) Done(j *Job) error {
 	for _, f := range j.files {
 		errs = append(errs, x.remove(f)) // the new file is durable. If an old one stays, the next start removes it
 	}
-	return errors.Join(errs...)
+	err := errors.Join(errs...)
+	x.hasFailed = x.hasFailed || err != nil
+	return err
 }

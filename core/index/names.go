@@ -167,12 +167,17 @@ func (n *Names) removeTable(t *memtable) {
 	t.keyedIDs = nil
 }
 
-// closeFile closes a file once no lookup reads it any more.
-func (n *Names) closeFile(f *file) error {
+// removeFile returns once no lookup reads a file any more.
+func (n *Names) removeFile(f *file) {
 	if n != nil && f.keyed > 0 {
 		n.filesMu.Lock()
 		n.files = slices.DeleteFunc(n.files, func(other *file) bool { return other == f })
 		n.filesMu.Unlock()
 	}
+}
+
+// closeFile closes a file once no lookup reads it any more.
+func (n *Names) closeFile(f *file) error {
+	n.removeFile(f)
 	return f.close()
 }

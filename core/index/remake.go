@@ -3,6 +3,7 @@ package index
 import (
 	"errors"
 	"fmt"
+	"math"
 	"slices"
 	"sort"
 	"strings"
@@ -84,6 +85,7 @@ func (x *Index) newRemake(i int, read Reread) *Job {
 	made := New(x.o)
 	made.o.Deletions = nil // read leaves out their terms
 	made.o.MayKeep = nil
+	made.shape.largeBytes = math.MaxInt64 // the job itself closes them
 	isFormat7 := x.format() >= sorted.Format
 	made.o.IsFormat7 = func() bool { return isFormat7 } // its files must have one format, or they could not be merged
 	made.active.first, made.later, made.learned = f.first, f.first > 1, x.learned
@@ -193,7 +195,7 @@ func (x *Index) remade(j *Job) error {
 	}
 	at := slices.Index(x.files, r.old)
 	x.files = slices.Replace(x.files, at, at+1, r.made.files...)
-	debt, err := x.debtAfter(j, x.o.Names.closeFile(r.old))
+	debt, err := x.debtAfter(j, x.retire(r.old))
 	for _, f := range r.made.files {
 		f.debt = debt
 	}

@@ -112,7 +112,7 @@ func (s *search) begin(x *Index, p event.PartitionID, f *event.Filter, from uint
 			s.beginClause()
 			s.addTerm(TagTerm, tag)
 		}
-		// An erased event stays under its former name until its file is rebuilt.
+		// An erased event stays under its former name until its file is purged.
 		if n := len(item.Names); n > 0 && n <= event.FilterTermsMax && !slices.Contains(item.Names, event.ErasedName) {
 			s.beginClause()
 			for _, name := range item.Names {

@@ -158,7 +158,12 @@ func (x *Index) purged(j *Job) error {
 // err is that of closing the old file.
 func (x *Index) debtAfter(j *Job, err error) (Debt, error) {
 	old := j.files[0]
-	removed, removeErr := x.removeUnused(old)
+	var removed bool
+	var removeErr error
+	if !j.IsPurge() || x.hasFailed { // else nothing is left, and the directory may be long
+		removed, removeErr = x.removeUnused(old)
+		x.hasFailed = x.hasFailed || removeErr != nil
+	}
 	// Some file may still have the old terms, or come back with them after a power cut. The next purge syncs the
 	// directory, which Done must not wait for.
 	if err = errors.Join(err, removeErr); err != nil || removed {

@@ -46,6 +46,10 @@ func (r *Replica) tickCompaction(env *actor.Env) {
 
 func (r *Replica) sendWork(env *actor.Env, w deletion.Work) {
 	if w != nil {
+		if deletion.PurposeOf(w) == deletion.ForDeletions {
+			// The files that it writes name the last record, and a start believes them only if it applies that record.
+			r.wantCommit(env, r.log.Applied())
+		}
 		env.Tell(IndexerID(r.o.Bucket), actor.Event{Kind: workRequest, Body: w})
 	}
 }

@@ -29,7 +29,7 @@ type indexLog interface {
 	// set, in all of the bucket. With an error it is not found and may be there all the same.
 	Find(id uuid.UUID, p event.PartitionID, any bool) (segment.Position, bool, error)
 	// LookAhead has to return true before the ids and streams of a transaction are looked up. It returns false if the
-	// lookups of this turn are used up. beginsTurn is set for the first call of a turn.
+	// lookups of this turn are used up. beginsTurn is set for the first call of a turn. A nil transaction frees memory.
 	LookAhead(t *event.Transaction, beginsTurn bool) bool
 	// Transaction reads the whole transaction that an event at pos belongs to;
 	// for telling a retry from a conflict.
@@ -169,6 +169,9 @@ const indexRetryTicks = 100
 
 // tickIndex sends work on the index to the indexer.
 func (r *Replica) tickIndex(env *actor.Env) {
+	if len(r.queue) == 0 {
+		r.log.LookAhead(nil, true)
+	}
 	if r.ticks < r.indexPause {
 		return
 	}
