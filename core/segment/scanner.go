@@ -33,13 +33,15 @@ func (s *Scanner) Size() int64 { return s.size }
 
 // Bytes returns n bytes from off, or fewer at the end of the file. They are valid until the
 // next call of any method.
-func (s *Scanner) Bytes(off int64, n int) ([]byte, error) {
+func (s *Scanner) Bytes(off int64, n int) ([]byte, error) { return s.bytes(off, n, Lookahead) }
+
+func (s *Scanner) bytes(off int64, n, lookahead int) ([]byte, error) {
 	if off >= s.size {
 		return nil, nil
 	}
 	n = int(min(int64(n), s.size-off))
 	if off < s.bufStart || off+int64(n) > s.bufStart+int64(len(s.buf)) {
-		want := int(min(int64(max(n, Lookahead)), s.size-off))
+		want := int(min(int64(max(n, lookahead)), s.size-off))
 		if cap(s.buf) < want {
 			s.buf = make([]byte, want)
 		}
@@ -55,16 +57,19 @@ func (s *Scanner) Bytes(off int64, n int) ([]byte, error) {
 	return s.buf[off-s.bufStart:][:n], nil
 }
 
+// headerLookahead is small, because a backup reads the header of every segment, and mostly nothing else.
+const headerLookahead = 1 << 10
+
 // Header reads the file's header and its table of sequences, and returns their size. flaw says why they are invalid;
 // err is a failed read.
 func (s *Scanner) Header() (h Header, size int64, flaw, err error) {
-	b, err := s.Bytes(0, HeaderSize+tableHead)
+	b, err := s.bytes(0, HeaderSize+tableHead, headerLookahead)
 	if err != nil {
 		return h, 0, nil, err
 	}
 	if len(b) == HeaderSize+tableHead {
 		n := HeaderSize + TableSize(0) + int64(min(binary.LittleEndian.Uint32(b[HeaderSize:]), tableMax))
-		if b, err = s.Bytes(0, int(n)); err != nil {
+		if b, err = s.bytes(0, int(n), headerLookahead); err != nil {
 			return h, 0, nil, err
 		}
 	}

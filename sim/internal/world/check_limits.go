@@ -2,6 +2,7 @@ package world
 
 import (
 	"cmp"
+	"math/bits"
 
 	"sierradb/commands"
 	"sierradb/core/actor"
@@ -61,6 +62,9 @@ func (w *World) checkMailbox(p *sched.Process, to, from actor.ID, n int) {
 		if len(w.Model.Buckets[to.N].Own) > 0 {
 			most++ // the answer to a record that it has appended
 		}
+	case to.Role == actor.Replica && from.Role == actor.Indexer:
+		// A flush, closed files, a compaction, the scrub, and a merge for each level of the index.
+		most, who = 4+bits.Len(uint(len(w.Model.Buckets[to.N].Entries))), "of an indexer in its replica"
 	case to.Role == actor.Replica:
 		most, who = 4, "of the world in a replica" // start, one tick, one barrier, stop
 	default:
