@@ -14,9 +14,9 @@ import (
 )
 
 // A Transfer makes a replica of a bucket from the files of another node, the source. It copies the committed frames,
-// which never change except into tombstones, and the index files; Raft replicates the rest afterwards. Until the
-// transfer ends, the directory has the file "removed", so a crash leaves no partial replica. The next Transfer
-// continues with the segments that are there.
+// which never change except into tombstones, the snapshot of deletions and the index files; Raft replicates the rest
+// afterwards. Until the transfer ends, the directory has the file "removed", so a crash leaves no partial replica. The
+// next Transfer continues with the segments that are there.
 type Transfer struct {
 	store  *Store
 	fs     vfs.FS // without the journal

@@ -265,6 +265,6 @@ func (t *Transfer) endLog() error {
 	if t.log.last.Index == 0 {
 		return ErrNothingToTransfer
 	}
-	t.next = t.nextIndexFile
+	t.next = t.copyDeletions
 	return t.closeOutput()
 }

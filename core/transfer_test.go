@@ -11,6 +11,7 @@ import (
 
 	"sierradb/core"
 	"sierradb/core/actor"
+	"sierradb/core/deletion"
 	"sierradb/core/placement"
 	"sierradb/core/segment"
 	"sierradb/core/storetest"
@@ -36,12 +37,18 @@ func check(t testing.TB, errs ...error) {
 	}
 }
 
-func newTransferRig(t testing.TB) *transferRig {
-	s, err := storetest.New(1, 1, 4)
+func newTransferRig(t testing.TB) *transferRig { return newRigOfFormat(t, 0) }
+
+// newRigOfFormat gives a source of format 7 a snapshot of deletions with a table.
+func newRigOfFormat(t testing.TB, format segment.StoreFormat) *transferRig {
+	s, err := storetest.NewOfFormat(1, 1, 4, format)
 	check(t, err, s.Append(40, 300))
 	_, _, err = s.DeleteSome()
 	s.SetTick(1000)
 	check(t, err, s.Append(10, 300), s.WriteIndex(), s.Close(), s.Compact(), s.Restart(false), s.Append(30, 300))
+	if format == segment.Format7 {
+		check(t, s.SaveDeletions())
+	}
 	commit := s.Commits()[0]
 	check(t, s.SaveCommits(), s.Append(3, 300), s.Close())
 	logs, err := storetest.Entries(s.FS)
@@ -127,6 +134,26 @@ func TestTransfer_CopiesWhatIsCommittedAsItIsStored(t *testing.T) {
 	here, _ := r.empty.ReadFile(firstSegment)
 	if there, _ := r.source.ReadFile(firstSegment); len(there)%2 == 0 || !slices.Equal(here, there) {
 		t.Errorf("a packed segment of %d bytes has %d here", len(there), len(here))
+	}
+}
+
+func TestTransfer_CopiesDeletions(t *testing.T) {
+	for _, isCorrupt := range []bool{false, true} {
+		r := newRigOfFormat(t, segment.Format7)
+		names := r.source.Names()
+		table := names[slices.IndexFunc(names, func(name string) bool { return path.Ext(name) == deletion.TableExt })]
+		if isCorrupt {
+			check(t, r.source.FlipBit(table, 10, 1))
+		}
+		s := r.open(t, r.empty)
+		check(t, transfer(s, r.source))
+		b, err := s.Bucket(0)
+		check(t, err)
+		hasReplayed := b.DeletionBytes() > 0
+		if hasReplayed != isCorrupt || slices.Contains(r.empty.Names(), table) == isCorrupt {
+			t.Errorf("corrupt: %t; the records were applied: %t; the files are %v", isCorrupt, hasReplayed, r.empty.Names())
+		}
+		check(t, s.Close())
 	}
 }
 

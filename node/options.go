@@ -87,8 +87,8 @@ type Options struct {
 	Memory         int64
 	MemoryReserved int64 // for anything else, such as connections
 	MemoryLentMin  int64 // 64 MiB
-	// MemoryDeletions is the most memory that trimmed streams and erased events may take; 0: there is no limit. From
-	// three quarters of it on, only streams that were trimmed before are trimmed.
+	// MemoryDeletions is the most memory that trimmed streams and erased events may take while they can't move to the
+	// disk; 0: there is no limit. From three quarters of it on, no trim may take further memory.
 	MemoryDeletions int64
 
 	Session  commands.Options // limits and behaviour of client sessions

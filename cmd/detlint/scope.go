@@ -52,6 +52,7 @@ var exempt = []exemption{
 	{"core/placement/current.go", "actors read the map of their node through an atomic pointer, which one actor writes"},
 	{"core/deletion/memory.go", "buckets add up the memory of deletions in an atomic; the simulator runs them in turn"},
 	{"core/deletion/backlog.go", "buckets add up their debts in an atomic; the simulator runs them in turn"},
+	{"core/deletion/table.go", "readers borrow a buffer, and mark corruption, through atomics; each would find the same"},
 	{"core/deletion/current.go", "sessions read what is deleted through an atomic pointer, which one actor writes"},
 	{"node/replica/clocks.go", "replicas read other nodes' clocks through an atomic pointer, which one actor writes"},
 	{"internal/ticks/ticks.go", "the actors of a node share its clock through atomics; the simulator runs them in turn"},

@@ -305,6 +305,9 @@ func (c *Copy) begin(id event.BucketID) (err error) {
 	if err := c.copyIndex(r, last); err != nil { // now, so that the copy's log has all of their entries
 		return err
 	}
+	if err := c.copyDeletions(id, last); err != nil {
+		return err
+	}
 	c.reading = r
 	return nil
 }

@@ -74,12 +74,18 @@ func (c *Copy) copyIndex(r *logCopy, last uint64) error {
 	return nil
 }
 
-// removeIndex removes the index files of a bucket from the backup. A server that opens the backup builds them again.
+// removeIndex removes the index files of a bucket and the snapshot of its deletions from the backup. A server that
+// opens the backup builds them again.
 func (c *Copy) removeIndex(b event.BucketID) error {
+	return c.removeWhere(b, func(name string) bool { return strings.HasSuffix(name, index.Ext) || isOfDeletions(name) })
+}
+
+// removeWhere removes some files of a bucket from the backup.
+func (c *Copy) removeWhere(b event.BucketID, isUnwanted func(name string) bool) error {
 	dir := core.BucketDir(b)
 	names, err := c.to.List(dir)
 	for _, name := range names {
-		if err == nil && strings.HasSuffix(name, index.Ext) {
+		if err == nil && isUnwanted(name) {
 			err = c.to.Remove(dir + "/" + name)
 		}
 	}

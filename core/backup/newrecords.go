@@ -111,7 +111,9 @@ type fates struct {
 
 func (f *fates) Any() bool { return len(f.of) > 0 && slices.Max(f.of) != event.Kept }
 
-func (f *fates) Fate(ev *event.Event, _ event.Place) event.Fate { return f.of[ev.Sequence-f.first] }
+func (f *fates) Fate(ev *event.Event, _ event.Place) (event.Fate, error) {
+	return f.of[ev.Sequence-f.first], nil
+}
 
 // compactLast makes tombstones of the deleted events of the transaction that was added last.
 func (l *newLog) compactLast(f *fates) error {

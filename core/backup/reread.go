@@ -17,7 +17,9 @@ import (
 // corruption, so each bucket of a backup has a list of the segments that the next backup has to read all the same: the
 // file "reread", with one number on each line. Without a valid list, all segments are read.
 
-func rereadPath(b event.BucketID) string { return path.Join(core.BucketDir(b), "reread") }
+const rereadName = "reread"
+
+func rereadPath(b event.BucketID) string { return path.Join(core.BucketDir(b), rereadName) }
 
 // rereadList is the list of one bucket.
 type rereadList struct {
@@ -92,12 +94,13 @@ func touches(d *inspect.Corruption, number uint64) bool {
 	return number >= d.Segment && isBeforeEnd
 }
 
-// distrustOlder makes the next reading of each bucket compare all segments and copy all index files. A restore may
-// have brought deleted events back, and has then changed frames without changing their checksums.
+// distrustOlder makes the next reading of each bucket compare all segments and copy all index files, and removes the
+// snapshots of deletions. A restore may have brought deleted events back, and has then changed frames without changing
+// their checksums.
 func (c *Copy) distrustOlder() error {
 	for b := range c.Identity.Buckets {
 		b := event.BucketID(b)
-		err := c.to.Remove(rereadPath(b))
+		err := c.removeWhere(b, func(name string) bool { return name == rereadName || isOfDeletions(name) })
 		if err == nil {
 			err = c.to.SyncDir(core.BucketDir(b))
 		}

@@ -82,7 +82,7 @@ type Options struct {
 	Reserve *reserve.Reserve
 
 	Outlines *segment.Outlines // of the store; nil: large transactions are always read whole
-	Keys     *sorted.Cache     // of the store; nil: the index has a small one of its own
+	Keys     *sorted.Cache     // of the store; nil: the index has a small one, and deletions have none
 	Blocks   *packed.Cache     // of the store; nil: each packed segment keeps its blocks
 
 	// Format is the store's format, which says what frames may contain. RaiseFormat raises the format, durably, before
@@ -258,7 +258,7 @@ func open(fs vfs.FS, dir string, o Options, from indexSource) (*Bucket, error) {
 	}
 	b.hasSmallIndex = b.opts.Hooks.Buggify("index/small-shapes")
 	b.index = index.New(b.indexOptions())
-	b.deletions = deletions{state: deletion.NewState(o.Partitions), current: new(deletion.Current)}
+	b.deletions = deletions{state: deletion.NewSet(deletion.NewState(o.Partitions)), current: new(deletion.Current)}
 	err := b.recover(from)
 	if err == nil {
 		err = b.raiseForFiles()
@@ -295,6 +295,7 @@ func (b *Bucket) Close() error {
 	}
 	b.segs, b.prepared, b.doomed, b.clean = nil, nil, nil, 0
 	b.noteClosed()
+	b.closeAllTables()
 	b.countDeletions(0)
 	b.countBacklog(0)
 	add(b.index.Close())
@@ -312,8 +313,10 @@ func (b *Bucket) IndexBytes() int64 { return b.index.Bytes() }
 // Bytes returns the size of the log.
 func (b *Bucket) Bytes() int64 { return b.total().bytes }
 
-// StoredBytes returns the bytes on disk of the segments and index files, without space that is only reserved.
-func (b *Bucket) StoredBytes() int64 { return b.index.StoredBytes() + b.total().stored }
+// StoredBytes returns the bytes on disk of segments, index files and tables of deletions, without reserved space.
+func (b *Bucket) StoredBytes() int64 {
+	return b.total().stored + b.index.StoredBytes() + b.tableBytes()
+}
 
 // IndexParts returns the number of memtables and files in the index.
 func (b *Bucket) IndexParts() int { return b.index.Parts() }
@@ -428,7 +431,7 @@ func (b *Bucket) addEvents(e segment.Entry) error {
 // indexEntry adds the events of a log entry to an index. Events that state says are deleted get no index terms for
 // their names and tags. state may be nil.
 func indexEntry(
-	x *index.Index, e segment.Entry, at index.Location, keys *segment.KeyCache, state *deletion.State,
+	x *index.Index, e segment.Entry, at index.Location, keys *segment.KeyCache, state *deletion.Set,
 ) error {
 	x.Note(e.Index, at)
 	if e.Kind != segment.Transaction {
@@ -441,7 +444,11 @@ func indexEntry(
 	var ev event.Event
 	for ; body.Next(&ev); at.Item++ {
 		if state != nil {
-			ev.Meet(state.Fate(&ev, event.Place{Segment: uint64(at.Segment) + 1, Offset: at.Offset}))
+			fate, err := state.Fate(&ev, event.Place{Segment: uint64(at.Segment) + 1, Offset: at.Offset})
+			if err != nil {
+				return err
+			}
+			ev.Meet(fate)
 		}
 		if err := x.Add(&ev, at); err != nil {
 			return err

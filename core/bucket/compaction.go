@@ -77,8 +77,8 @@ func (b *Bucket) NeedsSeal(wall, patience int64) bool {
 }
 
 // NextWork returns the next background work for deletions: a compaction, the rebuild of an index file, the search for
-// leftover files, or saving the file DeletionsName. It returns nil if nothing is needed or other work is under way. The
-// caller must give the work back with WorkDone, finished or not.
+// leftover files, or work on the file DeletionsName and its tables. It returns nil if nothing is needed or other work
+// is under way. The caller must give the work back with WorkDone, finished or not.
 //
 // All applied entries must be durable, since no file may name a record that a crash can still take away. Raft ensures
 // that: it hands out for applying only what the replica has synced.
@@ -120,8 +120,9 @@ func (b *Bucket) nextWork(wall, patience int64) deletion.Work {
 	if len(b.CorruptRanges()) > 0 {
 		return nil
 	}
-	if !b.opts.Reserve.IsShort() { // the file DeletionsName only saves time, and its failure would delay compaction
-		d.work = b.nextSaving()
+	// Work on the snapshot comes first, since it frees memory. After a failure it comes last, or it could starve the rest.
+	if !d.tables.hasFailed {
+		d.work = b.nextSnapshotWork()
 		if d.work != nil {
 			return d.work
 		}
@@ -151,7 +152,19 @@ func (b *Bucket) nextWork(wall, patience int64) deletion.Work {
 		d.probed = false
 		d.unsaved += unsavedMin // else a start would read those segments again
 	}
+	d.tables.hasFailed = false
 	return nil
+}
+
+// nextSnapshotWork returns the next work on the file DeletionsName and its tables, or nil.
+func (b *Bucket) nextSnapshotWork() deletion.Work {
+	if w := b.nextSaving(); w != nil {
+		return w
+	}
+	if w := b.nextTableRemoval(); w != nil {
+		return w
+	}
+	return b.nextRereading()
 }
 
 // mayWork says whether background work on the segments may begin.
@@ -193,7 +206,14 @@ func (b *Bucket) WorkDone(w deletion.Work, failed error) (next deletion.Work, er
 	if w != d.work {
 		return nil, nil // the work belongs to an earlier replica of the bucket
 	}
+	d.tables.hasFailed = false
 	switch w := w.(type) {
+	case *saving:
+		b.endSaving(w, failed)
+		d.tables.hasFailed = failed != nil
+	case *rereading:
+		b.endRereading(w, failed)
+		d.tables.hasFailed = failed != nil
 	case *leftoverSearch:
 		d.left = w.found
 		d.work = nil

@@ -15,7 +15,8 @@ import (
 
 // deletions holds what the records in the bucket's own partition have deleted, and which segments still contain it.
 type deletions struct {
-	state    *deletion.State
+	state    *deletion.Set
+	tables   tables
 	current  *deletion.Current              // a snapshot of state, for all who read frames
 	counted  int64                          // of its bytes, in Options.DeletionMemory
 	backlog  int64                          // what is counted in Options.Backlog
@@ -177,7 +178,7 @@ func (b *Bucket) oweAll(r *appliedRecord) {
 }
 
 func (b *Bucket) oweErasure(r *appliedRecord) {
-	if b.deletions.state.IsErased(r.Event) {
+	if isErased, _ := b.deletions.state.IsErased(r.Event); isErased { // after an error, a debt too many does no harm
 		return
 	}
 	var room [1]segment.Position
@@ -264,11 +265,12 @@ func (b *Bucket) firstBehind(
 // firstBelow returns the first version of a stream that is kept, or limit if none below that is.
 func (b *Bucket) firstBelow(p event.PartitionID, key event.StreamKey, limit event.Version) (event.Version, error) {
 	state := b.deletions.state
-	first := min(state.First(p, key), limit)
-	if through := state.Expired(key.ID); through > 0 && !event.IsOwn(p, b.opts.Partitions) {
+	first, err := state.First(p, key)
+	first = min(first, limit)
+	if through := state.Expired(key.ID); err == nil && through > 0 && !event.IsOwn(p, b.opts.Partitions) {
 		return b.firstBehind(p, key, first, limit, through)
 	}
-	return first, nil
+	return first, err
 }
 
 // loadDeletions ends recovery: it reads the file DeletionsName, and the records behind it.
@@ -281,6 +283,7 @@ func (r *recovery) loadDeletions() error {
 	b.verifyIndex()
 	own, used := b.own()
 	if !used {
+		r.removeUnusedTables()
 		if r.setAside {
 			_, d.left = findLeftovers(b.fs, b.dir)
 		}
@@ -289,13 +292,14 @@ func (r *recovery) loadDeletions() error {
 	if err := b.readDeletions(); err != nil {
 		return err
 	}
+	r.removeUnusedTables()
 	b.oweIndex()
 	if b.opts.ReadOnly {
 		_, d.left = findLeftovers(b.fs, b.dir)
 	} else {
 		d.left = Leftovers(b.fs, b.dir)
 	}
-	err := b.replayRecords(own)
+	err := b.replayRecords(own, r.mayWriteTables())
 	switch {
 	case errors.Is(err, event.ErrCorrupt) && r.from < indexInMemory:
 		return errIndexMismatch // only a recovery that reads all of the log can step over corruption
@@ -310,7 +314,7 @@ func (r *recovery) loadDeletions() error {
 }
 
 // replayRecords adds the records that the state lacks, except those that are lost in a corrupt range.
-func (b *Bucket) replayRecords(own event.PartitionID) error {
+func (b *Bucket) replayRecords(own event.PartitionID, writesTables bool) error {
 	d := &b.deletions
 	next, err := b.NextVersion(own, deletion.Stream)
 	if err != nil && b.IsWhole() {
@@ -327,16 +331,28 @@ func (b *Bucket) replayRecords(own event.PartitionID) error {
 		}
 		cursor.Plan(positions)
 		for _, pos := range positions {
-			var ev event.Event
-			if err := cursor.Event(pos, &ev); err != nil {
+			record, err := readRecord(&cursor, pos, own, d.records)
+			if err != nil {
 				return err
 			}
-			if !deletion.IsRecord(&ev) || ev.Partition != own || uint64(ev.Version) != d.records {
-				return pos.Misplaced()
-			}
-			b.delete(&appliedRecord{Record: deletion.Decode(&ev), at: pos.Place(cursor.CRC()), stored: cursor.Stored()})
+			b.delete(&appliedRecord{Record: record, at: pos.Place(cursor.CRC()), stored: cursor.Stored()})
 			d.records++
 		}
+		writesTables = writesTables && b.saveNow()
 	}
 	return nil
+}
+
+// readRecord reads the record with a version, which has to stand at a position.
+func readRecord(
+	cursor *segment.Cursor, pos segment.Position, own event.PartitionID, version uint64,
+) (deletion.Record, error) {
+	var ev event.Event
+	if err := cursor.Event(pos, &ev); err != nil {
+		return deletion.Record{}, err
+	}
+	if !deletion.IsRecord(&ev) || ev.Partition != own || uint64(ev.Version) != version {
+		return deletion.Record{}, pos.Misplaced()
+	}
+	return deletion.Decode(&ev), nil
 }

@@ -15,7 +15,8 @@ import (
 )
 
 // DeletionsName is the file with a snapshot of the deletions up to some record, so that a start need not read all
-// records. Like an index file, it may be lost or belong to another log.
+// records. It names the tables that have the older trims and erasures. Like an index file, it may be lost or belong to
+// another log.
 const DeletionsName = "deletions"
 
 // Behind its magic come numbers of 8 bytes, little endian:
@@ -24,67 +25,126 @@ const DeletionsName = "deletions"
 //	for each round: from | to
 //	for each segment: compacted | first | last | since | dead | expired
 //
-// Then the state as package deletion encodes it, and a crc of 4 bytes over all of that, seeded like raft.state.
+// Then the tables if the magic says so, and the state, as package deletion encodes them. Last comes a crc of 4 bytes
+// over all of that, seeded like raft.state.
 const (
-	deletionsMagic = "SIERRADL"
-	deletionsHead  = 6
-	debtNumbers    = 6
+	deletionsMagic  = "SIERRADL"
+	withTablesMagic = "SIERRADT"
+	deletionsHead   = 6
+	debtNumbers     = 6
 )
-
-// unsavedMin is how many records and streams a start may have to read, unless the state is much larger.
-const unsavedMin = 4096
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
-// saving is the work of writing the file.
-type saving struct {
-	fs      vfs.FS
-	name    string
-	seed    uint32
-	numbers []uint64
-	state   *deletion.State
+// SavedDeletions is the content of the file DeletionsName.
+type SavedDeletions struct {
+	Last   event.Place // of the last record
+	Tables []deletion.TableInfo
+
+	records uint64
+	hurry   deletion.Mark
+	rounds  []round
+	debts   []savedDebt
+	state   []byte
 }
 
-// nextSaving returns the work of writing the file DeletionsName if enough is unsaved, else nil.
-func (b *Bucket) nextSaving() deletion.Work {
-	d := &b.deletions
-	if d.unsaved == 0 || d.unsaved < max(unsavedMin, d.state.Len()/32) && !b.opts.Hooks.Buggify("bucket/save-deletions") {
-		return nil
-	}
-	d.unsaved = 0
-	numbers := []uint64{
-		d.records, uint64(deletion.MarkOf(d.last)), uint64(d.last.CRC), uint64(d.hurry),
-		uint64(len(d.rounds)), uint64(len(d.debts)),
-	}
-	for _, r := range d.rounds {
-		numbers = append(numbers, uint64(r.from), uint64(r.to))
-	}
-	for i, o := range d.debts {
-		expired := uint64(0)
-		if o.expired {
-			expired = 1
-		}
-		numbers = append(numbers, uint64(b.segs[i].compacted), uint64(o.first), uint64(o.last), uint64(o.since), o.dead,
-			expired)
-	}
-	return &saving{b.fs, b.name(DeletionsName), b.deletionsSeed(), numbers, d.state.Snapshot()}
+// savedDebt is the debt of a segment whose file reflected the records up to compacted.
+type savedDebt struct {
+	compacted deletion.Mark
+	debt
 }
 
 func (b *Bucket) deletionsSeed() uint32 { return segment.Seed(b.opts.Salt, b.opts.Bucket, 0) }
 
-// Step implements [deletion.Work].
-func (w *saving) Step(int64) (bool, error) {
+// Encode returns the file. seed is that of raft.state.
+func (s *SavedDeletions) Encode(seed uint32) []byte {
 	data := []byte(deletionsMagic)
-	for _, n := range w.numbers {
-		data = binary.LittleEndian.AppendUint64(data, n)
+	if len(s.Tables) > 0 {
+		data = []byte(withTablesMagic)
 	}
-	data = w.state.Append(data)
-	data = binary.LittleEndian.AppendUint32(data, crc32.Update(w.seed, castagnoli, data))
-	return true, vfs.WriteFile(w.fs, w.name, data)
+	add := func(numbers ...uint64) {
+		for _, n := range numbers {
+			data = binary.LittleEndian.AppendUint64(data, n)
+		}
+	}
+	add(s.records, uint64(deletion.MarkOf(s.Last)), uint64(s.Last.CRC), uint64(s.hurry))
+	add(uint64(len(s.rounds)), uint64(len(s.debts)))
+	for _, r := range s.rounds {
+		add(uint64(r.from), uint64(r.to))
+	}
+	for _, o := range s.debts {
+		expired := uint64(0)
+		if o.expired {
+			expired = 1
+		}
+		add(uint64(o.compacted), uint64(o.first), uint64(o.last), uint64(o.since), o.dead, expired)
+	}
+	if len(s.Tables) > 0 {
+		data = deletion.AppendTables(data, s.Tables)
+	}
+	data = append(data, s.state...)
+	return binary.LittleEndian.AppendUint32(data, crc32.Update(seed, castagnoli, data))
 }
 
-// Abandon implements [deletion.Work].
-func (*saving) Abandon() {}
+// decodeDeletions is the reverse of [SavedDeletions.Encode]. It returns nil if the file is not valid.
+func decodeDeletions(data []byte, seed uint32) *SavedDeletions {
+	le, end := binary.LittleEndian, len(data)-4
+	if end < len(deletionsMagic)+8*deletionsHead || le.Uint32(data[end:]) != crc32.Update(seed, castagnoli, data[:end]) {
+		return nil
+	}
+	magic, data := string(data[:len(deletionsMagic)]), data[len(deletionsMagic):end]
+	number := func() (n uint64) {
+		n, data = le.Uint64(data), data[8:]
+		return n
+	}
+	mark := func() deletion.Mark { return deletion.Mark(number()) }
+	s := &SavedDeletions{records: number(), Last: mark().Place(uint32(number())), hurry: mark()}
+	rounds, debts := number(), number()
+	if room := uint64(len(data) / 8); rounds > room || debts > room || 2*rounds+debtNumbers*debts > room {
+		return nil
+	}
+	for range rounds {
+		s.rounds = append(s.rounds, round{mark(), mark()})
+	}
+	for range debts {
+		s.debts = append(s.debts, savedDebt{mark(), debt{mark(), mark(), int64(number()), number(), number() > 0}})
+	}
+	isValid := magic == deletionsMagic
+	if magic == withTablesMagic {
+		s.Tables, data, isValid = deletion.DecodeTables(data)
+	}
+	if !isValid {
+		return nil
+	}
+	s.state = slices.Clip(data)
+	return s
+}
+
+// ReadDeletionsForCopy returns the deletions of the bucket in a directory as a copy of that bucket may have them, or
+// nil if the file is missing or not valid. seed is that of raft.state.
+//
+// A segment in which compaction has found nothing to remove keeps its label, and the copy may have another file with
+// that label. So each debt goes back to the label.
+func ReadDeletionsForCopy(fs vfs.FS, dir string, seed uint32) (*SavedDeletions, error) {
+	data, err := vfs.ReadFile(fs, dir+"/"+DeletionsName, math.MaxInt64)
+	if errors.Is(err, vfs.ErrNotExist) {
+		return nil, nil
+	} else if err != nil {
+		return nil, err
+	}
+	s := decodeDeletions(data, seed)
+	if s == nil {
+		return nil, nil
+	}
+	for i := range s.debts {
+		if o := &s.debts[i]; o.first > 0 {
+			o.first = o.compacted + 1
+		} else if o.last > o.compacted {
+			o.restart(o.compacted)
+		}
+	}
+	return s, nil
+}
 
 // readDeletions finds out how far the segments are compacted, and takes what the file says if that goes with the log.
 func (b *Bucket) readDeletions() error {
@@ -94,16 +154,22 @@ func (b *Bucket) readDeletions() error {
 		}
 	}
 	data, err := vfs.ReadFile(b.fs, b.name(DeletionsName), math.MaxInt64)
-	if vfs.IsShortage(err) {
-		return err
+	if errors.Is(err, vfs.ErrNotExist) {
+		return nil
 	}
-	if err == nil && b.adoptDeletions(data) {
-		b.opts.Hooks.Sometimes("recovery: deletions from their file")
-		if b.deletions.state.HasExpiries() {
-			b.opts.Hooks.Sometimes("recovery: expiries from the file of deletions")
-		}
-	} else if !errors.Is(err, vfs.ErrNotExist) {
+	if err == nil {
+		err = b.adoptDeletions(decodeDeletions(data, b.deletionsSeed()))
+	}
+	switch {
+	case vfs.IsShortage(err):
+		return err
+	case err != nil:
 		b.opts.Hooks.Sometimes("recovery: file of deletions unusable")
+		return nil
+	}
+	b.opts.Hooks.Sometimes("recovery: deletions from their file")
+	if b.deletions.state.HasExpiries() {
+		b.opts.Hooks.Sometimes("recovery: expiries from the file of deletions")
 	}
 	return nil
 }
@@ -113,48 +179,32 @@ func (b *Bucket) hasRecord(at event.Place) bool {
 	return at.Segment > 0 && deletion.MarkOf(at) <= deletion.MarkOf(b.End()) && b.CheckPlace(at) == nil
 }
 
-func (b *Bucket) adoptDeletions(data []byte) bool {
-	le, end := binary.LittleEndian, len(data)-4
-	if end < len(deletionsMagic)+8*deletionsHead || string(data[:len(deletionsMagic)]) != deletionsMagic ||
-		le.Uint32(data[end:]) != crc32.Update(b.deletionsSeed(), castagnoli, data[:end]) {
-		return false
+var errOtherDeletions = errors.New("the file of deletions is not one of this log")
+
+// adoptDeletions takes over what the file says; s is nil if the file is not valid. After an error nothing has changed.
+func (b *Bucket) adoptDeletions(s *SavedDeletions) error {
+	if s == nil || len(s.debts) > len(b.segs) || !b.hasRecord(s.Last) {
+		return errOtherDeletions
 	}
-	data = data[len(deletionsMagic):end]
-	number := func() (n uint64) {
-		n, data = le.Uint64(data), data[8:]
-		return n
+	state := deletion.DecodeState(s.state, b.opts.Partitions)
+	if state == nil {
+		return errOtherDeletions
 	}
-	records := number()
-	last := deletion.Mark(number()).Place(uint32(number()))
-	hurry := deletion.Mark(number())
-	nRounds := number()
-	nDebts := number()
-	room := uint64(len(data) / 8)
-	countsFit := nRounds <= room && nDebts <= uint64(len(b.segs)) && 2*nRounds+debtNumbers*nDebts <= room
-	if !countsFit || !b.hasRecord(last) {
-		return false
+	tables, err := b.openTables(s.Tables)
+	if err != nil {
+		return err
 	}
-	rounds, debts := make([]round, nRounds), make([]debt, nDebts)
-	for i := range rounds {
-		rounds[i] = round{deletion.Mark(number()), deletion.Mark(number())}
-	}
-	for i := range debts {
-		compacted := deletion.Mark(number())
-		debts[i] = debt{deletion.Mark(number()), deletion.Mark(number()), int64(number()), number(), number() > 0}
-		if now := b.segs[i].compacted; now != compacted {
-			debts[i].restart(now)
+	d := &b.deletions
+	d.state = deletion.NewSet(state, tables...)
+	d.records, d.last, d.hurry, d.rounds = s.records, s.Last, s.hurry, s.rounds
+	d.debts = make([]debt, len(s.debts))
+	for i, saved := range s.debts {
+		d.debts[i] = saved.debt
+		if now := b.segs[i].compacted; now != saved.compacted {
+			d.debts[i].restart(now)
 		}
 	}
-	state := deletion.DecodeState(slices.Clip(data), b.opts.Partitions)
-	if d := &b.deletions; state != nil {
-		d.state = state
-		d.records = records
-		d.last = last
-		d.hurry = hurry
-		d.rounds = rounds
-		d.debts = debts
-	}
-	return state != nil
+	return nil
 }
 
 // restart resets the debt of a segment whose file now reflects the records up to compacted.

@@ -37,7 +37,7 @@ func (b *Bucket) indexOptions() index.Options {
 		o.Small, o.Cache = true, sorted.NewCache(3*sorted.BlockSize)
 	}
 	o.MayKeep = func() bool { return b.opts.Reserve.Allows(0) } // the file system may give the reserve no space of its own
-	o.Deletions = func() *deletion.State {
+	o.Deletions = func() *deletion.Set {
 		b.opts.Hooks.Sometimes("index: a table is written without deleted terms")
 		return b.deletions.state.Snapshot()
 	}
@@ -302,7 +302,7 @@ func (b *Bucket) reread(before index.Checkpoint) index.Reread {
 	if log.files[0].base <= behind {
 		log.behind = &before
 	}
-	var state *deletion.State
+	var state *deletion.Set
 	if b.deletions.state.Any() {
 		state = b.deletions.state.Snapshot()
 	}

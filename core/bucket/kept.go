@@ -41,7 +41,11 @@ func (b *Bucket) gone() index.Gone {
 	}
 	return func(s *event.StreamEnd, last index.Location) bool {
 		at := deletion.MarkOf(event.Place{Segment: uint64(last.Segment) + 1, Offset: last.Offset})
-		return at <= state.Expired(s.Stream.ID) || state.First(s.Partition, s.Stream) > s.Last
+		if at <= state.Expired(s.Stream.ID) {
+			return true
+		}
+		first, _ := state.First(s.Partition, s.Stream) // the stream is listed, and FirstVersion then has the error
+		return first > s.Last
 	}
 }
 

@@ -104,10 +104,14 @@ func (b *Bucket) Transaction(pos segment.Position) (segment.Stored, error) {
 	if err != nil {
 		return segment.Stored{}, err
 	}
+	var unjudged error
 	if state := b.deletions.state; state.Any() {
-		e, _, _ = segment.Compact(&segment.Frame{Entry: e}, pos.Place(0), state, b.keys) // the next line finds its error, too
+		e, _, unjudged = segment.Compact(&segment.Frame{Entry: e}, pos.Place(0), state, b.keys)
 	}
 	body, err := segment.DecodeBody(e.Index, e.Data)
+	if err == nil && unjudged != nil {
+		return segment.Stored{}, unjudged
+	}
 	if err != nil {
 		return segment.Stored{}, &event.CorruptionError{File: pos.Segment.Name(), Offset: pos.Offset, Reason: err.Error()}
 	}

@@ -18,7 +18,8 @@ func (b *Bucket) trimmedBatchBytes(f deletion.First) uint64 {
 	if f.Stream != progress.Key || !event.IsOwn(f.Partition, b.opts.Partitions) {
 		return 0
 	}
-	first := uint64(min(b.deletions.state.First(f.Partition, f.Stream), f.Version))
+	kept, _ := b.deletions.state.First(f.Partition, f.Stream) // after an error, older batches are among the samples
+	first := uint64(min(kept, f.Version))
 	count := uint64(f.Version) - first
 	samples := min(count, batchSamples)
 	var cursor segment.Cursor

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 
+	"sierradb/core/deletion"
 	"sierradb/core/event"
 	"sierradb/core/index"
 	"sierradb/core/segment"
@@ -26,6 +27,7 @@ type recovery struct {
 	files          []uint64 // numbers of the existing segment files, ascending
 	unfinished     []string // names of files that are not needed once the log was read
 	indexFiles     []string // names
+	tableFiles     []string // of deletions
 	from           indexSource
 	suspect        bool // the file SuspectName exists, so the index files are not used
 	hasInventory   bool // the file InventoryName exists
@@ -129,6 +131,8 @@ func (r *recovery) listSegments() error {
 			r.unfinished = append(r.unfinished, name)
 		} else if strings.HasSuffix(name, index.Ext) {
 			r.indexFiles = append(r.indexFiles, name)
+		} else if strings.HasSuffix(name, deletion.TableExt) {
+			r.tableFiles = append(r.tableFiles, name)
 		} else if strings.HasSuffix(name, misfiledSuffix) {
 			r.setAside = true
 		} else if name == InventoryName {

@@ -27,7 +27,7 @@ type rewrite struct {
 	file    vfs.File // that the segment had at the beginning
 	seed    uint32
 	source  walked
-	state   *deletion.State
+	state   *deletion.Set
 	through event.Place // of the last record in state
 	keys    *segment.KeyCache
 	codec   packed.Codec
@@ -46,17 +46,17 @@ type rewrite struct {
 
 // countingJudge counts the events of clients whose content a compaction removes.
 type countingJudge struct {
-	*deletion.State
+	*deletion.Set
 	partitions int
 	removed    uint64
 }
 
-func (j *countingJudge) Fate(ev *event.Event, at event.Place) event.Fate {
-	fate := j.State.Fate(ev, at)
+func (j *countingJudge) Fate(ev *event.Event, at event.Place) (event.Fate, error) {
+	fate, err := j.Set.Fate(ev, at)
 	if ev.Fate == event.Kept && fate != event.Kept && !event.IsOwn(ev.Partition, j.partitions) {
 		j.removed++
 	}
-	return fate
+	return fate, err
 }
 
 func (b *Bucket) newRewrite(s *logFile) *rewrite {
@@ -64,7 +64,7 @@ func (b *Bucket) newRewrite(s *logFile) *rewrite {
 	state := b.deletions.state.Snapshot()
 	return &rewrite{
 		fs: b.fs, temp: s.reader.Name() + compactedSuffix, segment: s, file: s.file, seed: s.seed, source: log.files[0],
-		log: log, state: state, through: b.deletions.last, judge: countingJudge{State: state, partitions: b.opts.Partitions},
+		log: log, state: state, through: b.deletions.last, judge: countingJudge{Set: state, partitions: b.opts.Partitions},
 		keys: segment.NewKeyCache(keyCacheSize(b.opts)), codec: b.Format().Codec(), reserve: b.opts.Reserve,
 		blocks: b.opts.Blocks,
 	}

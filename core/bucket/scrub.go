@@ -20,13 +20,15 @@ type scrubStep = func(n int64) (read int64, done bool, err error)
 // WasSkipped says whether recovery has left unread the part of the log that the index files cover.
 func (b *Bucket) WasSkipped() bool { return b.skipped }
 
-// Scrub begins a round of the scrub, which reads all index files and the applied part of the log, to find corruption
-// before somebody needs what stands there. next returns the work of reading the next file, or nil at the end.
+// Scrub begins a round of the scrub, which reads all index files, the tables of deletions and the applied part of the
+// log, to find corruption before somebody needs what stands there. next returns the work of reading the next file, or
+// nil at the end.
 //
 // The round begins at a segment that random chooses, or else a node that is often restarted would never reach the last
 // one. It leaves out the segments with corruption that recovery has reported.
 func (b *Bucket) Scrub(random uint64) (next func() scrubStep) {
 	checks := b.index.Checks() // all lookups need them, so they come first
+	tables := b.deletions.state.Tables()
 	segments := uint64(min(b.appliedSeg+1, len(b.segs)))
 	var done uint64
 	return func() scrubStep {
@@ -34,6 +36,11 @@ func (b *Bucket) Scrub(random uint64) (next func() scrubStep) {
 			check := checks[0]
 			checks = checks[1:]
 			return scrubIndexFile(check)
+		}
+		if len(tables) > 0 {
+			table := tables[0]
+			tables = tables[1:]
+			return scrubTable(table)
 		}
 		for done < segments {
 			i := int((random%segments + done) % segments)

@@ -12,8 +12,8 @@ const (
 	EraseBytes = 40
 )
 
-// Memory counts what the deletions of all buckets of a store take, and says when they have reached their limit. It is
-// safe for concurrent use. A nil Memory counts nothing and has no limit.
+// Memory counts what the deletions of all buckets of a store take outside their tables, and says when they have reached
+// their limit. It is safe for concurrent use. A nil Memory counts nothing and has no limit.
 type Memory struct{ taken, limit atomic.Int64 }
 
 // SetLimit sets the limit in bytes; 0 is none.

@@ -46,12 +46,17 @@ func DecodeSubject(metadata []byte) (s Subject, ok bool) {
 	return s, !r.Bad
 }
 
-// IsDeletedIn says whether the subject is erased or trimmed, by a [State] or a [Current].
-func (s *Subject) IsDeletedIn(fate func(*event.Event, event.Place) event.Fate) bool {
-	ev := event.Event{
+// event returns what decides the fate of the subject.
+func (s *Subject) event() (*event.Event, event.Place) {
+	return &event.Event{
 		Partition: s.Partition, Sequence: s.Sequence, Key: s.Stream.Key, Stream: s.Stream.ID, Version: s.Version,
-	}
-	return fate(&ev, s.At.Place(0)) != event.Kept
+	}, s.At.Place(0)
+}
+
+// IsDeletedIn says whether the subject is erased or trimmed, by a [Set] or a [Current].
+func (s *Subject) IsDeletedIn(fateOf func(*event.Event, event.Place) (event.Fate, error)) (bool, error) {
+	fate, err := fateOf(s.event())
+	return fate != event.Kept, err
 }
 
 // isDeletedReason says whether an event is a reason whose subject is deleted.
@@ -60,5 +65,5 @@ func (s *State) isDeletedReason(ev *event.Event) bool {
 		return false
 	}
 	subject, ok := DecodeSubject(ev.Metadata)
-	return ok && subject.IsDeletedIn(s.Fate)
+	return ok && s.Fate(subject.event()) != event.Kept
 }

@@ -13,7 +13,7 @@ import (
 )
 
 // State is what the records of a bucket add up to. It takes memory for each stream that was trimmed by itself and
-// for each erased event, but none for what has expired.
+// for each erased event, but none for what has expired. An open bucket has a [Set], which bounds that memory.
 type State struct {
 	partitions int // of clients
 	firsts     *btree.BTreeG[First]
@@ -34,11 +34,12 @@ func NewState(partitions int) *State {
 		erased: btree.NewG(degree, Numbered.isBefore)}
 }
 
+// isBefore orders trims as a table and the index do, by stream id first.
 func (a First) isBefore(b First) bool {
-	if c := bytes.Compare(a.Stream.Key[:], b.Stream.Key[:]); c != 0 {
+	if c := strings.Compare(a.Stream.ID, b.Stream.ID); c != 0 {
 		return c < 0
 	}
-	return cmp.Or(cmp.Compare(a.Stream.ID, b.Stream.ID), cmp.Compare(a.Partition, b.Partition)) < 0
+	return cmp.Or(bytes.Compare(a.Stream.Key[:], b.Stream.Key[:]), cmp.Compare(a.Partition, b.Partition)) < 0
 }
 
 func (a Numbered) isBefore(b Numbered) bool {

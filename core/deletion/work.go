@@ -19,7 +19,7 @@ const (
 	ForDeletions Purpose = iota
 	ForPacking           // a segment is compressed, only to save space
 	ForRepair            // a packed segment becomes a plain one, which can be written
-	ForLeftovers         // files that repairs have kept are looked for
+	ForLeftovers         // files that repairs have kept are looked for, or merged tables are removed
 	ForInventory         // segments are opened after a start, or listed for the next one
 )
 

@@ -51,7 +51,7 @@ type Options struct {
 	// Names collects the streams whose partition key is not their default partition key; it may be nil.
 	Names *Names
 	// Deletions returns a snapshot of all deletions that Owe was told of. It may be nil if Owe is never called.
-	Deletions func() *deletion.State
+	Deletions func() *deletion.Set
 	// MayKeep says whether a file that has just been written may keep its disk space. It may be nil. Rebuilds don't ask.
 	MayKeep func() bool
 	// TableEvents is how many events a memtable takes before it is written to a file; 0 means no limit.

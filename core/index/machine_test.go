@@ -47,7 +47,7 @@ func startMachine(t *rapid.T) map[string]func(*rapid.T) {
 	if err := m.o.FS.MkdirAll(m.o.Dir); err != nil {
 		t.Fatal(err)
 	}
-	m.o.Deletions = func() *deletion.State { return deletion.NewState(machinePartitions) }
+	m.o.Deletions = func() *deletion.Set { return deletion.NewSet(deletion.NewState(machinePartitions)) }
 	m.x = New(m.o)
 	return map[string]func(*rapid.T){
 		"begin": m.begin,

@@ -17,7 +17,7 @@ import (
 // It numbers the events of the file by partition and then by sequence, which is also the order of one term's postings.
 // The bitmap covers a window of these numbers, so a very large file takes several passes.
 type purge struct {
-	state  *deletion.State
+	state  *deletion.Set
 	starts []uint64 // the first sequence of each partition of clients
 	bases  []uint64 // the number of that event, and at the end the count of all
 
@@ -101,7 +101,16 @@ func (p *purge) takeRun(out *builder, r *run) error {
 		}
 		s.isGone = r.first+uint64(i) < uint64(s.first) || at.mark() <= s.expired
 		numbered := deletion.Numbered{Partition: s.partition, Sequence: event.Sequence(r.sequences[i])}
-		if p.covers(n) && (s.isGone || p.state.IsErased(numbered)) {
+		if !p.covers(n) {
+			continue
+		}
+		isDeleted := s.isGone
+		if !isDeleted {
+			if isDeleted, err = p.state.IsErased(numbered); err != nil {
+				return err
+			}
+		}
+		if isDeleted {
 			p.setDeleted(n)
 		}
 	}
@@ -116,9 +125,13 @@ func (p *purge) beginStream(out *builder, source []byte) error {
 	if err := p.endStream(out, false); err != nil {
 		return err
 	}
+	first, err := p.state.First(key.partition, key.key)
+	if err != nil {
+		return err
+	}
 	p.stream = purgedStream{
 		source: append(p.stream.source[:0], source...), partition: key.partition,
-		first: p.state.First(key.partition, key.key), expired: p.state.Expired(key.key.ID),
+		first: first, expired: p.state.Expired(key.key.ID),
 	}
 	return nil
 }

@@ -32,8 +32,9 @@ func newAged(t rapid.TB, tableEvents int, small bool) *aged {
 	x := &aged{t: t, state: deletion.NewState(2), versions: map[streamKey]event.Version{}, isFormat7: true}
 	x.Index = New(Options{
 		FS: vfs.NewMem(vfs.MemOptions{}), Dir: "b", Partitions: 2, Salt: 7, TableEvents: tableEvents, Small: small,
-		Deletions: func() *deletion.State { return x.state.Snapshot() }, IsFormat7: func() bool { return x.isFormat7 },
-		Cache: sorted.NewCache(16 * sorted.BlockSize),
+		Deletions: func() *deletion.Set { return deletion.NewSet(x.state.Snapshot()) },
+		IsFormat7: func() bool { return x.isFormat7 },
+		Cache:     sorted.NewCache(16 * sorted.BlockSize),
 	})
 	x.must(x.o.FS.MkdirAll("b"))
 	return x

@@ -211,3 +211,6 @@ func (x *Index) Outdated() (n int) {
 	}
 	return n
 }
+
+// Jobs returns the jobs that are under way.
+func (x *Index) Jobs() []*Job { return slices.Clone(x.jobs) }

@@ -86,6 +86,12 @@ func (c *Cut) End(b event.BucketID) (index uint64, crc uint32, ok bool) {
 	return 0, 0, false
 }
 
+// Has says whether the frame at a place stands before the end of its log at the cut. The bucket must have a [Cut.End].
+func (c *Cut) Has(b event.BucketID, frame event.Place) bool {
+	end := c.logs[b].last
+	return frame.Segment < end.segment || frame.Segment == end.segment && frame.Offset < end.off
+}
+
 // HasLaterDeletion reports whether a bucket has a record that deletes events behind the cut by now.
 func (c *Cut) HasLaterDeletion(b event.BucketID) (found bool, err error) {
 	f := c.logs[b]

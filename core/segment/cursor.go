@@ -94,8 +94,9 @@ func (c *Cursor) Event(pos Position, ev *event.Event) error {
 	if !c.body.Next(ev) {
 		return c.reader.corruption(pos.Offset, flawBodyEnd)
 	}
-	ev.Meet(pos.Segment.Fate(ev, pos.Offset))
-	return nil
+	fate, err := pos.Segment.Fate(ev, pos.Offset)
+	ev.Meet(fate)
+	return err
 }
 
 func (c *Cursor) hasItem(item uint16) bool {
@@ -122,7 +123,9 @@ func (c *Cursor) Frame(pos Position) ([]byte, error) {
 	}
 	if judge := pos.Segment.Judge; judge != nil && judge.Any() {
 		compacted, changed, err := Compact(&f, pos.Place(0), judge, c.keyCache())
-		if err != nil {
+		if _, is := err.(unjudged); is {
+			return nil, err
+		} else if err != nil {
 			return nil, pos.Segment.corruption(pos.Offset, err)
 		} else if changed {
 			b, _ = AppendFrame(nil, pos.Segment.seed, f.PrevCRC, compacted)

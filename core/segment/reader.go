@@ -84,11 +84,12 @@ func (r *Reader) size() (size int64, err error) {
 }
 
 // Fate returns what deletions have made of an event whose frame is at off, whether the file shows that or not.
-func (r *Reader) Fate(ev *event.Event, off int64) event.Fate {
+func (r *Reader) Fate(ev *event.Event, off int64) (event.Fate, error) {
 	if r.Judge == nil {
-		return ev.Fate
+		return ev.Fate, nil
 	}
-	return max(ev.Fate, r.Judge.Fate(ev, event.Place{Segment: r.number, Offset: off}))
+	fate, err := r.Judge.Fate(ev, event.Place{Segment: r.number, Offset: off})
+	return max(ev.Fate, fate), err
 }
 
 // Name returns the file's name.

@@ -32,9 +32,14 @@ const (
 type Judge interface {
 	// Any says whether anything is deleted.
 	Any() bool
-	// Fate says what became of an event whose frame is at a place.
-	Fate(ev *event.Event, at event.Place) event.Fate
+	// Fate says what became of an event whose frame is at a place. After an error nobody may take the event for kept.
+	Fate(ev *event.Event, at event.Place) (event.Fate, error)
 }
+
+// unjudged is the error of a [Judge], which says nothing about the frame.
+type unjudged struct{ error }
+
+func (e unjudged) Unwrap() error { return e.error }
 
 // Compact returns the entry of a frame with tombstones in place of the events that are deleted, and whether that is
 // another one. The frame stays as it is.
@@ -49,7 +54,10 @@ func Compact(f *Frame, at event.Place, j Judge, keys *KeyCache) (compacted Entry
 	}
 	var ev event.Event
 	for off := body.nextOffset; body.Next(&ev); off = body.nextOffset {
-		fate := j.Fate(&ev, at)
+		fate, err := j.Fate(&ev, at)
+		if err != nil {
+			return f.Entry, false, unjudged{err}
+		}
 		if fate <= ev.Fate {
 			continue
 		}
@@ -85,7 +93,8 @@ func Untrim(e Entry, at event.Place, j Judge) (Entry, error) {
 	e.Data = bytes.Clone(e.Data)
 	var ev event.Event
 	for off := body.nextOffset; err == nil && body.Next(&ev); off = body.nextOffset {
-		if ev.Fate == event.Trimmed && j.Fate(&ev, at) == event.Erased {
+		var fate event.Fate
+		if fate, err = j.Fate(&ev, at); ev.Fate == event.Trimmed && fate == event.Erased {
 			h, _ := body.eventAt(off) // Next has just read it
 			e.Data[h.streamStart-1] = byte(event.Erased)
 		}

@@ -14,8 +14,8 @@ import (
 // fates judges the events of one transaction, whose first sequence is 0.
 type fates []event.Fate
 
-func (fates) Any() bool                                        { return true }
-func (f fates) Fate(ev *event.Event, _ event.Place) event.Fate { return f[ev.Sequence] }
+func (fates) Any() bool                                                 { return true }
+func (f fates) Fate(ev *event.Event, _ event.Place) (event.Fate, error) { return f[ev.Sequence], nil }
 
 func eventsOf(t *rapid.T, e Entry) (events []event.Event) {
 	body, err := DecodeBody(e.Index, e.Data)

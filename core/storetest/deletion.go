@@ -162,7 +162,7 @@ func (s *Store) compact(id event.BucketID, number uint64) error {
 	var flaw error
 	name, data, err := s.rewrite(id, number, func(f *segment.Frame, at event.Place) {
 		var err error
-		f.Entry, _, err = segment.Compact(f, at, h.state, nil)
+		f.Entry, _, err = segment.Compact(f, at, deletion.NewSet(h.state), nil)
 		flaw = errors.Join(flaw, err)
 	})
 	if err = errors.Join(err, flaw); err != nil {
@@ -200,6 +200,17 @@ func Holders(fs *vfs.Mem, content []byte) (names []string, err error) {
 		}
 	}
 	return names, nil
+}
+
+// SaveDeletions writes the snapshot of deletions, with all trims and erasures in a table. The store must have format 7,
+// and no snapshot yet.
+func (s *Store) SaveDeletions() error {
+	s.tableBytes = 1
+	if err := errors.Join(s.SaveCommits(), s.Restart(false)); err != nil {
+		return err
+	}
+	s.tableBytes = 0
+	return s.Restart(false)
 }
 
 // DeleteSome erases an event of the first segment of bucket 0, trims a stream there, and has the streams with the

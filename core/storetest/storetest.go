@@ -32,6 +32,7 @@ type Store struct {
 	sequences  []event.Sequence
 	commits    []uint64  // by bucket
 	histories  []history // by bucket
+	tableBytes int64     // of the next start
 	now        int64     // transactions so far
 	tick       int64     // the last one; 0: transactions get none
 }
@@ -67,7 +68,7 @@ func create(seed uint64, buckets, partitions, nodes int, format segment.StoreFor
 func (s *Store) open() (err error) {
 	s.store, err = core.Open(s.FS, core.Options{
 		Buckets: len(s.commits), Partitions: s.partitions, SegmentSize: SegmentSize, Founding: s.founding,
-		Format: s.format, Rand: s.rand, Owner: "a test",
+		Format: s.format, Rand: s.rand, Owner: "a test", TableBytes: s.tableBytes,
 	})
 	return err
 }

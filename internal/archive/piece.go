@@ -217,9 +217,9 @@ type clientJudge struct {
 }
 
 // Fate implements [segment.Judge].
-func (j clientJudge) Fate(ev *event.Event, at event.Place) event.Fate {
+func (j clientJudge) Fate(ev *event.Event, at event.Place) (event.Fate, error) {
 	if event.IsOwn(ev.Partition, j.partitions) && !deletion.IsReason(ev.Stream) {
-		return event.Kept
+		return event.Kept, nil
 	}
 	return j.Judge.Fate(ev, at)
 }

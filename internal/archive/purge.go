@@ -124,7 +124,7 @@ func (s *Shipper) purgeJob(v *Visit) *Job {
 				v.Hooks.Sometimes("archive: piece purged")
 				b := s.builderAt(piece.Piece)
 				_, _, start := v.Log.Debt(piece.Segment)
-				b.removeDeleted(p.state, s.o.Partitions, start)
+				b.removeDeleted(deletion.NewSet(p.state), s.o.Partitions, start)
 				b.Clean = p.through
 				return s.endingPurge(s.rewriteJob(v, b, s.pieces[i:i+1]))
 			}

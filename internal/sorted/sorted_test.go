@@ -29,7 +29,9 @@ func must(t failer, err error) {
 
 const prefixSize = 4
 
-func keyOf(prefix uint32, n byte) []byte { return append(binary.BigEndian.AppendUint32(nil, prefix), n) }
+func keyOf(prefix uint32, n byte) []byte {
+	return append(binary.BigEndian.AppendUint32(nil, prefix), n)
+}
 
 // write writes a file in which each key is its own value, and opens it again.
 func write(t failer, p Path, l Layout, keys [][]byte) *File {

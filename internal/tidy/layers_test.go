@@ -43,6 +43,7 @@ var layerExceptions = []struct{ from, to, why string }{
 	{"core/placement", "core/varint", "a map is encoded in uvarints"},
 	{"core/index", "core/deletion", "an index file says up to which deletion it has no terms of deleted events"},
 	{"core/index", "internal/sorted", "an index file is a sorted file"},
+	{"core/deletion", "internal/sorted", "so is a table of deletions"},
 	{"sim/shrink", "sim", "shrinking a plan is running it many times"},
 	{"sim/simtest", "sim", "it runs the simulator from a test"},
 }

@@ -61,7 +61,11 @@ func (t *table) storeReasons(env *actor.Env) {
 		var stream event.StreamKey
 		room := t.o.DataMax - reasonAround
 		for _, r := range slices.Clone(t.g.Reasons()) {
-			if !s.Upgraded || t.refused >= reasonTries || r.Subject.IsDeletedIn(s.Deletions.Fate) {
+			isDropped := !s.Upgraded || t.refused >= reasonTries
+			if !isDropped {
+				isDropped, _ = r.Subject.IsDeletedIn(s.Deletions.Fate) // the leader refuses a reason whose fate is unknown
+			}
+			if isDropped {
 				t.g.Settled(r.Number, 0)
 			} else if of := deletion.ReasonStream(r.Subject.At.Segment()); len(events) == 0 || of == stream {
 				room -= reasonAround + len(r.Text)

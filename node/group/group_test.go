@@ -459,11 +459,11 @@ func TestGroup_LeaseEndsBesideAnExtendedOne(t *testing.T) {
 func TestGroup_PruneLeavesWhatConsumersHave(t *testing.T) {
 	w := offered(8, 5, "aabb")
 	w.next(t, 1, 0)
-	w.g.Prune(func(ev *event.Event, _ event.Place) event.Fate {
+	w.g.Prune(func(ev *event.Event, _ event.Place) (event.Fate, error) {
 		if ev.Stream == "b" && ev.Version == 1 {
-			return event.Erased
+			return event.Erased, nil
 		}
-		return event.Trimmed
+		return event.Trimmed, nil
 	})
 	if s := w.g.State(func(event.Place, int64) int64 { return 1 }); s.Lag != 2 || s.Pending != 1 {
 		t.Errorf("the state is %+v, want the event of the consumer and the erased one", s)

@@ -11,13 +11,13 @@ import (
 // What a group tells an operator.
 
 // Prune finishes the events that were trimmed since they were read, but for those that consumers have.
-func (g *Group) Prune(fate func(*event.Event, event.Place) event.Fate) {
+func (g *Group) Prune(fateOf func(*event.Event, event.Place) (event.Fate, error)) {
 	for _, s := range slices.Clone(g.all) {
 		ev := event.Event{Partition: s.partition, Key: s.key.Key, Stream: s.key.ID}
 		kept := s.items[:s.out:s.out]
 		for _, it := range s.items[s.out:] {
 			ev.Version, ev.Sequence = it.version, it.Sequence
-			if fate(&ev, it.place) == event.Trimmed {
+			if fate, _ := fateOf(&ev, it.place); fate == event.Trimmed { // after an error, its delivery asks again
 				g.missed++
 				g.finish(it)
 			} else {

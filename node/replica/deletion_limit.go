@@ -8,8 +8,9 @@ import (
 	"sierradb/core/event"
 )
 
-// Each trimmed stream and each erased event takes memory for good. At the limit, the leader accepts no record that
-// would take more. A follower applies what is committed, whatever its own limit is.
+// Each trimmed stream and each erased event takes memory until it moves to a table, which needs format 7 and room on
+// the disk. At the limit, the leader accepts no record that would take more. A follower applies what is committed,
+// whatever its own limit is.
 
 // admitDeletion refuses such a record of a client. Retention leaves those streams out of its own records.
 func (r *Replica) admitDeletion(env *actor.Env, a *event.Append) error {

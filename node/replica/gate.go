@@ -202,7 +202,8 @@ func (r *Replica) admitReasons(env *actor.Env, t *event.Transaction) error {
 	if r.isDeleting() ||
 		slices.ContainsFunc(t.Events, func(ev event.NewEvent) bool {
 			subject, _ := deletion.DecodeSubject(ev.Metadata)
-			return subject.IsDeletedIn(r.log.Deletions().Fate)
+			isDeleted, err := subject.IsDeletedIn(r.log.Deletions().Fate)
+			return isDeleted || err != nil
 		}) {
 		env.Hooks.Sometimes("replica: reason meets a deletion")
 		return fmt.Errorf("bucket %d: %w: events are being deleted", r.o.Bucket, event.ErrBusy)

@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"sierradb/core/actor"
+	"sierradb/core/deletion"
 	"sierradb/core/event"
 	"sierradb/core/index"
 )
@@ -49,10 +50,12 @@ func (d *Disk) RepairedSince(bucket int, t actor.Instant) bool {
 	})
 }
 
-// CorruptIndexes returns the index files with wrong bytes. Nobody can say what the corrupt part would answer.
+// CorruptIndexes returns the index files and the tables of deletions with wrong bytes. Nobody can say what the corrupt
+// part would answer.
 func (d *Disk) CorruptIndexes() (names []string) {
 	for _, c := range d.corruptions {
-		if !c.repaired && strings.HasSuffix(c.name, index.Ext) {
+		isDerived := strings.HasSuffix(c.name, index.Ext) || strings.HasSuffix(c.name, deletion.TableExt)
+		if !c.repaired && isDerived {
 			names = append(names, c.name)
 		}
 	}

@@ -11,8 +11,8 @@ import (
 
 type trimsAll struct{}
 
-func (trimsAll) Any() bool                                 { return true }
-func (trimsAll) Fate(*event.Event, event.Place) event.Fate { return event.Trimmed }
+func (trimsAll) Any() bool                                          { return true }
+func (trimsAll) Fate(*event.Event, event.Place) (event.Fate, error) { return event.Trimmed, nil }
 
 // TestNoteRepair_KeepsTombstones: a lost write is repaired from a node that has compacted the frame.
 func TestNoteRepair_KeepsTombstones(t *testing.T) {

@@ -78,5 +78,9 @@ func allCandidates(
 func isDeleted(x Index, ev *event.Event) bool {
 	n := uint64(ev.Sequence)
 	at, _ := x.PartitionPositions(nil, ev.Partition, n, n, 1, false)
-	return len(at) > 0 && at[0].Segment.Fate(ev, at[0].Offset) > ev.Fate
+	if len(at) == 0 {
+		return false
+	}
+	fate, _ := at[0].Segment.Fate(ev, at[0].Offset) // after an error, the caller reports the event as missing
+	return fate > ev.Fate
 }

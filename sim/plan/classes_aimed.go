@@ -26,6 +26,9 @@ var aimedClasses = []FaultClass{
 	{"index-corruption", "index files are corrupted, at rest and under a running process", func(d faultGen) []Fault {
 		return append(d.corruptions(4, ".idx", true), d.corruptions(2, ".idx", false)...)
 	}},
+	{"table-corruption", "tables of deletions are corrupted under a running process", func(d faultGen) []Fault {
+		return d.corruptions(3, ".del", true)
+	}},
 	{"journal-corruption", "the journal is corrupted between a power cut and the next start", func(d faultGen) []Fault {
 		return d.corruptions(5, "journal", false)
 	}},

@@ -2,6 +2,7 @@ package plan
 
 import (
 	"fmt"
+	"strings"
 
 	"sierradb/core/actor"
 )
@@ -22,6 +23,7 @@ type Knobs struct {
 	SubscriptionsMax    int           // of a connection at most; 0: the default
 	MemoryBudget        int64         // lent to all sessions together; 0: there is no budget
 	DeletionMemory      int64         // what deletions may take while there are faults; 0: any amount
+	DeletionTables      bool          // a few trims or erasures make a table, unless DeletionMemory limits them
 	FreeBytes           int           // what a session may hold without a loan
 	SweepAfter          actor.Instant // so long deleted events may stay in files; 0: clients delete nothing
 	KeepEvery           actor.Instant // so often retention policies are applied; 0: the default
@@ -137,7 +139,18 @@ func seconds(t actor.Instant) string { return fmt.Sprintf("%.6fs", float64(t)/fl
 // choose returns one of the values.
 func choose[T any](r *actor.Rand, values ...T) T { return values[r.Intn(len(values))] }
 
-// drawMemory gives a third of the runs a small memory budget, and a quarter little memory for deletions.
+// SiteLists returns the sites of Buggify that are switched on and off, whatever the seed chooses.
+func (k *Knobs) SiteLists() (on, off []string) {
+	const tables = "bucket/deletion-table"
+	on = strings.Split(k.Sites, ",")
+	if k.DeletionTables && k.DeletionMemory == 0 {
+		return append(on, tables), nil
+	}
+	return on, []string{tables}
+}
+
+// drawMemory gives a third of the runs a small memory budget, and a quarter little memory for deletions. Most of the
+// others keep few deletions in memory.
 func (k *Knobs) drawMemory(r *actor.Rand) {
 	if r.Chance(1, 3) {
 		k.MemoryBudget = choose[int64](r, 1<<10, 4<<10, 16<<10)
@@ -146,6 +159,7 @@ func (k *Knobs) drawMemory(r *actor.Rand) {
 	if r.Chance(1, 4) && k.Deletes() {
 		k.DeletionMemory = choose[int64](r, 40, 200, 600)
 	}
+	k.DeletionTables = r.Chance(3, 4)
 }
 
 func drawKnobs(r *actor.Rand, calm bool, shares []Share) Knobs {

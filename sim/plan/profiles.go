@@ -24,8 +24,18 @@ var profiles = []Profile{
 		Within:  3 * actor.Second,
 	},
 	{
+		Name: "tables", Meaning: "tables of deletions are corrupt while clients read, trim and erase",
+		Shares: Shares{Single: 2},
+		Knobs: "Ordered=true SweepAfter=200ms|3600s DeletionMemory=0 DeletionTables=true Buckets=1|2 Streams=30 " +
+			"PayloadMax=40 Depth=1|4 ThinkMax=100ms Workers=0 ScrubEvery=0s|3s",
+		Weights: "EAPPEND=120 ETRIM=60 EERASE=30 ESCAN=60 EPSCAN=60 EGET=30",
+		Faults:  []string{"table-corruption", "process-death"},
+		Excuses: []string{"files beside corruption"},
+		Within:  3 * actor.Second,
+	},
+	{
 		Name: "retention", Meaning: "policies trim many streams with little memory, beside packing and crashes",
-		Shares: Shares{Single: 7, Cluster: 2},
+		Shares: Shares{Single: 5, Cluster: 2},
 		Knobs: "SweepAfter=200ms KeepEvery=1s DeletionMemory=40|200 PlainSegments=0|1 Streams=30 Skew=0|1 Tags=5|20 " +
 			"PayloadMax=40|200 Depth=4|16 Workers=0 Sites=bucket/early-seal,replica/commit-unsaved",
 		Weights: "EKEEP=120 EAPPEND=120 EMAPPEND=60",

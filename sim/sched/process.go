@@ -241,6 +241,7 @@ func (h hooks) BuggifyFor(site string, key uint64) bool {
 
 func (h hooks) buggify(site string, fires bool) bool {
 	on := digestString(h.m.s.seed, site)&3 == 0 || slices.Contains(h.m.s.o.Knobs.Sites, site)
+	on = on && !slices.Contains(h.m.s.o.Knobs.SitesOff, site)
 	if on && fires {
 		h.m.s.o.Environment.Mark("buggify " + site)
 	}

@@ -28,6 +28,7 @@ type Knobs struct {
 	LateOneIn   int           // of so many delays one is 20 times longer; 0: none
 	HoldEffects bool          // effects are carried out after each batch, as in production, not after each Step
 	Sites       []string      // of Buggify, that are switched on beside those that the seed chooses
+	SitesOff    []string      // that stay off in any case
 }
 
 // Options are what a scheduler needs besides its seed.

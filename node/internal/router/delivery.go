@@ -53,12 +53,13 @@ func (m *merge) read(c *bucketCursor, h *reader, whole bool) (segment.Rank, erro
 		m.env.Hooks.Sometimes("subscription: events from memory")
 		h.ev, h.encodings = &f.Recent.Event, &f.Recent.Encodings
 		h.crc = f.Recent.CRC
-		if fate := f.Position.Segment.Fate(h.ev, f.Position.Offset); fate > h.ev.Fate {
+		fate, err := f.Position.Segment.Fate(h.ev, f.Position.Offset)
+		if fate > h.ev.Fate {
 			h.event = *h.ev
 			h.ev, h.encodings = &h.event, nil
 			h.ev.Meet(fate)
 		}
-		return f.Recent.Rank, nil
+		return f.Recent.Rank, err
 	}
 	from := &h.Cursor
 	frame := deletion.MarkOf(f.Position.Place(0))

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"fmt"
 	"slices"
-	"strings"
 
 	"sierradb/commands"
 	"sierradb/core"
@@ -105,10 +104,11 @@ func New(p *plan.Plan, traffic *Traffic, o Options) *World {
 	k := w.Knobs
 	w.Strict = p.Strict()
 	w.recorder = newRecorder(w, o.Spans)
+	on, off := k.SiteLists()
 	options := sched.Options{
 		Knobs: sched.Knobs{
 			TellMax: k.TellMax, TurnMax: k.TurnMax, BatchMax: k.BatchMax, LateOneIn: k.LateOneIn, HoldEffects: k.HoldEffects,
-			Sites: strings.Split(k.Sites, ","),
+			Sites: on, SitesOff: off,
 		},
 		Environment: w, Digest: digest, Describe: describe, Entropy: o.Entropy, Stack: o.Stack, Record: o.Record,
 		Text: o.Text, Wants: o.Level.wants, MailArrived: w.checkMailbox, Stepped: w.actorStepped,

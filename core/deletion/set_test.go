@@ -1,0 +1,199 @@
+package deletion_test
+
+import (
+	"errors"
+	"fmt"
+	"math/bits"
+	"testing"
+
+	"sierradb/core/actor"
+	"sierradb/core/deletion"
+	"sierradb/core/event"
+	"sierradb/internal/sorted"
+	"sierradb/vfs"
+)
+
+// tabled is a set beside a state that has the same records in memory.
+type tabled struct {
+	t       testing.TB
+	fs      *vfs.Mem
+	cache   *sorted.Cache
+	set     *deletion.Set
+	all     *deletion.State
+	records int64
+	sparse  bool
+}
+
+func newTabled(t testing.TB) *tabled {
+	s := &tabled{t: t, fs: vfs.NewMem(vfs.MemOptions{}), cache: sorted.NewCache(16 << 20)}
+	s.set, s.all = deletion.NewSet(deletion.NewState(4)), deletion.NewState(4)
+	if err := s.fs.MkdirAll("b"); err != nil {
+		t.Fatal(err)
+	}
+	return s
+}
+
+func (s *tabled) apply(r deletion.Record) {
+	s.set.Apply(&r)
+	s.all.Apply(&r)
+	s.records++
+}
+
+func (s *tabled) trim(id string, v event.Version) {
+	s.apply(deletion.Record{Kind: deletion.Trim, Firsts: []deletion.First{{Stream: event.StreamKey{ID: id}, Version: v}}})
+}
+
+// merge writes a table, and calls meanwhile after each step.
+func (s *tabled) merge(meanwhile func()) (err error) {
+	s.set.Seal()
+	m := s.set.NewMerge(deletion.MergeOptions{
+		FS: s.fs, Dir: "b", Cache: s.cache, Layout: sorted.Layout{Sparse: s.sparse}, Number: uint64(s.records),
+		Last: event.Place{Segment: 2, Offset: 8 * s.records}, Fits: func(int64) bool { return true },
+	})
+	for done := false; !done; meanwhile() {
+		if done, err = m.Step(500); err != nil {
+			m.GiveUp()
+			return err
+		}
+	}
+	s.set.Use(m)
+	for _, t := range m.Merged() {
+		err = errors.Join(err, t.Close(), s.fs.Remove("b/"+t.Name()))
+	}
+	return err
+}
+
+func (s *tabled) mustMerge() {
+	if err := s.merge(func() {}); err != nil {
+		s.t.Fatal(err)
+	}
+}
+
+var firstFrame = event.Place{Segment: 1}
+
+func TestSet_AnswersAsTheState(t *testing.T) {
+	s, r := newTabled(t), actor.NewRand(1)
+	s.sparse = true
+	draw := func() event.Event { // some ids begin with others, and have zeros
+		id := fmt.Sprint(r.Intn(40)) + "\x00\x01\x00"[:r.Intn(4)]
+		return event.Event{Partition: event.PartitionID(r.Intn(2)), Sequence: event.Sequence(r.Intn(400)),
+			Key: [16]byte{byte(r.Intn(2))}, Stream: id, Version: event.Version(r.Intn(200))}
+	}
+	change := func() {
+		ev := draw()
+		stream := event.StreamKey{Key: ev.Key, ID: ev.Stream}
+		numbered := deletion.Numbered{Partition: ev.Partition, Sequence: ev.Sequence}
+		if r.Chance(1, 4) {
+			s.apply(deletion.Record{Kind: deletion.Erase, Event: numbered})
+		} else {
+			first := deletion.First{Partition: ev.Partition, Stream: stream, Version: ev.Version}
+			s.apply(deletion.Record{Kind: deletion.Trim, Firsts: []deletion.First{first}})
+		}
+		for range 10 {
+			ev := draw()
+			if fate, err := s.set.Fate(&ev, firstFrame); fate != s.all.Fate(&ev, firstFrame) || err != nil {
+				t.Fatalf("after %d records, %+v has the fate %d: %v", s.records, ev, fate, err)
+			}
+		}
+		first, err := s.set.First(ev.Partition, stream)
+		isErased, erasedErr := s.set.IsErased(numbered)
+		if first != s.all.First(ev.Partition, stream) || isErased != s.all.IsErased(numbered) || err != nil ||
+			erasedErr != nil {
+			t.Fatalf("%+v: its stream begins at %d, erased: %t; %v, %v", ev, first, isErased, err, erasedErr)
+		}
+	}
+	for range 100 {
+		for range 1 + r.Intn(20) {
+			change()
+		}
+		if err := s.merge(change); err != nil {
+			t.Fatal(err)
+		}
+		if n := len(s.set.Tables()); n > bits.Len(uint(s.all.Len())) {
+			t.Fatalf("%d deletions are in %d tables", s.all.Len(), n)
+		}
+	}
+	s.mustMerge()
+	if s.set.Bytes() != 0 || !s.set.Any() {
+		t.Errorf("the set takes %d bytes, and has any deletion: %t", s.set.Bytes(), s.set.Any())
+	}
+}
+
+func TestSet_CorruptTable(t *testing.T) {
+	s := newTabled(t)
+	s.trim("a", 3)
+	s.mustMerge()
+	table := s.set.Tables()[0]
+	if err := s.fs.FlipBit("b/"+table.Name(), 10, 1); err != nil {
+		t.Fatal(err)
+	}
+	s.trim("b", 3)
+	if err := s.merge(func() {}); !errors.Is(err, vfs.ErrIO) || !table.IsCorrupt() || len(s.fs.Names()) != 1 {
+		t.Errorf("the merge ends with %v, and leaves %v", err, s.fs.Names())
+	}
+	s.mustMerge()
+	ev := event.Event{Stream: "a"}
+	if _, err := s.set.Fate(&ev, firstFrame); !errors.Is(err, vfs.ErrIO) || errors.Is(err, event.ErrCorrupt) {
+		t.Errorf("the lookup ends with %v", err)
+	}
+	ev.Version = 3
+	if fate, err := s.set.Fate(&ev, event.Place{Segment: 3}); fate != event.Kept || err != nil {
+		t.Errorf("an event behind the table has the fate %d: %v", fate, err)
+	}
+	s.trim("a", 3)
+	s.set.Drop(table)
+	if first, err := s.set.First(0, event.StreamKey{ID: "a"}); first != 3 || err != nil {
+		t.Errorf("after the rebuild the stream begins at %d: %v", first, err)
+	}
+}
+
+// replacing calls replace, if that is set, at each read, which then finds its file closed.
+type replacing struct{ replace func() }
+
+func (r *replacing) Before(op vfs.Op) vfs.Verdict {
+	if r.replace == nil || op.Kind != vfs.OpRead {
+		return vfs.Verdict{}
+	}
+	r.replace()
+	return vfs.Verdict{Err: vfs.ErrClosed}
+}
+
+func (*replacing) After(vfs.Op) {}
+
+func TestCurrent_TableIsClosedDuringALookup(t *testing.T) {
+	s := newTabled(t)
+	s.trim("a", 3)
+	s.mustMerge()
+	var current deletion.Current
+	var hook replacing
+	table, err := deletion.OpenTable(s.set.Tables()[0].TableInfo, vfs.Inject(s.fs, &hook), "b", nil)
+	if err != nil {
+		t.Fatal(err)
+	}
+	current.Set(deletion.NewSet(deletion.NewState(4), table))
+	hook.replace = func() { current.Set(s.set) }
+	if fate, err := current.Fate(&event.Event{Stream: "a"}, firstFrame); fate != event.Trimmed || err != nil {
+		t.Errorf("the fate is %d: %v", fate, err)
+	}
+}
+
+func BenchmarkSet_Fate(b *testing.B) {
+	const streams = 500_000
+	s, r := newTabled(b), actor.NewRand(1)
+	for i := range streams {
+		s.trim(fmt.Sprint("order-", i*7919%streams), 5)
+		if i%10_000 == 9_999 {
+			s.mustMerge()
+		}
+	}
+	for _, prefix := range []string{"order-", "other-"} {
+		b.Run("stream="+prefix, func(b *testing.B) {
+			for b.Loop() {
+				ev := event.Event{Stream: fmt.Sprint(prefix, r.Intn(streams)), Version: 6}
+				if fate, err := s.set.Fate(&ev, firstFrame); fate != event.Kept || err != nil {
+					b.Fatal(fate, err)
+				}
+			}
+		})
+	}
+}

@@ -1,0 +1,227 @@
+package deletion
+
+import (
+	"bytes"
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"sync/atomic"
+
+	"sierradb/core/event"
+	"sierradb/core/varint"
+	"sierradb/internal/sorted"
+	"sierradb/vfs"
+)
+
+// A table is a sorted file of trims and erasures. Its keys are in the order of a [State], and none begins with another:
+//
+//	e | partition u16 | sequence u64                      no value
+//	t | stream id | 0 1 | key 16 | partition u16          the first version that is kept, as a uvarint
+//
+// The numbers in keys are big endian, and a 0 in a stream id becomes 0 255.
+const (
+	erasureKey = 'e'
+	trimKey    = 't'
+)
+
+// TableExt is how the names of tables end.
+const TableExt = ".del"
+
+func appendErasureKey(dst []byte, n Numbered) []byte {
+	dst = binary.BigEndian.AppendUint16(append(dst, erasureKey), uint16(n.Partition))
+	return binary.BigEndian.AppendUint64(dst, uint64(n.Sequence))
+}
+
+func appendTrimKey(dst []byte, p event.PartitionID, stream event.StreamKey) []byte {
+	dst = append(dst, trimKey)
+	for _, c := range []byte(stream.ID) {
+		dst = append(dst, c)
+		if c == 0 {
+			dst = append(dst, 255)
+		}
+	}
+	return binary.BigEndian.AppendUint16(append(append(dst, 0, 1), stream.Key[:]...), uint16(p))
+}
+
+// TableInfo describes a table. It is stored beside the table, and not in it.
+type TableInfo struct {
+	Number uint64 // higher than those of the bucket's earlier tables
+	// Seed is that of the checksums. It depends on the log and on the inputs of the table, so that the table of another
+	// replica or of another history is not taken for this one.
+	Seed            uint32
+	Through         Mark // no later record has added to it
+	Trims, Erasures uint64
+}
+
+// Name returns the name of the file.
+func (t *TableInfo) Name() string { return fmt.Sprintf("%010d-%08x%s", t.Number, t.Seed, TableExt) }
+
+func (t *TableInfo) pathIn(fs vfs.FS, dir string, cache *sorted.Cache) sorted.Path {
+	return sorted.Path{FS: fs, Name: dir + "/" + t.Name(), Seed: t.Seed, Cache: cache}
+}
+
+// Check returns the check of all blocks of the table in a directory. It reads the footer.
+func (t *TableInfo) Check(fs vfs.FS, dir string) (*sorted.Check, error) {
+	p := t.pathIn(fs, dir, nil)
+	f, _, err := sorted.Open(p)
+	if err != nil {
+		return nil, err
+	}
+	return f.Check(p), f.Close()
+}
+
+// AppendTables appends the descriptions of tables, behind their count.
+func AppendTables(b []byte, tables []TableInfo) []byte {
+	b = varint.Append(b, uint64(len(tables)))
+	for _, t := range tables {
+		b = varint.Append(b, t.Number, uint64(t.Seed), uint64(t.Through), t.Trims, t.Erasures)
+	}
+	return b
+}
+
+// DecodeTables reads what AppendTables has written, and returns what follows. ok is false if b is cut short.
+func DecodeTables(b []byte) (tables []TableInfo, rest []byte, ok bool) {
+	r := varint.Reader{Rest: b}
+	for range r.Count(5) {
+		tables = append(tables, TableInfo{r.Uint(), uint32(r.Uint()), Mark(r.Uint()), r.Uint(), r.Uint()})
+	}
+	return tables, r.Rest, !r.Bad
+}
+
+// Table is an open table. Any goroutine may read it.
+type Table struct {
+	TableInfo
+	path      sorted.Path
+	file      *sorted.File
+	isCorrupt atomic.Bool
+}
+
+// OpenTable opens a table in a directory. It reads only the footer.
+func OpenTable(info TableInfo, fs vfs.FS, dir string, cache *sorted.Cache) (_ *Table, err error) {
+	t := &Table{TableInfo: info, path: info.pathIn(fs, dir, cache)}
+	if t.file, _, err = sorted.Open(t.path); err != nil {
+		return nil, err
+	}
+	return t, nil
+}
+
+// Size returns the bytes of the file.
+func (t *Table) Size() int64 { return t.file.Size() }
+
+// Close closes the file. Lookups that need the disk fail from then on.
+func (t *Table) Close() error { return t.file.Close() }
+
+// IsCorrupt says whether a lookup, a merge or a check has found corruption in the table, or has not found its file.
+func (t *Table) IsCorrupt() bool { return t.isCorrupt.Load() }
+
+// Scrub returns the steps that read all blocks of the table. Each step reads [sorted.CheckBytes].
+func (t *Table) Scrub() func() (done bool, err error) {
+	check := t.file.Check(t.path)
+	return func() (bool, error) {
+		done, err := check.Step()
+		return done, t.failed(err)
+	}
+}
+
+// failed notes an error of a read. It reports corruption as a failed read, since a caller that is told of corruption
+// concludes that events are lost, and the log has all that a table has.
+func (t *Table) failed(err error) error {
+	if !errors.Is(err, event.ErrCorrupt) && !errors.Is(err, vfs.ErrNotExist) {
+		return err
+	}
+	t.isCorrupt.Store(true)
+	return fmt.Errorf("%w: a table of deletions is being rebuilt from the log, so try again: %v", vfs.ErrIO, err)
+}
+
+// tableList is the tables of a [Set], by ascending Through. The list never changes.
+type tableList struct {
+	tables []*Table
+	spare  atomic.Pointer[lookup] // nil while a goroutine uses it
+}
+
+// lookup is the memory of a search in the tables.
+type lookup struct {
+	reader sorted.Reader
+	key    []byte
+
+	// The events of a stream are often read one after another. So a lookup remembers the last trim that it has searched
+	// for, in tables[from:].
+	trim  []byte
+	from  int
+	first event.Version
+}
+
+func (l *tableList) take() *lookup {
+	if k := l.spare.Swap(nil); k != nil {
+		return k
+	}
+	return new(lookup)
+}
+
+// behind returns the index of the first table that may concern a frame: no record deletes events that follow it.
+func (l *tableList) behind(frame Mark) (i int) {
+	for i < len(l.tables) && l.tables[i].Through < frame {
+		i++
+	}
+	return i
+}
+
+// first returns the highest first version of a stream in the tables that may concern a frame.
+func (l *tableList) first(p event.PartitionID, stream event.StreamKey, frame Mark) (first event.Version, _ error) {
+	from := l.behind(frame)
+	if from == len(l.tables) {
+		return 0, nil
+	}
+	k := l.take()
+	defer l.spare.Store(k)
+	k.key = appendTrimKey(k.key[:0], p, stream)
+	if k.from <= from && bytes.Equal(k.key, k.trim) {
+		return k.first, nil
+	}
+	key := sorted.Prefix{Key: k.key}
+	for _, t := range l.tables[from:] {
+		if t.Trims == 0 {
+			continue
+		}
+		found, err := k.find(t, &key)
+		if err != nil {
+			return 0, err
+		}
+		if found {
+			version, _ := binary.Uvarint(k.reader.Value)
+			first = max(first, event.Version(version))
+		}
+	}
+	k.key, k.trim, k.from, k.first = k.trim, k.key, from, first
+	return first, nil
+}
+
+// isErased says whether a table that may concern a frame has the erasure of an event.
+func (l *tableList) isErased(n Numbered, frame Mark) (found bool, err error) {
+	var k *lookup
+	var key sorted.Prefix
+	for _, t := range l.tables[l.behind(frame):] {
+		if t.Erasures == 0 || found || err != nil {
+			continue
+		}
+		if k == nil {
+			k = l.take()
+			k.key = appendErasureKey(k.key[:0], n)
+			key.Key = k.key
+		}
+		found, err = k.find(t, &key)
+	}
+	if k != nil {
+		l.spare.Store(k)
+	}
+	return found, err
+}
+
+// find moves the reader to the record with a key, or returns false if a table has none.
+func (k *lookup) find(t *Table, key *sorted.Prefix) (bool, error) {
+	if !k.reader.MayHave(t.file, key) {
+		return false, nil
+	}
+	found, err := k.reader.Floor(t.file, key.Key)
+	return found && bytes.Equal(k.reader.Key, key.Key), t.failed(err)
+}
