@@ -120,7 +120,8 @@ func (b *Bucket) nextWork(wall, patience int64) deletion.Work {
 	if len(b.CorruptRanges()) > 0 {
 		return nil
 	}
-	// Work on the snapshot comes first, since it frees memory. After a failure it comes last, or it could starve the rest.
+	// Work on the snapshot comes first, since it frees memory. After a failure it misses a turn, or it could starve the
+	// rest.
 	if !d.tables.hasFailed {
 		d.work = b.nextSnapshotWork()
 		if d.work != nil {
@@ -158,10 +159,10 @@ func (b *Bucket) nextWork(wall, patience int64) deletion.Work {
 
 // nextSnapshotWork returns the next work on the file DeletionsName and its tables, or nil.
 func (b *Bucket) nextSnapshotWork() deletion.Work {
-	if w := b.nextSaving(); w != nil {
+	if w := b.nextTableRemoval(); w != nil { // it may free the space that a saving lacks
 		return w
 	}
-	if w := b.nextTableRemoval(); w != nil {
+	if w := b.nextSaving(); w != nil {
 		return w
 	}
 	return b.nextRereading()

@@ -52,6 +52,7 @@ type appliedRecord struct {
 	deletion.Record
 	at       event.Place
 	stored   int64
+	owesAll  bool     // every segment has got its debt
 	searches int      // for the end of a stream's events in a segment, so far
 	owed     []uint64 // the segments whose reasons were looked for, in order
 }
@@ -171,6 +172,10 @@ func (b *Bucket) oweSegment(r *appliedRecord, number uint64) *debt {
 
 // oweAll gives a debt to every segment up to a record, when the index can't say where the record deletes.
 func (b *Bucket) oweAll(r *appliedRecord) {
+	if r.owesAll {
+		return
+	}
+	r.owesAll = true
 	b.opts.Hooks.Sometimes("deletion: place unknown")
 	for n := range r.at.Segment {
 		b.oweSegment(r, n+1)

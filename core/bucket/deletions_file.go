@@ -153,14 +153,22 @@ func (b *Bucket) readDeletions() error {
 			s.compacted = deletion.MarkOf(at)
 		}
 	}
-	data, err := vfs.ReadFile(b.fs, b.name(DeletionsName), math.MaxInt64)
-	if errors.Is(err, vfs.ErrNotExist) {
-		return nil
+	isMissing := false
+	adopt := func() error {
+		data, err := vfs.ReadFile(b.fs, b.name(DeletionsName), math.MaxInt64)
+		isMissing = errors.Is(err, vfs.ErrNotExist)
+		if err != nil {
+			return err
+		}
+		return b.adoptDeletions(decodeDeletions(data, b.deletionsSeed()))
 	}
-	if err == nil {
-		err = b.adoptDeletions(decodeDeletions(data, b.deletionsSeed()))
+	err := adopt()
+	if errors.Is(err, vfs.ErrIO) { // one failed read must not cost all tables
+		err = adopt()
 	}
 	switch {
+	case isMissing:
+		return nil
 	case vfs.IsShortage(err):
 		return err
 	case err != nil:

@@ -1,6 +1,7 @@
 package bucket
 
 import (
+	"cmp"
 	"math"
 	"slices"
 
@@ -174,10 +175,14 @@ type rereading struct {
 	records   []deletion.Record
 }
 
-// nextRereading returns that work, or nil if no table is corrupt.
+// nextRereading returns that work, or nil if no table is corrupt. While no table can be written, the rebuild waits
+// for memory.
 func (b *Bucket) nextRereading() deletion.Work {
 	d := &b.deletions
 	t := &d.tables
+	if d.state.Bytes() >= cmp.Or(b.opts.TableBytes, tableBytesDefault) {
+		return nil
+	}
 	if !slices.Contains(d.state.Tables(), t.corrupt) {
 		i := slices.IndexFunc(d.state.Tables(), (*deletion.Table).IsCorrupt)
 		if i < 0 {

@@ -145,6 +145,31 @@ func TestTables_CorruptOneIsRebuilt(t *testing.T) {
 	}
 }
 
+// badSector fails all reads of one file.
+type badSector string
+
+func (s *badSector) Before(op vfs.Op) vfs.Verdict {
+	if op.Kind == vfs.OpRead && op.Name == string(*s) {
+		return vfs.Verdict{Err: vfs.ErrIO}
+	}
+	return vfs.Verdict{}
+}
+
+func (*badSector) After(vfs.Op) {}
+
+func TestTables_UnreadableOneIsRebuilt(t *testing.T) {
+	f, bad := newTabledLog(t, 3), new(badSector)
+	f.reopenWith(vfs.Inject(f.fs, bad), tableOptions())
+	*bad = badSector(f.tables()[0])
+	for range 3 {
+		if _, err := f.readsAsKept(); !errors.Is(err, vfs.ErrIO) {
+			t.Fatalf("a read ends with %v", err)
+		}
+	}
+	f.wantWork()
+	f.wantGone(3, false)
+}
+
 func TestTables_ScrubFindsCorruption(t *testing.T) {
 	f := newCorruptTable(t)
 	if _, _, err := f.Scrub(0)()(1 << 20); !errors.Is(err, vfs.ErrIO) {

@@ -94,6 +94,7 @@ type Table struct {
 	path      sorted.Path
 	file      *sorted.File
 	isCorrupt atomic.Bool
+	failures  atomic.Int32 // reads that the disk has failed
 }
 
 // OpenTable opens a table in a directory. It reads only the footer.
@@ -111,7 +112,7 @@ func (t *Table) Size() int64 { return t.file.Size() }
 // Close closes the file. Lookups that need the disk fail from then on.
 func (t *Table) Close() error { return t.file.Close() }
 
-// IsCorrupt says whether a lookup, a merge or a check has found corruption in the table, or has not found its file.
+// IsCorrupt says whether a lookup, a merge or a check has found the table corrupt, or unreadable again and again.
 func (t *Table) IsCorrupt() bool { return t.isCorrupt.Load() }
 
 // Scrub returns the steps that read all blocks of the table. Each step reads [sorted.CheckBytes].
@@ -123,14 +124,19 @@ func (t *Table) Scrub() func() (done bool, err error) {
 	}
 }
 
+// failuresMax is after how many failed reads a table is rebuilt like a corrupt one.
+const failuresMax = 3
+
 // failed notes an error of a read. It reports corruption as a failed read, since a caller that is told of corruption
-// concludes that events are lost, and the log has all that a table has.
+// concludes that events are lost, whereas a table can be rebuilt from the log.
 func (t *Table) failed(err error) error {
-	if !errors.Is(err, event.ErrCorrupt) && !errors.Is(err, vfs.ErrNotExist) {
+	hasBadSector := errors.Is(err, vfs.ErrIO) && t.failures.Add(1) >= failuresMax
+	if !hasBadSector && !errors.Is(err, event.ErrCorrupt) && !errors.Is(err, vfs.ErrNotExist) {
 		return err
 	}
 	t.isCorrupt.Store(true)
-	return fmt.Errorf("%w: a table of deletions is being rebuilt from the log, so try again: %v", vfs.ErrIO, err)
+	return fmt.Errorf("%w: a table of deletions is rebuilt from the log once that is whole, so try again: %v",
+		vfs.ErrIO, err)
 }
 
 // tableList is the tables of a [Set], by ascending Through. The list never changes.
