@@ -65,6 +65,8 @@ type groupTable struct {
 
 	term    uint64 // the highest in which a table of the bucket was opened, up to this one
 	deposed bool   // its node had been replaced as the leader, and did not know yet
+	// hasRival says that another node has had a table for the group and the bucket, which may still be open.
+	hasRival bool
 }
 
 // isInForce says whether later requests reach a table. What a former leader hands out or accepts is unknown to the
@@ -134,10 +136,11 @@ func (l *lease) overtakes(failure *world.Order, h *handed) {
 	}
 }
 
-// confirmed notes that an acknowledgement was answered. Only a delayed stream may have dropped the event from memory
-// meanwhile.
-func (h *handed) confirmed() {
-	if t := h.lease.table; h.fate.g.isInForce(t) && !h.fate.g.delayed[h.StreamKey()] {
+// confirmed notes that an acknowledgement was answered on a line. Only a delayed stream may have dropped the event from
+// memory meanwhile. Another line than that of the lease may end at a node that still goes by a former leader.
+func (h *handed) confirmed(on *world.Line) {
+	t := h.lease.table
+	if h.fate.g.isInForce(t) && !h.fate.g.delayed[h.StreamKey()] && (on == h.lease.line || !t.hasRival) {
 		h.fate.doneAt = t
 	}
 }
@@ -195,6 +198,9 @@ func (t *Team) opened(g *groupModel, m *world.Machine, f *coordinator.Opened) {
 	if g.newest[b] != nil && f.Term < g.newest[b].term {
 		table.term, table.deposed = g.newest[b].term, true
 	}
+	table.hasRival = slices.ContainsFunc(t.w.Machines, func(o *world.Machine) bool {
+		return o != m && g.tables[[2]int{o.Index, b}] != nil
+	})
 	g.tables[[2]int{m.Index, b}], g.newest[b] = table, table
 	if table.saved == 0 {
 		return

@@ -215,7 +215,7 @@ func (k *worker) ack(l *world.Line, done ...*handed) *world.Order {
 	o := l.Send(func(reply resp3.Value) {
 		for _, h := range done {
 			if !reply.IsError() {
-				h.confirmed()
+				h.confirmed(l)
 			}
 		}
 	}, words...)
