@@ -3,6 +3,7 @@ package coordinator
 import (
 	"cmp"
 	"errors"
+	"fmt"
 	"maps"
 	"slices"
 
@@ -11,7 +12,7 @@ import (
 	"sierradb/core/actor"
 	"sierradb/core/event"
 	"sierradb/internal/progress"
-	"sierradb/node/group"
+	"sierradb/node/wire"
 )
 
 // From format 7 on, all tables of a bucket store their progress in one stream of batches (decision 0245). A batch has
@@ -112,7 +113,7 @@ func (t *table) fence(env *actor.Env) {
 		case b.next == 0:
 			t.writing, b.isOwed = false, true
 		default:
-			t.readLast(env, t.o.Bucket, group.ProgressStream(t.def), func(env *actor.Env, _ []byte, next uint64, err error) {
+			t.readOwnStream(env, b, func(env *actor.Env, _ []byte, next uint64, err error) {
 				t.written(env, err)
 				t.isFenced = err == nil
 				if t.isFenced && next != t.version {
@@ -215,9 +216,17 @@ func (b *batches) compose(tables []*table, room int, age uint64) *sentBatch {
 func (c *Coordinator) batchSaved(env *actor.Env, err error) {
 	b := c.batches
 	b.appending, b.refused, b.refusedAt = false, err != nil, env.Now
-	if errors.Is(err, event.ErrWrongVersion) {
+	switch {
+	case errors.Is(err, event.ErrWrongVersion):
 		env.Hooks.Sometimes("coordinator: another one has saved the group")
 		c.dropBatches(env)
+	case errors.Is(err, event.ErrIDConflict):
+		c.dropBatches(env)
+	case errors.Is(err, event.ErrTooLarge): // a repeat would be refused too, and would keep all other groups waiting
+		for _, t := range b.sent.tables {
+			t.fail(env, wire.GroupAnswer{Err: fmt.Errorf("the progress of group %q can't be stored: %w", t.def.Name, err)})
+		}
+		b.sent, b.refused = nil, len(b.sent.tables) == 0
 	}
 	if err != nil {
 		return

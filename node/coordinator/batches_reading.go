@@ -10,17 +10,25 @@ import (
 	"sierradb/internal/progress"
 	"sierradb/node/group"
 	"sierradb/node/replica"
+	"sierradb/node/wire"
 )
 
 // batchReading is how a leader finds the newest progress of each group: it reads from the last batch back to the From
 // of that. If it meets a corrupt batch, the groups that it has found go on, and an ask for any other tries again.
 type batchReading struct {
-	hasEnd   bool        // next is known
-	hasLast  bool        // and from
-	lostLast bool        // the last batch is given up
-	unread   uint64      // the batches from this version on are read
-	readTime int64       // timestamp of the oldest of these
-	waiting  []afterDone // for the reading that is under way
+	hasEnd    bool   // next is known
+	hasLast   bool   // and from
+	lostLast  bool   // the last batch is given up
+	unread    uint64 // the batches from this version on are read
+	readTime  int64  // timestamp of the oldest of these
+	isReading bool   // a step is under way
+	waiting   []batchWaiter
+}
+
+// batchWaiter waits until its group is found, or the reading ends.
+type batchWaiter struct {
+	group uint32
+	then  afterDone
 }
 
 // batchesAtOnce is how many batches are looked up at a time.
@@ -42,9 +50,6 @@ func (t *table) findInBatches(env *actor.Env, then afterFind) {
 		case t.closed:
 		case found:
 			then(env, b, &s, nil)
-		case err == nil && t.def.Created < b.lostBefore:
-			then(env, b, nil, fmt.Errorf("bucket %d: %w: the progress of group %q was among the entries whose loss was "+
-				"accepted: drop the group, and create it again", t.o.Bucket, event.ErrCorrupt, t.def.Name))
 		default:
 			then(env, b, nil, err)
 		}
@@ -53,10 +58,25 @@ func (t *table) findInBatches(env *actor.Env, then afterFind) {
 		answer(env, nil)
 		return
 	}
-	b.waiting = append(b.waiting, answer)
-	if len(b.waiting) == 1 {
+	b.waiting = append(b.waiting, batchWaiter{t.id, answer})
+	if !b.isReading {
+		b.isReading = true
 		t.readBatches(env, b)
 	}
+}
+
+// readOwnStream reads the progress of a group that no batch has. If the group's own stream has none either, a lost
+// batch may have had it, and the table fails.
+func (t *table) readOwnStream(env *actor.Env, b *batches, then func(*actor.Env, []byte, uint64, error)) {
+	t.readLast(env, t.o.Bucket, group.ProgressStream(t.def), func(env *actor.Env, last []byte, next uint64, err error) {
+		if err != nil || next > 0 || t.def.Created >= b.lostBefore {
+			then(env, last, next, err)
+			return
+		}
+		err = fmt.Errorf("bucket %d: %w: the progress of group %q was among the entries whose loss was accepted: "+
+			"drop the group, and create it again", t.o.Bucket, event.ErrCorrupt, t.def.Name)
+		t.fail(env, wire.GroupAnswer{Err: err})
+	})
 }
 
 // readBatches takes the next step of the reading.
@@ -78,12 +98,26 @@ func (c *Coordinator) readBatches(env *actor.Env, b *batches) {
 
 func (b *batches) endReading(env *actor.Env, err error) {
 	waiting := b.waiting
-	b.waiting = nil
+	b.waiting, b.isReading = nil, false
 	if !b.hasLast && err != nil {
 		b.hasEnd = false // no table relies on the end yet, and a repair may change it
 	}
-	for _, then := range waiting {
-		then(env, err)
+	for _, w := range waiting {
+		w.then(env, err)
+	}
+}
+
+// answerFound lets the groups go on that are found. The rest of the reading may be long: nothing is trimmed behind a
+// corrupt batch.
+func (b *batches) answerFound(env *actor.Env) {
+	waiting := b.waiting
+	b.waiting = nil
+	for _, w := range waiting {
+		if _, found := b.newest[w.group]; found {
+			w.then(env, nil)
+		} else {
+			b.waiting = append(b.waiting, w)
+		}
 	}
 }
 
@@ -123,6 +157,7 @@ func (c *Coordinator) readOlder(env *actor.Env, b *batches) {
 		case malformed != nil:
 			b.endReading(env, malformed)
 		case b.unread < before:
+			b.answerFound(env)
 			c.readBatches(env, b)
 		case errors.Is(l.Err, event.ErrCorrupt):
 			c.passCorrupt(env, b, l.Err)
@@ -157,7 +192,7 @@ func (c *Coordinator) passCorrupt(env *actor.Env, b *batches, corrupt error) {
 	version := b.unread - 1
 	s := &replica.Survey{Batch: &version, Owner: afterSurvey(func(env *actor.Env, s *replica.Survey) {
 		if s.BatchIsGivenUp {
-			b.lose(env, version)
+			b.lose(env, version, c.started)
 			c.readBatches(env, b)
 		} else if c.batches == b {
 			b.endReading(env, corrupt)
@@ -174,17 +209,18 @@ func (c *Coordinator) passTrimmed(env *actor.Env, b *batches) {
 			c.dropBatches(env)
 			return
 		}
-		b.lose(env, b.from)
+		b.lose(env, b.from, c.started)
 		c.readBatches(env, b)
 	})
 }
 
 // lose gives up the unread batches from a version on. They can't have a group that was created after a later batch.
-// If there is no such batch, one is appended, so that the next leader does not take newer groups for lost.
-func (b *batches) lose(env *actor.Env, version uint64) {
-	before := env.Wall
+// If there is no such batch, the coordinator's start is the bound, since a loss is accepted while the node is stopped.
+// A batch is then appended, so that the next leader does not take newer groups for lost.
+func (b *batches) lose(env *actor.Env, version uint64, started int64) {
+	before := started
 	if b.hasLast {
-		before = min(before, b.readTime)
+		before = min(env.Wall, b.readTime)
 	}
 	b.lostBefore, b.unread, b.lostLast = max(b.lostBefore, before+1), version, b.lostLast || !b.hasLast
 }

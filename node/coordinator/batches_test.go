@@ -157,6 +157,62 @@ func TestBatches_CorruptOneStopsOnlyTheGroupsThatNeedIt(t *testing.T) {
 	}
 }
 
+func TestBatches_FoundGroupDoesNotWaitForOlderOnes(t *testing.T) {
+	r, groups := newBatchRig(t, 2)
+	_, next := r.keptBatches()
+	r.keepBusy(2, groups[0])
+	r.gateway.lostBatch, r.gateway.stalls = uint64(next-1), true
+	r.appendTo("s")
+	r.startCoordinator(ID(0))
+	r.wantNext(groups[0], 5)
+}
+
+// loseLastBatch accepts the loss of the last batch, and starts the coordinator again.
+func (r *rig) loseLastBatch() {
+	_, next := r.keptBatches()
+	r.gateway.lostBatch, r.gateway.givenUp = uint64(next-1), true
+	r.startCoordinator(ID(0))
+}
+
+func TestBatches_AcceptedLossSparesOwnStreams(t *testing.T) {
+	r := newRig6(t)
+	groups := r.create("idle", 5).Groups
+	r.work(groups[1])
+	r.upgrade()
+	r.keepBusy(3, groups[0])
+	r.loseLastBatch()
+	r.wantNext(groups[1], 3)
+}
+
+func TestBatches_AcceptedLossSparesLaterGroups(t *testing.T) {
+	r, groups := newBatchRig(t, 1)
+	r.keepBusy(2, groups[0])
+	r.create("h", 5)
+	r.loseLastBatch()
+	r.pass(actor.Second)
+	groups = r.create("later", 5).Groups
+	r.wantNext(groups[2], 0)
+	r.group = groups[1]
+	if err := r.ask(dealing(1)).Answer.Err; !errors.Is(err, event.ErrCorrupt) {
+		t.Errorf("a group from before the loss, without a progress, gets %v", err)
+	}
+}
+
+func TestBatches_RefusedOneIsNotRepeated(t *testing.T) {
+	for _, refusal := range []error{event.ErrTooLarge, event.ErrIDConflict} {
+		r, groups := newBatchRig(t, 2)
+		r.pass(2 * saveEvery)
+		r.appendTo("s")
+		r.gateway.refusal = refusal
+		r.work(groups[0])
+		r.work(groups[1])
+		r.pass(2 * saveEvery)
+		r.appendTo("s")
+		r.startCoordinator(ID(0))
+		r.wantNext(groups[1], 4)
+	}
+}
+
 func TestBatches_UpgradeKeepsLeasesAndProgress(t *testing.T) {
 	r := newRig6(t)
 	groups := r.create("idle", 5).Groups

@@ -64,8 +64,9 @@ type Request struct {
 
 // Coordinator is the actor that serves the consumer groups of one bucket on one node.
 type Coordinator struct {
-	o     Options
-	nonce uint64 // drawn at the start: tells this node's sessions from those of other nodes and earlier starts
+	o       Options
+	nonce   uint64 // drawn at the start: tells this node's sessions from those of other nodes and earlier starts
+	started int64  // the wall clock at the start
 
 	lead     event.Leadership
 	time     replica.Time // of the bucket, as old as lead
@@ -117,7 +118,7 @@ func (c *Coordinator) Step(env *actor.Env, ev *actor.Event) {
 	c.cursor.BeforeLarge = env.BeforeLarge
 	switch ev.Kind {
 	case actor.Start:
-		c.nonce = env.Rand.Uint64()
+		c.nonce, c.started = env.Rand.Uint64(), env.Wall
 	case actor.Tick:
 		if ev.Token == tickToken {
 			c.tick(env)

@@ -1,11 +1,14 @@
 package coordinator
 
 import (
+	"cmp"
 	"errors"
 	"slices"
 	"strconv"
 	"strings"
 	"testing"
+
+	"github.com/google/uuid"
 
 	"sierradb/core"
 	"sierradb/core/actor"
@@ -45,14 +48,30 @@ type gateway struct {
 	lostPlaces bool   // frames stand in wrong places
 	lostFrom   uint64 // corruption hides the versions of client streams from this one on; 0: none
 	lostBatch  uint64 // the version of a corrupt batch; 0: none
+	givenUp    bool   // its loss is accepted
+	stalls     bool   // a survey about it gets no answer
+	refusal    error  // for the next transaction and all its repeats
+	refusedID  uuid.UUID
 }
 
 func (g *gateway) Step(env *actor.Env, ev *actor.Event) {
+	if a, ok := ev.Body.(*event.Append); ok && g.refusal != nil {
+		g.refusedID = cmp.Or(g.refusedID, a.Transaction.ID)
+		if a.Transaction.ID == g.refusedID {
+			a.Err = g.refusal
+			env.Tell(ev.From, actor.Event{Kind: event.AppendReply, Body: a})
+			return
+		}
+	}
 	if s, ok := ev.Body.(*replica.Survey); ok {
+		if g.stalls && s.Batch != nil {
+			return
+		}
 		s.State.Leadership, s.Time = g.Leadership, g.Replica.Time(env)
 		s.Deletions = g.Replica.Deletions()
 		s.Upgraded, s.State.Format6 = g.Replica.Upgraded(), g.Replica.State(env.Now).Format6
 		g.SurveyProgress(s)
+		s.BatchIsGivenUp = g.givenUp
 		env.Tell(ev.From, actor.Event{Kind: replica.SurveyReply, Body: s})
 	} else {
 		g.Replica.Step(env, ev)

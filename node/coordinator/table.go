@@ -86,7 +86,7 @@ func (t *table) readProgress(env *actor.Env) {
 			t.batch = s.version + 1
 			t.resume(env, s.Progress, 0, nil)
 		default:
-			t.readLast(env, t.o.Bucket, group.ProgressStream(t.def), t.resume)
+			t.readOwnStream(env, b, t.resume)
 		}
 	})
 }

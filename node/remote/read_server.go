@@ -180,7 +180,8 @@ func (rs *ReadServer) ask(env *actor.Env, in *inbound, a *wire.Ask) {
 			Resume: a.Resume, BeforeRestore: a.BeforeRestore,
 			Subscription: feed.Subscription{
 				Sources: a.Sources, Next: a.Next, Behind: a.Behind, Known: a.Known, AtEnd: a.AtEnd, Since: a.Since,
-				Filter: a.Filter,
+				Filter:       a.Filter,
+				CountsMissed: true, // an ask does not say whether its subscriber counts them
 			},
 		}
 		if a.Selection.Kind == event.Subscribe {

@@ -342,6 +342,16 @@ func TestReadServer_DropsASilentReader(t *testing.T) {
 	}
 }
 
+// A coordinator has to count the expired events that its group wants, also if it reads through another node.
+func TestReadServer_SubscriberMayCountMissedEvents(t *testing.T) {
+	r := newRig()
+	r.subscribe()
+	r.toReadServer()
+	if l := r.there.Out.Tells[0].Ev.Body.(*replica.Lookup); !l.CountsMissed {
+		t.Error("the replica may skip expired events without counting them")
+	}
+}
+
 func TestReadServer_RefusesUnknownPartitions(t *testing.T) {
 	r := newRig()
 	l := r.lookUp()
