@@ -12,10 +12,11 @@ import (
 // A Cache is safe for concurrent use. Each store has its own, so that the reads of a simulated disk do not depend on
 // other simulations. The zero value and nil keep nothing.
 type Cache struct {
-	mu    sync.Mutex
-	limit int64
-	bytes int64
-	hand  *node // the next node of the ring that the clock looks at; nil if the ring is empty
+	mu     sync.Mutex
+	limit  int64
+	bytes  int64
+	misses uint  // of leaves, while the cache was full
+	hand   *node // the next node of the ring that the clock looks at; nil if the ring is empty
 }
 
 // cacheEntry is the place of a node in a cache. The cache's lock guards all but isUsed.
@@ -51,6 +52,24 @@ func (n *node) touch() {
 	if !n.isUsed.Load() {
 		n.isUsed.Store(true)
 	}
+}
+
+// admitEach says how many leaves that miss a full cache there are for one that it takes. Random keys in filters that
+// don't fit would otherwise allocate and evict a block for each lookup, and have no more hits for it.
+const admitEach = 16
+
+// admitsLeaf says whether a leaf that was read should be kept.
+func (c *Cache) admitsLeaf() bool {
+	if c == nil {
+		return false
+	}
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.bytes+2*BlockSize <= c.limit {
+		return true
+	}
+	c.misses++
+	return c.misses%admitEach == 0
 }
 
 // keep puts a node of a file into a slot of its parent, which is nil for the root.

@@ -41,7 +41,7 @@ func (f *File) loadFlat(foot *footer) (err error) {
 			return err
 		}
 	}
-	f.flat = &flatKeys{firsts: keyList{keys: sections[0]}, filter: decodeFilter(sections[2], foot.probes)}
+	f.flat = &flatKeys{firsts: keyList{keys: sections[0]}, filter: decodeFilter(nil, sections[2], foot.probes)}
 	for b := sections[1]; len(b) >= 4; b = b[4:] {
 		f.flat.firsts.ends = append(f.flat.firsts.ends, binary.LittleEndian.Uint32(b))
 	}

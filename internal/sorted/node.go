@@ -26,21 +26,22 @@ type node struct {
 	cacheEntry
 }
 
-// decodeNode returns the node of the block with a number, or nil if that is no valid key block.
-func decodeNode(block []byte, number int64, r *records) *node {
+// decode sets n to the block with a number, and returns false if that is no valid key block. It reuses n's memory.
+func (n *node) decode(block []byte, number int64, r *records) bool {
 	head := headOf(block)
 	r.begin(block)
 	if head&keyFlag == 0 || r.left == 0 {
-		return nil
+		return false
 	}
-	n := &node{firsts: keyList{ends: make([]uint32, 0, r.left)}, blocks: make([]int64, 0, r.left)}
+	n.firsts.reset()
+	n.firsts.ends, n.blocks = slices.Grow(n.firsts.ends, r.left), slices.Grow(n.blocks[:0], r.left)
 	for r.left > 0 {
 		if _, err := r.next(); err != nil {
-			return nil
+			return false
 		}
 		below, size := binary.Uvarint(r.value)
 		if size <= 0 || below >= uint64(number) { // so every descent ends
-			return nil
+			return false
 		}
 		if n.firsts.keys == nil {
 			n.firsts.keys = make([]byte, 0, (r.left+1)*len(r.key))
@@ -48,15 +49,16 @@ func decodeNode(block []byte, number int64, r *records) *node {
 		n.firsts.add(r.key)
 		n.blocks = append(n.blocks, int64(below))
 	}
-	switch {
-	case head&leafFlag == 0:
+	if head&leafFlag == 0 {
 		n.children = make([]atomic.Pointer[node], len(n.blocks))
-	case len(r.rest) < filterBytesMin:
-		return nil
-	default:
-		n.filter = decodeFilter(r.rest, filterProbes)
+		return true
 	}
-	return n
+	var words []uint64
+	if n.filter != nil {
+		words = n.filter.BitSet().Words()
+	}
+	n.filter = decodeFilter(words, r.rest, filterProbes)
+	return len(r.rest) >= filterBytesMin
 }
 
 // bytes returns the memory that the node takes.
@@ -68,9 +70,9 @@ func (n *node) bytes() int64 {
 	return int64(size)
 }
 
-// decodeFilter returns the filter that has the whole words of b.
-func decodeFilter(b []byte, probes uint32) *bloom.BloomFilter {
-	words := make([]uint64, len(b)/8)
+// decodeFilter returns the filter that has the whole words of b. It may reuse words.
+func decodeFilter(words []uint64, b []byte, probes uint32) *bloom.BloomFilter {
+	words = slices.Grow(words[:0], len(b)/8)[:len(b)/8]
 	for i := range words {
 		words[i] = binary.LittleEndian.Uint64(b[8*i:])
 	}

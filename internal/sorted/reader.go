@@ -24,6 +24,7 @@ type Reader struct {
 	have  int64 // its number
 	block []byte
 	at    records
+	leaf  node // the last one that the cache did not admit
 }
 
 // Reset drops the last block, so that the next lookup reads it again.
@@ -61,11 +62,16 @@ func (r *Reader) leafOf(f *File, key []byte) (*node, error) {
 			if err := r.read(f, number); err != nil {
 				return nil, err
 			}
-			n = decodeNode(r.block, number, &r.at)
-			if n == nil {
+			n = &r.leaf
+			if headOf(r.block)&leafFlag == 0 || f.cache.admitsLeaf() {
+				n = new(node)
+			}
+			if !n.decode(r.block, number, &r.at) {
 				return nil, r.Corruption("a block has no valid keys")
 			}
-			f.cache.keep(f, parent, slot, n)
+			if n != &r.leaf {
+				f.cache.keep(f, parent, slot, n)
+			}
 		}
 		if n.filter != nil {
 			return n, nil

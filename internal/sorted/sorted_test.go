@@ -197,3 +197,19 @@ func TestCache_ServesManyGoroutines(t *testing.T) {
 		t.Errorf("the cache keeps %d bytes of a closed file", p.Cache.Bytes())
 	}
 }
+
+// BenchmarkMayHave asks for random prefixes, with a cache that has all filters and one that has a tenth.
+func BenchmarkMayHave(b *testing.B) {
+	const n = 2_000_000
+	p := newPath(0)
+	f := write(b, p, Layout{}, evenKeys(n))
+	for _, limit := range []int64{4 * n, n / 4} {
+		b.Run(fmt.Sprint(limit, " bytes"), func(b *testing.B) {
+			p.Cache.Resize(limit)
+			var r Reader
+			for i := uint32(0); b.Loop(); i++ {
+				r.MayHave(f, &Prefix{Key: keyOf(i*2654435761%(2*n), 0)[:prefixSize]})
+			}
+		})
+	}
+}
