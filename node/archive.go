@@ -14,25 +14,15 @@ import (
 // must end the requests that are under way.
 type ArchiveStore = archive.Store
 
-// archiveMemory returns what the jobs of the archive may take.
-func (o Options) archiveMemory() int64 {
-	switch {
-	case o.Archive == nil:
-		return 0
-	case o.Memory == 0:
-		return shares.ArchiveMax
-	}
-	return min(o.Memory/shares.Archive, shares.ArchiveMax)
-}
-
 func (n *Node) newArchiver(tune func(*archive.Options)) *archiver.Archiver {
 	o, store := &n.o, n.store
+	memory := shares.ArchiveBytes(o.Memory)
 	options := archiver.Options{
 		Options: archive.Options{
 			Cluster: store.Cluster(), Salt: store.Salt(), Buckets: o.Buckets, Partitions: o.Partitions,
 			Identity: archivedIdentity(store), Interval: actor.Instant(o.ArchiveInterval), Undo: actor.Instant(o.ArchiveUndo),
 			// A piece is in memory up to three times, and a quarter of the memory is for the records of a purge.
-			PieceBytes: min(archive.PieceBytes, o.archiveMemory()/4), Memory: o.archiveMemory(),
+			PieceBytes: min(archive.PieceBytes, memory/4), Memory: memory,
 		},
 		Store: o.Archive, Node: uint32(store.Node()), Peers: n.otherNodes, Format: store.Format,
 	}

@@ -56,3 +56,8 @@ func (n *Node) Mending() []event.BucketID { return n.Repairing() }
 //
 // Deprecated: use [Node.Repair].
 func (n *Node) Mend(id event.BucketID, patient bool) (served bool) { return n.Repair(id, patient) }
+
+// DefaultLentMin is less than a node lends to its clients while it has little else to hold.
+//
+// Deprecated: the default of [Options.MemoryLentMin] follows Memory.
+const DefaultLentMin = 64 << 20

@@ -4,23 +4,21 @@ import (
 	"sierradb/core/actor"
 	"sierradb/core/deletion"
 	"sierradb/core/event"
-	"sierradb/internal/allowance"
 	"sierradb/internal/shares"
 	"sierradb/node/replica"
 )
 
-// indexMemory tells the memory budget what is left for it. Indexes grow, so it asks the replicas
-// for their size now and then.
+// indexMemory counts the memory that follows the data, and that no refusal of the pool can bound: indexes and
+// deletions. It asks the replicas for their size now and then.
 type indexMemory struct {
-	limit   int64 // Options.Memory
-	fixed   int64 // of that, what is needed anyway, without indexes
-	groups  int64 // the share of consumer groups
-	lentMin int64
+	limit   int64   // of the process, without what is outside the limit
+	tables  int64   // the fixed part for indexes
 	indexes []int64 // in bytes, by bucket
 
-	deletions     *deletion.Memory // which indexes includes
-	subscriptions subscriptionMemory
-	frames        allowance.Pool // that other nodes have sent
+	deletions *deletion.Memory // which indexes includes
+	part      *shares.Part     // of deletions
+	// partMax is the most that deletions take of the pool. Their own limit may follow the machine, and exceed the pool.
+	partMax int64
 }
 
 const (
@@ -28,25 +26,18 @@ const (
 	surveyEvery = 10 * actor.Second
 	// surveyToken identifies the timer for it.
 	surveyToken = 1
-	// QueueCopies is how often an append is in memory while a replica has it.
-	QueueCopies = shares.QueueCopies
 )
 
-// init returns what may be lent before any index is known.
-func (x *indexMemory) init(n *Node) (lent int64) {
-	o := &n.o
-	x.limit, x.lentMin = o.Memory, o.MemoryLentMin
-	perBucket := o.bucketShare(shares.Feeds, shares.FeedBytesMin) + shares.QueueCopies*o.QueueBytes
-	x.fixed = o.MemoryReserved + o.archiveMemory() + int64(o.Buckets)*perBucket
-	x.groups = o.Memory / shares.Groups
-	x.indexes = make([]int64, o.Buckets)
-	return x.lent()
+func newIndexMemory(n *Node) indexMemory {
+	d := &n.division
+	return indexMemory{
+		limit: d.Limit, tables: d.Tables, indexes: make([]int64, n.o.Buckets), deletions: n.store.DeletionMemory(),
+		part: n.pool.Part(shares.Lasting, 0), partMax: min(d.Limit/shares.Deletions, d.Pool),
+	}
 }
 
-// sum returns what is not lent.
-func (x *indexMemory) sum() int64 {
-	return x.fixed + x.groups + x.subscriptions.sum + x.frames.Sum() + x.indexSum()
-}
+// countDeletions tells the pool what deletions take now.
+func (x *indexMemory) countDeletions() { x.part.Set(min(x.deletions.Taken(), x.partMax)) }
 
 // indexSum returns what the indexes and deletions of all buckets take.
 func (x *indexMemory) indexSum() (sum int64) {
@@ -56,12 +47,12 @@ func (x *indexMemory) indexSum() (sum int64) {
 	return sum
 }
 
-func (x *indexMemory) lent() int64 { return max(x.limit-x.sum(), x.lentMin) }
-
-// observe reports how much the process may need while so much may be lent. The share of groups is no reason to go
-// beyond the limit: many nodes have none, and would fill it with garbage.
-func (x *indexMemory) observe(env *actor.Env, lent int64) {
-	f := event.MemoryNeeded{Bytes: max(x.limit, x.sum()-x.groups+lent), Limit: x.limit, Indexes: x.indexSum()}
+// observe reports how much the process may need: the limit, and what indexes and deletions have outside it. With a
+// lower limit, the Go runtime would spend its time collecting garbage.
+func (x *indexMemory) observe(env *actor.Env) {
+	deletions := x.deletions.Taken()
+	outside := max(x.indexSum()-deletions-x.tables, 0) + max(deletions-x.partMax, 0)
+	f := event.MemoryNeeded{Bytes: x.limit + outside, Limit: x.limit, Indexes: x.indexSum()}
 	if x.deletions.IsFull(deletion.Trim) {
 		f.DeletionsNeed = x.deletions.Needs()
 	}
@@ -76,10 +67,8 @@ func (x *indexMemory) ask(env *actor.Env) {
 	env.After(surveyEvery, surveyToken)
 }
 
-// answered takes the answer of one replica, and returns what may be lent now.
-func (x *indexMemory) answered(env *actor.Env, s *event.BucketState) (lent int64) {
+// answered takes the answer of one replica.
+func (x *indexMemory) answered(env *actor.Env, s *event.BucketState) {
 	x.indexes[s.Bucket] = s.IndexBytes
-	lent = x.lent()
-	x.observe(env, lent)
-	return lent
+	x.observe(env)
 }

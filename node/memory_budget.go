@@ -18,6 +18,8 @@ import (
 // (commands.Options.FreeBytes); more it borrows here, for a long command before that is
 // received, for a long reply before it is made, and for a long pipeline.
 //
+// The budget is a fixed part, and what the other takers leave of the node's pool. When these grow, it recalls loans.
+//
 // A request that can wait (event.Loan.Least) waits in line: the most urgent first (event.Loan.Leaves),
 // and of those the smallest. All others are answered at once, with what there is.
 // That alone would let sessions wait for each other for ever, each with a part of the budget. So one
@@ -35,9 +37,14 @@ import (
 //     borrows beyond the budget gets that at once, and so is not in line;
 //  5. then the next one may. At least every other turn goes by age, so each that waits gets one.
 type MemoryBudget struct {
-	total int64 // what may be lent
+	total int64 // what may be lent, as of this step
 	lent  int64
-	rest  indexMemory
+	least int64        // the fixed part
+	part  *shares.Part // of loans and frames
+
+	indexes       indexMemory
+	subscriptions subscriptionMemory
+	frames        allowance.Pool // that other nodes have sent
 
 	loans []borrowed // in no particular order, but the same in each run
 	index map[actor.ID]int
@@ -82,25 +89,26 @@ func (w waitingLoan) compare(v waitingLoan) int {
 const recallEvery = 500 * actor.Millisecond
 
 func newMemoryBudget(n *Node) *MemoryBudget {
-	m := &MemoryBudget{index: make(map[actor.ID]int)}
-	m.rest.subscriptions = subscriptionMemory{
-		limit: max(n.o.Memory/shares.Subscriptions, DefaultLentMin), bySession: make(map[actor.ID]int64),
+	return &MemoryBudget{
+		least: n.division.Budget, part: n.pool.Part(shares.Lent, n.division.Budget), index: make(map[actor.ID]int),
+		indexes: newIndexMemory(n), frames: allowance.Pool{Limit: n.framesLimit()},
+		subscriptions: subscriptionMemory{
+			limit: max(n.o.Memory, shares.MemoryMin) / shares.Subscriptions, bySession: make(map[actor.ID]int64),
+			part: n.pool.Part(shares.Lasting, 0),
+		},
 	}
-	m.rest.frames.Limit = n.o.framesLimit()
-	m.rest.deletions = n.store.DeletionMemory()
-	m.total = m.rest.init(n)
-	return m
 }
 
 // Step implements [actor.Actor].
 func (m *MemoryBudget) Step(env *actor.Env, ev *actor.Event) {
+	m.follow()
 	switch ev.Kind {
 	case actor.Start:
-		m.rest.observe(env, m.total)
-		m.rest.ask(env)
+		m.indexes.observe(env)
+		m.indexes.ask(env)
 		return
 	case replica.SurveyReply:
-		m.total = m.rest.answered(env, &ev.Body.(*replica.Survey).State)
+		m.indexes.answered(env, &ev.Body.(*replica.Survey).State)
 	case event.LoanRequest:
 		m.request(env, ev.From, ev.Body.(*event.Loan))
 	case event.LoanReturn:
@@ -109,17 +117,17 @@ func (m *MemoryBudget) Step(env *actor.Env, ev *actor.Event) {
 		m.withdraw(env, ev.From)
 	case event.SessionEnded:
 		m.ended(ev.From)
-		m.rest.subscriptions.release(ev.From, math.MaxInt64)
-		m.rest.frames.End(ev.From)
+		m.subscriptions.release(ev.From, math.MaxInt64)
+		m.frames.End(ev.From)
 	case router.AllowanceRequest:
-		m.rest.frames.Grant(ev.From, ev.Body.(*allowance.Request))
+		m.frames.Grant(ev.From, ev.Body.(*allowance.Request))
 		env.Tell(ev.From, actor.Event{Kind: router.AllowanceRequest, Body: ev.Body})
 	case router.AllowanceEnded:
-		m.rest.frames.End(ev.From)
+		m.frames.End(ev.From)
 	case router.AdmitRequest:
-		m.rest.subscriptions.admit(env, ev)
+		m.subscriptions.admit(env, ev)
 	case router.AdmitEnded:
-		m.rest.subscriptions.release(ev.From, int64(ev.Token))
+		m.subscriptions.release(ev.From, int64(ev.Token))
 	case router.MemoryRequest:
 		s := ev.Body.(*router.MemorySurvey)
 		s.Memory = m.State()
@@ -127,20 +135,32 @@ func (m *MemoryBudget) Step(env *actor.Env, ev *actor.Event) {
 		return
 	case actor.Tick:
 		if ev.Token == surveyToken {
-			m.rest.ask(env)
+			m.indexes.ask(env)
 			return
 		}
 		m.ticking = false
 		m.report.tick(env, m)
-		if len(m.line) > 0 || m.short {
+		if len(m.line) > 0 || m.short || m.isOverdrawn() {
 			m.recall(env)
 		}
 	default:
 		return
 	}
+	m.follow()
 	m.serve(env)
+	m.part.Set(m.lent - m.Beyond() + m.frames.Sum())
 	m.tickLater(env)
 }
+
+// follow sets the budget to what the pool leaves now. Frames may exceed their limit by one allowance, and don't take
+// the last half of the fixed part from loans even then.
+func (m *MemoryBudget) follow() {
+	m.indexes.countDeletions()
+	m.total = max(m.part.Most()-m.frames.Sum(), m.least/2)
+}
+
+// isOverdrawn says whether other takers have grown into memory that is lent.
+func (m *MemoryBudget) isOverdrawn() bool { return m.lent-m.Beyond() > m.total }
 
 // Flush implements [actor.Actor].
 func (m *MemoryBudget) Flush(*actor.Env) {}
@@ -150,9 +170,10 @@ func (m *MemoryBudget) free(l *event.Loan) int64 {
 	return m.total - m.lent + m.Beyond() - m.total/8*l.Leaves
 }
 
-// isLarge says whether a request is for a command that would exceed the budget together with its copies.
+// isLarge says whether a request is for a command that would exceed the budget together with its copies. Each bucket
+// takes one append however large it is, so a budget that an empty pool has enlarged does not count in full.
 func (m *MemoryBudget) isLarge(from actor.ID, l *event.Loan) bool {
-	return l.Command && (m.lentTo(from)+l.Least)*(1+QueueCopies) > m.total
+	return l.Command && (m.lentTo(from)+l.Least)*(1+QueueCopies) > min(m.total, 2*m.least)
 }
 
 // request answers a request, or puts it in line.
@@ -288,9 +309,9 @@ func (m *MemoryBudget) recall(env *actor.Env) {
 	}
 }
 
-// tickLater sets the timer while there is a reason for it.
+// tickLater sets the timer while there is a reason for it. The pool tells nobody when another taker grows.
 func (m *MemoryBudget) tickLater(env *actor.Env) {
-	if !m.ticking && (len(m.line) > 0 || m.short || m.report.open) {
+	if !m.ticking && (len(m.line) > 0 || m.short || m.report.open || m.part.Taken() > 0) {
 		m.ticking = true
 		env.After(recallEvery, 0)
 	}
@@ -299,7 +320,7 @@ func (m *MemoryBudget) tickLater(env *actor.Env) {
 // State returns how much is lent.
 func (m *MemoryBudget) State() event.MemoryState {
 	return event.MemoryState{Budget: m.total, Lent: m.lent, Waiting: len(m.line),
-		Deletions: m.rest.deletions.Taken(), DeletionsMax: m.rest.deletions.Limit(deletion.Trim)}
+		Deletions: m.indexes.deletions.Taken(), DeletionsMax: m.indexes.deletions.Limit(deletion.Trim)}
 }
 
 // Knows says whether a session has borrowed, or waits in line.
@@ -309,7 +330,7 @@ func (m *MemoryBudget) Knows(session actor.ID) bool {
 }
 
 // HasAllowance says whether a session may keep events of other nodes. It is meant for checks.
-func (m *MemoryBudget) HasAllowance(session actor.ID) bool { return m.rest.frames.Has(session) }
+func (m *MemoryBudget) HasAllowance(session actor.ID) bool { return m.frames.Has(session) }
 
 // Sum adds up what is lent from the loans themselves. It is meant for checks.
 func (m *MemoryBudget) Sum() (sum int64) {
@@ -318,6 +339,9 @@ func (m *MemoryBudget) Sum() (sum int64) {
 	}
 	return sum
 }
+
+// Lasting returns what subscriptions and deletions have of the pool. It is meant for checks.
+func (m *MemoryBudget) Lasting() int64 { return m.subscriptions.sum + m.indexes.part.Taken() }
 
 // Beyond returns what the session has borrowed that may go beyond the budget.
 func (m *MemoryBudget) Beyond() int64 { return m.lentTo(m.extra) }

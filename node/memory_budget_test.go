@@ -5,12 +5,14 @@ import (
 	"testing"
 
 	"sierradb/core/actor"
+	"sierradb/core/deletion"
 	"sierradb/core/event"
+	"sierradb/internal/shares"
 )
 
 // TestMemoryBudget_Order wants the smallest request to come first, and the oldest beyond the budget.
 func TestMemoryBudget_Order(t *testing.T) {
-	m := &MemoryBudget{total: 100, index: make(map[actor.ID]int)}
+	m := &newLender(100).MemoryBudget
 	env := &actor.Env{Hooks: actor.NoHooks{}}
 	session := func(n uint32) actor.ID { return actor.ID{Role: actor.Session, N: n} }
 	step := func(from uint32, kind actor.Kind, least int64, want ...uint32) {
@@ -52,7 +54,7 @@ func TestMemoryBudget_Order(t *testing.T) {
 // TestMemoryBudget_WriterPassesSubscribers: subscribers that never give anything back have all that they can get, and
 // hundreds wait. A reader and a writer with events of the same size are served at once.
 func TestMemoryBudget_WriterPassesSubscribers(t *testing.T) {
-	m := &MemoryBudget{total: 96 << 20, index: make(map[actor.ID]int)}
+	m := &newLender(96 << 20).MemoryBudget
 	env := &actor.Env{Hooks: actor.NoHooks{}}
 	ask := func(session uint32, leaves int64) (granted bool) {
 		l := &event.Loan{Least: 3 << 20, Leaves: leaves}
@@ -74,7 +76,12 @@ type lender struct {
 }
 
 func newLender(total int64) *lender {
-	return &lender{MemoryBudget{total: total, index: make(map[actor.ID]int)}, actor.Env{Hooks: actor.NoHooks{}}}
+	return newLenderOf(shares.NewPool(0, func(int64) {}), total)
+}
+
+func newLenderOf(pool *shares.Pool, least int64) *lender {
+	m := MemoryBudget{least: least, part: pool.Part(shares.Lent, least), index: make(map[actor.ID]int)}
+	return &lender{m, actor.Env{Hooks: actor.NoHooks{}}}
 }
 
 func (m *lender) tell(session uint32, kind actor.Kind, body any) {
@@ -142,14 +149,53 @@ func TestMemoryBudget_Withdrawal(t *testing.T) {
 	}
 }
 
-// TestIndexMemory_Shares: groups and feeds come off what is lent, the latter with the least that each bucket gets.
-func TestIndexMemory_Shares(t *testing.T) {
-	f := func(o Options, mib int64) {
+// TestMemoryBudget_GivesWay: the cache gives way to loans, and loans to connections.
+func TestMemoryBudget_GivesWay(t *testing.T) {
+	var cache int64
+	pool := shares.NewPool(64<<20, func(left int64) { cache = left })
+	m, connections := newLenderOf(pool, 8<<20), pool.Part(shares.Lasting, 0)
+	isRecalled := func() bool {
+		m.env.Out.Reset()
+		m.tell(0, actor.Tick, nil)
+		return len(m.env.Out.Tells) == 1 && m.env.Out.Tells[0].Ev.Kind == event.LoanRecall
+	}
+	if l := m.ask(1, 40, 1); l.Granted != 40<<20 || m.Beyond() > 0 || cache != 32<<20 || !m.ticking || isRecalled() {
+		t.Fatalf("%d bytes are lent, %d beyond the budget, and the cache has %d", l.Granted, m.Beyond(), cache)
+	}
+	if most := connections.Most(); most != 64<<20 {
+		t.Errorf("connections may take %d bytes, want the whole pool", most)
+	}
+	connections.Set(48 << 20)
+	if cache != 0 || !isRecalled() || m.State().Budget != 24<<20 {
+		t.Errorf("beside the connections, the cache has %d bytes, and the budget is %+v", cache, m.State())
+	}
+	m.tell(1, event.SessionEnded, nil)
+	if cache != 16<<20 || isRecalled() || m.ticking {
+		t.Errorf("without loans, the cache has %d bytes; the timer is set: %t", cache, m.ticking)
+	}
+}
+
+// neededHooks note how much memory the process is said to need.
+type neededHooks struct {
+	actor.NoHooks
+	bytes int64
+}
+
+func (h *neededHooks) Observe(fact any) { h.bytes = fact.(*event.MemoryNeeded).Bytes }
+
+// TestIndexMemory_Outside: only what exceeds the parts of indexes and deletions raises the limit of the runtime.
+func TestIndexMemory_Outside(t *testing.T) {
+	f := func(index, deletions, want int64) {
 		t.Helper()
-		if got := new(indexMemory).init(&Node{o: o}); got != mib<<20 {
-			t.Errorf("%d buckets: %d MiB are lent, want %d", o.Buckets, got>>20, mib)
+		x := indexMemory{limit: 256, tables: 16, partMax: 85, indexes: make([]int64, 1), deletions: new(deletion.Memory)}
+		x.deletions.Add(deletions)
+		hooks := new(neededHooks)
+		x.answered(&actor.Env{Hooks: hooks}, &event.BucketState{IndexBytes: index + deletions})
+		if hooks.bytes != want {
+			t.Errorf("index %d, deletions %d: the process needs %d, want %d", index, deletions, hooks.bytes, want)
 		}
 	}
-	f(Options{Memory: 1 << 30, Buckets: 4}, 1024-128-64)
-	f(Options{Memory: 1 << 30, Buckets: 256}, 1024-128-128)
+	f(16, 85, 256)
+	f(116, 0, 356)
+	f(1, 185, 356)
 }

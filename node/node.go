@@ -68,6 +68,8 @@ type Startup struct {
 
 	// TuneArchive may change the options of the archive that no setting reaches; nil: they stay.
 	TuneArchive func(*archive.Options)
+	// TuneMemory may change how Options.Memory is divided; nil: it stays.
+	TuneMemory func(*shares.Division)
 
 	usage *usage     // nil: nothing is counted
 	syncs *syncWatch // nil: no sync is timed
@@ -87,7 +89,10 @@ type Node struct {
 	set           *commands.Set
 	policy        access.Current // the access policy: whom the node serves
 	clocks        replica.Clocks
-	alone         int // buckets that had no other voter at the start
+	division      shares.Division                 // of Options.Memory
+	pool          *shares.Pool                    // nil if that is not limited
+	queues        map[event.BucketID]*shares.Part // accounts with the pool, which outlast replicas
+	alone         int                             // buckets that had no other voter at the start
 	nextConn      uint32
 	routing       router.Options
 	dialFiles     func(node int) vfs.FS       // see Startup
@@ -131,6 +136,7 @@ func New(host Host, fs vfs.FS, o Options, startup Startup) (*Node, error) {
 	n.dialFiles = startup.DialFiles
 	n.syncs = startup.syncs
 	n.maps.Set(store.Map())
+	n.divideMemory(startup.TuneMemory)
 	gateways, err := n.makeGateways()
 	if err != nil {
 		store.Close()
@@ -149,6 +155,10 @@ func New(host Host, fs vfs.FS, o Options, startup Startup) (*Node, error) {
 		n.warnings = append(n.warnings, fmt.Sprintf("this node is assigned bucket %s, but has no complete replica of it: "+
 			"the replica is copied from another node, as is expected after replace-node", placement.List(missing)))
 	}
+	if raised := n.division.Limit; raised > max(o.Memory, shares.MemoryMin) && startup.TuneMemory == nil {
+		n.warnings = append(n.warnings, fmt.Sprintf("limits.memory is too small for %d buckets, so the node may use %d MiB: "+
+			"raise the setting to match", o.Buckets, raised>>20))
+	}
 	if o.KeepPaused {
 		n.warnings = append(n.warnings, "keep.paused is set, so retention policies delete nothing in the buckets that "+
 			"this node leads: review them with EKEEP LIST, then restart without the setting")
@@ -161,14 +171,6 @@ func New(host Host, fs vfs.FS, o Options, startup Startup) (*Node, error) {
 	n.addActors(gateways)
 	startup.Phase("start the replicas", "")
 	return n, nil
-}
-
-// bucketShare returns what each bucket gets of a share of Memory, or 0 if that is not limited.
-func (o Options) bucketShare(share, least int64) int64 {
-	if o.Memory == 0 {
-		return 0
-	}
-	return shares.PerBucket(o.Memory, share, o.Buckets, least)
 }
 
 // addActors starts all actors but the sessions. Each actor is added before the actors that send it an event when they
@@ -193,7 +195,8 @@ func (n *Node) addActors(gateways []*gateway.Gateway) {
 		host.Add(coordinator.ID(id), coordinator.New(coordinator.Options{
 			Bucket: id, Buckets: o.Buckets, Partitions: o.Partitions, Node: n.store.Node(),
 			DataMax: bucket.DataMax(n.store.SegmentSize()), Timeout: actor.Instant(o.Timeout),
-			Memory: shares.PerBucket(o.Memory, shares.Groups, o.Buckets, min(o.Memory, 1)),
+			Memory: n.division.Groups / int64(o.Buckets),
+			Part:   n.pool.Part(shares.Lasting, 0), ReadAhead: n.division.ReadAhead / int64(o.Buckets),
 		}))
 		host.Add(replica.ID(id), g)
 		if open {
@@ -268,7 +271,7 @@ func (n *Node) replicaOptions(id event.BucketID) replica.Options {
 		ClockJump: actor.Instant(n.o.ClockJump), Clocks: &n.clocks, DeletionMemory: n.store.DeletionMemory(),
 		Members: n.store.Members(), RestoredAt: n.store.RestoredAt(), Nodes: n.nodes(),
 		Node: uint32(n.store.Node()), Life: n.store.Life(), Map: n.maps.Get(), FilesOf: n.dialFiles,
-		Archived: n.o.Archive != nil}
+		Archived: n.o.Archive != nil, QueueMemory: n.queues[id]}
 }
 
 func (n *Node) routerOptions(version string) router.Options {
@@ -276,7 +279,7 @@ func (n *Node) routerOptions(version string) router.Options {
 	history, parent := n.store.Histories()
 	return router.Options{
 		Buckets: o.Buckets, Partitions: o.Partitions, HasBudget: o.Memory > 0,
-		FetchedFree: int(min(framesFree, o.framesLimit()/4)),
+		FetchedFree: int(min(framesFree, n.framesLimit()/4)),
 		Info: commands.Info{Version: version, PeerID: n.store.ID().String(), Partitions: o.Partitions,
 			Buckets: o.Buckets, Cluster: event.ClusterOf(n.store.Cluster()), Mode: "standalone", Sections: n.sections()},
 		Cluster: n.store.Cluster, HasOtherReplicas: n.hasSpares, Readers: new(router.Readers),

@@ -12,7 +12,6 @@ import (
 	"sierradb/core/event"
 	"sierradb/core/journal"
 	"sierradb/core/placement"
-	"sierradb/internal/shares"
 	"sierradb/node/replica"
 )
 
@@ -80,13 +79,11 @@ type Options struct {
 	ArchiveInterval time.Duration // backup.interval_ms: how often it does so; 5 s
 	ArchiveUndo     time.Duration // backup.undo_days: for so long the archive keeps deleted content; 7 days
 
-	// Memory is what the process may hold, in bytes; 0: there is no limit. What is left after
-	// MemoryReserved, the indexes, subscriptions, the shares of feeds and groups and three times the queues of appends
-	// is lent to clients, but at least MemoryLentMin. See [MemoryBudget]. Open then sets the limit of the Go
-	// runtime, too.
+	// Memory is what the process may hold, in bytes; 0: there is no limit. It is divided as the manual says of
+	// limits.memory, and counts as at least 256 MiB there. Open then sets the limit of the Go runtime, too.
 	Memory         int64
-	MemoryReserved int64 // for anything else, such as connections
-	MemoryLentMin  int64 // 64 MiB
+	MemoryReserved int64 // of Memory, for the program itself; at least 32 MiB
+	MemoryLentMin  int64 // the least that is lent to clients, see [MemoryBudget]; an eighth of Memory
 	// MemoryDeletions is the most memory that trimmed streams and erased events may take while they can't move to the
 	// disk; 0: there is no limit. From three quarters of it on, no trim may take further memory.
 	MemoryDeletions int64
@@ -127,7 +124,6 @@ const (
 	DefaultClockJump       = 24 * time.Hour
 	DefaultArchiveInterval = 5 * time.Second
 	DefaultArchiveUndo     = 7 * 24 * time.Hour
-	DefaultLentMin         = shares.BudgetMin
 
 	SegmentSizeMin = 4 << 10
 	SegmentSizeMax = 10 << 30
@@ -169,9 +165,6 @@ func (o Options) withDefaults() Options {
 	o.ArchiveUndo = cmp.Or(o.ArchiveUndo, DefaultArchiveUndo)
 	if o.Commands == nil {
 		o.Commands = commands.Builtin()
-	}
-	if o.MemoryLentMin == 0 {
-		o.MemoryLentMin = DefaultLentMin
 	}
 	o.Session.Budget = o.Memory > 0
 	return o

@@ -12,23 +12,33 @@ import (
 // framesFree is how many bytes of events from other nodes are in the price of a connection.
 const framesFree = 8 << 10
 
-// framesLimit returns how many bytes of other nodes' events all sessions may keep.
-func (o *Options) framesLimit() int64 { return max(o.Memory/shares.Fetched, o.MemoryLentMin/4) }
+// framesLimit returns how many bytes of other nodes' events all sessions may keep. They are part of the least budget.
+func (n *Node) framesLimit() int64 {
+	if n.o.Memory == 0 {
+		return shares.MemoryMin / shares.Fetched
+	}
+	return min(max(n.o.Memory, shares.MemoryMin)/shares.Fetched, n.division.Budget/2)
+}
 
 // subscriptionMemory is the memory budget's account of subscriptions, in bytes.
 type subscriptionMemory struct {
 	limit, sum int64
 	bySession  map[actor.ID]int64
+	part       *shares.Part
 }
 
 // admit answers a request.
 func (s *subscriptionMemory) admit(env *actor.Env, ev *actor.Event) {
 	reply := actor.Event{Kind: router.AdmitReply, Body: ev.Body}
-	if n := int64(ev.Token); s.sum+n <= s.limit {
+	switch n := int64(ev.Token); {
+	case s.sum+n > s.limit:
+		reply.Err = &subscriptionsFull{s.limit, "a quarter of limits.memory"}
+	case s.sum+n > s.part.Most():
+		reply.Err = &subscriptionsFull{s.part.Most(), "which connections, groups and deletions leave of limits.memory"}
+	default:
 		s.sum += n
 		s.bySession[ev.From] += n
-	} else {
-		reply.Err = &subscriptionsFull{s.limit}
+		s.part.Set(s.sum)
 	}
 	env.Tell(ev.From, reply)
 }
@@ -37,6 +47,7 @@ func (s *subscriptionMemory) admit(env *actor.Env, ev *actor.Event) {
 func (s *subscriptionMemory) release(session actor.ID, n int64) {
 	held := s.bySession[session]
 	s.sum -= min(n, held)
+	s.part.Set(s.sum)
 	if n < held {
 		s.bySession[session] = held - n
 	} else {
@@ -45,11 +56,14 @@ func (s *subscriptionMemory) release(session actor.ID, n int64) {
 }
 
 // subscriptionsFull is the refusal of a subscription. It matches [event.ErrBusy].
-type subscriptionsFull struct{ limit int64 }
+type subscriptionsFull struct {
+	limit int64
+	why   string
+}
 
 func (e *subscriptionsFull) Error() string {
-	return fmt.Sprintf("the subscriptions of this node may take %d MiB, a quarter of limits.memory: "+
-		"end some with EUNSUB, or follow partitions with EPSUB instead of many streams", e.limit>>20)
+	return fmt.Sprintf("the subscriptions of this node may take %d MiB, %s: "+
+		"end some with EUNSUB, or follow partitions with EPSUB instead of many streams", e.limit>>20, e.why)
 }
 
 func (e *subscriptionsFull) Unwrap() error { return event.ErrBusy }

@@ -18,7 +18,7 @@ func TestSubscriptionsAreRefusedBeyondTheirShare(t *testing.T) {
 	defer db.Close()
 	account := func(use func(*subscriptionMemory)) {
 		db.runner.Quiesce()
-		db.runner.Inspect(event.MemoryBudget, func(a actor.Actor) { use(&a.(*MemoryBudget).rest.subscriptions) })
+		db.runner.Inspect(event.MemoryBudget, func(a actor.Actor) { use(&a.(*MemoryBudget).subscriptions) })
 	}
 	account(func(m *subscriptionMemory) { m.limit = 45_000 }) // room for one subscription of 100 streams, and not for two
 	large := []string{"ESUB"}
@@ -38,10 +38,17 @@ func TestSubscriptionsAreRefusedBeyondTheirShare(t *testing.T) {
 			t.Errorf("%d bytes count after EUNSUB", m.sum)
 		}
 	})
+	connections := db.ConnectionMemory()
+	connections.Set(1 << 40)
+	second.send(large...)
+	if v := second.next(); !strings.HasPrefix(v.Text(), "BUSY ") || !strings.Contains(v.Text(), "connections") {
+		t.Fatalf("with a full pool: %s", v)
+	}
+	connections.Set(0)
 	second.subscribe(large...)
 	db.Disconnect(second.id)
 	account(func(m *subscriptionMemory) {
-		if m.sum != 0 || len(m.bySession) != 0 {
+		if m.sum != 0 || m.part.Taken() != 0 || len(m.bySession) != 0 {
 			t.Errorf("%d bytes of %d sessions count after the connection has ended", m.sum, len(m.bySession))
 		}
 	})

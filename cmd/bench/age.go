@@ -36,18 +36,31 @@ var agePatches = []process.Patch{
 		Edits: map[string]string{"= time.Hour\n\tDefault": "= time.Second\n\tDefault"}},
 }
 
+// smallCache keeps the cache for index files at 1 MiB. A larger one would hide in the heap what grows with a store.
+var smallCache = process.Patch{
+	File: "node/memory.go", Source: "package node",
+	Edits: map[string]string{"cache.Resize(least + left)": "cache.Resize(min(least, 1<<20))"},
+}
+
 // An age measures processor time and bytes, which other load on the machine affects less than it does the clock.
-type age struct{ growth }
+type age struct {
+	growth
+	withSmallCache string // the binary of such a server
+}
 
 // age compares what the same work costs in a young store and in an old one, and returns the text of the section.
 func (b *bench) age(ctx context.Context, where string) (text string, err error) {
 	own := *b
 	own.settings = slices.Concat([]string{bucketCount(1), "limits.memory=256MiB", "scrub.days=0",
 		"sweep.bytes_per_second=1GiB"}, b.settings)
-	if own.binary, err = buildAged(ctx, b.dir); err != nil {
+	a := &age{growth: growth{bench: &own}}
+	if own.binary, err = buildPatched(ctx, filepath.Join(b.dir, "aged"), agePatches...); err != nil {
 		return "", err
 	}
-	a := &age{growth{bench: &own}}
+	a.withSmallCache, err = buildPatched(ctx, filepath.Join(b.dir, "small-cache"), append(agePatches, smallCache)...)
+	if err != nil {
+		return "", err
+	}
 	defer func() { err = errors.Join(err, a.discard()) }()
 	for i, events := range b.ageSizes {
 		s, err := newSubject(bulk.Options{
@@ -76,10 +89,11 @@ func (b *bench) age(ctx context.Context, where string) (text string, err error) 
 	return fmt.Sprintf("`%s` on %s.\n\n%s", b.command, where, growthTable(b.ageSizes, a.totals)), nil
 }
 
-// buildAged builds the server with agePatches and profileSource into dir.
-func buildAged(ctx context.Context, dir string) (string, error) {
+// buildPatched builds the server with some patches and profileSource, and returns its path.
+func buildPatched(ctx context.Context, path string, patches ...process.Patch) (string, error) {
+	dir := filepath.Dir(path)
 	file, err := overlay(ctx, dir)
-	for _, p := range agePatches {
+	for _, p := range patches {
 		if err == nil {
 			file, err = p.Overlay(ctx, dir, file)
 		}
@@ -87,7 +101,6 @@ func buildAged(ctx context.Context, dir string) (string, error) {
 	if err != nil {
 		return "", err
 	}
-	path := filepath.Join(dir, "sierradb-aged")
 	return path, process.Build(ctx, path, process.Server, "-overlay", file)
 }
 
@@ -147,7 +160,8 @@ func (a *age) rows() []ageRow {
 		{"append with a condition on a new tag, µs", "1.5", n, a.each(ageDepth, (*subject).appendUnless)},
 		{"append by one waiting client, µs", "1.5", n, a.each(1, func(s *subject) question { return s.append(s.kept()) })},
 		{"`ETRIM`, µs", "2", n, a.each(1, (*subject).trim)},
-		{"heap after a start and some load, MB", "1.25", 1, a.heap},
+		{"heap after a start and some load, with a cache of 1 MiB, MB", "1.25", 1, a.heap},
+		{"append with a random id to a new stream, with that cache, µs", "", n, a.each(ageDepth, (*subject).appendNew)},
 		{"second backup, MB read and written", "2", 1, a.secondBackup},
 		{"first start of that backup, restored, ms", "", 1, a.startRestored},
 		{"entries a second, with 2 and with 200 busy groups", "1.2", 1, a.busyGroups},

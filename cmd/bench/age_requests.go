@@ -91,9 +91,12 @@ func (s *subject) entries() (_ uint64, err error) {
 	return b.LastIndex(), nil
 }
 
-// heap returns the megabytes that the server's heap has after a start, appends and a garbage collection.
+// heap returns the megabytes of the server's heap after a start with a small cache, appends and a garbage collection.
 func (a *age) heap(ctx context.Context, s *subject) (float64, error) {
-	_, err := a.restart(ctx, s)
+	err := s.stop()
+	if err == nil {
+		_, err = s.start(ctx, a.withSmallCache, a.settings)
+	}
 	for i := 0; i < a.rounds && err == nil; i++ {
 		_, err = a.each(ageDepth, (*subject).appendNew)(ctx, s)
 	}

@@ -58,6 +58,7 @@ var exempt = []exemption{
 	{"internal/ticks/ticks.go", "the actors of a node share its clock through atomics; the simulator runs them in turn"},
 	{"internal/reserve/reserve.go", "buckets share one reserve under a lock; the simulator runs them in turn"},
 	{"internal/sorted/cache.go", "readers share key blocks under a lock; the simulator runs them in turn"},
+	{"internal/shares/pool.go", "the takers of memory add it up in atomics; the simulator runs them in turn"},
 	{"internal/sorted/file.go", "a file points to its root in that cache through an atomic"},
 	{"internal/sorted/node.go", "a key block points to those below it in the same way"},
 	{"node/feed/waiting.go", "sessions read through atomics whether a fetch waits; the simulator runs them in turn"},

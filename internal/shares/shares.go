@@ -1,8 +1,29 @@
-// Package shares says how a node divides limits.memory. Each share is a maximum of its own, and their sum exceeds the
-// whole. docs/reference/limits.md explains the shares to operators, and a test compares that page with this file.
+// Package shares says how a node divides limits.memory: into fixed parts, and a [Pool] for all that clients can
+// multiply. docs/reference/limits.md explains both to operators, and a test compares that page with this file.
 package shares
 
-// The shares, as divisors of limits.memory: 4 is a quarter.
+// The fixed parts, as divisors of limits.memory: 8 is an eighth.
+const (
+	// Garbage is for what the Go runtime has not collected yet.
+	Garbage = 8
+	// Budget is the least memory budget. Half of it may go to [Fetched].
+	Budget = 8
+	// QueuesFixed is the part of [Queues] that is always there.
+	QueuesFixed = 16
+	// Feeds is for the latest events, and for the file locations of the next events of subscribers that lag.
+	Feeds = 32
+	// IndexTables is for the index entries of the newest events. While those are written to files, the next entries take
+	// as much again.
+	IndexTables = 32
+	// Cache is the least size of the cache for the blocks of index files.
+	Cache = 32
+	// Archive is for the pieces on their way to the archive, and for the records of a purge.
+	Archive = 8
+	// PeerMessages is for the messages of other nodes that wait for an actor.
+	PeerMessages = 32
+)
+
+// The most that each taker of the pool may have, as divisors of limits.memory. Their sum exceeds the pool.
 const (
 	// Connections is for the connections of clients, at [ConnectionBytes] each.
 	Connections = 4
@@ -10,21 +31,12 @@ const (
 	Queues = 4
 	// Subscriptions is for the state of all subscriptions.
 	Subscriptions = 4
-	// Feeds is for the latest events, and for the file locations of the next events of subscribers that lag.
-	Feeds = 16
 	// Fetched is for the events that subscriptions and paged reads have fetched from other nodes.
 	Fetched = 16
-	// IndexTables is for the index entries of the newest events. While those are written to files, the next entries take
-	// as much again.
-	IndexTables = 16
 	// Groups is for the events that consumer groups read ahead.
 	Groups = 8
 	// Deletions is for trimmed streams and erased events.
 	Deletions = 3
-	// Archive is for the pieces on their way to the archive, and for the records of a purge.
-	Archive = 8
-	// PeerMessages is for the messages of other nodes that wait for an actor.
-	PeerMessages = 32
 )
 
 // ErasureReserve is the part of the share of deletions that trims must leave to erasures, as a divisor. The law may
@@ -45,10 +57,10 @@ const (
 	ArchiveMax = 128 << 20
 	// PeerMessagesMax is the most that the share of messages has, however much memory there is.
 	PeerMessagesMax = 64 << 20
-	// BudgetMin is the least memory budget, however much the shares take.
-	BudgetMin = 64 << 20
-	// ProgramBytes is what the program takes without events, clients and the checksums of large transactions.
-	ProgramBytes = 30 << 20
+	// ProgramBytes is what the program takes without events and clients, with its caches for segments.
+	ProgramBytes = 32 << 20
+	// ConnectionsFixed is how many connections a node accepts however full the pool is.
+	ConnectionsFixed = 64
 	// ConnectionBytes is what each connection takes, whatever its client does, beside what it borrows from the memory
 	// budget. docs/reference/performance.md has the measurement.
 	ConnectionBytes = 64 << 10

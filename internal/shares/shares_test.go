@@ -6,7 +6,6 @@ import (
 	"strings"
 	"testing"
 
-	"sierradb/core/segment"
 	"sierradb/internal/shares"
 )
 
@@ -40,9 +39,8 @@ func TestShares_MatchManual(t *testing.T) {
 		}
 	}
 	const (
-		memory  = shares.MemoryMin
-		program = shares.ProgramBytes + segment.OutlinesBytes
-		trims   = shares.Deletions * shares.ErasureReserve / (shares.ErasureReserve - 1)
+		memory = shares.MemoryMin
+		trims  = shares.Deletions * shares.ErasureReserve / (shares.ErasureReserve - 1)
 	)
 
 	// The table of limits.
@@ -50,38 +48,47 @@ func TestShares_MatchManual(t *testing.T) {
 	want("%s of `limits.memory` at %s each", part(shares.Connections), size(shares.ConnectionBytes))
 	want("%s of `limits.memory` for all buckets", part(shares.Queues*shares.QueueCopies))
 	want("| subscriptions of all connections | %s of", part(shares.Subscriptions))
-	want("| trimmed streams | %s of", part(trims))
+	want("| trimmed streams that can't move to the disk | %s of", part(trims))
 	want("together with trimmed streams, %s of", part(shares.Deletions))
-	want("[memory budget](#memory), at least %s", size(shares.BudgetMin))
+	want("[memory budget](#memory), at least %s of `limits.memory` (%s)", part(shares.Budget), size(memory/shares.Budget))
 
-	// The table of shares.
-	want("| %s | the program, including %s", size(program), size(segment.OutlinesBytes))
-	want("| up to %s | connections", part(shares.Connections))
-	want("| up to %s | appends", part(shares.Queues))
-	want("| up to %s | subscriptions", part(shares.Subscriptions))
-	want("| %s, and at least %s for each bucket | the cache", part(shares.Feeds), size(shares.FeedBytesMin))
-	want("| up to %s | events that subscriptions and pages have fetched", part(shares.Fetched))
-	want("| up to %s, and at least twice %s for each bucket | index entries",
-		part(shares.IndexTables/2), size(shares.IndexTableBytesMin))
-	want("| %s, or up to %s while workers hold many events |", part(shares.Groups), part(shares.Groups/2))
-	want("| up to %s | [deletions]", part(shares.Deletions))
-	want("| with `backup.to`, %s, and at most %s |", part(shares.Archive), size(shares.ArchiveMax))
-	want("| in a cluster, %s, and at most %s |", part(shares.PeerMessages), size(shares.PeerMessagesMax))
-	want("| the rest, at least %s |", size(shares.BudgetMin))
-
-	sum := program + shares.BudgetMin
-	for _, share := range []int{shares.Connections, shares.Queues, shares.Subscriptions, shares.Feeds, shares.Fetched,
-		shares.IndexTables / 2, shares.Groups, shares.Deletions} {
-		sum += memory / share
+	// The fixed parts, and the pool.
+	d := shares.Needs{Memory: memory, Buckets: 4}.Divide()
+	archived := shares.Needs{Memory: memory, Buckets: 4, HasArchive: true}.Divide()
+	want("| %s | %d | the program", size(shares.ProgramBytes), d.Program>>20)
+	want("| %s | %d | garbage", part(shares.Garbage), d.Garbage>>20)
+	want("| %s | %d | the least **memory budget**", part(shares.Budget), d.Budget>>20)
+	want("| %s, and at least twice %s for each bucket | %d | index entries",
+		part(shares.IndexTables/2), size(shares.IndexTableBytesMin), d.Tables>>20)
+	want("| %s, and at least %s for each bucket | %d | the first appends",
+		part(shares.QueuesFixed), size(shares.QueueCopies*shares.QueueBytesMin), 4*d.Queue>>20)
+	want("| %s | %d | the least size of the cache", part(shares.Cache), d.Cache>>20)
+	want("| %s, and at least %s for each bucket | %d | the cache",
+		part(shares.Feeds), size(shares.FeedBytesMin), d.Feeds>>20)
+	want("| %s, and at most %s | %d | messages",
+		part(shares.PeerMessages), size(shares.PeerMessagesMax), d.PeerMessages>>20)
+	want("| %d | the first %d connections", d.Connections>>20, shares.ConnectionsFixed)
+	want("| with `backup.to`, %s, and at most %s | %d |",
+		part(shares.Archive), size(shares.ArchiveMax), archived.Archive>>20)
+	want("| the rest | %d, or %d with", d.Pool>>20, archived.Pool>>20)
+	fitting := func(needs shares.Needs) int {
+		for needs.Divide().Limit == memory {
+			needs.Buckets++
+		}
+		return needs.Buckets - 1
 	}
-	want("At %s they add up to %s, or to %s with", size(memory), size(sum), size(sum+memory/shares.Groups))
-	want("The archive adds %s to that, and a cluster %s", size(memory/shares.Archive),
-		size(int(shares.PeerMessageBytes(memory))))
+	want("above %d buckets, or above %d with", fitting(shares.Needs{Buckets: 1}),
+		fitting(shares.Needs{Buckets: 1, HasArchive: true}))
+	want("| %s each, and %s for deletions |",
+		part(min(shares.Connections, shares.Subscriptions, shares.Groups/2)), part(shares.Deletions))
+	want("| appends that wait for the disk | %s |", part(shares.Queues))
+	want("from other nodes take up to %s of", part(shares.Fetched))
+	want("larger than %s of `limits.memory`", part(shares.Budget/2*(1+shares.QueueCopies)))
 
 	// The tables of consumer groups and of deletions.
 	want("| %s | Groups without active workers stop", part(shares.Groups*2))
 	want("| %s | Each group reads ahead only", part(shares.Groups))
 	want("| %s | Events that are delayed", part(shares.Groups/2))
-	want("| %s | Only streams that were trimmed before", part(trims))
+	want("| %s | Only streams whose entry is in memory", part(trims))
 	want("| %s | `EERASE` answers", part(shares.Deletions))
 }

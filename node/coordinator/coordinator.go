@@ -17,6 +17,7 @@ import (
 	"sierradb/core/actor"
 	"sierradb/core/event"
 	"sierradb/core/segment"
+	"sierradb/internal/shares"
 	"sierradb/node/feed"
 	"sierradb/node/replica"
 	"sierradb/node/wire"
@@ -44,6 +45,8 @@ type Options struct {
 	Node                int
 	DataMax             int           // bytes of a transaction
 	Memory              int64         // bytes for the events that groups read ahead; 0: no limit
+	Part                *shares.Part  // their account with the node's memory, which may leave less; nil: none
+	ReadAhead           int64         // with a Part: the most bytes that groups take without need
 	Timeout             actor.Instant // after which an ask that still waits is answered with an error
 }
 
@@ -209,6 +212,7 @@ func (c *Coordinator) Flush(env *actor.Env) {
 	if len(c.tables) == 0 {
 		c.batches = nil
 	}
+	c.o.Part.Set(c.EventMemory())
 	c.speak(env)
 	if len(c.stops) > 0 && !slices.ContainsFunc(c.tables, func(t *table) bool { return t.isUnsaved() }) {
 		for _, e := range c.stops {

@@ -64,6 +64,19 @@ func (c *Coordinator) countQueued() {
 	}
 }
 
+// EventMemory returns the bytes of the events that the tables have in memory, and of stored progress.
+func (c *Coordinator) EventMemory() (bytes int64) {
+	if c.batches != nil {
+		bytes = int64(c.batches.bytes)
+	}
+	for _, t := range c.tables {
+		if t.g != nil {
+			bytes += int64(t.g.Size()) * eventBytes
+		}
+	}
+	return bytes
+}
+
 // room is how many more events of the log the table may take. Groups without consumers leave half of the coordinator's
 // memory to the others.
 func (t *table) room() int {
@@ -71,14 +84,18 @@ func (t *table) room() int {
 	if t.o.Memory == 0 {
 		return room
 	}
-	most := int(t.o.Memory / eventBytes)
+	ahead, all := t.o.Memory, min(2*t.o.Memory, t.o.Part.Most())
+	if t.o.Part != nil {
+		ahead = min(ahead, all, t.o.ReadAhead)
+	}
+	most := int(ahead / eventBytes)
 	if !t.consumed {
 		most /= 2
 	}
 	// Only ready events count for the minimum: else one stream that is delayed, or with a consumer, would stop the
 	// others. Once the tables have twice their memory, such streams give way, and what they keep counts.
 	ready, _ := t.g.Ready()
-	needed, spare := aheadMin-ready, 2*int(t.o.Memory/eventBytes)-t.queued
+	needed, spare := aheadMin-ready, int(all/eventBytes)-t.queued
 	if needed > 0 && spare <= 0 {
 		t.g.Shed()
 	}

@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"sierradb/core/event"
+	"sierradb/internal/shares"
 	"sierradb/node/replica"
 	"sierradb/node/wire"
 )
@@ -126,4 +127,31 @@ func TestRead_PlaceOfTheProgressIsLost(t *testing.T) {
 	if err := r.ask(dealing(1)).Answer.Err; !errors.Is(err, event.ErrCorrupt) || errors.Is(err, event.ErrWrongPosition) {
 		t.Errorf("the consumer is told: %v", err)
 	}
+}
+
+// TestReading_KeepsToThePool: a group counts in the pool, and reads ahead only into what the others leave of that.
+func TestReading_KeepsToThePool(t *testing.T) {
+	const size = 1000 * eventBytes
+	f := func(others, readAhead int64, want int) {
+		t.Helper()
+		r, pool := newRig(t), shares.NewPool(size, func(int64) {})
+		pool.Part(shares.Lasting, 0).Set(others)
+		part := pool.Part(shares.Lasting, 0)
+		d := New(Options{
+			Buckets: 1, Partitions: 1, DataMax: 60 << 10, Timeout: timeout, Memory: size, Part: part, ReadAhead: readAhead,
+		})
+		r.start(ID(0), d)
+		for i := range 300 {
+			r.appendTo(fmt.Sprint("s", i))
+		}
+		r.group = r.create("g0", 5).Groups[0]
+		r.ask(wire.GroupAsk{Op: wire.OpState})
+		if got := int(part.Taken() / eventBytes); got < want-1 || got > want {
+			t.Errorf("others have %d bytes, and %d may be read ahead: the group has %d events, want %d",
+				others, readAhead, got, want)
+		}
+	}
+	f(size, size, aheadMin)
+	f(size-200*eventBytes, size, 100) // a group without consumers leaves half
+	f(0, 100*eventBytes, 50)
 }

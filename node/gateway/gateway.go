@@ -18,6 +18,7 @@ import (
 	"sierradb/core/actor"
 	"sierradb/core/event"
 	"sierradb/core/placement"
+	"sierradb/internal/shares"
 	"sierradb/node/feed"
 	"sierradb/node/remote"
 	"sierradb/node/replica"
@@ -257,10 +258,22 @@ func (g *Gateway) Flush(env *actor.Env) {
 		g.reader.Flush(env)
 	}
 	g.loopBack(env)
+	g.o.QueueMemory.Set(g.QueueMemory())
 	if !g.timed && (g.relay != nil || g.replicaNeedsTicks()) {
 		g.timed = true
 		env.After(replica.UntilTick(env.Now), tickToken)
 	}
+}
+
+// QueueMemory returns the bytes that the appends take which wait on both sides.
+func (g *Gateway) QueueMemory() (bytes int64) {
+	if g.replica != nil {
+		bytes += g.replica.WaitingBytes()
+	}
+	if g.relay != nil {
+		bytes += g.relay.QueuedBytes()
+	}
+	return bytes * shares.QueueCopies
 }
 
 // tick handles the gateway's timer, which runs only while there is a remote side or work on the replica's files. A

@@ -9,18 +9,20 @@ import (
 	"sierradb/core/index"
 	"sierradb/core/journal"
 	"sierradb/core/placement"
+	"sierradb/internal/shares"
 	"sierradb/vfs"
 )
 
 // Options are the settings of a replica, and of a relay. All fields up to Timeout are needed.
 type Options struct {
-	Bucket     event.BucketID
-	Buckets    int              // of the whole store
-	Partitions int              // of the whole store
-	QueueBytes int64            // of appends that are not answered yet; more are refused with ErrBusy
-	Names      *index.Names     // the streams of all buckets that live under a key of their own
-	Journal    *journal.Journal // through which the buckets share syncs; may be nil
-	Timeout    actor.Instant    // after which an append or a lookup that still waits is answered with an error
+	Bucket      event.BucketID
+	Buckets     int              // of the whole store
+	Partitions  int              // of the whole store
+	QueueBytes  int64            // of appends that are not answered yet; more are refused with ErrBusy
+	QueueMemory *shares.Part     // their account with the memory of the node, which the gateway keeps; nil: there is none
+	Names       *index.Names     // the streams of all buckets that live under a key of their own
+	Journal     *journal.Journal // through which the buckets share syncs; may be nil
+	Timeout     actor.Instant    // after which an append or a lookup that still waits is answered with an error
 
 	DeletionMemory *deletion.Memory // of all buckets of the node; nil: deletions have no limit
 
@@ -95,6 +97,11 @@ func (o *Options) Hosts() (hosts []uint32) {
 	return hosts
 }
 
+// queueMax returns how many bytes of appends may wait now: fewer than QueueBytes while the node is short of memory.
+func (o *Options) queueMax() int64 { return min(o.QueueBytes, o.QueueMemory.Most()/shares.QueueCopies) }
+
 // window is how many bytes of entries a leader sends to one replica ahead of its answers. They wait in memory, and a
 // new node catches up in all buckets at once, so the window follows QueueBytes, which is the bucket's share of memory.
-func (o *Options) window() uint64 { return uint64(min(max(o.QueueBytes, 512<<10), 64<<20)) }
+func (o *Options) window() uint64 { return windowFor(o.QueueBytes) }
+
+func windowFor(queueBytes int64) uint64 { return uint64(min(max(queueBytes, 512<<10), 64<<20)) }

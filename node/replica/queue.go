@@ -26,10 +26,10 @@ func (r *Replica) stepAppend(env *actor.Env, from actor.ID, a *event.Append) {
 // it is.
 func (r *Replica) enqueue(env *actor.Env, q request) {
 	size := sizeOf(q.append)
-	if r.queuedBytes+size > r.o.QueueBytes && r.queuedBytes > 0 {
+	if r.queuedBytes+size > r.o.queueMax() && r.queuedBytes > 0 {
 		env.Hooks.Sometimes("replica: busy")
 		busy := fmt.Errorf("bucket %d: %w: %d bytes are waiting for the disk, of %d (bucket.queue_bytes, limits.memory)",
-			r.o.Bucket, event.ErrBusy, r.queuedBytes, r.o.QueueBytes)
+			r.o.Bucket, event.ErrBusy, r.queuedBytes, r.o.queueMax())
 		r.replyAppend(env, q, cmp.Or(r.fullEverywhere(), busy))
 		return
 	}

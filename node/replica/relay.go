@@ -46,7 +46,7 @@ func (y *Relay) Append(env *actor.Env, from actor.ID, a *event.Append) {
 	switch size := sizeOf(a); {
 	case y.IsCutOff(env.Now):
 		y.replyAppend(env, q, LeaderlessError(y.o.Bucket))
-	case y.queuedBytes+size > y.o.QueueBytes && y.queuedBytes > 0:
+	case y.queuedBytes+size > y.o.queueMax() && y.queuedBytes > 0:
 		y.replyAppend(env, q,
 			fmt.Errorf("bucket %d: %w: %d bytes are waiting for its leader", y.o.Bucket, event.ErrBusy, y.queuedBytes))
 	default:

@@ -82,3 +82,6 @@ func (r *Replica) Feed() *feed.Feed { return r.feed }
 
 // Watches is how many sources are watched for subscribers.
 func (r *Replica) Watches() int { return r.feed.Watches() }
+
+// WaitingBytes returns the bytes of the appends and entries that wait here. The entries of a leader are its appends.
+func (r *Replica) WaitingBytes() int64 { return max(r.queuedBytes, r.disk.waitingBytes) }

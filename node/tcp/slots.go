@@ -7,6 +7,7 @@ import (
 
 	"sierradb/commands"
 	"sierradb/core/actor"
+	"sierradb/internal/shares"
 	"sierradb/node"
 )
 
@@ -41,7 +42,36 @@ var (
 		"Authentication required. This connection took too long: connect again, and log in at once")
 )
 
-const fullMessage = "connection refused: limits.connections is reached"
+const (
+	fullMessage     = "connection refused: limits.connections is reached"
+	noMemoryMessage = "connection refused: subscriptions, consumer groups and deletions leave no room in limits.memory"
+)
+
+// useMemory lets connections count in the memory of a database.
+func (s *Server) useMemory(db *node.DB) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.memory.Set(0)
+	s.memory = db.ConnectionMemory()
+	s.countMemory()
+}
+
+// countMemory tells the database what the connections take. The caller holds s.mu.
+func (s *Server) countMemory() { s.memory.Set(int64(len(s.conns)) * shares.ConnectionBytes) }
+
+// slots returns how many connections the server may have now. The caller holds s.mu.
+func (s *Server) slots() int {
+	return int(min(int64(s.o.MaxConnections), s.memory.Most()/shares.ConnectionBytes))
+}
+
+// warnFull logs that a connection gets no slot. The caller holds s.mu.
+func (s *Server) warnFull(c *conn) {
+	if slots := s.slots(); slots < s.o.MaxConnections {
+		s.warn(noMemoryMessage, c.raw, "limit", slots)
+	} else {
+		s.warn(fullMessage, c.raw, "limit", slots)
+	}
+}
 
 // begin gives a new connection a slot.
 func (s *Server) begin(nc net.Conn) {
@@ -51,7 +81,7 @@ func (s *Server) begin(nc net.Conn) {
 		nc.Close()
 		return
 	}
-	if len(s.conns) >= s.o.MaxConnections+spareMax && !s.evict(unknown, browsing, anonymous) {
+	if len(s.conns) >= s.slots()+spareMax && !s.evict(unknown, browsing, anonymous) {
 		s.evict(welcomed)
 	}
 	c := &conn{s: s, raw: nc, nc: nc}
@@ -60,6 +90,7 @@ func (s *Server) begin(nc net.Conn) {
 	c.timer = time.AfterFunc(s.o.LoginTimeout, func() { s.expire(c) })
 	s.conns[c] = struct{}{}
 	s.count[unknown]++
+	s.countMemory()
 	s.done.Go(c.serve)
 }
 
@@ -70,7 +101,7 @@ func (s *Server) evict(of ...stage) bool {
 		if c := e.Value.(*conn); slices.Contains(of, c.stage) {
 			s.freeSlot(c)
 			if c.stage == unknown && !c.encrypted.Load() {
-				s.warn(fullMessage, c.raw, "limit", s.o.MaxConnections)
+				s.warnFull(c)
 				refuse(c.raw)
 			} else {
 				s.warn("a connection of HTTP, or without a login, is closed to make room", c.raw)
@@ -108,6 +139,7 @@ func (s *Server) endVisit(c *conn) {
 func (s *Server) freeSlot(c *conn) {
 	if _, ok := s.conns[c]; ok {
 		delete(s.conns, c)
+		s.countMemory()
 		s.count[c.stage]--
 		s.endVisit(c)
 	}
@@ -154,8 +186,8 @@ func (s *Server) connect(c *conn) error {
 func (s *Server) seat(c *conn, db *node.DB, id actor.ID) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if c.anonymous == nil || s.count[anonymous]+s.count[loggedIn] >= s.o.MaxConnections && !s.evict(anonymous) {
-		s.warn(fullMessage, c.raw, "limit", s.o.MaxConnections)
+	if c.anonymous == nil || s.count[anonymous]+s.count[loggedIn] >= s.slots() && !s.evict(anonymous) {
+		s.warnFull(c)
 		return false
 	}
 	c.db, c.id = db, id

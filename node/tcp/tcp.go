@@ -20,6 +20,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"sierradb/internal/shares"
 	"sierradb/node"
 	"sierradb/node/loop"
 )
@@ -56,8 +57,9 @@ type Server struct {
 
 	mu        sync.Mutex // guards the fields below, and those that say so in each conn
 	conns     map[*conn]struct{}
-	count     [stages]int // of conns
-	anonymous list.List   // the conns that are not loggedIn, the oldest first
+	memory    *shares.Part // of conns; nil until Open, or if memory is not limited
+	count     [stages]int  // of conns
+	anonymous list.List    // the conns that are not loggedIn, the oldest first
 	draining  bool
 	loops     []*loop.Loop
 	adopted   uint // connections that were given to loops
@@ -85,6 +87,7 @@ func Listen(ln net.Listener, o Options) *Server { return Serve(nil, ln, o) }
 func (s *Server) Open(db *node.DB) {
 	if db != nil {
 		s.useLoops(db)
+		s.useMemory(db)
 	}
 	s.db.Store(db)
 }

@@ -14,6 +14,7 @@ import (
 	"sierradb/commands/resp3"
 	"sierradb/core/actor"
 	"sierradb/internal/heavy"
+	"sierradb/internal/shares"
 	"sierradb/node"
 )
 
@@ -231,6 +232,36 @@ func (w way) refusesTooManyConnections(t *testing.T) {
 	first.send(command("PING"))
 	if _, err := first.reply(); err != nil {
 		t.Fatalf("the first connection noticed: %v", err)
+	}
+}
+
+// TestServer_ConnectionsCountInMemory: with a full pool only the fixed connections get a session, and a connection that
+// has ended counts no more.
+func TestServer_ConnectionsCountInMemory(t *testing.T) {
+	s, addr := way(0).serveNode(t, Options{}, node.Options{Memory: shares.MemoryMin})
+	others := s.db.Load().ConnectionMemory()
+	whole := others.Most()
+	ping := func() string {
+		c := dial(t, addr)
+		c.send(command("PING"))
+		v, _ := c.reply()
+		return string(v.Str)
+	}
+	others.Set(whole - 2*shares.ConnectionBytes)
+	for i := range shares.ConnectionsFixed + 2 {
+		if reply := ping(); reply != "PONG" {
+			t.Fatalf("connection %d got %q", i, reply)
+		}
+	}
+	if reply := ping(); !strings.Contains(reply, "max number of clients") {
+		t.Errorf("with a full pool, a connection got %q", reply)
+	}
+	others.Set(0)
+	if reply := ping(); reply != "PONG" || others.Most() == whole {
+		t.Errorf("with room in the pool, a connection got %q, and %d of %d bytes are left", reply, others.Most(), whole)
+	}
+	if err := s.Shutdown(t.Context()); err != nil || others.Most() != whole {
+		t.Errorf("without connections, %d of %d bytes are left: %v", others.Most(), whole, err)
 	}
 }
 

@@ -246,8 +246,8 @@ var keys = []key{
 
 	{name: "limits.memory", kind: size, def: "0", min: 0, max: 1 << 44,
 		about: "Memory limit of the process, at least 256MiB; 0 means a quarter of the memory of the machine or its " +
-			"cgroup. Indexes, queues, connections and subscriptions are deducted first. The rest, at least 64MiB, is the " +
-			"budget for large commands, unread replies and long pipelines. A client that already holds much of the budget " +
+			"cgroup. Connections, subscriptions, consumer groups and queues share it. What they leave, at least an eighth, " +
+			"is the budget for large commands, unread replies and long pipelines. A client that already holds much of it " +
 			"waits for more, and is disconnected if it neither sends nor reads while other clients wait.",
 		field: func(c *config) any { return &c.Limits.Memory }},
 	{name: "limits.connections", kind: number, def: "10000", min: 1, max: 1_000_000,

@@ -5,24 +5,18 @@ import (
 
 	"github.com/KimMachineGun/automemlimit/memlimit"
 
-	"sierradb/core/segment"
 	"sierradb/internal/shares"
 	"sierradb/node"
 )
 
-const (
-	// memoryUnknown is the default of limits.memory if nobody knows how much the machine has.
-	memoryUnknown = 1 << 30
-	// processBytes is what the program takes without events and clients, and its cache of outlines.
-	processBytes = shares.ProgramBytes + segment.OutlinesBytes
-)
+// memoryUnknown is the default of limits.memory if nobody knows how much the machine has.
+const memoryUnknown = 1 << 30
 
 // memoryShares is how limits.memory is divided.
 type memoryShares struct {
 	total       int64 // limits.memory, or its default
 	connections int   // the most connections that their share allows
 	queueBytes  int64 // the most bytes of appends in a bucket's queue, so that all queues keep to their share
-	reserved    int64 // for connections and the program
 	deletions   int64 // the most that deletions may take
 }
 
@@ -38,7 +32,6 @@ func (c *config) divideMemory(machine int64) memoryShares {
 	}
 	m := memoryShares{total: total, connections: int(total / shares.Connections / shares.ConnectionBytes)}
 	m.queueBytes = shares.QueueBytes(total, c.Bucket.Count)
-	m.reserved = processBytes + int64(min(m.connections, c.Limits.Connections))*shares.ConnectionBytes
 	// A default that nobody has chosen must not stop deletions while the machine has plenty of memory.
 	m.deletions = cmp.Or(c.Limits.Memory, max(machine, total)) / shares.Deletions
 	return m
@@ -46,7 +39,7 @@ func (c *config) divideMemory(machine int64) memoryShares {
 
 // apply sets the options of the node that depend on memory.
 func (m *memoryShares) apply(o *node.Options) {
-	o.Memory, o.MemoryReserved, o.MemoryDeletions = m.total, m.reserved, m.deletions
+	o.Memory, o.MemoryDeletions = m.total, m.deletions
 	o.QueueBytes = min(o.QueueBytes, m.queueBytes)
 }
 

@@ -2,12 +2,9 @@ package cli
 
 import (
 	"testing"
-
-	"sierradb/node"
 )
 
-// TestDivideMemory wants connections and queues to leave at least half of the memory, and what they
-// are lowered to.
+// TestDivideMemory checks to what connections and queues are lowered.
 func TestDivideMemory(t *testing.T) {
 	const mib = 1 << 20
 	f := func(set, machine, total int64, connections int, queue int64) {
@@ -21,9 +18,6 @@ func TestDivideMemory(t *testing.T) {
 		if m.total != total || min(m.connections, c.Limits.Connections) != connections || o.QueueBytes != queue {
 			t.Errorf("%d set, the machine has %d: total %d, %d connections, queues of %d; want %d, %d, %d",
 				set, machine, m.total, m.connections, o.QueueBytes, total, connections, queue)
-		}
-		if taken := o.MemoryReserved + node.QueueCopies*int64(o.Buckets)*o.QueueBytes; taken > total/2+processBytes {
-			t.Errorf("%d set, the machine has %d: connections and queues take %d", set, machine, taken)
 		}
 	}
 	f(0, 64<<30, 16<<30, 10000, 64*mib)

@@ -64,7 +64,7 @@ func (w *World) checkCause(req *Request) *model.Violation {
 	case req.calledBack(code):
 		return nil
 	case code == "BUSY" && req.Sub != nil:
-		if w.subscriptionsWereFull(req.Sub) {
+		if w.subscriptionsWereFull(req.Sub) || req.Conn.refusedByPool {
 			return nil
 		}
 	case code == "READONLY" && req.Append != nil && w.leaderHasCorruptRange(req.Append.Partition):

@@ -115,16 +115,17 @@ func (w *World) checkQueue(id actor.ID, r *replica.Replica) *model.Violation {
 		return nil
 	}
 	w.Checked("D7 limits")
-	queued, most := r.QueuedBytes(), max(w.Knobs.QueueBytes, w.Model.Largest.LargestAppend)
+	limit := w.queueLimit()
+	queued, most := r.QueuedBytes(), max(limit, w.Model.Largest.LargestAppend)
 	w.Peak("bytes queued in a replica, % of its bound", uint64(queued), uint64(most))
-	if queued <= w.Knobs.QueueBytes {
+	if queued <= limit {
 		return nil
 	}
 	ownAppends := w.Knobs.Workers > 0 || w.Knobs.Deletes() // no client has chosen their size
 	if _, appends := r.Usage(); appends == 1 && (queued <= most || ownAppends && queued <= 2*w.Knobs.SegmentSize) {
 		return nil
 	}
-	return model.Violated("D7 limits", "%s holds %d bytes of appends, the limit is %d", id, queued, w.Knobs.QueueBytes)
+	return model.Violated("D7 limits", "%s holds %d bytes of appends, the limit is %d", id, queued, limit)
 }
 
 // checkHeld demands that a replica counts exactly what it holds. A count that drifts up

@@ -14,9 +14,11 @@ import (
 
 // checkLoans checks the books of the memory budget after each of its Steps: only one session may have
 // borrowed beyond the budget, and none that has ended may have anything.
-func (w *World) checkLoans(b *node.MemoryBudget, ev *actor.Event) {
+func (w *World) checkLoans(m *Machine, b *node.MemoryBudget, ev *actor.Event) {
 	w.Checked("D7 memory")
 	state, sum, beyond := b.State(), b.Sum(), b.Beyond()
+	grown := state.Lent-beyond > m.lent // else other takers of the pool may have grown into what was lent before
+	m.lent = state.Lent - beyond
 	w.Peak("memory lent, % of the budget", uint64(state.Lent-beyond), uint64(state.Budget))
 	switch {
 	case ev.Kind == event.SessionEnded && b.Knows(ev.From):
@@ -25,7 +27,7 @@ func (w *World) checkLoans(b *node.MemoryBudget, ev *actor.Event) {
 		w.Violate(model.Violated("D7 memory", "%s has ended, and still has an allowance", ev.From))
 	case sum != state.Lent:
 		w.Violate(model.Violated("D7 memory", "the budget counts %d bytes as lent, and its loans are %d", state.Lent, sum))
-	case state.Lent-beyond > state.Budget:
+	case grown && state.Lent-beyond > state.Budget:
 		w.Violate(model.Violated("D7 memory", "%d bytes are lent and %d beyond the budget, which has %d",
 			state.Lent-beyond, beyond, state.Budget))
 	}
@@ -54,7 +56,7 @@ func (a *allowances) check(w *World, b *node.MemoryBudget, ev *actor.Event) *mod
 		return nil
 	}
 	w.Checked("D7 memory")
-	others, share := a.sum, w.Knobs.MemoryBudget/4
+	others, share := a.sum, w.Knobs.MemoryBudget/2
 	a.granted[ev.From], a.sum = q.Granted, a.sum+q.Granted
 	switch {
 	case q.Held > before:

@@ -45,6 +45,7 @@ type Conn struct {
 	oldestChecks       int            // and answers to the checks of merges
 	Held               commands.Usage // what the session held after its last Step
 	toldToReturn       bool           // the session was told that others wait for its memory, and has some
+	refusedByPool      bool           // the memory budget had no room for one of its subscriptions
 	// recalledAt is when the session heard that others wait for its memory; 0: it has none, or nobody does.
 	recalledAt actor.Instant
 	unsent     int           // output that the session was not yet told was read

@@ -33,6 +33,7 @@ type Machine struct {
 	Clock   WallClock   // may drift and jump, unlike the time of the scheduler
 
 	allowances         allowances
+	lent               int64                   // within the memory budget, after its last Step
 	Conns              map[actor.ID]*Conn      // by session, of the present life
 	subscriptionsAsked map[actor.ID]int        // by session: subscriptions that it was asked for
 	conversations      map[uint64]conversation // of its readers, by id
@@ -194,7 +195,7 @@ func (m *Machine) Boot() {
 		n, err = node.New(m.Process, fs, m.options(), node.Startup{
 			Rand: m.Process.Rand().Fork(1), LockOwner: fmt.Sprintf("life %d", m.Process.Life), Hooks: m.Process.Hooks(),
 			Boot: m.Disk.Boot(), Version: "sim", FilesOf: m.filesOf(), DialFiles: m.transferDialer(),
-			TuneArchive: w.Archive.tune,
+			TuneArchive: w.Archive.tune, TuneMemory: w.tuneMemory,
 		})
 		if err != nil {
 			return

@@ -13,6 +13,7 @@ import (
 	"sierradb/core/segment"
 	"sierradb/netsim"
 	"sierradb/node"
+	"sierradb/node/coordinator"
 	"sierradb/node/gateway"
 	"sierradb/node/replica"
 	"sierradb/sim/internal/model"
@@ -334,12 +335,16 @@ func (w *World) actorStepped(p *sched.Process, id actor.ID, ev *actor.Event) {
 			w.Violate(w.machineOf(p).checkStopped(int(id.N), g.Replica()))
 		}
 	}
+	if c, ok := p.Actor(id).(*coordinator.Coordinator); ok {
+		w.Violate(w.machineOf(p).checkReadAhead(id, c))
+	}
 	if ev.Kind == actor.Received && p.Speaks == 1 {
 		w.Violate(w.checkReadable(id, ev))
 		return
 	}
 	if b, ok := p.Actor(id).(*node.MemoryBudget); ok {
-		w.checkLoans(b, ev)
+		w.checkLoans(w.machineOf(p), b, ev)
+		w.Violate(w.machineOf(p).checkPool(b))
 		w.Violate(w.machineOf(p).allowances.check(w, b, ev))
 		return
 	}
@@ -348,6 +353,7 @@ func (w *World) actorStepped(p *sched.Process, id actor.ID, ev *actor.Event) {
 	if !ok || cn == nil {
 		return
 	}
+	cn.refusedByPool = cn.refusedByPool || ev.From == event.MemoryBudget && ev.Err != nil
 	sent := 0
 	switch {
 	case ev.Kind == actor.Sent:

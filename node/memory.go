@@ -1,0 +1,47 @@
+package node
+
+import (
+	"sierradb/core/event"
+	"sierradb/internal/shares"
+)
+
+// QueueCopies is how often an append is in memory while a replica has it.
+const QueueCopies = shares.QueueCopies
+
+// divideMemory makes the pool of a node whose memory is limited. tune may be nil.
+func (n *Node) divideMemory(tune func(*shares.Division)) {
+	o := &n.o
+	if o.Memory == 0 {
+		return
+	}
+	n.division = shares.Needs{
+		Memory: o.Memory, Buckets: o.Buckets, HasArchive: o.Archive != nil, Program: o.MemoryReserved,
+		Budget: o.MemoryLentMin,
+	}.Divide()
+	if tune != nil {
+		tune(&n.division)
+	}
+	cache, least := n.store.Cache(), n.division.Cache
+	n.pool = shares.NewPool(n.division.Pool, func(left int64) { cache.Resize(least + left) })
+	n.queues = make(map[event.BucketID]*shares.Part)
+	for b := range o.Buckets {
+		n.queues[event.BucketID(b)] = n.pool.Part(shares.Queued, n.division.Queue)
+	}
+}
+
+// bucketShare returns what each bucket gets of a share of Memory, or 0 if that is not limited.
+func (o Options) bucketShare(share, least int64) int64 {
+	if o.Memory == 0 {
+		return 0
+	}
+	return shares.PerBucket(o.Memory, share, o.Buckets, least)
+}
+
+// MemoryPool returns the pool of [Options.Memory], or nil if that is not limited. It is meant for checks.
+func (n *Node) MemoryPool() *shares.Pool { return n.pool }
+
+// ConnectionMemory returns a new account for the connections of a server, or nil if memory is not limited. It is meant
+// for package tcp.
+func (db *DB) ConnectionMemory() *shares.Part {
+	return db.node.pool.Part(shares.Lasting, db.node.division.Connections)
+}
