@@ -74,6 +74,15 @@ func (c *Cursor) Plan(positions []Position) {
 	}
 }
 
+// Buffer returns the memory that the Cursor reads into.
+func (c *Cursor) Buffer() []byte { return c.buf[:0] }
+
+// UseBuffer ends the present plan, and gives the Cursor other memory to read into, or none.
+func (c *Cursor) UseBuffer(buf []byte) {
+	c.Plan(nil)
+	c.buf, c.itemOffsets = buf[:0], nil
+}
+
 // Event reads the event at pos into ev, which stays valid until the next call. Corrupt bytes
 // give a *event.CorruptionError.
 func (c *Cursor) Event(pos Position, ev *event.Event) error {

@@ -128,6 +128,7 @@ func (m *merge) readLarge(pos segment.Position, ev *event.Event) error {
 	}
 	cursor := &m.r.cursor
 	if !m.readLargeFrame {
+		m.r.beginReading()
 		cursor.Plan(nil)
 		m.readLargeFrame = true
 	}
@@ -174,6 +175,6 @@ func (m *merge) giveBack() {
 		m.r.o.Readers.giveBack(m.readers)
 	}
 	if m.readLargeFrame {
-		m.r.cursor.Plan(nil)
+		m.r.endReading()
 	}
 }

@@ -231,6 +231,8 @@ func (c *groupCall) lookedUp(r *Router, env *actor.Env, _ *replica.Lookup) *even
 	}
 	full := false
 	var trimmed []event.Receipt
+	r.beginReading()
+	defer r.endReading()
 	err := c.recall.Read(env, &r.cursor, func(ev group.Event) bool {
 		d := &c.req.Dealt
 		*d = c.dealt[c.at]

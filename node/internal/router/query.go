@@ -80,7 +80,7 @@ func (r *Router) recycle(q *activeQuery) {
 	for _, l := range q.searches {
 		l.Release()
 	}
-	r.cursor.Plan(nil) // a large frame is not kept for an idle connection
+	r.endReading()
 	r.spareQueries = append(r.spareQueries, q)
 }
 
@@ -200,8 +200,9 @@ func (q *activeQuery) fail(err error) {
 // read reads the events at the given positions from the log, and hands them to the query's sink. It passes over events
 // that are trimmed or unwanted, and reports whether the page ends.
 func (r *Router) read(env *actor.Env, q *activeQuery, positions []segment.Position) (full bool) {
+	r.beginReading()
+	defer r.endReading()
 	r.cursor.Plan(positions)
-	defer r.cursor.Plan(nil) // a large frame is not kept while the next piece is located
 	var ev event.Event
 	for i, pos := range positions {
 		if sequences := q.lookup.Next; len(sequences) > 0 && q.searchesBackward() {
@@ -359,6 +360,8 @@ func (r *Router) askBuckets(env *actor.Env, q *activeQuery, s event.Selection) {
 // partition has the id, the event is known not to exist only if every bucket has answered without an error. A bucket
 // that has named an event which is trimmed, or out of the user's reach, is asked again, for its later partitions.
 func (r *Router) finishSearch(env *actor.Env, q *activeQuery) {
+	r.beginReading()
+	defer r.endReading()
 	var found []segment.Position
 	var silent []string
 	var why, lost error

@@ -7,12 +7,13 @@ import (
 	"sierradb/core/segment"
 )
 
-// Readers lends sessions the buffers through which a merge reads its buckets side by side. A session has the buffers
-// for one step only, so their memory does not grow with the number of sessions. The zero value is ready to use, and is
-// safe for concurrent use.
+// Readers lends sessions the buffers through which a merge reads its buckets side by side, and large ones for their
+// own cursors. A session has the buffers for one step only, so their memory does not grow with the number of sessions.
+// The zero value is ready to use, and is safe for concurrent use.
 type Readers struct {
-	mu   sync.Mutex
-	free []*readerSet
+	mu      sync.Mutex
+	free    []*readerSet
+	buffers [][]byte // for the cursors of sessions
 }
 
 const (
@@ -22,6 +23,10 @@ const (
 	setBytes = 1 << 20
 	// setsMax is how many sets are kept for reuse.
 	setsMax = 4
+	// ownBufferMax is the largest buffer that the cursor of a session keeps. It is in the price of a connection.
+	ownBufferMax = 16 << 10
+	// buffersMax is how many larger ones are kept for reuse.
+	buffersMax = 8
 )
 
 // spanOf returns how many bytes each reader of a merge of so many buckets reads at once.
@@ -70,5 +75,37 @@ func (p *Readers) giveBack(s *readerSet) {
 	defer p.mu.Unlock()
 	if len(p.free) < setsMax {
 		p.free = append(p.free, s)
+	}
+}
+
+// beginReading gives the session's cursor a large buffer, if it has needed one last time.
+func (r *Router) beginReading() {
+	if !r.borrowsBuffer {
+		return
+	}
+	r.borrowsBuffer = false
+	p := r.o.Readers
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if n := len(p.buffers) - 1; n >= 0 {
+		r.cursor.UseBuffer(p.buffers[n])
+		p.buffers[n], p.buffers = nil, p.buffers[:n]
+	}
+}
+
+// endReading takes a large buffer from the session's cursor: the client may now stay idle, or wait for memory.
+func (r *Router) endReading() {
+	r.cursor.Plan(nil)
+	buf := r.cursor.Buffer()
+	if cap(buf) <= ownBufferMax {
+		return
+	}
+	r.cursor.UseBuffer(nil)
+	r.borrowsBuffer = true
+	p := r.o.Readers
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if len(p.buffers) < buffersMax {
+		p.buffers = append(p.buffers, buf)
 	}
 }

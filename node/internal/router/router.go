@@ -50,10 +50,11 @@ type Options struct {
 
 // Router is the [commands.Store] of one session. It is not safe for concurrent use.
 type Router struct {
-	o            *Options
-	cursor       segment.Cursor // reads events from segments
-	spareQueries []*activeQuery
-	awaited      []awaited // the router's own requests, for queries of kind event.Delete
+	o             *Options
+	cursor        segment.Cursor // reads events from segments
+	borrowsBuffer bool           // the cursor has given a large buffer to Options.Readers
+	spareQueries  []*activeQuery
+	awaited       []awaited // the router's own requests, for queries of kind event.Delete
 
 	fetched int             // bytes of frames that other nodes have sent for subscriptions, and that are not delivered
 	holding []*subscription // the subscriptions that have such frames
