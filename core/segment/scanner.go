@@ -116,7 +116,12 @@ func (s *Scanner) FrameOf(off int64, index, term uint64) (f Frame, flaw, err err
 	if len(head) < FrameHead || binary.LittleEndian.Uint64(head[frameIdx:]) != index || get48(head[frameTerm:]) != term {
 		return f, flawEntry, nil
 	}
-	return s.Frame(off)
+	f, flaw, err = s.Frame(off)
+	// The whole frame may come from a second read, for which the disk may return another one.
+	if flaw == nil && err == nil && (f.Entry.Index != index || f.Entry.Term != term) {
+		return Frame{}, flawEntry, nil
+	}
+	return f, flaw, err
 }
 
 // Search looks for valid frames at every multiple of 8 from off on, even after bytes that are not part of any frame,

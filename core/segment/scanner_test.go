@@ -40,3 +40,42 @@ func TestScanner_SearchAcrossReads(t *testing.T) {
 		})
 	}
 }
+
+// misdirecting is a file whose reads from one offset return the bytes of another one.
+type misdirecting struct {
+	vfs.File
+	from, to int64
+}
+
+func (f misdirecting) ReadAt(p []byte, off int64) (int, error) {
+	if off == f.from {
+		off = f.to
+	}
+	return f.File.ReadAt(p, off)
+}
+
+// A repair that took the other frame for the one that it had asked for would write entries to wrong offsets.
+func TestScanner_FrameOfChecksItsSecondRead(t *testing.T) {
+	const seed, off = 7, Lookahead - 2*FrameHead
+	data := make([]byte, off)
+	for _, index := range []uint64{9, 10} {
+		data, _ = AppendFrame(data, seed, 0, Entry{Kind: Transaction, Term: 1, Index: index, Data: make([]byte, 200)})
+	}
+	file, err := vfs.NewMem(vfs.MemOptions{}).Open("f", vfs.Write|vfs.Create)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if _, err := file.WriteAt(data, 0); err != nil {
+		t.Fatal(err)
+	}
+	scan, err := NewScanner(NewReader(misdirecting{file, off, off + FrameSize(200)}, "f", 1, seed), DataMax)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if _, err := scan.Bytes(0, 1); err != nil { // the buffer ends within the frame
+		t.Fatal(err)
+	}
+	if f, flaw, err := scan.FrameOf(off, 9, 1); flaw == nil || err != nil {
+		t.Errorf("entry %d is taken for entry 9: %v", f.Entry.Index, err)
+	}
+}
