@@ -39,12 +39,18 @@ func (b *Bucket) gone() index.Gone {
 	if !state.Any() || !b.IsWhole() {
 		return nil
 	}
+	firsts := make(map[event.StreamEnd]event.Version) // each part of the index asks for the same streams
 	return func(s *event.StreamEnd, last index.Location) bool {
 		at := deletion.MarkOf(event.Place{Segment: uint64(last.Segment) + 1, Offset: last.Offset})
 		if at <= state.Expired(s.Stream.ID) {
 			return true
 		}
-		first, _ := state.First(s.Partition, s.Stream) // the stream is listed, and FirstVersion then has the error
+		stream := event.StreamEnd{Stream: s.Stream, Partition: s.Partition}
+		first, isKnown := firsts[stream]
+		if !isKnown {
+			first, _ = state.First(s.Partition, s.Stream) // the stream is listed, and FirstVersion then has the error
+			firsts[stream] = first
+		}
 		return first > s.Last
 	}
 }
