@@ -185,7 +185,8 @@ func TestMemory_IdleAfterPipeline(t *testing.T) {
 	}
 	// The server frees what idle connections keep after a second or two, and the runtime returns
 	// memory to the system after its next collection. Without any garbage that would take two minutes.
-	const most = 300 << 20
+	// The collector lets the heap grow to about 300 MB, which is twice what stays in use.
+	const most = 360 << 20
 	other, garbage := dial(t, s.addr), resp3.AppendCommand(nil, "ECHO", strings.Repeat("z", 2<<20))
 	tick := time.NewTicker(100 * time.Millisecond)
 	defer tick.Stop()
