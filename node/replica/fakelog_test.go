@@ -15,7 +15,8 @@ import (
 
 // fakeLog is a Log in memory, with the faults that a test asks for.
 type fakeLog struct {
-	backlogs int // calls of AppendBacklog
+	backlogs  int                        // calls of AppendBacklog
+	lookAhead func(beginsTurn bool) bool // nil: a turn has no limit
 
 	fakeWorks
 	blocker *event.CorruptionError // where the corrupt entries are; no other file can be examined until they are repaired
@@ -79,17 +80,20 @@ func (l *fakeLog) AppendBacklog(entries []segment.Entry) error {
 	return l.Append(entries)
 }
 
-func (l *fakeLog) StoredBytes() int64                      { return 0 }
-func (l *fakeLog) Bytes() int64                            { return 0 }
-func (l *fakeLog) IndexBytes() int64                       { return 0 }
-func (l *fakeLog) DeletionBytes() int64                    { return 0 }
-func (l *fakeLog) UseBuffer(buf []byte)                    { clear(buf) }
-func (l *fakeLog) LookAhead(*event.Transaction, bool) bool { return true }
-func (l *fakeLog) NextIndexJob(bool) *index.Job            { return nil }
-func (l *fakeLog) IndexJobDone(_ *index.Job) error         { return nil }
-func (l *fakeLog) Finish() error                           { return nil }
-func (l *fakeLog) Distrust(error)                          {}
-func (l *fakeLog) IndexCorrupt() bool                      { return l.badIndex }
+func (l *fakeLog) StoredBytes() int64   { return 0 }
+func (l *fakeLog) Bytes() int64         { return 0 }
+func (l *fakeLog) IndexBytes() int64    { return 0 }
+func (l *fakeLog) DeletionBytes() int64 { return 0 }
+func (l *fakeLog) UseBuffer(buf []byte) { clear(buf) }
+func (l *fakeLog) LookAhead(t *event.Transaction, beginsTurn bool) bool {
+	return l.lookAhead == nil || l.lookAhead(beginsTurn)
+}
+
+func (l *fakeLog) NextIndexJob(bool) *index.Job    { return nil }
+func (l *fakeLog) IndexJobDone(_ *index.Job) error { return nil }
+func (l *fakeLog) Finish() error                   { return nil }
+func (l *fakeLog) Distrust(error)                  {}
+func (l *fakeLog) IndexCorrupt() bool              { return l.badIndex }
 func (l *fakeLog) FindRepairRange(found error) (uint64, error) {
 	if d := new(event.CorruptionError); l.blocker != nil && l.corrupt > 0 && errors.As(found, &d) &&
 		d.File != l.blocker.File {
