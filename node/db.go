@@ -138,6 +138,7 @@ func openIn(ctx context.Context, disk vfs.FS, dir string, o Options) (*DB, error
 	hooks := newEventLogger(o.Logger)
 	db.runner = runner.New(files, seed.Fork(1), hooks, func(reason string) { panic("node: stopped: " + reason) })
 	db.runner.SetMeter(o.Meter)
+	_, _ = db.runner.Loops(o.StartLoops) // whoever needs a missing loop tries again, and reports the error
 	db.hooks, hooks.meter = hooks, o.Meter
 	startup := Startup{
 		Rand: seed, LockOwner: lockOwner(), Boot: vfs.Boot(disk), Version: Version, Hooks: hooks,

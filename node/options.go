@@ -53,6 +53,9 @@ type Options struct {
 	// ReservedFiles is of Open: how many descriptors of the process's limit the database never takes, so that a server
 	// can always accept clients.
 	ReservedFiles int
+	// StartLoops is of Open: how many event loops start before the database opens its files. A loop that starts later,
+	// by [DB.Loops], may find only reserved descriptors.
+	StartLoops int
 
 	QueueBytes int64         // bucket.queue_bytes: appends waiting for a bucket's disk, 64 MiB; more are refused with BUSY
 	Timeout    time.Duration // append.timeout_ms: 10 s; then the outcome is reported as unknown

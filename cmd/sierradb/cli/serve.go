@@ -237,7 +237,7 @@ func (s *serverRun) open(users *access.Users, meter node.Meter) (code int, ok bo
 		o.OpenFiles, o.ReservedFiles = s.files.segments(s.conns), s.files.reserved()
 		o.Logger, o.Users, o.Meter = s.log, users, meter
 		o.Archive = s.archive
-		o.Loops = s.c.replicaLoops()
+		o.Loops, o.StartLoops = s.c.replicaLoops(), s.files.loops
 		o.Connect = connectWith(s.c, s.log)
 		o.ClientAddress = clientAddress(s.ln.Addr())
 		s.db, err = s.deps.open(ctx, s.c.Dir, o)
