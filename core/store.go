@@ -12,7 +12,6 @@
 package core
 
 import (
-	"cmp"
 	"errors"
 	"fmt"
 	"io"
@@ -48,13 +47,9 @@ type Options struct {
 	Boot string
 	// JournalSize is the size in bytes of a journal through which several buckets share their syncs; 0: there is none.
 	JournalSize int64
-	// TableEvents is how many events the memtable of each bucket's index takes; 0: the default. It is for trials.
-	TableEvents int
 	// TableBytes limits the memtable of each bucket's index, which has the newest events; 0: only the number of events
 	// is limited.
 	TableBytes int64
-	// CacheBytes is the first size of the cache for the key blocks of index files; 0 means 16 MiB. See [Store.Cache].
-	CacheBytes int64
 	// QueueBytes limits the memory of the appends that wait in one bucket; 0: no limit.
 	QueueBytes int64
 	// PlainSegments is how many of the newest segments of each bucket are not packed; 0: nothing is packed.
@@ -150,7 +145,7 @@ func Open(fs vfs.FS, o Options) (*Store, error) {
 		return nil, err
 	}
 	s := &Store{fs: fs, o: o, lock: lock, identityFile: newIdentityFile(fs, o.Hooks), reserve: reserve.New(fs)}
-	s.keys = sorted.NewCache(cmp.Or(o.CacheBytes, defaultCacheBytes))
+	s.keys = sorted.NewCache(defaultCacheBytes)
 	s.reserve.OnUnallocated = func() { o.Hooks.Observe(&reserve.Unallocated{}) }
 	if err := s.open(fs, o); err != nil {
 		return nil, errors.Join(err, s.Close())
@@ -259,7 +254,7 @@ func (s *Store) openBucket(id event.BucketID, existing bool) (*bucket.Bucket, er
 	return bucket.Open(s.fs, bucketDir(id), bucket.Options{
 		Bucket: id, Partitions: s.identity.partitions, SegmentSize: s.identity.segmentSize, Salt: s.identity.salt,
 		Voters: voters, Marks: s.marks(), Hooks: s.o.Hooks, Existing: existing, ReadOnly: s.o.ReadOnly,
-		TableEvents: cmp.Or(s.o.TableEvents, tableEvents), TableBytes: s.o.TableBytes, Names: &s.names, Outlines: s.outlines,
+		TableEvents: tableEvents, TableBytes: s.o.TableBytes, Names: &s.names, Outlines: s.outlines,
 		RestoredAt: s.identity.group.restoredAt, DeletionMemory: &s.deletions, QueueBytes: s.o.QueueBytes,
 		Format: s.format.ofLogs(), RaiseFormat: s.format.raiseLogs, CurrentFormat: s.format.ofLogs,
 		Journalled: s.journal != nil, Reserve: s.reserve, PlainSegments: s.o.PlainSegments, Blocks: &s.blocks,
