@@ -10,7 +10,9 @@ import (
 	"sierradb/core"
 	"sierradb/core/actor"
 	"sierradb/core/event"
+	"sierradb/core/index"
 	"sierradb/core/inspect"
+	"sierradb/core/segment"
 	"sierradb/core/storetest"
 	"sierradb/vfs"
 )
@@ -112,6 +114,25 @@ func TestKeptStreams(t *testing.T) {
 		if err != nil || corruption != nil || n != uint64(len(events)) || !maps.Equal(got, want) {
 			t.Fatalf("%d events, want %d; %v, %v\n%v, want\n%v", n, len(events), corruption, err, got, want)
 		}
+	}
+}
+
+// The streams are in the index file itself. The first segment is removed, so that a walk of the log would report it.
+func TestStreams_NeedNoTermsFile(t *testing.T) {
+	s, err := storetest.NewOfFormat(2, 1, 4, segment.Format7)
+	must(t, err)
+	defer s.Close()
+	id, _, err := core.ReadIdentity(s.FS)
+	must(t, err)
+	must(t, errors.Join(s.Append(60, 300), s.WriteIndex()))
+	want, _, err := inspect.Streams(s.FS, id, 0, func(event.StreamEnd) {})
+	must(t, err)
+	fs := s.FS.Clone()
+	names := fs.Names()
+	must(t, errors.Join(fs.Remove(names[slices.IndexFunc(names, index.IsTerms)]), fs.Remove(inspect.SegmentPath(0, 1))))
+	got, corruption, err := inspect.Streams(fs, id, 0, func(event.StreamEnd) {})
+	if got != want || corruption != nil || err != nil {
+		t.Errorf("%d events, want %d; %v, %v", got, want, corruption, err)
 	}
 }
 

@@ -96,7 +96,7 @@ func openIndexed(fs vfs.FS, id core.Identity, b event.BucketID) (x *index.Index,
 			return nil, nil, err
 		}
 	}
-	if flaws != nil { // without the index files, the whole log is read
+	if x.IsCorrupt() { // the whole log is read then. Other flaws only shorten the index, or concern its terms
 		if err := x.Close(); err != nil {
 			return nil, nil, err
 		}
