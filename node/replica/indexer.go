@@ -124,6 +124,7 @@ func (x *Indexer) Step(env *actor.Env, ev *actor.Event) {
 		}
 		x.jobs, x.work = nil, nil // the bucket abandons that when it is closed
 		x.endScrub(env)
+		env.Tell(ScrubPacerID, actor.Event{Kind: rateWanted}) // the bucket has nothing to scrub any more
 		env.Tell(ev.From, actor.Event{Kind: Discarded, Err: ev.Body.(func() error)()})
 	case scrubRequest:
 		if !x.stopped {

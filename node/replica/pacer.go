@@ -21,7 +21,7 @@ const (
 	turnsEnded
 	// turnTaken reports the bytes of a finished step in Token, if they were not known beforehand.
 	turnTaken actor.Kind = 93
-	// rateWanted says in Token how many bytes a second the sender needs from now on.
+	// rateWanted says in Token how many bytes a second the sender's bucket needs from now on.
 	rateWanted actor.Kind = 94
 
 	// turnReply answers a turnRequest: Token is the time until the step may begin, and Body is that of the request. The
@@ -43,8 +43,8 @@ type Pacer struct {
 	next    actor.Instant // when the next step may begin
 	running []actor.ID
 	waiting []actor.Event
-	wants   map[actor.ID]int64 // the last rateWanted of each sender
-	wanted  int64              // their sum
+	wants   map[uint32]int64 // the last rateWanted of each bucket
+	wanted  int64            // their sum
 }
 
 // Step implements [actor.Actor].
@@ -56,10 +56,10 @@ func (p *Pacer) Step(env *actor.Env, ev *actor.Event) {
 		p.next = max(p.next, env.Now-creditMax) + p.timeFor(ev.Token)
 	case rateWanted:
 		if p.wants == nil {
-			p.wants = make(map[actor.ID]int64)
+			p.wants = make(map[uint32]int64)
 		}
-		p.wanted += int64(ev.Token) - p.wants[ev.From]
-		p.wants[ev.From] = int64(ev.Token)
+		p.wanted += int64(ev.Token) - p.wants[ev.From.N]
+		p.wants[ev.From.N] = int64(ev.Token)
 	case turnsEnded:
 		p.running = slices.DeleteFunc(p.running, func(id actor.ID) bool { return id == ev.From })
 		p.waiting = slices.DeleteFunc(p.waiting, func(q actor.Event) bool { return q.From == ev.From })

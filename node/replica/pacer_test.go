@@ -67,3 +67,19 @@ func TestPacer_RisesToWhatTheBucketsWant(t *testing.T) {
 	f(1, 450, 2*actor.Second)
 	f(1, 10, 10*actor.Second)
 }
+
+func TestPacer_DropsTheRateOfAReplicaThatHasMoved(t *testing.T) {
+	pacer, env := &Pacer{Rate: 100}, &actor.Env{Hooks: actor.NoHooks{}}
+	pacer.Step(env, &actor.Event{Kind: rateWanted, From: ID(3), Token: 1000})
+	indexer := Indexer{Bucket: 3}
+	indexer.Step(env, &actor.Event{Kind: Discard, Body: func() error { return nil }})
+	for _, told := range env.Out.Tells {
+		if told.To == ScrubPacerID {
+			told.Ev.From = IndexerID(3)
+			pacer.Step(env, &told.Ev)
+		}
+	}
+	if got := pacer.timeFor(100); got != actor.Second {
+		t.Errorf("100 bytes take %d ns, want a second", got)
+	}
+}
