@@ -2,7 +2,6 @@ package index
 
 import (
 	"encoding/binary"
-	"slices"
 
 	"sierradb/core/deletion"
 	"sierradb/core/event"
@@ -38,12 +37,12 @@ type Change struct {
 	Data        []byte
 }
 
-// extend adds what the next checkpoint says.
+// extend adds what the next checkpoint says. c must share its lists with no other checkpoint.
 func (c *Checkpoint) extend(next Checkpoint) {
 	c.Entry, c.Offset, c.CRC = next.Entry, next.Offset, next.CRC
-	c.Segments = slices.Concat(c.Segments, next.Segments)
-	c.Terms = slices.Concat(c.Terms, next.Terms)
-	c.Changes = slices.Concat(c.Changes, next.Changes)
+	c.Segments = append(c.Segments, next.Segments...)
+	c.Terms = append(c.Terms, next.Terms...)
+	c.Changes = append(c.Changes, next.Changes...)
 }
 
 // facts are what an index file says about itself.
