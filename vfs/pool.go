@@ -39,6 +39,7 @@ type Pool struct {
 	open  int          // number of the files that have a descriptor
 	busy  int          // number of the underlying files that are being opened or closed
 	hand  int          // the hand of the clock: the index in files where closeIdle goes on
+	named poolNames    // those of files that have a name
 }
 
 // NewPool returns a Pool over fs that keeps at most about max descriptors open.
@@ -82,6 +83,7 @@ func (p *Pool) openBelow(f *poolFile, flag Flag) error {
 	if f.file == nil {
 		f.place = len(p.files)
 		p.files = append(p.files, f)
+		p.named.add(f)
 	}
 	p.move(f, p.open)
 	p.open++
@@ -155,6 +157,9 @@ func (p *Pool) remove(f *poolFile) File {
 		p.open--
 		p.move(f, p.open)
 	}
+	if !f.nameless {
+		p.named.remove(f)
+	}
 	last := len(p.files) - 1
 	p.move(f, last)
 	p.files[last] = nil
@@ -226,9 +231,15 @@ func (p *Pool) Rename(from, to string) error {
 	}
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	for _, f := range p.files {
+	moved := p.named.with(from)
+	if p.named.below[from] > 0 { // only the rename of a directory looks at all files
+		moved = p.files
+	}
+	for _, f := range moved {
 		if rest, ok := strings.CutPrefix(f.name, from); ok && !f.nameless && (rest == "" || rest[0] == '/') {
+			p.named.remove(f)
 			f.name = to + rest
+			p.named.add(f)
 		}
 	}
 	return nil
@@ -244,14 +255,10 @@ func (p *Pool) Remove(name string) error {
 // takeName runs an operation that removes or replaces the file with a name. Files that callers hold under that name
 // keep their descriptors from then on, since they could not be reopened.
 func (p *Pool) takeName(name string, run func() error) error {
-	var files, held []*poolFile
 	p.mu.Lock()
-	for _, f := range p.files {
-		if f.name == name && !f.nameless {
-			files = append(files, f)
-		}
-	}
+	files := p.named.with(name)
 	p.mu.Unlock()
+	var held []*poolFile
 	var err error
 	for _, f := range files {
 		if _, err = f.hold(); err == nil {
@@ -271,7 +278,10 @@ func (p *Pool) takeName(name string, run func() error) error {
 		}
 		return err
 	}
+	p.mu.Lock()
+	defer p.mu.Unlock()
 	for _, f := range files {
+		p.named.remove(f)
 		f.nameless = true
 	}
 	return nil

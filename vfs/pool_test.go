@@ -304,6 +304,22 @@ func TestPool_Names(t *testing.T) {
 	p.says(inside, "d/inside")
 }
 
+func TestPool_SeveralHandlesOfOneName(t *testing.T) {
+	p := newPooled(t, 1)
+	p.ok(p.pool.MkdirAll("d/e"))
+	first, closed, last := p.put("d/e/f"), p.put("d/e/f"), p.put("d/e/f")
+	p.ok(closed.Close())
+	p.ok(p.pool.Rename("d/e/f", "d/e/g"))
+	p.ok(p.pool.Rename("d", "c"))
+	p.put("other")
+	p.says(first, "d/e/f")
+	p.ok(p.pool.Remove("c/e/g"))
+	p.put("c/e/g")
+	p.says(first, "d/e/f")
+	p.says(last, "d/e/f")
+	p.ok(errors.Join(first.Close(), last.Close()))
+}
+
 // TestPool_OtherPrograms: a file that another program replaced while it was closed is no longer read.
 func TestPool_OtherPrograms(t *testing.T) {
 	gone := func(what string, f vfs.File) {

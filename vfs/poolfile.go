@@ -18,9 +18,10 @@ type poolFile struct {
 	name     string // with nameless guarded by pool.names
 	nameless bool   // it was removed, or replaced by a file of that name
 	flag     Flag
-	id       identity // set when the file is opened for the first time
-	opened   string   // the name with which the file was opened; unlike name, it needs no lock
-	place    int      // in pool.files
+	id       identity  // set when the file is opened for the first time
+	opened   string    // the name with which the file was opened; unlike name, it needs no lock
+	place    int       // in pool.files
+	namesake *poolFile // the next file with the same name; guarded by pool.mu
 
 	mu       sync.Mutex // taken after pool.names, and before pool.mu; guards what follows
 	closed   bool
