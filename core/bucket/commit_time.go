@@ -98,7 +98,12 @@ func (r *recovery) findCommitTimes() error {
 
 // recordOf decodes the record in an entry. ok is false if the entry holds no record.
 func (b *Bucket) recordOf(e *segment.Entry) (r deletion.Record, ev event.Event, stored int64, ok bool) {
-	if p, ok := e.Partition(); !ok || !event.IsOwn(p, b.opts.Partitions) {
+	return recordIn(e, b.opts.Partitions)
+}
+
+// recordIn is recordOf for any goroutine.
+func recordIn(e *segment.Entry, partitions int) (r deletion.Record, ev event.Event, stored int64, ok bool) {
+	if p, ok := e.Partition(); !ok || !event.IsOwn(p, partitions) {
 		return r, ev, 0, false
 	}
 	body, err := segment.DecodeBody(e.Index, e.Data)

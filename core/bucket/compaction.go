@@ -215,6 +215,10 @@ func (b *Bucket) WorkDone(w deletion.Work, failed error) (next deletion.Work, er
 	case *rereading:
 		b.endRereading(w, failed)
 		d.tables.hasFailed = failed != nil
+	case *recordSearch:
+		d.tables.searched = w.searched
+		b.endRereading(&w.rereading, failed)
+		d.tables.hasFailed = failed != nil
 	case *leftoverSearch:
 		d.left = w.found
 		d.work = nil

@@ -2,6 +2,8 @@ package bucket
 
 import (
 	"cmp"
+	"fmt"
+	"io"
 	"math"
 	"slices"
 
@@ -23,7 +25,8 @@ type tables struct {
 
 	// A corrupt table is rebuilt by applying the records again, from which new tables follow as usual.
 	corrupt    *deletion.Table
-	next, upTo uint64 // the versions of the records that are left
+	next, upTo uint64           // the versions of the records that are left
+	searched   index.Checkpoint // none of them stands up to this entry
 }
 
 // retiredTable is a table that the set no longer has. It stays open for the jobs of the index that were under way then,
@@ -189,6 +192,7 @@ func (b *Bucket) nextRereading() deletion.Work {
 			return nil
 		}
 		t.corrupt, t.next, t.upTo = d.state.Tables()[i], 0, d.records
+		t.searched = index.Checkpoint{}
 	}
 	w := &rereading{own: event.PartitionID(b.opts.Partitions)}
 	for end := min(t.upTo, t.next+rereadRecords); t.next < end; t.next++ { // it passes the records whose loss was accepted
@@ -200,6 +204,9 @@ func (b *Bucket) nextRereading() deletion.Work {
 		}
 	}
 	w.next = t.next
+	if len(w.positions) == 0 && w.err != nil && b.index.IsCorrupt() {
+		return b.newRecordSearch()
+	}
 	return w
 }
 
@@ -223,6 +230,55 @@ func (w *rereading) Step(int64) (bool, error) {
 
 // Abandon implements [deletion.Work].
 func (*rereading) Abandon() {}
+
+// recordSearch is a rereading that looks for the records in a segment, frame by frame. It takes the place of a corrupt
+// index file, whose own rebuild needs the table.
+type recordSearch struct {
+	rereading
+	log        walk
+	partitions int
+	upTo       uint64           // the version behind the last record that is wanted
+	streams    int              // of the records so far
+	searched   index.Checkpoint // the last frame that was read
+}
+
+func (b *Bucket) newRecordSearch() *recordSearch {
+	t := &b.deletions.tables
+	return &recordSearch{
+		rereading:  rereading{next: t.next},
+		log:        b.walkBehind(t.searched, b.segmentOf(t.searched.Entry+1)),
+		partitions: b.opts.Partitions,
+		upTo:       min(t.upTo, t.next+rereadRecords),
+		searched:   t.searched,
+	}
+}
+
+// Step implements [deletion.Work]. The last record is applied, so the walk ends before any frame that may change.
+func (w *recordSearch) Step(n int64) (bool, error) {
+	for n > 0 {
+		wanted := w.next + uint64(len(w.records))
+		if wanted == w.upTo || w.streams >= rereadStreams {
+			return true, nil
+		}
+		f, at, err := w.log.next()
+		if err == io.EOF {
+			return true, nil
+		} else if err != nil {
+			return false, err
+		}
+		n -= f.Size
+		record, ev, _, isRecord := recordIn(&f.Entry, w.partitions)
+		if isRecord && uint64(ev.Version) > wanted {
+			return false, fmt.Errorf("the log lacks record %d of the deletions: run sierradb verify", wanted)
+		}
+		if isRecord && uint64(ev.Version) == wanted {
+			w.records = append(w.records, record)
+			w.streams += len(record.Firsts)
+		}
+		w.searched = index.Checkpoint{Entry: f.Entry.Index, Offset: at.Offset, CRC: f.CRC}
+	}
+	return false, nil
+}
 
 // endRereading applies the trims and erasures that were read, and drops the corrupt table behind the last record.
 func (b *Bucket) endRereading(w *rereading, failed error) {

@@ -11,6 +11,7 @@ import (
 	"sierradb/core/bucket"
 	"sierradb/core/deletion"
 	"sierradb/core/event"
+	"sierradb/core/index"
 	"sierradb/core/segment"
 	"sierradb/sim/mutants"
 	"sierradb/vfs"
@@ -142,6 +143,42 @@ func TestTables_CorruptOneIsRebuilt(t *testing.T) {
 			t.Errorf("the tables are %v", tables)
 		}
 		f.reopenWith(f.fs, tableOptions())
+	}
+}
+
+// The index says where the records of the table are, and the rebuild of an index file asks the table about each event.
+func TestTables_CorruptTogetherWithTheIndex(t *testing.T) {
+	f, o := newTabledLog(t, 3), tableOptions()
+	o.TableEvents = 1 << 17
+	f.reopenWith(f.fs, o)
+	f.addSegments("c", 3)
+	wide := deletion.Record{Kind: deletion.Trim, Firsts: slices.Repeat(trim("a", 1).Firsts, 128)}
+	f.record(slices.Repeat([]deletion.Record{wide}, 70)...) // more than one piece of work takes
+	f.trimOthers(12, 12)
+	f.wantWork()
+	must(t, f.Finish())
+	f.reopenWith(f.fs, o)
+	for _, name := range slices.Concat(f.tables(), indexFiles(t, f.fs)) {
+		if !index.IsTerms(name) {
+			must(t, f.fs.FlipBit(name, 10, 1))
+		}
+	}
+	if _, err := f.FirstVersion(1, keyOf("a"), eachStream); !errors.Is(err, vfs.ErrIO) {
+		t.Fatalf("a read ends with %v", err)
+	}
+	_, err := f.work(1000)
+	f.Distrust(err)
+	if _, err := doJobs(f.Bucket); !errors.Is(err, vfs.ErrIO) {
+		t.Fatalf("the rebuild of the index ends with %v", err)
+	}
+	f.wantWork() // after a failure, the table misses a turn
+	f.settle(1000)
+	if f.IndexCorrupt() {
+		t.Error("the index is still corrupt")
+	}
+	f.wantOthers(24)
+	if first, err := f.FirstVersion(1, keyOf("a"), eachStream); first != 3 || err != nil {
+		t.Errorf("the stream begins at %d: %v", first, err)
 	}
 }
 

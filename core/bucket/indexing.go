@@ -297,11 +297,7 @@ func (b *Bucket) NextIndexJob(merges bool) *index.Job {
 // reread returns a function that adds the entries after a checkpoint to an index again, with all deletions so far.
 func (b *Bucket) reread(before index.Checkpoint) index.Reread {
 	behind := before.Entry
-	log := b.walk(b.segs[b.segmentOf(behind+1) : b.appliedSeg+1])
-	log.headless = true
-	if log.files[0].base <= behind {
-		log.behind = &before
-	}
+	log := b.walkBehind(before, b.appliedSeg)
 	var state *deletion.Set
 	if b.deletions.state.Any() {
 		state = b.deletions.state.Snapshot()

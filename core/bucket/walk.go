@@ -43,6 +43,17 @@ func (b *Bucket) walk(segs []*logFile) walk {
 	return w
 }
 
+// walkBehind returns a walk for a rebuild, from the entry behind a checkpoint to the end of segs[last]. It may begin
+// with earlier entries of the same segment.
+func (b *Bucket) walkBehind(before index.Checkpoint, last int) walk {
+	w := b.walk(b.segs[b.segmentOf(before.Entry+1) : last+1])
+	w.headless = true
+	if w.files[0].base <= before.Entry {
+		w.behind = &before
+	}
+	return w
+}
+
 // next returns the next frame and where it is, or io.EOF at the end. Its data is valid until the next call. After an
 // error of corruption, it goes on with the next segment.
 func (w *walk) next() (f segment.Frame, at index.Location, err error) {
