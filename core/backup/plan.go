@@ -23,7 +23,7 @@ type Source struct {
 // PlanOptions say what a restore is to make.
 type PlanOptions struct {
 	// AcceptLoss goes on without what no source has: such a bucket has the best log that is left, or none, and an event
-	// that comes back without its content reads as erased.
+	// that comes back without its content reads as erased. It also goes on without the events that a purge keeps trimmed.
 	AcceptLoss bool
 	// Buckets is the number of buckets of the new store; 0: as before.
 	Buckets int

@@ -18,6 +18,15 @@ func (h *history) purge() {
 	}
 }
 
+// wantPurged checks that a restore is refused only for the events that a purge keeps out.
+func wantPurged(t *testing.T, o backup.PlanOptions, from []backup.Source, events uint64, streams ...string) {
+	t.Helper()
+	e := refusal[*backup.ContentError](t, o, from)
+	if e.Purged != events || !slices.Equal(e.PurgedStreams, streams) || e.IsCompacted() {
+		t.Errorf("the refusal is %+v, expected %d purged events of %q", e.Lost, events, streams)
+	}
+}
+
 func TestUndo_SparesPurged(t *testing.T) {
 	h := newHistory(t, 1)
 	for _, stream := range []string{"a-1", "a-2", "a-old", "b", "c"} {
@@ -38,7 +47,10 @@ func TestUndo_SparesPurged(t *testing.T) {
 	uncompacted := h.sources()
 	h.compact()
 	for _, from := range [][]backup.Source{uncompacted, h.sources()} {
-		p, to := restore(t, backup.PlanOptions{Undo: undo, Older: older, Now: h.Now()}, from...)
+		o := backup.PlanOptions{Undo: undo, Older: older, Now: h.Now()}
+		wantPurged(t, o, from, 4, "a-1", "a-old")
+		o.AcceptLoss = true
+		p, to := restore(t, o, from...)
 		wantStreams(t, to, map[string]string{"a-1": "tkk", "a-2": "kkk", "a-old": "ttt", "b": "tkk", "c": "tkk"})
 		want := []backup.Verdict{backup.SparedPurged, backup.SparedPurged, backup.Undone}
 		if !slices.Equal(verdicts(p.Revised), want) || p.Revised.Revived != 3 {
@@ -69,6 +81,8 @@ func TestUntil_AppliesPurged(t *testing.T) {
 	for _, buckets := range []int{1, 2} {
 		for _, from := range [][]backup.Source{uncompacted, h.sources()} {
 			o := backup.PlanOptions{Until: &backup.Until{Time: time}, Older: older, Buckets: buckets, Now: h.Now()}
+			wantPurged(t, o, from, 4, "customer", "order", "session")
+			o.AcceptLoss = true
 			p, to := restore(t, o, from...)
 			wantStreams(t, to, map[string]string{"customer": "tt", "order": "tkk", "session": "t"})
 			want := append(slices.Repeat([]backup.Verdict{backup.SparedPurged}, 3), backup.Undone)
@@ -83,10 +97,52 @@ func TestUntil_AppliesPurged(t *testing.T) {
 		}
 	}
 
-	// What is purged is no loss, although no source has it.
+	// What is purged does not count as compacted, although no source has it.
 	h.purge()
-	_, to := restore(t, backup.PlanOptions{Until: &backup.Until{Before: &next.ID}}, h.sources()...)
+	o := backup.PlanOptions{Until: &backup.Until{Before: &next.ID}}
+	wantPurged(t, o, h.sources(), 6, "customer", "order", "session")
+	o.AcceptLoss = true
+	_, to := restore(t, o, h.sources()...)
 	wantStreams(t, to, map[string]string{"customer": "ttt", "order": "ttk", "session": "t"})
+}
+
+// A purge fails no restore unless it keeps out an event that would otherwise come back.
+func TestRestore_EmptiedAndPurgedIsNoLoss(t *testing.T) {
+	h := newHistory(t, 1)
+	h.append("a-customer", 2)
+	h.append("a-order", 3)
+	h.append("b", 1)
+	time := h.pause()
+	h.append("a-customer", 2)
+	h.trim(3, "a-customer")
+	h.trim(4, "a-customer")
+	h.append("a-customer", 1)
+	h.purge()
+	h.trim(2, "a-order")
+
+	_, to := restore(t, backup.PlanOptions{Until: &backup.Until{Time: time}}, h.sources()...)
+	wantStreams(t, to, map[string]string{"a-customer": "tt", "a-order": "kkk", "b": "k"})
+	o := backup.PlanOptions{Undo: &backup.Undo{Since: time, Prefix: "a-"}}
+	_, to = restore(t, o, h.sources()...)
+	wantStreams(t, to, map[string]string{"a-customer": "ttttk", "a-order": "kkk", "b": "k"})
+	o.Undo.Emptied = true
+	wantPurged(t, o, h.sources(), 4, "a-customer")
+}
+
+func TestUndo_PurgedExpiryWithShorterPrefix(t *testing.T) {
+	h := newHistory(t, 1)
+	h.append("a-old", 2)
+	time := h.pause()
+	h.expire("a")
+	h.purge()
+	h.append("a-new", 2)
+	h.append("a-other", 2)
+	h.trim(1, "a-new")
+	h.trim(1, "a-other")
+
+	_, to := restore(t, backup.PlanOptions{Undo: &backup.Undo{Since: time, Prefix: "a-n"}}, h.sources()...)
+	wantStreams(t, to, map[string]string{"a-old": "tt", "a-new": "kk", "a-other": "tk"})
+	wantPurged(t, backup.PlanOptions{Undo: &backup.Undo{Since: time, Prefix: "a-o"}}, h.sources(), 2, "a-old")
 }
 
 // The marks of the old logs would cover deletions that the new logs get later.

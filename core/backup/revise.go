@@ -25,7 +25,7 @@ type Revised struct {
 	Unrelated int
 	// Revived counts the events that come back, with their content or without.
 	Revived uint64
-	// Lost is what no source has.
+	// Lost is what was asked for, and does not come back.
 	Lost Lost
 
 	// Appended has the ids of the streams that get events back from an undo, and have taken appends since the deletion.
@@ -59,18 +59,30 @@ const (
 	SparedPurged            // EDELETED ... BACKUP has covered the trim or the expiry
 )
 
-// Lost is what has to come back, but was compacted in all sources.
+// Lost is what has to come back, but was compacted in all sources, or is purged.
 type Lost struct {
 	Events    uint64
 	Streams   []string // the ids of the streams of these events, in ascending order
 	Groups    []string // whose progress is lost, in ascending order
 	AllGroups bool     // the list of groups is lost
+
+	// Purged counts the events that stay trimmed only because a purge has made their deletion final.
+	Purged        uint64
+	PurgedStreams []string // the ids of their streams, in ascending order
 }
 
-// ContentError says that a restore needs content which no source has.
+// IsCompacted says whether anything is lost that another source might have.
+func (l *Lost) IsCompacted() bool { return l.Events > 0 || len(l.Groups) > 0 || l.AllGroups }
+
+// ContentError says that a restore needs content which no source has, or which it may take from none.
 type ContentError struct{ Lost }
 
-func (e *ContentError) Error() string { return "no source has all the content that is to come back" }
+func (e *ContentError) Error() string {
+	if e.IsCompacted() {
+		return "no source has all the content that is to come back"
+	}
+	return "EDELETED ... BACKUP has made deletions final that are to be undone"
+}
 
 // A revision says how the log of one bucket differs from that of its source.
 type revision struct {
@@ -80,6 +92,11 @@ type revision struct {
 	kept   *deletion.State // what the records that stay add up to
 	undone map[uint64]bool // the entries whose records become tombstones
 	added  []event.Transaction
+
+	// asked is what would stay deleted of the streams with the prefix if nothing were purged. It is nil if no purge is in
+	// the way.
+	asked  *deletion.State
+	prefix string
 
 	// missing counts the events that have to come back, and whose content no source has; onMissing gets each of them
 	// while the plan is made, and is nil afterwards.
@@ -118,8 +135,8 @@ func (p *Plan) revise(from []Source, o PlanOptions) error {
 	}
 	slices.SortStableFunc(p.Revised.Records, func(a, b Reviewed) int { return cmp.Compare(a.Time, b.Time) })
 	lost := &p.Revised.Lost
-	lost.Streams = sortedSet(lost.Streams)
-	if !o.AcceptLoss && (lost.Events > 0 || len(lost.Groups) > 0 || lost.AllGroups) {
+	lost.Streams, lost.PurgedStreams = sortedSet(lost.Streams), sortedSet(lost.PurgedStreams)
+	if !o.AcceptLoss && (lost.IsCompacted() || lost.Purged > 0) {
 		return &ContentError{*lost}
 	}
 	for _, r := range logs {
@@ -150,7 +167,7 @@ func (p *Plan) checkOlder(older []Source) error {
 // with the index of its entry and the commit time.
 func (r *revision) review(report *Revised, look func(ev *event.Event, at event.Place, index uint64, time int64)) error {
 	r.revived = make(map[event.Sequence]bool)
-	lost := make(map[string]bool)
+	lost, purged := make(map[string]bool), make(map[string]bool)
 	r.missing = math.MaxUint64
 	var missing uint64
 	r.onMissing = func(ev *event.Event) {
@@ -167,14 +184,25 @@ func (r *revision) review(report *Revised, look func(ev *event.Event, at event.P
 			if r.isOfClient(&ev) && r.revived[ev.Sequence] {
 				report.Revived++
 			}
+			if r.isKeptOutByPurge(&ev, at) {
+				report.Lost.Purged++
+				purged[strings.Clone(ev.Stream)] = true
+			}
 			look(&ev, at, f.Entry.Index, log.timeOf(at, body))
 		}
 		return nil
 	})
 	r.missing, r.onMissing = missing, nil
-	r.revived = nil
+	r.revived, r.asked = nil, nil
 	report.Lost.Streams = append(report.Lost.Streams, slices.Sorted(maps.Keys(lost))...)
+	report.Lost.PurgedStreams = append(report.Lost.PurgedStreams, slices.Sorted(maps.Keys(purged))...)
 	return err
+}
+
+// isKeptOutByPurge says whether an event would come back if nothing were purged.
+func (r *revision) isKeptOutByPurge(ev *event.Event, at event.Place) bool {
+	return r.asked != nil && r.isOfClient(ev) && strings.HasPrefix(ev.Stream, r.prefix) &&
+		r.kept.Fate(ev, at) == event.Trimmed && r.asked.Fate(ev, at) == event.Kept
 }
 
 // log returns the revised log.
@@ -207,6 +235,11 @@ func isOfClients(record *deletion.Record, partitions int) bool {
 		return true
 	}
 	return false
+}
+
+// emptiesStream says whether a record leaves a stream without events. next has the next versions at the record's place.
+func emptiesStream(record *deletion.Record, next map[event.StreamKey]event.Version) bool {
+	return slices.ContainsFunc(record.Firsts, func(f deletion.First) bool { return f.Version >= next[f.Stream] })
 }
 
 func sortedSet(list []string) []string {

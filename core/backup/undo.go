@@ -62,6 +62,7 @@ func (p *Plan) planUndo(logs []*revision, u *Undo) error {
 	for _, r := range logs {
 		b := &undoing{revision: r, Undo: u, report: p.Revised, next: make(map[event.StreamKey]event.Version)}
 		all = append(all, b)
+		r.prefix = u.Prefix
 		err := r.source.survey(func(at event.Place, body *segment.Body) {
 			begin = min(begin, body.Latest(), cmp.Or(body.Tick/ticksPerMilli, begin))
 			end = max(end, body.Stored, body.Tick/ticksPerMilli)
@@ -114,7 +115,7 @@ func (u *undoing) take(at event.Place, f *segment.Frame, body *segment.Body) err
 	}
 	r := Reviewed{Record: record, Bucket: u.source.bucket, Time: u.source.timeOf(at, body)}
 	if r.Time < u.Since || !isOfClients(&record, u.source.identity.Partitions) {
-		u.kept.Apply(&record)
+		u.spare(&record)
 		return nil
 	}
 	if u.source.isPurged(&record, at) {
@@ -136,7 +137,7 @@ func (u *undoing) take(at event.Place, f *segment.Frame, body *segment.Body) err
 	r.Verdict = u.verdictOn(&record)
 	u.report.Records = append(u.report.Records, r)
 	if r.Verdict != Undone {
-		u.kept.Apply(&record)
+		u.spare(&record)
 		return nil
 	}
 	u.undone[f.Entry.Index] = true
@@ -146,9 +147,24 @@ func (u *undoing) take(at event.Place, f *segment.Frame, body *segment.Body) err
 	return nil
 }
 
+// spare keeps a record that the undo is not meant to take back.
+func (u *undoing) spare(record *deletion.Record) {
+	u.kept.Apply(record)
+	if u.asked != nil {
+		u.asked.Apply(record)
+	}
+}
+
 // sparePurged keeps a record that a purge covers. It stays as a whole, so it may have streams without the prefix, too.
 func (u *undoing) sparePurged(r Reviewed) {
-	u.kept.Apply(&r.Record)
+	if u.verdictOn(&r.Record) != Undone {
+		u.spare(&r.Record)
+	} else {
+		if u.asked == nil {
+			u.asked = u.kept.Snapshot()
+		}
+		u.kept.Apply(&r.Record)
+	}
 	u.before = nil // what it deletes must not count against a later expiry
 	hasPrefix := func(f deletion.First) bool { return strings.HasPrefix(f.Stream.ID, u.Prefix) }
 	overlaps := strings.HasPrefix(r.Expiry.Prefix, u.Prefix) || strings.HasPrefix(u.Prefix, r.Expiry.Prefix)
@@ -192,12 +208,11 @@ func (u *undoing) hasPrefix(r *Reviewed) (bool, error) {
 
 // verdictOn decides about a record since the time whose streams have the prefix.
 func (u *undoing) verdictOn(record *deletion.Record) Verdict {
-	empties := func(f deletion.First) bool { return f.Version >= u.next[f.Stream] }
 	isLoosened := func(old event.Rule) bool { return loosens(record.Rule, old) }
 	switch {
 	case record.Kind == deletion.Erase:
 		return SparedErasure
-	case !u.Emptied && slices.ContainsFunc(record.Firsts, empties):
+	case !u.Emptied && emptiesStream(record, u.next):
 		return SparedEmptying
 	case record.Kind.SetsRule() && slices.ContainsFunc(u.kept.Rules(), isLoosened):
 		return SparedLoosening

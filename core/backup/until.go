@@ -1,6 +1,7 @@
 package backup
 
 import (
+	"maps"
 	"slices"
 	"strings"
 
@@ -90,7 +91,7 @@ func (c *cutter) cut() error {
 	if err := c.source.walkBodies(c.take); err != nil {
 		return err
 	}
-	versions, err := c.purgedStreams()
+	versions, err := c.readPurged()
 	if err != nil {
 		return err
 	}
@@ -115,27 +116,43 @@ func (c *cutter) cut() error {
 	return nil
 }
 
-// purgedStreams returns the next versions, at the end, of the streams that a purged trim behind the end names.
-func (c *cutter) purgedStreams() (map[event.StreamKey]event.Version, error) {
+// readPurged returns the next versions, at the end, of the streams that a purged trim behind the end names. It also
+// works out what was asked for. As in an undo, nobody asks for a stream that was emptied and purged, because that is
+// how customers are forgotten.
+func (c *cutter) readPurged() (atEnd map[event.StreamKey]event.Version, _ error) {
+	if !slices.ContainsFunc(c.pending[c.earlier:], func(r Reviewed) bool { return r.Verdict == SparedPurged }) {
+		return nil, nil
+	}
+	c.asked = c.kept.Snapshot()
 	next := make(map[event.StreamKey]event.Version)
-	for _, r := range c.pending[c.earlier:] {
-		for _, f := range r.Firsts {
-			if r.Verdict == SparedPurged {
+	for i, r := range c.pending {
+		if i < c.earlier || r.Kind == deletion.Erase {
+			c.asked.Apply(&r.Record)
+		} else if r.Verdict == SparedPurged {
+			for _, f := range r.Firsts {
 				next[f.Stream] = 0
 			}
 		}
 	}
 	if len(next) == 0 {
-		return next, nil
+		return nil, nil
 	}
-	kept := *c.source
-	kept.end = &c.end
-	return next, kept.walkBodies(func(_ event.Place, _ *segment.Frame, body *segment.Body) error {
-		if body != nil {
-			kept.countVersions(body, next)
+	err := c.source.walkBodies(func(at event.Place, f *segment.Frame, body *segment.Body) error {
+		if atEnd == nil && f.Entry.Index > c.end.index {
+			atEnd = maps.Clone(next)
+		}
+		if body == nil {
+			return nil
+		}
+		record, isRecord := c.source.recordOf(body)
+		if !isRecord {
+			c.source.countVersions(body, next)
+		} else if atEnd != nil && c.source.isPurged(&record, at) && emptiesStream(&record, next) {
+			c.asked.Apply(&record)
 		}
 		return nil
 	})
+	return atEnd, err
 }
 
 // repeatPurged appends a purged deletion from after the moment again, as far as it concerns the events that stay. The

@@ -74,7 +74,8 @@ var properties = []Property{
 	{"D15 restorable", "After each request to the object store, the last point restores to the logs that it names."},
 	{"D15 shipped", "A piece of the archive has only committed entries."},
 	{"D15 stop", "A node that stops in order waits for a point with all that it has applied, unless the archive fails."},
-	{"D15 undo", "The archive keeps deleted content until the undo time has passed, or a purge is asked for."},
+	{"D15 undo", "The archive keeps deleted content until the undo time has passed, or a purge is asked for. " +
+		"A restore that succeeds without --accept-loss has all that was asked for."},
 	{"D15 waits", "A leader compacts or packs deleted events only in segments that are shipped, unless that is due."},
 	{"D16 divergence", "Only a replica whose log differs reports so, with the first different entry, and it serves " +
 		"nobody."},

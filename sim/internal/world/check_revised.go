@@ -224,7 +224,9 @@ func (c *revisionCheck) newPlan(property string, o backup.PlanOptions) (*backup.
 	if err != nil {
 		return nil, nil, err
 	}
-	if lost := p.Revised.Lost; isRefused != (lost.Events > 0 || len(lost.Groups) > 0 || lost.AllGroups) {
+	if lost := p.Revised.Lost; !isRefused && lost.Purged > 0 {
+		return nil, model.Violated("D15 undo", "a restore succeeds without %d purged events", lost.Purged), nil
+	} else if isRefused != (lost.Events > 0 || len(lost.Groups) > 0 || lost.AllGroups || lost.Purged > 0) {
 		return nil, model.Violated(property, "a restore loses %+v, and its refusal is %v", lost, content), nil
 	}
 	return p, nil, nil
@@ -324,6 +326,41 @@ func (c *revisionCheck) checkEvents(
 		}
 	}
 	return lost, nil
+}
+
+// countPurged counts the events with a prefix in the first entries of a restored log that stay trimmed, although the
+// records which the operator wants to keep do not delete them. Only a purge may cause that.
+func countPurged(b *model.BucketLog, frames []placedEntry, prefix string, wanted []deletion.Record) (count uint64) {
+	for i, f := range frames {
+		for n, ev := range f.events() {
+			r := b.Entries[i].Records[n]
+			if r.Append != nil && ev.Fate == event.Trimmed && strings.HasPrefix(r.Stream, prefix) &&
+				fateBy(wanted, r, f.at) == event.Kept {
+				count++
+			}
+		}
+	}
+	return count
+}
+
+// checkPurgedReported checks that a restore has all that was asked for, or reports the rest, and so is refused.
+func (c *revisionCheck) checkPurgedReported(p *backup.Plan, least, most uint64) *model.Violation {
+	if reported := p.Revised.Lost.Purged; reported < least || reported > most {
+		return model.Violated("D15 undo", "a purge keeps %d to %d events from a restore, which reports %d",
+			least, most, reported)
+	}
+	if least > 0 {
+		c.Counters.Add("restores that a purge has cut short", 1)
+	}
+	return nil
+}
+
+// empties says whether a record is a trim that has left a stream without events.
+func (c *revisionCheck) empties(r *model.Record) bool {
+	return slices.ContainsFunc(deletion.Decode(&r.Event).Firsts, func(f deletion.First) bool {
+		s := c.Model.Streams[f.Stream]
+		return s != nil && int(f.Version) == len(model.RecordsUpTo(s.Records, r.Index))
+	})
 }
 
 // recordsOf returns the deletion records of a bucket.

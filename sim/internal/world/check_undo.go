@@ -15,9 +15,10 @@ import (
 type undoneBucket struct {
 	undone  []*model.Record
 	kept    []deletion.Record
-	rules   []event.Rule // in force afterwards
-	isMixed bool         // a trim has streams with and without the prefix
-	isWider bool         // an expiry has a shorter prefix
+	wanted  []deletion.Record // the deletions that the undo is not meant to take back, whatever their streams
+	rules   []event.Rule      // in force afterwards
+	isMixed bool              // a trim has streams with and without the prefix
+	isWider bool              // an expiry has a shorter prefix
 }
 
 // checkUndo undoes the deletions from a random one on.
@@ -42,7 +43,7 @@ func (c *revisionCheck) checkUndo() *model.Violation {
 		return model.Violated("D11 undo", "the undo %+v fails: %v", *u, err)
 	}
 	c.Checked("D11 undo")
-	var lost uint64
+	var lost, purged uint64
 	for i, log := range logs {
 		b, want := c.Model.Buckets[i], &buckets[i]
 		if len(log.frames) != len(b.Entries) || want.isMixed {
@@ -61,6 +62,7 @@ func (c *revisionCheck) checkUndo() *model.Violation {
 			return v
 		}
 		lost += n
+		purged += countPurged(b, log.frames, u.Prefix, want.wanted)
 		if r := c.trimmedAgain(b, want, log); r != nil {
 			return model.Violated("D11 undo", "the undo %+v brings back %s, which one of %+v deletes again", *u, r, want.rules)
 		}
@@ -68,7 +70,7 @@ func (c *revisionCheck) checkUndo() *model.Violation {
 	if lost != p.Revised.Lost.Events {
 		return model.Violated("D11 undo", "the undo %+v loses %d events, and reports %d", *u, lost, p.Revised.Lost.Events)
 	}
-	return nil
+	return c.checkPurgedReported(p, purged, purged)
 }
 
 // drawUndo chooses a time and a prefix by a record about the streams of clients. It returns nil if there is none.
@@ -112,6 +114,10 @@ func (c *revisionCheck) undoInModel(b *model.BucketLog, u *backup.Undo) (result 
 	hasPrefix := func(id string) bool { return strings.HasPrefix(id, u.Prefix) }
 	for _, r := range recordsOf(b) {
 		d := deletion.Decode(&r.Event)
+		sparesEmptying := !u.Emptied && c.empties(r)
+		if r.Commit < u.Since || d.Kind == deletion.Erase || sparesEmptying {
+			result.wanted = append(result.wanted, d)
+		}
 		if b.IsPurged(r) {
 			result.kept = append(result.kept, d)
 			continue
@@ -121,16 +127,12 @@ func (c *revisionCheck) undoInModel(b *model.BucketLog, u *backup.Undo) (result 
 		result.isMixed = result.isMixed || isChosen && len(slices.DeleteFunc(ids, hasPrefix)) > 0
 		result.isWider = result.isWider ||
 			r.Commit >= u.Since && !isChosen && d.Kind == deletion.Expire && strings.HasPrefix(u.Prefix, d.Expiry.Prefix)
-		empties := slices.ContainsFunc(d.Firsts, func(f deletion.First) bool {
-			s := c.Model.Streams[f.Stream]
-			return s != nil && int(f.Version) == len(model.RecordsUpTo(s.Records, r.Index))
-		})
 		replaces := func(old event.Rule) bool { return d.Kind.SetsRule() && model.SameScope(old, d.Rule) }
 		loosens := slices.ContainsFunc(result.rules, func(old event.Rule) bool {
 			// An absent limit is 0, which becomes the highest number here.
 			return replaces(old) && (uint64(d.Rule.MaxAge-1) > uint64(old.MaxAge-1) || d.Rule.MaxLength-1 > old.MaxLength-1)
 		})
-		if isChosen && !loosens && (u.Emptied || !empties) {
+		if isChosen && !loosens && !sparesEmptying {
 			result.undone = append(result.undone, r)
 			continue
 		}

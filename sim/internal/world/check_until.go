@@ -45,7 +45,7 @@ func (c *revisionCheck) checkUntil() *model.Violation {
 	}
 	c.Checked("D13 moment")
 	var kept, firstCut []*model.Record
-	var lost uint64
+	var lost lostEvents
 	for i, log := range logs {
 		b := c.Model.Buckets[i]
 		// The entries that a restore adds have a term that the source never had.
@@ -53,11 +53,9 @@ func (c *revisionCheck) checkUntil() *model.Violation {
 		for end > 0 && (end > len(b.Entries) || log.frames[end-1].entry.Term != b.Entries[end-1].Term) {
 			end--
 		}
-		n, v := c.checkPrefix(i, end, log, u)
-		if v != nil {
+		if v := c.checkPrefix(i, end, log, u, &lost); v != nil {
 			return v
 		}
-		lost += n
 		for r := range b.Events {
 			if r.Append != nil && r.Index > uint64(end) {
 				if mustKeep(r) {
@@ -70,14 +68,21 @@ func (c *revisionCheck) checkUntil() *model.Violation {
 			}
 		}
 	}
-	if lost != p.Revised.Lost.Events {
-		return model.Violated("D13 moment", "a restore loses %d events, and reports %d", lost, p.Revised.Lost.Events)
+	if reported := p.Revised.Lost.Events; lost.compacted != reported {
+		return model.Violated("D13 moment", "a restore loses %d events, and reports %d", lost.compacted, reported)
+	}
+	if v := c.checkPurgedReported(p, lost.purgedMin, lost.purgedMax); v != nil {
+		return v
 	}
 	if v := checkMoment(u, chosen, kept, firstCut); v != nil {
 		return v
 	}
 	return c.checkGroupsRestored(logs)
 }
+
+// lostEvents counts what a restore to a moment does not bring back. The model can't always tell whether a purged record
+// just behind the end of a log came before the moment, so it has bounds for the events that a purge keeps out.
+type lostEvents struct{ compacted, purgedMin, purgedMax uint64 }
 
 // lowerBound returns a function that says whether a restore to the moment of an event has to keep an event. For a time,
 // that is each event whose commit time is neither later nor corrected, unless a wrong clock has given a later stored
@@ -102,9 +107,10 @@ func (c *revisionCheck) lowerBound(u *backup.Until, chosen *model.Record) func(*
 // checkRepeated checks the trims, expiries and retention policies that a restore appends to a log which has the model's
 // entries up to end. They must be the next ones of the model, from before the moment and the next event. If that event
 // is the one before which the restore ends, they must be all of these. Purged deletions may follow them.
+// It returns the records that may be from before the moment.
 func (c *revisionCheck) checkRepeated(
 	bucket, end int, log *frameList, u *backup.Until, repeated []deletion.Record,
-) *model.Violation {
+) (earlier []deletion.Record, _ *model.Violation) {
 	isOwn := func(f deletion.First) bool { return event.IsOwn(f.Partition, c.Model.PartitionCount) }
 	var last deletion.Mark // of the last transaction of a client
 	var lacking *model.Record
@@ -118,7 +124,7 @@ func (c *revisionCheck) checkRepeated(
 		} else if r.Append != nil {
 			isChosen := func(r *model.Record) bool { return u.Before != nil && r.ID == *u.Before }
 			if lacking != nil && slices.ContainsFunc(e.Records, isChosen) {
-				return model.Violated("D13 moment", "a restore to just before %s undoes the earlier %s", r, lacking)
+				return nil, model.Violated("D13 moment", "a restore to just before %s undoes the earlier %s", r, lacking)
 			}
 			break
 		}
@@ -141,17 +147,21 @@ func (c *revisionCheck) checkRepeated(
 		if !isSame || u.Before == nil && r.Commit > u.Time {
 			lacking = r
 		} else {
-			repeated = repeated[1:]
+			earlier, repeated = append(earlier, got), repeated[1:]
 		}
 	}
 	purged := purgedBehind(c.Model.Buckets[bucket], end)
 	for _, got := range repeated {
-		if !slices.ContainsFunc(purged, func(d deletion.Record) bool { return deletesAllOf(d, got) }) {
-			return model.Violated("D13 moment", "a restore to %d adds %+v to bucket %d, which is neither purged nor the next "+
-				"record", u.Time, got, bucket)
+		if !isPartOfAny(got, purged) {
+			return nil, model.Violated("D13 moment", "a restore to %d adds %+v to bucket %d, which is neither purged nor the "+
+				"next record", u.Time, got, bucket)
 		}
 	}
-	return nil
+	return earlier, nil
+}
+
+func isPartOfAny(part deletion.Record, records []deletion.Record) bool {
+	return slices.ContainsFunc(records, func(d deletion.Record) bool { return deletesAllOf(d, part) })
 }
 
 // purgedBehind returns the trims and expiries behind the first entries of a log that a purge record covers.
@@ -175,14 +185,16 @@ func deletesAllOf(whole, part deletion.Record) bool {
 		whole.Expiry.Prefix == part.Expiry.Prefix && whole.Expiry.Through >= part.Expiry.Through
 }
 
-// checkPrefix checks a restored log, which has the model's entries up to end. It returns how many events are lost.
-func (c *revisionCheck) checkPrefix(bucket, end int, log *frameList, u *backup.Until) (uint64, *model.Violation) {
+// checkPrefix checks a restored log, which has the model's entries up to end. It adds to lost what that lacks.
+func (c *revisionCheck) checkPrefix(
+	bucket, end int, log *frameList, u *backup.Until, lost *lostEvents,
+) *model.Violation {
 	b := c.Model.Buckets[bucket]
 	var records []deletion.Record
 	var erasures []deletion.Numbered // that have to be appended again
 	for _, r := range recordsOf(b) {
 		d := deletion.Decode(&r.Event)
-		if r.Index <= uint64(end) || d.Kind == deletion.Erase {
+		if r.Index <= uint64(end) || d.Kind == deletion.Erase || b.IsPurged(r) && c.empties(r) {
 			records = append(records, d)
 		}
 		if r.Index > uint64(end) && d.Kind == deletion.Erase && c.Model.RecordOf(event.Ref(d.Event)).Index <= uint64(end) {
@@ -198,21 +210,31 @@ func (c *revisionCheck) checkPrefix(bucket, end int, log *frameList, u *backup.U
 		} else if deletion.IsRecord(ev) {
 			repeated = append(repeated, d)
 		} else if ev.Stream != group.CatalogStream && ev.Stream != progress.Stream {
-			return 0, model.Violated("D13 moment", "a restore adds %s to bucket %d", ev.Name, bucket)
+			return model.Violated("D13 moment", "a restore adds %s to bucket %d", ev.Name, bucket)
 		}
 	}
 	if !slices.Equal(added, erasures) {
-		return 0, model.Violated("D13 moment", "a restore repeats the erasures %v, expected %v", added, erasures)
+		return model.Violated("D13 moment", "a restore repeats the erasures %v, expected %v", added, erasures)
 	}
-	if v := c.checkRepeated(bucket, end, log, u, repeated); v != nil {
-		return 0, v
+	earlier, v := c.checkRepeated(bucket, end, log, u, repeated)
+	if v != nil {
+		return v
 	}
 	for i := end - 1; i >= 0 && b.Entries[i].Append == nil && u.Before == nil; i-- {
 		if own := b.Entries[i].Records; len(own) > 0 && own[0].Commit > u.Time {
-			return 0, model.Violated("D13 moment", "a restore to %d ends with %s of %d", u.Time, own[0], own[0].Commit)
+			return model.Violated("D13 moment", "a restore to %d ends with %s of %d", u.Time, own[0], own[0].Commit)
 		}
 	}
-	return c.checkEvents("D13 moment", bucket, log.frames[:end], slices.Concat(records, repeated, purgedBehind(b, end)))
+	frames, purged := log.frames[:end], purgedBehind(b, end)
+	compacted, v := c.checkEvents("D13 moment", bucket, frames, slices.Concat(records, repeated, purged))
+	if v != nil {
+		return v
+	}
+	lost.compacted += compacted
+	lost.purgedMin += countPurged(b, frames, "", slices.Concat(records, earlier))
+	earlier = slices.DeleteFunc(earlier, func(d deletion.Record) bool { return isPartOfAny(d, purged) })
+	lost.purgedMax += countPurged(b, frames, "", slices.Concat(records, earlier))
+	return nil
 }
 
 // checkMoment compares the events that are kept with the first one that each bucket has lost.

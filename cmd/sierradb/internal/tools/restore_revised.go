@@ -40,6 +40,8 @@ type jsonRevised struct {
 	Revived    uint64          `json:"events_revived"`
 	Lost       uint64          `json:"events_lost,omitempty"`
 	LostIn     []string        `json:"streams_with_lost_events,omitempty"`
+	Purged     uint64          `json:"events_purged,omitempty"`
+	PurgedIn   []string        `json:"streams_with_purged_events,omitempty"`
 	Groups     []string        `json:"groups_dropped,omitempty"`
 	AllGroups  bool            `json:"all_groups_dropped,omitempty"`
 	Appended   []string        `json:"streams_with_later_appends,omitempty"`
@@ -64,6 +66,7 @@ func revisedAsJSON(r *backup.Revised) *jsonRevised {
 	j := &jsonRevised{
 		Records: []jsonReviewed{}, Unrelated: r.Unrelated, Revived: r.Revived, Lost: r.Lost.Events, LostIn: r.Lost.Streams,
 		Groups: r.Lost.Groups, AllGroups: r.Lost.AllGroups, Appended: r.Appended,
+		Purged: r.Lost.Purged, PurgedIn: r.Lost.PurgedStreams,
 	}
 	for _, record := range r.Records {
 		one := jsonReviewed{Bucket: record.Bucket, Verdict: verdictNames[record.Verdict], Says: describeRecord(record.Record)}
@@ -92,6 +95,10 @@ func (c *restoreCall) describeRevision(r *backup.Revised) (lines []string) {
 	if r.Lost.Events > 0 {
 		add("events whose content is lost, and that read as %s: %d, in %s", event.ErasedName, r.Lost.Events,
 			quotedList(r.Lost.Streams, "stream"))
+	}
+	if r.Lost.Purged > 0 {
+		add("events that stay deleted, since EDELETED ... BACKUP has made that final: %d, in %s", r.Lost.Purged,
+			quotedList(r.Lost.PurgedStreams, "stream"))
 	}
 	if r.Lost.AllGroups {
 		add("all consumer groups are dropped, since their list is lost: create them again")
@@ -227,13 +234,18 @@ func (c *restoreCall) revisionAdvice(err error) error {
 	var policy *backup.PolicyError
 	var nothing *backup.NothingToUndoError
 	switch {
+	case errors.As(err, &content) && !content.IsCompacted():
+		return fmt.Errorf("%w: %s can't come back from any source. Go on without them with --accept-loss", err,
+			describeEvents(content.Purged, content.PurgedStreams))
 	case errors.As(err, &content) && len(c.archives) > 0:
 		return fmt.Errorf("%w, because it was compacted: %s. The archive lacks it if it was compacted before it was "+
 			"shipped, or purged after backup.undo_days. Name a backup from before the compaction with --undo-from, "+
-			"or go on without that content with --accept-loss", err, describeLost(&content.Lost))
+			"or go on without that content with --accept-loss%s", err, describeLost(&content.Lost),
+			describePurged(&content.Lost))
 	case errors.As(err, &content):
 		return fmt.Errorf("%w, because it was compacted: %s. Name a backup from before the compaction with --undo-from, "+
-			"or the archive; or go on without that content with --accept-loss", err, describeLost(&content.Lost))
+			"or the archive; or go on without that content with --accept-loss%s", err, describeLost(&content.Lost),
+			describePurged(&content.Lost))
 	case errors.As(err, &outside) && !outside.Late && c.until != nil:
 		return fmt.Errorf("%w: the first event with a tick is of %s; check the date and the zone", err,
 			timeText(outside.Limit))
@@ -264,8 +276,7 @@ func (c *restoreCall) revisionAdvice(err error) error {
 func describeLost(lost *backup.Lost) string {
 	var parts []string
 	if lost.Events > 0 {
-		streams := quotedList(lost.Streams, "stream")
-		parts = append(parts, fmt.Sprintf("%s of %s", cmdline.Plural(lost.Events, "event"), streams))
+		parts = append(parts, describeEvents(lost.Events, lost.Streams))
 	}
 	if lost.AllGroups {
 		parts = append(parts, "the list of consumer groups")
@@ -273,6 +284,19 @@ func describeLost(lost *backup.Lost) string {
 		parts = append(parts, "the progress of the consumer groups "+quotedList(lost.Groups, "group"))
 	}
 	return strings.Join(parts, "; ")
+}
+
+// describePurged says what else --accept-loss would give up.
+func describePurged(lost *backup.Lost) string {
+	if lost.Purged == 0 {
+		return ""
+	}
+	return ". EDELETED ... BACKUP has also made the deletion of " + describeEvents(lost.Purged, lost.PurgedStreams) +
+		" final, which only --accept-loss passes over"
+}
+
+func describeEvents(count uint64, streams []string) string {
+	return cmdline.Plural(count, "event") + " of " + quotedList(streams, "stream")
 }
 
 func describeNothing(e *backup.NothingToUndoError) string {
