@@ -26,7 +26,7 @@ type ClusterBackup struct {
 	Age              time.Duration // it has all that was acknowledged before that, unless the node has started since
 	Error            string        // why it does not work now, "" if it does
 	Directory        string        // its name in the target, "" if that is not known
-	OtherDirectories []string      // earlier histories of the store, from which no server removes deleted content
+	OtherDirectories []string      // other archives of the store, from which this cluster removes nothing
 }
 
 // ClusterNode is a node of a cluster. What the node that answered does not know is zero.

@@ -65,7 +65,7 @@ var ECluster = Module{
 			"If the node has backup.to, STATE also has `backup`, a map about the archive. The archive has everything that " +
 				"was acknowledged more than `age_ms` ago; until the node knows of such a moment, the age counts from its start. " +
 				"`error` says why the archive does not work now, or is null. `directory` is its name in the target, or null " +
-				"while unknown, and `other_directories` lists up to eight earlier histories of the store there.",
+				"while unknown, and `other_directories` lists up to eight other archives of the store there.",
 			"Each of the `nodes` has `node`, its index, which need not be its place in the list because removed nodes are " +
 				"omitted. Its `state` is up, lost (unreachable), stopped (shut down gracefully) or unheard (no contact since " +
 				"the answering node started). Its `role` is joining, active, draining or drained (ready to be removed). " +

@@ -39,6 +39,6 @@ func archiveLines(a *event.ArchiveState) []string {
 	if len(a.Others) == 0 {
 		return []string{line}
 	}
-	return []string{line, "note: backup.to also has earlier histories of this store, which keep deleted content until " +
-		"you delete them: " + printable(strings.Join(a.Others, ", "))}
+	return []string{line, "note: backup.to also has other archives of this store, which another server may still " +
+		"be writing: " + printable(strings.Join(a.Others, ", "))}
 }

@@ -21,6 +21,6 @@ func TestECluster_ArchiveLines(t *testing.T) {
 	f(event.ArchiveState{Age: 3 * actor.Second, Directory: "d"}, "archive: 3s old, in the directory d")
 	f(event.ArchiveState{Age: 90 * actor.Second, Err: "no\r\n\x1b[2Jway", Others: []string{"a", "b"}},
 		"archive: 1m30s old, failing",
-		"note: backup.to also has earlier histories of this store, which keep deleted content until you delete them: a, b",
+		"note: backup.to also has other archives of this store, which another server may still be writing: a, b",
 		`advice: the archive does not work, and may lack new events: no\r\n\x1b[2Jway`)
 }

@@ -9,8 +9,8 @@ type ArchiveState struct {
 	// one, it counts from its own start.
 	Age actor.Instant
 	Err string // why the archive does not work now, or ""
-	// Others are the directories with other histories of this store, or with the store before a restore. No server
-	// changes them, so they may have deleted content.
+	// Others are the directories with other histories of this store, or with the store before a restore. This
+	// cluster does not change them, so they may have deleted content. Another one may still be writing them.
 	Others []string
 	Proofs []ArchiveProof // by bucket; nil while they are unknown
 

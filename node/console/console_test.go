@@ -277,7 +277,7 @@ func TestClusterShowsMoves(t *testing.T) {
 		"The replication factor is 3; not all replicas are in place yet", "Waiting: disks are &lt;full&gt;",
 		"bucket 1 from node 2 to node 7, since node 2 is being drained 1.0 GiB of 4.0 GiB", "s draining",
 		"2 buckets, 5.0 GiB", "node 7, filling, 900 behind", "It does not work: &lt;b&gt;denied&lt;/b&gt;",
-		"until you delete them: &lt;old&gt;",
+		"may still be writing: &lt;old&gt;",
 	} {
 		if !strings.Contains(got, part) {
 			t.Errorf("there is no %q in %s", part, got)

@@ -74,9 +74,8 @@ func leftInArchive(proofs []proof, c *event.Cluster) string {
 	if len(a.Others) == 0 {
 		return left
 	}
-	others := fmt.Sprintf("backup.to also has earlier histories of this store, from which no server removes anything: "+
-		"delete %s there once you don't need to restore that",
-		strings.Join(a.Others, " and "))
+	others := fmt.Sprintf("backup.to also has other archives of this store, which may have the content, and which "+
+		"another server may still be writing: %s", strings.Join(a.Others, " and "))
 	if left == "" {
 		return others
 	}

@@ -52,7 +52,7 @@ func TestProof_Archive(t *testing.T) {
 		"unsettled":       {proof{mark: 9}, waits(event.ArchiveUnsettled), "2 minutes after"},
 		"corrupt":         {proof{mark: 9}, waits(event.ArchiveLogCorrupt), "repair it"},
 		"down":            {proof{mark: 9}, event.ArchiveState{Proofs: keeps, Err: "timeout"}, "not work: timeout"},
-		"others":          {proof{mark: 9}, event.ArchiveState{Proofs: clean, Others: []string{"a", "b"}}, "delete a and b"},
+		"others":          {proof{mark: 9}, event.ArchiveState{Proofs: clean, Others: []string{"a", "b"}}, ": a and b"},
 		"kept and others": {proof{mark: 9}, event.ArchiveState{Proofs: keeps, Others: []string{"a"}}, "now; backup.to"},
 	} {
 		c.proof.deleting = cmp.Or(c.proof.deleting, &deleting{Query: &event.Query{Deletion: new(event.Deletion)}})

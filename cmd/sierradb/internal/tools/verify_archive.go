@@ -201,7 +201,7 @@ func (a *audit) finish() (corruption []inspect.Corruption, remnants []inspect.Re
 	others, err := a.others()
 	for _, dir := range others {
 		remnants = append(remnants, inspect.Remnant{
-			File: dir, Reason: "it is another archive of this store, from which no server deletes: remove it by hand",
+			File: dir, Reason: "it is another archive of this store, which another server may still be writing",
 		})
 	}
 	return corruption, remnants, err
