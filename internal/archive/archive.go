@@ -153,8 +153,9 @@ func fetch[T any](store Store, name string, decode func([]byte) (T, error)) (val
 	return value, &CorruptError{Object: name, Reason: err.Error()}
 }
 
-// textMax is the most bytes of an error that other nodes are told.
-const textMax = 500
+// textMax is the most bytes of an error that other nodes are told. It leaves room for the target, the cause, and the
+// message of an object store behind them.
+const textMax = 1000
 
 func textOf(err error) string {
 	if err == nil {

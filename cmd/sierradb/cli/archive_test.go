@@ -55,3 +55,17 @@ func TestArchive_NotInTheDataDirectory(t *testing.T) {
 		}
 	}
 }
+
+func TestArchive_DoubtfulPrefixIsNotRefused(t *testing.T) {
+	t.Chdir(t.TempDir())
+	for to, isDoubtful := range map[string]bool{
+		"s3://events/${SITE}": true, "s3://events/$(SITE)/db": true, "s3://events/db&sse=AES256": true,
+		"s3://events/db?sse=AES256": false,
+	} {
+		var out strings.Builder
+		code := run(Options{}, []string{"config"}, []string{"SIERRADB_BACKUP_TO=" + to}, &out, &out)
+		if code != 0 || isDoubtful != strings.Contains(out.String(), "backup.to: its prefix has") {
+			t.Errorf("%s: exit code %d:\n%s", to, code, &out)
+		}
+	}
+}

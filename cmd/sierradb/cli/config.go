@@ -315,6 +315,9 @@ func (c *config) adjust() {
 	if warning := cmdline.RemoteWarning(c.Dir); warning != "" { // the server creates no other path
 		c.Warnings = append(c.Warnings, fmt.Sprintf("dir: %s (%s)", warning, c.originOf("dir")))
 	}
+	if to, err := objectstore.Parse(c.Backup.To); err == nil && to.Doubt() != "" {
+		c.Warnings = append(c.Warnings, fmt.Sprintf("backup.to: %s (%s)", to.Doubt(), c.originOf("backup.to")))
+	}
 	if len(idle) > 0 {
 		c.Warnings = append(c.Warnings, "settings that do nothing in this version: "+strings.Join(idle, ", "))
 	}

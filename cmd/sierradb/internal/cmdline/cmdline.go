@@ -57,8 +57,10 @@ func HideKeys(s string) string {
 }
 
 // Clip shortens user input in an error, which should be one line.
-func Clip(s string) string {
-	const most = 100
+func Clip(s string) string { return ClipTo(s, 100) }
+
+// ClipTo is Clip for another number of bytes.
+func ClipTo(s string, most int) string {
 	s = HideKeys(s)
 	if len(s) <= most {
 		return s

@@ -9,6 +9,7 @@ import (
 	"path/filepath"
 	"strings"
 	"sync/atomic"
+	"time"
 
 	"github.com/minio/minio-go/v7/pkg/credentials"
 
@@ -32,7 +33,12 @@ const keysAdvice = "set " + idName + " and " + secretName + ", or name a file wi
 type keySource struct {
 	role *credentials.IAM // nil unless the URL asks for it
 	last atomic.Pointer[foundKeys]
+	// askAgainAt is when a role is asked again that has failed to renew its keys. The library's lock guards it.
+	askAgainAt time.Time
 }
+
+// askAgainAfter keeps a metadata service that hangs from delaying every request.
+const askAgainAfter = 30 * time.Second
 
 // foundKeys are keys, and where they come from.
 type foundKeys struct {
@@ -44,7 +50,9 @@ type foundKeys struct {
 type keysError struct{ error }
 
 // IsExpired implements [credentials.Provider]. A file is read for each request, so new keys need no restart.
-func (k *keySource) IsExpired() bool { return k.role == nil || k.role.IsExpired() }
+func (k *keySource) IsExpired() bool {
+	return k.role == nil || k.role.IsExpired() && time.Now().After(k.askAgainAt)
+}
 
 // Retrieve implements [credentials.Provider].
 func (k *keySource) Retrieve() (credentials.Value, error) { return k.RetrieveWithCredContext(nil) }
@@ -64,11 +72,7 @@ func (k *keySource) RetrieveWithCredContext(cc *credentials.CredContext) (creden
 
 func (k *keySource) find(cc *credentials.CredContext) (foundKeys, error) {
 	if k.role != nil {
-		value, err := k.role.RetrieveWithCredContext(cc)
-		if err != nil {
-			err = fmt.Errorf("the role of this machine or pod gives no keys (%w): attach one, or remove role=true", err)
-		}
-		return foundKeys{value, "the role"}, err
+		return k.askRole(cc)
 	}
 	if variable(idName)+variable(secretName) != "" {
 		return foundKeys{keysOf(variable), "the environment"}, nil
@@ -92,6 +96,20 @@ func (k *keySource) find(cc *credentials.CredContext) (foundKeys, error) {
 	profile := cmp.Or(variable("AWS_PROFILE"), "default")
 	values := parseProfile(string(text), profile)
 	return foundKeys{keysOf(func(name string) string { return values[name] }), name + " [" + profile + "]"}, nil
+}
+
+// askRole renews the keys of the role. The library asks long before they expire, so the last ones outlast a failure.
+func (k *keySource) askRole(cc *credentials.CredContext) (foundKeys, error) {
+	value, err := k.role.RetrieveWithCredContext(cc)
+	if err == nil {
+		return foundKeys{value, "the role"}, nil
+	}
+	if last := k.last.Load(); last != nil && time.Now().Before(last.Expiration) {
+		k.askAgainAt = time.Now().Add(min(askAgainAfter, time.Until(last.Expiration)))
+		return *last, nil
+	}
+	return foundKeys{}, fmt.Errorf("the role of this machine or pod gives no keys (%w): attach one, or remove role=true",
+		err)
 }
 
 func keysOf(value func(name string) string) credentials.Value {

@@ -20,6 +20,7 @@ import (
 
 	"github.com/minio/minio-go/v7"
 	"github.com/minio/minio-go/v7/pkg/credentials"
+	"github.com/minio/minio-go/v7/pkg/encrypt"
 
 	"sierradb/cmd/sierradb/internal/cmdline"
 	"sierradb/cmd/sierradb/internal/textfile"
@@ -33,6 +34,8 @@ type s3 struct {
 	keys      *keySource
 	server    string // for errors; it names the endpoint, which the URL may lack
 	transport *http.Transport
+	listsV1   bool
+	sse       encrypt.ServerSide // nil leaves the encryption to the bucket
 	// The writer never tries again. Otherwise a Put could succeed while its first try is still on its way, and that one
 	// could bring the object back after its deletion.
 	reader, writer *minio.Core
@@ -58,14 +61,24 @@ func openS3(t Target) (*s3, error) {
 		return nil, err
 	}
 	s := &s3{bucket: t.bucket, prefix: strings.TrimPrefix(t.prefix+"/", "/"), keys: new(keySource), transport: transport}
+	s.listsV1 = t.list == "v1"
+	if s.sse, err = t.encryption(); err != nil {
+		return nil, err
+	}
 	if t.usesRole {
 		s.keys.role = &credentials.IAM{Client: &http.Client{Transport: transport, Timeout: connectMax}}
 	}
 	scheme, host, _ := strings.Cut(t.endpoint, "://")
 	s.server = host
 	o := minio.Options{
-		Creds: credentials.New(s.keys), Secure: scheme == "https", Transport: transport, MaxRetries: 1,
+		Creds: credentials.New(s.keys), Secure: scheme == "https", Transport: answerChecker{transport}, MaxRetries: 1,
 		Region: cmp.Or(t.region, variable("AWS_REGION"), variable("AWS_DEFAULT_REGION")),
+	}
+	switch t.addressing {
+	case "host":
+		o.BucketLookup = minio.BucketLookupDNS
+	case "path":
+		o.BucketLookup = minio.BucketLookupPath
 	}
 	if s.writer, err = minio.NewCore(host, &o); err != nil {
 		return nil, fmt.Errorf("the endpoint can't be used: %w", err)
@@ -78,6 +91,17 @@ func openS3(t Target) (*s3, error) {
 	s.writer.SetS3EnableDualstack(strings.Contains(host, "dualstack"))
 	s.reader.SetS3EnableDualstack(strings.Contains(host, "dualstack"))
 	return s, nil
+}
+
+// encryption returns what each Put asks of the server, or nil.
+func (t *Target) encryption() (encrypt.ServerSide, error) {
+	switch {
+	case t.sse == sseKMS || t.kmsKey != "":
+		return encrypt.NewSSEKMS(t.kmsKey, nil)
+	case t.sse == sseS3:
+		return encrypt.NewSSE(), nil
+	}
+	return nil, nil
 }
 
 // newTransport speaks HTTP/1.1 only, where a request that is given up closes its connection.
@@ -114,8 +138,9 @@ func (s *s3) put(r request, name string, data []byte) error {
 	// All vendors check Content-MD5, and the signature covers it. Some refuse the newer checksums.
 	sum := md5.Sum(data)
 	_, err := s.writer.PutObject(r, s.bucket, s.prefix+name, bytes.NewReader(data), int64(len(data)),
-		base64.StdEncoding.EncodeToString(sum[:]), "", minio.PutObjectOptions{DisableContentSha256: true})
-	return s.explain(err, "PutObject")
+		base64.StdEncoding.EncodeToString(sum[:]), "",
+		minio.PutObjectOptions{DisableContentSha256: true, ServerSideEncryption: s.sse})
+	return s.explain(err, "PutObject", name)
 }
 
 func (s *s3) get(r request, name string) (data []byte, err error) {
@@ -123,7 +148,7 @@ func (s *s3) get(r request, name string) (data []byte, err error) {
 		var body io.ReadCloser
 		var info minio.ObjectInfo
 		body, info, _, err = s.reader.GetObject(r, s.bucket, s.prefix+name, minio.GetObjectOptions{})
-		if minio.ToErrorResponse(err).Code == minio.NoSuchKey {
+		if s.isMissing(r, name, err) {
 			return nil, vfs.ErrNotExist
 		}
 		if err != nil {
@@ -134,7 +159,7 @@ func (s *s3) get(r request, name string) (data []byte, err error) {
 			break
 		}
 	}
-	return data, s.explain(err, "GetObject")
+	return data, s.explain(err, "GetObject", name)
 }
 
 // readBody reads and closes a body. size is what the server has announced, or -1.
@@ -155,12 +180,11 @@ func readBody(r request, body io.ReadCloser, size int64) ([]byte, error) {
 }
 
 func (s *s3) list(r request, dir string) (names []string, err error) {
-	o := minio.ListObjectsOptions{Prefix: s.prefix + dir, FetchOwner: new(false)}
-	for object := range s.reader.ListObjectsIter(r, s.bucket, o) {
+	o := minio.ListObjectsOptions{Prefix: s.prefix + dir, FetchOwner: new(false), UseV1: s.listsV1}
+	for object := range s.reader.ListObjectsIter(withListing(r), s.bucket, o) {
 		if object.Err != nil {
-			return nil, s.explain(object.Err, "ListBucket")
+			return nil, s.explain(object.Err, "ListBucket", "")
 		}
-		r.progress()
 		// Consoles create an empty object with the name of a folder.
 		name, isBelow := strings.CutPrefix(object.Key, o.Prefix)
 		if isBelow && (name != "" || !strings.HasSuffix(object.Key, "/")) {
@@ -172,15 +196,20 @@ func (s *s3) list(r request, dir string) (names []string, err error) {
 
 func (s *s3) delete(r request, name string) error {
 	err := s.writer.RemoveObject(r, s.bucket, s.prefix+name, minio.RemoveObjectOptions{})
-	if minio.ToErrorResponse(err).Code != minio.NoSuchKey {
-		return s.explain(err, "DeleteObject")
+	if s.isMissing(r, name, err) {
+		return nil
 	}
-	// The library takes any bare 404 for a missing object, also that of a proxy whose server is down.
+	return s.explain(err, "DeleteObject", name)
+}
+
+// isMissing reports whether an error means that an object does not exist. A proxy whose server is down sends a bare
+// 404, too, so a listing has to confirm that one.
+func (s *s3) isMissing(r request, name string, err error) bool {
+	if !errors.Is(err, errBare404) {
+		return minio.ToErrorResponse(err).Code == minio.NoSuchKey
+	}
 	rests, err := s.list(r, name)
-	if err == nil && slices.Contains(rests, "") {
-		err = errors.New("the server answers DeleteObject with 404, but lists the object: check its proxy")
-	}
-	return err
+	return err == nil && !slices.Contains(rests, "")
 }
 
 func (s *s3) close() { s.transport.CloseIdleConnections() }

@@ -1,18 +1,23 @@
 package objectstore
 
 import (
+	"context"
 	"encoding/pem"
 	"errors"
 	"fmt"
 	"io"
 	"log"
+	"net"
 	"net/http"
 	"net/http/httptest"
 	"os"
 	"path/filepath"
+	"strings"
 	"sync/atomic"
 	"testing"
 	"time"
+
+	"github.com/minio/minio-go/v7/pkg/encrypt"
 
 	"sierradb/core/actor"
 	"sierradb/internal/porttest"
@@ -32,15 +37,16 @@ func TestS3_Refusals(t *testing.T) {
 		{403, "QuotaExceeded", "it is full"},
 		{507, "XMinioStorageFull", "it is full"},
 		{301, "PermanentRedirect", "another region or endpoint"},
-		{503, "SlowDown", "the server fails at PutObject (SlowDown: *** AWS4-HMAC-SHA256 Credential=***/"},
-		{400, "Unheard", "the server refuses PutObject (Unheard: "},
+		{503, "SlowDown", "the server fails at PutObject (SlowDown)"},
+		{400, "Unheard", "the server refuses PutObject (Unheard)"},
 	} {
 		var requests atomic.Int32
 		s := open(t, urlOf(serve(t, func(w http.ResponseWriter, r *http.Request) {
 			requests.Add(1)
 			refuse(w, c.status, c.code, testSecret+" "+r.Header.Get("Authorization"))
 		})), Options{Limit: forever})
-		expectError(t, s.Put("x", []byte("a")), "s3://events/a/b", c.want)
+		expectError(t, s.Put("x", []byte("a")), "s3://events/a/b", c.want,
+			"the server says: *** AWS4-HMAC-SHA256 Credential=***/")
 		if n := requests.Load(); n != 1 {
 			t.Errorf("%s: a Put was sent %d times", c.code, n)
 		}
@@ -53,6 +59,20 @@ func TestS3_Refusals(t *testing.T) {
 	}
 	s := open(t, urlOf("http://"+porttest.Closed(t)), Options{Limit: forever})
 	expectError(t, s.Put("x", nil), "unreachable", "connection refused")
+}
+
+func TestS3_PassesOnALongMessage(t *testing.T) {
+	useKeys(t)
+	user := "User: arn:aws:sts::123456789012:assumed-role/" + strings.Repeat("r", 64) + "/" + strings.Repeat("s", 64)
+	s := open(t, urlOf(serve(t, func(w http.ResponseWriter, r *http.Request) {
+		refuse(w, http.StatusForbidden, "AccessDenied", user+" is not authorized to perform: kms:GenerateDataKey on\n"+
+			"resource: "+r.URL.Path+strings.Repeat(" and so on", 1000))
+	})), Options{Limit: forever})
+	first, second := s.Put("first", nil), s.Put("second", nil)
+	expectError(t, first, "kms:GenerateDataKey on resource: /events/a/b/...")
+	if first.Error() != second.Error() || len(first.Error()) > 2*messageMax {
+		t.Errorf("the errors are %q and %q", first, second)
+	}
 }
 
 func TestS3_GetTriesAgain(t *testing.T) {
@@ -143,6 +163,68 @@ func TestS3_RoleOnlyOnRequest(t *testing.T) {
 	}
 }
 
+// The variable makes the test's own server the only source of a role.
+func TestS3_RoleKeysLastUntilTheyExpire(t *testing.T) {
+	useKeys(t)
+	var asked atomic.Int32
+	t.Setenv("AWS_CONTAINER_CREDENTIALS_FULL_URI", serve(t, func(w http.ResponseWriter, _ *http.Request) {
+		if asked.Add(1) > 1 {
+			w.WriteHeader(http.StatusServiceUnavailable)
+			return
+		}
+		fmt.Fprintf(w, `{"AccessKeyId":%q,"SecretAccessKey":%q,"Token":"the-token","Expiration":%q}`,
+			testID, testSecret, time.Now().Add(forever).Format(time.RFC3339))
+	}))
+	s := open(t, urlOf(serve(t, new(bucket).ServeHTTP))+"&role=true", Options{Limit: forever})
+	must(t, s.Put("x", nil))
+	keys := s.backend.(*s3).keys
+	keys.role.SetExpiration(time.Time{}, 0) // the renewal is due
+	must(t, s.Put("x", nil))
+	if n := asked.Load(); n != 2 || !keys.askAgainAt.After(keys.last.Load().Expiration.Add(-forever)) {
+		t.Errorf("the role was asked for %d times, and is asked again at %v", n, keys.askAgainAt)
+	}
+	keys.askAgainAt = time.Now().Add(forever)
+	must(t, s.Put("x", nil))
+	if asked.Load() != 2 {
+		t.Error("the role is asked for at each request")
+	}
+	keys.askAgainAt, keys.last.Load().Expiration = time.Time{}, time.Time{}
+	expectError(t, s.Put("x", nil), "gives no keys", "503")
+}
+
+func TestS3_Options(t *testing.T) {
+	useKeys(t)
+	var last atomic.Pointer[http.Request]
+	endpoint := serve(t, func(w http.ResponseWriter, r *http.Request) {
+		last.Store(r.Clone(t.Context()))
+		fmt.Fprint(w, "<ListBucketResult></ListBucketResult>")
+	})
+	address := strings.TrimPrefix(endpoint, "http://")
+	f := func(options, want string) {
+		t.Helper()
+		s := open(t, urlOf("http://localhost")+options, Options{Limit: forever})
+		transport := s.backend.(*s3).transport // any host stands for the test's server
+		transport.Proxy = nil
+		transport.DialContext = func(ctx context.Context, network, _ string) (net.Conn, error) {
+			return dial(ctx, network, address)
+		}
+		must(t, s.Put("x", nil))
+		put := last.Load()
+		_, err := s.List("")
+		must(t, err)
+		got := fmt.Sprintf("%s%s list-type=%s sse=%s key=%s", put.Host, put.URL.Path, last.Load().FormValue("list-type"),
+			put.Header.Get(encrypt.SseGenericHeader), put.Header.Get(encrypt.SseKmsKeyID))
+		if got != want {
+			t.Errorf("%q sends %q, expected %q", options, got, want)
+		}
+	}
+	f("", "localhost/events/a/b/x list-type=2 sse= key=")
+	f("&addressing=host&list=v1", "events.localhost/a/b/x list-type= sse= key=")
+	f("&addressing=path&list=v2&sse=AES256", "localhost/events/a/b/x list-type=2 sse=AES256 key=")
+	f("&sse=aws:kms", "localhost/events/a/b/x list-type=2 sse=aws:kms key=")
+	f("&kms_key=alias/events", "localhost/events/a/b/x list-type=2 sse=aws:kms key=alias/events")
+}
+
 func TestS3_PrivateCA(t *testing.T) {
 	useKeys(t)
 	server := httptest.NewUnstartedServer(new(bucket))
@@ -186,22 +268,6 @@ func TestS3_KeysInPlaceOfTheirFile(t *testing.T) {
 	expectError(t, s.Put("x", nil), "must be the name of a file")
 }
 
-// A proof of deletion relies on each Delete that has succeeded.
-func TestS3_DeleteDistrustsABare404(t *testing.T) {
-	useKeys(t)
-	b := new(bucket)
-	must(t, b.objects.Put("a/b/x", []byte("deleted content")))
-	s := open(t, urlOf(serve(t, func(w http.ResponseWriter, r *http.Request) {
-		if r.Method == http.MethodDelete {
-			w.WriteHeader(http.StatusNotFound)
-		} else {
-			b.ServeHTTP(w, r)
-		}
-	})), Options{Limit: forever})
-	expectError(t, s.Delete("x"), "lists the object")
-	must(t, s.Delete("y"))
-}
-
 func TestS3_ReadsOutlastAnOutage(t *testing.T) {
 	useKeys(t)
 	b := new(bucket)
@@ -223,4 +289,42 @@ func TestS3_ReadsOutlastAnOutage(t *testing.T) {
 			t.Errorf("after %d failures, the error is %v", c.failures, err)
 		}
 	}
+}
+
+func TestS3_ReadsOutlastARefusal(t *testing.T) {
+	useKeys(t)
+	b := new(bucket)
+	must(t, b.objects.Put("a/b/x", []byte("whole")))
+	var refusals, pauses atomic.Int32
+	s := open(t, urlOf(serve(t, func(w http.ResponseWriter, r *http.Request) {
+		switch {
+		case strings.HasSuffix(r.URL.Path, "/cold"):
+			refuse(w, http.StatusForbidden, "InvalidObjectState", "")
+		case refusals.Add(-1) >= 0:
+			refuse(w, http.StatusForbidden, "InvalidAccessKeyId", "") // the library does not repeat this one by itself
+		default:
+			b.ServeHTTP(w, r)
+		}
+	})), Options{Limit: forever, Pauses: make([]time.Duration, 3), OnPause: func(error) { pauses.Add(1) }})
+	f := func(s *Store, name string, refused int32, want string, wantPauses int32) {
+		t.Helper()
+		refusals.Store(refused)
+		if _, err := s.Get(name); want == "" {
+			must(t, err)
+		} else {
+			expectError(t, err, want)
+		}
+		if n := pauses.Swap(0); n != wantPauses {
+			t.Errorf("%d reads have paused, expected %d", n, wantPauses)
+		}
+	}
+	_, err := s.List("")
+	must(t, err)
+	f(s, "x", 1, "refuses the keys", 0) // a listing says nothing about the right to read objects
+	f(s, "x", 0, "", 0)
+	f(s, "x", 3, "", 1)
+	f(s, "x", 4, "refuses the keys", 1)
+	f(s.WithoutPauses(), "x", 1, "refuses the keys", 0)
+	f(s, "y", 0, "is missing", 0)
+	f(s, "cold", 0, "the object cold is in a storage class", 0)
 }

@@ -19,9 +19,12 @@ type Options struct {
 	Limit time.Duration
 	// DataDir is the directory of the database, in which the store must not lie, or "".
 	DataDir string
-	// Pauses are those between further tries of a read from S3, once any read has succeeded. So a short outage does not
-	// end a long restore, and a wrong endpoint is still reported at once.
+	// Pauses are those between further tries of a read from S3, once any read has succeeded. A refusal gets them once an
+	// object has been read. So neither a short outage nor the renewal of keys ends a long restore, and a wrong endpoint or
+	// a missing right is still reported at once.
 	Pauses []time.Duration
+	// OnPause, unless it is nil, gets the error of each read before its first pause.
+	OnPause func(error)
 }
 
 // RequestsMax is how many requests may be under way, with those that were given up and still hang. Each has one file
@@ -35,12 +38,16 @@ type Store struct {
 	limit    time.Duration
 	deadline time.Time // of Put; zero if there is none
 	pauses   []time.Duration
-	hasRead  *atomic.Bool
+	onPause  func(error)
+	hasRead  *successes
 
 	open     context.Context
 	close    context.CancelCauseFunc
 	requests chan struct{} // has an element for each that is under way
 }
+
+// successes says which reads have ever succeeded.
+type successes struct{ anything, object atomic.Bool }
 
 // A backend does the requests of a store. Its errors name the cause and the remedy.
 type backend interface {
@@ -75,13 +82,13 @@ func Open(t Target, o Options) (*Store, error) {
 	}
 	s := newStore(t, b, o.Limit)
 	if t.Dir == "" {
-		s.pauses = o.Pauses
+		s.pauses, s.onPause = o.Pauses, o.OnPause
 	}
 	return s, nil
 }
 
 func newStore(t Target, b backend, limit time.Duration) *Store {
-	s := &Store{target: t, backend: b, limit: limit, hasRead: new(atomic.Bool), requests: make(chan struct{}, RequestsMax)}
+	s := &Store{target: t, backend: b, limit: limit, hasRead: new(successes), requests: make(chan struct{}, RequestsMax)}
 	s.open, s.close = context.WithCancelCause(context.Background())
 	return s
 }
@@ -100,6 +107,13 @@ func (s *Store) Within(limit actor.Instant) archive.Store {
 	return &within
 }
 
+// WithoutPauses returns the store for reads that the caller can do without.
+func (s *Store) WithoutPauses() *Store {
+	hasty := *s
+	hasty.pauses = nil
+	return &hasty
+}
+
 // Put implements [archive.Store].
 func (s *Store) Put(name string, data []byte) error {
 	ctx := s.open
@@ -115,7 +129,9 @@ func (s *Store) Put(name string, data []byte) error {
 // Get implements [archive.Store].
 func (s *Store) Get(name string) ([]byte, error) {
 	data, err := read(s, func(r request) ([]byte, error) { return s.backend.get(r, name) })
-	if errors.Is(err, vfs.ErrNotExist) {
+	if err == nil {
+		s.hasRead.object.Store(true)
+	} else if errors.Is(err, vfs.ErrNotExist) {
 		err = missingError(name)
 	}
 	return data, err
@@ -138,19 +154,35 @@ func (s *Store) Delete(name string) error {
 	return err
 }
 
-// lastingError is a failure that another try would not change.
-type lastingError struct{ error }
+// refusalError is a failure that lasts until the keys or their rights change.
+type refusalError struct{ error }
+
+// coldError says that an object can't be read for hours.
+type coldError struct{ error }
+
+// mayPass reports whether a failed read is worth another try.
+func (s *Store) mayPass(err error) bool {
+	if _, isCold := errors.AsType[coldError](err); isCold || errors.Is(err, vfs.ErrNotExist) {
+		return false
+	}
+	if _, isRefusal := errors.AsType[refusalError](err); isRefusal {
+		return s.hasRead.object.Load()
+	}
+	return s.hasRead.anything.Load()
+}
 
 // read runs a request that may be repeated.
 func read[T any](s *Store, do func(request) (T, error)) (T, error) {
 	for try := 0; ; try++ {
 		value, err := run(s.open, s, do)
 		if err == nil {
-			s.hasRead.Store(true)
+			s.hasRead.anything.Store(true)
 		}
-		_, isLasting := errors.AsType[lastingError](err)
-		if err == nil || isLasting || errors.Is(err, vfs.ErrNotExist) || try == len(s.pauses) || !s.hasRead.Load() {
+		if err == nil || try == len(s.pauses) || !s.mayPass(err) {
 			return value, err
+		}
+		if try == 0 && s.onPause != nil {
+			s.onPause(err)
 		}
 		select {
 		case <-time.After(s.pauses[try]):

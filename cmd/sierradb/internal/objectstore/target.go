@@ -27,7 +27,16 @@ type Target struct {
 	region    string
 	usesRole  bool
 	allowHTTP bool
+
+	// These options are "" unless the URL has them.
+	addressing, list, sse, kmsKey string
 }
+
+// The values of the option sse, which are those of the header x-amz-server-side-encryption.
+const (
+	sseS3  = "AES256"
+	sseKMS = "aws:kms"
+)
 
 // Form is how a URL is written.
 const Form = "s3://BUCKET/PREFIX?endpoint=https://HOST&region=REGION"
@@ -38,6 +47,10 @@ var (
 	bucketName   = regexp.MustCompile(`^[A-Za-z0-9][\w.-]{1,61}[A-Za-z0-9]$`)
 	optionInPath = regexp.MustCompile(`[&;/](endpoint|region|role|allow_http)=`)
 	regionName   = regexp.MustCompile(`^[\w-]+$`)
+	kmsKeyName   = regexp.MustCompile(`^[\w:/.-]+$`)
+	// A prefix with one of these is probably a mistake, but an archive may be there.
+	variableInPath    = regexp.MustCompile(`\$[{(]`)
+	laterOptionInPath = regexp.MustCompile(`[&;](addressing|list|sse)=`)
 )
 
 // IsURL reports whether a text is meant as a URL, and not as the name of a directory.
@@ -63,7 +76,8 @@ func Parse(text string) (Target, error) {
 }
 
 func parseURL(text string) (Target, error) {
-	if strings.Contains(text, "@") || strings.Contains(text, "%40") || cmdline.HideKeys(text) != text {
+	secrets := strings.NewReplacer("?kms_key=", "?kms=", "&kms_key=", "&kms=").Replace(text) // that is only a key's name
+	if strings.Contains(text, "@") || strings.Contains(text, "%40") || cmdline.HideKeys(secrets) != secrets {
 		return Target{}, errors.New("a URL must have no keys, since it is shown in logs: " + keysAdvice)
 	}
 	u, err := url.Parse(text)
@@ -90,6 +104,9 @@ func parseURL(text string) (Target, error) {
 			return Target{}, err
 		}
 	}
+	if t.kmsKey != "" && t.sse == sseS3 {
+		return Target{}, errors.New("kms_key needs sse=" + sseKMS + ", or no sse")
+	}
 	return t, t.checkEncrypted()
 }
 
@@ -106,10 +123,31 @@ func (t *Target) setOption(name, value string) (err error) {
 		t.usesRole, err = parseSwitch(name, value)
 	case "allow_http":
 		t.allowHTTP, err = parseSwitch(name, value)
+	case "addressing":
+		t.addressing, err = parseChoice(name, value, "host", "path")
+	case "list":
+		t.list, err = parseChoice(name, value, "v1", "v2")
+	case "sse":
+		t.sse, err = parseChoice(name, value, sseS3, sseKMS)
+	case "kms_key":
+		t.kmsKey = value
+		if !kmsKeyName.MatchString(value) {
+			err = errors.New("kms_key must be the id, the ARN or the alias of a key")
+		}
 	default:
-		err = errors.New("the URL has an unknown option: there are endpoint, region, role and allow_http")
+		err = errors.New("the URL has an unknown option: there are endpoint, region, role, allow_http, addressing, list, " +
+			"sse and kms_key")
 	}
 	return err
+}
+
+func parseChoice(name, value string, choices ...string) (string, error) {
+	for _, choice := range choices {
+		if strings.EqualFold(value, choice) {
+			return choice, nil
+		}
+	}
+	return "", fmt.Errorf("the option %s must be %s", name, strings.Join(choices, " or "))
 }
 
 func parseSwitch(name, value string) (bool, error) {
@@ -151,11 +189,13 @@ func (t Target) String() string {
 		return t.Dir
 	}
 	var options []string
-	if t.endpoint != "" {
-		options = append(options, "endpoint="+t.endpoint)
-	}
-	if t.region != "" {
-		options = append(options, "region="+t.region)
+	for _, option := range [][2]string{
+		{"endpoint", t.endpoint}, {"region", t.region}, {"addressing", t.addressing}, {"list", t.list}, {"sse", t.sse},
+		{"kms_key", t.kmsKey},
+	} {
+		if option[1] != "" {
+			options = append(options, option[0]+"="+option[1])
+		}
 	}
 	if t.usesRole {
 		options = append(options, "role=true")
@@ -165,6 +205,17 @@ func (t Target) String() string {
 	}
 	u := url.URL{Scheme: "s3", Host: t.bucket, Path: t.prefix, RawQuery: strings.Join(options, "&")}
 	return u.String()
+}
+
+// Doubt says why the target may be another one than was meant, or returns "".
+func (t Target) Doubt() string {
+	switch {
+	case variableInPath.MatchString(t.prefix):
+		return "its prefix has a variable that nothing has replaced, so it is taken as it is written"
+	case laterOptionInPath.MatchString(t.prefix):
+		return "its prefix has an option, which does nothing there: the first option of a URL follows a ?"
+	}
+	return ""
 }
 
 // Join returns the target of a directory in the store.

@@ -13,6 +13,8 @@ func TestParse(t *testing.T) {
 
 		"s3://events/p?region=r&endpoint=host:9000":         "s3://events/p?endpoint=https://host:9000&region=r",
 		"s3://events?endpoint=https%3A%2F%2Fhost%2F&role=1": "s3://events?endpoint=https://host&role=true",
+		"s3://events?sse=aes256&list=V1&addressing=host":    "s3://events?addressing=host&list=v1&sse=AES256",
+		"s3://events?kms_key=arn:aws:kms:r:1:key/a-b":       "s3://events?kms_key=arn:aws:kms:r:1:key/a-b",
 		"s3://events?endpoint=http://localhost:1":           "s3://events?endpoint=http://localhost:1",
 		"s3://events?endpoint=http://[::1]:1":               "s3://events?endpoint=http://[::1]:1",
 		"s3://events/a b?endpoint=http://host&allow_http=1": "s3://events/a%20b?endpoint=http://host&allow_http=true",
@@ -54,6 +56,12 @@ func TestParse_Refuses(t *testing.T) {
 		"s3://events?endpoint=http://127.0.0.1.example":  "allow_http=true",
 		"s3://events?region=r?endpoint=https://host":     "follow an &",
 		"s3://events?region=r;endpoint=https://host":     "joined by &",
+		"s3://events?sse=" + testSecret:                  "AES256 or aws:kms",
+		"s3://events?list=3":                             "v1 or v2",
+		"s3://events?addressing=":                        "host or path",
+		"s3://events?kms_key=":                           "the id, the ARN or the alias",
+		"s3://events?kms_key=k&sse=AES256":               "needs sse=aws:kms",
+		"s3://events?kms_key=k&secret_key=" + testSecret: "no keys",
 		"s3://events?region=r&region=s":                  "twice",
 	} {
 		_, err := Parse(text)

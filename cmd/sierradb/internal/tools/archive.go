@@ -8,6 +8,7 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"sync"
 	"time"
 
 	"github.com/google/uuid"
@@ -25,7 +26,7 @@ import (
 // requestMax is how long a tool waits for an archive that sends nothing.
 const requestMax = time.Minute
 
-// pauses let a tool outlast two minutes in which the object store is down or overloaded.
+// pauses let a tool outlast two minutes in which the object store is down, overloaded, or refuses the keys.
 var pauses = []time.Duration{time.Second, 4 * time.Second, 10 * time.Second, 15 * time.Second, 30 * time.Second,
 	time.Minute}
 
@@ -91,7 +92,8 @@ func (c *toolCall) openArchive(name string, o archivefs.Options) (_ *openedArchi
 	if _, isOne := archive.ParseDirectory(last + "/"); isOne {
 		a.target, a.dir = parent, last+"/"
 	}
-	if a.store, err = objectstore.Open(a.target, objectstore.Options{Limit: requestMax, Pauses: pauses}); err != nil {
+	options := objectstore.Options{Limit: requestMax, Pauses: pauses, OnPause: c.pauseWarner()}
+	if a.store, err = objectstore.Open(a.target, options); err != nil {
 		return nil, err
 	}
 	c.archives = append(c.archives, a)
@@ -102,6 +104,21 @@ func (c *toolCall) openArchive(name string, o archivefs.Options) (_ *openedArchi
 		return nil, a.withName(err)
 	}
 	return a, nil
+}
+
+// pauseWarner returns a function that says why a tool waits, so that the operator can help in time. Reads that run in
+// parallel fail alike, so it does not repeat itself.
+func (c *toolCall) pauseWarner() func(error) {
+	var mu sync.Mutex
+	var last string
+	return func(err error) {
+		mu.Lock()
+		defer mu.Unlock()
+		if err.Error() != last {
+			last = err.Error()
+			c.warnf("a read has failed, and is tried again for two minutes: %s", last)
+		}
+	}
 }
 
 // withName adds the archive to an error, unless that is one of the object store, which names its target itself.

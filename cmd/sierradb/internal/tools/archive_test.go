@@ -2,10 +2,13 @@ package tools
 
 import (
 	"fmt"
+	"net/http"
+	"net/http/httptest"
 	"os"
 	"path/filepath"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -200,6 +203,26 @@ func TestArchive_VerifyDeleted(t *testing.T) {
 		"left.tmp: it is unfinished", filepath.Base(other)+"/: it is another archive of this store")
 }
 
+func TestArchive_PurgeFailsAnUndo(t *testing.T) {
+	t.Chdir(t.TempDir())
+	var last string
+	since := time.Now().UnixMilli()
+	withArchive(t, "data", func(c *client.Client) {
+		last = appendShipped(t, c, 5, "to", 5)
+		ask(t, c, "ETRIM", "order-1", "MAXLEN", 3)
+		position, err := c.End(t.Context())
+		must(t, err)
+		ask(t, c, "EDELETED", position, "BACKUP")
+		ask(t, c, "ETRIM", "order-1", "MAXLEN", 1)
+	})
+	undo := fmt.Sprintf("restore --undo-since %d --undo-prefix order- --undo-from to ", since)
+	for i, restore := range []string{undo, "restore --before " + last + " --undo-from to "} {
+		wantRun(t, restore+"data new", cmdline.ExitError, "BACKUP has made", `2 events of "order-1"`, "--accept-loss")
+		wantRun(t, fmt.Sprint(restore, "--accept-loss data text", i), cmdline.ExitOK, `made that final: 2, in "order-1"`)
+		wantRun(t, fmt.Sprint(restore, "--accept-loss --json data json", i), cmdline.ExitOK, `"events_purged":2`)
+	}
+}
+
 func TestArchive_Repair(t *testing.T) {
 	t.Chdir(t.TempDir())
 	withArchive(t, "data", func(c *client.Client) { appendShipped(t, c, 20, "to", 20) })
@@ -239,5 +262,42 @@ func TestArchive_WrongPlaces(t *testing.T) {
 		if got.code != cmdline.ExitUsage || strings.Contains(got.stdout+got.stderr, "hunter2") {
 			t.Errorf("%s: %+v", line, got)
 		}
+	}
+}
+
+// TestArchive_RestoreWithNarrowKeys has keys that may read only the directory which is restored, and that are refused
+// for a moment.
+func TestArchive_RestoreWithNarrowKeys(t *testing.T) {
+	t.Chdir(t.TempDir())
+	t.Setenv("AWS_ACCESS_KEY_ID", "the-id")
+	t.Setenv("AWS_SECRET_ACCESS_KEY", "the-secret")
+	withArchive(t, "data", func(c *client.Client) { appendShipped(t, c, 3, "to", 3) })
+	files, err := objectstore.Open(objectstore.Target{Dir: "."}, objectstore.Options{Limit: time.Hour})
+	must(t, err)
+	defer files.Close()
+	var gets, refusedListings atomic.Int32
+	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		name, prefix := strings.TrimPrefix(r.URL.Path, "/events/"), r.FormValue("prefix")
+		switch {
+		case prefix == "to/":
+			refusedListings.Add(1)
+			w.WriteHeader(http.StatusForbidden)
+		case name == "":
+			names, _ := files.List(prefix)
+			fmt.Fprint(w, "<ListBucketResult>")
+			for _, name := range names {
+				fmt.Fprintf(w, "<Contents><Key>%s</Key></Contents>", prefix+name)
+			}
+			fmt.Fprint(w, "</ListBucketResult>")
+		case gets.Add(1) == 2:
+			w.WriteHeader(http.StatusForbidden)
+		default:
+			http.ServeFile(w, r, name)
+		}
+	}))
+	defer server.Close()
+	r := runTool("restore", "s3://events/"+glob(t, "to/*")[0]+"?region=here&endpoint="+server.URL, "new")
+	if r.code != cmdline.ExitOK || strings.Count(r.stderr, "is tried again") != 1 || refusedListings.Load() != 1 {
+		t.Errorf("the restore has listed the target %d times, and ends with %+v", refusedListings.Load(), r)
 	}
 }

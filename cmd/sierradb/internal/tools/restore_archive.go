@@ -36,7 +36,9 @@ func (c *restoreCall) describeArchives() (asJSON []jsonArchive, notes []string) 
 // warnOfOtherArchives warns if the store has gone on in another directory of the target, or has forked without getting
 // a new cluster id. It passes over errors, since the keys may allow no more than the directory that is restored.
 func (c *restoreCall) warnOfOtherArchives() {
-	for _, a := range c.restored {
+	for _, restored := range c.restored {
+		a := *restored
+		a.store = a.store.WithoutPauses()
 		others, _ := a.others()
 		for _, dir := range others {
 			if last, _ := a.lastPointOf(dir); last.Time > a.Point.Time {
