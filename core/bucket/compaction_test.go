@@ -120,7 +120,14 @@ func TestCompaction_ManyStreamsAtOnce(t *testing.T) {
 	f := newDeletingLog(t)
 	record := trim("a", eachStream)
 	record.Firsts = slices.Concat(slices.Repeat(trim("a", eachStream/2).Firsts, 70), record.Firsts)
-	f.record(record, hurry, seal)
+	f.record(record)
+	if reads := f.AppliedReads(); reads < len(record.Firsts) {
+		t.Errorf("a record with %d streams counts as %d reads", len(record.Firsts), reads)
+	}
+	f.record(hurry, seal)
+	if reads := f.AppliedReads(); reads > 0 {
+		t.Errorf("a seal counts as %d reads", reads)
+	}
 	if _, err := f.work(1000); err != nil || f.inFiles("a", eachStream*3/4) || f.inFiles("a", eachStream-1) {
 		t.Errorf("content is left: %v", err)
 	}

@@ -28,6 +28,7 @@ type deletions struct {
 	firsts   map[expiredPart]event.Sequence // what FirstSequence has found since the last expiry
 	rounds   []round                        // in the order of the log
 	debts    []debt                         // by segment, counted from 0
+	reads    int                            // see AppliedReads
 	unsaved  int                            // streams and records that the file DeletionsName lacks
 	left     string                         // what Leftovers has said last
 	searched bool                           // the last work was the search for leftovers
@@ -55,6 +56,14 @@ type appliedRecord struct {
 	owesAll  bool     // every segment has got its debt
 	searches int      // for the end of a stream's events in a segment, so far
 	owed     []uint64 // the segments whose reasons were looked for, in order
+	edges    []spanEdge
+}
+
+// spanEdge says how many more streams of clients lose events in each segment from one on, and how many more events.
+// Each stream of a record may span the whole log, and the edges let one pass over the segments serve them all.
+type spanEdge struct {
+	segment         uint64
+	streams, events int64
 }
 
 // searchesMax limits the searches in the index for one record, because appends wait meanwhile.
@@ -63,6 +72,7 @@ const searchesMax = 64
 // applyRecord updates the deletions for an entry that was just applied, which may hold a record.
 func (b *Bucket) applyRecord(e *segment.Entry) {
 	d := &b.deletions
+	d.reads = 0
 	p, ok := e.Partition()
 	switch {
 	case !ok || !d.loaded:
@@ -71,11 +81,16 @@ func (b *Bucket) applyRecord(e *segment.Entry) {
 	default:
 		if r, ev, stored, ok := b.recordOf(e); ok {
 			d.records = uint64(ev.Version) + 1
+			before := b.index.Cost()
 			b.delete(&appliedRecord{Record: r, at: b.End(), stored: stored})
+			d.reads = b.index.Cost() - before + len(r.Firsts) // each stream is also looked up in the tables
 			b.publishDeletions()
 		}
 	}
 }
+
+// AppliedReads estimates how many blocks the last Apply has read.
+func (b *Bucket) AppliedReads() int { return b.deletions.reads }
 
 // publishDeletions shows the state to readers, and counts its memory.
 func (b *Bucket) publishDeletions() {
@@ -96,6 +111,7 @@ func (b *Bucket) delete(r *appliedRecord) {
 		for _, f := range r.Firsts {
 			b.oweTrim(r, f)
 		}
+		b.oweSpans(r)
 	case deletion.Erase:
 		b.oweErasure(r)
 	case deletion.Expire:
@@ -205,9 +221,7 @@ func (b *Bucket) oweTrim(r *appliedRecord, f deletion.First) {
 		if !own {
 			b.owe(r, number)
 		}
-		if deletion.MarkOf(r.at) > b.segs[number-1].compacted {
-			b.debtOf(number).dead += b.weigh(number, events, batchBytes)
-		}
+		b.countDead(r, number, events, batchBytes)
 	}
 	var first, last deletion.Mark
 	v, err := b.firstBelow(f.Partition, f.Stream, f.Version)
@@ -219,6 +233,11 @@ func (b *Bucket) oweTrim(r *appliedRecord, f deletion.First) {
 			break
 		}
 		from, n := v, first.Segment()
+		if !own && n < last.Segment() && r.searches == searchesMax {
+			each := int64(uint64(f.Version-from) / (last.Segment() - n + 1))
+			r.edges = append(r.edges, spanEdge{n, 1, each}, spanEdge{last.Segment() + 1, -1, -each})
+			return
+		}
 		if n == last.Segment() || r.searches == searchesMax {
 			for i := n; i <= last.Segment(); i++ {
 				lose(i, uint64(f.Version-from)/(last.Segment()-n+1))
@@ -231,6 +250,27 @@ func (b *Bucket) oweTrim(r *appliedRecord, f deletion.First) {
 	}
 	if err != nil && !own {
 		b.oweAll(r)
+	}
+}
+
+// oweSpans gives a debt to the segments between the edges of a record.
+func (b *Bucket) oweSpans(r *appliedRecord) {
+	slices.SortFunc(r.edges, func(a, b spanEdge) int { return cmp.Compare(a.segment, b.segment) })
+	var sum spanEdge
+	for _, edge := range r.edges {
+		for n := sum.segment; n < edge.segment && sum.streams > 0; n++ {
+			b.owe(r, n)
+			b.countDead(r, n, uint64(sum.events), 0)
+		}
+		sum = spanEdge{edge.segment, sum.streams + edge.streams, sum.events + edge.events}
+	}
+}
+
+// countDead counts events that a record trims in a segment, unless the segment's file reflects the record already.
+// bytes is as in weigh.
+func (b *Bucket) countDead(r *appliedRecord, number, events, bytes uint64) {
+	if deletion.MarkOf(r.at) > b.segs[number-1].compacted {
+		b.debtOf(number).dead += b.weigh(number, events, bytes)
 	}
 }
 

@@ -1,6 +1,8 @@
 package bucket_test
 
 import (
+	"fmt"
+	"slices"
 	"strings"
 	"testing"
 
@@ -102,6 +104,28 @@ func TestTally_WorkDoesNotGrowWithSegments(t *testing.T) {
 		if broken := f.Broken(); broken != "" {
 			t.Error(broken)
 		}
+	}
+}
+
+// Behind its searches, a record gives a debt to all segments that a stream spans, and to no others.
+func TestTrim_StreamsThatSpanManySegments(t *testing.T) {
+	const gap = 5
+	segments := heavy.Size(20_000, 1_000)
+	f := newDeletingLog(t)
+	f.addSegments("searched", 65)
+	f.addSegments("kept", gap)
+	f.addSegments("long", 1)
+	f.addSegments("kept", segments)
+	f.addSegments("inner", 3)
+	f.addSegments("long", 1)
+	f.addSegments("kept", gap)
+	f.addSegments("dense", 4)
+	f.addSegments("kept", gap)
+	f.record(deletion.Record{Kind: deletion.Trim, Firsts: slices.Concat(trim("searched", 65).Firsts,
+		trim("dense", 4).Firsts, slices.Repeat(trim("long", 2).Firsts, 125), trim("inner", 3).Firsts)})
+	f.wantCompacted(1000, 65+3+4) // all their events are dead
+	if _, why := f.Compacted(); why != fmt.Sprint("segments to sweep: ", 1+segments+1) {
+		t.Errorf("with %d segments in the span, %q are left", segments, why)
 	}
 }
 

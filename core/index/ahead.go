@@ -38,7 +38,8 @@ type idKey struct {
 	id        uuid.UUID
 }
 
-func (x *Index) cost() int { return x.finder.Reads + x.finder.probes/probesEachRead }
+// Cost returns for how many reads all lookups so far count.
+func (x *Index) Cost() int { return x.finder.Reads + x.finder.probes/probesEachRead }
 
 // LookAhead has to return true before the ids and streams of a transaction are looked up. It returns false if the
 // lookups of this turn are used up, and then goes on in the next turn. beginsTurn is set for the first call of a turn.
@@ -46,18 +47,18 @@ func (x *Index) cost() int { return x.finder.Reads + x.finder.probes/probesEachR
 func (x *Index) LookAhead(t *event.Transaction, beginsTurn bool) bool {
 	a := &x.ahead
 	if beginsTurn {
-		a.turnEnd = x.cost() + x.shape.turnReads
+		a.turnEnd = x.Cost() + x.shape.turnReads
 	}
 	if a.of != t || t == nil {
 		*a = lookahead{turnEnd: a.turnEnd}
 		if t == nil || len(t.Events)*len(x.files) <= x.shape.smallProbes {
-			return x.cost() < a.turnEnd
+			return x.Cost() < a.turnEnd
 		}
 		a.of, a.through = t, x.Written()
 		a.absent, a.streams = make(map[idKey]bool), make(map[streamKey]uint64)
 	}
 	for ; a.next < len(t.Events); a.next++ {
-		if x.cost() >= a.turnEnd {
+		if x.Cost() >= a.turnEnd {
 			return false
 		}
 		if !x.lookAheadAt(t, &t.Events[a.next]) {

@@ -10,13 +10,18 @@ import (
 	"sierradb/core/segment"
 )
 
+// turnApplyReads is after how many reads the applying of entries goes on in the next turn, so that many deletions in a
+// row don't hold up heartbeats. So many take a quarter of a second on a network disk.
+const turnApplyReads = 256
+
 // apply adds committed entries to the index, which makes their events visible. It answers the appends that wait for
-// these entries, and wakes subscriptions.
+// these entries, and wakes subscriptions. The entries for which the turn has no reads left stay in m.
 func (r *Replica) apply(env *actor.Env, m *pb.Message) {
 	// The node's logical clock must pass these entries before any answer tells of them (contract D13).
 	env.PassTick(r.log.LastTick())
-	for _, e := range m.GetEntries() {
-		entry := toLog(e)
+	entries, n := m.GetEntries(), 0
+	for ; n < len(entries) && r.disk.applyReads < turnApplyReads; n++ {
+		entry := toLog(entries[n])
 		err := r.log.Apply(entry)
 		if err == nil && entry.Kind == segment.ConfChange {
 			err = r.applyChange(env, entry)
@@ -26,6 +31,7 @@ func (r *Replica) apply(env *actor.Env, m *pb.Message) {
 			r.halt(env, fmt.Errorf("apply entry %d: %w", entry.Index, err))
 			return
 		}
+		r.countApplyReads(env)
 		r.uncommitted.events.dropUpTo(entry.Index)
 		r.dropUncommitted(entry)
 		r.completeWaiters(env, entry)
@@ -33,12 +39,23 @@ func (r *Replica) apply(env *actor.Env, m *pb.Message) {
 		r.feed.Applied(entry)
 	}
 	r.feed.Wake(env)
-	if n := len(m.GetEntries()); n > 0 {
-		r.storage.dropApplied(m.GetEntries()[n-1].GetIndex())
+	if n > 0 {
+		r.storage.dropApplied(entries[n-1].GetIndex())
 	}
 	for _, resp := range m.GetResponses() {
+		resp.Entries = entries[:n] // Raft refuses a change of members until it knows that the last one is applied
 		r.stepRaft(resp)
 	}
+	m.Entries = entries[n:]
+}
+
+// countApplyReads counts the reads of the entry that was just applied.
+func (r *Replica) countApplyReads(env *actor.Env) {
+	reads := r.log.AppliedReads()
+	if reads > 0 && env.Hooks.Buggify("replica/apply-in-parts") {
+		reads = turnApplyReads
+	}
+	r.disk.applyReads += reads
 }
 
 // dropUncommitted removes the versions and event ids of an applied entry from r.uncommitted, since the index has them

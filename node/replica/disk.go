@@ -23,6 +23,7 @@ type disk struct {
 	waitingEntries int           // in appends
 	waitingBytes   int64         // of their data
 	applies        []*pb.Message // MsgStorageApply that wait to be applied, in order
+	applyReads     int           // of the entries that this turn has applied
 
 	syncing         []*pb.Message // MsgStorageAppend that the barrier in flight covers
 	barrierInFlight bool

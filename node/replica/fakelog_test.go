@@ -40,6 +40,7 @@ type fakeLog struct {
 	findErr      error  // what Find answers
 	corruptRange error  // behind the last event of each partition
 	searchCost   int    // lookups that Candidates takes
+	applyReads   int    // of each entry
 	saves        int
 	synced       uint64 // the commit index that was synced last
 	badIndex     bool
@@ -66,6 +67,8 @@ func (l *fakeLog) restart() {
 var fakeSegment = segment.NewReader(nil, "", 1, 0)
 
 func (l *fakeLog) RecheckSpace() {}
+
+func (l *fakeLog) AppliedReads() int { return l.applyReads }
 
 func (l *fakeLog) DeferSyncs() {}
 

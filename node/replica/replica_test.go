@@ -140,6 +140,26 @@ func TestAppend_BatchGathersWhileBarrierIsInFlight(t *testing.T) {
 	}
 }
 
+func TestApply_GoesOnInTheNextTurn(t *testing.T) {
+	b := newBench(t, 1<<20)
+	b.log.applyReads = turnApplyReads / 2
+	var appends []actor.Event
+	for range 5 {
+		appends = append(appends, appending(appendTo("s", event.Expected{})))
+	}
+	b.turn(appends...)
+	b.sync(nil)
+	for _, want := range []uint64{3, 5, 6} {
+		if ours, rafts := b.log.Applied(), b.r.raft.BasicStatus().Applied; ours != want || rafts != want {
+			t.Fatalf("%d entries are applied, and Raft knows of %d; want %d", ours, rafts, want)
+		}
+		if b.r.resumePending != (want < 6) {
+			t.Fatalf("with %d entries applied, a further turn is asked for: %t", want, b.r.resumePending)
+		}
+		b.turn(actor.Event{Kind: resume})
+	}
+}
+
 func TestAppend_RefusalWaitsForWhatItRestsOn(t *testing.T) {
 	b := newBench(t, 1<<20)
 	first := appendTo("s", event.Expected{Kind: event.Empty})

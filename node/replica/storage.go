@@ -72,6 +72,8 @@ type raftLog interface {
 	// must be appended, and its sequences and versions must continue what is
 	// there; otherwise the error says which invariant is broken.
 	Apply(e segment.Entry) error
+	// AppliedReads estimates how many blocks the last Apply has read. Only a record of a deletion reads any.
+	AppliedReads() int
 	// Changes returns the changes of members among the applied entries, in order.
 	Changes() []segment.Entry
 
