@@ -1,6 +1,8 @@
 package index
 
 import (
+	"bytes"
+	"slices"
 	"strings"
 
 	"github.com/google/uuid"
@@ -25,17 +27,33 @@ const (
 // or merged later.
 type lookahead struct {
 	of      *event.Transaction // nil once all its events were looked up
-	next    int                // event
-	through uint64             // entry
-	absent  map[idKey]bool     // ids that these files lack
+	ids     idSweep
+	next    int    // event whose stream is to be looked up
+	through uint64 // entry
 	streams map[streamKey]uint64
 
 	turnEnd int // the cost at which this turn is over
 }
 
-type idKey struct {
+// An idSweep asks one file after another, the oldest first, for all ids in their order. So neighbouring ids share the
+// read of a filter, whereas random ids in the order of the events would each need their own.
+type idSweep struct {
 	partition event.PartitionID
-	id        uuid.UUID
+	sorted    []uuid.UUID
+	mayExist  []bool // by id: a file has it, or could not be read
+	through   uint64 // the files up to this entry lack the other ids
+	file      uint64 // the last entry of the file that is being asked
+	next      int    // id
+}
+
+func compareIDs(a, b uuid.UUID) int { return bytes.Compare(a[:], b[:]) }
+
+// absentThrough returns the entry up to which the files are known to lack an id.
+func (s *idSweep) absentThrough(p event.PartitionID, id uuid.UUID) uint64 {
+	if i, ok := slices.BinarySearchFunc(s.sorted, id, compareIDs); ok && p == s.partition && !s.mayExist[i] {
+		return s.through
+	}
+	return 0
 }
 
 // Cost returns for how many reads all lookups so far count.
@@ -54,41 +72,77 @@ func (x *Index) LookAhead(t *event.Transaction, beginsTurn bool) bool {
 		if t == nil || len(t.Events)*len(x.files) <= x.shape.smallProbes {
 			return x.Cost() < a.turnEnd
 		}
-		a.of, a.through = t, x.Written()
-		a.absent, a.streams = make(map[idKey]bool), make(map[streamKey]uint64)
+		if x.Cost() >= a.turnEnd {
+			return false
+		}
+		if first := &t.Events[0]; first.GivenID {
+			// The leader comes no further than to an id that is known, as in a retry, or that can't be looked up.
+			if _, found, err := x.Find(first.ID, t.Partition, false); found || err != nil {
+				return true
+			}
+		}
+		a.of, a.through, a.ids = t, x.Written(), newIDSweep(t)
+		a.streams = make(map[streamKey]uint64)
+	}
+	if !x.sweepIDs() {
+		return false
 	}
 	for ; a.next < len(t.Events); a.next++ {
 		if x.Cost() >= a.turnEnd {
 			return false
 		}
-		if !x.lookAheadAt(t, &t.Events[a.next]) {
-			break
-		}
+		x.lookAheadAt(streamKey{t.Partition, event.StreamKey{Key: t.Key, ID: t.Events[a.next].Stream}})
 	}
 	a.of = nil
 	return true
 }
 
-// lookAheadAt looks up one event. It returns false if the leader will come no further than to this event, because its
-// id is known or can't be looked up.
-func (x *Index) lookAheadAt(t *event.Transaction, ev *event.NewEvent) bool {
-	a := &x.ahead
-	if ev.GivenID {
-		if _, found, err := x.Find(ev.ID, t.Partition, false); found || err != nil {
-			return false
+func newIDSweep(t *event.Transaction) idSweep {
+	var ids []uuid.UUID
+	for i := range t.Events {
+		if t.Events[i].GivenID {
+			ids = append(ids, t.Events[i].ID)
 		}
-		a.absent[idKey{t.Partition, ev.ID}] = true
 	}
-	s := streamKey{t.Partition, event.StreamKey{Key: t.Key, ID: ev.Stream}}
+	slices.SortFunc(ids, compareIDs)
+	return idSweep{partition: t.Partition, sorted: ids, mayExist: make([]bool, len(ids))}
+}
+
+// sweepIDs goes on with the ids, and returns false if the turn is over before it has asked all files.
+func (x *Index) sweepIDs() bool {
+	s, r := &x.ahead.ids, &x.finder
+	for _, f := range x.files {
+		if f.Entry <= s.through {
+			continue
+		}
+		if s.file != f.Entry { // a merge with older files, which were asked already, keeps the last entry
+			s.file, s.next = f.Entry, 0
+		}
+		for ; s.next < len(s.sorted); s.next++ {
+			if x.Cost() >= x.ahead.turnEnd {
+				return false
+			}
+			r.want(appendIDKey(r.spare(), &s.sorted[s.next]))
+			if _, _, found, err := r.find(f, s.partition, false); found || err != nil {
+				s.mayExist[s.next] = true
+			}
+		}
+		s.through = f.Entry
+	}
+	return true
+}
+
+// lookAheadAt looks up the stream of one event.
+func (x *Index) lookAheadAt(s streamKey) {
+	a := &x.ahead
 	if _, done := a.streams[s]; done {
-		return true
+		return
 	}
 	if _, known := x.nextInMemory(s, x.active.stream(s)); known {
-		return true
+		return
 	}
 	if next, err := x.nextInFiles(s); err == nil {
 		s.key.ID = strings.Clone(s.key.ID)
 		a.streams[s] = next
 	}
-	return true
 }

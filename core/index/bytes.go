@@ -17,7 +17,7 @@ func (x *Index) Bytes() int64 {
 			n += j.purge.bytes(x.shape.window)
 		}
 	}
-	return n + int64(len(x.ahead.absent)+len(x.ahead.streams))*mapEntrySize
+	return n + int64(cap(x.ahead.ids.sorted))*idKeySize + int64(len(x.ahead.streams))*mapEntrySize
 }
 
 // Parts returns the number of tables and files.

@@ -240,9 +240,9 @@ func (x *Index) Find(id uuid.UUID, p event.PartitionID, any bool) (Location, boo
 	if len(x.files) > 0 {
 		x.finder.want(appendIDKey(x.finder.spare(), &id))
 	}
-	isAhead := !any && x.ahead.absent[idKey{p, id}]
+	absentThrough := x.ahead.ids.absentThrough(p, id)
 	for _, f := range slices.Backward(x.files) {
-		if isAhead && f.Entry <= x.ahead.through {
+		if !any && f.Entry <= absentThrough {
 			break
 		}
 		at, q, ok, err := x.finder.find(f, p, any)

@@ -25,6 +25,7 @@ type machine struct {
 	log      []indexed
 	segments []Segment
 	jobs     []*Job
+	ahead    *event.Transaction // at which the index has begun to look ahead
 
 	isFormat7 bool
 }
@@ -130,21 +131,31 @@ func (m *machine) nextJob() *Job {
 	return m.x.NextRebuild(nil, true, func(before Checkpoint) Reread { return m.reread(before.Entry) })
 }
 
-// lookAhead looks ahead at events that may come later. All answers have to stay right when they do.
+// lookAhead looks ahead at ids that exist, and at events that may come later. It may pause between two turns. All
+// answers have to stay right meanwhile, and when the events come.
 func (m *machine) lookAhead(t *rapid.T) {
-	s := drawStream(t)
-	tx := &event.Transaction{Partition: s.partition, Key: s.key.Key}
-	for i := range 30 {
-		n := len(m.log) + i
-		tx.Events = append(tx.Events, event.NewEvent{
-			ID: uuid.UUID{byte(n >> 8), byte(n)}, GivenID: true, Stream: drawStream(t).key.ID,
-		})
+	if m.ahead == nil {
+		s := drawStream(t)
+		m.ahead = &event.Transaction{Partition: s.partition, Key: s.key.Key}
+		for i := range 40 {
+			n := len(m.log) + i
+			id := uuid.UUID{byte(n >> 8), byte(n)}
+			if i%4 == 3 && len(m.log) > 0 {
+				id = m.log[i*i%len(m.log)].id
+			}
+			m.ahead.Events = append(m.ahead.Events, event.NewEvent{ID: id, GivenID: true, Stream: drawStream(t).key.ID})
+		}
 	}
-	for turns := 0; !m.x.LookAhead(tx, true); turns++ {
-		if turns > len(tx.Events) {
+	pause := rapid.SampledFrom([]int{-1, 1, 5}).Draw(t, "turns")
+	for turns := 1; !m.x.LookAhead(m.ahead, true); turns++ {
+		if turns == pause {
+			return
+		}
+		if turns > (1+len(m.ahead.Events))*m.x.Parts() {
 			t.Fatal("a turn has made no progress")
 		}
 	}
+	m.ahead = nil
 }
 
 // reread adds the entries of the model behind one of them.

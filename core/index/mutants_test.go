@@ -14,7 +14,7 @@ func TestMutants_Machine(t *testing.T) {
 		stepsMax int
 	}{
 		{"grow-drops-last", 8}, {"chunk-edge", 8}, {"segment-edge", 8}, {"remade-comes-last", 12},
-		{"ahead-hides-new-files", 20},
+		{"ahead-hides-new-files", 20}, {"ahead-hides-known-id", 20},
 	} {
 		t.Run(bug.name, func(t *testing.T) {
 			mutants.Plant(t, bug.name)

@@ -6,10 +6,11 @@ import (
 	"github.com/bits-and-blooms/bloom/v3"
 )
 
-// Prefix is the beginning of some keys, as [Writer.Add] was told. It is hashed once for all files.
+// Prefix is the beginning of some keys, as [Writer.Add] was told. From the second file on, it keeps its hashes.
 type Prefix struct {
-	Key    []byte
-	hashes []uint64
+	Key      []byte
+	wasAsked bool
+	hashes   []uint64
 }
 
 // Reader looks up records in any files. It remembers the last block that it has read, and so belongs to one goroutine
@@ -25,6 +26,8 @@ type Reader struct {
 	block []byte
 	at    records
 	leaf  node // the last one that the cache did not admit
+
+	isLeaf bool // leaf was decoded from block
 }
 
 // Reset drops the last block, so that the next lookup reads it again.
@@ -45,6 +48,10 @@ func (r *Reader) MayHave(f *File, p *Prefix) bool {
 	if err != nil {
 		return true
 	}
+	if !p.wasAsked {
+		p.wasAsked = true
+		return leaf.filter.Test(p.Key)
+	}
 	if p.hashes == nil {
 		p.hashes = bloom.Locations(p.Key, filterProbes)
 	}
@@ -58,6 +65,8 @@ func (r *Reader) leafOf(f *File, key []byte) (*node, error) {
 		n := slot.Load()
 		if n != nil {
 			n.touch()
+		} else if r.isLeaf && r.file == f && r.have == number {
+			n = &r.leaf
 		} else {
 			if err := r.read(f, number); err != nil {
 				return nil, err
@@ -69,7 +78,7 @@ func (r *Reader) leafOf(f *File, key []byte) (*node, error) {
 			if !n.decode(r.block, number, &r.at) {
 				return nil, r.Corruption("a block has no valid keys")
 			}
-			if n != &r.leaf {
+			if r.isLeaf = n == &r.leaf; !r.isLeaf {
 				f.cache.keep(f, parent, slot, n)
 			}
 		}
@@ -108,7 +117,7 @@ func (r *Reader) read(f *File, n int64) error {
 	if r.block == nil {
 		r.block = make([]byte, BlockSize)
 	}
-	r.file = nil
+	r.file, r.isLeaf = nil, false
 	r.Reads++
 	if err := f.blocks.read(r.block, n); err != nil {
 		return err
