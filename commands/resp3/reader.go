@@ -245,6 +245,7 @@ var (
 
 // deliver sets args to the arguments of a complete command.
 func (r *Reader) deliver() {
+	r.args = slices.Grow(r.args, len(r.marks))
 	for _, m := range r.marks {
 		var arg []byte
 		switch m.from {
