@@ -40,7 +40,28 @@ func clusterLines(c *event.Cluster) []string {
 	for _, text := range outlook.Waiting {
 		lines = append(lines, "waiting: "+text)
 	}
-	return slices.Concat(lines, archiveLines(c.Archive), formatLines(c), adviceLines(c, &outlook), zoneAdvice(c))
+	return slices.Concat(lines, archiveLines(c.Archive), formatLines(c), oldIndexLines(c), adviceLines(c, &outlook),
+		zoneAdvice(c))
+}
+
+// oldIndexLines say which nodes still rebuild their index after an upgrade.
+func oldIndexLines(c *event.Cluster) []string {
+	var nodes []int
+	files := 0
+	for i := range c.Nodes {
+		before := files
+		for b := range c.Nodes[i].Buckets {
+			files += c.Nodes[i].Buckets[b].OldIndexFiles
+		}
+		if files > before {
+			nodes = append(nodes, i)
+		}
+	}
+	if files == 0 {
+		return nil
+	}
+	return []string{fmt.Sprintf("note: %s of an older format left to rebuild, on %s; such files take memory outside "+
+		"limits.memory", counted(files, "index file", "index files"), numbered("node", nodes))}
 }
 
 // formatLacks says what each format lacks, from format 5 to the one before the newest.

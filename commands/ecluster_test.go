@@ -114,6 +114,14 @@ func TestECluster_SlowDisk(t *testing.T) {
 	}
 }
 
+func TestECluster_OldIndexFiles(t *testing.T) {
+	c := clusterOfOne([]event.BucketState{{OldIndexFiles: 2}, {OldIndexFiles: 1}})
+	const want = "note: 3 index files of an older format left to rebuild, on node 0;"
+	if got := strings.Join(clusterLines(c), "\n"); !strings.Contains(got, want) {
+		t.Error(got)
+	}
+}
+
 // TestECluster_Ordered: an old store is told what it lacks, and a bucket of which nothing is known is no reason to.
 func TestECluster_Ordered(t *testing.T) {
 	f := func(wantNote, wantFlags string, buckets ...event.BucketState) {

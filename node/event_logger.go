@@ -132,7 +132,7 @@ func (j *eventLogger) Observe(fact any) {
 	case *event.Repairing:
 		j.log.Warn("bucket is corrupt: repairing it from other replicas", "bucket", f.Bucket, "read_mib", f.Bytes>>20)
 	case *event.IndexUpgraded:
-		j.log.Info("an index file of an older release is rebuilt", "bucket", f.Bucket, "files_left", f.Left)
+		j.log.Info("an index file of an older release has been rebuilt", "bucket", f.Bucket, "files_left", f.Left)
 	case *event.Reading:
 		j.log.Info("reading the whole log of a bucket, because index files are missing or the log is corrupt",
 			"bucket", f.Bucket, "read_mib", f.Bytes>>20)

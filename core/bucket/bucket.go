@@ -310,6 +310,9 @@ func (b *Bucket) Report() Report { return b.report }
 // IndexBytes estimates the memory that the index takes.
 func (b *Bucket) IndexBytes() int64 { return b.index.Bytes() }
 
+// OldIndexFiles returns how many index files wait to be rebuilt in the format that the store allows.
+func (b *Bucket) OldIndexFiles() int { return b.index.Outdated() }
+
 // Bytes returns the size of the log.
 func (b *Bucket) Bytes() int64 { return b.total().bytes }
 

@@ -87,6 +87,7 @@ func (l *fakeLog) StoredBytes() int64   { return 0 }
 func (l *fakeLog) Bytes() int64         { return 0 }
 func (l *fakeLog) IndexBytes() int64    { return 0 }
 func (l *fakeLog) DeletionBytes() int64 { return 0 }
+func (l *fakeLog) OldIndexFiles() int   { return 0 }
 func (l *fakeLog) UseBuffer(buf []byte) { clear(buf) }
 func (l *fakeLog) LookAhead(t *event.Transaction, beginsTurn bool) bool {
 	return l.lookAhead == nil || l.lookAhead(beginsTurn)

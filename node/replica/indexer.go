@@ -37,6 +37,8 @@ type indexLog interface {
 
 	// IndexBytes estimates the memory that the index takes.
 	IndexBytes() int64
+	// OldIndexFiles returns how many index files wait to be rebuilt in the format that the store allows.
+	OldIndexFiles() int
 	// NextIndexJob returns work on the files of the index, nil if there is none. merges says whether some may be
 	// merged. Another actor can do it; then it is given back with IndexJobDone, done or not.
 	NextIndexJob(merges bool) *index.Job

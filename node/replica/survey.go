@@ -64,7 +64,7 @@ func (r *Replica) State(now actor.Instant) event.BucketState {
 		QueueBytes: r.queuedBytes, IndexBytes: r.log.IndexBytes() + r.log.DeletionBytes(), Leadership: r.leadershipAt(now),
 		Bytes: r.log.Bytes(), LastTerm: end.term, LastIndex: end.index, Members: r.members(),
 		Ordered: r.log.Upgraded(), Format6: r.log.Format() >= segment.Format6, Stored: r.log.StoredBytes(),
-		KeepPaused: r.o.KeepPaused, ScrubAge: r.scrubAge(now),
+		KeepPaused: r.o.KeepPaused, ScrubAge: r.scrubAge(now), OldIndexFiles: r.log.OldIndexFiles(),
 		DiffersAt: r.divergence.firstEntry(), Diverged: r.hasDiverged(), Uncompared: r.isUncompared(),
 	}
 	if s.Ordered {

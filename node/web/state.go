@@ -86,6 +86,7 @@ func (s scrape) gaugeWith(labels, values []string, name, help string, v float64)
 func (s scrape) buckets(c *event.Cluster) {
 	states := map[string]float64{"ok": 0, "full": 0, "read_only": 0, "damaged": 0, "unavailable": 0}
 	var replicas, bytes, queued, corrupt, leading, leaderless, voteless, waiting, repairing, overdue float64
+	var oldIndexFiles float64
 	var unserved, scrubAge actor.Instant
 	for i, b := range c.Nodes[c.Node].Buckets {
 		if !b.Absent {
@@ -101,6 +102,7 @@ func (s scrape) buckets(c *event.Cluster) {
 		waiting += one(b.Waiting)
 		repairing += one(b.Mending)
 		overdue += one(b.SweepOverdue)
+		oldIndexFiles += float64(b.OldIndexFiles)
 		unserved = max(unserved, b.AppendsWait, b.ReadsWait)
 		scrubAge = max(scrubAge, b.ScrubAge)
 	}
@@ -118,6 +120,7 @@ func (s scrape) buckets(c *event.Cluster) {
 	s.gauge("buckets_waiting", "Buckets that wait for a node which may have the only replica with some events.", waiting)
 	s.gauge("buckets_mending", "Replicas that are being repaired from other nodes.", repairing)
 	s.gauge("buckets_unswept", "Buckets whose deleted events stay in files here for longer than they may.", overdue)
+	s.gauge("index_files_old", "Index files here that wait to be rebuilt after an upgrade.", oldIndexFiles)
 	s.gauge("scrub_age_seconds", "Longest time for which the scrub may not have read a file here.", seconds(scrubAge))
 	s.gauge("sync_waiting_seconds", "How long the oldest unfinished sync has waited.", seconds(c.Nodes[c.Node].SyncWait))
 	s.gauge("unserved_seconds", "Longest time for which a bucket has not served clients here.", seconds(unserved))

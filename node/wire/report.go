@@ -61,7 +61,8 @@ const ReportBucketsMax = 64
 //	stored    since version 6: for each bucket its bytes on disk
 //	disk      since version 7: its size; 1 if a map is not stored, else 0; a slow sync in milliseconds
 //	zone      since version 7: with its length before it
-//	differs   since version 8: for each bucket the first entry that differs, and the flags Diverged and Uncompared
+//	differs   since version 8: for each bucket the first entry that differs, the flags Diverged and Uncompared,
+//	          and the count of its index files of an older format
 //
 // and a bucket as
 //
@@ -138,6 +139,7 @@ func AppendReport(dst []byte, m *Report) (report []byte, basic int) {
 	for i := range m.Buckets {
 		b := &m.Buckets[i]
 		dst = appendFlag(appendFlag(varint.Append(dst, b.DiffersAt), b.Diverged), b.Uncompared)
+		dst = varint.Append(dst, uint64(b.OldIndexFiles))
 	}
 	return dst, basic
 }
@@ -273,6 +275,7 @@ func DecodeReport(b []byte) (Report, error) {
 			m.Buckets[i].DiffersAt = r.entry()
 			m.Buckets[i].Diverged = r.byte() != 0
 			m.Buckets[i].Uncompared = r.byte() != 0
+			m.Buckets[i].OldIndexFiles = int(r.AtMost(math.MaxInt32))
 		}
 	}
 	return m, r.end()

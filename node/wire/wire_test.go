@@ -173,7 +173,7 @@ func TestReport_Waiting(t *testing.T) {
 func TestReport_Diverged(t *testing.T) {
 	sent := report
 	sent.Buckets = []event.BucketState{
-		{Bucket: 7, DiffersAt: 300, Diverged: true}, {Bucket: 8, DiffersAt: 2, Uncompared: true},
+		{Bucket: 7, DiffersAt: 300, Diverged: true}, {Bucket: 8, DiffersAt: 2, Uncompared: true, OldIndexFiles: 300},
 	}
 	got, err := DecodeReport(reportOf(&sent))
 	if err != nil || !reflect.DeepEqual(got.Buckets, sent.Buckets) {
@@ -209,7 +209,7 @@ const (
 	reportStored   = "ac0200"
 	reportDisk     = "ac0201d00f"
 	reportZone     = "0161"
-	reportVersion8 = "000000" + "000000"
+	reportVersion8 = "00000000" + "00000000"
 )
 
 func TestReport_RoundTrip(t *testing.T) {
