@@ -89,6 +89,10 @@ func repaired(s *core.Store) (warnings []string) {
 		for _, flaw := range r.IndexFlaws {
 			warnings = append(warnings, fmt.Sprintf("an index file can't be used, and is rebuilt from the log: %v", flaw))
 		}
+		if r.DeletionsFlaw != nil {
+			warnings = append(warnings, fmt.Sprintf("the saved deletions of bucket %d can't be used, and are rebuilt from "+
+				"the log: %v", i, r.DeletionsFlaw))
+		}
 		if r.IndexedTo > 0 {
 			warnings = append(warnings, fmt.Sprintf("the log of bucket %d ends with entry %d, but an index file had entries up "+
 				"to %d: the disk may have lost synced writes, and with them acknowledged events", i, r.Entries, r.IndexedTo))

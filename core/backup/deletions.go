@@ -62,10 +62,7 @@ func (c *Copy) copyTable(dir string, table *deletion.TableInfo) (isCopied bool, 
 	} else if err != nil {
 		return false, err
 	}
-	check, err := table.Check(c.to, dir)
-	for done := false; !done && err == nil; {
-		done, err = check.Step()
-	}
+	err := table.Verify(c.to, dir)
 	if errors.Is(err, event.ErrCorrupt) {
 		return false, c.to.Remove(name)
 	}

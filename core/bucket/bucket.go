@@ -215,6 +215,8 @@ type Report struct {
 	Derived      []string             // segment files whose header is corrupt; it was derived from the log before
 	StateRebuilt bool                 // raft.state was lost or corrupt, and was rebuilt from the log
 	IndexFlaws   []error              // why index files could not be used: what they had was read from the log
+	// DeletionsFlaw says why the saved deletions could not be used, so that all records were read from the log.
+	DeletionsFlaw error
 	// IndexedTo is the last entry of an index file that reaches beyond the log of a bucket's only replica, or 0. Only
 	// committed entries are indexed, so the disk has probably lost synced writes.
 	IndexedTo uint64

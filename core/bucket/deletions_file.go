@@ -126,15 +126,11 @@ func decodeDeletions(data []byte, seed uint32) *SavedDeletions {
 // A segment in which compaction has found nothing to remove keeps its label, and the copy may have another file with
 // that label. So each debt goes back to the label.
 func ReadDeletionsForCopy(fs vfs.FS, dir string, seed uint32) (*SavedDeletions, error) {
-	data, err := vfs.ReadFile(fs, dir+"/"+DeletionsName, math.MaxInt64)
-	if errors.Is(err, vfs.ErrNotExist) {
+	s, err := readSavedDeletions(fs, dir, seed)
+	if errors.Is(err, vfs.ErrNotExist) || errors.Is(err, event.ErrCorrupt) {
 		return nil, nil
 	} else if err != nil {
 		return nil, err
-	}
-	s := decodeDeletions(data, seed)
-	if s == nil {
-		return nil, nil
 	}
 	for i := range s.debts {
 		if o := &s.debts[i]; o.first > 0 {
@@ -142,6 +138,44 @@ func ReadDeletionsForCopy(fs vfs.FS, dir string, seed uint32) (*SavedDeletions, 
 		} else if o.last > o.compacted {
 			o.restart(o.compacted)
 		}
+	}
+	return s, nil
+}
+
+// VerifyDeletions reads the file DeletionsName in a directory, and the tables that it names, and returns their
+// corruption. seed is that of raft.state. A missing file is none: a server may just have merged it with others.
+func VerifyDeletions(fs vfs.FS, dir string, seed uint32) (corruption []event.CorruptionError, _ error) {
+	note := func(err error) error {
+		var d *event.CorruptionError
+		if errors.As(err, &d) {
+			corruption = append(corruption, *d)
+		} else if !errors.Is(err, vfs.ErrNotExist) {
+			return err
+		}
+		return nil
+	}
+	s, err := readSavedDeletions(fs, dir, seed)
+	if err != nil {
+		err = note(err)
+		return corruption, err
+	}
+	for _, table := range s.Tables {
+		if err := note(table.Verify(fs, dir)); err != nil {
+			return nil, err
+		}
+	}
+	return corruption, nil
+}
+
+func readSavedDeletions(fs vfs.FS, dir string, seed uint32) (*SavedDeletions, error) {
+	name := dir + "/" + DeletionsName
+	data, err := vfs.ReadFile(fs, name, math.MaxInt64)
+	if err != nil {
+		return nil, err
+	}
+	s := decodeDeletions(data, seed)
+	if s == nil {
+		return nil, corrupt(name, 0, "the file has a wrong checksum or size")
 	}
 	return s, nil
 }
@@ -155,12 +189,12 @@ func (b *Bucket) readDeletions() error {
 	}
 	isMissing := false
 	adopt := func() error {
-		data, err := vfs.ReadFile(b.fs, b.name(DeletionsName), math.MaxInt64)
+		s, err := readSavedDeletions(b.fs, b.dir, b.deletionsSeed())
 		isMissing = errors.Is(err, vfs.ErrNotExist)
 		if err != nil {
 			return err
 		}
-		return b.adoptDeletions(decodeDeletions(data, b.deletionsSeed()))
+		return b.adoptDeletions(s)
 	}
 	err := adopt()
 	if errors.Is(err, vfs.ErrIO) { // one failed read must not cost all tables
@@ -173,6 +207,9 @@ func (b *Bucket) readDeletions() error {
 		return err
 	case err != nil:
 		b.opts.Hooks.Sometimes("recovery: file of deletions unusable")
+		if err != errOtherDeletions { // which is usual after a restore
+			b.report.DeletionsFlaw = err
+		}
 		return nil
 	}
 	b.opts.Hooks.Sometimes("recovery: deletions from their file")
@@ -189,9 +226,9 @@ func (b *Bucket) hasRecord(at event.Place) bool {
 
 var errOtherDeletions = errors.New("the file of deletions is not one of this log")
 
-// adoptDeletions takes over what the file says; s is nil if the file is not valid. After an error nothing has changed.
+// adoptDeletions takes over what the file says. After an error nothing has changed.
 func (b *Bucket) adoptDeletions(s *SavedDeletions) error {
-	if s == nil || len(s.debts) > len(b.segs) || !b.hasRecord(s.Last) {
+	if len(s.debts) > len(b.segs) || !b.hasRecord(s.Last) {
 		return errOtherDeletions
 	}
 	state := deletion.DecodeState(s.state, b.opts.Partitions)

@@ -3,6 +3,7 @@ package bucket_test
 import (
 	"errors"
 	"fmt"
+	"path"
 	"slices"
 	"strings"
 	"testing"
@@ -232,6 +233,31 @@ func TestTables_MissingOrOfAnotherHistory(t *testing.T) {
 	must(t, f.fs.Remove(f.tables()[0]))
 	f.reopenWith(f.fs, tableOptions())
 	f.wantGone(3, false)
+	if flaw := f.Report().DeletionsFlaw; !errors.Is(flaw, vfs.ErrNotExist) {
+		t.Errorf("the start reports %v", flaw)
+	}
+}
+
+func TestVerifyDeletions_NamesTheCorruptFile(t *testing.T) {
+	f := newTabledLog(t, 3)
+	want := func(files ...string) {
+		t.Helper()
+		o, table := tableOptions(), f.tables()[0]
+		corruption, err := bucket.VerifyDeletions(f.fs, path.Dir(table), segment.Seed(o.Salt, o.Bucket, 0))
+		isOf := func(d event.CorruptionError, file string) bool { return d.File == file }
+		if err != nil || !slices.EqualFunc(corruption, files, isOf) {
+			t.Errorf("got %v and %v, want the corruption of %v", corruption, err, files)
+		}
+	}
+	want()
+	for _, name := range []string{f.tables()[0], path.Join(path.Dir(f.tables()[0]), bucket.DeletionsName)} {
+		must(t, f.fs.FlipBit(name, 20, 1))
+		want(name)
+	}
+	f.reopenWith(f.fs, tableOptions())
+	if flaw := f.Report().DeletionsFlaw; !errors.Is(flaw, event.ErrCorrupt) {
+		t.Errorf("the start reports %v", flaw)
+	}
 }
 
 // nthFailure fails one operation.

@@ -70,6 +70,15 @@ func (t *TableInfo) Check(fs vfs.FS, dir string) (*sorted.Check, error) {
 	return f.Check(p), f.Close()
 }
 
+// Verify reads all blocks of the table in a directory, and returns the first corruption.
+func (t *TableInfo) Verify(fs vfs.FS, dir string) error {
+	check, err := t.Check(fs, dir)
+	for done := false; !done && err == nil; {
+		done, err = check.Step()
+	}
+	return err
+}
+
 // AppendTables appends the descriptions of tables, behind their count.
 func AppendTables(b []byte, tables []TableInfo) []byte {
 	b = varint.Append(b, uint64(len(tables)))
@@ -135,7 +144,7 @@ func (t *Table) failed(err error) error {
 		return err
 	}
 	t.isCorrupt.Store(true)
-	return fmt.Errorf("%w: a table of deletions is rebuilt from the log once that is whole, so try again: %v",
+	return fmt.Errorf("%w: the server rebuilds a corrupt table of deletions from the log, so try again later: %v",
 		vfs.ErrIO, err)
 }
 

@@ -69,7 +69,8 @@ func (r *reporter) verify(fs vfs.FS, id core.Identity) error {
 	return err
 }
 
-// VerifyIndex reads the index files of a bucket, and returns their corruption. Index files can be rebuilt from the log.
+// VerifyIndex reads the index files and the saved deletions of a bucket, and returns their corruption. All of these
+// files can be rebuilt from the log.
 func VerifyIndex(fs vfs.FS, id core.Identity, b event.BucketID) (corruption []event.CorruptionError, err error) {
 	o := bucket.IndexOptions(fs, core.BucketDir(b), id.Salt, b, id.Partitions)
 	names, err := fs.List(o.Dir)
@@ -87,7 +88,8 @@ func VerifyIndex(fs vfs.FS, id core.Identity, b event.BucketID) (corruption []ev
 			return nil, err
 		}
 	}
-	return corruption, nil
+	ofDeletions, err := bucket.VerifyDeletions(fs, o.Dir, segment.Seed(id.Salt, b, 0))
+	return append(corruption, ofDeletions...), err
 }
 
 // reporter counts what a walk finds.

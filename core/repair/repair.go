@@ -249,7 +249,7 @@ func (p *Plan) bucket(b event.BucketID, h inspect.Holding) error {
 	}
 }
 
-// indexFiles discards corrupt index files. The server rebuilds missing index files from the log.
+// indexFiles discards corrupt index files and saved deletions. The server rebuilds missing ones from the log.
 func (p *Plan) indexFiles(b event.BucketID) error {
 	corruption, err := inspect.VerifyIndex(p.fs, p.identity, b)
 	for _, d := range corruption {
