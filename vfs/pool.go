@@ -80,8 +80,8 @@ func (p *Pool) openBelow(f *poolFile, flag Flag) error {
 	if err != nil {
 		return err
 	}
-	if f.file == nil {
-		f.place = len(p.files)
+	if !f.inPool {
+		f.inPool, f.place = true, len(p.files)
 		p.files = append(p.files, f)
 		p.named.add(f)
 	}
@@ -114,6 +114,7 @@ func (p *Pool) closeIdle() bool {
 			p.busy++
 			p.move(f, p.open)
 			file := f.file
+			f.file = nil // which would keep 300 bytes for each old segment
 			p.mu.Unlock()
 			file.Close() // nothing is unsynced, so an error loses no data
 			p.mu.Lock()

@@ -17,6 +17,7 @@ type poolFile struct {
 	pool     *Pool
 	name     string // with nameless guarded by pool.names
 	nameless bool   // it was removed, or replaced by a file of that name
+	inPool   bool   // it was opened once
 	flag     Flag
 	id       identity  // set when the file is opened for the first time
 	opened   string    // the name with which the file was opened; unlike name, it needs no lock
@@ -58,7 +59,7 @@ func unmap(f File) {
 // identify closes file and returns an error if it is not the one that was opened at first.
 func (f *poolFile) identify(file File) error {
 	id := identityOf(file)
-	if f.file == nil {
+	if !f.inPool {
 		f.id = id
 	} else if id != f.id && id != (identity{}) && f.id != (identity{}) {
 		return errors.Join(errReplaced, file.Close())
