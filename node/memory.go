@@ -22,7 +22,8 @@ func (n *Node) divideMemory(tune func(*shares.Division)) {
 		tune(&n.division)
 	}
 	cache, least := n.store.Cache(), n.division.Cache
-	n.pool = shares.NewPool(n.division.Pool, func(left int64) { cache.Resize(least + left) })
+	// A cache that filled the pool would leave so little room for garbage that the collector took half of the time.
+	n.pool = shares.NewPool(n.division.Pool, func(left int64) { cache.Resize(least + left*2/3) })
 	n.queues = make(map[event.BucketID]*shares.Part)
 	for b := range o.Buckets {
 		n.queues[event.BucketID(b)] = n.pool.Part(shares.Queued, n.division.Queue)
