@@ -83,7 +83,6 @@ func (b *bench) age(ctx context.Context, where string) (text string, err error) 
 		if err != nil {
 			return "", err
 		}
-		row.target = r.target
 		a.totals = append(a.totals, row)
 	}
 	return fmt.Sprintf("`%s` on %s.\n\n%s", b.command, where, growthTable(b.ageSizes, a.totals)), nil
@@ -138,33 +137,33 @@ func (a *age) prepare(ctx context.Context, s *subject) error {
 	return err
 }
 
-// An ageRow says how a row is measured, and at most how many times as much the old store may need.
+// An ageRow says how a row is measured.
 type ageRow struct {
-	name, target string
-	rounds       int
-	measure      func(context.Context, *subject) (float64, error)
+	name    string
+	rounds  int
+	measure func(context.Context, *subject) (float64, error)
 }
 
 // rows are measured in this order: reads are compared with what was loaded, so they come before all changes.
 func (a *age) rows() []ageRow {
 	n := a.rounds
 	return []ageRow{
-		{"start, ms", "3", n, a.restart},
-		{"`EGET`, µs", "2", n, a.each(1, (*subject).get)},
-		{"`ESCAN` of a stream, µs", "2", n, a.each(1, func(s *subject) question { return s.scan(s.kept()) })},
-		{"a page of `ESTREAMS`, µs", "2", n, a.each(1, (*subject).page)},
-		{"`ESTREAMS` over expired streams, µs", "2", n, a.each(1, (*subject).expiredPage)},
-		{"erase an event with a tag of its own, MB read and written", "", 1, a.erase},
-		{"a later round of `MAXLEN`, ms", "2", 1, a.laterRound},
-		{"append with a random id to a new stream, µs", "1.5", n, a.each(ageDepth, (*subject).appendNew)},
-		{"append with a condition on a new tag, µs", "1.5", n, a.each(ageDepth, (*subject).appendUnless)},
-		{"append by one waiting client, µs", "1.5", n, a.each(1, func(s *subject) question { return s.append(s.kept()) })},
-		{"`ETRIM`, µs", "2", n, a.each(1, (*subject).trim)},
-		{"heap after a start and some load, with a cache of 1 MiB, MB", "1.25", 1, a.heap},
-		{"append with a random id to a new stream, with that cache, µs", "", n, a.each(ageDepth, (*subject).appendNew)},
-		{"second backup, MB read and written", "2", 1, a.secondBackup},
-		{"first start of that backup, restored, ms", "", 1, a.startRestored},
-		{"entries a second, with 2 and with 200 busy groups", "1.2", 1, a.busyGroups},
+		{"start, ms", n, a.restart},
+		{"`EGET`, µs", n, a.each(1, (*subject).get)},
+		{"`ESCAN` of a stream, µs", n, a.each(1, func(s *subject) question { return s.scan(s.kept()) })},
+		{"a page of `ESTREAMS`, µs", n, a.each(1, (*subject).page)},
+		{"`ESTREAMS` over expired streams, µs", n, a.each(1, (*subject).expiredPage)},
+		{"erase an event with a tag of its own, MB read and written", 1, a.erase},
+		{"a later round of `MAXLEN`, ms", 1, a.laterRound},
+		{"append with a random id to a new stream, µs", n, a.each(ageDepth, (*subject).appendNew)},
+		{"append with a condition on a new tag, µs", n, a.each(ageDepth, (*subject).appendUnless)},
+		{"append by one waiting client, µs", n, a.each(1, func(s *subject) question { return s.append(s.kept()) })},
+		{"`ETRIM`, µs", n, a.each(1, (*subject).trim)},
+		{"heap after a start and some load, with a cache of 1 MiB, MB", 1, a.heap},
+		{"append with a random id to a new stream, with that cache, µs", n, a.each(ageDepth, (*subject).appendNew)},
+		{"second backup, MB read and written", 1, a.secondBackup},
+		{"first start of that backup, restored, ms", 1, a.startRestored},
+		{"entries a second, with 2 and with 200 busy groups", 1, a.busyGroups},
 	}
 }
 

@@ -1,9 +1,7 @@
 package main
 
 import (
-	"cmp"
 	"fmt"
-	"slices"
 	"strconv"
 	"strings"
 )
@@ -13,7 +11,6 @@ import (
 type growthRow struct {
 	name   string
 	rounds [][][]float64
-	target string // for the last store over the first, in a table whose rows have targets
 }
 
 // medians returns the median of each number over the rounds of a store, nil if there was none.
@@ -56,10 +53,6 @@ func growthTable(sizes []int, rows []growthRow) string {
 	if len(sizes) > 1 {
 		heads = append(heads, "last / first")
 	}
-	hasTargets := slices.ContainsFunc(rows, func(r growthRow) bool { return r.target != "" })
-	if hasTargets {
-		heads = append(heads, "target")
-	}
 	line := func(cells []string) { fmt.Fprintf(&b, "| %s |\n", strings.Join(cells, " | ")) }
 	line(heads)
 	line(strings.Split("---"+strings.Repeat(" ---:", len(heads)-1), " "))
@@ -70,9 +63,6 @@ func growthTable(sizes []int, rows []growthRow) string {
 		}
 		if last := len(sizes) - 1; last > 0 {
 			cells = append(cells, quotient(r.medians(last), r.medians(0)))
-		}
-		if hasTargets {
-			cells = append(cells, cmp.Or(r.target, absent))
 		}
 		line(cells)
 	}

@@ -38,7 +38,7 @@ func TestRun_Age(t *testing.T) {
 	heavy.Skip(t)
 	status, stdout, stderr := runBench(t, "--redis", "none", "--rows", "age", "--dir", t.TempDir(),
 		"--age-sizes", "10000,12000", "--seconds", "0.02", "--rounds", "1")
-	if status != 0 || !strings.Contains(stdout, "| events | 10,000 | 12,000 | last / first | target |") ||
+	if status != 0 || !strings.Contains(stdout, "| events | 10,000 | 12,000 | last / first |") ||
 		strings.Contains(stdout, "NaN") {
 		t.Errorf("status %d, output\n%s\nerrors\n%s", status, stdout, stderr)
 	}
