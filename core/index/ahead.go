@@ -27,7 +27,7 @@ const (
 // or merged later.
 type lookahead struct {
 	of      *event.Transaction // nil once all its events were looked up
-	ids     idSweep
+	ids     idPass
 	next    int    // event whose stream is to be looked up
 	through uint64 // entry
 	streams map[streamKey]uint64
@@ -35,9 +35,9 @@ type lookahead struct {
 	turnEnd int // the cost at which this turn is over
 }
 
-// An idSweep asks one file after another, the oldest first, for all ids in their order. So neighbouring ids share the
+// An idPass asks one file after another, the oldest first, for all ids in their order. So neighbouring ids share the
 // read of a filter, whereas random ids in the order of the events would each need their own.
-type idSweep struct {
+type idPass struct {
 	partition event.PartitionID
 	sorted    []uuid.UUID
 	mayExist  []bool // by id: a file has it, or could not be read
@@ -49,7 +49,7 @@ type idSweep struct {
 func compareIDs(a, b uuid.UUID) int { return bytes.Compare(a[:], b[:]) }
 
 // absentThrough returns the entry up to which the files are known to lack an id.
-func (s *idSweep) absentThrough(p event.PartitionID, id uuid.UUID) uint64 {
+func (s *idPass) absentThrough(p event.PartitionID, id uuid.UUID) uint64 {
 	if i, ok := slices.BinarySearchFunc(s.sorted, id, compareIDs); ok && p == s.partition && !s.mayExist[i] {
 		return s.through
 	}
@@ -81,23 +81,23 @@ func (x *Index) LookAhead(t *event.Transaction, beginsTurn bool) bool {
 				return true
 			}
 		}
-		a.of, a.through, a.ids = t, x.Written(), newIDSweep(t)
+		a.of, a.through, a.ids = t, x.Written(), newIDPass(t)
 		a.streams = make(map[streamKey]uint64)
 	}
-	if !x.sweepIDs() {
+	if !x.lookAheadAtIDs() {
 		return false
 	}
 	for ; a.next < len(t.Events); a.next++ {
 		if x.Cost() >= a.turnEnd {
 			return false
 		}
-		x.lookAheadAt(streamKey{t.Partition, event.StreamKey{Key: t.Key, ID: t.Events[a.next].Stream}})
+		x.lookAheadAtStream(streamKey{t.Partition, event.StreamKey{Key: t.Key, ID: t.Events[a.next].Stream}})
 	}
 	a.of = nil
 	return true
 }
 
-func newIDSweep(t *event.Transaction) idSweep {
+func newIDPass(t *event.Transaction) idPass {
 	var ids []uuid.UUID
 	for i := range t.Events {
 		if t.Events[i].GivenID {
@@ -105,11 +105,11 @@ func newIDSweep(t *event.Transaction) idSweep {
 		}
 	}
 	slices.SortFunc(ids, compareIDs)
-	return idSweep{partition: t.Partition, sorted: ids, mayExist: make([]bool, len(ids))}
+	return idPass{partition: t.Partition, sorted: ids, mayExist: make([]bool, len(ids))}
 }
 
-// sweepIDs goes on with the ids, and returns false if the turn is over before it has asked all files.
-func (x *Index) sweepIDs() bool {
+// lookAheadAtIDs goes on with the ids, and returns false if the turn is over before it has asked all files.
+func (x *Index) lookAheadAtIDs() bool {
 	s, r := &x.ahead.ids, &x.finder
 	for _, f := range x.files {
 		if f.Entry <= s.through {
@@ -132,8 +132,8 @@ func (x *Index) sweepIDs() bool {
 	return true
 }
 
-// lookAheadAt looks up the stream of one event.
-func (x *Index) lookAheadAt(s streamKey) {
+// lookAheadAtStream looks up the stream of one event.
+func (x *Index) lookAheadAtStream(s streamKey) {
 	a := &x.ahead
 	if _, done := a.streams[s]; done {
 		return

@@ -78,7 +78,8 @@ func (r *Reader) leafOf(f *File, key []byte) (*node, error) {
 			if !n.decode(r.block, number, &r.at) {
 				return nil, r.Corruption("a block has no valid keys")
 			}
-			if r.isLeaf = n == &r.leaf; !r.isLeaf {
+			r.isLeaf = n == &r.leaf
+			if !r.isLeaf {
 				f.cache.keep(f, parent, slot, n)
 			}
 		}
