@@ -121,10 +121,11 @@ func (a *Archiver) Flush(env *actor.Env) {
 	a.stepPoints(env)
 	a.startJobs(env)
 	for len(a.finishing) > 0 && a.hasFinished(env, a.finishing[0]) {
+		a.hasStopped = true
 		if a.ask.SavedTick < a.finishing[0].tick {
 			env.Hooks.Observe(&Unfinished{Age: a.age(env.Now), Err: a.failure(env.Now)})
+			a.tellReporter(env) // the status must show the failure for which the stop does not wait
 		}
-		a.hasStopped = true
 		a.finishing[0].done()
 		a.finishing = a.finishing[1:]
 	}

@@ -1,0 +1,36 @@
+package archiver
+
+import (
+	"testing"
+
+	"sierradb/core/actor"
+	"sierradb/core/event"
+	"sierradb/core/segment"
+	"sierradb/internal/archive"
+)
+
+// fixedClock gives one tick.
+type fixedClock struct{ actor.Clock }
+
+func (fixedClock) Next(actor.Instant) int64 { return 1 }
+
+// TestFinish_ReportsWhyItDoesNotWait lets the point writer fall silent between two reports of the archiver.
+func TestFinish_ReportsWhyItDoesNotWait(t *testing.T) {
+	a := New(Options{
+		Options: archive.Options{Buckets: 1, Interval: actor.Second},
+		Format:  func() segment.StoreFormat { return segment.Format6 },
+	})
+	env := actor.Env{Now: 2*actor.Second + archive.SilenceMax, Hooks: actor.NoHooks{}, Clock: fixedClock{}}
+	isDone := false
+	a.Step(&env, &actor.Event{Kind: FinishRequest, Body: func() { isDone = true }})
+	a.Flush(&env)
+	reported := ""
+	for _, told := range env.Out.Tells {
+		if state, ok := told.Ev.Body.(*event.ArchiveState); ok {
+			reported = state.Err
+		}
+	}
+	if !isDone || reported == "" {
+		t.Errorf("the stop goes on: %t, and the reported error is %q", isDone, reported)
+	}
+}
