@@ -24,6 +24,7 @@ type corruption struct {
 	superseded        bool   // the node has continued without it: repairing it would bring back old data
 	bucket            int    // -1: a file of the store
 	erased            bool   // the node has overwritten all of it, or cut it off
+	cutByRepair       bool   // a shorter copy has replaced its file, durably
 	intact            uint64 // the last entry before it, when it happened
 	repaired          bool
 	repairedAt        actor.Instant
@@ -138,7 +139,8 @@ func (d *Disk) Review() {
 			continue
 		}
 		lost := !c.superseded && c.isMissing(d.ReadFile) && c.isMissing(d.Durable) // a power cut took the name
-		repaired := c.overwritten && c.restored(d.ReadFile) && c.restored(d.Durable)
+		// Behind a cut the right bytes come back as new entries, which may be durable in the journal alone.
+		repaired := c.overwritten && c.restored(d.ReadFile) && (c.cutByRepair || c.restored(d.Durable))
 		if (repaired || c.erased && !c.present(d.Durable) || lost) && !d.leftGap(c) {
 			c.repaired, c.repairedAt = true, d.o.Now() // overwritten or removed, on the medium too
 			if loss := d.lossOf(c); loss != nil {

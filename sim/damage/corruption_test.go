@@ -138,6 +138,25 @@ func TestCorruption_Cut(t *testing.T) {
 	}
 }
 
+// TestCorruption_CutByRepair: the medium has no wrong bytes behind such a cut, so the right ones need no sync there.
+func TestCorruption_CutByRepair(t *testing.T) {
+	d := newRestingBucket(t)
+	right, err := d.ReadFile(d.name)
+	if err != nil {
+		t.Fatal(err)
+	}
+	d.flip(d.name, d.at)
+	if err := vfs.WriteFile(d, d.name, right[:d.at]); err != nil {
+		t.Fatal(err)
+	}
+	d.noteCut(BucketOf(d.name))
+	d.change(vfs.Op{Kind: vfs.OpWrite, Name: d.name, Offset: d.at, Size: len(right) - int(d.at)}, func(f vfs.File) error {
+		_, err := f.WriteAt(right[d.at:], d.at)
+		return err
+	})
+	d.want(false, true)
+}
+
 // TestCorruption_InRecovery: what a start destroys does not widen what may be lost.
 func TestCorruption_InRecovery(t *testing.T) {
 	d := newRestingBucket(t)

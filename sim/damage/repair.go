@@ -177,5 +177,6 @@ func (d *Disk) noteCut(bucket int) {
 		data, err := d.ReadFile(c.name)
 		isCut := err == nil && c.off < int64(len(data)) && len(bytes.TrimRight(data[c.off:], "\x00")) == 0
 		c.superseded = c.superseded || isCut
+		c.cutByRepair = c.cutByRepair || err == nil && int64(len(data)) <= c.off
 	}
 }
