@@ -46,7 +46,8 @@ func (r *Reader) Receive(env *actor.Env, node uint32, body []byte) {
 			}
 		}
 	}
-	if l.untaken >= windowBytes/4 || len(p.Body) == 0 && l.untaken > 0 || l.lacks() && !lacked {
+	// The read server asks only once how far the reader is. It may have done so during a gap, so the end of one is told.
+	if l.untaken >= windowBytes/4 || len(p.Body) == 0 && l.untaken > 0 || l.lacks() != lacked {
 		r.send(env)
 	}
 }

@@ -288,6 +288,24 @@ func TestReadServer_KeepsWhatDoesNotFitInOrder(t *testing.T) {
 	}
 }
 
+// TestReader_OpensTheWindowAfterAGap: the packet that says that the window is full overtakes the reply that fills it.
+func TestReader_OpensTheWindowAfterAGap(t *testing.T) {
+	r := newRig()
+	r.there.Hooks = smallReplies{}
+	r.lookUp()
+	r.lookUp()
+	r.toReadServer()
+	r.answer(nil)
+	for _, s := range slices.Backward(take(&r.there.Out.Sends)) {
+		r.here.Out.Sends = nil // what the reader says during the gap is lost
+		r.reader.Receive(&r.here, r.host, s.Body[1:])
+	}
+	r.roundTrip(nil)
+	if open := r.reader.open(); len(open) > 0 {
+		t.Errorf("the lookups %v wait for the reader's next tick", open)
+	}
+}
+
 func TestReadServer_LookupsDoNotWaitForAllFetches(t *testing.T) {
 	r := newRig()
 	var subscribed []*replica.Lookup
