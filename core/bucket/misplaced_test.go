@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"errors"
 	"fmt"
+	"slices"
 	"testing"
 
 	"sierradb/core"
@@ -319,6 +320,29 @@ func separateWrites(t *testing.T, sizes []int, change func(segment.Entry)) (fs *
 	}
 	must(t, b.Close())
 	return fs, at
+}
+
+// TestCorruption_MovedFrameBehindTheIndex: the log goes on with a write that the disk has put behind its place. A
+// reader at the former place would get that entry again, also after a start that does not read the log.
+func TestCorruption_MovedFrameBehindTheIndex(t *testing.T) {
+	fs, at := separateWrites(t, []int{40, 40}, nil)
+	o := roomy()
+	o.TableEvents = 1000
+	b, err := bucket.Open(fs, dir, o)
+	must(t, err)
+	place := b.End()
+	must(t, b.Close())
+	data, err := fs.ReadFile(seg1)
+	must(t, err)
+	must(t, vfs.WriteFile(fs, seg1, slices.Concat(data[:at[1]], make([]byte, 1024), data[at[1]:])))
+	for start := range 2 {
+		b, err := bucket.Open(fs, dir, o)
+		must(t, err)
+		if err := b.CheckPlace(place); !errors.Is(err, event.ErrCorrupt) {
+			t.Errorf("after start %d the former place gets %v", start, err)
+		}
+		must(t, errors.Join(b.Finish(), b.Close()))
+	}
 }
 
 // wholeEntries opens a log of separateWrites and wants those entries to be read that are whole.

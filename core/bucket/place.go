@@ -99,10 +99,43 @@ func (b *Bucket) hasFrame(p event.Place) (bool, error) {
 	if errors.Is(err, event.ErrCorrupt) { // a bad read must not let a position of another history pass
 		same, err = b.leadsTo(p, entry, off)
 	}
-	if errors.Is(err, event.ErrCorrupt) {
+	var flaw *unreadableEntry
+	if errors.As(err, &flaw) {
+		return b.passesFlaw(s, p, flaw)
+	} else if errors.Is(err, event.ErrCorrupt) {
 		return true, nil
 	}
 	return same, err
+}
+
+// unreadableEntry says that an entry is not at the offset where the one before it ends.
+type unreadableEntry struct {
+	entry  uint64
+	offset int64
+	error
+}
+
+func (e *unreadableEntry) Unwrap() error { return e.error }
+
+// passesFlaw lets a place behind an unreadable entry count as a match, unless the log goes on with that very entry at a
+// later offset. A start that relies on the index has not seen that frames stand in wrong places.
+func (b *Bucket) passesFlaw(s *logFile, p event.Place, flaw *unreadableEntry) (bool, error) {
+	scan, err := segment.NewScanner(s.reader, int64(segment.FrameHead+b.DataMax()))
+	if err != nil {
+		return false, err
+	}
+	hasMoved := false
+	isLater := func(_ int64, index uint64) bool { return index >= flaw.entry && index <= b.lastIndex }
+	_, err = scan.Search(flaw.offset+segment.FrameAlign, isLater, func(off int64, f segment.Frame) bool {
+		hasMoved = off < s.end && f.Entry.Index == flaw.entry
+		return false
+	})
+	if hasMoved {
+		return false, misplaced(s, p)
+	} else if err != nil && !errors.Is(err, event.ErrCorrupt) {
+		return false, err
+	}
+	return true, nil
 }
 
 // misplaced refuses a place from which a reader would miss events, or get them again.
@@ -150,7 +183,8 @@ func (b *Bucket) leadsTo(p event.Place, entry uint64, off int64) (bool, error) {
 			return false, err
 		}
 		if flaw != nil || f.Entry.Index != entry {
-			return false, corrupt(s.reader.Name(), off, fmt.Sprintf("entry %d can't be read", entry))
+			why := corrupt(s.reader.Name(), off, fmt.Sprintf("entry %d can't be read", entry))
+			return false, &unreadableEntry{entry, off, why}
 		}
 		if off == p.Offset {
 			return f.CRC == p.CRC, nil

@@ -61,6 +61,8 @@ func (w *World) checkCause(req *Request) *model.Violation {
 		code == "WRONGPOS" && (w.Model.SkipsAfterLoss() || m.failuresExplainRead(req) ||
 			m.wasCorrupt() && w.Excuse("position in a damaged log")):
 		return nil
+	case code == "READERR" && (req.NoExcuse || w.IsQuiet(req)) && m.excusesMovedPosition(req):
+		return nil
 	case req.calledBack(code):
 		return nil
 	case code == "BUSY" && req.Sub != nil:
@@ -182,6 +184,19 @@ func (m *Machine) faultExplains(req *Request, code string) bool {
 				w.Excuse("position in a damaged log")
 	case "DBOPFAILED":
 		return m.failuresExplainRead(req) || touched(m.CorruptBuckets)
+	}
+	return false
+}
+
+// excusesMovedPosition excuses a request that reads from a position in a log that has gone on behind a misdirected
+// write. The end of the faults does not repair that.
+func (m *Machine) excusesMovedPosition(req *Request) bool {
+	for b := range m.World.Knobs.Buckets {
+		isRead := (req.Sub != nil || req.Pulled != nil) && req.concerns(m.World.Model, b)
+		if isRead && slices.Contains(m.StrayIn, b) && m.Disk.IsBeyondRepair(b) &&
+			m.World.Excuse("position in a damaged log") {
+			return true
+		}
 	}
 	return false
 }
