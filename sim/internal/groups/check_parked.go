@@ -69,7 +69,7 @@ func isAmong(listed []parkedEvent, r *model.Record) bool {
 // checkParked reads the parked events of a group without lag: all others must be processed.
 func (t *Team) checkParked(g *groupModel, count int) (listed []parkedEvent) {
 	w := t.w
-	next, asked := uint64(0), w.Model.Step
+	next, asked, delivered := uint64(0), w.Model.Step, len(g.leases)
 	for more := true; more && !w.Over(); {
 		page := t.ask("EGROUP", "PARKED", g.Name, "FROM", strconv.FormatUint(next, 10), "COUNT",
 			world.Choose(t.rand, "2", "100"))
@@ -80,6 +80,9 @@ func (t *Team) checkParked(g *groupModel, count int) (listed []parkedEvent) {
 	state := t.ask("EGROUP", "STATE", g.Name)
 	if w.Over() || world.Field64(&state, "lag") > 0 || int(world.Field64(&state, "parked")) != count {
 		return nil // another leader has gone back to the last progress
+	}
+	if len(g.leases) > delivered {
+		return nil // a replay that was held up has taken an event off the list, and a worker has parked it again
 	}
 	open := t.open(g, func(r *model.Record) bool { return r.Step > asked || isAmong(listed, r) })
 	unlisted := 0                  // a trimmed event counts as parked, and is not shown
