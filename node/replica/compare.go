@@ -105,7 +105,10 @@ func (r *Replica) compareLogs(env *actor.Env) {
 	if r.o.Confirm != nil || r.halted != "" || !speaks(r.o.Node) {
 		return
 	}
-	d.comparisons = slices.DeleteFunc(d.comparisons, func(c *comparison) bool { return !r.group.votes(c.voter.ID) })
+	d.comparisons = slices.DeleteFunc(d.comparisons, func(c *comparison) bool {
+		// Clients would wait in vain for the first answer of a node that has come back with an older release.
+		return !r.group.votes(c.voter.ID) || !c.answered && !speaks(c.voter.Node)
+	})
 	for _, id := range r.group.conf.Voters {
 		node, isKnown := r.group.nodeOf(id)
 		if isKnown && node != r.o.Node && speaks(node) && d.comparisonWith(id) == nil {

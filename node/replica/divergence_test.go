@@ -172,6 +172,18 @@ func TestDivergence_UpgradeOfAnotherNodeHoldsUpNobody(t *testing.T) {
 	}
 }
 
+func TestDivergence_NoWaitForADowngradedVoter(t *testing.T) {
+	n := comparingCluster(t).nodes[0]
+	n.replica.divergence.hasServed = false
+	for _, third := range []uint8{wire.Version, wire.Comparing - 1} {
+		n.env.Peers = actor.Versions{wire.Version, wire.Comparing - 1, third}
+		n.replica.compareLogs(n.env)
+		if waits := n.replica.awaitsComparison(); waits != (third == wire.Version) {
+			t.Errorf("the only voter that was asked speaks version %d, and clients wait: %t", third, waits)
+		}
+	}
+}
+
 func TestDivergence_UncomparedUntilAllVotersHaveAnswered(t *testing.T) {
 	c := comparingCluster(t)
 	n := c.nodes[0]
