@@ -24,6 +24,9 @@ func dealtIn(page resp3.Value) (receipts []string, events string) {
 // take reads from group g, and wants some events.
 func (c *talker) take(want string, options ...string) []string {
 	c.t.Helper()
+	if want != "" && !slices.Contains(options, "BLOCK") { // a coordinator waits only a moment for a slow disk
+		options = append(options, "BLOCK", "60000")
+	}
 	receipts, got := dealtIn(c.do(append([]string{"EGREAD", "g", "w"}, options...)...))
 	if got != want {
 		c.t.Fatalf("EGREAD returns %q, expected %q", got, want)

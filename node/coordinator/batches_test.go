@@ -236,6 +236,7 @@ func TestBatches_UpgradeKeepsLeasesAndProgress(t *testing.T) {
 func TestBatches_UpgradeKeepsTheFence(t *testing.T) {
 	r, former := newRig6(t), ID(1)
 	r.deal(0, 1, 2)
+	r.pass(2 * saveEvery)
 	r.startCoordinator(former)
 	r.askAt(former, about(wire.OpAck, r.askAt(former, dealing(10)).Answer.Dealt[2]))
 	r.pass(2 * saveEvery)

@@ -62,6 +62,7 @@ type Request struct {
 	number   uint64
 	came     actor.Instant
 	sentAt   actor.Instant // when the ask was sent to another node; 0: never
+	survey   uint64        // the number of the table's survey that the ask waits for; 0: none
 	answered bool
 }
 

@@ -330,6 +330,7 @@ func TestResume_KeepsDelayAndTries(t *testing.T) {
 func TestSave_OnlyOneOfTwoCoordinatorsGoesOn(t *testing.T) {
 	r, other := newRig(t), ID(1)
 	r.deal(0, 1, 2)
+	r.pass(2 * saveEvery)
 	r.startCoordinator(other)
 	dealt := r.askAt(other, dealing(10)).Answer.Dealt
 	r.askAt(other, about(wire.OpAck, dealt[2]))

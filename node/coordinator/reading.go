@@ -13,6 +13,7 @@ import (
 	"sierradb/node/feed"
 	"sierradb/node/group"
 	"sierradb/node/replica"
+	"sierradb/node/wire"
 	"sierradb/vfs"
 )
 
@@ -23,9 +24,13 @@ type reading struct {
 	next       []uint64 // by source: the sequence behind the group's head; nil: not known yet
 	subscriber *feed.Subscriber
 	asking     bool                // the gateway has a lookup or a fetch for the subscriber
+	fetching   *feed.Fetch         // that fetch
 	fetched    []feed.FetchedEvent // that are not offered yet
 	caughtUp   bool                // there were no others
 	byTime     bool                // the log lacks the place where the group begins
+
+	// The gateway answers in order, so the answer to a survey shows that no earlier answer to a fetch is under way.
+	surveysSent, surveysAnswered uint64
 
 	refilling, reviving bool
 	readErr             error         // why reading has stopped
@@ -106,6 +111,22 @@ func (t *table) room() int {
 func (t *table) hasReadAhead() bool {
 	return t.readErr != nil || t.next != nil && !t.refilling && !t.reviving &&
 		(t.caughtUp && len(t.fetched) == 0 || !t.wantsMore())
+}
+
+// awaitAppended lets an ask wait for the events that were appended before it came. A fetch that waits at the feed
+// proves that there are none. Otherwise the reply to an append, and the next ask, may have overtaken the fetch.
+func (t *table) awaitAppended(env *actor.Env, e *Request) {
+	e.survey = 0
+	if ready, _ := t.g.Ready(); t.fetching == nil || e.Op == wire.OpDeal && ready >= e.Count {
+		return
+	}
+	if stage, _ := t.fetching.Progress(); stage == feed.Parked {
+		return
+	}
+	t.surveysSent++
+	number := t.surveysSent
+	e.survey = number
+	t.askGateway(env, nil, func(*actor.Env, *replica.Survey) { t.surveysAnswered = number })
 }
 
 // pause notes how a piece of reading has ended.
@@ -211,7 +232,7 @@ func (t *table) fetch(env *actor.Env) {
 		if revision != t.def.Revision {
 			return
 		}
-		t.asking = false
+		t.asking, t.fetching = false, nil
 		if t.closed {
 			return
 		}
@@ -226,7 +247,7 @@ func (t *table) fetch(env *actor.Env) {
 			}
 		}
 	})
-	t.asking = true
+	t.asking, t.fetching = true, f
 	env.Tell(replica.ID(t.o.Bucket), actor.Event{Kind: feed.FetchRequest, Body: f})
 }
 

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"testing"
 
+	"sierradb/core/actor"
 	"sierradb/core/event"
 	"sierradb/internal/shares"
 	"sierradb/node/replica"
@@ -154,4 +155,20 @@ func TestReading_KeepsToThePool(t *testing.T) {
 	f(size, size, aheadMin)
 	f(size-200*eventBytes, size, 100) // a group without consumers leaves half
 	f(0, 100*eventBytes, 50)
+}
+
+// The reply to an append can reach its client, and the client's ask the coordinator, before the event does.
+func TestTable_DealsWhatWasAppendedBeforeTheAsk(t *testing.T) {
+	r := newRig(t)
+	r.deal(0, 1, 2)
+	a := &event.Append{Transaction: event.Transaction{ID: event.NewTransactionID(r.env.Rand)}}
+	a.Transaction.Events = []event.NewEvent{{ID: event.NewTransactionID(r.env.Rand), Stream: "other", Name: "e"}}
+	r.slow = true
+	r.tell(replica.ID(0), event.AppendRequest, a)
+	e := &Request{Owner: r, GroupAsk: dealing(10)}
+	e.Group = r.group.ID
+	r.run(append(r.unsynced, actor.Tell{To: ID(0), Ev: actor.Event{From: session, Kind: AskRequest, Body: e}})...)
+	if dealt := e.Answer.Dealt; a.Err != nil || len(dealt) != 1 || dealt[0].Sequence != 3 {
+		t.Fatalf("the append ends with %v, and %+v is dealt", a.Err, dealt)
+	}
 }

@@ -45,7 +45,7 @@ func (t *table) refilter(env *actor.Env, def *event.Group) {
 	t.def = def
 	t.g.Refilter(def.Filter, def.Revision)
 	t.unsubscribe(env)
-	t.asking = false
+	t.asking, t.fetching = false, nil
 }
 
 // answerIfLeading answers an OpUpdate or an OpRetry whose progress is stored, if this node still leads in the same

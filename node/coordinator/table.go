@@ -286,6 +286,7 @@ func (t *table) carryOut(env *actor.Env, e *Request) {
 	t.noteAsker(env, e)
 	switch e.Op {
 	case wire.OpDeal, wire.OpState:
+		t.awaitAppended(env, e)
 		t.patient = append(t.patient, e)
 		return
 	case wire.OpWatch:
@@ -376,7 +377,7 @@ func (t *table) takeReceipts(env *actor.Env, e *Request) {
 // tryPatient answers a request unless that is better after more reading, and says whether it has.
 func (t *table) tryPatient(env *actor.Env, e *Request) bool {
 	ready, _ := t.g.Ready()
-	enough := e.Op == wire.OpDeal && ready >= e.Count || t.hasReadAhead()
+	enough := e.Op == wire.OpDeal && ready >= e.Count || t.hasReadAhead() && e.survey <= t.surveysAnswered
 	if !enough && env.Now-e.came < patience {
 		return false
 	}
