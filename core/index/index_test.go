@@ -65,6 +65,38 @@ func TestLists_Long(t *testing.T) {
 	}
 }
 
+func TestFiles_LargeOnesMergeInPairs(t *testing.T) {
+	fs := vfs.NewMem(vfs.MemOptions{})
+	if err := fs.MkdirAll("bucket"); err != nil {
+		t.Fatal(err)
+	}
+	x := New(Options{FS: fs, Dir: "bucket", Partitions: 1, TableEvents: 1, IsFormat7: func() bool { return true }})
+	for i := range 5*fanIn*fanIn + 2*fanIn + 2 {
+		ev := event.Event{
+			ID: uuid.UUID{byte(i), byte(i >> 8)}, Sequence: event.Sequence(i), Version: event.Version(i), Stream: "s",
+		}
+		if err := x.Add(&ev, Location{Offset: int64(i) * 64}); err != nil {
+			t.Fatal(err)
+		}
+		x.Seal(Checkpoint{Entry: uint64(i + 1)})
+		for j := x.nextJob(); j != nil; j = x.nextJob() {
+			for done := false; !done; {
+				done = healthy(j.Step(1000))
+			}
+			if err := x.Done(j); err != nil {
+				t.Fatal(err)
+			}
+		}
+	}
+	var sizes []uint64
+	for _, f := range x.files {
+		sizes = append(sizes, f.events)
+	}
+	if want := []uint64{4 * fanIn * fanIn, fanIn * fanIn, fanIn, fanIn, 1, 1}; !slices.Equal(sizes, want) {
+		t.Errorf("the files have %v events, expected %v", sizes, want)
+	}
+}
+
 // TestFiles_LongStreams merges files with streams whose events take many records.
 func TestFiles_LongStreams(t *testing.T) {
 	fs := vfs.NewMem(vfs.MemOptions{})

@@ -9,7 +9,7 @@ import (
 
 // shape has the sizes that give an index its form.
 type shape struct {
-	fanIn       int    // how many neighbouring files of one level become one of the next
+	fanIn       int    // how many neighbouring files of a low level become one of the next
 	window      uint64 // how many events a pass of a purge covers
 	goneRun     int    // how many neighbouring streams without events a list skips at once, at least
 	goneWalk    uint64 // how many such streams lists walk over in a file before it is purged for their sake, at least
@@ -18,7 +18,12 @@ type shape struct {
 	smallProbes int
 }
 
-const fanIn = 8
+const (
+	fanIn = 8
+	// pairedLevel is the first level whose files merge in pairs. Their filters may not fit in memory, and then each of
+	// them costs a lookup one read. That outweighs writing them once for each doubling of the store.
+	pairedLevel = 2
+)
 
 var (
 	usualShape = shape{
@@ -89,7 +94,7 @@ func (x *Index) start(j *Job) *Job {
 // large merge which lacks disk space holds up no other. A file that was busy while its neighbours were merged counts as
 // one of their new level, or it would separate the files of that level for ever.
 func (x *Index) mergeable() []*file {
-	for end := len(x.files); end >= x.shape.fanIn; {
+	for end := len(x.files); end >= 2; {
 		level, begin := x.files[end-1].level, end-1
 		for begin > 0 && x.files[begin-1].level <= level {
 			begin--
@@ -107,6 +112,10 @@ func (x *Index) mergeableOf(level []*file) []*file {
 	if slices.ContainsFunc(level, func(f *file) bool { return f.job != nil && len(f.job.files) > 1 }) {
 		return nil
 	}
+	want := x.shape.fanIn
+	if last := level[len(level)-1]; last.level >= pairedLevel && last.hasTermsFile() {
+		want = 2
+	}
 	first, events := 0, uint64(0)
 	for i, f := range level {
 		// A merged file would lack the terms that one of its inputs lacks.
@@ -119,7 +128,7 @@ func (x *Index) mergeableOf(level []*file) []*file {
 		if events > flatEventsMax && f.format < sorted.Format || f.format != level[first].format {
 			first, events = i, size
 		}
-		if i-first+1 == x.shape.fanIn {
+		if i-first+1 == want {
 			return slices.Clone(level[first : i+1])
 		}
 	}
