@@ -41,7 +41,8 @@ func (f *File) loadFlat(foot *footer) (err error) {
 			return err
 		}
 	}
-	f.flat = &flatKeys{firsts: keyList{keys: sections[0]}, filter: decodeFilter(nil, sections[2], foot.probes)}
+	filter := bloom.From(decodeWords(nil, sections[2]), uint(foot.probes))
+	f.flat = &flatKeys{firsts: keyList{keys: sections[0]}, filter: filter}
 	for b := sections[1]; len(b) >= 4; b = b[4:] {
 		f.flat.firsts.ends = append(f.flat.firsts.ends, binary.LittleEndian.Uint32(b))
 	}

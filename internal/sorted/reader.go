@@ -6,11 +6,10 @@ import (
 	"github.com/bits-and-blooms/bloom/v3"
 )
 
-// Prefix is the beginning of some keys, as [Writer.Add] was told. From the second file on, it keeps its hashes.
+// Prefix is the beginning of some keys, as [Writer.Add] was told. It keeps its hashes for the next file.
 type Prefix struct {
-	Key      []byte
-	wasAsked bool
-	hashes   []uint64
+	Key    []byte
+	hashes []uint64
 }
 
 // Reader looks up records in any files. It remembers the last block that it has read, and so belongs to one goroutine
@@ -48,14 +47,10 @@ func (r *Reader) MayHave(f *File, p *Prefix) bool {
 	if err != nil {
 		return true
 	}
-	if !p.wasAsked {
-		p.wasAsked = true
-		return leaf.filter.Test(p.Key)
-	}
 	if p.hashes == nil {
 		p.hashes = bloom.Locations(p.Key, filterProbes)
 	}
-	return leaf.filter.TestLocations(p.hashes)
+	return leaf.hasAll(p.hashes[:firstProbes]) && leaf.hasAll(p.hashes[firstProbes:])
 }
 
 // leafOf returns the last leaf that begins at or before a key, or else the first leaf. The file must have a root.
