@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"os"
 	"path/filepath"
 	"slices"
 	"strconv"
@@ -76,6 +75,11 @@ func (b *bench) age(ctx context.Context, where string) (text string, err error) 
 		}
 	}
 	for _, r := range a.rows() {
+		for _, s := range a.subjects { // or a row would compare the disk with the page cache
+			if err := s.read(ctx); err != nil {
+				return "", err
+			}
+		}
 		row, err := a.measure(ctx, r.name, r.rounds, func(s *subject) ([]float64, error) {
 			number, err := r.measure(ctx, s)
 			return []float64{number}, err
@@ -155,6 +159,8 @@ func (a *age) rows() []ageRow {
 		{"`ESTREAMS` over expired streams, µs", n, a.each(1, (*subject).expiredPage)},
 		{"erase an event with a tag of its own, MB read and written", 1, a.erase},
 		{"a later round of `MAXLEN`, ms", 1, a.laterRound},
+		// This row also brings the filters into the cache, as the first minute of a server's work does.
+		{"`EGET` of an unknown id, µs", n, a.atMost(ageDepth*askedMax, ageDepth, (*subject).getUnknown)},
 		{"append with a random id to a new stream, µs", n, a.each(ageDepth, (*subject).appendNew)},
 		{"append with a condition on a new tag, µs", n, a.each(ageDepth, (*subject).appendUnless)},
 		{"append by one waiting client, µs", n, a.each(1, func(s *subject) question { return s.append(s.kept()) })},
@@ -162,6 +168,7 @@ func (a *age) rows() []ageRow {
 		{"heap after a start and some load, with a cache of 1 MiB, MB", 1, a.heap},
 		{"append with a random id to a new stream, with that cache, µs", n, a.each(ageDepth, (*subject).appendNew)},
 		{"second backup, MB read and written", 1, a.secondBackup},
+		{"the same without the heads of the segments, MB", 1, a.backupWithoutHeads},
 		{"first start of that backup, restored, ms", 1, a.startRestored},
 		{"entries a second, with 2 and with 200 busy groups", 1, a.busyGroups},
 	}
@@ -188,9 +195,14 @@ func (a *age) restart(ctx context.Context, s *subject) (float64, error) {
 
 // each returns what measures the server's processor time for one question, in microseconds. So many are sent at once.
 func (a *age) each(depth int, next func(*subject) question) func(context.Context, *subject) (float64, error) {
+	return a.atMost(askedMax, depth, next)
+}
+
+// atMost is each with a limit for the questions of a round.
+func (a *age) atMost(most, depth int, next func(*subject) question) func(context.Context, *subject) (float64, error) {
 	return func(ctx context.Context, s *subject) (float64, error) {
 		before, asked := s.cpu(), 0
-		for end := time.Now().Add(a.window()); asked == 0 || asked < askedMax && time.Now().Before(end); asked += depth {
+		for end := time.Now().Add(a.window()); asked == 0 || asked < most && time.Now().Before(end); asked += depth {
 			var questions []question
 			var commands []byte
 			for i := range depth {
@@ -324,25 +336,4 @@ func (a *age) busyGroups(ctx context.Context, s *subject) (float64, error) {
 	}
 	after, err := s.entries()
 	return float64(after-before) / seconds, err
-}
-
-// secondBackup returns the megabytes that a backup reads and writes if nothing is new.
-func (a *age) secondBackup(ctx context.Context, s *subject) (used float64, err error) {
-	s.server.awaitIdle(ctx)
-	for i := 0; i < 2 && err == nil; i++ {
-		before := traffic(ownPID)
-		err = a.tool(ctx, "backup", "--dir", s.data(), filepath.Join(s.dir, "backup"))
-		used = traffic(ownPID) - before
-	}
-	return used, err
-}
-
-// startRestored returns the processor time of the first start of the restored backup, in milliseconds.
-func (a *age) startRestored(ctx context.Context, s *subject) (_ float64, err error) {
-	restored := &subject{contents: s.contents, next: s.next, dir: filepath.Join(s.dir, "restored")}
-	defer func() { err = errors.Join(err, restored.stop(), os.RemoveAll(restored.dir)) }()
-	if err := a.tool(ctx, "restore", filepath.Join(s.dir, "backup"), restored.data()); err != nil {
-		return 0, err
-	}
-	return a.restart(ctx, restored)
 }

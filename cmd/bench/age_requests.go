@@ -37,6 +37,15 @@ func (s *subject) expiredPage() question {
 	}}
 }
 
+func (s *subject) getUnknown() question {
+	return question{resp3.AppendCommand(nil, "EGET", s.newID()), func(v resp3.Value) error {
+		if v.Kind != resp3.KindNull {
+			return errors.New("an event with a new id is found")
+		}
+		return nil
+	}}
+}
+
 func (s *subject) appendNew() question {
 	return question{appendCommand(s.unknown(), "empty", "EVENT_ID", s.newID()), checkVersion(0)}
 }
