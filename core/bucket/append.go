@@ -124,10 +124,10 @@ func (b *Bucket) syncCut() error {
 		return nil
 	}
 	s := b.segs[len(b.segs)-1]
-	return b.later(s.file.Sync, func(err error) error {
+	return b.later(s.file().Sync, func(err error) error {
 		if err != nil {
 			s.stale = true // a second sync would prove nothing unless the cut is made again
-			return fmt.Errorf("sync the cut of %s: %w", s.reader.Name(), err)
+			return fmt.Errorf("sync the cut of %s: %w", s.name(), err)
 		}
 		b.replacing = false
 		return nil
@@ -263,7 +263,7 @@ func (b *Bucket) writeFrames(s *logFile, buf []byte) error {
 	if len(buf) == 0 {
 		return nil
 	}
-	_, err := s.file.WriteAt(buf, s.end)
+	_, err := s.file().WriteAt(buf, s.end)
 	touched := !errors.Is(err, vfs.ErrOpenFiles)
 	s.dirty = s.dirty || touched
 	if err != nil {
@@ -271,7 +271,7 @@ func (b *Bucket) writeFrames(s *logFile, buf []byte) error {
 			s.stale = true // any part of buf may have been written
 			s.length = max(s.length, s.end+int64(len(buf)))
 		}
-		return fmt.Errorf("write %s at %d: %w", s.reader.Name(), s.end, err)
+		return fmt.Errorf("write %s at %d: %w", s.name(), s.end, err)
 	}
 	s.end += int64(len(buf))
 	s.length, s.allocated = max(s.length, s.end), max(s.allocated, s.end)
@@ -301,8 +301,8 @@ func (s *logFile) zeroAhead(batch int) error {
 	if !windowUsedUp || !hasRoom || batch > zeroBatch {
 		return nil
 	}
-	if _, err := s.file.WriteAt(zeros[:n], s.end); err != nil {
-		return fmt.Errorf("write zeros to %s at %d: %w", s.reader.Name(), s.end, err)
+	if _, err := s.file().WriteAt(zeros[:n], s.end); err != nil {
+		return fmt.Errorf("write zeros to %s at %d: %w", s.name(), s.end, err)
 	}
 	s.zeroed = s.end + n
 	return nil
@@ -457,7 +457,7 @@ func (b *Bucket) truncateFrom(first uint64) error {
 func (b *Bucket) Unsynced(files []vfs.File, dirs []string) ([]vfs.File, []string) {
 	for _, s := range b.segs[b.clean:] {
 		if s.dirty {
-			files = append(files, s.file)
+			files = append(files, s.file())
 			s.dirty = false
 		}
 	}

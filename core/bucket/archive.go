@@ -30,7 +30,7 @@ func (b *Bucket) Extent(first uint64) (segment.Extent, error) {
 	if next := int(s.number); next < len(b.segs) {
 		last = min(last, b.segs[next].base-1)
 	}
-	return segment.Extent{Reader: s.reader, Offset: off, Bytes: s.end - off, Last: last}, nil
+	return segment.Extent{Reader: s.reader(), Offset: off, Bytes: s.end - off, Last: last}, nil
 }
 
 // Debt returns the last record that concerns a segment, and up to where the segment's file shows all deletions. start

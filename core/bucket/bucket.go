@@ -291,9 +291,7 @@ func (b *Bucket) Close() error {
 	}
 	b.returnReserve()
 	for _, s := range slices.Concat(b.segs, b.prepared, b.doomed) {
-		if s.file != nil {
-			add(s.file.Close())
-		}
+		add(s.close())
 	}
 	b.segs, b.prepared, b.doomed, b.clean = nil, nil, nil, 0
 	b.noteClosed()

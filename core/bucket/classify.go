@@ -93,23 +93,23 @@ func (r *recovery) findCommitIndex() error {
 // searchSegment runs search on a segment file that is not part of the log, and closes the file. A misfiled segment is
 // added to r.misfiled instead.
 func (r *recovery) searchSegment(s *logFile, search func(*segment.Scanner) error) error {
-	err := s.file.Evict()
+	err := s.file().Evict()
 	if err == nil {
 		var scan *segment.Scanner
-		if scan, err = segment.NewScanner(s.reader, int64(segment.FrameHead+r.b.DataMax())); err == nil {
+		if scan, err = segment.NewScanner(s.reader(), int64(segment.FrameHead+r.b.DataMax())); err == nil {
 			_, _, flaw, headerErr := scan.Header()
 			switch err = headerErr; {
 			case err != nil:
 			case flaw == segment.ErrForeign:
 				r.misfiled = append(r.misfiled, s.number)
 			case segment.Foreign(flaw):
-				err = corrupt(s.reader.Name(), 0, flaw.Error())
+				err = corrupt(s.name(), 0, flaw.Error())
 			default:
 				err = search(scan)
 			}
 		}
 	}
-	return errors.Join(err, s.file.Close())
+	return errors.Join(err, s.close())
 }
 
 // filesAfterLog returns the numbers of the segment files that are not, or not yet, part of the log.

@@ -177,7 +177,7 @@ func (b *Bucket) mayWork() bool {
 // barrier covers this segment, and Raft never truncates it.
 func (b *Bucket) isReplaceable(i int) bool {
 	isSealed := i+1 < len(b.segs) && b.segs[i+1].base <= b.applied
-	return isSealed && !b.segs[i].dirty && !b.segs[i].isUnopened() && !b.touchesCorruptRange(i)
+	return isSealed && !b.segs[i].dirty && !b.segs[i].isAssumed && !b.touchesCorruptRange(i)
 }
 
 // findCompaction returns the index of the first of segs[from:to] that is worth compacting now, or -1.
@@ -267,10 +267,10 @@ func (b *Bucket) replace(w *rewrite) (deletion.Work, error) {
 		b.opts.Hooks.Sometimes("compaction: nothing to remove")
 		return next, nil
 	}
-	if err := b.fs.Rename(w.temp, s.reader.Name()); err != nil {
+	if err := b.fs.Rename(w.temp, s.name()); err != nil {
 		return nil, err
 	}
-	next.old = s.file
+	next.old = s.file()
 	next.replaced = true
 	b.use(s, w.copy)
 	if w.purpose == deletion.ForPacking {

@@ -41,7 +41,7 @@ func drainFor(fs vfs.FS, name string, from int64) func() error {
 
 // prepareChange makes sure that a change of a segment from an offset on does not wait for the journal.
 func (b *Bucket) prepareChange(s *logFile, from int64) error {
-	if drain := drainFor(b.fs, s.reader.Name(), from); drain != nil {
+	if drain := drainFor(b.fs, s.name(), from); drain != nil {
 		return b.later(drain, nil)
 	}
 	return nil

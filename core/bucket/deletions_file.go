@@ -183,7 +183,7 @@ func readSavedDeletions(fs vfs.FS, dir string, seed uint32) (*SavedDeletions, er
 // readDeletions finds out how far the segments are compacted, and takes what the file says if that goes with the log.
 func (b *Bucket) readDeletions() error {
 	for _, s := range b.segs {
-		if at := placeOf(packed.LabelOf(s.file)); b.hasRecord(at) {
+		if at := placeOf(packed.LabelOf(s.fileInUse())); b.hasRecord(at) {
 			s.compacted = deletion.MarkOf(at)
 		}
 	}

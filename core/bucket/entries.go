@@ -26,13 +26,13 @@ func (b *Bucket) entry(i uint64) (e segment.Entry, at event.Place, err error) {
 	if err != nil {
 		return e, at, err
 	}
-	e, frame, err := s.reader.ReadFrame(off, nil)
+	e, frame, err := s.reader().ReadFrame(off, nil)
 	if err != nil {
 		return e, at, err
 	}
 	if e.Index != i {
 		return e, at, &event.CorruptionError{
-			File: s.reader.Name(), Offset: off, Reason: fmt.Sprintf("entry %d stands where %d is expected", e.Index, i),
+			File: s.name(), Offset: off, Reason: fmt.Sprintf("entry %d stands where %d is expected", e.Index, i),
 		}
 	}
 	if i < s.known {
@@ -74,7 +74,7 @@ func (b *Bucket) locateBy(nearest func(uint64) (uint64, index.Location, error), 
 	if at.entry == i {
 		return s, at.off, nil
 	}
-	scan, err := segment.NewScanner(s.reader, int64(segment.FrameHead+b.DataMax()))
+	scan, err := segment.NewScanner(s.reader(), int64(segment.FrameHead+b.DataMax()))
 	if err != nil {
 		return nil, 0, err
 	}
@@ -102,7 +102,7 @@ func (b *Bucket) search(scan *segment.Scanner, corrupt place, i uint64) (*logFil
 	})
 	if err == nil && off == 0 {
 		err = &event.CorruptionError{
-			File: s.reader.Name(), Offset: corrupt.off, Reason: fmt.Sprintf("entry %d is not found behind it", i),
+			File: s.name(), Offset: corrupt.off, Reason: fmt.Sprintf("entry %d is not found behind it", i),
 		}
 	}
 	return s, off, err
@@ -138,7 +138,7 @@ func (b *Bucket) Entries(dst []segment.Entry, lo, hi uint64, maxBytes int64) ([]
 			}
 			from := len(dst)
 			// The last frame may not fit.
-			dst, _ = s.reader.ReadFrames(dst, off, min(maxBytes, atOnce, s.end-off), i, min(hi, s.known)-1)
+			dst, _ = s.reader().ReadFrames(dst, off, min(maxBytes, atOnce, s.end-off), i, min(hi, s.known)-1)
 			if len(dst) == from {
 				break
 			}
@@ -156,7 +156,7 @@ func (b *Bucket) Entries(dst []segment.Entry, lo, hi uint64, maxBytes int64) ([]
 			break
 		}
 		var err error
-		if dst, err = s.reader.ReadFrames(dst, s.offset(i), size, i, next-1); err != nil {
+		if dst, err = s.reader().ReadFrames(dst, s.offset(i), size, i, next-1); err != nil {
 			break
 		}
 		i, maxBytes = next, maxBytes-size

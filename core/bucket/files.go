@@ -7,14 +7,14 @@ import (
 	"sierradb/core/deletion"
 	"sierradb/core/segment"
 	"sierradb/vfs"
+	"sierradb/vfs/packed"
 )
 
-// logFile is a segment of the log and its open file.
+// logFile is a segment of the log. An old store has tens of thousands, so each field counts.
 type logFile struct {
-	file            vfs.File // nil: the file is lost, and all of its entries with it
-	reader          *segment.Reader
+	bucket          *Bucket
+	handle          *handle // nil while nobody needs the file of a segment from the inventory
 	number          uint64
-	seed            uint32
 	base            uint64        // index of its first entry
 	before          uint64        // events in the segments before it; not exact in a log with corrupt ranges
 	known           uint64        // the first entry whose offset is known; locate finds the ones before
@@ -24,11 +24,14 @@ type logFile struct {
 	length          int64         // of the file; the bytes from end to length are zero, unless stale is set
 	allocated       int64         // disk space is known to be reserved up to here; a power cut may leave a longer file
 	zeroed          int64         // up to here frames or zeros were written since the file was opened
-	stale           bool          // bytes of replaced frames, or of a failed write, follow after end
-	dirty           bool          // changed since the last call of Unsynced
-	headerIsCorrupt bool          // so start is a guess, and the segment takes no more frames
-	moved           bool          // the disk has put some of its frames into wrong places, and they are used there
+	packedBytes     int64         // on the disk if the segment is packed, else 0
 	compacted       deletion.Mark // the last record that the file reflects, durably
+	seed            uint32
+	isAssumed       bool // the file has not been compared with the inventory yet
+	stale           bool // bytes of replaced frames, or of a failed write, follow after end
+	dirty           bool // changed since the last call of Unsynced
+	headerIsCorrupt bool // so start is a guess, and the segment takes no more frames
+	moved           bool // the disk has put some of its frames into wrong places, and they are used there
 }
 
 // misfiledSuffix is appended to the name of a segment file that belongs to another bucket, segment number or store.
@@ -56,30 +59,51 @@ func segmentNumber(name string) (uint64, bool) {
 
 // openSegment opens the file of a segment.
 func (b *Bucket) openSegment(number uint64, flag vfs.Flag) (*logFile, error) {
-	name := b.name(segmentName(number))
-	f, err := b.opts.Blocks.Open(b.fs, name, flag)
+	f, err := b.opts.Blocks.Open(b.fs, b.name(segmentName(number)), flag)
 	if err != nil {
 		return nil, err
 	}
-	return b.newLogFile(f, name, number), nil
+	return b.newLogFile(f, number), nil
 }
 
-func (b *Bucket) newLogFile(f vfs.File, name string, number uint64) *logFile {
-	seed := segment.Seed(b.opts.Salt, b.opts.Bucket, number)
-	s := &logFile{file: f, reader: segment.NewReader(f, name, number, seed), number: number, seed: seed}
-	s.reader.Judge, s.reader.Outlines = b.deletions.current, b.opts.Outlines
+// newLogFile returns a segment with an open file, or with nil if the file is lost.
+func (b *Bucket) newLogFile(f vfs.File, number uint64) *logFile {
+	s := &logFile{bucket: b, number: number, seed: b.seedOf(number), packedBytes: packedSize(f)}
+	s.handle = s.newHandle(f)
+	s.keep()
 	return s
+}
+
+func (b *Bucket) seedOf(number uint64) uint32 {
+	return segment.Seed(b.opts.Salt, b.opts.Bucket, number)
+}
+
+// packedSize returns the bytes of a packed file on the disk, and 0 for a plain one.
+func packedSize(f vfs.File) int64 {
+	if f, ok := f.(*packed.File); ok {
+		return f.Stored()
+	}
+	return 0
+}
+
+func (s *logFile) name() string {
+	if s.handle != nil {
+		return s.handle.reader.Name()
+	}
+	return s.bucket.name(segmentName(s.number))
 }
 
 // use switches the bucket and all readers to a new file, which has every frame at the same offset.
 func (b *Bucket) use(s *logFile, file vfs.File) {
+	s.keep()
 	b.switchTo(s, file)
 	b.inventory.changed++
 }
 
 func (b *Bucket) switchTo(s *logFile, file vfs.File) {
-	s.file = file
-	s.reader.Replace(file)
+	s.handle.file = file
+	s.handle.reader.Replace(file)
+	s.packedBytes = packedSize(file)
 	b.tallies.touch(int(s.number) - 1)
 }
 
@@ -101,8 +125,8 @@ func (s *logFile) fits(end, size, limit int64) bool {
 
 // resize truncates or extends the file.
 func (s *logFile) resize(size int64) error {
-	if err := s.file.Truncate(size); err != nil {
-		return fmt.Errorf("cut %s at %d: %w", s.reader.Name(), size, err)
+	if err := s.file().Truncate(size); err != nil {
+		return fmt.Errorf("cut %s at %d: %w", s.name(), size, err)
 	}
 	s.length = size
 	s.allocated = min(s.allocated, size)
@@ -122,12 +146,10 @@ func (b *Bucket) removeDoomed() error {
 		if err := b.prepareChange(s, wholeFile); err != nil {
 			return err
 		}
-		if s.file != nil {
-			s.file.Close() // an error says that bytes could not be written which nobody wants any more
-			s.file = nil
-		}
-		if err := b.fs.Remove(s.reader.Name()); err != nil {
-			return fmt.Errorf("remove %s: %w", s.reader.Name(), err)
+		s.close() // an error says that bytes could not be written which nobody wants any more
+		s.keep().file = nil
+		if err := b.fs.Remove(s.name()); err != nil {
+			return fmt.Errorf("remove %s: %w", s.name(), err)
 		}
 		b.dirDirty = true
 		b.doomed = b.doomed[1:]

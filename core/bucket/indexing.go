@@ -113,7 +113,7 @@ func (r *recovery) skipIndexed() error {
 			return err
 		}
 		b.segs = append(b.segs, s)
-		size, err := s.file.Size()
+		size, err := s.file().Size()
 		if err != nil {
 			return err
 		}
@@ -175,7 +175,7 @@ func (r *recovery) skipIndexed() error {
 func (b *Bucket) checkEnds() error {
 	ends, segments := b.index.Ends()
 	for i, end := range ends {
-		crc, err := b.segs[segments[i]].reader.CRC(end.Offset)
+		crc, err := b.segs[segments[i]].reader().CRC(end.Offset)
 		if err == nil && crc != end.CRC {
 			return errIndexMismatch
 		}
@@ -189,7 +189,7 @@ func (b *Bucket) checkEnds() error {
 // beginsAs says whether the header of a segment is whole and says what the index knows of it. So files that were
 // exchanged, cut to nothing or brought from elsewhere are found at once. It notes how many events come before it.
 func (s *logFile) beginsAs(known index.Segment) (bool, error) {
-	h, flaw, err := readHeader(s.file, s.seed, s.number, known)
+	h, flaw, err := readHeader(s.file(), s.seed, s.number, known)
 	s.before = eventsBefore(h)
 	return err == nil && flaw == nil && h.Base == known.Base, err
 }

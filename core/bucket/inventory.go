@@ -86,8 +86,8 @@ func (b *Bucket) hasFrameOnDisk(at event.Place) bool {
 	if err != nil {
 		return false
 	}
-	crc, err := s.reader.CRC(at.Offset)
-	return errors.Join(err, s.file.Close()) == nil && crc == at.CRC
+	crc, err := s.reader().CRC(at.Offset)
+	return errors.Join(err, s.close()) == nil && crc == at.CRC
 }
 
 // inventorySaving is the work of writing the file.
@@ -113,10 +113,10 @@ func (b *Bucket) nextInventorySaving(least int) *inventorySaving {
 	last := deletion.MarkOf(event.Place{Segment: uint64(len(c.Segments)), Offset: c.Offset})
 	data := varint.Append([]byte(inventoryMagic), uint64(last), uint64(c.CRC))
 	for _, s := range b.segs[:n] {
-		if s.file == nil || s.headerIsCorrupt || s.moved || s.length != s.end {
+		if s.isLost() || s.headerIsCorrupt || s.moved || s.length != s.end {
 			break
 		}
-		data = varint.Append(data, s.base, uint64(s.start), uint64(s.end), s.before, uint64(s.packedBytes()),
+		data = varint.Append(data, s.base, uint64(s.start), uint64(s.end), s.before, uint64(s.packedBytes),
 			uint64(s.compacted))
 	}
 	data = binary.LittleEndian.AppendUint32(data, crc32.Update(b.deletionsSeed(), castagnoli, data))

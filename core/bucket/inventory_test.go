@@ -57,6 +57,53 @@ func TestInventory_StartOpensNoOlderSegment(t *testing.T) {
 	}
 }
 
+// openSegments counts the segments that are open.
+type openSegments struct {
+	vfs.FS
+	n int
+}
+
+type openSegment struct {
+	vfs.File
+	of *openSegments
+}
+
+func (o *openSegments) Open(name string, flag vfs.Flag) (vfs.File, error) {
+	f, err := o.FS.Open(name, flag)
+	if err != nil || !strings.HasSuffix(name, ".seg") {
+		return f, err
+	}
+	o.n++
+	return &openSegment{f, o}, nil
+}
+
+func (f *openSegment) Close() error {
+	f.of.n--
+	return f.File.Close()
+}
+
+func TestInventory_OnlyReadersKeepSegmentsOpen(t *testing.T) {
+	f, o := newListedLog(t, 200)
+	open := &openSegments{FS: f.fs}
+	f.reopenWith(open, o)
+	positions, err := f.PartitionPositions(nil, 1, 0, 0, 1, false)
+	must(t, errors.Join(err, f.readFirst()))
+	before := open.n
+	next := f.Scrub(100)
+	for i, step := 0, next(); step != nil; i, step = i+1, next() {
+		if i == 50 { // the comparison with the inventory must not close the segment that the scrub reads
+			_, err := f.work(1000)
+			must(t, err)
+		}
+		_, _, err := step(1 << 30)
+		must(t, err)
+	}
+	if open.n != before {
+		t.Errorf("%d segments are open after the background work, and %d were before it", open.n, before)
+	}
+	must(t, new(segment.Cursor).Event(positions[0], new(event.Event)))
+}
+
 // provesOldCopy puts a segment back as it was before its compaction, and says whether the deletion ever counts as done
 // while its content is in the files.
 func provesOldCopy(t *testing.T) bool {

@@ -83,7 +83,7 @@ func (b *Bucket) Streams(
 // PositionOf returns the position of the first event of entry i, an applied transaction.
 func (b *Bucket) PositionOf(i uint64) segment.Position {
 	s := b.segs[b.segmentOf(i)]
-	return segment.Position{Segment: s.reader, Offset: s.offset(i)}
+	return segment.Position{Segment: s.reader(), Offset: s.offset(i)}
 }
 
 func (b *Bucket) positions(dst []segment.Position) []segment.Position {
@@ -94,7 +94,7 @@ func (b *Bucket) positions(dst []segment.Position) []segment.Position {
 }
 
 func (b *Bucket) position(p index.Location) segment.Position {
-	return segment.Position{Segment: b.segs[p.Segment].reader, Offset: p.Offset, Item: p.Item}
+	return segment.Position{Segment: b.segs[p.Segment].reader(), Offset: p.Offset, Item: p.Item}
 }
 
 // Transaction reads the entry that the event at pos belongs to, and decodes it, without what is

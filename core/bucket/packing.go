@@ -50,7 +50,7 @@ func (b *Bucket) endPacking(w deletion.Work) {
 func (b *Bucket) raiseForFiles() error {
 	var format segment.StoreFormat
 	for _, s := range b.segs {
-		format = max(format, segment.FormatOfFile(s.file))
+		format = max(format, segment.FormatOfFile(s.fileInUse()))
 	}
 	if b.opts.ReadOnly || b.frozen != nil {
 		return nil

@@ -72,10 +72,10 @@ func (b *Bucket) CheckPlace(p event.Place) error {
 // a match.
 func (b *Bucket) hasFrame(p event.Place) (bool, error) {
 	s := b.segs[p.Segment-1]
-	if s.file == nil || p.CRC == 0 {
+	if s.isLost() || p.CRC == 0 {
 		return true, nil
 	}
-	if crc, err := s.reader.CRC(p.Offset); err == nil && crc == p.CRC {
+	if crc, err := s.reader().CRC(p.Offset); err == nil && crc == p.CRC {
 		return true, b.checkNotPassed(s, p)
 	} else if err != nil && !errors.Is(err, event.ErrCorrupt) {
 		return false, err
@@ -120,7 +120,7 @@ func (e *unreadableEntry) Unwrap() error { return e.error }
 // passesFlaw lets a place behind an unreadable entry count as a match, unless the log goes on with that very entry at a
 // later offset. A start that relies on the index has not seen that frames stand in wrong places.
 func (b *Bucket) passesFlaw(s *logFile, p event.Place, flaw *unreadableEntry) (bool, error) {
-	scan, err := segment.NewScanner(s.reader, int64(segment.FrameHead+b.DataMax()))
+	scan, err := segment.NewScanner(s.reader(), int64(segment.FrameHead+b.DataMax()))
 	if err != nil {
 		return false, err
 	}
@@ -140,7 +140,7 @@ func (b *Bucket) passesFlaw(s *logFile, p event.Place, flaw *unreadableEntry) (b
 
 // misplaced refuses a place from which a reader would miss events, or get them again.
 func misplaced(s *logFile, p event.Place) error {
-	return corrupt(s.reader.Name(), p.Offset, "frames stand in wrong places, so the position is not found")
+	return corrupt(s.name(), p.Offset, "frames stand in wrong places, so the position is not found")
 }
 
 // checkNotPassed refuses the place of an intact frame that recovery counts as lost, because the disk has put later
@@ -155,7 +155,7 @@ func (b *Bucket) checkNotPassed(s *logFile, p event.Place) error {
 	if lost == 0 {
 		return nil
 	}
-	scan, err := segment.NewScanner(s.reader, int64(segment.FrameHead+b.DataMax()))
+	scan, err := segment.NewScanner(s.reader(), int64(segment.FrameHead+b.DataMax()))
 	if err != nil {
 		return err
 	}
@@ -170,10 +170,10 @@ func (b *Bucket) checkNotPassed(s *logFile, p event.Place) error {
 // has the checksum of p.
 func (b *Bucket) leadsTo(p event.Place, entry uint64, off int64) (bool, error) {
 	s := b.segs[p.Segment-1]
-	if err := s.file.Evict(); err != nil {
+	if err := s.file().Evict(); err != nil {
 		return false, err
 	}
-	scan, err := segment.NewScanner(s.reader, int64(segment.FrameHead+b.DataMax()))
+	scan, err := segment.NewScanner(s.reader(), int64(segment.FrameHead+b.DataMax()))
 	if err != nil {
 		return false, err
 	}
@@ -183,7 +183,7 @@ func (b *Bucket) leadsTo(p event.Place, entry uint64, off int64) (bool, error) {
 			return false, err
 		}
 		if flaw != nil || f.Entry.Index != entry {
-			why := corrupt(s.reader.Name(), off, fmt.Sprintf("entry %d can't be read", entry))
+			why := corrupt(s.name(), off, fmt.Sprintf("entry %d can't be read", entry))
 			return false, &unreadableEntry{entry, off, why}
 		}
 		if off == p.Offset {

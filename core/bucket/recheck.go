@@ -24,7 +24,7 @@ func (r *recovery) rereadEnd() error {
 			return err
 		}
 		if r.continues(s, f, flaw) == nil {
-			return unstableRead(s.reader.Name(), s.end)
+			return unstableRead(s.name(), s.end)
 		}
 		r.scanner = scan
 	}
@@ -61,7 +61,7 @@ func (r *recovery) recheckNextSegment(number uint64) (err error) {
 	if err != nil {
 		return err
 	}
-	defer func() { err = errors.Join(err, s.file.Close()) }()
+	defer func() { err = errors.Join(err, s.close()) }()
 	scan, err := r.rescan(s)
 	if err != nil {
 		return err
@@ -76,17 +76,17 @@ func (r *recovery) recheckNextSegment(number uint64) (err error) {
 	s.start, s.end = size, size
 	f, flaw, err := scan.Frame(size)
 	if err == nil && r.continues(s, f, flaw) == nil {
-		err = unstableRead(s.reader.Name(), size)
+		err = unstableRead(s.name(), size)
 	}
 	return err
 }
 
 // rescan returns a scanner that reads a file again from the medium.
 func (r *recovery) rescan(s *logFile) (*segment.Scanner, error) {
-	if err := s.file.Evict(); err != nil {
-		return nil, fmt.Errorf("evict %s: %w", s.reader.Name(), err)
+	if err := s.file().Evict(); err != nil {
+		return nil, fmt.Errorf("evict %s: %w", s.name(), err)
 	}
-	return segment.NewScanner(s.reader, int64(segment.FrameHead+r.b.DataMax()))
+	return segment.NewScanner(s.reader(), int64(segment.FrameHead+r.b.DataMax()))
 }
 
 // unstableRead returns the error for bytes that differ between two reads.

@@ -218,7 +218,7 @@ func (r *recovery) readSegments() error {
 		}
 		adopted, err := r.readSegment(s)
 		if !adopted {
-			err = errors.Join(err, s.file.Close())
+			err = errors.Join(err, s.close())
 		}
 		if err != nil || !adopted {
 			return err
@@ -230,7 +230,7 @@ func (r *recovery) readSegments() error {
 // readSegment reads one segment file. The segment is adopted, which means that it becomes part of the log, if its
 // header and its first frame continue the log.
 func (r *recovery) readSegment(s *logFile) (adopted bool, err error) {
-	b, name := r.b, s.reader.Name()
+	b, name := r.b, s.name()
 	scan, err := r.rescan(s)
 	if err != nil {
 		return false, err
@@ -312,7 +312,7 @@ func (r *recovery) readFrames(s *logFile, scan *segment.Scanner) error {
 		}
 		flaw = r.continues(s, f, flaw)
 		if flaw != nil {
-			r.end = logEnd{file: s.reader.Name(), offset: s.end, reason: flaw, blank: isBlank(flaw)}
+			r.end = logEnd{file: s.name(), offset: s.end, reason: flaw, blank: isBlank(flaw)}
 			r.zerosAtEnd = flaw == segment.ErrZeros
 			return nil
 		}
@@ -362,7 +362,7 @@ const readingEvery = 1 << 30
 func (r *recovery) adoptFrame(s *logFile, f segment.Frame) error {
 	b, e := r.b, f.Entry
 	if err := b.noteAppended(s, e, s.end, f.CRC); err != nil {
-		return corrupt(s.reader.Name(), s.end, err.Error())
+		return corrupt(s.name(), s.end, err.Error())
 	}
 	s.end += f.Size
 	s.allocated = s.end
@@ -404,7 +404,7 @@ func (r *recovery) apply(e segment.Entry) error {
 		return err
 	} else if err != nil {
 		s := b.segs[b.segmentOf(e.Index)]
-		return corrupt(s.reader.Name(), s.offset(e.Index), err.Error())
+		return corrupt(s.name(), s.offset(e.Index), err.Error())
 	}
 	if h, err := segment.DecodeHead(e.Index, e.Data); err == nil && e.Kind == segment.Transaction &&
 		!event.IsOwn(h.Partition, b.opts.Partitions) {

@@ -32,11 +32,11 @@ func (r *recovery) syncAll() error {
 		// entry was synced, and with it this segment and the truncation that ended this segment. (If the truncation
 		// were lost, a replaced frame would reappear after the last frame, and could continue the log.)
 		synced := i < len(b.segs)-2 && s.nextIndex() <= r.savedState.Commit && !s.dirty
-		if s.file == nil || synced {
+		if s.isLost() || synced {
 			continue
 		}
-		if err := s.file.Sync(); err != nil {
-			return fmt.Errorf("sync %s: %w", s.reader.Name(), err)
+		if err := s.file().Sync(); err != nil {
+			return fmt.Errorf("sync %s: %w", s.name(), err)
 		}
 		s.dirty = false
 	}

@@ -53,9 +53,10 @@ func (b *Bucket) FindRepairRange(found error) (entry uint64, err error) {
 	}
 	number, _ := segmentNumber(path.Base(corruption.File))
 	i := int(number) - 1
-	if i < 0 || i >= len(b.segs) || b.segs[i].reader.Name() != corruption.File {
+	if i < 0 || i >= len(b.segs) || b.segs[i].name() != corruption.File {
 		return 0, nil
 	}
+	b.segs[i].keep()
 	if err := b.takeOpened(b.segs[i]); err != nil {
 		return 0, err
 	}
@@ -112,7 +113,7 @@ func (b *Bucket) FindRepairRange(found error) (entry uint64, err error) {
 // following entries of its compressed block are corrupt, too, and Repair should get them all at once: an entry that
 // Repair does not get is lost on this node, even if the block was only misread.
 func (b *Bucket) IsRepairRangePacked() bool {
-	return b.repairRange.entry > 0 && packed.Is(b.repairRange.file.file)
+	return b.repairRange.entry > 0 && packed.Is(b.repairRange.file.file())
 }
 
 // openHeadless is walk.open for a segment whose header is corrupt. It takes the checksum that the header would name
@@ -124,7 +125,7 @@ func (b *Bucket) openHeadless(log *walk, s *logFile) (err error) {
 		if err != nil {
 			return err
 		}
-		scan, err := segment.NewScanner(before.reader, log.limit)
+		scan, err := segment.NewScanner(before.reader(), log.limit)
 		if err != nil {
 			return err
 		}
@@ -133,11 +134,11 @@ func (b *Bucket) openHeadless(log *walk, s *logFile) (err error) {
 			return err
 		}
 		if flaw != nil || f.Entry.Index != s.base-1 { // a bad read can return another frame that is whole
-			return corrupt(before.reader.Name(), off, fmt.Sprintf("entry %d can't be read", s.base-1))
+			return corrupt(before.name(), off, fmt.Sprintf("entry %d can't be read", s.base-1))
 		}
 		log.last = f.Tail()
 	}
-	log.scan, err = segment.NewScanner(s.reader, log.limit)
+	log.scan, err = segment.NewScanner(s.reader(), log.limit)
 	return err
 }
 
@@ -163,18 +164,18 @@ func (b *Bucket) repairHeader(s *logFile, log *walk) (later []patch, err error) 
 	if err != nil || int64(len(head)) != s.start {
 		return nil, err
 	}
-	if packed.Is(s.file) {
+	if packed.Is(s.file()) {
 		return []patch{{data: head}}, nil
 	}
 	synced := func() {
 		b.newHeader = s
-		b.opts.Hooks.Observe(&Rebuilt{Bucket: b.opts.Bucket, What: "the header of " + s.reader.Name() + " was rewritten"})
+		b.opts.Hooks.Observe(&Rebuilt{Bucket: b.opts.Bucket, What: "the header of " + s.name() + " was rewritten"})
 	}
 	if err := b.overwrite(s, head, 0, synced); err != nil {
 		return nil, err
 	}
 	b.newHeader = nil
-	log.scan, err = segment.NewScanner(s.reader, log.limit)
+	log.scan, err = segment.NewScanner(s.reader(), log.limit)
 	return nil, err
 }
 
@@ -183,20 +184,20 @@ func (b *Bucket) repairHeader(s *logFile, log *walk) (later []patch, err error) 
 func (b *Bucket) overwrite(s *logFile, data []byte, off int64, synced func()) error {
 	judge := func(err error) error {
 		if err != nil && !vfs.IsShortage(err) {
-			return b.poison(fmt.Errorf("repair %s at %d: %w", s.reader.Name(), off, err))
+			return b.poison(fmt.Errorf("repair %s at %d: %w", s.name(), off, err))
 		}
 		return err
 	}
 	if err := b.prepareChange(s, off); err != nil {
 		return deferred.Then(err, judge)
 	}
-	file := s.file
+	file := s.file()
 	if _, err := file.WriteAt(data, off); err != nil {
 		return judge(err)
 	}
 	return b.later(file.Sync, func(err error) error {
 		switch {
-		case s.file != file: // a compaction has copied the repaired bytes, and has synced its copy
+		case s.file() != file: // a compaction has copied the repaired bytes, and has synced its copy
 			synced()
 			return nil
 		case vfs.IsShortage(err):
@@ -290,7 +291,7 @@ func (b *Bucket) Repair(entries []segment.Entry) (n int, end int64, err error) {
 			return nil
 		})
 	}
-	if packed.Is(rr.file.file) {
+	if packed.Is(rr.file.file()) {
 		b.wantUnpacked(rr.file, append(rr.head, patch{rr.off, frames}))
 		return 0, 0, deletion.ErrUnpacking
 	}

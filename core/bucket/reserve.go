@@ -76,7 +76,7 @@ func (b *Bucket) RecheckSpace() {
 	s := b.segs[len(b.segs)-1]
 	step := b.firstStep(s)
 	want := min((s.allocated/step+1)*step, s.start-segment.HeaderSize+b.opts.SegmentSize)
-	if want <= s.allocated || b.opts.Reserve.Allows(want-s.allocated) && s.file.Preallocate(want) == nil {
+	if want <= s.allocated || b.opts.Reserve.Allows(want-s.allocated) && s.file().Preallocate(want) == nil {
 		s.length = max(s.length, want)
 		s.allocated = max(s.allocated, want)
 		b.lowOnSpace = false
@@ -174,7 +174,7 @@ func (b *Bucket) preallocate(s *logFile, size, sizeMax int64) error {
 		want := min((size+step-1)/step*step, sizeMax)
 		err := errReserved
 		if b.spending && step == 1 || b.opts.Reserve.Allows(want-s.allocated) {
-			err = s.file.Preallocate(want)
+			err = s.file().Preallocate(want)
 		}
 		if err == nil {
 			s.length, s.allocated = max(s.length, want), want
@@ -182,7 +182,7 @@ func (b *Bucket) preallocate(s *logFile, size, sizeMax int64) error {
 		}
 		b.lowOnSpace = true
 		if !vfs.IsShortage(err) || step == 1 {
-			return fmt.Errorf("reserve %d bytes of %s: %w", want, s.reader.Name(), err)
+			return fmt.Errorf("reserve %d bytes of %s: %w", want, s.name(), err)
 		}
 		b.opts.Hooks.Sometimes("reserve: in smaller steps")
 	}
@@ -211,8 +211,8 @@ func (b *Bucket) reserveForReplacement(entries []segment.Entry) error {
 	if end <= s.allocated {
 		return nil
 	}
-	if err := s.file.Preallocate(end); err != nil {
-		return fmt.Errorf("reserve %d bytes of %s: %w", end, s.reader.Name(), err)
+	if err := s.file().Preallocate(end); err != nil {
+		return fmt.Errorf("reserve %d bytes of %s: %w", end, s.name(), err)
 	}
 	s.length, s.allocated = max(s.length, end), end
 	return nil

@@ -63,7 +63,7 @@ func (b *Bucket) newRewrite(s *logFile) *rewrite {
 	log := b.walk([]*logFile{s})
 	state := b.deletions.state.Snapshot()
 	return &rewrite{
-		fs: b.fs, temp: s.reader.Name() + compactedSuffix, segment: s, file: s.file, seed: s.seed, source: log.files[0],
+		fs: b.fs, temp: s.name() + compactedSuffix, segment: s, file: s.file(), seed: s.seed, source: log.files[0],
 		log: log, state: state, through: b.deletions.last, judge: countingJudge{Set: state, partitions: b.opts.Partitions},
 		keys: segment.NewKeyCache(keyCacheSize(b.opts)), codec: b.Format().Codec(), reserve: b.opts.Reserve,
 		blocks: b.opts.Blocks,
@@ -124,7 +124,7 @@ func (w *rewrite) probe(n int64) (done bool, err error) {
 		if err != nil {
 			return false, err
 		}
-		w.needed = changed || f.Entry.HasTombstones() && packed.LabelOf(w.file) == packed.Label{}
+		w.needed = changed || f.Entry.HasTombstones() && packed.LabelOf(opened(w.file)) == packed.Label{}
 		n -= f.Size
 	}
 	if w.needed {

@@ -22,7 +22,7 @@ func (b *Bucket) WasSkipped() bool { return b.skipped }
 
 // Scrub begins a round of the scrub, which reads all index files, the tables of deletions and the applied part of the
 // log, to find corruption before somebody needs what stands there. next returns the work of reading the next file, or
-// nil at the end.
+// nil at the end. The work that it has returned before must have stopped.
 //
 // The round begins at a segment that random chooses, or else a node that is often restarted would never reach the last
 // one. It leaves out the segments with corruption that recovery has reported.
@@ -31,7 +31,12 @@ func (b *Bucket) Scrub(random uint64) (next func() scrubStep) {
 	tables := b.deletions.state.Tables()
 	segments := uint64(min(b.appliedSeg+1, len(b.segs)))
 	var done uint64
+	var borrowed *logFile
 	return func() scrubStep {
+		if borrowed != nil {
+			borrowed.giveBack()
+			borrowed = nil
+		}
 		if len(checks) > 0 {
 			check := checks[0]
 			checks = checks[1:]
@@ -46,7 +51,8 @@ func (b *Bucket) Scrub(random uint64) (next func() scrubStep) {
 			i := int((random%segments + done) % segments)
 			done++
 			if b.isScrubbable(i) {
-				return b.scrubSegment(i)
+				borrowed = b.segs[i]
+				return b.scrubSegment(i, borrowed.borrow().reader)
 			}
 		}
 		return nil
@@ -69,15 +75,16 @@ func (b *Bucket) isScrubbable(i int) bool {
 		next = b.segs[i+1].base
 	}
 	touches := func(cr event.CorruptRange) bool { return cr.First <= next && cr.Last+1 >= s.base }
-	return s.file != nil && !s.headerIsCorrupt && !s.moved && !slices.ContainsFunc(b.corruptRanges, touches)
+	return !s.isLost() && !s.headerIsCorrupt && !s.moved && !slices.ContainsFunc(b.corruptRanges, touches)
 }
 
-func (b *Bucket) scrubSegment(i int) scrubStep {
-	log := b.walk(b.segs[i : i+1])
+func (b *Bucket) scrubSegment(i int, r *segment.Reader) scrubStep {
+	log := b.walk(nil)
+	log.files = []walked{b.segs[i].walkedBy(r)}
 	if i == b.appliedSeg {
 		log.files[0].end = b.appliedOff + 1 // the frames behind that one may be replaced
 	}
-	fs, name := b.fs, b.segs[i].reader.Name()
+	fs, name := b.fs, b.segs[i].name()
 	t := b.tallyOf(i)
 	return func(n int64) (read int64, done bool, err error) {
 		for read < n && err == nil {

@@ -45,7 +45,7 @@ func (r *recovery) stepOver() (over bool, err error) {
 			return false, err
 		}
 		if _, again, err := r.nextFrame(s); err != nil || again != off {
-			return false, errors.Join(err, unstableRead(s.reader.Name(), max(off, again)))
+			return false, errors.Join(err, unstableRead(s.name(), max(off, again)))
 		}
 		again, err := r.provenBefore(s, off)
 		if err != nil {
@@ -65,7 +65,7 @@ func (r *recovery) stepOver() (over bool, err error) {
 		}
 		if off > 0 {
 			if s.headerIsCorrupt && len(s.offsets) == 0 {
-				b.report.Derived = append(b.report.Derived, s.reader.Name())
+				b.report.Derived = append(b.report.Derived, s.name())
 			}
 			s.end = off
 			r.lose(f.Entry.Index-1, f.PrevCRC, f.Entry.Term, off)
@@ -95,7 +95,7 @@ func (r *recovery) isMisfiled(number uint64) (foreign bool, err error) {
 	if err != nil {
 		return false, err
 	}
-	defer func() { err = errors.Join(err, s.file.Close()) }()
+	defer func() { err = errors.Join(err, s.close()) }()
 	for i := range 2 {
 		scan, err := r.rescan(s)
 		if err != nil {
@@ -107,7 +107,7 @@ func (r *recovery) isMisfiled(number uint64) (foreign bool, err error) {
 		}
 		again := flaw == segment.ErrForeign
 		if i > 0 && again != foreign {
-			return false, unstableRead(s.reader.Name(), 0)
+			return false, unstableRead(s.name(), 0)
 		}
 		foreign = again
 	}
@@ -185,17 +185,17 @@ func (r *recovery) skipToSegment(number uint64) (over bool, err error) {
 	}
 	scan, err := r.rescan(s)
 	if err != nil {
-		return false, errors.Join(err, s.file.Close())
+		return false, errors.Join(err, s.close())
 	}
 	h, size, flaw, err := scan.Header()
 	if err != nil {
-		return false, errors.Join(err, s.file.Close())
+		return false, errors.Join(err, s.close())
 	}
 	s.length = scan.Size()
 	goesBack := h.Base <= b.lastIndex || h.PrevTerm < b.lastTerm
 	skipsUncommitted := h.Base-1 > r.commitIndex
 	if flaw == nil && (goesBack || skipsUncommitted) {
-		return false, errors.Join(r.freezeAtEnd(), s.file.Close())
+		return false, errors.Join(r.freezeAtEnd(), s.close())
 	}
 	if n := len(b.segs); n > 0 {
 		b.segs[n-1].end = b.segs[n-1].length // what is corrupt there stays as it is
@@ -206,14 +206,14 @@ func (r *recovery) skipToSegment(number uint64) (over bool, err error) {
 	if flaw != nil {
 		whole, err := r.headerIsDerivable(s, scan)
 		if err != nil {
-			return false, errors.Join(err, s.file.Close())
+			return false, errors.Join(err, s.close())
 		}
 		if !whole && segment.Foreign(flaw) {
-			return false, errors.Join(corrupt(s.reader.Name(), 0, flaw.Error()), s.file.Close())
+			return false, errors.Join(corrupt(s.name(), 0, flaw.Error()), s.close())
 		}
 		size = s.start
 		if whole {
-			b.report.Derived = append(b.report.Derived, s.reader.Name())
+			b.report.Derived = append(b.report.Derived, s.name())
 		} else {
 			size = segment.HeaderSize + segment.TableSize(0)
 			s.headerIsCorrupt = true
@@ -224,8 +224,8 @@ func (r *recovery) skipToSegment(number uint64) (over bool, err error) {
 			r.lose(h.Base-1, h.PrevCRC, h.PrevTerm, size+b.opts.SegmentSize)
 		}
 		if !b.sequencesContinue(h.NextSequences, false) {
-			return false, errors.Join(corrupt(s.reader.Name(), 0, "the segment's table of sequences does not continue the log"),
-				s.file.Close())
+			return false, errors.Join(corrupt(s.name(), 0, "the segment's table of sequences does not continue the log"),
+				s.close())
 		}
 		b.sequencesContinue(h.NextSequences, true)
 		r.corruptRange, b.lastTerm = nil, h.PrevTerm
@@ -239,10 +239,9 @@ func (r *recovery) skipToSegment(number uint64) (over bool, err error) {
 
 // addMissingSegment adds a segment whose file is lost.
 func (b *Bucket) addMissingSegment() {
-	number := uint64(len(b.segs)) + 1
-	seed := segment.Seed(b.opts.Salt, b.opts.Bucket, number)
-	b.segs = append(b.segs, &logFile{number: number, seed: seed, base: b.lastIndex + 1, known: b.lastIndex + 1,
-		reader: segment.NewReader(nil, b.name(segmentName(number)), number, seed)})
+	s := b.newLogFile(nil, uint64(len(b.segs))+1)
+	s.begin(b.lastIndex + 1)
+	b.segs = append(b.segs, s)
 }
 
 // freezeAtEnd freezes the bucket because its log can't be continued safely: acknowledged entries may be missing at the
@@ -285,7 +284,7 @@ func (r *recovery) checkState() error {
 	case b.replicated() && len(b.segs) > 0 && b.segs[len(b.segs)-1].headerIsCorrupt:
 		// The next segment would begin early, and all later frames would have other places than on the other replicas.
 		r.corruptRange = &logEnd{
-			file:   b.segs[len(b.segs)-1].reader.Name(),
+			file:   b.segs[len(b.segs)-1].name(),
 			reason: errors.New("header and first frame are corrupt, and nobody knows how much room is left in the segment"),
 		}
 		return r.freezeAtEnd()

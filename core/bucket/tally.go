@@ -83,8 +83,8 @@ func (b *Bucket) touchOpen() {
 func (b *Bucket) tallyOf(i int) tally {
 	s := b.segs[i]
 	t := tally{bytes: s.end, stored: s.end, plain: 1}
-	if stored := s.packedBytes(); stored > 0 {
-		t.stored, t.plain = stored, 0
+	if s.packedBytes > 0 {
+		t.stored, t.plain = s.packedBytes, 0
 	}
 	if i >= len(b.deletions.debts) {
 		return t

@@ -18,12 +18,13 @@ import (
 )
 
 // A start takes the older segments from the file InventoryName without opening them. Any reader may then be the first
-// to need one. The first background work opens all of them and compares them with what the start has assumed, since a
-// repair or an operator may have put another file there. Until then no deletion is proven.
+// to need one. The first background work compares all of them with what the start has assumed, since a repair or an
+// operator may have put another file there, and closes them again. Until then no deletion is proven.
 
 // unopened is the file of such a segment. It is safe for concurrent use.
 type unopened struct {
-	listing
+	index.Segment
+	end    int64
 	number uint64
 	seed   uint32
 	name   string
@@ -43,15 +44,18 @@ type unopened struct {
 // addUnopened adds a segment to the log without opening it.
 func (b *Bucket) addUnopened(l listing, next uint64) {
 	number := uint64(len(b.segs)) + 1
-	u := &unopened{
-		listing: l, number: number, seed: segment.Seed(b.opts.Salt, b.opts.Bucket, number),
-		name: b.name(segmentName(number)), fs: b.fs, blocks: b.opts.Blocks,
-	}
-	s := b.newLogFile(u, u.name, number)
-	s.base, s.start, s.end, s.length = l.Base, l.Start, l.end, l.end
-	s.known, s.before, s.compacted = next, l.before, l.compacted
-	b.segs = append(b.segs, s)
+	b.segs = append(b.segs, &logFile{
+		bucket: b, number: number, seed: b.seedOf(number), base: l.Base, before: l.before, known: next,
+		start: l.Start, end: l.end, length: l.end, packedBytes: l.stored, compacted: l.compacted, isAssumed: true,
+	})
 	b.inventory.listed, b.inventory.unopened = len(b.segs), len(b.segs)
+}
+
+func (s *logFile) newUnopened() *unopened {
+	return &unopened{
+		Segment: index.Segment{Base: s.base, Start: s.start}, end: s.end, number: s.number, seed: s.seed,
+		name: s.name(), fs: s.bucket.fs, blocks: s.bucket.opts.Blocks,
+	}
 }
 
 // open returns the file itself. A corrupt header does not prevent that, since each frame has its own checksum.
@@ -90,7 +94,7 @@ func (u *unopened) check(file vfs.File) error {
 	u.needsStart = u.isOther || segment.Foreign(flaw) || size != u.end
 	switch {
 	case u.needsStart:
-		u.flaw = corrupt(u.name, 0, "the segment was cut or exchanged while the node was stopped: restart the node")
+		u.flaw = corrupt(u.name, 0, "the segment was cut or exchanged while it was closed: restart the node")
 	case flaw != nil:
 		u.flaw = corrupt(u.name, 0, "the segment's header is corrupt: "+flaw.Error())
 	}
@@ -128,6 +132,8 @@ func (u *unopened) ReadAt(p []byte, off int64) (int, error) {
 	}
 	return file.ReadAt(p, off)
 }
+
+func (u *unopened) ReadCached(p []byte, off int64) bool { return vfs.ReadCached(opened(u), p, off) }
 
 func (u *unopened) WriteAt(p []byte, off int64) (int, error) {
 	file, err := u.open()
@@ -167,26 +173,23 @@ func (u *unopened) Close() error {
 	return u.file.Close()
 }
 
-// isUnopened says whether the bucket only assumes what the segment's file has.
-func (s *logFile) isUnopened() bool {
-	_, is := s.file.(*unopened)
-	return is
-}
-
-// packedBytes returns the bytes of a packed segment on the disk, and 0 for a plain one.
-func (s *logFile) packedBytes() int64 {
-	switch f := s.file.(type) {
-	case *packed.File:
-		return f.Stored()
-	case *unopened:
-		return f.stored
+// opened returns the file itself for a segment's file, or nil unless it has been opened and may be read.
+func opened(f vfs.File) vfs.File {
+	u, ok := f.(*unopened)
+	if !ok {
+		return f
 	}
-	return 0
+	u.mu.Lock()
+	defer u.mu.Unlock()
+	if u.isOther {
+		return nil
+	}
+	return u.file
 }
 
 // takeOpened lets a segment use its file itself from now on, and corrects what the start has assumed about it.
 func (b *Bucket) takeOpened(s *logFile) error {
-	u, ok := s.file.(*unopened)
+	u, ok := s.handle.file.(*unopened)
 	if !ok {
 		return nil
 	}
@@ -197,7 +200,9 @@ func (b *Bucket) takeOpened(s *logFile) error {
 	if u.needsStart {
 		return u.flaw
 	}
+	listed := *s
 	b.switchTo(s, file)
+	s.isAssumed = false
 	label := placeOf(packed.LabelOf(file))
 	compacted := deletion.MarkOf(label)
 	if !b.hasRecord(label) {
@@ -208,7 +213,7 @@ func (b *Bucket) takeOpened(s *logFile) error {
 		s.compacted = compacted
 		b.debtOf(s.number).restart(compacted)
 	}
-	if s.packedBytes() != u.stored || compacted != u.compacted {
+	if s.packedBytes != listed.packedBytes || compacted != listed.compacted {
 		b.inventory.changed++
 	}
 	return nil
@@ -247,7 +252,7 @@ func (b *Bucket) newOpening(segments []*logFile) deletion.Work {
 	}
 	w := &opening{fs: b.fs, dir: b.dir, segments: slices.Clone(segments)}
 	for _, s := range segments {
-		if u, ok := s.file.(*unopened); ok {
+		if u, ok := s.borrow().file.(*unopened); ok {
 			w.files = append(w.files, u)
 		}
 	}
@@ -287,6 +292,7 @@ func (b *Bucket) endOpening(w *opening) (next deletion.Work, err error) {
 			v.failed = append(v.failed, s)
 			err = failure
 		}
+		s.giveBack()
 	}
 	if w.flaw != nil {
 		b.opts.Hooks.Sometimes("inventory: a segment is not as listed")

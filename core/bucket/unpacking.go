@@ -42,7 +42,7 @@ const unpackStepMin = 16 << 10
 func (b *Bucket) wantUnpacked(s *logFile, patches []patch) {
 	if b.unpacking == nil && deletion.PurposeOf(b.deletions.work) != deletion.ForRepair {
 		b.unpacking = &unpacking{
-			fs: b.fs, temp: s.reader.Name() + vfs.TempSuffix, segment: s, patches: patches, reserve: b.opts.Reserve,
+			fs: b.fs, temp: s.name() + vfs.TempSuffix, segment: s, patches: patches, reserve: b.opts.Reserve,
 		}
 	}
 }
@@ -55,7 +55,7 @@ func (b *Bucket) NextUnpacking() deletion.Work {
 		return nil
 	}
 	b.unpacking = nil
-	w.file = w.segment.file
+	w.file = w.segment.file()
 	b.dropLabel(w.segment) // the patches may have deleted events
 	b.deletions.work = w
 	return w
@@ -139,7 +139,7 @@ func (b *Bucket) replaceUnpacked(w *unpacking, failed error) (deletion.Work, err
 		failed = b.writable("repair")
 	}
 	if failed == nil {
-		failed = b.fs.Rename(w.temp, s.reader.Name())
+		failed = b.fs.Rename(w.temp, s.name())
 	}
 	if failed != nil {
 		w.Abandon()
@@ -157,18 +157,18 @@ func (b *Bucket) replaceUnpacked(w *unpacking, failed error) (deletion.Work, err
 func (r *recovery) unpackCut() error {
 	b := r.b
 	for i, s := range b.segs {
-		if b.opts.ReadOnly || !packed.Is(s.file) || i < len(b.segs)-1 && s.length == s.end {
+		if b.opts.ReadOnly || !packed.Is(s.fileInUse()) || i < len(b.segs)-1 && s.length == s.end {
 			continue
 		}
 		b.dropLabel(s)
-		if err := packed.Unpack(b.fs, s.reader.Name()); err != nil {
+		if err := packed.Unpack(b.fs, s.name()); err != nil {
 			return err
 		}
-		plain, err := b.fs.Open(s.reader.Name(), vfs.Write)
+		plain, err := b.fs.Open(s.name(), vfs.Write)
 		if err != nil {
 			return err
 		}
-		old := s.file
+		old := s.file()
 		b.use(s, plain)
 		if err := old.Close(); err != nil {
 			return err

@@ -34,11 +34,15 @@ type walked struct {
 	base       uint64
 }
 
+func (s *logFile) walkedBy(r *segment.Reader) walked {
+	return walked{int(s.number) - 1, r, s.start, s.end, s.base}
+}
+
 // walk returns a walk over some of the bucket's segments, from the start of the first to their present end.
 func (b *Bucket) walk(segs []*logFile) walk {
 	w := walk{limit: int64(segment.FrameHead + b.DataMax())}
 	for _, s := range segs {
-		w.files = append(w.files, walked{int(s.number) - 1, s.reader, s.start, s.end, s.base})
+		w.files = append(w.files, s.walkedBy(s.reader()))
 	}
 	return w
 }
