@@ -131,13 +131,11 @@ func (r *Reader) Floor(f *File, key []byte) (found bool, err error) {
 	if err := r.read(f, n); err != nil {
 		return false, err
 	}
-	for r.at.beginUnlessKeys(r.block); r.at.left > 0; found = true {
-		if _, err := r.at.next(); err != nil {
-			return false, r.Corruption(err.Error())
-		}
-		if bytes.Compare(r.at.key, key) > 0 {
-			break
-		}
+	r.at.beginUnlessKeys(r.block)
+	if found, err = r.at.floor(key); err != nil {
+		return false, r.Corruption(err.Error())
+	}
+	if found {
 		r.Key, r.Value = append(r.Key[:0], r.at.key...), r.at.value
 	}
 	return found, nil

@@ -47,9 +47,7 @@ func (b *blockBuilder) add(key, value []byte) {
 		b.data = append(b.data[:0], 0, 0)
 		b.first = append(b.first[:0], key...)
 	} else {
-		for shared < len(b.last) && shared < len(key) && b.last[shared] == key[shared] {
-			shared++
-		}
+		shared = sharedBytes(b.last, key)
 	}
 	for _, n := range [...]int{shared, len(key) - shared, len(value)} {
 		b.data = binary.AppendUvarint(b.data, uint64(n))
@@ -93,22 +91,68 @@ func (r *records) next() (bool, error) {
 	if r.left == 0 {
 		return false, nil
 	}
-	var sizes [3]uint64
-	for i := range sizes {
-		n, size := binary.Uvarint(r.rest)
-		if size <= 0 || n > blockRoom {
-			return false, ErrRecord
-		}
-		sizes[i], r.rest = n, r.rest[size:]
-	}
-	shared, rest, value := sizes[0], sizes[1], sizes[2]
-	if shared > uint64(len(r.key)) || shared+rest == 0 || rest+value > uint64(len(r.rest)) {
+	shared, keyAt, valueAt, end := r.peek()
+	if end == 0 {
 		return false, ErrRecord
 	}
-	r.key = append(r.key[:shared], r.rest[:rest]...)
-	r.value, r.rest = r.rest[rest:][:value], r.rest[rest+value:]
-	r.left--
+	r.take(shared, keyAt, valueAt, end)
 	return true, nil
+}
+
+// floor goes from the beginning of a block to the last record whose key is not above another key, and returns false if
+// there is none.
+func (r *records) floor(key []byte) (found bool, err error) {
+	for equal := 0; r.left > 0; found = true { // so many bytes of the current key are those of the other
+		shared, keyAt, valueAt, end := r.peek()
+		if end == 0 {
+			return false, ErrRecord
+		}
+		if shared <= equal { // else it shares the byte by which the current key is lower
+			if bytes.Compare(r.rest[keyAt:valueAt], key[shared:]) > 0 {
+				break
+			}
+			equal = shared + sharedBytes(r.rest[keyAt:valueAt], key[shared:])
+		}
+		r.take(shared, keyAt, valueAt, end)
+	}
+	return found, nil
+}
+
+// peek returns where the parts of the next record are in r.rest. end is 0 if the record is invalid.
+func (r *records) peek() (shared, keyAt, valueAt, end int) {
+	var sizes [3]int
+	if b := r.rest; len(b) >= 3 && b[0]|b[1]|b[2] < 0x80 { // as in most records
+		sizes, keyAt = [3]int{int(b[0]), int(b[1]), int(b[2])}, 3
+	} else {
+		for i := range sizes {
+			n, size := binary.Uvarint(b[keyAt:])
+			if size <= 0 || n > blockRoom {
+				return 0, 0, 0, 0
+			}
+			sizes[i] = int(n)
+			keyAt += size
+		}
+	}
+	shared, valueAt = sizes[0], keyAt+sizes[1]
+	if shared > len(r.key) || shared+sizes[1] == 0 || valueAt+sizes[2] > len(r.rest) {
+		return 0, 0, 0, 0
+	}
+	return shared, keyAt, valueAt, valueAt + sizes[2]
+}
+
+// take goes to the record that peek has described.
+func (r *records) take(shared, keyAt, valueAt, end int) {
+	r.key = append(r.key[:shared], r.rest[keyAt:valueAt]...)
+	r.value, r.rest = r.rest[valueAt:end], r.rest[end:]
+	r.left--
+}
+
+// sharedBytes returns the length of the longest prefix that two keys have in common.
+func sharedBytes(a, b []byte) (n int) {
+	for n < len(a) && n < len(b) && a[n] == b[n] {
+		n++
+	}
+	return n
 }
 
 // keyList holds keys one after another, without a pointer for each.
