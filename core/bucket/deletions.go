@@ -85,6 +85,8 @@ func (b *Bucket) applyRecord(e *segment.Entry) {
 			b.delete(&appliedRecord{Record: r, at: b.End(), stored: stored})
 			d.reads = b.index.Cost() - before + len(r.Firsts) // each stream is also looked up in the tables
 			b.publishDeletions()
+		} else if n := deletion.SubjectSegment(ev.Stream); n > 0 && n <= uint64(len(b.segs)) {
+			b.segs[n-1].lacksReasons = false
 		}
 	}
 }
@@ -156,8 +158,13 @@ func (b *Bucket) owe(r *appliedRecord, number uint64) *debt {
 // oweReasons notes a debt for each segment that has reasons for the events of another one. No reason is appended
 // behind the record that deletes its subject.
 func (b *Bucket) oweReasons(r *appliedRecord, subjects uint64) {
+	s := b.segs[subjects-1]
+	if s.lacksReasons { // each trim of old streams may concern thousands of segments
+		return
+	}
 	own, stream := event.PartitionID(b.opts.Partitions), deletion.ReasonStream(subjects)
 	next, err := b.NextVersion(own, stream)
+	s.lacksReasons = next == 0 && err == nil
 	for v := event.Version(0); v < next && err == nil; {
 		var at deletion.Mark
 		if at, err = b.markOf(own, stream, v); err != nil || at > deletion.MarkOf(r.at) {

@@ -27,6 +27,7 @@ type logFile struct {
 	packedBytes     int64         // on the disk if the segment is packed, else 0
 	compacted       deletion.Mark // the last record that the file reflects, durably
 	seed            uint32
+	lacksReasons    bool // it is known that no reason is about any of its events
 	isAssumed       bool // the file has not been compared with the inventory yet
 	stale           bool // bytes of replaced frames, or of a failed write, follow after end
 	dirty           bool // changed since the last call of Unsynced

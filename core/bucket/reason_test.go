@@ -52,6 +52,16 @@ func TestCompaction_Reasons(t *testing.T) {
 	}
 }
 
+func TestCompaction_ReasonBehindAnEarlierDeletion(t *testing.T) {
+	f := newDeletingLog(t)
+	f.record(trim("b", 1), seal)
+	f.giveReason(0, "a")
+	f.record(seal, trim("a", 1), hurry, seal)
+	if _, err := f.work(1000); err != nil || f.inFiles("whya", 0) {
+		t.Errorf("the reason stays in the files: %v", err)
+	}
+}
+
 func TestCompaction_ReasonsPlantedBug(t *testing.T) {
 	mutants.Plant(t, "reason-is-not-swept")
 	if !keepsReason(t, trim("a", 1), false) {

@@ -32,6 +32,14 @@ func ReasonStream(segment uint64) event.StreamKey {
 // IsReason says whether a stream of the own partition has reasons.
 func IsReason(stream string) bool { return strings.HasPrefix(stream, reasonPrefix) }
 
+// SubjectSegment is the reverse of [ReasonStream]. It returns 0 for any other stream.
+func SubjectSegment(stream string) (segment uint64) {
+	if digits, ok := strings.CutPrefix(stream, reasonPrefix); ok {
+		segment, _ = strconv.ParseUint(digits, 10, 64)
+	}
+	return segment
+}
+
 // Append appends the subject as the metadata of a reason has it.
 func (s *Subject) Append(b []byte) []byte {
 	return varint.Append(appendFirst(b, &First{s.Partition, s.Stream, s.Version}), uint64(s.Sequence), uint64(s.At))
