@@ -45,6 +45,11 @@ func (e *MissingError) Error() string {
 	return text + ": their objects are missing in " + e.Directory
 }
 
+// A StoreError says that the store has failed to list or return pieces. The archive itself may be whole.
+type StoreError struct{ error }
+
+func (e StoreError) Unwrap() error { return e.error }
+
 // isLost says whether an error concerns one object, and not the store.
 func isLost(err error) bool { return archive.IsCorrupt(err) || errors.Is(err, vfs.ErrNotExist) }
 
@@ -56,9 +61,10 @@ const listTries = 3
 func (fs *FS) list(l *log) (err error) {
 	for range listTries {
 		l.listed, _, err = archive.ListPieces(fs.store, l.dir)
-		if err == nil {
-			err = fs.chain(l)
+		if err != nil {
+			return StoreError{err}
 		}
+		err = fs.chain(l)
 		if err != nil || len(l.gaps) == 0 {
 			break
 		}

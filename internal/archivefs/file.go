@@ -6,7 +6,6 @@ import (
 	"slices"
 	"sort"
 
-	"sierradb/core/segment"
 	"sierradb/internal/archive"
 	"sierradb/vfs"
 )
@@ -38,11 +37,13 @@ func (fs *FS) fetch(l *log, p archive.Piece) (archive.Content, error) {
 			break
 		}
 	}
-	content, err := archive.FetchPiece(fs.store, l.dir, p, segment.Seed(fs.Identity.Salt, l.bucket, p.Segment))
-	if isLost(err) {
+	content, err := fs.download(l, p)
+	switch {
+	case isLost(err):
 		l.bad[p] = err
-	}
-	if err == nil {
+	case err != nil:
+		err = StoreError{err}
+	default:
 		l.intact[p] = true
 		fs.cache = append(fs.cache, cached{log: l, piece: p, content: content})
 	}
@@ -72,6 +73,7 @@ func (fs *FS) load(l *log, number uint64, off int64) (part, archive.Content, err
 			}
 			return p, archive.Content{}, l.gaps[0]
 		}
+		fs.announce(l, p)
 		content, err := fs.fetch(l, p.Piece)
 		if !isLost(err) {
 			return p, content, err

@@ -19,13 +19,15 @@ import (
 	"sierradb/vfs"
 )
 
-// Options say what to do about an archive that is not whole.
+// Options say how to read an archive.
 type Options struct {
 	// AcceptMissing shows the entries that no intact object has as corruption of their log, and passes over corrupt
 	// points. Without it, both are errors.
 	AcceptMissing bool
 	// BehindPoint lets the logs go on behind the last point, as far as there are pieces. They then end at no cut.
 	BehindPoint bool
+	// Spool, unless it is nil, gets the pieces from the store.
+	Spool Spool
 }
 
 // FS is an archive as a [vfs.FS].
@@ -43,6 +45,7 @@ type FS struct {
 	mu        sync.Mutex // guards the fields below, and what they point to
 	logs      []*log
 	cache     []cached
+	ahead     readAhead
 	badPoints []error
 }
 
@@ -86,6 +89,14 @@ func Open(store archive.Store, dir string, o Options) (*FS, error) {
 	if err != nil {
 		return nil, err
 	}
+	var order []SegmentID
+	for _, l := range fs.logs {
+		segments, _ := fs.Segments(l.bucket)
+		for _, s := range segments {
+			order = append(order, s.SegmentID)
+		}
+	}
+	fs.Expect(order)
 	return fs, nil
 }
 
