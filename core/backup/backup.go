@@ -212,6 +212,9 @@ func (c *Copy) Step() (more bool, err error) {
 		return false, err
 	}
 	c.stale = false
+	if c.plan != nil {
+		return false, c.plan.commit(c.to, id)
+	}
 	return false, core.WriteIdentity(c.to, id)
 }
 

@@ -11,6 +11,7 @@ import (
 	"sierradb/core/event"
 	"sierradb/core/inspect"
 	"sierradb/core/placement"
+	"sierradb/internal/archivefs"
 	"sierradb/vfs"
 )
 
@@ -18,6 +19,24 @@ import (
 type Source struct {
 	Name string // for people
 	FS   vfs.FS
+}
+
+func (s Source) isArchive() bool {
+	_, is := s.FS.(*archivefs.FS)
+	return is
+}
+
+// logSize returns the plain size of a log. An archive would download a piece for each segment that is opened.
+func (s Source) logSize(b event.BucketID) (bytes int64, err error) {
+	a, isArchive := s.FS.(*archivefs.FS)
+	if !isArchive {
+		return inspect.BucketSize(s.FS, b)
+	}
+	segments, _ := a.Segments(b)
+	for _, one := range segments {
+		bytes += one.Bytes
+	}
+	return bytes, nil
 }
 
 // PlanOptions say what a restore is to make.
@@ -30,6 +49,10 @@ type PlanOptions struct {
 	// Now is the time in milliseconds since 1970. Where events without a commit time join a log that has them, they get
 	// their timestamp as one, up to this time.
 	Now int64
+	// Compact leaves out the deleted content that an archive keeps for an undo. The archive must be the only source.
+	Compact bool
+	// StopSpool, if not nil, is called when all sources have been read. Nothing may write to [SpoolDir] afterwards.
+	StopSpool func()
 
 	// At most one of these is set. Each brings back deleted events, whose content the Older sources may still have.
 	Undo  *Undo
@@ -64,12 +87,23 @@ type Plan struct {
 	LeftRules  []string // the scopes of retention policies that not all old buckets had, in ascending order
 	LeftGroups bool     // there are groups, or were
 
+	// PacksAll says that the restore has found the disk too small for the plain segments of an archive.
+	PacksAll bool
+
 	// Revised says what an undo or a restore to a moment changes; it is nil for any other restore.
 	Revised *Revised
 
 	now   int64
 	until int64 // the time at which the logs end, if they end at a moment
+
+	archive      *archivefs.FS // the only source, if that is an archive
+	readsArchive bool          // any source is one, so the restore can be resumed
+	compacts     bool
+	stopSpool    func()
 }
+
+// ErrNoArchive says that [PlanOptions.Compact] is set for other sources than one archive.
+var ErrNoArchive = errors.New("only a restore from one archive can compact")
 
 // The reasons why sources can't be put together.
 var (
@@ -104,7 +138,16 @@ func NewPlan(from []Source, o PlanOptions) (*Plan, error) {
 	for i := range sources {
 		id.Format = max(id.Format, sources[i].id.Format) // a node may have missed the upgrade
 	}
-	p := &Plan{Identity: id, Buckets: cmp.Or(o.Buckets, id.Buckets), now: o.Now}
+	p := &Plan{
+		Identity: id, Buckets: cmp.Or(o.Buckets, id.Buckets), now: o.Now, compacts: o.Compact, stopSpool: o.StopSpool,
+	}
+	p.readsArchive = slices.ContainsFunc(slices.Concat(from, o.Older), Source.isArchive)
+	if len(from) == 1 {
+		p.archive, _ = from[0].FS.(*archivefs.FS)
+	}
+	if o.Compact && p.archive == nil {
+		return nil, ErrNoArchive
+	}
 	if p.Buckets != id.Buckets && (p.Buckets < 1 || p.Buckets > id.Partitions) {
 		return nil, fmt.Errorf("bucket.count must be 1 to %d, the partition.count of %s, which can't be changed; got %d",
 			id.Partitions, sources[0].Name, p.Buckets)
@@ -114,7 +157,7 @@ func NewPlan(from []Source, o PlanOptions) (*Plan, error) {
 		c, err := choose(sources, event.BucketID(b))
 		if err == nil && c.FS != nil {
 			var size int64
-			size, err = inspect.BucketSize(c.FS, event.BucketID(b))
+			size, err = c.logSize(event.BucketID(b))
 			p.Bytes += size
 		}
 		if err != nil {

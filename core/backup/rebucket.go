@@ -80,7 +80,7 @@ func (p *Plan) rebucket(to vfs.FS, r *actor.Rand, progress func(int64)) (made []
 			return nil, 0, err
 		}
 	}
-	return made, bytes, core.WriteIdentity(to, id)
+	return made, bytes, p.commit(to, id)
 }
 
 // rounds returns the new buckets in an order in which neighbours get their partitions from the same old ones: those

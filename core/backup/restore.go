@@ -14,7 +14,7 @@ import (
 // lockName is the file that whoever writes a directory has made before.
 const lockName = "LOCK"
 
-// CheckEmpty returns ErrNotEmpty unless a store can be restored into the root of fs.
+// CheckEmpty returns ErrNotEmpty if the root of fs has anything but a lock.
 func CheckEmpty(fs vfs.FS) error {
 	names, err := fs.List(".")
 	if len(names) > 1 || len(names) == 1 && names[0] != lockName {
@@ -23,12 +23,13 @@ func CheckEmpty(fs vfs.FS) error {
 	return err
 }
 
-// Restore makes the store in the root of to, which must be empty, and returns what its buckets have and how many bytes
-// were written. It is a node alone, with ids that are drawn from r. progress is as in [Options].
+// Restore makes the store in the root of to, which must be empty or unfinished, and returns what its buckets have and
+// how many bytes were written. It is a node alone, with ids that are drawn from r. progress is as in [Options].
 //
-// After an error the directory is empty again. store.state is written last, so that no server uses what a crash leaves.
+// After an error the directory is empty again, unless a source is an archive: see [IsUnfinished] and [Discard].
+// store.state is written last, so that no server uses what a crash leaves.
 func (p *Plan) Restore(to vfs.FS, r *actor.Rand, progress func(bytes int64)) (made []Bucket, bytes int64, err error) {
-	if err := CheckEmpty(to); err != nil {
+	if err := p.prepare(to); err != nil {
 		return nil, 0, err
 	}
 	switch {
@@ -38,6 +39,9 @@ func (p *Plan) Restore(to vfs.FS, r *actor.Rand, progress func(bytes int64)) (ma
 		made, bytes, err = p.rewrite(to, r, progress)
 	default:
 		c := p.newCopy(to, Options{Node: core.NewNode(r), Progress: progress})
+		if p.copiesSegments() {
+			err = c.copyArchive()
+		}
 		for more := true; more && err == nil; {
 			more, err = c.Step()
 		}
@@ -46,10 +50,28 @@ func (p *Plan) Restore(to vfs.FS, r *actor.Rand, progress func(bytes int64)) (ma
 	if err == nil {
 		return made, bytes, nil
 	}
+	if p.readsArchive && IsUnfinished(to) {
+		return nil, 0, err
+	}
 	if removeErr := removeStore(to); removeErr != nil {
 		return nil, 0, fmt.Errorf("%w; delete what was written, which has failed, too: %v", err, removeErr)
 	}
 	return nil, 0, err
+}
+
+// prepare refuses a target that has anything but the work of an earlier restore, and keeps of that what is of use.
+func (p *Plan) prepare(to vfs.FS) error {
+	err := CheckEmpty(to)
+	isUnfinished := errors.Is(err, ErrNotEmpty) && IsUnfinished(to)
+	switch {
+	case err != nil && !isUnfinished:
+		return err
+	case p.readsArchive:
+		return p.resume(to)
+	case isUnfinished:
+		return Discard(to)
+	}
+	return nil
 }
 
 // newCopy prepares a restore that keeps the number of buckets.

@@ -92,6 +92,8 @@ type revision struct {
 	kept   *deletion.State // what the records that stay add up to
 	undone map[uint64]bool // the entries whose records become tombstones
 	added  []event.Transaction
+	// compacted has the segments of the revised log that have tombstones.
+	compacted map[uint64]bool
 
 	// asked is what would stay deleted of the streams with the prefix if nothing were purged. It is nil if no purge is in
 	// the way.
@@ -167,6 +169,7 @@ func (p *Plan) checkOlder(older []Source) error {
 // with the index of its entry and the commit time.
 func (r *revision) review(report *Revised, look func(ev *event.Event, at event.Place, index uint64, time int64)) error {
 	r.revived = make(map[event.Sequence]bool)
+	r.compacted = make(map[uint64]bool)
 	lost, purged := make(map[string]bool), make(map[string]bool)
 	r.missing = math.MaxUint64
 	var missing uint64
@@ -180,6 +183,9 @@ func (r *revision) review(report *Revised, look func(ev *event.Event, at event.P
 	log := r.log()
 	var ev event.Event
 	err := log.walkBodies(func(at event.Place, f *segment.Frame, body *segment.Body) error {
+		if f.Entry.HasTombstones() {
+			r.compacted[at.Segment] = true
+		}
 		for body != nil && body.Next(&ev) {
 			if r.isOfClient(&ev) && r.revived[ev.Sequence] {
 				report.Revived++

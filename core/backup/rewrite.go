@@ -23,8 +23,13 @@ func (p *Plan) rewrite(to vfs.FS, r *actor.Rand, progress func(int64)) (made []B
 			term = max(term, revised.source.term)
 		}
 	}
+	if p.archive != nil {
+		if err := p.fit(to, p.Bytes); err != nil {
+			return nil, 0, err
+		}
+	}
 	for b := range event.BucketID(len(p.Choices)) {
-		w := &logWriter{fs: to, progress: progress, format: id.Format, made: Bucket{ID: b}}
+		w := &logWriter{fs: to, progress: progress, format: id.Format, packsAll: p.PacksAll, made: Bucket{ID: b}}
 		revised := p.Choices[b].revision
 		err := makeBucketDir(to, b)
 		if err == nil && revised != nil {
@@ -47,7 +52,7 @@ func (p *Plan) rewrite(to vfs.FS, r *actor.Rand, progress func(int64)) (made []B
 		made = append(made, w.made)
 		bytes += w.bytes
 	}
-	return made, bytes, core.WriteIdentity(to, id.Restored(core.NewNode(r), term, true))
+	return made, bytes, p.commit(to, id.Restored(core.NewNode(r), term, true))
 }
 
 // logWriter writes the segments of one bucket.
@@ -55,6 +60,7 @@ type logWriter struct {
 	fs       vfs.FS
 	progress func(int64)
 	format   segment.StoreFormat // that the store needs; a running server may have raised that of the source
+	packsAll bool                // see Plan.PacksAll
 	made     Bucket
 	bytes    int64
 
@@ -69,8 +75,7 @@ func (w *logWriter) writeLog(log *oldLog) error {
 	g := &gapless{log: log}
 	g.each = func(at event.Place, f *segment.Frame) error {
 		if at.Segment != w.number {
-			// Appends go on in the last segment, so it can't stay packed.
-			if err := w.beginSegment(g.segment, g.segment.Packed != nil && at.Segment < log.end.segment); err != nil {
+			if err := w.beginSegment(g.segment, w.packs(log, g.segment)); err != nil {
 				return err
 			}
 			w.buf = append(w.buf, g.header...)
@@ -87,6 +92,17 @@ func (w *logWriter) writeLog(log *oldLog) error {
 		return err
 	}
 	return w.fs.SyncDir(core.BucketDir(log.bucket))
+}
+
+// packs reports whether a segment is written packed. An archive does not say which ones the store had packed.
+func (w *logWriter) packs(log *oldLog, s *inspect.Segment) bool {
+	switch {
+	case s.Number == log.end.segment: // appends go on there
+		return false
+	case log.isArchive():
+		return w.packsAll || log.revised.compacted[s.Number]
+	}
+	return s.Packed != nil
 }
 
 func (w *logWriter) beginSegment(s *inspect.Segment, pack bool) (err error) {

@@ -82,8 +82,26 @@ func AmongBuckets(dir string) string {
 	return ""
 }
 
+// Resumable says that a directory has the work of a restore from an archive. It does not go by the text of the lock,
+// which a power cut may lose.
+func Resumable(dir string) string {
+	has := func(name string) bool {
+		_, err := os.Lstat(filepath.Join(dir, name))
+		return err == nil
+	}
+	hasOnlySpool := has("restore.tmp") && has("LOCK") && !HasBuckets(dir)
+	if HasStore(dir) || !has("restore.state") && !hasOnlySpool {
+		return ""
+	}
+	return dir + " has a restore that still runs or was interrupted: the same 'sierradb restore' resumes it, if " +
+		"nothing else was put there"
+}
+
 // Unfinished says that a tool may not have finished copying a store.
 func Unfinished(dir string) string {
+	if text := Resumable(dir); text != "" {
+		return text
+	}
 	tool := LockedLastBy(dir)
 	again := map[string]string{"backup": "run it again", "restore": "run it again with an empty directory"}[tool]
 	if again == "" || HasStore(dir) || tool == "backup" && !HasBuckets(dir) {

@@ -81,7 +81,16 @@ func (c *toolCall) openStoreOrArchive(name string, o archivefs.Options) (vfs.FS,
 }
 
 // openArchive opens the archive that a name means: the value of backup.to, or one of the directories in that.
-func (c *toolCall) openArchive(name string, o archivefs.Options) (_ *openedArchive, err error) {
+func (c *toolCall) openArchive(name string, o archivefs.Options) (*openedArchive, error) {
+	a, err := c.findArchive(name)
+	if err != nil {
+		return nil, err
+	}
+	return a, a.open(o)
+}
+
+// findArchive returns the archive that a name means, without its FS.
+func (c *toolCall) findArchive(name string) (_ *openedArchive, err error) {
 	a := &openedArchive{name: name, target: objectstore.Target{Dir: filepath.Clean(name)}}
 	if isURL(name) {
 		if a.target, err = objectstore.Parse(name); err != nil {
@@ -100,10 +109,14 @@ func (c *toolCall) openArchive(name string, o archivefs.Options) (_ *openedArchi
 	if err := a.chooseDirectory(c.cluster); err != nil {
 		return nil, err
 	}
-	if a.FS, err = archivefs.Open(a.store, a.dir, o); err != nil {
-		return nil, a.withName(err)
-	}
 	return a, nil
+}
+
+func (a *openedArchive) open(o archivefs.Options) (err error) {
+	if a.FS, err = archivefs.Open(a.store, a.dir, o); err != nil {
+		return a.withName(err)
+	}
+	return nil
 }
 
 // pauseWarner returns a function that says why a tool waits, so that the operator can help in time. Reads that run in

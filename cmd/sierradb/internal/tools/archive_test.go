@@ -3,7 +3,6 @@ package tools
 import (
 	"fmt"
 	"net/http"
-	"net/http/httptest"
 	"os"
 	"path/filepath"
 	"slices"
@@ -269,34 +268,20 @@ func TestArchive_WrongPlaces(t *testing.T) {
 // for a moment.
 func TestArchive_RestoreWithNarrowKeys(t *testing.T) {
 	t.Chdir(t.TempDir())
-	t.Setenv("AWS_ACCESS_KEY_ID", "the-id")
-	t.Setenv("AWS_SECRET_ACCESS_KEY", "the-secret")
 	withArchive(t, "data", func(c *client.Client) { appendShipped(t, c, 3, "to", 3) })
-	files, err := objectstore.Open(objectstore.Target{Dir: "."}, objectstore.Options{Limit: time.Hour})
-	must(t, err)
-	defer files.Close()
 	var gets, refusedListings atomic.Int32
-	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		name, prefix := strings.TrimPrefix(r.URL.Path, "/events/"), r.FormValue("prefix")
+	options := serveAsS3(t, func(w http.ResponseWriter, name string) bool {
 		switch {
-		case prefix == "to/":
+		case name == "to/":
 			refusedListings.Add(1)
-			w.WriteHeader(http.StatusForbidden)
-		case name == "":
-			names, _ := files.List(prefix)
-			fmt.Fprint(w, "<ListBucketResult>")
-			for _, name := range names {
-				fmt.Fprintf(w, "<Contents><Key>%s</Key></Contents>", prefix+name)
-			}
-			fmt.Fprint(w, "</ListBucketResult>")
-		case gets.Add(1) == 2:
-			w.WriteHeader(http.StatusForbidden)
+		case strings.Contains(name, "/0000000001-000000000001-") && gets.Add(1) == 1: // it is never downloaded ahead
 		default:
-			http.ServeFile(w, r, name)
+			return false
 		}
-	}))
-	defer server.Close()
-	r := runTool("restore", "s3://events/"+glob(t, "to/*")[0]+"?region=here&endpoint="+server.URL, "new")
+		w.WriteHeader(http.StatusForbidden)
+		return true
+	})
+	r := runTool("restore", "s3://events/"+glob(t, "to/*")[0]+options, "new")
 	if r.code != cmdline.ExitOK || strings.Count(r.stderr, "is tried again") != 1 || refusedListings.Load() != 1 {
 		t.Errorf("the restore has listed the target %d times, and ends with %+v", refusedListings.Load(), r)
 	}

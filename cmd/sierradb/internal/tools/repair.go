@@ -1,6 +1,7 @@
 package tools
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"os"
@@ -157,7 +158,7 @@ func (c *repairCall) run() (int, error) {
 	if err != nil {
 		return 0, err
 	}
-	if text := datadir.OnlyAnArchive(c.dir); text != "" {
+	if text := cmp.Or(datadir.OnlyAnArchive(c.dir), datadir.Resumable(c.dir)); text != "" {
 		return 0, errors.New(text)
 	}
 	var from vfs.FS

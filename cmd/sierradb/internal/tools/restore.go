@@ -44,6 +44,8 @@ The result is a single node with all buckets, which other nodes can join.
 An archive is restored up to its last point. --accept-loss goes on without its
 missing or corrupt objects. It also takes the entries behind that point, which
 may lack their causes, unless the restore is an undo or ends earlier.
+If a restore from an archive is interrupted, the same command resumes it.
+--compact needs less disk, but the new database can't undo earlier deletions.
 
 TIME needs a zone, as in 2026-03-01T14:30:00Z, or is milliseconds since 1970.
 --until and --before drop all later events, trims and retention policies.
@@ -66,14 +68,17 @@ type restoreCall struct {
 	*toolCall
 	buckets    int // --set bucket.count
 	acceptLoss bool
+	compact    bool
 	revisionFlags
 
 	restored []*openedArchive // the archives among the sources, without those of --undo-from
+	spools   spools
 }
 
 func (c *restoreCall) defineFlags(fs *pflag.FlagSet) {
 	fs.Var(bucketsFlag{&c.buckets}, "set", "bucket.count=N gives the new database N buckets")
 	fs.BoolVar(&c.acceptLoss, "accept-loss", false, "restore even if no backup has some buckets or deleted events")
+	fs.BoolVar(&c.compact, "compact", false, "leave out the deleted events that the archive still has")
 	c.revisionFlags.define(fs)
 }
 
@@ -138,20 +143,28 @@ func (c *restoreCall) run() (int, error) {
 	var p *backup.Plan
 	var buckets []backup.Bucket
 	var bytes int64
-	err := c.withTarget(to, from[0], func(target vfs.FS) (err error) {
-		if p, err = c.planRestore(from); err != nil {
-			return err
-		}
-		c.meter.expect(p.Bytes)
-		if buckets, bytes, err = p.Restore(target, actor.NewRand(rand.Uint64()), c.meter.add); err != nil {
-			return fmt.Errorf("%s was not made: %w", to, c.advice(err))
-		}
-		return nil
+	err := c.withTarget(to, from[0], func(target vfs.FS) error {
+		return c.resumably(target, to, func() (err error) {
+			if p, err = c.planRestore(from); err != nil {
+				return err
+			}
+			c.warnOfSpace(p, target)
+			c.meter.expect(p.Bytes)
+			if buckets, bytes, err = p.Restore(target, actor.NewRand(rand.Uint64()), c.progress); err != nil {
+				return fmt.Errorf("%s was not made: %w", to, c.advice(err))
+			}
+			return nil
+		})
 	})
 	if err != nil {
 		return 0, err
 	}
 	return c.report(p, buckets, bytes, to)
+}
+
+func (c *restoreCall) progress(bytes int64) {
+	c.meter.add(bytes)
+	c.spools.yield(bytes)
 }
 
 // planRestore reads the sources, and chooses the log of each bucket.
@@ -171,6 +184,7 @@ func (c *restoreCall) planRestore(from []string) (*backup.Plan, error) {
 	}
 	o := backup.PlanOptions{
 		AcceptLoss: c.acceptLoss, Buckets: c.buckets, Now: time.Now().UnixMilli(), Undo: c.undo, Until: c.until,
+		Compact: c.compact, StopSpool: c.spools.stop,
 	}
 	if id, _, err := core.ReadIdentity(sources[0].FS); err == nil { // otherwise the plan reports the error
 		c.cluster = id.Cluster
@@ -191,7 +205,12 @@ func (c *restoreCall) planRestore(from []string) (*backup.Plan, error) {
 
 func (c *restoreCall) openSources(dirs []string, o archivefs.Options) (sources []backup.Source, err error) {
 	for _, dir := range dirs {
-		fs, _, err := c.openStoreOrArchive(dir, o)
+		var fs vfs.FS
+		if isArchive(dir) {
+			fs, err = c.openSpooled(dir, o)
+		} else {
+			fs, _, err = c.openStore(dir)
+		}
 		if err != nil {
 			return nil, err
 		}
@@ -201,7 +220,7 @@ func (c *restoreCall) openSources(dirs []string, o archivefs.Options) (sources [
 }
 
 // withTarget makes and locks the directory of a restore, and calls fill. If the process is killed meanwhile, the file
-// of the lock keeps a server from making an empty database there. If fill fails, that file is removed.
+// of the lock keeps a server from making an empty database there. If fill fails and leaves nothing, that file goes.
 func (c *toolCall) withTarget(to, from string, fill func(vfs.FS) error) error {
 	made := missingDirs(to)
 	target, err := c.makeTarget(to, from)
@@ -214,14 +233,17 @@ func (c *toolCall) withTarget(to, from string, fill func(vfs.FS) error) error {
 	}
 	err = fill(target)
 	lock.Close()
-	if err != nil {
+	if err != nil && !backup.IsUnfinished(target) {
 		removeTarget(to, made)
 	}
 	return err
 }
 
-// checkNewDir returns an error unless a directory is missing or empty.
+// checkNewDir returns an error unless a directory is missing or empty, or has a restore that can be resumed.
 func checkNewDir(dir string) error {
+	if fs, err := openDir(dir); err == nil && backup.IsUnfinished(fs) {
+		return nil
+	}
 	if text := datadir.Unfinished(dir); text != "" && datadir.HasBuckets(dir) {
 		return errors.New(text)
 	}
@@ -317,6 +339,9 @@ func (c *restoreCall) report(p *backup.Plan, buckets []backup.Bucket, bytes int6
 	if p.Buckets != p.Identity.Buckets {
 		notes = append(notes, fmt.Sprintf("%s instead of %d: positions that consumers have stored are refused",
 			cmdline.Plural(p.Buckets, "bucket"), p.Identity.Buckets))
+	}
+	if p.PacksAll {
+		notes = append(notes, "the disk is small for the logs, so full segments were packed, which makes them slower to read")
 	}
 	result.LeftRules, result.LeftGroups = p.LeftRules, p.LeftGroups
 	notes = append(notes, undoneDeletions(p, c.until != nil || len(c.restored) > 0)...)

@@ -8,6 +8,7 @@ import (
 	"sierradb/core/backup"
 	"sierradb/internal/archive"
 	"sierradb/internal/archivefs"
+	"sierradb/vfs"
 )
 
 // What restore says about an archive.
@@ -53,6 +54,24 @@ func (c *restoreCall) warnOfOtherArchives() {
 	}
 }
 
+// warnOfSpace warns if the logs of an archive fit the target only as far as they can be compressed.
+func (c *restoreCall) warnOfSpace(p *backup.Plan, target vfs.FS) {
+	if free, err := backup.Room(target); err == nil && len(c.restored) > 0 && uint64(p.Bytes) > free {
+		c.warnf("the logs have %s before compression, and the disk has %s free: if the restore runs out of space, %s",
+			bytesText(p.Bytes), bytesText(int64(free)), c.spaceAdvice())
+	}
+}
+
+func (c *restoreCall) spaceAdvice() string {
+	switch {
+	case c.buckets > 0:
+		return "use a larger disk, or restore without --set"
+	case c.compact || c.mode != "":
+		return "use a larger disk"
+	}
+	return "use a larger disk, or leave out deleted events with --compact"
+}
+
 // archiveAdvice adds the remedy to an error that concerns an archive. It returns nil for any other error.
 func (c *restoreCall) archiveAdvice(err error) error {
 	const (
@@ -61,6 +80,12 @@ func (c *restoreCall) archiveAdvice(err error) error {
 	)
 	if _, isMissing := errors.AsType[*archivefs.MissingError](err); isMissing {
 		return fmt.Errorf("%w. %s Otherwise %s", err, whileAlive, plainLoss)
+	}
+	if errors.Is(err, backup.ErrNoArchive) {
+		return fmt.Errorf("%w: restore without --compact, and the server compacts the new database", err)
+	}
+	if errors.Is(err, vfs.ErrNoSpace) && len(c.restored) > 0 {
+		return fmt.Errorf("%w: %s", err, c.spaceAdvice())
 	}
 	if archive.IsCorrupt(err) && !c.acceptLoss {
 		return fmt.Errorf("%w: --accept-loss goes back to an earlier point", err)

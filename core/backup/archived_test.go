@@ -1,0 +1,278 @@
+package backup_test
+
+import (
+	"encoding/binary"
+	"errors"
+	"reflect"
+	"slices"
+	"strings"
+	"testing"
+
+	"sierradb/core"
+	"sierradb/core/actor"
+	"sierradb/core/backup"
+	"sierradb/core/event"
+	"sierradb/core/inspect"
+	"sierradb/core/segment"
+	"sierradb/core/storetest"
+	"sierradb/core/varint"
+	"sierradb/internal/archive"
+	"sierradb/internal/archive/archivetest"
+	"sierradb/internal/archivefs"
+	"sierradb/vfs"
+	"sierradb/vfs/packed"
+)
+
+// asZstd returns a frame of zstd with one uncompressed block.
+func asZstd(plain []byte) []byte {
+	size := uint32(len(plain))
+	head := binary.LittleEndian.AppendUint32([]byte("\x28\xb5\x2f\xfd\xa0"), size)
+	return slices.Concat(head, binary.LittleEndian.AppendUint32(nil, size<<3|1)[:3], plain)
+}
+
+// shipper makes a piece of each frame of a log.
+type shipper struct {
+	store   archive.Store
+	dir     string
+	segment *inspect.Segment
+	end     archive.End
+}
+
+func (*shipper) Corruption(d *inspect.Corruption) error { return &d.CorruptionError }
+
+func (s *shipper) Segment(next *inspect.Segment) error {
+	s.segment = next
+	return nil
+}
+
+func (s *shipper) Frame(off int64, f *segment.Frame) error {
+	p := archive.Piece{
+		Segment: s.segment.Number, First: f.Entry.Index, Last: f.Entry.Index, Offset: off - s.segment.Start, Bytes: f.Size,
+		Prev: f.PrevCRC, CRC: f.CRC,
+	}
+	s.end = p.End()
+	from := off
+	if p.Offset == 0 {
+		from = 0
+	}
+	plain, err := s.segment.Bytes(from, int(off+f.Size-from))
+	return errors.Join(err, s.store.Put(s.dir+p.Name(), asZstd(plain)))
+}
+
+// archived returns an archive of the store as it is now.
+func (h *history) archived() []backup.Source {
+	h.t.Helper()
+	id, _, err := core.ReadIdentity(h.FS)
+	must(h.t, err)
+	id.Format = max(id.Format, segment.Format6)
+	store := new(archivetest.Memory)
+	var name archive.PointName
+	ends := []uint64{uint64(h.buckets)}
+	for b := range event.BucketID(h.buckets) {
+		s := &shipper{store: store, dir: archive.LogDirectory("", b)}
+		log, err := inspect.Open(h.FS, id, b)
+		must(h.t, err)
+		must(h.t, log.Walk(s))
+		ends = append(ends, s.end.Index, uint64(s.end.CRC))
+		name.Entries += s.end.Index
+	}
+	const version, tick, time, term = 1, 0, 0, 1
+	point := varint.Append([]byte("SIERRAPT"), version, name.Entries, tick, time, term)
+	point = varint.Append(varint.AppendBytes(point, core.EncodeIdentity(id)), ends...)
+	must(h.t, store.Put(archive.PointDirectory("")+name.String(), asZstd(point)))
+	fs, err := archivefs.Open(store, "", archivefs.Options{})
+	must(h.t, err)
+	return []backup.Source{{Name: "archive", FS: fs}}
+}
+
+// restoreInto returns how many segments of an earlier run were kept.
+func restoreInto(to vfs.FS, from []backup.Source, o backup.PlanOptions) (kept int, _ error) {
+	p, err := backup.NewPlan(from, o)
+	if err != nil {
+		return 0, err
+	}
+	made, _, err := p.Restore(to, actor.NewRand(1), nil)
+	for _, b := range made {
+		kept += b.Kept
+	}
+	return kept, err
+}
+
+func lockedDisk(t *testing.T) *vfs.Mem {
+	disk := newDisk()
+	must(t, vfs.WriteFile(disk, "LOCK", nil))
+	return disk
+}
+
+// nearlyRestored returns the disk of a restore that has written all segments, and still has its spool.
+func nearlyRestored(t *testing.T, from []backup.Source, o backup.PlanOptions) *vfs.Mem {
+	t.Helper()
+	disk := lockedDisk(t)
+	must(t, disk.MkdirAll(backup.SpoolDir), vfs.WriteFile(disk, backup.SpoolDir+"/piece", []byte("erased content")))
+	_, err := restoreInto(vfs.Inject(disk, vfs.FailNth(vfs.OpRemove, backup.SpoolDir+"/piece", 1, vfs.ErrIO)), from, o)
+	if !errors.Is(err, vfs.ErrIO) || !backup.IsUnfinished(disk) {
+		t.Fatalf("the restore ends with %v, and leaves %q", err, disk.Names())
+	}
+	return disk
+}
+
+// packing returns a letter for each segment of bucket 0: P if it is packed, and else a dash.
+func packing(t *testing.T, fs vfs.FS) (letters string) {
+	t.Helper()
+	numbers, err := inspect.Segments(fs, 0)
+	must(t, err)
+	for _, number := range numbers {
+		f, err := packed.Open(fs, inspect.SegmentPath(0, number), vfs.Read)
+		must(t, err)
+		letters += map[bool]string{true: "P", false: "-"}[packed.Is(f)]
+		must(t, f.Close())
+	}
+	return letters
+}
+
+// withDeletions has three segments. The records in the last one delete from that and from the first.
+func withDeletions(t *testing.T) *history {
+	h := newHistory(t, 1)
+	h.append("old", 2)
+	h.expire("old")
+	h.append("a", 20)
+	h.erase(h.append("b", 1))
+	h.trim(2, "a")
+	return h
+}
+
+var compact = backup.PlanOptions{Compact: true}
+
+func TestRestore_CompactsAnArchive(t *testing.T) {
+	h, disk := withDeletions(t), newDisk()
+	_, err := restoreInto(disk, h.archived(), compact)
+	must(t, err)
+	wantStreams(t, disk, map[string]string{"old": "tt", "a": "tt" + strings.Repeat("k", 18), "b": "e"})
+	if _, err := restoreInto(newDisk(), h.sources(), compact); !errors.Is(err, backup.ErrNoArchive) {
+		t.Errorf("a backup is compacted: %v", err)
+	}
+}
+
+type smallDisk struct{ vfs.FS }
+
+func (smallDisk) Free(string) (uint64, error) { return 10_000, nil }
+
+func TestRestore_PacksAnArchive(t *testing.T) {
+	h := withDeletions(t)
+	until := backup.PlanOptions{Until: &backup.Until{Before: new(h.append("c", 2).ID)}}
+	f := func(disk vfs.FS, o backup.PlanOptions, want string) {
+		t.Helper()
+		_, err := restoreInto(disk, h.archived(), o)
+		must(t, err)
+		if got := packing(t, disk); got != want {
+			t.Errorf("the segments are %s, want %s", got, want)
+		}
+		entries(t, disk)
+	}
+	f(newDisk(), backup.PlanOptions{}, "---")
+	f(newDisk(), compact, "P--")
+	f(newDisk(), until, "P--")
+	f(smallDisk{newDisk()}, backup.PlanOptions{}, "PP-")
+	f(smallDisk{newDisk()}, until, "PP-")
+	spooled := lockedDisk(t)
+	must(t, spooled.MkdirAll(backup.SpoolDir+"/0"), vfs.WriteFile(spooled, backup.SpoolDir+"/0/a", make([]byte, 20_000)))
+	f(smallDisk{spooled}, until, "P--")
+	h.compact()
+	f(newDisk(), backup.PlanOptions{}, "P-P-")
+}
+
+// wantAsFresh checks that a disk has exactly what a restore into an empty directory makes.
+func wantAsFresh(t *testing.T, disk *vfs.Mem, from []backup.Source, o backup.PlanOptions) {
+	t.Helper()
+	fresh := lockedDisk(t)
+	_, err := restoreInto(fresh, from, o)
+	must(t, err)
+	disk.PowerCut(actor.NewRand(1), vfs.CutLosesAll)
+	if !slices.Equal(disk.Names(), fresh.Names()) || !reflect.DeepEqual(entries(t, disk), entries(t, fresh)) {
+		t.Fatalf("the store with the files %q is not that of a fresh restore, with %q", disk.Names(), fresh.Names())
+	}
+}
+
+func TestRestore_KeepsOnlyWhatFits(t *testing.T) {
+	h, fork := withDeletions(t), withDeletions(t)
+	early := h.archived()
+	h.trim(15, "a")
+	late := h.archived()
+	fork.append("c", 2)
+	var plain backup.PlanOptions
+	for name, c := range map[string]struct {
+		first, second []backup.Source
+		before, after backup.PlanOptions
+		kept          int
+	}{
+		"the same":              {late, late, compact, compact, 3},
+		"a later point":         {early, late, plain, plain, 2},
+		"an earlier point":      {late, early, compact, compact, 0},
+		"another history":       {late, fork.archived(), compact, compact, 0},
+		"no longer compacting":  {late, late, compact, plain, 0},
+		"other buckets":         {late, late, plain, backup.PlanOptions{Buckets: 2}, 0},
+		"the old buckets again": {late, late, backup.PlanOptions{Buckets: 2}, plain, 0},
+		"a backup":              {late, h.sources(), compact, plain, 0},
+	} {
+		t.Run(name, func(t *testing.T) {
+			disk := nearlyRestored(t, c.first, c.before)
+			if kept, err := restoreInto(disk, c.second, c.after); err != nil || kept != c.kept {
+				t.Fatalf("%d segments are kept, want %d: %v", kept, c.kept, err)
+			}
+			wantAsFresh(t, disk, c.second, c.after)
+		})
+	}
+}
+
+func TestRestore_ReplacesACorruptSegment(t *testing.T) {
+	from := withDeletions(t).archived()
+	disk := nearlyRestored(t, from, compact)
+	must(t, disk.FlipBit(inspect.SegmentPath(0, 1), 300, 1), disk.FlipBit(inspect.SegmentPath(0, 2), 2000, 1))
+	if kept, err := restoreInto(disk, from, compact); err != nil || kept != 1 {
+		t.Fatalf("%d segments are kept: %v", kept, err)
+	}
+	wantAsFresh(t, disk, from, compact)
+}
+
+// The run that loses power has first to delete the work of one with other options.
+func TestRestore_ResumesAfterEachPowerCut(t *testing.T) {
+	from := withDeletions(t).archived()
+	for _, o := range []backup.PlanOptions{{}, compact} {
+		other := nearlyRestored(t, from, backup.PlanOptions{Compact: !o.Compact})
+		for op, isReached := 1, true; isReached; op++ {
+			disk := other.Clone()
+			to, reached := storetest.Meanwhile(disk, op, func() {
+				for mode := range vfs.CutModes {
+					left := disk.Clone()
+					left.PowerCut(actor.NewRand(uint64(op)), vfs.CutMode(mode))
+					if exists, _ := core.Exists(left); !exists {
+						_, err := restoreInto(left, from, o)
+						must(t, err)
+					}
+					wantAsFresh(t, left, from, o)
+				}
+			})
+			_, err := restoreInto(to, from, o)
+			must(t, err)
+			isReached = reached()
+		}
+	}
+}
+
+func TestRestore_SparesWhatIsNoWorkOfItsOwn(t *testing.T) {
+	h := withDeletions(t)
+	from := h.archived()
+	withoutState, withLetter := h.FS.Clone(), nearlyRestored(t, from, compact)
+	must(t, withoutState.Remove("store.state"), withoutState.MkdirAll(backup.SpoolDir))
+	must(t, vfs.WriteFile(withLetter, "letter.txt", []byte("Dear")))
+	namesake := newDisk()
+	must(t, namesake.MkdirAll(backup.SpoolDir), vfs.WriteFile(namesake, backup.SpoolDir+"/letter.txt", nil))
+	for _, disk := range []*vfs.Mem{withoutState, withLetter, namesake} {
+		had := disk.Names()
+		_, err := restoreInto(disk, from, compact)
+		must(t, backup.Discard(disk))
+		if !errors.Is(err, backup.ErrNotEmpty) || !slices.Equal(disk.Names(), had) {
+			t.Errorf("%q are left of %q: %v", disk.Names(), had, err)
+		}
+	}
+}
