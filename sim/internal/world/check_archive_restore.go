@@ -249,6 +249,7 @@ func (a *Archive) Check() bool {
 			a.checkRevisions(fs)
 			w.Violate(a.checkLoss(store, d, fs.Point))
 			w.Violate(a.checkAcceptedLoss(d, fs))
+			w.Violate(a.checkResumed(d, fs))
 		}
 	}
 	return !w.Over()

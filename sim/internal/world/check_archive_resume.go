@@ -1,0 +1,166 @@
+package world
+
+import (
+	"errors"
+	"fmt"
+	"reflect"
+
+	"sierradb/core/backup"
+	"sierradb/core/event"
+	"sierradb/core/inspect"
+	"sierradb/internal/archive"
+	"sierradb/internal/archivefs"
+	"sierradb/sim/internal/model"
+	"sierradb/vfs"
+)
+
+// An operator's restore of the archive is interrupted, and is run again.
+
+// A restoreRun is one run of `sierradb restore`.
+type restoreRun struct {
+	from     *archivefs.FS
+	compacts bool
+	isTight  bool
+}
+
+// tightDisk makes a restore pack all sealed segments.
+type tightDisk struct{ vfs.FS }
+
+func (tightDisk) Free(string) (uint64, error) { return 0, nil }
+
+func (a *Archive) runRestore(r restoreRun, disk vfs.FS) (kept uint64, _ error) {
+	p, err := backup.NewPlan([]backup.Source{{Name: "archive", FS: r.from}}, backup.PlanOptions{Compact: r.compacts})
+	if err != nil {
+		return 0, err
+	}
+	if r.isTight {
+		disk = tightDisk{disk}
+	}
+	made, _, err := p.Restore(disk, a.rand, nil)
+	for _, b := range made {
+		kept += uint64(b.Kept)
+	}
+	return kept, err
+}
+
+// checkResumed interrupts a restore, which may have had an earlier point or other options, and resumes it. whole is the
+// directory at its last point.
+func (a *Archive) checkResumed(d *directory, whole *archivefs.FS) *model.Violation {
+	second := restoreRun{from: whole, compacts: a.rand.Chance(1, 2), isTight: a.rand.Chance(1, 4)}
+	first := second
+	first.compacts = second.compacts != a.rand.Chance(1, 4)
+	if a.rand.Chance(1, 2) {
+		first.from = a.atEarlierPoint(d, whole)
+	}
+	a.w.Checked("D15 restorable")
+	disk, err := a.interrupt(first)
+	if err == nil {
+		err = a.resume(first, second, disk)
+	}
+	if err != nil {
+		return model.Violated("D15 restorable", "a restore of the point %s (compact: %t) is resumed with %s (compact: "+
+			"%t): %v", first.from.Point, first.compacts, whole.Point, second.compacts, err)
+	}
+	return nil
+}
+
+// atEarlierPoint opens a directory without some of its last points. Only the last point is sure to have its pieces, so
+// it may return whole.
+func (a *Archive) atEarlierPoint(d *directory, whole *archivefs.FS) *archivefs.FS {
+	store := a.snapshot(d)
+	for _, p := range whole.Points[1+a.rand.Uint64()%uint64(len(whole.Points)):] {
+		_ = store.Delete(archive.PointDirectory(d.name) + p.String()) // it never fails
+	}
+	fs, err := archivefs.Open(store, d.name, archivefs.Options{})
+	for b := 0; b < len(d.logs) && err == nil; b++ {
+		_, err = readLog(fs, fs.Identity, b)
+	}
+	if err != nil {
+		return whole
+	}
+	return fs
+}
+
+// interrupt returns a disk on which a run was killed, or has lost power, at any operation before it was complete.
+func (a *Archive) interrupt(r restoreRun) (*vfs.Mem, error) {
+	var count vfs.Counter
+	if _, err := a.runRestore(r, vfs.Inject(vfs.NewMem(vfs.MemOptions{}), &count)); err != nil {
+		return nil, err
+	}
+	disk := vfs.NewMem(vfs.MemOptions{})
+	op := 1 + int(a.rand.Uint64()%uint64(count.Ops-1)) // the last one syncs the complete store
+	_, err := a.runRestore(r, vfs.Inject(disk, vfs.On().From(op, vfs.Verdict{Err: vfs.ErrIO})))
+	if err == nil {
+		return nil, fmt.Errorf("the first run succeeds without its operations from %d on", op)
+	}
+	disk.Kill()
+	if a.rand.Chance(1, 2) {
+		disk.PowerCut(a.rand, vfs.CutMode(a.rand.Uint64()%vfs.CutModes))
+	}
+	return disk, nil
+}
+
+func (a *Archive) resume(first, second restoreRun, disk *vfs.Mem) error {
+	kept, err := a.runRestore(second, disk)
+	if err != nil {
+		return err
+	}
+	a.w.Counters.Add("segments that a resumed restore has kept", kept)
+	disk.PowerCut(a.rand, vfs.CutLosesAll)
+	logs, err := openRestored(disk)
+	if err != nil {
+		return err
+	}
+	for b, log := range logs {
+		if err := compareResumed(first, second, b, log); err != nil {
+			return fmt.Errorf("bucket %d: %w", b, err)
+		}
+	}
+	return nil
+}
+
+// compareResumed compares a restored log with the archive. An event has no tombstone but the one that a run has found
+// or was to make. That of a client must have it, unless its segment may come from an earlier point.
+func compareResumed(first, second restoreRun, b int, restored *frameList) error {
+	id := second.from.Identity
+	earlier, earlierErr := readLog(first.from, id, b)
+	source, err := readLog(second.from, id, b)
+	if err = errors.Join(err, earlierErr); err != nil {
+		return err
+	}
+	if len(restored.frames) != len(source.frames) {
+		return fmt.Errorf("it has %d entries of %d", len(restored.frames), len(source.frames))
+	}
+	deletions := inspect.NewDeletions(id)
+	for i := 0; i < len(source.frames) && second.compacts; i++ {
+		if err := deletions.Take(&source.frames[i].entry); err != nil {
+			return err
+		}
+	}
+	for i := range source.frames {
+		got, want := restored.frames[i].events(), source.frames[i].events()
+		if len(got) != len(want) {
+			return fmt.Errorf("entry %d has %d events of %d", i+1, len(got), len(want))
+		}
+		var before []event.Event
+		if first.from != second.from && i < len(earlier.frames) {
+			before = earlier.frames[i].events()
+		}
+		for j := range want {
+			most := max(want[j].Fate, deletions.Fate(&want[j], restored.frames[i].at.Place(0)))
+			least := most
+			if j < len(before) {
+				least, most = min(want[j].Fate, before[j].Fate), max(most, before[j].Fate)
+			} else if event.IsOwn(want[j].Partition, id.Partitions) {
+				least = want[j].Fate // a reason may follow the record that deletes it
+			}
+			if fate := got[j].Fate; fate < least || fate > most {
+				return fmt.Errorf("event %d of entry %d has the fate %d, expected %d to %d", j, i+1, fate, least, most)
+			}
+			if got[j].ID != want[j].ID || max(got[j].Fate, want[j].Fate) == event.Kept && !reflect.DeepEqual(got[j], want[j]) {
+				return fmt.Errorf("event %d of entry %d is another one", j, i+1)
+			}
+		}
+	}
+	return nil
+}
