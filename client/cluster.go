@@ -27,6 +27,9 @@ type ClusterBackup struct {
 	Error            string        // why it does not work now, "" if it does
 	Directory        string        // its name in the target, "" if that is not known
 	OtherDirectories []string      // other archives of the store, from which this cluster removes nothing
+	// State is "ok" if it can be restored, or else "filling", "unknown" or "broken". It is "" if a server does not say.
+	State    string
+	Warnings map[string]string // the cause of each, by its kind
 }
 
 // ClusterNode is a node of a cluster. What the node that answered does not know is zero.
@@ -110,6 +113,11 @@ func clusterFrom(v Value) (Cluster, error) {
 			}
 			for _, other := range b.get("other_directories").Elems {
 				out.Backup.OtherDirectories = append(out.Backup.OtherDirectories, other.Text())
+			}
+			if _, isSaid := backup.Get("state"); isSaid {
+				out.Backup.State = b.maybeText("state")
+				out.Backup.Warnings = make(map[string]string)
+				b.list("warnings", func(w *fieldReader) { out.Backup.Warnings[w.text("kind")] = w.text("cause") })
 			}
 		})
 	}

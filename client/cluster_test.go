@@ -64,7 +64,8 @@ func TestCluster_Moves(t *testing.T) {
 		"+heard_ms :0 +leads :0 +reason _ +role +draining +copies :2 +bytes :5000000000 +free_bytes :70 +buckets *1 " +
 		"%9 +zone_at_risk +a +bucket :0 +state +ok +leader :4 +leader_ms :5 +term :2 +reason _ +replicas *0 " +
 		"+move %5 +from _ +to :7 +reason +factor +bytes :90 +bytes_done :30 +factor :3 +settled :0 +waiting *1 $4 room " +
-		"+backup %4 +age_ms :1500 +error $6 denied +directory _ +other_directories *1 $3 old "
+		"+backup %6 +age_ms :1500 +error $6 denied +directory _ +other_directories *1 $3 old " +
+		"+state $2 ok +warnings *1 %2 +kind $4 lost +cause $3 why "
 	c, err := play(t, func(c *fakeConn) {
 		c.want("ECLUSTER", "STATE")
 		c.write(strings.ReplaceAll(reply, " ", "\r\n"))
@@ -72,7 +73,8 @@ func TestCluster_Moves(t *testing.T) {
 	if err != nil || c.Factor != 3 || c.Settled || !slices.Equal(c.Waiting, []string{"room"}) {
 		t.Fatalf("got %+v, %v", c, err)
 	}
-	if b := c.Backup; b.Age.Milliseconds() != 1500 || b.Error != "denied" || len(b.OtherDirectories) != 1 {
+	if b := c.Backup; b.Age.Milliseconds() != 1500 || b.Error != "denied" || len(b.OtherDirectories) != 1 ||
+		b.State != "ok" || b.Warnings["lost"] != "why" {
 		t.Errorf("the archive is %+v", b)
 	}
 	if n := c.Nodes[0]; n.Role != "draining" || n.Copies != 2 || n.Bytes != 5e9 || n.FreeBytes != 70 || !n.Demoted {

@@ -73,6 +73,8 @@ type Deletion struct {
 	// BackupDone says the same of the archive, and BackupReason why it is not done. Both are zero without backup.to.
 	BackupDone   bool
 	BackupReason string
+	// BackupVersions says that the S3 bucket keeps old versions of objects, which BackupDone does not cover.
+	BackupVersions bool
 }
 
 // NodeDeletion says the same of one node.
@@ -107,6 +109,9 @@ func (c *Client) deleted(ctx context.Context, cmd *command) (Deletion, error) {
 	d := Deletion{Done: r.flag("done")}
 	if _, hasArchive := v.Get("backup_done"); hasArchive {
 		d.BackupDone, d.BackupReason = r.flag("backup_done"), r.maybeText("backup_reason")
+	}
+	if _, isSaid := v.Get("backup_versions"); isSaid {
+		d.BackupVersions = r.flag("backup_versions")
 	}
 	for _, elem := range r.get("nodes").Elems {
 		n := fieldReader{v: elem}

@@ -65,7 +65,10 @@ var ECluster = Module{
 			"If the node has backup.to, STATE also has `backup`, a map about the archive. The archive has everything that " +
 				"was acknowledged more than `age_ms` ago; until the node knows of such a moment, the age counts from its start. " +
 				"`error` says why the archive does not work now, or is null. `directory` is its name in the target, or null " +
-				"while unknown, and `other_directories` lists up to eight other archives of the store there.",
+				"while unknown, and `other_directories` lists up to eight other archives of the store there. " +
+				"[`state`](../operating/archive.md#state-and-warnings) is ok if the archive can be restored, and otherwise " +
+				"filling, unknown or broken; it is null while a leader runs a release that does not report it. Each of the " +
+				"`warnings` has a `kind` and a `cause`.",
 			"Each of the `nodes` has `node`, its index, which need not be its place in the list because removed nodes are " +
 				"omitted. Its `state` is up, lost (unreachable), stopped (shut down gracefully) or unheard (no contact since " +
 				"the answering node started). Its `role` is joining, active, draining or drained (ready to be removed). " +
@@ -101,8 +104,11 @@ var ECluster = Module{
 				"of that node have gone unserved. They are the age of the oldest request that is still waiting there, or " +
 				"that was abandoned in the last 30 seconds with no later request served.",
 		},
-		Returns:  "Lines of text, also for ACCEPT-LOSS and RECOVER. STATE: a map. All others: OK.",
-		History:  []Change{{"0.5.0", "Added DEMOTE and UNDEMOTE."}, {"0.6.0", "UPGRADE goes up to format 7."}},
+		Returns: "Lines of text, also for ACCEPT-LOSS and RECOVER. STATE: a map. All others: OK.",
+		History: []Change{
+			{"0.5.0", "Added DEMOTE and UNDEMOTE."},
+			{"0.6.0", "UPGRADE goes up to format 7. Added state and warnings to backup in the reply of STATE."},
+		},
 		Examples: []string{"ECLUSTER", "ECLUSTER STATE"},
 		Errors:   inTableOrder([]Code{Syntax, InvalidArg, Err}, recordErrors),
 	},

@@ -93,7 +93,9 @@ func adviceLines(c *event.Cluster, outlook *event.Outlook) (lines []string) {
 				"what else uses it", i, shortTime(n.SlowSync))
 		}
 	}
-	if c.Archive != nil && c.Archive.Err != "" {
+	if c.Archive != nil && c.Archive.Condition == event.ArchiveBroken {
+		say("the archive does not work, and can't be restored: %s", printable(c.Archive.Err))
+	} else if c.Archive != nil && c.Archive.Err != "" {
 		say("the archive does not work, and may lack new events: %s", printable(c.Archive.Err))
 	}
 	if c.UsersDiffer() {

@@ -1,6 +1,8 @@
 package commands
 
 import (
+	"fmt"
+	"slices"
 	"strings"
 
 	"sierradb/core/actor"
@@ -10,7 +12,7 @@ import (
 // What ECLUSTER says about the archive.
 
 func replyArchive(call *Call, a *event.ArchiveState) {
-	call.Map(4)
+	call.Map(6)
 	call.Simple("age_ms")
 	call.Int(int64(a.Age / actor.Millisecond))
 	call.Simple("error")
@@ -22,6 +24,38 @@ func replyArchive(call *Call, a *event.ArchiveState) {
 	for _, other := range a.Others {
 		call.BulkString(other)
 	}
+	call.Simple("state")
+	call.textOrNull(string(a.Condition))
+	call.Simple("warnings")
+	kinds := warningKinds(a)
+	call.Array(len(kinds))
+	for _, kind := range kinds {
+		call.Map(2)
+		call.Simple("kind")
+		call.BulkString(string(kind))
+		call.Simple("cause")
+		call.BulkString(a.Warnings[kind])
+	}
+}
+
+func warningKinds(a *event.ArchiveState) []event.ArchiveWarning {
+	return slices.DeleteFunc(event.ArchiveWarnings(), func(kind event.ArchiveWarning) bool {
+		return a.Warnings[kind] == ""
+	})
+}
+
+// archiveSummary gives no age for an archive that may not be restorable, since a low one would look like health.
+func archiveSummary(a *event.ArchiveState) string {
+	switch a.Condition {
+	case event.ArchiveFilling:
+		return fmt.Sprintf("filling, %d %% shipped, can't be restored yet", int(100*a.ShippedRatio()))
+	case event.ArchiveUnknown:
+		return "unknown whether it can be restored"
+	case event.ArchiveBroken:
+		return "broken, can't be restored"
+	default:
+		return shortTime(a.Age) + " old"
+	}
 }
 
 // archiveLines describe the archive, if there is one. Its error is among the advice.
@@ -29,16 +63,20 @@ func archiveLines(a *event.ArchiveState) []string {
 	if a == nil {
 		return nil
 	}
-	line := "archive: " + shortTime(a.Age) + " old"
+	line := "archive: " + archiveSummary(a)
 	if a.Directory != "" {
 		line += ", in the directory " + printable(a.Directory)
 	}
 	if a.Err != "" {
 		line += ", failing"
 	}
-	if len(a.Others) == 0 {
-		return []string{line}
+	lines := []string{line}
+	for _, kind := range warningKinds(a) {
+		lines = append(lines, fmt.Sprintf("note: the archive has the warning %s: %s", kind, printable(a.Warnings[kind])))
 	}
-	return []string{line, "note: backup.to also has other archives of this store, which another server may still " +
-		"be writing: " + printable(strings.Join(a.Others, ", "))}
+	if len(a.Others) == 0 {
+		return lines
+	}
+	return append(lines, "note: backup.to also has other archives of this store, which another server may still "+
+		"be writing: "+printable(strings.Join(a.Others, ", ")))
 }

@@ -19,6 +19,14 @@ func TestECluster_ArchiveLines(t *testing.T) {
 		}
 	}
 	f(event.ArchiveState{Age: 3 * actor.Second, Directory: "d"}, "archive: 3s old, in the directory d")
+	f(event.ArchiveState{Condition: event.ArchiveUnknown}, "archive: unknown whether it can be restored")
+	f(event.ArchiveState{Condition: event.ArchiveFilling, Shipped: 2, Entries: 5},
+		"archive: filling, 40 % shipped, can't be restored yet")
+	f(event.ArchiveState{Condition: event.ArchiveBroken, Err: "cold"}, "archive: broken, can't be restored, failing",
+		"advice: the archive does not work, and can't be restored: cold")
+	f(event.ArchiveState{
+		Condition: event.ArchiveOK, Age: actor.Second, Warnings: map[event.ArchiveWarning]string{event.ArchiveLocked: "no"},
+	}, "archive: 1s old", "note: the archive has the warning locked: no")
 	f(event.ArchiveState{Age: 90 * actor.Second, Err: "no\r\n\x1b[2Jway", Others: []string{"a", "b"}},
 		"archive: 1m30s old, failing",
 		"note: backup.to also has other archives of this store, which another server may still be writing: a, b",

@@ -37,10 +37,14 @@ var EDeleted = Module{
 		Returns: "A map with done, true if all nodes are done, and nodes. Each node is a map with node (its index), " +
 			"done, and reason (what remains to be done, or null). If the position does not cover all buckets, " +
 			"only_buckets lists the buckets that were checked. With backup.to, the map also has backup_done, true if " +
-			"the archive has the deletions and none of their content, and backup_reason (what remains to be done, or null).",
+			"the archive has the deletions and none of their content, and backup_reason (what remains to be done, or null). " +
+			"If the S3 bucket keeps old versions of objects, which backup_done does not cover, backup_versions is true.",
 		Examples: []string{"EDELETED AgAAAAAGASQAAAAJ NOW"},
 		Errors:   inTableOrder([]Code{Syntax, InvalidArg, WrongPos}, recordErrors),
-		History:  []Change{{"0.5.0", "Added BACKUP, and backup_done and backup_reason in the reply."}},
+		History: []Change{
+			{"0.5.0", "Added BACKUP, and backup_done and backup_reason in the reply."},
+			{"0.6.0", "Added backup_versions in the reply."},
+		},
 	},
 	New: func() Command { return new(edeleted) },
 }
@@ -87,6 +91,10 @@ func (c *edeleted) Done(call *Call) {
 		if archive != nil {
 			fields += 2
 		}
+		hasVersions := archive != nil && archive.HasVersions
+		if hasVersions {
+			fields++
+		}
 		call.Map(fields)
 		call.Simple("done")
 		call.Bool(!slices.ContainsFunc(nodes, func(n event.CompactedNode) bool { return n.Left != "" }))
@@ -113,6 +121,10 @@ func (c *edeleted) Done(call *Call) {
 			call.Bool(archive.Left == "")
 			call.Simple("backup_reason")
 			call.textOrNull(archive.Left)
+		}
+		if hasVersions {
+			call.Simple("backup_versions")
+			call.Bool(true)
 		}
 	}
 	if archive := c.deletion.Archive; archive != nil && archive.Purges > 0 {

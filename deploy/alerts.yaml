@@ -193,11 +193,61 @@ groups:
 
       # A working archive is up to two intervals old.
       - alert: SierraBackupOld
-        expr: min by (job) (sierradb_backup_age_seconds - 2 * sierradb_backup_interval_seconds) > 900
+        expr: >-
+          min by (job) (sierradb_backup_age_seconds - 2 * sierradb_backup_interval_seconds) > 900
+          unless max by (job) (sierradb_backup_state{state="filling"}) > 0
         for: 1m
         labels: {severity: page}
         annotations:
           summary: "The archive is more than 15 minutes behind: a lost site would lose the events since then"
+
+      - alert: SierraBackupBroken
+        expr: max by (job) (sierradb_backup_state{state="broken"}) > 0
+        for: 1m
+        labels: {severity: page}
+        annotations:
+          summary: "The archive can't be restored: sierradb status says why"
+
+      - alert: SierraBackupUnknown
+        expr: min by (job) (sierradb_backup_state{state="unknown"}) > 0
+        for: 15m
+        labels: {severity: page}
+        annotations:
+          summary: "No node knows whether the archive can be restored: sierradb status says why"
+
+      - alert: SierraBackupFilling
+        expr: max by (job) (sierradb_backup_state{state="filling"}) > 0
+        for: 5m
+        labels: {severity: ticket}
+        annotations:
+          summary: "The archive is being filled, and can't be restored yet"
+
+      - alert: SierraBackupStuck
+        expr: >-
+          max by (job) (sierradb_backup_state{state="filling"}) > 0
+          and max by (job) (sierradb_backup_state{state="filling"} offset 15m) > 0
+          and max by (job) (sierradb_backup_shipped_ratio) <= max by (job) (sierradb_backup_shipped_ratio offset 15m)
+        for: 1m
+        labels: {severity: page}
+        annotations:
+          summary: "The archive can't be restored yet, and has made no progress in 15 minutes"
+
+      # Versioning is a choice, so its warning would never end.
+      - alert: SierraBackupWarning
+        expr: max by (job, kind) (sierradb_backup_warning{kind!="versions"}) > 0
+        for: 15m
+        labels: {severity: ticket}
+        annotations:
+          summary: "The archive has the warning {{ $labels.kind }}: sierradb status says why"
+
+      - alert: SierraBackupOff
+        expr: >-
+          min by (job) (sierradb_backup_state{state="off"}) > 0
+          and min by (job) (min_over_time(sierradb_backup_state{state="off"}[1d])) == 0
+        for: 5m
+        labels: {severity: ticket}
+        annotations:
+          summary: "The store had an archive, and now no node has backup.to"
 
       - alert: SierraDeletedEventsStay
         expr: sierradb_buckets_unswept > 0

@@ -396,6 +396,69 @@ tests:
             exp_annotations:
               summary: "The archive is more than 15 minutes behind: a lost site would lose the events since then"
 
+  - name: one archive is broken, one is unknown, and one node is cut off
+    interval: 1m
+    input_series:
+      - {series: 'sierradb_backup_state{job="broken",instance="a",state="broken"}', values: 1x20}
+      - {series: 'sierradb_backup_state{job="unknown",instance="a",state="unknown"}', values: 1x20}
+      - {series: 'sierradb_backup_state{job="cut",instance="a",state="unknown"}', values: 1x20}
+      - {series: 'sierradb_backup_state{job="cut",instance="b",state="unknown"}', values: 0x20}
+    alert_rule_test:
+      - alertname: SierraBackupBroken
+        eval_time: 3m
+        exp_alerts:
+          - exp_labels: {severity: page, job: broken}
+            exp_annotations: {summary: "The archive can't be restored: sierradb status says why"}
+      - alertname: SierraBackupUnknown
+        eval_time: 17m
+        exp_alerts:
+          - exp_labels: {severity: page, job: unknown}
+            exp_annotations: {summary: "No node knows whether the archive can be restored: sierradb status says why"}
+
+  - name: one archive fills, and one is stuck
+    interval: 1m
+    input_series:
+      - {series: 'sierradb_backup_state{job="fills",instance="a",state="filling"}', values: 1x30}
+      - {series: 'sierradb_backup_shipped_ratio{job="fills",instance="a"}', values: 0+0.01x30}
+      - {series: 'sierradb_backup_age_seconds{job="fills",instance="a"}', values: 0+60x30}
+      - {series: 'sierradb_backup_interval_seconds{job="fills",instance="a"}', values: 5x30}
+      - {series: 'sierradb_backup_state{job="stuck",instance="a",state="filling"}', values: 1x30}
+      - {series: 'sierradb_backup_shipped_ratio{job="stuck",instance="a"}', values: 0.4x30}
+    alert_rule_test:
+      - {alertname: SierraBackupOld, eval_time: 25m, exp_alerts: []}
+      - {alertname: SierraBackupStuck, eval_time: 14m, exp_alerts: []}
+      - alertname: SierraBackupFilling
+        eval_time: 7m
+        exp_alerts:
+          - exp_labels: {severity: ticket, job: fills}
+            exp_annotations: {summary: "The archive is being filled, and can't be restored yet"}
+          - exp_labels: {severity: ticket, job: stuck}
+            exp_annotations: {summary: "The archive is being filled, and can't be restored yet"}
+      - alertname: SierraBackupStuck
+        eval_time: 18m
+        exp_alerts:
+          - exp_labels: {severity: page, job: stuck}
+            exp_annotations: {summary: "The archive can't be restored yet, and has made no progress in 15 minutes"}
+
+  - name: one archive has warnings, one is turned off, and one store never had any
+    interval: 1m
+    input_series:
+      - {series: 'sierradb_backup_warning{job="warns",instance="a",kind="locked"}', values: 1x20}
+      - {series: 'sierradb_backup_warning{job="warns",instance="a",kind="versions"}', values: 1x20}
+      - {series: 'sierradb_backup_state{job="ended",instance="a",state="off"}', values: 0x3 1x16}
+      - {series: 'sierradb_backup_state{job="never",instance="a",state="off"}', values: 1x20}
+    alert_rule_test:
+      - alertname: SierraBackupWarning
+        eval_time: 17m
+        exp_alerts:
+          - exp_labels: {severity: ticket, job: warns, kind: locked}
+            exp_annotations: {summary: "The archive has the warning locked: sierradb status says why"}
+      - alertname: SierraBackupOff
+        eval_time: 12m
+        exp_alerts:
+          - exp_labels: {severity: ticket, job: ended}
+            exp_annotations: {summary: "The store had an archive, and now no node has backup.to"}
+
   - name: one compaction takes an hour, and one never ends
     interval: 1m
     input_series:

@@ -19,12 +19,13 @@ func (n *Node) newArchiver(tune func(*archive.Options)) *archiver.Archiver {
 	memory := shares.ArchiveBytes(o.Memory)
 	options := archiver.Options{
 		Options: archive.Options{
+			Node:    uint32(store.Node()),
 			Cluster: store.Cluster(), Salt: store.Salt(), Buckets: o.Buckets, Partitions: o.Partitions,
 			Identity: archivedIdentity(store), Interval: actor.Instant(o.ArchiveInterval), Undo: actor.Instant(o.ArchiveUndo),
 			// A piece is in memory up to three times, and a quarter of the memory is for the records of a purge.
 			PieceBytes: min(archive.PieceBytes, memory/4), Memory: memory,
 		},
-		Store: o.Archive, Node: uint32(store.Node()), Peers: n.otherNodes, Format: store.Format,
+		Store: o.Archive, Peers: n.otherNodes, Format: store.Format,
 	}
 	if tune != nil {
 		tune(&options.Options)

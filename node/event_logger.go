@@ -16,6 +16,7 @@ import (
 	"sierradb/core/event"
 	"sierradb/core/index"
 	"sierradb/core/journal"
+	"sierradb/internal/archive"
 	"sierradb/internal/guard"
 	"sierradb/node/coordinator"
 	"sierradb/node/internal/archiver"
@@ -48,6 +49,7 @@ type eventLogger struct {
 	faults map[string]time.Time // when a fault of a module was logged, by its command
 
 	archiveFailedAt time.Time // when a failure of the archive was logged; zero if its end was logged since
+	archiveWarnedAt map[event.ArchiveWarning]time.Time
 
 	loginsSince    time.Time // when the present loginsEvery began
 	logins         int       // refused since then
@@ -74,7 +76,8 @@ const corruptEvery = 10 * time.Second
 func newEventLogger(log *slog.Logger) *eventLogger {
 	return &eventLogger{log: log, removed: make(chan struct{}), accepts: make(chan struct{}, 1),
 		accepted: make(map[event.BucketID]bool), faults: make(map[string]time.Time),
-		corrupt: make(map[corruptPlace]bool), latest: make(map[string]time.Time)}
+		archiveWarnedAt: make(map[event.ArchiveWarning]time.Time),
+		corrupt:         make(map[corruptPlace]bool), latest: make(map[string]time.Time)}
 }
 
 // Observe logs a fact. The most frequent ones, which are not logged, come first.
@@ -94,6 +97,10 @@ func (j *eventLogger) Observe(fact any) {
 		j.likelyMistake(*f)
 	case *archiver.Unfinished:
 		j.archiveUnfinished(f)
+	case *archive.Lost:
+		if m, ok := j.meter.(interface{ ArchiveLost() }); ok {
+			m.ArchiveLost()
+		}
 	case *event.ArchiveState:
 		j.archiveChanged(f, time.Now())
 	case *journal.Begun:

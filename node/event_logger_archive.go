@@ -11,10 +11,19 @@ import (
 // archiveFailureEvery is how often a failure of the archive is logged at most. Its text changes with each object.
 const archiveFailureEvery = time.Minute
 
-// archiveChanged logs that the archive has failed, or works again.
+// archiveWarningEvery is the same for each kind of warning.
+const archiveWarningEvery = time.Hour
+
+// archiveChanged logs that the archive has failed, works again, or has a warning.
 func (j *eventLogger) archiveChanged(s *event.ArchiveState, now time.Time) {
 	j.mu.Lock()
 	defer j.mu.Unlock()
+	for _, kind := range event.ArchiveWarnings() {
+		if cause := s.Warnings[kind]; cause != "" && now.Sub(j.archiveWarnedAt[kind]) >= archiveWarningEvery {
+			j.archiveWarnedAt[kind] = now
+			j.log.Warn("the archive has a warning", "kind", string(kind), "cause", cause)
+		}
+	}
 	switch {
 	case s.Err == "" && !j.archiveFailedAt.IsZero():
 		j.archiveFailedAt = time.Time{}

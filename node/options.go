@@ -102,7 +102,8 @@ type Options struct {
 // Meter counts what a node does. It is called by many goroutines, and must not block. If it has a method
 // Expired(), that is called each time that a retention policy lets events of a bucket expire. Likewise
 // LeaderChanged() is called when the node begins to lead a bucket that has other replicas, and Repaired() when it has
-// repaired corruption from other replicas.
+// repaired corruption from other replicas. ArchiveLost() is called for each lost object of the archive that the node
+// replaces.
 type Meter interface {
 	Served(*event.Served)
 	Synced(took time.Duration)

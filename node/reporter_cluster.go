@@ -103,7 +103,7 @@ func (r *reporter) archiveState(now actor.Instant) *event.ArchiveState {
 	if r.node.o.Archive == nil {
 		return nil
 	}
-	var state event.ArchiveState
+	state := event.ArchiveState{Condition: event.ArchiveUnknown}
 	if r.archive != nil {
 		state = *r.archive
 		state.Age += now - r.archiveAt

@@ -30,6 +30,8 @@ func (w *runner) checkArchive() bool {
 		return a.Check()
 	case r.Chance(1, 4):
 		a.AwaitSilence()
+	case r.Chance(2, 3):
+		return a.CheckState()
 	}
 	return !w.Over()
 }

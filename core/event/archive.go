@@ -8,13 +8,57 @@ type ArchiveState struct {
 	// Age is how long ago the latest moment was of which the archive is known to have everything. Until a node knows of
 	// one, it counts from its own start.
 	Age actor.Instant
-	Err string // why the archive does not work now, or ""
+	Err string // why new events don't arrive, or why the archive is broken; otherwise ""
+
+	Condition ArchiveCondition
+	Warnings  map[ArchiveWarning]string // the cause of each that holds
+	// The logs have Entries entries together, of which the archive has Shipped.
+	Shipped, Entries uint64
+
 	// Others are the directories with other histories of this store, or with the store before a restore. This
 	// cluster does not change them, so they may have deleted content. Another one may still be writing them.
 	Others []string
 	Proofs []ArchiveProof // by bucket; nil while they are unknown
 
 	Interval, Undo actor.Instant // backup.interval_ms and backup.undo_days of the node that says so
+}
+
+// ShippedRatio returns the share of the logs' entries that the archive has.
+func (s *ArchiveState) ShippedRatio() float64 {
+	return min(float64(s.Shipped)/float64(max(s.Entries, 1)), 1)
+}
+
+// ArchiveCondition says whether the archive can be restored now. The manual calls it the state of the archive. It is ""
+// while a leader runs a release that does not report it.
+type ArchiveCondition string
+
+// The conditions.
+const (
+	ArchiveOK      ArchiveCondition = "ok"      // the last point can be restored
+	ArchiveFilling ArchiveCondition = "filling" // there is no point yet
+	ArchiveUnknown ArchiveCondition = "unknown" // the objects have not been checked
+	ArchiveBroken  ArchiveCondition = "broken"  // the last point or one of its pieces is missing, or can't be read
+)
+
+// ArchiveConditions returns all of them, from the best to the worst.
+func ArchiveConditions() []ArchiveCondition {
+	return []ArchiveCondition{ArchiveOK, ArchiveFilling, ArchiveUnknown, ArchiveBroken}
+}
+
+// ArchiveWarning is a kind of problem that stops neither new events nor a restore.
+type ArchiveWarning string
+
+// The warnings.
+const (
+	ArchiveLocked   ArchiveWarning = "locked"   // the target refuses deletions
+	ArchiveUpkeep   ArchiveWarning = "upkeep"   // listing, joining, purging or deleting fails
+	ArchiveLost     ArchiveWarning = "lost"     // objects had to be written again
+	ArchiveVersions ArchiveWarning = "versions" // the target keeps old versions of deleted objects
+)
+
+// ArchiveWarnings returns all of them, in the order that they have in the peer protocol.
+func ArchiveWarnings() []ArchiveWarning {
+	return []ArchiveWarning{ArchiveLocked, ArchiveUpkeep, ArchiveLost, ArchiveVersions}
 }
 
 // ArchiveProof says which deletions of a bucket have reached the archive.

@@ -53,6 +53,8 @@ type Deletion struct {
 type ArchivedDeletions struct {
 	Left   string // why it may still be there; "" if it is not
 	Purges int    // buckets in which this request has begun a purge
+	// HasVersions says that the target keeps old versions of deleted objects, which Left does not cover.
+	HasVersions bool
 }
 
 // DryRun says what a retention policy would delete now, without the events that are deleted already.

@@ -42,8 +42,22 @@ type Store interface {
 	Within(limit actor.Instant) Store
 }
 
+// An Inspector is a [Store] that can tell more about its objects. The result of its Within is one, too.
+type Inspector interface {
+	// ListCold is List, and also returns those of the names whose storage class can't be read at once.
+	ListCold(dir string) (names, cold []string, err error)
+	// Probe fails as Get would, but reads only one byte.
+	Probe(name string) error
+	// HasVersions says whether any answer so far has shown that the store keeps old versions of deleted objects.
+	HasVersions() bool
+}
+
+// ErrRefused matches the errors of a store that last until an operator acts, such as a missing right or a cold object.
+var ErrRefused = errors.New("the object store refuses the request")
+
 // Options are the same for the shippers and the point writer of a node.
 type Options struct {
+	Node       uint32
 	Cluster    uuid.UUID
 	Salt       uint64
 	Buckets    int
@@ -60,8 +74,9 @@ type Options struct {
 	NewPause func() func(bytes int)
 
 	// The simulator shortens these times. With 0 they have their usual values.
-	PutMax    actor.Instant // see [Options.PutLimit]
-	ListEvery actor.Instant // how often the objects are listed while nothing is wrong, so that a lost one is noticed
+	PutMax     actor.Instant // see [Options.PutLimit]
+	ListEvery  actor.Instant // how often the objects are listed while nothing is wrong, so that a lost one is noticed
+	CheckEvery actor.Instant // how often the points are checked, and a piece that could not be read
 }
 
 // PieceBytes is the usual value of Options.PieceBytes.
@@ -83,6 +98,8 @@ func SettleTime(interval actor.Instant) actor.Instant { return 2 * PutLimit(inte
 func (o *Options) settleTime() actor.Instant { return 2 * o.PutLimit() }
 
 func (o *Options) listEvery() actor.Instant { return cmp.Or(o.ListEvery, 3600*actor.Second) }
+
+func (o *Options) checkEvery() actor.Instant { return cmp.Or(o.CheckEvery, 60*actor.Second) }
 
 func (o *Options) newPause() func(bytes int) {
 	if o.NewPause == nil {
@@ -157,10 +174,11 @@ func fetch[T any](store Store, name string, decode func([]byte) (T, error)) (val
 // message of an object store behind them.
 const textMax = 1000
 
-func textOf(err error) string {
+// TextOf returns what other nodes are told of an error of this node, or "" for nil.
+func (o *Options) TextOf(err error) string {
 	if err == nil {
 		return ""
 	}
-	text := err.Error()
+	text := fmt.Sprintf("node %d: %v", o.Node, err)
 	return strings.ToValidUTF8(text[:min(len(text), textMax)], "")
 }

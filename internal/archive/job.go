@@ -12,12 +12,17 @@ type Job struct {
 	owner any
 	ran   bool
 	err   error
+
+	hasVersions bool // see [Inspector]
 }
 
 // Run does the job.
 func (j *Job) Run(store Store) {
 	j.err = j.run(store)
 	j.ran = true
+	if inspector, ok := store.(Inspector); ok {
+		j.hasVersions = inspector.HasVersions()
+	}
 }
 
 // HasRun reports whether Run has returned. A job that has not run may be given back as well, and changes nothing.

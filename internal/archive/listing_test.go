@@ -53,7 +53,7 @@ func TestPointWriter_ListsAgainOnRequest(t *testing.T) {
 	for _, others := range [][]string{nil, {"another"}} {
 		w := NewPointWriter(o, 0, 0, 0)
 		w.isListed = true
-		w.listAt = o.listEvery()
+		w.listAt, w.checkAt = o.listEvery(), o.checkEvery()
 		w.others = others
 		w.Take(&Report{WantsListing: true}, 0)
 		if job := w.Step(&actor.Env{Now: o.Interval}, 0, false); (job != nil) != (others != nil) {

@@ -3,6 +3,7 @@ package archive
 import (
 	"errors"
 	"math"
+	"slices"
 
 	"sierradb/core/actor"
 	"sierradb/core/event"
@@ -21,7 +22,15 @@ type Ask struct {
 	Saved        []End // by bucket: of the last point; nil if there is none
 	SavedTick    int64 // the archive has everything up to this tick
 	State        event.ArchiveState
+
+	// Doubt gets a new value, other than 0, whenever a point has vanished. All shippers then list their pieces.
+	Doubt uint64
+	Flaw  string // see Verdict
+	Ships bool   // new events arrive, whatever State.Err says
 }
+
+// IsFailing says whether an error keeps new events from the archive.
+func (a *Ask) IsFailing() bool { return a.State.Err != "" && !a.Ships }
 
 // Progress is what the leader of a bucket knows of the bucket's pieces.
 type Progress struct {
@@ -39,9 +48,15 @@ type Progress struct {
 	// Least is the lowest entry at which a point may end. A log that ends earlier may have tombstones without the
 	// records that explain them, because the leader had compacted the frames before it shipped them.
 	Least   uint64
-	Foreign bool // the directory has objects of another history
-	Err     string
+	Foreign bool   // the directory has objects of another history
+	Err     string // why new events are not shipped
 	Proof   event.ArchiveProof
+
+	// A node of protocol version 7 says none of the following.
+	Verdict
+	Doubt    uint64 // of the last ask before the listing on which the verdict rests
+	Entries  uint64 // of the log
+	Warnings map[event.ArchiveWarning]string
 }
 
 // A Report goes from a node to the point writer.
@@ -84,7 +99,8 @@ func (a *Ask) Encode() []byte {
 	for _, proof := range s.Proofs {
 		b = appendProof(b, proof)
 	}
-	return b
+	b = varint.Append(b, a.Doubt, number(a.Ships), s.Shipped, s.Entries)
+	return appendHealth(b, Verdict{Condition: s.Condition, Flaw: a.Flaw}, s.Warnings)
 }
 
 // Encode returns the message with the report.
@@ -96,7 +112,22 @@ func (r *Report) Encode() []byte {
 			number(p.TooLate), p.Shipped, p.Least, number(p.Foreign))
 		b = appendProof(varint.AppendBytes(b, p.Err), p.Proof)
 	}
-	return varint.Append(b, uint64(r.Format))
+	b = varint.Append(b, uint64(r.Format))
+	for i := range r.Buckets {
+		p := &r.Buckets[i]
+		b = appendHealth(varint.Append(b, p.Doubt, p.Entries), p.Verdict, p.Warnings)
+	}
+	return b
+}
+
+func appendHealth(b []byte, v Verdict, ws warnings) []byte {
+	b = varint.AppendBytes(varint.AppendBytes(b, string(v.Condition)), v.Flaw)
+	kinds := event.ArchiveWarnings()
+	b = varint.Append(b, uint64(len(kinds)))
+	for _, kind := range kinds {
+		b = varint.AppendBytes(b, ws[kind])
+	}
+	return b
 }
 
 func appendProof(b []byte, p event.ArchiveProof) []byte {
@@ -138,6 +169,21 @@ func (r *reader) proof() event.ArchiveProof {
 		Purged: r.Uint()}
 }
 
+// health passes over the conditions and the warnings of a later version.
+func (r *reader) health() (v Verdict, ws warnings) {
+	v = Verdict{Condition: event.ArchiveCondition(r.text()), Flaw: r.text()}
+	if !slices.Contains(event.ArchiveConditions(), v.Condition) {
+		v.Condition = ""
+	}
+	kinds := event.ArchiveWarnings()
+	for i := range r.Count(1) {
+		if cause := r.text(); i < len(kinds) {
+			ws.add(kinds[i], cause)
+		}
+	}
+	return v, ws
+}
+
 // perBucket reads the length of a list that is empty or has an item for each bucket.
 func (r *reader) perBucket() int {
 	n := r.Count(2)
@@ -161,6 +207,14 @@ func (r *reader) ask() *Ask {
 	for range r.perBucket() {
 		a.State.Proofs = append(a.State.Proofs, r.proof())
 	}
+	if len(r.Rest) == 0 { // of protocol version 7
+		return a
+	}
+	a.Doubt, a.Ships = r.Uint(), r.Uint() > 0
+	a.State.Shipped, a.State.Entries = r.Uint(), r.Uint()
+	verdict, ws := r.health()
+	a.State.Condition, a.Flaw = verdict.Condition, verdict.Flaw
+	a.State.Warnings = ws
 	return a
 }
 
@@ -174,8 +228,14 @@ func (r *reader) report() *Report {
 			Shipped: r.Uint(), Least: r.Uint(), Foreign: r.Uint() > 0, Err: r.text(), Proof: r.proof(),
 		})
 	}
-	if len(r.Rest) > 0 {
-		report.Format = segment.StoreFormat(r.AtMost(uint64(segment.FormatNewest)))
+	if len(r.Rest) == 0 { // of protocol version 7
+		return report
+	}
+	report.Format = segment.StoreFormat(r.AtMost(uint64(segment.FormatNewest)))
+	for i := range report.Buckets {
+		p := &report.Buckets[i]
+		p.Doubt, p.Entries = r.Uint(), r.Uint()
+		p.Verdict, p.Warnings = r.health()
 	}
 	return report
 }

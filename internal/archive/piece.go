@@ -80,6 +80,11 @@ func (p Piece) compare(o Piece) int {
 // unfinished objects. It passes over other names, which may be those of a later version.
 func ListPieces(store Store, dir string) (pieces []Piece, unfinished []string, err error) {
 	names, err := store.List(dir)
+	pieces, unfinished = parsePieces(names)
+	return pieces, unfinished, err
+}
+
+func parsePieces(names []string) (pieces []Piece, unfinished []string) {
 	slices.Sort(names)
 	for _, name := range names {
 		if p, ok := ParsePiece(name); ok {
@@ -89,7 +94,7 @@ func ListPieces(store Store, dir string) (pieces []Piece, unfinished []string, e
 		}
 	}
 	slices.SortStableFunc(pieces, Piece.compare)
-	return pieces, unfinished, err
+	return pieces, unfinished
 }
 
 // Content is what a piece holds, uncompressed.

@@ -55,6 +55,16 @@ func (ps *pieces) replace(listed []Piece, began actor.Instant) {
 	ps.markObsolete()
 }
 
+// recent returns the pieces that a listing may lack if it begins now.
+func (ps pieces) recent(now actor.Instant) (list []Piece) {
+	for i := range ps {
+		if now < ps[i].listedBy {
+			list = append(list, ps[i].Piece)
+		}
+	}
+	return list
+}
+
 func (ps pieces) markObsolete() {
 	var reached uint64
 	for i := range ps {
@@ -118,19 +128,4 @@ func (ps pieces) toJoin(bytesMax int64) pieces {
 		}
 	}
 	return nil
-}
-
-// heads returns the ends of the pieces that no other piece continues. Checksums chain the frames, so all pieces belong
-// to a log that has these entries.
-func heads(listed []Piece) (ends []End) {
-	continued := make(map[End]bool, len(listed))
-	for _, p := range listed {
-		continued[p.Before()] = true
-	}
-	for _, p := range listed {
-		if !continued[p.End()] {
-			ends = append(ends, p.End())
-		}
-	}
-	return ends
 }

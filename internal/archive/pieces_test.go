@@ -123,11 +123,14 @@ func TestPieces_ListingMayLackRecentOnes(t *testing.T) {
 
 var (
 	exampleAsk = &Ask{Term: 1, Serial: 2, History: 3, Ready: true, Tick: 4, Saved: []End{{5, 6}, {7, 8}}, SavedTick: 9,
+		Doubt: 13, Flaw: "f", Ships: true,
 		State: event.ArchiveState{Directory: "d", Age: 10, Err: "e", Others: []string{"o"},
+			Condition: event.ArchiveBroken, Warnings: warnings{event.ArchiveLost: "l"}, Shipped: 14, Entries: 15,
 			Proofs: []event.ArchiveProof{{Term: 11, Clean: 12, Why: event.ArchiveKeeps}, {}}}}
 	exampleReport = &Report{Wanted: 1, WantsListing: true, Format: segment.Format7, Buckets: []Progress{{}, {
 		Bucket: 1, Term: 2, History: 3, Tick: 4, Cut: End{5, 6}, TooLate: true, Shipped: 7, Least: 8, Foreign: true,
 		Err: "e", Proof: event.ArchiveProof{Term: 9, Clean: 10, Why: event.ArchivePurging, Purged: 11},
+		Verdict: Verdict{event.ArchiveBroken, "f"}, Doubt: 12, Entries: 13, Warnings: warnings{event.ArchiveLocked: "l"},
 	}}}
 )
 
@@ -140,14 +143,20 @@ func TestDecode(t *testing.T) {
 		if got, err := Decode(body, 1); err == nil {
 			t.Errorf("a store with one bucket accepts %+v", got)
 		}
+		var older []any
 		for n := range body {
-			got, err := Decode(body[:n], 2)
-			if older, ok := got.(*Report); ok && n == len(body)-1 && older.Format == 0 {
-				continue // as a node of version 7 sends it
+			if got, err := Decode(body[:n], 2); err == nil {
+				older = append(older, got)
 			}
-			if err == nil {
-				t.Errorf("the first %d bytes are decoded as %+v", n, got)
-			}
+		}
+		if len(older) != 1 {
+			t.Fatalf("only the message of protocol version 7 may end early, got %+v", older)
+		}
+		if a, ok := older[0].(*Ask); ok && (a.State.Condition != "" || !a.IsFailing() || len(a.State.Proofs) != 2) {
+			t.Errorf("the ask of version 7 is %+v", a)
+		}
+		if r, ok := older[0].(*Report); ok && (r.Format != 0 || r.Buckets[1].Condition != "") {
+			t.Errorf("the report of version 7 is %+v", r)
 		}
 	}
 }

@@ -53,12 +53,13 @@ func (s *Shipper) rewriteJob(v *Visit, b *builder, parts pieces) *Job {
 				content, err := FetchPiece(store, dir, p, b.seed)
 				if IsCorrupt(err) && store.Delete(dir+p.Name()) == nil || errors.Is(err, vfs.ErrNotExist) {
 					lost = &p
+					return err
 				}
 				if err == nil {
 					err = b.addPiece(content, bytes)
 				}
 				if err != nil {
-					return err
+					return asFlaw(err)
 				}
 			}
 			hasPut = true

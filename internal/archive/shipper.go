@@ -54,8 +54,9 @@ type Visit struct {
 	Finished *Job   // the last job, if it has not been taken back yet
 	IsBusy   bool   // the last job has not ended
 	MayPurge bool   // no other bucket of the node holds the memory for a purge
-	// IsFailing says that the point writer names an error. It may miss a lost piece, which only a listing shows.
+	// IsFailing says that no points are written. Their writer may miss a lost piece, which only a listing shows.
 	IsFailing bool
+	Doubt     uint64 // see Ask.Doubt
 }
 
 // A Shipper keeps the pieces of one bucket in one directory, for one term of its leader. It has one job at a time.
@@ -75,6 +76,11 @@ type Shipper struct {
 	isForeign   bool          // one of them is not of the log
 	forkChecked uint64        // see forkJob
 
+	doubt     uint64        // that the last listing has answered
+	probed    Piece         // by the last listing
+	probeErr  error         // why that listing has found a piece unreadable
+	lostUntil actor.Instant // the end of the warning about a lost piece
+
 	saved          End           // of the last point
 	savedMark      deletion.Mark // of that entry, or of an earlier one if isSavedCorrupt
 	isSavedCorrupt bool
@@ -88,9 +94,11 @@ type Shipper struct {
 	// hasShippedTombstones says that the last job has, so least has to rise.
 	hasShippedTombstones bool
 
-	// A failure of the one kind of job does not hold up the other kind.
+	// A failure of any other kind of job does not hold up shipping.
 	shipping attempts
-	upkeep   attempts // listing again, deleting, purging and joining
+	listing  attempts // after the first time
+	deleting attempts
+	upkeep   attempts // purging and joining
 	purge    purge
 }
 
@@ -115,6 +123,7 @@ func (s *Shipper) Visit(v *Visit, p *Progress) (next *Job) {
 	if v.Cut > s.goal || s.goal == 0 || v.Now-s.goalAt >= 2*s.o.Interval {
 		s.goal, s.goalAt = v.Log.Applied(), v.Now
 	}
+	p.Verdict = unknown
 	err := s.compare(v)
 	if err == nil && !s.isForeign {
 		s.noteDeletions(v)
@@ -125,9 +134,11 @@ func (s *Shipper) Visit(v *Visit, p *Progress) (next *Job) {
 		p.Shipped = last.Last
 		p.Proof.Clean, p.Proof.Why = s.prove(v)
 		p.Proof.Purged = uint64(s.purge.asked)
+		p.Verdict, p.Doubt = s.judge(), s.doubt
 	}
 	p.Least, p.Foreign = s.least, s.isForeign
-	p.Err = textOf(cmp.Or(err, s.shipping.err, s.upkeep.err))
+	p.Err = s.o.TextOf(cmp.Or(err, s.shipping.err))
+	p.Warnings = s.o.warningsOf(s.deleting.err, cmp.Or(s.listing.err, s.upkeep.err, s.probeErr), v.Now < s.lostUntil)
 	if next != nil {
 		next.owner = s
 	}
@@ -174,10 +185,8 @@ func (s *Shipper) check(v *Visit, end End) (at event.Place, err error) {
 func (s *Shipper) nextJob(v *Visit) *Job {
 	last, next := s.pieces.whole()
 	isMissing := next > 0 || last.Last < s.saved.Index
-	// The last pieces of the previous leader may not be listed yet. They may have content that this log has lost since.
-	mayAppear := isMissing && s.listedAt < s.since+s.o.PutLimit()
 	switch {
-	case !s.isListed || mayAppear:
+	case !s.isListed || isMissing && s.mayAppear():
 		if s.shipping.isDue(v.Now) && (!s.isListed || v.Now >= s.listedAt+s.o.Interval) {
 			return s.listJob(v, &s.shipping)
 		}
@@ -191,21 +200,29 @@ func (s *Shipper) nextJob(v *Visit) *Job {
 	default:
 		s.shipping = attempts{} // a Put that seemed to fail has been listed
 	}
-	if !s.upkeep.isDue(v.Now) {
+	return s.upkeepJob(v, isMissing)
+}
+
+func (s *Shipper) upkeepJob(v *Visit, isMissing bool) *Job {
+	if s.needsListing(v) {
+		if !s.listing.isDue(v.Now) {
+			return nil
+		}
+		return s.listJob(v, &s.listing)
+	}
+	s.listing = attempts{}
+	if !s.deleting.isDue(v.Now) {
 		return nil
 	}
-	isDoubted := v.IsFailing && v.Now >= s.listedAt+s.o.PutLimit()
-	if v.Now >= s.listAt || isDoubted || !s.isSettled() && v.Now >= s.settledAt {
-		return s.listJob(v, &s.upkeep)
-	}
 	job := s.deleteJob()
-	if job == nil && !isMissing {
-		job = s.forkJob(v)
+	if job != nil || isMissing || !s.upkeep.isDue(v.Now) {
+		return job
 	}
-	if job == nil && !isMissing {
+	job = s.forkJob(v)
+	if job == nil {
 		job = s.purgeJob(v)
 	}
-	if job == nil && !isMissing && s.upkeep.isDue(v.Now) {
+	if job == nil && s.upkeep.isDue(v.Now) {
 		job = s.joinJob(v)
 	}
 	if job == nil && s.upkeep.isDue(v.Now) {
@@ -214,13 +231,22 @@ func (s *Shipper) nextJob(v *Visit) *Job {
 	return job
 }
 
+func (s *Shipper) needsListing(v *Visit) bool {
+	isDoubted := v.Doubt != 0 && v.Doubt != s.doubt || v.IsFailing && v.Now >= s.listedAt+s.o.PutLimit()
+	return v.Now >= s.listAt || isDoubted || !s.isSettled() && v.Now >= s.settledAt
+}
+
+// mayAppear says whether the last pieces of the previous leader may not be listed yet. They may have content that this
+// log has lost since.
+func (s *Shipper) mayAppear() bool { return s.listedAt < s.since+s.o.PutLimit() }
+
 // isSettled says whether no object can exist or appear that the shipper does not know.
 func (s *Shipper) isSettled() bool { return s.isListed && s.listedAt >= s.settledAt }
 
 // note takes the outcome of a try. Shipping is tried again at least once in an interval.
 func (s *Shipper) note(a *attempts, now actor.Instant, err error) {
 	pauseMax := s.o.Interval
-	if a == &s.upkeep {
+	if a != &s.shipping {
 		pauseMax = s.o.PutLimit()
 	}
 	a.note(now, err, pauseMax)
@@ -232,32 +258,6 @@ func (s *Shipper) notePut(p Piece, now actor.Instant, err error) {
 		s.pieces.add(stored{Piece: p, clean: p.Clean, listedBy: now + s.o.settleTime()})
 	} else {
 		s.settledAt = now + s.o.settleTime()
-	}
-}
-
-func (s *Shipper) listJob(v *Visit, a *attempts) *Job {
-	dir, began := s.dir, v.Now
-	var listed []Piece
-	var unfinished []string
-	var ends []End
-	return &Job{
-		run: func(store Store) (err error) {
-			listed, unfinished, err = ListPieces(store, dir)
-			ends = heads(listed)
-			return err
-		},
-		done: func(now actor.Instant, err error) {
-			s.note(a, now, err)
-			if err != nil {
-				return
-			}
-			s.pieces.replace(listed, began)
-			s.unfinished = unfinished
-			s.unchecked = ends
-			s.isListed = true
-			s.listedAt = began
-			s.listAt = began + s.o.listEvery()
-		},
 	}
 }
 
@@ -282,7 +282,7 @@ func (s *Shipper) shipJob(v *Visit, last Piece, next uint64) *Job {
 	if from.Bytes < bytesMax && s.goal <= from.Last { // a shipper that is behind has to catch up
 		b.pause = s.o.newPause()
 	}
-	hasPut := false
+	hasPut, isLost, hooks := false, b.First <= s.saved.Index, v.Hooks
 	var nextBytes int64
 	return &Job{
 		Bytes: 3 * min(from.Bytes, bytesMax),
@@ -311,6 +311,10 @@ func (s *Shipper) shipJob(v *Visit, last Piece, next uint64) *Job {
 				s.notePut(b.Piece, now, err)
 				s.hasShippedTombstones = b.hasTombstones
 			}
+			if isLost && err == nil {
+				s.lostUntil = now + lostFor
+				hooks.Observe(new(Lost))
+			}
 		},
 	}
 }
@@ -332,13 +336,14 @@ func (s *Shipper) deleteJob() *Job {
 		names = append(names, p.Name())
 	}
 	if len(names) == 0 {
+		s.deleting = attempts{}
 		return nil
 	}
 	dir := s.dir
 	return &Job{
 		run: func(store Store) error { return deleteAll(store, dir, names) },
 		done: func(now actor.Instant, err error) {
-			s.note(&s.upkeep, now, err)
+			s.note(&s.deleting, now, err)
 			if err == nil {
 				s.pieces.remove(obsolete...)
 				s.unfinished = s.unfinished[unfinished:]

@@ -1,8 +1,6 @@
 package archive
 
 import (
-	"cmp"
-	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -10,7 +8,6 @@ import (
 	"sierradb/core/actor"
 	"sierradb/core/event"
 	"sierradb/core/segment"
-	"sierradb/vfs"
 )
 
 // A PointWriter writes the points of one history, for one term of the leader of bucket 0. It has one round and one job
@@ -37,9 +34,17 @@ type PointWriter struct {
 	savedTick int64         // of that round
 	wanted    int64         // see Report.Wanted
 	buckets   []heard
-	hasNews   bool // for the nodes
+	hasNews   bool                   // for the nodes
+	told      event.ArchiveCondition // in the last ask
 
-	writing, upkeep attempts
+	inherited   Verdict // of the previous writer; it stands for whatever has not been judged since
+	checkAt     actor.Instant
+	doubt       uint64        // see Ask.Doubt
+	isPointLost bool          // the last one, and no round has ended since
+	lostUntil   actor.Instant // the end of the warning about that
+	hasVersions bool
+
+	writing, checking, deleting attempts
 }
 
 // round is a cut that is being taken, or shipped. Its tick is 0 between rounds.
@@ -62,12 +67,20 @@ type heard struct {
 func NewPointWriter(o *Options, history uint64, now, savedAt actor.Instant) *PointWriter {
 	w := &PointWriter{
 		o: o, history: history, dir: Directory(o.Cluster, history), buckets: make([]heard, o.Buckets),
-		nextAt: now, savedAt: savedAt, hasNews: true, format: segment.Format6,
+		nextAt: now, savedAt: savedAt, hasNews: true, format: segment.Format6, inherited: unknown,
 	}
 	for b := range w.buckets {
 		w.buckets[b].at = now
+		w.buckets[b].Verdict = unknown
 	}
 	return w
+}
+
+// Inherit takes the last ask of the previous writer, so that a change of leader does not change the condition.
+func (w *PointWriter) Inherit(a *Ask) {
+	if a.History == w.history && a.State.Condition != "" {
+		w.inherited = Verdict{Condition: a.State.Condition, Flaw: a.Flaw}
+	}
 }
 
 // Take takes the report of a node.
@@ -77,6 +90,7 @@ func (w *PointWriter) Take(r *Report, now actor.Instant) {
 	if r.WantsListing && len(w.others) > 0 {
 		w.listAt = min(w.listAt, now+w.o.Interval)
 	}
+	isJudged := false
 	for i := range r.Buckets {
 		p := &r.Buckets[i]
 		h := &w.buckets[p.Bucket]
@@ -86,7 +100,12 @@ func (w *PointWriter) Take(r *Report, now actor.Instant) {
 		// After ECLUSTER RECOVER, the new leader may lack the entry that the previous one has named.
 		isOutdated := h.hasCut && p.Term > h.Term
 		isAnswer := p.Tick == w.round.tick && !h.hasCut
+		before := h.Progress
 		h.Progress, h.at = *p, now
+		if p.Verdict == unknown { // the last verdict stands until a new leader has listed the pieces
+			h.Verdict, h.Doubt = before.Verdict, before.Doubt
+		}
+		isJudged = isJudged || h.Condition != before.Condition || h.Doubt != before.Doubt
 		switch {
 		case w.round.tick == 0:
 		case isOutdated || isAnswer && p.TooLate:
@@ -96,6 +115,7 @@ func (w *PointWriter) Take(r *Report, now actor.Instant) {
 			h.cut, h.hasCut = p.Cut, true
 		}
 	}
+	w.hasNews = w.hasNews || isJudged && w.judge().Condition != w.told
 }
 
 // IsForeign says whether the directory has objects that are not of these logs, so that another history has to begin.
@@ -104,7 +124,10 @@ func (w *PointWriter) IsForeign() bool {
 }
 
 // Finish takes a job back.
-func (w *PointWriter) Finish(job *Job, now actor.Instant) { job.end(w, now) }
+func (w *PointWriter) Finish(job *Job, now actor.Instant) {
+	w.hasVersions = w.hasVersions || job.hasVersions
+	job.end(w, now)
+}
 
 // Step begins and ends rounds, and returns the next job, or nil. time is the time of day, or 0 if that is in doubt.
 // isBusy says that a job is under way.
@@ -118,12 +141,11 @@ func (w *PointWriter) Step(env *actor.Env, time int64, isBusy bool) (job *Job) {
 	}
 	switch {
 	case job != nil || isBusy:
-	case !w.isListed && w.writing.isDue(env.Now):
-		job = w.listJob(env.Now, &w.writing)
-	case !w.isListed || !w.upkeep.isDue(env.Now):
-	case env.Now >= w.listAt:
-		job = w.listJob(env.Now, &w.upkeep)
-	default:
+	case env.Now >= min(w.listAt, w.checkAt):
+		if w.checking.isDue(env.Now) {
+			job = w.checkJob(env)
+		}
+	case w.deleting.isDue(env.Now):
 		job = w.thinJob()
 	}
 	if job != nil {
@@ -172,6 +194,7 @@ func (w *PointWriter) endRound(env *actor.Env) *Job {
 
 func (w *PointWriter) noteSaved(r round) {
 	w.savedAt, w.savedTick = r.began, r.tick
+	w.isPointLost = false
 	w.round = round{}
 	w.hasNews = true
 }
@@ -228,77 +251,7 @@ func findPieces(store Store, dir string, b event.BucketID, index uint64) error {
 	return err
 }
 
-// listJob reads which directories and points there are, and the last point.
-func (w *PointWriter) listJob(began actor.Instant, a *attempts) *Job {
-	o, dir := w.o, w.dir
-	var others, unfinished []string
-	var points []PointName
-	var last *Point
-	return &Job{
-		run: func(store Store) (err error) {
-			if others, err = otherDirectories(store, o, dir); err != nil {
-				return err
-			}
-			if points, unfinished, err = ListPoints(store, dir); err != nil {
-				return err
-			}
-			for ; len(points) > 0; points = points[:len(points)-1] {
-				name := points[len(points)-1]
-				last, err = FetchPoint(store, dir, name)
-				if IsCorrupt(err) || err == nil && len(last.Ends) != o.Buckets {
-					last = nil
-					err = cmp.Or(store.Delete(PointDirectory(dir)+name.String()), vfs.ErrNotExist)
-				}
-				if !errors.Is(err, vfs.ErrNotExist) {
-					return err
-				}
-			}
-			return nil
-		},
-		done: func(now actor.Instant, err error) {
-			a.note(now, err, w.o.Interval)
-			w.hasNews = true
-			if err != nil {
-				return
-			}
-			w.others = others
-			w.points, w.unfinished = points, unfinished
-			w.last = last
-			if last != nil {
-				w.format = max(w.format, last.Format)
-			}
-			w.isListed = true
-			w.listAt = began + o.listEvery()
-		},
-	}
-}
-
-// otherDirectories returns the other archives of this store. It refuses a target that has only those of other stores.
-// Once this store has one there, a stranger can't stop it.
-func otherDirectories(store Store, o *Options, dir string) (others []string, err error) {
-	names, err := store.List("")
-	slices.Sort(names)
-	hasOwn, stranger := false, ""
-	for _, name := range names {
-		switch cluster, isArchive := ParseDirectory(name); {
-		case !isArchive:
-		case event.ClusterOf(cluster) != event.ClusterOf(o.Cluster):
-			stranger = name
-		case name == dir:
-			hasOwn = true
-		default:
-			others = append(others, strings.TrimSuffix(name, "/"))
-		}
-	}
-	if err == nil && stranger != "" && !hasOwn && len(others) == 0 {
-		err = fmt.Errorf("backup.to has the archive of another store, %s: restore that store from it, "+
-			"or choose an empty prefix or directory", stranger)
-	}
-	return others[:min(len(others), othersMax)], err
-}
-
 const (
-	othersMax = 8
 	// keptEvery is how many ticks lie between the points that stay. A restore to a time needs one nearby, whose
 	// name has a tick with its time of day.
 	keptEvery = int64(60 * actor.Second)
@@ -327,14 +280,14 @@ func (w *PointWriter) thinJob() *Job {
 		names = append(names, p.String())
 	}
 	if len(names) == 0 {
-		w.upkeep = attempts{}
+		w.deleting = attempts{}
 		return nil
 	}
 	dir := PointDirectory(w.dir)
 	return &Job{
 		run: func(store Store) error { return deleteAll(store, dir, names) },
 		done: func(now actor.Instant, err error) {
-			w.upkeep.note(now, err, w.o.PutLimit())
+			w.deleting.note(now, err, w.o.PutLimit())
 			if err == nil {
 				w.points = slices.DeleteFunc(w.points, func(p PointName) bool { return slices.Contains(dropped, p) })
 				w.unfinished = nil
@@ -352,9 +305,11 @@ func (w *PointWriter) IsWaiting() bool { return w.round.tick != 0 }
 // Ask returns what the nodes have to know now. The caller fills in Term and Serial.
 func (w *PointWriter) Ask(now actor.Instant) *Ask {
 	w.hasNews = false
-	a := &Ask{History: w.history, Ready: w.isListed, SavedTick: w.savedTick, State: event.ArchiveState{
-		Directory: strings.TrimSuffix(w.dir, "/"), Age: now - w.savedAt, Err: w.failure(now), Others: w.others,
+	a := &Ask{History: w.history, Ready: w.isListed, SavedTick: w.savedTick, Doubt: w.doubt, State: event.ArchiveState{
+		Directory: strings.TrimSuffix(w.dir, "/"), Age: now - w.savedAt, Others: w.others,
 	}}
+	w.describe(a, now)
+	w.told = a.State.Condition
 	if w.last != nil {
 		a.Saved = w.last.Ends
 	}
@@ -367,24 +322,4 @@ func (w *PointWriter) Ask(now actor.Instant) *Ask {
 		}
 	}
 	return a
-}
-
-// SilenceMax is how much longer than an interval a node may be silent before that is an error. An election takes less.
-const SilenceMax = 5 * actor.Second
-
-// failure returns what keeps the archive from working, or "".
-func (w *PointWriter) failure(now actor.Instant) string {
-	if w.writing.err != nil || !w.isListed {
-		return textOf(w.writing.err)
-	}
-	for b := range w.buckets {
-		switch h := &w.buckets[b]; {
-		case now-h.at > w.o.Interval+SilenceMax:
-			return fmt.Sprintf("bucket %d has no leader that ships it: all nodes need backup.to, and the bucket needs "+
-				"a quorum", b)
-		case h.Err != "":
-			return fmt.Sprintf("bucket %d: %s", b, h.Err)
-		}
-	}
-	return textOf(w.upkeep.err)
 }

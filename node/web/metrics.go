@@ -23,6 +23,7 @@ type Metrics struct {
 	expiries prometheus.Counter
 	leaders  prometheus.Counter
 	repairs  prometheus.Counter
+	lost     prometheus.Counter
 	series   sync.Map // from an outcome to its *series, since finding them by their labels takes longer
 }
 
@@ -61,12 +62,15 @@ func NewMetrics(version string) *Metrics {
 		repairs: prometheus.NewCounter(prometheus.CounterOpts{
 			Name: prefix + "repairs_total", Help: "Corrupt places that this node has repaired.",
 		}),
+		lost: prometheus.NewCounter(prometheus.CounterOpts{
+			Name: prefix + "backup_lost_objects_total", Help: "Objects of the archive that this node had to write again.",
+		}),
 	}
 	build := prometheus.NewGauge(prometheus.GaugeOpts{
 		Name: prefix + "build_info", Help: "Always 1.", ConstLabels: prometheus.Labels{"version": version},
 	})
 	build.Set(1)
-	m.registry.MustRegister(m.duration, m.errors, m.sync, m.expiries, m.leaders, m.repairs, build,
+	m.registry.MustRegister(m.duration, m.errors, m.sync, m.expiries, m.leaders, m.repairs, m.lost, build,
 		collectors.NewGoCollector(),
 		collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}))
 	return m
@@ -106,6 +110,9 @@ func (m *Metrics) LeaderChanged() { m.leaders.Inc() }
 
 // Repaired counts a repair.
 func (m *Metrics) Repaired() { m.repairs.Inc() }
+
+// ArchiveLost counts an object of the archive that had to be written again.
+func (m *Metrics) ArchiveLost() { m.lost.Inc() }
 
 // scrapesMax is how many scrapes are answered at a time.
 const scrapesMax = 8

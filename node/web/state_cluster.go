@@ -72,11 +72,20 @@ func (s scrape) moves(c *event.Cluster, outlook *event.Outlook) {
 	s.gauge("settled", "1 if no replica in the cluster moves, or is about to.", one(outlook.Settled))
 }
 
-// archive has no series on a node without backup.to.
+// archive has only the state off on a node without backup.to.
 func (s scrape) archive(a *event.ArchiveState) {
+	const stateHelp = "1 for the state of the archive; ok means that it can be restored."
+	s.gaugeBy("state", "off", "backup_state", stateHelp, one(a == nil))
 	if a == nil {
 		return
 	}
+	for _, condition := range event.ArchiveConditions() {
+		s.gaugeBy("state", string(condition), "backup_state", stateHelp, one(a.Condition == condition))
+	}
+	for _, kind := range event.ArchiveWarnings() {
+		s.gaugeBy("kind", string(kind), "backup_warning", "1 if the archive has that warning.", one(a.Warnings[kind] != ""))
+	}
+	s.gauge("backup_shipped_ratio", "Share of all log entries that the archive has.", a.ShippedRatio())
 	s.gauge("backup_age_seconds", "Time since the latest moment of which the archive has everything.", seconds(a.Age))
 	s.gauge("backup_interval_seconds", "The setting backup.interval_ms.", seconds(a.Interval))
 	s.gauge("backup_failing", "1 if the archive does not work.", one(a.Err != ""))

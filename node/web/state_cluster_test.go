@@ -81,10 +81,16 @@ func TestMetrics_Moves(t *testing.T) {
 
 	c = drainingAs(0)
 	c.Map.Buckets[1].Move = placement.Move{}
-	f(c, `replica_behind_entries{node="2"} 75`, `!backup_`)
+	f(c, `replica_behind_entries{node="2"} 75`, `!backup_age`, `backup_state{state="off"} 1`)
 
 	c.Archive = &event.ArchiveState{Age: 1500 * actor.Millisecond, Interval: 5 * actor.Second}
 	f(c, `backup_age_seconds 1.5`, `backup_interval_seconds 5`, `backup_failing 0`)
 	c.Archive.Err = "access denied"
 	f(c, `backup_failing 1`)
+	c.Archive = &event.ArchiveState{
+		Condition: event.ArchiveFilling, Shipped: 1, Entries: 4,
+		Warnings: map[event.ArchiveWarning]string{event.ArchiveLocked: "no"},
+	}
+	f(c, `backup_state{state="filling"} 1`, `backup_state{state="ok"} 0`, `backup_state{state="off"} 0`,
+		`backup_shipped_ratio 0.25`, `backup_warning{kind="locked"} 1`, `backup_warning{kind="lost"} 0`)
 }

@@ -28,6 +28,7 @@ var marks = []Mark{
 	{Name: "archive: piece purged", Meaning: "a piece was written again without deleted content"},
 	{Name: "archive: piece written again", Meaning: "the log replaced a piece that the last point needs"},
 	{Name: "archive: pieces joined", Meaning: "several small pieces were written again as one"},
+	{Name: "archive: point gone", Meaning: "the point writer missed a point, so all buckets listed their pieces"},
 	{Name: "archive: purge in parts", Meaning: "the records of a purge did not fit into its memory at once"},
 	{Name: "coordinator: another one has saved the group", Rare: true,
 		Meaning: "a coordinator found that the progress was not its own any more, and loaded the group anew"},

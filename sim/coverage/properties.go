@@ -68,11 +68,13 @@ var properties = []Property{
 		"without its causes. A point has all that was visible before its tick."},
 	{"D15 erased", "Once the archive is said to be done with a deletion, no object has its content, or gets it again."},
 	{"D15 liveness", "Once nothing fails, the archive catches up, replaces lost objects, and gets done with " +
-		"deletions. Nodes whose logs don't grow then send no request but their periodic listing."},
+		"deletions. Nodes whose logs don't grow then send no request but their periodic checks."},
 	{"D15 loss reported", "A restore from an archive with a lost or corrupt object fails, or gives the same logs."},
 	{"D15 own directory", "A node changes no directory of the object store but those of its cluster's histories."},
 	{"D15 restorable", "After each request to the object store, the last point restores to the logs that it names."},
 	{"D15 shipped", "A piece of the archive has only committed entries."},
+	{"D15 state", "The archive is called ok only if it can be restored, as far as the last checks can show, and " +
+		"broken only after a fault."},
 	{"D15 stop", "A node that stops in order waits for a point with all that it has applied, unless the archive fails."},
 	{"D15 undo", "The archive keeps deleted content until the undo time has passed, or a purge is asked for. " +
 		"A restore that succeeds without --accept-loss has all that was asked for."},

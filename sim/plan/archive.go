@@ -12,7 +12,7 @@ import (
 func (k *Knobs) Archives() bool { return k.ArchiveInterval > 0 }
 
 // storeClass has the faults of the object store. They excuse nothing that a client sees, so calm plans have them, too.
-var storeClass = FaultClass{"object-store", "the archive's store fails, hangs, fills up, lists late or loses objects",
+var storeClass = FaultClass{"object-store", "the archive's store fails, hangs, refuses, lists late or loses objects",
 	func(d faultGen) (out []Fault) {
 		when := func() actor.Instant { return choose(d.Rand, d.duration(500), d.duration(4000), d.when()) }
 		for _, kind := range []FaultKind{StoreErrors, StoreHang, StoreFull, StoreListsLate} {
@@ -26,7 +26,11 @@ var storeClass = FaultClass{"object-store", "the archive's store fails, hangs, f
 		out = append(out, d.upTo(choose(d.Rand, 0, 0, 3), func() Fault {
 			return Fault{Kind: choose(d.Rand, LoseObject, FlipObject), At: when(), Arg: d.place()}
 		})...)
-		return append(out, d.upTo(2, func() Fault { return Fault{Kind: RestoreArchive, At: when()} })...)
+		out = append(out, d.upTo(2, func() Fault { return Fault{Kind: RestoreArchive, At: when()} })...)
+		return append(out, d.upTo(choose(d.Rand, 0, 2), func() Fault {
+			kind := choose(d.Rand, StoreLocked, StoreLocked, StoreUnreadable, StoreCold)
+			return Fault{Kind: kind, At: when(), For: d.duration(choose(d.Rand, 3000, 15_000)), Arg: 1}
+		})...)
 	}}
 
 // AddArchive gives the nodes an archive in a quarter of the seeds, more often where clients delete, or else always.

@@ -107,10 +107,13 @@ const (
 	StarveReplica FaultKind = "starve-copy"
 
 	// Of the object store of the archive. For For, one request in Arg, or with Drop one of those of Node,
-	StoreErrors    FaultKind = "store-errors"     // fails, or reads a wrong bit
-	StoreHang      FaultKind = "store-hang"       // takes long, often beyond its deadline
-	StoreFull      FaultKind = "store-full"       // is refused if it is a Put
-	StoreListsLate FaultKind = "store-lists-late" // shows in listings only later
+	StoreErrors     FaultKind = "store-errors"     // fails, or reads a wrong bit
+	StoreHang       FaultKind = "store-hang"       // takes long, often beyond its deadline
+	StoreFull       FaultKind = "store-full"       // is refused if it is a Put
+	StoreListsLate  FaultKind = "store-lists-late" // shows in listings only later
+	StoreLocked     FaultKind = "store-locked"     // is refused if it is a Delete
+	StoreUnreadable FaultKind = "store-unreadable" // is refused if it is a Get
+	StoreCold       FaultKind = "store-cold"       // finds the pieces in a storage class that can't be read
 	// Arg chooses the object that these two strike.
 	LoseObject FaultKind = "lose-object"
 	FlipObject FaultKind = "flip-object"
@@ -202,7 +205,7 @@ var faultKinds = map[FaultKind]faultTraits{
 	Join: moves, Drain: moves, Factor: moves, Demote: moves, IsolateInMove: moves, StarveReplica: moves,
 	Lose: {killsProcess: true, needsMap: true}, PowerInMove: {cutsPower: true, killsProcess: true, needsMap: true},
 	StoreErrors: ofStore, StoreHang: ofStore, StoreFull: ofStore, StoreListsLate: ofStore, LoseObject: ofStore,
-	FlipObject: ofStore, RestoreArchive: ofStore,
+	FlipObject: ofStore, RestoreArchive: ofStore, StoreLocked: ofStore, StoreUnreadable: ofStore, StoreCold: ofStore,
 }
 
 // IsOfStore says whether the fault concerns the object store of the archive.

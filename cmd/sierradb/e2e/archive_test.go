@@ -1,6 +1,7 @@
 package e2e
 
 import (
+	"bytes"
 	"fmt"
 	"io"
 	"net/http"
@@ -8,7 +9,9 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+	"time"
 
+	"sierradb/internal/archive/archivetest"
 	"sierradb/internal/heavy"
 	"sierradb/internal/porttest"
 )
@@ -84,6 +87,55 @@ func TestArchive_BadTargets(t *testing.T) {
 			wantFailingArchive(t, withKeys("writer", s3Secret), c.dir, c.to, c.want)
 		})
 	}
+}
+
+// An archive whose first upload hangs has no error yet, and can't be restored.
+func TestArchive_StatusNeedsAPoint(t *testing.T) {
+	heavy.Skip(t)
+	t.Parallel()
+	released, objects := make(chan struct{}), new(archivetest.Memory)
+	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		w.Header().Set("X-Amz-Version-Id", "1")
+		name, prefix := strings.TrimPrefix(r.URL.Path, "/events/"), r.URL.Query().Get("prefix")
+		switch data, _ := io.ReadAll(r.Body); {
+		case r.Method == http.MethodPut:
+			select {
+			case <-released:
+				_ = objects.Put(name, data)
+			case <-r.Context().Done():
+			}
+		case name != "":
+			data, _ = objects.Get(name)
+			http.ServeContent(w, r, name, time.Now(), bytes.NewReader(data))
+		default:
+			names, _ := objects.List(prefix)
+			for i := range names {
+				names[i] = "<Contents><Key>" + prefix + names[i] + "</Key></Contents>"
+			}
+			fmt.Fprintf(w, "<ListBucketResult>%s</ListBucketResult>", strings.Join(names, ""))
+		}
+	}))
+	t.Cleanup(server.Close)
+	keys := withKeys("writer", s3Secret)
+	s := launchIn(t, keys, freeAddr(t), filepath.Join(t.TempDir(), "data"),
+		"--set", "backup.to="+s3URL(server.Listener.Addr().String(), "events"))
+	s.await(t)
+	awaitStatus := func(want int, text string) {
+		eventually(t, "status says "+text, func() bool {
+			code, stdout, _ := runToolIn(t, keys, "status", "--address", s.addr)
+			return code == want && strings.Contains(stdout, text)
+		})
+	}
+	awaitStatus(3, "archive: filling")
+	close(released)
+	awaitStatus(0, "the archive has the warning versions")
+	s.awaitLog(t, "keeps old versions")
+	c := dial(t, s.addr)
+	position, _ := c.must(t, "EPREAD", "*", "FROM", "LATEST", "COUNT", "0").Get("position")
+	if versions, _ := c.must(t, "EDELETED", position.Text()).Get("backup_versions"); versions.Int != 1 {
+		t.Error("EDELETED does not name the versions")
+	}
+	s.stop(t)
 }
 
 // wantFailingArchive starts a server in dir, or in a new directory for "". The server must serve and stop as usual, and

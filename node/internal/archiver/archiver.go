@@ -4,6 +4,9 @@
 package archiver
 
 import (
+	"cmp"
+	"slices"
+
 	"sierradb/core/actor"
 	"sierradb/core/event"
 	"sierradb/core/segment"
@@ -38,7 +41,6 @@ const FinishMax = 3 * actor.Second
 type Options struct {
 	archive.Options
 	Store  archive.Store
-	Node   uint32
 	Peers  func() []uint32            // the other nodes of the cluster
 	Format func() segment.StoreFormat // of the store
 }
@@ -53,8 +55,8 @@ type Archiver struct {
 	ask     *archive.Ask // the newest that has come; never nil
 	asker   uint32       // the node that has sent it
 	askedAt actor.Instant
-	toldAt  actor.Instant // when the reporter was last told
-	toldErr string
+	toldAt  actor.Instant      // when the reporter was last told
+	logged  event.ArchiveState // what was last observed
 
 	visitedAt actor.Instant // when all buckets were last visited
 	purging   *bucket       // the one that may purge, nil if any may
@@ -191,24 +193,34 @@ func (a *Archiver) receive(env *actor.Env, node uint32, m any) {
 // age returns how long ago the latest moment was of which the archive is known to have everything.
 func (a *Archiver) age(now actor.Instant) actor.Instant { return a.ask.State.Age + now - a.askedAt }
 
-// failure returns what keeps the archive from working, or "".
+// failure returns what keeps new events from the archive, or "".
 func (a *Archiver) failure(now actor.Instant) string {
 	switch {
 	case !a.hasFormat():
 		return "backup.to needs format 6: upgrade all nodes, and then send ECLUSTER UPGRADE"
-	case now-a.askedAt > a.o.Interval+archive.SilenceMax:
+	case !a.hearsWriter(now):
 		return "bucket 0 has no leader that writes points: all nodes need backup.to, and the bucket needs a quorum"
+	case a.ask.IsFailing():
+		return a.ask.State.Err
 	}
-	return a.ask.State.Err
+	return ""
+}
+
+func (a *Archiver) hearsWriter(now actor.Instant) bool {
+	return now-a.askedAt <= a.o.Interval+archive.SilenceMax
 }
 
 func (a *Archiver) tellReporter(env *actor.Env) {
 	state := a.ask.State
-	state.Age, state.Err = a.age(env.Now), a.failure(env.Now)
+	state.Age, state.Err = a.age(env.Now), cmp.Or(a.failure(env.Now), state.Err)
+	if a.ask.Serial == 0 || !a.hearsWriter(env.Now) {
+		state.Condition = event.ArchiveUnknown
+	}
 	a.toldAt = env.Now
 	env.Tell(event.Reporter, actor.Event{Kind: Changed, Body: &state})
-	if state.Err != a.toldErr && !a.hasStopped {
-		a.toldErr = state.Err
+	differs := func(kind event.ArchiveWarning) bool { return state.Warnings[kind] != a.logged.Warnings[kind] }
+	if (state.Err != a.logged.Err || slices.ContainsFunc(event.ArchiveWarnings(), differs)) && !a.hasStopped {
+		a.logged = state
 		env.Hooks.Observe(&state)
 	}
 }

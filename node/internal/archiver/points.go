@@ -36,6 +36,9 @@ func (a *Archiver) noteLeadership(env *actor.Env, v *visit) {
 	case p.writer == nil || p.term != v.progress.Term || p.history != v.history:
 		p.term, p.history = v.progress.Term, v.history
 		p.writer = archive.NewPointWriter(&a.o.Options, p.history, env.Now, env.Now-a.age(env.Now))
+		if a.hearsWriter(env.Now) {
+			p.writer.Inherit(a.ask)
+		}
 	}
 }
 

@@ -72,7 +72,7 @@ func (a *Archiver) visit(env *actor.Env, b *bucket) {
 	v.Finished, v.IsBusy = b.finished, b.isBusy
 	// A bucket that has something to purge asks for the memory, and gets it with a later visit.
 	v.MayPurge = a.purging == b
-	v.IsFailing = a.ask.State.Err != ""
+	v.IsFailing, v.Doubt = a.ask.IsFailing(), a.ask.Doubt
 	v.lookup = replica.Lookup{Owner: v, Selection: event.Selection{Kind: replica.AtLeader}, Visit: v.atLeader}
 	env.Tell(replica.ID(b.id), actor.Event{Kind: replica.LookupRequest, Body: &v.lookup})
 }
@@ -90,6 +90,7 @@ func (v *visit) atLeader(env *actor.Env, r *replica.Replica) {
 	v.history = log.Archival().History
 	p := &v.progress
 	*p = archive.Progress{Bucket: v.bucket, Term: term, History: v.ask.History, Proof: event.ArchiveProof{Term: term}}
+	p.Condition, p.Entries = event.ArchiveUnknown, log.Applied()
 	s := &v.shipping
 	if s.term != term || s.history != v.ask.History {
 		*s = shipping{term: term, history: v.ask.History}
@@ -115,7 +116,7 @@ func (v *visit) atLeader(env *actor.Env, r *replica.Replica) {
 	v.job = s.Visit(&v.Visit, p)
 	r.NoteShipped(p.Shipped)
 	if cutErr != nil {
-		p.Err = cutErr.Error()
+		p.Err = v.o.TextOf(cutErr)
 	}
 }
 

@@ -1,6 +1,7 @@
 package router
 
 import (
+	"cmp"
 	"fmt"
 	"strings"
 
@@ -34,7 +35,7 @@ func (r *Router) proveArchived(env *actor.Env, f *deleting, c *event.Cluster) {
 	if c.Archive == nil {
 		return
 	}
-	d.Archive = new(event.ArchivedDeletions)
+	d.Archive = &event.ArchivedDeletions{HasVersions: c.Archive.Warnings[event.ArchiveVersions] != ""}
 	if len(c.Archive.Others) > 0 {
 		env.Tell(archiver.ID, actor.Event{Kind: archiver.ListRequest})
 	}
@@ -68,8 +69,12 @@ func leftInArchive(proofs []proof, c *event.Cluster) string {
 			left = fmt.Sprintf("bucket %d: %s", b, why)
 		}
 	}
-	if left != "" && a.Err != "" {
+	switch warning := cmp.Or(a.Warnings[event.ArchiveLocked], a.Warnings[event.ArchiveUpkeep]); {
+	case left == "":
+	case a.Err != "":
 		left = "the archive does not work: " + a.Err
+	case warning != "":
+		left += "; the archive has a warning: " + warning
 	}
 	if len(a.Others) == 0 {
 		return left

@@ -53,6 +53,9 @@ func TestProof_Archive(t *testing.T) {
 		"corrupt":         {proof{mark: 9}, waits(event.ArchiveLogCorrupt), "repair it"},
 		"down":            {proof{mark: 9}, event.ArchiveState{Proofs: keeps, Err: "timeout"}, "not work: timeout"},
 		"others":          {proof{mark: 9}, event.ArchiveState{Proofs: clean, Others: []string{"a", "b"}}, ": a and b"},
+		"locked": {proof{mark: 9}, event.ArchiveState{
+			Proofs: keeps, Warnings: map[event.ArchiveWarning]string{event.ArchiveLocked: "denied"},
+		}, "has a warning: denied"},
 		"kept and others": {proof{mark: 9}, event.ArchiveState{Proofs: keeps, Others: []string{"a"}}, "now; backup.to"},
 	} {
 		c.proof.deleting = cmp.Or(c.proof.deleting, &deleting{Query: &event.Query{Deletion: new(event.Deletion)}})

@@ -2,6 +2,7 @@ package world
 
 import (
 	"bytes"
+	"cmp"
 	"errors"
 	"fmt"
 	"maps"
@@ -68,6 +69,7 @@ func (a *Archive) tune(o *archive.Options) {
 	k := a.w.Knobs
 	o.PieceBytes, o.Memory = k.ArchivePiece, k.ArchiveMemory
 	o.PutMax, o.ListEvery = k.ArchivePutLimit, k.ArchiveListEvery
+	o.CheckEvery = archiveCheckEvery
 }
 
 // scheduleUpgrade lets an operator raise an older format while the faults strike: the archive needs format 6,
@@ -82,6 +84,7 @@ func (a *Archive) scheduleUpgrade() {
 func (a *Archive) inject(f *plan.Fault) {
 	w := a.w
 	w.Counters.Add("faults "+string(f.Kind), 1)
+	a.mayLookBroken = a.mayLookBroken || slices.Contains(breakingFaults, f.Kind)
 	switch names := a.names(); {
 	case f.Kind == plan.RestoreArchive:
 		a.restoreBeside()
@@ -177,8 +180,9 @@ func (c *storeClient) request(method, name string, deadline actor.Instant, effec
 	w := c.w
 	now, k := w.Sched.Now(), w.Knobs
 	w.Counters.Add("requests to the object store", 1)
-	isListing := method == "list" || method == "get" && strings.Contains(name, "/points/")
-	if c.m != nil && (!isListing || k.ArchiveListEvery == 0) {
+	isListing := method == "list" || method == "probe"
+	isPeriodic := isListing && k.ArchiveListEvery > 0 || method == "get" && strings.Contains(name, "/points/")
+	if c.m != nil && !isPeriodic {
 		c.requestedAt = now
 	}
 	shownBy := deadline + k.ArchivePutLimit/2 - 1
@@ -271,9 +275,33 @@ func (a *Archive) store(name string, o *object, listedAt actor.Instant) {
 }
 
 // Get implements [archive.Store].
-func (c *storeClient) Get(name string) ([]byte, error) {
+func (c *storeClient) Get(name string) ([]byte, error) { return c.read("get", name) }
+
+// Probe implements [archive.Inspector].
+func (c *storeClient) Probe(name string) error {
+	_, err := c.read("probe", name)
+	return err
+}
+
+// HasVersions implements [archive.Inspector].
+func (*storeClient) HasVersions() bool { return false }
+
+// ListCold implements [archive.Inspector].
+func (c *storeClient) ListCold(dir string) (names, cold []string, err error) {
+	names, err = c.List(dir)
+	if c.isCold(dir) {
+		cold = slices.Clone(names)
+	}
+	return names, cold, err
+}
+
+func (c *storeClient) isCold(name string) bool {
+	return strings.Contains(name, "/log/") && c.striking(plan.StoreCold, c.m) != nil
+}
+
+func (c *storeClient) read(method, name string) ([]byte, error) {
 	var data []byte
-	err := c.request("get", name, c.timeout(), func(actor.Instant) {
+	err := c.request(method, name, c.timeout(), func(actor.Instant) {
 		if o := c.objects[name]; o != nil {
 			data = o.data
 		}
@@ -283,6 +311,8 @@ func (c *storeClient) Get(name string) ([]byte, error) {
 		return nil, err
 	case data == nil:
 		return nil, fmt.Errorf("get %s: %w", name, vfs.ErrNotExist)
+	case c.isCold(name) || c.striking(plan.StoreUnreadable, c.m) != nil:
+		return nil, archive.ErrRefused
 	}
 	c.hasMisread = !c.hasMisread && c.striking(plan.StoreErrors, c.m) != nil
 	if c.hasMisread {
@@ -326,6 +356,9 @@ func (a *Archive) list(dir string) (names []string) {
 // Delete implements [archive.Store].
 func (c *storeClient) Delete(name string) error {
 	c.w.Violate(c.checkOwn(c.m, name))
+	if c.striking(plan.StoreLocked, c.m) != nil {
+		return cmp.Or(c.request("delete", name, c.timeout(), func(actor.Instant) {}), archive.ErrRefused)
+	}
 	return c.request("delete", name, c.timeout(), func(shownBy actor.Instant) {
 		o := c.objects[name]
 		if o == nil {

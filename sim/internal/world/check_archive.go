@@ -26,7 +26,8 @@ type archiveChecks struct {
 	histories   []uint64 // that bucket 0 has ever named
 	ticks       archiveTicks
 	// landedAtWork has the replicas whose present work has to wait for the archive, and what that had when it began.
-	landedAtWork map[nodeBucket]uint64
+	landedAtWork  map[nodeBucket]uint64
+	mayLookBroken bool // one of breakingFaults has begun
 }
 
 // directory has one history of the logs.
@@ -34,6 +35,7 @@ type directory struct {
 	name         string
 	logs         []*archivedLog // by bucket
 	hasLostPoint bool           // by a fault
+	hadPoint     bool
 }
 
 // archivedLog has all frames of a bucket that were ever sent to a directory. After a loss they form a tree.
@@ -138,6 +140,7 @@ func (a *Archive) actorStepped(m *Machine, id actor.ID, ev *actor.Event) {
 			m.archiveFailedAt = a.w.Sched.Now()
 		}
 		a.w.Violate(a.checkProofs(state))
+		a.w.Violate(a.checkCondition(m, state))
 	}
 }
 
@@ -323,6 +326,7 @@ func (a *Archive) checkLanded(name string, o *object) *model.Violation {
 		o.log.landed = max(o.log.landed, f.Index)
 	}
 	if o.point != nil {
+		o.dir.hadPoint = true
 		for b, end := range o.point.Ends {
 			o.dir.logs[b].saved = max(o.dir.logs[b].saved, end.Index)
 		}

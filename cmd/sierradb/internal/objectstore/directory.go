@@ -125,22 +125,36 @@ func (d *directory) get(_ request, name string) ([]byte, error) {
 	return data, d.explain(err)
 }
 
-func (d *directory) list(_ request, dir string) (names []string, err error) {
+func (d *directory) probe(_ request, name string) error {
+	f, err := os.Open(d.path(name))
+	if d.isAbsent(err) {
+		return vfs.ErrNotExist
+	}
+	if err == nil {
+		_, err = f.Read(make([]byte, 1))
+		err = cmp.Or(err, f.Close())
+	}
+	return d.explain(err)
+}
+
+func (*directory) hasVersions() bool { return false }
+
+func (d *directory) list(_ request, dir string) (l listed, err error) {
 	entries, err := os.ReadDir(d.path(dir))
 	if d.isAbsent(err) {
-		return nil, nil
+		return l, nil
 	}
 	if err != nil {
-		return nil, d.explain(err)
+		return l, d.explain(err)
 	}
 	for _, e := range entries {
 		name := e.Name()
 		if e.IsDir() || e.Type() == fs.ModeSymlink && isDir(d.path(dir+name)) {
 			name += "/"
 		}
-		names = append(names, name)
+		l.names = append(l.names, name)
 	}
-	return names, nil
+	return l, nil
 }
 
 func isDir(name string) bool {
@@ -175,8 +189,8 @@ func (d *directory) explain(err error) error {
 	case errors.Is(err, syscall.EROFS):
 		return errors.New("its disk is read-only: mount it for writing")
 	case errors.Is(err, fs.ErrPermission):
-		return fmt.Errorf("it is read-only or closed to the user %d (%s): make that user its owner, on all nodes",
-			os.Geteuid(), strings.ReplaceAll(err.Error(), d.root+string(filepath.Separator), ""))
+		return refusalError{fmt.Errorf("it is read-only or closed to the user %d (%s): make that user its owner, on all "+
+			"nodes", os.Geteuid(), strings.ReplaceAll(err.Error(), d.root+string(filepath.Separator), ""))}
 	}
 	return err
 }

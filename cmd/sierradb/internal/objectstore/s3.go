@@ -34,6 +34,7 @@ type s3 struct {
 	keys      *keySource
 	server    string // for errors; it names the endpoint, which the URL may lack
 	transport *http.Transport
+	answers   answerChecker
 	listsV1   bool
 	sse       encrypt.ServerSide // nil leaves the encryption to the bucket
 	// The writer never tries again. Otherwise a Put could succeed while its first try is still on its way, and that one
@@ -61,6 +62,7 @@ func openS3(t Target) (*s3, error) {
 		return nil, err
 	}
 	s := &s3{bucket: t.bucket, prefix: strings.TrimPrefix(t.prefix+"/", "/"), keys: new(keySource), transport: transport}
+	s.answers.next = transport
 	s.listsV1 = t.list == "v1"
 	if s.sse, err = t.encryption(); err != nil {
 		return nil, err
@@ -71,7 +73,7 @@ func openS3(t Target) (*s3, error) {
 	scheme, host, _ := strings.Cut(t.endpoint, "://")
 	s.server = host
 	o := minio.Options{
-		Creds: credentials.New(s.keys), Secure: scheme == "https", Transport: answerChecker{transport}, MaxRetries: 1,
+		Creds: credentials.New(s.keys), Secure: scheme == "https", Transport: &s.answers, MaxRetries: 1,
 		Region: cmp.Or(t.region, variable("AWS_REGION"), variable("AWS_DEFAULT_REGION")),
 	}
 	switch t.addressing {
@@ -179,19 +181,39 @@ func readBody(r request, body io.ReadCloser, size int64) ([]byte, error) {
 	}
 }
 
-func (s *s3) list(r request, dir string) (names []string, err error) {
+// probe sends a GET, since a HEAD succeeds for a cold object, and without the right to decrypt.
+func (s *s3) probe(r request, name string) error {
+	var o minio.GetObjectOptions
+	o.Set("Range", "bytes=0-0")
+	body, _, _, err := s.reader.GetObject(r, s.bucket, s.prefix+name, o)
+	if s.isMissing(r, name, err) {
+		return vfs.ErrNotExist
+	}
+	if err == nil {
+		_, err = io.CopyN(io.Discard, body, 1)
+		err = cmp.Or(err, body.Close())
+	}
+	return s.explain(err, "GetObject", name)
+}
+
+func (s *s3) hasVersions() bool { return s.answers.hasVersions.Load() }
+
+func (s *s3) list(r request, dir string) (l listed, err error) {
 	o := minio.ListObjectsOptions{Prefix: s.prefix + dir, FetchOwner: new(false), UseV1: s.listsV1}
 	for object := range s.reader.ListObjectsIter(withListing(r), s.bucket, o) {
 		if object.Err != nil {
-			return nil, s.explain(object.Err, "ListBucket", "")
+			return listed{}, s.explain(object.Err, "ListBucket", "")
 		}
 		// Consoles create an empty object with the name of a folder.
 		name, isBelow := strings.CutPrefix(object.Key, o.Prefix)
 		if isBelow && (name != "" || !strings.HasSuffix(object.Key, "/")) {
-			names = append(names, name)
+			l.names = append(l.names, name)
+			if object.StorageClass == "GLACIER" || object.StorageClass == "DEEP_ARCHIVE" {
+				l.cold = append(l.cold, name)
+			}
 		}
 	}
-	return names, nil
+	return l, nil
 }
 
 func (s *s3) delete(r request, name string) error {
@@ -209,7 +231,7 @@ func (s *s3) isMissing(r request, name string, err error) bool {
 		return minio.ToErrorResponse(err).Code == minio.NoSuchKey
 	}
 	rests, err := s.list(r, name)
-	return err == nil && !slices.Contains(rests, "")
+	return err == nil && !slices.Contains(rests.names, "")
 }
 
 func (s *s3) close() { s.transport.CloseIdleConnections() }

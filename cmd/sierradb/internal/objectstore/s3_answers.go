@@ -9,11 +9,15 @@ import (
 	"io"
 	"net/http"
 	"regexp"
+	"sync/atomic"
 )
 
-// answerChecker is an [http.RoundTripper] that sees what the S3 library hides: the pages of a listing, and whether an
-// answer comes from S3 at all.
-type answerChecker struct{ next http.RoundTripper }
+// answerChecker is an [http.RoundTripper] that sees what the S3 library hides: the pages of a listing, whether an
+// answer comes from S3 at all, and whether the bucket has versions.
+type answerChecker struct {
+	next        http.RoundTripper
+	hasVersions atomic.Bool
+}
 
 // An answerError says what is wrong with an answer, and what to do about it.
 type answerError string
@@ -39,7 +43,7 @@ var (
 )
 
 // RoundTrip implements [http.RoundTripper].
-func (c answerChecker) RoundTrip(request *http.Request) (*http.Response, error) {
+func (c *answerChecker) RoundTrip(request *http.Request) (*http.Response, error) {
 	response, err := c.next.RoundTrip(request)
 	if err != nil {
 		return nil, err
@@ -47,6 +51,10 @@ func (c answerChecker) RoundTrip(request *http.Request) (*http.Response, error) 
 	if err := checkAnswer(request, response); err != nil {
 		_ = response.Body.Close() // nothing was written to it
 		return nil, err
+	}
+	version := response.Header.Get("X-Amz-Version-Id")
+	if version != "" && version != "null" || response.Header.Get("X-Amz-Delete-Marker") == "true" {
+		c.hasVersions.Store(true)
 	}
 	return response, nil
 }

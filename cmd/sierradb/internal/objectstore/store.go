@@ -53,10 +53,15 @@ type successes struct{ anything, object atomic.Bool }
 type backend interface {
 	put(r request, name string, data []byte) error
 	get(r request, name string) ([]byte, error)
-	list(r request, dir string) ([]string, error)
+	probe(r request, name string) error
+	list(r request, dir string) (listed, error)
+	hasVersions() bool
 	delete(r request, name string) error
 	close()
 }
+
+// listed are the names in a directory, and those of them that are cold.
+type listed struct{ names, cold []string }
 
 // A request is cancelled when nobody waits for it any more.
 type request struct {
@@ -145,8 +150,26 @@ func (e missingError) Unwrap() error { return vfs.ErrNotExist }
 
 // List implements [archive.Store].
 func (s *Store) List(dir string) ([]string, error) {
-	return read(s, func(r request) ([]string, error) { return s.backend.list(r, dir) })
+	names, _, err := s.ListCold(dir)
+	return names, err
 }
+
+var _ archive.Inspector = (*Store)(nil)
+
+// ListCold implements [archive.Inspector].
+func (s *Store) ListCold(dir string) (names, cold []string, err error) {
+	l, err := read(s, func(r request) (listed, error) { return s.backend.list(r, dir) })
+	return l.names, l.cold, err
+}
+
+// Probe implements [archive.Inspector].
+func (s *Store) Probe(name string) error {
+	_, err := read(s, func(r request) (any, error) { return nil, s.backend.probe(r, name) })
+	return err
+}
+
+// HasVersions implements [archive.Inspector].
+func (s *Store) HasVersions() bool { return s.backend.hasVersions() }
 
 // Delete implements [archive.Store].
 func (s *Store) Delete(name string) error {
@@ -157,8 +180,12 @@ func (s *Store) Delete(name string) error {
 // refusalError is a failure that lasts until the keys or their rights change.
 type refusalError struct{ error }
 
+func (refusalError) Unwrap() error { return archive.ErrRefused }
+
 // coldError says that an object can't be read for hours.
 type coldError struct{ error }
+
+func (coldError) Unwrap() error { return archive.ErrRefused }
 
 // mayPass reports whether a failed read is worth another try.
 func (s *Store) mayPass(err error) bool {

@@ -14,6 +14,7 @@ import (
 	"sierradb/cmd/sierradb/internal/cmdline"
 	"sierradb/cmd/sierradb/internal/textfile"
 	"sierradb/commands/resp3"
+	"sierradb/core/event"
 )
 
 var statusTool = tool{
@@ -32,7 +33,8 @@ The exit code is 3 if:
     other replicas, or lags by more than 10 seconds;
   - the clients of a node have not been served for 5 seconds;
   - retention is paused because a clock can't be trusted; or
-  - the archive of backup.to does not work, unless --wait is given.
+  - the archive of backup.to does not work, or is not known to be restorable,
+    unless --wait is given.
 
 With --wait, the exit code is also 3 if a replica lags by more than a second, if
 replicas are moving, are about to move or have yet to compare their logs, if a
@@ -80,6 +82,8 @@ const (
 	behindMax     = time.Second      // how far a replica may be behind for --wait
 	staleMax      = 10 * time.Second // how far it may be behind at all
 	unservedMax   = 5 * time.Second  // how long clients may wait, since a change of leaders takes less
+
+	archiveStartMax = 5 * time.Second // how long status waits for an archive that is unknown or filling
 )
 
 func (c *statusCall) run() (int, error) {
@@ -125,9 +129,7 @@ func (c *statusCall) untilWell(ask func(last bool) (int, error)) (int, error) {
 
 // askStatus asks once, and prints the answer. Unless it is the last time, it prints only that all is well.
 func (c *statusCall) askStatus(db *client.Client, digest string, last bool) (int, error) {
-	ctx, cancel := context.WithTimeout(context.Background(), statusMax)
-	defer cancel()
-	state, err := db.Do(ctx, "ECLUSTER", "STATE")
+	state, err := c.askState(db)
 	if err != nil {
 		return cmdline.ExitError, err
 	}
@@ -149,7 +151,7 @@ func (c *statusCall) askStatus(db *client.Client, digest string, last bool) (int
 	if c.json {
 		return code, c.printJSON(plainValue(state))
 	}
-	lines, err := db.Do(ctx, "ECLUSTER")
+	lines, err := askInTime(db, "ECLUSTER")
 	if err != nil {
 		return cmdline.ExitError, err
 	}
@@ -157,6 +159,27 @@ func (c *statusCall) askStatus(db *client.Client, digest string, last bool) (int
 		c.printf("%s", line.Text())
 	}
 	return code, nil
+}
+
+// askState returns the reply to ECLUSTER STATE. It gives the archive of a server that has just started time for its
+// listings and its first point.
+func (c *statusCall) askState(db *client.Client) (client.Value, error) {
+	end := time.Now().Add(archiveStartMax)
+	for {
+		state, err := askInTime(db, "ECLUSTER", "STATE")
+		condition, hasError := archiveOf(state)
+		isStarting := !hasError && (condition == event.ArchiveUnknown || condition == event.ArchiveFilling)
+		if err != nil || c.wait > 0 || !isStarting || time.Now().After(end) {
+			return state, err
+		}
+		time.Sleep(statusAgain)
+	}
+}
+
+func askInTime(db *client.Client, command ...any) (client.Value, error) {
+	ctx, cancel := context.WithTimeout(context.Background(), statusMax)
+	defer cancel()
+	return db.Do(ctx, command...)
 }
 
 // usersDifferences names the nodes that may have other users than a file with this digest, or, without a file, than
@@ -223,11 +246,18 @@ func isWhole(state client.Value) bool {
 	})
 }
 
-// archiveFails reports whether the node has an archive that does not work.
+// archiveFails reports whether the node has an archive that does not work, or may not be restorable.
 func archiveFails(state client.Value) bool {
+	condition, hasError := archiveOf(state)
+	return hasError || condition != "" && condition != event.ArchiveOK
+}
+
+// archiveOf returns what a node says about its archive. Older nodes name no condition.
+func archiveOf(state client.Value) (_ event.ArchiveCondition, hasError bool) {
 	archive, _ := state.Get("backup")
 	failure, said := archive.Get("error")
-	return said && !failure.IsNull()
+	condition, _ := archive.Get("state")
+	return event.ArchiveCondition(condition.Text()), said && !failure.IsNull()
 }
 
 // trustsClock reports whether the leader of a bucket knows the time. Older nodes don't say that.

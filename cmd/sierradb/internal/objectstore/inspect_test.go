@@ -1,0 +1,63 @@
+package objectstore
+
+import (
+	"errors"
+	"fmt"
+	"net/http"
+	"slices"
+	"testing"
+
+	"sierradb/internal/archive"
+	"sierradb/vfs"
+)
+
+func TestStore_Probe(t *testing.T) {
+	useKeys(t)
+	for _, to := range []string{t.TempDir(), urlOf(serve(t, new(bucket).ServeHTTP))} {
+		s := open(t, to, Options{Limit: forever})
+		must(t, s.Put("x", []byte("content")))
+		must(t, s.Probe("x"))
+		if err := s.Probe("y"); !errors.Is(err, vfs.ErrNotExist) || s.HasVersions() {
+			t.Errorf("%s: the probe of a missing object returns %v; versions: %t", to, err, s.HasVersions())
+		}
+	}
+}
+
+func TestS3_ColdObjects(t *testing.T) {
+	useKeys(t)
+	s := open(t, urlOf(serve(t, func(w http.ResponseWriter, r *http.Request) {
+		if r.Header.Get("Range") == "bytes=0-0" {
+			refuse(w, http.StatusForbidden, coldCode, "")
+			return
+		}
+		fmt.Fprint(w, "<ListBucketResult>")
+		for _, class := range []string{"DEEP_ARCHIVE", "GLACIER", "GLACIER_IR", "STANDARD"} {
+			fmt.Fprintf(w, "<Contents><Key>a/b/%s</Key><StorageClass>%[1]s</StorageClass></Contents>", class)
+		}
+		fmt.Fprint(w, "</ListBucketResult>")
+	})), Options{Limit: forever})
+	names, cold, err := s.ListCold("")
+	if err != nil || len(names) != 4 || !slices.Equal(cold, names[:2]) {
+		t.Errorf("of %q, %q are cold: %v", names, cold, err)
+	}
+	if err := s.Probe("GLACIER"); !errors.Is(err, archive.ErrRefused) {
+		t.Errorf("the probe returns %v", err)
+	}
+}
+
+func TestS3_HasVersions(t *testing.T) {
+	useKeys(t)
+	for _, c := range []struct {
+		header, value string
+		want          bool
+	}{{"x-amz-version-id", "null", false}, {"x-amz-version-id", "7", true}, {"x-amz-delete-marker", "true", true}} {
+		s := open(t, urlOf(serve(t, func(w http.ResponseWriter, _ *http.Request) {
+			w.Header().Set(c.header, c.value)
+			w.WriteHeader(http.StatusNoContent)
+		})), Options{Limit: forever})
+		must(t, s.Delete("x"))
+		if s.HasVersions() != c.want {
+			t.Errorf("%+v: got the opposite", c)
+		}
+	}
+}

@@ -1,0 +1,148 @@
+package archive
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+
+	"sierradb/core/actor"
+	"sierradb/vfs"
+)
+
+// A listing finds out which pieces of a bucket the store has, and whether they can be read.
+type listing struct {
+	dir    string
+	recent []Piece // that were written, and that the store need not list yet
+	random uint64
+	probed Piece // before the listing, the one whose probe has failed, if any
+
+	listed     []Piece
+	unfinished []string
+	heads      []End
+	gone       []Piece // of recent
+	probeErr   error
+}
+
+func (s *Shipper) listJob(v *Visit, a *attempts) *Job {
+	began, doubt := v.Now, v.Doubt
+	l := &listing{dir: s.dir, recent: s.pieces.recent(began), random: actor.Mix(uint64(began))}
+	if s.probeErr != nil {
+		l.probed = s.probed
+	}
+	return &Job{
+		run: l.run,
+		done: func(now actor.Instant, err error) {
+			s.note(a, now, err)
+			if err != nil {
+				return
+			}
+			s.pieces.remove(l.gone...)
+			s.pieces.replace(l.listed, began)
+			s.unfinished = l.unfinished
+			s.unchecked = l.heads
+			s.isListed = true
+			s.listedAt = began
+			s.listAt = began + s.o.listEvery()
+			s.doubt = doubt
+			s.noteProbe(l, now)
+		},
+	}
+}
+
+func (s *Shipper) noteProbe(l *listing, now actor.Instant) {
+	s.probed = l.probed
+	if l.probeErr == nil || isFlaw(l.probeErr) || !isFlaw(s.probeErr) { // an outage does not disprove a flaw
+		s.probeErr = l.probeErr
+	}
+	if s.probeErr != nil {
+		s.listAt = min(s.listAt, now+s.o.checkEvery())
+	}
+}
+
+func (l *listing) run(store Store) (err error) {
+	var names, cold []string
+	inspector, inspects := store.(Inspector)
+	if inspects {
+		names, cold, err = inspector.ListCold(l.dir)
+	} else {
+		names, err = store.List(l.dir)
+	}
+	if err != nil {
+		return err
+	}
+	l.listed, l.unfinished = parsePieces(names)
+	l.heads = heads(l.listed)
+	if inspects {
+		l.findGone(inspector)
+		l.probeErr = l.probe(inspector, cold)
+	}
+	return nil
+}
+
+// findGone tells the recent pieces that are lost from those that the store lists late.
+func (l *listing) findGone(store Inspector) {
+	for _, p := range l.recent {
+		if has(l.listed, p) {
+			continue
+		}
+		err := store.Probe(l.dir + p.Name())
+		if errors.Is(err, vfs.ErrNotExist) {
+			l.gone = append(l.gone, p)
+		} else if err != nil {
+			return
+		}
+	}
+}
+
+// probe returns why a piece that a restore needs can't be read. A listing shows neither a missing right nor every cold
+// tier, so it also tries one piece. That is a random one, since always reading the same would keep just that one warm.
+func (l *listing) probe(store Inspector, cold []string) error {
+	needed := withoutObsolete(l.listed)
+	for _, name := range cold {
+		if p, ok := ParsePiece(name); ok && has(needed, p) {
+			return flawError{fmt.Errorf("the object %s is in a storage class that can't be read at once: bring all "+
+				"objects back into one that can, and remove the rule that moves them", l.dir+name)}
+		}
+	}
+	if len(needed) == 0 {
+		return nil
+	}
+	if !has(needed, l.probed) {
+		l.probed = needed[l.random%uint64(len(needed))]
+	}
+	err := store.Probe(l.dir + l.probed.Name())
+	if errors.Is(err, vfs.ErrNotExist) { // a late job of an earlier leader may have replaced it
+		return nil
+	}
+	return asFlaw(err)
+}
+
+// has looks for a piece among sorted ones.
+func has(sorted []Piece, p Piece) bool {
+	_, found := slices.BinarySearchFunc(sorted, p, Piece.compare)
+	return found
+}
+
+func withoutObsolete(sorted []Piece) (needed []Piece) {
+	for _, p := range sorted {
+		if len(needed) == 0 || p.Last > needed[len(needed)-1].Last {
+			needed = append(needed, p)
+		}
+	}
+	return needed
+}
+
+// heads returns the ends of the pieces that no other piece continues. Checksums chain the frames, so all pieces belong
+// to a log that has these entries.
+func heads(listed []Piece) (ends []End) {
+	continued := make(map[End]bool, len(listed))
+	for _, p := range listed {
+		continued[p.Before()] = true
+	}
+	for _, p := range listed {
+		if !continued[p.End()] {
+			ends = append(ends, p.End())
+		}
+	}
+	return ends
+}

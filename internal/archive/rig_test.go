@@ -1,0 +1,160 @@
+package archive_test
+
+import (
+	"slices"
+	"strings"
+	"testing"
+
+	"sierradb/core/actor"
+	"sierradb/core/event"
+	"sierradb/core/segment"
+	"sierradb/internal/archive"
+	"sierradb/internal/archive/archivetest"
+)
+
+// refusingStore is an [archive.Inspector] that refuses some requests.
+type refusingStore struct {
+	archivetest.Memory
+	refused     []string // each is a method and a kind of object, such as "get log" or "put points"
+	isCold      bool
+	hasVersions bool
+}
+
+func (s *refusingStore) refuses(method, name string) bool {
+	return slices.Contains(s.refused, method+" "+strings.Split(name, "/")[1])
+}
+
+func (s *refusingStore) Put(name string, data []byte) error {
+	if s.refuses("put", name) {
+		return archive.ErrRefused
+	}
+	return s.Memory.Put(name, data)
+}
+
+func (s *refusingStore) Get(name string) ([]byte, error) {
+	if s.refuses("get", name) {
+		return nil, archive.ErrRefused
+	}
+	return s.Memory.Get(name)
+}
+
+func (s *refusingStore) Delete(name string) error {
+	if s.refuses("delete", name) {
+		return archive.ErrRefused
+	}
+	return s.Memory.Delete(name)
+}
+
+func (s *refusingStore) Probe(name string) error {
+	_, err := s.Get(name)
+	return err
+}
+
+func (s *refusingStore) ListCold(dir string) (names, cold []string, err error) {
+	names, err = s.List(dir)
+	if s.isCold {
+		cold = names
+	}
+	return names, cold, err
+}
+
+func (s *refusingStore) HasVersions() bool { return s.hasVersions }
+
+type tickClock struct{ actor.Clock }
+
+func (tickClock) Next(now actor.Instant) int64 { return int64(now) }
+
+// A rig connects the shipper of a single bucket with the point writer, as the archiver does.
+type rig struct {
+	*testing.T
+	actor.NoHooks
+	o       *archive.Options
+	store   refusingStore
+	logs    []archive.Log // the present state of the log, and the later ones
+	now     actor.Instant
+	shipper *archive.Shipper
+	writer  *archive.PointWriter
+	ask     *archive.Ask
+	lost    int
+
+	finished *archive.Job
+}
+
+const (
+	rigCheckEvery = 10 * actor.Second
+	rigListEvery  = 100 * actor.Second
+)
+
+func newRig(t *testing.T, transactions int) *rig {
+	logs, id := growingLog(t, transactions)
+	r := &rig{T: t, logs: logs, ask: new(archive.Ask), o: &archive.Options{
+		Node: 2, Salt: id.Salt, Buckets: 1, Partitions: id.Partitions, Interval: actor.Second, PutMax: 4 * actor.Second,
+		PieceBytes: archive.PieceBytes, CheckEvery: rigCheckEvery, ListEvery: rigListEvery,
+		Identity: func(segment.StoreFormat) []byte { return nil },
+	}}
+	r.changeLeader()
+	return r
+}
+
+func (r *rig) changeLeader() {
+	r.shipper = archive.NewShipper(r.o, 0, archive.Directory(r.o.Cluster, 0), r.now)
+	r.writer = archive.NewPointWriter(r.o, 0, r.now, 0)
+	r.writer.Inherit(r.ask)
+	r.ask = r.writer.Ask(r.now)
+}
+
+func (r *rig) Observe(fact any) {
+	if _, isLost := fact.(*archive.Lost); isLost {
+		r.lost++
+	}
+}
+
+func (r *rig) pass(d actor.Instant) {
+	for end := r.now + d; r.now < end; {
+		r.now += r.o.Interval / 8
+		r.stepWriter()
+		r.visit()
+	}
+}
+
+// grow goes through the later states of the log.
+func (r *rig) grow() {
+	for len(r.logs) > 1 {
+		r.pass(2 * r.o.Interval)
+		r.logs = r.logs[1:]
+	}
+	r.pass(rigCheckEvery)
+}
+
+func (r *rig) stepWriter() {
+	if job := r.writer.Step(&actor.Env{Now: r.now, Hooks: r, Clock: tickClock{}}, 0, false); job != nil {
+		job.Run(&r.store)
+		r.writer.Finish(job, r.now)
+	}
+	r.ask = r.writer.Ask(r.now)
+}
+
+func (r *rig) visit() {
+	log := r.logs[0]
+	p := archive.Progress{Term: 1, Tick: r.ask.Tick, Cut: archive.End{Index: log.Applied(), CRC: log.End().CRC}}
+	v := &archive.Visit{Log: log, Hooks: r, Now: r.now, Cut: p.Cut.Index, Finished: r.finished, Doubt: r.ask.Doubt}
+	if r.ask.Saved != nil {
+		v.Saved = r.ask.Saved[0]
+	}
+	r.finished = r.shipper.Visit(v, &p)
+	if r.finished != nil {
+		r.finished.Run(&r.store)
+	}
+	r.writer.Take(&archive.Report{Buckets: []archive.Progress{p}}, r.now)
+}
+
+// want checks the condition, a part of the error or that there is none, and the kinds of all warnings.
+func (r *rig) want(condition event.ArchiveCondition, failure string, warnings ...event.ArchiveWarning) {
+	r.Helper()
+	s := r.ask.State
+	kinds := slices.DeleteFunc(event.ArchiveWarnings(), func(k event.ArchiveWarning) bool { return s.Warnings[k] == "" })
+	if s.Condition != condition || !strings.Contains(s.Err, failure) || failure == "" && s.Err != "" ||
+		!slices.Equal(kinds, warnings) {
+		r.Fatalf("the state is %+v, expected %q with the error %q and the warnings %v", s, condition, failure, warnings)
+	}
+}

@@ -1,0 +1,145 @@
+package archive
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	"sierradb/core/actor"
+	"sierradb/core/event"
+	"sierradb/vfs"
+)
+
+// A pointCheck reads the first and the last point that the point writer knows. Whatever deletes objects behind the back
+// of the servers is likely to take one of them. If one is gone, or a listing is due, it lists directories and points.
+type pointCheck struct {
+	o     *Options
+	dir   string
+	known []PointName // the last one and the first one, or none
+	lists bool
+
+	isGone             bool // one of known
+	isLastLost         bool // the last one is gone, and no later point has replaced it
+	others, unfinished []string
+	points             []PointName
+	last               *Point
+}
+
+func (w *PointWriter) checkJob(env *actor.Env) *Job {
+	began, hooks := env.Now, env.Hooks
+	c := &pointCheck{o: w.o, dir: w.dir, lists: began >= w.listAt}
+	if n := len(w.points); n > 0 {
+		c.known = slices.Compact([]PointName{w.points[n-1], w.points[0]})
+	}
+	return &Job{
+		run: c.run,
+		done: func(now actor.Instant, err error) {
+			w.hasNews = w.hasNews || c.lists || err != nil || w.checking.err != nil
+			w.checking.note(now, err, w.o.Interval)
+			if err != nil {
+				return
+			}
+			w.checkAt = now + w.o.checkEvery()
+			if c.isGone {
+				hooks.Sometimes("archive: point gone")
+				w.doubt = uint64(now)
+			}
+			if c.isLastLost {
+				w.isPointLost = true
+				w.lostUntil = now + lostFor
+				hooks.Observe(new(Lost))
+			}
+			if c.lists {
+				w.takeListing(c)
+				w.listAt = began + w.o.listEvery()
+			}
+		},
+	}
+}
+
+func (w *PointWriter) takeListing(c *pointCheck) {
+	w.others = c.others
+	w.points, w.unfinished = c.points, c.unfinished
+	w.last = c.last
+	if c.last != nil {
+		w.format = max(w.format, c.last.Format)
+	}
+	w.isListed = true
+}
+
+func (c *pointCheck) run(store Store) (err error) {
+	for i, name := range c.known {
+		_, err := FetchPoint(store, c.dir, name)
+		switch isLast := i == 0; {
+		case errors.Is(err, vfs.ErrNotExist) || isLast && IsCorrupt(err):
+			c.isGone, c.lists = true, true
+			c.isLastLost = c.isLastLost || isLast
+		case isLast && err != nil:
+			return asFlaw(err)
+		}
+	}
+	if !c.lists {
+		return nil
+	}
+	if c.others, err = otherDirectories(store, c.o, c.dir); err != nil {
+		return err
+	}
+	if c.points, c.unfinished, err = ListPoints(store, c.dir); err != nil {
+		return err
+	}
+	if len(c.known) > 0 {
+		at, isListed := slices.BinarySearchFunc(c.points, c.known[0], PointName.compare)
+		if !isListed && at == len(c.points) { // the store may list it late
+			c.points = append(c.points, c.known[0])
+		}
+		c.isLastLost = c.isLastLost && c.points[len(c.points)-1] == c.known[0]
+	}
+	err = c.fetchLast(store)
+	c.isGone = c.isGone || len(c.known) > 0 && c.last == nil // all have gone since they were read
+	return err
+}
+
+// fetchLast reads the last intact point, and deletes the corrupt ones behind it.
+func (c *pointCheck) fetchLast(store Store) error {
+	for ; len(c.points) > 0; c.points = c.points[:len(c.points)-1] {
+		name := c.points[len(c.points)-1]
+		last, err := FetchPoint(store, c.dir, name)
+		switch {
+		case IsCorrupt(err) || err == nil && len(last.Ends) != c.o.Buckets:
+			if err := store.Delete(PointDirectory(c.dir) + name.String()); err != nil {
+				return flawError{fmt.Errorf("the point %s is corrupt, and can't be deleted: %w", name, err)}
+			}
+		case !errors.Is(err, vfs.ErrNotExist):
+			c.last = last
+			return asFlaw(err)
+		}
+	}
+	return nil
+}
+
+const othersMax = 8
+
+// otherDirectories returns the other archives of this store. It refuses a target that has only those of other stores.
+// Once this store has one there, a stranger can't stop it.
+func otherDirectories(store Store, o *Options, dir string) (others []string, err error) {
+	names, err := store.List("")
+	slices.Sort(names)
+	hasOwn, stranger := false, ""
+	for _, name := range names {
+		switch cluster, isArchive := ParseDirectory(name); {
+		case !isArchive:
+		case event.ClusterOf(cluster) != event.ClusterOf(o.Cluster):
+			stranger = name
+		case name == dir:
+			hasOwn = true
+		default:
+			others = append(others, strings.TrimSuffix(name, "/"))
+		}
+	}
+	if err == nil && stranger != "" && !hasOwn && len(others) == 0 {
+		err = fmt.Errorf("backup.to has the archive of another store, %s: restore that store from it, "+
+			"or choose an empty prefix or directory", stranger)
+	}
+	return others[:min(len(others), othersMax)], err
+}

@@ -1,0 +1,96 @@
+package world
+
+import (
+	"slices"
+
+	"sierradb/core/actor"
+	"sierradb/core/event"
+	"sierradb/sim/internal/model"
+	"sierradb/sim/plan"
+)
+
+// The nodes say whether the archive can be restored. While faults strike, their word may be older than the last fault,
+// so the full rule is checked on healthy nodes, whose archive is broken on purpose.
+
+// archiveCheckEvery is how often the point writer checks its points.
+const archiveCheckEvery = 2 * actor.Second
+
+// breakingFaults are those after which a node may find an object missing or unreadable.
+var breakingFaults = []plan.FaultKind{
+	plan.LoseObject, plan.FlipObject, plan.StoreListsLate, plan.StoreCold, plan.StoreUnreadable,
+}
+
+// checkCondition checks what holds at any time: ok needs a point, and an alarm needs a cause.
+func (a *Archive) checkCondition(m *Machine, s *event.ArchiveState) *model.Violation {
+	a.w.Checked("D15 state")
+	isBroken := s.Condition == event.ArchiveBroken
+	switch {
+	case s.Condition == event.ArchiveOK && !a.directoryOf(s.Directory+"/").hadPoint:
+		return model.Violated("D15 state", "node %d says that %s is ok, which has never had a point", m.Index, s.Directory)
+	case isBroken && s.Err == "":
+		return model.Violated("D15 state", "node %d says that the archive is broken, and names no error", m.Index)
+	case (isBroken || s.Warnings[event.ArchiveLost] != "") && !a.mayLookBroken:
+		return model.Violated("D15 state", "no fault has struck an object, and node %d says %+v", m.Index, s)
+	}
+	return nil
+}
+
+// awaitCondition waits until some node says that the archive has a condition, or until none does.
+func (a *Archive) awaitCondition(condition event.ArchiveCondition, isSaid bool) bool {
+	says := func(m *Machine) bool { return m.archiveState != nil && m.archiveState.Condition == condition }
+	return a.Await(func() string {
+		switch {
+		case slices.ContainsFunc(a.w.Members, says) == isSaid:
+			return ""
+		case isSaid:
+			return "no node says that the archive is " + string(condition)
+		}
+		return "a node still says that the archive is " + string(condition)
+	})
+}
+
+// CheckState breaks an archive that has caught up. The nodes must notice that, and say ok again once it can be
+// restored, but no sooner. It returns false when the run is over.
+func (a *Archive) CheckState() bool {
+	w := a.w
+	a.AwaitLateRequests()
+	if !a.awaitCondition(event.ArchiveOK, true) {
+		return !w.Over()
+	}
+	w.Counters.Add("archives broken on purpose", 1)
+	switch d := a.current(); {
+	case d.hasLostObject() && w.Excuse("object lost in the archive"): // no further run needs that excuse
+		a.wipe(d)
+	case w.Knobs.ArchiveListEvery > 0 && d.logs[0].saved > 0:
+		a.inject(&plan.Fault{Kind: plan.StoreCold, For: ForGood})
+		a.awaitCondition(event.ArchiveBroken, true)
+	default:
+		a.inject(&plan.Fault{Kind: plan.StoreUnreadable, For: ForGood})
+		a.awaitCondition(event.ArchiveBroken, true)
+	}
+	a.awaitCondition(event.ArchiveOK, false)
+	a.Heal()
+	if a.awaitCondition(event.ArchiveOK, true) {
+		if lack := a.lacks(make([]uint64, w.Knobs.Buckets), true); lack != "" {
+			w.Violate(model.Violated("D15 state", "a node says that the archive is ok, but %s", lack))
+		}
+	}
+	return a.Check()
+}
+
+// wipe loses all objects of a directory, and keeps the nodes from replacing them. If the nodes list their pieces often,
+// it may spare the points. It returns when the nodes have had the time to notice.
+func (a *Archive) wipe(d *directory) {
+	k := a.w.Knobs
+	a.inject(&plan.Fault{Kind: plan.StoreFull, For: ForGood})
+	a.AwaitLateRequests()
+	sparesPoints := k.ArchiveListEvery > 0 && k.Buckets == 1 && d.logs[0].saved > 0
+	a.w.Logf("the objects of %s are lost; the points stay: %t", d.name, sparesPoints)
+	for _, name := range a.names() {
+		if o := a.objects[name]; o.dir == d && (o.point == nil || !sparesPoints) {
+			a.noteLost(o)
+			delete(a.objects, name)
+		}
+	}
+	a.w.Pass(2*archiveCheckEvery + k.ArchiveInterval)
+}
