@@ -107,6 +107,7 @@ func (c *etrim) Done(call *Call) {
 	default:
 		tell(call, "ETRIM", c.req.Stream.ID,
 			fmt.Sprintf("%d events, below version %d", c.deletion.Trimmed, c.deletion.Version))
+		call.Env().Hooks.Observe(&event.StreamTrimmed{Events: c.deletion.Trimmed})
 		call.Map(3)
 		call.Simple("first_version")
 		call.Uint(uint64(c.deletion.Version))

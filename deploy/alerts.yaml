@@ -249,6 +249,16 @@ groups:
         annotations:
           summary: "The store had an archive, and now no node has backup.to"
 
+      # The comparison covers more than a day, so that a nightly job raises no alert after its first run.
+      - alert: SierraMassTrim
+        expr: >-
+          sum by (job) (increase(sierradb_trimmed_events_total[1h])) > 10000
+          unless sum by (job) (increase(sierradb_trimmed_events_total[1h]))
+          <= 2 * sum by (job) (increase(sierradb_trimmed_events_total[25h] offset 1h))
+        labels: {severity: ticket}
+        annotations:
+          summary: "Far more events were trimmed than usual: if that is a mistake, undo it while a backup has them"
+
       - alert: SierraDeletedEventsStay
         expr: sierradb_buckets_unswept > 0
         for: 6h

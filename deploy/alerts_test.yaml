@@ -459,6 +459,21 @@ tests:
           - exp_labels: {severity: ticket, job: ended}
             exp_annotations: {summary: "The store had an archive, and now no node has backup.to"}
 
+  - name: one store suddenly trims many events, one always does, and one trims a few
+    interval: 1m
+    input_series:
+      - {series: 'sierradb_trimmed_events_total{job="sudden",instance="a"}', values: 0+10x170 500000x20}
+      - {series: 'sierradb_trimmed_events_total{job="steady",instance="a"}', values: 0+9000x190}
+      - {series: 'sierradb_trimmed_events_total{job="few",instance="a"}', values: 0x170 500x20}
+    alert_rule_test:
+      - {alertname: SierraMassTrim, eval_time: 165m, exp_alerts: []}
+      - alertname: SierraMassTrim
+        eval_time: 175m
+        exp_alerts:
+          - exp_labels: {severity: ticket, job: sudden}
+            exp_annotations:
+              summary: "Far more events were trimmed than usual: if that is a mistake, undo it while a backup has them"
+
   - name: one compaction takes an hour, and one never ends
     interval: 1m
     input_series:

@@ -36,7 +36,10 @@ func (j *eventLogger) retention(fact any) {
 		if m, ok := j.meter.(interface{ Expired() }); ok {
 			m.Expired()
 		}
+	case *event.StreamTrimmed:
+		j.countTrimmed(f.Events)
 	case *event.RuleApplied:
+		j.countTrimmed(f.Events)
 		scope := "prefix"
 		if f.Rule.Exact {
 			scope = "stream"
@@ -54,5 +57,11 @@ func (j *eventLogger) retention(fact any) {
 		j.log.Warn("a retention policy deletes events that narrower policies would keep: all policies apply",
 			"prefix", f.Rule.Prefix, "max_age_ms", f.Rule.MaxAge, "max_length", f.Rule.MaxLength,
 			"overrules", narrower, "policies", len(f.Narrower))
+	}
+}
+
+func (j *eventLogger) countTrimmed(events uint64) {
+	if m, ok := j.meter.(interface{ Trimmed(events uint64) }); ok {
+		m.Trimmed(events)
 	}
 }

@@ -103,7 +103,7 @@ type Options struct {
 // Expired(), that is called each time that a retention policy lets events of a bucket expire. Likewise
 // LeaderChanged() is called when the node begins to lead a bucket that has other replicas, and Repaired() when it has
 // repaired corruption from other replicas. ArchiveLost() is called for each lost object of the archive that the node
-// replaces.
+// replaces, and Trimmed(events uint64) for what ETRIM or a retention policy has trimmed through this node.
 type Meter interface {
 	Served(*event.Served)
 	Synced(took time.Duration)

@@ -169,3 +169,20 @@ func TestEventLogger_Retention(t *testing.T) {
 	f("segment=3 events=7", &event.Compacted{Segment: 3, Events: 7})
 	f("format=5", &event.FormatRaised{Format: 5})
 }
+
+type trimMeter struct {
+	Meter
+	events uint64
+}
+
+func (m *trimMeter) Trimmed(events uint64) { m.events += events }
+
+func TestEventLogger_CountsTrimmedEvents(t *testing.T) {
+	j, meter := newEventLogger(slog.New(slog.DiscardHandler)), new(trimMeter)
+	j.meter = meter
+	j.Observe(&event.RuleApplied{Events: 5})
+	j.Observe(&event.StreamTrimmed{Events: 2})
+	if meter.events != 7 {
+		t.Errorf("%d events are counted", meter.events)
+	}
+}

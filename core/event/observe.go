@@ -285,6 +285,11 @@ type Overruled struct {
 // PrefixIsStream reports that a user has set a retention policy whose prefix is the id of a stream.
 type PrefixIsStream struct{ Rule Rule }
 
+// StreamTrimmed reports that a client of this node has trimmed a stream.
+type StreamTrimmed struct {
+	Events uint64 // that the stream has lost
+}
+
 // RuleApplied reports what a retention policy has trimmed in a bucket in one round, or until it was changed or the
 // leader was. Events that expire by a prefix are not counted here: see [Expired] and [Compacted].
 type RuleApplied struct {

@@ -21,6 +21,7 @@ type Metrics struct {
 	errors   *prometheus.CounterVec
 	sync     prometheus.Histogram
 	expiries prometheus.Counter
+	trimmed  prometheus.Counter
 	leaders  prometheus.Counter
 	repairs  prometheus.Counter
 	lost     prometheus.Counter
@@ -56,6 +57,9 @@ func NewMetrics(version string) *Metrics {
 		expiries: prometheus.NewCounter(prometheus.CounterOpts{
 			Name: prefix + "expiries_total", Help: "Times that a rule has let events expire in a bucket that this node led.",
 		}),
+		trimmed: prometheus.NewCounter(prometheus.CounterOpts{
+			Name: prefix + "trimmed_events_total", Help: "Events that ETRIM and retention policies have trimmed via this node.",
+		}),
 		leaders: prometheus.NewCounter(prometheus.CounterOpts{
 			Name: prefix + "leader_changes_total", Help: "Times that this node has become the leader of a bucket.",
 		}),
@@ -70,7 +74,7 @@ func NewMetrics(version string) *Metrics {
 		Name: prefix + "build_info", Help: "Always 1.", ConstLabels: prometheus.Labels{"version": version},
 	})
 	build.Set(1)
-	m.registry.MustRegister(m.duration, m.errors, m.sync, m.expiries, m.leaders, m.repairs, m.lost, build,
+	m.registry.MustRegister(m.duration, m.errors, m.sync, m.expiries, m.trimmed, m.leaders, m.repairs, m.lost, build,
 		collectors.NewGoCollector(),
 		collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}))
 	return m
@@ -104,6 +108,9 @@ func (m *Metrics) Synced(took time.Duration) { m.sync.Observe(took.Seconds()) }
 
 // Expired counts an expiry.
 func (m *Metrics) Expired() { m.expiries.Inc() }
+
+// Trimmed counts events that streams have lost.
+func (m *Metrics) Trimmed(events uint64) { m.trimmed.Add(float64(events)) }
 
 // LeaderChanged counts that the node has become the leader of a bucket.
 func (m *Metrics) LeaderChanged() { m.leaders.Inc() }

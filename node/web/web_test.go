@@ -157,6 +157,18 @@ func TestGroups_AreHidden(t *testing.T) {
 	}
 }
 
+func TestMetrics_TrimmedEventsCountOnce(t *testing.T) {
+	s := newSite(t, "app # read=* write=* delete=*\n")
+	r := s.send("AUTH app pw\r\n" + strings.Repeat("EAPPEND a 1\r\n", 3) + strings.Repeat("ETRIM a MAXLEN 1\r\n", 2) +
+		"QUIT\r\n")
+	if _, err := io.ReadAll(r); err != nil {
+		t.Fatal(err)
+	}
+	if text := s.get(200, "/metrics", as("app:pw")); !strings.Contains(text, prefix+"trimmed_events_total 2\n") {
+		t.Errorf("the metrics are\n%s", text)
+	}
+}
+
 func TestMetrics(t *testing.T) {
 	s := newSite(t, "app # read=* write=a\n")
 	r := s.send("AUTH app pw\r\nEAPPEND a 1\r\nEAPPEND a 2\r\nEAPPEND a 3\r\nEAPPEND b 1\r\nNOSUCH\r\n" +
