@@ -77,6 +77,8 @@ type Options struct {
 	PutMax     actor.Instant // see [Options.PutLimit]
 	ListEvery  actor.Instant // how often the objects are listed while nothing is wrong, so that a lost one is noticed
 	CheckEvery actor.Instant // how often the points are checked, and a piece that could not be read
+
+	Limits Limits // the simulator lowers them
 }
 
 // PieceBytes is the usual value of Options.PieceBytes.

@@ -2,7 +2,6 @@ package archive
 
 import (
 	"errors"
-	"slices"
 
 	"sierradb/core/actor"
 	"sierradb/core/segment"
@@ -15,11 +14,11 @@ import (
 // It returns nil if that is done, or if there is no such frame.
 func (s *Shipper) forkJob(v *Visit) *Job {
 	fork := v.Log.Divergence().Fork
-	i := slices.IndexFunc(s.pieces, func(p stored) bool { return p.First <= fork && fork <= p.Last })
-	if fork == s.forkChecked || i < 0 {
+	p, found := s.pieces.reaching(fork)
+	if fork == s.forkChecked || !found || p.First > fork {
 		return nil
 	}
-	p, dir := s.pieces[i].Piece, s.dir
+	dir := s.dir
 	seed := s.o.seed(s.bucket, p.Segment)
 	end := End{Index: fork}
 	return &Job{

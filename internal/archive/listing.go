@@ -12,11 +12,12 @@ import (
 // A listing finds out which pieces of a bucket the store has, and whether they can be read.
 type listing struct {
 	dir    string
-	recent []Piece // that were written, and that the store need not list yet
+	limits Limits
+	recent []written
 	random uint64
 	probed Piece // before the listing, the one whose probe has failed, if any
 
-	listed     []Piece
+	listed     pieces
 	unfinished []string
 	heads      []End
 	gone       []Piece // of recent
@@ -25,7 +26,8 @@ type listing struct {
 
 func (s *Shipper) listJob(v *Visit, a *attempts) *Job {
 	began, doubt := v.Now, v.Doubt
-	l := &listing{dir: s.dir, recent: s.pieces.recent(began), random: actor.Mix(uint64(began))}
+	s.pieces.expire(began)
+	l := &listing{dir: s.dir, limits: s.o.Limits, recent: slices.Clone(s.pieces.recent), random: actor.Mix(uint64(began))}
 	if s.probeErr != nil {
 		l.probed = s.probed
 	}
@@ -36,7 +38,9 @@ func (s *Shipper) listJob(v *Visit, a *attempts) *Job {
 			if err != nil {
 				return
 			}
-			s.pieces.remove(l.gone...)
+			for _, p := range l.gone {
+				s.pieces.remove(p)
+			}
 			s.pieces.replace(l.listed, began)
 			s.unfinished = l.unfinished
 			s.unchecked = l.heads
@@ -70,24 +74,25 @@ func (l *listing) run(store Store) (err error) {
 	if err != nil {
 		return err
 	}
-	l.listed, l.unfinished = parsePieces(names)
-	l.heads = heads(l.listed)
+	sorted, unfinished := parsePieces(names)
+	l.listed, l.unfinished = newPieces(sorted, l.limits), unfinished
+	l.heads = heads(sorted)
 	if inspects {
-		l.findGone(inspector)
+		l.findGone(inspector, sorted)
 		l.probeErr = l.probe(inspector, cold)
 	}
 	return nil
 }
 
 // findGone tells the recent pieces that are lost from those that the store lists late.
-func (l *listing) findGone(store Inspector) {
+func (l *listing) findGone(store Inspector, sorted []Piece) {
 	for _, p := range l.recent {
-		if has(l.listed, p) {
+		if _, isListed := slices.BinarySearchFunc(sorted, p.Piece, Piece.compare); isListed {
 			continue
 		}
 		err := store.Probe(l.dir + p.Name())
 		if errors.Is(err, vfs.ErrNotExist) {
-			l.gone = append(l.gone, p)
+			l.gone = append(l.gone, p.Piece)
 		} else if err != nil {
 			return
 		}
@@ -97,39 +102,25 @@ func (l *listing) findGone(store Inspector) {
 // probe returns why a piece that a restore needs can't be read. A listing shows neither a missing right nor every cold
 // tier, so it also tries one piece. That is a random one, since always reading the same would keep just that one warm.
 func (l *listing) probe(store Inspector, cold []string) error {
-	needed := withoutObsolete(l.listed)
 	for _, name := range cold {
-		if p, ok := ParsePiece(name); ok && has(needed, p) {
+		if p, ok := ParsePiece(name); ok && l.listed.needs(p) {
 			return flawError{fmt.Errorf("the object %s is in a storage class that can't be read at once: bring all "+
 				"objects back into one that can, and remove the rule that moves them", l.dir+name)}
 		}
 	}
-	if len(needed) == 0 {
+	segments := l.listed.segments
+	if len(segments) == 0 {
 		return nil
 	}
-	if !has(needed, l.probed) {
-		l.probed = needed[l.random%uint64(len(needed))]
+	if !l.listed.needs(l.probed) {
+		list := segments[l.random%uint64(len(segments))].list
+		l.probed = list[actor.Mix(l.random)%uint64(len(list))].Piece
 	}
 	err := store.Probe(l.dir + l.probed.Name())
 	if errors.Is(err, vfs.ErrNotExist) { // a late job of an earlier leader may have replaced it
 		return nil
 	}
 	return asFlaw(err)
-}
-
-// has looks for a piece among sorted ones.
-func has(sorted []Piece, p Piece) bool {
-	_, found := slices.BinarySearchFunc(sorted, p, Piece.compare)
-	return found
-}
-
-func withoutObsolete(sorted []Piece) (needed []Piece) {
-	for _, p := range sorted {
-		if len(needed) == 0 || p.Last > needed[len(needed)-1].Last {
-			needed = append(needed, p)
-		}
-	}
-	return needed
 }
 
 // heads returns the ends of the pieces that no other piece continues. Checksums chain the frames, so all pieces belong

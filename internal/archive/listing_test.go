@@ -15,8 +15,8 @@ func TestShipper_KeepsAPieceUntilListingsMustShowIt(t *testing.T) {
 	o := &Options{Interval: actor.Second}
 	s := NewShipper(o, 0, "", 0)
 	s.notePut(Piece{Segment: 1, First: 1, Last: 3}, 0, nil)
-	s.pieces.replace(nil, o.PutLimit()*3/2-1)
-	if len(s.pieces) != 1 {
+	s.pieces.replace(newPieces(nil, Limits{}), o.PutLimit()*3/2-1)
+	if len(s.pieces.segments) != 1 {
 		t.Errorf("the shipper knows the pieces %v", s.pieces)
 	}
 }

@@ -45,14 +45,14 @@ func TestPieces_LeadersNeverDeleteTheLastCopy(t *testing.T) {
 		all := drawPieces(t)
 		deleted := make(map[Piece]bool)
 		for range 2 {
-			var known pieces
+			known := newPieces(nil, Limits{})
 			for _, p := range all {
 				if rapid.Bool().Draw(t, "known") {
-					known.add(stored{Piece: p})
+					known.add(p)
 				}
 			}
-			for _, p := range known.obsolete() {
-				deleted[p] = true
+			for _, p := range known.obsolete {
+				deleted[p.Piece] = true
 			}
 		}
 		var before, after uint64 // a bit for each entry
@@ -86,37 +86,36 @@ func TestPieces_LargeOnesAtIntervalsAreJoined(t *testing.T) {
 // checkJoins ships pieces whose sizes repeat, and checks that few are left and that each byte was written few times.
 func checkJoins(t rapid.TB, sizes []int64) {
 	const shipments, bytesMax = 1000, 1 << 20
-	var ps pieces
+	ps := newPieces(nil, Limits{})
 	var shipped, written int64
 	for i := range uint64(shipments) {
 		size := sizes[i%uint64(len(sizes))]
-		ps.add(stored{Piece: Piece{Segment: 1, First: i + 1, Last: i + 1, Offset: shipped, Bytes: size}})
+		ps.add(Piece{Segment: 1, First: i + 1, Last: i + 1, Offset: shipped, Bytes: size})
 		shipped += size
 		for parts := ps.toJoin(bytesMax); parts != nil; parts = ps.toJoin(bytesMax) {
 			joined, last := parts[0], parts[len(parts)-1]
 			joined.Last, joined.Bytes = last.Last, last.Offset+last.Bytes-joined.Offset
 			written += joined.Bytes
-			ps.add(joined)
-			ps.remove(ps.obsolete()...)
+			ps.add(joined.Piece)
 		}
 	}
 	if last, next := ps.whole(); last.Last != shipments || next != 0 {
 		t.Fatalf("the pieces reach entry %d, and go on at %d", last.Last, next)
 	}
 	doublings := bits.Len64(uint64(shipped / 32))
-	if len(ps) > joinCount*doublings/2 || written > int64(doublings)*shipped {
+	if left := len(ps.segments[0].list); left > joinCount*doublings/2 || written > int64(doublings)*shipped {
 		t.Fatalf("with the sizes %v, %d pieces are left, and %d bytes were written for %d",
-			sizes, len(ps), written, shipped)
+			sizes, left, written, shipped)
 	}
 }
 
 func TestPieces_ListingMayLackRecentOnes(t *testing.T) {
 	old, recent := Piece{Segment: 1, First: 1, Last: 1}, Piece{Segment: 1, First: 2, Last: 2}
-	var ps pieces
-	ps.add(stored{Piece: old, listedBy: 10})
-	ps.add(stored{Piece: recent, listedBy: 30})
-	ps.replace(nil, 20)
-	if last, next := ps.whole(); len(ps) != 1 || last.Last != 0 || next != 2 {
+	ps := newPieces(nil, Limits{})
+	ps.addWritten(old, 10)
+	ps.addWritten(recent, 30)
+	ps.replace(newPieces(nil, Limits{}), 20)
+	if last, next := ps.whole(); !ps.needs(recent) || last.Last != 0 || next != 2 {
 		t.Errorf("after an empty listing, the pieces are %+v", ps)
 	}
 }

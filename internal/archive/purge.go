@@ -27,7 +27,7 @@ type purge struct {
 	// asked is what the purge records in the last point cover. announced is what those cover that stand up to announcedAt.
 	asked, announced, announcedAt deletion.Mark
 
-	lowestClean deletion.Mark // among the pieces that owe deletions; deletion.Never if none does
+	lowest cleanMarks
 
 	// state has the records behind from, up to read; it is nil between purges. The bucket's own state would not do,
 	// since it also has the deletions that may still be undone.
@@ -43,25 +43,11 @@ const recordsMax = 4096
 // WantsPurge says whether the shipper holds the memory for a purge, or waits for it.
 func (s *Shipper) WantsPurge() bool { return s.purge.state != nil || s.purge.isWanted }
 
-// owes says whether a piece may have content that a record up to a mark has deleted.
-func (p *stored) owes(log Log, through deletion.Mark) bool {
-	last, _, _ := log.Debt(p.Segment)
-	return p.clean < min(last, through)
-}
-
 // noteDeletions raises the clean marks of the pieces that owe nothing, and finds out which deletions are old enough.
 func (s *Shipper) noteDeletions(v *Visit) {
 	p := &s.purge
 	s.noteAsked(v.Log)
-	p.lowestClean = deletion.Never
-	end, isWhole := deletion.MarkOf(v.Log.End()), v.Log.IsWhole()
-	for i := range s.pieces {
-		if piece := &s.pieces[i]; piece.owes(v.Log, deletion.Never) {
-			p.lowestClean = min(p.lowestClean, piece.clean)
-		} else if isWhole {
-			piece.clean = max(piece.clean, end)
-		}
-	}
+	p.lowest = s.pieces.raiseMarks(v.Log)
 	if v.Time == 0 {
 		return
 	}
@@ -69,7 +55,7 @@ func (s *Shipper) noteDeletions(v *Visit) {
 	now, undo := int64(v.Now/actor.Millisecond), int64(s.o.Undo/actor.Millisecond)
 	p.clockOffset = min(cmp.Or(p.clockOffset, math.MaxInt64), v.Time-now)
 	time := min(v.Time, now+p.clockOffset+undo/agings)
-	if p.lowestClean == deletion.Never || v.Now < p.ageAt {
+	if min(p.lowest.owing, p.lowest.obsolete) == deletion.Never || v.Now < p.ageAt {
 		return
 	}
 	oldEnough, err := v.Log.StoredBefore(time - undo - undo/agings)
@@ -97,15 +83,11 @@ const agings = 16
 
 // purgeThrough returns up to which record the pieces are to be purged now, or 0. The last point must have that record,
 // or a restore would get tombstones without it.
-func (s *Shipper) purgeThrough(log Log) (through deletion.Mark) {
-	isOwed := func(through deletion.Mark) bool {
-		return s.purge.lowestClean < through &&
-			slices.ContainsFunc(s.pieces, func(piece stored) bool { return piece.owes(log, through) })
-	}
-	if isOwed(min(s.purge.overdue, s.savedMark)) {
+func (s *Shipper) purgeThrough() (through deletion.Mark) {
+	if s.purge.lowest.owing < min(s.purge.overdue, s.savedMark) {
 		through = min(s.purge.oldEnough, s.savedMark)
 	}
-	if asked := min(s.purge.asked, s.savedMark); isOwed(asked) {
+	if asked := min(s.purge.asked, s.savedMark); s.purge.lowest.owing < asked {
 		through = max(through, asked)
 	}
 	return through
@@ -119,27 +101,25 @@ func (s *Shipper) purgeJob(v *Visit) *Job {
 		return nil
 	}
 	if p.state != nil && p.read >= p.through {
-		for i := range s.pieces {
-			if piece := &s.pieces[i]; piece.clean >= p.from && piece.owes(v.Log, p.through) {
-				v.Hooks.Sometimes("archive: piece purged")
-				b := s.builderAt(piece.Piece)
-				_, _, start := v.Log.Debt(piece.Segment)
-				b.removeDeleted(deletion.NewSet(p.state), s.o.Partitions, start)
-				b.Clean = p.through
-				return s.endingPurge(s.rewriteJob(v, b, s.pieces[i:i+1]))
-			}
+		if piece, found := s.pieces.toPurge(p.from, p.through); found {
+			v.Hooks.Sometimes("archive: piece purged")
+			b := s.builderAt(piece.Piece)
+			_, _, start := v.Log.Debt(piece.Segment)
+			b.removeDeleted(deletion.NewSet(p.state), s.o.Partitions, start)
+			b.Clean = p.through
+			return s.endingPurge(s.rewriteJob(v, b, []stored{piece}))
 		}
 		p.state = nil
 	}
 	if p.state == nil {
-		p.through = s.purgeThrough(v.Log)
+		p.through = s.purgeThrough()
 		p.isWanted = p.through > 0 && !v.MayPurge
 		if p.through == 0 || !v.MayPurge {
 			return nil
 		}
 		p.state = deletion.NewState(s.o.Partitions)
-		p.from = p.lowestClean
-		p.read = p.lowestClean
+		p.from = p.lowest.owing
+		p.read = p.lowest.owing
 	}
 	positions, err := v.Log.Records(p.read, recordsMax)
 	if err != nil {
@@ -237,16 +217,18 @@ func (s *Shipper) cleanNewPiece(v *Visit, b *builder, from segment.Extent) {
 // prove returns the mark up to which no object has deleted content or will get any, and why that is not further on.
 func (s *Shipper) prove(v *Visit) (clean uint64, why event.ArchiveWait) {
 	_, next := s.pieces.whole()
-	switch lowest := s.purge.lowestClean; {
+	owing := min(s.purge.lowest.owing, s.purge.lowest.obsolete)
+	clean = uint64(min(owing, s.purge.lowest.needed, s.savedMark))
+	switch {
 	case !v.Log.IsWhole():
 		return 0, event.ArchiveLogCorrupt
 	case !s.isSettled() || len(s.unfinished) > 0 || next > 0:
 		return 0, event.ArchiveUnsettled
-	case lowest >= s.savedMark:
-		return uint64(s.savedMark), event.ArchiveBehind
-	case lowest < max(v.Log.Archival().Purged, s.purge.overdue):
-		return uint64(lowest), event.ArchivePurging
+	case owing >= s.savedMark:
+		return clean, event.ArchiveBehind
+	case owing < max(v.Log.Archival().Purged, s.purge.overdue):
+		return clean, event.ArchivePurging
 	default:
-		return uint64(lowest), event.ArchiveKeeps
+		return clean, event.ArchiveKeeps
 	}
 }

@@ -23,7 +23,7 @@ func (l *askingLog) Debt(uint64) (last, shown deletion.Mark, start int64) { retu
 func TestPurge_WaitsForItsRecord(t *testing.T) {
 	place := func(entry int64) event.Place { return event.Place{Segment: 1, Offset: 80 * entry} }
 	mark := func(entry int64) deletion.Mark { return deletion.MarkOf(place(entry)) }
-	s := &Shipper{pieces: pieces{{Piece: Piece{Segment: 1}}}}
+	s := &Shipper{pieces: newPieces([]Piece{{Segment: 1}}, Limits{})}
 	for _, step := range []struct {
 		end, purged, saved int64
 		want               deletion.Mark
@@ -36,7 +36,7 @@ func TestPurge_WaitsForItsRecord(t *testing.T) {
 		log := &askingLog{end: place(step.end), purged: mark(step.purged)}
 		s.savedMark = mark(step.saved)
 		s.noteDeletions(&Visit{Log: log})
-		if got := s.purgeThrough(log); got != step.want {
+		if got := s.purgeThrough(); got != step.want {
 			t.Errorf("%+v: the purge goes through %x", step, got)
 		}
 	}

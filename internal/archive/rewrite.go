@@ -35,7 +35,7 @@ func (s *Shipper) builderAt(p Piece) *builder {
 
 // rewriteJob gives the frames of some pieces to a builder, and stores the result. That makes the pieces obsolete, so a
 // later job deletes them.
-func (s *Shipper) rewriteJob(v *Visit, b *builder, parts pieces) *Job {
+func (s *Shipper) rewriteJob(v *Visit, b *builder, parts []stored) *Job {
 	parts = slices.Clone(parts)
 	b.pause = s.o.newPause()
 	var bytes int64

@@ -106,6 +106,7 @@ type Shipper struct {
 func NewShipper(o *Options, b event.BucketID, dir string, now actor.Instant) *Shipper {
 	return &Shipper{
 		o: o, bucket: b, dir: LogDirectory(dir, b), since: now, settledAt: now + o.settleTime(),
+		pieces:               newPieces(nil, o.Limits),
 		pieceBytes:           o.PieceBytes,
 		hasShippedTombstones: true, // an earlier leader may have
 	}
@@ -204,6 +205,7 @@ func (s *Shipper) nextJob(v *Visit) *Job {
 }
 
 func (s *Shipper) upkeepJob(v *Visit, isMissing bool) *Job {
+	s.pieces.expire(v.Now)
 	if s.needsListing(v) {
 		if !s.listing.isDue(v.Now) {
 			return nil
@@ -211,10 +213,10 @@ func (s *Shipper) upkeepJob(v *Visit, isMissing bool) *Job {
 		return s.listJob(v, &s.listing)
 	}
 	s.listing = attempts{}
-	if !s.deleting.isDue(v.Now) {
-		return nil
+	var job *Job
+	if s.deleting.isDue(v.Now) {
+		job = s.deleteJob()
 	}
-	job := s.deleteJob()
 	if job != nil || isMissing || !s.upkeep.isDue(v.Now) {
 		return job
 	}
@@ -233,7 +235,8 @@ func (s *Shipper) upkeepJob(v *Visit, isMissing bool) *Job {
 
 func (s *Shipper) needsListing(v *Visit) bool {
 	isDoubted := v.Doubt != 0 && v.Doubt != s.doubt || v.IsFailing && v.Now >= s.listedAt+s.o.PutLimit()
-	return v.Now >= s.listAt || isDoubted || !s.isSettled() && v.Now >= s.settledAt
+	lacksNames := len(s.pieces.obsolete) == 0 && s.pieces.dropped != deletion.Never
+	return v.Now >= s.listAt || lacksNames || isDoubted || !s.isSettled() && v.Now >= s.settledAt
 }
 
 // mayAppear says whether the last pieces of the previous leader may not be listed yet. They may have content that this
@@ -255,7 +258,7 @@ func (s *Shipper) note(a *attempts, now actor.Instant, err error) {
 // notePut takes the outcome of a job that has tried to write a piece.
 func (s *Shipper) notePut(p Piece, now actor.Instant, err error) {
 	if err == nil {
-		s.pieces.add(stored{Piece: p, clean: p.Clean, listedBy: now + s.o.settleTime()})
+		s.pieces.addWritten(p, now+s.o.settleTime())
 	} else {
 		s.settledAt = now + s.o.settleTime()
 	}
@@ -329,7 +332,7 @@ func unreadable(err error) error {
 
 // deleteJob deletes obsolete and unfinished objects. It returns nil if there are none.
 func (s *Shipper) deleteJob() *Job {
-	obsolete := s.pieces.obsolete()
+	obsolete := slices.Clone(s.pieces.obsolete[:min(len(s.pieces.obsolete), deletesMax)])
 	names := slices.Clone(s.unfinished[:min(len(s.unfinished), deletesMax)])
 	unfinished := len(names)
 	for _, p := range obsolete {
@@ -345,7 +348,9 @@ func (s *Shipper) deleteJob() *Job {
 		done: func(now actor.Instant, err error) {
 			s.note(&s.deleting, now, err)
 			if err == nil {
-				s.pieces.remove(obsolete...)
+				for _, p := range obsolete {
+					s.pieces.remove(p.Piece)
+				}
 				s.unfinished = s.unfinished[unfinished:]
 			}
 		},

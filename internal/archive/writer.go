@@ -242,8 +242,7 @@ func (w *PointWriter) writeJob(p *Point) *Job {
 // findPieces returns an error unless the store lists pieces with all entries of a bucket up to an index.
 func findPieces(store Store, dir string, b event.BucketID, index uint64) error {
 	listed, _, err := ListPieces(store, LogDirectory(dir, b))
-	var found pieces
-	found.replace(listed, 0)
+	found := newPieces(listed, Limits{})
 	if last, _ := found.whole(); err == nil && last.Last < index {
 		err = fmt.Errorf("bucket %d: its leader has stored entry %d, but the leader of bucket 0 does not find it: "+
 			"backup.to must be the same place on all nodes, so a directory must be shared", b, last.Last+1)

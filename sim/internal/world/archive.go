@@ -70,6 +70,10 @@ func (a *Archive) tune(o *archive.Options) {
 	o.PieceBytes, o.Memory = k.ArchivePiece, k.ArchiveMemory
 	o.PutMax, o.ListEvery = k.ArchivePutLimit, k.ArchiveListEvery
 	o.CheckEvery = archiveCheckEvery
+	// A turn for each segment must take much less than CatchUpMax, so visits must be frequent, and long logs get more.
+	if k.ArchiveInterval < actor.Second && a.w.Plan.Seed%2 == 0 {
+		o.Limits = archive.Limits{Segments: 1 + int(slices.Max(a.entries())/150), Obsolete: 4}
+	}
 }
 
 // scheduleUpgrade lets an operator raise an older format while the faults strike: the archive needs format 6,
