@@ -147,6 +147,8 @@ func openIn(ctx context.Context, disk vfs.FS, dir string, o Options) (*DB, error
 	startup.TuneArchive = func(a *archive.Options) {
 		db.pace.delayMax = time.Duration(a.Interval / 4)
 		a.NewPause = db.pace.newPause
+		opened := time.Now()
+		a.Now = func() actor.Instant { return actor.Instant(time.Since(opened)) }
 	}
 	startup.Phase = func(name, detail string) {
 		db.report.Phases = append(db.report.Phases, Phase{Name: name, Took: time.Since(begin), Detail: detail})

@@ -72,6 +72,8 @@ type Options struct {
 	// NewPause returns what a job calls for each step of its work, and which may make it wait. Without pauses, the work of
 	// a whole interval would hold up appends in one burst. nil: jobs never pause.
 	NewPause func() func(bytes int)
+	// Now is a monotonic clock with which jobs time their requests. nil: all requests count as quick.
+	Now func() actor.Instant
 
 	// The simulator shortens these times. With 0 they have their usual values.
 	PutMax     actor.Instant // see [Options.PutLimit]
@@ -83,6 +85,9 @@ type Options struct {
 
 // PieceBytes is the usual value of Options.PieceBytes.
 const PieceBytes = 8 << 20
+
+// SpareBytes is the memory that shipping jobs may take beyond Options.Memory, if upkeep has left them no room.
+const SpareBytes = 3 << 20
 
 // PutLimit is how long after the start of its job a Put must have ended, for an interval between rounds.
 func PutLimit(interval actor.Instant) actor.Instant { return max(12*interval, 10*actor.Second) }
@@ -108,6 +113,17 @@ func (o *Options) newPause() func(bytes int) {
 		return nil
 	}
 	return o.NewPause()
+}
+
+// timed returns how long a call has taken.
+func (o *Options) timed(call func()) actor.Instant {
+	if o.Now == nil {
+		call()
+		return 0
+	}
+	began := o.Now()
+	call()
+	return o.Now() - began
 }
 
 // deletesMax is how many objects one job deletes.

@@ -60,16 +60,18 @@ func TestShipper_ProvesNothingAfterAFailedPut(t *testing.T) {
 	for failing := 1; ; failing++ {
 		store := &lateStore{limit: o.PutLimit(), failing: failing}
 		s := archive.NewShipper(o, 0, "", 0)
-		var job *archive.Job
+		var jobs archive.Jobs
 		for _, log := range logs {
 			var p archive.Progress
 			for end := store.now + 5*o.PutLimit(); store.now < end; {
-				job = s.Visit(&archive.Visit{Log: log, Hooks: actor.NoHooks{}, Now: store.now, Finished: job}, &p)
+				jobs = s.Visit(&archive.Visit{Log: log, Hooks: actor.NoHooks{}, Now: store.now, Finished: jobs}, &p)
 				if p.Proof.Why != event.ArchiveUnsettled && store.hasLeftover() {
 					t.Fatalf("Put %d has failed, and the shipper proves %+v in spite of %s", failing, p.Proof, store.left)
 				}
-				if job != nil {
-					job.Run(store)
+				for _, job := range jobs {
+					if job != nil {
+						job.Run(store)
+					}
 				}
 				must(t, store.pass(o.Interval/4))
 			}

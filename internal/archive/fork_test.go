@@ -50,7 +50,7 @@ func TestShipper_ComparesTheFork(t *testing.T) {
 		if differs {
 			log.crcs[1]++
 		}
-		s.notePut(b.Piece, 0, b.put(store, ""))
+		s.notePut(b.Piece, 0, store.Put("", b.object()))
 
 		v := &Visit{Log: log, Hooks: actor.NoHooks{}}
 		job := s.forkJob(v)

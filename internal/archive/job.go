@@ -2,10 +2,36 @@ package archive
 
 import "sierradb/core/actor"
 
+// A Lane runs the jobs of a shipper or of the point writer one after another. Each of them has two, so that new events
+// never wait for upkeep.
+type Lane int
+
+// The lanes.
+const (
+	Shipping Lane = iota // new pieces and points, and the listings without which there can be none
+	Upkeep               // checking, deleting, purging and joining
+	Lanes                // how many there are
+)
+
+// Jobs has a job or nil for each lane.
+type Jobs [Lanes]*Job
+
+// of returns the jobs with their owner and their lanes filled in.
+func (js Jobs) of(owner any) Jobs {
+	for lane, j := range js {
+		if j != nil {
+			j.owner, j.Lane = owner, Lane(lane)
+		}
+	}
+	return js
+}
+
 // A Job is a short sequence of requests to the store. It runs beside its actor, so it uses only what it was given, and
 // leaves its results for the shipper or the point writer that takes it back.
 type Job struct {
-	Bytes int64 // of memory that it needs
+	Lane   Lane
+	Bytes  int64 // of memory that it needs
+	IsJoin bool  // it only saves later requests, so it can wait for any time
 
 	run   func(Store) error
 	done  func(now actor.Instant, err error) // it is called when the job is taken back, if it has run

@@ -42,7 +42,7 @@ func (s *Shipper) listJob(v *Visit, a *attempts) *Job {
 				s.pieces.remove(p)
 			}
 			s.pieces.replace(l.listed, began)
-			s.unfinished = l.unfinished
+			s.unfinished, s.mayBeSending = l.unfinished, true
 			s.unchecked = l.heads
 			s.isListed = true
 			s.listedAt = began

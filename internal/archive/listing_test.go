@@ -40,7 +40,7 @@ func TestShipper_ListsAgainWhileTheArchiveFails(t *testing.T) {
 		s.isListed = true
 		s.listedAt = o.settleTime()
 		s.listAt = s.listedAt + o.listEvery()
-		job := s.nextJob(&Visit{Log: logWithoutRecords{}, Now: s.listedAt + c.after, IsFailing: c.isFailing})
+		job := s.nextJobs(&Visit{Log: logWithoutRecords{}, Now: s.listedAt + c.after, IsFailing: c.isFailing})[Upkeep]
 		if (job != nil) != c.lists {
 			t.Errorf("%+v: the next job is %v", c, job)
 		}
@@ -56,7 +56,7 @@ func TestPointWriter_ListsAgainOnRequest(t *testing.T) {
 		w.listAt, w.checkAt = o.listEvery(), o.checkEvery()
 		w.others = others
 		w.Take(&Report{WantsListing: true}, 0)
-		if job := w.Step(&actor.Env{Now: o.Interval}, 0, false); (job != nil) != (others != nil) {
+		if job := w.Step(&actor.Env{Now: o.Interval}, 0, [Lanes]bool{})[Upkeep]; (job != nil) != (others != nil) {
 			t.Errorf("with the other directories %q, the next job is %v", others, job)
 		}
 	}

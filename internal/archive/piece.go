@@ -207,11 +207,12 @@ func (b *builder) add(f *segment.Frame) (err error) {
 
 var errOtherHistory = errors.New("the log does not continue the pieces in the archive")
 
-func (b *builder) put(store Store, dir string) error {
+// object ends the piece, and returns what is stored under its name.
+func (b *builder) object() []byte {
 	segment.StripChecksums(b.plain[int64(len(b.plain))-b.Bytes:])
 	object := compress(b.plain, b.pause)
 	b.plain = nil
-	return store.Put(dir+b.Name(), object)
+	return object
 }
 
 // clientJudge spares the events of the own partition, except for reasons, which may quote clients' events. A restore to

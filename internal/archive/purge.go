@@ -107,7 +107,7 @@ func (s *Shipper) purgeJob(v *Visit) *Job {
 			_, _, start := v.Log.Debt(piece.Segment)
 			b.removeDeleted(deletion.NewSet(p.state), s.o.Partitions, start)
 			b.Clean = p.through
-			return s.endingPurge(s.rewriteJob(v, b, []stored{piece}))
+			return s.endingPurge(s.rewriteJob(v, b, []stored{piece}, false))
 		}
 		p.state = nil
 	}

@@ -5,28 +5,12 @@ import (
 	"slices"
 
 	"sierradb/core/actor"
-	"sierradb/core/deletion"
 	"sierradb/core/segment"
 	"sierradb/vfs"
 )
 
 // Joining and purging both read pieces from the archive, and never from the log. A replica compacts when it likes, so
 // its log may lack content that an undo needs.
-
-// joinJob makes one piece of several small ones. It returns nil if there are too few.
-func (s *Shipper) joinJob(v *Visit) *Job {
-	parts := s.pieces.toJoin(s.o.PieceBytes)
-	if parts == nil {
-		return nil
-	}
-	v.Hooks.Sometimes("archive: pieces joined")
-	b := s.builderAt(parts[0].Piece)
-	b.Clean = deletion.Never
-	for i := range parts {
-		b.Clean = min(b.Clean, parts[i].clean)
-	}
-	return s.rewriteJob(v, b, parts)
-}
 
 // builderAt begins a piece where another one begins.
 func (s *Shipper) builderAt(p Piece) *builder {
@@ -35,19 +19,20 @@ func (s *Shipper) builderAt(p Piece) *builder {
 
 // rewriteJob gives the frames of some pieces to a builder, and stores the result. That makes the pieces obsolete, so a
 // later job deletes them.
-func (s *Shipper) rewriteJob(v *Visit, b *builder, parts []stored) *Job {
+func (s *Shipper) rewriteJob(v *Visit, b *builder, parts []stored, isJoin bool) *Job {
 	parts = slices.Clone(parts)
 	b.pause = s.o.newPause()
 	var bytes int64
 	for i := range parts {
 		bytes += parts[i].Bytes
 	}
-	dir, hooks := s.dir, v.Hooks
-	var lost *Piece // that is missing or corrupt
+	o, dir, hooks := s.o, s.dir, v.Hooks
+	var took actor.Instant // by the Put
+	var lost *Piece        // that is missing or corrupt
 	hasPut := false
 	return &Job{
-		Bytes: 3 * bytes,
-		run: func(store Store) error {
+		Bytes: 3 * bytes, IsJoin: isJoin,
+		run: func(store Store) (err error) {
 			for i := range parts {
 				p := parts[i].Piece
 				content, err := FetchPiece(store, dir, p, b.seed)
@@ -63,12 +48,17 @@ func (s *Shipper) rewriteJob(v *Visit, b *builder, parts []stored) *Job {
 				}
 			}
 			hasPut = true
-			return b.put(store, dir)
+			object := b.object()
+			took = o.timed(func() { err = store.Put(dir+b.Name(), object) })
+			return err
 		},
 		done: func(now actor.Instant, err error) {
 			s.note(&s.upkeep, now, err)
 			if hasPut {
 				s.notePut(b.Piece, now, err)
+			}
+			if hasPut && isJoin {
+				s.joins.note(now, bytes, took, err)
 			}
 			if lost != nil {
 				// A late job of an earlier leader may have replaced the piece. If not, the log has to replace it.

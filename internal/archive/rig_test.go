@@ -77,7 +77,8 @@ type rig struct {
 	ask     *archive.Ask
 	lost    int
 
-	finished *archive.Job
+	shipperJobs, writerJobs archive.Jobs        // that are under way
+	isHeld                  [archive.Lanes]bool // the jobs of the lane take effect, but don't return
 }
 
 const (
@@ -126,25 +127,45 @@ func (r *rig) grow() {
 	r.pass(rigCheckEvery)
 }
 
-func (r *rig) stepWriter() {
-	if job := r.writer.Step(&actor.Env{Now: r.now, Hooks: r, Clock: tickClock{}}, 0, false); job != nil {
-		job.Run(&r.store)
-		r.writer.Finish(job, r.now)
+func (r *rig) start(running *archive.Jobs, next archive.Jobs) {
+	for lane, job := range next {
+		if job != nil {
+			job.Run(&r.store)
+			running[lane] = job
+		}
 	}
+}
+
+func (r *rig) end(running *archive.Jobs) (finished archive.Jobs, isBusy [archive.Lanes]bool) {
+	for lane, job := range running {
+		if !r.isHeld[lane] {
+			finished[lane], running[lane] = job, nil
+		}
+		isBusy[lane] = running[lane] != nil
+	}
+	return finished, isBusy
+}
+
+func (r *rig) stepWriter() {
+	finished, isBusy := r.end(&r.writerJobs)
+	for _, job := range finished {
+		if job != nil {
+			r.writer.Finish(job, r.now)
+		}
+	}
+	r.start(&r.writerJobs, r.writer.Step(&actor.Env{Now: r.now, Hooks: r, Clock: tickClock{}}, 0, isBusy))
 	r.ask = r.writer.Ask(r.now)
 }
 
 func (r *rig) visit() {
 	log := r.logs[0]
 	p := archive.Progress{Term: 1, Tick: r.ask.Tick, Cut: archive.End{Index: log.Applied(), CRC: log.End().CRC}}
-	v := &archive.Visit{Log: log, Hooks: r, Now: r.now, Cut: p.Cut.Index, Finished: r.finished, Doubt: r.ask.Doubt}
+	v := &archive.Visit{Log: log, Hooks: r, Now: r.now, Cut: p.Cut.Index, Doubt: r.ask.Doubt}
 	if r.ask.Saved != nil {
 		v.Saved = r.ask.Saved[0]
 	}
-	r.finished = r.shipper.Visit(v, &p)
-	if r.finished != nil {
-		r.finished.Run(&r.store)
-	}
+	v.Finished, v.IsBusy = r.end(&r.shipperJobs)
+	r.start(&r.shipperJobs, r.shipper.Visit(v, &p))
 	r.writer.Take(&archive.Report{Buckets: []archive.Progress{p}}, r.now)
 }
 

@@ -42,39 +42,42 @@ type Log interface {
 }
 
 // A Visit is one look of a shipper at its log. It takes place on the bucket's leader, after a read index that was asked
-// for when the finished job had ended. So the log has all that any leader has shipped before that job listed it.
+// for when the finished jobs had ended. So the log has all that any leader has shipped before a job listed it.
 type Visit struct {
 	Log   Log
 	Hooks actor.Hooks
 	Now   actor.Instant
 	Time  int64 // in milliseconds since 1970; 0 if the leader does not trust its clock
 
-	Saved    End    // of the last point
-	Cut      uint64 // the entry for which a round waits, or 0
-	Finished *Job   // the last job, if it has not been taken back yet
-	IsBusy   bool   // the last job has not ended
-	MayPurge bool   // no other bucket of the node holds the memory for a purge
+	Saved    End         // of the last point
+	Cut      uint64      // the entry for which a round waits, or 0
+	Finished Jobs        // that have not been taken back yet
+	IsBusy   [Lanes]bool // the last job of the lane has not ended
+	MayPurge bool        // no other bucket of the node holds the memory for a purge
 	// IsFailing says that no points are written. Their writer may miss a lost piece, which only a listing shows.
 	IsFailing bool
 	Doubt     uint64 // see Ask.Doubt
+	IsBehind  bool   // a shipping job of the node is older than an interval
+	Room      int64  // the memory that upkeep leaves for a shipping job; 0: enough
 }
 
-// A Shipper keeps the pieces of one bucket in one directory, for one term of its leader. It has one job at a time.
+// A Shipper keeps the pieces of one bucket in one directory, for one term of its leader.
 type Shipper struct {
 	o      *Options
 	bucket event.BucketID
 	dir    string
 	since  actor.Instant // of its first visit
 
-	pieces      pieces
-	unfinished  []string // objects that an interrupted Put has left
-	isListed    bool
-	listAt      actor.Instant
-	listedAt    actor.Instant // when the last listing began
-	settledAt   actor.Instant // a listing that begins from then on has every object that is not in pieces yet
-	unchecked   []End         // that are in the archive, and have to be compared with the log
-	isForeign   bool          // one of them is not of the log
-	forkChecked uint64        // see forkJob
+	pieces       pieces
+	unfinished   []string // objects that an interrupted Put has left
+	mayBeSending bool     // one of those may be the piece that is under way
+	isListed     bool
+	listAt       actor.Instant
+	listedAt     actor.Instant // when the last listing began
+	settledAt    actor.Instant // a listing that begins from then on has every object that is not in pieces yet
+	unchecked    []End         // that are in the archive, and have to be compared with the log
+	isForeign    bool          // one of them is not of the log
+	forkChecked  uint64        // see forkJob
 
 	doubt     uint64        // that the last listing has answered
 	probed    Piece         // by the last listing
@@ -89,8 +92,10 @@ type Shipper struct {
 	goalAt actor.Instant
 	least  uint64 // see Progress.Least
 	// pieceBytes is the size of the next piece. It shrinks while shipping fails, because the link may be too slow for the
-	// deadline. It is above Options.PieceBytes if the next frame is.
+	// deadline.
 	pieceBytes int64
+	frameBytes int64  // of the next frame, if that did not fit into a piece
+	sending    uint64 // the first entry of the piece that is under way, or 0
 	// hasShippedTombstones says that the last job has, so least has to rise.
 	hasShippedTombstones bool
 
@@ -100,6 +105,7 @@ type Shipper struct {
 	deleting attempts
 	upkeep   attempts // purging and joining
 	purge    purge
+	joins    joinSize
 }
 
 // NewShipper returns the shipper of a bucket for a directory of the archive.
@@ -107,14 +113,20 @@ func NewShipper(o *Options, b event.BucketID, dir string, now actor.Instant) *Sh
 	return &Shipper{
 		o: o, bucket: b, dir: LogDirectory(dir, b), since: now, settledAt: now + o.settleTime(),
 		pieces:               newPieces(nil, o.Limits),
+		joins:                joinSize{o: o, bytes: o.PieceBytes},
 		pieceBytes:           o.PieceBytes,
 		hasShippedTombstones: true, // an earlier leader may have
 	}
 }
 
-// Visit takes the finished job back, fills in what p says about the pieces, and returns the next job, or nil.
-func (s *Shipper) Visit(v *Visit, p *Progress) (next *Job) {
-	v.Finished.end(s, v.Now)
+// Visit takes the finished jobs back, fills in what p says about the pieces, and returns the next jobs.
+func (s *Shipper) Visit(v *Visit, p *Progress) (next Jobs) {
+	for _, job := range v.Finished {
+		job.end(s, v.Now)
+	}
+	if !v.IsBusy[Shipping] {
+		s.sending, s.mayBeSending = 0, false
+	}
 	s.purge.isWanted = false
 	if s.hasShippedTombstones {
 		s.hasShippedTombstones = false
@@ -128,22 +140,23 @@ func (s *Shipper) Visit(v *Visit, p *Progress) (next *Job) {
 	err := s.compare(v)
 	if err == nil && !s.isForeign {
 		s.noteDeletions(v)
-		if !v.IsBusy {
-			next = s.nextJob(v)
-		}
+		next = s.nextJobs(v)
 		last, _ := s.pieces.whole()
 		p.Shipped = last.Last
+		// A listing may show these entries already. But their tombstones are not known yet, and the Put may bring back what
+		// a purge would remove meanwhile.
+		if s.sending > 0 {
+			p.Shipped = min(p.Shipped, s.sending-1)
+		}
 		p.Proof.Clean, p.Proof.Why = s.prove(v)
 		p.Proof.Purged = uint64(s.purge.asked)
 		p.Verdict, p.Doubt = s.judge(), s.doubt
 	}
 	p.Least, p.Foreign = s.least, s.isForeign
 	p.Err = s.o.TextOf(cmp.Or(err, s.shipping.err))
-	p.Warnings = s.o.warningsOf(s.deleting.err, cmp.Or(s.listing.err, s.upkeep.err, s.probeErr), v.Now < s.lostUntil)
-	if next != nil {
-		next.owner = s
-	}
-	return next
+	upkeepErr := cmp.Or(s.listing.err, s.upkeep.err, s.probeErr, s.joins.warning())
+	p.Warnings = s.o.warningsOf(s.deleting.err, upkeepErr, v.Now < s.lostUntil)
+	return next.of(s)
 }
 
 // compare finds out whether the last listing and the last point are of this log.
@@ -183,25 +196,27 @@ func (s *Shipper) check(v *Visit, end End) (at event.Place, err error) {
 	return at, nil
 }
 
-func (s *Shipper) nextJob(v *Visit) *Job {
+// nextJobs returns a job for each free lane that has work. A listing never runs beside other upkeep, whose changes it
+// would undo.
+func (s *Shipper) nextJobs(v *Visit) (jobs Jobs) {
 	last, next := s.pieces.whole()
 	isMissing := next > 0 || last.Last < s.saved.Index
+	mayShip := !v.IsBusy[Shipping] && s.shipping.isDue(v.Now)
 	switch {
 	case !s.isListed || isMissing && s.mayAppear():
-		if s.shipping.isDue(v.Now) && (!s.isListed || v.Now >= s.listedAt+s.o.Interval) {
-			return s.listJob(v, &s.shipping)
+		if mayShip && (!s.isListed || v.Now >= s.listedAt+s.o.Interval && !v.IsBusy[Upkeep]) {
+			jobs[Shipping] = s.listJob(v, &s.shipping)
 		}
-		return nil
-	case isMissing || last.Last < s.goal:
-		if s.shipping.isDue(v.Now) {
-			if job := s.shipJob(v, last, next); job != nil {
-				return job
-			}
-		}
-	default:
+		return jobs
+	case !isMissing && last.Last >= s.goal:
 		s.shipping = attempts{} // a Put that seemed to fail has been listed
+	case mayShip:
+		jobs[Shipping] = s.shipJob(v, last, next)
 	}
-	return s.upkeepJob(v, isMissing)
+	if !v.IsBusy[Upkeep] {
+		jobs[Upkeep] = s.upkeepJob(v, isMissing)
+	}
+	return jobs
 }
 
 func (s *Shipper) upkeepJob(v *Visit, isMissing bool) *Job {
@@ -224,10 +239,11 @@ func (s *Shipper) upkeepJob(v *Visit, isMissing bool) *Job {
 	if job == nil {
 		job = s.purgeJob(v)
 	}
-	if job == nil && s.upkeep.isDue(v.Now) {
-		job = s.joinJob(v)
+	if job != nil || v.IsBehind || !s.upkeep.isDue(v.Now) {
+		return job
 	}
-	if job == nil && s.upkeep.isDue(v.Now) {
+	job = s.joinJob(v)
+	if job == nil {
 		s.upkeep = attempts{}
 	}
 	return job
@@ -281,7 +297,8 @@ func (s *Shipper) shipJob(v *Visit, last Piece, next uint64) *Job {
 	}
 	b := newBuilder(number, s.o.seed(s.bucket, number), last.End(), offset)
 	s.cleanNewPiece(v, b, from)
-	dir, bytesMax := s.dir, s.pieceBytes
+	s.sending = b.First
+	dir, bytesMax := s.dir, max(min(s.pieceBytes, cmp.Or(v.Room/3, s.pieceBytes)), s.frameBytes)
 	if from.Bytes < bytesMax && s.goal <= from.Last { // a shipper that is behind has to catch up
 		b.pause = s.o.newPause()
 	}
@@ -294,17 +311,18 @@ func (s *Shipper) shipJob(v *Visit, last Piece, next uint64) *Job {
 				return unreadable(err)
 			}
 			hasPut = true
-			return b.put(store, dir)
+			return store.Put(dir+b.Name(), b.object())
 		},
 		done: func(now actor.Instant, err error) {
 			switch {
 			case err != nil:
-				s.pieceBytes = max(bytesMax/2, s.o.PieceBytes/64)
+				s.pieceBytes = max(min(bytesMax, s.pieceBytes)/2, s.o.PieceBytes/64)
 			case !hasPut: // the next job gets the memory for the frame
-				s.pieceBytes = nextBytes
+				s.frameBytes = nextBytes
 				return
 			default:
 				s.pieceBytes = min(2*bytesMax, s.o.PieceBytes)
+				s.frameBytes = 0
 			}
 			s.note(&s.shipping, now, err)
 			if errors.Is(err, errOtherHistory) {
@@ -333,7 +351,12 @@ func unreadable(err error) error {
 // deleteJob deletes obsolete and unfinished objects. It returns nil if there are none.
 func (s *Shipper) deleteJob() *Job {
 	obsolete := slices.Clone(s.pieces.obsolete[:min(len(s.pieces.obsolete), deletesMax)])
-	names := slices.Clone(s.unfinished[:min(len(s.unfinished), deletesMax)])
+	// The Put that is under way may store one of them again, behind its deletion.
+	obsolete = slices.DeleteFunc(obsolete, func(p stored) bool { return p.First == s.sending })
+	var names []string
+	if !s.mayBeSending {
+		names = slices.Clone(s.unfinished[:min(len(s.unfinished), deletesMax)])
+	}
 	unfinished := len(names)
 	for _, p := range obsolete {
 		names = append(names, p.Name())

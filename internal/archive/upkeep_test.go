@@ -4,7 +4,9 @@ import (
 	"slices"
 	"testing"
 
+	"sierradb/core/event"
 	"sierradb/internal/archive"
+	"sierradb/vfs"
 )
 
 func (r *rig) pieces() []archive.Piece {
@@ -30,5 +32,44 @@ func TestUpkeep_JoinsUnderALock(t *testing.T) {
 	locked.grow()
 	if got, want := locked.pieces(), free.pieces(); len(got) != len(want) {
 		t.Errorf("after the lock, the pieces are %v, expected %v", got, want)
+	}
+}
+
+// The listings that are held up lack all later pieces and points.
+func TestUpkeep_HoldsUpNoPoint(t *testing.T) {
+	r := newRig(t, 5)
+	r.pass(rigListEvery - r.o.Interval)
+	r.isHeld[archive.Upkeep] = true
+	r.pass(2 * rigCheckEvery)
+	r.grow()
+	if r.shipperJobs[archive.Upkeep] == nil || r.writerJobs[archive.Upkeep] == nil {
+		t.Fatal("no upkeep is under way")
+	}
+	r.isHeld[archive.Upkeep] = false
+	for range 16 {
+		if got, want := r.ask.Saved[0].Index, r.logs[0].Applied(); got != want {
+			t.Fatalf("the last point ends with entry %d of %d", got, want)
+		}
+		r.want(event.ArchiveOK, "")
+		r.pass(1)
+	}
+}
+
+func TestUpkeep_LeavesAPutAloneThatIsUnderWay(t *testing.T) {
+	r := newRig(t, 2)
+	r.pass(rigCheckEvery)
+	before := r.ask.State.Shipped
+	r.isHeld[archive.Shipping] = true
+	r.grow()
+	temp := r.store.Names()[1] + vfs.TempSuffix
+	must(t, r.store.Put(temp, nil))
+	r.pass(rigListEvery)
+	if names := r.store.Names(); r.ask.State.Shipped != before || !slices.Contains(names, temp) {
+		t.Errorf("%d entries count as shipped, expected %d; the objects are %q", r.ask.State.Shipped, before, names)
+	}
+	r.isHeld[archive.Shipping] = false
+	r.grow()
+	if slices.Contains(r.store.Names(), temp) {
+		t.Error("the unfinished object stays")
 	}
 }

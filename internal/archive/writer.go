@@ -10,8 +10,8 @@ import (
 	"sierradb/core/segment"
 )
 
-// A PointWriter writes the points of one history, for one term of the leader of bucket 0. It has one round and one job
-// at a time. A round lasts until the pieces have reached its cut, however long that takes.
+// A PointWriter writes the points of one history, for one term of the leader of bucket 0. It has one round at a time.
+// A round lasts until the pieces have reached its cut, however long that takes.
 type PointWriter struct {
 	o       *Options
 	history uint64
@@ -21,8 +21,9 @@ type PointWriter struct {
 	listAt     actor.Instant
 	points     []PointName
 	unfinished []string
-	last       *Point   // nil if there is none
-	others     []string // see event.ArchiveState
+	sending    PointName // of the point that is under way, if any
+	last       *Point    // nil if there is none
+	others     []string  // see event.ArchiveState
 
 	// format is the newest of the last point and of all reports. The store of this node is no guide: an upgrade may have
 	// reached only buckets of which it has no replica.
@@ -129,29 +130,30 @@ func (w *PointWriter) Finish(job *Job, now actor.Instant) {
 	job.end(w, now)
 }
 
-// Step begins and ends rounds, and returns the next job, or nil. time is the time of day, or 0 if that is in doubt.
-// isBusy says that a job is under way.
-func (w *PointWriter) Step(env *actor.Env, time int64, isBusy bool) (job *Job) {
-	if !isBusy {
-		job = w.endRound(env)
+// Step begins and ends rounds, and returns the next jobs. time is the time of day, or 0 if that is in doubt.
+// isBusy says in which lanes a job is under way.
+func (w *PointWriter) Step(env *actor.Env, time int64, isBusy [Lanes]bool) (jobs Jobs) {
+	if !isBusy[Shipping] {
+		jobs[Shipping] = w.endRound(env)
 	}
 	isWanted := w.wanted > w.savedTick
 	if w.isListed && w.round.tick == 0 && (env.Now >= w.nextAt || isWanted && w.writing.isDue(env.Now)) {
 		w.beginRound(env, time)
 	}
 	switch {
-	case job != nil || isBusy:
+	case !w.isListed:
+		if !isBusy[Shipping] && w.checking.isDue(env.Now) {
+			jobs[Shipping] = w.checkJob(env)
+		}
+	case isBusy[Upkeep]:
 	case env.Now >= min(w.listAt, w.checkAt):
 		if w.checking.isDue(env.Now) {
-			job = w.checkJob(env)
+			jobs[Upkeep] = w.checkJob(env)
 		}
 	case w.deleting.isDue(env.Now):
-		job = w.thinJob()
+		jobs[Upkeep] = w.thinJob()
 	}
-	if job != nil {
-		job.owner = w
-	}
-	return job
+	return jobs.of(w)
 }
 
 func (w *PointWriter) beginRound(env *actor.Env, time int64) {
@@ -208,6 +210,7 @@ func (w *PointWriter) writeJob(p *Point) *Job {
 			unseen[b] = h.Term
 		}
 	}
+	w.sending = p.PointName
 	dir, r := w.dir, w.round
 	seen := 0 // buckets so far
 	return &Job{
@@ -223,6 +226,7 @@ func (w *PointWriter) writeJob(p *Point) *Job {
 			return store.Put(PointDirectory(dir)+p.String(), p.encode())
 		},
 		done: func(now actor.Instant, err error) {
+			w.sending = PointName{}
 			w.writing.note(now, err, w.o.Interval)
 			for b, term := range unseen[:seen] {
 				w.buckets[b].seenTerm = max(w.buckets[b].seenTerm, term)
@@ -231,11 +235,17 @@ func (w *PointWriter) writeJob(p *Point) *Job {
 				w.round = round{} // by the next try, the pieces may reach a later cut
 				return
 			}
-			w.points = append(w.points, p.PointName)
-			slices.SortFunc(w.points, PointName.compare)
+			w.addPoint(p.PointName)
 			w.last = p
 			w.noteSaved(r)
 		},
+	}
+}
+
+// addPoint notes a point that was written, and that a listing may have shown already.
+func (w *PointWriter) addPoint(name PointName) {
+	if at, isKnown := slices.BinarySearchFunc(w.points, name, PointName.compare); !isKnown {
+		w.points = slices.Insert(w.points, at, name)
 	}
 }
 

@@ -27,7 +27,7 @@ type pointCheck struct {
 }
 
 func (w *PointWriter) checkJob(env *actor.Env) *Job {
-	began, hooks := env.Now, env.Hooks
+	began, hooks, lastBefore := env.Now, env.Hooks, w.last
 	c := &pointCheck{o: w.o, dir: w.dir, lists: began >= w.listAt}
 	if n := len(w.points); n > 0 {
 		c.known = slices.Compact([]PointName{w.points[n-1], w.points[0]})
@@ -46,22 +46,34 @@ func (w *PointWriter) checkJob(env *actor.Env) *Job {
 				w.doubt = uint64(now)
 			}
 			if c.isLastLost {
-				w.isPointLost = true
+				w.isPointLost = w.last == lastBefore
 				w.lostUntil = now + lostFor
 				hooks.Observe(new(Lost))
 			}
 			if c.lists {
-				w.takeListing(c)
+				w.takeListing(c, w.last != lastBefore)
 				w.listAt = began + w.o.listEvery()
 			}
 		},
 	}
 }
 
-func (w *PointWriter) takeListing(c *pointCheck) {
+// takeListing keeps the points that the other lane has written meanwhile.
+func (w *PointWriter) takeListing(c *pointCheck, hasWritten bool) {
 	w.others = c.others
-	w.points, w.unfinished = c.points, c.unfinished
-	w.last = c.last
+	w.unfinished = slices.DeleteFunc(c.unfinished, func(name string) bool {
+		return strings.HasPrefix(name, w.sending.String())
+	})
+	known := w.points
+	w.points = c.points
+	for _, name := range known {
+		if len(c.known) == 0 || name.compare(c.known[0]) > 0 {
+			w.addPoint(name)
+		}
+	}
+	if !hasWritten || c.last != nil && c.last.compare(w.last.PointName) > 0 {
+		w.last = c.last
+	}
 	if c.last != nil {
 		w.format = max(w.format, c.last.Format)
 	}

@@ -68,7 +68,7 @@ var properties = []Property{
 		"without its causes. A point has all that was visible before its tick."},
 	{"D15 erased", "Once the archive is said to be done with a deletion, no object has its content, or gets it again."},
 	{"D15 liveness", "Once nothing fails, the archive catches up, replaces lost objects, and gets done with " +
-		"deletions. Nodes whose logs don't grow then send no request but their periodic checks."},
+		"deletions. Nodes whose logs don't grow then send no request but their periodic checks. No point waits for upkeep."},
 	{"D15 loss reported", "A restore from an archive with a lost or corrupt object fails, or gives the same logs."},
 	{"D15 own directory", "A node changes no directory of the object store but those of its cluster's histories."},
 	{"D15 restorable", "After each request to the object store, the last point restores to the logs that it names."},

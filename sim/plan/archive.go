@@ -28,7 +28,7 @@ var storeClass = FaultClass{"object-store", "the archive's store fails, hangs, r
 		})...)
 		out = append(out, d.upTo(2, func() Fault { return Fault{Kind: RestoreArchive, At: when()} })...)
 		return append(out, d.upTo(choose(d.Rand, 0, 2), func() Fault {
-			kind := choose(d.Rand, StoreLocked, StoreLocked, StoreUnreadable, StoreCold)
+			kind := choose(d.Rand, StoreLocked, StoreLocked, StoreUnreadable, StoreCold, StoreSlow, StoreSlow)
 			return Fault{Kind: kind, At: when(), For: d.duration(choose(d.Rand, 3000, 15_000)), Arg: 1}
 		})...)
 	}}

@@ -114,6 +114,7 @@ const (
 	StoreLocked     FaultKind = "store-locked"     // is refused if it is a Delete
 	StoreUnreadable FaultKind = "store-unreadable" // is refused if it is a Get
 	StoreCold       FaultKind = "store-cold"       // finds the pieces in a storage class that can't be read
+	StoreSlow       FaultKind = "store-slow"       // shares a slow link with the others if it is a Put
 	// Arg chooses the object that these two strike.
 	LoseObject FaultKind = "lose-object"
 	FlipObject FaultKind = "flip-object"
@@ -206,6 +207,7 @@ var faultKinds = map[FaultKind]faultTraits{
 	Lose: {killsProcess: true, needsMap: true}, PowerInMove: {cutsPower: true, killsProcess: true, needsMap: true},
 	StoreErrors: ofStore, StoreHang: ofStore, StoreFull: ofStore, StoreListsLate: ofStore, LoseObject: ofStore,
 	FlipObject: ofStore, RestoreArchive: ofStore, StoreLocked: ofStore, StoreUnreadable: ofStore, StoreCold: ofStore,
+	StoreSlow: ofStore,
 }
 
 // IsOfStore says whether the fault concerns the object store of the archive.

@@ -13,7 +13,7 @@ import (
 type points struct {
 	writer        *archive.PointWriter // nil on any other node
 	term, history uint64
-	isBusy        bool // a job of this writer, or of an earlier one, runs
+	isBusy        [archive.Lanes]bool // a job of this writer, or of an earlier one, runs
 	trustsClock   bool
 
 	serial uint64 // of the last ask
@@ -55,9 +55,11 @@ func (a *Archiver) stepPoints(env *actor.Env) {
 	if p.trustsClock {
 		time = max(env.Wall, 0)
 	}
-	if next := p.writer.Step(env, time, p.isBusy); next != nil {
-		p.isBusy = true
-		a.start(env, job{Job: next})
+	for lane, next := range p.writer.Step(env, time, p.isBusy) {
+		if next != nil {
+			p.isBusy[lane] = true
+			a.start(env, job{Job: next})
+		}
 	}
 	every := a.o.Interval + a.timerPeriod()
 	if p.writer.IsWaiting() {

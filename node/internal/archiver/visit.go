@@ -10,14 +10,14 @@ import (
 )
 
 // A shipper needs its log, which belongs to the replica. So it travels to the replica in a lookup, does its planning
-// there, and comes back with its next job.
+// there, and comes back with its next jobs.
 
 // bucket is what the archiver has of one bucket.
 type bucket struct {
 	id       event.BucketID
-	shipping shipping     // it belongs to the visit while there is one
-	finished *archive.Job // that the shipper has not taken back yet
-	isBusy   bool         // a job waits or runs
+	shipping shipping            // it belongs to the visit while there is one
+	finished archive.Jobs        // that the shipper has not taken back yet
+	isBusy   [archive.Lanes]bool // a job waits or runs
 
 	wantsPurge bool // as the last visit has found
 	isVisited  bool // a visit is under way
@@ -50,7 +50,7 @@ type visit struct {
 
 	// The results.
 	progress archive.Progress
-	job      *archive.Job
+	jobs     archive.Jobs
 	history  uint64 // that the bucket's records name
 	trusted  bool   // the voters agree with the clock of this node
 }
@@ -73,6 +73,7 @@ func (a *Archiver) visit(env *actor.Env, b *bucket) {
 	// A bucket that has something to purge asks for the memory, and gets it with a later visit.
 	v.MayPurge = a.purging == b
 	v.IsFailing, v.Doubt = a.ask.IsFailing(), a.ask.Doubt
+	v.IsBehind, v.Room = a.isBehind(env.Now), a.room()
 	v.lookup = replica.Lookup{Owner: v, Selection: event.Selection{Kind: replica.AtLeader}, Visit: v.atLeader}
 	env.Tell(replica.ID(b.id), actor.Event{Kind: replica.LookupRequest, Body: &v.lookup})
 }
@@ -113,7 +114,7 @@ func (v *visit) atLeader(env *actor.Env, r *replica.Replica) {
 		v.Saved = v.ask.Saved[v.bucket]
 	}
 	v.Cut = p.Cut.Index
-	v.job = s.Visit(&v.Visit, p)
+	v.jobs = s.Visit(&v.Visit, p)
 	r.NoteShipped(p.Shipped)
 	if cutErr != nil {
 		p.Err = v.o.TextOf(cutErr)
@@ -132,12 +133,14 @@ func (a *Archiver) visited(env *actor.Env, v *visit) {
 	if isDeposed {
 		b.shipping = shipping{}
 	}
-	if (v.lookup.Err == nil || isDeposed) && b.finished == v.Finished {
-		b.finished = nil
-	}
-	if v.job != nil {
-		b.isBusy = true
-		a.jobs.add(job{Job: v.job, bucket: b, startBy: v.sentAt + a.o.QueueLimit()})
+	for lane, next := range v.jobs {
+		if (v.lookup.Err == nil || isDeposed) && b.finished[lane] == v.Finished[lane] {
+			b.finished[lane] = nil
+		}
+		if next != nil {
+			b.isBusy[lane] = true
+			a.jobs.add(job{Job: next, bucket: b, visitedAt: v.sentAt})
+		}
 	}
 	a.lendPurge(env, b)
 	if b.id == 0 && (v.lookup.Err == nil || isDeposed) {

@@ -35,6 +35,9 @@ type Archive struct {
 	busyUntil   actor.Instant // until then a request may take effect
 	requestedAt actor.Instant // of the last request that an idle node would not send
 
+	uploads      []actor.Instant // when those end that share the slow link
+	stallsUpkeep bool            // see stallUpkeep
+
 	archiveChecks
 }
 
@@ -69,6 +72,7 @@ func (a *Archive) tune(o *archive.Options) {
 	k := a.w.Knobs
 	o.PieceBytes, o.Memory = k.ArchivePiece, k.ArchiveMemory
 	o.PutMax, o.ListEvery = k.ArchivePutLimit, k.ArchiveListEvery
+	o.Now = a.w.Sched.Now
 	o.CheckEvery = archiveCheckEvery
 	// A turn for each segment must take much less than CatchUpMax, so visits must be frequent, and long logs get more.
 	if k.ArchiveInterval < actor.Second && a.w.Plan.Seed%2 == 0 {
@@ -115,20 +119,21 @@ func flipped(r *actor.Rand, data []byte) []byte {
 	return data
 }
 
-// Fail makes all requests fail or hang in some runs, until Heal.
+// Fail makes all requests fail or hang in some runs, until Heal. In some others it stalls upkeep.
 func (a *Archive) Fail() {
-	if a != nil && a.rand.Chance(1, 3) {
+	switch {
+	case a == nil:
+	case a.rand.Chance(1, 3):
 		kind := Choose(a.rand, plan.StoreErrors, plan.StoreHang, plan.StoreFull)
 		a.inject(&plan.Fault{Kind: kind, For: ForGood, Arg: 1})
+	default:
+		a.stallsUpkeep = a.rand.Chance(1, 3)
 	}
 }
 
 // Heal ends the faults of the store, and deletes the corrupt objects, as an operator would. A request that has failed
 // may still take effect.
 func (a *Archive) Heal() {
-	if a == nil {
-		return
-	}
 	a.faults = nil
 	clear(a.unlisted)
 	a.lagUntil = min(a.lagUntil, a.w.Sched.Now())
@@ -138,6 +143,15 @@ func (a *Archive) Heal() {
 		if o.isFlipped {
 			delete(a.objects, name)
 		}
+	}
+}
+
+// CatchUp heals the store, and demands a point with all that is visible, for which no upkeep may be needed.
+func (a *Archive) CatchUp() {
+	if a != nil {
+		a.Heal()
+		a.AwaitPoint()
+		a.stallsUpkeep = false
 	}
 }
 
@@ -237,10 +251,36 @@ func (c *storeClient) shownAt(shownBy actor.Instant) actor.Instant {
 	return at
 }
 
+// slowLinkRate is how many bytes a slow link carries in a second.
+const slowLinkRate = 4000
+
+// upload lets the body of a Put take its time on a slow link, at the share of the rate that it has at its start.
+func (c *storeClient) upload(bytes int) {
+	now := c.w.Sched.Now()
+	if c.striking(plan.StoreSlow, c.m) == nil || now >= c.deadline {
+		return
+	}
+	c.uploads = slices.DeleteFunc(c.uploads, func(end actor.Instant) bool { return end <= now })
+	takes := min(actor.Instant(bytes*(len(c.uploads)+1))*actor.Second/slowLinkRate, c.deadline-now)
+	c.uploads = append(c.uploads, now+takes)
+	c.busyUntil = max(c.busyUntil, now+takes+c.w.Knobs.StoreDelayMax)
+	c.w.Sched.Wait(takes)
+}
+
+// stallUpkeep holds up a request that only upkeep sends, until the point for which CatchUp waits is written. It does
+// not where a lost object may be in the way, which only upkeep finds.
+func (c *storeClient) stallUpkeep() {
+	for c.m != nil && c.stallsUpkeep && !c.mayLookBroken {
+		c.w.Counters.Add("waits of stalled upkeep", 1)
+		c.w.Sched.Wait(actor.Second / 2)
+	}
+}
+
 // Put implements [archive.Store].
 func (c *storeClient) Put(name string, data []byte) error {
 	o := &object{data: bytes.Clone(data)}
 	c.w.Violate(c.checkPut(c.m, name, o))
+	c.upload(len(data))
 	if c.w.Sched.Now() >= c.deadline {
 		return errStoreTimeout
 	}
@@ -279,7 +319,12 @@ func (a *Archive) store(name string, o *object, listedAt actor.Instant) {
 }
 
 // Get implements [archive.Store].
-func (c *storeClient) Get(name string) ([]byte, error) { return c.read("get", name) }
+func (c *storeClient) Get(name string) ([]byte, error) {
+	if strings.Contains(name, "/log/") {
+		c.stallUpkeep()
+	}
+	return c.read("get", name)
+}
 
 // Probe implements [archive.Inspector].
 func (c *storeClient) Probe(name string) error {
@@ -360,6 +405,7 @@ func (a *Archive) list(dir string) (names []string) {
 // Delete implements [archive.Store].
 func (c *storeClient) Delete(name string) error {
 	c.w.Violate(c.checkOwn(c.m, name))
+	c.stallUpkeep()
 	if c.striking(plan.StoreLocked, c.m) != nil {
 		return cmp.Or(c.request("delete", name, c.timeout(), func(actor.Instant) {}), archive.ErrRefused)
 	}

@@ -49,6 +49,7 @@ type archivedLog struct {
 	proved model.Deleter    // no object may have what the entries up to this one have deleted
 	mark   deletion.Mark    // of the last proof
 	known  map[life]uint64  // up to which entry a process knows pieces for sure
+	listed map[life]uint64  // up to which entry its last listing had no gap
 }
 
 type life struct{ node, life int }
@@ -95,7 +96,7 @@ func (a *Archive) directoryOf(name string) *directory {
 	for b := range a.w.Knobs.Buckets {
 		d.logs = append(d.logs, &archivedLog{
 			bucket: b, frames: make(map[archive.End]*archivedFrame), starts: make(map[uint64]int64),
-			known: make(map[life]uint64),
+			known: make(map[life]uint64), listed: make(map[life]uint64),
 		})
 	}
 	a.directories = append(a.directories, d)
@@ -285,9 +286,9 @@ func (a *Archive) checkPurged(l *archivedLog, r *model.Record, by model.Deleter)
 	return nil
 }
 
-// noteStored notes that a node is told that its Put has succeeded.
+// noteStored notes that a node is told that its Put has succeeded. A listing may have found a gap meanwhile.
 func (a *Archive) noteStored(m *Machine, o *object) {
-	if n := len(o.frames); n > 0 {
+	if n := len(o.frames); n > 0 && o.frames[0].Index <= max(o.log.known[m.life()], o.log.listed[m.life()])+1 {
 		o.log.known[m.life()] = max(o.log.known[m.life()], o.frames[n-1].Index)
 	}
 }
@@ -305,6 +306,7 @@ func (a *Archive) noteListed(m *Machine, dir string, names []string) {
 	}
 	l := a.directoryOf(dir).logIn(dir)
 	l.known[m.life()] = min(l.known[m.life()], reached)
+	l.listed[m.life()] = reached
 }
 
 // noteLost notes that a fault strikes an object.
