@@ -153,6 +153,9 @@ func NewJudge(
 // Doubt says why the judge can't know all deletions up to the place, or returns "".
 func (j Judge) Doubt() string { return j.reporter.doubt() }
 
+// Through returns the mark up to which the deletions count.
+func (j Judge) Through() deletion.Mark { return deletion.MarkOf(j.reporter.taken) }
+
 // Count returns how many deleted events of a frame still have their content.
 func (j Judge) Count(at event.Place, frame *segment.Frame) (events uint64, err error) {
 	err = j.reporter.eachDeleted(at, frame, func(ev *event.Event) {

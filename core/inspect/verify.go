@@ -102,10 +102,11 @@ type reporter struct {
 	segment     uint64      // the number of the segment that is being read
 	upTo        event.Place // of the last record that counts
 	deletions   *Deletions
-	lastSegment uint64   // the segment of the previous frame
-	gaps        []string // the segments around entries that are missing, also if their loss was accepted
-	tick        int64    // of the transaction before
-	reached     bool     // the log has the frame of upTo
+	taken       event.Place // of the last frame that deletions has got
+	lastSegment uint64      // the segment of the previous frame
+	gaps        []string    // the segments around entries that are missing, also if their loss was accepted
+	tick        int64       // of the transaction before
+	reached     bool        // the log has the frame of upTo
 }
 
 // Segment implements [Visitor].
@@ -147,6 +148,7 @@ func (r *reporter) Frame(off int64, f *segment.Frame) error {
 	case 0:
 		r.reached = r.upTo.CRC == f.CRC || r.upTo.CRC == 0
 	}
+	r.taken = event.Place{Segment: r.segment, Offset: off}
 	return r.deletions.Take(&f.Entry)
 }
 

@@ -27,7 +27,7 @@ import (
 	"sierradb/vfs"
 )
 
-// s3 keeps the objects in a bucket. It uses only the four requests that all vendors have in common.
+// s3 keeps the objects in a bucket. A server uses only the four requests that all vendors have in common.
 type s3 struct {
 	bucket    string
 	prefix    string // "" or with a slash at its end

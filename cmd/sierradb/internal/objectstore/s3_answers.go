@@ -73,7 +73,8 @@ func checkAnswer(request *http.Request, response *http.Response) error {
 	case isPage && webPage.Match(head):
 		return errWebPage
 	case isPage:
-		return pages.notePage(cmp.Or(query.Get("continuation-token"), query.Get("marker")))
+		ofVersions := query.Get("key-marker") + query.Get("version-id-marker")
+		return pages.notePage(cmp.Or(query.Get("continuation-token"), query.Get("marker"), ofVersions))
 	case !s3Error.Match(head):
 		return errBare404
 	}

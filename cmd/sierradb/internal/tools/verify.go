@@ -110,7 +110,7 @@ func (c *verifyCall) run() (int, error) {
 	}
 	verifyBucket, describe := inspect.VerifyDeleted, describeCorruption
 	if len(c.archives) > 0 {
-		c.audit = &audit{openedArchive: c.archives[0], findsDeleted: c.deleted != ""}
+		c.audit = newAudit(c.archives[0], c.deleted != "")
 		verifyBucket, describe = c.audit.verifyBucket, describeObject
 	}
 	upTo, err := c.deletedUpTo(id)

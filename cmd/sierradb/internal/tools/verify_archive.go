@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"sierradb/core"
+	"sierradb/core/deletion"
 	"sierradb/core/event"
 	"sierradb/core/inspect"
 	"sierradb/core/segment"
@@ -24,6 +25,12 @@ type audit struct {
 	*openedArchive
 	findsDeleted bool
 	strays       []string // objects among the pieces that are none, such as unfinished ones
+	// through has, by the directory of a bucket, the mark up to which its deletions count.
+	through map[string]deletion.Mark
+}
+
+func newAudit(a *openedArchive, findsDeleted bool) *audit {
+	return &audit{openedArchive: a, findsDeleted: findsDeleted, through: make(map[string]deletion.Mark)}
 }
 
 const (
@@ -49,6 +56,7 @@ func (a *audit) verifyBucket(
 	}
 	if upTo.Segment > 0 {
 		p.judge = &judge
+		a.through[p.dir] = judge.Through()
 		if doubt := judge.Doubt(); doubt != "" {
 			p.remnants = append(p.remnants, inspect.Remnant{File: p.dir, Reason: doubt})
 		}
@@ -204,7 +212,7 @@ func (a *audit) finish() (corruption []inspect.Corruption, remnants []inspect.Re
 			File: dir, Reason: "it is another archive of this store, which another server may still be writing",
 		})
 	}
-	return corruption, remnants, err
+	return corruption, append(remnants, a.oldVersions()...), err
 }
 
 func (a *audit) readPoints() (corruption []inspect.Corruption, err error) {

@@ -1,0 +1,34 @@
+package objectstore
+
+import (
+	"path"
+	"strings"
+
+	"github.com/minio/minio-go/v7"
+)
+
+// CountOldVersions returns, by directory, how many versions of deleted or overwritten objects a bucket keeps whose
+// names match. It returns no names, since a busy store leaves millions. matches is called by another goroutine.
+func (s *Store) CountOldVersions(matches func(name string) bool) (map[string]int, error) {
+	bucket, isS3 := s.backend.(*s3)
+	if !isS3 {
+		return nil, nil
+	}
+	return read(s, func(r request) (map[string]int, error) { return bucket.countOldVersions(r, matches) })
+}
+
+func (s *s3) countOldVersions(r request, matches func(name string) bool) (map[string]int, error) {
+	counts := make(map[string]int)
+	o := minio.ListObjectsOptions{Prefix: s.prefix, WithVersions: true, Recursive: true}
+	for version := range s.reader.ListObjectsIter(withListing(r), s.bucket, o) {
+		if version.Err != nil {
+			return nil, s.explain(version.Err, "ListBucketVersions", "")
+		}
+		name := strings.TrimPrefix(version.Key, s.prefix)
+		if !version.IsLatest && !version.IsDeleteMarker && matches(name) {
+			dir, _ := path.Split(name)
+			counts[dir]++
+		}
+	}
+	return counts, nil
+}

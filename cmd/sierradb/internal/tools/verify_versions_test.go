@@ -1,0 +1,68 @@
+package tools
+
+import (
+	"fmt"
+	"net/http"
+	"net/http/httptest"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"sierradb/client"
+	"sierradb/cmd/sierradb/internal/cmdline"
+	"sierradb/cmd/sierradb/internal/objectstore"
+	"sierradb/internal/archive"
+)
+
+// serveVersioned serves the directory "to" from a bucket that has old versions of some objects, one on each page. If
+// there are none, it refuses to list versions.
+func serveVersioned(t *testing.T, old ...string) (url string) {
+	files, err := objectstore.Open(objectstore.Target{Dir: "."}, objectstore.Options{Limit: time.Hour})
+	must(t, err)
+	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		w.Header().Set("X-Amz-Version-Id", "1")
+		switch query := r.URL.Query(); {
+		case !query.Has("prefix"):
+			http.ServeFile(w, r, strings.TrimPrefix(r.URL.Path, "/events/"))
+		case !query.Has("versions"):
+			names, _ := files.List(query.Get("prefix"))
+			contents := ""
+			for _, name := range names {
+				contents += "<Contents><Key>" + query.Get("prefix") + name + "</Key></Contents>"
+			}
+			fmt.Fprintf(w, "<ListBucketResult>%s</ListBucketResult>", contents)
+		case len(old) == 0:
+			w.WriteHeader(http.StatusForbidden)
+		default:
+			at := slices.Index(old, query.Get("key-marker")) + 1
+			fmt.Fprintf(w, "<ListVersionsResult><IsTruncated>%t</IsTruncated><NextKeyMarker>%s</NextKeyMarker>"+
+				"<Version><Key>%[2]s</Key><IsLatest>true</IsLatest></Version><DeleteMarker><Key>%[2]s</Key></DeleteMarker>"+
+				"<Version><Key>%[2]s</Key></Version></ListVersionsResult>", at+1 < len(old), old[at])
+		}
+	}))
+	t.Cleanup(server.Close)
+	return "s3://events/to?region=here&endpoint=" + server.URL
+}
+
+func TestVerify_OldVersions(t *testing.T) {
+	t.Chdir(t.TempDir())
+	t.Setenv("AWS_ACCESS_KEY_ID", "the-id")
+	t.Setenv("AWS_SECRET_ACCESS_KEY", "the-secret")
+	var position client.Value
+	withArchive(t, "data", func(c *client.Client) {
+		appendShipped(t, c, 2, "to", 2)
+		position, _ = ask(t, c, "ETRIM", "order-1", "MAXLEN", 2).Get("position")
+		appendShipped(t, c, 1, "to", 3)
+	})
+	own := glob(t, "to/*")[0]
+	other, stranger := own[:len(own)-1]+"f", "to/"+strings.TrimSuffix(archive.Directory([16]byte{1}, 0), "/")
+	earlier := "/log/00000/" + archive.Piece{Segment: 1, First: 1, Last: 2, Clean: 1 << 32}.Name()
+	later := "/log/00000/" + archive.Piece{Segment: 1, First: 1, Last: 2, Clean: 2 << 32}.Name()
+	verify := "verify --deleted " + position.Text() + " --dir "
+	wantRun(t, verify+serveVersioned(t, own+later, other+"/points/1", stranger+earlier), cmdline.ExitOK)
+	wantRun(t, verify+serveVersioned(t, own+later, own+earlier), cmdline.ExitCorruption, "expires them: 1")
+	wantRun(t, verify+serveVersioned(t, other+later), cmdline.ExitCorruption, "f/log/00000/")
+	wantRun(t, verify+serveVersioned(t), cmdline.ExitCorruption, "s3:ListBucketVersions")
+	wantRun(t, "verify --dir "+serveVersioned(t), cmdline.ExitOK)
+}
