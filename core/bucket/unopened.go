@@ -133,6 +133,9 @@ func (u *unopened) ReadAt(p []byte, off int64) (int, error) {
 	return file.ReadAt(p, off)
 }
 
+// IsPacked lets a reader end its first read with a block.
+func (u *unopened) IsPacked() bool { return packed.Is(opened(u)) }
+
 func (u *unopened) ReadCached(p []byte, off int64) bool { return vfs.ReadCached(opened(u), p, off) }
 
 func (u *unopened) WriteAt(p []byte, off int64) (int, error) {

@@ -29,8 +29,16 @@ func FormatOfFile(f vfs.File) StoreFormat {
 // firstReadAt returns how many bytes are read of a frame at off whose size is not known yet. In a packed file the read
 // ends with the block, because most frames do, and each further block has to be decompressed.
 func (r *Reader) firstReadAt(off int64) int64 {
-	if left := packed.LeftInBlock(off); left > FrameHead && packed.Is(*r.file.Load()) {
+	if left := packed.LeftInBlock(off); left > FrameHead && isPacked(*r.file.Load()) {
 		return min(left, firstRead)
 	}
 	return firstRead
+}
+
+// isPacked also asks a file that opens on first use.
+func isPacked(f vfs.File) bool {
+	if lazy, ok := f.(interface{ IsPacked() bool }); ok {
+		return lazy.IsPacked()
+	}
+	return packed.Is(f)
 }
