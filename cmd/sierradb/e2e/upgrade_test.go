@@ -285,8 +285,11 @@ func TestUpgrade_LastRelease(t *testing.T) {
 		useFormat6(c.nodes[(i+1)%len(c.nodes)], fmt.Sprint("mixed-", i))
 		work(c.nodes[i])
 	}
-	wantTool(t, 0, "ECLUSTER UPGRADE moves it to format 7", "status", "--address", c.nodes[0].addr)
-	wantToolIn(t, last, 0, "store format 6", "status", "--address", c.nodes[0].addr)
+	awaitStatus(t, c.nodes[0], 0, "ECLUSTER UPGRADE moves it to format 7")
+	eventually(t, "status of the last release says that all is well", func() bool {
+		code, out, _ := runToolIn(t, last, "status", "--address", c.nodes[0].addr)
+		return code == 0 && strings.Contains(out, "store format 6")
+	})
 	wantToolIn(t, last, 0, "no corruption", "verify", "--dir", restore(last, 0, "copied"))
 	change("node 2 is taken back though all were new", 2, last)
 	work(c.nodes[2])

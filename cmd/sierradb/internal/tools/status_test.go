@@ -102,8 +102,8 @@ func TestStatus_Archive(t *testing.T) {
 	if got := runTool("status", works, "--wait", "1m"); !strings.Contains(got.stdout, "\narchive: ") {
 		t.Errorf("%+v", got)
 	}
-	if got := runTool("status", works); got.code != cmdline.ExitOK {
-		t.Errorf("%+v", got)
+	for runTool("status", works).code != cmdline.ExitOK { // --wait does not wait for the first point
+		runtime.Gosched()
 	}
 
 	fails := serving(t, node.Options{Archive: new(deniedStore), ArchiveInterval: node.ArchiveIntervalMin})
