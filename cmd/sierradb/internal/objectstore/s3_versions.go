@@ -24,6 +24,9 @@ func (s *s3) countOldVersions(r request, matches func(name string) bool) (map[st
 		if version.Err != nil {
 			return nil, s.explain(version.Err, "ListBucketVersions", "")
 		}
+		if !version.IsLatest { // so that the failure of a later page counts
+			s.answers.hasVersions.Store(true)
+		}
 		name := strings.TrimPrefix(version.Key, s.prefix)
 		if !version.IsLatest && !version.IsDeleteMarker && matches(name) {
 			dir, _ := path.Split(name)

@@ -15,11 +15,9 @@ import (
 // oldVersions returns where an S3 bucket with versioning may keep deleted content. It has to follow the reading of the
 // pieces, or it would miss one that a server deletes in between.
 func (a *audit) oldVersions() (remnants []inspect.Remnant) {
-	if !a.store.HasVersions() {
-		return nil
-	}
+	// While versioning is suspended, only this listing may show that old versions remain.
 	counts, err := a.store.WithoutPauses().CountOldVersions(a.mayHaveDeleted)
-	if err != nil {
+	if err != nil && a.store.HasVersions() { // a bucket without versions needs neither the right nor the call
 		return []inspect.Remnant{{
 			File: a.String(), Reason: fmt.Sprintf("its old versions may have deleted content, and can't be listed: %v", err),
 		}}

@@ -17,11 +17,17 @@ import (
 
 // serveVersioned serves the directory "to" from a bucket that has old versions of some objects, one on each page. If
 // there are none, it refuses to list versions.
-func serveVersioned(t *testing.T, old ...string) (url string) {
+func serveVersioned(t *testing.T, old ...string) (url string) { return serveWithID(t, "1", old...) }
+
+// refusedPage stands among the old versions for a page that the server refuses.
+const refusedPage = "refused"
+
+// serveWithID is serveVersioned with the version id of the current objects.
+func serveWithID(t *testing.T, id string, old ...string) (url string) {
 	files, err := objectstore.Open(objectstore.Target{Dir: "."}, objectstore.Options{Limit: time.Hour})
 	must(t, err)
 	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		w.Header().Set("X-Amz-Version-Id", "1")
+		w.Header().Set("X-Amz-Version-Id", id)
 		switch query := r.URL.Query(); {
 		case !query.Has("prefix"):
 			http.ServeFile(w, r, strings.TrimPrefix(r.URL.Path, "/events/"))
@@ -32,7 +38,7 @@ func serveVersioned(t *testing.T, old ...string) (url string) {
 				contents += "<Contents><Key>" + query.Get("prefix") + name + "</Key></Contents>"
 			}
 			fmt.Fprintf(w, "<ListBucketResult>%s</ListBucketResult>", contents)
-		case len(old) == 0:
+		case len(old) == 0 || old[slices.Index(old, query.Get("key-marker"))+1] == refusedPage:
 			w.WriteHeader(http.StatusForbidden)
 		default:
 			at := slices.Index(old, query.Get("key-marker")) + 1
@@ -65,4 +71,9 @@ func TestVerify_OldVersions(t *testing.T) {
 	wantRun(t, verify+serveVersioned(t, other+later), cmdline.ExitCorruption, "f/log/00000/")
 	wantRun(t, verify+serveVersioned(t), cmdline.ExitCorruption, "s3:ListBucketVersions")
 	wantRun(t, "verify --dir "+serveVersioned(t), cmdline.ExitOK)
+
+	const suspended = "null"
+	wantRun(t, verify+serveWithID(t, suspended, own+earlier), cmdline.ExitCorruption, "expires them: 1")
+	wantRun(t, verify+serveWithID(t, suspended, own+earlier, refusedPage), cmdline.ExitCorruption, "can't be listed")
+	wantRun(t, verify+serveWithID(t, ""), cmdline.ExitOK)
 }
