@@ -107,8 +107,8 @@ func (s *Shipper) judge() Verdict {
 		return s.o.broken(fmt.Errorf("the object with entry %d is missing, and is being shipped again", last.Last+1))
 	case isFlaw(s.probeErr):
 		return s.o.broken(s.probeErr)
-	case isFlaw(s.upkeep.err):
-		return s.o.broken(s.upkeep.err)
+	case s.flawed.err != nil:
+		return s.o.broken(s.flawed.err)
 	}
 	return Verdict{Condition: event.ArchiveOK}
 }

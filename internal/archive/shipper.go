@@ -82,6 +82,7 @@ type Shipper struct {
 	doubt     uint64        // that the last listing has answered
 	probed    Piece         // by the last listing
 	probeErr  error         // why that listing has found a piece unreadable
+	flawed    flawedPiece   // that a join or a purge could not read
 	lostUntil actor.Instant // the end of the warning about a lost piece
 
 	saved          End           // of the last point
@@ -126,6 +127,9 @@ func (s *Shipper) Visit(v *Visit, p *Progress) (next Jobs) {
 	}
 	if !v.IsBusy[Shipping] {
 		s.sending, s.mayBeSending = 0, false
+	}
+	if !s.pieces.needs(s.flawed.Piece) {
+		s.flawed = flawedPiece{}
 	}
 	s.purge.isWanted = false
 	if s.hasShippedTombstones {
@@ -228,6 +232,9 @@ func (s *Shipper) upkeepJob(v *Visit, isMissing bool) *Job {
 		return s.listJob(v, &s.listing)
 	}
 	s.listing = attempts{}
+	if s.flawed.err != nil && v.Now >= s.flawed.readAt {
+		return s.rereadJob(v)
+	}
 	var job *Job
 	if s.deleting.isDue(v.Now) {
 		job = s.deleteJob()
@@ -275,6 +282,7 @@ func (s *Shipper) note(a *attempts, now actor.Instant, err error) {
 func (s *Shipper) notePut(p Piece, now actor.Instant, err error) {
 	if err == nil {
 		s.pieces.addWritten(p, now+s.o.settleTime())
+		s.clearFlaw(p)
 	} else {
 		s.settledAt = now + s.o.settleTime()
 	}

@@ -73,3 +73,36 @@ func TestUpkeep_LeavesAPutAloneThatIsUnderWay(t *testing.T) {
 		t.Error("the unfinished object stays")
 	}
 }
+
+// A probe reads one byte, so only a purge or a join meets this flaw.
+func TestUpkeep_FlawLastsAsLongAsItsCause(t *testing.T) {
+	for _, remedy := range []string{"put back", "deleted", "unlocked"} {
+		t.Run(remedy, func(t *testing.T) {
+			r := newRig(t, 1)
+			r.grow()
+			name := archive.LogDirectory(archive.Directory(r.o.Cluster, 0), 0) + r.pieces()[0].Name()
+			object, err := r.store.Get(name)
+			must(t, err)
+			must(t, r.store.Put(name, []byte("corrupt")))
+			r.store.refused = []string{"delete log"}
+			r.start(&r.shipperJobs, r.shipper.RewriteFirst(&archive.Visit{Hooks: r}))
+			r.visit()
+			for end := r.now + rigListEvery; r.now < end; {
+				r.pass(1)
+				r.want(event.ArchiveBroken, "corrupt")
+			}
+			warnings := []event.ArchiveWarning{event.ArchiveLost}
+			switch remedy {
+			case "put back":
+				must(t, r.store.Put(name, object))
+				warnings = nil
+			case "deleted":
+				must(t, r.store.Memory.Delete(name))
+			case "unlocked":
+				r.store.refused = nil
+			}
+			r.pass(rigCheckEvery)
+			r.want(event.ArchiveOK, "", warnings...)
+		})
+	}
+}
