@@ -5,6 +5,7 @@ import (
 	"crypto/rand"
 	"errors"
 	"fmt"
+	"io"
 	"io/fs"
 	"os"
 	"path"
@@ -13,6 +14,7 @@ import (
 	"sync"
 	"syscall"
 
+	"sierradb/internal/archive"
 	"sierradb/vfs"
 )
 
@@ -133,6 +135,9 @@ func (d *directory) probe(_ request, name string) error {
 	if err == nil {
 		_, err = f.Read(make([]byte, 1))
 		err = cmp.Or(err, f.Close())
+	}
+	if errors.Is(err, io.EOF) {
+		return &archive.CorruptError{Object: name, Reason: "the object is empty; delete it, so that it is shipped again"}
 	}
 	return d.explain(err)
 }

@@ -23,6 +23,14 @@ func TestStore_Probe(t *testing.T) {
 	}
 }
 
+func TestDirectory_ProbeOfAnEmptyFile(t *testing.T) {
+	s := open(t, t.TempDir(), Options{Limit: forever})
+	must(t, s.Put("x", nil))
+	if err := s.Probe("x"); !archive.IsCorrupt(err) {
+		t.Errorf("the probe returns %v", err)
+	}
+}
+
 func TestS3_ColdObjects(t *testing.T) {
 	useKeys(t)
 	s := open(t, urlOf(serve(t, func(w http.ResponseWriter, r *http.Request) {
