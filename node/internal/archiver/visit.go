@@ -119,6 +119,7 @@ func (v *visit) atLeader(env *actor.Env, r *replica.Replica) {
 	if cutErr != nil {
 		p.Err = v.o.TextOf(cutErr)
 	}
+	p.FitTo(v.ask)
 }
 
 // visited takes a visit back.
