@@ -11,6 +11,7 @@ import (
 
 	"sierradb/cmd/bench/bulk"
 	"sierradb/cmd/process"
+	"sierradb/commands/resp3"
 	"sierradb/vfs"
 )
 
@@ -27,12 +28,15 @@ const (
 )
 
 // agePatches give a store of millions of events as many index files as one of billions has, and let retention policies
-// make a round each second.
+// make a round each second. They also put off the scrub after a start: it has a fixed rate, so it would end at once in
+// the young store, and count towards each request of the old one.
 var agePatches = []process.Patch{
 	{File: "core/store.go", Source: "package core",
 		Edits: map[string]string{"tableEvents = 1 << 17": "tableEvents = 1024"}},
 	{File: "node/options.go", Source: "package node",
 		Edits: map[string]string{"= time.Hour\n\tDefault": "= time.Second\n\tDefault"}},
+	{File: "node/replica/scrub.go", Source: "package replica",
+		Edits: map[string]string{"scrubDelay = 60 *": "scrubDelay = 86400 *"}},
 }
 
 // smallCache keeps the cache for index files at 1 MiB. A larger one would hide in the heap what grows with a store.
@@ -75,11 +79,6 @@ func (b *bench) age(ctx context.Context, where string) (text string, err error) 
 		}
 	}
 	for _, r := range a.rows() {
-		for _, s := range a.subjects { // or a row would compare the disk with the page cache
-			if err := s.read(ctx); err != nil {
-				return "", err
-			}
-		}
 		row, err := a.measure(ctx, r.name, r.rounds, func(s *subject) ([]float64, error) {
 			number, err := r.measure(ctx, s)
 			return []float64{number}, err
@@ -145,22 +144,24 @@ func (a *age) prepare(ctx context.Context, s *subject) error {
 type ageRow struct {
 	name    string
 	rounds  int
-	measure func(context.Context, *subject) (float64, error)
+	measure ageMeasure
 }
+
+type ageMeasure func(context.Context, *subject) (float64, error)
 
 // rows are measured in this order: reads are compared with what was loaded, so they come before all changes.
 func (a *age) rows() []ageRow {
 	n := a.rounds
 	return []ageRow{
 		{"start, ms", n, a.restart},
-		{"`EGET`, µs", n, a.each(1, (*subject).get)},
-		{"`ESCAN` of a stream, µs", n, a.each(1, func(s *subject) question { return s.scan(s.kept()) })},
+		{"`ESCAN` of a stream right after the start, µs", 1, a.each(1, (*subject).scanKept)},
+		{"`EGET`, µs", n, a.warm(a.each(1, (*subject).get))},
+		{"`ESCAN` of a stream, µs", n, a.warm(a.each(1, (*subject).scanKept))},
 		{"a page of `ESTREAMS`, µs", n, a.each(1, (*subject).page)},
 		{"`ESTREAMS` over expired streams, µs", n, a.each(1, (*subject).expiredPage)},
 		{"erase an event with a tag of its own, MB read and written", 1, a.erase},
 		{"a later round of `MAXLEN`, ms", 1, a.laterRound},
-		// This row also brings the filters into the cache, as the first minute of a server's work does.
-		{"`EGET` of an unknown id, µs", n, a.atMost(ageDepth*askedMax, ageDepth, (*subject).getUnknown)},
+		{"`EGET` of an unknown id, µs", n, a.warm(a.atMost(ageDepth*askedMax, ageDepth, (*subject).getUnknown))},
 		{"append with a random id to a new stream, µs", n, a.each(ageDepth, (*subject).appendNew)},
 		{"append with a condition on a new tag, µs", n, a.each(ageDepth, (*subject).appendUnless)},
 		{"append by one waiting client, µs", n, a.each(1, func(s *subject) question { return s.append(s.kept()) })},
@@ -194,12 +195,12 @@ func (a *age) restart(ctx context.Context, s *subject) (float64, error) {
 }
 
 // each returns what measures the server's processor time for one question, in microseconds. So many are sent at once.
-func (a *age) each(depth int, next func(*subject) question) func(context.Context, *subject) (float64, error) {
+func (a *age) each(depth int, next func(*subject) question) ageMeasure {
 	return a.atMost(askedMax, depth, next)
 }
 
 // atMost is each with a limit for the questions of a round.
-func (a *age) atMost(most, depth int, next func(*subject) question) func(context.Context, *subject) (float64, error) {
+func (a *age) atMost(most, depth int, next func(*subject) question) ageMeasure {
 	return func(ctx context.Context, s *subject) (float64, error) {
 		before, asked := s.cpu(), 0
 		for end := time.Now().Add(a.window()); asked == 0 || asked < most && time.Now().Before(end); asked += depth {
@@ -224,6 +225,35 @@ func (a *age) atMost(most, depth int, next func(*subject) question) func(context
 		}
 		return micros(s.cpu()-before) / float64(asked), nil
 	}
+}
+
+// warm fills the caches before the first round, as the first minutes of a server's work do. The young store's are full
+// after a moment, so a row would otherwise compare the disk with memory.
+func (a *age) warm(measure ageMeasure) ageMeasure {
+	isWarm := make(map[*subject]bool)
+	return func(ctx context.Context, s *subject) (float64, error) {
+		if !isWarm[s] {
+			isWarm[s] = true
+			if err := a.fillCaches(ctx, s); err != nil {
+				return 0, err
+			}
+		}
+		return measure(ctx, s)
+	}
+}
+
+// fillCaches reads the files, and asks for random streams and ids, so that the server has its segments and filters.
+func (a *age) fillCaches(ctx context.Context, s *subject) error {
+	scanAny := func(s *subject) question {
+		return question{s.scanKept().command, func(resp3.Value) error { return nil }} // earlier rows may have changed it
+	}
+	err := s.read(ctx)
+	for _, next := range []func(*subject) question{scanAny, (*subject).getUnknown} {
+		for i := 0; i < a.rounds && err == nil; i++ {
+			_, err = a.atMost(s.contents.Streams(), ageDepth, next)(ctx, s)
+		}
+	}
+	return err
 }
 
 // poll calls done until it returns true or an error.

@@ -16,6 +16,8 @@ import (
 	"sierradb/vfs"
 )
 
+func (s *subject) scanKept() question { return s.scan(s.kept()) }
+
 // page asks for the streams behind any stream.
 func (s *subject) page() question {
 	stream := s.kept()
