@@ -124,7 +124,7 @@ func (w *PointWriter) judge() Verdict {
 			isReported = false
 		case v.Condition == event.ArchiveBroken:
 			v.Flaw = ofBucket(b, v.Flaw)
-		case h.Foreign || w.doubt != 0 && h.Doubt != w.doubt:
+		case h.Foreign || w.isSuspect || w.doubt != 0 && h.Doubt != w.doubt:
 			v = unknown
 		case v == unknown:
 			v = w.inherited

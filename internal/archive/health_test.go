@@ -58,6 +58,55 @@ func TestCondition_AllObjectsAreLost(t *testing.T) {
 	}
 }
 
+// A new leader of a bucket finds the loss long before the next check of the points.
+func TestCondition_LostPieceHasThePointsChecked(t *testing.T) {
+	r := newRig(t, 1)
+	r.o.CheckEvery = rigListEvery
+	r.grow()
+	for _, name := range r.store.Names() {
+		must(t, r.store.Delete(name))
+	}
+	r.shipper = archive.NewShipper(r.o, 0, archive.Directory(r.o.Cluster, 0), r.now)
+	r.store.refused = []string{"put points"}
+	r.pass(2 * r.o.PutMax)
+	r.want(event.ArchiveBroken, "the last point is missing", event.ArchiveLost)
+	r.store.refused = nil
+	r.pass(2 * r.o.PutMax)
+	r.want(event.ArchiveOK, "", event.ArchiveLost)
+}
+
+func TestCondition_FlawMakesAllBucketsList(t *testing.T) {
+	ok, broken := archive.Verdict{Condition: event.ArchiveOK}, archive.Verdict{Condition: event.ArchiveBroken}
+	for name, flawed := range map[string]archive.Progress{
+		"verdict":      {Verdict: broken},
+		"only warning": {Verdict: ok, Warnings: map[event.ArchiveWarning]string{event.ArchiveLost: "lost"}},
+	} {
+		t.Run(name, func(t *testing.T) {
+			r := newRig(t, 1)
+			r.grow()
+			doubts := make(map[uint64]bool)
+			report := func(p archive.Progress) {
+				p.Term, p.Doubt = 1, r.ask.Doubt
+				r.writer.Take(&archive.Report{Buckets: []archive.Progress{p}}, r.now)
+			}
+			for end := r.now + 3*rigCheckEvery; r.now < end; r.now += r.o.Interval / 8 { // the flaw comes and goes
+				report(archive.Progress{Verdict: ok})
+				report(flawed)
+				report(archive.Progress{Verdict: ok})
+				r.stepWriter()
+				r.want(event.ArchiveUnknown, "")
+				doubts[r.ask.Doubt] = true
+			}
+			delete(doubts, 0)
+			if len(doubts) != 3 {
+				t.Errorf("the buckets had to list %d times in the time of 3 checks", len(doubts))
+			}
+			r.pass(rigCheckEvery + r.o.Interval)
+			r.want(event.ArchiveOK, "")
+		})
+	}
+}
+
 func TestCondition_OutlastsAChangeOfLeader(t *testing.T) {
 	r := newRig(t, 1)
 	r.grow()

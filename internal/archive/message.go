@@ -23,7 +23,8 @@ type Ask struct {
 	SavedTick    int64 // the archive has everything up to this tick
 	State        event.ArchiveState
 
-	// Doubt gets a new value, other than 0, whenever a point has vanished. All shippers then list their pieces.
+	// Doubt gets a new value, other than 0, whenever a point has vanished or a bucket has found a flaw. All shippers
+	// then list their pieces.
 	Doubt uint64
 	Flaw  string // see Verdict
 	Ships bool   // new events arrive, whatever State.Err says

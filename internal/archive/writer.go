@@ -41,6 +41,8 @@ type PointWriter struct {
 	inherited   Verdict // of the previous writer; it stands for whatever has not been judged since
 	checkAt     actor.Instant
 	doubt       uint64        // see Ask.Doubt
+	isSuspect   bool          // a bucket has found a flaw, and no doubt has followed yet
+	doubtAt     actor.Instant // no such flaw raises a doubt before
 	isPointLost bool          // the last one, and no round has ended since
 	lostUntil   actor.Instant // the end of the warning about that
 	hasVersions bool
@@ -106,7 +108,8 @@ func (w *PointWriter) Take(r *Report, now actor.Instant) {
 		if p.Verdict == unknown { // the last verdict stands until a new leader has listed the pieces
 			h.Verdict, h.Doubt = before.Verdict, before.Doubt
 		}
-		isJudged = isJudged || h.Condition != before.Condition || h.Doubt != before.Doubt
+		w.isSuspect = w.isSuspect || w.isNewFlaw(&before, &h.Progress)
+		isJudged = isJudged || w.isSuspect || h.Condition != before.Condition || h.Doubt != before.Doubt
 		switch {
 		case w.round.tick == 0:
 		case isOutdated || isAnswer && p.TooLate:
@@ -146,7 +149,7 @@ func (w *PointWriter) Step(env *actor.Env, time int64, isBusy [Lanes]bool) (jobs
 			jobs[Shipping] = w.checkJob(env)
 		}
 	case isBusy[Upkeep]:
-	case env.Now >= min(w.listAt, w.checkAt):
+	case env.Now >= min(w.listAt, w.checkAt) || w.isDoubtDue(env.Now):
 		if w.checking.isDue(env.Now) {
 			jobs[Upkeep] = w.checkJob(env)
 		}

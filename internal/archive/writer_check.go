@@ -26,8 +26,23 @@ type pointCheck struct {
 	last               *Point
 }
 
+// isNewFlaw says whether a bucket has found a flaw between two reports, whose cause may have struck other objects too.
+// What it finds while it answers a doubt does not count, because all buckets are listing then.
+func (w *PointWriter) isNewFlaw(before, after *Progress) bool {
+	if before.Condition == event.ArchiveBroken || w.doubt != 0 && before.Doubt != w.doubt {
+		return false
+	}
+	// If the report with the flaw has not arrived, only the warning shows the loss.
+	hasLost := before.Warnings[event.ArchiveLost] == "" && after.Warnings[event.ArchiveLost] != ""
+	return after.Condition == event.ArchiveBroken || before.Condition == event.ArchiveOK && hasLost
+}
+
+// isDoubtDue says whether the flaw of a bucket calls for a check of the points now, and for a doubt after it.
+func (w *PointWriter) isDoubtDue(now actor.Instant) bool { return w.isSuspect && now >= w.doubtAt }
+
 func (w *PointWriter) checkJob(env *actor.Env) *Job {
 	began, hooks, lastBefore := env.Now, env.Hooks, w.last
+	doubts := w.isDoubtDue(began)
 	c := &pointCheck{o: w.o, dir: w.dir, lists: began >= w.listAt}
 	if n := len(w.points); n > 0 {
 		c.known = slices.Compact([]PointName{w.points[n-1], w.points[0]})
@@ -35,7 +50,7 @@ func (w *PointWriter) checkJob(env *actor.Env) *Job {
 	return &Job{
 		run: c.run,
 		done: func(now actor.Instant, err error) {
-			w.hasNews = w.hasNews || c.lists || err != nil || w.checking.err != nil
+			w.hasNews = w.hasNews || c.lists || doubts || err != nil || w.checking.err != nil
 			w.checking.note(now, err, w.o.Interval)
 			if err != nil {
 				return
@@ -43,7 +58,10 @@ func (w *PointWriter) checkJob(env *actor.Env) *Job {
 			w.checkAt = now + w.o.checkEvery()
 			if c.isGone {
 				hooks.Sometimes("archive: point gone")
+			}
+			if c.isGone || doubts {
 				w.doubt = uint64(now)
+				w.isSuspect, w.doubtAt = false, w.checkAt
 			}
 			if c.isLastLost {
 				w.isPointLost = w.last == lastBefore
