@@ -30,8 +30,8 @@ func (m *Machine) isHidden(bucket int, entry uint64) bool {
 	return m.IsLost(bucket, entry) || m.Disk.IsHit(bucket, entry)
 }
 
-// noteMisread notes a misdirected read of a packed segment whose plain copy is being written. The copy has zeros in
-// place of that block until another node has sent all of its entries.
+// noteMisread notes a misdirected read of a packed segment whose plain copy is being written. That block is corrupt
+// in the copy until the node has repaired its entries, and the segment's header if the block has it.
 func (m *Machine) noteMisread(name string) {
 	if strings.HasSuffix(name, ".seg") && slices.Contains(m.Disk.Names(), name+vfs.TempSuffix) {
 		m.misreadPacked = append(m.misreadPacked, damage.BucketOf(name))

@@ -92,6 +92,9 @@ func (m *Machine) CheckBucket(
 ) *model.Violation {
 	scan, err := fullscan.Read(disk, fmt.Sprintf("buckets/%05d", id), id, m.Disk.Salt,
 		m.World.Knobs.Partitions, x.Applied())
+	if err != nil && slices.Contains(m.misreadPacked, int(id)) && m.World.Excuse("misread while decompressed") {
+		return nil
+	}
 	if err != nil {
 		return model.Violated("I12 index", "bucket %d up to entry %d: %v", id, x.Applied(), err)
 	}
