@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"os"
 	"path/filepath"
 	"slices"
 	"strconv"
@@ -74,7 +75,7 @@ func (b *bench) age(ctx context.Context, where string) (text string, err error) 
 			return "", err
 		}
 		a.subjects = append(a.subjects, s)
-		if err := a.prepare(ctx, s); err != nil {
+		if err := a.prepareOnce(ctx, s); err != nil {
 			return "", fmt.Errorf("prepare the store of %s: %w", s, err)
 		}
 	}
@@ -104,6 +105,26 @@ func buildPatched(ctx context.Context, path string, patches ...process.Patch) (s
 		return "", err
 	}
 	return path, process.Build(ctx, path, process.Server, "-overlay", file)
+}
+
+// prepareOnce takes a copy of the store that an earlier run has prepared, if --age-stores names a directory for that.
+func (a *age) prepareOnce(ctx context.Context, s *subject) error {
+	if a.ageStores == "" {
+		return a.prepare(ctx, s)
+	}
+	kept := filepath.Join(a.ageStores, strconv.Itoa(s.contents.Events()))
+	_, err := os.Stat(kept)
+	if err == nil {
+		return os.CopyFS(s.data(), os.DirFS(kept))
+	}
+	if err = errors.Join(a.prepare(ctx, s), s.stop()); err != nil {
+		return err
+	}
+	temp := kept + vfs.TempSuffix
+	if err = errors.Join(os.RemoveAll(temp), os.CopyFS(temp, os.DirFS(s.data()))); err != nil {
+		return err
+	}
+	return os.Rename(temp, kept)
 }
 
 // prepare loads a store, trims streams, lets others expire, and waits for compaction and the index.
