@@ -27,7 +27,8 @@ type ClusterBackup struct {
 	Error            string        // why it does not work now, "" if it does
 	Directory        string        // its name in the target, "" if that is not known
 	OtherDirectories []string      // other archives of the store, from which this cluster removes nothing
-	// State is "ok" if it can be restored, or else "filling", "unknown" or "broken". It is "" if a server does not say.
+	// State is "ok" if it can be restored, or else "filling", "unknown" or "broken". It is "rival" while another server
+	// writes an archive of this store, and "" if a server does not say.
 	State    string
 	Warnings map[string]string // the cause of each, by its kind
 }

@@ -67,7 +67,8 @@ var ECluster = Module{
 				"`error` says why the archive does not work now, or is null. `directory` is its name in the target, or null " +
 				"while unknown, and `other_directories` lists up to eight other archives of the store there. " +
 				"[`state`](../operating/archive.md#state-and-warnings) is ok if the archive can be restored, and otherwise " +
-				"filling, unknown or broken; it is null while a leader runs a release that does not report it. Each of the " +
+				"filling, unknown or broken. It is rival while another server writes an archive of this store, and " +
+				"null while a leader runs a release that does not report it. Each of the " +
 				"`warnings` has a `kind` and a `cause`.",
 			"Each of the `nodes` has `node`, its index, which need not be its place in the list because removed nodes are " +
 				"omitted. Its `state` is up, lost (unreachable), stopped (shut down gracefully) or unheard (no contact since " +

@@ -95,6 +95,8 @@ func adviceLines(c *event.Cluster, outlook *event.Outlook) (lines []string) {
 	}
 	if c.Archive != nil && c.Archive.Condition == event.ArchiveBroken {
 		say("the archive does not work, and can't be restored: %s", printable(c.Archive.Err))
+	} else if c.Archive != nil && c.Archive.Condition == event.ArchiveRival {
+		say("the archive has a rival: %s", printable(c.Archive.Err))
 	} else if c.Archive != nil && c.Archive.Err != "" {
 		say("the archive does not work, and may lack new events: %s", printable(c.Archive.Err))
 	}

@@ -51,6 +51,8 @@ func archiveSummary(a *event.ArchiveState) string {
 		return fmt.Sprintf("filling, %d %% shipped, can't be restored yet", int(100*a.ShippedRatio()))
 	case event.ArchiveUnknown:
 		return "unknown whether it can be restored"
+	case event.ArchiveRival:
+		return "rival, another server writes this store too"
 	case event.ArchiveBroken:
 		return "broken, can't be restored"
 	default:
@@ -67,7 +69,7 @@ func archiveLines(a *event.ArchiveState) []string {
 	if a.Directory != "" {
 		line += ", in the directory " + printable(a.Directory)
 	}
-	if a.Err != "" {
+	if a.Err != "" && a.Condition != event.ArchiveRival {
 		line += ", failing"
 	}
 	lines := []string{line}
@@ -77,6 +79,10 @@ func archiveLines(a *event.ArchiveState) []string {
 	if len(a.Others) == 0 {
 		return lines
 	}
-	return append(lines, "note: backup.to also has other archives of this store, which another server may still "+
+	lines = append(lines, "note: backup.to also has other archives of this store, which another server may still "+
 		"be writing: "+printable(strings.Join(a.Others, ", ")))
+	if a.Condition == event.ArchiveOK && a.Err == "" {
+		lines = append(lines, "note: `sierradb prune` checks whether one of them is still needed, and removes it")
+	}
+	return lines
 }

@@ -27,6 +27,11 @@ func TestECluster_ArchiveLines(t *testing.T) {
 	f(event.ArchiveState{
 		Condition: event.ArchiveOK, Age: actor.Second, Warnings: map[event.ArchiveWarning]string{event.ArchiveLocked: "no"},
 	}, "archive: 1s old", "note: the archive has the warning locked: no")
+	const others = "note: backup.to also has other archives of this store, which another server may still be writing: a"
+	f(event.ArchiveState{Condition: event.ArchiveRival, Err: "in a", Others: []string{"a"}},
+		"archive: rival, another server writes this store too", others, "advice: the archive has a rival: in a")
+	f(event.ArchiveState{Condition: event.ArchiveOK, Age: actor.Second, Others: []string{"a"}}, "archive: 1s old", others,
+		"note: `sierradb prune` checks whether one of them is still needed, and removes it")
 	f(event.ArchiveState{Age: 90 * actor.Second, Err: "no\r\n\x1b[2Jway", Others: []string{"a", "b"}},
 		"archive: 1m30s old, failing",
 		"note: backup.to also has other archives of this store, which another server may still be writing: a, b",

@@ -208,6 +208,13 @@ groups:
         annotations:
           summary: "The archive can't be restored: sierradb status says why"
 
+      - alert: SierraBackupRival
+        expr: max by (job) (sierradb_backup_state{state="rival"}) > 0
+        for: 1m
+        labels: {severity: page}
+        annotations:
+          summary: "Another server runs a copy of this store, and both take appends: sierradb status names its archive"
+
       - alert: SierraBackupUnknown
         expr: min by (job) (sierradb_backup_state{state="unknown"}) > 0
         for: 15m

@@ -415,6 +415,25 @@ tests:
           - exp_labels: {severity: page, job: unknown}
             exp_annotations: {summary: "No node knows whether the archive can be restored: sierradb status says why"}
 
+  - name: a second site runs for five minutes, and leaves its archive
+    interval: 1m
+    input_series:
+      - {series: 'sierradb_backup_state{job="split",instance="a",state="rival"}', values: 1x5 0x25}
+      - {series: 'sierradb_backup_warning{job="split",instance="a",kind="side"}', values: 0x5 1x25}
+    alert_rule_test:
+      - alertname: SierraBackupRival
+        eval_time: 3m
+        exp_alerts:
+          - exp_labels: {severity: page, job: split}
+            exp_annotations:
+              summary: "Another server runs a copy of this store, and both take appends: sierradb status names its archive"
+      - {alertname: SierraBackupRival, eval_time: 10m, exp_alerts: []}
+      - alertname: SierraBackupWarning
+        eval_time: 25m
+        exp_alerts:
+          - exp_labels: {severity: ticket, job: split, kind: side}
+            exp_annotations: {summary: "The archive has the warning side: sierradb status says why"}
+
   - name: one archive fills, and one is stuck
     interval: 1m
     input_series:

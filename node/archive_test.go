@@ -88,7 +88,9 @@ func TestArchive_StopWarnsOfUnshippedEvents(t *testing.T) {
 	if err := db.Close(); err != nil {
 		t.Fatal(err)
 	}
-	if !strings.Contains(log.String(), "the archive may lack its last events") {
+	// An archive without a point has no age that could be reported.
+	_, warning, hasWarned := strings.Cut(log.String(), "the archive may lack its last events")
+	if !hasWarned || strings.Contains(warning, "age=") {
 		t.Errorf("the log is %s", &log)
 	}
 }

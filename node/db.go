@@ -144,7 +144,10 @@ func openIn(ctx context.Context, disk vfs.FS, dir string, o Options) (*DB, error
 		Rand: seed, LockOwner: lockOwner(), Boot: vfs.Boot(disk), Version: Version, Hooks: hooks,
 		Found: hooks.found, Maps: new(placement.Current), usage: &hooks.usage, syncs: syncs,
 	}
+	onOwnHistory := markClone(files, o.Logger)
 	startup.TuneArchive = func(a *archive.Options) {
+		a.Host, _ = os.Hostname() // it only helps an operator to tell archives apart
+		a.OnOwnHistory = onOwnHistory
 		db.pace.delayMax = time.Duration(a.Interval / 4)
 		a.NewPause = db.pace.newPause
 		opened := time.Now()

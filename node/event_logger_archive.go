@@ -2,6 +2,8 @@ package node
 
 import (
 	"cmp"
+	"log/slog"
+	"slices"
 	"time"
 
 	"sierradb/core/event"
@@ -28,13 +30,25 @@ func (j *eventLogger) archiveChanged(s *event.ArchiveState, now time.Time) {
 	case s.Err == "" && !j.archiveFailedAt.IsZero():
 		j.archiveFailedAt = time.Time{}
 		j.log.Info("the archive works again")
+	case s.Condition == event.ArchiveRival && now.Sub(j.archiveFailedAt) >= archiveFailureEvery:
+		j.archiveFailedAt = now
+		j.log.Error("the archive has a rival", "error", s.Err)
 	case s.Err != "" && now.Sub(j.archiveFailedAt) >= archiveFailureEvery:
 		j.archiveFailedAt = now
 		j.log.Warn("the archive does not work", "error", s.Err, "age", time.Duration(s.Age).Round(time.Second).String())
 	}
 }
 
+// archiveUnfinished gives an age only for an archive that can be restored, since a low one looks like a small loss.
 func (j *eventLogger) archiveUnfinished(u *archiver.Unfinished) {
-	j.log.Warn("the node stops, and the archive may lack its last events: keep its data directory",
-		"age", time.Duration(u.Age).Round(time.Second).String(), "error", cmp.Or(u.Err, "no point came in time"))
+	text := "the node stops, and the archive may lack its last events"
+	if u.Condition == event.ArchiveFilling || u.Condition == event.ArchiveBroken {
+		text += ", and can't be restored at all"
+	}
+	known := slog.String("state", string(u.Condition))
+	if slices.Contains([]event.ArchiveCondition{"", event.ArchiveOK, event.ArchiveRival}, u.Condition) {
+		known = slog.String("age", time.Duration(u.Age).Round(time.Second).String())
+	}
+	j.log.Warn(text+": keep its data directory, unless other nodes go on with its buckets", known,
+		"error", cmp.Or(u.Err, "no point came in time"))
 }

@@ -87,3 +87,16 @@ func (w *runner) startClone() {
 	}
 	w.Archive.Check()
 }
+
+// runSecondSite ends some runs with a second server of the store, beside which the nodes must go on taking appends.
+func (w *runner) runSecondSite() {
+	r := actor.NewRand(actor.Mix(w.Plan.Seed) + 0xa5c3)
+	if r.Chance(2, 3) || w.Knobs.Drills || !w.Archive.CanWork() || w.SkipsPlaces() {
+		return
+	}
+	w.Archive.RunSecondSite(func() {
+		if m := w.Members[0]; len(m.Files) == 0 { // with users, a client would have to log in
+			w.AppendThrough(w.AddClient(m.Index), m, "rival-")
+		}
+	})
+}

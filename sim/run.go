@@ -46,6 +46,7 @@ func (w *runner) runPhases() {
 		} else if w.Archive != nil && w.Rand.Chance(1, 3) {
 			w.startClone()
 		}
+		w.runSecondSite()
 	}
 	if w.ReadBackFrom == 0 {
 		w.Violate(model.Violated("liveness", "the run has ended before all was read back, and no check has failed"))

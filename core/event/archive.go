@@ -8,7 +8,7 @@ type ArchiveState struct {
 	// Age is how long ago the latest moment was of which the archive is known to have everything. Until a node knows of
 	// one, it counts from its own start.
 	Age actor.Instant
-	Err string // why new events don't arrive, or why the archive is broken; otherwise ""
+	Err string // why new events don't arrive, why the archive is broken, or who its rival is; otherwise ""
 
 	Condition ArchiveCondition
 	Warnings  map[ArchiveWarning]string // the cause of each that holds
@@ -37,12 +37,13 @@ const (
 	ArchiveOK      ArchiveCondition = "ok"      // the last point can be restored
 	ArchiveFilling ArchiveCondition = "filling" // there is no point yet
 	ArchiveUnknown ArchiveCondition = "unknown" // the objects have not been checked
+	ArchiveRival   ArchiveCondition = "rival"   // another running server writes an archive of this store
 	ArchiveBroken  ArchiveCondition = "broken"  // the last point or one of its pieces is missing, or can't be read
 )
 
 // ArchiveConditions returns all of them, from the best to the worst.
 func ArchiveConditions() []ArchiveCondition {
-	return []ArchiveCondition{ArchiveOK, ArchiveFilling, ArchiveUnknown, ArchiveBroken}
+	return []ArchiveCondition{ArchiveOK, ArchiveFilling, ArchiveUnknown, ArchiveRival, ArchiveBroken}
 }
 
 // ArchiveWarning is a kind of problem that stops neither new events nor a restore.
@@ -54,11 +55,12 @@ const (
 	ArchiveUpkeep   ArchiveWarning = "upkeep"   // listing, joining, purging or deleting fails
 	ArchiveLost     ArchiveWarning = "lost"     // objects had to be written again
 	ArchiveVersions ArchiveWarning = "versions" // the target keeps old versions of deleted objects
+	ArchiveSide     ArchiveWarning = "side"     // another directory was written after this one began, and is silent now
 )
 
 // ArchiveWarnings returns all of them, in the order that they have in the peer protocol.
 func ArchiveWarnings() []ArchiveWarning {
-	return []ArchiveWarning{ArchiveLocked, ArchiveUpkeep, ArchiveLost, ArchiveVersions}
+	return []ArchiveWarning{ArchiveLocked, ArchiveUpkeep, ArchiveLost, ArchiveVersions, ArchiveSide}
 }
 
 // ArchiveProof says which deletions of a bucket have reached the archive.

@@ -1,8 +1,9 @@
 // Package archive is the continuous backup: it keeps the logs of all buckets in an object store, a few seconds behind.
 //
-// The archive has two kinds of objects, which never change once they are written. A [Piece] has some committed frames
+// The logs are in two kinds of objects, which never change once they are written. A [Piece] has some committed frames
 // of one segment. A [Point] says where each log ends at one cut (contract D15), so a restore needs only the last point
-// and the pieces up to its ends. docs/internals/format.md specifies both.
+// and the pieces up to its ends. docs/internals/format.md specifies both. An [Origin] and beats tell
+// the directories of one store apart.
 //
 // The leader of each bucket has a [Shipper], which writes, joins and purges the bucket's pieces. The leader of bucket 0
 // also has the [PointWriter]. In each round, that sends an [Ask] with a tick to all nodes, collects the [Progress] of
@@ -63,6 +64,11 @@ type Options struct {
 	Buckets    int
 	Partitions int
 	Identity   func(segment.StoreFormat) []byte // returns the store.state of a point
+	Host       string                           // the name of the machine, for the origin
+
+	// OnOwnHistory is not nil for a server on a copy of a data directory, whose original may still write the archive. It
+	// begins another history before it ships anything, and then calls this function beside its actor.
+	OnOwnHistory func()
 
 	Interval   actor.Instant // from one round to the next
 	Undo       actor.Instant // for so long, at least, the archive keeps the content that a deletion has removed
@@ -107,6 +113,9 @@ func (o *Options) settleTime() actor.Instant { return 2 * o.PutLimit() }
 func (o *Options) listEvery() actor.Instant { return cmp.Or(o.ListEvery, 3600*actor.Second) }
 
 func (o *Options) checkEvery() actor.Instant { return cmp.Or(o.CheckEvery, 60*actor.Second) }
+
+// liveFor is how long after its last point or beat the server of another directory counts as running.
+func (o *Options) liveFor() actor.Instant { return 5 * o.checkEvery() }
 
 func (o *Options) newPause() func(bytes int) {
 	if o.NewPause == nil {

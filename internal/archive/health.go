@@ -16,7 +16,7 @@ import (
 // A Verdict says whether some objects are fit for a restore.
 type Verdict struct {
 	Condition event.ArchiveCondition
-	Flaw      string // why they are broken
+	Flaw      string // why they are broken, or who the rival is
 }
 
 // worse returns the worse of two verdicts, or the first of two equal ones.
@@ -115,7 +115,7 @@ func (s *Shipper) judge() Verdict {
 
 // judge returns the verdict on the whole archive.
 func (w *PointWriter) judge() Verdict {
-	worst, isReported := w.judgePoints(), true
+	worst, isReported := w.judgePoints().worse(w.judgeHistories()), true
 	for b := range w.buckets {
 		h := &w.buckets[b]
 		v := h.Verdict
@@ -169,6 +169,7 @@ func (w *PointWriter) describe(a *Ask, now actor.Instant) {
 	if w.isListed {
 		ws = w.o.warningsOf(w.deleting.err, w.checking.err, now < w.lostUntil)
 	}
+	w.warnOfHistories(&ws)
 	if w.hasVersions {
 		ws.add(event.ArchiveVersions, versionsText)
 	}
@@ -198,6 +199,9 @@ const SilenceMax = 5 * actor.Second
 func (w *PointWriter) failure(now actor.Instant) string {
 	if w.writing.err != nil || !w.isListed {
 		return w.o.TextOf(cmp.Or(w.writing.err, w.checking.err))
+	}
+	if err := w.histories.surveying.err; err != nil && !w.isReady() {
+		return w.o.TextOf(err)
 	}
 	for b := range w.buckets {
 		switch h := &w.buckets[b]; {

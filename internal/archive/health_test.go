@@ -27,7 +27,7 @@ func TestCondition_UnreadableObjects(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			r := newRig(t, 2)
 			r.grow()
-			spoil(&r.store)
+			spoil(r.store)
 			r.pass(rigListEvery)
 			r.want(event.ArchiveBroken, "node 2: the object")
 			if r.ask.IsFailing() {
@@ -53,7 +53,10 @@ func TestCondition_AllObjectsAreLost(t *testing.T) {
 	r.store.refused = nil
 	r.pass(rigCheckEvery)
 	r.want(event.ArchiveOK, "", event.ArchiveLost)
-	if names := r.store.Names(); r.lost != len(names) {
+	if len(r.objects(archive.OriginName)) != 1 {
+		t.Error("the origin was not written again")
+	}
+	if names := append(r.objects("log/"), r.objects("points/")...); r.lost != len(names) {
 		t.Errorf("%d objects are counted as lost, and %q were written again", r.lost, names)
 	}
 }

@@ -53,6 +53,7 @@ func TestPointWriter_ListsAgainOnRequest(t *testing.T) {
 	for _, others := range [][]string{nil, {"another"}} {
 		w := NewPointWriter(o, 0, 0, 0)
 		w.isListed = true
+		w.histories = histories{isOriginOK: true, surveyAt: o.checkEvery()}
 		w.listAt, w.checkAt = o.listEvery(), o.checkEvery()
 		w.others = others
 		w.Take(&Report{WantsListing: true}, 0)

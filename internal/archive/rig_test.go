@@ -69,13 +69,14 @@ type rig struct {
 	*testing.T
 	actor.NoHooks
 	o       *archive.Options
-	store   refusingStore
+	store   *refusingStore
 	logs    []archive.Log // the present state of the log, and the later ones
 	now     actor.Instant
 	shipper *archive.Shipper
 	writer  *archive.PointWriter
 	ask     *archive.Ask
 	lost    int
+	wall    int64 // the time of day at the instant 0
 
 	shipperJobs, writerJobs archive.Jobs        // that are under way
 	isHeld                  [archive.Lanes]bool // the jobs of the lane take effect, but don't return
@@ -88,7 +89,7 @@ const (
 
 func newRig(t *testing.T, transactions int) *rig {
 	logs, id := growingLog(t, transactions)
-	r := &rig{T: t, logs: logs, ask: new(archive.Ask), o: &archive.Options{
+	r := &rig{T: t, logs: logs, store: new(refusingStore), ask: new(archive.Ask), o: &archive.Options{
 		Node: 2, Salt: id.Salt, Buckets: 1, Partitions: id.Partitions, Interval: actor.Second, PutMax: 4 * actor.Second,
 		PieceBytes: archive.PieceBytes, CheckEvery: rigCheckEvery, ListEvery: rigListEvery,
 		Identity: func(segment.StoreFormat) []byte { return nil },
@@ -130,7 +131,7 @@ func (r *rig) grow() {
 func (r *rig) start(running *archive.Jobs, next archive.Jobs) {
 	for lane, job := range next {
 		if job != nil {
-			job.Run(&r.store)
+			job.Run(r.store)
 			running[lane] = job
 		}
 	}
@@ -153,7 +154,8 @@ func (r *rig) stepWriter() {
 			r.writer.Finish(job, r.now)
 		}
 	}
-	r.start(&r.writerJobs, r.writer.Step(&actor.Env{Now: r.now, Hooks: r, Clock: tickClock{}}, 0, isBusy))
+	env := &actor.Env{Now: r.now, Wall: r.wall + int64(r.now/actor.Millisecond), Hooks: r, Clock: tickClock{}}
+	r.start(&r.writerJobs, r.writer.Step(env, env.Wall, isBusy))
 	r.ask = r.writer.Ask(r.now)
 }
 

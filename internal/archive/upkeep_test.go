@@ -10,7 +10,7 @@ import (
 )
 
 func (r *rig) pieces() []archive.Piece {
-	listed, _, err := archive.ListPieces(&r.store, archive.LogDirectory(archive.Directory(r.o.Cluster, 0), 0))
+	listed, _, err := archive.ListPieces(r.store, archive.LogDirectory(archive.Directory(r.o.Cluster, 0), 0))
 	must(r.T, err)
 	return listed
 }

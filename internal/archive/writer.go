@@ -47,6 +47,8 @@ type PointWriter struct {
 	lostUntil   actor.Instant // the end of the warning about that
 	hasVersions bool
 
+	histories histories
+
 	writing, checking, deleting attempts
 }
 
@@ -71,6 +73,7 @@ func NewPointWriter(o *Options, history uint64, now, savedAt actor.Instant) *Poi
 	w := &PointWriter{
 		o: o, history: history, dir: Directory(o.Cluster, history), buckets: make([]heard, o.Buckets),
 		nextAt: now, savedAt: savedAt, hasNews: true, format: segment.Format6, inherited: unknown,
+		histories: histories{since: now},
 	}
 	for b := range w.buckets {
 		w.buckets[b].at = now
@@ -148,7 +151,15 @@ func (w *PointWriter) Step(env *actor.Env, time int64, isBusy [Lanes]bool) (jobs
 		if !isBusy[Shipping] && w.checking.isDue(env.Now) {
 			jobs[Shipping] = w.checkJob(env)
 		}
+	case !w.isReady():
+		// The writer of the previous history may be sending a beat, which the origin has to name.
+		mayStart := !isBusy[Upkeep] || env.Now >= w.histories.since+w.o.Interval
+		if mayStart && !isBusy[Shipping] && jobs[Shipping] == nil && w.histories.surveying.isDue(env.Now) {
+			jobs[Shipping] = w.surveyJob(env)
+		}
 	case isBusy[Upkeep]:
+	case w.isSurveyDue(env.Now):
+		jobs[Upkeep] = w.surveyJob(env)
 	case env.Now >= min(w.listAt, w.checkAt) || w.isDoubtDue(env.Now):
 		if w.checking.isDue(env.Now) {
 			jobs[Upkeep] = w.checkJob(env)
@@ -240,6 +251,7 @@ func (w *PointWriter) writeJob(p *Point) *Job {
 			}
 			w.addPoint(p.PointName)
 			w.last = p
+			w.histories.hasWritten = true
 			w.noteSaved(r)
 		},
 	}
@@ -317,8 +329,8 @@ func (w *PointWriter) IsWaiting() bool { return w.round.tick != 0 }
 // Ask returns what the nodes have to know now. The caller fills in Term and Serial.
 func (w *PointWriter) Ask(now actor.Instant) *Ask {
 	w.hasNews = false
-	a := &Ask{History: w.history, Ready: w.isListed, SavedTick: w.savedTick, Doubt: w.doubt, State: event.ArchiveState{
-		Directory: strings.TrimSuffix(w.dir, "/"), Age: now - w.savedAt, Others: w.others,
+	a := &Ask{History: w.history, Ready: w.isReady(), SavedTick: w.savedTick, Doubt: w.doubt, State: event.ArchiveState{
+		Directory: strings.TrimSuffix(w.dir, "/"), Age: now - w.savedAt, Others: w.others[:min(len(w.others), othersMax)],
 	}}
 	w.describe(a, now)
 	w.told = a.State.Condition

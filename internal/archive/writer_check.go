@@ -96,6 +96,7 @@ func (w *PointWriter) takeListing(c *pointCheck, hasWritten bool) {
 		w.format = max(w.format, c.last.Format)
 	}
 	w.isListed = true
+	w.histories.wantsFull = true
 }
 
 func (c *pointCheck) run(store Store) (err error) {
@@ -148,6 +149,7 @@ func (c *pointCheck) fetchLast(store Store) error {
 	return nil
 }
 
+// othersMax is how many other directories the nodes are told.
 const othersMax = 8
 
 // otherDirectories returns the other archives of this store. It refuses a target that has only those of other stores.
@@ -171,5 +173,5 @@ func otherDirectories(store Store, o *Options, dir string) (others []string, err
 		err = fmt.Errorf("backup.to has the archive of another store, %s: restore that store from it, "+
 			"or choose an empty prefix or directory", stranger)
 	}
-	return others[:min(len(others), othersMax)], err
+	return others, err
 }

@@ -70,8 +70,11 @@ var properties = []Property{
 	{"D15 liveness", "Once nothing fails, the archive catches up, replaces lost objects, and gets done with " +
 		"deletions. Nodes whose logs don't grow then send no request but their periodic checks. No point waits for upkeep."},
 	{"D15 loss reported", "A restore from an archive with a lost or corrupt object fails, or gives the same logs."},
-	{"D15 own directory", "A node changes no directory of the object store but those of its cluster's histories."},
+	{"D15 own directory", "A node changes no directory of the object store but those of its cluster's histories. " +
+		"A server on a restore or on a backup changes none of the original's."},
 	{"D15 restorable", "After each request to the object store, the last point restores to the logs that it names."},
+	{"D15 rival", "Two running servers of a store both report a rival, and go on taking appends. A lone one does so " +
+		"only for a while, and only if another directory was written after its own began."},
 	{"D15 shipped", "A piece of the archive has only committed entries."},
 	{"D15 state", "The archive is called ok only if it can be restored, as far as the last checks can show, and " +
 		"broken only after a fault."},

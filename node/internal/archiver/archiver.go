@@ -28,10 +28,11 @@ const (
 	ListRequest
 )
 
-// Unfinished reports that a node stops without knowing that the archive has its last events.
+// Unfinished reports that a node stops without knowing that its last events can be restored from the archive.
 type Unfinished struct {
-	Age actor.Instant // of the archive
-	Err string        // why it does not work, if that is known
+	Condition event.ArchiveCondition
+	Age       actor.Instant // of the archive
+	Err       string        // why it does not work, if that is known
 }
 
 // FinishMax is how long a stop waits for the archive.
@@ -101,7 +102,9 @@ func (a *Archiver) Step(env *actor.Env, ev *actor.Event) {
 	case replica.LookupReply:
 		a.visited(env, ev.Body.(*replica.Lookup).Owner.(*visit))
 	case actor.BarrierDone:
-		a.jobEnded(env, ev.Token)
+		if ev.Token != ownHistoryToken {
+			a.jobEnded(env, ev.Token)
+		}
 	case event.AppendReply:
 		a.historyAppended(env)
 	case ListRequest:
@@ -124,8 +127,12 @@ func (a *Archiver) Flush(env *actor.Env) {
 	a.startJobs(env)
 	for len(a.finishing) > 0 && a.hasFinished(env, a.finishing[0]) {
 		a.hasStopped = true
-		if a.ask.SavedTick < a.finishing[0].tick {
-			env.Hooks.Observe(&Unfinished{Age: a.age(env.Now), Err: a.failure(env.Now)})
+		if s := a.state(env.Now); a.ask.SavedTick < a.finishing[0].tick || s.Condition == event.ArchiveBroken {
+			u := &Unfinished{Condition: s.Condition, Age: s.Age, Err: s.Err}
+			if s.Condition == event.ArchiveRival { // a rival does not hold up events
+				u.Err = a.failure(env.Now)
+			}
+			env.Hooks.Observe(u)
 			a.tellReporter(env) // the status must show the failure for which the stop does not wait
 		}
 		a.finishing[0].done()
@@ -210,12 +217,17 @@ func (a *Archiver) hearsWriter(now actor.Instant) bool {
 	return now-a.askedAt <= a.o.Interval+archive.SilenceMax
 }
 
-func (a *Archiver) tellReporter(env *actor.Env) {
+func (a *Archiver) state(now actor.Instant) event.ArchiveState {
 	state := a.ask.State
-	state.Age, state.Err = a.age(env.Now), cmp.Or(a.failure(env.Now), state.Err)
-	if a.ask.Serial == 0 || !a.hearsWriter(env.Now) {
+	state.Age, state.Err = a.age(now), cmp.Or(a.failure(now), state.Err)
+	if a.ask.Serial == 0 || !a.hearsWriter(now) {
 		state.Condition = event.ArchiveUnknown
 	}
+	return state
+}
+
+func (a *Archiver) tellReporter(env *actor.Env) {
+	state := a.state(env.Now)
 	a.toldAt = env.Now
 	env.Tell(event.Reporter, actor.Event{Kind: Changed, Body: &state})
 	differs := func(kind event.ArchiveWarning) bool { return state.Warnings[kind] != a.logged.Warnings[kind] }

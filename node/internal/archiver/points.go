@@ -21,6 +21,9 @@ type points struct {
 
 	isAppending bool          // a record that begins a history has no answer yet
 	appendAt    actor.Instant // no other one is appended before
+
+	// On a copy of a data directory, copied is the history of the original, once bucket 0 has been visited.
+	copied *uint64
 }
 
 // resendEvery is how often an ask is repeated while its round waits, because messages may be lost.
@@ -30,9 +33,14 @@ const resendEvery = actor.Second / 2
 func (a *Archiver) noteLeadership(env *actor.Env, v *visit) {
 	p := &a.points
 	p.trustsClock = v.trusted
+	if v.lookup.Err == nil {
+		a.noteHistory(env, v.history)
+	}
 	switch {
 	case v.lookup.Err != nil:
 		p.writer = nil
+	case a.o.OnOwnHistory != nil:
+		a.beginHistory(env)
 	case p.writer == nil || p.term != v.progress.Term || p.history != v.history:
 		p.term, p.history = v.progress.Term, v.history
 		p.writer = archive.NewPointWriter(&a.o.Options, p.history, env.Now, env.Now-a.age(env.Now))
@@ -40,6 +48,28 @@ func (a *Archiver) noteLeadership(env *actor.Env, v *visit) {
 			p.writer.Inherit(a.ask)
 		}
 	}
+}
+
+// ownHistoryToken is that of the barrier which calls Options.OnOwnHistory. The tokens of jobs begin with 1.
+const ownHistoryToken = 0
+
+// noteHistory calls Options.OnOwnHistory and clears it, once the log names another history than that of the original.
+func (a *Archiver) noteHistory(env *actor.Env, history uint64) {
+	p, onOwn := &a.points, a.o.OnOwnHistory
+	if onOwn == nil {
+		return
+	}
+	if p.copied == nil {
+		p.copied = &history
+	}
+	if *p.copied == history {
+		return
+	}
+	a.o.OnOwnHistory = nil
+	env.Out.Barriers = append(env.Out.Barriers, actor.Barrier{Token: ownHistoryToken, Work: func() error {
+		onOwn()
+		return nil
+	}})
 }
 
 // stepPoints lets the point writer go on, and sends its asks.

@@ -71,7 +71,7 @@ func leftInArchive(proofs []proof, c *event.Cluster) string {
 	}
 	switch warning := cmp.Or(a.Warnings[event.ArchiveLocked], a.Warnings[event.ArchiveUpkeep]); {
 	case left == "":
-	case a.Err != "":
+	case a.Err != "" && a.Condition != event.ArchiveRival:
 		left = "the archive does not work: " + a.Err
 	case warning != "":
 		left += "; the archive has a warning: " + warning

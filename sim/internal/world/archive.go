@@ -200,7 +200,8 @@ func (c *storeClient) request(method, name string, deadline actor.Instant, effec
 	w.Counters.Add("requests to the object store", 1)
 	isListing := method == "list" || method == "probe"
 	isPeriodic := isListing && k.ArchiveListEvery > 0 || method == "get" && strings.Contains(name, "/points/")
-	if c.m != nil && !isPeriodic {
+	c.noteRequest(c.m, name)
+	if c.m != nil && !isPeriodic && !isSurveying(c.m, name) {
 		c.requestedAt = now
 	}
 	shownBy := deadline + k.ArchivePutLimit/2 - 1
@@ -287,7 +288,7 @@ func (c *storeClient) Put(name string, data []byte) error {
 	isFull := c.striking(plan.StoreFull, c.m) != nil
 	if isFull && c.rand.Chance(1, 8) { // what a directory keeps if the process dies before it has cleaned up
 		name += vfs.TempSuffix
-		o.frames, o.point = nil, nil
+		o.frames, o.point, o.isOrigin = nil, nil, false
 	} else if isFull {
 		o = nil
 	}

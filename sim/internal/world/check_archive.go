@@ -28,6 +28,9 @@ type archiveChecks struct {
 	// landedAtWork has the replicas whose present work has to wait for the archive, and what that had when it began.
 	landedAtWork  map[nodeBucket]uint64
 	mayLookBroken bool // one of breakingFaults has begun
+
+	beganAt   map[string]actor.Instant // by directory: when a node first sent a request for it
+	siteWrote bool                     // a second site has changed the target
 }
 
 // directory has one history of the logs.
@@ -36,6 +39,7 @@ type directory struct {
 	logs         []*archivedLog // by bucket
 	hasLostPoint bool           // by a fault
 	hadPoint     bool
+	activity
 }
 
 // archivedLog has all frames of a bucket that were ever sent to a directory. After a loss they form a tree.
@@ -80,10 +84,15 @@ type objectContent struct {
 	frames  []*archivedFrame
 	content []*model.Record // the events with content of clients that are no tombstones
 	point   *archive.Point
+
+	isOrigin bool
 }
 
 func newArchiveChecks(w *World) archiveChecks {
-	return archiveChecks{histories: []uint64{0}, ticks: newArchiveTicks(w), landedAtWork: make(map[nodeBucket]uint64)}
+	return archiveChecks{
+		histories: []uint64{0}, ticks: newArchiveTicks(w), landedAtWork: make(map[nodeBucket]uint64),
+		beganAt: make(map[string]actor.Instant),
+	}
 }
 
 // directoryOf returns the directory that has an object.
@@ -142,6 +151,7 @@ func (a *Archive) actorStepped(m *Machine, id actor.ID, ev *actor.Event) {
 		}
 		a.w.Violate(a.checkProofs(state))
 		a.w.Violate(a.checkCondition(m, state))
+		a.w.Violate(a.checkAlarm(m, state))
 	}
 }
 
@@ -166,7 +176,11 @@ func (a *Archive) checkPut(m *Machine, name string, o *object) *model.Violation 
 	dir, base := path.Split(name)
 	o.log = o.dir.logIn(dir)
 	if p, ok := archive.ParsePiece(base); ok && o.log != nil {
-		return a.checkPiece(m, p, o)
+		return cmp.Or(a.checkOriginFirst(m, o.dir), a.checkPiece(m, p, o))
+	}
+	if isOriginOrBeat(name) {
+		o.isOrigin = base == archive.OriginName
+		return nil
 	}
 	pointName, _ := archive.ParsePointName(base)
 	alone := new(archivetest.Memory)
@@ -318,11 +332,15 @@ func (a *Archive) noteLost(o *object) {
 	if o.point != nil {
 		o.dir.hasLostPoint = true
 	}
+	if o.isOrigin {
+		o.dir.hasLostOrigin = true
+	}
 	o.frames, o.point = nil, nil
 }
 
 // checkLanded checks an object that has just appeared.
 func (a *Archive) checkLanded(name string, o *object) *model.Violation {
+	o.dir.noteWritten(o)
 	for _, f := range o.frames {
 		f.objects++
 		o.log.landed = max(o.log.landed, f.Index)

@@ -1,0 +1,151 @@
+package world
+
+import (
+	"path"
+	"slices"
+	"strings"
+
+	"sierradb/core/actor"
+	"sierradb/core/event"
+	"sierradb/internal/archive"
+	"sierradb/sim/internal/model"
+	"sierradb/vfs"
+)
+
+// Two running servers of one store both report a rival, and a server that runs alone does not. The bounds are those of
+// the manual, with archiveCheckEvery in place of a minute.
+
+// activity is what the checks know of the life of a directory.
+type activity struct {
+	writtenAt     actor.Instant // from when on listings show the last object that was stored
+	hasOrigin     bool          // one was stored
+	hasLostOrigin bool          // by a fault
+}
+
+// noteRequest notes that a node names an object or a directory.
+func (a *Archive) noteRequest(m *Machine, name string) {
+	dir := strings.SplitAfter(name, "/")[0]
+	if _, isBegun := a.beganAt[dir]; m != nil && !isBegun {
+		a.beganAt[dir] = a.w.Sched.Now()
+	}
+}
+
+// noteWritten notes an object of a node that has just appeared.
+func (d *directory) noteWritten(o *object) {
+	d.writtenAt = max(d.writtenAt, o.listedAt)
+	d.hasOrigin = d.hasOrigin || o.isOrigin
+}
+
+// isSurveying says whether a request is one of those with which even an idle node watches for rivals.
+func isSurveying(m *Machine, name string) bool {
+	isElsewhere := m != nil && m.archiveState != nil && !strings.HasPrefix(name, m.archiveState.Directory)
+	return isElsewhere || isOriginOrBeat(name)
+}
+
+func isOriginOrBeat(name string) bool {
+	return path.Base(name) == archive.OriginName || strings.Contains(name, "/beats/")
+}
+
+// checkOriginFirst checks that a directory gets its origin before any piece.
+func (a *Archive) checkOriginFirst(m *Machine, d *directory) *model.Violation {
+	a.w.Checked("D15 rival")
+	if d.hasOrigin {
+		return nil
+	}
+	return model.Violated("D15 rival", "node %d stores a piece in %s, which has never had an origin", m.Index, d.name)
+}
+
+// checkAlarm checks that a node speaks of a rival or of a side only if another directory was written after its own
+// began, as by the late request of an earlier server.
+func (a *Archive) checkAlarm(m *Machine, s *event.ArchiveState) *model.Violation {
+	a.w.Checked("D15 rival")
+	isRival := s.Condition == event.ArchiveRival
+	if isRival && s.Err == "" {
+		return model.Violated("D15 rival", "node %d says that the archive has a rival, and names no error", m.Index)
+	}
+	if a.siteWrote || !isRival && s.Warnings[event.ArchiveSide] == "" {
+		return nil
+	}
+	own := a.directoryOf(s.Directory + "/")
+	isLater := func(d *directory) bool { return d != own && d.writtenAt >= a.beganAt[own.name] }
+	if slices.ContainsFunc(a.directories, isLater) || own.hasLostOrigin && a.w.Excuse("object lost in the archive") {
+		return nil
+	}
+	return model.Violated("D15 rival", "no other directory was written since %s began, and node %d says %+v",
+		own.name, m.Index, s)
+}
+
+// RunSecondSite starts another server of the store beside healthy nodes, and switches it off again. meanwhile runs
+// while both report a rival. Afterwards the target has objects that the model does not know, so no other check of the
+// archive may follow.
+func (a *Archive) RunSecondSite(meanwhile func()) {
+	w := a.w
+	a.AwaitLateRequests()
+	if !a.awaitCondition(event.ArchiveOK, true) || !a.Await(func() string { return a.lacks(a.entries(), true) }) {
+		return
+	}
+	kind, disk := a.siteDisk()
+	if disk == nil {
+		return
+	}
+	const hour = 3_600_000
+	s := a.startSite(kind, disk, Choose[int64](a.rand, 0, 0, hour, -hour))
+	// A survey takes some requests for each directory, and the nodes hear of it with the next ask.
+	slack := actor.Second + w.Knobs.ArchiveInterval + actor.Instant(20*len(a.directories)+40)*w.Knobs.StoreDelayMax
+	within := 3*archiveCheckEvery + slack
+	if kind == siteSnapshot { // the nodes first have to find its pieces, and to begin another directory
+		within = 2*within + archive.SilenceMax
+	}
+	areRivals := func() bool { return s.state.Condition == event.ArchiveRival && a.allSay(event.ArchiveRival) }
+	if a.demandWithin(within, areRivals, s, "not all report a rival") {
+		meanwhile()
+		for end := w.Sched.Now() + 7*archiveCheckEvery; w.Sched.Now() < end && !w.Over(); { // both are idle
+			w.Pass(archiveCheckEvery / 2)
+			a.demandWithin(slack, areRivals, s, "not all go on to report a rival")
+		}
+	}
+	s.stop()
+	isSide := func() bool {
+		return a.allSay(event.ArchiveOK) && w.Members[0].archiveState.Warnings[event.ArchiveSide] != ""
+	}
+	// Each survey may come a little late.
+	a.demandWithin(7*archiveCheckEvery+2*slack, isSide, s, "the nodes are not ok with the warning side")
+}
+
+// siteDisk returns the data directory of a second site, or nil if the run is over.
+func (a *Archive) siteDisk() (siteKind, *vfs.Mem) {
+	w, d := a.w, a.current()
+	kind := Choose(a.rand, siteRestored, siteBackup, siteSnapshot, siteSnapshot)
+	if kind != siteRestored && len(w.Machines) == 1 && !w.IsSpread() && !w.HasGroups {
+		return kind, w.Machines[0].Disk.Clone()
+	}
+	_, disk, err := a.copyToDisk(a.snapshot(d), d, false)
+	if err != nil {
+		w.Violate(model.Violated("D15 restorable", "%s can't be restored: %v", d.name, err))
+	}
+	return siteRestored, disk
+}
+
+func (a *Archive) allSay(condition event.ArchiveCondition) bool {
+	return !slices.ContainsFunc(a.w.Members, func(m *Machine) bool {
+		return m.archiveState == nil || m.archiveState.Condition != condition
+	})
+}
+
+// demandWithin waits for a condition. It returns false when the run is over, or the nodes can't keep an archive.
+func (a *Archive) demandWithin(limit actor.Instant, holds func() bool, s *site, otherwise string) bool {
+	w, began := a.w, a.w.Sched.Now()
+	w.Checked("D15 rival")
+	for a.CanWork() {
+		if holds() {
+			w.Peak("time until a rival is reported or over, % of its bound", uint64(w.Sched.Now()-began), uint64(limit))
+			return true
+		}
+		if w.Sched.Now() > began+limit {
+			w.Violate(model.Violated("D15 rival", "after %s, %s; node %d is told %+v, and the server on %s %+v",
+				model.Seconds(limit), otherwise, w.Members[0].Index, w.Members[0].archiveState, s.kind, s.state))
+		}
+		w.Pass(100 * actor.Millisecond)
+	}
+	return false
+}
