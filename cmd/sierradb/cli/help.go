@@ -25,6 +25,7 @@ Usage:
   sierradb backup --dir DIR OUT      back up a database, even while it is in use
   sierradb restore OUT NEWDIR        create a database from a backup
   sierradb repair --dir DIR          repair corrupt files
+  sierradb prune --keep KEPT OLD     delete an archive that is not needed
   sierradb replace-node [flags]      run a node that has lost its data
   sierradb dump FILE                 print the contents of a database file
   sierradb config [flags]            print every setting and its source

@@ -1,8 +1,6 @@
 package tools
 
 import (
-	"cmp"
-	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -90,7 +88,19 @@ func (c *toolCall) openArchive(name string, o archivefs.Options) (*openedArchive
 }
 
 // findArchive returns the archive that a name means, without its FS.
-func (c *toolCall) findArchive(name string) (_ *openedArchive, err error) {
+func (c *toolCall) findArchive(name string) (*openedArchive, error) {
+	a, err := c.locateArchive(name)
+	if err != nil {
+		return nil, err
+	}
+	if err := a.chooseDirectory(c.cluster); err != nil {
+		return nil, err
+	}
+	return a, nil
+}
+
+// locateArchive opens the target of a name, and sends no request. The result has a directory if the name ends with one.
+func (c *toolCall) locateArchive(name string) (_ *openedArchive, err error) {
 	a := &openedArchive{name: name, target: objectstore.Target{Dir: filepath.Clean(name)}}
 	if isURL(name) {
 		if a.target, err = objectstore.Parse(name); err != nil {
@@ -106,9 +116,6 @@ func (c *toolCall) findArchive(name string) (_ *openedArchive, err error) {
 		return nil, err
 	}
 	c.archives = append(c.archives, a)
-	if err := a.chooseDirectory(c.cluster); err != nil {
-		return nil, err
-	}
 	return a, nil
 }
 
@@ -144,7 +151,7 @@ func (a *openedArchive) withName(err error) error {
 
 func (c *toolCall) closeArchives() {
 	for _, a := range c.archives {
-		_ = a.store.Close() // a tool writes nothing there
+		_ = a.store.Close() // each request has ended with its own result
 	}
 }
 
@@ -172,27 +179,11 @@ func (a *openedArchive) chooseDirectory(cluster uuid.UUID) error {
 		a.dir = dirs[0]
 		return nil
 	}
-	lines := []string{fmt.Sprintf("%s has %d archives: name the one that is meant", a, len(dirs))}
-	last := make(map[string]archive.PointName)
-	for _, dir := range dirs {
-		if last[dir], err = a.lastPointOf(dir); err != nil {
-			return err
-		}
+	histories, err := readHistories(a.store, dirs)
+	if err != nil {
+		return err
 	}
-	slices.SortStableFunc(dirs, func(x, y string) int { return cmp.Compare(last[x].Time, last[y].Time) })
-	for _, dir := range dirs {
-		lines = append(lines, fmt.Sprintf("  %s  %s", a.target.Join(dir), describePoint(last[dir])))
-	}
-	return errors.New(strings.Join(lines, "\n"))
-}
-
-// lastPointOf returns the last point of a directory of the target, or zero if it has none.
-func (a *openedArchive) lastPointOf(dir string) (last archive.PointName, err error) {
-	points, _, err := archive.ListPoints(a.store, dir)
-	if len(points) > 0 {
-		last = points[len(points)-1]
-	}
-	return last, err
+	return fmt.Errorf("%s has %d archives: name the one that is meant\n%s", a, len(dirs), histories.describe(a.target))
 }
 
 func describePoint(p archive.PointName) string {

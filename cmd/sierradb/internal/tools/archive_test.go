@@ -100,7 +100,8 @@ func TestArchive_Restore(t *testing.T) {
 		appendShipped(t, c, 1, "to", 13)
 	})
 	one := glob(t, "to/*")[0]
-	wantRun(t, "restore to plain", cmdline.ExitOK, one+": its last point has", "entries behind it: ")
+	wantRun(t, "restore to plain", cmdline.ExitOK, one+": its last point has", "entries behind it: ",
+		"for a drill, start the new database without backup.to")
 	wantRun(t, "verify --dir plain", cmdline.ExitOK, "13 events")
 	wantRun(t, "restore --json --set bucket.count=2 "+one+"/ wider", cmdline.ExitOK, `"archives":[{"name":"`+one)
 	wantRun(t, "restore --until "+until+" to early", cmdline.ExitOK, `version 9 of "order-1"`)
@@ -117,8 +118,9 @@ func TestArchive_Restore(t *testing.T) {
 	withArchive(t, "plain", func(c *client.Client) { appendShipped(t, c, 1, "to/*", 14) })
 	both := glob(t, "to/*")
 	wantRun(t, "restore to new", cmdline.ExitError, "to has 2 archives: name the one",
-		both[0]+"  its last point has", both[1]+"  its last point has")
-	wantRun(t, "restore "+one+" first", cmdline.ExitOK, "is a later archive of this store")
+		both[0]+"  its last point has", both[1]+"  its last point has",
+		"replaced; begun as the first archive at ", "current; begun by a restored database at ")
+	wantRun(t, "restore "+one+" first", cmdline.ExitOK, "is a later archive of this store", one+" was replaced by")
 	const forked = "has another history of the same cluster"
 	if got := runTool("restore", one, "unforked"); got.code != cmdline.ExitOK || strings.Contains(got.stderr, forked) {
 		t.Errorf("the archive of a restored store counts as a fork: %+v", got)

@@ -31,6 +31,10 @@ func (c *restoreCall) describeArchives() (asJSON []jsonArchive, notes []string) 
 		}
 		notes = append(notes, j.Missing...)
 	}
+	if len(c.restored) > 0 {
+		notes = append(notes, "for a drill, start the new database without backup.to: with the same target, it and a "+
+			"running original both report a rival")
+	}
 	return asJSON, notes
 }
 
@@ -41,10 +45,20 @@ func (c *restoreCall) warnOfOtherArchives() {
 		a := *restored
 		a.store = a.store.WithoutPauses()
 		others, _ := a.others()
-		for _, dir := range others {
-			if last, _ := a.lastPointOf(dir); last.Time > a.Point.Time {
-				c.warnf("%s is a later archive of this store: %s", a.target.Join(dir), describePoint(last))
+		if len(others) == 0 {
+			continue
+		}
+		histories, _ := readHistories(a.store, append(others, a.dir))
+		for _, h := range histories {
+			if by := histories.replacing(h); h.dir == a.dir && by != "" {
+				c.warnf("%s was replaced by %s: restore that one, unless it comes from a drill or from an old copy", &a,
+					a.target.Join(by))
 			}
+			if h.dir != a.dir && h.Point.Time > a.Point.Time {
+				c.warnf("%s is a later archive of this store: %s", a.target.Join(h.dir), describePoint(h.Point))
+			}
+		}
+		for _, dir := range others {
 			if cluster, _ := archive.ParseDirectory(dir); cluster == a.Identity.Cluster {
 				c.warnf("%s has another history of the same cluster, as after ECLUSTER RECOVER or an accepted loss. If it "+
 					"began later than the restored one, rebuild the read models that have read from it: RESUME would "+

@@ -1,5 +1,6 @@
 // Package tools has the subcommands of sierradb that do not serve. backup, restore, repair, verify, stats and dump work
-// on the files of a database; status, tail, import and export are clients of a server; password makes credentials.
+// on the files of a database; status, tail, import and export are clients of a server; password makes credentials;
+// prune deletes an archive.
 package tools
 
 import (
@@ -90,8 +91,8 @@ func (c *dirCall) pathFlags() []*string { return []*string{&c.dir} }
 
 // table has all tools but tail, which runs until a signal arrives and has other flags.
 var table = []*tool{
-	&verifyTool, &statsTool, &dumpTool, &backupTool, &restoreTool, &repairTool, &statusTool, &passwordTool,
-	&importTool, &exportTool,
+	&verifyTool, &statsTool, &dumpTool, &backupTool, &restoreTool, &repairTool, &pruneTool, &statusTool,
+	&passwordTool, &importTool, &exportTool,
 }
 
 // Names returns the names of all tools.

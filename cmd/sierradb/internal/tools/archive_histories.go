@@ -1,0 +1,94 @@
+package tools
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	"sierradb/cmd/sierradb/internal/objectstore"
+	"sierradb/internal/archive"
+	"sierradb/vfs"
+)
+
+// An archiveHistory is one directory of a target.
+type archiveHistory struct {
+	dir string
+	archive.Activity
+	origin *archive.Origin // nil if it has none that can be read
+}
+
+// histories are in the order of the times of their last points.
+type histories []archiveHistory
+
+func readHistory(store archive.Store, dir string) (h archiveHistory, err error) {
+	h.dir = dir
+	if h.Activity, err = archive.ReadActivity(store, dir); err != nil {
+		return h, err
+	}
+	h.origin, err = archive.FetchOrigin(store, dir)
+	if errors.Is(err, vfs.ErrNotExist) || errors.Is(err, archive.ErrRefused) || archive.IsCorrupt(err) {
+		err = nil
+	}
+	return h, err
+}
+
+// readHistories also returns what it has read before an error.
+func readHistories(store archive.Store, dirs []string) (all histories, err error) {
+	for _, dir := range dirs {
+		h, err := readHistory(store, dir)
+		if err != nil {
+			return all, err
+		}
+		all = append(all, h)
+	}
+	slices.SortStableFunc(all, func(x, y archiveHistory) int { return cmp.Compare(x.Point.Time, y.Point.Time) })
+	return all, nil
+}
+
+func (h *archiveHistory) hasPoint() bool { return h.Point != archive.PointName{} }
+
+// replacing returns the last directory that has replaced one, or "" if that one is current.
+func (all histories) replacing(h archiveHistory) string {
+	for _, later := range slices.Backward(all) {
+		if later.hasPoint() && later.origin.Replaces(h.dir, h.Activity) {
+			return later.dir
+		}
+	}
+	return ""
+}
+
+// describe returns two lines for each directory.
+func (all histories) describe(target objectstore.Target) string {
+	var lines []string
+	for _, h := range all {
+		standing := "current"
+		if all.replacing(h) != "" {
+			standing = "replaced"
+		}
+		lines = append(lines, fmt.Sprintf("  %s  %s", target.Join(h.dir), describePoint(h.Point)),
+			fmt.Sprintf("    %s; %s", standing, h.describeOrigin()))
+	}
+	return strings.Join(lines, "\n")
+}
+
+func (h *archiveHistory) describeOrigin() string {
+	o := h.origin
+	if o == nil {
+		return "its origin is not known"
+	}
+	how, isKnown := map[archive.Cause]string{
+		archive.CauseNew:     "begun as the first archive",
+		archive.CauseRestore: "begun by a restored database",
+		archive.CauseFork:    "begun by a copy, or after its log had forked",
+	}[o.Cause]
+	if !isKnown {
+		how = "continued"
+	}
+	text := fmt.Sprintf("%s at %s, on the host %q", how, timeText(o.Time), o.Host)
+	if h.Beat > 0 {
+		text += "; its last beat is of " + timeText(h.Beat)
+	}
+	return text
+}

@@ -1,0 +1,329 @@
+package tools
+
+import (
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/spf13/pflag"
+
+	"sierradb/cmd/sierradb/internal/cmdline"
+	"sierradb/core/event"
+	"sierradb/core/inspect"
+	"sierradb/internal/archive"
+	"sierradb/internal/archivefs"
+	"sierradb/vfs"
+)
+
+var pruneTool = tool{
+	name: "prune",
+	about: `Delete one of several archives of a store in the target of backup.to. Without
+--yes, prune only checks the objects, and prints what it would do.
+
+Usage:
+  sierradb prune --keep KEPT OLD [--accept-loss] [--yes]
+`,
+	notes: `
+KEPT and OLD are directories in the same target, each with its whole path or URL.
+KEPT is the one that 'sierradb status' names. It must have all of its objects,
+and none in a cold storage class. prune does not read them all: run
+'sierradb verify' on KEPT first.
+
+With --yes, prune first watches both for three minutes. It deletes nothing
+unless a server writes KEPT in that time, and none writes OLD.
+
+--accept-loss is needed if OLD has log entries that KEPT lacks, or if OLD has no
+origin, so that its server may be running without a sign.
+
+If prune is interrupted, the same command finishes its work.
+`,
+	args:   []string{"OLD"},
+	newRun: func(c *toolCall) toolRun { return &pruneCall{toolCall: c} },
+}
+
+// A server that runs beats within two minutes: it finds another directory within one, and then beats once in each.
+const (
+	pruneLooks     = 12
+	pruneLookEvery = 15 * time.Second
+)
+
+// awaitLook waits between two looks at the directories. Tests replace it.
+var awaitLook = func() { time.Sleep(pruneLookEvery) }
+
+// pruneCall is one run of prune.
+type pruneCall struct {
+	*toolCall
+	keep       string
+	acceptLoss bool
+	yes        bool
+
+	kept, old *openedArchive // old has no FS
+}
+
+// pruned is the result of prune as JSON.
+type pruned struct {
+	Applied bool     `json:"applied"`
+	Kept    string   `json:"kept"`
+	Pruned  string   `json:"pruned"`
+	Objects int      `json:"objects"`
+	GivenUp []string `json:"given_up,omitempty"`
+}
+
+func (c *pruneCall) defineFlags(fs *pflag.FlagSet) {
+	fs.StringVar(&c.keep, "keep", "", "the archive `KEPT`, which the running servers write")
+	fs.BoolVar(&c.acceptLoss, "accept-loss", false, "give up what only OLD has")
+	fs.BoolVarP(&c.yes, "yes", "y", false, "delete OLD")
+}
+
+func (c *pruneCall) checkFlags(*pflag.FlagSet) error {
+	if c.keep == "" {
+		return errors.New("--keep is expected")
+	}
+	return nil
+}
+
+func (c *pruneCall) pathFlags() []*string { return []*string{&c.keep} }
+
+func (c *pruneCall) archivePaths() []*string {
+	paths := c.pathFlags()
+	for i := range c.args {
+		paths = append(paths, &c.args[i])
+	}
+	return paths
+}
+
+func (c *pruneCall) run() (int, error) {
+	if err := c.findBoth(); err != nil {
+		return cmdline.ExitError, err
+	}
+	// The watch starts from this look, so nothing that is written during the checks goes unnoticed.
+	old, err := readHistory(c.old.store, c.old.dir)
+	if err != nil {
+		return cmdline.ExitError, err
+	}
+	result := pruned{Applied: c.yes, Kept: c.kept.String(), Pruned: c.old.String()}
+	objects, err := c.check(&old, &result)
+	if err == nil && c.yes {
+		err = c.watch(old.Activity)
+	}
+	if err == nil && c.yes { // a piece may have come, or an object of the kept archive may have gone
+		objects, err = c.check(&old, &result)
+	}
+	if err == nil && c.yes {
+		err = objects.delete(c.old)
+	}
+	if err != nil {
+		return cmdline.ExitError, err
+	}
+	return cmdline.ExitOK, c.report(&result)
+}
+
+// findBoth refuses two names unless they are different directories of one store in one target.
+func (c *pruneCall) findBoth() (err error) {
+	if c.kept, err = c.findDirectory(c.keep); err != nil {
+		return err
+	}
+	if c.old, err = c.findDirectory(c.args[0]); err != nil {
+		return err
+	}
+	keptCluster, _ := archive.ParseDirectory(c.kept.dir)
+	oldCluster, _ := archive.ParseDirectory(c.old.dir)
+	switch {
+	case c.kept.dir == c.old.dir:
+		return fmt.Errorf("%s is the archive that is to be kept: name another one to delete", c.old)
+	case event.ClusterOf(keptCluster) != event.ClusterOf(oldCluster):
+		return fmt.Errorf("%s and %s are archives of different stores, so one can't replace the other", c.kept, c.old)
+	case !isSameTarget(c.kept.target, c.old.target):
+		return fmt.Errorf("%s and %s are not in the same target, so a running server would give no sign there",
+			c.kept, c.old)
+	}
+	return nil
+}
+
+// findDirectory takes only the name of a directory itself, since nothing may be deleted by a guess.
+func (c *pruneCall) findDirectory(name string) (*openedArchive, error) {
+	a, err := c.locateArchive(name)
+	if err != nil {
+		return nil, err
+	}
+	dirs, err := archivefs.Directories(a.store)
+	switch {
+	case err != nil:
+		return nil, err
+	case slices.Contains(dirs, a.dir):
+		return a, nil
+	case len(dirs) == 0:
+		return nil, fmt.Errorf("there is no archive in %s: name a directory in backup.to, with its whole path or URL", a)
+	}
+	all, err := readHistories(a.store, dirs)
+	if err != nil {
+		return nil, err
+	}
+	if a.dir == "" {
+		return nil, fmt.Errorf("%s is a whole target: name one of its archives\n%s", a, all.describe(a.target))
+	}
+	return nil, fmt.Errorf("%s does not exist, or is deleted already. The target has\n%s", a, all.describe(a.target))
+}
+
+// check returns the objects of the old directory if the kept one can take its place.
+func (c *pruneCall) check(old *archiveHistory, result *pruned) (*oldObjects, error) {
+	if err := c.openKept(); err != nil {
+		return nil, fmt.Errorf("the archive to keep can't be restored, so nothing is deleted: %w", err)
+	}
+	objects, err := listOldObjects(c.old)
+	if err != nil {
+		return nil, err
+	}
+	result.Objects, result.GivenUp = objects.count(), nil
+	lacking, err := c.findLacking(old, objects)
+	if err != nil {
+		return nil, err
+	}
+	if lacking != "" {
+		result.GivenUp = append(result.GivenUp, lacking)
+	}
+	if old.origin == nil && objects.count() > 0 {
+		result.GivenUp = append(result.GivenUp, "it has no origin, so a server of an older release may be running on it "+
+			"without a sign")
+	}
+	if len(result.GivenUp) > 0 && !c.acceptLoss {
+		return nil, fmt.Errorf("%s may still be needed: %s. It was %s. Restore it to look at its events, or give it up "+
+			"with --accept-loss", c.old, strings.Join(result.GivenUp, "; "), old.describeWriting())
+	}
+	return objects, nil
+}
+
+func (h *archiveHistory) describeWriting() string {
+	if h.Time() == 0 {
+		return "written at an unknown time"
+	}
+	return "last written at " + timeText(h.Time())
+}
+
+// openKept fails unless the kept archive has all pieces of its last point, and none of its pieces is cold.
+func (c *pruneCall) openKept() error {
+	if err := c.kept.open(archivefs.Options{}); err != nil {
+		return err
+	}
+	for b := range c.kept.Identity.Buckets {
+		dir := archive.LogDirectory(c.kept.dir, event.BucketID(b))
+		names, cold, err := c.kept.store.ListCold(dir)
+		if err != nil {
+			return err
+		}
+		if len(cold) > 0 {
+			return fmt.Errorf("the object %s is in a storage class that can't be read at once", dir+cold[0])
+		}
+		if len(names) == 0 {
+			continue
+		}
+		// The oldest piece is the first to enter a cold tier that no listing shows. A server may just have replaced it.
+		if err := c.kept.store.Probe(dir + slices.Min(names)); err != nil && !errors.Is(err, vfs.ErrNotExist) {
+			return err
+		}
+	}
+	return nil
+}
+
+// findLacking says which logs of the old directory end with an entry that the kept one lacks, or returns "". Checksums
+// chain the frames, so a log that has the last entry has all.
+func (c *pruneCall) findLacking(old *archiveHistory, objects *oldObjects) (string, error) {
+	ends := objects.ends
+	if old.hasPoint() {
+		point, err := archive.FetchPoint(c.old.store, c.old.dir, old.Point)
+		if archive.IsCorrupt(err) || errors.Is(err, archive.ErrRefused) {
+			return "its last point can't be read, so it may have log entries that the kept archive lacks", nil
+		}
+		if errors.Is(err, vfs.ErrNotExist) {
+			return "", c.errWritten()
+		}
+		if err != nil {
+			return "", err
+		}
+		for b, end := range point.Ends {
+			if end.Index >= ends[b].Index {
+				ends[b] = end
+			}
+		}
+	}
+	var buckets []int
+	for _, b := range slices.Sorted(maps.Keys(ends)) {
+		isKept, err := c.isKept(b, ends[b])
+		if err != nil {
+			return "", c.kept.withName(err)
+		}
+		if !isKept {
+			buckets = append(buckets, b)
+		}
+	}
+	if len(buckets) == 0 {
+		return "", nil
+	}
+	return "it has log entries that the kept archive lacks, in bucket " + numbersText(buckets), nil
+}
+
+func (c *pruneCall) isKept(bucket int, end archive.End) (bool, error) {
+	kept := c.kept.Point.Ends
+	switch {
+	case end.Index == 0:
+		return true, nil
+	case bucket >= len(kept) || end.Index > kept[bucket].Index:
+		return false, nil
+	}
+	crc, found, err := inspect.FrameCRC(c.kept.FS, c.kept.Identity, event.BucketID(bucket), end.Index)
+	return found && crc == end.CRC, err
+}
+
+// watch fails unless a server writes the kept directory for a while, and none writes the old one.
+func (c *pruneCall) watch(old archive.Activity) error {
+	kept, err := archive.ReadActivity(c.kept.store, c.kept.dir)
+	if err != nil {
+		return err
+	}
+	if !c.json {
+		c.printf("watching for three minutes whether a server writes %s", c.old)
+	}
+	for range pruneLooks {
+		awaitLook()
+		now, err := archive.ReadActivity(c.old.store, c.old.dir)
+		if err != nil {
+			return err
+		}
+		if now.IsAfter(old) {
+			return c.errWritten()
+		}
+	}
+	now, err := archive.ReadActivity(c.kept.store, c.kept.dir)
+	if err == nil && now.Beat <= kept.Beat {
+		err = fmt.Errorf("no server has written a beat to %s in three minutes, so nothing is deleted: keep the archive "+
+			"that 'sierradb status' names, and upgrade its servers if they run an older release", c.kept)
+	}
+	return err
+}
+
+func (c *pruneCall) errWritten() error {
+	return fmt.Errorf("a running server writes %s, so nothing is deleted: it may be production. 'sierradb status' "+
+		"names the archive of each server", c.old)
+}
+
+func (c *pruneCall) report(result *pruned) error {
+	if c.json {
+		return c.printJSON(result)
+	}
+	for _, loss := range result.GivenUp {
+		c.printf("accepted for %s: %s", c.old, loss)
+	}
+	objects := cmdline.Plural(result.Objects, "object")
+	if !c.yes {
+		c.printf("nothing is deleted: with --yes, prune watches both archives, and then deletes %s of %s", objects, c.old)
+		return nil
+	}
+	c.printf("deleted %s of %s", objects, c.old)
+	if c.old.store.HasVersions() {
+		c.printf("the S3 bucket keeps their old versions until a lifecycle rule expires them")
+	}
+	return nil
+}
