@@ -67,18 +67,19 @@ func (s *subject) awaitMerges(ctx context.Context) error {
 
 // indexFiles returns the names and sizes of all index files, and of those that are being written: a large one takes
 // minutes.
-func (s *subject) indexFiles() (files string, err error) {
-	err = s.walk(func(name string, d fs.DirEntry) error {
+func (s *subject) indexFiles() (string, error) {
+	var files strings.Builder
+	err := s.walk(func(name string, d fs.DirEntry) error {
 		if !strings.Contains(filepath.Base(name), ".idx") {
 			return nil
 		}
 		info, err := d.Info()
 		if err == nil {
-			files += fmt.Sprintln(name, info.Size())
+			fmt.Fprintln(&files, name, info.Size())
 		}
 		return err
 	})
-	return files, err
+	return files.String(), err
 }
 
 // written returns how many bytes a process has given to the disk, 0 if that is unknown.
