@@ -10,7 +10,7 @@ import (
 var EDeleted = Module{
 	Spec: Spec{
 		Name:    "EDELETED",
-		Usage:   "<position> [NOW] [BACKUP]",
+		Usage:   "<position> [NOW] [ERASED] [BACKUP]",
 		Summary: "Report whether deleted data has been removed from the files of all nodes.",
 		Group:   "deletion",
 		Since:   "0.2.0",
@@ -22,6 +22,9 @@ var EDeleted = Module{
 					"one deletion, to check only its bucket"},
 			{Name: "now", Token: "NOW", Type: "pure-token", Optional: true,
 				About: "start compaction immediately, instead of within sweep.days"},
+			{Name: "erased", Token: "ERASED", Type: "pure-token", Optional: true,
+				About: "remove what EERASE and ETRIM with ERASE have deleted from the archive immediately, and start " +
+					"compaction as soon as the archive has the segments; other deletions can still be undone"},
 			{Name: "backup", Token: "BACKUP", Type: "pure-token", Optional: true,
 				About: "as NOW, and also remove the deleted content from the archive immediately, instead of after " +
 					"backup.undo_days; no restore can undo the deletions up to the position afterwards"},
@@ -30,6 +33,7 @@ var EDeleted = Module{
 			"The command does not wait, so poll until done is true. A node that is down is reported as not done until it " +
 				"returns or is removed from the cluster. With backup.to, backup_done says the same of the archive. " +
 				"Directory backups are not checked: see [deletion-and-retention.md](../guides/deletion-and-retention.md).",
+			"ERASED needs backup.to and format 7. Send it with each poll.",
 			"BACKUP covers all deletions up to the position, not only the one that has returned it. It needs backup.to " +
 				"and format 6, and a user with `delete=*` or `admin=yes`. While a new retention policy is still being " +
 				"applied, BACKUP removes nothing from the archive, so send it with each poll.",
@@ -38,12 +42,13 @@ var EDeleted = Module{
 			"done, and reason (what remains to be done, or null). If the position does not cover all buckets, " +
 			"only_buckets lists the buckets that were checked. With backup.to, the map also has backup_done, true if " +
 			"the archive has the deletions and none of their content, and backup_reason (what remains to be done, or null). " +
-			"If the S3 bucket keeps old versions of objects, which backup_done does not cover, backup_versions is true.",
+			"With ERASED, erased_done and erased_reason say the same of the erasures alone. " +
+			"If the S3 bucket keeps old versions of objects, which neither covers, backup_versions is true.",
 		Examples: []string{"EDELETED AgAAAAAGASQAAAAJ NOW"},
 		Errors:   inTableOrder([]Code{Syntax, InvalidArg, WrongPos}, recordErrors),
 		History: []Change{
 			{"0.5.0", "Added BACKUP, and backup_done and backup_reason in the reply."},
-			{"0.6.0", "Added backup_versions in the reply."},
+			{"0.6.0", "Added ERASED, and erased_done, erased_reason and backup_versions in the reply."},
 		},
 	},
 	New: func() Command { return new(edeleted) },
@@ -54,13 +59,14 @@ type edeleted struct {
 	position []byte
 }
 
-var edeletedOptions = Keywords{"NOW", "BACKUP"}
+var edeletedOptions = Keywords{"NOW", "ERASED", "BACKUP"}
 
 func (c *edeleted) Parse(a *Args) error {
 	c.init(event.ProveCompacted)
 	c.position = a.Bytes("position")
 	for a.Option(edeletedOptions) {
-		c.deletion.Hurry = true
+		c.deletion.Hurry = c.deletion.Hurry || a.Keyword != "ERASED"
+		c.deletion.PurgeErased = c.deletion.PurgeErased || a.Keyword == "ERASED"
 		c.deletion.Purge = c.deletion.Purge || a.Keyword == "BACKUP"
 	}
 	return a.End()
@@ -89,6 +95,9 @@ func (c *edeleted) Done(call *Call) {
 		archive := c.deletion.Archive
 		fields := 2 + min(len(only), 1)
 		if archive != nil {
+			fields += 2
+		}
+		if c.deletion.PurgeErased {
 			fields += 2
 		}
 		hasVersions := archive != nil && archive.HasVersions
@@ -122,13 +131,31 @@ func (c *edeleted) Done(call *Call) {
 			call.Simple("backup_reason")
 			call.textOrNull(archive.Left)
 		}
+		if c.deletion.PurgeErased {
+			call.Simple("erased_done")
+			call.Bool(archive.ErasedLeft == "")
+			call.Simple("erased_reason")
+			call.textOrNull(archive.ErasedLeft)
+		}
 		if hasVersions {
 			call.Simple("backup_versions")
 			call.Bool(true)
 		}
 	}
-	if archive := c.deletion.Archive; archive != nil && archive.Purges > 0 {
-		tell(call, "EDELETED", "", "BACKUP up to "+c.deletion.Position.String())
+	if c.deletion.Archive != nil {
+		c.tellPurges(call)
 	}
 	c.deleting = deleting{}
+}
+
+// tellPurges lets the log say which purges the request has begun.
+func (c *edeleted) tellPurges(call *Call) {
+	archive, position := c.deletion.Archive, c.deletion.Position.String()
+	if archive.ErasedPurges > 0 {
+		tell(call, "EDELETED", "", "ERASED up to "+position)
+	}
+	if archive.Purges > 0 {
+		tell(call, "EDELETED", "", "BACKUP up to "+position)
+		call.Env().Hooks.Observe(&event.MadeFinal{Position: position})
+	}
 }

@@ -21,6 +21,8 @@ var EErase = Module{
 			"The event keeps its ids, stream, version and sequence. After the reply, reads return it with the name " +
 				"$erased, the timestamp 0, and empty metadata and payload. If several partitions have an event with this id, " +
 				"only the one that EGET returns is erased.",
+			"For a trimmed event, the command fails with NOTFOUND, but erases it all the same, so that an undo of the trim " +
+				"does not bring its content back.",
 			"The command passes over an event of a stream in which the user may not delete, and so fails with NOTFOUND.",
 			"A subscription on a node without a replica of the bucket may still deliver the content for up to a second.",
 			noteDeleted,
@@ -28,6 +30,7 @@ var EErase = Module{
 		Returns:  "A map with stream_id, stream_version and position.",
 		Examples: []string{"EERASE 550e8400-e29b-41d4-a716-446655440000"},
 		Errors:   inTableOrder([]Code{Syntax, InvalidArg, NotFound}, recordErrors),
+		History:  []Change{{"0.6.0", "Also erases a trimmed event."}},
 	},
 	New: func() Command { return new(eerase) },
 }
@@ -43,6 +46,10 @@ func (c *eerase) Parse(a *Args) error {
 func (c *eerase) Done(call *Call) {
 	switch {
 	case call.Failed(c.req.Err):
+	case c.deletion.WasTrimmed:
+		tell(call, "EERASE", c.deletion.Stream, fmt.Sprintf("version %d, which is trimmed", c.deletion.Version))
+		call.Fail(Errorf(NotFound, "event %s is trimmed; it is now erased, too, so no restore brings its content back",
+			c.req.ID))
 	case !c.req.Found && c.req.MayReach != nil:
 		call.Fail(Errorf(NotFound, "there is no event %s in the streams of delete=%s, or it is trimmed", c.req.ID,
 			call.User().Delete))

@@ -10,7 +10,7 @@ import (
 var ETrim = Module{
 	Spec: Spec{
 		Name:    "ETRIM",
-		Usage:   "<stream_id> MAXLEN <count> | MINVERSION <version> [PARTITION_KEY <partition_key>]",
+		Usage:   "<stream_id> MAXLEN <count> | MINVERSION <version> [PARTITION_KEY <partition_key>] [ERASE]",
 		Summary: "Delete the oldest events of a stream, or all of them.",
 		Group:   "deletion",
 		Since:   "0.2.0",
@@ -23,16 +23,21 @@ var ETrim = Module{
 			{Name: "version", Token: "MINVERSION", Type: "integer", Optional: true,
 				About: "keep the events from this version on; at most the version that the next event will get"},
 			argReadKey,
+			{Name: "erase", Token: "ERASE", Type: "pure-token", Optional: true,
+				About: "make the trim an erasure: no restore undoes it, and EDELETED with ERASED removes it from the archive"},
 		},
 		Notes: []string{
 			"No read that starts after the reply returns the trimmed events. Versions are never reused: ESVER and " +
 				"EXPECTED_VERSION behave as before, even if no event is left. Events that are appended concurrently are kept.",
+			"ERASE covers all events that MAXLEN or MINVERSION leaves out, also those that were trimmed before. It needs " +
+				"format 7.",
 			noteDeleted,
 		},
 		Returns: "A map with first_version, the version of the oldest remaining event, or of the next event if none " +
 			"remains; trimmed, the number of deleted events; and position.",
 		Examples: []string{"ETRIM my-stream MAXLEN 100", "ETRIM my-stream MINVERSION 1"},
 		Errors:   inTableOrder([]Code{Syntax, InvalidArg, WrongKey, NotFound}, recordErrors),
+		History:  []Change{{"0.6.0", "Added ERASE."}},
 	},
 	New: func() Command { return new(etrim) },
 }
@@ -73,7 +78,7 @@ func (c *deleting) replyPosition(call *Call) {
 
 type etrim struct{ deleting }
 
-var etrimOptions = Keywords{"MAXLEN", "MINVERSION", "PARTITION_KEY"}
+var etrimOptions = Keywords{"MAXLEN", "MINVERSION", "PARTITION_KEY", "ERASE"}
 
 func (c *etrim) Parse(a *Args) error {
 	c.init(0)
@@ -83,6 +88,8 @@ func (c *etrim) Parse(a *Args) error {
 		switch {
 		case a.Keyword == "PARTITION_KEY":
 			a.OtherKey(&c.req.Selection)
+		case a.Keyword == "ERASE":
+			d.Erase = true
 		case d.Kind != 0:
 			a.badUsage("give MAXLEN or MINVERSION, not both")
 		case a.Keyword == "MAXLEN":
@@ -105,8 +112,11 @@ func (c *etrim) Done(call *Call) {
 		call.Fail(Errorf(NotFound, "stream %q never had an event under this partition key: "+
 			"ESTREAMS PREFIX shows whether it has some under another", c.req.Stream.ID))
 	default:
-		tell(call, "ETRIM", c.req.Stream.ID,
-			fmt.Sprintf("%d events, below version %d", c.deletion.Trimmed, c.deletion.Version))
+		what := fmt.Sprintf("%d events, below version %d", c.deletion.Trimmed, c.deletion.Version)
+		if c.deletion.Erase {
+			what += ", " + c.describeErasure()
+		}
+		tell(call, "ETRIM", c.req.Stream.ID, what)
 		call.Env().Hooks.Observe(&event.StreamTrimmed{Events: c.deletion.Trimmed})
 		call.Map(3)
 		call.Simple("first_version")
@@ -116,4 +126,12 @@ func (c *etrim) Done(call *Call) {
 		c.replyPosition(call)
 	}
 	c.deleting = deleting{}
+}
+
+// describeErasure repeats the client's limit, since the stream may begin behind the events that are erased.
+func (c *etrim) describeErasure() string {
+	if c.deletion.Kind == event.TrimToLength {
+		return fmt.Sprintf("with MAXLEN %d ERASE", c.deletion.Number)
+	}
+	return fmt.Sprintf("with MINVERSION %d ERASE", c.deletion.Number)
 }

@@ -115,6 +115,9 @@ func (j *eventLogger) Observe(fact any) {
 			"by_user", f.By.User, "by_remote", f.By.Address)
 	case *event.DeletionRecorded:
 		j.log.Info("deletion", "command", f.Command, "stream", strings.Clone(f.Stream), "what", f.What, "user", f.User)
+	case *event.MadeFinal:
+		j.log.Warn("EDELETED with BACKUP has made all trims up to the position final, also those of a wrong retention "+
+			"policy: to remove only erased events from the archive, send ERASED instead", "position", f.Position)
 	case *event.GroupChanged:
 		j.log.Info("consumer group", "command", f.Command, "group", strings.Clone(f.Group), "what", f.What, "user", f.User)
 	case *event.ClientsDenied:

@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"sierradb/core/actor"
+	"sierradb/core/segment"
 	"sierradb/sim/internal/model"
 	"sierradb/sim/internal/world"
 	"sierradb/sim/plan"
@@ -22,8 +23,10 @@ func (w *runner) checkArchive() bool {
 		return false
 	}
 	switch r := actor.NewRand(actor.Mix(w.Plan.Seed) + 0xa5c2); {
-	case len(w.Proofs) > 0 && r.Chance(1, 3):
-		return w.purgeArchive() && a.Check()
+	case len(w.Proofs) > 0 && w.Knobs.ErasuresOnly && w.hasFormat7() && r.Chance(3, 4):
+		return w.purgeArchive(w.AskErased, "erased_done") && a.Check()
+	case len(w.Proofs) > 0 && !w.Knobs.ErasuresOnly && r.Chance(1, 2):
+		return w.purgeArchive(w.AskPurge, "backup_done") && a.Check()
 	case w.Knobs.Deletes() && r.Chance(2, 3):
 		a.AwaitClean()
 		a.AwaitLateRequests()
@@ -36,9 +39,15 @@ func (w *runner) checkArchive() bool {
 	return !w.Over()
 }
 
-// purgeArchive sends EDELETED with BACKUP until the archive is done with the last deletion. It returns false when the
-// run is over.
-func (w *runner) purgeArchive() bool {
+func (w *runner) hasFormat7() bool {
+	return !slices.ContainsFunc(w.Members, func(m *world.Machine) bool {
+		return !m.Up() || m.Node.Store().Format() < segment.Format7
+	})
+}
+
+// purgeArchive sends EDELETED for the last deletion until a field of its reply is true. It returns false when the run
+// is over.
+func (w *runner) purgeArchive(ask func(world.Proof) *world.Request, done string) bool {
 	if w.SkipsPlaces() || !w.Archive.HasOneDirectory() {
 		return true
 	}
@@ -46,8 +55,8 @@ func (w *runner) purgeArchive() bool {
 	defer c.Disconnect()
 	began := w.Sched.Now()
 	w.Archive.Await(func() string {
-		req := w.AskPurge(p)
-		if !w.Insist(c, req) || world.FieldBool(&req.Reply, "backup_done") {
+		req := ask(p)
+		if !w.Insist(c, req) || world.FieldBool(&req.Reply, done) {
 			return ""
 		}
 		w.Pass(400 * actor.Millisecond)

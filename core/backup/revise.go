@@ -234,7 +234,7 @@ func (r *revision) revives(ev *event.Event, at event.Place) bool {
 // isOfClients says whether a record deletes events of clients, or sets a retention policy.
 func isOfClients(record *deletion.Record, partitions int) bool {
 	switch record.Kind {
-	case deletion.Trim:
+	case deletion.Trim, deletion.TrimErase:
 		isOfClient := func(f deletion.First) bool { return !event.IsOwn(f.Partition, partitions) }
 		return slices.ContainsFunc(record.Firsts, isOfClient)
 	case deletion.Erase, deletion.Expire, deletion.Keep, deletion.KeepStream:

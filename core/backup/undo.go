@@ -176,11 +176,11 @@ func (u *undoing) sparePurged(r Reviewed) {
 	}
 }
 
-// hasPrefix says whether all streams of a record have the prefix. An erasure does not name its stream, and always
-// counts, so that it is listed.
+// hasPrefix says whether all streams of a record have the prefix. The erasure of one event does not name its stream,
+// and always counts, so that it is listed.
 func (u *undoing) hasPrefix(r *Reviewed) (bool, error) {
 	switch r.Kind {
-	case deletion.Trim:
+	case deletion.Trim, deletion.TrimErase:
 		with, common := 0, u.Prefix
 		for _, f := range r.Firsts {
 			if strings.HasPrefix(f.Stream.ID, u.Prefix) {
@@ -210,7 +210,7 @@ func (u *undoing) hasPrefix(r *Reviewed) (bool, error) {
 func (u *undoing) verdictOn(record *deletion.Record) Verdict {
 	isLoosened := func(old event.Rule) bool { return loosens(record.Rule, old) }
 	switch {
-	case record.Kind == deletion.Erase:
+	case record.Kind.Erases():
 		return SparedErasure
 	case !u.Emptied && emptiesStream(record, u.next):
 		return SparedEmptying

@@ -107,6 +107,8 @@ func (c *cutter) cut() error {
 			c.repeat(r.Record)
 			r.Verdict = SparedErasure
 			c.report.Records = append(c.report.Records, r)
+		case r.Kind == deletion.TrimErase:
+			c.repeatTrimErase(r, versions)
 		case r.Verdict == SparedPurged:
 			c.repeatPurged(r, versions)
 		default:
@@ -116,19 +118,21 @@ func (c *cutter) cut() error {
 	return nil
 }
 
-// readPurged returns the next versions, at the end, of the streams that a purged trim behind the end names. It also
+// readPurged returns the next versions, at the end, of the streams that a final trim behind the end names. It also
 // works out what was asked for. As in an undo, nobody asks for a stream that was emptied and purged, because that is
 // how customers are forgotten.
 func (c *cutter) readPurged() (atEnd map[event.StreamKey]event.Version, _ error) {
-	if !slices.ContainsFunc(c.pending[c.earlier:], func(r Reviewed) bool { return r.Verdict == SparedPurged }) {
+	isFinal := func(r Reviewed) bool { return r.Verdict == SparedPurged || r.Kind == deletion.TrimErase }
+	if !slices.ContainsFunc(c.pending[c.earlier:], isFinal) {
 		return nil, nil
 	}
 	c.asked = c.kept.Snapshot()
 	next := make(map[event.StreamKey]event.Version)
 	for i, r := range c.pending {
-		if i < c.earlier || r.Kind == deletion.Erase {
+		if i < c.earlier || r.Kind.Erases() {
 			c.asked.Apply(&r.Record)
-		} else if r.Verdict == SparedPurged {
+		}
+		if i >= c.earlier && isFinal(r) {
 			for _, f := range r.Firsts {
 				next[f.Stream] = 0
 			}
@@ -168,6 +172,22 @@ func (c *cutter) repeatPurged(r Reviewed, next map[event.StreamKey]event.Version
 	}
 	if len(record.Firsts) > 0 || min(r.Expiry.Through, c.last) > c.kept.Expired(r.Expiry.Prefix) {
 		c.repeat(record)
+		c.report.Records = append(c.report.Records, r)
+	}
+}
+
+// repeatTrimErase appends a trim with ERASE from after the moment again, as far as it concerns the events that stay.
+func (c *cutter) repeatTrimErase(r Reviewed, next map[event.StreamKey]event.Version) {
+	record := deletion.Record{Kind: deletion.TrimErase}
+	for _, f := range r.Firsts {
+		f.Version = min(f.Version, next[f.Stream])
+		if f.Version > 0 {
+			record.Firsts = append(record.Firsts, f)
+		}
+	}
+	if len(record.Firsts) > 0 {
+		c.repeat(record)
+		r.Verdict = SparedErasure
 		c.report.Records = append(c.report.Records, r)
 	}
 }

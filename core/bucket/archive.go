@@ -53,6 +53,15 @@ func (b *Bucket) Debt(number uint64) (last, shown deletion.Mark, start int64) {
 	return o.last, shown, b.segs[number-1].start
 }
 
+// LastErasure returns the last erasure that concerns a segment. It may come behind the last record of [Bucket.Debt], if
+// its events were trimmed before.
+func (b *Bucket) LastErasure(number uint64) deletion.Mark {
+	if number > uint64(len(b.deletions.debts)) {
+		return 0
+	}
+	return b.deletions.debts[number-1].erased
+}
+
 // Archival returns what the records say about the archive.
 func (b *Bucket) Archival() deletion.Archival { return b.deletions.state.Archival() }
 

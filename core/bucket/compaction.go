@@ -28,6 +28,12 @@ func (b *Bucket) isDue(o *debt, wall, patience int64) bool {
 	return o.first > 0 && (o.first <= b.deletions.hurry || age >= patience-slack || age < -slack)
 }
 
+// isAsked says whether EDELETED with ERASED covers a record. Its compaction begins at once, but is not due: it also
+// removes trimmed events, so it waits until the archive has those.
+func (b *Bucket) isAsked(record deletion.Mark) bool {
+	return record > 0 && record <= b.Archival().Erased
+}
+
 // isPressing says whether the compaction of what was deleted at a time has to begin before it is due, since the store
 // has more to compact than fits into the slack. The backlog counts twice, for reading each copy back and for new debts.
 func (b *Bucket) isPressing(since, wall, patience int64) bool {
@@ -67,7 +73,7 @@ func (b *Bucket) NeedsSeal(wall, patience int64) bool {
 	switch {
 	case n == 0 || len(b.CorruptRanges()) > 0:
 		return false
-	case d.hurry.Segment() == uint64(n):
+	case max(d.hurry, b.Archival().Erased).Segment() == uint64(n):
 		return true
 	case len(d.debts) != n:
 		return false
@@ -188,7 +194,7 @@ func (b *Bucket) findCompaction(from, to int, wall, patience int64) int {
 		if hasDebt && (isDue(t, t.oldest) || isDue(t, t.newest) || b.opts.Reserve.IsShort()) {
 			return true
 		}
-		isEarly := t.wasteful > 0 || hasDebt && b.isPressing(t.oldest, wall, patience)
+		isEarly := t.wasteful > 0 || hasDebt && (b.isAsked(t.first) || b.isPressing(t.oldest, wall, patience))
 		return isEarly && !b.awaitsArchive(first)
 	}, b.isReplaceable)
 }

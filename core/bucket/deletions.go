@@ -43,6 +43,7 @@ type deletions struct {
 type debt struct {
 	first   deletion.Mark // no record before it has deleted anything that is still in the file; 0: none has at all
 	last    deletion.Mark // the last record that has deleted any of its events, compacted or not
+	erased  deletion.Mark // the last erasure of any of its events, even of one that was trimmed before
 	since   int64         // stored time of first; 0 if it is overdue
 	dead    uint64        // events that were trimmed since it was compacted
 	expired bool          // an expiry has passed all of it since then
@@ -57,6 +58,8 @@ type appliedRecord struct {
 	searches int      // for the end of a stream's events in a segment, so far
 	owed     []uint64 // the segments whose reasons were looked for, in order
 	edges    []spanEdge
+	// isRepeated says that the events at hand were trimmed before. Only the archive has to learn of their erasure.
+	isRepeated bool
 }
 
 // spanEdge says how many more streams of clients lose events in each segment from one on, and how many more events.
@@ -110,10 +113,10 @@ func (b *Bucket) delete(r *appliedRecord) {
 	d := &b.deletions
 	switch r.Kind {
 	case deletion.Trim:
-		for _, f := range r.Firsts {
-			b.oweTrim(r, f)
-		}
-		b.oweSpans(r)
+		b.oweTrims(r)
+	case deletion.TrimErase:
+		b.oweTrims(r)
+		b.oweTrimErase(r)
 	case deletion.Erase:
 		b.oweErasure(r)
 	case deletion.Expire:
@@ -180,6 +183,12 @@ func (b *Bucket) oweReasons(r *appliedRecord, subjects uint64) {
 
 func (b *Bucket) oweSegment(r *appliedRecord, number uint64) *debt {
 	o, at := b.debtOf(number), deletion.MarkOf(r.at)
+	if r.Kind.Erases() {
+		o.erased = at
+	}
+	if r.isRepeated {
+		return nil
+	}
 	b.index.Learn(r.at)
 	o.last = at
 	if at <= b.segs[number-1].compacted {
@@ -218,6 +227,21 @@ func (b *Bucket) oweErasure(r *appliedRecord) {
 	}
 }
 
+func (b *Bucket) oweTrims(r *appliedRecord) {
+	for _, f := range r.Firsts {
+		b.oweTrim(r, f)
+	}
+	b.oweSpans(r)
+}
+
+// oweTrimErase notes an erasure in the segments of all events that a record names, from version 0 on. A wrong retention
+// policy may have trimmed them, and the archive then keeps them for an undo.
+func (b *Bucket) oweTrimErase(r *appliedRecord) {
+	repeated := &appliedRecord{Record: r.Record, at: r.at, isRepeated: true}
+	b.oweTrims(repeated)
+	b.deletions.unsaved += 10 * repeated.searches
+}
+
 // oweTrim gives a debt to the segments with the events that a stream loses. Once the record has used up its searches,
 // all segments between the first and the last of these events count alike. Events of the own partition have no deadline
 // for their removal: they only count as dead.
@@ -231,7 +255,7 @@ func (b *Bucket) oweTrim(r *appliedRecord, f deletion.First) {
 		b.countDead(r, number, events, batchBytes)
 	}
 	var first, last deletion.Mark
-	v, err := b.firstBelow(f.Partition, f.Stream, f.Version)
+	v, err := b.firstLost(r, f)
 	if v < f.Version && err == nil {
 		last, err = b.markOf(f.Partition, f.Stream, f.Version-1)
 	}
@@ -260,6 +284,14 @@ func (b *Bucket) oweTrim(r *appliedRecord, f deletion.First) {
 	}
 }
 
+// firstLost returns the first version of a stream for which a record gives a debt.
+func (b *Bucket) firstLost(r *appliedRecord, f deletion.First) (event.Version, error) {
+	if r.isRepeated {
+		return 0, nil
+	}
+	return b.firstBelow(f.Partition, f.Stream, f.Version)
+}
+
 // oweSpans gives a debt to the segments between the edges of a record.
 func (b *Bucket) oweSpans(r *appliedRecord) {
 	slices.SortFunc(r.edges, func(a, b spanEdge) int { return cmp.Compare(a.segment, b.segment) })
@@ -276,7 +308,7 @@ func (b *Bucket) oweSpans(r *appliedRecord) {
 // countDead counts events that a record trims in a segment, unless the segment's file reflects the record already.
 // bytes is as in weigh.
 func (b *Bucket) countDead(r *appliedRecord, number, events, bytes uint64) {
-	if deletion.MarkOf(r.at) > b.segs[number-1].compacted {
+	if deletion.MarkOf(r.at) > b.segs[number-1].compacted && !r.isRepeated {
 		b.debtOf(number).dead += b.weigh(number, events, bytes)
 	}
 }

@@ -25,13 +25,13 @@ const DeletionsName = "deletions"
 //	for each round: from | to
 //	for each segment: compacted | first | last | since | dead | expired
 //
-// Then the tables if the magic says so, and the state, as package deletion encodes them. Last comes a crc of 4 bytes
-// over all of that, seeded like raft.state.
+// Format 7 has another magic, the number erased for each segment, and then the tables. The state follows, as package
+// deletion encodes it. Last comes a crc of 4 bytes over all of that, seeded like raft.state.
 const (
-	deletionsMagic  = "SIERRADL"
-	withTablesMagic = "SIERRADT"
-	deletionsHead   = 6
-	debtNumbers     = 6
+	deletionsMagic = "SIERRADL"
+	format7Magic   = "SIERRADE"
+	deletionsHead  = 6
+	debtNumbers    = 6
 )
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
@@ -41,11 +41,12 @@ type SavedDeletions struct {
 	Last   event.Place // of the last record
 	Tables []deletion.TableInfo
 
-	records uint64
-	hurry   deletion.Mark
-	rounds  []round
-	debts   []savedDebt
-	state   []byte
+	isFormat7 bool
+	records   uint64
+	hurry     deletion.Mark
+	rounds    []round
+	debts     []savedDebt
+	state     []byte
 }
 
 // savedDebt is the debt of a segment whose file reflected the records up to compacted.
@@ -59,8 +60,8 @@ func (b *Bucket) deletionsSeed() uint32 { return segment.Seed(b.opts.Salt, b.opt
 // Encode returns the file. seed is that of raft.state.
 func (s *SavedDeletions) Encode(seed uint32) []byte {
 	data := []byte(deletionsMagic)
-	if len(s.Tables) > 0 {
-		data = []byte(withTablesMagic)
+	if s.isFormat7 {
+		data = []byte(format7Magic)
 	}
 	add := func(numbers ...uint64) {
 		for _, n := range numbers {
@@ -78,8 +79,11 @@ func (s *SavedDeletions) Encode(seed uint32) []byte {
 			expired = 1
 		}
 		add(uint64(o.compacted), uint64(o.first), uint64(o.last), uint64(o.since), o.dead, expired)
+		if s.isFormat7 {
+			add(uint64(o.erased))
+		}
 	}
-	if len(s.Tables) > 0 {
+	if s.isFormat7 {
 		data = deletion.AppendTables(data, s.Tables)
 	}
 	data = append(data, s.state...)
@@ -99,18 +103,28 @@ func decodeDeletions(data []byte, seed uint32) *SavedDeletions {
 	}
 	mark := func() deletion.Mark { return deletion.Mark(number()) }
 	s := &SavedDeletions{records: number(), Last: mark().Place(uint32(number())), hurry: mark()}
-	rounds, debts := number(), number()
-	if room := uint64(len(data) / 8); rounds > room || debts > room || 2*rounds+debtNumbers*debts > room {
+	s.isFormat7 = magic == format7Magic
+	rounds, debts, each := number(), number(), uint64(debtNumbers)
+	if s.isFormat7 {
+		each++
+	}
+	if room := uint64(len(data) / 8); rounds > room || debts > room || 2*rounds+each*debts > room {
 		return nil
 	}
 	for range rounds {
 		s.rounds = append(s.rounds, round{mark(), mark()})
 	}
 	for range debts {
-		s.debts = append(s.debts, savedDebt{mark(), debt{mark(), mark(), int64(number()), number(), number() > 0}})
+		o := savedDebt{compacted: mark()}
+		o.debt = debt{first: mark(), last: mark(), since: int64(number()), dead: number(), expired: number() > 0}
+		o.erased = o.last // any record may have been an erasure
+		if s.isFormat7 {
+			o.erased = mark()
+		}
+		s.debts = append(s.debts, o)
 	}
 	isValid := magic == deletionsMagic
-	if magic == withTablesMagic {
+	if s.isFormat7 {
 		s.Tables, data, isValid = deletion.DecodeTables(data)
 	}
 	if !isValid {
@@ -254,7 +268,7 @@ func (b *Bucket) adoptDeletions(s *SavedDeletions) error {
 
 // restart resets the debt of a segment whose file now reflects the records up to compacted.
 func (o *debt) restart(compacted deletion.Mark) {
-	*o = debt{last: o.last}
+	*o = debt{last: o.last, erased: o.erased}
 	if o.last > compacted {
 		o.first = compacted + 1
 	}

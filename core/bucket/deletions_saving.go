@@ -62,6 +62,7 @@ func (b *Bucket) nextSaving() deletion.Work {
 	d.unsaved = 0
 	w.set = d.state.Snapshot()
 	w.saved = SavedDeletions{Last: d.last, records: d.records, hurry: d.hurry, rounds: slices.Clone(d.rounds)}
+	w.saved.isFormat7 = b.Format() >= segment.Format7 || len(d.state.Tables()) > 0
 	w.saved.debts = make([]savedDebt, len(d.debts))
 	for i, o := range d.debts {
 		w.saved.debts[i] = savedDebt{b.segs[i].compacted, o}

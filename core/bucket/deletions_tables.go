@@ -285,7 +285,7 @@ func (b *Bucket) endRereading(w *rereading, failed error) {
 	d := &b.deletions
 	t := &d.tables
 	for i := range w.records {
-		if r := &w.records[i]; r.Kind == deletion.Trim || r.Kind == deletion.Erase {
+		if r := &w.records[i]; r.Kind.Trims() || r.Kind == deletion.Erase {
 			d.state.Apply(r)
 		}
 	}

@@ -16,7 +16,8 @@ type reindex struct{ job *index.Job }
 // nextReindex returns that work, or nil.
 func (b *Bucket) nextReindex(wall, patience int64) deletion.Work {
 	isDue := func(d index.Debt) bool {
-		return b.isDue(&debt{first: d.First, since: d.Since}, wall, patience) || b.isPressing(d.Since, wall, patience)
+		return b.isDue(&debt{first: d.First, since: d.Since}, wall, patience) || b.isAsked(d.First) ||
+			b.isPressing(d.Since, wall, patience)
 	}
 	if slices.ContainsFunc(slices.Collect(b.index.Debts()), isDue) && !b.mayCompact() {
 		return nil

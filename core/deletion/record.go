@@ -41,6 +41,11 @@ const (
 	Purge   Kind = "purge"   // the deletions up to Archival.Purged are to leave the archive, and can't be undone
 	History Kind = "history" // in bucket 0: the archive goes on in the directory of Archival.History
 
+	// These records need format 7.
+
+	TrimErase   Kind = "trimerase"   // as Trim, and an erasure of all events before the Firsts, even of trimmed ones
+	PurgeErased Kind = "purgeerased" // the erasures up to Archival.Erased are to leave the archive and the files
+
 	// The records about time have no payload: their stored time is what they say. See [Timeline].
 
 	Hold   Kind = "hold"   // the leader does not know the time: commit times from here on are decided later
@@ -51,6 +56,12 @@ const (
 
 // SetsRule says whether a record of the kind has a Rule.
 func (k Kind) SetsRule() bool { return k == Keep || k == KeepStream }
+
+// Trims says whether a record of the kind has Firsts.
+func (k Kind) Trims() bool { return k == Trim || k == TrimErase }
+
+// Erases says whether a record of the kind is an erasure: a deletion that no restore undoes.
+func (k Kind) Erases() bool { return k == Erase || k == TrimErase }
 
 // SetsTime says whether a record of the kind ends a [Hold].
 func (k Kind) SetsTime() bool { return k == Clock || k == Accept || k == Rewind }
@@ -70,6 +81,7 @@ type Record struct {
 type Archival struct {
 	Purged  Mark
 	History uint64
+	Erased  Mark
 }
 
 // RuleRecord returns the record that sets a retention policy, or ends it.
@@ -125,15 +137,15 @@ func (r *Record) Transaction(own event.PartitionID) event.Transaction {
 
 // appendTo appends the payload of a record. Numbers are uvarints, and a text has its length before it:
 //
-//	trim    for each stream: partition | key 16 | stream id | version
+//	trim    for each stream: partition | key 16 | stream id | version; trimerase has the same
 //	erase   partition | sequence
 //	expire  prefix | mark
 //	keep    prefix | age in milliseconds | length; keepstream has a stream id for the prefix
-//	purge   mark
+//	purge   mark; purgeerased has the same
 //	history number
 func (r *Record) appendTo(b []byte) []byte {
 	switch r.Kind {
-	case Trim:
+	case Trim, TrimErase:
 		for i := range r.Firsts {
 			b = appendFirst(b, &r.Firsts[i])
 		}
@@ -145,6 +157,8 @@ func (r *Record) appendTo(b []byte) []byte {
 		b = appendRule(b, r.Rule)
 	case Purge:
 		b = varint.Append(b, uint64(r.Archival.Purged))
+	case PurgeErased:
+		b = varint.Append(b, uint64(r.Archival.Erased))
 	case History:
 		b = varint.Append(b, r.Archival.History)
 	}
@@ -162,7 +176,7 @@ func IsRecord(ev *event.Event) bool { return ev.Stream == Stream.ID && ev.Key ==
 func Decode(ev *event.Event) Record {
 	rec, r := Record{Kind: Kind([]byte(ev.Name))}, reader{varint.Reader{Rest: ev.Payload}}
 	switch rec.Kind {
-	case Trim:
+	case Trim, TrimErase:
 		for len(r.Rest) > 0 {
 			rec.Firsts = append(rec.Firsts, r.first())
 		}
@@ -174,6 +188,8 @@ func Decode(ev *event.Event) Record {
 		rec.Rule = r.rule(rec.Kind == KeepStream)
 	case Purge:
 		rec.Archival.Purged = Mark(r.Uint())
+	case PurgeErased:
+		rec.Archival.Erased = Mark(r.Uint())
 	case History:
 		rec.Archival.History = r.Uint()
 	}

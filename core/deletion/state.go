@@ -56,7 +56,7 @@ func (s *State) Snapshot() *State {
 // Apply adds the next record.
 func (s *State) Apply(r *Record) {
 	switch r.Kind {
-	case Trim:
+	case Trim, TrimErase:
 		for _, f := range r.Firsts {
 			if f.Version > s.First(f.Partition, f.Stream) {
 				s.setFirst(f)
@@ -80,6 +80,8 @@ func (s *State) Apply(r *Record) {
 		}
 	case Purge:
 		s.archival.Purged = max(s.archival.Purged, r.Archival.Purged)
+	case PurgeErased:
+		s.archival.Erased = max(s.archival.Erased, r.Archival.Erased)
 	case History:
 		s.archival.History = r.Archival.History
 	}
@@ -204,6 +206,9 @@ func (s *State) Append(b []byte) []byte {
 	if hasArchival {
 		b = varint.Append(b, uint64(s.archival.Purged), s.archival.History)
 	}
+	if s.archival.Erased > 0 {
+		b = varint.Append(b, uint64(s.archival.Erased))
+	}
 	return b
 }
 
@@ -237,6 +242,9 @@ func DecodeState(b []byte, partitions int) *State {
 	}
 	if len(r.Rest) > 0 {
 		s.archival = Archival{Purged: Mark(r.Uint()), History: r.Uint()}
+	}
+	if len(r.Rest) > 0 {
+		s.archival.Erased = Mark(r.Uint())
 	}
 	if r.Bad {
 		return nil

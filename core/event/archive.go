@@ -69,6 +69,10 @@ type ArchiveProof struct {
 	Clean  uint64      // a mark: the last point has the records up to there, and no object has what they have deleted
 	Why    ArchiveWait // what keeps Clean from reaching the end of the log
 	Purged uint64      // the mark up to which the purge records in the last point reach
+
+	// Erased and ErasedWhy are Clean and Why for the erasures alone. A leader of protocol version 7 says neither.
+	Erased    uint64
+	ErasedWhy ArchiveWait
 }
 
 // ArchiveWait is why the archive may still have deleted content.

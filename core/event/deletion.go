@@ -30,19 +30,25 @@ type Deletion struct {
 	Hurry    bool // ProveCompacted: nodes that have not compacted yet are to begin now
 	// Purge is Hurry, and also has the deletions applied to the archive at once. No restore undoes them afterwards.
 	Purge bool
+	// PurgeErased has the erasures alone applied to the archive at once, and the nodes compact what the archive has got.
+	PurgeErased bool
+	// Erase makes a trim an erasure, which no restore undoes. It covers the events that were trimmed before, too.
+	Erase bool
 	// Strict lets SetRule and TryRule refuse a retention policy that overrules another one or is overruled, or whose
 	// prefix is the id of a stream. An exact policy is always strict.
 	Strict bool
 
-	Stream    string  // of the event that is erased
-	Version   Version // of that event, or the first one that the stream keeps
-	Trimmed   uint64  // events that the stream loses
-	Partition PartitionID
-	Place     Place       // behind the deletion, in the log of that partition
-	Rules     []ShownRule // the retention policies for prefixes, as they were before the request
-	AllRules  []ShownRule // the same with the exact ones, which an older program would take for prefixes
-	Nodes     []CompactedNode
-	DryRun    DryRun // of TryRule
+	Stream  string  // of the event that is erased
+	Version Version // of that event, or the first one that the stream keeps
+	Trimmed uint64  // events that the stream loses
+	// WasTrimmed says that EraseEvent has found only a trimmed event. Query.Found is false, but the event is erased.
+	WasTrimmed bool
+	Partition  PartitionID
+	Place      Place       // behind the deletion, in the log of that partition
+	Rules      []ShownRule // the retention policies for prefixes, as they were before the request
+	AllRules   []ShownRule // the same with the exact ones, which an older program would take for prefixes
+	Nodes      []CompactedNode
+	DryRun     DryRun // of TryRule
 	// PrefixIsStream says that the prefix of the Rule is the id of a stream, so an exact retention policy was probably
 	// meant.
 	PrefixIsStream bool
@@ -53,6 +59,9 @@ type Deletion struct {
 type ArchivedDeletions struct {
 	Left   string // why it may still be there; "" if it is not
 	Purges int    // buckets in which this request has begun a purge
+	// With PurgeErased, these two say the same of the erasures alone.
+	ErasedLeft   string
+	ErasedPurges int
 	// HasVersions says that the target keeps old versions of deleted objects, which Left does not cover.
 	HasVersions bool
 }

@@ -275,6 +275,10 @@ type Forgotten struct {
 	What          string
 }
 
+// MadeFinal reports that a user has sent EDELETED with BACKUP, after which no restore undoes the trims and expiries
+// up to a position.
+type MadeFinal struct{ Position string }
+
 // Overruled reports that a user has set a retention policy, after which a wide policy deletes events that narrower ones
 // would keep.
 type Overruled struct {

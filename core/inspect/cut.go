@@ -102,7 +102,7 @@ func (c *Cut) HasLaterDeletion(b event.BucketID) (found bool, err error) {
 		var ev event.Event
 		for !found && event.IsOwn(body.Partition, c.id.Partitions) && body.Next(&ev) {
 			kind := deletion.Kind(ev.Name)
-			found = deletion.IsRecord(&ev) && (kind == deletion.Trim || kind == deletion.Erase || kind == deletion.Expire)
+			found = deletion.IsRecord(&ev) && (kind.Trims() || kind == deletion.Erase || kind == deletion.Expire)
 		}
 		return !found
 	})

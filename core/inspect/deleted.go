@@ -19,8 +19,9 @@ import (
 // partition: an extra partition that no client writes to.
 type Deletions struct {
 	*deletion.State
-	partitions int
-	inRound    bool // a retention policy has been set, and its first round has not ended yet
+	partitions   int
+	onlyErasures bool // no other record counts
+	inRound      bool // a retention policy has been set, and its first round has not ended yet
 }
 
 // NewDeletions returns the Deletions of a log without records.
@@ -38,7 +39,7 @@ func (d *Deletions) Take(e *segment.Entry) error {
 		return err
 	}
 	for ev := new(event.Event); body.Next(ev); {
-		if deletion.IsRecord(ev) {
+		if deletion.IsRecord(ev) && (!d.onlyErasures || deletion.Kind(ev.Name).Erases()) {
 			r := deletion.Decode(ev)
 			d.Apply(&r)
 			d.inRound = r.Rule.Limits() || d.inRound && r.Kind != deletion.Applied
@@ -60,10 +61,23 @@ type Remnant struct {
 func VerifyDeleted(
 	fs vfs.FS, id core.Identity, b event.BucketID, upTo event.Place, progress func(bytes int64),
 ) (Report, []Remnant, error) {
-	r := new(reporter)
+	return Search{UpTo: upTo}.Verify(fs, id, b, progress)
+}
+
+// A Search says whose content to look for: that of the deletions up to a place.
+type Search struct {
+	UpTo         event.Place
+	OnlyErasures bool
+}
+
+// Verify is [VerifyDeleted] for the deletions of the search.
+func (s Search) Verify(
+	fs vfs.FS, id core.Identity, b event.BucketID, progress func(bytes int64),
+) (Report, []Remnant, error) {
+	r, upTo := new(reporter), s.UpTo
 	var remnants []Remnant
 	err := Steadily(fs, id, b, func(h Holding) error {
-		*r = reporter{Report: Report{Bucket: b, Holding: h}, progress: progress, upTo: upTo}
+		*r = reporter{Report: Report{Bucket: b, Holding: h}, progress: progress, upTo: upTo, onlyErasures: s.OnlyErasures}
 		if err := r.verify(fs, id); err != nil || upTo.Segment == 0 {
 			return err
 		}
@@ -141,11 +155,13 @@ func (r *reporter) doubt() string {
 // A Judge finds the deleted content in frames of a log that stand elsewhere than in its segments.
 type Judge struct{ reporter *reporter }
 
-// NewJudge is [Verify] for files that do not change, and also returns the judge for the deletions up to a place.
-func NewJudge(
-	fs vfs.FS, id core.Identity, b event.BucketID, upTo event.Place, progress func(bytes int64),
+// NewJudge is [Verify] for files that do not change, and also returns the judge for the deletions of the search.
+func (s Search) NewJudge(
+	fs vfs.FS, id core.Identity, b event.BucketID, progress func(bytes int64),
 ) (Report, Judge, error) {
-	r := &reporter{Report: Report{Bucket: b, Holding: ReplicaWhole}, progress: progress, upTo: upTo}
+	r := &reporter{
+		Report: Report{Bucket: b, Holding: ReplicaWhole}, progress: progress, upTo: s.UpTo, onlyErasures: s.OnlyErasures,
+	}
 	err := r.verify(fs, id)
 	return r.Report, Judge{r}, err
 }

@@ -49,6 +49,7 @@ func Verify(fs vfs.FS, id core.Identity, b event.BucketID, progress func(bytes i
 
 func (r *reporter) verify(fs vfs.FS, id core.Identity) error {
 	r.deletions = NewDeletions(id)
+	r.deletions.onlyErasures = r.onlyErasures
 	if r.Holding == ReplicaLost {
 		r.Report.Corruption = []Corruption{LostReplica(r.Bucket)}
 	}
@@ -98,15 +99,16 @@ type reporter struct {
 	progress func(bytes int64)
 	unstated int64 // bytes since the last call of progress
 
-	keys        *segment.KeyCache
-	segment     uint64      // the number of the segment that is being read
-	upTo        event.Place // of the last record that counts
-	deletions   *Deletions
-	taken       event.Place // of the last frame that deletions has got
-	lastSegment uint64      // the segment of the previous frame
-	gaps        []string    // the segments around entries that are missing, also if their loss was accepted
-	tick        int64       // of the transaction before
-	reached     bool        // the log has the frame of upTo
+	keys         *segment.KeyCache
+	segment      uint64      // the number of the segment that is being read
+	upTo         event.Place // of the last record that counts
+	onlyErasures bool        // see Search
+	deletions    *Deletions
+	taken        event.Place // of the last frame that deletions has got
+	lastSegment  uint64      // the segment of the previous frame
+	gaps         []string    // the segments around entries that are missing, also if their loss was accepted
+	tick         int64       // of the transaction before
+	reached      bool        // the log has the frame of upTo
 }
 
 // Segment implements [Visitor].

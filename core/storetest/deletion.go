@@ -69,6 +69,8 @@ func (s *Store) Delete(id event.BucketID, r deletion.Record) (at event.Place, er
 		commitTime.Format = segment.FormatUpgraded
 	case deletion.KeepStream, deletion.Purge, deletion.History:
 		commitTime.Format = segment.Format6
+	case deletion.TrimErase, deletion.PurgeErased:
+		commitTime.Format = segment.Format7
 	}
 	placed := []event.Assigned{{ID: event.NewID(s.rand, commitTime.Stored, txn.Key), Version: event.Version(h.records)}}
 	err = s.commit(id, commitTime, &txn, event.Sequence(h.events), placed)

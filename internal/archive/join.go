@@ -17,7 +17,7 @@ func (s *Shipper) joinJob(v *Visit) *Job {
 	}
 	v.Hooks.Sometimes("archive: pieces joined")
 	b := s.builderAt(parts[0].Piece)
-	b.Clean = sortedPieces(parts).lowestClean()
+	s.setMarks(b, sortedPieces(parts).lowestClean(), parts)
 	return s.rewriteJob(v, b, parts, true)
 }
 

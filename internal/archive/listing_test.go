@@ -26,6 +26,7 @@ type logWithoutRecords struct{ Log }
 
 func (logWithoutRecords) CorruptRanges() []event.CorruptRange { return nil }
 func (logWithoutRecords) Divergence() segment.Divergence      { return segment.Divergence{} }
+func (logWithoutRecords) LastErasure(uint64) deletion.Mark    { return 0 }
 func (logWithoutRecords) Archival() deletion.Archival         { return deletion.Archival{} }
 
 // A new point writer refuses to write a point while a piece is lost, so that loss can't wait for the hourly listing.

@@ -109,6 +109,9 @@ func (a *Ask) Encode() []byte {
 		b = appendProof(b, proof)
 	}
 	b = varint.Append(b, a.Doubt, number(a.Ships), s.Shipped, s.Entries)
+	for _, proof := range s.Proofs {
+		b = appendErased(b, proof)
+	}
 	return appendHealth(b, Verdict{Condition: s.Condition, Flaw: a.Flaw}, s.Warnings)
 }
 
@@ -124,6 +127,7 @@ func (r *Report) Encode() []byte {
 	b = varint.Append(b, uint64(r.Format))
 	for i := range r.Buckets {
 		p := &r.Buckets[i]
+		b = appendErased(b, p.Proof)
 		b = appendHealth(varint.Append(b, p.Doubt, p.Entries), p.Verdict, p.Warnings)
 	}
 	return b
@@ -141,6 +145,11 @@ func appendHealth(b []byte, v Verdict, ws warnings) []byte {
 
 func appendProof(b []byte, p event.ArchiveProof) []byte {
 	return varint.Append(b, p.Term, p.Clean, uint64(p.Why), p.Purged)
+}
+
+// appendErased appends the part of a proof that protocol version 7 lacks.
+func appendErased(b []byte, p event.ArchiveProof) []byte {
+	return varint.Append(b, p.Erased, uint64(p.ErasedWhy))
 }
 
 var errMalformed = errors.New("the message is malformed")
@@ -176,6 +185,10 @@ func (r *reader) end() End { return End{Index: r.Uint(), CRC: uint32(r.AtMost(ma
 func (r *reader) proof() event.ArchiveProof {
 	return event.ArchiveProof{Term: r.Uint(), Clean: r.Uint(), Why: event.ArchiveWait(r.AtMost(math.MaxUint8)),
 		Purged: r.Uint()}
+}
+
+func (r *reader) erased(p *event.ArchiveProof) {
+	p.Erased, p.ErasedWhy = r.Uint(), event.ArchiveWait(r.AtMost(math.MaxUint8))
 }
 
 // health passes over the conditions and the warnings of a later version.
@@ -221,6 +234,9 @@ func (r *reader) ask() *Ask {
 	}
 	a.Doubt, a.Ships = r.Uint(), r.Uint() > 0
 	a.State.Shipped, a.State.Entries = r.Uint(), r.Uint()
+	for b := range a.State.Proofs {
+		r.erased(&a.State.Proofs[b])
+	}
 	verdict, ws := r.health()
 	a.State.Condition, a.Flaw = verdict.Condition, verdict.Flaw
 	a.State.Warnings = ws
@@ -243,6 +259,7 @@ func (r *reader) report() *Report {
 	report.Format = segment.StoreFormat(r.AtMost(uint64(segment.FormatNewest)))
 	for i := range report.Buckets {
 		p := &report.Buckets[i]
+		r.erased(&p.Proof)
 		p.Doubt, p.Entries = r.Uint(), r.Uint()
 		p.Verdict, p.Warnings = r.health()
 	}

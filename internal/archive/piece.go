@@ -26,22 +26,35 @@ type Piece struct {
 	CRC    uint32 // of the frame of entry Last
 	// Clean says that the piece has no content of a client that a record up to this mark has deleted.
 	Clean deletion.Mark
+	// Erased says the same of the erasures alone. It is 0 unless it is higher than Clean.
+	Erased deletion.Mark
 }
+
+// CleanOfErasures returns the mark up to which no erasure has deleted any content of the piece.
+func (p Piece) CleanOfErasures() deletion.Mark { return max(p.Clean, p.Erased) }
 
 // Name returns the name of the object in the directory of its bucket.
 func (p Piece) Name() string {
-	return fmt.Sprintf("%010d-%012d-%012d-%d-%d-%08x-%08x-%x.zst",
+	name := fmt.Sprintf("%010d-%012d-%012d-%d-%d-%08x-%08x-%x",
 		p.Segment, p.First, p.Last, p.Offset, p.Bytes, p.Prev, p.CRC, uint64(p.Clean))
+	if p.Erased > p.Clean {
+		name += fmt.Sprintf("-%x", uint64(p.Erased))
+	}
+	return name + ".zst"
 }
 
 // ParsePiece is the reverse of [Piece.Name]. It returns false for any other name.
 func ParsePiece(name string) (p Piece, ok bool) {
-	n, ok := parseNumbers(strings.TrimSuffix(name, ".zst"), 10, 10, 10, 10, 10, 16, 16, 16)
+	numbers := strings.TrimSuffix(name, ".zst")
+	if strings.Count(numbers, "-") == 7 { // it has no second mark
+		numbers += "-0"
+	}
+	n, ok := parseNumbers(numbers, 10, 10, 10, 10, 10, 16, 16, 16, 16)
 	if !ok {
 		return p, false
 	}
 	p = Piece{Segment: n[0], First: n[1], Last: n[2], Offset: int64(n[3]), Bytes: int64(n[4]),
-		Prev: uint32(n[5]), CRC: uint32(n[6]), Clean: deletion.Mark(n[7])}
+		Prev: uint32(n[5]), CRC: uint32(n[6]), Clean: deletion.Mark(n[7]), Erased: deletion.Mark(n[8])}
 	isPossible := p.Segment > 0 && 0 < p.First && p.First <= p.Last && n[3] <= segment.SizeMax &&
 		n[4] <= uint64(segment.FrameSize(segment.DataMax))
 	return p, isPossible && p.Name() == name
@@ -70,10 +83,10 @@ func (p Piece) End() End { return End{Index: p.Last, CRC: p.CRC} }
 func (p Piece) Before() End { return End{Index: p.First - 1, CRC: p.Prev} }
 
 // compare sorts a piece behind each piece that makes it obsolete: one that has all its entries and more, or the same
-// entries and a higher Clean. All leaders agree on this order, so two of them never delete each other's replacement.
+// entries and higher marks. All leaders agree on this order, so two of them never delete each other's replacement.
 func (p Piece) compare(o Piece) int {
-	return cmp.Or(cmp.Compare(p.First, o.First), cmp.Compare(o.Last, p.Last), cmp.Compare(o.Clean, p.Clean),
-		cmp.Compare(p.CRC, o.CRC))
+	return cmp.Or(cmp.Compare(p.First, o.First), cmp.Compare(o.Last, p.Last),
+		cmp.Compare(o.CleanOfErasures(), p.CleanOfErasures()), cmp.Compare(o.Clean, p.Clean), cmp.Compare(p.CRC, o.CRC))
 }
 
 // ListPieces returns the pieces in the directory of a bucket, in the order of their first entries, and the names of

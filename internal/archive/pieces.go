@@ -15,9 +15,9 @@ type pieces struct {
 	limits   Limits
 	segments []segmentPieces // in ascending order
 	obsolete sortedPieces    // another piece has all of their entries
-	// dropped is the lowest clean mark of the obsolete pieces beyond the limit, whose names only a listing brings back.
-	// It is deletion.Never if there are none.
-	dropped deletion.Mark
+	// dropped has the lowest clean marks of the obsolete pieces beyond the limit, whose names only a listing brings back.
+	// It is noMarks if there are none.
+	dropped marks
 	recent  []written // in the order of listedBy
 
 	last     Piece  // no entry is missing up to its end
@@ -43,7 +43,7 @@ type written struct {
 // newPieces takes a listing, in the order of [Piece.compare]. It walks all pieces, so it belongs into a job.
 func newPieces(listed []Piece, limits Limits) pieces {
 	limits = Limits{Segments: cmp.Or(limits.Segments, 256), Obsolete: cmp.Or(limits.Obsolete, 4096)}
-	ps := pieces{limits: limits, dropped: deletion.Never}
+	ps := pieces{limits: limits, dropped: noMarks}
 	for _, p := range listed {
 		ps.add(p)
 	}
@@ -96,9 +96,9 @@ func (ps *pieces) addWritten(p Piece, listedBy actor.Instant) {
 func (ps *pieces) add(p Piece) {
 	at, found := ps.findSegment(p.Segment)
 	if !found {
-		ps.segments = slices.Insert(ps.segments, at, segmentPieces{number: p.Segment, clean: deletion.Never})
+		ps.segments = slices.Insert(ps.segments, at, segmentPieces{number: p.Segment, clean: noMarks})
 	}
-	for _, s := range ps.segments[at].add(stored{Piece: p, clean: p.Clean}) {
+	for _, s := range ps.segments[at].add(newStored(p)) {
 		ps.addObsolete(s)
 	}
 	ps.joinFrom = min(ps.joinFrom, p.Segment)
@@ -112,7 +112,7 @@ func (ps *pieces) addObsolete(s stored) {
 		ps.obsolete = slices.Insert(ps.obsolete, at, s)
 	}
 	if n := ps.limits.Obsolete; len(ps.obsolete) > n {
-		ps.dropped = min(ps.dropped, ps.obsolete[n].clean)
+		ps.dropped.lower(ps.obsolete[n].clean)
 		ps.obsolete = ps.obsolete[:n]
 	}
 }
@@ -196,9 +196,9 @@ func (ps *pieces) toJoin(bytesMax int64) []stored {
 
 // cleanMarks are the lowest clean marks of some pieces, or deletion.Never where there is no such piece.
 type cleanMarks struct {
-	owing    deletion.Mark // of the needed ones that are known to owe deletions
-	obsolete deletion.Mark // of the obsolete ones that owe deletions, or are dropped
-	needed   deletion.Mark // of all needed ones: a segment may have got a debt since its last turn
+	owing    marks // of the needed ones that are known to owe deletions
+	obsolete marks // of the obsolete ones that owe deletions, or are dropped
+	needed   marks // of all needed ones: a segment may have got a debt since its last turn
 }
 
 // raiseMarks reads the debts of the next segments, and raises the clean marks of the pieces that owe nothing.
@@ -214,36 +214,32 @@ func (ps *pieces) raiseMarks(log Log) cleanMarks {
 		looked += len(s.list)
 		ps.lookAt++
 	}
-	marks := cleanMarks{owing: deletion.Never, obsolete: ps.dropped, needed: deletion.Never}
+	lowest := cleanMarks{owing: noMarks, obsolete: ps.dropped, needed: noMarks}
 	for i := range ps.segments {
 		s := &ps.segments[i]
-		marks.needed = min(marks.needed, s.clean)
-		if s.clean < s.debt {
-			marks.owing = min(marks.owing, s.clean)
-		}
+		lowest.needed.lower(s.clean)
+		lowest.owing.lowerOwing(s.clean, s.debt)
 	}
 	for i := range ps.obsolete {
 		s := &ps.obsolete[i]
-		debt, _, _ := log.Debt(s.Segment)
+		debt := debtOf(log, s.Segment)
 		s.raiseMark(debt, end)
-		if s.clean < debt {
-			marks.obsolete = min(marks.obsolete, s.clean)
-		}
+		lowest.obsolete.lowerOwing(s.clean, debt)
 	}
-	return marks
+	return lowest
 }
 
-// toPurge returns a needed piece that is clean up to from, and may have content that a record up to through has
-// deleted.
-func (ps *pieces) toPurge(from, through deletion.Mark) (_ stored, found bool) {
+// toPurge returns a needed piece that is clean up to from, and may have content that a record of a scope up to
+// through has deleted.
+func (ps *pieces) toPurge(in scope, from, through deletion.Mark) (_ stored, found bool) {
 	for i := range ps.segments {
 		s := &ps.segments[i]
-		due := min(s.debt, through)
-		if s.clean >= due {
+		due := min(s.debt[in], through)
+		if s.clean[in] >= due {
 			continue
 		}
 		for _, piece := range s.list {
-			if from <= piece.clean && piece.clean < due {
+			if from <= piece.clean[in] && piece.clean[in] < due {
 				return piece, true
 			}
 		}

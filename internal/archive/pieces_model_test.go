@@ -17,7 +17,7 @@ type indebtedLog struct {
 	logWithoutRecords
 	end     event.Place
 	applied uint64
-	debts   map[uint64]deletion.Mark
+	debts   map[uint64]marks
 	asked   int
 }
 
@@ -27,14 +27,16 @@ func (*indebtedLog) IsWhole() bool      { return true }
 
 func (l *indebtedLog) Debt(number uint64) (last, shown deletion.Mark, start int64) {
 	l.asked++
-	return l.debts[number], 0, 0
+	return l.debts[number][allDeletions], 0, 0
 }
 
-// piecesModel has all objects of a store, each with the last mark up to which it is really clean.
+func (l *indebtedLog) LastErasure(number uint64) deletion.Mark { return l.debts[number][erasures] }
+
+// piecesModel has all objects of a store, each with the last marks up to which it is really clean.
 type piecesModel struct {
 	ps      pieces
 	log     indebtedLog
-	objects map[Piece]deletion.Mark
+	objects map[Piece]marks
 }
 
 const modelSegments, modelEntries = 3, 3
@@ -46,7 +48,7 @@ func (m *piecesModel) write(t *rapid.T) {
 	p := Piece{Segment: number, Bytes: 1, Clean: deletion.MarkOf(m.log.end)}
 	p.First = rapid.Uint64Range((number-1)*modelEntries+1, number*modelEntries).Draw(t, "first")
 	p.Last = rapid.Uint64Range(p.First, number*modelEntries).Draw(t, "last")
-	m.objects[p] = deletion.Never
+	m.objects[p] = noMarks
 	if rapid.Bool().Draw(t, "by another leader") {
 		m.list(t)
 	} else {
@@ -62,7 +64,7 @@ func (m *piecesModel) remove(t *rapid.T) {
 	wasNeeded := m.ps.needs(p)
 	delete(m.objects, p)
 	m.ps.remove(p)
-	if wasNeeded && (len(m.ps.obsolete) > 0 || m.ps.dropped != deletion.Never) {
+	if wasNeeded && (len(m.ps.obsolete) > 0 || m.ps.dropped != noMarks) {
 		m.list(t)
 	}
 }
@@ -71,13 +73,19 @@ func (m *piecesModel) list(*rapid.T) { m.ps.replace(newPieces(m.sorted(), m.ps.l
 
 func (m *piecesModel) trim(t *rapid.T) {
 	number := rapid.Uint64Range(1, modelSegments).Draw(t, "segment")
+	before, debt := noMarks, m.log.debts[number]
+	for in := range scope(rapid.IntRange(1, int(scopes)).Draw(t, "scopes")) { // an erasure counts in both
+		before[in] = deletion.MarkOf(m.log.end)
+		debt[in] = before[in] + 10
+	}
 	for p, clean := range m.objects {
 		if p.Segment == number {
-			m.objects[p] = min(clean, deletion.MarkOf(m.log.end))
+			clean.lower(before)
+			m.objects[p] = clean
 		}
 	}
 	m.log.end.Offset += 80
-	m.log.debts[number] = deletion.MarkOf(m.log.end)
+	m.log.debts[number] = debt
 }
 
 func (m *piecesModel) check(t *rapid.T) {
@@ -87,8 +95,10 @@ func (m *piecesModel) check(t *rapid.T) {
 		if m.ps.needs(p) != (p.Last > reached) {
 			t.Fatalf("%+v is needed: %t", p, m.ps.needs(p))
 		}
-		if min(marks.needed, marks.obsolete) > m.objects[p] {
-			t.Fatalf("the marks are %+v, and %+v is clean only up to %d", marks, p, m.objects[p])
+		for in, clean := range m.objects[p] {
+			if min(marks.needed[in], marks.obsolete[in]) > clean {
+				t.Fatalf("the marks are %+v, and %+v is clean only up to %d", marks, p, m.objects[p])
+			}
 		}
 		reached = max(reached, p.Last)
 		if p.First <= whole+1 {
@@ -107,18 +117,22 @@ func (m *piecesModel) pass(t *rapid.T) {
 	for range modelSegments {
 		m.ps.raiseMarks(&m.log)
 	}
-	owes := slices.ContainsFunc(m.sorted(), func(p Piece) bool { return m.ps.needs(p) && m.objects[p] != deletion.Never })
 	marks := m.ps.raiseMarks(&m.log)
-	_, isFound := m.ps.toPurge(marks.owing, deletion.Never)
-	if isFound != owes || owes != (marks.needed < deletion.MarkOf(m.log.end)) {
-		t.Fatalf("a piece owes deletions: %t, one is found: %t, and the marks are %+v", owes, isFound, marks)
+	for in := range scopes {
+		owes := slices.ContainsFunc(m.sorted(), func(p Piece) bool {
+			return m.ps.needs(p) && m.objects[p][in] != deletion.Never
+		})
+		_, isFound := m.ps.toPurge(in, marks.owing[in], deletion.Never)
+		if isFound != owes || owes != (marks.needed[in] < deletion.MarkOf(m.log.end)) {
+			t.Fatalf("a piece owes deletions: %t, one is found: %t, and the marks are %+v", owes, isFound, marks)
+		}
 	}
 }
 
 func TestPieces_SummariesAgreeWithAllPieces(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
-		m := &piecesModel{ps: newPieces(nil, Limits{Segments: 1, Obsolete: 2}), objects: make(map[Piece]deletion.Mark)}
-		m.log = indebtedLog{end: event.Place{Segment: modelSegments}, debts: make(map[uint64]deletion.Mark)}
+		m := &piecesModel{ps: newPieces(nil, Limits{Segments: 1, Obsolete: 2}), objects: make(map[Piece]marks)}
+		m.log = indebtedLog{end: event.Place{Segment: modelSegments}, debts: make(map[uint64]marks)}
 		t.Repeat(map[string]func(*rapid.T){
 			"write": m.write, "write more": m.write, "remove": m.remove, "list": m.list, "trim": m.trim, "pass": m.pass,
 			"": m.check,

@@ -10,28 +10,36 @@ import (
 // stored is a piece that a shipper has written, or has found in a listing.
 type stored struct {
 	Piece
-	// clean is at least Piece.Clean. It rises with the log while no deletion concerns the piece's segment.
-	clean deletion.Mark
+	// clean has at least the marks of the name. Each rises with the log while no deletion of its scope concerns the
+	// piece's segment.
+	clean marks
 }
 
-// raiseMark takes the last record that concerns the piece's segment, in a log with some end.
-func (s *stored) raiseMark(debt, end deletion.Mark) {
-	if s.clean >= debt {
-		s.clean = max(s.clean, end)
+func newStored(p Piece) stored {
+	return stored{Piece: p, clean: marks{allDeletions: p.Clean, erasures: p.CleanOfErasures()}}
+}
+
+// raiseMark takes the last records that concern the piece's segment, in a log with some end.
+func (s *stored) raiseMark(debt marks, end deletion.Mark) {
+	for in := range scopes {
+		if s.clean[in] >= debt[in] {
+			s.clean.raise(in, end)
+		}
 	}
 }
 
 func (s *stored) digest() uint64 {
-	return actor.Mix(actor.Mix(actor.Mix(actor.Mix(s.First)+s.Last)+uint64(s.Clean)) + uint64(s.CRC))
+	entries := actor.Mix(actor.Mix(actor.Mix(s.First)+s.Last) + uint64(s.CRC))
+	return actor.Mix(actor.Mix(entries+uint64(s.Clean)) + uint64(s.Erased))
 }
 
 // segmentPieces are the needed pieces of one segment, with their summary.
 type segmentPieces struct {
 	number uint64
-	list   sortedPieces  // never empty; both their first and their last entries ascend
-	digest uint64        // of their names
-	clean  deletion.Mark // the lowest of theirs
-	debt   deletion.Mark // the last record that concerned the segment at its last turn
+	list   sortedPieces // never empty; both their first and their last entries ascend
+	digest uint64       // of their names
+	clean  marks        // the lowest of theirs
+	debt   marks        // the last records that concerned the segment at its last turn
 }
 
 // add returns the pieces that are obsolete now, which may be the new one.
@@ -50,7 +58,7 @@ func (s *segmentPieces) add(p stored) (obsolete []stored) {
 	}
 	s.list = slices.Replace(s.list, at, end, p)
 	s.digest += p.digest()
-	s.clean = min(s.clean, p.clean)
+	s.clean.lower(p.clean)
 	if end > at {
 		s.clean = s.list.lowestClean()
 	}
@@ -75,7 +83,7 @@ func (s *segmentPieces) inherit(known *segmentPieces) {
 }
 
 func (s *segmentPieces) raiseMarks(log Log, end deletion.Mark) {
-	s.debt, _, _ = log.Debt(s.number)
+	s.debt = debtOf(log, s.number)
 	for i := range s.list {
 		s.list[i].raiseMark(s.debt, end)
 	}
@@ -89,10 +97,10 @@ func (ps sortedPieces) find(p Piece) (at int, found bool) {
 	return slices.BinarySearchFunc(ps, p, func(s stored, p Piece) int { return s.compare(p) })
 }
 
-func (ps sortedPieces) lowestClean() deletion.Mark {
-	lowest := deletion.Never
+func (ps sortedPieces) lowestClean() marks {
+	lowest := noMarks
 	for i := range ps {
-		lowest = min(lowest, ps[i].clean)
+		lowest.lower(ps[i].clean)
 	}
 	return lowest
 }

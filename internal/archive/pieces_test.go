@@ -19,7 +19,13 @@ func TestPiece_Name(t *testing.T) {
 	if got, ok := ParsePiece(name); p.Name() != name || !ok || got != p {
 		t.Errorf("the name is %s, and is read as %+v, %v", p.Name(), got, ok)
 	}
+	p.Erased = 4 << 32
+	withErased := name[:len(name)-4] + "-400000000.zst"
+	if got, ok := ParsePiece(withErased); p.Name() != withErased || !ok || got != p {
+		t.Errorf("the name is %s, and is read as %+v, %v", p.Name(), got, ok)
+	}
 	for _, other := range []string{
+		name[:len(name)-4] + "-0.zst", name[:len(name)-4] + "-300000009.zst",
 		"", name + ".tmp", "3" + name[10:], "0000000000" + name[10:], name[:len(name)-4] + "-1.zst",
 		"0000000003-000000000041-000000000040-4096-800-000000ab-deadbeef-300000009.zst",
 		"0000000003-000000000017-000000000040-4096-99999999999-000000ab-deadbeef-300000009.zst",
@@ -125,10 +131,10 @@ var (
 		Doubt: 13, Flaw: "f", Ships: true,
 		State: event.ArchiveState{Directory: "d", Age: 10, Err: "e", Others: []string{"o"},
 			Condition: event.ArchiveBroken, Warnings: warnings{event.ArchiveLost: "l"}, Shipped: 14, Entries: 15,
-			Proofs: []event.ArchiveProof{{Term: 11, Clean: 12, Why: event.ArchiveKeeps}, {}}}}
+			Proofs: []event.ArchiveProof{{Term: 11, Clean: 12, Why: event.ArchiveKeeps}, {Erased: 16, ErasedWhy: 1}}}}
 	exampleReport = &Report{Wanted: 1, WantsListing: true, Format: segment.Format7, Buckets: []Progress{{}, {
 		Bucket: 1, Term: 2, History: 3, Tick: 4, Cut: End{5, 6}, TooLate: true, Shipped: 7, Least: 8, Foreign: true,
-		Err: "e", Proof: event.ArchiveProof{Term: 9, Clean: 10, Why: event.ArchivePurging, Purged: 11},
+		Err: "e", Proof: event.ArchiveProof{Term: 9, Clean: 10, Why: event.ArchivePurging, Purged: 11, Erased: 14},
 		Verdict: Verdict{event.ArchiveBroken, "f"}, Doubt: 12, Entries: 13, Warnings: warnings{event.ArchiveLocked: "l"},
 	}}}
 )

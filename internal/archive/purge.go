@@ -13,7 +13,8 @@ import (
 
 // A purge removes deleted content from the pieces. A piece owes the deletions behind its clean mark that concern its
 // segment. Once such a deletion is twice as old as Options.Undo, all deletions that are older than Options.Undo are
-// applied. So a piece is written again at most once in that time, unless a purge record asks for more.
+// applied. So a piece is written again at most once in that time, unless a purge record asks for more. A purgeerased
+// record asks for the erasures alone, which have a clean mark of their own.
 
 // purge is a shipper's part that does so.
 type purge struct {
@@ -24,17 +25,29 @@ type purge struct {
 	// clockOffset is the least that the time of day was ahead of the monotonic clock, in milliseconds; 0 before any.
 	clockOffset int64
 
-	// asked is what the purge records in the last point cover. announced is what those cover that stand up to announcedAt.
-	asked, announced, announcedAt deletion.Mark
-
-	lowest cleanMarks
+	requests [scopes]request
+	lowest   cleanMarks
 
 	// state has the records behind from, up to read; it is nil between purges. The bucket's own state would not do,
 	// since it also has the deletions that may still be undone.
 	state      *deletion.State
+	scope      scope // of those records
 	from, read deletion.Mark
 	through    deletion.Mark // the mark that read has to reach
 	isWanted   bool          // the last visit would have begun a purge, but another bucket had the memory
+}
+
+// request is what the purge records of one scope cover.
+type request struct {
+	asked deletion.Mark // by those in the last point
+	// announced is what those cover that stand up to announcedAt.
+	announced, announcedAt deletion.Mark
+}
+
+// askedIn returns what all purge records of a log cover.
+func askedIn(log Log) marks {
+	a := log.Archival()
+	return marks{allDeletions: a.Purged, erasures: a.Erased}
 }
 
 // recordsMax is how many records one job reads.
@@ -55,7 +68,7 @@ func (s *Shipper) noteDeletions(v *Visit) {
 	now, undo := int64(v.Now/actor.Millisecond), int64(s.o.Undo/actor.Millisecond)
 	p.clockOffset = min(cmp.Or(p.clockOffset, math.MaxInt64), v.Time-now)
 	time := min(v.Time, now+p.clockOffset+undo/agings)
-	if min(p.lowest.owing, p.lowest.obsolete) == deletion.Never || v.Now < p.ageAt {
+	if min(p.lowest.owing[allDeletions], p.lowest.obsolete[allDeletions]) == deletion.Never || v.Now < p.ageAt {
 		return
 	}
 	oldEnough, err := v.Log.StoredBefore(time - undo - undo/agings)
@@ -69,28 +82,36 @@ func (s *Shipper) noteDeletions(v *Visit) {
 // noteAsked lets a purge record take effect once the last point has it. Without the record, a restore would take the
 // purged content for lost, or bring it back from an older backup.
 func (s *Shipper) noteAsked(log Log) {
-	p := &s.purge
-	if purged := log.Archival().Purged; p.asked == p.announced && purged > p.announced {
-		p.announced, p.announcedAt = purged, deletion.MarkOf(log.End())
-	}
-	if p.announcedAt <= s.savedMark {
-		p.asked = p.announced
+	for in, purged := range askedIn(log) {
+		r := &s.purge.requests[in]
+		if r.asked == r.announced && purged > r.announced {
+			r.announced, r.announcedAt = purged, deletion.MarkOf(log.End())
+		}
+		if r.announcedAt <= s.savedMark {
+			r.asked = r.announced
+		}
 	}
 }
 
 // agings is how often within Options.Undo a shipper looks for the deletions that have become old enough.
 const agings = 16
 
-// purgeThrough returns up to which record the pieces are to be purged now, or 0. The last point must have that record,
-// or a restore would get tombstones without it.
-func (s *Shipper) purgeThrough() (through deletion.Mark) {
-	if s.purge.lowest.owing < min(s.purge.overdue, s.savedMark) {
-		through = min(s.purge.oldEnough, s.savedMark)
+// purgeThrough returns up to which record the pieces are to be purged now, or 0, and in which scope. The last point
+// must have that record, or a restore would get tombstones without it.
+func (s *Shipper) purgeThrough() (_ scope, through deletion.Mark) {
+	p := &s.purge
+	if p.lowest.owing[allDeletions] < min(p.overdue, s.savedMark) {
+		through = min(p.oldEnough, s.savedMark)
 	}
-	if asked := min(s.purge.asked, s.savedMark); s.purge.lowest.owing < asked {
-		through = max(through, asked)
+	for in := range scopes {
+		if asked := min(p.requests[in].asked, s.savedMark); p.lowest.owing[in] < asked {
+			through = max(through, asked)
+		}
+		if through > 0 {
+			return in, through
+		}
 	}
-	return through
+	return allDeletions, 0
 }
 
 // purgeJob returns the next job of a purge, or nil.
@@ -101,25 +122,27 @@ func (s *Shipper) purgeJob(v *Visit) *Job {
 		return nil
 	}
 	if p.state != nil && p.read >= p.through {
-		if piece, found := s.pieces.toPurge(p.from, p.through); found {
+		if piece, found := s.pieces.toPurge(p.scope, p.from, p.through); found {
 			v.Hooks.Sometimes("archive: piece purged")
 			b := s.builderAt(piece.Piece)
 			_, _, start := v.Log.Debt(piece.Segment)
 			b.removeDeleted(deletion.NewSet(p.state), s.o.Partitions, start)
-			b.Clean = p.through
-			return s.endingPurge(s.rewriteJob(v, b, []stored{piece}, false))
+			clean, parts := piece.clean, []stored{piece}
+			clean.raise(p.scope, p.through)
+			s.setMarks(b, clean, parts)
+			return s.endingPurge(s.rewriteJob(v, b, parts, false))
 		}
 		p.state = nil
 	}
 	if p.state == nil {
-		p.through = s.purgeThrough()
+		p.scope, p.through = s.purgeThrough()
 		p.isWanted = p.through > 0 && !v.MayPurge
 		if p.through == 0 || !v.MayPurge {
 			return nil
 		}
 		p.state = deletion.NewState(s.o.Partitions)
-		p.from = p.lowest.owing
-		p.read = p.lowest.owing
+		p.from = p.lowest.owing[p.scope]
+		p.read = p.from
 	}
 	positions, err := v.Log.Records(p.read, recordsMax)
 	if err != nil {
@@ -146,7 +169,7 @@ func (s *Shipper) endingPurge(job *Job) *Job {
 // another one follows.
 func (s *Shipper) readJob(v *Visit, positions []segment.Position) *Job {
 	p := &s.purge
-	state, read, through := p.state, p.read, p.through
+	state, in, read, through := p.state, p.scope, p.read, p.through
 	partitions, bytesMax, hooks := s.o.Partitions, s.o.Memory/4, v.Hooks
 	isOwn := func(f deletion.First) bool { return event.IsOwn(f.Partition, partitions) }
 	isFull := false
@@ -169,7 +192,9 @@ func (s *Shipper) readJob(v *Visit, positions []segment.Position) *Job {
 				}
 				record := deletion.Decode(&ev)
 				record.Firsts = slices.DeleteFunc(record.Firsts, isOwn)
-				state.Apply(&record)
+				if in == allDeletions || record.Kind.Erases() {
+					state.Apply(&record)
+				}
 				read = at
 				isFull = state.Bytes() > bytesMax
 				if isFull {
@@ -214,11 +239,12 @@ func (s *Shipper) cleanNewPiece(v *Visit, b *builder, from segment.Extent) {
 	}
 }
 
-// prove returns the mark up to which no object has deleted content or will get any, and why that is not further on.
-func (s *Shipper) prove(v *Visit) (clean uint64, why event.ArchiveWait) {
+// prove returns the mark up to which no object has or will get content that was deleted in a scope, and why that is not
+// further on.
+func (s *Shipper) prove(v *Visit, in scope) (clean uint64, why event.ArchiveWait) {
 	_, next := s.pieces.whole()
-	owing := min(s.purge.lowest.owing, s.purge.lowest.obsolete)
-	clean = uint64(min(owing, s.purge.lowest.needed, s.savedMark))
+	owing := min(s.purge.lowest.owing[in], s.purge.lowest.obsolete[in])
+	clean = uint64(min(owing, s.purge.lowest.needed[in], s.savedMark))
 	switch {
 	case !v.Log.IsWhole():
 		return 0, event.ArchiveLogCorrupt
@@ -226,7 +252,7 @@ func (s *Shipper) prove(v *Visit) (clean uint64, why event.ArchiveWait) {
 		return 0, event.ArchiveUnsettled
 	case owing >= s.savedMark:
 		return clean, event.ArchiveBehind
-	case owing < max(v.Log.Archival().Purged, s.purge.overdue):
+	case owing < max(askedIn(v.Log)[in], s.purge.overdue):
 		return clean, event.ArchivePurging
 	default:
 		return clean, event.ArchiveKeeps

@@ -18,6 +18,8 @@ func (l *askingLog) End() event.Place            { return l.end }
 func (l *askingLog) IsWhole() bool               { return true }
 func (l *askingLog) Archival() deletion.Archival { return deletion.Archival{Purged: l.purged} }
 
+func (*askingLog) LastErasure(uint64) deletion.Mark { return 0 }
+
 func (l *askingLog) Debt(uint64) (last, shown deletion.Mark, start int64) { return l.purged, 0, 0 }
 
 func TestPurge_WaitsForItsRecord(t *testing.T) {
@@ -36,8 +38,20 @@ func TestPurge_WaitsForItsRecord(t *testing.T) {
 		log := &askingLog{end: place(step.end), purged: mark(step.purged)}
 		s.savedMark = mark(step.saved)
 		s.noteDeletions(&Visit{Log: log})
-		if got := s.purgeThrough(); got != step.want {
+		if _, got := s.purgeThrough(); got != step.want {
 			t.Errorf("%+v: the purge goes through %x", step, got)
+		}
+	}
+}
+
+// An older release takes a piece with two marks for a missing one, unless it refuses the last point.
+func TestSetMarks_SecondMarkWaitsForItsRecord(t *testing.T) {
+	for _, c := range []struct{ asked, ofPart, want deletion.Mark }{{}, {asked: 1, want: 9}, {ofPart: 7, want: 9}} {
+		s, b := new(Shipper), new(builder)
+		s.purge.requests[erasures].asked = c.asked
+		s.setMarks(b, marks{allDeletions: 5, erasures: 9}, []stored{newStored(Piece{Clean: 5, Erased: c.ofPart})})
+		if b.Clean != 5 || b.Erased != c.want {
+			t.Errorf("%+v: the piece is %+v", c, b.Piece)
 		}
 	}
 }

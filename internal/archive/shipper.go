@@ -31,6 +31,8 @@ type Log interface {
 	// Debt returns the last record that concerns a segment, and up to where the segment's file shows all deletions.
 	// start is the offset of its first frame.
 	Debt(number uint64) (last, shown deletion.Mark, start int64)
+	// LastErasure returns the last erasure that concerns a segment, even if its events were trimmed before.
+	LastErasure(number uint64) deletion.Mark
 	// Deletions tells the fate of events.
 	Deletions() *deletion.Current
 	// Archival returns what the records say about the archive.
@@ -152,8 +154,9 @@ func (s *Shipper) Visit(v *Visit, p *Progress) (next Jobs) {
 		if s.sending > 0 {
 			p.Shipped = min(p.Shipped, s.sending-1)
 		}
-		p.Proof.Clean, p.Proof.Why = s.prove(v)
-		p.Proof.Purged = uint64(s.purge.asked)
+		p.Proof.Clean, p.Proof.Why = s.prove(v, allDeletions)
+		p.Proof.Erased, p.Proof.ErasedWhy = s.prove(v, erasures)
+		p.Proof.Purged = uint64(s.purge.requests[allDeletions].asked)
 		p.Verdict, p.Doubt = s.judge(), s.doubt
 	}
 	p.Least, p.Foreign = s.least, s.isForeign
@@ -258,7 +261,7 @@ func (s *Shipper) upkeepJob(v *Visit, isMissing bool) *Job {
 
 func (s *Shipper) needsListing(v *Visit) bool {
 	isDoubted := v.Doubt != 0 && v.Doubt != s.doubt || v.IsFailing && v.Now >= s.listedAt+s.o.PutLimit()
-	lacksNames := len(s.pieces.obsolete) == 0 && s.pieces.dropped != deletion.Never
+	lacksNames := len(s.pieces.obsolete) == 0 && s.pieces.dropped != noMarks
 	return v.Now >= s.listAt || lacksNames || isDoubted || !s.isSettled() && v.Now >= s.settledAt
 }
 

@@ -236,7 +236,7 @@ func (rs *ReadServer) lookedUp(env *actor.Env, l *replica.Lookup) {
 	m.Err, m.EndLost, m.Found, m.Last, m.Next, m.Streams = l.Err, l.EndLost, l.Found, l.Last, l.Next, l.Streams
 	m.First, m.Rules = l.First, l.Rules
 	m.Format = l.Format
-	m.Purged = l.Purged
+	m.Purged, m.Erased = l.Purged, l.Erased
 	m.Lost = l.Lost
 	if l.Behind != nil {
 		m.Behind = *l.Behind

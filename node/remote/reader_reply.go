@@ -141,7 +141,7 @@ func (r *Reader) answer(env *actor.Env, q *question, m *wire.Reply, size int) {
 	l.Err, l.EndLost, l.Found, l.Last, l.Streams, l.By = m.Err, m.EndLost, m.Found, m.Last, m.Streams, nil
 	l.First, l.Rules = m.First, m.Rules
 	l.Format = m.Format
-	l.Purged = m.Purged
+	l.Purged, l.Erased = m.Purged, m.Erased
 	l.Lost = m.Lost
 	if l.Resume && errors.Is(l.Err, event.ErrWrongPosition) && !r.hostResumes(env) {
 		l.Err = fmt.Errorf("%w: bucket %d is read on node %d, whose release lacks RESUME: upgrade that node, "+

@@ -16,7 +16,7 @@ import (
 func (r *Replica) admitDeletion(env *actor.Env, a *event.Append) error {
 	t, memory := &a.Transaction, r.o.DeletionMemory
 	kind := r.recordKind(t)
-	deletes := kind == deletion.Trim || kind == deletion.Erase
+	deletes := kind.Trims() || kind == deletion.Erase
 	if !deletes || !memory.IsFull(kind) || a == r.retention.sent {
 		return nil
 	}

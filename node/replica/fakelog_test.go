@@ -336,6 +336,7 @@ func (l *fakeLog) PlaceOf(uint64) (event.Place, error)                    { retu
 func (l *fakeLog) Extent(uint64) (segment.Extent, error)                  { return segment.Extent{}, nil }
 func (l *fakeLog) Entry(index uint64) (segment.Entry, error)              { return l.entries[index-1], nil }
 func (l *fakeLog) Records(deletion.Mark, int) ([]segment.Position, error) { return nil, nil }
+func (l *fakeLog) LastErasure(uint64) deletion.Mark                       { return 0 }
 func (l *fakeLog) Debt(uint64) (last, shown deletion.Mark, start int64)   { return 0, 0, 0 }
 
 func (l *fakeLog) Fingerprint(after, index uint64) segment.Fingerprint {

@@ -175,6 +175,10 @@ func (r *Replica) gatedFeature(t *event.Transaction) (string, segment.StoreForma
 		return "a retention policy for one stream", segment.Format6
 	case deletion.Purge, deletion.History:
 		return "the archive", segment.Format6
+	case deletion.TrimErase:
+		return "ERASE", segment.Format7
+	case deletion.PurgeErased:
+		return "ERASED", segment.Format7
 	}
 	if event.IsOwn(t.Partition, r.o.Partitions) && t.Events[0].Stream == progress.Stream {
 		return "a batch with the progress of groups", segment.Format7

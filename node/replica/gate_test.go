@@ -70,3 +70,17 @@ func TestGates_WaitForEachNode(t *testing.T) {
 		}
 	}
 }
+
+// The node that receives the command checks the format, too, but its store may be ahead of the leader's.
+func TestFormatGate_RefusesErasuresBeforeFormat7(t *testing.T) {
+	r := newTestCluster(t).nodes[0].replica
+	env := &actor.Env{Hooks: actor.NoHooks{}, Peers: []uint8{wire.Version, wire.Version, wire.Version}}
+	for kind, isRefused := range map[deletion.Kind]bool{
+		deletion.TrimErase: true, deletion.PurgeErased: true, deletion.Erase: false,
+	} {
+		record := (&deletion.Record{Kind: kind}).Transaction(event.PartitionID(r.o.Partitions))
+		if err := r.formatGate(env, &record); (err != nil) != isRefused {
+			t.Errorf("in format %d, the gate for %s returns %v", r.log.Format(), kind, err)
+		}
+	}
+}

@@ -145,6 +145,8 @@ var placing = []struct {
 	{"resume with a filter", askCodec, Ask{ID: 9, Kind: AskLookup, Filter: &event.Filter{Prefix: "p"}, Resume: true},
 		"09 01 00 00 00  00 00 00 00 00 " + id16("00") + id16("00") + " 00 00  00 00  00 00 00  01 0170 01 00 00  01",
 		[]int{46, 47, 48, 49, 55}},
+	{"erased", replyCodec, Reply{ID: 9, Erased: 300},
+		"09 00 00  00 00 00  00000000 00000000  00 00 00  0000  07 ac02", []int{17, 19}},
 	{"purged", replyCodec, Reply{ID: 9, Purged: 300},
 		"09 00 00  00 00 00  00000000 00000000  00 00 00  0000  05 ac02", []int{17, 19}},
 	{"resumed", replyCodec, Reply{ID: 9, Lost: []uint64{300, 0}},

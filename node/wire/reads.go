@@ -224,11 +224,12 @@ func DecodeAsk(b []byte) (Ask, error) {
 // preview: 1, its place, source, partition, sequence and rank. Then, if there are skips: 2, their count, and the two
 // numbers of each. Since version 7, if the store has format 6: 3, and the exact policies, which the first list leaves
 // out. Then, if a subscriber has resumed at a fork: 4, and the list Lost. Then, if it is not 0: 5, and Purged.
-// Since version 8, if the store has a format after 6: 6, and that format.
+// Since version 8, if the store has a format after 6: 6, and that format. Then, if it is not 0: 7, and Erased.
 type Reply struct {
 	ID                     uint64
 	Found, Broken          bool
-	First, Last, Purged    uint64
+	First, Last            uint64
+	Purged, Erased         uint64
 	Rules                  []event.Rule
 	Format                 segment.StoreFormat // of the store of the node, from 6 on; set only beside Rules
 	Err, EndLost, FetchErr error
@@ -289,6 +290,9 @@ func AppendReply(dst []byte, m *Reply, events []byte) []byte {
 	}
 	if m.Format > segment.Format6 {
 		dst = append(dst, 6, byte(m.Format))
+	}
+	if m.Erased > 0 {
+		dst = varint.Append(append(dst, 7), m.Erased)
 	}
 	return dst
 }
@@ -366,6 +370,9 @@ func DecodeReply(b []byte, m *Reply) error {
 	}
 	if r.goesOnWith(6) {
 		m.Format = segment.StoreFormat(r.byte())
+	}
+	if r.goesOnWith(7) {
+		m.Erased = r.Uint()
 	}
 	return r.end()
 }

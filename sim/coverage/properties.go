@@ -66,7 +66,8 @@ var properties = []Property{
 	{"D14 strict", "UNLESS STRICT refuses a condition if and only if it is blind to its own rule."},
 	{"D15 cut", "A backup of a single server and a point of the archive have no event, and no progress of a group, " +
 		"without its causes. A point has all that was visible before its tick."},
-	{"D15 erased", "Once the archive is said to be done with a deletion, no object has its content, or gets it again."},
+	{"D15 erased", "Once the archive is said to be done with a deletion, or with the erasures alone, no object has " +
+		"that content, or gets it again."},
 	{"D15 liveness", "Once nothing fails, the archive catches up, replaces lost objects, and gets done with " +
 		"deletions. Nodes whose logs don't grow then send no request but their periodic checks. No point waits for upkeep."},
 	{"D15 loss reported", "A restore from an archive with a lost or corrupt object fails, or gives the same logs."},
@@ -80,6 +81,7 @@ var properties = []Property{
 		"broken only after a fault."},
 	{"D15 stop", "A node that stops in order waits for a point with all that it has applied, unless the archive fails."},
 	{"D15 undo", "The archive keeps deleted content until the undo time has passed, or a purge is asked for. " +
+		"A purge of the erasures takes nothing else. " +
 		"A restore that succeeds without --accept-loss has all that was asked for."},
 	{"D15 waits", "A leader compacts or packs deleted events only in segments that are shipped, unless that is due."},
 	{"D16 divergence", "Only a replica whose log differs reports so, with the first different entry, and it serves " +

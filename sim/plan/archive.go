@@ -47,6 +47,7 @@ func (p *Plan) AddArchive(always bool) {
 	if actor.Mix(p.Seed+0xa5c)%8 == 0 {
 		k.ArchiveInterval = 4 * actor.Second // longer than an orderly stop takes
 	}
+	k.ErasuresOnly = actor.Mix(p.Seed+0xe7a5e)%3 == 0
 	k.ArchiveUndo = choose(r, 300*actor.Millisecond, 2*actor.Second, 2*actor.Second, 3600*actor.Second)
 	k.ArchivePutLimit = choose(r, actor.Second, actor.Second, 3*actor.Second, 10*actor.Second)
 	k.ArchiveListEvery = choose(r, 0, 0, 2*actor.Second)

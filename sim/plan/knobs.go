@@ -40,6 +40,7 @@ type Knobs struct {
 	ArchiveListEvery actor.Instant // so often the objects are listed; 0: once an hour
 	ArchivePiece     int64         // the most bytes of frames in a piece
 	ArchiveMemory    int64         // for its jobs
+	ErasuresOnly     bool          // EDELETED has ERASED, and never BACKUP, so that young trims can be undone
 	StoreDelayMax    actor.Instant // of a request to the object store, and of its answer
 
 	// Of the scheduler.

@@ -7,7 +7,7 @@ import "sierradb/core/actor"
 var profiles = []Profile{
 	{
 		Name: "full-disk", Meaning: "disks fill up while clients delete, and compactions fail",
-		Shares: Shares{Single: 3, Cluster: 8},
+		Shares: Shares{Single: 3, Cluster: 6},
 		Knobs: "SweepAfter=200ms|3s DeletionMemory=0 Buckets=1|2 SegmentSize=4096|5000 PayloadMax=200|800 Workers=0 " +
 			"Depth=4 ThinkMax=100ms Sites=bucket/early-seal,replica/commit-unsaved Drill=full-disks",
 		Weights: "ETRIM=10 EERASE=10 EDELETED=6 EAPPEND=90",
@@ -60,13 +60,23 @@ var profiles = []Profile{
 	},
 	{
 		Name: "archive", Meaning: "the archive loses pieces beside deletions; then readers resume after a restore",
-		Shares: Shares{Single: 8, Cluster: 1}, Archive: true,
+		Shares: Shares{Single: 6, Cluster: 1}, Archive: true,
 		Knobs: "SweepAfter=200ms ArchiveInterval=100ms|300ms ArchiveUndo=2s ArchiveListEvery=0s Ordered=true " +
 			"ThinkMax=20ms|100ms Workers=0 Drill=restore",
 		Weights: "ETRIM=10 EERASE=10 EDELETED=10",
 		Faults:  []string{"lost-objects", "backup", "orderly-stop"},
 		Excuses: []string{"fork that the store does not know", "numbers reused after a loss", "object lost in the archive"},
 		Within:  3 * actor.Second,
+	},
+	{
+		Name: "erasure", Meaning: "erasures in and beside wrong trims are purged while leaders change; then an undo",
+		Shares: Shares{Single: 2, Cluster: 2}, Archive: true,
+		Knobs: "ErasuresOnly=true SweepAfter=3600s ArchiveUndo=3600s|3600s|2s ArchiveInterval=100ms|300ms " +
+			"ArchivePutLimit=1s ArchivePiece=700|3000|8388608 SegmentSize=4096|5000 Buckets=1|2 Streams=3|8 " +
+			"PayloadMax=200 Ordered=true DeletionMemory=0 Depth=1|4 ThinkMax=100ms Workers=0|0|2",
+		Weights: "EAPPEND=120 ETRIM=25 EERASE=15 EKEEP=2 EDELETED=25",
+		Faults:  []string{"leader-cut", "process-death"},
+		Within:  4 * actor.Second,
 	},
 	{
 		Name: "outage", Meaning: "the archive's store is down while leaders compact and pack; then a clone starts",

@@ -209,7 +209,7 @@ var keys = []key{
 		field: func(c *config) any { return &c.Backup.Interval }},
 	{name: "backup.undo_days", kind: days, def: "7", min: 1, max: 3650,
 		about: "The archive keeps deleted content for at least this many days and at most twice as many, so that a " +
-			"deletion can be undone. EDELETED with BACKUP removes it at once. Use the same value on all nodes.",
+			"deletion can be undone. EDELETED can remove it at once. Use the same value on all nodes.",
 		field: func(c *config) any { return &c.Backup.UndoDays }},
 
 	{name: "append.strict_versioning", kind: boolean, def: "false",

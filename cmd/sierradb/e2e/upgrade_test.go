@@ -175,6 +175,7 @@ func TestUpgrade_Format5Release(t *testing.T) {
 	c.awaitWell(t)
 	claim := strings.Fields("ETAPPEND UNLESS TAG seat:1 {hall} {hall}seats Sold TAG seat:1")
 	keep := strings.Fields("EKEEP STREAM story MAXLEN 1")
+	erase := strings.Fields("ETRIM story MAXLEN 1 ERASE")
 	dial(t, c.nodes[0].addr).must(t, claim...)
 	c.wantEvents(t, 0)
 	l := startAppends(t, c)
@@ -187,6 +188,7 @@ func TestUpgrade_Format5Release(t *testing.T) {
 		if i < len(c.nodes)-1 { // too early: a node is still old
 			c.nodes[i].wantReply(t, "UPGRADE", "OK")
 			c.nodes[i].wantError(t, keep, "UNAVAILABLE", "needs format 6", fmt.Sprint("node ", i+1))
+			c.nodes[i].wantError(t, erase, "UNAVAILABLE", "needs format 7", fmt.Sprint("node ", i+1))
 		}
 	}
 	for _, n := range c.nodes {
@@ -199,6 +201,7 @@ func TestUpgrade_Format5Release(t *testing.T) {
 	c.upgrade(t)
 	db := dial(t, c.nodes[2].addr)
 	db.must(t, keep...)
+	db.must(t, erase...)
 	eventually(t, "the policy has trimmed the stream", func() bool {
 		events, err := db.scanStream("story", "")
 		return err == nil && len(events) == 1

@@ -33,10 +33,13 @@ func (r *Router) startDeletion(env *actor.Env, q *event.Query) {
 	f := &deleting{Query: q, format: segment.FormatNewest}
 	switch q.Deletion.Kind {
 	case event.TrimToLength, event.TrimToVersion:
-		l := &replica.Lookup{Owner: f, Selection: q.Selection}
-		l.Kind = event.LastVersion
-		r.sendLookup(env, l, r.Bucket(l.Partition))
+		if q.Deletion.Erase {
+			r.askFormat(env, f)
+		} else {
+			r.askEnds(env, f)
+		}
 	case event.EraseEvent:
+		q.Deletion.WasTrimmed = false
 		f.read = event.Query{Selection: event.Selection{Kind: event.GetEvent, ID: q.ID, Limit: 1}, Sink: f}
 		f.read.MayReach = q.MayReach
 		r.startRead(env, f)
@@ -53,6 +56,13 @@ func (r *Router) startDeletion(env *actor.Env, q *event.Query) {
 	case event.RaiseFormat:
 		r.appendEverywhere(env, f, &deletion.Record{Kind: deletion.Upgrade})
 	}
+}
+
+// askEnds asks for the first and the last version of the stream that is to be trimmed.
+func (r *Router) askEnds(env *actor.Env, f *deleting) {
+	l := &replica.Lookup{Owner: f, Selection: f.Selection}
+	l.Kind = event.LastVersion
+	r.sendLookup(env, l, r.Bucket(l.Partition))
 }
 
 func (r *Router) askEverywhere(env *actor.Env, f *deleting, s event.Selection) {
@@ -91,8 +101,8 @@ func (r *Router) continueDeletion(env *actor.Env, a *event.Append, q *event.Quer
 		f.Err = q.Err
 	case d.Kind == event.ProveCompacted:
 		r.prove(env, f, q.Cluster)
-	case q.Found:
-		f.Found, d.Partition = true, f.found.Partition
+	case q.Found || d.WasTrimmed:
+		f.Found, d.Partition = q.Found, f.found.Partition
 		r.appendRecord(env, f, &deletion.Record{Kind: deletion.Erase, Event: f.found}, r.Bucket(d.Partition))
 	}
 	return nil, f.ifDone(env)
@@ -113,6 +123,7 @@ func (f *deleting) ifDone(env *actor.Env) *event.Query {
 
 // Event takes the event that is to be erased.
 func (f *deleting) Event(ev *event.Event) bool {
+	f.Deletion.WasTrimmed = ev.Fate == event.Trimmed
 	f.found = deletion.Numbered{Partition: ev.Partition, Sequence: ev.Sequence}
 	f.Deletion.Stream, f.Deletion.Version = strings.Clone(ev.Stream), ev.Version
 	return true
@@ -144,15 +155,12 @@ func (f *deleting) lookedUp(r *Router, env *actor.Env, l *replica.Lookup) *event
 					event.ErrInvalid, next, first)
 				return f.Query
 			}
-			first = max(first, l.First)
-			d.Version = event.Version(first)
-			d.Trimmed = first - l.First
+			d.Version = event.Version(max(first, l.First))
+			d.Trimmed = uint64(d.Version) - l.First
 			d.Partition = l.Partition
 			// The record is appended even if nothing is trimmed: a client that repeats the command needs a position
 			// after its first try.
-			r.appendRecord(env, f, &deletion.Record{
-				Kind: deletion.Trim, Firsts: []deletion.First{{Partition: l.Partition, Stream: l.Stream, Version: d.Version}},
-			}, r.Bucket(l.Partition))
+			r.appendRecord(env, f, trimRecord(d, l.Stream, event.Version(first)), r.Bucket(l.Partition))
 		}
 	}
 	return f.ifDone(env)

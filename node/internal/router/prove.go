@@ -9,6 +9,7 @@ import (
 	"sierradb/core/bucket"
 	"sierradb/core/deletion"
 	"sierradb/core/event"
+	"sierradb/core/segment"
 	"sierradb/node/replica"
 )
 
@@ -21,6 +22,7 @@ type proof struct {
 	mark    deletion.Mark // up to which its deletions count; 0: it has none
 	hurried bool          // it was asked to hurry after that
 	purged  deletion.Mark // up to which its purge records cover the deletions
+	erased  deletion.Mark // the same for the erasures alone
 	err     error         // why it has said nothing
 }
 
@@ -53,6 +55,7 @@ func (r *Router) askNodes(env *actor.Env, f *deleting) {
 func (p *proof) lookedUp(r *Router, env *actor.Env, l *replica.Lookup) *event.Query {
 	p.hurried = deletion.Mark(l.Last) >= p.mark
 	p.purged = deletion.Mark(l.Purged)
+	p.erased = deletion.Mark(l.Erased)
 	if l.Err == nil {
 		p.format = min(p.format, l.Format)
 	}
@@ -76,7 +79,10 @@ func (p *proof) lookedUp(r *Router, env *actor.Env, l *replica.Lookup) *event.Qu
 func (r *Router) prove(env *actor.Env, f *deleting, c *event.Cluster) {
 	d := f.Deletion
 	if d.Purge {
-		f.Err = cmp.Or(f.Err, r.purgeGate(env, f, c))
+		f.Err = cmp.Or(f.Err, r.purgeGate(env, f, c, "BACKUP", segment.Format6))
+	}
+	if d.PurgeErased {
+		f.Err = cmp.Or(f.Err, r.purgeGate(env, f, c, "ERASED", segment.Format7))
 	}
 	waits := make([]bool, len(f.proofs)) // by bucket
 	for node := range c.Nodes {

@@ -16,14 +16,16 @@ import (
 // How the same query finds out whether the archive has lost the deleted content, and asks for that. The leader of each
 // bucket says up to which mark the bucket's objects are clean, and all nodes hear it from the leader of bucket 0.
 
-// purgeGate refuses a purge before any of its records is appended.
-func (r *Router) purgeGate(env *actor.Env, f *deleting, c *event.Cluster) error {
+// purgeGate refuses a purge before any of its records is appended. option is the word that asks for it.
+func (r *Router) purgeGate(
+	env *actor.Env, f *deleting, c *event.Cluster, option string, format segment.StoreFormat,
+) error {
 	switch {
 	case c.Archive == nil:
-		return fmt.Errorf("%w: BACKUP removes deleted content from the archive, and this node has no backup.to: send NOW "+
-			"instead; a directory backup loses the content at its next run", event.ErrInvalid)
-	case f.format < segment.Format6:
-		return r.o.OldestNode(env.Peers).NeedsFormat(segment.Format6, "BACKUP")
+		return fmt.Errorf("%w: %s removes deleted content from the archive, and this node has no backup.to: send NOW "+
+			"instead; a directory backup loses the content at its next run", event.ErrInvalid, option)
+	case f.format < format:
+		return r.o.OldestNode(env.Peers).NeedsFormat(format, option)
 	}
 	return nil
 }
@@ -42,30 +44,44 @@ func (r *Router) proveArchived(env *actor.Env, f *deleting, c *event.Cluster) {
 	for b := range f.proofs {
 		p := &f.proofs[b]
 		// The record is also needed where the archive is clean already, because it keeps an undo from using other backups.
-		if !d.Purge || p.purged >= p.mark || p.mark == deletion.Never || f.Err != nil {
-			continue
-		}
-		f.Err = p.err
-		if p.err == nil {
+		if d.Purge && p.needsRecord(p.purged) {
 			record := &deletion.Record{Kind: deletion.Purge, Archival: deletion.Archival{Purged: p.mark}}
 			r.appendRecord(env, f, record, event.BucketID(b))
 			p.purged = p.mark
 			d.Archive.Purges++
 		}
+		if d.PurgeErased && p.needsRecord(p.erased) {
+			record := &deletion.Record{Kind: deletion.PurgeErased, Archival: deletion.Archival{Erased: p.mark}}
+			r.appendRecord(env, f, record, event.BucketID(b))
+			d.Archive.ErasedPurges++
+		}
 	}
-	d.Archive.Left = leftInArchive(f.proofs, c)
+	d.Archive.Left = leftInArchive(f.proofs, c, (*proof).leftInArchive)
+	if d.PurgeErased {
+		d.Archive.ErasedLeft = leftInArchive(f.proofs, c, (*proof).erasedLeftInArchive)
+	}
+}
+
+// needsRecord says whether to append a record to a bucket whose earlier ones cover the deletions up to a mark. If the
+// bucket has not answered, the query fails instead.
+func (p *proof) needsRecord(covered deletion.Mark) bool {
+	if covered >= p.mark || p.mark == deletion.Never || p.Err != nil {
+		return false
+	}
+	p.Err = p.err
+	return p.err == nil
 }
 
 // leftInArchive says why the archive may still have something that was deleted, "" if it has not. Other directories are
 // named in any case, so that an operator does not learn of them only after days of waiting.
-func leftInArchive(proofs []proof, c *event.Cluster) string {
+func leftInArchive(proofs []proof, c *event.Cluster, leftOf func(*proof, *event.Cluster, int) string) string {
 	a := c.Archive
 	left := ""
 	if a.Proofs == nil {
 		left = "the archive has not been listed yet, which takes a few seconds"
 	}
 	for b := 0; b < len(proofs) && left == ""; b++ {
-		if why := proofs[b].leftInArchive(c, b); why != "" {
+		if why := leftOf(&proofs[b], c, b); why != "" {
 			left = fmt.Sprintf("bucket %d: %s", b, why)
 		}
 	}
@@ -89,8 +105,23 @@ func leftInArchive(proofs []proof, c *event.Cluster) string {
 
 // leftInArchive says the same of one bucket.
 func (p *proof) leftInArchive(c *event.Cluster, bucket int) string {
+	return p.leftBy(c.Archive.Proofs[bucket], c, bucket)
+}
+
+// erasedLeftInArchive says the same of the erasures of one bucket.
+func (p *proof) erasedLeftInArchive(c *event.Cluster, bucket int) string {
+	shown := c.Archive.Proofs[bucket]
+	// The erasures themselves keep an undo from using older backups, so the last point need not have the request.
+	ofErasures := event.ArchiveProof{Term: shown.Term, Clean: shown.Erased, Why: shown.ErasedWhy, Purged: shown.Erased}
+	if ofErasures.Why == event.ArchiveKeeps { // the request is on its way
+		ofErasures.Why = event.ArchivePurging
+	}
+	return p.leftBy(ofErasures, c, bucket)
+}
+
+// leftBy words what the leader of a bucket has shown.
+func (p *proof) leftBy(shown event.ArchiveProof, c *event.Cluster, bucket int) string {
 	a := c.Archive
-	shown := a.Proofs[bucket]
 	switch {
 	case p.mark == 0:
 		return ""
@@ -112,7 +143,7 @@ func (p *proof) leftInArchive(c *event.Cluster, bucket int) string {
 		return "the content is being removed from the archive, which rewrites each object that has some"
 	case shown.Why == event.ArchiveKeeps:
 		return fmt.Sprintf("the archive keeps the content for an undo, for up to %s after its deletion "+
-			"(twice backup.undo_days): BACKUP removes it now", spanText(2*a.Undo))
+			"(twice backup.undo_days): ERASED removes what is erased now, and BACKUP all of it", spanText(2*a.Undo))
 	case shown.Why == event.ArchiveBehind:
 		return "the archive does not reach the position yet, which usually takes up to " + spanText(2*a.Interval)
 	case shown.Why == event.ArchiveLogCorrupt:

@@ -56,7 +56,7 @@ func TestProof_Archive(t *testing.T) {
 		"locked": {proof{mark: 9}, event.ArchiveState{
 			Proofs: keeps, Warnings: map[event.ArchiveWarning]string{event.ArchiveLocked: "denied"},
 		}, "has a warning: denied"},
-		"kept and others": {proof{mark: 9}, event.ArchiveState{Proofs: keeps, Others: []string{"a"}}, "now; backup.to"},
+		"kept and others": {proof{mark: 9}, event.ArchiveState{Proofs: keeps, Others: []string{"a"}}, "of it; backup.to"},
 	} {
 		c.proof.deleting = cmp.Or(c.proof.deleting, &deleting{Query: &event.Query{Deletion: new(event.Deletion)}})
 		c.state.Interval, c.state.Undo = 5*actor.Second, 7*24*3600*actor.Second
@@ -65,7 +65,8 @@ func TestProof_Archive(t *testing.T) {
 			{Buckets: []event.BucketState{{Leadership: event.Leadership{Term: 3}}}},
 			{Gone: true},
 		}}
-		if got := leftInArchive([]proof{c.proof}, cluster); !strings.Contains(got, c.want) || (got == "") != (c.want == "") {
+		got := leftInArchive([]proof{c.proof}, cluster, (*proof).leftInArchive)
+		if !strings.Contains(got, c.want) || (got == "") != (c.want == "") {
 			t.Errorf("%s: the reason is %q, expected %q", name, got, c.want)
 		}
 	}

@@ -229,6 +229,7 @@ func (r *Router) read(env *actor.Env, q *activeQuery, positions []segment.Positi
 			return true
 		}
 		if !q.wants(&ev) {
+			q.passOver(&ev)
 			q.passed++
 			q.cost += passingCost(&ev)
 			if q.searchesBackward() && q.cost >= PassedMax {
@@ -392,6 +393,9 @@ func (r *Router) finishSearch(env *actor.Env, q *activeQuery) {
 			replica.ReportUnreadable(env, event.BucketID(b), err)
 			q.Err = err
 			return
+		}
+		if !q.wants(&ev) {
+			q.passOver(&ev)
 		}
 		if !q.wants(&ev) && int(ev.Partition)+1 < r.o.Partitions { // a later partition may have the id, too
 			*l = replica.Lookup{Owner: q, Selection: l.Selection, AllPartitions: true, Positions: l.Positions}

@@ -17,6 +17,7 @@ type Deletion struct {
 	Stream event.StreamKey // of ETRIM
 	MaxLen bool            // number is how many events stay, and not the first of them
 	Number uint64
+	Erases bool        // ETRIM has ERASE
 	ID     *uuid.UUID  // of EERASE
 	Rule   *event.Rule // of an EKEEP that sets one
 	Tried  *event.Rule // of an EKEEP with DRYRUN
@@ -24,9 +25,10 @@ type Deletion struct {
 	Lists  bool        // it is EKEEP LIST
 	UpTo   []uint64    // of EDELETED, by bucket: an entry that its position has reached
 
-	Writes   bool // it may append to the log
-	Purges   bool // it is EDELETED with BACKUP
-	SetsTime bool // it is ECLUSTER ACCEPT-CLOCK or REWIND
+	Writes       bool // it may append to the log
+	Purges       bool // it is EDELETED with BACKUP
+	PurgesErased bool // it is EDELETED with ERASED
+	SetsTime     bool // it is ECLUSTER ACCEPT-CLOCK or REWIND
 }
 
 // FirstOf returns the version at which ETRIM lets a stream with so many events begin.
@@ -134,6 +136,10 @@ func (m *Model) landRecord(bucket int, by *Record) *Violation {
 				return v
 			}
 		}
+	case deletion.TrimErase:
+		return m.trimErase(bucket, by, rec.Firsts)
+	case deletion.PurgeErased:
+		return m.purgeErased(bucket, by, rec.Archival.Erased)
 	case deletion.Erase:
 		return m.erase(bucket, by, rec.Event)
 	case deletion.Expire:
@@ -272,7 +278,7 @@ func (b *BucketLog) IsPurged(r *Record) bool {
 	return (kind == deletion.Trim || kind == deletion.Expire) && r.Index <= b.Purged()
 }
 
-// purge is a record of EDELETED with BACKUP: its entry, and the last one that it covers.
+// purge is a record of EDELETED with BACKUP or ERASED: its entry, and the last one that it covers.
 type purge struct{ entry, through uint64 }
 
 // undoDeletions is called when the end of a log is given up.
@@ -281,7 +287,9 @@ func (m *Model) undoDeletions(bucket int) {
 	last := uint64(len(b.Entries))
 	b.Rules = slices.DeleteFunc(b.Rules, func(r Rule) bool { return r.By.Index > last })
 	b.purges = slices.DeleteFunc(b.purges, func(p purge) bool { return p.entry > last })
+	b.erasurePurges = slices.DeleteFunc(b.erasurePurges, func(p purge) bool { return p.entry > last })
 	for r := range b.Events {
+		r.TrimErased.undone = r.TrimErased.undone || r.TrimErased.Entry > last
 		r.Erased.undone = r.Erased.undone || r.Erased.Entry > last
 		r.Trimmed.undone = r.Trimmed.undone || r.Trimmed.Entry > last
 	}

@@ -52,8 +52,12 @@ func (m *Model) countDeletion(bucket int, by *Record, rec *deletion.Record) {
 			l.taken, ofClients = l.taken+deletion.EraseBytes, true
 		}
 	}
-	if left, full := l.late[rec.Kind]; full && ofClients {
-		l.late[rec.Kind] = left - 1
+	limited := rec.Kind
+	if limited.Erases() {
+		limited = deletion.Erase
+	}
+	if left, full := l.late[limited]; full && ofClients {
+		l.late[limited] = left - 1
 		if left == 0 && l.Exceeded == nil {
 			l.Exceeded = by
 		}

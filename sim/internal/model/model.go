@@ -62,13 +62,14 @@ type Model struct {
 
 // BucketLog is the log of one bucket.
 type BucketLog struct {
-	Entries []logEntry // entry i has index i+1
-	Nodes   []*NodeLog // what each node shows of it
-	Leaders []Leader   // sorted by term, because a slow leader may report its term after a later leader
-	Own     []*Record  // the own partition, where nodes store deletions, policies and groups; by sequence
-	Rules   []Rule     // the retention policies, in the order in which they were set and ended
-	purges  []purge
-	held    bool // a hold record is in force: the latest commit times are not final
+	Entries       []logEntry // entry i has index i+1
+	Nodes         []*NodeLog // what each node shows of it
+	Leaders       []Leader   // sorted by term, because a slow leader may report its term after a later leader
+	Own           []*Record  // the own partition, where nodes store deletions, policies and groups; by sequence
+	Rules         []Rule     // the retention policies, in the order in which they were set and ended
+	purges        []purge
+	erasurePurges []purge
+	held          bool // a hold record is in force: the latest commit times are not final
 }
 
 // logEntry is one Raft entry of a bucket.

@@ -25,8 +25,9 @@ type Record struct {
 	ordering
 	Subject         *Record // if this event stores the reason why a worker failed another event: that event
 	Erased, Trimmed Deleter
-	Commit          int64  // the commit time: Stored, unless a hold or rewind record has corrected it
-	CorrectedAt     uint64 // the step of the last such correction
+	TrimErased      Deleter // by ETRIM with ERASE, which may follow the trim
+	Commit          int64   // the commit time: Stored, unless a hold or rewind record has corrected it
+	CorrectedAt     uint64  // the step of the last such correction
 }
 
 func (r *Record) String() string {

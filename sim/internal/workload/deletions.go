@@ -27,6 +27,9 @@ var etrimWork = &world.Workload{
 		if g.GivesKey(name, keyed) {
 			words = slices.Insert(words, world.Choose(g.Rand, 1, 3), "PARTITION_KEY", g.KeyText(name.Key, name.ID))
 		}
+		if g.Chance(1, 4) {
+			words = append(words, g.MixCase("ERASE"))
+		}
 		return g.Understood("ETRIM", words...)
 	},
 	Bad: func(g *world.Gen) [][]byte {
@@ -48,6 +51,7 @@ var etrimWork = &world.Workload{
 			if maxLen := world.IsOption(req.Args[i], "MAXLEN"); maxLen || world.IsOption(req.Args[i], "MINVERSION") {
 				n, err := strconv.ParseUint(string(req.Args[i+1]), 10, 64)
 				req.Deletion = &model.Deletion{Stream: req.Selection.Stream, MaxLen: maxLen, Number: n, Writes: true}
+				req.Deletion.Erases = len(req.Args)%2 == 1 && world.IsOption(req.Args[len(req.Args)-1], "ERASE")
 				return err
 			}
 		}
@@ -105,7 +109,11 @@ var edeletedWork = &world.Workload{
 			return nil
 		}
 		p := g.World.Proofs[n-1-g.Intn(min(n, world.Choose(g.Rand, 1, 3, n)))]
-		if g.World.Archive != nil && g.Chance(1, 6) {
+		switch {
+		case g.World.Archive == nil:
+		case g.Knobs.ErasuresOnly && g.Chance(3, 4), g.Chance(1, 6):
+			return g.World.AskErased(p)
+		case !g.Knobs.ErasuresOnly && g.Chance(1, 5):
 			return g.World.AskPurge(p)
 		}
 		return g.World.AskProof(p, g.Chance(1, 2))
@@ -150,6 +158,16 @@ func checkTrim(w *world.World, req *world.Request) *model.Violation {
 	var by model.Deleter
 	if first > 0 {
 		by = records[first-1].Trimmed
+	}
+	if d.Erases && least > 0 {
+		erasure := records[least-1].TrimErased
+		if !erasure.Happened() {
+			return model.Violated("D11 acknowledged", "%s is answered %s, and %s is not erased", req, &req.Reply,
+				records[least-1])
+		}
+		if erasure.Entry > by.Entry {
+			by = erasure
+		}
 	}
 	if own := ownShare(req, records[:first], w.Model); trimmed < own {
 		return model.Violated("D11 acknowledged", "%s is answered %s, and has trimmed %d events", req, &req.Reply, own)
@@ -228,6 +246,9 @@ func checkDone(w *world.World, req *world.Request) *model.Violation {
 	only := world.FieldList(&req.Reply, "only_buckets")
 	fields := 2 + min(len(only), 1)
 	if w.Archive != nil {
+		fields += 2
+	}
+	if req.Deletion.PurgesErased {
 		fields += 2
 	}
 	if v := cmp.Or(world.WantMap(req, &req.Reply, fields), w.Archive.CheckDone(req)); v != nil {

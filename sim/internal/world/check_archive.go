@@ -26,8 +26,9 @@ type archiveChecks struct {
 	histories   []uint64 // that bucket 0 has ever named
 	ticks       archiveTicks
 	// landedAtWork has the replicas whose present work has to wait for the archive, and what that had when it began.
-	landedAtWork  map[nodeBucket]uint64
-	mayLookBroken bool // one of breakingFaults has begun
+	landedAtWork   map[nodeBucket]uint64
+	mayBeCompacted map[int]bool // by bucket: some node has begun to rewrite a segment
+	mayLookBroken  bool         // one of breakingFaults has begun
 
 	beganAt   map[string]actor.Instant // by directory: when a node first sent a request for it
 	siteWrote bool                     // a second site has changed the target
@@ -50,10 +51,11 @@ type archivedLog struct {
 	starts map[uint64]int64 // by segment: the offset of its first frame
 	landed uint64           // the highest entry that a piece in the store has had
 	saved  uint64           // the highest entry that a point has had
-	proved model.Deleter    // no object may have what the entries up to this one have deleted
-	mark   deletion.Mark    // of the last proof
-	known  map[life]uint64  // up to which entry a process knows pieces for sure
-	listed map[life]uint64  // up to which entry its last listing had no gap
+	claims [claimKinds]claim
+	known  map[life]uint64 // up to which entry a process knows pieces for sure
+	listed map[life]uint64 // up to which entry its last listing had no gap
+	// stored has the entries that a process has stored itself, unless a later listing has lacked them.
+	stored map[life]map[uint64]bool
 }
 
 type life struct{ node, life int }
@@ -91,7 +93,8 @@ type objectContent struct {
 func newArchiveChecks(w *World) archiveChecks {
 	return archiveChecks{
 		histories: []uint64{0}, ticks: newArchiveTicks(w), landedAtWork: make(map[nodeBucket]uint64),
-		beganAt: make(map[string]actor.Instant),
+		beganAt:        make(map[string]actor.Instant),
+		mayBeCompacted: make(map[int]bool),
 	}
 }
 
@@ -105,7 +108,7 @@ func (a *Archive) directoryOf(name string) *directory {
 	for b := range a.w.Knobs.Buckets {
 		d.logs = append(d.logs, &archivedLog{
 			bucket: b, frames: make(map[archive.End]*archivedFrame), starts: make(map[uint64]int64),
-			known: make(map[life]uint64), listed: make(map[life]uint64),
+			known: make(map[life]uint64), listed: make(map[life]uint64), stored: make(map[life]map[uint64]bool),
 		})
 	}
 	a.directories = append(a.directories, d)
@@ -203,7 +206,7 @@ func (a *Archive) checkPiece(m *Machine, p archive.Piece, o *object) (v *model.V
 		if p.Offset == 0 {
 			l.starts[p.Segment] = int64(len(content.Header))
 		}
-		isRewritten := p.First <= l.known[m.life()]
+		isRewritten := p.First <= l.known[m.life()] || l.stored[m.life()][p.First]
 		err = content.Walk(func(off int64, f *segment.Frame) error {
 			if v == nil {
 				mark := deletion.MarkOf(event.Place{Segment: p.Segment, Offset: l.starts[p.Segment] + p.Offset + off})
@@ -233,7 +236,8 @@ func (a *Archive) checkFrame(o *object, f *segment.Frame, mark deletion.Mark, is
 	}
 	e, end := &entries[index-1], archive.End{Index: index, CRC: f.CRC}
 	frame := l.frames[end]
-	if frame == nil {
+	isNew := frame == nil
+	if isNew {
 		frame = &archivedFrame{
 			End: end, prev: l.frames[archive.End{Index: index - 1, CRC: f.PrevCRC}], term: e.Term, data: e.Data, step: e.Step,
 			mark: mark, fates: make([]event.Fate, len(e.Records)), needs: uint64(len(entries)),
@@ -266,7 +270,7 @@ func (a *Archive) checkFrame(o *object, f *segment.Frame, mark deletion.Mark, is
 			continue
 		}
 		needs = max(needs, by.Entry)
-		if isRewritten && fate > frame.fates[i] {
+		if (isRewritten || isNew && a.shipsAllContent(l)) && fate > frame.fates[i] {
 			if v := a.checkPurged(l, r, by); v != nil {
 				return v
 			}
@@ -292,6 +296,7 @@ func (a *Archive) checkPurged(l *archivedLog, r *model.Record, by model.Deleter)
 	switch {
 	case r.Append == nil && r.Subject == nil:
 		return model.Violated("D15 undo", "it gives up %s, which a restore to an earlier moment needs", r)
+	case a.isErasurePurged(l, r):
 	case by.Entry > l.saved:
 		return model.Violated("D15 undo", "it gives up %s, and no point has entry %d, which deletes that", r, by.Entry)
 	case age < int64(w.Knobs.ArchiveUndo/actor.Millisecond) && by.Entry > b.Purged():
@@ -300,10 +305,21 @@ func (a *Archive) checkPurged(l *archivedLog, r *model.Record, by model.Deleter)
 	return nil
 }
 
-// noteStored notes that a node is told that its Put has succeeded. A listing may have found a gap meanwhile.
+// noteStored notes that a node is told that its Put has succeeded. It knows that piece then, and the earlier ones
+// unless a listing has found a gap before it.
 func (a *Archive) noteStored(m *Machine, o *object) {
-	if n := len(o.frames); n > 0 && o.frames[0].Index <= max(o.log.known[m.life()], o.log.listed[m.life()])+1 {
-		o.log.known[m.life()] = max(o.log.known[m.life()], o.frames[n-1].Index)
+	if len(o.frames) == 0 {
+		return
+	}
+	l, process := o.log, m.life()
+	if o.frames[0].Index <= max(l.known[process], l.listed[process])+1 {
+		l.known[process] = max(l.known[process], o.frames[len(o.frames)-1].Index)
+	}
+	if l.stored[process] == nil {
+		l.stored[process] = make(map[uint64]bool)
+	}
+	for _, f := range o.frames {
+		l.stored[process][f.Index] = true
 	}
 }
 
@@ -312,13 +328,18 @@ func (a *Archive) noteListed(m *Machine, dir string, names []string) {
 	if m == nil || !strings.Contains(dir, "/log/") {
 		return
 	}
+	l, stillStored := a.directoryOf(dir).logIn(dir), make(map[uint64]bool)
 	var reached uint64
 	for _, name := range names {
-		if p, ok := archive.ParsePiece(name); ok && p.First <= reached+1 {
+		p, ok := archive.ParsePiece(name)
+		if ok && p.First <= reached+1 {
 			reached = max(reached, p.Last)
 		}
+		for entry := p.First; ok && entry <= p.Last; entry++ {
+			stillStored[entry] = l.stored[m.life()][entry]
+		}
 	}
-	l := a.directoryOf(dir).logIn(dir)
+	l.stored[m.life()] = stillStored
 	l.known[m.life()] = min(l.known[m.life()], reached)
 	l.listed[m.life()] = reached
 }
@@ -351,7 +372,7 @@ func (a *Archive) checkLanded(name string, o *object) *model.Violation {
 			o.dir.logs[b].saved = max(o.dir.logs[b].saved, end.Index)
 		}
 	}
-	return a.checkClean(name, o)
+	return checkClean(name, o)
 }
 
 // checkRemoved checks that a node has deleted or replaced an object that no restore needs.
@@ -398,104 +419,4 @@ func (a *Archive) isInModel(l *archivedLog, f *archivedFrame) bool {
 		}
 	}
 	return true
-}
-
-// checkProofs checks what a node is told about the deletions that have reached the archive.
-func (a *Archive) checkProofs(state *event.ArchiveState) *model.Violation {
-	for b, proof := range state.Proofs {
-		if proof.Clean == 0 {
-			continue
-		}
-		d := a.directoryOf(state.Directory + "/")
-		l, mark := d.logs[b], deletion.Mark(proof.Clean)
-		if mark <= l.mark {
-			continue
-		}
-		l.mark = mark
-		var last *archivedFrame
-		for _, f := range l.sent {
-			if f.mark <= mark && (last == nil || f.Index > last.Index) {
-				last = f
-			}
-		}
-		if last == nil || !a.isInModel(l, last) {
-			continue
-		}
-		if last.Index > l.saved {
-			return model.Violated("D15 erased", "a node is told that the archive is done with entry %d of bucket %d, "+
-				"which no point has",
-				last.Index, b)
-		}
-		if v := a.checkProved(l, model.Deleter{Entry: last.Index, Step: last.step}); v != nil {
-			return v
-		}
-	}
-	return nil
-}
-
-// CheckDone checks what a reply to EDELETED says about the archive.
-func (a *Archive) CheckDone(req *Request) *model.Violation {
-	if a == nil {
-		return nil
-	}
-	isDone := FieldBool(&req.Reply, "backup_done")
-	if isDone != (FieldText(&req.Reply, "backup_reason") == "") {
-		return model.Violated("replies", "%s is answered %s, expected a reason exactly if the archive is not done", req,
-			&req.Reply)
-	}
-	if !isDone || a.w.Model.SkipsAfterLoss() {
-		return nil
-	}
-	a.w.Counters.Add("deletions proved in the archive", 1)
-	for b, entry := range req.Deletion.UpTo {
-		if entry == 0 {
-			continue
-		}
-		upTo := model.Deleter{Entry: entry, Step: a.w.Model.Buckets[b].Entries[entry-1].Step}
-		var saved uint64
-		for _, d := range a.directories {
-			saved = max(saved, d.logs[b].saved)
-			if v := a.checkProved(d.logs[b], upTo); v != nil {
-				return v
-			}
-		}
-		if saved < entry {
-			return model.Violated("D15 erased", "%s is answered %s, and no point has entry %d of bucket %d", req, &req.Reply,
-				entry, b)
-		}
-	}
-	return nil
-}
-
-// checkProved checks the claim that no object of a log has or will get what was deleted up to an entry.
-func (a *Archive) checkProved(l *archivedLog, upTo model.Deleter) *model.Violation {
-	a.w.Checked("D15 erased")
-	if upTo.Entry <= l.proved.Entry {
-		return nil
-	}
-	l.proved = upTo
-	if !a.w.Knobs.Deletes() {
-		return nil
-	}
-	for _, name := range a.names() {
-		if o := a.objects[name]; o.log == l {
-			if v := a.checkClean(name, o); v != nil {
-				return v
-			}
-		}
-	}
-	return nil
-}
-
-// checkClean checks that an object has nothing whose deletion is proved.
-func (a *Archive) checkClean(name string, o *object) *model.Violation {
-	for _, r := range o.content {
-		for _, by := range [...]model.Deleter{r.Erased, r.Trimmed} {
-			if proved := o.log.proved; by.Holds() && by.Entry <= proved.Entry && by.Step <= proved.Step {
-				return model.Violated("D15 erased", "the archive is said to be done with the deletions up to entry %d of "+
-					"bucket %d, but %s has %s, which entry %d has deleted", proved.Entry, o.log.bucket, name, r, by.Entry)
-			}
-		}
-	}
-	return nil
 }

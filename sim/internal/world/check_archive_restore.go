@@ -203,7 +203,7 @@ func (a *Archive) AwaitClean() {
 	lengths := a.entries()
 	a.Await(func() string {
 		for b, l := range a.current().logs {
-			if l.proved.Entry < lengths[b] {
+			if l.claims[ofAllDeletions].proved.Entry < lengths[b] {
 				return "the archive is not done with the deletions of all buckets"
 			}
 		}

@@ -24,6 +24,7 @@ func (a *Archive) noteWork(m *Machine, id actor.ID, ev *actor.Event) {
 	if _, isWork := ev.Body.(deletion.Purposeful); !isWork || id.Role != actor.Indexer {
 		return
 	}
+	a.mayBeCompacted[int(id.N)] = true
 	at := nodeBucket{m.Index, int(id.N)}
 	delete(a.landedAtWork, at)
 	if !m.leadsSince(at.bucket, a.w.Sched.Sent()) || !a.w.isOrdered() || m.spaceWasShort(0) {

@@ -1,6 +1,7 @@
 package world
 
 import (
+	"cmp"
 	"slices"
 	"strings"
 
@@ -148,7 +149,7 @@ func isDeletedBy(r *model.Record, entry uint64) bool {
 func (w *World) checkNotFound(req *Request) *model.Violation {
 	switch d := req.Deletion; {
 	case d.ID != nil:
-		return w.CheckAbsent(req, w.Model.ByID[*d.ID])
+		return cmp.Or(w.CheckAbsent(req, w.Model.ByID[*d.ID]), w.checkTrimmedIsErased(req))
 	case d.Stream.ID != "" && LengthsIn(w.Model.RecordsOf(&req.Selection), req.StepRange(w.Model))[0] == 0:
 		return w.CheckEmpty(req)
 	case d.Rule != nil && !d.Rule.Limits() &&
@@ -172,7 +173,7 @@ func (w *World) checkDeletionError(req *Request) *model.Violation {
 	if req.isStrictRefusal() {
 		return w.checkStrictRefusal(req)
 	}
-	if w.format6MayLack(req) {
+	if w.formatMayLack(req) {
 		return nil
 	}
 	v := w.checkError(req)
@@ -230,7 +231,7 @@ func (w *World) corruptRangesFor(req *Request) bool {
 // isAtDeletionLimit says whether a request was rightly refused for the limit.
 func (w *World) isAtDeletionLimit(req *Request) bool {
 	kind, l := deletion.Trim, &w.Model.Limit
-	if req.Deletion.ID != nil {
+	if req.Deletion.ID != nil || req.Deletion.Erases {
 		kind = deletion.Erase
 	}
 	return req.Code() == "BUSY" && req.Deletion.Rule == nil && l.Limit > 0 && l.IsFull(kind)

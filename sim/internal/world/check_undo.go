@@ -115,10 +115,10 @@ func (c *revisionCheck) undoInModel(b *model.BucketLog, u *backup.Undo) (result 
 	for _, r := range recordsOf(b) {
 		d := deletion.Decode(&r.Event)
 		sparesEmptying := !u.Emptied && c.empties(r)
-		if r.Commit < u.Since || d.Kind == deletion.Erase || sparesEmptying {
+		if r.Commit < u.Since || d.Kind.Erases() || sparesEmptying {
 			result.wanted = append(result.wanted, d)
 		}
-		if b.IsPurged(r) {
+		if b.IsPurged(r) || d.Kind.Erases() {
 			result.kept = append(result.kept, d)
 			continue
 		}

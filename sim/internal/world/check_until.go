@@ -150,7 +150,7 @@ func (c *revisionCheck) checkRepeated(
 			earlier, repeated = append(earlier, got), repeated[1:]
 		}
 	}
-	purged := purgedBehind(c.Model.Buckets[bucket], end)
+	purged := slices.Concat(purgedBehind(c.Model.Buckets[bucket], end), erasingTrimsBehind(c.Model.Buckets[bucket], end))
 	for _, got := range repeated {
 		if !isPartOfAny(got, purged) {
 			return nil, model.Violated("D13 moment", "a restore to %d adds %+v to bucket %d, which is neither purged nor the "+
@@ -194,7 +194,7 @@ func (c *revisionCheck) checkPrefix(
 	var erasures []deletion.Numbered // that have to be appended again
 	for _, r := range recordsOf(b) {
 		d := deletion.Decode(&r.Event)
-		if r.Index <= uint64(end) || d.Kind == deletion.Erase || b.IsPurged(r) && c.empties(r) {
+		if r.Index <= uint64(end) || d.Kind.Erases() || b.IsPurged(r) && c.empties(r) {
 			records = append(records, d)
 		}
 		if r.Index > uint64(end) && d.Kind == deletion.Erase && c.Model.RecordOf(event.Ref(d.Event)).Index <= uint64(end) {
@@ -215,6 +215,9 @@ func (c *revisionCheck) checkPrefix(
 	}
 	if !slices.Equal(added, erasures) {
 		return model.Violated("D13 moment", "a restore repeats the erasures %v, expected %v", added, erasures)
+	}
+	if v := c.checkErasingTrims(b, end, repeated); v != nil {
+		return v
 	}
 	earlier, v := c.checkRepeated(bucket, end, log, u, repeated)
 	if v != nil {

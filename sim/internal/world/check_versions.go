@@ -109,6 +109,9 @@ var formatRead = [wire.Version + 1]segment.StoreFormat{6: 5, 7: 6, 8: 7}
 func (w *World) checkFormat(f *event.Applied) *model.Violation {
 	entry := segment.Entry{Kind: segment.EntryKind(f.Kind), Index: f.Index, Data: f.Data}
 	format := segment.FormatOf(entry)
+	if records := w.Model.Buckets[f.Bucket].Entries[f.Index-1].Records; format < segment.Format7 && needsFormat7(records) {
+		return model.Violated("versions", "entry %d of bucket %d has %s, but not format 7", f.Index, f.Bucket, records[0])
+	}
 	if format < segment.Format6 {
 		rules := w.Model.Buckets[f.Bucket].Rules
 		if n := len(rules); n > 0 && rules[n-1].Exact && rules[n-1].By.Index == f.Index {
@@ -140,9 +143,11 @@ func (w *World) checkFormatGate(who string, format segment.StoreFormat) *model.V
 	return nil
 }
 
-// format6MayLack says whether a request is refused for a format or a release that the store may not have had.
-func (w *World) format6MayLack(req *Request) bool {
+// formatMayLack says whether a request is refused for a format or a release that the store may not have had.
+func (w *World) formatMayLack(req *Request) bool {
 	switch {
+	case req.Deletion.Erases || req.Deletion.PurgesErased:
+		return w.foundingFormat() < segment.Format7 && req.needsFormat(7)
 	case req.Deletion.Purges:
 		return !w.isOrdered() && req.needsFormat(6)
 	case w.isOrdered() || req.Deletion.Policy() == nil:

@@ -48,6 +48,14 @@ func (w *World) AskPurge(p Proof) *Request {
 	return req
 }
 
+// AskErased makes an EDELETED with ERASED.
+func (w *World) AskErased(p Proof) *Request {
+	req := w.AskProof(p, false)
+	req.Args = append(req.Args, []byte("ERASED"))
+	req.Deletion.Writes, req.Deletion.PurgesErased = true, true
+	return req
+}
+
 // askLastProof makes a scripted EDELETED with some options. Before the first deletion there is nothing to ask.
 func (w *World) askLastProof(options [][]byte) *Request {
 	if len(w.Proofs) == 0 {
@@ -56,6 +64,9 @@ func (w *World) askLastProof(options [][]byte) *Request {
 	p := w.Proofs[len(w.Proofs)-1]
 	if w.Archive != nil && len(options) > 0 && IsOption(options[0], "BACKUP") {
 		return w.AskPurge(p)
+	}
+	if w.Archive != nil && len(options) > 0 && IsOption(options[0], "ERASED") {
+		return w.AskErased(p)
 	}
 	return w.AskProof(p, len(options) > 0)
 }

@@ -15,8 +15,9 @@ import (
 // answerChecker is an [http.RoundTripper] that sees what the S3 library hides: the pages of a listing, whether an
 // answer comes from S3 at all, and whether the bucket has versions.
 type answerChecker struct {
-	next        http.RoundTripper
-	hasVersions atomic.Bool
+	next            http.RoundTripper
+	hasVersions     atomic.Bool
+	hasNullVersions atomic.Bool
 }
 
 // An answerError says what is wrong with an answer, and what to do about it.
@@ -55,6 +56,9 @@ func (c *answerChecker) RoundTrip(request *http.Request) (*http.Response, error)
 	version := response.Header.Get("X-Amz-Version-Id")
 	if version != "" && version != "null" || response.Header.Get("X-Amz-Delete-Marker") == "true" {
 		c.hasVersions.Store(true)
+	}
+	if version == "null" {
+		c.hasNullVersions.Store(true)
 	}
 	return response, nil
 }

@@ -1,6 +1,7 @@
 package objectstore
 
 import (
+	"net/http"
 	"path"
 	"strings"
 
@@ -34,4 +35,26 @@ func (s *s3) countOldVersions(r request, matches func(name string) bool) (map[st
 		}
 	}
 	return counts, nil
+}
+
+// HadVersioning asks whether the versioning of a bucket is enabled or suspended.
+func (s *Store) HadVersioning() (bool, error) {
+	bucket, isS3 := s.backend.(*s3)
+	if !isS3 {
+		return false, nil
+	}
+	return read(s, func(r request) (bool, error) {
+		versioning, err := bucket.reader.GetBucketVersioning(r, bucket.bucket)
+		if minio.ToErrorResponse(err).StatusCode == http.StatusNotImplemented {
+			return false, nil
+		}
+		return versioning.Status != "", bucket.explain(err, "GetBucketVersioning", "")
+	})
+}
+
+// HasNullVersions says whether any answer so far has named the version "null". Amazon does that while versioning is
+// suspended, but some servers also do for a bucket that never had it.
+func (s *Store) HasNullVersions() bool {
+	bucket, isS3 := s.backend.(*s3)
+	return isS3 && bucket.answers.hasNullVersions.Load()
 }

@@ -53,12 +53,12 @@ func ownOf(ev *event.Event) dumpedOwn {
 
 func describeRecord(r deletion.Record) string {
 	switch r.Kind {
-	case deletion.Trim:
+	case deletion.Trim, deletion.TrimErase:
 		var streams []string
 		for _, f := range r.Firsts {
 			streams = append(streams, fmt.Sprintf("%q before version %d", f.Stream.ID, f.Version))
 		}
-		return "trim " + strings.Join(streams, ", ")
+		return string(r.Kind) + " " + strings.Join(streams, ", ")
 	case deletion.Erase:
 		return fmt.Sprintf("erase sequence %d of partition %d", r.Event.Sequence, r.Event.Partition)
 	case deletion.Expire:
@@ -69,6 +69,8 @@ func describeRecord(r deletion.Record) string {
 		return fmt.Sprintf("keep stream %q, age %d ms, length %d (0: any)", r.Rule.Prefix, r.Rule.MaxAge, r.Rule.MaxLength)
 	case deletion.Purge:
 		return "purge the archive of the deletions up to " + markText(r.Archival.Purged)
+	case deletion.PurgeErased:
+		return "purge the archive of the erasures up to " + markText(r.Archival.Erased)
 	case deletion.History:
 		return fmt.Sprintf("history %016x of the archive begins", r.Archival.History)
 	}

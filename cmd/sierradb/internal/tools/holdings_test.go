@@ -37,6 +37,9 @@ func layOut(t *testing.T, assigned ...[]int) (*storetest.Cluster, func(dir strin
 func wantRun(t *testing.T, line string, code int, texts ...string) {
 	t.Helper()
 	got := runTool(strings.Fields(line)...)
+	if len(texts) == 0 {
+		texts = []string{""}
+	}
 	for _, text := range texts {
 		if got.code != code || !strings.Contains(got.stdout+got.stderr, text) {
 			t.Errorf("%s: exit code %d, want %d and %q\n%s%s", line, got.code, code, text, got.stdout, got.stderr)

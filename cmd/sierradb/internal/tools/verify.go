@@ -21,7 +21,7 @@ var verifyTool = tool{
 server may be using the database. Nothing is changed.
 
 Usage:
-  sierradb verify --dir DIR [--deleted POSITION]
+  sierradb verify --dir DIR [--deleted POSITION | --erased POSITION]
 `,
 	notes: `
 DIR may also be a backup, or the value of backup.to: verify then reads every
@@ -39,6 +39,9 @@ those events before their causes in other buckets.
 that still contain, or may contain, events that were deleted up to that
 position, and exits with code 3 if there are any. A backup that is older than
 the position also gets exit code 3.
+
+--erased does the same only for EERASE and for ETRIM with ERASE. It is the proof
+for an archive, which keeps other deleted events for an undo.
 `,
 	newRun: func(c *toolCall) toolRun { return &verifyCall{dirCall: dirCall{toolCall: c}} },
 }
@@ -46,13 +49,29 @@ the position also gets exit code 3.
 // verifyCall is one run of verify.
 type verifyCall struct {
 	dirCall
-	deleted string // a position
-	audit   *audit // nil unless the directory is an archive
+	deleted, erased string // positions
+	audit           *audit // nil unless the directory is an archive
 }
 
 func (c *verifyCall) defineFlags(fs *pflag.FlagSet) {
 	c.dirCall.defineFlags(fs)
 	fs.Var(positionFlag{&c.deleted}, "deleted", "also find events that were deleted up to this position")
+	fs.Var(positionFlag{&c.erased}, "erased", "also find events that were erased up to this position")
+}
+
+func (c *verifyCall) checkFlags(fs *pflag.FlagSet) error {
+	if c.deleted != "" && c.erased != "" {
+		return errors.New("give --deleted or --erased, not both: --deleted covers the erasures, too")
+	}
+	return c.dirCall.checkFlags(fs)
+}
+
+// sought returns the position up to which deletions count, or "", and the flag that has given it.
+func (c *verifyCall) sought() (position, flag string) {
+	if c.erased != "" {
+		return c.erased, "erased"
+	}
+	return c.deleted, "deleted"
 }
 
 func (c *verifyCall) archivePaths() []*string { return []*string{&c.dir} }
@@ -76,7 +95,7 @@ type verified struct {
 	Buckets    []verifiedBucket `json:"buckets"`
 	Corruption []jsonCorruption `json:"damage"`
 	Lost       []jsonLost       `json:"lost"`
-	Deleted    []jsonRemnant    `json:"deleted,omitzero"` // with --deleted
+	Deleted    []jsonRemnant    `json:"deleted,omitzero"` // with --deleted or --erased
 
 	OnlyBuckets []event.BucketID `json:"only_buckets,omitzero"` // if its position is not about all
 
@@ -103,14 +122,15 @@ type verifiedBucket struct {
 }
 
 func (c *verifyCall) run() (int, error) {
+	position, _ := c.sought()
 	c.direct = true
 	fs, id, err := c.openStoreOrArchive(c.dir, archivefs.Options{AcceptMissing: true})
 	if err != nil {
 		return 0, err
 	}
-	verifyBucket, describe := inspect.VerifyDeleted, describeCorruption
+	verifyBucket, describe := inspect.Search.Verify, describeCorruption
 	if len(c.archives) > 0 {
-		c.audit = newAudit(c.archives[0], c.deleted != "")
+		c.audit = newAudit(c.archives[0], position != "", c.erased != "")
 		verifyBucket, describe = c.audit.verifyBucket, describeObject
 	}
 	upTo, err := c.deletedUpTo(id)
@@ -144,7 +164,8 @@ func (c *verifyCall) run() (int, error) {
 	var events, tombstones uint64
 	var bytes int64
 	for b := range id.Buckets {
-		r, left, err := verifyBucket(fs, id, event.BucketID(b), upTo.Place(event.BucketID(b)), c.meter.add)
+		search := inspect.Search{UpTo: upTo.Place(event.BucketID(b)), OnlyErasures: c.erased != ""}
+		r, left, err := verifyBucket(search, fs, id, event.BucketID(b), c.meter.add)
 		if err != nil {
 			return 0, storeError(c.dir, err)
 		}
@@ -186,9 +207,12 @@ func (c *verifyCall) run() (int, error) {
 			return 0, err
 		}
 		corruption, remnants = append(corruption, ofPoints...), append(remnants, left...)
+		if doubt := c.audit.versionsDoubt; doubt != nil {
+			c.warnf("if the bucket has ever had versioning, its old versions are not checked: %v", doubt)
+		}
 		result.Archive = new(c.audit.asJSON())
 	}
-	if c.deleted != "" {
+	if position != "" {
 		aside, err := inspect.SetAside(fs)
 		if err != nil {
 			return 0, storeError(c.dir, err)
@@ -240,15 +264,16 @@ func (c *verifyCall) run() (int, error) {
 	return code, nil
 }
 
-// deletedUpTo returns the position of --deleted; without one, that before all events.
+// deletedUpTo returns the position of --deleted or --erased; without one, that before all events.
 func (c *verifyCall) deletedUpTo(id core.Identity) (p event.Position, err error) {
-	if c.deleted == "" {
+	position, flag := c.sought()
+	if position == "" {
 		return p, nil
 	}
-	p, err = event.ParsePosition([]byte(c.deleted), id.Buckets, id.Partitions)
+	p, err = event.ParsePosition([]byte(position), id.Buckets, id.Partitions)
 	if err != nil || p.Cluster != event.ClusterOf(id.Cluster) {
-		return p, fmt.Errorf("--deleted: the position is not of %s, but of another database, or of one with another "+
-			"number of buckets", c.dir)
+		return p, fmt.Errorf("--%s: the position is not of %s, but of another database, or of one with another "+
+			"number of buckets", flag, c.dir)
 	}
 	return p, nil
 }
@@ -261,13 +286,13 @@ func (c *verifyCall) printRemnants(files []jsonRemnant, corrupt bool) {
 	if c.audit != nil {
 		noun = "place"
 	}
-	switch {
+	switch position, flag := c.sought(); {
 	case len(files) > 0:
-		c.printf("what was deleted up to the position is or may be in %s", cmdline.Plural(len(files), noun))
-	case c.deleted != "" && corrupt:
-		c.printf("nothing deleted was found, but corrupt entries may have been deletions")
-	case c.deleted != "":
-		c.printf("nothing that was deleted up to the position is left")
+		c.printf("what was %s up to the position is or may be in %s", flag, cmdline.Plural(len(files), noun))
+	case position != "" && corrupt:
+		c.printf("nothing %s was found, but corrupt entries may have been deletions", flag)
+	case position != "":
+		c.printf("nothing that was %s up to the position is left", flag)
 	}
 }
 

@@ -23,14 +23,18 @@ import (
 // delete objects meanwhile.
 type audit struct {
 	*openedArchive
-	findsDeleted bool
-	strays       []string // objects among the pieces that are none, such as unfinished ones
+	findsDeleted  bool
+	onlyErasures  bool
+	versionsDoubt error    // why nobody knows whether the bucket has old versions
+	strays        []string // objects among the pieces that are none, such as unfinished ones
 	// through has, by the directory of a bucket, the mark up to which its deletions count.
 	through map[string]deletion.Mark
 }
 
-func newAudit(a *openedArchive, findsDeleted bool) *audit {
-	return &audit{openedArchive: a, findsDeleted: findsDeleted, through: make(map[string]deletion.Mark)}
+func newAudit(a *openedArchive, findsDeleted, onlyErasures bool) *audit {
+	return &audit{
+		openedArchive: a, findsDeleted: findsDeleted, onlyErasures: onlyErasures, through: make(map[string]deletion.Mark),
+	}
 }
 
 const (
@@ -42,11 +46,11 @@ const (
 	pointReaders = 8
 )
 
-// verifyBucket is [inspect.VerifyDeleted] with the names of objects in place of those of segments.
+// verifyBucket is [inspect.Search.Verify] with the names of objects in place of those of segments.
 func (a *audit) verifyBucket(
-	fs vfs.FS, id core.Identity, b event.BucketID, upTo event.Place, progress func(bytes int64),
+	search inspect.Search, fs vfs.FS, id core.Identity, b event.BucketID, progress func(bytes int64),
 ) (inspect.Report, []inspect.Remnant, error) {
-	report, judge, err := inspect.NewJudge(fs, id, b, upTo, progress)
+	report, judge, err := search.NewJudge(fs, id, b, progress)
 	if err != nil {
 		return report, nil, err
 	}
@@ -54,7 +58,7 @@ func (a *audit) verifyBucket(
 		audit: a, bucket: b, dir: archive.LogDirectory(a.dir, b),
 		seen: make(map[string]bool), starts: make(map[uint64]int64),
 	}
-	if upTo.Segment > 0 {
+	if search.UpTo.Segment > 0 {
 		p.judge = &judge
 		a.through[p.dir] = judge.Through()
 		if doubt := judge.Doubt(); doubt != "" {

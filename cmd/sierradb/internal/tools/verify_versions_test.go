@@ -17,18 +17,24 @@ import (
 
 // serveVersioned serves the directory "to" from a bucket that has old versions of some objects, one on each page. If
 // there are none, it refuses to list versions.
-func serveVersioned(t *testing.T, old ...string) (url string) { return serveWithID(t, "1", old...) }
+func serveVersioned(t *testing.T, old ...string) (url string) {
+	return serveWithID(t, "1", refusedPage, old...)
+}
 
-// refusedPage stands among the old versions for a page that the server refuses.
+// refusedPage stands among the old versions for a page, or another answer, that the server refuses.
 const refusedPage = "refused"
 
-// serveWithID is serveVersioned with the version id of the current objects.
-func serveWithID(t *testing.T, id string, old ...string) (url string) {
+// serveWithID is serveVersioned with the version id of the current objects, and the status of versioning.
+func serveWithID(t *testing.T, id, versioning string, old ...string) (url string) {
 	files, err := objectstore.Open(objectstore.Target{Dir: "."}, objectstore.Options{Limit: time.Hour})
 	must(t, err)
 	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		w.Header().Set("X-Amz-Version-Id", id)
 		switch query := r.URL.Query(); {
+		case query.Has("versioning") && versioning == refusedPage:
+			w.WriteHeader(http.StatusForbidden)
+		case query.Has("versioning"):
+			fmt.Fprintf(w, "<VersioningConfiguration><Status>%s</Status></VersioningConfiguration>", versioning)
 		case !query.Has("prefix"):
 			http.ServeFile(w, r, strings.TrimPrefix(r.URL.Path, "/events/"))
 		case !query.Has("versions"):
@@ -73,7 +79,18 @@ func TestVerify_OldVersions(t *testing.T) {
 	wantRun(t, "verify --dir "+serveVersioned(t), cmdline.ExitOK)
 
 	const suspended = "null"
-	wantRun(t, verify+serveWithID(t, suspended, own+earlier), cmdline.ExitCorruption, "expires them: 1")
-	wantRun(t, verify+serveWithID(t, suspended, own+earlier, refusedPage), cmdline.ExitCorruption, "can't be listed")
-	wantRun(t, verify+serveWithID(t, ""), cmdline.ExitOK)
+	wantRun(t, verify+serveWithID(t, suspended, refusedPage, own+earlier), cmdline.ExitCorruption, "expires them: 1")
+	wantRun(t, verify+serveWithID(t, "", "", own+earlier, refusedPage), cmdline.ExitCorruption, "can't be listed")
+
+	// The versions can't be listed.
+	wantRun(t, verify+serveWithID(t, suspended, refusedPage), cmdline.ExitCorruption, "can't be listed")
+	wantRun(t, verify+serveWithID(t, "", "Suspended"), cmdline.ExitCorruption, "can't be listed")
+	wantRun(t, verify+serveWithID(t, suspended, ""), cmdline.ExitOK)
+	wantRun(t, verify+serveWithID(t, "", refusedPage), cmdline.ExitOK, "its old versions are not checked")
+
+	erased := own + "/log/00000/" + archive.Piece{Segment: 1, First: 1, Last: 2, Clean: 1 << 32, Erased: 2 << 32}.Name()
+	verifyErased := strings.Replace(verify, "--deleted", "--erased", 1)
+	wantRun(t, verify+serveVersioned(t, erased), cmdline.ExitCorruption, "expires them: 1")
+	wantRun(t, verifyErased+serveVersioned(t, erased), cmdline.ExitOK)
+	wantRun(t, verifyErased+serveVersioned(t, own+earlier), cmdline.ExitCorruption, "expires them: 1")
 }

@@ -1,0 +1,56 @@
+package tools
+
+import (
+	"errors"
+	"fmt"
+	"strings"
+	"testing"
+	"time"
+
+	"sierradb/client"
+	"sierradb/cmd/sierradb/internal/cmdline"
+	"sierradb/internal/heavy"
+)
+
+// A wrong trim takes events 0 to 10. Events 0 to 2 and 5 are erased inside it, and event 11 outside.
+func TestArchive_ErasureEndsNoUndo(t *testing.T) {
+	heavy.Skip(t)
+	t.Chdir(t.TempDir())
+	var position, last string
+	since := time.Now().UnixMilli()
+	withArchive(t, "data", func(c *client.Client) {
+		inside := appendShipped(t, c, 6, "to", 6)
+		outside := appendShipped(t, c, 6, "to", 12)
+		last = appendShipped(t, c, 1, "to", 13)
+		ask(t, c, "ETRIM", "order-1", "MAXLEN", 2)
+		awaitCompaction(t, c)
+		ask(t, c, "ETRIM", "order-1", "MINVERSION", 3, "ERASE")
+		ask(t, c, "EERASE", outside)
+		if _, err := c.Do(t.Context(), "EERASE", inside); !errors.Is(err, client.ErrNotFound) {
+			t.Errorf("the erasure of a trimmed event returns %v", err)
+		}
+		var err error
+		position, err = c.End(t.Context())
+		must(t, err)
+		appendShipped(t, c, 1, "to", 14)
+	})
+	verify := "verify --erased " + position + " --dir "
+	wantRun(t, verify+"to", cmdline.ExitCorruption, "what was erased up to the position is or may be in")
+	withArchive(t, "data", func(c *client.Client) {
+		pollUntil(t, "the purge", func() bool {
+			done, _ := ask(t, c, "EDELETED", position, "ERASED").Get("done")
+			isDone, _ := done.Bool()
+			return isDone && runTool(strings.Fields(verify+"to")...).code == cmdline.ExitOK
+		})
+	})
+	wantRun(t, verify+"data", cmdline.ExitOK, "nothing that was erased up to the position is left")
+	wantRun(t, "verify --dir to --deleted "+position, cmdline.ExitCorruption, "it has the content of deleted events")
+	wantRun(t, verify+"to --deleted "+position, cmdline.ExitUsage, "not both")
+
+	undo := fmt.Sprintf("restore --undo-since %d --undo-prefix order- --undo-emptied", since)
+	for i, restore := range []string{undo, "restore --before " + last} {
+		dir := fmt.Sprint("new", i)
+		wantRun(t, restore+" --undo-from to data "+dir, cmdline.ExitOK, `an erasure is never undone: trimerase "order-1"`)
+		wantRun(t, "verify --dir "+dir, cmdline.ExitOK, "(5 deleted and compacted)")
+	}
+}

@@ -1,0 +1,72 @@
+package world
+
+import (
+	"slices"
+
+	"sierradb/core/actor"
+	"sierradb/core/deletion"
+	"sierradb/core/event"
+	"sierradb/sim/internal/model"
+)
+
+// An erasure reaches trimmed events, too, and no restore undoes it. Its removal from the archive ends no undo.
+
+// checkTrimmedIsErased checks an EERASE that has found nothing. If a trimmed event had its id, that is erased now.
+func (w *World) checkTrimmedIsErased(req *Request) *model.Violation {
+	records := w.Model.ByID[*req.Deletion.ID]
+	existed := slices.ContainsFunc(records, func(r *model.Record) bool { return r.Step <= req.Call })
+	isErased := slices.ContainsFunc(records, func(r *model.Record) bool { return r.Erased.Happened() })
+	if !existed || isErased || w.ExcusesHidden(req) || w.Model.SkipsAfterLoss() {
+		return nil
+	}
+	return model.Violated("D11 acknowledged", "%s is answered %s, and an undo would bring %s back", req, &req.Reply,
+		records[0])
+}
+
+// needsFormat7 says whether the events of an entry are a record that earlier formats lack.
+func needsFormat7(records []*model.Record) bool {
+	if len(records) == 0 || records[0].Append != nil || !deletion.IsRecord(&records[0].Event) {
+		return false
+	}
+	kind := deletion.Kind(records[0].Name)
+	return kind == deletion.TrimErase || kind == deletion.PurgeErased
+}
+
+// isErasurePurged says whether EDELETED with ERASED has asked for the removal of an event whose erasure a point has.
+func (a *Archive) isErasurePurged(l *archivedLog, r *model.Record) bool {
+	by := r.Erasure()
+	return by.Holds() && by.Entry <= min(l.saved, a.w.Model.Buckets[l.bucket].ErasuresPurged())
+}
+
+// shipsAllContent says whether even the first piece with a frame must have its trimmed events: no log has lost them,
+// and neither their age nor BACKUP can have asked for their removal.
+func (a *Archive) shipsAllContent(l *archivedLog) bool {
+	w := a.w
+	return len(w.Machines) == 1 && !a.mayBeCompacted[l.bucket] && w.Knobs.ErasuresOnly && w.deletionsAreYoung() &&
+		w.Knobs.ArchiveUndo > w.Sched.Now()+600*actor.Second && len(a.directories) == 1
+}
+
+// erasingTrimsBehind returns the trims with ERASE behind the first entries of a log.
+func erasingTrimsBehind(b *model.BucketLog, end int) (trims []deletion.Record) {
+	for _, r := range recordsOf(b) {
+		if d := deletion.Decode(&r.Event); r.Index > uint64(end) && d.Kind == deletion.TrimErase {
+			trims = append(trims, d)
+		}
+	}
+	return trims
+}
+
+// checkErasingTrims checks the records that a restore appends to the first entries of a log. They erase each event
+// that a later trim with ERASE has, and none that will be appended.
+func (c *revisionCheck) checkErasingTrims(b *model.BucketLog, end int, added []deletion.Record) *model.Violation {
+	trims := slices.DeleteFunc(slices.Clone(added), func(d deletion.Record) bool { return d.Kind != deletion.TrimErase })
+	for r := range b.Events {
+		isErased := fateBy(trims, r, 0) == event.Trimmed
+		isKept := r.Index <= uint64(end)
+		if isKept && r.TrimErased.Entry > uint64(end) && !isErased || !isKept && isErased {
+			return model.Violated("D13 moment", "a restore up to entry %d adds %+v, and so erases %s: %t", end, trims, r,
+				isErased)
+		}
+	}
+	return nil
+}
