@@ -36,8 +36,23 @@ func (c *Client) TrimBefore(ctx context.Context, stream StreamID, version uint64
 	return c.trim(ctx, stream, "MINVERSION", version)
 }
 
-func (c *Client) trim(ctx context.Context, s StreamID, by string, n uint64) (Trimmed, error) {
-	v, _, err := c.run(ctx, retryRead, newCommand("ETRIM", s.ID, by).number(n).key(s.PartitionKey))
+// TrimAndErase is [Client.Trim] as an erasure: no restore undoes it, and [Client.PurgeErased] removes it from the
+// archive. It also covers the events that were trimmed before, and needs store format 7.
+func (c *Client) TrimAndErase(ctx context.Context, stream StreamID, keep uint64) (Trimmed, error) {
+	return c.trim(ctx, stream, "MAXLEN", keep, "ERASE")
+}
+
+// TrimBeforeAndErase is [Client.TrimAndErase] for the events below a version.
+func (c *Client) TrimBeforeAndErase(ctx context.Context, stream StreamID, version uint64) (Trimmed, error) {
+	return c.trim(ctx, stream, "MINVERSION", version, "ERASE")
+}
+
+func (c *Client) trim(ctx context.Context, s StreamID, by string, n uint64, options ...string) (Trimmed, error) {
+	cmd := newCommand("ETRIM", s.ID, by).number(n).key(s.PartitionKey)
+	for _, option := range options {
+		cmd.word(option)
+	}
+	v, _, err := c.run(ctx, retryRead, cmd)
 	if err != nil {
 		return Trimmed{}, err
 	}
@@ -54,7 +69,7 @@ type Erased struct {
 }
 
 // Erase deletes the content of an event; readers get one with [ErasedName] in its place. If there is no such event, or
-// it was trimmed, the error is [ErrNotFound].
+// it was trimmed, the error is [ErrNotFound]. A trimmed event is erased all the same.
 func (c *Client) Erase(ctx context.Context, id uuid.UUID) (Erased, error) {
 	v, _, err := c.run(ctx, retryRead, newCommand("EERASE", id.String()))
 	if err != nil {
@@ -73,8 +88,11 @@ type Deletion struct {
 	// BackupDone says the same of the archive, and BackupReason why it is not done. Both are zero without backup.to.
 	BackupDone   bool
 	BackupReason string
-	// BackupVersions says that the S3 bucket keeps old versions of objects, which BackupDone does not cover.
+	// BackupVersions says that the S3 bucket keeps old versions of objects, which no field here covers.
 	BackupVersions bool
+	// ErasedDone and ErasedReason say the same of the erasures alone. Only [Client.PurgeErased] sets them.
+	ErasedDone   bool
+	ErasedReason string
 }
 
 // NodeDeletion says the same of one node.
@@ -94,8 +112,15 @@ func (c *Client) Deleted(ctx context.Context, position string, now bool) (Deleti
 	return c.deleted(ctx, cmd)
 }
 
+// PurgeErased starts the compaction, and removes the erasures up to a position from the archive at once. Trims can
+// still be undone. Repeat it until Done and ErasedDone are true. It needs backup.to and store format 7.
+func (c *Client) PurgeErased(ctx context.Context, position string) (Deletion, error) {
+	return c.deleted(ctx, newCommand("EDELETED", position, "ERASED"))
+}
+
 // Purge is [Client.Deleted] with now, and also removes the deleted content from the archive at once. No restore can
-// undo any deletion up to the position afterwards. Repeat it until Done and BackupDone are true. It needs backup.to.
+// undo any deletion up to the position afterwards, so prefer [Client.PurgeErased]. Repeat it until Done and BackupDone
+// are true. It needs backup.to.
 func (c *Client) Purge(ctx context.Context, position string) (Deletion, error) {
 	return c.deleted(ctx, newCommand("EDELETED", position, "BACKUP"))
 }
@@ -109,6 +134,9 @@ func (c *Client) deleted(ctx context.Context, cmd *command) (Deletion, error) {
 	d := Deletion{Done: r.flag("done")}
 	if _, hasArchive := v.Get("backup_done"); hasArchive {
 		d.BackupDone, d.BackupReason = r.flag("backup_done"), r.maybeText("backup_reason")
+	}
+	if _, isSaid := v.Get("erased_done"); isSaid {
+		d.ErasedDone, d.ErasedReason = r.flag("erased_done"), r.maybeText("erased_reason")
 	}
 	if _, isSaid := v.Get("backup_versions"); isSaid {
 		d.BackupVersions = r.flag("backup_versions")

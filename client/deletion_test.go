@@ -55,6 +55,18 @@ func TestDeletions_Backup(t *testing.T) {
 	}
 }
 
+func TestDeletions_Erased(t *testing.T) {
+	const reply = "%7 +done #t +nodes *0 +backup_done #f +backup_reason $4 kept +erased_done #t +erased_reason _ " +
+		"+backup_versions #t "
+	db := play(t, func(c *fakeConn) {
+		c.want("EDELETED", "A", "ERASED")
+		c.write(strings.ReplaceAll(reply, " ", "\r\n"))
+	}).client()
+	if d, err := db.PurgeErased(within(t), "A"); err != nil || d.BackupDone || !d.ErasedDone || !d.BackupVersions {
+		t.Errorf("got %+v, %v", d, err)
+	}
+}
+
 func TestDeletions(t *testing.T) {
 	db, ctx, a := clienttest.New(t), within(t), client.StreamID{ID: "a{1}"}
 	ids := appendInTurns(t, db)

@@ -7,6 +7,7 @@ from collections.abc import Sequence
 from contextlib import closing
 from datetime import timedelta
 from pathlib import Path
+from subprocess import CalledProcessError
 from typing import Any
 
 import pytest
@@ -214,7 +215,7 @@ class Run:
     def first_version(self, stream: str, key: str | None = None) -> Any:
         return self.db.first_version(stream, partition_key=key)
 
-    def trim(self, stream: str, key: str | None = None, count: int | None = None, keep: str = "", **rest: int) -> Any:
+    def trim(self, stream: str, key: str | None = None, count: int | None = None, keep: str = "", **rest: Any) -> Any:
         trimmed = self.db.trim(stream, keep=count, before=rest.pop("from", None), partition_key=key, **rest)
         self.kept[keep] = trimmed.position
         return trimmed.count
@@ -226,6 +227,18 @@ class Run:
 
     def deleted(self, after: str) -> Any:
         return self.db.deleted(self.kept[after]).done
+
+    def purge_erased(self, after: str) -> Any:
+        deletion = self.db.deleted(self.kept[after], erased=True)
+        assert not deletion
+        return [deletion.erased_done, bool(deletion.erased_reason), deletion.backup_versions]
+
+    def verify_erased(self, after: str) -> bool:
+        try:
+            tool("verify", "--dir", self.server.dir, "--erased", self.kept[after])
+        except CalledProcessError:
+            return False
+        return True
 
     def await_deleted(self, after: str) -> None:
         wait_for(lambda: self.db.deleted(self.kept[after], now=True))
@@ -461,8 +474,12 @@ class Run:
 @pytest.mark.parametrize("client", [sierradb.SierraDB, Awaited])
 @pytest.mark.parametrize("case", STEPS, ids=lambda case: case["name"])
 def test_case(tmp_path: Path, case: dict[str, Any], client: Any, caplog: pytest.LogCaptureFixture) -> None:
-    assert set(case) <= {"name", "buckets", "nodes", "strict", "steps"}
-    with cluster(tmp_path, case.get("nodes", 1), "--set", f"bucket.count={case.get('buckets', 1)}") as nodes:
+    assert set(case) <= {"name", "buckets", "nodes", "strict", "archive", "steps"}
+    settings = ["--set", f"bucket.count={case.get('buckets', 1)}"]
+    if case.get("archive"):
+        (tmp_path / "archive").mkdir()
+        settings += ["--set", f"backup.to={tmp_path / 'archive'}"]
+    with cluster(tmp_path, case.get("nodes", 1), *settings) as nodes:
         run = Run(client, nodes, case.get("strict", False), caplog)
         run.steps(case["steps"])
         run.close()

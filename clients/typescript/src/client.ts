@@ -336,12 +336,13 @@ export class SierraDB<E extends Events = Events> {
 
   /**
    * Whether the deletions up to a position have left the files. With `now`, the nodes begin that at once.
-   * With `backup`, they also remove the content from the archive, and no restore can undo these deletions.
+   * With `erased`, they also remove the erasures from the archive. With `backup`, they remove all deletions from it,
+   * and no restore can undo any of them.
    * The position of a deletion is about its bucket only: `end` gives one for all buckets.
    */
-  async deleted(position: string, options: { now?: boolean | undefined; backup?: boolean | undefined } = {}): Promise<forget.Deletion> {
-    this.#checkOptions('deleted', options, ['now', 'backup']);
-    return forget.deleted(this.#shared, position, options.now ?? false, options.backup ?? false);
+  async deleted(position: string, options: forget.DeletedOptions = {}): Promise<forget.Deletion> {
+    this.#checkOptions('deleted', options, ['now', 'erased', 'backup']);
+    return forget.deleted(this.#shared, position, options);
   }
 
   /** Makes a group, unless it exists with the same settings: each worker may call it when it starts. */

@@ -6,8 +6,8 @@ import { checkOptions } from './options.js';
 /** The name of an event that has lost its content. */
 export const ERASED = '$erased';
 
-/** How many of the last events of a stream stay, or the version before which all are deleted. */
-export type Trim = ({ keep: number; before?: never } | { before: number; keep?: never }) & Keyed;
+/** How many of the last events of a stream stay, or the version before which all are deleted. With `erase`, no restore undoes that. */
+export type Trim = ({ keep: number; before?: never } | { before: number; keep?: never }) & Keyed & { erase?: boolean | undefined };
 
 /** What `trim` has left of a stream. `count` events were deleted by its last try. `position` is for `deleted`. */
 export type Trimmed = { firstVersion: number; count: number; position: string };
@@ -17,19 +17,41 @@ export type Erased = { stream: string; version: number; position: string };
 
 /**
  * Whether what was deleted has left the files of all nodes. `waiting` has the others. If the server has an archive,
- * `backupDone` says the same of that, and `backupReason` why it is not done.
+ * `backupDone` says the same of that, and `backupReason` why it is not done. With the option `erased`, `erasedDone` and
+ * `erasedReason` say that of the erasures alone. `backupVersions` says that the S3 bucket keeps old versions, which none
+ * of these covers.
  */
-export type Deletion = { done: boolean; waiting: { node: number; reason: string }[]; backupDone?: boolean; backupReason?: string };
+export type Deletion = {
+  done: boolean;
+  waiting: { node: number; reason: string }[];
+  backupDone?: boolean;
+  backupReason?: string;
+  erasedDone?: boolean;
+  erasedReason?: string;
+  backupVersions?: boolean;
+};
 
-type DeletionReply = { done: boolean; nodes: { node: number; done: boolean; reason: Buffer }[]; backup_done?: boolean; backup_reason?: Buffer | null };
+/** What `deleted` asks the nodes to begin at once. */
+export type DeletedOptions = { now?: boolean | undefined; erased?: boolean | undefined; backup?: boolean | undefined };
+
+type DeletionReply = {
+  done: boolean;
+  nodes: { node: number; done: boolean; reason: Buffer }[];
+  backup_done?: boolean;
+  backup_reason?: Buffer | null;
+  erased_done?: boolean;
+  erased_reason?: Buffer | null;
+  backup_versions?: boolean;
+};
 
 export async function trim(node: Connection, stream: string, what: Partial<Trim> = {}): Promise<Trimmed> {
   const { keep, before } = what;
   if ((keep === undefined) === (before === undefined)) throw new TypeError('trim takes either { keep }, how many of the last events stay, or { before }, a version');
   if ((what as { dryRun?: unknown }).dryRun) throw new TypeError('trim has no dry run, and would delete: version and firstVersion say what a stream has');
-  checkOptions(node.mistakes.strict, 'trim', what, ['keep', 'before', 'partitionKey']);
+  checkOptions(node.mistakes.strict, 'trim', what, ['keep', 'before', 'partitionKey', 'erase']);
   const limit = keep === undefined ? ['MINVERSION', before!] : ['MAXLEN', keep];
-  const reply = await node.ask<{ first_version: number; trimmed: number; position: Buffer }>(['ETRIM', stream, ...limit, ...keyed(what)]);
+  const erasing = what.erase ? ['ERASE'] : [];
+  const reply = await node.ask<{ first_version: number; trimmed: number; position: Buffer }>(['ETRIM', stream, ...limit, ...keyed(what), ...erasing]);
   return { firstVersion: reply.first_version, count: reply.trimmed, position: reply.position.toString() };
 }
 
@@ -38,10 +60,14 @@ export async function erase(node: Connection, id: string): Promise<Erased> {
   return { stream: reply.stream_id.toString(), version: reply.stream_version, position: reply.position.toString() };
 }
 
-export async function deleted(node: Connection, position: string, now: boolean, backup: boolean): Promise<Deletion> {
-  const reply = await node.ask<DeletionReply>(['EDELETED', position, ...(now ? ['NOW'] : []), ...(backup ? ['BACKUP'] : [])]);
+export async function deleted(node: Connection, position: string, { now, erased, backup }: DeletedOptions): Promise<Deletion> {
+  const words = [...(now ? ['NOW'] : []), ...(erased ? ['ERASED'] : []), ...(backup ? ['BACKUP'] : [])];
+  const reply = await node.ask<DeletionReply>(['EDELETED', position, ...words]);
   const deletion: Deletion = { done: reply.done, waiting: reply.nodes.filter((n) => !n.done).map((n) => ({ node: n.node, reason: n.reason.toString() })) };
   if (reply.backup_done !== undefined) deletion.backupDone = reply.backup_done;
   if (reply.backup_reason) deletion.backupReason = reply.backup_reason.toString();
+  if (reply.erased_done !== undefined) deletion.erasedDone = reply.erased_done;
+  if (reply.erased_reason) deletion.erasedReason = reply.erased_reason.toString();
+  if (reply.backup_versions) deletion.backupVersions = true;
   return deletion;
 }

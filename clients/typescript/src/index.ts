@@ -6,7 +6,7 @@ export type { Decider, Finding, Found } from './decide.js';
 export { CertificateRefused, Matched, SierraError, Unknown, WrongVersion } from './errors.js';
 export type { Event, Events, Expected, Keyed, New, Options } from './event.js';
 export { LATEST } from './follow.js';
-export { ERASED, type Deletion, type Erased, type Trim, type Trimmed } from './forget.js';
+export { ERASED, type DeletedOptions, type Deletion, type Erased, type Trim, type Trimmed } from './forget.js';
 export type { Group, GroupChanges, GroupConsumer, GroupState, Job, Leased, ListedGroup, Parked, PendingEvent } from './groups.js';
 export { Park, type Working } from './worker.js';
 export { idFrom } from './id-from.js';

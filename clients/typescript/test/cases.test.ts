@@ -21,6 +21,7 @@ type Step = {
   stream?: Text;
   from?: number | string;
   backwards?: boolean;
+  erase?: boolean;
   id?: string;
   prefix?: string;
   names?: string[];
@@ -185,7 +186,7 @@ async function run(db: SierraDB, shared: Run, { do: what, ...step }: Step): Prom
       return db.firstVersion(stream!, keyed);
     case 'trim': {
       const limit = step.count === undefined ? { before: step.from as number } : { keep: step.count };
-      const { count, position } = await db.trim(stream!, { ...limit, ...keyed });
+      const { count, position } = await db.trim(stream!, { ...limit, ...keyed, erase: step.erase });
       kept.set(step.keep, position);
       return count;
     }
@@ -196,6 +197,12 @@ async function run(db: SierraDB, shared: Run, { do: what, ...step }: Step): Prom
     }
     case 'deleted':
       return (await db.deleted(positionOf(shared, step.after))).done;
+    case 'purge_erased': {
+      const { erasedDone, erasedReason, backupVersions = false } = await db.deleted(positionOf(shared, step.after), { erased: true });
+      return [erasedDone, erasedReason !== undefined, backupVersions];
+    }
+    case 'verify_erased':
+      return tool('verify', '--dir', shared.nodes[0]!.dir, '--erased', positionOf(shared, step.after)).then(() => true, () => false);
     case 'await_deleted':
       while (!(await db.deleted(positionOf(shared, step.after), { now: true })).done) await sleep(10);
       return undefined;
@@ -325,7 +332,7 @@ async function runInGroup(db: SierraDB, { url, kept }: Run, { do: what, ...step 
   throw new Error(`${what} is no step that this test knows`);
 }
 
-const known = ['do', 'gives', 'fails', 'current', 'event', 'events', 'stream', 'from', 'backwards', 'id',
+const known = ['do', 'gives', 'fails', 'current', 'event', 'events', 'stream', 'from', 'backwards', 'id', 'erase',
   'prefix', 'names', 'thousands', 'partition', 'after', 'keep', 'count', 'versions', 'receipts',
   'key', 'query', 'rivals', 'last', 'cache', 'snapshot', 'lost', 'next', 'sequence', 'stop', 'limit', 'words',
   'streams', 'since', 'meanwhile', 'reader', 'wanted', 'max_age', 'max_length', 'tries', 'delay', 'transactions', 'strict', 'on_lost'];
@@ -357,12 +364,13 @@ function load<Case>(file: string): Case[] {
   return cases;
 }
 
-type Case = { name: string; steps: Step[]; buckets?: number; nodes?: number; strict?: boolean };
+type Case = { name: string; steps: Step[]; buckets?: number; nodes?: number; strict?: boolean; archive?: boolean };
 
-for (const { name, steps, buckets = 1, nodes: count = 1, strict, ...unknown } of load<Case>('cases.json')) {
+for (const { name, steps, buckets = 1, nodes: count = 1, strict, archive, ...unknown } of load<Case>('cases.json')) {
   test(name, async (t) => {
     assert.deepEqual(unknown, {});
-    const nodes = await Server.cluster(t, count, '--set', `bucket.count=${buckets}`);
+    const archived = archive ? ['--set', `backup.to=${folder()}`] : [];
+    const nodes = await Server.cluster(t, count, '--set', `bucket.count=${buckets}`, ...archived);
     let losses = 0; // that are still to come
     const url = nodes.map((node) => node.url).join();
     const lossy = await wire(t, nodes[0]!, (request) => {

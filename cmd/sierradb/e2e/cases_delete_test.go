@@ -20,9 +20,12 @@ func (s *caseStep) runDeletion(t *testing.T, db *client.Client) (any, error) {
 		page, err := db.StreamPage(ctx, string(*s.Stream), client.ScanOptions{PartitionKey: key, Limit: 1})
 		return page.FirstVersion, err
 	case "trim":
-		trim, limit := db.Trim, uint64(s.Count)
+		trim, trimBefore, limit := db.Trim, db.TrimBefore, uint64(s.Count)
+		if s.Erase {
+			trim, trimBefore = db.TrimAndErase, db.TrimBeforeAndErase
+		}
 		if s.From != nil {
-			trim, limit = db.TrimBefore, uint64(*s.From)
+			trim, limit = trimBefore, uint64(*s.From)
 		}
 		trimmed, err := trim(ctx, client.StreamID{ID: string(*s.Stream), PartitionKey: key}, limit)
 		s.kept[s.Keep] = trimmed.Position
@@ -31,6 +34,12 @@ func (s *caseStep) runDeletion(t *testing.T, db *client.Client) (any, error) {
 		erased, err := db.Erase(ctx, s.ID)
 		s.kept[s.Keep] = erased.Position
 		return erased.Version, err
+	case "purge_erased":
+		deletion, err := db.PurgeErased(ctx, s.position(t, s.After))
+		return []bool{deletion.ErasedDone, deletion.ErasedReason != "", deletion.BackupVersions}, err
+	case "verify_erased":
+		code, _, _ := runTool(t, "verify", "--dir", s.nodes[0].dir, "--erased", s.position(t, s.After))
+		return code == 0, nil
 	case "deleted":
 		deletion, err := db.Deleted(ctx, s.position(t, s.After), false)
 		return deletion.Done, err

@@ -78,6 +78,7 @@ type caseStep struct {
 	Partition      *client.PartitionID
 	From           *caseNumber
 	Backwards      bool
+	Erase          bool
 	ID             uuid.UUID
 	After, Keep    string
 	Gives          json.RawMessage
@@ -136,25 +137,28 @@ func readCases[T any](t *testing.T, name string) (cases []T) {
 // TestCases runs the cases that the packages for all languages share.
 func TestCases(t *testing.T) {
 	type sharedCase struct {
-		Name           string
-		Buckets, Nodes int
-		Strict         bool
-		Steps          []caseStep
+		Name            string
+		Buckets, Nodes  int
+		Strict, Archive bool
+		Steps           []caseStep
 	}
 	for _, c := range readCases[sharedCase](t, "cases.json") {
 		t.Run(c.Name, func(t *testing.T) {
 			if c.Nodes > 1 || slices.ContainsFunc(c.Steps, func(s caseStep) bool { return s.Do == "fill" }) {
 				heavy.Skip(t)
 			}
-			newCaseRun(t, max(c.Nodes, 1), max(c.Buckets, 1), c.Strict).steps(t, c.Steps)
+			settings := []string{"--set", fmt.Sprint("bucket.count=", max(c.Buckets, 1))}
+			if c.Archive {
+				settings = append(settings, "--set", "backup.to="+t.TempDir())
+			}
+			newCaseRun(t, max(c.Nodes, 1), settings, c.Strict).steps(t, c.Steps)
 		})
 	}
 }
 
-func newCaseRun(t *testing.T, nodes, buckets int, strict bool) *caseRun {
+func newCaseRun(t *testing.T, nodes int, settings []string, strict bool) *caseRun {
 	r := &caseRun{kept: map[string]string{"start": client.Start, "latest": client.Latest}, strict: strict}
 	r.caches = make(map[string]*caseCache)
-	settings := []string{"--set", fmt.Sprint("bucket.count=", buckets)}
 	if nodes == 1 {
 		r.nodes = []*server{start(t, "", settings...)}
 	} else {
@@ -236,7 +240,7 @@ func (s *caseStep) run(t *testing.T, db *client.Client) (any, error) {
 		return s.snapshot()
 	case "find", "append_unless", "decide":
 		return s.runWithQuery(t, db)
-	case "first_version", "trim", "erase", "deleted", "await_deleted":
+	case "first_version", "trim", "erase", "deleted", "await_deleted", "purge_erased", "verify_erased":
 		return s.runDeletion(t, db)
 	case "retain", "dry_run", "policies", "rules":
 		return s.runRetention(t, db)

@@ -360,10 +360,17 @@ class SierraDB:
         return first
 
     def trim(
-        self, stream: str, *, keep: int | None = None, before: int | None = None, partition_key: Key = None
+        self,
+        stream: str,
+        *,
+        keep: int | None = None,
+        before: int | None = None,
+        partition_key: Key = None,
+        erase: bool = False,
     ) -> Trimmed:
-        """Deletes the events of a stream but for the last `keep`, or those `before` a version. Versions go on."""
-        trimmed: Trimmed = next(self._drive(_forget.trim(self._commands, stream, keep, before, partition_key)))
+        """Deletes the events of a stream but for the last `keep`, or those `before` a version. Versions go on.
+        With `erase`, no restore undoes that, even for the events that were trimmed before."""
+        trimmed: Trimmed = next(self._drive(_forget.trim(self._commands, stream, keep, before, partition_key, erase)))
         return trimmed
 
     def erase(self, id: str) -> Erased:
@@ -410,11 +417,12 @@ class SierraDB:
         rules: list[Rule] = next(self._drive(_retention.rules(self._commands)))
         return rules
 
-    def deleted(self, position: str, *, now: bool = False, backup: bool = False) -> Deletion:
+    def deleted(self, position: str, *, now: bool = False, backup: bool = False, erased: bool = False) -> Deletion:
         """Whether the deletions up to a position have left the files. With `now`, the nodes begin that at once.
-        With `backup`, they also remove the content from the archive, and no restore can undo these deletions.
+        With `erased`, they also remove the erasures from the archive. With `backup`, they remove all deletions from it,
+        and no restore can undo any of them.
         The position of a deletion is about its bucket only: `end` gives one for all buckets."""
-        deletion: Deletion = next(self._drive(_forget.deleted(self._commands, position, now, backup)))
+        deletion: Deletion = next(self._drive(_forget.deleted(self._commands, position, now, backup, erased)))
         return deletion
 
     def create_group(

@@ -30,24 +30,29 @@ class Erased:
 @dataclass(frozen=True)
 class Deletion:
     """Whether what was deleted has left the files of all nodes. `waiting` says why not, by node. `backup_done`
-    and `backup_reason` say the same of the archive, and are None on a server without one. The object is true if it is
-    `done`; after a call with `backup=True`, it must be `backup_done` too."""
+    and `backup_reason` say the same of the archive, and are None on a server without one. After a call with
+    `erased=True`, `erased_done` and `erased_reason` say that of the erasures alone. `backup_versions` says that the S3
+    bucket keeps old versions, which none of these covers. The object is true if it is `done`; after a call with
+    `erased=True` or `backup=True`, it must be `erased_done` or `backup_done` too."""
 
     done: bool
     waiting: dict[int, str]
     backup_done: bool | None = None
     backup_reason: str | None = None
     _awaits_backup: bool = field(default=False, repr=False, compare=False)
+    erased_done: bool | None = field(default=None, kw_only=True)
+    erased_reason: str | None = field(default=None, kw_only=True)
+    backup_versions: bool = field(default=False, kw_only=True)
 
     def __bool__(self) -> bool:
-        return self.done and not self._awaits_backup
+        return self.done and not self._awaits_backup and self.erased_done is not False
 
 
-def trim(commands: Commands, stream: str, keep: int | None, before: int | None, key: Key) -> Steps:
+def trim(commands: Commands, stream: str, keep: int | None, before: int | None, key: Key, erase: bool) -> Steps:
     if (keep is None) == (before is None):
         raise ValueError("trim takes either keep, how many of the last events stay, or before, a version")
     limit = ["MINVERSION", before] if keep is None else ["MAXLEN", keep]
-    reply = yield from commands.ask(["ETRIM", stream, *limit, *keyed(key)])
+    reply = yield from commands.ask(["ETRIM", stream, *limit, *keyed(key), *(["ERASE"] if erase else [])])
     yield Give(Trimmed(reply[b"first_version"], reply[b"trimmed"], reply[b"position"].decode()))
 
 
@@ -56,12 +61,25 @@ def erase(commands: Commands, id: str) -> Steps:
     yield Give(Erased(reply[b"stream_id"].decode(), reply[b"stream_version"], reply[b"position"].decode()))
 
 
-def deleted(commands: Commands, position: str, now: bool, backup: bool) -> Steps:
-    reply = yield from commands.ask(["EDELETED", position, *(["NOW"] if now else []), *(["BACKUP"] if backup else [])])
+def deleted(commands: Commands, position: str, now: bool, backup: bool, erased: bool) -> Steps:
+    options = [word for word, is_given in (("NOW", now), ("BACKUP", backup), ("ERASED", erased)) if is_given]
+    reply = yield from commands.ask(["EDELETED", position, *options])
     waiting = {n[b"node"]: n[b"reason"].decode() for n in reply[b"nodes"] if not n[b"done"]}
     backup_done = bool(reply[b"backup_done"]) if b"backup_done" in reply else None
     backup_reason = reply[b"backup_reason"].decode() if backup_done is False else None
-    yield Give(Deletion(bool(reply[b"done"]), waiting, backup_done, backup_reason, backup and not backup_done))
+    erased_done = bool(reply[b"erased_done"]) if erased else None
+    yield Give(
+        Deletion(
+            bool(reply[b"done"]),
+            waiting,
+            backup_done,
+            backup_reason,
+            backup and not backup_done,
+            erased_done=erased_done,
+            erased_reason=reply[b"erased_reason"].decode() if erased_done is False else None,
+            backup_versions=bool(reply.get(b"backup_versions")),
+        )
+    )
 
 
 def first_version(commands: Commands, stream: str, key: Key) -> Steps:

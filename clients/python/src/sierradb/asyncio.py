@@ -246,9 +246,16 @@ class SierraDB:
         return first
 
     async def trim(
-        self, stream: str, *, keep: int | None = None, before: int | None = None, partition_key: Key = None
+        self,
+        stream: str,
+        *,
+        keep: int | None = None,
+        before: int | None = None,
+        partition_key: Key = None,
+        erase: bool = False,
     ) -> Trimmed:
-        trimmed: Trimmed = await anext(self._drive(_forget.trim(self._commands, stream, keep, before, partition_key)))
+        steps = _forget.trim(self._commands, stream, keep, before, partition_key, erase)
+        trimmed: Trimmed = await anext(self._drive(steps))
         return trimmed
 
     async def erase(self, id: str) -> Erased:
@@ -287,8 +294,10 @@ class SierraDB:
         rules: list[Rule] = await anext(self._drive(_retention.rules(self._commands)))
         return rules
 
-    async def deleted(self, position: str, *, now: bool = False, backup: bool = False) -> Deletion:
-        deletion: Deletion = await anext(self._drive(_forget.deleted(self._commands, position, now, backup)))
+    async def deleted(
+        self, position: str, *, now: bool = False, backup: bool = False, erased: bool = False
+    ) -> Deletion:
+        deletion: Deletion = await anext(self._drive(_forget.deleted(self._commands, position, now, backup, erased)))
         return deletion
 
     async def create_group(

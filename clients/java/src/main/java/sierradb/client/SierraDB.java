@@ -335,6 +335,19 @@ public final class SierraDB implements AutoCloseable {
         return Trimmed.of(pool.call(stream.command("ETRIM", "MINVERSION", version)));
     }
 
+    /**
+     * Does the same as {@link #trim}, as an erasure: no restore undoes it, and {@link #purgeErased} removes it from the
+     * archive. It also covers the events that were trimmed before, and needs store format 7.
+     */
+    public Trimmed trimAndErase(StreamId stream, long keep) {
+        return Trimmed.of(pool.call(stream.command("ETRIM", "MAXLEN", keep, "ERASE")));
+    }
+
+    /** Does the same as {@link #trimAndErase} for the events that are below a version. */
+    public Trimmed trimBeforeAndErase(StreamId stream, long version) {
+        return Trimmed.of(pool.call(stream.command("ETRIM", "MINVERSION", version, "ERASE")));
+    }
+
     /** Deletes the content of an event. Readers get an event with the name {@link Event#ERASED} in its place. */
     public Erased erase(UUID id) {
         return Erased.of(pool.call(new Command("EERASE", id)));
@@ -404,6 +417,21 @@ public final class SierraDB implements AutoCloseable {
      */
     public BackupDeletion deletedFromBackup(Position position, boolean purge) {
         return BackupDeletion.of(pool.call(new Command("EDELETED", position, purge ? List.of("BACKUP") : List.of())));
+    }
+
+    /**
+     * Starts the compaction, and removes the erasures up to a position from the archive at once. Trims can still be
+     * undone. Repeat the call until its result is done. It needs {@code backup.to} and store format 7.
+     *
+     * @param position as for {@link #deleted}
+     */
+    public ErasedDeletion purgeErased(Position position) {
+        return ErasedDeletion.of(pool.call(new Command("EDELETED", position, "ERASED")));
+    }
+
+    /** Returns whether the S3 bucket keeps old versions of objects, which {@link #deletedFromBackup} does not cover. */
+    public boolean backupVersions() {
+        return ErasedDeletion.hasVersions(pool.call(new Command("EDELETED", end())));
     }
 
     /**

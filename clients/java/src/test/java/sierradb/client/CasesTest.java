@@ -5,6 +5,7 @@ import static org.junit.jupiter.api.Assertions.assertThrows;
 import static org.junit.jupiter.api.Assertions.assertTrue;
 
 import java.io.IOException;
+import java.nio.file.Files;
 import java.nio.file.Path;
 import java.util.List;
 import java.util.function.BooleanSupplier;
@@ -19,6 +20,9 @@ class CasesTest {
     Stream<DynamicTest> operations(@TempDir Path dir) throws IOException {
         return Fields.cases("cases.json", "name", c -> {
             List<String> flags = List.of("--set", "bucket.count=" + c.number("buckets", 1));
+            if (c.flag("archive")) {
+                flags = Query.concat(flags, "--set", "backup.to=" + Files.createTempDirectory(dir, "archive"));
+            }
             try (Servers servers = new Servers(dir, (int) c.number("nodes", 1), flags, List.of());
                     Steps steps = new Steps(servers, c.flag("strict"))) {
                 steps.run(c.list("steps", Fields::new));

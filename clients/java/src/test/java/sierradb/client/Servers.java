@@ -121,6 +121,13 @@ final class Servers implements AutoCloseable {
         tool(List.of("backup", "--dir", dir.resolve("node0").toString(), dir.resolve("backup").toString()));
     }
 
+    /** Returns whether the files of a single server lack all that was erased up to a position. */
+    boolean verifiesErased(Position position) throws IOException {
+        return new ProcessBuilder(PROGRAM, "verify", "--dir", dir.resolve("node0").toString(), "--erased",
+                position.toString()).redirectOutput(ProcessBuilder.Redirect.DISCARD).start().onExit().join()
+                .exitValue() == 0;
+    }
+
     /** Replaces the store of a single server by its backup. */
     void restore() throws IOException {
         kill(0);

@@ -110,11 +110,11 @@ final class Steps implements AutoCloseable {
             case "warnings" -> (long) warnings.texts().size();
             case "decide" -> decide(s);
             case "snapshot" -> snapshot(s);
-            case "trim" -> keep(s, s.has("count") ? db.trim(Arguments.stream(s), s.number("count"))
-                    : db.trimBefore(Arguments.stream(s), s.number("from")), Trimmed::position).count();
+            case "trim" -> keep(s, trim(s), Trimmed::position).count();
             case "decide_stream" -> decideStream(s);
             case "erase" -> keep(s, db.erase(s.uuid("id")), Erased::position).version();
             case "deleted" -> db.deleted(position(s, "after"), false).done();
+            case "purge_erased", "verify_erased" -> proveErased(s.text("do"), position(s, "after"));
             case "await_deleted" -> awaitDeleted(position(s, "after"));
             case "retain" -> nothing(() -> retain(s));
             case "dry_run" -> describe(db.dryRun(Arguments.policy(s)));
@@ -289,6 +289,24 @@ final class Steps implements AutoCloseable {
         Map<String, Object> saved = new HashMap<>();
         cache(s).save((state, checkpoint) -> saved.putAll(Map.of("state", state, "checkpoint", checkpoint)));
         return saved;
+    }
+
+    private Trimmed trim(Fields s) {
+        StreamId stream = Arguments.stream(s);
+        boolean erases = s.flag("erase");
+        if (s.has("count")) {
+            return erases ? db.trimAndErase(stream, s.number("count")) : db.trim(stream, s.number("count"));
+        }
+        return erases ? db.trimBeforeAndErase(stream, s.number("from")) : db.trimBefore(stream, s.number("from"));
+    }
+
+    private Object proveErased(String operation, Position position) throws IOException {
+        if (operation.equals("verify_erased")) {
+            return servers.verifiesErased(position);
+        }
+        ErasedDeletion d = db.purgeErased(position);
+        assertEquals(d.backupVersions(), db.backupVersions());
+        return List.of(d.erasedDone(), !d.erasedReason().isEmpty(), d.backupVersions());
     }
 
     private Object awaitDeleted(Position position) throws InterruptedException {
