@@ -36,6 +36,7 @@ type Scan struct {
 	streamOrder []streamID
 	idOrder     []uuid.UUID
 	last        uint64 // entry
+	lastSegment uint64 // that has it
 	segments    int    // that hold entries
 }
 
@@ -70,9 +71,20 @@ func Read(disk vfs.FS, dir string, bucket event.BucketID, salt uint64, partition
 		}
 	}
 	if s.last < upto {
-		return nil, fmt.Errorf("the frames in %s end with entry %d, but entry %d is applied", dir, s.last, upto)
+		return nil, &EndError{Dir: dir, Segment: s.lastSegment, Last: s.last, Applied: upto}
 	}
 	return s, nil
+}
+
+// An EndError says that the frames of a log end too early.
+type EndError struct {
+	Dir           string
+	Segment       uint64 // that has the last entry, or 0
+	Last, Applied uint64
+}
+
+func (e *EndError) Error() string {
+	return fmt.Sprintf("the frames in %s end with entry %d, but entry %d is applied", e.Dir, e.Last, e.Applied)
 }
 
 // readFile reads one segment.
@@ -120,6 +132,7 @@ func (s *Scan) readFile(disk vfs.FS, name string, number uint64, seed uint32, up
 // add adds the events of one frame.
 func (s *Scan) add(e segment.Entry, number uint64, off int64) error {
 	s.last = e.Index
+	s.lastSegment = number
 	if e.Kind != segment.Transaction {
 		return nil
 	}

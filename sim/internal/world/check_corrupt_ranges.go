@@ -34,7 +34,7 @@ func (m *Machine) isHidden(bucket int, entry uint64) bool {
 // in the copy until the node has repaired its entries, and the segment's header if the block has it.
 func (m *Machine) noteMisread(name string) {
 	if strings.HasSuffix(name, ".seg") && slices.Contains(m.Disk.Names(), name+vfs.TempSuffix) {
-		m.misreadPacked = append(m.misreadPacked, damage.BucketOf(name))
+		m.misreadPacked = append(m.misreadPacked, name)
 	}
 }
 
@@ -45,8 +45,10 @@ func (m *Machine) entriesLost(f *event.EntriesLost) *model.Violation {
 	m.Logf("bucket %d: recovery steps over entries %d to %d", i, f.First, f.Last)
 	w.Counters.Add("entries stepped over", f.Last-f.First+1)
 	m.Lost[i], m.hadCorruptRange[i] = append(m.Lost[i], *f), true
+	isOfBucket := func(name string) bool { return damage.BucketOf(name) == i }
 	for e := f.First; e <= f.Last; e++ {
-		if !m.Disk.IsHit(i, e) && !(slices.Contains(m.misreadPacked, i) && w.Excuse("misread while decompressed")) &&
+		if !m.Disk.IsHit(i, e) &&
+			!(slices.ContainsFunc(m.misreadPacked, isOfBucket) && w.Excuse("misread while decompressed")) &&
 			!((m.Disk.IsBeyondRepair(i) || m.zerosMislead(i, e)) && w.Excuse("hole wider than its damage")) {
 			return model.Violated("D6 holes", "bucket %d gives up entries %d to %d, but nobody damaged entry %d",
 				i, f.First, f.Last, e)

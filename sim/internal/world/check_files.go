@@ -2,12 +2,15 @@ package world
 
 import (
 	"bytes"
+	"errors"
 	"fmt"
 	"maps"
+	"path"
 	"slices"
 
 	"sierradb/core"
 	"sierradb/core/actor"
+	"sierradb/core/bucket"
 	"sierradb/core/event"
 	"sierradb/core/segment"
 	"sierradb/sim/damage"
@@ -92,7 +95,7 @@ func (m *Machine) CheckBucket(
 ) *model.Violation {
 	scan, err := fullscan.Read(disk, fmt.Sprintf("buckets/%05d", id), id, m.Disk.Salt,
 		m.World.Knobs.Partitions, x.Applied())
-	if err != nil && slices.Contains(m.misreadPacked, int(id)) && m.World.Excuse("misread while decompressed") {
+	if slices.ContainsFunc(m.misreadPacked, endsAt(err)) && m.World.Excuse("misread while decompressed") {
 		return nil
 	}
 	if err != nil {
@@ -113,6 +116,15 @@ func (m *Machine) CheckBucket(
 		return model.Violated("I12 index", "bucket %d up to entry %d, asked by %s: %s", id, x.Applied(), who, what)
 	}
 	return nil
+}
+
+// endsAt returns a function that says whether a full scan has failed within a segment, or at its beginning.
+func endsAt(err error) func(name string) bool {
+	return func(name string) bool {
+		var end *fullscan.EndError
+		return errors.As(err, &end) && (name == path.Join(end.Dir, bucket.SegmentName(end.Segment)) ||
+			name == path.Join(end.Dir, bucket.SegmentName(end.Segment+1)))
+	}
 }
 
 // All nodes of a cluster have the same bytes up to what is committed (rule D3): a segment can be

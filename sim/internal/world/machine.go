@@ -63,8 +63,8 @@ type Machine struct {
 	remote          []*remoteDisk // of the other machines, to repair corruption from
 	transfers       []*remoteDisk // the same for new replicas
 
-	misreadPacked []int // buckets, see noteMisread
-	Stopping      bool  // is true from the beginning of an orderly stop to the next boot; no client connects
+	misreadPacked []string // segments, see noteMisread
+	Stopping      bool     // is true from the beginning of an orderly stop to the next boot; no client connects
 
 	// Faults wait here for the number of their operation. The keys of byOp and bySync count within one life; the others
 	// count over all lives, and hold at most one fault for each number.
