@@ -13,6 +13,7 @@ import (
 	"sierradb/cmd/sierradb/internal/cmdline"
 	"sierradb/core/event"
 	"sierradb/core/inspect"
+	"sierradb/core/segment"
 	"sierradb/internal/archive"
 	"sierradb/internal/archivefs"
 	"sierradb/vfs"
@@ -35,8 +36,11 @@ and none in a cold storage class. prune does not read them all: run
 With --yes, prune first watches both for three minutes. It deletes nothing
 unless a server writes KEPT in that time, and none writes OLD.
 
---accept-loss is needed if OLD has log entries that KEPT lacks, or if OLD has no
-origin, so that its server may be running without a sign.
+--accept-loss is needed if OLD has log entries that KEPT lacks, or if a server
+of an older release, which gives no sign, may be running on OLD.
+
+OLD may have the content of deleted events that KEPT lacks. Undo such a deletion
+before you prune, since it is final afterwards.
 
 If prune is interrupted, the same command finishes its work.
 `,
@@ -177,17 +181,9 @@ func (c *pruneCall) check(old *archiveHistory, result *pruned) (*oldObjects, err
 	if err != nil {
 		return nil, err
 	}
-	result.Objects, result.GivenUp = objects.count(), nil
-	lacking, err := c.findLacking(old, objects)
-	if err != nil {
+	result.Objects = objects.count()
+	if result.GivenUp, err = c.findLosses(old, objects); err != nil {
 		return nil, err
-	}
-	if lacking != "" {
-		result.GivenUp = append(result.GivenUp, lacking)
-	}
-	if old.origin == nil && objects.count() > 0 {
-		result.GivenUp = append(result.GivenUp, "it has no origin, so a server of an older release may be running on it "+
-			"without a sign")
 	}
 	if len(result.GivenUp) > 0 && !c.acceptLoss {
 		return nil, fmt.Errorf("%s may still be needed: %s. It was %s. Restore it to look at its events, or give it up "+
@@ -228,41 +224,60 @@ func (c *pruneCall) openKept() error {
 	return nil
 }
 
-// findLacking says which logs of the old directory end with an entry that the kept one lacks, or returns "". Checksums
-// chain the frames, so a log that has the last entry has all.
-func (c *pruneCall) findLacking(old *archiveHistory, objects *oldObjects) (string, error) {
-	ends := objects.ends
+// findLosses returns the reasons why the old directory may still be needed.
+func (c *pruneCall) findLosses(old *archiveHistory, objects *oldObjects) (losses []string, err error) {
+	const mayRun = "so a server of an older release may be running on it without a sign"
+	var point *archive.Point
 	if old.hasPoint() {
-		point, err := archive.FetchPoint(c.old.store, c.old.dir, old.Point)
-		if archive.IsCorrupt(err) || errors.Is(err, archive.ErrRefused) {
-			return "its last point can't be read, so it may have log entries that the kept archive lacks", nil
+		point, err = archive.FetchPoint(c.old.store, c.old.dir, old.Point)
+	}
+	switch {
+	case archive.IsCorrupt(err) || errors.Is(err, archive.ErrRefused):
+		point = nil
+		losses = append(losses, "its last point can't be read, so it may have log entries that the kept archive lacks")
+	case errors.Is(err, vfs.ErrNotExist):
+		return nil, c.errWritten()
+	case err != nil:
+		return nil, err
+	}
+	buckets, err := c.findLacking(point, objects)
+	if len(buckets) > 0 {
+		losses = append(losses, "it has log entries that the kept archive lacks, in bucket "+numbersText(buckets))
+	}
+	switch {
+	case old.origin == nil && objects.count() > 0:
+		losses = append(losses, "it has no origin, "+mayRun)
+	case point != nil && point.Format < segment.Format7:
+		losses = append(losses, "its store has not had ECLUSTER UPGRADE, "+mayRun)
+	}
+	return losses, err
+}
+
+// findLacking returns the buckets in which the old directory has an entry that the kept one lacks. Checksums chain the
+// frames, so a log that has an entry has all before it. point may be nil.
+func (c *pruneCall) findLacking(point *archive.Point, objects *oldObjects) (buckets []int, err error) {
+	ends := make(map[int][]archive.End)
+	for b := range objects.pieces {
+		ends[b] = objects.ends(b)
+	}
+	for b := 0; point != nil && b < len(point.Ends); b++ {
+		if !slices.Contains(ends[b], point.Ends[b]) {
+			ends[b] = append(ends[b], point.Ends[b])
 		}
-		if errors.Is(err, vfs.ErrNotExist) {
-			return "", c.errWritten()
-		}
-		if err != nil {
-			return "", err
-		}
-		for b, end := range point.Ends {
-			if end.Index >= ends[b].Index {
-				ends[b] = end
+	}
+	for _, b := range slices.Sorted(maps.Keys(ends)) {
+		for _, end := range ends[b] {
+			isKept, err := c.isKept(b, end)
+			if err != nil {
+				return nil, c.kept.withName(err)
+			}
+			if !isKept {
+				buckets = append(buckets, b)
+				break
 			}
 		}
 	}
-	var buckets []int
-	for _, b := range slices.Sorted(maps.Keys(ends)) {
-		isKept, err := c.isKept(b, ends[b])
-		if err != nil {
-			return "", c.kept.withName(err)
-		}
-		if !isKept {
-			buckets = append(buckets, b)
-		}
-	}
-	if len(buckets) == 0 {
-		return "", nil
-	}
-	return "it has log entries that the kept archive lacks, in bucket " + numbersText(buckets), nil
+	return buckets, nil
 }
 
 func (c *pruneCall) isKept(bucket int, end archive.End) (bool, error) {
@@ -319,6 +334,7 @@ func (c *pruneCall) report(result *pruned) error {
 	objects := cmdline.Plural(result.Objects, "object")
 	if !c.yes {
 		c.printf("nothing is deleted: with --yes, prune watches both archives, and then deletes %s of %s", objects, c.old)
+		c.printf("after that, no restore can undo a deletion whose events only that archive has")
 		return nil
 	}
 	c.printf("deleted %s of %s", objects, c.old)

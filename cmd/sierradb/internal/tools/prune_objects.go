@@ -17,12 +17,26 @@ import (
 
 // oldObjects are the objects of a directory that prune deletes.
 type oldObjects struct {
-	points  []string // the last one last
-	rest    []string // pieces, beats and unfinished objects
-	origin  []string // one or none
-	folders []string // each before its parent
-	// ends has, by bucket, the end of the piece that reaches furthest.
-	ends map[int]archive.End
+	points  []string                // the last one last
+	rest    []string                // pieces, beats and unfinished objects
+	origin  []string                // one or none
+	folders []string                // each before its parent
+	pieces  map[int][]archive.Piece // by bucket
+}
+
+// ends returns the last entries of the pieces of a bucket that no other piece continues. There are several if two
+// servers have written the directory.
+func (o *oldObjects) ends(bucket int) (ends []archive.End) {
+	isContinued := make(map[archive.End]bool)
+	for _, p := range o.pieces[bucket] {
+		isContinued[p.Before()] = true
+	}
+	for _, p := range o.pieces[bucket] {
+		if !isContinued[p.End()] {
+			ends = append(ends, p.End())
+		}
+	}
+	return ends
 }
 
 func (o *oldObjects) count() int { return len(o.points) + len(o.rest) + len(o.origin) }
@@ -38,7 +52,7 @@ func isSameTarget(a, b objectstore.Target) bool {
 
 // listOldObjects refuses a directory with anything that no server has written.
 func listOldObjects(a *openedArchive) (*oldObjects, error) {
-	o := &oldObjects{ends: make(map[int]archive.End)}
+	o := &oldObjects{pieces: make(map[int][]archive.Piece)}
 	return o, o.list(a, a.dir)
 }
 
@@ -67,9 +81,7 @@ func (o *oldObjects) list(a *openedArchive, dir string) error {
 			o.points = append(o.points, dir+name)
 		case isPiece && isLog:
 			o.rest = append(o.rest, dir+name)
-			if piece.Last > o.ends[bucket].Index {
-				o.ends[bucket] = piece.End()
-			}
+			o.pieces[bucket] = append(o.pieces[bucket], piece)
 		case isBeat && dir == archive.BeatDirectory(a.dir), strings.HasSuffix(name, vfs.TempSuffix):
 			o.rest = append(o.rest, dir+name)
 		default:

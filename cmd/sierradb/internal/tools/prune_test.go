@@ -94,6 +94,18 @@ func TestPrune_EntriesBehindThePoints(t *testing.T) {
 	wantRun(t, prune+" --accept-loss", cmdline.ExitOK, `"applied":true`, `"given_up":["it has log entries`)
 }
 
+// A server on a snapshot has shipped an entry of its own, and the original has since gone further.
+func TestPrune_ShorterBranch(t *testing.T) {
+	old, kept := takeOver(t)
+	names := glob(t, old+"/log/*/*")
+	branch, _ := archive.ParsePiece(filepath.Base(names[len(names)-1]))
+	branch.Last--
+	branch.First = min(branch.First, branch.Last)
+	branch.CRC++
+	must(t, os.WriteFile(filepath.Join(filepath.Dir(names[0]), branch.Name()), nil, 0o600))
+	wantRun(t, "prune --keep "+kept+" "+old, cmdline.ExitError, "entries that the kept archive lacks, in bucket 0")
+}
+
 func TestPrune_FinishesAfterAnInterruption(t *testing.T) {
 	old, kept := takeOver(t)
 	must(t, os.CopyFS("whole", os.DirFS(old)))
@@ -118,7 +130,12 @@ func TestArchive_ServerOnABackup(t *testing.T) {
 	withArchive(t, "data", func(c *client.Client) { appendShipped(t, c, 3, "to", 3) })
 	original, objects := glob(t, "to/*")[0], glob(t, "to/*/*/*")
 	wantRun(t, "backup --dir data copy", cmdline.ExitOK)
-	withOptions(t, "copy", node.Options{Buckets: 1}, func(string, *node.DB, *client.Client) {}) // it replaces the lock
+	// A repair and a server without an archive both replace the text of the lock.
+	wantRun(t, "repair --dir copy --yes", cmdline.ExitOK)
+	wantRun(t, "backup --dir data copy", cmdline.ExitOK)
+	must(t, os.Remove("copy/clone"))
+	wantRun(t, "repair --dir copy --yes", cmdline.ExitOK)
+	withOptions(t, "copy", node.Options{Buckets: 1}, func(string, *node.DB, *client.Client) {})
 	for total := 4; total < 6; total++ {
 		withArchive(t, "copy", func(c *client.Client) { appendShipped(t, c, 1, "to/*", total) })
 	}

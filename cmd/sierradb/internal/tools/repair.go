@@ -172,6 +172,7 @@ func (c *repairCall) run() (int, error) {
 	if !datadir.HasStore(c.dir) && !datadir.HasBuckets(c.dir) && c.from == "" {
 		return 0, fmt.Errorf("there is no store in %s%s", c.dir, nearbyAdvice(c.dir))
 	}
+	_, _ = core.MarkClone(fs) // a full disk must not prevent the repair, and the lock reports any other cause
 	lock, err := lockStore(c.dir, fs, c.name)
 	if err != nil {
 		return 0, err
