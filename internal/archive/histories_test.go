@@ -144,6 +144,29 @@ func TestHistories_OriginComesFirst(t *testing.T) {
 	r.want(event.ArchiveOK, "", event.ArchiveUpkeep)
 }
 
+func TestHistories_NotOKWhileRivalsCannotBeSeen(t *testing.T) {
+	r := newRig(t, 1)
+	r.pass(rigCheckEvery)
+	r.store.refused = []string{"list beats"}
+	r.pass(2 * rigCheckEvery)
+	r.want(event.ArchiveOK, "", event.ArchiveUpkeep)
+	r.pass(rigLiveFor)
+	r.want(event.ArchiveUnknown, "", event.ArchiveUpkeep)
+	r.store.refused = nil
+	r.pass(2 * rigCheckEvery)
+	r.want(event.ArchiveOK, "")
+}
+
+func TestHistories_RivalBesideARefusedOrigin(t *testing.T) {
+	old := newRig(t, 1)
+	old.pass(rigCheckEvery)
+	old.store.refused = []string{"get origin"}
+	old.restartAt(old.now)
+	next := old.restored(0)
+	passBoth(old, next, 3*rigCheckEvery)
+	old.want(event.ArchiveRival, rivalText)
+}
+
 func TestHistories_IdleOriginalFindsItsSnapshot(t *testing.T) {
 	original := newRig(t, 3)
 	original.pass(rigCheckEvery)

@@ -38,6 +38,13 @@ func (s *refusingStore) Get(name string) ([]byte, error) {
 	return s.Memory.Get(name)
 }
 
+func (s *refusingStore) List(dir string) ([]string, error) {
+	if dir != "" && s.refuses("list", dir) {
+		return nil, archive.ErrRefused
+	}
+	return s.Memory.List(dir)
+}
+
 func (s *refusingStore) Delete(name string) error {
 	if s.refuses("delete", name) {
 		return archive.ErrRefused

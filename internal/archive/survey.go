@@ -132,7 +132,7 @@ func (s *survey) readOrigin(store Store) error {
 		if s.origin == nil {
 			s.origin = s.newOrigin()
 		}
-	case errors.Is(err, ErrRefused) && len(s.neighbors) == 0: // nothing depends on it
+	case errors.Is(err, ErrRefused): // no other directory counts as replaced then, which is the safe side
 		s.isOriginOK = true
 	default:
 		return err

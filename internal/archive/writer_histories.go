@@ -16,7 +16,9 @@ import (
 type histories struct {
 	since      actor.Instant // when the point writer began
 	isSurveyed bool
+	surveyedAt actor.Instant // the end of the last survey that has read all
 	surveyAt   actor.Instant
+	isBlind    bool // surveys have failed for so long that a rival would have been missed
 	wantsFull  bool // see survey.isFull
 	surveying  attempts
 	deleteErr  error // of the last survey
@@ -64,6 +66,7 @@ func (w *PointWriter) surveyJob(env *actor.Env) *Job {
 			if s.isRead {
 				w.takeSurvey(s, now)
 			}
+			h.isBlind = !s.isRead && h.isSurveyed && now > h.surveyedAt+w.o.liveFor()
 			if err == nil {
 				h.surveyAt, h.wantsFull = now+w.o.checkEvery(), false
 				h.hasAnnounced = h.hasAnnounced || s.announces
@@ -98,6 +101,7 @@ func (w *PointWriter) takeSurvey(s *survey, now actor.Instant) {
 	w.hasNews = w.hasNews || rival != h.rival || side != h.side || !slices.Equal(others, w.others)
 	h.rival, h.side = rival, side
 	h.neighbors, h.isSurveyed = s.neighbors, true
+	h.surveyedAt = now
 	w.others = others
 }
 
@@ -147,6 +151,8 @@ func (w *PointWriter) judgeHistories() Verdict {
 	switch h := &w.histories; {
 	case h.rival != "":
 		return Verdict{Condition: event.ArchiveRival, Flaw: h.rival}
+	case h.isBlind:
+		return unknown
 	case h.isSurveyed || len(w.others) == 0:
 		return Verdict{Condition: event.ArchiveOK}
 	case h.surveying.err != nil:
