@@ -83,7 +83,7 @@ var dependencies = []dependency{
 	{path: "github.com/spf13/pflag", folders: []string{"cmd/..."}},
 	{path: "github.com/pelletier/go-toml/v2", folders: []string{"cmd/sierradb/cli"}},
 	{path: "github.com/KimMachineGun/automemlimit", folders: []string{"cmd/sierradb/cli"}},
-	{path: "github.com/minio/minio-go/v7", folders: []string{"cmd/sierradb/internal/objectstore"}},
+	{path: "github.com/minio/minio-go/v7", folders: []string{"cmd/sierradb/internal/objectstore", "cmd/sierradb/e2e"}},
 	{path: "github.com/prometheus/client_golang", folders: []string{"node/web"}},
 	{path: "golang.org/x/sync", folders: []string{"node/internal/runner"}},
 	{path: "golang.org/x/sys", folders: []string{"vfs", "node/loop"}},

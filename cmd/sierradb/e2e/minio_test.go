@@ -109,7 +109,8 @@ func makeVersionedBucket(t *testing.T, s3 *minio.Client, bucket string, isLocked
 // expireOldVersions does what a lifecycle rule would, and says whether a deletion was refused.
 func expireOldVersions(t *testing.T, s3 *minio.Client, bucket string) (refused bool) {
 	t.Helper()
-	for object := range s3.ListObjects(t.Context(), bucket, minio.ListObjectsOptions{WithVersions: true, Recursive: true}) {
+	all := minio.ListObjectsOptions{WithVersions: true, Recursive: true}
+	for object := range s3.ListObjects(t.Context(), bucket, all) {
 		if object.Err != nil {
 			t.Fatal(object.Err)
 		}
