@@ -33,7 +33,8 @@ var EDeleted = Module{
 			"The command does not wait, so poll until done is true. A node that is down is reported as not done until it " +
 				"returns or is removed from the cluster. With backup.to, backup_done says the same of the archive. " +
 				"Directory backups are not checked: see [deletion-and-retention.md](../guides/deletion-and-retention.md).",
-			"ERASED needs backup.to and format 7. Send it with each poll.",
+			"ERASED needs backup.to and format 7. Send it with each poll: it does nothing while new events don't reach " +
+				"the archive.",
 			"BACKUP covers all deletions up to the position, not only the one that has returned it. It needs backup.to " +
 				"and format 6, and a user with `delete=*` or `admin=yes`. While a new retention policy is still being " +
 				"applied, BACKUP removes nothing from the archive, so send it with each poll.",

@@ -50,7 +50,7 @@ func (r *Router) proveArchived(env *actor.Env, f *deleting, c *event.Cluster) {
 			p.purged = p.mark
 			d.Archive.Purges++
 		}
-		if d.PurgeErased && p.needsRecord(p.erased) {
+		if d.PurgeErased && isShipping(c.Archive) && p.needsRecord(p.erased) {
 			record := &deletion.Record{Kind: deletion.PurgeErased, Archival: deletion.Archival{Erased: p.mark}}
 			r.appendRecord(env, f, record, event.BucketID(b))
 			d.Archive.ErasedPurges++
@@ -60,6 +60,12 @@ func (r *Router) proveArchived(env *actor.Env, f *deleting, c *event.Cluster) {
 	if d.PurgeErased {
 		d.Archive.ErasedLeft = leftInArchive(f.proofs, c, (*proof).erasedLeftInArchive)
 	}
+}
+
+// isShipping says whether new events reach the archive. Otherwise ERASED waits, because its record has the followers
+// compact at once, which also removes trimmed events that the archive has not got for an undo.
+func isShipping(a *event.ArchiveState) bool {
+	return a.Condition == event.ArchiveRival || a.Condition == event.ArchiveOK && a.Err == ""
 }
 
 // needsRecord says whether to append a record to a bucket whose earlier ones cover the deletions up to a mark. If the
@@ -111,6 +117,9 @@ func (p *proof) leftInArchive(c *event.Cluster, bucket int) string {
 // erasedLeftInArchive says the same of the erasures of one bucket.
 func (p *proof) erasedLeftInArchive(c *event.Cluster, bucket int) string {
 	shown := c.Archive.Proofs[bucket]
+	if !isShipping(c.Archive) && p.erased < p.mark && p.mark != deletion.Never && deletion.Mark(shown.Erased) < p.mark {
+		return fmt.Sprintf("ERASED waits while the state of the archive is %s: repeat the command", c.Archive.Condition)
+	}
 	// The erasures themselves keep an undo from using older backups, so the last point need not have the request.
 	ofErasures := event.ArchiveProof{Term: shown.Term, Clean: shown.Erased, Why: shown.ErasedWhy, Purged: shown.Erased}
 	if ofErasures.Why == event.ArchiveKeeps { // the request is on its way

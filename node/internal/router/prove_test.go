@@ -23,6 +23,23 @@ func TestProof_MisfiledInAnotherBucket(t *testing.T) {
 	}
 }
 
+// The router has no queue here, so an append of the record would panic.
+func TestProof_ErasedWaitsForTheArchive(t *testing.T) {
+	for want, state := range map[string]event.ArchiveState{
+		"archive is filling": {Condition: event.ArchiveFilling},
+		"archive is unknown": {Condition: event.ArchiveUnknown},
+		"not work: timeout":  {Condition: event.ArchiveOK, Err: "timeout"},
+	} {
+		state.Proofs = []event.ArchiveProof{{}}
+		f := &deleting{Query: &event.Query{Deletion: &event.Deletion{PurgeErased: true}}}
+		f.proofs = []proof{{mark: 9, deleting: f}}
+		new(Router).proveArchived(nil, f, &event.Cluster{Archive: &state})
+		if got := f.Deletion.Archive; got.ErasedPurges > 0 || !strings.Contains(got.ErasedLeft, want) {
+			t.Errorf("the result is %+v, expected no purge and %q", got, want)
+		}
+	}
+}
+
 func TestProof_Archive(t *testing.T) {
 	type proofs = []event.ArchiveProof
 	clean, keeps := proofs{{Term: 3, Clean: 9}}, proofs{{Term: 3, Clean: 8, Why: event.ArchiveKeeps}}
