@@ -78,8 +78,13 @@ func TestHistories_OldSiteReturns(t *testing.T) {
 			t.Errorf("the old site is told %+v, and has the beats %q", old.ask, old.objects("beats/"))
 		}
 
+		old.changeLeader()
 		next.changeLeader()
-		next.want(event.ArchiveRival, rivalText)
+		for range 3 * rigCheckEvery / actor.Second {
+			passBoth(old, next, actor.Second)
+			old.want(event.ArchiveRival, rivalText)
+			next.want(event.ArchiveRival, rivalText)
+		}
 		next.pass(rigLiveFor + 2*rigCheckEvery)
 		next.want(event.ArchiveOK, "", event.ArchiveSide)
 		for _, name := range old.objects("") {

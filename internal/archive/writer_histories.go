@@ -120,6 +120,9 @@ func (w *PointWriter) noteActivity(n *neighbor, time int64, now actor.Instant) {
 	if !h.isSurveyed {
 		silent := min(max(time-n.Time(), 0), int64(w.o.liveFor()/actor.Millisecond))
 		n.liveUntil -= actor.Instant(silent) * actor.Millisecond
+		if w.inherited.Condition == event.ArchiveRival { // its clock may be behind, so the rival gets time for a beat
+			n.liveUntil = max(n.liveUntil, now+2*w.o.checkEvery())
+		}
 	}
 }
 

@@ -132,11 +132,16 @@ func (a *Archive) allSay(condition event.ArchiveCondition) bool {
 	})
 }
 
-// demandWithin waits for a condition. It returns false when the run is over, or the nodes can't keep an archive.
+// demandWithin waits for a condition. The limit begins again with each leader of bucket 0, which measures anew. It
+// returns false when the run is over, or the nodes can't keep an archive.
 func (a *Archive) demandWithin(limit actor.Instant, holds func() bool, s *site, otherwise string) bool {
 	w, began := a.w, a.w.Sched.Now()
 	w.Checked("D15 rival")
+	leaders := len(w.Model.Buckets[0].Leaders)
 	for a.CanWork() {
+		if n := len(w.Model.Buckets[0].Leaders); n != leaders {
+			leaders, began = n, w.Sched.Now()
+		}
 		if holds() {
 			w.Peak("time until a rival is reported or over, % of its bound", uint64(w.Sched.Now()-began), uint64(limit))
 			return true
