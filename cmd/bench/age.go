@@ -264,11 +264,12 @@ func (a *age) warm(measure ageMeasure) ageMeasure {
 }
 
 // fillCaches reads the files, and asks for random streams and ids, so that the server has its segments and filters.
+// It also pins the files: some hosts reclaim pages that were idle for seconds, which are only those of the old store.
 func (a *age) fillCaches(ctx context.Context, s *subject) error {
 	scanAny := func(s *subject) question {
 		return question{s.scanKept().command, func(resp3.Value) error { return nil }} // earlier rows may have changed it
 	}
-	err := s.read(ctx)
+	err := errors.Join(s.read(ctx), s.pin())
 	for _, next := range []func(*subject) question{scanAny, (*subject).getUnknown} {
 		for i := 0; i < a.rounds && err == nil; i++ {
 			_, err = a.atMost(s.contents.Streams(), ageDepth, next)(ctx, s)

@@ -65,6 +65,7 @@ func (b *bench) growth(ctx context.Context, where string) (text string, err erro
 // discard ends the servers and removes their stores.
 func (g *growth) discard() (err error) {
 	for _, s := range g.subjects {
+		s.unpin()
 		err = errors.Join(err, s.stop(), os.RemoveAll(s.dir))
 	}
 	return err

@@ -26,6 +26,7 @@ type subject struct {
 	chance   *actor.Rand
 	bytes    int64 // on disk, for what was loaded
 	trims    int   // so far
+	unpins   []func()
 }
 
 // coldMax is the most events that a cold stream has.
@@ -148,6 +149,32 @@ func (s *subject) read(ctx context.Context) error {
 		_, err = io.Copy(io.Discard, f)
 		return errors.Join(err, f.Close(), ctx.Err())
 	})
+}
+
+// pin keeps the present files in the page cache until the next call or unpin, if this process may lock so much memory.
+func (s *subject) pin() error {
+	earlier := s.unpins
+	s.unpins = nil
+	defer callAll(earlier)
+	return s.walk(func(name string, _ fs.DirEntry) error {
+		f, err := os.Open(name)
+		if err != nil {
+			return err
+		}
+		s.unpins = append(s.unpins, pin(f))
+		return f.Close()
+	})
+}
+
+func (s *subject) unpin() {
+	callAll(s.unpins)
+	s.unpins = nil
+}
+
+func callAll(functions []func()) {
+	for _, f := range functions {
+		f()
+	}
 }
 
 // walk calls visit for each file of the data directory. The server may merge index files meanwhile, and remove the old
