@@ -49,6 +49,8 @@ type PointWriter struct {
 
 	histories histories
 
+	unconfirmedAt actor.Instant // when a listing has last replaced the last point by another one; see mayThin
+
 	writing, checking, deleting attempts
 }
 
@@ -164,7 +166,7 @@ func (w *PointWriter) Step(env *actor.Env, time int64, isBusy [Lanes]bool) (jobs
 		if w.checking.isDue(env.Now) {
 			jobs[Upkeep] = w.checkJob(env)
 		}
-	case w.deleting.isDue(env.Now):
+	case w.deleting.isDue(env.Now) && w.mayThin():
 		jobs[Upkeep] = w.thinJob()
 	}
 	return jobs.of(w)

@@ -69,12 +69,20 @@ func (w *PointWriter) checkJob(env *actor.Env) *Job {
 				hooks.Observe(new(Lost))
 			}
 			if c.lists {
+				known := w.last
 				w.takeListing(c, w.last != lastBefore)
+				if known != nil && w.last != nil && w.last.PointName != known.PointName {
+					w.unconfirmedAt = now
+				}
 				w.listAt = began + w.o.listEvery()
 			}
 		},
 	}
 }
+
+// mayThin says whether the last point is known to be of these logs. One that a listing has found may be that of a
+// server on a snapshot, until the buckets have compared it in a later round. The own last point must stay meanwhile.
+func (w *PointWriter) mayThin() bool { return w.unconfirmedAt == 0 || w.savedAt > w.unconfirmedAt }
 
 // takeListing keeps the points that the other lane has written meanwhile.
 func (w *PointWriter) takeListing(c *pointCheck, hasWritten bool) {
