@@ -47,6 +47,8 @@ type Store interface {
 type Inspector interface {
 	// ListCold is List, and also returns those of the names whose storage class can't be read at once.
 	ListCold(dir string) (names, cold []string, err error)
+	// ListAfter is List, but may leave out the names up to one, to save requests.
+	ListAfter(dir, after string) ([]string, error)
 	// Probe fails as Get would, but reads only one byte.
 	Probe(name string) error
 	// HasVersions says whether any answer so far has shown that the store keeps old versions of deleted objects.

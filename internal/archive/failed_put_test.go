@@ -90,10 +90,16 @@ func TestShipper_ProvesNothingAfterAFailedPut(t *testing.T) {
 
 // growingLog returns n states of a log, each with one more transaction. Three of those fill a segment.
 func growingLog(t *testing.T, n int) (logs []archive.Log, id core.Identity) {
+	return branchingLog(t, n, "s")
+}
+
+// branchingLog is growingLog with a stream for the events after the first.
+func branchingLog(t *testing.T, n int, later string) (logs []archive.Log, id core.Identity) {
 	s, err := storetest.New(1, 1, 4)
 	must(t, err)
-	for range n {
-		_, err := s.AppendEvent(event.NewEvent{Stream: "s", Name: "Noted", Payload: make([]byte, storetest.SegmentSize/4)})
+	for stream := "s"; len(logs) < n; stream = later {
+		payload := make([]byte, storetest.SegmentSize/4)
+		_, err := s.AppendEvent(event.NewEvent{Stream: stream, Name: "Noted", Payload: payload})
 		must(t, errors.Join(err, s.SaveCommits()))
 		store, err := core.Open(s.FS.Clone(), core.Options{ReadOnly: true, Owner: "a test"})
 		must(t, err)

@@ -171,14 +171,3 @@ func TestHistories_RivalBesideARefusedOrigin(t *testing.T) {
 	passBoth(old, next, 3*rigCheckEvery)
 	old.want(event.ArchiveRival, rivalText)
 }
-
-func TestHistories_IdleOriginalFindsItsSnapshot(t *testing.T) {
-	original := newRig(t, 3)
-	original.pass(rigCheckEvery)
-	snapshot := &rig{T: t, o: original.o, store: original.store, logs: original.logs[len(original.logs)-1:]}
-	snapshot.restartAt(original.now)
-	passBoth(original, snapshot, rigCheckEvery+2*actor.Second)
-	if !original.writer.IsForeign() {
-		t.Errorf("the original is told %+v", original.ask)
-	}
-}

@@ -54,6 +54,11 @@ func (n PointName) compare(o PointName) int {
 // ListPoints returns the points of an archive, the last one last, and the names of unfinished objects.
 func ListPoints(store Store, dir string) (points []PointName, unfinished []string, err error) {
 	names, err := store.List(PointDirectory(dir))
+	points, unfinished = parsePoints(names)
+	return points, unfinished, err
+}
+
+func parsePoints(names []string) (points []PointName, unfinished []string) {
 	slices.Sort(names)
 	for _, name := range names {
 		if p, ok := ParsePointName(name); ok {
@@ -62,7 +67,7 @@ func ListPoints(store Store, dir string) (points []PointName, unfinished []strin
 			unfinished = append(unfinished, name)
 		}
 	}
-	return points, unfinished, err
+	return points, unfinished
 }
 
 // A Point says where the logs end at a cut.

@@ -18,6 +18,7 @@ type refusingStore struct {
 	refused     []string // each is a method and a kind of object, such as "get log" or "put points"
 	isCold      bool
 	hasVersions bool
+	listedMax   int // the most names that ListAfter has returned
 }
 
 func (s *refusingStore) refuses(method, name string) bool {
@@ -63,6 +64,13 @@ func (s *refusingStore) ListCold(dir string) (names, cold []string, err error) {
 		cold = names
 	}
 	return names, cold, err
+}
+
+func (s *refusingStore) ListAfter(dir, after string) ([]string, error) {
+	names, err := s.List(dir)
+	names = slices.DeleteFunc(names, func(name string) bool { return name <= after })
+	s.listedMax = max(s.listedMax, len(names))
+	return names, err
 }
 
 func (s *refusingStore) HasVersions() bool { return s.hasVersions }

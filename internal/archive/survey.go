@@ -22,7 +22,6 @@ type survey struct {
 	last      *Point // of the own directory; nil if there is none
 	ownBeat   int64  // see histories.beat
 	mayBeat   bool
-	announces bool // it writes a beat even if there is no other directory
 	mayDelete bool
 
 	origin     *Origin // nil while it is unknown
@@ -71,7 +70,7 @@ func (s *survey) run(store Store) error {
 		}
 		s.isOriginOK = true
 	}
-	if s.announces || s.mayBeat && len(others) > 0 {
+	if s.mayBeat && len(others) > 0 {
 		return s.writeBeat(store, beats)
 	}
 	return nil

@@ -20,6 +20,7 @@ type PointWriter struct {
 	isListed   bool
 	listAt     actor.Instant
 	points     []PointName
+	abandoned  []PointName // see abandon
 	unfinished []string
 	sending    PointName // of the point that is under way, if any
 	last       *Point    // nil if there is none
@@ -41,7 +42,7 @@ type PointWriter struct {
 	inherited   Verdict // of the previous writer; it stands for whatever has not been judged since
 	checkAt     actor.Instant
 	doubt       uint64        // see Ask.Doubt
-	isSuspect   bool          // a bucket has found a flaw, and no doubt has followed yet
+	isSuspect   bool          // there is a flaw or an unexpected point, and no doubt has followed yet
 	doubtAt     actor.Instant // no such flaw raises a doubt before
 	isPointLost bool          // the last one, and no round has ended since
 	lostUntil   actor.Instant // the end of the warning about that
@@ -49,7 +50,7 @@ type PointWriter struct {
 
 	histories histories
 
-	unconfirmedAt actor.Instant // when a listing has last replaced the last point by another one; see mayThin
+	unconfirmedAt actor.Instant // when a listing has last found points of another writer; see mayThin
 
 	writing, checking, deleting attempts
 }
@@ -248,12 +249,12 @@ func (w *PointWriter) writeJob(p *Point) *Job {
 				w.buckets[b].seenTerm = max(w.buckets[b].seenTerm, term)
 			}
 			if err != nil {
+				w.abandon(p.PointName)
 				w.round = round{} // by the next try, the pieces may reach a later cut
 				return
 			}
 			w.addPoint(p.PointName)
 			w.last = p
-			w.histories.hasWritten = true
 			w.noteSaved(r)
 		},
 	}
@@ -316,6 +317,7 @@ func (w *PointWriter) thinJob() *Job {
 			w.deleting.note(now, err, w.o.PutLimit())
 			if err == nil {
 				w.points = slices.DeleteFunc(w.points, func(p PointName) bool { return slices.Contains(dropped, p) })
+				w.abandon(dropped...)
 				w.unfinished = nil
 			}
 		},

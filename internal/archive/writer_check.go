@@ -13,17 +13,40 @@ import (
 
 // A pointCheck reads the first and the last point that the point writer knows. Whatever deletes objects behind the back
 // of the servers is likely to take one of them. If one is gone, or a listing is due, it lists directories and points.
+// Otherwise it lists only the recent points, among which those of a server on a snapshot would be.
 type pointCheck struct {
 	o     *Options
 	dir   string
 	known []PointName // the last one and the first one, or none
 	lists bool
+	after string // the name of the last point that is not recent, if any
 
 	isGone             bool // one of known
 	isLastLost         bool // the last one is gone, and no later point has replaced it
 	others, unfinished []string
 	points             []PointName
 	last               *Point
+}
+
+const (
+	// recentPoints is how many of the known points each check lists. S3 answers with up to 1,000 names in one request.
+	// The own last point is no place to start, since the other server may have fewer entries.
+	recentPoints = 900
+	// abandonedMax is more points than a writer gives up while a listing lags.
+	abandonedMax = 256
+)
+
+// abandon notes own points that are deleted, or whose Put has failed. A listing may show them all the same.
+func (w *PointWriter) abandon(names ...PointName) {
+	w.abandoned = append(w.abandoned, names...)
+	w.abandoned = w.abandoned[max(len(w.abandoned)-abandonedMax, 0):]
+}
+
+// isUnexpected says whether a listed point has appeared that this writer has not written. It may be of a deposed leader,
+// or of a server with the same logs, so only the pieces tell whether the directory has another history.
+func (w *PointWriter) isUnexpected(name PointName) bool {
+	_, isKnown := slices.BinarySearchFunc(w.points, name, PointName.compare)
+	return w.isListed && !isKnown && name != w.sending && !slices.Contains(w.abandoned, name)
 }
 
 // isNewFlaw says whether a bucket has found a flaw between two reports, whose cause may have struck other objects too.
@@ -47,6 +70,9 @@ func (w *PointWriter) checkJob(env *actor.Env) *Job {
 	if n := len(w.points); n > 0 {
 		c.known = slices.Compact([]PointName{w.points[n-1], w.points[0]})
 	}
+	if n := len(w.points); n > recentPoints {
+		c.after = w.points[n-recentPoints-1].String()
+	}
 	return &Job{
 		run: c.run,
 		done: func(now actor.Instant, err error) {
@@ -59,7 +85,13 @@ func (w *PointWriter) checkJob(env *actor.Env) *Job {
 			if c.isGone {
 				hooks.Sometimes("archive: point gone")
 			}
-			if c.isGone || doubts {
+			isShared := slices.ContainsFunc(c.points, w.isUnexpected)
+			if isShared && !c.lists { // the next check takes those points in, and raises the doubt
+				w.isSuspect, w.hasNews = true, true
+				w.listAt = now
+				return
+			}
+			if c.isGone || doubts || isShared {
 				w.doubt = uint64(now)
 				w.isSuspect, w.doubtAt = false, w.checkAt
 			}
@@ -71,7 +103,7 @@ func (w *PointWriter) checkJob(env *actor.Env) *Job {
 			if c.lists {
 				known := w.last
 				w.takeListing(c, w.last != lastBefore)
-				if known != nil && w.last != nil && w.last.PointName != known.PointName {
+				if isShared || known != nil && w.last != nil && w.last.PointName != known.PointName {
 					w.unconfirmedAt = now
 				}
 				w.listAt = began + w.o.listEvery()
@@ -119,7 +151,7 @@ func (c *pointCheck) run(store Store) (err error) {
 		}
 	}
 	if !c.lists {
-		return nil
+		return c.listRecent(store)
 	}
 	if c.others, err = otherDirectories(store, c.o, c.dir); err != nil {
 		return err
@@ -136,6 +168,17 @@ func (c *pointCheck) run(store Store) (err error) {
 	}
 	err = c.fetchLast(store)
 	c.isGone = c.isGone || len(c.known) > 0 && c.last == nil // all have gone since they were read
+	return err
+}
+
+func (c *pointCheck) listRecent(store Store) (err error) {
+	var names []string
+	if inspector, inspects := store.(Inspector); inspects {
+		names, err = inspector.ListAfter(PointDirectory(c.dir), c.after)
+	} else {
+		names, err = store.List(PointDirectory(c.dir))
+	}
+	c.points, _ = parsePoints(names)
 	return err
 }
 

@@ -25,10 +25,7 @@ type histories struct {
 
 	origin     *Origin
 	isOriginOK bool
-	// beat is the last one of the own directory that this writer has found or written. A later one is of another server.
-	beat         int64
-	hasWritten   bool // this writer has written a point
-	hasAnnounced bool // and a beat after that
+	beat       int64 // the last one of the own directory that this writer has found or written
 
 	neighbors   []neighbor
 	rival, side string // the texts for the nodes; "" if there is none
@@ -37,12 +34,8 @@ type histories struct {
 // isReady says whether pieces may be written. A new directory gets its origin first.
 func (w *PointWriter) isReady() bool { return w.isListed && (w.last != nil || w.histories.isOriginOK) }
 
-// announces says whether the beat is due that follows the first point. If this server runs on a snapshot of another
-// one, that beat makes the original look for foreign pieces, even if it is idle.
-func (w *PointWriter) announces() bool { return w.histories.hasWritten && !w.histories.hasAnnounced }
-
 func (w *PointWriter) isSurveyDue(now actor.Instant) bool {
-	return (now >= w.histories.surveyAt || w.announces()) && w.histories.surveying.isDue(now)
+	return now >= w.histories.surveyAt && w.histories.surveying.isDue(now)
 }
 
 func (w *PointWriter) surveyJob(env *actor.Env) *Job {
@@ -52,7 +45,7 @@ func (w *PointWriter) surveyJob(env *actor.Env) *Job {
 		isFull: h.wantsFull, last: w.last, ownBeat: h.beat, origin: h.origin, isOriginOK: h.isOriginOK,
 		// A server that is about to find the directory foreign must not beat there: it would be its own rival.
 		mayBeat:   !w.IsForeign() && (w.last == nil || w.savedTick != 0 || env.Now >= h.since+w.o.checkEvery()),
-		announces: w.announces(), mayDelete: w.isReady(),
+		mayDelete: w.isReady(),
 	}
 	pauseMax := w.o.Interval
 	if w.isReady() {
@@ -69,7 +62,6 @@ func (w *PointWriter) surveyJob(env *actor.Env) *Job {
 			h.isBlind = !s.isRead && h.isSurveyed && now > h.surveyedAt+w.o.liveFor()
 			if err == nil {
 				h.surveyAt, h.wantsFull = now+w.o.checkEvery(), false
-				h.hasAnnounced = h.hasAnnounced || s.announces
 				h.deleteErr = s.deleteErr
 			}
 		},
@@ -78,7 +70,6 @@ func (w *PointWriter) surveyJob(env *actor.Env) *Job {
 
 func (w *PointWriter) takeSurvey(s *survey, now actor.Instant) {
 	h := &w.histories
-	w.isSuspect = w.isSuspect || h.isSurveyed && s.foundBeat > h.beat
 	h.beat = max(h.beat, s.foundBeat, s.beat)
 	h.origin, h.isOriginOK = s.origin, s.isOriginOK
 	var others, rivals, sides []string

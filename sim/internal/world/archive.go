@@ -199,7 +199,8 @@ func (c *storeClient) request(method, name string, deadline actor.Instant, effec
 	now, k := w.Sched.Now(), w.Knobs
 	w.Counters.Add("requests to the object store", 1)
 	isListing := method == "list" || method == "probe"
-	isPeriodic := isListing && k.ArchiveListEvery > 0 || method == "get" && strings.Contains(name, "/points/")
+	isPointCheck := (method == "get" || method == "list") && strings.Contains(name, "/points/")
+	isPeriodic := isListing && k.ArchiveListEvery > 0 || isPointCheck
 	c.noteRequest(c.m, name)
 	if c.m != nil && !isPeriodic && !isSurveying(c.m, name) {
 		c.requestedAt = now
@@ -343,6 +344,12 @@ func (c *storeClient) ListCold(dir string) (names, cold []string, err error) {
 		cold = slices.Clone(names)
 	}
 	return names, cold, err
+}
+
+// ListAfter implements [archive.Inspector].
+func (c *storeClient) ListAfter(dir, after string) ([]string, error) {
+	names, err := c.List(dir)
+	return slices.DeleteFunc(names, func(name string) bool { return name <= after }), err
 }
 
 func (c *storeClient) isCold(name string) bool {

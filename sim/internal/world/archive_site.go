@@ -7,10 +7,13 @@ import (
 	"strings"
 	"time"
 
+	"github.com/google/uuid"
+
 	"sierradb/core/actor"
 	"sierradb/core/event"
 	"sierradb/internal/archive"
 	"sierradb/node"
+	"sierradb/node/replica"
 	"sierradb/sim/internal/model"
 	"sierradb/sim/sched"
 	"sierradb/vfs"
@@ -26,6 +29,9 @@ type site struct {
 	began actor.Instant // by the world's scheduler
 	isOff bool
 	state event.ArchiveState
+
+	process *sched.Process
+	isIdle  bool // it may not change the target yet, since the checks of the nodes know only their own objects
 }
 
 // siteKind says what a site's data directory is made from.
@@ -35,7 +41,12 @@ const (
 	siteRestored siteKind = "a restore of the archive"
 	siteBackup   siteKind = "a backup"
 	siteSnapshot siteKind = "a snapshot"
+	// The nodes have been started on the same data, so the logs are equal until the site takes an append.
+	siteTwin siteKind = "a copy of a stopped server"
 )
+
+// sharesDirectory says whether the site has no sign by which it could know that it is a copy.
+func (k siteKind) sharesDirectory() bool { return k == siteSnapshot || k == siteTwin }
 
 // siteStep is how far a site's time may lag behind that of the world.
 const siteStep = 20 * actor.Millisecond
@@ -45,12 +56,13 @@ func (a *Archive) startSite(kind siteKind, disk *vfs.Mem, ahead int64) *site {
 	w, k := a.w, a.w.Knobs
 	w.Logf("a second site starts on %s", kind)
 	w.Counters.Add("second sites on "+string(kind), 1)
-	s := &site{a: a, kind: kind, began: w.Sched.Now()}
+	s := &site{a: a, kind: kind, began: w.Sched.Now(), isIdle: kind == siteTwin}
 	s.sched = sched.New(a.rand.Uint64(), sched.Options{
 		Knobs:       sched.Knobs{TellMax: 100 * actor.Microsecond, TurnMax: 100 * actor.Microsecond},
 		Environment: s, Entropy: w.options.Entropy, Stack: w.options.Stack, Stepped: s.stepped,
 	})
 	p := s.sched.NewProcess(max(w.Members[0].Process.Wall()+ahead, 0))
+	s.process = p
 	p.Speaks = w.Members[0].Process.Speaks
 	p.Start()
 	o := node.Options{
@@ -81,6 +93,22 @@ func (s *site) follow() {
 	}
 }
 
+// appendLate lets the site be idle until the nodes have made all listings that follow a start, and then appends an
+// event there. It returns false if the site has not taken that.
+func (s *site) appendLate() bool {
+	w := s.a.w
+	w.Pass(2*w.Knobs.ArchivePutLimit + 3*archiveCheckEvery)
+	key, wall := uuid.UUID{}, s.process.Wall()
+	id := event.NewID(s.a.rand, wall, key)
+	request := &event.Append{Transaction: event.Transaction{
+		ID: id, Key: key, Events: []event.NewEvent{{ID: id, Stream: "second-site", Name: "Noted", Timestamp: wall}},
+	}}
+	s.process.Post(replica.ID(0), actor.Event{Kind: event.AppendRequest, Body: request})
+	w.Pass(actor.Second)
+	s.isIdle = false
+	return request.Err == nil && len(request.Assigned) > 0
+}
+
 func (s *site) stop() {
 	s.a.w.Logf("the second site is switched off")
 	s.isOff = true
@@ -101,13 +129,16 @@ func (s *site) change(method, name string) {
 	a.w.Checked("D15 own directory")
 	a.siteWrote = true
 	i := slices.IndexFunc(a.directories, func(d *directory) bool { return strings.HasPrefix(name, d.name) })
-	if i >= 0 && s.kind != siteSnapshot {
+	if i >= 0 && !s.kind.sharesDirectory() {
 		a.w.Violate(model.Violated("D15 own directory", "a server on %s changes %s", s.kind, name))
 	}
 }
 
 // Put implements [archive.Store]. Like all requests of a site, it takes effect at once.
 func (s *site) Put(name string, data []byte) error {
+	if s.isIdle {
+		return errStoreFails
+	}
 	s.change("put", name)
 	if s.a.objects[name] == nil {
 		s.a.objects[name] = &object{data: bytes.Clone(data)}
@@ -128,6 +159,9 @@ func (s *site) List(dir string) ([]string, error) { return s.a.list(dir), nil }
 
 // Delete implements [archive.Store]. It leaves the objects of the nodes, since the checks count on those.
 func (s *site) Delete(name string) error {
+	if s.isIdle {
+		return errStoreFails
+	}
 	s.change("delete", name)
 	if o := s.a.objects[name]; o != nil && o.dir == nil {
 		delete(s.a.objects, name)

@@ -80,8 +80,7 @@ func (a *Archive) checkAlarm(m *Machine, s *event.ArchiveState) *model.Violation
 // archive may follow.
 func (a *Archive) RunSecondSite(meanwhile func()) {
 	w := a.w
-	a.AwaitLateRequests()
-	if !a.awaitCondition(event.ArchiveOK, true) || !a.Await(func() string { return a.lacks(a.entries(), true) }) {
+	if !a.awaitRest() {
 		return
 	}
 	kind, disk := a.siteDisk()
@@ -90,10 +89,17 @@ func (a *Archive) RunSecondSite(meanwhile func()) {
 	}
 	const hour = 3_600_000
 	s := a.startSite(kind, disk, Choose[int64](a.rand, 0, 0, hour, -hour))
+	if kind == siteTwin {
+		if !s.appendLate() {
+			s.stop()
+			return
+		}
+		w.Counters.Add("late appends at a second site", 1)
+	}
 	// A survey takes some requests for each directory, and the nodes hear of it with the next ask.
 	slack := actor.Second + w.Knobs.ArchiveInterval + actor.Instant(20*len(a.directories)+40)*w.Knobs.StoreDelayMax
 	within := 3*archiveCheckEvery + slack
-	if kind == siteSnapshot { // the nodes first have to find its pieces, and to begin another directory
+	if kind.sharesDirectory() { // the nodes first have to find its pieces, and to begin another directory
 		within = 2*within + archive.SilenceMax
 	}
 	areRivals := func() bool { return s.state.Condition == event.ArchiveRival && a.allSay(event.ArchiveRival) }
@@ -115,8 +121,11 @@ func (a *Archive) RunSecondSite(meanwhile func()) {
 // siteDisk returns the data directory of a second site, or nil if the run is over.
 func (a *Archive) siteDisk() (siteKind, *vfs.Mem) {
 	w, d := a.w, a.current()
-	kind := Choose(a.rand, siteRestored, siteBackup, siteSnapshot, siteSnapshot)
+	kind := Choose(a.rand, siteRestored, siteBackup, siteSnapshot, siteTwin, siteTwin)
 	if kind != siteRestored && len(w.Machines) == 1 && !w.IsSpread() && !w.HasGroups {
+		if kind == siteTwin {
+			return kind, a.copyStopped(w.Machines[0])
+		}
 		return kind, w.Machines[0].Disk.Clone()
 	}
 	_, disk, err := a.copyToDisk(a.snapshot(d), d, false)
@@ -124,6 +133,23 @@ func (a *Archive) siteDisk() (siteKind, *vfs.Mem) {
 		w.Violate(model.Violated("D15 restorable", "%s can't be restored: %v", d.name, err))
 	}
 	return siteRestored, disk
+}
+
+// copyStopped restarts a single server, and returns the disk on which it has started, or nil if the run is over.
+func (a *Archive) copyStopped(m *Machine) *vfs.Mem {
+	m.Kill("to copy its directory")
+	disk := m.Disk.Clone()
+	m.Boot()
+	if !a.w.AwaitStart() || !a.awaitRest() {
+		return nil
+	}
+	return disk
+}
+
+// awaitRest waits until the archive is ok, and has all entries.
+func (a *Archive) awaitRest() bool {
+	a.AwaitLateRequests()
+	return a.awaitCondition(event.ArchiveOK, true) && a.Await(func() string { return a.lacks(a.entries(), true) })
 }
 
 func (a *Archive) allSay(condition event.ArchiveCondition) bool {

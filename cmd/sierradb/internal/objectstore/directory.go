@@ -144,7 +144,7 @@ func (d *directory) probe(_ request, name string) error {
 
 func (*directory) hasVersions() bool { return false }
 
-func (d *directory) list(_ request, dir string) (l listed, err error) {
+func (d *directory) list(_ request, dir, _ string) (l listed, err error) {
 	entries, err := os.ReadDir(d.path(dir))
 	if d.isAbsent(err) {
 		return l, nil

@@ -43,7 +43,7 @@ func TestDirectory_LatePutLeavesNothing(t *testing.T) {
 	ctx, cancel := context.WithCancel(t.Context())
 	cancel()
 	err := d.put(request{Context: ctx}, "x/1", []byte("erased"))
-	if l, _ := d.list(request{}, "x/"); err == nil || len(l.names) > 0 {
+	if l, _ := d.list(request{}, "x/", ""); err == nil || len(l.names) > 0 {
 		t.Errorf("the directory has %q: %v", l.names, err)
 	}
 }

@@ -53,6 +53,17 @@ func TestS3_ColdObjects(t *testing.T) {
 	}
 }
 
+func TestS3_ListAfter(t *testing.T) {
+	useKeys(t)
+	s := open(t, urlOf(serve(t, func(w http.ResponseWriter, r *http.Request) {
+		fmt.Fprintf(w, "<ListBucketResult><Contents><Key>%s+</Key></Contents></ListBucketResult>",
+			r.URL.Query().Get("start-after"))
+	})), Options{Limit: forever})
+	if names, err := s.ListAfter("points/", "7"); err != nil || !slices.Equal(names, []string{"7+"}) {
+		t.Errorf("got %q: %v", names, err)
+	}
+}
+
 func TestS3_HasVersions(t *testing.T) {
 	useKeys(t)
 	for _, c := range []struct {

@@ -198,8 +198,11 @@ func (s *s3) probe(r request, name string) error {
 
 func (s *s3) hasVersions() bool { return s.answers.hasVersions.Load() }
 
-func (s *s3) list(r request, dir string) (l listed, err error) {
+func (s *s3) list(r request, dir, after string) (l listed, err error) {
 	o := minio.ListObjectsOptions{Prefix: s.prefix + dir, FetchOwner: new(false), UseV1: s.listsV1}
+	if after != "" {
+		o.StartAfter = o.Prefix + after
+	}
 	for object := range s.reader.ListObjectsIter(withListing(r), s.bucket, o) {
 		if object.Err != nil {
 			return listed{}, s.explain(object.Err, "ListBucket", "")
@@ -230,7 +233,7 @@ func (s *s3) isMissing(r request, name string, err error) bool {
 	if !errors.Is(err, errBare404) {
 		return minio.ToErrorResponse(err).Code == minio.NoSuchKey
 	}
-	rests, err := s.list(r, name)
+	rests, err := s.list(r, name, "")
 	return err == nil && !slices.Contains(rests.names, "")
 }
 

@@ -59,7 +59,7 @@ func TestS3_EmptyPagesAreProgress(t *testing.T) {
 		}
 	})), Options{Limit: forever})
 	renewals := 0
-	l, err := s.backend.list(request{Context: t.Context(), progress: func() { renewals++ }}, "")
+	l, err := s.backend.list(request{Context: t.Context(), progress: func() { renewals++ }}, "", "")
 	if err != nil || !slices.Equal(l.names, []string{"x"}) || renewals != empty+1 {
 		t.Errorf("the listing is %q after %d renewals of the time limit: %v", l.names, renewals, err)
 	}

@@ -54,7 +54,7 @@ type backend interface {
 	put(r request, name string, data []byte) error
 	get(r request, name string) ([]byte, error)
 	probe(r request, name string) error
-	list(r request, dir string) (listed, error)
+	list(r request, dir, after string) (listed, error)
 	hasVersions() bool
 	delete(r request, name string) error
 	close()
@@ -158,8 +158,14 @@ var _ archive.Inspector = (*Store)(nil)
 
 // ListCold implements [archive.Inspector].
 func (s *Store) ListCold(dir string) (names, cold []string, err error) {
-	l, err := read(s, func(r request) (listed, error) { return s.backend.list(r, dir) })
+	l, err := read(s, func(r request) (listed, error) { return s.backend.list(r, dir, "") })
 	return l.names, l.cold, err
+}
+
+// ListAfter implements [archive.Inspector].
+func (s *Store) ListAfter(dir, after string) ([]string, error) {
+	l, err := read(s, func(r request) (listed, error) { return s.backend.list(r, dir, after) })
+	return l.names, err
 }
 
 // Probe implements [archive.Inspector].
