@@ -60,7 +60,8 @@ const lostFor = 24 * 3600 * actor.Second
 
 var (
 	errLost = errors.New("objects were missing or corrupt, and had to be shipped again: make sure that no lifecycle " +
-		"rule or other program deletes them")
+		"rule or other program deletes them. The new objects lack the content of deleted events, so an undo may " +
+		"fail: if the S3 bucket has versioning, rescue the old versions now")
 	errPointLost = errors.New("the last point is missing or corrupt, and is being written again")
 )
 

@@ -237,5 +237,5 @@ func (a *openedArchive) asJSON() jsonArchive {
 
 // describeEnd says where the archive ends.
 func (a *openedArchive) describeEnd() string {
-	return fmt.Sprintf("%s: %s; entries behind it: %d", a, describePoint(a.Point.PointName), a.Extended+a.Behind())
+	return fmt.Sprintf("%s: %s; entries after it: %d", a, describePoint(a.Point.PointName), a.Extended+a.Behind())
 }

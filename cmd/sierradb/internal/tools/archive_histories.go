@@ -66,6 +66,8 @@ func (all histories) describe(target objectstore.Target) string {
 		standing := "current"
 		if all.replacing(h) != "" {
 			standing = "replaced"
+		} else if !h.hasPoint() {
+			standing = "incomplete"
 		}
 		lines = append(lines, fmt.Sprintf("  %s  %s", target.Join(h.dir), describePoint(h.Point)),
 			fmt.Sprintf("    %s; %s", standing, h.describeOrigin()))

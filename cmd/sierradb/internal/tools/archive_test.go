@@ -100,7 +100,7 @@ func TestArchive_Restore(t *testing.T) {
 		appendShipped(t, c, 1, "to", 13)
 	})
 	one := glob(t, "to/*")[0]
-	wantRun(t, "restore to plain", cmdline.ExitOK, one+": its last point has", "entries behind it: ",
+	wantRun(t, "restore to plain", cmdline.ExitOK, one+": its last point has", "entries after it: ",
 		"for a drill, start the new database without backup.to")
 	wantRun(t, "verify --dir plain", cmdline.ExitOK, "13 events")
 	wantRun(t, "restore --json --set bucket.count=2 "+one+"/ wider", cmdline.ExitOK, `"archives":[{"name":"`+one)
@@ -156,13 +156,13 @@ func TestArchive_LostObjects(t *testing.T) {
 	name = filepath.Base(points[len(points)-1])
 	wantRun(t, "verify --dir to", cmdline.ExitCorruption, name+": corrupt")
 	wantRun(t, "restore to new", cmdline.ExitError, name+" is corrupt", "--accept-loss goes back")
-	wantRun(t, "restore --accept-loss to all", cmdline.ExitOK, name+" is corrupt", "may lack their causes")
+	wantRun(t, "restore --accept-loss to all", cmdline.ExitOK, name+" is corrupt", "other buckets may be missing")
 	wantRun(t, "verify --dir all", cmdline.ExitOK, "23 events")
 
 	for _, point := range points[1:] {
 		must(t, os.Remove(point))
 	}
-	wantRun(t, "restore to shorter", cmdline.ExitOK, "only --accept-loss restores them")
+	wantRun(t, "restore to shorter", cmdline.ExitOK, "only --accept-loss restores the entries after")
 	pieces := neededPieces(t)
 	flip(t, pieces[len(pieces)-1])
 	wantRun(t, "verify --dir to", cmdline.ExitCorruption, filepath.Base(pieces[len(pieces)-1])+": corrupt")

@@ -36,8 +36,9 @@ and none in a cold storage class. prune does not read them all: run
 With --yes, prune first watches both for three minutes. It deletes nothing
 unless a server writes KEPT in that time, and none writes OLD.
 
---accept-loss is needed if OLD has log entries that KEPT lacks, or if a server
-of an older release, which gives no sign, may be running on OLD.
+--accept-loss is needed if OLD has events, deletions or other changes of clients
+that KEPT lacks, or if a server of an older release, which gives no sign, may be
+running on OLD.
 
 OLD may have the content of deleted events that KEPT lacks. Undo such a deletion
 before you prune, since it is final afterwards.
@@ -240,9 +241,9 @@ func (c *pruneCall) findLosses(old *archiveHistory, objects *oldObjects) (losses
 	case err != nil:
 		return nil, err
 	}
-	buckets, err := c.findLacking(point, objects)
-	if len(buckets) > 0 {
-		losses = append(losses, "it has log entries that the kept archive lacks, in bucket "+numbersText(buckets))
+	l, err := c.findLacking(point, objects)
+	if l.isLoss() {
+		losses = append(losses, l.String())
 	}
 	switch {
 	case old.origin == nil && objects.count() > 0:
@@ -253,9 +254,9 @@ func (c *pruneCall) findLosses(old *archiveHistory, objects *oldObjects) (losses
 	return losses, err
 }
 
-// findLacking returns the buckets in which the old directory has an entry that the kept one lacks. Checksums chain the
-// frames, so a log that has an entry has all before it. point may be nil.
-func (c *pruneCall) findLacking(point *archive.Point, objects *oldObjects) (buckets []int, err error) {
+// findLacking counts the entries of the old directory that the kept one lacks. Checksums chain the frames,
+// so a log that has an entry has all before it. point may be nil.
+func (c *pruneCall) findLacking(point *archive.Point, objects *oldObjects) (l lacking, err error) {
 	ends := make(map[int][]archive.End)
 	for b := range objects.pieces {
 		ends[b] = objects.ends(b)
@@ -266,18 +267,11 @@ func (c *pruneCall) findLacking(point *archive.Point, objects *oldObjects) (buck
 		}
 	}
 	for _, b := range slices.Sorted(maps.Keys(ends)) {
-		for _, end := range ends[b] {
-			isKept, err := c.isKept(b, end)
-			if err != nil {
-				return nil, c.kept.withName(err)
-			}
-			if !isKept {
-				buckets = append(buckets, b)
-				break
-			}
+		if err := c.countLacking(&l, b, ends[b], objects.pieces[b]); err != nil {
+			return l, err
 		}
 	}
-	return buckets, nil
+	return l, nil
 }
 
 func (c *pruneCall) isKept(bucket int, end archive.End) (bool, error) {

@@ -90,8 +90,26 @@ func TestPrune_EntriesBehindThePoints(t *testing.T) {
 	must(t, os.RemoveAll(old+"/points"))
 	beatIn(t, kept)
 	prune := "prune --yes --json --keep " + kept + " " + old
-	wantRun(t, prune, cmdline.ExitError, "entries that the kept archive lacks, in bucket 0")
+	wantRun(t, prune, cmdline.ExitError, "entries that the kept archive lacks, in bucket 0 (2 events of clients, and 0 del")
 	wantRun(t, prune+" --accept-loss", cmdline.ExitOK, `"applied":true`, `"given_up":["it has log entries`)
+}
+
+func TestPrune_StartsAreNoLoss(t *testing.T) {
+	old, kept := takeOver(t)
+	last := slices.Max(glob(t, old+"/points/*"))
+	withArchive(t, "data", func(*client.Client) {
+		pollUntil(t, "a point with the entry of the start", func() bool {
+			return slices.Max(glob(t, old+"/points/*")) > last
+		})
+	})
+	prune := "prune --keep " + kept + " " + old
+	wantRun(t, prune, cmdline.ExitOK, "nothing is deleted: with --yes")
+}
+
+func TestArchive_DirectoryWithoutAPointIsNotCurrent(t *testing.T) {
+	_, kept := takeOver(t)
+	must(t, os.RemoveAll(kept+"/points"))
+	wantRun(t, "restore to new", cmdline.ExitError, "incomplete; begun by a restored", "current; begun as the first")
 }
 
 // A server on a snapshot has shipped an entry of its own, and the original has since gone further.

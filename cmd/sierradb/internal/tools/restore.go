@@ -42,8 +42,9 @@ missing or empty. Each bucket is taken from the backup that has its newest log.
 The result is a single node with all buckets, which other nodes can join.
 
 An archive is restored up to its last point. --accept-loss goes on without its
-missing or corrupt objects. It also takes the entries behind that point, which
-may lack their causes, unless the restore is an undo or ends earlier.
+missing or corrupt objects. It also takes the entries after that point, unless
+the restore is an undo or ends earlier. Earlier events of other buckets may then
+be missing.
 If a restore from an archive is interrupted, the same command resumes it.
 --compact needs less disk, but the new database can't undo earlier deletions.
 

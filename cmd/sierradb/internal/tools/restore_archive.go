@@ -20,11 +20,12 @@ func (c *restoreCall) describeArchives() (asJSON []jsonArchive, notes []string) 
 		asJSON = append(asJSON, j)
 		notes = append(notes, a.describeEnd())
 		if j.Extended > 0 {
-			notes = append(notes, fmt.Sprintf("entries behind the point that are restored, and may lack their causes: %d",
-				j.Extended))
+			notes = append(notes, fmt.Sprintf("entries after the point that are restored, although earlier events of "+
+				"other buckets may be missing: %d", j.Extended))
 		}
 		if j.Behind > 0 && c.mode == "" && !c.acceptLoss {
-			notes = append(notes, "the entries behind the point may lack their causes, and only --accept-loss restores them")
+			notes = append(notes, "only --accept-loss restores the entries after the point, since earlier events of "+
+				"other buckets may be missing")
 		}
 		if c.until == nil {
 			notes = append(notes, "deletions since the time of the point may be undone: repeat them before clients connect")
@@ -89,8 +90,9 @@ func (c *restoreCall) spaceAdvice() string {
 // archiveAdvice adds the remedy to an error that concerns an archive. It returns nil for any other error.
 func (c *restoreCall) archiveAdvice(err error) error {
 	const (
-		whileAlive = "If the cluster still runs, delete any corrupt object and restart the nodes, which ship it again."
-		plainLoss  = "'sierradb restore --accept-loss' without other options restores the rest"
+		whileAlive = "If the cluster still runs, delete any corrupt object and restart the nodes, which ship " +
+			"it again after about a minute."
+		plainLoss = "'sierradb restore --accept-loss' without other options restores the rest"
 	)
 	if _, isMissing := errors.AsType[*archivefs.MissingError](err); isMissing {
 		return fmt.Errorf("%w. %s Otherwise %s", err, whileAlive, plainLoss)

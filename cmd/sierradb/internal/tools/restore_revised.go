@@ -126,8 +126,8 @@ func (c *restoreCall) describeRevision(r *backup.Revised) (lines []string) {
 	} else {
 		add("the last event is %s, version %d of %q, of %s", last.ID, last.Version, last.Stream, commitTimeText(last.Time))
 	}
-	add("before clients connect, drop stored caches of decide, and repeat every erasure since that time that a " +
-		"release before 0.6.0 has answered with NOTFOUND")
+	add("before clients connect, delete each state that an application has saved from a cache of the client " +
+		"function decide, and repeat every erasure since that time that a release before 0.6.0 has answered with NOTFOUND")
 	return lines
 }
 

@@ -245,7 +245,7 @@ func (c *verifyCall) run() (int, error) {
 	}
 	c.printHoldings(has)
 	if c.audit != nil {
-		c.printArchive(len(corruption) > 0)
+		c.printArchive(corruption)
 	}
 	found := "no corruption"
 	if len(corruption) > 0 {

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"path"
 	"slices"
+	"strings"
 	"sync"
 	"time"
 
@@ -174,6 +175,8 @@ func (p *pieceAudit) findDeleted(piece archive.Piece, content archive.Content) e
 	return err
 }
 
+const missingReason = "objects are missing"
+
 // gaps returns the entries that no intact object has. It takes the objects that it names out of p.corrupt.
 func (p *pieceAudit) gaps() (list []inspect.Corruption) {
 	for _, err := range p.Missing() {
@@ -181,7 +184,7 @@ func (p *pieceAudit) gaps() (list []inspect.Corruption) {
 		if !isGap || gap.Bucket != p.bucket {
 			continue
 		}
-		d := inspect.Corruption{CorruptionError: event.CorruptionError{File: gap.Directory, Reason: "objects are missing"}}
+		d := inspect.Corruption{CorruptionError: event.CorruptionError{File: gap.Directory, Reason: missingReason}}
 		if cause, isCorrupt := errors.AsType[*archive.CorruptError](gap.Cause); isCorrupt {
 			d = corruptObject(cause)
 			p.corrupt = slices.DeleteFunc(p.corrupt, func(e *archive.CorruptError) bool { return e.Object == cause.Object })
@@ -243,9 +246,13 @@ func (a *audit) readPoints() (corruption []inspect.Corruption, err error) {
 	return corruption, nil
 }
 
-func (c *verifyCall) printArchive(isCorrupt bool) {
+func (c *verifyCall) printArchive(corruption []inspect.Corruption) {
 	c.printf("%s", c.audit.describeEnd())
-	if isCorrupt {
-		c.printf("delete the corrupt objects: the servers ship what is missing again within an hour, or after a restart")
+	const remedy = "running servers ship missing objects again within an hour, or about a minute after a restart"
+	exists := func(d inspect.Corruption) bool { return !strings.HasPrefix(d.Reason, missingReason) }
+	if slices.ContainsFunc(corruption, exists) {
+		c.printf("delete the corrupt objects: %s", remedy)
+	} else if len(corruption) > 0 {
+		c.printf("%s", remedy)
 	}
 }

@@ -1,0 +1,127 @@
+package tools
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"slices"
+	"sort"
+
+	"sierradb/cmd/sierradb/internal/cmdline"
+	"sierradb/core/deletion"
+	"sierradb/core/event"
+	"sierradb/core/segment"
+	"sierradb/internal/archive"
+	"sierradb/vfs"
+)
+
+// lacking is what the log entries are that only the old directory has. Each start of a server adds some, which no
+// client would miss.
+type lacking struct {
+	buckets   []int // that have any
+	events    int   // of clients
+	changes   int   // deletions, retention policies, and whatever else is not known to be harmless
+	isPartial bool  // some were not read
+	bytes     int64 // that were read
+}
+
+// lackingBytesMax bounds the reading, since the old directory may be ahead by a whole store.
+const lackingBytesMax = 256 << 20
+
+func (l *lacking) isLoss() bool { return l.events > 0 || l.changes > 0 || l.isPartial }
+
+func (l *lacking) String() string {
+	counts := fmt.Sprintf("%s of clients, and %s", cmdline.Plural(l.events, "event"),
+		cmdline.Plural(l.changes, "deletion or other change", "deletions or other changes"))
+	if l.isPartial {
+		counts = "not all were read, and the others have " + counts
+	}
+	return fmt.Sprintf("it has log entries that the kept archive lacks, in bucket %s (%s)", numbersText(l.buckets), counts)
+}
+
+// countLacking reads the pieces of a bucket backwards from some ends, until the kept archive has their entries.
+func (c *pruneCall) countLacking(l *lacking, b int, ends []archive.End, pieces []archive.Piece) error {
+	ending := make(map[archive.End]archive.Piece)
+	for _, p := range pieces {
+		ending[p.End()] = p
+	}
+	counted := make(map[archive.End]bool)
+	slices.SortFunc(ends, func(x, y archive.End) int { return cmp.Compare(y.Index, x.Index) })
+	for _, end := range ends {
+		for !counted[end] {
+			isKept, err := c.isKept(b, end)
+			if err != nil {
+				return c.kept.withName(err)
+			}
+			if isKept {
+				break
+			}
+			if !slices.Contains(l.buckets, b) {
+				l.buckets = append(l.buckets, b)
+			}
+			p, exists := ending[end]
+			if !exists || l.bytes > lackingBytesMax {
+				l.isPartial = true
+				break
+			}
+			if err := c.countPiece(l, b, p, counted); err != nil {
+				return err
+			}
+			end = p.Before()
+		}
+	}
+	return nil
+}
+
+func (c *pruneCall) countPiece(l *lacking, b int, p archive.Piece, counted map[archive.End]bool) error {
+	l.bytes += p.Bytes
+	id, bucket := c.kept.Identity, event.BucketID(b)
+	seed := segment.Seed(id.Salt, bucket, p.Segment)
+	content, err := archive.FetchPiece(c.old.store, archive.LogDirectory(c.old.dir, bucket), p, seed)
+	if archive.IsCorrupt(err) || errors.Is(err, archive.ErrRefused) || errors.Is(err, vfs.ErrNotExist) {
+		l.isPartial = true
+		return nil
+	}
+	if err != nil {
+		return err
+	}
+	var ends []archive.End
+	var entries []segment.Entry
+	err = content.Walk(func(_ int64, f *segment.Frame) error {
+		ends = append(ends, archive.End{Index: f.Entry.Index, CRC: f.CRC})
+		entries = append(entries, f.Entry)
+		return nil
+	})
+	first := sort.Search(len(ends), func(i int) bool {
+		isKept, keptErr := c.isKept(b, ends[i])
+		err = cmp.Or(err, keptErr)
+		return !isKept
+	})
+	for i := first; i < len(ends); i++ {
+		if !counted[ends[i]] {
+			counted[ends[i]] = true
+			l.count(entries[i], id.Partitions)
+		}
+	}
+	return err
+}
+
+// routineRecords are those that a server writes on its own, and that delete nothing.
+var routineRecords = []deletion.Kind{deletion.History, deletion.Seal, deletion.Upgrade, deletion.Applied}
+
+func (l *lacking) count(e segment.Entry, partitions int) {
+	if e.Kind == segment.Empty || e.Kind == segment.ConfChange {
+		return
+	}
+	body, err := segment.DecodeBody(e.Index, e.Data)
+	var ev event.Event
+	switch {
+	case err != nil:
+		l.changes++
+	case int(body.Partition) < partitions:
+		l.events += max(body.Count, 1)
+	case body.Count != 1 || !body.Next(&ev) || !deletion.IsRecord(&ev) ||
+		!slices.Contains(routineRecords, deletion.Decode(&ev).Kind):
+		l.changes++
+	}
+}
