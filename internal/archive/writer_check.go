@@ -42,8 +42,8 @@ func (w *PointWriter) abandon(names ...PointName) {
 	w.abandoned = w.abandoned[max(len(w.abandoned)-abandonedMax, 0):]
 }
 
-// isUnexpected says whether a listed point has appeared that this writer has not written. It may be of a deposed leader,
-// or of a server with the same logs, so only the pieces tell whether the directory has another history.
+// isUnexpected says whether a listed point has appeared that this writer has not written. It may be of a deposed
+// leader, or of a server with the same logs, so only the pieces tell whether the directory has another history.
 func (w *PointWriter) isUnexpected(name PointName) bool {
 	_, isKnown := slices.BinarySearchFunc(w.points, name, PointName.compare)
 	return w.isListed && !isKnown && name != w.sending && !slices.Contains(w.abandoned, name)

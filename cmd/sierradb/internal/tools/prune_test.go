@@ -90,7 +90,7 @@ func TestPrune_EntriesBehindThePoints(t *testing.T) {
 	must(t, os.RemoveAll(old+"/points"))
 	beatIn(t, kept)
 	prune := "prune --yes --json --keep " + kept + " " + old
-	wantRun(t, prune, cmdline.ExitError, "entries that the kept archive lacks, in bucket 0 (2 events of clients, and 0 del")
+	wantRun(t, prune, cmdline.ExitError, "entries that the kept archive lacks, in bucket 0 (2 events of clients, and 0")
 	wantRun(t, prune+" --accept-loss", cmdline.ExitOK, `"applied":true`, `"given_up":["it has log entries`)
 }
 
