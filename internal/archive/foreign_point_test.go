@@ -41,7 +41,7 @@ func idleTwins(t *testing.T) (original, snapshot *rig) {
 	original.changeLeader()
 	snapshot = &rig{T: t, o: original.o, store: original.store, logs: original.logs}
 	snapshot.restartAt(original.now)
-	passBoth(original, snapshot, 5*rigCheckEvery+2*actor.Second)
+	passBoth(snapshot, original, 5*rigCheckEvery+2*actor.Second) // the snapshot writes the first point
 	original.want(event.ArchiveOK, "")
 	snapshot.want(event.ArchiveOK, "")
 	return original, snapshot
