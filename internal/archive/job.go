@@ -32,6 +32,8 @@ type Job struct {
 	Lane   Lane
 	Bytes  int64 // of memory that it needs
 	IsJoin bool  // it only saves later requests, so it can wait for any time
+	// MayBeSlow marks a join whose size the link has not carried quickly yet. Several at once could crowd out new events.
+	MayBeSlow bool
 
 	run   func(Store) error
 	done  func(now actor.Instant, err error) // it is called when the job is taken back, if it has run

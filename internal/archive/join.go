@@ -18,7 +18,9 @@ func (s *Shipper) joinJob(v *Visit) *Job {
 	v.Hooks.Sometimes("archive: pieces joined")
 	b := s.builderAt(parts[0].Piece)
 	s.setMarks(b, sortedPieces(parts).lowestClean(), parts)
-	return s.rewriteJob(v, b, parts, true)
+	job := s.rewriteJob(v, b, parts, true)
+	job.MayBeSlow = !s.joins.isQuick
+	return job
 }
 
 // joinSize adapts joins to the link, which they share with new events.
@@ -27,7 +29,8 @@ type joinSize struct {
 	bytes  int64 // that a join may have
 	quick  int   // joins since the last change
 	growAt actor.Instant
-	isSlow bool // the last join was
+	// The last join was slow, or quick. Before the first one and after a failure, it was neither.
+	isSlow, isQuick bool
 }
 
 // The size doubles after so many quick joins. It also does after some time, since it may be too small for any join.
@@ -41,6 +44,7 @@ func (j *joinSize) note(now actor.Instant, bytes int64, took actor.Instant, err 
 	wasSlow := j.isSlow
 	// With a very short interval, the latency alone would make each Put a slow one.
 	j.isSlow = took > max(j.o.Interval, j.o.PutLimit()/12)
+	j.isQuick = !j.isSlow && err == nil
 	switch {
 	case j.isSlow && wasSlow: // it is the link, and not a single request
 		j.bytes = bytes / 2

@@ -108,6 +108,9 @@ func (a *Archiver) fits(j job, isBehind bool) bool {
 		isInTheWay := isShippingWaiting && a.jobs.waiting[archive.Shipping][0].Bytes+j.Bytes > a.jobMemory()
 		return j.Bytes == 0 || !isInTheWay && (hasMemory || shippingBytes <= archive.SpareBytes)
 	}
+	if j.MayBeSlow && slices.ContainsFunc(a.jobs.running, func(other job) bool { return other.MayBeSlow }) {
+		return false
+	}
 	isInShare := upkeep < slots/2 && upkeepBytes+j.Bytes <= a.jobMemory()/2
 	return hasSlot && hasMemory && isInShare && !isBehind && !isShippingWaiting
 }

@@ -25,6 +25,7 @@ func TestStartJobs(t *testing.T) {
 		"a large piece is alone": {ship(2, 30), purge(1, 1), 0, 1, 0},
 		"a large piece is next":  {ship(1, 1), append(ship(1, 24), purge(1, 1)...), 0, 1, 0},
 		"one purge when behind":  {ship(1, 1), purge(3, 1), 2 * actor.Second, 1, 1},
+		"one join at first":      {nil, slices.Repeat(list{{Lane: archive.Upkeep, MayBeSlow: true}}, 3), 0, 0, 1},
 		"no join when behind":    {ship(1, 1), list{{Lane: archive.Upkeep, IsJoin: true}}, 2 * actor.Second, 1, 0},
 	} {
 		a := New(Options{
