@@ -325,6 +325,11 @@ func TestS3_ReadsOutlastARefusal(t *testing.T) {
 	f(s, "x", 3, "", 1)
 	f(s, "x", 4, "refuses the keys", 1)
 	f(s.WithoutPauses(), "x", 1, "refuses the keys", 0)
+	long := time.Now().Add(-2 * forever)
+	s.hasRead.nothingSince.Store(&long)
+	f(s, "x", 1, "refuses the keys", 0) // the outage has taken all the patience
+	f(s, "x", 0, "", 0)
+	f(s, "x", 3, "", 1)
 	f(s, "y", 0, "is missing", 0)
 	f(s, "cold", 0, "the object cold is in a storage class", 0)
 }

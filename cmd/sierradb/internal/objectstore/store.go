@@ -47,7 +47,10 @@ type Store struct {
 }
 
 // successes says which reads have ever succeeded.
-type successes struct{ anything, object atomic.Bool }
+type successes struct {
+	anything, object atomic.Bool
+	nothingSince     atomic.Pointer[time.Time] // the beginning of the present outage, or nil
+}
 
 // A backend does the requests of a store. Its errors name the cause and the remedy.
 type backend interface {
@@ -204,14 +207,31 @@ func (s *Store) mayPass(err error) bool {
 	return s.hasRead.anything.Load()
 }
 
+// isOutageTooLong says whether all reads have failed for longer than one try and all pauses. Counting the tries would
+// not do, because a server that stays silent takes the whole time limit for each.
+func (s *Store) isOutageTooLong() bool {
+	patience := s.limit
+	for _, pause := range s.pauses {
+		patience += pause
+	}
+	since := s.hasRead.nothingSince.Load()
+	return since != nil && time.Since(*since) > patience
+}
+
 // read runs a request that may be repeated.
 func read[T any](s *Store, do func(request) (T, error)) (T, error) {
 	for try := 0; ; try++ {
+		began := time.Now()
 		value, err := run(s.open, s, do)
 		if err == nil {
 			s.hasRead.anything.Store(true)
 		}
-		if err == nil || try == len(s.pauses) || !s.mayPass(err) {
+		if err == nil || !s.mayPass(err) {
+			s.hasRead.nothingSince.Store(nil)
+			return value, err
+		}
+		s.hasRead.nothingSince.CompareAndSwap(nil, &began)
+		if try == len(s.pauses) || s.isOutageTooLong() {
 			return value, err
 		}
 		if try == 0 && s.onPause != nil {
