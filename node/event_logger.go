@@ -95,6 +95,8 @@ func (j *eventLogger) Observe(fact any) {
 		j.moduleFault(f, time.Now())
 	case *guard.Warning:
 		j.likelyMistake(*f)
+	case *archiver.Leaving:
+		j.archiveLeft(f)
 	case *archiver.Unfinished:
 		j.archiveUnfinished(f)
 	case *archive.Lost:

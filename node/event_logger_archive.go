@@ -39,6 +39,11 @@ func (j *eventLogger) archiveChanged(s *event.ArchiveState, now time.Time) {
 	}
 }
 
+func (j *eventLogger) archiveLeft(l *archiver.Leaving) {
+	j.log.Error("the archive has entries that this store lacks, so everything is shipped to a new directory: either a "+
+		"copy of this store has run with the same backup.to, or this store has lost entries", "old_directory", l.Directory)
+}
+
 // archiveUnfinished gives an age only for an archive that can be restored, since a low one looks like a small loss.
 func (j *eventLogger) archiveUnfinished(u *archiver.Unfinished) {
 	text := "the node stops, and the archive may lack its last events"

@@ -35,6 +35,9 @@ type Unfinished struct {
 	Err       string        // why it does not work, if that is known
 }
 
+// Leaving reports that a directory has entries which this store's log lacks, so that the store begins another one.
+type Leaving struct{ Directory string }
+
 // FinishMax is how long a stop waits for the archive.
 const FinishMax = 3 * actor.Second
 

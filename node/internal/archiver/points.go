@@ -21,6 +21,7 @@ type points struct {
 
 	isAppending bool          // a record that begins a history has no answer yet
 	appendAt    actor.Instant // no other one is appended before
+	left        string        // the last directory that was reported as Leaving
 
 	// On a copy of a data directory, copied is the history of the original, once bucket 0 has been visited.
 	copied *uint64
@@ -79,6 +80,10 @@ func (a *Archiver) stepPoints(env *actor.Env) {
 		return
 	}
 	if p.writer.IsForeign() {
+		if dir := archive.Directory(a.o.Cluster, p.history); dir != p.left {
+			p.left = dir
+			env.Hooks.Observe(&Leaving{Directory: dir})
+		}
 		a.beginHistory(env)
 	}
 	var time int64

@@ -59,7 +59,24 @@ func (all histories) replacing(h archiveHistory) string {
 	return ""
 }
 
-// describe returns two lines for each directory.
+// describeFork says what it means that another directory has forked from one, or returns "" if none has. Nothing in the
+// target tells which of the two servers was the original.
+func (all histories) describeFork(h archiveHistory, target objectstore.Target) string {
+	cluster, _ := archive.ParseDirectory(h.dir)
+	isThis := func(f archive.Found) bool { return f.Directory == h.dir }
+	for _, later := range slices.Backward(all) {
+		o := later.origin
+		of, _ := archive.ParseDirectory(later.dir)
+		if of == cluster && o != nil && o.Cause == archive.CauseFork && slices.ContainsFunc(o.Found, isThis) {
+			return fmt.Sprintf("it may end with the events of a copy: if production ran on the host %q at %s, and "+
+				"was not started from a snapshot or a backup, restore %s instead", o.Host, timeText(o.Time),
+				target.Join(later.dir))
+		}
+	}
+	return ""
+}
+
+// describe returns two or three lines for each directory.
 func (all histories) describe(target objectstore.Target) string {
 	var lines []string
 	for _, h := range all {
@@ -71,6 +88,9 @@ func (all histories) describe(target objectstore.Target) string {
 		}
 		lines = append(lines, fmt.Sprintf("  %s  %s", target.Join(h.dir), describePoint(h.Point)),
 			fmt.Sprintf("    %s; %s", standing, h.describeOrigin()))
+		if fork := all.describeFork(h, target); fork != "" {
+			lines = append(lines, "    "+fork)
+		}
 	}
 	return strings.Join(lines, "\n")
 }
@@ -83,7 +103,7 @@ func (h *archiveHistory) describeOrigin() string {
 	how, isKnown := map[archive.Cause]string{
 		archive.CauseNew:     "begun as the first archive",
 		archive.CauseRestore: "begun by a restored database",
-		archive.CauseFork:    "begun by a copy, or after its log had forked",
+		archive.CauseFork:    "begun by a server whose log no longer fitted the earlier archive, or on a backup,",
 	}[o.Cause]
 	if !isKnown {
 		how = "continued"

@@ -158,7 +158,8 @@ func TestArchive_ServerOnABackup(t *testing.T) {
 		withArchive(t, "copy", func(c *client.Client) { appendShipped(t, c, 1, "to/*", total) })
 	}
 	wantRun(t, "verify --dir "+otherThan(t, original), cmdline.ExitOK, "5 events")
-	wantRun(t, "verify --dir to", cmdline.ExitError, "begun by a copy")
+	wantRun(t, "verify --dir to", cmdline.ExitError, "or on a backup", "may end with the events of a copy")
+	wantRun(t, "restore "+original+" restored", cmdline.ExitOK, "may end with the events of a copy")
 	if after := glob(t, original+"/*/*"); !slices.Equal(after, objects) {
 		t.Errorf("the original's archive had %q, and has %q", objects, after)
 	}

@@ -46,7 +46,8 @@ missing or corrupt objects. It also takes the entries after that point, unless
 the restore is an undo or ends earlier. Earlier events of other buckets may then
 be missing.
 If a restore from an archive is interrupted, the same command resumes it.
---compact needs less disk, but the new database can't undo earlier deletions.
+--compact shrinks full segments, but the new database can't undo earlier
+deletions.
 
 TIME needs a zone, as in 2026-03-01T14:30:00Z, or is milliseconds since 1970.
 --until and --before drop all later events, trims and retention policies.

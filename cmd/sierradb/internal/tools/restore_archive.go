@@ -32,6 +32,10 @@ func (c *restoreCall) describeArchives() (asJSON []jsonArchive, notes []string) 
 		}
 		notes = append(notes, j.Missing...)
 	}
+	if c.compact {
+		notes = append(notes, "with --compact, all deletions so far are final in the new database; to undo one, restore "+
+			"this archive again with --undo-since")
+	}
 	if len(c.restored) > 0 {
 		notes = append(notes, "for a drill, start the new database without backup.to: with the same target, it and a "+
 			"running original both report a rival")
@@ -55,15 +59,18 @@ func (c *restoreCall) warnOfOtherArchives() {
 				c.warnf("%s was replaced by %s: restore that one, unless it comes from a drill or from an old copy", &a,
 					a.target.Join(by))
 			}
+			if fork := histories.describeFork(h, a.target); h.dir == a.dir && fork != "" {
+				c.warnf("%s: %s", &a, fork)
+			}
 			if h.dir != a.dir && h.Point.Time > a.Point.Time {
 				c.warnf("%s is a later archive of this store: %s", a.target.Join(h.dir), describePoint(h.Point))
 			}
 		}
 		for _, dir := range others {
 			if cluster, _ := archive.ParseDirectory(dir); cluster == a.Identity.Cluster {
-				c.warnf("%s has another history of the same cluster, as after ECLUSTER RECOVER or an accepted loss. If it "+
-					"began later than the restored one, rebuild the read models that have read from it: RESUME would "+
-					"let them keep lost events", a.target.Join(dir))
+				c.warnf("%s has another history of the same cluster, as after ECLUSTER RECOVER, an accepted loss or the "+
+					"start of a copy. If it began later than the restored one, rebuild the read models that have read from "+
+					"it: RESUME would let them keep lost events", a.target.Join(dir))
 			}
 		}
 	}

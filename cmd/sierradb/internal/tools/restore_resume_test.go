@@ -96,7 +96,7 @@ func TestRestore_Compact(t *testing.T) {
 	})
 	wantRun(t, "restore to whole", cmdline.ExitOK)
 	wantRun(t, "verify --dir whole --deleted "+position, cmdline.ExitCorruption, "the content of deleted events")
-	wantRun(t, "restore --compact to small", cmdline.ExitOK)
+	wantRun(t, "restore --compact to small", cmdline.ExitOK, "deletions so far are final")
 	wantRun(t, "verify --dir small --deleted "+position, cmdline.ExitOK, "21 events")
 	withOptions(t, "small", node.Options{Buckets: 1}, func(_ string, _ *node.DB, c *client.Client) {
 		ask(t, c, "EAPPEND", "order-1", "Noted", "EXPECTED_VERSION", 20)
