@@ -116,7 +116,8 @@ func adviceLines(c *event.Cluster, outlook *event.Outlook) (lines []string) {
 	}
 	for doubt := event.ClocksDisagree; doubt <= event.ClockBehind; doubt++ {
 		if len(paused[doubt]) > 0 {
-			say("retention by age is paused in %s, because %s", numbered("bucket", paused[doubt]), doubt.Explain())
+			say("retention by age is paused in %s, and so are groups with AFTER, because %s",
+				numbered("bucket", paused[doubt]), doubt.Explain())
 		}
 	}
 	for i := range c.Nodes {

@@ -105,21 +105,33 @@ var EGExtend = Module{
 var EGRelease = Module{
 	Spec: Spec{
 		Name:    "EGRELEASE",
-		Usage:   "<group> <receipt> [<receipt> ...]",
+		Usage:   "<group> [DELAY <milliseconds>] <receipt> [<receipt> ...]",
 		Summary: "Return unprocessed events to their consumer group, without using up an attempt.",
 		Group:   "group",
 		Since:   "0.2.0",
 		Flags:   Write,
 		Right:   NeedsRead,
-		Args:    []Arg{argGroup, argReceipts},
+		Args: []Arg{
+			argGroup,
+			{Name: "milliseconds", Token: "DELAY", Type: "integer", Optional: true,
+				About: "how long the events and their streams wait, at most 24 days; 0 by default"},
+			argReceipts,
+		},
 		Notes: []string{
 			"A consumer that is shutting down sends EGRELEASE for the events that it has not started. The later events of " +
 				"their streams in the same EGREAD reply are released too. A receipt for an event that the consumer no longer " +
 				"holds has no effect.",
+			"With DELAY, a consumer [asks for an event again later](../guides/consumer-groups.md#come-again-later). The " +
+				"stream does not count as lag while it waits. A change of leader within a second can end the wait early. " +
+				"DELAY needs " + linkFormat7 + ".",
 		},
-		Returns:  "OK.",
-		Examples: []string{"EGRELEASE billing RACsLQ1mAB8AAAAAAAAABwgqgL1vPJoX"},
-		Errors:   receiptErrors,
+		Returns: "OK.",
+		Examples: []string{
+			"EGRELEASE billing RACsLQ1mAB8AAAAAAAAABwgqgL1vPJoX",
+			"EGRELEASE billing DELAY 60000 RACsLQ1mAB8AAAAAAAAABwgqgL1vPJoX",
+		},
+		Errors:  receiptErrors,
+		History: []Change{{"0.6.0", "Added DELAY."}},
 	},
 	New: func() Command { return &egack{op: event.ReleaseEvents} },
 }
@@ -136,11 +148,17 @@ type egack struct {
 	op event.GroupOp
 }
 
-var egfailOptions = Keywords{"DELAY", "PARK", "REASON"}
+var (
+	egfailOptions = Keywords{"DELAY", "PARK", "REASON"}
+	delayOption   = Keywords{"DELAY"}
+)
 
 func (c *egack) Parse(a *Args) error {
 	c.init(c.op)
 	c.req.Group.Name = a.groupName("group")
+	if c.op == event.ReleaseEvents && a.Accept(delayOption) {
+		c.req.Delay = actor.Instant(a.Int("milliseconds", blockMax)) * actor.Millisecond
+	}
 	if c.op != event.FailEvents {
 		c.req.Receipts = a.receipts()
 		isParked := func(r event.Receipt) bool { return r.Lease == 0 }

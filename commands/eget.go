@@ -1,6 +1,9 @@
 package commands
 
-import "sierradb/core/event"
+import (
+	"sierradb/core/event"
+	"sierradb/core/route"
+)
 
 // EGet is the EGET module: it returns an event by its id.
 //
@@ -9,15 +12,19 @@ import "sierradb/core/event"
 var EGet = Module{
 	Spec: Spec{
 		Name:    "EGET",
-		Usage:   "<event_id>",
+		Usage:   "<event_id> [PARTITION_KEY <partition_key>]",
 		Summary: "Get an event by its id.",
 		Group:   "event",
 		Flags:   Read,
 		Right:   NeedsRead,
-		Args:    []Arg{{Name: "event_id", Type: "string", About: "UUID of the event"}},
+		Args: []Arg{
+			{Name: "event_id", Type: "string", About: "UUID of the event"},
+			{Name: "partition_key", Token: "PARTITION_KEY", Type: "string", Optional: true,
+				About: "search only the partition of this key: a UUID, or a stream id in braces"},
+		},
 		Notes: []string{
 			"An id that a node has generated encodes the event's partition, which is searched first. A null reply means " +
-				"that all partitions were searched.",
+				"that all partitions were searched, or with PARTITION_KEY that one.",
 			"For a user who may read only some streams, the command searches those streams. If none of them has the event, " +
 				"it fails with NOPERM, whether the event is in another stream, is trimmed, or has never existed.",
 			"While any partition has corrupt events, an id that is not found fails with READERR instead of returning " +
@@ -26,7 +33,10 @@ var EGet = Module{
 		Returns:  "The event, or null if it doesn't exist. " + returnsEvent,
 		Examples: []string{"EGET 550e8400-e29b-41d4-a716-446655440000"},
 		Errors:   inTableOrder([]Code{Syntax, InvalidArg}, readErrors),
-		History:  []Change{{"0.5.0", "A user without `read=*` can get the events of the streams that the user may read."}},
+		History: []Change{
+			{"0.5.0", "A user without `read=*` can get the events of the streams that the user may read."},
+			{"0.6.0", "Added PARTITION_KEY."},
+		},
 	},
 	New: func() Command { return new(eget) },
 }
@@ -43,6 +53,10 @@ type eget struct {
 
 func (c *eget) Parse(a *Args) error {
 	c.req = event.Query{Selection: event.Selection{Kind: event.GetEvent, ID: a.UUID("event id"), Limit: 1}, Sink: c}
+	for a.Option(esverOptions) {
+		c.req.Partition = route.PartitionOf(a.PartitionKey(), a.partitions)
+		c.req.InPartition = true
+	}
 	return a.End()
 }
 

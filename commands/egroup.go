@@ -15,7 +15,7 @@ var EGroup = Module{
 	Spec: Spec{
 		Name: "EGROUP",
 		Usage: "CREATE <group> " + usageFilter + " [FROM 0|<position>|LATEST|TIME <timestamp>] [REFILTER] " +
-			"[TIMEOUT <milliseconds>] [TRIES <tries>] | UPDATE <group> [PREFIX <prefix> ...] " +
+			"[AFTER <delay>] [TIMEOUT <milliseconds>] [TRIES <tries>] | UPDATE <group> [PREFIX <prefix> ...] " +
 			"[" + usageItems + " | ALLEVENTS] [DROPTAGS] " +
 			"[TIMEOUT <milliseconds>] [TRIES <tries>] | LIST | STATE <group> | CONSUMERS <group> | " +
 			"PENDING <group> [FROM <number>] [COUNT <count>] | RETRY <group> (ALL | <receipt> [<receipt> ...]) | " +
@@ -43,6 +43,8 @@ var EGroup = Module{
 				About: "CREATE: where the group starts, as for EPREAD *; 0 by default. PARKED, PENDING: the `next` of the " +
 					"last page"},
 			argRefilter,
+			{Name: "delay", Token: "AFTER", Type: "integer", Optional: true,
+				About: "CREATE: deliver each event only so many milliseconds after its commit time, at most ten years"},
 			{Name: "milliseconds", Token: "TIMEOUT", Type: "integer", Optional: true,
 				About: "how long a lease lasts unless EGACK or EGEXTEND renews it; 30000 by default"},
 			{Name: "tries", Token: "TRIES", Type: "integer", Optional: true,
@@ -53,13 +55,13 @@ var EGroup = Module{
 		},
 		Notes: []string{
 			"CREATE is idempotent, so every worker may send it at startup: it does nothing if the group exists with the " +
-				"same filter, TIMEOUT and TRIES, regardless of FROM. If the group exists with other settings, CREATE fails " +
-				"with INVALIDARG. The filter is written as for EPREAD. A store can have 1000 groups. " +
+				"same filter, AFTER, TIMEOUT and TRIES, regardless of FROM. If the group exists with other settings, CREATE " +
+				"fails with INVALIDARG. The filter is written as for EPREAD. A store can have 1000 groups. " +
 				"[consumer-groups.md](../guides/consumer-groups.md) explains how to use them.",
 			"UPDATE changes the settings that it names, and the group keeps its progress. Current leases keep their " +
 				"deadlines. EVENTS, TAG and OR together replace all names and tags of the filter, and ALLEVENTS removes " +
 				"them. If the filter has tags, EVENTS without any TAG fails with INVALIDARG, unless DROPTAGS is given. The " +
-				"prefixes can't change: leave them out, or repeat all of them. " +
+				"prefixes can't change: leave them out, or repeat all of them. AFTER can't change either. " +
 				"The new filter selects the events that are stored after the reply, and " +
 				"either filter may select earlier events that are unfinished. After the error TIMEOUT, repeat the command. " +
 				"Workers that send CREATE at startup must use the new settings from then on.",
@@ -76,6 +78,10 @@ var EGroup = Module{
 				"checkpoint: all events before it are acknowledged or parked. Another group or a reader with the same filter " +
 				"can start there, and one with another filter needs REFILTER. The position is null while a node of an " +
 				"older release leads a bucket.",
+			"A [group with AFTER](../guides/consumer-groups.md#timeouts) needs " + linkFormat7 + ", and its map has " +
+				"`after_ms`. Its `lag` and `lag_ms` count from the time at which events are due, and while it waits for an " +
+				"event, STATE has `due_ms`, the time until then. STATE of any group has `full_buckets` while leased and " +
+				"delayed events take all its room in some buckets, so that these deliver nothing.",
 			"CONSUMERS returns a map with `consumer`, `pending` and `idle_ms` for each consumer that holds events, or has " +
 				"sent a request in the last 30 seconds over a connection that is still open. `idle_ms` is the time since " +
 				"its last request; a waiting EGREAD counts as a request every 2 seconds.",
@@ -102,19 +108,26 @@ var EGroup = Module{
 		Examples: []string{
 			"EGROUP CREATE billing PREFIX order- EVENTS OrderPlaced TIMEOUT 30000 TRIES 5",
 			"EGROUP UPDATE billing TIMEOUT 60000", "EGROUP LIST",
+			"EGROUP CREATE expire PREFIX order- EVENTS OrderPlaced AFTER 600000",
 			"EGROUP UPDATE billing EVENTS OrderPlaced,OrderPlacedV2", "EGROUP CREATE audit PREFIX order- TAG region:eu",
 			"EGROUP CONSUMERS billing", "EGROUP PENDING billing COUNT 10", "EGROUP RETRY billing ALL",
 			"EGROUP STATE billing", "EGROUP PARKED billing COUNT 10", "EGROUP REPLAY billing",
 			"EGROUP DISCARD billing ALL", "EGROUP DROP billing",
 		},
 		Errors: inTableOrder([]Code{Err, WrongPos, TooLarge, Busy, DiskFull, ReadOnly, Timeout}, groupErrors),
-		History: []Change{{"0.5.0", "Added CONSUMERS, PENDING and RETRY. CREATE also takes TAG, OR, several prefixes and " +
-			"REFILTER, and UPDATE takes PREFIX, EVENTS, TAG, OR, ALLEVENTS and DROPTAGS."}},
+		History: []Change{
+			{"0.5.0", "Added CONSUMERS, PENDING and RETRY. CREATE also takes TAG, OR, several prefixes and " +
+				"REFILTER, and UPDATE takes PREFIX, EVENTS, TAG, OR, ALLEVENTS and DROPTAGS."},
+			{"0.6.0", "CREATE takes AFTER, and STATE may have `after_ms`, `due_ms` and `full_buckets`."},
+		},
 	},
 	New: func() Command { return new(egroup) },
 }
 
-const aboutGroup = "name of the group: 1 to 128 bytes of UTF-8"
+const (
+	aboutGroup  = "name of the group: 1 to 128 bytes of UTF-8"
+	linkFormat7 = "[format 7](../operating/upgrading.md#ecluster-upgrade)"
+)
 
 var groupErrors = inTableOrder([]Code{Syntax, InvalidArg, NotFound}, readErrors)
 
@@ -135,7 +148,8 @@ var (
 		"DISCARD": event.DiscardParked, "CONSUMERS": event.ListConsumers, "PENDING": event.ListPending,
 		"RETRY": event.RetryEvents,
 	}
-	createOptions = Keywords{"PREFIX", "EVENTS", "TAG", "OR", "FROM", "REFILTER", "TIMEOUT", "TRIES"}
+	createOptions = Keywords{"PREFIX", "EVENTS", "TAG", "OR", "FROM", "REFILTER", "AFTER", "TIMEOUT", "TRIES"}
+	afterOption   = Keywords{"AFTER"}
 	updateOptions = Keywords{"EVENTS", "TAG", "OR", "ALLEVENTS", "DROPTAGS", "TIMEOUT", "TRIES"}
 	allEvents     = Keywords{"ALL"}
 	pageOptions   = Keywords{"FROM", "COUNT"}
@@ -182,7 +196,7 @@ func (c *egroup) isPaged() bool { return c.req.Op == event.ListParked || c.req.O
 func (c *egroup) parseSettings(a *Args, options Keywords) {
 	g := &c.req.Group
 	var filter *event.Filter
-	for a.filteredOption(options, &filter) {
+	for c.refuseNewDelay(a); a.filteredOption(options, &filter); c.refuseNewDelay(a) {
 		switch a.Keyword {
 		case "FROM":
 			const want = "0, LATEST, TIME or a position"
@@ -196,6 +210,8 @@ func (c *egroup) parseSettings(a *Args, options Keywords) {
 			c.req.Refilter = true
 		case "DROPTAGS":
 			c.dropsTags = true
+		case "AFTER":
+			g.After = actor.Instant(a.Int("delay", int(event.AfterMax/actor.Millisecond))) * actor.Millisecond
 		case "TIMEOUT":
 			g.Timeout = actor.Instant(a.positive("milliseconds", blockMax)) * actor.Millisecond
 		case "TRIES":
@@ -204,6 +220,14 @@ func (c *egroup) parseSettings(a *Args, options Keywords) {
 	}
 	if filter != nil {
 		g.Filter = *filter
+	}
+}
+
+// refuseNewDelay fails an UPDATE whose next option is AFTER.
+func (c *egroup) refuseNewDelay(a *Args) {
+	if c.req.Op == event.UpdateGroup && a.Accept(afterOption) {
+		a.Fail(Errorf(Syntax, "the delay of a group can't change: create another group with AFTER, and with FROM and "+
+			"the position of EGROUP STATE"))
 	}
 }
 
@@ -296,6 +320,9 @@ func (c *egroup) logSettings(call *Call) {
 	}
 	g := c.req.Groups[0]
 	text := fmt.Sprintf("PREFIX %q TIMEOUT %d TRIES %d", g.Filter.Prefix, g.Timeout/actor.Millisecond, g.Tries)
+	if g.After > 0 {
+		text += fmt.Sprintf(" AFTER %d", g.After/actor.Millisecond)
+	}
 	if c.req.Refilter || !g.Filter.IsSimple() { // its tags may be personal data, which no erasure would reach here
 		text += fmt.Sprintf(", revision %d of its filter", g.Revision)
 	}
@@ -325,6 +352,9 @@ func (c *Call) group(g *event.Group, more int) {
 	if !g.Filter.IsSimple() {
 		more++
 	}
+	if g.After > 0 {
+		more++
+	}
 	c.Map(5 + more)
 	c.Simple("group")
 	c.BulkString(g.Name)
@@ -341,6 +371,7 @@ func (c *Call) group(g *event.Group, more int) {
 	}
 	c.count("timeout_ms", uint64(g.Timeout/actor.Millisecond))
 	c.count("tries", uint64(g.Tries))
+	c.countIfAny("after_ms", uint64(g.After/actor.Millisecond))
 	if g.Filter.IsSimple() {
 		return
 	}
@@ -354,13 +385,15 @@ func (c *Call) group(g *event.Group, more int) {
 
 func (c *Call) groupState(r *event.GroupRequest) {
 	s := &r.State
-	c.group(r.Groups[0], 8)
+	c.group(r.Groups[0], 8+int(min(s.Due, 1))+int(min(s.Full, 1)))
 	c.count("lag", s.Lag)
 	c.count("lag_ms", uint64(s.LagMillis(c.Env().Wall)))
 	c.count("pending", s.Pending)
 	c.count("delayed", s.Delayed)
 	c.count("parked", s.Parked)
 	c.count("missed", s.Missed)
+	c.countIfAny("due_ms", uint64(s.Due))
+	c.countIfAny("full_buckets", s.Full)
 	c.Simple("consumers")
 	c.consumers(s.Consumers, false)
 	c.Simple("position")
@@ -391,4 +424,10 @@ func (c *Call) consumers(list []event.Consumer, withIdle bool) {
 func (c *Call) count(key string, n uint64) {
 	c.Simple(key)
 	c.Uint(n)
+}
+
+func (c *Call) countIfAny(key string, n uint64) {
+	if n > 0 {
+		c.count(key, n)
+	}
 }

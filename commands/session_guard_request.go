@@ -214,7 +214,7 @@ func (s *Session) wrongGroup(q *event.Query) error {
 		return cmp.Or(wrongSettings(&g.Group, true), wrongNewFilter(g))
 	case event.ReadGroup:
 		return event.CheckGroupName("consumer", g.Consumer)
-	case event.FailEvents:
+	case event.FailEvents, event.ReleaseEvents:
 		if g.Delay < 0 || g.Delay > waitMax {
 			return guard.Invalidf("Delay must be 0 to %d times actor.Millisecond, got %d", blockMax, g.Delay)
 		}
@@ -233,7 +233,7 @@ func wrongNewFilter(g *event.GroupRequest) error {
 	return guard.CheckFilter(&g.Group.Filter)
 }
 
-// wrongSettings checks the timeout and the tries of a group. An update leaves a setting as it is if that is 0.
+// wrongSettings checks the timeout, the tries and the delay. An update leaves a setting as it is if that is 0.
 func wrongSettings(g *event.Group, update bool) error {
 	keepsTimeout := update && g.Timeout == 0
 	keepsTries := update && g.Tries == 0
@@ -242,6 +242,10 @@ func wrongSettings(g *event.Group, update bool) error {
 		return guard.Invalidf("the Timeout of a group must be 1 to %d times actor.Millisecond, got %d", blockMax, g.Timeout)
 	case !keepsTries && (g.Tries < 1 || g.Tries > event.TriesMax):
 		return guard.Invalidf("the Tries of a group must be 1 to %d, got %d", event.TriesMax, g.Tries)
+	case update && g.After != 0:
+		return guard.Invalidf("After of a group can't change: leave it 0 in an update")
+	case g.After < 0 || g.After > event.AfterMax || g.After%actor.Millisecond != 0:
+		return guard.Invalidf("After of a group must be whole milliseconds, from 0 to ten years, got %d", g.After)
 	}
 	return nil
 }

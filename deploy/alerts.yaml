@@ -297,6 +297,13 @@ groups:
         annotations:
           summary: "Group {{ $labels.group }} is behind, and does not catch up"
 
+      - alert: SierraGroupFull
+        expr: max by (job, group) (sierradb_group_full_buckets) > 0
+        for: 5m
+        labels: {severity: ticket}
+        annotations:
+          summary: "Group {{ $labels.group }} is full of leased and delayed events, and delivers no others"
+
       - alert: SierraGroupParks
         expr: max by (job, group) (sierradb_group_parked_events) > 0
         for: 5m

@@ -330,6 +330,8 @@ tests:
       - {series: 'sierradb_group_lag_events{job="sierradb",instance="a",group="search"}', values: 900000-1000x20}
       - {series: 'sierradb_group_lag_seconds{job="sierradb",instance="a",group="search"}', values: 90000x20}
       - {series: 'sierradb_group_parked_events{job="sierradb",instance="a",group="search"}', values: 0x20}
+      - {series: 'sierradb_group_full_buckets{job="sierradb",instance="a",group="mail"}', values: 2x20}
+      - {series: 'sierradb_group_full_buckets{job="sierradb",instance="a",group="search"}', values: 1x2 0x17}
       - {series: 'sierradb_group_missed_events{job="sierradb",instance="a",group="mail"}', values: 7x20}
       - {series: 'sierradb_group_missed_events{job="sierradb",instance="a",group="search"}', values: 0x9 40x10}
     alert_rule_test:
@@ -345,6 +347,12 @@ tests:
         exp_alerts:
           - exp_labels: {severity: ticket, job: sierradb, group: "mail"}
             exp_annotations: {summary: "Group mail is behind, and does not catch up"}
+      - {alertname: SierraGroupFull, eval_time: 4m, exp_alerts: []}
+      - alertname: SierraGroupFull
+        eval_time: 6m
+        exp_alerts:
+          - exp_labels: {severity: ticket, job: sierradb, group: "mail"}
+            exp_annotations: {summary: "Group mail is full of leased and delayed events, and delivers no others"}
       - {alertname: SierraGroupParks, eval_time: 4m, exp_alerts: []}
       - alertname: SierraGroupParks
         eval_time: 6m

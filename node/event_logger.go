@@ -18,7 +18,6 @@ import (
 	"sierradb/core/journal"
 	"sierradb/internal/archive"
 	"sierradb/internal/guard"
-	"sierradb/node/coordinator"
 	"sierradb/node/internal/archiver"
 	"sierradb/node/replica"
 	"sierradb/vfs"
@@ -47,6 +46,7 @@ type eventLogger struct {
 	deletionsFull bool  // as it was last reported
 
 	faults map[string]time.Time // when a fault of a module was logged, by its command
+	full   map[string]time.Time // when a full group was logged, by its name
 
 	archiveFailedAt time.Time // when a failure of the archive was logged; zero if its end was logged since
 	archiveWarnedAt map[event.ArchiveWarning]time.Time
@@ -152,9 +152,6 @@ func (j *eventLogger) Observe(fact any) {
 		j.repaired(f)
 	case *bucket.Rebuilt:
 		j.repaired(&event.Repaired{Bucket: f.Bucket, What: f.What})
-	case *coordinator.Rewound:
-		j.log.Warn("a consumer group has its progress from a diverged replica, and goes on before the first difference",
-			"group", f.Group, "bucket", f.Bucket)
 	case *replica.Divergence:
 		j.divergence(f)
 	case *event.Amnesia:

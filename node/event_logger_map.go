@@ -12,12 +12,6 @@ func (j *eventLogger) placement(fact any) {
 		j.remapped(f)
 	case *event.MapUnsaved:
 		j.log.Error("the new placement map can't be stored; retrying", "error", f.Err)
-	case *event.Parked:
-		j.log.Warn("events are parked: EGROUP PARKED shows them", "group", f.Group, "events", f.Events,
-			"partition", f.Last.Partition, "sequence", f.Last.Sequence, "tries", f.Last.Tries, "cause", f.Last.Cause)
-	case *event.ReasonsDropped:
-		j.log.Warn("reasons of parked events are dropped: send ECLUSTER UPGRADE while all nodes are up and upgraded",
-			"group", f.Group)
 	case *event.ReplicaFailed:
 		j.log.Error("a replica of the bucket can't be created; retrying", "bucket", f.Bucket, "error", f.Err)
 	case *event.ReplicaDropped:
@@ -31,7 +25,7 @@ func (j *eventLogger) placement(fact any) {
 		j.log.Warn("the bucket resumes from this node's replica alone: events that only the lost nodes had are discarded",
 			"bucket", f.Bucket, "last_entry", f.Last, "note", "later events are lost, and later deletions are undone")
 	default:
-		j.retention(fact)
+		j.groups(fact)
 	}
 }
 

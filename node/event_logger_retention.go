@@ -27,7 +27,7 @@ func (j *eventLogger) retention(fact any) {
 		if f.Doubt == event.ClockTrusted {
 			j.log.Info("retention by age resumes: the clock is trusted again", "bucket", f.Bucket)
 		} else {
-			j.log.Warn("retention by age is paused: "+f.Doubt.Explain(), "bucket", f.Bucket,
+			j.log.Warn("retention by age is paused, and so are groups with AFTER: "+f.Doubt.Explain(), "bucket", f.Bucket,
 				"clock", time.UnixMilli(f.Clock).UTC(), "expected", time.UnixMilli(f.Expected).UTC())
 		}
 	case *event.Expired:

@@ -84,12 +84,31 @@ func (e *VersionError) Is(target error) bool { return target == ErrWrongVersion 
 
 // IDConflictError names the event id that is already used.
 type IDConflictError struct {
-	ID uuid.UUID
+	ID      uuid.UUID
+	Differs Difference // 0 if the leader's release does not say
 }
 
 func (e *IDConflictError) Error() string {
-	return fmt.Sprintf("event id %s is taken by another event or another transaction", e.ID)
+	text := fmt.Sprintf("event id %s is taken by another event or another transaction", e.ID)
+	if e.Differs != 0 {
+		text += "; it differs in: " + e.Differs.String()
+	}
+	return text
 }
+
+// Difference says how a transaction differs from the stored one that has one of its event ids. Nodes send the numbers
+// to each other.
+type Difference uint8
+
+// The differences, from the smallest to the greatest.
+const (
+	OtherMetadata Difference = iota + 1 // nothing else differs
+	OtherContent                        // anything but the stream of the event with the id
+	OtherStream                         // the stored event with the id is in another stream, or has another key
+)
+
+// String returns the difference as replies have it, "" for none.
+func (d Difference) String() string { return [...]string{"", "metadata", "content", "stream"}[d&3] }
 
 // Is makes errors.Is(err, ErrIDConflict) true.
 func (e *IDConflictError) Is(target error) bool { return target == ErrIDConflict }

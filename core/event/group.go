@@ -19,6 +19,8 @@ const (
 	ReceiptsMax    = 10000 // in one request
 	TriesMax       = 1000
 	ReasonMax      = 1024 // bytes that are kept of the reason for a failure
+
+	AfterMax = 3653 * 24 * 3600 * actor.Second // the longest delay of a group: ten years
 )
 
 // GroupsMax was the most groups in a store.
@@ -49,11 +51,12 @@ type Group struct {
 	Created  int64         // milliseconds since 1970
 	Start    []Place       // by bucket: the group begins behind it
 	Revision uint64        // how often an update has changed the filter
+	After    actor.Instant // no event is delivered until so long after its commit time; no update changes it
 }
 
 // SameSettings says whether two groups want the same events, and treat them alike.
 func (g *Group) SameSettings(o *Group) bool {
-	return g.SameFilter(o) && g.Timeout == o.Timeout && g.Tries == o.Tries
+	return g.SameFilter(o) && g.Timeout == o.Timeout && g.Tries == o.Tries && g.After == o.After
 }
 
 // SameFilter says whether two groups have the same prefixes and items, in any order.
@@ -148,7 +151,7 @@ func CutText(text string, n int) string {
 // GroupState says how far a group is, in one bucket or in all.
 type GroupState struct {
 	// Lag counts the events that are neither done nor parked. Those that the group has not looked at yet count as if it
-	// wanted them.
+	// wanted them. Events that are not due yet, and streams that wait at a consumer's request, don't count.
 	Lag       uint64
 	Oldest    int64  // when the first was stored of those that it has looked at; 0: there are none
 	Age       int64  // of that event in milliseconds, by the time of its bucket; 0: an older node has not said it
@@ -157,6 +160,9 @@ type GroupState struct {
 	Parked    uint64
 	Missed    uint64     // events that were trimmed before they were done
 	Consumers []Consumer // who have events, by name
+
+	Due  int64  // milliseconds until the next event of a group with After is due; 0: the group waits for none
+	Full uint64 // buckets that deliver nothing, because leased and delayed events take all the room of the group
 }
 
 // Consumer is somebody who has events of a group, or asks for some.
@@ -173,6 +179,10 @@ func (s *GroupState) Add(o *GroupState) {
 	if s.Oldest == 0 || o.Oldest != 0 && o.Oldest < s.Oldest {
 		s.Oldest = o.Oldest
 	}
+	if s.Due == 0 || o.Due != 0 && o.Due < s.Due {
+		s.Due = o.Due
+	}
+	s.Full += o.Full
 	for _, c := range o.Consumers {
 		s.AddConsumer(c)
 	}
@@ -222,7 +232,7 @@ const (
 	SaveGroups    // the node is about to stop: it stores the progress of all groups that it serves
 	UpdateGroup   // it gets the Timeout and the Tries of Group, each unless that is 0; see also Refilter
 	ExtendLeases  // of Receipts; Held gets those that the consumer still has, and Group.Timeout for how long
-	ReleaseEvents // those of Receipts come again, and this try does not count
+	ReleaseEvents // those of Receipts come again after Delay, and this try does not count
 	DiscardParked // they are given up: all, or those of Receipts
 	ListPending   // as ListParked, for the first event of each stream that is leased or delayed
 	RetryEvents   // their delays end: all, or those of Receipts

@@ -66,6 +66,8 @@ type Selection struct {
 	From, To  uint64    // inclusive bounds of a scan
 	Limit     int       // scans and ListStreams: the most events, or streams, to return
 	Reverse   bool      // scans: from To down to From
+
+	InPartition bool // GetEvent: only Partition is searched
 }
 
 // Query is a request for committed events, and its result. All queries are linearizable: a

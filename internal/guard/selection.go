@@ -35,6 +35,10 @@ func CheckSelection(s *event.Selection, partitions int) error {
 		return event.CheckStream(s.Stream.ID)
 	case event.ScanPartition, event.LastSequence:
 		return CheckPartition(s.Partition, partitions)
+	case event.GetEvent:
+		if s.InPartition {
+			return CheckPartition(s.Partition, partitions)
+		}
 	}
 	return nil
 }

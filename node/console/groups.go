@@ -16,11 +16,13 @@ import (
 
 // A group is the settings and the state of a consumer group.
 type group struct {
-	Name, Prefix string
-	Events       []string
-	Filter       []string // all its words, if it has more than Prefix and Events
-	Timeout      time.Duration
-	Tries        int64
+	Name, Prefix   string
+	Events         []string
+	Filter         []string // all its words, if it has more than Prefix and Events
+	Timeout        time.Duration
+	Tries          int64
+	Delay, NextDue time.Duration // of a group with AFTER
+	Full           uint64        // buckets
 
 	client.GroupState
 	Consumers     []groupConsumer // those with the most events
@@ -43,6 +45,7 @@ func groupOf(reply client.Value) group {
 	g := group{
 		Name: field(reply, "group").Text(), Prefix: field(reply, "prefix").Text(),
 		Timeout: millis("timeout_ms"), Tries: field(reply, "tries").Int,
+		Delay: millis("after_ms"), NextDue: millis("due_ms"), Full: number("full_buckets"),
 		GroupState: client.GroupState{
 			Lag: number("lag"), Behind: millis("lag_ms"), Pending: number("pending"), Delayed: number("delayed"),
 			Parked: number("parked"), Missed: number("missed"),

@@ -123,3 +123,15 @@ func TestGroups_Rights(t *testing.T) {
 	s.as("").get("/groups", 401)
 	s.as("").get("/group?name=billing", 401)
 }
+
+func TestGroup_Delays(t *testing.T) {
+	s := newSite(t, "")
+	s.do("EGROUP", "CREATE", "expire", "AFTER", 3600000)
+	s.do("EGROUP", "CREATE", "charge")
+	s.get("/group?name=expire", 200, "Delivers after", "none waits")
+	s.append(client.NewEvent{Stream: "order-1", Name: "Placed"})
+	e := field(s.do("EGREAD", "charge", "worker", "BLOCK", 60000), "events").Elems[0]
+	s.do("EGRELEASE", "charge", "DELAY", 3600000, field(e, "receipt").Text())
+	s.get("/group?name=charge", 200, ">waiting<", "!>delayed<", "!Delivers after", "!is full")
+	s.get("/groups", 200, ">after ")
+}

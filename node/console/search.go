@@ -27,6 +27,17 @@ type searchPage struct {
 	from string // position
 }
 
+// correlationTag begins the tag that clients with the option correlationTag give to the effects of a cause.
+const correlationTag = "$correlation:"
+
+// Correlation returns the id if the page searches for such a tag.
+func (p *searchPage) Correlation() string {
+	if id, found := strings.CutPrefix(p.Tag, correlationTag); found {
+		return id
+	}
+	return ""
+}
+
 // timeLayouts are how a time may be typed; it is in UTC unless it says otherwise. Seconds may have a fraction.
 var timeLayouts = []string{
 	time.DateOnly, "2006-01-02 15:04", time.DateTime, "2006-01-02T15:04", "2006-01-02T15:04:05", time.RFC3339,
@@ -37,6 +48,11 @@ func parseSearch(q *query) page {
 	p.Tag = q.name("tag") // with its blanks, since the page has to show what a condition sees
 	if len(q.Values["tag"]) > 1 {
 		q.expected("tag", "only one tag")
+	}
+	if id := strings.TrimSpace(q.Get("correlation")); id != "" && p.Tag != "" {
+		q.expected("correlation", "either a tag or a correlation id")
+	} else if id != "" {
+		p.Tag = event.CutText(correlationTag+id, nameMax)
 	}
 	for _, layout := range timeLayouts {
 		if t, err := time.Parse(layout, p.Since); err == nil {

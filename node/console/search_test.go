@@ -98,3 +98,17 @@ func TestSearch_OnlySingleStreams(t *testing.T) {
 	s.do("ETRIM", "account-7", "MAXLEN", 0)
 	exact.get("/event?id="+id, 403, "or it is trimmed")
 }
+
+func TestSearch_Correlation(t *testing.T) {
+	s := newSite(t, "")
+	for stream, id := range map[string]string{"order-1": "request 7", "order-2": "request 8"} {
+		s.append(client.NewEvent{
+			Stream: stream, Name: "Placed", Metadata: []byte(`{"$correlationId":"` + id + `"}`),
+			Tags: []string{correlationTag + id},
+		})
+	}
+	link := found(s.get("/event?stream=order-1&version=0", 200), `href="(search\?correlation[^"]*)"`)[0]
+	s.get(link, 200, "order-1", "!order-2", `name="correlation" value="request 7"`)
+	s.get("/search?correlation=other", 200, "Only clients with the option")
+	s.get("/search?correlation=a&tag=b", 400, "either a tag or a correlation id")
+}

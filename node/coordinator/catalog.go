@@ -30,8 +30,19 @@ type Catalog struct {
 	Err     error
 }
 
-// ErrLacksFormat6 is the answer to a Catalog whose change needs that format. Only the session can say what to do.
-var ErrLacksFormat6 = errors.New("the store lacks format 6")
+// ErrLacksFormat is the answer to a Catalog whose change needs a later format. Only the session can say what to do.
+var ErrLacksFormat = errors.New("the store lacks the format for this group")
+
+// Format returns the format that the change needs, 0 if any will do.
+func (c *Catalog) Format() segment.StoreFormat {
+	switch {
+	case c.Create != nil:
+		return group.FormatOf(c.Create)
+	case c.Refilter:
+		return segment.Format6
+	}
+	return 0
+}
 
 // catalogMax is the most bytes of all groups, which each connection of a consumer reads once.
 const catalogMax = 256 << 10
@@ -111,22 +122,22 @@ func (c *Coordinator) storeCatalog(env *actor.Env, req *Catalog, then afterDone)
 		id := event.NewTransactionID(env.Rand)
 		c.appendOwn(env, 0, group.CatalogStream, "groups", req.Version, id, [][]byte{payload}, then)
 	}
-	if req.Refilter || req.Create != nil && group.NeedsFormat6(req.Create) {
-		c.checkFormat6(env, store)
+	if format := req.Format(); format > 0 {
+		c.checkFormat(env, format, store)
 	} else {
 		store(env, nil)
 	}
 }
 
-// checkFormat6 asks all buckets for their format. The leader of bucket 0 checks its own, but an older one would not.
-func (c *Coordinator) checkFormat6(env *actor.Env, then afterDone) {
+// checkFormat asks all buckets for their format. The leader of bucket 0 checks its own, but an older one would not.
+func (c *Coordinator) checkFormat(env *actor.Env, format segment.StoreFormat, then afterDone) {
 	var failed error
 	unanswered := c.o.Buckets
 	for b := range c.o.Buckets {
 		l := &replica.Lookup{Selection: event.Selection{Kind: event.AskDeletions}}
 		lookUp(env, event.BucketID(b), l, func(env *actor.Env, l *replica.Lookup) {
-			if l.Err == nil && l.Format < segment.Format6 {
-				failed = ErrLacksFormat6
+			if l.Err == nil && l.Format < format {
+				failed = ErrLacksFormat
 			}
 			failed = cmp.Or(failed, l.Err)
 			unanswered--
@@ -172,6 +183,9 @@ func difference(g, target *event.Group) string {
 	switch updated := withItems(g, &target.Filter); {
 	case !updated.SameFilter(target):
 		return "another PREFIX: drop it, or choose another name"
+	case g.After != target.After:
+		return fmt.Sprintf("AFTER %d, which can't change: name that delay, or create another group FROM the position of "+
+			"EGROUP STATE", g.After/actor.Millisecond)
 	case !g.SameFilter(target):
 		return "other EVENTS or TAG: name those that EGROUP LIST shows, change them with EGROUP UPDATE, or choose " +
 			"another name"

@@ -74,6 +74,7 @@ type Coordinator struct {
 
 	lead     event.Leadership
 	time     replica.Time // of the bucket, as old as lead
+	surveys  uint64       // how often the gateway has told the time
 	upgraded bool         // the store has format 5, as far as the gateway has said
 	known    bool         // lead is at most a tick old
 	surveyed bool         // the gateway has been asked for lead, and has not answered yet
@@ -179,6 +180,7 @@ func (c *Coordinator) giveUp(env *actor.Env, e *Request) bool {
 // changingOps are the operations that change a group. Their caller must not take a missing answer for a refusal.
 var changingOps = []wire.GroupOp{
 	wire.OpAck, wire.OpFail, wire.OpReplay, wire.OpReturn, wire.OpExtend, wire.OpRevive, wire.OpDiscard, wire.OpRetry,
+	wire.OpPostpone,
 }
 
 // refuse answers a request that no leader has answered.
@@ -304,6 +306,7 @@ func (c *Coordinator) survey(env *actor.Env) {
 	c.askGateway(env, nil, func(env *actor.Env, s *replica.Survey) {
 		was := c.lead
 		c.time, c.upgraded = s.Time, s.Upgraded
+		c.surveys++
 		c.usesBatches = c.usesBatches || s.Format >= segment.Format7
 		c.surveyed, c.lead, c.known = false, s.State.Leadership, c.timed || c.isBusy()
 		if was.Leader != c.lead.Leader || was.Term != c.lead.Term {

@@ -52,6 +52,8 @@ type gateway struct {
 	stalls     bool   // a survey about it gets no answer
 	refusal    error  // for the next transaction and all its repeats
 	refusedID  uuid.UUID
+	editTime   func(*replica.Time) // changes the time in each survey, which then also has the numbers of log
+	log        *bucket.Bucket
 }
 
 func (g *gateway) Step(env *actor.Env, ev *actor.Event) {
@@ -68,6 +70,12 @@ func (g *gateway) Step(env *actor.Env, ev *actor.Event) {
 			return
 		}
 		s.State.Leadership, s.Time = g.Leadership, g.Replica.Time(env)
+		if g.editTime != nil {
+			g.editTime(&s.Time)
+			for _, source := range s.Sources {
+				s.Next = append(s.Next, uint64(g.log.NextSequence(source.Partition)))
+			}
+		}
 		s.Deletions = g.Replica.Deletions()
 		s.Upgraded, s.State.Format6 = g.Replica.Upgraded(), g.Replica.State(env.Now).Format6
 		g.SurveyProgress(s)
@@ -122,6 +130,7 @@ func newForkedRig(t *testing.T, format segment.StoreFormat, fork uint64) *rig {
 	}
 	log, _ := store.Bucket(0)
 	r.log = log
+	r.gateway.log = log
 	if err := log.SaveDivergence(segment.Divergence{Fork: fork}); err != nil {
 		t.Fatal(err)
 	}

@@ -32,7 +32,7 @@ func (t *table) noteAsker(env *actor.Env, e *Request) {
 	switch e.Op {
 	case wire.OpLeave:
 		t.askers = slices.DeleteFunc(t.askers, func(a asker) bool { return a.holder == e.Holder })
-	case wire.OpDeal, wire.OpWatch, wire.OpAck, wire.OpFail, wire.OpExtend, wire.OpReturn:
+	case wire.OpDeal, wire.OpWatch, wire.OpAck, wire.OpFail, wire.OpExtend, wire.OpReturn, wire.OpPostpone:
 		// A request without a name counts for the name that its connection has used last.
 		var known *asker
 		for i := range t.askers {

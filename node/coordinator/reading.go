@@ -109,8 +109,13 @@ func (t *table) room() int {
 
 // hasReadAhead says whether waiting would bring the group no events that it can use.
 func (t *table) hasReadAhead() bool {
-	return t.readErr != nil || t.next != nil && !t.refilling && !t.reviving &&
-		(t.caughtUp && len(t.fetched) == 0 || !t.wantsMore())
+	if t.readErr != nil {
+		return true
+	}
+	if t.next == nil || t.refilling || t.reviving {
+		return false
+	}
+	return t.caughtUp && len(t.fetched) == 0 || t.awaited != nil || !t.wantsMore()
 }
 
 // awaitAppended lets an ask wait for the events that were appended before it came. A fetch that waits at the feed
@@ -144,7 +149,9 @@ func (t *table) read(env *actor.Env) {
 	t.readErr = nil
 	t.refill(env)
 	t.revive(env)
-	t.offer(env)
+	if t.catchUpWithTime(env) {
+		t.offer(env)
+	}
 	switch {
 	case t.asking || len(t.fetched) > 0 || t.readErr != nil:
 	case t.subscriber == nil:
@@ -214,6 +221,8 @@ func (t *table) subscribe(env *actor.Env) {
 func (t *table) unsubscribe(env *actor.Env) {
 	t.dropSubscriber(env, t.subscriber)
 	t.subscriber, t.fetched, t.caughtUp = nil, nil, false
+	t.awaited = nil
+	t.ignored = nil
 }
 
 func (t *table) dropSubscriber(env *actor.Env, s *feed.Subscriber) {
@@ -240,6 +249,9 @@ func (t *table) fetch(env *actor.Env) {
 			f.Events[i].Recent = nil // it would be kept in memory while the group is full
 		}
 		t.fetched, t.caughtUp = f.Events, f.HasAll()
+		if t.def.After > 0 && len(f.Events) > 0 {
+			t.askForTime(env)
+		}
 		if f.Err != nil {
 			t.unsubscribe(env)
 			if !errors.Is(f.Err, event.ErrUnavailable) { // else the next subscription says whether that lasts
@@ -251,7 +263,7 @@ func (t *table) fetch(env *actor.Env) {
 	env.Tell(replica.ID(t.o.Bucket), actor.Event{Kind: feed.FetchRequest, Body: f})
 }
 
-// offer reads the events that were fetched, as far as the group has room.
+// offer reads the events that were fetched, as far as they are due and the group has room.
 func (t *table) offer(env *actor.Env) {
 	if len(t.fetched) == 0 || t.room() == 0 {
 		return
@@ -275,7 +287,9 @@ func (t *table) offer(env *actor.Env) {
 			break
 		}
 		before := t.g.Len()
-		t.g.Offer(ev)
+		if !t.offerIfDue(env, ev) {
+			break
+		}
 		t.queued += t.g.Len() - before
 		t.next[f.Source] += f.Skipped + 1
 		*f, t.fetched = feed.FetchedEvent{}, t.fetched[1:]
@@ -328,6 +342,7 @@ func (t *table) describe(env *actor.Env, e *Request) {
 			event.ErrUnavailable)))
 		return
 	}
+	awaited := t.awaited // the table may be between two fetches when the answer comes
 	t.askGateway(env, slices.Concat(t.sources, t.g.Unmeasured()), func(env *actor.Env, s *replica.Survey) {
 		unread := uint64(0)
 		for i, end := range s.Next {
@@ -341,8 +356,20 @@ func (t *table) describe(env *actor.Env, e *Request) {
 			t.g.Prune(s.Deletions.Fate)
 		}
 		through := t.g.Through()
-		e.Answer.State, e.Answer.Through = t.g.State(s.Time.Age), &through
-		e.Answer.State.Lag += unread
+		state := t.g.State(env.Now, func(at event.Place, stored int64) int64 {
+			return max(s.Time.Age(at, stored)-t.afterMillis(), 1)
+		})
+		// While the time is in doubt, nobody knows that the unread events are not due.
+		if awaited != nil && s.Time.Doubt == event.ClockTrusted {
+			state.Due = max(t.untilDue(&s.Time, *awaited), 1)
+		} else {
+			state.Lag += unread
+		}
+		if t.isFull() {
+			state.Full = 1
+		}
+		e.Answer.State = state
+		e.Answer.Through = &through
 		t.answer(env, e, nil)
 	})
 }

@@ -12,7 +12,7 @@ import (
 	"sierradb/node/wire"
 )
 
-func (r *rig) appendTo(stream string) {
+func (r *rig) appendTo(stream string) event.Place {
 	a := &event.Append{Transaction: event.Transaction{ID: event.NewTransactionID(r.env.Rand), Events: []event.NewEvent{
 		{ID: event.NewTransactionID(r.env.Rand), Stream: stream, Name: "e"},
 	}}}
@@ -20,6 +20,7 @@ func (r *rig) appendTo(stream string) {
 	if a.Err != nil {
 		r.Fatal(a.Err)
 	}
+	return a.Place
 }
 
 // TestRead_OneStreamStopsNoOtherWithoutMemory: the stream has a long backlog, and is with a consumer or delayed.

@@ -30,7 +30,10 @@ type table struct {
 	consumed bool          // a consumer has asked, and not only an operator
 	askers   []asker
 
+	fullSince actor.Instant // 0: the group is not full
+
 	reading
+	delaying
 	saving
 }
 
@@ -39,6 +42,7 @@ const (
 	patience   = 250 * actor.Millisecond
 	idleMax    = 60 * actor.Second // after which a table that nobody asks for is closed
 	checkEvery = 10 * actor.Second
+	fullMax    = 10 * actor.Second // after which the operator is told that a group is full
 )
 
 // openTable returns a new table, which waits for loadTables.
@@ -251,11 +255,36 @@ func (t *table) tick(env *actor.Env) {
 	if t.g == nil {
 		return
 	}
+	t.watchRoom(env)
 	idle := env.Now-t.used >= idleMax || env.Now-t.used > WatchMax && env.Hooks.Buggify("dealer/close-idle")
 	idle = idle && t.g.ReasonBytes() == 0 // only the table has these reasons
 	changed, moved, _ := t.g.Unsaved()
 	if idle && t.g.Idle() && !changed && !(moved && t.owesLastPass(env)) && !t.isUnsaved() {
 		t.reopen(env)
+	}
+}
+
+// Full is the fact that a group has delivered nothing for some time, because it has no room for further events. It is
+// repeated while that lasts.
+type Full struct {
+	Bucket event.BucketID
+	Group  string
+}
+
+func (t *table) isFull() bool {
+	_, streams := t.g.Ready()
+	return streams == 0 && t.room() == 0
+}
+
+func (t *table) watchRoom(env *actor.Env) {
+	switch {
+	case !t.isFull():
+		t.fullSince = 0
+	case t.fullSince == 0:
+		t.fullSince = env.Now
+	case env.Now-t.fullSince >= fullMax:
+		t.fullSince = env.Now
+		env.Hooks.Observe(&Full{Bucket: t.o.Bucket, Group: t.def.Name})
 	}
 }
 
@@ -337,6 +366,11 @@ func (t *table) carryOut(env *actor.Env, e *Request) {
 	case wire.OpExtend:
 		e.Answer.Count = uint64(t.g.Timeout() / actor.Millisecond)
 		t.takeReceipts(env, e)
+	case wire.OpPostpone:
+		if t.usesBatches { // which says that the store has format 7
+			e.Answer.Count = 1
+			t.takeReceipts(env, e)
+		}
 	default:
 		t.takeReceipts(env, e)
 	}
@@ -368,6 +402,8 @@ func (t *table) takeReceipts(env *actor.Env, e *Request) {
 			t.g.Pass(r)
 		case e.Op == wire.OpReturn:
 			t.g.Return(r)
+		case e.Op == wire.OpPostpone:
+			t.g.Postpone(r, again)
 		case e.Op == wire.OpFail && t.takeFailure(r, again, e):
 			e.Answer.Count++
 		}

@@ -153,15 +153,29 @@ func (g *Group) hasPrefix(stream string) bool {
 	return begins(g.o.Filter.Prefix) || slices.ContainsFunc(g.o.Filter.OtherPrefixes, begins)
 }
 
+// Ignores says whether the group would neither deliver an event nor count it as missed.
+func (g *Group) Ignores(ev *event.Event) bool {
+	if ev.Fate == event.Trimmed {
+		return !g.hasPrefix(ev.Stream)
+	}
+	return !g.wants(ev)
+}
+
+// Advance moves the head to a place. The group must have been offered all events before it that it does not ignore.
+func (g *Group) Advance(to event.Place) {
+	g.head = to
+	g.moved = true
+	g.miss(g.skipped, to)
+	g.skipped = 0
+}
+
 // Offer takes the next event of the log, wanted or not. There must be Room.
 func (g *Group) Offer(ev Event) {
-	g.head, g.moved = ev.Place, true
-	g.miss(g.skipped, ev.Place)
-	g.skipped = 0
-	if !g.wants(ev.Event) {
-		if ev.Fate != event.Trimmed || !g.hasPrefix(ev.Stream) {
-			return
-		}
+	g.Advance(ev.Place)
+	if g.Ignores(ev.Event) {
+		return
+	}
+	if ev.Fate == event.Trimmed {
 		if s := g.streams[event.StreamKey{Key: ev.Key, ID: ev.Stream}]; s == nil || s.rest == nil { // else a refill counts it
 			g.miss(1, ev.Place)
 			return

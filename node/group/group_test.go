@@ -287,7 +287,7 @@ func TestGroup(t *testing.T) {
 				t.Fatalf("event %d is lost", ev.Sequence)
 			}
 		}
-		s := w.g.State(func(event.Place, int64) int64 { return 1 })
+		s := w.g.State(0, func(event.Place, int64) int64 { return 1 })
 		if s.Lag != 0 || s.Pending != 0 || int(s.Parked) != len(parked) || w.g.Room() != w.o.Window {
 			t.Fatalf("in the end: %+v, room for %d events", s, w.g.Room())
 		}
@@ -323,7 +323,7 @@ func TestGroup_DelayStopsNoOtherStream(t *testing.T) {
 	w.g.Ack(w.next(t, 9, 7)[0].Receipt, w.now)
 	w.now = 999
 	w.next(t, 9)
-	if s := w.g.State(func(event.Place, int64) int64 { return 1 }); s.Lag != 7 || s.Delayed != 1 {
+	if s := w.g.State(0, func(event.Place, int64) int64 { return 1 }); s.Lag != 7 || s.Delayed != 1 {
 		t.Errorf("during the delay: %+v", s)
 	}
 	w.now = 1000
@@ -465,7 +465,7 @@ func TestGroup_PruneLeavesWhatConsumersHave(t *testing.T) {
 		}
 		return event.Trimmed, nil
 	})
-	if s := w.g.State(func(event.Place, int64) int64 { return 1 }); s.Lag != 2 || s.Pending != 1 {
+	if s := w.g.State(0, func(event.Place, int64) int64 { return 1 }); s.Lag != 2 || s.Pending != 1 {
 		t.Errorf("the state is %+v, want the event of the consumer and the erased one", s)
 	}
 	w.next(t, 9, 3)

@@ -153,6 +153,16 @@ func (g *Group) Return(r event.Receipt) {
 	}
 }
 
+// Postpone is Return for an event that must not come again before a time.
+func (g *Group) Postpone(r event.Receipt, until actor.Instant) {
+	if it, _, current := g.find(r); current && !it.done {
+		it.notBefore = until
+		it.stream.waitEnd = until
+		it.suspect = false
+	}
+	g.Return(r)
+}
+
 // Pass notes that an event that was handed out is trimmed, so that its consumer does not get it.
 func (g *Group) Pass(r event.Receipt) {
 	if it, at, current := g.find(r); it != nil && (current || at >= it.stream.out) {

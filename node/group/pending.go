@@ -91,6 +91,9 @@ func (g *Group) endDelay(it *item, now actor.Instant) bool {
 	if it.notBefore <= now {
 		return false
 	}
+	if it.stream.waitEnd == it.notBefore {
+		it.stream.waitEnd = now
+	}
 	it.notBefore = 0
 	g.changed = true
 	g.put(it.stream)

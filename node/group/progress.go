@@ -116,11 +116,14 @@ func (g *Group) Restore(o *Open, ev Event, now, ago actor.Instant) {
 			g.parking.open++
 		}
 		it.tries, it.replayed, it.suspect = o.Tries, o.Replayed, o.Suspect
-		if o.Delay > 0 {
-			it.cause = event.Failed
-		}
 		if o.Delay > ago {
 			it.notBefore = now + o.Delay - ago
+		}
+		// A progress does not say why an event is delayed, but a failure uses a try.
+		if o.Delay > 0 && o.Tries > 0 {
+			it.cause = event.Failed
+		} else if o.Delay > 0 {
+			s.waitEnd = max(it.notBefore, now)
 		}
 	}
 	g.put(s)

@@ -13,7 +13,7 @@ func TestGroup_LagAfterResume(t *testing.T) {
 	rest := group.Open{Ref: event.Ref{Sequence: 1}, Rest: true, From: 1}
 	w.g = group.Resume(w.o, &group.Progress{Head: w.event(3).Place, Open: []group.Open{rest}})
 	w.g.Restore(&rest, w.event(1), w.now, 0)
-	lag := func() uint64 { return w.g.State(func(event.Place, int64) int64 { return 0 }).Lag }
+	lag := func() uint64 { return w.g.State(0, func(event.Place, int64) int64 { return 0 }).Lag }
 	streams := w.g.Unmeasured()
 	if len(streams) != 1 || lag() != 1 {
 		t.Fatalf("the lag is %d, and the group asks for the length of %v", lag(), streams)

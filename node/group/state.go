@@ -5,6 +5,7 @@ import (
 	"math"
 	"slices"
 
+	"sierradb/core/actor"
 	"sierradb/core/event"
 )
 
@@ -58,16 +59,23 @@ func (g *Group) Through() event.Place {
 }
 
 // State says how far the group is with the events that it was offered. age returns how many milliseconds ago an event
-// was stored that has a place and a commit time.
-func (g *Group) State(age func(event.Place, int64) int64) event.GroupState {
+// was due that has a place and a commit time.
+func (g *Group) State(now actor.Instant, age func(event.Place, int64) int64) event.GroupState {
 	p := &g.parking
 	st := event.GroupState{Lag: p.removed.others(p.replayed, p.replayTo), Parked: p.count(), Missed: g.missed + g.skipped}
 	for _, s := range g.all {
+		if s.in == &g.delayed {
+			st.Delayed++
+		}
+		if s.isWaiting() {
+			continue
+		}
 		if s.rest != nil {
 			st.Lag += s.rest.lag()
 		}
-		if s.in == &g.delayed {
-			st.Delayed++
+		ageMax := int64(math.MaxInt64)
+		if s.waitEnd != 0 && s.waitEnd <= now {
+			ageMax = max(int64((now-s.waitEnd)/actor.Millisecond), 1)
 		}
 		pending := uint64(0)
 		for i, it := range s.items {
@@ -79,7 +87,8 @@ func (g *Group) State(age func(event.Place, int64) int64) event.GroupState {
 				pending++
 			}
 			if it.time != 0 {
-				st.Oldest, st.Age = min(cmp.Or(st.Oldest, it.time), it.time), max(st.Age, age(it.place, it.time))
+				st.Oldest = min(cmp.Or(st.Oldest, it.time), it.time)
+				st.Age = max(st.Age, min(age(it.place, it.time), ageMax))
 			}
 		}
 		st.Pending += pending

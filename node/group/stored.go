@@ -9,6 +9,7 @@ import (
 
 	"sierradb/core/actor"
 	"sierradb/core/event"
+	"sierradb/core/segment"
 	"sierradb/core/varint"
 )
 
@@ -166,24 +167,35 @@ func EncodeCatalog(groups []*event.Group) []byte {
 		}
 	}
 	for i, g := range groups {
-		if NeedsFormat6(g) {
+		if FormatOf(g) > 0 {
 			b = appendExtension(varint.Append(b, uint64(i)), g)
 		}
 	}
 	return b
 }
 
-// NeedsFormat6 says whether the catalog has more of a group than older releases read. They would deliver the wrong
-// events, and drop the rest of the filter when they edit the catalog.
-func NeedsFormat6(g *event.Group) bool { return !g.Filter.IsSimple() || g.Revision > 0 }
+// FormatOf returns the format that a store needs for a group, 0 if any will do. Releases before that format would
+// deliver the wrong events, or deliver them early, and drop the rest of the settings when they edit the catalog.
+func FormatOf(g *event.Group) segment.StoreFormat {
+	switch {
+	case g.After > 0:
+		return segment.Format7
+	case !g.Filter.IsSimple() || g.Revision > 0:
+		return segment.Format6
+	}
+	return 0
+}
 
-// appendExtension appends that part of a group, with its length before it.
+// appendExtension appends the settings of a group that need such a format, with their length before them.
 func appendExtension(b []byte, g *event.Group) []byte {
 	f := &g.Filter
 	part := appendTexts(appendTexts(varint.Append(nil, g.Revision), f.OtherPrefixes), f.Tags)
 	part = varint.Append(part, uint64(len(f.OtherItems)))
 	for _, item := range f.OtherItems {
 		part = appendTexts(appendTexts(part, item.Names), item.Tags)
+	}
+	if g.After > 0 {
+		part = varint.Append(part, uint64(g.After/actor.Millisecond))
 	}
 	return varint.AppendBytes(b, part)
 }
@@ -196,6 +208,9 @@ func decodeExtension(b []byte, g *event.Group) error {
 	f.Tags = d.texts()
 	for range d.Count(2) {
 		f.OtherItems = append(f.OtherItems, event.FilterItem{Names: d.texts(), Tags: d.texts()})
+	}
+	if len(d.Rest) > 0 {
+		g.After = actor.Instant(d.AtMost(uint64(event.AfterMax/actor.Millisecond))) * actor.Millisecond
 	}
 	return d.err()
 }

@@ -22,12 +22,20 @@ type stream struct {
 	renewed  actor.Instant // when the lease began, or last began again
 	spared   bool          // the end of the lease costs no try, see Group.Spare
 
+	// waitEnd is when the last wait ends that a consumer has asked for with [Group.Postpone].
+	waitEnd actor.Instant
+
 	due     actor.Instant // the end of the lease, or of the delay
 	in      *queue        // nil if it has no items
 	at      int           // index in that
 	nth     int           // index in Group.all
 	counted int           // in Group.waiting
 	hungry  bool          // it is in Group.hungry
+}
+
+// isWaiting says whether the stream is delayed at a consumer's request, and not after a failure.
+func (s *stream) isWaiting() bool {
+	return s.out == 0 && len(s.items) > 0 && s.items[0].notBefore != 0 && s.items[0].notBefore == s.waitEnd
 }
 
 // put brings a stream to where it belongs after a change. A stream without open events is dropped from memory.

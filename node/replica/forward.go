@@ -212,7 +212,7 @@ func (r *Replica) answerStored(env *actor.Env, q request) bool {
 			continue
 		}
 		if pos, ok, _ := r.log.Find(t.Events[i].ID, t.Partition, false); ok {
-			if conflict := r.retryOfCommitted(env, q, t.Events[i].ID, pos); conflict != nil {
+			if conflict := r.retryOfCommitted(env, q, &t.Events[i], pos); conflict != nil {
 				r.confirmRefusal(q, conflict)
 			}
 			return true

@@ -184,9 +184,15 @@ func (r *Replica) gatedFeature(t *event.Transaction) (string, segment.StoreForma
 		return "a batch with the progress of groups", segment.Format7
 	}
 	if event.IsOwn(t.Partition, r.o.Partitions) && t.Events[0].Stream == groups.CatalogStream {
-		if all, _ := groups.DecodeCatalog(t.Events[0].Payload); slices.ContainsFunc(all, groups.NeedsFormat6) {
-			return "this filter of a group", segment.Format6
+		all, _ := groups.DecodeCatalog(t.Events[0].Payload)
+		format := segment.StoreFormat(0)
+		for _, g := range all {
+			format = max(format, groups.FormatOf(g))
 		}
+		if format == segment.Format7 {
+			return "a group with AFTER", format
+		}
+		return "this filter of a group", format
 	}
 	return "", 0
 }

@@ -1,7 +1,6 @@
 package replica
 
 import (
-	"bytes"
 	"errors"
 	"fmt"
 
@@ -21,7 +20,7 @@ func (r *Replica) answerRetry(env *actor.Env, q request) bool {
 		}
 		id := t.Events[i].ID
 		if index, ok := r.uncommitted.ids[idRef{t.Partition, id}]; ok {
-			r.retryOfUncommitted(env, q, id, index)
+			r.retryOfUncommitted(env, q, &t.Events[i], index)
 			return true
 		}
 		pos, ok, err := r.log.Find(id, t.Partition, false)
@@ -32,7 +31,7 @@ func (r *Replica) answerRetry(env *actor.Env, q request) bool {
 			return true
 		}
 		if ok {
-			if conflict := r.retryOfCommitted(env, q, id, pos); conflict != nil {
+			if conflict := r.retryOfCommitted(env, q, &t.Events[i], pos); conflict != nil {
 				r.delayRefusal(env, q, conflict, 0)
 			}
 			return true
@@ -49,8 +48,8 @@ func (r *Replica) unreadable(env *actor.Env, err error) {
 	}
 }
 
-// retryOfUncommitted compares an append with one that is under way.
-func (r *Replica) retryOfUncommitted(env *actor.Env, q request, id [16]byte, index uint64) {
+// retryOfUncommitted compares an append with one that is under way, and has the id of its event ev.
+func (r *Replica) retryOfUncommitted(env *actor.Env, q request, ev *event.NewEvent, index uint64) {
 	first := r.pendingAppend(index)
 	if first == nil {
 		// The first one timed out. What it holds is known again once it is committed.
@@ -58,8 +57,8 @@ func (r *Replica) retryOfUncommitted(env *actor.Env, q request, id [16]byte, ind
 		r.addWaiter(index, waiter{request: q, refusal: errReevaluate})
 		return
 	}
-	if !matchesTransaction(&q.append.Transaction, &first.Transaction) {
-		r.delayRefusal(env, q, &event.IDConflictError{ID: id}, index)
+	if differs := compareWithPending(&q.append.Transaction, ev, &first.Transaction); differs != 0 {
+		r.delayRefusal(env, q, &event.IDConflictError{ID: ev.ID, Differs: differs}, index)
 		return
 	}
 	env.Hooks.Sometimes("replica: retry joins its original")
@@ -81,18 +80,18 @@ func (r *Replica) pendingAppend(index uint64) *event.Append {
 	return nil
 }
 
-// retryOfCommitted answers an append that is in the log already. If another transaction has the id, it returns the
-// refusal instead.
-func (r *Replica) retryOfCommitted(env *actor.Env, q request, id [16]byte, pos segment.Position) (conflict error) {
+// retryOfCommitted answers an append that is in the log already. If another transaction has the id of its event
+// ev, it returns the refusal instead.
+func (r *Replica) retryOfCommitted(env *actor.Env, q request, ev *event.NewEvent, pos segment.Position) error {
 	a := q.append
-	stored, err := r.transactionWith(id, a.Transaction.Partition, pos)
+	stored, err := r.transactionWith(ev.ID, a.Transaction.Partition, pos)
 	if err != nil {
 		r.unreadable(env, err)
 		r.replyAppend(env, q, fmt.Errorf("compare with the first append of this event id: %w", err))
 		return nil
 	}
-	if !givesAllIDs(&a.Transaction) || !matchesBody(a, &stored.Body) {
-		return &event.IDConflictError{ID: id}
+	if differs := compareWithStored(a, ev, &stored.Body); differs != 0 {
+		return &event.IDConflictError{ID: ev.ID, Differs: differs}
 	}
 	env.Hooks.Sometimes("replica: retry finds its original")
 	a.First = stored.First
@@ -124,60 +123,4 @@ func containsID(body *segment.Body, id [16]byte) bool {
 		}
 	}
 	return false
-}
-
-// givesAllIDs says whether the client chose the id of each event. Only such a transaction can be a retry.
-func givesAllIDs(t *event.Transaction) bool {
-	for i := range t.Events {
-		if !t.Events[i].GivenID {
-			return false
-		}
-	}
-	return true
-}
-
-// matchesBody says whether an append asks for the transaction of a body, and fills in
-// what was assigned to that one.
-func matchesBody(a *event.Append, body *segment.Body) bool {
-	defer body.Reset()
-	t := &a.Transaction
-	a.Assigned = a.Assigned[:0]
-	var ev event.Event
-	same := body.Count == len(t.Events)
-	for i := 0; same && body.Next(&ev); i++ {
-		want := &t.Events[i]
-		have := event.NewEvent{
-			ID: ev.ID, Stream: ev.Stream, Name: ev.Name, Timestamp: ev.Timestamp, Payload: ev.Payload, Metadata: ev.Metadata,
-			Tags: ev.Tags,
-		}
-		if ev.Fate != event.Kept { // nothing is left to compare, and a conflict would break the promise of a retry
-			have.Name, have.Timestamp, have.Payload, have.Metadata = want.Name, want.Timestamp, want.Payload, want.Metadata
-			have.Tags = want.Tags
-		}
-		same = ev.Key == t.Key && matchesEvent(want, &have)
-		a.Assigned = append(a.Assigned, event.Assigned{ID: ev.ID, Version: ev.Version, Timestamp: ev.Timestamp})
-	}
-	return same
-}
-
-// matchesTransaction says whether t asks for the same events as first, in their order.
-func matchesTransaction(t, first *event.Transaction) bool {
-	if t.Key != first.Key || len(t.Events) != len(first.Events) || !givesAllIDs(t) {
-		return false
-	}
-	for i := range t.Events {
-		if !matchesEvent(&t.Events[i], &first.Events[i]) {
-			return false
-		}
-	}
-	return true
-}
-
-// matchesEvent says whether want asks for the event have. What it expects of the stream
-// does not count, and a timestamp that it leaves open matches any.
-func matchesEvent(want, have *event.NewEvent) bool {
-	return want.ID == have.ID && want.Stream == have.Stream && want.Name == have.Name && want.Tags.Equal(have.Tags) &&
-		bytes.Equal(want.Payload, have.Payload) &&
-		bytes.Equal(want.Metadata, have.Metadata) &&
-		(!want.GivenTime || want.Timestamp == have.Timestamp)
 }

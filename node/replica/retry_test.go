@@ -51,3 +51,33 @@ func TestAppend_RetryUnseen(t *testing.T) {
 			again.Err, unnamed.Err, b.log.next[1])
 	}
 }
+
+func TestAppend_ConflictSaysHowItDiffers(t *testing.T) {
+	first, second := uuid.UUID{1}, uuid.UUID{2}
+	f := func(want event.Difference, edit func(*event.Transaction)) {
+		t.Helper()
+		b := newBench(t, 1<<20)
+		original := func() *event.Append { return appendTo("s", event.Expected{}, first, second) }
+		repeats := []*event.Append{original(), original()}
+		for _, a := range repeats {
+			a.Transaction.Events[0].Metadata = []byte("another trace")
+			edit(&a.Transaction)
+		}
+		b.turn(appending(original()), appending(repeats[0]))
+		b.sync(nil)
+		b.turn(appending(repeats[1]))
+		b.syncAll()
+		for i, a := range repeats {
+			if conflict, _ := errors.AsType[*event.IDConflictError](a.Err); conflict == nil || conflict.Differs != want {
+				t.Errorf("repeat %d: %v, expected a difference in %s", i, a.Err, want)
+			}
+		}
+	}
+	f(event.OtherMetadata, func(*event.Transaction) {})
+	f(event.OtherContent, func(t *event.Transaction) { t.Events[1].Payload = nil })
+	f(event.OtherContent, func(t *event.Transaction) { t.Events[1].Stream = "other" })
+	f(event.OtherContent, func(t *event.Transaction) { t.Events[1].GivenID = false })
+	f(event.OtherContent, func(t *event.Transaction) { t.Events = t.Events[:1] })
+	f(event.OtherStream, func(t *event.Transaction) { t.Events[0].Stream = "other" })
+	f(event.OtherStream, func(t *event.Transaction) { t.Key[0]++ })
+}

@@ -192,6 +192,8 @@ func (s scrape) groups(ctx context.Context, n groupNode, user *access.User) {
 		s.gaugeBy("group", g.Name, "group_parked_events", "Events that a group has parked.", float64(g.Parked))
 		s.gaugeBy("group", g.Name, "group_missed_events", "Events that were trimmed before a group had handled them.",
 			float64(g.Missed))
+		s.gaugeBy("group", g.Name, "group_full_buckets", "Buckets in which a group has no room for further events.",
+			float64(g.Full))
 	}
 }
 

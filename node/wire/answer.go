@@ -27,7 +27,7 @@ type Answer struct {
 //	success:  first, count, {id 16, version, timestamp} for each event; not in version 1: the place
 //	failure:  the text of the error, and of the codes below
 //	          wrong version: key 16, stream id, next version, kind of expectation u8, version
-//	          id conflict:   id 16
+//	          id conflict:   id 16; since version 8: how it differs u8
 //	          matched:       sequence
 
 // errorCodes are the errors that keep their meaning on the way. The order is part of the format.
@@ -98,6 +98,7 @@ func AppendAnswer(dst []byte, a *Answer) []byte {
 		dst = binary.AppendUvarint(dst, uint64(version.Expected.Version))
 	case code == codeIDConflict && errors.As(a.Err, &conflict):
 		dst = append(dst, conflict.ID[:]...)
+		dst = append(dst, byte(conflict.Differs))
 	case code == codeMatched && errors.As(a.Err, &matched):
 		dst = binary.AppendUvarint(dst, uint64(matched.Sequence))
 	}
@@ -127,7 +128,11 @@ func DecodeAnswer(b []byte) (Answer, error) {
 		e.Expected = event.Expected{Kind: event.ExpectedKind(r.byte()), Version: event.Version(r.Uint())}
 		a.Err = e
 	case code == codeIDConflict && len(r.Rest) > 0:
-		a.Err = &event.IDConflictError{ID: r.id()}
+		e := &event.IDConflictError{ID: r.id()}
+		if len(r.Rest) > 0 {
+			e.Differs = event.Difference(r.AtMost(uint64(event.OtherStream)))
+		}
+		a.Err = e
 	case code == codeMatched && len(r.Rest) > 0:
 		a.Err = &event.MatchedError{Sequence: event.Sequence(r.Uint())}
 	default:

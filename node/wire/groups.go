@@ -33,6 +33,7 @@ const (
 	OpPending                      // Count leased and delayed events, without the first Skip; since version 7
 	OpRetry                        // the delays of Receipts, or without any all delays, end; since version 7
 	OpConsumers                    // who holds events, or has asked for some; since version 7
+	OpPostpone                     // as OpReturn, and the events come again after Time; since version 8
 )
 
 // GroupAsk is a request about a group.
@@ -61,7 +62,8 @@ type GroupAnswer struct {
 	// Format6 says that an OpPending, OpRetry or OpConsumers was carried out, which needs that format.
 	Format6 bool
 	// Count is, for OpWatch, the events that are ready; for OpParked, those from its number on; for OpPending, all;
-	// for OpExtend, the timeout in milliseconds, or 0 from an older node; else the events that were concerned.
+	// for OpExtend, the timeout in milliseconds, or 0 from an older node; for OpPostpone, 1 if the store has the format
+	// for it; else the events that were concerned.
 	Count   uint64
 	Dealt   []event.Dealt // for OpExtend: those that the consumer still has
 	State   event.GroupState
@@ -173,6 +175,9 @@ func appendGroupAnswer(b []byte, a *GroupAnswer) []byte {
 	case len(a.Dealt) > 0:
 	case a.Through != nil:
 		b = varint.Append(appendPlace(varint.Append(b, uint64(s.Age)), *a.Through), s.Missed)
+		if s.Due > 0 || s.Full > 0 {
+			b = varint.Append(b, uint64(s.Due), s.Full)
+		}
 	case s.Age > 0:
 		b = varint.Append(b, uint64(s.Age))
 	}
@@ -208,6 +213,10 @@ func (r *reader) groupAnswer() (a GroupAnswer) {
 	if len(r.Rest) > 0 {
 		through := r.place()
 		a.Through, s.Missed = &through, r.Uint()
+	}
+	if len(r.Rest) > 0 { // since version 8
+		s.Due = int64(r.AtMost(math.MaxInt64))
+		s.Full = r.Uint()
 	}
 	return a
 }

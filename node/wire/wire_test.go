@@ -99,6 +99,7 @@ func TestAnswer_RoundTrip(t *testing.T) {
 		{Number: 1, Err: version},
 		{Number: 1, Err: &event.MatchedError{Sequence: 815}},
 		{Number: 1, Err: &event.IDConflictError{ID: uuid.UUID{8}}},
+		{Number: 1, Err: &event.IDConflictError{ID: uuid.UUID{8}, Differs: event.OtherMetadata}},
 	} {
 		got, err := DecodeAnswer(AppendAnswer(nil, &a))
 		if err != nil || !reflect.DeepEqual(got, a) {

@@ -162,6 +162,9 @@ func addRead(parts []*Partition, r *Request) error {
 				return err
 			}
 		}
+	case len(r.Events) == 0 && r.Selection.InPartition:
+		p := parts[r.Selection.Partition]
+		p.reads = append(p.reads, r)
 	case len(r.Events) == 0:
 		for _, p := range parts {
 			p.reads = append(p.reads, r)

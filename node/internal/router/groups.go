@@ -209,11 +209,8 @@ func (r *Router) catalogRead(env *actor.Env, c *groupCall, answer *coordinator.C
 	name, u := c.req.Group.Name, r.groups
 	c.req.Changed = answer.Changed
 	switch {
-	case errors.Is(answer.Err, coordinator.ErrLacksFormat6) && answer.Refilter:
-		r.finishGroupCall(env, c, r.needsFormat6(env, "a new filter for a group"))
-		return
-	case errors.Is(answer.Err, coordinator.ErrLacksFormat6):
-		r.finishGroupCall(env, c, r.needsFormat6(env, "a group with TAG, OR or several prefixes"))
+	case errors.Is(answer.Err, coordinator.ErrLacksFormat):
+		r.finishGroupCall(env, c, r.o.OldestNode(env.Peers).NeedsFormat(answer.Format(), gatedFeature(answer)))
 		return
 	case answer.Err != nil:
 		r.finishGroupCall(env, c, answer.Err)
@@ -251,6 +248,17 @@ func (r *Router) catalogRead(env *actor.Env, c *groupCall, answer *coordinator.C
 	u.known = slices.Insert(u.known, at, small)
 	c.fresh = true
 	r.useGroup(env, c)
+}
+
+// gatedFeature names the part of a change for which the store needs a later format.
+func gatedFeature(change *coordinator.Catalog) string {
+	switch {
+	case change.Refilter:
+		return "a new filter for a group"
+	case change.Create.After > 0:
+		return "a group with AFTER"
+	}
+	return "a group with TAG, OR or several prefixes"
 }
 
 func (r *Router) needsFormat6(env *actor.Env, feature string) error {
@@ -340,6 +348,9 @@ func (r *Router) sendReceipts(env *actor.Env, c *groupCall) {
 	bucket := func(x event.Receipt) int { return int(r.Bucket(x.Partition)) }
 	slices.SortStableFunc(receipts, func(x, y event.Receipt) int { return bucket(x) - bucket(y) })
 	ask := wire.GroupAsk{Op: receiptOps[c.req.Op], Time: c.req.Delay, Park: c.req.Park, Reason: c.req.Reason}
+	if ask.Op == wire.OpReturn && ask.Time > 0 { // an older leader would return the events, and ignore the time
+		ask.Op = wire.OpPostpone
+	}
 	for len(receipts) > 0 {
 		b, n := bucket(receipts[0]), 1
 		for n < len(receipts) && bucket(receipts[n]) == b {
@@ -371,6 +382,10 @@ func (r *Router) sumUp(env *actor.Env, c *groupCall, e *coordinator.Request) {
 		c.extended(e)
 	case (e.Op == wire.OpRevive || e.Op == wire.OpDiscard) && !a.Upgraded:
 		c.Err = cmp.Or(c.Err, fmt.Errorf("bucket %d: %w", e.Bucket, event.ErrNotUpgraded))
+	case e.Op == wire.OpPostpone:
+		if a.Count == 0 {
+			c.Err = cmp.Or(c.Err, r.o.OldestNode(env.Peers).NeedsFormat(segment.Format7, "EGRELEASE with DELAY"))
+		}
 	case e.Op == wire.OpRetry && !a.Format6:
 		c.Err = cmp.Or(c.Err, r.needsFormat6(env, "EGROUP RETRY"))
 	case e.Op == wire.OpConsumers && !a.Format6:

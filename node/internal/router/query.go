@@ -1,6 +1,7 @@
 package router
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"strconv"
@@ -55,7 +56,7 @@ func (r *Router) startQuery(env *actor.Env, query *event.Query) {
 	if q.searchesBackward() && !env.Hooks.Buggify("subscription/skip-nothing") {
 		q.lookup.Filter = q.Filter
 	}
-	if q.Kind == event.GetEvent {
+	if q.Kind == event.GetEvent && !q.InPartition {
 		q.lookup.Partition = route.PartitionOf(q.ID, r.o.Partitions)
 	}
 	r.sendLookup(env, &q.lookup, r.Bucket(q.lookup.Partition))
@@ -322,6 +323,9 @@ func (r *Router) locatedEvent(env *actor.Env, q *activeQuery, l *replica.Lookup)
 				return true
 			}
 		}
+		if q.InPartition {
+			return r.endSearchOfPartition(env, q)
+		}
 	} else {
 		q.unanswered--
 		if q.unanswered > 0 {
@@ -336,6 +340,19 @@ func (r *Router) locatedEvent(env *actor.Env, q *activeQuery, l *replica.Lookup)
 	q.moved = false
 	q.passed = 0
 	r.searchBuckets(env, q)
+	return false
+}
+
+// endSearchOfPartition ends the search of one partition that has delivered no event, unless its replica has moved.
+func (r *Router) endSearchOfPartition(env *actor.Env, q *activeQuery) (done bool) {
+	q.Found = false
+	if !q.moved {
+		q.Err = cmp.Or(q.Err, q.lookup.Err)
+		return true
+	}
+	q.moved = false
+	q.lookup = replica.Lookup{Owner: q, Selection: q.Selection, Positions: q.lookup.Positions[:0]}
+	r.sendLookup(env, &q.lookup, r.Bucket(q.Partition))
 	return false
 }
 

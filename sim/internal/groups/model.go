@@ -46,7 +46,7 @@ type groupFate struct {
 	reasons      []string       // that workers have given
 	leases       []*lease       // all in which it was handed out
 	exhausted    []*handed      // the deals that were its last allowed try, or a later one
-	failures     []*world.Order // all EGFAIL requests for the event
+	failures     []*world.Order // all EGFAIL requests for the event, and those of EGRELEASE with DELAY
 	retries      []*world.Order // the EGROUP RETRY requests that name it
 	overtaken    []*world.Order // EGFAILs after which the worker acknowledged a later event of the lease
 	doneAt       *groupTable    // the table that has confirmed its acknowledgement
@@ -272,6 +272,9 @@ func (t *Team) checkDeal(g *groupModel, m *world.Machine, f *coordinator.Dealing
 		r := w.Model.RecordOf(d.Ref)
 		if r == nil || !g.mayWant(r, g.isInForce(table)) {
 			return model.Violated("D12 in order", "group %s hands out %v, which is no event that it wants", g.Name, d.Ref)
+		}
+		if v := t.checkNotEarly(g, r); v != nil {
+			return v
 		}
 		l, fate := leases[r.StreamKey()], g.fate(r)
 		if l == nil {

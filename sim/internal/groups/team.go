@@ -47,12 +47,16 @@ type demand struct {
 	changes  bool                 // an operator updates its filter
 	timeout  actor.Instant
 	tries    int
+	after    actor.Instant
 }
 
 func (g *demand) create() []string {
 	words := []string{"EGROUP", "CREATE", g.name}
 	for _, prefix := range g.prefixes {
 		words = append(words, "PREFIX", prefix)
+	}
+	if g.after > 0 {
+		words = append(words, "AFTER", strconv.Itoa(int(g.after/actor.Millisecond)))
 	}
 	return slices.Concat(words, wordsOf(g.filters[0]), g.settings())
 }
@@ -92,6 +96,12 @@ func New(w *world.World) *Team {
 	if g := t.demands[0]; w.Knobs.Ordered && r.Chance(1, 2) { // only a store that is founded so has format 6 at once
 		g.prefixes = world.Choose(r, g.prefixes, []string{"s2", "s1", "s8"}, []string{"s0-", "s1"})
 		g.filters[0] = world.Choose(r, anyEvent, t.drawItems())
+	}
+	for _, g := range t.demands {
+		// Like retention, a delayed group pauses until an operator has vouched for the clocks.
+		if w.IsFoundedInFormat7() && !w.ClocksMayStayInDoubt() && r.Chance(1, 2) {
+			g.after = world.Choose(r, 50*actor.Millisecond, 1500*actor.Millisecond, 4*actor.Second)
+		}
 	}
 	return t
 }
@@ -224,11 +234,11 @@ func (t *Team) update(g *demand) {
 	}
 }
 
-// produce appends events to a stream, or fails to.
-func (t *Team) produce(stream string, n int) {
+// produce appends events to a stream, or fails to. It returns nil if it has found no node.
+func (t *Team) produce(stream string, n int) *model.Append {
 	w, l := t.w, t.dial()
 	if l == nil {
-		return
+		return nil
 	}
 	ap := w.Model.Register(&model.Append{
 		Key: model.HomeOf(stream), Attempts: []model.Attempt{&world.Request{CallAt: w.Sched.Now()}},
@@ -240,6 +250,7 @@ func (t *Team) produce(stream string, n int) {
 	}
 	w.Model.Largest.Add(ap)
 	l.Send(func(resp3.Value) { l.Close() }, words...)
+	return ap
 }
 
 // strike lets something befall the leader of a bucket.
@@ -286,10 +297,7 @@ func (t *Team) finish() {
 		t.create(demand)
 	}
 	for _, g := range t.made {
-		t.await(g, "beside a stream that is delayed", func(r *model.Record) bool {
-			return r.Stream == stuckStream || g.fate(r).mayBeParked() ||
-				g.mayBeClogged(w.Model.BucketOf(r.Partition), w.Model) && w.Excuse("window full of a delayed stream")
-		}, nil)
+		t.passDelayedStream(g)
 	}
 	t.awaitSaved()
 	t.stuck = false
@@ -305,8 +313,12 @@ func (t *Team) finish() {
 		}
 		t.cured = false
 		t.checkRefiltered(g)
+		t.demandTimely(g)
 	}
 	t.End()
+	for _, g := range t.made {
+		t.demandLag(g)
+	}
 	w.GroupsDropped = true
 	for _, g := range t.made {
 		t.ask("EGROUP", "DROP", g.Name)
@@ -324,6 +336,26 @@ func (g *groupModel) mayBeClogged(bucket int, m *model.Model) bool {
 	}
 	return slices.ContainsFunc(m.Partitions[g.stuck[0].Partition].Records, func(r *model.Record) bool {
 		return r.Stream == stuckStream && r.Version >= 3 && (g.fate(r).mayBeDone() || g.fate(r).parkDemanded)
+	})
+}
+
+// passDelayedStream demands that a group gets through all events but those of the delayed stream. Where that stream may
+// take all its room, the group has to say that it is full instead.
+func (t *Team) passDelayedStream(g *groupModel) {
+	w := t.w
+	mayStay := func(r *model.Record) bool { return r.Stream == stuckStream || g.fate(r).mayBeParked() }
+	hasRoom := func(r *model.Record) bool { return !g.mayBeClogged(w.Model.BucketOf(r.Partition), w.Model) }
+	t.await(g, "beside a stream that is delayed", mayStay, func() int {
+		open := t.open(g, mayStay)
+		if len(open) == 0 || slices.ContainsFunc(open, hasRoom) {
+			return len(open)
+		}
+		w.Checked("D12 full")
+		state := t.ask("EGROUP", "STATE", g.Name)
+		if world.Field64(&state, "full_buckets") > 0 && w.Excuse("window full of a delayed stream") {
+			return 0
+		}
+		return len(open)
 	})
 }
 
@@ -386,7 +418,7 @@ func namesOf(records []*model.Record) (names []string) {
 	return names
 }
 
-// drain waits until a group has no lag, and returns how many events it says are parked.
+// drain waits until a group has no lag and awaits no event, and returns how many events it says are parked.
 func (t *Team) drain(g *groupModel) (parked int) {
 	t.await(g, "in the end", func(*model.Record) bool { return false }, func() int {
 		stuck := g.stuck
@@ -399,7 +431,7 @@ func (t *Team) drain(g *groupModel) (parked int) {
 		}
 		state := t.ask("EGROUP", "STATE", g.Name)
 		parked = int(world.Field64(&state, "parked"))
-		return int(world.Field64(&state, "lag"))
+		return int(world.Field64(&state, "lag") + min(world.Field64(&state, "due_ms"), 1))
 	})
 	return parked
 }

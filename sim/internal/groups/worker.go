@@ -248,13 +248,28 @@ func (k *worker) fail(l *world.Line, h *handed, how ...string) *world.Order {
 	return o
 }
 
-// release gives an event back untried, with the later ones of its stream.
+// release gives an event back untried, with the later ones of its stream. It may ask for a wait.
 func (k *worker) release(l *world.Line, h *handed) *world.Order {
 	h.lease.release(h.nth, len(h.lease.events))
 	h.untried = true
-	return l.Send(func(reply resp3.Value) {
+	words := []string{"EGRELEASE", k.group.name}
+	d := delay{since: k.w.Sched.Now()}
+	if k.w.IsFoundedInFormat7() && k.rand.Chance(1, 2) {
+		millis := world.Choose(k.rand, 20, 300, 4000)
+		words = append(words, "DELAY", strconv.Itoa(millis))
+		d.until = d.since + actor.Instant(millis)*actor.Millisecond
+	}
+	d.by = l.Send(func(reply resp3.Value) {
 		h.free = !reply.IsError() && h.isLeased(k.w.Sched.Now())
-	}, "EGRELEASE", k.group.name, h.receipt)
+		if h.free && d.until > 0 && h.isOpen() {
+			h.delayConfirmed(d)
+		}
+	}, append(words, h.receipt)...)
+	if d.until > 0 {
+		h.fate.g.delayed[h.StreamKey()] = true
+		h.fate.failures = append(h.fate.failures, d.by)
+	}
+	return d.by
 }
 
 // blunder sends a command that must be refused, or one that changes nothing for the checkers.
@@ -278,6 +293,7 @@ func (k *worker) blunder(l *world.Line) {
 		{"WRONGPOS", "EPSUB", "*", "FROM", foreign.String()},
 		{"SYNTAX", "EGROUP", "DISCARD", name}, {"NOTFOUND", "EGROUP", "REPLAY", name, stray},
 		{"SYNTAX", "EGROUP", "RETRY", name}, {"NOTFOUND", "EGROUP", "RETRY", name, stray},
+		{"SYNTAX", "EGROUP", "UPDATE", name, "AFTER", "1"}, {"INVALIDARG", "EGRELEASE", name, "DELAY", "-1", stray},
 		{"SYNTAX", "EGROUP", "UPDATE", name, "PREFIX", "s"}, {"NOTFOUND", "EGROUP", "CONSUMERS", "none"},
 		{"", "EGROUP", "LIST"}, {"", "EGROUP", "PARKED", name, "COUNT", "3"},
 	}

@@ -16,16 +16,21 @@ import (
 
 var egetWork = &world.Workload{
 	Name: "EGET", Weight: 8,
-	Gen: func(g *world.Gen) *world.Request { return DrawGet(g, knownID(g)) },
+	Gen: func(g *world.Gen) *world.Request { return drawAnyGet(g, knownID(g)) },
 	Bad: func(g *world.Gen) [][]byte {
 		return world.Choose(g.Rand, world.Argv("EGET"), world.Argv("EGET", "no-uuid"),
 			world.Argv("EGET", knownID(g).String(), "more"), world.Argv("EGET", ""))
 	},
-	Read: func(req *world.Request, _ *plan.Knobs) error {
+	Read: func(req *world.Request, k *plan.Knobs) error {
 		if err := needWords(req, 2); err != nil {
 			return err
 		}
 		req.Selection = event.Selection{Kind: event.GetEvent, ID: world.IDIn(string(req.Args[1]))}
+		if len(req.Args) > 2 {
+			readOptions(&req.Selection, req.Args[2:])
+			req.Selection.Partition = route.PartitionOf(req.Selection.Stream.Key, k.Partitions)
+			req.Selection.InPartition = true
+		}
 		return nil
 	},
 	Check: checkGet,
@@ -34,6 +39,19 @@ var egetWork = &world.Workload{
 // DrawGet makes an EGET.
 func DrawGet(g *world.Gen, id uuid.UUID) *world.Request {
 	return g.NewRead("EGET", event.Selection{Kind: event.GetEvent, ID: id}, world.Argv("EGET", g.UUIDText(id))...)
+}
+
+// drawAnyGet makes an EGET that may name a partition: mostly that of the event, and otherwise any.
+func drawAnyGet(g *world.Gen, id uuid.UUID) *world.Request {
+	records := g.World.Model.ByID[id]
+	if len(records) == 0 || !g.Rand.Chance(1, 4) {
+		return DrawGet(g, id)
+	}
+	key := records[0].Key
+	if g.Rand.Chance(1, 3) {
+		key = model.HomeOf("s0")
+	}
+	return g.Understood("EGET", g.UUIDText(id), "PARTITION_KEY", key.String())
 }
 
 var escanWork = &world.Workload{
@@ -268,7 +286,9 @@ func isSelected(req *world.Request, want []*model.Record, got []resp3.Value, mor
 func checkGet(w *world.World, req *world.Request) *model.Violation {
 	m := w.Model
 	iv := req.StepRange(m)
-	records := m.ByID[uuid.UUID(req.Selection.ID)]
+	records := slices.DeleteFunc(slices.Clone(m.ByID[uuid.UUID(req.Selection.ID)]), func(r *model.Record) bool {
+		return req.Selection.InPartition && r.Partition != req.Selection.Partition
+	})
 	if wantNull(req, &req.Reply) {
 		return w.CheckAbsent(req, records)
 	}

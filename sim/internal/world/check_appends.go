@@ -1,6 +1,7 @@
 package world
 
 import (
+	"bytes"
 	"slices"
 	"strings"
 
@@ -41,12 +42,40 @@ func (w *World) checkConflict(req *Request) *model.Violation {
 		}
 		for _, r := range m.ByID[id] {
 			if r.Partition == ap.Partition && r.Append != ap {
-				return nil
+				return w.checkDifference(req, &ap.Events[i], r)
 			}
 		}
 	}
 	return model.Violated("D4 once", "%s is answered %s, but no such event id of it is in partition %d with other content",
 		req, req.Reply, ap.Partition)
+}
+
+// checkDifference checks how an IDCONFLICT says that its append differs from the record that has the id of an event.
+func (w *World) checkDifference(req *Request, ev *event.NewEvent, r *model.Record) *model.Violation {
+	ap := req.Append
+	stored := w.Model.Buckets[w.Model.BucketOf(r.Partition)].Entries[r.Index-1].Records
+	isSame := func(want event.NewEvent, have *model.Record) bool {
+		return want.GivenID && want.ID == have.ID && want.Stream == have.Stream
+	}
+	hasSameContent := func(want event.NewEvent, have *model.Record) bool {
+		return want.Name == have.Name && bytes.Equal(want.Payload, have.Payload) && want.Tags.Equal(have.Tags) &&
+			(!want.GivenTime || want.Timestamp == have.Timestamp)
+	}
+	allowed := []string{"content"}
+	switch {
+	case ev.Stream != r.Stream || ap.Key != r.Key:
+		allowed = []string{"stream"}
+	case !slices.EqualFunc(ap.Events, stored, isSame):
+	case slices.EqualFunc(ap.Events, stored, hasSameContent):
+		allowed = []string{"metadata"}
+	case slices.ContainsFunc(stored, (*model.Record).IsDeleted): // its content can't be compared
+		allowed = append(allowed, "metadata")
+	}
+	w.Checked("D4 difference")
+	if _, said, _ := strings.Cut(req.Reply.Text(), "; it differs in: "); !slices.Contains(allowed, said) {
+		return model.Violated("D4 difference", "%s is answered %s, expected %v: %s", req, req.Reply, allowed, r.Append)
+	}
+	return nil
 }
 
 // A bucket whose queue has a limit of a few bytes answers an append with BUSY only

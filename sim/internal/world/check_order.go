@@ -156,16 +156,21 @@ func (w *World) checkTrueAge(r *model.Record, maxAge int64) *model.Violation {
 		return nil
 	}
 	w.Checked("S29 true time")
+	if age, isTooYoung := w.IsYoungerThan(r, maxAge); isTooYoung {
+		return model.Violated("S29 true time", "%s expires by a rule of %d ms, and was sent %d ms ago", r, maxAge, age)
+	}
+	return nil
+}
+
+// IsYoungerThan returns the milliseconds since an event was sent, and whether no node may take it for so old yet.
+func (w *World) IsYoungerThan(r *model.Record, millis int64) (age int64, isYounger bool) {
 	// A node may take a clock for behind by as long as its report was on the way.
 	late := int64(0)
 	if len(w.Machines) > 1 && w.Plan.Mode != "calm" {
 		late = int64(plan.WorkPhase / actor.Millisecond)
 	}
-	if age := w.TrueTime(w.Sched.Now()) - w.TrueTime(r.Append.FirstSentAt()-1); age+late < maxAge &&
-		!w.mayHaveLostRule() {
-		return model.Violated("S29 true time", "%s expires by a rule of %d ms, and was sent %d ms ago", r, maxAge, age)
-	}
-	return nil
+	age = w.TrueTime(w.Sched.Now()) - w.TrueTime(r.Append.FirstSentAt()-1)
+	return age, age+late < millis && !w.mayHaveLostRule()
 }
 
 // mayHaveLostRule says whether corruption may have taken the retention policy with MAXAGE from the only replica, which

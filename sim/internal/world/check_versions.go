@@ -101,6 +101,9 @@ func (w *World) foundingFormat() segment.StoreFormat {
 	return formatRead[cmp.Or(w.olderRelease(), wire.Version)]
 }
 
+// IsFoundedInFormat7 says whether the store has that format from its first start.
+func (w *World) IsFoundedInFormat7() bool { return w.foundingFormat() >= segment.Format7 }
+
 // formatRead has the newest format that the release of each version reads. It repeats wire.NewestFormat, so that a
 // mistake there is found.
 var formatRead = [wire.Version + 1]segment.StoreFormat{6: 5, 7: 6, 8: 7}

@@ -131,8 +131,12 @@ func (w *World) mayVoteAlone() bool { return len(w.Machines) < 3 || w.IsSpread()
 // needsOperator says whether the plan may pause retention until an operator acts. After the loss of a log, its
 // first commit time may be that of a wrong clock, whose correction is a jump.
 func (w *World) needsOperator() bool {
-	return w.clocksAreWild() ||
-		w.mayVoteAlone() && (w.Plan.Has(plan.Suspend) || w.Plan.Has(plan.WrongClock) && w.Model.SkipsAfterLoss())
+	return w.ClocksMayStayInDoubt() || w.mayVoteAlone() && w.Plan.Has(plan.WrongClock) && w.Model.SkipsAfterLoss()
+}
+
+// ClocksMayStayInDoubt is needsOperator for a run that loses no log.
+func (w *World) ClocksMayStayInDoubt() bool {
+	return w.clocksAreWild() || w.mayVoteAlone() && w.Plan.Has(plan.Suspend)
 }
 
 // WatchClocks starts the operator.

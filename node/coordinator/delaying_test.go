@@ -1,0 +1,213 @@
+package coordinator
+
+import (
+	"errors"
+	"fmt"
+	"testing"
+
+	"sierradb/core/actor"
+	"sierradb/core/deletion"
+	"sierradb/core/event"
+	"sierradb/core/segment"
+	"sierradb/node/group"
+	"sierradb/node/replica"
+	"sierradb/node/wire"
+)
+
+const after = 10 * actor.Second
+
+// createDelayed makes a group with AFTER for the streams with a prefix the rig's group.
+func (r *rig) createDelayed(prefix string) error {
+	c := &Catalog{Create: &event.Group{
+		Name: "delayed", Filter: event.Filter{Prefix: prefix}, Timeout: 60 * actor.Second, Tries: 1, After: after,
+		Start: []event.Place{{}},
+	}}
+	r.tell(ID(0), CatalogRequest, c)
+	if c.Err == nil {
+		r.group, _ = Find(c.Groups, "delayed")
+	}
+	return c.Err
+}
+
+func newDelayedRig(t *testing.T, prefix string) *rig {
+	r := newRigOf(t, segment.Format7)
+	if err := r.createDelayed(prefix); err != nil {
+		t.Fatal(err)
+	}
+	r.pass(tickEvery)
+	r.deal()
+	return r
+}
+
+func (r *rig) state() event.GroupState { return r.ask(wire.GroupAsk{Op: wire.OpState}).Answer.State }
+
+func TestAfter_NeedsFormat7(t *testing.T) {
+	r := newRig6(t)
+	if err := r.createDelayed(""); !errors.Is(err, ErrLacksFormat) {
+		t.Errorf("a group with AFTER: %v", err)
+	}
+	wait := about(wire.OpPostpone, r.deal(0, 1, 2)[0])
+	wait.Time = after
+	if r.ask(wait).Answer.Count != 0 || r.state().Pending != 3 {
+		t.Errorf("a wait is carried out: %+v", r.state())
+	}
+}
+
+func TestAfter_DeliversWhenDue(t *testing.T) {
+	r := newDelayedRig(t, "t")
+	r.appendTo("t1")
+	r.pass(after / 2)
+	r.appendTo("t2")
+	r.startCoordinator(ID(0))
+	if s := r.state(); s.Lag != 0 || s.Due != 5001 {
+		t.Errorf("halfway: %+v", s)
+	}
+	r.pass(after / 2)
+	r.deal()
+	r.pass(2 * tickEvery)
+	if s := r.state(); s.Lag != 1 || s.Age != 200 || s.Due != 4801 {
+		t.Errorf("when the first event is due: %+v", s)
+	}
+	r.deal(3)
+	r.pass(after / 2)
+	r.deal(4)
+}
+
+// TestAfter_CountsFromTheFirstCommitTime: the rig's events are older than the first group, and have no commit time.
+func TestAfter_CountsFromTheFirstCommitTime(t *testing.T) {
+	r := newDelayedRig(t, "s")
+	r.pass(after - 2*tickEvery)
+	r.deal()
+	r.pass(3 * tickEvery)
+	r.deal(0, 1, 2)
+}
+
+// TestAfter_PassesUnwantedEventsWhenDue: they are not announced, and another filter finds them still delayed.
+func TestAfter_PassesUnwantedEventsWhenDue(t *testing.T) {
+	r := newDelayedRig(t, "t")
+	r.pass(after)
+	through := func() event.Place { return *r.ask(wire.GroupAsk{Op: wire.OpState}).Answer.Through }
+	before := through()
+	var last event.Place
+	for range 3 {
+		last = r.appendTo("other")
+	}
+	if s := r.state(); s.Due != 0 || s.Lag != 0 || through() != before {
+		t.Errorf("before they are due: %+v, through %v", s, through())
+	}
+	r.pass(after + tickEvery)
+	if through().Compare(last) != 0 {
+		t.Errorf("the group is at %v, expected %v", through(), last)
+	}
+}
+
+func TestAfter_WaitsForATrustedTime(t *testing.T) {
+	r := newDelayedRig(t, "t")
+	r.appendTo("t1")
+	r.gateway.editTime = func(t *replica.Time) { t.Doubt = event.ClocksDisagree }
+	r.pass(2 * after)
+	r.deal()
+	if s := r.state(); s.Lag != 1 || s.Due != 0 {
+		t.Errorf("while the time is in doubt: %+v", s)
+	}
+	r.gateway.editTime = func(t *replica.Time) { t.Earliest -= 2 * int64(after/actor.Millisecond) }
+	r.pass(tickEvery)
+	r.deal()
+	r.gateway.editTime = nil
+	r.pass(tickEvery)
+	r.deal(3)
+}
+
+// TestAfter_HoldRecordSinceTheLastSurvey: the event behind that record has a stored time of an hour ago.
+func TestAfter_HoldRecordSinceTheLastSurvey(t *testing.T) {
+	r := newDelayedRig(t, "t")
+	var timeline deletion.Timeline
+	r.gateway.editTime = func(t *replica.Time) {
+		t.Earliest += 3600_000
+		t.Timeline = timeline
+	}
+	r.pass(tickEvery)
+	timeline = timeline.With(deletion.Hold, 0, 0)
+	r.appendTo("t1")
+	r.deal()
+}
+
+func TestAfter_PendingEventsCostNothing(t *testing.T) {
+	r := newDelayedRig(t, "t")
+	r.pass(after)
+	for i := range 100 {
+		r.appendTo(fmt.Sprint("t", i))
+	}
+	r.pass(2 * saveEvery)
+	entries := r.log.LastIndex()
+	r.pass(after / 2)
+	c := r.actors[ID(0)].(*Coordinator)
+	if open := c.tableOf(r.group.ID).g.Len(); open != 0 || r.log.LastIndex() != entries {
+		t.Errorf("%d events are in memory, and %d entries were appended", open, r.log.LastIndex()-entries)
+	}
+}
+
+func TestPostpone(t *testing.T) {
+	r := newRigOf(t, segment.Format7)
+	r.ask(about(wire.OpAck, r.deal(0, 1, 2)[2]))
+	r.appendTo("t")
+	r.appendTo("t")
+	wait := about(wire.OpPostpone, r.deal(3, 4)[0])
+	wait.Time = after
+	r.ask(wait)
+	for range 2 {
+		pending := r.ask(wire.GroupAsk{Op: wire.OpPending, Count: 10}).Answer.Dealt
+		if s := r.state(); s.Lag != 0 || s.Delayed != 1 || len(pending) != 1 || pending[0].Cause != 0 {
+			t.Errorf("during the wait: %+v, pending %+v", s, pending)
+		}
+		r.pass(2 * saveEvery)
+		r.startCoordinator(ID(0))
+	}
+	r.deal()
+	r.pass(after - 4*saveEvery + actor.Second)
+	if s := r.state(); s.Lag != 2 || s.Age != 1000 {
+		t.Errorf("a second after the wait: %+v", s)
+	}
+	if d := r.deal(3, 4)[0]; d.Tries != 1 {
+		t.Errorf("the event has %d tries", d.Tries)
+	}
+}
+
+// fullCounter counts the reports of a full group.
+type fullCounter struct {
+	actor.NoHooks
+	n int
+}
+
+func (c *fullCounter) Observe(fact any) {
+	if _, ok := fact.(*Full); ok {
+		c.n++
+	}
+}
+
+func TestFull(t *testing.T) {
+	const dataMax = 1024
+	r := newRig6(t)
+	reports := new(fullCounter)
+	r.env.Hooks = reports
+	r.start(ID(0), New(Options{Buckets: 1, Partitions: 1, DataMax: dataMax, Timeout: timeout}))
+	for i := range group.WindowFor(dataMax) {
+		r.appendTo(fmt.Sprint("t", i))
+	}
+	for dealt := r.ask(dealing(1)).Answer.Dealt; len(dealt) > 0; dealt = r.ask(dealing(1)).Answer.Dealt {
+		if r.state().Full != 0 && r.state().Delayed == 0 {
+			t.Fatal("the group is full while it has events to deliver")
+		}
+		fail := about(wire.OpFail, dealt[0])
+		fail.Time = 2 * fullMax
+		r.ask(fail)
+	}
+	r.pass(fullMax + 2*tickEvery)
+	if r.state().Full != 1 || reports.n != 1 {
+		t.Errorf("%+v, after %d reports", r.state(), reports.n)
+	}
+	r.pass(fullMax)
+	if r.state().Full != 0 {
+		t.Errorf("after the delays: %+v", r.state())
+	}
+}

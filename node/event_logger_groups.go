@@ -1,0 +1,48 @@
+package node
+
+import (
+	"maps"
+	"time"
+
+	"sierradb/core/event"
+	"sierradb/node/coordinator"
+)
+
+// fullEvery is how often a full group is logged, however many of its buckets are full.
+const fullEvery = time.Minute
+
+// groups logs the troubles of consumer groups.
+func (j *eventLogger) groups(fact any) {
+	switch f := fact.(type) {
+	case *event.Parked:
+		j.log.Warn("events are parked: EGROUP PARKED shows them", "group", f.Group, "events", f.Events,
+			"partition", f.Last.Partition, "sequence", f.Last.Sequence, "tries", f.Last.Tries, "cause", f.Last.Cause)
+	case *event.ReasonsDropped:
+		j.log.Warn("reasons of parked events are dropped: send ECLUSTER UPGRADE while all nodes are up and upgraded",
+			"group", f.Group)
+	case *coordinator.Rewound:
+		j.log.Warn("a consumer group has its progress from a diverged replica, and goes on before the first difference",
+			"group", f.Group, "bucket", f.Bucket)
+	case *coordinator.Full:
+		if j.isNewlyFull(f.Group) {
+			j.log.Warn("a consumer group is full of leased and delayed events, and delivers no others: EGROUP PENDING "+
+				"shows them; for timeouts, create a group with AFTER", "group", f.Group, "bucket", f.Bucket)
+		}
+	default:
+		j.retention(fact)
+	}
+}
+
+func (j *eventLogger) isNewlyFull(group string) bool {
+	j.mu.Lock()
+	defer j.mu.Unlock()
+	maps.DeleteFunc(j.full, func(_ string, logged time.Time) bool { return time.Since(logged) >= fullEvery })
+	if _, isLogged := j.full[group]; isLogged {
+		return false
+	}
+	if j.full == nil {
+		j.full = make(map[string]time.Time)
+	}
+	j.full[group] = time.Now()
+	return true
+}

@@ -1,0 +1,70 @@
+package node
+
+import (
+	"strconv"
+	"strings"
+	"testing"
+
+	"sierradb/core/event"
+	"sierradb/core/route"
+)
+
+func TestGroup_After(t *testing.T) {
+	c := openFiltered(t, 2)
+	c.do("EAPPEND", "a", "Made")
+	c.want("", "EGROUP CREATE g EVENTS Made AFTER 3600000")
+	c.want("", "EGROUP UPDATE g TRIES 9")
+	c.want("", "EGROUP CREATE g EVENTS Made AFTER 3600000 TRIES 9")
+	for line, code := range map[string]string{
+		"EGROUP CREATE g EVENTS Made TRIES 9": "INVALIDARG", "EGROUP UPDATE g TRIES 2 AFTER 5": "SYNTAX",
+	} {
+		if refusal := c.want(code, line); !strings.Contains(refusal.Text(), "can't change") {
+			t.Errorf("%s is answered %s", line, &refusal)
+		}
+	}
+	c.want("INVALIDARG", "EGROUP CREATE late AFTER 400000000000")
+	c.take("")
+	c.wantState("after_ms", 3600000)
+	c.want("", "EGROUP DROP g")
+	c.want("", "EGROUP CREATE g AFTER 1")
+	receipt := c.take("a@0 Made")[0]
+	c.want("", "EGRELEASE g DELAY 3600000 "+receipt)
+	c.wantState("lag", 0)
+	c.wantPending("a/delayed//0//")
+}
+
+func TestGroup_DelaysNeedFormat7(t *testing.T) {
+	c := openReleased(t, 2)
+	c.want("", "EAPPEND a Made")
+	c.want("", "EGROUP CREATE g")
+	lines := []string{"EGROUP CREATE late AFTER 5", "EGRELEASE g DELAY 5 " + c.take("a@0 Made")[0]}
+	for _, line := range lines {
+		refusal := c.want("UNAVAILABLE", line)
+		if !strings.Contains(refusal.Text(), "needs format 7: send ECLUSTER UPGRADE") {
+			t.Errorf("%s is answered %s", line, &refusal)
+		}
+	}
+	c.want("", "ECLUSTER UPGRADE")
+	for _, line := range lines {
+		c.want("", line)
+	}
+}
+
+func TestGet_InOnePartition(t *testing.T) {
+	c := openFiltered(t, 2)
+	const id = "8c0f3c1e-5d0b-4a53-9f0e-2f1d6a7b9c44"
+	keys := make(map[event.PartitionID]string)
+	for i := range 100 {
+		key := route.KeyOf(strconv.Itoa(i))
+		keys[route.PartitionOf(key, 8)] = key.String()
+	}
+	c.do("EAPPEND", "a", "Made", "EVENT_ID", id, "PARTITION_KEY", keys[0])
+	c.do("EAPPEND", "b", "Made", "EVENT_ID", id, "PARTITION_KEY", keys[1])
+	c.do("EAPPEND", "c", "Made", "EVENT_ID", id, "PARTITION_KEY", keys[2])
+	c.do("ETRIM", "c", "MAXLEN", "0", "PARTITION_KEY", keys[2])
+	for key, want := range map[string]string{keys[0]: "a", keys[1]: "b", keys[2]: "", keys[3]: ""} {
+		if got := textOf(c.do("EGET", id, "PARTITION_KEY", key), "stream_id"); got != want {
+			t.Errorf("in the partition of %s: the stream %q, expected %q", key, got, want)
+		}
+	}
+}

@@ -1,0 +1,97 @@
+package groups
+
+import (
+	"sierradb/core/actor"
+	"sierradb/sim/internal/model"
+	"sierradb/sim/internal/world"
+)
+
+// When a group with AFTER hands out its events, and what it reports until then (rule D12).
+
+// lateMax is how long after the end of its delay a waiting worker may get an event, in a run without faults.
+const lateMax = actor.Second
+
+func millis(d actor.Instant) int64 { return int64(d / actor.Millisecond) }
+
+// checkNotEarly checks that an event which is handed out is due: by its commit time, and by the time of its append.
+func (t *Team) checkNotEarly(g *groupModel, r *model.Record) *model.Violation {
+	w, after := t.w, millis(g.demand.after)
+	if after == 0 {
+		return nil
+	}
+	w.Checked("D12 early")
+	log := w.Model.Buckets[w.Model.BucketOf(r.Partition)]
+	age, isTooYoung := w.IsYoungerThan(r, after)
+	if isTooYoung || len(log.Own) == 0 || log.StoredAt(r) > w.LatestTime()-after {
+		return model.Violated("D12 early", "group %s has AFTER %d, and hands out %s, which was sent %d ms ago", g.Name,
+			after, r.Name, age)
+	}
+	return nil
+}
+
+// produceDelayed appends an event that a group with AFTER wants, in a run without faults. Otherwise it returns nil.
+func (t *Team) produceDelayed(g *groupModel, stream string) *model.Record {
+	w := t.w
+	if g.demand.after == 0 || w.Plan.Mode != "calm" || w.Over() {
+		return nil
+	}
+	ap := t.produce(stream, 1)
+	if ap == nil {
+		return nil
+	}
+	w.RunUntil(w.Sched.Now()+actor.Second, func() bool { return len(ap.Landed) > 0 })
+	if len(ap.Landed) == 0 || !g.wants(ap.Landed[0]) {
+		return nil
+	}
+	return ap.Landed[0]
+}
+
+// demandTimely demands that the workers of a group, which have nothing else to do, get an event soon after it is due.
+func (t *Team) demandTimely(g *groupModel) {
+	r := t.produceDelayed(g, "s1-timely-"+g.Name)
+	if r == nil {
+		return
+	}
+	w := t.w
+	w.Checked("D12 due")
+	isDealt := func() bool { return len(g.fate(r).leases) > 0 || r.IsDeleted() }
+	w.RunUntil(r.At+g.demand.after+lateMax, isDealt)
+	if !isDealt() && !w.Over() {
+		w.Violate(model.Violated("D12 due", "group %s has AFTER %d, and has not handed out %s of %s", g.Name,
+			millis(g.demand.after), r.Name, model.Seconds(r.At)))
+	}
+}
+
+// demandLag demands that a group without workers reports an event as awaited until it is due, and then as lag whose age
+// begins at that time.
+func (t *Team) demandLag(g *groupModel) {
+	w, after := t.w, millis(g.demand.after)
+	if after < millis(lateMax) || w.Over() || w.Plan.Mode != "calm" {
+		return
+	}
+	w.Pass(g.demand.after + lateMax)
+	state := t.ask("EGROUP", "STATE", g.Name)
+	began, lagBefore := w.Sched.Now(), world.Field64(&state, "lag")
+	ageBefore := world.Field64(&state, "lag_ms")
+	r := t.produceDelayed(g, "s1-lag-"+g.Name)
+	if r == nil {
+		return
+	}
+	w.Checked("D12 lag")
+	state = t.ask("EGROUP", "STATE", g.Name)
+	isEarly := w.Sched.Now() < r.At+g.demand.after/2
+	isAwaited := world.Field64(&state, "due_ms") > 0 && world.Field64(&state, "lag") == 0
+	if isEarly && lagBefore == 0 && !isAwaited && !r.IsDeleted() && !w.Over() {
+		w.Violate(model.Violated("D12 lag", "%s is not due, and group %s says %s", r.Name, g.Name, state.String()))
+	}
+	w.Pass(g.demand.after + lateMax)
+	state = t.ask("EGROUP", "STATE", g.Name)
+	most := millis(w.Sched.Now()-began) + millis(lateMax)/2
+	if lagBefore == 0 {
+		most -= after
+	}
+	if age := world.Field64(&state, "lag_ms"); (age == 0 || age > ageBefore+uint64(most)) && !r.IsDeleted() && !w.Over() {
+		w.Violate(model.Violated("D12 lag", "%s of %s is due, and group %s says at %s: %s", r.Name, model.Seconds(r.At),
+			g.Name, model.Seconds(w.Sched.Now()), state.String()))
+	}
+}
