@@ -66,8 +66,8 @@ var ECluster = Module{
 				"was acknowledged more than `age_ms` ago; until the node knows of such a moment, the age counts from its start. " +
 				"`error` says why the archive does not work now, or is null. `directory` is its name in the target, or null " +
 				"while unknown, and `other_directories` lists up to eight other archives of the store there. " +
-				"[`state`](../operating/archive.md#state-and-warnings) is ok if the archive can be restored, and otherwise " +
-				"filling, unknown or broken. It is rival while another server writes an archive of this store, and " +
+				"[`state`](../operating/backup-and-restore.md#state-and-warnings) is ok if the archive can be restored, and " +
+				"otherwise filling, unknown or broken. It is rival while another server writes an archive of this store, and " +
 				"null while a leader runs a release that does not report it. Each of the " +
 				"`warnings` has a `kind` and a `cause`.",
 			"Each of the `nodes` has `node`, its index, which need not be its place in the list because removed nodes are " +

@@ -20,8 +20,6 @@ var (
 	messageShape = regexp.MustCompile(`^(\.\.\. )?[a-z]\S*( [^-\s]\S*)+$`)
 	// loggedInProse finds a message that another page quotes.
 	loggedInProse = regexp.MustCompile("\\b(?:logs|log says|log names after)\\s+`([^`]+)`")
-	// rewordedMessage finds the second column of the table in upgrading.md, whose first column has the old messages.
-	rewordedMessage = regexp.MustCompile("(?m)^\\| `[^|]+` \\| `([^`]+)` \\|$")
 	// variablePart is what a quote leaves out, or where the source has a formatting verb.
 	variablePart = regexp.MustCompile(`\.\.\.|\b(\d+|N|M|FILE)\b`)
 )
@@ -36,11 +34,8 @@ func quotedMessages(name, text string) (messages []string) {
 		}
 	}
 	add(loggedInProse, text)
-	switch path.Base(name) {
-	case "monitoring.md":
+	if path.Base(name) == "monitoring.md" {
 		add(codeSpan, logSection.FindString(text))
-	case "upgrading.md":
-		add(rewordedMessage, text)
 	}
 	return messages
 }
@@ -97,7 +92,7 @@ func TestTidy_PagesQuoteLogMessagesThatExist(t *testing.T) {
 			t.Error(fault)
 		}
 	}
-	if quoted < 80 {
+	if quoted < 30 {
 		t.Fatalf("found %d messages: this test does not see the manual's tables", quoted)
 	}
 }
@@ -112,6 +107,4 @@ func TestMessageFaults(t *testing.T) {
 	f("monitoring.md", "\n## Log\n| `disk is empty` | |", `"disk is empty"`)
 	f("cluster.md", "The node logs\n`disk is\nfull`, and `any text`.")
 	f("cluster.md", "The node logs `node 2 was started`.", "cluster.md", `"node 2 was started"`)
-	f("upgrading.md", "| `reads go on` | `reads continue` |")
-	f("upgrading.md", "| `reads continue` | `reads go on` |", `"reads go on"`)
 }

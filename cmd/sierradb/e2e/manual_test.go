@@ -28,7 +28,7 @@ func TestTenantsGuide(t *testing.T) { followPage(t, "../../../docs/guides/tenant
 
 func TestRecoveryPage(t *testing.T) {
 	heavy.Skip(t)
-	followPage(t, "../../../docs/operating/recovery.md")
+	followPage(t, "../../../docs/operating/backup-and-restore.md")
 }
 
 // followPage runs the sh blocks of a page in one shell, as a reader does. Each block must succeed, and print what the
