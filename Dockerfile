@@ -16,7 +16,7 @@ COPY --from=build /sierradb /usr/local/bin/sierradb
 COPY --from=build --chown=10001:10001 /app /app
 # An archive in S3 needs the public certificate authorities.
 COPY --from=build /etc/ssl/certs/ca-certificates.crt /etc/ssl/certs/
-COPY LICENSE /
+COPY LICENSE THIRD_PARTY_LICENSES /
 # There is no USER, because Docker makes the directory of a bind mount for root. The server gives it to 10001, and
 # becomes that user before it reads any file.
 ENV SIERRADB_RUN_AS=10001 XDG_RUNTIME_DIR=/dev/shm PATH=/usr/local/bin

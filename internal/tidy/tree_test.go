@@ -101,7 +101,7 @@ var generated = map[string]bool{
 	".git": true, "bin": true, "data": true, "node_modules": true, "fuzz": true, "rapid": true, "target": true,
 }
 
-// textFiles returns the text files in the repository. It leaves out LICENSE, whose text is not
+// textFiles returns the text files in the repository. It leaves out the licenses, whose texts are not
 // ours, checksums, and .git, which is a file where git worktree made the folder.
 func textFiles(t *testing.T) []textFile {
 	t.Helper()
@@ -116,7 +116,8 @@ func textFiles(t *testing.T) []textFile {
 			}
 			return nil
 		}
-		if ext := path.Ext(name); name == ".git" || name == "LICENSE" || ext == ".sum" || ext == ".test" || ext == ".prof" {
+		isLicense := name == "LICENSE" || name == thirdPartyFile
+		if ext := path.Ext(name); name == ".git" || isLicense || ext == ".sum" || ext == ".test" || ext == ".prof" {
 			return nil
 		}
 		data, err := os.ReadFile(name)

@@ -10,7 +10,7 @@ import (
 	"testing"
 )
 
-var update = flag.Bool("update", false, "write the version of node/db.go into the packages and the manual")
+var update = flag.Bool("update", false, "copy the version of node/db.go, and write THIRD_PARTY_LICENSES")
 
 // versionPlaces are the files that repeat the version, each with a pattern for the text before it. The manifests can't
 // read it from elsewhere, because pip, npm and Maven build each package from its own folder.

@@ -57,6 +57,7 @@ def pack(folder: Path, target: str, program: Path) -> str:
     files = {
         script: program.read_bytes(),
         f"{base}.dist-info/LICENSE": (ROOT / "LICENSE").read_bytes(),
+        f"{base}.dist-info/THIRD_PARTY_LICENSES": (ROOT / "THIRD_PARTY_LICENSES").read_bytes(),
         f"{base}.dist-info/METADATA": metadata.encode(),
         f"{base}.dist-info/WHEEL": f"Wheel-Version: 1.0\nGenerator: sierradb\nRoot-Is-Purelib: false\n{tags}".encode(),
     }
