@@ -1,6 +1,7 @@
 """The temporary server, and the fixtures for pytest. .ci/server-packages tests them with the server's wheel."""
 
 import os
+import shutil
 import tempfile
 from pathlib import Path
 
@@ -56,6 +57,26 @@ def test_reads_no_settings_and_leaves_nothing(tmp_path: Path, monkeypatch: pytes
         assert len(server.connect().cluster().buckets) == 2
         assert len(os.listdir(tmp_path)) == 2
     assert os.listdir(tmp_path) == ["sierradb.toml"]
+
+
+@pytest.mark.parametrize("scripts", ["bin", "a/lib/bin"], ids=["environment", "target"])
+def test_finds_the_program_of_the_wheel(tmp_path: Path, monkeypatch: pytest.MonkeyPatch, scripts: str) -> None:
+    metadata = tmp_path / "a/lib/sierradb_server-1.0.dist-info"
+    metadata.mkdir(parents=True)
+    (metadata / "METADATA").write_text("Name: sierradb-server\nVersion: 1.0\n")
+    (metadata / "RECORD").write_text("../../bin/sierradb,,\n")
+    # After an installation with --target, the recorded path may belong to another program.
+    recorded = tmp_path / "bin/sierradb"
+    recorded.parent.mkdir()
+    recorded.write_text("#!/bin/sh\n")
+    recorded.chmod(0o755)
+    (tmp_path / scripts).mkdir(exist_ok=True)
+    shutil.copy(shutil.which(BINARY) or BINARY, tmp_path / scripts / "sierradb")
+    monkeypatch.syspath_prepend(metadata.parent)
+    monkeypatch.setenv("PATH", str(tmp_path))
+    monkeypatch.delenv("SIERRA_SERVER")
+    with TemporaryServer() as server:
+        assert server.connect().append("a", "Made") == 0
 
 
 def test_a_failed_start_names_its_cause(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:

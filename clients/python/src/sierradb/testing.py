@@ -89,14 +89,21 @@ def _find_program() -> str:
             raise RuntimeError(f"SIERRA_SERVER is {named!r}, which is no program: set it to the path of sierradb")
         return program
     # The scripts of a virtual environment are not on the PATH unless it is activated.
-    with contextlib.suppress(importlib.metadata.PackageNotFoundError):
-        for file in importlib.metadata.files("sierradb-server") or ():
-            if file.name == "sierradb" and os.access(file.locate(), os.X_OK):
-                return str(file.locate())
-    program = shutil.which("sierradb")
+    program = _packaged_program() or shutil.which("sierradb")
     if not program:
         raise RuntimeError(
             "found no SierraDB server: install the wheel sierradb_server from the folder server of a release, set "
             "SIERRA_SERVER to the path of the program, or put sierradb on the PATH (see docs/guides/testing.md)"
         )
     return program
+
+
+def _packaged_program() -> str | None:
+    try:
+        package = importlib.metadata.distribution("sierradb-server")
+    except importlib.metadata.PackageNotFoundError:
+        return None
+    # `pip install --target` puts the program beside the metadata, but records a path outside the target.
+    files = ["bin/sierradb", *(str(file) for file in package.files or () if file.name == "sierradb")]
+    programs = (shutil.which(str(package.locate_file(file))) for file in files)
+    return next(filter(None, programs), None)
