@@ -50,6 +50,21 @@ final class ServerProgram {
         return (os.startsWith("Mac") ? "osx" : os.toLowerCase(Locale.ROOT)) + "-" + processor;
     }
 
+    /** Returns the directory that the program of the artifact sierradb-server is copied to. */
+    static Path cache(Map<String, String> environment) {
+        return cache(environment, System.getProperty("user.home"));
+    }
+
+    static Path cache(Map<String, String> environment, String userHome) {
+        String xdg = environment.getOrDefault("XDG_CACHE_HOME", "");
+        if (!xdg.isEmpty()) {
+            return Path.of(xdg, "sierradb");
+        }
+        // user.home is "?" for a user without an entry in /etc/passwd, as in many containers.
+        String home = Path.of(userHome).isAbsolute() ? userHome : environment.getOrDefault("HOME", userHome);
+        return Path.of(home, ".cache", "sierradb");
+    }
+
     private static Optional<Path> locate(String program, Map<String, String> environment) {
         String folders = program.contains("/") ? "" : environment.getOrDefault("PATH", "");
         return Arrays.stream(folders.split(File.pathSeparator))
@@ -58,10 +73,8 @@ final class ServerProgram {
     }
 
     /** Copies the program from its jar to the user's cache, where all test runs share it. */
-    private static synchronized Path extract(URL resource, Map<String, String> environment) {
-        String xdg = environment.getOrDefault("XDG_CACHE_HOME", "");
-        Path cache = xdg.isEmpty() ? Path.of(System.getProperty("user.home"), ".cache", "sierradb")
-                : Path.of(xdg, "sierradb");
+    static synchronized Path extract(URL resource, Map<String, String> environment) {
+        Path cache = cache(environment);
         try {
             URLConnection connection = resource.openConnection();
             if (!(connection instanceof JarURLConnection jar)) {

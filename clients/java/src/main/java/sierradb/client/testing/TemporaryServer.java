@@ -4,6 +4,7 @@ import static java.nio.charset.StandardCharsets.UTF_8;
 
 import java.io.IOException;
 import java.io.UncheckedIOException;
+import java.nio.file.Path;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.Map;
@@ -43,8 +44,11 @@ public final class TemporaryServer implements AutoCloseable {
     }
 
     static TemporaryServer start(Map<String, String> environment, String... flags) {
-        String program = ServerProgram.find(environment).toString();
-        List<String> command = new ArrayList<>(List.of(program, "--temporary", "--config", "/dev/null"));
+        return start(ServerProgram.find(environment), environment, flags);
+    }
+
+    static TemporaryServer start(Path program, Map<String, String> environment, String... flags) {
+        List<String> command = new ArrayList<>(List.of(program.toString(), "--temporary", "--config", "/dev/null"));
         command.addAll(List.of(flags));
         ProcessBuilder builder = new ProcessBuilder(command);
         builder.environment().putAll(environment);
@@ -61,7 +65,9 @@ public final class TemporaryServer implements AutoCloseable {
             }
             return new TemporaryServer(process, address);
         } catch (IOException e) {
-            throw new UncheckedIOException("can't start " + program, e);
+            String remedy = program.startsWith(ServerProgram.cache(environment))
+                    ? ": set XDG_CACHE_HOME to a directory whose file system allows programs to run (no noexec)" : "";
+            throw new UncheckedIOException("can't start " + program + remedy, e);
         }
     }
 

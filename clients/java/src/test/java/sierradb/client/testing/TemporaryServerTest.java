@@ -4,9 +4,16 @@ import static org.junit.jupiter.api.Assertions.assertEquals;
 import static org.junit.jupiter.api.Assertions.assertThrows;
 import static org.junit.jupiter.api.Assertions.assertTrue;
 
+import java.io.IOException;
+import java.io.UncheckedIOException;
+import java.net.URI;
+import java.nio.charset.StandardCharsets;
+import java.nio.file.Files;
 import java.nio.file.Path;
 import java.util.HashMap;
 import java.util.Map;
+import java.util.jar.JarEntry;
+import java.util.jar.JarOutputStream;
 import org.junit.jupiter.api.BeforeAll;
 import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Nested;
@@ -72,6 +79,29 @@ class TemporaryServerTest {
         assertFails("dir can't be set with --temporary", System.getenv(), "--dir", dir.toString());
         assertFails("SIERRA_SERVER is \"missing\"", Map.of("SIERRA_SERVER", "missing"));
         assertFails("sierradb:sierradb-server with the classifier", Map.of("PATH", dir.toString()));
+    }
+
+    @Test
+    void aUserWithoutAnAccountHasTheCacheInHome() {
+        Map<String, String> environment = Map.of("HOME", "/variable");
+        assertEquals(Path.of("/variable/.cache/sierradb"), ServerProgram.cache(environment, "?"));
+        assertEquals(Path.of("/account/.cache/sierradb"), ServerProgram.cache(environment, "/account"));
+        assertEquals(Path.of("/xdg/sierradb"), ServerProgram.cache(Map.of("XDG_CACHE_HOME", "/xdg"), "?"));
+    }
+
+    @Test
+    void aDeniedStartFromTheCacheNamesTheVariable(@TempDir Path dir) throws IOException {
+        // A script whose interpreter is not executable is denied like a program on a file system with noexec.
+        String script = "#!" + Files.createFile(dir.resolve("interpreter")) + "\n";
+        Path jar = dir.resolve("server.jar");
+        try (JarOutputStream out = new JarOutputStream(Files.newOutputStream(jar))) {
+            out.putNextEntry(new JarEntry("sierradb"));
+            out.write(script.getBytes(StandardCharsets.UTF_8));
+        }
+        Map<String, String> environment = Map.of("XDG_CACHE_HOME", dir.toString());
+        Path program = ServerProgram.extract(URI.create("jar:" + jar.toUri() + "!/sierradb").toURL(), environment);
+        Exception denied = assertThrows(UncheckedIOException.class, () -> TemporaryServer.start(program, environment));
+        assertTrue(denied.getMessage().contains("set XDG_CACHE_HOME"), denied.getMessage());
     }
 
     @Test
