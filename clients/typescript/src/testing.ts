@@ -1,5 +1,6 @@
 /** A real server for tests: `import { temporaryClient } from 'sierradb/testing'`. */
 import { spawn, type ChildProcessWithoutNullStreams } from 'node:child_process';
+import { createRequire } from 'node:module';
 import { devNull } from 'node:os';
 import { dirname } from 'node:path';
 import { createInterface } from 'node:readline';
@@ -95,6 +96,9 @@ const platformPackage = `sierradb-server-${process.platform}-${process.arch}`;
 
 function packagedProgram(): string | undefined {
   const paths = [process.cwd(), __dirname];
+  // The package sierradb-server knows the checksum of its release's program, except in 0.5.0.
+  const finder = resolved('sierradb-server/program.cjs', paths);
+  if (finder) return (createRequire(finder)(finder) as { findProgram(): string | undefined }).findProgram();
   // pnpm lets only sierradb-server see the packages that it depends on.
   const parent = resolved('sierradb-server/package.json', paths);
   return resolved(`${platformPackage}/sierradb`, parent ? [dirname(parent)] : paths);

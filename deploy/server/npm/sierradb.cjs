@@ -2,15 +2,22 @@
 // The command sierradb of the package sierradb-server. It runs the program in the package for this platform.
 const { spawn } = require('node:child_process');
 const { constants } = require('node:os');
+const { findProgram, platformPackage } = require('./program.cjs');
 
-const name = `sierradb-server-${process.platform}-${process.arch}`;
+function fail(message) {
+  console.error(`sierradb: ${message}`);
+  process.exit(1);
+}
+
 let program;
 try {
-  program = require.resolve(`${name}/sierradb`);
-} catch {
-  console.error(`sierradb: the package ${name} is missing: install it from the same release, and do not omit optional ` +
+  program = findProgram();
+} catch (error) {
+  fail(error.message);
+}
+if (!program) {
+  fail(`the package ${platformPackage} is missing: install it from the same release, and do not omit optional ` +
     'dependencies. There are packages for Linux and macOS, on x64 and arm64.');
-  process.exit(1);
 }
 
 const server = spawn(program, process.argv.slice(2), { stdio: 'inherit' });
