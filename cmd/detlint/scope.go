@@ -45,6 +45,7 @@ var exempt = []exemption{
 	{"node/event_logger.go", "tells a logger what production observes; the simulator has hooks of its own"},
 	{"node/archive_pace.go", "makes the jobs of the archive sleep in production; those of the simulator take no time"},
 	{"node/event_logger_archive.go", "is the part of that which logs the failures of the archive"},
+	{"node/event_logger_groups.go", "is the part of that which logs the troubles of consumer groups"},
 	{"node/event_logger_loss.go", "is a part of that, and wakes the goroutine that mends buckets"},
 	{"core/event/encoding_cache.go",
 		"actors share encodings of events through an atomic pointer; each would encode the same"},

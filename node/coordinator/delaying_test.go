@@ -12,6 +12,7 @@ import (
 	"sierradb/node/group"
 	"sierradb/node/replica"
 	"sierradb/node/wire"
+	"sierradb/sim/mutants"
 )
 
 const after = 10 * actor.Second
@@ -101,7 +102,7 @@ func TestAfter_PassesUnwantedEventsWhenDue(t *testing.T) {
 	}
 }
 
-func TestAfter_WaitsForATrustedTime(t *testing.T) {
+func TestAfter_ReportsLagWhileTheTimeIsInDoubt(t *testing.T) {
 	r := newDelayedRig(t, "t")
 	r.appendTo("t1")
 	r.gateway.editTime = func(t *replica.Time) { t.Doubt = event.ClocksDisagree }
@@ -110,26 +111,49 @@ func TestAfter_WaitsForATrustedTime(t *testing.T) {
 	if s := r.state(); s.Lag != 1 || s.Due != 0 {
 		t.Errorf("while the time is in doubt: %+v", s)
 	}
-	r.gateway.editTime = func(t *replica.Time) { t.Earliest -= 2 * int64(after/actor.Millisecond) }
-	r.pass(tickEvery)
-	r.deal()
 	r.gateway.editTime = nil
 	r.pass(tickEvery)
 	r.deal(3)
 }
 
-// TestAfter_HoldRecordSinceTheLastSurvey: the event behind that record has a stored time of an hour ago.
-func TestAfter_HoldRecordSinceTheLastSurvey(t *testing.T) {
-	r := newDelayedRig(t, "t")
+const hourMillis = 3600_000
+
+// holdWithOldTime appends an event with a stored time of an hour ago, behind a hold record that is newer than the
+// coordinator's last survey.
+func holdWithOldTime(r *rig) {
 	var timeline deletion.Timeline
 	r.gateway.editTime = func(t *replica.Time) {
-		t.Earliest += 3600_000
+		t.Earliest += hourMillis
 		t.Timeline = timeline
 	}
 	r.pass(tickEvery)
 	timeline = timeline.With(deletion.Hold, 0, 0)
 	r.appendTo("t1")
-	r.deal()
+}
+
+// TestAfter_WrongTimes: no event is due in these cases, unless the bug of that name is planted.
+func TestAfter_WrongTimes(t *testing.T) {
+	for bug, arrange := range map[string]func(*rig){
+		"after-by-earlier-survey": holdWithOldTime,
+		"after-ignores-timeline":  holdWithOldTime,
+		"after-by-highest-clock": func(r *rig) {
+			r.appendTo("t1")
+			r.gateway.editTime = func(t *replica.Time) { t.Latest += hourMillis }
+			r.pass(tickEvery)
+		},
+	} {
+		t.Run(bug, func(t *testing.T) {
+			r := newDelayedRig(t, "t")
+			arrange(r)
+			r.deal()
+		})
+		t.Run(bug+" planted", func(t *testing.T) {
+			mutants.Plant(t, bug)
+			r := newDelayedRig(t, "t")
+			arrange(r)
+			r.deal(3)
+		})
+	}
 }
 
 func TestAfter_PendingEventsCostNothing(t *testing.T) {

@@ -8,7 +8,7 @@ import (
 
 // When a group with AFTER hands out its events, and what it reports until then (rule D12).
 
-// lateMax is how long after the end of its delay a waiting worker may get an event, in a run without faults.
+// lateMax is how long after the end of its delay a waiting worker may get an event, once the faults are over.
 const lateMax = actor.Second
 
 func millis(d actor.Instant) int64 { return int64(d / actor.Millisecond) }
@@ -29,12 +29,15 @@ func (t *Team) checkNotEarly(g *groupModel, r *model.Record) *model.Violation {
 	return nil
 }
 
-// produceDelayed appends an event that a group with AFTER wants, in a run without faults. Otherwise it returns nil.
+// isTimed says whether the end of a run has a limit for the time that a group with AFTER takes. After the faults of a
+// cluster, leaders may still change.
+func (t *Team) isTimed(g *groupModel) bool {
+	return g.demand.after > 0 && (t.w.Plan.Mode == "calm" || len(t.w.Machines) == 1) && !t.w.Over()
+}
+
+// produceDelayed appends an event, and returns it if the group wants it.
 func (t *Team) produceDelayed(g *groupModel, stream string) *model.Record {
 	w := t.w
-	if g.demand.after == 0 || w.Plan.Mode != "calm" || w.Over() {
-		return nil
-	}
 	ap := t.produce(stream, 1)
 	if ap == nil {
 		return nil
@@ -48,6 +51,9 @@ func (t *Team) produceDelayed(g *groupModel, stream string) *model.Record {
 
 // demandTimely demands that the workers of a group, which have nothing else to do, get an event soon after it is due.
 func (t *Team) demandTimely(g *groupModel) {
+	if !t.isTimed(g) {
+		return
+	}
 	r := t.produceDelayed(g, "s1-timely-"+g.Name)
 	if r == nil {
 		return
@@ -66,7 +72,7 @@ func (t *Team) demandTimely(g *groupModel) {
 // begins at that time.
 func (t *Team) demandLag(g *groupModel) {
 	w, after := t.w, millis(g.demand.after)
-	if after < millis(lateMax) || w.Over() || w.Plan.Mode != "calm" {
+	if !t.isTimed(g) || after < millis(lateMax) {
 		return
 	}
 	w.Pass(g.demand.after + lateMax)
