@@ -122,7 +122,7 @@ var EGRelease = Module{
 				"their streams in the same EGREAD reply are released too. A receipt for an event that the consumer no longer " +
 				"holds has no effect.",
 			"With DELAY, a consumer [asks for an event again later](../guides/consumer-groups.md#come-again-later). The " +
-				"stream does not count as lag while it waits. A change of leader within a second can end the wait early. " +
+				"stream does not count as lag while it waits. A change of leader can end the wait early. " +
 				"DELAY needs " + linkFormat7 + ".",
 		},
 		Returns: "OK.",

@@ -79,9 +79,9 @@ var EGroup = Module{
 				"can start there, and one with another filter needs REFILTER. The position is null while a node of an " +
 				"older release leads a bucket.",
 			"A [group with AFTER](../guides/consumer-groups.md#timeouts) needs " + linkFormat7 + ", and its map has " +
-				"`after_ms`. Its `lag` and `lag_ms` count from the time at which events are due, and while it waits for an " +
-				"event, STATE has `due_ms`, the time until then. STATE of any group has `full_buckets` while leased and " +
-				"delayed events take all its room in some buckets, so that these deliver nothing.",
+				"`after_ms`. Its `lag_ms` counts from the time at which an event was due. While it waits for an event, STATE " +
+				"has `due_ms`, the time until then, and `lag` leaves out all later events. STATE of any group has " +
+				"`full_buckets` while delayed events take all its room in some buckets, so that these deliver nothing.",
 			"CONSUMERS returns a map with `consumer`, `pending` and `idle_ms` for each consumer that holds events, or has " +
 				"sent a request in the last 30 seconds over a connection that is still open. `idle_ms` is the time since " +
 				"its last request; a waiting EGREAD counts as a request every 2 seconds.",

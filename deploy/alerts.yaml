@@ -302,7 +302,7 @@ groups:
         for: 5m
         labels: {severity: ticket}
         annotations:
-          summary: "Group {{ $labels.group }} is full of leased and delayed events, and delivers no others"
+          summary: "Group {{ $labels.group }} is full of delayed events, and delivers no others"
 
       - alert: SierraGroupParks
         expr: max by (job, group) (sierradb_group_parked_events) > 0

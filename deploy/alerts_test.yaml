@@ -352,7 +352,7 @@ tests:
         eval_time: 6m
         exp_alerts:
           - exp_labels: {severity: ticket, job: sierradb, group: "mail"}
-            exp_annotations: {summary: "Group mail is full of leased and delayed events, and delivers no others"}
+            exp_annotations: {summary: "Group mail is full of delayed events, and delivers no others"}
       - {alertname: SierraGroupParks, eval_time: 4m, exp_alerts: []}
       - alertname: SierraGroupParks
         eval_time: 6m

@@ -25,7 +25,7 @@ func (j *eventLogger) groups(fact any) {
 			"group", f.Group, "bucket", f.Bucket)
 	case *coordinator.Full:
 		if j.isNewlyFull(f.Group) {
-			j.log.Warn("a consumer group is full of leased and delayed events, and delivers no others: EGROUP PENDING "+
+			j.log.Warn("a consumer group is full of delayed events, and delivers no others: EGROUP PENDING "+
 				"shows them; for timeouts, create a group with AFTER", "group", f.Group, "bucket", f.Bucket)
 		}
 	default:

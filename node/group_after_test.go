@@ -33,6 +33,22 @@ func TestGroup_After(t *testing.T) {
 	c.wantPending("a/delayed//0//")
 }
 
+func TestGroup_AfterAnnouncesNoErasedEvent(t *testing.T) {
+	c := openFiltered(t, 1)
+	c.want("", "EGROUP CREATE g EVENTS Made AFTER 3600000")
+	id := textOf(c.do("EAPPEND", "a", "Made"), "event_id")
+	isAnnounced := func() bool {
+		_, found := c.do("EGROUP", "STATE", "g").Get("due_ms")
+		return found
+	}
+	for !isAnnounced() { // a coordinator waits only a moment for a slow disk
+	}
+	c.do("EERASE", id)
+	if isAnnounced() || isAnnounced() {
+		t.Error("the erased event is still announced")
+	}
+}
+
 func TestGroup_DelaysNeedFormat7(t *testing.T) {
 	c := openReleased(t, 2)
 	c.want("", "EAPPEND a Made")

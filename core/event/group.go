@@ -151,7 +151,7 @@ func CutText(text string, n int) string {
 // GroupState says how far a group is, in one bucket or in all.
 type GroupState struct {
 	// Lag counts the events that are neither done nor parked. Those that the group has not looked at yet count as if it
-	// wanted them. Events that are not due yet, and streams that wait at a consumer's request, don't count.
+	// wanted them, unless it awaits an event that is not due. A stream that waits at a consumer's request does not count.
 	Lag       uint64
 	Oldest    int64  // when the first was stored of those that it has looked at; 0: there are none
 	Age       int64  // of that event in milliseconds, by the time of its bucket; 0: an older node has not said it
@@ -162,7 +162,7 @@ type GroupState struct {
 	Consumers []Consumer // who have events, by name
 
 	Due  int64  // milliseconds until the next event of a group with After is due; 0: the group waits for none
-	Full uint64 // buckets that deliver nothing, because leased and delayed events take all the room of the group
+	Full uint64 // buckets that deliver nothing, because delayed events take all the room of the group
 }
 
 // Consumer is somebody who has events of a group, or asks for some.

@@ -102,6 +102,21 @@ func TestAfter_PassesUnwantedEventsWhenDue(t *testing.T) {
 	}
 }
 
+// TestAfter_HeadFollowsUnwantedEvents: what the head has not passed may expire, and would then count as missed.
+func TestAfter_HeadFollowsUnwantedEvents(t *testing.T) {
+	const steps = int(after / tickEvery)
+	r := newDelayedRig(t, "t")
+	var places []event.Place
+	for i := range 3 * steps {
+		places = append(places, r.appendTo("other"))
+		r.pass(tickEvery)
+		through := r.ask(wire.GroupAsk{Op: wire.OpState}).Answer.Through
+		if old := i - steps - steps/10; old >= 0 && through.Compare(places[old]) < 0 {
+			t.Fatalf("after %d events, the group has not passed event %d", i+1, old)
+		}
+	}
+}
+
 func TestAfter_ReportsLagWhileTheTimeIsInDoubt(t *testing.T) {
 	r := newDelayedRig(t, "t")
 	r.appendTo("t1")
@@ -166,8 +181,9 @@ func TestAfter_PendingEventsCostNothing(t *testing.T) {
 	entries := r.log.LastIndex()
 	r.pass(after / 2)
 	c := r.actors[ID(0)].(*Coordinator)
-	if open := c.tableOf(r.group.ID).g.Len(); open != 0 || r.log.LastIndex() != entries {
-		t.Errorf("%d events are in memory, and %d entries were appended", open, r.log.LastIndex()-entries)
+	table := c.tableOf(r.group.ID)
+	if kept := table.g.Len() + len(table.fetched); kept != 0 || table.subscriber != nil || r.log.LastIndex() != entries {
+		t.Errorf("%d events are in memory, and %d entries were appended", kept, r.log.LastIndex()-entries)
 	}
 }
 
@@ -176,12 +192,13 @@ func TestPostpone(t *testing.T) {
 	r.ask(about(wire.OpAck, r.deal(0, 1, 2)[2]))
 	r.appendTo("t")
 	r.appendTo("t")
+	r.ask(about(wire.OpFail, r.deal(3, 4)[0]))
 	wait := about(wire.OpPostpone, r.deal(3, 4)[0])
 	wait.Time = after
 	r.ask(wait)
 	for range 2 {
 		pending := r.ask(wire.GroupAsk{Op: wire.OpPending, Count: 10}).Answer.Dealt
-		if s := r.state(); s.Lag != 0 || s.Delayed != 1 || len(pending) != 1 || pending[0].Cause != 0 {
+		if s := r.state(); s.Lag != 0 || s.Delayed != 1 || len(pending) != 1 {
 			t.Errorf("during the wait: %+v, pending %+v", s, pending)
 		}
 		r.pass(2 * saveEvery)
@@ -189,11 +206,14 @@ func TestPostpone(t *testing.T) {
 	}
 	r.deal()
 	r.pass(after - 4*saveEvery + actor.Second)
-	if s := r.state(); s.Lag != 2 || s.Age != 1000 {
-		t.Errorf("a second after the wait: %+v", s)
+	for range 2 {
+		if s := r.state(); s.Lag != 2 || s.Age != 1000 {
+			t.Errorf("a second after the wait: %+v", s)
+		}
+		r.startCoordinator(ID(0))
 	}
-	if d := r.deal(3, 4)[0]; d.Tries != 1 {
-		t.Errorf("the event has %d tries", d.Tries)
+	if d := r.deal(3, 4)[0]; d.Tries != 2 {
+		t.Errorf("after one failure, the event is in try %d", d.Tries)
 	}
 }
 
@@ -233,5 +253,18 @@ func TestFull(t *testing.T) {
 	r.pass(fullMax)
 	if r.state().Full != 0 {
 		t.Errorf("after the delays: %+v", r.state())
+	}
+}
+
+func TestFull_NotOfABacklog(t *testing.T) {
+	const dataMax = 1024
+	r := newRig6(t)
+	r.start(ID(0), New(Options{Buckets: 1, Partitions: 1, DataMax: dataMax, Timeout: timeout}))
+	for range group.WindowFor(dataMax) {
+		r.appendTo("s")
+	}
+	r.ask(dealing(1))
+	if s := r.state(); s.Full != 0 || s.Pending != 1 {
+		t.Errorf("while a consumer works through one stream: %+v", s)
 	}
 }

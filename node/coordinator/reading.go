@@ -153,6 +153,8 @@ func (t *table) read(env *actor.Env) {
 		t.offer(env)
 	}
 	switch {
+	case t.awaited != nil:
+		t.unsubscribeUntilDue(env)
 	case t.asking || len(t.fetched) > 0 || t.readErr != nil:
 	case t.subscriber == nil:
 		t.subscribe(env)
@@ -180,6 +182,7 @@ func (t *table) subscription(behind event.Place) *replica.Lookup {
 }
 
 func (t *table) subscribe(env *actor.Env) {
+	t.ignored = nil
 	head := t.g.Head()
 	l := t.subscription(head)
 	atStart := head == t.def.Start[t.o.Bucket]
@@ -221,8 +224,6 @@ func (t *table) subscribe(env *actor.Env) {
 func (t *table) unsubscribe(env *actor.Env) {
 	t.dropSubscriber(env, t.subscriber)
 	t.subscriber, t.fetched, t.caughtUp = nil, nil, false
-	t.awaited = nil
-	t.ignored = nil
 }
 
 func (t *table) dropSubscriber(env *actor.Env, s *feed.Subscriber) {
@@ -359,10 +360,8 @@ func (t *table) describe(env *actor.Env, e *Request) {
 		state := t.g.State(env.Now, func(at event.Place, stored int64) int64 {
 			return max(s.Time.Age(at, stored)-t.afterMillis(), 1)
 		})
-		// While the time is in doubt, nobody knows that the unread events are not due.
-		if awaited != nil && s.Time.Doubt == event.ClockTrusted {
-			state.Due = max(t.untilDue(&s.Time, *awaited), 1)
-		} else {
+		state.Due = t.dueIn(s, awaited)
+		if state.Due == 0 {
 			state.Lag += unread
 		}
 		if t.isFull() {

@@ -46,6 +46,8 @@ func (t *table) refilter(env *actor.Env, def *event.Group) {
 	t.g.Refilter(def.Filter, def.Revision)
 	t.unsubscribe(env)
 	t.asking, t.fetching = false, nil
+	t.awaited = nil
+	t.ignored = nil
 }
 
 // answerIfLeading answers an OpUpdate or an OpRetry whose progress is stored, if this node still leads in the same

@@ -271,9 +271,10 @@ type Full struct {
 	Group  string
 }
 
+// isFull says whether delayed events leave the group no room. Leased ones that do so are only a backlog.
 func (t *table) isFull() bool {
 	_, streams := t.g.Ready()
-	return streams == 0 && t.room() == 0
+	return streams == 0 && t.g.IsMostlyDelayed() && t.room() == 0
 }
 
 func (t *table) watchRoom(env *actor.Env) {

@@ -493,7 +493,7 @@ func TestDecode(t *testing.T) {
 		Head: groups[0].Start[1], Saved: 17, Recorded: 2, Replayed: 1, ReplayTo: 3,
 		Parking: []group.Parked{{Tries: 5, Cause: event.Failed, Reason: 300}},
 		Removed: []group.Span{{From: 2, To: 3}}, Missed: 4, Revision: 2,
-		Open: []group.Open{{Tries: 2, Delay: actor.Second, Replayed: true, Suspect: true, Gap: true}, {Rest: true, From: 9}},
+		Open: []group.Open{{Tries: 2, Delay: actor.Second, Replayed: true, Waits: true, Gap: true}, {Rest: true, From: 9}},
 	}
 	catalog, progress := group.EncodeCatalog(groups), p.Encode()
 	for n := range len(catalog) + 1 {

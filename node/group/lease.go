@@ -242,5 +242,8 @@ func (g *Group) Expire(now actor.Instant) {
 	}
 }
 
+// IsMostlyDelayed says whether more streams are delayed than leased.
+func (g *Group) IsMostlyDelayed() bool { return g.delayed.Len() > g.held.Len() }
+
 // Idle says whether no lease runs.
 func (g *Group) Idle() bool { return g.held.Len() == 0 }

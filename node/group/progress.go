@@ -27,6 +27,7 @@ type Open struct {
 	event.Ref
 	Tries             int
 	Delay             actor.Instant // what was left of it at Progress.Saved
+	Waits             bool          // a consumer has asked for that delay, and the event has not failed
 	Replayed, Suspect bool
 	Gap               bool // a later event of its stream is finished
 	Rest              bool
@@ -67,7 +68,7 @@ func (g *Group) Progress(now actor.Instant, wall int64) *Progress {
 			default:
 				p.Open = append(p.Open, Open{
 					Ref: it.Ref, Tries: tries, Delay: max(it.notBefore-now, 0), Replayed: it.replayed, Suspect: it.suspect,
-					Gap: it.gap,
+					Gap: it.gap, Waits: it.notBefore > now && it.notBefore == s.waitEnd,
 				})
 			}
 		}
@@ -119,11 +120,10 @@ func (g *Group) Restore(o *Open, ev Event, now, ago actor.Instant) {
 		if o.Delay > ago {
 			it.notBefore = now + o.Delay - ago
 		}
-		// A progress does not say why an event is delayed, but a failure uses a try.
-		if o.Delay > 0 && o.Tries > 0 {
-			it.cause = event.Failed
+		if o.Waits {
+			s.waitEnd = now + o.Delay - ago
 		} else if o.Delay > 0 {
-			s.waitEnd = max(it.notBefore, now)
+			it.cause = event.Failed
 		}
 	}
 	g.put(s)

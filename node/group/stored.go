@@ -47,7 +47,7 @@ var ErrMalformed = errors.New("what is stored of a group can't be decoded")
 // The flags of an Open.
 const (
 	isReplayed = 1 << iota
-	isSuspect
+	isSuspect  // a delayed event is never suspect, so beside isDelayed this flag stands for Open.Waits
 	hasGap
 	isRest
 	isDelayed
@@ -62,7 +62,7 @@ func (p *Progress) Encode() []byte {
 		o := &p.Open[i]
 		millis := uint64((o.Delay + actor.Millisecond - 1) / actor.Millisecond)
 		flags := uint64(o.Tries) << flagBits
-		for bit, set := range [flagBits]bool{o.Replayed, o.Suspect, o.Gap, o.Rest, millis > 0} {
+		for bit, set := range [flagBits]bool{o.Replayed, o.Suspect || o.Waits, o.Gap, o.Rest, millis > 0} {
 			if set {
 				flags |= 1 << bit
 			}
@@ -106,6 +106,8 @@ func DecodeProgress(b []byte) (*Progress, error) {
 			o.From = event.Version(d.AtMost(event.NoVersion))
 		} else if flags&isDelayed != 0 {
 			o.Delay = d.millis()
+			o.Waits = o.Suspect
+			o.Suspect = false
 		}
 		p.Open = append(p.Open, o)
 	}
