@@ -75,6 +75,6 @@ func (a *archiving) idle(ctx context.Context) (string, error) {
 		err = t.await(ctx, c.nodes[0], entries+1)
 	}
 	return fmt.Sprintf("Requests of three nodes:\n\n"+
-		"| until they have settled | in the next %d intervals of %s | target |\n| ---: | ---: | ---: |\n| %d | %d | 0 |\n",
+		"| until they have settled | in the next %d intervals of %s |\n| ---: | ---: |\n| %d | %d |\n",
 		idleIntervals, idleInterval, before, after-before), err
 }

@@ -54,17 +54,17 @@ func (a *archiving) delay(ctx context.Context) (string, error) {
 	}
 	var text strings.Builder
 	fmt.Fprintf(&text, "Milliseconds at %s appends a second, with an interval of %s, median [least..most] of the "+
-		"turns:\n\n| latency | with the archive | without | ratio | target |\n| --- | ---: | ---: | ---: | ---: |\n",
+		"turns:\n\n| latency | with the archive | without | ratio |\n| --- | ---: | ---: | ---: |\n",
 		thousands(rate), a.archiveInterval)
-	row := func(name string, turns [2][]float64, target string) {
+	row := func(name string, turns [2][]float64) {
 		cell := func(v []float64) string {
 			return fmt.Sprintf("%.2f [%.2f..%.2f]", median(v), slices.Min(v), slices.Max(v))
 		}
-		fmt.Fprintf(&text, "| %s | %s | %s | %.2f |%s |\n",
-			name, cell(turns[1]), cell(turns[0]), median(turns[1])/median(turns[0]), target)
+		fmt.Fprintf(&text, "| %s | %s | %s | %.2f |\n",
+			name, cell(turns[1]), cell(turns[0]), median(turns[1])/median(turns[0]))
 	}
-	row("p50", p50, "")
-	row("p99", p99, " at most 1.3")
+	row("p50", p50)
+	row("p99", p99)
 	return text.String(), nil
 }
 

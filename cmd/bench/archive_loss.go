@@ -23,14 +23,14 @@ const (
 func (a *archiving) loss(ctx context.Context) (string, error) {
 	var text strings.Builder
 	fmt.Fprintf(&text, "Events lost, in intervals of %s:\n\n"+
-		"| nodes | appends a second | moments | median | worst | after `kill -9` and a restore | target |\n"+
-		"| ---: | ---: | ---: | ---: | ---: | ---: | ---: |\n", a.archiveInterval)
+		"| nodes | appends a second | moments | median | worst | after `kill -9` and a restore |\n"+
+		"| ---: | ---: | ---: | ---: | ---: | ---: |\n", a.archiveInterval)
 	for _, nodes := range []int{1, 3} {
 		lost, rate, err := a.loseSite(ctx, nodes)
 		if err != nil {
 			return "", fmt.Errorf("%d nodes: %w", nodes, err)
 		}
-		fmt.Fprintf(&text, "| %d | %s | %d | %.2f | %.2f | %.2f | at most 2 |\n",
+		fmt.Fprintf(&text, "| %d | %s | %d | %.2f | %.2f | %.2f |\n",
 			nodes, thousands(rate), len(lost), median(lost), slices.Max(lost), lost[len(lost)-1])
 	}
 	return text.String(), nil

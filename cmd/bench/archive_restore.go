@@ -36,15 +36,15 @@ func (a *archiving) restoration(ctx context.Context) (string, error) {
 	fmt.Fprintf(a.stderr, "archive-restore: the restore took %.1f s of processor time\n", r.toolProcessor.Seconds())
 	var text strings.Builder
 	fmt.Fprintf(&text, "%s events, %s MB in the archive:\n\n"+
-		"| step | seconds | events a second | peak memory, MiB | target |\n| --- | ---: | ---: | ---: | ---: |\n",
+		"| step | seconds | events a second | peak memory, MiB |\n| --- | ---: | ---: | ---: |\n",
 		thousands(float64(r.events)), thousands(float64(stored)/1e6))
-	row := func(name string, took time.Duration, memory int64, target string) {
-		fmt.Fprintf(&text, "| %s | %.1f | %s | %d |%s |\n",
-			name, took.Seconds(), thousands(float64(r.events)/took.Seconds()), memory>>20, target)
+	row := func(name string, took time.Duration, memory int64) {
+		fmt.Fprintf(&text, "| %s | %.1f | %s | %d |\n",
+			name, took.Seconds(), thousands(float64(r.events)/took.Seconds()), memory>>20)
 	}
-	row("the server ships the whole store", shipping.took, shipping.memory, "")
-	row("`sierradb restore`", r.tool, r.toolMemory, " at most 256 MiB beyond the index")
-	row("the first start builds the index", r.start, r.serverMemory, "")
+	row("the server ships the whole store", shipping.took, shipping.memory)
+	row("`sierradb restore`", r.tool, r.toolMemory)
+	row("the first start builds the index", r.start, r.serverMemory)
 	return text.String(), nil
 }
 

@@ -42,8 +42,8 @@ func (a *archiving) size(ctx context.Context) (string, error) {
 	stored, err := t.bytes(ctx)
 	each := func(bytes int64) float64 { return float64(bytes) / float64(events) }
 	return fmt.Sprintf("Bytes for each of %s events:\n\n"+
-		"| payload | archive | `zstd -3` of the export | ratio | target |\n| ---: | ---: | ---: | ---: | ---: |\n"+
-		"| %.0f | %.1f | %.1f | %.2f | at most 1.4 |\n", thousands(float64(events)),
+		"| payload | archive | `zstd -3` of the export | ratio |\n| ---: | ---: | ---: | ---: |\n"+
+		"| %.0f | %.1f | %.1f | %.2f |\n", thousands(float64(events)),
 		each(int64(payloads)), each(stored), each(exported), each(stored)/each(exported)), err
 }
 

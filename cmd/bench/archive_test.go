@@ -23,14 +23,14 @@ func TestRun_Archive(t *testing.T) {
 		t.Fatalf("status %d:\n%s", status, stderr)
 	}
 	want := []string{
-		`\| 1 \| [0-9,]+( \| [0-9.]+){4} \| at most 2 \|`, `\| 3 \| [0-9,]+( \| [0-9.]+){4} \| at most 2 \|`,
-		`\| p99 \| .* \| [0-9.]+ \| at most 1\.3 \|`, `10,000 events, \d MB in the archive`,
+		`\| 1 \| [0-9,]+( \| [0-9.]+){4} \|\n`, `\| 3 \| [0-9,]+( \| [0-9.]+){4} \|\n`,
+		`\| p99 \| .* \| [0-9.]+ \|\n`, `10,000 events, \d MB in the archive`,
 	}
 	if _, err := exec.LookPath("zstd"); err == nil {
-		want = append(want, `\| 3\d\d( \| [0-9.]+){3} \| at most 1\.4 \|`)
+		want = append(want, `\| 3\d\d( \| [0-9.]+){3} \|\n`)
 	}
 	if strings.Contains(stdout, "SeaweedFS") {
-		want = append(want, `\| [1-9]\d* \| \d+ \| 0 \|`)
+		want = append(want, `\| [1-9]\d* \| \d+ \|\n`)
 	}
 	for _, row := range want {
 		if !regexp.MustCompile(row).MatchString(stdout) {

@@ -43,8 +43,8 @@ func (b *bench) backups(ctx context.Context, where string) (_ string, err error)
 		return "", err
 	}
 	return fmt.Sprintf("`%s` on %s.\n\n"+
-		"| backup | bytes written | over the first | target |\n| --- | ---: | ---: | ---: |\n"+
-		"| the first, of %d large events | %s | 1 | |\n| the second, after %d small events | %s | %.4f | 0.05 |\n",
+		"| backup | bytes written | over the first |\n| --- | ---: | ---: |\n"+
+		"| the first, of %d large events | %s | 1 |\n| the second, after %d small events | %s | %.4f |\n",
 		b.command, where, backupEvents, thousands(first), backupAdded, thousands(second), second/first), nil
 }
 

@@ -24,25 +24,35 @@ type headline struct {
 	heading  string   // of the section whose first table has the cell
 	labels   []string // the first cells of the row
 	column   string
+	part     int // which figure of a cell that has several, as in "20 / 10"
 	unit     string
 }
 
-// headlines are the rows of the README's table. Four buckets are the server's default.
+// The section and the column that have the rates of one node and of three from the same run.
+const (
+	replicationHeading = "The cost of replication"
+	replicationRates   = "commands a second"
+)
+
+// headlines are the rows of the README's table. Four buckets are the server's default. Readers compare the rates of
+// appends with each other, so all of those come from one run.
 var headlines = []headline{
-	{"durable appends, one client that waits for each reply",
-		"Append", []string{"1", "1"}, contenderNames[fourBuckets], "events/s"},
-	{"durable appends, 256 pipelining clients",
-		"Append", []string{"256", "16"}, contenderNames[fourBuckets], "events/s"},
+	{"durable appends, 64 pipelining clients, one node",
+		replicationHeading, []string{"64 connections, pipeline 16", "4"}, replicationRates, 0, "events/s"},
 	{"the same, replicated to three nodes",
-		"Three nodes", []string{"256", "16"}, "SierraDB", "events/s"},
+		replicationHeading, []string{"64 connections, pipeline 16", "4"}, replicationRates, 1, "events/s"},
+	{"durable appends, one client that waits for each reply, one node",
+		replicationHeading, []string{"1 connection", "4"}, replicationRates, 0, "events/s"},
+	{"the same, replicated to three nodes",
+		replicationHeading, []string{"1 connection", "4"}, replicationRates, 1, "events/s"},
 	{"one subscriber catching up",
-		"Subscribe", []string{"4"}, "events a second", "events/s"},
+		"Subscribe", []string{"4"}, "events a second", 0, "events/s"},
 	{"failover after `kill -9` of a node, median",
-		"Failover", []string{"a process dies (`kill -9`)"}, "median", "ms"},
+		"Failover", []string{"a process dies (`kill -9`)"}, "median", 0, "ms"},
 }
 
-// figurePattern matches a cell that holds a valid measurement: a number, then its range, its latencies or its unit.
-var figurePattern = regexp.MustCompile(`^(\d[\d,.]*)(?: \[[\d,.]+\]|/s, .*| (m?s))?$`)
+// figurePattern matches a valid measurement: a number, and perhaps its unit.
+var figurePattern = regexp.MustCompile(`^(\d[\d,.]*)(?: (m?s))?$`)
 
 // runReadme copies the headline figures from performance.md to the README, and returns the exit status.
 func runReadme(args []string, stderr io.Writer) int {
@@ -101,7 +111,10 @@ func (h headline) figure(page string) (string, error) {
 		if len(cells) != len(rows[0]) || len(cells) < len(h.labels) || !slices.Equal(cells[:len(h.labels)], h.labels) {
 			continue
 		}
-		match := figurePattern.FindStringSubmatch(cells[column])
+		var match []string
+		if parts := strings.Split(cells[column], " / "); h.part < len(parts) {
+			match = figurePattern.FindStringSubmatch(parts[h.part])
+		}
 		if match == nil {
 			return "", fmt.Errorf("the row %q has %q in place of a figure", name, cells[column])
 		}

@@ -12,16 +12,16 @@ const (
 
 	pageWithoutAppends = `# Performance
 
-## Append
+## The cost of replication
 
-<!-- bench:append begin -->
-<!-- bench:append end -->
+<!-- bench:replication begin -->
+<!-- bench:replication end -->
 
-### Against an earlier release
+### Another table
 
-| connections | pipeline | bucket.count = 4 |
+| work | buckets | commands a second |
 | --- | --- | --- |
-| 1 | 1 | 9 |
+| 1 connection | 4 | 9 / 9 |
 
 ## Subscribe
 
@@ -34,12 +34,6 @@ const (
 | --- | --- |
 | 4 | 9 |
 
-## Three nodes
-
-| connections | in flight | SierraDB | etcd |
-| ---: | ---: | ---: | ---: |
-| 256 | 16 | 40,000/s, 8.3 and 24.3 ms | 3,000/s, 65.7 and 115.0 ms |
-
 ## Failover
 
 | fault | median |
@@ -48,25 +42,18 @@ const (
 `
 )
 
-// measuredPage returns a page whose append table is written as after a measurement. With four buckets, the median of
-// each row is 1,000 times the commands in flight.
-func measuredPage(t *testing.T, widths []int, wrongReplies bool) string {
+// measuredPage returns a page whose table of replication is written as after a measurement of some works. With four
+// buckets, the rate of one node is 1,000 times the commands in flight, and that of three nodes is 400 times.
+func measuredPage(t *testing.T, measured []work) string {
 	t.Helper()
-	g := appendGroup(widths, []int{1, 16})
-	var results []*result
-	for _, r := range g.rows {
-		res := &result{row: r}
-		for _, rate := range []int{900, 1000, 1200} {
-			s := testSample(uint64(rate * r.conns * r.depth))
-			if wrongReplies {
-				s.errors = 1
-			}
-			res.add(fourBuckets, s, nil)
-			res.add(oneBucket, testSample(7), nil)
-		}
-		results = append(results, res)
+	var rows []comparison
+	for _, w := range measured {
+		inFlight := uint64(max(1, w.conns*w.depth))
+		rows = append(rows,
+			comparison{work: w, buckets: 32, series: []series{{testSample(7)}, {testSample(7)}}},
+			comparison{work: w, buckets: 4, series: []series{{testSample(1000 * inFlight)}, {testSample(400 * inFlight)}}})
 	}
-	page, err := replaceSection(pageWithoutAppends, g.name, section(g, results, "a machine", "a command", false))
+	page, err := replaceSection(pageWithoutAppends, "replication", costTable(rows))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -98,7 +85,7 @@ func readText(t *testing.T, path string) string {
 }
 
 func TestReadme_QuotesTheMeasurement(t *testing.T) {
-	status, written, stderr := runReadmeOn(t, measuredPage(t, []int{1, 16, 256}, false), emptyReadme)
+	status, written, stderr := runReadmeOn(t, measuredPage(t, works), emptyReadme)
 	if status != 0 {
 		t.Fatalf("status %d, errors\n%s", status, stderr)
 	}
@@ -108,9 +95,10 @@ intro
 
 | workload | result |
 | --- | ---: |
-| durable appends, one client that waits for each reply | 1,000 events/s |
-| durable appends, 256 pipelining clients | 4,096,000 events/s |
-| the same, replicated to three nodes | 40,000 events/s |
+| durable appends, 64 pipelining clients, one node | 1,024,000 events/s |
+| the same, replicated to three nodes | 409,600 events/s |
+| durable appends, one client that waits for each reply, one node | 1,000 events/s |
+| the same, replicated to three nodes | 400 events/s |
 | one subscriber catching up | 400,000 events/s |
 | failover after `+"`kill -9`"+` of a node, median | 1.5 s |
 
@@ -127,11 +115,12 @@ func TestReadme_ErrLeavesTheFile(t *testing.T) {
 			t.Errorf("status %d, %q, README %q, want 1, %q and no change", status, stderr, written, want)
 		}
 	}
-	good := measuredPage(t, []int{1, 256}, false)
-	one(pageWithoutAppends, emptyReadme, `section "Append": no table`)
-	one(measuredPage(t, []int{1, 16}, false), emptyReadme, `no row "256 | 16"`)
-	one(measuredPage(t, []int{1, 256}, true), emptyReadme, `(errors)" in place of a figure`)
-	one(strings.Replace(good, "| SierraDB |", "| other |", 1), emptyReadme, `no column "SierraDB"`)
+	good := measuredPage(t, works)
+	one(pageWithoutAppends, emptyReadme, `section "The cost of replication": no table`)
+	one(measuredPage(t, works[:1]), emptyReadme, `no row "64 connections, pipeline 16 | 4"`)
+	one(strings.Replace(good, "1,000 / 400", "1,000 / "+absent, 1), emptyReadme, "in place of a figure")
+	one(strings.Replace(good, "1,000 / 400", "1,000", 1), emptyReadme, "in place of a figure")
+	one(strings.Replace(good, "| commands a second |", "| other |", 1), emptyReadme, `no column "commands a second"`)
 	one(good, "no markers\n", "bench:summary begin")
 }
 

@@ -26,33 +26,21 @@ func TestREADME(t *testing.T) {
 			scripts = append(scripts, block[2])
 		}
 	}
-	if !slices.Equal(languages, []string{"sh", "redis", "sh", "go"}) ||
+	if !slices.Equal(languages, []string{"sh", "text", "go", "sh"}) ||
 		!slices.Equal(scripts, []string{"go run ./cmd/sierradb --client-address 127.0.0.1:9090\n", "make test\n"}) {
 		t.Errorf("the README has commands that no test runs: blocks of %v, with %q", languages, scripts)
 	}
 	s := start(t, "")
-	lines := strings.Split(strings.TrimSpace(fenced(t, string(text), "redis")), "\n")
-	wants := [][]string{
-		{`"stream_version":0`},
-		{`"stream_version":1`},
-		{`"{\"email\":\"alice@example.com\",\"name\":\"Alice\"}"`, `"EmailVerified"`},
-		{"1"},
-		{`"UserRegistered"`, `"EmailVerified"`},
-	}
-	if len(lines) != len(wants) {
-		t.Fatalf("the README has %d commands, this test expects %d", len(lines), len(wants))
-	}
-	for i, line := range lines {
-		// At a terminal redis-cli shows pushes by itself. The read that finds nothing
-		// gives them the time that a person takes for the next command.
-		if strings.HasPrefix(line, "ESUB") {
-			line += "\nEREAD nobody FROM 0 BLOCK 500\nPING"
+	lines := strings.Split(strings.TrimSpace(fenced(t, string(text), "text")), "\n")
+	for exchange := range slices.Chunk(lines, 2) {
+		command, typed := strings.CutPrefix(exchange[0], "> ")
+		if !typed || len(exchange) != 2 {
+			t.Fatalf("%q is no command with its reply", exchange)
 		}
-		got := typeWith(t, cli, s, line, "-3", "--json", "--show-pushes", "yes")
-		for _, want := range wants[i] {
-			if !strings.Contains(got, want) || strings.Contains(got, "error:") {
-				t.Errorf("%s shows\n%s\nwant %s", line, got, want)
-			}
+		shown := exchange[1]
+		got := typeWith(t, cli, s, command, "-3", "--json")
+		if !matches(strings.ReplaceAll(shown, "...", "<any>"), got) {
+			t.Errorf("%s answers\n%s\nbut the README shows\n%s", command, got, shown)
 		}
 	}
 
@@ -69,20 +57,24 @@ func TestREADME(t *testing.T) {
 	}
 }
 
-// TestREADME_Compiles wants the README's Go code to stand in the example that is
-// compiled and run.
+// TestREADME_Compiles wants the lines of the README's Go code to stand, in their order, in the example that is compiled
+// and run. The README leaves out the handling of errors.
 func TestREADME_Compiles(t *testing.T) {
 	text, err := os.ReadFile(readme)
 	if err != nil {
 		t.Fatal(err)
 	}
-	example, err := os.ReadFile("../../../node/example_test.go")
+	example, err := os.ReadFile("../../../client/example_test.go")
 	if err != nil {
 		t.Fatal(err)
 	}
-	body := strings.ReplaceAll(string(example), "\n\t", "\n")
-	if block := fenced(t, string(text), "go"); len(block) < 100 || !strings.Contains(body, block) {
-		t.Errorf("node/example_test.go does not contain the README's\n%s", block)
+	rest := string(example)
+	for line := range strings.Lines(fenced(t, string(text), "go")) {
+		var found bool
+		_, rest, found = strings.Cut(rest, line)
+		if !found {
+			t.Fatalf("client/example_test.go does not go on with the README's line %q", line)
+		}
 	}
 }
 
