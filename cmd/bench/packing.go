@@ -85,16 +85,16 @@ func (b *bench) packing(ctx context.Context, where string) (_ string, err error)
 	}
 	events := float64(b.packStreams * packStreamEvents)
 	var text strings.Builder
-	fmt.Fprintf(&text, "`%s` on %s.\n\n%s events:\n\n| what | packed | compared with | ratio | target |\n"+
-		"| --- | ---: | ---: | ---: | ---: |\n", b.command, where, thousands(events))
-	fmt.Fprintf(&text, "| processor time to read a stream of %d events | %.0f µs | plain: %.0f µs | %.1f | at most 12 |\n",
+	fmt.Fprintf(&text, "`%s` on %s.\n\n%s events:\n\n| what | packed | compared with | ratio |\n"+
+		"| --- | ---: | ---: | ---: |\n", b.command, where, thousands(events))
+	fmt.Fprintf(&text, "| processor time to read a stream of %d events | %.0f µs | plain: %.0f µs | %.1f |\n",
 		packStreamEvents, median(costs[1]), median(costs[0]), median(costs[1])/median(costs[0]))
 	if b.postgres == "" {
 		return text.String(), nil
 	}
 	theirs, err := b.postgresSize(ctx)
-	fmt.Fprintf(&text, "| disk for each event, with indexes | %.0f bytes | PostgreSQL: %.0f bytes | %.2f | "+
-		"at most 0.45 |\n", float64(size)/events, theirs/events, float64(size)/theirs)
+	fmt.Fprintf(&text, "| disk for each event, with indexes | %.0f bytes | PostgreSQL: %.0f bytes | %.2f |\n",
+		float64(size)/events, theirs/events, float64(size)/theirs)
 	return text.String(), err
 }
 

@@ -48,12 +48,12 @@ func TestRun_BesidePostgres(t *testing.T) {
 	want := []string{
 		"| SierraDB, by name, 1 in a transaction |", "| SierraDB, by tag, 100 in a transaction |",
 		"| SierraDB, conditional |", "| now / before |",
-		"| SierraDB, older release |", "| Go, `Pages` | 32 |", "| at most 12 |",
+		"| SierraDB, older release |", "| Go, `Pages` | 32 |", " µs | plain: ",
 		"| the second, after 64 small events |",
 	}
 	if !strings.Contains(stdout, "no PostgreSQL") {
 		want = append(want, "| PostgreSQL, by tag |", "| PostgreSQL, conditional |", "| PostgreSQL, `COPY` |",
-			"| at most 0.45 |")
+			" bytes | PostgreSQL: ")
 		if strings.Count(stdout, "not measured") != 1 { // by Redis
 			t.Errorf("PostgreSQL has not appended:\n%s", stdout)
 		}
