@@ -1,21 +1,23 @@
 /** The recipes of docs/guides/recipes.md that need a client. Run it on an empty store: node recipes.js localhost:9090 */
 import { createHmac, randomUUID } from 'node:crypto';
-import { idFrom, reached, SierraDB, type Event } from 'sierradb';
+import { Aggregate, reached, SierraDB, type Event, type New } from 'sierradb';
 
 type Amount = { amount: number };
 type Name = { first: string; last: string };
 
 const secret = 'a secret of the application';
 const amountOf = (e: Event): number => (e.data as Amount).amount;
-const balanceOf = (history: Event[]): number => history.reduce((sum, e) => sum + amountOf(e), 0);
+const aggregate = new Aggregate({
+  initial: 0,
+  evolve: (balance, e) => balance + amountOf(e),
+  snapshot: { revision: 'balance-1', every: 100 },
+});
 
 async function withdraw(db: SierraDB, account: string, amount: number, request: string): Promise<void> {
-  const id = idFrom(request, 'withdrawal');
-  await db.decideStream(account, (history) => {
-    if (history.some((e) => e.id === id)) return []; // the request has come again
-    if (balanceOf(history) < amount) throw new Error('the balance is too low');
-    return [{ stream: account, name: 'Moved', data: { amount: -amount }, id }];
-  });
+  await db.once(request).decideStream(account, (balance) => {
+    if (balance < amount) throw new Error('the balance is too low');
+    return [{ stream: account, name: 'Moved', data: { amount: -amount } }];
+  }, { aggregate });
 }
 
 /** The data of a Registered event, in the newest schema. */
@@ -57,9 +59,9 @@ class ReadModel {
 
 async function register(db: SierraDB, user: number, email: string): Promise<boolean> {
   const tags = [`email:${createHmac('sha256', secret).update(email.toLowerCase()).digest('hex')}`];
-  const events = [
+  const events: New[] = [
     { stream: `{trials}user-${user}`, name: 'TrialStarted', tags },
-    { stream: `{trials}personal-${user}`, name: 'ContactGiven', data: { email } },
+    { stream: `{trials}personal-${user}`, name: 'ContactGiven', data: { email }, expected: 'empty' },
   ];
   const sameAddress = { prefixes: ['{trials}'], items: [{ tags }] };
   return (await db.decide('{trials}', sameAddress, (earlier) => (earlier.length > 0 ? [] : events))) !== undefined;
@@ -80,7 +82,7 @@ async function main(db: SierraDB): Promise<void> {
   const request = randomUUID();
   await withdraw(db, 'account-1', 30, request);
   await withdraw(db, 'account-1', 30, request);
-  console.log(`balance after a repeated request: ${balanceOf(await eventsOf(db, 'account-1'))}`);
+  console.log(`balance after a repeated request: ${(await db.load('account-1', aggregate)).state}`);
 
   await db.append('person-1', 'Registered', { name: 'Ada Lovelace' });
   await db.append('person-2', 'Registered', { first: 'Grace', last: 'Hopper' }, { metadata: { schema: 2 } });

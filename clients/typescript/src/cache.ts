@@ -1,6 +1,7 @@
 import { SierraError } from './errors.js';
 import type { Event, Events } from './event.js';
 import { checkCallback } from './options.js';
+import { evolved, watch } from './state.js';
 
 /** Some matching events, the sequence after them, and whether there may be more. */
 export type MatchingPage<E extends Events> = { events: Event<E>[]; next: number; more: boolean };
@@ -16,11 +17,12 @@ const checkpointText = /^(\d{1,15}):([-0-9a-f]{36}):([0-9a-f]{16})$/; // the sam
 /** The keys of the methods that only `decide` calls. The package does not export them. */
 export const inTurn = Symbol();
 export const update = Symbol();
+export const watchInitial = Symbol();
 
 /**
  * Holds the state that the events of one query lead to, so that `decide` reads only new events. The cache starts again if
  * its last event is no longer stored, as after a restore, or if it is used with another key or query. It does not notice
- * that earlier events were deleted. Decisions that use one cache take turns.
+ * that earlier events were deleted. Decisions that use one cache take turns. For one stream, use an `Aggregate`.
  */
 export class Cache<State, E extends Events = Events> {
   readonly #initial: () => State;
@@ -78,7 +80,7 @@ export class Cache<State, E extends Events = Events> {
     for (;;) {
       this.#held = undefined; // if evolve fails, it may have changed a part of the state
       for (const e of page.events) {
-        state = this.#evolved(state, e);
+        state = evolved(this.#evolve, state, e);
         held = { state, last: { sequence: e.sequence, id: e.id, scope } };
       }
       this.#held = held;
@@ -87,10 +89,8 @@ export class Cache<State, E extends Events = Events> {
     }
   }
 
-  #evolved(state: State, e: Event<E>): State {
-    const next = this.#evolve(state, e);
-    if (next instanceof Promise) throw new TypeError('evolve has returned a Promise: it must not be async');
-    if (next === undefined && state !== undefined) throw new TypeError('evolve has returned undefined: return the state, or null for none');
-    return next;
+  /** Returns a function that throws if a result of `initial` has changed, which it does only if it shares a part with the state. */
+  [watchInitial](): () => void {
+    return watch(this.#initial(), 'evolve has changed a state that initial returns each time: let initial make a new one, with all its parts');
   }
 }

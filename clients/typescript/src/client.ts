@@ -1,24 +1,28 @@
+import { load, type Aggregate, type Loaded } from './aggregate.js';
 import type { Cache } from './cache.js';
+import { causeOf } from './cause.js';
 import { clusterOf, type Cluster } from './cluster.js';
 import { Connection } from './connection.js';
 import { appendUnless, decide, find, type Decider, type Finding, type Found } from './decide.js';
-import { checkData, checkEvent, decoded, event, keyed, sent, type Event, type Events, type Keyed, type New, type Options, type Stored } from './event.js';
+import { checkData, checkEvent, checkMissing, decoded, event, keyed, sent, type Event, type Events, type Keyed, type New, type Options, type Stored } from './event.js';
 import { decideStream } from './decide-stream.js';
-import { behind, LATEST, type Batch, type Following, type Paging } from './follow.js';
+import { behind, LATEST, type Batch, type Following, type Form, type Paging } from './follow.js';
 import * as forget from './forget.js';
-import { changes, checkDelay, checkLease, consumersOf, groupsOf, parkedOf, pendingOf, positionOf, settings, stateOf, unpark } from './groups.js';
-import type { Group, GroupChanges, GroupConsumer, GroupState, Leased, ListedGroup, Parked, PendingEvent } from './groups.js';
+import { checkDelay, checkLease, consumersOf, groupsOf, parkedOf, pendingOf, positionOf, settings, stateOf, unpark, update } from './groups.js';
+import type { Group, GroupChanges, GroupConsumer, GroupState, Job, Leased, ListedGroup, Parked, PendingEvent } from './groups.js';
 import type { Login, Word } from './link.js';
 import { Mistakes, strictOf, type Strictness } from './mistakes.js';
 import { Nodes } from './nodes.js';
-import { checkCallback, checkNoMore, checkOptions } from './options.js';
+import { Once, type Correlating } from './once.js';
+import { checkCallback, checkFlag, checkNoMore, checkOptions } from './options.js';
 import { lazy, type Page } from './page.js';
 import { checkStart } from './position.js';
 import type { Query } from './query.js';
 import * as retention from './retention.js';
 import { checkFilter, checkHashTags, checkPrefix, checkSelection, checkStream, checkUndefined, narrowing, select, type Narrowed } from './selection.js';
-import { transaction, type Appended } from './transaction.js';
-import { work, type Working } from './worker.js';
+import { watchesStates } from './state.js';
+import { transaction, type Appended, type Writer } from './transaction.js';
+import { work, type Client, type Working } from './worker.js';
 
 /** A stream, and the version of its last event. `key` is its partition key. */
 export type Stream = { id: string; version: number; key: string; partition: number };
@@ -42,18 +46,26 @@ export class SierraDB<E extends Events = Events> {
   readonly #mistakes: Mistakes;
   readonly #patience: number;
   readonly #shared: Connection;
+  readonly #writer: Writer;
+  readonly #correlating: Correlating;
   readonly #following = new Set<Connection>();
 
-  constructor(url = 'redis://localhost:9090', options: Login & Strictness & { patience?: number | undefined } = {}) {
+  constructor(url = 'redis://localhost:9090', options: Login & Strictness & Correlating & { patience?: number | undefined } = {}) {
     if (typeof url !== 'string') throw new TypeError("SierraDB takes the addresses as one string, and then the options: new SierraDB('db1,db2', { strict: true })");
     this.#mistakes = new Mistakes(strictOf(options) ?? false);
-    this.#checkOptions('SierraDB', options, ['strict', 'patience', 'user', 'password', 'tls', 'name']);
-    const { patience, user, password, tls, name } = options;
+    this.#checkOptions('SierraDB', options, ['strict', 'patience', 'user', 'password', 'tls', 'name', 'correlationTag', 'tracing']);
+    const { patience, user, password, tls, name, correlationTag, tracing } = options;
+    checkFlag('correlationTag', correlationTag);
+    if (tracing && (typeof tracing.current !== 'function' || typeof tracing.wrap !== 'function')) {
+      throw new TypeError("tracing must have the hooks current and wrap, as in import { tracing } from 'sierradb/otel'");
+    }
     if (Number.isNaN(Number(patience ?? 0))) throw new TypeError('patience must be a number of milliseconds, such as 60_000');
     this.#nodes = new Nodes(url, { user, password, tls, name });
     if (url.includes('?')) this.#mistakes.report('the options after the ? of an address have no effect; pass them after the URL, as in { tls: true }');
     this.#patience = patience === undefined ? 30_000 : Number(patience);
     this.#shared = new Connection(this.#nodes, this.#mistakes, this.#patience);
+    this.#writer = { connection: this.#shared, patience: this.#patience, watchesStates: watchesStates in options };
+    this.#correlating = { correlationTag, tracing: tracing || undefined };
   }
 
   /**
@@ -69,6 +81,7 @@ export class SierraDB<E extends Events = Events> {
   async append<N extends keyof E & string>(stream: string, name: N, data?: E[N], options?: Options): Promise<number> {
     if (options === undefined) checkData(this.#mistakes, data);
     checkEvent(this.#mistakes, 'append', options ?? {}, []);
+    checkMissing(this.#mistakes, stream, options ?? {});
     const one = sent({ ...options, stream, name, data });
     return (await this.#shared.ask<{ stream_version: number }>(['EAPPEND', ...one.words, ...keyed(options ?? {})], [one])).stream_version;
   }
@@ -88,7 +101,16 @@ export class SierraDB<E extends Events = Events> {
 
   async #commit(options: string[], events: New<E>[], more: never[]): Promise<Appended> {
     if (typeof more[0] === 'object') throw new TypeError('appendAll takes no options: each event has its own, as in { stream, name, expected }');
-    return transaction(this.#shared, events, options);
+    return transaction(this.#writer, events, options);
+  }
+
+  /**
+   * A view for one transaction that is stored once, however often its cause is handled. The cause is the job of a handler, or the
+   * UUID of a request. Each further transaction of a cause needs a `step` of its own. Make one view for each request, and call
+   * its `step` for further ones: a second view of a request can't be told from a repeat.
+   */
+  once(cause: Job<E> | string, step = ''): Once<E> {
+    return new Once(this.#writer, this.#correlating, causeOf(this.#mistakes, cause), step);
   }
 
   /**
@@ -106,7 +128,7 @@ export class SierraDB<E extends Events = Events> {
    * only about other events, as in "ship unless cancelled".
    */
   appendUnless(key: string, query: Query, events: New<E>[], start = 0, options: Strictness = {}): Promise<Appended> {
-    return appendUnless(this.#shared, key, query, events, start, options);
+    return appendUnless(this.#writer, key, query, events, start, options);
   }
 
   /**
@@ -120,7 +142,7 @@ export class SierraDB<E extends Events = Events> {
   decide<State>(key: string, query: Query, decider: Decider<E, State>, options: Strictness & { cache: Cache<State, E> }): Promise<Appended | undefined>;
   decide(key: string, query: Query, decider: Decider<E>, options?: Finding): Promise<Appended | undefined>;
   decide<Input>(key: string, query: Query, decider: Decider<E, Input>, options: Finding = {}): Promise<Appended | undefined> {
-    return decide(this.#shared, this.#patience, key, query, decider, options);
+    return decide(this.#writer, key, query, decider, options);
   }
 
   /** The events of a stream, from a version on, or back from it. */
@@ -151,10 +173,22 @@ export class SierraDB<E extends Events = Events> {
 
   /**
    * `decide` for the events of one stream, whose version is the condition. At least one new event must be of that stream, and
-   * has no `expected` of its own. If other writers win for `patience` milliseconds, `WrongVersion` is thrown.
+   * has no `expected` of its own; an event of another stream needs one. If other writers win for `patience` milliseconds,
+   * `WrongVersion` is thrown. With an `aggregate`, `decider` gets the state that `load` would return, and the call is strict.
    */
-  decideStream(stream: string, decider: Decider<E>, options: Keyed & Strictness = {}): Promise<Appended | undefined> {
-    return decideStream(this, this.#shared, this.#patience, stream, decider, options);
+  decideStream<State>(
+    stream: string, decider: Decider<E, State>, options: Keyed & Strictness & { aggregate: Aggregate<State, E> },
+  ): Promise<Appended | undefined>;
+  decideStream(stream: string, decider: Decider<E>, options?: Keyed & Strictness): Promise<Appended | undefined>;
+  decideStream<Input>(stream: string, decider: Decider<E, Input>, options: Keyed & Strictness = {}): Promise<Appended | undefined> {
+    return decideStream(this.#writer, stream, decider, options);
+  }
+
+  /** The state of a stream, from its last snapshot on. It throws `IncompleteHistory` if events that it needs are trimmed or erased. */
+  async load<State>(stream: string, aggregate: Aggregate<State, E>, options: Keyed & Strictness = {}): Promise<Loaded<State>> {
+    checkOptions(true, 'load', options, ['partitionKey', 'strict']);
+    checkStream(this.#mistakes, stream, { strict: strictOf(options) ?? true });
+    return load(this.#shared, { stream, partitionKey: options.partitionKey }, aggregate, false);
   }
 
   /** The events of a partition with sequences from `start` up to, but not including, `stop`. */
@@ -220,8 +254,9 @@ export class SierraDB<E extends Events = Events> {
   }
 
   /**
-   * `follow` in pages of up to 1,000 events, each page with one position: the fast way to rebuild a read model. The events have
-   * no positions of their own, and parse their `data` when it is first used. A page without events takes the place of `onPassed`.
+   * `follow` in pages of up to 1,000 events, each page with one position: the fast way to rebuild a read model. The events parse
+   * their `data` when it is first used. A page without events takes the place of `onPassed`. The events have positions of their own
+   * only in a strict client, so `strict: false` is faster.
    */
   pages(position?: string, what: Paging = {}): AsyncGenerator<Page<E>> {
     return this.#loop(what, (connection) => this.#pages(connection, position, what));
@@ -243,7 +278,7 @@ export class SierraDB<E extends Events = Events> {
   async *#follow(connection: Connection, position: string | undefined, what: Following): AsyncGenerator<Event<E>> {
     this.#checkOptions('follow', what, [...pagingOptions, 'onPassed']);
     checkCallback('onPassed', what.onPassed);
-    for await (const { events, position: end, passed } of this.#batches(connection, position, what, true)) {
+    for await (const { events, position: end, passed } of this.#batches(connection, position, what, { positions: true, copies: true })) {
       // has_more does not say that a further event comes.
       for (let i = 0; i < events.length; i++) yield decoded(events[i]!, i + 1 < events.length);
       try {
@@ -256,12 +291,14 @@ export class SierraDB<E extends Events = Events> {
 
   async *#pages(connection: Connection, position: string | undefined, what: Paging): AsyncGenerator<Page<E>> {
     this.#checkOptions('pages', what, pagingOptions);
-    for await (const batch of this.#batches(connection, position, what, false)) {
-      yield { events: batch.events.map(lazy<E>), position: batch.position, more: batch.more };
+    // A program that stores the empty position of an event would begin again at each start.
+    const positions = strictOf(what) ?? this.#mistakes.strict;
+    for await (const batch of this.#batches(connection, position, what, { positions, copies: false })) {
+      yield { events: batch.events.map((e) => lazy<E>(e, positions ? e.position : '')), position: batch.position, more: batch.more };
     }
   }
 
-  async *#batches(connection: Connection, position: string | undefined, what: Paging, singly: boolean): AsyncGenerator<Batch> {
+  async *#batches(connection: Connection, position: string | undefined, what: Paging, form: Form): AsyncGenerator<Batch> {
     const [{ signal }, selection] = [what, select(what)];
     checkSelection(this.#mistakes, what);
     checkStart(this.#mistakes, position);
@@ -273,7 +310,7 @@ export class SierraDB<E extends Events = Events> {
     signal?.addEventListener('abort', stop);
     this.#following.add(connection);
     try {
-      yield* behind(connection, position, { ...what, ...selection }, singly);
+      yield* behind(connection, position, { ...what, ...selection }, form);
     } catch (e) {
       if (!connection.closed || what.untilEnd) throw e; // the end of such a loop says that all has come
     } finally {
@@ -345,10 +382,15 @@ export class SierraDB<E extends Events = Events> {
     return forget.deleted(this.#shared, position, options);
   }
 
+  /** Has the nodes remove the deletions up to a position from their files at once, and waits until they have. See `deleted`. */
+  awaitDeleted(position: string, options: forget.AwaitDeletedOptions = {}): Promise<forget.Deletion> {
+    return forget.awaitDeleted(this.#shared, position, options);
+  }
+
   /** Makes a group, unless it exists with the same settings: each worker may call it when it starts. */
   async createGroup(group: string, what: Group = {}): Promise<void> {
     if ('tags' in Object(what)) throw new TypeError('a group takes tags in its query');
-    this.#checkOptions('createGroup', what, ['prefix', 'events', 'query', 'from', 'timeout', 'tries', 'strict']);
+    this.#checkOptions('createGroup', what, ['prefix', 'events', 'query', 'from', 'after', 'timeout', 'tries', 'strict']);
     checkFilter(this.#mistakes, what, what);
     checkUndefined(this.#mistakes, what);
     checkStart(this.#mistakes, what.from);
@@ -358,23 +400,30 @@ export class SierraDB<E extends Events = Events> {
 
   /**
    * Calls `handle` with events of a group, one after the other, until `signal` or `close`: those of a stream in order, and each at
-   * least once. If it throws, the event comes again.
+   * least once. If it throws or returns an error, the event comes again. See also `Later`, `Park` and `once`.
    */
   async work(group: string, handle: (job: Leased<E>) => unknown, how: Working<E> = {}): Promise<void> {
     checkCallback('handle', handle);
-    this.#checkOptions('work', how, ['name', 'count', 'delay', 'maxLease', 'signal', 'onError']);
+    this.#checkOptions('work', how, ['name', 'count', 'delay', 'maxLease', 'signal', 'onError', 'untilEnd', 'idsOf']);
     checkCallback('onError', how.onError);
     checkLease(this.#mistakes, 'maxLease', how.maxLease);
     checkDelay(this.#mistakes, how.delay);
     if (how.signal instanceof AbortController) this.#mistakes.report('an AbortController does not stop a worker; pass its signal');
-    const connection = new Connection(this.#nodes, this.#mistakes, Infinity); // the server takes the events back as soon as it closes
+    const patience = how.untilEnd ? this.#patience : Infinity;
+    const connection = new Connection(this.#nodes, this.#mistakes, patience); // the server takes the events back as soon as it closes
     if (this.#shared.closed) throw closed();
     const aside = new Connection(this.#nodes, this.#mistakes, Infinity); // it connects when a batch first takes long
     this.#following.add(connection).add(aside);
+    const client: Client = {
+      ask: (...words) => connection.askAsWorker(words, how.signal),
+      aside: (...words) => aside.ask(words),
+      mistakes: this.#mistakes,
+      tracing: this.#correlating.tracing,
+    };
     try {
-      await work<E>((...words) => connection.askAsWorker(words, how.signal), (...words) => aside.ask(words), group, handle, how);
+      await work<E>(client, group, handle, how);
     } catch (e) {
-      if (!connection.closed) throw e;
+      if (!connection.closed || how.untilEnd) throw e;
     } finally {
       for (const own of [connection, aside]) {
         this.#following.delete(own);
@@ -399,7 +448,7 @@ export class SierraDB<E extends Events = Events> {
     this.#checkOptions('updateGroup', what, ['events', 'query', 'timeout', 'tries', 'strict']);
     checkFilter(this.#mistakes, what, what);
     checkLease(this.#mistakes, 'timeout', what.timeout);
-    await this.#shared.ask(['EGROUP', 'UPDATE', group, ...changes(what)]);
+    await update((...words) => this.#shared.ask(words), this.#mistakes, group, what);
   }
 
   /** A position up to which a group has done or parked all events. Another group or `follow` with the same filter can begin there; see `refilter`. */
@@ -435,13 +484,20 @@ export class SierraDB<E extends Events = Events> {
   }
 
   /** Has all parked events of a group handed out again, and returns how many they are. */
-  replay(group: string): Promise<number>;
-  async replay(group: string, ...more: unknown[]): Promise<number> {
-    checkNoMore(more, 'replay takes only a group, and replays all parked events: pass receipts to replayEvents');
+  replayAll(group: string): Promise<number>;
+  async replayAll(group: string, ...more: unknown[]): Promise<number> {
+    checkNoMore(more, 'replayAll takes only a group, and replays all parked events: pass receipts to replayEvents');
     return this.#shared.ask(['EGROUP', 'REPLAY', group]);
   }
 
-  /** `replay` for the parked events with some receipts. Without receipts it does nothing. */
+  /** @deprecated Use `replayAll`, whose name says what it does. */
+  replay(group: string): Promise<number>;
+  async replay(group: string, ...more: unknown[]): Promise<number> {
+    checkNoMore(more, 'replay takes only a group, and replays all parked events: pass receipts to replayEvents');
+    return this.replayAll(group);
+  }
+
+  /** `replayAll` for the parked events with some receipts. Without receipts it does nothing. */
   replayEvents(group: string, ...receipts: string[]): Promise<number> {
     return unpark((...words) => this.#shared.ask(words), 'REPLAY', group, receipts);
   }

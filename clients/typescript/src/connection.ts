@@ -1,5 +1,4 @@
 import { setMaxListeners } from 'node:events';
-import { setTimeout as sleep } from 'node:timers/promises';
 import { ErrorReply } from 'redis';
 import { CertificateRefused, Matched, SierraError, Unknown, WrongVersion } from './errors.js';
 import type { Sent } from './event.js';
@@ -10,6 +9,7 @@ import { shortest, type Nodes } from './nodes.js';
 import { checkWords } from './options.js';
 import { Order, keyIn } from './order.js';
 import type { StrictCheck } from './strict.js';
+import { clearInterval, setInterval, sleep } from './timers.js';
 
 const passing = ['BUSY', 'UNAVAILABLE', 'LOADING', 'NOTLEADER', 'TIMEOUT', 'DBOPFAILED']; // worth another try
 const elsewhere = ['UNAVAILABLE', 'LOADING', 'TIMEOUT', 'DENIED']; // perhaps not at another node
@@ -19,7 +19,7 @@ const unsure = ['TIMEOUT', 'DBOPFAILED']; // it may have been done, or may still
 const sure = ['SYNTAX', 'INVALIDARG', 'TOOLARGE', 'IDCONFLICT', 'MATCHED']; // true of the tries before, too
 const unparsed = ['SYNTAX', 'ERR']; // what an older node answers to a newer command
 // The command needs a store format or a release that some node lacks. No other node would serve it either.
-const needsUpgrade = /^UNAVAILABLE .*\bneeds? (format|version) \d/;
+export const needsUpgrade = /^UNAVAILABLE .*\bneeds? (format|version) \d/;
 const needsOperator = /^UNAVAILABLE .*\bneeds format \d+: send ECLUSTER UPGRADE/; // no retry can end it
 const errors: Record<string, typeof SierraError> = { WRONGVER: WrongVersion, MATCHED: Matched };
 const firstContact = 2000; // milliseconds after which a wrong address shows
@@ -34,6 +34,7 @@ type Request = {
   key?: string; // of a transaction
   seeksNewer?: boolean; // if a node does not know the command, the other nodes are asked
   awaitsNode?: boolean; // the patience applies even if no node has ever answered
+  hasFallback?: boolean; // the caller does without the command, and does not wait for an upgrade
   stop?: AbortSignal | undefined; // after it, a failed try closes the connection
   effect?: string | undefined; // what the error says if the command may have been carried out
   refusal?: ErrorReply;
@@ -108,7 +109,7 @@ export class Connection {
       if (waited > stopSeconds) this.close(stop?.reason);
     }, 1000);
     try {
-      return await this.#ask({ words, events: [], stop: reads ? stop : undefined });
+      return await this.#ask({ words, events: [], stop: reads ? stop : undefined, hasFallback: words[0] === 'EGRELEASE' });
     } finally {
       clearInterval(timer);
     }
@@ -160,6 +161,7 @@ export class Connection {
         if (!(e instanceof Lost && limit.over && code)) [error, code] = explained(e);
         landed ||= e instanceof Lost ? e.sent : unsure.includes(codeOf(e));
       }
+      if (request.hasFallback && request.refusal) throw error;
       if (refused.includes(code)) refusing.add(node);
       else refusing.delete(node);
       if (isUnknownToNode(error)) olderNodes++;

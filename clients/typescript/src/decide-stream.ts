@@ -1,40 +1,54 @@
-import type { SierraDB } from './client.js';
-import type { Connection } from './connection.js';
-import type { Decider } from './decide.js';
-import { SierraError, WrongVersion } from './errors.js';
-import type { Event, Events, Keyed, New } from './event.js';
-import type { Strictness } from './mistakes.js';
+import { load, type Aggregate, type Loaded } from './aggregate.js';
+import { decisionOf, type Decider } from './decide.js';
+import { IncompleteHistory, SierraError, WrongVersion } from './errors.js';
+import { keyed, type Event, type Events, type Keyed, type New } from './event.js';
+import { checkGuarded } from './guards.js';
+import { visitHistory, type Source } from './history.js';
+import { strictOf, type Strictness } from './mistakes.js';
 import { checkCallback, checkOptions } from './options.js';
-import { transaction, type Appended } from './transaction.js';
+import { checkStream } from './selection.js';
+import { transaction, type Appended, type Writer } from './transaction.js';
 
-export async function decideStream<E extends Events>(
-  db: SierraDB<E>, connection: Connection, patience: number, stream: string, decider: Decider<E>, options: Keyed & Strictness,
+/** `Input` is the state of the aggregate if there is one, and otherwise the array of events. */
+export async function decideStream<E extends Events, Input>(
+  writer: Writer, stream: string, decider: Decider<E, Input>, options: Keyed & Strictness & { aggregate?: Aggregate<Input, E> },
 ): Promise<Appended | undefined> {
+  const { connection, patience } = writer;
   checkCallback('decider', decider ?? false);
-  checkOptions(true, 'decideStream', options, ['partitionKey', 'strict']);
-  const { partitionKey } = options;
-  let version: number | undefined;
+  checkOptions(true, 'decideStream', options, ['aggregate', 'partitionKey', 'strict']);
+  const hasAggregate = 'aggregate' in options;
+  const how = { strict: strictOf(options) ?? (hasAggregate || undefined) };
+  checkStream(connection.mistakes, stream, how);
+  const source = { stream, partitionKey: options.partitionKey };
   let deadline = Infinity;
   for (let pause = 0; ; pause = Math.min(Math.max(2 * pause, 10), 1000)) {
-    const history: Event<E>[] = [];
-    for await (const e of db.read(stream, 0, options)) history.push(e);
-    version = history.at(-1)?.version ?? version;
-    const returned = await decider(history);
-    if (returned === undefined) connection.mistakes.report('the decider has returned undefined, so nothing is appended; return its events, or return [] for none', options);
-    const decision: New<E>[] = [returned ?? []].flat(); // without types, one event may stand alone
+    const { state, version } = await (hasAggregate ? load(connection, source, options.aggregate!, true) : historyOf<E>(writer, source, how));
+    const decision = decisionOf(connection.mistakes, await decider(state as Input), how);
     if (decision.length === 0) return undefined;
+    const events = expecting(stream, source.partitionKey, version, decision);
+    checkGuarded(connection.mistakes, events, () => false, hasAggregate || writer.asEffects !== undefined, how);
     try {
-      return await transaction(connection, expecting(stream, partitionKey, version, decision), ['WITHPOSITION'], undefined, undefined, options);
+      return await transaction(writer, events, ['WITHPOSITION'], undefined, undefined, how);
     } catch (e) {
       if (!(e instanceof WrongVersion) || performance.now() > deadline) throw e;
-      // A read does not show the version of a stream whose events were all deleted.
-      const current = await db.version(stream, { partitionKey });
-      if (current === version) throw e; // it is about another stream of the decision
-      version = current;
+      const current = await connection.ask<number | null>(['ESVER', stream, ...keyed(source)]);
+      if ((current ?? undefined) === version) throw e; // it is about another stream of the decision
     }
     deadline = Math.min(deadline, performance.now() + patience);
     if (pause > 0) await connection.pause((pause * (1 + Math.random())) / 2); // so that rivals don't meet again
   }
+}
+
+/** The events of a stream. Only `once` refuses a history with deleted events, since a decision on the others can be right. */
+async function historyOf<E extends Events>(writer: Writer, source: Source, how: Strictness): Promise<Loaded<Event<E>[]>> {
+  const state: Event<E>[] = [];
+  const onDeleted = (what: string) => {
+    if (writer.asEffects && how.strict) throw new IncompleteHistory(what, 'pass { strict: false }');
+    writer.connection.mistakes.doubt(`decideStream decides on an incomplete history; ${what}. Use an aggregate, which refuses that, ` +
+      'or pass { strict: false } if the decision does not depend on deleted events', how);
+  };
+  const version = (await visitHistory<E>(writer.connection, source, { onEvent: (e) => state.push(e), onDeleted }))!;
+  return { state, version: version < 0 ? undefined : version };
 }
 
 /**

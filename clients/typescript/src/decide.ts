@@ -1,15 +1,17 @@
 import { createHash } from 'node:crypto';
-import { Cache, inTurn, update, type Basis, type MatchingPage } from './cache.js';
+import { Cache, inTurn, update, watchInitial, type Basis, type MatchingPage } from './cache.js';
 import type { Connection } from './connection.js';
 import { SierraError } from './errors.js';
 import { event, type Event, type Events, type New, type Stored } from './event.js';
+import { checkGuarded } from './guards.js';
 import type { Word } from './link.js';
 import { strictOf, type Mistakes, type Strictness } from './mistakes.js';
 import { checkCallback, checkOptions, kindOf, texts } from './options.js';
-import { filterOf, type Query } from './query.js';
+import { filterOf, hasPrefixOf, itemsOf, matches, type Query } from './query.js';
 import { checkFilter, checkHashTags, isInBraces } from './selection.js';
+import { watch } from './state.js';
 import { doubtAbout, StrictCheck } from './strict.js';
-import { transaction, type Appended } from './transaction.js';
+import { transaction, type Appended, type Writer } from './transaction.js';
 
 /** The result of `find`. `nextSequence` is where the search ended: give it to `appendUnless` as `start`. */
 export type Found<E extends Events = Events> = { events: Event<E>[]; nextSequence: number };
@@ -84,28 +86,33 @@ async function findBackward<E extends Events>(
 }
 
 export async function appendUnless<E extends Events>(
-  connection: Connection, key: string, query: Query, events: New<E>[], start: number, options: Strictness,
+  writer: Writer, key: string, query: Query, events: New<E>[], start: number, options: Strictness,
 ): Promise<Appended> {
+  const { connection } = writer;
   checkScope(key, start);
   checkOptions(true, 'appendUnless', options, ['strict']);
   const strict = strictOf(options);
   const words = ['WITHPOSITION', 'UNLESS', ...filterOf(query), 'FROM', start];
   checkFilter(connection.mistakes, { query }, options);
   const check = strict === false ? undefined : new StrictCheck(strict ?? connection.mistakes.strict, () => doubtAbout(key, query, events));
-  return transaction(connection, events, words, key, check, options);
+  return transaction(writer, events, words, key, check, options);
 }
 
 /** `Input` is the state of the cache if there is one, and otherwise the array of events. */
 export async function decide<E extends Events, Input>(
-  connection: Connection, patience: number, key: string, query: Query, decider: Decider<E, Input>,
-  options: Finding & { cache?: Cache<Input, E> | undefined },
+  writer: Writer, key: string, query: Query, decider: Decider<E, Input>, options: Finding & { cache?: Cache<Input, E> | undefined },
 ): Promise<Appended | undefined> {
+  const { connection } = writer;
   checkCallback('decider', decider ?? false);
   checkOptions(true, 'decide', options, ['cache', 'last', 'strict']);
   const { cache, last, strict } = options;
-  const decideBy = (search: () => Promise<Basis<Input>>) => decideOn(connection, patience, key, query, search, decider, { strict });
   if (cache === undefined) {
-    return decideBy(async () => {
+    if (typeof last === 'number' && itemsOf(query).length > 1) {
+      const text = 'last counts the events of all items together, so the events of one item can hide those of another; ' +
+        'use a query with one item, or a cache. If that is meant, pass { strict: false }';
+      connection.mistakes.doubt(text, options, writer.asEffects !== undefined);
+    }
+    return decideOn(writer, key, query, decider, { strict }, async () => {
       // Each round reads from the beginning, because events of an earlier round may have been deleted.
       const { events, nextSequence } = await find<E>(connection, key, query, 0, { last, strict });
       return { input: events as Input, last: events.at(-1)?.sequence ?? -1, next: nextSequence };
@@ -117,28 +124,48 @@ export async function decide<E extends Events, Input>(
   const only = searchOf(connection, key, query, { strict });
   const scope = createHash('sha256').update([key, ...only].join('\0')).digest('hex').slice(0, 16);
   const read = (start: number) => readPage<E>(connection, key, only, start);
-  return cache[inTurn](() => decideBy(() => cache[update](scope, read)));
+  const search = () => cache[update](scope, read);
+  if (!writer.watchesStates) return cache[inTurn](() => decideOn(writer, key, query, decider, { strict }, search));
+  return cache[inTurn](() => {
+    const checkInitial = cache[watchInitial]();
+    const watched = async (state: Input) => {
+      checkInitial();
+      const checkState = watch(state, 'the decider has changed the state of the cache, which only evolve may do: change a copy');
+      const decision = await decider(state);
+      checkState();
+      return decision;
+    };
+    return decideOn(writer, key, query, watched, { strict }, search);
+  });
+}
+
+/** The events that a decider has returned. */
+export function decisionOf<E extends Events>(mistakes: Mistakes, returned: New<E>[] | undefined, options: Strictness): New<E>[] {
+  if (returned === undefined) mistakes.report('the decider has returned undefined, so nothing is appended; return its events, or return [] for none', options);
+  return [returned ?? []].flat(); // without types, one event may stand alone
 }
 
 async function decideOn<E extends Events, Input>(
-  connection: Connection, patience: number, key: string, query: Query, search: () => Promise<Basis<Input>>,
-  decider: Decider<E, Input>, options: Strictness,
+  writer: Writer, key: string, query: Query, decider: Decider<E, Input>, options: Strictness, search: () => Promise<Basis<Input>>,
 ): Promise<Appended | undefined> {
+  const { connection, patience } = writer;
   let decision: New<E>[] | undefined;
   let [start, attempts, deadline] = [0, 0, Infinity];
   for (let pause = 0; ; pause = Math.min(Math.max(2 * pause, 10), 1000)) {
     const found = await search();
     if (!decision || found.last >= start) {
-      const returned = await decider(found.input);
-      if (returned === undefined) connection.mistakes.report('the decider has returned undefined, so nothing is appended; return its events, or return [] for none', options);
-      decision = [returned ?? []].flat(); // without types, one event may stand alone
+      decision = decisionOf(connection.mistakes, await decider(found.input), options);
       attempts = 0;
     }
     if (decision.length === 0) return undefined;
-    checkPrefixes(texts('query.prefixes', query.prefixes), decision.map((e) => String(e.stream)));
+    checkPrefixes(query, decision.map((e) => String(e.stream)));
+    // If no event matches, the node's strict check names the cause.
+    if (writer.asEffects || decision.some((e) => matches(query, e))) {
+      checkGuarded(connection.mistakes, decision, (e) => matches(query, e), writer.asEffects !== undefined, options);
+    }
     start = found.next;
     try {
-      return await appendUnless(connection, key, query, decision, start, options);
+      return await appendUnless(writer, key, query, decision, start, options);
     } catch (e) {
       const again = e instanceof SierraError && ['MATCHED', 'TOOLARGE'].includes(e.code);
       if (!again || ++attempts === attemptsMax || performance.now() > deadline) throw e;
@@ -161,8 +188,8 @@ function checkSearch(mistakes: Mistakes, key: string, query: Query, options: Str
 }
 
 /** Refuses a decision that the prefixes of its own query would hide from the next one. */
-function checkPrefixes(prefixes: string[], streams: string[]): void {
-  if (prefixes.length === 0 || prefixes.some((prefix) => streams.some((stream) => stream.startsWith(prefix)))) return;
+function checkPrefixes(query: Query, streams: string[]): void {
+  if (streams.some((stream) => hasPrefixOf(query, stream))) return;
   throw new SierraError(
     `INVALIDARG the stream "${streams[0]}" begins with no prefix of the query, so the condition can't see it: ` +
       'correct the prefix, which includes the braces, or add one',

@@ -28,6 +28,13 @@ export class Matched extends SierraError {
   }
 }
 
+/** Events that a state depends on are trimmed or erased. The client raises it, with the code INCOMPLETE. */
+export class IncompleteHistory extends SierraError {
+  constructor(what: string, remedy: string) {
+    super(`INCOMPLETE ${what}, so the state would be wrong. If it does not depend on deleted events, ${remedy}`);
+  }
+}
+
 /** The client trusts the certificate of no node. */
 export class CertificateRefused extends Error {
   readonly code = 'CERTIFICATE';

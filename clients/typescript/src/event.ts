@@ -10,7 +10,8 @@ export type Events = Record<string, any>;
 
 /**
  * An event as it is stored; its name tells the type of its data. `position` is the place behind it: store it
- * together with what you made of the event, and `follow(position)` goes on from there. It is empty unless `follow` gave the event.
+ * together with what you made of the event, and `follow(position)` goes on from there. It is empty unless `follow`, or
+ * `pages` of a strict client, gave the event.
  */
 export type Event<E extends Events = Events> = {
   [N in keyof E & string]: {
@@ -86,12 +87,13 @@ const readFields = ['stream', 'name', 'version', 'data', 'payload', 'rawMetadata
   'key', 'transaction', 'tries', 'receipt', 'cause', 'reason'];
 
 /** Checks the options of an event, beside which it has some `fields`. One that was read may be appended with all of its own. */
-export function checkEvent(mistakes: Mistakes, call: string, e: Options, fields: string[], at = '', how: Strictness = {}): void {
+export function checkEvent(mistakes: Mistakes, call: string, e: Options & { stream?: string }, fields: string[], at = '', how: Strictness = {}): void {
   const own = typeof e === 'object' && e !== null && 'rawMetadata' in e ? readFields : [];
   checkOptions(mistakes.strict, call, e, [...fields, ...eventOptions, ...own], at);
   if (own.length > 0) return;
   const strictness = { strict: e.strict ?? how.strict };
   checkTags(mistakes, e.tags, strictness);
+  checkMissing(mistakes, e.stream, strictness);
   if (looksLikeSeconds(Number(e.time))) {
     mistakes.report('the time of an event lies in 1970, because a number counts milliseconds and not seconds; pass a Date, as in new Date(seconds * 1000)', strictness);
   }
@@ -100,8 +102,18 @@ export function checkEvent(mistakes: Mistakes, call: string, e: Options, fields:
   }
 }
 
+// What the four languages print for a missing value: as a hash tag, or as the last part of a stream id or a tag.
+const missing = /\{(undefined|null|None|<nil>)\}|[-:=](undefined|null|None|<nil>)$/;
+
+/** Warns of a stream id, a key or a tag that was built from a missing value. It refuses none, because the word may come from a user. */
+export function checkMissing(mistakes: Mistakes, text: unknown, call: Strictness): void {
+  if (typeof text !== 'string' || !missing.test(text)) return;
+  mistakes.doubt(`a stream id, a key or a tag seems to be built from a missing value; check "${text}", or pass { strict: false }`, call);
+}
+
 /** Reports a tag such as a part of 'a, b'. */
 export function checkTags(mistakes: Mistakes, tags: unknown, call: Strictness): void {
+  for (const tag of [tags].flat()) checkMissing(mistakes, tag, call);
   const odd: unknown = [tags].flat().find((tag) => typeof tag === 'string' && tag !== tag.trim());
   if (odd === undefined) return;
   mistakes.report(`a tag begins or ends with white space, which makes it another tag; remove that from ${JSON.stringify(odd)}, or pass { strict: false }`, call);

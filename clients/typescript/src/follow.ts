@@ -23,6 +23,9 @@ export const LATEST = 'latest';
 /** A page whose events are not yet decoded. `passed` says that its position is not that of an event or of the page before. */
 export type Batch = { events: Undecoded[]; position: string; more: boolean; passed: boolean };
 
+/** Whether each event of a page has its own position, and its own copy of its bytes. */
+export type Form = { positions: boolean; copies: boolean };
+
 type Node = {
   ask<Answer>(words: Word[]): Promise<Answer>;
   askPage(words: Word[], packed: Word[]): Promise<Reply>;
@@ -30,22 +33,22 @@ type Node = {
 
 const count = 1000; // events that are asked for at once
 
-/** The pages after a position. With `singly`, each event has its own position and its own bytes. */
-export async function* behind(node: Node, position = '', what: Paging & Selection, singly: boolean): AsyncGenerator<Batch> {
+/** The pages after a position. */
+export async function* behind(node: Node, position = '', what: Paging & Selection, { positions, copies }: Form): AsyncGenerator<Batch> {
   const { stream = '', untilEnd = false, command, filter, picks } = what;
   let at = position || '0';
   if (typeof at === 'object' && !Buffer.isBuffer(at)) throw new TypeError('the position comes before the options: follow(undefined, { prefix }) starts at the beginning');
   if (at === LATEST || `${at}`.startsWith(SINCE)) {
     at = await positionAt(node, command, ...at.split(' ')); // a lost connection must not move it
   } else if (stream && Number(at) > 0) {
-    at = yield* behindVersion(node, command, Number(at), singly);
+    at = yield* behindVersion(node, command, Number(at), copies);
   } else if (stream && at === '0') {
     const home = what.partitionKey || `{${stream}}`;
     at = await positionAt(node, ['EPREAD', home.includes(',') ? '*' : `${home},${home}`], '0');
   }
   // With BLOCK, a node answers in time however many trimmed events it has to pass over.
   const options = ['COUNT', count, 'BLOCK', untilEnd ? 1 : 2000];
-  const packed = singly ? ['PACKED', 'WITHPOSITIONS'] : ['PACKED'];
+  const packed = positions ? ['PACKED', 'WITHPOSITIONS'] : ['PACKED'];
   for (let only = filter, more = false; ; ) {
     let reply: Reply;
     try {
@@ -62,7 +65,7 @@ export async function* behind(node: Node, position = '', what: Paging & Selectio
       [at, only] = [unfiltered(at), []]; // an older node takes only one prefix
       continue;
     }
-    const all = eventsOf(reply, singly);
+    const all = eventsOf(reply, copies);
     const events = picks ? all.filter(picks) : all;
     const end = reply.position.toString();
     const passed = end !== (events.at(-1)?.position ?? at);
@@ -94,14 +97,14 @@ const positionAt = async (node: Node, command: Word[], ...from: string[]): Promi
  * The events of a stream from a version on, which is what programs have stored that began without positions. The last event has
  * a position, which is returned, too. `command` is EREAD for the stream.
  */
-async function* behindVersion(node: Node, command: Word[], next: number, singly: boolean): AsyncGenerator<Batch, string> {
+async function* behindVersion(node: Node, command: Word[], next: number, copies: boolean): AsyncGenerator<Batch, string> {
   const [, stream, ...key] = command;
   for (;;) {
     const reply = await node.askPage([...command, 'FROM', next, 'COUNT', count], ['PACKED']);
     const position = await positionAt(node, command, LATEST);
     const end = ((await node.ask<number | null>(['ESVER', stream!, ...key])) ?? -1) + 1;
     if (next > end) throw new SierraError(`WRONGPOS version ${next} of stream ${String(stream)} was not there yet, it ends before ${end}: it may have been restored`);
-    const events = eventsOf(reply, singly);
+    const events = eventsOf(reply, copies);
     const last = events.at(-1);
     next = Math.max(next, reply.first_version ?? 0, (last?.version ?? -1) + 1);
     const caughtUp = !reply.has_more && next === end;

@@ -34,6 +34,11 @@ export type Deletion = {
 /** What `deleted` asks the nodes to begin at once. */
 export type DeletedOptions = { now?: boolean | undefined; erased?: boolean | undefined; backup?: boolean | undefined };
 
+/** With `erased` or `backup`, `awaitDeleted` also waits for the archive. After `signal` it throws. */
+export type AwaitDeletedOptions = Omit<DeletedOptions, 'now'> & { signal?: AbortSignal | undefined };
+
+const quietMax = 60_000; // milliseconds after which awaitDeleted says what it waits for
+
 type DeletionReply = {
   done: boolean;
   nodes: { node: number; done: boolean; reason: Buffer }[];
@@ -58,6 +63,22 @@ export async function trim(node: Connection, stream: string, what: Partial<Trim>
 export async function erase(node: Connection, id: string): Promise<Erased> {
   const reply = await node.ask<{ stream_id: Buffer; stream_version: number; position: Buffer }>(['EERASE', id]);
   return { stream: reply.stream_id.toString(), version: reply.stream_version, position: reply.position.toString() };
+}
+
+export async function awaitDeleted(node: Connection, position: string, options: AwaitDeletedOptions): Promise<Deletion> {
+  checkOptions(true, 'awaitDeleted', options, ['erased', 'backup', 'signal']);
+  const { erased, backup, signal } = options;
+  const began = performance.now();
+  for (let pause = 10; ; pause = Math.min(2 * pause, 1000)) {
+    signal?.throwIfAborted();
+    const state = await deleted(node, position, { now: true, erased, backup });
+    const reasons = state.waiting.map((waiting) => `node ${waiting.node}: ${waiting.reason}`);
+    if (erased && !state.erasedDone) reasons.push(`the archive: ${state.erasedReason}`);
+    if (backup && !state.backupDone) reasons.push(`the archive: ${state.backupReason}`);
+    if (state.done && reasons.length === 0) return state;
+    if (performance.now() - began > quietMax) node.mistakes.warn(`awaitDeleted has waited for a minute, and goes on; ${reasons.join(', ')}`);
+    await node.pause(pause);
+  }
 }
 
 export async function deleted(node: Connection, position: string, { now, erased, backup }: DeletedOptions): Promise<Deletion> {

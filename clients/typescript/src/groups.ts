@@ -1,22 +1,24 @@
+import { millisecondsOf, type Duration } from './duration.js';
 import { SierraError } from './errors.js';
 import { event, type Event, type Events, type Stored } from './event.js';
 import { narrowing, type Narrowed } from './selection.js';
 import type { Word } from './link.js';
 import type { Mistakes } from './mistakes.js';
-import type { Query } from './query.js';
+import { itemsOf, type Query } from './query.js';
 
 /**
  * Which events a group wants, from which position on. A worker may be silent about its events for `timeout` milliseconds,
- * 30,000. After `tries`, 5, an event is parked.
+ * 30,000. After `tries`, 5, an event is parked. With `after`, the group delivers each event only that long after it was stored, which
+ * makes timeouts. That delay can't be changed.
  */
-export type Group = Narrowed & { from?: string; timeout?: number; tries?: number };
+export type Group = Narrowed & { from?: string; after?: Duration; timeout?: number; tries?: number };
 
 /**
  * `events`, or the items of `query`, replace all names and tags of a group's filter; the query `{}` selects every event of
  * the group's streams. The query must have the group's prefixes or none. If the group selects by tag, names alone fail with
- * INVALIDARG: pass a query that repeats the tags.
+ * INVALIDARG: pass a query that repeats the tags. A change that drops names gets a warning, unless it has `strict: false`.
  */
-export type GroupChanges = Omit<Group, 'prefix' | 'from'>;
+export type GroupChanges = Omit<Group, 'prefix' | 'from' | 'after'>;
 
 /** A worker that holds `pending` events, and has sent its last request `idle` milliseconds ago. */
 export type GroupConsumer = { name: string; pending: number; idle: number };
@@ -33,6 +35,10 @@ export type GroupState = {
   delayed: number;
   parked: number;
   missed?: number;
+  /** The milliseconds until the next event is due, while a group with `after` waits for one. */
+  due?: number;
+  /** In so many buckets, if any, leased and delayed events take all the room of the group, which delivers no others there. */
+  fullBuckets?: number;
 };
 
 /** An event that a group has handed out. `tries` says how often, with this time. */
@@ -72,13 +78,38 @@ export function checkDelay(mistakes: Mistakes, milliseconds: number | undefined)
   if (milliseconds !== undefined && milliseconds > 0 && milliseconds < 50) {
     mistakes.warn(`delay is so short that a failing event is parked almost at once; it counts milliseconds, and is ${milliseconds}`);
   }
+  if (milliseconds !== undefined && milliseconds > 3_600_000) {
+    mistakes.warn(`delay is more than an hour, and doubles with each try; it counts milliseconds, and is ${milliseconds}`);
+  }
 }
 
-export function settings({ from, timeout = 30_000, tries = 5, ...filter }: Group): Word[] {
-  return [...narrowing(filter), 'FROM', ...(from || '0').split(' '), 'TIMEOUT', timeout, 'TRIES', tries];
+export function settings(what: Group): Word[] {
+  const { from, after, timeout = 30_000, tries = 5, ...filter } = what;
+  // If `after` is there but undefined, as a misspelt setting is, all timeouts would fire at once.
+  const delay = 'after' in what ? ['AFTER', millisecondsOf('after', after)] : [];
+  return [...narrowing(filter), 'FROM', ...(from || '0').split(' '), ...delay, 'TIMEOUT', timeout, 'TRIES', tries];
 }
 
-export function changes({ events, query, timeout, tries }: GroupChanges): Word[] {
+/** Changes a group, and warns if it no longer selects some names: it does not go back for the events that it skips. */
+export async function update(ask: Ask, mistakes: Mistakes, group: string, what: GroupChanges): Promise<void> {
+  const words = changes(what);
+  const wanted = namesOf(what);
+  const before = wanted && (await groupsOf(ask)).find(({ name }) => name === group);
+  await ask('EGROUP', 'UPDATE', group, ...words);
+  if (!before) return;
+  const dropped = namesOf(before)?.filter((name) => !wanted.includes(name)).join(', ') ?? `all names but ${wanted.join(', ')}`;
+  if (dropped === '') return;
+  mistakes.doubt(`updateGroup has dropped names from a filter; the group "${group}" now skips ${dropped}. Repeat the names that should ` +
+    'stay, or pass { strict: false }', what);
+}
+
+/** The names that a filter selects, or undefined if it may select any. */
+function namesOf({ events, query }: Narrowed): string[] | undefined {
+  const items = itemsOf(query ?? { items: [{ names: events }] });
+  return items.length > 0 && items.every(({ names }) => names.length > 0) ? items.flatMap(({ names }) => names) : undefined;
+}
+
+function changes({ events, query, timeout, tries }: GroupChanges): Word[] {
   const words = narrowing({ ...(events !== undefined && { events }), query });
   if (query !== undefined && [query.items ?? []].flat().length === 0) words.push('ALLEVENTS');
   if (timeout !== undefined) words.push('TIMEOUT', timeout);
@@ -87,14 +118,15 @@ export function changes({ events, query, timeout, tries }: GroupChanges): Word[]
 }
 
 /** A group and its settings, as `createGroup` takes them. It has a `query` only if `prefix` and `events` can't express its filter. */
-export type ListedGroup = { name: string; prefix: string; events?: string[]; query?: Query; timeout: number; tries: number };
+export type ListedGroup = { name: string; prefix: string; events?: string[]; query?: Query; after?: { milliseconds: number }; timeout: number; tries: number };
 
 export async function groupsOf(ask: Ask): Promise<ListedGroup[]> {
-  type Reply = { group: Buffer; prefix: Buffer; events: Buffer[] | null; filter?: Buffer[]; timeout_ms: number; tries: number };
+  type Reply = { group: Buffer; prefix: Buffer; events: Buffer[] | null; filter?: Buffer[]; after_ms?: number; timeout_ms: number; tries: number };
   return (await ask<Reply[]>('EGROUP', 'LIST')).map((g) => ({
     name: g.group.toString(),
     prefix: g.filter ? '' : g.prefix.toString(),
     ...(g.filter ? { query: queryOf(g.filter.map(String)) } : g.events && { events: g.events.map(String) }),
+    ...(g.after_ms !== undefined && { after: { milliseconds: g.after_ms } }),
     timeout: g.timeout_ms,
     tries: g.tries,
   }));
@@ -126,9 +158,13 @@ export async function positionOf(ask: Ask, group: string): Promise<string> {
 }
 
 export async function stateOf(ask: Ask, group: string): Promise<GroupState> {
-  type Reply = Omit<GroupState, 'behind'> & { lag_ms: number };
-  const { lag, lag_ms, pending, delayed, parked, missed } = await ask<Reply>('EGROUP', 'STATE', group);
-  return { lag, behind: lag_ms, pending, delayed, parked, ...(missed !== undefined && { missed }) };
+  type Reply = Omit<GroupState, 'behind'> & { lag_ms: number; due_ms?: number; full_buckets?: number };
+  const { lag, lag_ms, pending, delayed, parked, missed, due_ms, full_buckets } = await ask<Reply>('EGROUP', 'STATE', group);
+  const state: GroupState = { lag, behind: lag_ms, pending, delayed, parked };
+  if (missed !== undefined) state.missed = missed;
+  if (due_ms !== undefined) state.due = due_ms;
+  if (full_buckets !== undefined) state.fullBuckets = full_buckets;
+  return state;
 }
 
 type Listed = Dealt & { cause?: Buffer | string | null; reason?: Buffer | null };

@@ -1,5 +1,5 @@
 import { SierraError } from './errors.js';
-import { kindOf } from './options.js';
+import { checkFlag } from './options.js';
 
 /**
  * Overrides the client's option `strict` for one call. With `false`, the call is taken as intended, and nothing is logged.
@@ -22,6 +22,16 @@ export class Mistakes {
     this.warn(text);
   }
 
+  /**
+   * `report` for what a correct program may have done with a released call. Such a call only warns, even in a strict client. A
+   * newer call `refuses`, even in a client that is not strict.
+   */
+  doubt(text: string, call: Strictness, refuses = false): void {
+    if (strictOf(call) === false) return;
+    if (refuses) this.report(text, { strict: true });
+    this.warn(text);
+  }
+
   /** Logs a text once for each cause. The cause ends at the first semicolon, and has no data of the program. */
   warn(text: string): void {
     const cause = text.split(';', 1)[0]!;
@@ -31,9 +41,8 @@ export class Mistakes {
   }
 }
 
-/** The option `strict`, if it is given. A text such as 'false' from the environment would count as true. */
+/** The option `strict`, if it is given. */
 export function strictOf(options: Strictness): boolean | undefined {
-  const strict = options?.strict ?? undefined;
-  if (strict !== undefined && typeof strict !== 'boolean') throw new TypeError(`strict must be true or false, got ${kindOf(strict)}`);
-  return strict;
+  checkFlag('strict', options?.strict);
+  return options?.strict ?? undefined;
 }

@@ -76,6 +76,11 @@ export function checkCallback(name: string, callback: unknown): void {
   if (Object.prototype.toString.call(callback).includes('Generator')) throw new TypeError(`${name} would return without having run: use no function*`);
 }
 
+/** A text such as 'false' from the environment would count as true. */
+export function checkFlag(name: string, flag: unknown): void {
+  if (typeof (flag ?? false) !== 'boolean') throw new TypeError(`${name} must be true or false, got ${kindOf(flag)}`);
+}
+
 // It does not quote the value, which may be a password.
 export function kindOf(value: unknown): string {
   if (value === null || value === undefined) return String(value);

@@ -22,7 +22,7 @@ export function eventsOf(reply: Reply, copies = false): Undecoded[] {
 }
 
 /** An event as `pages` gives it. */
-export const lazy = <E extends Events>(e: Undecoded): Event<E> => new LazyEvent(e) as unknown as Event<E>;
+export const lazy = <E extends Events>(e: Undecoded, position: string): Event<E> => new LazyEvent(e, position) as unknown as Event<E>;
 
 const unparsed = Symbol();
 
@@ -43,7 +43,7 @@ class LazyEvent {
   readonly #payload: Buffer;
   #data: unknown = unparsed;
 
-  constructor(e: Undecoded) {
+  constructor(e: Undecoded, position: string) {
     this.#payload = e.payload;
     const self = this as unknown as Event;
     self.more = false;
@@ -61,7 +61,7 @@ class LazyEvent {
     self.transaction = e.transaction;
     self.partition = e.partition;
     self.sequence = e.sequence;
-    self.position = '';
+    self.position = position;
   }
 
   /** `data` or `metadata` may be a bigint. */

@@ -31,6 +31,27 @@ export function filterOf(query: Query): Word[] {
   return words;
 }
 
+/** The names and tags of each item of a query. */
+export const itemsOf = (query: Query): { names: string[]; tags: string[] }[] =>
+  [query.items ?? []].flat().map((item) => ({ names: texts('names', item.names), tags: texts('tags', item.tags) }));
+
+/** Whether the prefixes of a query include a stream. */
+export function hasPrefixOf(query: Query, stream: string): boolean {
+  const prefixes = texts('query.prefixes', query.prefixes);
+  return prefixes.length === 0 || prefixes.some((prefix) => String(stream).startsWith(prefix));
+}
+
+/** An event as a query sees it. */
+export type Candidate = { stream: string; name: string; tags?: readonly string[] | undefined };
+
+/** Whether a query would find an event in its partition. */
+export function matches(query: Query, e: Candidate): boolean {
+  const items = itemsOf(query);
+  const own = texts('tags', e.tags);
+  const fits = items.some(({ names, tags }) => (names.length === 0 || names.includes(e.name)) && tags.every((tag) => own.includes(tag)));
+  return hasPrefixOf(query, e.stream) && (items.length === 0 || fits);
+}
+
 /** The argument of EVENTS. */
 export function nameList(names: string[]): string {
   if (names.length === 0 || names.some((name) => /^(,|$)/.test(name))) {

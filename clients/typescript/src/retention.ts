@@ -1,12 +1,9 @@
 /** Retention policies: how they are set, counted and listed. */
 import type { Connection } from './connection.js';
+import { millisecondsOf, type Duration } from './duration.js';
 import { SierraError } from './errors.js';
 import type { Word } from './link.js';
 import { strictOf, type Mistakes, type Strictness } from './mistakes.js';
-import { kindOf } from './options.js';
-
-/** A length of time, as in `{ days: 30 }`. The fields are added up. A `Temporal.Duration` without months and years fits. */
-export type Duration = { readonly [Unit in keyof typeof units]?: number | undefined };
 
 /**
  * The streams of a policy: all whose ids begin with a prefix, or the one with exactly an id. A string is a prefix, so
@@ -61,8 +58,6 @@ type Listed = { prefix: Buffer | null; max_age: number | null; max_length: numbe
 
 /** The milliseconds that the server may take for a dry run. */
 export const dryRunTime = 5000;
-
-const units = { weeks: 604_800_000, days: 86_400_000, hours: 3_600_000, minutes: 60_000, seconds: 1000, milliseconds: 1 };
 
 /** A deletion is final, so the command is not repeated without STRICT for a node that does not know the word. */
 export async function keep(node: Connection, target: Target, retention: Retention): Promise<void> {
@@ -152,26 +147,9 @@ function limitsOf(call: string, target: Target, retention: Retention, mistakes: 
     mistakes.warn(`maxAge has no unit; ${maxAge} counts as milliseconds: give a duration, such as { days: 30 }`);
   }
   const words: Word[] = [];
-  if (maxAge !== undefined) words.push('MAXAGE', typeof maxAge === 'object' || needsUnit ? millisecondsOf(maxAge) : maxAge);
+  if (maxAge !== undefined) words.push('MAXAGE', typeof maxAge === 'object' || needsUnit ? millisecondsOf('maxAge', maxAge) : maxAge);
   if (maxLength !== undefined) words.push('MAXLEN', maxLength);
   return words;
-}
-
-function millisecondsOf(age: Duration | number): number {
-  const expected = `maxAge needs a unit, as in { days: 30 }: it takes { ${Object.keys(units).join(', ')} }`;
-  if (typeof age !== 'object' || age === null) throw new TypeError(`${expected}, got ${kindOf(age)}`);
-  // The fields of a Temporal.Duration are not its own, and a part that is left out would shorten the age.
-  const fields = age as Record<string, unknown>;
-  const unknown = Object.keys(age).find((name) => !Object.hasOwn(units, name)) ?? ['years', 'months'].find((name) => fields[name]);
-  if (unknown !== undefined) throw new TypeError(`${expected}, but has ${unknown}`);
-  let total = 0;
-  for (const [unit, milliseconds] of Object.entries(units)) {
-    const count = fields[unit] ?? 0;
-    if (typeof count !== 'number' || !Number.isFinite(count) || count < 0) throw new TypeError(`maxAge.${unit} must be a number that is not negative`);
-    total += count * milliseconds;
-  }
-  if (total === 0) throw new TypeError(`${expected}, but has none above 0`);
-  return Math.round(total);
 }
 
 /** The client builds only commands that a current node can parse, so SYNTAX comes from an older node. */

@@ -1,7 +1,7 @@
 /** What a follow loop reads, and the command that reads it. */
 import { createHash } from 'node:crypto';
 import { SierraError } from './errors.js';
-import { checkTags, keyed, type Keyed } from './event.js';
+import { checkMissing, checkTags, keyed, type Keyed } from './event.js';
 import type { Word } from './link.js';
 import type { Mistakes, Strictness } from './mistakes.js';
 import { filterOf, nameList, type Query } from './query.js';
@@ -44,8 +44,9 @@ export function checkPrefix(mistakes: Mistakes, prefix: unknown, call?: Strictne
 const isStarred = (text: unknown): text is string => typeof text === 'string' && text.endsWith('*');
 const ifMeant = 'If it is meant, pass { strict: false }';
 
-/** Reports a stream id that looks like a pattern. */
+/** Reports a stream id that looks like a pattern, or is built from a missing value. */
 export function checkStream(mistakes: Mistakes, id: unknown, call: Strictness): void {
+  checkMissing(mistakes, id, call);
   if (isStarred(id)) mistakes.report(`a * at the end of a stream id is no wildcard; in place of "${id}", follow a prefix. ${ifMeant}`, call);
 }
 
@@ -81,6 +82,7 @@ const prefixesOf = ({ prefix, query }: Narrowed): string[] => [prefix || query?.
 /** Reports a prefix that no stream of a key can have. The number of a partition may come from a loop over all of them. */
 export function checkHashTags(mistakes: Mistakes, key: unknown, filter: Narrowed, call: Strictness): void {
   if (!isInBraces(key)) return;
+  checkMissing(mistakes, key, call);
   const apart = prefixesOf(filter).find((prefix) => hasHashTag(prefix) && keyOf(prefix) !== canonical(key));
   if (apart) mistakes.report(`a prefix has another hash tag than the key, and only the partition of the key is read; compare "${apart}" with "${key}"`, call);
 }

@@ -2,15 +2,13 @@ import { ErrorReply } from 'redis';
 import type { Link, Word } from './link.js';
 import type { Mistakes } from './mistakes.js';
 import { texts } from './options.js';
-import type { Query } from './query.js';
+import { hasPrefixOf, itemsOf, matches, type Candidate, type Query } from './query.js';
 import { canonical, hasHashTag, isInBraces, keyOf } from './selection.js';
 
 const wordIndex = 3; // STRICT follows ETAPPEND WITHPOSITION UNLESS
 
 const isVerdict = (e: unknown): boolean => e instanceof Error && e.message.startsWith('INVALIDARG STRICT:');
 const isUnknownWord = (e: Error): boolean => !isVerdict(e) && /^INVALIDARG .*got "STRICT"/.test(e.message);
-
-type Candidate = { stream: string; name: string; tags?: readonly string[] | undefined };
 
 /**
  * Names the demands of STRICT that an append seems to miss, or returns the empty string. It only tells which appends are
@@ -22,12 +20,10 @@ export function doubtAbout(key: string, query: Query, events: Candidate[]): stri
   const doubts: string[] = [];
   if (prefixes.length === 0 || prefixes.includes('')) doubts.push('no prefix');
   else if (prefixes.some((prefix) => !hasHashTag(prefix) || keyOf(prefix) !== canonical(key))) doubts.push('hash tag');
-  const inside = events.filter((e) => prefixes.length === 0 || prefixes.some((prefix) => String(e.stream).startsWith(prefix)));
-  const items = [query.items ?? []].flat().map((item) => ({ names: texts('names', item.names), tags: texts('tags', item.tags) }));
-  const named = inside.flatMap((e) => items.filter(({ names }) => names.length === 0 || names.includes(e.name)).map((item) => ({ e, item })));
-  const matches = named.some(({ e, item }) => item.tags.every((tag) => texts('tags', e.tags).includes(tag)));
+  const inside = events.filter((e) => hasPrefixOf(query, e.stream));
+  const isNamed = inside.some((e) => itemsOf(query).some(({ names }) => names.length === 0 || names.includes(e.name)));
   if (inside.length === 0) doubts.push('streams');
-  else if (items.length > 0 && !matches) doubts.push(named.length > 0 ? 'tags' : 'names');
+  else if (!inside.some((e) => matches(query, e))) doubts.push(isNamed ? 'tags' : 'names');
   return doubts.join();
 }
 

@@ -1,11 +1,14 @@
 /** A real server for tests: `import { temporaryClient } from 'sierradb/testing'`. */
 import { spawn, type ChildProcessWithoutNullStreams } from 'node:child_process';
 import { createRequire } from 'node:module';
+import type { Socket } from 'node:net';
 import { devNull } from 'node:os';
 import { dirname } from 'node:path';
 import { createInterface } from 'node:readline';
 import { SierraDB } from './client.js';
 import type { Events } from './event.js';
+import { watchesStates } from './state.js';
+import { clearTimeout, setTimeout } from './timers.js';
 
 type ClientOptions = ConstructorParameters<typeof SierraDB>[1];
 
@@ -59,6 +62,7 @@ export class TemporaryServer {
     const address = await server.#inTime(Promise.race([line, server.#ended]));
     if (!address) throw new Error(`${program} did not start, or is older than 0.5.0. Its log:\n${server.#log}`);
     server.#address = address;
+    for (const handle of server.#handles) handle.unref(); // a test that forgets `close` still ends, and the server with it
     return server;
   }
 
@@ -67,9 +71,12 @@ export class TemporaryServer {
     return this.#address;
   }
 
-  /** A strict client, which is closed with the server. The options are those of `SierraDB`. */
+  /**
+   * A strict client, which is closed with the server. The options are those of `SierraDB`. Its decisions also throw if a decider
+   * changes the state of a cache, or if `initial` of a cache returns a shared state.
+   */
   connect<E extends Events = Events>(options: ClientOptions = {}): SierraDB<E> {
-    const client = new SierraDB<E>(this.#address, { strict: true, ...options });
+    const client = new SierraDB<E>(this.#address, { strict: true, ...{ [watchesStates]: true }, ...options });
     this.#clients.push(client);
     return client;
   }
@@ -77,8 +84,15 @@ export class TemporaryServer {
   /** Closes the clients, and waits until the server has stopped and deleted its events. */
   async close(): Promise<void> {
     for (const client of this.#clients) client.close();
+    for (const handle of this.#handles) handle.ref();
     this.#process.stdin.destroy();
     await this.#inTime(this.#ended);
+  }
+
+  /** What keeps this process alive while the server runs. */
+  get #handles(): { ref(): unknown; unref(): unknown }[] {
+    const { stdin, stdout, stderr } = this.#process;
+    return [this.#process, ...([stdin, stdout, stderr] as Socket[])];
   }
 
   /** Kills the server unless a promise settles in time. */

@@ -11,6 +11,17 @@ import type { StrictCheck } from './strict.js';
  */
 export type Appended = { versions: number[]; partition: number; sequence: number; position: string };
 
+/** What the calls that append share. */
+export type Writer = {
+  connection: Connection;
+  /** The milliseconds for which a decision is repeated while other writers win. */
+  patience: number;
+  /** Whether a decision checks that nothing changes a state that it shares. */
+  watchesStates: boolean;
+  /** Only `once` has it. It gives the events their ids and their lineage. */
+  asEffects?: (events: New[]) => New[];
+};
+
 type Committed = {
   events: { stream_version: number }[];
   partition_id: number;
@@ -23,14 +34,14 @@ const keywords = ['EVENT_ID', 'PARTITION_KEY', 'EXPECTED_VERSION', 'TIMESTAMP', 
 
 /** Appends all events or none. `options` come before the key, which is that of the first stream by default. */
 export async function transaction<E extends Events>(
-  connection: Connection, events: New<E>[], options: Word[], key?: string, check?: StrictCheck, how?: Strictness,
+  { connection, asEffects }: Writer, events: New<E>[], options: Word[], key?: string, check?: StrictCheck, how?: Strictness,
 ): Promise<Appended> {
   if (!Array.isArray(events)) {
     throw new TypeError('appendAll takes an array of events: appendAll([{ stream, name, data }])');
   }
   if (events.length === 0) throw new TypeError('appendAll needs at least one event');
   events.forEach((e, i) => checkEvent(connection.mistakes, 'appendAll', e, ['stream', 'name', 'data'], `events[${i}].`, how));
-  const all = events.map((e, i) => sent(e, `events[${i}].`));
+  const all = (asEffects?.(events) ?? events).map((e, i) => sent(e, `events[${i}].`));
   // Older servers know only EMAPPEND.
   const takesTags = options.includes('UNLESS') || all.some((one) => one.tagged);
   const reserved = takesTags ? [...keywords, 'TAG'] : keywords;

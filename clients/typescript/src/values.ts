@@ -54,6 +54,22 @@ export function valueOf(bytes: Buffer): unknown {
   }
 }
 
+/** The fields of a decoded value that is a JSON object. */
+export const fieldsOf = (value: unknown): Record<string, unknown> | undefined =>
+  (typeof value === 'object' && value !== null && !Array.isArray(value) && !Buffer.isBuffer(value) ? (value as Record<string, unknown>) : undefined);
+
+/** A JSON string with the escapes that the clients of all languages write. */
+export function quoted(text: string): string {
+  const escaped = (c: string) => (c < ' ' ? `\\u${c.charCodeAt(0).toString(16).padStart(4, '0')}` : `\\${c}`);
+  return `"${text.replace(/["\\]|[^ -\uffff]/g, escaped)}"`;
+}
+
+/** As much of a text as fits into so many bytes of UTF-8. */
+export function cut(text: string, bytes: number): string {
+  const room = Buffer.alloc(bytes);
+  return room.toString('utf8', 0, room.write(text)); // it writes no part of a character
+}
+
 // That a number would print the same digits proves nothing: 1524831183200260096 and its neighbours are all one number.
 const exact = (token: string): string => (/^-?\d{16,}$/.test(token) && !Number.isSafeInteger(Number(token)) ? `"${mark}${token}"` : token);
 

@@ -1,11 +1,19 @@
 import { hostname } from 'node:os';
 import { inspect } from 'node:util';
+import { asCause } from './cause.js';
+import { needsUpgrade } from './connection.js';
 import { SierraError } from './errors.js';
 import type { Events } from './event.js';
-import { jobOf, type Ask, type Dealt, type Job, type Leased } from './groups.js';
+import { jobOf, stateOf, type Ask, type Dealt, type Job, type Leased } from './groups.js';
+import type { Tracing } from './lineage.js';
+import type { Mistakes } from './mistakes.js';
+import { checkResult, Later, Park } from './outcome.js';
+import { clearTimeout, setTimeout } from './timers.js';
+import { cut } from './values.js';
 
 /**
- * A worker takes `count` events at once, 10, and keeps them while the handler takes up to `maxLease` milliseconds for one, 600,000.
+ * A worker takes `count` events at once, 10. If the handler takes more than a second for one, the worker returns those that it has
+ * not started. It keeps the running one for up to `maxLease` milliseconds, 600,000.
  * What fails comes again after 1, 10, 100 and then 600 seconds; or after `delay` milliseconds, which double with each try up to 64
  * times as many. `onError` is told; without it, that is `console.error`. After `signal` it ends, once it is through with what it
  * has taken, and also if no node answers. That stop costs no event a try, while `close` counts as a failure of the events that the
@@ -18,14 +26,28 @@ export type Working<E extends Events = Events> = {
   maxLease?: number;
   onError?: (error: unknown, job: Job<E>) => void;
   signal?: AbortSignal;
+  /**
+   * Ends the loop when all events of the group are done or parked, also those that are delayed or not yet due. `signal`, `close`
+   * and an outage that outlasts the client's patience then make the loop throw.
+   */
+  untilEnd?: boolean;
+  /** The group that this one replaces. `once` derives its ids from that name, and so knows what the workers of that group have done. */
+  idsOf?: string;
 };
 
-/** Thrown or returned by a handler, it parks the event without further tries. Its message is the reason. */
-export class Park extends Error {
-  override name = 'Park';
-}
+/** What a worker gets from its client. */
+export type Client = {
+  ask: Ask;
+  aside: Ask; // for extensions, which must not wait behind an acknowledgement
+  mistakes: Mistakes;
+  tracing?: Tracing | undefined;
+};
 
 const wait = 1000; // milliseconds that a read waits for events, before `signal` is looked at again
+const waitUntilEnd = 100; // the same with `untilEnd`, before the state of the group is looked at
+const slowAfter = 1000; // on one event, after which the next extension releases the waiting events
+const laterMin = 100; // so that a handler which always names a past time does not spin
+const laterMax = 24 * 86_400_000; // the limit of EGRELEASE
 const ackEvery = 100; // for which acknowledgements are gathered while a worker has further events
 const renewEvery = 1000; // between extensions of the leases, unless that is more than a third of the time-out
 const delays = [1000, 10_000, 100_000, 600_000]; // after the first tries; the last is that after all further ones
@@ -33,9 +55,7 @@ const reasonMax = 1024; // bytes of a reason that a server keeps; more might exc
 const reasonsPause = 600_000; // without reasons after a server has refused one; it may be upgraded by then
 
 /** What the batches of a worker share. */
-type Shared = {
-  ask: Ask;
-  aside: Ask; // for extensions, which must not wait behind an acknowledgement
+type Shared = Client & {
   group: string;
   maxLease: number;
   timeout: number; // 0 until a node has told it
@@ -43,24 +63,28 @@ type Shared = {
   reasonsFrom: number; // before this time, EGFAIL has no REASON
 };
 
-/** Handles events until the signal comes, or a request fails for good. */
-export async function work<E extends Events>(
-  ask: Ask, aside: Ask, group: string, handle: (job: Leased<E>) => unknown, how: Working<E>,
-): Promise<void> {
+/** Handles events until the signal or the end comes, or a request fails for good. */
+export async function work<E extends Events>(client: Client, group: string, handle: (job: Leased<E>) => unknown, how: Working<E>): Promise<void> {
   if (typeof handle !== 'function') throw new TypeError(`handle must be a function, got ${typeof handle}`);
-  const { name = `${hostname().slice(0, 100)}-${process.pid}`, count = 10, delay, maxLease = 600_000, signal } = how;
+  const { name = `${hostname().slice(0, 100)}-${process.pid}`, count = 10, delay, maxLease = 600_000, signal, untilEnd, idsOf = group } = how;
+  if (typeof idsOf !== 'string' || idsOf === '') throw new TypeError('idsOf must be the name of a group');
   const onError = how.onError ?? ((error, job) => console.error(`event ${job.id} of group ${group} has failed in try ${job.tries}:`, error));
-  const shared = { ask, aside, group, maxLease, timeout: 0, older: false, reasonsFrom: 0 };
+  const shared = { ...client, group, maxLease, timeout: 0, older: false, reasonsFrom: 0 };
   while (!signal?.aborted) {
-    const batch = new Batch(shared, (await ask<{ events: Dealt[] }>('EGREAD', group, name, 'COUNT', count, 'BLOCK', wait)).events);
+    const { events } = await client.ask<{ events: Dealt[] }>('EGREAD', group, name, 'COUNT', count, 'BLOCK', untilEnd ? waitUntilEnd : wait);
+    if (untilEnd && events.length === 0 && (await hasEnded(client.ask, group))) return;
+    const batch = new Batch(shared, events);
     try {
       for (let e = await batch.next(); e; e = await batch.next()) {
         // The signal is not enumerable, so that the job can be copied and stored.
         const job = Object.defineProperty(jobOf<E>(e), 'signal', { value: batch.begin(e) }) as Leased<E>;
         try {
-          const result = await handle(job);
-          if (result instanceof Park) throw result;
+          await runHandler(shared, idsOf, job, () => handle(job));
         } catch (error) {
+          if (error instanceof Later) {
+            await batch.postpone(e, error);
+            continue;
+          }
           onError(error, job);
           const then = error instanceof Park ? ['PARK'] : ['DELAY', pauseAfter(job.tries, delay)];
           await batch.fail(e, then, reasonOf(error));
@@ -68,11 +92,30 @@ export async function work<E extends Events>(
         }
         await batch.finish(e);
       }
-      await batch.ack(ask);
+      await batch.settle(client.ask);
     } finally {
       batch.end();
     }
   }
+  if (untilEnd) signal.throwIfAborted(); // the end of such a loop says that all is done
+}
+
+async function hasEnded(ask: Ask, group: string): Promise<boolean> {
+  const { lag, delayed, due } = await stateOf(ask, group);
+  return lag === 0 && delayed === 0 && due === undefined;
+}
+
+/** Calls the handler in its span, and throws unless the event is done. */
+function runHandler({ group, mistakes, tracing }: Shared, idsOf: string, job: Job, handle: () => unknown): Promise<void> {
+  return asCause(job, idsOf, (cause) => {
+    const run = async () => {
+      checkResult(mistakes, await handle());
+      if (cause.calls.size === 0) return;
+      mistakes.warn('a handler has returned before its call of once has ended, so the worker waits for that call; await it');
+      await Promise.all(cause.calls);
+    };
+    return tracing ? tracing.wrap(group, job, cause.lineage.trace, run) : run();
+  });
 }
 
 function pauseAfter(tries: number, delay: number | undefined): number {
@@ -82,8 +125,7 @@ function pauseAfter(tries: number, delay: number | undefined): number {
 
 function reasonOf(error: unknown): string {
   const text = error instanceof Error || typeof error === 'string' ? String(error) : inspect(error);
-  const room = Buffer.alloc(reasonMax);
-  return room.toString('utf8', 0, room.write(text)); // it writes no part of a character
+  return cut(text, reasonMax);
 }
 
 /** The events of one reply. A timer extends their leases until the worker is through with all of them. */
@@ -92,6 +134,7 @@ class Batch {
   readonly #receipts: Buffer[];
   #waiting: Dealt[]; // whose leases last
   #done: Buffer[] = []; // receipts that are not acknowledged yet
+  #unwanted: Buffer[] = []; // receipts that are not released yet
   #acked = performance.now();
   #renewed = performance.now();
   #running?: { receipt: string; began: number; lease: AbortController }; // until the handler has returned
@@ -128,10 +171,23 @@ class Batch {
     if (performance.now() - this.#acked >= ackEvery) await this.ack(this.#worker.ask);
   }
 
-  /** The later events of its stream go back with it. */
+  /** Has an event delivered again later. In a store that can't do that, the wait costs a try. */
+  async postpone(e: Dealt, later: Later): Promise<void> {
+    const { ask, group, mistakes } = this.#worker;
+    this.#dropStream(e);
+    const delay = Math.min(Math.max(later.time.getTime() - Date.now(), laterMin), laterMax);
+    try {
+      await ask('EGRELEASE', group, 'DELAY', delay, e.receipt);
+    } catch (error) {
+      // An older node takes DELAY for a receipt.
+      if (!(error instanceof SierraError && (error.code === 'INVALIDARG' || needsUpgrade.test(error.message)))) throw error;
+      mistakes.warn(`Later uses up a try, because it needs store format 7; upgrade all nodes, and send ECLUSTER UPGRADE: ${error.message}`);
+      await this.fail(e, ['DELAY', delay], reasonOf(later));
+    }
+  }
+
   async fail(e: Dealt, how: (string | number)[], reason: string): Promise<void> {
-    this.#running = undefined;
-    this.#waiting = this.#waiting.filter((other) => other.partition_key !== e.partition_key || !other.stream_id.equals(e.stream_id));
+    this.#dropStream(e);
     const words = ['EGFAIL', this.#worker.group, e.receipt, ...how];
     if (performance.now() >= this.#worker.reasonsFrom) {
       try {
@@ -151,10 +207,24 @@ class Batch {
     this.#acked = performance.now();
   }
 
+  /** Acknowledges what is done, and releases what the worker will not start. */
+  async settle(ask: Ask): Promise<void> {
+    await this.ack(ask);
+    const told = new Set(this.#unwanted);
+    if (told.size > 0) await ask('EGRELEASE', this.#worker.group, ...told);
+    this.#unwanted = this.#unwanted.filter((receipt) => !told.has(receipt));
+  }
+
   end(): void {
     this.#ended = true;
     clearTimeout(this.#timer);
     clearTimeout(this.#expiry);
+  }
+
+  /** The later events of a stream go back with the one that is not done. */
+  #dropStream(e: Dealt): void {
+    this.#running = undefined;
+    this.#waiting = this.#waiting.filter((other) => other.partition_key !== e.partition_key || !other.stream_id.equals(e.stream_id));
   }
 
   /** Tells the handler if its lease has ended, and else looks again when it will have: an extension may wait longer. */
@@ -168,14 +238,14 @@ class Batch {
 
   /** Its errors don't count: `next` renews leases that may be about to end. */
   #keepAlive(): void {
-    const { aside, group, maxLease, timeout } = this.#worker;
+    const { aside, maxLease, timeout } = this.#worker;
+    const hasTaken = (milliseconds: number) => performance.now() - (this.#running?.began ?? Infinity) >= milliseconds;
     const tick = async (): Promise<void> => {
-      const overdue = performance.now() - (this.#running?.began ?? Infinity) >= maxLease;
-      const waiting = overdue ? this.#waiting.splice(0).map((e) => e.receipt) : [];
+      const overdue = hasTaken(maxLease);
       try {
         if (!overdue) await this.#renew(aside);
-        await this.ack(aside);
-        if (waiting.length > 0) await aside('EGRELEASE', group, ...waiting);
+        if (overdue || hasTaken(slowAfter)) this.#unwanted.push(...this.#waiting.splice(0).map((e) => e.receipt));
+        await this.settle(aside);
       } catch {
         // The next tick tries again.
       }

@@ -1,11 +1,12 @@
 // The cases that the clients for all languages share: clients/cases/README.md explains them.
 import assert from 'node:assert/strict';
-import { readFileSync, renameSync } from 'node:fs';
+import { readFileSync, renameSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { test } from 'node:test';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { createClient } from 'redis';
-import { Cache, LATEST, Matched, reached, refilter, SierraDB, since, WrongVersion, type Event, type Expected, type Options, type Query, type Retention, type Target } from 'sierradb';
+import { Aggregate, Cache, Later, LATEST, Matched, reached, refilter, SierraDB, since, WrongVersion } from 'sierradb';
+import type { Appended, Event, Expected, Handled, Job, Once, Options, Query, Retention, Target, TraceContext, Tracing } from 'sierradb';
 import { valueOf } from '../src/values.js';
 import { folder, list, Server, tool, wire } from './server.js';
 
@@ -56,10 +57,26 @@ type Step = {
   transactions?: number;
   strict?: boolean;
   on_lost?: string[];
+  request?: string;
+  step?: string;
+  then?: Step[];
+  trace?: TraceContext;
+  repeated?: boolean;
+  refuses?: boolean;
+  aggregate?: { revision?: string; every?: number; allow_deleted?: boolean };
+  group?: string;
+  ids_of?: string;
+  after_ms?: number;
+  until_end?: boolean;
+  later?: number;
+  parent?: string;
 };
 
+/** The job whose handler runs, what the hooks for tracing give and have got, and the view of a step `once`. */
+type Context = { job?: Job; trace?: TraceContext; parent?: string; view?: Once };
+
 /** What the steps of a case share. */
-type Run = { url: string; nodes: Server[]; kept: Map<string | undefined, string>; warnings: number; lost: string[]; caches: Map<string, Cache<number>>; folded: number[]; backup: string; steps: (steps: Step[]) => Promise<void> };
+type Run = Context & { url: string; nodes: Server[]; kept: Map<string | undefined, string>; warnings: number; lost: string[]; caches: Map<string, Cache<number>>; folded: number[]; backup: string; steps: (steps: Step[]) => Promise<void> };
 
 function raw(text: Text): Buffer {
   if (typeof text === 'string') return Buffer.from(text);
@@ -100,6 +117,28 @@ function cacheOf({ caches, folded }: Run, name: string): Cache<number> {
   return caches.get(name)!;
 }
 
+const aggregateOf = ({ revision, every, allow_deleted }: NonNullable<Step['aggregate']>) => new Aggregate({
+  initial: 0,
+  evolve: (count) => count + 1,
+  snapshot: revision === undefined ? undefined : { revision, every: every! },
+  allowDeleted: allow_deleted,
+});
+
+/** The view through which a step appends, if it is inside a step `once`. */
+const viewOf = ({ view }: Run, step: Omit<Step, 'do'>): Once | undefined => (step.step === undefined ? view : view!.step(step.step));
+
+function versionsOf(step: Omit<Step, 'do'>, result: Appended | Handled | undefined): number[] {
+  assert.equal(result !== undefined && 'repeated' in result && result.repeated, step.repeated ?? false, JSON.stringify(step));
+  return result && 'versions' in result ? result.versions : [];
+}
+
+/** What the function of a decision does with so many events. */
+function decisionOf(step: Omit<Step, 'do'>, count: number) {
+  if (count < (step.count ?? Infinity)) return step.events!.map(added);
+  if (step.refuses) throw Object.assign(new Error('the decider refuses'), { code: 'REFUSED' });
+  return [];
+}
+
 async function run(db: SierraDB, shared: Run, { do: what, ...step }: Step): Promise<unknown> {
   const { url, kept } = shared;
   const stream = step.stream === undefined ? undefined : raw(step.stream).toString();
@@ -114,7 +153,19 @@ async function run(db: SierraDB, shared: Run, { do: what, ...step }: Step): Prom
     }
     case 'append_all':
       return db.appendAll(step.events!.map(added));
+    case 'once': {
+      const view = db.once(step.request ?? shared.job!, step.step);
+      Object.assign(shared, { view, trace: step.trace });
+      for (const inner of step.then!) await check(inner, run(db, shared, inner));
+      Object.assign(shared, { view: undefined, trace: undefined });
+      return step.gives === undefined ? undefined : view.id;
+    }
+    case 'load': {
+      const { state, version } = await db.load(stream!, aggregateOf(step.aggregate!), keyed);
+      return { state, version: version ?? null };
+    }
     case 'commit': {
+      if (shared.view) return versionsOf(step, await viewOf(shared, step)!.commit(step.events!.map(added)));
       const { versions, position } = await db.commit(step.events!.map(added));
       kept.set(step.keep, position);
       return versions;
@@ -137,13 +188,14 @@ async function run(db: SierraDB, shared: Run, { do: what, ...step }: Step): Prom
         const rival = step.rivals?.[seen.length];
         if (rival) await other.appendAll([added(rival)]);
         seen.push(count);
-        return count < (step.count ?? Infinity) ? step.events!.map(added) : [];
+        return decisionOf(step, count);
       };
+      const target = viewOf(shared, step) ?? (db as unknown as Once); // the two have the same decisions
       const deciding = step.cache
-        ? db.decide(step.key!, step.query!, decider, { cache: cacheOf(shared, step.cache), strict: step.strict })
-        : db.decide(step.key!, step.query!, (matching) => decider(matching.length), { last: step.last, strict: step.strict });
-      const appended = await deciding.finally(() => other.close());
-      return { seen, versions: appended?.versions ?? [], ...(step.cache && { folded: shared.folded.splice(0) }) };
+        ? target.decide(step.key!, step.query!, decider, { cache: cacheOf(shared, step.cache), strict: step.strict })
+        : target.decide(step.key!, step.query!, (matching) => decider(matching.length), { last: step.last, strict: step.strict });
+      const versions = versionsOf(step, await deciding.finally(() => other.close()));
+      return { seen, versions, ...(step.cache && { folded: shared.folded.splice(0) }) };
     }
     case 'snapshot':
       if (step.snapshot) cacheOf(shared, step.cache!).restore(step.snapshot);
@@ -158,13 +210,17 @@ async function run(db: SierraDB, shared: Run, { do: what, ...step }: Step): Prom
     case 'decide_stream': {
       const seen: number[] = [];
       const other = new SierraDB(url);
-      const appended = await db.decideStream(stream!, async (history) => {
+      const decider = async (count: number) => {
         const rival = step.rivals?.[seen.length];
         if (rival) await other.appendAll([added(rival)]);
-        seen.push(history.length);
-        return history.length < (step.count ?? Infinity) ? step.events!.map(added) : [];
-      }, keyed).finally(() => other.close());
-      return { seen, versions: appended?.versions ?? [] };
+        seen.push(count);
+        return decisionOf(step, count);
+      };
+      const target = viewOf(shared, step) ?? (db as unknown as Once); // the two have the same decisions
+      const deciding = step.aggregate
+        ? target.decideStream(stream!, decider, { ...keyed, strict: step.strict, aggregate: aggregateOf(step.aggregate) })
+        : target.decideStream(stream!, (history) => decider(history.length), { ...keyed, strict: step.strict });
+      return { seen, versions: versionsOf(step, await deciding.finally(() => other.close())) };
     }
     case 'get':
       return (await db.get(step.id!)) ?? null;
@@ -177,7 +233,7 @@ async function run(db: SierraDB, shared: Run, { do: what, ...step }: Step): Prom
     case 'execute':
       return assert.ok(await db.execute(...step.words!));
     case 'groups':
-      return (await db.groups()).map((g) => [g.name, g.prefix, g.events?.join('+'), g.timeout, g.tries].join('/'));
+      return (await db.groups()).map((g) => [g.name, g.prefix, g.events?.join('+'), g.timeout, g.tries, ...(g.after ? [g.after.milliseconds] : [])].join('/'));
     case 'streams':
       return (await list(db.streams(step.prefix))).map(({ id, version }) => ({ id, version }));
     case 'read_partition':
@@ -204,8 +260,7 @@ async function run(db: SierraDB, shared: Run, { do: what, ...step }: Step): Prom
     case 'verify_erased':
       return tool('verify', '--dir', shared.nodes[0]!.dir, '--erased', positionOf(shared, step.after)).then(() => true, () => false);
     case 'await_deleted':
-      while (!(await db.deleted(positionOf(shared, step.after), { now: true })).done) await sleep(10);
-      return undefined;
+      return assert.ok((await db.awaitDeleted(positionOf(shared, step.after))).done);
     case 'retain':
       return db.keep(...policyOf(step));
     case 'dry_run': {
@@ -272,7 +327,26 @@ function policyOf({ prefix, stream, max_age, max_length, strict }: Omit<Step, 'd
 const positionOf = ({ kept }: Run, name = 'start'): string => kept.get(name) ?? assert.fail(`no step has kept ${name}`);
 const startOf = (shared: Run, step: Omit<Step, 'do'>): string => (step.since === undefined ? positionOf(shared, step.after) : since(step.since));
 
-async function runInGroup(db: SierraDB, { url, kept }: Run, { do: what, ...step }: Step): Promise<unknown> {
+/** The steps `work` and `fail`. */
+async function runWorker(db: SierraDB, shared: Run, step: Step): Promise<number[]> {
+  const versions: number[] = [];
+  const enough = new AbortController();
+  let inner: Promise<void> | undefined; // the worker would take a failed assertion for a failed try
+  await db.work(step.group ?? 'g', async (job) => {
+    if (versions.push(job.version) === step.count && !step.until_end) enough.abort();
+    shared.job = job;
+    inner ??= shared.steps(step.meanwhile ?? []);
+    await inner.catch(() => {});
+    if (step.do === 'fail') throw new Error(job.name);
+    if (step.later !== undefined && versions.length <= step.count!) throw new Later(Date.now() + step.later);
+  }, { signal: enough.signal, delay: step.delay ?? 1000, onError: () => {}, untilEnd: step.until_end, idsOf: step.ids_of });
+  await inner;
+  if (step.parent !== undefined) assert.equal(shared.parent, step.parent);
+  return versions;
+}
+
+async function runInGroup(db: SierraDB, shared: Run, { do: what, ...step }: Step): Promise<unknown> {
+  const { url, kept } = shared;
   switch (what) {
     case 'upgrade': {
       await db.version('s'); // waits until the server is there
@@ -281,13 +355,24 @@ async function runInGroup(db: SierraDB, { url, kept }: Run, { do: what, ...step 
       return node.destroy();
     }
     case 'create_group':
-      return db.createGroup('g', { ...(step.query && { query: step.query }), from: kept.get(step.after ?? 'start')!, tries: step.tries ?? 1, timeout: 3_600_000 });
+      return db.createGroup(step.group ?? 'g', {
+        ...(step.query && { query: step.query }),
+        ...(step.after_ms && { after: { milliseconds: step.after_ms } }),
+        from: kept.get(step.after ?? 'start')!,
+        tries: step.tries ?? 1,
+        timeout: 3_600_000,
+      });
+    case 'await_due':
+      for (; ; await sleep(10)) {
+        const { due } = await db.groupState('g');
+        if (due !== undefined) return Math.round(due / 3_600_000);
+      }
     case 'group_query': {
       const { prefixes, items } = (await db.groups())[0]!.query!;
       return [prefixes!.join('+'), ...items!.map(({ names, tags }) => `${names!.join('+')}/${tags!.join('+')}`)];
     }
     case 'update_filter':
-      return db.updateGroup('g', { query: step.query });
+      return db.updateGroup('g', { query: step.query, strict: step.strict });
     case 'refilter':
       return void kept.set(step.keep, refilter(kept.get(step.after)));
     case 'consumers':
@@ -307,20 +392,14 @@ async function runInGroup(db: SierraDB, { url, kept }: Run, { do: what, ...step 
     case 'group_position':
       return void kept.set(step.keep, await db.groupPosition('g'));
     case 'work':
-    case 'fail': {
-      const [versions, enough] = [[] as number[], new AbortController()];
-      await db.work('g', (job) => {
-        if (versions.push(job.version) === step.count) enough.abort();
-        if (what === 'fail') throw new Error(job.name);
-      }, { signal: enough.signal, delay: step.delay ?? 1000, onError: () => {} });
-      return versions;
-    }
+    case 'fail':
+      return runWorker(db, shared, { do: what, ...step });
     case 'parked':
       return (await list(db.parked('g')))
         .map((job) => [job.version, job.tries, job.cause, job.reason.replace('Error: ', '')].join('/'));
     case 'replay':
     case 'discard': {
-      if (!step.versions && !step.receipts) return what === 'replay' ? db.replay('g') : db.discardAll('g');
+      if (!step.versions && !step.receipts) return what === 'replay' ? db.replayAll('g') : db.discardAll('g');
       const jobs = (await list(db.parked('g'))).filter((job) => step.versions?.includes(job.version));
       return db[`${what}Events`]('g', ...(step.receipts ?? jobs.map((job) => job.receipt)));
     }
@@ -335,14 +414,15 @@ async function runInGroup(db: SierraDB, { url, kept }: Run, { do: what, ...step 
 const known = ['do', 'gives', 'fails', 'current', 'event', 'events', 'stream', 'from', 'backwards', 'id', 'erase',
   'prefix', 'names', 'thousands', 'partition', 'after', 'keep', 'count', 'versions', 'receipts',
   'key', 'query', 'rivals', 'last', 'cache', 'snapshot', 'lost', 'next', 'sequence', 'stop', 'limit', 'words',
-  'streams', 'since', 'meanwhile', 'reader', 'wanted', 'max_age', 'max_length', 'tries', 'delay', 'transactions', 'strict', 'on_lost'];
+  'streams', 'since', 'meanwhile', 'reader', 'wanted', 'max_age', 'max_length', 'tries', 'delay', 'transactions', 'strict', 'on_lost',
+  'request', 'step', 'then', 'trace', 'repeated', 'refuses', 'aggregate', 'group', 'ids_of', 'after_ms', 'until_end', 'later', 'parent'];
 
 /** Compares the outcome of a step with what the case says. */
 async function check(step: Step, outcome: Promise<unknown>): Promise<void> {
   if (step.fails !== undefined) {
     return assert.rejects(outcome, (e) => {
       if (step.fails === 'CONNECTION') return /socket|ECONN/i.test(String(e));
-      assert.equal((e as { code?: string }).code, step.fails, String(e));
+      assert.equal((e as { code?: string }).code, step.fails, `${String(e)}: ${JSON.stringify(step).slice(0, 300)}`);
       if ('current' in step) assert.equal((e as WrongVersion).current, step.current ?? undefined);
       if ('sequence' in step) assert.equal(e instanceof Matched && e.sequence, step.sequence);
       return true;
@@ -364,13 +444,19 @@ function load<Case>(file: string): Case[] {
   return cases;
 }
 
-type Case = { name: string; steps: Step[]; buckets?: number; nodes?: number; strict?: boolean; archive?: boolean };
+type Case = { name: string; steps: Step[]; buckets?: number; nodes?: number; strict?: boolean; archive?: boolean; rights?: string; correlation_tag?: boolean };
 
-for (const { name, steps, buckets = 1, nodes: count = 1, strict, archive, ...unknown } of load<Case>('cases.json')) {
+function usersFile(rights: string): string {
+  const file = join(folder(), 'users');
+  writeFileSync(file, `default ${rights}\n`, { mode: 0o600 });
+  return file;
+}
+
+for (const { name, steps, buckets = 1, nodes: count = 1, strict, archive, rights, correlation_tag, ...unknown } of load<Case>('cases.json')) {
   test(name, async (t) => {
     assert.deepEqual(unknown, {});
     const archived = archive ? ['--set', `backup.to=${folder()}`] : [];
-    const nodes = await Server.cluster(t, count, '--set', `bucket.count=${buckets}`, ...archived);
+    const nodes = await Server.cluster(t, count, '--set', `bucket.count=${buckets}`, ...archived, ...(rights ? ['--users', usersFile(rights)] : []));
     let losses = 0; // that are still to come
     const url = nodes.map((node) => node.url).join();
     const lossy = await wire(t, nodes[0]!, (request) => {
@@ -378,7 +464,15 @@ for (const { name, steps, buckets = 1, nodes: count = 1, strict, archive, ...unk
       losses--;
       return 'lost';
     });
-    const [direct, unlucky] = [new SierraDB(url, { strict }), new SierraDB(lossy, { strict })];
+    const tracing: Tracing = {
+      current: () => shared.trace,
+      wrap(_group, _job, parent, handle) {
+        shared.parent = parent?.traceparent ?? '';
+        return handle();
+      },
+    };
+    const options = { strict, tracing, correlationTag: correlation_tag };
+    const [direct, unlucky] = [new SierraDB(url, options), new SierraDB(lossy, options)];
     const warn = t.mock.method(process, 'emitWarning', () => {});
     t.after(() => [direct, unlucky].forEach((db) => db.close()));
     const shared: Run = {
@@ -392,7 +486,7 @@ for (const { name, steps, buckets = 1, nodes: count = 1, strict, archive, ...unk
       backup: join(folder(), 'backup'),
       async steps(steps) {
         for (const step of steps) {
-          assert.deepEqual(Object.keys(step).filter((field) => !known.includes(field)), []);
+          assert.deepEqual([step, ...(step.then ?? [])].flatMap(Object.keys).filter((field) => !known.includes(field)), []);
           if (step.lost) losses++;
           await check(step, run(step.lost ? unlucky : direct, shared, step));
           if (step.on_lost) assert.deepEqual(shared.lost.splice(0), step.on_lost);

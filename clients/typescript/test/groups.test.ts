@@ -27,7 +27,7 @@ test('groups', async (t) => {
   assert.deepEqual(await list(db.follow(await db.groupPosition('billing'), { prefix: 'order-', events: ['Placed'], untilEnd: true })), []);
   await db.updateGroup('billing', { tries: 3 });
   await db.createGroup('billing', { prefix: 'order-', events: ['Placed'], tries: 3 });
-  assert.equal(await db.replay('billing'), 2);
+  assert.equal(await db.replayAll('billing'), 2);
 
   await db.dropGroup('billing');
   await assert.rejects(db.work('billing', () => {}), { code: 'NOTFOUND' });

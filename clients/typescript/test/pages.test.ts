@@ -42,12 +42,14 @@ test('both forms give the same events', async (t) => {
     node.packedReads = 0;
     const reader = client(t, node.url);
     const followed = await list(reader.follow('', { untilEnd: true }));
-    const paged = (await list(reader.pages('', { untilEnd: true }))).flatMap((page) => page.events);
+    const paged = (await list(reader.pages('', { untilEnd: true, strict: false }))).flatMap((page) => page.events);
     const stored = await Promise.all(followed.map((e) => db.get(e.id)));
     assert.deepEqual(followed.map((e) => ({ ...e, position: '', more: false })), stored);
     assert.deepEqual(JSON.parse(JSON.stringify(paged)), JSON.parse(JSON.stringify(stored)));
     assert.deepEqual(paged.map((e) => ({ ...e })), stored);
     assert.equal(node.packedReads, node.older ? 0 : 2);
+    const placed = (await list(reader.pages('', { untilEnd: true }))).flatMap((page) => page.events);
+    assert.deepEqual(placed.map((e) => e.position), followed.map((e) => e.position));
     forms.push(followed);
   }
   assert.deepEqual(forms[0], forms[1]);

@@ -5,10 +5,12 @@ import { readFileSync } from 'node:fs';
 import { test } from 'node:test';
 import { SierraError } from '../src/errors.js';
 import type { Ask } from '../src/groups.js';
+import { Mistakes } from '../src/mistakes.js';
+import { Later, Park } from '../src/outcome.js';
 import { work } from '../src/worker.js';
 
-const lists = ['handled', 'acked', 'released', 'told', 'reasons', 'without_reason', 'refused'] as const;
-type Outcome = Record<(typeof lists)[number], number[]> & { delayed: number };
+const lists = ['handled', 'acked', 'released', 'postponed', 'parked', 'told', 'reasons', 'without_reason', 'refused'] as const;
+type Outcome = Record<(typeof lists)[number], number[]> & { delayed: number; warnings: number };
 type Case = Partial<Outcome> & {
   name: string;
   streams: string;
@@ -23,15 +25,30 @@ type Case = Partial<Outcome> & {
   loses?: number[];
   older?: boolean;
   slow_ack?: boolean;
+  later?: number;
+  parks?: boolean;
+  returns?: boolean;
+  panics?: boolean;
+  older_store?: boolean;
+  release_fails?: boolean;
 };
 
 const outcome = (c: Partial<Outcome>) =>
-  ({ ...Object.fromEntries(lists.map((name) => [name, c[name] ?? []])), delayed: c.delayed ?? 0 }) as Outcome;
+  ({ ...Object.fromEntries(lists.map((name) => [name, c[name] ?? []])), delayed: c.delayed ?? 0, warnings: c.warnings ?? 0 }) as Outcome;
+
+/** What the handler throws or returns for the events of `fails`. */
+function failureOf(c: Case, text: string): unknown {
+  if (c.later !== undefined) return new Later(Date.now() + c.later);
+  if (c.parks) return new Park(text);
+  return c.panics ? text : new Error(text);
+}
 
 for (const c of JSON.parse(readFileSync('../cases/workers.json', 'utf8')) as Case[]) {
   test(`worker: ${c.name}`, async (t) => {
     const got = outcome({});
     const error = c.error ?? 'no such customer';
+    t.mock.method(process, 'emitWarning', () => got.warnings++);
+    let releaseFails = c.release_fails;
     let slow = false; // the handler has come to its slow event
     const over = new AbortController();
     let heard: (() => void) | undefined;
@@ -44,11 +61,22 @@ for (const c of JSON.parse(readFileSync('../cases/workers.json', 'utf8')) as Cas
         return { events: [...c.streams].map((s, i) => ({ ...empty, receipt: Buffer.from(`${i}`), stream_version: i, stream_id: Buffer.from(s) })) };
       }
       if (name === 'EGFAIL') {
-        const reason = words[4] as string | undefined;
+        const reason = words.includes('REASON') ? (words.at(-1) as string) : undefined;
         got[reason === undefined ? 'without_reason' : c.older ? 'refused' : 'reasons'].push(numbers[0]!);
         if (reason !== undefined && c.older) throw new SierraError('SYNTAX unexpected REASON');
-        assert.ok(reason === undefined || (Buffer.byteLength(reason) <= 1024 && reason.endsWith(error)), reason);
+        assert.ok(reason === undefined || (Buffer.byteLength(reason) <= 1024 && (c.later || reason.endsWith(error))), reason);
+        if (words[1] === 'PARK') return got.parked.push(numbers[0]!);
         return (got.delayed = numbers[2]!);
+      }
+      if (name === 'EGRELEASE' && words[0] === 'DELAY') {
+        if (c.older) throw new SierraError('INVALIDARG expected a receipt, got "DELAY"');
+        if (c.older_store) throw new SierraError('UNAVAILABLE EGRELEASE with DELAY needs format 7: send ECLUSTER UPGRADE');
+        got.delayed = numbers[1]!;
+        return got.postponed.push(numbers[2]!);
+      }
+      if (name === 'EGRELEASE' && releaseFails) {
+        releaseFails = false;
+        throw new SierraError('ERR try again');
       }
       if (name === 'EGACK') {
         got.acked = [...new Set([...got.acked, ...numbers])].sort();
@@ -56,9 +84,9 @@ for (const c of JSON.parse(readFileSync('../cases/workers.json', 'utf8')) as Cas
       }
       if (c.silent && slow) return new Promise(() => {});
       extended?.();
-      if (name === 'EGRELEASE') got.released.push(...numbers);
+      if (name === 'EGRELEASE') got.released = [...new Set([...got.released, ...numbers])].sort();
       if (c.older) throw new SierraError("ERR unknown command 'EGEXTEND'");
-      if (name === (c.max_lease ? 'EGRELEASE' : 'EGEXTEND')) heard?.();
+      if (name === (c.released ? 'EGRELEASE' : 'EGEXTEND')) heard?.();
       const receipts = numbers.filter((i) => !(slow && c.loses?.includes(i))).map((i) => Buffer.from(`${i}`));
       return { timeout_ms: c.silent ? 30 : 3_600_000, receipts };
     };
@@ -66,9 +94,13 @@ for (const c of JSON.parse(readFileSync('../cases/workers.json', 'utf8')) as Cas
     const alive = setInterval(() => {}, 1000); // as a connection would keep the process alive
     t.after(() => clearInterval(alive));
     const how = { signal: over.signal, onError: () => {}, ...(c.delay && { delay: c.delay }), ...(c.max_lease && { maxLease: c.max_lease }) };
-    await work(ask, ask, 'g', async (job) => {
+    await work({ ask, aside: ask, mistakes: new Mistakes(true) }, 'g', async (job) => {
       got.handled.push(job.version);
-      if (c.fails?.includes(job.version)) throw new Error(error.repeat(c.times ?? 1));
+      if (c.fails?.includes(job.version)) {
+        const failure = failureOf(c, error.repeat(c.times ?? 1));
+        if (c.returns) return failure;
+        throw failure;
+      }
       slow ||= job.version === c.slow;
       if (job.version === c.slow && !job.signal.aborted) {
         await (c.told ? once(job.signal, 'abort') : new Promise<void>((resolve) => (heard = resolve)));

@@ -1,0 +1,112 @@
+import type { Connection } from './connection.js';
+import { IncompleteHistory } from './errors.js';
+import type { Event, Events } from './event.js';
+import { ERASED } from './forget.js';
+import { visitHistory, type Anchor, type Source } from './history.js';
+import { checkCallback, checkFlag, checkOptions, kindOf } from './options.js';
+import { payloadOf, readSnapshots, writeSnapshot, type Snapshot } from './snapshot.js';
+import { evolved, isCopyOf } from './state.js';
+
+/**
+ * A decision that has read `every` events since the last snapshot writes a new one. Only snapshots with the same `revision` are
+ * used. Give it a name and a number, such as 'balance-1', and raise the number whenever `initial` or `evolve` changes.
+ */
+export type Snapshotting = { revision: string; every: number };
+
+/** The definition of an aggregate. */
+export type AggregateOptions<State, E extends Events = Events> = {
+  /** The state of a stream without events. Each load gets a copy. */
+  initial: State;
+  /** Returns the state after one more event, and may change the state that it gets. */
+  evolve: (state: State, event: Event<E>) => State;
+  /** With snapshots, the state must be JSON. */
+  snapshot?: Snapshotting | undefined;
+  /** Passes over trimmed and erased events, in place of throwing `IncompleteHistory`. */
+  allowDeleted?: boolean | undefined;
+};
+
+/** The state of a stream, and the version to expect in an append. That is undefined if the stream never had an event. */
+export type Loaded<State> = { state: State; version: number | undefined };
+
+/** Says how the events of a stream become a state, for `load` and `decideStream`. It keeps nothing between calls, so one serves all streams. */
+export class Aggregate<State, E extends Events = Events> {
+  readonly evolve: (state: State, event: Event<E>) => State;
+  readonly snapshot: Readonly<Snapshotting> | undefined;
+  readonly allowDeleted: boolean;
+  readonly #initial: State;
+
+  constructor(options: AggregateOptions<State, E>) {
+    checkOptions(true, 'Aggregate', options, ['initial', 'evolve', 'snapshot', 'allowDeleted']);
+    const { initial, evolve, snapshot, allowDeleted } = options;
+    checkCallback('evolve', evolve ?? false);
+    checkFlag('allowDeleted', allowDeleted);
+    this.#initial = copyOf(initial);
+    if (snapshot !== undefined) {
+      checkSnapshotting(snapshot);
+      payloadOf(initial, 'initial');
+    }
+    this.evolve = evolve;
+    this.snapshot = snapshot && { ...snapshot };
+    this.allowDeleted = allowDeleted ?? false;
+  }
+
+  /** A new copy of the state without events. */
+  initial(): State {
+    return structuredClone(this.#initial);
+  }
+}
+
+function copyOf<State>(initial: State): State {
+  if (initial === undefined || typeof initial === 'function') {
+    throw new TypeError(`initial must be the state without events, or null for none, got ${kindOf(initial)}`);
+  }
+  const copy = structuredClone(initial);
+  if (!isCopyOf(initial, copy)) throw new TypeError('initial has an instance of a class, whose copy would lose its methods: use plain objects');
+  return copy;
+}
+
+function checkSnapshotting(snapshot: Snapshotting): void {
+  checkOptions(true, 'snapshot', snapshot, ['revision', 'every'], 'snapshot.');
+  const { revision, every } = snapshot;
+  if (typeof revision !== 'string' || revision === '') {
+    throw new TypeError("snapshot.revision must be a text that no other aggregate of the same streams has, such as 'balance-1'");
+  }
+  if (!Number.isInteger(every) || every < 1) throw new TypeError('snapshot.every must be a number of events, such as 100');
+}
+
+/** Loads a stream from its last snapshot on. Only a decision `saves` a new one, before its decider can change the state. */
+export async function load<State, E extends Events>(
+  connection: Connection, source: Source, aggregate: Aggregate<State, E>, saves: boolean,
+): Promise<Loaded<State>> {
+  if (!(aggregate instanceof Aggregate)) throw new TypeError(`aggregate must be a new Aggregate({ initial, evolve }), got ${kindOf(aggregate)}`);
+  const { snapshot: settings } = aggregate;
+  const stored = settings && (await readSnapshots(connection, source, settings.revision));
+  const resumed = stored?.snapshot && (await fold(connection, source, aggregate, stored.snapshot));
+  const { state, version, count, last } = resumed ?? (await fold(connection, source, aggregate))!;
+  if (saves && stored && last && count >= settings.every) {
+    await writeSnapshot(connection, source, settings.revision, { state, last }, stored.expected);
+  }
+  return { state, version: version < 0 ? undefined : version };
+}
+
+/** `count` events were read. `last` is the last of them, unless it is erased: no load would take a snapshot of that. */
+type Folded<State> = { state: State; version: number; count: number; last: Anchor | undefined };
+
+/** The result is undefined if the last event of the snapshot is no longer stored. */
+async function fold<State, E extends Events>(
+  connection: Connection, source: Source, aggregate: Aggregate<State, E>, snapshot?: Snapshot,
+): Promise<Folded<State> | undefined> {
+  let state = snapshot ? (snapshot.state as State) : aggregate.initial();
+  let count = 0;
+  let last: Anchor | undefined;
+  const onEvent = (e: Event<E>) => {
+    count++;
+    last = e.name === ERASED ? undefined : { version: e.version, id: e.id };
+    if (last) state = evolved(aggregate.evolve, state, e);
+  };
+  const onDeleted = (what: string) => {
+    if (!aggregate.allowDeleted) throw new IncompleteHistory(what, 'give the aggregate allowDeleted: true');
+  };
+  const version = await visitHistory(connection, source, { onEvent, onDeleted }, snapshot?.last);
+  return version === undefined ? undefined : { state, version, count, last };
+}

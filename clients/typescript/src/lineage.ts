@@ -1,0 +1,58 @@
+/** What `once` adds to an event about its cause. clients/cases/README.md specifies the bytes, which all clients share. */
+import type { Options } from './event.js';
+import type { Job } from './groups.js';
+import { texts } from './options.js';
+import { bytesOf, cut, fieldsOf, quoted, valueOf } from './values.js';
+
+/** A span, in the form of W3C Trace Context. */
+export type TraceContext = { traceparent: string; tracestate?: string | undefined };
+
+/** Connects a client with a tracer. `sierradb/otel` has these hooks for OpenTelemetry. */
+export type Tracing = {
+  /** The span that is active, if there is one. */
+  current(): TraceContext | undefined;
+  /** Runs a handler in a span of its own. `parent` is the span in which the job's event was appended. */
+  wrap(group: string, job: Job, parent: TraceContext | undefined, handle: () => Promise<void>): Promise<void>;
+};
+
+/** What an effect takes over from its cause. `id` is that of the cause. */
+export type Lineage = { id: string; correlation: string; trace: TraceContext | undefined };
+
+const tagMax = 255; // bytes
+
+/** The lineage of a cause with an id and decoded metadata. */
+export function lineageOf(id: string, metadata: unknown): Lineage {
+  const fields = fieldsOf(metadata) ?? {};
+  const traceparent = textOf(fields.traceparent);
+  const trace = traceparent === undefined ? undefined : { traceparent, tracestate: textOf(fields.tracestate) };
+  return { id, correlation: textOf(fields.$correlationId) ?? id, trace };
+}
+
+/**
+ * The metadata and the tags of an effect. The fields of its own metadata stay, and `onOtherCause` is called if they name
+ * another cause. `at` is where errors say that the event is.
+ */
+export function withLineage(
+  e: Options, lineage: Lineage, tagged: boolean, at: string, onOtherCause: () => void,
+): Pick<Options, 'metadata' | 'tags'> {
+  const given = Buffer.from(e.metadata === undefined ? '' : bytesOf(e.metadata, `${at}metadata`));
+  const bytes = given.length > 0 ? given : Buffer.from('{}');
+  const own = fieldsOf(valueOf(bytes));
+  if (own && '$causationId' in own && own.$causationId !== lineage.id) onOtherCause();
+  const tags = texts(`${at}tags`, e.tags);
+  const tag = cut(`$correlation:${textOf(own?.$correlationId) ?? lineage.correlation}`, tagMax);
+  const addsTag = tagged && !tags.includes(tag) && !tag.includes('\0'); // the server would refuse every try
+  return { metadata: own ? spliced(bytes, own, lineage) : bytes, tags: addsTag ? [...tags, tag] : tags };
+}
+
+/** Inserts the fields that a JSON object lacks before its closing brace. To parse and write it again could change its numbers. */
+function spliced(object: Buffer, own: Record<string, unknown>, { id, correlation, trace }: Lineage): Buffer {
+  const span = 'traceparent' in own ? undefined : trace; // a state belongs to its parent
+  const wanted = { $correlationId: correlation, $causationId: id, traceparent: span?.traceparent, tracestate: span?.tracestate };
+  const added = Object.entries(wanted).flatMap(([name, value]) => (value && !(name in own) ? [`,"${name}":${quoted(value)}`] : [])).join('');
+  const end = object.lastIndexOf('}');
+  const text = Object.keys(own).length > 0 ? added : added.slice(1);
+  return Buffer.concat([object.subarray(0, end), Buffer.from(text), object.subarray(end)]);
+}
+
+const textOf = (value: unknown): string | undefined => (typeof value === 'string' && value !== '' ? value : undefined);

@@ -1,0 +1,193 @@
+import type { Aggregate } from './aggregate.js';
+import type { Cache } from './cache.js';
+import type { Cause } from './cause.js';
+import type { Connection } from './connection.js';
+import { decideStream } from './decide-stream.js';
+import { decide, type Decider, type Finding } from './decide.js';
+import { IncompleteHistory, SierraError } from './errors.js';
+import type { Events, Keyed, New, Stored } from './event.js';
+import { withLineage, type Tracing } from './lineage.js';
+import { strictOf, type Strictness } from './mistakes.js';
+import { checkCallback, checkNoMore, checkOptions, kindOf } from './options.js';
+import { hasPrefixOf, type Query } from './query.js';
+import { canonical, keyOf } from './selection.js';
+import { transaction, type Appended, type Writer } from './transaction.js';
+
+/**
+ * The result of a call of `once`. It is `repeated` if the call has found that an earlier transaction of its step stands. A repeat
+ * with exactly the same events gets the first result instead, so `repeated: false` does not prove that this call was the first.
+ */
+export type Handled = (Appended & { repeated: false }) | { repeated: true };
+
+/** The options of a client that concern `once` and handlers. */
+export type Correlating = {
+  /** Gives the events of `once` the tag `$correlation:<id>`, by which the console finds all effects of a request. */
+  correlationTag?: boolean | undefined;
+  /** Runs each handler in a span, and writes the current span into the events of `once`. See `sierradb/otel`. */
+  tracing?: Tracing | undefined;
+};
+
+/** Where the events of a decision lie: their partition key, and a test of their stream ids. */
+type Scope = { key: string; has: (stream: string) => boolean };
+
+/**
+ * One transaction, which is stored once however often its cause is handled. Its events get their ids from the cause and the
+ * step, and `$causationId`, `$correlationId` and the trace context in their metadata. Its calls are strict in any client.
+ *
+ * Ids are unique only within a partition, so each repeat must write to the same one: derive a new stream's id from the cause.
+ */
+export class Once<E extends Events = Events> {
+  /** The id of the transaction's first event. */
+  readonly id: string;
+  readonly #client: Writer;
+  readonly #options: Correlating;
+  readonly #cause: Cause;
+  readonly #step: string;
+
+  constructor(client: Writer, options: Correlating, cause: Cause, step: string) {
+    if (typeof step !== 'string') throw new TypeError(`a step must be a text that is the same in each try, such as 'invoice', got ${kindOf(step)}`);
+    this.id = cause.idOf(step, 0);
+    this.#client = client;
+    this.#options = options;
+    this.#cause = cause;
+    this.#step = step;
+  }
+
+  /** Another transaction of the same cause. */
+  step(name: string): Once<E> {
+    return new Once(this.#client, this.#options, this.#cause, name);
+  }
+
+  /**
+   * Appends all events or none. If a job comes again, its first events stand. If a request comes again with other events, the
+   * call fails with IDCONFLICT, because its id was probably used for two requests.
+   */
+  async commit(events: New<E>[], ...more: never[]): Promise<Handled> {
+    checkNoMore(more, 'commit takes no options: each event has its own, as in { stream, name, expected }');
+    return this.#inStep(async () => {
+      try {
+        return { ...(await transaction(this.#writer({}), events, ['WITHPOSITION'], undefined, undefined, { strict: true })), repeated: false };
+      } catch (e) {
+        const difference = differenceOf(e);
+        if (difference === 'metadata' || (difference === 'content' && this.#cause.isJob)) return { repeated: true };
+        throw e;
+      }
+    });
+  }
+
+  /** `decide` of the client. The first outcome stands, even if `decider` now throws or returns something else. */
+  decide<State>(key: string, query: Query, decider: Decider<E, State>, options: Strictness & { cache: Cache<State, E> }): Promise<Handled | undefined>;
+  decide(key: string, query: Query, decider: Decider<E>, options?: Finding): Promise<Handled | undefined>;
+  async decide<Input>(key: string, query: Query, decider: Decider<E, Input>, options: Finding = {}): Promise<Handled | undefined> {
+    checkOptions(true, 'decide', options, ['cache', 'last', 'strict']);
+    const scope = { key, has: (stream: string) => hasPrefixOf(query, stream) };
+    return this.#decide(scope, decider, (watched) => decide(this.#writer(options), key, query, watched, strictly(options)));
+  }
+
+  /** `decideStream` of the client. The first outcome stands, even if `decider` now throws or returns something else. */
+  decideStream<State>(
+    stream: string, decider: Decider<E, State>, options: Keyed & Strictness & { aggregate: Aggregate<State, E> },
+  ): Promise<Handled | undefined>;
+  decideStream(stream: string, decider: Decider<E>, options?: Keyed & Strictness): Promise<Handled | undefined>;
+  async decideStream<Input>(stream: string, decider: Decider<E, Input>, options: Keyed & Strictness = {}): Promise<Handled | undefined> {
+    checkOptions(true, 'decideStream', options, ['aggregate', 'partitionKey', 'strict']);
+    const scope = { key: options.partitionKey || keyOf(stream), has: (other: string) => other === stream };
+    return this.#decide(scope, decider, (watched) => decideStream(this.#writer(options), stream, watched, strictly(options)));
+  }
+
+  /** If a decision appends nothing, its own earlier effect may be why. */
+  async #decide<Input>(
+    scope: Scope, decider: Decider<E, Input>, run: (decider: Decider<E, Input>) => Promise<Appended | undefined>,
+  ): Promise<Handled | undefined> {
+    checkCallback('decider', decider ?? false);
+    let hasRefused = false;
+    const watched = async (input: Input) => {
+      try {
+        return await decider(input);
+      } catch (e) {
+        hasRefused = true;
+        throw e;
+      }
+    };
+    return this.#inStep(async () => {
+      try {
+        const appended = await run(watched);
+        if (appended) return { ...appended, repeated: false };
+      } catch (e) {
+        const difference = differenceOf(e);
+        if (difference === 'metadata' || difference === 'content') return { repeated: true };
+        const mayBeRepeat = hasRefused || difference !== undefined || e instanceof IncompleteHistory;
+        if (mayBeRepeat && (await this.#isStored(scope))) return { repeated: true };
+        throw e;
+      }
+      return (await this.#isStored(scope)) ? { repeated: true } : undefined;
+    });
+  }
+
+  /** Anybody who can read the cause can compute the ids, so only an event within the scope of the decision counts. */
+  async #isStored(scope: Scope): Promise<boolean> {
+    const key = canonical(scope.key);
+    for (let n = 0; ; n++) {
+      const e = await lookUp(this.#client.connection, this.#cause.idOf(this.#step, n), key);
+      if (!e) return false;
+      if (e.partition_key === key && scope.has(e.stream_id.toString())) return true;
+    }
+  }
+
+  /** A second transaction of a step would be taken for a repeat of the first, and be lost. A call that fails frees its step. */
+  async #inStep<Result>(call: () => Promise<Result>): Promise<Result> {
+    const { steps, calls } = this.#cause;
+    if (steps.has(this.#step)) {
+      throw new SierraError(`INVALIDARG the step "${this.#step}" of this cause already has a transaction: give each transaction a step of ` +
+        "its own that is the same in each try, as in db.once(job, 'invoice') or once.step('invoice')");
+    }
+    steps.add(this.#step);
+    const result = call();
+    calls.add(result);
+    try {
+      return await result;
+    } catch (e) {
+      steps.delete(this.#step);
+      throw e;
+    } finally {
+      calls.delete(result);
+    }
+  }
+
+  #writer(how: Strictness): Writer {
+    return { ...this.#client, asEffects: (events) => events.map((e, n) => this.#asEffect(e, n, how)) };
+  }
+
+  #asEffect(e: New, n: number, how: Strictness): New {
+    if (e.id !== undefined) throw new SierraError(`INVALIDARG event ${n} has an id, which once sets itself: leave it out`);
+    const { lineage } = this.#cause;
+    const trace = this.#options.tracing?.current() ?? lineage.trace;
+    const onOtherCause = () => this.#client.connection.mistakes.report(
+      "the metadata of an event names another cause; once sets $causationId itself, so copy only your own fields from the cause's metadata",
+      { strict: e.strict ?? how.strict ?? true },
+    );
+    const added = withLineage(e, { ...lineage, trace }, this.#options.correlationTag ?? false, `events[${n}].`, onOtherCause);
+    return { ...e, ...added, id: this.#cause.idOf(this.#step, n) };
+  }
+}
+
+const strictly = <Options extends Strictness>(options: Options): Options => ({ ...options, strict: strictOf(options) ?? true });
+
+/** What an IDCONFLICT says that the events differ in. That is empty if an older node has answered, and undefined for other errors. */
+function differenceOf(e: unknown): string | undefined {
+  if (!(e instanceof SierraError && e.code === 'IDCONFLICT')) return undefined;
+  return /; it differs in: (\w+)/.exec(e.message)?.[1] ?? '';
+}
+
+/** The event with an id in the partition of a key. A user who may read only some streams gets NOPERM in place of null. */
+async function lookUp(connection: Connection, id: string, key: string): Promise<Stored | null> {
+  try {
+    return await connection.ask<Stored | null>(['EGET', id, 'PARTITION_KEY', key]).catch((e: unknown) => {
+      if (!(e instanceof SierraError && e.code === 'SYNTAX')) throw e;
+      return connection.ask<Stored | null>(['EGET', id]); // an older node searches all partitions
+    });
+  } catch (e) {
+    if (e instanceof SierraError && e.code === 'NOPERM') return null;
+    throw e;
+  }
+}

@@ -1,0 +1,43 @@
+/** How a handler ends, other than by returning or failing. */
+import { millisecondsOf, type Duration } from './duration.js';
+import type { Mistakes } from './mistakes.js';
+
+/** Thrown or returned by a handler, it parks the event without further tries. Its message is the reason. */
+export class Park extends Error {
+  override name = 'Park';
+}
+
+const timeMin = 1e11; // a time before 1973 is a duration, or counts seconds
+
+/**
+ * Thrown or returned by a handler, it has the event delivered again later, and uses no try. The later events of its stream wait,
+ * too. The wait may end early, and ends after 24 days, so a handler that depends on the time checks it and says `Later` again.
+ * It serves a few irregular waits: for timeouts, create a group with `after`.
+ */
+export class Later extends Error {
+  override name = 'Later';
+  readonly time: Date;
+
+  /** `when` is a Date, milliseconds since 1970, or a duration from now such as `{ seconds: 30 }`. */
+  constructor(when: Date | number | Duration) {
+    const isTime = when instanceof Date || typeof when === 'number';
+    const time = new Date(isTime ? when : Date.now() + millisecondsOf('Later', when));
+    if (isTime && !(time.getTime() >= timeMin)) {
+      throw new TypeError(`Later takes a Date, milliseconds since 1970 or a duration such as { seconds: 30 }, got ${String(when)}`);
+    }
+    super(`the handler waits until ${time.toISOString()}`);
+    this.time = time;
+  }
+}
+
+/** Throws an error that a handler has returned, and warns of a result that looks as if the worker would act on it. */
+export function checkResult(mistakes: Mistakes, result: unknown): void {
+  if (result instanceof Error) throw result;
+  if (result === false) mistakes.warn('a handler has returned false, and its event counts as done; to fail the event, throw an error');
+  if (looksLikeNewEvent(Array.isArray(result) ? result[0] : result)) {
+    mistakes.warn('a handler has returned events, which are not appended; append them with db.once(job).commit(events)');
+  }
+}
+
+const looksLikeNewEvent = (value: unknown): boolean =>
+  typeof value === 'object' && value !== null && 'stream' in value && 'name' in value && !('rawMetadata' in value);

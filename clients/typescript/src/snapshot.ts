@@ -1,0 +1,69 @@
+/** The snapshots of aggregates. clients/cases/README.md specifies their bytes, which all clients share. */
+import type { Connection } from './connection.js';
+import { SierraError, WrongVersion } from './errors.js';
+import { sent, type Stored } from './event.js';
+import type { Anchor, Source } from './history.js';
+import type { Word } from './link.js';
+import { hasHashTag, keyOf } from './selection.js';
+import { isCopyOf } from './state.js';
+import { bytesOf, fieldsOf, quoted, valueOf } from './values.js';
+
+/** A state, and the last event in it. */
+export type Snapshot = { state: unknown; last: Anchor };
+
+/** The stream of snapshots as it was read. `snapshot` is its last event if that fits, and `expected` its version. */
+export type Snapshots = { snapshot: Snapshot | undefined; expected: number | 'empty' };
+
+const name = 'Snapshot';
+// The user lacks the right, the id of the stream is too long, or the snapshot is corrupt.
+const unreadable = ['NOPERM', 'INVALIDARG', 'READERR'];
+
+const streamOf = ({ stream }: Source): string => (hasHashTag(stream) ? `snapshot-${stream}` : `snapshot-{${stream}}`);
+
+// With one key, no restore leaves a snapshot ahead of its events.
+const keyWords = ({ stream, partitionKey }: Source): Word[] => ['PARTITION_KEY', partitionKey || keyOf(stream)];
+
+/** The JSON of a state. It throws if the state would not come back as it is. */
+export function payloadOf(state: unknown, what: string): Buffer {
+  const payload = Buffer.from(bytesOf(state, what));
+  if (state instanceof Uint8Array || !isCopyOf(state, valueOf(payload))) {
+    throw new TypeError(`${what} does not come back from JSON as it is: with snapshots, a state has no Date, small bigint or instance of a class`);
+  }
+  return payload;
+}
+
+/** The result is undefined if the snapshots can't be read. They only save time, so that is no error. */
+export async function readSnapshots(connection: Connection, source: Source, revision: string): Promise<Snapshots | undefined> {
+  try {
+    const words = ['ESCAN', streamOf(source), '+', '-', 'COUNT', 1, ...keyWords(source)];
+    const { events: [last], first_version: first } = await connection.ask<{ events: Stored[]; first_version?: number }>(words);
+    if (last) return { snapshot: snapshotOf(last, source, revision), expected: last.stream_version };
+    return { snapshot: undefined, expected: first ? first - 1 : 'empty' };
+  } catch (e) {
+    if (!(e instanceof SierraError && unreadable.includes(e.code))) throw e;
+    connection.mistakes.warn(`a snapshot can't be read, so the whole stream is read; "${streamOf(source)}": ${e.message}`);
+    return undefined;
+  }
+}
+
+function snapshotOf(e: Stored, source: Source, wanted: string): Snapshot | undefined {
+  const { stream, revision, version, id } = fieldsOf(valueOf(e.metadata)) ?? {};
+  if (e.event_name.toString() !== name || stream !== source.stream || revision !== wanted) return undefined;
+  if (typeof version !== 'number' || !Number.isSafeInteger(version) || version < 0 || typeof id !== 'string') return undefined;
+  const state = valueOf(e.payload);
+  return state === undefined || Buffer.isBuffer(state) ? undefined : { state, last: { version, id } };
+}
+
+/** A failure only warns. WRONGVER is none: another client has just written a snapshot. */
+export async function writeSnapshot(
+  connection: Connection, source: Source, revision: string, { state, last }: Snapshot, expected: Snapshots['expected'],
+): Promise<void> {
+  try {
+    const metadata = Buffer.from(`{"stream":${quoted(source.stream)},"revision":${quoted(revision)},"version":${last.version},"id":"${last.id}"}`);
+    const one = sent({ stream: streamOf(source), name, data: payloadOf(state, 'state'), metadata, expected });
+    await connection.ask(['EAPPEND', ...one.words, ...keyWords(source)], [one]);
+  } catch (e) {
+    if (e instanceof WrongVersion || connection.closed) return;
+    connection.mistakes.warn(`a snapshot can't be written, so loads get slower; "${streamOf(source)}": ${String(e)}`);
+  }
+}

@@ -1,0 +1,113 @@
+// `once`, aggregates and workers: mistakes of this language, and older nodes. clients/cases has what all clients share.
+import assert from 'node:assert/strict';
+import { randomUUID } from 'node:crypto';
+import { test, type TestContext } from 'node:test';
+import { Aggregate, Later, SierraDB, type Job } from 'sierradb';
+import { stateOf, type Ask } from '../src/groups.js';
+import { list, Server, wire } from './server.js';
+
+function open(t: TestContext, url: string): SierraDB {
+  const db = new SierraDB(url);
+  t.after(() => db.close());
+  return db;
+}
+
+function warningsOf(t: TestContext): string[] {
+  const warnings: string[] = [];
+  t.mock.method(process, 'emitWarning', (text: string) => warnings.push(text));
+  return warnings;
+}
+
+const evolve = <State>(state: State) => state;
+const snapshot = { revision: 'test-1', every: 1 };
+
+test('wrong arguments are refused before anything is sent', async (t) => {
+  const db = open(t, '127.0.0.1:1');
+  const aggregate = new Aggregate({ initial: 0, evolve });
+  const mistakes: [() => unknown, RegExp][] = [
+    [() => db.once('order-7'), /is no UUID/],
+    [() => db.once({ id: randomUUID() } as never), /no copy of it/],
+    [() => db.once(randomUUID(), 1 as never), /a step must be a text/],
+    [() => db.once(randomUUID()).decideStream('a', () => [], aggregate as never), /decideStream takes \{ aggregate/],
+    [() => db.decideStream('a', () => [], { aggregate: undefined as never }), /must be a new Aggregate/],
+    [() => db.createGroup('g', { after: 600 as never }), /after needs a unit/],
+    [() => db.createGroup('g', { after: undefined }), /after needs a unit/],
+    [() => new Later(5000), /Later takes a Date/],
+    [() => new Later(new Date(NaN)), /Later takes a Date/],
+    [() => new Later('120' as never), /Later needs a unit/],
+    [() => new Aggregate({ initial: () => 0, evolve }), /initial must be the state/],
+    [() => new Aggregate({ initial: { cart: new (class Cart {})() }, evolve }), /instance of a class/],
+    [() => new Aggregate({ initial: { at: new Date() }, evolve, snapshot }), /does not come back from JSON/],
+    [() => new Aggregate({ initial: { seen: new Set() }, evolve, snapshot }), /initial.seen is a Set/],
+    [() => new Aggregate({ initial: 0, evolve, snapshot: { revision: 1 as never, every: 1 } }), /revision must be a text/],
+    [() => new SierraDB('a', { tracing: true as never }), /sierradb\/otel/],
+  ];
+  for (const [mistake, message] of mistakes) await assert.rejects(async () => await mistake(), message);
+});
+
+test('an aggregate shares no state, and writes no snapshot that would change it', async (t) => {
+  const warnings = warningsOf(t);
+  const db = open(t, (await Server.start(t)).url);
+  const initial: { times: Date[]; note?: string } = { times: [], note: undefined };
+  const aggregate = new Aggregate({ initial, snapshot, evolve: (state, e) => Object.assign(state, { times: [...state.times, e.time] }) });
+  await db.append('a', 'Made');
+  for (const count of [1, 2]) {
+    await db.decideStream('a', (state) => [{ stream: 'a', name: `Saw${state.times.splice(0).length}` }], { aggregate });
+    assert.equal((await list(db.read('a'))).at(-1)!.name, `Saw${count}`);
+  }
+  assert.deepEqual([initial.times, await db.version('snapshot-{a}')], [[], undefined]);
+  assert.match(warnings.join(), /^a snapshot can't be written.*does not come back from JSON/);
+});
+
+test('a handler is warned of results and causes that do not mean what they seem to', async (t) => {
+  const warnings = warningsOf(t);
+  const db = open(t, (await Server.start(t)).url);
+  await db.createGroup('g', { prefix: 'a' });
+  await db.appendAll([0, 1, 2, 3].map(() => ({ stream: 'a', name: 'Placed' })));
+  const events = [{ stream: 'b', name: 'Billed' }];
+  await db.work('g', (job) => [() => false, () => events, () => db.once(job.id), () => void db.once(job).commit(events)][job.version]!(), { untilEnd: true });
+  assert.match(warnings.join('\n'), /^.*returned false.*\n.*returned events.*\n.*the id of a job.*\n.*await it$/);
+  await assert.rejects(db.work('g', () => {}, { untilEnd: true, signal: AbortSignal.abort() }), { name: 'AbortError' });
+});
+
+test('another worker gets the streams that wait behind a slow event', async (t) => {
+  const db = open(t, (await Server.start(t, '--set', 'bucket.count=1')).url);
+  await db.createGroup('g', { tries: 1 });
+  for (const stream of ['slow', 'slow', 'b', 'c']) await db.append(stream, 'Placed');
+  const stop = new AbortController();
+  const done: string[] = [];
+  const help = (job: Job) => {
+    if (done.push(job.stream) === 2) stop.abort();
+  };
+  await db.work('g', async (job) => {
+    if (done.length === 0) await db.work('g', help, { name: 'second', signal: stop.signal });
+    done.push(`${job.stream}/${job.version}/${job.tries}/${job.signal.aborted}`);
+  }, { untilEnd: true });
+  assert.deepEqual([done.slice(0, 2).sort(), done.slice(2)], [['b', 'c'], ['slow/0/1/false', 'slow/1/1/false']]);
+});
+
+test('an older node names no difference, searches all partitions, and has no Later', async (t) => {
+  const warnings = warningsOf(t);
+  const conflict = '-IDCONFLICT event id is taken by another event or another transaction\r\n';
+  const db = open(t, await wire(t, await Server.start(t), (request) => {
+    if (/EGET.*PARTITION_KEY/s.test(String(request))) return '-SYNTAX unexpected "PARTITION_KEY"\r\n';
+    if (request.includes('EGRELEASE')) return '-UNAVAILABLE EGRELEASE with DELAY needs format 7, and node 2 has not said that it reads that\r\n';
+    return request.includes('Other') ? conflict : undefined;
+  }));
+  const request = randomUUID();
+  await db.once(request).commit([{ stream: 'a', name: 'Placed' }]);
+  await assert.rejects(db.once(request).commit([{ stream: 'a', name: 'Other' }]), { code: 'IDCONFLICT' });
+  assert.deepEqual(await db.once(request).decideStream('a', () => [{ stream: 'a', name: 'Other' }]), { repeated: true });
+  await db.createGroup('g');
+  const stop = new AbortController();
+  await db.work('g', () => {
+    stop.abort();
+    return new Later({ hours: 1 });
+  }, { signal: stop.signal });
+  assert.match(warnings.join(), /^Later uses up a try/);
+});
+
+test('the state of a group shows full buckets', async () => {
+  const ask = (() => Promise.resolve({ lag: 1, lag_ms: 2, pending: 0, delayed: 3, parked: 0, full_buckets: 4 })) as Ask;
+  assert.deepEqual(await stateOf(ask, 'g'), { lag: 1, behind: 2, pending: 0, delayed: 3, parked: 0, fullBuckets: 4 });
+});
