@@ -6,22 +6,19 @@ import uuid
 from collections.abc import Callable
 from dataclasses import dataclass
 
-from sierradb import Event, New, Query, QueryItem, SierraDB, id_from, reached
+from sierradb import Aggregate, Event, New, Query, QueryItem, SierraDB, reached
 
 SECRET = b"a secret of the application"
+BALANCE = Aggregate(0, lambda balance, e: balance + e.data["amount"], revision="balance-1", snapshot_every=100)
 
 
 def withdraw(db: SierraDB, account: str, amount: int, request: str) -> None:
-    event_id = id_from(request, "withdrawal")
-
-    def decision(history: list[Event]) -> list[New]:
-        if any(e.id == event_id for e in history):
-            return []  # the request has come again
-        if sum(e.data["amount"] for e in history) < amount:
+    def decision(balance: int) -> list[New]:
+        if balance < amount:
             raise ValueError("the balance is too low")
-        return [New(account, "Moved", {"amount": -amount}, id=event_id)]
+        return [New(account, "Moved", {"amount": -amount})]
 
-    db.decide_stream(account, decision)
+    db.once(request).decide_stream(account, decision, aggregate=BALANCE)
 
 
 def upcast(e: Event) -> dict[str, str]:
@@ -63,7 +60,7 @@ def register(db: SierraDB, user: int, email: str) -> bool:
     tag = "email:" + hmac.new(SECRET, email.lower().encode(), "sha256").hexdigest()
     events = [
         New(f"{{trials}}user-{user}", "TrialStarted", tags=[tag]),
-        New(f"{{trials}}personal-{user}", "ContactGiven", {"email": email}),
+        New(f"{{trials}}personal-{user}", "ContactGiven", {"email": email}, expected="empty"),
     ]
     same_address = Query([QueryItem(tags=[tag])], prefixes=["{trials}"])
     return db.decide("{trials}", same_address, lambda earlier: [] if earlier else events) is not None
@@ -78,7 +75,7 @@ def main(db: SierraDB) -> None:
     request = str(uuid.uuid4())
     for _ in range(2):
         withdraw(db, "account-1", 30, request)
-    print("balance after a repeated request:", sum(e.data["amount"] for e in db.read("account-1")))
+    print("balance after a repeated request:", db.load("account-1", BALANCE).state)
 
     db.append("person-1", "Registered", {"name": "Ada Lovelace"})
     db.append("person-2", "Registered", {"first": "Grace", "last": "Hopper"}, metadata={"schema": 2})

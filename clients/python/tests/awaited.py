@@ -24,6 +24,22 @@ class Awaited:
 
         return call
 
+    def once(self, *arguments: Any) -> "Awaited":
+        return self.around(self.db.once(*arguments))
+
+    def step(self, name: str) -> "Awaited":
+        return self.around(self.db.step(name))
+
+    @property
+    def id(self) -> str:
+        return self.db.id
+
+    def around(self, view: sierradb.asyncio.Once) -> "Awaited":
+        """The same for a view of `once`."""
+        awaited = object.__new__(Awaited)
+        awaited.loop, awaited.db = self.loop, view
+        return awaited
+
     def iterate(self, items: AsyncGenerator[Any, None]) -> Iterator[Any]:
         try:
             while (item := self.loop.run_until_complete(anext(items, None))) is not None:

@@ -1,10 +1,12 @@
 """The cases that all packages share, with and without asyncio. clients/cases/README.md explains them."""
 
+import asyncio
 import itertools
 import json
 import math
-from collections.abc import Sequence
-from contextlib import closing
+import time
+from collections.abc import Callable, Sequence
+from contextlib import AbstractContextManager, closing, nullcontext
 from datetime import timedelta
 from pathlib import Path
 from subprocess import CalledProcessError
@@ -16,7 +18,7 @@ import redis
 import sierradb
 from awaited import Awaited
 from servers import Server, cluster, tool, wait_for
-from sierradb import Cache, Event, New, Query, QueryItem
+from sierradb import Aggregate, Cache, Event, Job, New, Query, QueryItem, TraceContext
 
 CASES = Path(__file__).parents[2] / "cases"
 STEPS = json.loads((CASES / "cases.json").read_text("utf-8"))
@@ -71,13 +73,39 @@ def check(event: Event, want: dict[str, Any]) -> None:
             assert getattr(event, key) == value
 
 
+def aggregate_of(revision: str | None = None, every: int | None = None, allow_deleted: bool = False) -> Aggregate[int]:
+    return Aggregate(0, lambda n, _: n + 1, revision=revision, snapshot_every=every, allow_deleted=allow_deleted)
+
+
+def versions_of(result: sierradb.Appended | sierradb.Handled | None, repeated: bool) -> list[int]:
+    assert getattr(result, "repeated", False) == repeated
+    appended = result.appended if isinstance(result, sierradb.Handled) else result
+    return appended.versions if appended else []
+
+
+class FakeTracing:
+    def __init__(self) -> None:
+        self.context: TraceContext | None = None
+        self.parent: str | None = None
+
+    def current(self) -> TraceContext | None:
+        return self.context
+
+    def wrap(self, group: str, job: Job, parent: TraceContext | None) -> AbstractContextManager[None]:
+        self.parent = parent.traceparent if parent else ""
+        return nullcontext()
+
+
 class Run:
-    def __init__(self, client: Any, nodes: list[Server], strict: bool, log: pytest.LogCaptureFixture) -> None:
+    def __init__(self, client: Any, nodes: list[Server], log: pytest.LogCaptureFixture, **options: bool) -> None:
         self.client, self.nodes, self.server = client, nodes, nodes[0]
         self.url = "redis://" + ",".join(f"127.0.0.1:{node.port}" for node in nodes)
-        self.strict = strict
+        self.tracing = FakeTracing()
+        self.options = {**options, "tracing": self.tracing}
         self.log = log
-        self.db = client(self.url, strict=strict)
+        self.db = client(self.url, **self.options)
+        self.job: Job | None = None  # whose handler runs
+        self.view: Any = None  # during a step `once`
         self.kept = {"start": None, "latest": sierradb.LATEST}
         self.lost: list[str] = []
         self.caches: dict[str, Cache[int]] = {}
@@ -91,10 +119,24 @@ class Run:
     def append_all(self, events: list[dict[str, Any]]) -> Any:
         return self.db.append_all([new(e) for e in events])
 
-    def commit(self, events: list[dict[str, Any]], keep: str) -> Any:
-        appended = self.db.commit([new(e) for e in events])
-        self.kept[keep] = appended.position
-        return appended.versions
+    def once(self, then: list[Any], request: str = "", step: str = "", trace: dict[str, str] | None = None) -> str:
+        view = self.db.once(request or self.job, step)
+        self.view, self.tracing.context = view, trace and TraceContext(**trace)
+        self.steps(then)
+        self.view, self.tracing.context = None, None
+        return view.id
+
+    def writer(self, step: str | None) -> Any:
+        return (self.view or self.db) if step is None else self.view.step(step)
+
+    def commit(self, events: list[Any], keep: str = "", step: str | None = None, repeated: bool = False) -> Any:
+        result = self.writer(step).commit([new(e) for e in events])
+        if keep:
+            self.kept[keep] = result.position
+        return versions_of(result, repeated)
+
+    def load(self, stream: str, aggregate: dict[str, Any], key: str | None = None) -> Any:
+        return self.db.load(stream, aggregate_of(**aggregate), partition_key=key)._asdict()
 
     def reached(self, reader: str, wanted: str) -> bool:
         return sierradb.reached(self.kept[reader], self.kept[wanted])
@@ -111,37 +153,51 @@ class Run:
             key, query_of(query), [new(e) for e in events], *options.values(), strict=strict
         ).versions
 
-    def decide(
+    def decision(
         self,
-        key: str,
-        query: dict[str, Any],
+        decide: Callable[[Any, Any], Any],
         events: list[Any],
         rivals: Sequence[Any] = (),
         count: float = math.inf,
-        stream: str = "",
-        strict: bool | None = None,
-        last: int | None = None,
-        cache: str = "",
-    ) -> Any:
+        deletes: str = "",
+        refuses: bool = False,
+        step: str | None = None,
+        repeated: bool = False,
+    ) -> dict[str, Any]:
+        """Calls `decide` with the client or the view, and with the function of the step."""
         seen: list[int] = []
-        self.folded = []
 
         def decider(matching: Any) -> list[New]:
-            if stream and not seen:
+            if deletes and not seen:
                 with sierradb.SierraDB(self.url) as admin:
-                    admin.trim(stream, keep=0)
+                    admin.trim(deletes, keep=0)
             if len(seen) < len(rivals):
                 with sierradb.SierraDB(self.url) as rival:
                     rival.append_all([new(rivals[len(seen)])])
-            seen.append(matching if cache else len(matching))
+            seen.append(matching if isinstance(matching, int) else len(matching))
+            if refuses and seen[-1] >= count:
+                raise sierradb.SierraError("REFUSED by the decider")
             return [new(e) for e in events] if seen[-1] < count else []
 
         async def decide_later(matching: Any) -> list[New]:
             return decider(matching)
 
+        result = decide(self.writer(step), decide_later if self.client is Awaited else decider)
+        return {"seen": seen, "versions": versions_of(result, repeated)}
+
+    def decide(
+        self,
+        key: str,
+        query: dict[str, Any],
+        stream: str = "",
+        strict: bool | None = None,
+        last: int | None = None,
+        cache: str = "",
+        **rest: Any,
+    ) -> Any:
+        self.folded = []
         options = {"strict": strict, "last": last, "cache": self.cache(cache) if cache else None}
-        appended = self.db.decide(key, query_of(query), decide_later if self.client is Awaited else decider, **options)
-        result = {"seen": seen, "versions": appended.versions if appended else []}
+        result = self.decision(lambda db, f: db.decide(key, query_of(query), f, **options), deletes=stream, **rest)
         return {**result, "folded": self.folded} if cache else result
 
     def cache(self, name: str) -> Cache[int]:
@@ -166,22 +222,11 @@ class Run:
         return list(self.db.read(raw(stream).decode(), start, backwards=backwards, partition_key=key, **options))
 
     def decide_stream(
-        self, stream: str, events: list[Any], rivals: Sequence[Any] = (), count: float = math.inf, key: Any = None
+        self, stream: str, key: Any = None, strict: bool | None = None, aggregate: Any = None, **rest: Any
     ) -> Any:
-        seen: list[int] = []
-
-        def decider(history: list[Event]) -> list[New]:
-            if len(seen) < len(rivals):
-                with sierradb.SierraDB(self.url) as rival:
-                    rival.append_all([new(rivals[len(seen)])])
-            seen.append(len(history))
-            return [new(e) for e in events] if len(history) < count else []
-
-        async def decide_later(history: list[Event]) -> list[New]:
-            return decider(history)
-
-        appended = self.db.decide_stream(stream, decide_later if self.client is Awaited else decider, partition_key=key)
-        return {"seen": seen, "versions": appended.versions if appended else []}
+        aggregate = None if aggregate is None else aggregate_of(**aggregate)
+        options = {"partition_key": key, "strict": strict, "aggregate": aggregate}
+        return self.decision(lambda db, f: db.decide_stream(stream, f, **options), **rest)
 
     def get(self, id: str) -> Any:
         return self.db.get(id)
@@ -199,8 +244,11 @@ class Run:
         assert self.db.execute(*words)
 
     def groups(self) -> list[str]:
-        groups = self.db.groups()
-        return [f"{g.name}/{g.prefix}/{'+'.join(g.events or [])}/{round(1000 * g.timeout)}/{g.tries}" for g in groups]
+        return [
+            f"{g.name}/{g.prefix}/{'+'.join(g.events or [])}/{round(1000 * g.timeout)}/{g.tries}"
+            + (f"/{g.after // timedelta(milliseconds=1)}" if g.after else "")
+            for g in self.db.groups()
+        ]
 
     def streams(self, prefix: str = "") -> Any:
         return [{"id": s.id, "version": s.version} for s in self.db.streams(prefix)]
@@ -241,10 +289,12 @@ class Run:
         return True
 
     def await_deleted(self, after: str) -> None:
-        wait_for(lambda: self.db.deleted(self.kept[after], now=True))
+        assert self.db.await_deleted(self.kept[after]).done
 
     def warnings(self) -> int:
-        return sum("a strict client would refuse" in record.message for record in self.log.records)
+        return sum(
+            record.message.startswith(("a strict client would", "probably a mistake")) for record in self.log.records
+        )
 
     def retain(self, max_age: int | None = None, **policy: Any) -> None:
         if max_age is not None:
@@ -346,16 +396,23 @@ class Run:
             self.db.version("s")  # waits until the server is there
             node.execute_command("ECLUSTER", "UPGRADE")
 
-    def create_group(self, query: dict[str, Any] | None = None, after: str = "start", tries: int = 1) -> None:
+    def create_group(
+        self, query: Any = None, after: str = "start", tries: int = 1, group: str = "g", after_ms: int = 0
+    ) -> None:
         wanted = None if query is None else query_of(query)
-        self.db.create_group("g", query=wanted, start=self.kept[after], tries=tries, timeout=3600)
+        delay = {"after": timedelta(milliseconds=after_ms)} if after_ms else {}
+        self.db.create_group(group, query=wanted, start=self.kept[after], tries=tries, timeout=3600, **delay)
+
+    def await_due(self) -> int:
+        wait_for(lambda: self.db.group_state("g").due is not None)
+        return round(self.db.group_state("g").due / 3600)
 
     def group_query(self) -> list[str]:
         query = self.db.groups()[0].query
         return ["+".join(query.prefixes), *(f"{'+'.join(item.names)}/{'+'.join(item.tags)}" for item in query.items)]
 
-    def update_filter(self, query: dict[str, Any]) -> None:
-        self.db.update_group("g", query=query_of(query))
+    def update_filter(self, query: dict[str, Any], strict: bool | None = None) -> None:
+        self.db.update_group("g", query=query_of(query), strict=strict)
 
     def refilter(self, after: str, keep: str) -> None:
         self.kept[keep] = sierradb.refilter(self.kept[after])
@@ -384,28 +441,56 @@ class Run:
     def group_position(self, keep: str) -> None:
         self.kept[keep] = self.db.group_position("g")
 
-    def work(self, count: int, failing: bool = False, **options: float) -> list[int]:
-        worker, versions = self.client(self.url), []
+    def work(
+        self,
+        count: int = 0,
+        failing: bool = False,
+        group: str = "g",
+        until_end: bool = False,
+        ids_of: str | None = None,
+        later: int | None = None,
+        meanwhile: Sequence[Any] = (),
+        parent: str | None = None,
+        delay: int = 1000,
+    ) -> list[int]:
+        worker, versions, failures = self.client(self.url, **self.options), [], []
 
-        def handle(job: sierradb.Job) -> None:
+        def begin(job: Job) -> bool:
+            """Says whether the worker has had enough."""
+            self.job = job
             versions.append(job.version)
-            if len(versions) == count:
+            try:
+                self.steps(meanwhile if len(versions) == 1 else ())
+            except Exception as e:  # the worker would take it for a failed try
+                failures.append(e)
+            return len(versions) == count and not until_end
+
+        def end(job: Job) -> None:
+            if failing:
+                raise ValueError(job.name)
+            if later is not None and len(versions) <= count:
+                raise sierradb.Later(time.time() + later / 1000)
+
+        def handle(job: Job) -> None:
+            if begin(job):
                 worker.close()
-            if failing:
-                raise ValueError(job.name)
+            end(job)
 
-        async def handle_later(job: sierradb.Job) -> None:
-            versions.append(job.version)
-            if len(versions) == count:
+        async def handle_later(job: Job) -> None:
+            if await asyncio.to_thread(begin, job):  # the steps run another event loop
                 await worker.db.close()
-            if failing:
-                raise ValueError(job.name)
+            end(job)
 
-        worker.work("g", handle_later if self.client is Awaited else handle, **options)
+        handler = handle_later if self.client is Awaited else handle
+        worker.work(group, handler, delay=delay / 1000, until_end=until_end, ids_of=ids_of)
+        worker.close()
+        if failures:
+            raise failures[0]
+        assert parent in (None, self.tracing.parent)
         return versions
 
-    def fail(self, count: int, delay: int = 1000) -> list[int]:
-        return self.work(count, failing=True, delay=delay / 1000)
+    def fail(self, **options: Any) -> list[int]:
+        return self.work(failing=True, **options)
 
     def parked(self) -> list[str]:
         jobs = self.db.parked("g")
@@ -415,7 +500,7 @@ class Run:
         return [*receipts, *(job.receipt for job in self.db.parked("g") if job.version in versions)]
 
     def replay(self, **which: Any) -> Any:
-        return self.db.replay_events("g", *self.receipts(**which)) if which else self.db.replay("g")
+        return self.db.replay_events("g", *self.receipts(**which)) if which else self.db.replay_all("g")
 
     def discard(self, **which: Any) -> Any:
         return self.db.discard_events("g", *self.receipts(**which)) if which else self.db.discard_all("g")
@@ -435,7 +520,7 @@ class Run:
                 self.lost = []
 
     def lossy_step(self, **step: Any) -> None:
-        direct, self.db = self.db, self.client(self.server.url, strict=self.strict)
+        direct, self.db = self.db, self.client(self.server.url, **self.options)
         logged = len(self.log.records)
         self.server.appends = 2  # the wire loses the reply to every third
         self.step(**step)
@@ -467,20 +552,23 @@ class Run:
             assert len(got) == len(gives)
             for event, want in zip(got, gives, strict=True):
                 check(event, want)
-        else:
+        elif do != "once" or gives is not None:
             assert got == gives
 
 
 @pytest.mark.parametrize("client", [sierradb.SierraDB, Awaited])
 @pytest.mark.parametrize("case", STEPS, ids=lambda case: case["name"])
 def test_case(tmp_path: Path, case: dict[str, Any], client: Any, caplog: pytest.LogCaptureFixture) -> None:
-    assert set(case) <= {"name", "buckets", "nodes", "strict", "archive", "steps"}
+    assert set(case) <= {"name", "buckets", "nodes", "strict", "archive", "rights", "correlation_tag", "steps"}
     settings = ["--set", f"bucket.count={case.get('buckets', 1)}"]
     if case.get("archive"):
         (tmp_path / "archive").mkdir()
         settings += ["--set", f"backup.to={tmp_path / 'archive'}"]
+    if "rights" in case:
+        (tmp_path / "users").write_text(f"default {case['rights']}\n")
+        settings += ["--users", str(tmp_path / "users")]
     with cluster(tmp_path, case.get("nodes", 1), *settings) as nodes:
-        run = Run(client, nodes, case.get("strict", False), caplog)
+        run = Run(client, nodes, caplog, **{name: case.get(name, False) for name in ("strict", "correlation_tag")})
         run.steps(case["steps"])
         run.close()
 

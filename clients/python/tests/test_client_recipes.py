@@ -11,17 +11,20 @@ import pytest
 
 from servers import BINARY, Server
 from sierradb import Event, New, SierraDB, WrongVersion, id_from
+from sierradb._cause import Cause
+from sierradb._lineage import lineage_of
 from sierradb.testing import TemporaryServer
 
 CLIENTS = Path(__file__).parents[2]
 EXAMPLE = CLIENTS / "python" / "examples" / "recipes.py"
 
 
-def test_recipes(server: Server, capsys: pytest.CaptureFixture[str]) -> None:
+def test_recipes(server: Server, capsys: pytest.CaptureFixture[str], caplog: pytest.LogCaptureFixture) -> None:
     """Its wire loses every third reply to an append."""
     with SierraDB(server.url, strict=True) as db:
         runpy.run_path(str(EXAMPLE))["main"](db)
     assert capsys.readouterr().out == (CLIENTS / "cases" / "recipes.txt").read_text()
+    assert not [record for record in caplog.records if record.name == "sierradb"]
 
 
 def test_the_guide_shows_the_example() -> None:
@@ -34,6 +37,9 @@ def test_the_guide_shows_the_example() -> None:
 @pytest.mark.parametrize("case", json.loads((CLIENTS / "cases" / "ids.json").read_text("utf-8")))
 def test_id_from(case: dict[str, Any]) -> None:
     assert id_from(case["cause"], case["purpose"]) == case["gives"]
+    if once := case.get("once"):
+        cause = Cause(lineage_of(case["cause"], None), once["group"], once["key"])
+        assert cause.id_of(once["step"], once["n"]) == case["gives"]
 
 
 def test_id_from_wants_a_uuid() -> None:

@@ -149,7 +149,7 @@ MISTAKES: list[tuple[str, Callable[[Any], object]]] = [
     ("another hash tag", lambda db: list(db.follow(partition="{a}", prefix="log-{b}", until_end=True))),
     ("another hash tag", lambda db: list(db.read_partition("{a}", query=Query(prefixes=["{b}"])))),
     ("a number counts seconds", lambda db: db.append("a", "B", time=20260101)),
-    ("lacks the braces", lambda db: db.decide("{school}", Query(prefixes=["school"]), lambda _: None)),
+    ("lacks the braces", lambda db: db.decide("{school}", Query(prefixes=["school"]), lambda _: [])),
     ("no wildcard in a stream id", lambda db: list(db.read("cart-*"))),
     ("no wildcard for event names", lambda db: list(db.follow(events=["*"], until_end=True))),
     ("no wildcard in a tag", lambda db: db.find("{s}", Query([QueryItem(tags=["course:*"])]))),

@@ -2,7 +2,9 @@
 
 import asyncio
 import json
+import math
 import threading
+import time
 from collections import defaultdict
 from pathlib import Path
 
@@ -14,7 +16,11 @@ import sierradb.asyncio
 from servers import wait_for
 
 CASES = json.loads((Path(__file__).parents[2] / "cases" / "workers.json").read_text("utf-8"))
-LISTS = "handled", "acked", "released", "told", "reasons", "without_reason", "refused"
+LISTS = "handled", "acked", "released", "postponed", "parked", "told", "reasons", "without_reason", "refused"
+FIELDS = {
+    *LISTS, "name", "streams", "tries", "delay", "max_lease", "fails", "later", "parks", "panics", "returns", "error",
+    "times", "slow", "slow_ack", "loses", "silent", "release_fails", "older", "older_store", "delayed", "warnings",
+}  # fmt: skip
 
 
 class Node:
@@ -26,6 +32,7 @@ class Node:
         self.dealt = self.slow = False
         self.heard, self.extended = threading.Event(), threading.Event()
         self.slow_ack = case.get("slow_ack")
+        self.release_fails = case.get("release_fails")
 
     def execute_command(self, name, _group, *words):
         if name == "EGREAD":
@@ -36,6 +43,11 @@ class Node:
             self.extended.wait()
         if name == "EGFAIL":
             return self.fail(*words)
+        if name == "EGRELEASE" and words[0] == "DELAY":
+            return self.postpone(*words[1:])
+        if name == "EGRELEASE" and self.release_fails:
+            self.release_fails = False
+            raise redis.ResponseError("try again")
         if name != "EGEXTEND":
             which = "acked" if name == "EGACK" else "released"
             self.got[which] = sorted({*self.got[which], *map(int, words)})
@@ -45,24 +57,47 @@ class Node:
             self.extended.set()
         if self.slow and name == "EGEXTEND" and self.case.get("silent"):
             self.heard.wait()
-        elif self.slow and name == ("EGRELEASE" if "max_lease" in self.case else "EGEXTEND"):
+        elif self.slow and name == ("EGRELEASE" if "released" in self.case else "EGEXTEND"):
             self.heard.set()
         lost = [b"%d" % i for i in self.case.get("loses", []) if self.slow]
         held = [receipt for receipt in words if receipt not in lost]
         return {b"timeout_ms": 30 if self.case.get("silent") else 3_600_000, b"receipts": held}
 
-    def fail(self, receipt: str, _delay: str, delay: int, *more: str) -> None:
+    def postpone(self, delay: int, receipt: str) -> None:
+        if self.case.get("older"):
+            raise redis.ResponseError('INVALIDARG expected a receipt, got "DELAY"')
+        if self.case.get("older_store"):
+            raise redis.ResponseError("UNAVAILABLE EGRELEASE with DELAY needs format 7: send ECLUSTER UPGRADE")
         self.got["delayed"] = delay
+        self.got["postponed"].append(int(receipt))
+
+    def fail(self, receipt: str, how: str, *more: str) -> None:
+        if how == "PARK":
+            self.got["parked"].append(int(receipt))
+        else:
+            self.got["delayed"], *more = more
         which = "without_reason" if not more else "refused" if self.case.get("older") else "reasons"
         self.got[which].append(int(receipt))
         if which == "refused":
             raise redis.ResponseError("SYNTAX unexpected REASON")
-        assert not more or (len(more[1].encode()) <= 1024 and more[1].endswith(self.error))
+        assert not more or (len(more[1].encode()) <= 1024 and ("later" in self.case or more[1].endswith(self.error)))
 
-    def ends(self, job: sierradb.Job) -> None:
+    def ends(self, job: sierradb.Job) -> Exception | None:
+        """Returns what the handler returns."""
         if job.lease_lost:
             self.got["told"].append(job.version)
             self.heard.set()
+        if job.version not in self.case.get("fails", []):
+            return None
+        if self.case.get("returns"):
+            return self.failure()
+        raise self.failure()
+
+    def failure(self) -> Exception:
+        if "later" in self.case:
+            return sierradb.Later(time.time() + self.case["later"] / 1000)
+        kind = sierradb.Park if self.case.get("parks") else AssertionError if self.case.get("panics") else ValueError
+        return kind(self.error * self.case.get("times", 1))
 
     def deal(self):
         if self.dealt:
@@ -80,8 +115,8 @@ class Node:
     def begins(self, job):
         """Says whether the handler has to wait."""
         self.got["handled"].append(job.version)
-        if job.version in self.case.get("fails", []):
-            raise ValueError(self.error * self.case.get("times", 1))
+        if job.version == self.case.get("slow") and "released" in self.case and "max_lease" not in self.case:
+            sierradb._worker.SLOW_AFTER = 0  # as if a second had passed
         self.slow = self.slow or job.version == self.case.get("slow")
         return job.version == self.case.get("slow")
 
@@ -101,10 +136,10 @@ def blocking(case, settings):
     db, node = sierradb.SierraDB(), Node(case)
     db._open = lambda _: [node]
 
-    def handle(job: sierradb.Job) -> None:
+    def handle(job: sierradb.Job) -> Exception | None:
         if node.begins(job):
             wait_for(lambda: job.lease_lost if "told" in case else node.heard.is_set())
-        node.ends(job)
+        return node.ends(job)
 
     with pytest.raises(sierradb.SierraError, match="NOTFOUND"):
         db.work("g", handle, **settings)
@@ -118,7 +153,7 @@ def awaiting(case, settings):
     async def handle(job):
         if node.begins(job):
             await asyncio.to_thread(wait_for, lambda: job.lease_lost if "told" in case else node.heard.is_set())
-        node.ends(job)
+        return node.ends(job)
 
     with pytest.raises(sierradb.SierraError, match="NOTFOUND"):
         asyncio.run(db.work("g", handle, **settings))
@@ -127,7 +162,10 @@ def awaiting(case, settings):
 
 @pytest.mark.parametrize("client", [blocking, awaiting])
 @pytest.mark.parametrize("case", CASES, ids=lambda case: case["name"])
-def test_worker(case, client, monkeypatch):
+def test_worker(case, client, monkeypatch, caplog):
+    assert set(case) <= FIELDS
+    monkeypatch.setattr(sierradb._worker, "SLOW_AFTER", math.inf)
     monkeypatch.setattr(sierradb._worker, "RENEW_EVERY", 0.01)
     node = client(case, {name: case[name] / 1000 for name in ("delay", "max_lease") if name in case})
     assert node.got == {name: case.get(name, None if name == "delayed" else []) for name in node.got}
+    assert sum(text.startswith("probably a mistake") for text in caplog.messages) == case.get("warnings", 0)

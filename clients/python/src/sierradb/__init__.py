@@ -1,29 +1,46 @@
 """Events in SierraDB: append, read, follow."""
 
-import inspect
+import functools
 import threading
+import uuid
 from collections.abc import Callable, Generator, Iterable, Iterator, Sequence
-from contextlib import closing, nullcontext, suppress
+from contextlib import AbstractContextManager, closing, nullcontext, suppress
 from datetime import timedelta
-from typing import Any, Self, overload
+from typing import Any, Concatenate, ParamSpec, Self, overload
 from weakref import WeakKeyDictionary
 
 import redis
 from redis.backoff import NoBackoff
 from redis.retry import Retry
 
-from . import _addresses, _cluster, _core, _decide, _decide_stream, _follow, _forget, _groups, _retention, _worker
-from ._cache import Cache, State
+from . import (
+    _addresses,
+    _aggregate,
+    _cluster,
+    _core,
+    _decide,
+    _decide_stream,
+    _follow,
+    _forget,
+    _groups,
+    _retention,
+    _worker,
+)
+from ._aggregate import Aggregate, Loaded
+from ._cache import Cache
 from ._callbacks import refuse_deferred, refuse_unfinished
+from ._cause import cause_of
 from ._cluster import Cluster, ClusterBucket, ClusterMove, ClusterNode, ClusterReplica
-from ._core import LATEST, CertificateRefused
-from ._decide import Decider, Found
+from ._core import LATEST, Asking, CertificateRefused, Commands, Result
+from ._decide import Decider, Found, Returned
 from ._events import (
+    OMITTED,
     Appended,
     Closed,
     Duration,
     Event,
     Expected,
+    IncompleteHistory,
     Key,
     Matched,
     New,
@@ -34,17 +51,22 @@ from ._events import (
     WrongVersion,
 )
 from ._forget import ERASED, Deletion, Erased, Trimmed
-from ._groups import Group, GroupConsumer, GroupState, Job, Park, PendingEvent
+from ._groups import Group, GroupConsumer, GroupState, Job, PendingEvent
 from ._id_from import id_from
+from ._lineage import Correlating, TraceContext, Tracing
+from ._once import Handled, View
+from ._outcome import Later, Park
 from ._pages import Page, offers_packed
 from ._positions import reached, refilter, since
 from ._query import Query, QueryItem, narrowing
 from ._retention import Policy, PolicyEffect, Rule
 from ._selection import select
+from ._state import State
 
 __all__ = [
     "ERASED",
     "LATEST",
+    "Aggregate",
     "Appended",
     "Cache",
     "CertificateRefused",
@@ -63,9 +85,14 @@ __all__ = [
     "Group",
     "GroupConsumer",
     "GroupState",
+    "Handled",
+    "IncompleteHistory",
     "Job",
+    "Later",
+    "Loaded",
     "Matched",
     "New",
+    "Once",
     "Page",
     "Park",
     "PendingEvent",
@@ -78,6 +105,8 @@ __all__ = [
     "SierraError",
     "Stream",
     "Time",
+    "TraceContext",
+    "Tracing",
     "Trimmed",
     "Unknown",
     "WrongVersion",
@@ -88,6 +117,30 @@ __all__ = [
 ]
 
 
+_Arguments = ParamSpec("_Arguments")
+
+
+def _method(
+    command: Callable[Concatenate[Commands, _Arguments], Asking[Result]],
+) -> Callable[Concatenate["SierraDB", _Arguments], Result]:
+    """The method for a command with one result. The command declares the arguments for both clients."""
+
+    @functools.wraps(command)
+    def method(self: "SierraDB", /, *arguments: _Arguments.args, **options: _Arguments.kwargs) -> Result:
+        return self._result(command(self._commands, *arguments, **options))
+
+    return method
+
+
+class Once(View[Handled, Handled | None, Returned]):
+    """One transaction, which is stored once however often its cause is handled. Its events get their ids from the cause
+    and the step, and `$causationId`, `$correlationId` and the trace context in their metadata. Its calls are strict in
+    any client.
+
+    Ids are unique only within a partition, so each repeat must write to the same one: derive the id of a new stream
+    from the cause."""
+
+
 class SierraDB:
     """A client for any number of threads. `sierradb.asyncio` has the same with await. Of a cluster, `url` names all
     nodes: `db1:9090, db2:9090, db3:9090`. If one does not answer, the next is asked. What can pass is tried again for
@@ -96,7 +149,11 @@ class SierraDB:
 
     A `strict` client refuses calls that are valid but probably mistakes, such as a condition that can't see its own
     rule. New programs should set it. Another client carries such a call out, and logs a warning. The `strict` of a call
-    overrides that of the client, and False switches the checks off."""
+    overrides that of the client, and False switches the checks off.
+
+    `correlation_tag` gives the events of `once` the tag `$correlation:<id>`, by which the console finds all effects of
+    a request. `tracing` runs each handler in a span, and writes the current span into the events of `once`: see
+    `sierradb.otel`."""
 
     def __init__(
         self,
@@ -109,11 +166,14 @@ class SierraDB:
         tls: bool = False,
         tls_ca: _addresses.File | None = None,
         name: str | None = None,
+        correlation_tag: bool = False,
+        tracing: Tracing | None = None,
     ) -> None:
+        self._correlating = Correlating(correlation_tag, tracing)
         # Its own retries are off: they know nothing of ids, and their number depends on its version.
         more: dict[str, Any] = {"retry": Retry(NoBackoff(), 0), "redis_connect_func": self._greet}
         urls = _addresses.nodes(url, user, password, tls, tls_ca, name)
-        self._commands = _core.Commands(patience, len(urls), strict)
+        self._commands = Commands(patience, len(urls), strict)
         self._commands.check_options(_addresses.ignored_options(url))
         self._packs: WeakKeyDictionary[Any, bool] = WeakKeyDictionary()  # by connection: whether it has packed pages
         self._usual, hasty, self._waiting = self._commands.options()
@@ -153,6 +213,12 @@ class SierraDB:
         """The same as `append_all`, but says where the events stand."""
         appended: Appended = next(self._drive(self._commands.commit(events, "WITHPOSITION", strict=strict)))
         return appended
+
+    def once(self, cause: Job | str | uuid.UUID, step: str = "") -> Once:
+        """A view for one transaction that is stored once, however often its cause is handled. The cause is the job of a
+        handler, or the UUID of a request. Each further transaction of a cause needs a `step` of its own. Make one view
+        for each request, and call its `step` for further ones: a second view can't be told from a repeat."""
+        return Once(self._commands, self._correlating, self._result, cause_of(self._commands.strictness, cause), step)
 
     def find(
         self, key: str, query: Query, start: int = 0, *, last: int | None = None, strict: bool | None = None
@@ -207,17 +273,9 @@ class SierraDB:
         `Matched` is raised. A lost reply never makes a decision count twice: its events are sent again with the same
         ids. `strict` is that of `append_unless`, and `last` that of `find`. With a `cache`, only new events are read,
         and `decider` gets the state of the cache, which it must not change."""
-        refuse_deferred("decider", decider)
         _decide.check_cache(cache, last)
-        steps = self._drive(_decide.decide(self._commands, key, query, last, cache, strict))
-        with cache._thread_turn if cache else nullcontext():
-            while isinstance(step := next(steps), _decide.Decision):
-                result = decider(step.matching)
-                if inspect.iscoroutine(result):
-                    refuse_unfinished("decider", result)
-                step.take(result)
-        appended: Appended | None = step
-        return appended
+        deciding = _decide.decide(self._commands, key, query, last, cache, strict)
+        return self._result(deciding, decider, cache)
 
     def read(
         self,
@@ -233,25 +291,44 @@ class SierraDB:
         """The events of a stream, from a version on or back from it, up to but not including `stop`."""
         return self._drive(self._commands.read(stream, start, backwards, stop, limit, partition_key, strict))
 
+    @overload
+    def decide_stream(
+        self, stream: str, decider: Decider[list[Event]], *, partition_key: Key = None, strict: bool | None = None
+    ) -> Appended | None: ...
+
+    @overload
     def decide_stream(
         self,
         stream: str,
-        decider: Callable[[list[Event]], Sequence[New] | None],
+        decider: Decider[State],
         *,
+        aggregate: Aggregate[State],
+        partition_key: Key = None,
+        strict: bool | None = None,
+    ) -> Appended | None: ...
+
+    def decide_stream(
+        self,
+        stream: str,
+        decider: Decider[Any],
+        *,
+        aggregate: Aggregate[Any] | None = None,
         partition_key: Key = None,
         strict: bool | None = None,
     ) -> Appended | None:
         """`decide` for the events of one stream, whose version is the condition. At least one new event must be of that
-        stream, and has no `expected` of its own. If other writers win for `patience`, `WrongVersion` is raised."""
-        refuse_deferred("decider", decider)
-        steps = self._drive(_decide_stream.decide_stream(self._commands, stream, partition_key, strict))
-        while isinstance(step := next(steps), _decide.Decision):
-            result = decider(step.matching)
-            if inspect.iscoroutine(result):
-                refuse_unfinished("decider", result)
-            step.take(result)
-        appended: Appended | None = step
-        return appended
+        stream, and has no `expected` of its own; an event of another stream needs one. If other writers win for
+        `patience`, `WrongVersion` is raised. With an `aggregate`, `decider` gets the state that `load` would return,
+        and the call is strict."""
+        deciding = _decide_stream.decide_stream(self._commands, stream, aggregate, partition_key, strict)
+        return self._result(deciding, decider)
+
+    def load(
+        self, stream: str, aggregate: Aggregate[State], *, partition_key: Key = None, strict: bool | None = None
+    ) -> Loaded[State]:
+        """The state of a stream, from its last snapshot on. It raises `IncompleteHistory` if events that it needs are
+        trimmed or erased."""
+        return self._result(_aggregate.load(self._commands, stream, aggregate, partition_key, strict))
 
     def read_partition(
         self,
@@ -318,7 +395,7 @@ class SierraDB:
         refuse_deferred("on_lost", on_lost)
         only = narrowing(self._commands.strictness, partition, prefix, events, query, strict)
         what = select(stream, streams, partition_key, partition, only)
-        steps = _follow.pages(self._commands, position, what, until_end, on_lost, positions=True, strict=strict)
+        steps = _follow.pages(self._commands, position, what, until_end, on_lost, singly=True, strict=strict)
         return self._follow(steps, until_end, on_passed)
 
     def pages(
@@ -337,11 +414,12 @@ class SierraDB:
         strict: bool | None = None,
     ) -> Iterator[Page]:
         """`follow` in pages of up to 1,000 events, each page with one position: the fast way to rebuild a read model.
-        The events have no positions of their own. A page without events takes the place of `on_passed`."""
+        A page without events takes the place of `on_passed`. The events have positions of their own only in a strict
+        client, so `strict=False` is faster."""
         only = narrowing(self._commands.strictness, partition, prefix, events, query, strict)
         what = select(stream, streams, partition_key, partition, only)
         refuse_deferred("on_lost", on_lost)
-        steps = _follow.pages(self._commands, position, what, until_end, on_lost, positions=False, strict=strict)
+        steps = _follow.pages(self._commands, position, what, until_end, on_lost, singly=False, strict=strict)
         return self._pages(steps, until_end)
 
     def wait_for_cluster(self, patience: Duration) -> None:
@@ -354,37 +432,19 @@ class SierraDB:
         position: str = next(self._drive(self._commands.end()))
         return position
 
-    def first_version(self, stream: str, *, partition_key: Key = None) -> int:
-        """The first version of a stream that was not trimmed: that of its next event if all were."""
-        first: int = next(self._drive(_forget.first_version(self._commands, stream, partition_key)))
-        return first
-
-    def trim(
-        self,
-        stream: str,
-        *,
-        keep: int | None = None,
-        before: int | None = None,
-        partition_key: Key = None,
-        erase: bool = False,
-    ) -> Trimmed:
-        """Deletes the events of a stream but for the last `keep`, or those `before` a version. Versions go on.
-        With `erase`, no restore undoes that, even for the events that were trimmed before."""
-        trimmed: Trimmed = next(self._drive(_forget.trim(self._commands, stream, keep, before, partition_key, erase)))
-        return trimmed
-
-    def erase(self, id: str) -> Erased:
-        """Deletes the content of an event. Readers get one with the name `ERASED` in its place."""
-        erased: Erased = next(self._drive(_forget.erase(self._commands, id)))
-        return erased
+    first_version = _method(_forget.first_version)
+    trim = _method(_forget.trim)
+    erase = _method(_forget.erase)
+    deleted = _method(_forget.deleted)
+    await_deleted = _method(_forget.await_deleted)
 
     def keep(
         self,
         prefix: str | None = None,
         *,
         stream: str | None = None,
-        max_age: Duration | None = _retention.OMITTED,
-        max_length: int | None = _retention.OMITTED,
+        max_age: Duration | None = OMITTED,
+        max_length: int | None = OMITTED,
         strict: bool | None = None,
     ) -> None:
         """Sets the retention policy of the streams whose ids begin with a prefix, or of one `stream`. It replaces both
@@ -417,46 +477,11 @@ class SierraDB:
         rules: list[Rule] = next(self._drive(_retention.rules(self._commands)))
         return rules
 
-    def deleted(self, position: str, *, now: bool = False, backup: bool = False, erased: bool = False) -> Deletion:
-        """Whether the deletions up to a position have left the files. With `now`, the nodes begin that at once.
-        With `erased`, they also remove the erasures from the archive. With `backup`, they remove all deletions from it,
-        and no restore can undo any of them.
-        The position of a deletion is about its bucket only: `end` gives one for all buckets."""
-        deletion: Deletion = next(self._drive(_forget.deleted(self._commands, position, now, backup, erased)))
-        return deletion
-
-    def create_group(
-        self,
-        group: str,
-        *,
-        prefix: str = "",
-        events: Iterable[str] | None = None,
-        query: Query | None = None,
-        start: str | None = None,
-        timeout: Duration = 30,
-        tries: int = 5,
-        strict: bool | None = None,
-    ) -> None:
-        """Makes a group that wants the events behind the position `start`, unless it exists with the same settings. A
-        worker may be silent about its events for `timeout` seconds. After `tries` an event is parked. A `query` takes
-        the place of `prefix` and `events`."""
-        next(self._drive(_groups.create(self._commands, group, prefix, events, query, start, timeout, tries, strict)))
-
-    def update_group(
-        self,
-        group: str,
-        *,
-        events: Iterable[str] | None = None,
-        query: Query | None = None,
-        timeout: Duration | None = None,
-        tries: int | None = None,
-        strict: bool | None = None,
-    ) -> None:
-        """Changes settings of a group, which keeps its progress. `events`, or the items of `query`, replace all names
-        and tags of its filter, and select all events that are stored after the call has returned. `Query()` selects
-        every event of the group's streams. The query must have the group's prefixes or none. If the group selects by
-        tag, names alone fail with INVALIDARG: pass a query that repeats the tags."""
-        next(self._drive(_groups.update(self._commands, group, events, query, timeout, tries, strict)))
+    create_group = _method(_groups.create_group)
+    update_group = _method(_groups.update_group)
+    groups = _method(_groups.groups)
+    group_state = _method(_groups.group_state)
+    replay_all = _method(_groups.replay_all)
 
     def work(
         self,
@@ -467,14 +492,23 @@ class SierraDB:
         count: int = 10,
         delay: Duration | None = None,
         max_lease: Duration = 600,
+        until_end: bool = False,
+        ids_of: str | None = None,
     ) -> None:
         """Calls `handle` with events of a group until `close`: those of a stream in order, and each at least once. If
         it raises an exception, the event comes again after 1, 10, 100 and then 600 seconds; or after `delay` seconds,
         which double with each try up to 64 times as many. The worker takes `count` events at once, and keeps them
         while `handle` takes up to `max_lease` seconds for one. `name` is what EGROUP STATE shows. A handler that
-        takes long should look at `job.lease_lost`."""
+        takes long should look at `job.lease_lost`. After a second on one event, the worker releases those that it has
+        not started. A returned exception counts as raised. See also `Later`, `Park` and `once`.
+
+        With `until_end`, the loop ends when all events of the group are done or parked, also those that are delayed or
+        not yet due. `close`, and an outage that outlasts the patience, then make it raise. `ids_of` names the group
+        that this one replaces: `once` derives its ids from that name, and so knows what that group has done."""
         refuse_deferred("handle", handle)
-        worker = _worker.Worker(self._commands, group, name, count, delay, max_lease)
+        worker = _worker.Worker(
+            self._commands, self._correlating.tracing, group, name, count, delay, max_lease, until_end, ids_of
+        )
         own, ended, fatal = self._open(self._waiting), threading.Event(), False
 
         def run(steps: _core.Steps) -> Any:
@@ -496,10 +530,13 @@ class SierraDB:
             while (job := run(worker.take())) is not None:
                 if beside.ident is None:  # only now the worker knows how often it has to
                     beside.start()
+                result, error = None, None
                 try:
-                    result, error = handle(job), None
+                    with worker.handling(job) as handling:
+                        result = handle(job)
+                        handling.take(result)
                 except Exception as e:
-                    result, error = None, e
+                    error = e
                 refuse_unfinished("handle", result)
                 run(worker.settle(error))
         except BaseException as e:
@@ -512,21 +549,11 @@ class SierraDB:
                 ended.set()
                 close()
 
-    def groups(self) -> list[Group]:
-        """The groups that the user may use."""
-        groups: list[Group] = next(self._drive(_groups.groups(self._commands)))
-        return groups
-
     def group_position(self, group: str) -> str:
         """A position up to which a group has done or parked all events. Another group or `follow` with the same filter
         can begin there, and one with another filter after `refilter`."""
         at: str = next(self._drive(_groups.position(self._commands, group)))
         return at
-
-    def group_state(self, group: str) -> GroupState:
-        """How far a group is."""
-        state: GroupState = next(self._drive(_groups.state(self._commands, group)))
-        return state
 
     def group_consumers(self, group: str) -> list[GroupConsumer]:
         """The workers that hold events of a group, or have asked for some in the last 30 seconds."""
@@ -552,12 +579,11 @@ class SierraDB:
         return self._drive(_groups.parked(self._commands, group))
 
     def replay(self, group: str) -> int:
-        """Has all parked events of a group handed out again, and returns how many they are."""
-        count: int = next(self._drive(_groups.order(self._commands, "REPLAY", group)))
-        return count
+        """Deprecated: use `replay_all`, whose name says what it does."""
+        return self.replay_all(group)
 
     def replay_events(self, group: str, *receipts: str) -> int:
-        """`replay` for the parked events with some receipts. Without receipts it does nothing."""
+        """`replay_all` for the parked events with some receipts. Without receipts it does nothing."""
         count: int = next(self._drive(_groups.unpark(self._commands, "REPLAY", group, receipts)))
         return count
 
@@ -598,6 +624,23 @@ class SierraDB:
 
     def __exit__(self, *_: object) -> None:
         self.close()
+
+    def _result(
+        self,
+        asking: Asking[Result],
+        decider: Decider[Any] | None = None,
+        cache: Cache[Any] | None = None,
+        holding: AbstractContextManager[None] | None = None,
+    ) -> Result:
+        """Carries out a command with one result, and calls its decider. `holding` is the step of a call of `once`."""
+        with holding or nullcontext(), cache._thread_turn if cache else nullcontext():
+            refuse_deferred("decider", decider)
+            steps = self._drive(_core.giving(asking))
+            while isinstance(step := next(steps), _decide.Decision):
+                with step:
+                    step.take(step.call(decider))
+        result: Result = step
+        return result
 
     def _greet(self, connection: Any) -> None:
         """What redis-py does with a new connection. Nothing was sent if it fails, nor after `close`."""

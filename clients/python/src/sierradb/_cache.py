@@ -5,12 +5,11 @@ import copy
 import re
 import threading
 from collections.abc import Callable, Iterable
-from typing import Generic, NamedTuple, TypeVar
+from typing import Generic, NamedTuple
 
 from ._callbacks import refuse_deferred, refuse_unfinished
 from ._events import Event, SierraError
-
-State = TypeVar("State")
+from ._state import State, maker_of
 
 _CHECKPOINT = re.compile(r"([0-9]{1,15}):([-0-9a-f]{36}):([0-9a-f]{16})")  # the same in the clients of all languages
 
@@ -24,17 +23,18 @@ class Checkpoint(NamedTuple):
 
 
 class Cache(Generic[State]):
-    """Lets `decide` read only new events. `state` is the state without events, of which the cache makes deep copies.
-    `evolve` returns the state after one more event, and may change the state that it gets.
+    """Lets `decide` read only new events. `state` is the state without events, of which the cache makes deep copies,
+    or a class to call, such as `dict`. `evolve` returns the state after one more event, and may change the state
+    that it gets. For one stream, use an `Aggregate`.
 
     The cache starts again if its last event is no longer stored, as after a restore, or if it is used with another key
     or query. It does not notice that earlier events were deleted. Decisions that use one cache take turns."""
 
-    def __init__(self, state: State, evolve: Callable[[State, Event], State]) -> None:
+    def __init__(self, state: State | type[State], evolve: Callable[[State, Event], State]) -> None:
         refuse_deferred("evolve", evolve)
-        self._initial = copy.deepcopy(state)
+        self._initial: Callable[[], State] = maker_of(state)
         self._evolve = evolve
-        self._state = copy.deepcopy(state)  # valid only if there is a last event
+        self._state = self._initial()  # valid only if there is a last event
         self._last: Checkpoint | None = None
         self._changes = 0  # threads and tasks take turns only among themselves, so each looks for changes by the others
         self._thread_turn = threading.RLock()
@@ -44,7 +44,7 @@ class Cache(Generic[State]):
         """A copy of the state, and its checkpoint. Store both, and give them to `restore` at the next start."""
         with self._thread_turn:
             if self._last is None:
-                return copy.deepcopy(self._initial), ""
+                return self._initial(), ""
             return copy.deepcopy(self._state), ":".join(map(str, self._last))
 
     def restore(self, state: State, checkpoint: str) -> None:

@@ -1,8 +1,8 @@
 """What to ask a server and what its answers mean, apart from all I/O.
 
 Each command is a generator. It yields what to `Send`, or a pause in seconds, and is sent the
-reply; what is meant for the caller it yields as `Give`. A client only drives it, blocking or
-not, so that both clients are the same.
+reply; what is meant for the caller it yields as `Give`, or returns if that is one result.
+A client only drives it, blocking or not, so that both clients are the same.
 """
 
 import itertools
@@ -11,8 +11,8 @@ import re
 import socket
 import ssl
 import time
-from collections.abc import Generator, Sequence
-from typing import Any, NamedTuple, TypeAlias
+from collections.abc import Callable, Generator, Sequence
+from typing import Any, NamedTuple, TypeAlias, TypeVar
 
 import redis
 
@@ -69,7 +69,10 @@ class GiveEach(NamedTuple):
 
 
 Steps: TypeAlias = Generator[Any, Any, None]
-Asked: TypeAlias = Generator[Any, Any, Any]
+Result = TypeVar("Result")
+Asking: TypeAlias = Generator[Any, Any, Result]
+Asked: TypeAlias = Asking[Any]
+Effects: TypeAlias = Callable[[list[New]], list[New]]  # of `once`: gives the events their ids and their lineage
 LOST = (redis.ConnectionError, redis.TimeoutError)
 PASSING = {"BUSY", "UNAVAILABLE", "LOADING", "NOTLEADER", "TIMEOUT"}  # worth another try
 ELSEWHERE = {"", "UNAVAILABLE", "LOADING", "TIMEOUT"}  # perhaps not at another node
@@ -134,6 +137,7 @@ class Commands:
         self.met = False  # a server has answered
         self.silent_since = math.inf  # when the first try began that none has answered since
         self.closed = False
+        self.watches_states = False  # only the fixtures set it, because the checks are slow
         parts = max(math.ceil(min(patience, 1e6) / LONGEST), min(nodes, 2))
         self.limit = min(LONGEST, max(SHORTEST, patience / parts))
         self.hasty = min(HASTY, max(SHORTEST, patience / nodes))
@@ -168,12 +172,13 @@ class Commands:
         seeks_newer: bool = False,
         timeout: float | None = None,
         effect: str = "",
+        has_fallback: bool = False,
     ) -> Asked:
         """Sends a command until it is answered. All commands here may be sent twice: reads change nothing, and events
         have ids. With `once`, a command that may have been carried out is not sent again. With
         `seeks_newer`, a command that a node does not know is sent to the other nodes, and so is every append.
         A `timeout` replaces the patience, also before a server has answered. `effect` is added to the error if a try
-        may have been carried out."""
+        may have been carried out. A caller that `has_fallback` does not wait for an upgrade."""
         tries, began, pause, landed, silence = 0, 0.0, 0.01, False, 0.0
         refusing: set[int] = set()
         older = _OlderNodes(self.nodes if seeks_newer or events else 1)
@@ -196,7 +201,7 @@ class Commands:
                 if _is_answer(e):
                     self.met, self.silent_since = True, math.inf
                 landed = landed or code in ("TIMEOUT", "DBOPFAILED") or not (code or unsent(e))
-            if once and landed:
+            if (once and landed) or (has_fallback and needs_upgrade(error)):
                 raise error
             if older.passes_over(code, error):
                 code, error = "UNAVAILABLE", older.waiting or error
@@ -243,7 +248,7 @@ class Commands:
         self.strictness.check_list("tags", new.tags, strict)
         self.strictness.check_tags(texts("tags", new.tags), strict)
         self.strictness.check_time(new.time, strict)
-        self.strictness.check_line_break(new.stream, strict)
+        self.strictness.check_stream_id(new.stream, strict)
 
     def append(self, new: New, strict: bool | None = None) -> Steps:
         self._check_new(new, strict)
@@ -261,12 +266,13 @@ class Commands:
         strict: bool | None,
         key: str = "",
         check: ConditionCheck | None = None,
-    ) -> Asked:
+        effects: Effects | None = None,
+    ) -> Asking[Appended]:
         """Appends all events or none. `options` come before the key, which is that of the first stream by default."""
         events = listed(events)
         for new in events:
             self._check_new(new, strict)
-        events = [named(new) for new in events]
+        events = [named(new) for new in (effects(events) if effects else events)]
         conditional = "UNLESS" in options
         takes_tags = conditional or any(new.tags for new in events)  # older servers know only EMAPPEND
         check_order(events, takes_tags)
@@ -342,6 +348,16 @@ class Commands:
 
     def sequence(self, partition: int | str) -> Steps:
         yield Give((yield from self.ask(["EPSEQ", partition])))
+
+
+def giving(asking: Asked) -> Steps:
+    """Gives the result of a command that returns it."""
+    yield Give((yield from asking))
+
+
+def needs_upgrade(e: Exception) -> bool:
+    """Whether a command needs a store format or a release that some node lacks."""
+    return bool(re.match(r"UNAVAILABLE .*\bneeds? (format|version) \d", str(e)))
 
 
 def unsent(e: Exception) -> bool:

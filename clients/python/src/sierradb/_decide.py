@@ -1,26 +1,31 @@
 """Conditional appends, and the reads that they follow. They are generators like those of `_core`."""
 
-import copy
 import hashlib
+import inspect
 import math
 import random
 import time
 from collections.abc import Awaitable, Callable, Sequence
 from dataclasses import dataclass
+from functools import partial
 from typing import Any, NamedTuple, TypeAlias
 
-from ._cache import Cache, Checkpoint, State
-from ._core import PAGE, Asked, Commands, Give, Steps
-from ._events import Event, New, SierraError, event, listed
-from ._query import Query, checked_filter
-from ._strict import ConditionCheck
+from ._cache import Cache, Checkpoint
+from ._callbacks import refuse_unfinished
+from ._core import PAGE, Asked, Asking, Commands, Effects, Give, Steps
+from ._events import Appended, Event, New, SierraError, event, listed
+from ._query import Query, checked_filter, has_prefix_of, matches
+from ._state import CHANGED, SHARED, State, watch
+from ._strict import ConditionCheck, Strictness
 
 # How often a decision is sent although no new event matches. A condition that had too many events to check succeeds
 # from a later sequence, but a transaction that is too large gets the same error every time.
 ATTEMPTS = 3
 
-Decider: TypeAlias = Callable[[State], Sequence[New] | None]
-AsyncDecider: TypeAlias = Callable[[State], Awaitable[Sequence[New] | None] | Sequence[New] | None]
+Returned: TypeAlias = Sequence[New] | None
+AsyncReturned: TypeAlias = Awaitable[Returned] | Returned
+Decider: TypeAlias = Callable[[State], Returned]
+AsyncDecider: TypeAlias = Callable[[State], AsyncReturned]
 
 
 @dataclass(frozen=True)
@@ -31,17 +36,42 @@ class Found:
     next_sequence: int
 
 
-class Decision(NamedTuple):
-    """Is given in place of a result when the caller's function has to turn `matching` into `events`."""
+class Decision:
+    """Is given in place of a result when the caller's function has to turn `matching` into events. Inside `with`, the
+    client passes that function to `call`, and its result to `take`."""
 
-    matching: Any  # the events, or the state of a cache
-    events: list[New]
+    def __init__(self, matching: Any, catches: bool) -> None:
+        self._matching = matching  # the events, or a state
+        self._catches = catches
+        self.events: list[New] | None = None
+        self.error: Exception | None = None
+
+    def __enter__(self) -> None:
+        pass
+
+    def __exit__(self, _: object, error: BaseException | None, __: object) -> bool:
+        if self._catches and isinstance(error, Exception):
+            self.error = error
+        return self.error is not None
+
+    def call(self, decider: Callable[[Any], Any] | None) -> Any:
+        if decider is None:
+            raise TypeError("decider must be callable, got None")
+        return decider(self._matching)
 
     def take(self, result: Any) -> None:
-        if isinstance(result, New):
-            result = [result]
-        if result is not None and (events := list(result)):
-            self.events.extend(listed(events))
+        if inspect.iscoroutine(result):
+            refuse_unfinished("decider", result)
+        if result is not None:
+            events = [result] if isinstance(result, New) else list(result)
+            self.events = listed(events) if events else []
+
+
+class Refusal(Exception):
+    """Tells `once` that the decider has raised an error, which may be of any type."""
+
+    def __init__(self, error: Exception) -> None:
+        self.error = error
 
 
 class Basis(NamedTuple):
@@ -74,32 +104,83 @@ def check_cache(cache: Cache[Any] | None, last: int | None) -> None:
 
 
 def decide(
-    commands: Commands, key: str, query: Query, last: int | None, cache: Cache[Any] | None, strict: bool | None
-) -> Steps:
+    commands: Commands,
+    key: str,
+    query: Query,
+    last: int | None,
+    cache: Cache[Any] | None,
+    strict: bool | None,
+    effects: Effects | None = None,
+) -> Asking[Appended | None]:
     key, only = _scope(commands, key, query, strict)
-    decision, start, attempts, pause, deadline = None, 0, 0, 0.0, math.inf
+    is_once = effects is not None
+    if last is not None and len(query.items) > 1:
+        cause = "last counts the events of all items together, so the events of one item can hide those of another"
+        remedy = "use a query with one item, or a cache. If that is meant, pass strict=False"
+        commands.strictness.doubt(f"{cause}; {remedy}", strict, is_once)
+    if cache and inspect.isroutine(cache._initial()):
+        commands.strictness.doubt("the state of a cache is a function, which is not called; pass a value", strict)
+    is_watched = cache is not None and commands.watches_states
+    check_initial = watch(cache._initial() if cache and is_watched else None, SHARED)
+    events: list[New] = []
+    start, attempts, pause, deadline = 0, 0, 0.0, math.inf
     while True:
         found = yield from (_update(commands, key, only, cache) if cache else _search(commands, key, only, last))
-        if decision is None or found.last >= start:
-            decision, attempts = Decision(found.matching, []), 0
-            yield Give(decision)
-            _check_prefixes(tuple(query.prefixes), decision.events)
+        if not events or found.last >= start:
+            check_initial()
+            check_state = watch(found.matching if is_watched else None, CHANGED)
+            events = yield from ask_decider(commands.strictness, found.matching, strict, is_once, is_once)
+            check_state()
+            if not events:
+                return None
+            attempts = 0
+            _check_prefixes(query, events)
+            if is_once or any(matches(query, e) for e in events):  # else the node's strict check names the cause
+                check_guarded(commands.strictness, events, partial(matches, query), strict, is_once)
         start = found.next_sequence
         try:
-            appended = None
-            if decision.events:
-                appended = yield from _append(commands, key, only, decision.events, start, strict)
+            return (yield from _append(commands, key, only, events, start, strict, effects))
         except SierraError as e:
             attempts += 1
             if e.code not in ("MATCHED", "TOOLARGE") or attempts == ATTEMPTS or time.monotonic() > deadline:
                 raise
-        else:
-            yield Give(appended)
-            return
         deadline = min(deadline, time.monotonic() + commands.patience)
-        if pause:
-            yield random.uniform(pause / 2, pause)  # so that rivals don't meet again
-        pause = min(max(2 * pause, 0.01), 1.0)
+        pause = yield from back_off(pause)
+
+
+def back_off(pause: float) -> Asked:
+    """Waits so that rivals don't meet again, and returns the next pause."""
+    if pause:
+        yield random.uniform(pause / 2, pause)
+    return min(max(2 * pause, 0.01), 1.0)
+
+
+def ask_decider(strictness: Strictness, matching: Any, strict: bool | None, is_once: bool, refuses: bool) -> Asked:
+    """Has the client call the decider, and returns its events. `refuses` is that of `Strictness.doubt`."""
+    decision = Decision(matching, catches=is_once)
+    yield Give(decision)
+    if decision.error is not None:
+        raise Refusal(decision.error)
+    if decision.events is None:
+        text = "the decider has returned None, so nothing is appended; return its events, or return [] for none"
+        strictness.doubt(text, strict, refuses)
+    return decision.events or []
+
+
+def check_guarded(
+    strictness: Strictness, events: list[New], is_matched: Callable[[New], bool], strict: bool | None, refuses: bool
+) -> None:
+    """Reports an event that neither matches the query nor is of a stream with an expected version: two writers could
+    decide on the same state, and both append it."""
+    guarded = {e.stream for e in events if str(e.expected).lower() not in ("any", "exists")}
+    for e in events:
+        if e.stream not in guarded and not is_matched(e):
+            text = (
+                f'a decision has an event that its condition does not guard; give "{e.name}" of the stream '
+                f'"{e.stream}" an expected version or, in decide, the names and tags of the query. If no rule depends '
+                "on that event, pass strict=False"
+            )
+            strictness.doubt(text, strict, refuses)
 
 
 def _scope(commands: Commands, key: str, query: Query, strict: bool | None) -> tuple[str, list[str]]:
@@ -110,13 +191,12 @@ def _scope(commands: Commands, key: str, query: Query, strict: bool | None) -> t
     return key, only
 
 
-def _check_prefixes(prefixes: tuple[str, ...], events: list[New]) -> None:
+def _check_prefixes(query: Query, events: list[New]) -> None:
     """Refuses a decision that the prefixes of its own query would hide from the next one."""
-    streams = [e.stream.decode(errors="replace") if isinstance(e.stream, bytes) else str(e.stream) for e in events]
-    if prefixes and streams and not any(stream.startswith(prefixes) for stream in streams):
+    if not any(has_prefix_of(query, e.stream) for e in events):
         raise SierraError(
-            f'INVALIDARG the stream "{streams[0]}" begins with no prefix of the query, so the condition can\'t see it: '
-            "correct the prefix, which includes the braces, or add one"
+            f'INVALIDARG the stream "{events[0].stream}" begins with no prefix of the query, so the condition can\'t '
+            "see it: correct the prefix, which includes the braces, or add one"
         )
 
 
@@ -185,7 +265,7 @@ def _update(commands: Commands, key: str, only: list[str], cache: Cache[Any]) ->
     if events and Checkpoint(events[0].sequence, events[0].id, scope) == last:
         del events[0]
     else:
-        state, last = copy.deepcopy(cache._initial), None
+        state, last = cache._initial(), None
         events, start, more = yield from _page(commands, key, only, 0)
     while True:
         content = cache._fold(state, last, changes, events, scope)
@@ -198,11 +278,17 @@ def _update(commands: Commands, key: str, only: list[str], cache: Cache[Any]) ->
 
 
 def _append(
-    commands: Commands, key: str, only: list[str], events: Sequence[New], start: int, strict: bool | None
-) -> Asked:
+    commands: Commands,
+    key: str,
+    only: list[str],
+    events: Sequence[New],
+    start: int,
+    strict: bool | None,
+    effects: Effects | None = None,
+) -> Asking[Appended]:
     check = ConditionCheck(commands.strictness, strict) if strict is None or strict else None
     options = ["WITHPOSITION", "UNLESS", *only, "FROM", start]
-    appended = yield from commands.transaction(events, options, strict, key, check)
+    appended = yield from commands.transaction(events, options, strict, key, check, effects)
     if check and check.verdict:
         commands.strictness.warn_once(check.verdict)
     return appended

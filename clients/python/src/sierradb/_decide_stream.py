@@ -1,59 +1,66 @@
 """Load, decide and append with an expected version. It is a generator like those of `_core`."""
 
 import math
-import random
 import time
 from dataclasses import replace
+from typing import Any
 
-from ._core import PAGE, Asked, Commands, Give, Steps
-from ._decide import Decision
-from ._events import Event, Key, New, SierraError, WrongVersion, keyed
-from ._pages import PACKED, events_of
+from ._aggregate import Aggregate, Loaded, load
+from ._core import Asked, Asking, Commands, Effects
+from ._decide import ask_decider, back_off, check_guarded
+from ._events import Appended, Event, IncompleteHistory, Key, New, SierraError, WrongVersion, keyed
+from ._history import visit
 
 
-def decide_stream(commands: Commands, stream: str, key: Key, strict: bool | None) -> Steps:
-    version: int | None = None
+def decide_stream(
+    commands: Commands,
+    stream: str,
+    aggregate: Aggregate[Any] | None,
+    key: Key,
+    strict: bool | None,
+    effects: Effects | None = None,
+) -> Asking[Appended | None]:
+    is_once = effects is not None
+    refuses = is_once or aggregate is not None
+    if refuses and strict is None:
+        strict = True
     pause = 0.0
     deadline = math.inf
     while True:
-        history = yield from _history(commands, stream, key, strict)
-        if history:
-            version = history[-1].version
-        decision = Decision(history, [])
-        yield Give(decision)
-        if not decision.events:
-            yield Give(None)
-            return
-        events = _expecting(stream, key, version, decision.events)
+        if aggregate is None:
+            state, version = yield from _history(commands, stream, key, strict, is_once)
+        else:
+            state, version = yield from load(commands, stream, aggregate, key, strict, saves=True)
+        decision = yield from ask_decider(commands.strictness, state, strict, is_once, refuses)
+        if not decision:
+            return None
+        events = _expecting(stream, key, version, decision)
+        check_guarded(commands.strictness, events, lambda _: False, strict, refuses)
         try:
-            appended = yield from commands.transaction(events, ["WITHPOSITION"], strict)
+            return (yield from commands.transaction(events, ["WITHPOSITION"], strict, effects=effects))
         except WrongVersion:
-            # A read does not show the version of a stream whose events were all deleted.
             current = yield from commands.ask(["ESVER", stream, *keyed(key)])
             if current == version:  # the error is about another stream of the decision
                 raise
             if time.monotonic() > deadline:
                 raise
-            version = current
-        else:
-            yield Give(appended)
-            return
         deadline = min(deadline, time.monotonic() + commands.patience)
-        if pause:
-            yield random.uniform(pause / 2, pause)  # so that rivals don't meet again
-        pause = min(max(2 * pause, 0.01), 1.0)
+        pause = yield from back_off(pause)
 
 
-def _history(commands: Commands, stream: str, key: Key, strict: bool | None) -> Asked:
+def _history(commands: Commands, stream: str, key: Key, strict: bool | None, is_once: bool) -> Asked:
+    """Only `once` refuses a history with deleted events, since a decision on the others can be right."""
+
+    def on_deleted(what: str) -> None:
+        if is_once and strict:
+            raise IncompleteHistory(what, "pass strict=False")
+        remedy = "Use an aggregate, which refuses that, or pass strict=False if no deleted event matters"
+        commands.strictness.doubt(f"decide_stream decides on an incomplete history; {what}. {remedy}", strict)
+
     commands.strictness.check_stream_ids([stream], strict)
     events: list[Event] = []
-    while True:
-        start = events[-1].version + 1 if events else 0
-        page = yield from commands.ask(["EREAD", stream, "FROM", start, "COUNT", PAGE, *keyed(key)], packed=PACKED)
-        more = events_of(page)
-        events += more
-        if not (more and page[b"has_more"]):
-            return events
+    version = yield from visit(commands, stream, key, events.append, on_deleted)
+    return Loaded(events, version)
 
 
 def _expecting(stream: str, key: Key, version: int | None, decision: list[New]) -> list[New]:

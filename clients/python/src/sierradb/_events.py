@@ -14,6 +14,8 @@ Time: TypeAlias = float | datetime | str  # seconds since 1970, as `time.time()`
 Duration: TypeAlias = float | timedelta  # a number counts seconds
 Key: TypeAlias = str | uuid.UUID | None  # the partition key of a stream, None for the one that its id gives
 
+OMITTED: Any = object()  # the default of an argument for which None may be a setting that is missing
+
 
 @dataclass(frozen=True)
 class Event:
@@ -22,7 +24,7 @@ class Event:
     the bytes, too. `raw_metadata` and `metadata` are the same for the metadata.
 
     `position` is the place behind the event: store it together with what you made of the event, and `follow(position)`
-    goes on from there. It is empty unless `follow` gave the event."""
+    goes on from there. It is empty unless `follow`, or `pages` of a strict client, gave the event."""
 
     id: str
     stream: str
@@ -109,6 +111,19 @@ class Matched(SierraError):
         self.sequence = int(match[1]) if match else None
 
 
+class IncompleteHistory(SierraError):
+    """Events that a state depends on are trimmed or erased. The client raises it, with the code INCOMPLETE."""
+
+    def __init__(self, what: str, remedy: str) -> None:
+        super().__init__(
+            f"INCOMPLETE {what}, so the state would be wrong. If it does not depend on deleted events, {remedy}"
+        )
+        self._arguments = what, remedy
+
+    def __reduce__(self) -> tuple[Any, ...]:
+        return type(self), self._arguments
+
+
 class Closed(SierraError):
     """The client was closed, by `close` or at the end of its `with`."""
 
@@ -171,6 +186,27 @@ def words(event: New) -> list[Any]:
         elif value is not None:
             words += [word, json.dumps(value, allow_nan=False)]
     return words + [word for tag in event.tags for word in ("TAG", tag)]
+
+
+def compact(value: Any) -> bytes | None:
+    """Bytes as they are, and any other value but None as JSON without white space or needless escapes."""
+    if value is None:
+        return None
+    if isinstance(value, bytes | bytearray | memoryview):
+        return bytes(value)
+    text = json.dumps(value, allow_nan=False, ensure_ascii=False, separators=(",", ":"))
+    return text.encode(errors="backslashreplace")  # that gives half of a surrogate pair its escape in JSON
+
+
+def quoted(text: str) -> str:
+    """A JSON string with the escapes that the clients of all languages write."""
+    escaped = text.replace("\\", "\\\\").replace('"', '\\"')
+    return '"' + re.sub(r"[\x00-\x1f]", lambda control: f"\\u{ord(control[0]):04x}", escaped) + '"'
+
+
+def cut(text: str, size: int) -> str:
+    """As much of a text as fits into so many bytes of UTF-8."""
+    return text[:size].encode(errors="replace")[:size].decode(errors="ignore")
 
 
 def keyed(key: Key) -> list[str]:

@@ -40,10 +40,12 @@ def pages(
     what: Selection,
     until_end: bool,
     on_lost: OnLost | None,
-    positions: bool,
+    singly: bool,
     strict: bool | None = None,
 ) -> Steps:
-    """Gives the pages after a position. With `positions`, each of their events has its own position."""
+    """Gives the pages after a position. With `singly`, the client passes on their events one by one."""
+    # A program that stores the empty position of an event would begin again at each start.
+    positions = singly or commands.strictness.refuses(strict)
     if commands.closed:
         raise Closed
     followed = what.command[1:2] if what.command[0] == "EREAD" else [id for id, _ in what.streams]
@@ -78,7 +80,7 @@ def pages(
                 continue
             page = _by_sequence(reply, place, positions) if numbered else _by_position(reply, what, positions)
             # A program that goes by the `more` of pages has to learn that the loop has caught up.
-            if page.events or page.position != place or (more and not page.more and not positions):
+            if page.events or page.position != place or (more and not page.more and not singly):
                 yield Give(page)
             place, more = page.position, page.more
             if until_end and not more:

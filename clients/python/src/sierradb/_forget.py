@@ -1,12 +1,14 @@
 """The commands that delete. They are generators like those of `_core`, and may be sent twice like them: that ends as if
 only the second had been carried out."""
 
+import time
 from dataclasses import dataclass, field
 
-from ._core import Commands, Give, Steps
+from ._core import Asking, Commands
 from ._events import Key, keyed
 
 ERASED = "$erased"  # the name of an event that has lost its content
+QUIET_MAX = 60  # seconds after which await_deleted says what it waits for
 
 
 @dataclass(frozen=True)
@@ -48,40 +50,72 @@ class Deletion:
         return self.done and not self._awaits_backup and self.erased_done is not False
 
 
-def trim(commands: Commands, stream: str, keep: int | None, before: int | None, key: Key, erase: bool) -> Steps:
+def trim(
+    commands: Commands,
+    stream: str,
+    *,
+    keep: int | None = None,
+    before: int | None = None,
+    partition_key: Key = None,
+    erase: bool = False,
+) -> Asking[Trimmed]:
+    """Deletes the events of a stream but for the last `keep`, or those `before` a version. Versions go on.
+    With `erase`, no restore undoes that, even for the events that were trimmed before."""
     if (keep is None) == (before is None):
         raise ValueError("trim takes either keep, how many of the last events stay, or before, a version")
     limit = ["MINVERSION", before] if keep is None else ["MAXLEN", keep]
-    reply = yield from commands.ask(["ETRIM", stream, *limit, *keyed(key), *(["ERASE"] if erase else [])])
-    yield Give(Trimmed(reply[b"first_version"], reply[b"trimmed"], reply[b"position"].decode()))
+    reply = yield from commands.ask(["ETRIM", stream, *limit, *keyed(partition_key), *(["ERASE"] if erase else [])])
+    return Trimmed(reply[b"first_version"], reply[b"trimmed"], reply[b"position"].decode())
 
 
-def erase(commands: Commands, id: str) -> Steps:
+def erase(commands: Commands, id: str) -> Asking[Erased]:
+    """Deletes the content of an event. Readers get one with the name `ERASED` in its place."""
     reply = yield from commands.ask(["EERASE", str(id)])
-    yield Give(Erased(reply[b"stream_id"].decode(), reply[b"stream_version"], reply[b"position"].decode()))
+    return Erased(reply[b"stream_id"].decode(), reply[b"stream_version"], reply[b"position"].decode())
 
 
-def deleted(commands: Commands, position: str, now: bool, backup: bool, erased: bool) -> Steps:
+def deleted(
+    commands: Commands, position: str, *, now: bool = False, backup: bool = False, erased: bool = False
+) -> Asking[Deletion]:
+    """Whether the deletions up to a position have left the files. With `now`, the nodes begin that at once.
+    With `erased`, they also remove the erasures from the archive. With `backup`, they remove all deletions from it,
+    and no restore can undo any of them.
+    The position of a deletion is about its bucket only: `end` gives one for all buckets."""
     options = [word for word, is_given in (("NOW", now), ("BACKUP", backup), ("ERASED", erased)) if is_given]
     reply = yield from commands.ask(["EDELETED", position, *options])
     waiting = {n[b"node"]: n[b"reason"].decode() for n in reply[b"nodes"] if not n[b"done"]}
     backup_done = bool(reply[b"backup_done"]) if b"backup_done" in reply else None
     backup_reason = reply[b"backup_reason"].decode() if backup_done is False else None
     erased_done = bool(reply[b"erased_done"]) if erased else None
-    yield Give(
-        Deletion(
-            bool(reply[b"done"]),
-            waiting,
-            backup_done,
-            backup_reason,
-            backup and not backup_done,
-            erased_done=erased_done,
-            erased_reason=reply[b"erased_reason"].decode() if erased_done is False else None,
-            backup_versions=bool(reply.get(b"backup_versions")),
-        )
+    return Deletion(
+        bool(reply[b"done"]),
+        waiting,
+        backup_done,
+        backup_reason,
+        backup and not backup_done,
+        erased_done=erased_done,
+        erased_reason=reply[b"erased_reason"].decode() if erased_done is False else None,
+        backup_versions=bool(reply.get(b"backup_versions")),
     )
 
 
-def first_version(commands: Commands, stream: str, key: Key) -> Steps:
-    page = yield from commands.ask(["ESCAN", stream, "-", "+", "COUNT", 1, *keyed(key)])
-    yield Give(page.get(b"first_version", 0))
+def await_deleted(commands: Commands, position: str, *, backup: bool = False, erased: bool = False) -> Asking[Deletion]:
+    """Has the nodes remove the deletions up to a position from their files at once, and waits until they have, or until
+    `close`. With `erased` or `backup`, it also waits for the archive: see `deleted`."""
+    began = time.monotonic()
+    pause = 0.01
+    while not (deletion := (yield from deleted(commands, position, now=True, backup=backup, erased=erased))):
+        if time.monotonic() - began > QUIET_MAX:
+            reasons = [f"node {node}: {reason}" for node, reason in deletion.waiting.items()]
+            if reason := deletion.erased_reason or (backup and deletion.backup_reason):
+                reasons.append(f"the archive: {reason}")
+            commands.strictness.warn_once(f"it goes on; {', '.join(reasons)}", "await_deleted has waited for a minute")
+        yield pause
+        pause = min(2 * pause, 1.0)
+    return deletion
+
+
+def first_version(commands: Commands, stream: str, *, partition_key: Key = None) -> Asking[int]:
+    """The first version of a stream that was not trimmed: that of its next event if all were."""
+    page = yield from commands.ask(["ESCAN", stream, "-", "+", "COUNT", 1, *keyed(partition_key)])
+    return int(page.get(b"first_version", 0))

@@ -5,11 +5,12 @@ import re
 import time
 from collections.abc import Callable, Iterable, Sequence
 from dataclasses import dataclass, fields
+from datetime import timedelta
 from functools import cached_property
 from typing import Any
 
-from ._core import Commands, Give, Steps
-from ._events import Duration, Event, SierraError, event, seconds
+from ._core import Asking, Commands, Give, Steps
+from ._events import OMITTED, Duration, Event, SierraError, event, seconds
 from ._positions import check_since
 from ._query import Query, QueryItem, narrowing
 
@@ -64,7 +65,10 @@ class GroupConsumer:
 class GroupState:
     """`lag` counts the events that are neither done nor parked, and the oldest was stored `behind` seconds ago.
     Workers have `pending` of them, and `delayed` wait for their next try. `missed` events were trimmed or expired
-    before they were handled; an older release says 0."""
+    before they were handled; an older release says 0.
+
+    `due` is the seconds until the next event is due, while a group with `after` waits for one. In `full_buckets`
+    buckets, leased and delayed events take all the room of the group, which delivers no others there."""
 
     lag: int
     behind: float
@@ -72,6 +76,8 @@ class GroupState:
     delayed: int
     parked: int
     missed: int = 0
+    due: float | None = None
+    full_buckets: int = 0
 
 
 @dataclass(frozen=True)
@@ -85,48 +91,84 @@ class Group:
     timeout: float  # seconds
     tries: int
     query: Query | None = None
+    after: timedelta | None = None
 
 
-class Park(Exception):
-    """Raised by a handler, it parks the event without further tries. Its text is the reason."""
-
-
-def create(
+def create_group(
     commands: Commands,
     group: str,
-    prefix: str,
-    events: Iterable[str] | None,
-    query: Query | None,
-    start: str | None,
-    timeout: Duration,
-    tries: int,
-    strict: bool | None,
-) -> Steps:
+    *,
+    prefix: str = "",
+    events: Iterable[str] | None = None,
+    query: Query | None = None,
+    start: str | None = None,
+    after: timedelta = OMITTED,
+    timeout: Duration = 30,
+    tries: int = 5,
+    strict: bool | None = None,
+) -> Asking[None]:
+    """Makes a group that wants the events behind the position `start`, unless it exists with the same settings. A
+    `query` takes the place of `prefix` and `events`. With `after`, the group delivers each event only that long after
+    it was stored, which makes timeouts. That delay can't be changed. A worker may be silent about its events for
+    `timeout` seconds. After `tries` an event is parked."""
     if start and not isinstance(start, str | bytes):
         raise TypeError(f"start is a {type(start).__name__}, expected a position, LATEST or since(time)")
     only = narrowing(commands.strictness, None, prefix, events, query, strict)
     check_since(commands.strictness, start, strict)
-    settings = ["FROM", *(start or "0").split(), *_timeout(commands, timeout, strict), "TRIES", tries]
-    yield Give((yield from commands.ask(["EGROUP", "CREATE", group, *only, *settings])))
+    settings = ["FROM", *(start or "0").split(), *_after(after), *_timeout(commands, timeout, strict), "TRIES", tries]
+    yield from commands.ask(["EGROUP", "CREATE", group, *only, *settings])
 
 
-def update(
+def _after(after: timedelta) -> list[Any]:
+    """Refuses None, too: with a setting that is missing, all timeouts would fire at once."""
+    if after is OMITTED:
+        return []
+    if not isinstance(after, timedelta) or after < timedelta(milliseconds=1):
+        raise ValueError(f"after must be a positive timedelta, such as timedelta(minutes=10): got {after!r}")
+    return ["AFTER", round(after / timedelta(milliseconds=1))]
+
+
+def update_group(
     commands: Commands,
     group: str,
-    events: Iterable[str] | None,
-    query: Query | None,
-    timeout: Duration | None,
-    tries: int | None,
-    strict: bool | None,
-) -> Steps:
+    *,
+    events: Iterable[str] | None = None,
+    query: Query | None = None,
+    timeout: Duration | None = None,
+    tries: int | None = None,
+    strict: bool | None = None,
+) -> Asking[None]:
+    """Changes settings of a group, which keeps its progress. `events`, or the items of `query`, replace all names
+    and tags of its filter, and select all events that are stored after the call has returned. `Query()` selects
+    every event of the group's streams. The query must have the group's prefixes or none. If the group selects by
+    tag, names alone fail with INVALIDARG: pass a query that repeats the tags. A change that drops names gets a
+    warning, unless `strict` is False."""
     settings: list[Any] = narrowing(commands.strictness, None, "", events, query, strict)
+    wanted = _names(_query(settings))
     if query is not None and not query.items:
         settings.append("ALLEVENTS")
     if timeout is not None:
         settings += _timeout(commands, timeout, strict)
     if tries is not None:
         settings += ["TRIES", tries]
-    yield Give((yield from commands.ask(["EGROUP", "UPDATE", group, *settings])))
+    listed = (yield from groups(commands)) if wanted else []
+    yield from commands.ask(["EGROUP", "UPDATE", group, *settings])
+    for before in listed:
+        if before.name != group:
+            continue
+        names = _names(before.query) if before.query else before.events
+        dropped = [name for name in names if name not in wanted] if names else [f"all names but {', '.join(wanted)}"]
+        if dropped:  # the group does not go back for the events that it skips
+            text = (
+                f'update_group has dropped names from a filter; the group "{group}" now skips {", ".join(dropped)}. '
+                "Repeat the names that should stay, or pass strict=False"
+            )
+            commands.strictness.doubt(text, strict)
+
+
+def _names(query: Query) -> list[str]:
+    """The names that a query selects. The list is empty if it may select any."""
+    return [name for item in query.items for name in item.names] if all(item.names for item in query.items) else []
 
 
 def _timeout(commands: Commands, timeout: Duration, strict: bool | None) -> list[Any]:
@@ -136,15 +178,18 @@ def _timeout(commands: Commands, timeout: Duration, strict: bool | None) -> list
     return ["TIMEOUT", round(seconds(timeout) * 1000)]
 
 
-def groups(commands: Commands) -> Steps:
+def groups(commands: Commands) -> Asking[list[Group]]:
+    """The groups that the user may use."""
+
     def group(g: dict[bytes, Any]) -> Group:
         name, timeout = g[b"group"].decode(), g[b"timeout_ms"] / 1000
+        after = timedelta(milliseconds=g[b"after_ms"]) if b"after_ms" in g else None
         if b"filter" in g:
-            return Group(name, "", None, timeout, g[b"tries"], _query([word.decode() for word in g[b"filter"]]))
+            return Group(name, "", None, timeout, g[b"tries"], _query([word.decode() for word in g[b"filter"]]), after)
         events = g[b"events"] and [name.decode() for name in g[b"events"]]
-        return Group(name, g[b"prefix"].decode(), events, timeout, g[b"tries"])
+        return Group(name, g[b"prefix"].decode(), events, timeout, g[b"tries"], after=after)
 
-    yield Give([group(g) for g in (yield from commands.ask(["EGROUP", "LIST"]))])
+    return [group(g) for g in (yield from commands.ask(["EGROUP", "LIST"]))]
 
 
 def _query(words: list[str]) -> Query:
@@ -192,11 +237,20 @@ def unpark(commands: Commands, subcommand: str, group: str, receipts: Sequence[s
         yield Give(0)
 
 
-def state(commands: Commands, group: str) -> Steps:
-    s = yield from commands.ask(["EGROUP", "STATE", group])
-    yield Give(
-        GroupState(s[b"lag"], s[b"lag_ms"] / 1000, s[b"pending"], s[b"delayed"], s[b"parked"], s.get(b"missed", 0))
-    )
+def group_state(commands: Commands, group: str) -> Asking[GroupState]:
+    """How far a group is."""
+    return state_of((yield from commands.ask(["EGROUP", "STATE", group])))
+
+
+def state_of(s: dict[bytes, Any]) -> GroupState:
+    counts = s[b"pending"], s[b"delayed"], s[b"parked"], s.get(b"missed", 0)
+    due = s[b"due_ms"] / 1000 if b"due_ms" in s else None
+    return GroupState(s[b"lag"], s[b"lag_ms"] / 1000, *counts, due, s.get(b"full_buckets", 0))
+
+
+def replay_all(commands: Commands, group: str) -> Asking[int]:
+    """Has all parked events of a group handed out again, and returns how many they are."""
+    return int((yield from commands.ask(["EGROUP", "REPLAY", group])))
 
 
 def parked(commands: Commands, group: str) -> Steps:

@@ -7,7 +7,9 @@ import uuid
 def id_from(cause: str | uuid.UUID, purpose: str) -> str:
     """An event id that is the same each time a cause is handled, so that the event is stored once. `cause` is the id of
     the event or request that leads to the new event, and `purpose` a text that differs for each event of one cause. The
-    clients in all languages return the same id."""
+    clients in all languages return the same id. Ids are unique only within a partition, so a repeat that picks another
+    one is stored again. `once` of the client sets such ids itself, and knows which conflicts mean that the work is
+    done."""
     if not isinstance(purpose, str):
         raise TypeError(f'purpose is a {type(purpose).__name__}, expected a text such as "invoice"')
     try:

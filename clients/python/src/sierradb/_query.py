@@ -3,7 +3,7 @@
 from collections.abc import Iterable, Sequence
 from dataclasses import dataclass
 
-from ._events import SierraError, texts
+from ._events import New, SierraError, texts
 from ._strict import Strictness
 
 
@@ -53,6 +53,22 @@ def filter_of(query: Query) -> list[str]:
             words += ["EVENTS", _name_list(item.names)]
         words += [word for tag in item.tags for word in ("TAG", tag)]
     return words
+
+
+def has_prefix_of(query: Query, stream: object) -> bool:
+    """Whether the prefixes of a query include a stream."""
+    return not query.prefixes or _text(stream).startswith(tuple(query.prefixes))
+
+
+def matches(query: Query, e: New) -> bool:
+    """Whether a query would find an event in its partition."""
+    tags = set(texts("tags", e.tags))
+    fits = any((not item.names or _text(e.name) in item.names) and tags.issuperset(item.tags) for item in query.items)
+    return has_prefix_of(query, e.stream) and (fits or not query.items)
+
+
+def _text(word: object) -> str:
+    return word.decode(errors="replace") if isinstance(word, bytes) else str(word)
 
 
 def checked_filter(strictness: Strictness, query: Query, strict: bool | None) -> list[str]:

@@ -5,11 +5,10 @@ from datetime import timedelta
 from typing import Any
 
 from ._core import Asked, Commands, Give, Steps
-from ._events import Duration, SierraError
+from ._events import OMITTED, Duration, SierraError
 from ._query import check_prefix
 
 _LONGEST = timedelta.max // timedelta(milliseconds=1)
-OMITTED: Any = object()  # the default of a limit in `keep`: None may be a setting that is missing
 
 
 @dataclass(frozen=True)

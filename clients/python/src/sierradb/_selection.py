@@ -69,12 +69,17 @@ def _identity(stream: str | Stream, key: Key) -> tuple[str, str]:
         return stream.id, stream.key
     if not isinstance(stream, str):
         raise TypeError(f"streams has a {type(stream).__name__}, expected a stream id or a Stream")
+    return stream, partition_key_of(stream, key)
+
+
+def partition_key_of(stream: str, key: Key) -> str:
+    """The partition key of a stream, as its events have it."""
     if key is None:
-        return stream, _key_of(stream)
+        return _key_of(stream)
     if name := re.fullmatch(r"\{(.+)\}", str(key), re.DOTALL):  # a name for the server, even if it looks like a UUID
-        return stream, _key_of(name[1])
+        return _key_of(name[1])
     try:
-        return stream, str(uuid.UUID(str(key)))
+        return str(uuid.UUID(str(key)))
     except ValueError:
         raise SierraError(f"INVALIDARG partition_key must be a UUID or a name in braces, got {key!r}") from None
 

@@ -1,6 +1,7 @@
 """Calls that are valid, but probably mistakes. A strict client refuses them, and another one logs a warning."""
 
 import logging
+import re
 from collections.abc import Iterable, Sequence
 from typing import Any
 from weakref import WeakSet
@@ -9,6 +10,8 @@ from ._events import SierraError, hash_tag
 
 VERDICT = "INVALIDARG STRICT: "  # then a cause without user data, a semicolon, and the remedy
 _DAY = 86400  # seconds
+# What the four languages print for a missing value: as a hash tag, or as the last part of a stream id or a tag.
+_MISSING = re.compile(r"\{(undefined|null|None|<nil>)\}|[-:=](undefined|null|None|<nil>)\Z")
 log = logging.getLogger("sierradb")
 
 
@@ -16,12 +19,12 @@ class Strictness:
     """What one client does about mistakes. In its functions, `strict` is the option of a call, or None."""
 
     def __init__(self, strict: bool) -> None:
-        self._strict = bool(_checked(strict))
+        self._strict = bool(check_flag("strict", strict))
         self._warned: dict[str, object] = {}  # by cause
         self.older: WeakSet[Any] = WeakSet()  # the connections to nodes that don't know UNLESS STRICT
 
     def refuses(self, strict: bool | None) -> bool:
-        return self._strict if _checked(strict) is None else bool(strict)
+        return self._strict if check_flag("strict", strict) is None else bool(strict)
 
     def suspect(self, text: str, strict: bool | None = None) -> None:
         """Reports a mistake. The text has the form of a server's verdict."""
@@ -29,6 +32,15 @@ class Strictness:
             raise SierraError(VERDICT + text)
         if strict is None:
             self.warn_once(text)
+
+    def doubt(self, text: str, strict: bool | None = None, refuses: bool = False) -> None:
+        """`suspect` for what a correct program may have done with a released call. Such a call only warns, even in a
+        strict client. A newer call `refuses`, even in a client that is not strict."""
+        if check_flag("strict", strict) is not None and not strict:
+            return
+        if refuses:
+            raise SierraError(VERDICT + text)
+        self.warn_once(text, "probably a mistake")
 
     def warn_once(self, text: str, headline: str = "a strict client would refuse this call") -> None:
         """Logs rather than warns, because test suites turn Python's warnings into errors."""
@@ -50,9 +62,16 @@ class Strictness:
 
     def check_tags(self, tags: Iterable[str], strict: bool | None) -> None:
         for tag in tags:
+            self.check_missing(tag, strict)
             if tag != tag.strip():
                 cause = "a tag begins or ends with white space, which makes it another tag"
                 self.suspect(f"{cause}; remove that from {tag!r}", strict)
+
+    def check_missing(self, text: object, strict: bool | None) -> None:
+        """Refuses nothing, because the word may come from a user."""
+        if isinstance(text, str) and _MISSING.search(text):
+            cause = "a stream id, a key or a tag seems to be built from a missing value"
+            self.doubt(f"{cause}; check {text!r}, or pass strict=False", strict)
 
     def check_time(self, time: object, strict: bool | None) -> None:
         """Takes the time of an event. Tests count their times from 0, so the first day of 1970 is no mistake."""
@@ -68,6 +87,7 @@ class Strictness:
         self.check_hash_tags(key, prefixes, strict)
 
     def check_hash_tags(self, key: str, prefixes: Iterable[object], strict: bool | None) -> None:
+        self.check_missing(key, strict)
         home = _home_of(key)
         for prefix in prefixes:
             if home is not None and isinstance(prefix, str) and hash_tag(prefix) not in (prefix, home):
@@ -79,9 +99,10 @@ class Strictness:
         for id in ids:
             if isinstance(id, str) and id.endswith("*"):
                 self.suspect(f"a * is no wildcard in a stream id; in place of {id!r}, follow a prefix", strict)
-            self.check_line_break(id, strict)
+            self.check_stream_id(id, strict)
 
-    def check_line_break(self, id: object, strict: bool | None) -> None:
+    def check_stream_id(self, id: object, strict: bool | None) -> None:
+        self.check_missing(id, strict)
         if isinstance(id, str) and id.endswith(("\n", "\r")):
             self.suspect(f"a stream id ends with a line break; remove it from {id!r}", strict)
 
@@ -154,7 +175,7 @@ def _home_of(key: str) -> str | None:
     return hash_tag(key[1:].removesuffix("}")) if key.startswith("{") else None
 
 
-def _checked(strict: object) -> object:
-    if strict not in (None, True, False):  # "false" from the environment would count as true
-        raise TypeError(f"strict is {strict!r}, expected True or False")
-    return strict
+def check_flag(name: str, flag: object) -> object:
+    if flag not in (None, True, False):  # "false" from the environment would count as true
+        raise TypeError(f"{name} is {flag!r}, expected True or False")
+    return flag

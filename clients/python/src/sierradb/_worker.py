@@ -1,7 +1,7 @@
 """A worker of a group, apart from all I/O. Its steps are generators like those of `_core`.
 
-A client calls `take`, runs the handler, and calls `settle`. Beside all of these it calls `keep_alive`, from a thread
-or a task.
+A client calls `take`, runs the handler inside `handling`, and calls `settle`. Beside all of these it calls
+`keep_alive`, from a thread or a task.
 """
 
 import math
@@ -15,12 +15,18 @@ from typing import Any
 
 import redis
 
-from ._core import Asked, Commands, Give, Send, Steps
-from ._events import Closed, Duration, SierraError, seconds
-from ._groups import Job, Lease, Park, job
+from ._core import Asked, Commands, Give, Send, Steps, needs_upgrade
+from ._events import Closed, Duration, SierraError, cut, seconds
+from ._groups import Job, Lease, job, state_of
+from ._lineage import Tracing
+from ._outcome import Handling, Later, Park
 from ._strict import log
 
 WAIT = 1000  # milliseconds that a read waits for events, and so how long a worker may take to see `close`
+WAIT_UNTIL_END = 100  # the same with `until_end`, before the worker looks at the state of the group
+SLOW_AFTER = 1.0  # seconds on one event, after which the next extension releases the waiting events
+LATER_MIN = 100  # milliseconds, so that a handler which always names a past time does not spin
+LATER_MAX = 24 * 86_400_000  # the limit of EGRELEASE
 ACK_EVERY = 0.1  # seconds for which acknowledgements are gathered while a worker has further events
 RENEW_EVERY = 1.0  # seconds between extensions of the leases, unless that is more than a third of the time-out
 DELAYS = (1, 10, 100, 600)  # seconds after the first tries; the last is that after all further ones
@@ -41,30 +47,52 @@ class _Batch:
     began: float | None = None  # when that was, until it has returned
     lost: set[bytes] = field(default_factory=set)  # receipts that the worker has no more
     done: list[bytes] = field(default_factory=list)  # those that are not acknowledged yet
+    unwanted: list[bytes] = field(default_factory=list)  # those that are given up, but not released yet
     kept: bool = True  # its leases are extended
     lease: Lease = field(default_factory=Lease)  # of the job that the handler has got last
-    lock: threading.Lock = field(default_factory=threading.Lock)  # for next, began, lost, done and lease
+    lock: threading.Lock = field(default_factory=threading.Lock)  # for next, began, lost, done, unwanted and lease
 
-    def give_up(self, first: int) -> list[bytes]:
-        """Takes the events from an index on from the worker, and returns their receipts."""
+    def give_up(self, first: int) -> None:
+        """Takes the events from an index on from the worker."""
         receipts = [e[b"receipt"] for e in self.events[first:] if e[b"receipt"] not in self.lost]
         self.lost.update(receipts)
-        self.kept = False
-        return receipts
+        self.unwanted += receipts
+
+    def has_taken(self, duration: float) -> bool:
+        """Whether the handler has been at its event for so many seconds."""
+        began = self.began
+        return began is not None and time.monotonic() - began >= duration
 
 
 class Worker:
     def __init__(
-        self, commands: Commands, group: str, name: str | None, count: int, delay: Duration | None, max_lease: Duration
+        self,
+        commands: Commands,
+        tracing: Tracing | None,
+        group: str,
+        name: str | None,
+        count: int,
+        delay: Duration | None,
+        max_lease: Duration,
+        until_end: bool,
+        ids_of: str | None,
     ) -> None:
         if commands.closed:
             raise Closed
+        if ids_of is not None and not (isinstance(ids_of, str) and ids_of):
+            raise TypeError(f"ids_of must be the name of a group: got {ids_of!r}")
+        if delay is not None and seconds(delay) > 3600:
+            cause = "delay is more than an hour, and doubles with each try"
+            commands.strictness.doubt(f"{cause}; a number counts seconds, and it is {delay}")
         name = name or f"{socket.gethostname()[:100]}-{os.getpid()}"
         self._commands = commands
+        self._tracing = tracing
         self._group = group
+        self._ids_of = ids_of or (group.decode(errors="replace") if isinstance(group, bytes) else group)
+        self._until_end = until_end
         self._delay = None if delay is None else seconds(delay)
         self._max_lease = seconds(max_lease)
-        self._read = ["EGREAD", group, name, "COUNT", count, "BLOCK", WAIT]
+        self._read = ["EGREAD", group, name, "COUNT", count, "BLOCK", WAIT_UNTIL_END if until_end else WAIT]
         self._batch = _Batch([], kept=False)
         self._timeout = 0.0  # of the group; 0 until a node has told it
         self._older = False  # the last extension was refused by an older release, so the time-out is a guess
@@ -76,15 +104,18 @@ class Worker:
         return min(RENEW_EVERY, self._timeout / 3)
 
     def take(self) -> Steps:
-        """Gives the next job whose lease lasts, or nothing once the client is closed."""
+        """Gives the next job whose lease lasts, or nothing once the client is closed or the end has come."""
         with suppress(Closed):
             while not self._ends():
                 b = self._batch
                 if b.next == len(b.events):
                     yield from self._ack(b)
+                    yield from self._release(b)
                     b.kept = False
                     events = (yield from self._ask(self._read))[b"events"]
                     self._batch = _Batch(events, kept=bool(events))
+                    if self._until_end and not events and (yield from self._has_ended()):
+                        return
                     continue
                 # The program may have been paused. An answer that has taken long may be out of date itself.
                 for _ in range(3):
@@ -93,7 +124,7 @@ class Worker:
                 with b.lock:
                     e = b.events[b.next]
                     if self._ends():
-                        return
+                        break
                     b.next += 1
                     if e[b"receipt"] in b.lost:
                         continue
@@ -102,23 +133,29 @@ class Worker:
                     self._note_lease(b)
                 yield Give(taken)
                 return
+        if self._until_end and not self.stopping:  # the end of such a loop says that all is done
+            raise Closed
+
+    def handling(self, taken: Job) -> Handling:
+        return Handling(self._commands.strictness, self._tracing, self._group, self._ids_of, taken)
 
     def keep_alive(self) -> Steps:
         """Its errors don't count: `take` renews leases that may be about to end."""
         b, now = self._batch, time.monotonic()
         if not b.kept or now - b.renewed < self.every:
             return
-        with b.lock:
-            overdue = b.began is not None and now - b.began >= self._max_lease
-            waiting = b.give_up(b.next) if overdue else []
         with suppress(Closed, SierraError, redis.RedisError):
-            if overdue:
+            if b.has_taken(self._max_lease):
+                b.kept = False
                 log.warning("a handler of group %s takes longer than max_lease: its event goes back", self._group)
             else:
                 yield from self._renew(b, endless=False)
+            with b.lock:
+                # A node that can't extend leases can't release events either.
+                if b.has_taken(self._max_lease if self._older else min(SLOW_AFTER, self._max_lease)):
+                    b.give_up(b.next)
             yield from self._ack(b, endless=False)
-            if waiting:
-                yield from self._ask(["EGRELEASE", self._group, *waiting], endless=False)
+            yield from self._release(b, endless=False)
 
     def settle(self, error: Exception | None) -> Steps:
         """Tells the group how the running job has gone."""
@@ -131,8 +168,13 @@ class Worker:
             else:  # the later events of its stream go back with it
                 b.lost.update(other[b"receipt"] for other in b.events[b.next :] if _stream(other) == _stream(e))
         with suppress(Closed):
-            if error is not None:
-                yield from self._fail(job(e), error)
+            if isinstance(error, Later):
+                yield from self._postpone(job(e), error)
+            elif error is not None:
+                failed = job(e)
+                text = "event %s of group %s has failed in try %d"
+                log.warning(text, failed.id, self._group, failed.tries, exc_info=error)
+                yield from self._fail(failed, self._failure(failed, error), error)
             elif time.monotonic() - b.acked >= ACK_EVERY:
                 yield from self._ack(b)
 
@@ -143,8 +185,9 @@ class Worker:
         with b.lock:
             running = b.began is not None
             failed = [b.events[b.next - 1][b"receipt"]] if running and fatal else []
-            untried = b.give_up(b.next - (running and not fatal))
-        for name, receipts in ("EGACK", b.done), ("EGFAIL", failed), ("EGRELEASE", untried):
+            b.give_up(b.next - (running and not fatal))
+            b.kept = False
+        for name, receipts in ("EGACK", b.done), ("EGFAIL", failed), ("EGRELEASE", b.unwanted):
             if receipts:
                 with suppress(redis.RedisError):
                     yield Send([name, self._group, *receipts], waits=True, parting=True)
@@ -152,16 +195,23 @@ class Worker:
     def _ends(self) -> bool:
         return self.stopping or self._commands.closed
 
-    def _ask(self, words: list[Any], endless: bool = True) -> Asked:
+    def _has_ended(self) -> Asked:
+        state = state_of((yield from self._ask(["EGROUP", "STATE", self._group])))
+        return state.lag == 0 and state.delayed == 0 and state.due is None
+
+    def _ask(self, words: list[Any], endless: bool = True, has_fallback: bool = False) -> Asked:
         """After `close` there is one try, on the connection that the worker has."""
         if self._commands.closed:
             try:
                 return (yield Send(words, waits=True, parting=True))
             except redis.RedisError as e:
-                if str(e).startswith("SYNTAX"):
+                if str(e).startswith("SYNTAX") or (has_fallback and _lacks_delay(e)):
                     raise SierraError(str(e)) from e
                 raise Closed from e
-        return (yield from self._commands.ask(words, endless=endless, follows=True, waits=True))
+        endless = endless and not self._until_end
+        return (
+            yield from self._commands.ask(words, endless=endless, follows=True, waits=True, has_fallback=has_fallback)
+        )
 
     def _ack(self, b: _Batch, endless: bool = True) -> Asked:
         if done := b.done.copy():
@@ -169,6 +219,17 @@ class Worker:
         with b.lock:
             told = set(done)
             b.done, b.acked = [receipt for receipt in b.done if receipt not in told], time.monotonic()
+
+    def _release(self, b: _Batch, endless: bool = True) -> Asked:
+        if not (told := b.unwanted.copy()):
+            return
+        try:
+            yield from self._ask(["EGRELEASE", self._group, *told], endless)
+        except SierraError as e:
+            if not (self._older and e.code == "ERR"):  # there, the events go back when their leases end
+                raise
+        with b.lock:
+            b.unwanted = [receipt for receipt in b.unwanted if receipt not in told]
 
     def _renew(self, b: _Batch, endless: bool = True) -> Asked:
         """Extends the leases, and notes which ones have ended."""
@@ -195,9 +256,20 @@ class Worker:
         else:
             b.lease.end = math.inf if self._older else b.renewed + self._timeout
 
-    def _fail(self, failed: Job, error: Exception) -> Asked:
-        log.warning("event %s of group %s has failed in try %d", failed.id, self._group, failed.tries, exc_info=error)
-        words = ["EGFAIL", self._group, failed.receipt, *self._failure(failed, error)]
+    def _postpone(self, waiting: Job, later: Later) -> Asked:
+        """Has an event delivered again later. In a store that can't do that, the wait costs a try."""
+        delay = ["DELAY", min(max(round(1000 * (later.time - time.time())), LATER_MIN), LATER_MAX)]
+        try:
+            yield from self._ask(["EGRELEASE", self._group, *delay, waiting.receipt], has_fallback=True)
+        except SierraError as e:
+            if not _lacks_delay(e):
+                raise
+            cause = "Later uses up a try, because it needs store format 7"
+            self._commands.strictness.doubt(f"{cause}; upgrade all nodes, and send ECLUSTER UPGRADE: {e}")
+            yield from self._fail(waiting, delay, later)
+
+    def _fail(self, failed: Job, then: list[Any], error: Exception) -> Asked:
+        words = ["EGFAIL", self._group, failed.receipt, *then]
         if time.monotonic() >= self._reasons_from:
             try:
                 return (yield from self._ask([*words, "REASON", _reason(error)]))
@@ -220,7 +292,12 @@ def _reason(error: Exception) -> str:
     text = type(error).__name__
     with suppress(Exception):  # of its __str__
         text += f": {error}" if str(error) else ""
-    return text[:REASON_MAX].encode(errors="replace")[:REASON_MAX].decode(errors="ignore")
+    return cut(text, REASON_MAX)
+
+
+def _lacks_delay(error: Exception) -> bool:
+    """Whether a store can't postpone an event. An older node takes DELAY for a receipt, or knows no EGRELEASE."""
+    return needs_upgrade(error) or str(error).startswith(("INVALIDARG", "ERR unknown command"))
 
 
 def _stream(e: Dealt) -> tuple[bytes, bytes]:

@@ -2,30 +2,68 @@
 
 import asyncio
 import contextlib
+import functools
 import inspect
+import uuid
 from collections.abc import AsyncGenerator, AsyncIterator, Callable, Coroutine, Iterable, Mapping, Sequence
 from datetime import timedelta
-from typing import Any, Self, overload
+from typing import Any, Concatenate, ParamSpec, Self, overload
 from weakref import WeakKeyDictionary
 
 import redis.asyncio
 from redis.asyncio.retry import Retry
 from redis.backoff import NoBackoff
 
-from . import _addresses, _cluster, _core, _decide, _decide_stream, _follow, _forget, _groups, _retention, _worker
-from ._cache import Cache, State
+from . import (
+    _addresses,
+    _aggregate,
+    _cluster,
+    _core,
+    _decide,
+    _decide_stream,
+    _follow,
+    _forget,
+    _groups,
+    _retention,
+    _worker,
+)
+from ._aggregate import Aggregate, Loaded
+from ._cache import Cache
 from ._callbacks import refuse_deferred, refuse_unfinished
+from ._cause import cause_of
 from ._cluster import Cluster
-from ._decide import AsyncDecider, Found
-from ._events import Appended, Closed, Duration, Event, Expected, Key, New, Stream, Time
-from ._forget import Deletion, Erased, Trimmed
-from ._groups import Group, GroupConsumer, GroupState, Job, PendingEvent
+from ._core import Asking, Commands, Result
+from ._decide import AsyncDecider, AsyncReturned, Found
+from ._events import OMITTED, Appended, Closed, Duration, Event, Expected, Key, New, Stream, Time
+from ._groups import GroupConsumer, Job, PendingEvent
+from ._lineage import Correlating, Tracing
+from ._once import Handled, View
 from ._pages import Page, offers_packed
 from ._query import Query, narrowing
 from ._retention import Policy, PolicyEffect, Rule
 from ._selection import select
+from ._state import State
 
 CONNECTIONS = 32  # for all that is asked at the same time; a loop of `follow` has one of its own
+
+
+_Arguments = ParamSpec("_Arguments")
+
+
+def _method(
+    command: Callable[Concatenate[Commands, _Arguments], Asking[Result]],
+) -> Callable[Concatenate["SierraDB", _Arguments], Coroutine[Any, Any, Result]]:
+    """The method for a command with one result. The command declares the arguments for both clients."""
+
+    @functools.wraps(command)
+    async def method(self: "SierraDB", /, *arguments: _Arguments.args, **options: _Arguments.kwargs) -> Result:
+        return await self._result(command(self._commands, *arguments, **options))
+
+    return method
+
+
+class Once(View[Coroutine[Any, Any, Handled], Coroutine[Any, Any, Handled | None], AsyncReturned]):
+    """`sierradb.Once` for asyncio. A handler that returns without having awaited a call has failed."""
 
 
 class SierraDB:
@@ -40,10 +78,13 @@ class SierraDB:
         tls: bool = False,
         tls_ca: _addresses.File | None = None,
         name: str | None = None,
+        correlation_tag: bool = False,
+        tracing: Tracing | None = None,
     ) -> None:
+        self._correlating = Correlating(correlation_tag, tracing)
         more: dict[str, Any] = {"retry": Retry(NoBackoff(), 0), "redis_connect_func": self._greet}
         urls = _addresses.nodes(url, user, password, tls, tls_ca, name)
-        self._commands = _core.Commands(patience, len(urls), strict)
+        self._commands = Commands(patience, len(urls), strict)
         self._commands.check_options(_addresses.ignored_options(url))
         self._packs: WeakKeyDictionary[Any, bool] = WeakKeyDictionary()  # by connection: whether it has packed pages
         self._usual, self._hasty_options, self._waiting = self._commands.options()
@@ -86,6 +127,9 @@ class SierraDB:
         appended: Appended = await anext(self._drive(self._commands.commit(events, "WITHPOSITION", strict=strict)))
         return appended
 
+    def once(self, cause: Job | str | uuid.UUID, step: str = "") -> Once:
+        return Once(self._commands, self._correlating, self._result, cause_of(self._commands.strictness, cause), step)
+
     async def find(
         self, key: str, query: Query, start: int = 0, *, last: int | None = None, strict: bool | None = None
     ) -> Found:
@@ -126,15 +170,9 @@ class SierraDB:
         cache: Cache[Any] | None = None,
         strict: bool | None = None,
     ) -> Appended | None:
-        refuse_deferred("decider", decider, awaits=True)
         _decide.check_cache(cache, last)
-        steps = self._drive(_decide.decide(self._commands, key, query, last, cache, strict))
-        async with cache._task_turn if cache else contextlib.nullcontext():
-            while isinstance(step := await anext(steps), _decide.Decision):
-                result = decider(step.matching)
-                step.take(await result if inspect.isawaitable(result) else result)
-        appended: Appended | None = step
-        return appended
+        deciding = _decide.decide(self._commands, key, query, last, cache, strict)
+        return await self._result(deciding, decider, cache)
 
     def read(
         self,
@@ -149,16 +187,38 @@ class SierraDB:
     ) -> AsyncIterator[Event]:
         return self._drive(self._commands.read(stream, start, backwards, stop, limit, partition_key, strict))
 
+    @overload
     async def decide_stream(
         self, stream: str, decider: AsyncDecider[list[Event]], *, partition_key: Key = None, strict: bool | None = None
+    ) -> Appended | None: ...
+
+    @overload
+    async def decide_stream(
+        self,
+        stream: str,
+        decider: AsyncDecider[State],
+        *,
+        aggregate: Aggregate[State],
+        partition_key: Key = None,
+        strict: bool | None = None,
+    ) -> Appended | None: ...
+
+    async def decide_stream(
+        self,
+        stream: str,
+        decider: AsyncDecider[Any],
+        *,
+        aggregate: Aggregate[Any] | None = None,
+        partition_key: Key = None,
+        strict: bool | None = None,
     ) -> Appended | None:
-        refuse_deferred("decider", decider, awaits=True)
-        steps = self._drive(_decide_stream.decide_stream(self._commands, stream, partition_key, strict))
-        while isinstance(step := await anext(steps), _decide.Decision):
-            result = decider(step.matching)
-            step.take(await result if inspect.isawaitable(result) else result)
-        appended: Appended | None = step
-        return appended
+        deciding = _decide_stream.decide_stream(self._commands, stream, aggregate, partition_key, strict)
+        return await self._result(deciding, decider)
+
+    async def load(
+        self, stream: str, aggregate: Aggregate[State], *, partition_key: Key = None, strict: bool | None = None
+    ) -> Loaded[State]:
+        return await self._result(_aggregate.load(self._commands, stream, aggregate, partition_key, strict))
 
     def read_partition(
         self,
@@ -210,7 +270,7 @@ class SierraDB:
         refuse_deferred("on_lost", on_lost, awaits=True)
         only = narrowing(self._commands.strictness, partition, prefix, events, query, strict)
         what = select(stream, streams, partition_key, partition, only)
-        steps = _follow.pages(self._commands, position, what, until_end, on_lost, positions=True, strict=strict)
+        steps = _follow.pages(self._commands, position, what, until_end, on_lost, singly=True, strict=strict)
         return self._follow(steps, until_end, on_passed)
 
     def pages(
@@ -231,7 +291,7 @@ class SierraDB:
         only = narrowing(self._commands.strictness, partition, prefix, events, query, strict)
         what = select(stream, streams, partition_key, partition, only)
         refuse_deferred("on_lost", on_lost, awaits=True)
-        steps = _follow.pages(self._commands, position, what, until_end, on_lost, positions=False, strict=strict)
+        steps = _follow.pages(self._commands, position, what, until_end, on_lost, singly=False, strict=strict)
         return self._pages(steps, until_end)
 
     async def wait_for_cluster(self, patience: Duration) -> None:
@@ -241,34 +301,19 @@ class SierraDB:
         position: str = await anext(self._drive(self._commands.end()))
         return position
 
-    async def first_version(self, stream: str, *, partition_key: Key = None) -> int:
-        first: int = await anext(self._drive(_forget.first_version(self._commands, stream, partition_key)))
-        return first
-
-    async def trim(
-        self,
-        stream: str,
-        *,
-        keep: int | None = None,
-        before: int | None = None,
-        partition_key: Key = None,
-        erase: bool = False,
-    ) -> Trimmed:
-        steps = _forget.trim(self._commands, stream, keep, before, partition_key, erase)
-        trimmed: Trimmed = await anext(self._drive(steps))
-        return trimmed
-
-    async def erase(self, id: str) -> Erased:
-        erased: Erased = await anext(self._drive(_forget.erase(self._commands, id)))
-        return erased
+    first_version = _method(_forget.first_version)
+    trim = _method(_forget.trim)
+    erase = _method(_forget.erase)
+    deleted = _method(_forget.deleted)
+    await_deleted = _method(_forget.await_deleted)
 
     async def keep(
         self,
         prefix: str | None = None,
         *,
         stream: str | None = None,
-        max_age: Duration | None = _retention.OMITTED,
-        max_length: int | None = _retention.OMITTED,
+        max_age: Duration | None = OMITTED,
+        max_length: int | None = OMITTED,
         strict: bool | None = None,
     ) -> None:
         await anext(self._drive(_retention.keep(self._commands, prefix, stream, max_age, max_length, strict)))
@@ -294,38 +339,11 @@ class SierraDB:
         rules: list[Rule] = await anext(self._drive(_retention.rules(self._commands)))
         return rules
 
-    async def deleted(
-        self, position: str, *, now: bool = False, backup: bool = False, erased: bool = False
-    ) -> Deletion:
-        deletion: Deletion = await anext(self._drive(_forget.deleted(self._commands, position, now, backup, erased)))
-        return deletion
-
-    async def create_group(
-        self,
-        group: str,
-        *,
-        prefix: str = "",
-        events: Iterable[str] | None = None,
-        query: Query | None = None,
-        start: str | None = None,
-        timeout: Duration = 30,  # noqa: ASYNC109 (it is that of the group, not of this call)
-        tries: int = 5,
-        strict: bool | None = None,
-    ) -> None:
-        steps = _groups.create(self._commands, group, prefix, events, query, start, timeout, tries, strict)
-        await anext(self._drive(steps))
-
-    async def update_group(
-        self,
-        group: str,
-        *,
-        events: Iterable[str] | None = None,
-        query: Query | None = None,
-        timeout: Duration | None = None,  # noqa: ASYNC109 (it is that of the group, not of this call)
-        tries: int | None = None,
-        strict: bool | None = None,
-    ) -> None:
-        await anext(self._drive(_groups.update(self._commands, group, events, query, timeout, tries, strict)))
+    create_group = _method(_groups.create_group)
+    update_group = _method(_groups.update_group)
+    groups = _method(_groups.groups)
+    group_state = _method(_groups.group_state)
+    replay_all = _method(_groups.replay_all)
 
     async def work(
         self,
@@ -336,10 +354,14 @@ class SierraDB:
         count: int = 10,
         delay: Duration | None = None,
         max_lease: Duration = 600,
+        until_end: bool = False,
+        ids_of: str | None = None,
     ) -> None:
         refuse_deferred("handle", handle, awaits=True)
         self._enter_loop()
-        worker = _worker.Worker(self._commands, group, name, count, delay, max_lease)
+        worker = _worker.Worker(
+            self._commands, self._correlating.tracing, group, name, count, delay, max_lease, until_end, ids_of
+        )
         own, ended, fatal = self._open(self._waiting), asyncio.Event(), False
 
         async def run(steps: _core.Steps) -> Any:
@@ -363,12 +385,14 @@ class SierraDB:
         try:
             while (job := await _shielded(run(worker.take()), tasks)) is not None:
                 beside = beside or asyncio.create_task(keep_alive())  # only now the worker knows how often it has to
+                result, error = None, None
                 try:
-                    result, error = handle(job), None
-                    if inspect.isawaitable(result):
-                        result = await result
+                    with worker.handling(job) as handling:
+                        returned = handle(job)
+                        result = await returned if inspect.isawaitable(returned) else returned
+                        handling.take(result)
                 except Exception as e:
-                    result, error = None, e
+                    error = e
                 refuse_unfinished("handle", result)
                 await _shielded(run(worker.settle(error)), tasks)
         except BaseException as e:
@@ -386,17 +410,9 @@ class SierraDB:
                 for node in own:
                     await node.aclose()
 
-    async def groups(self) -> list[Group]:
-        groups: list[Group] = await anext(self._drive(_groups.groups(self._commands)))
-        return groups
-
     async def group_position(self, group: str) -> str:
         at: str = await anext(self._drive(_groups.position(self._commands, group)))
         return at
-
-    async def group_state(self, group: str) -> GroupState:
-        state: GroupState = await anext(self._drive(_groups.state(self._commands, group)))
-        return state
 
     async def group_consumers(self, group: str) -> list[GroupConsumer]:
         consumers: list[GroupConsumer] = await anext(self._drive(_groups.consumers(self._commands, group)))
@@ -417,8 +433,8 @@ class SierraDB:
         return self._drive(_groups.parked(self._commands, group))
 
     async def replay(self, group: str) -> int:
-        count: int = await anext(self._drive(_groups.order(self._commands, "REPLAY", group)))
-        return count
+        """Deprecated: use `replay_all`, whose name says what it does."""
+        return await self.replay_all(group)
 
     async def replay_events(self, group: str, *receipts: str) -> int:
         count: int = await anext(self._drive(_groups.unpark(self._commands, "REPLAY", group, receipts)))
@@ -463,6 +479,24 @@ class SierraDB:
                 raise RuntimeError("this client is in use by another event loop: make one for each")
             self._begin()
         self._loop = now
+
+    async def _result(
+        self,
+        asking: Asking[Result],
+        decider: AsyncDecider[Any] | None = None,
+        cache: Cache[Any] | None = None,
+        holding: contextlib.AbstractContextManager[None] | None = None,
+    ) -> Result:
+        with holding or contextlib.nullcontext():
+            refuse_deferred("decider", decider, awaits=True)
+            steps = self._drive(_core.giving(asking))
+            async with cache._task_turn if cache else contextlib.nullcontext():
+                while isinstance(step := await anext(steps), _decide.Decision):
+                    with step:
+                        returned = step.call(decider)
+                        step.take(await returned if inspect.isawaitable(returned) else returned)
+        result: Result = step
+        return result
 
     async def _greet(self, connection: Any) -> None:
         try:

@@ -45,14 +45,18 @@ class TemporaryServer:
                 )
 
     def connect(self, **options: Any) -> SierraDB:
-        """A strict client, which is closed with the server. The options are those of `SierraDB`."""
+        """A strict client, which is closed with the server. The options are those of `SierraDB`. Its decisions
+        also raise TypeError if a decider changes the state of a cache, or if all states share a part that changes."""
         client = SierraDB(self.address, **{"strict": True, **options})
+        client._commands.watches_states = True
         self._clients.append(client)
         return client
 
     def connect_async(self, **options: Any) -> _asyncio.SierraDB:
         """A strict client for asyncio. Use it in `async with`, because only its event loop can close it."""
-        return _asyncio.SierraDB(self.address, **{"strict": True, **options})
+        client = _asyncio.SierraDB(self.address, **{"strict": True, **options})
+        client._commands.watches_states = True
+        return client
 
     def close(self) -> None:
         for client in self._clients:

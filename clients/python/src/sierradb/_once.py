@@ -1,0 +1,253 @@
+"""Transactions that are stored once, however often their cause is handled. Both clients use the same view."""
+
+import re
+from collections.abc import Callable, Sequence
+from dataclasses import dataclass, replace
+from functools import partial
+from typing import Any, Generic, Self, TypeVar, overload
+
+from . import _decide, _decide_stream
+from ._aggregate import Aggregate
+from ._cache import Cache
+from ._cause import Cause
+from ._core import Asked, Commands
+from ._events import Appended, Event, IncompleteHistory, Key, New, SierraError, compact
+from ._lineage import Correlating, names_other_cause, with_lineage
+from ._query import Query, has_prefix_of
+from ._selection import partition_key_of
+from ._state import State
+
+# What the calls of a view return, and what its deciders return. With asyncio, they can be awaited.
+Committed = TypeVar("Committed")
+Decided = TypeVar("Decided")
+Returned = TypeVar("Returned")
+
+
+@dataclass(frozen=True)
+class Handled:
+    """The result of a call of `once`. `appended` says where its events stand, unless it is `repeated`."""
+
+    appended: Appended | None
+
+    @property
+    def repeated(self) -> bool:
+        """Whether the call has found that an earlier transaction of its step stands. A repeat with exactly the same
+        events gets the first result instead, so False does not prove that this call was the first."""
+        return self.appended is None
+
+
+class Call:
+    """Holds a step for its transaction. A second transaction of the step would be taken for a repeat of the first, and
+    be lost. A call that fails frees its step."""
+
+    def __init__(self, cause: Cause, step: str) -> None:
+        self._cause = cause
+        self._step = step
+        self._token = object()
+        cause.calls.add(self._token)  # at once, so that a worker notices a call that nobody awaits
+
+    def __enter__(self) -> None:
+        if self._cause.steps.setdefault(self._step, self._token) is not self._token:  # atomic among threads
+            self._cause.calls.discard(self._token)
+            raise SierraError(
+                f'INVALIDARG the step "{self._step}" of this cause already has a transaction: give each transaction a '
+                'step of its own that is the same in each try, as in db.once(job, "invoice") or once.step("invoice")'
+            )
+
+    def __exit__(self, failure: object, *_: object) -> None:
+        if failure:
+            del self._cause.steps[self._step]
+        self._cause.calls.discard(self._token)
+
+
+class View(Generic[Committed, Decided, Returned]):
+    """The calls of `once`. `run` is the client's function that carries one out."""
+
+    def __init__(
+        self, commands: Commands, options: Correlating, run: Callable[..., Any], cause: Cause, step: str
+    ) -> None:
+        if not isinstance(step, str):
+            raise TypeError(f'step is a {type(step).__name__}, expected a text that each try repeats, as "invoice"')
+        self._commands = commands
+        self._options = options
+        self._run = run
+        self._cause = cause
+        self._step = step
+
+    @property
+    def id(self) -> str:
+        """The id of the transaction's first event."""
+        return self._cause.id_of(self._step, 0)
+
+    def step(self, name: str) -> Self:
+        """Another transaction of the same cause."""
+        return type(self)(self._commands, self._options, self._run, self._cause, name)
+
+    def commit(self, events: Sequence[New], *, strict: bool | None = None) -> Committed:
+        """Appends all events or none. If a job comes again, its first events stand. If a request comes again with other
+        events, the call fails with IDCONFLICT, because its id was probably used for two requests."""
+        committed: Committed = self._call(self._commit(events, _strictly(strict)))
+        return committed
+
+    @overload
+    def decide(
+        self,
+        key: str,
+        query: Query,
+        decider: Callable[[list[Event]], Returned],
+        *,
+        last: int | None = None,
+        strict: bool | None = None,
+    ) -> Decided: ...
+
+    @overload
+    def decide(
+        self,
+        key: str,
+        query: Query,
+        decider: Callable[[State], Returned],
+        *,
+        cache: Cache[State],
+        strict: bool | None = None,
+    ) -> Decided: ...
+
+    def decide(
+        self,
+        key: str,
+        query: Query,
+        decider: Callable[[Any], Returned],
+        *,
+        last: int | None = None,
+        cache: Cache[Any] | None = None,
+        strict: bool | None = None,
+    ) -> Decided:
+        """`decide` of the client. The first outcome stands, even if `decider` now raises or returns something else."""
+        _decide.check_cache(cache, last)
+        strict = _strictly(strict)
+        deciding = _decide.decide(self._commands, key, query, last, cache, strict, partial(self._effects, strict))
+        is_stored = self._is_stored("", key, partial(has_prefix_of, query))
+        decided: Decided = self._call(_decide_once(deciding, is_stored), decider, cache)
+        return decided
+
+    @overload
+    def decide_stream(
+        self,
+        stream: str,
+        decider: Callable[[list[Event]], Returned],
+        *,
+        partition_key: Key = None,
+        strict: bool | None = None,
+    ) -> Decided: ...
+
+    @overload
+    def decide_stream(
+        self,
+        stream: str,
+        decider: Callable[[State], Returned],
+        *,
+        aggregate: Aggregate[State],
+        partition_key: Key = None,
+        strict: bool | None = None,
+    ) -> Decided: ...
+
+    def decide_stream(
+        self,
+        stream: str,
+        decider: Callable[[Any], Returned],
+        *,
+        aggregate: Aggregate[Any] | None = None,
+        partition_key: Key = None,
+        strict: bool | None = None,
+    ) -> Decided:
+        """`decide_stream` of the client. The first outcome stands, as in `decide`. Even without an aggregate, it raises
+        `IncompleteHistory` if events of the stream are deleted, unless `strict` is False."""
+        strict = _strictly(strict)
+        effects = partial(self._effects, strict)
+        deciding = _decide_stream.decide_stream(self._commands, stream, aggregate, partition_key, strict, effects)
+        is_stored = self._is_stored(stream, partition_key, lambda other: other == stream)
+        decided: Decided = self._call(_decide_once(deciding, is_stored), decider)
+        return decided
+
+    def _call(self, *arguments: Any) -> Any:
+        return self._run(*arguments, holding=Call(self._cause, self._step))
+
+    def _commit(self, events: Sequence[New], strict: bool) -> Asked:
+        effects = partial(self._effects, strict)
+        try:
+            return Handled((yield from self._commands.transaction(events, ["WITHPOSITION"], strict, effects=effects)))
+        except SierraError as e:
+            if _difference(e) == "metadata" or (_difference(e) == "content" and self._cause.group):
+                return Handled(None)
+            raise
+
+    def _effects(self, strict: bool, events: list[New]) -> list[New]:
+        lineage = self._cause.lineage
+        if self._options.tracing is not None:
+            lineage = lineage._replace(trace=self._options.tracing.current() or lineage.trace)
+        effects = []
+        for n, e in enumerate(events):
+            if e.id is not None:
+                raise SierraError(f"INVALIDARG event {n} has an id, which once sets itself: leave it out")
+            if names_other_cause(e, lineage):
+                remedy = "once sets $causationId itself, so copy only your own fields from the cause's metadata"
+                self._commands.strictness.suspect(f"the metadata of an event names another cause; {remedy}", strict)
+            # A request may come again to a client in another language, whose JSON has no white space.
+            effect = replace(e, id=self._cause.id_of(self._step, n), data=compact(e.data))
+            effects.append(with_lineage(effect, lineage, self._options.correlation_tag))
+        return effects
+
+    def _is_stored(self, stream: str, key: Key, is_in_scope: Callable[[str], bool]) -> Asked:
+        """Anybody who can read the cause can compute the ids, so only an event in the scope of the decision counts."""
+        key = partition_key_of(stream, key)
+        n = 0
+        while e := (yield from _look_up(self._commands, self._cause.id_of(self._step, n), key)):
+            if e[b"partition_key"].decode() == key and is_in_scope(e[b"stream_id"].decode()):
+                return True
+            n += 1
+        return False
+
+
+def _decide_once(deciding: Asked, is_stored: Asked) -> Asked:
+    """If a decision appends nothing, its own earlier effect may be why."""
+    error: Exception | None = None
+    try:
+        if appended := (yield from deciding):
+            return Handled(appended)
+    except _decide.Refusal as refusal:
+        error = refusal.error
+    except SierraError as e:
+        if _difference(e) in ("metadata", "content"):
+            return Handled(None)
+        if e.code != "IDCONFLICT" and not isinstance(e, IncompleteHistory):
+            raise
+        error = e
+    if (yield from is_stored):
+        return Handled(None)
+    if error is not None:
+        raise error
+    return None
+
+
+def _strictly(strict: bool | None) -> bool:
+    return True if strict is None else strict
+
+
+def _difference(e: SierraError) -> str:
+    """What an IDCONFLICT says that the events differ in. An older node does not say."""
+    found = re.search(r"; it differs in: (\w+)", str(e))
+    return found[1] if found and e.code == "IDCONFLICT" else ""
+
+
+def _look_up(commands: Commands, id: str, key: str) -> Asked:
+    """The event with an id in the partition of a key. A user who may read only some streams gets NOPERM for none."""
+    try:
+        try:
+            return (yield from commands.ask(["EGET", id, "PARTITION_KEY", key]))
+        except SierraError as e:
+            if e.code != "SYNTAX":
+                raise
+        return (yield from commands.ask(["EGET", id]))  # an older node searches all partitions
+    except SierraError as e:
+        if e.code != "NOPERM":
+            raise
+        return None

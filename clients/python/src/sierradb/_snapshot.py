@@ -1,0 +1,117 @@
+"""The snapshots of aggregates. clients/cases/README.md specifies their bytes, which all clients share."""
+
+import json
+from typing import Any, NamedTuple
+
+import redis
+
+from ._core import Asked, Commands
+from ._events import (
+    Closed,
+    Event,
+    Key,
+    New,
+    SierraError,
+    Unknown,
+    WrongVersion,
+    compact,
+    event,
+    hash_tag,
+    keyed,
+    named,
+    quoted,
+    words,
+)
+from ._history import Anchor
+from ._selection import partition_key_of
+
+NAME = "Snapshot"
+# The user lacks the right, the id of the stream is too long, or the snapshot is corrupt.
+UNREADABLE = ("NOPERM", "INVALIDARG", "READERR")
+
+
+class Snapshot(NamedTuple):
+    state: Any
+    last: Anchor  # the last event in the state
+
+
+class Snapshots:
+    """The snapshots of one stream, for one load. They only save time, so a failure is no error."""
+
+    def __init__(self, commands: Commands, stream: str, key: Key, revision: str) -> None:
+        self._commands = commands
+        self._source = stream
+        self._revision = revision
+        self._stream = f"snapshot-{{{stream}}}" if hash_tag(stream) == stream else f"snapshot-{stream}"
+        self._key = keyed(partition_key_of(stream, key))  # with one key, no restore leaves a snapshot ahead
+        self._is_readable = False
+        self._version: int | None = None
+
+    def read(self) -> Asked:
+        """Returns the last snapshot, if that fits."""
+        try:
+            page = yield from self._commands.ask(["ESCAN", self._stream, "+", "-", "COUNT", 1, *self._key])
+        except SierraError as e:
+            if e.code not in UNREADABLE:
+                raise
+            self._warn("a snapshot can't be read, so the whole stream is read", e)
+            return None
+        self._is_readable = True
+        if page[b"events"]:
+            last = event(page[b"events"][0])
+            self._version = last.version
+            return self._snapshot_of(last)
+        if first := page.get(b"first_version"):
+            self._version = first - 1
+        return None
+
+    def write(self, snapshot: Snapshot) -> Asked:
+        if not self._is_readable:
+            return
+        metadata = (
+            f'{{"stream":{quoted(self._source)},"revision":{quoted(self._revision)},'
+            f'"version":{snapshot.last.version},"id":"{snapshot.last.id}"}}'
+        )
+        try:
+            new = named(New(self._stream, NAME, payload_of(snapshot.state, "state"), self._version, metadata.encode()))
+            yield from self._commands.ask(["EAPPEND", *words(new), *self._key], [new])
+        except (WrongVersion, Closed):
+            pass  # another client has just written a snapshot, or the program is ending
+        except (TypeError, SierraError, Unknown, redis.RedisError) as e:
+            self._warn("a snapshot can't be written, so loads get slower", e)
+
+    def _snapshot_of(self, e: Event) -> Snapshot | None:
+        fields = e.metadata if isinstance(e.metadata, dict) else {}
+        if (e.name, fields.get("stream"), fields.get("revision")) != (NAME, self._source, self._revision):
+            return None
+        version, id = fields.get("version"), fields.get("id")
+        if type(version) is not int or not 0 <= version < 1 << 53 or not isinstance(id, str):
+            return None
+        return Snapshot(e.data, Anchor(version, id)) if e.payload and not isinstance(e.data, bytes) else None
+
+    def _warn(self, cause: str, error: Exception) -> None:
+        self._commands.strictness.doubt(f'{cause}; "{self._stream}": {error}')
+
+
+def payload_of(state: Any, what: str) -> bytes:
+    """The JSON of a state. It raises TypeError if the state would not come back as it is."""
+    try:
+        payload = compact(state) or b"null"
+        if _is_copy(state, json.loads(payload)):
+            return payload
+    except (TypeError, ValueError, RecursionError):
+        pass  # the same is wrong with it
+    raise TypeError(
+        f"{what} does not come back from JSON as it is: with snapshots, a state consists of dict with str keys, list, "
+        "str, int, float, bool and None, and has no subclass of them"
+    )
+
+
+def _is_copy(state: Any, copy: Any) -> bool:
+    if type(state) is not type(copy):
+        return False
+    if isinstance(state, dict):
+        return _is_copy(list(state), list(copy)) and _is_copy(list(state.values()), list(copy.values()))
+    if isinstance(state, list):
+        return len(state) == len(copy) and all(map(_is_copy, state, copy))
+    return bool(state == copy)
