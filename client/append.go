@@ -246,7 +246,7 @@ func (e *NewEvent) options(cmd *command) {
 
 // append sends an append. It returns an [*UnknownError] if the outcome is unknown.
 func (c *Client) append(ctx context.Context, key uuid.UUID, cmd *command, events []NewEvent) (Value, error) {
-	if err := c.suspect(mistakeInEvents(events)); err != nil {
+	if err := c.checkEvents(events); err != nil {
 		return Value{}, err
 	}
 	cmd.late = 0

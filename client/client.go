@@ -24,6 +24,11 @@
 // unknown, the error is an [*UnknownError] with the ids. Every other error of an append means
 // that nothing was appended.
 //
+// # Decisions and handlers
+//
+// [DecideAggregate] loads the state of a stream, decides and appends. [Client.Work] handles the events of a consumer
+// group. A request or a job may come twice, so append its effects through [Client.OnceForRequest] or [Client.Once].
+//
 // # New events
 //
 // [Client.Follow] is a loop over events: first the existing ones, then each new one. If the
@@ -44,7 +49,8 @@ import (
 // A Client talks to a node, and to another one of the same cluster if that fails.
 type Client struct {
 	*shared
-	strictness strictness
+	strictness    strictness
+	refusesDoubts bool // see [Client.doubt]
 }
 
 // shared is what a client has in common with those that [Client.WithStrict] derives from it.

@@ -24,6 +24,7 @@ type command struct {
 	takesTags   bool // it is ETAPPEND
 	conditional bool // it has UNLESS
 	seeksNewer  bool // if a node does not know it, the other nodes are asked
+	hasFallback bool // its caller does without it, and does not wait for an upgrade
 	takesTick   bool // it gets AFTER_TICK on a connection that uses ticks
 	hasTick     bool // it has AFTER_TICK
 

@@ -45,6 +45,7 @@ func (c *Client) Find(ctx context.Context, key string, q Query, from uint64) (Fo
 func (c *Client) searchOf(key string, q Query) (Partition, []string, error) {
 	id, filter, err := parseScope(key, q)
 	if err == nil {
+		c.warn(cmp.Or(missingValueIn(key), q.missingValue()))
 		err = c.suspect(cmp.Or(mistakeInScope(key, q.Prefixes), q.mistake()))
 	}
 	if len(filter) == 0 { // only a filtered page has next_sequence, which lies behind trimmed events, too
@@ -68,6 +69,7 @@ func (c *Client) AppendUnless(
 	if err != nil {
 		return nil, "", err
 	}
+	c.warn(q.missingValue())
 	if err := c.suspect(q.mistake()); err != nil { // the node compares the key with the prefixes
 		return nil, "", err
 	}
@@ -113,6 +115,9 @@ func (c *Client) Decide(
 	return decideOn(ctx, c, key, q, search, decide)
 }
 
+// A decider is the program's function, which turns events or a state into the events to append.
+type decider[T any] = func(T) ([]NewEvent, error)
+
 // A basis is what a search has found for a decision.
 type basis[T any] struct {
 	input     T      // for the program's function
@@ -130,8 +135,7 @@ func basisOf(found Found, err error) (basis[[]Event], error) {
 
 // decideOn is the loop of [Client.Decide], with any kind of search.
 func decideOn[T any](
-	ctx context.Context, c *Client, key string, q Query, search func() (basis[T], error),
-	decide func(T) ([]NewEvent, error),
+	ctx context.Context, c *Client, key string, q Query, search func() (basis[T], error), decide decider[T],
 ) (_ []Appended, position string, _ error) {
 	var (
 		from     uint64 // where the last search has ended
@@ -148,7 +152,7 @@ func decideOn[T any](
 			if decision, err = decide(found.input); err != nil || len(decision) == 0 {
 				return nil, "", err
 			}
-			if err := checkPrefixes(q.Prefixes, decision); err != nil {
+			if err := c.checkDecision(q, decision); err != nil {
 				return nil, "", err
 			}
 			attempts = 0
@@ -178,16 +182,17 @@ func (c *Client) awaitNextRound(ctx context.Context, pauses *backoff, refusal er
 	return c.wait(ctx, pause)
 }
 
-// checkPrefixes refuses a decision that the prefixes of its own query would hide from the next one.
-func checkPrefixes(prefixes []string, decision []NewEvent) error {
-	covers := func(prefix string) bool {
-		return slices.ContainsFunc(decision, func(e NewEvent) bool { return strings.HasPrefix(e.Stream, prefix) })
+// checkDecision refuses a decision that the prefixes of its own query would hide from the next one, and reports an
+// event that the query does not guard.
+func (c *Client) checkDecision(q Query, decision []NewEvent) error {
+	if !slices.ContainsFunc(decision, func(e NewEvent) bool { return q.hasPrefixOf(e.Stream) }) {
+		return invalidArg("the stream %q begins with no prefix of the query, so the condition can't see it: correct the "+
+			"prefix, which includes the braces, or add one", decision[0].Stream)
 	}
-	if len(prefixes) == 0 || slices.ContainsFunc(prefixes, covers) {
-		return nil
+	if !c.refusesDoubts && !slices.ContainsFunc(decision, q.matches) {
+		return nil // the node's check of the condition names the cause
 	}
-	return &Error{Code: "INVALIDARG", Text: fmt.Sprintf("the stream %q begins with no prefix of the query, so the "+
-		"condition can't see it: correct the prefix, which includes the braces, or add one", decision[0].Stream)}
+	return c.doubt(unguardedIn(decision, q.matches))
 }
 
 // decisionAttempts is how often a decision is sent although no new event matches. A condition that had too many events

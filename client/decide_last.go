@@ -58,6 +58,13 @@ func (c *Client) searchBackward(ctx context.Context, p Partition, filter []strin
 func (c *Client) DecideLast(
 	ctx context.Context, key string, q Query, n int, decide func(last []Event) ([]NewEvent, error),
 ) (_ []Appended, position string, _ error) {
+	if len(q.Items) > 1 {
+		err := c.doubt("DecideLast counts the events of all items together, so the events of one item can hide those of " +
+			"another; use a query with one item, or DecideCached. If that is meant, use WithStrict(false)")
+		if err != nil {
+			return nil, "", err
+		}
+	}
 	search := func() (basis[[]Event], error) { return basisOf(c.FindLast(ctx, key, q, n)) }
 	return decideOn(ctx, c, key, q, search, decide)
 }

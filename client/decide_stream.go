@@ -3,7 +3,6 @@ package client
 import (
 	"context"
 	"errors"
-	"fmt"
 	"slices"
 
 	"github.com/google/uuid"
@@ -11,41 +10,61 @@ import (
 
 // DecideStream reads the events of a stream, passes them to decide, and appends the events that it returns, unless the
 // stream has changed meanwhile. In that case DecideStream reads the stream again and calls decide again, so decide
-// should have no side effects. Deleted events are not passed.
+// should have no side effects. If events are trimmed or erased, it warns and decides on what is left, whereas
+// [DecideAggregate] refuses such a history.
 //
 // At least one new event must be of that stream. DecideStream sets their Expected, and the PartitionKey of all. The
-// others may be of any stream with the same partition key.
+// others may be of any stream with the same partition key, and get a warning unless the decision expects a version of
+// their stream.
 //
 // If decide returns no events or an error, nothing is appended, and DecideStream returns that error. If other writers
 // win for as long as [Retry] allows, the error is a [*VersionError]. The other errors are those of [Client.Append].
 func (c *Client) DecideStream(
 	ctx context.Context, stream StreamID, decide func(history []Event) ([]NewEvent, error),
 ) (_ []Appended, position string, _ error) {
-	var (
-		next   uint64 // the version of the stream's next event
-		pauses backoff
-	)
+	read := func() (history []Event, next uint64, err error) {
+		next, err = c.visitHistory(ctx, stream, nil, historyVisitor{
+			onEvent: func(e Event) error {
+				history = append(history, e)
+				return nil
+			},
+			onDeleted: func(what string) error {
+				if c.refusesDoubts {
+					return incompleteHistory(what, "use WithStrict(false)")
+				}
+				return c.doubt("DecideStream decides on an incomplete history; " + what + ". Use an Aggregate, which " +
+					"refuses that, or WithStrict(false) if the decision does not depend on deleted events")
+			},
+		})
+		return history, next, err
+	}
+	return decideStreamOn(ctx, c, stream, read, decide)
+}
+
+// decideStreamOn is the loop of [Client.DecideStream]. read also returns the version of the stream's next event.
+func decideStreamOn[T any](
+	ctx context.Context, c *Client, stream StreamID, read func() (T, uint64, error), decide decider[T],
+) (_ []Appended, position string, _ error) {
+	var pauses backoff
 	for {
-		var history []Event
-		for e, err := range c.ScanStream(ctx, stream.ID, ScanOptions{PartitionKey: stream.PartitionKey}) {
-			if err != nil {
-				return nil, "", err
-			}
-			history = append(history, e)
-			next = e.Version + 1
+		input, next, err := read()
+		if err != nil {
+			return nil, "", err
 		}
-		decision, err := decide(history)
+		decision, err := decide(input)
 		if err != nil || len(decision) == 0 {
 			return nil, "", err
 		}
 		if decision, err = expecting(stream, next, decision); err != nil {
 			return nil, "", err
 		}
+		if err := c.doubt(unguardedIn(decision, func(NewEvent) bool { return false })); err != nil {
+			return nil, "", err
+		}
 		placed, position, refusal := c.Commit(ctx, decision...)
-		if !errors.Is(refusal, ErrWrongVersion) || errors.Is(refusal, ErrUnknown) {
+		if !errors.Is(refusal, ErrWrongVersion) {
 			return placed, position, refusal
 		}
-		// A read does not show the version of a stream whose events were all deleted.
 		last, found, err := c.KeyedStreamVersion(ctx, stream.ID, stream.PartitionKey)
 		if err != nil {
 			return nil, "", err
@@ -53,7 +72,6 @@ func (c *Client) DecideStream(
 		if !found || last+1 == next {
 			return nil, "", refusal // it is about another stream of the decision
 		}
-		next = last + 1
 		if err := c.awaitNextRound(ctx, &pauses, refusal); err != nil {
 			return nil, "", err
 		}
@@ -63,30 +81,24 @@ func (c *Client) DecideStream(
 // expecting returns a copy of a decision in which the events of a stream must get the versions from next on. Each of
 // them has an expectation, because append.strict_versioning demands that.
 func expecting(stream StreamID, next uint64, decision []NewEvent) ([]NewEvent, error) {
-	invalid := func(format string, args ...any) error {
-		return &Error{Code: "INVALIDARG", Text: fmt.Sprintf(format, args...)}
-	}
 	if !slices.ContainsFunc(decision, func(e NewEvent) bool { return e.Stream == stream.ID }) {
-		return nil, invalid("no event of the decision is of the stream %q, so its version can't be checked: "+
+		return nil, invalidArg("no event of the decision is of the stream %q, so its version can't be checked: "+
 			"correct the stream of the events", stream.ID)
 	}
 	decision = slices.Clone(decision)
 	for i := range decision {
 		e := &decision[i]
 		if e.PartitionKey != uuid.Nil && e.PartitionKey != stream.PartitionKey {
-			return nil, invalid("event %d has a partition key of its own: give the key to DecideStream", i)
+			return nil, invalidArg("event %d has a partition key of its own: give the key to DecideStream", i)
 		}
 		e.PartitionKey = stream.PartitionKey
 		if e.Stream != stream.ID {
 			continue
 		}
 		if e.Expected != Any {
-			return nil, invalid("event %d has an expected version, which DecideStream sets itself: leave it out", i)
+			return nil, invalidArg("event %d has an expected version, which DecideStream sets itself: leave it out", i)
 		}
-		e.Expected = Empty
-		if next > 0 {
-			e.Expected = Exactly(next - 1)
-		}
+		e.Expected = expectedBefore(next)
 		next++
 	}
 	return decision, nil

@@ -2,6 +2,9 @@ package client
 
 import (
 	"context"
+	"fmt"
+	"strings"
+	"time"
 
 	"github.com/google/uuid"
 
@@ -22,27 +25,34 @@ func (e *Event) IsErased() bool { return e.Name == ErasedName && e.Time.UnixMill
 type Trimmed struct {
 	FirstVersion uint64 // that is kept; that of the next event if none is
 	Count        uint64 // of the events that were deleted; after a retry, without those of the first attempt
-	Position     string // of the deletion, for [Client.Deleted]
+	Position     string // of the deletion, for [Client.AwaitDeleted]
 }
 
-// Trim deletes the events of a stream but for the last keep. Versions go on, also if none is left. A stream that never
-// had an event gives [ErrNotFound].
+// KeepLast deletes the events of a stream but for the last count. Versions go on, also if none is left. A stream that
+// never had an event gives [ErrNotFound].
+func (c *Client) KeepLast(ctx context.Context, stream StreamID, count uint64) (Trimmed, error) {
+	return c.trim(ctx, stream, "MAXLEN", count)
+}
+
+// Trim deletes the events of a stream but for the last keep.
+//
+// Deprecated: Use [Client.KeepLast], whose number is not mistaken for a version.
 func (c *Client) Trim(ctx context.Context, stream StreamID, keep uint64) (Trimmed, error) {
-	return c.trim(ctx, stream, "MAXLEN", keep)
+	return c.KeepLast(ctx, stream, keep)
 }
 
-// TrimBefore is [Client.Trim] for the events below a version.
+// TrimBefore is [Client.KeepLast] for the events below a version.
 func (c *Client) TrimBefore(ctx context.Context, stream StreamID, version uint64) (Trimmed, error) {
 	return c.trim(ctx, stream, "MINVERSION", version)
 }
 
-// TrimAndErase is [Client.Trim] as an erasure: no restore undoes it, and [Client.PurgeErased] removes it from the
-// archive. It also covers the events that were trimmed before, and needs store format 7.
-func (c *Client) TrimAndErase(ctx context.Context, stream StreamID, keep uint64) (Trimmed, error) {
-	return c.trim(ctx, stream, "MAXLEN", keep, "ERASE")
+// KeepLastAndErase is [Client.KeepLast] as an erasure: no restore undoes it, and [Client.PurgeErased] removes it from
+// the archive. It also covers the events that were trimmed before, and needs store format 7.
+func (c *Client) KeepLastAndErase(ctx context.Context, stream StreamID, count uint64) (Trimmed, error) {
+	return c.trim(ctx, stream, "MAXLEN", count, "ERASE")
 }
 
-// TrimBeforeAndErase is [Client.TrimAndErase] for the events below a version.
+// TrimBeforeAndErase is [Client.KeepLastAndErase] for the events below a version.
 func (c *Client) TrimBeforeAndErase(ctx context.Context, stream StreamID, version uint64) (Trimmed, error) {
 	return c.trim(ctx, stream, "MINVERSION", version, "ERASE")
 }
@@ -65,7 +75,7 @@ func (c *Client) trim(ctx context.Context, s StreamID, by string, n uint64, opti
 type Erased struct {
 	Stream   string
 	Version  uint64
-	Position string // of the deletion, for [Client.Deleted]
+	Position string // of the deletion, for [Client.AwaitDeleted]
 }
 
 // Erase deletes the content of an event; readers get one with [ErasedName] in its place. If there is no such event, or
@@ -90,7 +100,7 @@ type Deletion struct {
 	BackupReason string
 	// BackupVersions says that the S3 bucket keeps old versions of objects, which no field here covers.
 	BackupVersions bool
-	// ErasedDone and ErasedReason say the same of the erasures alone. Only [Client.PurgeErased] sets them.
+	// ErasedDone and ErasedReason say the same of the erasures alone. Only a call that purges them sets these.
 	ErasedDone   bool
 	ErasedReason string
 }
@@ -123,6 +133,54 @@ func (c *Client) PurgeErased(ctx context.Context, position string) (Deletion, er
 // are true. It needs backup.to.
 func (c *Client) Purge(ctx context.Context, position string) (Deletion, error) {
 	return c.deleted(ctx, newCommand("EDELETED", position, "BACKUP"))
+}
+
+// AwaitOptions say whether [Client.AwaitDeleted] also waits for the archive. Both need backup.to.
+type AwaitOptions struct {
+	Erased bool // remove the erasures from the archive, as [Client.PurgeErased] does
+	Backup bool // remove all deletions from the archive, as [Client.Purge] does
+}
+
+// AwaitDeleted has the nodes remove the deletions up to a position from their files at once, and waits until they have,
+// or until ctx ends. After a minute, it logs what it waits for.
+func (c *Client) AwaitDeleted(ctx context.Context, position string, o AwaitOptions) (Deletion, error) {
+	cmd := newCommand("EDELETED", position, "NOW")
+	if o.Erased {
+		cmd.word("ERASED")
+	}
+	if o.Backup {
+		cmd.word("BACKUP")
+	}
+	began, pauses := time.Now(), c.o.Retry.forever()
+	for {
+		d, err := c.deleted(ctx, cmd)
+		reasons := o.reasonsToWait(&d)
+		if err != nil || d.Done && len(reasons) == 0 {
+			return d, err
+		}
+		if time.Since(began) > time.Minute {
+			c.logOnce("AwaitDeleted goes on waiting", "a deletion takes more than a minute; "+strings.Join(reasons, ", "))
+		}
+		pause, _ := pauses.next()
+		if err := c.wait(ctx, pause); err != nil {
+			return d, fmt.Errorf("%w (the deletion waits for %s)", err, strings.Join(reasons, ", "))
+		}
+	}
+}
+
+func (o AwaitOptions) reasonsToWait(d *Deletion) (reasons []string) {
+	for _, n := range d.Nodes {
+		if !n.Done {
+			reasons = append(reasons, fmt.Sprintf("node %d: %s", n.Node, n.Reason))
+		}
+	}
+	if o.Erased && !d.ErasedDone {
+		reasons = append(reasons, "the archive: "+d.ErasedReason)
+	}
+	if o.Backup && !d.BackupDone {
+		reasons = append(reasons, "the archive: "+d.BackupReason)
+	}
+	return reasons
 }
 
 func (c *Client) deleted(ctx context.Context, cmd *command) (Deletion, error) {

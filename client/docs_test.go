@@ -6,15 +6,14 @@ import (
 	"testing"
 )
 
-// TestDocs wants the Go code of docs/guides/clients.md to stand in examples that are
-// compiled and run.
+// TestDocs wants the Go code of README.md to stand in examples that are compiled and run.
 func TestDocs(t *testing.T) {
-	page, err := os.ReadFile("../docs/guides/clients.md")
+	page, err := os.ReadFile("README.md")
 	if err != nil {
 		t.Fatal(err)
 	}
 	var code strings.Builder
-	for _, name := range []string{"example_test.go", "examples/account/main.go", "examples/balances/main.go"} {
+	for _, name := range []string{"example_test.go", "examples/balances/main.go"} {
 		text, err := os.ReadFile(name)
 		if err != nil {
 			t.Fatal(err)

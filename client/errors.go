@@ -106,6 +106,8 @@ var (
 	// ErrGap is returned by Follow when the node skipped an event that was not trimmed, and did so again
 	// after reconnecting.
 	ErrGap = errors.New("client: the node left out events")
+	// ErrIncompleteHistory is returned when a state depends on events that are trimmed or erased.
+	ErrIncompleteHistory = errors.New("client: incomplete history")
 )
 
 // VersionError is returned when the stream of an append is not at the expected version. It
@@ -195,6 +197,11 @@ func codeOf(err error) string {
 		return e.Code
 	}
 	return ""
+}
+
+// invalidArg is the error for a call that the client refuses itself.
+func invalidArg(format string, args ...any) error {
+	return &Error{Code: "INVALIDARG", Text: fmt.Sprintf(format, args...)}
 }
 
 // unexpected is the error for a reply of the wrong form.

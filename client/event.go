@@ -22,7 +22,7 @@ type Event struct {
 	Metadata      []byte
 	Payload       []byte
 	Tags          []string // in the order in which they were given; nil if the event has none
-	Position      string   // behind the event, for [Client.Follow]; only events that it returned have one
+	Position      string   // behind the event, if [Client.Follow] or a strict [Client.Pages] has returned it
 	// More says in a loop over [Client.Follow] that others follow at once, so what you store with Position can wait for
 	// them.
 	More bool

@@ -300,26 +300,56 @@ func exampleClient() (*client.Client, context.Context, func()) {
 	}
 }
 
-func ExampleClient_Work() {
+func ExampleDecideAggregate() {
 	db, ctx, stop := exampleClient()
 	defer stop()
-	if _, err := db.Append(ctx, client.NewEvent{Stream: "order-7", Name: "OrderPlaced"}); err != nil {
-		log.Fatal(err)
-	}
-	ctx, enough := context.WithCancel(ctx)
-	sendInvoice := func(_ context.Context, job client.Job) error {
-		fmt.Println("invoice for", job.Stream)
-		enough()
-		return nil
-	}
+	request := uuid.New()
 
-	err := db.CreateGroup(ctx, client.Group{Name: "billing", Prefix: "order-", Events: []string{"OrderPlaced"}})
+	seatsTaken := client.Aggregate[int]{
+		Evolve:    func(taken int, _ client.Event) (int, error) { return taken + 1, nil },
+		Snapshots: client.Snapshots{Revision: "seats-1", Every: 100}, // optional; change the revision with Evolve
+	}
+	book := func(taken int) ([]client.NewEvent, error) {
+		if taken >= 50 {
+			return nil, errors.New("the bus is full")
+		}
+		return []client.NewEvent{{Stream: "bus-1", Name: "SeatTaken"}}, nil
+	}
+	bus := client.StreamID{ID: "bus-1"}
+	_, err := client.DecideAggregate(ctx, db.OnceForRequest(request), bus, seatsTaken, book)
 	if err != nil {
 		log.Fatal(err)
 	}
-	err = db.Work(ctx, client.Worker{Group: "billing", Handle: sendInvoice})
-	fmt.Println(err)
+	loaded, err := client.Load(ctx, db, bus, seatsTaken)
+	fmt.Println(loaded.State, loaded.Version, err)
 	// Output:
-	// invoice for order-7
-	// context canceled
+	// 1 0 <nil>
+}
+
+func ExampleClient_Work() {
+	db, ctx, stop := exampleClient()
+	defer stop()
+	if _, err := db.Append(ctx, client.NewEvent{Stream: "order-7", Name: "Placed"}); err != nil {
+		log.Fatal(err)
+	}
+	const delay = time.Millisecond
+
+	err := db.CreateGroup(ctx, client.Group{Name: "remind", Prefix: "order-", Events: []string{"Placed"}, After: delay})
+	if err != nil {
+		log.Fatal(err)
+	}
+	remind := func(ctx context.Context, job client.Job) error {
+		if job.IsErased() { // every handler must expect that
+			return nil
+		}
+		_, err := db.Once(job).Commit(ctx, client.NewEvent{Stream: job.Stream, Name: "ReminderDue"})
+		return err
+	}
+	err = db.Work(ctx, client.Worker{Group: "remind", Handle: remind, UntilEnd: true})
+	if err != nil {
+		log.Fatal(err)
+	}
+	fmt.Println(db.StreamVersion(ctx, "order-7"))
+	// Output:
+	// 1 true <nil>
 }

@@ -28,6 +28,14 @@ var (
 // event since the stream was read.
 func Exactly(version uint64) Expected { return Expected{exact, version} }
 
+// expectedBefore expects that the next event of a stream gets this version.
+func expectedBefore(next uint64) Expected {
+	if next == 0 {
+		return Empty
+	}
+	return Exactly(next - 1)
+}
+
 // String is the expectation as it is sent.
 func (e Expected) String() string {
 	switch e.kind {

@@ -15,35 +15,74 @@ const (
 	reasonsPause = 10 * time.Minute
 	// delayMax caps the delay before the next try. EGFAIL refuses a DELAY above 2^31-1 milliseconds, about 24.9 days.
 	delayMax = 24 * 24 * time.Hour
+	// laterMin is the shortest wait after Later, so that a handler which always names a past time does not spin.
+	laterMin = 100 * time.Millisecond
 )
+
+// A LaterError is what [Later] returns.
+type LaterError struct{ Time time.Time }
+
+func (e *LaterError) Error() string {
+	return "the handler waits until " + e.Time.UTC().Format(time.RFC3339Nano)
+}
+
+// Later returns the error with which a handler has its event delivered again at a time, without using a try. The later
+// events of its stream wait, too. The wait may end early, and ends after 24 days, so a handler that depends on the time
+// checks it and returns Later again. It serves a few irregular waits: for timeouts, create a [Group] with After.
+//
+// A time before 1973 is a missing value or has a wrong unit, so the result is then an ordinary error.
+func Later(t time.Time) error {
+	if t.Before(time.UnixMilli(1e11)) {
+		return invalidArg("Later has got the time %s: pass one such as time.Now().Add(30 * time.Second)", t.UTC())
+	}
+	return &LaterError{Time: t}
+}
 
 // defaultDelays are the pauses after the first tries; the last is that after all further ones.
 var defaultDelays = []time.Duration{time.Second, 10 * time.Second, 100 * time.Second, 10 * time.Minute}
 
-// fail tells the group that a handler has returned an error.
-func (w *working) fail(j *Job, why error) error {
-	w.log.Warn("an event has failed", "group", w.Group, "event", j.ID, "tries", j.Tries, "error", why)
+// giveBack tells the group that a handler has returned an error.
+func (w *working) giveBack(j *Job, why error) error {
+	isParked := errors.Is(why, ErrPark)
+	if later, _ := errors.AsType[*LaterError](why); later != nil && !isParked {
+		return w.postpone(j, later)
+	}
+	w.c.log().Warn("an event has failed", "group", w.Group, "event", j.ID, "tries", j.Tries, "error", why)
+	if isParked {
+		return w.fail(j, why, "PARK")
+	}
+	before := max(j.Tries-1, 0)
+	delay := cmp.Or(w.Delay<<min(before, 6), defaultDelays[min(before, len(defaultDelays)-1)])
+	return w.fail(j, why, "DELAY", millisOf(min(delay, delayMax)))
+}
+
+// postpone has an event delivered again later. In a store that can't do that, the wait costs a try.
+func (w *working) postpone(j *Job, later *LaterError) error {
+	delay := millisOf(min(max(time.Until(later.Time), laterMin), delayMax))
+	cmd := newCommand("EGRELEASE", w.Group, "DELAY", delay, j.Receipt)
+	cmd.hasFallback = true
+	_, err := w.ask(w.ctx, cmd)
+	if !needsUpgrade(err) && !errors.Is(err, ErrInvalidArg) && !isUnknownToNode(err) { // DELAY is no valid receipt
+		return err
+	}
+	w.c.logOnce("Later uses up a try",
+		fmt.Sprintf("Later needs store format 7; upgrade all nodes, and send ECLUSTER UPGRADE: %v", err))
+	return w.fail(j, later, "DELAY", delay)
+}
+
+func (w *working) fail(j *Job, why error, how ...string) error {
+	cmd := newCommand("EGFAIL", w.Group, j.Receipt).words(how)
 	if time.Now().After(w.reasonsFrom) {
-		_, err := w.ask(w.ctx, w.failure(j, why).word("REASON").word(reasonOf(why)))
+		_, err := w.ask(w.ctx, cmd.clone().word("REASON").word(reasonOf(why)))
 		if !errors.Is(err, ErrSyntax) {
 			return err
 		}
 		w.reasonsFrom = time.Now().Add(reasonsPause) // an older release, which has done nothing
 	}
-	_, err := w.ask(w.ctx, w.failure(j, why))
+	_, err := w.ask(w.ctx, cmd)
 	return err
 }
 
-func (w *Worker) failure(j *Job, why error) *command {
-	if errors.Is(why, ErrPark) {
-		return newCommand("EGFAIL", w.Group, j.Receipt, "PARK")
-	}
-	before := max(j.Tries-1, 0)
-	delay := cmp.Or(w.Delay<<min(before, 6), defaultDelays[min(before, len(defaultDelays)-1)])
-	return newCommand("EGFAIL", w.Group, j.Receipt, "DELAY", millisOf(min(delay, delayMax)))
-}
-
 func reasonOf(why error) string {
-	text := strings.ToValidUTF8(fmt.Sprint(why), "\ufffd") // Error would panic on a nil pointer
-	return strings.ToValidUTF8(text[:min(len(text), reasonMax)], "")
+	return cutText(strings.ToValidUTF8(fmt.Sprint(why), "\ufffd"), reasonMax) // Error would panic on a nil pointer
 }

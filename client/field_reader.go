@@ -47,6 +47,14 @@ func (r *fieldReader) count(name string) uint64 {
 	return n
 }
 
+// countIfAny reads a field that a reply may lack.
+func (r *fieldReader) countIfAny(name string) uint64 {
+	if _, has := r.v.Get(name); !has {
+		return 0
+	}
+	return r.count(name)
+}
+
 func (r *fieldReader) text(name string) string {
 	v := r.get(name)
 	if !isText(&v) {

@@ -34,6 +34,7 @@ func (s Selection) Query(q Query) Selection {
 		s.mistake = "a second call of Query replaces the first; put all prefixes and items into one query"
 	}
 	s.mistake = cmp.Or(s.mistake, q.mistake(), mistakeInPartitions(s.partitions, q.Prefixes...))
+	s.missing = q.missingValue()
 	var err error
 	if s.query, err = q.words(); err != nil {
 		s.err = err

@@ -3,6 +3,7 @@ package client
 import (
 	"context"
 	"errors"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -19,6 +20,9 @@ type Group struct {
 	Timeout time.Duration // for which a worker may be silent about its events, 30 s
 	Tries   int           // after so many an event is parked, 5
 	Query   Query         // takes the place of Prefix and Events, for tags, several items or several prefixes
+	// After has the group deliver each event only that long after it was stored, which makes timeouts. It can't be
+	// changed, and needs store format 7.
+	After time.Duration
 }
 
 // CreateGroup makes a group, unless it exists with the same settings: each worker may call it when it starts.
@@ -39,6 +43,12 @@ func (c *Client) CreateGroup(ctx context.Context, g Group) error {
 	} else if g.From != Start {
 		cmd.word("FROM").word(g.From)
 	}
+	if mistake := missingUnit("Group.After", g.After); mistake != "" { // all timeouts would fire at once
+		return invalidArg("%s", mistake)
+	}
+	if g.After != 0 {
+		cmd.word("AFTER").word(millisOf(g.After))
+	}
 	return c.runWithSettings(ctx, cmd, g.Timeout, g.Tries)
 }
 
@@ -56,6 +66,7 @@ func (c *Client) Groups(ctx context.Context) ([]Group, error) {
 		groups[i] = Group{
 			Name: r.text("group"), Prefix: r.text("prefix"), Tries: int(r.count("tries")),
 			Timeout: time.Duration(r.count("timeout_ms")) * time.Millisecond,
+			After:   time.Duration(r.countIfAny("after_ms")) * time.Millisecond,
 		}
 		var ok bool
 		if groups[i].Events, ok = textsFrom(&events); !ok && !events.IsNull() {
@@ -108,7 +119,8 @@ func (r *fieldReader) query(name string) (q Query) {
 // UpdateGroupFilter replaces all names and tags of a group by the items of a query; the zero Query selects every event
 // of the group's streams. The query must have the group's prefixes or none. If the group selects by tag, a query with
 // only names fails with INVALIDARG. The group keeps its progress, and the new filter selects all events that are stored
-// after the call has returned.
+// after the call has returned. A change that drops names gets a warning, because the group does not go back for the
+// events that it skips.
 func (c *Client) UpdateGroupFilter(ctx context.Context, name string, q Query) error {
 	what := All().Query(q)
 	if err := what.check(c); err != nil {
@@ -118,8 +130,21 @@ func (c *Client) UpdateGroupFilter(ctx context.Context, name string, q Query) er
 	if len(q.Items) == 0 {
 		cmd.word("ALLEVENTS")
 	}
-	_, _, err := c.run(ctx, retryRead, cmd)
-	return err
+	dropped := ""
+	if wanted := q.names(); wanted != nil && c.strictness != ignoreMistakes {
+		groups, err := c.Groups(ctx)
+		if err != nil {
+			return err
+		}
+		if i := slices.IndexFunc(groups, func(g Group) bool { return g.Name == name }); i >= 0 {
+			dropped = droppedNames(&groups[i], wanted)
+		}
+	}
+	if _, _, err := c.run(ctx, retryRead, cmd); err != nil {
+		return err
+	}
+	c.warn(dropped)
+	return nil
 }
 
 // UpdateGroup changes the Timeout and the Tries of a group, each unless it is 0. The group keeps its progress.
@@ -160,6 +185,11 @@ type GroupState struct {
 	Delayed uint64        // those that wait for their next try
 	Parked  uint64
 	Missed  uint64 // events that were trimmed or expired before they were handled; 0 from an older release
+	// Due is the time until the next event, while a group with After waits for one, and otherwise 0.
+	Due time.Duration
+	// FullBuckets counts the buckets in which leased and delayed events take all the room of the group, so that it
+	// delivers no others there.
+	FullBuckets uint64
 }
 
 // GroupState says how far a group is.
@@ -171,10 +201,8 @@ func (c *Client) GroupState(ctx context.Context, name string) (GroupState, error
 	r := fieldReader{v: v}
 	s := GroupState{
 		Lag: r.count("lag"), Behind: time.Duration(r.count("lag_ms")) * time.Millisecond, Pending: r.count("pending"),
-		Delayed: r.count("delayed"), Parked: r.count("parked"),
-	}
-	if _, has := v.Get("missed"); has {
-		s.Missed = r.count("missed")
+		Delayed: r.count("delayed"), Parked: r.count("parked"), Missed: r.countIfAny("missed"),
+		Due: time.Duration(r.countIfAny("due_ms")) * time.Millisecond, FullBuckets: r.countIfAny("full_buckets"),
 	}
 	return s, r.err
 }

@@ -5,7 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"log/slog"
+	"runtime/debug"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -17,14 +17,16 @@ const (
 	ackEvery = 100 * time.Millisecond
 	// renewEvery is how often leases are extended, unless that is more than a third of the group's Timeout.
 	renewEvery = time.Second
+	// slowAfter is the time at one event after which the next extension releases the events that wait.
+	slowAfter = time.Second
 )
 
 // working is a Worker at work.
 type working struct {
 	*Worker
+	c          *Client
 	ctx        context.Context
-	ask, aside asker // the second is for extensions, which must not wait behind an acknowledgement
-	log        *slog.Logger
+	ask, aside asker        // the second is for extensions, which must not wait behind an acknowledgement
 	timeout    atomic.Int64 // of the group, in nanoseconds; 0 until a node has told it
 	isOlder    atomic.Bool  // the last extension was refused by an older release, so timeout is a guess
 
@@ -36,12 +38,13 @@ type batch struct {
 	*working
 	jobs []Job
 
-	mu      sync.Mutex      // guards the fields below
-	lost    map[string]bool // receipts whose leases have ended
-	renewed time.Time
-	running int       // index of the job that the handler has got last
-	began   time.Time // when that was; zero once it has returned
-	done    []string  // receipts that are not acknowledged yet
+	mu       sync.Mutex      // guards the fields below
+	lost     map[string]bool // receipts whose leases have ended, or that the worker has given up
+	renewed  time.Time
+	running  int       // index of the job that the handler has got last
+	began    time.Time // when that was; zero once it has returned
+	done     []string  // receipts that are not acknowledged yet
+	unwanted []string  // receipts that are not released yet
 
 	interrupt context.CancelCauseFunc // ends the context of the handler; nil once it has returned
 	expiry    *time.Timer             // calls watch when the lease runs out
@@ -61,28 +64,24 @@ func (w *working) handle(jobs []Job) error {
 	defer keeping.Wait()
 	defer cancel()
 	keeping.Go(func() { b.keepAlive(ctx) })
-	failed, acked := make(map[source]bool), time.Now()
+	acked := time.Now()
 	for i := range jobs {
 		j := &jobs[i]
-		stream := source{stream: j.Stream, key: j.PartitionKey}
 		if err := b.confirm(); err != nil {
 			return err
-		}
-		if failed[stream] { // the later events of a stream go back with the one that has failed
-			continue
 		}
 		leased, has := b.begin(i)
 		if !has {
 			continue
 		}
 		var err error
-		why := w.Handle(leased, *j)
+		why := w.call(leased, *j)
 		b.end(j, why == nil)
 		if why != nil {
 			if leased.Err() != nil && !errors.Is(why, ErrLeaseLost) { // "context canceled" would explain nothing
 				why = fmt.Errorf("%w: %w", ErrLeaseLost, why)
 			}
-			failed[stream], err = true, w.fail(j, why)
+			err = w.giveBack(j, why)
 		} else if time.Since(acked) >= ackEvery {
 			err, acked = b.ack(w.ctx, w.ask), time.Now()
 		}
@@ -90,7 +89,27 @@ func (w *working) handle(jobs []Job) error {
 			return err
 		}
 	}
-	return b.ack(w.ctx, w.ask)
+	return b.settle(w.ctx, w.ask)
+}
+
+// call runs the handler in its span, and turns a panic into an error.
+func (w *working) call(ctx context.Context, j Job) (err error) {
+	origin := &cause{lineage: lineageOf(j.ID, j.Metadata), group: cmp.Or(w.IDsOf, w.Group), key: j.PartitionKey.String()}
+	defer origin.hasReturned.Store(true)
+	j.origin = origin
+	ctx = context.WithValue(ctx, causeKey{}, origin)
+	if tracing := w.c.o.Tracing; tracing != nil {
+		var end func(error)
+		ctx, end = tracing.Start(ctx, w.Group, j, origin.trace)
+		defer func() { end(err) }()
+	}
+	defer func() {
+		if value := recover(); value != nil {
+			err = fmt.Errorf("panic: %v", value)
+			w.c.log().Error("a handler has panicked", "group", w.Group, "event", j.ID, "stack", string(debug.Stack()))
+		}
+	}()
+	return w.Handle(ctx, j)
 }
 
 // confirm renews the leases if they may be about to end, as after a pause of the program. An answer that has taken
@@ -150,6 +169,12 @@ func (b *batch) end(j *Job, isDone bool) {
 	b.watch()
 	if isDone {
 		b.done = append(b.done, j.Receipt)
+		return
+	}
+	for _, other := range b.jobs[b.running+1:] { // the later events of a stream go back with the one that is not done
+		if other.Stream == j.Stream && other.PartitionKey == j.PartitionKey {
+			b.lost[other.Receipt] = true
+		}
 	}
 }
 
@@ -161,47 +186,64 @@ func (b *batch) keepAlive(ctx context.Context) {
 			return
 		case <-time.After(min(renewEvery, time.Duration(b.timeout.Load())/3)):
 		}
-		if waiting, overdue := b.giveUp(); overdue {
-			b.log.Warn("the handler takes longer than MaxLease: its event will go to another worker", "group", b.Group)
-			if b.ack(ctx, b.aside) == nil && len(waiting) > 0 {
-				_, _ = b.aside(b.ctx, b.about("EGRELEASE", waiting))
-			}
+		if b.giveUpAfter(cmp.Or(b.MaxLease, 10*time.Minute)) {
+			b.c.log().Warn("the handler takes longer than MaxLease: its event will go to another worker", "group", b.Group)
+			_ = b.settle(ctx, b.aside)
 			return
 		}
 		if b.renew(ctx, b.aside) == nil {
-			_ = b.ack(ctx, b.aside)
+			if !b.isOlder.Load() { // such a node has no EGRELEASE either, so the events would wait for their timeout
+				b.giveUpAfter(slowAfter)
+			}
+			_ = b.settle(ctx, b.aside)
 		}
 	}
 }
 
-// giveUp returns the receipts of the jobs that wait, and takes them from the worker, if the handler is overdue.
-func (b *batch) giveUp() (waiting []string, overdue bool) {
+// giveUpAfter takes the jobs that wait from the worker, if the handler has been at its job for so long.
+func (b *batch) giveUpAfter(limit time.Duration) (hasTaken bool) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	if b.began.IsZero() || time.Since(b.began) < cmp.Or(b.MaxLease, 10*time.Minute) {
-		return nil, false
+	if b.began.IsZero() || time.Since(b.began) < limit {
+		return false
 	}
-	waiting = receiptsOf(b.jobs[b.running+1:])
-	for _, receipt := range waiting {
-		b.lost[receipt] = true
+	for _, receipt := range receiptsOf(b.jobs[b.running+1:]) {
+		if !b.lost[receipt] {
+			b.lost[receipt] = true
+			b.unwanted = append(b.unwanted, receipt)
+		}
 	}
-	return waiting, true
+	return true
 }
 
-func (b *batch) ack(ctx context.Context, ask asker) error {
+// settle acknowledges what is done, and releases what the worker will not start.
+func (b *batch) settle(ctx context.Context, ask asker) error {
+	if err := b.ack(ctx, ask); err != nil {
+		return err
+	}
+	if err := b.tell(ctx, ask, "EGRELEASE", &b.unwanted); !b.isOlder.Load() || !errors.Is(err, ErrGeneric) {
+		return err
+	}
+	return nil // the leases run out
+}
+
+func (b *batch) ack(ctx context.Context, ask asker) error { return b.tell(ctx, ask, "EGACK", &b.done) }
+
+// tell sends a command about the receipts in a list of the batch, and removes them from the list if it succeeds.
+func (b *batch) tell(ctx context.Context, ask asker, name string, list *[]string) error {
 	b.mu.Lock()
-	done := slices.Clone(b.done)
+	told := slices.Clone(*list)
 	b.mu.Unlock()
-	if len(done) == 0 {
+	if len(told) == 0 {
 		return nil
 	}
-	if _, err := ask(ctx, b.about("EGACK", done)); err != nil {
+	if _, err := ask(ctx, b.about(name, told)); err != nil {
 		return err
 	}
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	if last := slices.Index(b.done, done[len(done)-1]); last >= 0 { // else the other goroutine was faster
-		b.done = b.done[last+1:]
+	if last := slices.Index(*list, told[len(told)-1]); last >= 0 { // else the other goroutine was faster
+		*list = (*list)[last+1:]
 	}
 	return nil
 }

@@ -1,6 +1,7 @@
 package client
 
 import (
+	"bytes"
 	"cmp"
 	"context"
 	"encoding/json"
@@ -32,6 +33,11 @@ type workerCase struct {
 	Times         int
 	Older, Silent bool
 	SlowAck       bool `json:"slow_ack"`
+	Later         *int64
+	Parks, Panics bool
+	Returns       bool // a handler in Go always returns its failure
+	OlderStore    bool `json:"older_store"`
+	ReleaseFails  bool `json:"release_fails"`
 	workerOutcome
 }
 
@@ -39,7 +45,8 @@ type workerOutcome struct {
 	Handled, Acked, Released, Told []int
 	Reasons, Refused               []int
 	WithoutReason                  []int `json:"without_reason"`
-	Delayed                        int
+	Postponed, Parked              []int
+	Delayed, Warnings              int
 }
 
 // playedNode answers a worker as a case says.
@@ -52,7 +59,7 @@ type playedNode struct {
 	acking chan struct{} // of an EGACK that waits for an EGEXTEND
 }
 
-func (n *playedNode) ask(ctx context.Context, cmd *command) (Value, error) {
+func (n *playedNode) ask(ctx context.Context, cmd *command) (_ Value, err error) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	request, _, _ := resp3.Parse(cmd.appendTo(nil))
@@ -83,16 +90,27 @@ func (n *playedNode) ask(ctx context.Context, cmd *command) (Value, error) {
 		<-ctx.Done()
 		n.mu.Lock()
 		return Value{}, ctx.Err()
+	case name == "EGFAIL" && request.Elems[3].Text() == "PARK":
+		n.got.Parked = append(n.got.Parked, numbers[0])
+		return Value{}, n.fail(numbers[0], request.Elems[4:])
 	case name == "EGFAIL":
 		n.got.Delayed = numbers[2]
 		return Value{}, n.fail(numbers[0], request.Elems[5:])
-	case name == "EGRELEASE":
-		n.got.Released = append(n.got.Released, numbers...)
+	case name == "EGRELEASE" && request.Elems[2].Text() == "DELAY":
+		return Value{}, n.postpone(numbers[2], numbers[1])
+	case name == "EGRELEASE" && n.ReleaseFails:
+		n.ReleaseFails = false
+		return Value{}, &Error{Code: "ERR", Text: "try again"}
 	case n.Older:
-		return Value{}, &Error{Code: "ERR"}
+		err = &Error{Code: "ERR", Text: "unknown command"}
+	case name == "EGRELEASE":
+		n.got.Released = slices.Compact(slices.Sorted(slices.Values(append(n.got.Released, numbers...))))
 	}
-	if n.isSlow && len(n.heard) == 0 && (name == "EGEXTEND" && n.MaxLease == 0 || name == "EGRELEASE") {
+	if n.isSlow && len(n.heard) == 0 && (name == "EGEXTEND" && n.Released == nil || name == "EGRELEASE") {
 		n.heard <- struct{}{}
+	}
+	if err != nil {
+		return Value{}, err
 	}
 	numbers = slices.DeleteFunc(numbers, func(i int) bool { return n.isSlow && slices.Contains(n.Loses, i) })
 	for _, i := range numbers {
@@ -107,7 +125,19 @@ func (n *playedNode) ask(ctx context.Context, cmd *command) (Value, error) {
 	return v, err
 }
 
-// fail takes the words of an EGFAIL that follow its delay.
+func (n *playedNode) postpone(i, delay int) error {
+	switch {
+	case n.Older:
+		return &Error{Code: "INVALIDARG", Text: `expected a receipt, got "DELAY"`}
+	case n.OlderStore:
+		return &Error{Code: "UNAVAILABLE", Text: "EGRELEASE with DELAY needs format 7: send ECLUSTER UPGRADE"}
+	}
+	n.got.Postponed = append(n.got.Postponed, i)
+	n.got.Delayed = delay
+	return nil
+}
+
+// fail takes the words of an EGFAIL that follow its delay or PARK.
 func (n *playedNode) fail(i int, more []Value) error {
 	if len(more) == 0 {
 		n.got.WithoutReason = append(n.got.WithoutReason, i)
@@ -117,7 +147,8 @@ func (n *playedNode) fail(i int, more []Value) error {
 		n.got.Refused = append(n.got.Refused, i)
 		return &Error{Code: "SYNTAX"}
 	}
-	if reason := more[1].Text(); len(reason) > 1024 || !utf8.ValidString(reason) || !strings.HasSuffix(reason, n.Error) {
+	reason := more[1].Text()
+	if len(reason) > 1024 || !utf8.ValidString(reason) || n.Later == nil && !strings.HasSuffix(reason, n.Error) {
 		return fmt.Errorf("the reason is %q", reason)
 	}
 	n.got.Reasons = append(n.got.Reasons, i)
@@ -140,21 +171,45 @@ func (n *playedNode) handle(ctx context.Context, j Job) error {
 		n.got.Told = append(n.got.Told, i)
 		n.mu.Unlock()
 	}
-	if slices.Contains(n.Fails, i) {
-		return errors.New(strings.Repeat(n.Error, max(n.Times, 1)))
+	text := strings.Repeat(n.Error, max(n.Times, 1))
+	switch {
+	case !slices.Contains(n.Fails, i):
+		return nil
+	case n.Later != nil:
+		return Later(time.Now().Add(time.Duration(*n.Later) * time.Millisecond))
+	case n.Parks:
+		return fmt.Errorf("%w: %s", ErrPark, text)
+	case n.Panics:
+		panic(text)
 	}
-	return nil
+	return errors.New(text)
+}
+
+// readCases decodes a file of clients/cases.
+func readCases[T any](t *testing.T, name string) (cases []T) {
+	text, err := os.ReadFile("../clients/cases/" + name)
+	dec := json.NewDecoder(bytes.NewReader(text))
+	dec.DisallowUnknownFields()
+	if err := errors.Join(err, dec.Decode(&cases)); err != nil || len(cases) < 10 {
+		t.Fatalf("%d cases, %v", len(cases), err)
+	}
+	return cases
 }
 
 func TestWorkerCases(t *testing.T) {
-	var cases []workerCase
-	text, err := os.ReadFile("../clients/cases/workers.json")
-	if err = errors.Join(err, json.Unmarshal(text, &cases)); err != nil || len(cases) == 0 {
-		t.Fatal(err)
-	}
-	for _, c := range cases {
+	for _, c := range readCases[workerCase](t, "workers.json") {
 		t.Run(c.Name, func(t *testing.T) { synctest.Test(t, c.run) })
 	}
+}
+
+// A node without EGEXTEND has no EGRELEASE either. That must neither strand the waiting events nor end the worker.
+func TestWorker_SlowOnAnOlderNode(t *testing.T) {
+	c := workerCase{Streams: "ab", Slow: new(0), Older: true}
+	c.workerOutcome = workerOutcome{Handled: []int{0, 1}, Acked: []int{0, 1}}
+	synctest.Test(t, c.run)
+	c.MaxLease = 1
+	c.workerOutcome = workerOutcome{Handled: []int{0}, Acked: []int{0}}
+	synctest.Test(t, c.run)
 }
 
 func (c workerCase) run(t *testing.T) {
@@ -169,8 +224,11 @@ func (c workerCase) run(t *testing.T) {
 		Group: "g", Handle: n.handle, Delay: time.Duration(c.Delay) * time.Millisecond,
 		MaxLease: time.Duration(c.MaxLease) * time.Millisecond,
 	}
-	l := &working{Worker: w, ctx: t.Context(), ask: n.ask, aside: n.ask, log: slog.New(slog.DiscardHandler)}
-	if err := l.handle(jobs); err != nil || !reflect.DeepEqual(n.got, c.workerOutcome) {
+	var log strings.Builder
+	db := &Client{shared: &shared{givenLog: slog.New(slog.NewTextHandler(&log, nil))}}
+	err := (&working{Worker: w, c: db, ctx: t.Context(), ask: n.ask, aside: n.ask}).handle(jobs)
+	n.got.Warnings = strings.Count(log.String(), " reason=")
+	if err != nil || !reflect.DeepEqual(n.got, c.workerOutcome) {
 		t.Errorf("%+v, %v", n.got, err)
 	}
 }

@@ -32,10 +32,11 @@ func mistakeInPrefixes(prefixes ...string) string {
 	return ""
 }
 
-// whitespaceIn describes a tag that begins or ends with white space, such as a part of "a, b".
+// whitespaceIn describes a tag that begins or ends with white space, such as a part of "a, b". A correlation id may be
+// any text, and its handler could not correct it.
 func whitespaceIn(tags []string) string {
 	for _, tag := range tags {
-		if strings.TrimSpace(tag) != tag {
+		if strings.TrimSpace(tag) != tag && !strings.HasPrefix(tag, correlationPrefix) {
 			return fmt.Sprintf("a tag begins or ends with white space, which makes it another tag; remove that from %q", tag)
 		}
 	}
@@ -150,4 +151,68 @@ func mistakeInPartitions(partitions []Partition, prefixes ...string) string {
 		}
 	}
 	return ""
+}
+
+// missingWords are what the languages of the clients print for a missing value.
+var missingWords = []string{"undefined", "null", "None", "<nil>"}
+
+// missingValueIn describes a stream id, a key or a tag that has such a word as its hash tag or as its last part. The
+// word may come from a user, so this is only for [Client.warn].
+func missingValueIn(texts ...string) string {
+	for _, text := range texts {
+		hashTag := route.TagOf(text)
+		for _, word := range missingWords {
+			rest, isLast := strings.CutSuffix(text, word)
+			if hashTag == word && text != word || isLast && rest != "" && strings.ContainsAny(rest[len(rest)-1:], "-:=") {
+				return fmt.Sprintf("a stream id, a key or a tag seems to be built from a missing value; check %q, or use "+
+					"WithStrict(false)", text)
+			}
+		}
+	}
+	return ""
+}
+
+// missingValue is missingValueIn for the tags of a query.
+func (q Query) missingValue() (text string) {
+	for _, item := range q.Items {
+		text = cmp.Or(text, missingValueIn(item.Tags...))
+	}
+	return text
+}
+
+// unguardedIn describes an event of a decision that neither matches its query nor is of a stream with an expected
+// version. Two writers could decide on the same state, and both append such an event.
+func unguardedIn(decision []NewEvent, matches func(NewEvent) bool) string {
+	hasVersion := make(map[string]bool)
+	for i := range decision {
+		if kind := decision[i].Expected.kind; kind == empty || kind == exact {
+			hasVersion[decision[i].Stream] = true
+		}
+	}
+	for _, e := range decision {
+		if !hasVersion[e.Stream] && !matches(e) {
+			return fmt.Sprintf("a decision has an event that its condition does not guard; give %q of the stream %q an "+
+				"expected version or, in Decide, the names and tags of the query. If no rule depends on that event, use "+
+				"WithStrict(false)", e.Name, e.Stream)
+		}
+	}
+	return ""
+}
+
+// droppedNames describes the event names that a group no longer selects after a change of its filter.
+func droppedNames(g *Group, wanted []string) string {
+	before := g.Events
+	if before == nil {
+		before = g.Query.names()
+	}
+	dropped := "all names but " + strings.Join(wanted, ", ")
+	if before != nil {
+		isWanted := func(name string) bool { return slices.Contains(wanted, name) }
+		dropped = strings.Join(slices.DeleteFunc(slices.Clone(before), isWanted), ", ")
+	}
+	if dropped == "" {
+		return ""
+	}
+	return fmt.Sprintf("UpdateGroupFilter has dropped names from a filter; the group %q now skips %s. Repeat the names "+
+		"that should stay, or use WithStrict(false)", g.Name, dropped)
 }

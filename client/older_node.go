@@ -2,6 +2,7 @@ package client
 
 import (
 	"errors"
+	"regexp"
 	"strings"
 )
 
@@ -11,6 +12,12 @@ func isUnknownToNode(err error) bool {
 	var e *Error
 	return errors.As(err, &e) && (e.Code == "SYNTAX" || e.Code == "ERR" && strings.HasPrefix(e.Text, "unknown command"))
 }
+
+var upgradeText = regexp.MustCompile(`^UNAVAILABLE .*\bneeds? (format|version) \d`)
+
+// needsUpgrade reports whether a command needs a store format or a release that some node lacks. No other node would
+// serve it either.
+func needsUpgrade(err error) bool { return err != nil && upgradeText.MatchString(err.Error()) }
 
 // olderNodes follows the attempts at one command in a cluster that is being upgraded. An upgraded node either carries
 // the command out or says which node it waits for, so the refusal of an older node is not the last word.

@@ -57,6 +57,12 @@ type Options struct {
 	// own rule, a retention policy that overrules another, a duration without a unit. New programs should set it.
 	// Without it, such a call is carried out with a warning. [Client.WithStrict] makes an exception for one call.
 	Strict bool
+
+	// CorrelationTag gives the events of [Once] the tag $correlation:<id>, by which the console finds all effects of a
+	// request. It leaves room for 31 other tags.
+	CorrelationTag bool
+	// Tracing, if not nil, runs each handler in a span, and writes the current span into the events of [Once].
+	Tracing Tracing
 }
 
 // mistake describes a setting that is valid but probably not meant, or returns "".

@@ -14,12 +14,13 @@ import (
 // A page has no events if the position has moved without any, which takes the place of [Selection.OnPassed], or if it
 // only says that the loop has caught up. Then More is false.
 //
-// The events have no Position and no More of their own. They may share memory, so a program that keeps one of them, or
-// one of its fields, keeps the whole page: copy what you keep. The client never reuses that memory. It reads one page
-// ahead of the loop.
+// The events have no More of their own, and a Position only in a strict client, so WithStrict(false) is faster. They
+// may share memory, so a program that keeps one of them, or one of its fields, keeps the whole page: copy what you
+// keep. The client never reuses that memory. It reads one page ahead of the loop.
 func (c *Client) Pages(ctx context.Context, what Selection, position string) iter.Seq2[Page, error] {
 	return func(yield func(Page, error) bool) {
-		b := pageBuilder{yield: yield, at: position}
+		// A program that stores the empty position of an event would begin again at each start.
+		b := pageBuilder{yield: yield, at: position, positions: c.strictness == refuseMistakes}
 		err := what.check(c)
 		if err == nil {
 			err = c.readPages(ctx, what, &b)
@@ -79,7 +80,7 @@ func (c *Client) readPages(ctx context.Context, what Selection, b *pageBuilder) 
 func (c *Client) pullPages(ctx context.Context, what *Selection, b *pageBuilder) error {
 	ask, done := c.consumer()
 	defer done()
-	from := puller{c: c, ask: ask, what: what}
+	from := puller{c: c, ask: ask, what: what, positions: b.positions}
 	at, err := from.begin(ctx, b.at)
 	if err != nil {
 		return err
@@ -97,9 +98,6 @@ func (c *Client) pullPages(ctx context.Context, what *Selection, b *pageBuilder)
 		if err != nil {
 			return err
 		}
-		for i := range p.Events {
-			p.Events[i].Position = "" // a node without packed pages sends it
-		}
 		if !b.give(p) {
 			break
 		}
@@ -114,6 +112,8 @@ type pageBuilder struct {
 	more    bool   // of the last page
 	stopped bool   // the loop has ended
 
+	positions bool // the events keep their positions
+
 	events []Event // of the next page
 	bytes  int     // their data
 	end    string  // the position behind them
@@ -125,6 +125,11 @@ var errLoopEnded = errors.New("the loop has ended")
 func (b *pageBuilder) give(p Page) bool {
 	if !b.stopped && (len(p.Events) > 0 || p.Position != b.at || b.more && !p.More) {
 		b.at, b.more = p.Position, p.More
+		if !b.positions {
+			for i := range p.Events {
+				p.Events[i].Position = "" // a subscription sends it, and so does a node without packed pages
+			}
+		}
 		b.stopped = !b.yield(p, nil)
 	}
 	return !b.stopped
@@ -133,7 +138,7 @@ func (b *pageBuilder) give(p Page) bool {
 // add takes an event of a subscription. It has the signature of the loop of Follow.
 func (b *pageBuilder) add(e Event, _ error) bool {
 	more := e.More
-	b.end, e.Position, e.More = e.Position, "", false
+	b.end, e.More = e.Position, false
 	b.events, b.bytes = append(b.events, e), b.bytes+len(e.Payload)+len(e.Metadata)
 	return more && len(b.events) < pageDefault && b.bytes < queueMax || b.flush(more)
 }

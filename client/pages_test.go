@@ -87,6 +87,27 @@ func TestPages_SameEventsAsASubscription(t *testing.T) {
 	}
 }
 
+func TestPages_StrictClientGetsPositions(t *testing.T) {
+	db := clienttest.NewStrict(t)
+	e := client.NewEvent{Stream: "a", Name: "N"}
+	_, err := db.AppendAll(within(t), e, e)
+	noError(t, err)
+	events, _ := allPages(t, db, client.All(), client.Start)
+	rest, _ := allPages(t, db.WithStrict(false), client.All(), events[0].Position)
+	if len(rest) != 1 || rest[0].Position != "" {
+		t.Errorf("after the first event, a lenient client gets %+v", rest)
+	}
+	for p, err := range db.Pages(within(t), client.Streams("a", "b"), client.Start) { // these come from a subscription
+		if err != nil || len(p.Events) == 0 || p.Events[0].Position == "" {
+			t.Errorf("got %+v, %v", p, err)
+		}
+		break
+	}
+	if err := firstError(db.Pages(within(t), client.Streams("a").UntilEnd(), "1")); !errors.Is(err, client.ErrReply) {
+		t.Errorf("a page without a position gives %v", err)
+	}
+}
+
 // The loop ends after each page, as if the program was killed, while events are appended.
 func TestPages_ResumesAndFollows(t *testing.T) {
 	for _, what := range []client.Selection{client.All(), client.Streams("s-1"), client.Streams("s-1", "s-2")} {

@@ -39,7 +39,7 @@ func (c *Client) PipelineAppends(ctx context.Context, transactions ...[]NewEvent
 	var room []byte // sending copies a command, so the next one can have its memory
 	encode := func(i int) (*command, error) {
 		events := transactions[i]
-		if err := c.suspect(mistakeInEvents(events)); err != nil {
+		if err := c.checkEvents(events); err != nil {
 			return nil, err
 		}
 		key, word := keyOfFirst(events)

@@ -59,7 +59,12 @@ func (p *pool) do(ctx context.Context, cmd *command) attempt {
 		cmd.late++
 	}
 	if a.err == nil && a.v.IsError() {
-		p.c.nodes.leaveAfter(parseError(a.v.Text()), n)
+		refusal := parseError(a.v.Text())
+		if cmd.hasFallback && needsUpgrade(refusal) {
+			a.err = errors.New(refusal.Error()) // an error without a code is not retried
+			return a
+		}
+		p.c.nodes.leaveAfter(refusal, n)
 	} else if a.err != nil {
 		p.c.nodes.leaveAfter(a.err, n)
 	}

@@ -12,6 +12,7 @@ type puller struct {
 	ask        asker
 	what       *Selection
 	positions  bool // each event needs its position
+	isFollow   bool // the last page needs no position
 	partitions int  // of the store
 }
 
@@ -119,7 +120,7 @@ func (p *puller) request(ctx context.Context, at string) (r pulled) {
 		r.page, r.err = pageFrom(v)
 	}
 	// A read from a version has no positions. Follow can do without them if no further page is needed.
-	if r.err == nil && r.page.Position == "" && (r.page.More || !p.positions) {
+	if r.err == nil && r.page.Position == "" && (r.page.More || !p.isFollow) {
 		r.err = unexpected("a page with a position", v)
 	}
 	return r

@@ -19,6 +19,32 @@ type QueryItem struct {
 	Tags  []string
 }
 
+// hasPrefixOf reports whether the prefixes of the query include a stream.
+func (q Query) hasPrefixOf(stream string) bool {
+	isPrefix := func(prefix string) bool { return strings.HasPrefix(stream, prefix) }
+	return len(q.Prefixes) == 0 || slices.ContainsFunc(q.Prefixes, isPrefix)
+}
+
+// matches reports whether the query would find an event in its partition.
+func (q Query) matches(e NewEvent) bool {
+	isMissing := func(tag string) bool { return !slices.Contains(e.Tags, tag) }
+	fits := func(item QueryItem) bool {
+		return (len(item.Names) == 0 || slices.Contains(item.Names, e.Name)) && !slices.ContainsFunc(item.Tags, isMissing)
+	}
+	return q.hasPrefixOf(e.Stream) && (len(q.Items) == 0 || slices.ContainsFunc(q.Items, fits))
+}
+
+// names returns the event names that the query selects, or nil if it may select any.
+func (q Query) names() (names []string) {
+	for _, item := range q.Items {
+		if len(item.Names) == 0 {
+			return nil
+		}
+		names = append(names, item.Names...)
+	}
+	return names
+}
+
 // words returns the query as the filter of a command.
 func (q Query) words() ([]string, error) {
 	var words []string

@@ -10,7 +10,7 @@ import (
 )
 
 func TestDryRun_NamesStreamsAndPolicies(t *testing.T) {
-	db, ctx := clienttest.New(t).WithStrict(true), within(t)
+	db, ctx := clienttest.NewStrict(t), within(t)
 	for range 3 {
 		_, err := db.Append(ctx, client.NewEvent{Stream: "cart-10", Name: "Added"})
 		noError(t, err)
@@ -35,7 +35,7 @@ func TestPolicies_ReturnsWhatWasSet(t *testing.T) {
 	for _, p := range []client.Policy{
 		{AllStreams: true, MaxAge: time.Hour}, {Prefix: "cart-", MaxLength: 5}, {Stream: "cart-1", MaxAge: time.Minute},
 	} {
-		db := clienttest.New(t).WithStrict(true)
+		db := clienttest.NewStrict(t)
 		noError(t, db.SetPolicy(ctx, p))
 		got, err := db.Policies(ctx)
 		if err != nil || !reflect.DeepEqual(got, []client.ListedPolicy{{Policy: p, Complete: true}}) {

@@ -34,7 +34,12 @@ const pageDefault = 1000
 
 // Get returns an event by its id. found is false if there is no such event.
 func (c *Client) Get(ctx context.Context, id uuid.UUID) (e Event, found bool, err error) {
-	v, _, err := c.run(ctx, retryRead, newCommand("EGET", id.String()))
+	return c.get(ctx, id, uuid.Nil)
+}
+
+// get searches only the partition of key, unless that is Nil.
+func (c *Client) get(ctx context.Context, id, key uuid.UUID) (e Event, found bool, err error) {
+	v, _, err := c.run(ctx, retryRead, newCommand("EGET", id.String()).key(key))
 	if err != nil || v.IsNull() {
 		return Event{}, false, err
 	}
@@ -60,7 +65,7 @@ func (c *Client) ScanPartition(ctx context.Context, p Partition, o ScanOptions) 
 
 // StreamPage returns the first page of the range that o selects of a stream.
 func (c *Client) StreamPage(ctx context.Context, stream string, o ScanOptions) (Page, error) {
-	if err := c.suspect(mistakeInStream(stream)); err != nil {
+	if err := c.checkStream(stream); err != nil {
 		return Page{}, err
 	}
 	return c.page(ctx, newCommand("ESCAN", stream), o, o.PartitionKey, versionOf)

@@ -12,6 +12,7 @@ func (c *Client) ScanMatching(ctx context.Context, p Partition, q Query, o ScanO
 	return func(yield func(Event, error) bool) {
 		filter, err := q.words()
 		if err == nil {
+			c.warn(q.missingValue())
 			err = c.suspect(cmp.Or(q.mistake(), mistakeInPartitions([]Partition{p}, q.Prefixes...), o.mistake()))
 		}
 		if o.Backwards {

@@ -24,6 +24,7 @@ type Selection struct {
 	untilEnd   bool
 	err        error  // what is wrong with it
 	mistake    string // what is valid, but probably not meant
+	missing    string // the warning for a missing value
 }
 
 // check returns the error that a client has for the selection.
@@ -31,6 +32,7 @@ func (s *Selection) check(c *Client) error {
 	if s.err != nil {
 		return s.err
 	}
+	c.warn(s.missing)
 	return c.suspect(s.mistake)
 }
 
@@ -63,6 +65,7 @@ func KeyedStreams(streams ...StreamID) Selection {
 	}
 	for _, stream := range streams {
 		s.mistake = cmp.Or(s.mistake, mistakeInStream(stream.ID))
+		s.missing = cmp.Or(s.missing, missingValueIn(stream.ID))
 	}
 	// A stream whose id is a keyword of ESUB can only come first.
 	isKeyword := func(id StreamID) bool {

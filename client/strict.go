@@ -43,6 +43,46 @@ func (c *Client) suspect(text string) error {
 	return nil
 }
 
+// checkStream reports the probable mistakes in the id of a stream to read.
+func (c *Client) checkStream(id string) error {
+	c.warn(missingValueIn(id))
+	return c.suspect(mistakeInStream(id))
+}
+
+// checkEvents reports the probable mistakes in events to append.
+func (c *Client) checkEvents(events []NewEvent) error {
+	for i := range events {
+		c.warn(missingValueIn(events[i].Stream))
+		c.warn(missingValueIn(events[i].Tags...))
+	}
+	return c.suspect(mistakeInEvents(events))
+}
+
+// strictByDefault returns the client for [Once] and for aggregates, which only WithStrict(false) makes lenient.
+func (c *Client) strictByDefault() *Client {
+	if c.strictness == ignoreMistakes {
+		return c
+	}
+	return &Client{shared: c.shared, strictness: refuseMistakes, refusesDoubts: true}
+}
+
+// doubt is suspect for what a correct program may have done with a released call. Such a call only warns, even in a
+// strict client. [Once] and aggregates refuse it.
+func (c *Client) doubt(text string) error {
+	if c.refusesDoubts {
+		return c.suspect(text)
+	}
+	c.warn(text)
+	return nil
+}
+
+// warn logs a probable mistake that no client refuses, unless the text is empty.
+func (c *Client) warn(text string) {
+	if text != "" && c.strictness != ignoreMistakes {
+		c.logOnce("this call is probably a mistake", text)
+	}
+}
+
 // warnOnce logs a probable mistake, unless the client has logged one with the same cause.
 func (c *Client) warnOnce(text string) { c.logOnce("a strict client would refuse this call", text) }
 

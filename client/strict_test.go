@@ -123,7 +123,7 @@ func TestSetPolicy_SaysThatAnAttemptWithoutAReplyMayHaveSetIt(t *testing.T) {
 }
 
 func TestScanMatching_AcceptsPrefixesThatMayGoWithItsPartition(t *testing.T) {
-	db := clienttest.New(t).WithStrict(true)
+	db := clienttest.NewStrict(t)
 	partitions, err := client.ParsePartitions("{s},3,550e8400-e29b-41d4-a716-446655440000")
 	noError(t, err)
 	for i, prefix := range []string{"log-{s}", "{t,u}", "{t}"} {
@@ -140,7 +140,7 @@ func TestGroup_NamesATimeoutWithoutUnit(t *testing.T) {
 }
 
 func TestFind_AcceptsPrefixesThatGoWithItsKey(t *testing.T) {
-	db := clienttest.New(t).WithStrict(true)
+	db := clienttest.NewStrict(t)
 	for _, key := range []string{"{s}", "{order-{s}}"} {
 		_, err := db.Find(within(t), key, client.Query{Prefixes: []string{"{s}", "order-{s}", "order-", "{", ""}}, 0)
 		noError(t, err)
@@ -277,7 +277,7 @@ func TestMistakes_InSettings(t *testing.T) {
 			t.Errorf("%s: got %v", cause, err)
 		}
 	}
-	db := clienttest.New(t).WithStrict(true)
+	db := clienttest.NewStrict(t)
 	handle := func(context.Context, client.Job) error { return nil }
 	for cause, w := range map[string]client.Worker{
 		"no Handle":       {Group: "g"},

@@ -13,7 +13,7 @@ func (s Selection) UntilEnd() Selection {
 func (c *Client) readUntilEnd(ctx context.Context, what *Selection, at string, yield func(Event, error) bool) {
 	ask, done := c.consumer()
 	defer done()
-	from := puller{c: c, ask: ask, what: what, positions: true}
+	from := puller{c: c, ask: ask, what: what, positions: true, isFollow: true}
 	at, err := from.begin(ctx, at)
 	if err != nil {
 		yield(Event{}, err)

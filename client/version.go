@@ -16,7 +16,7 @@ func (c *Client) StreamVersion(ctx context.Context, stream string) (version uint
 func (c *Client) KeyedStreamVersion(
 	ctx context.Context, stream string, key uuid.UUID,
 ) (version uint64, found bool, err error) {
-	if err := c.suspect(mistakeInStream(stream)); err != nil {
+	if err := c.checkStream(stream); err != nil {
 		return 0, false, err
 	}
 	return c.position(ctx, newCommand("ESVER", stream).key(key))

@@ -18,6 +18,8 @@ type Job struct {
 	// Receipt names a parked event for ReplayEvents and DiscardEvents. Cause is why it was parked: "failed",
 	// "timeout" or "disconnected". Reason is the error of its handler. Each is empty if the server has none.
 	Receipt, Cause, Reason string
+
+	origin *cause // for [Client.Once]; only the job of a handler has one
 }
 
 // ErrPark parks the event without further tries, if a handler returns or wraps it.
@@ -30,20 +32,32 @@ var ErrLeaseLost = errors.New("the lease has ended")
 type Worker struct {
 	Group string
 	// Handle returns nil if the event is done. After an error it comes again, and later events of its stream wait.
-	// The error is logged, and its text is the Reason if the event is parked. The context ends with [ErrLeaseLost].
+	// The error is logged, and its text is the Reason if the event is parked. A panic counts as an error, and is logged
+	// with its stack. See also [ErrPark], [Later] and [Client.Once]. The context ends with [ErrLeaseLost].
 	Handle func(context.Context, Job) error
 	Name   string // what EGROUP STATE shows; the host and the process
-	Count  int    // events that it takes at once; 10
+	// Count is how many events it takes at once; 10. If Handle takes more than a second for one of them, the worker
+	// returns those that it has not started.
+	Count int
 	// Delay is the pause before the second try. It doubles with each further one, up to 64 times as long. By default the
 	// pauses are 1 s, 10 s, 100 s and then 10 minutes, so that five tries outlast an outage of 11 minutes.
 	Delay time.Duration
 	// MaxLease is for how long the worker extends its leases while Handle is at one event; 10 minutes. After that, the
 	// group's Timeout runs out, and the event goes to another worker.
 	MaxLease time.Duration
+	// UntilEnd has Work return nil when all events of the group are done or parked, also those that are delayed or not
+	// yet due. An outage that outlasts [Retry] then ends Work with its error.
+	UntilEnd bool
+	// IDsOf names the group that this one replaces. [Client.Once] derives its ids from that name, and so knows what the
+	// workers of that group have done.
+	IDsOf string
 }
 
 // workWait is how long one request waits for events, in milliseconds: less than the client waits for a silent node.
 const workWait = 1000
+
+// workWaitUntilEnd is the same for a worker that then asks whether the group has ended.
+const workWaitUntilEnd = 100
 
 // Work handles events of a group, one after the other, until ctx ends, the client is closed, or there is an error that
 // waiting cannot cure. Call it from as many goroutines and programs as shall share the work. The events of a stream
@@ -59,6 +73,9 @@ func (c *Client) Work(ctx context.Context, w Worker) error {
 	if err := c.suspect(mistake); err != nil {
 		return err
 	}
+	if w.Delay > time.Hour {
+		c.warn(fmt.Sprintf("Worker.Delay is more than an hour, and doubles with each try; check its unit: it is %s", w.Delay))
+	}
 	if w.Name == "" {
 		host, _ := os.Hostname() // it only helps people to tell workers apart
 		w.Name = fmt.Sprintf("%.100s-%d", host, os.Getpid())
@@ -69,25 +86,31 @@ func (c *Client) Work(ctx context.Context, w Worker) error {
 	defer done()
 	aside, doneAside := c.consumer() // it connects when a batch first takes long
 	defer doneAside()
-	read := newCommand("EGREAD", w.Group, w.Name, "COUNT", strconv.Itoa(cmp.Or(w.Count, 10)), "BLOCK").number(workWait)
+	wait := uint64(workWait)
+	if w.UntilEnd {
+		wait = workWaitUntilEnd
+	}
+	read := newCommand("EGREAD", w.Group, w.Name, "COUNT", strconv.Itoa(cmp.Or(w.Count, 10)), "BLOCK").number(wait)
 	// A reply that is under way when ctx ends may have events, which a closed connection would fail.
 	reading, cancel := context.WithCancel(context.WithoutCancel(ctx))
 	defer cancel()
 	defer context.AfterFunc(ctx, func() { time.AfterFunc(2*workWait*time.Millisecond, cancel) })()
-	at := &working{Worker: &w, ctx: context.WithoutCancel(ctx), ask: ask, aside: aside, log: c.log()}
+	at := &working{Worker: &w, c: c, ctx: context.WithoutCancel(ctx), ask: ask, aside: aside}
 	for ctx.Err() == nil {
 		own.slots[0].closeLeft()
 		v, err := ask(reading, read)
-		if err == nil {
-			r := fieldReader{v: v}
-			jobs := r.jobs()
-			if err = r.err; err == nil {
-				err = at.handle(jobs)
-			}
+		r := fieldReader{v: v, err: err}
+		jobs := r.jobs()
+		if err = r.err; err == nil {
+			err = at.handle(jobs)
 		}
 		switch {
 		case ctx.Err() != nil:
-		case err != nil && (!c.reached.Load() || !retryRead.allows(err, true)):
+		case err == nil && w.UntilEnd && len(jobs) == 0:
+			if s, err := c.GroupState(ctx, w.Group); err != nil || s.Lag == 0 && s.Delayed == 0 && s.Due == 0 {
+				return err
+			}
+		case err != nil && (w.UntilEnd || !c.reached.Load() || !retryRead.allows(err, true)):
 			return err
 		case err != nil:
 			if err := c.wait(ctx, c.o.Retry.Max); err != nil {

@@ -13,10 +13,16 @@ import (
 )
 
 // New returns a client of a new, empty database. That is the real one, but in memory and without a port, and it ends
-// with the test. To test with a strict client, as new programs should, call New(t).WithStrict(true).
+// with the test. New programs should call [NewStrict].
 func New(t testing.TB) *client.Client {
 	t.Helper()
 	return NewWith(t, node.Options{})
+}
+
+// NewStrict is [New] with a strict client, so that a probable mistake fails the test.
+func NewStrict(t testing.TB) *client.Client {
+	t.Helper()
+	return New(t).WithStrict(true)
 }
 
 // NewWith is [New] for a database with the given options. To test a command of your own, add it to the set in

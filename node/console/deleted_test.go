@@ -27,14 +27,14 @@ func TestDeletedEvents(t *testing.T) {
 	}
 	s.get("/event?id="+ids[2], 200, "This event was erased", "!secret", "!1970")
 
-	_, err = s.db.Trim(t.Context(), client.StreamID{ID: "s"}, 2)
+	_, err = s.db.KeepLast(t.Context(), client.StreamID{ID: "s"}, 2)
 	check(t, err)
 	for _, part := range []string{"", "&from=0", "&to=0"} {
 		s.get("/stream?stream=s"+part, 200, "2 events; those before version 2 were deleted", "!second", `!rel="next"`)
 	}
 	s.get("/event?stream=s&version=1", 404, "Version 1 was deleted")
 	s.get("/event?stream=s&version=2", 200, `!rel="next"`)
-	_, err = s.db.Trim(t.Context(), client.StreamID{ID: "s"}, 0)
+	_, err = s.db.KeepLast(t.Context(), client.StreamID{ID: "s"}, 0)
 	check(t, err)
 	s.get("/stream?stream=s", 200, "All events of this stream were deleted. The next one gets version 4.")
 	s.get("/latest", 200, "!fourth")

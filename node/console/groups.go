@@ -16,13 +16,12 @@ import (
 
 // A group is the settings and the state of a consumer group.
 type group struct {
-	Name, Prefix   string
-	Events         []string
-	Filter         []string // all its words, if it has more than Prefix and Events
-	Timeout        time.Duration
-	Tries          int64
-	Delay, NextDue time.Duration // of a group with AFTER
-	Full           uint64        // buckets
+	Name, Prefix string
+	Events       []string
+	Filter       []string // all its words, if it has more than Prefix and Events
+	Timeout      time.Duration
+	Tries        int64
+	Delay        time.Duration // of a group with AFTER
 
 	client.GroupState
 	Consumers     []groupConsumer // those with the most events
@@ -45,10 +44,10 @@ func groupOf(reply client.Value) group {
 	g := group{
 		Name: field(reply, "group").Text(), Prefix: field(reply, "prefix").Text(),
 		Timeout: millis("timeout_ms"), Tries: field(reply, "tries").Int,
-		Delay: millis("after_ms"), NextDue: millis("due_ms"), Full: number("full_buckets"),
+		Delay: millis("after_ms"),
 		GroupState: client.GroupState{
 			Lag: number("lag"), Behind: millis("lag_ms"), Pending: number("pending"), Delayed: number("delayed"),
-			Parked: number("parked"), Missed: number("missed"),
+			Parked: number("parked"), Missed: number("missed"), Due: millis("due_ms"), FullBuckets: number("full_buckets"),
 		},
 	}
 	for _, name := range field(reply, "events").Elems {

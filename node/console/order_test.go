@@ -54,7 +54,7 @@ func TestInOrder_OddRows(t *testing.T) {
 		rows = append(rows, rowOf(&e))
 	}
 	for _, i := range []int{0, 4} {
-		_, err := s.db.Trim(t.Context(), client.StreamID(rows[i].Stream), 0)
+		_, err := s.db.KeepLast(t.Context(), client.StreamID(rows[i].Stream), 0)
 		check(t, err)
 	}
 	v := &visit{db: s.db, options: client.Options{Dial: s.dial, User: "admin", Password: "secret"}}

@@ -12,7 +12,6 @@ import (
 	"flag"
 	"fmt"
 	"log"
-	"slices"
 	"strings"
 
 	"github.com/google/uuid"
@@ -22,22 +21,19 @@ import (
 
 const secret = "a secret of the application"
 
+var balance = client.Aggregate[int]{
+	Evolve:    plusAmount,
+	Snapshots: client.Snapshots{Revision: "balance-1", Every: 100},
+}
+
 func withdraw(ctx context.Context, db *client.Client, account string, amount int, request uuid.UUID) error {
-	id := client.IDFrom(request, "withdrawal")
-	decision := func(history []client.Event) ([]client.NewEvent, error) {
-		if slices.ContainsFunc(history, func(e client.Event) bool { return e.ID == id }) {
-			return nil, nil // the request has come again
-		}
-		balance, err := sumOfAmounts(history)
-		if err != nil {
-			return nil, err
-		}
+	decision := func(balance int) ([]client.NewEvent, error) {
 		if balance < amount {
 			return nil, errors.New("the balance is too low")
 		}
-		return []client.NewEvent{{Stream: account, Name: "Moved", Payload: withAmount(-amount), ID: id}}, nil
+		return []client.NewEvent{{Stream: account, Name: "Moved", Payload: withAmount(-amount)}}, nil
 	}
-	_, _, err := db.DecideStream(ctx, client.StreamID{ID: account}, decision)
+	_, err := client.DecideAggregate(ctx, db.OnceForRequest(request), client.StreamID{ID: account}, balance, decision)
 	return err
 }
 
@@ -79,7 +75,7 @@ func sell(ctx context.Context, db *client.Client, order string, seats ...int) (b
 // A readModel is a number. A real one has tables of its own, and stores its position in the same transaction as its
 // rows.
 type readModel struct {
-	numberOf func([]client.Event) (int, error)
+	evolve   func(total int, e client.Event) (int, error)
 	total    int
 	position string
 }
@@ -89,11 +85,13 @@ func (m *readModel) catchUp(ctx context.Context, db *client.Client) error {
 		if err != nil {
 			return err
 		}
-		n, err := m.numberOf(page.Events)
-		if err != nil {
-			return err
+		total := m.total
+		for _, e := range page.Events {
+			if total, err = m.evolve(total, e); err != nil {
+				return err
+			}
 		}
-		m.total += n
+		m.total = total
 		m.position = page.Position
 	}
 	return nil
@@ -117,13 +115,15 @@ func register(ctx context.Context, db *client.Client, user int, email string) (b
 	sameAddress := client.Query{Prefixes: []string{"{trials}"}, Items: []client.QueryItem{{Tags: tags}}}
 	placed, _, err := db.Decide(ctx, "{trials}", sameAddress, unlessFound(
 		client.NewEvent{Stream: fmt.Sprint("{trials}user-", user), Name: "TrialStarted", Tags: tags},
-		client.NewEvent{Stream: fmt.Sprint("{trials}personal-", user), Name: "ContactGiven", Payload: contact},
+		client.NewEvent{
+			Stream: fmt.Sprint("{trials}personal-", user), Name: "ContactGiven", Payload: contact, Expected: client.Empty,
+		},
 	))
 	return len(placed) > 0, err
 }
 
 func deletePersonalData(ctx context.Context, db *client.Client, user int) (client.Trimmed, error) {
-	return db.Trim(ctx, client.StreamID{ID: fmt.Sprint("{trials}personal-", user)}, 0)
+	return db.KeepLast(ctx, client.StreamID{ID: fmt.Sprint("{trials}personal-", user)}, 0)
 }
 
 // unlessFound returns a decision that appends events if its query has found none.
@@ -138,15 +138,10 @@ func unlessFound(events ...client.NewEvent) func([]client.Event) ([]client.NewEv
 
 func withAmount(amount int) []byte { return fmt.Appendf(nil, `{"amount":%d}`, amount) }
 
-func sumOfAmounts(events []client.Event) (sum int, _ error) {
-	for _, e := range events {
-		var data struct{ Amount int }
-		if err := json.Unmarshal(e.Payload, &data); err != nil {
-			return 0, err
-		}
-		sum += data.Amount
-	}
-	return sum, nil
+func plusAmount(sum int, e client.Event) (int, error) {
+	var data struct{ Amount int }
+	err := json.Unmarshal(e.Payload, &data)
+	return sum + data.Amount, err
 }
 
 func main() {
@@ -166,7 +161,8 @@ func main() {
 	request := uuid.New()
 	check(withdraw(ctx, db, "account-1", 30, request))
 	check(withdraw(ctx, db, "account-1", 30, request))
-	fmt.Println("balance after a repeated request:", must(sumOfAmounts(read("account-1"))))
+	account := must(client.Load(ctx, db, client.StreamID{ID: "account-1"}, balance))
+	fmt.Println("balance after a repeated request:", account.State)
 
 	must(db.Append(ctx, client.NewEvent{
 		Stream: "person-1", Name: "Registered", Payload: []byte(`{"name":"Ada Lovelace"}`),
@@ -184,9 +180,9 @@ func main() {
 	fmt.Println("order b:", sale[must(sell(ctx, db, "b", 2, 3))])
 	fmt.Println("order c:", sale[must(sell(ctx, db, "c", 3, 4))])
 
-	count := func(events []client.Event) (int, error) { return len(events), nil }
-	blue := &readModel{numberOf: count, position: client.Start}
-	green := &readModel{numberOf: sumOfAmounts, position: client.Start}
+	count := func(total int, _ client.Event) (int, error) { return total + 1, nil }
+	blue := &readModel{evolve: count, position: client.Start}
+	green := &readModel{evolve: plusAmount, position: client.Start}
 	answer := map[bool]string{true: "yes", false: "no"}
 	must(db.Append(ctx, client.NewEvent{Stream: "sale-1", Name: "Paid", Payload: withAmount(10)}))
 	must(db.Append(ctx, client.NewEvent{Stream: "sale-2", Name: "Paid", Payload: withAmount(20)}))

@@ -1,6 +1,8 @@
 package e2e
 
 import (
+	"context"
+	"errors"
 	"fmt"
 	"strings"
 	"testing"
@@ -20,9 +22,9 @@ func (s *caseStep) runDeletion(t *testing.T, db *client.Client) (any, error) {
 		page, err := db.StreamPage(ctx, string(*s.Stream), client.ScanOptions{PartitionKey: key, Limit: 1})
 		return page.FirstVersion, err
 	case "trim":
-		trim, trimBefore, limit := db.Trim, db.TrimBefore, uint64(s.Count)
+		trim, trimBefore, limit := db.KeepLast, db.TrimBefore, uint64(s.count())
 		if s.Erase {
-			trim, trimBefore = db.TrimAndErase, db.TrimBeforeAndErase
+			trim, trimBefore = db.KeepLastAndErase, db.TrimBeforeAndErase
 		}
 		if s.From != nil {
 			trim, limit = trimBefore, uint64(*s.From)
@@ -44,12 +46,12 @@ func (s *caseStep) runDeletion(t *testing.T, db *client.Client) (any, error) {
 		deletion, err := db.Deleted(ctx, s.position(t, s.After), false)
 		return deletion.Done, err
 	}
-	var err error
-	eventually(t, "the deletion is done", func() bool {
-		var deletion client.Deletion
-		deletion, err = db.Deleted(ctx, s.position(t, s.After), true)
-		return deletion.Done || err != nil
-	})
+	ctx, cancel := context.WithTimeout(ctx, patience)
+	defer cancel()
+	deletion, err := db.AwaitDeleted(ctx, s.position(t, s.After), client.AwaitOptions{})
+	if err == nil && !deletion.Done {
+		err = errors.New("the deletion is not done")
+	}
 	return nil, err
 }
 

@@ -100,15 +100,15 @@ func (s *caseStep) pages(t *testing.T, db *client.Client) (any, error) {
 			break
 		}
 	}
-	if s.Count == 0 {
+	if s.Count == nil {
 		return events, nil
 	}
 	ids := map[uuid.UUID]bool{}
 	for _, e := range events {
 		ids[e.ID] = true
 	}
-	if len(events) != s.Count || len(ids) != s.Count {
-		t.Errorf("got %d events with %d ids, want %d", len(events), len(ids), s.Count)
+	if len(events) != *s.Count || len(ids) != *s.Count {
+		t.Errorf("got %d events with %d ids, want %d", len(events), len(ids), *s.Count)
 	}
 	return nil, nil
 }

@@ -1,6 +1,7 @@
 package e2e
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -14,14 +15,16 @@ import (
 
 // runInGroup does a step of the shared cases that is about consumer groups.
 func (s *caseStep) runInGroup(t *testing.T, db *client.Client) (any, error) {
-	ctx, stop := context.WithCancel(t.Context())
-	defer stop()
+	ctx := t.Context()
 	switch s.Do {
 	case "upgrade":
 		_, err := db.Do(ctx, "ECLUSTER", "UPGRADE")
 		return nil, err
 	case "create_group":
-		g := client.Group{Name: "g", Tries: max(s.Tries, 1), Timeout: time.Hour, From: s.kept[s.After]}
+		g := client.Group{
+			Name: cmp.Or(s.Group, "g"), Tries: max(s.Tries, 1), Timeout: time.Hour, From: s.kept[s.After],
+			After: time.Duration(s.AfterMillis) * time.Millisecond,
+		}
 		if s.Query != nil {
 			g.Query = *s.Query
 		}
@@ -36,6 +39,14 @@ func (s *caseStep) runInGroup(t *testing.T, db *client.Client) (any, error) {
 			lines = append(lines, strings.Join(item.Names, "+")+"/"+strings.Join(item.Tags, "+"))
 		}
 		return lines, nil
+	case "await_due":
+		var state client.GroupState
+		var err error
+		eventually(t, "an event is due", func() bool {
+			state, err = db.GroupState(ctx, "g")
+			return state.Due > 0 || err != nil
+		})
+		return state.Due.Round(time.Hour).Hours(), err
 	case "update_filter":
 		return nil, db.UpdateGroupFilter(ctx, "g", *s.Query)
 	case "refilter":
@@ -71,8 +82,12 @@ func (s *caseStep) runInGroup(t *testing.T, db *client.Client) (any, error) {
 		groups, err := db.Groups(ctx)
 		lines := []string{}
 		for _, g := range groups {
-			lines = append(lines,
-				fmt.Sprintf("%s/%s/%s/%d/%d", g.Name, g.Prefix, strings.Join(g.Events, "+"), g.Timeout.Milliseconds(), g.Tries))
+			names := strings.Join(g.Events, "+")
+			line := fmt.Sprintf("%s/%s/%s/%d/%d", g.Name, g.Prefix, names, g.Timeout.Milliseconds(), g.Tries)
+			if g.After != 0 {
+				line += fmt.Sprint("/", g.After.Milliseconds())
+			}
+			lines = append(lines, line)
 		}
 		return lines, err
 	case "update_group":
@@ -84,22 +99,7 @@ func (s *caseStep) runInGroup(t *testing.T, db *client.Client) (any, error) {
 		s.kept[s.Keep], err = db.GroupPosition(ctx, "g")
 		return nil, err
 	case "work", "fail":
-		var versions []uint64
-		delay := time.Duration(s.Delay) * time.Millisecond
-		err := db.Work(ctx, client.Worker{Group: "g", Delay: delay, Handle: func(_ context.Context, j client.Job) error {
-			versions = append(versions, j.Version)
-			if len(versions) == s.Count {
-				stop()
-			}
-			if s.Do == "work" {
-				return nil
-			}
-			return errors.New(j.Name)
-		}})
-		if errors.Is(err, context.Canceled) {
-			err = nil
-		}
-		return versions, err
+		return s.work(t, db)
 	case "parked":
 		jobs, err := list(db.Parked(ctx, "g"))
 		lines := []string{}
@@ -108,7 +108,7 @@ func (s *caseStep) runInGroup(t *testing.T, db *client.Client) (any, error) {
 		}
 		return lines, err
 	case "replay", "discard":
-		all, some := db.Replay, db.ReplayEvents
+		all, some := db.ReplayAll, db.ReplayEvents
 		if s.Do == "discard" {
 			all, some = db.DiscardAll, db.DiscardEvents
 		}
@@ -127,4 +127,41 @@ func (s *caseStep) runInGroup(t *testing.T, db *client.Client) (any, error) {
 	}
 	t.Fatalf("this test does not know how to do %q", s.Do)
 	return nil, nil
+}
+
+// work does the steps work and fail.
+func (s *caseStep) work(t *testing.T, db *client.Client) ([]uint64, error) {
+	ctx, stop := context.WithTimeout(t.Context(), 4*patience)
+	defer stop()
+	versions := []uint64{}
+	handle := func(_ context.Context, j client.Job) error {
+		versions = append(versions, j.Version)
+		if len(versions) == s.count() && !s.UntilEnd {
+			stop()
+		}
+		if len(versions) == 1 {
+			s.job = j
+			s.steps(t, s.Meanwhile)
+		}
+		switch {
+		case s.Do == "fail":
+			return errors.New(j.Name)
+		case s.Later != nil && len(versions) <= s.count():
+			return client.Later(time.Now().Add(time.Duration(*s.Later) * time.Millisecond))
+		}
+		return nil
+	}
+	err := db.Work(ctx, client.Worker{
+		Group: cmp.Or(s.Group, "g"), Handle: handle, Delay: time.Duration(s.Delay) * time.Millisecond,
+		UntilEnd: s.UntilEnd, IDsOf: s.IDsOf,
+	})
+	switch {
+	case strings.Contains(s.log.String(), "a handler has panicked"):
+		t.Fatal(s.log.String())
+	case s.Parent != nil && s.tracing.parent != *s.Parent:
+		t.Errorf("the handler's span has the parent %q, want %q", s.tracing.parent, *s.Parent)
+	case errors.Is(err, context.Canceled):
+		err = nil
+	}
+	return versions, err
 }

@@ -23,6 +23,8 @@ func (s *caseStep) judge(got any, err error) string {
 			code = "CLOSED"
 		} else if errors.Is(err, client.ErrConnection) {
 			code = "CONNECTION"
+		} else if errors.Is(err, client.ErrIncompleteHistory) {
+			code = "INCOMPLETE"
 		} else if errors.As(err, &ofNode) {
 			code = ofNode.Code
 		}

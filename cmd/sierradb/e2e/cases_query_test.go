@@ -37,43 +37,69 @@ func (s *caseStep) find(ctx context.Context, db *client.Client, from uint64) (cl
 	return db.Find(ctx, s.Key, *s.Query, from)
 }
 
-func (s *caseStep) decide(ctx context.Context, db *client.Client) (any, error) {
-	var seen []uint64
-	byCount := func(count int) ([]client.NewEvent, error) {
-		if len(seen) == 0 && s.Stream != nil {
-			if _, err := s.db.Trim(ctx, client.StreamID{ID: string(*s.Stream)}, 0); err != nil {
-				return nil, err
-			}
+// A caseDecider is the function of a decision.
+type caseDecider struct {
+	*caseStep
+	ctx  context.Context
+	seen []uint64
+}
+
+func (d *caseDecider) byEvents(events []client.Event) ([]client.NewEvent, error) {
+	return d.byCount(len(events))
+}
+
+func (d *caseDecider) byCount(count int) ([]client.NewEvent, error) {
+	if d.Do == "decide" && len(d.seen) == 0 && d.Stream != nil {
+		if _, err := d.db.KeepLast(d.ctx, client.StreamID{ID: string(*d.Stream)}, 0); err != nil {
+			return nil, err
 		}
-		if len(seen) < len(s.Rivals) {
-			if _, err := s.db.Append(ctx, s.Rivals[len(seen)].toAppend()); err != nil {
-				return nil, err
-			}
-		}
-		seen = append(seen, uint64(count))
-		if s.Count > 0 && count >= s.Count {
-			return nil, nil
-		}
-		return s.toAppend(), nil
 	}
-	byEvents := func(matching []client.Event) ([]client.NewEvent, error) { return byCount(len(matching)) }
-	var placed []client.Appended
-	var err error
-	result := make(map[string][]uint64)
+	if len(d.seen) < len(d.Rivals) {
+		if _, err := d.db.Append(d.ctx, d.Rivals[len(d.seen)].toAppend()); err != nil {
+			return nil, err
+		}
+	}
+	d.seen = append(d.seen, uint64(count))
 	switch {
-	case s.Cache != "":
-		cache := s.cache()
-		cache.folded = []uint64{}
-		placed, _, err = client.DecideCached(ctx, db, s.Key, *s.Query, cache.Cache, byCount)
-		result["folded"] = cache.folded
-	case s.Last != nil:
-		placed, _, err = db.DecideLast(ctx, s.Key, *s.Query, *s.Last, byEvents)
-	default:
-		placed, _, err = db.Decide(ctx, s.Key, *s.Query, byEvents)
+	case d.Count == nil || count < *d.Count:
+		return d.toAppend(), nil
+	case d.Refuses:
+		return nil, &client.Error{Code: "REFUSED"}
 	}
-	result["seen"] = seen
-	result["versions"] = versionsOf(placed)
+	return nil, nil
+}
+
+// result returns what the step gives.
+func (d *caseDecider) result(outcome client.Outcome, err error) (map[string][]uint64, error) {
+	versions, err := d.versionsIn(outcome, err)
+	result := map[string][]uint64{"seen": append([]uint64{}, d.seen...), "versions": versions}
+	if d.Cache != "" {
+		result["folded"] = append([]uint64{}, d.cache().folded...)
+		d.cache().folded = nil
+	}
 	return result, err
+}
+
+// plainResult is result for a call that is not one of Once.
+func (d *caseDecider) plainResult(placed []client.Appended, _ string, err error) (map[string][]uint64, error) {
+	return d.result(client.Outcome{Events: placed}, err)
+}
+
+func (s *caseStep) decide(ctx context.Context, db *client.Client) (any, error) {
+	d, q := &caseDecider{caseStep: s, ctx: ctx}, *s.Query
+	switch view := s.ownView(); {
+	case view != nil && s.Cache != "":
+		return d.result(client.DecideCachedOnce(ctx, view, s.Key, q, s.cache().Cache, d.byCount))
+	case view != nil && s.Last != nil:
+		return d.result(view.DecideLast(ctx, s.Key, q, *s.Last, d.byEvents))
+	case view != nil:
+		return d.result(view.Decide(ctx, s.Key, q, d.byEvents))
+	case s.Cache != "":
+		return d.plainResult(client.DecideCached(ctx, db, s.Key, q, s.cache().Cache, d.byCount))
+	case s.Last != nil:
+		return d.plainResult(db.DecideLast(ctx, s.Key, q, *s.Last, d.byEvents))
+	}
+	return d.plainResult(db.Decide(ctx, s.Key, q, d.byEvents))
 }
 
 // A caseCache counts events, and notes their sequences.
@@ -114,15 +140,15 @@ func (s *caseStep) snapshot() (saved map[string]any, err error) {
 }
 
 // losingFirstAppend returns a client whose connection breaks when the node answers its first append.
-func losingFirstAppend(t *testing.T, address string, strict bool) *client.Client {
+func losingFirstAppend(t *testing.T, address string, o client.Options) *client.Client {
 	var used atomic.Bool
-	db, err := client.New(client.Options{
-		Addr: address, Strict: strict,
-		Dial: func(ctx context.Context, network, addr string) (net.Conn, error) {
-			c, err := new(net.Dialer).DialContext(ctx, network, addr)
-			return &losingConn{Conn: c, used: &used}, err
-		},
-	})
+	o.Addr = address
+	o.Logger = nil
+	o.Dial = func(ctx context.Context, network, addr string) (net.Conn, error) {
+		c, err := new(net.Dialer).DialContext(ctx, network, addr)
+		return &losingConn{Conn: c, used: &used}, err
+	}
+	db, err := client.New(o)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -14,33 +14,39 @@ import (
 
 // decideStream does the step decide_stream of the shared cases.
 func (s *caseStep) decideStream(t *testing.T, db *client.Client, key uuid.UUID) (any, error) {
-	var seen []uint64
-	stream := client.StreamID{ID: string(*s.Stream), PartitionKey: key}
-	placed, _, err := db.DecideStream(t.Context(), stream, func(history []client.Event) ([]client.NewEvent, error) {
-		if len(seen) < len(s.Rivals) {
-			if _, err := s.db.Append(t.Context(), s.Rivals[len(seen)].toAppend()); err != nil {
-				return nil, err
-			}
-		}
-		seen = append(seen, uint64(len(history)))
-		if s.Count > 0 && len(history) >= s.Count {
-			return nil, nil
-		}
-		return s.toAppend(), nil
-	})
-	return map[string][]uint64{"seen": seen, "versions": versionsOf(placed)}, err
+	ctx, stream := t.Context(), client.StreamID{ID: string(*s.Stream), PartitionKey: key}
+	d := &caseDecider{caseStep: s, ctx: ctx}
+	switch view := s.ownView(); {
+	case view != nil && s.Aggregate != nil:
+		return d.result(client.DecideAggregate(ctx, view, stream, s.Aggregate.counter(), d.byCount))
+	case view != nil:
+		return d.result(view.DecideStream(ctx, stream, d.byEvents))
+	case s.Aggregate != nil:
+		return d.result(client.DecideAggregate(ctx, db, stream, s.Aggregate.counter(), d.byCount))
+	}
+	return d.plainResult(db.DecideStream(ctx, stream, d.byEvents))
 }
 
-func TestCases_IDs(t *testing.T) {
-	type idCase struct {
-		Cause, Gives uuid.UUID
-		Purpose      string
+// load does the step of that name.
+func (s *caseStep) load(t *testing.T, db *client.Client, key uuid.UUID) (any, error) {
+	stream := client.StreamID{ID: string(*s.Stream), PartitionKey: key}
+	loaded, err := client.Load(t.Context(), db, stream, s.Aggregate.counter())
+	result := map[string]any{"state": loaded.State, "version": nil}
+	if loaded.Found {
+		result["version"] = loaded.Version
 	}
-	for _, c := range readCases[idCase](t, "ids.json") {
-		if got := client.IDFrom(c.Cause, c.Purpose); got != c.Gives {
-			t.Errorf("%+v: got %s", c, got)
-		}
-	}
+	return result, err
+}
+
+type caseAggregate struct {
+	client.Snapshots
+	AllowDeleted bool `json:"allow_deleted"`
+}
+
+// counter returns an aggregate whose state is the number of its events.
+func (a *caseAggregate) counter() client.Aggregate[int] {
+	evolve := func(count int, _ client.Event) (int, error) { return count + 1, nil }
+	return client.Aggregate[int]{Evolve: evolve, Snapshots: a.Snapshots, AllowDeleted: a.AllowDeleted}
 }
 
 func TestCases_Recipes(t *testing.T) {

@@ -72,7 +72,7 @@ type caseStep struct {
 	Prefix         string
 	Names          []string
 	Thousands      int
-	Count          int
+	Count          *int
 	Versions       []uint64
 	Receipts       []string
 	Partition      *client.PartitionID
@@ -105,19 +105,44 @@ type caseStep struct {
 	Transactions   int
 	Strict         *bool
 	OnLost         []string `json:"on_lost"`
-	*caseRun       `json:"-"`
+
+	Request           *uuid.UUID
+	Step              *string
+	Then              []caseStep
+	Trace             struct{ Traceparent, Tracestate string }
+	Repeated, Refuses bool
+	Aggregate         *caseAggregate
+	Group             string
+	IDsOf             string `json:"ids_of"`
+	AfterMillis       int64  `json:"after_ms"`
+	UntilEnd          bool   `json:"until_end"`
+	Later             *int64
+	Parent            *string
+
+	*caseRun `json:"-"`
 }
 
 // A caseRun is what the steps of a case share.
 type caseRun struct {
-	db     *client.Client
-	nodes  []*server         // by index
-	kept   map[string]string // positions by name
-	backup string            // the directory that the last backup step has written
-	lost   []string          // what the callback of the present step has got
-	caches map[string]*caseCache
-	strict bool
-	log    strings.Builder // of db
+	db      *client.Client
+	nodes   []*server         // by index
+	kept    map[string]string // positions by name
+	backup  string            // the directory that the last backup step has written
+	lost    []string          // what the callback of the present step has got
+	caches  map[string]*caseCache
+	options client.Options  // of db
+	log     strings.Builder // of db
+	tracing caseTracing
+	job     client.Job   // whose handler runs
+	view    *client.Once // of the step once that runs
+}
+
+// count returns the step's count, or 0.
+func (s *caseStep) count() int {
+	if s.Count == nil {
+		return 0
+	}
+	return *s.Count
 }
 
 // readCases decodes a file of clients/cases.
@@ -140,6 +165,8 @@ func TestCases(t *testing.T) {
 		Name            string
 		Buckets, Nodes  int
 		Strict, Archive bool
+		Rights          string
+		CorrelationTag  bool `json:"correlation_tag"`
 		Steps           []caseStep
 	}
 	for _, c := range readCases[sharedCase](t, "cases.json") {
@@ -151,13 +178,21 @@ func TestCases(t *testing.T) {
 			if c.Archive {
 				settings = append(settings, "--set", "backup.to="+t.TempDir())
 			}
-			newCaseRun(t, max(c.Nodes, 1), settings, c.Strict).steps(t, c.Steps)
+			if c.Rights != "" {
+				users := filepath.Join(t.TempDir(), "users")
+				if err := os.WriteFile(users, []byte("default "+c.Rights+"\n"), 0o600); err != nil {
+					t.Fatal(err)
+				}
+				settings = append(settings, "--users", users)
+			}
+			o := client.Options{Strict: c.Strict, CorrelationTag: c.CorrelationTag}
+			newCaseRun(t, max(c.Nodes, 1), settings, o).steps(t, c.Steps)
 		})
 	}
 }
 
-func newCaseRun(t *testing.T, nodes int, settings []string, strict bool) *caseRun {
-	r := &caseRun{kept: map[string]string{"start": client.Start, "latest": client.Latest}, strict: strict}
+func newCaseRun(t *testing.T, nodes int, settings []string, o client.Options) *caseRun {
+	r := &caseRun{kept: map[string]string{"start": client.Start, "latest": client.Latest}}
 	r.caches = make(map[string]*caseCache)
 	if nodes == 1 {
 		r.nodes = []*server{start(t, "", settings...)}
@@ -173,8 +208,10 @@ func newCaseRun(t *testing.T, nodes int, settings []string, strict bool) *caseRu
 	for _, n := range r.nodes {
 		addresses = append(addresses, n.addr)
 	}
-	log := slog.New(slog.NewTextHandler(&r.log, nil))
-	o := client.Options{Addr: strings.Join(addresses, ","), Strict: strict, Logger: log}
+	o.Addr = strings.Join(addresses, ",")
+	o.Logger = slog.New(slog.NewTextHandler(&r.log, nil))
+	o.Tracing = &r.tracing
+	r.options = o
 	var err error
 	if r.db, err = client.New(o); err != nil {
 		t.Fatal(err)
@@ -188,7 +225,7 @@ func (r *caseRun) steps(t *testing.T, steps []caseStep) {
 		step.caseRun = r
 		db := r.db
 		if step.Lost {
-			db = losingFirstAppend(t, r.nodes[0].addr, r.strict)
+			db = losingFirstAppend(t, r.nodes[0].addr, r.options)
 		}
 		if step.Strict != nil {
 			db = db.WithStrict(*step.Strict)
@@ -226,7 +263,14 @@ func (s *caseStep) run(t *testing.T, db *client.Client) (any, error) {
 		}
 		placed, err := db.AppendAll(ctx, s.toAppend()...)
 		return versionsOf(placed), err
+	case "once":
+		return s.once(t, db)
+	case "load":
+		return s.load(t, db, key)
 	case "commit":
+		if view := s.ownView(); view != nil {
+			return s.versionsIn(view.Commit(ctx, s.toAppend()...))
+		}
 		placed, position, err := db.Commit(ctx, s.toAppend()...)
 		s.kept[s.Keep] = position
 		return versionsOf(placed), err
@@ -247,7 +291,7 @@ func (s *caseStep) run(t *testing.T, db *client.Client) (any, error) {
 	case "decide_stream":
 		return s.decideStream(t, db, key)
 	case "warnings":
-		return strings.Count(s.log.String(), "a strict client would refuse"), nil
+		return strings.Count(s.log.String(), " reason="), nil
 	case "fill":
 		for range s.Thousands {
 			events := slices.Repeat([]client.NewEvent{{Stream: string(*s.Stream), Name: "Filled"}}, 1000)

@@ -1,0 +1,175 @@
+package client
+
+import (
+	"context"
+	"errors"
+	"reflect"
+)
+
+// An Aggregate says how the events of a stream become a state, for [Load] and [DecideAggregate]. It keeps nothing
+// between calls, so one serves all streams and goroutines.
+type Aggregate[S any] struct {
+	// Initial returns a new state without events. Nil: the zero value. The calls refuse a function whose results share
+	// a map or a slice, or are the same pointer.
+	Initial func() S
+	// Evolve returns the state after one more event, and may change the state that it gets. It gets no erased event.
+	Evolve func(state S, e Event) (S, error)
+	// Snapshots, unless it is zero, spares a load the events before the last snapshot.
+	Snapshots Snapshots
+	// AllowDeleted passes over trimmed and erased events, in place of returning [ErrIncompleteHistory].
+	AllowDeleted bool
+}
+
+// Loaded is the state of a stream.
+type Loaded[S any] struct {
+	State   S
+	Version uint64 // of the stream's last event, even if that is deleted
+	Found   bool   // false if the stream never had an event
+}
+
+// Expected returns what an append expects if the stream must not have changed since the load.
+func (l Loaded[S]) Expected() Expected {
+	if !l.Found {
+		return Empty
+	}
+	return Exactly(l.Version)
+}
+
+// Load returns the state of a stream, which it reads from its last snapshot on. It writes nothing. If events that it
+// needs are trimmed or erased, the error is [ErrIncompleteHistory].
+func Load[S any](ctx context.Context, c *Client, stream StreamID, a Aggregate[S]) (Loaded[S], error) {
+	state, next, err := a.load(ctx, c.strictByDefault(), stream, false)
+	if err != nil {
+		return Loaded[S]{}, err
+	}
+	return Loaded[S]{State: state, Version: max(next, 1) - 1, Found: next > 0}, nil
+}
+
+// A Writer is a [*Client], or a [*Once] if the decision must be stored once for its cause.
+type Writer interface {
+	writer() (*Client, *Once)
+}
+
+func (c *Client) writer() (*Client, *Once) { return c.strictByDefault(), nil }
+func (o *Once) writer() (*Client, *Once)   { return o.c, o }
+
+// DecideAggregate is [Client.DecideStream] or [Once.DecideStream] with the state that [Load] returns in place of the
+// events. It also writes a snapshot when one is due. It is strict in any client, unless that comes from
+// WithStrict(false), so the decision must expect a version of each other stream to which it appends.
+func DecideAggregate[S any](
+	ctx context.Context, w Writer, stream StreamID, a Aggregate[S], decide func(state S) ([]NewEvent, error),
+) (Outcome, error) {
+	c, once := w.writer()
+	load := func() (S, uint64, error) { return a.load(ctx, c, stream, true) }
+	run := func(decide decider[S]) (Outcome, error) {
+		return outcomeOf(decideStreamOn(ctx, c, stream, load, decide))
+	}
+	if once == nil {
+		return run(decide)
+	}
+	return decideOnce(ctx, once, stream.scope(), decide, run)
+}
+
+// load returns the state, and the version of the stream's next event. A decision saves its snapshot here, before the
+// program's function can change the state.
+func (a *Aggregate[S]) load(ctx context.Context, c *Client, s StreamID, saves bool) (state S, next uint64, err error) {
+	if err := a.check(); err != nil {
+		return state, 0, err
+	}
+	var stored lastSnapshot[S]
+	if a.Snapshots != (Snapshots{}) {
+		if stored, err = readSnapshot[S](ctx, c, s, a.Snapshots.Revision); err != nil {
+			return state, 0, err
+		}
+	}
+	f, err := a.fold(ctx, c, s, stored.snapshot)
+	if errors.Is(err, errAnchorGone) {
+		f, err = a.fold(ctx, c, s, snapshot[S]{})
+	}
+	if err == nil && saves && stored.isRead && f.last != nil && f.count >= a.Snapshots.Every {
+		f.write(ctx, c, s, a.Snapshots.Revision, stored.expected)
+	}
+	return f.state, f.next, err
+}
+
+// folded is a state after count more events. It has no last event if that is erased: no load would accept it.
+type folded[S any] struct {
+	snapshot[S]
+	count int
+	next  uint64 // the version of the stream's next event
+}
+
+func (a *Aggregate[S]) fold(ctx context.Context, c *Client, s StreamID, from snapshot[S]) (f folded[S], err error) {
+	f.state = from.state
+	if from.last == nil {
+		f.state = a.initial()
+	}
+	var last Event
+	f.next, err = c.visitHistory(ctx, s, from.last, historyVisitor{
+		onEvent: func(e Event) (err error) {
+			f.count++
+			last = e
+			if !e.IsErased() {
+				f.state, err = a.Evolve(f.state, e)
+			}
+			return err
+		},
+		onDeleted: func(what string) error {
+			if a.AllowDeleted {
+				return nil
+			}
+			return incompleteHistory(what, "give the aggregate AllowDeleted")
+		},
+	})
+	if f.count > 0 && !last.IsErased() {
+		f.last = new(anchorOf(&last))
+	}
+	return f, err
+}
+
+func (a *Aggregate[S]) initial() (state S) {
+	if a.Initial != nil {
+		state = a.Initial()
+	}
+	return state
+}
+
+func (a *Aggregate[S]) check() error {
+	if a.Evolve == nil {
+		return invalidArg("the Aggregate has no Evolve: set the function that applies an event to the state")
+	}
+	if sharesMemory(reflect.ValueOf(a.initial()), reflect.ValueOf(a.initial()), true) {
+		return invalidArg("the results of Aggregate.Initial share memory, so the events of one stream would change the " +
+			"state of others: create the state inside the function")
+	}
+	if a.Snapshots == (Snapshots{}) {
+		return nil
+	}
+	return checkSnapshots(a.Snapshots, a.initial())
+}
+
+// sharesMemory reports whether two states are the same pointer, or have a map or a slice in common. A pointer in a
+// field does not count, because it may lead to something that never changes, such as the zone of a time.
+func sharesMemory(a, b reflect.Value, isWhole bool) bool {
+	if !a.IsValid() || !b.IsValid() || a.Type() != b.Type() {
+		return false
+	}
+	switch a.Kind() {
+	case reflect.Pointer:
+		if !isWhole || a.IsNil() || a.Type().Elem().Size() == 0 {
+			return false
+		}
+		return a.Pointer() == b.Pointer() || sharesMemory(a.Elem(), b.Elem(), false)
+	case reflect.Map:
+		return !a.IsNil() && a.Pointer() == b.Pointer()
+	case reflect.Slice:
+		return a.Cap() > 0 && a.Pointer() == b.Pointer()
+	case reflect.Struct:
+		for i := range a.NumField() {
+			if sharesMemory(a.Field(i), b.Field(i), false) {
+				return true
+			}
+		}
+	}
+	return false
+}

@@ -1,0 +1,92 @@
+package client_test
+
+import (
+	"errors"
+	"strings"
+	"testing"
+	"time"
+
+	"sierradb/client"
+	"sierradb/client/clienttest"
+)
+
+var everyEvent = client.Snapshots{Revision: "test-1", Every: 1}
+
+func unchanged[S any](state S, _ client.Event) (S, error) { return state, nil }
+
+// loadWith returns the error of a load with an initial state.
+func loadWith[S any](t *testing.T, db *client.Client, initial func() S, snapshots client.Snapshots) error {
+	a := client.Aggregate[S]{Initial: initial, Evolve: unchanged[S], Snapshots: snapshots}
+	_, err := client.Load(within(t), db, client.StreamID{ID: "a"}, a)
+	return err
+}
+
+func TestLoad_RefusesAStateThatIsSharedOrCannotBeStored(t *testing.T) {
+	type line struct{ cents int }
+	type cart struct {
+		Lines  map[string]line
+		Opened time.Time
+	}
+	type tree struct {
+		Planted  time.Time
+		Children []tree
+	}
+	db, none := clienttest.New(t), client.Snapshots{}
+	f := func(err error, text string) {
+		t.Helper()
+		wantError(t, err, client.ErrInvalidArg, text)
+	}
+	shared := cart{Lines: map[string]line{"tea": {cents: 1}}}
+	f(loadWith(t, db, func() cart { return shared }, none), "share memory")
+	f(loadWith(t, db, func() *cart { return &shared }, none), "share memory")
+	f(loadWith(t, db, func() *cart { return new(shared) }, none), "share memory")
+	f(loadWith[cart](t, db, nil, everyEvent), "the field Lines.cents")
+	f(loadWith(t, db, func() any { return 1 }, everyEvent), "does not come back from JSON")
+	f(loadWith[int](t, db, nil, client.Snapshots{Every: 100}), "needs a Revision")
+	f(loadWith[int](t, db, nil, client.Snapshots{Revision: "test-1"}), "as Every")
+	_, err := client.Load(within(t), db, client.StreamID{ID: "a"}, client.Aggregate[int]{})
+	f(err, "no Evolve")
+
+	noError(t, loadWith(t, db, func() *cart { return &cart{Lines: map[string]line{}, Opened: time.Now()} }, none))
+	noError(t, loadWith(t, db, func() tree { return tree{Children: []tree{}} }, everyEvent))
+}
+
+func TestDecideAggregate_UsesNoSnapshotThatWouldChangeTheState(t *testing.T) {
+	var log strings.Builder
+	db, ctx, stream := open(t, serve(t).addr, loggingTo(&log)), within(t), client.StreamID{ID: "a"}
+	_, err := db.Append(ctx, client.NewEvent{Stream: "a", Name: "N"})
+	noError(t, err)
+
+	type hidden struct {
+		Count int `json:"-"`
+	}
+	hiding := client.Aggregate[hidden]{Snapshots: everyEvent}
+	hiding.Evolve = func(s hidden, _ client.Event) (hidden, error) { return hidden{s.Count + 1}, nil }
+	_, err = client.DecideAggregate(ctx, db, stream, hiding, func(hidden) ([]client.NewEvent, error) { return nil, nil })
+	noError(t, err)
+	if _, found, err := db.StreamVersion(ctx, "snapshot-{a}"); found || err != nil {
+		t.Errorf("a snapshot without the count is written: %v", err)
+	}
+
+	byName := client.Aggregate[map[string]int]{Snapshots: everyEvent}
+	byName.Evolve = func(map[string]int, client.Event) (map[string]int, error) { return map[string]int{"N": 1}, nil }
+	_, err = client.DecideAggregate(ctx, db, stream, byName, func(state map[string]int) ([]client.NewEvent, error) {
+		clear(state) // the snapshot is already written
+		return nil, nil
+	})
+	noError(t, err)
+	loaded, err := client.Load(ctx, db, stream, hiding)
+	if err != nil || loaded.State.Count != 1 || loaded.Expected() != client.Exactly(0) {
+		t.Errorf("after a snapshot of another type, the load gives %+v, %v", loaded, err)
+	}
+	wantLog(t, &log, "does not come back from JSON", "does not fit the type of the state")
+}
+
+func TestLoad_ReturnsTheErrorOfEvolve(t *testing.T) {
+	db, unknown := clienttest.New(t), errors.New("unknown event")
+	_, err := db.Append(within(t), client.NewEvent{Stream: "a", Name: "N"})
+	noError(t, err)
+	a := client.Aggregate[int]{Evolve: func(int, client.Event) (int, error) { return 1, unknown }}
+	_, err = client.Load(within(t), db, client.StreamID{ID: "a"}, a)
+	wantError(t, err, unknown, "")
+}

@@ -1,0 +1,77 @@
+package client
+
+import (
+	"context"
+	"errors"
+	"fmt"
+)
+
+// An anchor is the event after which a read of a stream begins.
+type anchor struct {
+	version uint64
+	id      string
+}
+
+// errAnchorGone says that the event of an anchor is deleted, or that another event has its version.
+var errAnchorGone = errors.New("the last event of the snapshot is no longer stored")
+
+// A historyVisitor gets the events of a stream, and notices of those that are deleted.
+type historyVisitor struct {
+	onEvent   func(Event) error
+	onDeleted func(what string) error // gets a phrase that names what is missing; onEvent also gets an erased event
+}
+
+// visitHistory visits the events after an anchor, or all if that is nil, and returns the version of the stream's next
+// event. If the error is errAnchorGone, it has visited nothing.
+func (c *Client) visitHistory(ctx context.Context, s StreamID, after *anchor, v historyVisitor) (next uint64, _ error) {
+	if after != nil {
+		next = after.version
+	}
+	skipTo := func(version uint64) error {
+		if version <= next {
+			return nil
+		}
+		next = version
+		return v.onDeleted(fmt.Sprintf("the events of the stream %q before version %d are trimmed", s.ID, version))
+	}
+	visit := func(e *Event) error {
+		err := skipTo(e.Version)
+		if err == nil && e.IsErased() {
+			err = v.onDeleted(fmt.Sprintf("the event with version %d of the stream %q is erased", e.Version, s.ID))
+		}
+		if err != nil {
+			return err
+		}
+		next++
+		return v.onEvent(*e)
+	}
+	for {
+		page, err := c.StreamPage(ctx, s.ID, ScanOptions{PartitionKey: s.PartitionKey, From: next})
+		if err != nil {
+			return 0, err
+		}
+		events := page.Events
+		if after != nil {
+			if len(events) == 0 || events[0].IsErased() || anchorOf(&events[0]) != *after {
+				return 0, errAnchorGone
+			}
+			events, after = events[1:], nil
+			next++
+		}
+		for i := range events {
+			if err := visit(&events[i]); err != nil {
+				return 0, err
+			}
+		}
+		if err := skipTo(page.FirstVersion); err != nil || !page.More { // no event may be left to show the gap
+			return next, err
+		}
+	}
+}
+
+func anchorOf(e *Event) anchor { return anchor{e.Version, e.ID.String()} }
+
+func incompleteHistory(what, remedy string) error {
+	return fmt.Errorf("%w: %s, so the state would be wrong. If it does not depend on deleted events, %s",
+		ErrIncompleteHistory, what, remedy)
+}

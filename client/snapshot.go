@@ -1,0 +1,156 @@
+package client
+
+import (
+	"bytes"
+	"context"
+	"encoding"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"reflect"
+	"strconv"
+
+	"sierradb/core/route"
+)
+
+// Snapshots are the settings for the snapshots of an [Aggregate]. Its state must come back from JSON as it is, so its
+// fields are exported and its times are in UTC.
+type Snapshots struct {
+	// Revision has a name and a number, such as "balance-1". Only snapshots with the same revision are used, so raise
+	// the number whenever the type of the state, Initial or Evolve changes.
+	Revision string
+	// Every is the number of events that a decision must have read since the last snapshot to write a new one.
+	Every int
+}
+
+// A snapshot is a state and the last event in it. clients/cases/README.md specifies its bytes, which all clients share.
+type snapshot[S any] struct {
+	state S
+	last  *anchor // nil: there is no snapshot
+}
+
+// lastSnapshot is the end of a stream of snapshots.
+type lastSnapshot[S any] struct {
+	snapshot[S]
+	isRead   bool
+	expected Expected // for the next snapshot
+}
+
+const snapshotName = "Snapshot"
+
+// snapshotsOf returns the stream for the snapshots of another. With one key, no restore leaves a snapshot ahead of its
+// events.
+func snapshotsOf(s StreamID) StreamID {
+	id := s.ID
+	if route.TagOf(id) == id {
+		id = "{" + id + "}"
+	}
+	return StreamID{ID: "snapshot-" + id, PartitionKey: s.source().key}
+}
+
+// readSnapshot only warns if the snapshots can't be read, because they only save time.
+func readSnapshot[S any](ctx context.Context, c *Client, s StreamID, revision string) (lastSnapshot[S], error) {
+	const message = "a snapshot can't be read, so the whole stream is read"
+	from := snapshotsOf(s)
+	onlyLast := ScanOptions{PartitionKey: from.PartitionKey, Backwards: true, Limit: 1}
+	page, err := c.WithStrict(false).StreamPage(ctx, from.ID, onlyLast)
+	if code := codeOf(err); code == "NOPERM" || code == "INVALIDARG" || code == "READERR" { // INVALIDARG: a long id
+		c.logOnce(message, fmt.Sprintf("the node refuses to read a snapshot; %q: %v", from.ID, err))
+		return lastSnapshot[S]{}, nil
+	}
+	if len(page.Events) == 0 {
+		return lastSnapshot[S]{isRead: true, expected: expectedBefore(page.FirstVersion)}, err
+	}
+	e := &page.Events[0]
+	stored := lastSnapshot[S]{isRead: true, expected: Exactly(e.Version)}
+	about := objectOf(e.Metadata)
+	version, err := strconv.ParseUint(string(about["version"]), 10, 53)
+	fits := err == nil && e.Name == snapshotName && about.text("stream") == s.ID && about.text("revision") == revision
+	if !fits || !json.Valid(e.Payload) {
+		return stored, nil
+	}
+	if stored.state, err = decodeState[S](e.Payload); err != nil {
+		c.logOnce(message, fmt.Sprintf("a snapshot does not fit the type of the state; change the revision %q: %v",
+			revision, err))
+		return stored, nil
+	}
+	stored.last = &anchor{version, about.text("id")}
+	return stored, nil
+}
+
+// write only warns of a failure. A wrong version is none: another client has just written a snapshot.
+func (p *snapshot[S]) write(ctx context.Context, c *Client, s StreamID, revision string, expected Expected) {
+	to := snapshotsOf(s)
+	payload, err := encodeState(p.state)
+	if err == nil {
+		metadata := fmt.Appendf(nil, `{"stream":%s,"revision":%s,"version":%d,"id":"%s"}`,
+			jsonString(s.ID), jsonString(revision), p.last.version, p.last.id)
+		_, err = c.WithStrict(false).Append(ctx, NewEvent{
+			Stream: to.ID, PartitionKey: to.PartitionKey, Name: snapshotName, Expected: expected,
+			Payload: payload, Metadata: metadata,
+		})
+	}
+	if err != nil && ctx.Err() == nil && !errors.Is(err, ErrWrongVersion) && !errors.Is(err, ErrClosed) {
+		c.logOnce("loads get slower without snapshots", fmt.Sprintf("a snapshot can't be written; %q: %v", to.ID, err))
+	}
+}
+
+// encodeState fails if the state would not come back as it is.
+func encodeState[S any](state S) ([]byte, error) {
+	payload, err := json.Marshal(&state)
+	if err != nil {
+		return nil, err
+	}
+	if again, err := decodeState[S](payload); err != nil || !reflect.DeepEqual(state, again) {
+		return nil, errors.New("the state does not come back from JSON as it is: avoid fields of an interface type, " +
+			"fields that JSON leaves out, and times that are not in UTC")
+	}
+	return payload, nil
+}
+
+// decodeState refuses unknown fields, because a field with another name would silently stay zero.
+func decodeState[S any](payload []byte) (state S, _ error) {
+	dec := json.NewDecoder(bytes.NewReader(payload))
+	dec.DisallowUnknownFields()
+	err := dec.Decode(&state)
+	return state, err
+}
+
+// checkSnapshots lets a state that can't be stored fail in the first test, and not when the first snapshot is due.
+func checkSnapshots[S any](settings Snapshots, initial S) error {
+	if settings.Revision == "" || settings.Every < 1 {
+		return invalidArg(`Snapshots needs a Revision, such as "balance-1", and a number of events as Every, such as 100`)
+	}
+	if field := unexportedField(reflect.TypeFor[S](), make(map[reflect.Type]bool)); field != "" {
+		return invalidArg("a snapshot would lose the field %s of the state, because JSON leaves it out: export it", field)
+	}
+	if _, err := encodeState(initial); err != nil {
+		return invalidArg("the initial state can't be stored in a snapshot: %v", err)
+	}
+	return nil
+}
+
+// unexportedField returns the name of such a field in a type or its parts, or "". It trusts types that encode
+// themselves.
+func unexportedField(t reflect.Type, seen map[reflect.Type]bool) string {
+	pointer := reflect.PointerTo(t)
+	if seen[t] || pointer.Implements(reflect.TypeFor[json.Marshaler]()) ||
+		pointer.Implements(reflect.TypeFor[encoding.TextMarshaler]()) {
+		return ""
+	}
+	seen[t] = true
+	switch t.Kind() {
+	case reflect.Pointer, reflect.Slice, reflect.Array, reflect.Map:
+		return unexportedField(t.Elem(), seen)
+	case reflect.Struct:
+		for field := range t.Fields() {
+			if !field.IsExported() && !field.Anonymous {
+				return field.Name
+			}
+			if name := unexportedField(field.Type, seen); name != "" {
+				return field.Name + "." + name
+			}
+		}
+	}
+	return ""
+}
