@@ -17,9 +17,11 @@
     <project.build.sourceEncoding>UTF-8</project.build.sourceEncoding>
     <project.build.outputTimestamp>2026-01-01T00:00:00Z</project.build.outputTimestamp>
     <jedis.version>8.0.2</jedis.version>
+    <opentelemetry.version>1.55.0</opentelemetry.version>
   </properties>
 
   <dependencies>
+    <!-- The client also uses the Gson that Jedis brings, in whichever version that is. -->
     <dependency>
       <groupId>redis.clients</groupId>
       <artifactId>jedis</artifactId>
@@ -29,6 +31,13 @@
       <groupId>com.google.errorprone</groupId>
       <artifactId>error_prone_annotations</artifactId>
       <version>2.41.0</version>
+    </dependency>
+    <!-- Only OpenTelemetryTracing needs it. -->
+    <dependency>
+      <groupId>io.opentelemetry</groupId>
+      <artifactId>opentelemetry-api</artifactId>
+      <version>${opentelemetry.version}</version>
+      <optional>true</optional>
     </dependency>
     <!-- Only SierraDBExtension needs it, so projects without JUnit don't get it. -->
     <dependency>
@@ -41,6 +50,12 @@
       <groupId>org.junit.jupiter</groupId>
       <artifactId>junit-jupiter</artifactId>
       <version>6.0.1</version>
+      <scope>test</scope>
+    </dependency>
+    <dependency>
+      <groupId>io.opentelemetry</groupId>
+      <artifactId>opentelemetry-sdk</artifactId>
+      <version>${opentelemetry.version}</version>
       <scope>test</scope>
     </dependency>
     <dependency>

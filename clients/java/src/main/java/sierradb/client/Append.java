@@ -10,6 +10,7 @@ import java.util.List;
 import java.util.Locale;
 import java.util.Set;
 import java.util.UUID;
+import java.util.function.UnaryOperator;
 
 /** One transaction: its command, and what its errors say about its outcome. */
 final class Append {
@@ -19,17 +20,25 @@ final class Append {
     // These errors also prove that no earlier try was stored.
     private static final Set<String> CERTAIN = Set.of(SYNTAX, INVALIDARG, TOOLARGE, IDCONFLICT, MATCHED);
 
+    private final List<NewEvent> given;
     private final List<NewEvent> events;
     private final Strictness strictness;
     private StrictCheck check;
 
     /** A strictness of null stands for that of the client. */
     Append(List<NewEvent> events, Strictness strictness) {
+        this(events, strictness, null);
+    }
+
+    /** Only {@link Once} has asEffects, which gives the events their ids and their lineage. */
+    Append(List<NewEvent> events, Strictness strictness, UnaryOperator<List<NewEvent>> asEffects) {
         this.strictness = strictness;
         if (events.isEmpty()) {
             throw SierraException.invalid("an append needs at least one event");
         }
-        this.events = events.stream().map(e -> e.id() == null ? e.id(UUID.randomUUID()) : e).toList();
+        given = events;
+        this.events = asEffects != null ? asEffects.apply(events)
+                : events.stream().map(e -> e.id() == null ? e.id(UUID.randomUUID()) : e).toList();
     }
 
     Commit run(Pool pool) {
@@ -83,7 +92,7 @@ final class Append {
     }
 
     private Reply send(Pool pool, Command command, String key, boolean conditional) {
-        events.forEach(event -> event.check(pool.mistakes(), strictness));
+        given.forEach(event -> event.check(pool.mistakes(), strictness));
         Call call = new Call(pool, command.seekNewer().takeTick(), Call.Kind.APPEND,
                 check == null ? Connection::exchange : check::exchange);
         try {

@@ -11,13 +11,17 @@ import java.util.Set;
 
 /** The jobs of one reply and their leases. A worker shares it with the thread that renews the leases. */
 final class Batch {
+    private static final Duration SLOW = Duration.ofSeconds(1);
+
     private final List<Job> jobs;
     private final Deque<Job> waiting;
     private final Set<String> unacknowledged = new LinkedHashSet<>();
+    private final Set<String> unreleased = new LinkedHashSet<>();
     private long renewed = System.nanoTime();
     private Deadline leaseEnd;
     private Job running;
     private Deadline overdue;
+    private Deadline slow;
     private boolean kept;
 
     Batch(List<Job> jobs) {
@@ -47,6 +51,7 @@ final class Batch {
     synchronized Job begin(Duration maxLease) {
         running = waiting.poll();
         overdue = Deadline.after(maxLease);
+        slow = Deadline.after(SLOW);
         if (running != null) {
             running.leaseUntil(leaseEnd);
         }
@@ -68,12 +73,30 @@ final class Batch {
         return running != null && overdue.passed();
     }
 
-    /** Ends the renewals, and returns the receipts of the jobs that have not begun. */
-    synchronized List<String> giveUp() {
-        List<String> receipts = waiting.stream().map(Job::receipt).toList();
-        waiting.clear();
+    /** Leaves the jobs that have not begun to other workers, if the running one has taken a second. */
+    synchronized void dropWaitingIfSlow() {
+        if (running != null && slow.passed()) {
+            dropWaiting();
+        }
+    }
+
+    /** Ends the renewals, and leaves the jobs that have not begun to other workers. */
+    synchronized void giveUp() {
+        dropWaiting();
         kept = false;
-        return receipts;
+    }
+
+    private void dropWaiting() {
+        waiting.forEach(job -> unreleased.add(job.receipt()));
+        waiting.clear();
+    }
+
+    synchronized List<String> unreleased() {
+        return List.copyOf(unreleased);
+    }
+
+    synchronized void released(List<String> receipts) {
+        receipts.forEach(unreleased::remove);
     }
 
     synchronized List<String> unacknowledged() {

@@ -14,6 +14,7 @@ import static sierradb.client.SierraException.TIMEOUT;
 import static sierradb.client.SierraException.UNAVAILABLE;
 
 import java.lang.System.Logger.Level;
+import java.time.Duration;
 import java.util.HashSet;
 import java.util.Map;
 import java.util.Optional;
@@ -36,6 +37,8 @@ final class Call {
         ENDLESS,
         /** The same for a worker. It waits longer for a node, because leaving a connection ends its leases. */
         LEASED,
+        /** The read of a worker that runs until the end, and so only until the patience is used up. */
+        LEASED_UNTIL_END,
         /** A raw command, only while no try can have had an effect. */
         AT_MOST_ONCE,
         /** A command that its caller repeats. */
@@ -74,6 +77,8 @@ final class Call {
     private final Exchange exchange;
     private final Set<Integer> refusing = new HashSet<>();
     private final Map<Integer, String> lastErrors = new TreeMap<>();
+    private Duration patience;
+    private Duration firstContact;
     private Deadline deadline;
     private boolean uncertain;
     private boolean uncertainAtLeader;
@@ -89,6 +94,15 @@ final class Call {
         this.command = command;
         this.kind = kind;
         this.exchange = exchange;
+        patience = pool.patience();
+        firstContact = pool.firstContact();
+    }
+
+    /** Runs the call with a patience of its own, which applies even if no node has ever answered. */
+    Reply runWithin(Duration time) {
+        patience = time;
+        firstContact = time;
+        return run();
     }
 
     Reply run() {
@@ -101,7 +115,7 @@ final class Call {
     }
 
     private Reply inTurn(Supplier<Reply> tries) {
-        deadline = Deadline.after(pool.patience());
+        deadline = Deadline.after(patience);
         try {
             pool.beginTurn(deadline);
         } catch (InterruptedException e) {
@@ -141,7 +155,7 @@ final class Call {
             if (connection == null || FAIL_OVER.contains(e.code()) || REFUSALS.contains(e.code())) {
                 link.drop();
             }
-            deadline = Deadline.after(pool.patience());
+            deadline = Deadline.after(patience);
             return Optional.empty();
         } finally {
             if (connection != null) {
@@ -151,7 +165,7 @@ final class Call {
     }
 
     private Reply retry() {
-        Deadline firstContact = Deadline.after(pool.firstContact());
+        Deadline contact = Deadline.after(firstContact);
         long pause = 10;
         for (long tries = 1;; tries++) {
             int node = pool.node();
@@ -164,7 +178,7 @@ final class Call {
                 }
                 note(node, failure);
                 SierraException e = isFromOlderNode(failure) ? needsUpgrade : failure;
-                boolean late = deadline.passed() || (!pool.wasAnswered() && firstContact.passed());
+                boolean late = deadline.passed() || (!pool.wasAnswered() && contact.passed());
                 if (seeksNewerAfter(e)) {
                     pool.leave(node);
                 } else if (isFinal(e) || (late && tries > pool.nodes() && !keepsWaiting(e))) {
@@ -205,7 +219,8 @@ final class Call {
     private int timeoutMillis() {
         long left = TimeUnit.NANOSECONDS.toMillis(deadline.nanosLeft());
         long timeout = isEndless() ? TIMEOUT_MAX_MILLIS : Math.min(left, TIMEOUT_MAX_MILLIS);
-        if (pool.nodes() > 1 && !uncertain && kind != Kind.LEASED && kind != Kind.AT_MOST_ONCE) {
+        boolean leased = kind == Kind.LEASED || kind == Kind.LEASED_UNTIL_END;
+        if (pool.nodes() > 1 && !uncertain && !leased && kind != Kind.AT_MOST_ONCE) {
             timeout = Math.min(FIRST_TIMEOUT_MILLIS, isEndless() ? timeout : left / pool.nodes());
         }
         return (int) Math.max(timeout, TIMEOUT_MIN_MILLIS);
@@ -222,7 +237,7 @@ final class Call {
         if (isUnknownToNode(e)) {
             olderRefusals++;
         }
-        if (NEEDS_UPGRADE.matcher(e.getMessage()).find()) {
+        if (needsUpgrade(e)) {
             needsUpgrade = e;
         } else if (refusing.contains(node) || FAIL_OVER.contains(e.code()) || isFromOlderNode(e)) {
             pool.leave(node);
@@ -230,6 +245,10 @@ final class Call {
         if (answered) {
             pool.noteAnswer();
         }
+    }
+
+    static boolean needsUpgrade(SierraException e) {
+        return NEEDS_UPGRADE.matcher(e.getMessage()).find();
     }
 
     /** Returns whether a node has refused a command, or one of its words, that it does not know. */
@@ -254,9 +273,9 @@ final class Call {
         }
         String text = e.is(CONNECTION) ? String.join("; ", lastErrors.values()) : e.text();
         if (e.is(LOADING)) {
-            text += "; to wait longer for the node, set Options.patience";
+            text += "; to wait longer for the node, call waitForCluster or set Options.patience";
         } else if (!pool.wasAnswered()) {
-            text += "; no node has answered yet: check the addresses, or set Options.patience to wait for the cluster";
+            text += "; no node has answered yet: check the addresses, or call waitForCluster or set Options.patience";
         }
         return new SierraException(e.code(), text, e.getCause());
     }
@@ -265,7 +284,7 @@ final class Call {
         if (kind == Kind.SINGLE_TRY || (kind == Kind.AT_MOST_ONCE && uncertain)) {
             return true;
         }
-        if (NEEDS_OPERATOR.matcher(e.getMessage()).find()) {
+        if (NEEDS_OPERATOR.matcher(e.getMessage()).find() || (command.hasFallback() && needsUpgrade(e))) {
             return true;
         }
         if (REFUSALS.contains(e.code())) {
@@ -278,7 +297,7 @@ final class Call {
         if (isEndless()) {
             SierraDB.LOG.log(Level.WARNING,
                     "still waiting for a node that serves " + command.name() + ": " + e.getMessage());
-            deadline = Deadline.after(pool.patience());
+            deadline = Deadline.after(patience);
         }
         return isEndless();
     }

@@ -14,6 +14,7 @@ final class Command {
     private List<byte[]> packing = List.of();
     private int blockMillis;
     private boolean seeksNewer;
+    private boolean hasFallback;
     private boolean takesTick;
 
     Command(Object... first) {
@@ -90,6 +91,16 @@ final class Command {
         return seeksNewer;
     }
 
+    /** Says that the caller can do without the command, and so does not wait for an upgrade of the store. */
+    Command withFallback() {
+        hasFallback = true;
+        return this;
+    }
+
+    boolean hasFallback() {
+        return hasFallback;
+    }
+
     int blockMillis() {
         return blockMillis;
     }
@@ -105,6 +116,16 @@ final class Command {
         List<byte[]> all = new ArrayList<>(words);
         all.addAll(packing);
         return all;
+    }
+
+    /** Returns as much of a text as fits into a number of bytes of UTF-8. */
+    static String cut(String text, int bytesMax) {
+        byte[] bytes = text.getBytes(UTF_8);
+        int end = Math.min(bytes.length, bytesMax);
+        while (end < bytes.length && (bytes[end] & 0xC0) == 0x80) {
+            end--;
+        }
+        return new String(bytes, 0, end, UTF_8);
     }
 
     /** Refuses half a surrogate pair, which would become a question mark and so name another stream or tag. */

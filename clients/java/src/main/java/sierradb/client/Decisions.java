@@ -13,6 +13,7 @@ import java.util.Optional;
 import java.util.concurrent.ThreadLocalRandom;
 import java.util.function.Function;
 import java.util.function.Supplier;
+import java.util.function.UnaryOperator;
 
 /** Searches in one partition, and the appends that depend on them. */
 final class Decisions {
@@ -25,6 +26,7 @@ final class Decisions {
     private final Pool pool;
     private final String key;
     private final Query query;
+    private final UnaryOperator<List<NewEvent>> asEffects; // only Once has it
 
     /**
      * What a search has found for a decision.
@@ -43,6 +45,10 @@ final class Decisions {
     }
 
     Decisions(Pool pool, String key, Query query) {
+        this(pool, key, query, null);
+    }
+
+    Decisions(Pool pool, String key, Query query, UnaryOperator<List<NewEvent>> asEffects) {
         // A partition id would do for the search, and fail only after the decision.
         if (!key.startsWith("{") && key.length() < UUID_DIGITS) {
             throw SierraException.invalid("partition key \"" + key
@@ -51,6 +57,7 @@ final class Decisions {
         this.pool = pool;
         this.key = key;
         this.query = query;
+        this.asEffects = asEffects;
     }
 
     Found find(long from, int limit, Strictness strictness) {
@@ -92,13 +99,15 @@ final class Decisions {
     /** Returns the filter of a search, after it has reported the probable mistakes of the query. */
     private Query filter(Strictness strictness) {
         query.mistake().or(this::prefixMistake).ifPresent(text -> pool.mistakes().report(text, strictness));
+        pool.mistakes().checkMissing(key, strictness);
+        query.checkMissing(pool.mistakes(), strictness);
         // Only a filtered page says where the search has ended, which may be far behind its last event.
         return query.equals(Query.all()) ? query.prefixes("") : query;
     }
 
     Commit appendUnless(long from, List<NewEvent> events, Strictness strictness) {
         query.mistake().ifPresent(text -> pool.mistakes().report(text, strictness));
-        return new Append(events, strictness).runUnless(pool, key, query, from);
+        return new Append(events, strictness, asEffects).runUnless(pool, key, query, from);
     }
 
     Optional<Commit> decide(Function<List<Event>, List<NewEvent>> decider, Strictness strictness) {
@@ -107,6 +116,11 @@ final class Decisions {
     }
 
     Optional<Commit> decideLast(int count, Function<List<Event>, List<NewEvent>> decider, Strictness strictness) {
+        if (query.items().size() > 1) {
+            pool.mistakes().doubt("decideLast counts the events of all items together, so the events of one item can "
+                    + "hide those of another; use a query with one item, or a cache. If that is meant, make the call "
+                    + "lenient", strictness, asEffects != null);
+        }
         return decideOn(() -> Basis.of(findLast(count, strictness)), decider, strictness);
     }
 
@@ -138,6 +152,10 @@ final class Decisions {
             if (decision == null || found.last() >= from) {
                 decision = Objects.requireNonNull(decider.apply(found.input()), "the decider returned null");
                 checkPrefixes(decision);
+                // If no event matches, the node's strict check names the cause.
+                if (asEffects != null || decision.stream().anyMatch(query::matches)) {
+                    pool.mistakes().checkGuarded(decision, query::matches, strictness, asEffects != null);
+                }
                 attempts = 0;
             }
             from = found.next();
@@ -171,8 +189,7 @@ final class Decisions {
 
     /** Refuses a decision that the prefixes of its own query would hide from the next one. */
     private void checkPrefixes(List<NewEvent> decision) {
-        boolean hidden = decision.stream().noneMatch(e -> query.prefixes().stream().anyMatch(e.stream()::startsWith));
-        if (hidden && !decision.isEmpty() && !query.prefixes().isEmpty()) {
+        if (!decision.isEmpty() && decision.stream().noneMatch(e -> query.hasPrefixOf(e.stream()))) {
             throw SierraException.invalid("the stream \"" + decision.get(0).stream() + "\" begins with no prefix of "
                     + "the query, so the condition can't see it: correct the prefix, which includes the braces, or "
                     + "add one");

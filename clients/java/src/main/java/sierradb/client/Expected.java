@@ -33,6 +33,11 @@ public final class Expected {
         return version.isPresent() ? version(version.getAsLong()) : EMPTY;
     }
 
+    /** Returns whether only one state of a stream meets this expectation. */
+    boolean isExact() {
+        return !equals(ANY) && !equals(EXISTS);
+    }
+
     /** Returns whether this can't be an expectation that a stream at some version has yet to meet. */
     boolean isBelow(long version) {
         return lastAccepted < version;

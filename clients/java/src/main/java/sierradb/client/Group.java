@@ -6,6 +6,7 @@ import java.util.Iterator;
 import java.util.List;
 import java.util.Map;
 import java.util.Objects;
+import java.util.Optional;
 import java.util.TreeMap;
 import java.util.function.Consumer;
 import java.util.function.Function;
@@ -48,14 +49,7 @@ public final class Group {
      * @throws SierraException {@code INVALIDARG} if the group exists with other settings
      */
     public Group create(GroupSettings settings, Position from) {
-        from.check(pool.mistakes());
-        pool.mistakes().checkLease("timeout", settings.timeout());
-        Query.mistakeInPrefixes(List.of(settings.prefix())).ifPresent(pool.mistakes()::warn);
-        Query.mistakeIn(settings.names()).ifPresent(pool.mistakes()::warn); // the call has no way to say it is meant
-        pool.call(command("CREATE").option("PREFIX", settings.prefix().isEmpty() ? null : settings.prefix())
-                .option("EVENTS", settings.names().isEmpty() ? null : Query.nameList(settings.names()))
-                .add("FROM", from.words(), "TIMEOUT", settings.timeout().toMillis(), "TRIES", settings.tries()));
-        return this;
+        return createWith(settings, null, from);
     }
 
     /**
@@ -63,39 +57,109 @@ public final class Group {
      * items and several prefixes. The settings must have neither a prefix nor names.
      */
     public Group create(Query query, GroupSettings settings, Position from) {
+        return createWith(query, settings, null, from);
+    }
+
+    /** Like {@link #createDelayed(GroupSettings, Duration, Position)}, at the start of the store. */
+    public Group createDelayed(GroupSettings settings, Duration after) {
+        return createDelayed(settings, after, Position.START);
+    }
+
+    /**
+     * Like {@link #create(GroupSettings, Position)}, for a group that delivers each event only some time after it was
+     * stored, which makes timeouts. That delay can't be changed, and needs store format 7.
+     */
+    public Group createDelayed(GroupSettings settings, Duration after, Position from) {
+        return createWith(settings, millisOf(after), from);
+    }
+
+    /** Like {@link #createDelayed(GroupSettings, Duration, Position)}, for the events that match a query. */
+    public Group createDelayed(Query query, GroupSettings settings, Duration after, Position from) {
+        return createWith(query, settings, millisOf(after), from);
+    }
+
+    private static long millisOf(Duration after) {
+        if (after.toMillis() < 1) {
+            throw new IllegalArgumentException("after must be at least a millisecond, got " + after);
+        }
+        return after.toMillis();
+    }
+
+    private Group createWith(GroupSettings settings, Long afterMillis, Position from) {
+        check(settings, from);
+        Query.mistakeInPrefixes(List.of(settings.prefix())).ifPresent(pool.mistakes()::warn);
+        Query.mistakeIn(settings.names()).ifPresent(pool.mistakes()::warn); // the call has no way to say it is meant
+        Command command = command("CREATE").option("PREFIX", settings.prefix().isEmpty() ? null : settings.prefix())
+                .option("EVENTS", settings.names().isEmpty() ? null : Query.nameList(settings.names()));
+        return send(command, settings, afterMillis, from);
+    }
+
+    private Group createWith(Query query, GroupSettings settings, Long afterMillis, Position from) {
         if (!settings.prefix().isEmpty() || !settings.names().isEmpty()) {
             throw SierraException.invalid("a query goes with neither a prefix nor names in the settings: put them into "
                     + "the query");
         }
+        check(settings, from);
+        query.mistake().ifPresent(pool.mistakes()::warn);
+        query.checkMissing(pool.mistakes(), null);
+        return send(command("CREATE").add(query.words()), settings, afterMillis, from);
+    }
+
+    private void check(GroupSettings settings, Position from) {
         from.check(pool.mistakes());
         pool.mistakes().checkLease("timeout", settings.timeout());
-        query.mistake().ifPresent(pool.mistakes()::warn);
-        pool.call(command("CREATE").add(query.words())
-                .add("FROM", from.words(), "TIMEOUT", settings.timeout().toMillis(), "TRIES", settings.tries()));
+    }
+
+    private Group send(Command create, GroupSettings settings, Long afterMillis, Position from) {
+        pool.call(create.add("FROM", from.words()).option("AFTER", afterMillis)
+                .add("TIMEOUT", settings.timeout().toMillis(), "TRIES", settings.tries()));
         return this;
     }
 
     /** Returns the whole filter of the group. */
     public Query query() {
-        Reply state = pool.call(command("STATE"));
-        return state.get("filter").optional(words -> queryOf(words.list(Reply::text))).orElseGet(() -> {
-            GroupSettings simple = GroupSettings.of(state);
-            return new Query(simple.prefix().isEmpty() ? List.of() : List.of(simple.prefix()),
-                    simple.names().isEmpty() ? List.of() : List.of(new Query.Item(simple.names(), List.of())));
-        });
+        return filterOf(pool.call(command("STATE")));
+    }
+
+    /** Returns the delay of the group, if it has one. */
+    public Optional<Duration> after() {
+        return pool.call(command("STATE")).get("after_ms").optional(Reply::millis);
     }
 
     /**
      * Replaces all names and tags of the group by the items of a query; {@link Query#all()} selects every event of the
      * group's streams. The group keeps its progress, and the new filter selects all events that are stored after the
-     * call has returned.
+     * call has returned. A change that drops names logs a warning.
      *
      * @throws SierraException {@code SYNTAX} if the query has prefixes other than the group's, which can't change;
      *     {@code INVALIDARG} if the group selects by tag and the query has only names
      */
     public void updateFilter(Query query) {
-        query.mistake().ifPresent(pool.mistakes()::warn);
+        changeFilter(query, null);
+    }
+
+    /** Works like {@link #updateFilter(Query)}. {@link Strictness#LENIENT} says that it is meant to drop names. */
+    public void updateFilter(Query query, Strictness strictness) {
+        changeFilter(query, Objects.requireNonNull(strictness, "strictness"));
+    }
+
+    private void changeFilter(Query query, Strictness strictness) {
+        query.mistake().ifPresent(text -> pool.mistakes().doubt(text, strictness, strictness == Strictness.STRICT));
+        String dropped = query.selectedNames().map(this::namesBeyond).orElse("");
         pool.call(command("UPDATE").add(query.words()).add(query.items().isEmpty() ? List.of("ALLEVENTS") : List.of()));
+        if (!dropped.isEmpty()) {
+            pool.mistakes().doubt("updateFilter has dropped names from a filter; the group \"" + name + "\" now skips "
+                    + dropped + ". Repeat the names that should stay, or pass Strictness.LENIENT", strictness, false);
+        }
+    }
+
+    /** Describes the names that the group selects, and that are not among the wanted ones. */
+    private String namesBeyond(List<String> wanted) {
+        return pool.call(new Command("EGROUP", "LIST")).list().stream().filter(g -> g.get("group").text().equals(name))
+                .map(g -> filterOf(g).selectedNames()
+                        .map(names -> String.join(", ", names.stream().filter(n -> !wanted.contains(n)).toList()))
+                        .orElse("all names but " + String.join(", ", wanted)))
+                .findFirst().orElse("");
     }
 
     /** Changes the timeout and the number of tries. The group keeps its progress. */
@@ -112,17 +176,36 @@ public final class Group {
     /**
      * Starts a thread that passes events to a handler, one at a time. Start as many as you like, in any processes. If
      * the handler returns, the event is acknowledged. If it throws, the event is delivered again after a delay, and is
-     * parked after its last try or a {@link ParkException}.
+     * parked after its last try or a {@link ParkException}. A {@link LaterException} uses no try.
      *
      * @throws SierraException {@code NOTFOUND} if the group does not exist, or {@code NOPERM}
      */
     public Worker work(WorkerOptions options, Handler<Job> handler) {
+        return start(options, handler, false);
+    }
+
+    /** Runs a worker with the default options: see {@link #workUntilEnd(WorkerOptions, Handler)}. */
+    public void workUntilEnd(Handler<Job> handler) {
+        workUntilEnd(WorkerOptions.defaults(), handler);
+    }
+
+    /**
+     * Runs a worker, and returns when all events of the group are done or parked, also those that are delayed or not
+     * yet due. So a test needs no sleep.
+     *
+     * @throws SierraException if the client is closed before that, or an outage outlasts its patience
+     */
+    public void workUntilEnd(WorkerOptions options, Handler<Job> handler) {
+        start(options, handler, true).join();
+    }
+
+    private Worker start(WorkerOptions options, Handler<Job> handler, boolean untilEnd) {
         Objects.requireNonNull(handler, "handler");
-        pool.mistakes().checkLease("maxLease", options.maxLease());
+        options.check(pool.mistakes());
         if (!list(pool).containsKey(name)) {
             state(); // the node says why the group is not listed
         }
-        Worker worker = new Worker(pool, name, options, handler);
+        Worker worker = new Worker(pool, name, options, handler, untilEnd);
         starter.accept(worker.loop());
         return worker;
     }
@@ -130,6 +213,16 @@ public final class Group {
     /** Returns the progress of the group. */
     public GroupState state() {
         return GroupState.of(pool.call(command("STATE")));
+    }
+
+    /** Returns the time until the next event is due, while a group with a delay waits for one. */
+    public Optional<Duration> due() {
+        return pool.call(command("STATE")).get("due_ms").optional(Reply::millis);
+    }
+
+    /** Returns the number of buckets that deliver no more events, because leased and delayed ones take all the room. */
+    public int fullBuckets() {
+        return pool.call(command("STATE")).get("full_buckets").optionalInteger().orElse(0);
     }
 
     /** Returns the workers that hold events, or have asked for some in the last 30 seconds. */
@@ -203,6 +296,14 @@ public final class Group {
         pool.call(new Command("EGROUP", "LIST")).list()
                 .forEach(g -> groups.put(g.get("group").text(), GroupSettings.of(g)));
         return Collections.unmodifiableMap(groups);
+    }
+
+    private static Query filterOf(Reply group) {
+        return group.get("filter").optional(words -> queryOf(words.list(Reply::text))).orElseGet(() -> {
+            GroupSettings simple = GroupSettings.of(group);
+            return new Query(simple.prefix().isEmpty() ? List.of() : List.of(simple.prefix()),
+                    simple.names().isEmpty() ? List.of() : List.of(new Query.Item(simple.names(), List.of())));
+        });
     }
 
     /** The reverse of {@link Query#words}. */

@@ -6,7 +6,8 @@ import java.util.List;
 
 /**
  * The settings of a consumer group. Of a group with tags, several items or several prefixes, they show only the first
- * prefix and the names of the first item: {@link Group#query} returns its whole filter.
+ * prefix and the names of the first item: {@link Group#query} returns its whole filter. {@link Group#after} returns
+ * its delay.
  *
  * @param prefix the group gets only streams whose ids begin with this
  * @param names the group gets only events with one of these names; an empty list excludes none

@@ -6,7 +6,7 @@ import java.util.Optional;
 import java.util.stream.Collectors;
 
 /**
- * The progress of a consumer group.
+ * The progress of a consumer group. See also {@link Group#due} and {@link Group#fullBuckets}.
  *
  * @param settings its settings
  * @param lag at least the number of its events that are neither acknowledged nor parked

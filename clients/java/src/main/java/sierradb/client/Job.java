@@ -3,17 +3,19 @@ package sierradb.client;
 /** An event that a consumer group has leased to a worker. */
 public final class Job {
     private final Event event;
+    private final Cause cause;
     private final int tries;
     private final String receipt;
     private volatile Deadline leaseEnd; // null while it is not known
 
-    Job(Reply leased) {
+    Job(Reply leased, String idsOf) {
         event = Events.plain(leased);
+        cause = new Cause(event.id(), event.metadata(), idsOf, event.partitionKey().toString());
         tries = leased.get("tries").integer();
         receipt = leased.get("receipt").text();
     }
 
-    /** Returns the event. It may have been handled before, so use its id to make the handler's effects idempotent. */
+    /** Returns the event. It may have been handled before, so append its effects with {@link SierraDB#once(Job)}. */
     public Event event() {
         return event;
     }
@@ -29,6 +31,10 @@ public final class Job {
     public boolean isLeaseLost() {
         Deadline end = leaseEnd;
         return end != null && end.passed();
+    }
+
+    Cause cause() {
+        return cause;
     }
 
     String receipt() {

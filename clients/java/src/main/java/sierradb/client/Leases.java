@@ -57,12 +57,20 @@ final class Leases {
         }
     }
 
-    /** Acknowledges the jobs that are done, and returns those that have not begun to the group. */
-    void release(Batch batch, Function<Command, Reply> node) {
-        List<String> untried = batch.giveUp();
+    /** Acknowledges the jobs that are done, and returns those that the worker will not begin to the group. */
+    void settle(Batch batch, Function<Command, Reply> node) {
         acknowledge(batch, node);
-        if (!untried.isEmpty()) {
-            node.apply(new Command("EGRELEASE", group, untried));
+        List<String> receipts = batch.unreleased();
+        if (receipts.isEmpty()) {
+            return;
+        }
+        try {
+            node.apply(new Command("EGRELEASE", group, receipts));
+            batch.released(receipts);
+        } catch (SierraException e) {
+            if (!e.is(SierraException.ERR)) { // an older release lacks the command, and lets the leases expire
+                throw e;
+            }
         }
     }
 
@@ -80,11 +88,14 @@ final class Leases {
             try {
                 if (batch.isOverdue()) {
                     SierraDB.LOG.log(Level.WARNING, "a handler of group " + group + " takes longer than maxLease");
-                    release(batch, node);
+                    batch.giveUp();
                 } else {
                     renew(batch, node);
-                    acknowledge(batch, node);
+                    if (!guessed) { // a release without EGEXTEND can't take events back either
+                        batch.dropWaitingIfSlow();
+                    }
                 }
+                settle(batch, node);
             } catch (SierraException e) {
                 // The next round tries again, and the worker confirms its leases before it begins a job.
                 SierraDB.LOG.log(Level.DEBUG, "the leases of group " + group + " were not renewed", e);

@@ -3,11 +3,18 @@ package sierradb.client;
 import java.lang.System.Logger.Level;
 import java.time.Duration;
 import java.util.HashSet;
+import java.util.List;
 import java.util.Set;
+import java.util.function.Predicate;
+import java.util.regex.Pattern;
+import java.util.stream.Collectors;
 
 /** Reports what is probably a mistake of the program, but may be intended. Each client has one. */
 final class Mistakes {
     private static final int CAUSES_MAX = 100;
+    // What the languages of the clients print for a missing value: as a hash tag, or as the last part of a text.
+    private static final Pattern MISSING =
+            Pattern.compile("\\{(undefined|null|None|<nil>)}|[-:=](undefined|null|None|<nil>)\\z");
 
     private final boolean strict;
     private final Set<String> logged = new HashSet<>();
@@ -33,6 +40,40 @@ final class Mistakes {
         if (strictness == null) {
             warn(text);
         }
+    }
+
+    /**
+     * Reports what a correct program may have done with a released call. Such a call only warns, even in a strict
+     * client. A newer call refuses, even in a client that is not strict.
+     */
+    void doubt(String text, Strictness strictness, boolean refuses) {
+        if (strictness != Strictness.LENIENT) {
+            if (refuses) {
+                report(text, Strictness.STRICT);
+            }
+            warn(text);
+        }
+    }
+
+    /** Warns of a text that was built from a missing value. It refuses none, because a user may have typed the word. */
+    void checkMissing(String text, Strictness strictness) {
+        if (MISSING.matcher(text).find()) {
+            doubt("a stream id, a key or a tag seems to be built from a missing value; check \"" + text + "\"",
+                    strictness, false);
+        }
+    }
+
+    /**
+     * Reports an event of a decision that neither matches its query nor is of a stream with an expected version. Two
+     * writers could decide on the same state, and both append such an event.
+     */
+    void checkGuarded(List<NewEvent> events, Predicate<NewEvent> matches, Strictness strictness, boolean refuses) {
+        Set<String> guarded = events.stream().filter(e -> e.expected().isExact()).map(NewEvent::stream)
+                .collect(Collectors.toSet());
+        events.stream().filter(e -> !guarded.contains(e.stream()) && !matches.test(e)).findFirst().ifPresent(e ->
+                doubt("a decision has an event that its condition does not guard; give \"" + e.name() + "\" of the "
+                        + "stream \"" + e.stream() + "\" an expected version or, in decide, the names and tags of the "
+                        + "query. If no rule depends on that event, make the call lenient", strictness, refuses));
     }
 
     /** Only warns, even in a strict client, because a test may want such a short lease. */

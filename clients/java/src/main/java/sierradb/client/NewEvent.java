@@ -100,12 +100,22 @@ public final class NewEvent {
 
     /**
      * Sets an {@link #id(UUID) id} that is the same each time a cause is handled, such as a redelivered {@link Job}.
+     * Ids are unique only within a partition, so a repeat that picks another one is stored again. {@link Once} sets
+     * such ids itself, and also knows which conflicts mean that the work is done.
      *
      * @param cause the id of the event or request that leads to this event
      * @param purpose a text that differs for each event of one cause
      */
     public NewEvent idFrom(UUID cause, String purpose) {
-        return id(UUID.nameUUIDFromBytes((purpose + " " + Objects.requireNonNull(cause, "cause")).getBytes(UTF_8)));
+        return id(deriveId(cause, purpose));
+    }
+
+    /**
+     * Returns the id that {@link #idFrom} sets, which is the same in the clients of all languages. With a fixed UUID as
+     * the cause, it turns any key of a request into a UUID for {@link SierraDB#once(UUID)}.
+     */
+    public static UUID deriveId(UUID cause, String purpose) {
+        return UUID.nameUUIDFromBytes((purpose + " " + Objects.requireNonNull(cause, "cause")).getBytes(UTF_8));
     }
 
     /** Returns the event id, or null if none is set. */
@@ -180,11 +190,21 @@ public final class NewEvent {
             mistakes.checkTime("the time of an event", time.toEpochMilli(), strictness);
         }
         Query.mistakeInTags(tags).ifPresent(text -> mistakes.report(text, strictness));
+        mistakes.checkMissing(stream, strictness);
+        tags.forEach(tag -> mistakes.checkMissing(tag, strictness));
         AtomicReference<Thread> result = unusedResult;
         if (result != null && result.get() == Thread.currentThread()) {
             mistakes.report("the result of NewEvent.expected was dropped, so the event is appended without that "
                     + "check; append the result, as in event = event.expected(...)", strictness);
         }
+    }
+
+    /** Works like {@link #expected(Expected)} for the client's own use, whose result may stay unused after an error. */
+    NewEvent boundTo(Expected state) {
+        NewEvent e = copy();
+        e.expected = state;
+        e.unusedResult = null;
+        return e;
     }
 
     private void noteUse() {

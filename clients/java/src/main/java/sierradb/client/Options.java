@@ -13,6 +13,7 @@ import java.security.cert.CertificateException;
 import java.security.cert.CertificateFactory;
 import java.time.Duration;
 import java.util.Objects;
+import java.util.Optional;
 import javax.net.ssl.SSLContext;
 import javax.net.ssl.TrustManagerFactory;
 
@@ -29,6 +30,8 @@ public final class Options {
     private int maxConnections = 64;
     private boolean strict;
     private boolean appendToLeaders;
+    private boolean correlationTag;
+    private Tracing tracing;
 
     private Options() {
     }
@@ -138,6 +141,31 @@ public final class Options {
         return o;
     }
 
+    /**
+     * Sets whether the events of {@link Once} get the tag {@code $correlation:ID}, by which the console finds all
+     * effects of a request; false by default.
+     */
+    public Options correlationTag(boolean enabled) {
+        Options o = copy();
+        o.correlationTag = enabled;
+        return o;
+    }
+
+    /** Runs each handler of a worker in a span, and writes the current span into the events of {@link Once}. */
+    public Options tracing(Tracing hooks) {
+        Options o = copy();
+        o.tracing = Objects.requireNonNull(hooks, "hooks");
+        return o;
+    }
+
+    Optional<Tracing> tracing() {
+        return Optional.ofNullable(tracing);
+    }
+
+    boolean addsCorrelationTag() {
+        return correlationTag;
+    }
+
     boolean appendsToLeaders() {
         return appendToLeaders;
     }
@@ -182,6 +210,8 @@ public final class Options {
         o.maxConnections = maxConnections;
         o.strict = strict;
         o.appendToLeaders = appendToLeaders;
+        o.correlationTag = correlationTag;
+        o.tracing = tracing;
         return o;
     }
 }

@@ -7,10 +7,12 @@ public final class ParkException extends RuntimeException {
     /** Parks an event for the given reason. */
     public ParkException(String reason) {
         super(reason);
+        Handling.noteOutcome();
     }
 
     /** Parks an event for the given reason, and logs the cause. */
     public ParkException(String reason, Throwable cause) {
         super(reason, cause);
+        Handling.noteOutcome();
     }
 }

@@ -78,6 +78,14 @@ final class Pool {
         return mistakes;
     }
 
+    Optional<Tracing> tracing() {
+        return options.tracing();
+    }
+
+    boolean addsCorrelationTag() {
+        return options.addsCorrelationTag();
+    }
+
     Duration patience() {
         return options.patience();
     }

@@ -99,6 +99,26 @@ public record Query(List<String> prefixes, List<Item> items) {
         return words;
     }
 
+    boolean hasPrefixOf(String stream) {
+        return prefixes.isEmpty() || prefixes.stream().anyMatch(stream::startsWith);
+    }
+
+    /** Returns whether the query would find an event in its partition. */
+    boolean matches(NewEvent e) {
+        return hasPrefixOf(e.stream()) && (items.isEmpty() || items.stream().anyMatch(item ->
+                (item.names.isEmpty() || item.names.contains(e.name())) && e.tags().containsAll(item.tags)));
+    }
+
+    /** Returns the names that the query selects, or nothing if it may select any. */
+    Optional<List<String>> selectedNames() {
+        return items.isEmpty() || items.stream().anyMatch(item -> item.names.isEmpty()) ? Optional.empty()
+                : Optional.of(items.stream().flatMap(item -> item.names.stream()).distinct().toList());
+    }
+
+    void checkMissing(Mistakes mistakes, Strictness strictness) {
+        items.forEach(item -> item.tags.forEach(tag -> mistakes.checkMissing(tag, strictness)));
+    }
+
     /** Returns why the query probably has other prefixes, names or tags than the program means. */
     Optional<String> mistake() {
         return mistakeInItems().or(() -> mistakeInPrefixes(prefixes));

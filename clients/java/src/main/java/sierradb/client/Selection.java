@@ -160,6 +160,11 @@ public final class Selection {
         return Optional.ofNullable(mistake);
     }
 
+    void checkMissing(Mistakes mistakes) {
+        streams.forEach(stream -> mistakes.checkMissing(stream.id(), null));
+        query.checkMissing(mistakes, null);
+    }
+
     boolean isUntilEnd() {
         return untilEnd;
     }

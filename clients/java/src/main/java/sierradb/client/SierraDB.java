@@ -1,5 +1,6 @@
 package sierradb.client;
 
+import com.google.errorprone.annotations.CheckReturnValue;
 import java.net.InetAddress;
 import java.time.Duration;
 import java.util.List;
@@ -27,10 +28,8 @@ import java.util.stream.Stream;
  * }
  * }</pre>
  */
-public final class SierraDB implements AutoCloseable {
+public final class SierraDB extends DeletionCalls implements AutoCloseable {
     static final System.Logger LOG = System.getLogger("sierradb");
-
-    private static final long DELETION_POLL_MILLIS = 500;
 
     private final Pool pool;
     private final Set<Pages> readers = ConcurrentHashMap.newKeySet();
@@ -38,6 +37,7 @@ public final class SierraDB implements AutoCloseable {
     private boolean closing; // guarded by loops
 
     private SierraDB(Pool pool) {
+        super(pool);
         this.pool = pool;
     }
 
@@ -62,6 +62,16 @@ public final class SierraDB implements AutoCloseable {
         return new SierraDB(pool);
     }
 
+    /**
+     * Waits until a node answers and has opened its database. A program that may start before its cluster calls this
+     * first, because other calls give up after 2 seconds until the client has reached a node.
+     *
+     * @throws SierraException the error of the last try, if the time runs out
+     */
+    public void waitForCluster(Duration timeout) {
+        new Call(pool, new Command("PING"), Call.Kind.REPEATABLE).runWithin(timeout);
+    }
+
     /** Appends one or more events: see {@link #append(List)}. */
     public Commit append(NewEvent... events) {
         return append(List.of(events));
@@ -83,6 +93,25 @@ public final class SierraDB implements AutoCloseable {
         return new Append(events, Objects.requireNonNull(strictness, "strictness")).run(pool);
     }
 
+    /**
+     * Returns a view for one transaction that is stored once, however often a job is handled. Each further transaction
+     * needs a {@link Once#step step} of its own.
+     */
+    @CheckReturnValue
+    public Once once(Job job) {
+        return new Once(pool, job.cause(), "", Strictness.STRICT);
+    }
+
+    /**
+     * Works like {@link #once(Job)} for a request. Make one view for each request, and call its {@link Once#step step}
+     * for further ones: a second view can't be told from a repeat. {@link NewEvent#deriveId} makes a UUID from any key.
+     */
+    @CheckReturnValue
+    public Once once(UUID request) {
+        Cause cause = Cause.ofRequest(Objects.requireNonNull(request, "request"), pool.mistakes());
+        return new Once(pool, cause, "", Strictness.STRICT);
+    }
+
     /** Returns the events of a stream. Like all reads that return a stream, it reads pages as they are consumed. */
     public Stream<Event> read(String stream) {
         return read(stream, Range.all());
@@ -90,8 +119,7 @@ public final class SierraDB implements AutoCloseable {
 
     /** Returns a range of the events of a stream. */
     public Stream<Event> read(String stream, Range versions) {
-        StreamId.mistakeIn(stream).ifPresent(pool.mistakes()::report);
-        return read(StreamId.of(stream), versions);
+        return read(StreamId.checked(stream, pool.mistakes(), null), versions);
     }
 
     /** Returns a range of the events of a stream that may have a partition key. */
@@ -102,19 +130,76 @@ public final class SierraDB implements AutoCloseable {
     /**
      * Passes the events of a stream to a function, and appends those that it returns. If the stream has changed
      * meanwhile, the function is called again after a new read, so it should have no side effects. At least one new
-     * event must be of that stream, and has no expected version of its own.
+     * event must be of that stream, and has no expected version of its own; an event of another stream needs one.
      *
      * @return the commit, or nothing if the function has returned no events
      * @throws WrongVersionException if other writers have kept winning for the whole patience
      */
     public Optional<Commit> decideStream(String stream, Function<List<Event>, List<NewEvent>> decider) {
-        StreamId.mistakeIn(stream).ifPresent(pool.mistakes()::report);
-        return decideStream(StreamId.of(stream), decider);
+        return decideStream(StreamId.checked(stream, pool.mistakes(), null), decider);
     }
 
     /** Works like {@link #decideStream(String, Function)} for a stream that may have a partition key. */
     public Optional<Commit> decideStream(StreamId stream, Function<List<Event>, List<NewEvent>> decider) {
-        return StreamDecisions.decide(pool, stream, decider);
+        return new StreamDecisions(pool, stream, null, null).decide(decider);
+    }
+
+    /** Works like {@link #decideStream(StreamId, Function)}, whether or not the client is strict. */
+    public Optional<Commit> decideStream(StreamId stream, Function<List<Event>, List<NewEvent>> decider,
+            Strictness strictness) {
+        Objects.requireNonNull(strictness, "strictness");
+        return new StreamDecisions(pool, stream, strictness, null).decide(decider);
+    }
+
+    /**
+     * Works like {@link #decideStream(String, Function)} with the state that {@link #load(String, Aggregate)} would
+     * return. The call is strict in any client, and may write a snapshot.
+     *
+     * @param <S> the type of the state
+     */
+    public <S> Optional<Commit> decideStream(String stream, Aggregate<S> aggregate,
+            Function<S, List<NewEvent>> decider) {
+        return decideStream(StreamId.checked(stream, pool.mistakes(), Strictness.STRICT), aggregate, decider);
+    }
+
+    /**
+     * Works like {@link #decideStream(String, Aggregate, Function)} for a stream that may have a partition key.
+     *
+     * @param <S> the type of the state
+     */
+    public <S> Optional<Commit> decideStream(StreamId stream, Aggregate<S> aggregate,
+            Function<S, List<NewEvent>> decider) {
+        return decideStream(stream, aggregate, decider, Strictness.STRICT);
+    }
+
+    /**
+     * Works like {@link #decideStream(StreamId, Aggregate, Function)}, and is strict only if told so.
+     *
+     * @param <S> the type of the state
+     */
+    public <S> Optional<Commit> decideStream(StreamId stream, Aggregate<S> aggregate,
+            Function<S, List<NewEvent>> decider, Strictness strictness) {
+        Objects.requireNonNull(strictness, "strictness");
+        return new StreamDecisions(pool, stream, strictness, null).decide(aggregate, decider);
+    }
+
+    /**
+     * Returns the state of a stream, which it reads from its last snapshot on.
+     *
+     * @param <S> the type of the state
+     * @throws IncompleteHistoryException if events that the state needs are trimmed or erased
+     */
+    public <S> Loaded<S> load(String stream, Aggregate<S> aggregate) {
+        return load(StreamId.checked(stream, pool.mistakes(), Strictness.STRICT), aggregate);
+    }
+
+    /**
+     * Works like {@link #load(String, Aggregate)} for a stream that may have a partition key.
+     *
+     * @param <S> the type of the state
+     */
+    public <S> Loaded<S> load(StreamId stream, Aggregate<S> aggregate) {
+        return aggregate.load(pool, stream, false);
     }
 
     /** Returns the events in a range of a partition that match a query. Only {@link Query#all()} can go backwards. */
@@ -155,6 +240,7 @@ public final class SierraDB implements AutoCloseable {
     }
 
     /** Returns the position after all existing events. A reader that starts there gets all that is appended later. */
+    @Override
     public Position end() {
         return pool.call(new Command("EPREAD", "*", "FROM", "LATEST", "COUNT", 0)).get("position").position();
     }
@@ -169,6 +255,7 @@ public final class SierraDB implements AutoCloseable {
      */
     public Pages pages(Selection selection, Position from) {
         selection.mistake().ifPresent(pool.mistakes()::report);
+        selection.checkMissing(pool.mistakes());
         from.check(pool.mistakes());
         Pages pages = new Pages(pool.dedicated(), selection, from, readers::remove);
         readers.add(pages);
@@ -318,132 +405,6 @@ public final class SierraDB implements AutoCloseable {
     /** Returns the settings of the consumer groups that the user may use, by name. */
     public Map<String, GroupSettings> groups() {
         return Group.list(pool);
-    }
-
-    /** Deletes all events of a stream. Its versions are never reused. All deletions need {@code admin=yes}. */
-    public Trimmed delete(String stream) {
-        return trim(StreamId.of(stream), 0);
-    }
-
-    /** Deletes the events of a stream, except for a number of the newest. */
-    public Trimmed trim(StreamId stream, long keep) {
-        return Trimmed.of(pool.call(stream.command("ETRIM", "MAXLEN", keep)));
-    }
-
-    /** Deletes the events of a stream that are below a version. */
-    public Trimmed trimBefore(StreamId stream, long version) {
-        return Trimmed.of(pool.call(stream.command("ETRIM", "MINVERSION", version)));
-    }
-
-    /**
-     * Does the same as {@link #trim}, as an erasure: no restore undoes it, and {@link #purgeErased} removes it from the
-     * archive. It also covers the events that were trimmed before, and needs store format 7.
-     */
-    public Trimmed trimAndErase(StreamId stream, long keep) {
-        return Trimmed.of(pool.call(stream.command("ETRIM", "MAXLEN", keep, "ERASE")));
-    }
-
-    /** Does the same as {@link #trimAndErase} for the events that are below a version. */
-    public Trimmed trimBeforeAndErase(StreamId stream, long version) {
-        return Trimmed.of(pool.call(stream.command("ETRIM", "MINVERSION", version, "ERASE")));
-    }
-
-    /** Deletes the content of an event. Readers get an event with the name {@link Event#ERASED} in its place. */
-    public Erased erase(UUID id) {
-        return Erased.of(pool.call(new Command("EERASE", id)));
-    }
-
-    /**
-     * Sets the retention policy of a prefix or a stream, or removes it if the policy has no limit.
-     *
-     * @throws SierraException {@code INVALIDARG} if the policy would overrule another or be overruled, and either the
-     *     client is {@link Options#strict strict} or the policy is for one stream
-     */
-    public void keep(Policy policy) {
-        Retention.keep(pool, policy, null);
-    }
-
-    /** Works like {@link #keep(Policy)}, whether or not the client is strict. */
-    public void keep(Policy policy, Strictness strictness) {
-        Retention.keep(pool, policy, Objects.requireNonNull(strictness, "strictness"));
-    }
-
-    /**
-     * Sets the retention policy of a prefix, or removes it if the policy has no limit.
-     *
-     * @deprecated Use {@link #keep(Policy)}.
-     */
-    @Deprecated(since = "0.5.0")
-    public void keep(RetentionPolicy policy) {
-        keep(policy.toPolicy());
-    }
-
-    /** Counts what a policy would delete now, which can take 5 seconds. It stores and deletes nothing. */
-    public DryRun dryRun(Policy policy) {
-        return Retention.dryRun(pool, policy);
-    }
-
-    /** Returns all retention policies. */
-    public List<PolicyState> policies() {
-        return Retention.list(pool);
-    }
-
-    /**
-     * Returns the retention policies of prefixes.
-     *
-     * @deprecated Use {@link #policies()}, which also returns the policies of single streams.
-     */
-    @Deprecated(since = "0.5.0")
-    public List<RetentionPolicy> retentionPolicies() {
-        return pool.call(new Command("EKEEP")).list(RetentionPolicy::decode);
-    }
-
-    /**
-     * Returns whether the deletions up to a position have left the files of all nodes.
-     *
-     * @param position {@link #end()} for all deletions so far; the position of one deletion covers only its bucket
-     * @param now whether to start the compaction at once
-     */
-    public Deletion deleted(Position position, boolean now) {
-        return Deletion.of(pool.call(new Command("EDELETED", position, now ? List.of("NOW") : List.of())));
-    }
-
-    /**
-     * Returns whether the deletions up to a position have left the files of all nodes, and the archive.
-     *
-     * @param position as for {@link #deleted}
-     * @param purge whether to start the compaction, and to remove the content from the archive at once. No restore can
-     *     undo any deletion up to the position afterwards. It needs {@code backup.to} on the server.
-     */
-    public BackupDeletion deletedFromBackup(Position position, boolean purge) {
-        return BackupDeletion.of(pool.call(new Command("EDELETED", position, purge ? List.of("BACKUP") : List.of())));
-    }
-
-    /**
-     * Starts the compaction, and removes the erasures up to a position from the archive at once. Trims can still be
-     * undone. Repeat the call until its result is done. It needs {@code backup.to} and store format 7.
-     *
-     * @param position as for {@link #deleted}
-     */
-    public ErasedDeletion purgeErased(Position position) {
-        return ErasedDeletion.of(pool.call(new Command("EDELETED", position, "ERASED")));
-    }
-
-    /** Returns whether the S3 bucket keeps old versions of objects, which {@link #deletedFromBackup} does not cover. */
-    public boolean backupVersions() {
-        return ErasedDeletion.hasVersions(pool.call(new Command("EDELETED", end())));
-    }
-
-    /**
-     * Starts the compaction, and waits until all deletions so far have left the files of all nodes. A node that is down
-     * is not done until it returns or is removed.
-     *
-     * @return the last state, which is not {@link Deletion#done() done} if the time ran out
-     */
-    public Deletion awaitDeleted(Duration timeout) throws InterruptedException {
-        Deadline deadline = Deadline.after(timeout);
-        Position end = end();
-        return deadline.poll(() -> deleted(end, true), Deletion::done, DELETION_POLL_MILLIS);
     }
 
     /** Returns the state of the cluster as one node sees it. The node answers even if others are down. */

@@ -17,6 +17,8 @@ public class SierraException extends RuntimeException {
     public static final String PROTOCOL = "PROTOCOL";
     /** The code of an {@link UnknownOutcomeException}. */
     public static final String UNKNOWN = "UNKNOWN";
+    /** The code of an {@link IncompleteHistoryException}. */
+    public static final String INCOMPLETE = "INCOMPLETE";
 
     // The codes of the server, in the order of docs/reference/commands.md.
 

@@ -4,53 +4,88 @@ import java.util.ArrayList;
 import java.util.List;
 import java.util.Objects;
 import java.util.Optional;
+import java.util.OptionalLong;
 import java.util.concurrent.ThreadLocalRandom;
 import java.util.function.Function;
+import java.util.function.Supplier;
+import java.util.function.UnaryOperator;
 
 /** Loads a stream, decides, and appends with an expected version. */
 final class StreamDecisions {
-    private StreamDecisions() {
+    private final Pool pool;
+    private final StreamId stream;
+    private final Strictness strictness; // null stands for that of the client
+    private final UnaryOperator<List<NewEvent>> asEffects; // only Once has it
+
+    StreamDecisions(Pool pool, StreamId stream, Strictness strictness, UnaryOperator<List<NewEvent>> asEffects) {
+        this.pool = pool;
+        this.stream = stream;
+        this.strictness = strictness;
+        this.asEffects = asEffects;
     }
 
-    static Optional<Commit> decide(Pool pool, StreamId stream, Function<List<Event>, List<NewEvent>> decider) {
-        long next = 0; // the version of the stream's next event
+    Optional<Commit> decide(Function<List<Event>, List<NewEvent>> decider) {
+        return decideOn(this::loadEvents, decider, asEffects != null);
+    }
+
+    <S> Optional<Commit> decide(Aggregate<S> aggregate, Function<S, List<NewEvent>> decider) {
+        return decideOn(() -> aggregate.load(pool, stream, true), decider, true);
+    }
+
+    private Loaded<List<Event>> loadEvents() {
+        List<Event> events = new ArrayList<>();
+        History history = new History(pool, stream, events::add, this::noteDeleted);
+        history.visitAll();
+        return new Loaded<>(List.copyOf(events), history.version());
+    }
+
+    /** Only once refuses a history with deleted events, since a decision on the others can be right. */
+    private void noteDeleted(String what) {
+        if (asEffects != null && strictness != Strictness.LENIENT) {
+            throw new IncompleteHistoryException(what, "use once.lenient()");
+        }
+        pool.mistakes().doubt("decideStream decides on an incomplete history; " + what + ". Use an aggregate, which "
+                + "refuses that, or pass Strictness.LENIENT if the decision does not depend on deleted events",
+                strictness, false);
+    }
+
+    private <T> Optional<Commit> decideOn(Supplier<Loaded<T>> load, Function<T, List<NewEvent>> decider,
+            boolean refusesUnguarded) {
         Deadline deadline = null;
         for (long pause = 0;; pause = Math.min(Math.max(2 * pause, 10), 1000)) {
-            List<Event> history = Scan.ofStream(pool, stream, Range.all()).stream().toList();
-            if (!history.isEmpty()) {
-                next = history.get(history.size() - 1).version() + 1;
-            }
-            List<NewEvent> decision = Objects.requireNonNull(decider.apply(history), "the decider returned null");
+            Loaded<T> loaded = load.get();
+            List<NewEvent> decision = Objects.requireNonNull(decider.apply(loaded.state()),
+                    "the decider returned null");
             if (decision.isEmpty()) {
                 return Optional.empty();
             }
+            List<NewEvent> events = expecting(loaded.version(), decision);
+            pool.mistakes().checkGuarded(events, e -> false, strictness, refusesUnguarded);
             try {
-                return Optional.of(new Append(expecting(stream, next, decision), null).run(pool));
+                return Optional.of(new Append(events, strictness, asEffects).run(pool));
             } catch (WrongVersionException e) {
-                // A read does not show the version of a stream whose events were all deleted.
-                long current = pool.call(stream.command("ESVER")).numberOr(-1);
-                boolean aboutAnotherStream = current + 1 == next;
+                OptionalLong current = pool.call(stream.command("ESVER")).optionalNumber();
+                boolean aboutAnotherStream = current.equals(loaded.version());
                 deadline = deadline == null ? Deadline.after(pool.patience()) : deadline;
                 if (aboutAnotherStream || deadline.passed()) {
                     throw e;
                 }
-                next = current + 1;
             }
             pool.pause(ThreadLocalRandom.current().nextLong(pause / 2, pause + 1)); // so that rivals don't meet again
         }
     }
 
     /**
-     * Returns a decision in which the events of the stream must get the versions from first on. Each of them has an
-     * expectation, because append.strict_versioning demands that.
+     * Returns a decision in which the events of the stream must get the versions after the loaded one. Each of them
+     * has an expectation, because append.strict_versioning demands that.
      */
-    private static List<NewEvent> expecting(StreamId stream, long first, List<NewEvent> decision) {
+    private List<NewEvent> expecting(OptionalLong version, List<NewEvent> decision) {
         if (decision.stream().noneMatch(e -> e.stream().equals(stream.id()))) {
             throw SierraException.invalid("no event of the decision is of the stream \"" + stream.id()
                     + "\", so its version can't be checked: correct the stream of the events");
         }
         List<NewEvent> events = new ArrayList<>();
-        long next = first;
+        long next = version.orElse(-1) + 1;
         for (NewEvent decided : decision) {
             if (decided.partitionKey() != null && !decided.partitionKey().equals(stream.partitionKey())) {
                 throw SierraException.invalid("event " + events.size()
@@ -62,7 +97,7 @@ final class StreamDecisions {
                     throw SierraException.invalid("event " + events.size()
                             + " has an expected version, which decideStream sets itself: leave it out");
                 }
-                e = e.expected(next == 0 ? Expected.EMPTY : Expected.version(next - 1));
+                e = e.boundTo(next == 0 ? Expected.EMPTY : Expected.version(next - 1));
                 next++;
             }
             events.add(e);

@@ -1,6 +1,6 @@
 package sierradb.client;
 
-/** Overrides {@link Options#strict(boolean)} for one search, conditional append or retention policy. */
+/** Overrides {@link Options#strict(boolean)} for one call. */
 public enum Strictness {
     /** The call fails with {@code INVALIDARG} if it has a likely mistake, in any client. */
     STRICT,

@@ -1,12 +1,10 @@
 package sierradb.client;
 
-import static java.nio.charset.StandardCharsets.UTF_8;
-
 import java.lang.System.Logger.Level;
 import java.time.Duration;
-import java.util.Arrays;
 import java.util.List;
 import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.ExecutionException;
 
 /**
  * A thread that handles the events of a {@link Group}. It renews its leases in the background, never begins an event
@@ -16,6 +14,8 @@ import java.util.concurrent.CompletableFuture;
 public final class Worker implements AutoCloseable {
     // This bounds how long an idle worker takes to stop.
     private static final int BLOCK_MILLIS = 1000;
+    // A worker that runs until the end looks at the state of the group after this time.
+    private static final int UNTIL_END_BLOCK_MILLIS = 100;
     // While more jobs wait, acknowledgements are gathered for this long.
     private static final Duration ACKNOWLEDGE_EVERY = Duration.ofMillis(100);
     private static final int REASON_BYTES_MAX = 1024;
@@ -27,14 +27,16 @@ public final class Worker implements AutoCloseable {
     private final String consumer;
     private final WorkerOptions options;
     private final Handler<Job> handler;
+    private final boolean untilEnd;
     private final Leases leases;
     private final Loop loop;
     private Deadline reasonsResume = Deadline.after(Duration.ZERO);
 
-    Worker(Pool shared, String group, WorkerOptions options, Handler<Job> handler) {
+    Worker(Pool shared, String group, WorkerOptions options, Handler<Job> handler, boolean untilEnd) {
         this.group = group;
         this.options = options;
         this.handler = handler;
+        this.untilEnd = untilEnd;
         consumer = options.consumerName();
         pool = shared.dedicated();
         leases = new Leases(shared.dedicated(), group, options.renewal());
@@ -60,22 +62,53 @@ public final class Worker implements AutoCloseable {
         return loop;
     }
 
+    /** Waits until the worker has stopped, and throws the error that has stopped it. An interrupt stops it. */
+    void join() {
+        try {
+            done().get();
+        } catch (InterruptedException e) {
+            loop.requestStop();
+            throw SierraException.interrupted(e);
+        } catch (ExecutionException e) {
+            if (e.getCause() instanceof Error error) {
+                throw error;
+            }
+            throw (RuntimeException) e.getCause();
+        }
+    }
+
     private Void run() {
         Batch batch = new Batch(List.of());
         try {
             while (!pool.isStopped()) {
-                Command read = new Command("EGREAD", group, consumer, "COUNT", options.count()).block(BLOCK_MILLIS);
-                batch = leases.keep(call(read).get("events").list(Job::new));
+                List<Job> jobs = read();
+                if (untilEnd && jobs.isEmpty() && hasEnded()) {
+                    return null;
+                }
+                batch = leases.keep(jobs);
                 work(batch);
             }
+            throw SierraException.closed();
         } catch (SierraException e) {
-            if (!e.is(SierraException.CLOSED)) {
+            // A worker that should run until the end must not take a closed client for the end.
+            if (!e.is(SierraException.CLOSED) || untilEnd) {
                 throw e;
             }
+            return null;
         } finally {
             leave(batch);
         }
-        return null;
+    }
+
+    private List<Job> read() {
+        Command read = new Command("EGREAD", group, consumer, "COUNT", options.count())
+                .block(untilEnd ? UNTIL_END_BLOCK_MILLIS : BLOCK_MILLIS);
+        return call(read).get("events").list(leased -> new Job(leased, options.idsOfOr(group)));
+    }
+
+    private boolean hasEnded() {
+        Reply state = call(new Command("EGROUP", "STATE", group));
+        return state.get("lag").number() == 0 && state.get("delayed").number() == 0 && state.get("due_ms").isNull();
     }
 
     private void work(Batch batch) {
@@ -94,14 +127,16 @@ public final class Worker implements AutoCloseable {
                 acknowledge = Deadline.after(ACKNOWLEDGE_EVERY);
             }
         }
-        leases.acknowledge(batch, this::call);
+        leases.settle(batch, this::call);
         batch.giveUp();
     }
 
     private void handle(Batch batch, Job job) {
         try {
-            handler.handle(job);
+            new Handling(pool, job, handler).run(group);
             batch.succeed();
+        } catch (LaterException later) {
+            postpone(batch, job, later);
         } catch (Exception e) {
             fail(batch, job, e);
         } catch (Error e) {
@@ -115,12 +150,33 @@ public final class Worker implements AutoCloseable {
         }
     }
 
+    /** Has an event delivered again later. In a store that can't do that, the wait costs a try. */
+    private void postpone(Batch batch, Job job, LaterException later) {
+        batch.fail();
+        List<?> delay = List.of("DELAY", later.delayMillis());
+        try {
+            call(new Command("EGRELEASE", group, delay, job.receipt()).withFallback());
+        } catch (SierraException e) {
+            // An older node takes DELAY for a receipt.
+            if (!e.is(SierraException.INVALIDARG) && !Call.needsUpgrade(e) && !Call.isUnknownToNode(e)) {
+                throw e;
+            }
+            pool.mistakes().warn("LaterException uses up a try, because it needs store format 7; upgrade all nodes, "
+                    + "and send ECLUSTER UPGRADE: " + e.getMessage());
+            sendFailure(job, delay, later);
+        }
+    }
+
     private void fail(Batch batch, Job job, Throwable error) {
         batch.fail();
         SierraDB.LOG.log(Level.WARNING,
                 "event " + job.event().id() + " of group " + group + " has failed in try " + job.tries(), error);
         List<?> outcome = error instanceof ParkException ? List.of("PARK")
                 : List.of("DELAY", options.delayMillis(job.tries()));
+        sendFailure(job, outcome, error);
+    }
+
+    private void sendFailure(Job job, List<?> outcome, Throwable error) {
         if (reasonsResume.passed()) {
             try {
                 call(new Command("EGFAIL", group, job.receipt(), outcome, "REASON", reason(error)));
@@ -136,21 +192,17 @@ public final class Worker implements AutoCloseable {
     }
 
     /** Returns the type and message of an error, cut between two characters. */
-    private static byte[] reason(Throwable error) {
+    private static String reason(Throwable error) {
         String text = error.getClass().getSimpleName() + (error.getMessage() == null ? "" : ": " + error.getMessage());
-        byte[] bytes = text.getBytes(UTF_8);
-        int end = Math.min(bytes.length, REASON_BYTES_MAX);
-        while (end < bytes.length && (bytes[end] & 0xC0) == 0x80) {
-            end--;
-        }
-        return Arrays.copyOf(bytes, end);
+        return Command.cut(text, REASON_BYTES_MAX);
     }
 
     /** Gives back what is not done. It waits for no node that is away: the group then delivers the events again. */
     private void leave(Batch batch) {
         pool.stop();
+        batch.giveUp();
         try {
-            leases.release(batch, this::call);
+            leases.settle(batch, this::call);
         } catch (SierraException e) {
             SierraDB.LOG.log(Level.DEBUG, "a worker of group " + group + " could not give its events back", e);
         } finally {
@@ -161,6 +213,6 @@ public final class Worker implements AutoCloseable {
 
     private Reply call(Command command) {
         Thread.interrupted(); // a handler may have left the status set, and only close stops a worker
-        return new Call(pool, command, Call.Kind.LEASED).run();
+        return new Call(pool, command, untilEnd ? Call.Kind.LEASED_UNTIL_END : Call.Kind.LEASED).run();
     }
 }

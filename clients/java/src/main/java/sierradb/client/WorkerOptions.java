@@ -19,6 +19,7 @@ public final class WorkerOptions {
     private static final AtomicInteger WORKERS = new AtomicInteger();
 
     private String name;
+    private String idsOf;
     private int count = 10;
     private Duration delay;
     private Duration maxLease = Duration.ofMinutes(10);
@@ -42,7 +43,10 @@ public final class WorkerOptions {
         return o;
     }
 
-    /** Sets how many events the worker leases at once; 10 by default, and never more than 1,000. */
+    /**
+     * Sets how many events the worker leases at once; 10 by default, and never more than 1,000. If the handler takes
+     * more than a second for one, the worker returns those that it has not begun.
+     */
     public WorkerOptions count(int events) {
         if (events < 1) {
             throw new IllegalArgumentException("count must be at least 1, got " + events);
@@ -67,7 +71,7 @@ public final class WorkerOptions {
 
     /**
      * Sets how long the worker renews its leases while the handler is busy with one event; 10 minutes by default. After
-     * that, it releases its other events, and lets the lease on that one expire.
+     * that, it lets the lease expire.
      */
     public WorkerOptions maxLease(Duration time) {
         if (time.isNegative() || time.isZero()) {
@@ -76,6 +80,30 @@ public final class WorkerOptions {
         WorkerOptions o = copy();
         o.maxLease = time;
         return o;
+    }
+
+    /**
+     * Names the group that this one replaces. {@link Once} derives its ids from that name, and so knows what the
+     * workers of that group have done.
+     */
+    public WorkerOptions idsOf(String group) {
+        if (group.isEmpty()) {
+            throw new IllegalArgumentException("idsOf must be the name of a group");
+        }
+        WorkerOptions o = copy();
+        o.idsOf = group;
+        return o;
+    }
+
+    String idsOfOr(String ownGroup) {
+        return Objects.requireNonNullElse(idsOf, ownGroup);
+    }
+
+    void check(Mistakes mistakes) {
+        mistakes.checkLease("maxLease", maxLease);
+        if (delay != null && delay.compareTo(Duration.ofHours(1)) > 0) {
+            mistakes.warn("delay is more than an hour, and doubles with each try; it is " + delay);
+        }
     }
 
     /** Sets the longest time between two renewals. */
@@ -122,6 +150,7 @@ public final class WorkerOptions {
     private WorkerOptions copy() {
         WorkerOptions o = new WorkerOptions();
         o.name = name;
+        o.idsOf = idsOf;
         o.count = count;
         o.delay = delay;
         o.maxLease = maxLease;

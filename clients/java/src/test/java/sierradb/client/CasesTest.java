@@ -23,8 +23,13 @@ class CasesTest {
             if (c.flag("archive")) {
                 flags = Query.concat(flags, "--set", "backup.to=" + Files.createTempDirectory(dir, "archive"));
             }
+            if (c.has("rights")) {
+                Path users = Files.createTempFile(dir, "users", "");
+                Files.writeString(users, "default " + c.text("rights") + "\n");
+                flags = Query.concat(flags, "--users", users.toString());
+            }
             try (Servers servers = new Servers(dir, (int) c.number("nodes", 1), flags, List.of());
-                    Steps steps = new Steps(servers, c.flag("strict"))) {
+                    Steps steps = new Steps(servers, c.flag("strict"), c.flag("correlation_tag"))) {
                 steps.run(c.list("steps", Fields::new));
             }
         });

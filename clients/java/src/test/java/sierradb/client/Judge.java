@@ -4,6 +4,7 @@ import static org.junit.jupiter.api.Assertions.assertArrayEquals;
 import static org.junit.jupiter.api.Assertions.assertEquals;
 
 import com.google.gson.Gson;
+import com.google.gson.GsonBuilder;
 import com.google.gson.JsonElement;
 import java.nio.ByteBuffer;
 import java.util.List;
@@ -12,7 +13,7 @@ import java.util.OptionalLong;
 
 /** Compares what a step of the shared cases has done with what it should. */
 final class Judge {
-    private static final Gson GSON = new Gson();
+    private static final Gson GSON = new GsonBuilder().serializeNulls().create();
 
     private Judge() {
     }
@@ -69,7 +70,7 @@ final class Judge {
         want.checkAllRead();
     }
 
-    private static Long orNull(OptionalLong number) {
+    static Long orNull(OptionalLong number) {
         return number.isPresent() ? number.getAsLong() : null;
     }
 }

@@ -28,6 +28,8 @@ class ReadmeTest {
                         sql.createStatement().execute("CREATE TABLE history (stream TEXT, event TEXT)");
                         sql.createStatement().execute("CREATE TABLE checkpoint (name TEXT PRIMARY KEY, position TEXT)");
                         String saved = null;
+                        UUID requestId = UUID.randomUUID();
+                        db.append(NewEvent.of("account-1", "Moved", "100"));
                         %s
                         follower.close();
                         var rows = sql.createStatement().executeQuery("SELECT event FROM history");
@@ -46,11 +48,9 @@ class ReadmeTest {
     private static final String WORK_TWICE = """
             for (int delivery = 1; delivery <= 2; delivery++) {
                 %s
-                while (billing.state().lag() > 0 && billing.state().delayed() == 0) {
-                    Thread.yield();
-                }
+                billing.workUntilEnd(issue);
                 worker.close();
-                System.out.println("delivery " + delivery + ": " + billing.state().delayed() + " failed, "
+                System.out.println("delivery " + delivery + ": " + billing.state().parked() + " failed, "
                         + db.read("invoice-{7}").filter(e -> e.name().equals("InvoiceIssued")).count() + " issued");
                 billing.drop();
             }
@@ -68,9 +68,9 @@ class ReadmeTest {
                     .map(block -> block.contains("billing.work") ? WORK_TWICE.formatted(block) : block)
                     .collect(Collectors.joining("\n")));
             List<String> output = run(dir, snippets, server);
-            assertTrue(output.containsAll(List.of("visible: true", "registered: true", "deleted: true",
+            assertTrue(output.containsAll(List.of("visible: true", "registered: true",
                     "first row: BookingMade", "delivery 1: 0 failed, 1 issued", "delivery 2: 0 failed, 1 issued",
-                    "stored: true", "updated by a retry: 0", "would delete: 0")), output::toString);
+                    "stored: true", "updated by a retry: 0", "balance: 70")), output::toString);
         }
     }
 

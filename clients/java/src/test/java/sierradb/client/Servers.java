@@ -55,6 +55,12 @@ final class Servers implements AutoCloseable {
             commands.add(command);
             start(i);
         }
+        if (nodes == 1 && login.isEmpty()) { // the default user may lack the rights that the status tool needs
+            try (SierraDB db = connect()) {
+                db.waitForCluster(LONG);
+            }
+            return;
+        }
         for (int i = 0; i < nodes; i++) {
             tool(Query.concat(List.of("status", address(i), "--wait", "2m"), login.toArray(String[]::new)));
         }

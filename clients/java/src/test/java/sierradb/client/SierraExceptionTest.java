@@ -16,8 +16,8 @@ class SierraExceptionTest {
     @Test
     void theConstantsAreTheCodesOfTheReferenceAndOfTheClient() throws IOException, IllegalAccessException {
         String table = Files.readString(Path.of("../../docs/reference/commands.md")).split("\n## Errors\n")[1];
-        Set<String> codes =
-                new TreeSet<>(List.of("CONNECTION", "CERTIFICATE", "CLOSED", "INTERRUPTED", "PROTOCOL", "UNKNOWN"));
+        Set<String> codes = new TreeSet<>(
+                List.of("CONNECTION", "CERTIFICATE", "CLOSED", "INTERRUPTED", "INCOMPLETE", "PROTOCOL", "UNKNOWN"));
         Pattern.compile("(?m)^\\| `(\\w+)` \\|").matcher(table.split("\n## ")[0]).results()
                 .forEach(row -> codes.add(row.group(1)));
         Set<String> constants = new TreeSet<>();

@@ -11,11 +11,9 @@ import java.time.Instant;
 import java.util.ArrayList;
 import java.util.Collections;
 import java.util.HashMap;
-import java.util.Iterator;
 import java.util.List;
 import java.util.Locale;
 import java.util.Map;
-import java.util.Optional;
 import java.util.Set;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.TimeUnit;
@@ -34,13 +32,17 @@ final class Steps implements AutoCloseable {
     private final Options options;
     private final Warnings warnings = new Warnings();
     private final List<String> lost = new ArrayList<>();
-    private final Map<String, Cache<Integer>> caches = new HashMap<>();
-    private final List<Long> folded = new ArrayList<>();
+    private final FakeTracing tracing = new FakeTracing();
+    private final DecisionSteps decisions;
     private SierraDB db;
+    private Job job; // of the running handler
+    private Once view; // of the running step once
 
-    Steps(Servers servers, boolean strict) {
+    Steps(Servers servers, boolean strict, boolean correlationTag) {
         this.servers = servers;
-        options = Options.defaults().patience(Servers.LONG).strict(strict);
+        decisions = new DecisionSteps(servers);
+        options = Options.defaults().patience(Servers.LONG).strict(strict).correlationTag(correlationTag)
+                .tracing(tracing);
         db = SierraDB.connect(servers.addresses(), options);
     }
 
@@ -86,10 +88,13 @@ final class Steps implements AutoCloseable {
     }
 
     private Object perform(Fields s) throws Exception {
-        Group group = db.group("g");
         return switch (s.text("do")) {
             case "append" -> db.append(Arguments.event(s.get("event"))).version();
-            case "append_all", "commit" -> keep(s, db.append(Arguments.events(s)), Commit::position).versions();
+            case "append_all", "commit" -> view == null
+                    ? keep(s, db.append(Arguments.events(s)), Commit::position).versions()
+                    : DecisionSteps.versions(s, viewFor(s).append(Arguments.events(s)));
+            case "once" -> once(s);
+            case "load" -> DecisionSteps.load(db, s);
             case "fill" -> nothing(() -> LongStream.range(0, s.number("thousands"))
                     .forEach(i -> db.append(Collections.nCopies(1000, NewEvent.of(s.text("stream"), "Filled")))));
             case "read" -> db.read(Arguments.stream(s), Arguments.range(s)).toList();
@@ -108,10 +113,10 @@ final class Steps implements AutoCloseable {
             case "find" -> find(s);
             case "append_unless" -> appendUnless(s).versions();
             case "warnings" -> (long) warnings.texts().size();
-            case "decide" -> decide(s);
-            case "snapshot" -> snapshot(s);
+            case "decide" -> decisions.decide(db, viewFor(s), s);
+            case "snapshot" -> decisions.snapshot(s);
             case "trim" -> keep(s, trim(s), Trimmed::position).count();
-            case "decide_stream" -> decideStream(s);
+            case "decide_stream" -> decisions.decideStream(db, viewFor(s), s);
             case "erase" -> keep(s, db.erase(s.uuid("id")), Erased::position).version();
             case "deleted" -> db.deleted(position(s, "after"), false).done();
             case "purge_erased", "verify_erased" -> proveErased(s.text("do"), position(s, "after"));
@@ -120,24 +125,6 @@ final class Steps implements AutoCloseable {
             case "dry_run" -> describe(db.dryRun(Arguments.policy(s)));
             case "policies" -> db.policies().stream().map(Steps::describe).toList();
             case "rules" -> rules();
-            case "create_group" -> nothing(() -> createGroup(group, s));
-            case "group_query" -> describe(group.query());
-            case "update_filter" -> nothing(() -> group.updateFilter(Arguments.query(s)));
-            case "refilter" -> nothing(() -> kept.put(s.text("keep"), position(s, "after").refilter()));
-            case "consumers" -> consumers(group);
-            case "pending" -> group.pending().map(p -> join(p.event().version(), p.state(), p.consumer(),
-                    hours(p.due()), p.tries(), p.cause(), p.reason().replaceFirst("^IOException: ", ""))).toList();
-            case "retry" -> retry(group, s);
-            case "update_group" -> nothing(() -> group.update(HOUR, (int) s.number("tries")));
-            case "drop_group" -> nothing(group::drop);
-            case "groups" -> db.groups().entrySet().stream().map(g -> describe(g.getKey(), g.getValue())).toList();
-            case "group_position" -> nothing(() -> kept.put(s.text("keep"), group.state().position().orElseThrow()));
-            case "group_state" -> describe(group.state());
-            case "work", "fail" -> work(s.number("count"), s.text("do").equals("fail"), s.number("delay", 1000));
-            case "parked" -> group.parked().map(p -> join(p.event().version(), p.tries(), p.cause(),
-                    p.reason().replaceFirst("^IOException: ", ""))).toList();
-            case "replay" -> s.has("versions") || s.has("receipts") ? group.replay(receipts(s)) : group.replayAll();
-            case "discard" -> s.has("versions") || s.has("receipts") ? group.discard(receipts(s)) : group.discardAll();
             case "execute" ->
                     nothing(() -> db.execute(s.texts("words").get(0), s.texts("words").stream().skip(1).toList()));
             case "upgrade" -> nothing(() -> db.execute("ECLUSTER", "UPGRADE"));
@@ -152,8 +139,57 @@ final class Steps implements AutoCloseable {
                 yield null;
             }
             case "close" -> nothing(db::close);
+            default -> performInGroup(db.group(s.has("group") ? s.text("group") : "g"), s);
+        };
+    }
+
+    private Object performInGroup(Group group, Fields s) throws Exception {
+        return switch (s.text("do")) {
+            case "create_group" -> nothing(() -> createGroup(group, s));
+            case "group_query" -> describe(group.query());
+            case "update_filter" -> nothing(() -> updateFilter(group, s));
+            case "refilter" -> nothing(() -> kept.put(s.text("keep"), position(s, "after").refilter()));
+            case "consumers" -> consumers(group);
+            case "pending" -> group.pending().map(p -> join(p.event().version(), p.state(), p.consumer(),
+                    hours(p.due()), p.tries(), p.cause(), p.reason().replaceFirst("^IOException: ", ""))).toList();
+            case "retry" -> retry(group, s);
+            case "update_group" -> nothing(() -> group.update(HOUR, (int) s.number("tries")));
+            case "drop_group" -> nothing(group::drop);
+            case "groups" -> db.groups().entrySet().stream().map(g -> describe(g.getKey(), g.getValue())).toList();
+            case "group_position" -> nothing(() -> kept.put(s.text("keep"), group.state().position().orElseThrow()));
+            case "group_state" -> describe(group.state());
+            case "work", "fail" -> work(group, s);
+            case "parked" -> group.parked().map(p -> join(p.event().version(), p.tries(), p.cause(),
+                    p.reason().replaceFirst("^IOException: ", ""))).toList();
+            case "replay" -> s.has("versions") || s.has("receipts") ? group.replay(receipts(s)) : group.replayAll();
+            case "discard" -> s.has("versions") || s.has("receipts") ? group.discard(receipts(s)) : group.discardAll();
+            case "await_due" -> {
+                Servers.waitFor(() -> group.due().isPresent());
+                yield hours(group.due().orElseThrow());
+            }
             default -> throw new AssertionError("unknown step");
         };
+    }
+
+    private Object once(Fields s) throws IOException {
+        Once first = s.has("request") ? db.once(s.uuid("request")) : db.once(job);
+        view = s.has("step") ? first.step(s.text("step")) : first;
+        if (s.has("trace")) {
+            Fields trace = new Fields(s.get("trace"));
+            tracing.setCurrent(new TraceContext(trace.text("traceparent"), trace.text("tracestate")));
+        }
+        try {
+            run(s.list("then", Fields::new));
+            return s.has("gives") ? view.id().toString() : null;
+        } finally {
+            view = null;
+            tracing.setCurrent(null);
+        }
+    }
+
+    private Once viewFor(Fields s) {
+        Once once = view != null && s.has("step") ? view.step(s.text("step")) : view;
+        return once != null && s.has("strict") && !s.flag("strict") ? once.lenient() : once;
     }
 
     private static List<String> consumers(Group group) {
@@ -238,59 +274,6 @@ final class Steps implements AutoCloseable {
         return db.retentionPolicies().stream().map(p -> describe(p.toPolicy())).toList();
     }
 
-    private Object decide(Fields s) {
-        List<Integer> seen = new ArrayList<>();
-        Iterator<NewEvent> rivals = s.list("rivals", Arguments::event).iterator();
-        List<NewEvent> events = Arguments.events(s);
-        try (SierraDB rival = servers.connect()) {
-            Function<Integer, List<NewEvent>> byCount = count -> {
-                if (seen.isEmpty() && s.has("stream")) {
-                    rival.trim(StreamId.of(s.text("stream")), 0);
-                }
-                if (rivals.hasNext()) {
-                    rival.append(rivals.next());
-                }
-                seen.add(count);
-                return count < s.number("count", Long.MAX_VALUE) ? events : List.of();
-            };
-            folded.clear();
-            List<Long> versions = decide(s, byCount).map(Commit::versions).orElse(List.of());
-            return s.has("cache") ? Map.of("seen", seen, "versions", versions, "folded", folded)
-                    : Map.of("seen", seen, "versions", versions);
-        }
-    }
-
-    private Optional<Commit> decide(Fields s, Function<Integer, List<NewEvent>> byCount) {
-        String key = s.text("key");
-        Query query = Arguments.query(s);
-        Function<List<Event>, List<NewEvent>> decider = byCount.compose(List::size);
-        if (s.has("cache")) {
-            return db.decideCached(key, query, cache(s), byCount);
-        }
-        if (s.has("last")) {
-            return db.decideLast(key, query, (int) s.number("last"), decider);
-        }
-        return s.has("strict") ? db.decide(key, query, decider, Arguments.strictness(s))
-                : db.decide(key, query, decider);
-    }
-
-    private Cache<Integer> cache(Fields s) {
-        return caches.computeIfAbsent(s.text("cache"), name -> new Cache<>(() -> 0, (count, e) -> {
-            folded.add(e.sequence());
-            return count + 1;
-        }));
-    }
-
-    private Object snapshot(Fields s) {
-        if (s.has("snapshot")) {
-            Fields given = new Fields(s.get("snapshot"));
-            cache(s).restore((int) given.number("state"), given.text("checkpoint"));
-        }
-        Map<String, Object> saved = new HashMap<>();
-        cache(s).save((state, checkpoint) -> saved.putAll(Map.of("state", state, "checkpoint", checkpoint)));
-        return saved;
-    }
-
     private Trimmed trim(Fields s) {
         StreamId stream = Arguments.stream(s);
         boolean erases = s.flag("erase");
@@ -314,28 +297,26 @@ final class Steps implements AutoCloseable {
         return null;
     }
 
-    private Object decideStream(Fields s) {
-        List<Integer> seen = new ArrayList<>();
-        Iterator<NewEvent> rivals = s.list("rivals", Arguments::event).iterator();
-        List<NewEvent> events = Arguments.events(s);
-        try (SierraDB rival = servers.connect()) {
-            Optional<Commit> commit = db.decideStream(Arguments.stream(s), history -> {
-                if (rivals.hasNext()) {
-                    rival.append(rivals.next());
-                }
-                seen.add(history.size());
-                return history.size() < s.number("count", Long.MAX_VALUE) ? events : List.of();
-            });
-            return Map.of("seen", seen, "versions", commit.map(Commit::versions).orElse(List.of()));
+    private void createGroup(Group group, Fields s) {
+        GroupSettings settings = GroupSettings.defaults().tries((int) s.number("tries", 1)).timeout(HOUR);
+        Position from = position(s, "after");
+        Duration after = Duration.ofMillis(s.number("after_ms", 0));
+        if (s.has("query") && s.has("after_ms")) {
+            group.createDelayed(Arguments.query(s), settings, after, from);
+        } else if (s.has("query")) {
+            group.create(Arguments.query(s), settings, from);
+        } else if (s.has("after_ms")) {
+            group.createDelayed(settings, after);
+        } else {
+            group.create(settings);
         }
     }
 
-    private void createGroup(Group group, Fields s) {
-        GroupSettings settings = GroupSettings.defaults().tries((int) s.number("tries", 1)).timeout(HOUR);
-        if (s.has("query")) {
-            group.create(Arguments.query(s), settings, s.has("after") ? position(s, "after") : Position.START);
+    private static void updateFilter(Group group, Fields s) {
+        if (s.has("strict")) {
+            group.updateFilter(Arguments.query(s), Arguments.strictness(s));
         } else {
-            group.create(settings);
+            group.updateFilter(Arguments.query(s));
         }
     }
 
@@ -352,19 +333,39 @@ final class Steps implements AutoCloseable {
         return time.plusMinutes(30).toHours();
     }
 
-    private List<Long> work(long count, boolean failing, long delay) throws Exception {
+    /** A step in the handler that goes wrong throws an AssertionError, which stops the worker. */
+    private List<Long> work(Group group, Fields s) throws Exception {
         List<Long> versions = new ArrayList<>();
+        long count = s.number("count", 0);
+        boolean untilEnd = s.flag("until_end");
+        WorkerOptions how = WorkerOptions.defaults().delay(Duration.ofMillis(s.number("delay", 1000)));
+        how = s.has("ids_of") ? how.idsOf(s.text("ids_of")) : how;
         CompletableFuture<Worker> worker = new CompletableFuture<>();
-        worker.complete(db.group("g").work(WorkerOptions.defaults().delay(Duration.ofMillis(delay)), job -> {
+        Handler<Job> handler = running -> {
+            job = running;
             versions.add(job.event().version());
-            if (versions.size() == count) {
+            if (versions.size() == count && !untilEnd) {
                 worker.join().close();
             }
-            if (failing) {
+            if (versions.size() == 1) {
+                run(s.list("meanwhile", Fields::new));
+            }
+            if (s.text("do").equals("fail")) {
                 throw new IOException(job.event().name());
             }
-        }));
-        worker.join().done().get(Servers.LONG.toSeconds(), TimeUnit.SECONDS);
+            if (s.has("later") && versions.size() <= count) {
+                throw new LaterException(Duration.ofMillis(s.number("later")));
+            }
+        };
+        if (untilEnd) {
+            group.workUntilEnd(how, handler);
+        } else {
+            worker.complete(group.work(how, handler));
+            worker.join().done().get(Servers.LONG.toSeconds(), TimeUnit.SECONDS);
+        }
+        if (s.has("parent")) {
+            assertEquals(s.text("parent"), tracing.parent());
+        }
         return versions;
     }
 
@@ -390,8 +391,9 @@ final class Steps implements AutoCloseable {
                 q.items().stream().map(i -> join(String.join("+", i.names()), String.join("+", i.tags())))).toList();
     }
 
-    private static String describe(String name, GroupSettings g) {
-        return join(name, g.prefix(), String.join("+", g.names()), g.timeout().toMillis(), g.tries());
+    private String describe(String name, GroupSettings g) {
+        return join(name, g.prefix(), String.join("+", g.names()), g.timeout().toMillis(), g.tries())
+                + db.group(name).after().map(after -> "/" + after.toMillis()).orElse("");
     }
 
     private static String describe(Policy p) {

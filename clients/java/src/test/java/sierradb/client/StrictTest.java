@@ -233,7 +233,7 @@ class StrictTest {
         }
         for (Path source : sources) {
             Class<?> type = Class.forName("sierradb.client." + source.getFileName().toString().replace(".java", ""));
-            boolean copies = Stream.of(type.getMethods())
+            boolean copies = Stream.of(type.getMethods()).filter(m -> !m.isAnnotationPresent(CheckReturnValue.class))
                     .anyMatch(m -> m.getReturnType() == type && !Modifier.isStatic(m.getModifiers()));
             // Group.create and an EventBuilder return the same object, and Reply.get a part of the reply.
             if (copies && type != Group.class && type != EventBuilder.class && type != Reply.class) {

@@ -1,19 +1,29 @@
 package sierradb.client;
 
-import java.util.ArrayList;
 import java.util.List;
+import java.util.concurrent.CopyOnWriteArrayList;
 import java.util.logging.Level;
 import java.util.logging.LogRecord;
 import java.util.logging.Logger;
 
-/** Collects the warnings that the client logs in the current thread. Other tests run in other threads meanwhile. */
+/**
+ * Collects the warnings about mistakes that the client logs in the current thread, and in the workers that this thread
+ * starts. Other tests run in other threads meanwhile.
+ */
 final class Warnings extends java.util.logging.Handler implements AutoCloseable {
     private static final Logger LOGGER = Logger.getLogger("sierradb");
+    private static final ThreadLocal<Thread> STARTER = new InheritableThreadLocal<>() {
+        @Override
+        protected Thread childValue(Thread ofParent) {
+            return Thread.currentThread();
+        }
+    };
 
     private final Thread thread = Thread.currentThread();
-    private final List<String> texts = new ArrayList<>();
+    private final List<String> texts = new CopyOnWriteArrayList<>();
 
     Warnings() {
+        STARTER.set(thread);
         LOGGER.addHandler(this);
     }
 
@@ -27,7 +37,8 @@ final class Warnings extends java.util.logging.Handler implements AutoCloseable 
 
     @Override
     public void publish(LogRecord entry) {
-        if (Thread.currentThread() == thread && entry.getLevel() == Level.WARNING) {
+        Thread owner = Thread.currentThread() instanceof Loop ? STARTER.get() : Thread.currentThread();
+        if (owner == thread && entry.getLevel() == Level.WARNING && entry.getThrown() == null) {
             texts.add(entry.getMessage());
         }
     }

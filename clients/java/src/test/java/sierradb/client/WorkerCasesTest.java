@@ -24,8 +24,8 @@ import org.junit.jupiter.api.TestFactory;
 
 /** The cases for workers that all clients share. clients/cases/README.md explains them. */
 class WorkerCasesTest {
-    private static final List<String> LISTS =
-            List.of("handled", "acked", "released", "told", "reasons", "without_reason", "refused");
+    private static final List<String> LISTS = List.of("handled", "acked", "released", "postponed", "parked", "told",
+            "reasons", "without_reason", "refused");
 
     @TestFactory
     Stream<DynamicTest> workers() throws IOException {
@@ -34,11 +34,16 @@ class WorkerCasesTest {
             options = c.has("delay") ? options.delay(Duration.ofMillis(c.number("delay"))) : options;
             options = c.has("max_lease") ? options.maxLease(Duration.ofMillis(c.number("max_lease"))) : options;
             Scene scene = new Scene(c);
-            try (Listener node = FakeNode.start(scene::answer); SierraDB db = SierraDB.connect(node.address())) {
+            try (Warnings warnings = new Warnings();
+                    Listener node = FakeNode.start(scene::answer);
+                    SierraDB db = SierraDB.connect(node.address())) {
                 Future<Void> done = db.group("g").work(options, scene::handle).done();
                 Throwable end = assertThrows(ExecutionException.class,
                         () -> done.get(Servers.LONG.toSeconds(), TimeUnit.SECONDS));
                 assertEquals("NOTFOUND the case is over", end.getCause().getMessage());
+                // The cases count only the warnings of the loop, and not those about its options.
+                assertEquals(c.number("warnings", 0),
+                        warnings.texts().stream().filter(text -> !text.startsWith("maxLease is less")).count());
             }
             for (String list : LISTS) {
                 assertEquals(c.numbers(list), scene.got.get(list).stream().sorted().toList(), list);
@@ -59,6 +64,11 @@ class WorkerCasesTest {
         private final List<Long> loses;
         private final boolean older;
         private final boolean silent;
+        private final boolean olderStore;
+        private final boolean parks;
+        private final boolean panics;
+        private final Duration later;
+        private final AtomicBoolean releaseFails;
         private final String awaited;
         private final AtomicBoolean slowAck;
         private final AtomicBoolean dealt = new AtomicBoolean();
@@ -79,15 +89,21 @@ class WorkerCasesTest {
             loses = c.numbers("loses");
             older = c.flag("older");
             silent = c.flag("silent");
-            awaited = c.has("told") ? "" : c.has("max_lease") ? "EGRELEASE" : "EGEXTEND";
+            olderStore = c.flag("older_store");
+            parks = c.flag("parks");
+            panics = c.flag("panics");
+            later = c.has("later") ? Duration.ofMillis(c.number("later")) : null;
+            releaseFails = new AtomicBoolean(c.flag("release_fails"));
+            c.get("returns"); // a handler has no result in Java, so it throws its failure in these cases, too
+            awaited = c.has("told") ? "" : c.has("released") ? "EGRELEASE" : "EGEXTEND";
             slowAck = new AtomicBoolean(c.flag("slow_ack"));
         }
 
-        void handle(Job job) throws IOException, InterruptedException {
+        void handle(Job job) throws Exception {
             long index = job.event().version();
             got.get("handled").add(index);
             if (fails.contains(index)) {
-                throw new IOException(error.repeat((int) times));
+                throw failure(error.repeat((int) times));
             }
             if (index == slow) {
                 blocked = true;
@@ -99,6 +115,17 @@ class WorkerCasesTest {
             }
         }
 
+        /** An exception that no handler declares is the nearest thing to a panic. An Error stops the worker. */
+        private Exception failure(String text) {
+            if (later != null) {
+                return new LaterException(later);
+            }
+            if (parks) {
+                return new ParkException(text);
+            }
+            return panics ? new NullPointerException(text) : new IOException(text);
+        }
+
         String answer(List<String> words) throws InterruptedException {
             List<String> arguments = words.subList(2, words.size());
             String reply = switch (words.get(0)) {
@@ -107,11 +134,11 @@ class WorkerCasesTest {
                 case "EGREAD" -> deal();
                 case "EGEXTEND" -> extend(arguments);
                 case "EGACK" -> acknowledge(arguments);
-                case "EGRELEASE" -> note("released", arguments);
+                case "EGRELEASE" -> release(arguments);
                 case "EGFAIL" -> fail(arguments);
                 default -> FakeNode.error("SYNTAX unexpected " + words);
             };
-            if (blocked && words.get(0).equals(awaited)) {
+            if (blocked && words.get(0).equals(awaited) && !reply.startsWith("-")) {
                 heard.countDown();
             }
             return reply;
@@ -151,23 +178,41 @@ class WorkerCasesTest {
                 extended.drainPermits();
                 extended.acquire(over ? 0 : 1);
             }
-            synchronized (this) {
-                return note("acked",
-                        receipts.stream().filter(r -> !got.get("acked").contains(Long.valueOf(r))).toList());
+            return noteNew("acked", receipts);
+        }
+
+        private String release(List<String> words) {
+            if (!words.get(0).equals("DELAY")) {
+                return releaseFails.getAndSet(false) ? FakeNode.error("ERR try again") : noteNew("released", words);
             }
+            if (older || olderStore) {
+                return FakeNode.error(older ? "INVALIDARG expected a receipt, got \"DELAY\""
+                        : "UNAVAILABLE EGRELEASE with DELAY needs format 7: send ECLUSTER UPGRADE");
+            }
+            delayed = Long.parseLong(words.get(1));
+            return note("postponed", words.subList(2, words.size()));
         }
 
         private String fail(List<String> words) {
-            delayed = Long.parseLong(words.get(2));
-            if (words.size() == 3) {
+            if (words.get(1).equals("PARK")) {
+                note("parked", words.subList(0, 1));
+            } else {
+                delayed = Long.parseLong(words.get(2));
+            }
+            if (!words.contains("REASON")) {
                 return note("without_reason", words.subList(0, 1));
             }
             if (older) {
                 note("refused", words.subList(0, 1));
                 return FakeNode.error("SYNTAX unexpected REASON");
             }
-            boolean valid = words.get(4).getBytes(UTF_8).length <= 1024 && words.get(4).endsWith(error);
-            return valid ? note("reasons", words.subList(0, 1)) : FakeNode.error("INVALIDARG " + words.get(4));
+            String reason = words.get(words.size() - 1);
+            boolean valid = reason.getBytes(UTF_8).length <= 1024 && (later != null || reason.endsWith(error));
+            return valid ? note("reasons", words.subList(0, 1)) : FakeNode.error("INVALIDARG " + reason);
+        }
+
+        private synchronized String noteNew(String list, List<String> receipts) {
+            return note(list, receipts.stream().filter(r -> !got.get(list).contains(Long.valueOf(r))).toList());
         }
 
         private String note(String list, List<String> receipts) {

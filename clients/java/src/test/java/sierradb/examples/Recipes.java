@@ -15,7 +15,9 @@ import java.util.function.ToIntFunction;
 import java.util.stream.Stream;
 import javax.crypto.Mac;
 import javax.crypto.spec.SecretKeySpec;
+import sierradb.client.Aggregate;
 import sierradb.client.Event;
+import sierradb.client.Expected;
 import sierradb.client.NewEvent;
 import sierradb.client.Page;
 import sierradb.client.Pages;
@@ -27,20 +29,18 @@ import sierradb.client.SierraDB;
 /** The recipes of docs/guides/recipes.md that need a client. */
 public final class Recipes {
     private static final byte[] SECRET = "a secret of the application".getBytes(UTF_8);
+    private static final Aggregate<Integer> BALANCE = new Aggregate<>(() -> 0, (balance, e) -> balance + amountOf(e))
+            .snapshots("balance-1", 100, String::valueOf, Integer::valueOf);
 
     private Recipes() {
     }
 
     static void withdraw(SierraDB db, String account, int amount, UUID request) {
-        NewEvent withdrawal = NewEvent.of(account, "Moved", amount(-amount)).idFrom(request, "withdrawal");
-        db.decideStream(account, history -> {
-            if (history.stream().anyMatch(e -> e.id().equals(withdrawal.id()))) {
-                return List.of(); // the request has come again
-            }
-            if (history.stream().mapToInt(Recipes::amountOf).sum() < amount) {
+        db.once(request).decideStream(account, BALANCE, balance -> {
+            if (balance < amount) {
                 throw new IllegalStateException("the balance is too low");
             }
-            return List.of(withdrawal);
+            return List.of(NewEvent.of(account, "Moved", amount(-amount)));
         });
     }
 
@@ -102,7 +102,7 @@ public final class Recipes {
         JsonObject contact = new JsonObject();
         contact.addProperty("email", email);
         List<NewEvent> events = List.of(NewEvent.of("{trials}user-" + user, "TrialStarted").tags(tag),
-                NewEvent.of("{trials}personal-" + user, "ContactGiven", contact.toString()));
+                NewEvent.of("{trials}personal-" + user, "ContactGiven", contact.toString()).expected(Expected.EMPTY));
         Query sameAddress = Query.all().prefixes("{trials}").tags(tag);
         return db.decide("{trials}", sameAddress, earlier -> earlier.isEmpty() ? events : List.of()).isPresent();
     }
@@ -117,7 +117,7 @@ public final class Recipes {
         UUID request = UUID.randomUUID();
         withdraw(db, "account-1", 30, request);
         withdraw(db, "account-1", 30, request);
-        out.println("balance after a repeated request: " + db.read("account-1").mapToInt(Recipes::amountOf).sum());
+        out.println("balance after a repeated request: " + db.load("account-1", BALANCE).state());
 
         db.append(NewEvent.of("person-1", "Registered", "{\"name\":\"Ada Lovelace\"}"));
         db.append(NewEvent.of("person-2", "Registered", "{\"first\":\"Grace\",\"last\":\"Hopper\"}")

@@ -1,0 +1,127 @@
+package sierradb.client;
+
+import com.google.errorprone.annotations.CheckReturnValue;
+import java.lang.reflect.Modifier;
+import java.util.Objects;
+import java.util.function.BiFunction;
+import java.util.function.Function;
+import java.util.function.Supplier;
+import java.util.stream.Stream;
+
+/**
+ * Says how the events of a stream become a state, for {@link SierraDB#load(String, Aggregate)} and
+ * {@link SierraDB#decideStream(String, Aggregate, Function)}. It keeps nothing between calls, so one serves all streams
+ * and threads.
+ *
+ * @param <S> the type of the state, which may be null
+ */
+@CheckReturnValue
+public final class Aggregate<S> {
+    private final Supplier<S> initial;
+    private final BiFunction<S, Event, S> evolve;
+    private final Snapshotting<S> snapshotting; // null without snapshots
+    private final boolean allowsDeleted;
+    // No load gets this state, so it changes only if initial returns shared objects.
+    private final S sample;
+    private final int sampleHash;
+
+    /**
+     * Defines an aggregate without snapshots, which refuses a history with deleted events.
+     *
+     * @param initial returns a new state without events
+     * @param evolve returns the state after one more event, and may change the state that it gets
+     */
+    public Aggregate(Supplier<S> initial, BiFunction<S, Event, S> evolve) {
+        this(Objects.requireNonNull(initial, "initial"), Objects.requireNonNull(evolve, "evolve"), null, false);
+    }
+
+    private Aggregate(Supplier<S> initial, BiFunction<S, Event, S> evolve, Snapshotting<S> snapshotting,
+            boolean allowsDeleted) {
+        this.initial = initial;
+        this.evolve = evolve;
+        this.snapshotting = snapshotting;
+        this.allowsDeleted = allowsDeleted;
+        sample = initial.get();
+        sampleHash = Objects.hashCode(sample);
+    }
+
+    /**
+     * Lets loads begin at a snapshot. The initial state passes through JSON, too, so that a state which can't be stored
+     * fails in the first test.
+     *
+     * @param revision only snapshots with this text are used. Give it a name and a number, as in {@code balance-1}, and
+     *     raise the number whenever the state or the way to it changes.
+     * @param every a decision that has read so many events since the last snapshot writes a new one
+     * @param toJson returns a state as JSON
+     * @param fromJson returns a new state from that JSON
+     * @throws IllegalArgumentException if the initial state does not come back from JSON as it is
+     */
+    public Aggregate<S> snapshots(String revision, int every, Function<S, String> toJson,
+            Function<String, S> fromJson) {
+        Snapshotting<S> settings = new Snapshotting<>(revision, every, toJson, fromJson);
+        String json = settings.jsonOf(initial.get());
+        return new Aggregate<>(() -> fromJson.apply(json), evolve, settings, allowsDeleted);
+    }
+
+    /** Passes over trimmed and erased events, in place of throwing {@link IncompleteHistoryException}. */
+    public Aggregate<S> allowDeleted() {
+        return new Aggregate<>(initial, evolve, snapshotting, true);
+    }
+
+    /** Loads a stream from its last snapshot on. Only a decision saves a new one, before it can change the state. */
+    Loaded<S> load(Pool pool, StreamId stream, boolean saves) {
+        Snapshots<S> snapshots = snapshotting == null ? null : new Snapshots<>(pool, stream, snapshotting);
+        Snapshots.Snapshot<S> snapshot = snapshots == null ? null : snapshots.read().orElse(null);
+        Fold fold = new Fold();
+        History history = new History(pool, stream, fold::add, this::noteDeleted);
+        fold.state = snapshot == null ? null : snapshot.state();
+        if (snapshot == null || !history.visitAfter(snapshot.last())) {
+            fold.state = initial.get();
+            history.visitAll();
+            checkUnshared(fold, pool.mistakes());
+        }
+        // No load would take a snapshot whose last event is erased.
+        if (saves && snapshots != null && fold.count >= snapshotting.every() && !fold.last.isErased()) {
+            snapshots.write(fold.state, fold.last);
+        }
+        return new Loaded<>(fold.state, history.version());
+    }
+
+    private void noteDeleted(String what) {
+        if (!allowsDeleted) {
+            throw new IncompleteHistoryException(what, "use aggregate.allowDeleted()");
+        }
+    }
+
+    /** A class without a hashCode of its own does not show a change, so a shared object of it only gets a warning. */
+    private void checkUnshared(Fold fold, Mistakes mistakes) {
+        String remedy = "let initial make a new one, with all its parts";
+        if (Objects.hashCode(sample) != sampleHash) {
+            throw new IllegalStateException("a state that initial returns each time has changed: " + remedy);
+        }
+        if (fold.count > 0 && fold.state == sample && sample != null && isMutable(sample.getClass())) {
+            mistakes.warn("all loads of an aggregate share one state that can change; " + remedy);
+        }
+    }
+
+    /** Classes of the JDK, such as String, have fields that only hold computed values. */
+    private static boolean isMutable(Class<?> type) {
+        return type.getClassLoader() != null && Stream.of(type.getDeclaredFields())
+                .anyMatch(field -> (field.getModifiers() & (Modifier.FINAL | Modifier.STATIC)) == 0);
+    }
+
+    /** The state during a load, and the number and the last of the events that were read for it. */
+    private final class Fold {
+        private S state;
+        private long count;
+        private Event last;
+
+        void add(Event e) {
+            count++;
+            last = e;
+            if (!e.isErased()) {
+                state = evolve.apply(state, e);
+            }
+        }
+    }
+}

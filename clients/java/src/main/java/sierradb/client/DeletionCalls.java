@@ -1,0 +1,146 @@
+package sierradb.client;
+
+import java.time.Duration;
+import java.util.List;
+import java.util.Objects;
+import java.util.UUID;
+
+/** The calls of {@link SierraDB} that delete events, or set and show retention policies. */
+abstract class DeletionCalls {
+    private static final long DELETION_POLL_MILLIS = 500;
+
+    private final Pool pool;
+
+    DeletionCalls(Pool pool) {
+        this.pool = pool;
+    }
+
+    abstract Position end();
+
+    /** Deletes all events of a stream. Its versions are never reused. All deletions need {@code admin=yes}. */
+    public Trimmed delete(String stream) {
+        return trim(StreamId.of(stream), 0);
+    }
+
+    /** Deletes the events of a stream, except for a number of the newest. */
+    public Trimmed trim(StreamId stream, long keep) {
+        return Trimmed.of(pool.call(stream.command("ETRIM", "MAXLEN", keep)));
+    }
+
+    /** Deletes the events of a stream that are below a version. */
+    public Trimmed trimBefore(StreamId stream, long version) {
+        return Trimmed.of(pool.call(stream.command("ETRIM", "MINVERSION", version)));
+    }
+
+    /**
+     * Does the same as {@link #trim}, as an erasure: no restore undoes it, and {@link #purgeErased} removes it from the
+     * archive. It also covers the events that were trimmed before, and needs store format 7.
+     */
+    public Trimmed trimAndErase(StreamId stream, long keep) {
+        return Trimmed.of(pool.call(stream.command("ETRIM", "MAXLEN", keep, "ERASE")));
+    }
+
+    /** Does the same as {@link #trimAndErase} for the events that are below a version. */
+    public Trimmed trimBeforeAndErase(StreamId stream, long version) {
+        return Trimmed.of(pool.call(stream.command("ETRIM", "MINVERSION", version, "ERASE")));
+    }
+
+    /** Deletes the content of an event. Readers get an event with the name {@link Event#ERASED} in its place. */
+    public Erased erase(UUID id) {
+        return Erased.of(pool.call(new Command("EERASE", id)));
+    }
+
+    /**
+     * Sets the retention policy of a prefix or a stream, or removes it if the policy has no limit.
+     *
+     * @throws SierraException {@code INVALIDARG} if the policy would overrule another or be overruled, and either the
+     *     client is {@link Options#strict strict} or the policy is for one stream
+     */
+    public void keep(Policy policy) {
+        Retention.keep(pool, policy, null);
+    }
+
+    /** Works like {@link #keep(Policy)}, whether or not the client is strict. */
+    public void keep(Policy policy, Strictness strictness) {
+        Retention.keep(pool, policy, Objects.requireNonNull(strictness, "strictness"));
+    }
+
+    /**
+     * Sets the retention policy of a prefix, or removes it if the policy has no limit.
+     *
+     * @deprecated Use {@link #keep(Policy)}.
+     */
+    @Deprecated(since = "0.5.0")
+    public void keep(RetentionPolicy policy) {
+        keep(policy.toPolicy());
+    }
+
+    /** Counts what a policy would delete now, which can take 5 seconds. It stores and deletes nothing. */
+    public DryRun dryRun(Policy policy) {
+        return Retention.dryRun(pool, policy);
+    }
+
+    /** Returns all retention policies. */
+    public List<PolicyState> policies() {
+        return Retention.list(pool);
+    }
+
+    /**
+     * Returns the retention policies of prefixes.
+     *
+     * @deprecated Use {@link #policies()}, which also returns the policies of single streams.
+     */
+    @Deprecated(since = "0.5.0")
+    public List<RetentionPolicy> retentionPolicies() {
+        return pool.call(new Command("EKEEP")).list(RetentionPolicy::decode);
+    }
+
+    /**
+     * Returns whether the deletions up to a position have left the files of all nodes.
+     *
+     * @param position {@link SierraDB#end()} for all deletions so far; the position of one deletion covers only its
+     *     bucket
+     * @param now whether to start the compaction at once
+     */
+    public Deletion deleted(Position position, boolean now) {
+        return Deletion.of(pool.call(new Command("EDELETED", position, now ? List.of("NOW") : List.of())));
+    }
+
+    /**
+     * Returns whether the deletions up to a position have left the files of all nodes, and the archive.
+     *
+     * @param position as for {@link #deleted}
+     * @param purge whether to start the compaction, and to remove the content from the archive at once. No restore can
+     *     undo any deletion up to the position afterwards. It needs {@code backup.to} on the server.
+     */
+    public BackupDeletion deletedFromBackup(Position position, boolean purge) {
+        return BackupDeletion.of(pool.call(new Command("EDELETED", position, purge ? List.of("BACKUP") : List.of())));
+    }
+
+    /**
+     * Starts the compaction, and removes the erasures up to a position from the archive at once. Trims can still be
+     * undone. Repeat the call until its result is done. It needs {@code backup.to} and store format 7.
+     *
+     * @param position as for {@link #deleted}
+     */
+    public ErasedDeletion purgeErased(Position position) {
+        return ErasedDeletion.of(pool.call(new Command("EDELETED", position, "ERASED")));
+    }
+
+    /** Returns whether the S3 bucket keeps old versions of objects, which {@link #deletedFromBackup} does not cover. */
+    public boolean backupVersions() {
+        return ErasedDeletion.hasVersions(pool.call(new Command("EDELETED", end())));
+    }
+
+    /**
+     * Starts the compaction, and waits until all deletions so far have left the files of all nodes. A node that is down
+     * is not done until it returns or is removed.
+     *
+     * @return the last state, which is not {@link Deletion#done() done} if the time ran out
+     */
+    public Deletion awaitDeleted(Duration timeout) throws InterruptedException {
+        Deadline deadline = Deadline.after(timeout);
+        Position end = end();
+        return deadline.poll(() -> deleted(end, true), Deletion::done, DELETION_POLL_MILLIS);
+    }
+}

@@ -1,0 +1,87 @@
+package sierradb.client;
+
+import java.util.List;
+import java.util.OptionalLong;
+import java.util.function.Consumer;
+
+/** One read of a stream for a decision, which notices the events that are deleted. */
+final class History {
+    /** The event after which a read begins. */
+    record Anchor(long version, String id) {
+        static Anchor of(Event e) {
+            return new Anchor(e.version(), e.id().toString());
+        }
+    }
+
+    private final Pool pool;
+    private final StreamId stream;
+    private final Consumer<Event> onEvent;
+    private final Consumer<String> onDeleted;
+    private long next;
+
+    /** onDeleted gets a phrase that names what is missing. An erased event is passed to onEvent after that. */
+    History(Pool pool, StreamId stream, Consumer<Event> onEvent, Consumer<String> onDeleted) {
+        this.pool = pool;
+        this.stream = stream;
+        this.onEvent = onEvent;
+        this.onDeleted = onDeleted;
+    }
+
+    void visitAll() {
+        next = 0;
+        Reply page = read();
+        visit(page, Events.ofPage(page, false));
+    }
+
+    /** Returns false, and visits nothing, if the event of the anchor is deleted or another one has its version. */
+    boolean visitAfter(Anchor anchor) {
+        next = anchor.version();
+        Reply page = read();
+        List<Event> events = Events.ofPage(page, false);
+        if (events.isEmpty() || !Anchor.of(events.get(0)).equals(anchor) || events.get(0).isErased()) {
+            return false;
+        }
+        next++;
+        visit(page, events.subList(1, events.size()));
+        return true;
+    }
+
+    /** Returns the version that the stream had in the visit. */
+    OptionalLong version() {
+        return next == 0 ? OptionalLong.empty() : OptionalLong.of(next - 1);
+    }
+
+    private void visit(Reply first, List<Event> unvisited) {
+        Reply page = first;
+        unvisited.forEach(this::visit);
+        while (true) {
+            skipTo(page.get("first_version").numberOr(0)); // no event may be left to show the gap
+            if (!page.get("has_more").isTrue()) {
+                return;
+            }
+            page = read();
+            Events.ofPage(page, false).forEach(this::visit);
+        }
+    }
+
+    private void visit(Event e) {
+        skipTo(e.version());
+        if (e.isErased()) {
+            onDeleted.accept("the event with version " + next + " of the stream \"" + stream.id() + "\" is erased");
+        }
+        onEvent.accept(e);
+        next++;
+    }
+
+    private void skipTo(long version) {
+        if (version > next) {
+            onDeleted.accept("the events of the stream \"" + stream.id() + "\" before version " + version
+                    + " are trimmed");
+            next = version;
+        }
+    }
+
+    private Reply read() {
+        return pool.call(stream.command("EREAD", "FROM", next, "COUNT", Paged.PAGE).packed(false));
+    }
+}

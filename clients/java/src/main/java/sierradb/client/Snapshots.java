@@ -1,0 +1,104 @@
+package sierradb.client;
+
+import static sierradb.client.SierraException.CLOSED;
+import static sierradb.client.SierraException.INVALIDARG;
+import static sierradb.client.SierraException.NOPERM;
+import static sierradb.client.SierraException.READERR;
+import static sierradb.client.SierraException.WRONGVER;
+
+import com.google.gson.JsonObject;
+import com.google.gson.JsonPrimitive;
+import java.util.List;
+import java.util.Optional;
+import java.util.Set;
+
+/**
+ * The snapshots of one stream, during one load. They only save time, so most failures only warn.
+ * clients/cases/README.md specifies their bytes, which all clients share.
+ *
+ * @param <S> the type of the state
+ */
+final class Snapshots<S> {
+    private static final String NAME = "Snapshot";
+    // The user lacks the right, the id of the stream is too long, or the snapshot is corrupt.
+    private static final Set<String> UNREADABLE = Set.of(NOPERM, INVALIDARG, READERR);
+
+    /**
+     * A state, and the last event in it.
+     *
+     * @param <S> the type of the state
+     */
+    record Snapshot<S>(S state, History.Anchor last) {
+    }
+
+    private final Pool pool;
+    private final String source;
+    private final StreamId stream;
+    private final Snapshotting<S> settings;
+    private Expected expected; // null unless the stream of snapshots was read
+
+    Snapshots(Pool pool, StreamId source, Snapshotting<S> settings) {
+        this.pool = pool;
+        this.source = source.id();
+        this.settings = settings;
+        String id = "snapshot-" + (Route.hashTag(source.id()).isPresent() ? source.id() : "{" + source.id() + "}");
+        // With one key, no restore leaves a snapshot ahead of its events.
+        stream = new StreamId(id, source.withKey().partitionKey());
+    }
+
+    /** Returns the last snapshot, if it fits. */
+    Optional<Snapshot<S>> read() {
+        Reply page;
+        try {
+            page = pool.call(stream.command("ESCAN", "+", "-", "COUNT", 1));
+        } catch (SierraException e) {
+            if (!UNREADABLE.contains(e.code())) {
+                throw e;
+            }
+            return unreadable(e);
+        }
+        Optional<Event> last = Events.ofPage(page, false).stream().findFirst();
+        long version = last.map(Event::version).orElse(page.get("first_version").numberOr(0) - 1);
+        expected = version < 0 ? Expected.EMPTY : Expected.version(version);
+        return last.flatMap(this::decode);
+    }
+
+    /** WRONGVER is no failure: another client has just written a snapshot. */
+    void write(S state, Event last) {
+        if (expected == null) {
+            return;
+        }
+        try {
+            String metadata = "{\"stream\":" + Json.quote(source) + ",\"revision\":" + Json.quote(settings.revision())
+                    + ",\"version\":" + last.version() + ",\"id\":\"" + last.id() + "\"}";
+            NewEvent snapshot = NewEvent.of(stream.id(), NAME, settings.jsonOf(state)).metadata(metadata)
+                    .partitionKey(stream.partitionKey()).expected(expected);
+            new Append(List.of(snapshot), Strictness.LENIENT).run(pool);
+        } catch (RuntimeException e) {
+            if (!(e instanceof SierraException refusal && (refusal.is(WRONGVER) || refusal.is(CLOSED)))) {
+                pool.mistakes().warn("a snapshot can't be written, so loads get slower; \"" + stream.id() + "\": " + e);
+            }
+        }
+    }
+
+    private Optional<Snapshot<S>> decode(Event e) {
+        JsonObject fields = Json.parseObject(e.metadata()).orElseGet(JsonObject::new);
+        double version = fields.get("version") instanceof JsonPrimitive n && n.isNumber() ? n.getAsDouble() : -1;
+        boolean fits = e.name().equals(NAME) && Json.text(fields, "stream").equals(source)
+                && Json.text(fields, "revision").equals(settings.revision());
+        if (!fits || version < 0 || version != (long) version || Json.parse(e.payload()).isEmpty()) {
+            return Optional.empty();
+        }
+        try {
+            History.Anchor last = new History.Anchor((long) version, Json.text(fields, "id"));
+            return Optional.of(new Snapshot<>(settings.fromJson().apply(e.text()), last));
+        } catch (RuntimeException refusal) {
+            return unreadable(refusal);
+        }
+    }
+
+    private Optional<Snapshot<S>> unreadable(RuntimeException e) {
+        pool.mistakes().warn("a snapshot can't be read, so the whole stream is read; \"" + stream.id() + "\": " + e);
+        return Optional.empty();
+    }
+}

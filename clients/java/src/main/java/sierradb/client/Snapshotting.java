@@ -1,0 +1,38 @@
+package sierradb.client;
+
+import static java.nio.charset.StandardCharsets.UTF_8;
+
+import java.util.Objects;
+import java.util.function.Function;
+
+/**
+ * The arguments of {@link Aggregate#snapshots}.
+ *
+ * @param <S> the type of the state
+ */
+record Snapshotting<S>(String revision, int every, Function<S, String> toJson, Function<String, S> fromJson) {
+    Snapshotting {
+        if (revision.isEmpty()) {
+            throw new IllegalArgumentException("revision must be a text that no other aggregate of the same streams "
+                    + "has, such as balance-1");
+        }
+        if (every < 1) {
+            throw new IllegalArgumentException("every must be a number of events, such as 100, got " + every);
+        }
+    }
+
+    /** Returns the JSON of a state, and throws if the state would not come back as it is. */
+    String jsonOf(S state) {
+        String json = toJson.apply(state);
+        if (json == null || Json.parse(json.getBytes(UTF_8)).isEmpty()) {
+            throw new IllegalArgumentException("toJson must return JSON, in which a text has quotes");
+        }
+        S copy = fromJson.apply(json);
+        // Two copies are equal only if all classes in the state compare their values.
+        if (!Objects.equals(copy, state) && Objects.equals(copy, fromJson.apply(json))) {
+            throw new IllegalArgumentException("the state does not come back from JSON as it is: correct toJson or "
+                    + "fromJson");
+        }
+        return json;
+    }
+}

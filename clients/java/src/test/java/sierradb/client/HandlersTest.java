@@ -1,0 +1,268 @@
+package sierradb.client;
+
+import static java.nio.charset.StandardCharsets.UTF_8;
+import static org.junit.jupiter.api.Assertions.assertEquals;
+import static org.junit.jupiter.api.Assertions.assertFalse;
+import static org.junit.jupiter.api.Assertions.assertThrows;
+import static org.junit.jupiter.api.Assertions.assertTrue;
+
+import java.io.IOException;
+import java.net.InetAddress;
+import java.nio.file.Path;
+import java.time.Duration;
+import java.time.Instant;
+import java.util.ArrayList;
+import java.util.Collections;
+import java.util.List;
+import java.util.Map;
+import java.util.Optional;
+import java.util.OptionalLong;
+import java.util.UUID;
+import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.CopyOnWriteArrayList;
+import java.util.concurrent.atomic.AtomicInteger;
+import org.junit.jupiter.api.AfterAll;
+import org.junit.jupiter.api.AfterEach;
+import org.junit.jupiter.api.BeforeAll;
+import org.junit.jupiter.api.Test;
+import org.junit.jupiter.api.function.Executable;
+import org.junit.jupiter.api.io.TempDir;
+
+/** Once, aggregates and workers: the mistakes of this language, and older nodes. Each test has streams of its own. */
+class HandlersTest {
+    private static final Aggregate<Integer> COUNT = new Aggregate<>(() -> 0, (count, e) -> count + 1);
+    private static Servers server;
+
+    private final SierraDB db = server.connect();
+
+    /** A state whose class does not compare values. */
+    private static final class Counter {
+        private int count;
+
+        Counter add(Event e) {
+            count++;
+            return this;
+        }
+    }
+
+    @BeforeAll
+    static void start(@TempDir Path dir) throws IOException {
+        server = new Servers(dir, "--set", "bucket.count=1");
+    }
+
+    @AfterAll
+    static void stop() {
+        server.close();
+    }
+
+    @AfterEach
+    void close() {
+        db.close();
+    }
+
+    @Test
+    void wrongArgumentsAreRefused() {
+        Aggregate<String> last = new Aggregate<>(() -> "None", (name, e) -> e.name());
+        assertFails("Instant.ofEpochSecond", () -> new LaterException(Instant.ofEpochMilli(1_790_000_000)));
+        assertFails("a millisecond", () -> db.group("g").createDelayed(GroupSettings.defaults(), Duration.ZERO));
+        assertFails("revision must be", () -> COUNT.snapshots("", 1, String::valueOf, Integer::valueOf));
+        assertFails("every must be", () -> COUNT.snapshots("count-1", 0, String::valueOf, Integer::valueOf));
+        assertFails("must return JSON", () -> last.snapshots("last-1", 1, name -> name, json -> json));
+        assertFails("does not come back", () -> last.snapshots("last-1", 1, Json::quote, json -> json));
+        assertEquals(Duration.ofDays(24).toMillis(), new LaterException(Instant.MAX).delayMillis());
+    }
+
+    @Test
+    void onlyWhatOtherClientsTakeForJsonGetsALineage() {
+        for (String text : List.of("{a:1}", "{\"a\":TRUE}", "{\"a\":\"\n\"}", "{\"a\":\"\\'\"}", "{}{}", "\uFEFF{}",
+                "{\"a\":1,}", "{\"a\":01}", "{\"a\":e}", "{\"a\":[,]}", "{\"a\":\"\\u12\"}", " ", "{")) {
+            assertEquals(Optional.empty(), Json.parse(text.getBytes(UTF_8)), text);
+        }
+        String large = "{\"a\":[" + "true,-1.5e+3,".repeat(50_000) + "\"" + "🍵\\n".repeat(50_000) + "\"]}";
+        assertTrue(Json.parseObject(large.getBytes(UTF_8)).isPresent());
+        byte[] halfAPair = "{\"$correlationId\":\"\\ud800🍵\"}".getBytes(UTF_8);
+        assertEquals("\uFFFD🍵", Lineage.of(UUID.randomUUID(), halfAPair).correlation());
+    }
+
+    @Test
+    void aSharedInitialStateIsNoticed() {
+        db.append(NewEvent.of("shared", "Made"));
+        List<Event> list = new ArrayList<>();
+        assertFails("has changed", () -> db.load("shared", new Aggregate<>(() -> list, (events, e) -> {
+            events.add(e);
+            return events;
+        })));
+        try (Warnings warnings = new Warnings()) {
+            assertEquals(1, db.load("shared", new Aggregate<>(Counter::new, Counter::add)).state().count);
+            assertEquals("None", db.load("shared", new Aggregate<>(() -> "None", (same, e) -> same)).state());
+            assertWarned(warnings);
+            Counter counter = new Counter();
+            db.load("shared", new Aggregate<>(() -> counter, Counter::add));
+            assertWarned(warnings, "share one state");
+        }
+    }
+
+    @Test
+    void aSnapshotThatWouldChangeTheStateIsNeitherWrittenNorUsed() {
+        db.append(Collections.nCopies(2, NewEvent.of("lossy", "Made")));
+        try (Warnings warnings = new Warnings()) {
+            db.decideStream("lossy", COUNT.snapshots("count-1", 1, count -> "0", Integer::valueOf), n -> List.of());
+            assertEquals(OptionalLong.empty(), db.version("snapshot-{lossy}"));
+            db.decideStream("lossy", COUNT.snapshots("count-1", 1, n -> "[" + n + "]", json -> json.charAt(1) - '0'),
+                    n -> List.of());
+            assertEquals(2, db.load("lossy", COUNT.snapshots("count-1", 1, String::valueOf, Integer::valueOf)).state());
+            assertWarned(warnings, "can't be written", "can't be read");
+        }
+    }
+
+    @Test
+    void aHandlerIsWarnedOfWhatDoesNotMeanWhatItSeemsTo() {
+        db.append(Collections.nCopies(3, NewEvent.of("seems", "Placed")));
+        List<Job> jobs = new ArrayList<>();
+        List<Handler<Job>> handlers = List.of(job -> new LaterException(Duration.ofHours(1)),
+                job -> db.once(job.event().id()), jobs::add);
+        try (Warnings warnings = new Warnings()) {
+            group("seems").workUntilEnd(job -> handlers.get((int) job.event().version()).handle(job));
+            db.once(jobs.get(0)).append(NewEvent.of("late", "Billed"));
+            assertWarned(warnings, "throw the exception", "the id of a job", "after its handler has returned");
+        }
+    }
+
+    @Test
+    void aWorkerWaitsForACallInAnotherThreadAndTakesItsFailure() {
+        db.append(NewEvent.of("aside", "Placed"));
+        Group group = group("aside");
+        group.workUntilEnd(job -> {
+            Thread worker = Thread.currentThread();
+            CompletableFuture<Void> begun = new CompletableFuture<>();
+            Listener.beside(() -> db.once(job).decideStream("aside", events -> {
+                begun.complete(null);
+                while (List.of(worker.getStackTrace()).stream().noneMatch(f -> f.getMethodName().equals("end"))
+                        || worker.getState() != Thread.State.WAITING) {
+                    Thread.yield();
+                }
+                throw new IllegalStateException("no funds");
+            }));
+            begun.join();
+        });
+        assertTrue(group.parked().findFirst().orElseThrow().reason().endsWith("no funds"));
+    }
+
+    @Test
+    void aLaterExceptionCountsThroughAFuture() {
+        db.append(NewEvent.of("future", "Placed"));
+        AtomicInteger calls = new AtomicInteger();
+        group("future").workUntilEnd(job -> {
+            if (calls.incrementAndGet() == 1) {
+                CompletableFuture.failedFuture(new LaterException(Duration.ZERO)).get();
+            }
+        });
+        assertEquals(2, calls.get());
+    }
+
+    @Test
+    void aHookThatSkipsTheHandlerLosesNoEventAndCloseIsNotTheEnd() {
+        db.append(Collections.nCopies(2, NewEvent.of("hook", "Placed")));
+        Tracing skipping = new Tracing() {
+            @Override
+            public Optional<TraceContext> current() {
+                return Optional.empty();
+            }
+
+            @Override
+            public void wrap(String group, Job job, Optional<TraceContext> parent, Handler<Job> handler) {
+            }
+        };
+        Group group = group("hook");
+        try (SierraDB traced = SierraDB.connect(server.addresses(), Options.defaults().tracing(skipping))) {
+            traced.group("hook").workUntilEnd(Job::event);
+        }
+        assertEquals(2, group.replayAll());
+        assertFails("CLOSED", () -> group.workUntilEnd(job -> db.close()));
+    }
+
+    @Test
+    void anotherWorkerGetsTheStreamsThatWaitBehindASlowEvent() {
+        List.of("slow-a", "slow-a", "slow-b").forEach(stream -> db.append(NewEvent.of(stream, "Placed")));
+        List<String> done = new CopyOnWriteArrayList<>();
+        Group group = group("slow");
+        group.workUntilEnd(job -> {
+            if (done.isEmpty()) {
+                Worker second = group.work(other -> done.add("second: " + other.event() + "/" + other.tries()));
+                Servers.waitFor(() -> !done.isEmpty());
+                second.close();
+            }
+            assertFalse(job.isLeaseLost());
+            done.add(job.event() + "/" + job.tries());
+        });
+        assertEquals(List.of("second: Placed slow-b@0/1", "Placed slow-a@0/1", "Placed slow-a@1/1"), done);
+    }
+
+    @Test
+    void aConflictOfAnotherAppendInADeciderIsNoRepeat() {
+        NewEvent taken = NewEvent.of("conflict", "First").id(UUID.randomUUID());
+        db.append(taken);
+        assertFails("IDCONFLICT", () -> db.once(UUID.randomUUID()).decideStream("conflict", events -> {
+            db.append(taken.metadata("other"));
+            return List.of();
+        }));
+    }
+
+    @Test
+    void anOlderNodeNamesNoDifferenceAndSearchesAllPartitions() throws IOException {
+        List<String> sent = new CopyOnWriteArrayList<>();
+        try (Listener older = FakeNode.start(words -> {
+            sent.add(words.get(0));
+            return switch (words.get(0)) {
+                case "EREAD" -> FakeNode.encode(Map.of("has_more", 0, "events", List.of()));
+                case "EGET" -> words.size() > 2 ? FakeNode.error("SYNTAX unexpected PARTITION_KEY") : "_\r\n";
+                default -> FakeNode.error("IDCONFLICT event id is taken by another event or another transaction");
+            };
+        }); SierraDB client = SierraDB.connect(older.address())) {
+            Once once = client.once(UUID.randomUUID());
+            assertFails("IDCONFLICT", () -> once.append(NewEvent.of("a", "Placed")));
+            assertFails("IDCONFLICT", () -> once.decideStream("a", events -> List.of(NewEvent.of("a", "Placed"))));
+            assertEquals(List.of("EAPPEND", "EREAD", "EAPPEND", "EGET", "EGET"), sent);
+        }
+    }
+
+    @Test
+    void waitForClusterOutlastsThePatienceAndAStateShowsFullBuckets() throws IOException {
+        AtomicInteger tries = new AtomicInteger();
+        try (Listener node = FakeNode.start(words -> tries.incrementAndGet() < 5 ? FakeNode.error("LOADING wait")
+                : FakeNode.encode(Map.of("full_buckets", 4)));
+                SierraDB client = SierraDB.connect(node.address(), Options.defaults().patience(Duration.ZERO))) {
+            client.waitForCluster(Servers.LONG);
+            assertEquals(4, client.group("g").fullBuckets());
+        }
+    }
+
+    @Test
+    void aCommandWithAFallbackDoesNotWaitForAnUpgrade() throws IOException {
+        AtomicInteger tries = new AtomicInteger();
+        try (Listener node = FakeNode.start(words -> tries.incrementAndGet() > 1 ? FakeNode.encode(1)
+                : FakeNode.error("UNAVAILABLE DELAY needs format 7, and node 2 has not said that it reads that"))) {
+            Host host = new Host(Address.parseAll(node.address()).get(0), InetAddress::getAllByName);
+            Pool pool = new Pool(List.of(host), Options.defaults());
+            assertFails("needs format", () -> pool.call(new Command("EGRELEASE").withFallback()));
+            pool.close();
+        }
+    }
+
+    private Group group(String prefix) {
+        return db.group(prefix).create(GroupSettings.defaults().prefix(prefix).tries(1));
+    }
+
+    private static void assertWarned(Warnings warnings, String... parts) {
+        List<String> texts = warnings.texts();
+        assertEquals(parts.length, texts.size(), texts::toString);
+        for (int i = 0; i < parts.length; i++) {
+            assertTrue(texts.get(i).contains(parts[i]), texts.get(i));
+        }
+    }
+
+    private static void assertFails(String part, Executable call) {
+        String text = assertThrows(RuntimeException.class, call).getMessage();
+        assertTrue(text.contains(part), text);
+    }
+}
