@@ -224,6 +224,18 @@ def test_a_request_has_the_bytes_that_other_languages_write(store: TemporaryServ
     assert db.once(request).commit([New(stream, "Paid", {"by": "Zoë", "cents": 5})]) == first
 
 
+def test_a_conflict_of_another_append_in_a_decider_is_no_repeat(store: TemporaryServer, stream: str) -> None:
+    db, taken = store.connect(), New(f"other-{stream}", "First", id=str(uuid.uuid4()))
+    db.commit([taken])
+
+    def decider(_: list[Event]) -> list[New]:
+        db.commit([replace(taken, name="Second")])
+        return [New(stream, "Decided")]
+
+    with pytest.raises(SierraError, match=r"^IDCONFLICT.*it differs in: content"):
+        db.once(uuid.uuid4()).decide_stream(stream, decider)
+
+
 def test_an_older_node_names_no_difference_and_searches_all_partitions() -> None:
     asked = []
 

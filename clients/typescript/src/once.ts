@@ -115,7 +115,8 @@ export class Once<E extends Events = Events> {
         if (appended) return { ...appended, repeated: false };
       } catch (e) {
         const difference = differenceOf(e);
-        if (difference === 'metadata' || difference === 'content') return { repeated: true };
+        // A conflict that the decider throws is about the ids of another append.
+        if (!hasRefused && (difference === 'metadata' || difference === 'content')) return { repeated: true };
         const mayBeRepeat = hasRefused || difference !== undefined || e instanceof IncompleteHistory;
         if (mayBeRepeat && (await this.#isStored(scope))) return { repeated: true };
         throw e;

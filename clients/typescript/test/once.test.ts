@@ -1,5 +1,6 @@
 // Each event is stored once and seen once, whatever happens on the way.
 import assert from 'node:assert/strict';
+import { randomUUID } from 'node:crypto';
 import { join } from 'node:path';
 import { test } from 'node:test';
 import { SierraDB } from 'sierradb';
@@ -69,4 +70,16 @@ test('lost replies', async (t) => {
   for (let s = 0; s < 40; s++) stored += (await list(db.read(`s${s}`))).length;
   assert.equal(stored, total);
   assert.ok(appends > total);
+});
+
+test('a conflict of another append in a decider is no repeat', async (t) => {
+  const db = new SierraDB((await Server.start(t)).url);
+  t.after(() => db.close());
+  const taken = { stream: 'conflict', name: 'First', id: randomUUID() };
+  await db.commit([taken]);
+  const decider = async () => {
+    await db.commit([{ ...taken, name: 'Second' }]);
+    return [{ stream: 'decided', name: 'Decided' }];
+  };
+  await assert.rejects(db.once(randomUUID()).decideStream('decided', decider), /IDCONFLICT.*it differs in: content/);
 });
