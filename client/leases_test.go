@@ -57,6 +57,8 @@ type playedNode struct {
 	isSlow bool          // the handler has come to its slow event
 	heard  chan struct{} // has a value once the handler may go on
 	acking chan struct{} // of an EGACK that waits for an EGEXTEND
+
+	hasRefused bool // an EGEXTEND while the handler is at its slow event
 }
 
 func (n *playedNode) ask(ctx context.Context, cmd *command) (_ Value, err error) {
@@ -103,6 +105,10 @@ func (n *playedNode) ask(ctx context.Context, cmd *command) (_ Value, err error)
 		return Value{}, &Error{Code: "ERR", Text: "try again"}
 	case n.Older:
 		err = &Error{Code: "ERR", Text: "unknown command"}
+		if n.isSlow && name == "EGEXTEND" && !n.hasRefused {
+			n.hasRefused = true
+			return Value{}, err
+		}
 	case name == "EGRELEASE":
 		n.got.Released = slices.Compact(slices.Sorted(slices.Values(append(n.got.Released, numbers...))))
 	}
@@ -200,16 +206,6 @@ func TestWorkerCases(t *testing.T) {
 	for _, c := range readCases[workerCase](t, "workers.json") {
 		t.Run(c.Name, func(t *testing.T) { synctest.Test(t, c.run) })
 	}
-}
-
-// A node without EGEXTEND has no EGRELEASE either. That must neither strand the waiting events nor end the worker.
-func TestWorker_SlowOnAnOlderNode(t *testing.T) {
-	c := workerCase{Streams: "ab", Slow: new(0), Older: true}
-	c.workerOutcome = workerOutcome{Handled: []int{0, 1}, Acked: []int{0, 1}}
-	synctest.Test(t, c.run)
-	c.MaxLease = 1
-	c.workerOutcome = workerOutcome{Handled: []int{0}, Acked: []int{0}}
-	synctest.Test(t, c.run)
 }
 
 func (c workerCase) run(t *testing.T) {

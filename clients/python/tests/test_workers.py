@@ -30,6 +30,7 @@ class Node:
         self.case, self.got = case, {name: [] for name in LISTS} | {"delayed": None}
         self.error = case.get("error", "no such customer")
         self.dealt = self.slow = False
+        self.refusals = 0  # since the handler has come to its slow event
         self.heard, self.extended = threading.Event(), threading.Event()
         self.slow_ack = case.get("slow_ack")
         self.release_fails = case.get("release_fails")
@@ -48,11 +49,14 @@ class Node:
         if name == "EGRELEASE" and self.release_fails:
             self.release_fails = False
             raise redis.ResponseError("try again")
+        if name != "EGACK" and self.case.get("older"):
+            self.refusals += self.slow
+            if name == "EGRELEASE" or self.refusals == 2:
+                self.heard.set()
+            raise redis.ResponseError(f"unknown command '{name}'")
         if name != "EGEXTEND":
             which = "acked" if name == "EGACK" else "released"
             self.got[which] = sorted({*self.got[which], *map(int, words)})
-        elif self.case.get("older"):
-            raise redis.ResponseError("unknown command 'EGEXTEND'")
         else:
             self.extended.set()
         if self.slow and name == "EGEXTEND" and self.case.get("silent"):
@@ -115,7 +119,8 @@ class Node:
     def begins(self, job):
         """Says whether the handler has to wait."""
         self.got["handled"].append(job.version)
-        if job.version == self.case.get("slow") and "released" in self.case and "max_lease" not in self.case:
+        takes_long = ("released" in self.case or "older" in self.case) and "max_lease" not in self.case
+        if job.version == self.case.get("slow") and takes_long:
             sierradb._worker.SLOW_AFTER = 0  # as if a second had passed
         self.slow = self.slow or job.version == self.case.get("slow")
         return job.version == self.case.get("slow")

@@ -211,7 +211,12 @@ class Batch {
   async settle(ask: Ask): Promise<void> {
     await this.ack(ask);
     const told = new Set(this.#unwanted);
-    if (told.size > 0) await ask('EGRELEASE', this.#worker.group, ...told);
+    try {
+      if (told.size > 0) await ask('EGRELEASE', this.#worker.group, ...told);
+    } catch (error) {
+      // An older release lacks the command, and the events go back when their leases end.
+      if (!(this.#worker.older && error instanceof SierraError && error.code === 'ERR')) throw error;
+    }
     this.#unwanted = this.#unwanted.filter((receipt) => !told.has(receipt));
   }
 
@@ -244,7 +249,8 @@ class Batch {
       const overdue = hasTaken(maxLease);
       try {
         if (!overdue) await this.#renew(aside);
-        if (overdue || hasTaken(slowAfter)) this.#unwanted.push(...this.#waiting.splice(0).map((e) => e.receipt));
+        const isSlow = hasTaken(slowAfter) && !this.#worker.older; // a node without EGEXTEND can't take events back either
+        if (overdue || isSlow) this.#unwanted.push(...this.#waiting.splice(0).map((e) => e.receipt));
         await this.settle(aside);
       } catch {
         // The next tick tries again.

@@ -50,6 +50,7 @@ for (const c of JSON.parse(readFileSync('../cases/workers.json', 'utf8')) as Cas
     t.mock.method(process, 'emitWarning', () => got.warnings++);
     let releaseFails = c.release_fails;
     let slow = false; // the handler has come to its slow event
+    let refusals = 0; // of EGEXTEND since then
     const over = new AbortController();
     let heard: (() => void) | undefined;
     let extended: (() => void) | undefined;
@@ -84,8 +85,9 @@ for (const c of JSON.parse(readFileSync('../cases/workers.json', 'utf8')) as Cas
       }
       if (c.silent && slow) return new Promise(() => {});
       extended?.();
+      if (c.older && slow && (name === 'EGRELEASE' || ++refusals === 2)) heard?.();
+      if (c.older) throw new SierraError(`ERR unknown command '${String(name)}'`);
       if (name === 'EGRELEASE') got.released = [...new Set([...got.released, ...numbers])].sort();
-      if (c.older) throw new SierraError("ERR unknown command 'EGEXTEND'");
       if (name === (c.released ? 'EGRELEASE' : 'EGEXTEND')) heard?.();
       const receipts = numbers.filter((i) => !(slow && c.loses?.includes(i))).map((i) => Buffer.from(`${i}`));
       return { timeout_ms: c.silent ? 30 : 3_600_000, receipts };

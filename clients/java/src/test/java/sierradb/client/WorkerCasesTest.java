@@ -17,6 +17,7 @@ import java.util.concurrent.Future;
 import java.util.concurrent.Semaphore;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.atomic.AtomicBoolean;
+import java.util.concurrent.atomic.AtomicInteger;
 import java.util.stream.IntStream;
 import java.util.stream.Stream;
 import org.junit.jupiter.api.DynamicTest;
@@ -72,6 +73,7 @@ class WorkerCasesTest {
         private final String awaited;
         private final AtomicBoolean slowAck;
         private final AtomicBoolean dealt = new AtomicBoolean();
+        private final AtomicInteger refusals = new AtomicInteger();
         private final CountDownLatch heard = new CountDownLatch(1);
         private final Semaphore extended = new Semaphore(0);
         private volatile boolean blocked;
@@ -141,6 +143,10 @@ class WorkerCasesTest {
             if (blocked && words.get(0).equals(awaited) && !reply.startsWith("-")) {
                 heard.countDown();
             }
+            if (blocked && older && reply.startsWith("-ERR")
+                    && (words.get(0).equals("EGRELEASE") || refusals.incrementAndGet() == 2)) {
+                heard.countDown();
+            }
             return reply;
         }
 
@@ -183,6 +189,9 @@ class WorkerCasesTest {
 
         private String release(List<String> words) {
             if (!words.get(0).equals("DELAY")) {
+                if (older) {
+                    return FakeNode.error("ERR unknown command 'EGRELEASE'");
+                }
                 return releaseFails.getAndSet(false) ? FakeNode.error("ERR try again") : noteNew("released", words);
             }
             if (older || olderStore) {
