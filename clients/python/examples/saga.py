@@ -3,6 +3,7 @@
 from collections.abc import Callable
 from datetime import timedelta
 from typing import Any, Protocol
+from uuid import UUID
 
 from sierradb import Aggregate, Job, Later, New, SierraDB
 
@@ -15,7 +16,7 @@ class Bank(Protocol):
 
 
 def pay(db: SierraDB, request: str, cents: int) -> None:
-    db.once(request).commit([New(f"payment-{request}", "Requested", {"cents": cents})])
+    db.once(request).commit([New(f"payment-{UUID(request)}", "Requested", {"cents": cents})])
 
 
 def create_groups(db: SierraDB, after: timedelta, timeout: timedelta = timedelta(seconds=30)) -> None:

@@ -47,8 +47,8 @@ def test_the_bank_keeps_the_money_of_exactly_the_payments_that_end_as_charged(se
         for amounts, groups in ([1, 2, 3, 100], "charge expire refund"), ([4, 200], "expire charge refund"):
             for cents in amounts:
                 request = str(uuid.uuid4())
-                for _ in range(2):
-                    saga["pay"](db, request, cents)
+                for typed in request.upper(), request:
+                    saga["pay"](db, typed, cents)
                 streams.append(f"payment-{request}")
             for group in groups.split():
                 db.work(group, saga["handlers"](db, bank)[group], until_end=True, delay=0.05)

@@ -8,7 +8,7 @@ export type Bank = {
 };
 
 export const pay = (db: SierraDB, request: string, cents: number) =>
-  db.once(request).commit([{ stream: `payment-${request}`, name: 'Requested', data: { cents } }]);
+  db.once(request).commit([{ stream: `payment-${request.toLowerCase()}`, name: 'Requested', data: { cents } }]);
 
 export async function createGroups(db: SierraDB, after: Duration, timeout = 30_000) {
   await db.createGroup('charge', { prefix: 'payment-', events: ['Requested'], timeout }); // the outbox

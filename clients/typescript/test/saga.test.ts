@@ -36,7 +36,7 @@ test('the bank keeps the money of exactly the payments that end as Charged', asy
   const request = async (...amounts: number[]) => {
     for (const cents of amounts) {
       const id = randomUUID();
-      await Promise.all([pay(db, id, cents), pay(db, id, cents)]);
+      await Promise.all([pay(db, id, cents), pay(db, id.toUpperCase(), cents)]);
       streams.push(`payment-${id}`);
     }
   };
