@@ -1,0 +1,101 @@
+package e2e
+
+import (
+	"os"
+	"os/exec"
+	"path/filepath"
+	"slices"
+	"strconv"
+	"testing"
+
+	"sierradb/cmd/process"
+)
+
+var sagaLanguages = []string{"go", "typescript", "python", "java"}
+
+// sagaPrograms has the command of each language's saga. clients/typescript/examples/saga-main.ts has their contract.
+type sagaPrograms map[string][]string
+
+func buildSagaPrograms(t *testing.T) sagaPrograms {
+	if !clientsWanted() {
+		t.Skip("SIERRADB_E2E_CLIENTS is not 1: .ci/clients installs the tools of all four languages")
+	}
+	tool := func(name string) string {
+		path := os.Getenv("SIERRADB_E2E_" + name)
+		if path == "" {
+			t.Fatalf("SIERRADB_E2E_%s is not set: .ci/clients prints the settings", name)
+		}
+		return path
+	}
+	const root, java = "../../../", "../../../clients/java/src/"
+	out, jdk, libraries := t.TempDir(), tool("JDK"), filepath.Join(tool("JAVA_LIBRARIES"), "*")
+	for _, line := range [][]string{
+		{"go", "-C", root + "client/clientotel", "build", "-o", filepath.Join(out, "saga"), "./examples/saga"},
+		{
+			jdk + "/bin/javac", "-J-XX:TieredStopAtLevel=1", "-J-XX:+UseSerialGC", "-proc:none", "-encoding", "UTF-8",
+			"-cp", libraries, "-sourcepath", java + "main/java:" + java + "test/java", "-d", out,
+			java + "test/java/sierradb/examples/SagaMain.java",
+		},
+	} {
+		if said, err := exec.CommandContext(t.Context(), line[0], line[1:]...).CombinedOutput(); err != nil {
+			t.Fatalf("%v: %v\n%s", line, err, said)
+		}
+	}
+	return sagaPrograms{
+		"go":         {filepath.Join(out, "saga")},
+		"typescript": {"node", filepath.Join(tool("TYPESCRIPT"), "dist/examples/saga-main.js")},
+		"python":     {tool("PYTHON"), "-B", root + "clients/python/examples/saga_main.py"},
+		"java": {
+			jdk + "/bin/java", "-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC", "-cp", out + ":" + libraries,
+			"sierradb.examples.SagaMain",
+		},
+	}
+}
+
+func (p sagaPrograms) command(t *testing.T, language string, settings []string, args ...string) *exec.Cmd {
+	line := slices.Concat(p[language], args)
+	cmd := exec.CommandContext(t.Context(), line[0], line[1:]...)
+	cmd.Env = slices.Concat(process.Environ(), []string{"no_proxy=127.0.0.1"}, settings)
+	return cmd
+}
+
+// pay requests a payment, and returns what the program has printed.
+func (p sagaPrograms) pay(t *testing.T, language string, settings []string, request string, cents int) string {
+	t.Helper()
+	var log logBuffer
+	cmd := p.command(t, language, settings, "pay", request, strconv.Itoa(cents))
+	cmd.Stderr = &log
+	out, err := cmd.Output()
+	if err != nil {
+		t.Fatalf("pay %s in %s: %v\n%s", request, language, err, log.String())
+	}
+	return string(out)
+}
+
+// A sagaWorker is a program that works on groups of the saga.
+type sagaWorker struct {
+	*process.Process
+	language    string
+	stdout, log logBuffer
+}
+
+func (p sagaPrograms) work(
+	t *testing.T, language string, settings []string, b *sagaBank, groups ...string,
+) *sagaWorker {
+	t.Helper()
+	w := &sagaWorker{language: language}
+	cmd := p.command(t, language, settings, append([]string{"work"}, groups...)...)
+	cmd.Env = append(cmd.Env, "BANK="+b.url+"/"+language)
+	cmd.Stdout, cmd.Stderr = &w.stdout, &w.log
+	var err error
+	if w.Process, err = process.Start(cmd, ""); err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() {
+		w.Kill()
+		if t.Failed() {
+			t.Logf("log of a worker in %s:\n%s", language, w.log.String())
+		}
+	})
+	return w
+}
