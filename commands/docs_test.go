@@ -22,24 +22,32 @@ func TestDocs_Commands(t *testing.T) {
 	diffLines(t, path, got, string(want))
 }
 
-// listings are the Go code of docs/guides/write-a-command.md: the files of its program, and test files under
-// names that a reader of the page doesn't give away again.
-var listings = []struct {
+// A listing is a file that a page shows. A test file has names that a reader of the page doesn't give away again.
+type listing struct {
 	source  string
 	renamed *strings.Replacer
-}{
-	{"../cmd/sierradb/examples/bank/main.go", strings.NewReplacer()},
-	{"../cmd/sierradb/examples/bank/withdraw.go", strings.NewReplacer()},
-	{"../cmd/sierradb/examples/bank/withdraw_test.go", strings.NewReplacer()},
-	{"../cmd/sierradb/examples/bank/simulation_test.go", strings.NewReplacer()},
-	{"example_module_test.go", strings.NewReplacer("XLast", "ELast", "xlast", "elast", "XLAST", "ELAST")},
-	{"../sim/internal/workload/example_workload_test.go", strings.NewReplacer("xlast", "elast", "XLAST", "ELAST")},
 }
 
-// TestDocs_WriteACommand compares the page's Go code with what the tests
-// compile and run.
 func TestDocs_WriteACommand(t *testing.T) {
-	const path, fence = "../docs/guides/write-a-command.md", "```go\n"
+	wantListings(t, "../docs/guides/write-a-command.md", []listing{
+		{"../cmd/sierradb/examples/bank/main.go", strings.NewReplacer()},
+		{"../cmd/sierradb/examples/bank/withdraw.go", strings.NewReplacer()},
+		{"../cmd/sierradb/examples/bank/withdraw_test.go", strings.NewReplacer()},
+		{"../cmd/sierradb/examples/bank/simulation_test.go", strings.NewReplacer()},
+	})
+}
+
+func TestDocs_AddACommand(t *testing.T) {
+	wantListings(t, "../docs/internals/add-a-command.md", []listing{
+		{"example_module_test.go", strings.NewReplacer("XLast", "ELast", "xlast", "elast", "XLAST", "ELAST")},
+		{"../sim/internal/workload/example_workload_test.go", strings.NewReplacer("xlast", "elast", "XLAST", "ELAST")},
+	})
+}
+
+// wantListings compares the Go code of a page with what the tests compile and run.
+func wantListings(t *testing.T, path string, listings []listing) {
+	t.Helper()
+	const fence = "```go\n"
 	page, err := os.ReadFile(path)
 	if err != nil {
 		t.Fatal(err)

@@ -56,7 +56,7 @@ var ECluster = Module{
 				"ahead, or after a long downtime. REWIND resets commit times that lie in the future to the current time; if " +
 				"there are any, it raises the store to format 5. Both fail with UNAVAILABLE unless the clocks of a majority " +
 				"of each bucket's voters agree, and both are safe to repeat: see " +
-				"[deletion-and-retention.md](../guides/deletion-and-retention.md#wrong-clocks).",
+				"[troubleshooting.md](../operating/troubleshooting.md#wrong-clocks).",
 			"STATE returns a map with `node`, the index of the node that answers; the lists `nodes` and `buckets`; " +
 				"`factor`, the target replication factor; `settled`, 1 if no replica is moving, is about to move or has " +
 				"yet to compare its log after a start, and no demoted node has yet to transfer a leadership; " +

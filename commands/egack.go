@@ -61,7 +61,7 @@ var EGFail = Module{
 			"The later events of the same stream in the same EGREAD reply return to the group too, without using up an " +
 				"attempt, and the consumer must not process them. The consumer keeps the earlier events.",
 			"An event that has failed TRIES times is parked, and its stream continues without it. EGROUP PARKED shows the " +
-				"reason if the store has [format 5](../guides/consumer-groups.md#parked-events). Deleting the event also " +
+				"reason if the store has [format 5](../operating/upgrading.md#disk-formats). Deleting the event also " +
 				"deletes the reason.",
 		},
 		Returns: "1, or 0 if the event is already acknowledged, parked or leased to another consumer.",

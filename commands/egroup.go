@@ -101,7 +101,7 @@ var EGroup = Module{
 			"REPLAY redelivers all parked events, or those with the given receipts, with a full set of attempts. DISCARD " +
 				"permanently removes events from the parked list, but not from the store. Both return the number of parked " +
 				"events that they affected. DISCARD, and REPLAY with receipts, fail with ERR until the store has [format " +
-				"5](../guides/consumer-groups.md#parked-events). ERR can also mean that one bucket has reached a limit; the " +
+				"5](../operating/upgrading.md#disk-formats). ERR can also mean that one bucket has reached a limit; the " +
 				"other buckets may still have done their part.",
 		},
 		Returns: "CREATE, UPDATE and DROP: OK. The others: see above.",

@@ -52,7 +52,7 @@ var EKeep = Module{
 			"Age is measured from the commit time, not from TIMESTAMP, which clients choose. Events without one count as " +
 				"stored when their bucket began to record commit times. MAXAGE is paused while the clock cannot be " +
 				"trusted: see " +
-				"[deletion-and-retention.md](../guides/deletion-and-retention.md#wrong-clocks).",
+				"[troubleshooting.md](../operating/troubleshooting.md#wrong-clocks).",
 			"After TIMEOUT, only some buckets may have the policy: repeat the command.",
 		},
 		Returns: "OK. LIST returns a map for each policy, with prefix and stream (one of them is null), max_age and " +

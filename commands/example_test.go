@@ -5,7 +5,7 @@ import (
 	"testing"
 )
 
-// TestExample runs the module of docs/guides/write-a-command.md beside the built-in
+// TestExample runs the module of docs/internals/add-a-command.md beside the built-in
 // ones.
 func TestExample(t *testing.T) {
 	set := Builtin()

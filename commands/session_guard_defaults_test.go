@@ -172,7 +172,7 @@ func TestGuard_NamesInAnyOrder(t *testing.T) {
 	}
 }
 
-// TestGuard_DecideOnFilter follows "Filters, tags and conditions" in docs/guides/write-a-command.md.
+// TestGuard_DecideOnFilter follows "Filters, tags and conditions" in docs/reference/modules.md.
 func TestGuard_DecideOnFilter(t *testing.T) {
 	n := newModuleNode(t, nil)
 	filter := event.Filter{

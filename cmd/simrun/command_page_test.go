@@ -11,11 +11,11 @@ import (
 	"sierradb/internal/heavy"
 )
 
-// TestWriteACommand does what docs/guides/write-a-command.md says, in a copy of the files that it names, and lets the
+// TestWriteACommand does what docs/internals/add-a-command.md says, in a copy of the files that it names, and lets the
 // simulator use the new command.
 func TestWriteACommand(t *testing.T) {
 	heavy.Skip(t)
-	page, err := os.ReadFile("../../docs/guides/write-a-command.md")
+	page, err := os.ReadFile("../../docs/internals/add-a-command.md")
 	if err != nil {
 		t.Fatal(err)
 	}

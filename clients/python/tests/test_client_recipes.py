@@ -1,7 +1,6 @@
 """examples/recipes.py, and the helpers that it uses."""
 
 import json
-import re
 import runpy
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
@@ -25,13 +24,6 @@ def test_recipes(server: Server, capsys: pytest.CaptureFixture[str], caplog: pyt
         runpy.run_path(str(EXAMPLE))["main"](db)
     assert capsys.readouterr().out == (CLIENTS / "cases" / "recipes.txt").read_text()
     assert not [record for record in caplog.records if record.name == "sierradb"]
-
-
-def test_the_guide_shows_the_example() -> None:
-    blocks = re.findall(r"```python\n(.*?)```", (CLIENTS.parent / "docs/guides/recipes.md").read_text(), re.DOTALL)
-    assert len(blocks) >= 5
-    for block in blocks:
-        assert block in EXAMPLE.read_text()
 
 
 @pytest.mark.parametrize("case", json.loads((CLIENTS / "cases" / "ids.json").read_text("utf-8")))

@@ -29,7 +29,7 @@ var clockAhead = clockDays * 86_400_000
 `,
 }
 
-// TestClock follows "Wrong clocks" in docs/guides/deletion-and-retention.md.
+// TestClock follows "Wrong clocks" in docs/operating/troubleshooting.md.
 func TestClock(t *testing.T) {
 	if testing.Short() {
 		t.Skip("it builds another server")

@@ -57,15 +57,15 @@ func followPage(t *testing.T, path string) {
 	sh := startShell(t)
 	for len(blocks) > 0 {
 		language, script, shown := blocks[0][1], blocks[0][2], ""
-		if language != "sh" && language != "python" {
+		if language != "sh" && language != "python" && language != "ts" {
 			t.Fatalf("this block is neither commands nor their output:\n%s", script)
 		}
 		blocks = blocks[1:]
 		if len(blocks) > 0 && blocks[0][1] == "text" {
 			shown, blocks = blocks[0][2], blocks[1:]
 		}
-		if language == "python" {
-			continue // the tests of clients/python run it
+		if language != "sh" {
+			continue // the tests of the clients run it
 		}
 		if got := sh.run(t, script); !matches(strings.ReplaceAll(shown, "...", "<any>"), got) {
 			t.Fatalf("%s\nprints\n%s\nbut the page shows\n%s", script, got, shown)
@@ -76,13 +76,8 @@ func followPage(t *testing.T, path string) {
 // codeBlock matches a fenced block, with its language and its content as groups.
 var codeBlock = regexp.MustCompile("(?ms)^```(\\w*)\n(.*?)^```$")
 
-// shellSetup ends the shell's servers with it, and replaces "aws s3 cp" by a copy in which s3:// is a local folder.
-const shellSetup = `
-trap 'kill -9 $(jobs -p) 2> /dev/null; wait' EXIT
-aws() {
-	[ "$1 $2 $3 $#" = "s3 cp --only-show-errors 5" ] && mkdir -p s3:/my-backups && cp "$4" "$5"
-}
-`
+// shellSetup ends the shell's servers with it.
+const shellSetup = "trap 'kill -9 $(jobs -p) 2> /dev/null; wait' EXIT\n"
 
 // A shell is a bash that keeps its variables, functions and jobs from one script to the next.
 type shell struct {

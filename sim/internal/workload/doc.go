@@ -10,6 +10,6 @@
 // A dialogue is a series of requests of one client in which each request depends on the previous reply, such as reading
 // a stream page by page. The dialogue checks its replies against each other, using only what the client knows.
 //
-// Each file has the workloads of related commands together with their checks. docs/guides/write-a-command.md shows how
+// Each file has the workloads of related commands together with their checks. docs/internals/add-a-command.md shows how
 // to add a workload. The commands of consumer groups are in package groups.
 package workload

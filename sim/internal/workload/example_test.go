@@ -8,7 +8,7 @@ import (
 	"sierradb/sim/internal/world"
 )
 
-// TestExample tries the workload of docs/guides/write-a-command.md on histories made
+// TestExample tries the workload of docs/internals/add-a-command.md on histories made
 // by hand.
 func TestExample(t *testing.T) {
 	traffic := Traffic()
