@@ -78,7 +78,7 @@ func (a *Aggregate[S]) load(ctx context.Context, c *Client, s StreamID, saves bo
 	}
 	var stored lastSnapshot[S]
 	if a.Snapshots != (Snapshots{}) {
-		if stored, err = readSnapshot[S](ctx, c, s, a.Snapshots.Revision); err != nil {
+		if stored, err = readSnapshot[S](ctx, c, s, a.revision()); err != nil {
 			return state, 0, err
 		}
 	}
@@ -87,9 +87,18 @@ func (a *Aggregate[S]) load(ctx context.Context, c *Client, s StreamID, saves bo
 		f, err = a.fold(ctx, c, s, snapshot[S]{})
 	}
 	if err == nil && saves && stored.isRead && f.last != nil && f.count >= a.Snapshots.Every {
-		f.write(ctx, c, s, a.Snapshots.Revision, stored.expected)
+		f.write(ctx, c, s, a.revision(), &stored)
 	}
 	return f.state, f.next, err
+}
+
+// revision returns the revision as it is stored. A state that may lack deleted events must not reach an aggregate that
+// refuses those.
+func (a *Aggregate[S]) revision() string {
+	if a.AllowDeleted {
+		return a.Snapshots.Revision + "+allow-deleted"
+	}
+	return a.Snapshots.Revision
 }
 
 // folded is a state after count more events. It has no last event if that is erased: no load would accept it.

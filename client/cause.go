@@ -1,9 +1,9 @@
 package client
 
 import (
+	"errors"
 	"fmt"
 	"sync"
-	"sync/atomic"
 
 	"github.com/google/uuid"
 )
@@ -11,10 +11,14 @@ import (
 // A cause is one try of a job, or a request. All its values of [Once] share it.
 type cause struct {
 	lineage
-	group, key  string      // those of a job, and empty for a request; key is the partition key
-	mistake     string      // why it can't cause a transaction
-	steps       sync.Map    // the names of those that a call has taken
-	hasReturned atomic.Bool // the handler of the job has
+	group, key string         // those of a job, and empty for a request; key is the partition key
+	mistake    string         // why it can't cause a transaction
+	steps      sync.Map       // the names of those that a call has taken
+	calls      sync.WaitGroup // those that have begun before the handler returned
+
+	mu          sync.Mutex // guards the fields below
+	hasReturned bool       // the handler of the job has
+	lateErr     error      // of the calls that have ended since then
 }
 
 // causeKey is the key under which the context of a handler has the cause of its job.
@@ -25,4 +29,37 @@ func (c *cause) isJob() bool { return c.group != "" }
 // idOf returns the id of the event with the index n in the transaction of a step.
 func (c *cause) idOf(step string, n int) uuid.UUID {
 	return IDFrom(c.id, fmt.Sprintf("%s %s %s %d", c.group, c.key, step, n))
+}
+
+// track runs a call of [Once], and reports whether it has ended after the handler.
+func (c *cause) track(call func() error) (isLate bool) {
+	c.mu.Lock()
+	if !c.hasReturned {
+		c.calls.Add(1)
+		defer c.calls.Done()
+	}
+	c.mu.Unlock()
+	err := call()
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.hasReturned {
+		c.lateErr = errors.Join(c.lateErr, err)
+	}
+	return c.hasReturned
+}
+
+// noteReturn notes that the handler has returned.
+func (c *cause) noteReturn() {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.hasReturned = true
+}
+
+// awaitCalls waits for the calls that the handler has left running, and returns their errors.
+func (c *cause) awaitCalls() error {
+	c.noteReturn()
+	c.calls.Wait()
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return c.lateErr
 }

@@ -1,6 +1,9 @@
 package client
 
 import (
+	"context"
+	"errors"
+	"runtime"
 	"testing"
 
 	"github.com/google/uuid"
@@ -26,5 +29,28 @@ func TestIDCases(t *testing.T) {
 		if got := origin.idOf(c.Once.Step, c.Once.N); got != c.Gives {
 			t.Errorf("%+v: got %s, want %s", *c.Once, got, c.Gives)
 		}
+	}
+}
+
+func TestWork_TakesTheErrorOfACallThatOutlastsItsHandler(t *testing.T) {
+	db := &Client{shared: &shared{}}
+	noFunds := errors.New("no funds")
+	handle := func(_ context.Context, job Job) error {
+		begun := make(chan struct{})
+		go job.origin.track(func() error {
+			close(begun)
+			for hasReturned := false; !hasReturned; runtime.Gosched() {
+				job.origin.mu.Lock()
+				hasReturned = job.origin.hasReturned
+				job.origin.mu.Unlock()
+			}
+			return noFunds
+		})
+		<-begun
+		return nil
+	}
+	w := &working{Worker: &Worker{Group: "g", Handle: handle}, c: db}
+	if err := w.call(t.Context(), Job{}); !errors.Is(err, noFunds) {
+		t.Errorf("got %v, want the error of the call", err)
 	}
 }

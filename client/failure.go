@@ -30,7 +30,8 @@ func (e *LaterError) Error() string {
 // events of its stream wait, too. The wait may end early, and ends after 24 days, so a handler that depends on the time
 // checks it and returns Later again. It serves a few irregular waits: for timeouts, create a [Group] with After.
 //
-// A time before 1973 is a missing value or has a wrong unit, so the result is then an ordinary error.
+// A time before 1973 is a missing value or has a wrong unit, so the result is then an ordinary error. A handler may
+// wrap the result, but if it joins that with another error, the event has failed.
 func Later(t time.Time) error {
 	if t.Before(time.UnixMilli(1e11)) {
 		return invalidArg("Later has got the time %s: pass one such as time.Now().Add(30 * time.Second)", t.UTC())
@@ -38,17 +39,34 @@ func Later(t time.Time) error {
 	return &LaterError{Time: t}
 }
 
+// laterOf returns the LaterError in err, or nil if err has none or also has another error.
+func laterOf(err error) (later *LaterError) {
+	switch e := err.(type) {
+	case *LaterError:
+		return e
+	case interface{ Unwrap() error }:
+		return laterOf(e.Unwrap())
+	case interface{ Unwrap() []error }:
+		for _, part := range e.Unwrap() {
+			later = laterOf(part)
+			if later == nil {
+				return nil
+			}
+		}
+	}
+	return later
+}
+
 // defaultDelays are the pauses after the first tries; the last is that after all further ones.
 var defaultDelays = []time.Duration{time.Second, 10 * time.Second, 100 * time.Second, 10 * time.Minute}
 
 // giveBack tells the group that a handler has returned an error.
 func (w *working) giveBack(j *Job, why error) error {
-	isParked := errors.Is(why, ErrPark)
-	if later, _ := errors.AsType[*LaterError](why); later != nil && !isParked {
+	if later := laterOf(why); later != nil {
 		return w.postpone(j, later)
 	}
 	w.c.log().Warn("an event has failed", "group", w.Group, "event", j.ID, "tries", j.Tries, "error", why)
-	if isParked {
+	if errors.Is(why, ErrPark) {
 		return w.fail(j, why, "PARK")
 	}
 	before := max(j.Tries-1, 0)

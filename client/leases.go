@@ -78,7 +78,8 @@ func (w *working) handle(jobs []Job) error {
 		why := w.call(leased, *j)
 		b.end(j, why == nil)
 		if why != nil {
-			if leased.Err() != nil && !errors.Is(why, ErrLeaseLost) { // "context canceled" would explain nothing
+			// "context canceled" would explain nothing.
+			if leased.Err() != nil && !errors.Is(why, ErrLeaseLost) && laterOf(why) == nil {
 				why = fmt.Errorf("%w: %w", ErrLeaseLost, why)
 			}
 			err = w.giveBack(j, why)
@@ -95,7 +96,7 @@ func (w *working) handle(jobs []Job) error {
 // call runs the handler in its span, and turns a panic into an error.
 func (w *working) call(ctx context.Context, j Job) (err error) {
 	origin := &cause{lineage: lineageOf(j.ID, j.Metadata), group: cmp.Or(w.IDsOf, w.Group), key: j.PartitionKey.String()}
-	defer origin.hasReturned.Store(true)
+	defer origin.noteReturn()
 	j.origin = origin
 	ctx = context.WithValue(ctx, causeKey{}, origin)
 	if tracing := w.c.o.Tracing; tracing != nil {
@@ -109,7 +110,10 @@ func (w *working) call(ctx context.Context, j Job) (err error) {
 			w.c.log().Error("a handler has panicked", "group", w.Group, "event", j.ID, "stack", string(debug.Stack()))
 		}
 	}()
-	return w.Handle(ctx, j)
+	if err := w.Handle(ctx, j); err != nil {
+		return err
+	}
+	return origin.awaitCalls()
 }
 
 // confirm renews the leases if they may be about to end, as after a pause of the program. An answer that has taken

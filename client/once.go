@@ -71,7 +71,7 @@ func (o *Once) ID() uuid.UUID { return o.cause.idOf(o.step, 0) }
 // Commit is [Client.Commit]. If a job comes again, its first events stand. If a request comes again with other events,
 // the error is [ErrIDConflict], because its id was probably used for two requests.
 func (o *Once) Commit(ctx context.Context, events ...NewEvent) (Outcome, error) {
-	return o.inStep(ctx, func() (Outcome, error) {
+	return o.inStep(ctx, func(func()) (Outcome, error) {
 		effects, err := o.effectsOf(ctx, events)
 		if err != nil {
 			return Outcome{}, err
@@ -150,7 +150,7 @@ func decideOnce[T any](
 		}
 		return o.effectsOf(ctx, decision)
 	}
-	return o.inStep(ctx, func() (Outcome, error) {
+	return o.inStep(ctx, func(keepStep func()) (Outcome, error) {
 		outcome, err := run(watched)
 		switch {
 		case hasRefused: // the error may be a conflict of another append
@@ -160,6 +160,7 @@ func decideOnce[T any](
 		case err != nil || len(outcome.Events) > 0:
 			return outcome, err
 		}
+		keepStep()
 		if isStored, failure := o.isStored(ctx, in); isStored || failure != nil {
 			return Outcome{Repeated: isStored}, failure
 		}
@@ -190,9 +191,10 @@ func (o *Once) isStored(ctx context.Context, in scope) (bool, error) {
 	}
 }
 
-// inStep runs a call that takes the step. A second transaction of a step would be taken for a repeat of the first, and
-// be lost. A call that fails or panics frees its step.
-func (o *Once) inStep(ctx context.Context, call func() (Outcome, error)) (Outcome, error) {
+// inStep runs a call that takes the step. A second transaction of a step would be taken for a repeat of the first, or
+// the first for a repeat of the second. So only an error that proves that nothing was stored frees the step, and none
+// does once a decision has looked for its earlier effect.
+func (o *Once) inStep(ctx context.Context, call func(keepStep func()) (Outcome, error)) (outcome Outcome, err error) {
 	if o.cause.mistake != "" {
 		return Outcome{}, invalidArg("%s", o.cause.mistake)
 	}
@@ -201,18 +203,19 @@ func (o *Once) inStep(ctx context.Context, call func() (Outcome, error)) (Outcom
 			"lost; pass the job to Once")
 	}
 	if _, isTaken := o.cause.steps.LoadOrStore(o.step, true); isTaken {
-		return Outcome{}, invalidArg("the step %q of this cause already has a transaction: give each transaction a step "+
-			`of its own that is the same in each try, as in db.Once(job).Step("invoice")`, o.step)
+		return Outcome{}, invalidArg("the step %q of this cause is taken by an earlier call, even if that has failed: "+
+			"give each transaction, also a fallback, a step of its own that is the same in each try, as in "+
+			`once.Step("invoice"). To repeat a call, let the job fail, or call OnceForRequest again`, o.step)
 	}
-	hasSucceeded := false
-	defer func() {
-		if !hasSucceeded {
-			o.cause.steps.Delete(o.step)
-		}
-	}()
-	outcome, err := call()
-	hasSucceeded = err == nil
-	if o.cause.hasReturned.Load() {
+	isKept := false
+	isLate := o.cause.track(func() error {
+		outcome, err = call(func() { isKept = true })
+		return err
+	})
+	if _, hasCode := errors.AsType[*Error](err); hasCode && !isKept && !errors.Is(err, ErrUnknown) {
+		o.cause.steps.Delete(o.step)
+	}
+	if isLate {
 		o.c.warn("a call of Once has ended after its handler, so the event could count as done without its effect; " +
 			"wait for the call before the handler returns")
 	}

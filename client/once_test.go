@@ -57,11 +57,27 @@ func TestOnce_FailedDeciderIsNoRepeat(t *testing.T) {
 		defer func() { _ = recover() }()
 		once.DecideStream(within(t), stream, func([]client.Event) ([]client.NewEvent, error) { panic("a bug") })
 	}()
+	_, err := once.Commit(within(t), client.NewEvent{Stream: "a", Name: "Rejected"})
+	wantError(t, err, client.ErrInvalidArg, "is taken by an earlier call")
 	ofAnotherAppend := &client.Error{Code: "IDCONFLICT", Text: "the id is taken; it differs in: content"}
-	_, err := once.DecideStream(within(t), stream, func([]client.Event) ([]client.NewEvent, error) {
+	_, err = once.Step("b").DecideStream(within(t), stream, func([]client.Event) ([]client.NewEvent, error) {
 		return nil, ofAnotherAppend
 	})
 	wantError(t, err, ofAnotherAppend, "")
+}
+
+func TestOnce_KeepsItsStepAfterAnUnknownOutcome(t *testing.T) {
+	ctx, cancel := context.WithCancel(within(t))
+	defer cancel()
+	once := play(t, func(c *fakeConn) {
+		c.next()
+		cancel()
+		c.awaitClose()
+	}).client().OnceForRequest(uuid.New())
+	_, err := once.Commit(ctx, client.NewEvent{Stream: "a", Name: "Placed"})
+	wantError(t, err, client.ErrUnknown, "")
+	_, err = once.Commit(within(t), client.NewEvent{Stream: "a", Name: "Rejected"})
+	wantError(t, err, client.ErrInvalidArg, "is taken by an earlier call")
 }
 
 // An older node names no difference, and searches all partitions for an id.
@@ -106,6 +122,9 @@ func TestWork_ReportsMistakesOfHandlers(t *testing.T) {
 		func(context.Context, client.Job) error { panic("a bug") },
 		func(context.Context, client.Job) error { return client.Later(time.UnixMilli(1_800_000_000)) },
 		func(context.Context, client.Job) error { return (*client.LaterError)(nil) },
+		func(context.Context, client.Job) error {
+			return errors.Join(errors.New(strings.Repeat("x", 40)), client.Later(time.Now()))
+		},
 	}
 	for range handlers {
 		_, err := db.Append(ctx, client.NewEvent{Stream: "a", Name: "Placed"})
@@ -121,7 +140,8 @@ func TestWork_ReportsMistakesOfHandlers(t *testing.T) {
 		noError(t, err)
 		reasons = append(reasons, fmt.Sprintf("%.40s", job.Reason))
 	}
-	if got := strings.Join(reasons, "; "); got != "panic: a bug; INVALIDARG Later has got the time 1970-0; <nil>" {
+	want := "panic: a bug; INVALIDARG Later has got the time 1970-0; <nil>; " + strings.Repeat("x", 40)
+	if got := strings.Join(reasons, "; "); got != want {
 		t.Errorf("the reasons of the parked events are %q", got)
 	}
 }

@@ -34,6 +34,7 @@ type lastSnapshot[S any] struct {
 	snapshot[S]
 	isRead   bool
 	expected Expected // for the next snapshot
+	revision string   // of the last event, even if that does not fit
 }
 
 const snapshotName = "Snapshot"
@@ -64,8 +65,9 @@ func readSnapshot[S any](ctx context.Context, c *Client, s StreamID, revision st
 	e := &page.Events[0]
 	stored := lastSnapshot[S]{isRead: true, expected: Exactly(e.Version)}
 	about := objectOf(e.Metadata)
+	stored.revision = about.text("revision")
 	version, err := strconv.ParseUint(string(about["version"]), 10, 53)
-	fits := err == nil && e.Name == snapshotName && about.text("stream") == s.ID && about.text("revision") == revision
+	fits := err == nil && e.Name == snapshotName && about.text("stream") == s.ID && stored.revision == revision
 	if !fits || !json.Valid(e.Payload) {
 		return stored, nil
 	}
@@ -79,16 +81,21 @@ func readSnapshot[S any](ctx context.Context, c *Client, s StreamID, revision st
 }
 
 // write only warns of a failure. A wrong version is none: another client has just written a snapshot.
-func (p *snapshot[S]) write(ctx context.Context, c *Client, s StreamID, revision string, expected Expected) {
+func (p *snapshot[S]) write(ctx context.Context, c *Client, s StreamID, revision string, replaced *lastSnapshot[S]) {
 	to := snapshotsOf(s)
 	payload, err := encodeState(p.state)
 	if err == nil {
 		metadata := fmt.Appendf(nil, `{"stream":%s,"revision":%s,"version":%d,"id":"%s"}`,
 			jsonString(s.ID), jsonString(revision), p.last.version, p.last.id)
 		_, err = c.WithStrict(false).Append(ctx, NewEvent{
-			Stream: to.ID, PartitionKey: to.PartitionKey, Name: snapshotName, Expected: expected,
+			Stream: to.ID, PartitionKey: to.PartitionKey, Name: snapshotName, Expected: replaced.expected,
 			Payload: payload, Metadata: metadata,
 		})
+	}
+	if err == nil && replaced.revision != "" && replaced.revision != revision {
+		c.logOnce("loads get slower without snapshots", fmt.Sprintf("a snapshot has replaced one of another revision; "+
+			"that is expected once for each stream after a new revision, but only one aggregate of a stream can have "+
+			"snapshots: %q had %q, and now has %q", to.ID, replaced.revision, revision))
 	}
 	if err != nil && ctx.Err() == nil && !errors.Is(err, ErrWrongVersion) && !errors.Is(err, ErrClosed) {
 		c.logOnce("loads get slower without snapshots", fmt.Sprintf("a snapshot can't be written; %q: %v", to.ID, err))

@@ -1,6 +1,7 @@
 """`once`, aggregates and workers: mistakes of this language, and older nodes. clients/cases has what all share."""
 
 import asyncio
+import copy
 import pickle
 import time
 import uuid
@@ -188,9 +189,10 @@ def test_a_handler_is_warned_of_results_and_causes_that_mislead(
     db.work(stream, lambda job: results[job.version](job), until_end=True, delay=5000)
     causes = ["more than an hour", "returned False", "returned events", "the id of a job"]
     assert all(cause in text for cause, text in zip(causes, logged(caplog), strict=True))
-    assert other.once(pickle.loads(pickle.dumps(jobs[0]))).id == other.once(jobs[0]).id
-    with pytest.raises(TypeError, match="the job that work has passed"):
-        other.once(replace(jobs[0]))
+    for copied in pickle.loads(pickle.dumps(jobs[0])), copy.deepcopy(jobs[0]), replace(jobs[0]):
+        assert copied.id == jobs[0].id
+        with pytest.raises(TypeError, match="the job that work has passed"):
+            other.once(copied)
     db.close()
 
 
@@ -216,6 +218,38 @@ def test_a_call_of_once_that_nobody_awaits_fails_its_event(store: TemporaryServe
             return [job async for job in db.parked(stream)]
 
     assert ["await that call" in job.reason for job in asyncio.run(work())] == [True]
+
+
+@pytest.mark.parametrize(("is_aside", "is_repeated"), [(True, False), (True, True), (False, False)])
+def test_a_call_of_once_that_has_failed_in_another_task_gets_a_warning(
+    store: TemporaryServer, stream: str, caplog: pytest.LogCaptureFixture, is_aside: bool, is_repeated: bool
+) -> None:
+    async def work() -> None:
+        async with store.connect_async() as db:
+
+            async def handle(job: Job) -> None:
+                call = db.once(job).commit([New(f"bill-{stream}", "Billed", expected=7)])
+                with pytest.raises(sierradb.WrongVersion):
+                    await (asyncio.ensure_future(call) if is_aside else call)
+                if is_repeated:
+                    await db.once(job).commit([New(f"bill-{stream}", "Billed")])
+
+            await db.create_group(stream, prefix=stream, tries=1)
+            await db.append(stream, "Placed")
+            await db.work(stream, handle, until_end=True)
+
+    asyncio.run(work())
+    assert ["in another task" in text for text in logged(caplog)] == [True] * (is_aside and not is_repeated)
+
+
+def test_a_step_stays_taken_after_an_unknown_outcome() -> None:
+    node = Mock(lambda words: b"-TIMEOUT no majority\r\n" if words[0] == b"EMAPPEND" else greeting(words))
+    with SierraDB(node.address, patience=0) as db:
+        once = db.once(uuid.uuid4())
+        with pytest.raises(sierradb.Unknown):
+            once.commit([New("a", "Placed")])
+        with pytest.raises(SierraError, match="is taken by an earlier call"):
+            once.commit([New("a", "Rejected")])
 
 
 def test_a_request_has_the_bytes_that_other_languages_write(store: TemporaryServer, stream: str) -> None:

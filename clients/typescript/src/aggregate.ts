@@ -4,7 +4,7 @@ import type { Event, Events } from './event.js';
 import { ERASED } from './forget.js';
 import { visitHistory, type Anchor, type Source } from './history.js';
 import { checkCallback, checkFlag, checkOptions, kindOf } from './options.js';
-import { payloadOf, readSnapshots, writeSnapshot, type Snapshot } from './snapshot.js';
+import { payloadOf, readSnapshots, revisionOf, writeSnapshot, type Snapshot } from './snapshot.js';
 import { evolved, isCopyOf } from './state.js';
 
 /**
@@ -80,11 +80,12 @@ export async function load<State, E extends Events>(
 ): Promise<Loaded<State>> {
   if (!(aggregate instanceof Aggregate)) throw new TypeError(`aggregate must be a new Aggregate({ initial, evolve }), got ${kindOf(aggregate)}`);
   const { snapshot: settings } = aggregate;
-  const stored = settings && (await readSnapshots(connection, source, settings.revision));
+  const revision = settings ? revisionOf(settings.revision, aggregate.allowDeleted) : '';
+  const stored = settings && (await readSnapshots(connection, source, revision));
   const resumed = stored?.snapshot && (await fold(connection, source, aggregate, stored.snapshot));
   const { state, version, count, last } = resumed ?? (await fold(connection, source, aggregate))!;
   if (saves && stored && last && count >= settings.every) {
-    await writeSnapshot(connection, source, settings.revision, { state, last }, stored.expected);
+    await writeSnapshot(connection, source, revision, { state, last }, stored);
   }
   return { state, version: version < 0 ? undefined : version };
 }

@@ -5,20 +5,38 @@ export type Duration = { readonly [Unit in keyof typeof units]?: number | undefi
 
 const units = { weeks: 604_800_000, days: 86_400_000, hours: 3_600_000, minutes: 60_000, seconds: 1000, milliseconds: 1 };
 
-/** Refuses a number, which has no unit. `name` is that of the duration in errors. */
+/** Refuses a number, which has no unit, and a duration that is not positive. `name` is that of the duration in errors. */
 export function millisecondsOf(name: string, duration: Duration | number | undefined): number {
-  const expected = `${name} needs a unit, as in { days: 30 }: it takes { ${Object.keys(units).join(', ')} }`;
-  if (typeof duration !== 'object' || duration === null) throw new TypeError(`${expected}, got ${kindOf(duration)}`);
+  const parts = partsOf(name, duration);
+  const negative = parts.find((part) => part.milliseconds < 0);
+  if (negative) throw new TypeError(`${name}.${negative.unit} must be a number that is not negative`);
+  if (parts.every((part) => part.milliseconds === 0)) throw new TypeError(`${expectedOf(name)}, but has none above 0`);
+  return sumOf(parts);
+}
+
+/** `millisecondsOf` for a duration that may be zero or negative, such as the time that is left until a deadline. */
+export function signedMillisecondsOf(name: string, duration: Duration): number {
+  const parts = partsOf(name, duration);
+  if (parts.length === 0) throw new TypeError(`${expectedOf(name)}, but has none`);
+  return sumOf(parts);
+}
+
+type Part = { unit: string; milliseconds: number };
+
+const expectedOf = (name: string): string => `${name} needs a unit, as in { days: 30 }: it takes { ${Object.keys(units).join(', ')} }`;
+
+const sumOf = (parts: Part[]): number => Math.round(parts.reduce((total, part) => total + part.milliseconds, 0));
+
+function partsOf(name: string, duration: Duration | number | undefined): Part[] {
+  if (typeof duration !== 'object' || duration === null) throw new TypeError(`${expectedOf(name)}, got ${kindOf(duration)}`);
   // The fields of a Temporal.Duration are not its own, and a part that is left out would shorten the duration.
   const fields = duration as Record<string, unknown>;
   const unknown = Object.keys(duration).find((unit) => !Object.hasOwn(units, unit)) ?? ['years', 'months'].find((unit) => fields[unit]);
-  if (unknown !== undefined) throw new TypeError(`${expected}, but has ${unknown}`);
-  let total = 0;
-  for (const [unit, milliseconds] of Object.entries(units)) {
-    const count = fields[unit] ?? 0;
-    if (typeof count !== 'number' || !Number.isFinite(count) || count < 0) throw new TypeError(`${name}.${unit} must be a number that is not negative`);
-    total += count * milliseconds;
-  }
-  if (total === 0) throw new TypeError(`${expected}, but has none above 0`);
-  return Math.round(total);
+  if (unknown !== undefined) throw new TypeError(`${expectedOf(name)}, but has ${unknown}`);
+  return Object.entries(units).flatMap(([unit, milliseconds]) => {
+    const count = fields[unit];
+    if (count === undefined || count === null) return [];
+    if (typeof count !== 'number' || !Number.isFinite(count)) throw new TypeError(`${name}.${unit} must be a number that is finite`);
+    return [{ unit, milliseconds: count * milliseconds }];
+  });
 }

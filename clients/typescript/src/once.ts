@@ -109,7 +109,11 @@ export class Once<E extends Events = Events> {
         throw e;
       }
     };
-    return this.#inStep(async () => {
+    return this.#inStep(async (keepStep) => {
+      const isStored = () => {
+        keepStep();
+        return this.#isStored(scope);
+      };
       try {
         const appended = await run(watched);
         if (appended) return { ...appended, repeated: false };
@@ -118,10 +122,10 @@ export class Once<E extends Events = Events> {
         // A conflict that the decider throws is about the ids of another append.
         if (!hasRefused && (difference === 'metadata' || difference === 'content')) return { repeated: true };
         const mayBeRepeat = hasRefused || difference !== undefined || e instanceof IncompleteHistory;
-        if (mayBeRepeat && (await this.#isStored(scope))) return { repeated: true };
+        if (mayBeRepeat && (await isStored())) return { repeated: true };
         throw e;
       }
-      return (await this.#isStored(scope)) ? { repeated: true } : undefined;
+      return (await isStored()) ? { repeated: true } : undefined;
     });
   }
 
@@ -135,20 +139,25 @@ export class Once<E extends Events = Events> {
     }
   }
 
-  /** A second transaction of a step would be taken for a repeat of the first, and be lost. A call that fails frees its step. */
-  async #inStep<Result>(call: () => Promise<Result>): Promise<Result> {
+  /**
+   * A second transaction of a step would be taken for a repeat of the first, or the first for a repeat of the second. So only an
+   * error that proves that nothing was stored frees the step, and none does once a decision has looked for its earlier effect.
+   */
+  async #inStep<Result>(call: (keepStep: () => void) => Promise<Result>): Promise<Result> {
     const { steps, calls } = this.#cause;
     if (steps.has(this.#step)) {
-      throw new SierraError(`INVALIDARG the step "${this.#step}" of this cause already has a transaction: give each transaction a step of ` +
-        "its own that is the same in each try, as in db.once(job, 'invoice') or once.step('invoice')");
+      throw new SierraError(`INVALIDARG the step "${this.#step}" of this cause is taken by an earlier call, even if that has failed: ` +
+        "give each transaction, also a fallback, a step of its own that is the same in each try, as in once.step('invoice'). " +
+        'To repeat a call, let the job fail, or call db.once(request) again');
     }
     steps.add(this.#step);
-    const result = call();
+    let isKept = false;
+    const result = call(() => (isKept = true));
     calls.add(result);
     try {
       return await result;
     } catch (e) {
-      steps.delete(this.#step);
+      if (!isKept && e instanceof SierraError) steps.delete(this.#step);
       throw e;
     } finally {
       calls.delete(result);

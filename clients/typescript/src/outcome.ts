@@ -1,5 +1,5 @@
 /** How a handler ends, other than by returning or failing. */
-import { millisecondsOf, type Duration } from './duration.js';
+import { signedMillisecondsOf, type Duration } from './duration.js';
 import type { Mistakes } from './mistakes.js';
 
 /** Thrown or returned by a handler, it parks the event without further tries. Its message is the reason. */
@@ -21,7 +21,7 @@ export class Later extends Error {
   /** `when` is a Date, milliseconds since 1970, or a duration from now such as `{ seconds: 30 }`. */
   constructor(when: Date | number | Duration) {
     const isTime = when instanceof Date || typeof when === 'number';
-    const time = new Date(isTime ? when : Date.now() + millisecondsOf('Later', when));
+    const time = new Date(isTime ? when : Date.now() + signedMillisecondsOf('Later', when));
     if (isTime && !(time.getTime() >= timeMin)) {
       throw new TypeError(`Later takes a Date, milliseconds since 1970 or a duration such as { seconds: 30 }, got ${String(when)}`);
     }

@@ -11,8 +11,8 @@ import { bytesOf, fieldsOf, quoted, valueOf } from './values.js';
 /** A state, and the last event in it. */
 export type Snapshot = { state: unknown; last: Anchor };
 
-/** The stream of snapshots as it was read. `snapshot` is its last event if that fits, and `expected` its version. */
-export type Snapshots = { snapshot: Snapshot | undefined; expected: number | 'empty' };
+/** The stream of snapshots as it was read. `snapshot` is its last event if that fits, `expected` its version, and `revision` its revision. */
+export type Snapshots = { snapshot: Snapshot | undefined; expected: number | 'empty'; revision?: unknown };
 
 const name = 'Snapshot';
 // The user lacks the right, the id of the stream is too long, or the snapshot is corrupt.
@@ -22,6 +22,9 @@ const streamOf = ({ stream }: Source): string => (hasHashTag(stream) ? `snapshot
 
 // With one key, no restore leaves a snapshot ahead of its events.
 const keyWords = ({ stream, partitionKey }: Source): Word[] => ['PARTITION_KEY', partitionKey || keyOf(stream)];
+
+/** The revision as it is stored. A state that may lack deleted events must not reach an aggregate that refuses those. */
+export const revisionOf = (revision: string, allowDeleted: boolean): string => (allowDeleted ? `${revision}+allow-deleted` : revision);
 
 /** The JSON of a state. It throws if the state would not come back as it is. */
 export function payloadOf(state: unknown, what: string): Buffer {
@@ -37,8 +40,8 @@ export async function readSnapshots(connection: Connection, source: Source, revi
   try {
     const words = ['ESCAN', streamOf(source), '+', '-', 'COUNT', 1, ...keyWords(source)];
     const { events: [last], first_version: first } = await connection.ask<{ events: Stored[]; first_version?: number }>(words);
-    if (last) return { snapshot: snapshotOf(last, source, revision), expected: last.stream_version };
-    return { snapshot: undefined, expected: first ? first - 1 : 'empty' };
+    if (!last) return { snapshot: undefined, expected: first ? first - 1 : 'empty' };
+    return { snapshot: snapshotOf(last, source, revision), expected: last.stream_version, revision: fieldsOf(valueOf(last.metadata))?.revision };
   } catch (e) {
     if (!(e instanceof SierraError && unreadable.includes(e.code))) throw e;
     connection.mistakes.warn(`a snapshot can't be read, so the whole stream is read; "${streamOf(source)}": ${e.message}`);
@@ -56,12 +59,16 @@ function snapshotOf(e: Stored, source: Source, wanted: string): Snapshot | undef
 
 /** A failure only warns. WRONGVER is none: another client has just written a snapshot. */
 export async function writeSnapshot(
-  connection: Connection, source: Source, revision: string, { state, last }: Snapshot, expected: Snapshots['expected'],
+  connection: Connection, source: Source, revision: string, { state, last }: Snapshot, { expected, revision: replaced }: Snapshots,
 ): Promise<void> {
   try {
     const metadata = Buffer.from(`{"stream":${quoted(source.stream)},"revision":${quoted(revision)},"version":${last.version},"id":"${last.id}"}`);
     const one = sent({ stream: streamOf(source), name, data: payloadOf(state, 'state'), metadata, expected });
     await connection.ask(['EAPPEND', ...one.words, ...keyWords(source)], [one]);
+    if (typeof replaced === 'string' && replaced !== '' && replaced !== revision) {
+      connection.mistakes.warn('a snapshot has replaced one of another revision; that is expected once for each stream after a new revision, ' +
+        `but only one aggregate of a stream can have snapshots: "${streamOf(source)}" had "${replaced}", and now has "${revision}"`);
+    }
   } catch (e) {
     if (e instanceof WrongVersion || connection.closed) return;
     connection.mistakes.warn(`a snapshot can't be written, so loads get slower; "${streamOf(source)}": ${String(e)}`);

@@ -41,6 +41,7 @@ export type Client = {
   aside: Ask; // for extensions, which must not wait behind an acknowledgement
   mistakes: Mistakes;
   tracing?: Tracing | undefined;
+  slowAfter?: () => number; // replaces the constant, so that a test does not depend on the clock
 };
 
 const wait = 1000; // milliseconds that a read waits for events, before `signal` is looked at again
@@ -114,8 +115,24 @@ function runHandler({ group, mistakes, tracing }: Shared, idsOf: string, job: Jo
       mistakes.warn('a handler has returned before its call of once has ended, so the worker waits for that call; await it');
       await Promise.all(cause.calls);
     };
-    return tracing ? tracing.wrap(group, job, cause.lineage.trace, run) : run();
+    return tracing ? runThrough((traced) => tracing.wrap(group, job, cause.lineage.trace, traced), run) : run();
   });
+}
+
+/** Ends as `run` does, even if the hook `wrap` does not wait for it or hides its error. */
+async function runThrough(wrap: (run: () => Promise<void>) => Promise<void>, run: () => Promise<void>): Promise<void> {
+  const runs: Promise<void>[] = [];
+  try {
+    await wrap(() => {
+      const running = run();
+      running.catch(() => {}); // it may fail before it is awaited below
+      runs.push(running);
+      return running;
+    });
+  } finally {
+    await Promise.all(runs);
+  }
+  if (runs.length === 0) throw new TypeError('tracing.wrap has returned without calling the handler: call handle, and return its promise');
 }
 
 function pauseAfter(tries: number, delay: number | undefined): number {
@@ -249,7 +266,7 @@ class Batch {
       const overdue = hasTaken(maxLease);
       try {
         if (!overdue) await this.#renew(aside);
-        const isSlow = hasTaken(slowAfter) && !this.#worker.older; // a node without EGEXTEND can't take events back either
+        const isSlow = hasTaken(this.#worker.slowAfter?.() ?? slowAfter) && !this.#worker.older; // a node without EGEXTEND can't take events back either
         if (overdue || isSlow) this.#unwanted.push(...this.#waiting.splice(0).map((e) => e.receipt));
         await this.settle(aside);
       } catch {

@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict';
 import { randomUUID } from 'node:crypto';
 import { test, type TestContext } from 'node:test';
-import { Aggregate, Later, SierraDB, type Job } from 'sierradb';
+import { Aggregate, Later, SierraDB, Unknown, type Job } from 'sierradb';
 import { stateOf, type Ask } from '../src/groups.js';
 import { list, Server, wire } from './server.js';
 
@@ -35,6 +35,7 @@ test('wrong arguments are refused before anything is sent', async (t) => {
     [() => new Later(5000), /Later takes a Date/],
     [() => new Later(new Date(NaN)), /Later takes a Date/],
     [() => new Later('120' as never), /Later needs a unit/],
+    [() => new Later({}), /Later needs a unit/],
     [() => new Aggregate({ initial: () => 0, evolve }), /initial must be the state/],
     [() => new Aggregate({ initial: { cart: new (class Cart {})() }, evolve }), /instance of a class/],
     [() => new Aggregate({ initial: { at: new Date() }, evolve, snapshot }), /does not come back from JSON/],
@@ -110,4 +111,33 @@ test('an older node names no difference, searches all partitions, and has no Lat
 test('the state of a group shows full buckets', async () => {
   const ask = (() => Promise.resolve({ lag: 1, lag_ms: 2, pending: 0, delayed: 3, parked: 0, full_buckets: 4 })) as Ask;
   assert.deepEqual(await stateOf(ask, 'g'), { lag: 1, behind: 2, pending: 0, delayed: 3, parked: 0, fullBuckets: 4 });
+});
+
+test('Later takes a duration that has run out', () => {
+  for (const seconds of [0, -5]) assert.ok(new Later({ seconds }).time.getTime() <= Date.now() + seconds * 1000);
+});
+
+test('a tracing hook gets no failed event acknowledged', async (t) => {
+  const hooks: ((handle: () => Promise<void>) => unknown)[] = [(handle) => handle().catch(() => {}), (handle) => void handle(), () => {}];
+  const db = new SierraDB((await Server.start(t)).url, {
+    tracing: { current: () => undefined, wrap: async (_group, job, _parent, handle) => void (await hooks[job.version]!(handle)) },
+  });
+  t.after(() => db.close());
+  await db.createGroup('g', { tries: 1 });
+  await db.commit(hooks.map(() => ({ stream: 'a', name: 'Placed' })));
+  const errors: unknown[] = [];
+  await db.work('g', async () => {
+    await db.version('a');
+    throw new Error('no funds');
+  }, { untilEnd: true, onError: (error) => errors.push(error) });
+  assert.match(errors.join('\n'), /^Error: no funds\nError: no funds\n.*without calling the handler/);
+});
+
+test('a step stays taken after an unknown outcome', async (t) => {
+  const url = await wire(t, await Server.start(t), (request) => (request.includes('Placed') ? '-TIMEOUT no majority\r\n' : undefined));
+  const db = new SierraDB(url, { patience: 1 });
+  t.after(() => db.close());
+  const once = db.once(randomUUID());
+  await assert.rejects(once.commit([{ stream: 'a', name: 'Placed' }]), Unknown);
+  await assert.rejects(once.commit([{ stream: 'a', name: 'Rejected' }]), /is taken by an earlier call/);
 });

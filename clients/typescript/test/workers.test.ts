@@ -96,7 +96,8 @@ for (const c of JSON.parse(readFileSync('../cases/workers.json', 'utf8')) as Cas
     const alive = setInterval(() => {}, 1000); // as a connection would keep the process alive
     t.after(() => clearInterval(alive));
     const how = { signal: over.signal, onError: () => {}, ...(c.delay && { delay: c.delay }), ...(c.max_lease && { maxLease: c.max_lease }) };
-    await work({ ask, aside: ask, mistakes: new Mistakes(true) }, 'g', async (job) => {
+    const slowAfter = () => (slow && !c.max_lease && (c.released || c.older) ? 0 : Infinity);
+    await work({ ask, aside: ask, mistakes: new Mistakes(true), slowAfter }, 'g', async (job) => {
       got.handled.push(job.version);
       if (c.fails?.includes(job.version)) {
         const failure = failureOf(c, error.repeat(c.times ?? 1));

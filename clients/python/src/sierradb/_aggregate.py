@@ -52,6 +52,8 @@ class Aggregate(Generic[State]):
         if type(snapshot_every) is not int or snapshot_every < 1:
             raise TypeError("snapshot_every must be a number of events, such as 100")
         payload_of(self._initial(), "initial")
+        if allow_deleted:  # a state that may lack deleted events must not reach an aggregate that refuses those
+            self._revision = f"{revision}+allow-deleted"
 
 
 class Loaded(NamedTuple, Generic[State]):

@@ -1,5 +1,7 @@
 """The causes that `once` takes: the job of a handler, and the id of a request."""
 
+import asyncio
+import threading
 import uuid
 from dataclasses import dataclass, field
 
@@ -11,17 +13,38 @@ from ._strict import Strictness
 
 @dataclass(eq=False)
 class Cause:
-    """What the views of one cause share. It has no lock, because a job must remain fit for pickle."""
+    """What the views of one cause share."""
 
     lineage: Lineage
     group: str = ""  # of a job, and empty for a request
     key: str = ""  # the partition key of a job
     steps: dict[str, object] = field(default_factory=dict)  # the call that has taken each
     calls: set[object] = field(default_factory=set)  # those that have not ended
+    succeeded: set[str] = field(default_factory=set)  # steps
+    failures: list[tuple[str | None, object]] = field(default_factory=list)  # the step and the caller of each
+
+    def __reduce__(self) -> tuple[type[None], tuple[()]]:
+        """A pickled or deep copy of a job has no cause, because it would not know the steps that others take."""
+        return type(None), ()
+
+    def note_failure(self, step: str | None) -> None:
+        """`step` is None if the call has not got its step, so that no success of that step makes up for it."""
+        self.failures.append((step, _caller()))
+
+    def has_failed_elsewhere(self) -> bool:
+        """Whether a call has failed in another task or thread, and its step has never succeeded."""
+        return any(caller is not _caller() and step not in self.succeeded for step, caller in self.failures)
 
     def id_of(self, step: str, n: int) -> str:
         """The id of the event with the index `n` in the transaction of a step."""
         return id_from(self.lineage.id, f"{self.group} {self.key} {step} {n}")
+
+
+def _caller() -> object:
+    try:
+        return asyncio.current_task()
+    except RuntimeError:  # this thread has no event loop
+        return threading.current_thread()
 
 
 running: set[Cause] = set()  # the causes whose handlers run in this process
@@ -29,19 +52,18 @@ running: set[Cause] = set()  # the causes whose handlers run in this process
 
 def as_cause(job: Job, group: str) -> Cause:
     """Lets `once` take a job, whose ids are those of `group`."""
-    cause = Cause(lineage_of(job.id, job.metadata), group, job.key)
+    cause = Cause(lineage_of(job.id, job.raw_metadata), group, job.key)
     vars(job)["_cause"] = cause
     return cause
 
 
 def cause_of(strictness: Strictness, given: Job | str | uuid.UUID) -> Cause:
     """The cause of a job is the same in each call, and that of a request is a new one."""
-    if isinstance(given, Job) and "_cause" in vars(given):
-        cause: Cause = vars(given)["_cause"]
+    if isinstance(given, Job) and isinstance(cause := vars(given).get("_cause"), Cause):
         return cause
     if not isinstance(given, str | uuid.UUID):
         raise TypeError(
-            "once takes the job that work has passed to the handler, or the UUID of a request: "
+            "once takes the job that work has passed to the handler, and no copy of it, or the UUID of a request: "
             f"got another {type(given).__name__}"
         )
     try:
@@ -56,4 +78,4 @@ def cause_of(strictness: Strictness, given: Job | str | uuid.UUID) -> Cause:
             "once has got the id of a job, so the ids of two groups can collide and the lineage is lost; "
             "pass the job itself"
         )
-    return Cause(lineage_of(id, None))
+    return Cause(lineage_of(id, b""))

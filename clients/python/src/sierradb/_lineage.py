@@ -1,6 +1,7 @@
 """What the events of `once` take over from their cause. clients/cases/README.md specifies the bytes."""
 
 import re
+from codecs import BOM_UTF8
 from contextlib import AbstractContextManager
 from dataclasses import dataclass, replace
 from typing import Any, NamedTuple, Protocol, runtime_checkable
@@ -49,22 +50,23 @@ class Lineage(NamedTuple):
     trace: TraceContext | None
 
 
-def lineage_of(id: str, metadata: Any) -> Lineage:
-    """The lineage of a cause with an id and decoded metadata."""
+def lineage_of(id: str, raw_metadata: bytes) -> Lineage:
+    """The lineage of a cause with an id and metadata."""
+    metadata = _parsed(raw_metadata)
     traceparent = _text(metadata, "traceparent")
     trace = TraceContext(traceparent, _text(metadata, "tracestate")) if traceparent else None
     return Lineage(id, _text(metadata, "$correlationId") or id, trace)
 
 
 def names_other_cause(e: New, lineage: Lineage) -> bool:
-    own = value_of(_metadata(e))
+    own = _parsed(_metadata(e))
     return isinstance(own, dict) and own.get("$causationId", lineage.id) != lineage.id
 
 
 def with_lineage(e: New, lineage: Lineage, tagged: bool) -> New:
     """The event with the metadata and the tags of an effect. The fields of its own metadata stay."""
     metadata = _metadata(e)
-    own = value_of(metadata)
+    own = _parsed(metadata)
     tags = texts("tags", e.tags)
     tag = cut("$correlation:" + (_text(own, "$correlationId") or lineage.correlation), TAG_MAX)
     if tagged and tag not in tags and "\0" not in tag:  # the server would refuse every try
@@ -74,6 +76,11 @@ def with_lineage(e: New, lineage: Lineage, tagged: bool) -> New:
 
 def _metadata(e: New) -> bytes:
     return compact(e.metadata) or b"{}"
+
+
+def _parsed(metadata: bytes) -> Any:
+    """The other clients take metadata with a byte order mark as no JSON."""
+    return None if metadata.startswith(BOM_UTF8) else value_of(metadata)
 
 
 def _spliced(metadata: bytes, own: dict[str, Any], lineage: Lineage) -> bytes:

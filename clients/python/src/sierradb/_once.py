@@ -37,25 +37,33 @@ class Handled:
 
 
 class Call:
-    """Holds a step for its transaction. A second transaction of the step would be taken for a repeat of the first, and
-    be lost. A call that fails frees its step."""
+    """Holds a step for its transaction. A second transaction of the step would be taken for a repeat of the first, or
+    the first for a repeat of the second. So only an error that proves that nothing was stored frees the step, and none
+    does once a decision has looked for its earlier effect."""
 
     def __init__(self, cause: Cause, step: str) -> None:
         self._cause = cause
         self._step = step
         self._token = object()
+        self.keeps_step = False
         cause.calls.add(self._token)  # at once, so that a worker notices a call that nobody awaits
 
     def __enter__(self) -> None:
         if self._cause.steps.setdefault(self._step, self._token) is not self._token:  # atomic among threads
+            self._cause.note_failure(None)
             self._cause.calls.discard(self._token)
             raise SierraError(
-                f'INVALIDARG the step "{self._step}" of this cause already has a transaction: give each transaction a '
-                'step of its own that is the same in each try, as in db.once(job, "invoice") or once.step("invoice")'
+                f'INVALIDARG the step "{self._step}" of this cause is taken by an earlier call, even if that has '
+                "failed: give each transaction, also a fallback, a step of its own that is the same in each try, as in "
+                'once.step("invoice"). To repeat a call, let the job fail, or call db.once(request) again'
             )
 
-    def __exit__(self, failure: object, *_: object) -> None:
-        if failure:
+    def __exit__(self, _: object, failure: BaseException | None, __: object) -> None:
+        if failure is None:
+            self._cause.succeeded.add(self._step)
+        else:
+            self._cause.note_failure(self._step)
+        if isinstance(failure, SierraError) and not self.keeps_step:
             del self._cause.steps[self._step]
         self._cause.calls.discard(self._token)
 
@@ -86,7 +94,7 @@ class View(Generic[Committed, Decided, Returned]):
     def commit(self, events: Sequence[New], *, strict: bool | None = None) -> Committed:
         """Appends all events or none. If a job comes again, its first events stand. If a request comes again with other
         events, the call fails with IDCONFLICT, because its id was probably used for two requests."""
-        committed: Committed = self._call(self._commit(events, _strictly(strict)))
+        committed: Committed = self._run(self._commit(events, _strictly(strict)), holding=Call(self._cause, self._step))
         return committed
 
     @overload
@@ -126,7 +134,7 @@ class View(Generic[Committed, Decided, Returned]):
         strict = _strictly(strict)
         deciding = _decide.decide(self._commands, key, query, last, cache, strict, partial(self._effects, strict))
         is_stored = self._is_stored("", key, partial(has_prefix_of, query))
-        decided: Decided = self._call(_decide_once(deciding, is_stored), decider, cache)
+        decided: Decided = self._decide(deciding, is_stored, decider, cache)
         return decided
 
     @overload
@@ -165,11 +173,12 @@ class View(Generic[Committed, Decided, Returned]):
         effects = partial(self._effects, strict)
         deciding = _decide_stream.decide_stream(self._commands, stream, aggregate, partition_key, strict, effects)
         is_stored = self._is_stored(stream, partition_key, lambda other: other == stream)
-        decided: Decided = self._call(_decide_once(deciding, is_stored), decider)
+        decided: Decided = self._decide(deciding, is_stored, decider)
         return decided
 
-    def _call(self, *arguments: Any) -> Any:
-        return self._run(*arguments, holding=Call(self._cause, self._step))
+    def _decide(self, deciding: Asked, is_stored: Asked, *arguments: Any) -> Any:
+        call = Call(self._cause, self._step)
+        return self._run(_decide_once(call, deciding, is_stored), *arguments, holding=call)
 
     def _commit(self, events: Sequence[New], strict: bool) -> Asked:
         effects = partial(self._effects, strict)
@@ -207,7 +216,7 @@ class View(Generic[Committed, Decided, Returned]):
         return False
 
 
-def _decide_once(deciding: Asked, is_stored: Asked) -> Asked:
+def _decide_once(call: Call, deciding: Asked, is_stored: Asked) -> Asked:
     """If a decision appends nothing, its own earlier effect may be why."""
     error: Exception | None = None
     try:
@@ -221,6 +230,7 @@ def _decide_once(deciding: Asked, is_stored: Asked) -> Asked:
         if e.code != "IDCONFLICT" and not isinstance(e, IncompleteHistory):
             raise
         error = e
+    call.keeps_step = True
     if (yield from is_stored):
         return Handled(None)
     if error is not None:

@@ -62,6 +62,11 @@ class Handling:
             raise result
         if self._cause.calls:
             raise RuntimeError("the handler has returned before its call of once has ended: await that call")
+        if self._cause.has_failed_elsewhere():
+            self._strictness.doubt(
+                "a call of once has failed in another task or thread, and its event counts as done; "
+                "let the handler wait for the result of that call"
+            )
         if result is False:
             self._strictness.doubt("a handler has returned False, and its event counts as done; to fail it, raise")
         if isinstance(result[0] if isinstance(result, list | tuple) and result else result, New):

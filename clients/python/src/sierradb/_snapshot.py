@@ -46,6 +46,7 @@ class Snapshots:
         self._key = keyed(partition_key_of(stream, key))  # with one key, no restore leaves a snapshot ahead
         self._is_readable = False
         self._version: int | None = None
+        self._last_revision: object = None
 
     def read(self) -> Asked:
         """Returns the last snapshot, if that fits."""
@@ -60,6 +61,7 @@ class Snapshots:
         if page[b"events"]:
             last = event(page[b"events"][0])
             self._version = last.version
+            self._last_revision = last.metadata.get("revision") if isinstance(last.metadata, dict) else None
             return self._snapshot_of(last)
         if first := page.get(b"first_version"):
             self._version = first - 1
@@ -79,6 +81,13 @@ class Snapshots:
             pass  # another client has just written a snapshot, or the program is ending
         except (TypeError, SierraError, Unknown, redis.RedisError) as e:
             self._warn("a snapshot can't be written, so loads get slower", e)
+        else:
+            if isinstance(self._last_revision, str) and self._last_revision not in ("", self._revision):
+                self._commands.strictness.doubt(
+                    "a snapshot has replaced one of another revision; that is expected once for each stream after a "
+                    "new revision, but only one aggregate of a stream can have snapshots: "
+                    f'"{self._stream}" had "{self._last_revision}", and now has "{self._revision}"'
+                )
 
     def _snapshot_of(self, e: Event) -> Snapshot | None:
         fields = e.metadata if isinstance(e.metadata, dict) else {}

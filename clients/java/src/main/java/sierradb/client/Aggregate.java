@@ -54,7 +54,8 @@ public final class Aggregate<S> {
      * @param every a decision that has read so many events since the last snapshot writes a new one
      * @param toJson returns a state as JSON
      * @param fromJson returns a new state from that JSON
-     * @throws IllegalArgumentException if the initial state does not come back from JSON as it is
+     * @throws IllegalArgumentException if the initial state does not come back from JSON as it is, or if it has no
+     *     {@code equals} that compares values
      */
     public Aggregate<S> snapshots(String revision, int every, Function<S, String> toJson,
             Function<String, S> fromJson) {
@@ -70,7 +71,8 @@ public final class Aggregate<S> {
 
     /** Loads a stream from its last snapshot on. Only a decision saves a new one, before it can change the state. */
     Loaded<S> load(Pool pool, StreamId stream, boolean saves) {
-        Snapshots<S> snapshots = snapshotting == null ? null : new Snapshots<>(pool, stream, snapshotting);
+        Snapshots<S> snapshots = snapshotting == null ? null
+                : new Snapshots<>(pool, stream, allowsDeleted ? snapshotting.allowingDeleted() : snapshotting);
         Snapshots.Snapshot<S> snapshot = snapshots == null ? null : snapshots.read().orElse(null);
         Fold fold = new Fold();
         History history = new History(pool, stream, fold::add, this::noteDeleted);

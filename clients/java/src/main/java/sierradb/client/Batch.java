@@ -8,11 +8,10 @@ import java.util.HashSet;
 import java.util.LinkedHashSet;
 import java.util.List;
 import java.util.Set;
+import java.util.function.BooleanSupplier;
 
 /** The jobs of one reply and their leases. A worker shares it with the thread that renews the leases. */
 final class Batch {
-    private static final Duration SLOW = Duration.ofSeconds(1);
-
     private final List<Job> jobs;
     private final Deque<Job> waiting;
     private final Set<String> unacknowledged = new LinkedHashSet<>();
@@ -21,7 +20,7 @@ final class Batch {
     private Deadline leaseEnd;
     private Job running;
     private Deadline overdue;
-    private Deadline slow;
+    private BooleanSupplier slow;
     private boolean kept;
 
     Batch(List<Job> jobs) {
@@ -48,10 +47,11 @@ final class Batch {
     }
 
     /** Returns the next job whose lease is not known to have ended, or null. */
-    synchronized Job begin(Duration maxLease) {
+    synchronized Job begin(WorkerOptions options) {
         running = waiting.poll();
-        overdue = Deadline.after(maxLease);
-        slow = Deadline.after(SLOW);
+        overdue = Deadline.after(options.maxLease());
+        long began = System.nanoTime();
+        slow = () -> options.isSlow(Duration.ofNanos(System.nanoTime() - began));
         if (running != null) {
             running.leaseUntil(leaseEnd);
         }
@@ -75,7 +75,7 @@ final class Batch {
 
     /** Leaves the jobs that have not begun to other workers, if the running one has taken a second. */
     synchronized void dropWaitingIfSlow() {
-        if (running != null && slow.passed()) {
+        if (running != null && slow.getAsBoolean()) {
             dropWaiting();
         }
     }

@@ -2,18 +2,25 @@ package sierradb.client;
 
 import java.util.List;
 import java.util.Map;
+import java.util.Set;
 import java.util.UUID;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.ConcurrentHashMap;
-import java.util.function.Supplier;
+import java.util.concurrent.atomic.AtomicBoolean;
+import java.util.function.Function;
 
 /** The job or the request that {@link Once} handles, and the steps that its calls have taken. */
 final class Cause {
+    /** A call that has failed. Its step is null if that was taken, so that no success makes up for the failure. */
+    private record Failure(String step, Thread thread) {
+    }
+
     private final UUID id;
     private final byte[] metadata;
     private final String group;
     private final String key;
     private final Map<String, CompletableFuture<Handled>> steps = new ConcurrentHashMap<>();
+    private final Set<Failure> failures = ConcurrentHashMap.newKeySet();
     private volatile boolean ended;
 
     /** The group and the partition key are those of a job, and empty for a request. */
@@ -45,23 +52,35 @@ final class Cause {
         return NewEvent.deriveId(id, group + " " + key + " " + step + " " + index);
     }
 
-    /** A second transaction of a step would be taken for a repeat, and be lost. A call that fails frees its step. */
-    Handled inStep(String step, Mistakes mistakes, Supplier<Handled> call) {
+    /**
+     * A second transaction of a step would be taken for a repeat of the first, or the first for a repeat of the second.
+     * So only an error that proves that nothing was stored frees the step, and none does once the call has run its
+     * argument, as a decision does before it looks for its earlier effect.
+     */
+    Handled inStep(String step, Mistakes mistakes, Function<Runnable, Handled> call) {
         CompletableFuture<Handled> result = new CompletableFuture<>();
         if (steps.putIfAbsent(step, result) != null) {
-            throw SierraException.invalid("the step \"" + step + "\" of this cause already has a transaction: give "
-                    + "each transaction a step of its own that is the same in each try, as in "
-                    + "db.once(job).step(\"invoice\")");
+            failures.add(new Failure(null, Thread.currentThread()));
+            throw SierraException.invalid("the step \"" + step + "\" of this cause is taken by an earlier call, even "
+                    + "if that has failed: give each transaction, also a fallback, a step of its own that is the same "
+                    + "in each try, as in once.step(\"invoice\"). To repeat a call, let the job fail, or call "
+                    + "db.once(request) again");
         }
+        AtomicBoolean kept = new AtomicBoolean();
         try {
             if (ended) {
                 mistakes.warn("once is used after its handler has returned, so a failure is not retried; let the "
                         + "handler wait for the other thread");
             }
-            result.complete(call.get());
-            return result.join();
+            Handled handled = call.apply(() -> kept.set(true));
+            failures.removeIf(failure -> step.equals(failure.step()));
+            result.complete(handled);
+            return handled;
         } catch (Exception | Error e) {
-            steps.remove(step);
+            failures.add(new Failure(step, Thread.currentThread()));
+            if (!kept.get() && provesNothingStored(e)) {
+                steps.remove(step);
+            }
             result.completeExceptionally(e);
             throw e;
         }
@@ -76,5 +95,14 @@ final class Cause {
                     + "call; let the handler wait for the other thread");
         }
         running.forEach(CompletableFuture::join);
+        if (failures.stream().anyMatch(failure -> !failure.thread().equals(Thread.currentThread()))) {
+            mistakes.warn("a call of once has failed in another thread, and its event counts as done; let the handler "
+                    + "wait for the result of that call");
+        }
+    }
+
+    private static boolean provesNothingStored(Throwable e) {
+        return e instanceof SierraException failure && !failure.is(SierraException.UNKNOWN)
+                && !failure.is(SierraException.PROTOCOL);
     }
 }

@@ -7,6 +7,7 @@ import java.util.Objects;
 import java.util.Optional;
 import java.util.UUID;
 import java.util.concurrent.atomic.AtomicBoolean;
+import java.util.function.BooleanSupplier;
 import java.util.function.Function;
 import java.util.function.Predicate;
 
@@ -61,7 +62,7 @@ public final class Once {
      *     probably used for two requests, or if an event of another stream has one of the ids
      */
     public Handled append(List<NewEvent> events) {
-        return cause.inStep(step, pool.mistakes(), () -> {
+        return cause.inStep(step, pool.mistakes(), keepStep -> {
             try {
                 return new Handled(Optional.of(new Append(events, strictness, this::asEffects).run(pool)), false);
             } catch (SierraException e) {
@@ -140,7 +141,11 @@ public final class Once {
             refused.set(false);
             return events;
         };
-        return cause.inStep(step, pool.mistakes(), () -> {
+        return cause.inStep(step, pool.mistakes(), keepStep -> {
+            BooleanSupplier wasStored = () -> {
+                keepStep.run();
+                return isStored(key, inScope);
+            };
             Optional<Commit> commit;
             try {
                 commit = decision.apply(watched);
@@ -148,12 +153,12 @@ public final class Once {
                 boolean mayBeRepeat = refused.get() || isConflict(e) || e instanceof IncompleteHistoryException;
                 // A conflict that the program's function throws is about the ids of another append.
                 boolean isRepeat = !refused.get() && (differsIn(e, "metadata") || differsIn(e, "content"));
-                if (isRepeat || (mayBeRepeat && isStored(key, inScope))) {
+                if (isRepeat || (mayBeRepeat && wasStored.getAsBoolean())) {
                     return Handled.REPEAT;
                 }
                 throw e;
             }
-            return new Handled(commit, commit.isEmpty() && isStored(key, inScope));
+            return new Handled(commit, commit.isEmpty() && wasStored.getAsBoolean());
         });
     }
 

@@ -36,6 +36,7 @@ final class Snapshots<S> {
     private final StreamId stream;
     private final Snapshotting<S> settings;
     private Expected expected; // null unless the stream of snapshots was read
+    private String lastRevision = "";
 
     Snapshots(Pool pool, StreamId source, Snapshotting<S> settings) {
         this.pool = pool;
@@ -74,6 +75,11 @@ final class Snapshots<S> {
             NewEvent snapshot = NewEvent.of(stream.id(), NAME, settings.jsonOf(state)).metadata(metadata)
                     .partitionKey(stream.partitionKey()).expected(expected);
             new Append(List.of(snapshot), Strictness.LENIENT).run(pool);
+            if (!lastRevision.isEmpty() && !lastRevision.equals(settings.revision())) {
+                pool.mistakes().warn("a snapshot has replaced one of another revision; that is expected once for each "
+                        + "stream after a new revision, but only one aggregate of a stream can have snapshots: \""
+                        + stream.id() + "\" had \"" + lastRevision + "\", and now has \"" + settings.revision() + "\"");
+            }
         } catch (RuntimeException e) {
             if (!(e instanceof SierraException refusal && (refusal.is(WRONGVER) || refusal.is(CLOSED)))) {
                 pool.mistakes().warn("a snapshot can't be written, so loads get slower; \"" + stream.id() + "\": " + e);
@@ -84,8 +90,9 @@ final class Snapshots<S> {
     private Optional<Snapshot<S>> decode(Event e) {
         JsonObject fields = Json.parseObject(e.metadata()).orElseGet(JsonObject::new);
         double version = fields.get("version") instanceof JsonPrimitive n && n.isNumber() ? n.getAsDouble() : -1;
+        lastRevision = Json.text(fields, "revision");
         boolean fits = e.name().equals(NAME) && Json.text(fields, "stream").equals(source)
-                && Json.text(fields, "revision").equals(settings.revision());
+                && lastRevision.equals(settings.revision());
         if (!fits || version < 0 || version != (long) version || Json.parse(e.payload()).isEmpty()) {
             return Optional.empty();
         }

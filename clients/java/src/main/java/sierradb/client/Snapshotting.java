@@ -21,6 +21,11 @@ record Snapshotting<S>(String revision, int every, Function<S, String> toJson, F
         }
     }
 
+    /** A state that may lack deleted events must not reach an aggregate that refuses those. */
+    Snapshotting<S> allowingDeleted() {
+        return new Snapshotting<>(revision + "+allow-deleted", every, toJson, fromJson);
+    }
+
     /** Returns the JSON of a state, and throws if the state would not come back as it is. */
     String jsonOf(S state) {
         String json = toJson.apply(state);
@@ -29,7 +34,11 @@ record Snapshotting<S>(String revision, int every, Function<S, String> toJson, F
         }
         S copy = fromJson.apply(json);
         // Two copies are equal only if all classes in the state compare their values.
-        if (!Objects.equals(copy, state) && Objects.equals(copy, fromJson.apply(json))) {
+        if (!Objects.equals(copy, fromJson.apply(json))) {
+            throw new IllegalArgumentException("a state with snapshots needs equals, which shows that its JSON loses "
+                    + "nothing: use records and lists, or give each class in the state an equals of all its fields");
+        }
+        if (!Objects.equals(copy, state)) {
             throw new IllegalArgumentException("the state does not come back from JSON as it is: correct toJson or "
                     + "fromJson");
         }

@@ -118,7 +118,7 @@ public final class Worker implements AutoCloseable {
             if (pool.isStopped()) {
                 return;
             }
-            Job job = batch.begin(options.maxLease());
+            Job job = batch.begin(options);
             if (job != null) {
                 handle(batch, job);
             }

@@ -9,6 +9,7 @@ import java.util.Locale;
 import java.util.Objects;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.atomic.AtomicInteger;
+import java.util.function.Predicate;
 
 /** The settings of a {@link Worker}. */
 @CheckReturnValue
@@ -24,6 +25,7 @@ public final class WorkerOptions {
     private Duration delay;
     private Duration maxLease = Duration.ofMinutes(10);
     private Duration renewal = Duration.ofSeconds(1);
+    private Predicate<Duration> slow = taken -> taken.compareTo(Duration.ofSeconds(1)) >= 0;
 
     private WorkerOptions() {
     }
@@ -117,6 +119,17 @@ public final class WorkerOptions {
         return renewal;
     }
 
+    /** Sets the test of whether a handler has taken so long for one event that the waiting ones go back. */
+    WorkerOptions slowIf(Predicate<Duration> test) {
+        WorkerOptions o = copy();
+        o.slow = test;
+        return o;
+    }
+
+    boolean isSlow(Duration taken) {
+        return slow.test(taken);
+    }
+
     int count() {
         return count;
     }
@@ -155,6 +168,7 @@ public final class WorkerOptions {
         o.delay = delay;
         o.maxLease = maxLease;
         o.renewal = renewal;
+        o.slow = slow;
         return o;
     }
 }

@@ -69,6 +69,8 @@ class HandlersTest {
         assertFails("every must be", () -> COUNT.snapshots("count-1", 0, String::valueOf, Integer::valueOf));
         assertFails("must return JSON", () -> last.snapshots("last-1", 1, name -> name, json -> json));
         assertFails("does not come back", () -> last.snapshots("last-1", 1, Json::quote, json -> json));
+        assertFails("needs equals", () -> new Aggregate<>(Counter::new, Counter::add)
+                .snapshots("counter-1", 1, counter -> "{}", json -> new Counter()));
         assertEquals(Duration.ofDays(24).toMillis(), new LaterException(Instant.MAX).delayMillis());
     }
 
@@ -146,6 +148,38 @@ class HandlersTest {
             begun.join();
         });
         assertTrue(group.parked().findFirst().orElseThrow().reason().endsWith("no funds"));
+    }
+
+    @Test
+    void aCallThatHasFailedInAnotherThreadGetsAWarningUnlessItsStepSucceeds() {
+        NewEvent bill = NewEvent.of("bill-forgotten", "Billed");
+        Group group = group("forgotten");
+        try (Warnings warnings = new Warnings()) {
+            for (boolean repeats : List.of(true, false)) {
+                assertWarned(warnings);
+                db.append(NewEvent.of("forgotten", "Placed"));
+                group.workUntilEnd(job -> {
+                    Thread other = new Thread(() ->
+                            assertFails("WRONGVER", () -> db.once(job).append(bill.expected(Expected.version(7)))));
+                    other.start();
+                    other.join();
+                    if (repeats) {
+                        db.once(job).append(bill);
+                    }
+                });
+            }
+            assertWarned(warnings, "has failed in another thread");
+        }
+    }
+
+    @Test
+    void aStepStaysTakenAfterAnUnknownOutcome() throws IOException {
+        try (Listener node = FakeNode.start(words -> FakeNode.error("TIMEOUT no majority"));
+                SierraDB client = SierraDB.connect(node.address(), Options.defaults().patience(Duration.ZERO))) {
+            Once once = client.once(UUID.randomUUID());
+            assertFails("UNKNOWN", () -> once.append(NewEvent.of("a", "Placed")));
+            assertFails("is taken by an earlier call", () -> once.append(NewEvent.of("a", "Rejected")));
+        }
     }
 
     @Test

@@ -35,6 +35,8 @@ class WorkerCasesTest {
             options = c.has("delay") ? options.delay(Duration.ofMillis(c.number("delay"))) : options;
             options = c.has("max_lease") ? options.maxLease(Duration.ofMillis(c.number("max_lease"))) : options;
             Scene scene = new Scene(c);
+            boolean getsSlow = !c.has("max_lease") && (c.has("released") || scene.older);
+            options = options.slowIf(taken -> getsSlow && scene.blocked);
             try (Warnings warnings = new Warnings();
                     Listener node = FakeNode.start(scene::answer);
                     SierraDB db = SierraDB.connect(node.address())) {
