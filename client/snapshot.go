@@ -49,6 +49,21 @@ func snapshotsOf(s StreamID) StreamID {
 	return StreamID{ID: "snapshot-" + id, PartitionKey: s.source().key}
 }
 
+// EraseSnapshots erases the snapshots of a stream, if it has any. Call it after erasing events of that stream. It first
+// appends an empty event to the snapshots, so that a decision that is under way can't store the erased content again.
+// The count includes that event.
+func (c *Client) EraseSnapshots(ctx context.Context, stream StreamID) (Trimmed, error) {
+	if stream.ID == "" {
+		return Trimmed{}, invalidArg("EraseSnapshots needs the id of the aggregate's stream")
+	}
+	of := snapshotsOf(stream)
+	reset := NewEvent{Stream: of.ID, PartitionKey: of.PartitionKey, Name: "Reset"}
+	if _, err := c.WithStrict(false).Append(ctx, reset); err != nil {
+		return Trimmed{}, err
+	}
+	return c.KeepLastAndErase(ctx, of, 0)
+}
+
 // readSnapshot only warns if the snapshots can't be read, because they only save time.
 func readSnapshot[S any](ctx context.Context, c *Client, s StreamID, revision string) (lastSnapshot[S], error) {
 	const message = "a snapshot can't be read, so the whole stream is read"

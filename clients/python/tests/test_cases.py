@@ -273,6 +273,11 @@ class Run:
         self.kept[keep] = erased.position
         return erased.version
 
+    def erase_snapshots(self, stream: str, key: str | None = None, keep: str = "") -> Any:
+        trimmed = self.db.erase_snapshots(stream, partition_key=key)
+        self.kept[keep] = trimmed.position
+        return trimmed.count
+
     def deleted(self, after: str) -> Any:
         return self.db.deleted(self.kept[after]).done
 

@@ -8,7 +8,7 @@ import uuid
 from collections import Counter
 from collections.abc import Callable, Iterator
 from dataclasses import dataclass, field, replace
-from datetime import timedelta
+from datetime import UTC, datetime, timedelta
 from typing import Any, ClassVar
 
 import pytest
@@ -92,6 +92,8 @@ def test_wrong_arguments_are_refused_before_anything_is_sent(client: Any) -> Non
         ("after must be", lambda: db.create_group("g", after=600)),
         ("after must be", lambda: db.create_group("g", after=None)),
         ("ids_of must be", lambda: db.work("g", print, ids_of="")),
+        ("Later needs a time zone", lambda: Later(datetime.now(UTC).replace(tzinfo=None))),
+        ("Later needs a time zone", lambda: Later("2040-01-01T12:00:00")),
         ("Later takes", lambda: Later(30)),
         ("Later takes", lambda: Later("120")),
         ("Later takes", lambda: Later(1000 * time.time())),
@@ -316,3 +318,8 @@ def test_the_span_of_a_handler(monkeypatch: pytest.MonkeyPatch) -> None:
     with tracer.start_as_current_span("worker"), tracing.wrap("g", job, TraceContext("broken")):
         assert trace.get_current_span().parent is None
     assert tracing.current() is None
+
+
+def test_later_takes_a_time_with_a_zone() -> None:
+    noon = datetime(2040, 1, 1, 12, tzinfo=UTC)
+    assert Later(noon).time == Later("2040-01-01T14:00:00+02:00").time == noon.timestamp()

@@ -20,6 +20,7 @@ import { checkStart } from './position.js';
 import type { Query } from './query.js';
 import * as retention from './retention.js';
 import { checkFilter, checkHashTags, checkPrefix, checkSelection, checkStream, checkUndefined, narrowing, select, type Narrowed } from './selection.js';
+import { eraseSnapshots } from './snapshot.js';
 import { watchesStates } from './state.js';
 import { transaction, type Appended, type Writer } from './transaction.js';
 import { work, type Client, type Working } from './worker.js';
@@ -338,6 +339,15 @@ export class SierraDB<E extends Events = Events> {
   async erase(id: string, ...more: unknown[]): Promise<forget.Erased> {
     checkNoMore(more, 'erase takes one event id, and has no options');
     return forget.erase(this.#shared, id);
+  }
+
+  /**
+   * Erases the snapshots of a stream, if it has any. Call it after erasing events of that stream. It first appends an empty
+   * event to the snapshots, so that a decision that is under way can't store the erased content again. The count includes that event.
+   */
+  async eraseSnapshots(stream: string, options: Keyed = {}): Promise<forget.Trimmed> {
+    checkOptions(true, 'eraseSnapshots', options, ['partitionKey']);
+    return eraseSnapshots(this.#shared, { stream, partitionKey: options.partitionKey });
   }
 
   /**

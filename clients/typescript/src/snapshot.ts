@@ -2,6 +2,7 @@
 import type { Connection } from './connection.js';
 import { SierraError, WrongVersion } from './errors.js';
 import { sent, type Stored } from './event.js';
+import { trim, type Trimmed } from './forget.js';
 import type { Anchor, Source } from './history.js';
 import type { Word } from './link.js';
 import { hasHashTag, keyOf } from './selection.js';
@@ -21,7 +22,8 @@ const unreadable = ['NOPERM', 'INVALIDARG', 'READERR'];
 const streamOf = ({ stream }: Source): string => (hasHashTag(stream) ? `snapshot-${stream}` : `snapshot-{${stream}}`);
 
 // With one key, no restore leaves a snapshot ahead of its events.
-const keyWords = ({ stream, partitionKey }: Source): Word[] => ['PARTITION_KEY', partitionKey || keyOf(stream)];
+const partitionKeyOf = ({ stream, partitionKey }: Source): string => partitionKey || keyOf(stream);
+const keyWords = (source: Source): Word[] => ['PARTITION_KEY', partitionKeyOf(source)];
 
 /** The revision as it is stored. A state that may lack deleted events must not reach an aggregate that refuses those. */
 export const revisionOf = (revision: string, allowDeleted: boolean): string => (allowDeleted ? `${revision}+allow-deleted` : revision);
@@ -73,4 +75,12 @@ export async function writeSnapshot(
     if (e instanceof WrongVersion || connection.closed) return;
     connection.mistakes.warn(`a snapshot can't be written, so loads get slower; "${streamOf(source)}": ${String(e)}`);
   }
+}
+
+/** The append makes the expected version of every decision that is under way wrong. */
+export async function eraseSnapshots(connection: Connection, source: Source): Promise<Trimmed> {
+  const stream = streamOf(source);
+  const reset = sent({ stream, name: 'Reset', expected: 'any' });
+  await connection.ask(['EAPPEND', ...reset.words, ...keyWords(source)], [reset]);
+  return trim(connection, stream, { keep: 0, erase: true, partitionKey: partitionKeyOf(source) });
 }

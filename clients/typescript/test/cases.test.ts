@@ -251,6 +251,11 @@ async function run(db: SierraDB, shared: Run, { do: what, ...step }: Step): Prom
       kept.set(step.keep, position);
       return version;
     }
+    case 'erase_snapshots': {
+      const { count, position } = await db.eraseSnapshots(stream!, keyed);
+      kept.set(step.keep, position);
+      return count;
+    }
     case 'deleted':
       return (await db.deleted(positionOf(shared, step.after))).done;
     case 'purge_erased': {

@@ -21,6 +21,10 @@ func (s *caseStep) runDeletion(t *testing.T, db *client.Client) (any, error) {
 	case "first_version":
 		page, err := db.StreamPage(ctx, string(*s.Stream), client.ScanOptions{PartitionKey: key, Limit: 1})
 		return page.FirstVersion, err
+	case "erase_snapshots":
+		trimmed, err := db.EraseSnapshots(ctx, client.StreamID{ID: string(*s.Stream), PartitionKey: key})
+		s.kept[s.Keep] = trimmed.Position
+		return trimmed.Count, err
 	case "trim":
 		trim, trimBefore, limit := db.KeepLast, db.TrimBefore, uint64(s.count())
 		if s.Erase {

@@ -24,6 +24,7 @@ from . import (
     _forget,
     _groups,
     _retention,
+    _snapshot,
     _worker,
 )
 from ._aggregate import Aggregate, Loaded
@@ -435,6 +436,7 @@ class SierraDB:
     first_version = _method(_forget.first_version)
     trim = _method(_forget.trim)
     erase = _method(_forget.erase)
+    erase_snapshots = _method(_snapshot.erase_snapshots)
     deleted = _method(_forget.deleted)
     await_deleted = _method(_forget.await_deleted)
 

@@ -21,12 +21,17 @@ class Park(Exception):
 
 class Later(Exception):
     """Raised or returned by a handler, it has the event delivered again later, and uses no try. `when` is a timedelta
-    from now, a datetime, or seconds since 1970. The later events of the stream wait, too. The wait may end early, and
-    ends after 24 days, so a handler that depends on the time checks it and says `Later` again. It serves a few
-    irregular waits: for timeouts, create a group with `after`."""
+    from now, a datetime with a time zone, or seconds since 1970. The later events of the stream wait, too. The wait
+    may end early, and ends after 24 days, so a handler that depends on the time checks it and says `Later` again. It
+    serves a few irregular waits: for timeouts, create a group with `after`."""
 
     def __init__(self, when: Time | timedelta) -> None:
         super().__init__(when)
+        if _lacks_zone(when):
+            raise ValueError(
+                f"Later needs a time zone, which {when!r} lacks: use datetime.now(UTC) in place of utcnow() or now(), "
+                "or pass a timedelta such as timedelta(seconds=30)"
+            )
         self.time = 0.0  # seconds since 1970
         with suppress(SierraError):
             self.time = time.time() + when.total_seconds() if isinstance(when, timedelta) else milliseconds(when) / 1000
@@ -37,6 +42,14 @@ class Later(Exception):
 
     def __str__(self) -> str:
         return f"the handler waits until {datetime.fromtimestamp(self.time, UTC).isoformat(timespec='milliseconds')}"
+
+
+def _lacks_zone(when: object) -> bool:
+    """Python takes such a time as local, so one that is meant as UTC would be hours off."""
+    with suppress(ValueError):
+        moment = datetime.fromisoformat(when) if isinstance(when, str) else when
+        return isinstance(moment, datetime) and moment.utcoffset() is None
+    return False
 
 
 class Handling:

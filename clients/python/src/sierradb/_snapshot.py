@@ -5,7 +5,7 @@ from typing import Any, NamedTuple
 
 import redis
 
-from ._core import Asked, Commands
+from ._core import Asked, Asking, Commands
 from ._events import (
     Closed,
     Event,
@@ -22,6 +22,7 @@ from ._events import (
     quoted,
     words,
 )
+from ._forget import Trimmed, trim
 from ._history import Anchor
 from ._selection import partition_key_of
 
@@ -42,7 +43,7 @@ class Snapshots:
         self._commands = commands
         self._source = stream
         self._revision = revision
-        self._stream = f"snapshot-{{{stream}}}" if hash_tag(stream) == stream else f"snapshot-{stream}"
+        self._stream = _stream_of(stream)
         self._key = keyed(partition_key_of(stream, key))  # with one key, no restore leaves a snapshot ahead
         self._is_readable = False
         self._version: int | None = None
@@ -100,6 +101,20 @@ class Snapshots:
 
     def _warn(self, cause: str, error: Exception) -> None:
         self._commands.strictness.doubt(f'{cause}; "{self._stream}": {error}')
+
+
+def erase_snapshots(commands: Commands, stream: str, *, partition_key: Key = None) -> Asking[Trimmed]:
+    """Erases the snapshots of a stream, if it has any. Call it after erasing events of that stream. It first appends
+    an empty event to the snapshots, so that a decision that is under way can't store the erased content again. The
+    count includes that event."""
+    key = partition_key_of(stream, partition_key)
+    reset = named(New(_stream_of(stream), "Reset", None, "any"))
+    yield from commands.ask(["EAPPEND", *words(reset), *keyed(key)], [reset])
+    return (yield from trim(commands, reset.stream, keep=0, partition_key=key, erase=True))
+
+
+def _stream_of(stream: str) -> str:
+    return f"snapshot-{{{stream}}}" if hash_tag(stream) == stream else f"snapshot-{stream}"
 
 
 def payload_of(state: Any, what: str) -> bytes:

@@ -51,6 +51,15 @@ abstract class DeletionCalls {
     }
 
     /**
+     * Erases the snapshots of a stream, if it has any. Call it after erasing events of that stream. It first appends
+     * an empty event to the snapshots, so that a decision that is under way can't store the erased content again. The
+     * count includes that event.
+     */
+    public Trimmed eraseSnapshots(StreamId stream) {
+        return Snapshots.erase(pool, stream);
+    }
+
+    /**
      * Sets the retention policy of a prefix or a stream, or removes it if the policy has no limit.
      *
      * @throws SierraException {@code INVALIDARG} if the policy would overrule another or be overruled, and either the

@@ -42,9 +42,21 @@ final class Snapshots<S> {
         this.pool = pool;
         this.source = source.id();
         this.settings = settings;
+        stream = streamOf(source);
+    }
+
+    /** The append makes the expected version of every decision that is under way wrong. */
+    static Trimmed erase(Pool pool, StreamId source) {
+        StreamId stream = streamOf(source);
+        NewEvent reset = NewEvent.of(stream.id(), "Reset", "").partitionKey(stream.partitionKey());
+        new Append(List.of(reset.expected(Expected.ANY)), Strictness.LENIENT).run(pool);
+        return Trimmed.of(pool.call(stream.command("ETRIM", "MAXLEN", 0, "ERASE")));
+    }
+
+    private static StreamId streamOf(StreamId source) {
         String id = "snapshot-" + (Route.hashTag(source.id()).isPresent() ? source.id() : "{" + source.id() + "}");
         // With one key, no restore leaves a snapshot ahead of its events.
-        stream = new StreamId(id, source.withKey().partitionKey());
+        return new StreamId(id, source.withKey().partitionKey());
     }
 
     /** Returns the last snapshot, if it fits. */

@@ -118,6 +118,7 @@ final class Steps implements AutoCloseable {
             case "trim" -> keep(s, trim(s), Trimmed::position).count();
             case "decide_stream" -> decisions.decideStream(db, viewFor(s), s);
             case "erase" -> keep(s, db.erase(s.uuid("id")), Erased::position).version();
+            case "erase_snapshots" -> keep(s, db.eraseSnapshots(Arguments.stream(s)), Trimmed::position).count();
             case "deleted" -> db.deleted(position(s, "after"), false).done();
             case "purge_erased", "verify_erased" -> proveErased(s.text("do"), position(s, "after"));
             case "await_deleted" -> awaitDeleted(position(s, "after"));
