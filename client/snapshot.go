@@ -53,8 +53,9 @@ func snapshotsOf(s StreamID) StreamID {
 // appends an empty event to the snapshots, so that a decision that is under way can't store the erased content again.
 // The count includes that event.
 func (c *Client) EraseSnapshots(ctx context.Context, stream StreamID) (Trimmed, error) {
-	if stream.ID == "" {
-		return Trimmed{}, invalidArg("EraseSnapshots needs the id of the aggregate's stream")
+	// This deletes nothing, but fails for a wrong stream or key, which would leave the real snapshots.
+	if _, err := c.TrimBefore(ctx, stream, 0); err != nil {
+		return Trimmed{}, err
 	}
 	of := snapshotsOf(stream)
 	reset := NewEvent{Stream: of.ID, PartitionKey: of.PartitionKey, Name: "Reset"}

@@ -79,6 +79,8 @@ export async function writeSnapshot(
 
 /** The append makes the expected version of every decision that is under way wrong. */
 export async function eraseSnapshots(connection: Connection, source: Source): Promise<Trimmed> {
+  // This deletes nothing, but fails for a wrong stream or key, which would leave the real snapshots.
+  await trim(connection, source.stream, { before: 0, partitionKey: source.partitionKey });
   const stream = streamOf(source);
   const reset = sent({ stream, name: 'Reset', expected: 'any' });
   await connection.ask(['EAPPEND', ...reset.words, ...keyWords(source)], [reset]);

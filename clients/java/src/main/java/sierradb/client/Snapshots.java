@@ -47,6 +47,8 @@ final class Snapshots<S> {
 
     /** The append makes the expected version of every decision that is under way wrong. */
     static Trimmed erase(Pool pool, StreamId source) {
+        // This deletes nothing, but fails for a wrong stream or key, which would leave the real snapshots.
+        pool.call(source.command("ETRIM", "MINVERSION", 0));
         StreamId stream = streamOf(source);
         NewEvent reset = NewEvent.of(stream.id(), "Reset", "").partitionKey(stream.partitionKey());
         new Append(List.of(reset.expected(Expected.ANY)), Strictness.LENIENT).run(pool);
