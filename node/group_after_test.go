@@ -44,8 +44,10 @@ func TestGroup_AfterAnnouncesNoErasedEvent(t *testing.T) {
 	for !isAnnounced() { // a coordinator waits only a moment for a slow disk
 	}
 	c.do("EERASE", id)
-	if isAnnounced() || isAnnounced() {
-		t.Error("the erased event is still announced")
+	for range 2 { // the first STATE makes the group read the event again
+		if isAnnounced() {
+			t.Error("the erased event is still announced")
+		}
 	}
 }
 
