@@ -78,6 +78,7 @@ func unexcusedFacts(body *ast.BlockStmt) (facts []string) {
 var knownWords = []string{
 	"INVALIDARG STRICT:", "needs format %d", "ECLUSTER UPGRADE", // the client packages parse these and the next ones
 	"WRONGVER current stream version is ", "current stream version is ", "MATCHED the event with sequence %d",
+	"; it differs in: ",
 	"# Store\r\n",   // a section of INFO
 	", go on from ", // only this text has the position behind a corrupt event
 }

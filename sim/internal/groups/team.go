@@ -350,7 +350,6 @@ func (t *Team) passDelayedStream(g *groupModel) {
 		if len(open) == 0 || slices.ContainsFunc(open, hasRoom) {
 			return len(open)
 		}
-		w.Checked("D12 full")
 		state := t.ask("EGROUP", "STATE", g.Name)
 		if world.Field64(&state, "full_buckets") > 0 && w.Excuse("window full of a delayed stream") {
 			return 0

@@ -74,6 +74,8 @@ func TestCheck_Conflict(t *testing.T) {
 	WantBroken(t, m.Answer(req, taken), "D4 once")
 	second.Events[0].ID = first.Events[0].ID
 	WantBroken(t, m.Answer(req, taken), "")
+	onlyMetadata := strings.Replace(conflictText(first.Events[0].ID.String()), "content", "metadata", 1)
+	WantBroken(t, m.Answer(req, ErrorReply(onlyMetadata)), "D4 difference")
 	WantBroken(t, m.Answer(req, ErrorReply(conflictText(uuid.Nil.String()))), "D4 once")
 }
 

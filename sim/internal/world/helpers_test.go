@@ -30,7 +30,7 @@ func TransactionReply(ap *model.Append) resp3.Value {
 		"last_partition_sequence", NumberValue(uint64(last.Sequence)), "events", list)
 }
 
-// conflictText is the error for an event id that is taken.
+// conflictText is the error for an event id that is taken by an event of its stream with other content.
 func conflictText(id string) string {
-	return "IDCONFLICT event id " + id + " is taken by another event or another transaction"
+	return "IDCONFLICT event id " + id + " is taken by another event or another transaction; it differs in: content"
 }
