@@ -49,6 +49,7 @@ type Op struct {
 	To     string // for a rename the new name
 	Offset int64  // of a read or write; the size of a truncate or preallocate
 	Size   int    // of a read or write, in bytes
+	Flag   Flag   // of an open
 }
 
 func (o Op) String() string {
@@ -152,7 +153,7 @@ func (f *faultFS) do(op Op, run func() error) error {
 }
 
 func (f *faultFS) Open(name string, flag Flag) (file File, err error) {
-	err = f.do(Op{Kind: OpOpen, Name: name}, func() error {
+	err = f.do(Op{Kind: OpOpen, Name: name, Flag: flag}, func() error {
 		file, err = f.fs.Open(name, flag)
 		return err
 	})

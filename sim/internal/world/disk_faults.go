@@ -104,6 +104,8 @@ func (m *Machine) refuses(op vfs.Op) bool {
 	switch {
 	case op.Kind == vfs.OpPreallocate:
 		return true
+	case op.Kind == vfs.OpOpen && op.Flag&vfs.Create == 0 && strings.HasSuffix(op.Name, ".seg"):
+		return false // a reader may open a segment, and open(2) needs space only for a file that it creates
 	case changes(op.Kind) && op.Kind != vfs.OpWrite, op.Kind == vfs.OpSync, op.Kind == vfs.OpSyncDir,
 		op.Kind == vfs.OpClose, op.Kind == vfs.OpOpen:
 		return !m.Booting && m.Rand.Chance(1, 4)
