@@ -87,6 +87,13 @@ func (m *Model) VersionAt(name event.StreamKey, length event.Sequence) event.Ver
 	return event.Version(n)
 }
 
+// Candidates returns the events that a search for an id may find.
+func (m *Model) Candidates(s *event.Selection) []*Record {
+	return slices.DeleteFunc(slices.Clone(m.ByID[s.ID]), func(r *Record) bool {
+		return s.InPartition && r.Partition != s.Partition
+	})
+}
+
 // MeetsDeleted says whether a read asks for an event that was deleted at any time. The answer to such a read depends on
 // more than the length of the partition.
 func (m *Model) MeetsDeleted(s *event.Selection) bool {

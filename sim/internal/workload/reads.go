@@ -286,9 +286,7 @@ func isSelected(req *world.Request, want []*model.Record, got []resp3.Value, mor
 func checkGet(w *world.World, req *world.Request) *model.Violation {
 	m := w.Model
 	iv := req.StepRange(m)
-	records := slices.DeleteFunc(slices.Clone(m.ByID[uuid.UUID(req.Selection.ID)]), func(r *model.Record) bool {
-		return req.Selection.InPartition && r.Partition != req.Selection.Partition
-	})
+	records := m.Candidates(&req.Selection)
 	if wantNull(req, &req.Reply) {
 		return w.CheckAbsent(req, records)
 	}

@@ -209,7 +209,7 @@ func (m *Machine) corruptionExplains(req *Request) bool {
 		return false
 	case req.Selection.Kind == event.GetEvent:
 		whole := false
-		for _, r := range logs.ByID[req.Selection.ID] {
+		for _, r := range logs.Candidates(&req.Selection) {
 			if m.isHidden(logs.BucketOf(r.Partition), r.Index) {
 				return true
 			}
