@@ -18,8 +18,8 @@ func startOn(t *testing.T, index uint32, life uint64, disk vfs.FS) *testNode {
 }
 
 // TestNotes_OldCopy: an old copy of a node's directory is started while the node that has met the newer one was away.
-// It must be refused all the same, since it lacks what that had acknowledged: now, when it is started again, and when a
-// blank one was there meanwhile.
+// It must be refused all the same, since it lacks what that had acknowledged: now, when it is started again, and while a
+// blank one is connected in its place.
 func TestNotes_OldCopy(t *testing.T) {
 	disk := vfs.NewMem(vfs.MemOptions{})
 	a, b := startOn(t, 0, 1, disk), startOn(t, 1, 5, nil)
@@ -32,14 +32,13 @@ func TestNotes_OldCopy(t *testing.T) {
 	blank := startNode(t, 1, func(o *Options) { o.Self.ID, o.Self.Cluster = uuid.New(), uuid.Nil })
 	connect(a, blank)
 	awaitConnected(t, a, blank)
-	blank.Close()
 	for _, old := range []struct {
 		life uint64
 		why  string
 	}{{4, "node 1 has run since with a newer state"}, {5, "node 1 has run from another copy of this directory"}} {
 		its := vfs.NewMem(vfs.MemOptions{})
 		b = startOn(t, 1, old.life, its)
-		connect(a, b)
+		b.SetAddress(0, a.address)
 		b.awaitLog(t, old.why)
 		awaitTrue(t, "a note of that", func() bool { _, err := its.ReadFile(notesName); return err == nil })
 		b.Close()
@@ -57,6 +56,7 @@ func TestNotes_OldCopy(t *testing.T) {
 			t.Errorf("the same directory is started again: %v", err)
 		}
 	}
+	blank.Close()
 	b = startOn(t, 1, 6, nil)
 	connect(a, b)
 	awaitConnected(t, a, b)

@@ -221,13 +221,14 @@ func (r *remote) refuse(n Node) refusal {
 	if n.ID == r.node.ID {
 		last, met = life{r.node.Life, r.node.process}, true
 	}
+	isRunning := n.ID == r.node.ID && len(r.connected()) > 0
 	switch {
 	case r.t.o.Maps.Get().State(int(r.index)) == placement.Removed:
 		return "" // whichever copy of its directory it runs from, it has to hear that, and stop
 	case met && n.Life < last.Number:
 		return refusal(fmt.Sprintf("%ssince with a newer state: this is an old copy of its directory, "+
 			"or a process that should have ended (life %d after %d)", hasRun(r.index), n.Life, last.Number))
-	case met && n.Life == last.Number && n.process != last.Process && len(r.connected()) == 0:
+	case met && n.Life == last.Number && n.process != last.Process && !isRunning:
 		return refusal(hasRun(r.index) +
 			"from another copy of this directory: start it with the newer one, or replace the node")
 	case len(r.connected()) == 0:
