@@ -81,8 +81,9 @@ def test_old_application_stays_old_when_all_is_trimmed(old_store: str) -> None:
 
 
 @pytest.mark.skipif(not shutil.which("jq"), reason="needs jq")
-def test_move_of_the_readme(old_store: str, other_server: str, recorder: SierraDBDCBRecorder) -> None:
-    (script,) = re.findall(r"```sh\n(sierradb export.*?)```", (HERE.parent / "README.md").read_text(), re.DOTALL)
+def test_move_of_the_manual(old_store: str, other_server: str, recorder: SierraDBDCBRecorder) -> None:
+    page = (HERE.parents[2] / "docs" / "operating" / "upgrading.md").read_text()
+    (script,) = re.findall(r"```sh\n(sierradb export.*?)```", page, re.DOTALL)
     script = script.replace("sierradb ", '"$0" ').replace("old:9090", old_store).replace("new:9090", other_server)
     subprocess.run(["bash", "-o", "pipefail", "-c", script.replace("Shop", "School"), BINARY], check=True)
     moved = recorder_of("School", other_server)
