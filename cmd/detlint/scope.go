@@ -23,6 +23,7 @@ var deterministicRoots = []string{
 	"node/gateway/...",
 	"node/internal/archiver/...",
 	"node/internal/router/...",
+	"node/internal/timing",
 	"node/planner/...",
 	"node/remote/...",
 	"node/replica/...",

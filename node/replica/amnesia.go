@@ -10,6 +10,7 @@ import (
 	"sierradb/core/actor"
 	"sierradb/core/event"
 	"sierradb/core/segment"
+	"sierradb/node/replica/internal/leadership"
 	"sierradb/node/wire"
 	"sierradb/vfs"
 )
@@ -167,7 +168,7 @@ func (r *Replica) tickAmnesia(env *actor.Env) {
 	}
 	// A leader whose entries never arrive is no more help than a leader that is away, and another replica has to take
 	// over.
-	waitedEnough := a.waited >= precautionTicks || a.starved >= restingTicks
+	waitedEnough := a.waited >= precautionTicks || a.starved >= leadership.RestingTicks
 	if r.disk.saved.Precaution && waitedEnough && !r.isOutrun() {
 		r.group.hadOthers = r.group.hadOthers && !r.log.IsWhole()
 		r.endAmnesia(env, false)
@@ -182,7 +183,7 @@ func (r *Replica) tickAmnesia(env *actor.Env) {
 	}
 }
 
-func (r *Replica) isRecent(a endAnswer) bool { return r.ticks-a.tick <= deafPauseTicks }
+func (r *Replica) isRecent(a endAnswer) bool { return r.ticks-a.tick <= leadership.ComplaintPauseTicks }
 
 // isOutrun says whether a replica that knows no other voter has heard of a longer log than its own. That is evidence of
 // a loss: see holdBack.
@@ -382,11 +383,13 @@ func (r *Replica) stepAskEnd(env *actor.Env, node uint32, m *wire.AskEnd) {
 	case r.disk.full || r.disk.batch > 0 && m.Term > 0: // the entries that wait may be of an earlier term
 	default:
 		end := r.logEnd()
-		if m.Term == 0 && !r.mayVote(end) { // a follower asks whether it would be elected: see tickTakeover
+		if m.Term == 0 && !r.mayVote(end) { // a follower asks whether it would be elected: see package leadership
 			end = r.amnesia.lostUpTo
 		}
-		body := wire.End{Nonce: m.Nonce, Replica: r.group.self, Led: r.leadership.led, Term: end.term, Index: end.index,
-			Unsure: r.amnesia != nil && !r.disk.saved.Precaution, Voters: r.toldVoters()}.Encode()
+		body := wire.End{
+			Nonce: m.Nonce, Replica: r.group.self, Led: r.leadership.LedIn(), Term: end.term, Index: end.index,
+			Unsure: r.amnesia != nil && !r.disk.saved.Precaution, Voters: r.toldVoters(),
+		}.Encode()
 		env.Send(actor.Send{Node: node, To: env.Self, Body: body, Basic: wire.EndBasic})
 	}
 }
@@ -399,7 +402,7 @@ func (r *Replica) stepEnd(env *actor.Env, node uint32, m *wire.End) {
 		return
 	case a == nil:
 		if r.group.hasVote(m.Replica) {
-			r.noteEnd(m.Replica, end)
+			r.leadership.NoteEnd(m.Replica, leadership.LogEnd{Term: m.Term, Index: m.Index})
 		}
 		return
 	}

@@ -147,7 +147,7 @@ func (r *Replica) applyChange(env *actor.Env, e segment.Entry) error {
 // noteRegrouped tells those who wait for a change of members.
 func (r *Replica) noteRegrouped(env *actor.Env, index uint64, before *pb.ConfState) {
 	g := &r.group
-	r.leadership.regrouped = r.ticks
+	r.regrouping.noteChange(r.ticks)
 	env.Hooks.Observe(&event.Regrouped{
 		Bucket: r.o.Bucket, Index: index, Voters: g.list(g.conf.Voters), Leaving: g.list(g.conf.VotersOutgoing),
 		Others: g.list(g.conf.Learners),

@@ -6,6 +6,7 @@ import (
 	"sierradb/core/actor"
 	"sierradb/core/event"
 	"sierradb/core/placement"
+	"sierradb/node/replica/internal/leadership"
 )
 
 // demote gives all replicas a map in which node 0 comes first, and only some nodes are demoted.
@@ -36,14 +37,14 @@ func TestDemotion_HandsOverAndBack(t *testing.T) {
 	c.elect(0)
 	c.pass(2)
 	c.demote(0)
-	c.wantLeader(t, 3*shortageTicks, 1)
-	if reason := c.nodes[1].replica.leadership.story.reason; reason != "node 0 is demoted" {
+	c.wantLeader(t, 3*urgentTicks, 1)
+	if reason := c.nodes[1].replica.leadership.Reason(); reason != "node 0 is demoted" {
 		t.Errorf("the reason is %q", reason)
 	}
 	c.demote(0, 1)
-	c.wantLeader(t, 3*shortageTicks, 2)
+	c.wantLeader(t, 3*urgentTicks, 2)
 	c.demote(0, 1, 2)
-	c.wantLeader(t, 3*shortageTicks, 0)
+	c.wantLeader(t, 3*urgentTicks, 0)
 	c.demote(0)
 	c.wantLeader(t, 3*moveTicks, 1)
 	c.demote()
@@ -57,7 +58,7 @@ func TestDemotion_WinsAnElection(t *testing.T) {
 	c.demote(0)
 	c.nodes[1].log.badIndex = true
 	c.elect(0)
-	c.wantLeader(t, 3*shortageTicks, 2)
+	c.wantLeader(t, 3*urgentTicks, 2)
 }
 
 func TestDemotion_IsTheLastSuccessor(t *testing.T) {
@@ -71,7 +72,7 @@ func TestDemotion_IsTheLastSuccessor(t *testing.T) {
 		{"both others are slow", func(c *cluster) { c.syncSlowly(slowTicks+1, 0, 2) }, 0},
 		{"both others are corrupt", func(c *cluster) {
 			c.nodes[2].log.badIndex = true
-			c.pass(declineTicks)
+			c.pass(leadership.DeclineTicks)
 			c.nodes[0].log.badIndex = true
 		}, 1},
 	} {
@@ -83,8 +84,8 @@ func TestDemotion_IsTheLastSuccessor(t *testing.T) {
 			cluster.append(0, "s", event.Expected{}, false)
 			cluster.pass(2)
 			c.fault(cluster)
-			cluster.wantLeader(t, 3*shortageTicks, c.want)
-			if led := cluster.nodes[1].replica.leadership.led; c.want != 1 && led != 0 {
+			cluster.wantLeader(t, 3*urgentTicks, c.want)
+			if led := cluster.nodes[1].replica.leadership.LedIn(); c.want != 1 && led != 0 {
 				t.Errorf("the demoted node has led in term %d", led)
 			}
 		})

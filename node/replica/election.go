@@ -7,6 +7,7 @@ import (
 	pb "go.etcd.io/raft/v3/raftpb"
 
 	"sierradb/core/actor"
+	"sierradb/node/replica/internal/leadership"
 )
 
 // An election takes one round trip for the pre-votes and one for the votes, and no replica knows in advance how long
@@ -45,14 +46,21 @@ func (e *election) enter(term uint64) {
 	}
 }
 
+// noteRole ends the election once a leader is known.
+func (e *election) noteRole(isCandidate, hasLeader bool) {
+	if hasLeader && !isCandidate {
+		*e = election{}
+	}
+}
+
 // isSplit says whether the votes have gone to several candidates: all that this one could expect have arrived.
 func (e *election) isSplit() bool { return e.refused && len(e.supporters) == 0 }
 
 // yields says whether a rival's request for votes may still be on its way. That request follows a round trip and the
-// sync of a vote after the one for pre-votes, and campaignDelay is the margin for that sync. A rival that hears no
+// sync of a vote after the one for pre-votes, and CampaignDelay is the margin for that sync. A rival that hears no
 // answers asks for ever, so only its first request counts.
 func (e *election) yields(now actor.Instant) bool {
-	return e.rival.term == e.term && now < e.rival.at+min(2*e.roundTrip+campaignDelay, yieldMax)
+	return e.rival.term == e.term && now < e.rival.at+min(2*e.roundTrip+leadership.CampaignDelay, yieldMax)
 }
 
 // dropRequest forgets the request to a voter.
@@ -81,30 +89,37 @@ func (e *election) hold(m *pb.Message) {
 	}
 }
 
-// releaseVoteRequests sends the requests for votes that have waited for the disk.
-func (r *Replica) releaseVoteRequests(env *actor.Env) {
-	e := &r.leadership.election
-	if !e.held || r.disk.saved.Term < e.term || r.halted != "" {
-		return
+// release reports whether requests for votes have waited for a term that the disk has now.
+func (e *election) release(savedTerm uint64) bool {
+	if !e.held || savedTerm < e.term {
+		return false
 	}
 	e.held = false
-	if r.leadership.candidate && r.term == e.term {
+	return true
+}
+
+// releaseVoteRequests sends the requests for votes that have waited for the disk.
+func (r *Replica) releaseVoteRequests(env *actor.Env) {
+	if r.halted != "" || !r.election.release(r.disk.saved.Term) {
+		return
+	}
+	if r.leadership.IsCandidate() && r.term == r.election.term {
 		r.sendRequests(env)
 	}
 }
 
 func (r *Replica) sendRequests(env *actor.Env) {
-	for _, m := range r.leadership.election.requests {
+	for _, m := range r.election.requests {
 		r.sendRaft(env, m)
 	}
 }
 
-// hearElection notes what a message of another member says about this replica's election. It reports whether Raft may
-// have the message, which is so for all but the pre-votes that a yielding replica gets.
-func (r *Replica) hearElection(env *actor.Env, m *pb.Message) bool {
-	e, from := &r.leadership.election, m.GetFrom()
+// hear notes what a message of another member says about this replica's election. It reports whether Raft may have the
+// message, which is so for all but the pre-votes that a yielding replica gets.
+func (e *election) hear(env *actor.Env, m *pb.Message, isOfRival bool) bool {
+	from := m.GetFrom()
 	switch t := m.GetType(); {
-	case t == pb.MsgPreVote && r.isRival(m):
+	case isOfRival:
 		if e.rival.term != m.GetTerm() {
 			e.rival = rival{m.GetTerm(), env.Now}
 		}
@@ -126,9 +141,12 @@ func (r *Replica) hearElection(env *actor.Env, m *pb.Message) bool {
 	return true
 }
 
-// isRival says whether a request for a pre-vote is one that this replica grants, and its sender has precedence: by a
+// isRival says whether a message asks for a pre-vote that this replica grants, and its sender has precedence: by a
 // longer log, or else by a lower id.
 func (r *Replica) isRival(m *pb.Message) bool {
+	if m.GetType() != pb.MsgPreVote {
+		return false
+	}
 	st := r.raft.BasicStatus()
 	if st.Lead != 0 || m.GetTerm() != st.GetTerm()+1 {
 		return false
@@ -140,24 +158,14 @@ func (r *Replica) isRival(m *pb.Message) bool {
 // campaign begins an election, unless one is under way. A voter may have ignored this replica's request because it
 // still heard the leader, so the request is repeated then.
 func (r *Replica) campaign(env *actor.Env) {
-	e, st := &r.leadership.election, r.raft.BasicStatus()
+	e, st := &r.election, r.raft.BasicStatus()
 	awaitsAnswers := st.RaftState == raft.StatePreCandidate || st.RaftState == raft.StateCandidate && !e.isSplit()
 	votedForOther := st.GetVote() != 0 && st.GetVote() != r.group.self
-	awaitsWinner := votedForOther && r.leadership.story.term != st.GetTerm()
+	awaitsWinner := votedForOther && r.leadership.LastTerm() != st.GetTerm()
 	switch {
 	case awaitsAnswers:
 		r.sendRequests(env)
 	case st.Lead == 0 && !awaitsWinner:
 		_ = r.raft.Campaign() // it returns no error
-	}
-}
-
-// retrySplitVote begins the next election in the tick after a split vote. The timer of the campaign may be far ahead by
-// then, or may have ended.
-func (r *Replica) retrySplitVote(env *actor.Env) {
-	l := &r.leadership
-	isSplit := l.candidate && l.election.isSplit()
-	if isSplit && l.elections < campaignTries && r.mayCampaign() && !r.awaitsDisk() {
-		r.campaign(env)
 	}
 }

@@ -9,6 +9,7 @@ import (
 
 	"sierradb/core/actor"
 	"sierradb/core/event"
+	"sierradb/node/replica/internal/leadership"
 	"sierradb/sim/mutants"
 )
 
@@ -17,7 +18,7 @@ const (
 	// instant is the step of a timedCluster's clock, and the least time that a message or a sync takes.
 	instant = 5 * ms
 	// electionSlack is the time in an election for the random delay of the campaign, and for syncs.
-	electionSlack = campaignDelay + 10*instant
+	electionSlack = leadership.CampaignDelay + 10*instant
 )
 
 // timedCluster is a cluster with a clock. Its messages take time, and its timers fire when they are due.
@@ -74,7 +75,7 @@ func (c *timedCluster) advance() {
 		if c.now%tickEvery == c.phases[i] {
 			c.turn(i, actor.Event{Kind: actor.Tick, Token: tickToken})
 		}
-		if n.replica.leadership.scheduled && n.campaignAt <= c.now {
+		if n.replica.leadership.IsCampaignScheduled() && n.campaignAt <= c.now {
 			c.turn(i, actor.Event{Kind: actor.Tick, Token: campaignToken})
 		}
 	}
@@ -159,7 +160,9 @@ func outlastRival(t *testing.T) error {
 				c.underWay[i].Node = uint32(c.hung)
 			}
 		}
-		c.nodes[1].replica.complain(c.nodes[1].env)
+		if n := c.nodes[1]; n.replica.ticks%3 == 0 {
+			n.replica.complain(n.env)
+		}
 		c.turn(1)
 		return c.elects()
 	})
@@ -173,7 +176,7 @@ func awaitWinner(t *testing.T) error {
 	c.runUntil(10*actor.Second, func() bool { return voter.term > c.nodes[0].replica.term })
 	voter.campaign(c.nodes[2].env)
 	c.turn(2)
-	if e := voter.leadership.election; e.term > voter.term {
+	if e := voter.election; e.term > voter.term {
 		return fmt.Errorf("node 2 has voted in term %d, and asks for pre-votes for term %d", voter.term, e.term)
 	}
 	return c.expectLeader(RoundTripMax, voter.term)
@@ -187,11 +190,12 @@ func TestElection_RivalLeavesTheCandidacyAlone(t *testing.T) {
 	_ = r.raft.Step(&pb.Message{Type: pb.MsgTimeoutNow.Enum(), From: ptr(r.leader), To: ptr(r.ID()), Term: &term})
 	c.turn(2)
 	end := r.logEnd()
-	r.hearElection(n.env, &pb.Message{
+	request := &pb.Message{
 		Type: pb.MsgPreVote.Enum(), From: ptr(c.nodes[1].replica.ID()), Term: ptr(term + 2),
 		LogTerm: &end.term, Index: ptr(end.index + 1),
-	})
-	if e := r.leadership.election; e.rival.term != term+2 || e.term != term+1 || len(e.requests) != 2 {
+	}
+	r.election.hear(n.env, request, r.isRival(request))
+	if e := r.election; e.rival.term != term+2 || e.term != term+1 || len(e.requests) != 2 {
 		t.Errorf("the candidate of term %d has the election %+v", term+1, e)
 	}
 }
@@ -257,8 +261,8 @@ func TestElection_VotesAreAskedForAfterTheSync(t *testing.T) {
 	c.turn(1)
 	r.campaign(c.nodes[1].env)
 	c.tick(1, 5)
-	if sent := c.typesSent(1); !r.leadership.candidate || len(sent) > 0 {
-		t.Fatalf("a candidate (%t) whose term is not durable has sent %v", r.leadership.candidate, sent)
+	if sent := c.typesSent(1); !r.leadership.IsCandidate() || len(sent) > 0 {
+		t.Fatalf("a candidate (%t) whose term is not durable has sent %v", r.leadership.IsCandidate(), sent)
 	}
 	c.sync(1, nil)
 	if sent := c.typesSent(1); !slices.Contains(sent, "MsgVote") {

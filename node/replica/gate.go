@@ -50,7 +50,7 @@ func (r *Replica) format3Gate(env *actor.Env, t *event.Transaction) error {
 // node that has answered the leader is known to really have that version.
 func (r *Replica) isUnmet(env *actor.Env, node uint32) bool {
 	hasAnswered := slices.ContainsFunc(r.group.nodes, func(m event.Member) bool {
-		_, answered := r.leadership.answered[m.ID]
+		_, answered := r.leadership.AnsweredAt(m.ID)
 		return answered && m.Node == node
 	})
 	return !hasAnswered && (int(node) >= len(env.Peers) || env.Peers[node] <= 1)

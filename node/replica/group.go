@@ -108,6 +108,12 @@ func (g *group) nodeOf(id uint64) (node uint32, ok bool) {
 	return 0, false
 }
 
+// isOn says whether a member is known to be on a node.
+func (g *group) isOn(id uint64, node uint32) bool {
+	at, ok := g.nodeOf(id)
+	return ok && at == node
+}
+
 // voterOn returns the voter on a node, 0 if there is none.
 func (g *group) voterOn(node uint32) uint64 {
 	for _, m := range g.nodes {

@@ -6,7 +6,19 @@ import (
 
 	"sierradb/core/actor"
 	"sierradb/core/event"
+	"sierradb/node/replica/internal/leadership"
 	"sierradb/vfs"
+)
+
+// Short names for the periods of the policy by which these tests let time pass.
+const (
+	moveTicks      = leadership.MoveTicks
+	urgentTicks    = leadership.UrgentMoveTicks
+	heardTicks     = leadership.HeardTicks
+	restingTicks   = leadership.RestingTicks
+	rankTicks      = leadership.RankTicks
+	complaintTicks = leadership.ComplaintTicks
+	slowRestTicks  = leadership.SlowRestTicks
 )
 
 // leaderWithin lets time pass until a node leads that is wanted, and returns how many ticks that took.
@@ -46,7 +58,7 @@ func TestLeadership_LeavesCorruptIndex(t *testing.T) {
 	c := newTestCluster(t)
 	c.elect(0)
 	c.nodes[0].log.badIndex = true
-	c.leaderWithin(t, 2*shortageTicks, func(node int) bool { return node != 0 })
+	c.leaderWithin(t, 2*urgentTicks, func(node int) bool { return node != 0 })
 	for range 2 * moveTicks { // and it does not come back
 		for i := range c.nodes {
 			c.tick(i, 1)
@@ -90,8 +102,8 @@ func TestLeadership_ReliefEndsRests(t *testing.T) {
 		c.elect(0)
 		leader := c.nodes[0]
 		for _, n := range c.nodes[1:] {
-			n.replica.takeover.rests = restTicks
-			leader.replica.decline(n.replica.ID(), restTicks)
+			n.replica.leadership.NoteDeposed()
+			leader.replica.leadership.Decline(n.replica.ID(), leadership.RestTicks)
 		}
 		if !hangs {
 			leader.log.appendErr, leader.log.reserveErr = vfs.ErrNoSpace, vfs.ErrNoSpace
@@ -102,7 +114,7 @@ func TestLeadership_ReliefEndsRests(t *testing.T) {
 		if c.leader() != 0 {
 			t.Errorf("sync hangs %t: node %d leads before that is needed", hangs, c.leader())
 		}
-		c.leaderWithin(t, 3*declinedTicks, func(node int) bool { return node != 0 })
+		c.leaderWithin(t, 3*leadership.DeclinedTicks, func(node int) bool { return node != 0 })
 	}
 }
 

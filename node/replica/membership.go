@@ -168,6 +168,6 @@ func (r *Replica) tickMembership(env *actor.Env) {
 		r.changeIndex = r.lastIndex
 	}
 	if due {
-		r.marks = [2]uint64{r.marks[1], r.lastIndex}
+		r.regrouping.mark(r.lastIndex)
 	}
 }

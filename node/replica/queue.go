@@ -78,7 +78,7 @@ const leaderlessMax = 3 * RoundTripMax
 // isCutOff says whether this replica has known no leader for so long that requests are better off at another node.
 // A replica that is alone only waits for its own disk or process, and no other node could do better.
 func (r *Replica) isCutOff(now actor.Instant) bool {
-	return r.leader == 0 && !r.isLeader && !r.group.alone() && now-r.leadership.story.gone >= leaderlessMax
+	return r.leader == 0 && !r.isLeader && !r.group.alone() && now-r.leadership.GoneAt() >= leaderlessMax
 }
 
 // expireRequests refuses the requests whose deadline has passed. It does not wait for the deadline if the replica is
@@ -114,7 +114,7 @@ func (r *Replica) giveUp(env *actor.Env, in list, q request) {
 	case in == inForwarded:
 		env.Hooks.Sometimes("replica: forwarded append timed out")
 		why = event.ErrTimeout
-		if r.isSlow() {
+		if r.leadership.IsSlow() {
 			reason = "the disk of this node is too slow to show what became of the append: go on at another node"
 		}
 	case in == inWaiters:

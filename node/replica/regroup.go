@@ -26,6 +26,35 @@ const (
 	unassignedTicks = 100
 )
 
+// regrouping is what a leader remembers for changes of members.
+type regrouping struct {
+	changedAt  int       // the tick at which the replica began to lead, or the members changed
+	unassigned int       // ticks that it has led although it should have no vote
+	marks      [2]uint64 // the last entry at the start of the previous period of joinTicks, and of this one
+}
+
+func newRegrouping(lastIndex uint64) regrouping {
+	return regrouping{marks: [2]uint64{lastIndex, lastIndex}}
+}
+
+func (g *regrouping) beginTerm(now int) {
+	g.changedAt = now
+	g.unassigned = 0
+}
+
+func (g *regrouping) noteChange(now int) { g.changedAt = now }
+
+// mark begins a period of joinTicks.
+func (g *regrouping) mark(lastIndex uint64) { g.marks = [2]uint64{g.marks[1], lastIndex} }
+
+// tick counts a tick in which the leader could propose a change.
+func (g *regrouping) tick(shouldVote bool) {
+	g.unassigned++
+	if shouldVote {
+		g.unassigned = 0
+	}
+}
+
 // shouldVote says whether the replica on a node should have a vote. Who knows no map lets all have one.
 func (r *Replica) shouldVote(node uint32) bool {
 	return !r.o.Map.Known() || slices.Contains(r.o.Map.Buckets[r.o.Bucket].Voting(), int(node))
@@ -36,7 +65,7 @@ func (r *Replica) remap(env *actor.Env, m *placement.Map) {
 	before := r.preferredLeader()
 	r.o.Map = m
 	if r.halted == "" && r.preferredLeader() != before {
-		r.moveLeadership(env)
+		r.carryOut(env, r.leadership.LookForSuccessor(env.Hooks))
 	}
 }
 
@@ -46,10 +75,7 @@ func (r *Replica) regroup(env *actor.Env) {
 	if r.o.Map != nil && !r.o.Map.Known() || r.o.Map == nil && len(g.conf.Learners) == 0 {
 		return
 	}
-	r.leadership.unassigned++
-	if r.shouldVote(r.o.Node) {
-		r.leadership.unassigned = 0
-	}
+	r.regrouping.tick(r.shouldVote(r.o.Node))
 	if changes := r.nextVotes(env); changes != nil {
 		if r.setSole(env, false) {
 			r.changeMembers(g.changeOfVotes(changes))
@@ -162,7 +188,7 @@ func (r *Replica) keepsZones(changes ...*pb.ConfChangeSingle) bool {
 // sortVoters returns the changes that take votes which should not be, of those first that have not answered for
 // longest, and how many other voters have caught up.
 func (r *Replica) sortVoters() (surplus []*pb.ConfChangeSingle, staying int) {
-	g, l := &r.group, &r.leadership
+	g := &r.group
 	voters := g.list(g.conf.Voters)
 	for _, m := range voters {
 		switch {
@@ -175,9 +201,11 @@ func (r *Replica) sortVoters() (surplus []*pb.ConfChangeSingle, staying int) {
 		}
 	}
 	slices.SortStableFunc(surplus, func(a, b *pb.ConfChangeSingle) int {
-		return l.answered[a.GetNodeId()] - l.answered[b.GetNodeId()]
+		first, _ := r.leadership.AnsweredAt(a.GetNodeId())
+		second, _ := r.leadership.AnsweredAt(b.GetNodeId())
+		return first - second
 	})
-	if l.unassigned >= unassignedTicks {
+	if r.regrouping.unassigned >= unassignedTicks {
 		surplus = append(surplus, noVote(g.self))
 	}
 	return surplus, staying
@@ -190,19 +218,21 @@ func (r *Replica) hasCaughtUp(member uint64, level bool) (ok bool) {
 	if level {
 		behind = 0
 	}
+	marks := r.regrouping.marks
 	r.raft.WithProgress(func(id uint64, _ raft.ProgressType, p tracker.Progress) {
 		if id == member {
-			ok = p.State == tracker.StateReplicate && p.Match >= max(r.marks[0], 1) && p.Match+behind >= r.marks[1]
+			ok = p.State == tracker.StateReplicate && p.Match >= max(marks[0], 1) && p.Match+behind >= marks[1]
 		}
 	})
-	at, answered := r.leadership.answered[member]
+	at, answered := r.leadership.AnsweredAt(member)
 	return ok && answered && r.ticks-at <= roundTripTicks
 }
 
 // isStray says whether a learner is silent, and its node is not assigned the bucket or has another replica that is not.
 func (r *Replica) isStray(id uint64) bool {
 	isSilent := func(id uint64) bool {
-		return id != r.group.self && r.ticks-max(r.leadership.answered[id], r.leadership.regrouped) >= silentTicks
+		answeredAt, _ := r.leadership.AnsweredAt(id)
+		return id != r.group.self && r.ticks-max(answeredAt, r.regrouping.changedAt) >= silentTicks
 	}
 	node, _ := r.group.nodeOf(id)
 	voter := r.group.voterOn(node)

@@ -22,7 +22,8 @@ func voteInZones() uint64 {
 	c.settle(-1)
 	n0.group.learn(event.Member{ID: 14, Node: 3})
 	n0.group.conf.Voters = append(n0.group.conf.Voters, 14)
-	n0.leadership.answered[14] = n0.leadership.answered[12] + 1
+	n0.ticks++
+	n0.leadership.NoteAnswer(14)
 	n0.o.Map = &placement.Map{Number: 1, Buckets: []placement.Bucket{{Homes: []int{0, 2, 4}}}}
 	for _, zone := range "abccb" {
 		n0.o.Map.Nodes = append(n0.o.Map.Nodes, placement.Node{State: placement.Active, Zone: string(zone)})

@@ -6,6 +6,7 @@ import (
 
 	"sierradb/core/actor"
 	"sierradb/core/event"
+	"sierradb/node/replica/internal/leadership"
 	"sierradb/node/wire"
 )
 
@@ -203,7 +204,7 @@ func (y *Relay) Tick(env *actor.Env, busy bool) {
 	}
 	// Small messages may pass where appends get lost.
 	y.finder.tick(env, busy || y.queuedBytes > 0, y.stalled >= roundTripTicks)
-	if y.stalled > 0 && y.stalled%unheardTicks == 0 {
+	if y.stalled > 0 && y.stalled%leadership.UnheardTicks == 0 {
 		y.finder.detour(env)
 	}
 	f.quiet++

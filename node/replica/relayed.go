@@ -53,8 +53,8 @@ func (r *Replica) tellRelays(env *actor.Env) {
 	}
 	clear(r.outbox)
 	r.outbox = r.outbox[:0]
-	if r.leadership.announced != r.term && r.o.Map != nil && r.canAppend() {
-		r.leadership.announced = r.term
+	if r.announcedTerm != r.term && r.o.Map != nil && r.canAppend() {
+		r.announcedTerm = r.term
 		for node := range r.o.Others() {
 			r.sendLeader(env, node)
 		}
@@ -71,7 +71,7 @@ func (r *Replica) passToLeader(env *actor.Env, from uint32, s wire.Stream, body 
 	if isFromRelay && isForLeader {
 		env.Hooks.Sometimes("replica: appends passed on")
 		sendPlacing(env, leader, body, true)
-		r.notePassed()
+		r.leadership.NotePassed()
 	}
 }
 

@@ -36,8 +36,11 @@ const handOverTicks = 20
 
 // awaitsSuccessor says whether this leader lacks space, and another replica will probably lead soon.
 func (r *Replica) awaitsSuccessor() bool {
-	return r.disk.shortage != nil && r.isLeader && r.leadership.short < handOverTicks && r.fullEverywhere() == nil &&
-		slices.ContainsFunc(r.group.conf.Voters, func(id uint64) bool { return id != r.group.self && !r.hasDeclined(id) })
+	if r.disk.shortage == nil || !r.isLeader || r.leadership.ShortTicks() >= handOverTicks {
+		return false
+	}
+	isWilling := func(id uint64) bool { return id != r.group.self && !r.leadership.HasDeclined(id) }
+	return r.fullEverywhere() == nil && slices.ContainsFunc(r.group.conf.Voters, isWilling)
 }
 
 // isForSuccessor says whether an append waits until another replica leads: then its node sends it there. If one waits,

@@ -6,6 +6,7 @@ import (
 
 	"sierradb/core/event"
 	"sierradb/core/segment"
+	"sierradb/node/replica/internal/leadership"
 	"sierradb/vfs"
 )
 
@@ -48,7 +49,7 @@ func TestLeadership_NotOfferedToFullDisk(t *testing.T) {
 	c.elect(1)
 	c.nodes[0].log.appendErr, c.nodes[0].log.reserveErr = vfs.ErrNoSpace, vfs.ErrNoSpace
 	for tick := range 3 * moveTicks {
-		if tick%moveTicks < moveBehind/2 { // it lacks few enough entries to be asked at first
+		if tick%moveTicks < leadership.MoveBehind/2 { // it lacks few enough entries to be asked at first
 			c.steps++
 			c.append(2, "s", event.Expected{}, false)
 			c.settle(-1)

@@ -4,9 +4,15 @@ import (
 	"testing"
 
 	"sierradb/core/actor"
+	"sierradb/node/replica/internal/leadership"
 )
 
 const defaultTimeoutTicks = int(DefaultLeaderTimeout / tickEvery)
+
+// setLeaderTimeout changes the setting of a replica that has not known a leader yet.
+func setLeaderTimeout(r *Replica, timeout actor.Instant) {
+	r.leadership = leadership.New(leadershipFacts{host{r}}, timeout, true)
+}
 
 // passWithout lets ticks pass while a node hangs. What is sent to that node waits.
 func (c *cluster) passWithout(hung, ticks int) {
@@ -16,7 +22,7 @@ func (c *cluster) passWithout(hung, ticks int) {
 				continue
 			}
 			c.tick(i, 1)
-			if n.replica.leadership.scheduled {
+			if n.replica.leadership.IsCampaignScheduled() {
 				c.turn(i, actor.Event{Kind: actor.Tick, Token: campaignToken})
 			}
 			c.settle(hung)
@@ -41,7 +47,7 @@ func TestSilence_LeaderIsReplacedAfterTheTimeout(t *testing.T) {
 	}{{0, 4}, {LeaderTimeoutMin, 2}, {750 * actor.Millisecond, 8}} {
 		c := newTestCluster(t)
 		for _, n := range c.nodes {
-			n.replica.o.LeaderTimeout = test.setting
+			setLeaderTimeout(n.replica, test.setting)
 		}
 		c.elect(0)
 		c.passWithout(0, test.ticks)
@@ -60,11 +66,11 @@ func TestSilence_LeaderIsReplacedAfterTheTimeout(t *testing.T) {
 func TestSilence_LongestTimeoutLeavesItToRaft(t *testing.T) {
 	c := newTestCluster(t)
 	r := c.nodes[1].replica
-	r.o.LeaderTimeout = LeaderTimeoutMax
+	setLeaderTimeout(r, LeaderTimeoutMax)
 	c.elect(0)
 	c.tick(1, 2*electTicks)
-	if r.silence.suspect != 0 || r.leader != 0 {
-		t.Errorf("the follower suspects %d, and follows %d", r.silence.suspect, r.leader)
+	if l := r.leadershipAt(0); l.Leader >= 0 || l.Reason != "no word from node 0" {
+		t.Errorf("the follower says %+v", l)
 	}
 }
 
@@ -78,21 +84,21 @@ func TestSilence_TimeoutDoublesForAWhile(t *testing.T) {
 		c.cut[0][1] = true
 		c.pass(ticks)
 		c.cut[0][1] = false
-		c.pass(deafPauseTicks + 1)
-		if got := r.timeoutTicks(); got != want || r.term != term || !r.followsLeader() {
+		c.pass(leadership.ComplaintPauseTicks + 1)
+		if got := r.leadership.TimeoutTicks(); got != want || r.term != term || !r.followsLeader() {
 			t.Fatalf("after %d silent ticks the timeout has %d ticks, want %d; the term is %d", ticks, got, want, r.term)
 		}
 	}
 	miss(defaultTimeoutTicks-1, defaultTimeoutTicks)
 	miss(defaultTimeoutTicks+1, 2*defaultTimeoutTicks)
-	r.ticks += doubledTicks - 100
+	r.ticks += leadership.DoubledTicks - 100
 	miss(defaultTimeoutTicks+1, 2*defaultTimeoutTicks)
 	r.ticks += 200
 	miss(0, 2*defaultTimeoutTicks)
 	miss(2*defaultTimeoutTicks+1, 4*defaultTimeoutTicks)
-	r.ticks += doubledTicks
+	r.ticks += leadership.DoubledTicks
 	miss(0, 2*defaultTimeoutTicks)
-	r.ticks += doubledTicks
+	r.ticks += leadership.DoubledTicks
 	miss(0, defaultTimeoutTicks)
 }
 
@@ -106,7 +112,7 @@ func TestSilence_OnlyAShortHangDoublesTheTimeout(t *testing.T) {
 		c.passWithout(0, test.hang)
 		next := c.nodes[c.successorOf(0)].replica
 		c.pass(1)
-		if got := next.timeoutTicks(); got != test.want {
+		if got := next.leadership.TimeoutTicks(); got != test.want {
 			t.Errorf("after a hang of %d ticks the timeout has %d ticks, want %d", test.hang, got, test.want)
 		}
 	}

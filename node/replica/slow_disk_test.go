@@ -10,6 +10,7 @@ import (
 
 	"sierradb/core/actor"
 	"sierradb/core/event"
+	"sierradb/node/replica/internal/leadership"
 	"sierradb/node/wire"
 	"sierradb/vfs"
 )
@@ -44,23 +45,23 @@ func TestSlowDisk_LeaderHandsOverAndRests(t *testing.T) {
 		t.Fatalf("node %d leads after a sync of one second", c.leader())
 	}
 	c.syncSlowly(slowTicks+1, 0)
-	c.leaderWithin(t, 3*shortageTicks, func(node int) bool { return node != 0 })
+	c.leaderWithin(t, 3*urgentTicks, func(node int) bool { return node != 0 })
 	next := c.nodes[c.leader()].replica
-	if reason := next.leadership.story.reason; reason != "the disk of node 0 is slow" {
+	if reason := next.leadership.Reason(); reason != "the disk of node 0 is slow" {
 		t.Errorf("the reason is %q", reason)
 	}
 	c.pass(slowRestTicks - moveTicks)
-	if !next.isLeader || next.leadership.offers > 0 {
-		t.Fatalf("node %d leads, and the slow node has got %d offers", c.leader(), next.leadership.offers)
+	if !next.isLeader || next.leadership.Offers() > 0 {
+		t.Fatalf("node %d leads, and the slow node has got %d offers", c.leader(), next.leadership.Offers())
 	}
-	c.leaderWithin(t, slowBelievedTicks+3*moveTicks, func(node int) bool { return node == 0 })
+	c.leaderWithin(t, leadership.SlowBelievedTicks+3*moveTicks, func(node int) bool { return node == 0 })
 	c.finish()
 }
 
 // TestSlowDisk_AllAreSlow: the leader stays, until it can't go on.
 func TestSlowDisk_TimeoutNamesTheDisk(t *testing.T) {
 	b := newBench(t, 1<<20)
-	b.r.leadership.slowUntil = slowRestTicks
+	b.r.leadership.NoteSlowSync()
 	a := appendTo("s", event.Expected{})
 	b.r.giveUp(b.env, inForwarded, request{from: asker, append: a})
 	if !errors.Is(a.Err, event.ErrTimeout) || !strings.Contains(a.Err.Error(), "the disk of this node is too slow") {
@@ -83,11 +84,11 @@ func TestSlowDisk_AllAreSlow(t *testing.T) {
 		term := c.nodes[0].replica.term
 		c.syncSlowly(2*slowTicks, 0, 1, 2)
 		c.pass(3 * moveTicks)
-		if r := c.nodes[0].replica; r.term != term || !r.isSlow() || !c.nodes[1].replica.isSlow() {
+		if r := c.nodes[0].replica; r.term != term || !r.leadership.IsSlow() || !c.nodes[1].replica.leadership.IsSlow() {
 			t.Fatalf("the term has gone from %d to %d, or the rests have ended", term, r.term)
 		}
 		fault(c)
-		c.pass(2 * shortageTicks)
+		c.pass(2 * urgentTicks)
 		if c.leader() <= 0 {
 			t.Errorf("node 0 %s, and node %d leads", name, c.leader())
 		}
@@ -99,16 +100,17 @@ func TestSlowDisk_RefusesAnOffer(t *testing.T) {
 	c := newTestCluster(t)
 	c.elect(1)
 	c.pass(2)
-	c.nodes[0].replica.leadership.slowUntil = slowRestTicks
+	c.nodes[0].replica.leadership.NoteSlowSync()
 	leader := c.nodes[1]
-	leader.replica.moveLeadership(leader.env)
+	policy := leader.replica.leadership
+	leader.replica.carryOut(leader.env, policy.LookForSuccessor(leader.env.Hooks))
 	c.turn(1)
 	c.settle(-1)
-	if c.leader() != 1 || leader.replica.leadership.offers != 1 || leader.replica.raft.BasicStatus().LeadTransferee != 0 {
-		t.Errorf("node %d leads after %d offers, or still hands over", c.leader(), leader.replica.leadership.offers)
+	if c.leader() != 1 || policy.Offers() != 1 || leader.replica.raft.BasicStatus().LeadTransferee != 0 {
+		t.Errorf("node %d leads after %d offers, or still hands over", c.leader(), policy.Offers())
 	}
 	c.deliver(1, 0, actor.Send{Body: []byte{wire.KindDeclined}})
-	if c.nodes[0].replica.isSlow() {
+	if c.nodes[0].replica.leadership.IsSlow() {
 		t.Error("the follower rests though its leader has asked for relief")
 	}
 }
@@ -120,11 +122,11 @@ func TestSlowDisk_OffersBecomeRarer(t *testing.T) {
 	leader := c.nodes[1].replica
 	var offeredAt []int
 	for range 17 * moveTicks {
-		before := leader.leadership.offers
+		before := leader.leadership.Offers()
 		c.tick(1, 1)
-		if leader.leadership.offers > before {
+		if leader.leadership.Offers() > before {
 			c.links[1][0] = nil
-			offeredAt = append(offeredAt, leader.leadership.leading/moveTicks)
+			offeredAt = append(offeredAt, leader.ticks/moveTicks)
 		}
 		c.settle(-1)
 	}
@@ -140,7 +142,7 @@ func TestSlowDisk_CandidateWaitsForTheVote(t *testing.T) {
 		c.elect(0)
 		candidate, voter := c.nodes[1].replica, c.nodes[2].replica
 		if knownAsSlow {
-			voter.leadership.slowUntil = slowRestTicks
+			voter.leadership.NoteSlowSync()
 		}
 		c.do(step{do: isolate, a: 0})
 		c.turn(2, actor.Event{Kind: actor.PeerLost, Token: 0})

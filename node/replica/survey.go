@@ -92,7 +92,7 @@ func (r *Replica) State(now actor.Instant) event.BucketState {
 		s.Err = fmt.Errorf("bucket %d: %w: %s", r.o.Bucket, event.ErrReadOnly, r.halted)
 	case r.disk.shortage != nil:
 		s.Err = r.shortageState()
-	case !r.group.alone() && s.Leader < 0 && r.leadership.leaderless >= electTicks: // a change of leaders takes less
+	case !r.group.alone() && s.Leader < 0 && r.leadership.LeaderlessTicks() >= electTicks: // a change of leaders takes less
 		s.Err = fmt.Errorf("bucket %d: %w", r.o.Bucket, ErrLeaderless)
 	}
 	for p := range event.PartitionID(r.o.Partitions) {

@@ -16,7 +16,7 @@ func (c *cluster) pass(ticks int) {
 	for range ticks {
 		for i, n := range c.nodes {
 			c.tick(i, 1)
-			if n.replica.leadership.scheduled {
+			if n.replica.leadership.IsCampaignScheduled() {
 				c.turn(i, actor.Event{Kind: actor.Tick, Token: campaignToken})
 			}
 		}
@@ -35,11 +35,11 @@ func TestTakeover_BetweenTwo(t *testing.T) {
 		c.elect(0)
 		c.pass(2)
 		c.cut[0][1], c.cut[1][0] = true, !oneWay
-		c.pass(deafTicks)
+		c.pass(complaintTicks)
 		if got := c.leader(); got != 0 {
 			t.Errorf("one way %v: node %d leads before anybody could be sure", oneWay, got)
 		}
-		c.pass(2*electTicks + deafTicks + 2*rankTicks)
+		c.pass(2*electTicks + complaintTicks + 2*rankTicks)
 		c.pass(10 * moveTicks)
 		if got := c.leader(); got != 2 {
 			t.Errorf("one way %v: node %d leads, expected the one that reaches both others", oneWay, got)
@@ -76,7 +76,7 @@ func takeOverForLagging(t *testing.T, m *placement.Map) {
 	hasEntries := func(s actor.Send) bool { return s.Bulk }
 	c.append(1, "a", event.Expected{}, false)
 	for tick := 0; c.leader() != 2; tick++ {
-		if tick > restingTicks+deafTicks+8*rankTicks {
+		if tick > restingTicks+complaintTicks+8*rankTicks {
 			t.Fatalf("node %d leads after %d ticks", c.leader(), tick)
 		}
 		if c.ops[len(c.ops)-1].done {
@@ -109,12 +109,11 @@ func TestTakeover_CountsNoWithheldVote(t *testing.T) {
 	c := leaveOneReplica(t)
 	c.pass(2)
 	asker := c.nodes[2].replica
-	asker.takeover.contacts = make(map[uint64]contact)
 	ask := wire.AskEnd{Nonce: asker.readNonce, Replica: asker.ID()}
 	c.turn(1, actor.Event{Kind: actor.Received, Token: 2, Body: ask.Encode()})
-	c.settle(-1)
-	if len(asker.takeover.contacts) != 1 || asker.isElectable() {
-		t.Errorf("node 2 has heard %v, and counts on being elected: %t", asker.takeover.contacts, asker.isElectable())
+	answer, err := wire.DecodeEnd(c.links[1][2][0].Body[1:])
+	if err != nil || !asker.logEnd().isBefore(position{answer.Term, answer.Index}) {
+		t.Errorf("the log of node 2 ends at %v, and node 1 answers %+v: %v", asker.logEnd(), answer, err)
 	}
 }
 
@@ -153,7 +152,7 @@ func restsAfterTakeover(t *testing.T) bool {
 	c.elect(0)
 	c.pass(2)
 	c.cut[0][1] = true
-	c.pass(2*electTicks + 2*deafTicks + 2*rankTicks)
+	c.pass(2*electTicks + 2*complaintTicks + 2*rankTicks)
 	c.cut[0][1] = false
 	if c.leader() != 2 {
 		t.Fatalf("node %d leads", c.leader())
@@ -222,66 +221,4 @@ func TestLookup_LateAnswer(t *testing.T) {
 		}
 	}
 	t.Error("the read is never answered")
-}
-
-// TestDelay_SurvivesTimeouts: requests that time out one after the other must add up to the wait for a takeover, with
-// the pauses between them.
-func TestDelay_SurvivesTimeouts(t *testing.T) {
-	f := func(givenUp bool, pause, want int) {
-		t.Helper()
-		var d delay
-		var u Unserved
-		got := 0
-		for number := range uint64(6) {
-			for range pause {
-				d.measure(0, &u)
-			}
-			for range 10 {
-				got = d.measure(1+number, &u)
-			}
-			if givenUp {
-				u.since = actor.Second
-			}
-		}
-		if got != want {
-			t.Errorf("given up: %t, pauses of %d ticks: the delay is %d ticks, expected %d", givenUp, pause, got, want)
-		}
-	}
-	f(true, 0, 59)
-	f(true, 4, 79)
-	f(true, roundTripTicks+1, 10) // the leader may have been well meanwhile
-	f(false, 0, 9)                // each request is answered
-	f(false, 4, 9)
-}
-
-// TestTakeover_WhileMembersChange: the leader may fail in the middle of a change, and then those who leave have a say.
-func TestTakeover_WhileMembersChange(t *testing.T) {
-	r := newTestCluster(t).nodes[1].replica
-	r.group.conf.Voters, r.group.conf.VotersOutgoing = []uint64{11, 12, 14}, []uint64{11, 12, 13}
-	r.takeover.contacts = make(map[uint64]contact)
-	for node, id := range []uint64{13, 14} {
-		r.stepEnd(nil, uint32(node+2), &wire.End{Nonce: r.readNonce, Replica: id})
-	}
-	if !r.isElectable() {
-		t.Errorf("a majority of the old voters and one of the new ones have answered: %v", r.takeover.contacts)
-	}
-}
-
-// The whole pause would be longer than the 30 seconds within which a healthy majority has to serve.
-func TestTakeover_LostElectionIsRepeatedSooner(t *testing.T) {
-	c := newTestCluster(t)
-	c.elect(0)
-	c.cut[1][0], c.cut[1][2] = true, true
-	r := c.nodes[1].replica
-	r.takeOver(c.nodes[1].env, whyUnanswered, 0)
-	c.turn(1)
-	c.settle(-1)
-	if got := r.nextTakeover() - r.ticks; got != restingTicks {
-		t.Errorf("after a lost election the next try is %d ticks ahead, want %d", got, restingTicks)
-	}
-	c.cut = [nodeCount][nodeCount]bool{}
-	c.elect(1)
-	if got := r.nextTakeover() - r.ticks; !r.isLeader || got != againTicks {
-		t.Errorf("after it has led (%t), the next try is %d ticks ahead, want %d", r.isLeader, got, againTicks)
-	}
 }

@@ -41,7 +41,7 @@ func (r *Replica) Votes() bool {
 
 // Serves says whether the sessions of its node are better off with this replica than with those of other nodes.
 func (r *Replica) Serves() bool {
-	keepsUp := !r.syncHangs()
+	keepsUp := !r.disk.syncHangs()
 	if r.disk.full {
 		keepsUp = r.fullEverywhere() != nil
 	}

@@ -20,8 +20,8 @@ func (c *cluster) leaderIs(t *testing.T, node int, reason string) {
 	}
 }
 
-// TestStory_Reasons: whoever leads knows why, whatever became of the leader before.
-func TestStory_Reasons(t *testing.T) {
+// TestLeadership_Reasons: whoever leads knows why, whatever became of the leader before.
+func TestLeadership_Reasons(t *testing.T) {
 	defer func(r io.Reader) { rand.Reader = r }(rand.Reader)
 	c := newCluster(roomy, silent)
 	c.elect(0)
@@ -55,9 +55,9 @@ func TestStory_Reasons(t *testing.T) {
 	}
 }
 
-// TestStory_Lag: a follower is behind since the first entry that it lacks, and not behind when it
+// TestLeadership_Lag: a follower is behind since the first entry that it lacks, and not behind when it
 // has all.
-func TestStory_Lag(t *testing.T) {
+func TestLeadership_Lag(t *testing.T) {
 	defer func(r io.Reader) { rand.Reader = r }(rand.Reader)
 	c := newCluster(roomy, silent)
 	c.elect(0)
