@@ -5,7 +5,7 @@ import (
 
 	"sierradb/core/event"
 	"sierradb/internal/reserve"
-	"sierradb/node/replica"
+	"sierradb/node/internal/upkeep"
 )
 
 // overruledMax is how many narrower retention policies a warning names.
@@ -19,7 +19,7 @@ func (j *eventLogger) retention(fact any) {
 	case *reserve.Unallocated:
 		j.log.Warn("the file system allocates no space for the reserve: appends leave that space free, but another " +
 			"program can take it")
-	case *replica.PackingFailed:
+	case *upkeep.PackingFailed:
 		j.log.Warn("packing failed: a segment stays uncompressed; retrying", "bucket", f.Bucket, "error", f.Err)
 	case *event.Compacted:
 		j.log.Info("compaction has removed deleted events", "bucket", f.Bucket, "segment", f.Segment, "events", f.Events)

@@ -31,6 +31,7 @@ import (
 	"sierradb/node/gateway"
 	"sierradb/node/internal/archiver"
 	"sierradb/node/internal/router"
+	"sierradb/node/internal/upkeep"
 	"sierradb/node/planner"
 	"sierradb/node/remote"
 	"sierradb/node/replica"
@@ -191,7 +192,7 @@ func (n *Node) addActors(gateways []*gateway.Gateway) {
 	}
 	for i, g := range gateways {
 		id := event.BucketID(i)
-		host.Add(replica.IndexerID(id), &replica.Indexer{Bucket: id})
+		host.Add(upkeep.WorkerID(id), &upkeep.Worker{Bucket: id})
 		host.Add(coordinator.ID(id), coordinator.New(coordinator.Options{
 			Bucket: id, Buckets: o.Buckets, Partitions: o.Partitions, Node: n.store.Node(),
 			DataMax: bucket.DataMax(n.store.SegmentSize()), Timeout: actor.Instant(o.Timeout),
@@ -206,9 +207,9 @@ func (n *Node) addActors(gateways []*gateway.Gateway) {
 	if o.Memory > 0 {
 		host.Add(event.MemoryBudget, newMemoryBudget(n))
 	}
-	host.Add(replica.CompactionPacerID, &replica.Pacer{Rate: o.SweepRate})
-	host.Add(replica.TransferPacerID, &replica.Pacer{Rate: o.TransferRate, Most: replica.TransfersMax})
-	host.Add(replica.ScrubPacerID, &replica.Pacer{Rate: replica.ScrubRate, Most: 1})
+	host.Add(upkeep.CompactionPacerID, &upkeep.Pacer{Rate: o.SweepRate})
+	host.Add(upkeep.TransferPacerID, &upkeep.Pacer{Rate: o.TransferRate, Most: upkeep.TransfersMax})
+	host.Add(upkeep.ScrubPacerID, &upkeep.Pacer{Rate: upkeep.ScrubRate, Most: 1})
 	host.Add(router.CheckerID, router.NewChecker(o.Buckets))
 	n.policy.Set(n.firstPolicy())
 	host.Add(event.Reporter, newReporter(n))

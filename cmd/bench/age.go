@@ -36,7 +36,7 @@ var agePatches = []process.Patch{
 		Edits: map[string]string{"tableEvents = 1 << 17": "tableEvents = 1024"}},
 	{File: "node/options.go", Source: "package node",
 		Edits: map[string]string{"= time.Hour\n\tDefault": "= time.Second\n\tDefault"}},
-	{File: "node/replica/scrub.go", Source: "package replica",
+	{File: "node/internal/upkeep/scrub.go", Source: "package upkeep",
 		Edits: map[string]string{"scrubDelay = 60 *": "scrubDelay = 86400 *"}},
 }
 

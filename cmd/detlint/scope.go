@@ -24,6 +24,7 @@ var deterministicRoots = []string{
 	"node/internal/archiver/...",
 	"node/internal/router/...",
 	"node/internal/timing",
+	"node/internal/upkeep",
 	"node/planner/...",
 	"node/remote/...",
 	"node/replica/...",

@@ -21,7 +21,7 @@ var layers = [][]string{
 	2: {"core/segment", "core/journal", "core/index", "core/deletion", "internal/guard", "internal/sorted",
 		"internal/progress", "sim/sched", "sim/plan", "sim/rights", "client"},
 	3: {"sim/timeline", "sim/damage", "sim/fullscan", "sim/linear", "core/bucket", "node/feed", "node/wire",
-		"node/group", "internal/archive", "client/examples/...", "node/console"},
+		"node/group", "internal/archive", "client/examples/...", "node/console", "node/internal/upkeep"},
 	4: {"core", "internal/archive/archivetest", "commands", "node/replica/...", "sim/internal/model"},
 	5: {"sim/coverage", "node/remote", "node/planner", "node/coordinator", "core/inspect", "core/storetest",
 		"cmd/bench/bulk",

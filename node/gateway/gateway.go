@@ -20,6 +20,7 @@ import (
 	"sierradb/core/placement"
 	"sierradb/internal/shares"
 	"sierradb/node/feed"
+	"sierradb/node/internal/upkeep"
 	"sierradb/node/remote"
 	"sierradb/node/replica"
 	"sierradb/node/wire"
@@ -169,17 +170,17 @@ func (g *Gateway) stepOther(env *actor.Env, ev *actor.Event) bool {
 	case Unanswered:
 		g.wait = ev.Body.(RepairWait)
 		return false
-	case replica.Discarded:
+	case upkeep.Discarded:
 		g.local.dropping = false
 		g.local.afterWork(env, ev.Err)
 		return false
-	case replica.TransferRequest:
+	case upkeep.TransferRequest:
 		g.local.transfer.progress(int64(ev.Token))
 		g.transferred(env, ev.Err)
 		return false
-	case replica.TransferProgress:
+	case upkeep.TransferProgress:
 		g.local.transfer.progress(int64(ev.Token))
-		env.Tell(ev.From, actor.Event{Kind: replica.TransferProgress})
+		env.Tell(ev.From, actor.Event{Kind: upkeep.TransferProgress})
 		return false
 	case replica.Remap:
 		g.remap(env)

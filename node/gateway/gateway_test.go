@@ -10,6 +10,7 @@ import (
 	"sierradb/core/event"
 	"sierradb/core/placement"
 	"sierradb/core/storetest"
+	"sierradb/node/internal/upkeep"
 	"sierradb/node/remote"
 	"sierradb/node/replica"
 	"sierradb/node/wire"
@@ -55,21 +56,21 @@ func (r *rig) receive(from int, body []byte) actor.Effects {
 	return r.step(actor.Event{Kind: actor.Received, Token: uint64(from), Body: body})
 }
 
-// pass lets ticks pass, does the indexer's work on the replica, and returns what is sent meanwhile.
+// pass lets ticks pass, does the worker's work on the replica, and returns what is sent meanwhile.
 func (r *rig) pass(ticks int) (sends []actor.Send) {
 	for range ticks {
 		r.env.Now += tickEvery
 		out := r.step(actor.Event{Kind: actor.Tick, Token: tickToken})
-		r.runIndexer(out)
+		r.runWorker(out)
 		sends = append(sends, out.Sends...)
 	}
 	return sends
 }
 
-func (r *rig) runIndexer(out actor.Effects) {
+func (r *rig) runWorker(out actor.Effects) {
 	for _, t := range out.Tells {
-		if t.Ev.Kind == replica.Discard {
-			r.step(actor.Event{Kind: replica.Discarded, Err: t.Ev.Body.(func() error)()})
+		if t.Ev.Kind == upkeep.Discard {
+			r.step(actor.Event{Kind: upkeep.Discarded, Err: t.Ev.Body.(func() error)()})
 		}
 	}
 }
@@ -78,7 +79,7 @@ func (r *rig) change(edit func(*placement.Map)) {
 	m := r.maps.Get().Next()
 	edit(m)
 	r.maps.Set(m)
-	r.runIndexer(r.step(actor.Event{Kind: replica.Remap}))
+	r.runWorker(r.step(actor.Event{Kind: replica.Remap}))
 }
 
 func (r *rig) moveTo(homes ...int) { r.change(func(m *placement.Map) { m.Buckets[1].Homes = homes }) }
@@ -187,7 +188,7 @@ func TestLookUp_OfAReadServerGoesToNoThirdNode(t *testing.T) {
 func TestCorruptionFound_BlamesTheHostOnlyForItsFrames(t *testing.T) {
 	r := newRig(t, 0, false)
 	r.lookUp(session)
-	for _, from := range []actor.ID{remote.ReadServerID(1), replica.IndexerID(1), session} {
+	for _, from := range []actor.ID{remote.ReadServerID(1), upkeep.WorkerID(1), session} {
 		next := askedHost(r.step(actor.Event{From: from, Kind: replica.CorruptionFound, Err: event.ErrCorrupt}))
 		if (next == 2) != (from == session) {
 			t.Errorf("after %s has found damage, node %d is asked", from, next)

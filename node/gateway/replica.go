@@ -4,6 +4,7 @@ import (
 	"sierradb/core"
 	"sierradb/core/actor"
 	"sierradb/core/event"
+	"sierradb/node/internal/upkeep"
 	"sierradb/node/replica"
 	"sierradb/node/wire"
 )
@@ -15,8 +16,8 @@ import (
 // replicaState is the progress of creating or deleting the node's replica.
 type replicaState struct {
 	removed  bool   // the leader has said that the replica is no member any more
-	dropping bool   // the indexer is deleting the replica, or does other work on its files
-	renewed  bool   // the indexer gives the replica a new Raft id instead, or has done so
+	dropping bool   // the worker is deleting the replica, or does other work on its files
+	renewed  bool   // the worker gives the replica a new Raft id instead, or has done so
 	litter   bool   // files of an earlier replica may be left
 	clean    bool   // there is no replica, and no repair has kept a file of one
 	left     string // unless clean: the last result of Store.Leftovers
@@ -105,17 +106,17 @@ func (g *Gateway) tickReplica(env *actor.Env) {
 	}
 }
 
-// onIndexer has the indexer do work on the files of a replica that does not run, because such work waits for syncs.
-func (g *Gateway) onIndexer(env *actor.Env, work func() error, then func(*actor.Env, error)) {
+// onWorker has the worker do work on the files of a replica that does not run, because such work waits for syncs.
+func (g *Gateway) onWorker(env *actor.Env, work func() error, then func(*actor.Env, error)) {
 	g.local.dropping = true
 	g.local.afterWork = then
-	env.Tell(replica.IndexerID(g.o.Bucket), actor.Event{Kind: replica.Discard, Body: work})
+	env.Tell(upkeep.WorkerID(g.o.Bucket), actor.Event{Kind: upkeep.Discard, Body: work})
 }
 
 func (g *Gateway) findLeftovers(env *actor.Env) {
 	store, b := g.store, g.o.Bucket
 	var left string
-	g.onIndexer(env, func() error {
+	g.onWorker(env, func() error {
 		left = store.Leftovers(b)
 		return nil
 	}, func(*actor.Env, error) {
@@ -129,7 +130,7 @@ func (g *Gateway) makeReplica(env *actor.Env) {
 	g.local.clean, g.local.transfer = false, transferState{}
 	store, b := g.store, g.o.Bucket
 	id := core.NewRaftID(env.Rand)
-	g.onIndexer(env, func() error { return store.MakeReplica(b, id) }, g.replicaMade)
+	g.onWorker(env, func() error { return store.MakeReplica(b, id) }, g.replicaMade)
 }
 
 func (g *Gateway) replicaMade(env *actor.Env, err error) {
@@ -198,7 +199,7 @@ func (g *Gateway) receiveForReplica(env *actor.Env, node uint32, body []byte) bo
 	return true
 }
 
-// drop ends the replica, and has the indexer delete its files. While a sync is in flight it does nothing, and is called
+// drop ends the replica, and has the worker delete its files. While a sync is in flight it does nothing, and is called
 // again.
 //
 // A working replica that the map still assigns to this node is renewed instead: it keeps its log, and joins again under
@@ -220,10 +221,10 @@ func (g *Gateway) drop(env *actor.Env) {
 	}
 	g.replica, g.broken = nil, nil
 	g.local.ready = false
-	g.onIndexer(env, work, g.discarded)
+	g.onWorker(env, work, g.discarded)
 }
 
-// discarded handles the indexer's answer to drop.
+// discarded handles the worker's answer to drop.
 func (g *Gateway) discarded(env *actor.Env, err error) {
 	local := &g.local
 	if local.removed {

@@ -7,11 +7,11 @@ import (
 	"sierradb/core"
 	"sierradb/core/actor"
 	"sierradb/core/event"
-	"sierradb/node/replica"
+	"sierradb/node/internal/upkeep"
 	"sierradb/vfs"
 )
 
-// How a new replica gets its log: the indexer copies the files of another node, which is called a transfer. If no node
+// How a new replica gets its log: the worker copies the files of another node, which is called a transfer. If no node
 // delivers them, the replica begins with the segments that have arrived, or empty, and Raft brings the rest.
 
 // transferState is the progress of the transfers for one new replica.
@@ -54,7 +54,7 @@ func (g *Gateway) beginReplica(env *actor.Env) {
 	t.tries++
 	t.running, t.hopeless, g.local.clean = true, from == nil, false
 	work := g.store.NewTransfer(g.o.Bucket, core.NewRaftID(env.Rand), from, leader)
-	env.Tell(replica.IndexerID(g.o.Bucket), actor.Event{Kind: replica.TransferRequest, Body: work})
+	env.Tell(upkeep.WorkerID(g.o.Bucket), actor.Event{Kind: upkeep.TransferRequest, Body: work})
 }
 
 // cancelTransfer ends the transfer, if one is running. Its segments stay until the replica is dropped.
@@ -63,7 +63,7 @@ func (g *Gateway) cancelTransfer(env *actor.Env) {
 		return
 	}
 	env.Hooks.Sometimes("gateway: transfer canceled")
-	env.Tell(replica.IndexerID(g.o.Bucket), actor.Event{Kind: replica.TransferRequest})
+	env.Tell(upkeep.WorkerID(g.o.Bucket), actor.Event{Kind: upkeep.TransferRequest})
 }
 
 // progress notes the size of the files. A transfer that has advanced by tryEach bytes has its failures forgiven.
@@ -90,7 +90,7 @@ func (g *Gateway) transferred(env *actor.Env, err error) {
 			return
 		}
 		g.replica.Step(env, &actor.Event{Kind: actor.Start})
-	case errors.Is(err, replica.ErrCanceled):
+	case errors.Is(err, upkeep.ErrCanceled):
 	case errors.Is(err, core.ErrNothingToTransfer):
 		t.failures++
 	case g.Seeks(): // without a leader, Raft would bring nothing either

@@ -8,6 +8,7 @@ import (
 	"github.com/google/uuid"
 
 	"sierradb/core/actor"
+	"sierradb/core/deletion"
 	"sierradb/core/event"
 	"sierradb/core/route"
 	"sierradb/core/segment"
@@ -232,7 +233,7 @@ func (c *cluster) turn(i int, events ...actor.Event) {
 		for _, t := range out.Tells {
 			if t.To == n.env.Self {
 				events = append(events, t.Ev)
-			} else if t.Ev.Kind != workRequest { // the test gives the work back
+			} else if _, isWork := t.Ev.Body.(deletion.Work); !isWork { // the test gives the work back
 				c.answered(t.Ev)
 			}
 		}

@@ -10,6 +10,7 @@ import (
 	"sierradb/core/event"
 	"sierradb/core/index"
 	"sierradb/core/segment"
+	"sierradb/node/internal/upkeep"
 	"sierradb/vfs"
 )
 
@@ -74,7 +75,9 @@ func (l *fakeLog) DeferSyncs() {}
 
 func (l *fakeLog) WasSkipped() bool { return false }
 
-func (l *fakeLog) Scrub(uint64) func() scrubStep { return func() scrubStep { return nil } }
+func (l *fakeLog) Scrub(uint64) func() upkeep.ScrubStep {
+	return func() upkeep.ScrubStep { return nil }
+}
 
 func (l *fakeLog) ReserveRecord(n int, data int64) error { return l.Reserve(n, data) }
 
@@ -355,4 +358,32 @@ func (l *fakeLog) Divergence() segment.Divergence          { return l.divergence
 func (l *fakeLog) SaveDivergence(d segment.Divergence) error {
 	l.divergence = d
 	return nil
+}
+
+type fakeWork struct {
+	deletion.Work
+	purpose deletion.Purpose
+}
+
+func (w *fakeWork) Purpose() deletion.Purpose { return w.purpose }
+
+// fakeWorks is the part of a fakeLog that hands out each work that a test has set, once and one at a time.
+type fakeWorks struct{ compaction, packing, unpacking, running deletion.Work }
+
+func (l *fakeWorks) take(w *deletion.Work) deletion.Work {
+	if l.running != nil {
+		return nil
+	}
+	l.running = *w
+	*w = nil
+	return l.running
+}
+
+func (l *fakeWorks) NextWork(int64, int64) deletion.Work { return l.take(&l.compaction) }
+func (l *fakeWorks) NextPacking() deletion.Work          { return l.take(&l.packing) }
+func (l *fakeWorks) NextUnpacking() deletion.Work        { return l.take(&l.unpacking) }
+
+func (l *fakeWorks) WorkDone(_ deletion.Work, failed error) (deletion.Work, error) {
+	l.running = nil
+	return nil, failed
 }

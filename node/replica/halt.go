@@ -3,7 +3,6 @@ package replica
 import (
 	"errors"
 	"fmt"
-	"math"
 
 	"sierradb/core/actor"
 	"sierradb/core/event"
@@ -16,8 +15,7 @@ import (
 // stop makes the commit index durable before an orderly end of the process, so
 // that the next start knows that all of the log is committed.
 func (r *Replica) stop(env *actor.Env) {
-	r.indexPause = math.MaxInt
-	env.Tell(IndexerID(r.o.Bucket), actor.Event{Kind: actor.Stop})
+	r.upkeep.Stop(env)
 	if r.halted != "" || !r.disk.isFree() || r.disk.saved.Commit == 0 {
 		return
 	}

@@ -1,10 +1,13 @@
 package replica
 
 import (
+	"github.com/google/uuid"
+
 	"sierradb/core/event"
 	"sierradb/core/segment"
 	"sierradb/internal/archive"
 	"sierradb/node/feed"
+	"sierradb/node/internal/upkeep"
 )
 
 // Log is what a replica needs of its bucket's storage; core/bucket provides
@@ -22,13 +25,42 @@ type Log interface {
 	archive.Log
 	// Entry reads an entry from its file.
 	Entry(index uint64) (segment.Entry, error)
-	// AwaitArchive says that the archive lacks the entries from an index on; with 0 it lacks none.
-	AwaitArchive(first uint64)
 
 	raftLog
 	indexLog
 	repairLog
 	compareLog
-	scrubLog
+	upkeep.Log
 	retentionLog
+}
+
+// indexLog is the part of a [Log] that finds applied events.
+type indexLog interface {
+	// SortStreams prepares Streams, in steps of n streams, and returns true once that is done.
+	SortStreams(n int) bool
+	// Streams appends to dst the next streams behind one whose ids begin with prefix, in order: at most
+	// limit. It leaves out most of those that have no event left. SortStreams must have returned true, with
+	// nothing applied since.
+	Streams(dst []event.StreamEnd, prefix string, after event.StreamKey, limit int) ([]event.StreamEnd, error)
+	// AllStreams does the same with those of the bucket's own partition. It may leave out the streams that have no event
+	// behind the entry since.
+	AllStreams(
+		dst []event.StreamEnd, prefix string, after event.StreamKey, limit int, since uint64,
+	) ([]event.StreamEnd, error)
+	// Find returns where the event with an id is, in a partition or, with any
+	// set, in all of the bucket. With an error it is not found and may be there all the same.
+	Find(id uuid.UUID, p event.PartitionID, any bool) (segment.Position, bool, error)
+	// LookAhead has to return true before the ids and streams of a transaction are looked up. It returns false if the
+	// lookups of this turn are used up. beginsTurn is set for the first call of a turn. A nil transaction frees memory.
+	LookAhead(t *event.Transaction, beginsTurn bool) bool
+	// Transaction reads the whole transaction that an event at pos belongs to;
+	// for telling a retry from a conflict.
+	Transaction(pos segment.Position) (segment.Stored, error)
+
+	// IndexBytes estimates the memory that the index takes.
+	IndexBytes() int64
+	// OldIndexFiles returns how many index files wait to be rebuilt in the format that the store allows.
+	OldIndexFiles() int
+	// Finish prepares for an orderly end, so that the next start has little to read.
+	Finish() error
 }

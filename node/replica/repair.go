@@ -39,11 +39,8 @@ type repairLog interface {
 	IsRepairRangePacked() bool
 	// Repair overwrites the run of corrupt entries that begins there with entries from another replica. It returns how
 	// many entries it has written, and the offset in their file at which they end. After
-	// [deletion.ErrUnpacking] it has to be called again, when the work of NextUnpacking is done.
+	// [deletion.ErrUnpacking] it has to be called again, when the segment is unpacked.
 	Repair(entries []segment.Entry) (n int, end int64, err error)
-	// NextUnpacking returns the work of making a plain file of a packed segment that has to be repaired, nil if there is
-	// none. Another actor can do it; then it is given back with WorkDone.
-	NextUnpacking() deletion.Work
 }
 
 // A replica in a group of several repairs corrupt entries of its log while it runs. It takes one corrupt place at a
@@ -59,8 +56,6 @@ type repairState struct {
 	end      int64          // the offset at which that entry's frame ends
 	// received are the entries from entry on, while they wait for the disk, or their segment is being unpacked.
 	received []segment.Entry
-	// After unpacking has failed, it pauses for unpackingRetry ticks, until the tick unpackingAt.
-	unpackingRetry, unpackingAt int
 }
 
 // resetProgress prepares for the repair of another place.
@@ -78,9 +73,6 @@ const (
 	repairRangesMax = 64
 	// askEntryTicks is how often the next node is asked while no answer comes.
 	askEntryTicks = roundTripTicks
-	// unpackingRetryMax is the longest pause after unpacking has failed. It is short, because readers wait for the
-	// repair, and a try for which the disk has no room writes nothing.
-	unpackingRetryMax = 50
 )
 
 // corruptionFound handles corruption that some reader has found in the bucket's files. A corrupt index file is no
@@ -154,7 +146,7 @@ func (r *Replica) findCorruptEntries(env *actor.Env) {
 				Bucket: r.o.Bucket, What: fmt.Sprintf("%v; %d entries repaired from the other nodes", state.found[0],
 					state.repaired),
 			})
-			r.mergePause = r.ticks // a merge of index files may have waited for this repair
+			r.upkeep.ResumeMerges()
 		}
 		state.found = state.found[1:]
 		state.resetProgress()
@@ -273,7 +265,7 @@ func (r *Replica) repairSynced(env *actor.Env, err error) {
 func (r *Replica) repairWritten(env *actor.Env, n int, end int64, err error) {
 	state := &r.repairs
 	if errors.Is(err, deletion.ErrUnpacking) {
-		r.startUnpacking(env)
+		r.upkeep.StartUnpacking(env)
 		return
 	}
 	state.received = nil
@@ -298,25 +290,12 @@ func (r *Replica) repairWritten(env *actor.Env, n int, end int64, err error) {
 	r.requestRepair(env)
 }
 
-// startUnpacking begins the unpacking that a repair has asked for, unless unpacking pauses after a failure.
-func (r *Replica) startUnpacking(env *actor.Env) {
-	if r.ticks >= r.repairs.unpackingAt {
-		r.sendWork(env, r.log.NextUnpacking())
-	}
-}
-
 // unpackingEnded goes on with the repair that has waited for a plain segment. After a failure the entries are asked for
 // again.
 func (r *Replica) unpackingEnded(env *actor.Env, err error) {
 	state := &r.repairs
 	entries := state.received
 	state.received = nil
-	if err == nil {
-		state.unpackingRetry = 0
-	} else {
-		state.unpackingRetry = min(max(compactionRetryTicks, 2*state.unpackingRetry), unpackingRetryMax)
-		state.unpackingAt = r.ticks + state.unpackingRetry
-	}
 	switch {
 	case r.halted != "":
 	case err != nil:

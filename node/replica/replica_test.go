@@ -9,7 +9,9 @@ import (
 
 	"sierradb/core/actor"
 	"sierradb/core/event"
+	"sierradb/core/index"
 	"sierradb/core/route"
+	"sierradb/node/internal/upkeep"
 	"sierradb/vfs"
 )
 
@@ -488,4 +490,18 @@ func BenchmarkAppend(b *testing.B) {
 		turn(batch...)
 	}
 	b.ReportMetric(float64(b.Elapsed().Nanoseconds())/float64(b.N)/group, "ns/append")
+}
+
+// TestIndexed_Commit: when an index file is written, raft.state gets a commit index. Raft may know of a higher one by
+// then, whose entry waits to replace an older one on the disk: a start would take that for committed.
+func TestIndexed_Commit(t *testing.T) {
+	b := newBench(t, 1<<20)
+	b.turn(appending(appendTo("s", event.Expected{})))
+	d := &b.r.disk
+	d.commit, d.synced = b.log.LastIndex(), b.log.LastIndex()
+	b.r.Step(b.env, &actor.Event{Kind: upkeep.IndexReply, Body: new(index.Job)})
+	if applied := b.log.Applied(); applied >= b.log.LastIndex() || b.log.state.Commit != applied {
+		t.Errorf("of %d entries %d are applied, and raft.state says that %d are committed",
+			b.log.LastIndex(), applied, b.log.state.Commit)
+	}
 }

@@ -9,7 +9,7 @@ import (
 	"sierradb/core/segment"
 )
 
-// retentionLog is the part of a [Log] that knows commit times, retention policies and deletions, and compacts segments.
+// retentionLog is the part of a [Log] that knows commit times, retention policies and deletions.
 type retentionLog interface {
 	// Format is that of the store.
 	Format() segment.StoreFormat
@@ -39,16 +39,8 @@ type retentionLog interface {
 
 	// Hurried is where the last record stands that asks for a compaction at once.
 	Hurried() deletion.Mark
-	// Overdue says whether something deleted is in the files for too long, or stays until somebody helps.
-	Overdue(wall, patience int64) bool
 	// NeedsSeal says whether the last segment has to be compacted. patience is how long deleted content may stay.
 	NeedsSeal(wall, patience int64) bool
-	// NextWork returns what deletions need next, nil if nothing. Another actor can do it; then it is given back with
-	// WorkDone, which may return more.
-	NextWork(wall, patience int64) deletion.Work
-	WorkDone(w deletion.Work, failed error) (next deletion.Work, err error)
-	// NextPacking is NextWork for segments that are compressed only to save space.
-	NextPacking() deletion.Work
 	// Compacted says up to where all deletions are out of the files, and what is left.
 	Compacted() (through deletion.Mark, why string)
 }

@@ -79,8 +79,6 @@ type raftLog interface {
 
 	// Bytes is the size of the log.
 	Bytes() int64
-	// StoredBytes is what the log and its index take on disk.
-	StoredBytes() int64
 	// Frozen is why nothing can be appended until the files are repaired, nil
 	// for a log that goes on. What is applied can be read.
 	Frozen() error

@@ -64,7 +64,7 @@ func (r *Replica) State(now actor.Instant) event.BucketState {
 		QueueBytes: r.queuedBytes, IndexBytes: r.log.IndexBytes() + r.log.DeletionBytes(), Leadership: r.leadershipAt(now),
 		Bytes: r.log.Bytes(), LastTerm: end.term, LastIndex: end.index, Members: r.members(),
 		Ordered: r.log.Upgraded(), Format6: r.log.Format() >= segment.Format6, Stored: r.log.StoredBytes(),
-		KeepPaused: r.o.KeepPaused, ScrubAge: r.scrubAge(now), OldIndexFiles: r.log.OldIndexFiles(),
+		KeepPaused: r.o.KeepPaused, ScrubAge: r.upkeep.ScrubAge(now), OldIndexFiles: r.log.OldIndexFiles(),
 		DiffersAt: r.divergence.firstEntry(), Diverged: r.hasDiverged(), Uncompared: r.isUncompared(),
 	}
 	if s.Ordered {
@@ -79,7 +79,7 @@ func (r *Replica) State(now actor.Instant) event.BucketState {
 	}
 	s.Swept = uint64(compacted)
 	s.Unswept = left
-	s.SweepOverdue = r.compactionOverdue
+	s.SweepOverdue = r.upkeep.IsCompactionOverdue()
 	s.Clock, s.CommitsAhead = r.time.shown, r.time.ahead
 	s.AppendsWait, s.ReadsWait = r.waitsAt(now)
 	if lost := r.lostMajority(); lost != "" {
@@ -87,12 +87,13 @@ func (r *Replica) State(now actor.Instant) event.BucketState {
 	} else if r.Waits() {
 		s.Waiting, s.Reason = true, WaitReason(r.o.Node, r.awaited())
 	}
+	isLeaderless := s.Leader < 0 && r.leadership.LeaderlessTicks() >= electTicks // a change of leaders takes less
 	switch {
 	case r.halted != "":
 		s.Err = fmt.Errorf("bucket %d: %w: %s", r.o.Bucket, event.ErrReadOnly, r.halted)
 	case r.disk.shortage != nil:
 		s.Err = r.shortageState()
-	case !r.group.alone() && s.Leader < 0 && r.leadership.LeaderlessTicks() >= electTicks: // a change of leaders takes less
+	case !r.group.alone() && isLeaderless:
 		s.Err = fmt.Errorf("bucket %d: %w", r.o.Bucket, ErrLeaderless)
 	}
 	for p := range event.PartitionID(r.o.Partitions) {

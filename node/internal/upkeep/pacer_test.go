@@ -1,4 +1,4 @@
-package replica
+package upkeep
 
 import (
 	"testing"
@@ -13,12 +13,12 @@ type countedWork struct{ steps int }
 func (w *countedWork) Step(int64) (bool, error) { w.steps++; return false, nil }
 func (*countedWork) Abandon()                   {}
 
-// compactFor runs the indexers of some buckets and their pacer for a second, and returns the steps of each.
+// compactFor runs the workers of some buckets and their pacer for a second, and returns the steps of each.
 func compactFor(buckets int, step actor.Instant) []countedWork {
 	pacer, env := &Pacer{Rate: 100 * compactionBytes}, &actor.Env{Hooks: actor.NoHooks{}}
-	indexers, work, due := make([]Indexer, buckets), make([]countedWork, buckets), make([]actor.Instant, buckets)
+	workers, work, due := make([]Worker, buckets), make([]countedWork, buckets), make([]actor.Instant, buckets)
 	run := func(i int, ev actor.Event) {
-		indexers[i].Step(env, &ev)
+		workers[i].Step(env, &ev)
 		env.Now += step
 		for len(env.Out.Tells) > 0 {
 			told := env.Out.Tells[0]
@@ -30,8 +30,8 @@ func compactFor(buckets int, step actor.Instant) []countedWork {
 			}
 		}
 	}
-	for i := range indexers {
-		indexers[i].Bucket = event.BucketID(i)
+	for i := range workers {
+		workers[i].Bucket = event.BucketID(i)
 		run(i, actor.Event{Kind: workRequest, Body: &work[i]})
 	}
 	for i := 0; due[i] < actor.Second; i = (i + 1) % buckets {
@@ -57,7 +57,7 @@ func TestPacer_RisesToWhatTheBucketsWant(t *testing.T) {
 	pacer, env := &Pacer{Rate: 100}, &actor.Env{Hooks: actor.NoHooks{}}
 	f := func(bucket event.BucketID, rate uint64, want actor.Instant) {
 		t.Helper()
-		pacer.Step(env, &actor.Event{Kind: rateWanted, From: ID(bucket), Token: rate})
+		pacer.Step(env, &actor.Event{Kind: rateWanted, From: replicaID(bucket), Token: rate})
 		if got := pacer.timeFor(1000); got != want {
 			t.Errorf("bucket %d wants %d bytes a second: 1000 bytes take %d ns, want %d", bucket, rate, got, want)
 		}
@@ -70,12 +70,12 @@ func TestPacer_RisesToWhatTheBucketsWant(t *testing.T) {
 
 func TestPacer_DropsTheRateOfAReplicaThatHasMoved(t *testing.T) {
 	pacer, env := &Pacer{Rate: 100}, &actor.Env{Hooks: actor.NoHooks{}}
-	pacer.Step(env, &actor.Event{Kind: rateWanted, From: ID(3), Token: 1000})
-	indexer := Indexer{Bucket: 3}
-	indexer.Step(env, &actor.Event{Kind: Discard, Body: func() error { return nil }})
+	pacer.Step(env, &actor.Event{Kind: rateWanted, From: replicaID(3), Token: 1000})
+	worker := Worker{Bucket: 3}
+	worker.Step(env, &actor.Event{Kind: Discard, Body: func() error { return nil }})
 	for _, told := range env.Out.Tells {
 		if told.To == ScrubPacerID {
-			told.Ev.From = IndexerID(3)
+			told.Ev.From = WorkerID(3)
 			pacer.Step(env, &told.Ev)
 		}
 	}

@@ -1,4 +1,4 @@
-package replica
+package upkeep
 
 import (
 	"slices"
@@ -25,7 +25,7 @@ const (
 	rateWanted actor.Kind = 94
 
 	// turnReply answers a turnRequest: Token is the time until the step may begin, and Body is that of the request. The
-	// two can share a number, because only pacers get requests and only indexers get replies.
+	// two can share a number, because only pacers get requests and only workers get replies.
 	turnReply = turnRequest
 )
 

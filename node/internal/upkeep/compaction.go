@@ -1,0 +1,152 @@
+package upkeep
+
+import (
+	"errors"
+
+	"sierradb/core/actor"
+	"sierradb/core/deletion"
+	"sierradb/core/event"
+)
+
+// Each replica compacts, packs and unpacks its own segments. The work is done by its worker, at the turns that the
+// node's [Pacer] gives.
+
+const (
+	// compactionBytes are copied in one step, which takes some milliseconds.
+	compactionBytes = 256 << 10
+	compactionToken = 1 // of the worker's timer for that
+	// compactionTicks is how often a replica looks for work, compactionRetryTicks how long it waits after a failure. Each
+	// further one doubles that up to compactionRetryMax, since a try may copy most of a segment.
+	compactionTicks, compactionRetryTicks, compactionRetryMax = 5, 10, 320
+	// packingRetryMax is the longest pause after packing has failed. It is longer, since nobody waits for packing.
+	packingRetryMax = 3000
+	// unpackingRetryMax is the longest pause after unpacking has failed. It is short, because readers wait for the
+	// repair, and a try for which the disk has no room writes nothing.
+	unpackingRetryMax = 50
+)
+
+// PackingFailed reports that a segment could not be compressed. It stays as it is, and is tried again.
+type PackingFailed struct {
+	Bucket event.BucketID
+	Err    error
+}
+
+// TickCompaction looks for work now and then. A repair comes first, and packing last.
+func (p *Planner) TickCompaction(env *actor.Env) {
+	p.StartUnpacking(env)
+	if p.replica.Ticks() < p.compactionAt {
+		return
+	}
+	p.compactionAt = p.replica.Ticks() + compactionTicks
+	p.compactionOverdue = p.log.Overdue(env.Wall, p.o.Patience)
+	p.log.AwaitArchive(p.replica.Unshipped())
+	work := p.log.NextWork(env.Wall, p.o.Patience)
+	if work == nil && p.replica.Ticks() >= p.packingAt && !p.replica.IsRepairing() {
+		work = p.log.NextPacking()
+	}
+	p.sendWork(env, work)
+}
+
+func (p *Planner) sendWork(env *actor.Env, work deletion.Work) {
+	if work != nil {
+		if deletion.PurposeOf(work) == deletion.ForDeletions {
+			// The files that it writes name the last record, and a start believes them only if it applies that record.
+			p.replica.SaveApplied(env)
+		}
+		env.Tell(WorkerID(p.o.Bucket), actor.Event{Kind: workRequest, Body: work})
+	}
+}
+
+// stepWorked takes work back.
+func (p *Planner) stepWorked(env *actor.Env, work deletion.Work, failed error) {
+	next, err := p.log.WorkDone(work, failed)
+	p.sendWork(env, next)
+	switch purpose := deletion.PurposeOf(work); {
+	case purpose == deletion.ForDeletions || purpose == deletion.ForInventory:
+		p.compactionEnded(env, err)
+	case purpose == deletion.ForLeftovers:
+		p.compactionAt = p.replica.Ticks()
+	case next != nil:
+	case purpose == deletion.ForPacking:
+		p.packingEnded(env, err)
+	case purpose == deletion.ForRepair:
+		p.unpackingEnded(env, err)
+	}
+}
+
+// packingEnded goes on with the next segment at once, because there may be thousands. A failure delays only packing.
+func (p *Planner) packingEnded(env *actor.Env, err error) {
+	p.compactionAt = p.replica.Ticks()
+	if err == nil {
+		p.packingRetry = 0
+		if !p.replica.IsHalted() {
+			p.TickCompaction(env)
+		}
+		return
+	}
+	env.Hooks.Sometimes("compaction: packing failed")
+	p.packingRetry = min(max(compactionRetryTicks, 2*p.packingRetry), packingRetryMax)
+	p.packingAt = p.replica.Ticks() + p.packingRetry
+	if errors.Is(err, event.ErrCorrupt) {
+		p.replica.Unreadable(env, err)
+	} else if !p.replica.IsHalted() {
+		env.Hooks.Observe(&PackingFailed{Bucket: p.o.Bucket, Err: err})
+	}
+}
+
+// compactionEnded decides when to look for work again, after a part of the work for deletions.
+func (p *Planner) compactionEnded(env *actor.Env, err error) {
+	if err == nil {
+		p.compactionAt = p.replica.Ticks()
+		p.compactionRetry = 0
+		return
+	}
+	env.Hooks.Sometimes("compaction: failed")
+	p.compactionRetry = min(max(compactionRetryTicks, 2*p.compactionRetry), compactionRetryMax)
+	p.compactionAt = p.replica.Ticks() + p.compactionRetry
+	if errors.Is(err, event.ErrCorrupt) {
+		p.replica.Unreadable(env, err)
+	} else if !p.replica.IsHalted() {
+		env.Hooks.Observe(&event.CompactionFailed{Bucket: p.o.Bucket, Err: err})
+	}
+}
+
+// StartUnpacking begins the unpacking that a repair has asked for, unless unpacking pauses after a failure.
+func (p *Planner) StartUnpacking(env *actor.Env) {
+	if p.replica.Ticks() >= p.unpackingAt {
+		p.sendWork(env, p.log.NextUnpacking())
+	}
+}
+
+func (p *Planner) unpackingEnded(env *actor.Env, err error) {
+	if err == nil {
+		p.unpackingRetry = 0
+	} else {
+		p.unpackingRetry = min(max(compactionRetryTicks, 2*p.unpackingRetry), unpackingRetryMax)
+		p.unpackingAt = p.replica.Ticks() + p.unpackingRetry
+	}
+	p.replica.UnpackingEnded(env, err)
+}
+
+// IsCompactionOverdue says whether deleted content had stayed too long when the planner last looked for work.
+func (p *Planner) IsCompactionOverdue() bool { return p.compactionOverdue }
+
+// workOn does a step of the work.
+func (w *Worker) workOn(env *actor.Env) {
+	if w.work == nil {
+		return
+	}
+	n := int64(compactionBytes)
+	if env.Hooks.Buggify("indexer/small-steps") {
+		n = 1 + int64(env.Rand.Intn(1024))
+	}
+	if done, err := w.work.Step(n); done || err != nil {
+		env.Tell(replicaID(w.Bucket), actor.Event{Kind: WorkReply, Body: w.work, Err: err})
+		w.work = nil
+		return
+	}
+	if !w.awaitsTurn {
+		w.awaitsTurn = true
+		env.Tell(CompactionPacerID, actor.Event{Kind: turnRequest, Token: compactionBytes, Body: uint64(compactionToken)})
+	}
+}

@@ -1,0 +1,49 @@
+package upkeep
+
+import (
+	"errors"
+
+	"sierradb/core/actor"
+	"sierradb/core/event"
+	"sierradb/core/index"
+)
+
+// indexRetryTicks is after how many ticks a job that failed is tried again.
+const indexRetryTicks = 100
+
+// TickIndex sends work on the index to the worker.
+func (p *Planner) TickIndex(env *actor.Env) {
+	if p.replica.Ticks() < p.indexPause {
+		return
+	}
+	merges := p.replica.Ticks() >= p.mergePause
+	for j := p.log.NextIndexJob(merges); j != nil; j = p.log.NextIndexJob(merges) {
+		env.Tell(WorkerID(p.o.Bucket), actor.Event{Kind: indexRequest, Body: j})
+	}
+}
+
+// stepIndexed takes a job back. The next start uses a file only if raft.state says that what it has is committed, so
+// that has to be durable, too.
+func (p *Planner) stepIndexed(env *actor.Env, j *index.Job, failure error) {
+	err := p.log.IndexJobDone(j)
+	if failure != nil || err != nil {
+		// The index has all that the job was to write. A disk that is full, or fails, is noticed by appends.
+		env.Hooks.Sometimes("replica: index file not written")
+		if errors.Is(failure, event.ErrCorrupt) { // of a file that was to be merged
+			p.replica.Unreadable(env, failure)
+		}
+		p.mergePause = p.replica.Ticks() + indexRetryTicks
+		if !j.IsMerge() {
+			p.indexPause = p.mergePause
+		}
+		return
+	}
+	if p.replica.IsHalted() {
+		return
+	}
+	env.Hooks.Sometimes("replica: index file written")
+	p.replica.SaveApplied(env)
+}
+
+// ResumeMerges ends the pause after a failed merge, which may have waited for a repair.
+func (p *Planner) ResumeMerges() { p.mergePause = p.replica.Ticks() }

@@ -1,0 +1,113 @@
+// Package upkeep keeps the files of a bucket in order while its replica serves: it writes and merges index files,
+// compacts, packs and unpacks segments, runs the scrub, and transfers the files of a new replica.
+//
+// A [Planner] is a part of the replica. It asks the log what is due, and sends that work to the bucket's [Worker], an
+// actor of its own. The workers of a node share the disk through one [Pacer] for each kind of work.
+package upkeep
+
+import (
+	"math"
+
+	"sierradb/core/actor"
+	"sierradb/core/deletion"
+	"sierradb/core/event"
+	"sierradb/core/index"
+)
+
+// Log is what a planner needs of its bucket's log.
+type Log interface {
+	// NextIndexJob returns work on the files of the index, nil if there is none. merges says whether some may be
+	// merged. Another actor can do it; then it is given back with IndexJobDone, done or not.
+	NextIndexJob(merges bool) *index.Job
+	IndexJobDone(j *index.Job) error
+
+	// NextWork returns what deletions need next, nil if nothing. Another actor can do it; then it is given back with
+	// WorkDone, which may return more.
+	NextWork(wall, patience int64) deletion.Work
+	WorkDone(w deletion.Work, failed error) (next deletion.Work, err error)
+	// NextPacking is NextWork for segments that are compressed only to save space.
+	NextPacking() deletion.Work
+	// NextUnpacking returns the work of making a plain file of a packed segment that has to be repaired, nil if there is
+	// none. Another actor can do it; then it is given back with WorkDone.
+	NextUnpacking() deletion.Work
+	// Overdue says whether something deleted is in the files for too long, or stays until somebody helps.
+	Overdue(wall, patience int64) bool
+	// AwaitArchive says that the archive lacks the entries from an index on; with 0 it lacks none.
+	AwaitArchive(first uint64)
+
+	// WasSkipped says whether recovery has left a part of the log unread.
+	WasSkipped() bool
+	// Scrub begins a round at a segment that random chooses. next returns the work of reading the next file, or nil at
+	// the end of the round. Another actor can do that work.
+	Scrub(random uint64) (next func() ScrubStep)
+	// StoredBytes is what the log and its index take on disk.
+	StoredBytes() int64
+}
+
+// Replica is what a planner needs of its replica.
+type Replica interface {
+	// Ticks returns how many timer ticks have passed since the replica started.
+	Ticks() int
+	IsHalted() bool
+	// IsSingle says whether the bucket has no other member, from which corrupt entries could be repaired.
+	IsSingle() bool
+	IsRepairing() bool
+	// Unshipped returns the first entry that has to stay whole for the archive, or 0.
+	Unshipped() uint64
+	// SaveApplied begins to store durably that the applied entries are committed.
+	SaveApplied(env *actor.Env)
+	// Unreadable reports a failed read, and begins the repair if the cause is corruption.
+	Unreadable(env *actor.Env, err error)
+	// UnpackingEnded takes the result of [Planner.StartUnpacking].
+	UnpackingEnded(env *actor.Env, err error)
+}
+
+// Options are the settings of a planner.
+type Options struct {
+	Bucket     event.BucketID
+	Patience   int64         // for how many milliseconds deleted content may stay in the files
+	ScrubEvery actor.Instant // from one round of the scrub to the next; 0: only a start brings a round
+}
+
+// Planner decides when each kind of upkeep begins. Its methods run in the steps of the replica.
+type Planner struct {
+	o       Options
+	log     Log
+	replica Replica
+
+	// The pauses are in timer ticks.
+	indexPause        int  // up to this tick, no work on the index is begun
+	mergePause        int  // up to this tick, no index files are merged
+	compactionAt      int  // from this tick on, the log is asked for compaction work
+	compactionRetry   int  // the pause after the last failed compaction
+	packingAt         int  // from this tick on, the log is asked for a segment to pack
+	packingRetry      int  // the pause after the last failed packing
+	unpackingAt       int  // from this tick on, the log is asked for a segment to unpack
+	unpackingRetry    int  // the pause after the last failed unpacking
+	compactionOverdue bool // the log's last answer: deleted content has stayed too long
+
+	scrub scrubbing
+}
+
+// NewPlanner returns the planner of a replica.
+func NewPlanner(log Log, replica Replica, o Options) *Planner {
+	return &Planner{o: o, log: log, replica: replica}
+}
+
+// Step takes an IndexReply, a ScrubReply or a WorkReply.
+func (p *Planner) Step(env *actor.Env, ev *actor.Event) {
+	switch ev.Kind {
+	case IndexReply:
+		p.stepIndexed(env, ev.Body.(*index.Job), ev.Err)
+	case ScrubReply:
+		p.stepScrubbed(env, ev.Err)
+	case WorkReply:
+		p.stepWorked(env, ev.Body.(deletion.Work), ev.Err)
+	}
+}
+
+// Stop stops the worker before an orderly end of the process.
+func (p *Planner) Stop(env *actor.Env) {
+	p.indexPause = math.MaxInt
+	env.Tell(WorkerID(p.o.Bucket), actor.Event{Kind: actor.Stop})
+}

@@ -1,0 +1,142 @@
+package upkeep
+
+import (
+	"testing"
+
+	"sierradb/core/actor"
+	"sierradb/core/deletion"
+	"sierradb/vfs"
+)
+
+type fakeWork struct {
+	deletion.Work
+	purpose deletion.Purpose
+}
+
+func (w *fakeWork) Purpose() deletion.Purpose { return w.purpose }
+
+// bucket is the log and the replica of a planner. It always has the work that a test has set, and runs one at a time.
+type bucket struct {
+	Log
+	Replica
+	planner *Planner
+	env     *actor.Env
+
+	ticks                                   int
+	isRepairing                             bool
+	compaction, packing, unpacking, running deletion.Work
+	scrubRounds                             int
+}
+
+func newBucket(o Options) *bucket {
+	b := &bucket{env: &actor.Env{Rand: actor.NewRand(1), Hooks: actor.NoHooks{}}}
+	b.planner = NewPlanner(b, b, o)
+	return b
+}
+
+func (b *bucket) Ticks() int                          { return b.ticks }
+func (b *bucket) IsHalted() bool                      { return false }
+func (b *bucket) IsRepairing() bool                   { return b.isRepairing }
+func (b *bucket) Unshipped() uint64                   { return 0 }
+func (b *bucket) SaveApplied(*actor.Env)              {}
+func (b *bucket) UnpackingEnded(*actor.Env, error)    {}
+func (b *bucket) Overdue(int64, int64) bool           { return false }
+func (b *bucket) AwaitArchive(uint64)                 {}
+func (b *bucket) WasSkipped() bool                    { return false }
+func (b *bucket) StoredBytes() int64                  { return 0 }
+func (b *bucket) NextWork(int64, int64) deletion.Work { return b.take(b.compaction) }
+func (b *bucket) NextPacking() deletion.Work          { return b.take(b.packing) }
+func (b *bucket) NextUnpacking() deletion.Work        { return b.take(b.unpacking) }
+
+func (b *bucket) take(w deletion.Work) deletion.Work {
+	if b.running != nil {
+		return nil
+	}
+	b.running = w
+	return w
+}
+
+func (b *bucket) WorkDone(_ deletion.Work, failed error) (deletion.Work, error) {
+	b.running = nil
+	return nil, failed
+}
+
+func (b *bucket) Scrub(uint64) func() ScrubStep {
+	b.scrubRounds++
+	return func() ScrubStep { return nil }
+}
+
+// awaitWork lets ticks pass until some work runs, and returns how many that took.
+func (b *bucket) awaitWork(most int) (ticks int) {
+	for ; b.running == nil && ticks < most; ticks++ {
+		b.ticks++
+		b.planner.TickCompaction(b.env)
+	}
+	return ticks
+}
+
+func (b *bucket) endWork(failed error) {
+	b.planner.Step(b.env, &actor.Event{Kind: WorkReply, Body: b.running, Err: failed})
+}
+
+func TestPacking_ComesLastAndDelaysNoCompaction(t *testing.T) {
+	b, compaction, packing := newBucket(Options{}), &fakeWork{}, &fakeWork{purpose: deletion.ForPacking}
+	want := func(work deletion.Work, ticks int) {
+		t.Helper()
+		b.awaitWork(ticks)
+		if b.running != work {
+			t.Fatalf("after %d ticks the work is %+v, want %+v", ticks, b.running, work)
+		}
+	}
+	b.compaction, b.packing = compaction, packing
+	want(compaction, 1)
+	b.compaction = nil
+	b.endWork(nil)
+	want(packing, 1)
+	b.endWork(vfs.ErrIO)
+	b.compaction = compaction
+	want(compaction, 1)
+	b.compaction = nil
+	b.endWork(nil)
+	want(nil, compactionRetryTicks/2)
+	b.isRepairing = true
+	want(nil, 2*compactionRetryTicks)
+	b.isRepairing = false
+	want(packing, compactionTicks)
+}
+
+func TestPlanner_PausesDoubleAfterFailures(t *testing.T) {
+	f := func(purpose deletion.Purpose, want ...int) {
+		t.Helper()
+		b, work := newBucket(Options{}), &fakeWork{purpose: purpose}
+		b.compaction = work
+		if purpose == deletion.ForRepair {
+			b.compaction, b.unpacking = nil, work
+		}
+		b.awaitWork(1)
+		for i, pause := range want {
+			failed := error(vfs.ErrIO)
+			if pause == 1 {
+				failed = nil
+			}
+			b.endWork(failed)
+			if got := b.awaitWork(1000); got != pause {
+				t.Fatalf("pause %d takes %d ticks, want %d", i, got, pause)
+			}
+		}
+	}
+	f(deletion.ForDeletions, 10, 20, 40, 80, 160, 320, 320, 1, 10)
+	f(deletion.ForRepair, 10, 20, 40, 50, 50, 1, 10)
+}
+
+func TestScrub_RoundsKeepTheirDistance(t *testing.T) {
+	b := newBucket(Options{ScrubEvery: 10 * actor.Second})
+	b.planner.Start(b.env)
+	for range 35 {
+		b.env.Now += actor.Second
+		b.planner.TickScrub(b.env)
+	}
+	if age := b.planner.ScrubAge(b.env.Now); b.scrubRounds != 3 || age != 5*actor.Second {
+		t.Errorf("after 35 seconds and %d rounds, the last one is %d ns old", b.scrubRounds, age)
+	}
+}
