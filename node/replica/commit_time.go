@@ -165,7 +165,25 @@ func (r *Replica) noteCommitTime(env *actor.Env, t *event.Transaction, s segment
 		r.commitTimes.holding = true
 	} else if kind.SetsTime() {
 		r.commitTimes.holding = false
-		r.time.expected = s.Stored - millis(env.Now)
+		r.time.NoteSet(env.Now, s.Stored)
 		r.batch.time.At = -1
 	}
+}
+
+// recordAppend returns the append of a record that has to be the next one.
+func (r *Replica) recordAppend(env *actor.Env, record *deletion.Record) *event.Append {
+	own := event.PartitionID(r.o.Partitions)
+	a := &event.Append{Transaction: record.Transaction(own)}
+	t := &a.Transaction
+	t.ID = event.NewID(env.Rand, r.log.Stored(), t.Key)
+	next, _ := r.log.NextVersion(own, deletion.Stream) // with an error, the append is refused
+	ev := &t.Events[0]
+	ev.ID = t.ID
+	ev.Timestamp = r.log.Stored()
+	ev.Expected = event.Expected{Kind: event.Empty}
+	next = max(next, r.uncommitted.streams[streamRef{own, deletion.Stream}].next)
+	if next > 0 {
+		ev.Expected = event.At(next - 1)
+	}
+	return a
 }

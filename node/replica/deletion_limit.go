@@ -17,7 +17,7 @@ func (r *Replica) admitDeletion(env *actor.Env, a *event.Append) error {
 	t, memory := &a.Transaction, r.o.DeletionMemory
 	kind := r.recordKind(t)
 	deletes := kind.Trims() || kind == deletion.Erase
-	if !deletes || !memory.IsFull(kind) || a == r.retention.sent {
+	if !deletes || !memory.IsFull(kind) || r.retention.HasSent(a) {
 		return nil
 	}
 	record := deletion.Decode(&event.Event{Name: t.Events[0].Name, Payload: t.Events[0].Payload})
@@ -27,10 +27,4 @@ func (r *Replica) admitDeletion(env *actor.Env, a *event.Append) error {
 	env.Hooks.Sometimes("replica: deletion beyond the memory limit")
 	return fmt.Errorf("bucket %d: %w: deletions have used up their share of the memory of node %d: "+
 		"raise limits.memory well above %d MiB", r.o.Bucket, event.ErrBusy, r.o.Node, memory.Needs()>>20+1)
-}
-
-// hasRoomFor says whether a retention policy may trim a stream. The bucket's own streams are few, and always trimmed.
-func (r *Replica) hasRoomFor(t *task, f deletion.First) bool {
-	return t.own || !r.o.DeletionMemory.IsFull(deletion.Trim) ||
-		!r.log.Deletions().Grows(&deletion.Record{Kind: deletion.Trim, Firsts: []deletion.First{f}})
 }

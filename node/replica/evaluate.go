@@ -104,7 +104,9 @@ func (r *Replica) addEntry(env *actor.Env, a *event.Append, index uint64, mark i
 	}
 	r.uncommitted.events.add(a, index)
 	r.noteCommitTime(env, t, commitTime)
-	r.noteRecord(env, a, index)
+	if r.recordKind(t) != "" {
+		r.retention.NoteProposed(env, a, r.term, index)
+	}
 	return nil
 }
 

@@ -3,8 +3,8 @@ package replica
 import (
 	"math"
 
-	"sierradb/core/deletion"
 	"sierradb/core/event"
+	"sierradb/node/replica/internal/retention"
 )
 
 // CountExcess is the kind of a Lookup for the dry run of a retention policy. It lists streams as ListStreams does, and
@@ -13,54 +13,9 @@ import (
 // that the log has no corrupt range, beside which the numbers may be too low.
 const CountExcess event.QueryKind = math.MaxUint8 - 1
 
-func (r *Replica) countExcess(l *Lookup) (err error) {
-	l.Found = r.log.IsWhole()
-	keep := kept{length: l.To}
-	if l.Since > 0 {
-		through, err := r.log.StoredBefore(l.Since)
-		if err != nil {
-			return err
-		}
-		keep.behind = deletion.MarkOf(through)
-	}
-	l.Streams, err = r.log.Streams(l.Streams[:0], l.Prefix, l.Stream, l.Limit)
-	if err != nil {
-		return err
-	}
-	l.Next = make([]uint64, len(l.Streams))
-	for i, s := range l.Streams {
-		first, err := r.log.FirstVersion(s.Partition, s.Stream, s.Last+1)
-		if err != nil {
-			return err
-		}
-		if first > s.Last {
-			l.Streams[i].Last = event.NoVersion
-			continue
-		}
-		wanted, err := r.firstToKeep(s, first, keep)
-		if err != nil {
-			return err
-		}
-		l.Next[i] = uint64(wanted - first)
-	}
-	return nil
-}
-
-// kept is what a retention policy leaves of each stream at one moment.
-type kept struct {
-	length uint64        // the newest events; 0: all
-	behind deletion.Mark // the events behind this frame; 0: all
-}
-
-// firstToKeep returns the version, from first on, at which a stream has to begin. With an error it may be too low,
-// which deletes nothing that should stay.
-func (r *Replica) firstToKeep(s event.StreamEnd, first event.Version, keep kept) (event.Version, error) {
-	next := s.Last + 1
-	if keep.length > 0 {
-		first = max(first, next-event.Version(min(keep.length, uint64(next))))
-	}
-	if keep.behind == 0 {
-		return first, nil
-	}
-	return r.log.FirstBehind(s.Partition, s.Stream, first, next, keep.behind)
+func (r *Replica) countExcess(l *Lookup) error {
+	d := retention.DryRun{Prefix: l.Prefix, After: l.Stream, Limit: l.Limit, MaxLength: l.To, Before: l.Since}
+	x, err := d.Count(r.log)
+	l.Streams, l.Next, l.Found = x.Streams, x.Losses, x.IsWhole
+	return err
 }

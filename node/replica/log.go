@@ -3,11 +3,14 @@ package replica
 import (
 	"github.com/google/uuid"
 
+	"sierradb/core/deletion"
 	"sierradb/core/event"
 	"sierradb/core/segment"
 	"sierradb/internal/archive"
 	"sierradb/node/feed"
 	"sierradb/node/internal/upkeep"
+	"sierradb/node/replica/internal/retention"
+	"sierradb/node/replica/internal/timekeeping"
 )
 
 // Log is what a replica needs of its bucket's storage; core/bucket provides
@@ -31,22 +34,13 @@ type Log interface {
 	repairLog
 	compareLog
 	upkeep.Log
-	retentionLog
+	formatLog
+	retention.Log
+	timekeeping.Log
 }
 
 // indexLog is the part of a [Log] that finds applied events.
 type indexLog interface {
-	// SortStreams prepares Streams, in steps of n streams, and returns true once that is done.
-	SortStreams(n int) bool
-	// Streams appends to dst the next streams behind one whose ids begin with prefix, in order: at most
-	// limit. It leaves out most of those that have no event left. SortStreams must have returned true, with
-	// nothing applied since.
-	Streams(dst []event.StreamEnd, prefix string, after event.StreamKey, limit int) ([]event.StreamEnd, error)
-	// AllStreams does the same with those of the bucket's own partition. It may leave out the streams that have no event
-	// behind the entry since.
-	AllStreams(
-		dst []event.StreamEnd, prefix string, after event.StreamKey, limit int, since uint64,
-	) ([]event.StreamEnd, error)
 	// Find returns where the event with an id is, in a partition or, with any
 	// set, in all of the bucket. With an error it is not found and may be there all the same.
 	Find(id uuid.UUID, p event.PartitionID, any bool) (segment.Position, bool, error)
@@ -63,4 +57,21 @@ type indexLog interface {
 	OldIndexFiles() int
 	// Finish prepares for an orderly end, so that the next start has little to read.
 	Finish() error
+}
+
+// formatLog is the part of a [Log] that tells its format, and how far deletions have left its files.
+type formatLog interface {
+	// Format is that of the store.
+	Format() segment.StoreFormat
+	// Upgraded says whether the store is of format 5 or later.
+	Upgraded() bool
+	// LastTick is a tick that no transaction of the log exceeds, unless corruption hides it.
+	LastTick() int64
+	// DeletionBytes estimates the memory that the deletions take.
+	DeletionBytes() int64
+
+	// Hurried is where the last record stands that asks for a compaction at once.
+	Hurried() deletion.Mark
+	// Compacted says up to where all deletions are out of the files, and what is left.
+	Compacted() (through deletion.Mark, why string)
 }

@@ -1,9 +1,33 @@
 package replica
 
-import "sierradb/core/actor"
+import (
+	"sierradb/core/actor"
+	"sierradb/core/deletion"
+	"sierradb/core/event"
+	"sierradb/node/internal/upkeep"
+	"sierradb/node/replica/internal/leadership"
+	"sierradb/node/replica/internal/retention"
+	"sierradb/node/replica/internal/timekeeping"
+)
 
 // A part of the replica that has a package of its own declares, as an interface, what it needs of the replica. A small
 // type for each part implements that interface, so that those methods do not become a part of Replica's own.
+
+// makeParts is a step of New.
+func (r *Replica) makeParts() {
+	h, o := host{r}, &r.o
+	r.leadership = leadership.New(leadershipFacts{h}, o.LeaderTimeout, r.lastIndex == 0 && r.term == 0)
+	r.upkeep = upkeep.NewPlanner(r.log, upkeepHost{h}, upkeep.Options{
+		Bucket: o.Bucket, Patience: o.patience(), ScrubEvery: o.ScrubEvery,
+	})
+	r.time = timekeeping.NewKeeper(r.log, timeHost{h}, timekeeping.Options{
+		Bucket: o.Bucket, Jump: o.clockJump(), Clocks: o.Clocks,
+	})
+	r.retention = retention.NewEnforcer(r.log, r.time, retentionHost{h}, retention.Options{
+		Bucket: o.Bucket, Partitions: o.Partitions, Every: o.KeepEvery, IsPaused: o.KeepPaused, Patience: o.patience(),
+		ClockJump: o.clockJump(), Memory: o.DeletionMemory,
+	})
+}
 
 // host has the methods that several parts need.
 type host struct{ r *Replica }
@@ -17,6 +41,31 @@ func (h host) IsHalted() bool { return h.r.halted != "" }
 func (h host) IsSingle() bool { return h.r.group.single() }
 
 func (h host) Unreadable(env *actor.Env, err error) { h.r.unreadable(env, err) }
+
+func (h host) LastCommitTime() int64 { return h.r.lastCommitTime() }
+
+// timeHost implements [timekeeping.Replica].
+type timeHost struct{ host }
+
+func (h timeHost) Group() timekeeping.Group {
+	g := &h.r.group
+	return timekeeping.Group{
+		Self: g.self, Voters: g.conf.Voters, Outgoing: g.conf.VotersOutgoing, IsOnlyVoter: g.onlyVoter(),
+	}
+}
+
+// retentionHost implements [retention.Replica].
+type retentionHost struct{ host }
+
+func (h retentionHost) MayEvaluate() bool { return h.r.mayEvaluate() }
+
+func (h retentionHost) IsOnlyVoter() bool { return h.r.group.onlyVoter() }
+
+func (h retentionHost) AppendRecord(env *actor.Env, record *deletion.Record) *event.Append {
+	a := h.r.recordAppend(env, record)
+	h.r.enqueue(env, request{from: env.Self, append: a, deadline: env.Now + h.r.o.Timeout})
+	return a
+}
 
 // upkeepHost implements [upkeep.Replica].
 type upkeepHost struct{ host }

@@ -18,35 +18,14 @@ func (r *Replica) SurveyProgress(s *Survey) {
 	if s.Batch == nil {
 		return
 	}
-	found, err := r.findBatch(*s.Batch)
+	own := event.PartitionID(r.o.Partitions)
+	found, err := r.log.StreamPositions(nil, own, progress.Key, *s.Batch, *s.Batch, 1, false)
 	if len(found) > 0 {
 		s.BatchIsGivenUp = r.log.IsGivenUp(found[0])
 	} else if lost := (*event.LostError)(nil); errors.As(err, &lost) {
-		awaitsRepair, _ := r.log.CorruptRange(event.PartitionID(r.o.Partitions))
+		awaitsRepair, _ := r.log.CorruptRange(own)
 		s.BatchIsGivenUp = awaitsRepair == nil
 	}
-}
-
-func (r *Replica) findBatch(version uint64) ([]segment.Position, error) {
-	return r.log.StreamPositions(nil, event.PartitionID(r.o.Partitions), progress.Key, version, version, 1, false)
-}
-
-// firstNeededBatch returns the From of the batch with a version.
-func (r *Replica) firstNeededBatch(last event.Version) (event.Version, error) {
-	found, err := r.findBatch(uint64(last))
-	if len(found) == 0 {
-		return 0, err
-	}
-	var cursor segment.Cursor
-	var ev event.Event
-	if err := cursor.Event(found[0], &ev); err != nil || ev.Fate != event.Kept {
-		return 0, err
-	}
-	if ev.Stream != progress.Stream || ev.Version != last {
-		return 0, found[0].Misplaced()
-	}
-	batch, err := progress.Decode(&ev)
-	return event.Version(batch.From), err
 }
 
 // admitProgress refuses an append to a group's own stream from format 7 on. It comes from a coordinator that has not

@@ -80,7 +80,7 @@ func (r *Replica) State(now actor.Instant) event.BucketState {
 	s.Swept = uint64(compacted)
 	s.Unswept = left
 	s.SweepOverdue = r.upkeep.IsCompactionOverdue()
-	s.Clock, s.CommitsAhead = r.time.shown, r.time.ahead
+	s.Clock, s.CommitsAhead = r.time.Shown()
 	s.AppendsWait, s.ReadsWait = r.waitsAt(now)
 	if lost := r.lostMajority(); lost != "" {
 		s.Reason = lost

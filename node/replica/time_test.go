@@ -10,84 +10,16 @@ import (
 	"sierradb/core/deletion"
 	"sierradb/core/event"
 	"sierradb/core/segment"
+	"sierradb/node/replica/internal/timekeeping"
 	"sierradb/node/wire"
 	"sierradb/vfs"
 )
 
 const (
-	today   = 1_760_000_000_000
-	day     = 24 * 3600 * 1000
-	year    = 365 * day
-	unheard = 0
+	today = 1_760_000_000_000
+	day   = 24 * 3600 * 1000
+	year  = 365 * day
 )
-
-func TestTime_OfSeveralVoters(t *testing.T) {
-	f := func(earliest, latest int64, doubt event.ClockDoubt, own int64, others ...int64) {
-		t.Helper()
-		o := Options{Partitions: 4, Nodes: len(others) + 1, Clocks: new(Clocks), ClockJump: day * actor.Millisecond}
-		for node, wall := range append([]int64{unheard}, others...) {
-			o.Members = append(o.Members, event.Member{ID: uint64(node + 1), Node: uint32(node)})
-			o.Clocks.Note(node, max(wall-1000, unheard), actor.Second)
-		}
-		log := newFakeLog()
-		log.stored = today - 40*day
-		r, err := New(log, o)
-		if err != nil {
-			t.Fatal(err)
-		}
-		got := r.Time(&actor.Env{Now: 2 * actor.Second, Wall: own})
-		if got.Earliest != earliest || got.Latest != latest || got.Doubt != doubt {
-			t.Errorf("own clock %d, others %v: %+v, want %d to %d, %s", own, others, got, earliest, latest, doubt)
-		}
-		later := &actor.Env{Now: 2*actor.Second + clockHeardMax, Wall: own + millis(clockHeardMax)}
-		if got := r.Time(later); got.Doubt != event.ClocksDisagree {
-			t.Errorf("without further reports: %+v", got)
-		}
-	}
-	f(today-1, today, event.ClockTrusted, today, today-1, today-2)
-	f(today-1, today, event.ClockTrusted, today+year, today, today-1)
-	f(today-1, today, event.ClockTrusted, today-year, today, today-1)
-	f(today-4000, today, event.ClockTrusted, today-4000, today, unheard)
-	f(today, today, event.ClockTrusted, today+year, today+year, today, today, today)
-	f(0, today+year, event.ClocksDisagree, today+year, unheard, unheard)
-	f(today, today+year, event.ClocksDisagree, today+year, today, unheard)
-	f(today-year, today, event.ClocksDisagree, today, today-year)
-	f(today, today+year, event.ClocksDisagree, today+year, today+year, today, today)
-	f(today-year, today-year, event.ClockBehind, today-year, today-year, today)
-}
-
-// TestTime_PauseIsNoDisagreement: a leader that was paused has only old reports, until the next ones arrive.
-func TestTime_PauseIsNoDisagreement(t *testing.T) {
-	o := Options{Partitions: 4, Nodes: 3, Clocks: new(Clocks), ClockJump: day * actor.Millisecond}
-	for node := range 3 {
-		o.Members = append(o.Members, event.Member{ID: uint64(node + 1), Node: uint32(node)})
-		o.Clocks.Note(node, today, actor.Second)
-	}
-	log := newFakeLog()
-	log.stored = today
-	r, err := New(log, o)
-	if err != nil {
-		t.Fatal(err)
-	}
-	r.isLeader = true
-	env := &actor.Env{Now: actor.Second, Wall: today, Hooks: actor.NoHooks{}}
-	tickAfter := func(d actor.Instant) event.ClockDoubt {
-		env.Now += d
-		env.Wall += millis(d)
-		r.tickTime(env)
-		return r.time.shown
-	}
-	tickAfter(tickEvery)
-	if shown := tickAfter(12 * actor.Second); shown != event.ClockTrusted {
-		t.Errorf("after the pause, the operator is told %s", shown)
-	}
-	for range disagreeTicksMax {
-		tickAfter(tickEvery)
-	}
-	if r.time.shown != event.ClocksDisagree {
-		t.Errorf("without further reports, the operator is told %s", r.time.shown)
-	}
-}
 
 // clockBench is a single voter with a real log and a retention policy of 30 days, whose clocks the test moves.
 type clockBench struct {
@@ -278,7 +210,7 @@ func TestCommitTime_InDoubt(t *testing.T) {
 	f("no hold record could be appended", several, false, wire.Version, today+year)
 	f("a single voter would come to trust its own stamp", single, false, wire.Rewinding-1, today)
 
-	single.o.ClockJump, single.time = day*actor.Millisecond, timekeeping{}
+	single.time = timekeeping.NewKeeper(single.log, timeHost{host{single}}, timekeeping.Options{Jump: day})
 	if got := single.Time(&actor.Env{Wall: today + year}); got.Doubt != event.ClockJumped {
 		t.Errorf("damage may hide a rule of age, and the time is %+v", got)
 	}

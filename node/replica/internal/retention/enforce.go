@@ -1,4 +1,4 @@
-package replica
+package retention
 
 import (
 	"cmp"
@@ -7,7 +7,9 @@ import (
 	"sierradb/core/actor"
 	"sierradb/core/deletion"
 	"sierradb/core/event"
+	"sierradb/core/segment"
 	"sierradb/internal/progress"
+	"sierradb/node/replica/internal/timekeeping"
 )
 
 // How a leader finds what a retention policy deletes. A policy for a prefix applies its age by one expire record, and
@@ -15,24 +17,24 @@ import (
 
 // enforce does the next step of a task, and returns what that deletes, nil for nothing. What can't be read is left for
 // the next round.
-func (r *Replica) enforce(env *actor.Env, t *task, now *Time) *deletion.Record {
+func (e *Enforcer) enforce(env *actor.Env, t *task, now *timekeeping.Time) *deletion.Record {
 	ageIsDue := t.MaxAge > 0 && !t.expired
 	t.waits = ageIsDue && now.Doubt != event.ClockTrusted
 	if t.waits {
 		env.Hooks.Sometimes("keeper: age waits for the time")
 	} else if ageIsDue {
 		t.expired = true
-		if record := r.applyAge(env, t, now.Earliest-t.MaxAge); record != nil {
+		if record := e.applyAge(env, t, now.Earliest-t.MaxAge); record != nil {
 			return record
 		}
 	}
 	var firsts []deletion.First
 	more := t.MaxLength > 0 || t.through > 0
-	if more && r.log.SortStreams(sortAtOnce) {
-		firsts, more = r.tooLong(env, t)
+	if more && e.log.SortStreams(SortAtOnce) {
+		firsts, more = e.tooLong(env, t)
 	}
 	if !more {
-		r.endRound(env, t)
+		e.endRound(env, t)
 	}
 	if len(firsts) == 0 {
 		return nil
@@ -42,42 +44,42 @@ func (r *Replica) enforce(env *actor.Env, t *task, now *Time) *deletion.Record {
 
 // applyAge returns the record that lets the events of a task expire which were stored before a time, nil if there are
 // none. For an exact policy it notes where these events end instead.
-func (r *Replica) applyAge(env *actor.Env, t *task, before int64) *deletion.Record {
-	if r.lacksStreams(t.Prefix) {
+func (e *Enforcer) applyAge(env *actor.Env, t *task, before int64) *deletion.Record {
+	if e.lacksStreams(t.Prefix) {
 		env.Hooks.Sometimes("keeper: no stream has the prefix")
 		return nil
 	}
 	if t.Exact {
-		through, err := r.log.StoredBefore(before)
+		through, err := e.log.StoredBefore(before)
 		if err != nil {
-			r.failRound(env, t, err)
+			e.failRound(env, t, err)
 			return nil
 		}
 		t.through = deletion.MarkOf(through)
 		t.after = event.StreamKey{} // while the age waited, only the length was applied
 		return nil
 	}
-	expiry, deletes, err := r.log.Expiry(t.Prefix, before)
+	expiry, deletes, err := e.log.Expiry(t.Prefix, before)
 	if err != nil {
-		r.failRound(env, t, err)
+		e.failRound(env, t, err)
 		return nil
 	}
 	if !deletes {
 		return nil
 	}
-	r.retention.expiry = &event.Expired{Bucket: r.o.Bucket, Rule: t.Rule, Before: before}
+	e.expiry = &event.Expired{Bucket: e.o.Bucket, Rule: t.Rule, Before: before}
 	return &deletion.Record{Kind: deletion.Expire, Expiry: expiry}
 }
 
 // failRound notes that a task could not read something, so that its next round comes soon.
-func (r *Replica) failRound(env *actor.Env, t *task, err error) {
+func (e *Enforcer) failRound(env *actor.Env, t *task, err error) {
 	t.failed = true
-	r.unreadable(env, err)
+	e.replica.Unreadable(env, err)
 }
 
 // endRound prepares a task for its next round.
-func (r *Replica) endRound(env *actor.Env, t *task) {
-	every := r.o.KeepEvery
+func (e *Enforcer) endRound(env *actor.Env, t *task) {
+	every := e.o.Every
 	if t.MaxAge > 0 {
 		every = min(every, max(actor.Instant(min(t.MaxAge/10, 1<<32))*actor.Millisecond, actor.Second))
 	}
@@ -86,16 +88,16 @@ func (r *Replica) endRound(env *actor.Env, t *task) {
 	}
 	completed := !t.failed && !t.waits && !t.partial
 	once := t.once || completed
-	*t = task{Rule: t.Rule, own: t.own, once: once, waits: t.waits, at: env.Now + every, visited: r.visitedBy(t)}
+	*t = task{Rule: t.Rule, own: t.own, once: once, waits: t.waits, at: env.Now + every, visited: e.visitedBy(t)}
 }
 
 // visitedBy returns the entry up to which the rounds of a task, with the one that ends now, leave nothing to trim. Only
 // a length is exceeded by new events alone: an exact policy also applies its age, and own streams follow other rules.
-func (r *Replica) visitedBy(t *task) uint64 {
+func (e *Enforcer) visitedBy(t *task) uint64 {
 	if t.Exact || t.own {
 		return 0
 	}
-	if t.failed || t.partial || !r.log.IsWhole() {
+	if t.failed || t.partial || !e.log.IsWhole() {
 		return t.visited
 	}
 	return t.began
@@ -103,11 +105,11 @@ func (r *Replica) visitedBy(t *task) uint64 {
 
 // lacksStreams reports whether the bucket surely has no stream with a prefix. An expiry would then only make each
 // replica read its segments in vain.
-func (r *Replica) lacksStreams(prefix string) bool {
-	if prefix == "" || !r.log.IsWhole() || !r.log.SortStreams(sortAtOnce) {
+func (e *Enforcer) lacksStreams(prefix string) bool {
+	if prefix == "" || !e.log.IsWhole() || !e.log.SortStreams(SortAtOnce) {
 		return false
 	}
-	streams, err := r.log.AllStreams(nil, prefix, event.StreamKey{}, 1, 0)
+	streams, err := e.log.AllStreams(nil, prefix, event.StreamKey{}, 1, 0)
 	return err == nil && len(streams) == 0
 }
 
@@ -115,25 +117,25 @@ func (r *Replica) lacksStreams(prefix string) bool {
 const exactListedMax = 8
 
 // tooLong returns where the next streams of a task have to begin, and whether more streams follow.
-func (r *Replica) tooLong(env *actor.Env, t *task) (firsts []deletion.First, more bool) {
+func (e *Enforcer) tooLong(env *actor.Env, t *task) (firsts []deletion.First, more bool) {
 	limit := listedMax
 	if t.Exact {
 		limit = exactListedMax
 	}
-	t.began = cmp.Or(t.began, r.log.Applied())
-	streams, err := r.log.AllStreams(nil, t.Prefix, t.after, limit, t.visited)
+	t.began = cmp.Or(t.began, e.log.Applied())
+	streams, err := e.log.AllStreams(nil, t.Prefix, t.after, limit, t.visited)
 	if err != nil {
-		r.failRound(env, t, err)
+		e.failRound(env, t, err)
 	}
-	room := r.log.DataMax() / 2
+	room := e.log.DataMax() / 2
 	for _, s := range streams {
 		if !t.AppliesTo(s.Stream.ID) {
 			return firsts, false // longer ids sort behind the exact one
 		}
-		f, lost := r.excessOf(env, t, s)
+		f, lost := e.excessOf(env, t, s)
 		switch {
 		case lost == 0:
-		case !r.hasRoomFor(t, f):
+		case !e.hasRoomFor(t, f):
 			env.Hooks.Sometimes("keeper: stream left out for the memory limit")
 			t.partial = true
 		default:
@@ -142,7 +144,7 @@ func (r *Replica) tooLong(env *actor.Env, t *task) (firsts []deletion.First, mor
 				return firsts, true
 			}
 			firsts = append(firsts, f)
-			r.noteTrim(t, lost)
+			e.noteTrim(t, lost)
 		}
 		t.after = s.Stream
 	}
@@ -151,55 +153,80 @@ func (r *Replica) tooLong(env *actor.Env, t *task) (firsts []deletion.First, mor
 
 // excessOf returns where a task lets a stream begin, and how many events the stream loses by that. After an error it
 // may count events that are gone, since a trim of those does no harm.
-func (r *Replica) excessOf(env *actor.Env, t *task, s event.StreamEnd) (_ deletion.First, lost uint64) {
-	if event.IsOwn(s.Partition, r.o.Partitions) != t.own {
+func (e *Enforcer) excessOf(env *actor.Env, t *task, s event.StreamEnd) (_ deletion.First, lost uint64) {
+	if event.IsOwn(s.Partition, e.o.Partitions) != t.own {
 		return deletion.First{}, 0
 	}
-	first, err := r.firstToKeep(s, 0, kept{length: t.MaxLength, behind: t.through})
+	first, err := firstToKeep(e.log, s, 0, kept{length: t.MaxLength, behind: t.through})
 	if t.own && s.Stream == progress.Key {
-		first, err = r.firstNeededBatch(s.Last)
+		first, err = e.firstNeededBatch(s.Last)
 	}
 	if err != nil {
-		r.failRound(env, t, err)
+		e.failRound(env, t, err)
 	}
-	present, _ := r.log.FirstVersion(s.Partition, s.Stream, first)
+	present, _ := e.log.FirstVersion(s.Partition, s.Stream, first)
 	return deletion.First{Partition: s.Partition, Stream: s.Stream, Version: first}, uint64(first - present)
 }
 
 // noteTrim counts a stream of the record that is being put together.
-func (r *Replica) noteTrim(t *task, lost uint64) {
+func (e *Enforcer) noteTrim(t *task, lost uint64) {
 	if t.own {
 		return
 	}
-	count := &r.retention.trimming
-	count.Bucket, count.Rule = r.o.Bucket, t.Rule
+	count := &e.trimming
+	count.Bucket, count.Rule = e.o.Bucket, t.Rule
 	count.Streams++
 	count.Events += lost
 }
 
 // countTrims adds the record that was just committed to the round of its retention policy.
-func (k *retention) countTrims() {
-	if k.trimming.Streams == 0 {
+func (e *Enforcer) countTrims() {
+	if e.trimming.Streams == 0 {
 		return
 	}
-	i := slices.IndexFunc(k.trimmed, func(count event.RuleApplied) bool { return count.Rule == k.trimming.Rule })
+	i := slices.IndexFunc(e.trimmed, func(count event.RuleApplied) bool { return count.Rule == e.trimming.Rule })
 	if i < 0 {
-		k.trimmed = append(k.trimmed, k.trimming)
+		e.trimmed = append(e.trimmed, e.trimming)
 		return
 	}
-	k.trimmed[i].Streams += k.trimming.Streams
-	k.trimmed[i].Events += k.trimming.Events
+	e.trimmed[i].Streams += e.trimming.Streams
+	e.trimmed[i].Events += e.trimming.Events
 }
 
 // reportRounds reports what was trimmed by the retention policies whose rounds are over. A round also ends when its
 // policy is removed or set again, and when the replica stops leading.
-func (k *retention) reportRounds(env *actor.Env, leads bool) {
-	k.trimmed = slices.DeleteFunc(k.trimmed, func(count event.RuleApplied) bool {
+func (e *Enforcer) reportRounds(env *actor.Env, leads bool) {
+	e.trimmed = slices.DeleteFunc(e.trimmed, func(count event.RuleApplied) bool {
 		inRound := func(t task) bool { return !t.own && t.Rule == count.Rule && t.after.ID != "" }
-		if leads && slices.ContainsFunc(k.tasks, inRound) {
+		if leads && slices.ContainsFunc(e.tasks, inRound) {
 			return false
 		}
 		env.Hooks.Observe(&count)
 		return true
 	})
+}
+
+// hasRoomFor says whether a retention policy may trim a stream. The bucket's own streams are few, and always trimmed.
+func (e *Enforcer) hasRoomFor(t *task, f deletion.First) bool {
+	return t.own || !e.o.Memory.IsFull(deletion.Trim) ||
+		!e.log.Deletions().Grows(&deletion.Record{Kind: deletion.Trim, Firsts: []deletion.First{f}})
+}
+
+// firstNeededBatch returns the From of the batch with a version.
+func (e *Enforcer) firstNeededBatch(last event.Version) (event.Version, error) {
+	own := event.PartitionID(e.o.Partitions)
+	found, err := e.log.StreamPositions(nil, own, progress.Key, uint64(last), uint64(last), 1, false)
+	if len(found) == 0 {
+		return 0, err
+	}
+	var cursor segment.Cursor
+	var ev event.Event
+	if err := cursor.Event(found[0], &ev); err != nil || ev.Fate != event.Kept {
+		return 0, err
+	}
+	if ev.Stream != progress.Stream || ev.Version != last {
+		return 0, found[0].Misplaced()
+	}
+	batch, err := progress.Decode(&ev)
+	return event.Version(batch.From), err
 }

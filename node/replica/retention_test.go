@@ -3,27 +3,15 @@ package replica
 import (
 	"errors"
 	"slices"
-	"strconv"
 	"testing"
 
 	"sierradb/core/actor"
 	"sierradb/core/deletion"
 	"sierradb/core/event"
 	"sierradb/core/segment"
+	"sierradb/node/replica/internal/retention"
 	"sierradb/node/wire"
 )
-
-// roundHooks collect the reports of rounds.
-type roundHooks struct {
-	actor.NoHooks
-	rounds []event.RuleApplied
-}
-
-func (h *roundHooks) Observe(fact any) {
-	if round, ok := fact.(*event.RuleApplied); ok {
-		h.rounds = append(h.rounds, *round)
-	}
-}
 
 // storeIn appends an event to each of some streams, which all have one key.
 func (b *clockBench) storeIn(streams ...string) {
@@ -43,7 +31,7 @@ func (b *clockBench) wantExcess(prefix string, length uint64, before int64, want
 	b.t.Helper()
 	l := &Lookup{Selection: event.Selection{Kind: CountExcess, Prefix: prefix, To: length, Limit: 10}}
 	l.Since = before
-	b.bucket.SortStreams(sortAtOnce)
+	b.bucket.SortStreams(retention.SortAtOnce)
 	b.r.lookUp(b.env, b.env.Self, l)
 	if l.Err != nil || !slices.Equal(l.Next, want) {
 		b.t.Fatalf("the streams would lose %v events, want %v: %v", l.Next, want, l.Err)
@@ -97,7 +85,9 @@ func TestEnforce_LaterRoundsAskForNewStreams(t *testing.T) {
 	b.storeIn("s-1", "s-1", "exact", "exact")
 	stored := b.bucket.Applied()
 	log := &listingLog{Log: b.r.log, since: make(map[string][]uint64)}
-	b.r.log = log
+	b.r.retention = retention.NewEnforcer(log, b.r.time, retentionHost{host{b.r}}, retention.Options{
+		Partitions: 4, Every: actor.Second, Patience: b.r.o.patience(), ClockJump: day,
+	})
 	b.must(b.record(*deletion.RuleRecord(event.Rule{Prefix: "s-", MaxLength: 1})))
 	b.must(b.record(*deletion.RuleRecord(event.Rule{Prefix: "exact", MaxLength: 1, Exact: true})))
 	if since := log.since["s-"]; len(since) < 2 || since[0] != 0 || slices.Min(since[1:]) < stored {
@@ -131,42 +121,6 @@ func TestSubscribe_BeginsBehindExpiredPrefixes(t *testing.T) {
 	f(3, false, &event.Filter{Prefix: "b", OtherPrefixes: []string{"a"}})
 	f(0, false, &event.Filter{Prefix: "b", OtherPrefixes: []string{"c"}})
 	f(0, true, &event.Filter{Prefix: "b"})
-}
-
-func TestEnforce_ReportsEachRoundOnce(t *testing.T) {
-	b := newClockBench(t)
-	hooks := new(roundHooks)
-	b.env.Hooks = hooks
-	var streams []string // they need several records
-	for i := range 3 * trimmedMax {
-		streams = append(streams, slices.Repeat([]string{"s-" + strconv.Itoa(i)}, 3)...)
-	}
-	b.storeIn(streams...)
-	rule := event.Rule{Prefix: "s-", MaxLength: 1}
-	b.must(b.record(*deletion.RuleRecord(rule)))
-	b.storeIn("s-7")
-	want := []event.RuleApplied{
-		{Rule: rule, Streams: 3 * trimmedMax, Events: 6 * trimmedMax}, {Rule: rule, Streams: 1, Events: 1},
-	}
-	if !slices.Equal(hooks.rounds, want) {
-		t.Errorf("the rounds are %+v, want %+v", hooks.rounds, want)
-	}
-}
-
-func TestEnforce_ReportsARoundWhoseRuleIsRemoved(t *testing.T) {
-	rule, hooks := event.Rule{Prefix: "s-", MaxLength: 1}, new(roundHooks)
-	k := retention{trimmed: []event.RuleApplied{{Rule: rule, Streams: 1, Events: 9}}}
-	k.follow([]event.Rule{rule})
-	k.tasks[1].after.ID = "s-7"
-	k.reportRounds(&actor.Env{Hooks: hooks}, true)
-	if len(hooks.rounds) > 0 {
-		t.Fatalf("a round that goes on is reported: %+v", hooks.rounds)
-	}
-	k.follow(nil)
-	k.reportRounds(&actor.Env{Hooks: hooks}, true)
-	if len(hooks.rounds) != 1 || hooks.rounds[0].Events != 9 {
-		t.Errorf("the rounds are %+v", hooks.rounds)
-	}
 }
 
 func TestFormatGate(t *testing.T) {

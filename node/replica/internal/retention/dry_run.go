@@ -1,0 +1,78 @@
+package retention
+
+import (
+	"sierradb/core/deletion"
+	"sierradb/core/event"
+)
+
+// DryRun asks how many events some streams of a bucket would lose by a retention policy.
+type DryRun struct {
+	Prefix string
+	After  event.StreamKey // the streams behind this one are counted
+	Limit  int             // the most streams
+
+	MaxLength uint64 // a stream keeps so many events; 0: all
+	// Before is a time in milliseconds: a stream loses the events that were stored before it. It is no age, so that the
+	// replica needs no opinion on the clock. With 0, no event is too old.
+	Before int64
+}
+
+// Excess is the answer to a [DryRun].
+type Excess struct {
+	Streams []event.StreamEnd // Last is event.NoVersion in a stream that has no event left
+	Losses  []uint64          // by stream: how many events it would lose
+	IsWhole bool              // the log has no corrupt range, beside which the numbers may be too low
+}
+
+// Count answers the dry run. SortStreams must have returned true, with nothing applied since.
+func (d DryRun) Count(log Streams) (x Excess, err error) {
+	x.IsWhole = log.IsWhole()
+	keep := kept{length: d.MaxLength}
+	if d.Before > 0 {
+		through, err := log.StoredBefore(d.Before)
+		if err != nil {
+			return x, err
+		}
+		keep.behind = deletion.MarkOf(through)
+	}
+	x.Streams, err = log.Streams(nil, d.Prefix, d.After, d.Limit)
+	if err != nil {
+		return x, err
+	}
+	x.Losses = make([]uint64, len(x.Streams))
+	for i, s := range x.Streams {
+		first, err := log.FirstVersion(s.Partition, s.Stream, s.Last+1)
+		if err != nil {
+			return x, err
+		}
+		if first > s.Last {
+			x.Streams[i].Last = event.NoVersion
+			continue
+		}
+		wanted, err := firstToKeep(log, s, first, keep)
+		if err != nil {
+			return x, err
+		}
+		x.Losses[i] = uint64(wanted - first)
+	}
+	return x, nil
+}
+
+// kept is what a retention policy leaves of each stream at one moment.
+type kept struct {
+	length uint64        // the newest events; 0: all
+	behind deletion.Mark // the events behind this frame; 0: all
+}
+
+// firstToKeep returns the version, from first on, at which a stream has to begin. With an error it may be too low,
+// which deletes nothing that should stay.
+func firstToKeep(log Streams, s event.StreamEnd, first event.Version, keep kept) (event.Version, error) {
+	next := s.Last + 1
+	if keep.length > 0 {
+		first = max(first, next-event.Version(min(keep.length, uint64(next))))
+	}
+	if keep.behind == 0 {
+		return first, nil
+	}
+	return log.FirstBehind(s.Partition, s.Stream, first, next, keep.behind)
+}
