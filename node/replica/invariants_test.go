@@ -22,10 +22,10 @@ func (r *Replica) broken() string {
 	r.forwarded.each(func(uint64, *request) { open++ })
 	held, _ := r.Usage()
 	attempt := uint64(0)
-	for _, b := range r.readBatches {
-		if b.attempt <= attempt || b.attempt > r.readID {
+	for _, b := range r.reads.batches {
+		if b.attempt <= attempt || b.attempt > r.reads.attempt {
 			return fmt.Sprintf("a read index of attempt %d is awaited after %d, and the last one was %d",
-				b.attempt, attempt, r.readID)
+				b.attempt, attempt, r.reads.attempt)
 		}
 		attempt = b.attempt
 	}

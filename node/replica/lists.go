@@ -6,9 +6,9 @@ type list int
 const (
 	inQueue        list = iota // Replica.queue
 	inForwarded                // Replica.forwarded
-	inPendingReads             // Replica.pendingReads
-	inReadBatch                // Replica.readBatches, while the read index is awaited
-	inKnownBatch               // Replica.readBatches, while entries up to the read index are applied
+	inPendingReads             // readQueue.pending
+	inReadBatch                // readQueue.batches, while the read index is awaited
+	inKnownBatch               // readQueue.batches, while entries up to the read index are applied
 	inWaiters                  // Replica.waiters
 )
 
@@ -34,14 +34,7 @@ func (r *Replica) filterRequests(visit func(in list, q *request) (remove bool)) 
 			r.forwarded.remove(number)
 		}
 	})
-	r.pendingReads = filter(inPendingReads, r.pendingReads)
-	for i := range r.readBatches {
-		b, in := &r.readBatches[i], inReadBatch
-		if b.known {
-			in = inKnownBatch
-		}
-		b.requests = filter(in, b.requests)
-	}
+	r.reads.filter(filter)
 	r.waiters.each(func(w *waiter) {
 		if visit(inWaiters, &w.request) {
 			w.request = request{size: w.size}

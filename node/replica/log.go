@@ -9,6 +9,7 @@ import (
 	"sierradb/internal/archive"
 	"sierradb/node/feed"
 	"sierradb/node/internal/upkeep"
+	"sierradb/node/replica/internal/logrepair"
 	"sierradb/node/replica/internal/retention"
 	"sierradb/node/replica/internal/timekeeping"
 )
@@ -31,7 +32,7 @@ type Log interface {
 
 	raftLog
 	indexLog
-	repairLog
+	logrepair.Log
 	compareLog
 	upkeep.Log
 	formatLog
@@ -51,6 +52,10 @@ type indexLog interface {
 	// for telling a retry from a conflict.
 	Transaction(pos segment.Position) (segment.Stored, error)
 
+	// IsGivenUp says whether a frame that can't be read is among the entries whose loss an operator has accepted.
+	IsGivenUp(pos segment.Position) bool
+	// IndexCorrupt says whether a file of the index can't be used until it is made anew.
+	IndexCorrupt() bool
 	// IndexBytes estimates the memory that the index takes.
 	IndexBytes() int64
 	// OldIndexFiles returns how many index files wait to be rebuilt in the format that the store allows.

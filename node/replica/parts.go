@@ -1,11 +1,14 @@
 package replica
 
 import (
+	"iter"
+
 	"sierradb/core/actor"
 	"sierradb/core/deletion"
 	"sierradb/core/event"
 	"sierradb/node/internal/upkeep"
 	"sierradb/node/replica/internal/leadership"
+	"sierradb/node/replica/internal/logrepair"
 	"sierradb/node/replica/internal/retention"
 	"sierradb/node/replica/internal/timekeeping"
 )
@@ -20,6 +23,7 @@ func (r *Replica) makeParts() {
 	r.upkeep = upkeep.NewPlanner(r.log, upkeepHost{h}, upkeep.Options{
 		Bucket: o.Bucket, Patience: o.patience(), ScrubEvery: o.ScrubEvery,
 	})
+	r.repairer = logrepair.New(r.log, repairHost{h}, o.Bucket, o.Node)
 	r.time = timekeeping.NewKeeper(r.log, timeHost{h}, timekeeping.Options{
 		Bucket: o.Bucket, Jump: o.clockJump(), Clocks: o.Clocks,
 	})
@@ -70,11 +74,38 @@ func (h retentionHost) AppendRecord(env *actor.Env, record *deletion.Record) *ev
 // upkeepHost implements [upkeep.Replica].
 type upkeepHost struct{ host }
 
-func (h upkeepHost) IsRepairing() bool { return len(h.r.repairs.found) > 0 }
+func (h upkeepHost) IsRepairing() bool { return h.r.repairer.IsBusy() }
 
 func (h upkeepHost) Unshipped() uint64 { return h.r.unshipped() }
 
 // SaveApplied must not save Raft's commit index, whose entry may still wait to replace another one on the disk.
 func (h upkeepHost) SaveApplied(env *actor.Env) { h.r.wantCommit(env, h.r.log.Applied()) }
 
-func (h upkeepHost) UnpackingEnded(env *actor.Env, err error) { h.r.unpackingEnded(env, err) }
+func (h upkeepHost) UnpackingEnded(env *actor.Env, err error) { h.r.repairer.UnpackingEnded(env, err) }
+
+// repairHost implements [logrepair.Replica].
+type repairHost struct{ host }
+
+func (h repairHost) Halt(env *actor.Env, why error) { h.r.halt(env, why) }
+
+func (h repairHost) OtherNodes() iter.Seq[uint32] { return h.r.o.Others() }
+
+func (h repairHost) HasVoteOn(node uint32) bool { return h.r.group.hasVoteOn(node) }
+
+func (h repairHost) QueueSearch(env *actor.Env, run func(*actor.Env)) {
+	h.r.addChore(env, findingCorruption, run)
+}
+
+func (h repairHost) QueueWrite(env *actor.Env, run func(*actor.Env)) {
+	h.r.addChore(env, writingRepair, run)
+}
+
+func (h repairHost) Awaits(env *actor.Env, err error, then func(*actor.Env, error)) bool {
+	return h.r.awaits(env, err, then)
+}
+
+func (h repairHost) StartUnpacking(env *actor.Env) { h.r.upkeep.StartUnpacking(env) }
+
+func (h repairHost) EntriesRepaired() { h.r.storage.unreadable = 0 }
+
+func (h repairHost) PlaceRepaired() { h.r.upkeep.ResumeMerges() }

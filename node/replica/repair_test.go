@@ -20,12 +20,12 @@ func TestRepair_StaysCorrupt(t *testing.T) {
 	n := c.nodes[1]
 	n.log.firstCorrupt = 1
 	c.turn(1, actor.Event{Kind: CorruptionFound, Err: &event.CorruptionError{File: "1.seg"}})
-	if n.replica.repairs.entry != 1 {
+	if !n.replica.repairer.IsBusy() {
 		t.Fatal("the damaged entry is not asked for")
 	}
 	c.settle(-1)
-	if h := n.replica.repairs; h.entry != 0 || len(h.found) != 0 {
-		t.Errorf("entry %d is still asked for", h.entry)
+	if n.replica.repairer.IsBusy() || n.log.repairs != 1 {
+		t.Errorf("the repair goes on: %t, after %d writes", n.replica.repairer.IsBusy(), n.log.repairs)
 	}
 }
 
@@ -90,7 +90,7 @@ func TestRepair_PausesAfterUnpackingHasFailed(t *testing.T) {
 			}
 			c.settle(-1)
 		}
-		if pause < want || pause > max(want, askEntryTicks) {
+		if pause < want || pause > max(want, roundTripTicks) {
 			t.Fatalf("the next try begins after %d ticks, want %d", pause, want)
 		}
 	}
@@ -121,7 +121,7 @@ func TestRepair_NodeAway(t *testing.T) {
 	c, n := corrupted(t)
 	c.cut[1][0] = true
 	c.turn(1, actor.Event{Kind: CorruptionFound, Err: &event.CorruptionError{File: "1.seg"}})
-	for range askEntryTicks {
+	for range roundTripTicks {
 		c.tick(1, 1)
 		c.settle(-1)
 	}
@@ -143,6 +143,6 @@ func TestRepair_EarlierSegmentFirst(t *testing.T) {
 	c.turn(1, actor.Event{Kind: CorruptionFound, Err: &event.CorruptionError{File: "2.seg"}})
 	c.settle(-1)
 	if n.log.corrupt > 0 || n.replica.State(0).Mending {
-		t.Errorf("%d entries are still damaged; to be repaired: %v", n.log.corrupt, n.replica.repairs.found)
+		t.Errorf("%d entries are still corrupt, or the repair goes on", n.log.corrupt)
 	}
 }

@@ -1,7 +1,6 @@
 package replica
 
 import (
-	"errors"
 	"fmt"
 
 	"sierradb/core/actor"
@@ -38,14 +37,6 @@ func (r *Replica) answerRetry(env *actor.Env, q request) bool {
 		}
 	}
 	return false
-}
-
-// unreadable reports that something stored can't be read.
-func (r *Replica) unreadable(env *actor.Env, err error) {
-	env.Hooks.Observe(&event.Unreadable{Err: err})
-	if errors.Is(err, event.ErrCorrupt) {
-		r.corruptionFound(env, err)
-	}
 }
 
 // retryOfUncommitted compares an append with one that is under way, and has the id of its event ev.

@@ -60,7 +60,7 @@ func WaitReason(node uint32, awaited []int) string {
 func (r *Replica) State(now actor.Instant) event.BucketState {
 	end := r.logEnd()
 	s := event.BucketState{
-		Bucket: r.o.Bucket, Served: true, Voteless: !r.Votes(), Mending: len(r.repairs.found) > 0 && r.halted == "",
+		Bucket: r.o.Bucket, Served: true, Voteless: !r.Votes(), Mending: r.repairer.IsBusy() && r.halted == "",
 		QueueBytes: r.queuedBytes, IndexBytes: r.log.IndexBytes() + r.log.DeletionBytes(), Leadership: r.leadershipAt(now),
 		Bytes: r.log.Bytes(), LastTerm: end.term, LastIndex: end.index, Members: r.members(),
 		Ordered: r.log.Upgraded(), Format6: r.log.Format() >= segment.Format6, Stored: r.log.StoredBytes(),

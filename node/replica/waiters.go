@@ -105,7 +105,7 @@ func (r *Replica) keepWaiter(w waiter) {
 // index has proved that this state was the newest (contract D4).
 func (r *Replica) confirmRefusal(q request, refusal error) {
 	q.append.Err = refusal
-	r.pendingReads = append(r.pendingReads, q)
+	r.reads.add(q)
 }
 
 // completeWaiters answers everyone who waited for an entry that is applied now.
