@@ -44,13 +44,14 @@ func TestCut_EndsWhereTheLogEndedAtItsTick(t *testing.T) {
 				t.Fatalf("kinds %05b: transaction %d is not stored: %v", kinds, i, a.Err)
 			}
 		}
+		leader := Leader{b.r}
 		for i, tick := range roundTicks {
-			if end, isTooLate, err := b.r.Cut(tick); end.Index != ends[i] || isTooLate || err != nil {
+			if end, isTooLate, err := leader.Cut(tick); end.Index != ends[i] || isTooLate || err != nil {
 				t.Errorf("kinds %05b: the cut before transaction %d ends at entry %d, want %d; too late: %t; %v", kinds, i,
 					end.Index, ends[i], isTooLate, err)
 			}
 		}
-		if _, isTooLate, _ := b.r.Cut(early); !isTooLate {
+		if _, isTooLate, _ := leader.Cut(early); !isTooLate {
 			t.Errorf("kinds %05b: the leader claims to know a cut from before its term", kinds)
 		}
 		b.must(log.Close())

@@ -9,6 +9,7 @@ import (
 	"sierradb/internal/archive"
 	"sierradb/node/feed"
 	"sierradb/node/internal/upkeep"
+	"sierradb/node/replica/internal/cuts"
 	"sierradb/node/replica/internal/logrepair"
 	"sierradb/node/replica/internal/retention"
 	"sierradb/node/replica/internal/timekeeping"
@@ -27,8 +28,7 @@ type Log interface {
 	ForkBefore(p event.Place, beforeRestore bool, recoveries []Recovery) (event.Place, error)
 
 	archive.Log
-	// Entry reads an entry from its file.
-	Entry(index uint64) (segment.Entry, error)
+	cuts.Log
 
 	raftLog
 	indexLog

@@ -29,12 +29,11 @@ func (b *clockBench) storeIn(streams ...string) {
 // wantExcess checks how many events each stream with a prefix has beyond a length, or from before a time.
 func (b *clockBench) wantExcess(prefix string, length uint64, before int64, want ...uint64) {
 	b.t.Helper()
-	l := &Lookup{Selection: event.Selection{Kind: CountExcess, Prefix: prefix, To: length, Limit: 10}}
-	l.Since = before
+	l := DryRunLookup(nil, DryRun{Prefix: prefix, Limit: 10, MaxLength: length, Before: before})
 	b.bucket.SortStreams(retention.SortAtOnce)
 	b.r.lookUp(b.env, b.env.Self, l)
-	if l.Err != nil || !slices.Equal(l.Next, want) {
-		b.t.Fatalf("the streams would lose %v events, want %v: %v", l.Next, want, l.Err)
+	if losses := l.Excess().Losses; l.Err != nil || !slices.Equal(losses, want) {
+		b.t.Fatalf("the streams would lose %v events, want %v: %v", losses, want, l.Err)
 	}
 }
 

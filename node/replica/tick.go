@@ -22,7 +22,9 @@ func (r *Replica) assignTick(env *actor.Env, t *event.Transaction) int64 {
 	}
 	last := max(r.commitTimes.tick, r.log.LastTick())
 	if event.IsOwn(t.Partition, r.o.Partitions) {
-		r.noteOwnProposal(env)
+		if r.o.Archived {
+			r.cuts.NoteOwnProposal(r.lastIndex+1, env.NextTick())
+		}
 		return last
 	}
 	return max(min(last, math.MaxInt64-1)+1, tickOf(env, t))

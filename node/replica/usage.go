@@ -27,6 +27,9 @@ func (r *Replica) Usage() (bytes int64, appends int) {
 	return bytes, appends
 }
 
+// Term returns the present term.
+func (r *Replica) Term() uint64 { return r.term }
+
 // Halted says whether the replica has stopped for good.
 func (r *Replica) Halted() bool { return r.halted != "" }
 

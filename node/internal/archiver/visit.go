@@ -74,13 +74,13 @@ func (a *Archiver) visit(env *actor.Env, b *bucket) {
 	v.MayPurge = a.purging == b
 	v.IsFailing, v.Doubt = a.ask.IsFailing(), a.ask.Doubt
 	v.IsBehind, v.Room = a.isBehind(env.Now), a.room()
-	v.lookup = replica.Lookup{Owner: v, Selection: event.Selection{Kind: replica.AtLeader}, Visit: v.atLeader}
+	v.lookup = replica.VisitLookup(v, v.atLeader)
 	env.Tell(replica.ID(b.id), actor.Event{Kind: replica.LookupRequest, Body: &v.lookup})
 }
 
 // atLeader runs in a step of the replica.
-func (v *visit) atLeader(env *actor.Env, r *replica.Replica) {
-	log, term := r.ArchiveLog()
+func (v *visit) atLeader(env *actor.Env, r replica.Leader) {
+	log, term := r.Log(), r.Term()
 	v.Log = log
 	v.Hooks = env.Hooks
 	v.Now = env.Now

@@ -38,19 +38,19 @@ func (r *Router) startDryRun(env *actor.Env, f *deleting) {
 // ask asks the present bucket for the streams behind one.
 func (run *dryRun) ask(r *Router, env *actor.Env, after event.StreamKey) {
 	rule := run.Deletion.Rule
-	l := &replica.Lookup{Owner: run, Selection: event.Selection{
-		Kind: replica.CountExcess, Prefix: rule.Prefix, Stream: after, To: rule.MaxLength, Limit: dryRunStreams,
-	}}
-	if env.Hooks.Buggify("router/dry-run-few-streams") {
-		l.Limit = 1
+	d := replica.DryRun{
+		Prefix: rule.Prefix, After: after, Limit: dryRunStreams, MaxLength: rule.MaxLength, Before: run.before,
 	}
-	l.Since = run.before
-	r.sendLookup(env, l, run.bucket)
+	if env.Hooks.Buggify("router/dry-run-few-streams") {
+		d.Limit = 1
+	}
+	r.sendLookup(env, replica.DryRunLookup(run, d), run.bucket)
 }
 
 // lookedUp takes the next streams of a bucket.
 func (run *dryRun) lookedUp(r *Router, env *actor.Env, l *replica.Lookup) *event.Query {
-	if errors.Is(l.Err, event.ErrInvalid) || l.Err == nil && len(l.Next) != len(l.Streams) {
+	x := l.Excess()
+	if errors.Is(l.Err, event.ErrInvalid) || l.Err == nil && len(x.Losses) != len(x.Streams) {
 		l.Err = fmt.Errorf("%w: DRYRUN needs version 0.5.0 on all nodes, and bucket %d was read on an older one: upgrade it",
 			event.ErrUnavailable, run.bucket)
 	}
@@ -58,10 +58,10 @@ func (run *dryRun) lookedUp(r *Router, env *actor.Env, l *replica.Lookup) *event
 		run.Err = l.Err
 		return run.Query
 	}
-	run.hasCorruptRanges = run.hasCorruptRanges || !l.Found
+	run.hasCorruptRanges = run.hasCorruptRanges || !x.IsWhole
 	var after event.StreamKey
-	if run.count(l) && len(l.Streams) == l.Limit {
-		after = l.Streams[l.Limit-1].Stream
+	if run.count(x) && len(x.Streams) == l.Limit {
+		after = x.Streams[l.Limit-1].Stream
 	} else if int(run.bucket) == r.o.Buckets-1 {
 		return run.finish(!run.hasCorruptRanges)
 	} else {
@@ -76,9 +76,9 @@ func (run *dryRun) lookedUp(r *Router, env *actor.Env, l *replica.Lookup) *event
 }
 
 // count adds the streams of an answer. It reports whether the policy may apply to later streams of the bucket.
-func (run *dryRun) count(l *replica.Lookup) bool {
+func (run *dryRun) count(x replica.Excess) bool {
 	result := &run.Deletion.DryRun
-	for i, s := range l.Streams {
+	for i, s := range x.Streams {
 		if !run.Deletion.Rule.AppliesTo(s.Stream.ID) {
 			return false // longer ids sort behind the exact one
 		}
@@ -86,12 +86,12 @@ func (run *dryRun) count(l *replica.Lookup) bool {
 			continue
 		}
 		result.Matched++
-		if l.Next[i] == 0 {
+		if x.Losses[i] == 0 {
 			run.spared = addExample(run.spared, s.Stream.ID)
 			continue
 		}
 		result.Streams++
-		result.Events += l.Next[i]
+		result.Events += x.Losses[i]
 		result.Examples = addExample(result.Examples, s.Stream.ID)
 	}
 	return true

@@ -48,7 +48,7 @@ func (m *Machine) leadsSince(bucket int, since actor.Instant) bool {
 	if r == nil || !r.ShipsLog() {
 		return false
 	}
-	_, term := r.ArchiveLog()
+	term := r.Term()
 	return slices.ContainsFunc(m.World.Model.Buckets[bucket].Leaders, func(l model.Leader) bool {
 		return l.Term == term && l.Node == m.Index && l.Life == m.Process.Life && l.Since < since
 	})
