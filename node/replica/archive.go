@@ -10,7 +10,7 @@ import (
 // its disk has failed, unless its log has lost its end.
 func (r *Replica) ShipsLog() bool {
 	leads := r.isLeader && r.termStart > 0 && r.halted == ""
-	return leads && !r.hasDiverged() || r.group.alone() && r.log.Frozen() == nil
+	return leads && !r.divergence.HasDiverged() || r.group.alone() && r.log.Frozen() == nil
 }
 
 // unshipped returns the first entry that this replica should keep whole for the archive, or 0.

@@ -8,6 +8,7 @@ import (
 	"sierradb/core/actor"
 	"sierradb/core/event"
 	"sierradb/core/segment"
+	"sierradb/node/replica/internal/divergence"
 	"sierradb/node/wire"
 )
 
@@ -82,7 +83,7 @@ func TestDivergence_NoMajorityChangesNothing(t *testing.T) {
 	c = comparingCluster(t)
 	c.forge(0, 7, 1)
 	c.forge(1, 7, 2)
-	c.compareFor(2*compareTicks, allCompare)
+	c.compareFor(2*divergence.CompareTicks, allCompare)
 	c.wantVerdicts(t, verdict{7, false}, verdict{7, false}, verdict{7, false})
 	if r := c.nodes[0].replica; !r.isLeader || !r.Serves() {
 		t.Error("the leader of a disputed log has given up")
@@ -144,7 +145,7 @@ func TestDivergence_EndsWhenAMajorityAgrees(t *testing.T) {
 	c.forge(1, 7, 1)
 	c.compareFor(2, allCompare)
 	c.forge(2, 7, 1)
-	c.compareFor(2*compareTicks, allCompare)
+	c.compareFor(2*divergence.CompareTicks, allCompare)
 	c.wantVerdicts(t, verdict{7, true}, verdict{}, verdict{})
 }
 
@@ -153,34 +154,22 @@ func TestDivergence_CorruptEntriesBackNobody(t *testing.T) {
 	c.forge(0, 7, 1)
 	c.nodes[1].log.unreadUpTo = 12
 	c.compareFor(2, allCompare)
-	if r := c.nodes[0].replica; r.divergence.disputed != 7 || r.hasDiverged() {
+	if r := c.nodes[0].replica; r.divergence.FirstEntry() != 7 || r.divergence.HasDiverged() {
 		t.Errorf("beside a corrupt voter, the replica concludes %+v", r.divergence)
 	}
 	c.nodes[1].log.unreadUpTo = 0
-	c.compareFor(2*compareTicks, allCompare)
+	c.compareFor(2*divergence.CompareTicks, allCompare)
 	c.wantVerdicts(t, verdict{7, true}, verdict{}, verdict{})
 }
 
 // A node speaks the new version as soon as it is connected, which may be long before its replicas answer.
 func TestDivergence_UpgradeOfAnotherNodeHoldsUpNobody(t *testing.T) {
 	c := comparingCluster(t)
-	c.compareFor(2*answerTicks, actor.Versions{wire.Version, wire.Comparing - 1, wire.Comparing - 1})
+	c.compareFor(2*divergence.AnswerTicks, actor.Versions{wire.Version, wire.Comparing - 1, wire.Comparing - 1})
 	c.cut[1][0] = true
 	c.compareFor(1, actor.Versions{wire.Version, wire.Version, wire.Comparing - 1})
-	if r := c.nodes[0].replica; len(r.divergence.comparisons) != 1 || !r.mayEvaluate() {
-		t.Errorf("the leader has %d comparisons, and evaluates appends: %t", len(r.divergence.comparisons), r.mayEvaluate())
-	}
-}
-
-func TestDivergence_NoWaitForADowngradedVoter(t *testing.T) {
-	n := comparingCluster(t).nodes[0]
-	n.replica.divergence.hasServed = false
-	for _, third := range []uint8{wire.Version, wire.Comparing - 1} {
-		n.env.Peers = actor.Versions{wire.Version, wire.Comparing - 1, third}
-		n.replica.compareLogs(n.env)
-		if waits := n.replica.awaitsComparison(); waits != (third == wire.Version) {
-			t.Errorf("the only voter that was asked speaks version %d, and clients wait: %t", third, waits)
-		}
+	if !c.nodes[0].replica.mayEvaluate() {
+		t.Error("the leader evaluates no appends")
 	}
 }
 

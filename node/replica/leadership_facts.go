@@ -25,7 +25,7 @@ func (f leadershipFacts) Health() leadership.Health {
 		IsCorrupt:      r.storage.unreadable > 0 || r.hasCorruptRange || r.log.IndexCorrupt(),
 		MayLackEntries: r.amnesia != nil || r.group.mayHaveOthers(),
 		SyncHangs:      r.disk.syncHangs(),
-		HasDiverged:    r.hasDiverged(),
+		HasDiverged:    r.divergence.HasDiverged(),
 	}
 }
 

@@ -10,6 +10,7 @@ import (
 	"sierradb/node/feed"
 	"sierradb/node/internal/upkeep"
 	"sierradb/node/replica/internal/cuts"
+	"sierradb/node/replica/internal/divergence"
 	"sierradb/node/replica/internal/logrepair"
 	"sierradb/node/replica/internal/retention"
 	"sierradb/node/replica/internal/timekeeping"
@@ -24,6 +25,8 @@ import (
 type Log interface {
 	// What is applied, and where: reads need the same as subscriptions.
 	feed.Log
+	// PlaceBefore returns the place behind all that precedes an applied entry.
+	PlaceBefore(entry uint64) (event.Place, error)
 	// ForkBefore returns the place up to which a reader certainly shares the log, given its refused place p.
 	ForkBefore(p event.Place, beforeRestore bool, recoveries []Recovery) (event.Place, error)
 
@@ -33,7 +36,7 @@ type Log interface {
 	raftLog
 	indexLog
 	logrepair.Log
-	compareLog
+	divergence.Log
 	upkeep.Log
 	formatLog
 	retention.Log

@@ -7,6 +7,7 @@ import (
 	"sierradb/core/deletion"
 	"sierradb/core/event"
 	"sierradb/node/internal/upkeep"
+	"sierradb/node/replica/internal/divergence"
 	"sierradb/node/replica/internal/leadership"
 	"sierradb/node/replica/internal/logrepair"
 	"sierradb/node/replica/internal/retention"
@@ -24,6 +25,7 @@ func (r *Replica) makeParts() {
 		Bucket: o.Bucket, Patience: o.patience(), ScrubEvery: o.ScrubEvery,
 	})
 	r.repairer = logrepair.New(r.log, repairHost{h}, o.Bucket, o.Node)
+	r.divergence = divergence.NewDetector(r.log, divergenceHost{h}, o.Bucket, event.Member{ID: r.group.self, Node: o.Node})
 	r.time = timekeeping.NewKeeper(r.log, timeHost{h}, timekeeping.Options{
 		Bucket: o.Bucket, Jump: o.clockJump(), Clocks: o.Clocks,
 	})
@@ -109,3 +111,24 @@ func (h repairHost) StartUnpacking(env *actor.Env) { h.r.upkeep.StartUnpacking(e
 func (h repairHost) EntriesRepaired() { h.r.storage.unreadable = 0 }
 
 func (h repairHost) PlaceRepaired() { h.r.upkeep.ResumeMerges() }
+
+// divergenceHost implements [divergence.Replica].
+type divergenceHost struct{ host }
+
+func (h divergenceHost) Nonce() uint64 { return h.r.readNonce }
+
+func (h divergenceHost) IsUnconfirmed() bool { return h.r.o.Confirm != nil }
+
+func (h divergenceHost) KnowsLeader() bool { return h.r.KnowsLeader() }
+
+func (h divergenceHost) Voters() []uint64 { return h.r.group.conf.Voters }
+
+func (h divergenceHost) MayHaveOthers() bool { return h.r.group.mayHaveOthers() }
+
+func (h divergenceHost) IsMember(id uint64) bool { return h.r.group.names(id) }
+
+func (h divergenceHost) QueueSaving(env *actor.Env, save func() error, then func(*actor.Env, error)) {
+	h.r.addSaving(env, savingDivergence, save, then)
+}
+
+func (h divergenceHost) EndSubscriptions(env *actor.Env, why error) { h.r.feed.End(env, why) }

@@ -57,7 +57,10 @@ func (r *Replica) tickRepair(env *actor.Env) {
 // corrupt leader may have been unable to tell it. That is safe, because the asker takes only entries with the terms
 // that it has applied.
 func (r *Replica) stepAskEntries(env *actor.Env, node uint32, m *wire.AskEntries) {
-	end := earlier(r.log.LastIndex()+1, r.divergence.Entry)
+	end := r.log.LastIndex() + 1
+	if r.divergence.HasDiverged() {
+		end = min(end, r.divergence.Entry())
+	}
 	if m.First == 0 || m.First >= end {
 		return
 	}

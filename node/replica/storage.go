@@ -96,13 +96,14 @@ type storage struct {
 	unreadable uint64
 	failure    error // why, until the replica has looked after it
 	catchUp    catchUp
-	diverged   *uint64 // the entry at which the log has diverged, or 0
+	diverged   func() uint64 // returns the entry at which the log has diverged, or 0
 }
 
 var _ raft.Storage = (*storage)(nil)
 
 func newStorage(log raftLog, commit uint64, conf *pb.ConfState) *storage {
-	s := &storage{log: log, hooks: actor.NoHooks{}, commit: commit, conf: conf, diverged: new(uint64)}
+	s := &storage{log: log, hooks: actor.NoHooks{}, commit: commit, conf: conf}
+	s.diverged = func() uint64 { return 0 }
 	for _, e := range log.Unapplied() {
 		s.unapplied = append(s.unapplied, toRaft(e))
 	}
@@ -195,11 +196,12 @@ func (s *storage) Entries(lo, hi, sizeMax uint64) ([]*pb.Entry, error) {
 		hi = min(hi, s.unapplied[0].GetIndex())
 	}
 	// A member that lacks the first different entry must get it from the majority. Later entries may exist only here.
-	if lo == *s.diverged {
+	diverged := s.diverged()
+	if lo == diverged {
 		return nil, raft.ErrCompacted
 	}
-	if lo < *s.diverged {
-		hi = min(hi, *s.diverged)
+	if lo < diverged {
+		hi = min(hi, diverged)
 	}
 	message := catchUpMessage
 	if s.hooks.Buggify("replica/catch-up-slowly") {

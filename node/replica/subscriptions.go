@@ -44,8 +44,8 @@ func (r *Replica) stepFetch(env *actor.Env, f *feed.Fetch) {
 	var over error
 	if r.halted != "" && !r.group.alone() {
 		over = r.haltedError()
-	} else if r.hasDiverged() {
-		over = r.divergedError()
+	} else if r.divergence.HasDiverged() {
+		over = r.divergence.Refusal()
 	}
 	r.feed.Fetch(env, f, over)
 }

@@ -65,7 +65,8 @@ func (r *Replica) State(now actor.Instant) event.BucketState {
 		Bytes: r.log.Bytes(), LastTerm: end.term, LastIndex: end.index, Members: r.members(),
 		Ordered: r.log.Upgraded(), Format6: r.log.Format() >= segment.Format6, Stored: r.log.StoredBytes(),
 		KeepPaused: r.o.KeepPaused, ScrubAge: r.upkeep.ScrubAge(now), OldIndexFiles: r.log.OldIndexFiles(),
-		DiffersAt: r.divergence.firstEntry(), Diverged: r.hasDiverged(), Uncompared: r.isUncompared(),
+		DiffersAt: r.divergence.FirstEntry(), Diverged: r.divergence.HasDiverged(),
+		Uncompared: r.divergence.IsUncompared(),
 	}
 	if s.Ordered {
 		s.Format = int(r.log.Format())

@@ -49,7 +49,7 @@ func (r *Replica) Serves() bool {
 		keepsUp = r.fullEverywhere() != nil
 	}
 	takesPart := r.isLeader || r.group.votes(r.group.self) && keepsUp
-	return r.group.alone() || r.halted == "" && takesPart && !r.hasDiverged()
+	return r.group.alone() || r.halted == "" && takesPart && !r.divergence.HasDiverged()
 }
 
 // IsMember says whether the applied log names the replica: it has caught up since it joined.
