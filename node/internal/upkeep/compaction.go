@@ -15,9 +15,10 @@ const (
 	// compactionBytes are copied in one step, which takes some milliseconds.
 	compactionBytes = 256 << 10
 	compactionToken = 1 // of the worker's timer for that
-	// compactionTicks is how often a replica looks for work, compactionRetryTicks how long it waits after a failure. Each
-	// further one doubles that up to compactionRetryMax, since a try may copy most of a segment.
-	compactionTicks, compactionRetryTicks, compactionRetryMax = 5, 10, 320
+	// compactionTicks is how often a planner looks for work.
+	compactionTicks = 5
+	// compactionRetryMax is the longest pause after a compaction has failed. A try may copy most of a segment.
+	compactionRetryMax = 320
 	// packingRetryMax is the longest pause after packing has failed. It is longer, since nobody waits for packing.
 	packingRetryMax = 3000
 	// unpackingRetryMax is the longest pause after unpacking has failed. It is short, because readers wait for the
@@ -34,14 +35,14 @@ type PackingFailed struct {
 // TickCompaction looks for work now and then. A repair comes first, and packing last.
 func (p *Planner) TickCompaction(env *actor.Env) {
 	p.StartUnpacking(env)
-	if p.replica.Ticks() < p.compactionAt {
+	if !p.compaction.isDue(p.replica.Ticks()) {
 		return
 	}
-	p.compactionAt = p.replica.Ticks() + compactionTicks
+	p.compaction.setDue(p.replica.Ticks() + compactionTicks)
 	p.compactionOverdue = p.log.Overdue(env.Wall, p.o.Patience)
 	p.log.AwaitArchive(p.replica.Unshipped())
 	work := p.log.NextWork(env.Wall, p.o.Patience)
-	if work == nil && p.replica.Ticks() >= p.packingAt && !p.replica.IsRepairing() {
+	if work == nil && p.packing.isDue(p.replica.Ticks()) && !p.replica.IsRepairing() {
 		work = p.log.NextPacking()
 	}
 	p.sendWork(env, work)
@@ -65,28 +66,27 @@ func (p *Planner) stepWorked(env *actor.Env, work deletion.Work, failed error) {
 	case purpose == deletion.ForDeletions || purpose == deletion.ForInventory:
 		p.compactionEnded(env, err)
 	case purpose == deletion.ForLeftovers:
-		p.compactionAt = p.replica.Ticks()
+		p.compaction.setDue(p.replica.Ticks())
 	case next != nil:
 	case purpose == deletion.ForPacking:
 		p.packingEnded(env, err)
 	case purpose == deletion.ForRepair:
-		p.unpackingEnded(env, err)
+		p.unpacking.noteResult(p.replica.Ticks(), err)
+		p.replica.UnpackingEnded(env, err)
 	}
 }
 
 // packingEnded goes on with the next segment at once, because there may be thousands. A failure delays only packing.
 func (p *Planner) packingEnded(env *actor.Env, err error) {
-	p.compactionAt = p.replica.Ticks()
+	p.compaction.setDue(p.replica.Ticks())
+	p.packing.noteResult(p.replica.Ticks(), err)
 	if err == nil {
-		p.packingRetry = 0
 		if !p.replica.IsHalted() {
 			p.TickCompaction(env)
 		}
 		return
 	}
 	env.Hooks.Sometimes("compaction: packing failed")
-	p.packingRetry = min(max(compactionRetryTicks, 2*p.packingRetry), packingRetryMax)
-	p.packingAt = p.replica.Ticks() + p.packingRetry
 	if errors.Is(err, event.ErrCorrupt) {
 		p.replica.Unreadable(env, err)
 	} else if !p.replica.IsHalted() {
@@ -96,14 +96,12 @@ func (p *Planner) packingEnded(env *actor.Env, err error) {
 
 // compactionEnded decides when to look for work again, after a part of the work for deletions.
 func (p *Planner) compactionEnded(env *actor.Env, err error) {
+	p.compaction.noteResult(p.replica.Ticks(), err)
 	if err == nil {
-		p.compactionAt = p.replica.Ticks()
-		p.compactionRetry = 0
+		p.compaction.setDue(p.replica.Ticks())
 		return
 	}
 	env.Hooks.Sometimes("compaction: failed")
-	p.compactionRetry = min(max(compactionRetryTicks, 2*p.compactionRetry), compactionRetryMax)
-	p.compactionAt = p.replica.Ticks() + p.compactionRetry
 	if errors.Is(err, event.ErrCorrupt) {
 		p.replica.Unreadable(env, err)
 	} else if !p.replica.IsHalted() {
@@ -113,19 +111,9 @@ func (p *Planner) compactionEnded(env *actor.Env, err error) {
 
 // StartUnpacking begins the unpacking that a repair has asked for, unless unpacking pauses after a failure.
 func (p *Planner) StartUnpacking(env *actor.Env) {
-	if p.replica.Ticks() >= p.unpackingAt {
+	if p.unpacking.isDue(p.replica.Ticks()) {
 		p.sendWork(env, p.log.NextUnpacking())
 	}
-}
-
-func (p *Planner) unpackingEnded(env *actor.Env, err error) {
-	if err == nil {
-		p.unpackingRetry = 0
-	} else {
-		p.unpackingRetry = min(max(compactionRetryTicks, 2*p.unpackingRetry), unpackingRetryMax)
-		p.unpackingAt = p.replica.Ticks() + p.unpackingRetry
-	}
-	p.replica.UnpackingEnded(env, err)
 }
 
 // IsCompactionOverdue says whether deleted content had stayed too long when the planner last looked for work.

@@ -75,15 +75,12 @@ type Planner struct {
 	log     Log
 	replica Replica
 
-	// The pauses are in timer ticks.
-	indexPause        int  // up to this tick, no work on the index is begun
-	mergePause        int  // up to this tick, no index files are merged
-	compactionAt      int  // from this tick on, the log is asked for compaction work
-	compactionRetry   int  // the pause after the last failed compaction
-	packingAt         int  // from this tick on, the log is asked for a segment to pack
-	packingRetry      int  // the pause after the last failed packing
-	unpackingAt       int  // from this tick on, the log is asked for a segment to unpack
-	unpackingRetry    int  // the pause after the last failed unpacking
+	indexPause int // up to this timer tick, no work on the index is begun
+	mergePause int // up to this timer tick, no index files are merged
+
+	compaction        backoff
+	packing           backoff
+	unpacking         backoff
 	compactionOverdue bool // the log's last answer: deleted content has stayed too long
 
 	scrub scrubbing
@@ -91,7 +88,12 @@ type Planner struct {
 
 // NewPlanner returns the planner of a replica.
 func NewPlanner(log Log, replica Replica, o Options) *Planner {
-	return &Planner{o: o, log: log, replica: replica}
+	return &Planner{
+		o: o, log: log, replica: replica,
+		compaction: backoff{pauseMax: compactionRetryMax},
+		packing:    backoff{pauseMax: packingRetryMax},
+		unpacking:  backoff{pauseMax: unpackingRetryMax},
+	}
 }
 
 // Step takes an IndexReply, a ScrubReply or a WorkReply.

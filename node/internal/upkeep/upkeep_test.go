@@ -98,9 +98,9 @@ func TestPacking_ComesLastAndDelaysNoCompaction(t *testing.T) {
 	want(compaction, 1)
 	b.compaction = nil
 	b.endWork(nil)
-	want(nil, compactionRetryTicks/2)
+	want(nil, firstPauseTicks/2)
 	b.isRepairing = true
-	want(nil, 2*compactionRetryTicks)
+	want(nil, 2*firstPauseTicks)
 	b.isRepairing = false
 	want(packing, compactionTicks)
 }
