@@ -18,8 +18,8 @@ func startOn(t *testing.T, index uint32, life uint64, disk vfs.FS) *testNode {
 }
 
 // TestNotes_OldCopy: an old copy of a node's directory is started while the node that has met the newer one was away.
-// It must be refused all the same, since it lacks what that had acknowledged: now, when it is started again, and while a
-// blank one is connected in its place.
+// It must be refused all the same, since it lacks what that had acknowledged: now, when it is started again, and while
+// a blank one is connected in its place.
 func TestNotes_OldCopy(t *testing.T) {
 	disk := vfs.NewMem(vfs.MemOptions{})
 	a, b := startOn(t, 0, 1, disk), startOn(t, 1, 5, nil)
