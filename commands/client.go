@@ -26,22 +26,20 @@ var Client = Module{
 			{Name: "argument", Type: "string", Optional: true, Multiple: true, About: "arguments of the subcommand"},
 		},
 		Notes: []string{
-			"LIST returns a line for each connection to this node, with id, addr, name, age and idle (both in seconds), " +
-				"sub (the number of subscriptions) and user. The line of a consumer also has lag. The lag counts the events " +
-				"that its subscriptions have not delivered yet, the unacknowledged events if it uses WINDOW or EACK, and the " +
-				"events after the position of its last EREAD or EPREAD. A read from a version or sequence has no lag.",
+			"LIST returns a line for each connection to this node, with id, addr, name, age and idle (both in seconds), sub " +
+				"(its subscriptions) and user. A consumer also has lag: the events that its subscriptions have not delivered, " +
+				"those that it has not acknowledged if it uses WINDOW or EACK, and those after the position of its last EREAD or " +
+				"EPREAD.",
 			"INFO returns the line of this connection, without lag but with the other fields that Redis libraries expect. " +
 				"Five fields count bytes: qbuf is unparsed input, argv-mem is unanswered commands, obl is unsent output, " +
 				"omem is obl plus the replies that wait for earlier replies, and tot-mem is the total. oll is the number of " +
 				"earlier unanswered commands. psub and qbuf-free are always 0.",
-			"By default, a subscription ends with a closed push when one of its buckets stays unavailable, so that the " +
-				"client can try another node. After KEEP-SUBSCRIPTIONS ON, new subscriptions of the connection wait for the " +
-				"bucket and then resume. With LIB-NAME redis-rs they always wait, because the client of the original " +
-				"SierraDB does not understand that push.",
+			"After KEEP-SUBSCRIPTIONS ON, new [subscriptions](#subscriptions) of the connection wait for a bucket that stays " +
+				"unavailable, instead of ending.",
 			"KILL closes the connections to this node that match all given filters, but never the calling connection. " +
 				"Their appends in flight may still be stored.",
-			"NO-EVICT and NO-TOUCH have no effect. REPLY OFF and REPLY SKIP are not " +
-				"supported: every command gets a reply. Names must be printable ASCII without spaces.",
+			"NO-EVICT and NO-TOUCH have no effect, and every command gets a reply. Names must be printable ASCII without " +
+				"spaces.",
 		},
 		Returns: "ID: a number. INFO and LIST: text. KILL with ID, ADDR or USER: how many were closed. GETNAME: " +
 			"the name, or null. All others: OK.",

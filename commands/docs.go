@@ -11,31 +11,9 @@ import (
 // docs/reference/commands.md is the one of Builtin.
 func Markdown(set *Set) string {
 	var b strings.Builder
-	b.WriteString("# Commands\n\n" +
-		"This page is generated from the commands' Specs by `go test ./commands -run TestDocs -update`.\n" +
-		"[concepts.md](../concepts.md) defines the terms.\n\n" +
-		wrap("Command names and keywords are case-insensitive. Options may come in any order, each at most once. "+
-			"A UUID may be written with hyphens, as 32 digits, in braces or as a URN. Numbers are decimal, "+
-			"with or without a leading +. In a usage line, brackets mark what is optional, and ... what may be repeated.") +
-		"\n\n" +
-		wrap("**Since** names the first version of which every release has a command or an option. Three releases "+
-			"report 0.1.0, and the last of them, 1d05653, already has much of what is marked \"Since 0.2.0\": "+
-			"see [Versions](../operating/upgrading.md#versions).") +
-		"\n\n" +
-		markdownReplies)
-	b.WriteString("## What several commands share\n\n")
-	for _, part := range shared {
-		fmt.Fprintf(&b, "### %s\n\n", part.title)
-		for _, note := range part.notes {
-			if note == returnsSubscription {
-				note = "**Reply:** " + note
-			}
-			if len(part.notes) > 1 {
-				note = "- " + note
-			}
-			b.WriteString(wrap(note) + "\n")
-		}
-		b.WriteString("\n")
+	b.WriteString(markdownHead)
+	for i := range shared {
+		shared[i].markdown(&b)
 	}
 	group := ""
 	for _, m := range set.All() {
@@ -49,56 +27,117 @@ func Markdown(set *Set) string {
 	return b.String()
 }
 
-// markdownReplies explains how replies look to a client.
-const markdownReplies = `## Replies
+// markdownHead explains the notation, and how replies look to a client.
+const markdownHead = `<!-- Printed by "go test ./commands -run TestDocs -update" from the commands' Specs. -->
+# Commands
 
-A connection starts in RESP2, the older Redis protocol. HELLO 3 switches it to RESP3, which has more types; most
-client libraries have a setting for that.
+Command names and keywords are case-insensitive. Options may come in any order, each at most once. A UUID may be written
+with hyphens, as 32 digits, in braces or as a URN. Numbers are decimal. In a usage line, brackets mark what is optional,
+and ... what may be repeated.
+
+[Arguments that several commands share](#what-several-commands-share) are explained once. A command needs only a login,
+unless it says otherwise. **Since** names the first [version](../operating/upgrading.md#versions) that has a command or
+an option. An older store may need [a newer format](../operating/upgrading.md#disk-formats) for it.
+
+## Replies
+
+A connection starts in RESP2, the older Redis protocol, and HELLO 3 switches it to RESP3.
 
 | what | RESP3 | RESP2 |
 |---|---|---|
 | map | map | array of alternating names and values |
 | true, false | boolean | 1, 0 |
 | null | null | null bulk string |
-| number, text, list, error | number, string, array, error | the same |
 
-In both protocols, the names in a map come in the order given below. Payload and metadata are returned byte for byte.
+The names in a map come in the order given below. Payload and metadata are returned byte for byte, and are empty if an
+event has none. In a terminal, run redis-cli with -3 and --json, or else null looks like an empty string in a pipe.
 
-To read replies in a terminal, run redis-cli with -3 (RESP3) and, if you like, --json:
+The appends of a **pipeline** are separate transactions. A pipeline must not begin with [MULTI](#multi), which some
+libraries add by default. If a client writes a whole pipeline before it reads, keep it below 10,000 commands and its
+replies below 1 MB. Otherwise the server stops reading commands, and both sides block until a timeout.
 
-    $ redis-cli -p 9090 -3 --json ESCAN orders - + COUNT 1
-    {"has_more":false,"events":[{"event_id":"01a203e9-c6ed-7062-b05f-faeff8de93e2", ... "payload":"{\"n\":1}"}]}
-
-When its output is a pipe, redis-cli without ` + "`--json`" +
-	` prints both null and the empty string as an empty line. They
-mean different things: EGET returns null for an unknown id, and ESVER for a stream without events (the first event has
-version 0). A scan that finds nothing returns a map with an empty list. An event without a payload has an empty
-payload.
-
-**Pipelines** send several commands at once and then read the replies in order. Their appends are separate
-transactions, and they must not begin with [MULTI](#multi), which some libraries add by default. If the client writes a
-whole pipeline before it reads, keep the pipeline below 10,000 commands and its replies below 1 MB. The server stops
-reading commands while too many replies are unread, so both sides would otherwise block until a timeout.
-
-**Give each event an EVENT_ID.** [Many client libraries](../guides/clients.md#redis-libraries) send a command again
-when its reply is lost. An event without an id is then stored each time.
+## What several commands share
 
 `
 
-// shared are notes that stand once in the reference, and not with each command.
-var shared = []struct {
+// A sharedPart has arguments and notes that stand once in the reference, and not with each command.
+type sharedPart struct {
 	title string
+	args  []Arg
 	notes []string
-}{
-	{"Events", []string{returnsEvent}},
-	{"Tags", []string{noteTags}},
-	{"Retries", []string{noteRetry}},
-	{"Waiting for a reader", []string{noteAppended}},
-	{"Pages", []string{notePages, noteBackwards}},
-	{"Reads that wait", []string{noteBlock}},
-	{"Filters", notesFilter},
-	{"From a time on", []string{noteTime}},
-	{"Subscriptions", append(notesSubscription[:len(notesSubscription):len(notesSubscription)], returnsSubscription)},
+}
+
+var shared = []sharedPart{
+	{"Streams and events", []Arg{argStream, argReadKey}, []string{returnsEvent}},
+	{"Appends", []Arg{
+		argSharedKey, argName, argEventID, argExpected, argTimestamp, argPayload, argMetadata, argTags, argWithPosition,
+		argAfterTick,
+	}, []string{noteRetry, noteTags, noteAppended, noteAfterTick}},
+	{"Pages", []Arg{argCount, argBlock, argResume, argRefilter, argPacked},
+		[]string{notePages, noteBackwards, noteTrimmed, noteBlock}},
+	{"Filters", []Arg{argPrefixes, argEvents, argFilterTags, argOr}, notesFilter},
+	{"From a time on", nil, []string{noteTime}},
+	{"Subscriptions", []Arg{argWindow, argSubscription}, slices.Concat([]string{returnsSubscription}, notesSubscription)},
+	{"Deletions", nil, []string{noteDeleted}},
+	{"Groups", []Arg{argGroup, argReceipts}, nil},
+}
+
+func (p *sharedPart) markdown(b *strings.Builder) {
+	fmt.Fprintf(b, "### %s\n\n", p.title)
+	markdownArgs(b, p.args)
+	for _, note := range p.notes {
+		if note == returnsSubscription {
+			note = "**Returns:** " + note
+		}
+		b.WriteString(wrap(note) + "\n\n")
+	}
+}
+
+func (p *sharedPart) link() string {
+	title := strings.ToLower(p.title)
+	return fmt.Sprintf("[%s](#%s)", title, strings.ReplaceAll(title, " ", "-"))
+}
+
+// ownArgs leaves out the arguments that a shared part or the usage line explains, and the blocks without a keyword
+// that have no others.
+func ownArgs(args []Arg) (own []Arg) {
+	for _, a := range args {
+		isSame := func(other Arg) bool { return other.Token == a.Token && other.About == a.About }
+		isShared := slices.ContainsFunc(shared, func(p sharedPart) bool { return slices.ContainsFunc(p.args, isSame) })
+		isPlainBlock := len(a.Args) > 0 && a.Token == ""
+		a.Args = ownArgs(a.Args)
+		isEmptyBlock := isPlainBlock && len(a.Args) == 0
+		if !isShared && !isEmptyBlock && a.Name != "subcommand" {
+			own = append(own, a)
+		}
+	}
+	return own
+}
+
+// ownTexts returns the notes and the description of the reply without what the shared parts say. The description ends
+// with links to those parts.
+func (s *Spec) ownTexts() (notes []string, returns string) {
+	notes = slices.Clone(s.Notes)
+	returns = s.Returns
+	var links []string
+	for i := range shared {
+		isUsed := false
+		for _, note := range shared[i].notes {
+			isUsed = isUsed || slices.Contains(notes, note) || strings.Contains(returns, note)
+			notes = slices.DeleteFunc(notes, func(own string) bool { return own == note })
+			returns = strings.Replace(returns, note, "", 1)
+		}
+		if isUsed {
+			links = append(links, shared[i].link())
+		}
+	}
+	if s.Returns == returnsSubscription {
+		returns = "The id of the subscription."
+	}
+	if len(links) > 0 {
+		returns += " See " + strings.Join(links, ", ") + "."
+	}
+	return notes, returns
 }
 
 func (s *Spec) markdown(b *strings.Builder) {
@@ -106,25 +145,8 @@ func (s *Spec) markdown(b *strings.Builder) {
 	if s.Usage != "" {
 		fmt.Fprintf(b, "    %s\n\n", s.usageLine())
 	}
-	if len(s.Args) > 0 {
-		markdownArgs(b, s.Args, "")
-		b.WriteString("\n")
-	}
-	returns, notes := s.Returns, s.Notes
-	var more []string
-	for _, part := range shared {
-		own := slices.DeleteFunc(slices.Clone(notes), func(note string) bool { return slices.Contains(part.notes, note) })
-		if len(own) < len(notes) || strings.Contains(returns, part.notes[len(part.notes)-1]) {
-			more = append(more, fmt.Sprintf("[%s](#%s)",
-				strings.ToLower(part.title), strings.ReplaceAll(strings.ToLower(part.title), " ", "-")))
-		}
-		if last := part.notes[len(part.notes)-1]; returns != last {
-			returns = strings.Replace(returns, " "+last, "", 1)
-		} else {
-			returns = "The id of the subscription."
-		}
-		notes = own
-	}
+	markdownArgs(b, ownArgs(s.Args))
+	notes, returns := s.ownTexts()
 	for _, note := range notes {
 		b.WriteString(wrap(note) + "\n\n")
 	}
@@ -134,19 +156,56 @@ func (s *Spec) markdown(b *strings.Builder) {
 	for _, c := range s.History {
 		b.WriteString(wrap("**Since "+c.Version+":** "+c.What) + "\n\n")
 	}
-	if len(more) > 0 {
-		returns += " See " + strings.Join(more, ", ") + "."
-	}
-	codes := make([]string, len(s.Errors))
-	for i, c := range s.Errors {
-		codes[i] = string(c)
-	}
-	needs := s.Right.String()
-	for _, sub := range slices.Sorted(maps.Keys(s.SubRights)) {
-		needs += fmt.Sprintf("; %s: %s", sub, s.SubRights[sub])
-	}
-	outcome := "**Returns:** " + returns + " **Needs:** " + needs + ". **Errors:** " + strings.Join(codes, ", ") + "."
+	outcome := "**Returns:** " + returns + markdownNeeds(s) + markdownErrors(s.Errors)
 	b.WriteString(wrap(outcome) + markdownExamples(s) + "\n\n")
+}
+
+// markdownNeeds names the rights that a command or its subcommands need, unless a login is enough.
+func markdownNeeds(s *Spec) string {
+	var needs []string
+	if s.Right != NeedsLogin {
+		needs = append(needs, s.Right.String())
+	}
+	subcommands := make(map[Right][]string)
+	for _, sub := range slices.Sorted(maps.Keys(s.SubRights)) {
+		right := s.SubRights[sub]
+		subcommands[right] = append(subcommands[right], sub)
+	}
+	for _, right := range slices.Sorted(maps.Keys(subcommands)) {
+		needs = append(needs, fmt.Sprintf("%s for %s", right, strings.Join(subcommands[right], ", ")))
+	}
+	if len(needs) == 0 {
+		return ""
+	}
+	return " **Needs:** " + strings.Join(needs, "; ") + "."
+}
+
+// anyErrors are the codes that the reference does not repeat for each command.
+var anyErrors = []Code{Syntax, InvalidArg}
+
+// markdownErrors names the codes of a command. The codes of all writes, or of all reads, count as one.
+func markdownErrors(codes []Code) string {
+	without := func(codes, others []Code) []Code {
+		return slices.DeleteFunc(slices.Clone(codes), func(c Code) bool { return slices.Contains(others, c) })
+	}
+	codes = without(codes, anyErrors)
+	switch {
+	case len(without(recordErrors, codes)) == 0:
+		codes = append(without(codes, recordErrors), "[write errors](#errors)")
+	case len(without(readErrors, codes)) == 0:
+		codes = append(without(codes, readErrors), "[read errors](#errors)")
+	case len(codes) == 0:
+		return ""
+	}
+	return " **Errors:** " + joinCodes(codes) + "."
+}
+
+func joinCodes(codes []Code) string {
+	names := make([]string, len(codes))
+	for i, c := range codes {
+		names[i] = string(c)
+	}
+	return strings.Join(names, ", ")
 }
 
 // markdownExamples continues a paragraph with a line of examples, or with a block if they are too long for a line.
@@ -190,7 +249,15 @@ func wrap(text string) string {
 // usageLine is the command's name and arguments.
 func (s *Spec) usageLine() string { return strings.TrimSpace(s.Name + " " + s.Usage) }
 
-func markdownArgs(b *strings.Builder, args []Arg, indent string) {
+// markdownArgs writes a list of arguments as a paragraph, if there are any.
+func markdownArgs(b *strings.Builder, args []Arg) {
+	if len(args) > 0 {
+		markdownArgItems(b, args, "")
+		b.WriteString("\n")
+	}
+}
+
+func markdownArgItems(b *strings.Builder, args []Arg, indent string) {
 	for i := range args {
 		a := &args[i]
 		about := strings.ReplaceAll(a.About, "<", `\<`) // Markdown would take <version> for a tag and hide it.
@@ -200,19 +267,20 @@ func markdownArgs(b *strings.Builder, args []Arg, indent string) {
 		}
 		line := fmt.Sprintf("%s- `%s`: %s", indent, label, about)
 		b.WriteString(wrap(line) + "\n")
-		markdownArgs(b, a.Args, indent+"  ")
+		markdownArgItems(b, a.Args, indent+"  ")
 	}
 }
 
 func markdownCodes(b *strings.Builder) {
 	b.WriteString("## Errors\n\n" +
-		wrap("An error is one line that begins with a code. *Not done* means that this attempt changed "+
-			"nothing and never will. (An earlier attempt with the same EVENT_ID, whose outcome was unknown, "+
-			"may have succeeded or may "+
-			"still succeed.) *Unknown* means that the append may have succeeded, or may still succeed. "+
-			"Retrying is safe only with the "+
-			"same EVENT_ID: the events are then appended once. Bytes that are not valid RESP are answered with "+
-			"`ERR Protocol error: ...`, after the replies to earlier commands, and the connection is closed.") +
+		wrap("An error is one line that begins with a code. Any command may get "+joinCodes(anyErrors)+
+			", NOAUTH, NOPERM and DENIED. The **read errors** are "+joinCodes(readErrors)+". The **write errors** are "+
+			joinCodes(recordErrors)+".") +
+		"\n\n" +
+		wrap("*Not done* means that this attempt changed nothing and never will, although an earlier attempt with the "+
+			"same EVENT_ID may still succeed. *Unknown* means that the append may have succeeded, or may still "+
+			"succeed, so retry only with the same EVENT_ID. Bytes that are not valid RESP get "+
+			"`ERR Protocol error: ...` after the replies to earlier commands, and the connection is closed.") +
 		"\n\n| code | outcome | meaning |\n|---|---|---|\n")
 	for _, c := range Codes {
 		fmt.Fprintf(b, "| `%s` | %s | %s |\n", c.Code, c.Outcome, c.Meaning)

@@ -17,10 +17,8 @@ var EAck = Module{
 				About: "cursor of the last event that was processed; it acknowledges all earlier events too"},
 		},
 		Notes: []string{
-			"It must come on the connection that subscribed. An acknowledgement makes room in the subscription's " +
-				"window. A cursor beyond the last delivered event acknowledges all delivered events; " +
-				"one below an earlier acknowledgement has no effect. The node doesn't store positions: " +
-				"after reconnecting, a client subscribes again with FROM.",
+			"An acknowledgement makes room in the subscription's window, and is not stored. A cursor beyond the last " +
+				"delivered event acknowledges all delivered events, and one below an earlier acknowledgement has no effect.",
 		},
 		Returns:  "OK.",
 		Examples: []string{"EACK 550e8400-e29b-41d4-a716-446655440000 1000"},

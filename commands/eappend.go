@@ -29,15 +29,12 @@ var EAppend = Module{
 			argExpected, argTimestamp, argPayload, argMetadata, argTags, argWithPosition, argAfterTick,
 		},
 		Notes: []string{
-			"The node replies once the event is on disk on a quorum of its bucket's replicas. Every later read sees the " +
-				"event.",
 			noteTags,
 			noteRetry,
 			noteAppended,
 			noteAfterTick,
-			"If the stream id contains a hash tag, the text between the first { and the next }, only the tag selects the " +
-				"partition. So order-{9} and invoice-{9} share a partition, and one EMAPPEND can append to both.",
-			"The same stream id with another PARTITION_KEY, or without one, is another stream: reads need the same key.",
+			"If the stream id contains a hash tag, the text between the first { and the next }, only that text selects the " +
+				"partition. The same stream id under another PARTITION_KEY is another stream, so reads need the same key.",
 		},
 		Returns: "A map with event_id, partition_key, partition_id, partition_sequence, stream_version and timestamp.",
 		Examples: []string{
@@ -77,16 +74,14 @@ var (
 	}
 )
 
-const noteAppended = "With WITHPOSITION, the reply to an append ends with the field position: the position after " +
-	"its last event. A read of the same partition or stream can start there. A read model has applied the append " +
-	"once its checkpoint has reached that position, which the client packages [can " +
-	"check](../guides/clients.md#waiting-for-a-read-model). The position is null only if the append was a retry and " +
-	"a node of an older release answered it."
+const noteAppended = "With WITHPOSITION, the reply ends with position: the position after the last new event. A read " +
+	"of the same partition or stream can start there, and a client can [wait for a read " +
+	"model](../guides/clients.md#waiting-for-a-read-model) to reach it."
 
-const noteRetry = "An append with an EVENT_ID is idempotent. If a client does not know whether the append " +
-	"succeeded, it can repeat the append with the same id: the event is stored only once, and the retry gets the " +
-	"original reply. The same id with different content or tags fails with IDCONFLICT. Ids are checked within a " +
-	"partition, so events in different partitions can have the same id."
+const noteRetry = "The node replies once the events are on disk on a quorum of replicas. **Give each event an " +
+	"EVENT_ID**, because [many libraries](../guides/clients.md#redis-libraries) repeat a command whose reply is lost. A " +
+	"retry with the same id stores nothing, and gets the original reply. The same id with other content or tags fails " +
+	"with IDCONFLICT. Ids are checked only within a partition."
 
 // eappend is one EAPPEND in flight. The session calls Parse, then Run, and Done once the store has answered. It reuses
 // the value for later commands.

@@ -28,59 +28,45 @@ var ECluster = Module{
 				About: "index of a node; after FACTOR, the replication factor: 1, 3 or 5"},
 		},
 		Notes: []string{
-			"Without a subcommand, ECLUSTER describes the cluster as text, and ends with advice if an operator has to " +
-				"act. The description is the view of the node that answers. Nodes exchange their state once a second, so the " +
-				"view may be a second old, and may differ between nodes.",
-			"DRAIN moves all replicas off the given nodes, and UNDRAIN cancels a drain. REMOVE permanently removes " +
-				"drained nodes from the cluster, and their processes exit. FACTOR sets the replication factor, which the " +
-				"number of nodes may limit. These subcommands reply as soon as the cluster has stored the request, before " +
-				"any replica has moved. They are safe to repeat after UNAVAILABLE or TIMEOUT.",
-			"DEMOTE takes the leadership from the given nodes [for maintenance](../operating/cluster.md#maintenance), and " +
-				"UNDEMOTE gives it back. A demoted node keeps its replicas and votes, and leads only where no other node can, " +
-				"also after a restart. DEMOTE needs store format 6, and is refused for a node that has the only vote of a " +
-				"bucket. Both reply before any leader has changed, and are safe to repeat.",
-			"ACCEPT-LOSS is for a node that may have lost acknowledged events and therefore waits for another node that " +
-				"is down: see [failures.md](../operating/failures.md#a-bucket-waits-for-a-node). It acts on the node that " +
-				"receives it, and removes no node. The buckets that wait on that node resume without the events and " +
-				"deletions that only the absent node has. If no bucket is waiting, it does nothing and fails with INVALIDARG.",
-			"RECOVER removes permanently lost nodes, whatever replicas they held. Each bucket that thereby loses its " +
-				"quorum resumes from its most complete surviving replica, so acknowledged events may be lost and " +
-				"acknowledged deletions undone. The reply names those buckets. All other nodes must be up. Without " +
-				"arguments, RECOVER restarts buckets in which a majority of the nodes was replaced at the same time.",
-			"UPGRADE raises the store format to the newest one that all nodes support, and deletes nothing: see " +
-				"[upgrading.md](../operating/upgrading.md#disk-formats). Releases that do not support that format can no longer " +
-				"open the store, its new backups or its archive. A new store has the newest format, and needs no UPGRADE. " +
-				"For an older store, the text of ECLUSTER has a note until every bucket has it.",
-			"ACCEPT-CLOCK and REWIND declare that the clock is correct. Check the clock first, because retention then " +
-				"deletes the events that are too old by it. ACCEPT-CLOCK resumes retention by age after the clock has jumped " +
-				"ahead, or after a long downtime. REWIND resets commit times that lie in the future to the current time; if " +
-				"there are any, it raises the store to format 5. Both fail with UNAVAILABLE unless the clocks of a majority " +
-				"of each bucket's voters agree, and both are safe to repeat: see " +
-				"[troubleshooting.md](../operating/troubleshooting.md#wrong-clocks).",
+			"Without a subcommand, ECLUSTER describes the cluster as text, and ends with advice if an operator has to act. " +
+				"This is the view of the node that answers, and may be a second old.",
+			"DRAIN moves all replicas off the given nodes, and UNDRAIN cancels that. REMOVE permanently removes drained " +
+				"nodes, whose processes exit. FACTOR sets the replication factor. DEMOTE takes the leadership from the given " +
+				"nodes [for maintenance](../operating/cluster.md#maintenance), and UNDEMOTE gives it back. These subcommands " +
+				"reply before any replica or leader has moved, and are safe to repeat.",
+			"ACCEPT-LOSS resumes the buckets that [wait for an absent " +
+				"node](../operating/failures.md#a-bucket-waits-for-a-node), without the events and deletions that only that node " +
+				"has. It acts on the node that receives it, and fails with INVALIDARG if no bucket waits there.",
+			"RECOVER removes [permanently lost nodes](../operating/backup-and-restore.md#most-nodes-are-lost), and needs all " +
+				"others to be up. Each bucket that loses its quorum resumes from its most complete replica, so acknowledged " +
+				"events may be lost and deletions undone. The reply names those buckets. Without arguments, RECOVER restarts " +
+				"buckets in which a majority of the nodes was replaced at the same time.",
+			"UPGRADE [raises the store format](../operating/upgrading.md#ecluster-upgrade) to the newest one that all nodes " +
+				"read, which older releases then can't open. A new store needs no UPGRADE.",
+			"ACCEPT-CLOCK and REWIND [declare that the clock is correct](../operating/troubleshooting.md#wrong-clocks), so " +
+				"retention then deletes the events that are too old by it. ACCEPT-CLOCK is for a jump ahead or a long downtime, " +
+				"and REWIND resets commit times that lie in the future. Both are safe to repeat, and fail with UNAVAILABLE " +
+				"unless the clocks of a majority of each bucket's voters agree.",
 			"STATE returns a map with `node`, the index of the node that answers; the lists `nodes` and `buckets`; " +
 				"`factor`, the target replication factor; `settled`, 1 if no replica is moving, is about to move or has " +
 				"yet to compare its log after a start, and no demoted node has yet to transfer a leadership; " +
 				"`waiting`, a text for each move that is blocked, with the reason; and `ordered`, 1 if every bucket is " +
 				"ordered, 0 if one is not, and otherwise null. All times are in milliseconds.",
-			"If the node has backup.to, STATE also has `backup`, a map about the archive. The archive has everything that " +
-				"was acknowledged more than `age_ms` ago; until the node knows of such a moment, the age counts from its start. " +
-				"`error` says why the archive does not work now, or is null. `directory` is its name in the target, or null " +
-				"while unknown, and `other_directories` lists up to eight other archives of the store there. " +
-				"[`state`](../operating/backup-and-restore.md#state-and-warnings) is ok if the archive can be restored, and " +
-				"otherwise filling, unknown or broken. It is rival while another server writes an archive of this store, and " +
-				"null while a leader runs a release that does not report it. Each of the " +
-				"`warnings` has a `kind` and a `cause`.",
-			"Each of the `nodes` has `node`, its index, which need not be its place in the list because removed nodes are " +
-				"omitted. Its `state` is up, lost (unreachable), stopped (shut down gracefully) or unheard (no contact since " +
-				"the answering node started). Its `role` is joining, active, draining or drained (ready to be removed). " +
-				"`node_id`, `address` (for clients) and `version` are null if unknown. `protocol` is its version of the peer " +
-				"protocol, which differs between nodes during an upgrade. `up_ms` is its uptime at the last contact, and " +
-				"`heard_ms` the time since that contact. `reason` says why it is unreachable, or is null. `clock_ahead_ms` " +
-				"is the offset of its clock from that of the answering node: negative if it is behind, null if unknown. " +
-				"`users` is the digest of its users file, or null. `holes` counts corrupt ranges as in INFO store, and is " +
-				"null except for the answering node. `leads` is the number of buckets that it leads. `copies` and `bytes` " +
-				"are the number and size of the replicas that it holds or is receiving. `free_bytes` is its free disk space, " +
-				"or null. `appends_wait_ms` and `reads_wait_ms` are the longest waits of its clients. `zone` is its " +
+			"With backup.to, STATE also has the map `backup`. The archive has all that was acknowledged more than `age_ms` " +
+				"ago; until the node knows of such a moment, the age counts from its start. `error` says why the archive does " +
+				"not work, or is null. `directory` is its name in the target, or null while unknown, and `other_directories` " +
+				"lists up to eight other archives of the store. `state`, and `warnings` with a `kind` and a `cause` each, are " +
+				"[those of the archive](../operating/backup-and-restore.md#state-and-warnings).",
+			"Each of the `nodes` has `node`, its index. Removed nodes are omitted. A node's `state` is up, lost " +
+				"(unreachable), stopped (shut down gracefully) or unheard (no contact since the answering node started). Its " +
+				"`role` is joining, active, draining or drained (ready to be removed). `node_id`, `address` (for clients) and " +
+				"`version` are null if unknown. `protocol` is its version of the peer protocol. `up_ms` is its uptime at the " +
+				"last contact, and `heard_ms` the time since that contact. `reason` says why it is unreachable, or is null. " +
+				"`clock_ahead_ms` is the offset of its clock from that of the answering node: negative if it is behind, null if " +
+				"unknown. `users` is the digest of its users file, or null. `holes` counts corrupt ranges as in INFO store, and " +
+				"is null except for the answering node. `leads` is the number of buckets that it leads. `copies` and `bytes` are " +
+				"the number and size of the replicas that it holds or is receiving. `free_bytes` is its free disk space, or " +
+				"null. `appends_wait_ms` and `reads_wait_ms` are the longest waits of its clients. `zone` is its " +
 				"[zone](../operating/cluster.md#zones), or null. `demoted` is 1 after DEMOTE, and otherwise 0.",
 			"Each of the `buckets` has `bucket`, its number, and a `state` as in INFO store, which is unavailable if no " +
 				"leader has been known for a second. `leader` is the index of the leading node, or null, and `leader_ms` the " +

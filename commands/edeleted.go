@@ -30,21 +30,16 @@ var EDeleted = Module{
 					"backup.undo_days; no restore can undo the deletions up to the position afterwards"},
 		},
 		Notes: []string{
-			"The command does not wait, so poll until done is true. A node that is down is reported as not done until it " +
-				"returns or is removed from the cluster. With backup.to, backup_done says the same of the archive. " +
-				"Directory backups are not checked: see [deletion-and-retention.md](../guides/deletion-and-retention.md).",
-			"ERASED needs backup.to and format 7. Send it with each poll: it does nothing while new events don't reach " +
-				"the archive.",
-			"BACKUP covers all deletions up to the position, not only the one that has returned it. It needs backup.to " +
-				"and format 6, and a user with `delete=*` or `admin=yes`. While a new retention policy is still being " +
-				"applied, BACKUP removes nothing from the archive, so send it with each poll.",
+			"The command does not wait, so [poll until done is true](../guides/deletion-and-retention.md#forget-a-customer). " +
+				"A node that is down is not done until it returns or is removed. Directory backups are not checked.",
+			"ERASED and BACKUP need backup.to, and BACKUP needs `delete=*` or `admin=yes`. Send them with each poll: ERASED " +
+				"does nothing while new events don't reach the archive, and BACKUP while a new retention policy is being applied.",
 		},
-		Returns: "A map with done, true if all nodes are done, and nodes. Each node is a map with node (its index), " +
-			"done, and reason (what remains to be done, or null). If the position does not cover all buckets, " +
-			"only_buckets lists the buckets that were checked. With backup.to, the map also has backup_done, true if " +
-			"the archive has the deletions and none of their content, and backup_reason (what remains to be done, or null). " +
-			"With ERASED, erased_done and erased_reason say the same of the erasures alone. " +
-			"If the S3 bucket keeps old versions of objects, which neither covers, backup_versions is true.",
+		Returns: "A map with done, true if all nodes are done, and nodes, each with node (its index), done and reason " +
+			"(what remains to be done, or null). only_buckets lists the checked buckets if the position does not cover all. " +
+			"With backup.to, backup_done and backup_reason say the same of the archive, and with ERASED, erased_done and " +
+			"erased_reason of the erasures alone. backup_versions is true if the S3 bucket keeps old versions of objects, " +
+			"which neither covers.",
 		Examples: []string{"EDELETED AgAAAAAGASQAAAAJ NOW"},
 		Errors:   inTableOrder([]Code{Syntax, InvalidArg, WrongPos}, recordErrors),
 		History: []Change{

@@ -18,12 +18,11 @@ var EErase = Module{
 		Right:   NeedsDelete,
 		Args:    []Arg{{Name: "event_id", Type: "string", About: "UUID of the event"}},
 		Notes: []string{
-			"The event keeps its ids, stream, version and sequence. After the reply, reads return it with the name " +
-				"$erased, the timestamp 0, and empty metadata and payload. If several partitions have an event with this id, " +
-				"only the one that EGET returns is erased.",
-			"For a trimmed event, the command fails with NOTFOUND, but erases it all the same, so that an undo of the trim " +
-				"does not bring its content back.",
-			"The command passes over an event of a stream in which the user may not delete, and so fails with NOTFOUND.",
+			"The event keeps its ids, stream, version and sequence. Reads return it with the name $erased, the timestamp 0, " +
+				"and empty metadata and payload. If several partitions have an event with this id, only the one that EGET " +
+				"returns is erased.",
+			"For a trimmed event, the command fails with NOTFOUND, but erases it all the same, so that no undo brings its " +
+				"content back. An event of a stream in which the user may not delete gets NOTFOUND, and stays.",
 			"A subscription on a node without a replica of the bucket may still deliver the content for up to a second.",
 			noteDeleted,
 		},

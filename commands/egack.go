@@ -23,10 +23,9 @@ var EGAck = Module{
 			argReceipts,
 		},
 		Notes: []string{
-			"A receipt also acknowledges the earlier events of the same stream in the same EGREAD reply. A late receipt, " +
-				"sent after the lease has ended, acknowledges only its own event, and removes that event from the parked " +
-				"events. Any connection to any node may send a receipt, and may repeat it.",
-			"EGACK renews the consumer's lease on the later events of that stream for the group's TIMEOUT.",
+			"A receipt also acknowledges the earlier events of its stream in the same EGREAD reply, and renews the lease on " +
+				"the later ones. After the lease has ended, it acknowledges only its own event, even a parked one. Any " +
+				"connection to any node may send a receipt, and may repeat it.",
 			"Acknowledgements are stored once a second. If a bucket's leader changes before they are stored, the events " +
 				"are delivered again.",
 		},
@@ -60,8 +59,7 @@ var EGFail = Module{
 		Notes: []string{
 			"The later events of the same stream in the same EGREAD reply return to the group too, without using up an " +
 				"attempt, and the consumer must not process them. The consumer keeps the earlier events.",
-			"An event that has failed TRIES times is parked, and its stream continues without it. EGROUP PARKED shows the " +
-				"reason if the store has [format 5](../operating/upgrading.md#disk-formats). Deleting the event also " +
+			"An event that has failed TRIES times is parked, and its stream continues without it. Deleting the event also " +
 				"deletes the reason.",
 		},
 		Returns: "1, or 0 if the event is already acknowledged, parked or leased to another consumer.",
@@ -86,12 +84,10 @@ var EGExtend = Module{
 		Right:   NeedsRead,
 		Args:    []Arg{argGroup, argReceipts},
 		Notes: []string{
-			"The lease on each event's stream is renewed for the group's TIMEOUT. If a receipt is missing from the reply, " +
-				"its event is already acknowledged, or its lease has ended and another consumer may hold it. The consumer " +
-				"must not start to process such an event.",
-			"If the leader of one of the buckets does not answer for 2 seconds, the reply is TIMEOUT or UNAVAILABLE. If " +
-				"that leader runs a release without this command, the reply is ERR. In both cases, the leases in the other " +
-				"buckets are still renewed.",
+			"If a receipt is missing from the reply, its event is acknowledged or its lease has ended, and the consumer must " +
+				"not start to process it.",
+			"If the leader of a bucket does not answer for 2 seconds, the reply is TIMEOUT or UNAVAILABLE, but the leases in " +
+				"the other buckets are renewed.",
 		},
 		Returns: "A map with `timeout_ms`, how long the leases last from now, and `receipts`, the given receipts whose " +
 			"events the consumer still holds, in any order.",
@@ -118,12 +114,10 @@ var EGRelease = Module{
 			argReceipts,
 		},
 		Notes: []string{
-			"A consumer that is shutting down sends EGRELEASE for the events that it has not started. The later events of " +
-				"their streams in the same EGREAD reply are released too. A receipt for an event that the consumer no longer " +
-				"holds has no effect.",
+			"The later events of the same streams in the same EGREAD reply are released too. A receipt for an event that the " +
+				"consumer no longer holds has no effect.",
 			"With DELAY, a consumer [asks for an event again later](../guides/consumer-groups.md#come-again-later). The " +
-				"stream does not count as lag while it waits. A change of leader can end the wait early. " +
-				"DELAY needs " + linkFormat7 + ".",
+				"stream does not count as lag while it waits. A change of leader can end the wait early.",
 		},
 		Returns: "OK.",
 		Examples: []string{

@@ -23,12 +23,9 @@ var EGet = Module{
 				About: "search only the partition of this key: a UUID, or a stream id in braces"},
 		},
 		Notes: []string{
-			"An id that a node has generated encodes the event's partition, which is searched first. A null reply means " +
-				"that all partitions were searched, or with PARTITION_KEY that one.",
-			"For a user who may read only some streams, the command searches those streams. If none of them has the event, " +
-				"it fails with NOPERM, whether the event is in another stream, is trimmed, or has never existed.",
-			"While any partition has corrupt events, an id that is not found fails with READERR instead of returning " +
-				"null, because a corrupt event may have that id. After a repair, the answer is definite again.",
+			"Without PARTITION_KEY, all partitions are searched, first the one that a generated id encodes. While any " +
+				"partition has corrupt events, an id that is not found fails with READERR.",
+			"A user who may read only some streams gets NOPERM unless one of them has the event.",
 		},
 		Returns:  "The event, or null if it doesn't exist. " + returnsEvent,
 		Examples: []string{"EGET 550e8400-e29b-41d4-a716-446655440000"},

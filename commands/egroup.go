@@ -54,55 +54,37 @@ var EGroup = Module{
 				About: "REPLAY, DISCARD: as returned by PARKED. RETRY: as returned by PENDING. At most 10000"},
 		},
 		Notes: []string{
-			"CREATE is idempotent, so every worker may send it at startup: it does nothing if the group exists with the " +
-				"same filter, AFTER, TIMEOUT and TRIES, regardless of FROM. If the group exists with other settings, CREATE " +
-				"fails with INVALIDARG. The filter is written as for EPREAD. A store can have 1000 groups. " +
-				"[consumer-groups.md](../guides/consumer-groups.md) explains how to use them.",
-			"UPDATE changes the settings that it names, and the group keeps its progress. Current leases keep their " +
-				"deadlines. EVENTS, TAG and OR together replace all names and tags of the filter, and ALLEVENTS removes " +
-				"them. If the filter has tags, EVENTS without any TAG fails with INVALIDARG, unless DROPTAGS is given. The " +
-				"prefixes can't change: leave them out, or repeat all of them. AFTER can't change either. " +
-				"The new filter selects the events that are stored after the reply, and " +
-				"either filter may select earlier events that are unfinished. After the error TIMEOUT, repeat the command. " +
-				"Workers that send CREATE at startup must use the new settings from then on.",
-			"Every command for a group needs the right to read each PREFIX of the group. If the user has a `groups=` " +
-				"list, the group must also be in that list. LIST omits the groups that the user may not use.",
-			"LIST returns a map for each group, with `group`, `prefix`, `events` (null for all), `timeout_ms` and " +
-				"`tries`. A group with TAG, OR or several prefixes also has `filter`, the words of its whole filter; " +
-				"`prefix` and `events` then show only the first prefix and the first item. " +
-				"STATE returns the same map with further fields. `lag` counts the events that are neither " +
-				"acknowledged nor parked, including those that the group has not yet checked against its filter. `lag_ms` is " +
-				"the age of the oldest such event. `pending` counts leased events, `delayed` events that wait for a DELAY, " +
-				"`parked` parked events, and `missed` events that were trimmed before they were processed. `consumers` has a " +
-				"map with `consumer` and `pending` for each consumer that holds events. `position` is the group's " +
-				"checkpoint: all events before it are acknowledged or parked. Another group or a reader with the same filter " +
-				"can start there, and one with another filter needs REFILTER. The position is null while a node of an " +
-				"older release leads a bucket.",
-			"A [group with AFTER](../guides/consumer-groups.md#timeouts) needs " + linkFormat7 + ", and its map has " +
-				"`after_ms`. Its `lag_ms` counts from the time at which an event was due. While it waits for an event, STATE " +
-				"has `due_ms`, the time until then, and `lag` leaves out all later events. STATE of any group has " +
-				"`full_buckets` while delayed events take all its room in some buckets, so that these deliver nothing.",
-			"CONSUMERS returns a map with `consumer`, `pending` and `idle_ms` for each consumer that holds events, or has " +
-				"sent a request in the last 30 seconds over a connection that is still open. `idle_ms` is the time since " +
-				"its last request; a waiting EGREAD counts as a request every 2 seconds.",
-			"PENDING returns a map with `has_more`, `next` and `events`: the first event of each stream that is leased or " +
-				"delayed. Each event has its `receipt`, its `tries`, its `state` (leased or delayed), the `consumer` that " +
-				"holds it, `due_ms` (the time until its lease or delay ends), and the `cause` and `reason` of its last " +
-				"failure. `consumer`, `cause` and `reason` may be null. `next` counts events, so the pages of a busy group " +
-				"may skip or repeat some.",
-			"RETRY ends all delays, or those of the events with the given receipts, and returns how many it has ended. " +
-				"The events keep their tries.",
-			"CONSUMERS, PENDING, RETRY, a filter in UPDATE, and a group with TAG, OR or several prefixes fail with " +
-				"UNAVAILABLE until the store has [format 6](../operating/upgrading.md#ecluster-upgrade).",
-			"PARKED returns a map with `has_more`, `next` and `events`. Each event has its `receipt`, its `tries`, the " +
-				"`cause` of its last failure (failed, timeout or disconnected) and the `reason` given to EGFAIL; the last " +
-				"two may be null. A page may have fewer events than COUNT. `next` is a token for FROM, not a count; in " +
-				"format 5 it stays valid while events are replayed or discarded.",
-			"REPLAY redelivers all parked events, or those with the given receipts, with a full set of attempts. DISCARD " +
-				"permanently removes events from the parked list, but not from the store. Both return the number of parked " +
-				"events that they affected. DISCARD, and REPLAY with receipts, fail with ERR until the store has [format " +
-				"5](../operating/upgrading.md#disk-formats). ERR can also mean that one bucket has reached a limit; the " +
-				"other buckets may still have done their part.",
+			"CREATE does nothing if the [group](../guides/consumer-groups.md) exists with the same filter, AFTER, TIMEOUT and " +
+				"TRIES, regardless of FROM, so every worker may send it at startup. With other settings it fails with INVALIDARG.",
+			"UPDATE changes the settings that it names. The group keeps its progress, and leases keep their deadlines. " +
+				"EVENTS, TAG and OR together replace all names and tags. AFTER and the prefixes can't change: leave the prefixes " +
+				"out, or repeat all. The new filter selects the events that are stored after the reply, and either filter may " +
+				"select earlier, unfinished ones. After the error TIMEOUT, repeat the command.",
+			"Every command for a group needs the right to read each of its prefixes, and " +
+				"[`groups=`](../operating/security.md#users) may restrict it further. LIST omits the groups that the user may " +
+				"not use.",
+			"LIST returns a map for each group, with `group`, `prefix`, `events` (null for all), `timeout_ms` and `tries`. A " +
+				"group with TAG, OR or several prefixes also has `filter`, the words of its whole filter; `prefix` and `events` " +
+				"then show only the first prefix and item. STATE adds `lag`, `lag_ms`, `pending`, `delayed`, `parked`, `missed` " +
+				"and `position`, which [the guide explains](../guides/consumer-groups.md#watch-a-group), and `consumers`: a map " +
+				"with `consumer` and `pending` for each consumer that holds events.",
+			"A [group with AFTER](../guides/consumer-groups.md#timeouts) also has `after_ms`. Its `lag_ms` counts from the " +
+				"time at which an event was due. While it waits for an event, STATE has `due_ms`, the time until then, and `lag` " +
+				"leaves out all later events. STATE of any group has `full_buckets` while delayed events take all its room in " +
+				"some buckets.",
+			"CONSUMERS returns a map with `consumer`, `pending` and `idle_ms` (the time since its last request) for each " +
+				"consumer that holds events, or has sent a request in the last 30 seconds over a connection that is still open. " +
+				"A waiting EGREAD counts as a request every 2 seconds.",
+			"PENDING and PARKED return a map with `has_more`, `next` and `events`. Each event has its `receipt`, its `tries`, " +
+				"and the `cause` (failed, timeout or disconnected) and `reason` of its last failure, which may be null. A page " +
+				"may have fewer events than COUNT.",
+			"PENDING lists the first event of each leased or delayed stream, also with its `state` (leased or delayed), its " +
+				"`consumer` or null, and `due_ms`, the time until its lease or delay ends. The pages of a busy group may skip or " +
+				"repeat events. The `next` of PARKED stays valid while events are replayed or discarded.",
+			"RETRY ends delays, and the events keep their tries. REPLAY redelivers parked events with fresh tries, by default " +
+				"all. DISCARD removes events from the parked list, but not from the store. Each returns the number of events " +
+				"that it has affected. ERR means that one bucket has reached a [limit](limits.md#consumer-groups), although the " +
+				"others may have done their part.",
 		},
 		Returns: "CREATE, UPDATE and DROP: OK. The others: see above.",
 		Examples: []string{
@@ -124,10 +106,7 @@ var EGroup = Module{
 	New: func() Command { return new(egroup) },
 }
 
-const (
-	aboutGroup  = "name of the group: 1 to 128 bytes of UTF-8"
-	linkFormat7 = "[format 7](../operating/upgrading.md#ecluster-upgrade)"
-)
+const aboutGroup = "name of the group: 1 to 128 bytes of UTF-8"
 
 var groupErrors = inTableOrder([]Code{Syntax, InvalidArg, NotFound}, readErrors)
 

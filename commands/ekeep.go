@@ -36,33 +36,26 @@ var EKeep = Module{
 				About: "count what the policy would delete now, and store nothing"},
 		},
 		Notes: []string{
-			"A policy replaces the existing policy with the same PREFIX or STREAM. Without MAXAGE and MAXLEN, the command " +
-				"removes that policy, which STRICT never refuses.",
+			"A policy replaces the one with the same PREFIX or STREAM. Without MAXAGE and MAXLEN, the command removes that " +
+				"policy, which STRICT never refuses. After TIMEOUT, only some buckets may have the change: repeat the command.",
 			"**If several policies match a stream, all of them apply.** So a policy overrules a narrower one that lacks " +
 				"one of its limits or has a higher one. The node then logs a warning, and STRICT fails with INVALIDARG. " +
 				"STREAM implies STRICT. STRICT does not see a policy that another client sets at the same moment.",
-			"STREAM needs [store format 6](../operating/upgrading.md#disk-formats), and DRYRUN version 0.5.0 on all nodes. " +
-				"Until then they fail with UNAVAILABLE. DRYRUN also needs the right to read the streams of the policy.",
-			"The user must be allowed to delete in all streams of a policy to set, try or remove it. The lists leave out " +
-				"the policies that apply to none of the streams in which the user may delete.",
-			"EKEEP without arguments is deprecated in favour of LIST, because it leaves out the policies for single streams.",
-			"A policy is applied right after the reply, and then every hour, or every tenth of MAXAGE if that is shorter. " +
-				"It trims streams as ETRIM does. Events stay readable until the policy is applied; EDELETED waits for its " +
-				"first application.",
-			"Age is measured from the commit time, not from TIMESTAMP, which clients choose. Events without one count as " +
-				"stored when their bucket began to record commit times. MAXAGE is paused while the clock cannot be " +
-				"trusted: see " +
-				"[troubleshooting.md](../operating/troubleshooting.md#wrong-clocks).",
-			"After TIMEOUT, only some buckets may have the policy: repeat the command.",
+			"The user must be allowed to delete in all streams of a policy, and for DRYRUN to read them. LIST shows only the " +
+				"policies that apply to some stream in which the user may delete.",
+			"EKEEP without arguments is a deprecated LIST without the policies for single streams, and without stream and " +
+				"overruled_by.",
+			"A policy trims right after the reply, and then every hour, or every tenth of MAXAGE if that is shorter. Events " +
+				"stay readable until then. Age counts from the [commit time](../guides/deletion-and-retention.md#commit-times), " +
+				"and MAXAGE pauses while [the clock is in doubt](../operating/troubleshooting.md#wrong-clocks).",
 		},
 		Returns: "OK. LIST returns a map for each policy, with prefix and stream (one of them is null), max_age and " +
 			"max_length (null if not set), complete, which says whether all buckets have the policy, and overruled_by, the " +
-			"prefixes of up to ten policies. Without arguments, the maps have only prefix, max_age, max_length and " +
-			"complete. DRYRUN returns a map with streams and events, which count what would be deleted; matched, the " +
-			"number of streams to which the policy applies; examples, up to ten of their ids, first those that would lose " +
-			"events; overrules, the prefixes and stream ids of the policies that it would overrule; overruled_by, as in " +
-			"LIST, whose policies delete more than the counts say; and complete, which is false if the count has stopped " +
-			"after 5 seconds, or if a bucket has lost events to corruption.",
+			"prefixes of up to ten policies. DRYRUN returns a map with streams and events, which count what would be deleted; " +
+			"matched, the number of streams to which the policy applies; examples, up to ten of their ids, first those that " +
+			"would lose events; overrules, the prefixes and stream ids of the policies that it would overrule; overruled_by, " +
+			"as in LIST, whose policies delete more than the counts say; and complete, which is false if the count has " +
+			"stopped after 5 seconds, or if a bucket has lost events to corruption.",
 		Examples: []string{
 			"EKEEP PREFIX sensor- MAXAGE 2592000000 MAXLEN 1000 DRYRUN",
 			"EKEEP PREFIX sensor- MAXAGE 2592000000 MAXLEN 1000 STRICT", "EKEEP STREAM cart-1 MAXLEN 100", "EKEEP LIST",

@@ -27,13 +27,12 @@ var EMAppend = Module{
 			}},
 		},
 		Notes: []string{
-			"Either all events are appended or none. They get consecutive sequences in the order given. " +
-				"An event's EXPECTED_VERSION takes the earlier events of the same command into account: " +
-				"after an event with EXPECTED_VERSION empty, the stream is at version 0.",
+			"Either all events are appended or none, with consecutive sequences. An event's EXPECTED_VERSION counts the " +
+				"earlier events of the same command.",
 			"With {name} as the partition key, each stream id must be name or have the hash tag {name}. Such streams can " +
 				"be read without a PARTITION_KEY.",
-			"Where the next event could begin, the name of an option is always read as that option. " +
-				"So a stream called PAYLOAD can only belong to the first event. The value of an option may be any word.",
+			"Where the next event could begin, the name of an option is read as that option. So a stream called PAYLOAD can " +
+				"only belong to the first event.",
 			noteRetry,
 			noteAppended,
 			noteAfterTick,

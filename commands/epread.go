@@ -28,25 +28,17 @@ var EPRead = Module{
 			argPacked,
 		},
 		Notes: append([]string{
-			"EPREAD * is the usual way to feed a read model, and the alternative to EPSUB for clients that cannot handle " +
-				"pushes. Start with FROM 0. Store the position of each event, or of each page, as a checkpoint together with " +
-				"the read model's data, and resume from that checkpoint.",
-			"A position identifies a point in the store's history, and is valid on every node. It can be used with the " +
-				"partitions of the read that returned it, or with a subset of them. A different store rejects the position " +
-				"with WRONGPOS, and so does a store that was restored from a backup older than the position.",
-			"With RESUME, such a read continues where the store's history parts from the reader's, also after ECLUSTER " +
-				"RECOVER. The reply then has lost: a list of maps with partition_id and sequence, which is empty for a valid " +
-				"position. Discard what you have of each listed partition from that sequence on, before you take the events. " +
-				"A page that reports a loss does not wait. " +
-				"[troubleshooting.md](../operating/troubleshooting.md#wrongpos) has the limits.",
-			"The events of a bucket come in the order in which they were stored. Several buckets are merged so that a cause " +
-				"comes before its effect and no other event splits a transaction: [concepts.md](../concepts.md#ordering) has " +
-				"the limits. So the read waits while one of its buckets is unavailable, and fails if that lasts.",
-			"A page ends before a corrupt event. The next read fails with READERR, whose text gives a position that skips " +
-				"the event.",
-			"A read of one partition from a sequence returns no position. Continue from the sequence after the last " +
-				"returned event.",
-			"A user who may only delete can send EPREAD with COUNT 0, to get a position for EDELETED.",
+			"EPREAD * is the usual way to feed a read model, and [positions.md](positions.md#advancing) describes the loop. A " +
+				"position is valid on every node, for the partitions of its read or a subset of them.",
+			"A position from another store, or from history that the store has lost, gets WRONGPOS. With RESUME, the read " +
+				"[continues where the histories part](../operating/troubleshooting.md#wrongpos). The reply then has lost: a list " +
+				"of maps with partition_id and sequence, which is empty for a valid position. Discard what you have of each " +
+				"listed partition from that sequence on. A page that reports a loss does not wait.",
+			"The buckets are merged into [one order](../concepts.md#ordering), so the read waits while one of them is " +
+				"unavailable, and fails if that lasts. A page ends before a corrupt event. The next read fails with READERR, " +
+				"whose text gives a position that skips the event.",
+			"A read of one partition from a sequence returns no position. With a filter, it returns next_sequence. A user who " +
+				"may only delete can send COUNT 0, to get a position for EDELETED.",
 			noteBlock,
 			notePages,
 			noteTime,

@@ -23,11 +23,9 @@ var EPScan = Module{
 		},
 		Notes: append([]string{
 			"Both ends are inclusive. If the start is above the end, the range is empty.",
-			"With a filter, EPSCAN returns the last events that match, newest first. The range must then go backwards, " +
-				"as `+ -` does; EPREAD reads forward. The reply has next_sequence, which is one above the highest sequence " +
-				"that was searched. That of the first page is the FROM of a [condition](#etappend) on these events. While " +
-				"has_more is true, the reply also has next_start, and the range of the next page is `<next_start> -`. As " +
-				"with EPREAD, a page may be empty, and has_more may be true although no further event matches.",
+			"With a filter, the range must go backwards, as `+ -` does; EPREAD reads forward. next_sequence is one above the " +
+				"highest sequence that was searched, and that of the first page is the FROM of a [condition](#etappend). While " +
+				"has_more is true, the range of the next page is `<next_start> -`.",
 			noteBackwards,
 			notePages,
 		}, notesFilter...),

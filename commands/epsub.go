@@ -32,8 +32,7 @@ var EPSub = Module{
 			argWindow,
 		},
 		Notes: slices.Concat([]string{
-			"A partition that is named twice counts once. FROM MAP may contain partitions that the subscription " +
-				"doesn't include; they are ignored.",
+			"A partition that is named twice counts once. Other partitions in FROM MAP are ignored.",
 			noteTime,
 		}, notesSubscription, notesFilter),
 		Returns: returnsSubscription,

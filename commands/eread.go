@@ -28,8 +28,6 @@ var ERead = Module{
 			argPacked,
 		},
 		Notes: []string{
-			"EREAD is the alternative to ESUB for clients that can't handle pushes: read from 0, " +
-				"then always from the version after the last returned event.",
 			"If the read starts at LATEST, a time or a position, the reply and each of its events have a position: see " +
 				"EPREAD, also for RESUME.",
 			noteBlock,
@@ -52,11 +50,9 @@ var argBlock = Arg{
 	About: "how long to wait for an event if there is none; 0 means for ever",
 }
 
-const noteBlock = "With BLOCK, a read that finds no event waits for one, and returns an empty list when the time " +
-	"is up. Replies to later commands on the connection wait too, but EACK still takes effect and pushes continue. " +
-	"A node that shuts down answers blocked reads immediately. Client libraries have their own timeout for replies " +
-	"(by default 2 s in Jedis, 5 s in go-redis and redis-py 8). Set that timeout above BLOCK, and use a separate " +
-	"connection for blocking reads."
+const noteBlock = "With BLOCK, a read that finds no event waits for one, and returns an empty list when the time is " +
+	"up or the node shuts down. Later replies on the connection wait too, but EACK takes effect and pushes continue. " +
+	"Use a separate connection, with a [timeout](../guides/clients.md#redis-libraries) above BLOCK."
 
 type eread struct{ pullCommand }
 

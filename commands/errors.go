@@ -104,15 +104,14 @@ var Codes = []CodeInfo{
 	{NotFound, NotDone, "What the command names does not exist.", []error{event.ErrNoGroup}},
 	{NoProto, NotDone, "HELLO asks for a protocol version that the node doesn't support.", nil},
 	{WrongPass, NotDone, "There is no such user, or the password is wrong.", nil},
-	{NoAuth, NotDone, "The connection has to log in first. Any command may get this, and the next two.", nil},
+	{NoAuth, NotDone, "The connection has to log in first.", nil},
 	{NoPerm, NotDone, "The user lacks the right for the command, or for one of its streams.", nil},
 	{Denied, NotDone, "The node refuses this client until TLS is used or users are configured. The text says what " +
 		"to set.", nil},
-	{ExecAbort, NotDone, "EXEC followed MULTI, and no command between them was run. Use EMAPPEND to append several " +
-		"events as one transaction.", nil},
-	{Err, NotDone, "The cases in which Redis answers ERR: an unknown command or subcommand, a command after MULTI, " +
-		"a command on a subscribed RESP2 connection, or input that is not RESP. Also EGEXTEND while a node of an older " +
-		"release leads a bucket, and a command module that has panicked or misused the API before it wrote.", nil},
+	{ExecAbort, NotDone, "EXEC followed MULTI, and no command between them was run.", nil},
+	{Err, NotDone, "The cases in which Redis answers ERR: an unknown command or subcommand, a command after MULTI, a " +
+		"command on a subscribed RESP2 connection, or input that is not RESP. Also a command module that has panicked or " +
+		"misused the API before it wrote.", nil},
 }
 
 // The codes of errors that the store may return: for lookups in the index, for reads of

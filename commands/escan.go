@@ -46,19 +46,18 @@ var (
 	}
 )
 
-const noteBackwards = "A range that starts with + or ends with - is read backwards, newest event first, and " +
-	"has_more refers to that direction. If such a page ends with number 42, the range of the next page is 41 -."
+const noteBackwards = "A range that starts with + or ends with - is read backwards. If such a page ends with number " +
+	"42, the range of the next page is 41 -."
 
-const notePages = "has_more says whether the range has more events after the last one returned. While it is " +
-	"true, continue from there. COUNT has no upper limit, but a page ends before it would exceed reply.max_bytes. A " +
-	"page with a position or next_sequence may be empty although has_more is true, because the node has skipped " +
-	"many trimmed or filtered events; continue from where the reply says. Any other page has at least one " +
-	"event, unless there is none or COUNT is 0. A page that meets an error after some events ends with has_more, " +
+const notePages = "Continue after the last event while has_more is true. COUNT has no upper limit, but a page ends " +
+	"before it would exceed reply.max_bytes. A page with a position or next_sequence may be empty although has_more is " +
+	"true, because the node has skipped many events: continue from where the reply says. Any other page has at least " +
+	"one event, unless there is none or COUNT is 0. A page that meets an error after some events ends with has_more, " +
 	"and the next read gets the error if it persists."
 
-const noteTrimmed = "If the stream was trimmed, the reply also has first_version, the oldest version that is " +
-	"kept. While corruption is unrepaired, first_version may instead be an expired version that the corruption " +
-	"hides. has_more may be true although only trimmed events follow."
+const noteTrimmed = "The page of a trimmed stream also has first_version, the oldest version that is kept. While " +
+	"corruption is unrepaired, first_version may instead be an expired version that the corruption hides. has_more may " +
+	"be true although only trimmed events follow."
 
 // escan is one ESCAN in flight. Its Page is the sink of the query: the store hands it each event that it reads.
 type escan struct {

@@ -25,9 +25,8 @@ var EStreams = Module{
 			{Name: "count", Token: "COUNT", Type: "integer", Optional: true, About: "maximum number of streams; 100 by default"},
 		},
 		Notes: []string{
-			"Streams are sorted by the bytes of their ids, and streams with the same id by partition key.",
-			"has_more says whether there are more streams. The next page begins AFTER the last stream of this one. " +
-				"If ids are used under several partition keys, give both the stream_id and the partition_key of that stream.",
+			"Streams are sorted by the bytes of their ids, and then by partition key. While has_more is true, continue AFTER " +
+				"the last stream, and give its partition_key if ids are used under several keys.",
 			"With millions of streams, the first listing after a node starts takes longer. A stream may be missing if all " +
 				"its events are corrupt.",
 		},

@@ -27,11 +27,9 @@ var ESub = Module{
 			argWindow,
 		},
 		Notes: append([]string{
-			"After the first argument, FROM, WINDOW and PARTITION_KEY are always keywords, " +
-				"so a stream with such a name can only come first. In FROM MAP, the version follows the last = of a " +
-				"pair. Streams that the subscription doesn't include " +
-				"are ignored, and streams that are missing from the map start at LATEST. If a stream id is listed " +
-				"with several partition keys, its pairs apply to them in order; a single pair applies to all of them.",
+			"A stream called FROM, WINDOW or PARTITION_KEY can only come first. In FROM MAP, the version follows the last = " +
+				"of a pair. Other streams in the map are ignored, and missing ones start at LATEST. If a stream id is listed " +
+				"with several partition keys, its pairs apply to them in order, and a single pair to all.",
 			noteTime,
 		}, notesSubscription...),
 		Returns: returnsSubscription,
@@ -52,23 +50,18 @@ var argWindow = Arg{
 
 // notesSubscription hold for ESUB and EPSUB.
 var notesSubscription = []string{
-	"Events arrive as push messages: first the existing events, starting at FROM, and then each new event as it is " +
-		"committed. The events of a bucket arrive in the order in which they were stored, without gaps or duplicates. " +
-		"Several buckets are merged so that a cause comes before its effect and no other event splits a transaction: " +
-		"[concepts.md](../concepts.md#ordering) has the limits.",
+	"Events arrive as pushes, [in order](../concepts.md#ordering) and without gaps or duplicates: first the existing " +
+		"events from FROM on, and then each new one.",
 	"The cursor of an event is its version if the subscription is for one stream, its sequence if it is for a " +
 		"single partition id or " +
 		"key, and otherwise a counter that starts at 0.",
 	"If the subscription starts at a time, or at a position from EPREAD or from an earlier push, each push has a " +
 		"fifth element: the position after its event.",
-	"With WINDOW, the node pauses when that many events are not acknowledged by EACK. " +
-		"It also pauses for a client that reads slowly.",
-	"Send HELLO 3 first. In RESP2, events are indistinguishable from replies, so a subscribed connection accepts " +
-		"only ESUB, EPSUB, EACK, EUNSUB, PING, RESET and QUIT. redis-cli is exempt from this restriction.",
-	"While one bucket is unavailable, the whole subscription pauses. If that lasts, the node ends the subscription. " +
-		"After CLIENT KEEP-SUBSCRIPTIONS ON or CLIENT SETINFO LIB-NAME redis-rs, the subscription waits instead, and " +
-		"resumes without a gap. To keep receiving the other buckets, subscribe to the partitions of each bucket " +
-		"separately, or use a consumer group.",
+	"The node pauses while WINDOW events are not acknowledged by EACK, or while the client does not read.",
+	"Send HELLO 3 first. In RESP2, events are indistinguishable from replies, so a subscribed connection accepts only " +
+		"ESUB, EPSUB, EACK, EUNSUB, PING, RESET and QUIT. redis-cli is exempt.",
+	"While one bucket is unavailable, the whole subscription pauses. If that lasts, the node ends it. After CLIENT " +
+		"KEEP-SUBSCRIPTIONS ON or CLIENT SETINFO LIB-NAME redis-rs, it waits instead, and resumes without a gap.",
 	"A subscription ends with EUNSUB, with RESET, or when the connection closes. If the node ends a subscription, " +
 		"it sends a closed push with the id, the cursor of the next event, the reason, and the FROM value at which to " +
 		"resume. That value is a position, or the pairs for MAP if the subscription did not start at a position.",

@@ -38,27 +38,20 @@ var ETAppend = Module{
 			}},
 		},
 		Notes: []string{
-			"**A condition sees only one partition: that of the partition key.** Other keys share that partition, so give " +
-				"a PREFIX to leave their streams out. [concepts.md](../concepts.md#tags-and-conditions) shows how to choose keys.",
-			"**Use STRICT.** A condition with a wrong key, prefix, tag or name always holds, and every append succeeds. " +
-				"STRICT fails with INVALIDARG unless the partition key is the hash tag of all new events' streams, each " +
-				"PREFIX contains that hash tag in braces, and a new event matches the filter. A store with one partition " +
-				"needs no PREFIX. Leave STRICT out for a condition that is only about other events, as in \"ship unless " +
-				"cancelled\".",
-			"To decide on what you have read, read with EPREAD from a sequence until has_more is false. Then append with " +
-				"the same filter, and with next_sequence as FROM. If another client has appended a matching event in between, " +
-				"the command fails with MATCHED and stores nothing: read and decide again.",
-			"UNLESS without a filter matches every event. The events of the command itself don't count. Trimmed events " +
-				"match nothing, and erased events have no tags and the name $erased. **So a deletion or a retention policy " +
-				"frees what a condition protects**, such as a unique address. A FROM above the partition's next sequence " +
-				"fails with WRONGPOS.",
-			"A condition may have 256 names and tags in all. One whose search takes more than 1,024 index lookups and " +
-				"event reads, or more than 16 MiB of events, fails with TOOLARGE: read first, and give FROM.",
-			"A retry is recognized by its event ids before its condition is checked. Without EVENT_ID, a retry can get " +
-				"MATCHED because of its own first attempt.",
-			"UNLESS needs the right to read what EPREAD would read with the same filter. A user who may write any stream of " +
-				"the partition can set any tag, and so fail the conditions of others that have no PREFIX. With " +
-				"append.strict_versioning, an append with a condition needs no EXPECTED_VERSION.",
+			"**A condition sees only the partition of the key.** Other keys share that partition, so give a PREFIX to leave " +
+				"their streams out. [tags.md](../guides/tags.md) explains conditions and their pitfalls.",
+			"**Use STRICT**, because a condition with a wrong key, prefix, tag or name always holds. STRICT fails with " +
+				"INVALIDARG unless the partition key is the hash tag of all new events' streams, each PREFIX contains that hash " +
+				"tag in braces, and a new event matches the filter. A store with one partition needs no PREFIX.",
+			"To decide on what you have read, read with EPREAD from a sequence until has_more is false. Then append with the " +
+				"same filter, and with next_sequence as FROM. After MATCHED, read and decide again. A FROM above the partition's " +
+				"next sequence fails with WRONGPOS.",
+			"UNLESS without a filter matches every event. The events of the command itself don't count, and a retry is " +
+				"recognized by its event ids before the condition is checked. Trimmed events match nothing, and erased events " +
+				"have no tags and the name $erased, **so a deletion frees what a condition protects**.",
+			"A condition may have 256 names and tags. If its search takes more than 1,024 index lookups and event reads, or " +
+				"16 MiB of events, it fails with TOOLARGE: read first, and give FROM.",
+			"UNLESS needs the right to read what EPREAD would read with the same filter.",
 			"The notes of EMAPPEND apply. TAG and UNLESS count as options there, so a stream with such an id can only " +
 				"belong to the first event. The same holds for TAGS if the key is a UUID.",
 			noteTags,
@@ -83,10 +76,8 @@ var argTags = Arg{
 	About: "a tag of the event, 1 to 255 bytes of UTF-8 without NUL",
 }
 
-const noteTags = "An event may have 32 tags, each with its own keyword: `TAG a TAG b`. A tag that is repeated counts " +
-	"once. Tags can't be changed later, and are deleted with their event. They need [store format " +
-	"5](../operating/upgrading.md#disk-formats): the first tag moves an older store to that format, and fails with " +
-	"UNAVAILABLE until all nodes are known to read it."
+const noteTags = "An event may have 32 tags, each with its own keyword: `TAG a TAG b`. A repeated tag counts once. " +
+	"Tags can't change later, and are deleted with their event."
 
 var (
 	tagWord        = Keywords{"TAG"}

@@ -12,18 +12,15 @@ var ETick = Module{
 		Right:   NeedsLogin,
 		Args:    []Arg{argAfterTick},
 		Notes: []string{
-			"A tick stands for all events that the node has acknowledged or shown to any client so far. That of " +
-				"ETICK also stands for the events in the replies to earlier commands of its pipeline. An append with " +
-				"a tick as AFTER_TICK [comes after those events](../concepts.md#ordering), whichever node takes it. So " +
-				"does every append that a node gets after its reply to ETICK with that AFTER_TICK. The Go and Java clients " +
-				"do this when they [append at the leaders](../guides/clients.md#append-at-the-leaders).",
-			"The tick in a reply also stands for the events of the command's AFTER_TICK, even if it is lower. A client " +
-				"therefore replaces the tick that it has named. Of several ticks, it names the highest. The first is 0.",
-			"AFTER_TICK never sets a clock. If the node's clock has not reached the tick, the node first reads from one " +
-				"bucket after the other, until the clock has reached it or all buckets have answered. Later reads and " +
-				"appends of the connection wait meanwhile. If a bucket can't be read, the command fails with UNAVAILABLE and " +
-				"stores nothing. So a tick that is made up, or is from another store, costs time, and " +
-				"works only while all buckets can be read.",
+			"A tick is a reading of a node's logical clock. It covers each event that the node has acknowledged or shown to " +
+				"any client so far, also in the replies to earlier commands of the same pipeline. An append with a tick as " +
+				"AFTER_TICK [comes after the events](../concepts.md#ordering) that the tick covers, whichever node takes it. So " +
+				"does every append that a node gets after it has answered ETICK with that AFTER_TICK.",
+			"The tick in a reply also covers the events of the command's AFTER_TICK, even if it is lower. So a client begins " +
+				"with 0, and replaces the tick that it has sent by that of the reply. If it has several, it sends the highest.",
+			"AFTER_TICK never sets a clock. A node whose clock is behind the tick first reads from its buckets, until the " +
+				"clock has reached the tick or all have answered. The connection's later reads and appends wait meanwhile. If a " +
+				"bucket can't be read, the command fails with UNAVAILABLE and stores nothing.",
 		},
 		Returns:  "A map with tick, a number below 2^63.",
 		Examples: []string{"ETICK", "ETICK AFTER_TICK 1760745600000000000"},
@@ -37,8 +34,8 @@ var argAfterTick = Arg{
 	About: "the [tick](#etick) of an earlier reply from any node, or 0",
 }
 
-const noteAfterTick = "With AFTER_TICK, the append comes after the events that the [tick](#etick) stands for, and " +
-	"the reply has the field tick, which also stands for the new events."
+const noteAfterTick = "With AFTER_TICK, the append comes after the events that the [tick](#etick) covers, and the " +
+	"reply has the field tick, which also covers the new events."
 
 var afterTickWord = Keywords{"AFTER_TICK"}
 

@@ -27,10 +27,9 @@ var ETrim = Module{
 				About: "make the trim an erasure: no restore undoes it, and EDELETED with ERASED removes it from the archive"},
 		},
 		Notes: []string{
-			"No read that starts after the reply returns the trimmed events. Versions are never reused: ESVER and " +
-				"EXPECTED_VERSION behave as before, even if no event is left. Events that are appended concurrently are kept.",
-			"ERASE covers all events that MAXLEN or MINVERSION leaves out, also those that were trimmed before. It needs " +
-				"format 7.",
+			"Versions are never reused: ESVER and EXPECTED_VERSION behave as before, even if no event is left. Events that " +
+				"are appended concurrently are kept.",
+			"ERASE also covers the events that were trimmed before.",
 			noteDeleted,
 		},
 		Returns: "A map with first_version, the version of the oldest remaining event, or of the next event if none " +
@@ -42,9 +41,10 @@ var ETrim = Module{
 	New: func() Command { return new(etrim) },
 }
 
-const noteDeleted = "Compaction removes the bytes from the files later; EDELETED with the returned position " +
-	"reports when it has. The command is safe to repeat after TIMEOUT. The first deletion needs all nodes, and " +
-	"raises an older store to format 3: see [deletion-and-retention.md](../guides/deletion-and-retention.md)."
+const noteDeleted = "No read that starts after the reply to ETRIM or EERASE returns the data. Compaction removes it " +
+	"from the files later, and EDELETED with the returned position [reports when it " +
+	"has](../guides/deletion-and-retention.md). Both commands are safe to repeat after TIMEOUT. A store's first " +
+	"deletion needs all nodes."
 
 // recordErrors are those of a command that reads, and then appends to the own partition of a bucket.
 var recordErrors = inTableOrder([]Code{Busy, DiskFull, ReadOnly, Timeout}, readErrors)

@@ -13,7 +13,7 @@ var EUnsub = Module{
 		Right:   NeedsLogin,
 		Args:    []Arg{argSubscription},
 		Notes: []string{
-			"It must come on the connection that subscribed. After the reply, no more events of the subscription are pushed.",
+			"After the reply, no more events of the subscription are pushed.",
 		},
 		Returns:  "OK.",
 		Examples: []string{"EUNSUB 550e8400-e29b-41d4-a716-446655440000"},

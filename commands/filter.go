@@ -37,31 +37,25 @@ var (
 )
 
 var notesFilter = []string{
-	"A filter has the form `[PREFIX <prefix> ...] <item> [OR <item> ...]`, and an item has the form " +
-		"`[EVENTS <event_name>,...] [TAG <tag> ...]`. Each prefix and each tag has its own keyword: `TAG a TAG b`. An " +
-		"event matches an item if it has one of the item's names and all of its tags. It matches the filter if its " +
-		"stream id begins with one of the prefixes and it matches one of the items. A filter may have 64 prefixes and " +
-		"64 items. With TAG or OR, it may have 256 names and tags in all.",
-	"The node skips the events that do not match, and the position advances past them. Such a position is valid " +
-		"only with the same filter, whose prefixes, items and tags may come in any order; a read with another filter " +
-		"fails with INVALIDARG. A position from an unfiltered read is valid with any filter. To change the filter of a " +
-		"checkpoint, give it once to EPREAD with REFILTER, the new filter and COUNT 0, and keep the position of the " +
-		"reply. The events before the checkpoint stay behind it, whether or not they match the new filter.",
-	"An index finds events by name, by tag and by category, so such a read takes about as long as its result. The " +
-		"category of a stream is its id up to and including the first `-` or `}`, and a PREFIX uses the index if it " +
-		"contains one of these characters: write `order-`, not `order`. The node has to read and skip the events that " +
-		"the index can't rule out. The index does not help with the name `$erased`, nor with a list of more than 256 names.",
-	"A page of EPREAD ends after reading and skipping about 30 MB, where a trimmed event counts as 256 bytes and a " +
-		"lookup in the index as 2 KB. With any BLOCK " +
-		"time, a page also ends after 5 seconds of skipping. So a page may be empty although has_more is true, and " +
-		"has_more may be true although no further event matches: continue until it is false. A read that starts at a " +
-		"sequence returns next_sequence instead of a position.",
+	"A filter has the form `[PREFIX <prefix> ...] <item> [OR <item> ...]`, and an item the form `[EVENTS " +
+		"<event_name>,...] [TAG <tag> ...]`. Each prefix and each tag has its own keyword. An event matches if its stream " +
+		"id has one of the prefixes, and if it has one of the names and all of the tags of some item. A filter may have 64 " +
+		"prefixes and 64 items, and with TAG or OR 256 names and tags in all.",
+	"The position advances past the events that do not match, so it is valid only with the same filter, in any order of " +
+		"its parts. Another filter gets INVALIDARG. A position from an unfiltered read is valid with any filter. To " +
+		"convert a checkpoint, give it once to EPREAD with REFILTER, the new filter and COUNT 0. The read does not go back " +
+		"for earlier events.",
+	"An index finds events by name, tag and category, and the node has to read and skip all that the index can't rule " +
+		"out. A category is a stream id up to and including the first `-` or `}`, so write `PREFIX order-`, not `order`. " +
+		"The index does not help with the name `$erased`, nor with more than 256 names.",
+	"A page of EPREAD ends after skipping about 30 MB, where a trimmed event counts as 256 bytes and a lookup in the " +
+		"index as 2 KB. With BLOCK, it also ends after 5 seconds of skipping. So has_more may be true although no further " +
+		"event matches.",
 	"With a filter, the cursor of EPSUB is always a counter, and FROM 0 and FROM LATEST count as positions. When " +
 		"the position advances without a matching event, the node sends a passed push within a tenth of a second, with " +
 		"the id, the cursor of the next event, and the position. That push needs no EACK. While the WINDOW is full, " +
 		"the node skips nothing.",
-	"A user who may read only the streams with a certain prefix can read partitions by giving that PREFIX. " +
-		"Each prefix of a filter needs the right to read it.",
+	"The user needs the right to read each prefix, or all streams if there is none.",
 }
 
 const noteTime = "FROM TIME starts at the first event whose commit time is at or after the given time, in " +

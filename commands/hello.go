@@ -24,9 +24,8 @@ var Hello = Module{
 			{Name: "name", Token: "SETNAME", Type: "string", Optional: true, About: "the same as CLIENT SETNAME"},
 		},
 		Notes: []string{
-			"A connection starts in RESP2 unless network.default_protocol is set. " +
-				"If it sends CLIENT SETINFO LIB-NAME redis-rs before any HELLO, it " +
-				"switches to RESP3: the Rust client of SierraDB expects that without asking for it.",
+			"A connection starts in RESP2 unless network.default_protocol is set. CLIENT SETINFO LIB-NAME redis-rs before any " +
+				"HELLO switches it to RESP3, which the client of the original SierraDB expects.",
 		},
 		Returns: "A map with server, version, proto, id, mode, role, modules, peer_id, num_partitions, " +
 			"max_argument_bytes, max_command_bytes and packed_pages. peer_id survives a restart of the node. " +

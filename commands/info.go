@@ -24,30 +24,21 @@ var InfoText = Module{
 				About: "names of sections, in any case; all, default and everything stand for all sections"},
 		},
 		Notes: []string{
-			"The sections are Server, Clients, Persistence, Replication, Cluster, Keyspace, Store, " +
-				"Memory, Stats and those that the node adds. Each line is name:value. " +
-				"The result is empty for a section that doesn't exist, such as INFO CACHE: there is no cache.",
-			"Server has uptime_in_seconds and sierradb_mode, which is standalone, or cluster if there are several nodes. " +
-				"Clients has connected_clients, the current connections to this node; total_connections_received, the " +
-				"connections since it started; and blocked_clients, the connections with a blocking read in progress. Stats " +
-				"has total_commands_processed, the number of commands that the node has answered.",
-			"Store describes the node's data. copies is the number of replicas on this node, and events counts only their " +
-				"events; the node serves the other buckets through other nodes. Each bucket is ok, full (the disk has no " +
-				"space, but reads work), read_only, damaged or unavailable. A bucket that is not ok has a line with the " +
-				"reason. holes counts the corrupt ranges found at the last start or by reads since. partitions_damaged " +
-				"counts the partitions that refuse appends because they may have lost events. buckets_mending counts the " +
-				"buckets that are repairing corrupt events from other nodes; their state stays ok meanwhile.",
-			"Memory shows the memory budget for clients, how much of it is reserved, and how many connections are waiting " +
-				"for memory; the setting is limits.memory. used_memory is the memory that the Go runtime holds for the " +
-				"process, in bytes.",
-			"Replication describes the cluster as this node sees it. It has nodes, nodes_up, buckets_led (by this node) " +
-				"and buckets_without_leader. entries_behind and seconds_behind are the replication lag of the slowest voting " +
-				"replica, in committed transactions and in seconds, or -1 if no bucket has a leader. caught_up is 1 if this " +
-				"node votes in every bucket whose quorum includes it, and has all that the other nodes had a moment ago. " +
-				"ECLUSTER has more detail.",
-			"redis_version, redis_mode, role and cluster_enabled are there for Redis clients: the node speaks the " +
-				"protocol of that Redis version and has no cluster commands. redis-cli --stat shows 0 keys, because streams " +
-				"are not keys.",
+			"The sections are Server, Clients, Persistence, Replication, Cluster, Keyspace, Store, Memory, Stats and those " +
+				"that the node adds. Each line is name:value, and an unknown section is empty.",
+			"sierradb_mode is standalone, or cluster if there are several nodes. uptime_in_seconds, connected_clients, " +
+				"total_connections_received, blocked_clients and total_commands_processed describe this node, as in Redis. " +
+				"redis_version, redis_mode, role and cluster_enabled are there only for Redis clients. Streams are not keys, so " +
+				"redis-cli --stat shows none.",
+			"In Store, copies is the number of replicas on this node, and events counts only theirs. Each bucket is ok, full " +
+				"(reads work), read_only, damaged or unavailable, and one that is not ok has a line with the reason. holes " +
+				"counts the corrupt ranges found since the start, partitions_damaged the partitions that refuse appends because " +
+				"they may have lost events, and buckets_mending the buckets under repair, whose state stays ok.",
+			"Memory shows the [memory budget](limits.md#memory), how much of it is reserved, and how many connections wait " +
+				"for it. used_memory is the bytes that the Go runtime holds.",
+			"Replication has nodes, nodes_up, buckets_led (by this node) and buckets_without_leader. entries_behind and " +
+				"seconds_behind are the lag of the slowest voting replica, or -1 if no bucket has a leader. caught_up is 1 if " +
+				"this node votes in every bucket whose quorum includes it, and has all that the other nodes had a moment ago.",
 		},
 		Returns:  "Text.",
 		Examples: []string{"INFO", "INFO server"},

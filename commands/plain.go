@@ -32,10 +32,8 @@ var Multi = Module{
 		Flags:   Connection,
 		Right:   NeedsLogin,
 		Notes: []string{
-			"In SierraDB, a transaction is a single command, EMAPPEND. A pipeline doesn't need MULTI: " +
-				"its commands are sent together and answered in order, " +
-				"and its appends share a sync of the disk. In redis-py that is pipeline(transaction=False), " +
-				"in go-redis Pipeline, in node-redis execAsPipeline, in ioredis pipeline().",
+			"A pipeline doesn't need MULTI. Use pipeline(transaction=False) in redis-py, Pipeline in go-redis, execAsPipeline " +
+				"in node-redis, and pipeline() in ioredis.",
 			"After MULTI, every command on the connection is rejected without being run, until EXEC, DISCARD, RESET or " +
 				"QUIT.",
 		},
