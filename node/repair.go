@@ -17,7 +17,7 @@ import (
 )
 
 // A node of a cluster repairs its corrupt buckets when it starts, from the files of the other nodes: see
-// docs/decisions/0067-nodes-mend-each-other.md. makeGateways lists the buckets. DB.repair, on a goroutine of its own,
+// docs/decisions/0067-nodes-repair-each-other.md. makeGateways lists the buckets. DB.repair, on its own goroutine,
 // calls Node.Repair for each bucket until the bucket is served; in the simulator, the machine does.
 //
 // A replica that may have lost entries which it had confirmed goes on with amnesia: a mark in raft.state that restricts
