@@ -10,14 +10,20 @@ import (
 func TestDocs(t *testing.T) {
 	var b strings.Builder
 	b.WriteString(docsHead)
+	var unused []string
 	for i := range keys {
 		k := &keys[i]
-		about := k.about
 		if k.unused {
-			about += " **Does nothing in this version;** setting it gives a warning."
+			unused = append(unused, "`"+k.name+"`")
+			continue
 		}
-		fmt.Fprintf(&b, "| `%s` | %s | `%s` | %s | %s |\n", k.name, k.docsType(), k.def, k.docsFlag(), about)
+		def := "none"
+		if k.def != "" {
+			def = "`" + k.def + "`"
+		}
+		fmt.Fprintf(&b, "| `%s`%s | %s | %s | %s |\n", k.name, k.docsFlag(), k.docsType(), def, k.about)
 	}
+	fmt.Fprintf(&b, "\nThese settings do nothing but give a warning:\n%s.\n", strings.Join(unused, ", "))
 	b.WriteString(docsTail)
 	golden(t, "../../../docs/reference/config.md", b.String())
 }
@@ -58,9 +64,9 @@ func (k *key) docsFlag() string {
 	case k.flag == "":
 		return ""
 	case k.short != "":
-		return "`-" + k.short + "`, `--" + k.flag + "`"
+		return " (`-" + k.short + "`, `--" + k.flag + "`)"
 	}
-	return "`--" + k.flag + "`"
+	return " (`--" + k.flag + "`)"
 }
 
 const docsHead = `<!-- Printed by "go test ./cmd/sierradb/cli -update" from cmd/sierradb/cli/keys.go and docs_test.go. -->
@@ -69,10 +75,8 @@ const docsHead = `<!-- Printed by "go test ./cmd/sierradb/cli -update" from cmd/
 ` + "`sierradb config`" + ` prints the effective value of every setting and where it comes from; its output
 is a configuration file itself. ` + "`sierradb help config <key>`" + ` explains one setting.
 
-Don't send that output to the file that is read: the shell empties the file first, so its settings are lost, and the
-command can only say so. Write another file, and rename it:
-
-    sierradb config > sierradb.toml.new && mv sierradb.toml.new sierradb.toml
+Don't redirect that output to the file that is read, because the shell empties the file first. Write another file, and
+rename it.
 
 ## Sources
 
@@ -95,35 +99,25 @@ client_address = "127.0.0.1:9090"
 
 [segment]
 size_bytes = "64MiB"
-
-[session]
-inflight = 4096
 ` + "```" + `
 
 An unknown key or ` + "`SIERRADB_`" + ` variable, a wrong type and a value out of bounds are errors in every
-source, even if another source overrides them. The server prints all of them, one per line with its location,
-and exits with code 1:
-
-    sierradb.toml:6:1: unknown key bucket.cuont; did you mean bucket.count?
-    sierradb.toml:9:1: unknown key log.inflight; inflight belongs in [session]
-    SIERRADB_SCAN_COUNT: scan.count must be an integer of 1 to 1000000; got "many"
-
-Variables that Kubernetes makes for a service called sierradb (` + "`SIERRADB_SERVICE_HOST`" + `,
+source, even if another source overrides them. The server prints all of them with their locations, and
+exits with code 1. Variables that Kubernetes makes for a service called sierradb (` + "`SIERRADB_SERVICE_HOST`" + `,
 ` + "`SIERRADB_PORT=tcp://...`" + ` and so on) are ignored.
 
 **Sizes** are a number of bytes, or a number with B, KiB, MiB or GiB, which needs quotes in a file. KB, MB and GB are
-refused, because some people take them for powers of 1000 and others for powers of 1024. **Paths** are relative to the
-working directory, also those in a file. ` + "`~`" + ` is the home directory, and other names that a shell would
+ambiguous, and refused. **Paths** are relative to the working directory,
+also those in a file. ` + "`~`" + ` is the home directory, and other names that a shell would
 replace are refused.
 
 The file may be saved in UTF-8 or UTF-16, with the line ends of any system. Quotes and blanks around a value, as
-` + "`docker --env-file`" + ` keeps them, don't count, except in ` + "`cluster.name`" + `. Deprecated
-settings do nothing but give a warning.
+` + "`docker --env-file`" + ` keeps them, don't count, except in ` + "`cluster.name`" + `. Deprecated settings only give a warning.
 
 ## Settings
 
-| key | takes | default | flag | meaning |
-| --- | --- | --- | --- | --- |
+| key (flag) | takes | default | meaning |
+| --- | --- | --- | --- |
 `
 
 const docsTail = `
@@ -135,17 +129,15 @@ address, a warning says if [users or TLS](../operating/security.md) are missing.
 
 The server raises its limit of open files to the hard limit (` + "`ulimit -Hn`" + `). If that is too low for
 ` + "`limits.connections`" + ` and the files of the database, it lowers ` + "`limits.connections`" +
-	`, with a warning. The server opens
-segments when it needs them, and each bucket keeps a few open. The server refuses to start, and names the number that it
-needs, unless the limit allows about 30 files and 3 more for each bucket that the node has. A node of a cluster needs
-another 3, and 10 for each other node. The archive needs 24. If the node gets more buckets later, the database still
-leaves descriptors for four clients and for the other nodes. Near the minimum the server is slower: it syncs files in
-order to close them. Each start checks the limit again, so leave room for the nodes and buckets that may come.
+	`, with a warning. It refuses to start,
+and names the number that it needs, unless the limit allows about 30 files and 3 more for each of its buckets. A node of
+a cluster needs another 3, and 10 for each other node. The archive needs 24. Near that minimum the server is slower.
+If the node gets more buckets later, it still leaves descriptors for four clients and for the other nodes. Each start
+checks the limit again, so leave room for the nodes and buckets that may come.
 
 SIGTERM and SIGINT shut the server down gracefully: it accepts no more connections, answers pending commands, gives
 clients 5 seconds to read their replies, and closes the directory. A second signal stops it at once, which loses
-nothing that was acknowledged. A signal that comes within 500 milliseconds of the first is ignored, since some
-supervisors send two. SIGHUP changes nothing. [running.md](../operating/running.md) says more about running a server.
+nothing that was acknowledged. A signal that comes within 500 milliseconds of the first is ignored.
 
 | exit code | when |
 | --- | --- |
@@ -153,6 +145,4 @@ supervisors send two. SIGHUP changes nothing. [running.md](../operating/running.
 | 1 | the configuration or the start failed, or a second signal came |
 | 2 | the command line was not understood; or the program has crashed, and the log ends with its stack |
 | 3 | a [tool](../operating/backup-and-restore.md#tools-for-the-files) found corrupt data |
-
-The log goes to standard error.
 `

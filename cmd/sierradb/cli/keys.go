@@ -37,8 +37,7 @@ var keys = []key{
 		about: "Directory of the database, created if it is missing. Only one process can use it at a time.",
 		field: func(c *config) any { return &c.Dir }},
 	{name: "existing", kind: boolean, def: "false",
-		about: "Refuse to create a new database. Set this once the database exists, so that the server fails instead " +
-			"of starting empty if its volume is not mounted.",
+		about: "Refuse to create a new database, so that the server fails if its volume is not mounted.",
 		field: func(c *config) any { return &c.Existing }},
 	{name: "run_as", kind: number, def: "0", min: 0, max: 1<<31 - 1,
 		about: "User and group id to which a server switches if root starts it. If dir is new or empty, the server " +
@@ -71,13 +70,13 @@ var keys = []key{
 
 	{name: "auth.users", kind: path, optional: true, flag: "users", metavar: "FILE",
 		brief: "file with users and their rights",
-		about: "File with users, the hashes of their passwords and their rights. It is read again every second. " +
-			"Without it, all clients may do everything.",
+		about: "File with users, the hashes of their passwords and their rights. A change applies within a second. Without " +
+			"it, all clients may do everything.",
 		field: func(c *config) any { return &c.Auth.Users }},
 
 	{name: "tls.cert", kind: path, optional: true, flag: "tls-cert", metavar: "FILE",
 		brief: "server certificate; clients then need TLS",
-		about: "File with the certificate that clients see, and its chain, in PEM format. It is read again every " +
+		about: "File with the certificate that clients see, and its chain, in PEM format. A change applies within a " +
 			"second. With it, remote clients must use TLS, on the same port.",
 		field: func(c *config) any { return &c.TLS.Cert }},
 	{name: "tls.key", kind: path, optional: true, flag: "tls-key", metavar: "FILE",
@@ -101,17 +100,16 @@ var keys = []key{
 		brief: "zone or rack of this node",
 		about: "Zone or rack of this node. Once all nodes have one, the replicas of each bucket are spread over the " +
 			"zones. From a list, each node takes the entry of its node.index. The variables " + zoneVariable + " and " +
-			zonesVariable + " set it, too, unless they are empty; releases without this setting ignore them.",
+			zonesVariable + " set it, too, unless they are empty.",
 		field: func(c *config) any { return &c.Node.Zone }},
 	{name: "node.join_beyond_count", kind: boolean, def: "false",
 		about: "With cluster.join, accept a node.index that is not below node.count, as further pods of a StatefulSet " +
 			"have: the node joins as a new member, and the cluster gives it an index. The variable " + joinVariable +
-			" sets it, too; releases without this setting ignore that one.",
+			" sets it, too.",
 		field: func(c *config) any { return &c.Node.JoinBeyondCount }},
 	{name: "node.replace", kind: number, def: "-1", min: -1, max: placement.NodesMax - 1,
 		about: "Index of a node that has lost its data, or -1. If that node has no database, it starts as with " +
-			"replace-node. Other nodes ignore the setting, so all nodes can share one configuration. Remove it when the " +
-			"node is back.",
+			"replace-node. Other nodes ignore the setting. Remove it when the node is back.",
 		field: func(c *config) any { return &c.Node.Replace }},
 
 	{name: "cluster.join", kind: peers, optional: true, flag: "join", metavar: "HOST:PORT,...",
@@ -122,8 +120,8 @@ var keys = []key{
 			"one local network with network.mdns.",
 		field: func(c *config) any { return &c.Cluster.Join }},
 	{name: "cluster.name", kind: text, def: "sierradb",
-		about: "Name of the cluster, the same on all of its nodes. New nodes look for others with that name; give " +
-			"different names to clusters on the same machine or network.",
+		about: "Name by which the nodes of a cluster find each other. Give different names to clusters on the same machine " +
+			"or network.",
 		field: func(c *config) any { return &c.Cluster.Name }},
 	{name: "cluster.secret_file", kind: path, optional: true, flag: "secret-file", metavar: "FILE",
 		brief: "file with the secret that all nodes share",
@@ -142,14 +140,12 @@ var keys = []key{
 		field: func(c *config) any { return &c.Cluster.TLSCA }},
 
 	{name: "bucket.count", kind: number, def: "4", min: 1, max: 1<<16 - 1,
-		about: "Number of buckets. A bucket is the unit of replication, with its own log and one leader. The number is " +
-			"fixed when the directory is created, and a start with another number is refused. Use 32 for a cluster that may " +
-			"grow beyond four nodes.",
+		about: "Number of buckets, fixed when the directory is created; a start with another number is refused. Use 32 for " +
+			"a cluster that may grow beyond four nodes.",
 		field: func(c *config) any { return &c.Bucket.Count }},
 	{name: "bucket.queue_bytes", kind: size, def: "64MiB", min: 4 << 10, max: 512 << 20,
-		about: "Size of each bucket's queue of appends that wait for the disk; further appends fail with BUSY. A queue " +
-			"needs three times its size in memory, and the server lowers the setting if all queues together could exceed " +
-			"a quarter of limits.memory.",
+		about: "Size of each bucket's queue of appends that wait for the disk; further appends get BUSY. The server lowers " +
+			"it if all queues could exceed a twelfth of limits.memory.",
 		field: func(c *config) any { return &c.Bucket.QueueBytes }},
 	{name: "partition.count", kind: number, def: "32", min: 1, max: 1<<16 - 1,
 		about: "Number of partitions, at least bucket.count. It is fixed when the directory is created, and a start " +
@@ -160,24 +156,19 @@ var keys = []key{
 			"with a warning. Disk space is preallocated, 64 KiB to 16 MiB per bucket, or less if the disk is nearly full.",
 		field: func(c *config) any { return &c.Segment.SizeBytes }},
 	{name: "journal.size_bytes", kind: size, def: "8MiB", min: 0, max: 64 << 20,
-		about: "Size of the journal through which the buckets share their disk syncs: at least 16KiB, or 0 for no " +
-			"journal. The file is created when several buckets are busy at once, and removed at a graceful shutdown. " +
-			"After a crash, releases without a journal can open the directory only after this release has started and " +
-			"stopped on it.",
+		about: "Size of the journal through which busy buckets share their disk syncs: at least 16KiB, or 0 for no journal.",
 		field: func(c *config) any { return &c.Journal.SizeBytes }},
 	{name: "sweep.days", kind: days, def: "7", min: 0, max: 3650,
-		about: "Compaction starts within this many days of a deletion; 0 means immediately, and 0.25 six hours. " +
-			"Compaction rewrites every segment that has deleted events, so a longer delay handles more deletions in one " +
-			"pass.",
+		about: "Compaction starts within this many days of a deletion; 0 means immediately, and 0.25 six hours. A longer " +
+			"delay handles more deletions in one pass.",
 		field: func(c *config) any { return &c.Compaction.Days }},
 	{name: "sweep.bytes_per_second", kind: size, def: "48MiB", min: 256 << 10, max: 16 << 30,
-		about: "How fast all buckets of this node together compact and pack segments. Compressing takes processor " +
-			"time, so lower this if compaction slows appends down. Reading without rewriting counts a quarter.",
+		about: "How fast all buckets of this node together compact and pack segments. Lower this if compaction slows " +
+			"appends down. Reading without rewriting counts a quarter.",
 		field: func(c *config) any { return &c.Compaction.BytesPerSecond }},
 	{name: "pack.after_segments", kind: number, def: "-1", min: -1, max: 1 << 20,
 		about: "Compress all full segments of each bucket except this many of the newest; -1 compresses only what " +
-			"compaction rewrites. Packing saves disk space, and makes reads of single streams and events in the packed " +
-			"segments several times slower. It needs format 6, which an older store gets by ECLUSTER UPGRADE.",
+			"compaction rewrites. Reads of single streams and events in them take several times as long.",
 		field: func(c *config) any { return &c.Pack.AfterSegments }},
 	{name: "scrub.days", kind: days, def: "30", min: 0, max: 3650,
 		about: "How often this node reads all of its segments and index files again, to find corruption before a " +
@@ -189,19 +180,16 @@ var keys = []key{
 			"whose policies would immediately delete the events that have expired since the backup.",
 		field: func(c *config) any { return &c.Keep.Paused }},
 	{name: "keep.clock_jump_ms", kind: millis, def: "86400000", min: 60_000, max: 100 * 365 * 86_400_000,
-		about: "If a bucket has only one voting replica, retention by age pauses after a clock jump or a downtime " +
-			"longer than this. It resumes when the clock returns, or after ECLUSTER ACCEPT-CLOCK. A smaller jump makes " +
-			"events expire early by that amount. Any leader also pauses retention by age while commit times are further " +
-			"ahead of the clock than this.",
+		about: "With only one voting replica, retention by age pauses after a clock jump or a downtime longer than this, " +
+			"and a smaller jump makes events expire early. Any leader also pauses it while commit times are further ahead of " +
+			"the clock than this.",
 		field: func(c *config) any { return &c.Keep.ClockJump }},
 
 	{name: "backup.to", kind: target, optional: true,
-		about: "Where the archive is kept, the same on all nodes: " + objectstore.Form + ", or an existing directory " +
-			"that all nodes share. The keys for S3 come from AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, or from the " +
-			"file in AWS_SHARED_CREDENTIALS_FILE, which is read again for each request. With role=true in the URL, they " +
-			"come from the role of the machine or pod. AWS_CA_BUNDLE names a private CA, and allow_http=true allows an " +
-			"endpoint without TLS on another machine. The archive needs format 6, which an older store gets by " +
-			"ECLUSTER UPGRADE.",
+		about: "Where the archive is kept, the same on all nodes: " + objectstore.Form + ", or an existing directory that " +
+			"all nodes share. The keys for S3 come from AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, from " +
+			"AWS_SHARED_CREDENTIALS_FILE, or with role=true from the role of the machine or pod. " +
+			"docs/operating/backup-and-restore.md has all options.",
 		field: func(c *config) any { return &c.Backup.To }},
 	{name: "backup.interval_ms", kind: millis, def: "5000", min: 100, max: 3_600_000,
 		about: "How often new events are shipped to the archive. A lost site costs up to about twice this time. An " +
@@ -220,14 +208,12 @@ var keys = []key{
 		field: func(c *config) any { return &c.Append.Timeout }},
 
 	{name: "replication.factor", kind: number, def: "3", min: 1, max: 255,
-		about: "Replicas of each bucket in a new cluster: 1, 3 or 5, limited by the number of nodes. A bucket loses " +
-			"nothing and stays available as long as a quorum of its replicas is reachable. ECLUSTER FACTOR changes the " +
-			"factor later.",
+		about: "Replicas of each bucket in a new cluster: 1, 3 or 5, limited by the number of nodes. ECLUSTER FACTOR " +
+			"changes it later.",
 		field: func(c *config) any { return &c.Replication.Factor }},
 	{name: "replication.leader_timeout_ms", kind: millis, def: "400", min: 200, max: 1300,
-		about: "When a majority has heard nothing from the leader of a bucket for this long, it elects another one. The " +
-			"time is rounded up to 100 ms, and need not cover the round trip between the nodes. Raise it if healthy " +
-			"nodes often stall for longer. Use the same value on all nodes.",
+		about: "When a majority has heard nothing from a leader for this long, rounded up to 100 ms, it elects another " +
+			"one. Raise it if healthy nodes often stall for longer; distance needs no more. Use the same value on all nodes.",
 		field: func(c *config) any { return &c.Replication.LeaderTimeout }},
 	{name: "replication.repair_after_ms", kind: millis, def: "600000", min: 5000, max: 365 * 86_400_000,
 		about: "When a node has been unreachable for this long, its replicas are rebuilt on other nodes. Use the same " +
@@ -246,9 +232,7 @@ var keys = []key{
 
 	{name: "limits.memory", kind: size, def: "0", min: 0, max: 1 << 44,
 		about: "Memory limit of the process, at least 256MiB; 0 means a quarter of the memory of the machine or its " +
-			"cgroup. Connections, subscriptions, consumer groups and queues share it. What they leave, at least an eighth, " +
-			"is the budget for large commands, unread replies and long pipelines. A client that already holds much of it " +
-			"waits for more, and is disconnected if it neither sends nor reads while other clients wait.",
+			"cgroup. docs/reference/limits.md says how a node divides it.",
 		field: func(c *config) any { return &c.Limits.Memory }},
 	{name: "limits.connections", kind: number, def: "10000", min: 1, max: 1_000_000,
 		about: "Maximum number of client connections; further ones are refused with an error. The server lowers it if " +
