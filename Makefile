@@ -9,12 +9,8 @@ PKG      ?= ./...
 PORT     ?= 9090
 LONG     ?= simlong
 HOURS    ?= 8
-RELEASED ?= 216da98e
-ROWS     ?= append,scan,get,subscribe,fairness,filter,condition,decision,release,rebuild,pack,archive,replication
-
-# The rows that a single server is measured for. Replication has a command of its own.
-comma  := ,
-single := $(filter-out replication,$(subst $(comma), ,$(ROWS)))
+RELEASED ?=
+FLAGS    ?=
 
 .DEFAULT_GOAL := help
 .PHONY: help build release test test-all race sim sim-twice sim-long simrun-mutants mutants fuzz bench microbench golden e2e chaos quickstart lint check clean
@@ -66,14 +62,10 @@ mutants: simrun-mutants ## show that the simulator finds the planted bug MUTANT 
 fuzz: ## fuzz each target of PKG for FUZZTIME
 	@GO=$(GO) FUZZTIME=$(FUZZTIME) JOBS=$(JOBS) .ci/fuzz $(PKG)
 
-bench: ## measure the server and rewrite the tables of performance.md and README.md (ROWS; needs 35 GB)
-	mkdir -p bin && src=$$(mktemp -d) && git archive $(RELEASED) | tar x -C $$src && \
-		$(GO) build -C $$src -o $(CURDIR)/bin/sierradb-$(RELEASED) ./cmd/sierradb && rm -r $$src
-	$(if $(single),$(GO) run ./cmd/bench --out docs/reference/performance.md $(addprefix --rows ,$(single)) \
-		$(if $(filter release rebuild,$(single)),--before bin/sierradb-$(RELEASED)))
-	$(if $(findstring replication,$(ROWS)),$(GO) run ./cmd/bench replication --out docs/reference/performance.md)
-	$(if $(filter file,$(origin ROWS)),$(GO) run ./cmd/bench scale --rows move --seconds 4 --rounds 5 \
-		--set replication.transfer_bytes_per_second=2GiB --out docs/reference/performance.md)
+# With RELEASED=COMMIT, that release takes turns too. Its figures are only printed.
+bench: ## measure the server for six minutes, and rewrite the tables of performance.md and README.md (FLAGS, RELEASED)
+	$(if $(RELEASED),before=$$(.ci/released $(RELEASED)) &&) \
+		$(GO) run ./cmd/bench --out docs/reference/performance.md $(if $(RELEASED),--before "$$before") $(FLAGS)
 	$(GO) run ./cmd/bench readme
 
 microbench: ## run the benchmarks of PKG

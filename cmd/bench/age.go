@@ -23,9 +23,10 @@ const (
 	// Each of these prefixes has a sixteenth of the streams.
 	expiredPrefix, limitedPrefix = "order-0", "order-f"
 
-	ageLength  = 7   // events of each stream
-	ageDepth   = 64  // of the pipelines of appends
-	ageTagEach = 100 // one in so many events has a tag of its own
+	ageLength  = 7    // events of each stream
+	ageDepth   = 64   // of the pipelines of appends
+	askedMax   = 5000 // questions of a round
+	ageTagEach = 100  // one in so many events has a tag of its own
 )
 
 // agePatches give a store of millions of events as many index files as one of billions has, and let retention policies
@@ -48,16 +49,17 @@ var smallCache = process.Patch{
 
 // An age measures processor time and bytes, which other load on the machine affects less than it does the clock.
 type age struct {
-	growth
-	withSmallCache string // the binary of such a server
+	*bench
+	subjects       []*subject // the young store and the old one
+	withSmallCache string     // the binary of such a server
 }
 
-// age compares what the same work costs in a young store and in an old one, and returns the text of the section.
-func (b *bench) age(ctx context.Context, where string) (text string, err error) {
+// ageTable compares what the same work costs in a young store and in an old one.
+func (b *bench) ageTable(ctx context.Context) (text string, err error) {
 	own := *b
 	own.settings = slices.Concat([]string{bucketCount(1), "limits.memory=256MiB", "scrub.days=0",
 		"sweep.bytes_per_second=1GiB"}, b.settings)
-	a := &age{growth: growth{bench: &own}}
+	a := &age{bench: &own}
 	if own.binary, err = buildPatched(ctx, filepath.Join(b.dir, "aged"), agePatches...); err != nil {
 		return "", err
 	}
@@ -79,17 +81,39 @@ func (b *bench) age(ctx context.Context, where string) (text string, err error) 
 			return "", fmt.Errorf("prepare the store of %s: %w", s, err)
 		}
 	}
+	g := newGrid("events", thousands(float64(b.ageSizes[0])), thousands(float64(b.ageSizes[1])), "old over young")
 	for _, r := range a.rows() {
-		row, err := a.measure(ctx, r.name, r.rounds, func(s *subject) ([]float64, error) {
-			number, err := r.measure(ctx, s)
-			return []float64{number}, err
-		})
-		if err != nil {
+		if err := a.addRow(ctx, g, r); err != nil {
 			return "", err
 		}
-		a.totals = append(a.totals, row)
 	}
-	return fmt.Sprintf("`%s` on %s.\n\n%s", b.command, where, growthTable(b.ageSizes, a.totals)), nil
+	return g.String(), nil
+}
+
+// addRow measures the two stores in turns.
+func (a *age) addRow(ctx context.Context, g *grid, r ageRow) error {
+	var values [2][]float64
+	for round := range r.rounds {
+		for i, s := range a.subjects {
+			v, err := r.measure(ctx, s)
+			if err = errors.Join(err, ctx.Err()); err != nil {
+				return fmt.Errorf("%s, %s: %w", r.name, s, err)
+			}
+			values[i] = append(values[i], v)
+			fmt.Fprintf(a.stderr, "%s, %s, round %d: %s\n", r.name, s, round+1, figure(v))
+		}
+	}
+	g.add(r.name, medians(values[0]), medians(values[1]), figure(median(values[1])/median(values[0])))
+	return nil
+}
+
+// discard ends the servers and removes their stores.
+func (a *age) discard() (err error) {
+	for _, s := range a.subjects {
+		s.unpin()
+		err = errors.Join(err, s.stop(), os.RemoveAll(s.dir))
+	}
+	return err
 }
 
 // buildPatched builds the server with some patches and profileSource, and returns its path.
@@ -197,10 +221,7 @@ func (a *age) rows() []ageRow {
 }
 
 // cpu returns the processor time that the server has used.
-func (s *subject) cpu() time.Duration {
-	nanoseconds, _ := scheduled(s.server.pid())
-	return time.Duration(nanoseconds)
-}
+func (s *subject) cpu() time.Duration { return cpuTime(s.server.pid()) }
 
 // restart returns the processor time of a start after a clean stop, in milliseconds.
 func (a *age) restart(ctx context.Context, s *subject) (float64, error) {

@@ -5,11 +5,9 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io"
 	"os"
 	"os/exec"
 	"path/filepath"
-	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -17,61 +15,29 @@ import (
 	"sierradb/cmd/process"
 )
 
-// archiveRows stands for all of archiveParts.
-const archiveRows = "archive"
-
-// An archivePart is a table about the archive. Its function returns the text behind the command line.
-type archivePart struct {
-	name    string
-	measure func(*archiving, context.Context) (string, error)
-}
-
-// The restore comes last, because the disk is busy with its gigabytes for a while.
-var archiveParts = []archivePart{
-	{"archive-size", (*archiving).size}, {"archive-loss", (*archiving).loss}, {"archive-latency", (*archiving).delay},
-	{"archive-idle", (*archiving).idle}, {"archive-restore", (*archiving).restoration},
-}
-
-func isArchiveRows(name string) bool {
-	return name == archiveRows || slices.ContainsFunc(archiveParts, func(p archivePart) bool { return p.name == name })
-}
-
-// An archiving is one run of those tables.
+// An archiving is the measurement of a table about the archive.
 type archiving struct {
 	*bench
 	s3 *process.Seaweed // nil if the archives are directories
 }
 
-// archives measures the selected tables about the archive, and writes each when it is complete.
-func (b *bench) archives(ctx context.Context, stdout io.Writer) error {
-	if !slices.ContainsFunc(b.groups, isArchiveRows) {
-		return nil
-	}
-	a := &archiving{bench: b}
-	place, err := a.startS3(ctx)
-	if err != nil {
-		return err
-	}
-	if a.s3 != nil {
-		defer a.s3.Kill()
-	}
-	orderAppends() // no measurement is to wait for them
-	where := machine(b.dir, place)
-	for _, part := range archiveParts {
-		if !slices.Contains(b.groups, archiveRows) && !slices.Contains(b.groups, part.name) {
-			continue
-		}
-		began := time.Now()
-		text, err := part.measure(a, ctx)
+// withArchive returns the function of a table that needs a place for archives.
+func withArchive(
+	measure func(*archiving, context.Context) (string, error),
+) func(*bench, context.Context) (string, error) {
+	return func(b *bench, ctx context.Context) (string, error) {
+		a := &archiving{bench: b}
+		place, err := a.startS3(ctx)
 		if err != nil {
-			return fmt.Errorf("measure %s: %w", part.name, err)
+			return "", err
 		}
-		fmt.Fprintf(b.stderr, "%s took %.0f s\n", part.name, time.Since(began).Seconds())
-		if err := b.show(stdout, part.name, fmt.Sprintf("`%s` on %s.\n\n%s", b.command, where, text)); err != nil {
-			return err
+		if a.s3 != nil {
+			defer a.s3.Kill()
 		}
+		b.beside = append(b.beside, place)
+		orderAppends() // no measurement is to wait for them
+		return measure(a, ctx)
 	}
-	return nil
 }
 
 // startS3 starts SeaweedFS if there is one, and says where the archives are.
@@ -98,35 +64,13 @@ func (a *archiving) startS3(ctx context.Context) (place string, err error) {
 	if err != nil {
 		return "", err
 	}
-	a.s3, err = process.StartSeaweed(ctx, weed, filepath.Join(a.dir, "seaweed"), s3Bucket, s3Users)
+	a.s3, err = process.StartSeaweed(ctx, weed, a.newDir(), s3Bucket, s3Users)
 	return "archive in SeaweedFS", err
 }
 
-// newDir names a directory for a server.
-func (a *archiving) newDir() string {
-	a.runs++
-	return filepath.Join(a.dir, fmt.Sprint(archiveRows, a.runs))
-}
-
-// settingsFor returns the settings of a server with an archive.
-func (a *archiving) settingsFor(to string, interval time.Duration) []string {
-	return append(slices.Clone(a.settings), "backup.to="+to, fmt.Sprint("backup.interval_ms=", interval.Milliseconds()))
-}
-
-// startNodes starts a single server or a cluster. The caller has to stop it, also after an error.
-func (a *archiving) startNodes(ctx context.Context, nodes int, settings []string) (*cluster, error) {
-	if nodes > 1 {
-		const defaultBuckets = 4
-		s := &scaling{bench: *a.bench}
-		s.settings = settings
-		return s.found(ctx, a.binary, nodes, 0, defaultBuckets)
-	}
-	c := &cluster{binary: a.binary, dir: a.newDir(), settings: settings}
-	if err := c.start(); err != nil {
-		return c, err
-	}
-	_, err := c.nodes[0].ready(ctx, startMax, c.nodes[0].ping)
-	return c, err
+// shippingTo returns the settings that give a server an archive.
+func (a *archiving) shippingTo(t *archiveTarget) []string {
+	return []string{"backup.to=" + t.to, fmt.Sprint("backup.interval_ms=", a.archiveInterval.Milliseconds())}
 }
 
 // restored is what a restore has made, and what that took.

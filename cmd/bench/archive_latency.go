@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"slices"
 	"strings"
-	"time"
 )
 
 // turnIntervals is the length of a turn, in intervals of the archive.
@@ -18,9 +17,8 @@ func (a *archiving) delay(ctx context.Context) (string, error) {
 		return "", err
 	}
 	var servers []*server // without an archive, and with one
-	for _, settings := range [][]string{a.settings, a.settingsFor(t.to, a.archiveInterval)} {
-		c, err := a.startNodes(ctx, 1, settings)
-		defer c.stop()
+	for _, settings := range [][]string{nil, a.shippingTo(t)} {
+		c, err := a.startNodes(ctx, 1, settings...)
 		if err != nil {
 			return "", err
 		}
@@ -29,12 +27,13 @@ func (a *archiving) delay(ctx context.Context) (string, error) {
 	// Both servers get the full load, so that their stores are alike.
 	var full []float64
 	for _, s := range servers {
-		got, err := s.measure(ctx, load{conns: orderConns, depth: 1, warm: a.warm(), window: a.window(),
-			script: newOrderScript})
+		l := load{nodes: []*server{s}, shape: shape{orderConns, 1}, warm: a.warm(), window: a.window(),
+			script: newOrderScript}
+		got, err := l.run(ctx)
 		if err != nil {
 			return "", err
 		}
-		full = append(full, got.rate(false))
+		full = append(full, got.rate())
 		s.awaitIdle(ctx)
 	}
 	rate := full[0] / 2
@@ -44,7 +43,8 @@ func (a *archiving) delay(ctx context.Context) (string, error) {
 			if err := awaitQuiet(ctx, t, servers); err != nil {
 				return "", err
 			}
-			h, err := a.turn(ctx, s, rate)
+			l := &pacedLoad{nodes: []*server{s}, rate: rate, warm: a.warm(), window: turnIntervals * a.archiveInterval}
+			h, err := l.run(ctx)
 			if err != nil {
 				return "", err
 			}
@@ -79,23 +79,4 @@ func awaitQuiet(ctx context.Context, t *archiveTarget, servers []*server) error 
 		s.awaitIdle(ctx)
 	}
 	return err
-}
-
-// turn loads a server for some intervals, and shows who has used the processors meanwhile.
-func (a *archiving) turn(ctx context.Context, s *server, rate float64) (*histogram, error) {
-	s3 := 0
-	if a.s3 != nil {
-		s3 = a.s3.Cmd.Process.Pid
-	}
-	l := &pacedLoad{nodes: []*server{s}, rate: rate, warm: a.warm(), window: turnIntervals * a.archiveInterval}
-	began := time.Now()
-	before := map[int]time.Duration{s.pid(): cpuTime(s.pid()), s3: cpuTime(s3), ownPID: cpuTime(ownPID)}
-	h, err := l.run(ctx)
-	if err != nil {
-		return nil, err
-	}
-	cores := func(pid int) float64 { return max(busy(cpuBetween(before[pid], cpuTime(pid)), time.Since(began)), 0) }
-	fmt.Fprintf(a.stderr, "archive-latency: p50 %s, p90 %s, p99 %s, most %s; cores: server %.2f, S3 %.2f, load %.2f\n",
-		h.quantile(0.5), h.quantile(0.9), h.quantile(0.99), h.max, cores(s.pid()), cores(s3), cores(ownPID))
-	return h, nil
 }

@@ -4,7 +4,6 @@ import (
 	"context"
 	"fmt"
 	"math/rand/v2"
-	"os"
 	"slices"
 	"strings"
 	"time"
@@ -43,8 +42,7 @@ func (a *archiving) loseSite(ctx context.Context, nodes int) (lost []float64, ra
 	if err != nil {
 		return nil, 0, err
 	}
-	c, err := a.startNodes(ctx, nodes, a.settingsFor(t.to, a.archiveInterval))
-	defer c.stop()
+	c, err := a.startNodes(ctx, nodes, a.shippingTo(t)...)
 	if err == nil {
 		err = t.await(ctx, c.nodes[0], 1)
 	}
@@ -76,11 +74,8 @@ func (a *archiving) loseSite(ctx context.Context, nodes int) (lost []float64, ra
 		return nil, 0, fmt.Errorf("the load has ended before the kill: %w", err)
 	default:
 	}
-	for _, n := range c.nodes {
-		n.Signal(os.Kill)
-	}
 	took := time.Since(began)
-	c.stop()
+	c.kill()
 	<-ended // with the error of a closed connection
 	acknowledged := int(l.acknowledged.Load())
 	rate = float64(acknowledged) / took.Seconds()

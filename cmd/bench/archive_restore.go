@@ -65,7 +65,7 @@ func (a *archiving) shipLoaded(ctx context.Context, t *archiveTarget) (got shipp
 		return got, err
 	}
 	began := time.Now()
-	s, err := a.startUnindexed(ctx, dir, a.settingsFor(t.to, a.archiveInterval), a.archiveEvents)
+	s, err := a.startUnindexed(ctx, dir, append(a.shippingTo(t), a.settings...), a.archiveEvents)
 	if err != nil {
 		return got, err
 	}

@@ -21,8 +21,7 @@ func (a *archiving) size(ctx context.Context) (string, error) {
 	if err != nil {
 		return "", err
 	}
-	c, err := a.startNodes(ctx, 1, a.settingsFor(t.to, a.archiveInterval))
-	defer c.stop()
+	c, err := a.startNodes(ctx, 1, a.shippingTo(t)...)
 	if err != nil {
 		return "", err
 	}

@@ -44,14 +44,9 @@ func (a *archiving) newTarget() (*archiveTarget, error) {
 	if a.s3 == nil {
 		return &archiveTarget{to: dir}, os.Mkdir(dir, 0o700)
 	}
-	t := &archiveTarget{s3: a.s3, prefix: path.Base(dir) + "/"}
-	t.to = t.through("http://" + a.s3.Address)
-	return t, nil
-}
-
-// through returns the URL of a target in S3 for an endpoint.
-func (t *archiveTarget) through(endpoint string) string {
-	return fmt.Sprintf("s3://%s/%s?endpoint=%s&region=us-east-1", s3Bucket, t.prefix, endpoint)
+	prefix := path.Base(dir) + "/"
+	to := fmt.Sprintf("s3://%s/%s?endpoint=http://%s&region=us-east-1", s3Bucket, prefix, a.s3.Address)
+	return &archiveTarget{to: to, s3: a.s3, prefix: prefix}, nil
 }
 
 // objects returns the sizes of all objects below a directory, which is "" or ends with a slash, by their names.

@@ -4,7 +4,6 @@ import (
 	"os"
 	"os/exec"
 	"regexp"
-	"strings"
 	"testing"
 
 	"sierradb/internal/heavy"
@@ -17,7 +16,8 @@ func TestRun_Archive(t *testing.T) {
 		t.Setenv(name, "must not reach the server")
 	}
 	dir := t.TempDir()
-	status, stdout, stderr := runBench(t, "--rows", "archive", "--redis", "none", "--dir", dir, "--pack-streams", "50",
+	status, stdout, stderr := runBench(t, "--rows", "archive-size,archive-loss,archive-latency,archive-restore",
+		"--dir", dir, "--pack-streams", "50",
 		"--archive-events", "10000", "--archive-interval", "200ms", "--seconds", "0.2", "--warmup", "0", "--rounds", "1")
 	if status != 0 {
 		t.Fatalf("status %d:\n%s", status, stderr)
@@ -29,9 +29,6 @@ func TestRun_Archive(t *testing.T) {
 	if _, err := exec.LookPath("zstd"); err == nil {
 		want = append(want, `\| 3\d\d( \| [0-9.]+){3} \|\n`)
 	}
-	if strings.Contains(stdout, "SeaweedFS") {
-		want = append(want, `\| [1-9]\d* \| \d+ \|\n`)
-	}
 	for _, row := range want {
 		if !regexp.MustCompile(row).MatchString(stdout) {
 			t.Errorf("no %s in\n%s", row, stdout)
@@ -39,14 +36,5 @@ func TestRun_Archive(t *testing.T) {
 	}
 	if left, _ := os.ReadDir(dir); len(left) > 0 {
 		t.Errorf("%v is left", left)
-	}
-}
-
-func TestArchiveParts_HaveMarkers(t *testing.T) {
-	page := readText(t, "../../docs/reference/performance.md")
-	for _, part := range archiveParts {
-		if _, err := replaceSection(page, part.name, ""); err != nil {
-			t.Error(err)
-		}
 	}
 }

@@ -42,3 +42,9 @@ func ask(c *process.Conn, command []byte) (v resp3.Value, took time.Duration, er
 	}
 	return v, took, nil
 }
+
+// field returns the value of a key in a map, or in an array of keys and values.
+func field(m resp3.Value, key string) resp3.Value {
+	v, _ := m.Get(key)
+	return v
+}

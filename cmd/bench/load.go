@@ -2,90 +2,145 @@ package main
 
 import (
 	"context"
+	"errors"
 	"fmt"
+	"strconv"
+	"strings"
 	"sync"
 	"time"
 
 	"sierradb/cmd/process"
 )
 
-// A load is one measurement: conns connections, each of which writes depth commands at once,
-// reads their replies and starts again (a closed loop).
-type load struct {
-	addr   string
-	resp3  bool // its connections ask for RESP3
-	conns  int
-	depth  int
-	warm   time.Duration // load before the measurement starts
-	window time.Duration // length of the measurement
-	script func(conn int) script
-	pid    int // of the server; 0: unknown
-}
-
-// A sample is the result of a load. A batch counts if its last reply arrived within the window.
-type sample struct {
-	ops       uint64 // replies
-	items     uint64 // elements of the arrays in them
-	bytes     uint64 // of the replies
-	elapsed   time.Duration
-	latency   histogram     // of whole batches
-	serverCPU time.Duration // processor time during the window; -1: unknown
-	clientCPU time.Duration // the same for this process
-	usage     usage         // of a cluster during the window
-	errors    uint64        // replies that were not as expected, warm-up included
-	problem   string        // the first of these errors
-}
-
 // silenceMax is how long a server may take to reply.
 const silenceMax = 30 * time.Second
 
-// run connects, loads the server and returns the measurement.
+// A shape says how many connections there are, and how many commands each of them sends at once.
+type shape struct{ conns, depth int }
+
+var (
+	oneClient   = shape{1, 1}
+	manyClients = shape{64, 1}
+	pipelining  = shape{64, 16}
+)
+
+// parseShape parses a value of --loads.
+func parseShape(text string) (shape, error) {
+	const most = 1024
+	left, right, _ := strings.Cut(text, "x")
+	conns, _ := strconv.Atoi(left) // 0 if it is no number
+	depth, _ := strconv.Atoi(right)
+	if min(conns, depth) < 1 || max(conns, depth) > most {
+		return shape{}, fmt.Errorf("--loads %s: expected connections and a pipeline of 1 to %d, as in 64x16", text, most)
+	}
+	return shape{conns, depth}, nil
+}
+
+// String returns the label of a row.
+func (s shape) String() string {
+	label := "1 connection"
+	if s.conns > 1 {
+		label = fmt.Sprint(s.conns, " connections")
+	}
+	if s.depth > 1 {
+		label += fmt.Sprint(", pipeline ", s.depth)
+	}
+	return label
+}
+
+// A load is a closed loop: each connection writes a batch of commands, reads their replies, and starts again.
+type load struct {
+	shape
+	nodes  []*server     // the connections are spread over them
+	warm   time.Duration // load before the measurement starts
+	window time.Duration // the last batches of the measurement begin within this time
+	script scriptMaker
+}
+
+// run connects, loads the nodes and returns the sample. No command is in flight when the measurement begins or ends, so
+// the replies that it counts are exactly those for which the nodes have used the processor time.
 func (l *load) run(ctx context.Context) (*sample, error) {
-	workers := make([]*worker, l.conns)
-	for i := range workers {
-		w, err := l.dial(i)
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	workers, err := l.connect(ctx)
+	if err != nil {
+		return nil, err
+	}
+	if _, err := l.runFor(ctx, workers, l.warm); err != nil {
+		return nil, err
+	}
+	m := startMeter(pids(l.nodes)...)
+	count, err := l.runFor(ctx, workers, l.window)
+	return m.sample(count), err
+}
+
+// connect opens the connections, which are closed when ctx ends.
+func (l *load) connect(ctx context.Context) (workers []*worker, err error) {
+	for i := range l.conns {
+		conn, err := l.nodes[i%len(l.nodes)].connect(ctx)
 		if err != nil {
 			return nil, err
 		}
-		defer w.conn.Close()
-		workers[i] = w
+		workers = append(workers, &worker{conn: conn, script: l.script(i)})
 	}
-	stop := context.AfterFunc(ctx, func() {
-		for _, w := range workers {
-			w.conn.Close()
-		}
-	})
-	defer stop()
-
-	from := time.Now().Add(l.warm)
-	to := from.Add(l.window)
-	var running sync.WaitGroup
-	for _, w := range workers {
-		running.Go(func() { w.err = w.loop(from, to, l.depth) })
-	}
-	server, client := l.meter(ctx, from, to)
-	running.Wait()
-
-	s := &sample{elapsed: l.window, serverCPU: server, clientCPU: client}
-	for _, w := range workers {
-		if ctx.Err() != nil {
-			return nil, ctx.Err()
-		}
-		if w.err != nil {
-			return nil, fmt.Errorf("connection %d: %w", w.id, w.err)
-		}
-		s.add(&w.sample)
-	}
-	return s, nil
+	return workers, nil
 }
 
-// meter waits until the window has passed and returns the processor time that the server and
-// this process used during it.
-func (l *load) meter(ctx context.Context, from, to time.Time) (server, client time.Duration) {
-	wait(ctx, time.Until(from))
-	server, client = cpuTime(l.pid), cpuTime(ownPID)
-	wait(ctx, time.Until(to))
-	return cpuBetween(server, cpuTime(l.pid)), cpuBetween(client, cpuTime(ownPID))
+// runFor lets each worker send batches for some time, at least one, and returns the number of replies.
+func (l *load) runFor(ctx context.Context, workers []*worker, d time.Duration) (replies uint64, err error) {
+	end := time.Now().Add(d)
+	counts := make([]uint64, len(workers))
+	err = together(ctx, workers, func(i int, w *worker) error {
+		for counts[i] == 0 || time.Now().Before(end) {
+			if err := w.exchange(l.depth); err != nil {
+				return err
+			}
+			counts[i] += uint64(l.depth)
+		}
+		return nil
+	})
+	for _, n := range counts {
+		replies += n
+	}
+	return replies, err
+}
+
+// together runs a function for all workers at once, and returns the error of the first one that has failed.
+func together(ctx context.Context, workers []*worker, work func(i int, w *worker) error) error {
+	errs := make([]error, len(workers))
+	var running sync.WaitGroup
+	for i, w := range workers {
+		running.Go(func() { errs[i] = work(i, w) })
+	}
+	running.Wait()
+	if ctx.Err() != nil {
+		return ctx.Err()
+	}
+	for i, err := range errs {
+		if err != nil {
+			return fmt.Errorf("connection %d: %w", i, err)
+		}
+	}
+	return nil
+}
+
+// fill sends exactly n commands to some nodes, as fast as possible.
+func fill(ctx context.Context, nodes []*server, n int, scripts scriptMaker) error {
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	l := load{nodes: nodes, shape: shape{16, 64}, script: scripts}
+	workers, err := l.connect(ctx)
+	if err != nil {
+		return err
+	}
+	return together(ctx, workers, func(i int, w *worker) error {
+		for left := (n + i) / l.conns; left > 0; left -= l.depth {
+			if err := w.exchange(min(left, l.depth)); err != nil {
+				return fmt.Errorf("fill the store: %w", err)
+			}
+		}
+		return nil
+	})
 }
 
 // wait waits for d, or until ctx ends.
@@ -96,84 +151,27 @@ func wait(ctx context.Context, d time.Duration) {
 	}
 }
 
-// add adds the counts of one connection.
-func (s *sample) add(w *sample) {
-	s.ops += w.ops
-	s.items += w.items
-	s.bytes += w.bytes
-	s.latency.merge(&w.latency)
-	s.errors += w.errors
-	if s.problem == "" {
-		s.problem = w.problem
-	}
-}
-
-// A worker runs the load on one connection.
+// A worker runs a script on one connection.
 type worker struct {
-	id     int
 	conn   *process.Conn
 	script script
 	out    []byte
-	sample sample
-	err    error
 }
 
-// dial opens a connection and creates its script.
-func (l *load) dial(id int) (*worker, error) {
-	dial := greet
-	if !l.resp3 {
-		dial = func(addr string) (*process.Conn, error) { return process.Dial(addr, silenceMax) }
-	}
-	conn, err := dial(l.addr)
-	if err != nil {
-		return nil, err
-	}
-	return &worker{id: id, conn: conn, script: l.script(id)}, nil
-}
-
-// loop runs batches until one ends after the window.
-func (w *worker) loop(from, to time.Time, depth int) error {
-	for {
-		w.out = w.script.batch(w.out[:0], depth)
-		begin := time.Now()
-		items, size, err := w.exchange(depth)
-		if err != nil {
-			return err
-		}
-		end := time.Now()
-		if end.After(to) {
-			return nil
-		}
-		if end.Before(from) {
-			continue
-		}
-		s := &w.sample
-		s.latency.record(end.Sub(begin))
-		s.ops += uint64(depth)
-		s.items += items
-		s.bytes += size
-	}
-}
-
-// exchange writes the batch and reads its replies. It returns the number of elements in them, and their size.
-func (w *worker) exchange(depth int) (items, size uint64, err error) {
+// exchange writes a batch of commands, and checks their replies.
+func (w *worker) exchange(depth int) error {
+	w.out = w.script.batch(w.out[:0], depth)
 	if err := w.conn.Send(w.out); err != nil {
-		return 0, 0, fmt.Errorf("write %d commands: %w", depth, err)
+		return fmt.Errorf("write %d commands: %w", depth, err)
 	}
 	for range depth {
-		b, err := w.conn.Frame()
+		frame, err := w.conn.Frame()
 		if err != nil {
-			return 0, 0, fmt.Errorf("read a reply: %w", err)
+			return fmt.Errorf("read a reply: %w", err)
 		}
-		rep := summarize(b)
-		items += uint64(max(rep.items, 0))
-		size += uint64(len(b))
-		if problem := w.script.check(rep); problem != "" {
-			w.sample.errors++
-			if w.sample.problem == "" {
-				w.sample.problem = problem
-			}
+		if problem := w.script.check(summarize(frame)); problem != "" {
+			return errors.New(problem)
 		}
 	}
-	return items, size, nil
+	return nil
 }

@@ -2,58 +2,59 @@ package main
 
 import (
 	"context"
+	"errors"
 	"net"
+	"os"
+	"os/exec"
+	"runtime"
 	"strings"
 	"testing"
 	"time"
 
+	"sierradb/cmd/process"
 	"sierradb/commands/resp3"
 )
 
+// standIn returns a server for an address at which this process listens.
+func standIn(addr string) []*server {
+	return []*server{{addr: addr, Process: &process.Process{Cmd: &exec.Cmd{Process: &os.Process{Pid: ownPID}}}}}
+}
+
+func testScripts(conn int) script { return newAppends(1, conn) }
+
 func testLoad(addr string) *load {
-	return &load{
-		addr: addr, resp3: true, conns: 3, depth: 4,
-		warm: 10 * time.Millisecond, window: 100 * time.Millisecond,
-		script: func(conn int) script { return newAppends(1, conn) }, pid: ownPID,
-	}
+	return &load{nodes: standIn(addr), shape: shape{3, 4}, window: 10 * time.Millisecond, script: testScripts}
 }
 
-func TestLoad_CountsBatches(t *testing.T) {
-	s, err := testLoad(startResponder(t, new(responder))).run(t.Context())
+func TestLoad_CountsAllRepliesBehindTheWarmUp(t *testing.T) {
+	r := new(responder)
+	s, err := testLoad(startResponder(t, r)).run(t.Context())
 	if err != nil {
 		t.Fatal(err)
 	}
-	if s.ops == 0 || s.errors > 0 {
-		t.Fatalf("%d replies, %d errors (%s), want some and none", s.ops, s.errors, s.problem)
+	const warmUp = 3 * 4 // one batch of each connection
+	if s.count == 0 || s.count != r.appends.Load()-warmUp {
+		t.Errorf("%d replies were counted, and the server has sent %d", s.count, r.appends.Load())
 	}
-	if s.ops%4 != 0 || s.latency.n != s.ops/4 {
-		t.Errorf("%d replies in %d batches, want 4 in each", s.ops, s.latency.n)
-	}
-	if s.bytes < s.ops*uint64(len("%2\r\n")) {
-		t.Errorf("%d bytes in %d replies", s.bytes, s.ops)
+	if runtime.GOOS == "linux" && s.cpu <= 0 {
+		t.Errorf("the server has used %s of processor time", s.cpu)
 	}
 }
 
-func TestLoad_CountsRefusedCommands(t *testing.T) {
-	s, err := testLoad(startResponder(t, &responder{refuse: "EAPPEND"})).run(t.Context())
-	if err != nil {
-		t.Fatal(err)
-	}
-	if s.errors < s.ops || s.problem != "BUSY not now" {
-		t.Errorf("%d errors in %d replies, the first %q, want all and BUSY", s.errors, s.ops, s.problem)
+func TestLoad_ErrRefusedCommand(t *testing.T) {
+	_, err := testLoad(startResponder(t, &responder{refuse: "EAPPEND"})).run(t.Context())
+	if err == nil || !strings.Contains(err.Error(), "BUSY not now") {
+		t.Errorf("run = %v, want the server's error", err)
 	}
 }
 
-func TestLoad_CountsEvents(t *testing.T) {
-	l := testLoad(startResponder(t, new(responder)))
-	scan := [][]byte{resp3.AppendCommand(nil, "ESCAN", "s", "-", "+", "COUNT", "100")}
-	l.script = func(conn int) script { return newReads(scan, scanEvents, conn) }
-	s, err := l.run(t.Context())
-	if err != nil {
-		t.Fatal(err)
-	}
-	if s.ops == 0 || s.items != s.ops*scanEvents || s.errors > 0 {
-		t.Errorf("%d events in %d replies, %d errors (%s), want 100 in each", s.items, s.ops, s.errors, s.problem)
+func TestFill_SendsExactly(t *testing.T) {
+	for _, n := range []int{1, 17, 1030} {
+		r := new(responder)
+		err := fill(t.Context(), standIn(startResponder(t, r)), n, testScripts)
+		if err != nil || r.appends.Load() != uint64(n) {
+			t.Errorf("fill(%d) = %v, with %d appends", n, err, r.appends.Load())
+		}
 	}
 }
 
@@ -72,8 +73,8 @@ func TestLoad_ServerGoesAway(t *testing.T) {
 			conn.Close()
 		}
 	}()
-	if s, err := testLoad(ln.Addr().String()).run(t.Context()); err == nil {
-		t.Errorf("run = %+v, want an error", s)
+	if _, err := testLoad(ln.Addr().String()).run(t.Context()); err == nil {
+		t.Error("the load has succeeded without a server")
 	}
 }
 
@@ -82,8 +83,8 @@ func TestLoad_EndsWithItsContext(t *testing.T) {
 	l.window = time.Hour
 	ctx, cancel := context.WithTimeout(t.Context(), 50*time.Millisecond)
 	defer cancel()
-	if s, err := l.run(ctx); err != context.DeadlineExceeded {
-		t.Errorf("run = %+v, %v, want the context's error", s, err)
+	if _, err := l.run(ctx); !errors.Is(err, context.DeadlineExceeded) {
+		t.Errorf("run = %v, want the context's error", err)
 	}
 }
 
@@ -111,7 +112,7 @@ func TestAppends_ExpectTheRightVersions(t *testing.T) {
 func TestScript_AllocatesNothing(t *testing.T) {
 	commands := [][]byte{resp3.AppendCommand(nil, "EGET", "id")}
 	for name, s := range map[string]script{
-		"appends": newAppends(1, 1), "xadds": newXadds(1, 1), "reads": newReads(commands, -1, 1),
+		"appends": newAppends(1, 1), "xadds": newXadds(1, 1), "choices": newChoices(commands, -1, 1),
 	} {
 		out := make([]byte, 0, 16<<10)
 		if n := testing.AllocsPerRun(100, func() { out = s.batch(out[:0], 16) }); n != 0 {
@@ -132,8 +133,8 @@ func TestScript_Check(t *testing.T) {
 	one(newAppends(1, 1), reply{kind: '-', failed: "WRONGVER x"}, "WRONGVER x")
 	one(newXadds(1, 1), reply{kind: '$'}, "")
 	one(newXadds(1, 1), reply{kind: '$', null: true}, "expected a bulk string")
-	one(newReads(nil, -1, 1), reply{kind: '%'}, "")
-	one(newReads(nil, -1, 1), reply{kind: '_', null: true}, "null")
-	one(newReads(nil, 100, 1), reply{kind: '%', items: 100}, "")
-	one(newReads(nil, 100, 1), reply{kind: '%', items: 37}, "holds 37 events, expected 100")
+	one(newChoices(nil, -1, 1), reply{kind: '%'}, "")
+	one(newChoices(nil, -1, 1), reply{kind: '_', null: true}, "null")
+	one(newChoices(nil, 100, 1), reply{kind: '%', items: 100}, "")
+	one(newChoices(nil, 100, 1), reply{kind: '%', items: 37}, "holds 37 events, expected 100")
 }

@@ -4,11 +4,12 @@ import (
 	"bytes"
 	"os"
 	"path/filepath"
+	"regexp"
+	"runtime"
 	"strings"
 	"testing"
 
 	"sierradb/internal/heavy"
-	"sierradb/vfs"
 )
 
 // runBench runs the tool and returns its status and output.
@@ -19,60 +20,69 @@ func runBench(t *testing.T, args ...string) (status int, stdout, stderr string) 
 	return status, out.String(), errs.String()
 }
 
-func TestRun_WritesAllTables(t *testing.T) {
+// wantRows checks that a text has rows that begin with some cells, in which N stands for any figure.
+func wantRows(t *testing.T, text string, rows ...string) {
+	t.Helper()
+	for _, row := range rows {
+		pattern := strings.ReplaceAll(regexp.QuoteMeta("\n| "+row+" |"), " N", ` \d[\d,.]*`)
+		if !regexp.MustCompile(pattern).MatchString(text) {
+			t.Errorf("no row %q in\n%s", row, text)
+		}
+	}
+}
+
+// The stand-in for the servers knows no reads, so that table fails.
+func TestRun_WritesTheTablesThatSucceed(t *testing.T) {
 	t.Setenv(responderVariable, "1")
-	t.Setenv("SIERRADB_DIR", "must not reach the server")
 	dir := t.TempDir()
 	doc := filepath.Join(dir, "performance.md")
-	text := "intro\n"
-	for _, name := range []string{"append", "scan", "get"} {
-		text += "<!-- bench:" + name + " begin -->\n<!-- bench:" + name + " end -->\n"
-	}
+	const oldReads = "<!-- bench:read begin -->\nold\n<!-- bench:read end -->\n"
+	text := "<!-- bench:append begin -->\n<!-- bench:append end -->\n" + oldReads
 	if err := os.WriteFile(doc, []byte(text), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	status, stdout, stderr := runBench(t, "--sierradb", os.Args[0], "--redis", os.Args[0], "--out", doc, "--dir", dir,
-		"--seconds", "0.03", "--warmup", "0.01", "--rounds", "1", "--rows", "append,scan,get", "--connections", "1,3",
-		"--pipeline", "2", "--postgres", "none")
-	if status != 0 || stdout != "" {
-		t.Fatalf("status %d, output %q, errors\n%s", status, stdout, stderr)
+	status, stdout, stderr := runBench(t, "--sierradb", os.Args[0], "--before", os.Args[0], "--redis", os.Args[0],
+		"--postgres", "none", "--out", doc, "--dir", dir, "--rows", "append,read", "--events", "10000",
+		"--seconds", "0.001", "--warmup", "0", "--rounds", "1")
+	if status != 1 || !strings.Contains(stderr, "measure read: ") || strings.Contains(stderr, "measure append") {
+		t.Fatalf("status %d, errors\n%s", status, stderr)
 	}
-	got, err := os.ReadFile(doc)
-	if err != nil {
-		t.Fatal(err)
+	written := readText(t, doc)
+	wantRows(t, written, "1 connection | N | – | N | N | N | N", "64 connections, pipeline 16 | N | – | N | N | N | N")
+	wantRows(t, stdout, "one node, 4 buckets | rate over --before")
+	const command = "`go run ./cmd/bench --rows append --events 10000 --seconds 0.001 --warmup 0 --rounds 1`"
+	if !strings.Contains(written, command) || strings.Contains(written, "before") || !strings.Contains(written, oldReads) {
+		t.Errorf("want the command, no older server, and the old table of reads in\n%s", written)
 	}
-	for _, want := range []string{
-		"intro\n", "redis-server 7.1.2", "Durable events a second", "Events a second", "Replies a second",
-		"\n| 1 | 2 | ", "\n| 3 | 2 | ", "\n| EPSCAN | a partition's | 16 | ",
-		"`go run ./cmd/bench --sierradb SIERRADB --redis REDIS --dir DIR --seconds 0.03 --warmup 0.01 --rounds 1 " +
-			"--rows append,scan,get --connections 1,3 --pipeline 2 --postgres none`",
-	} {
-		if !bytes.Contains(got, []byte(want)) {
-			t.Errorf("the document lacks %q:\n%s", want, got)
-		}
-	}
-	if strings.Contains(string(got), "rrors") || strings.Count(string(got), "not measured") != 2 { // by PostgreSQL
-		t.Errorf("something was not measured:\n%s", got)
-	}
-	left, err := os.ReadDir(dir)
-	if err != nil || len(left) != 1 {
+	if left, err := os.ReadDir(dir); err != nil || len(left) != 1 {
 		t.Errorf("left behind: %v, %v, want the document alone", left, err)
 	}
 }
 
-func TestRun_WithoutRedis(t *testing.T) {
-	t.Setenv(responderVariable, "1")
-	status, stdout, stderr := runBench(t, "--sierradb", os.Args[0], "--redis", "none",
-		"--dir", t.TempDir(), "--rows", "get",
-		"--seconds", "0.03", "--warmup", "0", "--rounds", "1", "--connections", "1", "--pipeline", "1")
+// The rows check the replies of the real server.
+func TestRun_RealServer(t *testing.T) {
+	heavy.Skip(t)
+	status, stdout, stderr := runBench(t, "--rows", "buckets,replication,read", "--redis", "none", "--dir", t.TempDir(),
+		"--buckets", "3", "--loads", "3x2", "--events", "10000", "--seconds", "0.02", "--warmup", "0", "--rounds", "1")
 	if status != 0 {
 		t.Fatalf("status %d, errors\n%s", status, stderr)
 	}
-	for _, want := range []string{"no redis-server", "| 1 | 1 | not measured | "} {
-		if !strings.Contains(stdout, want) {
-			t.Errorf("the output lacks %q:\n%s", want, stdout)
-		}
+	wantRows(t, stdout, "a start, ms | N", "three nodes: from an append to a subscriber, ms | N",
+		"`ESCAN` of 100 events, 16 connections | – | N", subscriberRow+" | – | N", pagesRow+" | – | N")
+	if runtime.GOOS == "linux" { // which has the processor time
+		wantRows(t, stdout, "the same with a position for each event | N", "three idle nodes, % of a core | N",
+			"3 connections, pipeline 2 | 3 | N | N / N | N / N")
 	}
+}
+
+func TestRun_Move(t *testing.T) {
+	heavy.Skip(t)
+	status, stdout, stderr := runBench(t, "--rows", "move", "--dir", t.TempDir(), "--move-bytes", "3000000",
+		"--seconds", "0.05", "--rounds", "1")
+	if status != 0 {
+		t.Fatalf("status %d, errors\n%s", status, stderr)
+	}
+	wantRows(t, stdout, "MiB a second | N")
 }
 
 func TestRun_ServerDoesNotStart(t *testing.T) {
@@ -82,7 +92,7 @@ func TestRun_ServerDoesNotStart(t *testing.T) {
 	}
 	// Not a server: this test binary fails on the flags.
 	status, _, stderr = runBench(t, "--sierradb", os.Args[0], "--redis", "none", "--postgres", "none",
-		"--dir", t.TempDir())
+		"--rows", "append", "--dir", t.TempDir())
 	if status != 1 || !strings.Contains(stderr, "ended: ") || !strings.Contains(stderr, "write a cpu profile") {
 		t.Errorf("status %d, %q, want 1 and what the process said", status, stderr)
 	}
@@ -96,80 +106,22 @@ func TestRun_ErrFlags(t *testing.T) {
 		}
 	}
 	one("--rows all", "--rows", "all")
-	one("--sizes 9999: expected 10000 to", "--sizes", "9999")
-	one("--clients cobol", "--clients", "cobol")
+	one("--costs all: expected pages, ", "--costs", "all")
+	one("--age-sizes [9999]: expected two sizes", "--age-sizes", "9999")
+	one("--events 5: expected a multiple", "--events", "5")
 	one("--archive-events 5: expected 10000 to", "--archive-events", "5")
 	one("--archive-interval 1ms", "--archive-interval", "1ms")
 	one("--rounds 0", "--rounds", "0")
 	one("--seconds -1", "--seconds", "-1")
 	one("--seconds NaN", "--seconds", "NaN")
-	one("--connections 0", "--connections", "1,0")
-	one("--pipeline 9999", "--pipeline", "9999")
+	one("--loads 64: expected", "--loads", "1x1,64")
+	one("--loads 1x9999: expected", "--loads", "1x9999")
+	one("--buckets 0: expected 1 to 320", "--buckets", "4,0")
+	one("--out replaces whole tables", "--out", "x.md", "--loads", "1x1")
 	one(`unexpected argument "append"`, "append")
 	one("unknown flag", "--nope")
 	one(`unexpected argument "README.md"`, "readme", "README.md")
-	one("--rows all: expected idle, move, remote, room", "scale", "--rows", "all")
-	one("--nodes 3: expected 4 to 64", "scale", "--nodes", "3")
-	one("--rows all: expected 64x1, no-loops, leader,", "replication", "--rows", "all")
-	one("--buckets 2: expected 3 to 256", "replication", "--buckets", "4,2")
-	one("--rounds 0", "replication", "--rounds", "0")
 	if status, _, stderr := runBench(t, "--help"); status != 0 || !strings.Contains(stderr, "--rounds") {
 		t.Errorf("--help = %d, %q", status, stderr)
-	}
-}
-
-func TestBareLoop(t *testing.T) {
-	one := func(zeroAhead bool) {
-		t.Helper()
-		b := &bareLoop{fs: vfs.NewMem(vfs.MemOptions{}), size: 5000, zeroAhead: zeroAhead}
-		if err := b.next(); err != nil {
-			t.Fatal(err)
-		}
-		group := bytes.Repeat([]byte{'x'}, 1000)
-		for range 6 {
-			if err := b.append(group); err != nil {
-				t.Fatal(err)
-			}
-		}
-		if b.files != 2 || b.end != int64(len(group)) {
-			t.Errorf("zero ahead %v: file %d ends at %d, want the second one with one group", zeroAhead, b.files, b.end)
-		}
-		got := make([]byte, len(group)+1)
-		n, err := b.file.ReadAt(got, 0)
-		if n != len(got) || err != nil || !bytes.Equal(got[:len(group)], group) || got[len(group)] != 0 {
-			t.Errorf("zero ahead %v: the file does not hold the group and zeros (%d bytes, %v)", zeroAhead, n, err)
-		}
-	}
-	one(false)
-	one(true)
-}
-
-func TestGrouping(t *testing.T) {
-	one := func(conns, depth, want int) {
-		t.Helper()
-		if got := grouping(conns, depth); got != want {
-			t.Errorf("grouping(%d, %d) = %d, want %d", conns, depth, got, want)
-		}
-	}
-	one(1, 1, 1)
-	one(16, 1, 8)
-	one(1, 16, 8)
-	one(256, 16, 2048)
-}
-
-// TestRun_Subscribe measures subscriptions of the real server.
-func TestRun_Subscribe(t *testing.T) {
-	heavy.Skip(t)
-	status, stdout, stderr := runBench(t, "--redis", "none", "--rows", "subscribe", "--dir", t.TempDir(),
-		"--events", "500", "--subscribers", "1,3", "--seconds", "0.1", "--warmup", "0.01", "--rounds", "1")
-	if status != 0 {
-		t.Fatalf("status %d, errors\n%s", status, stderr)
-	}
-	for _, want := range []string{
-		"One subscriber reads 500 events", "| 1 | ", "| 4 | ", "| subscribers | events | p50 ms |", "| 3 | ",
-	} {
-		if !strings.Contains(stdout, want) {
-			t.Errorf("the output lacks %q:\n%s", want, stdout)
-		}
 	}
 }

@@ -20,8 +20,8 @@ import (
 )
 
 const (
-	// packRows is the name of the rows that say what compressed segments save and cost.
-	packRows = "pack"
+	// packDepth is the pipeline with which the events are stored.
+	packDepth = 256
 	// packStreamEvents is the length of each stream. The streams take turns, so a stream's events lie far apart.
 	packStreamEvents = 20
 	// packWaitMax is how long a server may take to compress its segments.
@@ -32,6 +32,14 @@ func packStream(n int) string { return "order-" + strconv.Itoa(n) }
 
 // A payloadMaker returns a random payload.
 type payloadMaker func(*actor.Rand) string
+
+// reading returns a JSON event of about 230 bytes, with many constant fields.
+func reading(r *actor.Rand) string {
+	return fmt.Sprintf(`{"correlation_id":"%016x%016x","customer":{"id":%d,"country":"DE","segment":"retail"},`+
+		`"items":[{"sku":"SKU-%06d","quantity":%d,"price":%d.%02d}],"currency":"EUR","channel":"web",`+
+		`"note":"leave at the front desk","version":3}`,
+		r.Uint64(), r.Uint64(), r.Intn(1e6), r.Intn(1e6), 1+r.Intn(9), r.Intn(500), r.Intn(100))
+}
 
 // packEvents returns the stream and the payload of each event. They are the same at each call.
 func packEvents(streams int, next payloadMaker) iter.Seq2[string, string] {
@@ -45,13 +53,12 @@ func packEvents(streams int, next payloadMaker) iter.Seq2[string, string] {
 	}
 }
 
-// packing compares a store whose segments are all compressed with a plain one and with PostgreSQL, and returns the
-// table.
-func (b *bench) packing(ctx context.Context, where string) (_ string, err error) {
+// packTable compares a store whose segments are all compressed with a plain one and with PostgreSQL.
+func (b *bench) packTable(ctx context.Context) (_ string, err error) {
 	var servers [2]*server // plain, and packed
 	var dir string
 	for i, after := range []string{"-1", "0"} {
-		dir = filepath.Join(b.dir, fmt.Sprint(packRows, i))
+		dir = b.newDir()
 		settings := []string{bucketCount(1), "segment.size_bytes=16MiB", "pack.after_segments=" + after}
 		if servers[i], err = startSierra(ctx, b.binary, dir, slices.Concat(settings, b.settings)); err != nil {
 			return "", err
@@ -85,8 +92,8 @@ func (b *bench) packing(ctx context.Context, where string) (_ string, err error)
 	}
 	events := float64(b.packStreams * packStreamEvents)
 	var text strings.Builder
-	fmt.Fprintf(&text, "`%s` on %s.\n\n%s events:\n\n| what | packed | compared with | ratio |\n"+
-		"| --- | ---: | ---: | ---: |\n", b.command, where, thousands(events))
+	fmt.Fprintf(&text, "%s events:\n\n| what | packed | compared with | ratio |\n"+
+		"| --- | ---: | ---: | ---: |\n", thousands(events))
 	fmt.Fprintf(&text, "| processor time to read a stream of %d events | %.0f µs | plain: %.0f µs | %.1f |\n",
 		packStreamEvents, median(costs[1]), median(costs[0]), median(costs[1])/median(costs[0]))
 	if b.postgres == "" {
@@ -109,7 +116,7 @@ func appendPackEvents(ctx context.Context, addr string, streams int, next payloa
 		c.Add("EAPPEND", stream, "Recorded", "PAYLOAD", payload)
 		open++
 		left--
-		if open < feedDepth && left > 0 {
+		if open < packDepth && left > 0 {
 			continue
 		}
 		for err = errors.Join(c.Flush(), ctx.Err()); open > 0 && err == nil; open-- {
@@ -197,8 +204,7 @@ func (b *bench) streamCost(ctx context.Context, s *server) (float64, error) {
 		return 0, err
 	}
 	defer c.Close()
-	b.runs++
-	chance, reads := actor.NewRand(uint64(b.runs)), 0
+	chance, reads := actor.NewRand(uint64(b.newRun())), 0
 	before := cpuTime(s.pid())
 	for began := time.Now(); time.Since(began) < b.window(); reads += depth {
 		for range depth {
@@ -227,8 +233,7 @@ func expectStreams(c *process.Conn, n int) error {
 
 // postgresSize returns the bytes of a table with the same events and of its indexes, without the write-ahead log.
 func (b *bench) postgresSize(ctx context.Context) (size float64, err error) {
-	pg, err := startPostgres(ctx, b.postgres, filepath.Dir(b.dir))
-	defer func() { err = errors.Join(err, pg.stop()) }()
+	pg, err := b.startPostgres(ctx)
 	if err != nil {
 		return 0, err
 	}

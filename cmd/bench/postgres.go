@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"math"
 	"net"
 	"os"
 	"os/exec"
@@ -46,7 +45,7 @@ func findPostgres(asked string, stderr io.Writer) (string, error) {
 			found = append(found, path)
 		}
 		if len(found) == 0 {
-			fmt.Fprintln(stderr, "bench: no initdb in PATH or /usr/lib/postgresql: the rows of PostgreSQL are left out")
+			fmt.Fprintln(stderr, "bench: no initdb in PATH or /usr/lib/postgresql: PostgreSQL's columns stay empty")
 			return "", nil
 		}
 		asked = filepath.Dir(found[len(found)-1])
@@ -58,11 +57,8 @@ func findPostgres(asked string, stderr io.Writer) (string, error) {
 	return filepath.Dir(path), err
 }
 
-// postgresVersion returns the name and version of the server in a directory, which is "" if there is none.
+// postgresVersion returns the name and version of the server in a directory.
 func postgresVersion(bin string) string {
-	if bin == "" {
-		return "no PostgreSQL"
-	}
 	out, _ := exec.Command(filepath.Join(bin, "postgres"), "--version").Output()
 	if words := strings.Fields(string(out)); len(words) > 2 {
 		return "PostgreSQL " + words[2]
@@ -70,11 +66,16 @@ func postgresVersion(bin string) string {
 	return "PostgreSQL of an unknown version"
 }
 
-// startPostgres starts a server with its data in a new directory below parent. The caller has to stop it, also after an
-// error.
-func startPostgres(ctx context.Context, bin, parent string) (p *postgres, err error) {
-	p = &postgres{bin: bin}
-	if p.dir, err = os.MkdirTemp(parent, "sierradb-bench-postgres-"); err != nil {
+// startPostgres starts a server, which ends with the table at the latest. It returns nil if there is no PostgreSQL.
+func (b *bench) startPostgres(ctx context.Context) (p *postgres, err error) {
+	if b.postgres == "" {
+		return nil, nil
+	}
+	b.beside = append(b.beside, postgresVersion(b.postgres))
+	p = &postgres{bin: b.postgres}
+	b.stops = append(b.stops, p.stop)
+	// The server may run as another user, who can't enter the directory of the run.
+	if p.dir, err = os.MkdirTemp(filepath.Dir(b.dir), "sierradb-bench-postgres-"); err != nil {
 		return p, fmt.Errorf("make a directory for PostgreSQL: %w", err)
 	}
 	free, err := process.FreeAddresses(1)
@@ -90,8 +91,9 @@ func startPostgres(ctx context.Context, bin, parent string) (p *postgres, err er
 	if err := os.WriteFile(passwordFile, []byte(password), 0o600); err != nil {
 		return p, err
 	}
+	// With SCRAM, logging in would take most of the time of a round.
 	initdb := p.command(ctx, "initdb", "--pgdata", data, "--username", "bench", "--pwfile", passwordFile,
-		"--auth", "scram-sha-256", "--locale", "C", "--encoding", "UTF8")
+		"--auth", "md5", "--no-sync", "--locale", "C", "--encoding", "UTF8")
 	server := p.command(context.WithoutCancel(ctx), "postgres", "-D", data, "-p", port)
 	for _, setting := range postgresSettings {
 		server.Args = append(server.Args, "-c", setting)
@@ -113,11 +115,8 @@ func startPostgres(ctx context.Context, bin, parent string) (p *postgres, err er
 	})
 }
 
-// stop ends the server, if there is one, and deletes its data.
+// stop ends the server and deletes its data.
 func (p *postgres) stop() error {
-	if p == nil {
-		return nil
-	}
 	if p.Process != nil {
 		p.Signal(syscall.SIGQUIT)
 		if !p.Ended(stopMax) { // without the checkpoint that nobody needs
@@ -155,13 +154,19 @@ func (p *postgres) create(ctx context.Context, database, statements string) erro
 	return err
 }
 
-// load runs a script of pgbench in a closed loop on each connection of l, with prepared statements. The variable
-// turn begins at 0.
-func (p *postgres) load(ctx context.Context, database, script string, l load) (s *sample, err error) {
+// A sample of PostgreSQL has its own times: each connection has a new process, which first has to fill its caches, and
+// pgbench runs for whole seconds.
+const (
+	postgresWarm   = 400 * time.Millisecond
+	postgresWindow = 800 * time.Millisecond
+)
+
+// load runs a script of pgbench in a closed loop on each connection, with prepared statements. The variable turn begins
+// at 0.
+func (p *postgres) load(ctx context.Context, database, script string, conns int) (s *sample, err error) {
 	// The time of pgbench includes logging in, which takes long on a busy machine.
-	for spare := 1 + l.conns/32; spare <= 120; spare *= 3 {
-		seconds := int(math.Ceil((l.warm + l.window).Seconds())) + spare
-		if s, err = p.loadFor(ctx, seconds, database, script, l); !errors.Is(err, errShortLog) {
+	for seconds := 2; seconds <= 128; seconds *= 2 {
+		if s, err = p.loadFor(ctx, seconds, database, script, conns); !errors.Is(err, errShortLog) {
 			break
 		}
 	}
@@ -170,14 +175,14 @@ func (p *postgres) load(ctx context.Context, database, script string, l load) (s
 
 var errShortLog = errors.New("pgbench has ended before the measurement")
 
-func (p *postgres) loadFor(ctx context.Context, seconds int, database, script string, l load) (*sample, error) {
+func (p *postgres) loadFor(ctx context.Context, seconds int, database, script string, conns int) (*sample, error) {
 	dir, err := os.MkdirTemp(p.dir, "load-")
 	if err != nil {
 		return nil, err
 	}
 	defer os.RemoveAll(dir) // what is left goes with the cluster
 	cmd := p.command(ctx, "pgbench", "--no-vacuum", "--protocol", "prepared", "--file", "-",
-		"--client", strconv.Itoa(l.conns), "--time", strconv.Itoa(seconds), "--random-seed", "rand",
+		"--client", strconv.Itoa(conns), "--time", strconv.Itoa(seconds), "--random-seed", "rand",
 		"--define", "turn=0",
 		"--log", "--log-prefix", filepath.Join(dir, "log"), database)
 	cmd.Stdin = strings.NewReader(script)
@@ -188,12 +193,12 @@ func (p *postgres) loadFor(ctx context.Context, seconds int, database, script st
 	if err != nil {
 		return nil, err
 	}
-	return sampleOfLog(string(log), l.warm, l.window)
+	return sampleOfLog(string(log), postgresWarm, postgresWindow)
 }
 
 // sampleOfLog returns the sample of the transactions in a log of pgbench that have ended within a window.
 func sampleOfLog(log string, warm, window time.Duration) (*sample, error) {
-	s := &sample{elapsed: window, serverCPU: -1, clientCPU: -1}
+	s := &sample{elapsed: window, cpu: -1}
 	var from, end time.Time
 	for line := range strings.Lines(log) {
 		var client, number, micros, script, second, micro int64
@@ -205,8 +210,7 @@ func sampleOfLog(log string, warm, window time.Duration) (*sample, error) {
 			from = end.Add(warm)
 		}
 		if !end.Before(from) && end.Before(from.Add(window)) {
-			s.ops++
-			s.latency.record(time.Duration(micros) * time.Microsecond)
+			s.count++
 		}
 	}
 	if end.Before(from.Add(window)) {

@@ -22,7 +22,7 @@ const appendsDatabase = "appends"
 
 // appends is the script [appends] for PostgreSQL: each insert names the version that follows the expected one, which
 // the unique index refuses if another writer was faster. A pipeline is one transaction.
-func (p *postgres) appends(ctx context.Context, l load) (*sample, error) {
+func (p *postgres) appends(ctx context.Context, l shape) (*sample, error) {
 	var script strings.Builder
 	fmt.Fprintf(&script, `\if :turn = 0
 \set first random(0, 9000000000000000000)
@@ -37,9 +37,9 @@ func (p *postgres) appends(ctx context.Context, l load) (*sample, error) {
 			"VALUES ('stream-' || :stream, :version + %d, 'Bench', '\\x%x') RETURNING position;\n", i, newPayload(0))
 	}
 	script.WriteString("\\endpipeline\n")
-	s, err := p.load(ctx, appendsDatabase, script.String(), l)
+	s, err := p.load(ctx, appendsDatabase, script.String(), l.conns)
 	if err == nil {
-		s.ops *= uint64(l.depth)
+		s.count *= uint64(l.depth)
 	}
 	return s, err
 }

@@ -13,8 +13,8 @@ import (
 func TestSampleOfLog(t *testing.T) {
 	const log = "0 1 900 0 100 0\n0 2 2000 0 100 600000\n1 1 2000 0 101 400000\n0 3 900 0 101 500000\n"
 	s, err := sampleOfLog(log, 500*time.Millisecond, time.Second)
-	if err != nil || s.rate(false) != 2 || s.latency.quantile(0) < 2*time.Millisecond {
-		t.Errorf("got %+v, %v, want the two transactions in the middle", s, err)
+	if err != nil || s.rate() != 2 {
+		t.Errorf("got %v, %v, want the two transactions in the middle", s, err)
 	}
 	if _, err := sampleOfLog(log, time.Second, time.Second); err == nil {
 		t.Error("a log that ends within the window is taken")
@@ -33,36 +33,19 @@ func TestRun_BesidePostgres(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	binary, err := buildSierra(t.Context(), t.TempDir(), false)
-	if err != nil {
-		t.Fatal(err)
-	}
-	status, stdout, stderr := runBench(t, "--rows", "append,filter,condition,release,rebuild,pack,backup",
-		"--pack-streams", "50",
-		"--filter-sizes", "20000", "--rebuild-events", "3000", "--clients=", "--connections", "2", "--dir", dir,
-		"--sierradb", binary, "--before", binary, "--redis", "none", "--pipeline", "2", "--seconds", "0.1",
-		"--warmup", "0", "--rounds", "1")
+	status, stdout, stderr := runBench(t, "--rows", "append,postgres,pack", "--pack-streams", "50", "--events", "20000",
+		"--loads", "2x2", "--dir", dir, "--redis", "none", "--seconds", "0.05", "--warmup", "0", "--rounds", "1")
 	if status != 0 {
 		t.Fatalf("status %d:\n%s", status, stderr)
 	}
-	want := []string{
-		"| SierraDB, by name, 1 in a transaction |", "| SierraDB, by tag, 100 in a transaction |",
-		"| SierraDB, conditional |", "| now / before |",
-		"| SierraDB, older release |", "| Go, `Pages` | 32 |", " µs | plain: ",
-		"| the second, after 64 small events |",
+	theirs := "N"
+	if strings.Contains(stderr, "no initdb") {
+		theirs = absent
 	}
-	if !strings.Contains(stdout, "no PostgreSQL") {
-		want = append(want, "| PostgreSQL, by tag |", "| PostgreSQL, conditional |", "| PostgreSQL, `COPY` |",
-			" bytes | PostgreSQL: ")
-		if strings.Count(stdout, "not measured") != 1 { // by Redis
-			t.Errorf("PostgreSQL has not appended:\n%s", stdout)
-		}
-	}
-	for _, row := range want {
-		if !strings.Contains(stdout, row) {
-			t.Errorf("no %q in\n%s", row, stdout)
-		}
-	}
+	wantRows(t, stdout, "2 connections, pipeline 2 | – | "+theirs+" | N",
+		"50 events by name, 1 in a transaction | "+theirs+" | N", "50 events by tag, 100 in a transaction | "+theirs+" | N",
+		"conditional appends, 64 connections | "+theirs+" | N",
+		"processor time to read a stream of 20 events | N µs | plain: N µs")
 	if left, _ := os.ReadDir(dir); len(left) > 0 {
 		t.Errorf("%v is left", left)
 	}

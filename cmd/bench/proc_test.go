@@ -1,23 +1,10 @@
 package main
 
 import (
+	"math"
 	"testing"
 	"time"
 )
-
-func TestParseCPU(t *testing.T) {
-	one := func(stat string, want time.Duration) {
-		t.Helper()
-		if got := parseCPU([]byte(stat)); got != want {
-			t.Errorf("parseCPU(%q) = %v, want %v", stat, got, want)
-		}
-	}
-	one("7 (sierradb) S 1 7 7 0 -1 4194304 100 0 0 0 150 50 0 0 20 0 9 0 1000", 2*time.Second)
-	one("7 (a ) b) S 1 7 7 0 -1 4194304 100 0 0 0 1 0 0 0 20 0 9 0 1000", 10*time.Millisecond)
-	one("7 (short) S 1 7", -1)
-	one("", -1)
-	one("7 (x) S 1 7 7 0 -1 4194304 100 0 0 0 a b 0 0", -1)
-}
 
 func TestCPUBetween(t *testing.T) {
 	one := func(from, to, want time.Duration) {
@@ -52,5 +39,15 @@ a line of another form
 	one("/data/x", "btrfs")
 	if got := parseMounts("", "/"); got != "an unknown file system" {
 		t.Errorf("parseMounts of nothing = %q", got)
+	}
+}
+
+func TestNumberAfter(t *testing.T) {
+	const text = "# TYPE total counter\ntotal_bytes 1\ntotal 1.5e+06\n"
+	if got := numberAfter(text, "total"); got != 1.5e6 {
+		t.Errorf("numberAfter = %g, want 1.5e6", got)
+	}
+	if !math.IsNaN(numberAfter(text, "other")) {
+		t.Error("a missing counter is taken for a number")
 	}
 }

@@ -25,34 +25,29 @@ type headline struct {
 	labels   []string // the first cells of the row
 	column   string
 	part     int // which figure of a cell that has several, as in "20 / 10"
-	unit     string
 }
 
-// The section and the column that have the rates of one node and of three from the same run.
+// The sections of performance.md that the README quotes.
 const (
 	replicationHeading = "The cost of replication"
-	replicationRates   = "commands a second"
+	readHeading        = "Reads"
 )
 
 // headlines are the rows of the README's table. Four buckets are the server's default. Readers compare the rates of
-// appends with each other, so all of those come from one run.
+// appends with each other, so those of one node and of three come from the same rounds.
 var headlines = []headline{
 	{"durable appends, 64 pipelining clients, one node",
-		replicationHeading, []string{"64 connections, pipeline 16", "4"}, replicationRates, 0, "events/s"},
-	{"the same, replicated to three nodes",
-		replicationHeading, []string{"64 connections, pipeline 16", "4"}, replicationRates, 1, "events/s"},
+		replicationHeading, []string{pipelining.String(), "4"}, replicationRates, 0},
+	{"the same, replicated to three nodes", replicationHeading, []string{pipelining.String(), "4"}, replicationRates, 1},
 	{"durable appends, one client that waits for each reply, one node",
-		replicationHeading, []string{"1 connection", "4"}, replicationRates, 0, "events/s"},
-	{"the same, replicated to three nodes",
-		replicationHeading, []string{"1 connection", "4"}, replicationRates, 1, "events/s"},
-	{"one subscriber catching up",
-		"Subscribe", []string{"4"}, "events a second", 0, "events/s"},
-	{"failover after `kill -9` of a node, median",
-		"Failover", []string{"a process dies (`kill -9`)"}, "median", 0, "ms"},
+		replicationHeading, []string{oneClient.String(), "4"}, replicationRates, 0},
+	{"the same, replicated to three nodes", replicationHeading, []string{oneClient.String(), "4"}, replicationRates, 1},
+	{"one subscriber catching up", readHeading, []string{subscriberRow}, sierraColumn, 0},
+	{"the Go client reading the whole store", readHeading, []string{pagesRow}, sierraColumn, 0},
 }
 
-// figurePattern matches a valid measurement: a number, and perhaps its unit.
-var figurePattern = regexp.MustCompile(`^(\d[\d,.]*)(?: (m?s))?$`)
+// figurePattern matches a valid measurement.
+var figurePattern = regexp.MustCompile(`^\d[\d,.]*$`)
 
 // runReadme copies the headline figures from performance.md to the README, and returns the exit status.
 func runReadme(args []string, stderr io.Writer) int {
@@ -91,12 +86,12 @@ func writeReadme(from, out string) error {
 		if err != nil {
 			return fmt.Errorf("%s, section %q: %w; measure that table again with its default rows", from, h.heading, err)
 		}
-		fmt.Fprintf(&b, "| %s | %s |\n", h.workload, figure)
+		fmt.Fprintf(&b, "| %s | %s events/s |\n", h.workload, figure)
 	}
 	return writeSection(out, readmeSection, b.String())
 }
 
-// figure returns the headline's number in the page, with its unit.
+// figure returns the headline's number in the page.
 func (h headline) figure(page string) (string, error) {
 	rows := firstTable(page, h.heading)
 	if len(rows) == 0 {
@@ -111,17 +106,11 @@ func (h headline) figure(page string) (string, error) {
 		if len(cells) != len(rows[0]) || len(cells) < len(h.labels) || !slices.Equal(cells[:len(h.labels)], h.labels) {
 			continue
 		}
-		var match []string
-		if parts := strings.Split(cells[column], " / "); h.part < len(parts) {
-			match = figurePattern.FindStringSubmatch(parts[h.part])
-		}
-		if match == nil {
+		parts := strings.Split(cells[column], " / ")
+		if h.part >= len(parts) || !figurePattern.MatchString(parts[h.part]) {
 			return "", fmt.Errorf("the row %q has %q in place of a figure", name, cells[column])
 		}
-		if ownUnit := match[2]; ownUnit != "" {
-			return match[1] + " " + ownUnit, nil
-		}
-		return match[1] + " " + h.unit, nil
+		return parts[h.part], nil
 	}
 	return "", fmt.Errorf("no row %q", name)
 }

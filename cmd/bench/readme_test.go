@@ -19,41 +19,31 @@ const (
 
 ### Another table
 
-| work | buckets | commands a second |
+| work | buckets | appends a second |
 | --- | --- | --- |
 | 1 connection | 4 | 9 / 9 |
 
-## Subscribe
+## Reads
 
-| buckets | events a second |
-| --- | --- |
-| 1 | 300,000 |
-| 4 | 400,000 |
-
-| subscribers | events |
-| --- | --- |
-| 4 | 9 |
-
-## Failover
-
-| fault | median |
-| --- | ---: |
-| a process dies (` + "`kill -9`" + `) | 1.5 s |
+| events a second | Redis | SierraDB |
+| --- | --- | --- |
+| ` + subscriberRow + ` | – | 400,000 |
+| ` + pagesRow + ` | – | 500,000 |
 `
 )
 
-// measuredPage returns a page whose table of replication is written as after a measurement of some works. With four
+// measuredPage returns a page whose table of replication is written as after a measurement of some loads. With four
 // buckets, the rate of one node is 1,000 times the commands in flight, and that of three nodes is 400 times.
-func measuredPage(t *testing.T, measured []work) string {
+func measuredPage(t *testing.T, loads ...shape) string {
 	t.Helper()
-	var rows []comparison
-	for _, w := range measured {
-		inFlight := uint64(max(1, w.conns*w.depth))
+	var rows []replicationRow
+	for _, load := range loads {
+		inFlight := uint64(load.conns * load.depth)
 		rows = append(rows,
-			comparison{work: w, buckets: 32, series: []series{{testSample(7)}, {testSample(7)}}},
-			comparison{work: w, buckets: 4, series: []series{{testSample(1000 * inFlight)}, {testSample(400 * inFlight)}}})
+			replicationRow{load: load, buckets: 32, one: testSeries(7), three: testSeries(7)},
+			replicationRow{load: load, buckets: 4, one: testSeries(1000 * inFlight), three: testSeries(400 * inFlight)})
 	}
-	page, err := replaceSection(pageWithoutAppends, "replication", costTable(rows))
+	page, err := replaceSection(pageWithoutAppends, "replication", replicationGrid(rows))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -85,7 +75,7 @@ func readText(t *testing.T, path string) string {
 }
 
 func TestReadme_QuotesTheMeasurement(t *testing.T) {
-	status, written, stderr := runReadmeOn(t, measuredPage(t, works), emptyReadme)
+	status, written, stderr := runReadmeOn(t, measuredPage(t, oneClient, pipelining), emptyReadme)
 	if status != 0 {
 		t.Fatalf("status %d, errors\n%s", status, stderr)
 	}
@@ -100,7 +90,7 @@ intro
 | durable appends, one client that waits for each reply, one node | 1,000 events/s |
 | the same, replicated to three nodes | 400 events/s |
 | one subscriber catching up | 400,000 events/s |
-| failover after `+"`kill -9`"+` of a node, median | 1.5 s |
+| the Go client reading the whole store | 500,000 events/s |
 
 <!-- bench:summary end -->
 rest
@@ -115,12 +105,12 @@ func TestReadme_ErrLeavesTheFile(t *testing.T) {
 			t.Errorf("status %d, %q, README %q, want 1, %q and no change", status, stderr, written, want)
 		}
 	}
-	good := measuredPage(t, works)
+	good := measuredPage(t, oneClient, pipelining)
 	one(pageWithoutAppends, emptyReadme, `section "The cost of replication": no table`)
-	one(measuredPage(t, works[:1]), emptyReadme, `no row "64 connections, pipeline 16 | 4"`)
+	one(measuredPage(t, oneClient), emptyReadme, `no row "64 connections, pipeline 16 | 4"`)
 	one(strings.Replace(good, "1,000 / 400", "1,000 / "+absent, 1), emptyReadme, "in place of a figure")
 	one(strings.Replace(good, "1,000 / 400", "1,000", 1), emptyReadme, "in place of a figure")
-	one(strings.Replace(good, "| commands a second |", "| other |", 1), emptyReadme, `no column "commands a second"`)
+	one(strings.Replace(good, "| appends a second |", "| other |", 1), emptyReadme, `no column "appends a second"`)
 	one(good, "no markers\n", "bench:summary begin")
 }
 

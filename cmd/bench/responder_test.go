@@ -7,12 +7,13 @@ import (
 	"os"
 	"slices"
 	"strconv"
+	"sync/atomic"
 	"testing"
 
 	"sierradb/commands/resp3"
 )
 
-// responderVariable turns this test binary into a server that keeps versions and ids, no
+// responderVariable turns this test binary into a server that keeps versions, and no
 // events: enough to see whether the bench asks the right things. As a binary it takes the flags
 // of SierraDB and of redis-server.
 const responderVariable = "BENCH_TEST_RESPONDER"
@@ -42,9 +43,10 @@ func responderAddr(args []string) string {
 }
 
 // A responder answers the commands of the bench. Streams belong to one connection, so it keeps
-// a table for each; ids are counted there as well.
+// a table for each.
 type responder struct {
-	refuse string // a command that is answered by an error
+	refuse  string        // a command that is answered by an error
+	appends atomic.Uint64 // that it has answered
 }
 
 func (r *responder) serve(ln net.Listener) {
@@ -97,26 +99,13 @@ func (r *responder) answer(out []byte, args [][]byte, versions map[string]int) [
 	case "HELLO":
 		return resp3.AppendSimple(resp3.AppendSimple(resp3.AppendMap(out, resp3.RESP3, 1), "proto"), string(args[1]))
 	case "EAPPEND":
+		r.appends.Add(1)
 		return answerAppend(out, args, versions)
-	case "ESCAN", "EPSCAN":
-		out = resp3.AppendMap(out, resp3.RESP3, 2)
-		out = resp3.AppendBool(resp3.AppendSimple(out, "has_more"), resp3.RESP3, true)
-		return answerPage(resp3.AppendSimple(out, "events"), args)
-	case "EGET":
-		if len(args) != 2 || !bytes.HasPrefix(args[1], []byte("id-")) {
-			return resp3.AppendNull(out, resp3.RESP3)
-		}
-		return resp3.AppendSimple(resp3.AppendSimple(resp3.AppendMap(out, resp3.RESP3, 1), "event_id"), string(args[1]))
 	case "XADD":
 		if len(args) != 5 || len(args[4]) != payloadBytes {
 			return resp3.AppendError(out, "ERR syntax")
 		}
 		return resp3.AppendBulkString(out, "1-1")
-	case "XRANGE":
-		if len(args) == 4 {
-			return resp3.AppendBulkString(resp3.AppendArray(out, 1), "1-1")
-		}
-		return answerPage(out, args)
 	}
 	return resp3.AppendError(out, "ERR unknown command")
 }
@@ -141,19 +130,6 @@ func answerAppend(out []byte, args [][]byte, versions map[string]int) []byte {
 	out = resp3.AppendMap(out, resp3.RESP3, 2)
 	out = resp3.AppendSimple(resp3.AppendSimple(out, "event_id"), fmt.Sprintf("id-%s-%d", stream, count))
 	return resp3.AppendInt(resp3.AppendSimple(out, "partition_id"), 7)
-}
-
-// answerPage appends as many events as COUNT asks for.
-func answerPage(out []byte, args [][]byte) []byte {
-	n, err := strconv.Atoi(string(args[len(args)-1]))
-	if err != nil {
-		return resp3.AppendError(out, "ERR expected COUNT n")
-	}
-	out = resp3.AppendArray(out, n)
-	for i := range n {
-		out = resp3.AppendInt(resp3.AppendArray(out, 1), int64(i))
-	}
-	return out
 }
 
 // startResponder runs a responder inside the test and returns its address.

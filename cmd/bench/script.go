@@ -23,6 +23,12 @@ type script interface {
 	check(reply) string
 }
 
+// A scriptMaker returns the script of a connection.
+type scriptMaker func(conn int) script
+
+// payload is that of the events whose commands are made in advance.
+var payload = string(newPayload(0))
+
 // newPayload returns incompressible bytes that depend only on the seed.
 func newPayload(seed uint64) []byte {
 	chance := rand.New(rand.NewPCG(seed, payloadBytes))
@@ -43,18 +49,12 @@ type appends struct {
 }
 
 // newAppends returns the script of a connection. Each run and connection has its own streams.
-func newAppends(run, conn int) *appends { return newAppendsTo("", run, conn) }
-
-// newAppendsTo is newAppends for streams whose ids have a prefix.
-func newAppendsTo(prefix string, run, conn int) *appends {
+func newAppends(run, conn int) *appends {
 	a := &appends{tail: resp3.AppendBulk(resp3.AppendBulkString(nil, "PAYLOAD"), newPayload(uint64(conn)))}
 	for k := range a.heads {
-		stream := fmt.Sprintf("%sstream-%d-%d-%d", prefix, run, conn, k)
-		head := resp3.AppendArray(nil, 7)
-		for _, arg := range []string{"EAPPEND", stream, "Bench", "EXPECTED_VERSION"} {
-			head = resp3.AppendBulkString(head, arg)
-		}
-		a.heads[k], a.versions[k] = head, -1
+		stream := fmt.Sprintf("stream-%d-%d-%d", run, conn, k)
+		a.heads[k] = appendWords(resp3.AppendArray(nil, 7), "EAPPEND", stream, "Bench", "EXPECTED_VERSION")
+		a.versions[k] = -1
 	}
 	return a
 }
@@ -125,25 +125,25 @@ func (x *xadds) check(r reply) string {
 	return ""
 }
 
-// reads is the script of scans and gets. Each command is chosen at random from a fixed list.
-type reads struct {
+// choices is the script that chooses each command at random from a fixed list.
+type choices struct {
 	commands [][]byte
 	items    int64 // number of elements that a reply must have; -1: it must not be null
 	chance   *rand.Rand
 }
 
-func newReads(commands [][]byte, items int64, conn int) *reads {
-	return &reads{commands: commands, items: items, chance: rand.New(rand.NewPCG(uint64(conn), 1))}
+func newChoices(commands [][]byte, items int64, conn int) *choices {
+	return &choices{commands: commands, items: items, chance: rand.New(rand.NewPCG(uint64(conn), 1))}
 }
 
-func (s *reads) batch(dst []byte, n int) []byte {
+func (s *choices) batch(dst []byte, n int) []byte {
 	for range n {
 		dst = append(dst, s.commands[s.chance.IntN(len(s.commands))]...)
 	}
 	return dst
 }
 
-func (s *reads) check(r reply) string {
+func (s *choices) check(r reply) string {
 	switch {
 	case r.failed != "":
 		return r.failed
@@ -153,4 +153,25 @@ func (s *reads) check(r reply) string {
 		return fmt.Sprintf("the reply holds %d events, expected %d", r.items, s.items)
 	}
 	return ""
+}
+
+// scatteredAppends returns scripts that append each event to any of thousands of streams, so that neighbours in the
+// store's order are in different buckets.
+func scatteredAppends() scriptMaker {
+	commands := make([][]byte, 5000)
+	for i := range commands {
+		commands[i] = appendTo(fmt.Sprint("stream-", i))
+	}
+	return func(conn int) script { return newChoices(commands, -1, conn) }
+}
+
+func appendTo(stream string) []byte {
+	return resp3.AppendCommand(nil, "EAPPEND", stream, "Bench", "PAYLOAD", payload)
+}
+
+func appendWords(dst []byte, words ...string) []byte {
+	for _, w := range words {
+		dst = resp3.AppendBulkString(dst, w)
+	}
+	return dst
 }

@@ -8,7 +8,6 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
-	"strconv"
 	"syscall"
 	"time"
 
@@ -35,8 +34,7 @@ type server struct {
 	*process.Process
 	kind     kind
 	addr     string
-	profiles string   // address of its profiles, if it was built with profileSource
-	data     *dataset // the data for reads; nil if there is none
+	profiles string // address of its profiles, if it was built with profileSource
 }
 
 // startSierra starts SierraDB with its data below dir.
@@ -100,6 +98,27 @@ func (s *server) ready(ctx context.Context, most time.Duration, ask func() error
 
 func (s *server) ping() error { return process.Ping(s.addr) }
 
+// connect opens a connection, which is closed when ctx ends. With SierraDB it speaks RESP3.
+func (s *server) connect(ctx context.Context) (c *process.Conn, err error) {
+	if s.kind == redis {
+		c, err = process.Dial(s.addr, silenceMax)
+	} else {
+		c, err = greet(s.addr)
+	}
+	if err != nil {
+		return nil, err
+	}
+	context.AfterFunc(ctx, func() { c.Close() })
+	return c, nil
+}
+
+func pids(nodes []*server) (all []int) {
+	for _, n := range nodes {
+		all = append(all, n.pid())
+	}
+	return all
+}
+
 // pid returns the process id.
 func (s *server) pid() int { return s.Cmd.Process.Pid }
 
@@ -119,41 +138,7 @@ func (s *server) discard() error {
 	return os.RemoveAll(s.Cmd.Dir)
 }
 
-// measure runs a load on SierraDB. Any unexpected reply is an error.
-func (s *server) measure(ctx context.Context, l load) (*sample, error) {
-	l.addr, l.pid, l.resp3 = s.addr, s.pid(), true
-	got, err := l.run(ctx)
-	if err == nil && got.errors > 0 {
-		err = fmt.Errorf("%d replies were not as expected, the first: %s", got.errors, got.problem)
-	}
-	return got, err
-}
-
 // awaitIdle waits until the server has finished its background work, such as merging index files, or for 5 minutes.
 func (s *server) awaitIdle(ctx context.Context) {
-	const step = 250 * time.Millisecond
-	for end := time.Now().Add(5 * time.Minute); ctx.Err() == nil && time.Now().Before(end); {
-		before := cpuTime(s.pid())
-		wait(ctx, step)
-		if cpuBetween(before, cpuTime(s.pid())) < step/10 {
-			return
-		}
-	}
+	awaitIdle(ctx, []*server{s}, 250*time.Millisecond, 5*time.Minute)
 }
-
-// buildSierra builds the server into dir, optionally with profileSource.
-func buildSierra(ctx context.Context, dir string, profiled bool) (string, error) {
-	path := filepath.Join(dir, "sierradb")
-	var options []string
-	if profiled {
-		file, err := overlay(ctx, dir)
-		if err != nil {
-			return "", err
-		}
-		options = []string{"-overlay", file}
-	}
-	return path, process.Build(ctx, path, process.Server, options...)
-}
-
-// bucketCount returns the setting in which the SierraDB servers differ.
-func bucketCount(n int) string { return "bucket.count=" + strconv.Itoa(n) }

@@ -13,7 +13,6 @@ type reply struct {
 	null   bool
 	items  int64  // number of elements of the first array or set in it; -1: there is none
 	failed string // text of an error that comes before such an array
-	tick   int64  // the field of that name, if it comes before such an array
 }
 
 // summarize reads a valid reply up to its first array or set. It makes no values, which leaves more processor time to
@@ -27,10 +26,6 @@ func summarize(b []byte) reply {
 		case '-', '!':
 			rep.failed = cmp.Or(strings.TrimSpace(string(b[1:])), "an error without a text")
 			return rep
-		case '+':
-			if string(text) == "tick" {
-				rep.tick, _ = strconv.ParseInt(string(rest[1:bytes.IndexByte(rest, '\r')]), 10, 64)
-			}
 		case '*', '~', '$', '=':
 			n, _ := strconv.ParseInt(string(text), 10, 64)
 			if kind == '*' || kind == '~' {

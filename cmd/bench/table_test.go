@@ -1,6 +1,7 @@
 package main
 
 import (
+	"math"
 	"os"
 	"strings"
 	"testing"
@@ -29,72 +30,70 @@ func TestMedian(t *testing.T) {
 			t.Errorf("median(%v) = %v, want %v", values, got, want)
 		}
 	}
-	one(0)
 	one(5, 5)
 	one(2, 3, 1, 2)
 	one(2.5, 4, 1, 3, 2)
 }
 
-// testSample is a sample of one second.
-func testSample(ops uint64) *sample {
-	s := &sample{ops: ops, items: 100 * ops, bytes: 30_000 * ops, elapsed: time.Second,
-		serverCPU: 500 * time.Millisecond, clientCPU: 250 * time.Millisecond}
-	for range 100 {
-		s.latency.record(time.Millisecond)
+func TestSpread(t *testing.T) {
+	one := func(want string, values ...float64) {
+		t.Helper()
+		if got := spread(values); got != want {
+			t.Errorf("spread(%v) = %q, want %q", values, got, want)
+		}
 	}
-	return s
+	one(absent)
+	one(absent, 1, 2, math.NaN())
+	one("1,200", 1200)
+	one("2.00 [1.00..30.0]", 30, 1, 2)
+	one("3.00 [2.00..4.00]", 99, 4, 3, 2, 0)
 }
 
-func TestTable_Append(t *testing.T) {
-	g := appendGroup([]int{16}, []int{1, 16})
-	results := []*result{{row: g.rows[0]}, {row: g.rows[1]}}
-	for _, n := range []uint64{1100, 1000, 1200} {
-		results[0].add(bare, &sample{ops: 2 * n, elapsed: time.Second, serverCPU: -1, clientCPU: -1}, nil)
-		results[0].add(redisServer, testSample(n), nil)
-		results[0].add(oneBucket, testSample(2*n), nil)
-		results[0].add(fourBuckets, testSample(n/2), nil)
-	}
-	results[0].add(postgresServer, testSample(7), nil)
-	results[1].add(redisServer, testSample(1000), nil)
-	results[1].add(oneBucket, testSample(1999), nil)
-	bad := testSample(10)
-	bad.errors, bad.problem = 3, "WRONGVER\r\nstream"
-	results[1].add(fourBuckets, bad, nil)
+func TestWrap(t *testing.T) {
+	long := strings.Repeat("µ", 118)
+	compare(t, wrap(long+" a b"), long+" a\nb")
+}
 
-	rates, costs := g.columns()
-	compare(t, table(rates, results), `
-| connections | pipeline | bare loop | Redis | PostgreSQL | bucket.count = 1 | bucket.count = 4 | bucket.count = 64 |
-| --- | --- | --- | --- | --- | --- | --- | --- |
-| 16 | 1 | 2,200 [2,000..2,400] | 1,100 [1,000..1,200] | 7 | 2,200 [2,000..2,400] | 550 [500..600] | not measured |
-| 16 | 16 | not measured | 1,000 | not measured | 1,999 | 10 (errors) | not measured |
-`)
-	compare(t, table(costs[9:12], results), `
-| bucket.count = 1: p50 / p99 ms | server µs | cores |
-| --- | --- | --- |
-| 1.00 / 1.00 | 227.27 | 0.50 + 0.25 |
-| 1.00 / 1.00 | 250.13 | 0.50 + 0.25 |
-`)
-	compare(t, problems(results), `
-- **16 × 16, bucket.count = 4**: 3 of the replies in one round were not as expected, the first: WRONGVER stream
+func TestAlternate(t *testing.T) {
+	order := ""
+	cell := func(name string) measurement {
+		return func() (*sample, error) {
+			order += name
+			return &sample{count: uint64(name[0])}, nil
+		}
+	}
+	all, err := alternate(3, cell("a"), cell("b"), nil)
+	if err != nil || order != "abbaab" {
+		t.Fatalf("the order is %s, %v", order, err)
+	}
+	if len(all[0]) != 3 || all[0][1].count != 'a' || all[1][1].count != 'b' || len(all[2]) != 0 {
+		t.Error("the samples are not those of their cells")
+	}
+}
+
+// testSeries has samples of one second, each with a second of processor time.
+func testSeries(counts ...uint64) (all series) {
+	for _, n := range counts {
+		all = append(all, &sample{count: n, elapsed: time.Second, cpu: time.Second})
+	}
+	return all
+}
+
+// The ratio over Redis is the median of 2, 0.5 and 2, where the ratio of the medians would be 1.
+func TestAppendGrid(t *testing.T) {
+	row := appendRow{load: pipelining, redis: testSeries(1000, 2000, 4000),
+		sierra: []series{testSeries(2000, 1000, 8000), testSeries(1000, 500, 4000)}}
+	compare(t, appendGrid([]int{4, 64}, []appendRow{row}), `
+| appends a second | Redis | PostgreSQL | 4 buckets | 64 buckets | 4 over Redis | 64 over 4 | µs: Redis / 4 / 64 |
+| --- | ---: | ---: | ---: | ---: | ---: | ---: | ---: |
+| 64 connections, pipeline 16 | 2,000 | – | 2,000 | 1,000 | 2.00 [0.50..2.00] | 0.50 [0.50..0.50] | 500 / 500 / 1,000 |
 `)
 }
 
-func TestTable_Scan(t *testing.T) {
-	g := scanGroup()
-	results := []*result{{row: g.rows[0], items: true}}
-	results[0].add(oneBucket, testSample(10_000), nil)
-	rates, costs := g.columns()
-	compare(t, table(rates, results), `
-| command | events in the log | connections | Redis | bucket.count = 1 | bucket.count = 4 |
-| --- | --- | --- | --- | --- | --- |
-| ESCAN | one stream's side by side | 1 | not measured | 1,000,000 | not measured |
-`)
-	if len(costs) != 3+3*3 {
-		t.Errorf("%d columns of costs, want 12: the bare loop scans nothing", len(costs))
-	}
-	if got := results[0].serverCost(oneBucket); got != "0.50" {
-		t.Errorf("serverCost = %s, want 0.50 for each event", got)
-	}
+func TestReplicationGrid(t *testing.T) {
+	rows := []replicationRow{{manyClients, 4, testSeries(10_000), testSeries(2500), testSeries(5000)}}
+	wantRows(t, replicationGrid(rows), "64 connections | 4 | 4.00 | 100 / 400 | 10,000 / 2,500")
+	wantRows(t, olderReplication(rows), "64 connections | 4 | 2.00 | 0.50 | 0.50 | 2.00")
 }
 
 func compare(t *testing.T, got, want string) {
@@ -128,12 +127,8 @@ func TestReplaceSection_DocumentHasAllMarkers(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	names := []string{subscribeRows, growthRows, "room", "remote", "move", "idle"}
-	for _, g := range plans(nil, nil) {
-		names = append(names, g.name)
-	}
-	for _, name := range names {
-		if _, err := replaceSection(string(document), name, "new"); err != nil {
+	for _, table := range tables {
+		if _, err := replaceSection(string(document), table.name, "new"); err != nil && table.inManual {
 			t.Errorf("docs/reference/performance.md: %v", err)
 		}
 	}

@@ -22,12 +22,6 @@ type question struct {
 	check   func(resp3.Value) error
 }
 
-// A topic is a kind of question.
-type topic struct {
-	name string
-	next func(s *subject) question
-}
-
 // append returns an append that expects the stream's version.
 func (s *subject) append(stream int, options ...string) question {
 	version := s.next[stream]
@@ -37,8 +31,6 @@ func (s *subject) append(stream int, options ...string) question {
 			return checkVersion(version)(v)
 		}}
 }
-
-var payload = string(newPayload(0))
 
 func appendCommand(stream, version string, options ...string) []byte {
 	args := append([]string{"EAPPEND", stream, bulk.EventName, "EXPECTED_VERSION", version, "PAYLOAD", payload},

@@ -2,19 +2,13 @@ package main
 
 import (
 	"context"
-	"errors"
 	"fmt"
-	"path/filepath"
 	"slices"
 	"strconv"
 	"strings"
-	"time"
 
 	"sierradb/commands/resp3"
 )
-
-// filterRows is the name of the rows that read few events of a large store by name and by tag.
-const filterRows = "filter"
 
 // In the store of the filter rows, every tag has matchCount events, and so has each of searchCount rare names. They are
 // spread evenly over the log. The other events have one of commonNames names.
@@ -91,7 +85,6 @@ func (h haystack) store(ctx context.Context, s *server, size int) error {
 	}
 	defer c.Close()
 	depth := min(filterSizeUnit/size, 1000) // a node takes 1,024 commands before its replies are read
-	payload := string(newPayload(0))
 	for first := 0; first < int(h) && ctx.Err() == nil; {
 		for range depth {
 			key := fmt.Sprintf("{%d}", first/loadBatch%h.keys())
@@ -129,8 +122,8 @@ var searches = []search{
 		"SELECT e.* FROM event_tags t JOIN events e USING (position) WHERE tag = %s ORDER BY position", "auto"},
 }
 
-// inSierra checks every search once, and returns how to measure them.
-func (q search) inSierra(ctx context.Context, s *server, l load) (func() (*sample, error), error) {
+// inSierra checks every search once, and returns the commands.
+func (q search) inSierra(s *server) ([][]byte, error) {
 	c, err := greet(s.addr)
 	if err != nil {
 		return nil, err
@@ -153,12 +146,14 @@ func (q search) inSierra(ctx context.Context, s *server, l load) (func() (*sampl
 				len(events), want, more, matchCount)
 		}
 	}
-	l.script = func(conn int) script { return newReads(commands, matchCount, conn) }
-	return func() (*sample, error) { return s.measure(ctx, l) }, nil
+	return commands, nil
 }
 
-// inPostgres is inSierra for PostgreSQL.
-func (q search) inPostgres(ctx context.Context, p *postgres, h haystack, l load) (func() (*sample, error), error) {
+// inPostgres checks every search once, and returns their measurement, or nil without PostgreSQL.
+func (q search) inPostgres(ctx context.Context, p *postgres, h haystack) (measurement, error) {
+	if p == nil {
+		return nil, nil
+	}
 	query := func(number string) string { return fmt.Sprintf(q.sql, "'"+q.text+"' || "+number) }
 	var checks strings.Builder // each has a statement of its own, and so a plan of its own
 	for n := range searchCount {
@@ -171,99 +166,57 @@ func (q search) inPostgres(ctx context.Context, p *postgres, h haystack, l load)
 	}
 	script := fmt.Sprintf("\\set n random(0, %d)\n%s;\n", searchCount-1, query(":n"))
 	database := fmt.Sprintf("dbname=%s options='-c plan_cache_mode=%s'", h.database(), q.planning)
-	return func() (*sample, error) { return p.load(ctx, database, script, l) }, err
+	return func() (*sample, error) { return p.load(ctx, database, script, 1) }, err
 }
 
-// filters measures reads by name and by tag in stores of several sizes, and returns the table.
-func (b *bench) filters(ctx context.Context, where string) (_ string, err error) {
-	var pg *postgres
-	if b.postgres != "" {
-		pg, err = startPostgres(ctx, b.postgres, filepath.Dir(b.dir))
-		defer func() { err = errors.Join(err, pg.stop()) }()
-		if err != nil {
-			return "", err
-		}
-	}
-	for i := 0; pg != nil && i < len(b.filterSizes); i++ {
-		h := haystack(b.filterSizes[i])
+// filterRows adds the rows of reads by name and by tag. pg may be nil.
+func (b *bench) filterRows(ctx context.Context, g *grid, pg *postgres) error {
+	h := haystack(b.events)
+	if pg != nil {
 		if err := pg.create(ctx, h.database(), h.sql()); err != nil {
-			return "", err
+			return err
 		}
 	}
-	var servers []*server // for each size of transactions, one of each size of the store
-	for _, transaction := range transactionSizes {
-		for _, size := range b.filterSizes {
-			fmt.Fprintf(b.stderr, "%s: storing %s events, %d in a transaction\n", filterRows, thousands(float64(size)),
-				transaction)
-			var s *server
-			s, err = startSierra(ctx, b.binary, filepath.Join(b.dir, fmt.Sprint(filterRows, len(servers))), b.settings)
-			if err != nil {
-				return "", err
-			}
-			defer func() { err = errors.Join(err, s.discard()) }()
-			servers = append(servers, s)
-			if err := haystack(size).store(ctx, s, transaction); err != nil {
-				return "", err
-			}
-			s.awaitIdle(ctx)
+	var stores []*cluster // for each size of transactions
+	for _, size := range transactionSizes {
+		c, err := b.startNodes(ctx, 1)
+		if err == nil {
+			err = h.store(ctx, c.nodes[0], size)
 		}
+		if err != nil {
+			return err
+		}
+		c.nodes[0].awaitIdle(ctx)
+		stores = append(stores, c)
 	}
-	var text strings.Builder
-	fmt.Fprintf(&text, "`%s` on %s.\n\nMilliseconds to read %d events on one connection, p50 / p99:\n\n| events |",
-		b.command, where, matchCount)
-	for _, size := range b.filterSizes {
-		fmt.Fprintf(&text, " %s |", thousands(float64(size)))
-	}
-	fmt.Fprintf(&text, " last / first |\n| --- |%s\n", strings.Repeat(" ---: |", len(b.filterSizes)+1))
 	for _, q := range searches {
-		if err := b.searchRows(ctx, &text, q, servers, pg); err != nil {
-			return "", fmt.Errorf("by %s: %w", q.label, err)
+		if err := b.searchRows(ctx, g, q, stores, pg); err != nil {
+			return fmt.Errorf("by %s: %w", q.label, err)
 		}
-	}
-	return text.String(), nil
-}
-
-// searchRows measures a search in all stores, and writes a row for each system.
-func (b *bench) searchRows(
-	ctx context.Context, text *strings.Builder, q search, servers []*server, pg *postgres,
-) error {
-	l := load{conns: 1, depth: 1, warm: b.warm(), window: b.window()}
-	var cells []func() (*sample, error)
-	for _, s := range servers {
-		cell, err := q.inSierra(ctx, s, l)
-		if err != nil {
-			return err
-		}
-		cells = append(cells, cell)
-	}
-	for i := 0; pg != nil && i < len(b.filterSizes); i++ {
-		cell, err := q.inPostgres(ctx, pg, haystack(b.filterSizes[i]), l)
-		if err != nil {
-			return err
-		}
-		cells = append(cells, cell)
-	}
-	all, err := b.alternate(len(cells), func(i int) (*sample, error) { return cells[i]() })
-	if err != nil {
-		return err
-	}
-	for i, row := range slices.Collect(slices.Chunk(all, len(b.filterSizes))) {
-		if i < len(transactionSizes) {
-			fmt.Fprintf(text, "| SierraDB, by %s, %d in a transaction |", q.label, transactionSizes[i])
-		} else {
-			fmt.Fprintf(text, "| PostgreSQL, by %s |", q.label)
-		}
-		for _, cell := range row {
-			fmt.Fprintf(text, " %.2f / %.2f |", cell.millis(0.5), cell.millis(0.99))
-		}
-		fmt.Fprintf(text, " %.2f |\n", row[len(row)-1].millis(0.5)/row[0].millis(0.5))
 	}
 	return nil
 }
 
-// millis is the median of a quantile of the latencies.
-func (all series) millis(quantile float64) float64 {
-	return median(all.each(func(s *sample) float64 {
-		return float64(s.latency.quantile(quantile)) / float64(time.Millisecond)
-	}))
+// searchRows measures a search, and adds a row for each store.
+func (b *bench) searchRows(ctx context.Context, g *grid, q search, stores []*cluster, pg *postgres) error {
+	theirs, err := q.inPostgres(ctx, pg, haystack(b.events))
+	if err != nil {
+		return err
+	}
+	cells := []measurement{theirs}
+	for _, c := range stores {
+		commands, err := q.inSierra(c.nodes[0])
+		if err != nil {
+			return err
+		}
+		cells = append(cells, b.choosing(ctx, c, oneClient, commands, matchCount))
+	}
+	all, err := alternate(b.slowRounds(), cells...)
+	if err != nil {
+		return err
+	}
+	for i, size := range transactionSizes {
+		addBesidePostgres(g, fmt.Sprintf("%d events by %s, %d in a transaction", matchCount, q.label, size), all[0], all[1+i])
+	}
+	return nil
 }

@@ -14,6 +14,7 @@ import (
 	"sierradb/cmd/process"
 	"sierradb/commands/resp3"
 	"sierradb/core/actor"
+	"sierradb/vfs"
 )
 
 // A subject is a store whose size is known, with its server. It knows what each reply must be.
@@ -24,13 +25,9 @@ type subject struct {
 	asker    *process.Conn
 	next     []uint32 // the next version of each stream
 	chance   *actor.Rand
-	bytes    int64 // on disk, for what was loaded
-	trims    int   // so far
+	trims    int // so far
 	unpins   []func()
 }
-
-// coldMax is the most events that a cold stream has.
-const coldMax = 10
 
 // newSubject describes a store that will be below dir.
 func newSubject(o bulk.Options, dir string) (*subject, error) {
@@ -91,30 +88,6 @@ func (s *subject) stop() error {
 	return err
 }
 
-// crash kills the server a moment after it has acknowledged events, and returns how long its next
-// start takes. That must know all of them.
-func (s *subject) crash(ctx context.Context, binary string, settings []string) (took time.Duration, err error) {
-	var streams []int
-	for range 100 {
-		streams = append(streams, s.drawn())
-		if _, err := s.pose(s.append(streams[len(streams)-1])); err != nil {
-			return 0, err
-		}
-	}
-	s.asker.Close()
-	s.server.Kill()
-	s.server = nil
-	if took, err = s.start(ctx, binary, settings); err != nil {
-		return 0, err
-	}
-	for _, stream := range streams {
-		if _, err := s.pose(s.lastVersion(stream)); err != nil {
-			return 0, fmt.Errorf("after kill -9: %w", err)
-		}
-	}
-	return took, nil
-}
-
 // pose asks a question and checks the reply.
 func (s *subject) pose(q question) (time.Duration, error) {
 	v, took, err := ask(s.asker, q.command)
@@ -122,21 +95,6 @@ func (s *subject) pose(q question) (time.Duration, error) {
 		err = q.check(v)
 	}
 	return took, err
-}
-
-// drawn returns the stream of a random event: long streams come often.
-func (s *subject) drawn() int { return s.contents.StreamOf(s.chance.Intn(s.contents.Events())) }
-
-// cold returns a stream with few events, none of which was appended since the store was loaded.
-// If it finds none, it returns any stream.
-func (s *subject) cold() (stream int) {
-	for range 1000 {
-		stream = s.chance.Intn(s.contents.Streams())
-		if n := s.contents.Length(stream); n <= coldMax && n == int(s.next[stream]) {
-			break
-		}
-	}
-	return stream
 }
 
 // read reads all files once, so that those are in the page cache that fit.
@@ -191,20 +149,23 @@ func (s *subject) walk(visit func(name string, f fs.DirEntry) error) error {
 	})
 }
 
-// size returns the sizes of all segments, and of all other files. A server reserves space in
-// segments, so theirs says something only before the first start.
-func (s *subject) size() (segments, others int64, err error) {
-	err = s.walk(func(name string, f fs.DirEntry) error {
-		info, err := f.Info()
-		if err != nil {
-			return err
+// loadStore loads a store into a directory, which is made if it is missing, and says how far it is.
+func loadStore(ctx context.Context, contents *bulk.Contents, dir string, progress io.Writer) error {
+	files, err := vfs.OpenOS(dir)
+	if err != nil {
+		return err
+	}
+	began := time.Now()
+	tenth := 0
+	err = contents.Load(ctx, files, func(done int) {
+		if now := done * 10 / contents.Events(); now > tenth {
+			tenth = now
+			fmt.Fprintf(progress, "loaded %s of %s events in %.1f s\n",
+				thousands(float64(done)), thousands(float64(contents.Events())), time.Since(began).Seconds())
 		}
-		if filepath.Ext(name) == ".seg" {
-			segments += info.Size()
-		} else {
-			others += info.Size()
-		}
-		return nil
 	})
-	return segments, others, err
+	if err != nil {
+		return fmt.Errorf("load %s: %w", dir, err)
+	}
+	return nil
 }
