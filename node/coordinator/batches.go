@@ -16,26 +16,27 @@ import (
 )
 
 // From format 7 on, all tables of a bucket store their progress in one stream of batches (decision 0245). A batch has
-// the groups that have changed, and repeats those that have not for long, so that old batches can be trimmed.
+// the progress of the groups that have changed. It also repeats the progress of groups that have long been idle, so
+// that old batches can be trimmed.
 
-// batches is what a leader knows of that stream. It is valid as long as nobody else appends a batch.
+// batches is what a leader knows of the stream of batches. The knowledge is valid until another coordinator appends.
 type batches struct {
-	next       uint64 // version of the next batch
-	from       uint64 // of the last one
-	lostBefore int64
-	newest     map[uint32]storedProgress // by group
-	bytes      int                       // that newest takes in memory
+	next       uint64                    // the version of the next batch
+	from       uint64                    // the From of the last batch: no earlier batch is needed
+	lostBefore int64                     // a group that was created before this time may have been in a lost batch
+	newest     map[uint32]storedProgress // by the ID of the group
+	bytes      int                       // how much memory newest takes
 
 	batchReading
 
-	isOwed    bool          // a batch is due even if no table has a progress
-	sent      *sentBatch    // that is not known to be stored; it is repeated until that is known
-	appending bool          // the gateway has it
-	refused   bool          // the last append was not confirmed
-	refusedAt actor.Instant // when that was said
+	isOwed      bool       // a batch is due even if no table has a progress to store
+	sent        *sentBatch // not known to be stored yet; the batch is repeated until the outcome is known
+	isAppending bool       // the gateway has the append of sent
+	failed      bool       // the last append was not confirmed
+	failedAt    actor.Instant
 }
 
-// storedProgress is an entry of the batch with a version.
+// storedProgress is the entry of a group, and the version of the batch that has the entry.
 type storedProgress struct {
 	progress.Entry
 	version uint64
@@ -44,17 +45,17 @@ type storedProgress struct {
 type sentBatch struct {
 	progress.Batch
 	id     uuid.UUID
-	tables []*table // whose progress it has
+	tables []*table // the tables whose new progress is in the batch
 }
 
 const (
-	// batchMax is the most bytes of a batch with more than one entry.
+	// batchMax is the largest size in bytes of a batch with more than one entry.
 	batchMax = 1 << 20
-	// batchAround is more than a transaction needs around the entries of a batch, in bytes.
-	batchAround = 320
-	// repeatAfter is after how many batches the progress of an idle group is repeated.
+	// batchOverhead is more than a transaction needs in addition to the entries of a batch, in bytes.
+	batchOverhead = 320
+	// repeatAfter is the number of batches after which the progress of an idle group is repeated.
 	repeatAfter = 64
-	// storedBytes is about what a storedProgress takes in memory beside its entry.
+	// storedBytes is about how much memory a storedProgress takes in addition to its entry.
 	storedBytes = 96
 )
 
@@ -66,14 +67,14 @@ func (b *batches) keep(e progress.Entry, version uint64) {
 }
 
 func (b *batches) drop(id uint32) {
-	if s, ok := b.newest[id]; ok {
-		b.bytes -= storedBytes + s.Size()
+	if stored, ok := b.newest[id]; ok {
+		b.bytes -= storedBytes + stored.Size()
 		delete(b.newest, id)
 	}
 }
 
-// dropper returns a function that drops the groups which a catalog lacks. That catalog has to be read after this
-// call: an earlier one would also lack the groups that are new.
+// dropper returns a function that drops the progress of the groups which a catalog lacks. That catalog has to be read
+// after the call of dropper, because an earlier catalog would also lack the groups that are new.
 func (b *batches) dropper() func(catalog []*event.Group) {
 	if b == nil {
 		return func([]*event.Group) {}
@@ -92,7 +93,7 @@ func (b *batches) dropper() func(catalog []*event.Group) {
 	}
 }
 
-// dropBatches closes all tables, since another coordinator has appended a batch or may do so.
+// dropBatches closes all tables, because another coordinator has appended a batch or may do so.
 func (c *Coordinator) dropBatches(env *actor.Env) {
 	c.batches = nil
 	for _, t := range c.tables {
@@ -100,23 +101,25 @@ func (c *Coordinator) dropBatches(env *actor.Env) {
 	}
 }
 
-// fence makes sure that the group's own stream has got no progress since the table has read it. The expected version
-// of a batch says nothing of that stream, but no leader appends to it behind the first batch.
+// fence prepares a table that was loaded before the first batch for storing batches. The expected version of a batch
+// does not show whether another leader has appended to the group's own stream since the table has read that stream. But
+// no leader appends to that stream after the first batch, so fence reads the stream again once that batch exists.
 func (t *table) fence(env *actor.Env) {
-	t.writing = true
-	t.findInBatches(env, func(env *actor.Env, b *batches, s *storedProgress, err error) {
+	t.isWriting = true
+	t.findInBatches(env, func(env *actor.Env, b *batches, stored *storedProgress, err error) {
 		switch {
 		case err != nil:
-			t.written(env, err)
-		case s != nil:
+			t.endWrite(env, err)
+		case stored != nil: // another leader has stored a newer progress
 			t.reopen(env)
 		case b.next == 0:
-			t.writing, b.isOwed = false, true
+			t.isWriting = false
+			b.isOwed = true
 		default:
 			t.readOwnStream(env, b, func(env *actor.Env, _ []byte, next uint64, err error) {
-				t.written(env, err)
+				t.endWrite(env, err)
 				t.isFenced = err == nil
-				if t.isFenced && next != t.version {
+				if t.isFenced && next != t.nextVersion {
 					t.reopen(env)
 				}
 			})
@@ -124,10 +127,13 @@ func (t *table) fence(env *actor.Env) {
 	})
 }
 
-// saveBatch begins the append of a batch, if one is due.
+// saveBatch begins the append of a batch, if a batch is due.
 func (c *Coordinator) saveBatch(env *actor.Env) {
 	b := c.batches
-	if b == nil || b.appending || b.refused && env.Now-b.refusedAt < retryAfter {
+	if b == nil || b.isAppending {
+		return
+	}
+	if b.failed && env.Now-b.failedAt < retryAfter {
 		return
 	}
 	if b.sent == nil {
@@ -135,18 +141,20 @@ func (c *Coordinator) saveBatch(env *actor.Env) {
 		if len(tables) == 0 && !b.isOwed {
 			return
 		}
-		room, age := min(c.o.DataMax-batchAround, batchMax), uint64(repeatAfter)
-		if env.Hooks.BuggifyFor("dealer/small-batches", uint64(c.o.Bucket)) {
-			room, age = 0, 1
+		room := min(c.opts.DataMax-batchOverhead, batchMax)
+		repeatAge := uint64(repeatAfter)
+		if env.Hooks.BuggifyFor("dealer/small-batches", uint64(c.opts.Bucket)) {
+			room = 0
+			repeatAge = 1
 		} else if env.Hooks.Buggify("dealer/repeat-early") {
-			age = 2
+			repeatAge = 2
 		}
-		b.sent = b.compose(tables, room, age)
+		b.sent = b.compose(tables, room, repeatAge)
 		b.sent.id = event.NewTransactionID(env.Rand)
 	}
-	b.appending = true
+	b.isAppending = true
 	payloads := [][]byte{b.sent.Encode()}
-	c.appendOwn(env, c.o.Bucket, progress.Stream, progress.EventName, b.next, b.sent.id, payloads,
+	c.appendOwn(env, c.opts.Bucket, progress.Stream, progress.EventName, b.next, b.sent.id, payloads,
 		func(env *actor.Env, err error) {
 			if c.batches == b {
 				c.batchSaved(env, err)
@@ -154,7 +162,7 @@ func (c *Coordinator) saveBatch(env *actor.Env) {
 		})
 }
 
-// awaitingBatch returns the tables whose progress waits for a batch, in the order in which they began to wait.
+// awaitingBatch returns the tables whose progress waits for a batch, in the order in which the tables began to wait.
 func (c *Coordinator) awaitingBatch() (tables []*table) {
 	for _, t := range c.tables {
 		if t.progress != nil && t.isFenced && !t.closed {
@@ -165,83 +173,92 @@ func (c *Coordinator) awaitingBatch() (tables []*table) {
 	return tables
 }
 
-// compose returns the next batch: the progress of as many tables as have room, and then that of the groups which no
-// batch has had for age versions. One entry may fill a batch, so each second batch begins with the oldest repeat.
-// Neither kind can then keep the other out.
-func (b *batches) compose(tables []*table, room int, age uint64) *sentBatch {
-	s := &sentBatch{Batch: progress.Batch{From: b.next, LostBefore: b.lostBefore}}
-	taken := make(map[uint32]bool)
-	take := func(e progress.Entry) bool {
-		if len(s.Entries) > 0 && e.Size() > room {
+// compose returns the next batch, of about room bytes. The batch has the new progress of as many tables as fit, and
+// then repeats each progress that is repeatAge batches old. A single entry may fill a batch, so every second batch
+// begins with the oldest repeat. Thus neither kind of entry can keep out the other kind.
+func (b *batches) compose(tables []*table, room int, repeatAge uint64) *sentBatch {
+	batch := &sentBatch{Batch: progress.Batch{From: b.next, LostBefore: b.lostBefore}}
+	inBatch := make(map[uint32]bool)
+	add := func(e progress.Entry) bool {
+		if len(batch.Entries) > 0 && e.Size() > room {
 			return false
 		}
-		s.Entries = append(s.Entries, e)
-		taken[e.Group] = true
+		batch.Entries = append(batch.Entries, e)
+		inBatch[e.Group] = true
 		room -= e.Size()
 		return true
 	}
-	stored := slices.SortedFunc(maps.Values(b.newest), func(x, y storedProgress) int {
+	oldestFirst := slices.SortedFunc(maps.Values(b.newest), func(x, y storedProgress) int {
 		return cmp.Or(cmp.Compare(x.version, y.version), cmp.Compare(x.Group, y.Group))
 	})
-	waits := make(map[uint32]bool, len(tables))
+	hasNewProgress := make(map[uint32]bool, len(tables))
 	for _, t := range tables {
-		waits[t.id] = true
+		hasNewProgress[t.id] = true
 	}
-	repeats := slices.DeleteFunc(slices.Clone(stored), func(p storedProgress) bool {
-		return b.next-p.version < age || waits[p.Group]
+	repeats := slices.DeleteFunc(slices.Clone(oldestFirst), func(p storedProgress) bool {
+		return b.next-p.version < repeatAge || hasNewProgress[p.Group]
 	})
 	if len(repeats) > 0 && b.next%2 == 0 {
-		take(repeats[0].Entry)
+		add(repeats[0].Entry)
 		repeats = repeats[1:]
 	}
 	for _, t := range tables {
-		if !take(progress.Entry{Group: t.id, Progress: t.progress.Encode()}) {
+		if !add(progress.Entry{Group: t.id, Progress: t.progress.Encode()}) {
 			break
 		}
-		s.tables = append(s.tables, t)
+		batch.tables = append(batch.tables, t)
 	}
-	for len(repeats) > 0 && take(repeats[0].Entry) {
+	for len(repeats) > 0 && add(repeats[0].Entry) {
 		repeats = repeats[1:]
 	}
-	if i := slices.IndexFunc(stored, func(p storedProgress) bool { return !taken[p.Group] }); i >= 0 {
-		s.From = stored[i].version
+	if i := slices.IndexFunc(oldestFirst, func(p storedProgress) bool { return !inBatch[p.Group] }); i >= 0 {
+		batch.From = oldestFirst[i].version
 	}
 	if !b.isComplete() {
-		s.From = b.from // the batches that could not be read may have other groups
+		batch.From = b.from // the batches that could not be read may have other groups
 	}
-	return s
+	return batch
 }
 
 // batchSaved takes the answer to the append of a batch.
 func (c *Coordinator) batchSaved(env *actor.Env, err error) {
 	b := c.batches
-	b.appending, b.refused, b.refusedAt = false, err != nil, env.Now
+	b.isAppending = false
+	b.failed = err != nil
+	b.failedAt = env.Now
 	switch {
+	case err == nil:
+		c.batchCommitted(env)
 	case errors.Is(err, event.ErrWrongVersion):
 		env.Hooks.Sometimes("coordinator: another one has saved the group")
 		c.dropBatches(env)
 	case errors.Is(err, event.ErrIDConflict):
 		c.dropBatches(env)
-	case errors.Is(err, event.ErrTooLarge): // a repeat would be refused too, and would keep all other groups waiting
+	case errors.Is(err, event.ErrTooLarge): // a retry would be refused, too, and would keep all other groups waiting
 		for _, t := range b.sent.tables {
 			t.fail(env, wire.GroupAnswer{Err: fmt.Errorf("the progress of group %q can't be stored: %w", t.def.Name, err)})
 		}
-		b.sent, b.refused = nil, len(b.sent.tables) == 0
+		b.failed = len(b.sent.tables) == 0 // without the failed tables, the next batch need not wait
+		b.sent = nil
 	}
-	if err != nil {
-		return
-	}
-	sent := b.sent
-	for _, e := range sent.Entries {
+}
+
+// batchCommitted notes the entries of the batch that was sent, and tells the tables that their progress is stored.
+func (c *Coordinator) batchCommitted(env *actor.Env) {
+	b := c.batches
+	batch := b.sent
+	for _, e := range batch.Entries {
 		b.keep(e, b.next)
 	}
 	b.next++
-	b.from, b.sent, b.isOwed = sent.From, nil, false
-	for _, t := range sent.tables {
+	b.from = batch.From
+	b.sent = nil
+	b.isOwed = false
+	for _, t := range batch.tables {
 		if !t.closed {
 			t.saved(env, nil)
 		} else if successor := c.tableOf(t.id); successor != nil {
-			successor.reopen(env) // it has begun with the progress before this one
+			successor.reopen(env) // the successor was loaded from the previous progress
 		}
 	}
 }

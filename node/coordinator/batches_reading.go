@@ -13,19 +13,20 @@ import (
 	"sierradb/node/wire"
 )
 
-// batchReading is how a leader finds the newest progress of each group: it reads from the last batch back to the From
-// of that. If it meets a corrupt batch, the groups that it has found go on, and an ask for any other tries again.
+// batchReading is the state of a leader's search for the newest progress of each group. The leader reads backwards,
+// from the last batch to the batch that the last batch names as From. If the search meets a corrupt batch, the groups
+// that were found go on, and an ask for any other group tries again.
 type batchReading struct {
-	hasEnd    bool   // next is known
-	hasLast   bool   // and from
-	lostLast  bool   // the last batch is given up
-	unread    uint64 // the batches from this version on are read
-	readTime  int64  // timestamp of the oldest of these
-	isReading bool   // a step is under way
-	waiting   []batchWaiter
+	hasEnd     bool   // batches.next is known
+	hasLast    bool   // the last batch was read, so batches.from is known
+	lostLast   bool   // the loss of the last batch was accepted
+	oldestRead uint64 // the batches from this version on have been read
+	oldestTime int64  // the timestamp of the batch oldestRead
+	isReading  bool   // a step of the search is under way
+	waiters    []batchWaiter
 }
 
-// batchWaiter waits until its group is found, or the reading ends.
+// A batchWaiter waits until its group is found, or the search ends.
 type batchWaiter struct {
 	group uint32
 	then  afterDone
@@ -34,22 +35,23 @@ type batchWaiter struct {
 // batchesAtOnce is how many batches are looked up at a time.
 const batchesAtOnce = 2 * repeatAfter
 
-func (b *batches) isComplete() bool { return b.hasEnd && b.unread <= b.from }
+// isComplete reports whether all batches that are needed have been read.
+func (b *batches) isComplete() bool { return b.hasEnd && b.oldestRead <= b.from }
 
-// afterFind gets the newest progress of a group in the batches, or nil if they have none.
+// afterFind gets the newest progress of a group in the batches, or nil if no batch has the group.
 type afterFind func(*actor.Env, *batches, *storedProgress, error)
 
-// findInBatches looks for the table's group, and calls then unless the table is closed.
+// findInBatches looks for the progress of the table's group. The callback is not called if the table is closed.
 func (t *table) findInBatches(env *actor.Env, then afterFind) {
 	if t.batches == nil {
 		t.batches = &batches{newest: make(map[uint32]storedProgress)}
 	}
 	b := t.batches
 	answer := func(env *actor.Env, err error) {
-		switch s, found := b.newest[t.id]; {
+		switch stored, found := b.newest[t.id]; {
 		case t.closed:
 		case found:
-			then(env, b, &s, nil)
+			then(env, b, &stored, nil)
 		default:
 			then(env, b, nil, err)
 		}
@@ -58,31 +60,31 @@ func (t *table) findInBatches(env *actor.Env, then afterFind) {
 		answer(env, nil)
 		return
 	}
-	b.waiting = append(b.waiting, batchWaiter{t.id, answer})
+	b.waiters = append(b.waiters, batchWaiter{t.id, answer})
 	if !b.isReading {
 		b.isReading = true
 		t.readBatches(env, b)
 	}
 }
 
-// readOwnStream reads the progress of a group that no batch has. If the group's own stream has none either, a lost
-// batch may have had it, and the table fails.
-func (t *table) readOwnStream(env *actor.Env, b *batches, then func(*actor.Env, []byte, uint64, error)) {
-	t.readLast(env, t.o.Bucket, group.ProgressStream(t.def), func(env *actor.Env, last []byte, next uint64, err error) {
+// readOwnStream reads the progress of a group that no batch has. If the group's own stream is empty, too, and a lost
+// batch may have had the group, the table fails.
+func (t *table) readOwnStream(env *actor.Env, b *batches, then afterLast) {
+	t.readLast(env, t.opts.Bucket, group.ProgressStream(t.def), func(env *actor.Env, last []byte, next uint64, err error) {
 		if err != nil || next > 0 || t.def.Created >= b.lostBefore {
 			then(env, last, next, err)
 			return
 		}
 		err = fmt.Errorf("bucket %d: %w: the progress of group %q was among the entries whose loss was accepted: "+
-			"drop the group, and create it again", t.o.Bucket, event.ErrCorrupt, t.def.Name)
+			"drop the group, and create it again", t.opts.Bucket, event.ErrCorrupt, t.def.Name)
 		t.fail(env, wire.GroupAnswer{Err: err})
 	})
 }
 
-// readBatches takes the next step of the reading.
+// readBatches takes the next step of the search.
 func (c *Coordinator) readBatches(env *actor.Env, b *batches) {
 	switch {
-	case c.batches != b:
+	case c.batches != b: // the batches were dropped meanwhile
 	case b.isComplete():
 		b.isOwed = b.isOwed || b.lostLast
 		b.endReading(env, nil)
@@ -90,42 +92,46 @@ func (c *Coordinator) readBatches(env *actor.Env, b *batches) {
 		c.readOlder(env, b)
 	default:
 		c.readEnd(env, b, func(env *actor.Env, next uint64) {
-			b.next, b.unread, b.hasEnd = next, next, true
+			b.next = next
+			b.oldestRead = next
+			b.hasEnd = true
 			c.readBatches(env, b)
 		})
 	}
 }
 
+// endReading ends the search, and calls all waiters.
 func (b *batches) endReading(env *actor.Env, err error) {
-	waiting := b.waiting
-	b.waiting, b.isReading = nil, false
+	waiters := b.waiters
+	b.waiters = nil
+	b.isReading = false
 	if !b.hasLast && err != nil {
-		b.hasEnd = false // no table relies on the end yet, and a repair may change it
+		b.hasEnd = false // no table relies on the end yet, and a repair may change the end
 	}
-	for _, w := range waiting {
+	for _, w := range waiters {
 		w.then(env, err)
 	}
 }
 
-// answerFound lets the groups go on that are found. The rest of the reading may be long: nothing is trimmed behind a
-// corrupt batch.
+// answerFound calls the waiters whose groups were found. The rest of the search may take long, because no batch after a
+// corrupt batch is trimmed.
 func (b *batches) answerFound(env *actor.Env) {
-	waiting := b.waiting
-	b.waiting = nil
-	for _, w := range waiting {
+	waiters := b.waiters
+	b.waiters = nil
+	for _, w := range waiters {
 		if _, found := b.newest[w.group]; found {
 			w.then(env, nil)
 		} else {
-			b.waiting = append(b.waiting, w)
+			b.waiters = append(b.waiters, w)
 		}
 	}
 }
 
-// readEnd gives then the version of the next batch. An error ends the reading.
-func (c *Coordinator) readEnd(env *actor.Env, b *batches, then func(*actor.Env, uint64)) {
+// readEnd looks up the version of the next batch. An error ends the search, and the callback is not called.
+func (c *Coordinator) readEnd(env *actor.Env, b *batches, then func(env *actor.Env, next uint64)) {
 	l := &replica.Lookup{Selection: c.ownStream(progress.Stream)}
 	l.Kind = event.LastVersion
-	lookUp(env, c.o.Bucket, l, func(env *actor.Env, l *replica.Lookup) {
+	lookUp(env, c.opts.Bucket, l, func(env *actor.Env, l *replica.Lookup) {
 		switch {
 		case c.batches != b:
 		case l.Err != nil:
@@ -138,89 +144,101 @@ func (c *Coordinator) readEnd(env *actor.Env, b *batches, then func(*actor.Env, 
 	})
 }
 
-// readOlder reads some of the batches before those that are read.
+// readOlder reads some of the batches before oldestRead.
 func (c *Coordinator) readOlder(env *actor.Env, b *batches) {
 	s := c.ownStream(progress.Stream)
-	s.Reverse, s.From, s.To, s.Limit = true, b.from, b.unread-1, batchesAtOnce
-	before, room := b.unread, batchMax
+	s.Reverse = true
+	s.From = b.from
+	s.To = b.oldestRead - 1
+	s.Limit = batchesAtOnce
+	oldestBefore := b.oldestRead
+	bytesLeft := batchMax
 	var malformed error
-	c.scan(env, c.o.Bucket, s, func(ev group.Event) bool {
+	visit := func(ev group.Event) bool {
 		if ev.Fate != event.Kept {
 			return false
 		}
-		malformed = b.take(ev.Event)
-		room -= len(ev.Payload)
-		return malformed == nil && room > 0 && !b.isComplete()
-	}, func(env *actor.Env, l *replica.Lookup) {
+		malformed = b.takeOlder(ev.Event)
+		bytesLeft -= len(ev.Payload)
+		return malformed == nil && bytesLeft > 0 && !b.isComplete()
+	}
+	c.scan(env, c.opts.Bucket, s, visit, func(env *actor.Env, l *replica.Lookup) {
 		switch {
 		case c.batches != b:
 		case malformed != nil:
 			b.endReading(env, malformed)
-		case b.unread < before:
+		case b.oldestRead < oldestBefore:
 			b.answerFound(env)
 			c.readBatches(env, b)
 		case errors.Is(l.Err, event.ErrCorrupt):
-			c.passCorrupt(env, b, l.Err)
+			c.skipCorrupt(env, b, l.Err)
 		case l.Err != nil:
 			b.endReading(env, l.Err)
 		default:
-			c.passTrimmed(env, b)
+			c.skipTrimmed(env, b)
 		}
 	})
 }
 
-// take adds the next older batch.
-func (b *batches) take(ev *event.Event) error {
+// takeOlder takes the next older batch, and keeps the progress of the groups that no later batch has.
+func (b *batches) takeOlder(ev *event.Event) error {
 	batch, err := progress.Decode(ev)
 	if err != nil {
 		return err
 	}
 	if !b.hasLast {
-		b.hasLast, b.from, b.lostBefore = true, batch.From, max(b.lostBefore, batch.LostBefore)
+		b.hasLast = true
+		b.from = batch.From
+		b.lostBefore = max(b.lostBefore, batch.LostBefore)
 	}
-	b.unread, b.readTime = uint64(ev.Version), ev.Timestamp
+	b.oldestRead = uint64(ev.Version)
+	b.oldestTime = ev.Timestamp
 	for _, e := range batch.Entries {
 		if _, found := b.newest[e.Group]; !found {
-			b.keep(progress.Entry{Group: e.Group, Progress: bytes.Clone(e.Progress)}, b.unread)
+			b.keep(progress.Entry{Group: e.Group, Progress: bytes.Clone(e.Progress)}, b.oldestRead)
 		}
 	}
 	return nil
 }
 
-// passCorrupt goes on before a corrupt batch if an operator has accepted its loss. Otherwise the reading fails.
-func (c *Coordinator) passCorrupt(env *actor.Env, b *batches, corrupt error) {
-	version := b.unread - 1
+// skipCorrupt goes on before a corrupt batch if an operator has accepted its loss. Otherwise the search fails.
+func (c *Coordinator) skipCorrupt(env *actor.Env, b *batches, corruption error) {
+	version := b.oldestRead - 1
 	s := &replica.Survey{Batch: &version, Owner: afterSurvey(func(env *actor.Env, s *replica.Survey) {
 		if s.BatchIsGivenUp {
-			b.lose(env, version, c.started)
+			b.giveUpFrom(env, version, c.startWall)
 			c.readBatches(env, b)
 		} else if c.batches == b {
-			b.endReading(env, corrupt)
+			b.endReading(env, corruption)
 		}
 	})}
-	env.Tell(replica.ID(c.o.Bucket), actor.Event{Kind: replica.SurveyRequest, Body: s})
+	env.Tell(replica.ID(c.opts.Bucket), actor.Event{Kind: replica.SurveyRequest, Body: s})
 }
 
-// passTrimmed is called if a batch that is needed is trimmed. Either another coordinator has appended batches
+// skipTrimmed is called if a batch that is needed is trimmed. Either another coordinator has appended batches
 // meanwhile, or the batch that allowed the trim was among the entries whose loss an operator has accepted.
-func (c *Coordinator) passTrimmed(env *actor.Env, b *batches) {
+func (c *Coordinator) skipTrimmed(env *actor.Env, b *batches) {
 	c.readEnd(env, b, func(env *actor.Env, next uint64) {
 		if next != b.next {
 			c.dropBatches(env)
 			return
 		}
-		b.lose(env, b.from, c.started)
+		b.giveUpFrom(env, b.from, c.startWall)
 		c.readBatches(env, b)
 	})
 }
 
-// lose gives up the unread batches from a version on. They can't have a group that was created after a later batch.
-// If there is no such batch, the coordinator's start is the bound, since a loss is accepted while the node is stopped.
-// A batch is then appended, so that the next leader does not take newer groups for lost.
-func (b *batches) lose(env *actor.Env, version uint64, started int64) {
-	before := started
+// giveUpFrom gives up the unread batches from a version on, and notes a time after which no group of these batches was
+// created. That time is the timestamp of the next later batch. If there is no later batch, the time is the start of the
+// coordinator, because a loss is accepted while the node is stopped. The coordinator then owes a batch with that time,
+// so that the next leader does not take newer groups for lost.
+func (b *batches) giveUpFrom(env *actor.Env, version uint64, startWall int64) {
+	latest := startWall
 	if b.hasLast {
-		before = min(env.Wall, b.readTime)
+		latest = min(env.Wall, b.oldestTime)
+	} else {
+		b.lostLast = true
 	}
-	b.lostBefore, b.unread, b.lostLast = max(b.lostBefore, before+1), version, b.lostLast || !b.hasLast
+	b.lostBefore = max(b.lostBefore, latest+1)
+	b.oldestRead = version
 }

@@ -251,7 +251,7 @@ func TestBatches_CountInTheMemory(t *testing.T) {
 	r, groups := newBatchRig(t, 100)
 	r.startCoordinator(ID(0))
 	r.deal()
-	if queued := r.actors[ID(0)].(*Coordinator).queued; queued < len(groups)*storedBytes/eventBytes {
+	if queued := r.actors[ID(0)].(*Coordinator).eventsInMemory; queued < len(groups)*storedBytes/eventBytes {
 		t.Errorf("the progress of %d groups counts as %d events", len(groups), queued)
 	}
 }

@@ -282,7 +282,7 @@ func TestCatalog(t *testing.T) {
 func TestCatalog_FullOfBytes(t *testing.T) {
 	r := newRig(t)
 	size := len(group.EncodeCatalog([]*event.Group{r.group}))
-	r.actors[ID(0)].(*Coordinator).o.DataMax = size + catalogAround
+	r.actors[ID(0)].(*Coordinator).opts.DataMax = size + catalogOverhead
 	if c := r.create("other", 5); !errors.Is(c.Err, event.ErrTooLarge) || !strings.Contains(c.Err.Error(), "2 groups") {
 		t.Errorf("another group: %v", c.Err)
 	}
@@ -349,7 +349,7 @@ func TestSave_OnlyOneOfTwoCoordinatorsGoesOn(t *testing.T) {
 	r.deal()
 }
 
-func TestVisit_EachAskOnceAndInOrder(t *testing.T) {
+func TestInbound_EachAskOnceAndInOrder(t *testing.T) {
 	r := newRig(t)
 	dealt := r.deal(0, 1, 2)
 	asks := []wire.GroupAsk{about(wire.OpFail, dealt[0]), about(wire.OpAck, dealt[1]), dealing(10)}
@@ -367,7 +367,7 @@ func TestVisit_EachAskOnceAndInOrder(t *testing.T) {
 	}
 }
 
-func TestVisit_AskIsNotRepeatedInALaterTerm(t *testing.T) {
+func TestInbound_AskIsNotRepeatedInALaterTerm(t *testing.T) {
 	r := newRig(t)
 	r.gateway.Term = 4
 	fail := about(wire.OpFail, r.deal(0, 1, 2)[0])
@@ -386,7 +386,7 @@ func TestVisit_AskIsNotRepeatedInALaterTerm(t *testing.T) {
 	r.deal() // the first failure had no delay, and must not end that of the second
 }
 
-func TestCall_ToALeaderThatIsSilent(t *testing.T) {
+func TestOutbound_ToALeaderThatIsSilent(t *testing.T) {
 	r := newRig(t)
 	r.gateway.Leader, r.gateway.Term = 1, 4
 	deal, ack := r.ask(dealing(1)), r.ask(about(wire.OpAck, event.Dealt{}))
@@ -403,9 +403,9 @@ func TestCall_ToALeaderThatIsSilent(t *testing.T) {
 	}
 }
 
-func TestCall_ExtensionWaitsBriefly(t *testing.T) {
+func TestOutbound_ExtensionWaitsBriefly(t *testing.T) {
 	r := newRig(t)
-	r.gateway.Leader, r.actors[ID(0)].(*Coordinator).o.Timeout = 1, 10*extendMax
+	r.gateway.Leader, r.actors[ID(0)].(*Coordinator).opts.Timeout = 1, 10*extendMax
 	extend := r.ask(about(wire.OpExtend, event.Dealt{}))
 	r.pass(extendMax + tickEvery)
 	if !errors.Is(extend.Answer.Err, event.ErrTimeout) {

@@ -182,7 +182,8 @@ func TestAfter_PendingEventsCostNothing(t *testing.T) {
 	r.pass(after / 2)
 	c := r.actors[ID(0)].(*Coordinator)
 	table := c.tableOf(r.group.ID)
-	if kept := table.g.Len() + len(table.fetched); kept != 0 || table.subscriber != nil || r.log.LastIndex() != entries {
+	kept := table.group.Len() + len(table.fetched)
+	if kept != 0 || table.subscriber != nil || r.log.LastIndex() != entries {
 		t.Errorf("%d events are in memory, and %d entries were appended", kept, r.log.LastIndex()-entries)
 	}
 }

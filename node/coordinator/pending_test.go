@@ -29,10 +29,10 @@ func TestConsumers(t *testing.T) {
 	r.pass(actor.Second)
 	r.wantConsumers(event.Consumer{Name: "busy", Pending: 3, Idle: actor.Second},
 		event.Consumer{Name: "idle", Idle: actor.Second})
-	r.pass(askerMax)
-	r.wantConsumers(event.Consumer{Name: "busy", Pending: 3, Idle: askerMax + actor.Second})
+	r.pass(askerIdleMax)
+	r.wantConsumers(event.Consumer{Name: "busy", Pending: 3, Idle: askerIdleMax + actor.Second})
 	r.ask(wire.GroupAsk{Op: wire.OpWatch, Consumer: "waiting", Time: WatchMax})
-	r.wantConsumers(event.Consumer{Name: "busy", Pending: 3, Idle: askerMax + actor.Second},
+	r.wantConsumers(event.Consumer{Name: "busy", Pending: 3, Idle: askerIdleMax + actor.Second},
 		event.Consumer{Name: "waiting"})
 	r.tell(ID(0), feed.SessionClosed, nil)
 	r.wantConsumers()
@@ -98,7 +98,7 @@ func TestPending_ReasonKeepsItsTable(t *testing.T) {
 
 func TestPending_ReasonsLeaveRoomForParkedEvents(t *testing.T) {
 	r := newRig6(t)
-	for i := range reasonsMin/event.ReasonMax + 1 {
+	for i := range reasonBytesMin/event.ReasonMax + 1 {
 		r.appendTo(fmt.Sprint("s", i))
 	}
 	dealt := r.ask(dealing(event.DealMax)).Answer.Dealt[2:]
@@ -109,8 +109,9 @@ func TestPending_ReasonsLeaveRoomForParkedEvents(t *testing.T) {
 		r.ask(fail)
 	}
 	d := r.actors[ID(0)].(*Coordinator)
-	d.countQueued()
-	if d.explained != reasonsMin/2 || d.unstored != event.ReasonMax {
-		t.Errorf("the reasons of open events take %d bytes, and those of parked events %d", d.explained, d.unstored)
+	d.countMemory()
+	if d.openReasonBytes != reasonBytesMin/2 || d.parkedReasonBytes != event.ReasonMax {
+		t.Errorf("the reasons of open events take %d bytes, and those of parked events %d",
+			d.openReasonBytes, d.parkedReasonBytes)
 	}
 }

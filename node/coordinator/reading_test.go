@@ -42,9 +42,9 @@ func TestRead_OneStreamStopsNoOtherWithoutMemory(t *testing.T) {
 			r.ask(fail)
 		}
 		r.deal(3 + 4*aheadMin)
-		d.countQueued()
-		if d.queued > aheadMin {
-			t.Errorf("without memory, the group keeps %d events", d.queued)
+		d.countMemory()
+		if d.eventsInMemory > aheadMin {
+			t.Errorf("without memory, the group keeps %d events", d.eventsInMemory)
 		}
 	}
 }
@@ -69,17 +69,17 @@ func TestRead_GroupsShareTheMemory(t *testing.T) {
 			t.Fatalf("group %s has a lag of %d, %v", r.group.Name, a.State.Lag, a.Err)
 		}
 	}
-	d.countQueued()
-	if d.queued > most/2+groups*aheadMin {
-		t.Errorf("groups without consumers have %d events in memory", d.queued)
+	d.countMemory()
+	if d.eventsInMemory > most/2+groups*aheadMin {
+		t.Errorf("groups without consumers have %d events in memory", d.eventsInMemory)
 	}
 	for _, r.group = range all {
 		for done := 0; done < events; {
 			a := r.ask(dealing(50)).Answer
-			d.countQueued()
-			if a.Err != nil || len(a.Dealt) == 0 || d.queued > most+groups*aheadMin+len(a.Dealt) {
+			d.countMemory()
+			if a.Err != nil || len(a.Dealt) == 0 || d.eventsInMemory > most+groups*aheadMin+len(a.Dealt) {
 				t.Fatalf("after %d events, group %s gets %d, %v; %d are in memory", done, r.group.Name, len(a.Dealt), a.Err,
-					d.queued)
+					d.eventsInMemory)
 			}
 			for _, dealt := range a.Dealt {
 				done += int(r.ask(about(wire.OpAck, dealt)).Answer.Count)

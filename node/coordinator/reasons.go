@@ -6,93 +6,121 @@ import (
 	"sierradb/core/actor"
 	"sierradb/core/deletion"
 	"sierradb/core/event"
+	"sierradb/node/group"
 	"sierradb/node/replica"
 )
 
-// The reasons of parked events are stored before the progress and the records that name them. See package deletion for
-// how they are deleted.
+// A reason is what a consumer has said about a failure. The reason of an open event stays in memory. The reason of a
+// parked event is stored before the progress and the record that refer to it. Package deletion explains how stored
+// reasons are deleted.
 
 const (
-	// reasonAround is more than a reason takes in a transaction beside its text.
-	reasonAround = 128 + event.StreamMax
-	// reasonTries is how often an append of reasons may fail before their events are recorded without them.
+	// reasonOverhead is more than a reason takes in a transaction in addition to its text, in bytes.
+	reasonOverhead = 128 + event.StreamMax
+	// reasonTries is how often an append of reasons may fail before the events are recorded without their reasons.
 	reasonTries = 10
-	// reasonsMin is how many bytes of reasons a coordinator may keep unstored, however little memory it has.
-	reasonsMin = 256 << 10
+	// reasonBytesMin is how many bytes of reasons a coordinator may keep, however little memory it has.
+	reasonBytesMin = 256 << 10
 )
 
-// fitReason returns what the table keeps of a reason: what fits a transaction, and nothing if too many wait.
+// reasonBytesMax returns how many bytes of reasons all tables may keep in memory.
+func (c *Coordinator) reasonBytesMax() int64 { return max(c.opts.Memory, reasonBytesMin) }
+
+// fitReason returns the part of a reason that fits into a transaction, or "" if the memory for reasons is used up.
 func (t *table) fitReason(text string) string {
-	t.unstored += len(text)
-	if int64(t.unstored+t.explained) > max(t.o.Memory, reasonsMin) {
+	t.parkedReasonBytes += len(text)
+	if int64(t.parkedReasonBytes+t.openReasonBytes) > t.reasonBytesMax() {
 		return ""
 	}
-	return event.CutText(text, t.o.DataMax-2*reasonAround)
+	return event.CutText(text, t.opts.DataMax-2*reasonOverhead)
 }
 
-// takeFailure takes one receipt of an OpFail, and says whether its event has failed by that. The reasons of open events
-// may stay for hours, so they leave half of the memory for reasons to those that are to be stored.
-func (t *table) takeFailure(r event.Receipt, again actor.Instant, e *Request) bool {
-	reason := t.fitReason(e.Reason)
-	if !t.g.Fail(r, again, e.Park, reason) {
+// takeFailure takes one receipt of an OpFail, and reports whether the failure has counted. The reasons of open events
+// may stay for hours, so these reasons get only half of the memory for reasons.
+func (t *table) takeFailure(r event.Receipt, again actor.Instant, req *Request) bool {
+	reason := t.fitReason(req.Reason)
+	if !t.group.Fail(r, again, req.Park, reason) {
 		return false
 	}
-	if int64(t.explained+len(reason)) <= max(t.o.Memory, reasonsMin)/2 {
-		before := t.g.ReasonBytes()
-		t.g.Explain(r.Ref, reason)
-		t.explained += t.g.ReasonBytes() - before
+	if int64(t.openReasonBytes+len(reason)) <= t.reasonBytesMax()/2 {
+		before := t.group.ReasonBytes()
+		t.group.Explain(r.Ref, reason)
+		t.openReasonBytes += t.group.ReasonBytes() - before
 	}
 	return true
 }
 
-// storeReasons appends the first reasons that wait, as far as their subjects are in one segment.
+// storeReasons begins to store some of the reasons of parked events. A survey first shows which reasons to drop.
 func (t *table) storeReasons(env *actor.Env) {
-	t.writing = true
+	t.isWriting = true
 	t.askGateway(env, nil, func(env *actor.Env, s *replica.Survey) {
-		t.writing, t.upgraded = false, s.Upgraded
+		t.isWriting = false
+		t.upgraded = s.Upgraded
 		if t.closed {
 			return
 		}
 		if !s.Upgraded {
 			env.Hooks.Observe(&event.ReasonsDropped{Group: t.def.Name})
 		}
-		var numbers []uint64
-		var events []event.NewEvent
-		var stream event.StreamKey
-		room := t.o.DataMax - reasonAround
-		for _, r := range slices.Clone(t.g.Reasons()) {
-			isDropped := !s.Upgraded || t.refused >= reasonTries
-			if !isDropped {
-				isDropped, _ = r.Subject.IsDeletedIn(s.Deletions.Fate) // the leader refuses a reason whose fate is unknown
-			}
-			if isDropped {
-				t.g.Settled(r.Number, 0)
-			} else if of := deletion.ReasonStream(r.Subject.At.Segment()); len(events) == 0 || of == stream {
-				room -= reasonAround + len(r.Text)
-				if room < 0 {
-					break
-				}
-				stream, numbers = of, append(numbers, r.Number)
-				events = append(events, event.NewEvent{Name: "reason", Metadata: r.Subject.Append(nil), Payload: []byte(r.Text)})
-			}
+		if stream, reasons := t.nextReasons(s); len(reasons) > 0 {
+			t.appendReasons(env, stream, reasons)
+		} else {
+			t.reasonFailures = 0
 		}
-		if len(events) == 0 {
-			t.refused = 0
+	})
+}
+
+// nextReasons returns the reasons for one transaction, and their stream. Each segment has a stream for the reasons of
+// its events. The reasons that must not be stored are dropped.
+func (t *table) nextReasons(s *replica.Survey) (stream event.StreamKey, reasons []group.Reason) {
+	room := t.opts.DataMax - reasonOverhead
+	for _, r := range slices.Clone(t.group.Reasons()) {
+		if t.mustDrop(&r, s) {
+			t.group.Settled(r.Number, 0)
+			continue
+		}
+		own := deletion.ReasonStream(r.Subject.At.Segment())
+		if len(reasons) > 0 && own != stream {
+			continue
+		}
+		room -= reasonOverhead + len(r.Text)
+		if room < 0 {
+			break
+		}
+		stream = own
+		reasons = append(reasons, r)
+	}
+	return stream, reasons
+}
+
+// mustDrop reports whether an event has to be recorded without its reason.
+func (t *table) mustDrop(r *group.Reason, s *replica.Survey) bool {
+	if !s.Upgraded || t.reasonFailures >= reasonTries {
+		return true
+	}
+	isDeleted, _ := r.Subject.IsDeletedIn(s.Deletions.Fate) // after an error, the leader refuses the append
+	return isDeleted
+}
+
+func (t *table) appendReasons(env *actor.Env, stream event.StreamKey, reasons []group.Reason) {
+	events := make([]event.NewEvent, len(reasons))
+	for i, r := range reasons {
+		events[i] = event.NewEvent{Name: "reason", Metadata: r.Subject.Append(nil), Payload: []byte(r.Text)}
+	}
+	t.isWriting = true
+	id := event.NewTransactionID(env.Rand)
+	t.appendEvents(env, t.opts.Bucket, stream.ID, id, events, func(env *actor.Env, a *event.Append) {
+		t.isWriting = false
+		if a.Err != nil {
+			t.reasonFailures++
+			t.reasonsPausedUntil = env.Now + retryAfter
 			return
 		}
-		t.writing = true
-		t.appendEvents(env, t.o.Bucket, stream.ID, event.NewTransactionID(env.Rand), events,
-			func(env *actor.Env, a *event.Append) {
-				t.writing = false
-				if a.Err != nil {
-					t.refused, t.reasonsAt = t.refused+1, env.Now+retryAfter
-					return
-				}
-				env.Hooks.Sometimes("coordinator: reason stored")
-				t.refused = 0
-				for i, n := range numbers {
-					t.g.Settled(n, uint64(a.First)+uint64(i)+1)
-				}
-			})
+		env.Hooks.Sometimes("coordinator: reason stored")
+		t.reasonFailures = 0
+		for i, r := range reasons {
+			sequence := uint64(a.First) + uint64(i)
+			t.group.Settled(r.Number, sequence+1)
+		}
 	})
 }

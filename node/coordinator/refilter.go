@@ -6,25 +6,26 @@ import (
 	"sierradb/node/replica"
 )
 
-// How a group gets another filter. Once EGROUP UPDATE is answered, no table may store a progress that has passed a
-// later event by the old filter. So the leader first stores a progress with the new filter's revision. A table that has
-// loaded an earlier progress then fails on its expected version, and one that loads this progress sees the revision.
+// This file gives a group another filter. Once EGROUP UPDATE is answered, no table may store a progress that has passed
+// a later event by the old filter. So the leader first stores a progress with the new filter's revision. A table that
+// has loaded an earlier progress then fails on its expected version, and a table that loads the new progress sees the
+// revision.
 
 // changeFilter begins an OpUpdate that comes with a new filter.
-func (t *table) changeFilter(env *actor.Env, e *Request) {
-	t.searches = append(t.searches, e)
+func (t *table) changeFilter(env *actor.Env, req *Request) {
+	t.awaitGateway(req)
 	t.rereadCatalog(env, func(env *actor.Env, err error) {
-		if t.goesOn(env, e, err) {
-			t.awaitProgress(env, e)
+		if t.mayContinue(env, req, err) {
+			t.awaitProgress(env, req)
 		}
 	})
 }
 
-// rereadCatalog takes the group's present settings, and calls then unless the table is closed.
+// rereadCatalog takes the group's present settings. The callback is not called if the table is closed.
 func (t *table) rereadCatalog(env *actor.Env, then afterDone) {
 	t.readCatalog(env, func(env *actor.Env, groups []*event.Group, version uint64, err error) {
 		if err == nil {
-			t.findIn(env, groups, version)
+			t.takeSettings(env, groups, version)
 		}
 		if !t.closed {
 			then(env, err)
@@ -32,32 +33,36 @@ func (t *table) rereadCatalog(env *actor.Env, then afterDone) {
 	})
 }
 
-// refilter takes the filter of a definition, unless the table has that one or a later one. The feed skips events by the
-// filter of the subscription, so the table subscribes again at the group's head, and ignores what it has asked before.
+// refilter takes the filter of def, unless the table has that revision or a later revision. The feed skips events by
+// the filter of the subscription. So the table subscribes again at the group's head, and ignores the answers to its
+// earlier requests.
 func (t *table) refilter(env *actor.Env, def *event.Group) {
 	if def.Revision == t.def.Revision && !def.SameFilter(t.def) {
-		t.reopen(env) // bucket 0 has lost the end of the catalog, and has given the revision again
+		t.reopen(env) // bucket 0 has lost the end of the catalog, and has given the same revision to another filter
 	}
 	if def.Revision <= t.def.Revision {
 		return
 	}
 	env.Hooks.Sometimes("coordinator: filter changed")
 	t.def = def
-	t.g.Refilter(def.Filter, def.Revision)
+	t.group.Refilter(def.Filter, def.Revision)
 	t.unsubscribe(env)
-	t.asking, t.fetching = false, nil
+	t.isAsking = false
+	t.fetching = nil
 	t.awaited = nil
 	t.ignored = nil
 }
 
 // answerIfLeading answers an OpUpdate or an OpRetry whose progress is stored, if this node still leads in the same
 // term. Otherwise the gateway may have forwarded that progress to a new leader, whose table would keep the old filter
-// or delays until it tries to save. The request then stays until the coordinator notices the change, and passes it on.
-func (t *table) answerIfLeading(env *actor.Env, e *Request) {
-	t.searches = append(t.searches, e)
+// or the old delays until its next save. The request then waits until the coordinator notices the change of leader, and
+// forwards the request.
+func (t *table) answerIfLeading(env *actor.Env, req *Request) {
+	t.awaitGateway(req)
 	t.askGateway(env, nil, func(env *actor.Env, s *replica.Survey) {
-		if t.goesOn(env, e, nil) && s.State.Leader == t.lead.Leader && s.State.Term == t.lead.Term {
-			t.endSearch(env, e, nil)
+		stillLeads := s.State.Leader == t.lead.Leader && s.State.Term == t.lead.Term
+		if t.mayContinue(env, req, nil) && stillLeads {
+			t.complete(env, req, nil)
 		}
 	})
 }

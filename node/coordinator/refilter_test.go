@@ -67,7 +67,7 @@ func TestRefilter_UpdateWhileATableLoads(t *testing.T) {
 	r.mail = nil
 	r.carryOut(ID(0), &r.env.Out)
 	r.run(r.mail...)
-	if late.g == nil || late.def.Revision != 2 {
+	if late.group == nil || late.def.Revision != 2 {
 		t.Errorf("the table goes by %+v", late.def)
 	}
 }

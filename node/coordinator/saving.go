@@ -12,135 +12,187 @@ import (
 	"sierradb/node/wire"
 )
 
-// saving is how a table stores its progress, and the records of parked events.
+// saving is the part of a table that stores the group's progress, and the reasons and records of parked events. A table
+// has one such write under way at a time. For a parked event, the order is: its reason, a progress, its record.
 type saving struct {
-	version   uint64          // of the next progress in the group's own stream
-	batch     uint64          // 1 more than the version of the batch that the group was loaded from; 0: none
-	isFenced  bool            // the own stream has got its last progress, so the table may store batches
-	progress  *group.Progress // that is not known to be stored; it is repeated until that is known
-	eventID   uuid.UUID       // of its event
-	isRewound bool            // that progress is before the group's head, so the group is loaded again from it
-	isDue     bool            // a round has asked for the next one
-	writing   bool            // the gateway has an append
-	failed    bool            // the last one was not confirmed
-	failedAt  actor.Instant   // when that was said
-	savedAt   actor.Instant   // when the last progress was begun
-	reasoned  bool            // reasons were stored since then
-	reasonsAt actor.Instant   // before it, none are
-	refused   int             // appends of reasons, in a row
+	nextVersion uint64 // the version that the next progress gets in the group's own stream
+	loadedBatch uint64 // 1 + the version of the batch from which the group was loaded; 0: none
+	isFenced    bool   // the group's own stream gets no more progress, so the table may use batches: see fence
 
-	replays  []*Request // that wait for the next progress
-	savedFor []*Request // and for the one under way
+	isDue      bool            // a round has asked for the next progress
+	progress   *group.Progress // not known to be stored yet; the progress is repeated until the outcome is known
+	progressID uuid.UUID       // the id of the event with that progress
+	isRewound  bool            // that progress is before the group's head, so the group is loaded again afterwards
+	savedAt    actor.Instant   // when the last progress was begun
+
+	isWriting     bool // a write, or a request that prepares a write, is under way
+	writeFailed   bool // the last write was not confirmed
+	writeFailedAt actor.Instant
+
+	waitedForReasons   bool // the next progress has already let reasons go first
+	reasonFailures     int  // how many appends of reasons have failed in a row
+	reasonsPausedUntil actor.Instant
+
+	awaitingNextSave []*Request // the requests whose change the next progress will have
+	awaitingThisSave []*Request // the requests whose change is in the progress that is under way
 }
 
 const (
+	// saveEvery is how often the progress of a group that has changed is saved.
 	saveEvery = actor.Second
-	// passEvery is how often a progress is saved that has only passed over events. A new leader reads these events
-	// again, and delivers none of them.
+	// passEvery is how often the progress of a group is saved that has only passed over unwanted events. A new leader
+	// reads these events again, and delivers none of them.
 	passEvery = 300 * saveEvery
-	// parkEvery is how often one is saved that parked events wait for.
+	// parkEvery is how often a progress is saved while parked events wait for a progress.
 	parkEvery = saveEvery / 10
 	// recordBytes is more than the record of a parked event takes in a transaction.
 	recordBytes = 320
 )
 
+// hasStoredProgress reports whether the table has loaded or stored any progress.
+func (s *saving) hasStoredProgress() bool { return s.nextVersion > 0 || s.loadedBatch > 0 }
+
 // awaitProgress lets a request that has changed the group wait until a progress with that change is stored.
-func (t *table) awaitProgress(env *actor.Env, e *Request) {
-	t.searches = slices.DeleteFunc(t.searches, func(o *Request) bool { return o == e })
-	e.sentAt = max(env.Now, 1)
-	t.replays = append(t.replays, e)
+func (t *table) awaitProgress(env *actor.Env, req *Request) {
+	t.stopAwaitingGateway(req)
+	req.markSent(env.Now)
+	t.awaitingNextSave = append(t.awaitingNextSave, req)
 }
 
-// isUnsaved says whether what consumers have done is not stored, and may be soon.
+// isUnsaved reports whether the group has changes that are not stored yet, and that may be stored soon.
 func (t *table) isUnsaved() bool {
-	if t.g == nil || t.failed || t.batches != nil && t.batches.refused {
+	batchFailed := t.batches != nil && t.batches.failed
+	if t.group == nil || t.writeFailed || batchFailed {
 		return false
 	}
-	changed, _, _ := t.g.Unsaved()
-	return changed || t.isDue || t.writing || t.progress != nil
+	changed, _, _ := t.group.Unsaved()
+	isSaving := t.isWriting || t.progress != nil
+	return changed || t.isDue || isSaving
 }
 
-// beginRound asks all groups that have changed for their progress, unless that was done in the last second.
+// beginRound asks all groups that have changed for their progress, unless the last round is less than saveEvery ago.
 func (c *Coordinator) beginRound(env *actor.Env) {
 	if env.Now-c.roundAt < saveEvery {
 		return
 	}
-	savesPasses := env.Now-c.passedAt >= passEvery
+	savesPasses := env.Now-c.passRoundAt >= passEvery
 	for _, t := range c.tables {
-		if t.g == nil {
+		if t.group == nil {
 			continue
 		}
-		changed, moved, _ := t.g.Unsaved()
+		changed, moved, _ := t.group.Unsaved()
 		if !changed && moved && savesPasses {
-			c.passedAt = env.Now
+			c.passRoundAt = env.Now
 		}
-		if changed || moved && (savesPasses || t.owesLastPass(env)) {
+		passIsDue := moved && (savesPasses || t.owesLastPass(env))
+		if changed || passIsDue {
 			t.isDue = true
 			c.roundAt = env.Now
 		}
 	}
 }
 
-// owesLastPass says whether the table is idle, and has saved nothing since then. A group whose workers come seldom
-// would otherwise read the same events again each time.
+// owesLastPass reports whether the table has become idle, and has saved nothing since then. Without that last save, a
+// group whose workers seldom ask would read the same unwanted events again each time.
 func (t *table) owesLastPass(env *actor.Env) bool {
-	idleAt := t.used + idleMax
+	idleAt := t.usedAt + idleMax
 	return t.savedAt < idleAt && idleAt <= env.Now
 }
 
-// hurry has all progress saved at once, since the node is about to stop.
-func (c *Coordinator) hurry() {
-	c.hurried = true
+// prepareStop takes a SaveRequest. From now on, all progress is saved at once.
+func (c *Coordinator) prepareStop(env *actor.Env, from actor.ID, req *Request) {
+	req.session = from
+	req.arrivedAt = env.Now
+	c.saveRequests = append(c.saveRequests, req)
+	c.isStopping = true
 	for _, t := range c.tables {
-		if t.g != nil {
-			_, moved, _ := t.g.Unsaved()
+		if t.group != nil {
+			_, moved, _ := t.group.Unsaved()
 			t.isDue = t.isDue || moved
 		}
 	}
 }
 
-// save begins the next append, if one is due. From format 7 on it leaves the progress to saveBatch.
-func (t *table) save(env *actor.Env) {
-	since := env.Now - t.savedAt
-	if t.g == nil || t.closed || !t.begun || t.writing || t.failed && env.Now-t.failedAt < retryAfter {
+// answerSaveRequests lets the node stop once no table has anything to save.
+func (c *Coordinator) answerSaveRequests(env *actor.Env) {
+	if len(c.saveRequests) == 0 || slices.ContainsFunc(c.tables, (*table).isUnsaved) {
 		return
 	}
-	changed, _, parked := t.g.Unsaved()
-	if first, list := t.g.Unrecorded(); t.progress == nil && len(list) > 0 {
-		t.record(env, first, list)
+	for _, req := range c.saveRequests {
+		c.answer(env, req, nil)
+	}
+	c.saveRequests = nil
+}
+
+// save begins the table's next write, if a write is due. From format 7 on, saveBatch appends the progress.
+func (t *table) save(env *actor.Env) {
+	if !t.mayWrite(env) {
 		return
 	}
 	if t.progress == nil {
-		isFirst := t.version == 0 && t.batch == 0
-		due := t.isDue || changed && (t.hurried || isFirst || env.Hooks.Buggify("dealer/save-at-once")) ||
-			parked && since >= parkEvery || len(t.replays) > 0
-		// A progress waits for the reasons of its parked events, but not for ever if new ones keep coming.
-		if len(t.g.Reasons()) > 0 && !(due && t.reasoned && (since >= saveEvery || t.hurried)) {
-			t.reasoned = true
-			if env.Now >= t.reasonsAt {
-				t.storeReasons(env)
-			}
-			return
-		}
-		if !due {
-			return
-		}
-		t.reasoned = false
-		t.isDue = false
-		t.progress, t.eventID = t.g.Progress(env.Now, t.savedTime(env)), event.NewTransactionID(env.Rand)
-		t.savedFor, t.replays, t.savedAt = t.replays, nil, env.Now
+		t.prepareProgress(env)
 	}
-	if !t.usesBatches {
-		t.writing, t.savedAt = true, env.Now
-		t.appendOwn(env, t.o.Bucket, group.ProgressStream(t.def), "progress", t.version, t.eventID,
+	switch {
+	case t.progress == nil:
+	case !t.usesBatches:
+		t.isWriting = true
+		t.savedAt = env.Now
+		t.appendOwn(env, t.opts.Bucket, group.ProgressStream(t.def), "progress", t.nextVersion, t.progressID,
 			[][]byte{t.progress.Encode()}, t.saved)
-	} else if !t.isFenced {
+	case !t.isFenced:
 		t.fence(env)
 	}
 }
 
-// savedTime returns the time for a progress. If that is in doubt, it is one that no leader will find to have passed:
-// delays may last longer than they were asked to, but never shorter.
+func (t *table) mayWrite(env *actor.Env) bool {
+	isInUse := t.isServing && !t.closed
+	isPaused := t.writeFailed && env.Now-t.writeFailedAt < retryAfter
+	return isInUse && !t.isWriting && !isPaused
+}
+
+// prepareProgress makes the next progress, if one is due. If records or reasons of parked events wait, prepareProgress
+// begins to store those instead.
+func (t *table) prepareProgress(env *actor.Env) {
+	if first, records := t.group.Unrecorded(); len(records) > 0 {
+		t.appendRecords(env, first, records)
+		return
+	}
+	isDue := t.isProgressDue(env)
+	// A progress waits for the reasons of its parked events, but not for ever if new reasons keep coming.
+	hasWaitedEnough := t.waitedForReasons && (env.Now-t.savedAt >= saveEvery || t.isStopping)
+	if len(t.group.Reasons()) > 0 && !(isDue && hasWaitedEnough) {
+		t.waitedForReasons = true
+		if env.Now >= t.reasonsPausedUntil {
+			t.storeReasons(env)
+		}
+		return
+	}
+	if !isDue {
+		return
+	}
+	t.waitedForReasons = false
+	t.isDue = false
+	t.progress = t.group.Progress(env.Now, t.savedTime(env))
+	t.progressID = event.NewTransactionID(env.Rand)
+	t.savedAt = env.Now
+	t.awaitingThisSave = t.awaitingNextSave
+	t.awaitingNextSave = nil
+}
+
+func (t *table) isProgressDue(env *actor.Env) bool {
+	if t.isDue {
+		return true
+	}
+	changed, _, parked := t.group.Unsaved()
+	savesAtOnce := t.isStopping || !t.hasStoredProgress()
+	if changed && (savesAtOnce || env.Hooks.Buggify("dealer/save-at-once")) {
+		return true
+	}
+	return parked && env.Now-t.savedAt >= parkEvery || len(t.awaitingNextSave) > 0
+}
+
+// savedTime returns the time to store in a progress. If the bucket's time is in doubt, the result is a time that no
+// leader will find to have passed: a delay may last longer than the consumer has asked for, but never shorter.
 func (t *table) savedTime(env *actor.Env) int64 {
 	if t.time.Doubt != event.ClockTrusted || t.time.Latest == 0 {
 		return event.TimestampMax
@@ -148,55 +200,66 @@ func (t *table) savedTime(env *actor.Env) int64 {
 	return t.time.Later(env.Now).Latest
 }
 
-// written notes the answer to an append.
-func (t *table) written(env *actor.Env, err error) {
-	t.writing, t.failed, t.failedAt = false, err != nil, env.Now
+// endWrite notes the outcome of a write.
+func (t *table) endWrite(env *actor.Env, err error) {
+	t.isWriting = false
+	t.writeFailed = err != nil
+	t.writeFailedAt = env.Now
 }
 
+// saved takes the answer to the append of the table's progress.
 func (t *table) saved(env *actor.Env, err error) {
-	t.written(env, err)
+	t.endWrite(env, err)
 	switch {
 	case t.closed:
 	case errors.Is(err, event.ErrWrongVersion):
 		env.Hooks.Sometimes("coordinator: another one has saved the group")
 		t.reopen(env)
-	case err == nil && t.isRewound:
+	case err != nil: // the same progress is appended again after a pause
+	case t.isRewound:
 		t.reopen(env)
-	case err == nil:
-		t.g.Stored(t.progress)
-		for _, e := range t.savedFor {
-			if e.Op == wire.OpUpdate || e.Op == wire.OpRetry {
-				t.answerIfLeading(env, e)
+	default:
+		t.group.Stored(t.progress)
+		for _, req := range t.awaitingThisSave {
+			if req.Op == wire.OpUpdate || req.Op == wire.OpRetry {
+				t.answerIfLeading(env, req)
 			} else {
-				t.answer(env, e, nil)
+				t.answer(env, req, nil)
 			}
 		}
-		t.version, t.progress, t.savedFor = t.version+1, nil, nil
+		t.nextVersion++
+		t.progress = nil
+		t.awaitingThisSave = nil
 	}
 }
 
-// record appends records of parked events. An earlier attempt, or an earlier leader, may have appended the same.
-func (t *table) record(env *actor.Env, first uint64, list []group.Parked) {
-	var payloads [][]byte
-	for _, parked := range list[:min(len(list), max(t.o.DataMax/recordBytes-1, 1))] {
-		payloads = append(payloads, parked.Encode())
+// appendRecords appends as many records of parked events as fit into a transaction. first is the number of the first
+// record. An earlier attempt, or an earlier leader, may have appended the same records.
+func (t *table) appendRecords(env *actor.Env, first uint64, records []group.Parked) {
+	countMax := max(t.opts.DataMax/recordBytes-1, 1)
+	records = records[:min(len(records), countMax)]
+	payloads := make([][]byte, len(records))
+	for i := range records {
+		payloads[i] = records[i].Encode()
 	}
-	t.writing = true
-	parked, last := event.Parked{Group: t.def.Name, Events: len(payloads)}, list[len(payloads)-1]
-	parked.Last = event.Dealt{Receipt: event.Receipt{Ref: last.Ref}, Tries: last.Tries, Cause: last.Cause}
-	stream, id := group.ParkedStream(t.def), event.NewTransactionID(env.Rand)
-	t.appendOwn(env, t.o.Bucket, stream, "parked", first, id, payloads, func(env *actor.Env, err error) {
-		next := first + uint64(len(payloads))
-		if err == nil {
-			env.Hooks.Observe(&parked)
-		}
-		if wrong := (*event.VersionError)(nil); errors.As(err, &wrong) {
-			env.Hooks.Sometimes("coordinator: parked events were recorded before")
-			next, err = uint64(wrong.Next), nil
-		}
-		t.written(env, err)
-		if err == nil && !t.closed && !t.g.Recorded(next) {
-			t.reopen(env)
-		}
-	})
+	last := records[len(records)-1]
+	fact := &event.Parked{Group: t.def.Name, Events: len(records)}
+	fact.Last = event.Dealt{Receipt: event.Receipt{Ref: last.Ref}, Tries: last.Tries, Cause: last.Cause}
+	t.isWriting = true
+	id := event.NewTransactionID(env.Rand)
+	t.appendOwn(env, t.opts.Bucket, group.ParkedStream(t.def), "parked", first, id, payloads,
+		func(env *actor.Env, err error) {
+			recorded := first + uint64(len(payloads))
+			if err == nil {
+				env.Hooks.Observe(fact)
+			} else if wrong, ok := errors.AsType[*event.VersionError](err); ok {
+				env.Hooks.Sometimes("coordinator: parked events were recorded before")
+				recorded = uint64(wrong.Next)
+				err = nil
+			}
+			t.endWrite(env, err)
+			if err == nil && !t.closed && !t.group.Recorded(recorded) {
+				t.reopen(env)
+			}
+		})
 }

@@ -8,24 +8,33 @@ import (
 	"sierradb/core/event"
 )
 
-// Parked events are numbered, and each is recorded as the event with that version of a stream of its own. It stands in
-// a Progress before it is recorded: so whoever leads next records the same under the same number, and none is parked
-// twice or lost.
+// parking is the list of a group's parked events.
+//
+// Parked events are numbered from 0. The record of each is appended to the group's [ParkedStream], with the number as
+// its version. A parked event is in a committed Progress before it is recorded. The next leader therefore records the
+// same event under the same number, and no event is parked twice or lost.
+//
+// The numbers keep these orders:
+//
+//	replayed <= replayTo <= end
+//	replayed <= recorded <= committed <= end
 type parking struct {
-	recorded uint64   // so many are in their stream
-	list     []Parked // those that follow
-	stored   uint64   // all below this number are recorded, or in a Progress that is committed
-	replayed uint64   // all below it have come back, or were removed
-	replayTo uint64   // and all below this one shall
-	open     int      // of those that have come back
-	removed  spans    // from replayed on: those that were replayed singly, discarded or acknowledged late
-	reasons  []Reason // that are not stored yet, by number
-	// recent has the events with the last numbers. Any repeated acknowledgement looks for its event, so that must cost
-	// no read.
+	recorded   uint64   // the events below this number have their records in the stream
+	unrecorded []Parked // the events from recorded on
+	committed  uint64   // the events below this number are recorded, or are in a committed Progress
+	reasons    []Reason // the reasons that are not stored yet, ordered by number
+
+	replayed     uint64 // the events below this number were opened again, or removed
+	replayTo     uint64 // the events from replayed up to this number are waiting to be opened again
+	openReplayed int    // how many replayed events are open
+	removed      spans  // the numbers from replayed on that were replayed singly, discarded or acknowledged late
+
+	// recent has the events with the last numbers. Each repeated acknowledgement looks for its event among the parked
+	// events, so that search must not read from the disk.
 	recent []event.Ref
 }
 
-// RecentMax is among how many of the last parked events a late acknowledgement finds its own.
+// RecentMax is how many of the last parked events a late acknowledgement can find.
 const RecentMax = 1024
 
 // Parked is the record of a parked event.
@@ -33,56 +42,94 @@ type Parked struct {
 	event.Ref
 	Tries  int
 	Cause  event.Cause
-	Reason uint64 // 1 + the sequence of its reason in the bucket's own partition; 0: none is stored
+	Reason uint64 // 1 + the sequence of the reason in the bucket's own partition; 0: no reason is stored
 }
 
-// Reason is what a consumer has said of the parked event with a number.
+// Reason is what a consumer has said about the failure of a parked event.
 type Reason struct {
-	Number  uint64
+	Number  uint64 // of the parked event
 	Subject deletion.Subject
 	Text    string
 }
 
-func (p *parking) end() uint64 { return p.recorded + uint64(len(p.list)) }
+// end returns the number that the next parked event gets.
+func (p *parking) end() uint64 { return p.recorded + uint64(len(p.unrecorded)) }
 
 // count returns how many events are parked.
-func (p *parking) count() uint64 { return p.removed.others(p.replayTo, p.end()) }
+func (p *parking) count() uint64 { return p.removed.countAbsent(p.replayTo, p.end()) }
 
-// skipRemoved lets the list begin behind the removed events at its head, so that these take no room.
-func (p *parking) skipRemoved() {
-	if len(p.removed) == 0 || p.removed[0].From != p.replayed {
-		return
-	}
-	first := &p.removed[0]
-	first.From = min(first.To, p.recorded)
-	p.replayed, p.replayTo = first.From, max(p.replayTo, first.From)
-	if first.From == first.To {
-		p.removed = p.removed[1:]
-	}
-}
-
-func (g *Group) park(it *item, cause event.Cause, reason string) {
-	s, p := it.stream, &g.parking
-	g.finish(it)
-	s.items = slices.DeleteFunc(s.items, func(o *item) bool { return o == it })
+// park finishes an open event, and adds the event to the parked events. The caller schedules the stream.
+func (g *Group) park(e *openEvent, cause event.Cause, reason string) {
+	s := e.stream
+	g.finish(e)
+	s.events = slices.DeleteFunc(s.events, func(other *openEvent) bool { return other == e })
+	p := &g.parking
 	if reason != "" {
 		subject := deletion.Subject{
-			Numbered: deletion.Numbered(it.Ref), Stream: s.key, Version: it.version, At: deletion.MarkOf(it.place),
+			Numbered: deletion.Numbered(e.Ref), Stream: s.key, Version: e.version, At: deletion.MarkOf(e.place),
 		}
-		p.reasons = append(p.reasons, Reason{p.end(), subject, reason})
+		p.reasons = append(p.reasons, Reason{Number: p.end(), Subject: subject, Text: reason})
 	}
-	p.list = append(p.list, Parked{Ref: it.Ref, Tries: it.tries, Cause: cause})
-	p.recent = append(p.recent[max(len(p.recent)+1-RecentMax, 0):], it.Ref)
+	p.unrecorded = append(p.unrecorded, Parked{Ref: e.Ref, Tries: e.tries, Cause: cause})
+	excess := max(len(p.recent)+1-RecentMax, 0)
+	p.recent = append(p.recent[excess:], e.Ref)
 }
 
-// MissingRecords returns the numbers of the records that a resumed group wants to Remember.
+// Parked returns how many events are parked, the span of their numbers, and the first number that is not recorded.
+func (g *Group) Parked() (count uint64, numbers Span, recorded uint64) {
+	p := &g.parking
+	return p.count(), Span{p.replayTo, p.end()}, p.recorded
+}
+
+// NthParked returns the number of the parked event that has n parked events before it. If there is no such event, the
+// result is the end of all numbers.
+func (g *Group) NthParked(n uint64) uint64 {
+	p := &g.parking
+	return min(p.removed.nthAbsent(p.replayTo, min(n, p.end())), p.end())
+}
+
+// ParkedBefore returns how many parked events have a lower number.
+func (g *Group) ParkedBefore(number uint64) uint64 {
+	p := &g.parking
+	return p.removed.countAbsent(p.replayTo, min(max(number, p.replayTo), p.end()))
+}
+
+// IsParked reports whether the event that was parked with a number is still parked.
+func (g *Group) IsParked(number uint64) bool {
+	p := &g.parking
+	return number >= p.replayTo && number < p.end() && !p.removed.contains(number)
+}
+
+// ParkedFrom returns the events from a number on, or nil if the event with that number is recorded.
+func (g *Group) ParkedFrom(number uint64) []Parked {
+	if p := &g.parking; number >= p.recorded {
+		return p.unrecorded[number-p.recorded:]
+	}
+	return nil
+}
+
+// FindRecent returns the number of an event that is parked, if the event is among the last RecentMax.
+func (g *Group) FindRecent(ref event.Ref) (number uint64, found bool) {
+	p := &g.parking
+	for i, recent := range slices.Backward(p.recent) {
+		if recent == ref {
+			number = p.end() - uint64(len(p.recent)-i)
+			return number, g.IsParked(number)
+		}
+	}
+	return 0, false
+}
+
+// MissingRecords returns the numbers of the records that a resumed group needs for FindRecent. The caller reads these
+// records, and passes them to Remember.
 func (g *Group) MissingRecords() Span {
 	p := &g.parking
-	to := p.end() - uint64(len(p.recent))
-	return Span{min(max(p.replayTo, p.end()-min(p.end(), RecentMax)), to), to}
+	firstKnown := p.end() - uint64(len(p.recent))
+	firstWanted := max(p.replayTo, p.end()-min(p.end(), RecentMax))
+	return Span{min(firstWanted, firstKnown), firstKnown}
 }
 
-// Remember takes those records.
+// Remember takes the records that MissingRecords has named.
 func (g *Group) Remember(records []Parked) {
 	refs := make([]event.Ref, len(records))
 	for i := range records {
@@ -91,22 +138,11 @@ func (g *Group) Remember(records []Parked) {
 	g.parking.recent = append(refs, g.parking.recent...)
 }
 
-// FindRecent returns the number of an event that is parked, if it is among the last ones.
-func (g *Group) FindRecent(ref event.Ref) (number uint64, found bool) {
-	p := &g.parking
-	for i, o := range slices.Backward(p.recent) {
-		if o == ref {
-			number = p.end() - uint64(len(p.recent)-i)
-			return number, g.IsParked(number)
-		}
-	}
-	return 0, false
-}
-
-// Reasons returns those that are not stored yet, in order. Their events are not recorded until they are Settled.
+// Reasons returns the reasons that are not stored yet, in order. An event with such a reason is not recorded until
+// Settled is called for the event.
 func (g *Group) Reasons() []Reason { return g.parking.reasons }
 
-// ReasonOf returns the text of one of them, "" if the event with that number has none among them.
+// ReasonOf returns the reason of a parked event if that reason is not stored yet, and "" otherwise.
 func (g *Group) ReasonOf(number uint64) string {
 	if i, found := g.parking.findReason(number); found {
 		return g.parking.reasons[i].Text
@@ -118,148 +154,36 @@ func (p *parking) findReason(number uint64) (int, bool) {
 	return slices.BinarySearchFunc(p.reasons, number, func(r Reason, n uint64) int { return cmp.Compare(r.Number, n) })
 }
 
-// Settled says where the reason of a parked event is stored, as [Parked.Reason] does.
+// Settled tells the group where the reason of a parked event is stored, in the form of [Parked.Reason].
 func (g *Group) Settled(number, reason uint64) {
 	p := &g.parking
 	if i, found := p.findReason(number); found {
-		p.reasons, p.list[number-p.recorded].Reason = slices.Delete(p.reasons, i, i+1), reason
+		p.reasons = slices.Delete(p.reasons, i, i+1)
+		p.unrecorded[number-p.recorded].Reason = reason
 	}
 }
 
-// Unrecorded returns the parked events that are to be recorded now, and the number of the first.
+// Unrecorded returns the parked events that may be recorded now, and the number of the first.
 func (g *Group) Unrecorded() (first uint64, list []Parked) {
 	p := &g.parking
-	to := p.stored
+	to := p.committed
 	if len(p.reasons) > 0 {
 		to = min(to, p.reasons[0].Number)
 	}
-	return p.recorded, p.list[:to-p.recorded]
+	return p.recorded, p.unrecorded[:to-p.recorded]
 }
 
-// Recorded says how many parked events their stream has. It returns false if the group knows of fewer: then another
-// leader has gone on.
+// Recorded tells the group that its ParkedStream has n records. It returns false if that number does not fit the state
+// of the group, which means that another leader has taken over.
 func (g *Group) Recorded(n uint64) bool {
 	p := &g.parking
-	if n < p.recorded || n > p.stored {
+	if n < p.recorded || n > p.committed {
 		return false
 	}
-	p.list, p.recorded, g.changed = slices.Delete(p.list, 0, int(n-p.recorded)), n, true
+	p.unrecorded = slices.Delete(p.unrecorded, 0, int(n-p.recorded))
+	p.recorded = n
 	p.reasons = slices.DeleteFunc(p.reasons, func(r Reason) bool { return r.Number < n })
 	p.skipRemoved()
-	return true
-}
-
-// Parked returns how many events are parked, the numbers between which they stand, and which of these are recorded.
-func (g *Group) Parked() (count uint64, numbers Span, recorded uint64) {
-	p := &g.parking
-	return p.count(), Span{p.replayTo, p.end()}, p.recorded
-}
-
-// NthParked returns the number of the parked event that has n others before it, or the end of all numbers.
-func (g *Group) NthParked(n uint64) uint64 {
-	p := &g.parking
-	return min(p.removed.nthOther(p.replayTo, min(n, p.end())), p.end())
-}
-
-// ParkedBefore returns how many parked events have a lower number.
-func (g *Group) ParkedBefore(number uint64) uint64 {
-	p := &g.parking
-	return p.removed.others(p.replayTo, min(max(number, p.replayTo), p.end()))
-}
-
-// IsParked says whether the event that was parked with a number still is.
-func (g *Group) IsParked(number uint64) bool {
-	p := &g.parking
-	return number >= p.replayTo && number < p.end() && p.removed.others(number, number+1) == 1
-}
-
-// ParkedFrom returns the events from a number on, if none of them is recorded yet.
-func (g *Group) ParkedFrom(number uint64) []Parked {
-	if p := &g.parking; number >= p.recorded {
-		return p.list[number-p.recorded:]
-	}
-	return nil
-}
-
-// SpansMax is how many runs of removed events may stand between the parked ones, since a Progress names each.
-func (g *Group) SpansMax() int { return max(g.o.Window/4, 1) }
-
-// Unpark removes parked events by their numbers. It removes none and returns false if that would take more than
-// SpansMax.
-func (g *Group) Unpark(numbers ...uint64) bool {
-	p := g.parking
-	p.removed = slices.Clone(p.removed)
-	for _, n := range numbers {
-		p.removed = p.removed.with(Span{n, n + 1})
-	}
-	p.skipRemoved()
-	if len(p.removed) > max(g.SpansMax(), len(g.parking.removed)) {
-		return false
-	}
-	g.parking, g.changed = p, true
-	return true
-}
-
-// Discard removes all parked events, and returns how many they were.
-func (g *Group) Discard() uint64 {
-	p := &g.parking
-	n := p.count()
-	if n > 0 {
-		p.removed, g.changed = p.removed.with(Span{p.replayTo, p.end()}), true
-		p.skipRemoved()
-	}
-	return n
-}
-
-// Replay asks for all parked events to be delivered again, and returns how many they are.
-func (g *Group) Replay() uint64 {
-	p := &g.parking
-	n := p.count()
-	p.replayTo, g.changed = p.end(), true
-	return n
-}
-
-// ReplayMax is how many replayed events may be open. They can't be left in the log, so they take no more than half of
-// the window: else a delay of one could stop all streams.
-func (g *Group) ReplayMax() int { return g.o.Window / 2 }
-
-// ReplayRoom is how many more may be.
-func (g *Group) ReplayRoom() int { return min(g.Room(), max(g.ReplayMax()-g.parking.open, 0)) }
-
-// Replaying returns the numbers of the parked events that the group wants back now.
-func (g *Group) Replaying() (from uint64, n int) {
-	p := &g.parking
-	to := min(p.replayTo, p.recorded)
-	if len(p.removed) > 0 {
-		to = min(to, p.removed[0].From)
-	}
-	if to > p.replayed {
-		n = int(min(to-p.replayed, uint64(g.ReplayRoom()), refillMax))
-	}
-	return p.replayed, n
-}
-
-// Revive takes the next of these.
-func (g *Group) Revive(ev Event) {
-	g.parking.replayed++
-	g.parking.skipRemoved()
-	g.Reopen(ev)
-}
-
-// Reopen takes an event that is parked no more. It gets all tries anew, before the later events of its stream that
-// nobody has had.
-func (g *Group) Reopen(ev Event) {
 	g.changed = true
-	if ev.Fate == event.Trimmed {
-		g.missed++
-		return
-	}
-	s := g.streamOf(ev.Event)
-	at := len(s.items)
-	for at > s.out && s.items[at-1].tries == 0 && s.items[at-1].place.Compare(ev.Place) > 0 {
-		at--
-	}
-	g.add(s, at, ev).replayed = true
-	g.parking.open++
-	g.put(s)
+	return true
 }

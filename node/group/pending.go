@@ -8,59 +8,62 @@ import (
 	"sierradb/core/event"
 )
 
-// What a group waits for: its leased and delayed events, and why their last tries have failed.
+// This file shows an operator the leased and delayed events and why their last tries have failed, and ends delays.
 
 // noteFailure replaces what is known of an event's last failure.
-func (g *Group) noteFailure(it *item, cause event.Cause) {
-	it.cause = cause
-	g.setReason(it, "")
+func (g *Group) noteFailure(e *openEvent, cause event.Cause) {
+	e.cause = cause
+	g.setReason(e, "")
 }
 
-func (g *Group) setReason(it *item, reason string) {
-	g.reasonBytes += len(reason) - len(it.reason)
-	it.reason = reason
+func (g *Group) setReason(e *openEvent, reason string) {
+	g.reasonBytes += len(reason) - len(e.reason)
+	e.reason = reason
 }
 
 // Explain keeps the reason for the failure that [Group.Fail] has just taken, if the event is still open.
 func (g *Group) Explain(ref event.Ref, reason string) {
-	if it := g.open[ref]; it != nil {
-		g.setReason(it, strings.Clone(reason))
+	if e := g.open[ref]; e != nil {
+		g.setReason(e, strings.Clone(reason))
 	}
 }
 
-// ReasonBytes is the size of the reasons of the open events.
+// ReasonBytes returns the size of the reasons of all open events.
 func (g *Group) ReasonBytes() int { return g.reasonBytes }
+
+// IsMostlyDelayed reports whether more streams are delayed than leased.
+func (g *Group) IsMostlyDelayed() bool { return g.delayed.Len() > g.leased.Len() }
 
 // Pending returns the first event of each stream that is leased or delayed, in the order of the log.
 func (g *Group) Pending(now actor.Instant) []event.Dealt {
-	var firsts []*item
-	for _, e := range slices.Concat(g.held, g.delayed) {
-		candidates := e.items[:max(e.out, 1)]
-		if i := slices.IndexFunc(candidates, func(it *item) bool { return !it.done }); i >= 0 {
+	var firsts []*openEvent
+	for _, s := range slices.Concat(g.leased, g.delayed) {
+		candidates := s.events[:max(s.leased, 1)]
+		if i := slices.IndexFunc(candidates, func(e *openEvent) bool { return !e.ackedLate }); i >= 0 {
 			firsts = append(firsts, candidates[i])
 		}
 	}
-	slices.SortFunc(firsts, func(a, b *item) int { return a.place.Compare(b.place) })
+	slices.SortFunc(firsts, compareByPlace)
 	list := make([]event.Dealt, len(firsts))
-	for i, it := range firsts {
+	for i, e := range firsts {
 		list[i] = event.Dealt{
-			Receipt: event.Receipt{Ref: it.Ref, Group: g.o.ID, CRC: it.place.CRC}, Tries: it.tries,
-			Cause: it.cause, Reason: it.reason, Pending: true, Due: max(it.stream.due-now, 0),
+			Receipt: event.Receipt{Ref: e.Ref, Group: g.opts.ID, CRC: e.place.CRC}, Tries: e.tries,
+			Cause: e.cause, Reason: e.reason, Pending: true, Due: max(e.stream.due-now, 0),
 		}
-		if it.stream.out > 0 {
-			list[i].Consumer = it.stream.consumer
+		if e.stream.leased > 0 {
+			list[i].Consumer = e.stream.consumer
 		}
 	}
 	return list
 }
 
-// Holders returns the consumers who hold events. Their idle times count from the last renewal of a lease.
+// Holders returns the consumers who hold events. A consumer's idle time counts from the last renewal of a lease.
 func (g *Group) Holders(now actor.Instant) []event.Consumer {
 	var all event.GroupState
-	for _, e := range g.held {
-		c := event.Consumer{Name: e.consumer, Idle: now - e.renewed}
-		for _, it := range e.items[:e.out] {
-			if !it.done {
+	for _, s := range g.leased {
+		c := event.Consumer{Name: s.consumer, Idle: now - s.renewed}
+		for _, e := range s.events[:s.leased] {
+			if !e.ackedLate {
 				c.Pending++
 			}
 		}
@@ -69,17 +72,17 @@ func (g *Group) Holders(now actor.Instant) []event.Consumer {
 	return all.Consumers
 }
 
-// Retry ends the delay of an event, and says whether it had one. The event keeps its tries.
+// Retry ends the delay of an event, and reports whether the event was delayed. The count of its tries stays.
 func (g *Group) Retry(r event.Receipt, now actor.Instant) bool {
-	it, _, _ := g.find(r)
-	return it != nil && g.endDelay(it, now)
+	e, _, _ := g.find(r)
+	return e != nil && g.endDelay(e, now)
 }
 
-// RetryAll ends all delays, and returns how many events had one.
+// RetryAll ends all delays, and returns how many events were delayed.
 func (g *Group) RetryAll(now actor.Instant) (count uint64) {
 	for _, s := range g.all {
-		for _, it := range s.items {
-			if g.endDelay(it, now) {
+		for _, e := range s.events {
+			if g.endDelay(e, now) {
 				count++
 			}
 		}
@@ -87,15 +90,15 @@ func (g *Group) RetryAll(now actor.Instant) (count uint64) {
 	return count
 }
 
-func (g *Group) endDelay(it *item, now actor.Instant) bool {
-	if it.notBefore <= now {
+func (g *Group) endDelay(e *openEvent, now actor.Instant) bool {
+	if e.notBefore <= now {
 		return false
 	}
-	if it.stream.waitEnd == it.notBefore {
-		it.stream.waitEnd = now
+	if e.stream.waitEnd == e.notBefore {
+		e.stream.waitEnd = now
 	}
-	it.notBefore = 0
+	e.notBefore = 0
 	g.changed = true
-	g.put(it.stream)
+	g.schedule(e.stream)
 	return true
 }

@@ -7,89 +7,99 @@ import (
 	"sierradb/core/event"
 )
 
-// Progress is what the next leader needs to go on. It says where events are, and nothing of their content.
+// Progress is what the next leader needs to resume a group. It says where events are, and nothing of their content.
 type Progress struct {
-	Head  event.Place // all events up to it are done or parked, but those of Open
-	Saved int64       // milliseconds since 1970
-	Open  []Open      // those of a stream in the order of its queue
+	Head  event.Place // all events up to this place are finished, except those in Open
+	Saved int64       // when the progress was made, in milliseconds since 1970
+	Open  []Open      // the events of one stream are in the order in which they are handed out
 
-	Recorded, Replayed, ReplayTo uint64   // numbers of parked events: see parking
-	Parking                      []Parked // those from Recorded on
-	Removed                      []Span   // those from Replayed on that are parked no more
-	Missed                       uint64   // events that were trimmed before they were done
-	// Revision is that of the group's filter. Whoever goes on from here must not use an earlier filter.
+	Recorded, Replayed, ReplayTo uint64   // numbers of parked events: see the type parking
+	Parking                      []Parked // the parked events from Recorded on
+	Removed                      []Span   // the numbers from Replayed on whose events are no longer parked
+	Missed                       uint64   // how many events were trimmed before they were done
+	// Revision is the revision of the group's filter. A leader that resumes here must not use an earlier filter.
 	Revision uint64
 }
 
-// Open is an event that is not done. With Rest it stands for all wanted events of its stream from version From on
-// instead.
+// Open is an entry of a Progress. It stands for one open event or, if Rest is set, for all wanted events of that
+// event's stream from the version From on.
 type Open struct {
 	event.Ref
 	Tries             int
-	Delay             actor.Instant // what was left of it at Progress.Saved
-	Waits             bool          // a consumer has asked for that delay, and the event has not failed
+	Delay             actor.Instant // what was left of the event's delay at Progress.Saved
+	Waits             bool          // a consumer has asked for the delay, and the event has not failed
 	Replayed, Suspect bool
-	Gap               bool // a later event of its stream is finished
+	Gap               bool // a later event of the stream is finished
 	Rest              bool
 	From              event.Version
 }
 
-// Unsaved says what a Progress would have that the last one lacks: anything that consumers have done, at least another
-// head, or parked events, which wait for it.
+// Unsaved reports what the next Progress would have that the last Progress lacks. changed stands for anything that
+// consumers or operators have done, moved for a later head, and parked for parked events, which can't be recorded
+// before a Progress has them.
 func (g *Group) Unsaved() (changed, moved, parked bool) {
-	return g.changed, g.moved, g.parking.stored < g.parking.end()
+	return g.changed, g.moved, g.parking.committed < g.parking.end()
 }
 
-// Progress returns how far the group is. Events that were only read ahead are left to be read again, so that its size
-// goes by what consumers have and what has failed.
+// Progress returns how far the group is. Events that were only read ahead are left out, and the next leader reads them
+// again. So the size of the result depends only on the events that consumers hold or that have failed.
 func (g *Group) Progress(now actor.Instant, wall int64) *Progress {
-	k := &g.parking
+	parked := &g.parking
 	p := &Progress{
-		Head: g.head, Saved: wall, Recorded: k.recorded, Replayed: k.replayed, ReplayTo: k.replayTo,
-		Parking: slices.Clone(k.list), Removed: slices.Clone(k.removed), Missed: g.missed, Revision: g.o.Revision,
+		Head: g.head, Saved: wall, Missed: g.missed, Revision: g.opts.Revision,
+		Recorded: parked.recorded, Replayed: parked.replayed, ReplayTo: parked.replayTo,
+		Parking: slices.Clone(parked.unrecorded), Removed: slices.Clone(parked.removed),
 	}
 	for _, s := range g.all {
-		rest := Open{Rest: s.rest != nil}
-		if rest.Rest {
-			rest.Ref, rest.From = event.Ref{Partition: s.partition, Sequence: s.rest.anchor}, s.rest.from
-		}
-		for i, it := range s.items {
-			tries := it.tries
-			if i < s.out { // the next leader takes the event from its consumer, which is no failure
-				tries--
-			}
-			switch {
-			case it.done:
-			case it.place.Compare(g.touched) > 0:
-				p.Head = g.touched
-				if it.version < rest.From {
-					rest.Ref, rest.From = it.Ref, it.version
-				}
-			default:
-				p.Open = append(p.Open, Open{
-					Ref: it.Ref, Tries: tries, Delay: max(it.notBefore-now, 0), Replayed: it.replayed, Suspect: it.suspect,
-					Gap: it.gap, Waits: it.notBefore > now && it.notBefore == s.waitEnd,
-				})
-			}
-		}
-		if rest.Rest {
-			p.Open = append(p.Open, rest)
-		}
+		g.addToProgress(p, s, now)
 	}
-	g.changed, g.moved = false, false
+	g.changed = false
+	g.moved = false
 	return p
 }
 
-// Stored says that a Progress of the group is committed.
-func (g *Group) Stored(p *Progress) { g.parking.stored = p.Recorded + uint64(len(p.Parking)) }
+// addToProgress adds the open events of a stream to a progress.
+func (g *Group) addToProgress(p *Progress, s *stream, now actor.Instant) {
+	var rest Open
+	if s.rest != nil {
+		rest = Open{Ref: event.Ref{Partition: s.partition, Sequence: s.rest.anchor}, Rest: true, From: s.rest.from}
+	}
+	for i, e := range s.events {
+		tries := e.tries
+		if i < s.leased { // the next leader takes the event from its consumer, which is no failure
+			tries--
+		}
+		switch {
+		case e.ackedLate:
+		case e.place.Compare(g.touched) > 0: // the event was only read ahead
+			p.Head = g.touched
+			if e.version < rest.From {
+				rest.Ref = e.Ref
+				rest.From = e.version
+			}
+		default:
+			p.Open = append(p.Open, Open{
+				Ref: e.Ref, Tries: tries, Replayed: e.replayed, Suspect: e.suspect, Gap: e.beforeGap,
+				Delay: max(e.notBefore-now, 0), Waits: e.notBefore > now && e.notBefore == s.waitEnd,
+			})
+		}
+	}
+	if rest.Rest {
+		p.Open = append(p.Open, rest)
+	}
+}
 
-// Resume returns a group that goes on from a Progress. Before anything else, it must get each of the open events with
-// [Group.Restore], in order.
+// Stored tells the group that one of its progresses is committed.
+func (g *Group) Stored(p *Progress) { g.parking.committed = p.Recorded + uint64(len(p.Parking)) }
+
+// Resume returns a group that goes on from a Progress. Before any other use of the group, the caller must pass each
+// entry of p.Open to [Group.Restore], in order.
 func Resume(o Options, p *Progress) *Group {
 	g := New(o, p.Head)
-	g.changed, g.missed = false, p.Missed
+	g.changed = false
+	g.missed = p.Missed
 	g.parking = parking{
-		recorded: p.Recorded, list: slices.Clone(p.Parking), replayed: p.Replayed, replayTo: p.ReplayTo,
+		recorded: p.Recorded, unrecorded: slices.Clone(p.Parking), replayed: p.Replayed, replayTo: p.ReplayTo,
 		removed: slices.Clone(p.Removed),
 	}
 	g.Stored(p)
@@ -97,34 +107,49 @@ func Resume(o Options, p *Progress) *Group {
 	return g
 }
 
-// Restore takes an open event of a Progress, which was saved so long ago. Whoever had it may have been through with it
-// a moment later: so it is neither kept for that consumer nor parked, but handed out again.
-func (g *Group) Restore(o *Open, ev Event, now, ago actor.Instant) {
-	s := g.streamOf(ev.Event)
-	if o.Rest {
-		if ev.Version > o.From { // older releases may name a later event, so it is unknown where the rest begins
-			ev.Place = event.Place{}
-		}
-		g.leave(s, o.Sequence, ev.Place, o.From)
-		s.rest.end, s.rest.resumed = o.From, true
-	} else if ev.Fate == event.Trimmed {
+// Restore takes an entry of a Progress, and the event that the entry names. age is the time since the Progress was
+// saved. A consumer may have acknowledged the event just after that save. The event is therefore neither kept for that
+// consumer nor parked, but handed out again.
+func (g *Group) Restore(o *Open, ev Event, now, age actor.Instant) {
+	s := g.ensureStream(ev.Event)
+	switch {
+	case o.Rest:
+		g.restoreRest(s, o, ev)
+	case ev.Fate == event.Trimmed:
 		g.missed++
-	} else {
-		it := g.add(s, len(s.items), ev)
-		it.dealt = true
-		it.gap = o.Gap
-		if o.Replayed {
-			g.parking.open++
-		}
-		it.tries, it.replayed, it.suspect = o.Tries, o.Replayed, o.Suspect
-		if o.Delay > ago {
-			it.notBefore = now + o.Delay - ago
-		}
-		if o.Waits {
-			s.waitEnd = now + o.Delay - ago
-		} else if o.Delay > 0 {
-			it.cause = event.Failed
-		}
+	default:
+		g.restoreEvent(s, o, ev, now, age)
 	}
-	g.put(s)
+	g.schedule(s)
+}
+
+func (g *Group) restoreRest(s *stream, o *Open, anchor Event) {
+	place := anchor.Place
+	if anchor.Version > o.From { // older releases may name a later event, so it is unknown where the rest begins
+		place = event.Place{}
+	}
+	g.beginRest(s, o.Sequence, place, o.From)
+	s.rest.end = o.From
+	s.rest.resumed = true
+}
+
+func (g *Group) restoreEvent(s *stream, o *Open, ev Event, now, age actor.Instant) {
+	e := g.insert(s, len(s.events), ev)
+	e.dealt = true
+	e.beforeGap = o.Gap
+	e.tries = o.Tries
+	e.suspect = o.Suspect
+	e.replayed = o.Replayed
+	if o.Replayed {
+		g.parking.openReplayed++
+	}
+	delayEnd := now + o.Delay - age
+	if o.Delay > age {
+		e.notBefore = delayEnd
+	}
+	if o.Waits {
+		s.waitEnd = delayEnd
+	} else if o.Delay > 0 {
+		e.cause = event.Failed
+	}
 }

@@ -2,33 +2,37 @@ package group
 
 import "sierradb/core/event"
 
-// A delayed stream leaves its later events in the log, so that it takes no room from the others. They are read again,
-// by version, when it has come to them.
+// A delayed stream leaves its later events in the log, so that it takes no room from other streams. When the stream has
+// no more events in memory, the group asks for a refill: the coordinator reads the next events again, by version.
 
-// rest stands for the open events of a stream that are not in its queue: all wanted ones from a version on, up to the
+// rest stands for the open events of a stream that are not in memory: all wanted events from a version on, up to the
 // head of the group.
 type rest struct {
-	from, end event.Version  // none from end on has been offered since the group was made or resumed
-	anchor    event.Sequence // of any event of the stream, by which a Progress names it
-	place     event.Place    // no event from version from on stands before it
-	// A Progress does not say where a rest ends. For the lag, length is that of the stream, once it is Measured.
+	from   event.Version
+	end    event.Version  // no event from this version on has been offered since the group was made or resumed
+	anchor event.Sequence // of any event of the stream; a Progress names the stream by that event
+	place  event.Place    // no event of the rest is before this place
+
+	// A Progress does not say where a rest ends. So the lag of a resumed rest is computed from the length of the stream.
 	resumed bool
-	length  event.Version
+	length  event.Version // 0 until Group.Measured is called
 }
 
-// lag is how many events the rest has at most. One that is not measured yet counts as one.
+func (r *rest) isUnmeasured() bool { return r.resumed && r.length == 0 }
+
+// lag returns how many events the rest has at most. A rest that is not measured yet counts as at least one event.
 func (r *rest) lag() uint64 {
-	if r.resumed && r.length == 0 {
+	if r.isUnmeasured() {
 		return uint64(max(r.end, r.from+1) - r.from)
 	}
 	return uint64(max(r.end, r.length, r.from) - r.from)
 }
 
-// Unmeasured returns the streams of which the group can't tell the lag, since an earlier leader has left their events
-// in the log.
+// Unmeasured returns the streams whose lag the group can't tell, because an earlier leader has left their events in the
+// log.
 func (g *Group) Unmeasured() (streams []event.Source) {
 	for _, s := range g.all {
-		if s.rest != nil && s.rest.resumed && s.rest.length == 0 {
+		if s.rest != nil && s.rest.isUnmeasured() {
 			key := s.key
 			streams = append(streams, event.Source{Partition: s.partition, Stream: &key})
 		}
@@ -36,40 +40,63 @@ func (g *Group) Unmeasured() (streams []event.Source) {
 	return streams
 }
 
-// Measured takes the length of one of them.
+// Measured takes the length of a stream that Unmeasured has returned.
 func (g *Group) Measured(key event.StreamKey, length event.Version) {
 	if s := g.streams[key]; s != nil && s.rest != nil {
 		s.rest.length = length
 	}
 }
 
-// refillMax is how many events of a rest are asked for at a time.
-const refillMax = 256
-
-func (g *Group) leave(s *stream, anchor event.Sequence, at event.Place, from event.Version) {
+// beginRest lets the rest of a stream begin at a version, and makes that rest if the stream has none.
+func (g *Group) beginRest(s *stream, anchor event.Sequence, at event.Place, from event.Version) {
 	if s.rest == nil {
 		s.rest = &rest{end: from + 1}
-		g.left++
+		g.rests++
 	}
-	s.rest.from, s.rest.anchor, s.rest.place = from, anchor, at
+	s.rest.from = from
+	s.rest.anchor = anchor
+	s.rest.place = at
 }
 
-// shed leaves all events of a stream in the log that can be found there again, but its first. The log would not say
-// that an event has a delay of its own. A stream with a lease keeps those that consumers have had.
+// Shed frees memory: it leaves as many events as possible in the log that wait behind a delay or a lease.
+func (g *Group) Shed() {
+	g.shedAll(g.delayed)
+	g.shedAll(g.leased)
+}
+
+func (g *Group) shedAll(streams streamHeap) {
+	for _, s := range streams {
+		g.shed(s.stream)
+	}
+}
+
+// shed moves the last events of a stream from memory to the rest. The first event always stays.
 func (g *Group) shed(s *stream) {
-	for n := len(s.items) - 1; n > 0; n-- {
-		it := s.items[n]
-		if it.replayed || it.gap || it.notBefore != 0 || s.out > 0 && it.dealt {
+	for last := len(s.events) - 1; last > 0; last-- {
+		e := s.events[last]
+		if e.mustStayInMemory() {
 			return
 		}
-		g.leave(s, it.Sequence, it.place, it.version)
-		delete(g.open, it.Ref)
-		g.setReason(it, "")
-		s.items[n], s.items = nil, s.items[:n]
+		g.beginRest(s, e.Sequence, e.place, e.version)
+		delete(g.open, e.Ref)
+		g.setReason(e, "")
+		s.events[last] = nil
+		s.events = s.events[:last]
 	}
 }
 
-func (g *Group) isHungry(s *stream) bool { return s.rest != nil && len(s.items) == 0 }
+// mustStayInMemory reports whether the group would lose something by reading an event from the log again.
+func (e *openEvent) mustStayInMemory() bool {
+	isOutOfOrder := e.replayed || e.beforeGap
+	hasOwnDelay := e.notBefore != 0
+	mayGetAnswer := e.stream.leased > 0 && e.dealt
+	return isOutOfOrder || hasOwnDelay || mayGetAnswer
+}
+
+func (s *stream) needsRefill() bool { return s.rest != nil && len(s.events) == 0 }
+
+// refillMax is how many events a group asks for at a time, of a rest or of the parked events.
+const refillMax = 256
 
 // Refill asks for events of a stream.
 type Refill struct {
@@ -79,60 +106,69 @@ type Refill struct {
 	Limit     int
 }
 
-// Hungry returns which events of a stream the group wants next, if any. It asks for the same until it is Refilled.
+// Hungry returns the refill that the group wants next, if it wants any. The result stays the same until the caller has
+// answered with Refill or Refilled.
 func (g *Group) Hungry() (Refill, bool) {
-	for len(g.hungry) > 0 {
-		s := g.hungry[0]
-		if g.isHungry(s) {
+	for len(g.toRefill) > 0 {
+		s := g.toRefill[0]
+		if s.needsRefill() {
 			return Refill{s.partition, s.key, s.rest.from, min(max(g.Room(), 1), refillMax)}, true
 		}
-		s.hungry, g.hungry[0], g.hungry = false, nil, g.hungry[1:]
+		s.isInToRefill = false
+		g.toRefill[0] = nil
+		g.toRefill = g.toRefill[1:]
 	}
 	return Refill{}, false
 }
 
-// Refill takes the next event of a stream that was Hungry, wanted or not. It returns false if it wants no more.
+// Refill takes the next event of the stream that Hungry has named, whether or not the group wants that event. It
+// returns false if the group takes no more events of the stream now.
 func (g *Group) Refill(ev Event) bool {
-	s := g.streams[event.StreamKey{Key: ev.Key, ID: ev.Stream}]
+	s := g.findStream(ev.Event)
 	switch {
-	case s == nil || s.rest == nil || len(s.items) > 0 && g.room() <= 0:
+	case s == nil || s.rest == nil:
 		return false
-	case ev.Place.Compare(g.head) > 0: // it will be offered
-		g.passRest(s, ev.Version)
+	case len(s.events) > 0 && g.freeInWindow() <= 0:
+		return false
+	case ev.Place.Compare(g.head) > 0: // the event will be offered
+		g.advanceRest(s, ev.Version)
 		g.endRest(s)
 		return false
 	}
-	g.miss(uint64(ev.Version-min(ev.Version, s.rest.from)), ev.Place)
+	trimmedBefore := ev.Version - min(ev.Version, s.rest.from)
+	g.countMissed(uint64(trimmedBefore), ev.Place)
 	if ev.Fate == event.Trimmed {
-		g.miss(1, ev.Place)
+		g.countMissed(1, ev.Place)
 	}
 	s.rest.from = ev.Version + 1
 	if g.wants(ev.Event) {
-		g.add(s, len(s.items), ev)
-		g.put(s)
+		g.insert(s, len(s.events), ev)
+		g.schedule(s)
 	}
 	return true
 }
 
-// Refilled says that the group has got all events of a stream below a version, and that it had no others a moment ago.
+// Refilled tells the group that it has got all events of a stream below the version next, and that the stream had no
+// later events a moment ago.
 func (g *Group) Refilled(key event.StreamKey, next event.Version) {
 	if s := g.streams[key]; s != nil && s.rest != nil {
-		g.passRest(s, next)
+		g.advanceRest(s, next)
 		if s.rest.from >= s.rest.end {
 			g.endRest(s)
 		}
 	}
 }
 
-// passRest lets a rest begin at a version, since the log has no earlier events of it any more.
-func (g *Group) passRest(s *stream, to event.Version) {
+// advanceRest lets a rest begin at the version to, because the log no longer has the earlier events of that rest.
+func (g *Group) advanceRest(s *stream, to event.Version) {
 	end := min(to, s.rest.end)
-	g.miss(uint64(end-min(end, s.rest.from)), g.head)
+	g.countMissed(uint64(end-min(end, s.rest.from)), g.head)
 	s.rest.from = max(s.rest.from, to)
 }
 
 func (g *Group) endRest(s *stream) {
-	s.rest, g.changed = nil, true
-	g.left--
-	g.put(s)
+	s.rest = nil
+	g.rests--
+	g.changed = true
+	g.schedule(s)
 }

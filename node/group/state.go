@@ -9,25 +9,27 @@ import (
 	"sierradb/core/event"
 )
 
-// What a group tells an operator.
+// This file computes what EGROUP STATE says of a group.
 
-// Prune finishes the events that were trimmed since they were read, but for those that consumers have.
+// Prune finishes the events that were trimmed since they were read, except those that consumers hold.
 func (g *Group) Prune(fateOf func(*event.Event, event.Place) (event.Fate, error)) {
 	for _, s := range slices.Clone(g.all) {
 		ev := event.Event{Partition: s.partition, Key: s.key.Key, Stream: s.key.ID}
-		kept := s.items[:s.out:s.out]
-		for _, it := range s.items[s.out:] {
-			ev.Version, ev.Sequence = it.version, it.Sequence
-			if fate, _ := fateOf(&ev, it.place); fate == event.Trimmed { // after an error, its delivery asks again
+		kept := slices.Clip(s.events[:s.leased])
+		for _, e := range s.events[s.leased:] {
+			ev.Version = e.version
+			ev.Sequence = e.Sequence
+			// After an error the event stays, and its fate is checked again at its delivery.
+			if fate, _ := fateOf(&ev, e.place); fate == event.Trimmed {
 				g.missed++
-				g.finish(it)
+				g.finish(e)
 			} else {
-				kept = append(kept, it)
+				kept = append(kept, e)
 			}
 		}
-		if len(kept) < len(s.items) {
-			s.items = kept
-			g.put(s)
+		if len(kept) < len(s.events) {
+			s.events = kept
+			g.schedule(s)
 		}
 	}
 }
@@ -35,66 +37,78 @@ func (g *Group) Prune(fateOf func(*event.Event, event.Place) (event.Fate, error)
 // Through returns a place up to which all events are done, or were parked.
 func (g *Group) Through() event.Place {
 	through := g.head
-	before := func(p event.Place) {
-		if p.Item > 0 {
-			p.Item--
-		} else if p != (event.Place{}) { // frames begin at multiples of 8
-			p = event.Place{Segment: p.Segment, Offset: p.Offset - 8, Item: math.MaxUint16}
-		}
-		if p.Compare(through) < 0 {
-			through = p
+	stopBefore := func(open event.Place) {
+		if before := placeBefore(open); before.Compare(through) < 0 {
+			through = before
 		}
 	}
 	for _, s := range g.all {
 		if s.rest != nil {
-			before(s.rest.place)
+			stopBefore(s.rest.place)
 		}
-		for _, it := range s.items {
-			if !it.done && !it.replayed {
-				before(it.place)
+		for _, e := range s.events {
+			if !e.ackedLate && !e.replayed {
+				stopBefore(e.place)
 			}
 		}
 	}
 	return through
 }
 
-// State says how far the group is with the events that it was offered. age returns how many milliseconds ago an event
-// was due that has a place and a commit time.
+// placeBefore returns a place that is before p, but not before any earlier event. The zero place is returned as it is.
+func placeBefore(p event.Place) event.Place {
+	const frameAlignment = 8
+	if p.Item > 0 {
+		p.Item--
+	} else if p != (event.Place{}) {
+		p = event.Place{Segment: p.Segment, Offset: p.Offset - frameAlignment, Item: math.MaxUint16}
+	}
+	return p
+}
+
+// State returns how far the group is with the events that it was offered. age gets the place and the commit time of an
+// event, and returns how many milliseconds ago the event was due.
 func (g *Group) State(now actor.Instant, age func(event.Place, int64) int64) event.GroupState {
 	p := &g.parking
-	st := event.GroupState{Lag: p.removed.others(p.replayed, p.replayTo), Parked: p.count(), Missed: g.missed + g.skipped}
+	state := event.GroupState{
+		Lag: p.removed.countAbsent(p.replayed, p.replayTo), Parked: p.count(), Missed: g.missed + g.missedAhead,
+	}
 	for _, s := range g.all {
-		if s.in == &g.delayed {
-			st.Delayed++
+		if s.heap == &g.delayed {
+			state.Delayed++
 		}
-		if s.isWaiting() {
-			continue
-		}
-		if s.rest != nil {
-			st.Lag += s.rest.lag()
-		}
-		ageMax := int64(math.MaxInt64)
-		if s.waitEnd != 0 && s.waitEnd <= now {
-			ageMax = max(int64((now-s.waitEnd)/actor.Millisecond), 1)
-		}
-		pending := uint64(0)
-		for i, it := range s.items {
-			if it.done {
-				continue
-			}
-			st.Lag++
-			if i < s.out {
-				pending++
-			}
-			if it.time != 0 {
-				st.Oldest = min(cmp.Or(st.Oldest, it.time), it.time)
-				st.Age = max(st.Age, min(age(it.place, it.time), ageMax))
-			}
-		}
-		st.Pending += pending
-		if pending > 0 {
-			st.AddConsumer(event.Consumer{Name: s.consumer, Pending: pending})
+		if !s.isPostponed() {
+			s.addLag(&state, now, age)
 		}
 	}
-	return st
+	return state
+}
+
+// addLag adds the open events of the stream to a state.
+func (s *stream) addLag(state *event.GroupState, now actor.Instant, age func(event.Place, int64) int64) {
+	if s.rest != nil {
+		state.Lag += s.rest.lag()
+	}
+	ageMax := int64(math.MaxInt64)
+	if s.waitEnd != 0 && s.waitEnd <= now { // a wait that a consumer has asked for does not count as lag
+		ageMax = max(int64((now-s.waitEnd)/actor.Millisecond), 1)
+	}
+	pending := uint64(0)
+	for i, e := range s.events {
+		if e.ackedLate {
+			continue
+		}
+		state.Lag++
+		if i < s.leased {
+			pending++
+		}
+		if e.time != 0 {
+			state.Oldest = min(cmp.Or(state.Oldest, e.time), e.time)
+			state.Age = max(state.Age, min(age(e.place, e.time), ageMax))
+		}
+	}
+	state.Pending += pending
+	if pending > 0 {
+		state.AddConsumer(event.Consumer{Name: s.consumer, Pending: pending})
+	}
 }

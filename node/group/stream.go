@@ -2,99 +2,100 @@ package group
 
 import (
 	"container/heap"
+	"slices"
+	"strings"
 
 	"sierradb/core/actor"
 	"sierradb/core/event"
 )
 
-// stream is a stream that has open events.
+// stream is what a group keeps of a stream that has open events.
 type stream struct {
 	key       event.StreamKey
 	partition event.PartitionID
-	items     []*item // in the order in which they are handed out
-	rest      *rest   // nil: items are all
+	events    []*openEvent // in the order in which they are handed out
+	rest      *rest        // the later open events, which are left in the log; nil: there are none
 
-	// The first out items are with a consumer.
-	out      int
+	// The lease. The other fields of this block count only while leased is not 0.
+	leased   int // how many of the first events a consumer holds
 	lease    uint32
 	holder   uint64
 	consumer string
-	renewed  actor.Instant // when the lease began, or last began again
+	renewed  actor.Instant // when the lease began, or was last renewed
 	spared   bool          // the end of the lease costs no try, see Group.Spare
 
-	// waitEnd is when the last wait ends that a consumer has asked for with [Group.Postpone].
-	waitEnd actor.Instant
+	due     actor.Instant // the end of the lease, or of the first event's delay
+	waitEnd actor.Instant // the end of the last wait that a consumer has asked for with Group.Postpone
 
-	due     actor.Instant // the end of the lease, or of the delay
-	in      *queue        // nil if it has no items
-	at      int           // index in that
-	nth     int           // index in Group.all
-	counted int           // in Group.waiting
-	hungry  bool          // it is in Group.hungry
+	// Where the Group lists the stream.
+	heap         *streamHeap // nil if the stream has no events in memory
+	heapIndex    int
+	allIndex     int  // in Group.all
+	readyEvents  int  // what the stream adds to Group.readyEvents
+	isInToRefill bool // the stream is in Group.toRefill
 }
 
-// isWaiting says whether the stream is delayed at a consumer's request, and not after a failure.
-func (s *stream) isWaiting() bool {
-	return s.out == 0 && len(s.items) > 0 && s.items[0].notBefore != 0 && s.items[0].notBefore == s.waitEnd
+// isDelayed reports whether no consumer holds the stream, and its first event has to wait.
+func (s *stream) isDelayed() bool {
+	return s.leased == 0 && len(s.events) > 0 && s.events[0].notBefore != 0
 }
 
-// put brings a stream to where it belongs after a change. A stream without open events is dropped from memory.
-func (g *Group) put(s *stream) {
-	if s.in != nil {
-		heap.Remove(s.in, s.at)
+// isPostponed reports whether the stream is delayed at a consumer's request, and not after a failure.
+func (s *stream) isPostponed() bool { return s.isDelayed() && s.events[0].notBefore == s.waitEnd }
+
+// remove takes the event at an index out of the stream's list.
+func (s *stream) remove(index int) { s.events = slices.Delete(s.events, index, index+1) }
+
+// findStream returns the stream of an event, or nil if that stream has no open events.
+func (g *Group) findStream(ev *event.Event) *stream {
+	return g.streams[event.StreamKey{Key: ev.Key, ID: ev.Stream}]
+}
+
+// ensureStream returns the stream of an event, and adds that stream to the group if necessary.
+func (g *Group) ensureStream(ev *event.Event) *stream {
+	s := g.findStream(ev)
+	if s == nil {
+		key := event.StreamKey{Key: ev.Key, ID: strings.Clone(ev.Stream)}
+		s = &stream{key: key, partition: ev.Partition, allIndex: len(g.all)}
+		g.streams[key] = s
+		g.all = append(g.all, s)
 	}
-	g.waiting, s.counted = g.waiting-s.counted, 0
-	switch {
-	case s.out > 0:
-		g.held.add(s, uint64(s.due), 0)
-	case len(s.items) > 0 && s.items[0].notBefore != 0:
-		s.due = s.items[0].notBefore
-		g.delayed.add(s, uint64(s.due), 0)
-	case len(s.items) > 0:
-		g.waiting, s.counted = g.waiting+len(s.items), len(s.items)
-		first := s.items[0].place
-		g.ready.add(s, first.Segment, uint64(first.Offset)<<16|uint64(first.Item))
-	case s.rest == nil:
-		last := g.all[len(g.all)-1]
-		g.all[s.nth], last.nth = last, s.nth
-		g.all[len(g.all)-1], g.all = nil, g.all[:len(g.all)-1]
-		delete(g.streams, s.key)
-	}
-	if g.isHungry(s) && !s.hungry {
-		s.hungry, g.hungry = true, append(g.hungry, s)
-	}
-}
-
-// queue is a heap of streams. Their ranks stand in it, since following pointers would take most of a group's time.
-type queue []ranked
-
-type ranked struct {
-	*stream
-	major, minor uint64
-}
-
-func (q *queue) add(s *stream, major, minor uint64) {
-	s.in, s.at, *q = q, len(*q), append(*q, ranked{s, major, minor})
-	heap.Fix(q, s.at)
-}
-
-func (q queue) Len() int { return len(q) }
-
-func (q queue) Less(i, j int) bool {
-	return q[i].major < q[j].major || q[i].major == q[j].major && q[i].minor < q[j].minor
-}
-
-func (q queue) Swap(i, j int) {
-	q[i], q[j] = q[j], q[i]
-	q[i].at, q[j].at = i, j
-}
-
-// Push completes heap.Interface. Nobody calls it: add does the same without an allocation.
-func (q *queue) Push(any) { panic("group: queue.Push is not used") }
-
-func (q *queue) Pop() any {
-	last := len(*q) - 1
-	s := (*q)[last].stream
-	s.in, (*q)[last], *q = nil, ranked{}, (*q)[:last]
 	return s
+}
+
+// schedule moves a stream to the heap in which it belongs, and must be called after each change of the stream. A stream
+// without open events is dropped from memory.
+func (g *Group) schedule(s *stream) {
+	if s.heap != nil {
+		heap.Remove(s.heap, s.heapIndex)
+	}
+	g.readyEvents -= s.readyEvents
+	s.readyEvents = 0
+	switch {
+	case s.leased > 0:
+		g.leased.add(s, rankOfTime(s.due))
+	case s.isDelayed():
+		s.due = s.events[0].notBefore
+		g.delayed.add(s, rankOfTime(s.due))
+	case len(s.events) > 0:
+		s.readyEvents = len(s.events)
+		g.readyEvents += s.readyEvents
+		g.ready.add(s, rankOfPlace(s.events[0].place))
+	case s.rest == nil:
+		g.dropStream(s)
+	}
+	if s.needsRefill() && !s.isInToRefill {
+		s.isInToRefill = true
+		g.toRefill = append(g.toRefill, s)
+	}
+}
+
+// dropStream removes a stream from the group. The last stream of Group.all takes the free index.
+func (g *Group) dropStream(s *stream) {
+	last := len(g.all) - 1
+	g.all[last].allIndex = s.allIndex
+	g.all[s.allIndex] = g.all[last]
+	g.all[last] = nil
+	g.all = g.all[:last]
+	delete(g.streams, s.key)
 }

@@ -1,0 +1,98 @@
+package coordinator
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+
+	"sierradb/core/actor"
+	"sierradb/core/event"
+	"sierradb/internal/guard"
+)
+
+// This file applies the change of a Catalog request to the groups that were read.
+
+// edit changes Groups as requested, and reports whether there is a change to store.
+func (c *Catalog) edit(env *actor.Env) (changed bool, err error) {
+	switch {
+	case c.Update != nil:
+		return c.update()
+	case c.Create != nil:
+		return c.create(env)
+	}
+	before := len(c.Groups)
+	c.Groups = slices.DeleteFunc(c.Groups, func(g *event.Group) bool { return g.ID == c.Drop })
+	return len(c.Groups) < before, nil
+}
+
+func (c *Catalog) create(env *actor.Env) (changed bool, err error) {
+	existing, index := Find(c.Groups, c.Create.Name)
+	switch {
+	case existing != nil && existing.SameSettings(c.Create):
+		return false, nil
+	case existing != nil:
+		return false, fmt.Errorf("%w: group %q exists with %s", event.ErrInvalid, existing.Name,
+			describeDifference(existing, c.Create))
+	case len(c.Groups) >= event.StoreGroupsMax:
+		return false, fmt.Errorf("%w: there are %d groups, which is the most: drop one", event.ErrTooLarge, len(c.Groups))
+	}
+	created := *c.Create
+	for created.ID == 0 || c.indexOf(created.ID) >= 0 {
+		created.ID = uint32(env.Rand.Uint64())
+	}
+	created.Created = env.Wall
+	c.Groups = slices.Insert(c.Groups, index, &created)
+	return true, nil
+}
+
+func (c *Catalog) update() (changed bool, err error) {
+	i := c.indexOf(c.Update.ID)
+	if i < 0 {
+		return false, nil
+	}
+	old := c.Groups[i]
+	updated := *old
+	if c.Refilter {
+		if err := guard.CheckNewFilter(old, &c.Update.Filter); err != nil {
+			return false, err
+		}
+		if refiltered := withItems(old, &c.Update.Filter); !refiltered.SameFilter(old) {
+			updated = refiltered
+			updated.Revision++
+		}
+	}
+	updated.Timeout = cmp.Or(c.Update.Timeout, old.Timeout)
+	updated.Tries = cmp.Or(c.Update.Tries, old.Tries)
+	c.Groups[i] = &updated
+	return !updated.SameSettings(old), nil
+}
+
+// indexOf returns the index of the group with an ID, or -1.
+func (c *Catalog) indexOf(id uint32) int {
+	return slices.IndexFunc(c.Groups, func(g *event.Group) bool { return g.ID == id })
+}
+
+// describeDifference says how an existing group differs from the requested group, and what the user can do.
+func describeDifference(existing, requested *event.Group) string {
+	switch refiltered := withItems(existing, &requested.Filter); {
+	case !refiltered.SameFilter(requested):
+		return "another PREFIX: drop it, or choose another name"
+	case existing.After != requested.After:
+		return fmt.Sprintf("AFTER %d, which can't change: name that delay, or create another group FROM the position of "+
+			"EGROUP STATE", existing.After/actor.Millisecond)
+	case !existing.SameFilter(requested):
+		return "other EVENTS or TAG: name those that EGROUP LIST shows, change them with EGROUP UPDATE, or choose " +
+			"another name"
+	}
+	return fmt.Sprintf("TIMEOUT %d TRIES %d: name these, or change them with EGROUP UPDATE",
+		existing.Timeout/actor.Millisecond, existing.Tries)
+}
+
+// withItems returns a copy of a group that has the group's own prefixes, but the names and tags of another filter.
+func withItems(g *event.Group, f *event.Filter) event.Group {
+	changed := *g
+	changed.Filter = *f
+	changed.Filter.Prefix = g.Filter.Prefix
+	changed.Filter.OtherPrefixes = g.Filter.OtherPrefixes
+	return changed
+}

@@ -1,0 +1,98 @@
+package coordinator
+
+import (
+	"sierradb/core/actor"
+	"sierradb/node/feed"
+	"sierradb/node/group"
+	"sierradb/node/replica"
+	"sierradb/node/wire"
+)
+
+// This file has the asks that wait for events: OpDeal, OpState and OpWatch.
+
+// awaitEvents lets an ask wait for the events that were appended before the ask arrived. A fetch that is parked at the
+// feed proves that there are no such events. Otherwise the reply to an append, and the client's next ask, may have
+// overtaken the answer to the fetch, so the ask waits for a survey.
+func (t *table) awaitEvents(env *actor.Env, req *Request) {
+	t.awaitingEvents = append(t.awaitingEvents, req)
+	req.survey = 0
+	if t.fetching == nil || t.canFill(req) {
+		return
+	}
+	if stage, _ := t.fetching.Progress(); stage == feed.Parked {
+		return
+	}
+	t.surveysSent++
+	number := t.surveysSent
+	req.survey = number
+	t.askGateway(env, nil, func(*actor.Env, *replica.Survey) { t.surveysAnswered = number })
+}
+
+// canFill reports whether a request is an OpDeal for which the group has enough events ready.
+func (t *table) canFill(req *Request) bool {
+	ready, _ := t.group.Ready()
+	return req.Op == wire.OpDeal && ready >= req.Count
+}
+
+// answerIfRead answers an OpDeal or an OpState, unless the answer would be better after more reading. It returns false
+// if the request has to wait longer.
+func (t *table) answerIfRead(env *actor.Env, req *Request) bool {
+	ready, _ := t.group.Ready()
+	hasReadEnough := t.canFill(req) || t.hasReadAhead() && req.survey <= t.surveysAnswered
+	if !hasReadEnough && env.Now-req.arrivedAt < readWaitMax {
+		return false
+	}
+	if req.Op == wire.OpState {
+		t.describe(env, req)
+		return true
+	}
+	t.woken = max(t.woken-1, 0)
+	if ready == 0 {
+		t.answer(env, req, t.readErr)
+		return true
+	}
+	demand := group.Demand{
+		Holder: req.Holder, Consumer: req.Consumer, Count: req.Count, Bytes: req.Bytes, First: req.First,
+	}
+	req.Answer.Dealt, req.Answer.Alone = t.group.Deal(demand, env.Now)
+	env.Hooks.Observe(&Dealing{Bucket: t.opts.Bucket, Group: t.id, Holder: req.Holder, Dealt: req.Answer.Dealt})
+	t.answer(env, req, nil)
+	return true
+}
+
+// beginWatch takes an OpWatch. A short watch gets a timer of its own, because the next tick may be too late.
+func (t *table) beginWatch(env *actor.Env, req *Request) {
+	t.watches = append(t.watches, req)
+	if req.Time < WatchMax {
+		env.After(max(req.arrivedAt+req.Time-env.Now, 1), wakeToken)
+	}
+}
+
+// endWatch answers an OpUnwatch, and the watch that the request names.
+func (t *table) endWatch(env *actor.Env, req *Request) {
+	before := len(t.watches)
+	t.watches = t.answerMatching(env, t.watches, func(watch *Request) bool {
+		return watch.Holder == req.Holder && watch.Call == req.Call
+	})
+	if len(t.watches) == before { // the consumer was woken already, but takes the events of another bucket
+		t.woken = max(t.woken-1, 0)
+	}
+	t.answer(env, req, nil)
+}
+
+// wakeWatches answers one watch for each stream that is ready, and all watches whose time is up.
+func (t *table) wakeWatches(env *actor.Env) {
+	ready, streams := t.group.Ready()
+	t.watches = t.answerMatching(env, t.watches, func(watch *Request) bool {
+		if t.woken < streams {
+			watch.Answer.Count = uint64(ready)
+			t.woken++
+			return true
+		}
+		isOver := env.Now-watch.arrivedAt >= min(watch.Time, WatchMax)
+		if isOver {
+			watch.Answer.Err = t.readErr
+		}
+		return isOver
+	})
+}

@@ -1,0 +1,83 @@
+package coordinator
+
+// This file divides the coordinator's memory among the groups that read ahead.
+
+const (
+	// aheadMax is how many ready events make a group stop reading.
+	aheadMax = 1024
+	// aheadMin is how many events a group may have ready, however much memory the other groups take.
+	aheadMin = 16
+	// eventBytes is about how much memory an open event takes, with a stream of its own and its share of garbage.
+	eventBytes = 512
+)
+
+// countMemory counts the events and reasons that the tables have in memory. Stored progress counts as events.
+func (c *Coordinator) countMemory() {
+	c.eventsInMemory = 0
+	c.parkedReasonBytes = 0
+	c.openReasonBytes = 0
+	if c.batches != nil {
+		c.eventsInMemory = c.batches.bytes / eventBytes
+	}
+	for _, t := range c.tables {
+		if t.group == nil {
+			continue
+		}
+		c.eventsInMemory += t.group.Size()
+		c.openReasonBytes += t.group.ReasonBytes()
+		for _, r := range t.group.Reasons() {
+			c.parkedReasonBytes += len(r.Text)
+		}
+	}
+}
+
+// EventMemory returns the bytes of the events that the tables have in memory, and of stored progress.
+func (c *Coordinator) EventMemory() (bytes int64) {
+	if c.batches != nil {
+		bytes = int64(c.batches.bytes)
+	}
+	for _, t := range c.tables {
+		if t.group != nil {
+			bytes += int64(t.group.Size()) * eventBytes
+		}
+	}
+	return bytes
+}
+
+// wantsMore reports whether the table should read more events of the log.
+func (t *table) wantsMore() bool {
+	ready, _ := t.group.Ready()
+	return ready < aheadMax && t.room() > 0
+}
+
+// room returns how many more events of the log the table may take. To make room, the group may leave some of its open
+// events in the log.
+//
+// All groups together read ahead up to a soft limit, and groups without consumers only up to half of that limit. Beyond
+// the soft limit, a group reads only until aheadMin of its events are ready. Delayed and leased events don't count for
+// that minimum, or one stream could stop the other streams. Beyond the hard limit, delayed and leased streams leave
+// their later events in the log, and the events that these streams keep do count.
+func (t *table) room() int {
+	inWindow := t.group.Room()
+	if t.opts.Memory == 0 {
+		return inWindow
+	}
+	softBytes := t.opts.Memory
+	hardBytes := min(2*t.opts.Memory, t.opts.Part.Most())
+	if t.opts.Part != nil {
+		softBytes = min(softBytes, hardBytes, t.opts.ReadAhead)
+	}
+	softLimit := int(softBytes / eventBytes)
+	if !t.hasConsumers {
+		softLimit /= 2
+	}
+	belowSoft := softLimit - t.eventsInMemory
+	belowHard := int(hardBytes/eventBytes) - t.eventsInMemory
+	ready, _ := t.group.Ready()
+	needed := aheadMin - ready
+	if needed > 0 && belowHard <= 0 {
+		t.group.Shed()
+	}
+	forMinimum := min(needed, max(belowHard, aheadMin-t.group.Len()))
+	return min(inWindow, max(belowSoft, forMinimum, 0))
+}
