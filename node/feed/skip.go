@@ -38,14 +38,16 @@ const (
 	lookupsMax = 1024
 	// candidatesMin is how many candidates a search looks for at least, since each search looks up all terms again.
 	candidatesMin = 16
-	// skippedEach is how many events a lookup has to skip to be cheaper than reading them.
+	// skippedEach is how many events a lookup has to skip to be cheaper than reading these events.
 	skippedEach = 4
-	// scannedEach is how many events are read without the index for each lookup of a search that did not pay. So such
-	// searches add little to the time of a scan.
+	// scannedEach is how many events are read without the index for each lookup of a search that has skipped
+	// too few events. So such searches add little to the time of a scan.
 	scannedEach = 64
-	// termsEach is how many terms of a filter are prepared in the time of a lookup.
+	// scannedAfterError is how many events are read without the index after a search has failed.
+	scannedAfterError = scannedEach * lookupsMax
+	// termsEach is how many terms of a filter are prepared in the time of one lookup.
 	termsEach = 8
-	// spanMax is how far candidates may be apart to be located together.
+	// spanMax is how many sequences may lie between candidates that are located together.
 	spanMax = 128
 )
 
@@ -80,12 +82,14 @@ func termsOf(f *event.Filter) int {
 func (f *Feed) locateCandidates(sub *Subscriber, a *ahead, end uint64, limit int) bool {
 	s := &sub.sources[a.source]
 	// In a log with a corrupt range, a subscriber has to come upon each lost event.
-	if sub.filter == nil || s.stream != nil || s.next < s.scanTo || !f.log.IsWhole() {
+	filtersPartition := sub.filter != nil && s.stream == nil
+	if !filtersPartition || s.next < s.scanTo || !f.log.IsWhole() {
 		return false
 	}
 	// A search hashes all terms first. A few new events, as after a commit, are cheaper to pass over in the session.
 	terms := termsOf(sub.filter)
-	if end-s.next <= uint64(max(1, terms)) || f.lookups <= 0 {
+	hasFewEvents := end-s.next <= uint64(max(1, terms))
+	if hasFewEvents || f.lookups <= 0 {
 		return false
 	}
 	f.lookups -= terms / termsEach
@@ -93,10 +97,13 @@ func (f *Feed) locateCandidates(sub *Subscriber, a *ahead, end uint64, limit int
 	found, next, err := f.log.Candidates(a.sequences, s.partition, sub.filter, s.next, max(limit, candidatesMin),
 		&f.lookups)
 	used := uint64(budget - f.lookups)
+	skipped := next - s.next - uint64(len(found))
+	indexLacksTerms := used == 0 && len(found) > 0
+	skippedTooFew := next < end && skipped < skippedEach*used
 	switch {
-	case used == 0 && len(found) > 0: // the index has no terms for this filter
+	case indexLacksTerms:
 		s.scanTo = event.NoVersion
-	case next < end && next-s.next-uint64(len(found)) < skippedEach*used:
+	case skippedTooFew:
 		s.scanTo = next + scannedEach*used
 	}
 	unwanted := false
@@ -120,10 +127,12 @@ func (f *Feed) locateCandidates(sub *Subscriber, a *ahead, end uint64, limit int
 			f.indexCorruption = err
 		}
 		clear(a.places)
-		a.places, s.scanTo = a.places[:0], s.next+scannedEach*lookupsMax
+		a.places = a.places[:0]
+		s.scanTo = s.next + scannedAfterError
 		return false
 	}
-	a.sequences, a.lookups = found, uint16(used)
+	a.sequences = found
+	a.lookups = uint16(used)
 	a.lastUnwanted = unwanted
 	return true
 }
