@@ -19,8 +19,8 @@ import (
 
 var statusTool = tool{
 	name: "status",
-	about: `Print the state of each node and the leader of each bucket, as one node sees
-them. Redis clients get the same information with ECLUSTER.
+	about: `Print the state of each node, and the buckets that need attention, as one node
+sees them. With --all, print the lines that Redis clients get with ECLUSTER.
 
 Usage:
   sierradb status [HOST:PORT] [flags]
@@ -53,6 +53,7 @@ type statusCall struct {
 	wait  time.Duration
 	users string
 	alive bool
+	all   bool
 }
 
 func (c *statusCall) defineFlags(fs *pflag.FlagSet) {
@@ -61,6 +62,7 @@ func (c *statusCall) defineFlags(fs *pflag.FlagSet) {
 	fs.DurationVar(&c.wait, "wait", 0, "retry until the cluster is healthy, for at most this `TIME`, such as 10m")
 	fs.StringVar(&c.users, "users", "", "also require that each node has the users in this `FILE`")
 	fs.BoolVar(&c.alive, "alive", false, "only check that the process answers; needs no password or TLS")
+	fs.BoolVar(&c.all, "all", false, "print a line for each bucket, with its leader")
 	c.login.flags(fs)
 }
 
@@ -139,7 +141,9 @@ func (c *statusCall) askStatus(db *client.Client, digest string, last bool) (int
 		differences = usersDifferences(state, c.users, digest)
 	}
 	// While backup.to is being set node by node, the archive fails until the last node has it.
-	if len(differences) > 0 || !isWhole(state) || c.wait > 0 && !isRecent(state) || c.wait <= 0 && archiveFails(state) {
+	failsForArchive := c.wait <= 0 && archiveFails(state)
+	isUnsettled := c.wait > 0 && !isRecent(state)
+	if len(differences) > 0 || !isWhole(state) || isUnsettled || failsForArchive {
 		code = cmdline.ExitCorruption
 		if !last {
 			return code, nil
@@ -151,12 +155,19 @@ func (c *statusCall) askStatus(db *client.Client, digest string, last bool) (int
 	if c.json {
 		return code, c.printJSON(plainValue(state))
 	}
-	lines, err := askInTime(db, "ECLUSTER")
+	reply, err := askInTime(db, "ECLUSTER")
 	if err != nil {
 		return cmdline.ExitError, err
 	}
-	for _, line := range lines.Elems {
-		c.printf("%s", line.Text())
+	var lines []string
+	for _, line := range reply.Elems {
+		lines = append(lines, line.Text())
+	}
+	if !c.all {
+		lines = summarizeBuckets(lines, state)
+	}
+	for _, line := range lines {
+		c.printf("%s", line)
 	}
 	return code, nil
 }
@@ -225,25 +236,39 @@ func isRecent(state client.Value) bool {
 	})
 }
 
-// isWhole reports whether all nodes are up or drained, and serve all buckets without loss. A replica that no majority
-// counts on may lag.
+// isWhole reports whether all nodes are up or drained, and serve all buckets without loss.
 func isWhole(state client.Value) bool {
-	has := func(v client.Value, field, want string) bool {
-		got, _ := v.Get(field)
-		return got.Text() == want
-	}
-	serves := func(v client.Value) bool {
-		return !exceeds(v, "appends_wait_ms", unservedMax) && !exceeds(v, "reads_wait_ms", unservedMax)
-	}
-	return all(state, "nodes", func(n client.Value) bool {
-		return (has(n, "state", "up") || isDrained(n)) && !hasCorruptRanges(n) && serves(n)
-	}) && all(state, "buckets", func(b client.Value) bool {
-		return has(b, "state", "ok") && trustsClock(b) && all(b, "replicas", func(r client.Value) bool {
-			corrupt, _ := r.Get("partitions_damaged")
-			return has(r, "state", "filling") || has(r, "state", "leaving") || has(r, "state", "standby") ||
-				has(r, "state", "ok") && corrupt.Int == 0 && !exceeds(r, "behind_ms", staleMax) && serves(r)
-		})
+	return all(state, "nodes", isNodeWhole) && all(state, "buckets", func(b client.Value) bool {
+		return hasText(b, "state", "ok") && trustsClock(b) && all(b, "replicas", isReplicaWhole)
 	})
+}
+
+func isNodeWhole(node client.Value) bool {
+	isUpIfNeeded := hasText(node, "state", "up") || isDrained(node)
+	return isUpIfNeeded && !hasCorruptRanges(node) && servesClients(node)
+}
+
+// isReplicaWhole reports whether a replica works and has all events. A replica that no majority counts on may lag.
+func isReplicaWhole(replica client.Value) bool {
+	state, _ := replica.Get("state")
+	switch state.Text() {
+	case "filling", "leaving", "standby":
+		return true
+	case "ok":
+		corrupt, _ := replica.Get("partitions_damaged")
+		return corrupt.Int == 0 && !exceeds(replica, "behind_ms", staleMax) && servesClients(replica)
+	}
+	return false
+}
+
+// servesClients reports whether no client of a node or a replica has waited for long.
+func servesClients(v client.Value) bool {
+	return !exceeds(v, "appends_wait_ms", unservedMax) && !exceeds(v, "reads_wait_ms", unservedMax)
+}
+
+func hasText(v client.Value, field, want string) bool {
+	got, _ := v.Get(field)
+	return got.Text() == want
 }
 
 // archiveFails reports whether the node has an archive that does not work, or may not be restorable.

@@ -139,8 +139,11 @@ func TestStatus(t *testing.T) {
 		got = runTool("status", "-a", addr)
 	}
 	if got.code != cmdline.ExitOK || !strings.HasPrefix(got.stdout, "nodes up: 1 of 1, buckets with a leader: 4 of 4, ") ||
-		strings.Count(got.stdout, "\n") != 6 {
+		strings.Count(got.stdout, "\n") != 3 || !strings.HasSuffix(got.stdout, "\nhealthy buckets: 4 of 4\n") {
 		t.Errorf("%+v", got)
+	}
+	if got := runTool("status", addr, "--all"); strings.Count(got.stdout, ": led by node 0 for ") != 4 {
+		t.Errorf("with --all: %+v", got)
 	}
 	var state struct {
 		Nodes   []struct{ State string }

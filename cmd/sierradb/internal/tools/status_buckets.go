@@ -1,0 +1,117 @@
+package tools
+
+import (
+	"fmt"
+	"regexp"
+	"slices"
+	"strconv"
+
+	"sierradb/client"
+	"sierradb/core/placement"
+)
+
+// ECLUSTER has a line for each bucket. Without --all, status counts the buckets about which that line has nothing to
+// say, and prints only the lines of the other buckets.
+
+// bucketLinesMax is how many lines of single buckets status prints without --all.
+const bucketLinesMax = 10
+
+var (
+	bucketLine = regexp.MustCompile(`^bucket (\d+): `)
+	// plainBucketLine matches a line that names only the leader, why the leader has changed, the assigned nodes and their
+	// lag. Any other remark, including one of a later release, keeps the line in the output.
+	plainBucketLine = regexp.MustCompile(`^bucket \d+: led by node \d+ for [^ ,;]+( \([^()]*\))?` +
+		`(, assigned to nodes? [\d, ]+)?(; node \d+ lacks \d+ entries, [^ ;]+ behind)*$`)
+)
+
+// A bucketCondition says how status shows a bucket.
+type bucketCondition int
+
+const (
+	// The lines of these buckets are printed, in this order.
+	bucketDown    bucketCondition = iota // the bucket takes no appends
+	bucketFaulty                         // the bucket makes status fail
+	bucketNotable                        // a replica moves or lags, for example
+
+	// These buckets are only counted, because the line of a node or an advice names the cause.
+	bucketLacksReplica
+	bucketLacksClock
+	bucketHealthy
+	bucketConditions
+)
+
+// summarizeBuckets shortens the lines of ECLUSTER. state is the reply to ECLUSTER STATE.
+func summarizeBuckets(lines []string, state client.Value) []string {
+	buckets, _ := state.Get("buckets")
+	var numbers [bucketConditions][]int
+	var others []string
+	lineOf := make(map[int]string)
+	place := -1 // of the summary among the other lines
+	for _, line := range lines {
+		number, isBucket := bucketNumberOf(line)
+		if !isBucket || number >= len(buckets.Elems) {
+			others = append(others, line)
+			continue
+		}
+		if place < 0 {
+			place = len(others)
+		}
+		condition := conditionOf(buckets.Elems[number], line)
+		numbers[condition] = append(numbers[condition], number)
+		lineOf[number] = line
+	}
+	if place < 0 {
+		return lines
+	}
+
+	summary := []string{fmt.Sprintf("healthy buckets: %d of %d", len(numbers[bucketHealthy]), len(lineOf))}
+	count := func(what string, numbers []int) {
+		if len(numbers) > 0 {
+			summary = append(summary, fmt.Sprintf("%s: %d (bucket %s)", what, len(numbers), placement.List(numbers)))
+		}
+	}
+	count("buckets that serve, but have an unavailable replica", numbers[bucketLacksReplica])
+	count("buckets that serve, but don't trust their clock", numbers[bucketLacksClock])
+	single := slices.Concat(numbers[bucketDown], numbers[bucketFaulty], numbers[bucketNotable])
+	shown := min(len(single), bucketLinesMax)
+	for _, number := range single[:shown] {
+		summary = append(summary, lineOf[number])
+	}
+	count("more buckets that need attention, which --all prints", single[shown:])
+	return slices.Insert(others, place, summary...)
+}
+
+func bucketNumberOf(line string) (number int, isBucket bool) {
+	match := bucketLine.FindStringSubmatch(line)
+	if match == nil {
+		return 0, false
+	}
+	number, err := strconv.Atoi(match[1])
+	return number, err == nil
+}
+
+// conditionOf judges a bucket by its state and by its line. The two come from different replies, so a bucket is healthy
+// only if both say so.
+func conditionOf(bucket client.Value, line string) bucketCondition {
+	isUnavailable := func(replica client.Value) bool { return hasText(replica, "state", "unavailable") }
+	allAvailable := func(test func(client.Value) bool) bool {
+		return all(bucket, "replicas", func(replica client.Value) bool { return isUnavailable(replica) || test(replica) })
+	}
+	replicas, _ := bucket.Get("replicas")
+	switch {
+	case !hasText(bucket, "state", "ok"):
+		return bucketDown
+	case !allAvailable(isReplicaWhole):
+		return bucketFaulty
+	case !plainBucketLine.MatchString(line) || !allAvailable(lagsBriefly):
+		return bucketNotable
+	case slices.ContainsFunc(replicas.Elems, isUnavailable):
+		return bucketLacksReplica
+	case !trustsClock(bucket):
+		return bucketLacksClock
+	}
+	return bucketHealthy
+}
+
+// lagsBriefly reports whether a replica lags no more than any follower does while clients append.
+func lagsBriefly(replica client.Value) bool { return !exceeds(replica, "behind_ms", behindMax) }
