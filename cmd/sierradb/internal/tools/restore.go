@@ -58,7 +58,19 @@ bucket.count can be from 1 to the partition.count of the backups. Changing it
 keeps all events and their order, but invalidates the positions that consumers
 have stored, and consumer groups must be created again.
 
-Events that were deleted after the backup was made reappear in the new database.
+Before the first start:
+  - deletions: Events that were deleted after the backup was made reappear.
+    Repeat these deletions before clients connect.
+  - retention policies: Those of the backup apply at once. To review them with
+    EKEEP LIST, start with --set keep.paused=true.
+  - drills: Start without backup.to. With the same target, the new database and
+    a running original both report a rival.
+  - applications: Delete each state that was saved from a cache of the client
+    function decide. After --until, --before or an undo, repeat every erasure
+    since that time that a release before 0.6.0 has answered with NOTFOUND.
+  - undos: Read models and consumer groups that have passed the deleted events
+    do not get them again. Give sierradb backup a new target, since a repair
+    from an older backup could bring the deletions back.
 `,
 	args:    []string{"OUT", "NEWDIR"},
 	repeats: true,
@@ -359,7 +371,28 @@ func (c *restoreCall) report(p *backup.Plan, buckets []backup.Bucket, bytes int6
 			notes = append(notes, fmt.Sprintf("another backup may repair bucket %d: %s", i, repairCommand(to, &p.Choices[i])))
 		}
 	}
+	if topics := c.precautions(p); len(topics) > 0 {
+		notes = append(notes, "before the first start, see 'sierradb restore --help' about: "+strings.Join(topics, ", "))
+	}
 	return result.report(c.toolCall, buckets, notes, to)
+}
+
+// precautions returns the items of the help's list "Before the first start" that apply to a restore. The deletions are
+// not among them, because another line says from when on these are undone.
+func (c *restoreCall) precautions(p *backup.Plan) (topics []string) {
+	if slices.ContainsFunc(p.Choices, func(choice backup.Choice) bool { return choice.Stored > 0 }) {
+		topics = append(topics, "retention policies")
+	}
+	if len(c.restored) > 0 {
+		topics = append(topics, "drills")
+	}
+	if p.Revised != nil {
+		topics = append(topics, "applications")
+	}
+	if c.undo != nil {
+		topics = append(topics, "undos")
+	}
+	return topics
 }
 
 // undoneDeletions says which deletions and retention policies the restored database lacks. endsAtTime says that another
@@ -384,10 +417,6 @@ func undoneDeletions(p *backup.Plan, endsAtTime bool) (notes []string) {
 		fallthrough
 	default:
 		notes = append(notes, fmt.Sprintf("deletions that were made after %s may be undone: repeat them", timeText(since)))
-	}
-	if since > 0 {
-		notes = append(notes, "the retention policies (EKEEP LIST) of the backup apply as soon as the server starts: "+
-			"start it with --set keep.paused=true to review them first")
 	}
 	for _, scope := range p.LeftRules {
 		notes = append(notes, fmt.Sprintf("the retention policy for %s is not restored, since only some "+

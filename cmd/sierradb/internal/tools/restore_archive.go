@@ -36,10 +36,6 @@ func (c *restoreCall) describeArchives() (asJSON []jsonArchive, notes []string) 
 		notes = append(notes, "with --compact, all deletions so far are final in the new database; to undo one, restore "+
 			"this archive again with --undo-since")
 	}
-	if len(c.restored) > 0 {
-		notes = append(notes, "for a drill, start the new database without backup.to: with the same target, it and a "+
-			"running original both report a rival")
-	}
 	return asJSON, notes
 }
 

@@ -116,18 +116,15 @@ func (c *restoreCall) describeRevision(r *backup.Revised) (lines []string) {
 	if more := len(r.SharedTags) - namedMax; more > 0 {
 		add("not shown: %s (--json lists all)", cmdline.Plural(more, "other shared tag"))
 	}
-	if c.undo != nil {
-		add("read models and consumer groups that have passed the deleted events do not get them again")
-		add("give sierradb backup a new target: a repair from an older backup could bring the deletions back")
-	} else if last := r.Last; last == nil {
+	switch last := r.Last; {
+	case c.undo != nil:
+	case last == nil:
 		add("no event with a tick is kept")
-	} else if last.Time == 0 {
+	case last.Time == 0:
 		add("the last event is %s, version %d of %q", last.ID, last.Version, last.Stream)
-	} else {
+	default:
 		add("the last event is %s, version %d of %q, of %s", last.ID, last.Version, last.Stream, commitTimeText(last.Time))
 	}
-	add("before clients connect, delete each state that an application has saved from a cache of the client " +
-		"function decide, and repeat every erasure since that time that a release before 0.6.0 has answered with NOTFOUND")
 	return lines
 }
 

@@ -146,7 +146,7 @@ func TestRestore_UndoAndUntil(t *testing.T) {
 		t.Fatal("a refused restore has left its directory")
 	}
 	wantRun(t, undo+"order- --undo-from night data undone", cmdline.ExitOK, `undone: trim "order-1" before version 1`,
-		"spared, since it has emptied a stream", `later events: "order-1"`, `"seat:12a"`, "repeat every erasure")
+		"spared, since it has emptied a stream", `later events: "order-1"`, `"seat:12a"`, "applications, undos")
 	wantRun(t, undo+"order- --accept-loss --json data lossy", cmdline.ExitOK, `"verdict":"emptied"`,
 		`"streams_with_lost_events":["order-1"]`)
 	wantReply := func(dir, want string, words ...any) {
