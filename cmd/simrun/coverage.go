@@ -9,14 +9,13 @@ import (
 )
 
 const (
-	rareShare  = 100   // what fewer than one of so many seeds counts is rare
-	wholeSweep = 20000 // so many seeds must count rare things, too
-	shortSweep = 1000  // fewer seeds miss too much to list unless asked
+	rareShare  = 100   // a counter is rare if fewer than 1 in rareShare seeds raise it
+	wholeSweep = 20000 // a sweep of this many seeds must also raise the rare counters
+	shortSweep = 1000  // a shorter sweep misses so many counters that they are listed only on request
 )
 
-// coverage prints what no seed of the sweep counted though it should have, what few
-// seeds did, and what was counted though it can't happen. It returns whether the sweep
-// saw all that it must.
+// coverage prints the required counters that no seed or few seeds have raised, and the counters that were raised
+// although their state should be unreachable. It reports whether the sweep has met all requirements.
 func (t *tally) coverage(out io.Writer, asked bool) (complete bool) {
 	list := coverage.Requirements()
 	verbose := asked || t.runs >= shortSweep
@@ -58,7 +57,8 @@ func (t *tally) excuses(out io.Writer) (inBudget bool) {
 		seeds, verdict := t.seeds[e.Counter()], ""
 		counted := seeds - t.intended[e.Name]
 		if e.Exceeds(counted, t.runs) {
-			inBudget, verdict = false, "  ABOVE ITS BUDGET"
+			inBudget = false
+			verdict = "  ABOVE ITS BUDGET"
 		}
 		check := "if it fails"
 		if e.Skips {

@@ -12,8 +12,8 @@ import (
 	"sierradb/sim/shrink"
 )
 
-// shrinkMost bounds the runs of one shrinking: a minute or two.
-const shrinkMost = 5000
+// shrinkRunsMax is how many runs the shrinking of one plan may take. These runs last a minute or two.
+const shrinkRunsMax = 5000
 
 // shrinkPlan makes a failing run small and writes its plan to a file.
 func shrinkPlan(f *flags, stdout, stderr io.Writer) int {
@@ -25,7 +25,7 @@ func shrinkPlan(f *flags, stdout, stderr io.Writer) int {
 	began := time.Now()
 	s := &shrink.Shrinker{
 		Run:     func(p *plan.Plan) *sim.Result { return simulate(p, sim.Options{}) },
-		RunsMax: shrinkMost,
+		RunsMax: shrinkRunsMax,
 		Progress: func(step string, runs, faults, requests int) {
 			fmt.Fprintf(stdout, "%-14s %4d faults, %4d requests, after %4d runs and %s\n",
 				step, faults, requests, runs, time.Since(began).Round(100*time.Millisecond))
@@ -56,7 +56,7 @@ func shrinkPlan(f *flags, stdout, stderr io.Writer) int {
 	return classOf(r.Violation.Property)
 }
 
-// story begins the story of a plan that was shrunk; a person writes the rest.
+// story returns the first lines of the comment of a plan that was shrunk. A person writes the rest.
 func story(f *flags, r *sim.Result) []string {
 	from := fmt.Sprintf("Shrunk from seed %d", f.seed)
 	if f.plan != "" {
@@ -69,7 +69,8 @@ func story(f *flags, r *sim.Result) []string {
 	return []string{from + ".", text}
 }
 
-// leaveOut takes classes of faults out of a plan, and switches properties off. classes names both, with commas.
+// leaveOut takes classes of faults out of a plan, and switches properties off. classes is a comma-separated list of the
+// names of both.
 func leaveOut(p *plan.Plan, classes string) error {
 	if classes == "" {
 		return nil
@@ -90,8 +91,7 @@ func (f *flags) choice() plan.Choice {
 	return plan.Choice{Nodes: f.nodes, Replicas: f.replicas, Journal: f.journal, Archive: f.archive, Profile: f.profile}
 }
 
-// draw makes the plan of a seed, without the classes that are left out; they
-// were checked with the command line.
+// draw returns the plan of a seed, without the classes of --without. Their names were checked with the other flags.
 func (f *flags) draw(seed uint64) *plan.Plan {
 	p := f.planOf(seed)
 	if err := leaveOut(p, f.without); err != nil {

@@ -6,26 +6,26 @@ import (
 )
 
 // An Excuse lets a run pass although a check has failed, or could not be made, because the manual allows that. A run
-// counts it each time.
+// counts each use of an excuse.
 type Excuse struct {
 	Name     string
 	Property string // that is not kept, or not checked
 	Page     string // in docs/
-	Sentence string // of that page, which allows it
-	// Budget is the highest share of seeds that may need it, in percent. A sweep fails above it: the product has changed,
-	// or the excuse has grown.
+	Sentence string // the sentence of that page which allows the behaviour
+	// Budget is the highest share of seeds that may need the excuse, in percent. Above that share a sweep fails, because
+	// the product has changed or the excuse covers too much.
 	Budget float64
-	// Strict says that a run within the fault model may need it. The others are for runs whose plan corrupts the only
-	// replica.
+	// Strict says that a run within the fault model may need the excuse. The other excuses are for runs whose plan
+	// corrupts the only replica.
 	Strict bool
-	// Skips says that some checks ask for it before they are made, and are then left out or demand less. The others are
-	// asked for only by a check that has failed.
+	// Skips says that some checks ask for the excuse beforehand, and are then left out or demand less. The other excuses
+	// are asked for only by a check that has failed.
 	Skips bool
-	// Optional says that it is needed so seldom that any sweep may miss it.
+	// Optional says that the excuse is needed so seldom that a sweep need not see it.
 	Optional bool
 }
 
-// Excuses returns all of them.
+// Excuses returns all excuses.
 func Excuses() []Excuse { return excuses }
 
 // ExcuseNamed returns an excuse, and panics if there is none of that name.

@@ -14,8 +14,8 @@ import (
 	"sierradb/vfs"
 )
 
-// ofBackups are scripts in which the disk holds a backup, and the process that dies is the next backup. Its recovery is
-// another backup.
+// ofBackups returns the scripts in which the disk holds a backup, and the process that dies is the next backup. A third
+// backup takes the place of the recovery.
 func ofBackups() []Script {
 	return []Script{
 		{Name: "backup-appends", Meaning: "a backup appends to the last segment of an older one",
@@ -80,8 +80,8 @@ func (x *backupExplorer) goOn(disk *vfs.Mem, crashes int) {
 	x.pop()
 }
 
-// die lets a backup die with this disk. The next one finds everything that was written, or what a power cut has left.
-// Only the former is crashed again: it is the one that inherits writes which are not synced.
+// die lets a backup die with this disk. The next backup finds either everything that was written, or what a power cut
+// has left. The next backup is crashed only in the first case, because only then does it inherit unsynced writes.
 func (x *backupExplorer) die(disk *vfs.Mem, crashes int, what func() string) {
 	if !visit(&x.points, stateKey{disk: disk.Digest()}, crashes) {
 		return

@@ -140,7 +140,7 @@ func (profile *Profile) setKnobs(r *actor.Rand, k *Knobs) {
 	k.ZonesLate = false
 	for _, pair := range strings.Fields(profile.Knobs) {
 		name, values, _ := strings.Cut(pair, "=")
-		if err := set(k, []string{name + "=" + choose(r, strings.Split(values, "|")...)}); err != nil {
+		if err := setFields(k, []string{name + "=" + choose(r, strings.Split(values, "|")...)}); err != nil {
 			panic(fmt.Sprintf("plan: profile %s: %v", profile.Name, err))
 		}
 	}

@@ -70,14 +70,14 @@ func (p *Plan) Text() []byte {
 func Parse(text []byte) (*Plan, error) {
 	p := new(Plan)
 	for i, line := range strings.Split(string(text), "\n") {
-		if err := p.line(strings.TrimSpace(line)); err != nil {
+		if err := p.parseLine(strings.TrimSpace(line)); err != nil {
 			return nil, fmt.Errorf("line %d: %w", i+1, err)
 		}
 	}
 	return p, nil
 }
 
-func (p *Plan) line(line string) error {
+func (p *Plan) parseLine(line string) error {
 	if line == "" {
 		return nil
 	}
@@ -111,10 +111,10 @@ func (p *Plan) line(line string) error {
 	case "profile":
 		p.Profile = args[0]
 	case "knob":
-		err = set(&p.Knobs, args)
+		err = setFields(&p.Knobs, args)
 	case "fault":
 		f := Fault{Kind: FaultKind(args[0])}
-		err = set(&f, args[1:])
+		err = setFields(&f, args[1:])
 		p.Faults = append(p.Faults, f)
 	case "skip":
 		var s RequestID
@@ -140,13 +140,13 @@ func knobPairs(of any) (out []string) {
 	v := reflect.ValueOf(of).Elem()
 	for i := range v.NumField() {
 		if f := v.Field(i); !f.IsZero() {
-			out = append(out, v.Type().Field(i).Name+"="+show(f))
+			out = append(out, v.Type().Field(i).Name+"="+formatField(f))
 		}
 	}
 	return out
 }
 
-func show(f reflect.Value) string {
+func formatField(f reflect.Value) string {
 	switch v := f.Interface().(type) {
 	case actor.Instant:
 		return time.Duration(v).String()
@@ -158,8 +158,8 @@ func show(f reflect.Value) string {
 	return fmt.Sprint(f.Interface())
 }
 
-// set sets fields of a struct from Name=value.
-func set(to any, pairs []string) error {
+// setFields sets fields of a struct from pairs of the form Name=value.
+func setFields(to any, pairs []string) error {
 	v := reflect.ValueOf(to).Elem()
 	for _, pair := range pairs {
 		name, value, ok := strings.Cut(pair, "=")
@@ -208,7 +208,8 @@ func setField(f reflect.Value, value string) error {
 // word quotes a word if need be, so that split finds it again.
 func word(s string) string {
 	for _, c := range []byte(s) {
-		if c <= ' ' || c > '~' || c == '"' || c == '#' {
+		isPrintable := c > ' ' && c <= '~'
+		if !isPrintable || c == '"' || c == '#' {
 			return strconv.Quote(s)
 		}
 	}
@@ -226,7 +227,8 @@ func split(line string) (words []string, err error) {
 		if at < 0 {
 			at = len(line)
 		}
-		w, line = line[:at], line[at:]
+		w = line[:at]
+		line = line[at:]
 		if strings.HasPrefix(line, `"`) {
 			quoted, err := strconv.QuotedPrefix(line)
 			if err != nil {
@@ -236,7 +238,8 @@ func split(line string) (words []string, err error) {
 			if err != nil {
 				return nil, err
 			}
-			w, line = w+s, line[len(quoted):]
+			w += s
+			line = line[len(quoted):]
 		}
 		words = append(words, w)
 	}

@@ -84,7 +84,7 @@ func (s *Sched) traceEvent(a *hostedActor, ev *actor.Event) {
 		return fmt.Sprintf("n%d.%d %-11s kind %d from %s token %d %s",
 			a.process.ID, a.process.Life, a.id, ev.Kind, ev.From, ev.Token, body)
 	}
-	s.Note(text, 3, uint64(a.process.ID), uint64(a.process.Life), uint64(a.id.Role)<<32|uint64(a.id.N),
+	s.Note(text, NoteStep, uint64(a.process.ID), uint64(a.process.Life), uint64(a.id.Role)<<32|uint64(a.id.N),
 		uint64(ev.Kind), uint64(ev.From.Role)<<32|uint64(ev.From.N), ev.Token, failed, digest)
 }
 
@@ -142,7 +142,7 @@ func (s *Sched) applyEffects(a *hostedActor) bool {
 		s.Note(func() string {
 			return fmt.Sprintf("n%d.%d %-11s output %q consumed %d hangup %v",
 				p.ID, p.Life, a.id, out.Output, out.Consumed, out.Hangup)
-		}, 4, uint64(a.id.N), DigestBytes(0, out.Output), uint64(out.Consumed))
+		}, NoteOutput, uint64(a.id.N), DigestBytes(0, out.Output), uint64(out.Consumed))
 		s.o.Environment.Output(p, a.id, out)
 	}
 	halt := out.Halt

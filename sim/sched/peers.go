@@ -56,7 +56,7 @@ func (s *Sched) send(a *hostedActor, m *actor.Send) {
 	s.Note(func() string {
 		return fmt.Sprintf("n%d.%d %-11s sends %d bytes to %s of node %d, %d copies arrive",
 			from.ID, from.Life, a.id, len(m.Body), m.To, m.Node, len(at))
-	}, 8, uint64(from.ID), uint64(a.id.N), uint64(m.Node), DigestBytes(0, m.Body), uint64(len(at)))
+	}, NoteSend, uint64(from.ID), uint64(a.id.N), uint64(m.Node), DigestBytes(0, m.Body), uint64(len(at)))
 	id, node, message, speaks, sent := a.id, from.Node(), *m, from.Speaks, s.now // m is reused
 	tick := from.readTick()
 	arrive := func() {
@@ -83,7 +83,7 @@ func (s *Sched) receive(to, from *Process, id actor.ID, ev actor.Event, sent act
 	if a == nil || sent < s.suspended && to.started >= s.suspended {
 		s.Note(func() string {
 			return fmt.Sprintf("n%d.%d has no %s for a message of node %d", to.ID, to.Life, id, ev.Token)
-		}, 9, uint64(to.ID), ev.Token)
+		}, NoteUndelivered, uint64(to.ID), ev.Token)
 		return false
 	}
 	to.meet(from)

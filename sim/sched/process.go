@@ -81,7 +81,8 @@ func (p *Process) Start() {
 	p.order = nil
 	p.meetNobody()
 	p.startClock()
-	p.s.Note(func() string { return fmt.Sprintf("n%d boots, life %d", p.ID, p.Life) }, 1, uint64(p.ID), uint64(p.Life))
+	p.s.Note(func() string { return fmt.Sprintf("n%d boots, life %d", p.ID, p.Life) },
+		NoteBoot, uint64(p.ID), uint64(p.Life))
 	if w := p.s.o.Watcher; w != nil {
 		w.ProcessStarted(p)
 	}
@@ -97,7 +98,7 @@ func (p *Process) End() {
 		a.drop()
 	}
 	p.actors, p.order = nil, nil
-	p.s.Note(func() string { return fmt.Sprintf("n%d is down", p.ID) }, 2, uint64(p.ID), uint64(p.Life))
+	p.s.Note(func() string { return fmt.Sprintf("n%d is down", p.ID) }, NoteDown, uint64(p.ID), uint64(p.Life))
 	if w := p.s.o.Watcher; w != nil {
 		w.ProcessEnded(p)
 	}

@@ -9,6 +9,24 @@ import (
 // checkpointEvery is the number of records between two checkpoints.
 const checkpointEvery = 1024
 
+// The kinds of records, each of which is the first word of [Sched.Note]. The numbers are part of the hash.
+const (
+	NoteBoot         = 1  // a life of a process begins
+	NoteDown         = 2  // a life of a process ends
+	NoteStep         = 3  // an actor takes an event
+	NoteOutput       = 4  // a session has output for its client
+	NoteMessage      = 5  // a message of the world, as about a fault
+	NoteEntry        = 6  // a replica applies an entry
+	NoteFile         = 7  // a file operation
+	NoteSend         = 8  // a node sends a message to another node
+	NoteUndelivered  = 9  // such a message finds no actor
+	NoteStoreRequest = 10 // a request to the object store
+	NoteRequest      = 20 // a client sends a request
+	NoteReply        = 21 // a client gets a reply
+	NotePush         = 22 // a client gets a push
+	NoteViolation    = 99
+)
+
 // Trace is a hash chain over everything that happened in a run. Once two runs differ,
 // all later checkpoints differ.
 type Trace struct {

@@ -69,7 +69,8 @@ func (g *groupModel) hasPrefix(r *model.Record) bool {
 	return slices.ContainsFunc(g.demand.prefixes, func(p string) bool { return strings.HasPrefix(r.Stream, p) })
 }
 
-// filtersFor returns the filters that may decide about an event. A former leader may go by any filter.
+// filtersFor returns the filters that may decide about an event. byLeader says that the present leader decides; a
+// former leader may go by any filter.
 func (g *groupModel) filtersFor(r *model.Record, byLeader bool) []revision {
 	for i, v := range slices.Backward(g.revisions) {
 		if byLeader && v.confirmed != 0 && v.confirmed < r.Step {
@@ -109,8 +110,9 @@ func (t *Team) checkFilter(g *groupModel, def *event.Group) *model.Violation {
 	}
 	isStored := func(other []model.FilterItem) bool { return slices.Equal(wordsOf(other), wordsOf(items)) }
 	prefixes := append([]string{def.Filter.Prefix}, def.Filter.OtherPrefixes...)
-	if int(def.Revision) != len(g.revisions)-1 || !isStored(g.revisions[def.Revision].items) ||
-		!slices.ContainsFunc(g.demand.filters, isStored) || !slices.Equal(prefixes, g.demand.prefixes) {
+	isNewest := int(def.Revision) == len(g.revisions)-1 && isStored(g.revisions[def.Revision].items)
+	wasAskedFor := slices.ContainsFunc(g.demand.filters, isStored) && slices.Equal(prefixes, g.demand.prefixes)
+	if !isNewest || !wasAskedFor {
 		return model.Violated("D12 filter", "group %s is stored with the prefixes %q and %q as revision %d, which nobody "+
 			"has asked for", g.Name, prefixes, wordsOf(items), def.Revision)
 	}
@@ -140,7 +142,9 @@ func (t *Team) keepRefiltering(d *demand, round int) {
 
 // refilter sends one update. It does not wait for earlier ones, which may therefore land after it.
 func (t *Team) refilter(g *groupModel) {
-	items, l, newest := t.drawItems(), t.dial(), len(g.revisions)-1
+	items := t.drawItems()
+	l := t.dial()
+	newest := len(g.revisions) - 1
 	words := wordsOf(items)
 	g.demand.filters = append(g.demand.filters, items)
 	isAsked := func(v revision) bool { return slices.Equal(wordsOf(v.items), wordsOf(items)) }
@@ -174,7 +178,7 @@ func (t *Team) refilter(g *groupModel) {
 	}, append([]string{"EGROUP", "UPDATE", g.Name}, words...)...)
 }
 
-// checkRefiltered converts the position of a group for a reader without a filter. It must stay where it is.
+// checkRefiltered converts the position of a group for a reader without a filter. The position must not move.
 func (t *Team) checkRefiltered(g *groupModel) {
 	w := t.w
 	state := t.ask("EGROUP", "STATE", g.Name)

@@ -51,7 +51,7 @@ type Append struct {
 	Partition event.PartitionID
 	Events    []event.NewEvent
 	Multi     bool       // EMAPPEND or ETAPPEND
-	Unless    *Condition // that generated attempts have
+	Unless    *Condition // the condition that generated attempts get
 	Attempts  []Attempt
 
 	// Variants have the same number and event names and differ in one thing. Of all of
@@ -62,8 +62,8 @@ type Append struct {
 	Landed           []*Record // nil: not in the log
 	Index            uint64    // of its entry
 	Step             uint64    // when it landed
-	Position         string    // that it was acknowledged with, "" before
-	LostToCorruption bool      // it was in the log, and a corruption cost it
+	Position         string    // with which the append was acknowledged; "": not acknowledged yet
+	LostToCorruption bool      // the append was in the log, and corruption has destroyed it
 }
 
 // HasAllIDs says whether the client chose all event ids. Only then a retry is safe.
@@ -139,7 +139,9 @@ func (m *Model) RegisterVariant(of, ap *Append) *Append {
 			return known
 		}
 	}
-	ap.N, ap.Partition, ap.Variant = of.N, of.Partition, len(of.Variants)+1
+	ap.N = of.N
+	ap.Partition = of.Partition
+	ap.Variant = len(of.Variants) + 1
 	of.Variants = append(of.Variants, ap)
 	m.noteNames(ap)
 	return ap
@@ -217,7 +219,8 @@ func (m *Model) RegisterScripted(ap *Append) *Append {
 	if of := m.Appends[n]; len(of.Events) > 0 {
 		return m.RegisterVariant(of, ap)
 	}
-	ap.N, ap.Partition = n, route.PartitionOf(ap.Key, m.PartitionCount)
+	ap.N = n
+	ap.Partition = route.PartitionOf(ap.Key, m.PartitionCount)
 	m.Appends[n] = ap
 	m.noteNames(ap)
 	return ap
@@ -235,14 +238,22 @@ type Sizes struct {
 // name, metadata and payload.
 const EventOverhead = 600
 
+// What an append and each of its events take in addition to their texts: in a replica's queue, and in the reply.
+const (
+	queuedAppendOverhead = 128
+	queuedEventOverhead  = 64
+	replyOverhead        = 256
+	replyEventOverhead   = 200
+)
+
 // Add takes account of an append that a client may send.
 func (s *Sizes) Add(ap *Append) {
-	size := int64(128)
+	size := int64(queuedAppendOverhead)
 	for i := range ap.Events {
 		ev := &ap.Events[i]
 		n := len(ev.Stream) + max(len(ev.Name), len(plan.EventName(ap.N, i))) + len(ev.Payload) + len(ev.Metadata)
 		n += len(ev.Tags)
-		size += int64(n) + 64
+		size += int64(n) + queuedEventOverhead
 		s.LargestEvent = max(s.LargestEvent, n+EventOverhead)
 		s.AllEvents += n + EventOverhead
 	}
@@ -250,9 +261,9 @@ func (s *Sizes) Add(ap *Append) {
 		s.LargestAppend = max(s.LargestAppend, size+req.Facts().Unless.bytes())
 	}
 	s.LargestAppend = max(s.LargestAppend, size)
-	reply := 256
+	reply := replyOverhead
 	for i := range ap.Events {
-		reply += 200 + len(ap.Events[i].Stream)
+		reply += replyEventOverhead + len(ap.Events[i].Stream)
 	}
 	s.LargestReply = max(s.LargestReply, SmallReplyMax, reply)
 }

@@ -134,12 +134,13 @@ var timeWork = &world.Workload{
 	Bad: func(*world.Gen) [][]byte { return world.Argv("TIME", "zone") },
 	Check: func(w *world.World, req *world.Request) *model.Violation {
 		r := &req.Reply
-		if r.Kind != resp3.KindArray || len(r.Elems) != 2 || len(r.Elems[0].Str) == 0 || len(r.Elems[1].Str) == 0 {
+		if r.Kind != resp3.KindArray || len(r.Elems) != 2 {
 			return model.Violated("replies", "%s is answered %s, expected seconds and microseconds", req, r)
 		}
-		seconds, err := strconv.ParseInt(string(r.Elems[0].Str), 10, 64)
-		micros, err2 := strconv.ParseInt(string(r.Elems[1].Str), 10, 64)
-		if err != nil || err2 != nil || micros < 0 || micros >= 1e6 || micros%1000 != 0 {
+		seconds, secondsErr := strconv.ParseInt(string(r.Elems[0].Str), 10, 64)
+		micros, microsErr := strconv.ParseInt(string(r.Elems[1].Str), 10, 64)
+		isWholeMillis := micros >= 0 && micros < 1e6 && micros%1000 == 0
+		if secondsErr != nil || microsErr != nil || !isWholeMillis {
 			return model.Violated("replies", "%s is answered %s, expected seconds and microseconds", req, r)
 		}
 		if !req.Conn.Machine.Clock.MayHaveShown(seconds*1000+micros/1000, req.CallAt, req.ReturnAt) {
@@ -150,7 +151,7 @@ var timeWork = &world.Workload{
 	},
 }
 
-// etickWork names no tick in most clients. The writers of the chain do.
+// etickWork sends ETICK. Only the writers of the chain name a tick in the command.
 var etickWork = &world.Workload{
 	Name: "ETICK", Weight: 1, Optional: true,
 	Gen: (*world.Gen).AskTick,
@@ -183,7 +184,7 @@ func checkSurvey(w *world.World, req *world.Request, info string) *model.Violati
 		return n
 	}
 	m := req.Conn.Machine
-	all, readOnly, readOnlyMax, corrupt := 0, 0, 0, 0
+	var all, readOnly, readOnlyMax, corrupt int
 	for b := range m.IsHalted {
 		switch {
 		case m.CorruptBuckets[b]:
@@ -192,7 +193,7 @@ func checkSurvey(w *world.World, req *world.Request, info string) *model.Violati
 			readOnly++
 			readOnlyMax++
 		case m.IsHalted[b] || m.HasCorruptRanges(b) && w.Excuse("events in a corrupt range"):
-			readOnlyMax++ // it halted meanwhile, or its log can't go on after the corruption
+			readOnlyMax++ // the bucket has halted meanwhile, or its log can't go on after the corruption
 		}
 	}
 	for _, state := range []string{"ok", "full", "read_only", "damaged", "unavailable"} {
@@ -242,11 +243,14 @@ func checkSurvey(w *world.World, req *world.Request, info string) *model.Violati
 	return nil
 }
 
-// checkCluster checks what ECLUSTER STATE says at any time: it is about all nodes and buckets,
-// names only leaders that there were, and none of a time before the last that its node knew.
+// clusterStateFields is how many fields the reply to ECLUSTER STATE has in a run without an archive.
+const clusterStateFields = 7
+
+// checkCluster checks what must hold for ECLUSTER STATE at any time. The reply covers all nodes and buckets. Each
+// leader in the reply has really led in the given term, and that term is not before the last term that the node knew.
 func checkCluster(w *world.World, req *world.Request) *model.Violation {
 	r, asked := &req.Reply, req.Conn.Machine.Index
-	fields := 7
+	fields := clusterStateFields
 	if w.Archive != nil {
 		fields++
 	}
@@ -256,8 +260,10 @@ func checkCluster(w *world.World, req *world.Request) *model.Violation {
 	w.Checked("S26 cluster")
 	nodes, buckets := world.FieldList(r, "nodes"), world.FieldList(r, "buckets")
 	self := slices.IndexFunc(nodes, func(n resp3.Value) bool { return world.Field64(&n, "node") == uint64(asked) })
-	if len(nodes) != len(w.Machines) && !w.IsSpread() || len(buckets) != len(w.Model.Buckets) ||
-		world.Field64(r, "node") != uint64(asked) || self < 0 || world.FieldText(&nodes[self], "state") != "up" {
+	isComplete := (len(nodes) == len(w.Machines) || w.IsSpread()) && len(buckets) == len(w.Model.Buckets)
+	showsItselfUp := world.Field64(r, "node") == uint64(asked) && self >= 0 &&
+		world.FieldText(&nodes[self], "state") == "up"
+	if !isComplete || !showsItselfUp {
 		return model.Violated("S26 cluster", "%s at node %d of %d, with %d buckets, is answered %s",
 			req, asked, len(w.Machines), len(w.Model.Buckets), r)
 	}

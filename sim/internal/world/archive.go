@@ -29,13 +29,13 @@ type Archive struct {
 
 	objects  map[string]*object
 	unlisted map[string]actor.Instant // objects that are deleted, and from when on listings lack them
-	faults   []storeFault             // that last
+	faults   []storeFault             // the faults that have begun, and last for some time
 
 	lagUntil    actor.Instant // until then listings may lack an object
 	busyUntil   actor.Instant // until then a request may take effect
 	requestedAt actor.Instant // of the last request that an idle node would not send
 
-	uploads      []actor.Instant // when those end that share the slow link
+	uploads      []actor.Instant // when the uploads on the slow link end
 	stallsUpkeep bool            // see stallUpkeep
 
 	archiveChecks
@@ -67,11 +67,13 @@ func newArchive(w *World) *Archive {
 	return a
 }
 
-// tune sets the limits that no setting reaches.
+// tune sets the options of the archive for which the server has no setting.
 func (a *Archive) tune(o *archive.Options) {
 	k := a.w.Knobs
-	o.PieceBytes, o.Memory = k.ArchivePiece, k.ArchiveMemory
-	o.PutMax, o.ListEvery = k.ArchivePutLimit, k.ArchiveListEvery
+	o.PieceBytes = k.ArchivePiece
+	o.Memory = k.ArchiveMemory
+	o.PutMax = k.ArchivePutLimit
+	o.ListEvery = k.ArchiveListEvery
 	o.Now = a.w.Sched.Now
 	o.CheckEvery = archiveCheckEvery
 	// A turn for each segment must take much less than CatchUpMax, so visits must be frequent, and long logs get more.
@@ -107,7 +109,8 @@ func (a *Archive) inject(f *plan.Fault) {
 		if f.Kind == plan.LoseObject {
 			delete(a.objects, name)
 		} else {
-			o.data, o.isFlipped = flipped(a.rand, o.data), true
+			o.data = flipped(a.rand, o.data)
+			o.isFlipped = true
 		}
 	}
 }
@@ -165,8 +168,9 @@ func (a *Archive) upTo(most actor.Instant) actor.Instant {
 func (a *Archive) striking(kind plan.FaultKind, m *Machine) *storeFault {
 	for i := range a.faults {
 		f := &a.faults[i]
-		if m != nil && f.Kind == kind && a.w.Sched.Now() < f.until && (!f.Drop || f.Node == m.Index) &&
-			a.rand.Chance(1, max(int(f.Arg), 1)) {
+		isActive := f.Kind == kind && a.w.Sched.Now() < f.until
+		affectsMachine := m != nil && (!f.Drop || f.Node == m.Index)
+		if isActive && affectsMachine && a.rand.Chance(1, max(int(f.Arg), 1)) {
 			return f
 		}
 	}
@@ -214,7 +218,8 @@ func (c *storeClient) request(method, name string, deadline actor.Instant, effec
 	var err error
 	switch {
 	case returnAt > deadline:
-		returnAt, err = deadline, errStoreTimeout
+		returnAt = deadline
+		err = errStoreTimeout
 	case c.striking(plan.StoreErrors, c.m) != nil:
 		err = errStoreFails
 	}
@@ -227,7 +232,7 @@ func (c *storeClient) request(method, name string, deadline actor.Instant, effec
 	}
 	w.Sched.Note(func() string {
 		return fmt.Sprintf("%s: %s %s returns %v after %s", c, method, name, err, model.Seconds(returnAt-now))
-	}, 10, sched.DigestBytes(uint64(len(method)), []byte(name)), uint64(returnAt))
+	}, sched.NoteStoreRequest, sched.DigestBytes(uint64(len(method)), []byte(name)), uint64(returnAt))
 	w.Sched.Wait(returnAt - now)
 	return err
 }
@@ -239,10 +244,10 @@ func (c *storeClient) String() string {
 	return fmt.Sprintf("node %d", c.m.Index)
 }
 
-// timeout is when a request gives up that is no Put.
+// timeout returns the deadline of a request other than Put.
 func (c *storeClient) timeout() actor.Instant { return c.w.Sched.Now() + c.w.Knobs.ArchivePutLimit }
 
-// shownAt draws when listings show what takes effect now.
+// shownAt draws the time from which listings show a change that takes effect now.
 func (c *storeClient) shownAt(shownBy actor.Instant) actor.Instant {
 	now := c.w.Sched.Now()
 	if c.striking(plan.StoreListsLate, c.m) == nil {
@@ -269,8 +274,8 @@ func (c *storeClient) upload(bytes int) {
 	c.w.Sched.Wait(takes)
 }
 
-// stallUpkeep holds up a request that only upkeep sends, until the point for which CatchUp waits is written. It does
-// not where a lost object may be in the way, which only upkeep finds.
+// stallUpkeep holds up a request that only upkeep sends, until the point for which CatchUp waits is written. Nothing is
+// held up if a lost object may prevent that point, because only upkeep finds lost objects.
 func (c *storeClient) stallUpkeep() {
 	for c.m != nil && c.stallsUpkeep && !c.mayLookBroken {
 		c.w.Counters.Add("waits of stalled upkeep", 1)
@@ -289,7 +294,9 @@ func (c *storeClient) Put(name string, data []byte) error {
 	isFull := c.striking(plan.StoreFull, c.m) != nil
 	if isFull && c.rand.Chance(1, 8) { // what a directory keeps if the process dies before it has cleaned up
 		name += vfs.TempSuffix
-		o.frames, o.point, o.isOrigin = nil, nil, false
+		o.frames = nil
+		o.point = nil
+		o.isOrigin = false
 	} else if isFull {
 		o = nil
 	}

@@ -124,7 +124,7 @@ func (s *site) stepped(_ *sched.Process, _ actor.ID, ev *actor.Event) {
 // change checks that a site which can know that it is a copy changes no directory of the nodes.
 func (s *site) change(method, name string) {
 	a := s.a
-	a.w.Sched.Note(func() string { return "the second site: " + method + " " + name }, 10,
+	a.w.Sched.Note(func() string { return "the second site: " + method + " " + name }, sched.NoteStoreRequest,
 		sched.DigestBytes(uint64(len(method)), []byte(name)))
 	a.w.Checked("D15 own directory")
 	a.siteWrote = true

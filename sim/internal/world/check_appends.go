@@ -17,8 +17,8 @@ import (
 // (rule D1). Appends of one connection to one bucket land in the order in which they were
 // sent (rule S15).
 
-// tooLarge says whether an append may be refused for its size: with the table of a new
-// segment its frame does not fit, or hardly.
+// tooLarge says whether an append may be refused for its size: the largest frame that the append may get does not fit
+// into a new segment, together with the header and the table of that segment.
 func (w *World) tooLarge(ap *model.Append) bool {
 	t := event.Transaction{ID: uuid.Max, Key: ap.Key, Events: ap.Events}
 	return segment.FrameSize(segment.BodyMax(&t))+segment.HeaderSize+
@@ -93,9 +93,9 @@ func (w *World) QueueWasFull(req *Request) bool {
 		return false
 	}
 	bucket := w.Model.BucketOf(req.Append.Partition)
-	if slices.ContainsFunc(w.Machines, func(m *Machine) bool { return m.StalledUntil > req.CallAt }) ||
-		len(w.Model.Buckets[bucket].Own) > 0 || w.HasGroups || // its leader appends whenever it likes
-		w.HasScenario {
+	wasStalled := slices.ContainsFunc(w.Machines, func(m *Machine) bool { return m.StalledUntil > req.CallAt })
+	hasOwnAppends := len(w.Model.Buckets[bucket].Own) > 0 || w.HasGroups // the leader may append at any time
+	if wasStalled || hasOwnAppends || w.HasScenario {
 		return true
 	}
 	for i := len(w.History) - 1; i >= 0; i-- {
@@ -103,10 +103,11 @@ func (w *World) QueueWasFull(req *Request) bool {
 		if a.Conn.life != req.Conn.life && len(w.Machines) == 1 {
 			break
 		}
-		if a == req || a.Append == nil && a.Deletion == nil || !a.concerns(w.Model, bucket) {
+		writes := a.Append != nil || a.Deletion != nil
+		if a == req || !writes || !a.concerns(w.Model, bucket) {
 			continue
 		}
-		// Another node may count an append until it has heard that it is committed.
+		// Another node may count an append until that node has heard of the commit.
 		if !a.overBefore(req) || len(w.Machines) > 1 && a.ReturnAt+linksMax(w.Knobs) > req.CallAt {
 			return true
 		}
@@ -121,9 +122,10 @@ func (req *Request) overBefore(later *Request) bool {
 	case model.Pending:
 		return false
 	case model.Unknown:
-		// It waits until it is visible, even when its client has given it up. One that
-		// repeats a visible append leaves when it is evaluated.
-		return ap != nil && ap.Landed != nil && ap.Step < later.Call && req.ReturnAt+settleMax < later.CallAt
+		// An append stays in the queue until it is visible, even if its client has given up. A retry of a visible append
+		// leaves the queue when the retry is evaluated.
+		wasVisible := ap != nil && ap.Landed != nil && ap.Step < later.Call
+		return wasVisible && req.ReturnAt+settleMax < later.CallAt
 	}
 	return req.Return < later.Call
 }
@@ -213,9 +215,12 @@ func mayYetHold(m *model.Model, req *Request, ev *event.NewEvent, next event.Ver
 // request was answered, without those that the partition already had at a length.
 func eventsInFlight(m *model.Model, req *Request, stream string, length event.Sequence) (n event.Version) {
 	for ap := range m.AllAppends {
-		if ap == req.Append || ap.Key != req.Append.Key || len(ap.Attempts) == 0 || ap.AllRefused() ||
-			ap.Attempts[0].(*Request).Call > req.Return ||
-			ap.Landed != nil && ap.Landed[0].Sequence < length {
+		if ap == req.Append || ap.Key != req.Append.Key || ap.AllRefused() {
+			continue
+		}
+		wasSent := len(ap.Attempts) > 0 && ap.Attempts[0].(*Request).Call <= req.Return
+		wasStored := ap.Landed != nil && ap.Landed[0].Sequence < length
+		if !wasSent || wasStored {
 			continue
 		}
 		for i := range ap.Events {

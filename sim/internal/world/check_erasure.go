@@ -9,14 +9,16 @@ import (
 	"sierradb/sim/internal/model"
 )
 
-// An erasure reaches trimmed events, too, and no restore undoes it. Its removal from the archive ends no undo.
+// An erasure also applies to trimmed events, and no restore undoes an erasure. After erased events have been removed
+// from the archive, trims can still be undone.
 
-// checkTrimmedIsErased checks an EERASE that has found nothing. If a trimmed event had its id, that is erased now.
+// checkTrimmedIsErased checks an EERASE that has found nothing. A trimmed event with that id must be erased now.
 func (w *World) checkTrimmedIsErased(req *Request) *model.Violation {
 	records := w.Model.ByID[*req.Deletion.ID]
 	existed := slices.ContainsFunc(records, func(r *model.Record) bool { return r.Step <= req.Call })
 	isErased := slices.ContainsFunc(records, func(r *model.Record) bool { return r.Erased.Happened() })
-	if !existed || isErased || w.ExcusesHidden(req) || w.Model.SkipsAfterLoss() {
+	mayComeBack := existed && !isErased
+	if !mayComeBack || w.ExcusesHidden(req) || w.Model.SkipsAfterLoss() {
 		return nil
 	}
 	return model.Violated("D11 acknowledged", "%s is answered %s, and an undo would bring %s back", req, &req.Reply,
@@ -42,8 +44,9 @@ func (a *Archive) isErasurePurged(l *archivedLog, r *model.Record) bool {
 // and neither their age nor BACKUP can have asked for their removal.
 func (a *Archive) shipsAllContent(l *archivedLog) bool {
 	w := a.w
-	return len(w.Machines) == 1 && !a.mayBeCompacted[l.bucket] && w.Knobs.ErasuresOnly && w.deletionsAreYoung() &&
-		w.Knobs.ArchiveUndo > w.Sched.Now()+600*actor.Second && len(a.directories) == 1
+	logIsIntact := len(w.Machines) == 1 && !a.mayBeCompacted[l.bucket] && len(a.directories) == 1
+	undoLasts := w.Knobs.ArchiveUndo > w.Sched.Now()+600*actor.Second
+	return logIsIntact && undoLasts && w.Knobs.ErasuresOnly && w.deletionsAreYoung()
 }
 
 // erasingTrimsBehind returns the trims with ERASE behind the first entries of a log.
@@ -63,7 +66,8 @@ func (c *revisionCheck) checkErasingTrims(b *model.BucketLog, end int, added []d
 	for r := range b.Events {
 		isErased := fateBy(trims, r, 0) == event.Trimmed
 		isKept := r.Index <= uint64(end)
-		if isKept && r.TrimErased.Entry > uint64(end) && !isErased || !isKept && isErased {
+		mustBeErased := isKept && r.TrimErased.Entry > uint64(end)
+		if mustBeErased && !isErased || !isKept && isErased {
 			return model.Violated("D13 moment", "a restore up to entry %d adds %+v, and so erases %s: %t", end, trims, r,
 				isErased)
 		}

@@ -10,6 +10,7 @@ import (
 	"sierradb/core/actor"
 	"sierradb/sim/internal/model"
 	"sierradb/sim/plan"
+	"sierradb/sim/sched"
 )
 
 // Conn is one connection: two streams of bytes between a client and a session, with the
@@ -106,7 +107,7 @@ func (cn *Conn) Send(req *Request) {
 		w.Model.Largest.Add(req.Append)
 	}
 	NoteDeletion(cn, req)
-	w.Sched.Note(func() string { return "-> " + req.String() }, 20, uint64(req.Client), uint64(req.N))
+	w.Sched.Note(func() string { return "-> " + req.String() }, sched.NoteRequest, uint64(req.Client), uint64(req.N))
 	w.History = append(w.History, req)
 	if req.Raw != nil && len(req.Raw) == 0 {
 		req.Outcome = model.Done

@@ -10,6 +10,7 @@ import (
 
 	"sierradb/commands/resp3"
 	"sierradb/sim/internal/model"
+	"sierradb/sim/sched"
 )
 
 // The output of a session is cut into RESP frames as soon as it leaves the session. A frame is a reply, which belongs
@@ -264,7 +265,7 @@ func (cn *Conn) replyArrived(f *frame) {
 	req.Return, req.ReturnAt = w.Sched.Steps(), w.Sched.Now()
 	w.Sched.Note(func() string {
 		return "<- " + req.Name() + " " + Shorten(f.value.String())
-	}, 21, uint64(req.Client), uint64(req.N))
+	}, sched.NoteReply, uint64(req.Client), uint64(req.N))
 	w.Violate(w.checkLatency(req))
 	w.Violate(w.checkWait(req))
 	cn.noteOldest()

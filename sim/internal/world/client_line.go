@@ -14,15 +14,15 @@ import (
 	"sierradb/sim/sched"
 )
 
-// Line is a connection that loses and delays nothing: that of a worker, of whoever looks after the workers, of a client
-// of a scenario, or of a [Visitor].
+// Line is a connection that loses and delays nothing. Workers, the operator of the workers, the clients of a scenario
+// and each [Visitor] use lines.
 type Line struct {
 	Machine *Machine
 	node    *node.Node
 	ID      actor.ID
 	Closed  bool
-	Stopped bool // its node has told the session to end
-	spared  bool // which it has done
+	Stopped bool // the node has told the session to end
+	spared  bool // the session has then closed the line
 	Waiting []*Order
 }
 
@@ -41,8 +41,8 @@ type Order struct {
 	Needs   rights.Rights
 	Becomes rights.Login // of AUTH, HELLO and RESET
 	Append  *model.Append
-	since   int          // which of the machine's files was in use when it was sent
-	login   rights.Login // that it was run with; it is known with the reply
+	since   int          // which of the machine's users files was in use when the command was sent
+	login   rights.Login // with which the command was run; known once the reply has arrived
 	Pushes  int
 }
 
@@ -81,7 +81,7 @@ func (w *World) Dial(r *actor.Rand) *Line {
 	return l
 }
 
-// session names one of any life of any process.
+// session identifies a session among all lives of all processes.
 type session struct {
 	process *sched.Process
 	life    int
@@ -126,7 +126,8 @@ func (l *Line) read(output []byte, answered func(*Order), pushed func(resp3.Valu
 	for rest := slices.Clone(output); len(rest) > 0 && !l.Closed; {
 		value, n, err := resp3.Parse(rest)
 		isPush := pushed != nil && value.Kind == resp3.KindPush
-		if err != nil || n == 0 || !isPush && len(l.Waiting) == 0 {
+		isExpected := isPush || len(l.Waiting) > 0
+		if err != nil || n == 0 || !isExpected {
 			expected := "the reply to a command"
 			if pushed != nil {
 				expected = "a push, or " + expected
@@ -206,7 +207,8 @@ func (l *Line) sessionOutput(out *actor.Effects) {
 		return
 	}
 	if out.Hangup || out.Abort {
-		l.spared = l.spared || l.Stopped && !l.Closed && out.Hangup
+		endsInOrder := l.Stopped && !l.Closed && out.Hangup
+		l.spared = l.spared || endsInOrder
 		l.Close()
 	}
 }
@@ -221,7 +223,7 @@ func (w *World) checkCode(o *Order) *model.Violation {
 	if code != "" {
 		w.Counters.Add(coverage.Answer(o.Words[0], code), 1)
 	}
-	mistake := code == "SYNTAX" || code == "INVALIDARG" || code == "NOTFOUND" || code == "WRONGPOS" || code == "TOOLARGE"
+	blamesClient := slices.Contains([]string{"SYNTAX", "INVALIDARG", "NOTFOUND", "WRONGPOS", "TOOLARGE"}, code)
 	switch {
 	case code == o.Expect || o.MeetsParkedLimit() || w.Model.SkipsAfterLoss():
 	case code != "" && !slices.ContainsFunc(spec.Spec.Errors, func(c commands.Code) bool { return string(c) == code }):
@@ -229,11 +231,14 @@ func (w *World) checkCode(o *Order) *model.Violation {
 			return model.Violated("replies", "%s is answered %s, a code that it does not declare", o, o.Reply.String())
 		}
 	case o.OfScenario:
-	case code == "" || mistake && !w.GroupsDropped || w.Plan.Mode == "calm" && !w.IsSpread() && !w.Healed:
+	case code == "" || blamesClient && !w.GroupsDropped || w.mustServeAll():
 		return model.Violated("I15 errors", "%s is answered %s, expected %q", o, Shorten(o.Reply.String()), o.Expect)
 	}
 	return nil
 }
+
+// mustServeAll says whether nothing in the run can explain that a request fails.
+func (w *World) mustServeAll() bool { return w.Plan.Mode == "calm" && !w.IsSpread() && !w.Healed }
 
 // KeepsLeases says whether the line is open, or was closed by a node that stops in order.
 func (l *Line) KeepsLeases() bool { return !l.Lost() || l != nil && l.spared }

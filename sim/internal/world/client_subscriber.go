@@ -6,6 +6,7 @@ import (
 
 	"sierradb/core/actor"
 	"sierradb/core/event"
+	"sierradb/sim/sched"
 )
 
 // What clients do with their subscriptions. Some acknowledge each event, some only now
@@ -85,7 +86,7 @@ func (c *Client) pushArrived(f *frame) {
 	if sub == nil {
 		return // the push was wrong, and the property is switched off
 	}
-	w.Sched.Note(func() string { return "<- push " + Shorten(f.value.String()) }, 22, uint64(c.N))
+	w.Sched.Note(func() string { return "<- push " + Shorten(f.value.String()) }, sched.NotePush, uint64(c.N))
 	if f.source != nil {
 		f.source.clientNext, f.source.received = f.position+1, true
 		sub.received++

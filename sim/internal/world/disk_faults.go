@@ -203,7 +203,7 @@ func (m *Machine) noteOperation(op vfs.Op) {
 	if m.World.options.Text != nil {
 		text = func() string { return fmt.Sprintf("n%d.%d op %d %v", m.Process.ID, m.Process.Life, m.fileOps, op) }
 	}
-	m.World.Sched.Note(text, 7, uint64(m.fileOps), uint64(op.Kind), uint64(op.Offset), uint64(op.Size))
+	m.World.Sched.Note(text, sched.NoteFile, uint64(m.fileOps), uint64(op.Kind), uint64(op.Offset), uint64(op.Size))
 }
 
 // sync decides how long a sync takes and how it ends.

@@ -27,10 +27,10 @@ type recorder struct {
 	nodes []*nodeRecord
 
 	lastFault     *plan.Fault // the last fault that struck
-	lastFaultStep uint64      // the step in which it did
+	lastFaultStep uint64      // the step in which that fault struck
 	faultSpan     *timeline.Span
-	unexplained   bool // no message has told yet what it did
-	wasDown       bool // the process was down when it struck
+	unexplained   bool // no message has described the effect of that fault yet
+	wasDown       bool // the process was down when that fault struck
 }
 
 // nodeRecord is what the recorder knows of one node.
@@ -43,7 +43,7 @@ type nodeRecord struct {
 
 	endStep    uint64 // the step in which the last life ended
 	reason     string // the last message about an end
-	reasonStep uint64 // and its step
+	reasonStep uint64 // the step of that message
 }
 
 // lane is a lane of the node.
@@ -75,7 +75,7 @@ func newRecorder(w *World, take func(*timeline.Span)) *recorder {
 	return r
 }
 
-// add hands out a span that begins and ends now.
+// add emits a span that begins and ends now.
 func (r *recorder) add(lane timeline.Lane, kind timeline.Kind, text string, tags ...string) *timeline.Span {
 	now := r.w.Sched.Now()
 	s := &timeline.Span{At: now, End: now, Lane: lane, Kind: kind, Text: text, Tags: tags}
@@ -83,14 +83,17 @@ func (r *recorder) add(lane timeline.Lane, kind timeline.Kind, text string, tags
 	return s
 }
 
-// begin hands out a span that goes on.
+// begin emits a span that lasts until end is called.
 func (r *recorder) begin(lane timeline.Lane, kind timeline.Kind, text string, tags ...string) *timeline.Span {
 	s := r.add(lane, kind, text, tags...)
 	s.Open = true
 	return s
 }
 
-func (r *recorder) end(s *timeline.Span) { s.End, s.Open = r.w.Sched.Now(), false }
+func (r *recorder) end(s *timeline.Span) {
+	s.End = r.w.Sched.Now()
+	s.Open = false
+}
 
 func lifeTag(n int) string { return fmt.Sprintf("life %d", n) }
 
@@ -133,7 +136,10 @@ func (r *recorder) faultStruck(f *plan.Fault) {
 		s.End += f.For
 	}
 	r.wasDown = !r.w.Machines[f.Node].Process.Alive()
-	r.lastFault, r.lastFaultStep, r.faultSpan, r.unexplained = f, r.w.Sched.Steps(), s, true
+	r.lastFault = f
+	r.lastFaultStep = r.w.Sched.Steps()
+	r.faultSpan = s
+	r.unexplained = true
 }
 
 // strikeInSync returns the end of a sync in which a fault strikes.
@@ -147,9 +153,10 @@ func (r *recorder) strikeInSync(f *plan.Fault, done func() error) func() error {
 	}
 }
 
-// closeFault adds to the last fault that it had no effect, if that is so.
+// closeFault completes the span of the last fault, and says there if the fault had no effect.
 func (r *recorder) closeFault() {
-	if r.faultSpan != nil && r.unexplained && r.wasDown && r.faultSpan.End == r.faultSpan.At {
+	isMomentary := r.faultSpan != nil && r.faultSpan.End == r.faultSpan.At
+	if isMomentary && r.unexplained && r.wasDown {
 		r.faultSpan.Text += ", but the process is down: nothing happens"
 	}
 	r.faultSpan = nil
@@ -177,7 +184,8 @@ func (r *recorder) logged(m *Machine, format string, args ...any) {
 	text := fmt.Sprintf(format, args...)
 	s := r.faultNow()
 	if s != nil && r.unexplained {
-		s.Text, r.unexplained = text, false
+		s.Text = text
+		r.unexplained = false
 	} else {
 		lane, kind := timeline.Lane{Role: timeline.World}, timeline.Note
 		switch {
@@ -200,12 +208,17 @@ func (r *recorder) logged(m *Machine, format string, args ...any) {
 		s = own
 	}
 	if n != nil && (s.Kind == timeline.Death || s.Kind == timeline.Fault) {
-		n.reason, n.reasonStep = text, r.w.Sched.Steps()
+		n.noteReason(text, r.w.Sched.Steps())
 		n.explainEnd()
 	}
 }
 
-// explainEnd adds to a life why it ended, once both are known: either may come first.
+func (n *nodeRecord) noteReason(reason string, step uint64) {
+	n.reason = reason
+	n.reasonStep = step
+}
+
+// explainEnd adds the reason to the span of a life that has ended. The end and the reason may be noted in either order.
 func (n *nodeRecord) explainEnd() {
 	if n.life != nil && !n.life.Open && n.endStep == n.reasonStep {
 		n.life.Detail("ended by", "%s", n.reason)
@@ -229,7 +242,7 @@ func (r *recorder) ProcessEnded(p *sched.Process) {
 	r.end(n.life)
 	n.endStep = r.w.Sched.Steps()
 	if r.w.Machines[p.Node()].Stopping {
-		n.reason, n.reasonStep = "the orderly stop", n.endStep
+		n.noteReason("the orderly stop", n.endStep)
 	}
 	n.explainEnd()
 	for i := range n.states {
@@ -364,7 +377,7 @@ func (r *recorder) violated(v *model.Violation) {
 		return
 	}
 	for _, n := range r.nodes {
-		n.reason, n.reasonStep = "the violation", r.w.Sched.Steps()
+		n.noteReason("the violation", r.w.Sched.Steps())
 		n.explainEnd()
 	}
 	s := r.add(timeline.Lane{Role: timeline.World}, timeline.Broken, v.Property+": "+v.Text, timeline.TagsIn(v.Text)...)

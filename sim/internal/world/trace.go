@@ -10,8 +10,7 @@ import (
 	"sierradb/sim/sched"
 )
 
-// Level says how much a trace tells. Each level includes those before it; zero stands
-// for everything.
+// Level says how much a trace shows. Each level includes the lower levels; zero stands for everything.
 type Level uint8
 
 // The levels.
@@ -34,30 +33,39 @@ func ParseLevel(name string) (Level, error) {
 	return 0, fmt.Errorf("a trace level is world, requests, actors or files, got %q", name)
 }
 
-// wants says whether this level includes records whose first word is kind: 1 and 2 are
-// lives of the process, 3 and 4 actors, 5 messages of the world, 6 entries, 7 file
-// operations, 8 and 9 messages between nodes, 10 requests to the object store, 20 and 21 requests and replies, 99 the
-// violation.
+// wants reports whether this level includes the records of a kind, such as [sched.NoteEntry].
 func (l Level) wants(kind uint64) bool {
 	least := TraceWorld
 	switch kind {
-	case 6, 20, 21:
+	case sched.NoteEntry, sched.NoteRequest, sched.NoteReply:
 		least = TraceRequests
-	case 3, 4, 8, 9, 10:
+	case sched.NoteStep, sched.NoteOutput, sched.NoteSend, sched.NoteUndelivered, sched.NoteStoreRequest:
 		least = TraceActors
-	case 7:
+	case sched.NoteFile:
 		least = TraceFiles
 	}
 	return l == 0 || l >= least
 }
 
+// The hash of an event's body begins with a number for the type of that body. The name of the type must not be in the
+// hash, or renaming a type would change the hashes of all runs.
+const (
+	bodyBytes  = 1
+	bodyAppend = 2
+	bodyQuery  = 3
+	bodyLookup = 4
+	bodyOther  = 5
+	bodyFetch  = 6
+)
+
 // digest returns the hash of an event's body for the trace.
 func digest(body any) uint64 {
 	switch b := body.(type) {
 	case []byte:
-		return sched.DigestBytes(1, b)
+		return sched.DigestBytes(bodyBytes, b)
 	case *event.Append:
-		h := sched.Digest(2, b.Token, uint64(b.First), uint64(b.Transaction.Partition), uint64(len(b.Transaction.Events)))
+		h := sched.Digest(bodyAppend, b.Token, uint64(b.First), uint64(b.Transaction.Partition),
+			uint64(len(b.Transaction.Events)))
 		h = sched.DigestBytes(h, b.Transaction.Key[:])
 		if b.Err != nil {
 			h = sched.DigestBytes(h, []byte(b.Err.Error()))
@@ -68,15 +76,13 @@ func digest(body any) uint64 {
 		}
 		return h
 	case *event.Query:
-		return sched.Digest(3, b.Token, uint64(b.Kind), b.From, b.To, b.Last)
+		return sched.Digest(bodyQuery, b.Token, uint64(b.Kind), b.From, b.To, b.Last)
 	case *feed.Fetch:
-		return sched.Digest(6, uint64(b.Limit), uint64(len(b.Events)))
+		return sched.Digest(bodyFetch, uint64(b.Limit), uint64(len(b.Events)))
 	case *replica.Lookup:
-		return sched.Digest(4, uint64(b.Kind), uint64(b.Partition), b.From, b.To, b.Last, uint64(len(b.Positions)))
+		return sched.Digest(bodyLookup, uint64(b.Kind), uint64(b.Partition), b.From, b.To, b.Last, uint64(len(b.Positions)))
 	}
-	// The kind of the event is in the trace already. The name of the body's type must
-	// not be in the hash: then renaming a type would change it.
-	return 5
+	return bodyOther // the kind of the event is in the trace already
 }
 
 // describe shows an event's body in the text trace.

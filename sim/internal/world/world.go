@@ -259,12 +259,12 @@ func (w *World) Violate(v *model.Violation) {
 	v.At = w.Sched.Now()
 	w.Violation = v
 	w.recorder.violated(v)
-	w.Sched.Note(func() string { return "!! " + v.Error() }, 99)
+	w.Sched.Note(func() string { return "!! " + v.Error() }, sched.NoteViolation)
 }
 
 // Logf adds a line to the trace.
 func (w *World) Logf(format string, args ...any) {
-	w.Sched.Note(func() string { return "-- " + fmt.Sprintf(format, args...) }, 5)
+	w.Sched.Note(func() string { return "-- " + fmt.Sprintf(format, args...) }, sched.NoteMessage)
 	w.recorder.logged(nil, format, args...)
 }
 
@@ -275,7 +275,7 @@ func (m *Machine) Logf(format string, args ...any) {
 			return fmt.Sprintf("-- node %d: ", m.Index) + fmt.Sprintf(format, args...)
 		}
 		return "-- " + fmt.Sprintf(format, args...)
-	}, 5)
+	}, sched.NoteMessage)
 	m.World.recorder.logged(m, format, args...)
 }
 
@@ -440,7 +440,7 @@ func (w *World) Observe(p *sched.Process, fact any) {
 		w.Sched.Note(func() string {
 			return fmt.Sprintf("n%d.%d bucket %d applies %d term %d: %s",
 				p.ID, p.Life, f.Bucket, f.Index, f.Term, w.Model.Describe(f.Index, f.Data))
-		}, 6, uint64(f.Bucket), f.Index, f.Term, sched.DigestBytes(uint64(f.Kind), f.Data))
+		}, sched.NoteEntry, uint64(f.Bucket), f.Index, f.Term, sched.DigestBytes(uint64(f.Kind), f.Data))
 		w.Counters.Add("entries applied", 1)
 		w.Model.EntryAt = m.entryAt
 		f = m.unforged(f)
