@@ -13,20 +13,20 @@ import (
 
 // A command is an encoded request: an array of bulk strings.
 type command struct {
-	n    int         // number of strings
-	most int         // bytes of the longest one
-	body []byte      // the strings, encoded
-	read replyReader // nil: the reply becomes a Value
-	late int         // of an append: how often a node was left since it had not answered; -1: of any other command
+	n       int         // number of strings
+	longest int         // bytes of the longest string
+	body    []byte      // the strings, encoded
+	read    replyReader // nil: the reply becomes a Value
+	late    int         // for an append, how often the client has left a node that did not answer; otherwise -1
 
-	packed *command // is sent in place of this one to a node that has packed pages; nil: there is none
+	packed *command // is sent in place of this command to a node that has packed pages; nil: there is none
 
-	takesTags   bool // it is ETAPPEND
-	conditional bool // it has UNLESS
-	seeksNewer  bool // if a node does not know it, the other nodes are asked
-	hasFallback bool // its caller does without it, and does not wait for an upgrade
-	takesTick   bool // it gets AFTER_TICK on a connection that uses ticks
-	hasTick     bool // it has AFTER_TICK
+	takesTags   bool // the command is ETAPPEND
+	conditional bool // the command has UNLESS
+	seeksNewer  bool // if a node does not know the command, the other nodes are asked
+	hasFallback bool // the caller can do without the command, and does not wait for an upgrade
+	takesTick   bool // the command gets AFTER_TICK on a connection that uses ticks
+	hasTick     bool // the command has AFTER_TICK
 
 	check *conditionCheck // nil: the command has no condition, or that is not checked
 }
@@ -45,7 +45,7 @@ func (c *command) clone() *command {
 
 func (c *command) word(s string) *command {
 	c.n++
-	c.most = max(c.most, len(s))
+	c.longest = max(c.longest, len(s))
 	c.body = resp3.AppendBulkString(c.body, s)
 	return c
 }
@@ -59,7 +59,7 @@ func (c *command) words(words []string) *command {
 
 func (c *command) bytes(p []byte) *command {
 	c.n++
-	c.most = max(c.most, len(p))
+	c.longest = max(c.longest, len(p))
 	c.body = resp3.AppendBulk(c.body, p)
 	return c
 }
@@ -74,7 +74,7 @@ func (c *command) key(key uuid.UUID) *command {
 	return c
 }
 
-// afterTick returns a copy that has AFTER_TICK. EAPPEND takes that at its end, and other commands behind their name.
+// afterTick returns a copy that has AFTER_TICK. EAPPEND takes that option at its end, other commands after their name.
 func (c *command) afterTick(tick uint64) *command {
 	option := newCommand("AFTER_TICK").number(tick)
 	name, size, _ := resp3.Parse(c.body)
@@ -84,19 +84,23 @@ func (c *command) afterTick(tick uint64) *command {
 	other := *c
 	other.body = slices.Concat(c.body[:size], option.body, c.body[size:])
 	other.n += option.n
-	other.takesTick, other.hasTick = false, true
+	other.takesTick = false
+	other.hasTick = true
 	return &other
 }
 
+// arrayHeaderMax is more than the bytes that precede the body of a command.
+const arrayHeaderMax = 16
+
 // fits returns an error if the node would close the connection because of the command's size.
 func (c *command) fits(n *Node) error {
-	if n.ArgumentMax > 0 && c.most > n.ArgumentMax {
+	if n.ArgumentMax > 0 && c.longest > n.ArgumentMax {
 		return &Error{
 			Code: "TOOLARGE", Text: fmt.Sprintf("an argument has %d bytes, the node takes %d (limits.bulk_bytes)",
-				c.most, n.ArgumentMax),
+				c.longest, n.ArgumentMax),
 		}
 	}
-	if size := len(c.body) + 16; n.CommandMax > 0 && size > n.CommandMax {
+	if size := len(c.body) + arrayHeaderMax; n.CommandMax > 0 && size > n.CommandMax {
 		return &Error{
 			Code: "TOOLARGE", Text: fmt.Sprintf("the command has %d bytes, the node takes %d (limits.command_bytes)",
 				size, n.CommandMax),

@@ -13,7 +13,8 @@ import (
 // again from its initial state if its last event is no longer stored, as after a restore, or if it is used with another
 // key or query. It does not notice that earlier events were deleted.
 //
-// A Cache is safe for concurrent use: the calls that use it take turns. So their functions must not use it.
+// A Cache is safe for concurrent use: calls that use the same cache take turns. So a function that is passed to such a
+// call must not use the cache.
 type Cache[S any] struct {
 	initial func() S
 	evolve  func(S, Event) (S, error)

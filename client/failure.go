@@ -9,14 +9,19 @@ import (
 )
 
 const (
-	// reasonMax is how many bytes of a reason a node keeps. More might exceed its limit for an argument.
+	// reasonMax is how many bytes of a reason a node keeps. A longer reason might exceed the limit for an argument.
 	reasonMax = 1024
-	// reasonsPause is for how long a worker sends no reasons after a node has refused one. It may be upgraded by then.
+	// reasonsPause is how long a worker sends no reasons after a node has refused one. The node may be upgraded by then.
 	reasonsPause = 10 * time.Minute
 	// delayMax caps the delay before the next try. EGFAIL refuses a DELAY above 2^31-1 milliseconds, about 24.9 days.
 	delayMax = 24 * 24 * time.Hour
 	// laterMin is the shortest wait after Later, so that a handler which always names a past time does not spin.
 	laterMin = 100 * time.Millisecond
+	// laterMillisMin is the earliest time that Later takes, in 1973. A time in seconds is earlier if it is read as
+	// milliseconds.
+	laterMillisMin = 1e11
+	// doublingsMax is how often the Delay of a worker is doubled.
+	doublingsMax = 6
 )
 
 // A LaterError is what [Later] returns.
@@ -33,7 +38,7 @@ func (e *LaterError) Error() string {
 // A time before 1973 is a missing value or has a wrong unit, so the result is then an ordinary error. A handler may
 // wrap the result, but if it joins that with another error, the event has failed.
 func Later(t time.Time) error {
-	if t.Before(time.UnixMilli(1e11)) {
+	if t.Before(time.UnixMilli(laterMillisMin)) {
 		return invalidArg("Later has got the time %s: pass one such as time.Now().Add(30 * time.Second)", t.UTC())
 	}
 	return &LaterError{Time: t}
@@ -57,7 +62,7 @@ func laterOf(err error) (later *LaterError) {
 	return later
 }
 
-// defaultDelays are the pauses after the first tries; the last is that after all further ones.
+// defaultDelays are the pauses after the first tries. The last pause also follows each further try.
 var defaultDelays = []time.Duration{time.Second, 10 * time.Second, 100 * time.Second, 10 * time.Minute}
 
 // giveBack tells the group that a handler has returned an error.
@@ -69,8 +74,8 @@ func (w *working) giveBack(j *Job, why error) error {
 	if errors.Is(why, ErrPark) {
 		return w.fail(j, why, "PARK")
 	}
-	before := max(j.Tries-1, 0)
-	delay := cmp.Or(w.Delay<<min(before, 6), defaultDelays[min(before, len(defaultDelays)-1)])
+	earlierTries := max(j.Tries-1, 0)
+	delay := cmp.Or(w.Delay<<min(earlierTries, doublingsMax), defaultDelays[min(earlierTries, len(defaultDelays)-1)])
 	return w.fail(j, why, "DELAY", millisOf(min(delay, delayMax)))
 }
 
@@ -80,7 +85,8 @@ func (w *working) postpone(j *Job, later *LaterError) error {
 	cmd := newCommand("EGRELEASE", w.Group, "DELAY", delay, j.Receipt)
 	cmd.hasFallback = true
 	_, err := w.ask(w.ctx, cmd)
-	if !needsUpgrade(err) && !errors.Is(err, ErrInvalidArg) && !isUnknownToNode(err) { // DELAY is no valid receipt
+	// An older node takes the word DELAY for a receipt, and refuses that receipt as invalid.
+	if !needsUpgrade(err) && !errors.Is(err, ErrInvalidArg) && !isUnknownToNode(err) {
 		return err
 	}
 	w.c.logOnce("Later uses up a try",
@@ -95,12 +101,12 @@ func (w *working) fail(j *Job, why error, how ...string) error {
 		if !errors.Is(err, ErrSyntax) {
 			return err
 		}
-		w.reasonsFrom = time.Now().Add(reasonsPause) // an older release, which has done nothing
+		w.reasonsFrom = time.Now().Add(reasonsPause) // the node runs an older release, and has done nothing
 	}
 	_, err := w.ask(w.ctx, cmd)
 	return err
 }
 
 func reasonOf(why error) string {
-	return cutText(strings.ToValidUTF8(fmt.Sprint(why), "\ufffd"), reasonMax) // Error would panic on a nil pointer
+	return cutText(strings.ToValidUTF8(fmt.Sprint(why), "\ufffd"), reasonMax) // why.Error() may panic for nil
 }

@@ -48,7 +48,8 @@ func nodeFrom(v Value) (Node, error) {
 	command, _ := v.Get("max_command_bytes")
 	packed, _ := v.Get("packed_pages")
 	n.PackedPages = packed.Int > 0
-	n.ArgumentMax, n.CommandMax = int(argument.Int), int(command.Int)
+	n.ArgumentMax = int(argument.Int)
+	n.CommandMax = int(command.Int)
 	if proto, ok := v.Get("proto"); r.err == nil && (!ok || proto.Int != 3) {
 		r.fail("proto 3")
 	}
@@ -83,9 +84,9 @@ func (c *Client) Time(ctx context.Context) (time.Time, error) {
 		return time.Time{}, err
 	}
 	if len(v.Elems) == 2 {
-		seconds, bad := strconv.ParseInt(v.Elems[0].Text(), 10, 64)
-		micros, also := strconv.ParseInt(v.Elems[1].Text(), 10, 64)
-		if bad == nil && also == nil {
+		seconds, secondsErr := strconv.ParseInt(v.Elems[0].Text(), 10, 64)
+		micros, microsErr := strconv.ParseInt(v.Elems[1].Text(), 10, 64)
+		if secondsErr == nil && microsErr == nil {
 			return time.Unix(seconds, micros*1000).UTC(), nil
 		}
 	}

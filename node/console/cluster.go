@@ -11,14 +11,15 @@ import (
 	"sierradb/client"
 )
 
-// clusterPage shows what moves, and nodes, consumers and buckets, of each the worst first.
+// clusterPage shows the moves of replicas, the nodes, the consumers and the buckets. The last three lists begin with
+// the worst rows.
 type clusterPage struct {
 	Self                       int
 	Factor                     int
 	Settled                    bool
 	Waiting                    []string
 	Backup                     *client.ClusterBackup
-	Moves                      []client.ClusterBucket // those with a move
+	Moves                      []client.ClusterBucket // the buckets that have a move
 	Nodes                      []nodeRow
 	Buckets                    []bucketRow
 	Consumers                  []consumer
@@ -26,7 +27,7 @@ type clusterPage struct {
 	BucketCount, ConsumerCount int
 	AtZoneRisk                 int // buckets that the loss of one zone would stop, in a cluster with several
 	NoAdmin                    bool
-	NoConsumers                string // why they are not known
+	NoConsumers                string // why the consumers are not known
 }
 
 // A nodeRow is a node with the sum of its replicas.
@@ -34,8 +35,8 @@ type nodeRow struct {
 	client.ClusterNode
 	Entries int
 	Behind  time.Duration
-	Unknown bool           // how far some replica is behind
-	Unwell  map[string]int // replicas by their state, if that is not ok
+	Unknown bool           // the lag of some replica is not known
+	Unwell  map[string]int // how many replicas are in each state other than ok
 }
 
 type bucketRow struct {
@@ -48,7 +49,7 @@ type replicaTag struct {
 	Bad bool
 }
 
-// isSpare reports whether no majority counts on a replica. It is no fault that one lags, or does not vote.
+// isSpare reports whether no majority counts on a replica. Such a replica may lag, and need not vote.
 func isSpare(r client.ClusterReplica) bool {
 	return r.State == "filling" || r.State == "standby" || r.State == "leaving"
 }
@@ -82,13 +83,15 @@ func (p *clusterPage) load(ctx context.Context, v *visit) error {
 		p.NoConsumers = err.Error()
 	default:
 		all := consumersIn(list.Text())
-		p.Consumers, p.ConsumerCount = firstRows(all), len(all)
+		p.Consumers = firstRows(all)
+		p.ConsumerCount = len(all)
 	}
 	return nil
 }
 
 func firstRows[T any](all []T) []T { return slices.Clone(all[:min(len(all), rowsMax)]) }
 
+// rank fills in the rows of the nodes and the buckets, the worst first.
 func (p *clusterPage) rank(c client.Cluster) {
 	for _, n := range c.Nodes {
 		row := nodeRow{ClusterNode: n, Unwell: make(map[string]int)}
@@ -99,7 +102,8 @@ func (p *clusterPage) rank(c client.Cluster) {
 				}
 			}
 		}
-		p.Nodes, p.Up = append(p.Nodes, row), p.Up+oneIf(n.State == "up")
+		p.Nodes = append(p.Nodes, row)
+		p.Up += oneIf(n.State == "up")
 	}
 	slices.SortStableFunc(p.Nodes, func(a, b nodeRow) int {
 		return cmp.Or(oneIf(a.State == "up")-oneIf(b.State == "up"), len(b.Unwell)-len(a.Unwell), b.Entries-a.Entries)
@@ -120,8 +124,12 @@ func (p *clusterPage) rank(c client.Cluster) {
 		}
 		p.Buckets = append(p.Buckets, row)
 	}
-	p.Self, p.BucketCount, p.Moves = c.Node, len(c.Buckets), firstRows(p.Moves)
-	p.Factor, p.Settled, p.Waiting = c.Factor, c.Settled, firstRows(c.Waiting)
+	p.Self = c.Node
+	p.BucketCount = len(c.Buckets)
+	p.Moves = firstRows(p.Moves)
+	p.Factor = c.Factor
+	p.Settled = c.Settled
+	p.Waiting = firstRows(c.Waiting)
 	p.Backup = c.Backup
 }
 
@@ -138,19 +146,21 @@ func hasSeveralZones(nodes []client.ClusterNode) bool {
 func (n *nodeRow) add(r client.ClusterReplica) {
 	n.Unknown = n.Unknown || r.EntriesBehind < 0
 	if r.EntriesBehind > 0 {
-		n.Entries, n.Behind = n.Entries+r.EntriesBehind, max(n.Behind, r.Behind)
+		n.Entries += r.EntriesBehind
+		n.Behind = max(n.Behind, r.Behind)
 	}
 	if r.State != "ok" {
 		n.Unwell[r.State]++
 	}
 }
 
-// harm returns what is wrong with a bucket, the gravest first.
+// harm returns a key for sorting buckets: one number for each kind of problem, beginning with the most serious kind.
 func harm(b client.ClusterBucket) []int {
 	unwell, entries := 0, 0
 	for _, r := range b.Replicas {
 		if !isSpare(r) {
-			unwell, entries = unwell+oneIf(r.State != "ok"), max(entries, r.EntriesBehind)
+			unwell += oneIf(r.State != "ok")
+			entries = max(entries, r.EntriesBehind)
 		}
 	}
 	return []int{oneIf(b.State != "ok" || b.Leader < 0), unwell, oneIf(b.Move != nil), oneIf(b.ZoneAtRisk != ""), entries}

@@ -10,7 +10,8 @@ import (
 
 // loops are the event loops of a node, which clients, other nodes and replicas share.
 type loops struct {
-	// homes run the replicas and the connections with other nodes. It is nil until the first such connection is made.
+	// homes are the loops that run the replicas and the connections with other nodes; nil until the first such connection
+	// is made.
 	homes atomic.Pointer[[]*loop.Loop]
 
 	mu     sync.Mutex // guards the fields below

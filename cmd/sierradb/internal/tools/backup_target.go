@@ -16,7 +16,7 @@ import (
 
 var archiveExtensions = []string{".tar", ".tgz", ".gz", ".zip", ".zst", ".xz", ".bz2", ".jsonl"}
 
-// checkTarget refuses a directory that a backup would harm, and warns of one that is probably not meant.
+// checkTarget refuses a directory that a backup would harm, and warns if the user has probably named the wrong one.
 func (c *backupCall) checkTarget(to string, source vfs.FS, id core.Identity) error {
 	if err := checkOutside(to, c.dir); err != nil {
 		return err
@@ -42,7 +42,7 @@ func (c *backupCall) checkTarget(to string, source vfs.FS, id core.Identity) err
 	}
 	other, _, err := core.ReadIdentity(target)
 	if err != nil || !other.Same(id) {
-		return nil // the backup refuses it, and says why
+		return nil // the backup itself refuses such a target, and says why
 	}
 	if datadir.LockedLastBy(c.dir) == "backup" && isAhead(target, other, source, id) {
 		return fmt.Errorf("%s is a backup, and %s is a database with newer entries: to back that up, run "+
@@ -52,17 +52,18 @@ func (c *backupCall) checkTarget(to string, source vfs.FS, id core.Identity) err
 	return nil
 }
 
-// isAhead reports whether a store has committed entries beyond the end of another one's log, in some bucket that both
-// have and that can be read.
+// isAhead reports whether the first store has committed entries beyond the end of the other store's log, in some bucket
+// that can be read in both stores.
 func isAhead(fs vfs.FS, id core.Identity, otherFS vfs.FS, other core.Identity) bool {
-	left, err := core.ReadJournal(fs, nil)
+	journaled, err := core.ReadJournal(fs, nil)
 	if err != nil {
 		return false
 	}
 	for b := range id.Buckets {
-		end, err := inspect.ReadEnd(left.Files, id, event.BucketID(b))
+		end, err := inspect.ReadEnd(journaled.Files, id, event.BucketID(b))
 		otherEnd, otherErr := inspect.ReadEnd(otherFS, other, event.BucketID(b))
-		if err == nil && otherErr == nil && otherEnd.Index > 0 && end.Commit > otherEnd.Index {
+		inBoth := err == nil && otherErr == nil && otherEnd.Index > 0
+		if inBoth && end.Commit > otherEnd.Index {
 			return true
 		}
 	}

@@ -31,7 +31,8 @@ Usage:
 // passwordCall is one run of password.
 type passwordCall struct{ *toolCall }
 
-// passwordMin is the length of the shortest password that gets a hash. The hash is fast, so short ones can be guessed.
+// passwordMin is the length of the shortest password that gets a hash. The hash is fast to compute, so a shorter
+// password could be guessed.
 const passwordMin = 20
 
 func (c *passwordCall) run() (int, error) {
