@@ -369,7 +369,7 @@ func TestInbound_EachAskOnceAndInOrder(t *testing.T) {
 
 func TestInbound_AskIsNotRepeatedInALaterTerm(t *testing.T) {
 	r := newRig(t)
-	r.gateway.Term = 4
+	r.gateway.Leadership.Term = 4
 	fail := about(wire.OpFail, r.deal(0, 1, 2)[0])
 	fail.Group = r.group.ID
 	talk := wire.Talk{Conversation: 7, Floor: 1, Numbers: []uint64{1}, Asks: []wire.GroupAsk{fail}, Term: 4}
@@ -378,7 +378,7 @@ func TestInbound_AskIsNotRepeatedInALaterTerm(t *testing.T) {
 		t.Fatalf("answered %+v, want one answer", r.sent)
 	}
 	r.pass(2 * saveEvery)
-	r.gateway.Term = 5
+	r.gateway.Leadership.Term = 5
 	r.startCoordinator(ID(0))
 	fail.Time = 60 * actor.Second
 	r.ask(fail)
@@ -388,7 +388,7 @@ func TestInbound_AskIsNotRepeatedInALaterTerm(t *testing.T) {
 
 func TestOutbound_ToALeaderThatIsSilent(t *testing.T) {
 	r := newRig(t)
-	r.gateway.Leader, r.gateway.Term = 1, 4
+	r.gateway.Leadership = event.Leadership{Leader: 1, Term: 4}
 	deal, ack := r.ask(dealing(1)), r.ask(about(wire.OpAck, event.Dealt{}))
 	r.pass(resendEvery + tickEvery)
 	if len(r.sent) != 3 || !slices.Equal(r.sent[2].Numbers, []uint64{1, 2}) {

@@ -60,7 +60,7 @@ func TestRetry_AnswerNeedsTheLead(t *testing.T) {
 	r.ask(fail)
 	r.slow = true
 	e := r.ask(wire.GroupAsk{Op: wire.OpRetry})
-	r.gateway.Leader, r.gateway.Term = 1, 2
+	r.gateway.Leadership = event.Leadership{Leader: 1, Term: 2}
 	r.slow = false
 	r.run(r.unsynced...)
 	r.pass(tickEvery)

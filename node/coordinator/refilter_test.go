@@ -78,7 +78,7 @@ func TestRefilter_AnswerNeedsTheLead(t *testing.T) {
 	update := r.setNames("e")
 	r.slow = true
 	e := r.ask(update)
-	r.gateway.Leader, r.gateway.Term = 1, 2
+	r.gateway.Leadership = event.Leadership{Leader: 1, Term: 2}
 	r.slow = false
 	r.run(r.unsynced...)
 	r.pass(tickEvery)
