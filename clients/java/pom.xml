@@ -105,7 +105,7 @@
         <version>3.6.0</version>
         <configuration>
           <configLocation>../java/checkstyle.xml</configLocation>
-          <sourceDirectories>src/main/java,src/test/java,bench</sourceDirectories>
+          <sourceDirectories>src/main/java,src/test/java</sourceDirectories>
         </configuration>
         <dependencies>
           <dependency>
@@ -114,23 +114,6 @@
             <version>10.26.1</version>
           </dependency>
         </dependencies>
-      </plugin>
-      <!-- For programs that run without Maven, such as bench/Rebuild.java. -->
-      <plugin>
-        <artifactId>maven-dependency-plugin</artifactId>
-        <version>3.6.1</version>
-        <executions>
-          <execution>
-            <phase>package</phase>
-            <goals>
-              <goal>copy-dependencies</goal>
-            </goals>
-            <configuration>
-              <includeScope>runtime</includeScope>
-              <outputDirectory>${project.build.directory}/lib</outputDirectory>
-            </configuration>
-          </execution>
-        </executions>
       </plugin>
     </plugins>
   </build>

@@ -170,10 +170,3 @@ def test_readme_rebuilds_a_read_model(server: Server, tmp_path: Path) -> None:
             db.append("d", "Removed")
             printed = subprocess.check_output(program, cwd=tmp_path, text=True, timeout=60)
             assert printed == f"[('Added', {1000 * run}), ('Removed', {run})]\n"
-
-
-def test_benchmark_counts_all_events(server: Server) -> None:
-    with direct(server) as db:
-        db.append_all([New("a", "Added")] * 3)
-    program = [sys.executable, PACKAGE / "bench" / "rebuild.py", f"127.0.0.1:{server.port}"]
-    assert re.fullmatch(r"3 \d+\.\d+\n", subprocess.check_output(program, text=True, timeout=60))

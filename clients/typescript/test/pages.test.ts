@@ -132,7 +132,7 @@ test('heads may grow', () => {
   assert.deepEqual(events.map((e) => [e.sequence, e.payload.toString(), e.name]), [[2 ** 40, '1', 'N'], [2 ** 40 + 1, '2', 'N']]);
 });
 
-test('the README rebuilds a read model, and the benchmark counts all events', async (t) => {
+test('the README rebuilds a read model', async (t) => {
   const { url, port } = await Server.start(t);
   const [db, env] = [client(t, url), { ...process.env, MODEL: join(folder(), 'counts.json') }];
   const node = async (...words: string[]) => (await promisify(execFile)(process.execPath, words, { env })).stdout;
@@ -143,5 +143,4 @@ test('the README rebuilds a read model, and the benchmark counts all events', as
     const printed = await node('--input-type=module', '-e', code.replace('localhost:9090', `127.0.0.1:${port}`));
     assert.equal(printed, `Map(2) { 'Added' => ${1000 * run}, 'Removed' => ${run} }\n`);
   }
-  assert.match(await node('bench/rebuild.mjs', `127.0.0.1:${port}`), /^2002 \d+\.\d+\n$/);
 });
