@@ -26,6 +26,7 @@ import (
 	"sierradb/core/route"
 	"sierradb/internal/archive"
 	"sierradb/internal/guard"
+	"sierradb/node/internal/logging"
 	"sierradb/node/internal/runner"
 	"sierradb/node/replica"
 	"sierradb/vfs"
@@ -135,14 +136,14 @@ func openIn(ctx context.Context, disk vfs.FS, dir string, o Options) (*DB, error
 	db.log = o.Logger
 	syncs := &syncWatch{log: o.Logger}
 	files.Watcher = syncs
-	hooks := newEventLogger(o.Logger)
+	hooks := logging.New(o.Logger, o.Meter, ballastSize)
 	db.runner = runner.New(files, seed.Fork(1), hooks, func(reason string) { panic("node: stopped: " + reason) })
 	db.runner.SetMeter(o.Meter)
 	_, _ = db.runner.Loops(o.StartLoops) // whoever needs a missing loop tries again, and reports the error
-	db.hooks, hooks.meter = hooks, o.Meter
+	db.hooks = hooks
 	startup := Startup{
 		Rand: seed, LockOwner: lockOwner(), Boot: vfs.Boot(disk), Version: Version, Hooks: hooks,
-		Found: hooks.found, Maps: new(placement.Current), usage: &hooks.usage, syncs: syncs,
+		Found: hooks.Found, Maps: new(placement.Current), usage: &usage{commands: hooks.Served}, syncs: syncs,
 	}
 	onOwnHistory := markClone(files, o.Logger)
 	startup.TuneArchive = func(a *archive.Options) {
@@ -173,7 +174,7 @@ func openIn(ctx context.Context, disk vfs.FS, dir string, o Options) (*DB, error
 	files.SetPatience(slowSync) // recovery may wait, but no step (rule S30)
 	db.runner.Add(callerID, newCaller(db.node))
 	db.describe()
-	db.removed = hooks.removed
+	db.removed = hooks.Removed()
 	close(db.opened)
 	if buckets := db.node.Repairing(); len(buckets) > 0 {
 		db.repairing.Go(func() { db.repair(buckets, hooks) })
@@ -194,7 +195,7 @@ const repairFor = time.Minute
 
 // repair calls [Node.Repair] for each corrupt bucket, with growing pauses, until all buckets are served or the database
 // closes. It runs on a goroutine that openIn starts, while the other buckets are served.
-func (db *DB) repair(buckets []event.BucketID, hooks *eventLogger) {
+func (db *DB) repair(buckets []event.BucketID, hooks *logging.EventLogger) {
 	pause := 100 * time.Millisecond // the others are connected soon after the start, if they run
 	defer func() {
 		for _, o := range db.others {
@@ -204,7 +205,7 @@ func (db *DB) repair(buckets []event.BucketID, hooks *eventLogger) {
 	for began := time.Now(); ; {
 		tried := time.Now()
 		buckets = slices.DeleteFunc(buckets, func(b event.BucketID) bool {
-			if hooks.isAccepted(b) {
+			if hooks.IsAccepted(b) {
 				db.node.AcceptLoss(b)
 			}
 			return db.node.Repair(b, time.Since(began) < repairFor)
@@ -221,7 +222,7 @@ func (db *DB) repair(buckets []event.BucketID, hooks *eventLogger) {
 		select {
 		case <-db.closing:
 			return
-		case <-hooks.accepts:
+		case <-hooks.Accepts():
 		case <-time.After(wait):
 		}
 	}

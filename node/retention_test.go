@@ -151,38 +151,3 @@ func TestKeep_StreamNeedsFormat6(t *testing.T) {
 	c.want("", "ECLUSTER UPGRADE")
 	c.want("", "EKEEP STREAM s MAXLEN 1")
 }
-
-func TestEventLogger_Retention(t *testing.T) {
-	var log strings.Builder
-	j := newEventLogger(slog.New(slog.NewTextHandler(&log, nil)))
-	f := func(want string, fact any) {
-		t.Helper()
-		log.Reset()
-		j.Observe(fact)
-		if !strings.Contains(log.String(), want) {
-			t.Errorf("the log has %q, want %q", &log, want)
-		}
-	}
-	one := event.Rule{Prefix: "cart-1", MaxLength: 2, Exact: true}
-	f("stream=cart-1 max_age_ms=0 max_length=2 streams=1 events=5", &event.RuleApplied{Rule: one, Streams: 1, Events: 5})
-	f("overrules=[cart-1]", &event.Overruled{Rule: event.Rule{Prefix: "cart-", MaxLength: 1}, Narrower: []event.Rule{one}})
-	f("segment=3 events=7", &event.Compacted{Segment: 3, Events: 7})
-	f("format=5", &event.FormatRaised{Format: 5})
-}
-
-type trimMeter struct {
-	Meter
-	events uint64
-}
-
-func (m *trimMeter) Trimmed(events uint64) { m.events += events }
-
-func TestEventLogger_CountsTrimmedEvents(t *testing.T) {
-	j, meter := newEventLogger(slog.New(slog.DiscardHandler)), new(trimMeter)
-	j.meter = meter
-	j.Observe(&event.RuleApplied{Events: 5})
-	j.Observe(&event.StreamTrimmed{Events: 2})
-	if meter.events != 7 {
-		t.Errorf("%d events are counted", meter.events)
-	}
-}

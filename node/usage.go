@@ -14,7 +14,7 @@ import (
 // usage counts over all sessions what tools for Redis read in INFO. Like the meter, it is outside of the actors, and
 // safe for concurrent use.
 type usage struct {
-	commands atomic.Uint64 // that were answered
+	commands func() uint64 // returns how many were answered
 	blocked  atomic.Int64  // sessions that have a read with BLOCK in progress
 }
 
@@ -56,7 +56,7 @@ func (s *countingStore) Usage() []commands.InfoSection {
 	return []commands.InfoSection{
 		field("clients", "blocked_clients", uint64(s.usage.blocked.Load())),
 		field("memory", "used_memory", usedMemory()),
-		field("stats", "total_commands_processed", s.usage.commands.Load()),
+		field("stats", "total_commands_processed", s.usage.commands()),
 	}
 }
 

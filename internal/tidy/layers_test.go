@@ -29,7 +29,7 @@ var layers = [][]string{
 		"cmd/process", "cmd/sierradb/internal/cmdline", "cmd/sierradb/internal/datadir", "cmd/sierradb/internal/textfile",
 		"node/internal/runner", "node/internal/archiver", "internal/archivefs"},
 	6: {"core/backup", "core/repair", "node/gateway", "node/formation", "node/internal/router",
-		"cmd/sierradb/internal/objectstore"},
+		"node/internal/logging", "cmd/sierradb/internal/objectstore"},
 	7: {"node"},
 	8: {"node/tcp", "node/peer", "node/discovery", "sim/mutants", "sim/internal/world"},
 	9: {"sim/internal/workload", "sim/internal/groups", "sim/crashenum", "client/clienttest", "node/web",

@@ -1,4 +1,6 @@
-package node
+// Package logging writes the log of a node in production. Actors don't log: they pass facts to their hooks, and the
+// [EventLogger] decides which facts an operator should know, in which words, and how often.
+package logging
 
 import (
 	"cmp"
@@ -8,6 +10,7 @@ import (
 	"runtime/debug"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"sierradb/commands"
@@ -23,13 +26,17 @@ import (
 	"sierradb/vfs"
 )
 
-// eventLogger is the Hooks of production: it logs what actors observe and an operator
+// Meter counts commands. The logger also calls the optional methods that node.Meter describes.
+type Meter interface{ Served(*event.Served) }
+
+// EventLogger is the Hooks of production: it logs what actors observe and an operator
 // should know. Safe for concurrent use.
-type eventLogger struct {
+type EventLogger struct {
 	actor.NoHooks
 	log     *slog.Logger
-	meter   Meter // may be nil
-	usage   usage
+	meter   Meter         // may be nil
+	ballast int64         // see New
+	served  atomic.Uint64 // commands that were answered
 	removed chan struct{} // closed when a map says that this node is
 	remove  sync.Once
 	accepts chan struct{} // has a value once a bucket is added to accepted
@@ -73,19 +80,22 @@ const headroom = 64 << 20
 // read finds another part.
 const corruptEvery = 10 * time.Second
 
-func newEventLogger(log *slog.Logger) *eventLogger {
-	return &eventLogger{log: log, removed: make(chan struct{}), accepts: make(chan struct{}, 1),
+// New returns a logger. meter may be nil. ballast is how many bytes the node allocates and never touches: the logger
+// adds them when it sets the memory limit of the Go runtime.
+func New(log *slog.Logger, meter Meter, ballast int64) *EventLogger {
+	return &EventLogger{log: log, meter: meter, ballast: ballast,
+		removed: make(chan struct{}), accepts: make(chan struct{}, 1),
 		accepted: make(map[event.BucketID]bool), faults: make(map[string]time.Time),
 		archiveWarnedAt: make(map[event.ArchiveWarning]time.Time),
 		corrupt:         make(map[corruptPlace]bool), latest: make(map[string]time.Time)}
 }
 
 // Observe logs a fact. The most frequent ones, which are not logged, come first.
-func (j *eventLogger) Observe(fact any) {
+func (j *EventLogger) Observe(fact any) {
 	switch f := fact.(type) {
 	case *event.Applied:
 	case *event.Served:
-		j.usage.commands.Add(1)
+		j.served.Add(1)
 		if j.meter != nil {
 			j.meter.Served(f)
 		}
@@ -185,7 +195,7 @@ func (j *eventLogger) Observe(fact any) {
 	case *event.MemoryShort:
 		j.memoryShort(f)
 	case *event.MemoryNeeded:
-		debug.SetMemoryLimit(f.Bytes + ballastSize - min(headroom, f.Bytes/5))
+		debug.SetMemoryLimit(f.Bytes + j.ballast - min(headroom, f.Bytes/5))
 		j.memoryOutgrown(f)
 	case *event.Unreadable:
 		j.unreadable(f)
@@ -194,7 +204,10 @@ func (j *eventLogger) Observe(fact any) {
 	}
 }
 
-func (j *eventLogger) repaired(f *event.Repaired) {
+// Served returns how many commands the node has answered.
+func (j *EventLogger) Served() uint64 { return j.served.Load() }
+
+func (j *EventLogger) repaired(f *event.Repaired) {
 	j.log.Warn("bucket repair finished", "bucket", f.Bucket, "what", f.What)
 	if m, ok := j.meter.(interface{ Repaired() }); ok && !f.Failed {
 		m.Repaired()
@@ -203,7 +216,7 @@ func (j *eventLogger) repaired(f *event.Repaired) {
 
 // shortage logs the beginning and the end of a shortage. The messages are constant, so that
 // alerts can look for them.
-func (j *eventLogger) shortage(f *event.Shortage) {
+func (j *EventLogger) shortage(f *event.Shortage) {
 	switch {
 	case f.Err == nil:
 		j.log.Info("bucket has enough space and files again", "bucket", f.Bucket)
@@ -225,7 +238,7 @@ func (j *eventLogger) shortage(f *event.Shortage) {
 }
 
 // leaderless logs the beginning and the end of a time in which requests wait for a leader.
-func (j *eventLogger) leaderless(f *event.Leaderless) {
+func (j *EventLogger) leaderless(f *event.Leaderless) {
 	if f.Buckets == 0 {
 		j.log.Info("all buckets have a leader again")
 		return
@@ -239,7 +252,7 @@ const (
 	loginsEvery = 10 * time.Second
 )
 
-func (j *eventLogger) loginRefused(f *event.LoginRefused, now time.Time) {
+func (j *EventLogger) loginRefused(f *event.LoginRefused, now time.Time) {
 	j.mu.Lock()
 	defer j.mu.Unlock()
 	if now.Sub(j.loginsSince) >= loginsEvery {
@@ -259,7 +272,7 @@ func (j *eventLogger) loginRefused(f *event.LoginRefused, now time.Time) {
 const faultEvery = 10 * time.Second
 
 // moduleFault is called from the session's Step, so the stack shows where the module has panicked.
-func (j *eventLogger) moduleFault(f *commands.ModuleFault, now time.Time) {
+func (j *EventLogger) moduleFault(f *commands.ModuleFault, now time.Time) {
 	j.mu.Lock()
 	defer j.mu.Unlock()
 	if latest, ok := j.faults[f.Command]; ok && now.Sub(latest) < faultEvery {
@@ -270,14 +283,14 @@ func (j *eventLogger) moduleFault(f *commands.ModuleFault, now time.Time) {
 }
 
 // likelyMistake logs each warning once, since a correct program may cause it with every append.
-func (j *eventLogger) likelyMistake(w guard.Warning) {
+func (j *EventLogger) likelyMistake(w guard.Warning) {
 	if _, logged := j.mistakes.LoadOrStore(w, true); !logged {
 		j.log.Warn("a request probably has a mistake", "caller", w.Caller, "cause", w.Cause)
 	}
 }
 
 // memoryShort logs the beginning and the end of a time in which clients wait for memory.
-func (j *eventLogger) memoryShort(f *event.MemoryShort) {
+func (j *EventLogger) memoryShort(f *event.MemoryShort) {
 	if f.Over {
 		j.log.Info("clients no longer wait for memory", "budget", f.Budget, "lent", f.Lent)
 		return
@@ -288,7 +301,7 @@ func (j *eventLogger) memoryShort(f *event.MemoryShort) {
 // memoryOutgrown warns when the indexes take half of the limit, and again whenever they have grown by a quarter. They
 // grow with the store, and no append is refused for that, so only the operator can make room. It also reports
 // that deletions have reached their limit, since a retention policy has no client that could be told.
-func (j *eventLogger) memoryOutgrown(f *event.MemoryNeeded) {
+func (j *EventLogger) memoryOutgrown(f *event.MemoryNeeded) {
 	j.mu.Lock()
 	defer j.mu.Unlock()
 	if f.DeletionsNeed > 0 && !j.deletionsFull {
@@ -305,7 +318,7 @@ func (j *eventLogger) memoryOutgrown(f *event.MemoryNeeded) {
 }
 
 // unreadable logs each corrupt place at most once, and other read errors each time.
-func (j *eventLogger) unreadable(f *event.Unreadable) {
+func (j *EventLogger) unreadable(f *event.Unreadable) {
 	var d *event.CorruptionError
 	if !errors.As(f.Err, &d) {
 		j.log.Error("read failed", "error", f.Err)
@@ -316,8 +329,8 @@ func (j *eventLogger) unreadable(f *event.Unreadable) {
 	}
 }
 
-// found returns the corrupt places of logs that were logged. Index files are made anew.
-func (j *eventLogger) found() (places []event.CorruptionError) {
+// Found returns the corrupt places of logs that were logged. Index files are made anew.
+func (j *EventLogger) Found() (places []event.CorruptionError) {
 	j.mu.Lock()
 	defer j.mu.Unlock()
 	for at := range j.corrupt {
@@ -329,7 +342,7 @@ func (j *eventLogger) found() (places []event.CorruptionError) {
 }
 
 // isNews says whether a corrupt place is to be logged, and takes it for logged then.
-func (j *eventLogger) isNews(at corruptPlace, now time.Time) bool {
+func (j *EventLogger) isNews(at corruptPlace, now time.Time) bool {
 	j.mu.Lock()
 	defer j.mu.Unlock()
 	if latest, ok := j.latest[at.file]; j.corrupt[at] || ok && now.Sub(latest) < corruptEvery {

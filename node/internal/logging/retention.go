@@ -1,4 +1,4 @@
-package node
+package logging
 
 import (
 	"time"
@@ -12,7 +12,7 @@ import (
 const overruledMax = 10
 
 // retention logs what retention policies and compaction delete, and why they don't.
-func (j *eventLogger) retention(fact any) {
+func (j *EventLogger) retention(fact any) {
 	switch f := fact.(type) {
 	case *event.CompactionFailed:
 		j.log.Error("compaction failed: deleted events are still on disk; retrying", "bucket", f.Bucket, "error", f.Err)
@@ -60,7 +60,7 @@ func (j *eventLogger) retention(fact any) {
 	}
 }
 
-func (j *eventLogger) countTrimmed(events uint64) {
+func (j *EventLogger) countTrimmed(events uint64) {
 	if m, ok := j.meter.(interface{ Trimmed(events uint64) }); ok {
 		m.Trimmed(events)
 	}

@@ -1,4 +1,4 @@
-package node
+package logging
 
 import (
 	"sierradb/core/event"
@@ -9,7 +9,7 @@ import (
 // What is logged when a node may have lost events that it had confirmed.
 
 // amnesia logs the beginning and the end of a replica's doubt about the end of its log.
-func (j *eventLogger) amnesia(f *event.Amnesia) {
+func (j *EventLogger) amnesia(f *event.Amnesia) {
 	switch {
 	case !f.Over && f.Precaution && f.Unmarked:
 		j.log.Info("the bucket's files don't record how this node was stopped, which is normal after an upgrade from "+
@@ -28,14 +28,14 @@ func (j *eventLogger) amnesia(f *event.Amnesia) {
 	}
 }
 
-func (j *eventLogger) waiting(f *event.Waiting) {
+func (j *EventLogger) waiting(f *event.Waiting) {
 	j.log.Error("buckets have no leader until this node gets back the events that it may have lost. If no node can "+
 		"supply them, ECLUSTER ACCEPT-LOSS on this node resumes without them, although they may have been acknowledged",
 		"buckets", placement.List(f.Buckets), "reason", f.Reason)
 }
 
 // lossAccepted also passes the order on to the goroutine that repairs buckets.
-func (j *eventLogger) lossAccepted(f *event.LossAccepted) {
+func (j *EventLogger) lossAccepted(f *event.LossAccepted) {
 	j.log.Warn("ECLUSTER ACCEPT-LOSS: the bucket resumes; acknowledged events may be lost, and deletions undone",
 		"bucket", f.Bucket, "reason", f.Reason)
 	j.mu.Lock()
@@ -47,13 +47,17 @@ func (j *eventLogger) lossAccepted(f *event.LossAccepted) {
 	}
 }
 
-func (j *eventLogger) isAccepted(b event.BucketID) bool {
+// Accepts returns a channel that has a value when the answer of [EventLogger.IsAccepted] may have changed.
+func (j *EventLogger) Accepts() <-chan struct{} { return j.accepts }
+
+// IsAccepted reports whether an operator has accepted a loss for a bucket that is being repaired.
+func (j *EventLogger) IsAccepted(b event.BucketID) bool {
 	j.mu.Lock()
 	defer j.mu.Unlock()
 	return j.accepted[b]
 }
 
-func (j *eventLogger) divergence(f *replica.Divergence) {
+func (j *EventLogger) divergence(f *replica.Divergence) {
 	const advice = "see A replica has diverged in docs/operating/failures.md"
 	switch {
 	case f.Diverged:

@@ -1,4 +1,4 @@
-package node
+package logging
 
 import (
 	"cmp"
@@ -17,7 +17,7 @@ const archiveFailureEvery = time.Minute
 const archiveWarningEvery = time.Hour
 
 // archiveChanged logs that the archive has failed, works again, or has a warning.
-func (j *eventLogger) archiveChanged(s *event.ArchiveState, now time.Time) {
+func (j *EventLogger) archiveChanged(s *event.ArchiveState, now time.Time) {
 	j.mu.Lock()
 	defer j.mu.Unlock()
 	for _, kind := range event.ArchiveWarnings() {
@@ -39,13 +39,13 @@ func (j *eventLogger) archiveChanged(s *event.ArchiveState, now time.Time) {
 	}
 }
 
-func (j *eventLogger) archiveLeft(l *archiver.Leaving) {
+func (j *EventLogger) archiveLeft(l *archiver.Leaving) {
 	j.log.Error("the archive has entries that this store lacks, so everything is shipped to a new directory: either a "+
 		"copy of this store has run with the same backup.to, or this store has lost entries", "old_directory", l.Directory)
 }
 
 // archiveUnfinished gives an age only for an archive that can be restored, since a low one looks like a small loss.
-func (j *eventLogger) archiveUnfinished(u *archiver.Unfinished) {
+func (j *EventLogger) archiveUnfinished(u *archiver.Unfinished) {
 	text := "the node stops, and the archive may lack its last events"
 	if u.Condition == event.ArchiveFilling || u.Condition == event.ArchiveBroken {
 		text += ", and can't be restored at all"

@@ -1,4 +1,4 @@
-package node
+package logging
 
 import (
 	"sierradb/core/event"
@@ -6,7 +6,7 @@ import (
 )
 
 // placement logs what becomes of the nodes of the cluster, and of this node's replicas.
-func (j *eventLogger) placement(fact any) {
+func (j *EventLogger) placement(fact any) {
 	switch f := fact.(type) {
 	case *event.Remapped:
 		j.remapped(f)
@@ -29,7 +29,7 @@ func (j *eventLogger) placement(fact any) {
 	}
 }
 
-func (j *eventLogger) remapped(f *event.Remapped) {
+func (j *EventLogger) remapped(f *event.Remapped) {
 	before, m := f.Before, f.Map
 	if before.Known() && before.Factor != m.Factor {
 		j.log.Info("the replication factor has changed", "factor", m.Factor)
@@ -70,3 +70,6 @@ func (j *eventLogger) remapped(f *event.Remapped) {
 		}
 	}
 }
+
+// Removed returns a channel that is closed when a map says that this node is removed.
+func (j *EventLogger) Removed() <-chan struct{} { return j.removed }

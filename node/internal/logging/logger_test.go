@@ -1,4 +1,4 @@
-package node
+package logging
 
 import (
 	"log/slog"
@@ -12,7 +12,7 @@ import (
 // TestEventLogger_Corruption: each read of a large corrupt range finds another corrupt place. One line is enough for
 // all of them.
 func TestEventLogger_Corruption(t *testing.T) {
-	j, lines := newEventLogger(nil), 0
+	j, lines := New(nil, nil, 0), 0
 	now := time.Unix(0, 0)
 	for range 2 {
 		for offset := range int64(1000) {
@@ -35,7 +35,7 @@ func TestEventLogger_Corruption(t *testing.T) {
 
 func TestEventLogger_DeletionsFull(t *testing.T) {
 	var log strings.Builder
-	j := newEventLogger(slog.New(slog.NewTextHandler(&log, nil)))
+	j := New(slog.New(slog.NewTextHandler(&log, nil)), nil, 0)
 	for _, need := range []int64{0, 1001, 1002, 0, 1001} {
 		j.memoryOutgrown(&event.MemoryNeeded{Limit: 1000, DeletionsNeed: need})
 	}
@@ -46,7 +46,7 @@ func TestEventLogger_DeletionsFull(t *testing.T) {
 
 func TestEventLogger_MemoryOutgrown(t *testing.T) {
 	var log strings.Builder
-	j := newEventLogger(slog.New(slog.NewTextHandler(&log, nil)))
+	j := New(slog.New(slog.NewTextHandler(&log, nil)), nil, 0)
 	for _, step := range []struct {
 		indexes int64
 		warns   bool
@@ -68,13 +68,48 @@ func (m *countingMeter) LeaderChanged() { m.leaders++ }
 func (m *countingMeter) Repaired()      { m.repairs++ }
 
 func TestEventLogger_CountsLeadersAndRepairs(t *testing.T) {
-	j, m := newEventLogger(slog.New(slog.DiscardHandler)), new(countingMeter)
-	j.meter = m
+	m := new(countingMeter)
+	j := New(slog.New(slog.DiscardHandler), m, 0)
 	j.Observe(&event.Leading{Reason: "no word from node 1"})
 	j.Observe(&event.Leading{}) // a replica that is alone
 	j.Observe(&event.Repaired{})
 	j.Observe(&event.Repaired{Failed: true})
 	if m.leaders != 1 || m.repairs != 1 {
 		t.Errorf("%d changes of leader and %d repairs are counted, want one of each", m.leaders, m.repairs)
+	}
+}
+
+func TestEventLogger_Retention(t *testing.T) {
+	var log strings.Builder
+	j := New(slog.New(slog.NewTextHandler(&log, nil)), nil, 0)
+	f := func(want string, fact any) {
+		t.Helper()
+		log.Reset()
+		j.Observe(fact)
+		if !strings.Contains(log.String(), want) {
+			t.Errorf("the log has %q, want %q", &log, want)
+		}
+	}
+	one := event.Rule{Prefix: "cart-1", MaxLength: 2, Exact: true}
+	f("stream=cart-1 max_age_ms=0 max_length=2 streams=1 events=5", &event.RuleApplied{Rule: one, Streams: 1, Events: 5})
+	f("overrules=[cart-1]", &event.Overruled{Rule: event.Rule{Prefix: "cart-", MaxLength: 1}, Narrower: []event.Rule{one}})
+	f("segment=3 events=7", &event.Compacted{Segment: 3, Events: 7})
+	f("format=5", &event.FormatRaised{Format: 5})
+}
+
+type trimMeter struct {
+	Meter
+	events uint64
+}
+
+func (m *trimMeter) Trimmed(events uint64) { m.events += events }
+
+func TestEventLogger_CountsTrimmedEvents(t *testing.T) {
+	meter := new(trimMeter)
+	j := New(slog.New(slog.DiscardHandler), meter, 0)
+	j.Observe(&event.RuleApplied{Events: 5})
+	j.Observe(&event.StreamTrimmed{Events: 2})
+	if meter.events != 7 {
+		t.Errorf("%d events are counted", meter.events)
 	}
 }

@@ -1,4 +1,4 @@
-package node
+package logging
 
 import (
 	"maps"
@@ -12,7 +12,7 @@ import (
 const fullEvery = time.Minute
 
 // groups logs the troubles of consumer groups.
-func (j *eventLogger) groups(fact any) {
+func (j *EventLogger) groups(fact any) {
 	switch f := fact.(type) {
 	case *event.Parked:
 		j.log.Warn("events are parked: EGROUP PARKED shows them", "group", f.Group, "events", f.Events,
@@ -33,7 +33,7 @@ func (j *eventLogger) groups(fact any) {
 	}
 }
 
-func (j *eventLogger) isNewlyFull(group string) bool {
+func (j *EventLogger) isNewlyFull(group string) bool {
 	j.mu.Lock()
 	defer j.mu.Unlock()
 	maps.DeleteFunc(j.full, func(_ string, logged time.Time) bool { return time.Since(logged) >= fullEvery })
