@@ -3,6 +3,7 @@ package node
 import (
 	"sierradb/core/event"
 	"sierradb/internal/shares"
+	"sierradb/node/internal/budget"
 )
 
 // QueueCopies is how often an append is in memory while a replica has it.
@@ -28,6 +29,30 @@ func (n *Node) divideMemory(tune func(*shares.Division)) {
 	for b := range o.Buckets {
 		n.queues[event.BucketID(b)] = n.pool.Part(shares.Queued, n.division.Queue)
 	}
+}
+
+// MemoryBudget is the actor that lends memory to sessions. What a session needs for small commands is its own
+// (commands.Options.FreeBytes). It borrows more for a long command, a long reply or a long pipeline.
+type MemoryBudget = budget.MemoryBudget
+
+func newMemoryBudget(n *Node) *MemoryBudget { return budget.New(n.budgetOptions()) }
+
+func (n *Node) budgetOptions() budget.Options {
+	return budget.Options{
+		Buckets: n.o.Buckets, Division: n.division, Pool: n.pool, Deletions: n.store.DeletionMemory(),
+		FramesMax: n.framesLimit(), SubscriptionsMax: max(n.o.Memory, shares.MemoryMin) / shares.Subscriptions,
+	}
+}
+
+// framesFree is how many bytes of events from other nodes are in the price of a connection.
+const framesFree = 8 << 10
+
+// framesLimit returns how many bytes of other nodes' events all sessions may keep. They are part of the least budget.
+func (n *Node) framesLimit() int64 {
+	if n.o.Memory == 0 {
+		return shares.MemoryMin / shares.Fetched
+	}
+	return min(max(n.o.Memory, shares.MemoryMin)/shares.Fetched, n.division.Budget/2)
 }
 
 // bucketShare returns what each bucket gets of a share of Memory, or 0 if that is not limited.

@@ -7,6 +7,8 @@ import (
 
 	"sierradb/core/actor"
 	"sierradb/core/event"
+	"sierradb/internal/shares"
+	"sierradb/node/internal/budget"
 )
 
 // TestSubscriptionsAreRefusedBeyondTheirShare: the limit is one for all connections, and what ends makes room.
@@ -16,11 +18,13 @@ func TestSubscriptionsAreRefusedBeyondTheirShare(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer db.Close()
-	account := func(use func(*subscriptionMemory)) {
+	account := func(use func(*MemoryBudget)) {
 		db.runner.Quiesce()
-		db.runner.Inspect(event.MemoryBudget, func(a actor.Actor) { use(&a.(*MemoryBudget).subscriptions) })
+		db.runner.Inspect(event.MemoryBudget, func(a actor.Actor) { use(a.(*MemoryBudget)) })
 	}
-	account(func(m *subscriptionMemory) { m.limit = 45_000 }) // room for one subscription of 100 streams, and not for two
+	o := db.node.budgetOptions()
+	o.SubscriptionsMax = 45_000 // room for one subscription of 100 streams, and not for two
+	account(func(m *MemoryBudget) { *m = *budget.New(o) })
 	large := []string{"ESUB"}
 	for i := range 100 {
 		large = append(large, fmt.Sprint("s", i))
@@ -33,9 +37,9 @@ func TestSubscriptionsAreRefusedBeyondTheirShare(t *testing.T) {
 	}
 	second.subscribe("EPSUB", "*") // it is in the price of a connection
 	first.do("EUNSUB", id)
-	account(func(m *subscriptionMemory) {
-		if m.sum != 0 {
-			t.Errorf("%d bytes count after EUNSUB", m.sum)
+	account(func(m *MemoryBudget) {
+		if m.Lasting() != 0 {
+			t.Errorf("%d bytes count after EUNSUB", m.Lasting())
 		}
 	})
 	connections := db.ConnectionMemory()
@@ -47,9 +51,9 @@ func TestSubscriptionsAreRefusedBeyondTheirShare(t *testing.T) {
 	connections.Set(0)
 	second.subscribe(large...)
 	db.Disconnect(second.id)
-	account(func(m *subscriptionMemory) {
-		if m.sum != 0 || m.part.Taken() != 0 || len(m.bySession) != 0 {
-			t.Errorf("%d bytes of %d sessions count after the connection has ended", m.sum, len(m.bySession))
+	account(func(m *MemoryBudget) {
+		if taken := o.Pool.Used(shares.Lasting); m.Lasting() != 0 || taken != 0 {
+			t.Errorf("after the connection has ended, %d bytes count, and the pool has given %d", m.Lasting(), taken)
 		}
 	})
 }

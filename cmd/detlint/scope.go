@@ -21,6 +21,7 @@ var deterministicRoots = []string{
 	"node/feed/...",
 	"node/group/...",
 	"node/gateway/...",
+	"node/internal/budget",
 	"node/internal/archiver/...",
 	"node/internal/router/...",
 	"node/internal/timing",

@@ -1,4 +1,4 @@
-package node
+package budget
 
 import (
 	"sierradb/core/actor"
@@ -28,11 +28,11 @@ const (
 	surveyToken = 1
 )
 
-func newIndexMemory(n *Node) indexMemory {
-	d := &n.division
+func newIndexMemory(o *Options) indexMemory {
+	d := &o.Division
 	return indexMemory{
-		limit: d.Limit, tables: d.Tables, indexes: make([]int64, n.o.Buckets), deletions: n.store.DeletionMemory(),
-		part: n.pool.Part(shares.Lasting, 0), partMax: min(d.Limit/shares.Deletions, d.Pool),
+		limit: d.Limit, tables: d.Tables, indexes: make([]int64, o.Buckets), deletions: o.Deletions,
+		part: o.Pool.Part(shares.Lasting, 0), partMax: min(d.Limit/shares.Deletions, d.Pool),
 	}
 }
 

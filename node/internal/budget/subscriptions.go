@@ -1,4 +1,4 @@
-package node
+package budget
 
 import (
 	"fmt"
@@ -8,17 +8,6 @@ import (
 	"sierradb/internal/shares"
 	"sierradb/node/internal/router"
 )
-
-// framesFree is how many bytes of events from other nodes are in the price of a connection.
-const framesFree = 8 << 10
-
-// framesLimit returns how many bytes of other nodes' events all sessions may keep. They are part of the least budget.
-func (n *Node) framesLimit() int64 {
-	if n.o.Memory == 0 {
-		return shares.MemoryMin / shares.Fetched
-	}
-	return min(max(n.o.Memory, shares.MemoryMin)/shares.Fetched, n.division.Budget/2)
-}
 
 // subscriptionMemory is the memory budget's account of subscriptions, in bytes.
 type subscriptionMemory struct {

@@ -1,4 +1,6 @@
-package node
+// Package budget is the actor that lends a node's memory to sessions. The actor also admits subscriptions, grants the
+// allowances for events from other nodes, and counts the memory of indexes and deletions.
+package budget
 
 import (
 	"cmp"
@@ -88,13 +90,24 @@ func (w waitingLoan) compare(v waitingLoan) int {
 // recallEvery is how often sessions are told that others wait.
 const recallEvery = 500 * actor.Millisecond
 
-func newMemoryBudget(n *Node) *MemoryBudget {
+// Options are what a budget needs of its node.
+type Options struct {
+	Buckets   int
+	Division  shares.Division // of the node's memory
+	Pool      *shares.Pool
+	Deletions *deletion.Memory
+
+	FramesMax        int64 // bytes of other nodes' events that all sessions may keep
+	SubscriptionsMax int64 // bytes that all subscriptions may take
+}
+
+// New returns a budget that has lent nothing.
+func New(o Options) *MemoryBudget {
 	return &MemoryBudget{
-		least: n.division.Budget, part: n.pool.Part(shares.Lent, n.division.Budget), index: make(map[actor.ID]int),
-		indexes: newIndexMemory(n), frames: allowance.Pool{Limit: n.framesLimit()},
+		least: o.Division.Budget, part: o.Pool.Part(shares.Lent, o.Division.Budget), index: make(map[actor.ID]int),
+		indexes: newIndexMemory(&o), frames: allowance.Pool{Limit: o.FramesMax},
 		subscriptions: subscriptionMemory{
-			limit: max(n.o.Memory, shares.MemoryMin) / shares.Subscriptions, bySession: make(map[actor.ID]int64),
-			part: n.pool.Part(shares.Lasting, 0),
+			limit: o.SubscriptionsMax, bySession: make(map[actor.ID]int64), part: o.Pool.Part(shares.Lasting, 0),
 		},
 	}
 }
@@ -173,7 +186,7 @@ func (m *MemoryBudget) free(l *event.Loan) int64 {
 // isLarge says whether a request is for a command that would exceed the budget together with its copies. Each bucket
 // takes one append however large it is, so a budget that an empty pool has enlarged does not count in full.
 func (m *MemoryBudget) isLarge(from actor.ID, l *event.Loan) bool {
-	return l.Command && (m.lentTo(from)+l.Least)*(1+QueueCopies) > min(m.total, 2*m.least)
+	return l.Command && (m.lentTo(from)+l.Least)*(1+shares.QueueCopies) > min(m.total, 2*m.least)
 }
 
 // request answers a request, or puts it in line.
