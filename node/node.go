@@ -334,8 +334,8 @@ func (n *Node) Connect() actor.ID {
 // session makes the actor of a new connection.
 func (n *Node) session(address string) (actor.ID, *commands.Session) {
 	n.nextConn++
-	id := sessionID(n.nextConn)
-	n.host.Post(event.Reporter, actor.Event{From: id, Kind: sessionBegan, Body: &event.Client{ID: id.N, Address: address}})
+	id := actor.ID{Role: actor.Session, N: n.nextConn}
+	n.reportSession(id, address)
 	o := n.o.Session
 	o.Policy, o.Address = &n.policy, address
 	r := &countingStore{Router: n.router(), usage: n.usage}

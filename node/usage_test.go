@@ -3,6 +3,7 @@ package node
 import (
 	"regexp"
 	"strconv"
+	"strings"
 	"testing"
 )
 
@@ -52,4 +53,30 @@ func TestInfo_Usage(t *testing.T) {
 	want("blocked_clients", 1)
 	db.Disconnect(reader.id)
 	want("blocked_clients", 0)
+}
+
+// TestInfo_Clients: INFO counts the connections that are there, and all that were.
+func TestInfo_Clients(t *testing.T) {
+	db, err := Open(t.TempDir(), Options{})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer db.Close()
+	a := connect(t, db)
+	defer db.Disconnect(a.id)
+	want := func(clients, connections string) {
+		t.Helper()
+		got := a.do("INFO", "clients").Text()
+		if !strings.Contains(got, "connected_clients:"+clients+"\r\n") ||
+			!strings.Contains(got, "total_connections_received:"+connections+"\r\n") {
+			t.Errorf("got %q, want %s of %s", got, clients, connections)
+		}
+	}
+	want("1", "1")
+	b := connect(t, db)
+	want("2", "2")
+	for range 2 { // a host may say it twice
+		db.Disconnect(b.id)
+		want("1", "2")
+	}
 }

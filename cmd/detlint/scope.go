@@ -24,6 +24,7 @@ var deterministicRoots = []string{
 	"node/internal/budget",
 	"node/internal/archiver/...",
 	"node/internal/router/...",
+	"node/internal/reporter",
 	"node/internal/timing",
 	"node/internal/upkeep",
 	"node/planner/...",

@@ -30,7 +30,7 @@ var layers = [][]string{
 		"node/internal/runner", "node/internal/archiver", "internal/archivefs"},
 	6: {"core/backup", "core/repair", "node/gateway", "node/formation", "node/internal/router",
 		"node/internal/logging", "cmd/sierradb/internal/objectstore"},
-	7: {"node", "node/internal/budget"},
+	7: {"node", "node/internal/budget", "node/internal/reporter"},
 	8: {"node/tcp", "node/peer", "node/discovery", "sim/mutants", "sim/internal/world"},
 	9: {"sim/internal/workload", "sim/internal/groups", "sim/crashenum", "client/clienttest", "node/web",
 		"cmd/sierradb/internal/tools"},

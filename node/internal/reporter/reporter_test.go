@@ -1,42 +1,34 @@
-package node
+package reporter
 
 import (
 	"errors"
-	"strings"
 	"testing"
 
 	"github.com/google/uuid"
 
-	"sierradb/core"
+	"sierradb/core/access"
 	"sierradb/core/actor"
 	"sierradb/core/event"
+	"sierradb/core/placement"
+	"sierradb/node/internal/router"
 	"sierradb/node/replica"
 	"sierradb/node/wire"
-	"sierradb/vfs"
 )
 
-// idleHost takes the actors of a node and runs none.
-type idleHost struct{ actors map[actor.ID]actor.Actor }
-
-func (h idleHost) Add(id actor.ID, a actor.Actor) { h.actors[id] = a }
-func (h idleHost) Remove(actor.ID)                {}
-func (h idleHost) Post(actor.ID, actor.Event)     {}
-
 // reporterOf returns the reporter of node 0 of a cluster, and what it is called with.
-func reporterOf(t *testing.T, nodes int) (*reporter, *actor.Env) {
+func reporterOf(t *testing.T, nodes int) (*Reporter, *actor.Env) {
 	t.Helper()
-	rand, host := actor.NewRand(1), idleHost{make(map[actor.ID]actor.Actor)}
-	o := Options{Buckets: 2, Partitions: 4}
-	if nodes > 1 {
-		o.Founding = core.NewFounding(rand, nodes)
-	}
-	n, err := New(host, vfs.NewMem(vfs.MemOptions{}), o, Startup{Rand: rand, Version: "1"})
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() { n.Close() })
-	env := &actor.Env{Self: event.Reporter, Rand: rand, Hooks: actor.NoHooks{}}
-	r := host.actors[event.Reporter].(*reporter)
+	policy := new(access.Current)
+	policy.Set(access.Policy{Users: access.Everybody, Undecided: nodes > 1})
+	r := New(Options{
+		Nodes: nodes, Promised: nodes, Buckets: 2, Self: wire.Report{Life: 1, ID: uuid.UUID{99}, Version: "1"},
+		Router: router.New(&router.Options{Buckets: 2, Partitions: 4}),
+		Maps:   new(placement.Current), Policy: policy, Clocks: new(replica.Clocks),
+		HasOthers:     func() bool { return nodes > 1 },
+		CorruptPlaces: func() int { return 0 },
+		SyncTimes:     func() (waiting, slow actor.Instant) { return 0, 0 },
+	})
+	env := &actor.Env{Self: event.Reporter, Rand: actor.NewRand(1), Hooks: actor.NoHooks{}}
 	r.Step(env, &actor.Event{Kind: actor.Start})
 	return r, env
 }
@@ -111,32 +103,6 @@ func TestReporter_Conditions(t *testing.T) {
 	hear(0, wire.Report{Life: 1, Number: 1})
 	if n := r.cluster(env).Nodes; n[0].ID == id || n[2].Condition != event.Unheard {
 		t.Errorf("reports of nobody count: %+v", n)
-	}
-}
-
-// TestReporter_Clients: INFO counts the connections that are there, and all that were.
-func TestReporter_Clients(t *testing.T) {
-	db, err := Open(t.TempDir(), Options{})
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer db.Close()
-	a := connect(t, db)
-	defer db.Disconnect(a.id)
-	want := func(clients, connections string) {
-		t.Helper()
-		got := a.do("INFO", "clients").Text()
-		if !strings.Contains(got, "connected_clients:"+clients+"\r\n") ||
-			!strings.Contains(got, "total_connections_received:"+connections+"\r\n") {
-			t.Errorf("got %q, want %s of %s", got, clients, connections)
-		}
-	}
-	want("1", "1")
-	b := connect(t, db)
-	want("2", "2")
-	for range 2 { // a host may say it twice
-		db.Disconnect(b.id)
-		want("1", "2")
 	}
 }
 

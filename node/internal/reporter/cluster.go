@@ -1,4 +1,4 @@
-package node
+package reporter
 
 import (
 	"slices"
@@ -30,7 +30,7 @@ func (h *heard) isReplaced(m *wire.Report, now actor.Instant) bool {
 }
 
 // plausible reports whether all nodes exist that a state names.
-func (r *reporter) plausible(b *event.BucketState) bool {
+func (r *Reporter) plausible(b *event.BucketState) bool {
 	return b.Leader < len(r.others) && !slices.ContainsFunc(b.Followers, func(f event.Follower) bool {
 		return f.Node >= len(r.others)
 	})
@@ -47,11 +47,11 @@ func (h *heard) reason(now actor.Instant) string {
 }
 
 // cluster says how all nodes are. What it returns does not change any more.
-func (r *reporter) cluster(env *actor.Env) *event.Cluster {
+func (r *Reporter) cluster(env *actor.Env) *event.Cluster {
 	now, placed := env.Now, r.followMap(env)
 	c := &event.Cluster{
-		Map: placed, RepairAfter: actor.Instant(r.node.o.RepairAfter),
-		Node: r.node.o.Node, Nodes: make([]event.NodeState, len(r.others)), Connections: r.roster.connections,
+		Map: placed, RepairAfter: r.o.RepairAfter,
+		Node: r.o.Node, Nodes: make([]event.NodeState, len(r.others)), Connections: r.roster.connections,
 		Clients: len(r.roster.sessions), Archive: r.archiveState(now),
 	}
 	for i := range r.others {
@@ -62,11 +62,11 @@ func (r *reporter) cluster(env *actor.Env) *event.Cluster {
 		if i == c.Node {
 			*n = event.NodeState{
 				Condition: event.Up, ID: r.self.ID, Version: r.self.Version, Address: r.self.Address,
-				Up: now - r.started, Speaks: wire.Version, Wall: env.Wall, Holes: r.node.corruptPlaces(),
-				Users: r.node.Policy().Users.Digest(), Free: r.self.Free, Zone: r.self.Zone,
+				Up: now - r.started, Speaks: wire.Version, Wall: env.Wall, Holes: r.o.CorruptPlaces(),
+				Users: r.o.Policy.Get().Users.Digest(), Free: r.self.Free, Zone: r.self.Zone,
 			}
 			n.DiskSize, n.MapUnsaved = r.self.DiskSize, r.self.MapUnsaved
-			n.SyncWait, n.SlowSync = r.node.syncs.times()
+			n.SyncWait, n.SlowSync = r.o.SyncTimes()
 			if placed != nil {
 				n.Placed = placed.Number
 			}
@@ -99,8 +99,8 @@ func (r *reporter) cluster(env *actor.Env) *event.Cluster {
 }
 
 // archiveState returns how the archive is now, or nil if the node has none.
-func (r *reporter) archiveState(now actor.Instant) *event.ArchiveState {
-	if r.node.o.Archive == nil {
+func (r *Reporter) archiveState(now actor.Instant) *event.ArchiveState {
+	if !r.o.HasArchive {
 		return nil
 	}
 	state := event.ArchiveState{Condition: event.ArchiveUnknown}
@@ -108,6 +108,6 @@ func (r *reporter) archiveState(now actor.Instant) *event.ArchiveState {
 		state = *r.archive
 		state.Age += now - r.archiveAt
 	}
-	state.Interval, state.Undo = actor.Instant(r.node.o.ArchiveInterval), actor.Instant(r.node.o.ArchiveUndo)
+	state.Interval, state.Undo = r.o.ArchiveInterval, r.o.ArchiveUndo
 	return &state
 }

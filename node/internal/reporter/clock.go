@@ -1,4 +1,4 @@
-package node
+package reporter
 
 import (
 	"sierradb/core/actor"

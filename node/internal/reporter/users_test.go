@@ -1,4 +1,4 @@
-package node
+package reporter
 
 import (
 	"slices"
@@ -25,7 +25,7 @@ func TestReporter_UsersOfOthers(t *testing.T) {
 				Kind: actor.Received, Token: w.node, Body: encoded(&wire.Report{Life: uint64(i + 1), Number: 1, Users: w.users}),
 			})
 		}
-		if p := r.node.Policy(); p.Undecided || p.Unavailable != nil || (p.Denied != nil) != denied {
+		if p := r.o.Policy.Get(); p.Undecided || p.Unavailable != nil || (p.Denied != nil) != denied {
 			t.Errorf("%s: %+v", what, p)
 		}
 	}
@@ -41,7 +41,7 @@ func TestReporter_UsersOfOthers(t *testing.T) {
 // it.
 func TestReporter_WakesNewSession(t *testing.T) {
 	r, env := reporterOf(t, 3)
-	r.Step(env, &actor.Event{Kind: sessionBegan, Body: &event.Client{ID: 1}})
+	r.Step(env, &actor.Event{Kind: SessionBegan, Body: &event.Client{ID: 1}})
 	if !slices.Contains(env.Out.Tells, actor.Tell{To: sessionID(1), Ev: actor.Event{Kind: event.PolicyChanged}}) {
 		t.Errorf("the reporter tells %+v", env.Out.Tells)
 	}

@@ -1,4 +1,4 @@
-package node
+package reporter
 
 import (
 	"fmt"
@@ -8,7 +8,6 @@ import (
 	"sierradb/core/access"
 	"sierradb/core/actor"
 	"sierradb/core/event"
-	"sierradb/core/placement"
 )
 
 // The reporter decides whom its node serves. A node with users goes by them alone, so that a password can be revoked
@@ -19,44 +18,20 @@ import (
 var errNobodyHeard = fmt.Errorf("%w: no leader is known, since this node has not heard of any other one since it "+
 	"started", event.ErrUnavailable)
 
-// firstPolicy is the access policy (whom the node serves) of a node that starts. A node that is about to grow serves
-// before the others exist.
-func (n *Node) firstPolicy() access.Policy {
-	if n.o.Users != nil {
-		return access.Policy{Users: n.o.Users}
-	}
-	return access.Policy{Users: access.Everybody, Undecided: n.hasOthers() && n.alone < n.o.Buckets}
-}
-
-func (n *Node) hasOthers() bool {
-	if m := n.maps.Get(); m.Known() {
-		return m.Count(placement.Active)+m.Count(placement.Draining)+m.Count(placement.Joining) > 1
-	}
-	return n.nodes() > 1
-}
-
-// SetUsers replaces the users of the node. Sessions end whose password or rights are gone.
-func (n *Node) SetUsers(users *access.Users) {
-	n.host.Post(event.Reporter, actor.Event{Kind: usersChanged, Body: users})
-}
-
-// Policy says whom the node serves now. It may be called from any goroutine.
-func (n *Node) Policy() *access.Policy { return n.policy.Get() }
-
 // setPolicy changes the access policy, and wakes the sessions that would not look at it by themselves.
-func (r *reporter) setPolicy(env *actor.Env, p access.Policy) {
-	if (p.Denied == nil) != (r.node.Policy().Denied == nil) {
+func (r *Reporter) setPolicy(env *actor.Env, p access.Policy) {
+	if (p.Denied == nil) != (r.o.Policy.Get().Denied == nil) {
 		env.Hooks.Observe(&event.ClientsDenied{Err: p.Denied})
 	}
-	r.node.policy.Set(p)
+	r.o.Policy.Set(p)
 	for _, id := range r.roster.ids() {
 		env.Tell(sessionID(id), actor.Event{Kind: event.PolicyChanged})
 	}
 }
 
 // heardOfUsers decides anew after a report.
-func (r *reporter) heardOfUsers(env *actor.Env, from uint64, first bool) {
-	p := r.node.Policy()
+func (r *Reporter) heardOfUsers(env *actor.Env, from uint64, first bool) {
+	p := r.o.Policy.Get()
 	undecided := p.Undecided || p.Unavailable != nil
 	switch {
 	case p.Users != access.Everybody:
@@ -75,9 +50,9 @@ func (r *reporter) heardOfUsers(env *actor.Env, from uint64, first bool) {
 
 // endUndecided lets clients wait no longer for the first report than they would for a leader, and not at all once
 // the other nodes are removed.
-func (r *reporter) endUndecided(env *actor.Env) {
-	switch p := r.node.Policy(); {
-	case (p.Undecided || p.Unavailable != nil) && !r.node.hasOthers():
+func (r *Reporter) endUndecided(env *actor.Env) {
+	switch p := r.o.Policy.Get(); {
+	case (p.Undecided || p.Unavailable != nil) && !r.o.HasOthers():
 		r.setPolicy(env, access.Policy{Users: p.Users})
 	case p.Undecided && env.Now-r.started >= leaderlessMax:
 		r.setPolicy(env, access.Policy{Users: p.Users, Unavailable: errNobodyHeard})

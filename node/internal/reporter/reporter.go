@@ -1,4 +1,6 @@
-package node
+// Package reporter is the actor that knows the state of the other nodes and the clients of its own node. It exchanges
+// reports with the other nodes, tells the planner how the cluster is, and decides whom its node serves.
+package reporter
 
 import (
 	"cmp"
@@ -20,11 +22,36 @@ import (
 	"sierradb/node/wire"
 )
 
-// reporter is the actor that tells the other nodes once a second how this one is, and remembers
+// Options are what a reporter needs of its node.
+type Options struct {
+	Node     int // the index of this node
+	Nodes    int // how many nodes the reporter expects at its start
+	Promised int // how many nodes the founding and the settings name
+	Buckets  int
+	Self     wire.Report // the fields that all reports of this life share
+
+	// These settings are only shown to those who ask about the cluster.
+	RepairAfter                  actor.Instant
+	HasArchive                   bool
+	ArchiveInterval, ArchiveUndo actor.Instant
+
+	Router *router.Router // for the reporter alone
+	Maps   *placement.Current
+	Policy *access.Current // the reporter writes it, and sessions read it
+	Clocks *replica.Clocks // the reporter writes them, and replicas read them
+
+	// HasOthers reports whether the cluster has other nodes now.
+	HasOthers func() bool
+	// CorruptPlaces counts the corrupt places that are known in the node's logs.
+	CorruptPlaces func() int
+	// SyncTimes returns how long the oldest unfinished sync has waited, and how long a recent slow sync has taken.
+	SyncTimes func() (waiting, slow actor.Instant)
+}
+
+// Reporter is the actor that tells the other nodes once a second how this one is, and remembers
 // what they say. A node alone sends nothing. It also knows the clients of its node, and whom that serves.
-type reporter struct {
-	node                   *Node
-	router                 *router.Router
+type Reporter struct {
+	o                      Options
 	self                   wire.Report
 	started                actor.Instant
 	survey                 event.Query
@@ -67,35 +94,30 @@ const (
 
 // Kinds of event for the reporter, besides those of package router.
 const (
-	sessionBegan actor.Kind = 67 // Body is an *event.Client; event.SessionEnded follows
-	usersChanged actor.Kind = 70 // Body is an *access.Users
+	SessionBegan actor.Kind = 67 // Body is an *event.Client; event.SessionEnded follows
+	UsersChanged actor.Kind = 70 // Body is an *access.Users
 )
 
 // errUnheard is the state of a bucket of which a node has not reported anything yet.
 var errUnheard = fmt.Errorf("%w: its node has not said how it is", event.ErrUnavailable)
 
-func newReporter(n *Node) *reporter {
-	r := &reporter{
-		node: n, router: n.router(), others: make([]heard, n.nodes()),
-		disks: make([]replica.Disks, n.o.Buckets),
+// New returns a reporter that has heard of no other node yet.
+func New(o Options) *Reporter {
+	return &Reporter{
+		o: o, self: o.Self, others: make([]heard, o.Nodes), disks: make([]replica.Disks, o.Buckets),
+		roster: roster{buckets: o.Buckets, sessions: make(map[uint32]*rostered)},
 	}
-	r.self = wire.Report{
-		Life: n.store.Life(), ID: n.store.ID(), Version: n.routing.Info.Version, Address: n.o.ClientAddress,
-		Zone: n.o.Zone,
-	}
-	r.roster = roster{buckets: n.o.Buckets, sessions: make(map[uint32]*rostered)}
-	return r
 }
 
 // Step takes one event.
-func (r *reporter) Step(env *actor.Env, ev *actor.Event) {
+func (r *Reporter) Step(env *actor.Env, ev *actor.Event) {
 	switch ev.Kind {
 	case actor.Start:
 		r.started = env.Now
 		for i := range r.others {
 			r.others[i].seen = env.Now
 		}
-		if r.node.maps.Get() != nil || len(r.others) > 1 {
+		if r.o.Maps.Get() != nil || len(r.others) > 1 {
 			r.begin(env)
 		}
 	case replica.Regrouped:
@@ -133,9 +155,9 @@ func (r *reporter) Step(env *actor.Env, ev *actor.Event) {
 		env.Tell(ev.From, actor.Event{Kind: router.ClusterReply, Body: s})
 	case archiver.Changed:
 		r.archive, r.archiveAt = ev.Body.(*event.ArchiveState), env.Now
-	case usersChanged:
+	case UsersChanged:
 		r.setPolicy(env, access.Policy{Users: ev.Body.(*access.Users)})
-	case sessionBegan:
+	case SessionBegan:
 		r.roster.began(env, ev.Body.(*event.Client))
 	case event.Described:
 		r.roster.described(env, ev.Body.(*event.Client), ev.Token > 0)
@@ -148,7 +170,7 @@ func (r *reporter) Step(env *actor.Env, ev *actor.Event) {
 			r.roster.measured(env, s.Owner.(*measurement), s)
 			return
 		}
-		if _, q := r.router.Deliver(env, ev); q != nil {
+		if _, q := r.o.Router.Deliver(env, ev); q != nil {
 			r.asked, r.self.Buckets = false, q.Buckets
 			r.tellDisks(env)
 			r.noteLeaders(env)
@@ -165,13 +187,13 @@ func (r *reporter) Step(env *actor.Env, ev *actor.Event) {
 }
 
 // Flush implements [actor.Actor].
-func (*reporter) Flush(*actor.Env) {}
+func (*Reporter) Flush(*actor.Env) {}
 
 // leaderlessMax is how long a bucket may be without a leader before that is worth a word.
 const leaderlessMax = 3 * actor.Second
 
 // noteLeaders tells the operator when buckets have had no leader for a while, and when all have one again.
-func (r *reporter) noteLeaders(env *actor.Env) {
+func (r *Reporter) noteLeaders(env *actor.Env) {
 	waiting := event.Leaderless{}
 	for i := range r.self.Buckets {
 		b := &r.self.Buckets[i]
@@ -191,7 +213,7 @@ func (r *reporter) noteLeaders(env *actor.Env) {
 }
 
 // noteWaiting tells the operator when more buckets wait for a node that may have the only replica with some events.
-func (r *reporter) noteWaiting(env *actor.Env) {
+func (r *Reporter) noteWaiting(env *actor.Env) {
 	buckets, reason := event.WaitingBuckets(r.self.Buckets)
 	if len(buckets) > r.waiting {
 		env.Hooks.Observe(&event.Waiting{Buckets: buckets, Reason: reason})
@@ -200,8 +222,8 @@ func (r *reporter) noteWaiting(env *actor.Env) {
 }
 
 // noteVotes tells the operator when a node that could not vote votes in all buckets.
-func (r *reporter) noteVotes(env *actor.Env) {
-	if r.node.maps.Get() != nil {
+func (r *Reporter) noteVotes(env *actor.Env) {
+	if r.o.Maps.Get() != nil {
 		return // replicas come and go
 	}
 	voteless := slices.ContainsFunc(r.self.Buckets, func(b event.BucketState) bool { return b.Voteless })
@@ -214,7 +236,7 @@ func (r *reporter) noteVotes(env *actor.Env) {
 }
 
 // begin reports now, and again in a while.
-func (r *reporter) begin(env *actor.Env) {
+func (r *Reporter) begin(env *actor.Env) {
 	r.timed = true
 	env.After(reportEvery, 0)
 	r.report(env)
@@ -222,22 +244,22 @@ func (r *reporter) begin(env *actor.Env) {
 
 // report asks the replicas how they are, and reports when all have answered. If one still has not,
 // since its disk hangs, others hear what is known.
-func (r *reporter) report(env *actor.Env) {
+func (r *Reporter) report(env *actor.Env) {
 	if r.asked {
 		r.send(env)
 		return
 	}
 	r.asked = true
 	r.survey = event.Query{Selection: event.Selection{Kind: event.SurveyBuckets}}
-	r.router.Query(env, &r.survey)
+	r.o.Router.Query(env, &r.survey)
 }
 
 // send tells all others.
-func (r *reporter) send(env *actor.Env) {
+func (r *Reporter) send(env *actor.Env) {
 	m := r.self
 	m.Stopping, m.Up, m.Wall = r.stopping, env.Now-r.started, env.Wall
-	m.Users = r.node.Policy().Users.Digest()
-	_, m.SlowSync = r.node.syncs.times()
+	m.Users = r.o.Policy.Get().Users.Digest()
+	_, m.SlowSync = r.o.SyncTimes()
 	placed := r.followMap(env)
 	if placed != nil {
 		m.Placed = placed.Number
@@ -255,7 +277,7 @@ func (r *reporter) send(env *actor.Env) {
 		m.Number = r.self.Number
 		body, basic := wire.AppendReport(nil, &m)
 		for node := range r.others {
-			if node != r.node.o.Node && !r.isGone(placed, node) {
+			if node != r.o.Node && !r.isGone(placed, node) {
 				env.Send(actor.Send{Node: uint32(node), To: env.Self, Body: body, Basic: basic})
 			}
 		}
@@ -263,9 +285,9 @@ func (r *reporter) send(env *actor.Env) {
 }
 
 // receive takes a report, unless it is older than what is known.
-func (r *reporter) receive(env *actor.Env, from uint64, body []byte) {
+func (r *Reporter) receive(env *actor.Env, from uint64, body []byte) {
 	m, err := wire.DecodeReport(body)
-	if err != nil || from >= placement.NodesMax || int(from) == r.node.o.Node || !r.compareMaps(env, int(from), &m) {
+	if err != nil || from >= placement.NodesMax || int(from) == r.o.Node || !r.compareMaps(env, int(from), &m) {
 		return
 	}
 	h := &r.others[from]
@@ -275,7 +297,7 @@ func (r *reporter) receive(env *actor.Env, from uint64, body []byte) {
 		env.Hooks.Sometimes("reporter: old report")
 		return
 	}
-	buckets := make([]event.BucketState, r.node.o.Buckets)
+	buckets := make([]event.BucketState, r.o.Buckets)
 	for b := range buckets {
 		buckets[b] = event.BucketState{Bucket: event.BucketID(b), Err: errUnheard, Leadership: event.Leadership{Leader: -1}}
 	}
@@ -297,7 +319,7 @@ func (r *reporter) receive(env *actor.Env, from uint64, body []byte) {
 		env.Hooks.Observe(&event.NodeReplaced{Node: int(from)})
 	}
 	*h = heard{report: m, at: env.Now, seen: env.Now, why: h.why, clock: h.clock, former: h.former}
-	r.node.clocks.Note(int(from), m.Wall, env.Now)
+	r.o.Clocks.Note(int(from), m.Wall, env.Now)
 	r.noteHears(env, m.Hears)
 	if r.isBusy() {
 		r.review(env)
@@ -311,12 +333,12 @@ func (r *reporter) receive(env *actor.Env, from uint64, body []byte) {
 
 // tellDisks tells the replicas of this node whose disks are full, as long as some are. It follows their answers to a
 // survey: so no more than one such event waits for a replica, and one that is made anew hears of it a second later.
-func (r *reporter) tellDisks(env *actor.Env) {
+func (r *Reporter) tellDisks(env *actor.Env) {
 	for b := range r.disks {
 		now := new(replica.Disks)
 		for node := range r.others {
 			switch h := &r.others[node]; {
-			case node == r.node.o.Node:
+			case node == r.o.Node:
 			case env.Now-h.at > silentMax: // else it may only have lost its connection, or start again
 				now.Gone = append(now.Gone, uint32(node))
 			case h.report.Number > 0 && errors.Is(h.report.Buckets[b].Err, event.ErrDiskFull):

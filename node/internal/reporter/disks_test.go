@@ -1,9 +1,8 @@
-package node
+package reporter
 
 import (
 	"fmt"
 	"testing"
-	"time"
 
 	"github.com/google/uuid"
 
@@ -61,7 +60,7 @@ func TestReporter_Disks(t *testing.T) {
 func TestReporter_DiskState(t *testing.T) {
 	r, env := reporterOf(t, 3)
 	r.Step(env, &actor.Event{Kind: planner.Reviewed, Body: planner.DiskState{Free: 5, Size: 9, MapUnsaved: true}})
-	r.node.syncs = &syncWatch{slowTook: 2 * time.Second, slowEnd: time.Now().Add(time.Hour)}
+	r.o.SyncTimes = func() (waiting, slow actor.Instant) { return 0, 2 * actor.Second }
 	env.Out.Reset()
 	r.send(env)
 	r.Step(env, &actor.Event{Kind: actor.Received, Token: 1, Body: env.Out.Sends[0].Body})

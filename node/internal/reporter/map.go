@@ -1,4 +1,4 @@
-package node
+package reporter
 
 import (
 	"slices"
@@ -15,8 +15,8 @@ import (
 // older one, and tells the planner how the cluster is.
 
 // followMap makes room for all nodes of the newest map, and returns that.
-func (r *reporter) followMap(env *actor.Env) *placement.Map {
-	m := r.node.maps.Get()
+func (r *Reporter) followMap(env *actor.Env) *placement.Map {
+	m := r.o.Maps.Get()
 	if m == nil {
 		return nil
 	}
@@ -31,21 +31,21 @@ func (r *reporter) followMap(env *actor.Env) *placement.Map {
 	return m
 }
 
-func (r *reporter) expect(env *actor.Env, nodes int) {
+func (r *Reporter) expect(env *actor.Env, nodes int) {
 	for len(r.others) < nodes {
 		r.others = append(r.others, heard{seen: env.Now})
 	}
 }
 
 // isGone says whether an index is that of no node. One that the settings promise is waited for.
-func (r *reporter) isGone(m *placement.Map, node int) bool {
+func (r *Reporter) isGone(m *placement.Map, node int) bool {
 	state := m.State(node)
-	promised := node < max(r.node.o.Nodes, len(r.node.store.Members()))
+	promised := node < r.o.Promised
 	return state == placement.Removed || state == placement.Unused && !promised && r.others[node].report.Number == 0
 }
 
 // compareMaps sends a node the map if its own is older, and says whether its report counts.
-func (r *reporter) compareMaps(env *actor.Env, from int, report *wire.Report) bool {
+func (r *Reporter) compareMaps(env *actor.Env, from int, report *wire.Report) bool {
 	m := r.followMap(env)
 	if m.Known() && report.Placed < m.Number && (len(report.Buckets) == 0 || report.Buckets[0].Bucket == 0) {
 		planner.SendMap(env, from, m)
@@ -55,7 +55,7 @@ func (r *reporter) compareMaps(env *actor.Env, from int, report *wire.Report) bo
 }
 
 // noteHears notes whom another node has heard lately. A node that one link does not reach is not lost.
-func (r *reporter) noteHears(env *actor.Env, nodes []int) {
+func (r *Reporter) noteHears(env *actor.Env, nodes []int) {
 	for _, node := range nodes {
 		if node < len(r.others) {
 			r.others[node].seen = max(r.others[node].seen, env.Now-silentMax)
@@ -65,7 +65,7 @@ func (r *reporter) noteHears(env *actor.Env, nodes []int) {
 
 // withReported returns the states of this node's buckets, with what silent nodes had last said of them. If those are
 // lost, the node that an operator asks may have heard less of them.
-func (r *reporter) withReported(now actor.Instant, m *placement.Map) []event.BucketState {
+func (r *Reporter) withReported(now actor.Instant, m *placement.Map) []event.BucketState {
 	states := slices.Clone(r.self.Buckets)
 	for node := range r.others {
 		if h := &r.others[node]; h.condition(now) != event.Up && !r.isGone(m, node) {
@@ -78,7 +78,7 @@ func (r *reporter) withReported(now actor.Instant, m *placement.Map) []event.Buc
 }
 
 // reportSoon reports what has changed, as soon as the replicas have answered what they were asked before.
-func (r *reporter) reportSoon(env *actor.Env) {
+func (r *Reporter) reportSoon(env *actor.Env) {
 	switch {
 	case !r.timed:
 		r.begin(env)
@@ -90,14 +90,14 @@ func (r *reporter) reportSoon(env *actor.Env) {
 }
 
 // isBusy says whether this node plans, and waits for the end of a move.
-func (r *reporter) isBusy() bool {
-	m := r.node.maps.Get()
-	return m.Known() && len(r.self.Buckets) > 0 && r.self.Buckets[0].Leader == r.node.o.Node &&
+func (r *Reporter) isBusy() bool {
+	m := r.o.Maps.Get()
+	return m.Known() && len(r.self.Buckets) > 0 && r.self.Buckets[0].Leader == r.o.Node &&
 		slices.ContainsFunc(m.Buckets, func(b placement.Bucket) bool { return b.Move.Why != placement.NoMove })
 }
 
 // review tells the planner how the cluster is, unless it is still busy with the last time (rule S21).
-func (r *reporter) review(env *actor.Env) {
+func (r *Reporter) review(env *actor.Env) {
 	r.reviewAgain = r.reviewing
 	if !r.reviewing {
 		r.reviewing = true
@@ -105,7 +105,7 @@ func (r *reporter) review(env *actor.Env) {
 	}
 }
 
-func (r *reporter) reviewed(env *actor.Env, disk planner.DiskState) {
+func (r *Reporter) reviewed(env *actor.Env, disk planner.DiskState) {
 	r.reviewing = false
 	r.self.Free, r.self.DiskSize = disk.Free, disk.Size
 	r.self.MapUnsaved = disk.MapUnsaved

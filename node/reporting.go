@@ -1,0 +1,28 @@
+package node
+
+import (
+	"sierradb/core/actor"
+	"sierradb/core/event"
+	"sierradb/node/internal/reporter"
+	"sierradb/node/wire"
+)
+
+func newReporter(n *Node) *reporter.Reporter {
+	o := &n.o
+	return reporter.New(reporter.Options{
+		Node: o.Node, Nodes: n.nodes(), Promised: max(o.Nodes, len(n.store.Members())), Buckets: o.Buckets,
+		Self: wire.Report{
+			Life: n.store.Life(), ID: n.store.ID(), Version: n.routing.Info.Version, Address: o.ClientAddress, Zone: o.Zone,
+		},
+		RepairAfter: actor.Instant(o.RepairAfter), HasArchive: o.Archive != nil,
+		ArchiveInterval: actor.Instant(o.ArchiveInterval), ArchiveUndo: actor.Instant(o.ArchiveUndo),
+		Router: n.router(), Maps: n.maps, Policy: &n.policy, Clocks: &n.clocks,
+		HasOthers: n.hasOthers, CorruptPlaces: n.corruptPlaces, SyncTimes: n.syncs.times,
+	})
+}
+
+// reportSession tells the reporter that a session has begun.
+func (n *Node) reportSession(id actor.ID, address string) {
+	client := &event.Client{ID: id.N, Address: address}
+	n.host.Post(event.Reporter, actor.Event{From: id, Kind: reporter.SessionBegan, Body: client})
+}

@@ -1,0 +1,35 @@
+package node
+
+import (
+	"sierradb/core/access"
+	"sierradb/core/actor"
+	"sierradb/core/event"
+	"sierradb/core/placement"
+	"sierradb/node/internal/reporter"
+)
+
+// The node sets its first access policy. The reporter makes all later changes.
+
+// firstPolicy is the access policy (whom the node serves) of a node that starts. A node that is about to grow serves
+// before the others exist.
+func (n *Node) firstPolicy() access.Policy {
+	if n.o.Users != nil {
+		return access.Policy{Users: n.o.Users}
+	}
+	return access.Policy{Users: access.Everybody, Undecided: n.hasOthers() && n.alone < n.o.Buckets}
+}
+
+func (n *Node) hasOthers() bool {
+	if m := n.maps.Get(); m.Known() {
+		return m.Count(placement.Active)+m.Count(placement.Draining)+m.Count(placement.Joining) > 1
+	}
+	return n.nodes() > 1
+}
+
+// SetUsers replaces the users of the node. Sessions end whose password or rights are gone.
+func (n *Node) SetUsers(users *access.Users) {
+	n.host.Post(event.Reporter, actor.Event{Kind: reporter.UsersChanged, Body: users})
+}
+
+// Policy says whom the node serves now. It may be called from any goroutine.
+func (n *Node) Policy() *access.Policy { return n.policy.Get() }
