@@ -16,8 +16,7 @@ type Page struct {
 	events     int
 	cutByBytes bool // an event did not fit
 	pull       *event.Pull
-	position   int // the most bytes that a position takes, or the field in its place
-	behind     []byte
+	position   int          // the most bytes that a position takes, or the field in its place
 	dealt      *event.Dealt // of a consumer group: the receipt that goes with the next event
 	packed     packing
 }
@@ -34,8 +33,7 @@ const (
 
 // Begin starts an empty reply to c.
 func (b *Page) Begin(c *Call) {
-	*b = Page{c: c, streams: b.streams, pull: b.pull, position: b.position, behind: b.behind, dealt: b.dealt,
-		packed: b.packed}
+	*b = Page{c: c, streams: b.streams, pull: b.pull, position: b.position, dealt: b.dealt, packed: b.packed}
 	b.packed.drop()
 	var room [headRoom]byte
 	c.buf = append(append(c.buf[:0], room[:]...), make([]byte, b.position)...)
@@ -85,14 +83,16 @@ func (b *Page) Event(ev *event.Event) bool {
 	}
 	switch {
 	case b.packed.enabled:
-		c.buf = b.packed.add(c.buf, ev, b.pull)
+		c.buf = b.packed.add(c.buf, ev)
+		if b.packed.positions {
+			b.packed.addPosition(c.s.positionText(&b.pull.Next))
+		}
 	case b.streams:
 		c.stream(ev)
 	case b.dealt != nil:
 		c.buf = appendDealt(c.buf, c.proto, ev, b.dealt)
 	case b.pull != nil:
-		b.behind = b.pull.Next.Append(b.behind[:0])
-		c.buf = appendEvent(c.buf, c.proto, ev, b.behind)
+		c.buf = appendEvent(c.buf, c.proto, ev, c.s.positionText(&b.pull.Next))
 	default:
 		c.Event(ev)
 	}

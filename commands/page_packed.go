@@ -68,8 +68,8 @@ func (p *packing) size() int {
 // drop frees the columns.
 func (p *packing) drop() { p.columns = [columnCount][]byte{} }
 
-// add adds an event to the columns, and appends its data to b. pull has its position.
-func (p *packing) add(b []byte, ev *event.Event, pull *event.Pull) []byte {
+// add adds an event to the columns, and appends its data to b.
+func (p *packing) add(b []byte, ev *event.Event) []byte {
 	c, le := &p.columns, binary.LittleEndian
 	if c[columnHeads] == nil {
 		for i, n := range p.expected {
@@ -92,10 +92,12 @@ func (p *packing) add(b []byte, ev *event.Event, pull *event.Pull) []byte {
 	for tag := range ev.Tags.All() {
 		c[columnTags] = append(append(c[columnTags], tag...), 0)
 	}
-	if p.positions {
-		c[columnPositions] = append(pull.Next.Append(c[columnPositions]), 0)
-	}
 	return append(append(b, ev.Metadata...), ev.Payload...)
+}
+
+// addPosition adds the position of the event that was added last.
+func (p *packing) addPosition(text []byte) {
+	p.columns[columnPositions] = append(append(p.columns[columnPositions], text...), 0)
 }
 
 // sent returns the columns that the reply has.

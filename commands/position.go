@@ -25,7 +25,7 @@ type pullCommand struct {
 
 func (c *pullCommand) init(s event.Selection) {
 	s.To = event.NoVersion
-	*c = pullCommand{batch: Page{behind: c.batch.behind, packed: packing{expected: c.batch.packed.expected}}}
+	*c = pullCommand{batch: Page{packed: packing{expected: c.batch.packed.expected}}}
 	c.req = event.Query{Selection: s, Sink: &c.batch}
 }
 

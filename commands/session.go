@@ -32,6 +32,8 @@ type Session struct {
 	args          Args
 	spare         [][]Command // by module: commands that can be reused
 
+	positions *positionEncoder // nil until an event is sent with its position
+
 	identity    // who the client is
 	description // what CLIENT LIST shows of the client
 	pipeline    // commands in flight

@@ -247,6 +247,7 @@ func (s *Session) idle() {
 		return
 	}
 	s.shrink()
+	s.positions = nil
 	s.store.Idle()
 	if excess := s.lent - max(0, s.held()-s.o.FreeBytes); excess > 0 {
 		s.repay(excess)

@@ -18,8 +18,7 @@ type subscription struct {
 	request event.Subscription // what the store delivers, and from where
 	window  uint64             // most events that are not acknowledged, 0: no limit
 
-	positionMax int    // most bytes of a position; 0: pushes have none
-	position    []byte // scratch
+	positionMax int // most bytes of a position; 0: pushes have none
 
 	runs  []run  // with a single source: of the events that may still be acknowledged, oldest first
 	sent  uint64 // events delivered
@@ -124,8 +123,7 @@ func (u *subscription) Event(_ int, ev *event.Event, cache *event.EncodingCache)
 		b = append(b, encodeShared(s.pushProto, ev, cache)...)
 	}
 	if u.request.Behind != nil {
-		u.position = u.request.Behind.Append(u.position[:0])
-		b = resp3.AppendBulk(b, u.position)
+		b = resp3.AppendBulk(b, s.positionText(u.request.Behind))
 	}
 	s.pushWritten(b)
 	u.noteCursor()
@@ -152,8 +150,7 @@ func (u *subscription) Passed() bool {
 	s.env.Hooks.Sometimes("commands/passed")
 	b := append(s.appendPush(s.pushBuffer(), 4), "+passed\r\n+"...)
 	b = resp3.AppendUint(append(appendUUID(b, u.id), "\r\n"...), u.cursor())
-	u.position = u.request.Behind.Append(u.position[:0])
-	s.pushWritten(resp3.AppendBulk(b, u.position))
+	s.pushWritten(resp3.AppendBulk(b, s.positionText(u.request.Behind)))
 	return true
 }
 
@@ -195,7 +192,7 @@ func (u *subscription) appendClosed(b []byte, why *Error) []byte {
 	b = resp3.AppendUint(b, u.cursor())
 	b = resp3.AppendBulkString(b, why.line())
 	if u.request.Behind != nil {
-		return resp3.AppendBulk(b, u.request.Behind.Append(u.position[:0]))
+		return resp3.AppendBulk(b, u.s.positionText(u.request.Behind))
 	}
 	b = resp3.AppendArray(b, len(u.request.Sources))
 	for i, src := range u.request.Sources {
