@@ -27,6 +27,7 @@ func (r *Replica) apply(env *actor.Env, m *pb.Message) {
 			err = r.applyChange(env, entry)
 		}
 		if err != nil {
+			r.feed.Wake(env) // the entries before this one are acknowledged
 			// The same entry would fail on every replica, so a panic would take down all nodes. Only the bucket halts.
 			r.halt(env, fmt.Errorf("apply entry %d: %w", entry.Index, err))
 			return
