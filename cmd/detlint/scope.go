@@ -63,7 +63,7 @@ var exempt = []exemption{
 	{"internal/shares/pool.go", "the takers of memory add it up in atomics; the simulator runs them in turn"},
 	{"internal/sorted/file.go", "a file points to its root in that cache through an atomic"},
 	{"internal/sorted/node.go", "a key block points to those below it in the same way"},
-	{"node/feed/waiting.go", "sessions read through atomics whether a fetch waits; the simulator runs them in turn"},
+	{"node/feed/waiting.go", "sessions read the progress of a feed through atomics; the simulator runs them in turn"},
 	{"node/internal/router/readers.go", "sessions borrow read buffers under a lock; the simulator runs them in turn"},
 	{"core/segment/reader.go", "readers go on with the file that takes the place of a swept one, and reads the same"},
 	{"core/bucket/unopened.go", "the first reader opens a segment under a lock; the simulator runs them in turn"},

@@ -112,6 +112,9 @@ func (b *Bucket) DeletionBytes() int64 { return b.deletions.state.Bytes() }
 // Deletions returns what tells the fate of events, also to other goroutines.
 func (b *Bucket) Deletions() *deletion.Current { return b.deletions.current }
 
+// RecordCount returns how many records of deletions and policies are applied.
+func (b *Bucket) RecordCount() uint64 { return b.deletions.records }
+
 // Hurried returns where the last record stands that asks for a compaction at once.
 func (b *Bucket) Hurried() deletion.Mark { return b.deletions.hurry }
 

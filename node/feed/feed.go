@@ -27,6 +27,8 @@ type Log interface {
 	CheckPlace(p event.Place) error
 	// Stored is the latest commit time in the log, 0 if there is none: then nothing is deleted.
 	Stored() int64
+	// RecordCount is a number that changes with each deletion.
+	RecordCount() uint64
 	// Before is the place behind the events that are older than a time in milliseconds.
 	Before(millis int64) (event.Place, error)
 	// Behind is the place behind the lost entries that an error is about: where a reader at a place can go on. It is
@@ -87,7 +89,9 @@ type Feed struct {
 	recent      recentEntries
 	locatable   int // how many more events may be located for subscribers; below 0 each still gets locatedMin
 
-	applied int64 // a tick of the node's clock by which all applied entries were committed
+	applied int64  // a tick of the node's clock by which all applied entries were committed
+	changes uint32 // counts the applied transactions, and the ends of all subscriptions
+	records uint64 // Log.RecordCount, as of the last Wake
 	current currency
 
 	lookups         int   // in the index, that are left for the request or the commit that is being served
@@ -114,6 +118,9 @@ func (f *Feed) Watches() int { return f.watches.live }
 // Applied takes an entry that was applied. It marks the watches that the entry may fire, and keeps the entry in memory
 // for their subscribers.
 func (f *Feed) Applied(e segment.Entry) {
+	if e.Kind == segment.Transaction {
+		f.changes++
+	}
 	if f.watches.live == 0 {
 		f.recent.clear()
 		return
@@ -143,6 +150,7 @@ func (f *Feed) Applied(e segment.Entry) {
 // Wake fires the watches for what was applied, and answers the fetches of their subscribers.
 func (f *Feed) Wake(env *actor.Env) {
 	f.applied = env.NextTick()
+	f.publishApplied()
 	if len(f.watches.marked) == 0 {
 		return
 	}
@@ -173,6 +181,7 @@ func (f *Feed) Wake(env *actor.Env) {
 
 // End answers all fetches with the reason why no events will come. Subscribers stay until they are dropped.
 func (f *Feed) End(env *actor.Env, why error) {
+	f.publishEnd()
 	sessions := slices.SortedFunc(maps.Keys(f.subscribers), func(a, b actor.ID) int {
 		return cmp.Or(cmp.Compare(a.N, b.N), cmp.Compare(a.Role, b.Role))
 	})
@@ -185,6 +194,7 @@ func (f *Feed) End(env *actor.Env, why error) {
 
 // Close drops all subscribers, so that no later Feed of the bucket takes them for its own.
 func (f *Feed) Close() {
+	f.publishEnd()
 	for session := range f.subscribers { //det:ok all go, in any order
 		f.CloseSession(session)
 	}

@@ -20,8 +20,10 @@ type Fetch struct {
 	AtOnce       bool          // comes back at once, also without events
 
 	Broken bool  // the Events end early, before one that is lost or for their cost: the next Fetch says more
+	recent bool  // some of the Events may have Recent
 	Bytes  int32 // that the Events hold in memory, if another node has sent them
 	Seen   int64 // a tick of this node's clock by which the Events were committed
+	AsOf   AsOf
 	// Events are those that come next, of each source in order. The memory is reused
 	// when the Fetch is.
 	Events []FetchedEvent
@@ -38,6 +40,17 @@ type Fetch struct {
 
 // HasAll says whether there were no more events when the Fetch was answered.
 func (q *Fetch) HasAll() bool { return len(q.Events) < q.Limit && q.Err == nil && !q.Broken }
+
+// DropRecent lets go of the events that are in memory. They have to be read from the log then.
+func (q *Fetch) DropRecent() {
+	if !q.recent {
+		return
+	}
+	q.recent = false
+	for i := range q.Events {
+		q.Events[i].Recent = nil
+	}
+}
 
 // FetchedEvent says where an event for a subscriber is.
 type FetchedEvent struct {
@@ -59,7 +72,7 @@ const (
 )
 
 // limitOf returns how many events a Fetch gets at most. A subscriber that stops reading keeps them, so each gets only a
-// quarter of what the others have left. A page, which comes back at once, keeps nothing.
+// quarter of what the others have left. The session of a page accounts for the events itself.
 func (f *Feed) limitOf(q *Fetch) int {
 	if q.Subscriber == nil || q.AtOnce && q.Subscriber.ofPage {
 		return q.Limit
@@ -121,7 +134,7 @@ func (f *Feed) fill(env *actor.Env, sub *Subscriber, q *Fetch) bool {
 	}
 	clear(q.Events)
 	q.Events, q.Err, q.Behind, q.Broken, q.Seen = q.Events[:0], nil, event.Place{}, false, f.applied
-	q.Ends = nil
+	q.Ends, q.AsOf = nil, f.asOf(sub)
 	lastOnlyEnds := false
 	for len(sub.ready) > 0 && len(q.Events) < q.Limit {
 		q.Broken = len(q.Events) == limit || f.lookups <= 0 && len(q.Events) > 0
@@ -158,10 +171,13 @@ func (f *Feed) fill(env *actor.Env, sub *Subscriber, q *Fetch) bool {
 		f.indexCorruption = nil
 		f.corrupt(env, err)
 	}
-	sub.located = int32(len(q.Events))
-	f.locatable -= len(q.Events)
+	if !sub.ofPage {
+		sub.located = int32(len(q.Events))
+		f.locatable -= len(q.Events)
+	}
 	for i := range q.Events {
 		q.Events[i].Recent = f.recent.find(q.Events[i].Position)
+		q.recent = q.recent || q.Events[i].Recent != nil
 	}
 	return len(q.Events) > 0 || q.Err != nil
 }

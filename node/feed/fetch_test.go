@@ -15,9 +15,11 @@ type partitionLog struct {
 	Log
 	next         event.Sequence
 	corruptRange error
+	records      uint64
 }
 
-func (l *partitionLog) Stored() int64 { return 0 }
+func (l *partitionLog) Stored() int64       { return 0 }
+func (l *partitionLog) RecordCount() uint64 { return l.records }
 
 func (l *partitionLog) IsWhole() bool                                 { return l.corruptRange == nil }
 func (l *partitionLog) Behind(error, event.Place) (event.Place, bool) { return event.Place{}, false }

@@ -31,7 +31,8 @@ type Subscriber struct {
 	ready      aheadHeap     // sources that have events
 	fetch      *Fetch        // the one that waits for events, nil if there is none
 	located    int32         // events of its last answer, which count in Feed.locatable
-	ofPage     bool          // it began with a fetch, and ends with the page
+	resets     uint32        // with ofPage: those of the Feed when it was made, plus 1; else 0
+	ofPage     bool          // it began with a fetch, and serves a page or several in a row
 	takesEnds  bool          // see End
 	woken      bool          // the subscriber is in Feed.woken
 	gone       bool          // the subscriber was dropped; all other fields are zero
@@ -78,6 +79,9 @@ func (f *Feed) Subscribe(env *actor.Env, session actor.ID, want *Subscription) (
 	sub := &Subscriber{
 		sources: make([]subscribedSource, len(want.Sources)), filter: want.Filter, ofPage: want.Fetch != nil,
 		takesEnds: want.TakesEnds,
+	}
+	if sub.ofPage {
+		sub.resets = f.current.resets.Load() + 1
 	}
 	for i, src := range want.Sources {
 		latest := want.Next[i] == event.Latest

@@ -3,11 +3,17 @@ package feed
 import "sync/atomic"
 
 // A session that merges buckets has to know that an idle bucket had no event for it at some moment. It learns that
-// without a message if its Fetch waits at a Feed which is current up to that moment.
+// without a message if the Feed is current up to that moment, and has either applied nothing since its last answer, or
+// has the session's Fetch waiting.
 
-// currency is a tick of the node's clock. All that was committed before it is applied, and the fetches that it concerns
-// are answered.
-type currency struct{ tick atomic.Int64 }
+// currency is what a Feed publishes to sessions.
+type currency struct {
+	// tick is one of the node's clock. All that was committed before it is applied and counted in changes, and the
+	// fetches that it concerns are answered.
+	tick    atomic.Int64
+	changes atomic.Uint32 // Feed.changes, as of the last Wake
+	resets  atomic.Uint32 // changes whenever the subscribers of pages become unusable for later pages
+}
 
 // answered stands in for the currency of a Fetch that is on its way back.
 var answered = new(currency)
@@ -22,6 +28,84 @@ func (f *Feed) SetCurrent(tick int64) {
 	if f.current.tick.Load() != tick { // a store would take the cache line from the sessions that read it
 		f.current.tick.Store(tick)
 	}
+}
+
+// publishApplied tells sessions of the entries that were applied. After a deletion, a new subscriber would begin behind
+// what has expired, and its filter might select other events, so no subscriber may outlast its page.
+func (f *Feed) publishApplied() {
+	f.current.changes.Store(f.changes)
+	if records := f.log.RecordCount(); records != f.records {
+		f.records = records
+		f.current.resets.Add(1)
+	}
+}
+
+// publishEnd tells sessions that the answers so far prove nothing any more.
+func (f *Feed) publishEnd() {
+	f.changes++
+	f.current.changes.Store(f.changes)
+	f.current.resets.Add(1)
+}
+
+// AsOf names the state of the log in which a Feed of this node has answered a Fetch. Its methods may be called by the
+// session at any time. The zero value, which the answers of other nodes have, proves nothing.
+type AsOf struct {
+	current *currency
+	changes uint32
+	resets  uint32 // see Subscriber.resets
+}
+
+// asOf returns the state in which a subscriber is answered now. A repair changes a corrupt log without applying an
+// entry, so nothing is proven of such a log.
+func (f *Feed) asOf(sub *Subscriber) AsOf {
+	if sub.at != nil || !f.log.IsWhole() {
+		return AsOf{}
+	}
+	return AsOf{current: &f.current, changes: f.changes, resets: sub.resets}
+}
+
+// UnchangedUntil returns a tick before which no transaction was committed that the answer did not know of, or 0.
+func (a AsOf) UnchangedUntil() int64 {
+	if a.current == nil {
+		return 0
+	}
+	// The tick is read first. Otherwise it could count an entry that was applied since the changes were read.
+	tick := a.current.tick.Load()
+	if a.current.changes.Load() != a.changes {
+		return 0
+	}
+	return tick
+}
+
+// MayOutlastPage says whether [AsOf.Since] can tell if the subscriber is of use to a later page.
+func (a AsOf) MayOutlastPage() bool { return a.resets != 0 }
+
+// Change is what has happened to a bucket since it has answered a Fetch of a page.
+type Change uint8
+
+// The results of [AsOf.Since].
+const (
+	Unchanged  Change = iota // no transaction was committed
+	Appended                 // transactions were committed, which the next Fetch finds
+	NotCurrent               // the replica has not shown yet that it has applied all that was committed
+	Unusable                 // events were deleted, or the Feed may not serve the bucket any more: subscribe anew
+)
+
+// Since says what has happened to the bucket from the answer up to a tick of the node's clock.
+func (a AsOf) Since(tick int64) Change {
+	if !a.MayOutlastPage() {
+		return Unusable
+	}
+	isCurrent := a.current.tick.Load() >= tick // it is read first, as in UnchangedUntil
+	switch {
+	case a.current.resets.Load()+1 != a.resets:
+		return Unusable
+	case !isCurrent:
+		return NotCurrent
+	case a.current.changes.Load() != a.changes:
+		return Appended
+	}
+	return Unchanged
 }
 
 // Progress is how far a Fetch has come that its session has sent.

@@ -8,8 +8,8 @@ import (
 	"sierradb/internal/allowance"
 )
 
-// How a session learns from the memory budget how many bytes of fetched frames it may keep. Frames are in memory when
-// they arrive anyway, so the session keeps them until the answer has come.
+// How a session learns from the memory budget how many bytes of fetched frames and of cursors between pages it may
+// keep. Both are in memory anyway, so the session keeps them until the answer has come.
 
 // renewEvery is how often a session renews its allowance.
 const renewEvery = 250 * actor.Millisecond
@@ -57,12 +57,15 @@ func (r *Router) requestAllowance(env *actor.Env, held int) {
 	env.Tell(event.MemoryBudget, actor.Event{Kind: AllowanceRequest, Body: &a.request})
 }
 
-// allowanceGranted gives up the frames that exceed the new allowance, those of next events last.
+// allowanceGranted gives up what exceeds the new allowance: kept cursors first, and the frames of next events last.
 func (r *Router) allowanceGranted(env *actor.Env) {
 	a := r.allowed
 	a.bytes = int(a.request.Granted)
 	a.renewAt = env.Now + renewEvery
 	r.setTimer(env)
+	if r.fetched > r.sharedRoom() {
+		r.dropKept(env)
+	}
 	for _, evenFirst := range [...]bool{false, true} {
 		r.eachHolder(func(c *bucketCursor) {
 			if r.fetched > r.fetchRoom() && (evenFirst || !c.isFirst()) {

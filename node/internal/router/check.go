@@ -1,6 +1,7 @@
 package router
 
 import (
+	"math"
 	"slices"
 
 	"sierradb/core/actor"
@@ -16,7 +17,15 @@ import (
 // othersAreClear reports whether no bucket can have an event that must come before the next one of a cursor. It sends
 // the checks that are missing for that.
 func (m *merge) othersAreClear(of *bucketCursor) bool {
+	needed := int64(1) // nothing is promised of events without a tick, so any moment will do
+	if of.rank.HasTick() {
+		needed = max(of.seen, 1)
+	}
+	if m.sub.cleared >= needed {
+		return true
+	}
 	all := true
+	now, least := m.env.NextTick(), int64(math.MaxInt64)
 	var shared *sharedCheck
 	for i := range m.sub.cursors {
 		c := &m.sub.cursors[i]
@@ -26,13 +35,14 @@ func (m *merge) othersAreClear(of *bucketCursor) bool {
 		case !c.caughtUp: // its answer comes by itself
 			all = false
 			continue
-		case c.cleared >= of.seen || !of.rank.HasTick(): // nothing is promised of events without a tick
+		case c.cleared >= needed:
+			least = min(least, c.cleared)
 			continue
 		}
-		c.awaitEvent(m.r, m.env)
-		progress, current := c.spare.Progress()
-		if progress == feed.Parked && current >= of.seen {
-			c.cleared = of.seen
+		progress, current := m.progressOf(c, needed)
+		if progress == feed.Parked && current >= needed {
+			c.cleared = min(current, now) // a replica that is alone is current only up to the moment of looking
+			least = min(least, c.cleared)
 			continue
 		}
 		all = false
@@ -52,7 +62,20 @@ func (m *merge) othersAreClear(of *bucketCursor) bool {
 	if shared != nil {
 		m.env.Tell(CheckerID, actor.Event{Kind: checkRequest, Body: shared})
 	}
+	if all {
+		m.sub.cleared = least
+	}
 	return all
+}
+
+// progressOf is [feed.Fetch.Progress] for a cursor that has caught up. A bucket that has applied nothing from its last
+// answer up to the tick needed counts as one at which a fetch is parked. In any other bucket a fetch has to wait.
+func (m *merge) progressOf(c *bucketCursor, needed int64) (_ feed.Progress, current int64) {
+	if current = c.asOf.UnchangedUntil(); current >= needed {
+		return feed.Parked, current
+	}
+	c.awaitEvent(m.r, m.env)
+	return c.spare.Progress()
 }
 
 // directCheck is a check of a bucket whose fetch is on another node, or not parked yet. Its answer comes behind that

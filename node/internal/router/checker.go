@@ -34,6 +34,7 @@ type sharedCheck struct {
 	seen    int64
 	buckets []event.BucketID
 	failed  []event.BucketID // the answer: those that could not be asked
+	err     error            // why one of those could not
 
 	session actor.ID
 	left    int // buckets that have not answered
@@ -72,7 +73,7 @@ func (k *Checker) answered(env *actor.Env, id event.BucketID, err error) {
 	b := &k.buckets[id]
 	for _, s := range b.asked {
 		if err != nil {
-			s.failed = append(s.failed, id)
+			s.failed, s.err = append(s.failed, id), err
 		}
 		s.left--
 		if s.left == 0 {

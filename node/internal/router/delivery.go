@@ -12,17 +12,14 @@ import (
 // dropRecent drops the events in memory that could not be delivered at once. They are
 // read from the log later, so that a slow subscriber holds no memory.
 func (c *bucketCursor) dropRecent() {
-	if c.remaining() > 0 {
-		dropRecent(c.fetch)
+	if c.fetch != nil {
+		c.fetch.DropRecent()
 	}
 	if c.ahead != nil {
-		dropRecent(c.ahead)
+		c.ahead.DropRecent()
 	}
-}
-
-func dropRecent(f *feed.Fetch) {
-	for i := range f.Events {
-		f.Events[i].Recent = nil
+	if c.spare != nil && !c.requested {
+		c.spare.DropRecent()
 	}
 }
 
@@ -108,7 +105,11 @@ func (m *merge) plan(c *bucketCursor, h *reader) {
 	}
 	m.env.Hooks.Sometimes("subscription: events from the log")
 	events := c.fetch.Events[c.delivered:]
-	events = events[:min(len(events), max(pieceMax/len(m.sub.cursors), plannedMin))]
+	most := max(pieceMax/len(m.sub.cursors), plannedMin)
+	if p := m.sub.page; p != nil { // what is read beyond the page is read in vain
+		most = min(most, max(p.Room()/len(m.sub.cursors)+2, 2*len(h.plan)))
+	}
+	events = events[:min(len(events), most)]
 	clear(h.plan)
 	h.plan = h.plan[:0]
 	h.planned = c.fetch

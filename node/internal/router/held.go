@@ -1,8 +1,6 @@
 package router
 
 import (
-	"slices"
-
 	"sierradb/core/actor"
 	"sierradb/core/deletion"
 	"sierradb/internal/allowance"
@@ -68,6 +66,7 @@ func (r *Router) fetchDropped(env *actor.Env, c *bucketCursor) bool {
 		return true
 	}
 	c.dropped = false
+	c.markDue()
 	return r.fetchMore(env, c)
 }
 
@@ -99,6 +98,9 @@ func (c *bucketCursor) limitHeld(r *Router, env *actor.Env) {
 	c.countHeld(r)
 	if c.held == 0 {
 		return
+	}
+	if r.fetched > r.sharedRoom() {
+		r.dropKept(env)
 	}
 	if env.Hooks.Buggify("subscription/keep-nothing") || c.exceedsRoom(r) {
 		c.giveUp(r, env)
@@ -134,12 +136,12 @@ func (c *bucketCursor) giveUp(r *Router, env *actor.Env) {
 func (c *bucketCursor) reopenLater(r *Router, env *actor.Env) {
 	c.release(r, env)
 	c.requested, c.fetch = false, &feed.Fetch{Err: remote.Moved(c.bucket)}
+	c.markDue()
 }
 
 // isFirst reports whether no other cursor shows an event that comes before the next one of c.
 func (c *bucketCursor) isFirst() bool {
-	return len(c.sub.cursors) == 1 ||
-		c.ranked && !slices.ContainsFunc(c.sub.cursors, func(o bucketCursor) bool { return o.ranked && o.rank < c.rank })
+	return len(c.sub.cursors) == 1 || c.ranked && c.sub.ranked[0].rank == c.rank
 }
 
 // heldMax is how long frames of another node may wait for a client. They don't show what is deleted meanwhile.

@@ -26,6 +26,9 @@ type mergeState struct {
 	passable bool // that event is a whole transaction, and not for the sink
 	asking   bool // a check is on its way
 	covered  bool // the fetch from before that check is still with the replica
+	due      bool // the cursor is in mergeOrder.due
+
+	rankedAt int32 // with ranked: its index in mergeOrder.ranked
 
 	rank    segment.Rank
 	last    deletion.Mark // of the frame from which the last event was delivered
@@ -49,14 +52,17 @@ type merge struct {
 func (r *Router) pump(env *actor.Env, sub *subscription) {
 	sub.withheld = 0
 	hasEvents := false
-	for i := range sub.cursors {
-		c := &sub.cursors[i]
+	for _, c := range sub.due {
 		if !r.refill(env, c) {
 			return
 		}
-		hasEvents = hasEvents || c.remaining() > 0 || c.dropped
+		hasEvents = hasEvents || c.remaining() > 0
 	}
-	if !hasEvents || sub.Sink.Room() == 0 {
+	if !hasEvents && len(sub.ranked) == 0 {
+		sub.dropDue(len(sub.due))
+		return
+	}
+	if sub.Sink.Room() == 0 {
 		return
 	}
 	m := merge{r: r, env: env, sub: sub}
@@ -100,23 +106,21 @@ func (m *merge) step() bool {
 // first returns the cursor whose next event has the lowest rank, and whether all cursors show their next event. It
 // returns nil if none does, or if one can't be read.
 func (m *merge) first() (first *bucketCursor, allShow bool) {
-	allShow = true
-	for i := range m.sub.cursors {
-		c := &m.sub.cursors[i]
-		if !c.ranked {
-			if c.remaining() == 0 {
-				allShow = false
-				continue
-			}
-			if err := m.look(c, false); err != nil {
-				return nil, m.fail(c, err)
-			}
+	sub := m.sub
+	for i, c := range sub.due {
+		if c.ranked || c.remaining() == 0 {
+			continue
 		}
-		if first == nil || c.rank < first.rank {
-			first = c
+		if err := m.look(c, false); err != nil {
+			sub.dropDue(i)
+			return nil, m.fail(c, err)
 		}
 	}
-	return first, allShow
+	sub.dropDue(len(sub.due))
+	if len(sub.ranked) == 0 {
+		return nil, false
+	}
+	return sub.ranked[0], len(sub.ranked) == len(sub.cursors)
 }
 
 // mayGo reports whether the next event of a cursor may go although some buckets show none. The beginning of a
@@ -130,8 +134,7 @@ func (m *merge) mayGo(c *bucketCursor) bool {
 
 // withhold notes how many events wait for the answer of a bucket, and returns false.
 func (m *merge) withhold() bool {
-	for i := range m.sub.cursors {
-		c := &m.sub.cursors[i]
+	for _, c := range m.sub.ranked {
 		m.sub.withheld += int32(c.remaining())
 		if c.ahead != nil {
 			m.sub.withheld += int32(len(c.ahead.Events))
@@ -167,14 +170,14 @@ func (m *merge) look(c *bucketCursor, whole bool) error {
 // noteRank notes the rank of the frame that has the next event. The frames up to the one named last were committed by
 // the tick seen.
 // A frame before the last one (see deliver) must not let another bucket in before the rest of that.
-func (c *mergeState) noteRank(rank segment.Rank, frame, last deletion.Mark, seen int64) {
+func (c *bucketCursor) noteRank(rank segment.Rank, frame, last deletion.Mark, seen int64) {
 	if frame <= c.last {
 		rank = restRank
 	}
 	if frame > c.seenTo { // else the frame was fetched before, and the checks since then count
 		c.seen, c.seenTo = seen, last
 	}
-	c.rank, c.ranked = rank, true
+	c.setRank(rank)
 }
 
 // fail deals with an event that can't be read, and returns false.
@@ -204,6 +207,10 @@ func (m *merge) deliver(c *bucketCursor, h *reader) bool {
 			at.Places[c.bucket] = behind
 		} else {
 			m.env.Hooks.Sometimes("subscription: skipped event comes after all")
+			if p := sub.page; p != nil {
+				// A page that ended for such events alone would say that there are more, with the same position.
+				defer func(passed int) { p.passed = passed }(p.passed)
+			}
 		}
 	}
 	if !m.r.offer(m.env, sub, source, h.ev, h.encodings) {
@@ -222,7 +229,8 @@ func (m *merge) deliver(c *bucketCursor, h *reader) bool {
 	c.passEnds(m.env)
 	c.delivered++
 	c.last = max(c.last, deletion.MarkOf(behind))
-	c.ranked = false
+	c.unrank()
+	c.markDue()
 	h.ev = nil
 	return true
 }

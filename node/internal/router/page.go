@@ -30,6 +30,7 @@ type page struct {
 	deadline    actor.Instant    // until then the page waits for an event; 0: for ever
 	waiting     bool             // no bucket has an event, and all have been asked for the next one
 	canceled    bool             // the page must not wait any more
+	fetchSize   int              // of its cursors, if they are to be kept for the next page; else 0
 	lost        []event.LostFrom // what the buckets that have answered so far report to a reader that resumes
 }
 
@@ -66,6 +67,14 @@ func (r *Router) startPage(env *actor.Env, q *event.Query) {
 	}
 	if q.Kind == event.PullEvents {
 		r.beginBehind(sub, q.Pull)
+		// Only a connection that has gone on from its last page once is likely to do so again.
+		if sub.openErr == nil && r.reached.isBefore(q.Pull) && slices.Equal(r.reached.places, q.Pull.At.Places) {
+			p.fetchSize = r.fetchSizeOf(env, sub)
+			if r.kept.sub != nil {
+				r.continuePage(env, sub)
+				return
+			}
+		}
 	} else {
 		source := event.Source{Partition: q.Partition, Home: q.Home}
 		if q.Kind == event.ScanStream {
@@ -166,7 +175,7 @@ func (p *page) firstFetch(buckets int) int {
 	if buckets > 1 && p.Filter == nil {
 		n += min(n/8+12, n/2)
 	}
-	return min(n, pieceMax)
+	return min(n, cmp.Or(p.fetchSize, pieceMax))
 }
 
 // Event puts an event on the page.
@@ -240,7 +249,7 @@ func (r *Router) waitForEvent(env *actor.Env, sub *subscription) {
 // event.
 func (c *bucketCursor) awaitEvent(r *Router, env *actor.Env) {
 	if !c.requested && c.remaining() == 0 {
-		c.sendFetch(r, env, min(c.sub.Sink.Room(), pieceMax), false)
+		c.sendFetch(r, env, min(c.sub.Sink.Room(), cmp.Or(c.keptFetchSize(), pieceMax)), false)
 	}
 }
 
@@ -274,11 +283,10 @@ func (r *Router) endWait(env *actor.Env, sub *subscription) (done *event.Query) 
 	return done
 }
 
-// endPage releases what the buckets hold for a page, and returns the completed query. If an error came after events,
+// endPage keeps or releases the cursors of a page, and returns the completed query. If an error came after events,
 // delivered or passed over, the page succeeds: the next page gets the error if the error persists.
 func (r *Router) endPage(env *actor.Env, sub *subscription) *event.Query {
 	sub.ended = true
-	r.release(env, sub)
 	r.pages = slices.DeleteFunc(r.pages, func(o *subscription) bool { return o == sub })
 	p := sub.page
 	q := p.Query
@@ -292,6 +300,10 @@ func (r *Router) endPage(env *actor.Env, sub *subscription) *event.Query {
 	} else if q.Pull != nil {
 		q.Pull.Numbers = sub.Next
 		r.reached = reached{sources: sub.Sources, places: q.Pull.Next.Places, next: sub.Next, filter: q.Pull.Next.Streams}
+	}
+	r.dropKept(env)
+	if !r.keepCursors(env, sub) {
+		r.release(env, sub)
 	}
 	return q
 }

@@ -18,9 +18,11 @@ type Readers struct {
 
 const (
 	// setReaders is how many readers a set has. More buckets than that share them.
-	setReaders = 64
+	setReaders = 512
 	// setBytes is how many bytes the readers of one merge read ahead together.
 	setBytes = 1 << 20
+	// spanMin is how many bytes each of them may read at once, however many they are.
+	spanMin = 4 << 10
 	// setsMax is how many sets are kept for reuse.
 	setsMax = 4
 	// ownBufferMax is the largest buffer that the cursor of a session keeps. It is in the price of a connection.
@@ -31,7 +33,7 @@ const (
 
 // spanOf returns how many bytes each reader of a merge of so many buckets reads at once.
 func spanOf(buckets int) int64 {
-	return min(setBytes/int64(min(buckets, setReaders)), segment.Lookahead)
+	return min(max(setBytes/int64(buckets), spanMin), segment.Lookahead)
 }
 
 // readerSet has the readers of one merge.

@@ -62,6 +62,7 @@ func (c *bucketCursor) reopened(r *Router, env *actor.Env, l *replica.Lookup) *e
 	for i, next := range l.Next {
 		c.sub.Next[c.source(int32(i))] = next // further on, if a stream was trimmed
 	}
+	c.markDue()
 	r.pump(env, c.sub)
 	return r.turnPage(env, c.sub)
 }
@@ -96,9 +97,11 @@ func (c *bucketCursor) release(r *Router, env *actor.Env) {
 	if c.subscriber != nil {
 		env.Tell(replica.ID(c.bucket), actor.Event{Kind: feed.Unsubscribe, Body: c.subscriber})
 	}
-	c.subscriber = nil
+	c.subscriber, c.asOf = nil, feed.AsOf{}
 	c.fetch, c.ahead, c.spare = nil, nil, nil
 	c.delivered = 0
 	c.caughtUp, c.covered = false, false
+	c.outdated = false
+	c.sub.cleared = 0
 	c.countHeld(r)
 }

@@ -56,7 +56,7 @@ type Router struct {
 	spareQueries  []*activeQuery
 	awaited       []awaited // the router's own requests, for queries of kind event.Delete
 
-	fetched int             // bytes of frames that other nodes have sent for subscriptions, and that are not delivered
+	fetched int             // bytes of kept cursors, and of the undelivered frames that other nodes have sent
 	holding []*subscription // the subscriptions that have such frames
 	allowed *frameAllowance // nil while the session has none
 
@@ -64,6 +64,7 @@ type Router struct {
 
 	pages         []*subscription // the pages that may wait for an event
 	reached       reached
+	kept          keptCursors     // they stand where reached says
 	passing       []*subscription // the subscriptions that have passed over events since tellAt was set
 	tellAt        actor.Instant   // when their clients are told the new positions; 0: passing is empty
 	stalled       []*bucketCursor // of subscriptions that wait for their buckets to be available
@@ -88,7 +89,10 @@ func (r *Router) Bucket(p event.PartitionID) event.BucketID {
 // Idle frees the memory that the router keeps for reuse.
 func (r *Router) Idle() {
 	r.cursor = segment.Cursor{BeforeLarge: r.cursor.BeforeLarge}
-	r.spareQueries, r.reached = nil, reached{}
+	r.spareQueries = nil
+	if r.kept.sub == nil {
+		r.reached = reached{}
+	}
 }
 
 // Info tells what HELLO and INFO show.
@@ -210,7 +214,12 @@ func (r *Router) deliver(env *actor.Env, ev *actor.Event) *event.Query {
 		f := ev.Body.(*feed.Fetch)
 		return f.Owner.(*bucketCursor).fetched(r, env, f)
 	case checkRequest:
-		return r.checked(env, ev.Body.(*sharedCheck))
+		check := ev.Body.(*sharedCheck)
+		if check.sub.unopened > 0 {
+			r.keptChecked(env, check)
+			return r.opened(env, check.sub)
+		}
+		return r.checked(env, check)
 	case coordinator.AskReply, coordinator.CatalogReply, groupDone:
 		return r.deliverToGroup(env, ev)
 	case AdmitReply:

@@ -16,18 +16,22 @@ import (
 // has some. Events of long ago and events that are committed right now come the same way.
 type subscription struct {
 	*event.Subscription
-	page      *page // of which this is the subscription; nil: it lasts
-	filter    *event.Filter
-	opening   *event.Query // answered once all buckets are subscribed to
-	unopened  int32        // buckets that are not subscribed to yet
-	bytes     int32        // that it was admitted with
-	openErr   error        // why a bucket could not be
-	cursors   []bucketCursor
+	page     *page // of which this is the subscription; nil: it lasts
+	filter   *event.Filter
+	opening  *event.Query // answered once all buckets are subscribed to
+	unopened int32        // answers that it waits for before it begins
+	bytes    int32        // that it was admitted with
+	openErr  error        // why a bucket could not be
+	cursors  []bucketCursor
+	mergeOrder
+
+	fetchSize int32 // the largest page.fetchSize with which its cursors were kept
 	withheld  int32 // events that are here, and wait for the answer of another bucket
 	held      int32 // what its cursors count in router.fetched
 	holdingAt int32 // its place in router.holding, counted from 1; 0: it is not there
 	charged   bool  // the memory budget has admitted it; else its bytes count in router.subscribed
 	ended     bool
+	kept      bool // its page has ended, and its cursors wait for the next one
 	passes    bool // it has come upon trimmed events
 	untold    bool // its position has moved since the sink got an event or was told
 	passing   bool // it is in router.passing
@@ -39,6 +43,7 @@ type bucketCursor struct {
 	sub        *subscription
 	sources    []int32 // those of the subscription that are in the bucket; nil: all of them
 	subscriber *feed.Subscriber
+	asOf       feed.AsOf // of the last answer
 
 	// At most one fetch is with the replica or has come back from it. While events of another
 	// one are being delivered, that is how the next ones are located in time.
@@ -51,6 +56,7 @@ type bucketCursor struct {
 	bucket     event.BucketID
 	requested  bool // the replica has a fetch
 	caughtUp   bool // the bucket had no more events when it answered last
+	outdated   bool // the answer that is on its way may be older than the page, so it can't show that
 	reopening  bool // the bucket is subscribed to anew, see reopen.go
 	failed     bool // that has failed, with the error of fetch
 	dropped    bool // it has the rank of its next event, but has given up the event or got only a preview
@@ -81,30 +87,39 @@ func (r *Router) subscribe(env *actor.Env, q *event.Query) {
 // open subscribes in each bucket that has sources of a subscription.
 func (r *Router) open(env *actor.Env, sub *subscription) {
 	sub.cursors = r.cursorsOf(sub)
-	sub.unopened = int32(len(sub.cursors))
+	p := sub.page
+	goesOn := p != nil && p.Pull != nil && r.reached.isBefore(p.Pull)
 	for i := range sub.cursors {
 		c := &sub.cursors[i]
-		c.fetch = c.newFetch()
-		l := &replica.Lookup{Owner: c, Selection: event.Selection{Kind: event.Subscribe}}
-		if sub.Behind != nil {
-			place := sub.Behind.Places[c.bucket]
-			l.Behind = &place
-			l.AtEnd, l.Since = sub.beginning()
-		}
-		if p := sub.page; p != nil {
-			c.limit = int32(p.firstFetch(len(sub.cursors)))
-			c.fetch.Limit, l.Fetch = int(c.limit), c.fetch
-			c.setShare(r, c.fetch, false)
-			l.Known = p.Pull != nil && r.reached.isBefore(p.Pull) && r.reached.places[c.bucket] == p.Pull.At.Place(c.bucket)
-			l.Resume = r.resumes(p)
-			l.BeforeRestore = l.Resume && p.Pull.At.History != r.o.History
-		}
-		l.Sources, l.Next = c.selection()
-		l.Filter = sub.filterForBucket(env)
-		l.TakesEnds = true
-		c.cleared = env.NextTick() // the lookup waits for a read index
-		r.sendLookup(env, l, c.bucket)
+		r.openCursor(env, c, goesOn && r.reached.places[c.bucket] == p.Pull.At.Place(c.bucket))
 	}
+}
+
+// openCursor subscribes in one bucket. known says that the subscription has the right numbers for its place there.
+func (r *Router) openCursor(env *actor.Env, c *bucketCursor, known bool) {
+	sub := c.sub
+	sub.unopened++
+	c.fetch = c.newFetch()
+	c.markDue()
+	l := &replica.Lookup{Owner: c, Selection: event.Selection{Kind: event.Subscribe}}
+	if sub.Behind != nil {
+		place := sub.Behind.Places[c.bucket]
+		l.Behind = &place
+		l.AtEnd, l.Since = sub.beginning()
+	}
+	if p := sub.page; p != nil {
+		c.limit = int32(p.firstFetch(len(sub.cursors)))
+		c.fetch.Limit, l.Fetch = int(c.limit), c.fetch
+		c.setShare(r, c.fetch, false)
+		l.Known = known
+		l.Resume = r.resumes(p)
+		l.BeforeRestore = l.Resume && p.Pull.At.History != r.o.History
+	}
+	l.Sources, l.Next = c.selection()
+	l.Filter = sub.filterForBucket(env)
+	l.TakesEnds = true
+	c.cleared = env.NextTick() // the lookup waits for a read index
+	r.sendLookup(env, l, c.bucket)
 }
 
 // beginning says where a subscription with a position that is being opened begins, if not behind that.
@@ -127,6 +142,7 @@ func (r *Router) cursorsOf(sub *subscription) []bucketCursor {
 		}
 	}
 	cursors := make([]bucketCursor, 0, buckets)
+	indexes := make([]int, r.o.Buckets) // in cursors
 	for b, n := range counts {
 		if n == 0 {
 			continue
@@ -134,13 +150,16 @@ func (r *Router) cursorsOf(sub *subscription) []bucketCursor {
 		c := bucketCursor{sub: sub, bucket: event.BucketID(b)}
 		if buckets > 1 {
 			c.sources = make([]int32, 0, n)
-			for i := range sub.Sources {
-				if int(r.Bucket(sub.Sources[i].Partition)) == b {
-					c.sources = append(c.sources, int32(i))
-				}
-			}
 		}
+		indexes[b] = len(cursors)
 		cursors = append(cursors, c)
+	}
+	if buckets == 1 {
+		return cursors
+	}
+	for i := range sub.Sources {
+		c := &cursors[indexes[r.Bucket(sub.Sources[i].Partition)]]
+		c.sources = append(c.sources, int32(i))
 	}
 	return cursors
 }
@@ -188,6 +207,12 @@ func (c *bucketCursor) lookedUp(r *Router, env *actor.Env, l *replica.Lookup) *e
 			c.limitHeld(r, env)
 		}
 	}
+	return r.opened(env, sub)
+}
+
+// opened counts one of the answers that a subscription waits for before it begins. After the last one it returns the
+// query that opened the subscription, or that of a page which is done.
+func (r *Router) opened(env *actor.Env, sub *subscription) *event.Query {
 	sub.unopened--
 	if sub.unopened > 0 {
 		return nil
@@ -224,24 +249,29 @@ func (r *Router) release(env *actor.Env, sub *subscription) {
 	for i := range sub.cursors {
 		sub.cursors[i].release(r, env)
 	}
-	sub.cursors = nil
+	sub.cursors, sub.mergeOrder = nil, mergeOrder{}
 	r.discharge(env, sub)
 }
 
 // fetched takes events that a bucket has for the subscription.
 func (c *bucketCursor) fetched(r *Router, env *actor.Env, f *feed.Fetch) *event.Query {
-	if c.sub.ended || f.Subscriber != c.subscriber {
+	if c.sub.ended && !c.sub.kept || f.Subscriber != c.subscriber {
 		return nil
 	}
 	c.requested, c.covered = false, false
 	c.spare, c.ahead = nil, f
 	c.arrived(env, f)
 	if c.remaining() == 0 {
-		c.ranked = false // what it had dropped may have been trimmed since
+		c.unrank() // what it had dropped may have been trimmed since
 	}
 	c.takePreview(r, env, f)
 	if p := c.sub.page; p != nil && p.waiting {
 		c.drained = false
+	}
+	c.markDue()
+	if c.sub.kept || c.sub.unopened > 0 { // an earlier page has sent the fetch
+		c.dropRecent()
+		return nil
 	}
 	r.pump(env, c.sub)
 	c.dropRecent()
@@ -251,7 +281,8 @@ func (c *bucketCursor) fetched(r *Router, env *actor.Env, f *feed.Fetch) *event.
 
 // arrived notes what the answer to a fetch says beside its events.
 func (c *bucketCursor) arrived(env *actor.Env, f *feed.Fetch) {
-	f.Came, c.caughtUp = env.Now, f.HasAll()
+	f.Came, c.asOf = env.Now, f.AsOf
+	c.caughtUp, c.outdated = f.HasAll() && !c.outdated, false
 	if f.Bytes > 0 {
 		f.Seen = env.NextTick() // another node has sent it
 	}
@@ -330,7 +361,9 @@ func (r *Router) fetchMore(env *actor.Env, c *bucketCursor) bool {
 		return true
 	}
 	room := c.sub.Sink.Room()
-	if room > 0 && (c.sub.filter != nil || c.sub.passes) {
+	if size := c.keptFetchSize(); size > 0 {
+		room, c.limit = remaining+size, int32(size) // what this page leaves is for the next one
+	} else if room > 0 && (c.sub.filter != nil || c.sub.passes) {
 		room = remaining + fetchMax // nobody knows how many of them the sink gets
 	} else if c.sub.page != nil && remaining > 0 && remaining*len(c.sub.cursors) >= room {
 		return true // the other buckets will probably fill the page first, and what is located in vain is lost with it

@@ -13,7 +13,7 @@ const (
 )
 
 // setTimer sets the timer for the earliest deadline of all reads that wait, of subscribers that are to be told their
-// positions, of those that wait for a bucket, and of the allowance.
+// positions, of those that wait for a bucket, of kept cursors, and of the allowance.
 func (r *Router) setTimer(env *actor.Env) {
 	at := r.tellAt
 	earlier := func(d actor.Instant) {
@@ -22,6 +22,7 @@ func (r *Router) setTimer(env *actor.Env) {
 		}
 	}
 	earlier(r.retryAt)
+	earlier(r.kept.until)
 	if r.allowed != nil {
 		earlier(r.allowed.renewAt)
 	}
@@ -55,6 +56,9 @@ func (r *Router) timerFired(env *actor.Env) {
 	}
 	if r.retryAt != 0 && r.retryAt <= env.Now {
 		r.retryStalled(env)
+	}
+	if r.kept.until <= env.Now {
+		r.dropKept(env)
 	}
 	if a := r.allowed; a != nil && a.renewAt != 0 && a.renewAt <= env.Now {
 		r.renewAllowance(env)

@@ -1,0 +1,198 @@
+package router
+
+import (
+	"slices"
+
+	"sierradb/core/actor"
+	"sierradb/node/feed"
+)
+
+// A connection that reads several buckets page by page keeps its cursors from one page to the next, so that a page
+// sends nothing to a bucket whose next events are located already (decision 0261). A kept cursor has the locations of
+// events and the rank of the next one, and no content. Before a page delivers anything, each cursor is either as good
+// as a new one, or is replaced by a new one. The memory of kept cursors counts in the session's allowance.
+
+const (
+	// keptFor is how long cursors wait for the next page.
+	keptFor = actor.Second
+	// locatedBytes is what a kept cursor takes for each event of its fetch size: in two fetches, and in its feed.
+	locatedBytes = 160
+)
+
+// keptCursors is the subscription of the last page, while that waits for the next one.
+type keptCursors struct {
+	sub   *subscription // nil: there are none
+	bytes int           // that they count in router.fetched
+	until actor.Instant
+}
+
+// fetchSizeOf returns how many events each cursor of a page may locate at once if it is to be kept, or 0 if the
+// session's allowance is too small for that.
+func (r *Router) fetchSizeOf(env *actor.Env, sub *subscription) int {
+	buckets := min(len(sub.Sources), r.o.Buckets)
+	if buckets == 1 {
+		return 0
+	}
+	free := r.sharedRoom() - (r.fetched - r.kept.bytes) - int(r.sizeOf(env, sub))
+	size := min(free/(buckets*locatedBytes), fetchMax)
+	if size < min(max(sub.page.firstFetch(buckets), fetchMin), fetchMax) {
+		return 0
+	}
+	return size
+}
+
+// keptFetchSize returns how many events the cursor locates at once, or 0 if it ends with its page or belongs to none.
+func (c *bucketCursor) keptFetchSize() int {
+	if c.sub.page == nil || !c.asOf.MayOutlastPage() {
+		return 0
+	}
+	return c.sub.page.fetchSize
+}
+
+// keepCursors keeps the cursors of a page that has ended. It returns false if they have to be released instead.
+func (r *Router) keepCursors(env *actor.Env, sub *subscription) bool {
+	p := sub.page
+	if p.fetchSize == 0 || p.err != nil || !sub.hasCursorsToKeep() {
+		return false
+	}
+	sub.fetchSize = max(sub.fetchSize, int32(p.fetchSize))
+	for i := range sub.cursors {
+		c := &sub.cursors[i]
+		if c.asOf.MayOutlastPage() {
+			c.dropRecent()
+		} else {
+			c.reset(r, env) // the frames of another node would not show later deletions
+		}
+	}
+	bytes := int(r.sizeOf(env, sub)) + len(sub.cursors)*int(sub.fetchSize)*locatedBytes
+	if r.fetched+bytes > r.sharedRoom() {
+		return false
+	}
+	// The page and its position belong to the command, which is answered now.
+	sub.page, sub.Subscription = nil, nil
+	sub.kept, sub.withheld = true, 0
+	r.kept = keptCursors{sub: sub, bytes: bytes, until: env.Now + keptFor}
+	r.fetched += bytes
+	if r.fetched > r.o.FetchedFree {
+		r.useAllowance(env)
+	}
+	r.setTimer(env)
+	return true
+}
+
+// hasCursorsToKeep reports whether some cursors may outlast their page, and no lookup or check is on its way, whose
+// answer the next page would take for its own.
+func (sub *subscription) hasCursorsToKeep() (some bool) {
+	for i := range sub.cursors {
+		c := &sub.cursors[i]
+		if c.asking || c.reopening {
+			return false
+		}
+		some = some || c.asOf.MayOutlastPage()
+	}
+	return some
+}
+
+// takeKept returns the subscription that has the kept cursors, or nil. They no longer count in the allowance.
+func (r *Router) takeKept() *subscription {
+	sub := r.kept.sub
+	if sub != nil {
+		sub.kept = false
+	}
+	r.fetched -= r.kept.bytes
+	r.kept = keptCursors{}
+	return sub
+}
+
+// dropKept releases the kept cursors, if there are any.
+func (r *Router) dropKept(env *actor.Env) {
+	if sub := r.takeKept(); sub != nil {
+		env.Hooks.Sometimes("page: kept cursors given up")
+		r.release(env, sub)
+	}
+}
+
+// continuePage opens the subscription of a page with the kept cursors. The replicas that don't show by themselves that
+// they are current have to prove it first.
+func (r *Router) continuePage(env *actor.Env, sub *subscription) {
+	env.Hooks.Sometimes("page: kept cursors used")
+	last := r.takeKept()
+	sub.cursors, sub.mergeOrder, sub.fetchSize = last.cursors, last.mergeOrder, last.fetchSize
+	sub.cleared = 0
+	last.cursors, last.mergeOrder = nil, mergeOrder{}
+	check := &sharedCheck{sub: sub, seen: env.NextTick()}
+	for i := range sub.cursors {
+		c := &sub.cursors[i]
+		c.sub = sub
+		if change := c.asOf.Since(check.seen); change == feed.NotCurrent {
+			check.cursors = append(check.cursors, c)
+			check.buckets = append(check.buckets, c.bucket)
+		} else {
+			r.renew(env, c, change, check.seen)
+		}
+	}
+	sub.withheld = int32(min(sub.page.Room(), len(sub.ranked)*int(sub.fetchSize)))
+	sub.unopened++
+	// Even without a question the page goes on in an event, because only Deliver may call its sink.
+	to := env.Self
+	if len(check.buckets) > 0 {
+		env.Hooks.Sometimes("page: kept cursors wait for read indexes")
+		to = CheckerID
+	}
+	env.Tell(to, actor.Event{Kind: checkRequest, Body: check})
+}
+
+// keptChecked takes the answer to the check of continuePage.
+func (r *Router) keptChecked(env *actor.Env, check *sharedCheck) {
+	sub := check.sub
+	if check.err != nil { // a new subscription would wait as long again for the same error
+		sub.openErr = check.err
+		return
+	}
+	for _, c := range check.cursors {
+		r.renew(env, c, c.asOf.Since(check.seen), check.seen)
+	}
+}
+
+// renew makes a kept cursor know all that a new one would, which has subscribed at the tick asked.
+func (r *Router) renew(env *actor.Env, c *bucketCursor, change feed.Change, asked int64) {
+	isUsable := change == feed.Unchanged || change == feed.Appended && c.noteAppended(env, asked)
+	if !isUsable || c.hasError() {
+		env.Hooks.Sometimes("page: kept cursor replaced")
+		c.reset(r, env)
+		r.openCursor(env, c, true)
+		return
+	}
+	c.cleared, c.drained = asked, false
+	c.markDue()
+}
+
+// noteAppended takes back what a cursor knows of the end of its bucket, which has applied entries since it last
+// answered. It returns false if the cursor can't find out what they have brought.
+func (c *bucketCursor) noteAppended(env *actor.Env, asked int64) bool {
+	env.Hooks.Sometimes("page: bucket of a kept cursor has new entries")
+	if c.requested && c.caughtUp { // its fetch comes back only with an event
+		switch progress, current := c.spare.Progress(); progress {
+		case feed.Parked:
+			return current >= asked
+		case feed.Sent:
+			return false
+		}
+	}
+	c.caughtUp, c.outdated = false, c.requested
+	return true
+}
+
+// hasError reports whether a fetch of the cursor has brought an error, whose cause may be gone by now.
+func (c *bucketCursor) hasError() bool {
+	return slices.ContainsFunc([]*feed.Fetch{c.fetch, c.ahead}, func(f *feed.Fetch) bool {
+		return f != nil && f.Err != nil
+	})
+}
+
+// reset makes a cursor one that has not subscribed yet.
+func (c *bucketCursor) reset(r *Router, env *actor.Env) {
+	c.release(r, env)
+	c.unrank()
+	*c = bucketCursor{sub: c.sub, sources: c.sources, bucket: c.bucket, mergeState: mergeState{due: c.due}}
+}
