@@ -23,10 +23,10 @@ func newDialogue(g *world.Gen) world.Dialogue {
 	if g.Knobs.Tags > 0 && g.Chance(1, 3) {
 		return newDecision(g)
 	}
-	switch g.Intn(5) {
+	switch g.Intn(6) {
 	case 0:
 		return newRace(g)
-	case 2:
+	case 2, 3:
 		return newProjection(g)
 	case 1:
 		if p := newTransactionRead(g); p != nil {

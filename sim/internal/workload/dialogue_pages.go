@@ -1,10 +1,12 @@
 package workload
 
 import (
+	"cmp"
 	"slices"
 	"strconv"
 
 	"sierradb/commands/resp3"
+	"sierradb/core/actor"
 	"sierradb/core/event"
 	"sierradb/core/route"
 	"sierradb/sim/internal/model"
@@ -173,42 +175,73 @@ func (p *pagedRead) checkAll(w *world.World, req *world.Request) *model.Violatio
 
 // projection reads everything from the beginning on, page by page, as a read model does that is built anew. It leaves
 // out what is corrupt. Each page is checked on its own, with what is known of the position that it begins at.
+//
+// Its connection keeps cursors from page to page, so much should happen between two pages: the client appends or
+// deletes, and asks for some more pages after the last event.
 type projection struct {
-	at        string // position of the last page; "": the beginning
-	limit     int
-	pages     int
-	triesLeft int
-	done      bool
+	at          string // position of the last page; "": the beginning
+	limit       int
+	filter      *model.Filter
+	pages       int
+	triesLeft   int
+	pollsLeft   int  // pages that it asks for after one has said that there are no more events
+	interrupted bool // its last request was no page
+	done        bool
 }
 
-func newProjection(g *world.Gen) *projection { return &projection{limit: g.Range(1, 40), triesLeft: 5} }
+func newProjection(g *world.Gen) *projection {
+	p := &projection{limit: g.Range(1, world.Choose(g.Rand, 4, 40)), triesLeft: 5}
+	p.pollsLeft = world.Choose(g.Rand, 0, 4, 12)
+	if len(g.Client.Conn.Machine.Lost) == 0 {
+		p.filter = drawFilter(g)
+	}
+	return p
+}
 
 func (p *projection) Next(g *world.Gen) *world.Request {
 	if p.done || p.triesLeft < 0 || p.pages > 50 {
 		return nil
 	}
-	req := g.NewRead("EPREAD", event.Selection{Kind: event.PullEvents, Limit: p.limit})
-	req.Pulled = &world.Pulled{Text: p.at, From: g.World.Positions.Known[p.at]}
-	from := p.at
-	if from == "" {
-		from = "0"
+	p.interrupted = !p.interrupted && p.pages > 1 && g.Chance(1, 3)
+	if p.interrupted {
+		return betweenPages(g)
 	}
-	req.Args = world.Argv("EPREAD", "*", "FROM", from, "COUNT", strconv.Itoa(p.limit))
+	req := g.NewRead("EPREAD", event.Selection{Kind: event.PullEvents, Limit: p.limit})
+	req.Pulled = &world.Pulled{Text: p.at, From: g.World.Positions.Known[p.at], Filter: p.filter}
+	req.Args = world.Argv("EPREAD", "*", "FROM", cmp.Or(p.at, "0"), "COUNT", strconv.Itoa(p.limit))
+	req.Args = append(req.Args, world.FilterWords(p.filter)...)
+	if g.Chance(1, 3) {
+		wait := g.Range(1, 100)
+		req.Blocks, req.BlockFor = true, actor.Instant(wait)*actor.Millisecond
+		req.Args = append(req.Args, world.Argv("BLOCK", strconv.Itoa(wait))...)
+	}
 	return req
 }
 
+// betweenPages draws a request that changes what the next page has to show, of the kinds that the run has.
+func betweenPages(g *world.Gen) *world.Request {
+	work := g.WorkloadOf(world.Choose(g.Rand, "EAPPEND", "EMAPPEND", "ETRIM", "EERASE"))
+	if g.Knobs.Weights[slices.Index(g.World.Traffic.Workloads, work)] == 0 {
+		work = g.WorkloadOf("EAPPEND")
+	}
+	return work.Gen(g)
+}
+
 func (p *projection) Answered(w *world.World, req *world.Request) *model.Violation {
-	switch behind := req.Pulled.GoOn; {
+	switch {
 	case w.Model.SkipsAfterLoss() || w.Violation != nil:
 		p.done = true // corruption has taken events: what positions mean has changed
+	case p.interrupted:
 	case req.Succeeded():
-		more, _ := req.Reply.Get("has_more")
-		yes, _ := more.Bool()
-		p.at, p.done = world.FieldText(&req.Reply, "position"), !yes
-		p.done = p.done || w.Positions.Known[p.at] == nil // the page was excused, so nobody knows what its position means
+		if !world.FieldBool(&req.Reply, "has_more") {
+			p.pollsLeft--
+		}
+		p.at = world.FieldText(&req.Reply, "position")
+		// Nobody knows what the position of a page means that was excused.
+		p.done = p.pollsLeft < 0 || w.Positions.Known[p.at] == nil
 		p.pages++
-	case behind != "":
-		p.at = behind
+	case req.Pulled.GoOn != "":
+		p.at = req.Pulled.GoOn
 		p.pages++
 	default:
 		p.triesLeft--
