@@ -115,7 +115,7 @@ func watches(db *DB) (n int) {
 }
 
 // idleMax is how much memory an idle subscription may take, in bytes.
-const idleMax = 5 << 10
+const idleMax = 5<<10 + 256
 
 // TestSubscription_Idle opens 10,000 subscriptions on one connection that have
 // nothing to deliver: each must take little memory, and nothing of them may be

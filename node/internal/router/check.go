@@ -70,8 +70,8 @@ func (m *merge) othersAreClear(of *bucketCursor) bool {
 
 // progressOf is [feed.Fetch.Progress] for a cursor that has caught up. A bucket that has applied nothing from its last
 // answer up to the tick needed counts as one at which a fetch is parked. In any other bucket a fetch has to wait.
-func (m *merge) progressOf(c *bucketCursor, needed int64) (_ feed.Progress, current int64) {
-	if current = c.asOf.UnchangedUntil(); current >= needed {
+func (m *merge) progressOf(c *bucketCursor, needed int64) (feed.Progress, int64) {
+	if current := c.asOf.UnchangedUntil(); current >= needed {
 		return feed.Parked, current
 	}
 	c.awaitEvent(m.r, m.env)
