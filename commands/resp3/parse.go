@@ -29,6 +29,7 @@ func (r *Reader) parse() (done bool, err *ProtocolError) {
 		case inCount:
 			ready, err = r.count()
 		case atArg:
+			r.wholeBulks()
 			if r.left == 0 {
 				r.deliver()
 				return true, nil
@@ -99,6 +100,29 @@ func (r *Reader) count() (ready bool, err *ProtocolError) {
 	return true, r.fits(0)
 }
 
+// wholeBulks reads the next arguments for as long as they are valid bulk strings that have arrived whole, as nearly all
+// are. It leaves any other argument to the phases, which can wait for input and know the errors.
+func (r *Reader) wholeBulks() {
+	const digitsMax = 9 // more could overflow an int
+	b := r.b[:min(len(r.b), r.lim.Command)]
+	for r.left > 0 && r.pos < len(b) && b[r.pos] == KindBulk {
+		first := r.pos + 1
+		at, size := first, 0
+		for ; at < min(len(b), first+digitsMax) && b[at] >= '0' && b[at] <= '9'; at++ {
+			size = 10*size + int(b[at]-'0')
+		}
+		from := at + len("\r\n")
+		room := min(r.lim.Bulk, len(b)-from-len("\r\n"))
+		if at == first || size > room || !isCRLF(b, at) || !isCRLF(b, from+size) {
+			return
+		}
+		r.pos = from + size + len("\r\n")
+		r.add(mark{from, from + size})
+	}
+}
+
+func isCRLF(b []byte, at int) bool { return b[at] == '\r' && b[at+1] == '\n' }
+
 // argument reads the type byte of an argument.
 func (r *Reader) argument() (ready bool, err *ProtocolError) {
 	if r.pos == len(r.b) {
@@ -155,7 +179,7 @@ func (r *Reader) body() (ready bool, err *ProtocolError) {
 	if len(r.b) < end+2 {
 		return false, nil
 	}
-	if r.b[end] != '\r' || r.b[end+1] != '\n' {
+	if !isCRLF(r.b, end) {
 		return false, protocolError("invalid bulk length: an argument of %d bytes is not followed by CRLF", r.num.value)
 	}
 	m := mark{r.pos, end}

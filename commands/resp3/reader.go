@@ -129,6 +129,9 @@ func (r *Reader) Buffered() int { return r.buffered }
 // later call returns the same error.
 func (r *Reader) Next() (args [][]byte, ok bool, err error) {
 	r.release()
+	if r.err == nil && r.buffered == 0 { // a session asks after each answer of its store
+		return nil, false, nil
+	}
 	for r.err == nil {
 		done, perr := r.parse()
 		if perr != nil {
