@@ -83,10 +83,11 @@ func (a *Args) StreamKey(s *event.Selection) {
 }
 
 // defaultKeyOf is [route.HomeOf]. The commands of a connection often name one stream in a row, which then costs one
-// SHA-1.
+// lookup in recentKeys.
 func (a *Args) defaultKeyOf(stream string) uuid.UUID {
 	if tag := route.TagOf(stream); tag != string(a.lastTag) || tag == "" {
-		a.lastTag, a.lastKey = append(a.lastTag[:0], tag...), route.KeyOf(tag)
+		a.lastTag = append(a.lastTag[:0], tag...)
+		a.lastKey = recentKeys.keyOf(a.lastTag)
 	}
 	return a.lastKey
 }

@@ -49,6 +49,7 @@ var exempt = []exemption{
 	{"node/archive_pace.go", "makes the jobs of the archive sleep in production; those of the simulator take no time"},
 	{"core/event/encoding_cache.go",
 		"actors share encodings of events through an atomic pointer; each would encode the same"},
+	{"commands/key_cache.go", "sessions share the partition keys of streams under locks; each would compute the same"},
 	{"core/access/policy.go", "sessions read the users of their node through an atomic pointer, which one actor writes"},
 	{"core/placement/current.go", "actors read the map of their node through an atomic pointer, which one actor writes"},
 	{"core/deletion/memory.go", "buckets add up the memory of deletions in an atomic; the simulator runs them in turn"},
