@@ -1,6 +1,8 @@
 package commands
 
 import (
+	"strconv"
+
 	"github.com/google/uuid"
 
 	"sierradb/core/event"
@@ -176,18 +178,14 @@ func (c *eappend) Done(call *Call) {
 	}
 	t, assigned := &c.req.Transaction, &c.req.Assigned[0]
 	call.appendedMap(6, c.wants)
-	call.Simple("event_id")
-	call.UUID(assigned.ID)
-	call.Simple("partition_key")
-	call.UUID(t.Key)
-	call.Simple("partition_id")
-	call.Int(int64(t.Partition))
-	call.Simple("partition_sequence")
-	call.Uint(uint64(c.req.First))
-	call.Simple("stream_version")
-	call.Uint(uint64(assigned.Version))
-	call.Simple("timestamp")
-	call.Int(assigned.Timestamp)
+	// Keys are written together with the type bytes of their values, as in [Call.Event].
+	b := appendUUID(append(call.buf, "+event_id\r\n+"...), assigned.ID)
+	b = appendUUID(append(b, "\r\n+partition_key\r\n+"...), t.Key)
+	b = strconv.AppendUint(append(b, "\r\n+partition_id\r\n:"...), uint64(t.Partition), 10)
+	b = strconv.AppendUint(append(b, "\r\n+partition_sequence\r\n:"...), uint64(c.req.First), 10)
+	b = strconv.AppendUint(append(b, "\r\n+stream_version\r\n:"...), uint64(assigned.Version), 10)
+	b = strconv.AppendInt(append(b, "\r\n+timestamp\r\n:"...), assigned.Timestamp, 10)
+	call.buf = append(b, "\r\n"...)
 	call.endAppended(&c.req, c.wants)
 }
 

@@ -146,6 +146,9 @@ func (c *emappend) refuseKeyword(a *Args, first bool) {
 
 // eventTags reads the tags that come next, and adds them to those of an event.
 func (a *Args) eventTags(ev *event.NewEvent) {
+	if !a.More() || !isWord(a.words[a.next], tagWord[0]) { // this is asked before each option, and room is large
+		return
+	}
 	var room [event.TagsMax]string
 	tags := room[:0]
 	for a.Word(tagWord) != "" {
