@@ -240,8 +240,10 @@ func (r *Router) deliver(env *actor.Env, ev *actor.Event) *event.Query {
 // has other replicas: those replicas have the data, and this node repairs its own replica from them. An event.LostError
 // stays, because a bucket is served with lost events only after no replica could supply them.
 func (r *Router) orElsewhere(err error) error {
-	lost := (*event.LostError)(nil)
-	if !errors.Is(err, event.ErrCorrupt) || errors.As(err, &lost) || !r.o.HasOtherReplicas() {
+	if !errors.Is(err, event.ErrCorrupt) {
+		return err
+	}
+	if _, isLost := errors.AsType[*event.LostError](err); isLost || !r.o.HasOtherReplicas() {
 		return err
 	}
 	return fmt.Errorf("%w on this node, which is repairing its replica from the others: try again: %v",
