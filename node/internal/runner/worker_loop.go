@@ -73,12 +73,14 @@ func (w *worker) mayRunOn(l *loop.Loop) bool {
 // A replica of a cluster stays on its home, where its messages share their writes with those of the others.
 const pipelineMin, pipelinedMax = 4, 192
 
-// tell hands an event to another actor, as one of so many that w tells.
-func (w *worker) tell(to *worker, ev actor.Event, told int) {
-	switch place, wake := to.enqueue(ev); {
-	case wake:
+// tell hands events to another actor, out of so many that w tells.
+func (w *worker) tell(to *worker, tells []actor.Tell, told int) {
+	before, wake := to.enqueueAll(tells)
+	if wake {
 		w.rouse(to)
-	case place == pipelinedMax && told >= pipelineMin && w.turn.Loop() != nil && to.home() == nil:
+	}
+	fills := before < pipelinedMax && before+len(tells) >= pipelinedMax
+	if fills && told >= pipelineMin && w.turn.Loop() != nil && to.home() == nil {
 		to.signal()
 	}
 }
