@@ -115,9 +115,8 @@ func DecodeBody(index uint64, data []byte) (Body, error) { return DecodeBodyWith
 
 // DecodeBodyWith is DecodeBody for callers that decode many bodies: keys, if not nil, caches
 // derived partition keys.
-func DecodeBodyWith(index uint64, data []byte, keys *KeyCache) (Body, error) {
-	b, err := decodeHead(index, data)
-	if err != nil {
+func DecodeBodyWith(index uint64, data []byte, keys *KeyCache) (b Body, err error) {
+	if err := b.decodeHead(index, data); err != nil {
 		return Body{}, err
 	}
 	explicit := data[0]&bodyEventID == 0
@@ -155,60 +154,59 @@ func DecodeBodyWith(index uint64, data []byte, keys *KeyCache) (Body, error) {
 	return b, nil
 }
 
-// decodeHead decodes everything before the events. It sets Transaction and Key only if the
-// body holds them explicitly.
-func decodeHead(index uint64, data []byte) (Body, error) {
+// decodeHead decodes everything before the events into b, which must be zero. It sets Transaction and Key only if the
+// body holds them explicitly. A Body is large, so returning one would cost more than decoding it.
+func (b *Body) decodeHead(index uint64, data []byte) error {
 	if len(data) < 3 {
-		return Body{}, flawBodyEnd
+		return flawBodyEnd
 	}
 	flags := data[0]
 	if flags&bodyEventID != 0 && flags&bodySingle == 0 {
-		return Body{}, flawBodyFlags
+		return flawBodyFlags
 	}
-	b := Body{
-		Partition: event.PartitionID(binary.LittleEndian.Uint16(data[1:])),
-		Count:     1, data: data, single: flags&bodySingle != 0,
-	}
+	b.data = data
+	b.Partition = event.PartitionID(binary.LittleEndian.Uint16(data[1:]))
+	b.Count, b.single = 1, flags&bodySingle != 0
 	off := 3
 	first, off := uvarint(data, off)
 	distance, off := uvarint(data, off)
 	if off < 0 {
-		return Body{}, flawBodyNumber
+		return flawBodyNumber
 	}
 	if distance == 0 || distance > index {
-		return Body{}, flawBodyCommit
+		return flawBodyCommit
 	}
 	if flags&bodyCommitTime != 0 {
 		if len(data)-off < 6 {
-			return Body{}, flawBodyEnd
+			return flawBodyEnd
 		}
 		b.Stored, off = int64(get48(data[off:])), off+6
 	}
 	if flags&(bodyCommitTime|bodyTicked) != 0 {
 		b.noiseStart, off = off, off+noiseSize
 		if off > len(data) {
-			return Body{}, flawBodyEnd
+			return flawBodyEnd
 		}
 	}
 	if flags&bodyTicked != 0 {
 		if len(data)-off < tickSize {
-			return Body{}, flawBodyEnd
+			return flawBodyEnd
 		}
 		b.Tick, off = int64(binary.LittleEndian.Uint64(data[off:])), off+tickSize
 		if b.Tick <= 0 {
-			return Body{}, flawBodyTick
+			return flawBodyTick
 		}
 	}
 	if !b.single {
 		var count uint64
 		count, off = uvarint(data, off)
 		if off < 0 || count < 2 || count > event.EventsMax {
-			return Body{}, flawBodyCount
+			return flawBodyCount
 		}
 		b.Count = int(count)
 	}
 	if first > event.NoVersion-uint64(b.Count) {
-		return Body{}, flawBodyNumber
+		return flawBodyNumber
 	}
 	b.First, b.Commit = event.Sequence(first), index-distance
 	if flags&bodyDerived == 0 {
@@ -218,10 +216,10 @@ func decodeHead(index uint64, data []byte) (Body, error) {
 		b.Transaction, off = uuidAt(data, off)
 	}
 	if off < 0 {
-		return Body{}, flawBodyEnd
+		return flawBodyEnd
 	}
 	b.eventsStart, b.nextOffset = off, off
-	return b, nil
+	return nil
 }
 
 // uuidAt decodes the UUID at off and returns the offset after it, or -1 if b is too short or off is -1 already.
@@ -244,17 +242,23 @@ type Head struct {
 
 // DecodeHead decodes only the head of a body.
 func DecodeHead(index uint64, data []byte) (Head, error) {
-	b, err := decodeHead(index, data)
+	var b Body
+	if err := b.decodeHead(index, data); err != nil {
+		return Head{}, err
+	}
 	return Head{
 		Partition: b.Partition, First: b.First, Count: b.Count, Commit: b.Commit, Stored: b.Stored, Tick: b.Tick,
-	}, err
+	}, nil
 }
 
 // DecodeTransaction returns only the transaction id of a body. It spares the hash that derives the partition key.
 func DecodeTransaction(index uint64, data []byte) (uuid.UUID, error) {
-	b, err := decodeHead(index, data)
-	if err != nil || data[0]&bodyEventID == 0 {
-		return b.Transaction, err
+	var b Body
+	if err := b.decodeHead(index, data); err != nil {
+		return uuid.Nil, err
+	}
+	if data[0]&bodyEventID == 0 {
+		return b.Transaction, nil
 	}
 	first, err := b.eventAt(b.eventsStart)
 	if err != nil {
@@ -442,7 +446,8 @@ func formatTag(format StoreFormat) event.Tags {
 
 // namedFormat returns the format that a body with bodyGated names. A tombstone names none, and needs none after 6.
 func namedFormat(data []byte) StoreFormat {
-	b, err := decodeHead(math.MaxUint64, data)
+	var b Body
+	err := b.decodeHead(math.MaxUint64, data)
 	for h := (eventHead{end: b.eventsStart}); err == nil && h.end < len(data); {
 		if h, err = b.eventAt(h.end); err == nil && h.tags == 2 {
 			return max(Format6, StoreFormat(data[h.tagsStart+1]))

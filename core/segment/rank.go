@@ -86,7 +86,8 @@ func (c *Cursor) rankOnly(pos Position, b []byte) error {
 		}
 		b = again[:n]
 	}
-	if head, err := decodeHead(math.MaxUint64, b[min(FrameHead, len(b)):]); err == nil {
+	var head Body
+	if err := head.decodeHead(math.MaxUint64, b[min(FrameHead, len(b)):]); err == nil {
 		head.findRank()
 		c.body = Body{rank: head.rank, Partition: head.Partition, First: head.First}
 		return ErrLarge

@@ -112,7 +112,8 @@ func formerCRC(e *Entry) (crc uint32, ok bool) {
 	if !e.HasTombstones() {
 		return 0, false
 	}
-	b, err := decodeHead(e.Index, e.Data)
+	var b Body
+	err := b.decodeHead(e.Index, e.Data)
 	for h := (eventHead{end: b.eventsStart}); err == nil && h.end < len(e.Data); {
 		if h, err = b.eventAt(h.end); err == nil && h.fate != event.Kept {
 			return binary.LittleEndian.Uint32(e.Data[h.start+tombstoneFormer:]), true
