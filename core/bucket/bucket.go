@@ -251,12 +251,16 @@ func Open(fs vfs.FS, dir string, o Options) (*Bucket, error) {
 // keyCacheSize returns for how many streams keys are cached. A transaction takes at least 64 bytes.
 func keyCacheSize(o Options) int { return int(min(4096, o.SegmentSize/64)) }
 
+// keyCacheMin is the size with which a bucket's own cache begins. With many buckets, most have few busy streams, and
+// the garbage collector scans all their caches.
+const keyCacheMin = 64
+
 // open is one attempt of Open, with one source for the index.
 func open(fs vfs.FS, dir string, o Options, from indexSource) (*Bucket, error) {
 	b := &Bucket{
 		fs: fs, dir: dir, opts: o,
 		nextSequences: make([]event.Sequence, event.WithOwn(o.Partitions)),
-		keys:          segment.NewKeyCache(keyCacheSize(o)),
+		keys:          segment.NewGrowingKeyCache(min(keyCacheMin, keyCacheSize(o)), keyCacheSize(o)),
 	}
 	b.hasSmallIndex = b.opts.Hooks.Buggify("index/small-shapes")
 	b.index = index.New(b.indexOptions())

@@ -116,6 +116,9 @@ func recordIn(e *segment.Entry, partitions int) (r deletion.Record, ev event.Eve
 // isSeal says whether an entry is a seal: a record that begins a new segment, so that the previous segment can be
 // compacted.
 func (b *Bucket) isSeal(e *segment.Entry) bool {
+	if p, ok := e.Partition(); !ok || !event.IsOwn(p, b.opts.Partitions) {
+		return false // recordOf knows that, too, but its results are large, and this is asked for each entry
+	}
 	r, _, _, _ := b.recordOf(e)
 	return r.Kind == deletion.Seal
 }
