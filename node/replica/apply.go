@@ -6,7 +6,6 @@ import (
 	pb "go.etcd.io/raft/v3/raftpb"
 
 	"sierradb/core/actor"
-	"sierradb/core/event"
 	"sierradb/core/segment"
 )
 
@@ -33,12 +32,11 @@ func (r *Replica) apply(env *actor.Env, m *pb.Message) {
 			return
 		}
 		r.countApplyReads(env)
-		r.uncommitted.events.dropUpTo(entry.Index)
-		r.dropUncommitted(entry)
 		r.completeWaiters(env, entry)
 		r.answerLanded(env, entry)
 		r.feed.Applied(entry)
 	}
+	r.uncommitted.dropUpTo(r.log.Applied())
 	r.feed.Wake(env)
 	if n > 0 {
 		r.storage.dropApplied(entries[n-1].GetIndex())
@@ -57,28 +55,4 @@ func (r *Replica) countApplyReads(env *actor.Env) {
 		reads = turnApplyReads
 	}
 	r.disk.applyReads += reads
-}
-
-// dropUncommitted removes the versions and event ids of an applied entry from r.uncommitted, since the index has them
-// now.
-func (r *Replica) dropUncommitted(e segment.Entry) {
-	if e.Kind != segment.Transaction || len(r.uncommitted.streams)+len(r.uncommitted.ids) == 0 {
-		return
-	}
-	if w := r.waiters.find(e.Index); w != nil && w.append != nil && w.refusal == nil {
-		// The waiter has the append that made the entry, so the entry need not be decoded.
-		t := &w.append.Transaction
-		for i := range t.Events {
-			r.uncommitted.drop(e.Index, t.Partition, event.StreamKey{Key: t.Key, ID: t.Events[i].Stream}, t.Events[i].ID)
-		}
-		return
-	}
-	body, err := segment.DecodeBody(e.Index, e.Data)
-	if err != nil {
-		panic(fmt.Sprintf("replica: bucket %d: entry %d was applied and can't be decoded: %v", r.o.Bucket, e.Index, err))
-	}
-	var ev event.Event
-	for body.Next(&ev) {
-		r.uncommitted.drop(e.Index, body.Partition, event.StreamKey{Key: body.Key, ID: ev.Stream}, ev.ID)
-	}
 }

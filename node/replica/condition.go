@@ -86,7 +86,7 @@ func (r *Replica) checkCondition(
 	env *actor.Env, p event.PartitionID, c *event.AppendCondition,
 ) (dependsOn uint64, refusal error) {
 	applied := r.log.NextSequence(p)
-	if next := max(applied, r.uncommitted.sequences[p]); c.From > next {
+	if next := max(applied, r.uncommitted.nextSequence(p)); c.From > next {
 		return r.uncommitted.events.lastIndex(), fmt.Errorf("%w: FROM is %d, but the next sequence of partition %d is %d",
 			event.ErrWrongPosition, c.From, p, next)
 	}
@@ -199,7 +199,8 @@ func (r *Replica) searchProposed(
 			return 0, fmt.Errorf("bucket %d: %w: the condition would have to be compared with %d events that are not "+
 				"committed yet", r.o.Bucket, event.ErrBusy, len(events))
 		}
-		if ev := &events[i]; ev.partition == p && ev.sequence >= c.From && c.Filter.Matches(ev.stream, ev.name, ev.tags) {
+		ev := &events[i]
+		if ev.partition == p && ev.sequence >= c.From && c.Filter.Matches(ev.stream.ID, ev.name, ev.tags) {
 			env.Hooks.Sometimes("replica: condition matches an uncommitted event")
 			return ev.index, &event.MatchedError{Sequence: ev.sequence}
 		}

@@ -24,7 +24,7 @@ func (r *Replica) hasCommitTimes() bool {
 	if !event.IsOwn(own, r.o.Partitions) {
 		return false
 	}
-	hasEvent := r.log.NextSequence(own) > 0 || r.uncommitted.sequences[own] > 0
+	hasEvent := r.log.NextSequence(own) > 0 || r.uncommitted.nextSequence(own) > 0
 	return hasEvent || !r.log.IsWhole() && r.log.Stored() > 0
 }
 

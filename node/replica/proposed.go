@@ -3,11 +3,14 @@ package replica
 import (
 	"slices"
 
+	"github.com/google/uuid"
+
 	"sierradb/core/event"
 )
 
-// proposedEvents are the events that a leader has proposed and not applied, as far as conditions ask about them. The
-// waiters can't stand in for them, since a waiter that has timed out has lost its append.
+// proposedEvents are the events that a leader has proposed and not applied: conditions ask about them, and they tell
+// what to remove from [uncommitted] when an entry is applied. The waiters can't stand in for them, since a waiter that
+// has timed out has lost its append.
 type proposedEvents struct {
 	list []proposedEvent // from head on, in the order of the log
 	head int
@@ -18,11 +21,12 @@ type proposedEvents struct {
 }
 
 type proposedEvent struct {
-	index        uint64 // of its entry
-	sequence     event.Sequence
-	partition    event.PartitionID
-	stream, name string
-	tags         event.Tags
+	streamRef
+	index    uint64 // of its entry
+	sequence event.Sequence
+	id       uuid.UUID
+	name     string
+	tags     event.Tags
 }
 
 // proposedKeep is the most events whose memory an empty list keeps.
@@ -33,7 +37,8 @@ func (q *proposedEvents) add(a *event.Append, index uint64) {
 	t := &a.Transaction
 	for i := range t.Events {
 		ev := &t.Events[i]
-		q.list = append(q.list, proposedEvent{index, a.First + event.Sequence(i), t.Partition, ev.Stream, ev.Name, ev.Tags})
+		stream := streamRef{t.Partition, event.StreamKey{Key: t.Key, ID: ev.Stream}}
+		q.list = append(q.list, proposedEvent{stream, index, a.First + event.Sequence(i), ev.ID, ev.Name, ev.Tags})
 		q.count(&q.list[len(q.list)-1], 1)
 	}
 }
@@ -78,6 +83,9 @@ func (q *proposedEvents) dropBehind(index uint64) {
 	}
 }
 
+// all returns the events in the order of the log.
+func (q *proposedEvents) all() []proposedEvent { return q.list[q.head:] }
+
 // lastIndex returns the entry of the last event, 0 if there is none.
 func (q *proposedEvents) lastIndex() uint64 {
 	if q.head == len(q.list) {
@@ -88,7 +96,7 @@ func (q *proposedEvents) lastIndex() uint64 {
 
 // candidates returns all events, or none if the counts prove that none matches a filter.
 func (q *proposedEvents) candidates(f *event.Filter) []proposedEvent {
-	events := q.list[q.head:]
+	events := q.all()
 	if q.names == nil {
 		q.names, q.tags = make(map[string]int), make(map[string]int)
 		for i := range events {

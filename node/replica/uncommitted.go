@@ -1,6 +1,8 @@
 package replica
 
 import (
+	"cmp"
+
 	"github.com/google/uuid"
 
 	"sierradb/core/event"
@@ -13,8 +15,9 @@ import (
 //
 // The changes of the batch that is being evaluated can be undone.
 type uncommitted struct {
-	sequences    map[event.PartitionID]event.Sequence
+	sequences    []event.Sequence // see nextSequence
 	streams      map[streamRef]uncommittedVersion
+	mostStreams  int              // that streams has held; a map keeps that size
 	ids          map[idRef]uint64 // index of the entry that carries the event
 	events       proposedEvents
 	stalled      bool             // see Replica.isStalled
@@ -26,7 +29,6 @@ type uncommitted struct {
 type sequenceChange struct {
 	partition event.PartitionID
 	old       event.Sequence
-	had       bool
 }
 
 type streamRef struct {
@@ -54,14 +56,13 @@ type versionChange struct {
 }
 
 func (t *uncommitted) init() {
-	t.sequences = make(map[event.PartitionID]event.Sequence)
 	t.streams = make(map[streamRef]uncommittedVersion)
 	t.ids = make(map[idRef]uint64)
 }
 
 // reset drops all uncommitted state.
 func (t *uncommitted) reset() {
-	clear(t.sequences)
+	t.sequences = nil
 	clear(t.streams)
 	clear(t.ids)
 	t.events, t.stalled = proposedEvents{}, false
@@ -72,16 +73,26 @@ func (t *uncommitted) reset() {
 func (t *uncommitted) advance(c versionChange, index uint64) {
 	t.versionUndo = append(t.versionUndo, c)
 	t.streams[c.ref] = uncommittedVersion{c.old.next + 1, index}
+	t.mostStreams = max(t.mostStreams, len(t.streams))
+}
+
+// nextSequence returns the sequence behind the last one that this leader has assigned in a partition, 0 if it has
+// assigned none.
+func (t *uncommitted) nextSequence(p event.PartitionID) event.Sequence {
+	if int(p) >= len(t.sequences) {
+		return 0
+	}
+	return t.sequences[p]
 }
 
 // assignSequences takes the next n sequences of a partition and returns the first.
 // next is the partition's next sequence in the applied log.
 func (t *uncommitted) assignSequences(p event.PartitionID, n int, next event.Sequence) event.Sequence {
-	old, had := t.sequences[p]
-	if had {
-		next = old
+	for len(t.sequences) <= int(p) {
+		t.sequences = append(t.sequences, 0)
 	}
-	t.sequenceUndo = append(t.sequenceUndo, sequenceChange{p, old, had})
+	next = cmp.Or(t.sequences[p], next)
+	t.sequenceUndo = append(t.sequenceUndo, sequenceChange{p, t.sequences[p]})
 	t.sequences[p] = next + event.Sequence(n)
 	return next
 }
@@ -91,11 +102,7 @@ func (t *uncommitted) undoSequences() {
 	n := len(t.sequenceUndo) - 1
 	c := t.sequenceUndo[n]
 	t.sequenceUndo = t.sequenceUndo[:n]
-	if c.had {
-		t.sequences[c.partition] = c.old
-	} else {
-		delete(t.sequences, c.partition)
-	}
+	t.sequences[c.partition] = c.old
 }
 
 // dependencyBefore is the index of the entry on which a stream's version depended
@@ -136,14 +143,25 @@ func (t *uncommitted) undoBatch() {
 	}
 }
 
-// drop removes what an applied entry made final for one of its events.
-func (t *uncommitted) drop(index uint64, p event.PartitionID, stream event.StreamKey, id uuid.UUID) {
-	sr := streamRef{p, stream}
-	if s, ok := t.streams[sr]; ok && s.index <= index {
-		delete(t.streams, sr)
+// clearedEach is how many places of a map can be cleared in the time that it takes to delete one key.
+const clearedEach = 16
+
+// dropUpTo removes the versions, ids and events of the entries up to index. They are applied, so the index of the
+// bucket has them now.
+func (t *uncommitted) dropUpTo(index uint64) {
+	if t.events.lastIndex() <= index && len(t.streams)*clearedEach >= t.mostStreams {
+		clear(t.streams)
 	}
-	ir := idRef{p, id}
-	if at, ok := t.ids[ir]; ok && at <= index {
-		delete(t.ids, ir)
+	events := t.events.all()
+	for i := 0; i < len(events) && events[i].index <= index; i++ {
+		ev := &events[i]
+		isOutdated := i+1 < len(events) && events[i+1].streamRef == ev.streamRef
+		if len(t.streams) > 0 && !isOutdated && t.streams[ev.streamRef].index <= index {
+			delete(t.streams, ev.streamRef)
+		}
+		if ref := (idRef{ev.partition, ev.id}); len(t.ids) > 0 && t.ids[ref] <= index {
+			delete(t.ids, ref)
+		}
 	}
+	t.events.dropUpTo(index)
 }

@@ -40,6 +40,9 @@ func (q *waiters) add(w waiter) {
 // find returns the first waiter for an entry, nil if there is none.
 func (q *waiters) find(index uint64) *waiter {
 	lo, hi := q.head, len(q.list)
+	if lo < hi && q.list[hi-1].index < index { // as for each new entry
+		return nil
+	}
 	for lo < hi {
 		mid := (lo + hi) / 2
 		if q.list[mid].index < index {
