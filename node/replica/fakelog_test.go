@@ -182,6 +182,8 @@ func (l *fakeLog) Timeline() deletion.Timeline { return nil }
 
 func (l *fakeLog) Stored() int64 { return l.stored }
 
+func (l *fakeLog) RecordCount() uint64 { return 0 }
+
 func (l *fakeLog) LastTick() int64 { return 0 }
 
 func (l *fakeLog) Format() segment.StoreFormat { return 0 }
