@@ -41,8 +41,9 @@ const (
 
 // AppendSlot appends the used bytes of a slot to dst.
 func AppendSlot(dst []byte, seed uint32, seq uint64, st State) []byte {
-	var b [SlotUsed]byte
-	copy(b[:], stateMagic)
+	dst = append(dst, make([]byte, SlotUsed)...)
+	b := dst[len(dst)-SlotUsed:]
+	copy(b, stateMagic)
 	le := binary.LittleEndian
 	le.PutUint32(b[8:], Format)
 	if st.Amnesia > 0 {
@@ -62,7 +63,6 @@ func AppendSlot(dst []byte, seed uint32, seq uint64, st State) []byte {
 	le.PutUint64(b[48:], st.Batch.First)
 	le.PutUint32(b[56:], st.Batch.Count)
 	le.PutUint32(b[60:], crc32.Update(seed, castagnoli, b[:60]))
-	dst = append(dst, b[:]...)
 	if st.Mark == 0 && !st.Precaution {
 		return dst
 	}
