@@ -52,13 +52,19 @@ func appendWrite(b []byte, w write) []byte {
 
 // decodeWrites takes apart what appendWrite has put together. It ends at bytes that are no write.
 func decodeWrites(b []byte) (writes []write) {
+	names := make(map[string]string) // so that the many writes of a file share its name
 	for len(b) >= writeHead {
 		off, size, name := int64(le.Uint64(b)), int64(le.Uint32(b[8:])), int64(b[12])
 		b = b[writeHead:]
 		if off < 0 || name+size > int64(len(b)) {
 			break
 		}
-		writes = append(writes, write{string(b[:name]), off, b[name : name+size]})
+		file, known := names[string(b[:name])]
+		if !known {
+			file = string(b[:name])
+			names[file] = file
+		}
+		writes = append(writes, write{file, off, b[name : name+size]})
 		b = b[name+size:]
 	}
 	return writes
