@@ -90,8 +90,9 @@ type segmentFile struct {
 	ownSync bool   // the file needs its own sync, for example because its length has changed
 
 	// Journal.mu guards these.
-	open bool        // a barrier waits for it
-	told *failedSync // the last failed sync of a drain that was reported here, or that preceded Open
+	open    bool        // a barrier waits for it
+	isTaken bool        // the journal has taken its last barrier
+	told    *failedSync // the last failed sync of a drain that was reported here, or that preceded Open
 }
 
 // Unwrap returns the underlying file, for a simulated disk that syncs it.
@@ -112,6 +113,18 @@ func (f *segmentFile) setOpen(open bool) {
 		f.j.open--
 	}
 	f.open = open
+}
+
+// noteTaken notes that the journal has taken the writes since the file's last barrier. The caller holds Journal.mu.
+func (f *segmentFile) noteTaken() {
+	j := f.j
+	f.isTaken = true
+	j.ends[f.name] = max(j.ends[f.name], f.end)
+	if earlier, has := j.unsynced[f.name]; !has {
+		j.unsynced[f.name] = f
+	} else if earlier != f {
+		j.unsynced[f.name] = nil
+	}
 }
 
 // noteSync notes how a sync of the file has ended. It returns err or, if err is nil, the error of a drain's sync that

@@ -43,6 +43,9 @@ type Journal struct {
 	batched int              // how many bytes of writes are in the file already
 	room    int64            // bytes of the file that are still free for further barriers
 	ends    map[string]int64 // by file: where its writes end; 0 if they are of earlier generations
+	// unsynced has the files whose writes no sync of their bucket has covered, each with the handle that has made these
+	// writes, or with nil if several have. Only a sync of that handle is sure to report their loss.
+	unsynced map[string]*segmentFile
 	// failedSyncs has, by file, the last sync that failed during a drain.
 	failedSyncs map[string]*failedSync
 	syncing     map[string]int // by file: the syncs of its owners that are in flight
@@ -77,8 +80,8 @@ func CheckSize(size int64) error {
 func New(fs vfs.FS, store, id uint32, size int64, hooks actor.Hooks, register func() error) *Journal {
 	j := &Journal{
 		FS: fs, store: store, id: id, seed: seedOf(store, id), size: size &^ (align - 1), hooks: hooks,
-		register: register,
-		ends:     make(map[string]int64), failedSyncs: make(map[string]*failedSync), syncing: make(map[string]int),
+		register: register, unsynced: make(map[string]*segmentFile),
+		ends: make(map[string]int64), failedSyncs: make(map[string]*failedSync), syncing: make(map[string]int),
 	}
 	j.synced.L = &j.mu
 	return j
@@ -134,6 +137,12 @@ func (j *Journal) create() error {
 	return nil
 }
 
+// pageSize is how many zeros are written at once. Linux caches a file in units as large as the writes that have filled
+// it, up to 2 MiB, and each later write and sync goes through all blocks of its unit.
+const pageSize = 4 << 10
+
+var zeroPage [pageSize]byte
+
 // nextGeneration begins the next generation in f, which voids all batches. The generation is stored twice, in the two
 // slots at the start of the file. Each slot is synced separately, so that a crash leaves one of them valid. With wipe,
 // the batches are also overwritten with zeros.
@@ -153,10 +162,15 @@ func (j *Journal) nextGeneration(f vfs.File, wipe bool) error {
 	rest := append(head.encode(j.store, slotSize), make([]byte, slotSize-slotUsed)...)
 	rest = appendBatch(rest, j.seed, start, next, nil)
 	if wipe {
-		rest = append(rest, make([]byte, max(j.reached-start-batchHead, 0))...)
+		rest = append(rest, zeroPage[batchHead:]...)
 	}
 	if err := put(rest, slotSize); err != nil {
 		return err
+	}
+	for at := int64(start + pageSize); wipe && at < j.reached; at += pageSize {
+		if err := put(zeroPage[:min(pageSize, j.reached-at)], at); err != nil {
+			return err
+		}
 	}
 	if err := f.Sync(); err != nil {
 		return err
@@ -195,6 +209,7 @@ func (j *Journal) Share(b actor.Barrier) Ticket {
 		f, _ = file.(*segmentFile)
 		if f != nil {
 			f.setOpen(true)
+			f.isTaken = false
 			defer f.reset()
 		}
 	}
@@ -206,7 +221,7 @@ func (j *Journal) Share(b actor.Barrier) Ticket {
 		return 0
 	}
 	j.writes, j.room = append(j.writes, f.writes...), j.room-need
-	j.ends[f.name] = max(j.ends[f.name], f.end)
+	f.noteTaken()
 	j.hooks.Sometimes("journal: a barrier is taken")
 	j.last++
 	return j.last
@@ -227,8 +242,12 @@ func (j *Journal) Ended(files []vfs.File, err error) (redo bool, _ error) {
 	defer j.mu.Unlock()
 	for _, file := range files {
 		if f, ok := file.(*segmentFile); ok {
+			isOwnSync := f.open && !f.isTaken
 			f.setOpen(false)
 			err = f.noteSync(err)
+			if isOwnSync && err == nil && j.unsynced[f.name] == f {
+				delete(j.unsynced, f.name)
+			}
 		}
 	}
 	redo = j.redoDue && err == nil
@@ -367,11 +386,16 @@ func (j *Journal) drainStep(wipe bool) (done bool, err error) {
 
 // redoNoting redoes and syncs the writes of one segment, and notes a failed sync for the file's other handles. It first
 // waits for the bucket's own syncs of the file: see segmentFile.Sync.
+//
+// A busy bucket syncs for itself while the journal is paused, and often leaves nothing to do here. But after a failed
+// sync, a later one proves nothing about earlier writes (rule D9).
 func (j *Journal) redoNoting(writes []write) (err error) {
 	j.mu.Lock()
 	for j.redoing = writes[0].name; j.syncing[j.redoing] > 0; {
 		j.synced.Wait()
 	}
+	_, isUnsynced := j.unsynced[j.redoing]
+	needsRedo := isUnsynced || j.dropped
 	j.mu.Unlock()
 	defer func() {
 		j.mu.Lock()
@@ -382,6 +406,10 @@ func (j *Journal) redoNoting(writes []write) (err error) {
 		j.redoing = ""
 		j.synced.Broadcast()
 	}()
+	if !needsRedo {
+		j.hooks.Sometimes("journal: a drain finds a file synced")
+		return nil
+	}
 	return redo(j.FS, writes)
 }
 
@@ -412,6 +440,7 @@ func (j *Journal) endDrain(wipe bool) error {
 	defer j.mu.Unlock()
 	j.writes, j.batched, j.room, j.paused = j.writes[:0], 0, j.size-start-batchHead, false
 	j.dropped, j.redoDue = false, false
+	clear(j.unsynced)
 	for name := range j.ends { //det:ok each is treated alike
 		j.ends[name] = 0
 		if wipe {

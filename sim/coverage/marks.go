@@ -114,6 +114,7 @@ var marks = []Mark{
 		Meaning: "a bucket synced for itself after all, since the journal had failed or was being drained"},
 	{Name: "journal: a batch meets a drain", Meaning: "barriers that the journal had taken came to it during a drain"},
 	{Name: "journal: a bucket finishes a drain", Meaning: "a bucket needed the drain that was under way to be over"},
+	{Name: "journal: a drain finds a file synced", Meaning: "a bucket's own sync had covered what the journal had of it"},
 	{Name: "journal: buckets share a sync", Meaning: "one batch had several barriers"},
 	{Name: "journal: drained", Meaning: "all that a journal had was synced in its place"},
 	{Name: "journal: drained after a failed sync",

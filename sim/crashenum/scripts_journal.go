@@ -39,6 +39,13 @@ func withJournal() []Script {
 			l.check("drain", l.store.Journal().Drain())
 			l.shareBatch(singles(1, 100))
 		}},
+		{Name: "journal-synced", Meaning: "a drain finds that the bucket has synced its segment", run: func(l *life) {
+			l.startJournalled()
+			l.setUp(func() { l.shareBatch(singles(2, 300)) })
+			l.syncBatch(singles(1, 100))
+			l.check("drain", l.store.Journal().Drain())
+			l.shareBatch(singles(1, 100))
+		}},
 		{Name: "journal-roll", Meaning: "a segment ends whose last frames only the journal has", run: func(l *life) {
 			l.startJournalled()
 			l.setUp(func() {
@@ -92,6 +99,18 @@ func (l *life) shareBatch(b batch) {
 	l.commit(uint64(len(l.log)))
 }
 
+// syncBatch is commitBatch for a barrier that the journal does not take, and of whose end it hears.
+func (l *life) syncBatch(b batch) {
+	l.append(b)
+	files, dirs := l.b.Unsynced(nil, nil)
+	l.syncOwn(files)
+	_, err := l.store.Journal().Ended(files, syncAll(l.fs, files, dirs))
+	l.check("sync", err)
+	l.guaranteed.synced = l.log
+	l.guaranteeChanged()
+	l.commit(uint64(len(l.log)))
+}
+
 // share makes the log durable by a sync of the journal alone.
 func (l *life) share() {
 	files, dirs := l.b.Unsynced(nil, nil)
@@ -108,7 +127,7 @@ func (l *life) share() {
 	l.guaranteeChanged()
 }
 
-// syncOwn tells the journal, if there is one, of a barrier that the bucket carries out itself. The journal never
+// syncOwn tells the journal, if there is one, of a barrier that the bucket carries out itself. The journal seldom
 // hears that a barrier has ended, so it takes the later ones as it does when several buckets are busy.
 func (r *openBucket) syncOwn(files []vfs.File) {
 	if r.store != nil {
