@@ -48,6 +48,8 @@ type disk struct {
 	commit uint64        // Raft's commit index
 	saved  segment.State // what raft.state holds, except as hasUnsavedLoss says
 
+	saveCommitAt int // the timer tick from which saveCommit may write again
+
 	hasUnsavedLoss              bool   // saved has a loss that raft.state may lack
 	wantedCommit, durableCommit uint64 // see wantCommit
 
@@ -354,20 +356,23 @@ func (r *Replica) sendHeld(env *actor.Env) {
 
 func lastIndexOf(app *pb.Message) uint64 { return app.GetIndex() + uint64(len(app.GetEntries())) }
 
+// hasUnsavedCommit says whether saveCommit has something to write. The replica needs its timer ticks until it has.
+func (d *disk) hasUnsavedCommit() bool { return min(d.commit, d.synced) > d.saved.Commit }
+
 // saveCommit writes the commit index to raft.state when the disk has nothing else to do. The write is not synced,
 // because the index only narrows what recovery may take for a torn tail (rule S1). The saved index never names an entry
 // that is not durable (rule S2).
+//
+// A group of one writes at most once in each timer tick. A replica with other members writes at once: after a crash,
+// only this index tells it that a leader which replaces its last entries has lost acknowledged events.
 func (r *Replica) saveCommit(env *actor.Env) {
 	d := &r.disk
 	isBusy := d.barrierInFlight || len(d.appends) > 0 || d.hasUnsavedLoss
-	if isBusy || d.commit <= d.saved.Commit || env.Hooks.Buggify("replica/commit-unsaved") {
+	if isBusy || r.ticks < d.saveCommitAt || !d.hasUnsavedCommit() || env.Hooks.Buggify("replica/commit-unsaved") {
 		return
 	}
 	st := d.saved
 	st.Commit = min(d.commit, d.synced)
-	if st.Commit <= d.saved.Commit {
-		return
-	}
 	if err := r.log.SaveState(st, false); err != nil {
 		if !vfs.IsShortage(err) {
 			r.halt(env, fmt.Errorf("save commit index: %w", err))
@@ -375,4 +380,7 @@ func (r *Replica) saveCommit(env *actor.Env) {
 		return
 	}
 	d.saved = st
+	if r.group.alone() {
+		d.saveCommitAt = r.ticks + 1
+	}
 }

@@ -1,0 +1,84 @@
+package replica
+
+import (
+	"testing"
+
+	"sierradb/core/actor"
+	"sierradb/core/event"
+	"sierradb/sim/mutants"
+)
+
+// commitInOneTick returns a replica that has committed three batches since its last timer tick.
+func commitInOneTick(t *testing.T) (b *bench, saves int) {
+	b = newBench(t, 1<<20)
+	b.turn(actor.Event{Kind: actor.Tick, Token: tickToken})
+	before := b.log.saves
+	for range 3 {
+		b.turn(appending(appendTo("orders", event.Expected{})))
+		b.syncAll()
+	}
+	return b, b.log.saves - before
+}
+
+func TestSaveCommit_OnceInATick(t *testing.T) {
+	b, saves := commitInOneTick(t)
+	if saves != 1 || !b.r.disk.hasUnsavedCommit() {
+		t.Fatalf("raft.state is written %d times, and has %d of %d entries", saves, b.log.state.Commit, b.log.LastIndex())
+	}
+	b.turn(actor.Event{Kind: actor.Tick, Token: tickToken})
+	if b.log.state.Commit != b.log.LastIndex() || b.r.disk.hasUnsavedCommit() {
+		t.Errorf("after the next tick, raft.state has %d of %d entries", b.log.state.Commit, b.log.LastIndex())
+	}
+}
+
+func TestSaveCommit_FindsBug(t *testing.T) {
+	mutants.Plant(t, "idle-commit-unsaved")
+	b, _ := commitInOneTick(t)
+	b.turn(actor.Event{Kind: actor.Tick, Token: tickToken})
+	if b.log.state.Commit == b.log.LastIndex() {
+		t.Error("nothing shows it")
+	}
+}
+
+func TestStop_SavesTheCommitIndexWithoutATick(t *testing.T) {
+	for _, isSyncing := range []bool{false, true} {
+		b, _ := commitInOneTick(t)
+		if isSyncing {
+			b.turn(appending(appendTo("orders", event.Expected{})))
+		}
+		b.turn(actor.Event{Kind: actor.Stop})
+		b.syncAll()
+		if b.log.state.Commit != b.log.LastIndex() {
+			t.Errorf("syncing %t: raft.state has %d of %d entries", isSyncing, b.log.state.Commit, b.log.LastIndex())
+		}
+	}
+}
+
+// unsavedInCluster returns how many replicas of three lack a commit index after some appends within one timer tick.
+func unsavedInCluster() (replicas int) {
+	c := newCluster(roomy, func(string, ...any) {})
+	c.elect(0)
+	for range 3 {
+		c.appendAt(0)
+		c.settle(-1)
+	}
+	for _, n := range c.nodes {
+		if n.log.state.Commit != n.log.LastIndex() {
+			replicas++
+		}
+	}
+	return replicas
+}
+
+func TestSaveCommit_AtOnceInACluster(t *testing.T) {
+	if n := unsavedInCluster(); n > 0 {
+		t.Errorf("%d replicas wait for a timer tick", n)
+	}
+}
+
+func TestSaveCommit_FindsBugInACluster(t *testing.T) {
+	mutants.Plant(t, "cluster-commit-waits")
+	if unsavedInCluster() == 0 {
+		t.Error("nothing shows it")
+	}
+}
