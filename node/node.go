@@ -30,6 +30,7 @@ import (
 	"sierradb/node/feed"
 	"sierradb/node/gateway"
 	"sierradb/node/internal/archiver"
+	"sierradb/node/internal/idle"
 	"sierradb/node/internal/router"
 	"sierradb/node/internal/upkeep"
 	"sierradb/node/planner"
@@ -90,6 +91,7 @@ type Node struct {
 	set           *commands.Set
 	policy        access.Current // the access policy: whom the node serves
 	clocks        replica.Clocks
+	table         *idle.Table
 	division      shares.Division                 // of Options.Memory
 	pool          *shares.Pool                    // nil if that is not limited
 	queues        map[event.BucketID]*shares.Part // accounts with the pool, which outlast replicas
@@ -136,6 +138,7 @@ func New(host Host, fs vfs.FS, o Options, startup Startup) (*Node, error) {
 	n.tuneArchive = startup.TuneArchive
 	n.dialFiles = startup.DialFiles
 	n.syncs = startup.syncs
+	n.table = idle.NewTable(o.Buckets)
 	n.maps.Set(store.Map())
 	n.divideMemory(startup.TuneMemory)
 	gateways, err := n.makeGateways()
@@ -210,7 +213,7 @@ func (n *Node) addActors(gateways []*gateway.Gateway) {
 	host.Add(upkeep.CompactionPacerID, &upkeep.Pacer{Rate: o.SweepRate})
 	host.Add(upkeep.TransferPacerID, &upkeep.Pacer{Rate: o.TransferRate, Most: upkeep.TransfersMax})
 	host.Add(upkeep.ScrubPacerID, &upkeep.Pacer{Rate: upkeep.ScrubRate, Most: 1})
-	host.Add(router.CheckerID, router.NewChecker(o.Buckets))
+	host.Add(router.CheckerID, router.NewChecker(o.Buckets, idle.NewPoll(n.table, uint32(n.store.Node()))))
 	n.policy.Set(n.firstPolicy())
 	host.Add(event.Reporter, newReporter(n))
 	if o.Archive != nil {
@@ -272,7 +275,7 @@ func (n *Node) replicaOptions(id event.BucketID) replica.Options {
 		ClockJump: actor.Instant(n.o.ClockJump), Clocks: &n.clocks, DeletionMemory: n.store.DeletionMemory(),
 		Members: n.store.Members(), RestoredAt: n.store.RestoredAt(), Nodes: n.nodes(),
 		Node: uint32(n.store.Node()), Life: n.store.Life(), Map: n.maps.Get(), FilesOf: n.dialFiles,
-		Archived: n.o.Archive != nil, QueueMemory: n.queues[id]}
+		Archived: n.o.Archive != nil, QueueMemory: n.queues[id], Table: n.table}
 }
 
 func (n *Node) routerOptions(version string) router.Options {

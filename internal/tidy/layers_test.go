@@ -22,7 +22,7 @@ var layers = [][]string{
 		"internal/progress", "sim/sched", "sim/plan", "sim/rights", "client"},
 	3: {"sim/timeline", "sim/damage", "sim/fullscan", "sim/linear", "core/bucket", "node/feed", "node/wire",
 		"node/group", "internal/archive", "client/examples/...", "node/console", "node/internal/upkeep",
-		"node/replica/internal/timekeeping"},
+		"node/replica/internal/timekeeping", "node/internal/idle"},
 	4: {"core", "internal/archive/archivetest", "commands", "node/replica/...", "sim/internal/model"},
 	5: {"sim/coverage", "node/remote", "node/planner", "node/coordinator", "core/inspect", "core/storetest",
 		"cmd/bench/bulk",
@@ -47,6 +47,7 @@ var layerExceptions = []struct{ from, to, why string }{
 	{"core/deletion", "internal/sorted", "so is a table of deletions"},
 	{"node", "node/internal/...", "a node is made of parts, some of which use the router"},
 	{"node/replica", "node/replica/internal/...", "a replica is made of parts, which know nothing of each other"},
+	{"node/internal/idle", "node/wire", "it sends the rows of its table to other nodes"},
 	{"sim/shrink", "sim", "shrinking a plan is running it many times"},
 	{"sim/simtest", "sim", "it runs the simulator from a test"},
 }

@@ -1,6 +1,9 @@
 package feed
 
-import "sync/atomic"
+import (
+	"math"
+	"sync/atomic"
+)
 
 // A session that merges buckets has to know that an idle bucket had no event for it at some moment. It learns that
 // without a message if the Feed is current up to that moment, and has either applied nothing since its last answer, or
@@ -25,8 +28,17 @@ type whereabouts struct{ atomic.Pointer[currency] }
 // SetCurrent publishes that all that was committed before a tick of the node's clock is applied. Call it after
 // [Feed.Wake].
 func (f *Feed) SetCurrent(tick int64) {
-	if f.current.tick.Load() != tick { // a store would take the cache line from the sessions that read it
+	if tick < math.MaxInt64 && f.current.tick.Load() == math.MaxInt64 { // the replica is no longer alone
 		f.current.tick.Store(tick)
+	}
+	f.Confirm(tick)
+}
+
+// Confirm is SetCurrent for the node's checker, which may call it while the replica runs. It never lowers the tick, and
+// makes no needless store, which would take the cache line from the sessions that read it.
+func (f *Feed) Confirm(tick int64) {
+	for old := f.current.tick.Load(); old < tick && !f.current.tick.CompareAndSwap(old, tick); {
+		old = f.current.tick.Load()
 	}
 }
 

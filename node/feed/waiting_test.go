@@ -74,7 +74,11 @@ func TestAsOf_Since(t *testing.T) {
 	}
 	transaction := segment.Entry{Kind: segment.Transaction}
 	check("nothing", Unchanged, asked, func(*Feed, *partitionLog) {})
-	check("an old read index", NotCurrent, asked-1, func(f *Feed, _ *partitionLog) { f.SetCurrent(asked - 1) })
+	check("an old read index", NotCurrent, asked-1, func(f *Feed, _ *partitionLog) { f.current.tick.Store(asked - 1) })
+	check("a turn after a later poll", Unchanged, asked+1, func(f *Feed, _ *partitionLog) {
+		f.Confirm(asked + 1)
+		f.SetCurrent(asked)
+	})
 	check("an append", Appended, 0, func(f *Feed, _ *partitionLog) { f.Applied(transaction) })
 	check("a deletion", Unusable, asked, func(_ *Feed, log *partitionLog) { log.records++ })
 	check("a move", Unusable, 0, func(f *Feed, _ *partitionLog) { f.End(env, event.ErrUnavailable) })

@@ -10,6 +10,7 @@ import (
 	"sierradb/core/journal"
 	"sierradb/core/placement"
 	"sierradb/internal/shares"
+	"sierradb/node/internal/idle"
 	"sierradb/vfs"
 )
 
@@ -35,6 +36,7 @@ type Options struct {
 	KeepPaused      bool          // or not at all
 	ClockJump       actor.Instant // the largest jump of the clock that is trusted
 	Clocks          *Clocks       // of the other nodes
+	Table           *idle.Table   // of the node; nil: the replica has no row
 	Archived        bool          // the node ships the buckets that it leads to an archive
 
 	Members []event.Member // with which the Raft group was founded; nil: this replica alone

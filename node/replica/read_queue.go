@@ -33,6 +33,14 @@ type readBatch struct {
 
 func (q *readQueue) add(r request) { q.pending = append(q.pending, r) }
 
+// addKnown adds a request that brings its read index, which was asked for at a logical tick.
+func (q *readQueue) addKnown(r request, index uint64, asked int64) {
+	q.attempt++
+	b := readBatch{attempt: q.attempt, asked: asked, requests: append(q.spare, r), known: true, index: index}
+	q.batches = append(q.batches, b)
+	q.spare = nil
+}
+
 func (q *readQueue) hasPending() bool { return len(q.pending) > 0 }
 
 func (q *readQueue) dropPending() {

@@ -22,6 +22,7 @@ import (
 	"sierradb/internal/archive"
 	"sierradb/internal/guard"
 	"sierradb/node/internal/archiver"
+	"sierradb/node/internal/idle"
 	"sierradb/node/replica"
 	"sierradb/vfs"
 )
@@ -93,7 +94,7 @@ func New(log *slog.Logger, meter Meter, ballast int64) *EventLogger {
 // Observe logs a fact. The most frequent ones, which are not logged, come first.
 func (j *EventLogger) Observe(fact any) {
 	switch f := fact.(type) {
-	case *event.Applied:
+	case *event.Applied, *idle.Outcome:
 	case *event.Served:
 		j.served.Add(1)
 		if j.meter != nil {

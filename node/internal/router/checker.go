@@ -3,13 +3,16 @@ package router
 import (
 	"sierradb/core/actor"
 	"sierradb/core/event"
+	"sierradb/node/internal/idle"
 	"sierradb/node/replica"
 )
 
-// Checker is the actor that asks the replicas of a node for read indexes on behalf of all its sessions, one at a time
-// for each bucket. So a check costs a session two events, however many buckets it concerns. It holds at most one check
+// Checker is the actor that gets read indexes on behalf of all sessions of a node, one at a time for each bucket. So a
+// check costs a session two events, however many buckets it concerns. The checker polls the tables of the other nodes,
+// and asks a replica only if those give no read index, or the replica has yet to apply it. It holds at most one check
 // for each bucket of each subscription.
 type Checker struct {
+	poll    *idle.Poll
 	buckets []checkedBucket
 	due     []event.BucketID // that have checks in next, and none in asked
 }
@@ -18,11 +21,13 @@ type Checker struct {
 var CheckerID = actor.ID{Role: actor.Checker}
 
 // NewChecker returns the checker for a store with so many buckets.
-func NewChecker(buckets int) *Checker { return &Checker{buckets: make([]checkedBucket, buckets)} }
+func NewChecker(buckets int, poll *idle.Poll) *Checker {
+	return &Checker{poll: poll, buckets: make([]checkedBucket, buckets)}
+}
 
 type checkedBucket struct {
-	asked []*sharedCheck // that the lookup on its way serves
-	began int64          // the tick at which that lookup was sent
+	asked []*sharedCheck // that the read index on its way serves
+	began int64          // the tick at which it was asked for
 	next  []*sharedCheck // that need a later one
 }
 
@@ -54,6 +59,14 @@ func (k *Checker) Step(env *actor.Env, ev *actor.Event) {
 		}
 	case replica.LookupReply:
 		k.answered(env, event.BucketID(ev.From.N), ev.Body.(*replica.Lookup).Err)
+	case actor.Received, actor.Tick:
+		for _, r := range k.poll.Step(env, ev) {
+			if r.IsApplied {
+				k.answered(env, r.Bucket, nil)
+			} else {
+				k.askReplica(env, r.Bucket, r.Index)
+			}
+		}
 	}
 }
 
@@ -80,7 +93,8 @@ func (k *Checker) answered(env *actor.Env, id event.BucketID, err error) {
 			env.Tell(s.session, actor.Event{Kind: checkRequest, Body: s})
 		}
 	}
-	b.asked = nil
+	clear(b.asked)
+	b.asked = b.asked[:0]
 	if len(b.next) > 0 {
 		k.due = append(k.due, id)
 	}
@@ -88,12 +102,24 @@ func (k *Checker) answered(env *actor.Env, id event.BucketID, err error) {
 
 // Flush asks the buckets for which checks wait.
 func (k *Checker) Flush(env *actor.Env) {
+	if len(k.due) == 0 {
+		return
+	}
+	began := env.NextTick()
 	for _, id := range k.due {
 		b := &k.buckets[id]
-		b.asked, b.next = b.next, nil
-		b.began = env.NextTick()
-		l := &replica.Lookup{Selection: event.Selection{Kind: replica.ReadIndex}}
-		env.Tell(replica.ID(id), actor.Event{Kind: replica.LookupRequest, Body: l})
+		b.asked, b.next = b.next, b.asked
+		b.began = began
+		if !k.poll.Add(env, id, began) {
+			k.askReplica(env, id, 0)
+		}
 	}
+	k.poll.Send(env)
 	k.due = k.due[:0]
+}
+
+// askReplica lets the replica of a bucket apply a read index, which the replica gets itself if index is 0.
+func (k *Checker) askReplica(env *actor.Env, id event.BucketID, index uint64) {
+	l := &replica.Lookup{Selection: event.Selection{Kind: replica.ReadIndex}, Index: index, IndexAt: k.buckets[id].began}
+	env.Tell(replica.ID(id), actor.Event{Kind: replica.LookupRequest, Body: l})
 }

@@ -5,6 +5,7 @@ import (
 
 	"sierradb/core/actor"
 	"sierradb/core/event"
+	"sierradb/node/internal/idle"
 	"sierradb/node/replica"
 )
 
@@ -16,7 +17,7 @@ func (standingClock) Pass(int64)                 {}
 func (standingClock) HasHeard() bool             { return true }
 
 func TestChecker_JoinsOnlyALaterReadIndex(t *testing.T) {
-	k, env := NewChecker(1), &actor.Env{Clock: standingClock(10)}
+	k, env := NewChecker(1, idle.NewPoll(idle.NewTable(1), 0)), &actor.Env{Clock: standingClock(10)}
 	turn := func(ev actor.Event) (lookups int, answered []int64) {
 		env.Out.Tells = nil
 		k.Step(env, &ev)

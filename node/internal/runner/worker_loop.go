@@ -46,7 +46,7 @@ func (w *worker) isSlowFor(home *loop.Loop) bool {
 // home returns the loop that runs an actor which takes part in replication, or nil. It is that of the actor's bucket.
 func (w *worker) home() *loop.Loop {
 	switch self := w.env.Self; self.Role {
-	case actor.Replica, actor.Coordinator, actor.Journal:
+	case actor.Replica, actor.Coordinator, actor.Journal, actor.Checker:
 		return w.runner.loops.home(self.N)
 	}
 	return nil

@@ -65,6 +65,7 @@ func (w *World) Send(p *sched.Process, id actor.ID, m *actor.Send) (*sched.Proce
 	w.Violate(w.checkForwarding(w.machineOf(p), id, m.Body))
 	w.Violate(w.machineOf(p).checkAsks(m))
 	w.Violate(w.machineOf(p).checkDurableBefore(id, m))
+	w.Violate(w.machineOf(p).notePoll(m))
 	bulk := 0
 	if m.Bulk {
 		bulk = len(m.Body)

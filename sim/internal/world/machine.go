@@ -85,12 +85,13 @@ type Machine struct {
 	inspected      bool         // a checker asks the node's store: what it reads is no operation of the node
 	failures       []ioFailures // of the store's own files, then by bucket: see failuresOf
 	forwarded      map[actor.ID]forwarding
-	durableTerms   []durableTerm   // by bucket
-	corruptUntil   []actor.Instant // by bucket: end of the last life in which its log was corrupt
-	SpaceShort     bool            // space is limited now
-	spaceShortAt   actor.Instant   // when space was last limited
-	syncEndsAt     actor.Instant   // end of the last sync of this life
-	StalledUntil   actor.Instant   // end of the last stalled sync or pause
+	visibleAtPoll  map[uint64][]int // by question and bucket: how many entries were visible when it was sent
+	durableTerms   []durableTerm    // by bucket
+	corruptUntil   []actor.Instant  // by bucket: end of the last life in which its log was corrupt
+	SpaceShort     bool             // space is limited now
+	spaceShortAt   actor.Instant    // when space was last limited
+	syncEndsAt     actor.Instant    // end of the last sync of this life
+	StalledUntil   actor.Instant    // end of the last stalled sync or pause
 	pauses         []pausePeriod
 
 	// How many faults hold each of these states now. Faults overlap, so a state ends only when its count is 0.
@@ -133,8 +134,8 @@ const WallStart = 1_760_000_000_000
 func newMachine(w *World, index int) *Machine {
 	names := w.Rand.Chance(1, 2)
 	m := &Machine{World: w, Index: index, hadCorruptRange: make(map[int]bool), halfRepaired: make(map[int]bool),
-		forwarded: make(map[actor.ID]forwarding),
-		Conns:     make(map[actor.ID]*Conn), subscriptionsAsked: make(map[actor.ID]int),
+		forwarded: make(map[actor.ID]forwarding), visibleAtPoll: make(map[uint64][]int),
+		Conns: make(map[actor.ID]*Conn), subscriptionsAsked: make(map[actor.ID]int),
 		Process: w.Sched.NewProcess(WallStart), Rand: w.Rand.Fork(11), conversations: make(map[uint64]conversation),
 		byOp: make(map[opKey][]*plan.Fault), bySync: make(map[opKey][]*plan.Fault),
 		byNameSync: make(map[int]*plan.Fault), byAnySync: make(map[int]*plan.Fault), byBatchSync: make(map[int]*plan.Fault),

@@ -485,6 +485,8 @@ func (w *World) Observe(p *sched.Process, fact any) {
 		w.Violate(m.checkLeading(f))
 	case *replica.Divergence:
 		w.Violate(m.checkDivergence(f))
+	case *replica.PollOutcome:
+		w.Violate(m.checkPolled(f))
 	case *event.Amnesia:
 		m.Logf("amnesia: %+v", *f)
 	case *event.Waiting:

@@ -1,0 +1,90 @@
+// Package idle keeps the cost of a node's idle buckets low.
+//
+// Each replica keeps its row of the node's [Table] current. A [Poll] gets the read indexes of many buckets from the
+// tables of other nodes, with one question to each node and no step of a replica (decision 0263).
+package idle
+
+import (
+	"cmp"
+	"slices"
+	"sync"
+
+	"sierradb/core/event"
+	"sierradb/core/varint"
+)
+
+// Table has a row for each bucket. It is safe for concurrent use.
+type Table struct {
+	rows []sharedRow
+}
+
+type sharedRow struct {
+	mu sync.Mutex
+	Row
+}
+
+// Row is the state of a replica at the end of its last turn. The effects of a turn follow its end, so nobody can know
+// of a later state. The zero Row is that of a node without a replica, and of a replica that can vouch for nothing.
+type Row struct {
+	Term            uint64
+	Replica, Leader uint64 // Raft ids
+	Commit          uint64
+	Applied         uint64 // the feed has answered the fetches that wait for these entries
+	Voters          *Voters
+	Feed            Feed
+}
+
+// Feed is what a [Poll] needs of the subscriptions to a bucket.
+type Feed interface {
+	// Confirm publishes that all that was committed before a logical tick is applied. Any actor may call it.
+	Confirm(tick int64)
+}
+
+// Voters are those of a bucket. They never change.
+type Voters struct {
+	members []event.Member // by ascending id
+	encoded []byte         // as in wire.Row
+}
+
+// VotersMax is how many voters a row may have, so that a set of them fits into a word.
+const VotersMax = 64
+
+// Voters returns the voters for a row, and may keep the slice. Rows share equal voters, which spares a visit of all
+// rows most of its cache misses.
+func (t *Table) Voters(members []event.Member) *Voters {
+	slices.SortFunc(members, func(a, b event.Member) int { return cmp.Compare(a.ID, b.ID) })
+	for b := range t.rows {
+		if v := t.Row(event.BucketID(b)).Voters; v != nil && slices.Equal(v.members, members) {
+			return v
+		}
+	}
+	v := &Voters{members: members}
+	for _, m := range members {
+		v.encoded = varint.Append(v.encoded, m.ID)
+	}
+	return v
+}
+
+// NewTable returns the table for a store with so many buckets.
+func NewTable(buckets int) *Table { return &Table{rows: make([]sharedRow, buckets)} }
+
+// Publish replaces the row of a bucket. Only its replica calls it.
+func (t *Table) Publish(b event.BucketID, row Row) {
+	s := &t.rows[b]
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.Row = row
+}
+
+// Row returns the row of a bucket, which may be one that the store does not have.
+func (t *Table) Row(b event.BucketID) Row {
+	if int(b) >= len(t.rows) {
+		return Row{}
+	}
+	s := &t.rows[b]
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.Row
+}
+
+func (r *Row) leads() bool { return r.Leader == r.Replica }

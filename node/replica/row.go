@@ -1,0 +1,64 @@
+package replica
+
+import (
+	pb "go.etcd.io/raft/v3/raftpb"
+
+	"sierradb/node/internal/idle"
+)
+
+// A replica keeps its row of the node's table current, so that others get a read index without a step of the replica.
+// The conditions for a row are those of read_index.go, and decision 0263 has the proof.
+
+// PollOutcome is observed when other nodes have answered the poll of a checker.
+type PollOutcome = idle.Outcome
+
+// ownRow is what the replica has put into the table.
+type ownRow struct {
+	idle.Row
+	voters *idle.Voters
+	conf   *pb.ConfState // that voters were made of
+}
+
+// publishRow brings the table up to date. It must follow the last change of a turn.
+func (r *Replica) publishRow() {
+	if row := r.row(); row != r.published.Row {
+		r.published.Row = row
+		r.o.Table.Publish(r.o.Bucket, row)
+	}
+}
+
+func (r *Replica) row() idle.Row {
+	if r.o.Table == nil || !r.mayVouch() {
+		return idle.Row{}
+	}
+	if p := &r.published; p.conf != r.group.conf {
+		p.conf = r.group.conf
+		p.voters = r.o.Table.Voters(r.group.list(p.conf.Voters))
+	}
+	return idle.Row{
+		Term: r.term, Replica: r.group.self, Leader: r.leader, Commit: r.disk.commit, Applied: r.log.Applied(),
+		Voters: r.published.voters, Feed: r.feed,
+	}
+}
+
+// mayVouch says whether the replica's term may count towards a majority for a read index, and a leader's commit index
+// may be that index.
+func (r *Replica) mayVouch() bool {
+	g := &r.group
+	switch {
+	case len(g.conf.Voters) < 2 || len(g.conf.Voters) > idle.VotersMax:
+	case !r.isLeader && !r.followsLeader():
+	case r.halted != "":
+	case r.amnesia != nil:
+	case r.term != r.disk.saved.Term:
+	case !g.votes(g.self):
+	case len(g.conf.VotersOutgoing) > 0:
+	case g.forced:
+	case r.divergence.HasDiverged() || r.divergence.HoldsUpClients():
+	case r.isLeader && !r.hasAppliedTerm():
+	case r.changeIndex > r.log.Applied():
+	default:
+		return true
+	}
+	return false
+}
