@@ -18,6 +18,7 @@ import (
 	"sierradb/node/coordinator"
 	"sierradb/node/formation"
 	"sierradb/node/internal/archiver"
+	"sierradb/node/internal/idle"
 	"sierradb/node/internal/router"
 	"sierradb/node/internal/runner"
 	"sierradb/node/remote"
@@ -100,7 +101,7 @@ func (db *DB) join(ctx context.Context, files vfs.FS, o Options, startup *Startu
 	}
 	self := Self{
 		ID: d.options.ID, Node: o.Node, Nodes: max(o.Nodes, o.Node+1), Life: 1, Files: files, Maps: d.maps, Admit: db.admit,
-		Actors: []actor.ID{formation.ID(), event.Reporter, event.Planner, archiver.ID, router.CheckerID},
+		Actors: []actor.ID{formation.ID(), event.Reporter, event.Planner, archiver.ID, router.CheckerID, idle.HeartbeatsID},
 	}
 	self.WriteFile = func(name string, data []byte) error { return d.store.WriteFile(name, data) }
 	settings := formation.Settings{

@@ -214,6 +214,9 @@ func (n *Node) addActors(gateways []*gateway.Gateway) {
 	host.Add(upkeep.TransferPacerID, &upkeep.Pacer{Rate: o.TransferRate, Most: upkeep.TransfersMax})
 	host.Add(upkeep.ScrubPacerID, &upkeep.Pacer{Rate: upkeep.ScrubRate, Most: 1})
 	host.Add(router.CheckerID, router.NewChecker(o.Buckets, idle.NewPoll(n.table, uint32(n.store.Node()))))
+	if open {
+		host.Add(idle.HeartbeatsID, idle.NewHeartbeats(n.table, uint32(n.store.Node()), max(o.Loops, 1)))
+	}
 	n.policy.Set(n.firstPolicy())
 	host.Add(event.Reporter, newReporter(n))
 	if o.Archive != nil {

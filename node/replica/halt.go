@@ -45,7 +45,7 @@ func (r *Replica) halt(env *actor.Env, why error) {
 // end gives up all appends, and tells the others.
 func (r *Replica) end(env *actor.Env, why error) {
 	r.halted = why.Error()
-	r.publishRow() // the gateway may drop the replica before the turn ends
+	r.sleeper.Publish(r.row()) // the gateway may drop the replica before the turn ends
 	// Not wrapped: what the disk said must not make "unknown" a "not done".
 	unknown := fmt.Errorf("bucket %d: %w: %v", r.o.Bucket, event.ErrTimeout, why)
 	r.dropForwarded()

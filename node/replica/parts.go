@@ -6,6 +6,7 @@ import (
 	"sierradb/core/actor"
 	"sierradb/core/deletion"
 	"sierradb/core/event"
+	"sierradb/node/internal/idle"
 	"sierradb/node/internal/upkeep"
 	"sierradb/node/replica/internal/divergence"
 	"sierradb/node/replica/internal/leadership"
@@ -21,6 +22,7 @@ import (
 func (r *Replica) makeParts() {
 	h, o := host{r}, &r.o
 	r.leadership = leadership.New(leadershipFacts{h}, o.LeaderTimeout, r.lastIndex == 0 && r.term == 0)
+	r.sleeper = idle.NewSleeper(o.Table, o.Bucket, sleepHost{h})
 	r.upkeep = upkeep.NewPlanner(r.log, upkeepHost{h}, upkeep.Options{
 		Bucket: o.Bucket, Patience: o.patience(), ScrubEvery: o.ScrubEvery,
 	})

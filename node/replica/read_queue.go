@@ -43,6 +43,8 @@ func (q *readQueue) addKnown(r request, index uint64, asked int64) {
 
 func (q *readQueue) hasPending() bool { return len(q.pending) > 0 }
 
+func (q *readQueue) isEmpty() bool { return len(q.pending)+len(q.batches) == 0 }
+
 func (q *readQueue) dropPending() {
 	clear(q.pending)
 	q.pending = q.pending[:0]

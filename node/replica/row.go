@@ -12,32 +12,24 @@ import (
 // PollOutcome is observed when other nodes have answered the poll of a checker.
 type PollOutcome = idle.Outcome
 
-// ownRow is what the replica has put into the table.
-type ownRow struct {
-	idle.Row
-	voters *idle.Voters
-	conf   *pb.ConfState // that voters were made of
+// rowVoters keeps the voters of the replica's row until the members change.
+type rowVoters struct {
+	*idle.Voters
+	conf *pb.ConfState // that they were made of
 }
 
-// publishRow brings the table up to date. It must follow the last change of a turn.
-func (r *Replica) publishRow() {
-	if row := r.row(); row != r.published.Row {
-		r.published.Row = row
-		r.o.Table.Publish(r.o.Bucket, row)
-	}
-}
-
+// row returns the replica's row. It has to be published after the last change of a turn.
 func (r *Replica) row() idle.Row {
 	if r.o.Table == nil || !r.mayVouch() {
 		return idle.Row{}
 	}
-	if p := &r.published; p.conf != r.group.conf {
+	if p := &r.rowVoters; p.conf != r.group.conf {
 		p.conf = r.group.conf
-		p.voters = r.o.Table.Voters(r.group.list(p.conf.Voters))
+		p.Voters = r.o.Table.Voters(r.group.list(p.conf.Voters))
 	}
 	return idle.Row{
 		Term: r.term, Replica: r.group.self, Leader: r.leader, Commit: r.disk.commit, Applied: r.log.Applied(),
-		Voters: r.published.voters, Feed: r.feed,
+		Voters: r.rowVoters.Voters, Feed: r.feed,
 	}
 }
 

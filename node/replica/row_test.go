@@ -17,7 +17,8 @@ func (c *cluster) rowOf(node int) string {
 	r := c.nodes[node].replica
 	if r.o.Table == nil {
 		r.o.Table = idle.NewTable(1)
-		r.publishRow()
+		r.sleeper = idle.NewSleeper(r.o.Table, 0, sleepHost{host{r}})
+		r.sleeper.Publish(r.row())
 	}
 	row := r.o.Table.Row(0)
 	if row.Term == 0 {

@@ -7,7 +7,6 @@ import (
 	"sierradb/core/deletion"
 	"sierradb/core/event"
 	"sierradb/core/placement"
-	"sierradb/core/route"
 	"sierradb/core/segment"
 )
 
@@ -97,10 +96,8 @@ func (r *Replica) State(now actor.Instant) event.BucketState {
 	case !r.group.alone() && isLeaderless:
 		s.Err = fmt.Errorf("bucket %d: %w", r.o.Bucket, ErrLeaderless)
 	}
-	for p := range event.PartitionID(r.o.Partitions) {
-		if route.BucketOf(p, r.o.Buckets) != r.o.Bucket {
-			continue
-		}
+	for n := int(r.o.Bucket); n < r.o.Partitions; n += r.o.Buckets { // see route.BucketOf
+		p := event.PartitionID(n)
 		s.Events += uint64(r.log.NextSequence(p))
 		if corruption, _ := r.log.CorruptRange(p); corruption != nil {
 			s.Damaged++

@@ -12,8 +12,9 @@ const Tabling = 8
 
 // The first byte of such a message.
 const (
-	KindAskRows byte = iota + 1 // an AskRows
-	KindRows                    // a Rows that answers it
+	KindAskRows    byte = iota + 1 // an AskRows
+	KindRows                       // a Rows that answers it
+	KindHeartbeats                 // a Rows without a Number, for idle replicas
 )
 
 // AskRows asks a node for the state of its replicas of some buckets.

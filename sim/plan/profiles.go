@@ -7,7 +7,7 @@ import "sierradb/core/actor"
 var profiles = []Profile{
 	{
 		Name: "full-disk", Meaning: "disks fill up while clients delete, and compactions fail",
-		Shares: Shares{Single: 3, Cluster: 6},
+		Shares: Shares{Single: 3, Cluster: 5},
 		Knobs: "SweepAfter=200ms|3s DeletionMemory=0 Buckets=1|2 SegmentSize=4096|5000 PayloadMax=200|800 Workers=0 " +
 			"Depth=4 ThinkMax=100ms Sites=bucket/early-seal,replica/commit-unsaved Drill=full-disks",
 		Weights: "ETRIM=10 EERASE=10 EDELETED=6 EAPPEND=90",
@@ -142,18 +142,27 @@ var profiles = []Profile{
 	},
 	{
 		Name: "slow-disks", Meaning: "followers sync slowly and lose power; then a candidate's syncs hang",
-		Shares: Shares{Cluster: 6},
+		Shares: Shares{Cluster: 5},
 		Knobs:  "Buckets=2|4 SyncMax=20ms Depth=4 ThinkMax=100ms SweepAfter=0s Workers=0 Drill=term-won-twice",
 		Faults: []string{"unsynced-majority"},
 		Within: 3 * actor.Second,
 	},
 	{
 		Name: "corruption", Meaning: "the journal and segments of one node are corrupted; then those of two nodes",
-		Shares: Shares{Cluster: 8},
+		Shares: Shares{Cluster: 6},
 		Knobs: "Buckets=2|4 SweepAfter=3600s PlainSegments=0|0|1 ScrubEvery=0s|3s Workers=0 Depth=4 ThinkMax=100ms " +
 			"Sites=journal/crowded,replica/heal-in-pieces,bucket/save-inventory Drill=corruption",
 		Faults: []string{"journal-corruption", "segment-corruption"},
 		Within: 3 * actor.Second,
+	},
+	{
+		Name: "sleep", Meaning: "clients are so slow that replicas sleep, and faults strike then",
+		Shares: Shares{Cluster: 4, Spread: 3},
+		Knobs: "Buckets=4 Ordered=true ThinkMax=1s|3s Requests=16 Depth=1 Chain=0 ChainLag=0s Workers=0 " +
+			"Sites=idle/sleep-soon",
+		Weights: "EPSUB=30 EPREAD=30",
+		Faults:  []string{"pause", "link-cut", "link-clog", "leader-cut"},
+		Within:  20 * actor.Second,
 	},
 	{
 		Name: "divergence", Meaning: "replicas compare their logs often; then one of them gets another history",
@@ -165,7 +174,7 @@ var profiles = []Profile{
 	},
 	{
 		Name: "moves", Meaning: "replicas move back and forth between zones, slowly, and nodes stop or are demoted",
-		Shares: Shares{Spread: 25},
+		Shares: Shares{Spread: 23},
 		Knobs: "Buckets=4 Zones=|abc|aab Ordered=true NoTransfers=false|false|false|true SweepAfter=0s Workers=0 " +
 			"Sites=indexer/slow-transfer",
 		Faults: []string{
@@ -176,7 +185,7 @@ var profiles = []Profile{
 	},
 	{
 		Name: "remote-buckets", Meaning: "nodes misread for nodes without a replica; then a bucket loses its majority",
-		Shares:  Shares{Spread: 22},
+		Shares:  Shares{Spread: 21},
 		Knobs:   "Buckets=4 SweepAfter=0s Workers=0 Depth=4 ThinkMax=100ms Drill=lost-majority",
 		Faults:  []string{"remote-reads", "map-corruption"},
 		Excuses: []string{"loss accepted", "fork that the store does not know", "numbers reused after a loss"},

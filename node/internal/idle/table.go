@@ -1,13 +1,16 @@
 // Package idle keeps the cost of a node's idle buckets low.
 //
 // Each replica keeps its row of the node's [Table] current. A [Poll] gets the read indexes of many buckets from the
-// tables of other nodes, with one question to each node and no step of a replica (decision 0263).
+// tables of other nodes, with one question to each node and no step of a replica (decision 0263). A
+// [Sleeper] lets a replica without work do without its timer, while the node's [Heartbeats] stand in for it with one
+// message to each node (decision 0264).
 package idle
 
 import (
 	"cmp"
 	"slices"
 	"sync"
+	"sync/atomic"
 
 	"sierradb/core/event"
 	"sierradb/core/varint"
@@ -15,12 +18,17 @@ import (
 
 // Table has a row for each bucket. It is safe for concurrent use.
 type Table struct {
-	rows []sharedRow
+	rows  []sharedRow
+	ticks atomic.Int64 // of the node's Heartbeats
 }
 
 type sharedRow struct {
 	mu sync.Mutex
 	Row
+	heardAt  int64 // the last tick since which Heartbeats has heard all partners of the replica
+	isNudged bool  // a nudge is on its way to an idle replica
+	isInTurn bool  // an idle replica is taking steps
+	isSeen   bool  // that turn had begun before the last tick
 }
 
 // Row is the state of a replica at the end of its last turn. The effects of a turn follow its end, so nobody can know
@@ -32,6 +40,7 @@ type Row struct {
 	Applied         uint64 // the feed has answered the fetches that wait for these entries
 	Voters          *Voters
 	Feed            Feed
+	State           State
 }
 
 // Feed is what a [Poll] needs of the subscriptions to a bucket.
@@ -74,6 +83,8 @@ func (t *Table) Publish(b event.BucketID, row Row) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.Row = row
+	s.isInTurn, s.isSeen = false, false
+	s.isNudged = s.isNudged && row.State != Awake // a replica that has ended takes no nudge
 }
 
 // Row returns the row of a bucket, which may be one that the store does not have.
@@ -88,3 +99,56 @@ func (t *Table) Row(b event.BucketID) Row {
 }
 
 func (r *Row) leads() bool { return r.Leader == r.Replica }
+
+func (t *Table) beginTurn(b event.BucketID) {
+	s := &t.rows[b]
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.isInTurn = true
+}
+
+// watch is called once in each tick. An idle replica is late if a whole tick has not been enough for it to take its
+// nudge, or to end its turn.
+func (t *Table) watch(b event.BucketID) (row Row, heardAt int64, isLate bool) {
+	s := &t.rows[b]
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	isLate = s.isNudged || s.isSeen
+	s.isSeen = s.isInTurn
+	return s.Row, s.heardAt, isLate
+}
+
+// beginNudge reports whether a nudge may be sent, which is so if the replica is idle and has taken the last one.
+func (t *Table) beginNudge(b event.BucketID) bool {
+	s := &t.rows[b]
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.isNudged || s.State == Awake {
+		return false
+	}
+	s.isNudged = true
+	return true
+}
+
+// endNudge notes that the replica has taken its nudge. The turn that does so has had as long to end as the nudge.
+func (t *Table) endNudge(b event.BucketID) {
+	s := &t.rows[b]
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.isNudged = false
+	s.isSeen = s.isInTurn
+}
+
+func (t *Table) noteHeard(b event.BucketID, at int64) {
+	s := &t.rows[b]
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.heardAt = at
+}
+
+func (t *Table) heardAt(b event.BucketID) int64 {
+	s := &t.rows[b]
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.heardAt
+}

@@ -162,7 +162,11 @@ func (c *Client) thinkTime() actor.Instant {
 		c.pauseAt = c.made + c.Rand.Range(5, 60)
 		return actor.Instant(c.Rand.Uint64n(uint64(c.World.Knobs.IdleMax) + 1))
 	}
-	return actor.Instant(c.Rand.Uint64n(uint64(c.World.Knobs.ThinkMax)+1)) + actor.Microsecond
+	most := c.World.Knobs.ThinkMax
+	if c.World.Healed { // the later phases have time limits
+		most = min(most, 100*actor.Millisecond)
+	}
+	return actor.Instant(c.Rand.Uint64n(uint64(most)+1)) + actor.Microsecond
 }
 
 // next makes the next request.

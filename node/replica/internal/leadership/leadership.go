@@ -189,3 +189,17 @@ func (p *Policy) TickFollowing(waiting Requests) Decision {
 	p.leaderless = 0
 	return p.considerTakeover(waiting)
 }
+
+// IsSettled says whether the policy has nothing to do in the next ticks, as long as the leader and its followers hear
+// each other.
+func (p *Policy) IsSettled() bool {
+	st, t := p.facts.Status(), &p.takeover
+	if p.IsUnfit() || p.IsSlow() {
+		return false
+	}
+	if st.IsLeader {
+		preferred := p.facts.PreferredLeader()
+		return (preferred == st.Self || preferred == 0) && !p.facts.IsDemoted(st.Self)
+	}
+	return !p.Rests() && t.contacts == nil && t.appends.ticks+t.reads.ticks == 0 && !p.hearsComplaint()
+}

@@ -204,6 +204,16 @@ func (p *Policy) NoteAnswer(member uint64) {
 	s.answeredAt[member] = p.facts.Ticks()
 }
 
+// NoteAllAnswered notes that all voters were heard so many ticks ago, while this leader was asleep.
+func (p *Policy) NoteAllAnswered(ago int) {
+	st := p.facts.Status()
+	for _, voter := range st.Voters {
+		if at, ok := p.AnsweredAt(voter); ok && voter != st.Self {
+			p.succession.answeredAt[voter] = max(at, p.facts.Ticks()-ago)
+		}
+	}
+}
+
 // AnsweredAt returns the tick at which a member has last answered this replica as a leader.
 func (p *Policy) AnsweredAt(member uint64) (tick int, ok bool) {
 	tick, ok = p.succession.answeredAt[member]

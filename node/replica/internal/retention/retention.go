@@ -200,6 +200,12 @@ func (e *Enforcer) Tick(env *actor.Env, term uint64, isLeader bool) {
 	}
 }
 
+// HasWorkBefore says whether a retention policy is being applied, or is due before some time.
+func (e *Enforcer) HasWorkBefore(at actor.Instant) bool {
+	isDue := func(t task) bool { return t.at <= at && (t.own || !e.o.IsPaused) }
+	return e.sent != nil || slices.ContainsFunc(e.tasks, isDue)
+}
+
 // timeRecord returns the kind of the record about time that is due, "" if none is.
 func (e *Enforcer) timeRecord(now *timekeeping.Time) deletion.Kind {
 	isStale := now.Earliest-e.replica.LastCommitTime() > e.o.ClockJump/clockRecords

@@ -109,6 +109,9 @@ func NewKeeper(log Log, replica Replica, o Options) *Keeper {
 // NoteSet notes that a record has set the time of the bucket, in milliseconds since 1970.
 func (k *Keeper) NoteSet(now actor.Instant, stored int64) { k.expected = stored - millis(now) }
 
+// IsCounting says whether the keeper counts the ticks for which the clocks have disagreed.
+func (k *Keeper) IsCounting() bool { return k.disagreeTicks > 0 && k.disagreeTicks < disagreeTicksMax }
+
 // Shown returns the doubt that the operator was told of, and [event.BucketState.CommitsAhead].
 func (k *Keeper) Shown() (doubt event.ClockDoubt, ahead int64) { return k.shown, k.ahead }
 

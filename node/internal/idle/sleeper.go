@@ -1,0 +1,180 @@
+package idle
+
+import (
+	"sierradb/core/actor"
+	"sierradb/core/event"
+	"sierradb/node/internal/timing"
+)
+
+// State says who sends the heartbeats of a replica.
+type State uint8
+
+// The states. A leader becomes idle, its followers fall asleep when they hear that, and then the leader does.
+const (
+	Awake  State = iota // Raft sends and answers heartbeats
+	Idle                // a leader is also named in the messages of its node
+	Asleep              // the replica is only named there, and has no timer
+)
+
+// quietTicks is how long a replica has had no work before it becomes idle.
+const quietTicks = timing.RoundTripTicks
+
+// Replica is what a [Sleeper] needs of its replica.
+type Replica interface {
+	// IsSettled says whether the replica is healthy, and has nothing to do before some time.
+	IsSettled(until actor.Instant) bool
+	// AreFollowersCurrent says whether all followers of this leader answer, and have its whole log.
+	AreFollowersCurrent() bool
+	// AddTicks counts the timer ticks that the replica has slept through.
+	AddTicks(n int)
+	// Work does the periodic work of a timer tick, without Raft's part.
+	Work(env *actor.Env)
+	// Resume sets the replica's timer again. Its partners were last heard so many ticks ago.
+	Resume(env *actor.Env, silent int)
+	// SendHeartbeats lets a leader send Raft's heartbeats now.
+	SendHeartbeats()
+}
+
+// Sleeper is the part of a replica that writes its row, and that decides when it sleeps.
+type Sleeper struct {
+	table   *Table // nil: the replica has no row, and never sleeps
+	bucket  event.BucketID
+	replica Replica
+
+	row      Row // as the table has it
+	state    State
+	quiet    int  // ticks since the replica has had work
+	isInTurn bool // the table shows a turn that has not ended
+
+	// These are ticks of the node's Heartbeats.
+	heardAt   int64 // the last one in which the partners are known to have been heard
+	countedTo int64 // the last one that the replica has counted while asleep
+}
+
+// NewSleeper returns the sleeper of a replica that has just started.
+func NewSleeper(table *Table, bucket event.BucketID, replica Replica) *Sleeper {
+	return &Sleeper{table: table, bucket: bucket, replica: replica}
+}
+
+// State returns the state of the replica.
+func (s *Sleeper) State() State { return s.state }
+
+// IsUndisturbed says whether the replica is asleep, and has taken no step in this turn.
+func (s *Sleeper) IsUndisturbed() bool { return s.state == Asleep && !s.isInTurn && s.row.Term > 0 }
+
+// BeginStep is called before each step of the replica, because any step may hang.
+func (s *Sleeper) BeginStep() {
+	if s.state == Awake || s.isInTurn {
+		return
+	}
+	s.isInTurn = true
+	s.table.beginTurn(s.bucket)
+	if s.state == Asleep {
+		now := s.table.ticks.Load()
+		s.replica.AddTicks(int(now - s.countedTo))
+		s.countedTo = now
+	}
+}
+
+// EndTurn publishes the replica's row, and wakes a replica that has found work by itself.
+func (s *Sleeper) EndTurn(env *actor.Env, row Row) {
+	hasChanged := row.Term != s.row.Term || row.Commit != s.row.Commit
+	if s.state != Awake && (hasChanged || s.isInTurn && !s.replica.IsSettled(env.Now+WorkEvery)) {
+		env.Hooks.Sometimes("idle: a replica finds work")
+		s.Wake(env)
+	}
+	s.Publish(row)
+}
+
+// Publish brings the table up to date.
+func (s *Sleeper) Publish(row Row) {
+	if row.Term > 0 {
+		row.State = s.state
+	}
+	if s.table != nil && (row != s.row || s.isInTurn) {
+		s.row = row
+		s.isInTurn = false
+		s.table.Publish(s.bucket, row)
+	}
+}
+
+// Wake is called before the replica takes an event that brings work.
+func (s *Sleeper) Wake(env *actor.Env) {
+	wasAsleep := s.state == Asleep
+	s.state = Awake
+	s.quiet = 0
+	if wasAsleep {
+		s.heardAt = max(s.heardAt, s.table.heardAt(s.bucket))
+		s.replica.Resume(env, int(min(s.table.ticks.Load()-s.heardAt, silentTicks)))
+	}
+}
+
+// NoteHeartbeat notes one of Raft's own heartbeats, which a leader sends until it sleeps, and from when it wakes.
+func (s *Sleeper) NoteHeartbeat() {
+	if s.state == Asleep && !s.row.leads() {
+		s.heardAt = s.table.ticks.Load()
+	}
+}
+
+// TakeNudge takes a [Nudge].
+func (s *Sleeper) TakeNudge(env *actor.Env, why uint64) {
+	if s.table == nil {
+		return
+	}
+	s.table.endNudge(s.bucket)
+	switch wasAsleep := s.state == Asleep; {
+	case why == toWake && s.state != Awake:
+		s.Wake(env)
+		if wasAsleep {
+			s.replica.SendHeartbeats() // its timer has missed this tick
+		}
+	case why == toWork && wasAsleep:
+		env.Hooks.Sometimes("idle: periodic work while asleep")
+		s.replica.Work(env)
+	}
+}
+
+// BeginTick begins a tick of the replica's own timer. It reports whether the messages of their nodes have named all
+// partners since the last tick.
+func (s *Sleeper) BeginTick() (isHeard bool) {
+	if s.row.Term == 0 {
+		return false
+	}
+	before := s.heardAt
+	s.heardAt = max(before, s.table.heardAt(s.bucket))
+	return s.heardAt > before
+}
+
+// FallsAsleep ends that tick, and reports whether the replica does without its timer from now on.
+func (s *Sleeper) FallsAsleep(env *actor.Env, isHeard bool) bool {
+	s.quiet++
+	switch {
+	case s.row.Term == 0:
+		return false
+	case s.quiet < quietTicks && (s.quiet < silentTicks || !env.Hooks.Buggify("idle/sleep-soon")):
+		return false
+	case !s.row.leads() && !isHeard || !s.replica.IsSettled(env.Now+WorkEvery):
+		return false
+	case s.row.leads() && !(s.row.allSpeak(env) && s.replica.AreFollowersCurrent()):
+		return false
+	case !isHeard:
+		s.state = Idle
+		return false
+	}
+	if s.row.leads() {
+		env.Hooks.Sometimes("idle: a leader falls asleep")
+	}
+	s.state = Asleep
+	s.countedTo = s.table.ticks.Load()
+	return true
+}
+
+// allSpeak says whether the nodes of all voters know shared heartbeats.
+func (r *Row) allSpeak(env *actor.Env) bool {
+	for _, m := range r.Voters.members {
+		if !speaks(env, m.Node) {
+			return false
+		}
+	}
+	return true
+}

@@ -1,0 +1,153 @@
+package sim
+
+import (
+	"slices"
+	"testing"
+
+	"sierradb/core/actor"
+	"sierradb/core/event"
+	"sierradb/internal/heavy"
+	"sierradb/node/replica"
+	"sierradb/node/wire"
+	"sierradb/sim/internal/model"
+	"sierradb/sim/internal/world"
+	"sierradb/sim/mutants"
+)
+
+// Scenes in which faults strike while all buckets are asleep.
+
+// suspectMax is when a follower suspects a silent leader at the latest, with the delays of a healthy cluster.
+const suspectMax = replica.DefaultLeaderTimeout + world.ReplicaTick + 80*ms
+
+var idleScenes = []struct {
+	name  string
+	nodes int
+	finds []string // planted bugs
+	play  func(s *stage)
+}{
+	{"the leader's node hangs", 3, []string{"sleep-hides-silence", "silent-ticks-dropped"}, hangIdleLeader},
+	{"the leader's node hangs among five", 5, nil, hangIdleLeader},
+	{"the leader's event loop hangs", 3, []string{"late-replica-named", "loops-not-probed"}, func(s *stage) {
+		for range 2 { // each replica is also nudged for its periodic work
+			s.fallAsleep(0)
+			old := s.LeaderOf(1)
+			old.StalledUntil = s.Sched.Now() + 3*actor.Second
+			for b := range event.BucketID(s.Knobs.Buckets) {
+				old.Process.Occupy(replica.ID(b), 3*actor.Second)
+			}
+			s.expectFailover(old, suspectMax+world.ReplicaTick)
+			s.Pass(20*actor.Second + 500*ms)
+		}
+	}},
+	{"the leader hears nobody", 3, []string{"leader-sleeps-unheard"}, func(s *stage) {
+		s.fallAsleep(0)
+		old := s.LeaderOf(1)
+		for n := 1; n <= 2; n++ {
+			s.Net.Cut(s.NextMember(old, n).Index, old.Index, s.Sched.Now()+world.ForGood)
+		}
+		s.Pass(4 * actor.Second)
+		s.expect(s.LeaderOf(1) != old, "it still leads")
+	}},
+	{"distant replicas wake by turns", 3, []string{"awake-follower-hears-nothing"}, func(s *stage) {
+		before := s.fallAsleep(replica.RoundTripMax)
+		suspected := s.Counters[suspicions]
+		for _, m := range s.Machines {
+			s.expect(s.answer(s.append(m, 1)) == "", "node %d takes no append", m.Index)
+			s.until("all replicas sleep", s.allSleep)
+		}
+		s.expect(s.Counters[suspicions] == suspected, "a follower has suspected its leader")
+		s.expectElections(before, 0, 0)
+	}},
+	{"nothing happens", 3, nil, func(s *stage) {
+		before := s.fallAsleep(0)
+		woken := s.Counters["mark idle: a partner is silent"]
+		s.Pass(30 * actor.Second)
+		s.expect(s.allSleep() && s.Counters["mark idle: a partner is silent"] == woken, "a replica has woken")
+		s.expectElections(before, 0, 0)
+	}},
+}
+
+const suspicions = "mark replica: silent leader suspected"
+
+func hangIdleLeader(s *stage) {
+	s.fallAsleep(0)
+	old := s.LeaderOf(1)
+	old.Pause(s.Sched.Now() + 3*actor.Second)
+	s.expectFailover(old, suspectMax)
+}
+
+// fallAsleep is beginFailover for a cluster whose replicas all sleep.
+func (s *stage) fallAsleep(roundTrip actor.Instant) (leaders int) {
+	leaders = s.beginFailover(0)
+	for step := actor.Instant(1); step <= 10 && roundTrip > 0; step++ { // a sudden delay would be a silence
+		for _, m := range s.Machines {
+			m.EachLink(func(from, to int) { s.Net.Slow(from, to, s.Sched.Now()+world.ForGood, roundTrip*step/20) })
+		}
+		s.Pass(actor.Second)
+	}
+	s.until("all replicas sleep", s.allSleep)
+	return leaders
+}
+
+func (s *stage) allSleep() bool {
+	for b := range event.BucketID(s.Knobs.Buckets) {
+		isAwake := func(m *world.Machine) bool { return !world.ReplicaAt(m.Process, replica.ID(b)).IsAsleep() }
+		if slices.ContainsFunc(s.Machines, isAwake) {
+			return false
+		}
+	}
+	return true
+}
+
+// expectFailover sends no request, which would wake the followers.
+func (s *stage) expectFailover(old *world.Machine, suspectedAfter actor.Instant) {
+	began, suspected := s.Sched.Now(), s.Counters[suspicions]
+	s.RunUntil(began+suspectedAfter, func() bool { return s.Counters[suspicions] > suspected })
+	s.expect(s.Counters[suspicions] > suspected, "no leader is suspected after %s", model.Seconds(suspectedAfter))
+	s.RunUntil(began+failoverMax+suspectedAfter-suspectMax, func() bool { return s.LeaderOf(1) != old })
+	s.expect(s.LeaderOf(1) != old, "bucket 1 has no new leader after %s", model.Seconds(s.Sched.Now()-began))
+}
+
+func TestCluster_Idle(t *testing.T) {
+	heavy.Skip(t)
+	for _, scene := range idleScenes {
+		t.Run(scene.name, func(t *testing.T) {
+			for seed := range uint64(2) {
+				if v := playIdleScene(t, seed, scene.nodes, scene.play); v != nil {
+					t.Errorf("seed %d: %v", seed, v)
+				}
+			}
+		})
+	}
+}
+
+// playIdleScene skips a seed whose nodes run older programs, which never sleep.
+func playIdleScene(t *testing.T, seed uint64, nodes int, play func(*stage)) *model.Violation {
+	setting := setting{nodes: nodes, noCopies: true}
+	for ; ; seed += 2 {
+		isOld := false
+		v := playScene(t, seed, setting, func(s *stage) {
+			isOld = slices.ContainsFunc(s.Machines, func(m *world.Machine) bool { return m.Process.Speaks < wire.Tabling })
+			s.ended = isOld
+			if !isOld {
+				play(s)
+			}
+		})
+		if !isOld {
+			return v
+		}
+	}
+}
+
+func TestCluster_IdleFindsBugs(t *testing.T) {
+	for _, scene := range idleScenes {
+		for _, bug := range scene.finds {
+			t.Run(bug, func(t *testing.T) {
+				mutants.Plant(t, bug)
+				if playIdleScene(t, 0, scene.nodes, scene.play) == nil {
+					t.Errorf("the scene %q does not find it", scene.name)
+				}
+			})
+		}
+	}
+}
