@@ -110,6 +110,9 @@ func (r *Router) dropKept(env *actor.Env) {
 		env.Hooks.Sometimes("page: kept cursors given up")
 		r.release(env, sub)
 	}
+	if r.reached.isIdle {
+		r.reached = reached{}
+	}
 }
 
 // continuePage opens the subscription of a page with the kept cursors. The replicas that don't show by themselves that

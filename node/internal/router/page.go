@@ -43,6 +43,7 @@ type reached struct {
 	places  []event.Place
 	next    []uint64 // by source; it may stand before events that the filter has skipped
 	filter  uint32   // the digest of the filter
+	isIdle  bool     // [Router.Idle] has left it for the kept cursors
 }
 
 // isBefore says whether a request goes on where the last page has ended, with the same partitions and

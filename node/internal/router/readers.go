@@ -23,6 +23,9 @@ const (
 	setBytes = 1 << 20
 	// spanMin is how many bytes each of them may read at once, however many they are.
 	spanMin = 4 << 10
+	// setKeptMax is how many bytes of buffers a set may have to be kept for reuse. Merges of few buckets leave large
+	// buffers with the readers of those buckets.
+	setKeptMax = 32 << 20
 	// setsMax is how many sets are kept for reuse.
 	setsMax = 4
 	// ownBufferMax is the largest buffer that the cursor of a session keeps. It is in the price of a connection.
@@ -41,6 +44,7 @@ type readerSet struct {
 	readers [setReaders]*reader // by bucket, modulo their number; nil until one is needed
 	used    []*reader
 	keys    *segment.KeyCache
+	bytes   int // of the buffers of the readers that are not in use
 }
 
 // at returns the reader for a bucket.
@@ -52,6 +56,7 @@ func (s *readerSet) at(b event.BucketID) *reader {
 	}
 	if h.of == nil {
 		s.used = append(s.used, h)
+		s.bytes -= cap(h.Buffer())
 	}
 	return h
 }
@@ -71,11 +76,12 @@ func (p *Readers) borrow() *readerSet {
 func (p *Readers) giveBack(s *readerSet) {
 	for _, h := range s.used {
 		h.reset()
+		s.bytes += cap(h.Buffer())
 	}
 	s.used = s.used[:0]
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if len(p.free) < setsMax {
+	if len(p.free) < setsMax && s.bytes <= setKeptMax {
 		p.free = append(p.free, s)
 	}
 }

@@ -90,7 +90,8 @@ func (r *Router) Bucket(p event.PartitionID) event.BucketID {
 func (r *Router) Idle() {
 	r.cursor = segment.Cursor{BeforeLarge: r.cursor.BeforeLarge}
 	r.spareQueries = nil
-	if r.kept.sub == nil {
+	r.reached.isIdle = true
+	if r.kept.sub == nil { // else it goes with the cursors
 		r.reached = reached{}
 	}
 }
