@@ -113,6 +113,7 @@ func appendPlainPlace(b []byte, at event.Place) []byte {
 func (s *Session) positionText(p *event.Position) []byte {
 	if s.positions == nil {
 		s.positions = new(positionEncoder)
+		s.busy = true
 	}
 	return s.positions.encode(p)
 }

@@ -17,7 +17,7 @@ func TestPage_KeptCursors(t *testing.T) {
 	add := func(stream int) string {
 		return textOf(writer.do("EAPPEND", "s"+strconv.Itoa(stream), "Happened", "PAYLOAD", "secret"), "event_id")
 	}
-	from := "0"
+	from, kept := "0", 0
 	expect := func(id, payload string) {
 		t.Helper()
 		page := reader.do("EPREAD", "*", "FROM", from, "COUNT", "1")
@@ -26,6 +26,9 @@ func TestPage_KeptCursors(t *testing.T) {
 		if len(events.Elems) != 1 || textOf(events.Elems[0], "event_id") != id ||
 			textOf(events.Elems[0], "payload") != payload {
 			t.Fatalf("the page is %s, want the event %s with the payload %q", page.String(), id, payload)
+		}
+		if watches(db) > 0 {
+			kept++
 		}
 	}
 	var ids []string
@@ -44,6 +47,9 @@ func TestPage_KeptCursors(t *testing.T) {
 		first, second := add(stream), add(stream+1)
 		expect(first, "secret")
 		expect(second, "secret")
+	}
+	if kept == 0 {
+		t.Error("no page has kept its cursors")
 	}
 	for watches(db) > 0 { // until the idle connection has given up its cursors
 		runtime.Gosched()
