@@ -3,6 +3,7 @@ package replica
 import (
 	pb "go.etcd.io/raft/v3/raftpb"
 
+	"sierradb/core/placement"
 	"sierradb/node/internal/idle"
 )
 
@@ -46,11 +47,23 @@ func (r *Replica) mayVouch() bool {
 	case !g.votes(g.self):
 	case len(g.conf.VotersOutgoing) > 0:
 	case g.forced:
+	case r.hasRemovedVoter():
 	case r.divergence.HasDiverged() || r.divergence.HoldsUpClients():
 	case r.isLeader && !r.hasAppliedTerm():
 	case r.changeIndex > r.log.Applied():
 	default:
 		return true
+	}
+	return false
+}
+
+// hasRemovedVoter says whether a voter is on a node that the map has removed. Such a node may live on in a history that
+// the others have given up, so its rows must count as little as its messages to Raft.
+func (r *Replica) hasRemovedVoter() bool {
+	for _, id := range r.group.conf.Voters {
+		if node, ok := r.group.nodeOf(id); ok && r.o.Map.State(int(node)) == placement.Removed {
+			return true
+		}
 	}
 	return false
 }

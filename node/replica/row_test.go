@@ -7,6 +7,7 @@ import (
 
 	"sierradb/core/actor"
 	"sierradb/core/event"
+	"sierradb/core/placement"
 	"sierradb/node/internal/idle"
 )
 
@@ -51,6 +52,9 @@ var rowScripts = []messageScript{
 		r.changeIndex = r.lastIndex + 1
 	})},
 	{"a row in a forced recovery", "row-while-forced", noRow, rowAfter(0, func(r *Replica) { r.group.forced = true })},
+	{"a row beside a removed node", "row-beside-removed-node", noRow, rowAfter(1, func(r *Replica) {
+		r.o.Map = &placement.Map{Nodes: []placement.Node{{State: placement.Removed}}}
+	})},
 	{"a row after a divergence", "row-of-diverged", noRow, rowAfter(0, func(r *Replica) {
 		r.log.(*fakeLog).divergence.Entry = 1
 		r.makeParts()

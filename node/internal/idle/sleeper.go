@@ -59,8 +59,10 @@ func NewSleeper(table *Table, bucket event.BucketID, replica Replica) *Sleeper {
 // State returns the state of the replica.
 func (s *Sleeper) State() State { return s.state }
 
-// IsUndisturbed says whether the replica is asleep, and has taken no step in this turn.
-func (s *Sleeper) IsUndisturbed() bool { return s.state == Asleep && !s.isInTurn && s.row.Term > 0 }
+// IsUndisturbed says whether the replica was asleep before this turn, and has taken no step in it.
+func (s *Sleeper) IsUndisturbed() bool {
+	return s.state == Asleep && s.row.State == Asleep && !s.isInTurn
+}
 
 // BeginStep is called before each step of the replica, because any step may hang.
 func (s *Sleeper) BeginStep() {
@@ -156,6 +158,7 @@ func (s *Sleeper) FallsAsleep(env *actor.Env, isHeard bool) bool {
 	case !s.row.leads() && !isHeard || !s.replica.IsSettled(env.Now+WorkEvery):
 		return false
 	case s.row.leads() && !(s.row.allSpeak(env) && s.replica.AreFollowersCurrent()):
+		s.state = Awake
 		return false
 	case !isHeard:
 		s.state = Idle

@@ -29,9 +29,12 @@ func (r *testReplica) Resume(_ *actor.Env, silent int) { r.silent = silent }
 func (r *testReplica) SendHeartbeats()                 { r.sent++ }
 
 func (r *testReplica) turn(env *actor.Env, step func()) {
-	if !r.isHanging {
-		r.BeginStep()
-		step()
+	if r.isHanging {
+		return
+	}
+	r.BeginStep()
+	step()
+	if !r.IsUndisturbed() {
 		r.EndTurn(env, r.row)
 	}
 }
@@ -151,6 +154,21 @@ var sleepScripts = []script{
 		s.replicas[0][1].BeginStep()
 		s.replicas[0][1].isHanging = true
 		return s.pass(1 + silentTicks).states()
+	}},
+	{"the leader hangs as soon as it is named", "sleep-unpublished", "idle awake awake", func() string {
+		s := newSleepStage()
+		leader := s.replicas[0][1]
+		for leader.State() == Awake {
+			s.pass(1)
+		}
+		leader.isHanging = true
+		return s.pass(2 * workTicks).states()
+	}},
+	{"a follower of an idle leader falls behind", "", "awake awake awake", func() string {
+		s := newSleepStage()
+		s.replicas[1][1].isBusy = true
+		s.pass(2 * quietTicks).replicas[0][1].isLagging = true
+		return s.pass(2 * quietTicks).states()
 	}},
 	{"a step leaves work behind", "work-does-not-wake", "asleep awake asleep", func() string {
 		s := asleepStage()

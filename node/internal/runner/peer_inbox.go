@@ -41,7 +41,12 @@ func mailCost(ev *actor.Event) int64 {
 // hasRoomFor reports whether an event may be put into the actor's mailbox.
 func (w *worker) hasRoomFor(ev *actor.Event) bool {
 	m, cost := &w.runner.mail, mailCost(ev)
-	return cost == 0 || m.bytes.Load() < m.limit || cost <= smallMessage && w.small.Load() < mailFree
+	return cost == 0 || m.bytes.Load() < m.limit || w.isSmall(cost) && w.small.Load() < mailFree
+}
+
+// isSmall reports whether a message may pass the limit. One for a checker replaces the small ones of many buckets.
+func (w *worker) isSmall(cost int64) bool {
+	return cost <= smallMessage || w.env.Self.Role == actor.Checker && cost <= mailFree
 }
 
 // countMail counts an event that is put into the mailbox. The caller holds w.mu.
@@ -52,7 +57,7 @@ func (w *worker) countMail(ev *actor.Event) {
 	}
 	w.received += cost
 	w.runner.mail.bytes.Add(cost)
-	if cost <= smallMessage {
+	if w.isSmall(cost) {
 		w.small.Add(cost)
 	}
 }

@@ -59,6 +59,11 @@ func TestPeerInbox_BoundsMemory(t *testing.T) {
 			if heartbeats < 400 || heartbeats > 900 { // the actor may have taken one batch of them
 				t.Errorf("%d heartbeats wait for the actor that hangs, want about 410", heartbeats)
 			}
+			checker := actor.ID{Role: actor.Checker, N: 1}
+			r.Add(checker, stepper(func(*actor.Env, *actor.Event) {}))
+			if !inbox.TryPost(checker, message(8<<10)) {
+				t.Error("the heartbeats of many idle buckets wait for an actor that hangs")
+			}
 			inbox.Post(replicaID(1), message(32))
 			<-heard
 			inbox.Post(replicaID(0), actor.Event{Kind: actor.PeerLost}) // only messages wait

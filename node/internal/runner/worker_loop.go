@@ -46,8 +46,10 @@ func (w *worker) isSlowFor(home *loop.Loop) bool {
 // home returns the loop that runs an actor which takes part in replication, or nil. It is that of the actor's bucket.
 func (w *worker) home() *loop.Loop {
 	switch self := w.env.Self; self.Role {
-	case actor.Replica, actor.Coordinator, actor.Journal, actor.Checker:
+	case actor.Replica, actor.Coordinator, actor.Journal:
 		return w.runner.loops.home(self.N)
+	case actor.Checker: // on the loop that delivers all ticks, so that no other loop can stop the node's heartbeats
+		return w.runner.loops.home(0)
 	}
 	return nil
 }
