@@ -183,7 +183,7 @@ func (n *Node) addActors(gateways []*gateway.Gateway) {
 	host, o := n.host, &n.o
 	n.store.DeletionMemory().SetLimit(o.MemoryDeletions)
 	n.store.Backlog().SetRate(o.SweepRate)
-	open := o.Joinable || n.nodes() > 1 || n.maps.Get() != nil
+	open := !n.isClosed()
 	host.Add(event.Planner, planner.New(planner.Options{
 		Node: o.Node, Buckets: o.Buckets, Founders: len(n.store.Members()), Factor: o.Factor, Closed: !open,
 		MapMax: replica.MapMax(bucket.DataMax(n.store.SegmentSize())), Disk: n.store, Current: n.maps,
@@ -278,8 +278,11 @@ func (n *Node) replicaOptions(id event.BucketID) replica.Options {
 		ClockJump: actor.Instant(n.o.ClockJump), Clocks: &n.clocks, DeletionMemory: n.store.DeletionMemory(),
 		Members: n.store.Members(), RestoredAt: n.store.RestoredAt(), Nodes: n.nodes(),
 		Node: uint32(n.store.Node()), Life: n.store.Life(), Map: n.maps.Get(), FilesOf: n.dialFiles,
-		Archived: n.o.Archive != nil, QueueMemory: n.queues[id], Table: n.table}
+		Archived: n.o.Archive != nil, QueueMemory: n.queues[id], Table: n.table, Closed: n.isClosed()}
 }
+
+// isClosed reports whether the node is a single server, which no other node can join before the next start.
+func (n *Node) isClosed() bool { return !n.o.Joinable && n.nodes() == 1 && n.maps.Get() == nil }
 
 func (n *Node) routerOptions(version string) router.Options {
 	o := &n.o

@@ -178,8 +178,10 @@ func (r *Replica) writeEntries(env *actor.Env, batch []*pb.Message) (needsBarrie
 	if err != nil {
 		return false, fmt.Errorf("write entries: %w", err)
 	}
-	for _, m := range batch {
-		r.storage.append(m.GetEntries())
+	if !r.direct.isOn {
+		for _, m := range batch {
+			r.storage.append(m.GetEntries())
+		}
 	}
 	d.written = r.log.LastIndex()
 	return true, nil
@@ -311,6 +313,9 @@ func (r *Replica) entriesSynced(env *actor.Env, synced uint64) {
 	d.synced = max(d.synced, synced)
 	r.endAmnesiaIfCaughtUp(env)
 	r.sendHeld(env)
+	if r.direct.isOn {
+		r.commitDirectly()
+	}
 	for _, m := range d.syncing {
 		for _, resp := range m.GetResponses() {
 			if resp.GetTo() == r.group.self {

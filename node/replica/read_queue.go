@@ -65,6 +65,14 @@ func (q *readQueue) nextAttempt(nonce uint64, now int) []byte {
 	return binary.BigEndian.AppendUint64(binary.BigEndian.AppendUint64(nil, nonce), q.attempt)
 }
 
+// answerAtOnce takes the place of an attempt: it gives a read index to the batch that has just begun.
+func (q *readQueue) answerAtOnce(index uint64) {
+	q.attempt++
+	last := &q.batches[len(q.batches)-1]
+	last.known = true
+	last.index = index
+}
+
 // oldestAttempt returns the first attempt that somebody still waits for, 0 if there is none.
 func (q *readQueue) oldestAttempt() uint64 {
 	for i := range q.batches {

@@ -30,7 +30,7 @@ var asker = actor.ID{Role: actor.Session, N: 1}
 func newBench(t *testing.T, queue int64) *bench {
 	t.Helper()
 	b := &bench{t: t, log: newFakeLog()}
-	r, err := New(b.log, Options{Bucket: 0, Partitions: 4, QueueBytes: queue, Timeout: actor.Second})
+	r, err := New(b.log, Options{Bucket: 0, Partitions: 4, QueueBytes: queue, Timeout: actor.Second, Closed: true})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -144,6 +144,7 @@ func TestAppend_BatchGathersWhileBarrierIsInFlight(t *testing.T) {
 
 func TestApply_GoesOnInTheNextTurn(t *testing.T) {
 	b := newBench(t, 1<<20)
+	b.r.o.Closed = false // the replica stays with Raft
 	b.log.applyReads = turnApplyReads / 2
 	var appends []actor.Event
 	for range 5 {
