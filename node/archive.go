@@ -25,7 +25,7 @@ func (n *Node) newArchiver(tune func(*archive.Options)) *archiver.Archiver {
 			// A piece is in memory up to three times, and a quarter of the memory is for the records of a purge.
 			PieceBytes: min(archive.PieceBytes, memory/4), Memory: memory,
 		},
-		Store: o.Archive, Peers: n.otherNodes, Format: store.Format,
+		Store: o.Archive, Peers: n.otherNodes, Format: store.Format, Table: n.table,
 	}
 	if tune != nil {
 		tune(&options.Options)

@@ -113,7 +113,7 @@ func TestCluster_Idle(t *testing.T) {
 	for _, scene := range idleScenes {
 		t.Run(scene.name, func(t *testing.T) {
 			for seed := range uint64(2) {
-				if v := playIdleScene(t, seed, scene.nodes, scene.play); v != nil {
+				if v := playIdleScene(t, seed, setting{nodes: scene.nodes}, scene.play); v != nil {
 					t.Errorf("seed %d: %v", seed, v)
 				}
 			}
@@ -121,9 +121,42 @@ func TestCluster_Idle(t *testing.T) {
 	}
 }
 
+// The archive goes on while its visits wake no replica.
+func TestCluster_IdleWithArchive(t *testing.T) {
+	heavy.Skip(t)
+	const visits = "mark idle: the archiver visits an idle leader"
+	played := 0
+	play := func(s *stage) {
+		if !s.Archive.CanWork() { // the store has an older format
+			s.ended = true
+			return
+		}
+		played++
+		s.fallAsleep(0)
+		s.Pass(30 * actor.Second) // new shippers list their pieces
+		s.until("all replicas sleep", s.allSleep)
+		visited := s.Counters[visits]
+		s.RunUntil(s.Sched.Now()+20*actor.Second, func() bool { return !s.allSleep() })
+		s.expect(s.allSleep(), "a replica has woken")
+		visited = s.Counters[visits] - visited
+		s.expect(visited >= 4*uint64(s.Knobs.Buckets), "the idle buckets have had only %d visits", visited)
+
+		s.expect(s.answer(s.append(s.Machines[0], 1)) == "", "the append has failed")
+		s.Archive.AwaitPoint()
+	}
+	for seed := range uint64(10) {
+		if v := playIdleScene(t, seed, setting{nodes: 3, archiveInterval: 4 * actor.Second}, play); v != nil {
+			t.Errorf("seed %d: %v", seed, v)
+		}
+	}
+	if played == 0 {
+		t.Error("no seed has a store that can keep an archive")
+	}
+}
+
 // playIdleScene skips a seed whose nodes run older programs, which never sleep.
-func playIdleScene(t *testing.T, seed uint64, nodes int, play func(*stage)) *model.Violation {
-	setting := setting{nodes: nodes, noCopies: true}
+func playIdleScene(t *testing.T, seed uint64, setting setting, play func(*stage)) *model.Violation {
+	setting.noCopies = true
 	for ; ; seed += 2 {
 		isOld := false
 		v := playScene(t, seed, setting, func(s *stage) {
@@ -144,7 +177,7 @@ func TestCluster_IdleFindsBugs(t *testing.T) {
 		for _, bug := range scene.finds {
 			t.Run(bug, func(t *testing.T) {
 				mutants.Plant(t, bug)
-				if playIdleScene(t, 0, scene.nodes, scene.play) == nil {
+				if playIdleScene(t, 0, setting{nodes: scene.nodes}, scene.play) == nil {
 					t.Errorf("the scene %q does not find it", scene.name)
 				}
 			})

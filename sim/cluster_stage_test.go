@@ -23,6 +23,7 @@ type setting struct {
 	nodes, founders, replicas int
 	timeout                   actor.Instant // of appends; 0: 10 s
 	noCopies                  bool          // no message arrives twice
+	archiveInterval           actor.Instant // 0: no archive
 }
 
 // stage is a world in which only the scene acts.
@@ -34,6 +35,11 @@ type stage struct {
 
 func newStage(t *testing.T, seed uint64, s setting) *stage {
 	p := NewSpreadPlan(seed, s.nodes, s.replicas)
+	if s.archiveInterval > 0 {
+		p.AddArchive(true)
+		p.Knobs.ArchiveInterval = s.archiveInterval
+		p.Knobs.ScrubEvery = 3600 * actor.Second // a scrub would wake the replicas
+	}
 	p.Mode, p.Faults, p.Script = "swarm", nil, []plan.Request{}
 	k := &p.Knobs
 	k.Buckets, k.Partitions, k.SegmentSize, k.AppendTimeout = 3, 3, 16<<10, cmp.Or(s.timeout, 10*actor.Second)

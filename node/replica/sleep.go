@@ -20,6 +20,9 @@ func bringsWork(ev *actor.Event) bool {
 		return ev.Token != tickToken
 	case idle.Nudge, feed.FetchRequest, feed.Unsubscribe, feed.SessionClosed:
 		return false
+	case LookupRequest: // a visit that brings its read index sends no message, and proposes nothing
+		l := ev.Body.(*Lookup)
+		return l.Kind != AtLeader || l.Index == 0
 	case actor.Received:
 		body, _ := ev.Body.([]byte)
 		if len(body) == 0 {

@@ -10,9 +10,9 @@ import (
 // Tabling is the version that brought the messages of this file, each of which speaks of many buckets.
 const Tabling = 8
 
-// The first byte of such a message.
+// The first byte of such a message. The archiver polls, too, and its own messages begin with 1 and 2.
 const (
-	KindAskRows    byte = iota + 1 // an AskRows
+	KindAskRows    byte = iota + 3 // an AskRows
 	KindRows                       // a Rows that answers it
 	KindHeartbeats                 // a Rows without a Number, for idle replicas
 )

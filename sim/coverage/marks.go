@@ -113,6 +113,7 @@ var marks = []Mark{
 	{Name: "idle: a replica is late", Meaning: "an idle replica took no step for a tick, and all others were woken",
 		Test: "TestSleeper_Scripts"},
 	{Name: "idle: periodic work while asleep", Meaning: "a replica without a timer was nudged to do its work"},
+	{Name: "idle: the archiver visits an idle leader", Meaning: "a visit brought its read index, and woke no replica"},
 	{Name: "poll: a node is late", Meaning: "a checker got no answer in time, and asked the replica instead"},
 	{Name: "poll: read index among five voters", Meaning: "the tables of three nodes confirmed a read index"},
 	{Name: "poll: read index without a step", Meaning: "a checker found a bucket current by the tables alone"},

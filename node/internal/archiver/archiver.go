@@ -11,6 +11,7 @@ import (
 	"sierradb/core/event"
 	"sierradb/core/segment"
 	"sierradb/internal/archive"
+	"sierradb/node/internal/idle"
 	"sierradb/node/replica"
 	"sierradb/node/wire"
 )
@@ -47,6 +48,7 @@ type Options struct {
 	Store  archive.Store
 	Peers  func() []uint32            // the other nodes of the cluster
 	Format func() segment.StoreFormat // of the store
+	Table  *idle.Table
 }
 
 // Archiver is the actor.
@@ -55,6 +57,7 @@ type Archiver struct {
 	buckets []bucket
 	jobs    jobs
 	points  points
+	poll    *idle.Poll
 
 	ask     *archive.Ask // the newest that has come; never nil
 	asker   uint32       // the node that has sent it
@@ -80,11 +83,15 @@ type finishing struct {
 // New returns an archiver.
 func New(o Options) *Archiver {
 	a := &Archiver{o: o, buckets: make([]bucket, o.Buckets), ask: new(archive.Ask)}
+	a.poll = idle.NewPoll(o.Table, o.Node)
 	for b := range a.buckets {
 		a.buckets[b].id = event.BucketID(b)
 	}
 	return a
 }
+
+// timerToken is that of the archiver's own timer. The other timer belongs to the poll.
+const timerToken = 1
 
 func (a *Archiver) timerPeriod() actor.Instant { return min(a.o.Interval, actor.Second) / 4 }
 
@@ -96,11 +103,17 @@ func (a *Archiver) Step(env *actor.Env, ev *actor.Event) {
 		a.tellReporter(env)
 		a.timerFired(env)
 	case actor.Tick:
-		a.timerFired(env)
+		if ev.Token == timerToken {
+			a.timerFired(env)
+		} else {
+			a.stepPoll(env, ev)
+		}
 	case actor.Received:
 		body, _ := ev.Body.([]byte)
 		if message, err := archive.Decode(body, a.o.Buckets); err == nil {
 			a.receive(env, uint32(ev.Token), message)
+		} else {
+			a.stepPoll(env, ev)
 		}
 	case replica.LookupReply:
 		a.visited(env, ev.Body.(*replica.Lookup).Owner.(*visit))
@@ -128,6 +141,7 @@ func (a *Archiver) Flush(env *actor.Env) {
 	}
 	a.stepPoints(env)
 	a.startJobs(env)
+	a.poll.Send(env)
 	for len(a.finishing) > 0 && a.hasFinished(env, a.finishing[0]) {
 		a.hasStopped = true
 		if s := a.state(env.Now); a.ask.SavedTick < a.finishing[0].tick || s.Condition == event.ArchiveBroken {
@@ -149,7 +163,7 @@ func (a *Archiver) hasFinished(env *actor.Env, f finishing) bool {
 }
 
 func (a *Archiver) timerFired(env *actor.Env) {
-	env.After(a.timerPeriod(), 0)
+	env.After(a.timerPeriod(), timerToken)
 	if n := len(a.finishing); n > 0 {
 		a.report.Wanted = a.finishing[n-1].tick
 	}

@@ -7,6 +7,7 @@ import (
 	"sierradb/core/event"
 	"sierradb/core/segment"
 	"sierradb/internal/archive"
+	"sierradb/node/internal/idle"
 )
 
 // fixedClock gives one tick.
@@ -19,6 +20,7 @@ func TestFinish_ReportsWhyItDoesNotWait(t *testing.T) {
 	a := New(Options{
 		Options: archive.Options{Buckets: 1, Interval: actor.Second},
 		Format:  func() segment.StoreFormat { return segment.Format6 },
+		Table:   idle.NewTable(1),
 	})
 	env := actor.Env{Now: 2*actor.Second + archive.SilenceMax, Hooks: actor.NoHooks{}, Clock: fixedClock{}}
 	isDone := false

@@ -7,6 +7,7 @@ import (
 	"sierradb/core/actor"
 	"sierradb/internal/archive"
 	"sierradb/internal/archive/archivetest"
+	"sierradb/node/internal/idle"
 )
 
 func TestStartJobs(t *testing.T) {
@@ -29,6 +30,7 @@ func TestStartJobs(t *testing.T) {
 		"no join when behind":    {ship(1, 1), list{{Lane: archive.Upkeep, IsJoin: true}}, 2 * actor.Second, 1, 0},
 	} {
 		a := New(Options{
+			Table:   idle.NewTable(1),
 			Options: archive.Options{Buckets: 1, Interval: actor.Second, Memory: 32 << 20}, Store: new(archivetest.Memory),
 		})
 		env := &actor.Env{Hooks: actor.NoHooks{}}

@@ -6,6 +6,7 @@ import (
 	"sierradb/core/actor"
 	"sierradb/core/event"
 	"sierradb/internal/archive"
+	"sierradb/node/internal/idle"
 	"sierradb/node/replica"
 )
 
@@ -19,9 +20,10 @@ type bucket struct {
 	finished archive.Jobs        // that the shipper has not taken back yet
 	isBusy   [archive.Lanes]bool // a job waits or runs
 
-	wantsPurge bool // as the last visit has found
-	isVisited  bool // a visit is under way
-	visitAgain bool // and something has happened since it began
+	wantsPurge bool   // as the last visit has found
+	isVisited  bool   // a visit is under way
+	visitAgain bool   // and something has happened since it began
+	polled     *visit // that visit, while it waits for the poll
 }
 
 // shipping is a shipper, and what it was made for.
@@ -75,7 +77,29 @@ func (a *Archiver) visit(env *actor.Env, b *bucket) {
 	v.IsFailing, v.Doubt = a.ask.IsFailing(), a.ask.Doubt
 	v.IsBehind, v.Room = a.isBehind(env.Now), a.room()
 	v.lookup = replica.VisitLookup(v, v.atLeader)
-	env.Tell(replica.ID(b.id), actor.Event{Kind: replica.LookupRequest, Body: &v.lookup})
+	// Raft's own read index would wake an idle leader and its followers in each interval.
+	if row := a.o.Table.Row(b.id); row.State != idle.Awake && row.Leader == row.Replica {
+		v.lookup.IndexAt = env.NextTick()
+		if a.poll.Add(env, b.id, v.lookup.IndexAt) {
+			b.polled = v
+			return
+		}
+	}
+	v.send(env)
+}
+
+// stepPoll gives an event to the poll, and sends the visits whose poll has ended, with or without a read index.
+func (a *Archiver) stepPoll(env *actor.Env, ev *actor.Event) {
+	for _, result := range a.poll.Step(env, ev) {
+		b := &a.buckets[result.Bucket]
+		b.polled.lookup.Index = result.Index
+		b.polled.send(env)
+		b.polled = nil
+	}
+}
+
+func (v *visit) send(env *actor.Env) {
+	env.Tell(replica.ID(v.bucket), actor.Event{Kind: replica.LookupRequest, Body: &v.lookup})
 }
 
 // atLeader runs in a step of the replica.

@@ -7,12 +7,12 @@ import (
 	"sierradb/sim/internal/model"
 )
 
-// A checker gets read indexes from the tables of other nodes (decision 0263). A merge shows a wrong one only if a
-// subscriber meets it, so each of them is compared with the model.
+// Checkers and archivers get read indexes from the tables of other nodes (decision 0263). A merge shows a wrong one
+// only if a subscriber meets it, so each of them is compared with the model.
 
-// notePoll notes a checker's question, and checks its answers against rule S6.
+// notePoll notes the question of a poll, and checks its answers against rule S6.
 func (m *Machine) notePoll(s *actor.Send) *model.Violation {
-	if s.To.Role != actor.Checker {
+	if s.To.Role != actor.Checker && s.To.Role != actor.Archiver {
 		return nil
 	}
 	var ask wire.AskRows
