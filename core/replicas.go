@@ -115,8 +115,9 @@ func readReplicaInfo(fs vfs.FS, seed uint32, b event.BucketID) (info ReplicaInfo
 		if err != nil {
 			return info, false, err
 		}
-		if read, both := decodeReplicaInfo(seed, data); read.ID != 0 {
-			info, whole = read, both
+		if decoded, bothValid := decodeReplicaInfo(seed, data); decoded.ID != 0 {
+			info = decoded
+			whole = bothValid
 		}
 	}
 	return info, whole, nil
@@ -165,7 +166,7 @@ func (s *Store) loadReplica(b event.BucketID) error {
 	return err
 }
 
-// foundedAs returns the Raft id that all replicas of a store without a map have.
+// foundedAs returns the Raft id that this node's replicas have in a store without a map.
 func (s *Store) foundedAs() uint64 {
 	if members := s.Members(); s.RaftID() == 0 && s.Node() < len(members) {
 		return members[s.Node()].ID
@@ -181,7 +182,7 @@ func (s *Store) SaveReplica(b event.BucketID, info ReplicaInfo) error {
 	return deferred.Wait(s.SavingReplica(b, info))
 }
 
-// SavingReplica returns the work of SaveReplica. A bucket may have one such work at a time.
+// SavingReplica is SaveReplica as deferred work. Only one such work may be under way for a bucket.
 func (s *Store) SavingReplica(b event.BucketID, info ReplicaInfo) *deferred.Work {
 	return &deferred.Work{
 		Run: func() error { return s.writeReplicaInfo(b, info) },

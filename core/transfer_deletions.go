@@ -10,10 +10,10 @@ import (
 	"sierradb/vfs"
 )
 
-// How a transfer copies the snapshot of deletions and its tables. Like index files they only save time, so the transfer
-// goes on without them after any error. Recovery removes the tables that no snapshot names.
+// This file lets a transfer copy the snapshot of deletions and its tables. Like index files, these files only save
+// time, so the transfer goes on without them after any error. Recovery removes the tables that no snapshot names.
 
-// copyDeletions begins that, if the log that was copied has the last record of the snapshot.
+// copyDeletions begins to copy the snapshot and its tables, if the copied log has the last record of the snapshot.
 func (t *Transfer) copyDeletions() error {
 	t.next, t.indexes.copying = t.nextIndexFile, true
 	if t.from == nil {
@@ -28,7 +28,7 @@ func (t *Transfer) copyDeletions() error {
 }
 
 // nextTable begins to copy the last of the tables that are left, because the source merges its newest tables most
-// often. Behind the tables it writes the snapshot.
+// often. When no table is left, nextTable writes the snapshot.
 func (t *Transfer) nextTable(saved *bucket.SavedDeletions, left []deletion.TableInfo) error {
 	if len(left) == 0 {
 		t.store.o.Hooks.Sometimes("transfer: deletions")

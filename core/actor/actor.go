@@ -43,7 +43,7 @@ const (
 	Coordinator                 // shares the events of a bucket among the consumers of groups; N is the bucket
 	Journal                     // writes the journal, with one sync for all buckets
 	Drainer                     // makes the journal's content durable in the segments, to free the journal
-	Checker                     // asks for read indexes on behalf of all sessions that merge buckets
+	Checker                     // 0 asks for the read indexes of all merges; 1 sends the heartbeats of idle replicas
 	Pacer                       // limits how fast the buckets of a node compact segments (N is 0) or transfer files (1)
 	Archiver                    // ships the logs that its node leads to the archive
 )

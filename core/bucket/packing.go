@@ -5,12 +5,12 @@ import (
 	"sierradb/core/segment"
 )
 
-// Packing compresses older segments that no deletion has had compacted. It is a rewrite that is always needed, so it
-// also removes what is deleted by then. Nobody waits for it: it has no claim to the reserve, only one bucket of a store
-// packs at a time, and its failures are not those of deletions.
+// Packing compresses the older segments that were never compacted. It rewrites a segment as compaction does, and so
+// also removes the content that is deleted by then. No client waits for packing. Therefore packing may not use the
+// reserve, only one bucket of a store packs at a time, and a failure does not count as a failed compaction.
 
 // NextPacking returns the work of packing a segment, or nil if none is due or other work is under way. Call it only
-// when NextWork has returned nil. The work is given back like that of NextWork.
+// when NextWork has returned nil. The caller ends the work as it ends that of NextWork.
 func (b *Bucket) NextPacking() deletion.Work {
 	d := &b.deletions
 	older := len(b.segs) - b.opts.PlainSegments
@@ -18,7 +18,7 @@ func (b *Bucket) NextPacking() deletion.Work {
 		len(b.CorruptRanges()) > 0 {
 		return nil
 	}
-	// The search goes on behind the segment that was tried last, so that one which keeps failing does not starve others.
+	// The search begins after the segment that was tried last, so that a segment which keeps failing starves no other.
 	mayPack := func(first int, t tally) bool {
 		return t.plain > t.plainIndebted || t.plain > 0 && !b.awaitsArchive(first)
 	}
@@ -45,8 +45,8 @@ func (b *Bucket) endPacking(w deletion.Work) {
 	}
 }
 
-// raiseForFiles raises the store to the format that the packed segments need. store.state may be older than they are,
-// if it has lost a write or was put back by hand.
+// raiseForFiles raises the store to the format that the packed segments need. store.state may be older than these
+// segments, if that file has lost a write or was put back by hand.
 func (b *Bucket) raiseForFiles() error {
 	var format segment.StoreFormat
 	for _, s := range b.segs {

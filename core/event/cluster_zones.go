@@ -2,7 +2,7 @@ package event
 
 import "slices"
 
-// knowsZones is the version of the protocol from which a node says its zone.
+// knowsZones is the first version of the peer protocol in which a node reports its zone.
 const knowsZones = 7
 
 // Zone returns the zone of a node, "" if it has none or that is not known. Once the map has zones, the map decides.
@@ -24,8 +24,8 @@ func (c *Cluster) Zones() (zones []string) {
 	return slices.Compact(zones)
 }
 
-// ZonesAtRisk returns the zones without which the voters of a bucket that are up have no quorum, sorted. A bucket that
-// has lost its quorum already has none.
+// ZonesAtRisk returns, sorted, each zone whose loss would leave a bucket without a quorum of voters that are up. For a
+// bucket that has lost its quorum already, the result is empty.
 func (c *Cluster) ZonesAtRisk(bucket int) (zones []string) {
 	voters := 0
 	var up []string // the zone of each voter that is up
@@ -52,7 +52,7 @@ func (c *Cluster) ZonesAtRisk(bucket int) (zones []string) {
 }
 
 // BucketsAtZoneRisk returns the buckets that the loss of one zone would stop. A cluster in a single zone is not meant
-// to survive that, so it has none.
+// to survive that loss, so the result is empty for such a cluster.
 func (c *Cluster) BucketsAtZoneRisk() (buckets []int) {
 	if len(c.Zones()) < 2 {
 		return nil

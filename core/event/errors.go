@@ -103,7 +103,7 @@ type Difference uint8
 // The differences, from the smallest to the greatest.
 const (
 	OtherMetadata Difference = iota + 1 // nothing else differs
-	OtherContent                        // anything but the stream of the event with the id
+	OtherContent                        // something else differs, but the event with the id is in the same stream
 	OtherStream                         // the stored event with the id is in another stream, or has another key
 )
 

@@ -9,7 +9,7 @@ import (
 	"sierradb/vfs"
 )
 
-// Found is a valid frame and its place. Its Index is 0 if there is none.
+// Found is a valid frame and its place. Index is 0 if no frame was found.
 type Found struct {
 	Index uint64
 	CRC   uint32
@@ -18,14 +18,15 @@ type Found struct {
 
 // Newest is what the last frames of a bucket say.
 type Newest struct {
-	// Commit is the commit index that they name, or the known one if that is higher. They may be ahead of raft.state,
-	// which a running node updates later.
+	// Commit is the commit index that the last frames name, or the caller's commit index if that is higher. The frames
+	// may be ahead of raft.state, which a running node updates later.
 	Commit    uint64
 	Last      Found // the highest entry whose frame is valid
 	Committed Found // the highest such entry up to Commit
 }
 
-// ReadNewest reads the last frames of a bucket. If known is the commit index, it reads each segment at most once.
+// ReadNewest reads the last frames of a bucket. known is the highest commit index that the caller knows. Unless the
+// frames name a higher commit index, each segment is read at most once.
 func ReadNewest(fs vfs.FS, id core.Identity, b event.BucketID, known uint64) (n Newest, err error) {
 	files, err := Segments(fs, b)
 	l := &Log{Bucket: b, fs: fs, identity: id}
@@ -45,19 +46,20 @@ func ReadNewest(fs vfs.FS, id core.Identity, b event.BucketID, known uint64) (n 
 	return n, unlessMissing(err)
 }
 
-// search takes from a segment what the later segments have not given.
+// search reads one segment, and fills in those fields of n that no later segment has filled in.
 func (n *Newest) search(s *Segment, known uint64) error {
-	later := *n
+	ofLater := *n
 	_, err := s.scan.Search(0, func(int64, uint64) bool { return true }, func(off int64, f segment.Frame) bool {
 		e := &f.Entry
 		found := Found{e.Index, f.CRC, place{s.Number, off}}
-		if later.Last.Index == 0 && e.Index > n.Last.Index {
+		if ofLater.Last.Index == 0 && e.Index > n.Last.Index {
 			n.Last = found
 		}
-		if later.Committed.Index == 0 && e.Index > n.Committed.Index && e.Index <= known {
+		if ofLater.Committed.Index == 0 && e.Index > n.Committed.Index && e.Index <= known {
 			n.Committed = found
 		}
-		if h, err := segment.DecodeHead(e.Index, e.Data); later.Commit == 0 && err == nil && e.Kind == segment.Transaction {
+		h, err := segment.DecodeHead(e.Index, e.Data)
+		if ofLater.Commit == 0 && err == nil && e.Kind == segment.Transaction {
 			n.Commit = max(n.Commit, segment.Batch{}.Proof(e.Index, h.Commit))
 		}
 		return true
@@ -65,8 +67,8 @@ func (n *Newest) search(s *Segment, known uint64) error {
 	return err
 }
 
-// IsIn says whether another replica or copy of the log has the same frame. It looks at the same place first, which
-// spares it a search.
+// IsIn says whether another replica or copy of the log has the same frame. IsIn looks at the same place first, which
+// usually saves a search.
 func (f Found) IsIn(fs vfs.FS, id core.Identity, b event.BucketID) (bool, error) {
 	l := &Log{Bucket: b, fs: fs, identity: id}
 	if file, s, err := l.open(f.at.segment); err == nil {

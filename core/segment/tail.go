@@ -6,13 +6,13 @@ import "fmt"
 // segment continues a log (step 2 of recovery in docs/internals/format.md). The zero Tail is that of an empty log.
 type Tail struct {
 	Index uint64
-	Term  uint64 // 0 if the reader does not know it; terms are then not compared
+	Term  uint64 // 0 if the reader does not know the term; terms are then not compared
 	CRC   uint32 // of the entry's frame
 }
 
 const flawOtherLog flaw = "a frame continues another log"
 
-// Check returns the reason why a valid frame does not continue the log, or nil if it does.
+// Check returns the reason why a valid frame does not continue the log, or nil if the frame continues the log.
 func (t Tail) Check(f *Frame) (flaw error) {
 	switch {
 	case f.Entry.Index != t.Index+1:

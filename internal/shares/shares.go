@@ -62,7 +62,7 @@ const (
 	// ConnectionsFixed is how many connections a node accepts however full the pool is.
 	ConnectionsFixed = 64
 	// ConnectionBytes is what each connection takes, whatever its client does, beside what it borrows from the memory
-	// budget. docs/reference/performance.md has the measurement.
+	// budget.
 	ConnectionBytes = 64 << 10
 	// QueueCopies is how often an append is in memory while a replica has it: in the batch, in Raft's copy and in the
 	// buffer for the disk. What the client sent is lent to its session.
