@@ -7,7 +7,7 @@ import (
 
 	"sierradb/core/actor"
 	"sierradb/core/event"
-	"sierradb/internal/guard"
+	"sierradb/internal/base/guard"
 )
 
 // EGroup is the EGROUP module: it makes, describes and drops consumer groups.

@@ -8,7 +8,7 @@ import (
 	"testing"
 
 	"sierradb/core/event"
-	"sierradb/internal/ticks"
+	"sierradb/internal/base/ticks"
 )
 
 // newTickHarness returns a session whose node's clock shows 1,000,000.

@@ -9,7 +9,7 @@ import (
 	"sierradb/core/actor"
 	"sierradb/core/event"
 	"sierradb/core/route"
-	"sierradb/internal/guard"
+	"sierradb/internal/base/guard"
 )
 
 // The store gets a copy of a module's request, so that the module can't change what was checked. The copy has the order

@@ -4,7 +4,7 @@ import (
 	"github.com/google/uuid"
 
 	"sierradb/core/event"
-	"sierradb/internal/guard"
+	"sierradb/internal/base/guard"
 )
 
 // A module that forgets the partition key names a stream under the key of all zeros. That is a valid key, and modules

@@ -7,7 +7,7 @@ import (
 	"sierradb/core/actor"
 	"sierradb/core/event"
 	"sierradb/core/route"
-	"sierradb/internal/guard"
+	"sierradb/internal/base/guard"
 )
 
 // The store trusts its requests, since the built-in commands check all that clients send. These are the same checks for

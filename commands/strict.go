@@ -6,7 +6,7 @@ import (
 
 	"sierradb/core/event"
 	"sierradb/core/route"
-	"sierradb/internal/guard"
+	"sierradb/internal/base/guard"
 )
 
 // CheckCondition is the check of UNLESS STRICT. It returns an INVALIDARG error if the condition of a transaction would

@@ -14,7 +14,7 @@ import (
 	"sierradb/core/bucket"
 	"sierradb/core/event"
 	"sierradb/core/segment"
-	"sierradb/internal/deferred"
+	"sierradb/internal/base/deferred"
 	"sierradb/vfs"
 )
 

@@ -27,8 +27,8 @@ import (
 	"sierradb/core/journal"
 	"sierradb/core/placement"
 	"sierradb/core/segment"
-	"sierradb/internal/reserve"
-	"sierradb/internal/sorted"
+	"sierradb/internal/base/reserve"
+	"sierradb/internal/base/sorted"
 	"sierradb/vfs"
 	"sierradb/vfs/packed"
 )

@@ -6,7 +6,7 @@ import (
 	"sierradb/core/placement"
 	"sierradb/core/segment"
 	"sierradb/internal/archive"
-	"sierradb/internal/shares"
+	"sierradb/internal/base/shares"
 	"sierradb/node/internal/archiver"
 )
 

@@ -12,8 +12,8 @@ import (
 
 	"sierradb/core/actor"
 	"sierradb/core/backup"
+	"sierradb/internal/archive/archivefs"
 	"sierradb/internal/archive/archivetest"
-	"sierradb/internal/archivefs"
 	"sierradb/vfs"
 )
 

@@ -25,7 +25,7 @@ import (
 	"sierradb/core/placement"
 	"sierradb/core/route"
 	"sierradb/internal/archive"
-	"sierradb/internal/guard"
+	"sierradb/internal/base/guard"
 	"sierradb/node/internal/logging"
 	"sierradb/node/internal/runner"
 	"sierradb/node/replica"

@@ -14,7 +14,7 @@ import (
 	"sierradb/core/actor"
 	"sierradb/core/event"
 	"sierradb/core/placement"
-	"sierradb/internal/shares"
+	"sierradb/internal/base/shares"
 	"sierradb/node/coordinator"
 	"sierradb/node/formation"
 	"sierradb/node/internal/archiver"

@@ -2,7 +2,7 @@ package node
 
 import (
 	"sierradb/core/event"
-	"sierradb/internal/shares"
+	"sierradb/internal/base/shares"
 	"sierradb/node/internal/budget"
 )
 

@@ -25,7 +25,7 @@ import (
 	"sierradb/core/placement"
 	"sierradb/core/segment"
 	"sierradb/internal/archive"
-	"sierradb/internal/shares"
+	"sierradb/internal/base/shares"
 	"sierradb/node/coordinator"
 	"sierradb/node/feed"
 	"sierradb/node/gateway"

@@ -7,7 +7,7 @@ import (
 
 	"sierradb/core/actor"
 	"sierradb/core/event"
-	"sierradb/internal/shares"
+	"sierradb/internal/base/shares"
 	"sierradb/node/internal/budget"
 )
 

@@ -10,7 +10,7 @@ import (
 	"sierradb/core/inspect"
 	"sierradb/core/segment"
 	"sierradb/internal/archive"
-	"sierradb/internal/archivefs"
+	"sierradb/internal/archive/archivefs"
 	"sierradb/vfs"
 	"sierradb/vfs/packed"
 )

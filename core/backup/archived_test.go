@@ -17,8 +17,8 @@ import (
 	"sierradb/core/storetest"
 	"sierradb/core/varint"
 	"sierradb/internal/archive"
+	"sierradb/internal/archive/archivefs"
 	"sierradb/internal/archive/archivetest"
-	"sierradb/internal/archivefs"
 	"sierradb/vfs"
 	"sierradb/vfs/packed"
 )

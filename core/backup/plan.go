@@ -11,7 +11,7 @@ import (
 	"sierradb/core/event"
 	"sierradb/core/inspect"
 	"sierradb/core/placement"
-	"sierradb/internal/archivefs"
+	"sierradb/internal/archive/archivefs"
 	"sierradb/vfs"
 )
 

@@ -8,7 +8,7 @@ import (
 
 	"sierradb/core/event"
 	"sierradb/core/route"
-	"sierradb/internal/progress"
+	"sierradb/internal/base/progress"
 )
 
 // The progress that a consumer group had at a moment may have been trimmed and compacted since then. A restore drops

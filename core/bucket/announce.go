@@ -4,7 +4,7 @@ import (
 	"math"
 
 	"sierradb/core/segment"
-	"sierradb/internal/deferred"
+	"sierradb/internal/base/deferred"
 )
 
 // BackupBatch is the count of a batch that a backup is appending to its target, in format 6. Unlike any other batch

@@ -43,8 +43,8 @@ import (
 	"sierradb/core/event"
 	"sierradb/core/index"
 	"sierradb/core/segment"
-	"sierradb/internal/reserve"
-	"sierradb/internal/sorted"
+	"sierradb/internal/base/reserve"
+	"sierradb/internal/base/sorted"
 	"sierradb/vfs"
 	"sierradb/vfs/packed"
 )

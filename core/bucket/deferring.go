@@ -2,7 +2,7 @@ package bucket
 
 import (
 	"sierradb/core/deletion"
-	"sierradb/internal/deferred"
+	"sierradb/internal/base/deferred"
 	"sierradb/vfs"
 )
 

@@ -4,7 +4,7 @@ import (
 	"testing"
 
 	"sierradb/core/segment"
-	"sierradb/internal/deferred"
+	"sierradb/internal/base/deferred"
 	"sierradb/vfs"
 )
 

@@ -6,7 +6,7 @@ import (
 
 	"sierradb/core/deletion"
 	"sierradb/core/segment"
-	"sierradb/internal/sorted"
+	"sierradb/internal/base/sorted"
 	"sierradb/vfs"
 )
 

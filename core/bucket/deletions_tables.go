@@ -11,7 +11,7 @@ import (
 	"sierradb/core/event"
 	"sierradb/core/index"
 	"sierradb/core/segment"
-	"sierradb/internal/sorted"
+	"sierradb/internal/base/sorted"
 	"sierradb/vfs"
 )
 

@@ -6,7 +6,7 @@ import (
 
 	"sierradb/core/bucket"
 	"sierradb/core/segment"
-	"sierradb/internal/reserve"
+	"sierradb/internal/base/reserve"
 	"sierradb/vfs"
 )
 

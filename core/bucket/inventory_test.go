@@ -10,8 +10,8 @@ import (
 	"sierradb/core/deletion"
 	"sierradb/core/event"
 	"sierradb/core/segment"
+	"sierradb/internal/base/reserve"
 	"sierradb/internal/heavy"
-	"sierradb/internal/reserve"
 	"sierradb/sim/mutants"
 	"sierradb/vfs"
 )

@@ -10,7 +10,7 @@ import (
 	"sierradb/core/deletion"
 	"sierradb/core/event"
 	"sierradb/core/segment"
-	"sierradb/internal/reserve"
+	"sierradb/internal/base/reserve"
 	"sierradb/vfs"
 	"sierradb/vfs/packed"
 )

@@ -4,7 +4,7 @@ import (
 	"sierradb/core/deletion"
 	"sierradb/core/event"
 	"sierradb/core/segment"
-	"sierradb/internal/progress"
+	"sierradb/internal/base/progress"
 )
 
 // A segment is compacted when most of its events are trimmed. A batch with the progress of consumer groups may be as

@@ -6,7 +6,7 @@ import (
 	"sierradb/core/deletion"
 	"sierradb/core/event"
 	"sierradb/core/segment"
-	"sierradb/internal/progress"
+	"sierradb/internal/base/progress"
 )
 
 // A segment has 2 trimmed batches and 6 small events of clients.

@@ -11,7 +11,7 @@ import (
 	"sierradb/core/event"
 	"sierradb/core/index"
 	"sierradb/core/segment"
-	"sierradb/internal/deferred"
+	"sierradb/internal/base/deferred"
 	"sierradb/vfs"
 	"sierradb/vfs/packed"
 )

@@ -7,7 +7,7 @@ import (
 	"slices"
 
 	"sierradb/core/segment"
-	"sierradb/internal/deferred"
+	"sierradb/internal/base/deferred"
 	"sierradb/vfs"
 )
 

@@ -9,7 +9,7 @@ import (
 	"sierradb/core/event"
 	"sierradb/core/index"
 	"sierradb/core/segment"
-	"sierradb/internal/reserve"
+	"sierradb/internal/base/reserve"
 	"sierradb/vfs"
 	"sierradb/vfs/packed"
 )

@@ -5,7 +5,7 @@ import (
 	"fmt"
 
 	"sierradb/core/deletion"
-	"sierradb/internal/reserve"
+	"sierradb/internal/base/reserve"
 	"sierradb/vfs"
 	"sierradb/vfs/packed"
 )

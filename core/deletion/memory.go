@@ -3,7 +3,7 @@ package deletion
 import (
 	"sync/atomic"
 
-	"sierradb/internal/shares"
+	"sierradb/internal/base/shares"
 )
 
 // What a deletion takes in a [State], in bytes. A trimmed stream takes its id besides.

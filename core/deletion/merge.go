@@ -9,7 +9,7 @@ import (
 
 	"sierradb/core/event"
 	"sierradb/core/varint"
-	"sierradb/internal/sorted"
+	"sierradb/internal/base/sorted"
 	"sierradb/vfs"
 )
 

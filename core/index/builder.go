@@ -5,7 +5,7 @@ import (
 	"encoding/binary"
 	"errors"
 
-	"sierradb/internal/sorted"
+	"sierradb/internal/base/sorted"
 )
 
 // builder writes the records that a job takes from its inputs, in the order of their keys. It joins short runs and

@@ -6,7 +6,7 @@ import (
 	"sierradb/core/deletion"
 	"sierradb/core/event"
 	"sierradb/core/varint"
-	"sierradb/internal/sorted"
+	"sierradb/internal/base/sorted"
 )
 
 // Checkpoint says what part of the log an index covers: enough to compare it with the log, and to go on behind it

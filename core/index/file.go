@@ -8,7 +8,7 @@ import (
 	"strings"
 
 	"sierradb/core/event"
-	"sierradb/internal/sorted"
+	"sierradb/internal/base/sorted"
 	"sierradb/vfs"
 )
 

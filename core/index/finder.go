@@ -5,7 +5,7 @@ import (
 	"encoding/binary"
 
 	"sierradb/core/event"
-	"sierradb/internal/sorted"
+	"sierradb/internal/base/sorted"
 )
 
 // finder looks up ids and runs in index files. One goroutine may use it at a time.

@@ -9,7 +9,7 @@ import (
 
 	"sierradb/core/deletion"
 	"sierradb/core/event"
-	"sierradb/internal/sorted"
+	"sierradb/internal/base/sorted"
 	"sierradb/vfs"
 )
 

@@ -5,7 +5,7 @@ import (
 	"encoding/binary"
 
 	"sierradb/core/event"
-	"sierradb/internal/sorted"
+	"sierradb/internal/base/sorted"
 
 	"github.com/google/uuid"
 )

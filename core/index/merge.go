@@ -4,7 +4,7 @@ import (
 	"errors"
 	"slices"
 
-	"sierradb/internal/sorted"
+	"sierradb/internal/base/sorted"
 )
 
 // shape has the sizes that give an index its form.

@@ -11,7 +11,7 @@ import (
 	"github.com/google/uuid"
 
 	"sierradb/core/event"
-	"sierradb/internal/sorted"
+	"sierradb/internal/base/sorted"
 )
 
 // Names finds the streams of a store that have an explicit partition key, by their ids, so that a client that omits the

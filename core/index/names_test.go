@@ -9,7 +9,7 @@ import (
 	"github.com/google/uuid"
 
 	"sierradb/core/event"
-	"sierradb/internal/sorted"
+	"sierradb/internal/base/sorted"
 	"sierradb/vfs"
 )
 

@@ -12,7 +12,7 @@ import (
 	"sierradb/core/deletion"
 	"sierradb/core/event"
 	"sierradb/core/machinetest"
-	"sierradb/internal/sorted"
+	"sierradb/internal/base/sorted"
 	"sierradb/vfs"
 )
 

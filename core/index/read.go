@@ -6,7 +6,7 @@ import (
 	"fmt"
 
 	"sierradb/core/event"
-	"sierradb/internal/sorted"
+	"sierradb/internal/base/sorted"
 
 	"github.com/google/uuid"
 )

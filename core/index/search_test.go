@@ -10,7 +10,7 @@ import (
 	"pgregory.net/rapid"
 
 	"sierradb/core/event"
-	"sierradb/internal/sorted"
+	"sierradb/internal/base/sorted"
 	"sierradb/vfs"
 )
 

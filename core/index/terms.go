@@ -9,7 +9,7 @@ import (
 
 	"sierradb/core/actor"
 	"sierradb/core/event"
-	"sierradb/internal/sorted"
+	"sierradb/internal/base/sorted"
 )
 
 // A term is something that a filter can ask for: an event name, a tag, or the category of a stream. The index knows a

@@ -11,7 +11,7 @@ import (
 
 	"sierradb/core/actor"
 	"sierradb/core/event"
-	"sierradb/internal/progress"
+	"sierradb/internal/base/progress"
 	"sierradb/node/wire"
 )
 

@@ -7,7 +7,7 @@ import (
 
 	"sierradb/core/actor"
 	"sierradb/core/event"
-	"sierradb/internal/progress"
+	"sierradb/internal/base/progress"
 	"sierradb/node/group"
 	"sierradb/node/replica"
 	"sierradb/node/wire"

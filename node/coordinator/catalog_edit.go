@@ -7,7 +7,7 @@ import (
 
 	"sierradb/core/actor"
 	"sierradb/core/event"
-	"sierradb/internal/guard"
+	"sierradb/internal/base/guard"
 )
 
 // This file applies the change of a Catalog request to the groups that were read.

@@ -38,7 +38,7 @@ import (
 	"sierradb/core/actor"
 	"sierradb/core/event"
 	"sierradb/core/segment"
-	"sierradb/internal/shares"
+	"sierradb/internal/base/shares"
 	"sierradb/node/feed"
 	"sierradb/node/replica"
 	"sierradb/node/wire"

@@ -5,7 +5,7 @@ import (
 
 	"sierradb/core/event"
 	"sierradb/core/segment"
-	"sierradb/internal/progress"
+	"sierradb/internal/base/progress"
 	"sierradb/node/group"
 	"sierradb/node/replica"
 	"sierradb/node/wire"

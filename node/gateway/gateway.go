@@ -18,7 +18,7 @@ import (
 	"sierradb/core/actor"
 	"sierradb/core/event"
 	"sierradb/core/placement"
-	"sierradb/internal/shares"
+	"sierradb/internal/base/shares"
 	"sierradb/node/feed"
 	"sierradb/node/internal/upkeep"
 	"sierradb/node/remote"

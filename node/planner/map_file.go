@@ -6,7 +6,7 @@ import (
 	"sierradb/core/actor"
 	"sierradb/core/event"
 	"sierradb/core/placement"
-	"sierradb/internal/deferred"
+	"sierradb/internal/base/deferred"
 	"sierradb/node/replica"
 )
 

@@ -8,7 +8,7 @@ import (
 	"sierradb/core/deletion"
 	"sierradb/core/event"
 	"sierradb/core/segment"
-	"sierradb/internal/ticks"
+	"sierradb/internal/base/ticks"
 	"sierradb/vfs"
 )
 

@@ -11,7 +11,7 @@ import (
 	"sierradb/core/actor"
 	"sierradb/core/journal"
 	"sierradb/core/segment"
-	"sierradb/internal/deferred"
+	"sierradb/internal/base/deferred"
 	"sierradb/node/wire"
 	"sierradb/vfs"
 )

@@ -8,7 +8,7 @@ import (
 	"sierradb/core/deletion"
 	"sierradb/core/event"
 	"sierradb/core/segment"
-	"sierradb/internal/progress"
+	"sierradb/internal/base/progress"
 	groups "sierradb/node/group"
 	"sierradb/node/wire"
 )

@@ -6,7 +6,7 @@ import (
 
 	"sierradb/core/actor"
 	"sierradb/core/event"
-	"sierradb/internal/deferred"
+	"sierradb/internal/base/deferred"
 	"sierradb/vfs"
 )
 

@@ -9,7 +9,7 @@ import (
 	"sierradb/core/index"
 	"sierradb/core/journal"
 	"sierradb/core/placement"
-	"sierradb/internal/shares"
+	"sierradb/internal/base/shares"
 	"sierradb/node/internal/idle"
 	"sierradb/vfs"
 )

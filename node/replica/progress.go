@@ -6,7 +6,7 @@ import (
 
 	"sierradb/core/event"
 	"sierradb/core/segment"
-	"sierradb/internal/progress"
+	"sierradb/internal/base/progress"
 	groups "sierradb/node/group"
 )
 

@@ -7,7 +7,7 @@ import (
 
 	"sierradb/commands"
 	"sierradb/core/actor"
-	"sierradb/internal/shares"
+	"sierradb/internal/base/shares"
 	"sierradb/node"
 )
 

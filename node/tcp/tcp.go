@@ -20,7 +20,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"sierradb/internal/shares"
+	"sierradb/internal/base/shares"
 	"sierradb/node"
 	"sierradb/node/loop"
 )

@@ -13,8 +13,8 @@ import (
 	"sierradb/commands"
 	"sierradb/commands/resp3"
 	"sierradb/core/actor"
+	"sierradb/internal/base/shares"
 	"sierradb/internal/heavy"
-	"sierradb/internal/shares"
 	"sierradb/node"
 )
 

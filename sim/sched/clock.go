@@ -4,7 +4,7 @@ import (
 	"math"
 
 	"sierradb/core/actor"
-	"sierradb/internal/ticks"
+	"sierradb/internal/base/ticks"
 )
 
 // tickClock is the clock for ticks in one life of a process. Its monotonic time may run at another rate than the

@@ -14,7 +14,7 @@ import (
 	"sierradb/commands/resp3"
 	"sierradb/core/actor"
 	"sierradb/core/journal"
-	"sierradb/internal/shares"
+	"sierradb/internal/base/shares"
 	"sierradb/node"
 )
 

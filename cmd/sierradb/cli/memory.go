@@ -5,7 +5,7 @@ import (
 
 	"github.com/KimMachineGun/automemlimit/memlimit"
 
-	"sierradb/internal/shares"
+	"sierradb/internal/base/shares"
 	"sierradb/node"
 )
 

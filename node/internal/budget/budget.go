@@ -10,8 +10,8 @@ import (
 	"sierradb/core/actor"
 	"sierradb/core/deletion"
 	"sierradb/core/event"
-	"sierradb/internal/allowance"
-	"sierradb/internal/shares"
+	"sierradb/internal/base/allowance"
+	"sierradb/internal/base/shares"
 	"sierradb/node/internal/router"
 	"sierradb/node/replica"
 )

@@ -7,7 +7,7 @@ import (
 	"sierradb/core/actor"
 	"sierradb/core/deletion"
 	"sierradb/core/event"
-	"sierradb/internal/shares"
+	"sierradb/internal/base/shares"
 )
 
 // TestMemoryBudget_Order wants the smallest request to come first, and the oldest beyond the budget.

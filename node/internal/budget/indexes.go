@@ -4,7 +4,7 @@ import (
 	"sierradb/core/actor"
 	"sierradb/core/deletion"
 	"sierradb/core/event"
-	"sierradb/internal/shares"
+	"sierradb/internal/base/shares"
 	"sierradb/node/replica"
 )
 

@@ -20,7 +20,7 @@ import (
 	"sierradb/core/index"
 	"sierradb/core/journal"
 	"sierradb/internal/archive"
-	"sierradb/internal/guard"
+	"sierradb/internal/base/guard"
 	"sierradb/node/internal/archiver"
 	"sierradb/node/internal/idle"
 	"sierradb/node/replica"

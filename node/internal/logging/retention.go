@@ -4,7 +4,7 @@ import (
 	"time"
 
 	"sierradb/core/event"
-	"sierradb/internal/reserve"
+	"sierradb/internal/base/reserve"
 	"sierradb/node/internal/upkeep"
 )
 

@@ -5,7 +5,7 @@ import (
 
 	"sierradb/core/actor"
 	"sierradb/core/event"
-	"sierradb/internal/allowance"
+	"sierradb/internal/base/allowance"
 )
 
 // How a session learns from the memory budget how many bytes of fetched frames and of cursors between pages it may

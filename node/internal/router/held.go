@@ -3,7 +3,7 @@ package router
 import (
 	"sierradb/core/actor"
 	"sierradb/core/deletion"
-	"sierradb/internal/allowance"
+	"sierradb/internal/base/allowance"
 	"sierradb/node/feed"
 	"sierradb/node/remote"
 )

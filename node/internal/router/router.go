@@ -108,8 +108,8 @@ func (r *Router) Append(env *actor.Env, a *event.Append) {
 // the client left open are filled in here, once, because the leader may evaluate the transaction more than once.
 func (r *Router) appendTo(env *actor.Env, a *event.Append, b event.BucketID) {
 	t := &a.Transaction
-	// A tick orders the transaction among those of other buckets (internal/ticks). Ticks that are taken on arrival keep
-	// a pipeline in order. But the ticks of a node that has not heard from another node yet may be far behind.
+	// A tick orders the transaction among those of other buckets (internal/base/ticks). Ticks that are taken on arrival
+	// keep a pipeline in order. But the ticks of a node that has not heard from another node yet may be far behind.
 	t.Tick = 0
 	if len(env.Peers) <= 1 || env.Clock != nil && env.Clock.HasHeard() {
 		t.Tick = env.NextTick()

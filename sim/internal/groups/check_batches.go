@@ -6,7 +6,7 @@ import (
 
 	"sierradb/core/deletion"
 	"sierradb/core/segment"
-	"sierradb/internal/progress"
+	"sierradb/internal/base/progress"
 	"sierradb/node/coordinator"
 	"sierradb/sim/internal/model"
 )

@@ -9,7 +9,7 @@ import (
 	"sierradb/core/deletion"
 	"sierradb/core/event"
 	"sierradb/core/segment"
-	"sierradb/internal/progress"
+	"sierradb/internal/base/progress"
 	stored "sierradb/node/group"
 	"sierradb/sim/internal/model"
 	"sierradb/sim/internal/world"

@@ -9,7 +9,7 @@ import (
 	"sierradb/core/event"
 	"sierradb/core/inspect"
 	"sierradb/internal/archive"
-	"sierradb/internal/archivefs"
+	"sierradb/internal/archive/archivefs"
 	"sierradb/sim/internal/model"
 	"sierradb/vfs"
 )

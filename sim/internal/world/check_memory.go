@@ -4,7 +4,7 @@ import (
 	"sierradb/commands"
 	"sierradb/core/actor"
 	"sierradb/core/event"
-	"sierradb/internal/allowance"
+	"sierradb/internal/base/allowance"
 	"sierradb/node"
 	"sierradb/sim/internal/model"
 )

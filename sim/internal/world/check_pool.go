@@ -3,7 +3,7 @@ package world
 import (
 	"sierradb/core/actor"
 	"sierradb/core/event"
-	"sierradb/internal/shares"
+	"sierradb/internal/base/shares"
 	"sierradb/node"
 	"sierradb/node/coordinator"
 	"sierradb/node/gateway"

@@ -8,7 +8,7 @@ import (
 	"sierradb/core/backup"
 	"sierradb/core/deletion"
 	"sierradb/core/event"
-	"sierradb/internal/progress"
+	"sierradb/internal/base/progress"
 	"sierradb/node/group"
 	"sierradb/sim/internal/model"
 )

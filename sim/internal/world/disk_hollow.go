@@ -1,7 +1,7 @@
 package world
 
 import (
-	"sierradb/internal/reserve"
+	"sierradb/internal/base/reserve"
 	"sierradb/sim/damage"
 	"sierradb/vfs"
 )

@@ -12,7 +12,7 @@ import (
 	"sierradb/core/index"
 	"sierradb/core/journal"
 	"sierradb/core/segment"
-	"sierradb/internal/reserve"
+	"sierradb/internal/base/reserve"
 	"sierradb/sim/damage"
 	"sierradb/sim/plan"
 	"sierradb/vfs"

@@ -6,7 +6,7 @@ import (
 	"strconv"
 
 	"sierradb/commands/resp3"
-	"sierradb/internal/ticks"
+	"sierradb/internal/base/ticks"
 	"sierradb/sim/internal/model"
 )
 

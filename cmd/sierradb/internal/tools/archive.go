@@ -17,7 +17,7 @@ import (
 	"sierradb/core"
 	"sierradb/core/event"
 	"sierradb/internal/archive"
-	"sierradb/internal/archivefs"
+	"sierradb/internal/archive/archivefs"
 	"sierradb/vfs"
 )
 

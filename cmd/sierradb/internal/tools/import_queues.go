@@ -7,7 +7,7 @@ import (
 
 	"sierradb/client"
 	"sierradb/core/route"
-	"sierradb/internal/shares"
+	"sierradb/internal/base/shares"
 )
 
 // A queueRoom keeps a pipeline within the queue of each bucket. An append beyond that is refused with BUSY while later

@@ -20,7 +20,7 @@ import (
 	"sierradb/core"
 	"sierradb/core/actor"
 	"sierradb/core/storetest"
-	"sierradb/internal/shares"
+	"sierradb/internal/base/shares"
 	"sierradb/node"
 	"sierradb/node/tcp"
 	"sierradb/vfs"

@@ -9,8 +9,8 @@ import (
 
 	"sierradb/client"
 	"sierradb/cmd/sierradb/internal/cmdline"
+	"sierradb/internal/base/progress"
 	"sierradb/internal/heavy"
-	"sierradb/internal/progress"
 	"sierradb/node"
 )
 

@@ -21,7 +21,7 @@ import (
 	"sierradb/core/backup"
 	"sierradb/core/event"
 	"sierradb/core/inspect"
-	"sierradb/internal/archivefs"
+	"sierradb/internal/archive/archivefs"
 	"sierradb/vfs"
 )
 

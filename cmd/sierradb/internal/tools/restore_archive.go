@@ -7,7 +7,7 @@ import (
 
 	"sierradb/core/backup"
 	"sierradb/internal/archive"
-	"sierradb/internal/archivefs"
+	"sierradb/internal/archive/archivefs"
 	"sierradb/vfs"
 )
 

@@ -8,7 +8,7 @@ import (
 
 	"sierradb/cmd/sierradb/internal/objectstore"
 	"sierradb/core/backup"
-	"sierradb/internal/archivefs"
+	"sierradb/internal/archive/archivefs"
 	"sierradb/vfs"
 )
 

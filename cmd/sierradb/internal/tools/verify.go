@@ -12,7 +12,7 @@ import (
 	"sierradb/core/bucket"
 	"sierradb/core/event"
 	"sierradb/core/inspect"
-	"sierradb/internal/archivefs"
+	"sierradb/internal/archive/archivefs"
 )
 
 var verifyTool = tool{

@@ -8,7 +8,7 @@ import (
 	"sierradb/core/deletion"
 	"sierradb/core/event"
 	"sierradb/core/segment"
-	"sierradb/internal/progress"
+	"sierradb/internal/base/progress"
 	"sierradb/node/replica/internal/timekeeping"
 )
 

@@ -6,7 +6,7 @@ import (
 	"testing"
 
 	"sierradb/core/event"
-	"sierradb/internal/progress"
+	"sierradb/internal/base/progress"
 )
 
 func TestBatch_Format(t *testing.T) {

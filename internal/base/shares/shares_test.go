@@ -6,7 +6,7 @@ import (
 	"strings"
 	"testing"
 
-	"sierradb/internal/shares"
+	"sierradb/internal/base/shares"
 )
 
 // part writes a divisor as the manual does.
@@ -27,7 +27,7 @@ func size(bytes int) string {
 }
 
 func TestShares_MatchManual(t *testing.T) {
-	page, err := os.ReadFile("../../docs/reference/limits.md")
+	page, err := os.ReadFile("../../../docs/reference/limits.md")
 	if err != nil {
 		t.Fatal(err)
 	}

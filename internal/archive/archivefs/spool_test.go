@@ -6,7 +6,7 @@ import (
 
 	"sierradb/core/inspect"
 	"sierradb/internal/archive"
-	"sierradb/internal/archivefs"
+	"sierradb/internal/archive/archivefs"
 	"sierradb/vfs"
 )
 

@@ -6,7 +6,7 @@ import (
 	"slices"
 	"testing"
 
-	"sierradb/internal/deferred"
+	"sierradb/internal/base/deferred"
 )
 
 func TestWork_RunsOnceUnderAnyHost(t *testing.T) {

@@ -5,7 +5,7 @@ import (
 	"sync/atomic"
 	"testing"
 
-	"sierradb/internal/shares"
+	"sierradb/internal/base/shares"
 )
 
 func TestPool_Ranks(t *testing.T) {

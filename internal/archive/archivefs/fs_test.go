@@ -12,8 +12,8 @@ import (
 	"sierradb/core/event"
 	"sierradb/core/inspect"
 	"sierradb/internal/archive"
+	"sierradb/internal/archive/archivefs"
 	"sierradb/internal/archive/archivetest"
-	"sierradb/internal/archivefs"
 	"sierradb/node"
 )
 
