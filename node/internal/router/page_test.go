@@ -60,18 +60,18 @@ func TestPage_EndsEarlyWithoutEventsOnlyWithBlock(t *testing.T) {
 }
 
 // A session calls Idle only once, and may do so while cursors are kept.
-func TestPage_IdleConnectionForgetsItsPlaceWithItsCursors(t *testing.T) {
+func TestPage_IdleConnectionDropsItsPlaceWithItsCursors(t *testing.T) {
 	for _, isIdle := range []bool{false, true} {
 		r := &Router{reached: reached{next: []uint64{7}}, kept: keptCursors{sub: new(subscription)}}
 		if isIdle {
 			r.Idle()
 		}
 		if r.reached.next == nil {
-			t.Fatal("the place of the kept cursors is forgotten")
+			t.Fatal("the place of the kept cursors is dropped")
 		}
 		r.dropKept(&actor.Env{Hooks: actor.NoHooks{}})
-		if isForgotten := r.reached.next == nil; isForgotten != isIdle {
-			t.Errorf("the connection is idle: %t, and its place is forgotten: %t", isIdle, isForgotten)
+		if isDropped := r.reached.next == nil; isDropped != isIdle {
+			t.Errorf("the connection is idle: %t, and its place is dropped: %t", isIdle, isDropped)
 		}
 	}
 }
