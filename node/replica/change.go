@@ -96,9 +96,9 @@ func provenByChanges(entries []segment.Entry) (commit uint64) {
 	return commit
 }
 
-// changeMembers proposes a change, unless one is under way.
+// changeMembers proposes a change, unless one is under way, or the replica does without Raft.
 func (r *Replica) changeMembers(c *pb.ConfChangeV2) {
-	if r.changeIndex > r.log.Applied() || len(r.group.conf.VotersOutgoing) > 0 {
+	if r.direct.isOn || r.changeIndex > r.log.Applied() || len(r.group.conf.VotersOutgoing) > 0 {
 		return
 	}
 	if err := r.raft.ProposeConfChange(c); err == nil {

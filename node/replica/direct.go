@@ -25,8 +25,11 @@ type direct struct {
 const sharedBytes = 32 << 10
 
 // commitsDirectly says whether the replica does without Raft. It decides that once, when Raft has no work under way.
+//
+// A crash may have left the first map in the log alone. The node then adopts that map, and its planner may propose the
+// next one, which needs Raft.
 func (r *Replica) commitsDirectly(env *actor.Env) bool {
-	if r.o.Closed && !r.direct.isDecided && r.group.single() && r.isRaftAtRest() {
+	if r.o.Closed && !r.direct.isDecided && r.group.single() && r.group.logged == nil && r.isRaftAtRest() {
 		r.direct.isDecided = true
 		r.direct.isOn = !env.Hooks.Buggify("replica/stay-with-raft")
 	}

@@ -9,6 +9,7 @@ import (
 
 	"sierradb/core/actor"
 	"sierradb/core/event"
+	"sierradb/core/placement"
 	"sierradb/vfs"
 )
 
@@ -70,5 +71,25 @@ func TestDirect_StoresWhatRaftStores(t *testing.T) {
 	}
 	if got, want := single.log.state, joinable.log.state; got != want || got.Commit != single.log.LastIndex() {
 		t.Errorf("raft.state is %+v, and %+v with Raft, for %d entries", got, want, single.log.LastIndex())
+	}
+}
+
+// A node that has crashed before it stored its first map starts without one, and then proposes the next.
+func TestDirect_NotAfterALoggedMap(t *testing.T) {
+	b := newBench(t, 1<<20)
+	b.r.o.Buckets = 1
+	for number := uint64(1); number <= 2; number++ {
+		m := placement.Everywhere(1, 1, 1)
+		m.Number = number
+		b.turn(actor.Event{Kind: ProposeMap, Body: m})
+		b.syncAll()
+		b.turn(appending(appendTo("s", event.Expected{}, uuid.UUID{1, byte(number)})))
+		b.syncAll()
+		if logged := b.r.LoggedMap(); logged == nil || logged.Number != number {
+			t.Fatalf("the log has the map %+v, want number %d", logged, number)
+		}
+		if applied := b.log.Applied(); applied != 1+2*number {
+			t.Fatalf("%d entries are applied after %d maps and appends", applied, number)
+		}
 	}
 }

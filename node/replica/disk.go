@@ -368,7 +368,7 @@ func (d *disk) hasUnsavedCommit() bool { return min(d.commit, d.synced) > d.save
 // because the index only narrows what recovery may take for a torn tail (rule S1). The saved index never names an entry
 // that is not durable (rule S2).
 //
-// A group of one writes at most once in each timer tick. A replica with other members writes at once: after a crash,
+// A group of one writes at most once in each timer tick. A replica with other voters writes at once: after a crash,
 // only this index tells it that a leader which replaces its last entries has lost acknowledged events.
 func (r *Replica) saveCommit(env *actor.Env) {
 	d := &r.disk

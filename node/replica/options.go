@@ -47,7 +47,7 @@ type Options struct {
 	Nodes      int    // of a cluster without a map; 0: one
 	Node       uint32 // index of this node
 	Life       uint64 // greater in each life of the node, so that late messages of earlier ones are known
-	Closed     bool   // the node has no way to reach others, and gets no map in this life
+	Closed     bool   // the node has no way to reach others, and has started without a map
 
 	Map *placement.Map // nil: the bucket is assigned to every node
 	// Sole says that no other replica has a vote. It is kept beside the log, whose end may be lost: SetSole stores it,

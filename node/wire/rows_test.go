@@ -11,7 +11,7 @@ import (
 func TestAskRows_Bytes(t *testing.T) {
 	m := AskRows{Number: 7, Buckets: []event.BucketID{1, 300}}
 	body := m.Encode()
-	if want := []byte{KindAskRows, 7, 2, 1, 0xac, 2}; !bytes.Equal(body, want) {
+	if want := []byte{3, 7, 2, 1, 0xac, 2}; !bytes.Equal(body, want) {
 		t.Fatalf("the question is % x, want % x", body, want)
 	}
 	var got AskRows
@@ -28,7 +28,7 @@ func TestAskRows_Bytes(t *testing.T) {
 func TestRows_Bytes(t *testing.T) {
 	m := Rows{Number: 7, Rows: []Row{{Bucket: 1}, {Bucket: 2, Term: 3, Replica: 4, Commit: 5, Voters: []byte{4, 6, 8}}}}
 	body := m.Encode(KindRows)
-	if want := []byte{KindRows, 7, 2, 1, 0, 2, 3, 4, 5, 3, 4, 6, 8}; !bytes.Equal(body, want) {
+	if want := []byte{4, 7, 2, 1, 0, 2, 3, 4, 5, 3, 4, 6, 8}; !bytes.Equal(body, want) {
 		t.Fatalf("the answer is % x, want % x", body, want)
 	}
 	var got Rows

@@ -44,9 +44,11 @@ func (w *worker) hasRoomFor(ev *actor.Event) bool {
 	return cost == 0 || m.bytes.Load() < m.limit || w.isSmall(cost) && w.small.Load() < mailFree
 }
 
-// isSmall reports whether a message may pass the limit. One for a checker replaces the small ones of many buckets.
+// isSmall reports whether a message may pass the limit. One for a checker or an archiver replaces the small messages of
+// many buckets.
 func (w *worker) isSmall(cost int64) bool {
-	return cost <= smallMessage || w.env.Self.Role == actor.Checker && cost <= mailFree
+	role := w.env.Self.Role
+	return cost <= smallMessage || (role == actor.Checker || role == actor.Archiver) && cost <= mailFree
 }
 
 // countMail counts an event that is put into the mailbox. The caller holds w.mu.
