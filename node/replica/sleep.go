@@ -81,12 +81,12 @@ func (h sleepHost) IsSettled(until actor.Instant) bool {
 
 func (h sleepHost) AreFollowersCurrent() bool {
 	r, current := h.r, 0
-	for _, f := range (leadershipFacts{h.host}).Followers(nil) {
+	for _, f := range leadershipFacts(h).Followers(nil) {
 		if node, _ := r.group.nodeOf(f.ID); f.Match == r.lastIndex && r.shouldVote(node) {
 			current++
 		}
 	}
-	return current == len(r.group.conf.Voters)-1 && !leadershipFacts{h.host}.IsHandingOver()
+	return current == len(r.group.conf.Voters)-1 && !leadershipFacts(h).IsHandingOver()
 }
 
 func (h sleepHost) AddTicks(n int) { h.r.ticks += n }
