@@ -28,7 +28,7 @@ var idleScenes = []struct {
 	{"the leader's node hangs", 3, []string{"sleep-hides-silence", "silent-ticks-dropped"}, hangIdleLeader},
 	{"the leader's node hangs among five", 5, nil, hangIdleLeader},
 	{"the leader's event loop hangs", 3, []string{"late-replica-named", "loops-not-probed"}, func(s *stage) {
-		for range 2 { // each replica is also nudged for its periodic work
+		for range 4 { // a nudge for periodic work may reveal the hang, too, so the hang begins at several moments
 			s.fallAsleep(0)
 			old := s.LeaderOf(1)
 			old.StalledUntil = s.Sched.Now() + 3*actor.Second
