@@ -132,9 +132,8 @@ func (w *runner) deleteOnFullDisks(c *world.Client) bool {
 	done := w.Insist(c, deletion) && (len(w.Proofs) == known || w.awaitDone(c, w.Proofs[known], true, nil))
 	for _, m := range w.Machines {
 		m.FailsOnce = false
-		m.EmptyDisk()
 	}
-	w.AwaitLeaders()
+	w.emptyDisks()
 	return done
 }
 

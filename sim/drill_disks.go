@@ -47,11 +47,20 @@ func (w *runner) fillDisksBut(c *world.Client, room int) bool {
 		w.Pass(2 * actor.Second) // the leader hears of all full disks
 		w.followAnswers(c, bucket)
 	}
+	w.emptyDisks()
+	return !w.Over()
+}
+
+// emptyDisks gives all disks room again, and waits until the nodes have noticed that and told each other. Until then
+// they may answer DISKFULL, which the next drill would not accept.
+func (w *runner) emptyDisks() {
 	for _, m := range w.Machines {
 		m.EmptyDisk()
 	}
+	if len(w.Machines) > 1 {
+		w.Pass(world.HeardWithin + actor.Second)
+	}
 	w.AwaitLeaders()
-	return !w.Over()
 }
 
 // largeAppend makes an append that takes an eighth of a segment, and may be repeated.
