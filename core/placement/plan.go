@@ -40,13 +40,17 @@ func newPlanning(m *Map, v *View) *planning {
 	return p
 }
 
-// Remaining returns about how many replicas are to be made that are not begun yet.
+// Remaining returns about how many replicas are to be made that are not begun yet. While a node is absent, it
+// counts no moves for balance: none begins then, and the shares of the other nodes seem larger than they will be.
 func Remaining(m *Map, v *View) int {
 	p, needed, uneven := newPlanning(m, v), 0, 0
 	why := p.leaving()
 	for b := range p.Buckets {
 		staying := slices.DeleteFunc(slices.Clone(p.Buckets[b].Homes), func(node int) bool { return why[node] != NoMove })
 		needed += max(0, p.replicas(b)-len(staying))
+	}
+	if len(p.absent()) > 0 {
+		return needed
 	}
 	if p.Zoned() {
 		return max(needed, p.countZoneMoves())

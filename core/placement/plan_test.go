@@ -363,3 +363,22 @@ func TestPlan_OneIsLeft(t *testing.T) {
 	c.settle()
 	c.wantHeld("one node is left")
 }
+
+// TestRemaining_AbsentNode: the replicas of a node count as moves only once that node is lost.
+func TestRemaining_AbsentNode(t *testing.T) {
+	for _, nodes := range []int{3, 5} {
+		c := newCluster(t, nodes, 32, 3)
+		f := func(view NodeView, want int) {
+			t.Helper()
+			c.v.Nodes[1] = view
+			if got := Remaining(c.m, &c.v); got != want {
+				t.Errorf("one of %d nodes is %+v, and %d moves remain, want %d", nodes, view, got, want)
+			}
+		}
+		f(NodeView{}, 0)
+		f(NodeView{Away: true}, 0)
+		if nodes == 3 { // of five nodes, a lost one also takes the additional replicas of bucket 0 along
+			f(NodeView{Away: true, Lost: true}, 32)
+		}
+	}
+}
