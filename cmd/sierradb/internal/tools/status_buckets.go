@@ -17,7 +17,8 @@ import (
 const bucketLinesMax = 10
 
 var (
-	bucketLine = regexp.MustCompile(`^bucket (\d+): `)
+	bucketLine    = regexp.MustCompile(`^bucket (\d+): `)
+	ledBucketLine = regexp.MustCompile(`^bucket \d+: led by node `)
 	// plainBucketLine matches a line that names only the leader, why the leader has changed, the assigned nodes and their
 	// lag. Any other remark, including one of a later release, keeps the line in the output.
 	plainBucketLine = regexp.MustCompile(`^bucket \d+: led by node \d+ for [^ ,;]+( \([^()]*\))?` +
@@ -29,7 +30,7 @@ type bucketCondition int
 
 const (
 	// The lines of these buckets are printed, in this order.
-	bucketDown    bucketCondition = iota // the bucket takes no appends
+	bucketDown    bucketCondition = iota // the bucket takes no appends, or lets clients wait
 	bucketFaulty                         // the bucket makes status fail
 	bucketNotable                        // a replica moves or lags, for example
 
@@ -64,7 +65,12 @@ func summarizeBuckets(lines []string, state client.Value) []string {
 		return lines
 	}
 
-	summary := []string{fmt.Sprintf("healthy buckets: %d of %d", len(numbers[bucketHealthy]), len(lineOf))}
+	// One stopped node can leave no bucket healthy, and "healthy buckets: 0" would read like an outage.
+	total := len(lineOf)
+	summary := []string{fmt.Sprintf("buckets that serve: %d of %d", total-len(numbers[bucketDown]), total)}
+	if len(numbers[bucketHealthy]) == total {
+		summary[0] = fmt.Sprintf("healthy buckets: %d of %d", total, total)
+	}
 	count := func(what string, numbers []int) {
 		if len(numbers) > 0 {
 			summary = append(summary, fmt.Sprintf("%s: %d (bucket %s)", what, len(numbers), placement.List(numbers)))
@@ -99,7 +105,7 @@ func conditionOf(bucket client.Value, line string) bucketCondition {
 	}
 	replicas, _ := bucket.Get("replicas")
 	switch {
-	case !hasText(bucket, "state", "ok"):
+	case !hasText(bucket, "state", "ok") || !ledBucketLine.MatchString(line) || !allAvailable(servesClients):
 		return bucketDown
 	case !allAvailable(isReplicaWhole):
 		return bucketFaulty

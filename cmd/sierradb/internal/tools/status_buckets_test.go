@@ -43,10 +43,8 @@ func TestSummarizeBuckets_OneBucket(t *testing.T) {
 		if want == printed {
 			want = "bucket 1: " + b.text
 		}
-		wantSummary(t, []shownBucket{healthyBucket, b}, "healthy buckets: 1 of 2", want)
+		wantSummary(t, []shownBucket{healthyBucket, b}, "buckets that serve: 2 of 2", want)
 	}
-	f(shownBucket{"unavailable", "ok", "ok", 0, "no leader for 9.2s"}, printed)
-	f(shownBucket{"ok", "ok", "ok", 0, "no leader for 0.1s"}, printed) // the line is newer than the state
 	f(shownBucket{"ok", "ok", "voteless", 0, ledText}, printed)
 	f(shownBucket{"ok", "ok", "ok", 4000, ledText + "; node 1 lacks 900 entries, 4s behind"}, printed)
 	f(shownBucket{"ok", "ok", "filling", 0, ledText + "; node 1 gets an additional replica: 1.0 KiB of 2.0 KiB"}, printed)
@@ -54,6 +52,30 @@ func TestSummarizeBuckets_OneBucket(t *testing.T) {
 	f(shownBucket{"ok", "ok", "unavailable", 60000, ledText + "; node 1 lacks 900 entries, 1m0s behind"},
 		"buckets that serve, but have an unavailable replica: 1 (bucket 1)")
 	f(shownBucket{"ok", "jumped", "ok", 0, ledText}, "buckets that serve, but don't trust their clock: 1 (bucket 1)")
+}
+
+func TestSummarizeBuckets_OneNodeDown(t *testing.T) {
+	weakened := shownBucket{"ok", "ok", "unavailable", 0, ledText}
+	wantSummary(t, slices.Repeat([]shownBucket{weakened}, 3), "buckets that serve: 3 of 3",
+		"buckets that serve, but have an unavailable replica: 3 (bucket 0, 1, 2)")
+}
+
+// The state and the line come from different replies, and a bucket serves only if both say so.
+func TestSummarizeBuckets_DoesNotServe(t *testing.T) {
+	f := func(state, text string) {
+		t.Helper()
+		buckets := []shownBucket{healthyBucket, {state, "ok", "ok", 0, text}}
+		wantSummary(t, buckets, "buckets that serve: 1 of 2", "bucket 1: "+text)
+	}
+	f("unavailable", "no leader for 9.2s")
+	f("unavailable", ledText)
+	f("ok", "no leader for 0.1s")
+
+	waiting := mapOf("state", "ok", "replicas", listOf(mapOf("state", "ok", "appends_wait_ms", 6000)))
+	got := summarizeBuckets([]string{"bucket 0: " + ledText}, mapOf("buckets", listOf(waiting)))
+	if got[0] != "buckets that serve: 0 of 1" {
+		t.Errorf("appends have waited for six seconds, and the summary is %q", got)
+	}
 }
 
 func TestSummarizeBuckets_BriefLagIsHealthy(t *testing.T) {
@@ -65,7 +87,7 @@ func TestSummarizeBuckets_WorstComeFirst(t *testing.T) {
 	moving := shownBucket{"ok", "ok", "leaving", 0, ledText + "; node 1 is giving up its replica"}
 	buckets := slices.Repeat([]shownBucket{moving}, 320)
 	buckets[300] = shownBucket{"unavailable", "ok", "ok", 0, "no leader for 9.2s"}
-	want := []string{"healthy buckets: 0 of 320", "bucket 300: no leader for 9.2s"}
+	want := []string{"buckets that serve: 319 of 320", "bucket 300: no leader for 9.2s"}
 	for i := range bucketLinesMax - 1 {
 		want = append(want, fmt.Sprintf("bucket %d: %s", i, moving.text))
 	}
