@@ -4,6 +4,7 @@ import (
 	"errors"
 	"os"
 	"path/filepath"
+	"strings"
 	"testing"
 
 	"sierradb/core"
@@ -29,6 +30,18 @@ func TestOpen_Existing(t *testing.T) {
 		}
 		if err := db.Close(); err != nil {
 			t.Fatal(err)
+		}
+	}
+}
+
+// A new node often gets the configuration of the others, which has existing = true.
+func TestExisting_NamesTheRemedy(t *testing.T) {
+	dir := t.TempDir()
+	_, opening := Open(dir, Options{Existing: true})
+	_, joining := Join(t.Context(), dir, Options{Existing: true}, nil)
+	for _, err := range []error{opening, joining} {
+		if !errors.Is(err, core.ErrNoDatabase) || !strings.Contains(err.Error(), "--set existing=false") {
+			t.Errorf("the error is %v", err)
 		}
 	}
 }

@@ -37,6 +37,8 @@ func openError(dir string, err error) error {
 		return because("directory %s is locked by %s: one process serves it at a time", dir, locked.Owner)
 	case errors.As(err, &fixed):
 		return because("%v", fixed)
+	case errors.Is(err, core.ErrNoDatabase):
+		return because("open directory %s: %v If this node is new, add --set existing=false for its first start", dir, err)
 	case errors.Is(err, syscall.ENOTDIR):
 		return because("%s is not a directory", notDirectory(dir))
 	case errors.Is(err, syscall.EROFS), errors.Is(err, vfs.ErrNoSpace):
