@@ -7,6 +7,7 @@ import (
 	"sierradb/core/actor"
 	"sierradb/core/event"
 	"sierradb/core/placement"
+	"sierradb/node/replica/internal/leadership"
 	"sierradb/node/wire"
 	"sierradb/sim/mutants"
 )
@@ -114,6 +115,42 @@ func TestTakeover_CountsNoWithheldVote(t *testing.T) {
 	answer, err := wire.DecodeEnd(c.links[1][2][0].Body[1:])
 	if err != nil || !asker.logEnd().isBefore(position{answer.Term, answer.Index}) {
 		t.Errorf("the log of node 2 ends at %v, and node 1 answers %+v: %v", asker.logEnd(), answer, err)
+	}
+}
+
+// TestTakeover_CountsOutgoingVoter: the leader may fail in the middle of a change of members. A follower then needs a
+// majority of the earlier voters, too, so the answer of the voter that is about to lose its vote must count.
+func TestTakeover_CountsOutgoingVoter(t *testing.T) {
+	const leader, self, outgoing, incoming = 11, 12, 13, 14
+	takesOver := func(supporters ...uint64) bool {
+		c := newTestCluster(t)
+		c.elect(0)
+		c.pass(2)
+		r, env := c.nodes[1].replica, c.nodes[1].env
+		r.group.conf.Voters = []uint64{leader, self, incoming}
+		r.group.conf.VotersOutgoing = []uint64{leader, self, outgoing}
+		own := r.logEnd()
+		answer := func(member, index uint64) {
+			r.stepEnd(env, uint32(member-leader), &wire.End{Nonce: r.readNonce, Replica: member, Term: own.term, Index: index})
+		}
+		for range restingTicks {
+			r.ticks++
+			d := r.leadership.TickFollowing(leadership.Requests{Appends: leadership.Waiting{Oldest: 1}})
+			if d.Action == leadership.TakeOver {
+				return true
+			}
+			answer(leader, own.index+1) // the leader's log is longer, so the leader would refuse its vote
+			for _, member := range supporters {
+				answer(member, own.index)
+			}
+		}
+		return false
+	}
+	if takesOver(incoming) {
+		t.Error("the follower takes over without a majority of the earlier voters")
+	}
+	if !takesOver(incoming, outgoing) {
+		t.Error("the follower does not take over, although both majorities would elect it")
 	}
 }
 
