@@ -1,12 +1,11 @@
 """Events in SierraDB: append, read, follow."""
 
-import functools
 import threading
 import uuid
 from collections.abc import Callable, Generator, Iterable, Iterator, Sequence
 from contextlib import AbstractContextManager, closing, nullcontext, suppress
 from datetime import timedelta
-from typing import Any, Concatenate, ParamSpec, Self, overload
+from typing import Any, Self, overload
 from weakref import WeakKeyDictionary
 
 import redis
@@ -117,26 +116,16 @@ __all__ = [
     "since",
 ]
 
-
-_Arguments = ParamSpec("_Arguments")
-
-
-def _method(
-    command: Callable[Concatenate[Commands, _Arguments], Asking[Result]],
-) -> Callable[Concatenate["SierraDB", _Arguments], Result]:
-    """The method for a command with one result. The command declares the arguments for both clients."""
-
-    @functools.wraps(command)
-    def method(self: "SierraDB", /, *arguments: _Arguments.args, **options: _Arguments.kwargs) -> Result:
-        return self._result(command(self._commands, *arguments, **options))
-
-    return method
+# help() and tracebacks then name each class as programs import it, and not by its private module.
+for _name in __all__:
+    if isinstance(_exported := globals().get(_name), type):
+        _exported.__module__ = __name__
 
 
 class Once(View[Handled, Handled | None, Returned]):
     """One transaction, which is stored once however often its cause is handled. Its events get their ids from the cause
     and the step, and `$causationId`, `$correlationId` and the trace context in their metadata. Its calls are strict in
-    any client.
+    any client. Get it from `SierraDB.once`.
 
     Ids are unique only within a partition, so each repeat must write to the same one: derive the id of a new stream
     from the cause."""
@@ -433,12 +422,46 @@ class SierraDB:
         position: str = next(self._drive(self._commands.end()))
         return position
 
-    first_version = _method(_forget.first_version)
-    trim = _method(_forget.trim)
-    erase = _method(_forget.erase)
-    erase_snapshots = _method(_snapshot.erase_snapshots)
-    deleted = _method(_forget.deleted)
-    await_deleted = _method(_forget.await_deleted)
+    def first_version(self, stream: str, *, partition_key: Key = None) -> int:
+        """The first version of a stream that was not trimmed: that of its next event if all were."""
+        return self._result(_forget.first_version(self._commands, stream, partition_key=partition_key))
+
+    def trim(
+        self,
+        stream: str,
+        *,
+        keep: int | None = None,
+        before: int | None = None,
+        partition_key: Key = None,
+        erase: bool = False,
+    ) -> Trimmed:
+        """Deletes the events of a stream but for the last `keep`, or those `before` a version. Versions go on. With
+        `erase`, no restore undoes that, even for the events that were trimmed before."""
+        return self._result(
+            _forget.trim(self._commands, stream, keep=keep, before=before, partition_key=partition_key, erase=erase)
+        )
+
+    def erase(self, id: str) -> Erased:
+        """Deletes the content of an event. Readers get one with the name `ERASED` in its place."""
+        return self._result(_forget.erase(self._commands, id))
+
+    def erase_snapshots(self, stream: str, *, partition_key: Key = None) -> Trimmed:
+        """Erases the snapshots of a stream, if it has any. Call it after erasing events of that stream. It first
+        appends an empty event to the snapshots, so that a decision that is under way can't store the erased content
+        again. The count includes that event."""
+        return self._result(_snapshot.erase_snapshots(self._commands, stream, partition_key=partition_key))
+
+    def deleted(self, position: str, *, now: bool = False, backup: bool = False, erased: bool = False) -> Deletion:
+        """Whether the deletions up to a position have left the files. With `now`, the nodes begin that at once. With
+        `erased`, they also remove the erasures from the archive. With `backup`, they remove all deletions from it, and
+        no restore can undo any of them. The position of a deletion is about its bucket only: `end` gives one for all
+        buckets."""
+        return self._result(_forget.deleted(self._commands, position, now=now, backup=backup, erased=erased))
+
+    def await_deleted(self, position: str, *, backup: bool = False, erased: bool = False) -> Deletion:
+        """Has the nodes remove the deletions up to a position from their files at once, and waits until they have, or
+        until `close`. With `erased` or `backup`, it also waits for the archive: see `deleted`."""
+        return self._result(_forget.await_deleted(self._commands, position, backup=backup, erased=erased))
 
     def keep(
         self,
@@ -479,11 +502,70 @@ class SierraDB:
         rules: list[Rule] = next(self._drive(_retention.rules(self._commands)))
         return rules
 
-    create_group = _method(_groups.create_group)
-    update_group = _method(_groups.update_group)
-    groups = _method(_groups.groups)
-    group_state = _method(_groups.group_state)
-    replay_all = _method(_groups.replay_all)
+    def create_group(
+        self,
+        group: str,
+        *,
+        prefix: str = "",
+        events: Iterable[str] | None = None,
+        query: Query | None = None,
+        start: str | None = None,
+        after: timedelta = OMITTED,
+        timeout: Duration = 30,
+        tries: int = 5,
+        strict: bool | None = None,
+    ) -> None:
+        """Makes a group that wants the events behind the position `start`, unless it exists with the same settings. A
+        `query` takes the place of `prefix` and `events`. With `after`, the group delivers each event only that long
+        after it was stored, which makes timeouts. That delay can't be changed. A worker may be silent about its events
+        for `timeout` seconds. After `tries` an event is parked."""
+        self._result(
+            _groups.create_group(
+                self._commands,
+                group,
+                prefix=prefix,
+                events=events,
+                query=query,
+                start=start,
+                after=after,
+                timeout=timeout,
+                tries=tries,
+                strict=strict,
+            )
+        )
+
+    def update_group(
+        self,
+        group: str,
+        *,
+        events: Iterable[str] | None = None,
+        query: Query | None = None,
+        timeout: Duration | None = None,
+        tries: int | None = None,
+        strict: bool | None = None,
+    ) -> None:
+        """Changes settings of a group, which keeps its progress. `events`, or the items of `query`, replace all names
+        and tags of its filter, and select all events that are stored after the call has returned. `Query()` selects
+        every event of the group's streams. The query must have the group's prefixes or none. If the group selects by
+        tag, names alone fail with INVALIDARG: pass a query that repeats the tags. A change that drops names gets a
+        warning, unless `strict` is False."""
+        self._result(
+            _groups.update_group(
+                self._commands, group, events=events, query=query, timeout=timeout, tries=tries, strict=strict
+            )
+        )
+
+    def groups(self) -> list[Group]:
+        """The groups that the user may use."""
+        return self._result(_groups.groups(self._commands))
+
+    def group_state(self, group: str) -> GroupState:
+        """How far a group is."""
+        return self._result(_groups.group_state(self._commands, group))
+
+    def replay_all(self, group: str) -> int:
+        """Has all parked events of a group handed out again, and returns how many they are."""
+        return self._result(_groups.replay_all(self._commands, group))
 
     def work(
         self,

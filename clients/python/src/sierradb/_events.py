@@ -14,7 +14,13 @@ Time: TypeAlias = float | datetime | str  # seconds since 1970, as `time.time()`
 Duration: TypeAlias = float | timedelta  # a number counts seconds
 Key: TypeAlias = str | uuid.UUID | None  # the partition key of a stream, None for the one that its id gives
 
-OMITTED: Any = object()  # the default of an argument for which None may be a setting that is missing
+
+class _Omitted:
+    def __repr__(self) -> str:
+        return "<omitted>"  # for the signatures in help()
+
+
+OMITTED: Any = _Omitted()  # the default of an argument for which None may be a setting that is missing
 
 
 @dataclass(frozen=True)

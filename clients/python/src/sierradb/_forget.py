@@ -59,8 +59,6 @@ def trim(
     partition_key: Key = None,
     erase: bool = False,
 ) -> Asking[Trimmed]:
-    """Deletes the events of a stream but for the last `keep`, or those `before` a version. Versions go on.
-    With `erase`, no restore undoes that, even for the events that were trimmed before."""
     if (keep is None) == (before is None):
         raise ValueError("trim takes either keep, how many of the last events stay, or before, a version")
     limit = ["MINVERSION", before] if keep is None else ["MAXLEN", keep]
@@ -69,18 +67,11 @@ def trim(
 
 
 def erase(commands: Commands, id: str) -> Asking[Erased]:
-    """Deletes the content of an event. Readers get one with the name `ERASED` in its place."""
     reply = yield from commands.ask(["EERASE", str(id)])
     return Erased(reply[b"stream_id"].decode(), reply[b"stream_version"], reply[b"position"].decode())
 
 
-def deleted(
-    commands: Commands, position: str, *, now: bool = False, backup: bool = False, erased: bool = False
-) -> Asking[Deletion]:
-    """Whether the deletions up to a position have left the files. With `now`, the nodes begin that at once.
-    With `erased`, they also remove the erasures from the archive. With `backup`, they remove all deletions from it,
-    and no restore can undo any of them.
-    The position of a deletion is about its bucket only: `end` gives one for all buckets."""
+def deleted(commands: Commands, position: str, *, now: bool, backup: bool, erased: bool) -> Asking[Deletion]:
     options = [word for word, is_given in (("NOW", now), ("BACKUP", backup), ("ERASED", erased)) if is_given]
     reply = yield from commands.ask(["EDELETED", position, *options])
     waiting = {n[b"node"]: n[b"reason"].decode() for n in reply[b"nodes"] if not n[b"done"]}
@@ -99,9 +90,7 @@ def deleted(
     )
 
 
-def await_deleted(commands: Commands, position: str, *, backup: bool = False, erased: bool = False) -> Asking[Deletion]:
-    """Has the nodes remove the deletions up to a position from their files at once, and waits until they have, or until
-    `close`. With `erased` or `backup`, it also waits for the archive: see `deleted`."""
+def await_deleted(commands: Commands, position: str, *, backup: bool, erased: bool) -> Asking[Deletion]:
     began = time.monotonic()
     pause = 0.01
     while not (deletion := (yield from deleted(commands, position, now=True, backup=backup, erased=erased))):
@@ -115,7 +104,6 @@ def await_deleted(commands: Commands, position: str, *, backup: bool = False, er
     return deletion
 
 
-def first_version(commands: Commands, stream: str, *, partition_key: Key = None) -> Asking[int]:
-    """The first version of a stream that was not trimmed: that of its next event if all were."""
+def first_version(commands: Commands, stream: str, *, partition_key: Key) -> Asking[int]:
     page = yield from commands.ask(["ESCAN", stream, "-", "+", "COUNT", 1, *keyed(partition_key)])
     return int(page.get(b"first_version", 0))

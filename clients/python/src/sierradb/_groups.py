@@ -98,19 +98,15 @@ def create_group(
     commands: Commands,
     group: str,
     *,
-    prefix: str = "",
-    events: Iterable[str] | None = None,
-    query: Query | None = None,
-    start: str | None = None,
-    after: timedelta = OMITTED,
-    timeout: Duration = 30,
-    tries: int = 5,
-    strict: bool | None = None,
+    prefix: str,
+    events: Iterable[str] | None,
+    query: Query | None,
+    start: str | None,
+    after: timedelta,
+    timeout: Duration,
+    tries: int,
+    strict: bool | None,
 ) -> Asking[None]:
-    """Makes a group that wants the events behind the position `start`, unless it exists with the same settings. A
-    `query` takes the place of `prefix` and `events`. With `after`, the group delivers each event only that long after
-    it was stored, which makes timeouts. That delay can't be changed. A worker may be silent about its events for
-    `timeout` seconds. After `tries` an event is parked."""
     if start and not isinstance(start, str | bytes):
         raise TypeError(f"start is a {type(start).__name__}, expected a position, LATEST or since(time)")
     only = narrowing(commands.strictness, None, prefix, events, query, strict)
@@ -132,17 +128,12 @@ def update_group(
     commands: Commands,
     group: str,
     *,
-    events: Iterable[str] | None = None,
-    query: Query | None = None,
-    timeout: Duration | None = None,
-    tries: int | None = None,
-    strict: bool | None = None,
+    events: Iterable[str] | None,
+    query: Query | None,
+    timeout: Duration | None,
+    tries: int | None,
+    strict: bool | None,
 ) -> Asking[None]:
-    """Changes settings of a group, which keeps its progress. `events`, or the items of `query`, replace all names
-    and tags of its filter, and select all events that are stored after the call has returned. `Query()` selects
-    every event of the group's streams. The query must have the group's prefixes or none. If the group selects by
-    tag, names alone fail with INVALIDARG: pass a query that repeats the tags. A change that drops names gets a
-    warning, unless `strict` is False."""
     settings: list[Any] = narrowing(commands.strictness, None, "", events, query, strict)
     wanted = _names(_query(settings))
     if query is not None and not query.items:
@@ -179,8 +170,6 @@ def _timeout(commands: Commands, timeout: Duration, strict: bool | None) -> list
 
 
 def groups(commands: Commands) -> Asking[list[Group]]:
-    """The groups that the user may use."""
-
     def group(g: dict[bytes, Any]) -> Group:
         name, timeout = g[b"group"].decode(), g[b"timeout_ms"] / 1000
         after = timedelta(milliseconds=g[b"after_ms"]) if b"after_ms" in g else None
@@ -238,7 +227,6 @@ def unpark(commands: Commands, subcommand: str, group: str, receipts: Sequence[s
 
 
 def group_state(commands: Commands, group: str) -> Asking[GroupState]:
-    """How far a group is."""
     return state_of((yield from commands.ask(["EGROUP", "STATE", group])))
 
 
@@ -249,7 +237,6 @@ def state_of(s: dict[bytes, Any]) -> GroupState:
 
 
 def replay_all(commands: Commands, group: str) -> Asking[int]:
-    """Has all parked events of a group handed out again, and returns how many they are."""
     return int((yield from commands.ask(["EGROUP", "REPLAY", group])))
 
 

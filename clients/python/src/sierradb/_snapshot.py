@@ -103,10 +103,7 @@ class Snapshots:
         self._commands.strictness.doubt(f'{cause}; "{self._stream}": {error}')
 
 
-def erase_snapshots(commands: Commands, stream: str, *, partition_key: Key = None) -> Asking[Trimmed]:
-    """Erases the snapshots of a stream, if it has any. Call it after erasing events of that stream. It first appends
-    an empty event to the snapshots, so that a decision that is under way can't store the erased content again. The
-    count includes that event."""
+def erase_snapshots(commands: Commands, stream: str, *, partition_key: Key) -> Asking[Trimmed]:
     # This deletes nothing, but fails for a wrong stream or key, which would leave the real snapshots.
     yield from trim(commands, stream, before=0, partition_key=partition_key)
     key = partition_key_of(stream, partition_key)

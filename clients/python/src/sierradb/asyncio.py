@@ -2,18 +2,18 @@
 
 import asyncio
 import contextlib
-import functools
 import inspect
 import uuid
 from collections.abc import AsyncGenerator, AsyncIterator, Callable, Coroutine, Iterable, Mapping, Sequence
 from datetime import timedelta
-from typing import Any, Concatenate, ParamSpec, Self, overload
+from typing import Any, Self, overload
 from weakref import WeakKeyDictionary
 
 import redis.asyncio
 from redis.asyncio.retry import Retry
 from redis.backoff import NoBackoff
 
+from . import SierraDB as _Blocking
 from . import (
     _addresses,
     _aggregate,
@@ -36,7 +36,8 @@ from ._cluster import Cluster
 from ._core import Asking, Commands, Result
 from ._decide import AsyncDecider, AsyncReturned, Found
 from ._events import OMITTED, Appended, Closed, Duration, Event, Expected, Key, New, Stream, Time
-from ._groups import GroupConsumer, Job, PendingEvent
+from ._forget import Deletion, Erased, Trimmed
+from ._groups import Group, GroupConsumer, GroupState, Job, PendingEvent
 from ._lineage import Correlating, Tracing
 from ._once import Handled, View
 from ._pages import Page, offers_packed
@@ -48,26 +49,13 @@ from ._state import State
 CONNECTIONS = 32  # for all that is asked at the same time; a loop of `follow` has one of its own
 
 
-_Arguments = ParamSpec("_Arguments")
-
-
-def _method(
-    command: Callable[Concatenate[Commands, _Arguments], Asking[Result]],
-) -> Callable[Concatenate["SierraDB", _Arguments], Coroutine[Any, Any, Result]]:
-    """The method for a command with one result. The command declares the arguments for both clients."""
-
-    @functools.wraps(command)
-    async def method(self: "SierraDB", /, *arguments: _Arguments.args, **options: _Arguments.kwargs) -> Result:
-        return await self._result(command(self._commands, *arguments, **options))
-
-    return method
-
-
 class Once(View[Coroutine[Any, Any, Handled], Coroutine[Any, Any, Handled | None], AsyncReturned]):
     """`sierradb.Once` for asyncio. A handler that returns without having awaited a call has failed."""
 
 
 class SierraDB:
+    """`sierradb.SierraDB` for asyncio, with the same options and methods. Deciders and handlers may be `async`."""
+
     def __init__(
         self,
         url: str = "redis://localhost:9090",
@@ -302,12 +290,35 @@ class SierraDB:
         position: str = await anext(self._drive(self._commands.end()))
         return position
 
-    first_version = _method(_forget.first_version)
-    trim = _method(_forget.trim)
-    erase = _method(_forget.erase)
-    erase_snapshots = _method(_snapshot.erase_snapshots)
-    deleted = _method(_forget.deleted)
-    await_deleted = _method(_forget.await_deleted)
+    async def first_version(self, stream: str, *, partition_key: Key = None) -> int:
+        return await self._result(_forget.first_version(self._commands, stream, partition_key=partition_key))
+
+    async def trim(
+        self,
+        stream: str,
+        *,
+        keep: int | None = None,
+        before: int | None = None,
+        partition_key: Key = None,
+        erase: bool = False,
+    ) -> Trimmed:
+        return await self._result(
+            _forget.trim(self._commands, stream, keep=keep, before=before, partition_key=partition_key, erase=erase)
+        )
+
+    async def erase(self, id: str) -> Erased:
+        return await self._result(_forget.erase(self._commands, id))
+
+    async def erase_snapshots(self, stream: str, *, partition_key: Key = None) -> Trimmed:
+        return await self._result(_snapshot.erase_snapshots(self._commands, stream, partition_key=partition_key))
+
+    async def deleted(
+        self, position: str, *, now: bool = False, backup: bool = False, erased: bool = False
+    ) -> Deletion:
+        return await self._result(_forget.deleted(self._commands, position, now=now, backup=backup, erased=erased))
+
+    async def await_deleted(self, position: str, *, backup: bool = False, erased: bool = False) -> Deletion:
+        return await self._result(_forget.await_deleted(self._commands, position, backup=backup, erased=erased))
 
     async def keep(
         self,
@@ -341,11 +352,58 @@ class SierraDB:
         rules: list[Rule] = await anext(self._drive(_retention.rules(self._commands)))
         return rules
 
-    create_group = _method(_groups.create_group)
-    update_group = _method(_groups.update_group)
-    groups = _method(_groups.groups)
-    group_state = _method(_groups.group_state)
-    replay_all = _method(_groups.replay_all)
+    async def create_group(
+        self,
+        group: str,
+        *,
+        prefix: str = "",
+        events: Iterable[str] | None = None,
+        query: Query | None = None,
+        start: str | None = None,
+        after: timedelta = OMITTED,
+        timeout: Duration = 30,  # noqa: ASYNC109 (a setting of the group)
+        tries: int = 5,
+        strict: bool | None = None,
+    ) -> None:
+        await self._result(
+            _groups.create_group(
+                self._commands,
+                group,
+                prefix=prefix,
+                events=events,
+                query=query,
+                start=start,
+                after=after,
+                timeout=timeout,
+                tries=tries,
+                strict=strict,
+            )
+        )
+
+    async def update_group(
+        self,
+        group: str,
+        *,
+        events: Iterable[str] | None = None,
+        query: Query | None = None,
+        timeout: Duration | None = None,  # noqa: ASYNC109 (a setting of the group)
+        tries: int | None = None,
+        strict: bool | None = None,
+    ) -> None:
+        await self._result(
+            _groups.update_group(
+                self._commands, group, events=events, query=query, timeout=timeout, tries=tries, strict=strict
+            )
+        )
+
+    async def groups(self) -> list[Group]:
+        return await self._result(_groups.groups(self._commands))
+
+    async def group_state(self, group: str) -> GroupState:
+        return await self._result(_groups.group_state(self._commands, group))
+
+    async def replay_all(self, group: str) -> int:
+        return await self._result(_groups.replay_all(self._commands, group))
 
     async def work(
         self,
@@ -605,6 +663,16 @@ class SierraDB:
             return await _exchange(connection, [*step.words, *(step.packed if self._packs[connection] else ())])
         finally:
             await node.connection_pool.release(connection)
+
+
+def _copy_docstrings() -> None:
+    """Lets help() describe each method with the text of the blocking client, unless the method has its own."""
+    for name, method in vars(SierraDB).items():
+        if not name.startswith("_") and method.__doc__ is None:
+            method.__doc__ = getattr(_Blocking, name).__doc__
+
+
+_copy_docstrings()
 
 
 async def _exchange(connection: Any, words: list[Any]) -> Any:
