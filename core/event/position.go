@@ -111,8 +111,10 @@ func (p *Position) String() string { return string(p.Append(nil)) }
 
 // Append appends what String returns to dst.
 func (p *Position) Append(dst []byte) []byte {
+	const usualPlace = 8 // bytes
 	var room [128]byte
-	b := binary.BigEndian.AppendUint32(append(room[:0], positionVersion), p.Cluster)
+	b := slices.Grow(room[:0], usualPlace*len(p.Places))
+	b = binary.BigEndian.AppendUint32(append(b, positionVersion), p.Cluster)
 	var extra padding
 	if p.History != 0 && slices.ContainsFunc(p.Places, func(at Place) bool { return at.Segment > 0 }) {
 		extra = p.History.padding()

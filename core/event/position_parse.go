@@ -61,7 +61,7 @@ var errCutOff = fmt.Errorf("%w: the position is cut off, or that of a store with
 // decodePosition reads a position with at most so many buckets and partitions. That of an append has only the place of
 // its partition.
 func decodePosition(text []byte, buckets, partitions int) (p Position, appended bool, err error) {
-	b, err := base64.RawURLEncoding.DecodeString(string(text))
+	b, err := base64.RawURLEncoding.AppendDecode(nil, text)
 	if err != nil || len(b) < 7 || b[0] != positionVersion && b[0] != appendedVersion {
 		return p, false, fmt.Errorf("%w: it is no position", ErrInvalid)
 	}
@@ -74,6 +74,7 @@ func decodePosition(text []byte, buckets, partitions int) (p Position, appended 
 		r.selection(&p, partitions)
 		p.Turn = BucketID(r.padded(padTurn, uint64(buckets-1)))
 	}
+	p.Places = make([]Place, 0, min(buckets, len(r.Rest)))
 	for len(r.Rest) > 0 && len(p.Places) < buckets {
 		p.Places = append(p.Places, r.place())
 	}
