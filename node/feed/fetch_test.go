@@ -155,3 +155,21 @@ func TestRecent_CountsDecodedEvents(t *testing.T) {
 		t.Errorf("%d events are kept in %d bytes", events, q.limit)
 	}
 }
+
+// TestFetch_PagesOfOtherNodesShareTheMemory: a read server keeps what is located until the line has room for it.
+func TestFetch_PagesOfOtherNodesShareTheMemory(t *testing.T) {
+	const memory, pages = 1 << 20, 200
+	env := &actor.Env{Hooks: actor.NoHooks{}}
+	f := New(&partitionLog{next: 10000}, memory, nil)
+	held := 0
+	for range pages {
+		want := &Subscription{Sources: []event.Source{{}}, Next: []uint64{0}, Fetch: &Fetch{Limit: 1}}
+		sub, _ := f.Subscribe(env, actor.ID{Role: actor.ReadServer}, want)
+		q := &Fetch{Subscriber: sub, Limit: 512, AtOnce: true}
+		f.Fetch(env, q, nil)
+		held += len(q.Events)
+	}
+	if most := memory/2/locatedBytes + pages*locatedMin; held > most {
+		t.Errorf("%d events are held, want at most %d", held, most)
+	}
+}

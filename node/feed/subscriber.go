@@ -32,7 +32,7 @@ type Subscriber struct {
 	fetch      *Fetch        // the one that waits for events, nil if there is none
 	located    int32         // events of its last answer, which count in Feed.locatable
 	resets     uint32        // with ofPage: those of the Feed when it was made, plus 1; else 0
-	ofPage     bool          // it began with a fetch, and serves a page or several in a row
+	ofPage     bool          // it serves a page of a session on this node, or several in a row
 	takesEnds  bool          // see End
 	woken      bool          // the subscriber is in Feed.woken
 	gone       bool          // the subscriber was dropped; all other fields are zero
@@ -77,9 +77,10 @@ func (f *Feed) Subscribe(env *actor.Env, session actor.ID, want *Subscription) (
 		}
 	}
 	sub := &Subscriber{
-		sources: make([]subscribedSource, len(want.Sources)), filter: want.Filter, ofPage: want.Fetch != nil,
-		takesEnds: want.TakesEnds,
+		sources: make([]subscribedSource, len(want.Sources)), filter: want.Filter, takesEnds: want.TakesEnds,
 	}
+	// No session of this node accounts for what a read server keeps for the page of another node.
+	sub.ofPage = want.Fetch != nil && session.Role != actor.ReadServer
 	if sub.ofPage {
 		sub.resets = f.current.resets.Load() + 1
 	}
