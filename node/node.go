@@ -81,6 +81,10 @@ type Startup struct {
 
 const recoveryPhase = "recover the store"
 
+// sleepingBuckets is the number of buckets from which the replicas of a single server sleep. The ticks of fewer
+// replicas cost too little to delay their periodic work for.
+const sleepingBuckets = 16
+
 // Node is an open store with its actors. It is not safe for concurrent use: the code that runs the host serialises the
 // calls.
 type Node struct {
@@ -92,6 +96,7 @@ type Node struct {
 	policy        access.Current // the access policy: whom the node serves
 	clocks        replica.Clocks
 	table         *idle.Table
+	letsSleep     bool                            // replicas have rows in the table, and may sleep
 	division      shares.Division                 // of Options.Memory
 	pool          *shares.Pool                    // nil if that is not limited
 	queues        map[event.BucketID]*shares.Part // accounts with the pool, which outlast replicas
@@ -140,6 +145,7 @@ func New(host Host, fs vfs.FS, o Options, startup Startup) (*Node, error) {
 	n.syncs = startup.syncs
 	n.table = idle.NewTable(o.Buckets)
 	n.maps.Set(store.Map())
+	n.letsSleep = !n.isClosed() || o.Buckets >= sleepingBuckets || startup.Hooks.BuggifyFor("idle/sleep-alone", 0)
 	n.divideMemory(startup.TuneMemory)
 	gateways, err := n.makeGateways()
 	if err != nil {
@@ -199,8 +205,8 @@ func (n *Node) addActors(gateways []*gateway.Gateway) {
 		host.Add(coordinator.ID(id), coordinator.New(coordinator.Options{
 			Bucket: id, Buckets: o.Buckets, Partitions: o.Partitions, Node: n.store.Node(),
 			DataMax: bucket.DataMax(n.store.SegmentSize()), Timeout: actor.Instant(o.Timeout),
-			Memory: n.division.Groups / int64(o.Buckets),
-			Part:   n.pool.Part(shares.Lasting, 0), ReadAhead: n.division.ReadAhead / int64(o.Buckets),
+			Memory: n.division.Groups / int64(o.Buckets), Table: n.table,
+			Part: n.pool.Part(shares.Lasting, 0), ReadAhead: n.division.ReadAhead / int64(o.Buckets),
 		}))
 		host.Add(replica.ID(id), g)
 		if open {
@@ -214,7 +220,7 @@ func (n *Node) addActors(gateways []*gateway.Gateway) {
 	host.Add(upkeep.TransferPacerID, &upkeep.Pacer{Rate: o.TransferRate, Most: upkeep.TransfersMax})
 	host.Add(upkeep.ScrubPacerID, &upkeep.Pacer{Rate: upkeep.ScrubRate, Most: 1})
 	host.Add(router.CheckerID, router.NewChecker(o.Buckets, idle.NewPoll(n.table, uint32(n.store.Node()))))
-	if open {
+	if n.letsSleep {
 		host.Add(idle.HeartbeatsID, idle.NewHeartbeats(n.table, uint32(n.store.Node()), max(o.Loops, 1)))
 	}
 	n.policy.Set(n.firstPolicy())
@@ -270,6 +276,10 @@ func (n *Node) makeGateways() ([]*gateway.Gateway, error) {
 }
 
 func (n *Node) replicaOptions(id event.BucketID) replica.Options {
+	var table *idle.Table
+	if n.letsSleep {
+		table = n.table
+	}
 	return replica.Options{Bucket: id, Buckets: n.o.Buckets, Partitions: n.o.Partitions,
 		QueueBytes: n.o.QueueBytes, Timeout: actor.Instant(n.o.Timeout), Names: n.store.Names(),
 		Journal: n.store.Journal(), FeedBytes: n.o.bucketShare(shares.Feeds, shares.FeedBytesMin),
@@ -278,7 +288,7 @@ func (n *Node) replicaOptions(id event.BucketID) replica.Options {
 		ClockJump: actor.Instant(n.o.ClockJump), Clocks: &n.clocks, DeletionMemory: n.store.DeletionMemory(),
 		Members: n.store.Members(), RestoredAt: n.store.RestoredAt(), Nodes: n.nodes(),
 		Node: uint32(n.store.Node()), Life: n.store.Life(), Map: n.maps.Get(), FilesOf: n.dialFiles,
-		Archived: n.o.Archive != nil, QueueMemory: n.queues[id], Table: n.table, Closed: n.isClosed()}
+		Archived: n.o.Archive != nil, QueueMemory: n.queues[id], Table: table, Closed: n.isClosed()}
 }
 
 // isClosed reports whether the node is a single server, which no other node can join before the next start.

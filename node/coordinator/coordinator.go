@@ -11,7 +11,7 @@
 // and the asks that wait for the group. The table loads the group's settings from the catalog, and the group's last
 // progress from the bucket (loading.go). It then subscribes to the bucket's events (reading.go), and carries out the
 // asks in order (asks.go, dealing.go). A table that gets no asks for a minute is closed. A coordinator without tables
-// and asks does nothing, and has no timer.
+// and asks does nothing, and has no timer. One whose consumers only wait takes few ticks (resting.go).
 //
 // # Changes of leader
 //
@@ -40,6 +40,7 @@ import (
 	"sierradb/core/segment"
 	"sierradb/internal/base/shares"
 	"sierradb/node/feed"
+	"sierradb/node/internal/idle"
 	"sierradb/node/replica"
 	"sierradb/node/wire"
 )
@@ -69,6 +70,7 @@ type Options struct {
 	Part                *shares.Part  // the coordinator's part of the node's memory, which may be less; nil: none
 	ReadAhead           int64         // with a Part: the most bytes that groups take without need
 	Timeout             actor.Instant // an ask that has waited this long is answered with an error
+	Table               *idle.Table   // shows whether the bucket's replica is asleep; nil: the coordinator never rests
 }
 
 // Coordinator is the actor that serves the consumer groups of one bucket on one node.
@@ -77,7 +79,10 @@ type Coordinator struct {
 	// nonce is drawn at the start. It distinguishes this node's sessions from those of other nodes and of earlier starts.
 	nonce     uint64
 	startWall int64 // the wall clock at the start
-	hasTimer  bool
+	hasTimer  bool  // for the next tick
+
+	rests      uint64        // counts the timers of rests; only the last one has an effect
+	restsUntil actor.Instant // when that one fires; 0: it has fired
 
 	// What the last survey has said.
 	lead        event.Leadership
@@ -85,7 +90,7 @@ type Coordinator struct {
 	upgraded    bool   // the store has format 5
 	usesBatches bool   // the store has format 7
 	surveys     uint64 // how many surveys the gateway has answered
-	knowsLead   bool   // lead is at most one tick old
+	knowsLead   bool   // lead was right one tick ago at the most
 	isSurveying bool   // the gateway has not answered the last survey yet
 
 	unrouted []*Request // the asks that are neither served nor forwarded yet, in order
@@ -113,7 +118,7 @@ type Coordinator struct {
 // The tokens of the coordinator's timers.
 const (
 	wakeToken = 0 // the timer only causes a Flush
-	tickToken = 1
+	tickToken = 1 // the timer of a rest has this token plus its number
 )
 
 // New returns the coordinator of a bucket.
@@ -129,9 +134,13 @@ func (c *Coordinator) Step(env *actor.Env, ev *actor.Event) {
 		c.nonce = env.Rand.Uint64()
 		c.startWall = env.Wall
 	case actor.Tick:
-		if ev.Token == tickToken {
+		switch ev.Token {
+		case tickToken:
 			c.tick(env)
+		case tickToken + c.rests:
+			c.endRest(env)
 		}
+	case idle.Nudge: // the replica has woken, and Flush sets the timer
 	case actor.Received:
 		body, _ := ev.Body.([]byte)
 		if talk, err := wire.DecodeTalk(body); err == nil {
@@ -171,13 +180,20 @@ func (c *Coordinator) Flush(env *actor.Env) {
 	c.opts.Part.Set(c.EventMemory())
 	c.sendMessages(env)
 	c.answerSaveRequests(env)
-	if c.hasTimer || !c.isBusy() {
-		return
-	}
-	c.hasTimer = true
-	env.After(replica.UntilTick(env.Now), tickToken)
-	if !c.knowsLead {
-		c.survey(env)
+	c.setTimer(env)
+}
+
+func (c *Coordinator) setTimer(env *actor.Env) {
+	switch {
+	case c.hasTimer:
+	case !c.isBusy():
+		c.knowsLead = false // no tick would notice that lead is old
+	case !c.rest(env):
+		c.hasTimer = true
+		env.After(replica.UntilTick(env.Now), tickToken)
+		if !c.knowsLead {
+			c.survey(env)
+		}
 	}
 }
 

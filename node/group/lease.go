@@ -170,3 +170,6 @@ func (g *Group) finishLeased(s *stream, n int) (done int) {
 
 // Idle reports whether no consumer holds a lease.
 func (g *Group) Idle() bool { return g.leased.Len() == 0 }
+
+// HasDelays reports whether some stream waits for the end of a delay.
+func (g *Group) HasDelays() bool { return g.delayed.Len() > 0 }

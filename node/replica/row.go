@@ -39,7 +39,7 @@ func (r *Replica) row() idle.Row {
 func (r *Replica) mayVouch() bool {
 	g := &r.group
 	switch {
-	case len(g.conf.Voters) < 2 || len(g.conf.Voters) > idle.VotersMax:
+	case len(g.conf.Voters) < 2 && !r.isOfSingleServer() || len(g.conf.Voters) > idle.VotersMax:
 	case !r.isLeader && !r.followsLeader():
 	case r.halted != "":
 	case r.amnesia != nil:

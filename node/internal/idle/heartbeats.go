@@ -12,7 +12,8 @@ import (
 // HeartbeatsID is the id of a node's [Heartbeats], which reads the table like the checker.
 var HeartbeatsID = actor.ID{Role: actor.Checker, N: 1}
 
-// Nudge is the event from [Heartbeats] to an idle replica. Its Token is one of the reasons below.
+// Nudge is the event from [Heartbeats] to an idle replica. Its Token is one of the reasons below. A coordinator gets a
+// Nudge, too: see [Table.AwaitWaking].
 const Nudge actor.Kind = 46
 
 const (
@@ -122,6 +123,9 @@ func (h *Heartbeats) findIdle() (hasNewlyLate bool) {
 		row, heardAt, isLate := h.table.watch(id)
 		hasNewlyLate = hasNewlyLate || isLate && !h.isLate[b]
 		h.isLate[b] = isLate
+		if row.isAlone() {
+			heardAt = h.ticks
+		}
 		if row.State != Awake && !isLate {
 			h.idle = append(h.idle, idleRow{bucket: id, Row: row, silent: h.ticks - heardAt})
 		}

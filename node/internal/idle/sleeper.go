@@ -108,6 +108,9 @@ func (s *Sleeper) Wake(env *actor.Env) {
 	if wasAsleep {
 		s.heardAt = max(s.heardAt, s.table.heardAt(s.bucket))
 		s.replica.Resume(env, int(min(s.table.ticks.Load()-s.heardAt, silentTicks)))
+		if s.table.noteWaking(s.bucket) {
+			env.Tell(actor.ID{Role: actor.Coordinator, N: uint32(s.bucket)}, actor.Event{Kind: Nudge})
+		}
 	}
 }
 
@@ -144,7 +147,7 @@ func (s *Sleeper) BeginTick() (isHeard bool) {
 	}
 	before := s.heardAt
 	s.heardAt = max(before, s.table.heardAt(s.bucket))
-	return s.heardAt > before
+	return s.heardAt > before || s.row.isAlone()
 }
 
 // FallsAsleep ends that tick, and reports whether the replica does without its timer from now on.
@@ -175,7 +178,7 @@ func (s *Sleeper) FallsAsleep(env *actor.Env, isHeard bool) bool {
 // allSpeak says whether the nodes of all voters know shared heartbeats.
 func (r *Row) allSpeak(env *actor.Env) bool {
 	for _, m := range r.Voters.members {
-		if !speaks(env, m.Node) {
+		if !speaks(env, m.Node) && !r.isAlone() {
 			return false
 		}
 	}

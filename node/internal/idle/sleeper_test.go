@@ -176,6 +176,26 @@ var sleepScripts = []script{
 		r.turn(s.envs[1], func() { r.isBusy = true })
 		return s.states()
 	}},
+	{"a coordinator waits for its replica to wake", "coordinator-rests-on", "true, 1 nudge, false", func() string {
+		s := asleepStage()
+		r, env := s.replicas[1][1], s.envs[1]
+		wasAsleep := r.table.AwaitWaking(1, r.row.Term)
+		r.BeginStep()
+		r.Wake(env)
+		return fmt.Sprintf("%t, %d nudge, %t", wasAsleep, len(env.Out.Tells), r.table.AwaitWaking(1, r.row.Term))
+	}},
+	{"a replica is alone", "", "asleep: true, 2 works, 0 messages", func() string {
+		s := newSleepStage()
+		s.envs[0].Peers = nil
+		for _, r := range s.replicas[0] {
+			r.row.Voters = r.table.Voters([]event.Member{{ID: r.row.Replica}})
+		}
+		r := s.replicas[0][1]
+		for range quietTicks + 2*workTicks {
+			s.tick(0)
+		}
+		return fmt.Sprintf("asleep: %t, %d works, %d messages", r.State() == Asleep, r.works, s.messages)
+	}},
 }
 
 func TestSleeper_Scripts(t *testing.T) { playScripts(t, sleepScripts) }

@@ -25,10 +25,11 @@ type Table struct {
 type sharedRow struct {
 	mu sync.Mutex
 	Row
-	heardAt  int64 // the last tick since which Heartbeats has heard all partners of the replica
-	isNudged bool  // a nudge is on its way to an idle replica
-	isInTurn bool  // an idle replica is taking steps
-	isSeen   bool  // that turn had begun before the last tick
+	heardAt   int64 // the last tick since which Heartbeats has heard all partners of the replica
+	isNudged  bool  // a nudge is on its way to an idle replica
+	isInTurn  bool  // an idle replica is taking steps
+	isSeen    bool  // that turn had begun before the last tick
+	isAwaited bool  // see AwaitWaking
 }
 
 // Row is the state of a replica at the end of its last turn. The effects of a turn follow its end, so nobody can know
@@ -99,6 +100,31 @@ func (t *Table) Row(b event.BucketID) Row {
 }
 
 func (r *Row) leads() bool { return r.Leader == r.Replica }
+
+// isAlone says whether the replica is its bucket's only voter, and so has no partner to hear of.
+func (r *Row) isAlone() bool { return r.Voters != nil && len(r.Voters.members) == 1 }
+
+// AwaitWaking reports whether a bucket's replica is asleep in a term. If it is, the bucket's coordinator gets a [Nudge]
+// when the replica wakes.
+func (t *Table) AwaitWaking(b event.BucketID, term uint64) bool {
+	s := &t.rows[b]
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.State != Asleep || s.Term != term || s.isInTurn { // in a turn, it may have woken already
+		return false
+	}
+	s.isAwaited = true
+	return true
+}
+
+// noteWaking reports whether the coordinator has waited for the replica to wake.
+func (t *Table) noteWaking(b event.BucketID) (wasAwaited bool) {
+	s := &t.rows[b]
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	wasAwaited, s.isAwaited = s.isAwaited, false
+	return wasAwaited
+}
 
 func (t *Table) beginTurn(b event.BucketID) {
 	s := &t.rows[b]

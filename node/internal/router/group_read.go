@@ -13,7 +13,7 @@ import (
 
 // How the events of a group reach a reply. The buckets are asked one after the other, until the page is full. They say
 // which events it has; the session then reads these as any others. If there are none and the consumer waits, all
-// buckets are watched, and the first that has some is asked again.
+// buckets are watched (group_watch.go), and the first that has some is asked again.
 
 // groupRead is the part of a groupCall that EGREAD, EGROUP PARKED and EGROUP PENDING need.
 type groupRead struct {
@@ -29,9 +29,10 @@ type groupRead struct {
 	recall       coordinator.Recall
 	failed       error // of a bucket
 
-	round    uint64        // of the watches that count; 0: there are none
-	deadline actor.Instant // 0: none
-	canceled bool
+	watches      *groupWatches // nil: there are none
+	keepsWatches bool          // they outlast the read
+	deadline     actor.Instant // 0: none
+	canceled     bool
 }
 
 const (
@@ -67,13 +68,26 @@ func (r *Router) beginRead(env *actor.Env, c *groupCall) {
 	}
 	r.groups.turn++
 	r.groups.holds = true
+	r.takeWatches(env, c)
 	r.beginRound(env, c, r.groups.turn%r.o.Buckets, r.o.Buckets)
 }
 
 func (r *Router) beginRound(env *actor.Env, c *groupCall, first, buckets int) {
-	c.bucket, c.left = first, buckets-1
+	c.bucket, c.left = first-1, buckets
 	c.dealt, c.at = c.dealt[:0], 0
-	r.askBucket(env, c)
+	r.continueRound(env, c)
+}
+
+// continueRound asks the next bucket that has no watch. Behind the last one, it reads the events that were dealt.
+func (r *Router) continueRound(env *actor.Env, c *groupCall) {
+	for c.left > 0 {
+		c.bucket, c.left = (c.bucket+1)%r.o.Buckets, c.left-1
+		if !c.hasWatch(c.bucket) {
+			r.askBucket(env, c)
+			return
+		}
+	}
+	r.recallNext(env, c)
 }
 
 func (r *Router) askBucket(env *actor.Env, c *groupCall) {
@@ -97,10 +111,13 @@ func (r *Router) askBucket(env *actor.Env, c *groupCall) {
 	}
 }
 
-// roundEnd returns when a read stops waiting for nothing but the bucket that it has asked, 0 for never.
+// roundEnd returns when a read stops waiting for nothing but the bucket that it has asked, or for watches that outlast
+// it; 0 for never.
 func (c *groupCall) roundEnd() actor.Instant {
 	switch {
-	case c.asked == nil || c.asked.Op != wire.OpDeal || c.round != 0:
+	case c.asked == nil && c.isWatching() && c.keepsWatches:
+		return c.deadline
+	case c.asked == nil || c.asked.Op != wire.OpDeal || c.isWatching():
 		return 0
 	case len(c.dealt) == 0:
 		return c.began + silenceMax
@@ -113,6 +130,9 @@ func (r *Router) endSlowRounds(env *actor.Env) {
 	for _, c := range slices.Clone(r.groups.running()) {
 		switch end := c.roundEnd(); {
 		case end == 0 || end > env.Now:
+		case c.asked == nil:
+			r.stopWatching(env, c)
+			r.endRead(env, c)
 		case len(c.dealt) == 0:
 			env.Hooks.Sometimes("router: others watched beside a silent coordinator")
 			r.watchAll(env, c, c.bucket)
@@ -127,34 +147,21 @@ func (r *Router) endSlowRounds(env *actor.Env) {
 // dealBytesMax is how many bytes of transactions a session reads of one bucket for one reply.
 const dealBytesMax = 8 << 20
 
-// coordinatorAnswered takes an answer to a read.
+// coordinatorAnswered takes the answer of a bucket that a read has asked.
 func (r *Router) coordinatorAnswered(env *actor.Env, c *groupCall, e *coordinator.Request) {
-	a := &e.Answer
-	if e.Op == wire.OpWatch {
-		if e.Call != c.round {
-			return
-		}
-		foundNothing := a.Count == 0 && a.Err == nil && !a.Gone
-		if foundNothing && (c.mayWait(r, env) || c.asked != nil) {
-			r.watch(env, c, e.Bucket)
-			return
-		}
-		if c.asked != nil && (a.Count == 0 || c.canceled) { // the read ends with the answer of that bucket
-			return
-		}
-		r.unwatch(env, c, e.Bucket)
-		c.left, c.round = 0, 0
-		if a.Count > 0 && !c.canceled {
-			r.beginRound(env, c, e.Bucket, 1)
-			return
-		}
-	} else if e != c.asked {
-		r.giveBack(env, e.Group, a.Dealt)
+	if e != c.asked {
+		r.giveBack(env, e.Group, e.Answer.Dealt)
 		return
-	} else if c.round != 0 {
-		r.unwatch(env, c, e.Bucket)
-		c.round = 0
 	}
+	if c.isWatching() {
+		r.stopWatching(env, c)
+	}
+	r.takeAnswer(env, c, e)
+}
+
+// takeAnswer goes on with a read after the answer that it has waited for.
+func (r *Router) takeAnswer(env *actor.Env, c *groupCall, e *coordinator.Request) {
+	a := &e.Answer
 	c.asked = nil
 	switch {
 	case a.Gone && !c.fresh: // there may be another one of its name
@@ -183,12 +190,7 @@ func (r *Router) coordinatorAnswered(env *actor.Env, c *groupCall, e *coordinato
 	} else if len(c.dealt) >= c.Limit || a.Alone || c.isRoundOver(env.Now) {
 		c.left = 0
 	}
-	if c.left > 0 {
-		c.bucket, c.left = (c.bucket+1)%r.o.Buckets, c.left-1
-		r.askBucket(env, c)
-		return
-	}
-	r.recallNext(env, c)
+	r.continueRound(env, c)
 }
 
 // isRoundOver reports whether a read has events, and has spent roundMax on asking for more.
@@ -300,35 +302,7 @@ func (r *Router) giveBack(env *actor.Env, id uint32, rest []event.Dealt) {
 		for ; len(rest) > 0 && r.Bucket(rest[0].Partition) == b; rest = rest[1:] {
 			e.Receipts = append(e.Receipts, rest[0].Receipt)
 		}
-		env.Tell(coordinator.ID(b), actor.Event{Kind: coordinator.AskRequest, Body: e})
-	}
-}
-
-// watchAll begins a round of watches, of all buckets but one.
-func (r *Router) watchAll(env *actor.Env, c *groupCall, but int) {
-	r.groups.rounds++
-	c.round = r.groups.rounds
-	for b := range r.o.Buckets {
-		if b != but {
-			r.watch(env, c, b)
-		}
-	}
-}
-
-func (r *Router) watch(env *actor.Env, c *groupCall, b int) {
-	ask := wire.GroupAsk{Op: wire.OpWatch, Call: c.round, Consumer: c.req.Consumer, Time: coordinator.WatchMax}
-	if c.deadline != 0 && c.asked == nil {
-		ask.Time = min(ask.Time, c.deadline-env.Now)
-	}
-	r.askCoordinator(env, c, b, ask, true)
-}
-
-// unwatch ends the watches of a read, but for that of a bucket which has ended.
-func (r *Router) unwatch(env *actor.Env, c *groupCall, but int) {
-	for b := range r.o.Buckets {
-		if b != but {
-			r.askCoordinator(env, c, b, wire.GroupAsk{Op: wire.OpUnwatch, Call: c.round}, false)
-		}
+		sendAsk(env, e)
 	}
 }
 
@@ -336,9 +310,8 @@ func (r *Router) unwatch(env *actor.Env, c *groupCall, but int) {
 func (r *Router) cancelGroupReads(env *actor.Env) {
 	for _, c := range slices.Clone(r.groups.running()) {
 		c.canceled = true
-		if c.round != 0 && c.asked == nil {
-			r.unwatch(env, c, -1)
-			c.round = 0
+		if c.isWatching() && c.asked == nil {
+			r.stopWatching(env, c)
 			r.endRead(env, c)
 		}
 	}

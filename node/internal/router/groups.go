@@ -25,6 +25,7 @@ type groupUse struct {
 	queue   []*groupCall
 	known   []*event.Group // by name: those that the session has used, with only their ids and prefixes
 	reads   []*groupCall   // those of consumers that are under way
+	watches *groupWatches  // that the last read has left; nil: none
 	turn    int            // counts reads, so that buckets take turns
 	rounds  uint64         // counts the rounds of watches
 	holds   bool           // the session may have been dealt events
@@ -74,6 +75,9 @@ func (r *Router) startGroup(env *actor.Env, q *event.Query) {
 	if c, ok := q.Group.Owner.(*groupCall); ok && q.Group.Again { // its reply had lacked memory
 		c.req.Again = false
 		c.taken, c.at = 0, 0
+		if c.req.Op == event.ReadGroup { // it waits again if its events have been trimmed
+			r.groups.reads = append(r.groups.reads, c)
+		}
 		r.recallNext(env, c)
 		return
 	}
@@ -156,6 +160,7 @@ func (r *Router) finishGroupCall(env *actor.Env, c *groupCall, err error) {
 	u.dequeue(c)
 	u.reads = slices.DeleteFunc(u.reads, func(o *groupCall) bool { return o == c })
 	c.Err = err
+	r.leaveWatches(env, c)
 	env.Tell(env.Self, actor.Event{Kind: groupDone, Body: c.Query})
 }
 
@@ -167,7 +172,9 @@ func (r *Router) deliverToGroup(env *actor.Env, ev *actor.Event) *event.Query {
 	case *coordinator.Catalog:
 		r.catalogRead(env, body.Owner.(*groupCall), body)
 	case *coordinator.Request:
-		if c := body.Owner.(*groupCall); body.Op == wire.OpDeal || body.Op == wire.OpWatch || c.isListing() {
+		if body.Op == wire.OpWatch {
+			r.watchAnswered(env, body.Owner.(*groupWatches), body)
+		} else if c := body.Owner.(*groupCall); body.Op == wire.OpDeal || c.isListing() {
 			r.coordinatorAnswered(env, c, body)
 		} else {
 			r.sumUp(env, c, body)
@@ -322,8 +329,12 @@ func (r *Router) askCoordinator(
 	if wanted {
 		e.Owner = c
 	}
-	env.Tell(coordinator.ID(event.BucketID(b)), actor.Event{Kind: coordinator.AskRequest, Body: e})
+	sendAsk(env, e)
 	return e
+}
+
+func sendAsk(env *actor.Env, e *coordinator.Request) {
+	env.Tell(coordinator.ID(event.BucketID(e.Bucket)), actor.Event{Kind: coordinator.AskRequest, Body: e})
 }
 
 func (r *Router) askAll(env *actor.Env, c *groupCall, kind actor.Kind, ask wire.GroupAsk) {
