@@ -75,6 +75,9 @@ type Options struct {
 	// ReadOnly makes Open change nothing but the lock file, and fail if there is no store. Buckets and Partitions may
 	// then be 0, which accepts the counts of the store.
 	ReadOnly bool
+	// Overlap calls do for each number below n, on any goroutines, and returns when all calls have. Open recovers the
+	// buckets with it; nil: one after the other.
+	Overlap func(n int, do func(i int))
 }
 
 // DefaultSegmentSize is the segment size in bytes of a new store if none is given.
@@ -211,12 +214,9 @@ func (s *Store) open(fs vfs.FS, o Options) error {
 	n := s.identity.buckets
 	s.buckets, s.errs, s.replicas = make([]*bucket.Bucket, n), make([]error, n), make([]ReplicaInfo, n)
 	for i := range n {
-		id := event.BucketID(i)
-		s.errs[i] = s.loadReplica(id)
-		if s.errs[i] == nil {
-			s.buckets[i], s.errs[i] = s.openBucket(id, s.identity.bucketsMade)
-		}
+		s.errs[i] = s.loadReplica(event.BucketID(i))
 	}
+	s.openBuckets()
 	if o.ReadOnly || slices.ContainsFunc(s.errs, func(err error) bool { return err != nil && err != ErrNoReplica }) {
 		return nil
 	}
@@ -225,6 +225,22 @@ func (s *Store) open(fs vfs.FS, o Options) error {
 	}
 	s.identity = f.id
 	return nil
+}
+
+// openBuckets recovers the buckets of which the store has a replica.
+func (s *Store) openBuckets() {
+	open := func(i int) {
+		if s.errs[i] == nil {
+			s.buckets[i], s.errs[i] = s.openBucket(event.BucketID(i), s.identity.bucketsMade)
+		}
+	}
+	if s.o.Overlap != nil {
+		s.o.Overlap(len(s.buckets), open)
+		return
+	}
+	for i := range s.buckets {
+		open(i)
+	}
 }
 
 // tableEvents is how many events the memtable of a bucket's index takes before it is written to a file. So many events

@@ -14,6 +14,7 @@ import (
 	"path/filepath"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/google/uuid"
@@ -144,6 +145,7 @@ func openIn(ctx context.Context, disk vfs.FS, dir string, o Options) (*DB, error
 	startup := Startup{
 		Rand: seed, LockOwner: lockOwner(), Boot: vfs.Boot(disk), Version: Version, Hooks: hooks,
 		Found: hooks.Found, Maps: new(placement.Current), usage: &usage{commands: hooks.Served}, syncs: syncs,
+		overlap: o.overlapRecovery,
 	}
 	onOwnHistory := markClone(files, o.Logger)
 	startup.TuneArchive = func(a *archive.Options) {
@@ -180,6 +182,35 @@ func openIn(ctx context.Context, disk vfs.FS, dir string, o Options) (*DB, error
 		db.repairing.Go(func() { db.repair(buckets, hooks) })
 	}
 	return db, nil
+}
+
+const (
+	// recoveriesMax is how many buckets are recovered at once.
+	recoveriesMax = 8
+	// bucketsForRecovery is for how many buckets a store gets one more recovery at a time.
+	bucketsForRecovery = 4
+	// memoryForRecovery is the same in bytes of the memory limit, since each recovery may hold a large frame.
+	memoryForRecovery = 128 << 20
+)
+
+// overlapRecovery recovers several buckets at once, because each of them mostly waits for its reads and syncs.
+func (o Options) overlapRecovery(buckets int, recoverBucket func(int)) {
+	workers := min(buckets/bucketsForRecovery, recoveriesMax)
+	if o.Memory > 0 {
+		workers = int(min(int64(workers), o.Memory/memoryForRecovery))
+	}
+	var taken atomic.Int64
+	var running sync.WaitGroup
+	work := func() {
+		for b := int(taken.Add(1)) - 1; b < buckets; b = int(taken.Add(1)) - 1 {
+			recoverBucket(b)
+		}
+	}
+	for range workers - 1 {
+		running.Go(work)
+	}
+	work()
+	running.Wait()
 }
 
 func lockOwner() string { return fmt.Sprintf("process %d", os.Getpid()) }

@@ -76,6 +76,8 @@ type Startup struct {
 	usage *usage     // nil: nothing is counted
 	syncs *syncWatch // nil: no sync is timed
 
+	overlap func(n int, do func(i int)) // see core.Options.Overlap
+
 	recoveryTimed bool // Phase was called for the recovery of Store
 }
 
@@ -239,6 +241,7 @@ func (o Options) storeOptions(startup Startup) core.Options {
 		TableBytes: o.bucketShare(shares.IndexTables, shares.IndexTableBytesMin),
 		Rand:       startup.Rand, Owner: startup.LockOwner, Boot: startup.Boot, Hooks: startup.Hooks,
 		Nodes: o.Nodes, Node: o.Node, Founding: o.Founding, Format: segment.FormatNewest,
+		Overlap: startup.overlap,
 	}
 }
 
