@@ -61,6 +61,24 @@ func TestCondition_AllObjectsAreLost(t *testing.T) {
 	}
 }
 
+// A rule of the store that deletes old objects takes pieces, too, while the last point is still there.
+func TestCondition_LostPointHasThePiecesListed(t *testing.T) {
+	r := newRig(t, 2)
+	r.grow()
+	r.pass(3 * rigCheckEvery) // a new shipper lists once more, when the Puts of earlier leaders have ended
+	points := r.objects("points/")
+	if len(points) < 2 {
+		t.Fatalf("there are the points %q, and none is older than the last one", points)
+	}
+	for _, name := range append(r.objects("log/"), points[0]) {
+		must(t, r.store.Delete(name))
+	}
+	r.pass(rigCheckEvery + r.o.Interval)
+	if len(r.objects("log/")) == 0 {
+		t.Error("the pieces were not written again")
+	}
+}
+
 // A new leader of a bucket finds the loss long before the next check of the points.
 func TestCondition_LostPieceHasThePointsChecked(t *testing.T) {
 	r := newRig(t, 1)
