@@ -35,6 +35,22 @@ func TestMarks_AreVoidAfterAnOlderProgram(t *testing.T) {
 	}
 }
 
+// A power cut may have taken the last notes, and may have left no trace of that.
+func TestMarks_AreVoidAfterAReboot(t *testing.T) {
+	for boot, isVoid := range map[string]bool{"first": false, "second": true} {
+		fs, o := vfs.NewMem(vfs.MemOptions{}), journalled(3)
+		o.Boot = "first"
+		b, err := open(t, fs, o).Bucket(0)
+		must(t, err)
+		must(t, b.SaveState(segment.State{Term: 1}, true))
+		fs.Kill()
+		o.Boot = boot
+		if b, err = open(t, fs, o).Bucket(0); err != nil || b.HardState().Precaution != isVoid {
+			t.Errorf("in the %s boot: %v, state %+v", boot, err, b.HardState())
+		}
+	}
+}
+
 // A node that has started alone gets other voters without a restart. The crash of its process must not cost its vote.
 func TestMarks_OfANodeThatStartedAlone(t *testing.T) {
 	fs, o := vfs.NewMem(vfs.MemOptions{}), settings(1)

@@ -209,6 +209,28 @@ func TestCopy_ShowsOneMoment(t *testing.T) {
 	}
 }
 
+// A handler appends an event, and then its group saves its progress. With only the latter, the event is lost.
+func TestCopy_HasNoProgressWithoutTheAppendBeforeIt(t *testing.T) {
+	s, err := storetest.NewOfFormat(1, 4, 8, segment.Format6)
+	noError(t, err)
+	defer s.Close()
+	s.SetTick(1000)
+	noError(t, s.Append(20, 100))
+	count := func(fs *vfs.Mem) (appends, others int) {
+		appends = len(clientTicks(t, fs))
+		return appends, len(slices.Concat(entries(t, fs.Clone())...)) - appends
+	}
+	appendsBefore, othersBefore := count(s.FS)
+	out, stream := newDisk(), "latest/"
+	run(t, s.FS, out, backup.Options{}, func() error {
+		stream += "g" // SaveProgress writes only the first event of a stream
+		return errors.Join(s.Append(1, 100), s.SaveProgress(3, stream), s.SaveCommits())
+	})
+	if appends, others := count(out); others-othersBefore > appends-appendsBefore {
+		t.Errorf("the backup has the progress after %d appends, and %d of them", others-othersBefore, appends-appendsBefore)
+	}
+}
+
 // TestCopy_CompactionBehindCut: a backup never has a tombstone without its deletion record. If the server compacts
 // during each round, the backup gives up the cut instead.
 func TestCopy_CompactionBehindCut(t *testing.T) {

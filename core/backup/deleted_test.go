@@ -17,6 +17,7 @@ import (
 	"sierradb/core/segment"
 	"sierradb/core/storetest"
 	"sierradb/vfs"
+	"sierradb/vfs/packed"
 )
 
 func noError(t *testing.T, err error) {
@@ -227,5 +228,26 @@ func TestRestore_RebucketKeepsCommitTimes(t *testing.T) {
 	}
 	if held == 0 || held == len(log.events) {
 		t.Errorf("%d of %d events are held", held, len(log.events))
+	}
+}
+
+func TestCopy_KeepsAWholeSegmentInPlaceOfACorruptPackedOne(t *testing.T) {
+	s, out := newStore(t), newDisk()
+	run(t, s.FS, out, backup.Options{}, nil)
+	name := inspect.SegmentPath(0, 2)
+	want, err := out.ReadFile(name)
+	noError(t, err)
+	_, _, err = s.DeleteSome()
+	noError(t, errors.Join(err, s.Compact()))
+	data, err := vfs.ReadFile(packed.FS(s.FS), name, 1<<30)
+	noError(t, err)
+	data[len(data)/2] ^= 1 // a bit of the packed file would cost its only block, and so the header
+	noError(t, vfs.ReplaceFile(s.FS, name, func(f vfs.File) error {
+		w := packed.NewWriter(f, int64(len(data)), packed.Label([]byte("another one here")), packed.Deflate)
+		return errors.Join(w.Write(data), w.Finish())
+	}))
+	run(t, s.FS, out, backup.Options{}, nil)
+	if got, err := out.ReadFile(name); err != nil || !bytes.Equal(got, want) {
+		t.Errorf("the backup has not kept its whole %s; %v", name, err)
 	}
 }

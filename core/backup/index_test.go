@@ -1,6 +1,7 @@
 package backup_test
 
 import (
+	"bytes"
 	"errors"
 	"slices"
 	"strings"
@@ -71,5 +72,21 @@ func TestCopy_Index(t *testing.T) {
 	run(t, from, out, backup.Options{}, nil)
 	if slices.Contains(out.Names(), name) {
 		t.Errorf("%s is still in the copy, though not in the original", name)
+	}
+}
+
+// An index file that was rebuilt keeps its name, and the older one may have the terms of deleted events.
+func TestCopy_ReplacesAnotherIndexFileOfTheSameName(t *testing.T) {
+	s, out := newStore(t), newDisk()
+	noError(t, errors.Join(s.SaveCommits(), s.WriteIndex()))
+	run(t, s.FS, out, backup.Options{}, nil)
+	isIndex := func(name string) bool { return strings.HasSuffix(name, ".idx") }
+	name := out.Names()[slices.IndexFunc(out.Names(), isIndex)]
+	noError(t, vfs.WriteFile(out, name, []byte("older")))
+	run(t, s.FS, out, backup.Options{}, nil)
+	want, err := s.FS.ReadFile(name)
+	got, otherErr := out.ReadFile(name)
+	if err != nil || otherErr != nil || !bytes.Equal(got, want) {
+		t.Errorf("the backup has %d bytes of %s, and the store %d; %v, %v", len(got), name, len(want), err, otherErr)
 	}
 }

@@ -83,6 +83,29 @@ func TestCorruptRange_Terms(t *testing.T) {
 	}
 }
 
+func TestCorruptRange_AcceptedLossOpensAllPartitions(t *testing.T) {
+	fs, _, log := written(t, 6, 6, 60, true)
+	must(t, fs.Corrupt(seg1, offsetOf(t, fs, log[3])+30, make([]byte, 20)))
+	countClosed := func() (n int) {
+		b := open(t, fs)
+		for p := range event.PartitionID(partitions) {
+			if _, atEnd := b.CorruptRange(p); atEnd {
+				n++
+			}
+		}
+		must(t, b.Close())
+		return n
+	}
+	if countClosed() == 0 {
+		t.Fatal("no partition may have lost its latest events")
+	}
+	accepted := segment.EncodeAccepted(segment.Seed(salt, options.Bucket, 0), segment.Accepted{{First: 4, Last: 4}})
+	must(t, vfs.WriteFile(fs, dir+"/"+bucket.AcceptedName, accepted))
+	if n := countClosed(); n > 0 {
+		t.Errorf("%d partitions stay closed after the loss was accepted", n)
+	}
+}
+
 // TestCorruptRange_Second: the only event of a partition is lost behind another corrupt range. Whoever has read up to
 // the place between them hears of it, and the partition takes no appends, even if the first corrupt range is given up.
 func TestCorruptRange_Second(t *testing.T) {

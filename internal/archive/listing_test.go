@@ -7,6 +7,7 @@ import (
 	"sierradb/core/deletion"
 	"sierradb/core/event"
 	"sierradb/core/segment"
+	"sierradb/vfs"
 )
 
 // A store may take until half of the put limit after a Put's deadline to list the object. A shipper that forgot the
@@ -18,6 +19,25 @@ func TestShipper_KeepsAPieceUntilListingsMustShowIt(t *testing.T) {
 	s.pieces.replace(newPieces(nil, Limits{}), o.PutLimit()*3/2-1)
 	if len(s.pieces.segments) != 1 {
 		t.Errorf("the shipper knows the pieces %v", s.pieces)
+	}
+}
+
+// unlistingStore lists no object, and answers each probe with the same error.
+type unlistingStore struct {
+	Store
+	Inspector
+	probeErr error
+}
+
+func (unlistingStore) ListCold(string) (names, cold []string, err error) { return nil, nil, nil }
+func (s unlistingStore) Probe(string) error                              { return s.probeErr }
+
+func TestListing_TellsALostPieceFromALateOne(t *testing.T) {
+	for probeErr, want := range map[error]int{nil: 0, vfs.ErrIO: 0, vfs.ErrNotExist: 1} {
+		l := &listing{recent: []written{{Piece: Piece{Segment: 1, First: 1, Last: 3}}}}
+		if err := l.run(unlistingStore{probeErr: probeErr}); err != nil || len(l.gone) != want {
+			t.Errorf("after a probe with the error %v, the pieces %v count as lost; %v", probeErr, l.gone, err)
+		}
 	}
 }
 

@@ -5,6 +5,7 @@ import (
 
 	"sierradb/core/deletion"
 	"sierradb/core/event"
+	"sierradb/core/segment"
 )
 
 // askingLog has one segment, whose last deletion stands at the mark of its purge record.
@@ -41,6 +42,30 @@ func TestPurge_WaitsForItsRecord(t *testing.T) {
 		if _, got := s.purgeThrough(); got != step.want {
 			t.Errorf("%+v: the purge goes through %x", step, got)
 		}
+	}
+}
+
+// erasingLog is an askingLog whose record asks for a purge of the erasures only.
+type erasingLog struct{ *askingLog }
+
+func (l erasingLog) Archival() deletion.Archival { return deletion.Archival{Erased: l.purged} }
+
+func (erasingLog) Deletions() *deletion.Current {
+	current := new(deletion.Current)
+	current.Set(deletion.NewSet(deletion.NewState(1)))
+	return current
+}
+
+// An undo needs the trimmed events that a new piece has.
+func TestCleanNewPiece_KeepsTrimmedEventsAfterErased(t *testing.T) {
+	record := event.Place{Segment: 1, Offset: 160}
+	log := erasingLog{&askingLog{end: record, purged: deletion.MarkOf(record)}}
+	s, b := &Shipper{o: &Options{Partitions: 1}}, new(builder)
+	b.Segment = 1
+	b.First = 1
+	s.cleanNewPiece(&Visit{Log: log}, b, segment.Extent{})
+	if b.Clean >= log.purged {
+		t.Errorf("the piece lacks all that was deleted up to %x", b.Clean)
 	}
 }
 

@@ -35,7 +35,7 @@ func newRig(t *testing.T, node int, repairing bool) *rig {
 	maps.Set(c.Map)
 	r.Gateway, err = New(r.node.Store, maps, replica.Options{
 		Bucket: 1, Buckets: 2, Partitions: 8, QueueBytes: 1 << 20, Timeout: 10 * actor.Second, Node: uint32(node),
-		Members: r.node.Members(), Names: r.node.Names(), Map: c.Map,
+		Members: r.node.Members(), Names: r.node.Names(), Map: c.Map, Clocks: new(replica.Clocks),
 	}, repairing)
 	if err != nil {
 		t.Fatal(err)
@@ -157,6 +157,32 @@ func TestReplica_IsMadeWhenThereIsRoom(t *testing.T) {
 	r.pass(failedTicks)
 	if r.Replica() == nil || !r.node.Replica(1).Filling || !r.Away() {
 		t.Errorf("replica: %t, copy %+v, sessions go to other nodes: %t", r.Replica() != nil, r.node.Replica(1), r.Away())
+	}
+}
+
+// The group would take a new replica with the old id for one that has the old log and vote.
+func TestReplica_ThatReturnsHasAnotherID(t *testing.T) {
+	r := newRig(t, 0, false)
+	var ids [2]uint64
+	for i := range ids {
+		r.moveTo(0, 2, 3)
+		r.pass(failedTicks)
+		ids[i] = r.replicaID()
+		r.moveTo(1, 2, 3)
+		r.receive(2, wire.Removed{Replica: ids[i]}.Encode())
+		r.pass(retiredTicks + 2)
+	}
+	if ids[0] == 0 || ids[1] == 0 || ids[0] == ids[1] {
+		t.Errorf("the two replicas of the node have the ids %v", ids)
+	}
+}
+
+// A coordinator that took the store for upgraded would store reasons, which older releases can't read.
+func TestSurvey_SaysThatTheStoreIsNotUpgraded(t *testing.T) {
+	r, s := newRig(t, 1, false), new(replica.Survey)
+	r.step(actor.Event{From: session, Kind: replica.SurveyRequest, Body: s})
+	if !s.State.Served || s.Upgraded {
+		t.Errorf("the bucket is served: %t; it is upgraded: %t", s.State.Served, s.Upgraded)
 	}
 }
 

@@ -288,6 +288,30 @@ func TestReadServer_KeepsWhatDoesNotFitInOrder(t *testing.T) {
 	}
 }
 
+func TestReadServer_KeepsTheEventOfAPreview(t *testing.T) {
+	txn := &event.Transaction{Events: []event.NewEvent{{Stream: "s", Name: "n", Payload: make([]byte, 5000)}}}
+	body := segment.AppendBody(nil, txn, 0, make([]event.Assigned, 1), 1, 0)
+	seed := segment.Seed(salt, 0, 1)
+	frame, _ := segment.AppendFrame(nil, seed, 0, segment.Entry{Kind: segment.Transaction, Term: 1, Index: 1, Data: body})
+	file := segment.NewExcerpts([]segment.Excerpt{{Offset: 8, Frame: frame}}, "1.seg", 1, seed)
+
+	r := newRig()
+	l := r.subscribe()
+	r.roundTrip(nil)
+	first := &feed.Fetch{Subscriber: l.Subscriber, Limit: 10, BytesMax: 256, PreviewAbove: 512}
+	r.reader.Fetch(&r.here, first)
+	r.roundTrip(nil, feed.FetchedEvent{Position: segment.Position{Segment: file, Offset: 8}})
+	if first.Preview == nil || len(first.Events) > 0 {
+		t.Fatalf("a fetch that asks for a preview gets %+v", first)
+	}
+	second := &feed.Fetch{Subscriber: l.Subscriber, Limit: 10}
+	r.reader.Fetch(&r.here, second)
+	r.roundTrip(nil)
+	if got := offsetsOf(second); !slices.Equal(got, []int64{8}) {
+		t.Errorf("after the preview, the subscriber gets the events at %v", got)
+	}
+}
+
 // TestReader_OpensTheWindowAfterAGap: the packet that says that the window is full overtakes the reply that fills it.
 func TestReader_OpensTheWindowAfterAGap(t *testing.T) {
 	r := newRig()

@@ -185,3 +185,17 @@ func TestDivergence_UncomparedUntilAllVotersHaveAnswered(t *testing.T) {
 		t.Error("the replica has not compared its log although all voters have answered")
 	}
 }
+
+func TestDivergence_ReplicaServesOnlyAfterItsFirstComparison(t *testing.T) {
+	c := comparingCluster(t)
+	n := c.nodes[1]
+	n.env.Peers = allCompare
+	c.tick(1, 1)
+	if n.replica.canReadIndex() {
+		t.Error("the replica serves reads before any voter has answered")
+	}
+	c.compareFor(2, allCompare)
+	if !n.replica.canReadIndex() {
+		t.Error("the replica serves no reads although the voters have its log")
+	}
+}

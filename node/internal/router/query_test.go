@@ -33,3 +33,13 @@ func TestScan_PiecesGrowWithWhatIsTrimmed(t *testing.T) {
 		}
 	}
 }
+
+// A client appends with next_sequence in its condition, so that must not cover events which the search has not seen.
+func TestBackward_EndStaysWhereTheSearchBegan(t *testing.T) {
+	q := &activeQuery{Query: &event.Query{Selection: event.Selection{To: 100}}, end: 4}
+	q.lookup.Last = 9 // five events were appended before the last answer of the replica
+	q.endBackwardSearch()
+	if q.Last != 4 {
+		t.Errorf("the search is said to have begun at sequence %d, want 4", q.Last)
+	}
+}

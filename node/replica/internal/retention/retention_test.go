@@ -134,6 +134,71 @@ func TestEnforce_ReportsARoundWhoseRuleIsRemoved(t *testing.T) {
 	}
 }
 
+// idleBucket is a bucket that gets no events, and lists its streams only for a round that asks for old events, too.
+type idleBucket struct{ *bucket }
+
+func (idleBucket) Deletions() *deletion.Current { return new(deletion.Current) }
+
+func (b idleBucket) AllStreams(
+	dst []event.StreamEnd, prefix string, after event.StreamKey, limit int, since uint64,
+) ([]event.StreamEnd, error) {
+	if since >= b.Applied() {
+		return dst, nil
+	}
+	return b.Streams(dst, prefix, after, limit)
+}
+
+func TestEnforce_ReturnsToStreamsThatLackedMemory(t *testing.T) {
+	b, memory := newBucket(3), new(deletion.Memory)
+	memory.SetLimit(1000)
+	memory.Add(1000)
+	e := NewEnforcer(idleBucket{b}, b, b, Options{Partitions: 4, Every: actor.Second, Memory: memory})
+	env := &actor.Env{Hooks: actor.NoHooks{}}
+	b.run(env, e, nil)
+	if len(b.firsts) > 0 {
+		t.Fatalf("%d streams are trimmed without memory", len(b.firsts))
+	}
+	memory.Add(-1000)
+	b.run(env, e, nil)
+	if len(b.firsts) != 3 {
+		t.Errorf("%d of 3 streams are trimmed once there is memory", len(b.firsts))
+	}
+}
+
+// agingBucket is a bucket with a time. It notes the highest time before which an enforcer has looked for old events.
+type agingBucket struct {
+	*bucket
+	now    timekeeping.Time
+	before int64
+}
+
+func (b *agingBucket) Time(*actor.Env) timekeeping.Time { return b.now }
+
+func (b *agingBucket) StoredBefore(millis int64) (event.Place, error) {
+	b.before = max(b.before, millis)
+	return event.Place{}, nil
+}
+
+func (b *agingBucket) Expiry(_ string, millis int64) (deletion.Expiry, bool, error) {
+	b.before = max(b.before, millis)
+	return deletion.Expiry{}, false, nil
+}
+
+// A leader whose own clock is ahead must not let events expire early.
+func TestEnforce_AgeGoesByTheTimeOfTheVoters(t *testing.T) {
+	for _, rule := range []event.Rule{{Prefix: "s-", MaxAge: 1000}, {Prefix: "s-0000", Exact: true, MaxAge: 1000}} {
+		for doubt, want := range map[event.ClockDoubt]int64{event.ClockTrusted: 4000, event.ClocksDisagree: 0} {
+			b := &agingBucket{bucket: newBucket(1), now: timekeeping.Time{Earliest: 5000, Latest: 6000, Doubt: doubt}}
+			b.rule = rule
+			e := NewEnforcer(b, b, b, Options{Partitions: 4, Every: actor.Second})
+			b.run(&actor.Env{Hooks: actor.NoHooks{}, Wall: 90000}, e, nil)
+			if b.before != want {
+				t.Errorf("%+v with the doubt %q deletes events from before %d, want %d", rule, doubt, b.before, want)
+			}
+		}
+	}
+}
+
 func TestDryRun_LeavesOutWhatIsDeleted(t *testing.T) {
 	b := newBucket(5)
 	b.firsts[b.streams[2].Stream] = 1
