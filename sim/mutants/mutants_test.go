@@ -2,6 +2,7 @@ package mutants
 
 import (
 	"os"
+	"path/filepath"
 	"regexp"
 	"slices"
 	"strings"
@@ -37,6 +38,57 @@ func TestAll(t *testing.T) {
 	if !slices.Equal(names, switches) || len(names) < 90 {
 		t.Errorf("%d bugs: %v\n%d switches: %v", len(names), names, len(switches), switches)
 	}
+}
+
+// TestCIBugs shows that .ci/bugs names only bugs, files and tests that exist, and has one way to find each bug.
+func TestCIBugs(t *testing.T) {
+	text, err := os.ReadFile("../../.ci/bugs")
+	if err != nil {
+		t.Fatal(err)
+	}
+	known := make(map[string]bool)
+	for _, b := range All() {
+		known[b.Name] = true
+		known[b.Group+".diff"] = true
+	}
+	form := regexp.MustCompile(`^(quick|tests|--[^:]+:|(\./\S+) (Test\w+):) (.+)$`)
+	foundBy := make(map[string]string)
+	for line := range strings.SplitSeq(string(text), "\n") {
+		if line == "" || line[0] == '#' {
+			continue
+		}
+		parts := form.FindStringSubmatch(line)
+		if parts == nil {
+			t.Errorf("this line does not begin with a kind, with flags or with a test: %s", line)
+			continue
+		}
+		how, pkg, test := parts[1], parts[2], parts[3]
+		if test != "" && !hasTest(t, pkg, test) {
+			t.Errorf("%s has no %s", pkg, test)
+		}
+		for name := range strings.FieldsSeq(parts[4]) {
+			switch {
+			case !known[name]:
+				t.Errorf("no planted bug or file is called %s", name)
+			case how == "quick": // such a bug may have flags, too
+			case foundBy[name] != "":
+				t.Errorf("%s stands behind both %q and %q", name, foundBy[name], how)
+			default:
+				foundBy[name] = how
+			}
+		}
+	}
+}
+
+func hasTest(t *testing.T, pkg, test string) bool {
+	files, err := filepath.Glob(filepath.Join("../..", pkg, "*_test.go"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	return slices.ContainsFunc(files, func(file string) bool {
+		text, err := os.ReadFile(file)
+		return err == nil && strings.Contains(string(text), "\nfunc "+test+"(")
+	})
 }
 
 // TestOverlay shows that every edit finds its place in the code of today.
