@@ -11,6 +11,7 @@ import (
 	"sierradb/core/event"
 	"sierradb/core/journal"
 	"sierradb/core/segment"
+	"sierradb/sim/mutants"
 	"sierradb/vfs"
 )
 
@@ -271,5 +272,57 @@ func TestJournal_StaysRemovedAfterATool(t *testing.T) {
 		if err != nil || slices.Contains(fs.Names(), journal.Name) {
 			t.Errorf("killed %t: %v, files %q", killed, err, fs.Names())
 		}
+	}
+}
+
+// segmentWrites counts the writes to segments.
+type segmentWrites struct{ n int }
+
+func (*segmentWrites) Before(vfs.Op) vfs.Verdict { return vfs.Verdict{} }
+
+func (w *segmentWrites) After(op vfs.Op) {
+	if op.Kind == vfs.OpWrite && strings.HasSuffix(op.Name, ".seg") {
+		w.n++
+	}
+}
+
+// writesZerosAhead says whether the first append of a bucket is followed by a write of zeros, after so many barriers
+// that have not ended.
+func writesZerosAhead(t *testing.T, barriers int) bool {
+	t.Helper()
+	var writes segmentWrites
+	s, err := Open(vfs.Inject(vfs.NewMem(vfs.MemOptions{}), &writes), journalled(1))
+	if err != nil {
+		t.Fatal(err)
+	}
+	other, err := s.Journal().Open("other.seg", vfs.Write|vfs.Create)
+	if err := errors.Join(err, s.Journal().Begin()); err != nil {
+		t.Fatal(err)
+	}
+	for range barriers {
+		s.Journal().Share(actor.Barrier{Files: []vfs.File{other}})
+	}
+	b, err := s.Bucket(0)
+	if err != nil {
+		t.Fatal(err)
+	}
+	err = errors.Join(b.SaveState(segment.State{Term: 1, Vote: 1}, true), b.Reserve(1, 0),
+		b.Append([]segment.Entry{{Kind: segment.Empty, Term: 1, Index: 1}}))
+	if err != nil {
+		t.Fatal(err)
+	}
+	return writes.n > 1
+}
+
+func TestJournal_OnlyOwnSyncsNeedZerosAhead(t *testing.T) {
+	if alone, crowded := writesZerosAhead(t, 1), writesZerosAhead(t, 2); !alone || crowded {
+		t.Errorf("a bucket writes zeros ahead when it syncs for itself: %t; when buckets share syncs: %t", alone, crowded)
+	}
+}
+
+func TestJournal_FindsBugOfZerosAhead(t *testing.T) {
+	mutants.Plant(t, "lone-bucket-gets-no-zeros")
+	if writesZerosAhead(t, 1) {
+		t.Error("nothing shows it")
 	}
 }

@@ -32,6 +32,12 @@ type journalled interface {
 	DrainFor(name string, from int64) func() error
 }
 
+// journalledFile is a segment of such a file system.
+type journalledFile interface {
+	// SharesSync says whether the journal usually stands in for the sync of a write of n bytes.
+	SharesSync(n int) bool
+}
+
 func drainFor(fs vfs.FS, name string, from int64) func() error {
 	if j, ok := fs.(journalled); ok {
 		return j.DrainFor(name, from)
