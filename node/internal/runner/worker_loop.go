@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"sierradb/core/actor"
+	"sierradb/core/event"
 	"sierradb/node/loop"
 )
 
@@ -75,16 +76,37 @@ func (w *worker) mayRunOn(l *loop.Loop) bool {
 // A replica of a cluster stays on its home, where its messages share their writes with those of the others.
 const pipelineMin, pipelinedMax = 4, 192
 
-// tell hands events to another actor, out of so many that w tells.
+// pipelinedAll takes the place of pipelinedMax for all replicas together. With many buckets, no single replica gets
+// pipelinedMax requests, and the loop would do all the work on one core.
+const pipelinedAll = 4 * pipelinedMax
+
+// tell hands events to another actor, out of so many that w tells. The caller holds Runner.mu.
 func (w *worker) tell(to *worker, tells []actor.Tell, told int) {
+	limit := 0
+	if l := w.turn.Loop(); l != nil && told >= pipelineMin && to.home() == nil {
+		limit = to.pipelinedLimit(l, tells[0].Ev.Kind)
+	}
 	before, wake := to.enqueueAll(tells)
 	if wake {
 		w.rouse(to)
 	}
-	fills := before < pipelinedMax && before+len(tells) >= pipelinedMax
-	if fills && told >= pipelineMin && w.turn.Loop() != nil && to.home() == nil {
+	if before < limit && before+len(tells) >= limit {
 		to.signal()
 	}
+}
+
+// pipelinedLimit returns how many waiting requests make an actor begin beside a loop, when the last one is of a kind.
+// Only appends are worth the wakeup when there are few, and only if the loop has other work meanwhile. The caller holds
+// Runner.mu.
+func (w *worker) pipelinedLimit(l *loop.Loop, kind actor.Kind) int {
+	if w.env.Self.Role != actor.Replica || kind != event.AppendRequest {
+		return pipelinedMax
+	}
+	share := max(pipelinedAll/w.runner.replicas, pipelineMin)
+	if share >= pipelinedMax || l.Idle() {
+		return pipelinedMax
+	}
+	return share
 }
 
 // rouse has an actor run for which w has mail. A loop does short work itself, after all sessions with input have had

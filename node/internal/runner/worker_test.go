@@ -5,6 +5,9 @@ import (
 	"testing"
 
 	"sierradb/core/actor"
+	"sierradb/core/event"
+	"sierradb/node/loop"
+	"sierradb/sim/mutants"
 )
 
 func TestTellAll_KeepsOrderAndWakesOnce(t *testing.T) {
@@ -28,5 +31,68 @@ func TestTellAll_KeepsOrderAndWakesOnce(t *testing.T) {
 		if !slices.Equal(w.mailbox, want) || len(w.wake) != 1 {
 			t.Errorf("session %d was woken %d times for %v, want once for %v", n, len(w.wake), w.mailbox, want)
 		}
+	}
+}
+
+// A pipeline is what a session on a loop tells one replica.
+type pipeline struct {
+	replicas, requests int
+	isLoopBusy         bool
+}
+
+type taskFunc func(loop.Turn)
+
+func (f taskFunc) Run(turn loop.Turn) { f(turn) }
+
+// wakesGoroutine says whether the pipeline makes the replica begin on its own goroutine.
+func (p pipeline) wakesGoroutine(t *testing.T) bool {
+	r := newRunner(t)
+	loops, err := r.Loops(1)
+	if err != nil {
+		t.Skip(err)
+	}
+	ignore := stepper(func(*actor.Env, *actor.Event) {})
+	for bucket := range p.replicas {
+		r.Add(replicaID(uint32(bucket)), ignore)
+	}
+	appends := slices.Repeat([]actor.Tell{{Ev: actor.Event{Kind: event.AppendRequest}}}, p.requests)
+	for {
+		replica := &worker{runner: r, actor: ignore, env: actor.Env{Self: replicaID(0)}, wake: make(chan struct{}, 2)}
+		isValid := make(chan bool)
+		loops[0].Post(taskFunc(func(turn loop.Turn) {
+			if p.isLoopBusy {
+				loops[0].Post(taskFunc(func(loop.Turn) {}), loop.Soon)
+			}
+			isAsWanted := loops[0].Idle() != p.isLoopBusy && !loops[0].Cold()
+			session := &worker{runner: r, turn: turn}
+			session.tell(replica, appends, p.requests)
+			isValid <- isAsWanted && turn.Loop() != nil && !loops[0].Cold()
+		}), loop.Soon)
+		if <-isValid { // on a busy machine, the task may have lost the loop
+			return len(replica.wake) > 0
+		}
+	}
+}
+
+func TestTell_PipelinesUseAnotherCore(t *testing.T) {
+	for p, want := range map[pipeline]bool{
+		{4, 16, true}:             false,
+		{4, pipelinedMax, false}:  true,
+		{64, 16, true}:            true,
+		{64, 16, false}:           false,
+		{64, 8, true}:             false,
+		{64, pipelinedMax, false}: true,
+		{1000, 1, true}:           false,
+	} {
+		if got := p.wakesGoroutine(t); got != want {
+			t.Errorf("%+v: the replica's goroutine is woken: %t, want %t", p, got, want)
+		}
+	}
+}
+
+func TestTell_FindsBug(t *testing.T) {
+	mutants.Plant(t, "idle-loop-hands-over")
+	if !(pipeline{64, 16, false}).wakesGoroutine(t) {
+		t.Error("nothing shows it")
 	}
 }
