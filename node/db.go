@@ -187,10 +187,11 @@ func openIn(ctx context.Context, disk vfs.FS, dir string, o Options) (*DB, error
 const (
 	// recoveriesMax is how many buckets are recovered at once.
 	recoveriesMax = 8
-	// bucketsForRecovery is for how many buckets a store gets one more recovery at a time.
+	// bucketsForRecovery is how many buckets a store must have for each recovery that runs at the same time.
 	bucketsForRecovery = 4
-	// memoryForRecovery is the same in bytes of the memory limit, since each recovery may hold a large frame.
-	memoryForRecovery = 128 << 20
+	// memoryForRecovery is how much of the memory limit each of them needs. A recovery may hold two copies of a
+	// transaction of 64 MiB, and as much garbage.
+	memoryForRecovery = 256 << 20
 )
 
 // overlapRecovery recovers several buckets at once, because each of them mostly waits for its reads and syncs.

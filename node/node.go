@@ -83,8 +83,8 @@ type Startup struct {
 
 const recoveryPhase = "recover the store"
 
-// sleepingBuckets is the number of buckets from which the replicas of a single server sleep. The ticks of fewer
-// replicas cost too little to delay their periodic work for.
+// sleepingBuckets is the number of buckets from which the replicas of a single server sleep. With fewer buckets, ticks
+// are cheap, and sleep would only delay the periodic work.
 const sleepingBuckets = 16
 
 // Node is an open store with its actors. It is not safe for concurrent use: the code that runs the host serialises the

@@ -140,7 +140,7 @@ func (s *Sleeper) TakeNudge(env *actor.Env, why uint64) {
 }
 
 // BeginTick begins a tick of the replica's own timer. It reports whether the messages of their nodes have named all
-// partners since the last tick.
+// partners since the last tick, which is always so for a replica without partners.
 func (s *Sleeper) BeginTick() (isHeard bool) {
 	if s.row.Term == 0 {
 		return false

@@ -111,8 +111,8 @@ func (r *Router) askBucket(env *actor.Env, c *groupCall) {
 	}
 }
 
-// roundEnd returns when a read stops waiting for nothing but the bucket that it has asked, or for watches that outlast
-// it; 0 for never.
+// roundEnd returns when the session's timer must end a read's present wait; 0 for never. A read that has asked a bucket
+// then turns to the others. A read whose watches outlast it has then reached the end of its BLOCK.
 func (c *groupCall) roundEnd() actor.Instant {
 	switch {
 	case c.asked == nil && c.isWatching() && c.keepsWatches:
@@ -130,7 +130,7 @@ func (r *Router) endSlowRounds(env *actor.Env) {
 	for _, c := range slices.Clone(r.groups.running()) {
 		switch end := c.roundEnd(); {
 		case end == 0 || end > env.Now:
-		case c.asked == nil:
+		case c.asked == nil: // BLOCK is over
 			r.stopWatching(env, c)
 			r.endRead(env, c)
 		case len(c.dealt) == 0:

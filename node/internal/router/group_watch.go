@@ -18,7 +18,7 @@ const (
 	// the delay that the watches of busy consumers cause for a consumer who waits.
 	keepingBuckets = 16
 	// keepingBlock is the shortest wait of a read that relies on earlier watches. An answer that is on its way arrives in
-	// that time, so the read does not end empty although a bucket had events when it began.
+	// that time, so only a read that is canceled can end empty although a bucket had events when it began.
 	keepingBlock = replica.RoundTripMax
 )
 
@@ -42,7 +42,7 @@ func (c *groupCall) hasWatch(bucket int) bool { return c.watches != nil && c.wat
 func (r *Router) takeWatches(env *actor.Env, c *groupCall) {
 	r.leaveWatches(env, c) // the read may begin again, even with another group of the same name
 	hasMany := r.o.Buckets >= keepingBuckets || env.Hooks.BuggifyFor("router/keep-watches", uint64(env.Self.N))
-	waitsLong := c.mayWait(r, env) && (c.Timeout == 0 || c.Timeout >= keepingBlock)
+	waitsLong := c.mayWait(r, env) && (c.deadline == 0 || c.deadline-env.Now >= keepingBlock)
 	c.keepsWatches = hasMany && waitsLong
 	w := r.groups.watches
 	if c.keepsWatches && w != nil && w.group == c.def.ID && w.consumer == c.req.Consumer {

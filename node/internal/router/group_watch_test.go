@@ -119,6 +119,17 @@ var watchScripts = []struct {
 		"32 deals 32 watches 0 unwatches 0 replies", "0 deals 0 watches 0 unwatches 0 replies",
 		"0 deals 0 watches 31 unwatches 1 replies",
 	}},
+	{"a read that has little of its time left asks all buckets", "", func() *watchStage {
+		s := waitedStage(32)
+		s.r.groups.queue = []*groupCall{{begun: true}}
+		s.read("w", keepingBlock).pass(keepingBlock - 1)
+		s.r.groups.dequeue(s.r.groups.queue[0])
+		s.r.beginGroupCall(s.env)
+		return s.settle()
+	}, []string{
+		"0 deals 0 watches 0 unwatches 0 replies", "0 deals 0 watches 0 unwatches 0 replies",
+		"32 deals 32 watches 0 unwatches 0 replies",
+	}},
 	{"another consumer replaces the watches", "", func() *watchStage {
 		return waitedStage(32).read("other", keepingBlock).pass(keepingBlock)
 	}, []string{"32 deals 32 watches 0 unwatches 0 replies", "0 deals 0 watches 32 unwatches 1 replies"}},
