@@ -98,8 +98,7 @@ type Node struct {
 	policy        access.Current // the access policy: whom the node serves
 	clocks        replica.Clocks
 	table         *idle.Table
-	letsSleep     bool // replicas have rows in the table, and may sleep
-	rounds        replica.SharedRounds
+	letsSleep     bool                            // replicas have rows in the table, and may sleep
 	division      shares.Division                 // of Options.Memory
 	pool          *shares.Pool                    // nil if that is not limited
 	queues        map[event.BucketID]*shares.Part // accounts with the pool, which outlast replicas
@@ -292,8 +291,7 @@ func (n *Node) replicaOptions(id event.BucketID) replica.Options {
 		ClockJump: actor.Instant(n.o.ClockJump), Clocks: &n.clocks, DeletionMemory: n.store.DeletionMemory(),
 		Members: n.store.Members(), RestoredAt: n.store.RestoredAt(), Nodes: n.nodes(),
 		Node: uint32(n.store.Node()), Life: n.store.Life(), Map: n.maps.Get(), FilesOf: n.dialFiles,
-		Archived: n.o.Archive != nil, QueueMemory: n.queues[id], Table: table, Rounds: &n.rounds,
-		Closed: n.isClosed()}
+		Archived: n.o.Archive != nil, QueueMemory: n.queues[id], Table: table, Closed: n.isClosed()}
 }
 
 // isClosed reports whether the node is a single server, which no other node can join before the next start.

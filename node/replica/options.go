@@ -37,7 +37,6 @@ type Options struct {
 	ClockJump       actor.Instant // the largest jump of the clock that is trusted
 	Clocks          *Clocks       // of the other nodes
 	Table           *idle.Table   // of the node; nil: the replica has no row
-	Rounds          *SharedRounds // of the node; nil: a leader waits only for its own batches
 	Archived        bool          // the node ships the buckets that it leads to an archive
 
 	Members []event.Member // with which the Raft group was founded; nil: this replica alone

@@ -250,7 +250,7 @@ func (s *messageScript) result(t *testing.T) string {
 }
 
 func TestMessageScripts(t *testing.T) {
-	for _, s := range slices.Concat(outgoingScripts, sharedRoundScripts, readIndexScripts, rowScripts) {
+	for _, s := range slices.Concat(outgoingScripts, readIndexScripts, rowScripts) {
 		if got := s.result(t); got != s.want {
 			t.Errorf("%s: got %q, want %q", s.name, got, s.want)
 		}
@@ -258,7 +258,7 @@ func TestMessageScripts(t *testing.T) {
 }
 
 func TestMessageScripts_ShowBugs(t *testing.T) {
-	for _, s := range slices.Concat(outgoingScripts, sharedRoundScripts, readIndexScripts, rowScripts) {
+	for _, s := range slices.Concat(outgoingScripts, readIndexScripts, rowScripts) {
 		if s.bug == "" {
 			continue
 		}
