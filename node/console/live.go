@@ -14,11 +14,23 @@ const (
 	livesMax    = 64 // half of the connections that a node allows for HTTP
 	restMin     = 500 * time.Millisecond
 	restMax     = 10 * time.Second
+	idleRestMax = 5 * time.Second
 	sendMax     = 30 * time.Second // for the browser to take a message
 )
 
 // oneLine keeps HTML within one field of a server-sent event, which ends at CR as well as at LF.
 var oneLine = strings.NewReplacer("\r", "&#13;", "\n", "&#10;")
+
+// restAfter returns how long a live page waits after a load that took some time. An expensive page rests longer, to
+// leave the node to its clients. If it has not changed, it rests much longer: a list that asks hundreds of buckets would
+// otherwise keep all their replicas awake.
+func restAfter(took time.Duration, isSame bool) time.Duration {
+	rest := min(max(restMin, 4*took), restMax)
+	if isSame {
+		return max(rest, min(250*took, idleRestMax))
+	}
+	return rest
+}
 
 // follow sends the content of a page whenever it has changed, until the browser leaves or its user loses the right.
 // Each message replaces the last, so nothing piles up for a slow browser, and one that reconnects needs no position.
@@ -44,15 +56,15 @@ func (e *endpoint) follow(w http.ResponseWriter, r *http.Request, v *visit, f fr
 	for shown := []byte(nil); ; {
 		began := time.Now()
 		content, err := e.render(r.Context(), v, f, "content")
-		// An expensive page rests longer, to leave the node to its clients.
-		rest := min(max(restMin, 4*time.Since(began)), restMax)
+		isSame := err == nil && bytes.Equal(content, shown)
+		rest := restAfter(time.Since(began), isSame)
 		switch {
 		case err != nil && failureOf(err).Status < http.StatusInternalServerError:
 			send("ended", html.EscapeString(plain(err.Error())))
 			return
 		case err != nil:
 			err = send("trouble", html.EscapeString(plain(failureOf(err).Text)))
-		case bytes.Equal(content, shown):
+		case isSame:
 			err = send("same", "") // so that proxies keep the connection, and a browser that is gone is noticed
 		default:
 			err = send("content", string(content))
