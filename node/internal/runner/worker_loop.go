@@ -90,14 +90,16 @@ func (w *worker) tell(to *worker, tells []actor.Tell, told int) {
 	if wake {
 		w.rouse(to)
 	}
-	if before < limit && before+len(tells) >= limit {
+	// The limit changes with the loop's load, so earlier requests may have passed it unnoticed.
+	reaches := func(n int) bool { return before < n && before+len(tells) >= n }
+	if limit > 0 && (reaches(limit) || reaches(pipelinedMax)) {
 		to.signal()
 	}
 }
 
-// pipelinedLimit returns how many waiting requests make an actor begin beside a loop, when the last one is of a kind.
-// Only appends are worth the wakeup when there are few, and only if the loop has other work meanwhile. The caller holds
-// Runner.mu.
+// pipelinedLimit returns how many waiting requests make an actor begin beside a loop, when the new requests begin with
+// one of this kind. Only appends are worth the wakeup when there are few, and only if the loop has other work
+// meanwhile. The caller holds Runner.mu.
 func (w *worker) pipelinedLimit(l *loop.Loop, kind actor.Kind) int {
 	if w.env.Self.Role != actor.Replica || kind != event.AppendRequest {
 		return pipelinedMax

@@ -38,6 +38,7 @@ func TestTellAll_KeepsOrderAndWakesOnce(t *testing.T) {
 type pipeline struct {
 	replicas, requests int
 	isLoopBusy         bool
+	waiting            int // requests that the replica has already
 }
 
 type taskFunc func(loop.Turn)
@@ -58,6 +59,7 @@ func (p pipeline) wakesGoroutine(t *testing.T) bool {
 	appends := slices.Repeat([]actor.Tell{{Ev: actor.Event{Kind: event.AppendRequest}}}, p.requests)
 	for {
 		replica := &worker{runner: r, actor: ignore, env: actor.Env{Self: replicaID(0)}, wake: make(chan struct{}, 2)}
+		replica.mailbox = make([]actor.Event, p.waiting)
 		isValid := make(chan bool)
 		loops[0].Post(taskFunc(func(turn loop.Turn) {
 			if p.isLoopBusy {
@@ -76,13 +78,14 @@ func (p pipeline) wakesGoroutine(t *testing.T) bool {
 
 func TestTell_PipelinesUseAnotherCore(t *testing.T) {
 	for p, want := range map[pipeline]bool{
-		{4, 16, true}:             false,
-		{4, pipelinedMax, false}:  true,
-		{64, 16, true}:            true,
-		{64, 16, false}:           false,
-		{64, 8, true}:             false,
-		{64, pipelinedMax, false}: true,
-		{1000, 1, true}:           false,
+		{4, 16, true, 0}:                 false,
+		{4, pipelinedMax, false, 0}:      true,
+		{64, 16, true, 0}:                true,
+		{64, 16, false, 0}:               false,
+		{64, 8, true, 0}:                 false,
+		{64, pipelinedMax, false, 0}:     true,
+		{64, 16, true, pipelinedMax - 1}: true,
+		{1000, 1, true, 0}:               false,
 	} {
 		if got := p.wakesGoroutine(t); got != want {
 			t.Errorf("%+v: the replica's goroutine is woken: %t, want %t", p, got, want)
@@ -92,7 +95,7 @@ func TestTell_PipelinesUseAnotherCore(t *testing.T) {
 
 func TestTell_FindsBug(t *testing.T) {
 	mutants.Plant(t, "idle-loop-hands-over")
-	if !(pipeline{64, 16, false}).wakesGoroutine(t) {
+	if !(pipeline{64, 16, false, 0}).wakesGoroutine(t) {
 		t.Error("nothing shows it")
 	}
 }
