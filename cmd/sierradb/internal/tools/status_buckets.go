@@ -5,6 +5,7 @@ import (
 	"regexp"
 	"slices"
 	"strconv"
+	"strings"
 
 	"sierradb/client"
 	"sierradb/core/placement"
@@ -57,9 +58,9 @@ func summarizeBuckets(lines []string, state client.Value) []string {
 		if place < 0 {
 			place = len(others)
 		}
-		condition := conditionOf(buckets.Elems[number], line)
+		condition, cause := conditionOf(buckets.Elems[number], line)
 		numbers[condition] = append(numbers[condition], number)
-		lineOf[number] = line
+		lineOf[number] = withCause(line, condition, cause)
 	}
 	if place < 0 {
 		return lines
@@ -97,26 +98,40 @@ func bucketNumberOf(line string) (number int, isBucket bool) {
 }
 
 // conditionOf judges a bucket by its state and by its line. The two come from different replies, so a bucket is healthy
-// only if both say so.
-func conditionOf(bucket client.Value, line string) bucketCondition {
+// only if both say so. cause is what the state has to say, for a line that names no problem.
+func conditionOf(bucket client.Value, line string) (_ bucketCondition, cause string) {
 	isUnavailable := func(replica client.Value) bool { return hasText(replica, "state", "unavailable") }
 	allAvailable := func(test func(client.Value) bool) bool {
 		return all(bucket, "replicas", func(replica client.Value) bool { return isUnavailable(replica) || test(replica) })
 	}
 	replicas, _ := bucket.Get("replicas")
-	switch {
-	case !hasText(bucket, "state", "ok") || !ledBucketLine.MatchString(line) || !allAvailable(servesClients):
-		return bucketDown
+	available := len(slices.DeleteFunc(slices.Clone(replicas.Elems), isUnavailable))
+	switch state, _ := bucket.Get("state"); {
+	case state.Text() != "ok":
+		return bucketDown, "it was " + state.Text() + " a moment ago"
+	case 2*available < len(replicas.Elems): // its leader has not resigned yet
+		return bucketDown, "most of its replicas are unavailable"
+	case !ledBucketLine.MatchString(line) || !allAvailable(servesClients):
+		return bucketDown, "clients have waited for more than " + unservedMax.String()
 	case !allAvailable(isReplicaWhole):
-		return bucketFaulty
+		return bucketFaulty, "a replica was faulty or far behind a moment ago"
 	case !plainBucketLine.MatchString(line) || !allAvailable(lagsBriefly):
-		return bucketNotable
-	case slices.ContainsFunc(replicas.Elems, isUnavailable):
-		return bucketLacksReplica
+		return bucketNotable, "a replica lagged a moment ago"
+	case available < len(replicas.Elems):
+		return bucketLacksReplica, ""
 	case !trustsClock(bucket):
-		return bucketLacksClock
+		return bucketLacksClock, ""
 	}
-	return bucketHealthy
+	return bucketHealthy, ""
+}
+
+// withCause adds a cause to the line of a bucket, unless the line explains the bucket's condition already.
+func withCause(line string, condition bucketCondition, cause string) string {
+	namesLag := strings.HasSuffix(line, " behind") && condition != bucketDown
+	if cause == "" || namesLag || !plainBucketLine.MatchString(line) {
+		return line
+	}
+	return line + "; " + cause
 }
 
 // lagsBriefly reports whether a replica lags no more than any follower does while clients append.

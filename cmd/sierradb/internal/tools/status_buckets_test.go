@@ -45,7 +45,9 @@ func TestSummarizeBuckets_OneBucket(t *testing.T) {
 		}
 		wantSummary(t, []shownBucket{healthyBucket, b}, "buckets that serve: 2 of 2", want)
 	}
-	f(shownBucket{"ok", "ok", "voteless", 0, ledText}, printed)
+	f(shownBucket{"ok", "ok", "voteless", 0, ledText},
+		"bucket 1: "+ledText+"; a replica was faulty or far behind a moment ago")
+	f(shownBucket{"ok", "ok", "ok", 4000, ledText}, "bucket 1: "+ledText+"; a replica lagged a moment ago")
 	f(shownBucket{"ok", "ok", "ok", 4000, ledText + "; node 1 lacks 900 entries, 4s behind"}, printed)
 	f(shownBucket{"ok", "ok", "filling", 0, ledText + "; node 1 gets an additional replica: 1.0 KiB of 2.0 KiB"}, printed)
 	f(shownBucket{"ok", "ok", "ok", 0, ledText + "; a remark of a later release"}, printed)
@@ -62,19 +64,30 @@ func TestSummarizeBuckets_OneNodeDown(t *testing.T) {
 
 // The state and the line come from different replies, and a bucket serves only if both say so.
 func TestSummarizeBuckets_DoesNotServe(t *testing.T) {
-	f := func(state, text string) {
+	f := func(state, text, cause string) {
 		t.Helper()
 		buckets := []shownBucket{healthyBucket, {state, "ok", "ok", 0, text}}
-		wantSummary(t, buckets, "buckets that serve: 1 of 2", "bucket 1: "+text)
+		wantSummary(t, buckets, "buckets that serve: 1 of 2", "bucket 1: "+text+cause)
 	}
-	f("unavailable", "no leader for 9.2s")
-	f("unavailable", ledText)
-	f("ok", "no leader for 0.1s")
+	f("unavailable", "no leader for 9.2s", "")
+	f("unavailable", ledText, "; it was unavailable a moment ago")
+	f("ok", "no leader for 0.1s", "")
 
 	waiting := mapOf("state", "ok", "replicas", listOf(mapOf("state", "ok", "appends_wait_ms", 6000)))
 	got := summarizeBuckets([]string{"bucket 0: " + ledText}, mapOf("buckets", listOf(waiting)))
 	if got[0] != "buckets that serve: 0 of 1" {
 		t.Errorf("appends have waited for six seconds, and the summary is %q", got)
+	}
+}
+
+// A leader takes a moment to resign after it has lost its followers.
+func TestSummarizeBuckets_LeaderWithoutQuorum(t *testing.T) {
+	lost := mapOf("state", "unavailable")
+	bucket := mapOf("state", "ok", "replicas", listOf(mapOf("state", "ok"), lost, lost))
+	got := summarizeBuckets([]string{"bucket 0: " + ledText}, mapOf("buckets", listOf(bucket)))
+	want := []string{"buckets that serve: 0 of 1", "bucket 0: " + ledText + "; most of its replicas are unavailable"}
+	if !slices.Equal(got, want) {
+		t.Errorf("got %q, want %q", got, want)
 	}
 }
 
