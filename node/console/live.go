@@ -22,8 +22,8 @@ const (
 var oneLine = strings.NewReplacer("\r", "&#13;", "\n", "&#10;")
 
 // restAfter returns how long a live page waits after a load that took some time. An expensive page rests longer, to
-// leave the node to its clients. If it has not changed, it rests much longer: a list that asks hundreds of buckets would
-// otherwise keep all their replicas awake.
+// leave the node to its clients. If it has not changed, it rests much longer: a list that asks hundreds of buckets
+// would otherwise keep all their replicas awake.
 func restAfter(took time.Duration, isSame bool) time.Duration {
 	rest := min(max(restMin, 4*took), restMax)
 	if isSame {
