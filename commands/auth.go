@@ -17,9 +17,8 @@ var Auth = Module{
 			{Name: "password", Type: "string", About: "the password of that user"},
 		},
 		Notes: []string{
-			"Later commands run with the rights of this user. After an error, the connection keeps its previous user. On " +
-				"a node without a users file, the user default may log in with any password, and a password without a user " +
-				"name is an error, as in Redis.",
+			"After an error, the connection keeps its previous user. On a node without a users file, the user " +
+				"default may log in with any password, and a password without a user name is an error, as in Redis.",
 		},
 		Returns:  "OK.",
 		Examples: []string{"AUTH default secret"},

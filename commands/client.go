@@ -34,8 +34,7 @@ var Client = Module{
 				"Five fields count bytes: qbuf is unparsed input, argv-mem is unanswered commands, obl is unsent output, " +
 				"omem is obl plus the replies that wait for earlier replies, and tot-mem is the total. oll is the number of " +
 				"earlier unanswered commands. psub and qbuf-free are always 0.",
-			"After KEEP-SUBSCRIPTIONS ON, new [subscriptions](#subscriptions) of the connection wait for a bucket that stays " +
-				"unavailable, instead of ending.",
+			"KEEP-SUBSCRIPTIONS applies to the connection's new [subscriptions](#subscriptions).",
 			"KILL closes the connections to this node that match all given filters, but never the calling connection. " +
 				"Their appends in flight may still be stored.",
 			"NO-EVICT and NO-TOUCH have no effect, and every command gets a reply. Names must be printable ASCII without " +

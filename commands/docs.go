@@ -32,12 +32,11 @@ const markdownHead = `<!-- Printed by "go test ./commands -run TestDocs -update"
 # Commands
 
 Command names and keywords are case-insensitive. Options may come in any order, each at most once. A UUID may be written
-with hyphens, as 32 digits, in braces or as a URN. Numbers are decimal. In a usage line, brackets mark what is optional,
-and ... what may be repeated.
+with hyphens, as 32 digits, in braces or as a URN. Numbers are decimal.
 
-[Arguments that several commands share](#what-several-commands-share) are explained once. A command needs only a login,
-unless it says otherwise. **Since** names the first [version](../operating/upgrading.md#versions) that has a command or
-an option. An older store may need [a newer format](../operating/upgrading.md#disk-formats) for it.
+A command needs only a login, unless it says otherwise. **Since** names the first
+[version](../operating/upgrading.md#versions) that has a command or an option. An older store may need
+[a newer format](../operating/upgrading.md#disk-formats) for it.
 
 ## Replies
 

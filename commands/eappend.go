@@ -76,14 +76,12 @@ var (
 	}
 )
 
-const noteAppended = "With WITHPOSITION, the reply ends with position: the position after the last new event. A read " +
-	"of the same partition or stream can start there, and a client can [wait for a read " +
-	"model](../guides/clients.md#waiting-for-a-read-model) to reach it."
+const noteAppended = "With WITHPOSITION, the reply ends with position, at which a read of the same partition or " +
+	"stream can start."
 
 const noteRetry = "The node replies once the events are on disk on a quorum of replicas. **Give each event an " +
-	"EVENT_ID**, because [many libraries](../guides/clients.md#redis-libraries) repeat a command whose reply is lost. A " +
-	"retry with the same id stores nothing, and gets the original reply. The same id with other content or tags fails " +
-	"with IDCONFLICT. Ids are checked only within a partition."
+	"EVENT_ID**, so that [a retry](../concepts.md#idempotent-appends) in the same partition stores nothing, and " +
+	"gets the original reply."
 
 // eappend is one EAPPEND in flight. The session calls Parse, then Run, and Done once the store has answered. It reuses
 // the value for later commands.

@@ -28,25 +28,25 @@ var ECluster = Module{
 				About: "index of a node; after FACTOR, the replication factor: 1, 3 or 5"},
 		},
 		Notes: []string{
-			"Without a subcommand, ECLUSTER describes the cluster as text, and ends with advice if an operator has to act. " +
-				"This is the view of the node that answers, and may be a second old.",
+			"Without a subcommand, ECLUSTER describes the cluster as text. This is the view of the node that " +
+				"answers, and may be a second old.",
 			"DRAIN moves all replicas off the given nodes, and UNDRAIN cancels that. REMOVE permanently removes drained " +
 				"nodes, whose processes exit. FACTOR sets the replication factor. DEMOTE takes the leadership from the given " +
 				"nodes [for maintenance](../operating/cluster.md#maintenance), and UNDEMOTE gives it back. These subcommands " +
 				"reply before any replica or leader has moved, and are safe to repeat.",
 			"ACCEPT-LOSS resumes the buckets that [wait for an absent " +
-				"node](../operating/failures.md#a-bucket-waits-for-a-node), without the events and deletions that only that node " +
-				"has. It acts on the node that receives it, and fails with INVALIDARG if no bucket waits there.",
-			"RECOVER removes [permanently lost nodes](../operating/backup-and-restore.md#most-nodes-are-lost), and needs all " +
-				"others to be up. Each bucket that loses its quorum resumes from its most complete replica, so acknowledged " +
-				"events may be lost and deletions undone. The reply names those buckets. Without arguments, RECOVER restarts " +
-				"buckets in which a majority of the nodes was replaced at the same time.",
-			"UPGRADE [raises the store format](../operating/upgrading.md#ecluster-upgrade) to the newest one that all nodes " +
-				"read, which older releases then can't open. A new store needs no UPGRADE.",
-			"ACCEPT-CLOCK and REWIND [declare that the clock is correct](../operating/troubleshooting.md#wrong-clocks), so " +
-				"retention then deletes the events that are too old by it. ACCEPT-CLOCK is for a jump ahead or a long downtime, " +
-				"and REWIND resets commit times that lie in the future. Both are safe to repeat, and fail with UNAVAILABLE " +
-				"unless the clocks of a majority of each bucket's voters agree.",
+				"node](../operating/failures.md#a-bucket-waits-for-a-node), without the events and deletions that " +
+				"only that node has. It acts only on the node that receives it.",
+			"RECOVER removes [permanently lost nodes](../operating/backup-and-restore.md#most-nodes-are-lost), and " +
+				"needs all others to be up. Each bucket that loses its quorum resumes from its most complete " +
+				"replica, so acknowledged events may be lost and deletions undone. Without arguments, RECOVER " +
+				"restarts buckets in which a majority of the nodes was replaced at the same time.",
+			"UPGRADE [raises the store format](../operating/upgrading.md#ecluster-upgrade), which closes the way " +
+				"back to older releases.",
+			"ACCEPT-CLOCK and REWIND [declare that the clock is " +
+				"correct](../operating/troubleshooting.md#wrong-clocks), so retention then deletes the events that " +
+				"are too old by it. Both are safe to repeat, and fail with UNAVAILABLE unless the clocks of a " +
+				"majority of each bucket's voters agree.",
 			"STATE returns a map with `node`, the index of the node that answers; the lists `nodes` and `buckets`; " +
 				"`factor`, the target replication factor; `settled`, 1 if no replica is moving, is about to move or has " +
 				"yet to compare its log after a start, and no demoted node has yet to transfer a leadership; " +
@@ -58,16 +58,18 @@ var ECluster = Module{
 				"lists up to eight other archives of the store. `state`, and `warnings` with a `kind` and a `cause` each, are " +
 				"[those of the archive](../operating/backup-and-restore.md#state-and-warnings).",
 			"Each of the `nodes` has `node`, its index. Removed nodes are omitted. A node's `state` is up, lost " +
-				"(unreachable), stopped (shut down gracefully) or unheard (no contact since the answering node started). Its " +
-				"`role` is joining, active, draining or drained (ready to be removed). `node_id`, `address` (for clients) and " +
-				"`version` are null if unknown. `protocol` is its version of the peer protocol. `up_ms` is its uptime at the " +
-				"last contact, and `heard_ms` the time since that contact. `reason` says why it is unreachable, or is null. " +
-				"`clock_ahead_ms` is the offset of its clock from that of the answering node: negative if it is behind, null if " +
-				"unknown. `users` is the digest of its users file, or null. `holes` counts corrupt ranges as in INFO store, and " +
-				"is null except for the answering node. `leads` is the number of buckets that it leads. `copies` and `bytes` are " +
-				"the number and size of the replicas that it holds or is receiving. `free_bytes` is its free disk space, or " +
-				"null. `appends_wait_ms` and `reads_wait_ms` are the longest waits of its clients. `zone` is its " +
-				"[zone](../operating/cluster.md#zones), or null. `demoted` is 1 after DEMOTE, and otherwise 0.",
+				"(unreachable), stopped (shut down gracefully) or unheard (no contact since the answering node " +
+				"started). Its `role` is joining, active, draining or drained (ready to be removed). `node_id`, " +
+				"`address` (for clients) and `version` are null if unknown. `protocol` is its version of the peer " +
+				"protocol. `up_ms` is its uptime at the last contact, and `heard_ms` the time since that contact. " +
+				"`reason` says why it is unreachable, or is null. `clock_ahead_ms` is the offset of its clock from " +
+				"that of the answering node: negative if it is behind, null if unknown. `users` is the digest of " +
+				"its users file, or null. `holes` counts corrupt ranges as in INFO store, and is null except for " +
+				"the answering node. `leads` is the number of buckets that it leads. `copies` and `bytes` are the " +
+				"number and size of the replicas that it holds or is receiving. `free_bytes` is its free disk " +
+				"space, or null. `appends_wait_ms` and `reads_wait_ms` are the longest waits of its clients. " +
+				"`zone` is its [zone](../operating/cluster.md#zones), or null. `demoted` is 1 after DEMOTE, or " +
+				"else 0.",
 			"Each of the `buckets` has `bucket`, its number, and a `state` as in INFO store, which is unavailable if no " +
 				"leader has been known for a second. `leader` is the index of the leading node, or null, and `leader_ms` the " +
 				"time since that last changed. `term` is the Raft term, and `reason` the cause of the last change of leader, " +

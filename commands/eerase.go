@@ -23,7 +23,6 @@ var EErase = Module{
 				"returns is erased.",
 			"For a trimmed event, the command fails with NOTFOUND, but erases it all the same, so that no undo brings its " +
 				"content back. An event of a stream in which the user may not delete gets NOTFOUND, and stays.",
-			"A subscription on a node without a replica of the bucket may still deliver the content for up to a second.",
 			noteDeleted,
 		},
 		Returns:  "A map with stream_id, stream_version and position.",

@@ -26,8 +26,7 @@ var EGAck = Module{
 			"A receipt also acknowledges the earlier events of its stream in the same EGREAD reply, and renews the lease on " +
 				"the later ones. After the lease has ended, it acknowledges only its own event, even a parked one. Any " +
 				"connection to any node may send a receipt, and may repeat it.",
-			"Acknowledgements are stored once a second. If a bucket's leader changes before they are stored, the events " +
-				"are delivered again.",
+			"A new leader may [deliver acknowledged events again](../guides/consumer-groups.md#guarantees).",
 		},
 		Returns:  "The number of newly acknowledged events.",
 		Examples: []string{"EGACK billing RACsLQ1mAB8AAAAAAAAABwgqgL1vPJoX"},
@@ -59,8 +58,6 @@ var EGFail = Module{
 		Notes: []string{
 			"The later events of the same stream in the same EGREAD reply return to the group too, without using up an " +
 				"attempt, and the consumer must not process them. The consumer keeps the earlier events.",
-			"An event that has failed TRIES times is parked, and its stream continues without it. Deleting the event also " +
-				"deletes the reason.",
 		},
 		Returns: "1, or 0 if the event is already acknowledged, parked or leased to another consumer.",
 		Examples: []string{
@@ -116,8 +113,7 @@ var EGRelease = Module{
 		Notes: []string{
 			"The later events of the same streams in the same EGREAD reply are released too. A receipt for an event that the " +
 				"consumer no longer holds has no effect.",
-			"With DELAY, a consumer [asks for an event again later](../guides/consumer-groups.md#come-again-later). The " +
-				"stream does not count as lag while it waits. A change of leader can end the wait early.",
+			"With DELAY, a consumer [asks for an event again later](../guides/consumer-groups.md#come-again-later).",
 		},
 		Returns: "OK.",
 		Examples: []string{

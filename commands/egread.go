@@ -25,9 +25,7 @@ var EGRead = Module{
 			argBlock,
 		},
 		Notes: []string{
-			"A stream is leased to one consumer at a time, and its later events follow once the delivered ones are " +
-				"acknowledged. Events are delivered again if the lease is not renewed within the group's TIMEOUT, or if the " +
-				"connection closes.",
+			"A stream is [leased to one consumer](../guides/consumer-groups.md#guarantees) at a time.",
 			"The reply may have fewer events than COUNT although more are waiting. An unavailable bucket causes an error " +
 				"only if no other bucket has events.",
 		},

@@ -68,10 +68,10 @@ var EGroup = Module{
 				"then show only the first prefix and item. STATE adds `lag`, `lag_ms`, `pending`, `delayed`, `parked`, `missed` " +
 				"and `position`, which [the guide explains](../guides/consumer-groups.md#watch-a-group), and `consumers`: a map " +
 				"with `consumer` and `pending` for each consumer that holds events.",
-			"A [group with AFTER](../guides/consumer-groups.md#timeouts) also has `after_ms`. Its `lag_ms` counts from the " +
-				"time at which an event was due. While it waits for an event, STATE has `due_ms`, the time until then, and `lag` " +
-				"leaves out all later events. STATE of any group has `full_buckets` while delayed events take all its room in " +
-				"some buckets.",
+			"A [group with AFTER](../guides/consumer-groups.md#timeouts) also has `after_ms`. Its `lag_ms` counts " +
+				"from the time at which an event was due. While it waits for an event, STATE has `due_ms`, and " +
+				"`lag` leaves out all later events. STATE of any group has `full_buckets` while delayed events " +
+				"take all its room in some buckets.",
 			"CONSUMERS returns a map with `consumer`, `pending` and `idle_ms` (the time since its last request) for each " +
 				"consumer that holds events, or has sent a request in the last 30 seconds over a connection that is still open. " +
 				"A waiting EGREAD counts as a request every 2 seconds.",

@@ -41,8 +41,8 @@ var EKeep = Module{
 			"**If several policies match a stream, all of them apply.** So a policy overrules a narrower one that lacks " +
 				"one of its limits or has a higher one. The node then logs a warning, and STRICT fails with INVALIDARG. " +
 				"STREAM implies STRICT. STRICT does not see a policy that another client sets at the same moment.",
-			"The user must be allowed to delete in all streams of a policy, and for DRYRUN to read them. LIST shows only the " +
-				"policies that apply to some stream in which the user may delete.",
+			"The user's rights must cover all streams of a policy. LIST shows only the policies that apply to some " +
+				"stream in which the user may delete.",
 			"EKEEP without arguments is a deprecated LIST without the policies for single streams, and without stream and " +
 				"overruled_by.",
 			"A policy trims right after the reply, and then every hour, or every tenth of MAXAGE if that is shorter. Events " +

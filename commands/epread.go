@@ -28,15 +28,15 @@ var EPRead = Module{
 			argPacked,
 		},
 		Notes: append([]string{
-			"EPREAD * is the usual way to feed a read model, and [positions.md](positions.md#advancing) describes the loop. A " +
-				"position is valid on every node, for the partitions of its read or a subset of them.",
-			"A position from another store, or from history that the store has lost, gets WRONGPOS. With RESUME, the read " +
-				"[continues where the histories part](../operating/troubleshooting.md#wrongpos). The reply then has lost: a list " +
-				"of maps with partition_id and sequence, which is empty for a valid position. Discard what you have of each " +
-				"listed partition from that sequence on. A page that reports a loss does not wait.",
-			"The buckets are merged into [one order](../concepts.md#ordering), so the read waits while one of them is " +
-				"unavailable, and fails if that lasts. A page ends before a corrupt event. The next read fails with READERR, " +
-				"whose text gives a position that skips the event.",
+			"EPREAD * is the usual way to feed a read model, and [positions.md](positions.md#advancing) describes " +
+				"the loop.",
+			"A position from another store, or from history that the store has lost, gets WRONGPOS. With RESUME, " +
+				"the read [continues where the histories part](../operating/troubleshooting.md#wrongpos). The " +
+				"reply then has the list lost, which is empty for a valid position. A page that reports a loss " +
+				"does not wait.",
+			"The buckets are merged into [one order](../concepts.md#ordering), so the read waits while one of them " +
+				"is unavailable, and fails if that lasts. At a corrupt event, READERR gives a position that skips " +
+				"it.",
 			"A read of one partition from a sequence returns no position. With a filter, it returns next_sequence. A user who " +
 				"may only delete can send COUNT 0, to get a position for EDELETED.",
 			noteBlock,

@@ -71,17 +71,17 @@ type CodeInfo struct {
 
 // Codes lists all codes. It is the only place that maps errors of the store to codes.
 var Codes = []CodeInfo{
-	{Syntax, NotDone, "The arguments don't match the command's usage: one is missing, unexpected or repeated.", nil},
+	{Syntax, NotDone, "An argument is missing, unexpected or repeated.", nil},
 	{InvalidArg, NotDone, "An argument has an invalid value.", []error{event.ErrInvalid}},
 	{WrongVer, NotDone, "The stream is not at the expected version.", []error{event.ErrWrongVersion}},
-	{WrongKey, NotDone, "The command has no PARTITION_KEY, but the stream has events only under an explicit key. " +
-		"The text names the key.", []error{event.ErrElsewhere}},
-	{WrongPos, NotDone, "The position belongs to another store, or this store was restored from a backup older than " +
-		"the position: see RESUME of EPREAD. Or the FROM of a condition is beyond the end of its partition.",
+	{WrongKey, NotDone, "The command has no PARTITION_KEY, but the stream has events only under an explicit key.",
+		[]error{event.ErrElsewhere}},
+	{WrongPos, NotDone, "The position is from another store or from lost history: see RESUME of EPREAD. Or the " +
+		"FROM of a condition is beyond the end of its partition.",
 		[]error{event.ErrWrongPosition}},
 	{IDConflict, NotDone, "The event id already belongs to another event or another transaction.",
 		[]error{event.ErrIDConflict}},
-	{Matched, NotDone, "An event matches the condition of the append. The text names its sequence.",
+	{Matched, NotDone, "An event matches the condition of the append.",
 		[]error{event.ErrMatched}},
 	{TooLarge, NotDone, "The transaction doesn't fit into a segment, or its condition needs too long a search.",
 		[]error{event.ErrTooLarge}},
@@ -97,21 +97,20 @@ var Codes = []CodeInfo{
 		"Another node of the cluster may serve it at once.", []error{event.ErrUnavailable, event.ErrClosed}},
 	{Loading, NotDone, "The node is opening its database. Connect again in a moment.", nil},
 	{Timeout, Unknown, "The append did not complete in time.", []error{event.ErrTimeout}},
-	{ReadErr, NotDone, "Stored data is corrupt or unreadable, or the requested data may lie in a corrupt range. The " +
-		"text names the file.", []error{event.ErrCorrupt, vfs.ErrIO}},
-	{DBOpFailed, Unknown, "The store failed in a way that has no specific code. Or a command module has panicked or " +
-		"misused the API after a write that has or may have succeeded.", nil},
+	{ReadErr, NotDone, "Stored data is corrupt or unreadable, or the requested data may lie in a corrupt range.",
+		[]error{event.ErrCorrupt, vfs.ErrIO}},
+	{DBOpFailed, Unknown, "The store failed in a way that has no specific code. Or [a module has " +
+		"failed](modules.md#when-a-module-fails) after a write.", nil},
 	{NotFound, NotDone, "What the command names does not exist.", []error{event.ErrNoGroup}},
 	{NoProto, NotDone, "HELLO asks for a protocol version that the node doesn't support.", nil},
 	{WrongPass, NotDone, "There is no such user, or the password is wrong.", nil},
 	{NoAuth, NotDone, "The connection has to log in first.", nil},
 	{NoPerm, NotDone, "The user lacks the right for the command, or for one of its streams.", nil},
-	{Denied, NotDone, "The node refuses this client until TLS is used or users are configured. The text says what " +
-		"to set.", nil},
+	{Denied, NotDone, "The node refuses this client until TLS is used or users are configured.", nil},
 	{ExecAbort, NotDone, "EXEC followed MULTI, and no command between them was run.", nil},
-	{Err, NotDone, "The cases in which Redis answers ERR: an unknown command or subcommand, a command after MULTI, a " +
-		"command on a subscribed RESP2 connection, or input that is not RESP. Also a command module that has panicked or " +
-		"misused the API before it wrote.", nil},
+	{Err, NotDone, "The cases in which Redis answers ERR: an unknown command or subcommand, a command after MULTI, " +
+		"a command on a subscribed RESP2 connection, or input that is not RESP. Or a module has failed before it " +
+		"wrote.", nil},
 }
 
 // The codes of errors that the store may return: for lookups in the index, for reads of

@@ -57,7 +57,7 @@ var notesSubscription = []string{
 		"key, and otherwise a counter that starts at 0.",
 	"If the subscription starts at a time, or at a position from EPREAD or from an earlier push, each push has a " +
 		"fifth element: the position after its event.",
-	"The node pauses while WINDOW events are not acknowledged by EACK, or while the client does not read.",
+	"The node pauses while the WINDOW is full, or the client does not read.",
 	"Send HELLO 3 first. In RESP2, events are indistinguishable from replies, so a subscribed connection accepts only " +
 		"ESUB, EPSUB, EACK, EUNSUB, PING, RESET and QUIT. redis-cli is exempt.",
 	"While one bucket is unavailable, the whole subscription pauses. If that lasts, the node ends it. After CLIENT " +

@@ -38,19 +38,18 @@ var ETAppend = Module{
 			}},
 		},
 		Notes: []string{
-			"**A condition sees only the partition of the key.** Other keys share that partition, so give a PREFIX to leave " +
-				"their streams out. [tags.md](../guides/tags.md) explains conditions and their pitfalls.",
+			"**A condition sees only the partition of the key.** [tags.md](../guides/tags.md) explains conditions " +
+				"and their pitfalls.",
 			"**Use STRICT**, because a condition with a wrong key, prefix, tag or name always holds. STRICT fails with " +
 				"INVALIDARG unless the partition key is the hash tag of all new events' streams, each PREFIX contains that hash " +
 				"tag in braces, and a new event matches the filter. A store with one partition needs no PREFIX.",
 			"To decide on what you have read, read with EPREAD from a sequence until has_more is false. Then append with the " +
 				"same filter, and with next_sequence as FROM. After MATCHED, read and decide again. A FROM above the partition's " +
 				"next sequence fails with WRONGPOS.",
-			"UNLESS without a filter matches every event. The events of the command itself don't count, and a retry is " +
-				"recognized by its event ids before the condition is checked. Trimmed events match nothing, and erased events " +
-				"have no tags and the name $erased, **so a deletion frees what a condition protects**.",
-			"A condition may have 256 names and tags. If its search takes more than 1,024 index lookups and event reads, or " +
-				"16 MiB of events, it fails with TOOLARGE: read first, and give FROM.",
+			"UNLESS without a filter matches every event. The events of the command itself don't count, and a " +
+				"retry is recognized by its event ids before the condition is checked. **A deletion frees what a " +
+				"condition protects.**",
+			"A condition may have 256 names and tags. Its search is [limited](limits.md), too.",
 			"UNLESS needs the right to read what EPREAD would read with the same filter.",
 			"The notes of EMAPPEND apply. TAG and UNLESS count as options there, so a stream with such an id can only " +
 				"belong to the first event. The same holds for TAGS if the key is a UUID.",

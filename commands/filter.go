@@ -38,9 +38,9 @@ var (
 
 var notesFilter = []string{
 	"A filter has the form `[PREFIX <prefix> ...] <item> [OR <item> ...]`, and an item the form `[EVENTS " +
-		"<event_name>,...] [TAG <tag> ...]`. Each prefix and each tag has its own keyword. An event matches if its stream " +
-		"id has one of the prefixes, and if it has one of the names and all of the tags of some item. A filter may have 64 " +
-		"prefixes and 64 items, and with TAG or OR 256 names and tags in all.",
+		"<event_name>,...] [TAG <tag> ...]`. An event matches if its stream id has one of the prefixes, and if it " +
+		"has one of the names and all of the tags of some item. A filter may have 64 prefixes and 64 items, and " +
+		"with TAG or OR 256 names and tags in all.",
 	"The position advances past the events that do not match, so it is valid only with the same filter, in any order of " +
 		"its parts. Another filter gets INVALIDARG. A position from an unfiltered read is valid with any filter. To " +
 		"convert a checkpoint, give it once to EPREAD with REFILTER, the new filter and COUNT 0. The read does not go back " +

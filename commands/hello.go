@@ -24,13 +24,11 @@ var Hello = Module{
 			{Name: "name", Token: "SETNAME", Type: "string", Optional: true, About: "the same as CLIENT SETNAME"},
 		},
 		Notes: []string{
-			"A connection starts in RESP2 unless network.default_protocol is set. CLIENT SETINFO LIB-NAME redis-rs before any " +
-				"HELLO switches it to RESP3, which the client of the original SierraDB expects.",
+			"Before HELLO, network.default_protocol selects the protocol.",
 		},
 		Returns: "A map with server, version, proto, id, mode, role, modules, peer_id, num_partitions, " +
 			"max_argument_bytes, max_command_bytes and packed_pages. peer_id survives a restart of the node. " +
-			"A connection that sends more than the two maximums allow is closed. packed_pages is 1: the node has " +
-			"[packed pages](packed-pages.md).",
+			"packed_pages is 1: the node has [packed pages](packed-pages.md).",
 		Examples: []string{"HELLO 3"},
 		Errors:   []Code{Syntax, InvalidArg, NoProto, WrongPass},
 		History:  []Change{{"0.2.0", "A node that has users checks the password of AUTH."}},

@@ -37,7 +37,7 @@ var Multi = Module{
 			"After MULTI, every command on the connection is rejected without being run, until EXEC, DISCARD, RESET or " +
 				"QUIT.",
 		},
-		Returns:  "OK, so that client libraries proceed to EXEC, which fails and returns the connection to normal.",
+		Returns:  "OK, so that client libraries proceed to EXEC.",
 		Examples: []string{"MULTI"},
 		Errors:   []Code{Syntax},
 	},
@@ -119,7 +119,7 @@ var ReadOnlyMode = Module{
 		Flags:   Connection,
 		Right:   NeedsLogin,
 		Notes: []string{
-			"This sets flags=r in CLIENT INFO. Reads are still linearizable, which is more than the client asks for.",
+			"This sets flags=r in CLIENT INFO. Reads are still linearizable.",
 		},
 		Returns:  "OK.",
 		Examples: []string{"READONLY"},

@@ -13,7 +13,7 @@ var Watch = Module{
 			{Name: "key", Type: "string", Multiple: true, About: "anything"},
 		},
 		Notes: []string{
-			"Use an append with EXPECTED_VERSION instead: it fails if the stream has changed since the client read it.",
+			"Use an append with EXPECTED_VERSION instead.",
 		},
 		Returns:  "Always an error.",
 		Examples: []string{"WATCH my-stream"},

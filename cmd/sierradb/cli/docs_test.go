@@ -75,8 +75,7 @@ const docsHead = `<!-- Printed by "go test ./cmd/sierradb/cli -update" from cmd/
 ` + "`sierradb config`" + ` prints the effective value of every setting and where it comes from; its output
 is a configuration file itself. ` + "`sierradb help config <key>`" + ` explains one setting.
 
-Don't redirect that output to the file that is read, because the shell empties the file first. Write another file, and
-rename it.
+Don't redirect that output to the file that is read, because the shell empties the file first.
 
 ## Sources
 
@@ -102,17 +101,15 @@ size_bytes = "64MiB"
 ` + "```" + `
 
 An unknown key or ` + "`SIERRADB_`" + ` variable, a wrong type and a value out of bounds are errors in every
-source, even if another source overrides them. The server prints all of them with their locations, and
-exits with code 1. Variables that Kubernetes makes for a service called sierradb (` + "`SIERRADB_SERVICE_HOST`" + `,
+source, even if another source overrides them.
+Variables that Kubernetes makes for a service called sierradb (` + "`SIERRADB_SERVICE_HOST`" + `,
 ` + "`SIERRADB_PORT=tcp://...`" + ` and so on) are ignored.
 
-**Sizes** are a number of bytes, or a number with B, KiB, MiB or GiB, which needs quotes in a file. KB, MB and GB are
-ambiguous, and refused. **Paths** are relative to the working directory,
-also those in a file. ` + "`~`" + ` is the home directory, and other names that a shell would
-replace are refused.
+**Sizes** are a number of bytes, or a number with B, KiB, MiB or GiB, which needs quotes in a file.
+**Paths** are relative to the working directory, also those in a file. ` + "`~`" + ` is the home directory.
 
 The file may be saved in UTF-8 or UTF-16, with the line ends of any system. Quotes and blanks around a value, as
-` + "`docker --env-file`" + ` keeps them, don't count, except in ` + "`cluster.name`" + `. Deprecated settings only give a warning.
+` + "`docker --env-file`" + ` keeps them, don't count, except in ` + "`cluster.name`" + `.
 
 ## Settings
 
@@ -124,16 +121,14 @@ const docsTail = `
 ## Start and stop
 
 An IPv4 address listens on IPv4 only; ` + "`[::]:9090`" + ` and ` + "`:9090`" +
-	` listen on both. Unless it is a loopback
-address, a warning says if [users or TLS](../operating/security.md) are missing.
+	` listen on both.
 
 The server raises its limit of open files to the hard limit (` + "`ulimit -Hn`" + `). If that is too low for
 ` + "`limits.connections`" + ` and the files of the database, it lowers ` + "`limits.connections`" +
 	`, with a warning. It refuses to start,
 and names the number that it needs, unless the limit allows about 30 files and 3 more for each of its buckets. A node of
 a cluster needs another 3, and 10 for each other node. The archive needs 24. Near that minimum the server is slower.
-If the node gets more buckets later, it still leaves descriptors for four clients and for the other nodes. Each start
-checks the limit again, so leave room for the nodes and buckets that may come.
+Each start checks the limit again, so leave room for the nodes and buckets that may come.
 
 SIGTERM and SIGINT shut the server down gracefully: it accepts no more connections, answers pending commands, gives
 clients 5 seconds to read their replies, and closes the directory. A second signal stops it at once, which loses
