@@ -190,7 +190,9 @@ func addEvents(cmd *command, key uuid.UUID, events []NewEvent) ([]NewEvent, erro
 // appendedFrom parses the reply to EMAPPEND.
 func appendedFrom(v Value, key uuid.UUID, events []NewEvent) ([]Appended, error) {
 	r := fieldReader{v: v}
-	partition, first, list := r.count("partition_id"), r.count("first_partition_sequence"), r.get("events")
+	partition := r.count("partition_id")
+	first := r.count("first_partition_sequence")
+	list := r.get("events")
 	if len(list.Elems) != len(events) {
 		r.fail("an entry for each event")
 	}

@@ -128,7 +128,9 @@ func clusterFrom(v Value) (Cluster, error) {
 			Up: n.millis("up_ms"), Heard: n.millis("heard_ms"), Leads: int(n.count("leads")), Reason: n.maybeText("reason"),
 			Role: "active", Copies: len(r.get("buckets").Elems), Zone: n.laterText("zone")}
 		if placed {
-			node.Role, node.Copies, node.Bytes = n.text("role"), int(n.count("copies")), int64(n.count("bytes"))
+			node.Role = n.text("role")
+			node.Copies = int(n.count("copies"))
+			node.Bytes = int64(n.count("bytes"))
 			if !n.isNull("free_bytes") {
 				node.FreeBytes = int64(n.count("free_bytes"))
 			}

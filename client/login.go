@@ -27,7 +27,9 @@ func (o *Options) takeLogin() error {
 	schemes := make(map[string]bool)
 	for rest := o.Addr; rest != ""; {
 		m := firstURL.FindStringSubmatch(rest)
-		scheme, own, place := strings.ToLower(m[1]), m[2], m[3]
+		scheme := strings.ToLower(m[1])
+		own := m[2]
+		place := m[3]
 		rest = rest[len(m[0]):]
 		_, err := ParseAddresses(place, 1)
 		if strings.Contains(place, "@") || err != nil && strings.Contains(rest, "@") {
@@ -58,7 +60,9 @@ func (o *Options) takeLogin() error {
 	if badUser != nil || badPassword != nil {
 		return errUnreadable
 	}
-	o.Addr, o.User, o.Password = strings.Join(addresses, ","), cmp.Or(o.User, user), cmp.Or(o.Password, password)
+	o.Addr = strings.Join(addresses, ",")
+	o.User = cmp.Or(o.User, user)
+	o.Password = cmp.Or(o.Password, password)
 	return nil
 }
 

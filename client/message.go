@@ -94,7 +94,9 @@ func (r *messageReader) readAppended(reply []byte, placed []Appended) bool {
 		r.bulk("+stream_id\r\n$")
 		a.Version = r.number("+stream_version\r\n:")
 		a.Time = time.UnixMilli(int64(r.number("+timestamp\r\n:"))).UTC()
-		a.PartitionKey, a.Partition, a.Sequence = key, PartitionID(partition), first+uint64(i)
+		a.PartitionKey = key
+		a.Partition = PartitionID(partition)
+		a.Sequence = first + uint64(i)
 	}
 	return !r.failed && len(r.b) == 0
 }
@@ -130,7 +132,10 @@ func (r *messageReader) event(e *Event) {
 	if r.name != string(name) {
 		r.name = string(name)
 	}
-	e.Partition, e.Time, e.Stream, e.Name = PartitionID(partition), time.UnixMilli(int64(millis)).UTC(), r.stream, r.name
+	e.Partition = PartitionID(partition)
+	e.Time = time.UnixMilli(int64(millis)).UTC()
+	e.Stream = r.stream
+	e.Name = r.name
 	e.copyData(metadata, payload)
 }
 

@@ -17,7 +17,9 @@ func unpack(v Value) ([]Event, error) {
 		f, _ := v.Get(name)
 		return f
 	}
-	data, heads, size := field("data").Str, field("heads").Str, field("head_size").Int
+	data := field("data").Str
+	heads := field("heads").Str
+	size := field("head_size").Int
 	if size < packedHeadMin || int64(len(heads))%size != 0 {
 		return nil, unexpected("a packed page with whole heads", field("head_size"))
 	}
@@ -27,14 +29,18 @@ func unpack(v Value) ([]Event, error) {
 	events, le := make([]Event, int64(len(heads))/size), binary.LittleEndian
 	for i := range events {
 		e, h := &events[i], heads[int64(i)*size:][:packedHeadMin]
-		e.Sequence, e.Version, e.Time = le.Uint64(h), le.Uint64(h[8:]), time.UnixMilli(int64(le.Uint64(h[16:]))).UTC()
+		e.Sequence = le.Uint64(h)
+		e.Version = le.Uint64(h[8:])
+		e.Time = time.UnixMilli(int64(le.Uint64(h[16:]))).UTC()
 		e.Partition = PartitionID(le.Uint16(h[32:]))
 		start := uint64(le.Uint32(h[24:]))
 		end := start + uint64(le.Uint32(h[28:]))
 		if end > uint64(len(data)) {
 			return nil, unexpected("a packed page with the data of all its events", field("head_size"))
 		}
-		e.Metadata, e.Payload, data = data[:start:start], data[start:end:end], data[end:]
+		e.Metadata = data[:start:start]
+		e.Payload = data[start:end:end]
+		data = data[end:]
 		e.ID = texts.uuid(texts.next())
 		e.PartitionKey, e.TransactionID = texts.uuid(texts.next()), e.ID
 		if transaction := texts.next(); transaction != "" {

@@ -136,7 +136,9 @@ func (f *pushQueue) hasEvents() bool {
 func (f *pushQueue) drain(spare []delivery) (events []delivery, passed string, closed error) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	events, f.events, f.bytes = f.events, spare[:0], 0
+	events = f.events
+	f.events = spare[:0]
+	f.bytes = 0
 	passed, f.passed = f.passed, ""
 	select {
 	case f.room <- struct{}{}:

@@ -18,7 +18,9 @@ func (c *Client) ScanMatching(ctx context.Context, p Partition, q Query, o ScanO
 		if o.Backwards {
 			err = &Error{Code: "INVALIDARG", Text: "a scan with a query can't go backwards"}
 		}
-		from, before, left := o.From, cmp.Or(o.Before, math.MaxUint64), cmp.Or(max(o.Limit, 0), math.MaxInt)
+		from := o.From
+		before := cmp.Or(o.Before, math.MaxUint64)
+		left := cmp.Or(max(o.Limit, 0), math.MaxInt)
 		for page := (Page{More: true}); err == nil && page.More && from < before && left > 0; {
 			page, from, err = c.filteredPage(ctx, p, filter, from, min(cmp.Or(max(o.Page, 0), pageDefault), left))
 			for _, e := range page.Events {

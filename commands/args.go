@@ -71,7 +71,9 @@ func (a *Args) badUsage(format string, args ...any) {
 // usage returns the command's usage, or only that of its subcommand once that is read.
 func (a *Args) usage() string {
 	var forms []string
-	depth, start, all := 0, 0, a.spec.Usage+" | "
+	depth := 0
+	start := 0
+	all := a.spec.Usage + " | "
 	for i := 0; i < len(all) && a.next > 0; i++ {
 		switch {
 		case all[i] == '[' || all[i] == '(':

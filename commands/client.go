@@ -135,7 +135,9 @@ func (c *client) Run(call *Call) {
 		call.Query(&c.req)
 		return
 	case "KILL":
-		c.req.Kind, c.req.Kill, c.kill.NotID = event.KillClients, &c.kill, conn.ID
+		c.req.Kind = event.KillClients
+		c.req.Kill = &c.kill
+		c.kill.NotID = conn.ID
 		call.Query(&c.req)
 		return
 	case "GETNAME":

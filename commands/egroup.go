@@ -145,7 +145,9 @@ func (c *egroup) Parse(a *Args) error {
 	}
 	switch g := &c.req.Group; op {
 	case event.CreateGroup:
-		g.Name, g.Timeout, g.Tries = strings.Clone(g.Name), 30*actor.Second, 5
+		g.Name = strings.Clone(g.Name)
+		g.Timeout = 30 * actor.Second
+		g.Tries = 5
 		c.parseSettings(a, createOptions)
 		for i := range g.Filter.PrefixCount() {
 			if strings.HasSuffix(g.Filter.PrefixAt(i), "*") { // else it would idle, and look healthy

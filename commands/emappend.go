@@ -84,7 +84,9 @@ func (c *emappend) readWanted(a *Args) {
 func (c *emappend) Parse(a *Args) error {
 	c.wants = replyFields{}
 	c.readWanted(a)
-	c.events, c.unversioned, c.ids = c.events[:0], -1, c.ids[:0]
+	c.events = c.events[:0]
+	c.unversioned = -1
+	c.ids = c.ids[:0]
 	var unless *event.AppendCondition
 	if c.tagged {
 		unless, c.strict = a.condition()
@@ -196,7 +198,9 @@ const keepEvents = 64
 func (c *emappend) reset() {
 	clear(c.events)
 	if cap(c.events) > keepEvents {
-		c.events, c.ids, c.req.Assigned = nil, nil, nil
+		c.events = nil
+		c.ids = nil
+		c.req.Assigned = nil
 	}
 	c.req.Transaction = event.Transaction{}
 	c.req.Err = nil

@@ -90,7 +90,9 @@ var esubKey = Keywords{"PARTITION_KEY"}
 
 func (c *esub) Parse(a *Args) error {
 	c.reset()
-	c.streams, c.keyed, c.named = nil, c.keyed[:0], 0
+	c.streams = nil
+	c.keyed = c.keyed[:0]
+	c.named = 0
 	for a.err == nil {
 		if c.named > 0 && isWord(a.words[a.next], "PARTITION_KEY") {
 			a.badUsage("unexpected PARTITION_KEY, expected a stream id, FROM or WINDOW")

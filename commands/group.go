@@ -39,7 +39,9 @@ func (a *Args) dealCount() int { return min(a.positive("count", blockMax), event
 
 // beginPage begins a reply with events: as many as COUNT has said, or else count.
 func (c *groupCommand) beginPage(call *Call, count int) {
-	c.query.Limit, c.query.Sink, c.req.Bytes = cmp.Or(c.query.Limit, count), c, call.Options().ReplyMax
+	c.query.Limit = cmp.Or(c.query.Limit, count)
+	c.query.Sink = c
+	c.req.Bytes = call.Options().ReplyMax
 	c.page = Page{dealt: &c.req.Dealt, position: dealtMax}
 	if c.req.Op == event.ListPending {
 		c.page.position += pendingMax

@@ -55,7 +55,9 @@ func (c *hello) Parse(a *Args) error {
 	for a.Option(helloOptions) {
 		switch a.Keyword {
 		case "AUTH":
-			c.hasUser, c.user, c.password = true, a.Str("username"), a.Str("password")
+			c.hasUser = true
+			c.user = a.Str("username")
+			c.password = a.Str("password")
 		case "SETNAME":
 			c.name, c.hasName = a.clientWord("name"), true
 		}

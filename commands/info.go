@@ -114,7 +114,9 @@ func (c *infoText) wants(section string) bool {
 // infoSections returns the sections of the session, each extended by what the node adds to it,
 // followed by the node's own sections.
 func infoSections(call *Call, survey *event.Query) []InfoSection {
-	info, o, cluster := call.Info(), call.Options(), survey.Cluster
+	info := call.Info()
+	o := call.Options()
+	cluster := survey.Cluster
 	mode := info.Mode
 	if cluster.Size() > 1 {
 		mode = "cluster" // not in redis_mode: Redis clients would ask for slots
@@ -209,7 +211,9 @@ func storeFields(buckets []event.BucketState, corruptRanges int) [][2]string {
 	var trouble [][2]string
 	for i := range buckets {
 		b := &buckets[i]
-		events, queued, partitions = events+b.Events, queued+b.QueueBytes, partitions+b.Damaged
+		events = events + b.Events
+		queued = queued + b.QueueBytes
+		partitions = partitions + b.Damaged
 		if !b.Absent {
 			replicas++
 		}

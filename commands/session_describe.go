@@ -59,7 +59,9 @@ func (s *Session) notePull(p *event.Pull) {
 		s.tookOver[0] = from
 	}
 	s.hasNews = s.hasNews || s.pulled.Sources == nil
-	s.pulled, s.pulledTo, s.pulledAt = event.Progress{Sources: p.Sources, Next: p.Numbers}, hashOf(&p.Next), s.env.Now
+	s.pulled = event.Progress{Sources: p.Sources, Next: p.Numbers}
+	s.pulledTo = hashOf(&p.Next)
+	s.pulledAt = s.env.Now
 }
 
 func hashOf(p *event.Position) uint64 {

@@ -151,7 +151,9 @@ func (s *Session) lentMemory() {
 		if s.loanCall >= s.head && s.loanCall < s.tail {
 			c := s.at(s.loanCall)
 			n := max(0, min(c.missing-c.reserved, s.spareMemory()))
-			c.reserved, c.missing, c.short = c.reserved+n, 0, got < int(s.loan.Most)
+			c.reserved = c.reserved + n
+			c.missing = 0
+			c.short = got < int(s.loan.Most)
 			s.reserved += n
 		}
 	case forPush, forPushes:

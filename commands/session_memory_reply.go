@@ -100,7 +100,9 @@ func (s *Session) holdBack(c *Call) {
 		c.buf = append([]byte(nil), c.buf...)
 	}
 	q := c.req.query
-	q.Found, q.Last, q.More = false, 0, false
+	q.Found = false
+	q.Last = 0
+	q.More = false
 	c.state = callWaiting
 	s.heavy--
 	s.waiting++

@@ -52,5 +52,8 @@ func (t *openRequests) blocks(r *request) bool {
 func (t *openRequests) clear() {
 	clear(t.appends)
 	clear(t.reads)
-	t.allAppends, t.allReads, t.all, t.alone = 0, 0, 0, 0
+	t.allAppends = 0
+	t.allReads = 0
+	t.all = 0
+	t.alone = 0
 }

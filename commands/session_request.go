@@ -61,7 +61,11 @@ func (r *request) err() *error {
 func (s *Session) prepare(c *Call) {
 	r := &c.req
 	if a := r.append; a != nil {
-		a.Token, a.Err, a.First, a.Assigned, a.Repeated = c.seq, nil, 0, a.Assigned[:0], false
+		a.Token = c.seq
+		a.Err = nil
+		a.First = 0
+		a.Assigned = a.Assigned[:0]
+		a.Repeated = false
 		t := &a.Transaction
 		t.Home = t.Home || t.Derived && len(t.Events) == 1 && t.Key == route.HomeOf(t.Events[0].Stream)
 		t.Partition = route.PartitionOf(t.Key, s.partitions)
@@ -69,7 +73,12 @@ func (s *Session) prepare(c *Call) {
 		return
 	}
 	q := r.query
-	q.Token, q.Err, q.Found, q.First, q.Last, q.More = c.seq, nil, false, 0, 0, false
+	q.Token = c.seq
+	q.Err = nil
+	q.Found = false
+	q.First = 0
+	q.Last = 0
+	q.More = false
 	q.MayReach = reachOf(c.user, q)
 	kind := kindOf(q)
 	if kind.hasStream {

@@ -164,7 +164,9 @@ func granted(s access.Streams) string { return cmp.Or(s.String(), "(none)") }
 func (c *Call) restrictGroup() {
 	user, g := c.user, c.req.query.Group
 	own := g.Refusal
-	c.req.ownRefusal, g.Again, g.Groups = own, false, nil
+	c.req.ownRefusal = own
+	g.Again = false
+	g.Groups = nil
 	g.Refusal = func(prefix string) error {
 		why := readRefusal(user, access.Pattern{Text: prefix, Prefix: true})
 		switch {

@@ -49,7 +49,9 @@ func (s *Set) nearest(name []byte) string {
 	for i, c := range upper {
 		upper[i] = upperCase(c)
 	}
-	best, fewest, typed := "", editsMax+1, string(upper)
+	best := ""
+	fewest := editsMax + 1
+	typed := string(upper)
 	for i := range s.modules {
 		known := s.modules[i].Spec.Name
 		if n := EditDistance(typed, known, 2); n < fewest && 2*n < len(name) {
@@ -67,7 +69,9 @@ func EditDistance(a, b string, swap int) int {
 		return len(a) + len(b)
 	}
 	// The last three rows of the table: the one being filled and the two above it.
-	before, above, row := make([]int, len(b)+1), make([]int, len(b)+1), make([]int, len(b)+1)
+	before := make([]int, len(b)+1)
+	above := make([]int, len(b)+1)
+	row := make([]int, len(b)+1)
 	for j := range above {
 		above[j] = j
 	}

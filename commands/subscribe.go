@@ -218,7 +218,9 @@ func (c *subscribeCommand) reply(call *Call) {
 		call.UUID(u.id)
 		call.subscription = u
 	}
-	c.sub, c.filter, c.req = nil, nil, event.Query{}
+	c.sub = nil
+	c.filter = nil
+	c.req = event.Query{}
 }
 
 // reset clears the command and drops references to the client's input.

@@ -184,7 +184,9 @@ func decodeGroup(b []byte, n, crc uint32) (g group, ok bool) {
 		return g, false
 	}
 	flags := le.Uint32(b[4:])
-	g.node, g.formed, g.grown = le.Uint32(b), flags&groupFormed != 0, flags&groupGrown != 0
+	g.node = le.Uint32(b)
+	g.formed = flags&groupFormed != 0
+	g.grown = flags&groupGrown != 0
 	for _, last := range []struct {
 		flag  uint32
 		value *uint64

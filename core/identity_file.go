@@ -289,7 +289,9 @@ func (f *identityFile) create(o Options) error {
 		id.node = o.ID
 	}
 	if o.Founding != nil {
-		id.cluster, id.salt, id.group = o.Founding.Cluster, o.Founding.Salt, foundingGroup(o.Node, o.Founding)
+		id.cluster = o.Founding.Cluster
+		id.salt = o.Founding.Salt
+		id.group = foundingGroup(o.Node, o.Founding)
 		id.group.joinedID, id.logs = o.RaftID, o.Founding.Format
 	}
 	if o.Map != nil {

@@ -212,7 +212,9 @@ func (s *Store) open(fs vfs.FS, o Options) error {
 		}
 	}
 	n := s.identity.buckets
-	s.buckets, s.errs, s.replicas = make([]*bucket.Bucket, n), make([]error, n), make([]ReplicaInfo, n)
+	s.buckets = make([]*bucket.Bucket, n)
+	s.errs = make([]error, n)
+	s.replicas = make([]ReplicaInfo, n)
 	for i := range n {
 		s.errs[i] = s.loadReplica(event.BucketID(i))
 	}

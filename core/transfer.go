@@ -153,7 +153,9 @@ func (t *Transfer) prepare() error {
 
 // finish turns the transferred files into a replica, and opens the bucket.
 func (t *Transfer) finish() error {
-	s, b, last := t.store, t.bucket, t.log.last
+	s := t.store
+	b := t.bucket
+	last := t.log.last
 	t.next = nil
 	// raft.state gets a valid mark (marks.go). Without it, recovery would suspect that confirmed entries are lost.
 	state := segment.State{Term: last.Term, Commit: last.Index, Batch: segment.Batch{First: last.Index + 1},

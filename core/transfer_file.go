@@ -78,7 +78,9 @@ func (o *output) abandon() {
 	if o.file != nil {
 		_ = o.file.Close() // the next transfer checks the file's content
 	}
-	o.file, o.buf, o.unsynced = nil, o.buf[:0], 0
+	o.file = nil
+	o.buf = o.buf[:0]
+	o.unsynced = 0
 }
 
 // closeOutput syncs and closes the output file, if a file is open.

@@ -60,7 +60,9 @@ func (t *Transfer) retryIndexFiles() {
 	x := &t.indexes
 	t.log.closeSource()
 	t.out.abandon()
-	x.failures, t.out.size, t.next = x.failures+1, 0, t.nextIndexFile
+	x.failures = x.failures + 1
+	t.out.size = 0
+	t.next = t.nextIndexFile
 	if x.temp != "" {
 		_ = t.fs.Remove(x.temp) // after an error, recovery removes the file
 	}

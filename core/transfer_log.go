@@ -160,7 +160,9 @@ func (t *Transfer) beginRound() (err error) {
 			return fmt.Errorf("the other node has only %d of %d entries", l.commit, known)
 		}
 	}
-	l.rounds, l.taken, t.next = l.rounds+1, 0, t.nextSegment
+	l.rounds = l.rounds + 1
+	l.taken = 0
+	t.next = t.nextSegment
 	if l.last.Index >= l.commit {
 		return t.endLog()
 	}
@@ -202,7 +204,9 @@ func (t *Transfer) nextSegment() error {
 	if err = inTurn(err, t.closeOutput, func() error { return t.fs.SyncDir(bucketDir(t.bucket)) }); err != nil {
 		return err
 	}
-	l.number, l.end, l.isPacked = l.number+1, start, packed.Is(l.source)
+	l.number = l.number + 1
+	l.end = start
+	l.isPacked = packed.Is(l.source)
 	if l.isPacked {
 		l.closeSource()
 		return t.copyFile(name, func() error { return t.checkPacked(name) })

@@ -273,8 +273,10 @@ func newSeed() (*actor.Rand, error) {
 func (db *DB) describe() {
 	s := db.node.Store()
 	db.journal = s.Journal()
-	db.report.ID, db.report.Buckets, db.report.Partitions, db.report.SegmentSize = s.ID(), s.Buckets(),
-		s.Partitions(), s.SegmentSize()
+	db.report.ID = s.ID()
+	db.report.Buckets = s.Buckets()
+	db.report.Partitions = s.Partitions()
+	db.report.SegmentSize = s.SegmentSize()
 	db.report.Warnings = db.node.warnings
 	db.report.Protected = core.IsProtected(s.Cluster())
 	db.report.Holes = db.node.corruptRanges
@@ -384,7 +386,10 @@ func (db *DB) ScanPartition(ctx context.Context, p event.PartitionID, r Range) (
 
 func (db *DB) scan(ctx context.Context, s event.Selection, r Range) ([]event.Event, bool, error) {
 	got := &collected{}
-	s.From, s.To, s.Limit, s.Reverse = r.From, r.To, r.Limit, r.Reverse
+	s.From = r.From
+	s.To = r.To
+	s.Limit = r.Limit
+	s.Reverse = r.Reverse
 	if err := guard.CheckSelection(&s, db.report.Partitions); err != nil {
 		return nil, false, err
 	}

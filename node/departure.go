@@ -105,7 +105,9 @@ func (d *departure) endStage(env *actor.Env, s *stop) {
 		s.done()
 		return
 	}
-	s.saved, s.query, s.deadline = true, nil, env.Now+handOverMax
+	s.saved = true
+	s.query = nil
+	s.deadline = env.Now + handOverMax
 	for b := range d.node.o.Buckets {
 		env.Tell(replica.ID(event.BucketID(b)), actor.Event{Kind: replica.HandOver})
 	}

@@ -83,7 +83,9 @@ func needsNetwork(files vfs.FS, o *Options) bool {
 		if o.Nodes <= 1 && o.Node == 0 {
 			o.Node = id.Index()
 		}
-		o.Buckets, o.Partitions, o.Joinable = cmp.Or(o.Buckets, id.Buckets), cmp.Or(o.Partitions, id.Partitions), true
+		o.Buckets = cmp.Or(o.Buckets, id.Buckets)
+		o.Partitions = cmp.Or(o.Partitions, id.Partitions)
+		o.Joinable = true
 	}
 	return o.Nodes > 1 || o.Joinable
 }
@@ -110,8 +112,10 @@ func (db *DB) join(ctx context.Context, files vfs.FS, o Options, startup *Startu
 	if d.store != nil {
 		startup.Phase(recoveryPhase, recovered(d.store))
 		startup.recoveryTimed = true
-		self.Cluster, self.ID, self.Life, settings.SegmentSize = d.store.Cluster(), d.store.ID(), d.store.Life(),
-			d.store.SegmentSize()
+		self.Cluster = d.store.Cluster()
+		self.ID = d.store.ID()
+		self.Life = d.store.Life()
+		settings.SegmentSize = d.store.SegmentSize()
 		if m := d.store.Map(); m != nil {
 			self.Nodes = max(self.Nodes, len(m.Nodes))
 		}
@@ -146,7 +150,9 @@ func (db *DB) join(ctx context.Context, files vfs.FS, o Options, startup *Startu
 		return errors.Join(err, db.network.Close(), d.close())
 	}
 	db.network.SetCluster(d.store.Cluster())
-	startup.Store, startup.FilesOf, startup.DialFiles = d.store, db.filesOf, db.dialFiles
+	startup.Store = d.store
+	startup.FilesOf = db.filesOf
+	startup.DialFiles = db.dialFiles
 	return nil
 }
 
@@ -244,7 +250,10 @@ func (d *directory) Formed() bool { return d.store != nil && d.store.Formed() }
 // Found implements [formation.Store].
 func (d *directory) Found(w formation.Welcome) (err error) {
 	o := &d.options
-	o.Founding, o.RaftID, o.Map, o.SegmentSize = w.Founding, w.RaftID, w.Map, cmp.Or(w.Settings.SegmentSize, o.SegmentSize)
+	o.Founding = w.Founding
+	o.RaftID = w.RaftID
+	o.Map = w.Map
+	o.SegmentSize = cmp.Or(w.Settings.SegmentSize, o.SegmentSize)
 	if d.store, err = core.Open(d.files, *o); err == nil {
 		d.maps.Set(d.store.Map())
 	}

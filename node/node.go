@@ -155,7 +155,9 @@ func New(host Host, fs vfs.FS, o Options, startup Startup) (*Node, error) {
 		return nil, err
 	}
 	// These findings are noted now, because replicas come and go once the gateways run.
-	n.corruptRanges, n.corrupt, n.warnings = n.CorruptRanges(), n.Corrupt(), append(store.Warnings, repaired(store)...)
+	n.corruptRanges = n.CorruptRanges()
+	n.corrupt = n.Corrupt()
+	n.warnings = append(store.Warnings, repaired(store)...)
 	if m := store.Map(); m.Known() && o.Factor != 0 && o.Factor != m.Factor {
 		n.warnings = append(n.warnings, fmt.Sprintf("replication.factor is %d, but the cluster keeps its replication "+
 			"factor of %d: ECLUSTER FACTOR %[1]d changes it", o.Factor, m.Factor))

@@ -26,7 +26,9 @@ func recovered(store *core.Store) string {
 			continue // reported as corrupt
 		}
 		r := b.Report()
-		segments, entries, events = segments+r.Segments, entries+r.Entries, events+r.Events
+		segments = segments + r.Segments
+		entries = entries + r.Entries
+		events = events + r.Events
 	}
 	buckets := fmt.Sprintf("%d buckets", store.Buckets())
 	if absent > 0 {

@@ -137,7 +137,9 @@ func (w *runner) corruptNode(c *world.Client) bool {
 		return w.corruptCompacted(c, m, bucket)
 	}
 	log := m.Disk.Log(bucket)
-	first, length, corruptions := w.Rand.Intn(len(log)), w.Rand.Range(1, 3), 0
+	first := w.Rand.Intn(len(log))
+	length := w.Rand.Range(1, 3)
+	corruptions := 0
 	if w.Rand.Chance(1, 4) {
 		length *= 20
 	}

@@ -93,7 +93,9 @@ func (w *runner) divergeReplica(c *world.Client) {
 		return
 	}
 	turn := w.Rand.Intn(len(holders))
-	forged, source, other := holders[turn], holders[(turn+1)%len(holders)], holders[(turn+2)%len(holders)]
+	forged := holders[turn]
+	source := holders[(turn+1)%len(holders)]
+	other := holders[(turn+2)%len(holders)]
 	wrong, ok := w.forgeLog(c, forged, source, bucket)
 	if !ok {
 		return

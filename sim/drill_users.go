@@ -97,7 +97,9 @@ func (w *runner) changeUsers() {
 
 // revokeReading takes the right to read a stream from a subscriber who keeps its password, and appends to that stream.
 func (w *runner) revokeReading() {
-	m, i, login := w.AnyMachine(), w.Rand.Intn(len(rights.Streams)), rights.DrawLogin(w.Rand)
+	m := w.AnyMachine()
+	i := w.Rand.Intn(len(rights.Streams))
+	login := rights.DrawLogin(w.Rand)
 	subscribe := readVisit(1<<i, "ESUB", rights.Streams[i])
 	giveFileWith := func(verdict string) {
 		file := m.File()
@@ -177,7 +179,9 @@ func (w *runner) drawVisit() *world.Order {
 		return w.groupVisit()
 	}
 	i, j := r.Intn(len(rights.Streams)), r.Intn(len(rights.Streams))
-	a, b, login := rights.Streams[i], rights.Streams[j], rights.DrawLogin(r)
+	a := rights.Streams[i]
+	b := rights.Streams[j]
+	login := rights.DrawLogin(r)
 	switch r.Intn(11) {
 	case 0:
 		return w.appendVisit(i)
@@ -318,7 +322,10 @@ func (w *runner) watchConsumers() {
 		failed = failed || c.Code() != ""
 		return c
 	}
-	admin, subscriber, first, second := m.Visit(), m.Visit(), m.Visit(), m.Visit()
+	admin := m.Visit()
+	subscriber := m.Visit()
+	first := m.Visit()
+	second := m.Visit()
 	ask(admin, adminVisit("CLIENT", "LIST"))
 	failed = false // that one is refused, mostly
 	for _, v := range slices.Clone(m.Visitors) {
@@ -336,7 +343,9 @@ func (w *runner) watchConsumers() {
 	}
 	w.RunUntil(w.Sched.Now()+world.ServeMax, func() bool { return sub.Pushes == window })
 	ask(subscriber, command("EACK", sub.Reply.Text(), strconv.Itoa(acked-1)))
-	unread, trimmed, from := 0, 0, "0"
+	unread := 0
+	trimmed := 0
+	from := "0"
 	for _, p := range w.Model.Partitions {
 		unread, trimmed = unread+len(p.Records), trimmed+model.CountTrimmed(p.Records)
 	}

@@ -172,7 +172,9 @@ func (p *probe) advance() (done bool) {
 	case last.Append != nil:
 		next = g.Esver(event.StreamKey{Key: last.Append.Key, ID: last.Append.Events[0].Stream}, false)
 	case last.Conn.Machine == p.m:
-		p.bucket, p.since, p.last = p.bucket+1, w.Sched.Now(), nil
+		p.bucket = p.bucket + 1
+		p.since = w.Sched.Now()
+		p.last = nil
 		return p.advance()
 	default: // its node was down, and another one has answered
 		pause, p.c.At = 2*world.ReplicaTick, p.m.Index

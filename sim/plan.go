@@ -119,7 +119,10 @@ func (r *Result) Scripted() *plan.Plan {
 	p := *r.world.Plan
 	p.Faults = slices.Concat(p.Faults, r.world.Disconnects)
 	p.Skip, p.Script = nil, []plan.Request{}
-	p.Knobs.Requests, p.Knobs.Weights, p.Knobs.MalformedOneIn, p.Knobs.Retries = 0, nil, 0, 0
+	p.Knobs.Requests = 0
+	p.Knobs.Weights = nil
+	p.Knobs.MalformedOneIn = 0
+	p.Knobs.Retries = 0
 	for _, req := range r.world.History {
 		if req.Client >= p.Knobs.Clients || req.AfterHealing {
 			continue

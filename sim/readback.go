@@ -35,8 +35,13 @@ func (w *runner) heal(minority []*world.Machine) {
 		if c.Conn != nil && (c.Conn.Machine.Faulty || c.HoldsOut()) {
 			c.Disconnect()
 		}
-		c.ToMake, c.Scheduled, c.Retries, c.Queue, c.Dialogue, c.ReadsNothingUntil, c.Rivalry = 0, nil, nil, nil, nil, 0,
-			world.Rivalry{}
+		c.ToMake = 0
+		c.Scheduled = nil
+		c.Retries = nil
+		c.Queue = nil
+		c.Dialogue = nil
+		c.ReadsNothingUntil = 0
+		c.Rivalry = world.Rivalry{}
 		c.Wake(0)
 	}
 }

@@ -249,7 +249,9 @@ func (ino *inode) reload() {
 	ino.names = make(map[string]*inode, len(ino.durable))
 	for name, below := range ino.durable { //det:ok each entry by itself
 		ino.names[name] = below
-		below.linked, below.parent, below.open = true, ino, 0
+		below.linked = true
+		below.parent = ino
+		below.open = 0
 		if below.dir {
 			below.reload()
 		}

@@ -176,7 +176,9 @@ func (c *cut) countSectors(ino *inode, old *content) {
 		ino.ops[i].apply(&want)
 	}
 	unit := c.m.opts.Sector
-	was, is, new := make([]byte, unit), make([]byte, unit), make([]byte, unit)
+	was := make([]byte, unit)
+	is := make([]byte, unit)
+	new := make([]byte, unit)
 	for _, s := range c.changedSectorsSince(ino, old) {
 		off := s.sector * int64(unit)
 		old.read(was, off)

@@ -86,7 +86,9 @@ func (b *bench) startPostgres(ctx context.Context) (p *postgres, err error) {
 	if err != nil {
 		return p, err
 	}
-	password, passwordFile, data := rand.Text(), filepath.Join(p.dir, "password"), filepath.Join(p.dir, "data")
+	password := rand.Text()
+	passwordFile := filepath.Join(p.dir, "password")
+	data := filepath.Join(p.dir, "data")
 	p.env = []string{"PGHOST=" + host, "PGPORT=" + port, "PGUSER=bench", "PGPASSWORD=" + password, "LC_ALL=C"}
 	if err := os.WriteFile(passwordFile, []byte(password), 0o600); err != nil {
 		return p, err

@@ -21,7 +21,9 @@ func summarize(b []byte) reply {
 	rep := reply{kind: b[0], items: -1, null: b[0] == '_' || (b[0] == '$' || b[0] == '*') && b[1] == '-'}
 	for len(b) > 0 {
 		end := bytes.IndexByte(b, '\r')
-		kind, text, rest := b[0], b[1:end], b[end+len("\r\n"):]
+		kind := b[0]
+		text := b[1:end]
+		rest := b[end+len("\r\n"):]
 		switch kind {
 		case '-', '!':
 			rep.failed = cmp.Or(strings.TrimSpace(string(b[1:])), "an error without a text")

@@ -195,7 +195,10 @@ func (c *client) do(all ...*operation) bool {
 		return false
 	}
 	for _, op := range all {
-		op.Client, op.node, op.life, op.conn = c.number, c.node, c.life, c.connID
+		op.Client = c.number
+		op.node = c.node
+		op.life = c.life
+		op.conn = c.connID
 		c.r.history.begin(op)
 		c.conn.Add(op.args...)
 	}
@@ -269,7 +272,9 @@ func (c *client) connect() bool {
 	if s.lives.Load() != life {
 		life = 0
 	}
-	c.conn, c.connID, c.life = conn, int(c.r.connections.Add(1)), int(life)
+	c.conn = conn
+	c.connID = int(c.r.connections.Add(1))
+	c.life = int(life)
 	return true
 }
 

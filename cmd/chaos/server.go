@@ -58,7 +58,9 @@ func (s *server) start() error {
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.life, s.ending, s.before = life, false, before
+	s.life = life
+	s.ending = false
+	s.before = before
 	return nil
 }
 

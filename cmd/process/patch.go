@@ -55,7 +55,9 @@ func (p Patch) Overlay(ctx context.Context, dir, base string) (string, error) {
 	if dir, err = os.MkdirTemp(dir, "patch-"); err != nil {
 		return "", fmt.Errorf("patch the server: %w", err)
 	}
-	patched, added, path := filepath.Join(dir, "patched"), filepath.Join(dir, "added"), filepath.Join(dir, "overlay.json")
+	patched := filepath.Join(dir, "patched")
+	added := filepath.Join(dir, "added")
+	path := filepath.Join(dir, "overlay.json")
 	overlay.Replace[file], overlay.Replace[strings.TrimSuffix(file, ".go")+"_patch.go"] = patched, added
 	list, err := json.Marshal(overlay)
 	if err = errors.Join(err, os.WriteFile(path, list, 0o600), os.WriteFile(added, []byte(p.Source), 0o600),

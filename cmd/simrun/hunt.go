@@ -70,7 +70,10 @@ func (f fleet) hunt(bug string, first, last uint64) (tried uint64, hit *report, 
 func huntOrder(first, last uint64) (next func() (uint64, bool)) {
 	const every = plan.DrillsEvery
 	// Both count from first, so that a range may end with the highest seed.
-	size, turn, plain, drilled := last-first, 0, uint64(0), (every-first%every)%every
+	size := last - first
+	turn := 0
+	plain := uint64(0)
+	drilled := (every - first%every) % every
 	return func() (uint64, bool) {
 		if plain <= size && (first+plain)%every == 0 {
 			plain++

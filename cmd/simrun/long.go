@@ -99,7 +99,9 @@ func (l *long) run(ctx context.Context) (found []report, err error) {
 	}
 	var failure error
 	began := time.Now()
-	saved, told, runs := began, began, uint64(0)
+	saved := began
+	told := began
+	runs := uint64(0)
 	era := l.state.era(l.commit, began.UTC().Truncate(time.Second))
 	next, claimed := l.state.seeds(), uint64(0)
 	err = l.fleet.eachOf(func() (uint64, bool) {

@@ -14,7 +14,9 @@ func total(eras []*era) *era {
 	sum := &era{Counters: sim.Counters{}, Hits: map[string]uint64{}, Findings: map[string]uint64{}}
 	for i, e := range eras {
 		if i == 0 {
-			sum.Commit, sum.From, sum.Began = e.Commit, e.From, e.Began
+			sum.Commit = e.Commit
+			sum.From = e.From
+			sum.Began = e.Began
 		}
 		sum.Ended = e.Ended
 		sum.Seeds += e.Seeds

@@ -97,7 +97,9 @@ func work(stdin io.Reader, stdout, stderr io.Writer, draw func(seed uint64) *pla
 
 func (w *workerLoop) serve(j job) error {
 	w.mu.Lock()
-	w.running, w.seed, w.usedBefore = true, j.Seed, usedCPU()
+	w.running = true
+	w.seed = j.Seed
+	w.usedBefore = usedCPU()
 	w.mu.Unlock()
 	r := w.run(j)
 	w.mu.Lock()

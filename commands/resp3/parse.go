@@ -61,7 +61,9 @@ func (r *Reader) command() (ready bool, err *ProtocolError) {
 	}
 	switch c := r.b[0]; c {
 	case KindArray:
-		r.pos, r.num, r.phase = 1, number{}, inCount
+		r.pos = 1
+		r.num = number{}
+		r.phase = inCount
 	case KindSimple, KindError, KindInt, KindBulk, KindNull, KindBool, KindDouble, KindBig,
 		KindBulkError, KindVerbatim, KindMap, KindSet, KindAttribute, KindPush:
 		// Redis would read these as inline commands, and the rest of the value as commands too.
@@ -72,7 +74,9 @@ func (r *Reader) command() (ready bool, err *ProtocolError) {
 		if c < ' ' && c != '\r' && c != '\n' && c != '\t' {
 			return false, protocolError("expected '*' or an inline command, got %s", printByte(c))
 		}
-		r.pos, r.scan, r.phase = 0, 0, inInline
+		r.pos = 0
+		r.scan = 0
+		r.phase = inInline
 	}
 	return true, nil
 }

@@ -276,7 +276,9 @@ func (r *Reader) consume() {
 		// memory.
 		r.b, r.gathered = nil, false
 	}
-	r.pos, r.scan, r.phase = 0, 0, atCommand
+	r.pos = 0
+	r.scan = 0
+	r.phase = atCommand
 	if cap(r.marks) > keepArgs {
 		r.marks = nil
 	}

@@ -32,7 +32,11 @@ func (p *Plan) rebucket(to vfs.FS, r *actor.Rand, progress func(int64)) (made []
 	// version stays: see [core.IsProtected].
 	id, fresh := p.Identity.Alone(0), core.NewFounding(r, 1)
 	fresh.Cluster[6] = id.Cluster[6]
-	id.Cluster, id.Salt, id.Node, id.Buckets, id.Complete = fresh.Cluster, fresh.Salt, core.NewNode(r), p.Buckets, true
+	id.Cluster = fresh.Cluster
+	id.Salt = fresh.Salt
+	id.Node = core.NewNode(r)
+	id.Buckets = p.Buckets
+	id.Complete = true
 
 	old, err := p.survey()
 	if err != nil {
@@ -157,7 +161,9 @@ func (d *distributor) deal(f *oldFrame) error {
 	if l == nil {
 		return nil
 	}
-	d.events, d.assigned, d.fates = d.events[:0], d.assigned[:0], fates{body.First, d.fates.of[:0]}
+	d.events = d.events[:0]
+	d.assigned = d.assigned[:0]
+	d.fates = fates{body.First, d.fates.of[:0]}
 	var ev event.Event
 	for body.Next(&ev) {
 		ev.Meet(f.log.deletions.Fate(&ev, f.at))

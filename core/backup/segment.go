@@ -400,7 +400,9 @@ func (w *segmentWriter) rename() error {
 
 // record notes what has become of the segment.
 func (w *segmentWriter) record(isWritten bool) {
-	c, r, number := w.copy, w.copy.reading, w.segment.Number
+	c := w.copy
+	r := w.copy.reading
+	number := w.segment.Number
 	if w.action == packing {
 		c.Bytes += w.segment.Packed.Stored()
 		c.passed(w.written)

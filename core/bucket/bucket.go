@@ -297,7 +297,10 @@ func (b *Bucket) Close() error {
 	for _, s := range slices.Concat(b.segs, b.prepared, b.doomed) {
 		add(s.close())
 	}
-	b.segs, b.prepared, b.doomed, b.clean = nil, nil, nil, 0
+	b.segs = nil
+	b.prepared = nil
+	b.doomed = nil
+	b.clean = 0
 	b.noteClosed()
 	b.closeAllTables()
 	b.countDeletions(0)

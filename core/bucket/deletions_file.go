@@ -104,7 +104,9 @@ func decodeDeletions(data []byte, seed uint32) *SavedDeletions {
 	mark := func() deletion.Mark { return deletion.Mark(number()) }
 	s := &SavedDeletions{records: number(), Last: mark().Place(uint32(number())), hurry: mark()}
 	s.isFormat7 = magic == format7Magic
-	rounds, debts, each := number(), number(), uint64(debtNumbers)
+	rounds := number()
+	debts := number()
+	each := uint64(debtNumbers)
 	if s.isFormat7 {
 		each++
 	}
@@ -255,7 +257,10 @@ func (b *Bucket) adoptDeletions(s *SavedDeletions) error {
 	}
 	d := &b.deletions
 	d.state = deletion.NewSet(state, tables...)
-	d.records, d.last, d.hurry, d.rounds = s.records, s.Last, s.hurry, s.rounds
+	d.records = s.records
+	d.last = s.Last
+	d.hurry = s.hurry
+	d.rounds = s.rounds
 	d.debts = make([]debt, len(s.debts))
 	for i, saved := range s.debts {
 		d.debts[i] = saved.debt

@@ -191,7 +191,9 @@ func (b *Bucket) nextRereading() deletion.Work {
 		if i < 0 {
 			return nil
 		}
-		t.corrupt, t.next, t.upTo = d.state.Tables()[i], 0, d.records
+		t.corrupt = d.state.Tables()[i]
+		t.next = 0
+		t.upTo = d.records
 		t.searched = index.Checkpoint{}
 	}
 	w := &rereading{own: event.PartitionID(b.opts.Partitions)}

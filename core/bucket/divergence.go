@@ -43,9 +43,13 @@ func (b *Bucket) Fingerprint(after, index uint64) segment.Fingerprint {
 		}
 	}
 	if index == b.applied && b.corruptRangeAt(index) == nil {
-		f.IsRead, f.Term, f.CRC = true, b.termOf(index), b.appliedCRC
+		f.IsRead = true
+		f.Term = b.termOf(index)
+		f.CRC = b.appliedCRC
 	} else if e, at, err := b.entry(index); err == nil && e.Term == b.termOf(index) { // else the scrub reports the frame
-		f.IsRead, f.Term, f.CRC = true, e.Term, at.CRC
+		f.IsRead = true
+		f.Term = e.Term
+		f.CRC = at.CRC
 	}
 	return f
 }

@@ -146,7 +146,9 @@ func (r *recovery) skipIndexed() error {
 	}
 	s.end = c.Offset + f.Size
 	r.scanner = scan
-	b.lastIndex, b.lastTerm, b.lastCRC = c.Entry, f.Entry.Term, c.CRC
+	b.lastIndex = c.Entry
+	b.lastTerm = f.Entry.Term
+	b.lastCRC = c.CRC
 	b.applied = c.Entry
 	b.appliedSeg = len(b.segs) - 1
 	b.appliedOff = c.Offset

@@ -71,7 +71,9 @@ func (r *recovery) readInventory(c *index.Checkpoint) (list []listing) {
 	}
 	for len(in.Rest) > 0 && len(list) < len(c.Segments)-1 {
 		l := listing{Segment: index.Segment{Base: in.Uint(), Start: int64(in.Uint())}, end: int64(in.Uint())}
-		l.before, l.stored, l.compacted = in.Uint(), int64(in.Uint()), deletion.Mark(in.Uint())
+		l.before = in.Uint()
+		l.stored = int64(in.Uint())
+		l.compacted = deletion.Mark(in.Uint())
 		if in.Bad || l.Segment != c.Segments[len(list)] {
 			return nil
 		}

@@ -133,7 +133,9 @@ func (b *Bucket) suspectIfCorrupt(read index.Reread) index.Reread {
 	if b.replicated() {
 		return read
 	}
-	fs, dir, marked := b.fs, b.dir, b.remakeSuspected
+	fs := b.fs
+	dir := b.dir
+	marked := b.remakeSuspected
 	return func(x *index.Index) (index.Checkpoint, error) {
 		at, err := read(x)
 		if errors.Is(err, event.ErrCorrupt) {

@@ -35,7 +35,10 @@ func (t *tally) add(o *tally) {
 		return
 	}
 	if t.indebted == 0 {
-		t.first, t.oldest, t.newest, t.oldestKnown = o.first, o.oldest, o.newest, o.oldestKnown
+		t.first = o.first
+		t.oldest = o.oldest
+		t.newest = o.newest
+		t.oldestKnown = o.oldestKnown
 	}
 	t.indebted += o.indebted
 	t.indebtedBytes += o.indebtedBytes
@@ -94,8 +97,13 @@ func (b *Bucket) tallyOf(i int) tally {
 		t.wasteful = 1
 	}
 	if o.first > 0 {
-		t.indebted, t.plainIndebted, t.indebtedBytes, t.first = 1, t.plain, s.end, o.first
-		t.oldest, t.newest, t.oldestKnown = o.since, o.since, o.since
+		t.indebted = 1
+		t.plainIndebted = t.plain
+		t.indebtedBytes = s.end
+		t.first = o.first
+		t.oldest = o.since
+		t.newest = o.since
+		t.oldestKnown = o.since
 		if o.since <= 0 {
 			t.oldestKnown = math.MaxInt64
 		}

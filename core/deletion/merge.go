@@ -41,7 +41,9 @@ type MergeOptions struct {
 // NewMerge returns the merge for a set that is sealed. The tables combine like the digits of a binary counter: each
 // one that stays has at least twice the records of the next, so that a lookup asks a logarithmic number of them.
 func (s *Set) NewMerge(o MergeOptions) *Merge {
-	tables, records, size := s.list.tables, uint64(s.sealed.Len()), int64(0)
+	tables := s.list.tables
+	records := uint64(s.sealed.Len())
+	size := int64(0)
 	identity := varint.Append(nil, uint64(MarkOf(o.Last)), uint64(o.Last.CRC), records, uint64(s.sealed.Bytes()))
 	m := &Merge{layout: o.Layout, inputs: []*input{{next: s.sealed.Snapshot().takeRecord}}}
 	n := len(tables)

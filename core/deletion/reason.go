@@ -49,7 +49,9 @@ func (s *Subject) Append(b []byte) []byte {
 func DecodeSubject(metadata []byte) (s Subject, ok bool) {
 	r := reader{varint.Reader{Rest: metadata}}
 	first := r.first()
-	s.Partition, s.Stream, s.Version = first.Partition, first.Stream, first.Version
+	s.Partition = first.Partition
+	s.Stream = first.Stream
+	s.Version = first.Version
 	s.Sequence, s.At = event.Sequence(r.Uint()), Mark(r.Uint())
 	return s, !r.Bad
 }

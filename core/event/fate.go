@@ -18,7 +18,12 @@ const ErasedName = "$erased"
 // Meet takes from an event what a fate takes. Its ids, its stream and its numbers stay.
 func (ev *Event) Meet(f Fate) {
 	if f > ev.Fate {
-		ev.Fate, ev.Name, ev.Timestamp, ev.Metadata, ev.Payload, ev.Tags = f, ErasedName, 0, nil, nil, ""
+		ev.Fate = f
+		ev.Name = ErasedName
+		ev.Timestamp = 0
+		ev.Metadata = nil
+		ev.Payload = nil
+		ev.Tags = ""
 	}
 }
 

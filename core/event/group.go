@@ -103,7 +103,9 @@ func ParseReceipt(text []byte) (r Receipt, ok bool) {
 	n, err := base64.RawURLEncoding.Decode(b[:], text)
 	be := binary.BigEndian
 	r.Ref = Ref{PartitionID(be.Uint16(b[6:])), Sequence(be.Uint64(b[8:]))}
-	r.Group, r.CRC, r.Lease = be.Uint32(b[2:]), be.Uint32(b[16:]), be.Uint32(b[20:])
+	r.Group = be.Uint32(b[2:])
+	r.CRC = be.Uint32(b[16:])
+	r.Lease = be.Uint32(b[20:])
 	return r, err == nil && n == len(b) && be.Uint16(b[:]) == receiptBegins
 }
 
@@ -174,7 +176,10 @@ type Consumer struct {
 
 // Add adds the state of another bucket.
 func (s *GroupState) Add(o *GroupState) {
-	s.Lag, s.Pending, s.Delayed, s.Parked = s.Lag+o.Lag, s.Pending+o.Pending, s.Delayed+o.Delayed, s.Parked+o.Parked
+	s.Lag = s.Lag + o.Lag
+	s.Pending = s.Pending + o.Pending
+	s.Delayed = s.Delayed + o.Delayed
+	s.Parked = s.Parked + o.Parked
 	s.Age, s.Missed = max(s.Age, o.Age), s.Missed+o.Missed
 	if s.Oldest == 0 || o.Oldest != 0 && o.Oldest < s.Oldest {
 		s.Oldest = o.Oldest

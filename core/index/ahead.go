@@ -81,7 +81,9 @@ func (x *Index) LookAhead(t *event.Transaction, beginsTurn bool) bool {
 				return true
 			}
 		}
-		a.of, a.through, a.ids = t, x.Written(), newIDPass(t)
+		a.of = t
+		a.through = x.Written()
+		a.ids = newIDPass(t)
 		a.streams = make(map[streamKey]uint64)
 	}
 	if !x.lookAheadAtIDs() {

@@ -39,7 +39,9 @@ type Change struct {
 
 // extend adds what the next checkpoint says. c must share its lists with no other checkpoint.
 func (c *Checkpoint) extend(next Checkpoint) {
-	c.Entry, c.Offset, c.CRC = next.Entry, next.Offset, next.CRC
+	c.Entry = next.Entry
+	c.Offset = next.Offset
+	c.CRC = next.CRC
 	c.Segments = append(c.Segments, next.Segments...)
 	c.Terms = append(c.Terms, next.Terms...)
 	c.Changes = append(c.Changes, next.Changes...)
@@ -134,8 +136,13 @@ func decodeFacts(b []byte, format int) (f facts, err error) {
 		b, err = nil, errRecord
 		return 0
 	}
-	f.first, f.Entry, f.Offset, f.CRC = number(), number(), int64(number()), uint32(number())
-	f.level, f.events, f.streams = number(), number(), number()
+	f.first = number()
+	f.Entry = number()
+	f.Offset = int64(number())
+	f.CRC = uint32(number())
+	f.level = number()
+	f.events = number()
+	f.streams = number()
 	f.next = make([]uint64, count())
 	for i := range f.next {
 		f.next[i] = number()
@@ -156,9 +163,13 @@ func decodeFacts(b []byte, format int) (f facts, err error) {
 		f.Changes[i] = c
 	}
 	if format >= sorted.Format {
-		f.terms, f.postings, f.keyed = number(), number(), number()
+		f.terms = number()
+		f.postings = number()
+		f.keyed = number()
 	} else if format > 1 {
-		f.terms, f.postings, f.clean = number(), number(), deletion.Mark(number())
+		f.terms = number()
+		f.postings = number()
+		f.clean = deletion.Mark(number())
 		f.learned = deletion.Mark(number()).Place(uint32(number()))
 	}
 	return f, err

@@ -112,7 +112,10 @@ func (f *file) openTerms(o *Options) error {
 	if err != nil || t.crc != f.CRC { // an interrupted backup may leave a file of another history
 		return errors.Join(terms.Corruption("it was made from other entries than its index file"), terms.Close())
 	}
-	f.terms, f.clean, f.learned, f.doubted = terms, t.clean, t.learned, false
+	f.terms = terms
+	f.clean = t.clean
+	f.learned = t.learned
+	f.doubted = false
 	return nil
 }
 

@@ -225,7 +225,9 @@ func (x *Index) Find(id uuid.UUID, p event.PartitionID, any bool) (Location, boo
 	// better takes what one part of the index has, and says whether no other can have anything better.
 	better := func(at Location, q event.PartitionID, ok bool) bool {
 		if ok && (!found || q < lowest) && !(any && event.IsOwn(q, x.o.Partitions)) {
-			best, lowest, found = at, q, true
+			best = at
+			lowest = q
+			found = true
 		}
 		return found && (!any || lowest == p)
 	}

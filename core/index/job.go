@@ -108,7 +108,10 @@ func (j *Job) UseFormat1() bool {
 		return false
 	}
 	j.out.format, j.purge = 1, nil
-	j.facts.terms, j.facts.postings, j.facts.clean, j.facts.learned = 0, 0, 0, event.Place{}
+	j.facts.terms = 0
+	j.facts.postings = 0
+	j.facts.clean = 0
+	j.facts.learned = event.Place{}
 	return true
 }
 
@@ -165,7 +168,9 @@ func (j *Job) advance(n int) (done bool, err error) {
 		return false, err
 	}
 	if j.IsPurge() && !j.purge.isLastPass() {
-		j.passed, j.done, j.parts = j.done.terms, nil, nil
+		j.passed = j.done.terms
+		j.done = nil
+		j.parts = nil
 		j.purge.nextPass()
 	}
 	return j.done != nil, nil
@@ -263,7 +268,9 @@ func (j *Job) takeLowest() error {
 	key, value := j.in[0].Record()
 	for i := 1; i < len(j.in); i++ {
 		if k, v := j.in[i].Record(); bytes.Compare(k, key) < 0 {
-			lowest, key, value = i, k, v
+			lowest = i
+			key = k
+			value = v
 		}
 	}
 	err := j.take(key, value)

@@ -194,7 +194,9 @@ func (x *Index) Close() error {
 		errs = append(errs, f.Close())
 	}
 	x.removeNames()
-	x.jobs, x.files, x.retired = nil, nil, nil
+	x.jobs = nil
+	x.files = nil
+	x.retired = nil
 	return errors.Join(errs...)
 }
 

@@ -176,7 +176,9 @@ func (t *memtable) find(
 		case !any && q == p:
 			return t.location(o), q, true
 		case any && q >= p && (!ok || q < partition):
-			ordinal, partition, ok = o, q, true
+			ordinal = o
+			partition = q
+			ok = true
 		}
 	}
 	if !ok {

@@ -58,7 +58,10 @@ func (p *purge) isLastPass() bool { return p.to >= p.events() }
 
 func (p *purge) nextPass() {
 	p.from, p.to = p.to, 2*p.to-p.from
-	p.deleted, p.posted, p.stream, p.goneCount = nil, false, purgedStream{}, 0
+	p.deleted = nil
+	p.posted = false
+	p.stream = purgedStream{}
+	p.goneCount = 0
 }
 
 // numberOf returns the number of an event, or an error if the file does not have it.

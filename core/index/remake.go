@@ -88,7 +88,9 @@ func (x *Index) newRemake(i int, read Reread) *Job {
 	made.shape.largeBytes = math.MaxInt64 // the job itself closes them
 	isFormat7 := x.format() >= sorted.Format
 	made.o.IsFormat7 = func() bool { return isFormat7 } // its files must have one format, or they could not be merged
-	made.active.first, made.later, made.learned = f.first, f.first > 1, x.learned
+	made.active.first = f.first
+	made.later = f.first > 1
+	made.learned = x.learned
 	for p, start := range x.startsOf(i) {
 		made.active.byPartition[p].start = start
 	}

@@ -96,8 +96,14 @@ const (
 )
 
 func (s *search) begin(x *Index, p event.PartitionID, f *event.Filter, from uint64, lookups *int) {
-	s.x, s.p, s.end, s.lookups, s.probes = x, p, uint64(x.NextSequence(p)), lookups, 0
-	s.items, s.clauses, s.cursors = s.items[:0], s.clauses[:0], s.cursors[:0]
+	s.x = x
+	s.p = p
+	s.end = uint64(x.NextSequence(p))
+	s.lookups = lookups
+	s.probes = 0
+	s.items = s.items[:0]
+	s.clauses = s.clauses[:0]
+	s.cursors = s.cursors[:0]
 	if f == nil || int(p) >= x.o.Partitions { // the bucket's own events have no terms
 		s.items = append(s.items, searchItem{at: from})
 		return
@@ -217,7 +223,9 @@ func (s *search) read(c *cursor, from uint64) ([]uint64, error) {
 		}
 		return run, nil
 	}
-	r, in, record := &x.finder, f.terms, recordOf(c.kind, f.format)
+	r := &x.finder
+	in := f.terms
+	record := recordOf(c.kind, f.format)
 	if record == categoryRecord {
 		in = f.records
 	}

@@ -53,7 +53,9 @@ func (x *Index) Verify(hasRecord func(event.Place) bool) (doubted bool) {
 		if !f.doubted && (f.learned.Segment == 0 || hasRecord(f.learned)) {
 			x.Learn(f.learned)
 		} else {
-			f.doubted, f.clean, doubted = true, 0, true
+			f.doubted = true
+			f.clean = 0
+			doubted = true
 		}
 	}
 	return doubted
@@ -149,7 +151,10 @@ func (f *file) canBePurged() bool { return f.hasTermsFile() && !f.doubted && !f.
 func (x *Index) purged(j *Job) error {
 	f := j.files[0]
 	err := f.terms.Close()
-	f.terms, f.clean, f.learned, f.passedGone = j.done.terms, j.facts.clean, j.facts.learned, 0
+	f.terms = j.done.terms
+	f.clean = j.facts.clean
+	f.learned = j.facts.learned
+	f.passedGone = 0
 	f.debt, err = x.debtAfter(j, err)
 	return err
 }

@@ -65,7 +65,10 @@ func (p *planning) consider(best *choice, b, from int, why Reason, targets []int
 			compareBool(busy, best.busy), cmp.Compare(p.view.Buckets[b].Bytes, p.view.Buckets[best.bucket].Bytes),
 			cmp.Compare(p.loads[to], p.loads[best.move.To]))
 		if best.move.Why == NoMove || order < 0 {
-			best.bucket, best.move, best.cost, best.silent = b, Move{From: from, To: to, Why: why}, cost, silent
+			best.bucket = b
+			best.move = Move{From: from, To: to, Why: why}
+			best.cost = cost
+			best.silent = silent
 			best.busy = busy
 		}
 	}

@@ -43,7 +43,9 @@ func newPlanning(m *Map, v *View) *planning {
 // Remaining returns about how many replicas are to be made that are not begun yet. While a node is absent, it
 // counts no moves for balance: none begins then, and the shares of the other nodes seem larger than they will be.
 func Remaining(m *Map, v *View) int {
-	p, needed, uneven := newPlanning(m, v), 0, 0
+	p := newPlanning(m, v)
+	needed := 0
+	uneven := 0
 	why := p.leaving()
 	for b := range p.Buckets {
 		staying := slices.DeleteFunc(slices.Clone(p.Buckets[b].Homes), func(node int) bool { return why[node] != NoMove })
@@ -122,7 +124,9 @@ func (p *planning) welcome() {
 // replicas returns how many replicas a bucket is given. Those that bucket 0 has beyond the factor are begun when five
 // nodes are up, and given up when lost ones leave fewer: nothing should wait for them.
 func (p *planning) replicas(b int) int {
-	all, up, left := p.Copies(b), 0, 0
+	all := p.Copies(b)
+	up := 0
+	left := 0
 	if all <= p.Factor || p.isSaferWithFewer(all) {
 		return min(all, p.Factor)
 	}

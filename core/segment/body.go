@@ -359,7 +359,9 @@ func (b *Body) Next(ev *event.Event) bool {
 	}
 	d := b.data
 	ev.ID = uuid.UUID(d[h.start : h.start+16])
-	ev.Key, ev.Transaction, ev.Partition = b.Key, b.Transaction, b.Partition
+	ev.Key = b.Key
+	ev.Transaction = b.Transaction
+	ev.Partition = b.Partition
 	ev.Sequence = b.First + event.Sequence(b.nextItem)
 	ev.Version = event.Version(h.version)
 	ev.Timestamp = int64(get48(d[h.start+16:]))

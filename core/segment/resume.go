@@ -36,7 +36,9 @@ func (s *Scanner) Resume(
 			return after < runMax
 		}
 		f.Entry.Data = nil
-		found, misplaced, wentOn := run{}, false, false
+		found := run{}
+		misplaced := false
+		wentOn := false
 		if (Tail{Index: want - 1, CRC: prev}).IsContinuedBy(&f) {
 			if found, err = s.follow(off, f, 0); err != nil {
 				return false
@@ -53,7 +55,10 @@ func (s *Scanner) Resume(
 			passed = found.end
 			return err == nil
 		}
-		next, at, best, after = f, off, found, 0
+		next = f
+		at = off
+		best = found
+		after = 0
 		if wentOn {
 			return false
 		}

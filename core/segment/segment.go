@@ -46,7 +46,9 @@ type State struct {
 
 // WithLoss returns the state of a replica which knows that it has lost entries that it had confirmed.
 func (s State) WithLoss() State {
-	s.Amnesia, s.Lost, s.Precaution = s.Term, true, false
+	s.Amnesia = s.Term
+	s.Lost = true
+	s.Precaution = false
 	return s
 }
 

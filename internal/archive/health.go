@@ -159,7 +159,9 @@ func (w *PointWriter) judgePoints() Verdict {
 
 // describe fills in how the archive is doing.
 func (w *PointWriter) describe(a *Ask, now actor.Instant) {
-	s, verdict, failure := &a.State, w.judge(), w.failure(now)
+	s := &a.State
+	verdict := w.judge()
+	failure := w.failure(now)
 	a.Flaw, a.Ships = verdict.Flaw, failure == ""
 	s.Condition = verdict.Condition
 	s.Err = cmp.Or(failure, verdict.Flaw)

@@ -169,8 +169,13 @@ func (s *Shipper) endingPurge(job *Job) *Job {
 // another one follows.
 func (s *Shipper) readJob(v *Visit, positions []segment.Position) *Job {
 	p := &s.purge
-	state, in, read, through := p.state, p.scope, p.read, p.through
-	partitions, bytesMax, hooks := s.o.Partitions, s.o.Memory/4, v.Hooks
+	state := p.state
+	in := p.scope
+	read := p.read
+	through := p.through
+	partitions := s.o.Partitions
+	bytesMax := s.o.Memory / 4
+	hooks := v.Hooks
 	isOwn := func(f deletion.First) bool { return event.IsOwn(f.Partition, partitions) }
 	isFull := false
 	return &Job{

@@ -26,7 +26,9 @@ func (s *Shipper) rewriteJob(v *Visit, b *builder, parts []stored, isJoin bool) 
 	for i := range parts {
 		bytes += parts[i].Bytes
 	}
-	o, dir, hooks := s.o, s.dir, v.Hooks
+	o := s.o
+	dir := s.dir
+	hooks := v.Hooks
 	var took actor.Instant // by the Put
 	var reads pieceReads
 	hasPut := false
@@ -122,7 +124,9 @@ func (s *Shipper) delayReread(now actor.Instant) {
 
 // rereadJob finds out whether the flaw is gone, since no further join or purge may come to its piece.
 func (s *Shipper) rereadJob(v *Visit) *Job {
-	p, dir, hooks := s.flawed.Piece, s.dir, v.Hooks
+	p := s.flawed.Piece
+	dir := s.dir
+	hooks := v.Hooks
 	seed := s.o.seed(s.bucket, p.Segment)
 	var reads pieceReads
 	return &Job{

@@ -313,7 +313,9 @@ func (s *Shipper) shipJob(v *Visit, last Piece, next uint64) *Job {
 	if from.Bytes < bytesMax && s.goal <= from.Last { // a shipper that is behind has to catch up
 		b.pause = s.o.newPause()
 	}
-	hasPut, isLost, hooks := false, b.First <= s.saved.Index, v.Hooks
+	hasPut := false
+	isLost := b.First <= s.saved.Index
+	hooks := v.Hooks
 	var nextBytes int64
 	return &Job{
 		Bytes: 3 * min(from.Bytes, bytesMax),

@@ -64,7 +64,9 @@ func (w *PointWriter) isNewFlaw(before, after *Progress) bool {
 func (w *PointWriter) isDoubtDue(now actor.Instant) bool { return w.isSuspect && now >= w.doubtAt }
 
 func (w *PointWriter) checkJob(env *actor.Env) *Job {
-	began, hooks, lastBefore := env.Now, env.Hooks, w.last
+	began := env.Now
+	hooks := env.Hooks
+	lastBefore := w.last
 	doubts := w.isDoubtDue(began)
 	c := &pointCheck{o: w.o, dir: w.dir, lists: began >= w.listAt}
 	if n := len(w.points); n > 0 {

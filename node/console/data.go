@@ -43,7 +43,9 @@ func (d data) Link(format string, from int) string {
 }
 
 func (d *data) show(b []byte, event string) {
-	d.event, d.Size, d.From = event, len(b), min(d.From, len(b))
+	d.event = event
+	d.Size = len(b)
+	d.From = min(d.From, len(b))
 	if d.Format == "" || d.Format == "json" {
 		var ok bool
 		if d.HTML, ok = indent(b); ok {

@@ -147,7 +147,9 @@ func (p *eventPage) followCauses(ctx context.Context, v *visit) (whyNoMore strin
 		} else if err != nil {
 			return failureOf(err).Text
 		}
-		p.Causes, last, next = append(p.Causes, rowOf(&e)), id, lineageOf(&e).Causation
+		p.Causes = append(p.Causes, rowOf(&e))
+		last = id
+		next = lineageOf(&e).Causation
 	}
 	return ""
 }

@@ -112,7 +112,9 @@ func (p *groupsPage) load(ctx context.Context, v *visit) error {
 	if err != nil {
 		return err
 	}
-	p.Limits, p.Groups, p.Next = v.limits(), nil, ""
+	p.Limits = v.limits()
+	p.Groups = nil
+	p.Next = ""
 	for _, item := range list.Elems {
 		g := groupOf(item)
 		if g.Name <= p.After {

@@ -117,9 +117,14 @@ func (p *streamPage) load(ctx context.Context, v *visit) error {
 		if !o.Backwards {
 			slices.Reverse(rows)
 		}
-		p.Rows, p.window, p.readAt = rows, o, time.Now()
+		p.Rows = rows
+		p.window = o
+		p.readAt = time.Now()
 	}
-	p.Stream, p.Length, p.Newer, p.Older = s.Stream, s.Length, "", ""
+	p.Stream = s.Stream
+	p.Length = s.Length
+	p.Newer = ""
+	p.Older = ""
 	if len(p.Rows) == 0 {
 		return nil
 	}
@@ -202,7 +207,9 @@ func (p *latestPage) load(ctx context.Context, v *visit) error {
 	if err := p.dropDeleted(ctx, v); err != nil {
 		return err
 	}
-	p.Limits, p.Reading, p.next = v.limits(), false, source{}
+	p.Limits = v.limits()
+	p.Reading = false
+	p.next = source{}
 	p.before, p.lengths = p.lengths, make(map[source]uint64)
 	p.searched = 0
 	return nil

@@ -51,7 +51,9 @@ func (p *relatedPage) load(ctx context.Context, v *visit) error {
 	if err != nil {
 		return err
 	}
-	p.row, p.lineage, p.id = rowOf(&e), lineageOf(&e), reference(e.ID.String())
+	p.row = rowOf(&e)
+	p.lineage = lineageOf(&e)
+	p.id = reference(e.ID.String())
 	self := link("related?"+p.Stream.Query(), "version", p.Version)
 	begun := false
 	for s, err := range v.sources(ctx, "", p.at) {

@@ -46,7 +46,9 @@ func (v *visit) turn(ctx context.Context, p page) (err error) {
 		}
 		v.db = v.db.WithStrict(false) // what a visitor types does not belong in the log of the node
 	}
-	v.began, v.events, v.size = time.Now(), 0, 0
+	v.began = time.Now()
+	v.events = 0
+	v.size = 0
 	if err = p.load(ctx, v); err != nil || v.size > keptMax {
 		v.disconnect()
 	}

@@ -133,7 +133,11 @@ func (f *Feed) fill(env *actor.Env, sub *Subscriber, q *Fetch) bool {
 		q.Events = nil
 	}
 	clear(q.Events)
-	q.Events, q.Err, q.Behind, q.Broken, q.Seen = q.Events[:0], nil, event.Place{}, false, f.applied
+	q.Events = q.Events[:0]
+	q.Err = nil
+	q.Behind = event.Place{}
+	q.Broken = false
+	q.Seen = f.applied
 	q.Ends, q.AsOf = nil, f.asOf(sub)
 	lastOnlyEnds := false
 	for len(sub.ready) > 0 && len(q.Events) < q.Limit {

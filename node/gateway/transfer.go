@@ -52,7 +52,9 @@ func (g *Gateway) beginReplica(env *actor.Env) {
 		}
 	}
 	t.tries++
-	t.running, t.hopeless, g.local.clean = true, from == nil, false
+	t.running = true
+	t.hopeless = from == nil
+	g.local.clean = false
 	work := g.store.NewTransfer(g.o.Bucket, core.NewRaftID(env.Rand), from, leader)
 	env.Tell(upkeep.WorkerID(g.o.Bucket), actor.Event{Kind: upkeep.TransferRequest, Body: work})
 }

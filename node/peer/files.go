@@ -135,7 +135,9 @@ func (s *shelf) answer(b []byte, what byte, name string, count int, off int64) (
 		if err != nil {
 			return b, err
 		}
-		s.file, s.name, s.stored = f, name, stored
+		s.file = f
+		s.name = name
+		s.stored = stored
 	}
 	switch what {
 	case askSize, askStoredSize:

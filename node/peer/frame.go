@@ -67,7 +67,9 @@ var errChecksum = errors.New("a frame has a wrong checksum")
 // appendHead appends the head of a frame whose body follows.
 func (f *frame) appendHead(p []byte, seed uint32) []byte {
 	le := binary.LittleEndian
-	start, kind, size := len(p), f.kind, frameHead-uncounted+len(f.body)
+	start := len(p)
+	kind := f.kind
+	size := frameHead - uncounted + len(f.body)
 	if f.tick > 0 {
 		kind, size = kindTicked, size+tickSize
 	}

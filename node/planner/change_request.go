@@ -176,7 +176,9 @@ func (p *Planner) takeVerdict(env *actor.Env, v *wire.Verdict) {
 	case v.Refusal != "":
 		p.answer(env, p.requests[i], fmt.Errorf("%w: %s", event.ErrInvalid, v.Refusal))
 	default:
-		p.requests[i].granted, p.requests[i].number, p.requests[i].later = true, v.Number, ""
+		p.requests[i].granted = true
+		p.requests[i].number = v.Number
+		p.requests[i].later = ""
 		p.pursue(env)
 	}
 }

@@ -37,7 +37,9 @@ const (
 
 // recover does the next step. removed says that the map shows the request.
 func (p *Planner) recover(env *actor.Env, req *changeRequest, removed bool) {
-	c, r, gone := p.cluster, req.recovery, req.query.Change.Nodes
+	c := p.cluster
+	r := req.recovery
+	gone := req.query.Change.Nodes
 	err := p.checkRecovery(gone, removed)
 	if err != nil && env.Now < req.deadline-recoverMax+freshAfter {
 		err = fmt.Errorf("%w: %v", placement.ErrNotYet, err)

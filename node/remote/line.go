@@ -56,7 +56,10 @@ func (l *line) send(env *actor.Env, body []byte) {
 func (l *line) end(env *actor.Env) { l.transmit(env, wire.Packet{Over: true}) }
 
 func (l *line) transmit(env *actor.Env, p wire.Packet) {
-	p.Conversation, p.ReadServer, p.Acked, p.Missing = l.head.Conversation, l.head.ReadServer, l.got, l.lacks()
+	p.Conversation = l.head.Conversation
+	p.ReadServer = l.head.ReadServer
+	p.Acked = l.got
+	p.Missing = l.lacks()
 	l.untaken = 0
 	b := wire.AppendPacket(append(make([]byte, 0, len(p.Body)+48), l.kind...), &p)
 	env.Send(actor.Send{Node: l.node, To: l.to, Body: b, Bulk: true, Since: wire.Placing})

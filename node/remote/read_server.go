@@ -144,7 +144,9 @@ func (rs *ReadServer) end(env *actor.Env, in *inbound) {
 	for _, id := range slices.Sorted(maps.Keys(in.subscribers)) {
 		rs.dropSubscriber(env, in, id)
 	}
-	in.over, in.answered, in.lookups = true, nil, nil
+	in.over = true
+	in.answered = nil
+	in.lookups = nil
 }
 
 func (rs *ReadServer) dropSubscriber(env *actor.Env, in *inbound, id uint64) {
@@ -233,7 +235,12 @@ func (rs *ReadServer) lookedUp(env *actor.Env, l *replica.Lookup) {
 		rs.dropSubscriber(env, req.inbound, req.reply.ID)
 	}
 	m := &req.reply
-	m.Err, m.EndLost, m.Found, m.Last, m.Next, m.Streams = l.Err, l.EndLost, l.Found, l.Last, l.Next, l.Streams
+	m.Err = l.Err
+	m.EndLost = l.EndLost
+	m.Found = l.Found
+	m.Last = l.Last
+	m.Next = l.Next
+	m.Streams = l.Streams
 	m.First, m.Rules = l.First, l.Rules
 	m.Format = l.Format
 	m.Purged, m.Erased = l.Purged, l.Erased
@@ -254,7 +261,10 @@ func (req *request) takeFetch(f *feed.Fetch) *request {
 	for i := range f.Events {
 		f.Events[i].Recent = nil // it would be kept in memory while the line is full
 	}
-	req.events, req.reply.FetchErr, req.reply.FetchBehind, req.reply.Broken = f.Events, f.Err, f.Behind, f.Broken
+	req.events = f.Events
+	req.reply.FetchErr = f.Err
+	req.reply.FetchBehind = f.Behind
+	req.reply.Broken = f.Broken
 	return req
 }
 
@@ -290,7 +300,9 @@ func (rs *ReadServer) Flush(env *actor.Env) {
 		rs.reply(env, in)
 	}
 	if len(rs.inbounds) == 0 {
-		rs.cursor, rs.plan, rs.events = segment.Cursor{}, nil, nil
+		rs.cursor = segment.Cursor{}
+		rs.plan = nil
+		rs.events = nil
 	} else if !rs.timed {
 		rs.timed = true
 		env.After(actor.Second, 0)

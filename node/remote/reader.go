@@ -156,7 +156,9 @@ func (r *Reader) askOf(id uint64, q *question) *wire.Ask {
 	}
 	a.Fetches = l.Fetch != nil
 	if a.Fetches {
-		a.FetchLimit, a.FetchBytes, a.PreviewAbove = l.Fetch.Limit, int(l.Fetch.BytesMax), int(l.Fetch.PreviewAbove)
+		a.FetchLimit = l.Fetch.Limit
+		a.FetchBytes = int(l.Fetch.BytesMax)
+		a.PreviewAbove = int(l.Fetch.PreviewAbove)
 	}
 	return a
 }
@@ -259,7 +261,10 @@ func (r *Reader) refuse(env *actor.Env, q *question, why error) {
 // RefuseFetch answers a fetch with the reason why no events will come.
 func RefuseFetch(env *actor.Env, session actor.ID, f *feed.Fetch, why error) {
 	clear(f.Events)
-	f.Events, f.Err, f.Behind, f.Broken = f.Events[:0], why, event.Place{}, false
+	f.Events = f.Events[:0]
+	f.Err = why
+	f.Behind = event.Place{}
+	f.Broken = false
 	env.Tell(session, actor.Event{Kind: feed.FetchReply, Body: f})
 }
 

@@ -48,7 +48,10 @@ func (r *Reader) begin(env *actor.Env) {
 	}
 	r.contact, _ = r.relay.Contact()
 	r.line = &line{node: hosts[0], to: ReadServerID(r.o.Bucket), head: wire.Packet{Conversation: env.Rand.Uint64()}}
-	r.began, r.quiet, r.readServer, r.name = env.Now, 0, 0, ""
+	r.began = env.Now
+	r.quiet = 0
+	r.readServer = 0
+	r.name = ""
 	for _, id := range r.open() {
 		r.say(env, r.askOf(id, r.questions[id]))
 	}

@@ -138,7 +138,12 @@ func (r *Reader) answer(env *actor.Env, q *question, m *wire.Reply, size int) {
 	env.Hooks.Sometimes("remote: lookup answered")
 	r.unserved.Served()
 	l := q.lookup
-	l.Err, l.EndLost, l.Found, l.Last, l.Streams, l.By = m.Err, m.EndLost, m.Found, m.Last, m.Streams, nil
+	l.Err = m.Err
+	l.EndLost = m.EndLost
+	l.Found = m.Found
+	l.Last = m.Last
+	l.Streams = m.Streams
+	l.By = nil
 	l.First, l.Rules = m.First, m.Rules
 	l.Format = m.Format
 	l.Purged, l.Erased = m.Purged, m.Erased
@@ -177,8 +182,14 @@ func (r *Reader) hostResumes(env *actor.Env) bool {
 }
 
 func (r *Reader) fill(f *feed.Fetch, m *wire.Reply, size int) {
-	f.Events, f.Err, f.Behind, f.Broken, f.Bytes = f.Events[:0], m.FetchErr, m.FetchBehind, m.Broken, int32(size)
-	f.Preview, f.PreviewSource, f.PreviewSkipped = m.Preview, m.PreviewSource, m.SkipOf(0).Events
+	f.Events = f.Events[:0]
+	f.Err = m.FetchErr
+	f.Behind = m.FetchBehind
+	f.Broken = m.Broken
+	f.Bytes = int32(size)
+	f.Preview = m.Preview
+	f.PreviewSource = m.PreviewSource
+	f.PreviewSkipped = m.SkipOf(0).Events
 	r.eachEvent(m, func(e *wire.Located, p segment.Position) {
 		s := m.SkipOf(len(f.Events))
 		f.Events = append(f.Events, feed.FetchedEvent{Position: p, Source: e.Source, Skipped: s.Events, Lookups: s.Lookups})

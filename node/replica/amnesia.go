@@ -485,7 +485,9 @@ func (r *Replica) clearAmnesia(env *actor.Env) {
 		return // workEnded goes on
 	}
 	st := r.disk.saved
-	st.Amnesia, st.Lost, st.Precaution = 0, false, false
+	st.Amnesia = 0
+	st.Lost = false
+	st.Precaution = false
 	if err := r.log.SaveState(st, false); vfs.IsShortage(err) {
 		return // the next start asks again
 	} else if err != nil {

@@ -85,7 +85,9 @@ func (m *machine) addresses() []netip.Addr {
 		return m.own
 	}
 	routes, _ := os.ReadFile("/proc/net/route") // containers run on Linux
-	m.askedAt, m.own, m.gateway = time.Now(), nil, gatewayIn(string(routes))
+	m.askedAt = time.Now()
+	m.own = nil
+	m.gateway = gatewayIn(string(routes))
 	all, _ := net.InterfaceAddrs()
 	for _, a := range all {
 		if p, err := netip.ParsePrefix(a.String()); err == nil {

@@ -140,7 +140,10 @@ func appendGroupAsk(b []byte, a *GroupAsk) []byte {
 func (r *reader) groupAsk() GroupAsk {
 	a := GroupAsk{Op: GroupOp(r.byte())}
 	r.flags(&a.First, &a.Park, &a.Orderly)
-	a.Consumer, a.Group, a.Holder, a.Call = string(r.Bytes()), r.uint32(), r.Uint(), r.Uint()
+	a.Consumer = string(r.Bytes())
+	a.Group = r.uint32()
+	a.Holder = r.Uint()
+	a.Call = r.Uint()
 	a.Count, a.Bytes = int(r.AtMost(event.DealMax)), int(r.AtMost(math.MaxInt32))
 	a.Time, a.Skip = actor.Instant(r.AtMost(math.MaxInt32*uint64(actor.Millisecond))), r.Uint()
 	for range r.Count(5) {
@@ -192,7 +195,9 @@ func (r *reader) groupAnswer() (a GroupAnswer) {
 	}
 	s := &a.State
 	s.Lag, s.Oldest = r.Uint(), int64(r.AtMost(math.MaxInt64))
-	s.Pending, s.Delayed, s.Parked = r.Uint(), r.Uint(), r.Uint()
+	s.Pending = r.Uint()
+	s.Delayed = r.Uint()
+	s.Parked = r.Uint()
 	for range r.Count(2) {
 		s.Consumers = append(s.Consumers, event.Consumer{Name: string(r.Bytes()), Pending: r.Uint()})
 	}
@@ -203,7 +208,9 @@ func (r *reader) groupAnswer() (a GroupAnswer) {
 	if len(r.Rest) > 0 && len(a.Dealt) > 0 {
 		for i := range a.Dealt {
 			d := &a.Dealt[i]
-			d.Number, d.Cause, d.Reason = r.Uint(), event.Cause(r.byte()), string(r.Bytes())
+			d.Number = r.Uint()
+			d.Cause = event.Cause(r.byte())
+			d.Reason = string(r.Bytes())
 		}
 		return a
 	}

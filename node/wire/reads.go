@@ -184,8 +184,12 @@ func DecodeAsk(b []byte) (Ask, error) {
 		return a, r.end()
 	}
 	s.Kind, s.Partition = event.QueryKind(r.AtMost(math.MaxUint8)), r.partition()
-	s.From, s.To, s.Limit = r.Uint(), r.Uint(), int(r.AtMost(LocatedMax))
-	s.ID, s.Stream, s.Prefix = r.id(), r.key(), string(r.Bytes())
+	s.From = r.Uint()
+	s.To = r.Uint()
+	s.Limit = int(r.AtMost(LocatedMax))
+	s.ID = r.id()
+	s.Stream = r.key()
+	s.Prefix = string(r.Bytes())
 	for range r.Count(2) {
 		src, stream := event.Source{Partition: r.partition()}, false
 		r.flags(&src.Home, &stream)
@@ -325,8 +329,13 @@ func DecodeReply(b []byte, m *Reply) error {
 	r := readerOf(b)
 	*m = Reply{ID: r.Uint(), Events: m.Events[:0], Skips: m.Skips[:0]}
 	r.flags(&m.Found, &m.Broken)
-	m.Last, m.Err, m.EndLost, m.FetchErr = r.Uint(), r.error(), r.error(), r.error()
-	m.Behind, m.FetchBehind, m.Next = r.place(), r.place(), r.list()
+	m.Last = r.Uint()
+	m.Err = r.error()
+	m.EndLost = r.error()
+	m.FetchErr = r.error()
+	m.Behind = r.place()
+	m.FetchBehind = r.place()
+	m.Next = r.list()
 	for range r.Count(16 + 3) {
 		s := event.StreamEnd{Stream: r.key(), Partition: r.partition(), Last: event.Version(r.Uint())}
 		m.Streams = append(m.Streams, s)
@@ -348,7 +357,9 @@ func DecodeReply(b []byte, m *Reply) error {
 	if r.goesOnWith(1) {
 		p := &segment.Preview{Place: r.place()}
 		m.Preview, m.PreviewSource = p, int32(r.AtMost(math.MaxInt32))
-		p.Partition, p.Sequence, p.Rank = r.partition(), event.Sequence(r.Uint()), segment.Rank(r.Uint())
+		p.Partition = r.partition()
+		p.Sequence = event.Sequence(r.Uint())
+		p.Rank = segment.Rank(r.Uint())
 	}
 	if r.goesOnWith(2) {
 		for range r.Count(2) {

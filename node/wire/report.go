@@ -161,7 +161,10 @@ func (r *reader) replica(b *event.BucketState) {
 	if b.Absent {
 		return
 	}
-	b.Bytes, b.LastTerm, b.LastIndex, b.Placed = int64(r.AtMost(1<<62)), r.Uint(), r.Uint(), r.Uint()
+	b.Bytes = int64(r.AtMost(1 << 62))
+	b.LastTerm = r.Uint()
+	b.LastIndex = r.Uint()
+	b.Placed = r.Uint()
 	for range r.Count(2) {
 		b.Members = append(b.Members,
 			placement.Member{Node: r.node(), Role: placement.Role(r.AtMost(uint64(placement.Voter)))})
@@ -238,7 +241,9 @@ func DecodeReport(b []byte) (Report, error) {
 		m.Users = r.line()
 	}
 	if len(r.Rest) > 0 {
-		m.Placed, m.Free, m.Hears = r.Uint(), int64(r.AtMost(math.MaxInt64)), r.nodes()
+		m.Placed = r.Uint()
+		m.Free = int64(r.AtMost(math.MaxInt64))
+		m.Hears = r.nodes()
 		for i := range m.Buckets {
 			r.replica(&m.Buckets[i])
 		}
@@ -286,7 +291,9 @@ func (r *reader) state(b *event.BucketState) {
 		b.Err = errorOf(code, r.line())
 	}
 	flags := r.byte()
-	b.Served, b.Voteless, b.Mending = flags&servedFlag != 0, flags&votelessFlag != 0, flags&repairingFlag != 0
+	b.Served = flags&servedFlag != 0
+	b.Voteless = flags&votelessFlag != 0
+	b.Mending = flags&repairingFlag != 0
 	b.Waiting, b.Ordered = flags&waitingFlag != 0, flags&orderedFlag != 0
 	b.Format6 = flags&format6Flag != 0
 	switch {
@@ -298,7 +305,9 @@ func (r *reader) state(b *event.BucketState) {
 		b.Format = int(segment.FormatUpgraded)
 	}
 	b.KeepPaused = flags&pausedFlag != 0
-	b.Events, b.QueueBytes, b.Damaged = r.Uint(), int64(r.AtMost(1<<62)), int(r.AtMost(1<<16))
+	b.Events = r.Uint()
+	b.QueueBytes = int64(r.AtMost(1 << 62))
+	b.Damaged = int(r.AtMost(1 << 16))
 	b.Leader, b.Term = int(r.AtMost(nodeMax))-1, r.Uint()
 	b.For, b.Reason = r.time(), r.line()
 	if n := r.Count(followerMin); n > 0 {

@@ -158,7 +158,9 @@ func (l *life) saveState(st segment.State, sync bool) error {
 func (l *life) transaction(log []*logNode, n, size int) segment.Entry {
 	key := route.KeyOf("stream")
 	txn := event.Transaction{Key: key, Partition: route.PartitionOf(key, partitions)}
-	seq, version, index := event.Sequence(0), event.Version(0), uint64(len(log))+1
+	seq := event.Sequence(0)
+	version := event.Version(0)
+	index := uint64(len(log)) + 1
 	for _, old := range log {
 		for range eventsOf(old.entry) {
 			seq++

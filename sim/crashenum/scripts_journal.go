@@ -71,7 +71,9 @@ func withJournal() []Script {
 		}},
 	}
 	for i := range scripts {
-		scripts[i].store, scripts[i].journal, scripts[i].RecoveriesMax = true, true, 1
+		scripts[i].store = true
+		scripts[i].journal = true
+		scripts[i].RecoveriesMax = 1
 	}
 	return scripts
 }

@@ -48,7 +48,9 @@ func (d *Disk) lostOnlyMark(name string, before, after []byte) bool {
 // for a byte that the tool has written to a segment and that was neither there nor right; file is "" if there is none.
 // A backup may have committed entries that this disk had lost: saved returns its files, and is nil if that can't be.
 func (d *Disk) WatchRepair() (findStray func(saved func(file string) ([]byte, error)) (file string, off int)) {
-	before, right, unknown := d.segments(false), d.segments(true), d.unpackedWithLoss()
+	before := d.segments(false)
+	right := d.segments(true)
+	unknown := d.unpackedWithLoss()
 	return func(saved func(file string) ([]byte, error)) (string, int) {
 		after := d.segments(false)
 		for _, file := range slices.Sorted(maps.Keys(after)) {

@@ -61,7 +61,9 @@ func (d *Disk) updateMustKeep(bucket int, skipped uint64) {
 	if skipped > end.entry {
 		end = d.logEndBehind(bucket, files, skipped)
 	}
-	loss.Possible, loss.intact, loss.MustKeep = true, whole, max(whole, d.commitNamed(bucket, files, end))
+	loss.Possible = true
+	loss.intact = whole
+	loss.MustKeep = max(whole, d.commitNamed(bucket, files, end))
 }
 
 // mayCostEntries says whether a corruption in the log of a bucket may cost entries, and
@@ -174,7 +176,9 @@ func newestState(seed uint32, data []byte) (newest segment.State, found bool) {
 	var last uint64
 	for off := 0; off+segment.SlotUsed <= len(data); off += segment.SlotSize {
 		if seq, st, ok := segment.DecodeSlot(seed, data[off:]); ok && seq > last {
-			last, newest, found = seq, st, true
+			last = seq
+			newest = st
+			found = true
 		}
 	}
 	return newest, found

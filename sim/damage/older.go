@@ -14,7 +14,9 @@ import (
 // the newer ones is left either, the disk is as if they had never been written, and the tool has to believe the backup
 // (docs/internals/format.md, section 8). If one is left, or the head of the first, nothing is excused.
 func (d *Disk) WatchEnds() (note func(lost func(bucket int, from uint64))) {
-	logs, files, right := make([][]Frame, len(d.losses)), d.segments(false), d.segments(true)
+	logs := make([][]Frame, len(d.losses))
+	files := d.segments(false)
+	right := d.segments(true)
 	for b := range logs {
 		if d.LogIsCorrupt(b) {
 			logs[b] = d.Log(b)

@@ -115,7 +115,10 @@ func compareRange(
 ) string {
 	n := len(want)
 	for i := range 6 {
-		from, to, limit, reverse := uint64(0), uint64(event.NoVersion), n+1, i%2 == 1
+		from := uint64(0)
+		to := uint64(event.NoVersion)
+		limit := n + 1
+		reverse := i%2 == 1
 		if i > 1 {
 			from = rand.Uint64n(uint64(n) + 2)
 			to = from + rand.Uint64n(uint64(n)+2)

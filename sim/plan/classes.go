@@ -174,7 +174,9 @@ var classes = []FaultClass{
 				f := Fault{Kind: SyncStall, Life: d.Range(1, 5), Op: d.Range(1, choose(d.Rand, 10, 60)),
 					For: choose(d.Rand, 100*actor.Millisecond, d.k.AppendTimeout*5/4, 3*d.k.AppendTimeout, 15*actor.Second)}
 				if d.Chance(1, 2) {
-					f.At, f.Life, f.Op = d.when(), 0, 0
+					f.At = d.when()
+					f.Life = 0
+					f.Op = 0
 				}
 				return f
 			})
@@ -223,7 +225,9 @@ var classes = []FaultClass{
 			case 0:
 				f.Op = d.Range(1, 40) // recovery's
 			case 1:
-				f.Kind, f.Op, f.Where = BitFlipRead, d.Range(1, 20), "end"
+				f.Kind = BitFlipRead
+				f.Op = d.Range(1, 20)
+				f.Where = "end"
 			}
 			return f
 		})

@@ -91,7 +91,9 @@ var clusterClasses = []FaultClass{
 	}},
 	{"echoes", "a node dies again and again, and hears what was sent in its last life, or is heard",
 		func(d faultGen) (out []Fault) {
-			node, at, life := d.Intn(d.k.NodeCount()), actor.Second+d.duration(2000), d.Range(200, 1000)
+			node := d.Intn(d.k.NodeCount())
+			at := actor.Second + d.duration(2000)
+			life := d.Range(200, 1000)
 			for i := range d.Intn(6) {
 				if i == 0 {
 					out = append(out, Fault{
@@ -136,7 +138,9 @@ var clusterClasses = []FaultClass{
 			})
 		}},
 	{"relived", "a node starts again and hears only what was sent in its last life", func(d faultGen) []Fault {
-		node, bucket, at := d.Intn(d.k.NodeCount()), int64(d.Intn(d.k.Buckets)), d.afterRush()
+		node := d.Intn(d.k.NodeCount())
+		bucket := int64(d.Intn(d.k.Buckets))
+		at := d.afterRush()
 		gone := d.duration(300)
 		life := gone + d.duration(600) + 200*actor.Millisecond
 		if d.Chance(1, 3) {

@@ -212,7 +212,9 @@ func drawKnobs(r *actor.Rand, calm bool, shares []Share) Knobs {
 	if r.Chance(1, 12) {
 		// Segments so large that space is reserved in steps. With slow connections they
 		// would not be filled in time.
-		k.SegmentSize, k.ChunkMax, k.ReadMax = choose[int64](r, 64<<10, 128<<10), 0, 0
+		k.SegmentSize = choose[int64](r, 64<<10, 128<<10)
+		k.ChunkMax = 0
+		k.ReadMax = 0
 	}
 	if r.Chance(1, 3) {
 		k.BulkMax = int(k.SegmentSize) + 1024
@@ -222,8 +224,15 @@ func drawKnobs(r *actor.Rand, calm bool, shares []Share) Knobs {
 	if r.Chance(1, 4) {
 		// Many runs have some tight limit. These have none: requests arrive faster than
 		// the disk syncs, and batches form.
-		k.QueueBytes, k.Inflight, k.InflightBytes, k.OutputMax, k.OutputTimeout = 64<<20, 1024, 8<<20, 1<<20, 60*actor.Second
-		k.Depth, k.ChunkMax, k.ReadMax, k.SyncMax = choose(r, 16, 40), 0, 0, 20*actor.Millisecond
+		k.QueueBytes = 64 << 20
+		k.Inflight = 1024
+		k.InflightBytes = 8 << 20
+		k.OutputMax = 1 << 20
+		k.OutputTimeout = 60 * actor.Second
+		k.Depth = choose(r, 16, 40)
+		k.ChunkMax = 0
+		k.ReadMax = 0
+		k.SyncMax = 20 * actor.Millisecond
 	}
 	k.SyncMax += k.SyncMin
 	for _, share := range shares {
@@ -234,7 +243,9 @@ func drawKnobs(r *actor.Rand, calm bool, shares []Share) Knobs {
 		k.Weights = append(k.Weights, n*r.Range(1, 4))
 	}
 	if calm {
-		k.QueueBytes, k.AppendTimeout, k.OutputTimeout = 64<<20, 10*actor.Second, 60*actor.Second
+		k.QueueBytes = 64 << 20
+		k.AppendTimeout = 10 * actor.Second
+		k.OutputTimeout = 60 * actor.Second
 	}
 	return k
 }

@@ -30,7 +30,9 @@ type Plan struct {
 // Clone returns a deep copy of what a run or a shrinker may change.
 func (p *Plan) Clone() *Plan {
 	c := *p
-	c.Faults, c.Skip, c.Script = slices.Clone(p.Faults), slices.Clone(p.Skip), slices.Clone(p.Script)
+	c.Faults = slices.Clone(p.Faults)
+	c.Skip = slices.Clone(p.Skip)
+	c.Script = slices.Clone(p.Script)
 	c.Knobs.Weights = slices.Clone(p.Knobs.Weights)
 	return &c
 }

@@ -87,7 +87,9 @@ func (c Choice) Check() error {
 // Draw returns the plan that a sweep runs for a seed: a general one, or one with a profile. c must pass [Choice.Check].
 func Draw(seed uint64, shares []Share, c Choice) *Plan {
 	r := actor.NewRand(actor.Mix(seed) + 0x9f11e)
-	profile, nodes, replicas := ProfileNamed(c.Profile), c.Nodes, c.Replicas
+	profile := ProfileNamed(c.Profile)
+	nodes := c.Nodes
+	replicas := c.Replicas
 	if nodes == 0 {
 		nodes, replicas = drawShape(seed)
 	}
@@ -152,7 +154,9 @@ func (profile *Profile) setKnobs(r *actor.Rand, k *Knobs) {
 		k.Chain, k.ChainLag = 0, 0
 	}
 	if !k.Deletes() {
-		k.KeepEvery, k.PlainSegments, k.DeletionMemory = 0, 0, 0
+		k.KeepEvery = 0
+		k.PlainSegments = 0
+		k.DeletionMemory = 0
 	} else if k.KeepEvery == 0 {
 		k.KeepEvery = actor.Second
 		k.PayloadMax = max(k.PayloadMax, recognizedPayload)

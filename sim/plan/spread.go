@@ -59,7 +59,9 @@ var spreadClasses = []FaultClass{
 			return d.upTo(6, func() Fault {
 				f := Fault{Kind: PowerInMove, Op: d.Range(1, choose(d.Rand, 10, 60)), Cut: d.cut()}
 				if d.Chance(1, 2) {
-					f.Kind, f.Cut, f.For = IsolateInMove, "", d.duration(choose(d.Rand, 300, 5000))
+					f.Kind = IsolateInMove
+					f.Cut = ""
+					f.For = d.duration(choose(d.Rand, 300, 5000))
 				}
 				return f
 			})

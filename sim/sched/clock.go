@@ -40,7 +40,9 @@ func (p *Process) ResumeClock(tick int64) { p.clock.Resume(p.clock.at(p.uptime()
 // DriftTicks lets the clock for ticks run at so many thousandths of its speed, until this life ends.
 func (p *Process) DriftTicks(rate int64) {
 	if c := p.clock; p.alive {
-		c.shown, c.since, c.rate = c.at(p.uptime()), p.uptime(), rate
+		c.shown = c.at(p.uptime())
+		c.since = p.uptime()
+		c.rate = rate
 		p.s.drifted = true
 	}
 }

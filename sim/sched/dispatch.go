@@ -156,7 +156,9 @@ func (s *Sched) applyEffects(a *hostedActor) bool {
 // startSync starts a sync. The order of its completion and other events is random,
 // because the disk works on its own.
 func (s *Sched) startSync(a *hostedActor, b *actor.Barrier) {
-	token, asked, work := b.Token, s.now, b.Work
+	token := b.Token
+	asked := s.now
+	work := b.Work
 	if work != nil && len(b.Files)+len(b.Dirs) == 0 {
 		s.startWork(a, work, token, asked)
 		return

@@ -75,7 +75,9 @@ func (p *Process) Start() {
 		panic("sched: boot of a machine that is up")
 	}
 	p.Life++
-	p.alive, p.started, p.pausedUntil = true, p.s.now, 0
+	p.alive = true
+	p.started = p.s.now
+	p.pausedUntil = 0
 	p.rand = actor.NewRand(actor.Mix(p.s.seed^uint64(p.ID)<<32^uint64(p.Life)) + 1)
 	p.actors = make(map[idKey]*hostedActor)
 	p.order = nil
@@ -122,7 +124,9 @@ func (p *Process) JumpWall(millis int64) { p.wall += millis }
 // DriftWall makes the wall clock gain so many milliseconds a second from now on; below
 // -1000 it runs backwards.
 func (p *Process) DriftWall(gain int64) {
-	p.wall, p.wallSince, p.wallGain = p.Wall(), p.s.now, gain
+	p.wall = p.Wall()
+	p.wallSince = p.s.now
+	p.wallGain = gain
 }
 
 // Pause lets no actor run before t. Events wait in mailboxes, and afterwards actors see
@@ -188,7 +192,10 @@ func (p *Process) Mail(id actor.ID) int {
 func (a *hostedActor) drop() {
 	a.gone = true
 	a.process.s.stopWork(a)
-	a.actor, a.mail, a.lastArrival, a.senders = nil, nil, nil, nil
+	a.actor = nil
+	a.mail = nil
+	a.lastArrival = nil
+	a.senders = nil
 }
 
 // send queues an event after a random delay, but after all earlier ones of the same

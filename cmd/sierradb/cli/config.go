@@ -331,7 +331,9 @@ func (c *config) adjustNode() {
 	}
 	o := c.originOf("node.index")
 	o = origin{source: o.source, name: fmt.Sprintf("since %d of %s is not below node.count", c.Node.Index, o)}
-	c.Node.Count, c.Node.Index, c.Node.Replace = 1, 0, -1
+	c.Node.Count = 1
+	c.Node.Index = 0
+	c.Node.Replace = -1
 	c.origins["node.count"], c.origins["node.index"], c.origins["node.replace"] = o, o, o
 }
 

@@ -231,7 +231,9 @@ func checkPeer(s string) error {
 	if len(parts) != 4 || parts[2] != "tcp" {
 		return errors.New("a multiaddr is expected to be /ip4, /ip6 or /dns, a host, /tcp and a port")
 	}
-	proto, host, port := parts[0], parts[1], parts[3]
+	proto := parts[0]
+	host := parts[1]
+	port := parts[3]
 	ip := net.ParseIP(host)
 	switch proto {
 	case "ip4":

@@ -235,7 +235,9 @@ func (s *serverRun) open(users *access.Users, meter node.Meter) (code int, ok bo
 		o := s.c.nodeOptions()
 		s.memory.apply(&o)
 		o.OpenFiles, o.ReservedFiles = s.files.segments(s.conns), s.files.reserved()
-		o.Logger, o.Users, o.Meter = s.log, users, meter
+		o.Logger = s.log
+		o.Users = users
+		o.Meter = meter
 		o.Archive = s.archive
 		o.Loops, o.StartLoops = s.c.replicaLoops(), s.files.loops
 		o.Connect = connectWith(s.c, s.log)

@@ -88,7 +88,9 @@ func (c *Cache) keep(f *File, parent *node, slot *atomic.Pointer[node], n *node)
 	if f.isClosed || parent != nil && parent.slot == nil || slot.Load() != nil {
 		return
 	}
-	n.slot, n.prev, n.next = slot, n, n
+	n.slot = slot
+	n.prev = n
+	n.next = n
 	if c.hand == nil {
 		c.hand = n
 	} else {
@@ -123,7 +125,9 @@ func (c *Cache) evict(n *node) {
 	}
 	n.prev.next, n.next.prev = n.next, n.prev
 	n.slot.Store(nil)
-	n.slot, n.prev, n.next = nil, nil, nil
+	n.slot = nil
+	n.prev = nil
+	n.next = nil
 	c.bytes -= n.bytes()
 }
 

@@ -131,7 +131,9 @@ func (f *File) readFooter() (foot footer, err error) {
 }
 
 func (f *File) takeFooter(foot *footer) {
-	f.format, f.end, f.rootAt = foot.format, foot.sections[0].block, -1
+	f.format = foot.format
+	f.end = foot.sections[0].block
+	f.rootAt = -1
 	if foot.format == Format && foot.sections[0].bytes > 0 {
 		f.rootAt = f.end
 	}

@@ -133,7 +133,9 @@ func (v *visit) atLeader(env *actor.Env, r replica.Leader) {
 			s.cut = c
 		}
 	}
-	p.Tick, p.Cut, p.TooLate = s.cut.tick, s.cut.end, s.cut.isTooLate
+	p.Tick = s.cut.tick
+	p.Cut = s.cut.end
+	p.TooLate = s.cut.isTooLate
 	if v.ask.Saved != nil {
 		v.Saved = v.ask.Saved[v.bucket]
 	}

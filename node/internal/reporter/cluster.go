@@ -85,8 +85,13 @@ func (r *Reporter) cluster(env *actor.Env) *event.Cluster {
 			n.Heard = now - r.started
 			continue
 		}
-		n.ID, n.Version, n.Address, n.Buckets = h.report.ID, h.report.Version, h.report.Address, h.report.Buckets
-		n.Up, n.Heard, n.Users = h.report.Up, now-h.at, h.report.Users
+		n.ID = h.report.ID
+		n.Version = h.report.Version
+		n.Address = h.report.Address
+		n.Buckets = h.report.Buckets
+		n.Up = h.report.Up
+		n.Heard = now - h.at
+		n.Users = h.report.Users
 		n.Free, n.Placed = h.report.Free, h.report.Placed
 		n.Zone = h.report.Zone
 		n.DiskSize, n.MapUnsaved = h.report.DiskSize, h.report.MapUnsaved

@@ -257,7 +257,9 @@ func (r *Reporter) report(env *actor.Env) {
 // send tells all others.
 func (r *Reporter) send(env *actor.Env) {
 	m := r.self
-	m.Stopping, m.Up, m.Wall = r.stopping, env.Now-r.started, env.Wall
+	m.Stopping = r.stopping
+	m.Up = env.Now - r.started
+	m.Wall = env.Wall
 	m.Users = r.o.Policy.Get().Users.Digest()
 	_, m.SlowSync = r.o.SyncTimes()
 	placed := r.followMap(env)

@@ -186,7 +186,9 @@ func (r *roster) measure(env *actor.Env) {
 			c.Behind += p.Unacked
 			for j, source := range p.Sources {
 				m := &buckets[route.BucketOf(source.Partition, r.buckets)]
-				m.sources, m.next, m.clients = append(m.sources, source), append(m.next, p.Next[j]), append(m.clients, c)
+				m.sources = append(m.sources, source)
+				m.next = append(m.next, p.Next[j])
+				m.clients = append(m.clients, c)
 			}
 		}
 	}
@@ -223,6 +225,8 @@ func (r *roster) measured(env *actor.Env, m *measurement, answer *replica.Survey
 		m.clients[i].Behind += end - min(end, m.next[i])
 	}
 	n := len(answer.Sources)
-	m.sources, m.next, m.clients = m.sources[n:], m.next[n:], m.clients[n:]
+	m.sources = m.sources[n:]
+	m.next = m.next[n:]
+	m.clients = m.clients[n:]
 	r.measureMore(env, m)
 }

@@ -26,7 +26,9 @@ const (
 func (c *bucketCursor) setShare(r *Router, f *feed.Fetch, mayWait bool) {
 	room := r.fetchRoom()
 	merges := len(c.sub.cursors) > 1
-	f.BytesMax, f.PreviewAbove, f.Preview = 0, 0, nil
+	f.BytesMax = 0
+	f.PreviewAbove = 0
+	f.Preview = nil
 	if !merges && room == allowance.Max {
 		return
 	}

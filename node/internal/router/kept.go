@@ -120,7 +120,9 @@ func (r *Router) dropKept(env *actor.Env) {
 func (r *Router) continuePage(env *actor.Env, sub *subscription) {
 	env.Hooks.Sometimes("page: kept cursors used")
 	last := r.takeKept()
-	sub.cursors, sub.mergeOrder, sub.fetchSize = last.cursors, last.mergeOrder, last.fetchSize
+	sub.cursors = last.cursors
+	sub.mergeOrder = last.mergeOrder
+	sub.fetchSize = last.fetchSize
 	sub.cleared = 0
 	last.cursors, last.mergeOrder = nil, mergeOrder{}
 	check := &sharedCheck{sub: sub, seen: env.NextTick()}

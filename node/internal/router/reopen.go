@@ -98,7 +98,9 @@ func (c *bucketCursor) release(r *Router, env *actor.Env) {
 		env.Tell(replica.ID(c.bucket), actor.Event{Kind: feed.Unsubscribe, Body: c.subscriber})
 	}
 	c.subscriber, c.asOf = nil, feed.AsOf{}
-	c.fetch, c.ahead, c.spare = nil, nil, nil
+	c.fetch = nil
+	c.ahead = nil
+	c.spare = nil
 	c.delivered = 0
 	c.caughtUp, c.covered = false, false
 	c.outdated = false

@@ -51,7 +51,9 @@ func (t *Team) parkedIn(g *groupModel, page *resp3.Value, asked uint64, listed [
 			w.Violate(model.Violated("D12 parked once", "group %s lists as parked, again or wrongly: %s", g.Name, ev.String()))
 			break
 		}
-		cause, reason, fate := world.FieldText(&ev, "cause"), world.FieldText(&ev, "reason"), g.fate(r)
+		cause := world.FieldText(&ev, "cause")
+		reason := world.FieldText(&ev, "reason")
+		fate := g.fate(r)
 		if cause == "" || cause == "failed" && len(fate.failures) == 0 || reason != "" &&
 			(cause != "failed" || !slices.Contains(fate.reasons, reason) ||
 				world.FieldText(&ev, "event_name") == model.ErasedName) {
@@ -69,12 +71,15 @@ func isAmong(listed []parkedEvent, r *model.Record) bool {
 // checkParked reads the parked events of a group without lag: all others must be processed.
 func (t *Team) checkParked(g *groupModel, count int) (listed []parkedEvent) {
 	w := t.w
-	next, asked, delivered := uint64(0), w.Model.Step, len(g.leases)
+	next := uint64(0)
+	asked := w.Model.Step
+	delivered := len(g.leases)
 	for more := true; more && !w.Over(); {
 		page := t.ask("EGROUP", "PARKED", g.Name, "FROM", strconv.FormatUint(next, 10), "COUNT",
 			world.Choose(t.rand, "2", "100"))
-		listed, more, next = t.parkedIn(g, &page, asked, listed), world.FieldBool(&page, "has_more"),
-			world.Field64(&page, "next")
+		listed = t.parkedIn(g, &page, asked, listed)
+		more = world.FieldBool(&page, "has_more")
+		next = world.Field64(&page, "next")
 	}
 	asked = w.Model.Step // an append that was held up may land later
 	state := t.ask("EGROUP", "STATE", g.Name)

@@ -122,7 +122,9 @@ func (g *groupModel) numbered(bucket int) []stored.Parked {
 // checkProgress demands that a progress has passed no event that is not done, and has parked each event for a reason,
 // and once.
 func (t *Team) checkProgress(g *groupModel, bucket int, p *stored.Progress) *model.Violation {
-	w, recorded, all := t.w, g.parked[bucket], g.numbered(bucket)
+	w := t.w
+	recorded := g.parked[bucket]
+	all := g.numbered(bucket)
 	w.Checked("D12 parked once")
 	if int(p.Recorded) > len(recorded) || len(all) < len(recorded) ||
 		!slices.EqualFunc(all[:len(recorded)], recorded, isSameParked) {

@@ -340,7 +340,10 @@ func (t *Team) received(
 			return nil, model.Violated("D12 in order", "%q is answered with %s in place of the next event that was dealt, %s",
 				words, world.Shorten(ev.String()), h.Name)
 		}
-		l.line, h.held, h.receipt, got = on, true, text, append(got, h)
+		l.line = on
+		h.held = true
+		h.receipt = text
+		got = append(got, h)
 		w.Checked("D12 one consumer")
 		if l.overlaps() {
 			return nil, l.violation(g)

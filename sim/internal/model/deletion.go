@@ -316,8 +316,11 @@ const ErasedName = "$erased"
 // Tombstone returns the record as it is shown once it is erased.
 func (r *Record) Tombstone() *Record {
 	tombstone := *r
-	tombstone.Name, tombstone.Timestamp, tombstone.Metadata, tombstone.Payload, tombstone.Tags = ErasedName, 0, nil, nil,
-		""
+	tombstone.Name = ErasedName
+	tombstone.Timestamp = 0
+	tombstone.Metadata = nil
+	tombstone.Payload = nil
+	tombstone.Tags = ""
 	return &tombstone
 }
 

@@ -280,7 +280,9 @@ func (m *Model) land(b *BucketLog, bucket int, f *event.Applied) *Violation {
 	if v := m.addRecords(records, ap); v != nil {
 		return v
 	}
-	ap.Landed, ap.Index, ap.Step = records, f.Index, m.Step
+	ap.Landed = records
+	ap.Index = f.Index
+	ap.Step = m.Step
 	m.Checked("D4 refused")
 	if ap.AllRefused() {
 		return Violated("D4 refused",

@@ -63,7 +63,12 @@ func RecordsUpTo(records []*Record, index uint64) []*Record {
 func (m *Model) BeginLife(node int) {
 	for _, b := range m.Buckets {
 		n := b.Nodes[node]
-		n.Next, n.SyncFailed, n.Unwritten, n.Steps, n.Away, n.WasAway = 1, false, 0, nil, false, false
+		n.Next = 1
+		n.SyncFailed = false
+		n.Unwritten = 0
+		n.Steps = nil
+		n.Away = false
+		n.WasAway = false
 	}
 }
 

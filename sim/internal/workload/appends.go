@@ -127,7 +127,9 @@ var emappendWork = &world.Workload{
 		if g.Knobs.ChunkMax == 0 && g.Knobs.ArgsMax == 0 && g.Chance(1, 20) {
 			return tooManyEvents(g)
 		}
-		s, key, id := g.Stream(), explicitKey(g).String(), g.FreshID(explicitKey(g)).String()
+		s := g.Stream()
+		key := explicitKey(g).String()
+		id := g.FreshID(explicitKey(g)).String()
 		return world.Choose(g.Rand,
 			world.Argv("EMAPPEND"), world.Argv("EMAPPEND", "no-uuid", s, "n"), world.Argv("EMAPPEND", key),
 			world.Argv("EMAPPEND", key, s),
@@ -165,7 +167,9 @@ func drawTransaction(g *world.Gen) *model.Append {
 		stream := g.Stream()
 		ev := drawEvent(g, ap.Key, stream)
 		if most == plan.TransactionMax {
-			ev.Payload, ev.Metadata, ev.Expected = nil, nil, event.Expected{}
+			ev.Payload = nil
+			ev.Metadata = nil
+			ev.Expected = event.Expected{}
 		}
 		if n := seen[stream]; n > 0 && ev.Expected.Kind == event.Exact && g.Chance(3, 4) {
 			ev.Expected.Version += event.Version(n) // it comes after the transaction's own events

@@ -142,7 +142,10 @@ var resetWork = &world.Workload{
 	Bad: func(*world.Gen) [][]byte { return world.Argv("RESET", "all") },
 	Sent: func(cn *world.Conn, req *world.Request) {
 		if !req.Bad {
-			cn.Proto, cn.Name, cn.Greeted, cn.Waits = resp3.RESP2, "", false, false
+			cn.Proto = resp3.RESP2
+			cn.Name = ""
+			cn.Greeted = false
+			cn.Waits = false
 		}
 	},
 	Check: func(_ *world.World, req *world.Request) *model.Violation {

@@ -64,7 +64,9 @@ func (p *pagedRead) Next(g *world.Gen) *world.Request {
 	}
 	r := world.RangeUpwards(p.at, event.NoVersion)
 	if p.selection.Reverse {
-		r.From, r.To, r.Reverse = 0, p.at, true
+		r.From = 0
+		r.To = p.at
+		r.Reverse = true
 		r.Words[1] = []byte("-")
 		if len(p.seen) == 0 {
 			r.Words[0] = []byte("+")

@@ -51,7 +51,9 @@ func drawPull(g *world.Gen) *world.Request {
 		if at.Streams {
 			break
 		}
-		from, p.From, p.Text = text, at, text
+		from = text
+		p.From = at
+		p.Text = text
 		if at.Partitions != nil {
 			p.Partitions = at.Partitions
 			selector = listOf(at.Partitions)
@@ -81,9 +83,14 @@ func drawStreamPull(g *world.Gen) *world.Request {
 	p := &world.Pulled{Stream: &name, Partitions: []event.PartitionID{id}, Latest: true}
 	from := g.MixCase("LATEST")
 	if text, at := ExactPosition(g); at != nil && at.Covers(id) {
-		from, p.From, p.Text, p.Latest = text, at, text, false
+		from = text
+		p.From = at
+		p.Text = text
+		p.Latest = false
 	} else if g.Chance(1, 3) {
-		from, p.Since, p.Latest = "TIME", drawSince(g), false
+		from = "TIME"
+		p.Since = drawSince(g)
+		p.Latest = false
 	}
 	req := g.NewRead("EREAD", event.Selection{Kind: event.PullEvents, Stream: name, Partition: id})
 	req.Pulled = p

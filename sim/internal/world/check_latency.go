@@ -244,7 +244,9 @@ func (m *Machine) undecidedSince(t actor.Instant) actor.Instant {
 
 // noteOldest notes the time at which another request became the oldest.
 func (cn *Conn) noteOldest() {
-	cn.oldest, cn.oldestIdle, cn.oldestTaken = cn.w.Sched.Now(), cn.idle.at(cn.w.Sched.Now()), cn.idle.taken
+	cn.oldest = cn.w.Sched.Now()
+	cn.oldestIdle = cn.idle.at(cn.w.Sched.Now())
+	cn.oldestTaken = cn.idle.taken
 	cn.oldestPieces, cn.oldestChecks = cn.idle.pieces, cn.idle.checks
 }
 

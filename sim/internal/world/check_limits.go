@@ -29,7 +29,9 @@ func requestsInFlightMax(k *plan.Knobs) int { return min(k.Inflight, k.Depth) }
 // one message when it ends. With several buckets, each of the two may also have a check or its answer.
 // A session answers itself for buckets that are not served.
 func (w *World) checkMailbox(p *sched.Process, to, from actor.ID, n int) {
-	most, who, asked := 0, "", w.machineOf(p).subscriptionsAsked
+	most := 0
+	who := ""
+	asked := w.machineOf(p).subscriptionsAsked
 	checks := func(session actor.ID) int { // for one bucket
 		return min(w.Knobs.Buckets-1, 1) * (requestsInFlightMax(w.Knobs) + asked[session])
 	}

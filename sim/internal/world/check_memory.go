@@ -16,7 +16,9 @@ import (
 // borrowed beyond the budget, and none that has ended may have anything.
 func (w *World) checkLoans(m *Machine, b *node.MemoryBudget, ev *actor.Event) {
 	w.Checked("D7 memory")
-	state, sum, beyond := b.State(), b.Sum(), b.Beyond()
+	state := b.State()
+	sum := b.Sum()
+	beyond := b.Beyond()
 	grown := state.Lent-beyond > m.lent // else other takers of the pool may have grown into what was lent before
 	m.lent = state.Lent - beyond
 	w.Peak("memory lent, % of the budget", uint64(state.Lent-beyond), uint64(state.Budget))

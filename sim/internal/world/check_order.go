@@ -126,7 +126,9 @@ func (w *World) checkMerged(sub *Subscription, got *model.Record) *model.Violati
 		if bucket == w.Model.BucketOf(got.Partition) || !s.decided() {
 			continue
 		}
-		records, n, begun := s.records(w.Model), s.wantedFrom(s.next, w.Model), uint64(0)
+		records := s.records(w.Model)
+		n := s.wantedFrom(s.next, w.Model)
+		begun := uint64(0)
 		if last := sub.last[bucket]; last != nil {
 			begun = last.Index
 		}

@@ -180,7 +180,9 @@ func (w *World) Unsettled() string {
 	if !w.operatorDone() {
 		return fmt.Sprintf("the operator waits for %v, or for a machine to join", w.commandsDue())
 	}
-	p, nodes, missed := w.Placed, 0, slices.IndexFunc(w.Machines, (*Machine).IsMissed)
+	p := w.Placed
+	nodes := 0
+	missed := slices.IndexFunc(w.Machines, (*Machine).IsMissed)
 	for _, m := range w.Members {
 		nodes++
 		if !m.Up() || p.State(m.Index) != placement.Active {

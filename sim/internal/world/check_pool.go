@@ -18,7 +18,9 @@ const cacheFixed = 2 << 10
 
 // tuneMemory is the node's Startup.TuneMemory.
 func (w *World) tuneMemory(d *shares.Division) {
-	d.Pool, d.ReadAhead, d.Queue = w.Knobs.MemoryBudget, w.Knobs.MemoryBudget, w.queueFixed()
+	d.Pool = w.Knobs.MemoryBudget
+	d.ReadAhead = w.Knobs.MemoryBudget
+	d.Queue = w.queueFixed()
 	d.Cache = cacheFixed
 }
 

@@ -204,7 +204,9 @@ func (w *World) checkClosed(f *frame) *model.Violation {
 	if v := w.checkForm(f, nil); v != nil {
 		return v
 	}
-	cursor, reason, list := uint64(f.value.Elems[2].Int), &f.value.Elems[3], &f.value.Elems[4]
+	cursor := uint64(f.value.Elems[2].Int)
+	reason := &f.value.Elems[3]
+	list := &f.value.Elems[4]
 	if sub.at != nil {
 		return w.checkClosedAt(f)
 	}
@@ -230,7 +232,9 @@ func (w *World) checkClosed(f *frame) *model.Violation {
 
 // checkClosedAt checks the end of a subscription that began at a position: it names the one that the last event had.
 func (w *World) checkClosedAt(f *frame) *model.Violation {
-	sub, reason, position := f.sub, &f.value.Elems[3], &f.value.Elems[4]
+	sub := f.sub
+	reason := &f.value.Elems[3]
+	position := &f.value.Elems[4]
 	if text := position.Text(); position.Kind != resp3.KindBulk ||
 		sub.sent > 0 && !sub.passesOver(w.Model) && text != sub.position {
 		return model.Violated("D5 closed", "%s is closed with %s, expected the position %s of the last event",

@@ -58,7 +58,10 @@ func newClient(w *World, n int) *Client {
 // AddClient adds a client of a node that makes only the requests in its queue.
 func (w *World) AddClient(node int) *Client {
 	c := newClient(w, len(w.Clients))
-	c.At, c.QueueOnly, c.ToMake, c.Resubscribe = node, true, 0, nil
+	c.At = node
+	c.QueueOnly = true
+	c.ToMake = 0
+	c.Resubscribe = nil
 	w.Clients = append(w.Clients, c)
 	return c
 }
@@ -300,7 +303,9 @@ func (c *Client) connectionLost() {
 		c.World.Violate(c.World.checkWait(c.Conn.Waiting[0]))
 	}
 	for _, req := range c.Conn.Waiting {
-		req.Return, req.ReturnAt, req.Outcome = c.World.Sched.Steps(), c.World.Sched.Now(), model.Unknown
+		req.Return = c.World.Sched.Steps()
+		req.ReturnAt = c.World.Sched.Now()
+		req.Outcome = model.Unknown
 		c.World.Counters.Add("requests lost", 1)
 		c.World.recorder.requestLost(req)
 		c.World.Violate(c.World.checkLost(req))

@@ -85,7 +85,10 @@ const window = 64 << 10
 // Send makes a request.
 func (cn *Conn) Send(req *Request) {
 	w := cn.w
-	req.Client, req.N, req.Conn, req.AfterHealing = cn.client.N, cn.client.made, cn, w.Healed
+	req.Client = cn.client.N
+	req.N = cn.client.made
+	req.Conn = cn
+	req.AfterHealing = w.Healed
 	cn.client.made++
 	if !req.AfterHealing && w.skip[plan.RequestID{Client: req.Client, N: req.N}] {
 		cn.client.skipDialogue(req)
@@ -93,13 +96,17 @@ func (cn *Conn) Send(req *Request) {
 	}
 	req.Proto = cn.Proto
 	cn.client.resolveSubscription(req)
-	req.Call, req.CallAt, req.Outcome = w.Sched.Steps(), w.Sched.Now(), model.Pending
+	req.Call = w.Sched.Steps()
+	req.CallAt = w.Sched.Now()
+	req.Outcome = model.Pending
 	if req.Append != nil || req.getsTick {
 		req.lag.most, req.lag.since = cn.Machine.Process.ClockLag()
 		req.lag.mixed = slices.ContainsFunc(w.Machines, (*Machine).isOld)
 	}
 	req.InSecondBurst = w.InSecondBurst
-	req.idleBefore, req.eventsBefore, req.takenBefore = cn.idle.at(w.Sched.Now()), cn.idle.eventsShown, cn.idle.taken
+	req.idleBefore = cn.idle.at(w.Sched.Now())
+	req.eventsBefore = cn.idle.eventsShown
+	req.takenBefore = cn.idle.taken
 	req.piecesBefore = cn.idle.pieces
 	cn.notRequestSent = cn.notRequestSent || req.Raw != nil
 	if req.Append != nil {

@@ -354,7 +354,9 @@ func unpackEvents(page *resp3.Value, withPositions bool) ([]resp3.Value, error) 
 	events := []resp3.Value{} // nil would be a null
 	for le := binary.LittleEndian; len(heads.rest) > 0; {
 		h := []byte(heads.take(size))
-		id, key, transaction := texts.text(), texts.text(), texts.text()
+		id := texts.text()
+		key := texts.text()
+		transaction := texts.text()
 		if transaction == "" {
 			transaction = id
 		}

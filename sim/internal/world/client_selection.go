@@ -110,7 +110,9 @@ func (sub *Subscription) SelectPartitions(selector string, partitions int) int {
 
 // readOptions parses FROM, WINDOW and a filter, in any order.
 func (sub *Subscription) readOptions(words [][]byte) bool {
-	from, window, atEdge := false, false, true
+	from := false
+	window := false
+	atEdge := true
 	for len(words) > 0 {
 		switch {
 		case IsOption(words[0], "OR") && sub.filter != nil:
@@ -124,7 +126,9 @@ func (sub *Subscription) readOptions(words [][]byte) bool {
 			if err != nil || n == 0 {
 				return false
 			}
-			window, sub.window, words = true, n, words[2:]
+			window = true
+			sub.window = n
+			words = words[2:]
 		case IsOption(words[0], "FROM") && len(words) > 1 && !from:
 			from, atEdge = true, string(words[1]) == "0" || IsOption(words[1], "LATEST")
 			n := sub.readFrom(words[1:])

@@ -49,7 +49,10 @@ func (cn *Conn) noteSubscription(req *Request) {
 	switch req.Workload.Name {
 	case "ESUB", "EPSUB":
 		sub := req.Sub
-		sub.Request, sub.Conn, sub.number, sub.waits = req, cn, len(c.Subs), cn.Waits
+		sub.Request = req
+		sub.Conn = cn
+		sub.number = len(c.Subs)
+		sub.waits = cn.Waits
 		sub.ackPolicy = c.Gen.ackPolicy(sub)
 		c.Subs = append(c.Subs, sub)
 		cn.Subs = append(cn.Subs, sub)

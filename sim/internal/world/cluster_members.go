@@ -237,7 +237,11 @@ func (m *Machine) takeDisk(files *vfs.Mem) {
 	salt := m.Disk.Salt
 	m.Disk = m.diskOf(files)
 	m.Disk.Salt = salt
-	m.PeerID, m.backups, m.unsynced, m.bootID, m.rebootedAt = "", backups{}, nil, m.Disk.Boot(), 0
+	m.PeerID = ""
+	m.backups = backups{}
+	m.unsynced = nil
+	m.bootID = m.Disk.Boot()
+	m.rebootedAt = 0
 	m.forgery = nil
 	clear(m.hadCorruptRange)
 	for i, b := range m.World.Model.Buckets {
@@ -256,8 +260,13 @@ func (m *Machine) BeginAnew() {
 func (m *Machine) startOn(o core.Options) {
 	m.joined = true
 	k := m.World.Knobs
-	o.Buckets, o.Partitions, o.SegmentSize = k.Buckets, k.Partitions, k.SegmentSize
-	o.Rand, o.Owner, o.Node, o.Nodes = m.Rand.Fork(21), "the simulator", m.Index, m.World.Nodes()
+	o.Buckets = k.Buckets
+	o.Partitions = k.Partitions
+	o.SegmentSize = k.SegmentSize
+	o.Rand = m.Rand.Fork(21)
+	o.Owner = "the simulator"
+	o.Node = m.Index
+	o.Nodes = m.World.Nodes()
 	m.Disk.SetCapacity(0)
 	s, err := core.Open(m.Disk, o)
 	if err == nil {

@@ -243,7 +243,9 @@ func (w *World) awaitMoves() {
 	for calm, last := 0, w.Placed; calm < calmLooks && !w.Over(); w.Pass(500 * actor.Millisecond) {
 		calm++
 		if w.Placed != last {
-			calm, last, wrong = 0, w.Placed, "the map still changes"
+			calm = 0
+			last = w.Placed
+			wrong = "the map still changes"
 		} else if now := w.Unsettled(); now != "" {
 			calm, wrong = 0, now
 		}

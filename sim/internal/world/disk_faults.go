@@ -357,7 +357,10 @@ func (m *Machine) noteFailure(op vfs.Op) {
 		f = m.failuresOf(-1) // no bucket may start before the journal is redone in all of them
 	}
 	if op.Kind == vfs.OpRead {
-		f.reads, f.priorAt, f.readAt, f.ever = true, f.readAt, m.World.Sched.Now(), true
+		f.reads = true
+		f.priorAt = f.readAt
+		f.readAt = m.World.Sched.Now()
+		f.ever = true
 		return
 	}
 	f.changes = true

@@ -45,8 +45,12 @@ func NewHandmade(t tester, traffic *Traffic) *Handmade {
 	t.Helper()
 	p := plan.New(1, traffic.Shares(), 1)
 	p.Faults = nil
-	p.Knobs.Buckets, p.Knobs.Partitions, p.Knobs.SegmentSize = 1, 1, 4096
-	p.Knobs.QueueBytes, p.Knobs.Ordered, p.Knobs.Tags = 64<<20, false, 0
+	p.Knobs.Buckets = 1
+	p.Knobs.Partitions = 1
+	p.Knobs.SegmentSize = 4096
+	p.Knobs.QueueBytes = 64 << 20
+	p.Knobs.Ordered = false
+	p.Knobs.Tags = 0
 	w := New(p, traffic, Options{})
 	w.Model.BeginLife(0)
 	h := &Handmade{t: t, World: w, Vers: map[string]event.Version{}, Wall: WallStart}

@@ -166,7 +166,10 @@ func (m *Machine) Boot() {
 	if m.Process.Alive() || w.Violation != nil || m.Off || m.GoneUntil > w.Sched.Now() {
 		return
 	}
-	m.fileOps, m.syncsOfLife, m.Stopping, m.unsynced = 0, 0, false, nil
+	m.fileOps = 0
+	m.syncsOfLife = 0
+	m.Stopping = false
+	m.unsynced = nil
 	for i, f := range m.failures {
 		// What it led to may be on its way to a client of another node.
 		m.failures[i] = ioFailures{readAt: f.readAt, ever: f.ever}
@@ -176,7 +179,9 @@ func (m *Machine) Boot() {
 	clear(m.CorruptBuckets)
 	clear(m.Lost)
 	clear(m.holed)
-	m.heardAt, m.syncing, m.syncEndsAt = 0, nil, 0
+	m.heardAt = 0
+	m.syncing = nil
+	m.syncEndsAt = 0
 	m.dropReplaced()
 	m.Disk.NoteLostBatches()
 	m.Disk.Review()
@@ -189,7 +194,9 @@ func (m *Machine) Boot() {
 	m.Process.Start()
 	w.Model.BeginLife(m.Index)
 	w.Counters.Add("boots", 1)
-	m.Booting, m.Renews, m.redoing = true, false, w.Knobs.JournalSize > 0
+	m.Booting = true
+	m.Renews = false
+	m.redoing = w.Knobs.JournalSize > 0
 	var n *node.Node
 	var err error
 	ended := m.Process.Guard(func() {
@@ -214,7 +221,9 @@ func (m *Machine) Boot() {
 		m.startRefused(err)
 		return
 	}
-	m.Node, m.Disk.Salt, m.startedAt = n, n.Store().Salt(), w.Sched.Now()
+	m.Node = n
+	m.Disk.Salt = n.Store().Salt()
+	m.startedAt = w.Sched.Now()
 	if boot := m.Disk.Boot(); boot != m.bootID {
 		m.bootID, m.rebootedAt = boot, max(1, m.startedAt)
 	}
@@ -262,13 +271,18 @@ func (m *Machine) options() node.Options {
 	o.Zone = m.zone
 	o.PlainSegments = m.PlainSegments()
 	if m.World.IsSpread() {
-		o.Joinable, o.Factor, o.RepairAfter = true, k.Copies, time.Duration(k.RepairAfter)
+		o.Joinable = true
+		o.Factor = k.Copies
+		o.RepairAfter = time.Duration(k.RepairAfter)
 		if m.World.settled != nil {
 			o.RepairAfter = 0 // the last phase has nodes down for long
 		}
 	}
 	if len(m.Files) > 0 { // visitors speak RESP3, and try no limits
-		o.Users, o.Memory, o.Session.Proto, o.Session.Limits = m.users(), 0, 3, resp3.Limits{}
+		o.Users = m.users()
+		o.Memory = 0
+		o.Session.Proto = 3
+		o.Session.Limits = resp3.Limits{}
 	}
 	return o
 }

@@ -190,7 +190,10 @@ func (m *Machine) Heal() {
 	if m.Process.Alive() && (m.SyncsHang || m.syncEndsAt > now+actor.Second) {
 		m.Kill("to end a sync that hangs")
 	}
-	m.Faulty, m.SyncsHang, m.GoneUntil, m.StalledUntil = false, false, 0, min(m.StalledUntil, now+actor.Second)
+	m.Faulty = false
+	m.SyncsHang = false
+	m.GoneUntil = 0
+	m.StalledUntil = min(m.StalledUntil, now+actor.Second)
 	m.RebootIn(m.Downtime())
 }
 

@@ -185,13 +185,19 @@ func (r *recorder) Handled(p *sched.Process, to actor.ID, ev *actor.Event, sent 
 	case actor.Start, actor.Tick, actor.Sent, actor.BarrierDone:
 		return // they say little, and a sync has a span of its own
 	case actor.Input:
-		kind, from, known = timeline.Bytes, timeline.Lane{Role: timeline.Client, N: lane.N}, true
+		kind = timeline.Bytes
+		from = timeline.Lane{Role: timeline.Client, N: lane.N}
+		known = true
 		piece, _ := ev.Body.([]byte)
 		text = fmt.Sprintf("%d bytes of requests: %.80q", len(piece), piece)
 	case actor.Closed:
-		text, from, known = "the connection is gone", timeline.Lane{Role: timeline.Client, N: lane.N}, true
+		text = "the connection is gone"
+		from = timeline.Lane{Role: timeline.Client, N: lane.N}
+		known = true
 	case actor.Stop:
-		text, from, known = "stop: finish what is in flight", r.node(p).lane(timeline.Node, 0), true
+		text = "stop: finish what is in flight"
+		from = r.node(p).lane(timeline.Node, 0)
+		known = true
 	case actor.Received:
 		from, known = r.laneOf(int(ev.Token), ev.From)
 		body, _ := ev.Body.([]byte)

@@ -182,7 +182,9 @@ func (g *Gen) appendToEachBucket(prefix string) []*Request {
 func (g *Gen) AppendSecretTo(stream string) *Request {
 	ap := g.AppendTo(stream, event.Expected{}).Append
 	ev := &ap.Events[0]
-	ev.ID, ev.GivenID, ev.Payload = g.FreshID(ap.Key), true, []byte(strconv.FormatUint(g.Uint64()|1<<63, 36))
+	ev.ID = g.FreshID(ap.Key)
+	ev.GivenID = true
+	ev.Payload = []byte(strconv.FormatUint(g.Uint64()|1<<63, 36))
 	return g.Attempt(ap)
 }
 

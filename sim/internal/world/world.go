@@ -122,7 +122,9 @@ func New(p *plan.Plan, traffic *Traffic, o Options) *World {
 	w.disableProperties(slices.Concat(o.Off, p.Off))
 	w.Model = model.New(k.NodeCount(), k.Buckets, k.Partitions)
 	w.Model.Limit = model.NewDeletionLimit(k.DeletionMemory)
-	w.Model.Checked, w.Model.Excuse, w.Model.Now = w.Checked, w.Excuse, w.Sched.Now
+	w.Model.Checked = w.Checked
+	w.Model.Excuse = w.Excuse
+	w.Model.Now = w.Sched.Now
 	w.Model.WasCorrupt = func() bool { return slices.ContainsFunc(w.Machines, (*Machine).wasCorrupt) }
 	w.Model.ClockShowed = func(millis int64, since actor.Instant) bool {
 		return slices.ContainsFunc(w.Machines, func(m *Machine) bool {

@@ -193,7 +193,9 @@ func (result *copied) report(c *toolCall, buckets []backup.Bucket, notes []strin
 			}
 			lines = append(lines, line)
 		}
-		entries, copied, kept = entries+k.Entries, copied+k.Copied, kept+k.Kept
+		entries = entries + k.Entries
+		copied = copied + k.Copied
+		kept = kept + k.Kept
 		result.Buckets = append(result.Buckets, one)
 	}
 	lines = append(lines, failed...)

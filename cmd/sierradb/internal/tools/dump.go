@@ -234,7 +234,9 @@ func (d *dumper) frame(off int64, f *segment.Frame) error {
 		if err != nil {
 			return d.corruption(&event.CorruptionError{Offset: off, Reason: err.Error()})
 		}
-		line.Commit, line.Stored, line.Tick = b.Commit, b.Stored, b.Tick
+		line.Commit = b.Commit
+		line.Stored = b.Stored
+		line.Tick = b.Tick
 		var ev event.Event
 		for b.Next(&ev) {
 			switch {

@@ -93,7 +93,9 @@ func (*toolCall) encodeRecord(w *bufio.Writer, r *index.Record) error {
 	switch {
 	case r.Entry > 0 || r.GoneFrom.ID != "":
 	case len(r.Sequences) > 0:
-		d.Term, d.Partition, d.Sequences = fmt.Sprintf("%016x", r.Term), &r.Partition, r.Sequences
+		d.Term = fmt.Sprintf("%016x", r.Term)
+		d.Partition = &r.Partition
+		d.Sequences = r.Sequences
 	case r.ID != uuid.Nil:
 		d.Event, d.Partition = r.ID.String(), &r.Partition
 	default:

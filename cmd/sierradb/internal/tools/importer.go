@@ -181,7 +181,9 @@ func (im *importer) learnLengths(ctx context.Context, groups []*lineGroup) error
 	}
 	var older []client.StreamID
 	for i, r := range im.db.Pipeline(ctx, commands...) {
-		last, found, err := uint64(r.Value.Int), !r.Value.IsNull(), r.Err
+		last := uint64(r.Value.Int)
+		found := !r.Value.IsNull()
+		err := r.Err
 		if err != nil {
 			if last, found, err = im.db.KeyedStreamVersion(ctx, ids[i].ID, ids[i].PartitionKey); err != nil {
 				return fmt.Errorf("the version of stream %q: %w", ids[i].ID, err)

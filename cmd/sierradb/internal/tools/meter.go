@@ -44,7 +44,9 @@ func newMeter(w io.Writer, name string) *meter {
 func (m *meter) expect(total int64) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	m.done, m.total, m.began = 0, total, m.now()
+	m.done = 0
+	m.total = total
+	m.began = m.now()
 	m.shownAt = m.began
 }
 

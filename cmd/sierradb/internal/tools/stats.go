@@ -85,7 +85,9 @@ func (c *statsCall) run() (int, error) {
 		if err != nil {
 			return 0, storeError(c.dir, err)
 		}
-		has, lengths, longest = append(has, of.holding), of.lengths, keepLongest(append(longest, of.longest...))
+		has = append(has, of.holding)
+		lengths = of.lengths
+		longest = keepLongest(append(longest, of.longest...))
 		r.Events += of.events
 		if len(of.corruption) > 0 || of.holding == inspect.ReplicaLost {
 			code = cmdline.ExitCorruption

@@ -196,7 +196,9 @@ func (c *verifyCall) run() (int, error) {
 				result.Lost = append(result.Lost, jsonLost(l))
 			}
 		}
-		events, tombstones, bytes = events+r.Events, tombstones+r.Tombstones, bytes+r.Bytes
+		events = events + r.Events
+		tombstones = tombstones + r.Tombstones
+		bytes = bytes + r.Bytes
 		result.Buckets = append(result.Buckets, verifiedBucket{
 			r.Bucket, r.Holding.String(), r.Segments, r.Entries, r.Events, r.Bytes, r.Tombstones, r.TicksBack, r.FirstTickBack,
 		})

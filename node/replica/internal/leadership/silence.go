@@ -42,7 +42,9 @@ func (p *Policy) TimeoutTicks() int { return p.silence.setting << p.silence.doub
 
 // TickSilence handles a timer tick in any role. It gives up a leader that has been silent for too long.
 func (p *Policy) TickSilence() Decision {
-	s, st, now := &p.silence, p.facts.Status(), p.facts.Ticks()
+	s := &p.silence
+	st := p.facts.Status()
+	now := p.facts.Ticks()
 	s.ticks++
 	if s.doublings > 0 && now >= s.halveAt {
 		s.doublings--

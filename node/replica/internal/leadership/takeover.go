@@ -171,7 +171,9 @@ func (p *Policy) NoteEnd(voter uint64, end LogEnd) {
 
 // NotePreVote notes that a member has asked for a pre-vote. While there is a leader, that is a complaint.
 func (p *Policy) NotePreVote(member uint64) {
-	t, st, now := &p.takeover, p.facts.Status(), p.facts.Ticks()
+	t := &p.takeover
+	st := p.facts.Status()
+	now := p.facts.Ticks()
 	if !st.followsLeader() || member == st.Leader || !st.votes(member) {
 		return
 	}
@@ -206,7 +208,9 @@ func (p *Policy) NotePassedAnswered() { p.takeover.passed = span{} }
 
 // considerTakeover decides in each tick whether a follower asks, complains or takes over.
 func (p *Policy) considerTakeover(waiting Requests) (d Decision) {
-	t, st, now := &p.takeover, p.facts.Status(), p.facts.Ticks()
+	t := &p.takeover
+	st := p.facts.Status()
+	now := p.facts.Ticks()
 	waited := t.measure(now, st.LastIndex, waiting)
 	if waited < doubtTicks && !p.hearsComplaint() {
 		t.contacts = nil
