@@ -488,3 +488,21 @@ func TestEnded_FindsBug(t *testing.T) {
 		t.Error("nothing shows it")
 	}
 }
+
+func TestKeep_AllocatesOnceForABusyJournal(t *testing.T) {
+	const size = 1 << 20
+	j := New(nil, testSeed, testID, size, actor.NoHooks{}, nil)
+	var want []byte
+	for i := range size / 512 {
+		writes := bytes.Repeat([]byte{byte(i)}, 512)
+		j.keep(writes)
+		want = append(want, writes...)
+		isSmall := cap(j.writes) <= 2*shareMax
+		if !isSmall && (len(want) <= shareMax || cap(j.writes) != size) {
+			t.Fatalf("%d bytes of writes take %d bytes of memory", len(want), cap(j.writes))
+		}
+	}
+	if !bytes.Equal(j.writes, want) {
+		t.Error("the journal has other writes than it was given")
+	}
+}
