@@ -182,14 +182,14 @@ func New(host Host, fs vfs.FS, o Options, startup Startup) (*Node, error) {
 		h.ResumeClock(lastTick(store))
 	}
 	n.routing = n.routerOptions(startup.Version)
-	n.addActors(gateways)
+	n.addActors(gateways, startup.Hooks)
 	startup.Phase("start the replicas", "")
 	return n, nil
 }
 
 // addActors starts all actors but the sessions. Each actor is added before the actors that send it an event when they
 // start.
-func (n *Node) addActors(gateways []*gateway.Gateway) {
+func (n *Node) addActors(gateways []*gateway.Gateway, hooks actor.Hooks) {
 	host, o := n.host, &n.o
 	n.store.DeletionMemory().SetLimit(o.MemoryDeletions)
 	n.store.Backlog().SetRate(o.SweepRate)
@@ -221,6 +221,7 @@ func (n *Node) addActors(gateways []*gateway.Gateway) {
 		host.Add(event.MemoryBudget, newMemoryBudget(n))
 	}
 	host.Add(upkeep.CompactionPacerID, &upkeep.Pacer{Rate: o.SweepRate})
+	host.Add(upkeep.RewritePacerID, upkeep.NewRewritePacer(hooks))
 	host.Add(upkeep.TransferPacerID, &upkeep.Pacer{Rate: o.TransferRate, Most: upkeep.TransfersMax})
 	host.Add(upkeep.ScrubPacerID, &upkeep.Pacer{Rate: upkeep.ScrubRate, Most: 1})
 	host.Add(router.CheckerID, router.NewChecker(o.Buckets, idle.NewPoll(n.table, uint32(n.store.Node()))))

@@ -35,6 +35,11 @@ func (b *Bucket) nextReindex(wall, patience int64) deletion.Work {
 	return &reindex{j}
 }
 
+var _ deletion.Rewrite = (*reindex)(nil)
+
+// RewritesFile implements [deletion.Rewrite].
+func (*reindex) RewritesFile() {}
+
 // Step implements [deletion.Work].
 func (w *reindex) Step(n int64) (bool, error) { return w.job.Step(1 + int(n/index.RecordBytes)) }
 

@@ -37,7 +37,7 @@ var profiles = []Profile{
 		Name: "retention", Meaning: "policies trim many streams with little memory, beside packing and crashes",
 		Shares: Shares{Single: 5, Cluster: 2},
 		Knobs: "SweepAfter=200ms KeepEvery=1s DeletionMemory=40|200 PlainSegments=0|1 Streams=30 Skew=0|1 Tags=5|20 " +
-			"PayloadMax=40|200 Depth=4|16 Workers=0 Sites=bucket/early-seal,replica/commit-unsaved",
+			"PayloadMax=40|200 Depth=4|16 Workers=0 Sites=bucket/early-seal,replica/commit-unsaved,compaction/one-rewrite",
 		Weights: "EKEEP=120 EAPPEND=120 EMAPPEND=60",
 		Faults:  []string{"power-loss", "process-death", "in-sweep"},
 		Within:  4 * actor.Second,

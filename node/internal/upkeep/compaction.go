@@ -12,6 +12,9 @@ import (
 // node's [Pacer] gives.
 
 const (
+	// rewritesMax is how many buckets of a node rewrite a segment or an index file at a time. Each rewrite takes memory,
+	// space for its copy and a thread, and one deletion can cause a rewrite in each of hundreds of buckets.
+	rewritesMax = 4
 	// compactionBytes are copied in one step, which takes some milliseconds.
 	compactionBytes = 256 << 10
 	compactionToken = 1 // of the worker's timer for that
@@ -119,9 +122,47 @@ func (p *Planner) StartUnpacking(env *actor.Env) {
 // IsCompactionOverdue says whether deleted content had stayed too long when the planner last looked for work.
 func (p *Planner) IsCompactionOverdue() bool { return p.compactionOverdue }
 
+// NewRewritePacer returns the actor for [RewritePacerID].
+func NewRewritePacer(hooks actor.Hooks) *Pacer {
+	if hooks.BuggifyFor("compaction/one-rewrite", 1) {
+		return &Pacer{Most: 1}
+	}
+	return &Pacer{Most: rewritesMax}
+}
+
+// A rewriteNumber tells the pacer's answer for the present rewrite from a late one for a discarded rewrite.
+type rewriteNumber uint64
+
+// beginWork does the first step of some work, or queues the work if it is a rewrite.
+func (w *Worker) beginWork(env *actor.Env, work deletion.Work) {
+	w.endWork(env)
+	w.work = work
+	_, w.isQueued = work.(deletion.Rewrite)
+	if w.isQueued {
+		w.rewrites++
+		env.Tell(RewritePacerID, actor.Event{Kind: turnRequest, Body: w.rewrites})
+	}
+	w.workOn(env)
+}
+
+func (w *Worker) beginRewrite(env *actor.Env, number rewriteNumber) {
+	if w.isQueued && number == w.rewrites {
+		w.isQueued = false
+		w.workOn(env)
+	}
+}
+
+// endWork drops the work, if there is any, so that the rewrite of another bucket can begin.
+func (w *Worker) endWork(env *actor.Env) {
+	if _, isRewrite := w.work.(deletion.Rewrite); isRewrite {
+		env.Tell(RewritePacerID, actor.Event{Kind: turnsEnded})
+	}
+	w.work = nil
+}
+
 // workOn does a step of the work.
 func (w *Worker) workOn(env *actor.Env) {
-	if w.work == nil {
+	if w.work == nil || w.isQueued {
 		return
 	}
 	n := int64(compactionBytes)
@@ -130,7 +171,7 @@ func (w *Worker) workOn(env *actor.Env) {
 	}
 	if done, err := w.work.Step(n); done || err != nil {
 		env.Tell(replicaID(w.Bucket), actor.Event{Kind: WorkReply, Body: w.work, Err: err})
-		w.work = nil
+		w.endWork(env)
 		return
 	}
 	if !w.awaitsTurn {

@@ -11,6 +11,8 @@ var (
 	CompactionPacerID = actor.ID{Role: actor.Pacer}
 	TransferPacerID   = actor.ID{Role: actor.Pacer, N: 1}
 	ScrubPacerID      = actor.ID{Role: actor.Pacer, N: 2}
+	// RewritePacerID limits only how many buckets rewrite a file at a time. Their steps take the turns of compactions.
+	RewritePacerID = actor.ID{Role: actor.Pacer, N: 3}
 )
 
 const (

@@ -19,6 +19,8 @@ type Worker struct {
 	scrubs     uint64        // files that were begun
 	work       deletion.Work // see compaction.go
 	awaitsTurn bool          // for the next step of that
+	rewrites   rewriteNumber // of the last rewrite that was requested
+	isQueued   bool          // the work is a rewrite that may not begin yet
 	transfer   Transfer      // see transfer.go
 	transfers  uint64        // that were begun
 	slowSteps  int           // of the transfer, in the simulator
@@ -64,8 +66,7 @@ func (w *Worker) Step(env *actor.Env, ev *actor.Event) {
 		}
 	case workRequest:
 		if !w.stopped {
-			w.work = ev.Body.(deletion.Work)
-			w.workOn(env)
+			w.beginWork(env, ev.Body.(deletion.Work))
 		}
 	case TransferRequest:
 		if t, ok := ev.Body.(Transfer); !ok {
@@ -76,12 +77,16 @@ func (w *Worker) Step(env *actor.Env, ev *actor.Event) {
 	case TransferProgress:
 		w.progressTold = false
 	case turnReply:
-		w.awaitTurn(env, actor.Instant(ev.Token), ev.Body.(uint64))
+		if number, ok := ev.Body.(rewriteNumber); ok {
+			w.beginRewrite(env, number)
+		} else {
+			w.awaitTurn(env, actor.Instant(ev.Token), ev.Body.(uint64))
+		}
 	case Resume:
 		w.awake = false
 	case actor.Stop: // the next start does what is left
 		w.jobs = nil
-		w.work = nil
+		w.endWork(env)
 		w.stopped = true
 		w.endScrub(env)
 		w.endTransfer(env, ErrCanceled)
@@ -89,7 +94,8 @@ func (w *Worker) Step(env *actor.Env, ev *actor.Event) {
 		for _, j := range w.jobs {
 			j.Abandon()
 		}
-		w.jobs, w.work = nil, nil // the bucket abandons that when it is closed
+		w.jobs = nil
+		w.endWork(env) // the bucket abandons the work when it is closed
 		w.endScrub(env)
 		env.Tell(ScrubPacerID, actor.Event{Kind: rateWanted}) // the bucket has nothing to scrub any more
 		env.Tell(ev.From, actor.Event{Kind: Discarded, Err: ev.Body.(func() error)()})
