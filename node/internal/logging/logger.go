@@ -244,7 +244,8 @@ func (j *EventLogger) leaderless(f *event.Leaderless) {
 		j.log.Info("all buckets have a leader again")
 		return
 	}
-	j.log.Error("buckets have no leader: they take no requests", "buckets", f.Buckets, "reason", f.Reason)
+	reason := cmp.Or(f.Reason, "an election has not ended")
+	j.log.Error("buckets have no leader: they take no requests", "buckets", f.Buckets, "reason", reason)
 }
 
 // At most loginsMax refused logins are logged in loginsEvery, since anybody can cause them.

@@ -113,3 +113,11 @@ func TestEventLogger_CountsTrimmedEvents(t *testing.T) {
 		t.Errorf("%d events are counted", meter.events)
 	}
 }
+
+func TestEventLogger_GivesAReasonForNoLeader(t *testing.T) {
+	var out strings.Builder
+	New(slog.New(slog.NewTextHandler(&out, nil)), nil, 0).Observe(&event.Leaderless{Buckets: 2})
+	if !strings.Contains(out.String(), `reason="an election has not ended"`) {
+		t.Errorf("the log has %q", &out)
+	}
+}
