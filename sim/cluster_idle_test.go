@@ -112,7 +112,7 @@ func TestCluster_Idle(t *testing.T) {
 	heavy.Skip(t)
 	for _, scene := range idleScenes {
 		t.Run(scene.name, func(t *testing.T) {
-			for seed := range uint64(2) {
+			for seed := range uint64(6) {
 				if v := playIdleScene(t, seed, setting{nodes: scene.nodes}, scene.play); v != nil {
 					t.Errorf("seed %d: %v", seed, v)
 				}
@@ -157,6 +157,7 @@ func TestCluster_IdleWithArchive(t *testing.T) {
 // playIdleScene skips a seed whose nodes run older programs, which never sleep.
 func playIdleScene(t *testing.T, seed uint64, setting setting, play func(*stage)) *model.Violation {
 	setting.noCopies = true
+	setting.noScrub = true
 	for ; ; seed += 2 {
 		isOld := false
 		v := playScene(t, seed, setting, func(s *stage) {

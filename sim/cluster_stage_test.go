@@ -23,6 +23,7 @@ type setting struct {
 	nodes, founders, replicas int
 	timeout                   actor.Instant // of appends; 0: 10 s
 	noCopies                  bool          // no message arrives twice
+	noScrub                   bool          // a repeated scrub would wake the replicas
 	archiveInterval           actor.Instant // 0: no archive
 }
 
@@ -38,7 +39,9 @@ func newStage(t *testing.T, seed uint64, s setting) *stage {
 	if s.archiveInterval > 0 {
 		p.AddArchive(true)
 		p.Knobs.ArchiveInterval = s.archiveInterval
-		p.Knobs.ScrubEvery = 3600 * actor.Second // a scrub would wake the replicas
+	}
+	if s.noScrub {
+		p.Knobs.ScrubEvery = 3600 * actor.Second
 	}
 	p.Mode, p.Faults, p.Script = "swarm", nil, []plan.Request{}
 	k := &p.Knobs

@@ -19,6 +19,11 @@ const (
 // quietTicks is how long a replica has had no work before it becomes idle.
 const quietTicks = timing.RoundTripTicks
 
+// wokenTicks is how long a replica stays awake after its node has woken it. Its partners wake when it is no longer
+// named, and it learns that only after a round trip and their silentTicks. If it slept again by then, distant replicas
+// would wake each other for ever.
+const wokenTicks = timing.RoundTripTicks + silentTicks + 2
+
 // Replica is what a [Sleeper] needs of its replica.
 type Replica interface {
 	// IsSettled says whether the replica is healthy, and has nothing to do before some time.
@@ -44,6 +49,7 @@ type Sleeper struct {
 	row      Row // as the table has it
 	state    State
 	quiet    int  // ticks since the replica has had work
+	awakeFor int  // what is left of wokenTicks
 	isInTurn bool // the table shows a turn that has not ended
 
 	// These are ticks of the node's Heartbeats.
@@ -130,6 +136,7 @@ func (s *Sleeper) TakeNudge(env *actor.Env, why uint64) {
 	switch wasAsleep := s.state == Asleep; {
 	case why == toWake && s.state != Awake:
 		s.Wake(env)
+		s.awakeFor = wokenTicks
 		if wasAsleep {
 			s.replica.SendHeartbeats() // its timer has missed this tick
 		}
@@ -153,8 +160,9 @@ func (s *Sleeper) BeginTick() (isHeard bool) {
 // FallsAsleep ends that tick, and reports whether the replica does without its timer from now on.
 func (s *Sleeper) FallsAsleep(env *actor.Env, isHeard bool) bool {
 	s.quiet++
+	s.awakeFor = max(s.awakeFor-1, 0)
 	switch {
-	case s.row.Term == 0:
+	case s.row.Term == 0 || s.awakeFor > 0:
 		return false
 	case s.quiet < quietTicks && (s.quiet < silentTicks || !env.Hooks.Buggify("idle/sleep-soon")):
 		return false
