@@ -348,3 +348,14 @@ func brokenConnections(t *testing.T, start way) {
 		t.Errorf("only %d of 7,000 messages arrived", arrived)
 	}
 }
+
+// The address and a message come after the sender has found no address, and before it begins to wait for one.
+func TestSender_KeepsMessagesForAnAddressThatHasJustCome(t *testing.T) {
+	s := newSender(startNode(t, 0, nil).remote(1), control)
+	s.dialNow()
+	s.enqueue(frame{kind: kindMessage})
+	s.awaitAddress()
+	if !s.open || s.count != 1 {
+		t.Errorf("the sender has %d messages, and takes more: %t; want 1 and true", s.count, s.open)
+	}
+}
