@@ -69,7 +69,7 @@ func TestUpgrade(t *testing.T) {
 	change := l.changer(t, c)
 	change("node 0 is restarted", 0, old)
 	change("node 0 gets the new program", 0, nil)
-	wantTool(t, 0, "an upgrade is in progress", "status", "--address", c.nodes[0].addr)
+	awaitStatusText(t, c.nodes[0], "an upgrade is in progress")
 	c.nodes[0].wantRefusal(t, "FACTOR 5", "runs an older program, with which each node has all buckets: upgrade it first")
 	change("node 0 is taken back", 0, old)
 	change("node 0 gets the new program again", 0, nil)
@@ -194,7 +194,7 @@ func TestUpgrade_Format5Release(t *testing.T) {
 	for _, n := range c.nodes {
 		n.wantError(t, keep, "UNAVAILABLE", "needs format 6", "ECLUSTER UPGRADE")
 	}
-	wantTool(t, 0, "ECLUSTER UPGRADE moves it to format 7", "status", "--address", c.nodes[0].addr)
+	awaitStatusText(t, c.nodes[0], "ECLUSTER UPGRADE moves it to format 7")
 	change("node 2 is taken back though all were new", 2, last)
 	change("node 2 gets the new program again", 2, nil)
 
@@ -454,4 +454,14 @@ func (l *appends) check(t *testing.T, s *server) {
 			t.Errorf("stream %d has %d events at %s, want %d", i, n, s.addr, count)
 		}
 	}
+}
+
+// awaitStatusText waits until status exits with 0 and prints a text. After a restart, a single call may meet a
+// hand-over, during which a bucket has no leader.
+func awaitStatusText(t *testing.T, s *server, text string) {
+	t.Helper()
+	eventually(t, "status succeeds and says: "+text, func() bool {
+		code, stdout, _ := runTool(t, "status", "--address", s.addr)
+		return code == 0 && strings.Contains(stdout, text)
+	})
 }
