@@ -40,10 +40,11 @@ const (
 
 func (c Cause) of(node uint32) string { return fmt.Sprintf(string(c), node) }
 
-// The reasons for a leader that had no predecessor.
+// The reasons for a leader that follows no other leader.
 const (
-	reasonFounded = "first start"
-	reasonStarted = "no leader since this node started"
+	reasonFounded   = "first start"
+	reasonStarted   = "no leader since this node started"
+	reasonReelected = "another node began an election"
 )
 
 // Why a leader hands over. The number travels with the offer, and a node ignores a number that it does not know.
@@ -126,6 +127,8 @@ func (h *history) noteNew(now actor.Instant, st *Status, leader uint64, formerNo
 	switch {
 	case leader != st.Self || h.nextReason != "":
 		h.reason = h.nextReason
+	case h.leader == leader:
+		h.reason = reasonReelected
 	case h.leader != 0: // other replicas asked for votes first, since that leader was silent
 		h.reason = causeSilent.of(formerNode)
 	case h.isNew:
