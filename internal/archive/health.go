@@ -209,8 +209,8 @@ func (w *PointWriter) failure(now actor.Instant) string {
 	for b := range w.buckets {
 		switch h := &w.buckets[b]; {
 		case now-h.at > w.o.Interval+SilenceMax:
-			return fmt.Sprintf("bucket %d has no leader that ships it: all nodes need backup.to, and the bucket needs "+
-				"a quorum", b)
+			return fmt.Sprintf("bucket %d has no leader that ships it: the bucket has no quorum, or its leader is "+
+				"overloaded or has no backup.to", b)
 		case h.Err != "":
 			return ofBucket(b, h.Err)
 		}

@@ -223,7 +223,8 @@ func (a *Archiver) failure(now actor.Instant) string {
 	case !a.hasFormat():
 		return "backup.to needs format 6: upgrade all nodes, and then send ECLUSTER UPGRADE"
 	case !a.hearsWriter(now):
-		return "bucket 0 has no leader that writes points: all nodes need backup.to, and the bucket needs a quorum"
+		return "bucket 0 has no leader that writes points: the bucket has no quorum, or its leader is overloaded or " +
+			"has no backup.to"
 	case a.ask.IsFailing():
 		return a.ask.State.Err
 	}
