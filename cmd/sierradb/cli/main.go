@@ -12,6 +12,7 @@
 package cli
 
 import (
+	"context"
 	"fmt"
 	"io"
 	"log/slog"
@@ -20,6 +21,7 @@ import (
 	"strings"
 
 	"sierradb/cmd/sierradb/internal/cmdline"
+	"sierradb/cmd/sierradb/internal/hugepages"
 	"sierradb/cmd/sierradb/internal/tools"
 	"sierradb/commands"
 )
@@ -115,6 +117,9 @@ func run(o Options, args, env []string, stdout, stderr io.Writer) int {
 	log := newLogger(c, out)
 	slog.SetDefault(log) // packages that know of no logger use the standard one
 	outliveHangups(log)
+	ctx, cancel := context.WithCancel(context.Background())
+	defer cancel()
+	go hugepages.Maintain(ctx)
 	if in.temporary {
 		leaveProcessGroup(os.Stdin)
 		return serveTemporary(c, log, realDependencies(), os.Stdin, stdout)
