@@ -2,9 +2,11 @@ package hugepages
 
 import (
 	"context"
+	"encoding/binary"
 	"io/fs"
 	"os"
 	"runtime/metrics"
+	"slices"
 	"strings"
 	"time"
 	"unsafe"
@@ -14,6 +16,11 @@ import (
 
 const (
 	settingsDir = "/sys/kernel/mm/transparent_hugepage"
+	// pagemapFile has an entry for each small page. mincore would be simpler, but systemd's usual filter forbids it.
+	pagemapFile = "/proc/self/pagemap"
+	entrySize   = 8
+	// ownPage are the bits of an entry whose page is present, and is not the shared page of zeros.
+	ownPage = 1<<63 | 1<<56
 
 	smallPage = 4 << 10
 	hugePage  = 2 << 20
@@ -41,7 +48,12 @@ func Maintain(ctx context.Context) {
 	if !isOnRequest(os.DirFS(settingsDir)) {
 		return
 	}
-	h := heap{start: heapStart}
+	pagemap, err := os.Open(pagemapFile)
+	if err != nil {
+		return
+	}
+	defer pagemap.Close()
+	h := heap{pagemap: pagemap, start: heapStart}
 	pause := pauseMin
 	var allocatedBefore uint64
 	for {
@@ -50,11 +62,12 @@ func Maintain(ctx context.Context) {
 			return
 		case <-time.After(pause):
 		}
-		allocated := allocatedBytes()
+		allocated := readMetric("/gc/heap/allocs:bytes")
 		if allocated-allocatedBefore < busyBytes {
 			continue
 		}
 		allocatedBefore = allocated
+		h.size = heapSize()
 		began := time.Now()
 		if err := h.step(collapse); err == unix.EINVAL { // Linux is older than 6.1, or huge pages are turned off
 			return
@@ -74,29 +87,35 @@ func isOnRequest(settings fs.FS) bool {
 // heapStart is the address of the heap's first arena, from which the runtime has allocated os.Stdin.
 var heapStart = uintptr(unsafe.Pointer(os.Stdin)) &^ (arenaSize - 1)
 
-func allocatedBytes() uint64 {
-	sample := []metrics.Sample{{Name: "/gc/heap/allocs:bytes"}}
+// heapSize returns how far behind heapStart the heap ends at the latest. The runtime skips a random part of its first
+// arena.
+func heapSize() uintptr { return arenaSize + uintptr(readMetric("/memory/classes/total:bytes")) }
+
+func readMetric(name string) uint64 {
+	sample := []metrics.Sample{{Name: name}}
 	metrics.Read(sample)
 	return sample[0].Value.Uint64()
 }
 
-// heap is the memory from start up to the first address that is not mapped.
+// heap is a range of addresses, which need not all be mapped.
 type heap struct {
-	start  uintptr
-	offset uintptr // at which the next step begins
-	added  int     // bytes that the steps have brought into memory
+	pagemap     *os.File
+	start, size uintptr
+	offset      uintptr // at which the next step begins
+	added       int     // bytes that the steps have brought into memory
 }
 
-// step collapses those of the next huge pages that are nearly all in memory already. It ends with the first error, and
-// at the end of the heap.
+// step collapses those of the next huge pages that are nearly all in memory already. It ends with the first error.
 func (h *heap) step(collapse func(page uintptr) error) error {
-	for range stepPages {
+	for range min(stepPages, h.size/hugePage) {
+		if h.offset >= h.size {
+			h.offset = 0
+		}
 		page := h.start + h.offset
 		h.offset += hugePage
-		absent, isMapped := absentBytes(page)
-		if !isMapped {
-			h.offset = 0
-			return nil
+		absent, err := h.absentBytes(page)
+		if err != nil {
+			return err
 		}
 		if absent > min(absentMax, addedMax-h.added) {
 			continue
@@ -117,15 +136,15 @@ func collapse(page uintptr) error {
 }
 
 // absentBytes returns how much of the range of a huge page is not in memory.
-func absentBytes(page uintptr) (absent int, isMapped bool) {
-	var states [hugePage / smallPage]byte
-	if _, _, errno := unix.Syscall(unix.SYS_MINCORE, page, hugePage, uintptr(unsafe.Pointer(&states))); errno != 0 {
-		return 0, false
+func (h *heap) absentBytes(page uintptr) (absent int, err error) {
+	var entries [hugePage / smallPage * entrySize]byte
+	if _, err := h.pagemap.ReadAt(entries[:], int64(page/smallPage*entrySize)); err != nil {
+		return 0, err
 	}
-	for _, state := range states {
-		if state&1 == 0 {
+	for entry := range slices.Chunk(entries[:], entrySize) {
+		if binary.NativeEndian.Uint64(entry)&ownPage != ownPage {
 			absent += smallPage
 		}
 	}
-	return absent, true
+	return absent, nil
 }

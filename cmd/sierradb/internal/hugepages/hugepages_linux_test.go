@@ -11,12 +11,15 @@ import (
 )
 
 // mapPages maps memory for one huge page for each number, and touches all of that page except so many bytes.
-func mapPages(t *testing.T, absent ...int) []byte {
+func mapPages(t *testing.T, absent ...int) heap {
 	t.Helper()
-	if os.Getpagesize() != smallPage {
-		t.Skip("the server asks for no huge pages with this page size")
+	pagemap, err := os.Open(pagemapFile)
+	if err != nil || os.Getpagesize() != smallPage {
+		t.Skip("the server asks for no huge pages on this system")
 	}
-	memory, err := unix.Mmap(-1, 0, (stepPages+1)*hugePage, unix.PROT_READ|unix.PROT_WRITE, unix.MAP_PRIVATE|unix.MAP_ANON)
+	t.Cleanup(func() { pagemap.Close() })
+	memory, err := unix.Mmap(-1, 0, (len(absent)+1)*hugePage, unix.PROT_READ|unix.PROT_WRITE,
+		unix.MAP_PRIVATE|unix.MAP_ANON)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -28,7 +31,7 @@ func mapPages(t *testing.T, absent ...int) []byte {
 			aligned[page*hugePage+at] = 1
 		}
 	}
-	return aligned
+	return heap{pagemap: pagemap, start: addressOf(aligned), size: uintptr(len(absent) * hugePage)}
 }
 
 func addressOf(memory []byte) uintptr { return uintptr(unsafe.Pointer(&memory[0])) }
@@ -47,7 +50,7 @@ func collapsedByStep(t *testing.T, h *heap, result error) (pages []int) {
 }
 
 func TestStep_LeavesSparsePagesAlone(t *testing.T) {
-	h := heap{start: addressOf(mapPages(t, 0, hugePage, absentMax+smallPage, absentMax))}
+	h := mapPages(t, 0, hugePage, absentMax+smallPage, absentMax)
 	if got := collapsedByStep(t, &h, nil); !slices.Equal(got, []int{0, 3}) {
 		t.Fatalf("collapsed pages %v, want 0 and 3", got)
 	}
@@ -56,7 +59,7 @@ func TestStep_LeavesSparsePagesAlone(t *testing.T) {
 func TestStep_AddsLimitedMemory(t *testing.T) {
 	const allowed = addedMax / absentMax
 	absent := append(slices.Repeat([]int{absentMax}, allowed), smallPage, 0)
-	h := heap{start: addressOf(mapPages(t, absent...))}
+	h := mapPages(t, absent...)
 	if got := collapsedByStep(t, &h, nil); len(got) != allowed+1 || slices.Contains(got, allowed) {
 		t.Fatalf("collapsed pages %v, want all but page %d", got, allowed)
 	}
@@ -64,7 +67,7 @@ func TestStep_AddsLimitedMemory(t *testing.T) {
 
 // A failed collapse has made the kernel search for memory in vain, so the next try has to wait.
 func TestStep_EndsWithAnErrorAndGoesOnBehindIt(t *testing.T) {
-	h := heap{start: addressOf(mapPages(t, smallPage, 0))}
+	h := mapPages(t, smallPage, 0)
 	for want := range 2 {
 		if got := collapsedByStep(t, &h, unix.ENOMEM); !slices.Equal(got, []int{want}) || h.added != 0 {
 			t.Fatalf("tried pages %v and counted %d bytes, want page %d and no bytes", got, h.added, want)
@@ -73,13 +76,10 @@ func TestStep_EndsWithAnErrorAndGoesOnBehindIt(t *testing.T) {
 }
 
 func TestStep_BeginsAgainAtTheEndOfTheHeap(t *testing.T) {
-	h := heap{start: addressOf(mapPages(t, 0))}
-	h.offset = -h.start // nothing is mapped at address 0
-	if got := collapsedByStep(t, &h, nil); len(got) > 0 {
-		t.Fatalf("collapsed pages %v behind the heap", got)
-	}
-	if got := collapsedByStep(t, &h, nil); !slices.Equal(got, []int{0}) {
-		t.Fatalf("collapsed pages %v, want page 0", got)
+	h := mapPages(t, 0, 0)
+	h.offset = hugePage
+	if got := collapsedByStep(t, &h, nil); !slices.Equal(got, []int{1, 0}) {
+		t.Fatalf("collapsed pages %v, want 1 and 0", got)
 	}
 }
 
@@ -88,11 +88,8 @@ var allocation []byte
 // The Go runtime does not promise the layout of its heap, so this test notices when a release changes it.
 func TestHeapStart_LeadsToLaterArenas(t *testing.T) {
 	allocation = make([]byte, 2*arenaSize)
-	last := addressOf(allocation[len(allocation)-1:]) &^ (hugePage - 1)
-	for page := heapStart; page != last; page += hugePage {
-		if _, isMapped := absentBytes(page); !isMapped {
-			t.Fatalf("the heap from %#x ends at %#x, but has an allocation at %#x", heapStart, page, last)
-		}
+	if last := addressOf(allocation[len(allocation)-1:]); last-heapStart >= heapSize() {
+		t.Fatalf("the heap has %#x bytes from %#x on, but an allocation ends at %#x", heapSize(), heapStart, last)
 	}
 }
 
