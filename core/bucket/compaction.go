@@ -89,8 +89,9 @@ func (b *Bucket) NeedsSeal(wall, patience int64) bool {
 // All applied entries must be durable, since no file may name a record that a crash can still take away. Raft ensures
 // that: it hands out for applying only what the replica has synced.
 func (b *Bucket) NextWork(wall, patience int64) deletion.Work {
+	b.deletions.heldBack = false
 	w := b.nextWork(wall, patience)
-	if w == nil && b.mayWork() {
+	if w == nil && b.mayWork() && !b.deletions.heldBack {
 		w = b.nextReopening()
 		b.deletions.work = w
 	}
@@ -145,9 +146,15 @@ func (b *Bucket) nextWork(wall, patience int64) deletion.Work {
 			d.turn = n
 			return d.work
 		}
+		if d.heldBack { // the index keeps its turn
+			return nil
+		}
 		i = b.findCompaction(0, turn, wall, patience)
 	}
 	if i >= 0 {
+		if !b.mayRewrite() {
+			return nil
+		}
 		d.turn = i
 		if b.mayCompact() {
 			d.work = b.newRewrite(b.segs[i])
@@ -161,6 +168,17 @@ func (b *Bucket) nextWork(wall, patience int64) deletion.Work {
 	}
 	d.tables.hasFailed = false
 	return nil
+}
+
+// LimitRewrites makes NextWork call mayBegin when it has found a segment or an index file to rewrite. If the answer is
+// false, that work stays due, and other work can be done meanwhile.
+func (b *Bucket) LimitRewrites(mayBegin func() bool) { b.deletions.mayBegin = mayBegin }
+
+// mayRewrite lets a rewrite that needs the reserve pass, because only one bucket at a time can claim that.
+func (b *Bucket) mayRewrite() bool {
+	d := &b.deletions
+	d.heldBack = d.mayBegin != nil && !b.needsReserve() && !d.mayBegin()
+	return !d.heldBack
 }
 
 // nextSnapshotWork returns the next work on the file DeletionsName and its tables, or nil.

@@ -35,6 +35,8 @@ type deletions struct {
 	failed   error                          // why the last work for deletions has failed, until some succeeds
 	turn     int                            // the segment that was looked at last
 	work     deletion.Work                  // that is under way
+	mayBegin func() bool                    // see LimitRewrites; may be nil
+	heldBack bool                           // mayBegin has refused in this call of NextWork
 	claims   bool                           // work has claimed the store's reserve
 	probed   bool                           // a segment had nothing to remove, and that is not saved
 }

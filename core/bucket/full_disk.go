@@ -84,10 +84,14 @@ func (b *Bucket) spendOn(entries []segment.Entry) bool {
 	return (forDeletions || b.backlog) && b.opts.Reserve.Spend(bytes, quartersAfterEvents)
 }
 
-// mayCompact reports whether a compaction may begin. On a disk that is short of space, or was too full for the last
-// one, it needs the reserve.
+// needsReserve says whether the disk is short of space, or was too full for the last compaction.
+func (b *Bucket) needsReserve() bool {
+	return b.opts.Reserve != nil && (b.opts.Reserve.IsShort() || errors.Is(b.deletions.failed, vfs.ErrNoSpace))
+}
+
+// mayCompact reports whether a compaction may begin, and claims the reserve if the compaction needs it.
 func (b *Bucket) mayCompact() bool {
-	if b.opts.Reserve == nil || !b.opts.Reserve.IsShort() && !errors.Is(b.deletions.failed, vfs.ErrNoSpace) {
+	if !b.needsReserve() {
 		return true
 	}
 	b.deletions.claims = b.opts.Reserve.Claim()

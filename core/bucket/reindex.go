@@ -19,10 +19,14 @@ func (b *Bucket) nextReindex(wall, patience int64) deletion.Work {
 		return b.isDue(&debt{first: d.First, since: d.Since}, wall, patience) || b.isAsked(d.First) ||
 			b.isPressing(d.Since, wall, patience)
 	}
+	hasRoom := !b.opts.Reserve.IsShort() && !b.lowOnSpace
+	if !b.index.NeedsRebuild(isDue, hasRoom) || !b.mayRewrite() {
+		return nil
+	}
 	if slices.ContainsFunc(slices.Collect(b.index.Debts()), isDue) && !b.mayCompact() {
 		return nil
 	}
-	j := b.index.NextRebuild(isDue, !b.opts.Reserve.IsShort() && !b.lowOnSpace && !b.deletions.claims, b.reread)
+	j := b.index.NextRebuild(isDue, hasRoom && !b.deletions.claims, b.reread)
 	if j == nil {
 		b.returnReserve()
 		return nil
@@ -34,11 +38,6 @@ func (b *Bucket) nextReindex(wall, patience int64) deletion.Work {
 	}
 	return &reindex{j}
 }
-
-var _ deletion.Rewrite = (*reindex)(nil)
-
-// RewritesFile implements [deletion.Rewrite].
-func (*reindex) RewritesFile() {}
 
 // Step implements [deletion.Work].
 func (w *reindex) Step(n int64) (bool, error) { return w.job.Step(1 + int(n/index.RecordBytes)) }

@@ -182,3 +182,59 @@ func (f *deletingLog) takeIndexOf(other *vfs.Mem) {
 	}
 	f.reopenIndexed()
 }
+
+func TestLimitRewrites_HoldsBackSegmentsAndIndexFiles(t *testing.T) {
+	f := newTagged(t, 40)
+	var isAllowed, wasAsked bool
+	f.LimitRewrites(func() bool {
+		wasAsked = true
+		return isAllowed
+	})
+	f.settle(1000)
+	if wasAsked {
+		t.Fatal("a bucket without deletions asks whether it may rewrite a file")
+	}
+	f.record(trim("a", 3), eraseSecret, hurry)
+	for _, isAllowed = range []bool{false, true} {
+		f.settle(1000)
+		if inSegment, inIndex := f.inFiles("a", 0), f.hasSecret(); inSegment == isAllowed || inIndex == isAllowed {
+			t.Fatalf("rewrites allowed: %v, deleted content in a segment: %v, in the index: %v", isAllowed, inSegment, inIndex)
+		}
+	}
+}
+
+// tableFailure fails each operation on a table of deletions.
+type tableFailure struct{ count int }
+
+func (f *tableFailure) Before(op vfs.Op) vfs.Verdict {
+	if !strings.Contains(op.Name, deletion.TableExt) {
+		return vfs.Verdict{}
+	}
+	f.count++
+	return vfs.Verdict{Err: vfs.ErrIO}
+}
+
+func (*tableFailure) After(vfs.Op) {}
+
+func TestLimitRewrites_FailingSnapshotDoesNotStarveTheIndex(t *testing.T) {
+	f := newTagged(t, 40)
+	o := tableOptions()
+	o.TableEvents = 10
+	fault := new(tableFailure)
+	f.reopenWith(vfs.Inject(f.fs, fault), o)
+	f.trimOthers(0, 12)
+	f.record(eraseSecret, hurry)
+	var hasPermit, wasAsked bool
+	f.LimitRewrites(func() bool {
+		wasAsked = true
+		return hasPermit
+	})
+	for range 100 { // a permit is there for the call after a refusal
+		hasPermit = wasAsked && !hasPermit
+		wasAsked = false
+		_, _ = f.work(1000) // the failure is the purpose
+	}
+	if fault.count == 0 || f.hasSecret() {
+		t.Fatalf("after %d failures, the term is left: %v", fault.count, f.hasSecret())
+	}
+}

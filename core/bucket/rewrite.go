@@ -73,11 +73,6 @@ func (b *Bucket) newRewrite(s *logFile) *rewrite {
 // Purpose implements [deletion.Purposeful].
 func (w *rewrite) Purpose() deletion.Purpose { return w.purpose }
 
-var _ deletion.Rewrite = (*rewrite)(nil)
-
-// RewritesFile implements [deletion.Rewrite].
-func (*rewrite) RewritesFile() {}
-
 // Step implements [deletion.Work].
 func (w *rewrite) Step(n int64) (done bool, err error) {
 	switch {

@@ -11,10 +11,6 @@ type Work interface {
 	Abandon()
 }
 
-// A Rewrite is [Work] that copies a segment or an index file, and may wait for the rewrites of other buckets. All other
-// work begins at once, because it is short, frees memory, or keeps readers waiting.
-type Rewrite interface{ RewritesFile() }
-
 // Purpose says who waits for some work, and so whom its failure concerns.
 type Purpose uint8
 

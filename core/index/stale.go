@@ -110,6 +110,24 @@ func (x *Index) Debts() iter.Seq[Debt] {
 	}
 }
 
+// NeedsRebuild says whether any file is due for [Index.NextRebuild].
+func (x *Index) NeedsRebuild(isDue func(Debt) bool, upgrades bool) bool {
+	return slices.ContainsFunc(x.files, func(f *file) bool { return x.needsRebuild(f, isDue, upgrades) })
+}
+
+func (x *Index) needsRebuild(f *file, isDue func(Debt) bool, upgrades bool) bool {
+	switch {
+	case f.job != nil:
+		return false
+	case f.debt.First > 0 && isDue(f.debt):
+		// A debt counts in a corrupt file, too: a single server tries only once to make that anew for its corruption.
+		return true
+	case f.canBePurged():
+		return upgrades && f.passedGone >= max(x.shape.goneWalk, f.streams/goneWalkShare)
+	}
+	return upgrades && (x.isOutdated(f) || f.doubted) && !f.hopeless && !f.corrupt
+}
+
 // NextRebuild returns the work of purging or rebuilding a file whose debt is due. If upgrades is set, the disk also
 // has room for what only makes lookups faster. It returns nil if there is none, or one is under way. Files take turns,
 // so that one which fails does not hold up the others. reread gets what comes before the file.
@@ -120,22 +138,17 @@ func (x *Index) NextRebuild(isDue func(Debt) bool, upgrades bool, reread func(be
 	for range x.files {
 		x.turn = (x.turn + 1) % len(x.files)
 		f := x.files[x.turn]
-		// A debt counts in a corrupt file, too: a single server tries only once to make that anew for its corruption.
-		owes := f.debt.First > 0 && isDue(f.debt)
+		if !x.needsRebuild(f, isDue, upgrades) {
+			continue
+		}
 		var j *Job
-		switch {
-		case f.job != nil:
-		case f.canBePurged():
-			if owes || upgrades && f.passedGone >= max(x.shape.goneWalk, f.streams/goneWalkShare) {
-				j = x.newPurgeJob(x.turn, upgrades)
-			}
-		case owes || upgrades && (x.isOutdated(f) || f.doubted) && !f.hopeless && !f.corrupt:
+		if f.canBePurged() {
+			j = x.newPurgeJob(x.turn, upgrades)
+		} else {
 			j = x.newRemake(x.turn, reread(x.before(x.turn)))
 		}
-		if j != nil {
-			j.isRebuild = true
-			return x.start(j)
-		}
+		j.isRebuild = true
+		return x.start(j)
 	}
 	return nil
 }

@@ -12,9 +12,6 @@ import (
 // node's [Pacer] gives.
 
 const (
-	// rewritesMax is how many buckets of a node rewrite a segment or an index file at a time. Each rewrite takes memory,
-	// space for its copy and a thread, and one deletion can cause a rewrite in each of hundreds of buckets.
-	rewritesMax = 4
 	// compactionBytes are copied in one step, which takes some milliseconds.
 	compactionBytes = 256 << 10
 	compactionToken = 1 // of the worker's timer for that
@@ -38,14 +35,21 @@ type PackingFailed struct {
 // TickCompaction looks for work now and then. A repair comes first, and packing last.
 func (p *Planner) TickCompaction(env *actor.Env) {
 	p.StartUnpacking(env)
-	if !p.compaction.isDue(p.replica.Ticks()) {
-		return
+	if p.compaction.isDue(p.replica.Ticks()) {
+		p.lookForWork(env)
 	}
+}
+
+func (p *Planner) lookForWork(env *actor.Env) {
 	p.compaction.setDue(p.replica.Ticks() + compactionTicks)
 	p.compactionOverdue = p.log.Overdue(env.Wall, p.o.Patience)
 	p.log.AwaitArchive(p.replica.Unshipped())
 	work := p.log.NextWork(env.Wall, p.o.Patience)
-	if work == nil && p.packing.isDue(p.replica.Ticks()) && !p.replica.IsRepairing() {
+	if p.permit == permitNeeded {
+		p.announcePermit(env, permitRequested)
+	}
+	isIdle := work == nil && p.permit == permitNone
+	if isIdle && p.packing.isDue(p.replica.Ticks()) && !p.replica.IsRepairing() {
 		work = p.log.NextPacking()
 	}
 	p.sendWork(env, work)
@@ -53,6 +57,7 @@ func (p *Planner) TickCompaction(env *actor.Env) {
 
 func (p *Planner) sendWork(env *actor.Env, work deletion.Work) {
 	if work != nil {
+		p.isWorking = true
 		if deletion.PurposeOf(work) == deletion.ForDeletions {
 			// The files that it writes name the last record, and a start believes them only if it applies that record.
 			p.replica.SaveApplied(env)
@@ -64,6 +69,7 @@ func (p *Planner) sendWork(env *actor.Env, work deletion.Work) {
 // stepWorked takes work back.
 func (p *Planner) stepWorked(env *actor.Env, work deletion.Work, failed error) {
 	next, err := p.log.WorkDone(work, failed)
+	p.isWorking = false
 	p.sendWork(env, next)
 	switch purpose := deletion.PurposeOf(work); {
 	case purpose == deletion.ForDeletions || purpose == deletion.ForInventory:
@@ -77,6 +83,7 @@ func (p *Planner) stepWorked(env *actor.Env, work deletion.Work, failed error) {
 		p.unpacking.noteResult(p.replica.Ticks(), err)
 		p.replica.UnpackingEnded(env, err)
 	}
+	p.useOrReturnPermit(env, err)
 }
 
 // packingEnded goes on with the next segment at once, because there may be thousands. A failure delays only packing.
@@ -122,47 +129,9 @@ func (p *Planner) StartUnpacking(env *actor.Env) {
 // IsCompactionOverdue says whether deleted content had stayed too long when the planner last looked for work.
 func (p *Planner) IsCompactionOverdue() bool { return p.compactionOverdue }
 
-// NewRewritePacer returns the actor for [RewritePacerID].
-func NewRewritePacer(hooks actor.Hooks) *Pacer {
-	if hooks.BuggifyFor("compaction/one-rewrite", 1) {
-		return &Pacer{Most: 1}
-	}
-	return &Pacer{Most: rewritesMax}
-}
-
-// A rewriteNumber tells the pacer's answer for the present rewrite from a late one for a discarded rewrite.
-type rewriteNumber uint64
-
-// beginWork does the first step of some work, or queues the work if it is a rewrite.
-func (w *Worker) beginWork(env *actor.Env, work deletion.Work) {
-	w.endWork(env)
-	w.work = work
-	_, w.isQueued = work.(deletion.Rewrite)
-	if w.isQueued {
-		w.rewrites++
-		env.Tell(RewritePacerID, actor.Event{Kind: turnRequest, Body: w.rewrites})
-	}
-	w.workOn(env)
-}
-
-func (w *Worker) beginRewrite(env *actor.Env, number rewriteNumber) {
-	if w.isQueued && number == w.rewrites {
-		w.isQueued = false
-		w.workOn(env)
-	}
-}
-
-// endWork drops the work, if there is any, so that the rewrite of another bucket can begin.
-func (w *Worker) endWork(env *actor.Env) {
-	if _, isRewrite := w.work.(deletion.Rewrite); isRewrite {
-		env.Tell(RewritePacerID, actor.Event{Kind: turnsEnded})
-	}
-	w.work = nil
-}
-
 // workOn does a step of the work.
 func (w *Worker) workOn(env *actor.Env) {
-	if w.work == nil || w.isQueued {
+	if w.work == nil {
 		return
 	}
 	n := int64(compactionBytes)
@@ -171,7 +140,7 @@ func (w *Worker) workOn(env *actor.Env) {
 	}
 	if done, err := w.work.Step(n); done || err != nil {
 		env.Tell(replicaID(w.Bucket), actor.Event{Kind: WorkReply, Body: w.work, Err: err})
-		w.endWork(env)
+		w.work = nil
 		return
 	}
 	if !w.awaitsTurn {

@@ -25,6 +25,8 @@ type Log interface {
 	// WorkDone, which may return more.
 	NextWork(wall, patience int64) deletion.Work
 	WorkDone(w deletion.Work, failed error) (next deletion.Work, err error)
+	// LimitRewrites makes NextWork call mayBegin before it returns the rewrite of a segment or an index file.
+	LimitRewrites(mayBegin func() bool)
 	// NextPacking is NextWork for segments that are compressed only to save space.
 	NextPacking() deletion.Work
 	// NextUnpacking returns the work of making a plain file of a packed segment that has to be repaired, nil if there is
@@ -82,18 +84,22 @@ type Planner struct {
 	packing           backoff
 	unpacking         backoff
 	compactionOverdue bool // the log's last answer: deleted content has stayed too long
+	isWorking         bool // the worker has one of these three
+	permit            permit
 
 	scrub scrubbing
 }
 
 // NewPlanner returns the planner of a replica.
 func NewPlanner(log Log, replica Replica, o Options) *Planner {
-	return &Planner{
+	p := &Planner{
 		o: o, log: log, replica: replica,
 		compaction: backoff{pauseMax: compactionRetryMax},
 		packing:    backoff{pauseMax: packingRetryMax},
 		unpacking:  backoff{pauseMax: unpackingRetryMax},
 	}
+	log.LimitRewrites(p.mayRewrite)
+	return p
 }
 
 // Step takes an IndexReply, a ScrubReply or a WorkReply.
@@ -104,7 +110,11 @@ func (p *Planner) Step(env *actor.Env, ev *actor.Event) {
 	case ScrubReply:
 		p.stepScrubbed(env, ev.Err)
 	case WorkReply:
-		p.stepWorked(env, ev.Body.(deletion.Work), ev.Err)
+		if work, ok := ev.Body.(deletion.Work); ok {
+			p.stepWorked(env, work, ev.Err)
+		} else {
+			p.stepGranted(env)
+		}
 	}
 }
 

@@ -23,8 +23,10 @@ type bucket struct {
 	env     *actor.Env
 
 	ticks                                   int
-	isRepairing                             bool
+	isRepairing, isHalted                   bool
 	compaction, packing, unpacking, running deletion.Work
+	rewrite                                 deletion.Work // which needs a permit, and comes after compaction
+	mayRewrite                              func() bool
 	scrubRounds                             int
 }
 
@@ -34,19 +36,26 @@ func newBucket(o Options) *bucket {
 	return b
 }
 
-func (b *bucket) Ticks() int                          { return b.ticks }
-func (b *bucket) IsHalted() bool                      { return false }
-func (b *bucket) IsRepairing() bool                   { return b.isRepairing }
-func (b *bucket) Unshipped() uint64                   { return 0 }
-func (b *bucket) SaveApplied(*actor.Env)              {}
-func (b *bucket) UnpackingEnded(*actor.Env, error)    {}
-func (b *bucket) Overdue(int64, int64) bool           { return false }
-func (b *bucket) AwaitArchive(uint64)                 {}
-func (b *bucket) WasSkipped() bool                    { return false }
-func (b *bucket) StoredBytes() int64                  { return 0 }
-func (b *bucket) NextWork(int64, int64) deletion.Work { return b.take(b.compaction) }
-func (b *bucket) NextPacking() deletion.Work          { return b.take(b.packing) }
-func (b *bucket) NextUnpacking() deletion.Work        { return b.take(b.unpacking) }
+func (b *bucket) Ticks() int                       { return b.ticks }
+func (b *bucket) IsHalted() bool                   { return b.isHalted }
+func (b *bucket) IsRepairing() bool                { return b.isRepairing }
+func (b *bucket) Unshipped() uint64                { return 0 }
+func (b *bucket) SaveApplied(*actor.Env)           {}
+func (b *bucket) UnpackingEnded(*actor.Env, error) {}
+func (b *bucket) Overdue(int64, int64) bool        { return false }
+func (b *bucket) AwaitArchive(uint64)              {}
+func (b *bucket) WasSkipped() bool                 { return false }
+func (b *bucket) StoredBytes() int64               { return 0 }
+func (b *bucket) LimitRewrites(may func() bool)    { b.mayRewrite = may }
+func (b *bucket) NextPacking() deletion.Work       { return b.take(b.packing) }
+func (b *bucket) NextUnpacking() deletion.Work     { return b.take(b.unpacking) }
+
+func (b *bucket) NextWork(int64, int64) deletion.Work {
+	if b.running == nil && b.compaction == nil && b.rewrite != nil && b.mayRewrite() {
+		return b.take(b.rewrite)
+	}
+	return b.take(b.compaction)
+}
 
 func (b *bucket) take(w deletion.Work) deletion.Work {
 	if b.running != nil {

@@ -19,8 +19,6 @@ type Worker struct {
 	scrubs     uint64        // files that were begun
 	work       deletion.Work // see compaction.go
 	awaitsTurn bool          // for the next step of that
-	rewrites   rewriteNumber // of the last rewrite that was requested
-	isQueued   bool          // the work is a rewrite that may not begin yet
 	transfer   Transfer      // see transfer.go
 	transfers  uint64        // that were begun
 	slowSteps  int           // of the transfer, in the simulator
@@ -43,7 +41,7 @@ const (
 	Discard
 	Discarded // the answer; Err is that of the function
 
-	workRequest // Body deletion.Work, to the worker
+	workRequest // Body deletion.Work or permit, to the worker
 	WorkReply   // the same, to the replica; Err is why it is not done
 
 	ScrubReply = scrubRequest // to the replica; Err is what the scrub has found
@@ -65,8 +63,11 @@ func (w *Worker) Step(env *actor.Env, ev *actor.Event) {
 			w.jobs = append(w.jobs, ev.Body.(*index.Job))
 		}
 	case workRequest:
-		if !w.stopped {
-			w.beginWork(env, ev.Body.(deletion.Work))
+		if state, ok := ev.Body.(permit); ok {
+			w.passPermit(env, state)
+		} else if !w.stopped {
+			w.work = ev.Body.(deletion.Work)
+			w.workOn(env)
 		}
 	case TransferRequest:
 		if t, ok := ev.Body.(Transfer); !ok {
@@ -77,8 +78,8 @@ func (w *Worker) Step(env *actor.Env, ev *actor.Event) {
 	case TransferProgress:
 		w.progressTold = false
 	case turnReply:
-		if number, ok := ev.Body.(rewriteNumber); ok {
-			w.beginRewrite(env, number)
+		if state, ok := ev.Body.(permit); ok {
+			w.passPermit(env, state)
 		} else {
 			w.awaitTurn(env, actor.Instant(ev.Token), ev.Body.(uint64))
 		}
@@ -86,7 +87,7 @@ func (w *Worker) Step(env *actor.Env, ev *actor.Event) {
 		w.awake = false
 	case actor.Stop: // the next start does what is left
 		w.jobs = nil
-		w.endWork(env)
+		w.work = nil
 		w.stopped = true
 		w.endScrub(env)
 		w.endTransfer(env, ErrCanceled)
@@ -95,7 +96,8 @@ func (w *Worker) Step(env *actor.Env, ev *actor.Event) {
 			j.Abandon()
 		}
 		w.jobs = nil
-		w.endWork(env) // the bucket abandons the work when it is closed
+		w.work = nil // the bucket abandons the work when it is closed
+		w.passPermit(env, permitNone)
 		w.endScrub(env)
 		env.Tell(ScrubPacerID, actor.Event{Kind: rateWanted}) // the bucket has nothing to scrub any more
 		env.Tell(ev.From, actor.Event{Kind: Discarded, Err: ev.Body.(func() error)()})
