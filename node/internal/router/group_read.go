@@ -69,7 +69,9 @@ func (r *Router) beginRead(env *actor.Env, c *groupCall) {
 	r.groups.turn++
 	r.groups.holds = true
 	r.takeWatches(env, c)
-	r.beginRound(env, c, r.groups.turn%r.o.Buckets, r.o.Buckets)
+	first := r.groups.turn % r.o.Buckets
+	r.watchEmpty(env, c, first)
+	r.beginRound(env, c, first, r.o.Buckets)
 }
 
 func (r *Router) beginRound(env *actor.Env, c *groupCall, first, buckets int) {
@@ -178,6 +180,9 @@ func (r *Router) takeAnswer(env *actor.Env, c *groupCall, e *coordinator.Request
 		return
 	case a.Err != nil:
 		c.failed = a.Err
+	}
+	if c.keepsWatches {
+		r.watchesOf(c).wasEmpty[e.Bucket] = a.Err == nil && len(a.Dealt) == 0
 	}
 	c.dealt = append(c.dealt, a.Dealt...)
 	if c.isListing() {

@@ -11,7 +11,8 @@ import (
 
 // How a consumer waits for events. Each bucket gets a watch, which its coordinator answers when it has events, and
 // after coordinator.WatchMax at the latest. In a store with many buckets, the watches outlast their read, and the
-// consumer's next read leaves out the buckets whose watches are still open (decision 0134).
+// consumer's next read leaves out the buckets whose watches are still open. It also watches the buckets that
+// had nothing last time, since asking them one after the other would take a round trip each (decision 0134).
 
 const (
 	// keepingBuckets is the number of buckets from which watches outlast a read. With fewer, new watches cost less than
@@ -29,6 +30,7 @@ type groupWatches struct {
 	call     uint64     // names them to the coordinators
 	isOpen   []bool     // by bucket: a watch has no answer yet
 	isOlder  []bool     // by bucket: that watch is older than the present read
+	wasEmpty []bool     // by bucket: its last answer had no events
 	waiter   *groupCall // the read that waits for their answers; nil: the consumer is busy
 }
 
@@ -52,6 +54,19 @@ func (r *Router) takeWatches(env *actor.Env, c *groupCall) {
 	}
 }
 
+// watchEmpty watches the buckets that had no events last time. It leaves out the first bucket of the round, because
+// some events are dealt only to a reply that has no others yet.
+func (r *Router) watchEmpty(env *actor.Env, c *groupCall, first int) {
+	if c.watches == nil {
+		return
+	}
+	for b, wasEmpty := range c.watches.wasEmpty {
+		if wasEmpty && b != first && !c.hasWatch(b) {
+			r.watch(env, c, b)
+		}
+	}
+}
+
 // leaveWatches leaves the watches of a read to the next read. A session keeps those of one consumer, so that a client
 // can't multiply them. After an error, the next read asks all buckets.
 func (r *Router) leaveWatches(env *actor.Env, c *groupCall) {
@@ -65,16 +80,21 @@ func (r *Router) leaveWatches(env *actor.Env, c *groupCall) {
 	}
 }
 
-// watchAll lets a read wait for all buckets but one.
-func (r *Router) watchAll(env *actor.Env, c *groupCall, but int) {
+// watchesOf returns the watches of a read, and makes them if it has none.
+func (r *Router) watchesOf(c *groupCall) *groupWatches {
 	if c.watches == nil {
 		r.groups.rounds++
 		c.watches = &groupWatches{
 			group: c.def.ID, consumer: strings.Clone(c.req.Consumer), call: r.groups.rounds,
-			isOpen: make([]bool, r.o.Buckets), isOlder: make([]bool, r.o.Buckets),
+			isOpen: make([]bool, r.o.Buckets), isOlder: make([]bool, r.o.Buckets), wasEmpty: make([]bool, r.o.Buckets),
 		}
 	}
-	c.watches.waiter = c
+	return c.watches
+}
+
+// watchAll lets a read wait for all buckets but one.
+func (r *Router) watchAll(env *actor.Env, c *groupCall, but int) {
+	r.watchesOf(c).waiter = c
 	for b, isOpen := range c.watches.isOpen {
 		if b != but && !isOpen {
 			r.watch(env, c, b)
@@ -109,6 +129,7 @@ func (r *Router) watchAnswered(env *actor.Env, w *groupWatches, e *coordinator.R
 	w.isOpen[e.Bucket] = false
 	c, a := w.waiter, &e.Answer
 	foundNothing := a.Count == 0 && a.Err == nil && !a.Gone
+	w.wasEmpty[e.Bucket] = foundNothing
 	hasOldError := a.Err != nil && w.isOlder[e.Bucket] // its cause may have ended before the read began
 	switch {
 	case c == nil:

@@ -14,13 +14,14 @@ import (
 
 // watchStage is a session whose coordinators deal no events, and keep each watch until a script answers it.
 type watchStage struct {
-	r       *Router
-	env     *actor.Env
-	watches map[int]*coordinator.Request // by bucket
-	asks    map[wire.GroupOp]int         // since the last report
-	replies int
-	failure error // the answer to each OpDeal
-	reports []string
+	r        *Router
+	env      *actor.Env
+	watches  map[int]*coordinator.Request // by bucket
+	asks     map[wire.GroupOp]int         // since the last report
+	replies  int
+	failure  error         // the answer to each OpDeal
+	dealTime actor.Instant // how long that answer takes
+	reports  []string
 }
 
 func newWatchStage(buckets int) *watchStage {
@@ -55,6 +56,7 @@ func (s *watchStage) settle() *watchStage {
 			s.watches[e.Bucket] = e
 		case wire.OpDeal:
 			e.Answer.Err = s.failure
+			s.env.Now += s.dealTime
 			s.r.deliver(s.env, &actor.Event{Kind: coordinator.AskReply, Body: e})
 		}
 	}
@@ -112,7 +114,20 @@ var watchScripts = []struct {
 	}, []string{"0 deals 0 watches 1 unwatches 0 replies", "1 deals 1 watches 0 unwatches 0 replies"}},
 	{"a watch ends between two reads", "ended-watch-counts", func() *watchStage {
 		return waitedStage(32).answer(7, 0).read("w", 0)
-	}, []string{"0 deals 0 watches 0 unwatches 0 replies", "1 deals 1 watches 0 unwatches 0 replies"}},
+	}, []string{"0 deals 0 watches 0 unwatches 0 replies", "0 deals 1 watches 0 unwatches 0 replies"}},
+	{"all watches end between two reads", "", func() *watchStage {
+		s := waitedStage(32)
+		for bucket := range 32 {
+			s.answer(bucket, 0)
+		}
+		s.reports = nil
+		return s.read("w", 0)
+	}, []string{"1 deals 32 watches 0 unwatches 0 replies"}},
+	{"a read has ended before it could wait", "", func() *watchStage {
+		s := newWatchStage(32)
+		s.dealTime = keepingBlock / 32
+		return s.read("w", keepingBlock).read("w", 0)
+	}, []string{"32 deals 0 watches 0 unwatches 1 replies", "1 deals 32 watches 0 unwatches 0 replies"}},
 	{"a short read asks all buckets", "", func() *watchStage {
 		return waitedStage(32).read("w", 1).pass(1).answer(7, 0)
 	}, []string{
@@ -134,11 +149,11 @@ var watchScripts = []struct {
 		return waitedStage(32).read("other", keepingBlock).pass(keepingBlock)
 	}, []string{"32 deals 32 watches 0 unwatches 0 replies", "0 deals 0 watches 32 unwatches 1 replies"}},
 	{"an error ends the watches", "", func() *watchStage {
-		s := waitedStage(32).answer(7, 0)
+		s := waitedStage(32).answer(7, 1)
 		s.failure = event.ErrUnavailable
 		return s.read("w", 0).read("w", 0)
 	}, []string{
-		"0 deals 0 watches 0 unwatches 0 replies", "1 deals 0 watches 31 unwatches 1 replies",
+		"0 deals 0 watches 1 unwatches 0 replies", "1 deals 0 watches 31 unwatches 1 replies",
 		"32 deals 0 watches 0 unwatches 1 replies",
 	}},
 	{"a read does not return the error of an older watch", "", func() *watchStage {
