@@ -127,6 +127,7 @@ func (c *corruption) present(view func(name string) ([]byte, error)) bool {
 // Review looks at the disk after a corruption or a power cut, and before a
 // start: it notes what recovery must not change and which entries may be lost.
 func (d *Disk) Review() {
+	names := d.Names() // to read a file for each of its corruptions would take minutes if it has thousands
 	for i := range d.corruptions {
 		c := &d.corruptions[i]
 		if c.repaired {
@@ -138,7 +139,7 @@ func (d *Disk) Review() {
 			}
 			continue
 		}
-		lost := !c.superseded && c.isMissing(d.ReadFile) && c.isMissing(d.Durable) // a power cut took the name
+		lost := !c.superseded && !slices.Contains(names, c.name) && c.isMissing(d.Durable) // a power cut took the name
 		// Behind a cut the right bytes come back as new entries, which may be durable in the journal alone.
 		repaired := c.overwritten && c.restored(d.ReadFile) && (c.cutByRepair || c.restored(d.Durable))
 		if (repaired || c.erased && !c.present(d.Durable) || lost) && !d.leftGap(c) {
