@@ -133,6 +133,8 @@ var excuses = []Excuse{
 	{Name: "object lost in the archive", Property: "D15 restorable", Budget: 10, Strict: true, Skips: true,
 		Page:     "operating/backup-and-restore.md",
 		Sentence: "**A missing or corrupt object** makes `restore` fail, and name it."},
+	{Name: "dry run that counts", Property: "D8 liveness", Budget: 0.5, Strict: true, Optional: true,
+		Page: "reference/commands.md", Sentence: "which is false if the count has stopped after 5 seconds"},
 	{Name: "lag of a new entry", Property: "S26 cluster", Budget: 0.5, Strict: true, Optional: true,
 		Page:     "reference/commands.md",
 		Sentence: "`entries_behind` is the number of committed transactions that it has not stored"},

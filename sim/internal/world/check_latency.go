@@ -220,12 +220,16 @@ func (w *World) checkWait(req *Request) *model.Violation {
 	most += cn.Machine.undecidedSince(cn.oldest) + actor.Instant(cn.idle.pieces-cn.oldestPieces)*piece
 	most += cn.Machine.catchingUpSince(cn.oldest) + rechecked + catchUp
 	w.Peak("wait while faults strike, % of its bound", uint64(waited), uint64(most))
-	if waited > most {
+	mayBeCounting := req.Deletion != nil && req.Deletion.Tried != nil && waited <= most+dryRunMax
+	if waited > most && !(mayBeCounting && w.Excuse("dry run that counts")) {
 		return model.Violated("D8 liveness", "%s waited for %s in which nothing was on its connection and no request was "+
 			"before it, expected at most %s", req, model.Seconds(waited), model.Seconds(most))
 	}
 	return nil
 }
+
+// dryRunMax is for how long a dry run begins further reads.
+const dryRunMax = 5 * actor.Second
 
 // UndecidedMax is how long a node without users holds requests back after its start, until it hears of another node.
 // Their time-outs begin after that.
