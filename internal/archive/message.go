@@ -12,14 +12,14 @@ import (
 )
 
 // An Ask goes from the point writer to all nodes: at the start of a round, while it waits, and at its end. Nobody
-// changes it once it is sent.
+// changes it once a node follows it.
 type Ask struct {
 	// Term is that of bucket 0, and Serial counts the asks in it. A node follows the highest that it has heard.
 	Term, Serial uint64
 	History      uint64
 	Ready        bool  // the store has been listed, and pieces may be written
 	Tick         int64 // of the cut that is wanted, 0 if none is
-	Saved        []End // by bucket: of the last point; nil if there is none
+	Saved        []End // by bucket: of the last point, even if that is lost; nil if none is known
 	SavedTick    int64 // the archive has everything up to this tick
 	State        event.ArchiveState
 
@@ -32,6 +32,21 @@ type Ask struct {
 
 // IsFailing says whether an error keeps new events from the archive.
 func (a *Ask) IsFailing() bool { return a.State.Err != "" && !a.Ships }
+
+// KeepSaved takes the ends of an earlier ask over if their point was lost since. Any deletion up to them may have been
+// proved, so a new leader needs them to leave that content out of the pieces which it ships again.
+func (a *Ask) KeepSaved(earlier *Ask) {
+	if a.History == earlier.History && a.savedEntries() < earlier.savedEntries() {
+		a.Saved = earlier.Saved
+	}
+}
+
+func (a *Ask) savedEntries() (sum uint64) {
+	for _, end := range a.Saved {
+		sum += end.Index
+	}
+	return sum
+}
 
 // Progress is what the leader of a bucket knows of the bucket's pieces.
 type Progress struct {

@@ -1,6 +1,7 @@
 package archiver
 
 import (
+	"slices"
 	"testing"
 
 	"sierradb/core/actor"
@@ -14,6 +15,7 @@ import (
 type fixedClock struct{ actor.Clock }
 
 func (fixedClock) Next(actor.Instant) int64 { return 1 }
+func (fixedClock) Pass(int64)               {}
 
 // TestFinish_ReportsWhyItDoesNotWait lets the point writer fall silent between two reports of the archiver.
 func TestFinish_ReportsWhyItDoesNotWait(t *testing.T) {
@@ -34,5 +36,26 @@ func TestFinish_ReportsWhyItDoesNotWait(t *testing.T) {
 	}
 	if !isDone || reported == "" {
 		t.Errorf("the stop goes on: %t, and the reported error is %q", isDone, reported)
+	}
+}
+
+func TestReceive_RemembersALostPoint(t *testing.T) {
+	a := New(Options{
+		Options: archive.Options{Buckets: 1, Interval: actor.Second},
+		Format:  func() segment.StoreFormat { return segment.Format6 },
+		Table:   idle.NewTable(1),
+	})
+	env := actor.Env{Hooks: actor.NoHooks{}, Clock: fixedClock{}}
+	early, late := []archive.End{{Index: 3}}, []archive.End{{Index: 9}}
+	for i, step := range []struct {
+		history     uint64
+		saved, want []archive.End
+	}{
+		{saved: early, want: early}, {saved: late, want: late}, {saved: early, want: late}, {want: late}, {history: 1},
+	} {
+		a.receive(&env, 1, &archive.Ask{Term: uint64(i + 1), History: step.history, Saved: step.saved})
+		if !slices.Equal(a.ask.Saved, step.want) {
+			t.Errorf("%+v: the shippers get %v", step, a.ask.Saved)
+		}
 	}
 }

@@ -78,6 +78,9 @@ func (a *Archive) CheckState() bool {
 	return a.Check()
 }
 
+// wipePause is how long a leader is paused after a wipe, so that a node which has shipped nothing takes over.
+const wipePause = 3 * actor.Second
+
 // wipe loses all objects of a directory, and keeps the nodes from replacing them. If the nodes list their pieces often,
 // it may spare the points. It returns when the nodes have had the time to notice.
 func (a *Archive) wipe(d *directory) {
@@ -93,4 +96,9 @@ func (a *Archive) wipe(d *directory) {
 		}
 	}
 	a.w.Pass(2*archiveCheckEvery + k.ArchiveInterval)
+	if leader := a.w.LeaderOf(0); leader != nil && len(a.w.Members) >= 3 {
+		leader.Pause(a.w.Sched.Now() + wipePause)
+		a.w.Pass(wipePause)
+		a.w.AwaitLeaders()
+	}
 }
