@@ -152,7 +152,7 @@ func (b *Bucket) nextWork(wall, patience int64) deletion.Work {
 		i = b.findCompaction(0, turn, wall, patience)
 	}
 	if i >= 0 {
-		if !b.mayRewrite() {
+		if !b.mayRewrite(true) {
 			return nil
 		}
 		d.turn = i
@@ -175,9 +175,10 @@ func (b *Bucket) nextWork(wall, patience int64) deletion.Work {
 func (b *Bucket) LimitRewrites(mayBegin func() bool) { b.deletions.mayBegin = mayBegin }
 
 // mayRewrite lets a rewrite that needs the reserve pass, because only one bucket at a time can claim that.
-func (b *Bucket) mayRewrite() bool {
+func (b *Bucket) mayRewrite(removesDeleted bool) bool {
 	d := &b.deletions
-	d.heldBack = d.mayBegin != nil && !b.needsReserve() && !d.mayBegin()
+	claimsReserve := removesDeleted && b.needsReserve()
+	d.heldBack = d.mayBegin != nil && !claimsReserve && !d.mayBegin()
 	return !d.heldBack
 }
 

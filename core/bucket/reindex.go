@@ -20,10 +20,11 @@ func (b *Bucket) nextReindex(wall, patience int64) deletion.Work {
 			b.isPressing(d.Since, wall, patience)
 	}
 	hasRoom := !b.opts.Reserve.IsShort() && !b.lowOnSpace
-	if !b.index.NeedsRebuild(isDue, hasRoom) || !b.mayRewrite() {
+	if !b.index.NeedsRebuild(isDue, hasRoom) {
 		return nil
 	}
-	if slices.ContainsFunc(slices.Collect(b.index.Debts()), isDue) && !b.mayCompact() {
+	owes := slices.ContainsFunc(slices.Collect(b.index.Debts()), isDue)
+	if !b.mayRewrite(owes) || owes && !b.mayCompact() {
 		return nil
 	}
 	j := b.index.NextRebuild(isDue, hasRoom && !b.deletions.claims, b.reread)

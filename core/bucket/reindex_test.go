@@ -238,3 +238,28 @@ func TestLimitRewrites_FailingSnapshotDoesNotStarveTheIndex(t *testing.T) {
 		t.Fatalf("after %d failures, the term is left: %v", fault.count, f.hasSecret())
 	}
 }
+
+// A rebuild that removes no deleted terms claims no reserve, so only the permit limits how many run at once.
+func TestLimitRewrites_RebuildAfterAFullDisk(t *testing.T) {
+	f := newTagged(t, 19)
+	backup := f.fs.Clone()
+	f.record(eraseSecret, hurry, seal, deletion.Record{Kind: deletion.Applied})
+	f.settle(2000)
+	later := f.fs
+	f.fs = backup
+	f.takeIndexOf(later)
+	o := options
+	o.TableEvents, o.Reserve = 10, reserve.New(f.fs)
+	f.reopenWith(f.fs, o)
+	asks := 0
+	f.LimitRewrites(func() bool {
+		asks++
+		return asks == 1
+	})
+	f.fs.SetCapacity(f.fs.Used())
+	_, err := f.work(0)
+	f.fs.SetCapacity(1 << 30)
+	if w := f.NextWork(0, week); err == nil || w != nil || asks != 2 {
+		t.Fatalf("after the error %v and %d asks for a permit, the work is %T", err, asks, w)
+	}
+}
