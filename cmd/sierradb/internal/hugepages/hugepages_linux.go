@@ -38,8 +38,8 @@ const (
 	// its memory for each page.
 	pauseMin    = time.Second
 	pauseFactor = 20
-	// busyBytes is how much a server has to allocate for the next step to be worth its cost.
-	busyBytes = 4 << 20
+	// stepBytes is how much a server has to allocate for the next step to be worth its cost.
+	stepBytes = 4 << 20
 )
 
 // Maintain collapses the small pages of the heap into huge ones until ctx ends. It returns early if the system does not
@@ -63,7 +63,7 @@ func Maintain(ctx context.Context) {
 		case <-time.After(pause):
 		}
 		allocated := readMetric("/gc/heap/allocs:bytes")
-		if allocated-allocatedBefore < busyBytes {
+		if allocated-allocatedBefore < stepBytes {
 			continue
 		}
 		allocatedBefore = allocated
