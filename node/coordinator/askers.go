@@ -32,7 +32,7 @@ func (t *table) noteAsker(env *actor.Env, req *Request) {
 	switch req.Op {
 	case wire.OpLeave:
 		t.askers = slices.DeleteFunc(t.askers, func(a asker) bool { return a.holder == req.Holder })
-	case wire.OpDeal, wire.OpWatch, wire.OpAck, wire.OpFail, wire.OpExtend, wire.OpReturn, wire.OpPostpone:
+	case wire.OpDeal, wire.OpPeek, wire.OpWatch, wire.OpAck, wire.OpFail, wire.OpExtend, wire.OpReturn, wire.OpPostpone:
 		if known := t.findAsker(req); known != nil {
 			known.askedAt = env.Now
 		} else if req.Consumer != "" {

@@ -12,7 +12,7 @@ import (
 func (t *table) carryOut(env *actor.Env, req *Request) {
 	t.noteAsker(env, req)
 	switch req.Op {
-	case wire.OpDeal, wire.OpState:
+	case wire.OpDeal, wire.OpPeek, wire.OpState:
 		t.awaitEvents(env, req)
 	case wire.OpWatch:
 		t.beginWatch(env, req)

@@ -249,7 +249,7 @@ func (c *Coordinator) serve(env *actor.Env, req *Request) {
 	}
 	t.queue = append(t.queue, req)
 	t.usedAt = env.Now
-	if req.Op == wire.OpDeal || req.Op == wire.OpWatch {
+	if req.Op == wire.OpDeal || req.Op == wire.OpPeek || req.Op == wire.OpWatch {
 		t.hasConsumers = true
 	}
 }

@@ -8,7 +8,7 @@ import (
 	"sierradb/node/wire"
 )
 
-// This file has the asks that wait for events: OpDeal, OpState and OpWatch.
+// This file has the asks that wait for events: OpDeal, OpPeek, OpState and OpWatch.
 
 // awaitEvents lets an ask wait for the events that were appended before the ask arrived. A fetch that is parked at the
 // feed proves that there are no such events. Otherwise the reply to an append, and the client's next ask, may have
@@ -28,13 +28,13 @@ func (t *table) awaitEvents(env *actor.Env, req *Request) {
 	t.askGateway(env, nil, func(*actor.Env, *replica.Survey) { t.surveysAnswered = number })
 }
 
-// canFill reports whether a request is an OpDeal for which the group has enough events ready.
+// canFill reports whether a request is an OpDeal or an OpPeek for which the group has enough events ready.
 func (t *table) canFill(req *Request) bool {
 	ready, _ := t.group.Ready()
-	return req.Op == wire.OpDeal && ready >= req.Count
+	return req.Op != wire.OpState && ready >= req.Count
 }
 
-// answerIfRead answers an OpDeal or an OpState, unless the answer would be better after more reading. It returns false
+// answerIfRead answers an ask of awaitEvents, unless the answer would be better after more reading. It returns false
 // if the request has to wait longer.
 func (t *table) answerIfRead(env *actor.Env, req *Request) bool {
 	ready, _ := t.group.Ready()
@@ -44,6 +44,13 @@ func (t *table) answerIfRead(env *actor.Env, req *Request) bool {
 	}
 	if req.Op == wire.OpState {
 		t.describe(env, req)
+		return true
+	}
+	if req.Op == wire.OpPeek {
+		if ready == 0 && hasReadEnough {
+			req.Answer.Count = 1
+		}
+		t.answer(env, req, t.readErr)
 		return true
 	}
 	t.woken = max(t.woken-1, 0)

@@ -34,6 +34,7 @@ const (
 	OpRetry                        // the delays of Receipts, or without any all delays, end; since version 7
 	OpConsumers                    // who holds events, or has asked for some; since version 7
 	OpPostpone                     // as OpReturn, and the events come again after Time; since version 8
+	OpPeek                         // as OpDeal, but it only tells whether there are events; since version 8
 )
 
 // GroupAsk is a request about a group.
@@ -63,7 +64,7 @@ type GroupAnswer struct {
 	Format6 bool
 	// Count is, for OpWatch, the events that are ready; for OpParked, those from its number on; for OpPending, all;
 	// for OpExtend, the timeout in milliseconds, or 0 from an older node; for OpPostpone, 1 if the store has the format
-	// for it; else the events that were concerned.
+	// for it; for OpPeek, 1 if there are no events; else the events that were concerned.
 	Count   uint64
 	Dealt   []event.Dealt // for OpExtend: those that the consumer still has
 	State   event.GroupState

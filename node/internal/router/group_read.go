@@ -29,6 +29,9 @@ type groupRead struct {
 	recall       coordinator.Recall
 	failed       error // of a bucket
 
+	empties int         // buckets of the round that had no events
+	peeks   *groupPeeks // nil: there are none
+
 	watches      *groupWatches // nil: there are none
 	keepsWatches bool          // they outlast the read
 	deadline     actor.Instant // 0: none
@@ -77,14 +80,21 @@ func (r *Router) beginRead(env *actor.Env, c *groupCall) {
 func (r *Router) beginRound(env *actor.Env, c *groupCall, first, buckets int) {
 	c.bucket, c.left = first-1, buckets
 	c.dealt, c.at = c.dealt[:0], 0
+	c.empties, c.peeks = 0, nil
 	r.continueRound(env, c)
 }
 
-// continueRound asks the next bucket that has no watch. Behind the last one, it reads the events that were dealt.
+// continueRound asks the next bucket that may have events. Behind the last one, it reads the events that were dealt.
 func (r *Router) continueRound(env *actor.Env, c *groupCall) {
 	for c.left > 0 {
 		c.bucket, c.left = (c.bucket+1)%r.o.Buckets, c.left-1
-		if !c.hasWatch(c.bucket) {
+		switch {
+		case c.hasWatch(c.bucket):
+		case c.isKnownEmpty(c.bucket):
+			env.Hooks.Sometimes("router: empty bucket left out")
+			r.noteEmpty(c, c.bucket, true)
+		default:
+			r.peekAhead(env, c)
 			r.askBucket(env, c)
 			return
 		}
@@ -181,9 +191,7 @@ func (r *Router) takeAnswer(env *actor.Env, c *groupCall, e *coordinator.Request
 	case a.Err != nil:
 		c.failed = a.Err
 	}
-	if c.keepsWatches {
-		r.watchesOf(c).wasEmpty[e.Bucket] = a.Err == nil && len(a.Dealt) == 0
-	}
+	r.noteEmpty(c, e.Bucket, a.Err == nil && len(a.Dealt) == 0)
 	c.dealt = append(c.dealt, a.Dealt...)
 	if c.isListing() {
 		c.more = a.Count > c.skip+uint64(len(a.Dealt))

@@ -1,6 +1,7 @@
 package router
 
 import (
+	"slices"
 	"strings"
 
 	"sierradb/core/actor"
@@ -19,7 +20,7 @@ const (
 	// the delay that the watches of busy consumers cause for a consumer who waits.
 	keepingBuckets = 16
 	// keepingBlock is the shortest wait of a read that relies on earlier watches. An answer that is on its way arrives in
-	// that time, so only a read that is canceled can end empty although a bucket had events when it began.
+	// that time, so a read misses events that were there only if it is canceled, or their bucket has no working leader.
 	keepingBlock = replica.RoundTripMax
 )
 
@@ -39,6 +40,8 @@ func (c *groupCall) isWatching() bool { return c.watches != nil && c.watches.wai
 
 // hasWatch reports whether a bucket will tell the read when it has events.
 func (c *groupCall) hasWatch(bucket int) bool { return c.watches != nil && c.watches.isOpen[bucket] }
+
+func (w *groupWatches) hasOpen() bool { return w != nil && slices.Contains(w.isOpen, true) }
 
 // takeWatches gives a read that begins the watches which the consumer's last read has left.
 func (r *Router) takeWatches(env *actor.Env, c *groupCall) {
@@ -68,11 +71,11 @@ func (r *Router) watchEmpty(env *actor.Env, c *groupCall, first int) {
 }
 
 // leaveWatches leaves the watches of a read to the next read. A session keeps those of one consumer, so that a client
-// can't multiply them. After an error, the next read asks all buckets.
+// can't multiply them, and prefers open ones. After an error, the next read asks all buckets.
 func (r *Router) leaveWatches(env *actor.Env, c *groupCall) {
 	ended := c.watches
 	c.watches = nil
-	if ended != nil && c.Err == nil {
+	if ended != nil && c.Err == nil && (ended.hasOpen() || !r.groups.watches.hasOpen()) {
 		ended, r.groups.watches = r.groups.watches, ended
 	}
 	if ended != nil {

@@ -22,6 +22,8 @@ type watchStage struct {
 	failure  error         // the answer to each OpDeal
 	dealTime actor.Instant // how long that answer takes
 	reports  []string
+	isEmpty  func(bucket int) bool // the answer to each OpPeek; nil: that of an older node
+	peeks    int
 }
 
 func newWatchStage(buckets int) *watchStage {
@@ -54,6 +56,12 @@ func (s *watchStage) settle() *watchStage {
 		switch e.Op {
 		case wire.OpWatch:
 			s.watches[e.Bucket] = e
+		case wire.OpPeek:
+			s.peeks++
+			if s.isEmpty != nil && s.isEmpty(e.Bucket) {
+				e.Answer.Count = 1
+			}
+			s.r.deliver(s.env, &actor.Event{Kind: coordinator.AskReply, Body: e})
 		case wire.OpDeal:
 			e.Answer.Err = s.failure
 			s.env.Now += s.dealTime
@@ -148,6 +156,11 @@ var watchScripts = []struct {
 	{"another consumer replaces the watches", "", func() *watchStage {
 		return waitedStage(32).read("other", keepingBlock).pass(keepingBlock)
 	}, []string{"32 deals 32 watches 0 unwatches 0 replies", "0 deals 0 watches 32 unwatches 1 replies"}},
+	{"a consumer that has not waited keeps the watches of another", "", func() *watchStage {
+		s := waitedStage(32)
+		s.dealTime = keepingBlock / 32
+		return s.read("other", keepingBlock).read("w", 0)
+	}, []string{"32 deals 0 watches 0 unwatches 1 replies", "0 deals 0 watches 0 unwatches 0 replies"}},
 	{"an error ends the watches", "", func() *watchStage {
 		s := waitedStage(32).answer(7, 1)
 		s.failure = event.ErrUnavailable
@@ -193,5 +206,14 @@ func TestGroupWatches(t *testing.T) {
 				t.Errorf("%s: the script does not find the bug", script.name)
 			}
 		})
+	}
+}
+
+func TestGroupPeeks_SaveRoundTrips(t *testing.T) {
+	s := newWatchStage(320)
+	s.isEmpty = func(bucket int) bool { return bucket != 0 } // the last one of the round
+	s.read("w", 1)
+	if got, want := s.reports[0], "8 deals 320 watches 0 unwatches 0 replies"; got != want || s.peeks != 313 {
+		t.Errorf("got %q and %d peeks, want %q and a peek for each bucket but seven", got, s.peeks, want)
 	}
 }

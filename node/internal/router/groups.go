@@ -174,6 +174,8 @@ func (r *Router) deliverToGroup(env *actor.Env, ev *actor.Event) *event.Query {
 	case *coordinator.Request:
 		if body.Op == wire.OpWatch {
 			r.watchAnswered(env, body.Owner.(*groupWatches), body)
+		} else if body.Op == wire.OpPeek {
+			body.Owner.(*groupPeeks).take(body)
 		} else if c := body.Owner.(*groupCall); body.Op == wire.OpDeal || c.isListing() {
 			r.coordinatorAnswered(env, c, body)
 		} else {

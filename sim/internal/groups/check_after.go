@@ -35,8 +35,8 @@ func (t *Team) isTimed(g *groupModel) bool {
 	return g.demand.after > 0 && (t.w.Plan.Mode == "calm" || len(t.w.Machines) == 1) && !t.w.Over()
 }
 
-// produceDelayed appends an event, and returns it if the group wants it.
-func (t *Team) produceDelayed(g *groupModel, stream string) *model.Record {
+// produceWanted appends an event, and returns it if the group wants it.
+func (t *Team) produceWanted(g *groupModel, stream string) *model.Record {
 	w := t.w
 	ap := t.produce(stream, 1)
 	if ap == nil {
@@ -54,7 +54,7 @@ func (t *Team) demandTimely(g *groupModel) {
 	if !t.isTimed(g) {
 		return
 	}
-	r := t.produceDelayed(g, "s1-timely-"+g.Name)
+	r := t.produceWanted(g, "s1-timely-"+g.Name)
 	if r == nil {
 		return
 	}
@@ -79,7 +79,7 @@ func (t *Team) demandLag(g *groupModel) {
 	state := t.ask("EGROUP", "STATE", g.Name)
 	began, lagBefore := w.Sched.Now(), world.Field64(&state, "lag")
 	ageBefore := world.Field64(&state, "lag_ms")
-	r := t.produceDelayed(g, "s1-lag-"+g.Name)
+	r := t.produceWanted(g, "s1-lag-"+g.Name)
 	if r == nil {
 		return
 	}

@@ -318,6 +318,7 @@ func (t *Team) finish() {
 	t.End()
 	for _, g := range t.made {
 		t.demandLag(g)
+		t.demandFound(g)
 	}
 	w.GroupsDropped = true
 	for _, g := range t.made {
@@ -325,6 +326,25 @@ func (t *Team) finish() {
 		if reply := t.ask("EGREAD", g.Name, "late"); !w.Over() && !reply.IsError() {
 			w.Violate(model.Violated("replies", "group %s is dropped, and EGREAD is answered %s", g.Name, reply.String()))
 		}
+	}
+}
+
+// demandFound demands that a read without BLOCK finds an event in whichever bucket, once the workers are gone.
+func (t *Team) demandFound(g *groupModel) {
+	w := t.w
+	if g.demand.after > 0 || w.Plan.Mode != "calm" && len(w.Machines) > 1 || w.Over() {
+		return
+	}
+	w.Pass(lateMax)
+	r := t.produceWanted(g, "s1-found-"+g.Name)
+	if r == nil {
+		return
+	}
+	w.Pass(lateMax)
+	w.Checked("D12 nothing lost")
+	reply := t.ask("EGREAD", g.Name, "last", "COUNT", "1")
+	if len(world.FieldList(&reply, "events")) == 0 && !r.IsDeleted() && !w.Over() {
+		w.Violate(model.Violated("D12 nothing lost", "group %s has %s, and EGREAD is answered %s", g.Name, r.Name, &reply))
 	}
 }
 
