@@ -9,6 +9,7 @@ import (
 	"github.com/google/uuid"
 
 	"sierradb/client"
+	"sierradb/core/access"
 )
 
 // TestListsFollowTheServer: timestamps descend, and long runs of other events lie between the related ones.
@@ -41,6 +42,28 @@ func TestListsFollowTheServer(t *testing.T) {
 		f(s, "/latest", all[:rowsMax])
 		f(s, "/related?stream=order-0&version=0", related)
 		f(s, "/search?prefix=order-&events=Step5,Step6,Step7,Step8", related[5:9])
+	}
+}
+
+func TestLatest_ReadsFewEventsOfOlderSources(t *testing.T) {
+	s := newSite(t, "")
+	const streams = 20
+	for i := range streams {
+		e := client.NewEvent{Stream: fmt.Sprint("order-", i), Name: fmt.Sprint("Step", i)}
+		_, err := s.db.AppendAll(t.Context(), slices.Repeat([]client.NewEvent{e}, rowsMax)...)
+		check(t, err)
+	}
+	p := &latestPage{Prefix: "order-", Reading: true, lengths: make(map[source]uint64)}
+	v := &visit{
+		db: s.db, readable: access.Streams{access.AllStreams},
+		options: client.Options{Dial: s.dial, User: "admin", Password: "secret"},
+	}
+	for p.Reading { // a visit without a beginning is spent after each event
+		check(t, p.load(t.Context(), v))
+	}
+	isOlder := func(r row) bool { return r.Stream.ID != "order-19" }
+	if len(p.Rows) != rowsMax || slices.ContainsFunc(p.Rows, isOlder) || v.events > streams*rowsMax/4 {
+		t.Errorf("%d events were read for the rows %v", v.events, p.Rows)
 	}
 }
 
