@@ -83,13 +83,11 @@ func (b *Bucket) RecheckSpace() {
 	}
 }
 
-// firstStep returns by how many bytes a segment likes to grow.
+// firstStep returns by how many bytes a segment likes to grow. Each segment begins small, because one deletion can
+// seal the segments of hundreds of idle buckets.
 func (b *Bucket) firstStep(s *logFile) int64 {
-	step := int64(reserveStepMax)
-	if s.number == 1 {
-		step = max(reserveStepMin, min(step, 1<<bits.Len64(uint64(s.allocated))))
-	}
-	return min(b.opts.SegmentSize, step)
+	step := max(reserveStepMin, int64(1)<<bits.Len64(uint64(s.allocated)))
+	return min(b.opts.SegmentSize, reserveStepMax, step)
 }
 
 func (b *Bucket) reserve(need int64) error {

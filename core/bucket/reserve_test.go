@@ -27,6 +27,21 @@ func TestReserve_GrowsWithTheLog(t *testing.T) {
 	}
 }
 
+func TestReserve_LaterSegmentBeginsSmall(t *testing.T) {
+	const size = 1 << 20
+	fs := vfs.NewMem(vfs.MemOptions{})
+	b, err := bucket.Open(fs, "b", bucket.Options{Partitions: 1, SegmentSize: size})
+	must(t, err)
+	data := make([]byte, 10_000)
+	for i := uint64(1); b.Bytes() <= size; i++ {
+		must(t, b.Reserve(1, int64(len(data))))
+		must(t, b.Append([]segment.Entry{{Kind: segment.ConfChange, Term: 1, Index: i, Data: data}}))
+	}
+	if fs.Used() > size+size/4 {
+		t.Errorf("a log of %d bytes takes %d", b.Bytes(), fs.Used())
+	}
+}
+
 // Two followers that are low on space keep their leader from appending, so no append would show that there is room.
 func TestRecheckSpace_EndsAShortageWithoutAnAppend(t *testing.T) {
 	fs, o := vfs.NewMem(vfs.MemOptions{}), options
