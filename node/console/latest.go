@@ -121,15 +121,12 @@ func (p *latestPage) dropDeleted(ctx context.Context, v *visit) error {
 
 // readRests goes on with the sources whose oldest event so far is among the rows, until the turn is spent.
 func (p *latestPage) readRests(ctx context.Context, v *visit) error {
-	for isSpent := false; ; p.rests = p.rests[1:] {
+	for isSpent := false; ; {
 		if err := p.mergeFresh(ctx, v); err != nil || isSpent || len(p.rests) == 0 {
 			return err
 		}
 		rest := p.rests[0]
-		isOldest := func(r row) bool { return r.Stream == rest.oldest.Stream && r.Version == rest.oldest.Version }
-		if !slices.ContainsFunc(p.Rows, isOldest) {
-			continue
-		}
+		p.rests = p.rests[1:]
 		if err := p.read(ctx, v, rest.source, rest.from, rowsMax); err != nil {
 			return err
 		}
@@ -149,7 +146,7 @@ func (p *latestPage) read(ctx context.Context, v *visit, s source, from, limit u
 		p.fresh = append(p.fresh, rest.oldest)
 		return true
 	})
-	if rest.source.Length > from {
+	if from < rest.source.Length && rest.source.Length < s.Length {
 		p.rests = append(p.rests, rest)
 	}
 	if err != nil || len(p.fresh) < freshMax {
@@ -170,5 +167,10 @@ func (p *latestPage) mergeFresh(ctx context.Context, v *visit) error {
 	}
 	slices.Reverse(rows)
 	p.Rows, p.fresh = slices.Clone(rows[:min(len(rows), rowsMax)]), nil
+	for _, tooOld := range rows[len(p.Rows):] {
+		p.rests = slices.DeleteFunc(p.rests, func(r sourceRest) bool {
+			return r.oldest.Version == tooOld.Version && r.oldest.Stream == tooOld.Stream
+		})
+	}
 	return nil
 }
