@@ -19,7 +19,7 @@ type Ask struct {
 	History      uint64
 	Ready        bool  // the store has been listed, and pieces may be written
 	Tick         int64 // of the cut that is wanted, 0 if none is
-	Saved        []End // by bucket: of the last point, even if that is lost; nil if none is known
+	Saved        []End // by bucket: of the last point; nil if there is none
 	SavedTick    int64 // the archive has everything up to this tick
 	State        event.ArchiveState
 
@@ -28,21 +28,25 @@ type Ask struct {
 	Doubt uint64
 	Flaw  string // see Verdict
 	Ships bool   // new events arrive, whatever State.Err says
+	// Lost has the ends of a later point that the writer does not find; nil if none is known. Any deletion up to them may
+	// have been proved, so no new piece may have its content.
+	Lost []End
 }
 
 // IsFailing says whether an error keeps new events from the archive.
 func (a *Ask) IsFailing() bool { return a.State.Err != "" && !a.Ships }
 
-// KeepSaved takes the ends of an earlier ask over if their point was lost since. Any deletion up to them may have been
-// proved, so a new leader needs them to leave that content out of the pieces which it ships again.
-func (a *Ask) KeepSaved(earlier *Ask) {
-	if a.History == earlier.History && a.savedEntries() < earlier.savedEntries() {
-		a.Saved = earlier.Saved
+// NoteLost remembers the furthest point of an earlier ask, if this ask knows none that reaches as far.
+func (a *Ask) NoteLost(earlier *Ask) {
+	for _, ends := range [][]End{earlier.Saved, earlier.Lost} {
+		if a.History == earlier.History && entriesOf(ends) > max(entriesOf(a.Saved), entriesOf(a.Lost)) {
+			a.Lost = ends
+		}
 	}
 }
 
-func (a *Ask) savedEntries() (sum uint64) {
-	for _, end := range a.Saved {
+func entriesOf(ends []End) (sum uint64) {
+	for _, end := range ends {
 		sum += end.Index
 	}
 	return sum
@@ -109,10 +113,8 @@ func number(b bool) uint64 {
 // Encode returns the message with the ask.
 func (a *Ask) Encode() []byte {
 	b := varint.Append([]byte{kindAsk}, a.Term, a.Serial, a.History, number(a.Ready), uint64(a.Tick),
-		uint64(a.SavedTick), uint64(len(a.Saved)))
-	for _, end := range a.Saved {
-		b = varint.Append(b, end.Index, uint64(end.CRC))
-	}
+		uint64(a.SavedTick))
+	b = appendEnds(b, a.Saved)
 	s := &a.State
 	b = varint.AppendBytes(varint.AppendBytes(b, s.Directory), s.Err)
 	b = varint.Append(b, uint64(s.Age), uint64(len(s.Others)))
@@ -127,7 +129,16 @@ func (a *Ask) Encode() []byte {
 	for _, proof := range s.Proofs {
 		b = appendErased(b, proof)
 	}
-	return appendHealth(b, Verdict{Condition: s.Condition, Flaw: a.Flaw}, s.Warnings)
+	b = appendHealth(b, Verdict{Condition: s.Condition, Flaw: a.Flaw}, s.Warnings)
+	return appendEnds(b, a.Lost)
+}
+
+func appendEnds(b []byte, ends []End) []byte {
+	b = varint.Append(b, uint64(len(ends)))
+	for _, end := range ends {
+		b = varint.Append(b, end.Index, uint64(end.CRC))
+	}
+	return b
 }
 
 // Encode returns the message with the report.
@@ -255,6 +266,9 @@ func (r *reader) ask() *Ask {
 	verdict, ws := r.health()
 	a.State.Condition, a.Flaw = verdict.Condition, verdict.Flaw
 	a.State.Warnings = ws
+	for range r.perBucket() {
+		a.Lost = append(a.Lost, r.end())
+	}
 	return a
 }
 

@@ -128,7 +128,7 @@ func TestPieces_ListingMayLackRecentOnes(t *testing.T) {
 
 var (
 	exampleAsk = &Ask{Term: 1, Serial: 2, History: 3, Ready: true, Tick: 4, Saved: []End{{5, 6}, {7, 8}}, SavedTick: 9,
-		Doubt: 13, Flaw: "f", Ships: true,
+		Doubt: 13, Flaw: "f", Ships: true, Lost: []End{{17, 18}, {19, 20}},
 		State: event.ArchiveState{Directory: "d", Age: 10, Err: "e", Others: []string{"o"},
 			Condition: event.ArchiveBroken, Warnings: warnings{event.ArchiveLost: "l"}, Shipped: 14, Entries: 15,
 			Proofs: []event.ArchiveProof{{Term: 11, Clean: 12, Why: event.ArchiveKeeps}, {Erased: 16, ErasedWhy: 1}}}}

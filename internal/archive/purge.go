@@ -232,7 +232,7 @@ func (s *Shipper) cleanNewPiece(v *Visit, b *builder, from segment.Extent) {
 		begin.Offset = from.Offset
 	}
 	b.Clean = max(shown, deletion.MarkOf(begin)-1) // a record deletes nothing behind itself
-	due := max(s.purge.oldEnough, v.Log.Archival().Purged, s.savedMark)
+	due := max(s.purge.oldEnough, v.Log.Archival().Purged, s.savedMark, v.lostMark())
 	if b.First <= s.saved.Index {
 		v.Hooks.Sometimes("archive: piece written again")
 	}
@@ -242,6 +242,19 @@ func (s *Shipper) cleanNewPiece(v *Visit, b *builder, from segment.Extent) {
 			b.Clean = deletion.MarkOf(v.Log.End())
 		}
 	}
+}
+
+// lostMark returns the mark of the last entry of a lost point. A recovery may have shortened the log since.
+func (v *Visit) lostMark() deletion.Mark {
+	if v.Lost == 0 {
+		return 0
+	}
+	if v.Lost < v.Log.Applied() {
+		if at, err := v.Log.PlaceOf(v.Lost); err == nil {
+			return deletion.MarkOf(at)
+		}
+	}
+	return deletion.MarkOf(v.Log.End())
 }
 
 // prove returns the mark up to which no object has or will get content that was deleted in a scope, and why that is not

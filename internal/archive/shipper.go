@@ -52,6 +52,7 @@ type Visit struct {
 	Time  int64 // in milliseconds since 1970; 0 if the leader does not trust its clock
 
 	Saved    End         // of the last point
+	Lost     uint64      // the last entry of a lost point, or 0; see Ask.Lost
 	Cut      uint64      // the entry for which a round waits, or 0
 	Finished Jobs        // that have not been taken back yet
 	IsBusy   [Lanes]bool // the last job of the lane has not ended

@@ -202,7 +202,7 @@ func (a *Archiver) receive(env *actor.Env, node uint32, m any) {
 		if m.Term < a.ask.Term || m.Term == a.ask.Term && m.Serial <= a.ask.Serial {
 			return
 		}
-		m.KeepSaved(a.ask) // the node of the point writer may have restarted
+		m.NoteLost(a.ask) // the node of the point writer may have restarted
 		a.ask = m
 		a.asker = node
 		a.askedAt = env.Now

@@ -51,11 +51,11 @@ func TestReceive_RemembersALostPoint(t *testing.T) {
 		history     uint64
 		saved, want []archive.End
 	}{
-		{saved: early, want: early}, {saved: late, want: late}, {saved: early, want: late}, {want: late}, {history: 1},
+		{saved: early}, {saved: late}, {saved: early, want: late}, {want: late}, {saved: late}, {history: 1},
 	} {
 		a.receive(&env, 1, &archive.Ask{Term: uint64(i + 1), History: step.history, Saved: step.saved})
-		if !slices.Equal(a.ask.Saved, step.want) {
-			t.Errorf("%+v: the shippers get %v", step, a.ask.Saved)
+		if !slices.Equal(a.ask.Lost, step.want) || !slices.Equal(a.ask.Saved, step.saved) {
+			t.Errorf("%+v: the shippers get %+v", step, a.ask)
 		}
 	}
 }

@@ -107,7 +107,7 @@ func (a *Archiver) stepPoints(env *actor.Env) {
 	p.sentAt = env.Now
 	ask := p.writer.Ask(env.Now)
 	ask.Term, ask.Serial = p.term, p.serial
-	ask.KeepSaved(a.ask) // for the nodes that have restarted
+	ask.NoteLost(a.ask) // for the nodes that have restarted
 	body := ask.Encode()
 	for _, node := range a.o.Peers() {
 		env.Send(actor.Send{Node: node, To: ID, Body: body, Since: wire.Archiving})

@@ -139,6 +139,9 @@ func (v *visit) atLeader(env *actor.Env, r replica.Leader) {
 	if v.ask.Saved != nil {
 		v.Saved = v.ask.Saved[v.bucket]
 	}
+	if v.ask.Lost != nil {
+		v.Lost = v.ask.Lost[v.bucket].Index
+	}
 	v.Cut = p.Cut.Index
 	v.jobs = s.Visit(&v.Visit, p)
 	r.NoteShipped(p.Shipped)
