@@ -256,3 +256,44 @@ func TestInventory_UnreadableSegmentHoldsUpNoOther(t *testing.T) {
 		t.Errorf("the deletion is not done: %q, %v", why, err)
 	}
 }
+
+// misreads flips a bit in the reads of the first segment that isWrong selects.
+type misreads struct{ isWrong func(vfs.Op) bool }
+
+func (m *misreads) Before(op vfs.Op) vfs.Verdict {
+	if m.isWrong != nil && op.Kind == vfs.OpRead && op.Name == firstFile && m.isWrong(op) {
+		return vfs.Verdict{Flip: []vfs.Bit{{Byte: 1}}}
+	}
+	return vfs.Verdict{}
+}
+
+func (*misreads) After(vfs.Op) {}
+
+// readAfterMisreads opens a packed segment while reads go wrong, and reads it again once they are right.
+func readAfterMisreads(t *testing.T, isWrong func(vfs.Op) bool) error {
+	f, o := newListedLog(t, 70)
+	o.PlainSegments = 1
+	f.reopenWith(f.fs, o)
+	f.settle(0)
+	f.packAll()
+	must(t, f.Finish())
+	disk := &misreads{isWrong}
+	f.reopenWith(vfs.Inject(f.fs, disk), o)
+	if err := f.readFirst(); !errors.Is(err, event.ErrCorrupt) {
+		t.Fatalf("the wrong read gives %v", err)
+	}
+	disk.isWrong = nil
+	return f.readFirst()
+}
+
+func TestInventory_MisreadSegmentIsReadAgain(t *testing.T) {
+	allButSummary := func(op vfs.Op) bool { return op.Offset > 0 }
+	must(t, readAfterMisreads(t, func(vfs.Op) bool { return true }))
+	must(t, readAfterMisreads(t, allButSummary))
+	t.Run("planted", func(t *testing.T) {
+		mutants.Plant(t, "misread-table-stays-lost")
+		if readAfterMisreads(t, allButSummary) == nil {
+			t.Error("it was not noticed")
+		}
+	})
+}

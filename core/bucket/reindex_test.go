@@ -152,8 +152,8 @@ func TestReindex_AfterRestart(t *testing.T) {
 	}
 }
 
-// TestReindex_LogLacksDeletion: a backup has copied the log before the erasure, and the index files after it.
-func TestReindex_LogLacksDeletion(t *testing.T) {
+// newWithLaterIndex returns a backup that has copied the log before an erasure, and the index files after it.
+func newWithLaterIndex(t *testing.T) *deletingLog {
 	f := newTagged(t, 19)
 	backup := f.fs.Clone()
 	f.record(eraseSecret, hurry, seal, deletion.Record{Kind: deletion.Applied})
@@ -161,6 +161,11 @@ func TestReindex_LogLacksDeletion(t *testing.T) {
 	later := f.fs
 	f.fs = backup
 	f.takeIndexOf(later)
+	return f
+}
+
+func TestReindex_LogLacksDeletion(t *testing.T) {
+	f := newWithLaterIndex(t)
 	if f.hasSecret() || !slices.Contains(f.candidates("secret"), secretAt) {
 		t.Fatalf("the candidates are %v", f.candidates("secret"))
 	}
@@ -241,13 +246,7 @@ func TestLimitRewrites_FailingSnapshotDoesNotStarveTheIndex(t *testing.T) {
 
 // A rebuild that removes no deleted terms claims no reserve, so only the permit limits how many run at once.
 func TestLimitRewrites_RebuildAfterAFullDisk(t *testing.T) {
-	f := newTagged(t, 19)
-	backup := f.fs.Clone()
-	f.record(eraseSecret, hurry, seal, deletion.Record{Kind: deletion.Applied})
-	f.settle(2000)
-	later := f.fs
-	f.fs = backup
-	f.takeIndexOf(later)
+	f := newWithLaterIndex(t)
 	o := options
 	o.TableEvents, o.Reserve = 10, reserve.New(f.fs)
 	f.reopenWith(f.fs, o)

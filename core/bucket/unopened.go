@@ -38,7 +38,6 @@ type unopened struct {
 	// needsStart says that only a start which reads the whole log can deal with that flaw. It can step over a missing
 	// range, and sets a file of another log aside, whereas a repair of the running replica would overwrite it.
 	needsStart bool
-	isOther    bool // its frames would pass for those of this log, and are not
 }
 
 // addUnopened adds a segment to the log without opening it.
@@ -75,12 +74,11 @@ func (u *unopened) open() (vfs.File, error) {
 		}
 		u.file = file
 	}
-	if u.isOther {
-		return nil, u.flaw
-	}
 	return u.file, nil
 }
 
+// check notes what is wrong with a file. It returns that flaw if nothing shows that the file is this segment. Such a
+// file does not stay open, because the disk may have returned wrong bytes only for a while.
 func (u *unopened) check(file vfs.File) error {
 	size, err := file.Size()
 	if err != nil {
@@ -90,13 +88,17 @@ func (u *unopened) check(file vfs.File) error {
 	if err != nil {
 		return err
 	}
-	u.isOther = flaw == nil && h.Base != u.Base
-	u.needsStart = u.isOther || segment.Foreign(flaw) || size != u.end
+	isOther := flaw == nil && h.Base != u.Base // its frames would pass for those of this log
+	u.flaw = nil
+	u.needsStart = isOther || segment.Foreign(flaw) || size != u.end
 	switch {
 	case u.needsStart:
 		u.flaw = corrupt(u.name, 0, "the segment was cut or exchanged while it was closed: restart the node")
 	case flaw != nil:
 		u.flaw = corrupt(u.name, 0, "the segment's header is corrupt: "+flaw.Error())
+	}
+	if isOther || flaw != nil && size != u.end {
+		return u.flaw
 	}
 	return nil
 }
@@ -176,7 +178,7 @@ func (u *unopened) Close() error {
 	return u.file.Close()
 }
 
-// opened returns the file itself for a segment's file, or nil unless it has been opened and may be read.
+// opened returns the file itself for a segment's file, or nil unless it has been opened.
 func opened(f vfs.File) vfs.File {
 	u, ok := f.(*unopened)
 	if !ok {
@@ -184,9 +186,6 @@ func opened(f vfs.File) vfs.File {
 	}
 	u.mu.Lock()
 	defer u.mu.Unlock()
-	if u.isOther {
-		return nil
-	}
 	return u.file
 }
 
@@ -265,8 +264,11 @@ func (b *Bucket) newOpening(segments []*logFile) deletion.Work {
 // Step implements [deletion.Work]. endOpening meets the errors again, unless they have passed.
 func (w *opening) Step(int64) (bool, error) {
 	for _, u := range w.files {
-		if _, err := u.open(); w.flaw == nil && (err == nil || errors.Is(err, event.ErrCorrupt)) {
-			w.flaw = u.flaw
+		switch _, err := u.open(); {
+		case err == nil:
+			w.flaw = cmp.Or(w.flaw, u.flaw)
+		case errors.Is(err, event.ErrCorrupt):
+			w.flaw = cmp.Or(w.flaw, err)
 		}
 	}
 	if w.flaw != nil { // so that the next start looks at all segments
