@@ -119,7 +119,7 @@ func (p *latestPage) dropDeleted(ctx context.Context, v *visit) error {
 	return nil
 }
 
-// readRests goes on with the sources whose oldest event so far is among the rows, until the turn is spent.
+// readRests goes on with the sources that may have more of the latest events, until the turn is spent.
 func (p *latestPage) readRests(ctx context.Context, v *visit) error {
 	for isSpent := false; ; {
 		if err := p.mergeFresh(ctx, v); err != nil || isSpent || len(p.rests) == 0 {
@@ -128,6 +128,7 @@ func (p *latestPage) readRests(ctx context.Context, v *visit) error {
 		rest := p.rests[0]
 		p.rests = p.rests[1:]
 		if err := p.read(ctx, v, rest.source, rest.from, rowsMax); err != nil {
+			p.rests = append(p.rests, rest)
 			return err
 		}
 		isSpent = v.spent()

@@ -1,6 +1,7 @@
 package console
 
 import (
+	"context"
 	"fmt"
 	"slices"
 	"testing"
@@ -64,6 +65,15 @@ func TestLatest_ReadsFewEventsOfOlderSources(t *testing.T) {
 	isOlder := func(r row) bool { return r.Stream.ID != "order-19" }
 	if len(p.Rows) != rowsMax || slices.ContainsFunc(p.Rows, isOlder) || v.events > streams*rowsMax/4 {
 		t.Errorf("%d events were read for the rows %v", v.events, p.Rows)
+	}
+}
+
+func TestLatest_ErrorKeepsTheRestOfASource(t *testing.T) {
+	p := &latestPage{rests: []sourceRest{{source: source{Length: 30}}}}
+	ctx, cancel := context.WithCancel(t.Context())
+	cancel()
+	if err := p.readRests(ctx, &visit{db: newSite(t, "").db}); err == nil || len(p.rests) != 1 {
+		t.Errorf("after the error %v, %d sources are left to read", err, len(p.rests))
 	}
 }
 
