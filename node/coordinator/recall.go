@@ -7,20 +7,22 @@ import (
 
 	"sierradb/core/actor"
 	"sierradb/core/event"
+	"sierradb/core/route"
 	"sierradb/core/segment"
 	"sierradb/node/group"
 	"sierradb/node/replica"
 	"sierradb/vfs"
 )
 
-// Recall reads events of a bucket from the log again, by their partitions and sequences: a group keeps only such
+// Recall reads events from the log again, by their partitions and sequences: a group keeps only such
 // references. Sessions use a Recall for the events that a coordinator has handed out to them, and coordinators for the
 // events that a stored progress names. The type has nothing to do with the memory budget's recall of a loan.
 //
 // The caller calls Ask, then Answered for each answer, and Read after the last answer.
 type Recall struct {
-	Bucket event.BucketID
-	Refs   []event.Ref // the events that are still to be read, in order
+	Bucket  event.BucketID
+	Buckets int         // of the store, if Refs may be of any bucket; 0: all are of Bucket
+	Refs    []event.Ref // the events that are still to be read, in order
 
 	lookups    []replica.Lookup
 	lookupOf   []int // for each of the first Refs, the index of its lookup
@@ -63,8 +65,16 @@ func (r *Recall) Ask(env *actor.Env, owner any) {
 	}
 	r.unanswered = len(r.lookups)
 	for i := range r.lookups {
-		env.Tell(replica.ID(r.Bucket), actor.Event{Kind: replica.LookupRequest, Body: &r.lookups[i]})
+		l := &r.lookups[i]
+		env.Tell(replica.ID(r.bucketOf(l.Partition)), actor.Event{Kind: replica.LookupRequest, Body: l})
 	}
+}
+
+func (r *Recall) bucketOf(p event.PartitionID) event.BucketID {
+	if r.Buckets == 0 {
+		return r.Bucket
+	}
+	return route.BucketOf(p, r.Buckets)
 }
 
 // Answered counts the answer to a lookup, and reports whether that answer was the last.
@@ -88,7 +98,7 @@ func (r *Recall) Read(env *actor.Env, cursor *segment.Cursor, take func(group.Ev
 		case errors.Is(err, vfs.ErrClosed): // the file was replaced, and the next lookup finds the new file
 			return nil
 		case err != nil:
-			replica.ReportUnreadable(env, r.Bucket, err)
+			replica.ReportUnreadable(env, r.bucketOf(r.Refs[0].Partition), err)
 			return err
 		case !take(ev):
 			return nil
@@ -111,8 +121,8 @@ func (r *Recall) collectPositions() error {
 		case index > 0: // the answer of another node was full
 			return nil
 		default:
-			return cmp.Or(l.EndLost, fmt.Errorf("bucket %d: %w: it has lost sequence %d of partition %d", r.Bucket,
-				event.ErrUnavailable, l.From, l.Partition))
+			return cmp.Or(l.EndLost, fmt.Errorf("bucket %d: %w: it has lost sequence %d of partition %d",
+				r.bucketOf(l.Partition), event.ErrUnavailable, l.From, l.Partition))
 		}
 	}
 	return nil

@@ -127,8 +127,8 @@ var profiles = []Profile{
 	{
 		Name: "workers", Meaning: "many workers hold leases while nodes stop in order, leaders change and filters change",
 		Shares: Shares{Single: 3, Cluster: 4},
-		Knobs: "Workers=4|6 Buckets=1|2 Streams=30 SweepAfter=0s|0s|3s Ordered=true Drill=groups " +
-			"Sites=router/keep-watches,router/peek-early",
+		Knobs: "Workers=4|6 Buckets=1|2|4 Streams=30 SweepAfter=0s|0s|3s Ordered=true Drill=groups " +
+			"Sites=router/keep-watches,router/peek-early,router/short-round",
 		Faults: []string{"orderly-stop", "orderly-stop", "leader-cut", "link-clog", "pause"},
 		Within: 3 * actor.Second,
 	},

@@ -1,8 +1,6 @@
 package router
 
 import (
-	"strings"
-
 	"sierradb/core/actor"
 	"sierradb/node/coordinator"
 	"sierradb/node/wire"
@@ -28,10 +26,14 @@ type groupPeeks struct {
 // isKnownEmpty reports whether a bucket has had no events at some time since the round began.
 func (c *groupCall) isKnownEmpty(bucket int) bool { return c.peeks != nil && c.peeks.isEmpty[bucket] }
 
-// peekAhead peeks at the buckets behind the one that is asked. Only the oldest read of a session does so, which keeps a
-// pipeline from multiplying the peeks.
+// isOldestRead reports whether a read may ask many buckets at once. A pipeline must not multiply those asks.
+func (r *Router) isOldestRead(c *groupCall) bool {
+	return len(r.groups.reads) > 0 && r.groups.reads[0] == c
+}
+
+// peekAhead peeks at the buckets behind the one that is asked.
 func (r *Router) peekAhead(env *actor.Env, c *groupCall) {
-	if reads := r.groups.reads; len(reads) == 0 || reads[0] != c || c.left == 0 {
+	if !r.isOldestRead(c) || c.left == 0 {
 		return
 	}
 	if c.empties < peekAfter && !env.Hooks.BuggifyFor("router/peek-early", uint64(env.Self.N)) {
@@ -41,7 +43,7 @@ func (r *Router) peekAhead(env *actor.Env, c *groupCall) {
 		c.peeks = &groupPeeks{isEmpty: make([]bool, r.o.Buckets), left: c.left}
 	}
 	p := c.peeks
-	ask := wire.GroupAsk{Op: wire.OpPeek, Group: c.def.ID, Consumer: strings.Clone(c.req.Consumer), Count: 1}
+	ask := wire.GroupAsk{Op: wire.OpPeek, Group: c.def.ID, Consumer: c.req.Consumer, Count: 1}
 	end := max(c.left-peekFactor*max(c.empties, 1), 0)
 	for p.left = min(p.left, c.left); p.left > end; p.left-- {
 		if b := (c.bucket + 1 + c.left - p.left) % r.o.Buckets; !c.hasWatch(b) {

@@ -29,8 +29,9 @@ type groupRead struct {
 	recall       coordinator.Recall
 	failed       error // of a bucket
 
-	empties int         // buckets of the round that had no events
-	peeks   *groupPeeks // nil: there are none
+	empties  int            // buckets of the round that had no events
+	peeks    *groupPeeks    // nil: there are none
+	parallel *parallelDeals // nil: there are none
 
 	watches      *groupWatches // nil: there are none
 	keepsWatches bool          // they outlast the read
@@ -39,7 +40,7 @@ type groupRead struct {
 }
 
 const (
-	// roundMax is after how long a consumer who has events waits for no further bucket: their leases are running.
+	// roundMax is after how long a consumer who has events stops asking bucket by bucket: their leases are running.
 	roundMax = 50 * actor.Millisecond
 	// silenceMax is after how long a consumer who has none takes those of any bucket that has some. It is no shorter, or
 	// a bucket with a distant leader would never have its turn.
@@ -72,7 +73,7 @@ func (r *Router) beginRead(env *actor.Env, c *groupCall) {
 	r.groups.turn++
 	r.groups.holds = true
 	r.takeWatches(env, c)
-	first := r.groups.turn % r.o.Buckets
+	first := firstBucket(r.groups.turn, r.o.Buckets)
 	r.watchEmpty(env, c, first)
 	r.beginRound(env, c, first, r.o.Buckets)
 }
@@ -81,11 +82,22 @@ func (r *Router) beginRound(env *actor.Env, c *groupCall, first, buckets int) {
 	c.bucket, c.left = first-1, buckets
 	c.dealt, c.at = c.dealt[:0], 0
 	c.empties, c.peeks = 0, nil
+	c.parallel = nil
 	r.continueRound(env, c)
 }
 
 // continueRound asks the next bucket that may have events. Behind the last one, it reads the events that were dealt.
 func (r *Router) continueRound(env *actor.Env, c *groupCall) {
+	if !r.nextBucket(env, c) {
+		r.recallNext(env, c)
+		return
+	}
+	r.peekAhead(env, c)
+	r.askBucket(env, c)
+}
+
+// nextBucket moves a round to the next bucket that may have events, and reports whether there is one.
+func (r *Router) nextBucket(env *actor.Env, c *groupCall) bool {
 	for c.left > 0 {
 		c.bucket, c.left = (c.bucket+1)%r.o.Buckets, c.left-1
 		switch {
@@ -94,12 +106,10 @@ func (r *Router) continueRound(env *actor.Env, c *groupCall) {
 			env.Hooks.Sometimes("router: empty bucket left out")
 			r.noteEmpty(c, c.bucket, true)
 		default:
-			r.peekAhead(env, c)
-			r.askBucket(env, c)
-			return
+			return true
 		}
 	}
-	r.recallNext(env, c)
+	return false
 }
 
 func (r *Router) askBucket(env *actor.Env, c *groupCall) {
@@ -127,6 +137,8 @@ func (r *Router) askBucket(env *actor.Env, c *groupCall) {
 // then turns to the others. A read whose watches outlast it has then reached the end of its BLOCK.
 func (c *groupCall) roundEnd() actor.Instant {
 	switch {
+	case c.parallel.isWaiting():
+		return c.parallel.end
 	case c.asked == nil && c.isWatching() && c.keepsWatches:
 		return c.deadline
 	case c.asked == nil || c.asked.Op != wire.OpDeal || c.isWatching():
@@ -142,6 +154,9 @@ func (r *Router) endSlowRounds(env *actor.Env) {
 	for _, c := range slices.Clone(r.groups.running()) {
 		switch end := c.roundEnd(); {
 		case end == 0 || end > env.Now:
+		case c.parallel.isWaiting():
+			c.parallel.open = nil
+			r.recallNext(env, c)
 		case c.asked == nil: // BLOCK is over
 			r.stopWatching(env, c)
 			r.endRead(env, c)
@@ -150,17 +165,20 @@ func (r *Router) endSlowRounds(env *actor.Env) {
 			r.watchAll(env, c, c.bucket)
 		default:
 			env.Hooks.Sometimes("router: slow coordinator left out")
-			c.asked, c.left = nil, 0
-			r.recallNext(env, c)
+			r.endSlowRound(env, c)
 		}
 	}
 }
 
-// dealBytesMax is how many bytes of transactions a session reads of one bucket for one reply.
+// dealBytesMax is how many bytes of transactions a session reads at a time for one reply.
 const dealBytesMax = 8 << 20
 
 // coordinatorAnswered takes the answer of a bucket that a read has asked.
 func (r *Router) coordinatorAnswered(env *actor.Env, c *groupCall, e *coordinator.Request) {
+	if c.parallel.waitsFor(e) {
+		r.takeParallelAnswer(env, c, e)
+		return
+	}
 	if e != c.asked {
 		r.giveBack(env, e.Group, e.Answer.Dealt)
 		return
@@ -193,22 +211,26 @@ func (r *Router) takeAnswer(env *actor.Env, c *groupCall, e *coordinator.Request
 	}
 	r.noteEmpty(c, e.Bucket, a.Err == nil && len(a.Dealt) == 0)
 	c.dealt = append(c.dealt, a.Dealt...)
-	if c.isListing() {
+	switch {
+	case c.isListing():
 		c.more = a.Count > c.skip+uint64(len(a.Dealt))
 		if c.more {
 			c.left = 0
 		}
 		c.skip -= min(c.skip, a.Count)
 		c.numbered = c.numbered || a.Upgraded
-	} else if len(c.dealt) >= c.Limit || a.Alone || c.isRoundOver(env.Now) {
+	case len(c.dealt) >= c.Limit || a.Alone:
 		c.left = 0
+	case c.isRoundOver(env):
+		r.endSlowRound(env, c)
+		return
 	}
 	r.continueRound(env, c)
 }
 
 // isRoundOver reports whether a read has events, and has spent roundMax on asking for more.
-func (c *groupCall) isRoundOver(now actor.Instant) bool {
-	return len(c.dealt) > 0 && now-c.began >= roundMax
+func (c *groupCall) isRoundOver(env *actor.Env) bool {
+	return len(c.dealt) > 0 && (env.Now-c.began >= roundMax || env.Hooks.Buggify("router/short-round"))
 }
 
 func (c *groupCall) mayWait(r *Router, env *actor.Env) bool {
@@ -223,10 +245,12 @@ func (r *Router) recallNext(env *actor.Env, c *groupCall) {
 	switch {
 	case len(rest) > 0:
 		b := r.Bucket(rest[0].Partition)
-		if n := slices.IndexFunc(rest, func(d event.Dealt) bool { return r.Bucket(d.Partition) != b }); n > 0 {
+		n := slices.IndexFunc(rest, func(d event.Dealt) bool { return r.Bucket(d.Partition) != b })
+		shareBytes := c.parallel != nil && c.at >= c.parallel.from // the buckets have shared one dealBytesMax
+		if n > 0 && !shareBytes {
 			rest = rest[:n]
 		}
-		c.recall.Bucket, c.recall.Refs = b, coordinator.RefsOf(nil, rest)
+		c.recall.Buckets, c.recall.Refs = r.o.Buckets, coordinator.RefsOf(nil, rest)
 		c.recall.Ask(env, c)
 	case c.taken > 0 || c.failed != nil:
 		r.endRead(env, c)
@@ -245,7 +269,7 @@ func (c *groupCall) lookedUp(r *Router, env *actor.Env, _ *replica.Lookup) *even
 		return nil
 	}
 	full := false
-	var trimmed []event.Receipt
+	var trimmed []event.Dealt
 	r.beginReading()
 	defer r.endReading()
 	err := c.recall.Read(env, &r.cursor, func(ev group.Event) bool {
@@ -258,7 +282,7 @@ func (c *groupCall) lookedUp(r *Router, env *actor.Env, _ *replica.Lookup) *even
 			}
 		}
 		if ev.Fate == event.Trimmed {
-			trimmed = append(trimmed, d.Receipt)
+			trimmed = append(trimmed, *d)
 		} else {
 			full = !c.Sink.Event(ev.Event)
 			if full {
@@ -269,8 +293,8 @@ func (c *groupCall) lookedUp(r *Router, env *actor.Env, _ *replica.Lookup) *even
 		c.at++
 		return true
 	})
-	if len(trimmed) > 0 && c.req.Op == event.ReadGroup {
-		r.askCoordinator(env, c, int(c.recall.Bucket), wire.GroupAsk{Op: wire.OpPass, Receipts: trimmed}, false)
+	if c.req.Op == event.ReadGroup {
+		r.sendDealt(env, wire.OpPass, c.def.ID, trimmed)
 	}
 	if err != nil {
 		c.failed = err
@@ -308,10 +332,17 @@ func (r *Router) endRead(env *actor.Env, c *groupCall) {
 
 // giveBack returns events that no consumer has got.
 func (r *Router) giveBack(env *actor.Env, id uint32, rest []event.Dealt) {
-	for len(rest) > 0 {
+	if len(rest) > 0 {
 		env.Hooks.Sometimes("router: dealt events given back")
+	}
+	r.sendDealt(env, wire.OpReturn, id, rest)
+}
+
+// sendDealt sends the receipts of some events to their coordinators, and wants no answers.
+func (r *Router) sendDealt(env *actor.Env, op wire.GroupOp, id uint32, rest []event.Dealt) {
+	for len(rest) > 0 {
 		b := r.Bucket(rest[0].Partition)
-		e := &coordinator.Request{GroupAsk: wire.GroupAsk{Op: wire.OpReturn, Group: id}, Bucket: int(b)}
+		e := &coordinator.Request{GroupAsk: wire.GroupAsk{Op: op, Group: id}, Bucket: int(b)}
 		for ; len(rest) > 0 && r.Bucket(rest[0].Partition) == b; rest = rest[1:] {
 			e.Receipts = append(e.Receipts, rest[0].Receipt)
 		}

@@ -2,7 +2,6 @@ package router
 
 import (
 	"slices"
-	"strings"
 
 	"sierradb/core/actor"
 	"sierradb/node/coordinator"
@@ -43,12 +42,15 @@ func (c *groupCall) hasWatch(bucket int) bool { return c.watches != nil && c.wat
 
 func (w *groupWatches) hasOpen() bool { return w != nil && slices.Contains(w.isOpen, true) }
 
+func (r *Router) hasManyBuckets(env *actor.Env) bool {
+	return r.o.Buckets >= keepingBuckets || env.Hooks.BuggifyFor("router/keep-watches", uint64(env.Self.N))
+}
+
 // takeWatches gives a read that begins the watches which the consumer's last read has left.
 func (r *Router) takeWatches(env *actor.Env, c *groupCall) {
 	r.leaveWatches(env, c) // the read may begin again, even with another group of the same name
-	hasMany := r.o.Buckets >= keepingBuckets || env.Hooks.BuggifyFor("router/keep-watches", uint64(env.Self.N))
 	waitsLong := c.mayWait(r, env) && (c.deadline == 0 || c.deadline-env.Now >= keepingBlock)
-	c.keepsWatches = hasMany && waitsLong
+	c.keepsWatches = r.hasManyBuckets(env) && waitsLong
 	w := r.groups.watches
 	if c.keepsWatches && w != nil && w.group == c.def.ID && w.consumer == c.req.Consumer {
 		env.Hooks.Sometimes("router: watches of an earlier read used")
@@ -88,7 +90,7 @@ func (r *Router) watchesOf(c *groupCall) *groupWatches {
 	if c.watches == nil {
 		r.groups.rounds++
 		c.watches = &groupWatches{
-			group: c.def.ID, consumer: strings.Clone(c.req.Consumer), call: r.groups.rounds,
+			group: c.def.ID, consumer: c.req.Consumer, call: r.groups.rounds,
 			isOpen: make([]bool, r.o.Buckets), isOlder: make([]bool, r.o.Buckets), wasEmpty: make([]bool, r.o.Buckets),
 		}
 	}

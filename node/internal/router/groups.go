@@ -23,7 +23,7 @@ type groupUse struct {
 	// queue has those that later ones must not overtake: until they have asked their coordinators, or, if they are no
 	// consumer's, until they are done.
 	queue   []*groupCall
-	known   []*event.Group // by name: those that the session has used, with only their ids and prefixes
+	known   []*event.Group // by name: those that the session has used, with only their ids, prefixes and timeouts
 	reads   []*groupCall   // those of consumers that are under way
 	watches *groupWatches  // that the last read has left; nil: none
 	turn    int            // counts reads, so that buckets take turns
@@ -253,7 +253,7 @@ func (r *Router) catalogRead(env *actor.Env, c *groupCall, answer *coordinator.C
 	}
 	_, at := coordinator.Find(u.known, name)
 	prefixes := event.Filter{Prefix: c.def.Filter.Prefix, OtherPrefixes: c.def.Filter.OtherPrefixes}
-	small := &event.Group{Name: c.def.Name, ID: c.def.ID, Filter: prefixes}
+	small := &event.Group{Name: c.def.Name, ID: c.def.ID, Filter: prefixes, Timeout: c.def.Timeout}
 	u.known = slices.Insert(u.known, at, small)
 	c.fresh = true
 	r.useGroup(env, c)

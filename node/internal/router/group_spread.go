@@ -1,0 +1,86 @@
+package router
+
+import (
+	"slices"
+
+	"sierradb/core/actor"
+	"sierradb/node/coordinator"
+	"sierradb/node/wire"
+)
+
+// How the reads of a consumer reach all buckets soon, although one round may have room or time for only a few. The
+// rounds begin far apart, and a round whose time is over asks the next buckets in parallel (decision 0134).
+
+const (
+	// parallelMax is how many buckets a round asks in parallel.
+	parallelMax = 64
+	// leaseShare: a round waits for those buckets no longer than the group's timeout divided by this.
+	leaseShare = 10
+)
+
+// parallelDeals are the last asks of a round.
+type parallelDeals struct {
+	open []*coordinator.Request // those without an answer
+	end  actor.Instant          // when the read waits for them no longer
+	from int                    // where their events begin in groupRead.dealt
+}
+
+// firstBucket returns where a session's read with that number begins. Steps in the golden ratio cover the buckets most
+// evenly. Each bucket is the first in its turn, because some events are dealt only to a reply that has no others.
+func firstBucket(turn, buckets int) int {
+	step := (buckets*382 + 500) / 1000
+	cycle := buckets / gcd(step, buckets) // the steps alone would repeat after so many reads
+	turn %= buckets
+	return (turn*step + turn/cycle) % buckets
+}
+
+func gcd(a, b int) int {
+	for b != 0 {
+		a, b = b, a%b
+	}
+	return a
+}
+
+// endSlowRound ends a round that has events and room for more, but no time to ask one bucket after the other. The next
+// buckets share that room, so the read leases no more events than it wants.
+func (r *Router) endSlowRound(env *actor.Env, c *groupCall) {
+	room := c.Limit - len(c.dealt)
+	spent := max(env.Now-c.began, roundMax)
+	wait := min(2*spent, silenceMax, c.def.Timeout/leaseShare)
+	var buckets []int
+	if r.hasManyBuckets(env) && r.isOldestRead(c) && wait >= spent {
+		for len(buckets) < min(room, parallelMax) && r.nextBucket(env, c) {
+			buckets = append(buckets, c.bucket)
+		}
+	}
+	c.asked, c.left = nil, 0
+	if len(buckets) == 0 {
+		r.recallNext(env, c)
+		return
+	}
+	env.Hooks.Sometimes("router: buckets asked in parallel")
+	c.parallel = &parallelDeals{end: env.Now + wait, from: len(c.dealt)}
+	ask := wire.GroupAsk{Op: wire.OpDeal, Consumer: c.req.Consumer, Bytes: min(c.req.Bytes, dealBytesMax/len(buckets))}
+	for i, b := range buckets {
+		ask.Count = (room + i) / len(buckets)
+		c.parallel.open = append(c.parallel.open, r.askCoordinator(env, c, b, ask, true))
+	}
+	r.setTimer(env)
+}
+
+func (p *parallelDeals) isWaiting() bool { return p != nil && len(p.open) > 0 }
+
+func (p *parallelDeals) waitsFor(e *coordinator.Request) bool {
+	return p != nil && slices.Contains(p.open, e)
+}
+
+// takeParallelAnswer takes the answer to one of those asks. An error is left to a read that has no events.
+func (r *Router) takeParallelAnswer(env *actor.Env, c *groupCall, e *coordinator.Request) {
+	p, a := c.parallel, &e.Answer
+	p.open = slices.DeleteFunc(p.open, func(other *coordinator.Request) bool { return other == e })
+	r.noteEmpty(c, e.Bucket, a.Err == nil && len(a.Dealt) == 0)
+	c.dealt = append(c.dealt, a.Dealt...)
+	if !p.isWaiting() {
+		r.recallNext(env, c)
+	}
+}
