@@ -57,7 +57,7 @@ func (s *logFile) newUnopened() *unopened {
 	}
 }
 
-// open returns the file itself. A corrupt header does not prevent that, since each frame has its own checksum.
+// open returns the file itself. A corrupt header alone does not prevent that, since each frame has its own checksum.
 func (u *unopened) open() (vfs.File, error) {
 	u.mu.Lock()
 	defer u.mu.Unlock()
@@ -77,8 +77,8 @@ func (u *unopened) open() (vfs.File, error) {
 	return u.file, nil
 }
 
-// check notes what is wrong with a file. It returns that flaw if nothing shows that the file is this segment. Such a
-// file does not stay open, because the disk may have returned wrong bytes only for a while.
+// check notes what is wrong with a file. It returns that flaw if the file begins at another entry, or if both its
+// header and its size are wrong. Such a file does not stay open, because the disk may have misread it only this time.
 func (u *unopened) check(file vfs.File) error {
 	size, err := file.Size()
 	if err != nil {

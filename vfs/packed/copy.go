@@ -35,6 +35,7 @@ func (p *File) unpackTo(to vfs.File) error {
 // CopyTo writes the packed file into an empty one, with both tables whole. If a block is corrupt it returns false,
 // and what it has written is of no use.
 func (p *File) CopyTo(to vfs.File) (whole bool, err error) {
+	p = p.loaded()
 	if p.table == nil {
 		return false, nil
 	}
@@ -73,6 +74,7 @@ func (p *File) CopyTo(to vfs.File) (whole bool, err error) {
 
 // IsWhole reports whether both summaries and both tables are right, and the file has the length that they give.
 func (p *File) IsWhole() (bool, error) {
+	p = p.loaded()
 	for _, atHead := range []bool{true, false} {
 		end := &File{file: p.file, stored: p.stored}
 		for reading := 0; reading < readings && end.table == nil && p.stored >= summarySize; reading++ {

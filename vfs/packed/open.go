@@ -102,7 +102,7 @@ func Is(f vfs.File) bool {
 // its tables.
 func LabelOf(f vfs.File) Label {
 	if p, ok := f.(*File); ok {
-		return p.summary.label
+		return p.loaded().summary.label
 	}
 	return Label{}
 }

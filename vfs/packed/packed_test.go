@@ -241,6 +241,28 @@ func TestOpen_WithoutTablesAllIsLost(t *testing.T) {
 	}
 }
 
+func TestFile_FindsItsTablesLater(t *testing.T) {
+	plain := content(5, 2*blockSize)
+	stored := pack(t, plain, blockSize)
+	wrong := bytes.Clone(stored)
+	wrong[summarySize] ^= 1
+	wrong[len(wrong)-1-summarySize] ^= 1
+	fs := diskWith(t, wrong)
+	f := open(t, fs).(*File)
+	raw, err := fs.Open(name, vfs.Write)
+	must(t, err)
+	_, err = raw.WriteAt(stored, 0)
+	must(t, err)
+	got := make([]byte, len(plain))
+	_, err = f.ReadAt(got, 0)
+	must(t, err)
+	isWhole, err := f.IsWhole()
+	must(t, err)
+	if !bytes.Equal(got, plain) || !isWhole || f.Codec() != Zstd || LabelOf(f) != LabelOf(open(t, fs)) {
+		t.Errorf("other content, or whole: %t, codec %v, label %v", isWhole, f.Codec(), LabelOf(f))
+	}
+}
+
 func TestOpen_AllocatesByTheFileOnDisk(t *testing.T) {
 	fs := diskWith(t, summary{size: sizeMax}.append(nil))
 	var before, after runtime.MemStats
