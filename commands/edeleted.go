@@ -31,7 +31,7 @@ var EDeleted = Module{
 		},
 		Notes: []string{
 			"The command does not wait, so [poll until done is true](../guides/deletion-and-retention.md#forget-a-customer). " +
-				"A node that went down before it was done must return or be removed. Directory backups are not checked.",
+				"A node that went down before finishing must return or be removed. Directory backups are not checked.",
 			"ERASED and BACKUP need backup.to, and BACKUP needs `delete=*` or `admin=yes`. Send them with each poll: ERASED " +
 				"does nothing while new events don't reach the archive, and BACKUP while a new retention policy is being applied.",
 		},

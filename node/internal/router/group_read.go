@@ -13,7 +13,8 @@ import (
 
 // How the events of a group reach a reply. The buckets are asked one after the other, until the page is full. They say
 // which events it has; the session then reads these as any others. If there are none and the consumer waits, all
-// buckets are watched (group_watch.go), and the first that has some is asked again.
+// buckets are watched (group_watch.go), and the first that has some is asked again. For slow rounds, see
+// group_spread.go.
 
 // groupRead is the part of a groupCall that EGREAD, EGROUP PARKED and EGROUP PENDING need.
 type groupRead struct {

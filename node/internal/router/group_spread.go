@@ -9,7 +9,7 @@ import (
 )
 
 // How the reads of a consumer reach all buckets soon, although one round may have room or time for only a few. The
-// rounds begin far apart, and a round whose time is over asks the next buckets in parallel (decision 0134).
+// rounds begin at distant buckets, and a slow round asks its last buckets in parallel (decision 0134).
 
 const (
 	// parallelMax is how many buckets a round asks in parallel.
@@ -42,13 +42,13 @@ func gcd(a, b int) int {
 }
 
 // endSlowRound ends a round that has events and room for more, but no time to ask one bucket after the other. The next
-// buckets share that room, so the read leases no more events than it wants.
+// buckets share that room. If an earlier ask is still open, its events will be given back.
 func (r *Router) endSlowRound(env *actor.Env, c *groupCall) {
 	room := c.Limit - len(c.dealt)
-	spent := max(env.Now-c.began, roundMax)
-	wait := min(2*spent, silenceMax, c.def.Timeout/leaseShare)
+	end := c.began + min(silenceMax, c.def.Timeout/leaseShare)
+	hasTime := end-env.Now >= max(env.Now-c.began, roundMax) // late answers would lease events in vain
 	var buckets []int
-	if r.hasManyBuckets(env) && r.isOldestRead(c) && wait >= spent {
+	if r.hasManyBuckets(env) && r.isOldestRead(c) && hasTime {
 		for len(buckets) < min(room, parallelMax) && r.nextBucket(env, c) {
 			buckets = append(buckets, c.bucket)
 		}
@@ -59,7 +59,7 @@ func (r *Router) endSlowRound(env *actor.Env, c *groupCall) {
 		return
 	}
 	env.Hooks.Sometimes("router: buckets asked in parallel")
-	c.parallel = &parallelDeals{end: env.Now + wait, from: len(c.dealt)}
+	c.parallel = &parallelDeals{end: end, from: len(c.dealt)}
 	ask := wire.GroupAsk{Op: wire.OpDeal, Consumer: c.req.Consumer, Bytes: min(c.req.Bytes, dealBytesMax/len(buckets))}
 	for i, b := range buckets {
 		ask.Count = (room + i) / len(buckets)
@@ -74,7 +74,7 @@ func (p *parallelDeals) waitsFor(e *coordinator.Request) bool {
 	return p != nil && slices.Contains(p.open, e)
 }
 
-// takeParallelAnswer takes the answer to one of those asks. An error is left to a read that has no events.
+// takeParallelAnswer takes the answer to one of those asks. It ignores an error, because the read has events.
 func (r *Router) takeParallelAnswer(env *actor.Env, c *groupCall, e *coordinator.Request) {
 	p, a := c.parallel, &e.Answer
 	p.open = slices.DeleteFunc(p.open, func(other *coordinator.Request) bool { return other == e })

@@ -81,7 +81,7 @@ func TestSlowRound_AsksInParallel(t *testing.T) {
 	for _, e := range asks[1:] {
 		s.dealOne(e)
 	}
-	s.env.Now += 2 * roundMax
+	s.env.Now += silenceMax
 	s.r.deliver(s.env, &actor.Event{Kind: actor.Tick})
 	if len(sent[*replica.Lookup](s)) == 0 {
 		t.Fatal("the read still waits for a silent bucket")
