@@ -232,6 +232,22 @@ func TestCorruption_PositionOfAMisplacedFrame(t *testing.T) {
 	}
 }
 
+// The disk has put entry 4 over entries 2 and 3. A reader who was told to skip entry 3 would miss entry 4.
+func TestCorruption_SkippingPlaceBehindMovedFrame(t *testing.T) {
+	fs, at := separateWrites(t, []int{0, 900, 0, 900, 0}, nil)
+	data, err := fs.ReadFile(seg1)
+	must(t, err)
+	moved := bytes.Clone(data[at[3]:at[4]])
+	must(t, errors.Join(fs.Corrupt(seg1, at[3], make([]byte, len(moved))), fs.Corrupt(seg1, at[1]+64, moved)))
+	b := open(t, fs)
+	behind := b.CorruptRanges()[0].Behind
+	for off, want := range map[int64]error{at[0]: nil, behind.Offset: nil, at[2]: event.ErrCorrupt, at[4]: nil} {
+		if err := b.CheckPlace(event.Place{Segment: 1, Offset: off, Item: behind.Item}); !errors.Is(err, want) {
+			t.Errorf("the position at offset %d: %v, want %v", off, err, want)
+		}
+	}
+}
+
 // TestCorruption_PlaceBehindMovedFrames: the disk has put entries 4 and 5 into entry 2, and has lost entry 6. Entry 3
 // is intact, but counts as lost. A reader that went on from its place would miss the two entries.
 func TestCorruption_PlaceBehindMovedFrames(t *testing.T) {

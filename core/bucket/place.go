@@ -72,8 +72,11 @@ func (b *Bucket) CheckPlace(p event.Place) error {
 // a match.
 func (b *Bucket) hasFrame(p event.Place) (bool, error) {
 	s := b.segs[p.Segment-1]
-	if s.isLost() || p.CRC == 0 {
+	if s.isLost() {
 		return true, nil
+	}
+	if p.CRC == 0 {
+		return true, b.checkSkipping(s, p)
 	}
 	if crc, err := s.reader().CRC(p.Offset); err == nil && crc == p.CRC {
 		return true, b.checkNotPassed(s, p)
@@ -141,6 +144,19 @@ func (b *Bucket) passesFlaw(s *logFile, p event.Place, flaw *unreadableEntry) (b
 // misplaced refuses a place from which a reader would miss events, or get them again.
 func misplaced(s *logFile, p event.Place) error {
 	return corrupt(s.name(), p.Offset, "frames stand in wrong places, so the position is not found")
+}
+
+// checkSkipping checks a place that skips corruption, and so has no checksum. Where frames have moved, it refuses the
+// places that the log would not offer now.
+func (b *Bucket) checkSkipping(s *logFile, p event.Place) error {
+	if !s.moved || slices.ContainsFunc(b.corruptRanges, func(cr event.CorruptRange) bool { return cr.Behind == p }) {
+		return nil
+	}
+	_, off, err := b.lastBefore(int(p.Segment)-1, p.Offset+1)
+	if err == nil && off < p.Offset {
+		return misplaced(s, p)
+	}
+	return err
 }
 
 // checkNotPassed refuses the place of an intact frame that recovery counts as lost, because the disk has put later
