@@ -114,8 +114,10 @@ func (p *planning) holdBalance() {
 	if p.Zoned() {
 		targets = p.gainers()
 	}
-	if len(targets) > 0 {
+	if len(targets) == 1 {
 		p.hold("node %s gets its share when %s", List(targets), p.awaited())
+	} else if len(targets) > 1 {
+		p.hold("nodes %s get their shares when %s", List(targets), p.awaited())
 	}
 }
 
