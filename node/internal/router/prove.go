@@ -89,13 +89,7 @@ func (r *Router) prove(env *actor.Env, f *deleting, c *event.Cluster) {
 		if c.Nodes[node].Gone {
 			continue
 		}
-		compacted := event.CompactedNode{Node: node}
-		for b := range f.proofs {
-			if left := f.proofs[b].leftOn(c, node, b); left != "" {
-				waits[b], compacted.Left = true, cmp.Or(compacted.Left, left)
-			}
-		}
-		d.Nodes = append(d.Nodes, compacted)
+		d.Nodes = append(d.Nodes, event.CompactedNode{Node: node, Left: f.leftOn(c, node, waits)})
 	}
 	for b, p := range f.proofs {
 		needsHurry := waits[b] && (d.Hurry || d.Purge) && !p.hurried
@@ -107,6 +101,21 @@ func (r *Router) prove(env *actor.Env, f *deleting, c *event.Cluster) {
 		}
 	}
 	r.proveArchived(env, f, c)
+}
+
+// leftOn says why a node is not done, "" if it is. It marks the buckets that are not done in waits.
+func (f *deleting) leftOn(c *event.Cluster, node int, waits []bool) (why string) {
+	count := 0
+	for b := range f.proofs {
+		if left := f.proofs[b].leftOn(c, node, b); left != "" {
+			waits[b], why = true, cmp.Or(why, left)
+			count++
+		}
+	}
+	if count > 1 {
+		return fmt.Sprintf("%s (%d buckets are not done)", why, count)
+	}
+	return why
 }
 
 // leftOn says why a node may still have something that was deleted in the bucket, "" if it has not.

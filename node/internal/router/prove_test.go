@@ -23,6 +23,16 @@ func TestProof_MisfiledInAnotherBucket(t *testing.T) {
 	}
 }
 
+func TestProof_CountsTheBucketsThatAreLeft(t *testing.T) {
+	c := &event.Cluster{Nodes: []event.NodeState{
+		{Condition: event.Up, Buckets: []event.BucketState{{Swept: 9}, {Unswept: "one"}, {Unswept: "two"}}},
+	}}
+	f := &deleting{proofs: []proof{{mark: 9}, {mark: 9}, {mark: 9}}}
+	if got := f.leftOn(c, 0, make([]bool, 3)); got != "bucket 1: one (2 buckets are not done)" {
+		t.Errorf("what is left is %q", got)
+	}
+}
+
 // The router has no queue here, so an append of the record would panic.
 func TestProof_ErasedWaitsForTheArchive(t *testing.T) {
 	for want, state := range map[string]event.ArchiveState{
