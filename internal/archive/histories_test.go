@@ -162,6 +162,22 @@ func TestHistories_NotOKWhileRivalsCannotBeSeen(t *testing.T) {
 	r.want(event.ArchiveOK, "")
 }
 
+func TestHistories_RefusedOriginMakesNoRival(t *testing.T) {
+	old := newRig(t, 1)
+	old.pass(rigCheckEvery)
+	next := old.restored(0)
+	next.pass(rigCheckEvery)
+	next.store.refused = []string{"get origin"}
+	next.restartAt(next.now)
+	next.pass(rigCheckEvery)
+	next.want(event.ArchiveUnknown, "", event.ArchiveUpkeep)
+	next.pass(rigLiveFor)
+	next.want(event.ArchiveOK, "", event.ArchiveUpkeep)
+	next.store.refused = nil
+	next.pass(2 * rigCheckEvery)
+	next.want(event.ArchiveOK, "")
+}
+
 func TestHistories_RivalBesideARefusedOrigin(t *testing.T) {
 	old := newRig(t, 1)
 	old.pass(rigCheckEvery)

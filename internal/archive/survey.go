@@ -37,11 +37,12 @@ type survey struct {
 type neighbor struct {
 	dir string
 	Activity
-	hasOrigin bool
-	host      string        // of its origin; "" if that is not known
-	isRefused bool          // it can't be listed
-	changedAt actor.Instant // when it was first seen, or last seen to be written
-	liveUntil actor.Instant // its server counts as running until then
+	hasOrigin  bool
+	host       string        // of its origin; "" if that is not known
+	isRefused  bool          // it can't be listed
+	hasChanged bool          // it was written after the first survey
+	changedAt  actor.Instant // when it was first seen, or last seen to be written
+	liveUntil  actor.Instant // its server counts as running until then
 }
 
 func (s *survey) run(store Store) error {
@@ -131,7 +132,7 @@ func (s *survey) readOrigin(store Store) error {
 		if s.origin == nil {
 			s.origin = s.newOrigin()
 		}
-	case errors.Is(err, ErrRefused): // no other directory counts as replaced then, which is the safe side
+	case errors.Is(err, ErrRefused): // see histories.undecided
 		s.isOriginOK = true
 	default:
 		return err

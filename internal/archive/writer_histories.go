@@ -29,6 +29,9 @@ type histories struct {
 
 	neighbors   []neighbor
 	rival, side string // the texts for the nodes; "" if there is none
+	// undecided is the text about the directories that may be replaced, while the own origin can't be read.
+	undecided    string
+	mayHaveRival bool // one of those was written a short time ago
 }
 
 // isReady says whether pieces may be written. A new directory gets its origin first.
@@ -72,13 +75,17 @@ func (w *PointWriter) takeSurvey(s *survey, now actor.Instant) {
 	h := &w.histories
 	h.beat = max(h.beat, s.foundBeat, s.beat)
 	h.origin, h.isOriginOK = s.origin, s.isOriginOK
-	var others, rivals, sides []string
+	var others, rivals, sides, undecided []string
+	mayHaveRival := false
 	for i := range s.neighbors {
 		n := &s.neighbors[i]
 		w.noteActivity(n, s.time, now)
 		others = append(others, strings.TrimSuffix(n.dir, "/"))
 		switch {
 		case h.origin.Replaces(n.dir, n.Activity):
+		case h.origin == nil && !n.hasChanged:
+			undecided = append(undecided, n.String())
+			mayHaveRival = mayHaveRival || now < n.liveUntil
 		case now < n.liveUntil:
 			rivals = append(rivals, n.String())
 		default:
@@ -91,6 +98,10 @@ func (w *PointWriter) takeSurvey(s *survey, now actor.Instant) {
 		"one lacks: %s")
 	w.hasNews = w.hasNews || rival != h.rival || side != h.side || !slices.Equal(others, w.others)
 	h.rival, h.side = rival, side
+	doubt := w.textAbout(undecided, "the target refuses to return the object "+OriginName+", so it is not known "+
+		"whether this archive has replaced %s: check the permissions and the storage class")
+	w.hasNews = w.hasNews || doubt != h.undecided || mayHaveRival != h.mayHaveRival
+	h.undecided, h.mayHaveRival = doubt, mayHaveRival
 	h.neighbors, h.isSurveyed = s.neighbors, true
 	h.surveyedAt = now
 	w.others = others
@@ -108,6 +119,7 @@ func (w *PointWriter) noteActivity(n *neighbor, time int64, now actor.Instant) {
 		return
 	}
 	n.changedAt, n.liveUntil = now, now+w.o.liveFor()
+	n.hasChanged = h.isSurveyed
 	if !h.isSurveyed {
 		silent := min(max(time-n.Time(), 0), int64(w.o.liveFor()/actor.Millisecond))
 		n.liveUntil -= actor.Instant(silent) * actor.Millisecond
@@ -145,7 +157,7 @@ func (w *PointWriter) judgeHistories() Verdict {
 	switch h := &w.histories; {
 	case h.rival != "":
 		return Verdict{Condition: event.ArchiveRival, Flaw: h.rival}
-	case h.isBlind:
+	case h.isBlind || h.mayHaveRival:
 		return unknown
 	case h.isSurveyed || len(w.others) == 0:
 		return Verdict{Condition: event.ArchiveOK}
@@ -158,6 +170,7 @@ func (w *PointWriter) judgeHistories() Verdict {
 func (w *PointWriter) warnOfHistories(ws *warnings) {
 	h := &w.histories
 	ws.add(event.ArchiveSide, h.side)
+	ws.add(event.ArchiveUpkeep, h.undecided)
 	if w.isReady() {
 		ws.add(event.ArchiveUpkeep, w.o.TextOf(h.surveying.err))
 	}
