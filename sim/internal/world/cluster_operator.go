@@ -80,6 +80,7 @@ func (m *Machine) IsMissed() bool {
 func (w *World) operate() {
 	w.Sched.After(operateEvery, w.operate)
 	w.keepNodesForZones()
+	w.giveUpLostZone()
 	w.spareOnlyVoters()
 	w.askForFirstMap()
 	for i, words := range w.commandsDue() {

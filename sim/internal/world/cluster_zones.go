@@ -90,6 +90,23 @@ func (w *World) keepNodesForZones() {
 	}
 }
 
+// giveUpLostZone lets the operator drain the lost only node of a zone, once another drain waits for that. Bucket 0 does
+// not go from five replicas to three while one of the three would be on that node.
+func (w *World) giveUpLostZone() {
+	p := w.Placed
+	lost := slices.IndexFunc(w.Machines, (*Machine).IsMissed)
+	if !w.Healed || lost < 0 || !p.Zoned() || !p.IsHome(0, lost) || len(p.Buckets[0].Homes) <= p.Factor {
+		return
+	}
+	active := activeNodes(p)
+	sharesZone := func(node int) bool { return node != lost && p.Zone(node) == p.Zone(lost) }
+	waits := func(node int) bool { return p.State(node) == placement.Draining && p.Loads()[node] == 1 }
+	mustShrink := !hasSafePlacement(p, active, len(p.Buckets[0].Homes))
+	if mustShrink && !slices.ContainsFunc(active, sharesZone) && slices.ContainsFunc(p.Buckets[0].Homes, waits) {
+		w.Operator.Leaves[lost] = true
+	}
+}
+
 // SurvivesZone says whether the map lets all buckets survive the loss of any zone.
 func (w *World) SurvivesZone() bool {
 	return !slices.ContainsFunc(w.Placed.Buckets, func(b placement.Bucket) bool {
