@@ -331,8 +331,11 @@ func (b *Bucket) StoredBytes() int64 {
 // IndexParts returns the number of memtables and files in the index.
 func (b *Bucket) IndexParts() int { return b.index.Parts() }
 
-// RemakesIndex says whether a corrupt index file is being rebuilt.
-func (b *Bucket) RemakesIndex() bool { return b.index.Remakes() }
+// RemakesIndex says whether an index file is being rebuilt. The old file, which may be corrupt, is in use until then.
+func (b *Bucket) RemakesIndex() bool {
+	_, isReindexing := b.deletions.work.(*reindex)
+	return isReindexing || b.index.Remakes()
+}
 
 // IndexCorrupt says whether an index file can't be used until it is rebuilt.
 func (b *Bucket) IndexCorrupt() bool { return b.index.IsCorrupt() }
