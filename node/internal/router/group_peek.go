@@ -1,8 +1,6 @@
 package router
 
 import (
-	"strings"
-
 	"sierradb/core/actor"
 	"sierradb/node/coordinator"
 	"sierradb/node/wire"
@@ -45,7 +43,7 @@ func (r *Router) peekAhead(env *actor.Env, c *groupCall) {
 		c.peeks = &groupPeeks{isEmpty: make([]bool, r.o.Buckets), left: c.left}
 	}
 	p := c.peeks
-	ask := wire.GroupAsk{Op: wire.OpPeek, Group: c.def.ID, Consumer: strings.Clone(c.req.Consumer), Count: 1}
+	ask := wire.GroupAsk{Op: wire.OpPeek, Group: c.def.ID, Consumer: c.req.Consumer, Count: 1}
 	end := max(c.left-peekFactor*max(c.empties, 1), 0)
 	for p.left = min(p.left, c.left); p.left > end; p.left-- {
 		if b := (c.bucket + 1 + c.left - p.left) % r.o.Buckets; !c.hasWatch(b) {

@@ -156,8 +156,7 @@ func (r *Router) endSlowRounds(env *actor.Env) {
 		switch end := c.roundEnd(); {
 		case end == 0 || end > env.Now:
 		case c.parallel.isWaiting():
-			c.parallel.open = nil
-			r.recallNext(env, c)
+			r.abandonParallelAsks(env, c)
 		case c.asked == nil: // BLOCK is over
 			r.stopWatching(env, c)
 			r.endRead(env, c)
@@ -176,6 +175,9 @@ const dealBytesMax = 8 << 20
 
 // coordinatorAnswered takes the answer of a bucket that a read has asked.
 func (r *Router) coordinatorAnswered(env *actor.Env, c *groupCall, e *coordinator.Request) {
+	if e.Answer.Err == nil {
+		delete(r.groups.silent, e.Bucket)
+	}
 	if c.parallel.waitsFor(e) {
 		r.takeParallelAnswer(env, c, e)
 		return

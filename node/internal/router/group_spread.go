@@ -50,7 +50,9 @@ func (r *Router) endSlowRound(env *actor.Env, c *groupCall) {
 	var buckets []int
 	if r.hasManyBuckets(env) && r.isOldestRead(c) && hasTime {
 		for len(buckets) < min(room, parallelMax) && r.nextBucket(env, c) {
-			buckets = append(buckets, c.bucket)
+			if !r.groups.silent[c.bucket] {
+				buckets = append(buckets, c.bucket)
+			}
 		}
 	}
 	c.asked, c.left = nil, 0
@@ -83,4 +85,14 @@ func (r *Router) takeParallelAnswer(env *actor.Env, c *groupCall, e *coordinator
 	if !p.isWaiting() {
 		r.recallNext(env, c)
 	}
+}
+
+// abandonParallelAsks goes on without the missing answers. Later rounds ask those buckets only one by one, or else a
+// single leader that hangs would delay each reply.
+func (r *Router) abandonParallelAsks(env *actor.Env, c *groupCall) {
+	for _, e := range c.parallel.open {
+		r.groups.silent[e.Bucket] = true
+	}
+	c.parallel.open = nil
+	r.recallNext(env, c)
 }

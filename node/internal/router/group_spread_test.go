@@ -59,12 +59,18 @@ func (s *watchStage) dealOne(e *coordinator.Request) {
 func slowStage(timeout actor.Instant) *watchStage {
 	s := newWatchStage(320)
 	s.r.groups.known[0].Timeout = timeout
+	s.readSlowly()
+	return s
+}
+
+// readSlowly begins such a read, always at the same bucket.
+func (s *watchStage) readSlowly() {
+	s.r.groups.turn = 0
 	q := &event.Query{Group: &event.GroupRequest{Op: event.ReadGroup, Group: event.Group{Name: "g"}, Bytes: 1 << 30}}
 	q.Kind, q.Limit = event.UseGroup, 100
 	s.r.Query(s.env, q)
 	s.env.Now += roundMax
 	s.dealOne(sent[*coordinator.Request](s)[0])
-	return s
 }
 
 func TestSlowRound_AsksInParallel(t *testing.T) {
@@ -95,5 +101,25 @@ func TestSlowRound_AsksInParallel(t *testing.T) {
 func TestSlowRound_SparesShortLeases(t *testing.T) {
 	if len(sent[*replica.Lookup](slowStage(2*roundMax))) != 1 {
 		t.Error("the read does not go on with the event that it has")
+	}
+}
+
+func TestSlowRound_LeavesOutASilentBucketUntilItAnswers(t *testing.T) {
+	for _, hasAnswered := range []bool{false, true} {
+		s := slowStage(30 * actor.Second)
+		silent := sent[*coordinator.Request](s)[0]
+		s.env.Now += silenceMax
+		s.r.deliver(s.env, &actor.Event{Kind: actor.Tick})
+		s.r.endRead(s.env, silent.Owner.(*groupCall))
+		if hasAnswered {
+			s.dealOne(silent)
+		}
+		s.env.Out.Tells = nil
+		s.readSlowly()
+		asks := sent[*coordinator.Request](s)
+		isAsked := slices.ContainsFunc(asks, func(e *coordinator.Request) bool { return e.Bucket == silent.Bucket })
+		if len(asks) != parallelMax || isAsked != hasAnswered {
+			t.Errorf("%d asks; the bucket has answered: %t, is asked: %t", len(asks), hasAnswered, isAsked)
+		}
 	}
 }

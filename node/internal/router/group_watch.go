@@ -2,7 +2,6 @@ package router
 
 import (
 	"slices"
-	"strings"
 
 	"sierradb/core/actor"
 	"sierradb/node/coordinator"
@@ -91,7 +90,7 @@ func (r *Router) watchesOf(c *groupCall) *groupWatches {
 	if c.watches == nil {
 		r.groups.rounds++
 		c.watches = &groupWatches{
-			group: c.def.ID, consumer: strings.Clone(c.req.Consumer), call: r.groups.rounds,
+			group: c.def.ID, consumer: c.req.Consumer, call: r.groups.rounds,
 			isOpen: make([]bool, r.o.Buckets), isOlder: make([]bool, r.o.Buckets), wasEmpty: make([]bool, r.o.Buckets),
 		}
 	}

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 
 	"sierradb/core/actor"
 	"sierradb/core/event"
@@ -26,6 +27,7 @@ type groupUse struct {
 	known   []*event.Group // by name: those that the session has used, with only their ids, prefixes and timeouts
 	reads   []*groupCall   // those of consumers that are under way
 	watches *groupWatches  // that the last read has left; nil: none
+	silent  map[int]bool   // the buckets that have left a parallel ask unanswered, until they deal again
 	turn    int            // counts reads, so that buckets take turns
 	rounds  uint64         // counts the rounds of watches
 	holds   bool           // the session may have been dealt events
@@ -70,7 +72,7 @@ func (r *Router) HoldsGroupEvents() (holds, orderly bool) {
 
 func (r *Router) startGroup(env *actor.Env, q *event.Query) {
 	if r.groups == nil {
-		r.groups = &groupUse{turn: int(env.Self.N)}
+		r.groups = &groupUse{turn: int(env.Self.N), silent: make(map[int]bool)}
 	}
 	if c, ok := q.Group.Owner.(*groupCall); ok && q.Group.Again { // its reply had lacked memory
 		c.req.Again = false
@@ -84,6 +86,7 @@ func (r *Router) startGroup(env *actor.Env, q *event.Query) {
 	c := &groupCall{Query: q, req: q.Group}
 	q.Group.Owner = c
 	if c.req.Op == event.ReadGroup {
+		c.req.Consumer = strings.Clone(c.req.Consumer) // the name may be borrowed, and leases and watches outlast the read
 		r.groups.reads = append(r.groups.reads, c)
 		if q.Wait && q.Timeout > 0 {
 			c.deadline = env.Now + q.Timeout
