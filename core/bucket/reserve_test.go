@@ -5,6 +5,7 @@ import (
 
 	"sierradb/core/bucket"
 	"sierradb/core/segment"
+	"sierradb/internal/base/reserve"
 	"sierradb/vfs"
 )
 
@@ -57,6 +58,31 @@ func TestRecheckSpace_EndsAShortageWithoutAnAppend(t *testing.T) {
 		t.Fatal("a full disk is not low on space")
 	}
 	fs.SetCapacity(0)
+	b.RecheckSpace()
+	if b.LowOnSpace() {
+		t.Error("a disk with room is low on space")
+	}
+	must(t, b.Close())
+}
+
+func TestLowOnSpace_LastsUntilTheRefusedBytesFit(t *testing.T) {
+	fs, o := vfs.NewMem(vfs.MemOptions{}), options
+	o.SegmentSize = 4 << 20
+	o.Reserve = reserve.New(fs)
+	b, err := bucket.Open(fs, dir, o)
+	must(t, err)
+	must(t, b.SaveState(segment.State{Term: 1}, true))
+	must(t, b.Append([]segment.Entry{{Kind: segment.Empty, Term: 1, Index: 1}}))
+	fs.SetCapacity(fs.Used() + 500<<10)
+	if err := b.Reserve(1, 1<<20); !vfs.IsShortage(err) {
+		t.Fatalf("1 MiB on a disk with 500 KiB: %v", err)
+	}
+	b.RecheckSpace()
+	must(t, b.Reserve(1, 100<<10))
+	if !b.LowOnSpace() {
+		t.Fatal("small steps have ended the shortage")
+	}
+	fs.SetCapacity(fs.Used() + 2<<20)
 	b.RecheckSpace()
 	if b.LowOnSpace() {
 		t.Error("a disk with room is low on space")
