@@ -170,7 +170,6 @@ func (w *PointWriter) judgeHistories() Verdict {
 func (w *PointWriter) warnOfHistories(ws *warnings) {
 	h := &w.histories
 	ws.add(event.ArchiveSide, h.side)
-	ws.add(event.ArchiveUpkeep, h.undecided)
 	if w.isReady() {
 		ws.add(event.ArchiveUpkeep, w.o.TextOf(h.surveying.err))
 	}
@@ -179,4 +178,5 @@ func (w *PointWriter) warnOfHistories(ws *warnings) {
 	} else {
 		ws.add(event.ArchiveUpkeep, w.o.TextOf(h.deleteErr))
 	}
+	ws.add(event.ArchiveUpkeep, h.undecided) // it may last for good, and only the first cause of a kind is shown
 }
