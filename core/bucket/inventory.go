@@ -105,7 +105,7 @@ func (b *Bucket) nextInventorySaving(least int) *inventorySaving {
 	n := len(c.Segments) - 1
 	news := n - v.listed + v.changed
 	if n < 1 || news < 1 || v.isWrong || b.whyUnopened() != "" || b.Format() < segment.Format7 || !b.IsWhole() ||
-		b.opts.Reserve.IsShort() || b.LowOnSpace() {
+		b.opts.Reserve.IsShort() || b.lowOnSpace {
 		return nil
 	}
 	if (n < inventoryMin || news < least) && !b.opts.Hooks.Buggify("bucket/save-inventory") {

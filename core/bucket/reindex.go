@@ -19,7 +19,7 @@ func (b *Bucket) nextReindex(wall, patience int64) deletion.Work {
 		return b.isDue(&debt{first: d.First, since: d.Since}, wall, patience) || b.isAsked(d.First) ||
 			b.isPressing(d.Since, wall, patience)
 	}
-	hasRoom := !b.opts.Reserve.IsShort() && !b.LowOnSpace()
+	hasRoom := !b.opts.Reserve.IsShort() && !b.lowOnSpace
 	if !b.index.NeedsRebuild(isDue, hasRoom) {
 		return nil
 	}

@@ -65,7 +65,8 @@ func TestRecheckSpace_EndsAShortageWithoutAnAppend(t *testing.T) {
 	must(t, b.Close())
 }
 
-func TestLowOnSpace_LastsUntilTheRefusedBytesFit(t *testing.T) {
+// Otherwise one large append would make a cluster refuse the small ones that fit.
+func TestRecheckSpace_DoesNotWaitForALargeAppend(t *testing.T) {
 	fs, o := vfs.NewMem(vfs.MemOptions{}), options
 	o.SegmentSize = 4 << 20
 	o.Reserve = reserve.New(fs)
@@ -74,18 +75,12 @@ func TestLowOnSpace_LastsUntilTheRefusedBytesFit(t *testing.T) {
 	must(t, b.SaveState(segment.State{Term: 1}, true))
 	must(t, b.Append([]segment.Entry{{Kind: segment.Empty, Term: 1, Index: 1}}))
 	fs.SetCapacity(fs.Used() + 500<<10)
-	if err := b.Reserve(1, 1<<20); !vfs.IsShortage(err) {
+	if err := b.Reserve(1, 1<<20); !vfs.IsShortage(err) || !b.LowOnSpace() {
 		t.Fatalf("1 MiB on a disk with 500 KiB: %v", err)
 	}
 	b.RecheckSpace()
-	must(t, b.Reserve(1, 100<<10))
-	if !b.LowOnSpace() {
-		t.Fatal("small steps have ended the shortage")
-	}
-	fs.SetCapacity(fs.Used() + 2<<20)
-	b.RecheckSpace()
 	if b.LowOnSpace() {
-		t.Error("a disk with room is low on space")
+		t.Error("a disk with room for small appends is low on space")
 	}
 	must(t, b.Close())
 }
