@@ -44,6 +44,10 @@ func (d *Disk) NoteChange(op vfs.Op, booting bool) {
 		}
 		data, err := d.ReadFile(c.name)
 		if err == nil && c.name == journal.Name && op.Kind == vfs.OpWrite {
+			if c.erased && !c.present(d.Durable) { // a later batch may have the same bytes by chance
+				c.repaired, c.repairedAt = true, d.o.Now()
+				continue
+			}
 			c.endAtBatch(data, op.Offset)
 		}
 		end := c.off + int64(len(c.written))

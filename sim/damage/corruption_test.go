@@ -297,3 +297,30 @@ func TestCorruption_JournalGoesOnInsideIt(t *testing.T) {
 		t.Error("a journal that is overwritten counts as corrupt")
 	}
 }
+
+func TestCorruption_NewJournalWithTheSameByte(t *testing.T) {
+	d := newRestingBucket(t)
+	create := func(text string) {
+		if err := vfs.WriteFile(d.Mem, journal.Name, []byte(text)); err != nil {
+			t.Fatal(err)
+		}
+		d.change(vfs.Op{Kind: vfs.OpWrite, Name: journal.Name, Size: len(text)}, nil)
+	}
+	create("c")
+	d.corruptions = append(d.corruptions, corruption{
+		name: journal.Name, bucket: -1, original: []byte("b"), written: []byte("c"),
+	})
+	if !d.IsJournalCorrupt() {
+		t.Fatal("the flipped bit does not count")
+	}
+	for _, text := range []string{"\x00", "checksum"} {
+		d.change(vfs.Op{Kind: vfs.OpRemove, Name: journal.Name}, nil)
+		if err := d.SyncDir("."); err != nil {
+			t.Fatal(err)
+		}
+		create(text)
+	}
+	if d.IsJournalCorrupt() {
+		t.Error("the corruption of a removed journal counts for the next one")
+	}
+}
