@@ -30,9 +30,10 @@ type groupRead struct {
 	recall       coordinator.Recall
 	failed       error // of a bucket
 
-	empties  int            // buckets of the round that had no events
-	peeks    *groupPeeks    // nil: there are none
-	parallel *parallelDeals // nil: there are none
+	repliesBefore int            // of the streak that the read continues
+	empties       int            // buckets of the round that had no events
+	peeks         *groupPeeks    // nil: there are none
+	parallel      *parallelDeals // nil: there are none
 
 	watches      *groupWatches // nil: there are none
 	keepsWatches bool          // they outlast the read
@@ -71,10 +72,9 @@ func (r *Router) beginRead(env *actor.Env, c *groupCall) {
 		r.beginRound(env, c, first, r.o.Buckets-first)
 		return
 	}
-	r.groups.turn++
 	r.groups.holds = true
 	r.takeWatches(env, c)
-	first := firstBucket(r.groups.turn, r.o.Buckets)
+	first := r.takeTurn(env, c)
 	r.watchEmpty(env, c, first)
 	r.beginRound(env, c, first, r.o.Buckets)
 }
@@ -222,7 +222,10 @@ func (r *Router) takeAnswer(env *actor.Env, c *groupCall, e *coordinator.Request
 		}
 		c.skip -= min(c.skip, a.Count)
 		c.numbered = c.numbered || a.Upgraded
-	case len(c.dealt) >= c.Limit || a.Alone:
+	case a.Alone:
+		c.left = 0
+		r.groups.streak = streak{group: e.Group, bucket: e.Bucket, replies: c.repliesBefore + 1}
+	case len(c.dealt) >= c.Limit:
 		c.left = 0
 	case c.isRoundOver(env):
 		r.endSlowRound(env, c)

@@ -25,6 +25,27 @@ type parallelDeals struct {
 	from int                    // where their events begin in groupRead.dealt
 }
 
+// A streak is a run of replies that each had one event which must come alone, such as those of a crashed worker.
+type streak struct {
+	group   uint32
+	bucket  int // of the last reply
+	replies int
+}
+
+// takeTurn returns the bucket at which a read begins. A streak keeps the turn until it has as many events as one full
+// reply. Otherwise each of its events would wait for the turns of all other buckets.
+func (r *Router) takeTurn(env *actor.Env, c *groupCall) int {
+	last := r.groups.streak
+	r.groups.streak = streak{}
+	if last.replies > 0 && last.replies < c.Limit && last.group == c.def.ID && r.hasManyBuckets(env) {
+		c.repliesBefore = last.replies
+		return last.bucket
+	}
+	c.repliesBefore = 0
+	r.groups.turn++
+	return firstBucket(r.groups.turn, r.o.Buckets)
+}
+
 // firstBucket returns where a session's read with that number begins. Steps in the golden ratio cover the buckets most
 // evenly. Each bucket is the first in its turn, because some events are dealt only to a reply that has no others.
 func firstBucket(turn, buckets int) int {

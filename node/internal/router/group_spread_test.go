@@ -123,3 +123,23 @@ func TestSlowRound_LeavesOutASilentBucketUntilItAnswers(t *testing.T) {
 		}
 	}
 }
+
+func TestStreak_KeepsTheTurnForOneFullReply(t *testing.T) {
+	s := newWatchStage(320)
+	var firsts []int
+	for range 7 {
+		q := &event.Query{Group: &event.GroupRequest{Op: event.ReadGroup, Group: event.Group{Name: "g"}}}
+		q.Kind, q.Limit = event.UseGroup, 3
+		s.r.Query(s.env, q)
+		ask := sent[*coordinator.Request](s)[0]
+		firsts = append(firsts, ask.Bucket)
+		ask.Answer.Alone = true
+		s.dealOne(ask)
+		s.r.endRead(s.env, ask.Owner.(*groupCall))
+		s.env.Out.Tells = nil
+	}
+	a, b, c := firstBucket(1, 320), firstBucket(2, 320), firstBucket(3, 320)
+	if want := []int{a, a, a, b, b, b, c}; !slices.Equal(firsts, want) {
+		t.Errorf("the reads begin at %v, want %v", firsts, want)
+	}
+}

@@ -29,6 +29,7 @@ type groupUse struct {
 	watches *groupWatches  // that the last read has left; nil: none
 	silent  map[int]bool   // the buckets that have left a parallel ask unanswered, until they deal again
 	turn    int            // counts reads, so that buckets take turns
+	streak  streak         // of replies with a single event that has to come alone
 	rounds  uint64         // counts the rounds of watches
 	holds   bool           // the session may have been dealt events
 	stopped bool           // the node has told the session to end, because it stops
