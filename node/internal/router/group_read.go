@@ -30,10 +30,9 @@ type groupRead struct {
 	recall       coordinator.Recall
 	failed       error // of a bucket
 
-	repliesBefore int            // of the streak that the read continues
-	empties       int            // buckets of the round that had no events
-	peeks         *groupPeeks    // nil: there are none
-	parallel      *parallelDeals // nil: there are none
+	empties  int            // buckets of the round that had no events
+	peeks    *groupPeeks    // nil: there are none
+	parallel *parallelDeals // nil: there are none
 
 	watches      *groupWatches // nil: there are none
 	keepsWatches bool          // they outlast the read
@@ -224,7 +223,7 @@ func (r *Router) takeAnswer(env *actor.Env, c *groupCall, e *coordinator.Request
 		c.numbered = c.numbered || a.Upgraded
 	case a.Alone:
 		c.left = 0
-		r.groups.streak = streak{group: e.Group, bucket: e.Bucket, replies: c.repliesBefore + 1}
+		r.keepTurn(env, c)
 	case len(c.dealt) >= c.Limit:
 		c.left = 0
 	case c.isRoundOver(env):

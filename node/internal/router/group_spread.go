@@ -25,25 +25,35 @@ type parallelDeals struct {
 	from int                    // where their events begin in groupRead.dealt
 }
 
-// A streak is a run of replies that each had one event which must come alone, such as those of a crashed worker.
-type streak struct {
-	group   uint32
-	bucket  int // of the last reply
-	replies int
+// turns says where a session's next read of one group begins.
+type turns struct {
+	count   int
+	replies int  // in the present turn
+	bucket  int  // that has the turn
+	isKept  bool // for the next read
 }
 
-// takeTurn returns the bucket at which a read begins. A streak keeps the turn until it has as many events as one full
-// reply. Otherwise each of its events would wait for the turns of all other buckets.
+// takeTurn returns the bucket at which a read begins.
 func (r *Router) takeTurn(env *actor.Env, c *groupCall) int {
-	last := r.groups.streak
-	r.groups.streak = streak{}
-	if last.replies > 0 && last.replies < c.Limit && last.group == c.def.ID && r.hasManyBuckets(env) {
-		c.repliesBefore = last.replies
-		return last.bucket
+	t := r.groups.turns[c.def.Name]
+	if !t.isKept {
+		t.count++
+		t.replies = 0
+		t.bucket = firstBucket(int(env.Self.N)+t.count, r.o.Buckets)
 	}
-	c.repliesBefore = 0
-	r.groups.turn++
-	return firstBucket(r.groups.turn, r.o.Buckets)
+	t.replies++
+	t.isKept = false
+	r.groups.turns[c.def.Name] = t
+	return t.bucket
+}
+
+// keepTurn follows an event that needs a reply of its own, as those of a crashed worker do. Its bucket keeps the turn
+// for as many events as one full reply has. Otherwise each of them would wait for the turns of all other buckets.
+func (r *Router) keepTurn(env *actor.Env, c *groupCall) {
+	t := r.groups.turns[c.def.Name]
+	t.bucket = c.bucket
+	t.isKept = t.replies < c.Limit && r.hasManyBuckets(env)
+	r.groups.turns[c.def.Name] = t
 }
 
 // firstBucket returns where a session's read with that number begins. Steps in the golden ratio cover the buckets most

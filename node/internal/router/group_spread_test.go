@@ -65,7 +65,7 @@ func slowStage(timeout actor.Instant) *watchStage {
 
 // readSlowly begins such a read, always at the same bucket.
 func (s *watchStage) readSlowly() {
-	s.r.groups.turn = 0
+	clear(s.r.groups.turns)
 	q := &event.Query{Group: &event.GroupRequest{Op: event.ReadGroup, Group: event.Group{Name: "g"}, Bytes: 1 << 30}}
 	q.Kind, q.Limit = event.UseGroup, 100
 	s.r.Query(s.env, q)
@@ -124,22 +124,23 @@ func TestSlowRound_LeavesOutASilentBucketUntilItAnswers(t *testing.T) {
 	}
 }
 
-func TestStreak_KeepsTheTurnForOneFullReply(t *testing.T) {
+func TestTurn_LastsForOneFullReplyInEachGroup(t *testing.T) {
 	s := newWatchStage(320)
 	var firsts []int
-	for range 7 {
-		q := &event.Query{Group: &event.GroupRequest{Op: event.ReadGroup, Group: event.Group{Name: "g"}}}
+	s.r.groups.known = append(s.r.groups.known, &event.Group{Name: "h", ID: 2})
+	for _, name := range slices.Repeat([]string{"g", "h"}, 4) {
+		q := &event.Query{Group: &event.GroupRequest{Op: event.ReadGroup, Group: event.Group{Name: name}}}
 		q.Kind, q.Limit = event.UseGroup, 3
 		s.r.Query(s.env, q)
 		ask := sent[*coordinator.Request](s)[0]
 		firsts = append(firsts, ask.Bucket)
-		ask.Answer.Alone = true
+		ask.Answer.Alone = name == "g"
 		s.dealOne(ask)
 		s.r.endRead(s.env, ask.Owner.(*groupCall))
 		s.env.Out.Tells = nil
 	}
 	a, b, c := firstBucket(1, 320), firstBucket(2, 320), firstBucket(3, 320)
-	if want := []int{a, a, a, b, b, b, c}; !slices.Equal(firsts, want) {
+	if want := []int{a, a, a, b, a, c, b, firstBucket(4, 320)}; !slices.Equal(firsts, want) {
 		t.Errorf("the reads begin at %v, want %v", firsts, want)
 	}
 }

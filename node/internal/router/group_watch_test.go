@@ -31,7 +31,7 @@ func newWatchStage(buckets int) *watchStage {
 		r: New(&Options{Buckets: buckets, Partitions: buckets}), env: &actor.Env{Now: 1, Hooks: actor.NoHooks{}},
 		watches: make(map[int]*coordinator.Request), asks: make(map[wire.GroupOp]int),
 	}
-	s.r.groups = &groupUse{known: []*event.Group{{Name: "g", ID: 1}}, silent: map[int]bool{}}
+	s.r.groups = &groupUse{known: []*event.Group{{Name: "g", ID: 1}}, silent: map[int]bool{}, turns: map[string]turns{}}
 	return s
 }
 

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 
@@ -24,15 +25,14 @@ type groupUse struct {
 	// queue has those that later ones must not overtake: until they have asked their coordinators, or, if they are no
 	// consumer's, until they are done.
 	queue   []*groupCall
-	known   []*event.Group // by name: those that the session has used, with only their ids, prefixes and timeouts
-	reads   []*groupCall   // those of consumers that are under way
-	watches *groupWatches  // that the last read has left; nil: none
-	silent  map[int]bool   // the buckets that have left a parallel ask unanswered, until they deal again
-	turn    int            // counts reads, so that buckets take turns
-	streak  streak         // of replies with a single event that has to come alone
-	rounds  uint64         // counts the rounds of watches
-	holds   bool           // the session may have been dealt events
-	stopped bool           // the node has told the session to end, because it stops
+	known   []*event.Group   // by name: those that the session has used, with only their ids, prefixes and timeouts
+	reads   []*groupCall     // those of consumers that are under way
+	watches *groupWatches    // that the last read has left; nil: none
+	silent  map[int]bool     // the buckets that have left a parallel ask unanswered, until they deal again
+	turns   map[string]turns // by group, so that the reads of one group use up no turns of another
+	rounds  uint64           // counts the rounds of watches
+	holds   bool             // the session may have been dealt events
+	stopped bool             // the node has told the session to end, because it stops
 }
 
 // running returns the reads of consumers. Most sessions have no groupUse.
@@ -73,7 +73,7 @@ func (r *Router) HoldsGroupEvents() (holds, orderly bool) {
 
 func (r *Router) startGroup(env *actor.Env, q *event.Query) {
 	if r.groups == nil {
-		r.groups = &groupUse{turn: int(env.Self.N), silent: make(map[int]bool)}
+		r.groups = &groupUse{turns: make(map[string]turns), silent: make(map[int]bool)}
 	}
 	if c, ok := q.Group.Owner.(*groupCall); ok && q.Group.Again { // its reply had lacked memory
 		c.req.Again = false
@@ -233,10 +233,12 @@ func (r *Router) catalogRead(env *actor.Env, c *groupCall, answer *coordinator.C
 		r.finishGroupCall(env, c, nil)
 		return
 	}
-	u.known = slices.DeleteFunc(u.known, func(g *event.Group) bool {
-		now, _ := coordinator.Find(answer.Groups, g.Name)
-		return g.Name == name || now == nil
-	})
+	isDropped := func(name string) bool {
+		now, _ := coordinator.Find(answer.Groups, name)
+		return now == nil
+	}
+	u.known = slices.DeleteFunc(u.known, func(g *event.Group) bool { return g.Name == name || isDropped(g.Name) })
+	maps.DeleteFunc(u.turns, func(name string, _ turns) bool { return isDropped(name) })
 	if answer.Drop != 0 {
 		r.askAll(env, c, coordinator.AskRequest, wire.GroupAsk{Op: wire.OpDropped})
 		return
