@@ -42,8 +42,8 @@ const (
 	stepBytes = 4 << 20
 )
 
-// Maintain collapses the small pages of the heap into huge ones until ctx ends. It returns early if the system does not
-// need or allow that.
+// Maintain collapses the small pages of the heap and the program into huge ones until ctx ends. It returns early if the
+// system does not need or allow that.
 func Maintain(ctx context.Context) {
 	if !isOnRequest(os.DirFS(settingsDir)) {
 		return
@@ -54,6 +54,9 @@ func Maintain(ctx context.Context) {
 	}
 	defer pagemap.Close()
 	h := heap{pagemap: pagemap, start: heapStart}
+	maps, _ := os.ReadFile(mapsFile) // without either, the program keeps its small pages
+	file, _ := os.Executable()
+	code := findProgram(string(maps), file)
 	pause := pauseMin
 	var allocatedBefore uint64
 	for {
@@ -71,6 +74,9 @@ func Maintain(ctx context.Context) {
 		began := time.Now()
 		if err := h.step(collapse); err == unix.EINVAL { // Linux is older than 6.1, or huge pages are turned off
 			return
+		}
+		if h.isAllowed {
+			code.step(collapse)
 		}
 		pause = max(pauseMin, pauseFactor*time.Since(began))
 	}
@@ -103,6 +109,7 @@ type heap struct {
 	start, size uintptr
 	offset      uintptr // at which the next step begins
 	added       int     // bytes that the steps have brought into memory
+	isAllowed   bool    // a collapse has succeeded; GODEBUG=disablethp=1 prevents that only for the heap
 }
 
 // step collapses those of the next huge pages that are nearly all in memory already. It ends with the first error.
@@ -124,6 +131,7 @@ func (h *heap) step(collapse func(page uintptr) error) error {
 			return err
 		}
 		h.added += absent
+		h.isAllowed = true
 	}
 	return nil
 }
