@@ -129,14 +129,8 @@ func (c *statusCall) untilWell(ask func(last bool) (int, error)) (int, error) {
 	}
 }
 
-// askStatus asks once, and prints the answer. Unless it is the last time, it prints only that all is well.
-func (c *statusCall) askStatus(db *client.Client, digest string, last bool) (int, error) {
-	state, err := c.askState(db)
-	if err != nil {
-		return cmdline.ExitError, err
-	}
-	code := cmdline.ExitOK
-	var differences []string
+// judge returns the exit code for a reply to ECLUSTER STATE, and how the users of the nodes differ.
+func (c *statusCall) judge(state client.Value, digest string) (code int, differences []string) {
 	if c.wait > 0 || c.users != "" {
 		differences = usersDifferences(state, c.users, digest)
 	}
@@ -144,20 +138,39 @@ func (c *statusCall) askStatus(db *client.Client, digest string, last bool) (int
 	failsForArchive := c.wait <= 0 && archiveFails(state)
 	isUnsettled := c.wait > 0 && !isRecent(state)
 	if len(differences) > 0 || !isWhole(state) || isUnsettled || failsForArchive {
-		code = cmdline.ExitCorruption
-		if !last {
-			return code, nil
+		return cmdline.ExitCorruption, differences
+	}
+	return cmdline.ExitOK, nil
+}
+
+// askStatus asks once, and prints the answer. Unless it is the last time, it prints only that all is well.
+func (c *statusCall) askStatus(db commandSender, digest string, last bool) (int, error) {
+	state, err := c.askState(db)
+	if err != nil {
+		return cmdline.ExitError, err
+	}
+	code, differences := c.judge(state, digest)
+	var reply client.Value
+	if !c.json && (code == cmdline.ExitOK || last) {
+		if reply, err = askInTime(db, "ECLUSTER"); err != nil {
+			return cmdline.ExitError, err
 		}
+	}
+	// The lines are newer than the verdict, so it has to hold after them too.
+	if !c.json && !last && code == cmdline.ExitOK {
+		if state, err = c.askState(db); err != nil {
+			return cmdline.ExitError, err
+		}
+		code, differences = c.judge(state, digest)
+	}
+	if code != cmdline.ExitOK && !last {
+		return code, nil
 	}
 	for _, line := range differences {
 		fmt.Fprintln(c.stderr, "sierradb status:", line)
 	}
 	if c.json {
 		return code, c.printJSON(plainValue(state))
-	}
-	reply, err := askInTime(db, "ECLUSTER")
-	if err != nil {
-		return cmdline.ExitError, err
 	}
 	var lines []string
 	for _, line := range reply.Elems {
@@ -174,7 +187,7 @@ func (c *statusCall) askStatus(db *client.Client, digest string, last bool) (int
 
 // askState returns the reply to ECLUSTER STATE. It gives the archive of a server that has just started time for its
 // listings and its first point.
-func (c *statusCall) askState(db *client.Client) (client.Value, error) {
+func (c *statusCall) askState(db commandSender) (client.Value, error) {
 	end := time.Now().Add(archiveStartMax)
 	for {
 		state, err := askInTime(db, "ECLUSTER", "STATE")
@@ -187,7 +200,12 @@ func (c *statusCall) askState(db *client.Client) (client.Value, error) {
 	}
 }
 
-func askInTime(db *client.Client, command ...any) (client.Value, error) {
+// commandSender is what status needs of a [client.Client].
+type commandSender interface {
+	Do(ctx context.Context, command ...any) (client.Value, error)
+}
+
+func askInTime(db commandSender, command ...any) (client.Value, error) {
 	ctx, cancel := context.WithTimeout(context.Background(), statusMax)
 	defer cancel()
 	return db.Do(ctx, command...)

@@ -1,11 +1,13 @@
 package tools
 
 import (
+	"context"
 	"errors"
 	"runtime"
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"sierradb/client"
 	"sierradb/cmd/sierradb/internal/cmdline"
@@ -114,6 +116,28 @@ func TestStatus_Archive(t *testing.T) {
 		got := runTool(append([]string{"status", fails}, args...)...)
 		if got.code != want || !strings.Contains(got.stdout, "access denied") {
 			t.Errorf("with %q: %+v", args, got)
+		}
+	}
+}
+
+// replies answers each command with the next value.
+type replies []client.Value
+
+func (r *replies) Do(context.Context, ...any) (client.Value, error) {
+	next := (*r)[0]
+	*r = (*r)[1:]
+	return next, nil
+}
+
+func TestStatus_WaitsOnIfTheStateChangesDuringItsReport(t *testing.T) {
+	for settled, want := range []int{cmdline.ExitCorruption, cmdline.ExitOK} {
+		var out strings.Builder
+		c := statusCall{serverCall: serverCall{toolCall: &toolCall{meter: new(meter)}}, wait: time.Minute, all: true}
+		c.stdout = &cmdline.Output{To: &out}
+		server := replies{mapOf("settled", 1), listOf(valueOf("a line")), mapOf("settled", settled)}
+		code, err := c.askStatus(&server, "", false)
+		if err != nil || code != want || (out.Len() > 0) != (want == cmdline.ExitOK) {
+			t.Errorf("settled %d afterwards: exit code %d, %v, output %q", settled, code, err, out.String())
 		}
 	}
 }
