@@ -150,6 +150,19 @@ func (b *Bucket) NoteSynced() error {
 	return b.saved(b.state.write(b.syncedState()))
 }
 
+// NoteSyncedAndCommit is NoteSynced, and saves a commit index in the same write.
+func (b *Bucket) NoteSyncedAndCommit(commit uint64) error {
+	st := b.state.state
+	if b.replicated() {
+		st = b.syncedState()
+	}
+	st.Commit = commit
+	if err := b.maySave(st); err != nil {
+		return err
+	}
+	return b.saved(b.state.write(st))
+}
+
 // syncedState returns the state with a batch note which says that all entries of the log are durable.
 func (b *Bucket) syncedState() segment.State {
 	st := b.state.state

@@ -87,6 +87,15 @@ func TestAmnesia_WhatAStartConcludes(t *testing.T) {
 	f("it dies before it has confirmed", same, "nothing", func(e *ending) { e.write(); e.sync(); e.corruption() })
 	f("a confirmed entry is damaged", same, "frozen", func(e *ending) { e.write(); e.sync(); e.confirm(); e.corruption() })
 	f("a confirmed entry is erased", same, "frozen", func(e *ending) { e.write(); e.sync(); e.confirm(); e.erase() })
+	f("an entry is erased whose note has a commit index", same, "frozen", func(e *ending) {
+		e.write()
+		e.sync()
+		must(t, e.b.NoteSyncedAndCommit(8))
+		if e.b.NoteSyncedAndCommit(10) == nil || e.b.HardState().Commit != 8 {
+			t.Errorf("the commit index is %d, or one behind the log is accepted", e.b.HardState().Commit)
+		}
+		e.erase()
+	})
 	f("the notes of a damaged entry are lost", same, "amnesia", func(e *ending) {
 		before, err := e.fs.ReadFile(state)
 		must(t, err)

@@ -60,6 +60,8 @@ type raftLog interface {
 	// NoteSynced notes that all entries are durable, before they are confirmed to others. After a shortage it may be
 	// called again; any other error poisons the log.
 	NoteSynced() error
+	// NoteSyncedAndCommit does the same, and saves a commit index in the same write.
+	NoteSyncedAndCommit(commit uint64) error
 	// Unwrite removes the entries from first on, whose sync has failed with a shortage: they have to be appended again.
 	Unwrite(first uint64) error
 	// Unsynced adds to files and dirs what was changed since the last call and must be
