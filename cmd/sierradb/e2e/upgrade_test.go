@@ -25,8 +25,11 @@ const format4Release = "1d05653"
 // format5Release is version 0.2.0, whose new stores have format 5.
 const format5Release = "64b30dc"
 
-// lastRelease is the latest commit whose program is in use: version 0.5.0, whose new stores have format 6.
-const lastRelease = "216da98e"
+// format6Release is version 0.5.0, whose new stores have format 6.
+const format6Release = "216da98e"
+
+// lastRelease is the latest commit whose program is in use: version 0.6.0, whose new stores have format 7.
+const lastRelease = "9069af78"
 
 // TestUpgrade upgrades a cluster of an old release node by node, takes nodes back before and after all are new, but
 // not once the cluster was changed, and appends and reads all the time.
@@ -217,10 +220,10 @@ func TestUpgrade_Format5Release(t *testing.T) {
 	}
 }
 
-// TestUpgrade_LastRelease upgrades a cluster of the last release and its archive. The features of format 6 work all the
+// TestUpgrade_Format6Release upgrades a cluster of that release and its archive. The features of format 6 work all the
 // time. That release opens the store and restores the archive until ECLUSTER UPGRADE, and refuses both afterwards.
-func TestUpgrade_LastRelease(t *testing.T) {
-	last := buildRelease(t, lastRelease)
+func TestUpgrade_Format6Release(t *testing.T) {
+	last := buildRelease(t, format6Release)
 	c, archive := newCluster(t), t.TempDir()
 	c.args = []string{"--set", "backup.to=" + archive, "--set", "backup.interval_ms=200"}
 	for i := range c.nodes {
@@ -289,7 +292,7 @@ func TestUpgrade_LastRelease(t *testing.T) {
 		work(c.nodes[i])
 	}
 	awaitStatus(t, c.nodes[0], 0, "ECLUSTER UPGRADE moves it to format 7")
-	eventually(t, "status of the last release says that all is well", func() bool {
+	eventually(t, "status of that release says that all is well", func() bool {
 		code, out, _ := runToolIn(t, last, "status", "--address", c.nodes[0].addr)
 		return code == 0 && strings.Contains(out, "store format 6")
 	})
@@ -315,6 +318,54 @@ func TestUpgrade_LastRelease(t *testing.T) {
 	l.stop()
 	for _, n := range c.nodes {
 		l.check(t, n)
+	}
+}
+
+// TestUpgrade_LastRelease upgrades a cluster of the last release, which has the newest format already. Timeouts and
+// erasures work across the releases, a node can go back at any time, and both releases restore the archive.
+func TestUpgrade_LastRelease(t *testing.T) {
+	last := buildRelease(t, lastRelease)
+	c, archive := newCluster(t), t.TempDir()
+	c.args = []string{"--set", "backup.to=" + archive, "--set", "backup.interval_ms=200"}
+	for i := range c.nodes {
+		c.launchBy(t, last, i, freeAddr(t), filepath.Join(t.TempDir(), "data"))
+	}
+	c.awaitWell(t)
+	dial(t, c.nodes[0].addr).must(t, "EGROUP", "CREATE", "timeouts", "PREFIX", "order-", "AFTER", "100")
+	l := startAppends(t, c)
+	change := l.changer(t, c)
+	for i := range c.nodes {
+		order := fmt.Sprint("order-", i)
+		dial(t, c.nodes[i].addr).must(t, "EAPPEND", order, "Placed")
+		change(fmt.Sprintf("node %d gets the new program", i), i, nil)
+		db := dial(t, c.nodes[(i+1)%len(c.nodes)].addr)
+		eventually(t, "the timeout of "+order+" comes", func() bool {
+			events, _ := db.must(t, "EGREAD", "timeouts", "w", "COUNT", "1").Get("events")
+			if len(events.Elems) == 0 {
+				return false
+			}
+			receipt, _ := events.Elems[0].Get("receipt")
+			db.must(t, "EGACK", "timeouts", receipt.Text())
+			stream, _ := events.Elems[0].Get("stream_id")
+			return stream.Text() == order
+		})
+		position, _ := db.must(t, "ETRIM", order, "MAXLEN", "0", "ERASE").Get("position")
+		awaitDeleted(t, db, position.Text(), "NOW")
+	}
+	eventually(t, "status of the last release says that all is well", func() bool {
+		code, _, _ := runToolIn(t, last, "status", "--address", c.nodes[0].addr)
+		return code == 0
+	})
+	change("node 2 is taken back though all were new", 2, last)
+	awaitStatusText(t, c.nodes[2], "store format 7")
+	l.stop()
+	for _, n := range c.nodes {
+		l.check(t, n)
+	}
+	for _, program := range [][]string{last, nil} {
+		dir := filepath.Join(t.TempDir(), "restored")
+		wantToolIn(t, program, 0, "copied", "restore", archive, dir)
+		wantToolIn(t, program, 0, "no corruption", "verify", "--dir", dir)
 	}
 }
 
