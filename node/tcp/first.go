@@ -15,7 +15,7 @@ import (
 const handshakeRecord = 0x16
 
 // httpBeginnings are those of requests that read. Any other is refused as a command, so no web page can append.
-var httpBeginnings = [][]byte{[]byte("GET /"), []byte("HEAD /")}
+var httpBeginnings = [][]byte{[]byte("GET /"), []byte("HEAD /"), []byte("OPTIONS /")}
 
 var errNoTLS = commands.Errorf(commands.Err, "this node has no certificate: connect without TLS, or set tls.cert")
 

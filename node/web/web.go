@@ -54,8 +54,12 @@ type connKey struct{}
 func Serve(ln *tcp.Local, metrics *Metrics, pages http.Handler, log *slog.Logger) *Server {
 	s := new(Server)
 	mux := http.NewServeMux()
-	mux.HandleFunc("GET /healthz", func(w http.ResponseWriter, _ *http.Request) { fmt.Fprintln(w, "ok") })
-	mux.HandleFunc("GET /readyz", s.ready)
+	// Unless its configuration names a method and a path, HAProxy checks a server with "OPTIONS /".
+	for _, method := range []string{http.MethodGet, http.MethodOptions} {
+		mux.HandleFunc(method+" /healthz", func(w http.ResponseWriter, _ *http.Request) { fmt.Fprintln(w, "ok") })
+		mux.HandleFunc(method+" /readyz", s.ready)
+	}
+	mux.HandleFunc("OPTIONS /{$}", s.ready)
 	mux.Handle("GET /metrics", s.guard(metrics.handler(func() Node { return *s.node.Load() })))
 	mux.Handle("GET /", s.guard(s.checkHost(pages)))
 	s.http = http.Server{

@@ -237,6 +237,26 @@ func TestReady(t *testing.T) {
 	f(event.BucketState{Events: 10}, 503, "stopping")
 }
 
+func TestProbes_Options(t *testing.T) {
+	s := newSite(t, "app #\n")
+	f := func(path string, status int) {
+		t.Helper()
+		line, err := s.send("OPTIONS " + path + " HTTP/1.0\r\n\r\n").ReadString('\n')
+		if !strings.HasPrefix(line, fmt.Sprint("HTTP/1.0 ", status)) {
+			t.Errorf("%s: %q, %v, want %d", path, line, err, status)
+		}
+	}
+	s.Open(follower{Node: s.db, own: event.BucketState{Events: 10}})
+	f("/readyz", 200)
+	f("/", 200)
+	f("/metrics", 405)
+	f("/streams", 405)
+	s.Stopping()
+	f("/readyz", 503)
+	f("/", 503)
+	f("/healthz", 200)
+}
+
 func TestServed_AllocatesNothing(t *testing.T) {
 	m, c := NewMetrics(""), &event.Served{Command: "EAPPEND", Code: "WRONGVER"}
 	if n := testing.AllocsPerRun(100, func() { m.Served(c) }); n > 0 {
