@@ -10,41 +10,35 @@ import (
 	"sierradb/sim/mutants"
 )
 
-// commitInOneTick returns a replica that has committed three batches since its last timer tick.
-func commitInOneTick(t *testing.T) (b *bench, saves int) {
-	b = newBench(t, 1<<20)
-	b.turn(actor.Event{Kind: actor.Tick, Token: tickToken})
-	before := b.log.saves
+func TestSaveCommit_AfterEachBatch(t *testing.T) {
+	b := newBench(t, 1<<20)
 	for range 3 {
 		b.turn(appending(appendTo("orders", event.Expected{})))
 		b.syncAll()
-	}
-	return b, b.log.saves - before
-}
-
-func TestSaveCommit_OnceInATick(t *testing.T) {
-	b, saves := commitInOneTick(t)
-	if saves != 1 || !b.r.disk.hasUnsavedCommit() {
-		t.Fatalf("raft.state is written %d times, and has %d of %d entries", saves, b.log.state.Commit, b.log.LastIndex())
-	}
-	b.turn(actor.Event{Kind: actor.Tick, Token: tickToken})
-	if b.log.state.Commit != b.log.LastIndex() || b.r.disk.hasUnsavedCommit() {
-		t.Errorf("after the next tick, raft.state has %d of %d entries", b.log.state.Commit, b.log.LastIndex())
+		if b.log.state.Commit != b.log.LastIndex() {
+			t.Fatalf("raft.state has %d of %d entries", b.log.state.Commit, b.log.LastIndex())
+		}
 	}
 }
 
-func TestSaveCommit_FindsBug(t *testing.T) {
-	mutants.Plant(t, "idle-commit-unsaved")
-	b, _ := commitInOneTick(t)
-	b.turn(actor.Event{Kind: actor.Tick, Token: tickToken})
-	if b.log.state.Commit == b.log.LastIndex() {
-		t.Error("nothing shows it")
+func TestSaveCommit_InABucketThatIsNeverIdle(t *testing.T) {
+	b := newBench(t, 1<<20)
+	b.turn(appending(appendTo("orders", event.Expected{})))
+	for range 3 {
+		synced := b.log.LastIndex()
+		b.turn(appending(appendTo("orders", event.Expected{})))
+		b.sync(nil)
+		if b.log.state.Commit != synced || b.log.LastIndex() != synced+1 {
+			t.Fatalf("raft.state has %d of %d entries, want %d", b.log.state.Commit, b.log.LastIndex(), synced)
+		}
 	}
 }
 
 func TestStop_SavesTheCommitIndexWithoutATick(t *testing.T) {
 	for _, isSyncing := range []bool{false, true} {
-		b, _ := commitInOneTick(t)
+		b := newBench(t, 1<<20)
+		b.turn(appending(appendTo("orders", event.Expected{})))
+		b.syncAll()
 		if isSyncing {
 			b.turn(appending(appendTo("orders", event.Expected{})))
 		}

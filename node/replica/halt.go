@@ -16,7 +16,6 @@ import (
 // that the next start knows that all of the log is committed.
 func (r *Replica) stop(env *actor.Env) {
 	r.upkeep.Stop(env)
-	r.disk.saveCommitAt = 0 // no timer tick may follow
 	if r.halted != "" || !r.disk.isFree() || r.disk.saved.Commit == 0 {
 		return
 	}

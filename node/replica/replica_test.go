@@ -3,6 +3,7 @@ package replica
 import (
 	"errors"
 	"fmt"
+	"slices"
 	"testing"
 
 	"github.com/google/uuid"
@@ -58,7 +59,7 @@ func (b *bench) turn(events ...actor.Event) {
 	out.Reset()
 }
 
-// sync completes the oldest barrier.
+// sync completes the oldest barrier, and gives the replica the turn in which it saves its commit index.
 func (b *bench) sync(err error) {
 	b.t.Helper()
 	if len(b.barrier) == 0 {
@@ -70,6 +71,11 @@ func (b *bench) sync(err error) {
 	token := b.barrier[0].Token
 	b.barrier = nil
 	b.turn(actor.Event{Kind: actor.BarrierDone, Token: token, Err: err})
+	i := slices.IndexFunc(b.answers, func(ev actor.Event) bool { return ev.Kind == resume })
+	if i >= 0 && b.r.disk.hasUnsavedCommit() && len(b.r.disk.applies) == 0 {
+		b.answers = slices.Delete(b.answers, i, i+1)
+		b.turn(actor.Event{Kind: resume})
+	}
 }
 
 func (b *bench) syncAll() {

@@ -169,7 +169,7 @@ func (w *worker) yields(turn loop.Turn, batches int) bool {
 	switch l := turn.Loop(); {
 	case l == nil:
 		return false
-	case batches >= loopBatches:
+	case batches >= loopBatches, batches > 0 && w.resumesItself():
 		w.rouse(w)
 	case w.socket != nil && !w.fitsOn(l):
 		w.startGoroutine()
@@ -178,6 +178,12 @@ func (w *worker) yields(turn loop.Turn, batches int) bool {
 		return false
 	}
 	return true
+}
+
+// resumesItself reports whether a replica has left work for a later turn, which its replies should not wait for. The
+// caller holds w.mu.
+func (w *worker) resumesItself() bool {
+	return w.env.Self.Role == actor.Replica && len(w.mailbox) == 1 && w.mailbox[0].From == w.env.Self
 }
 
 // write sends the output of a session, and leaves the loop if it has to wait for the client.
