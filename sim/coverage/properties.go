@@ -140,6 +140,7 @@ var properties = []Property{
 	{"D6 damage is named", "A report of corruption names the file."},
 	{"D6 holes", "Damage costs the entries that it hits and no other, and only partitions that may have lost " +
 		"events take no appends."},
+	{"D6 last batches", "The commit index in raft.state of a single node covers all but its last two batches."},
 	{"D6 no false damage", "Damage is reported only where the world did some."},
 	{"D6 reads", "A read by id returns only what was in the log."},
 	{"D6 repair", "A repair writes no byte that is not right."},

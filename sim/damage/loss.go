@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	"sierradb/core"
 	"sierradb/core/event"
 	"sierradb/core/segment"
 )
@@ -166,6 +167,24 @@ func (d *Disk) commitNamed(bucket int, files map[string][]byte, end logEnd) uint
 		commit = max(commit, commitInFrames(seed, data, from, end.entry+1, between))
 	}
 	return commit
+}
+
+// SavedCommit returns the commit index in a bucket's raft.state. isIntact is false if a slot is torn, or if the file
+// was ever corrupted.
+func (d *Disk) SavedCommit(bucket int) (commit uint64, isIntact bool) {
+	name := core.BucketDir(event.BucketID(bucket)) + "/raft.state"
+	data, err := d.ReadFile(name)
+	if err != nil || slices.ContainsFunc(d.corruptions, func(c corruption) bool { return c.name == name }) {
+		return 0, false
+	}
+	seed := segment.Seed(d.Salt, event.BucketID(bucket), 0)
+	for slot := range slices.Chunk(data, segment.SlotSize) {
+		if _, isValid := newestState(seed, slot); !isValid {
+			return 0, false
+		}
+	}
+	st, found := newestState(seed, data)
+	return st.Commit, found
 }
 
 // framesIn is how many frames fit into so many bytes at most.

@@ -165,7 +165,7 @@ func (m *Model) Apply(node int, f *event.Applied) *Violation {
 				"bucket %d entry %d has term %d and %s on node %d, and term %d and %s on another one",
 				f.Bucket, f.Index, f.Term, m.Describe(f.Index, f.Data), node, e.Term, m.Describe(f.Index, e.Data))
 		}
-		if !n.Loss.Possible || f.Index <= n.Loss.MustKeep || len(b.Nodes) > 1 || !m.Excuse("last batches lost") {
+		if len(b.Nodes) > 1 || !m.mayLoseFrom(n, f.Index) {
 			return Violated("D3 immutable",
 				"bucket %d entry %d was visible with term %d and %s, and comes back with term %d and %s",
 				f.Bucket, f.Index, e.Term, m.Describe(f.Index, e.Data), f.Term, m.Describe(f.Index, f.Data))
@@ -351,7 +351,7 @@ func (m *Model) Recovered(bucket int) *Violation {
 	if have >= len(b.Entries) {
 		return nil
 	}
-	if !n.Loss.Possible || n.Next <= n.Loss.MustKeep || !m.Excuse("last batches lost") {
+	if !m.mayLoseFrom(n, n.Next) {
 		return Violated("D1 acknowledged", "bucket %d comes back with %d entries, but %d were visible: %s is missing",
 			bucket, have, len(b.Entries), m.Describe(n.Next, b.Entries[have].Data))
 	}

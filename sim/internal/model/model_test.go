@@ -126,9 +126,9 @@ func TestModel_ExpectedVersion(t *testing.T) {
 }
 
 // TestModel_LosableEntries: corruption may cost entries above the highest commit index
-// that the disk names, and no other.
+// that the disk names, if they are in the last two batches, and no other.
 func TestModel_LosableEntries(t *testing.T) {
-	f := func(exempt uint64, strict bool, property string) *world.Handmade {
+	f := func(exempt, beforeLastBatches uint64, strict bool, property string) *world.Handmade {
 		t.Helper()
 		m := newHandmade(t)
 		m.Land(1, m.Wants("a"))
@@ -136,6 +136,7 @@ func TestModel_LosableEntries(t *testing.T) {
 		b := m.World.Model.Buckets[0]
 		n := b.Nodes[0]
 		*n.Loss = damage.Loss{Possible: true, MustKeep: exempt}
+		n.BeforeLastBatches = beforeLastBatches
 		m.World.Strict = strict
 		m.World.Model.BeginLife(0)
 		world.WantBroken(t, m.World.Model.Apply(0,
@@ -143,9 +144,10 @@ func TestModel_LosableEntries(t *testing.T) {
 		world.WantBroken(t, m.World.Model.Apply(0, &event.Applied{Index: 2, Term: 2, Kind: uint8(segment.Empty)}), property)
 		return m
 	}
-	f(2, false, "D3 immutable")
-	f(1, true, "D3 immutable") // the plan corrupts nothing, whatever else says so
-	m := f(1, false, "")
+	f(2, 0, false, "D3 immutable")
+	f(1, 2, false, "D3 immutable")
+	f(1, 0, true, "D3 immutable") // the plan corrupts nothing, whatever else says so
+	m := f(1, 1, false, "")
 	lost := m.World.Model.Appends[1]
 	if !lost.LostToCorruption || lost.Landed != nil || len(m.World.Model.Partitions[0].Records) != 1 {
 		t.Errorf("the lost entry is still there: %+v", lost)

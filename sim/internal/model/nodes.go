@@ -16,6 +16,9 @@ type NodeLog struct {
 	Steps []uint64        // when each entry became visible in this life
 
 	Loss *damage.Loss // what corruption on the disk of the node may cost
+	// BeforeLastBatches is the last entry before the two batches with which the previous life has ended. It is 0 after a
+	// power cut, or a fault of raft.state.
+	BeforeLastBatches uint64
 
 	ID            uint64 // of the node's replica in its Raft group
 	Away, WasAway bool   // other nodes serve its sessions, or did so in this life
@@ -27,6 +30,11 @@ type NodeLog struct {
 
 // Shown is the last entry that was visible on the node in any life.
 func (n *NodeLog) Shown() uint64 { return uint64(len(n.Seen)) }
+
+// mayLoseFrom says whether corruption may have cost a single node the entries from an index on, without a report.
+func (m *Model) mayLoseFrom(n *NodeLog, index uint64) bool {
+	return n.Loss.Possible && index > max(n.Loss.MustKeep, n.BeforeLastBatches) && m.Excuse("last batches lost")
+}
 
 // show notes that all entries up to an index are visible.
 func (n *NodeLog) show(index uint64, m *Model) {

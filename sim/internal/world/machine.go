@@ -124,6 +124,8 @@ type Machine struct {
 	writeFaults     []*plan.Fault               // they strike the next sync that covers a write
 	syncFaults      []*plan.Fault               // each strikes the next sync
 	unsynced        []unsyncedWrite             // writes of this life that no sync covers yet, oldest first
+
+	batches map[int]lastBatches // by bucket
 }
 
 type opKey struct{ life, op int }
@@ -170,6 +172,7 @@ func (m *Machine) Boot() {
 	m.syncsOfLife = 0
 	m.Stopping = false
 	m.unsynced = nil
+	m.boundLosses()
 	for i, f := range m.failures {
 		// What it led to may be on its way to a client of another node.
 		m.failures[i] = ioFailures{readAt: f.readAt, ever: f.ever}

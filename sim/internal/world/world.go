@@ -333,6 +333,7 @@ func (w *World) actorStepped(p *sched.Process, id actor.ID, ev *actor.Event) {
 		w.machineOf(p).noteReplies(ev)
 		w.Violate(w.machineOf(p).checkAbsentIsEmpty(ev))
 		w.machineOf(p).noteSide(int(id.N), g)
+		w.Violate(w.machineOf(p).checkLastBatches(int(id.N)))
 		if ev.Kind == actor.Stop {
 			w.Violate(w.machineOf(p).checkStopped(int(id.N), g.Replica()))
 		}

@@ -1,0 +1,50 @@
+package world
+
+import "sierradb/sim/internal/model"
+
+// Corruption may silently cost a single node only its last two batches (contract D6). The simulator counts these
+// batches itself, so that the excuse for their loss does not grow when the node saves its commit index later.
+
+// lastBatches has the last entries of the three newest batches that a bucket has written in this life, oldest first.
+type lastBatches [3]uint64
+
+// checkLastBatches notes whether a single node has written a batch. Then raft.state must name all entries before the
+// last two batches, because one corruption can destroy all frames that prove their commit.
+func (m *Machine) checkLastBatches(bucket int) *model.Violation {
+	if len(m.World.Machines) > 1 {
+		return nil
+	}
+	log, ends := m.Served(bucket), m.batches[bucket]
+	if log == nil || m.SpaceShort || log.LastIndex() < ends[2] {
+		delete(m.batches, bucket)
+		return nil
+	}
+	if log.LastIndex() == ends[2] {
+		return nil
+	}
+	m.batches[bucket] = lastBatches{ends[1], ends[2], log.LastIndex()}
+	m.World.Checked("D6 last batches")
+	if saved, before := m.beforeLastBatches(bucket); saved < before {
+		return model.Violated("D6 last batches", "bucket %d has written two batches after entry %d, and raft.state has the "+
+			"commit index %d", bucket, before, saved)
+	}
+	return nil
+}
+
+// beforeLastBatches returns the commit index in raft.state, and the last visible entry before the last two batches.
+// Both are 0 if a fault has struck that file.
+func (m *Machine) beforeLastBatches(bucket int) (saved, before uint64) {
+	saved, isIntact := m.Disk.SavedCommit(bucket)
+	if !isIntact || m.failuresOf(bucket).changes || m.Disk.Boot() != m.bootID {
+		return 0, 0
+	}
+	return saved, min(m.batches[bucket][0], m.Log(bucket).Shown(), uint64(len(m.World.Model.Buckets[bucket].Entries)))
+}
+
+// boundLosses tells the model before a start which entries the excuse "last batches lost" does not cover.
+func (m *Machine) boundLosses() {
+	for bucket := range m.World.Model.Buckets {
+		_, m.Log(bucket).BeforeLastBatches = m.beforeLastBatches(bucket)
+	}
+	m.batches = make(map[int]lastBatches)
+}
