@@ -78,7 +78,9 @@ var ECluster = Module{
 				"drain, loss, factor or zone), `bytes` and `bytes_done`. `replicas` has an entry for each node that holds a " +
 				"replica or is assigned one. `ordered` is 1 if its new events are ordered with those of other buckets, 0 if " +
 				"that needs UPGRADE, and null if unknown. `zone_at_risk` is a zone without which the voters that are up " +
-				"have no quorum. It is null if there is no such zone, or if the quorum is lost already.",
+				"have no quorum. It is null if there is no such zone, or if the quorum is lost already. " +
+				"`commit_time_ahead_ms` says how far the last commit time is ahead of the clock. It is null if the node that " +
+				"answers has no replica.",
 			"Each of the `replicas` has `node` and `state`. The state is that of a bucket, or one of these: " +
 				"voteless while the replica does not count towards the quorum yet, because it is joining or may have lost " +
 				"entries that it had confirmed; mending while it repairs corruption from other nodes; filling for a learner " +

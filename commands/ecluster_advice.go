@@ -120,6 +120,10 @@ func adviceLines(c *event.Cluster, outlook *event.Outlook) (lines []string) {
 				numbered("bucket", paused[doubt]), doubt.Explain())
 		}
 	}
+	if buckets, most := lateBuckets(c); len(buckets) > 0 {
+		say("groups with AFTER and retention by age are up to %s late in %s, because %s", shortTime(most),
+			numbered("bucket", buckets), event.ClockBehind.Explain())
+	}
 	for i := range c.Nodes {
 		if ahead := c.Ahead(i); max(ahead, -ahead) > event.ClockOffMax {
 			say("the clocks of nodes %d and %d differ by %s: events get wrong timestamps. Synchronize the clocks with NTP",
@@ -127,6 +131,29 @@ func adviceLines(c *event.Cluster, outlook *event.Outlook) (lines []string) {
 		}
 	}
 	return lines
+}
+
+// commitsAhead returns by how many milliseconds the commit times of a bucket are ahead of the clock. A node knows that
+// only of its own replicas.
+func commitsAhead(c *event.Cluster, bucket int) (millis int64, isKnown bool) {
+	own := c.Nodes[c.Node].Buckets
+	if bucket >= len(own) || own[bucket].Absent {
+		return 0, false
+	}
+	return own[bucket].CommitsAhead, true
+}
+
+// lateBuckets returns the buckets whose commit times are ahead of a trusted clock, and the largest such difference.
+func lateBuckets(c *event.Cluster) (buckets []int, most actor.Instant) {
+	for b := range c.Leaders {
+		millis, _ := commitsAhead(c, b)
+		ahead := actor.Instant(millis) * actor.Millisecond
+		if ahead > event.ClockOffMax && c.ClockDoubt(b) == event.ClockTrusted {
+			buckets = append(buckets, b)
+			most = max(most, ahead)
+		}
+	}
+	return buckets, most
 }
 
 // orAddNodes names the other remedy for a full disk. A single server may have no reserve in which to store a map, and

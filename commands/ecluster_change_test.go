@@ -167,6 +167,17 @@ func TestECluster_AdviceCanBeFollowed(t *testing.T) {
 	}, "node 1 is drained: move its clients to other nodes, and remove it with ECLUSTER REMOVE 1")
 }
 
+func TestECluster_CommitTimesAhead(t *testing.T) {
+	c := clusterOfOne([]event.BucketState{
+		{CommitsAhead: 5000}, {CommitsAhead: 120_000}, {CommitsAhead: 1 << 30, Clock: event.ClockBehind},
+	})
+	lines := clusterLines(c)
+	last := lines[len(lines)-1]
+	if !strings.Contains(last, "up to 2m0s late in bucket 1,") || !strings.HasSuffix(last, "ECLUSTER REWIND") {
+		t.Errorf("the last line is %q", last)
+	}
+}
+
 func TestECluster_ShowsDemotion(t *testing.T) {
 	c := clusterInZones("   ", 0, 1, 2)
 	c.Map.Nodes[0].Demoted = true

@@ -114,7 +114,7 @@ func replyNode(call *Call, c *event.Cluster, node int, outlook *event.Outlook) {
 
 func replyBucket(call *Call, c *event.Cluster, bucket int) {
 	l := &c.Leaders[bucket]
-	call.Map(11)
+	call.Map(12)
 	call.Simple("bucket")
 	call.Int(int64(bucket))
 	call.Simple("state")
@@ -169,6 +169,8 @@ func replyBucket(call *Call, c *event.Cluster, bucket int) {
 	call.flagOrNull(bucketHas(c, bucket, isOrdered))
 	call.Simple("zone_at_risk")
 	call.textOrNull(zoneAtRisk(c, bucket))
+	call.Simple("commit_time_ahead_ms")
+	call.intOrNull(commitsAhead(c, bucket))
 }
 
 // isOrdered says whether a replica gives new events ticks when it leads.

@@ -287,6 +287,13 @@ groups:
         annotations:
           summary: "No event expires on {{ $labels.instance }} (clock: {{ $labels.clock }}): sierradb status says what to do"
 
+      - alert: SierraCommitTimesAhead
+        expr: sierradb_commit_time_ahead_seconds > 5
+        for: 5m
+        labels: {severity: ticket}
+        annotations:
+          summary: "Timeouts and expiry are late on {{ $labels.instance }}: if its clock is right, send ECLUSTER REWIND"
+
       - alert: SierraGroupBehind
         expr: >-
           max by (job, group) (sierradb_group_lag_seconds) > 600

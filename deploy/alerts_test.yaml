@@ -543,6 +543,19 @@ tests:
           - exp_labels: {severity: ticket, job: sierradb, instance: "a", clock: jumped}
             exp_annotations: {summary: "No event expires on a (clock: jumped): sierradb status says what to do"}
 
+  - name: one clock was two hours ahead, and one a minute
+    interval: 1m
+    input_series:
+      - {series: 'sierradb_commit_time_ahead_seconds{job="sierradb",instance="a"}', values: 0 7200-60x9}
+      - {series: 'sierradb_commit_time_ahead_seconds{job="sierradb",instance="b"}', values: 0 60 0x8}
+    alert_rule_test:
+      - {alertname: SierraCommitTimesAhead, eval_time: 4m, exp_alerts: []}
+      - alertname: SierraCommitTimesAhead
+        eval_time: 7m
+        exp_alerts:
+          - exp_labels: {severity: ticket, job: sierradb, instance: "a"}
+            exp_annotations: {summary: "Timeouts and expiry are late on a: if its clock is right, send ECLUSTER REWIND"}
+
   - name: a journal has failed
     interval: 1m
     input_series:

@@ -36,6 +36,14 @@ type ClockDoubted struct {
 	Expected int64 // a time that has surely been reached, unless the commit times are ahead
 }
 
+// CommitsAheadOfClock reports that the commit times of a bucket are more than [ClockOffMax] ahead of a trusted clock,
+// as after the correction of that clock. Groups with AFTER and retention by age are late by up to Millis. With a Millis
+// of 0, the fact reports the end of that state.
+type CommitsAheadOfClock struct {
+	Bucket BucketID
+	Millis int64
+}
+
 // Expired reports that the leader of a bucket lets the events of a retention policy expire that were stored before a
 // time, in milliseconds since 1970.
 type Expired struct {

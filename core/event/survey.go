@@ -53,7 +53,7 @@ type BucketState struct {
 	// itself.
 	SweepOverdue bool
 	// Clock says why the node, which leads the bucket, has paused retention by age. CommitsAhead is by how many
-	// milliseconds the last commit time is ahead of its clock: a node says that only of itself.
+	// milliseconds the last commit time is ahead of the bucket's time: a node says that only of its own replicas.
 	Clock        ClockDoubt
 	CommitsAhead int64
 

@@ -151,7 +151,7 @@ func (s scrape) clocks(buckets []event.BucketState) {
 		s.gaugeBy("clock", doubt.String(), "buckets_retention_paused",
 			"Buckets that this node leads, and in which nothing expires because the time is in doubt.", paused[doubt])
 	}
-	s.gauge("commit_time_ahead_seconds", "How far commit times are ahead of the clock in buckets that this node leads.",
+	s.gauge("commit_time_ahead_seconds", "How far commit times are ahead of the clock in the replicas of this node.",
 		float64(ahead)/1000)
 }
 

@@ -30,6 +30,13 @@ func (j *EventLogger) retention(fact any) {
 			j.log.Warn("retention by age is paused, and so are groups with AFTER: "+f.Doubt.Explain(), "bucket", f.Bucket,
 				"clock", time.UnixMilli(f.Clock).UTC(), "expected", time.UnixMilli(f.Expected).UTC())
 		}
+	case *event.CommitsAheadOfClock:
+		if f.Millis == 0 {
+			j.log.Info("commit times are no longer ahead of the clock", "bucket", f.Bucket)
+		} else {
+			j.log.Warn("groups with AFTER and retention by age are late: "+event.ClockBehind.Explain(), "bucket", f.Bucket,
+				"ahead_ms", f.Millis)
+		}
 	case *event.Expired:
 		j.log.Info("events expire", "bucket", f.Bucket, "prefix", f.Rule.Prefix, "max_age_ms", f.Rule.MaxAge,
 			"stored_before", time.UnixMilli(f.Before).UTC())

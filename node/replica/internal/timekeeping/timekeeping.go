@@ -91,6 +91,7 @@ type Keeper struct {
 	disagreeTicks int              // for which this replica has led while the voters did not agree
 	shown         event.ClockDoubt // what the operator was told
 	ahead         int64            // see event.BucketState.CommitsAhead
+	isAheadShown  bool             // the operator was told that commit times are ahead
 }
 
 const (
@@ -187,7 +188,7 @@ func (k *Keeper) askVoters(env *actor.Env, g *Group, own int64) (earliest, lates
 }
 
 // Tick tells the operator when a leader ceases to trust the time, and when it does again. Followers read the time,
-// too, since one of them may become the only voter.
+// too, since one of them may become the only voter, and since their nodes say how far commit times are ahead.
 func (k *Keeper) Tick(env *actor.Env, isLeader, isAlone bool) {
 	if k.log.Stored() == 0 {
 		k.disagreeTicks = 0
@@ -200,6 +201,10 @@ func (k *Keeper) Tick(env *actor.Env, isLeader, isAlone bool) {
 	}
 	if !isLeader && !isAlone {
 		k.shown, k.ahead = event.ClockTrusted, 0
+		k.isAheadShown = false
+		if t.Doubt != event.ClocksDisagree {
+			k.ahead = max(k.replica.LastCommitTime()-t.Latest, 0)
+		}
 		return
 	}
 	if t.Doubt == event.ClocksDisagree && k.disagreeTicks < disagreeTicksMax {
@@ -211,5 +216,18 @@ func (k *Keeper) Tick(env *actor.Env, isLeader, isAlone bool) {
 		env.Hooks.Observe(&event.ClockDoubted{
 			Bucket: k.o.Bucket, Doubt: t.Doubt, Clock: env.Wall, Expected: max(t.Earliest, k.replica.LastCommitTime()),
 		})
+	}
+	if t.Doubt == event.ClockTrusted {
+		k.reportAhead(env)
+	}
+}
+
+// reportAhead tells the operator when commit times are ahead of a trusted clock, and when that has ended. The two
+// thresholds differ, so that the jitter of the clocks repeats no report.
+func (k *Keeper) reportAhead(env *actor.Env) {
+	isAhead := k.ahead > millis(event.ClockOffMax) || k.isAheadShown && k.ahead > 0
+	if isAhead != k.isAheadShown {
+		k.isAheadShown = isAhead
+		env.Hooks.Observe(&event.CommitsAheadOfClock{Bucket: k.o.Bucket, Millis: k.ahead})
 	}
 }
