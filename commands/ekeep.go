@@ -54,15 +54,16 @@ var EKeep = Module{
 			"prefixes of up to ten policies. DRYRUN returns a map with streams and events, which count what would be deleted; " +
 			"matched, the number of streams to which the policy applies; examples, up to ten of their ids, first those that " +
 			"would lose events; overrules, the prefixes and stream ids of the policies that it would overrule; overruled_by, " +
-			"as in LIST, whose policies delete more than the counts say; and complete, which is false if the count has " +
-			"stopped after 5 seconds, or if a bucket has lost events to corruption.",
+			"as in LIST, whose policies delete more than the counts say; complete, which is false if the count has " +
+			"stopped after 5 seconds, if a bucket has lost events to corruption, or if the groups can't be read; and " +
+			"missed_by, the groups of EGROUP LIST whose events would expire before their AFTER has passed.",
 		Examples: []string{
 			"EKEEP PREFIX sensor- MAXAGE 2592000000 MAXLEN 1000 DRYRUN",
 			"EKEEP PREFIX sensor- MAXAGE 2592000000 MAXLEN 1000 STRICT", "EKEEP STREAM cart-1 MAXLEN 100", "EKEEP LIST",
 			"EKEEP PREFIX sensor-",
 		},
 		Errors:  inTableOrder([]Code{Syntax, InvalidArg, NotFound}, recordErrors),
-		History: []Change{{"0.5.0", "Added LIST, STREAM, STRICT and DRYRUN."}},
+		History: []Change{{"0.5.0", "Added LIST, STREAM, STRICT and DRYRUN."}, {"0.7.0", "DRYRUN returns missed_by."}},
 	},
 	New: func() Command { return new(ekeep) },
 }

@@ -69,7 +69,7 @@ func replyPrefixes(call *Call, name string, rules []event.Rule) {
 
 func replyDryRun(call *Call, d *event.Deletion) {
 	run := &d.DryRun
-	call.Map(7)
+	call.Map(8)
 	call.count("streams", run.Streams)
 	call.count("events", run.Events)
 	call.count("matched", run.Matched)
@@ -82,4 +82,9 @@ func replyDryRun(call *Call, d *event.Deletion) {
 	replyPrefixes(call, "overruled_by", overrulingRules(d.Rule, d.AllRules))
 	call.Simple("complete")
 	call.Bool(run.Complete)
+	call.Simple("missed_by")
+	call.Array(len(d.MissedBy))
+	for _, g := range d.MissedBy {
+		call.BulkString(g.Name)
+	}
 }

@@ -295,6 +295,9 @@ func (f *fakeStore) deleteEvents(q *event.Query) {
 	case event.TryRule:
 		d.AllRules = f.rules
 		d.DryRun = event.DryRun{Matched: 3, Streams: 2, Events: 9, Examples: []string{"a", "b", "c"}, Complete: true}
+		if d.Rule.MaxAge > 0 {
+			d.MissedBy = []*event.Group{{Name: "expire", Filter: event.Filter{Prefix: "a"}}}
+		}
 	case event.ProveCompacted:
 		d.Nodes = []event.CompactedNode{{Node: 0}, {Node: 1}}
 		if !d.Hurry {

@@ -44,10 +44,14 @@ func scopeOf(rule event.Rule) access.Pattern {
 }
 
 // hideForeignRules removes from an answer the retention policies that apply to none of the streams in which the user
-// may delete. A wider policy stays, since it deletes in those streams, too.
+// may delete. A wider policy stays, since it deletes in those streams, too. It also removes the groups that the user may
+// not list.
 func (c *Call) hideForeignRules() {
 	d, own := c.req.query.Deletion, c.user.Deletable()
 	isForeign := func(shown event.ShownRule) bool { return !own.Overlap(scopeOf(shown.Rule)) }
 	d.Rules = slices.DeleteFunc(d.Rules, isForeign)
 	d.AllRules = slices.DeleteFunc(d.AllRules, isForeign)
+	d.MissedBy = slices.DeleteFunc(d.MissedBy, func(g *event.Group) bool {
+		return !c.user.MayInspectGroup(g.Name) || partitionRefusal(c.user, &g.Filter) != nil
+	})
 }

@@ -132,8 +132,22 @@ func TestRights_ModuleThatNamesNone(t *testing.T) {
 	h.wantBegin("AUTH admin pw", "+OK")
 	h.wantBegin("XLAST a", "$-1")
 	h.wantBegin("XLAST b", "-NOPERM user admin may not read b, but has read=a")
-	h.wantBegin("EKEEP STREAM a MAXLEN 1 DRYRUN", "*14")
+	h.wantBegin("EKEEP STREAM a MAXLEN 1 DRYRUN", "*16")
 	h.wantBegin("EKEEP PREFIX a MAXLEN 1 DRYRUN", "-NOPERM user admin may not read")
+}
+
+func TestRights_DryRunNamesOnlyListedGroups(t *testing.T) {
+	f := func(rights string, isNamed bool) {
+		t.Helper()
+		h := guarded(t, Builtin(), usersOf(t, "default delete=* "+rights))
+		got := h.do("EKEEP", "PREFIX", "ab", "MAXAGE", "1000", "DRYRUN")
+		if !strings.Contains(got, "missed_by") || strings.Contains(got, "expire") != isNamed {
+			t.Errorf("with %s, the reply is %q", rights, got)
+		}
+	}
+	f("read=a* groups=expire", true)
+	f("read=a* groups=other", false)
+	f("read=ab* groups=expire", false)
 }
 
 func TestLogin(t *testing.T) {

@@ -127,6 +127,42 @@ func TestKeep_WarnsWithoutStrict(t *testing.T) {
 	}
 }
 
+func TestKeep_WarnsOfGroupsWithAfter(t *testing.T) {
+	var log strings.Builder
+	db, err := OpenMemory(Options{Buckets: 2, Logger: slog.New(slog.NewTextHandler(&log, nil))})
+	if err != nil {
+		t.Fatal(err)
+	}
+	c := connect(t, db)
+	c.want("", "EGROUP CREATE plain")
+	c.want("", "EGROUP CREATE first PREFIX order- PREFIX trial- AFTER 60000")
+	f := func(policy string, want ...string) {
+		t.Helper()
+		if got := textsOf(c.dryRun(policy, 0, 0, 0), "missed_by"); !slices.Equal(got, want) {
+			t.Errorf("%s is missed by %q, want %q", policy, got, want)
+		}
+	}
+	f("PREFIX t MAXAGE 60000", "first")
+	f("PREFIX trial-eu- MAXAGE 1000", "first")
+	f("STREAM order-1 MAXAGE 1000", "first")
+	f("PREFIX trial- MAXAGE 60001")
+	f("PREFIX trial- MAXLEN 1")
+	f("PREFIX cart- MAXAGE 1000")
+	f("STREAM t MAXAGE 1000")
+
+	c.want("", "EKEEP PREFIX trial- MAXAGE 30000 STRICT")
+	c.want("", "EGROUP CREATE second AFTER 60000")
+	c.want("", "EGROUP CREATE short AFTER 1000")
+	if err := db.Close(); err != nil {
+		t.Fatal(err)
+	}
+	for text, want := range map[string]int{"missed_by=": 2, "missed_by=[first]": 1, "missed_by=[second]": 1} {
+		if strings.Count(log.String(), text) != want {
+			t.Errorf("the log does not have %q %d times:\n%s", text, want, &log)
+		}
+	}
+}
+
 func TestKeep_PausedIsReported(t *testing.T) {
 	db, err := Open(t.TempDir(), Options{Buckets: 1, KeepPaused: true})
 	if err != nil {

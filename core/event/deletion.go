@@ -53,6 +53,8 @@ type Deletion struct {
 	// meant.
 	PrefixIsStream bool
 	Archive        *ArchivedDeletions // of ProveCompacted; nil: the node has no backup.to
+	// MissedBy has the groups whose events the Rule of SetRule or TryRule deletes before their AFTER has passed.
+	MissedBy []*Group
 }
 
 // ArchivedDeletions says whether the archive has lost the content of some deletions.

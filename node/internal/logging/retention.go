@@ -8,7 +8,7 @@ import (
 	"sierradb/node/internal/upkeep"
 )
 
-// overruledMax is how many narrower retention policies a warning names.
+// overruledMax is how many narrower retention policies, or how many groups, a warning names.
 const overruledMax = 10
 
 // retention logs what retention policies and compaction delete, and why they don't.
@@ -56,6 +56,14 @@ func (j *EventLogger) retention(fact any) {
 	case *event.PrefixIsStream:
 		j.log.Warn("the prefix of a retention policy is the id of a stream, and also limits all longer ids: "+
 			"for that stream alone, remove the policy and use EKEEP STREAM", "prefix", f.Rule.Prefix)
+	case *event.ExpiresBeforeDue:
+		var names []string
+		for _, g := range f.Groups[:min(len(f.Groups), overruledMax)] {
+			names = append(names, g.Name)
+		}
+		j.log.Warn("a retention policy deletes events before they are due in groups with AFTER, so their timeouts never "+
+			"fire: raise MAXAGE above AFTER", "prefix", f.Rule.Prefix, "max_age_ms", f.Rule.MaxAge, "missed_by", names,
+			"groups", len(f.Groups))
 	case *event.Overruled:
 		var narrower []string
 		for _, rule := range f.Narrower[:min(len(f.Narrower), overruledMax)] {

@@ -25,6 +25,7 @@ type deleting struct {
 	unanswered     int               // lookups or appends
 	appended       int
 	hasCommitTimes bool                // some bucket has commit times
+	lacksGroups    bool                // the groups could not be read
 	format         segment.StoreFormat // the lowest that a bucket has answered
 }
 
@@ -49,6 +50,7 @@ func (r *Router) startDeletion(env *actor.Env, q *event.Query) {
 		r.askEverywhere(env, f, event.Selection{Kind: event.AskDeletions})
 	case event.SetRule, event.TryRule:
 		q.Deletion.PrefixIsStream = false
+		r.askGroups(env, f)
 		r.askEverywhere(env, f, event.Selection{Kind: event.AskDeletions})
 		if d := q.Deletion; d.Rule.Limits() && !d.Rule.Exact && d.Rule.Prefix != "" {
 			r.askEverywhere(env, f, event.Selection{Kind: event.ListStreams, Prefix: d.Rule.Prefix, Limit: 1})
@@ -220,6 +222,9 @@ func (f *deleting) recorded(env *actor.Env, a *event.Append) {
 		return
 	}
 	f.appended++
+	if f.appended == 1 {
+		f.warnOfGroups(env)
+	}
 	f.Deletion.Place = a.Place
 }
 

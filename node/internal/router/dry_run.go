@@ -99,7 +99,7 @@ func (run *dryRun) count(x replica.Excess) bool {
 
 func (run *dryRun) finish(complete bool) *event.Query {
 	result := &run.Deletion.DryRun
-	result.Complete = complete
+	result.Complete = complete && !run.lacksGroups
 	for _, id := range run.spared {
 		result.Examples = addExample(result.Examples, id)
 	}

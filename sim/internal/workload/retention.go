@@ -219,7 +219,7 @@ func checkStrictAcceptance(w *world.World, req *world.Request) *model.Violation 
 
 // checkDryRun checks the counts of a dry run against the least and the most that the policy could delete meanwhile.
 func checkDryRun(w *world.World, req *world.Request) *model.Violation {
-	if v := world.WantMap(req, &req.Reply, 7); v != nil {
+	if v := world.WantMap(req, &req.Reply, 8); v != nil {
 		return v
 	}
 	if w.Model.SkipsAfterLoss() {
