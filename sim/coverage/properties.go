@@ -50,6 +50,7 @@ var properties = []Property{
 	{"D12 filter", "A group is stored with a filter that was asked for, in its format; REFILTER moves no position."},
 	{"D12 in order", "A group hands out the events that it wants, those of a stream in order, and replies show them."},
 	{"D12 lag", "The lag of a group with AFTER includes neither its delay nor events that are not due."},
+	{"D12 late", "The log and ECLUSTER STATE show commit times that are ahead of the corrected clocks."},
 	{"D12 lease ends", "A lease that nobody renews ends with its timeout, whatever other consumers do with theirs."},
 	{"D12 nothing lost", "In the end each event of a group is processed or listed as parked; a delay stops no other."},
 	{"D12 one consumer", "A leader gives a stream to nobody else while a consumer has events of it."},

@@ -44,6 +44,26 @@ func (p *Plan) drawClockFaults(r *actor.Rand) {
 	}
 }
 
+// addClockErrors lets all clocks be wrong together by less than keep.clock_jump_ms, in a third of the plans whose
+// groups may have AFTER. No node doubts such clocks.
+func (p *Plan) addClockErrors() {
+	d := faultGen{actor.NewRand(actor.Mix(p.Seed) + 0xaf7e), &p.Knobs}
+	if p.Mode == "calm" || d.k.Workers == 0 || !d.k.Ordered || p.Has(WrongClock, Suspend) || d.Chance(2, 3) {
+		return
+	}
+	millis := choose[int64](d.Rand, -Day/12, 3000, 60_000, Day/12, Day/2)
+	from, lasts := d.duration(2000), actor.Second+d.duration(4000)
+	drifts := d.Chance(1, 4)
+	for node := range d.k.NodeCount() {
+		p.Faults = append(p.Faults,
+			Fault{Class: "clock", Kind: ClockJump, Node: node, At: from, Arg: millis},
+			Fault{Class: "clock", Kind: ClockJump, Node: node, At: from + lasts, Arg: -millis})
+		if drifts {
+			p.Faults = append(p.Faults, Fault{Class: "clock", Kind: ClockDrift, Node: node, Arg: int64(d.Range(-500, 1500))})
+		}
+	}
+}
+
 // Has says whether the plan has a fault of one of some kinds.
 func (p *Plan) Has(kinds ...FaultKind) bool {
 	return slices.ContainsFunc(p.Faults, func(f Fault) bool { return slices.Contains(kinds, f.Kind) })

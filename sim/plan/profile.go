@@ -110,6 +110,7 @@ func Draw(seed uint64, shares []Share, c Choice) *Plan {
 	if profile != nil {
 		profile.apply(p, shares)
 	}
+	p.addClockErrors()
 	return p
 }
 

@@ -1,7 +1,10 @@
 package groups
 
 import (
+	"slices"
+
 	"sierradb/core/actor"
+	"sierradb/core/event"
 	"sierradb/sim/internal/model"
 	"sierradb/sim/internal/world"
 )
@@ -13,6 +16,22 @@ const lateMax = actor.Second
 
 func millis(d actor.Instant) int64 { return int64(d / actor.Millisecond) }
 
+// restoreTime lets an operator correct the clocks, if a group with AFTER may be paused or late until then. It reports
+// whether the time is right.
+func (t *Team) restoreTime() bool {
+	w := t.w
+	isDelayed := func(g *demand) bool { return g.after > 0 }
+	if t.timeRestoredAt > 0 || !w.ClocksMayStayInDoubt() || !slices.ContainsFunc(t.demands, isDelayed) {
+		return true
+	}
+	if !w.RestoreTime(w.AddClient(world.Choose(t.rand, w.Healthy()...).Index)) {
+		return false
+	}
+	w.Pass(event.ClockOffMax) // REWIND leaves commit times that are no further ahead
+	t.timeRestoredAt = w.Sched.Now()
+	return true
+}
+
 // checkNotEarly checks that an event which is handed out is due: by its commit time, and by the time of its append.
 func (t *Team) checkNotEarly(g *groupModel, r *model.Record) *model.Violation {
 	w, after := t.w, millis(g.demand.after)
@@ -22,6 +41,10 @@ func (t *Team) checkNotEarly(g *groupModel, r *model.Record) *model.Violation {
 	w.Checked("D12 early")
 	log := w.Model.Buckets[w.Model.BucketOf(r.Partition)]
 	age, isTooYoung := w.IsYoungerThan(r, after)
+	if w.ClocksMayStayInDoubt() && (t.timeRestoredAt == 0 || r.Append.FirstSentAt() < t.timeRestoredAt) {
+		// A wrong clock may be trusted, so the event need only be due by some clock.
+		isTooYoung = len(log.Own) > 0 && log.StoredAt(r) > w.LatestTimeSince(r.At)-after
+	}
 	if isTooYoung || len(log.Own) == 0 || log.StoredAt(r) > w.LatestTime()-after {
 		return model.Violated("D12 early", "group %s has AFTER %d, and hands out %s, which was sent %d ms ago", g.Name,
 			after, r.Name, age)

@@ -22,6 +22,8 @@ type Team struct {
 	demands []*demand
 	round   int // see worker.round
 
+	timeRestoredAt actor.Instant // see restoreTime; 0: not yet
+
 	reliable    bool // workers fail nothing but poison
 	cured       bool // nor that
 	stuck       bool // they delay stuckStream for an hour
@@ -98,8 +100,7 @@ func New(w *world.World) *Team {
 		g.filters[0] = world.Choose(r, anyEvent, t.drawItems())
 	}
 	for _, g := range t.demands {
-		// Like retention, a delayed group pauses until an operator has vouched for the clocks.
-		if w.IsFoundedInFormat7() && !w.ClocksMayStayInDoubt() && r.Chance(1, 2) {
+		if w.IsFoundedInFormat7() && r.Chance(1, 2) {
 			g.after = world.Choose(r, 50*actor.Millisecond, 1500*actor.Millisecond, 4*actor.Second)
 		}
 	}
@@ -135,10 +136,13 @@ func (t *Team) DemandProgress() {
 	if t == nil || t.w.Over() || t.w.Model.SkipsAfterLoss() {
 		return
 	}
+	isTimeRight := t.restoreTime()
 	t.reliable = true
 	t.Begin()
 	for _, g := range t.made {
-		t.await(g, "with a healthy majority", func(r *model.Record) bool { return g.fate(r).mayBeParked() }, nil)
+		if g.demand.after == 0 || isTimeRight {
+			t.await(g, "with a healthy majority", func(r *model.Record) bool { return g.fate(r).mayBeParked() }, nil)
+		}
 	}
 	t.End()
 	t.reliable = false
@@ -147,7 +151,7 @@ func (t *Team) DemandProgress() {
 // Drill runs the phase of the groups. It returns false when the run is over.
 func (t *Team) Drill() bool {
 	w := t.w
-	if w.Over() || w.Model.SkipsAfterLoss() {
+	if w.Over() || w.Model.SkipsAfterLoss() || !t.restoreTime() {
 		return !w.Over()
 	}
 	w.Counters.Add("runs with groups", 1)

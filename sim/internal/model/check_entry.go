@@ -140,6 +140,16 @@ func (m *Model) BeginsEntry(r *Record) bool {
 	return r.Index <= uint64(len(entries)) && slices.Index(entries[r.Index-1].Records, r) == 0
 }
 
+// LastStored returns the stored time of the last transaction, or 0 if it has none.
+func (b *BucketLog) LastStored() int64 {
+	for _, e := range slices.Backward(b.Entries) {
+		if len(e.Records) > 0 {
+			return e.Records[0].Stored
+		}
+	}
+	return 0
+}
+
 // landTime gives the events of a new entry their commit time, and corrects those before it if it is a record of time.
 func (b *BucketLog) landTime(records []*Record) {
 	first, kind := records[0], kindOf(records[0])

@@ -58,15 +58,17 @@ func (c *WallClock) MayHaveShown(millis int64, from, to actor.Instant) bool {
 	return false
 }
 
-// highest returns the highest time that the clock has shown until now.
-func (c *WallClock) highest(now actor.Instant) (millis int64) {
+// highest returns the highest time that the clock has shown from an instant until now.
+func (c *WallClock) highest(since, now actor.Instant) (millis int64) {
 	for i, p := range c.Periods {
 		until := now
 		if i+1 < len(c.Periods) {
 			until = c.Periods[i+1].from
 		}
-		_, most := p.bounds(p.from, until)
-		millis = max(millis, most)
+		if since <= until {
+			_, most := p.bounds(max(since, p.from), until)
+			millis = max(millis, most)
+		}
 	}
 	return millis
 }
@@ -99,6 +101,8 @@ type clockRun struct {
 	suspends    []plan.Fault  // that have struck, with the instant of that
 	wrongUntil  actor.Instant // the plan's last wrong clock is corrected then
 	CorrectedAt int64         // the true time at which all clocks were corrected for good; 0: they were not
+
+	warnedAhead []event.BucketID // the buckets whose leaders have reported commit times that are ahead
 }
 
 // TrueTime returns the true time at an instant, in milliseconds.
@@ -119,6 +123,15 @@ func (w *World) LatestTime() int64 {
 		return w.Model.LatestWall() + int64(now/actor.Millisecond)
 	}
 	return w.TrueTime(w.Sched.Now()) + 2 // each estimate of a clock is rounded
+}
+
+// LatestTimeSince returns the latest time that a bucket may have trusted since an instant. A single node trusts only
+// what its clock shows.
+func (w *World) LatestTimeSince(since actor.Instant) int64 {
+	if len(w.Machines) > 1 {
+		return w.LatestTime()
+	}
+	return w.Machines[0].Clock.highest(since, w.Sched.Now())
 }
 
 // clocksAreWild says whether the plan has faults of clocks against which nothing is promised: small jumps, drift, and
@@ -229,6 +242,12 @@ func (w *World) CorrectClocks(c *Client) bool {
 	if !w.clocksAreWild() && !w.Plan.Has(plan.WrongClock, plan.Suspend) {
 		return true
 	}
+	return w.RestoreTime(c) && w.Insist(c, c.Gen.Understood("EKEEP", "PREFIX", "aged-", "MAXAGE", "1000"))
+}
+
+// RestoreTime sets all clocks to the true time, and vouches for them if the plan may need that. It returns false when
+// the run is over, or if that has to wait until a node is back.
+func (w *World) RestoreTime(c *Client) bool {
 	for _, m := range w.Machines {
 		m.Process.DriftWall(0)
 		m.Clock.drift(w.Sched.Now(), m.Process.Wall(), 0)
@@ -240,14 +259,16 @@ func (w *World) CorrectClocks(c *Client) bool {
 		return false // the commands go to all buckets, and only all nodes together begin format 3
 	}
 	w.Pass(3 * actor.Second) // the reports count again, and the shortest retention policies are due for all events
-	if w.needsOperator() {   // some buckets may need the one command and refuse the other
-		c.Queue = []*Request{c.Gen.Understood("ECLUSTER", "ACCEPT-CLOCK"), c.Gen.Understood("ECLUSTER", "REWIND")}
-		if !w.RunClient(c, "D8 liveness", "ACCEPT-CLOCK or REWIND is not answered") ||
-			!w.Insist(c, c.Gen.Understood("ECLUSTER", "REWIND")) {
-			return false
-		}
+	if !w.needsOperator() {
+		return true
 	}
-	return w.Insist(c, c.Gen.Understood("EKEEP", "PREFIX", "aged-", "MAXAGE", "1000"))
+	if !w.demandAheadShown(c) {
+		return false
+	}
+	// Some buckets may need the one command and refuse the other.
+	c.Queue = []*Request{c.Gen.Understood("ECLUSTER", "ACCEPT-CLOCK"), c.Gen.Understood("ECLUSTER", "REWIND")}
+	return w.RunClient(c, "D8 liveness", "ACCEPT-CLOCK or REWIND is not answered") &&
+		w.Insist(c, c.Gen.Understood("ECLUSTER", "REWIND"))
 }
 
 // rewindHasToWait says whether REWIND is refused for a node that is away. That may begin with any try: a new leader

@@ -133,7 +133,7 @@ func New(p *plan.Plan, traffic *Traffic, o Options) *World {
 	}
 	w.Model.LatestWall = func() (millis int64) {
 		for _, m := range w.Machines {
-			millis = max(millis, m.Clock.highest(w.Sched.Now()))
+			millis = max(millis, m.Clock.highest(0, w.Sched.Now()))
 		}
 		return millis
 	}
@@ -490,6 +490,8 @@ func (w *World) Observe(p *sched.Process, fact any) {
 		w.Violate(m.checkDivergence(f))
 	case *replica.PollOutcome:
 		w.Violate(m.checkPolled(f))
+	case *event.CommitsAheadOfClock:
+		w.warnedAhead = append(w.warnedAhead, f.Bucket)
 	case *event.Amnesia:
 		m.Logf("amnesia: %+v", *f)
 	case *event.Waiting:
