@@ -44,8 +44,8 @@ func scopeOf(rule event.Rule) access.Pattern {
 }
 
 // hideForeignRules removes from an answer the retention policies that apply to none of the streams in which the user
-// may delete. A wider policy stays, since it deletes in those streams, too. It also removes the groups that the user may
-// not list.
+// may delete. A wider policy stays, since it deletes in those streams, too. It also removes the groups that the user
+// may not list.
 func (c *Call) hideForeignRules() {
 	d, own := c.req.query.Deletion, c.user.Deletable()
 	isForeign := func(shown event.ShownRule) bool { return !own.Overlap(scopeOf(shown.Rule)) }

@@ -6,7 +6,6 @@ import (
 	"slices"
 	"strings"
 
-	"sierradb/core"
 	"sierradb/core/event"
 	"sierradb/core/segment"
 )
@@ -171,13 +170,12 @@ func (d *Disk) commitNamed(bucket int, files map[string][]byte, end logEnd) uint
 
 // SavedCommit returns the commit index in a bucket's raft.state. isIntact is false if a slot is torn, or if the file
 // was ever corrupted.
-func (d *Disk) SavedCommit(bucket int) (commit uint64, isIntact bool) {
-	name := core.BucketDir(event.BucketID(bucket)) + "/raft.state"
+func (d *Disk) SavedCommit(name string) (commit uint64, isIntact bool) {
 	data, err := d.ReadFile(name)
 	if err != nil || slices.ContainsFunc(d.corruptions, func(c corruption) bool { return c.name == name }) {
 		return 0, false
 	}
-	seed := segment.Seed(d.Salt, event.BucketID(bucket), 0)
+	seed := segment.Seed(d.Salt, event.BucketID(BucketOf(name)), 0)
 	for slot := range slices.Chunk(data, segment.SlotSize) {
 		if _, isValid := newestState(seed, slot); !isValid {
 			return 0, false

@@ -1,6 +1,10 @@
 package world
 
-import "sierradb/sim/internal/model"
+import (
+	"sierradb/core"
+	"sierradb/core/event"
+	"sierradb/sim/internal/model"
+)
 
 // Corruption may silently cost a single node only its last two batches (contract D6). The simulator counts these
 // batches itself, so that the excuse for their loss does not grow when the node saves its commit index later.
@@ -34,7 +38,7 @@ func (m *Machine) checkLastBatches(bucket int) *model.Violation {
 // beforeLastBatches returns the commit index in raft.state, and the last visible entry before the last two batches.
 // Both are 0 if a fault has struck that file.
 func (m *Machine) beforeLastBatches(bucket int) (saved, before uint64) {
-	saved, isIntact := m.Disk.SavedCommit(bucket)
+	saved, isIntact := m.Disk.SavedCommit(core.BucketDir(event.BucketID(bucket)) + "/raft.state")
 	if !isIntact || m.failuresOf(bucket).changes || m.Disk.Boot() != m.bootID {
 		return 0, 0
 	}
