@@ -110,6 +110,8 @@ func TestLogin_Tools(t *testing.T) {
 		f(2, "--password-file", s.addr, "--user", "app:sesame")
 		f(2, "--password-file", s.addr, "--password=sesame")
 	}
+	wantTool(t, 0, "tea", append([]string{"tail", "-a", s.addr, "--until-end", "order-1", "order-2"}, app...)...)
+	wantTool(t, 0, "tea", append([]string{"tail", "-a", s.addr, "--until-end", "--last", "1", "order-1"}, app...)...)
 	wantTool(t, 1, "may not read prices", append([]string{"tail", "-a", s.addr, "prices"}, app...)...)
 	wantTool(t, 0, "alive", "status", s.addr, "--alive")
 	s.stop(t)

@@ -96,7 +96,7 @@ func TestEventLine_Mistakes(t *testing.T) {
 		inOne + "\n" + strings.Replace(inOne, `"a"`, `"b"`, 1): `line 2: stream "b" does not share a partition key with "a"`,
 	} {
 		var last error
-		for _, err := range transactionsIn(strings.NewReader(text), false) {
+		for _, err := range transactionsIn(strings.NewReader(text), frameCheck{}) {
 			last = err
 		}
 		if last == nil || !strings.HasPrefix(last.Error(), want) {
@@ -114,7 +114,7 @@ func TestImport_FilesAsTheyAreSaved(t *testing.T) {
 	binary.Write(&wide, binary.LittleEndian, utf16.Encode([]rune(text)))
 	for name, file := range map[string][]byte{"UTF-8": []byte(text), "gzip": packed.Bytes(), "UTF-16": wide.Bytes()} {
 		got := ""
-		for g, err := range transactionsIn(bytes.NewReader(file), false) {
+		for g, err := range transactionsIn(bytes.NewReader(file), frameCheck{}) {
 			if err != nil {
 				t.Fatalf("%s: %v", name, err)
 			}

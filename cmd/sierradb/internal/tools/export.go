@@ -28,7 +28,9 @@ Usage:
 `,
 	notes: `
 Events are printed in the order in which EPREAD * returns them. The export ends
-when it has caught up with the server. Trimmed and erased events are omitted.
+when it has caught up with the server. Trimmed and erased events are omitted,
+and a warning names their streams. With --framed, the header lists these streams
+for import, so the events are read twice.
 
 Without --framed, every line is an event, and nothing in the file shows whether
 the export was interrupted.
@@ -78,12 +80,18 @@ func (c *exportCall) run() (int, error) {
 	unused := c.filter.unused()
 	tooOld := 0
 	pages := c.filter.reader(db).Pages(ctx, c.filter.narrow(client.All()).UntilEnd(), client.Start)
+	found := newGapFinder()
 	events := exportedEvents(pages, func(e *client.Event) bool {
+		if e.IsErased() {
+			found.take(e)
+			return false
+		}
 		unused.remove(e)
 		if e.Time.Before(since) { // FROM TIME would be faster, but may skip newer events in front of imported ones
 			tooOld++
 			return false
 		}
+		found.take(e)
 		return true
 	})
 	if buckets, _ := state.Get("buckets"); len(buckets.Elems) > 1 && !mergesBuckets(state) {
@@ -96,21 +104,73 @@ func (c *exportCall) run() (int, error) {
 	if !filtered {
 		out.total = countEvents(ctx, db)
 	}
-	if c.framed { // at once, so that no interruption leaves a file that looks like that of an empty store
-		if err := encodeLine(c.stdout, headerLine(time.Now(), filtered)); err != nil {
-			return 0, err
+	var listed gapList
+	if c.framed {
+		listed, err = writeHeader(c.stdout, filtered, func() (gapList, error) { return c.findGaps(pages) })
+		if err != nil {
+			return 0, withLoginAdvice(err)
 		}
 	}
 	if err := out.writeEvents(events); err != nil {
 		return 0, withLoginAdvice(err)
 	}
 	if c.framed {
-		if err := encodeLine(c.stdout, endLine(out.count)); err != nil {
+		end := frameEnd{Events: out.count}
+		if c.hasWholeStreams() && !found.gaps.equal(listed) {
+			end.Gaps = found.gaps
+		}
+		if err := encodeLine(c.stdout, frameLine{End: &end}); err != nil {
 			return 0, err
 		}
 	}
 	c.warnOfUnused(unused, out.count, tooOld, filtered)
+	c.warnOfGaps(found, out.total)
 	return cmdline.ExitOK, nil
+}
+
+// hasWholeStreams is false if the filter leaves gaps on purpose, which an import then must not refuse.
+func (c *exportCall) hasWholeStreams() bool {
+	return c.filter.events == nil && c.filter.tags == nil && c.since == ""
+}
+
+// findGaps reads all pages, and returns the gaps for the header.
+func (c *exportCall) findGaps(pages iter.Seq2[client.Page, error]) (gapList, error) {
+	if !c.hasWholeStreams() {
+		return gapList{}, nil
+	}
+	c.meter.name = "check"
+	found := newGapFinder()
+	for page, err := range pages {
+		if err != nil {
+			return gapList{}, fmt.Errorf("the export is not complete: %w", err)
+		}
+		size := 0
+		for i := range page.Events {
+			found.take(&page.Events[i])
+			size += len(page.Events[i].Payload)
+		}
+		c.meter.add(int64(size))
+	}
+	c.meter.name = c.name
+	c.meter.expect(0)
+	return found.gaps, nil
+}
+
+// warnOfGaps names the streams that lack events. total is how many events the store had at the start, with deleted
+// ones, or 0 if that is not known.
+func (c *exportCall) warnOfGaps(found *gapFinder, total int64) {
+	switch {
+	case found.gaps.IsZero():
+	case c.hasWholeStreams():
+		c.warnf("the export lacks deleted events of %s: after an import, %s", found.gaps, wrongState)
+	default:
+		c.warnf("the filter or a deletion leaves gaps in at least %s: in a store without the other events, %s",
+			found.gaps, wrongState)
+	}
+	if unseen := total - found.versions; unseen > 0 {
+		c.warnf("the export can't name the streams that are deleted entirely, which had at least %s: after an import, "+
+			"these streams are new, and an aggregate loads its initial state", cmdline.Plural(int(unseen), "event"))
+	}
 }
 
 // warnOfUnused says which parts of a filter have matched no event, since they are likely to be mistyped.
@@ -128,7 +188,7 @@ func (c *exportCall) warnOfUnused(unused *unusedFilter, events int64, tooOld int
 	}
 }
 
-// exportedEvents returns the wanted events of some pages, without erased ones.
+// exportedEvents returns the wanted events of some pages.
 func exportedEvents(
 	pages iter.Seq2[client.Page, error], wanted func(*client.Event) bool,
 ) iter.Seq2[*client.Event, error] {
@@ -139,7 +199,7 @@ func exportedEvents(
 				return
 			}
 			for i := range page.Events {
-				if e := &page.Events[i]; !e.IsErased() && wanted(e) && !yield(e, nil) {
+				if e := &page.Events[i]; wanted(e) && !yield(e, nil) {
 					return
 				}
 			}

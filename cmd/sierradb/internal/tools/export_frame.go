@@ -5,13 +5,15 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"io"
 	"time"
 
 	"sierradb/cmd/sierradb/internal/cmdline"
 )
 
 // A framed export begins with a header line and ends with a line that counts its events, so that an import can tell
-// whether the file is complete.
+// whether the file is complete. The header lists the streams with gaps, so that even the import of a pipe can stop
+// before it appends.
 
 // frameVersion is that of the header that export writes, and the only one that import reads.
 const frameVersion = 1
@@ -23,20 +25,43 @@ type frameLine struct {
 }
 
 type frameHeader struct {
-	Version  int    `json:"version"`
-	Time     string `json:"time"`
-	Filtered bool   `json:"filtered"`
+	Version  int     `json:"version"`
+	Time     string  `json:"time"`
+	Filtered bool    `json:"filtered"`
+	Gaps     gapList `json:"gaps,omitzero"`
 }
 
 type frameEnd struct {
-	Events int64 `json:"events"`
+	Events int64   `json:"events"`
+	Gaps   gapList `json:"gaps,omitzero"` // only if deletions during the export have outdated those of the header
 }
 
-func headerLine(began time.Time, filtered bool) frameLine {
-	return frameLine{Export: &frameHeader{frameVersion, string(appendTime(nil, began)), filtered}}
+// headerStart is how the header line begins.
+const headerStart = `{"export":`
+
+// writeHeader writes the header line. It writes the start before it looks for gaps, so that no interruption leaves a
+// file that looks like that of an empty store.
+func writeHeader(w io.Writer, filtered bool, findGaps func() (gapList, error)) (gapList, error) {
+	if _, err := io.WriteString(w, headerStart); err != nil {
+		return gapList{}, err
+	}
+	gaps, err := findGaps()
+	if err != nil {
+		return gaps, err
+	}
+	header, err := json.Marshal(frameHeader{frameVersion, string(appendTime(nil, time.Now())), filtered, gaps})
+	if err == nil {
+		_, err = fmt.Fprintf(w, "%s}\n", header)
+	}
+	return gaps, err
 }
 
-func endLine(events int64) frameLine { return frameLine{End: &frameEnd{events}} }
+func (l frameLine) gaps() gapList {
+	if l.Export != nil {
+		return l.Export.Gaps
+	}
+	return l.End.Gaps
+}
 
 // parseFrameLine reads a line that is invalid as an event. If it is no header or end line either, that error stands.
 func parseFrameLine(text []byte, invalid error) (l frameLine, err error) {
@@ -52,7 +77,9 @@ func parseFrameLine(text []byte, invalid error) (l frameLine, err error) {
 
 // A frameCheck follows the framed exports in a file. There may be several, with plain lines between them.
 type frameCheck struct {
-	required bool  // plain lines are refused
+	required bool                // plain lines are refused
+	onGaps   func(gapList) error // may be nil
+
 	seen     bool  // the file has had a header
 	header   int   // the line of the header whose end line is still to come, or 0
 	filtered bool  // as that header says
@@ -73,7 +100,7 @@ func (f *frameCheck) takeFrameLine(l frameLine, line int) error {
 		return fmt.Errorf("the export has version %d, and this release reads version %d: import it with the release "+
 			"that wrote it", l.Export.Version, frameVersion)
 	case l.Export != nil:
-		*f = frameCheck{required: f.required, seen: true, header: line, filtered: l.Export.Filtered}
+		*f = frameCheck{required: f.required, onGaps: f.onGaps, seen: true, header: line, filtered: l.Export.Filtered}
 	case f.header == 0:
 		return errors.New("an export ends here, but its header line is missing, and events may be missing too: " +
 			"import the whole file")
@@ -85,7 +112,10 @@ func (f *frameCheck) takeFrameLine(l frameLine, line int) error {
 		f.header = 0
 		f.filtered = false
 	}
-	return nil
+	if f.onGaps == nil {
+		return nil
+	}
+	return f.onGaps(l.gaps())
 }
 
 // takeEvent counts the line of an event.
@@ -113,6 +143,9 @@ func (f *frameCheck) finish() error {
 func (f *frameCheck) explain(invalid error, text []byte, isLast bool) error {
 	if f.header > 0 && !json.Valid(text) && (isLast || bytes.Contains(text, []byte(`{"export":{`))) {
 		return f.errTruncated()
+	}
+	if string(text) == headerStart || bytes.HasPrefix(text, []byte(headerStart+headerStart)) {
+		return errors.New("the export is truncated within its header line: " + exportAgain)
 	}
 	return invalid
 }

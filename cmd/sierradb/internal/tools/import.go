@@ -34,9 +34,10 @@ as it is read. Import is idempotent: after an interruption, run the same command
 again, and no event is stored twice. No other client should append to the same
 streams during the import.
 
-The output of 'sierradb export --framed' is refused unless it is complete. An
-import deletes nothing, but it counts the events that the file lacks in streams
-that were imported before.
+The output of 'sierradb export --framed' is refused if it is truncated, or if it
+lacks deleted events of a stream, whose aggregate would then load a wrong state.
+An import deletes nothing, but it counts the events that the file lacks in
+streams that were imported before.
 
 Readers get the events in the order of the file. If the server refuses an append
 for a moment, or the import is interrupted, later lines of other streams may be
@@ -51,11 +52,13 @@ stored first; the import reports that.
 // importCall is one run of import.
 type importCall struct {
 	serverCall
-	framed bool
+	framed     bool
+	acceptGaps bool
 }
 
 func (c *importCall) defineFlags(fs *pflag.FlagSet) {
 	fs.BoolVar(&c.framed, "framed", false, "accept only the output of 'export --framed', and so no empty input")
+	fs.BoolVar(&c.acceptGaps, "accept-gaps", false, "import a framed export although it lacks deleted events")
 	c.serverCall.defineFlags(fs)
 }
 
@@ -118,13 +121,18 @@ func (c *importCall) run() (int, error) {
 	if err != nil {
 		return 0, withLoginAdvice(err)
 	}
-	reread, err := c.checkImport(file, node.Partitions)
+	frames := frameCheck{required: c.framed, onGaps: func(l gapList) error { return c.checkIncomplete(ctx, db, l) }}
+	reread, err := c.checkImport(file, frames, node.Partitions)
 	if err != nil {
 		return 0, fmt.Errorf("%s: %w; nothing was appended", name, err)
 	}
+	if reread != nil {
+		frames.onGaps = nil // the first reading has checked them
+	}
 	im := newImporter(db)
+	im.Address = c.address
 	im.reread = reread
-	err = im.importAll(ctx, transactionsIn(&meteredReader{file, c.meter}, c.framed))
+	err = im.importAll(ctx, transactionsIn(&meteredReader{file, c.meter}, frames))
 	for _, warning := range im.doubts.warnings() {
 		c.warnf("%s: %s", name, warning)
 	}
@@ -133,8 +141,8 @@ func (c *importCall) run() (int, error) {
 		if im.Overtaken > 0 { // the next run will not know of them
 			summary += fmt.Sprintf(", up to %d of them after later lines,", im.Overtaken)
 		}
-		return 0, fmt.Errorf("%s: %w\n%s so far; fix that, and run the same command again to resume",
-			name, withLoginAdvice(err), summary)
+		return 0, fmt.Errorf("%s: %w\n%s so far; fix that, and run the same command again to resume the import into %s",
+			name, withLoginAdvice(err), summary, im.Address)
 	}
 	if im.Streams == 0 {
 		c.warnf("%s has no events", name)
@@ -172,6 +180,7 @@ func (c *toolCall) printImported(im *importer) {
 	if im.NotInFile > 0 {
 		c.printUnmatched(im)
 	}
+	c.printf("the target was the server at %s", im.Address)
 }
 
 // printUnmatched names the first streams that have events which the file lacks.
@@ -191,7 +200,9 @@ func (c *toolCall) printUnmatched(im *importer) {
 
 // checkImport reads a file that can be read twice, and returns its transactions for one more reading. It returns nil
 // for a pipe.
-func (c *importCall) checkImport(file *os.File, partitions int) (iter.Seq2[*lineGroup, error], error) {
+func (c *importCall) checkImport(
+	file *os.File, frames frameCheck, partitions int,
+) (iter.Seq2[*lineGroup, error], error) {
 	st, err := file.Stat()
 	switch {
 	case err != nil:
@@ -210,7 +221,7 @@ func (c *importCall) checkImport(file *os.File, partitions int) (iter.Seq2[*line
 	c.meter.expect(size)
 	ids := newSeenIDs(partitions)
 	checked := &meteredReader{io.NewSectionReader(file, start, size), c.meter}
-	for groups, err := range inBatches(transactionsIn(checked, c.framed)) {
+	for groups, err := range inBatches(transactionsIn(checked, frames)) {
 		for _, g := range groups {
 			if err := ids.add(g); err != nil {
 				return nil, err
@@ -224,7 +235,7 @@ func (c *importCall) checkImport(file *os.File, partitions int) (iter.Seq2[*line
 	c.meter.expect(size)
 	return func(yield func(*lineGroup, error) bool) {
 		c.meter.estimate(2 * size)
-		transactionsIn(&meteredReader{io.NewSectionReader(file, start, size), c.meter}, c.framed)(yield)
+		transactionsIn(&meteredReader{io.NewSectionReader(file, start, size), c.meter}, frameCheck{required: c.framed})(yield)
 	}, nil
 }
 

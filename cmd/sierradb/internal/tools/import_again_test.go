@@ -139,8 +139,8 @@ func TestImport_IncrementalFileIsNotReread(t *testing.T) {
 	f := func(line string, wantReread bool) {
 		t.Helper()
 		im := newImporter(db)
-		im.reread = transactionsIn(strings.NewReader(line), false)
-		must(t, im.importAll(t.Context(), transactionsIn(strings.NewReader(line), false)))
+		im.reread = transactionsIn(strings.NewReader(line), frameCheck{})
+		must(t, im.importAll(t.Context(), transactionsIn(strings.NewReader(line), frameCheck{})))
 		if im.Appended != 1 || im.lookedAhead != wantReread {
 			t.Errorf("%s: %d appended, reread: %t", line, im.Appended, im.lookedAhead)
 		}

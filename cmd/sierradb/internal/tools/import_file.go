@@ -42,15 +42,15 @@ type lineGroup struct {
 }
 
 // transactionsIn returns the transactions of a file. It ends with the first error, which names its line, and then
-// withholds the transaction that may be incomplete. With framed, all events must be in framed exports.
-func transactionsIn(file io.Reader, framed bool) iter.Seq2[*lineGroup, error] {
+// withholds the transaction that may be incomplete.
+func transactionsIn(file io.Reader, frames frameCheck) iter.Seq2[*lineGroup, error] {
 	return func(yield func(*lineGroup, error) bool) {
 		in, err := textReader(file)
 		if err != nil {
 			yield(nil, err)
 			return
 		}
-		r := transactionReader{in: in, frames: frameCheck{required: framed}}
+		r := transactionReader{in: in, frames: frames}
 		for {
 			complete, err := r.next()
 			if complete != nil && !yield(complete, nil) {

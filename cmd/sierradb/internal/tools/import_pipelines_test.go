@@ -20,7 +20,7 @@ func importPipe(t *testing.T, addr string, pipe io.Reader) error {
 	db, err := client.New(client.Options{Addr: addr})
 	must(t, err)
 	defer db.Close()
-	return newImporter(db).importAll(t.Context(), transactionsIn(pipe, false))
+	return newImporter(db).importAll(t.Context(), transactionsIn(pipe, frameCheck{}))
 }
 
 func TestImport_ResumesAcrossPipelines(t *testing.T) {

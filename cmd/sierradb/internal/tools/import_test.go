@@ -123,7 +123,7 @@ func TestImport_IDForTwoEvents(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer db.Close()
-	err = newImporter(db).importAll(t.Context(), transactionsIn(strings.NewReader(strings.Join(wrong, "")), false))
+	err = newImporter(db).importAll(t.Context(), transactionsIn(strings.NewReader(strings.Join(wrong, "")), frameCheck{}))
 	if !errors.Is(err, client.ErrIDConflict) || !strings.HasPrefix(err.Error(), "line 2: ") {
 		t.Fatalf("got %v, expected IDCONFLICT in line 2", err)
 	}
@@ -192,7 +192,7 @@ func TestExport_Transactions(t *testing.T) {
 	}
 	importLines(t, addr, all, cmdline.ExitOK, "3000 events appended")
 	var sizes []int
-	for g, err := range transactionsIn(strings.NewReader(strings.Join(exported(t, addr), "")), false) {
+	for g, err := range transactionsIn(strings.NewReader(strings.Join(exported(t, addr), "")), frameCheck{}) {
 		if err != nil {
 			t.Fatal(err)
 		}

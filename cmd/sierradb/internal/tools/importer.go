@@ -45,6 +45,7 @@ type imported struct {
 	Overtaken int    `json:"behind_later_lines"`
 	Completed int    `json:"completed_transactions"` // of which only the beginning was stored
 	NotInFile int    `json:"not_in_file"`
+	Address   string `json:"address"`
 	Example   string `json:"-"` // of the streams with other events
 }
 

@@ -36,12 +36,13 @@ the partition and sequence in brackets. Bytes that are not text are shown as \x
 escapes, or with --json as base64, under payload_base64 and metadata_base64.
 
 If the connection is lost, tail reconnects and continues after the last event. It
-ends with SIGINT or SIGTERM, after --count events, or at the first event after
-its output was closed.
+ends with SIGINT or SIGTERM, after --count events, at the first event after its
+output was closed, or with --until-end when it has printed the stored events.
 
 Examples:
   sierradb tail user-123
-  sierradb tail --from start --count 10 user-123 user-124
+  sierradb tail --until-end user-123
+  sierradb tail --last 10 user-123 user-124
   sierradb tail --prefix order- --events OrderPlaced,OrderPaid --from 2026-03-01
   sierradb tail --tag course:1 --from start
   sierradb tail --all --json | jq .event_name
@@ -58,8 +59,12 @@ type tailOptions struct {
 	filter     filterFlags
 	json       bool
 	count      uint64
+	last       uint64
+	untilEnd   bool
 	help       bool
 	streams    []string
+
+	partitionKey uuid.UUID // key, once selection has parsed it
 }
 
 func (f *tailOptions) flags() *pflag.FlagSet {
@@ -72,6 +77,8 @@ func (f *tailOptions) flags() *pflag.FlagSet {
 	fs.StringVarP(&f.from, "from", "f",
 		"latest", "`WHERE` to start: latest, start, a version (with --partition and --all a sequence), "+
 			"or a time such as 2026-03-01T14:30:00Z")
+	fs.Uint64Var(&f.last, "last", 0, "start with the last `N` events of each stream, one stream after the other")
+	fs.BoolVar(&f.untilEnd, "until-end", false, "do not wait for new events; the default of --from is then start")
 	fs.StringVarP(&f.partitions, "partition", "p", "", "partitions to follow: a `LIST` of ids, ranges and UUID keys")
 	fs.BoolVar(&f.all, "all", false, "follow all partitions")
 	f.filter.flags(fs)
@@ -115,7 +122,7 @@ func tail(ctx context.Context, args []string, stdout, stderr io.Writer) int {
 	if err != nil {
 		return badTailUsage(stderr, err)
 	}
-	position, first, err := f.start()
+	position, first, err := f.start(fs)
 	if err != nil {
 		return badTailUsage(stderr, err)
 	}
@@ -125,8 +132,15 @@ func tail(ctx context.Context, args []string, stdout, stderr io.Writer) int {
 	if err := checkReachable(ctx, o); err != nil && ctx.Err() == nil {
 		return tailFailed(stderr, err)
 	}
+	if f.untilEnd {
+		what = what.UntilEnd()
+	}
+	events := f.filter.reader(c).Follow(ctx, what, position)
+	if f.last > 0 {
+		events = f.lastEvents(ctx, c, what)
+	}
 	n := uint64(0)
-	for e, err := range f.filter.reader(c).Follow(ctx, what, position) {
+	for e, err := range events {
 		if err == nil {
 			if f.number(&e) < first {
 				continue
@@ -160,7 +174,15 @@ func checkReachable(ctx context.Context, o client.Options) error {
 }
 
 // start returns where to start, and the number of the first event to print.
-func (f *tailOptions) start() (position string, first uint64, err error) {
+func (f *tailOptions) start(fs *pflag.FlagSet) (position string, first uint64, err error) {
+	switch hasLast, hasFrom := fs.Changed("last"), fs.Changed("from"); {
+	case hasLast && hasFrom:
+		return "", 0, errors.New("--last and --from exclude each other")
+	case hasLast && len(f.streams) == 0:
+		return "", 0, errors.New("--last is for streams: name one, or give --from a time")
+	case f.untilEnd && !hasLast && !hasFrom:
+		return client.Start, 0, nil
+	}
 	switch f.from {
 	case "latest":
 		return client.Latest, 0, nil
@@ -187,9 +209,8 @@ func (f *tailOptions) number(e *client.Event) uint64 {
 
 // selection returns what the options say to follow.
 func (f *tailOptions) selection() (what client.Selection, err error) {
-	var key uuid.UUID
 	if f.key != "" {
-		if key, err = uuid.Parse(f.key); err != nil {
+		if f.partitionKey, err = uuid.Parse(f.key); err != nil {
 			return what, fmt.Errorf("--key %q: a UUID is expected", f.key)
 		}
 	}
@@ -214,7 +235,7 @@ func (f *tailOptions) selection() (what client.Selection, err error) {
 	}
 	var streams []client.StreamID
 	for _, id := range f.streams {
-		streams = append(streams, client.StreamID{ID: id, PartitionKey: key})
+		streams = append(streams, client.StreamID{ID: id, PartitionKey: f.partitionKey})
 	}
 	return client.KeyedStreams(streams...), nil
 }

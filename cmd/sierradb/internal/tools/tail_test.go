@@ -13,6 +13,7 @@ import (
 	"sierradb/client"
 	"sierradb/cmd/sierradb/internal/cmdline"
 	"sierradb/internal/porttest"
+	"sierradb/node"
 )
 
 func TestTail_Misuse(t *testing.T) {
@@ -36,7 +37,74 @@ func TestTail_Misuse(t *testing.T) {
 	f("no spaces between them", "--events", "a, b")
 	f(`partition "1-": expected`, "--partition", "1-")
 	f(`--address: address "db1:x": expected a port`, "--address", "db1:x", "s")
+	f("--last and --from exclude", "--last", "1", "--from", "start", "s")
+	f("--last is for streams", "--last", "1", "--all")
 	f("did you mean --json?", "--jsom", "s")
+}
+
+// placesIn returns the stream and the version of each line that tail has printed.
+func placesIn(output string) string {
+	var places []string
+	for line := range strings.Lines(output) {
+		fields := strings.Fields(line)
+		places = append(places, fields[1]+fields[2])
+	}
+	return strings.Join(places, " ")
+}
+
+func TestTail_UntilEnd(t *testing.T) {
+	addr, key := serving(t, node.Options{Buckets: 1}), uuid.UUID{1}.String()
+	for _, stream := range []string{"a", "ab", "a", "a"} {
+		do(t, addr, "EAPPEND", stream, "E")
+	}
+	do(t, addr, "EAPPEND", "k", "E", "PARTITION_KEY", key)
+	f := func(want string, args ...string) {
+		t.Helper()
+		got := runTool(append([]string{"tail", "-a", addr, "--until-end"}, args...)...)
+		if got.code != cmdline.ExitOK || placesIn(got.stdout) != want {
+			t.Errorf("tail %q: %+v, expected %q", args, got, want)
+		}
+	}
+	f("a0 a1 a2", "a")
+	f("a0 ab0 a1 a2", "a", "ab")
+	f("a0 ab0 a1 a2 k0", "--all")
+	f("a1 a2", "--from", "1", "--count", "10", "a")
+	f("", "none")
+	f("a1 a2 ab0", "--last", "2", "a", "none", "ab", "a")
+	f("a1", "--last", "2", "--count", "1", "a")
+	f("k0", "--last", "2", "--key", key, "k")
+	f("", "--last", "0", "a")
+	do(t, addr, "ETRIM", "a", "MAXLEN", 1)
+	f("a2", "--last", "2", "a")
+}
+
+// A hookedWriter calls a function after the first write that completes a line.
+type hookedWriter struct {
+	text           strings.Builder
+	afterFirstLine func()
+}
+
+func (w *hookedWriter) Write(p []byte) (int, error) {
+	if bytes.Contains(p, []byte("\n")) && !strings.Contains(w.text.String(), "\n") {
+		defer w.afterFirstLine()
+	}
+	return w.text.Write(p)
+}
+
+// Events arrive after tail has read the end of a, and before it reads that of b.
+func TestTail_LastThenNewEvents(t *testing.T) {
+	addr := serving(t, node.Options{Buckets: 1})
+	appendTo := func(streams ...string) {
+		for _, stream := range streams {
+			do(t, addr, "EAPPEND", stream, "E")
+		}
+	}
+	appendTo("a", "a", "b")
+	out := hookedWriter{afterFirstLine: func() { appendTo("b", "a", "a") }}
+	code := tail(t.Context(), []string{"-a", addr, "--last", "1", "--count", "4", "a", "b"}, &out, t.Output())
+	if got := placesIn(out.text.String()); code != cmdline.ExitOK || got != "a1 b1 a2 a3" {
+		t.Errorf("got %q and the exit code %d", got, code)
+	}
 }
 
 // A node that can't be reached is an error at once.

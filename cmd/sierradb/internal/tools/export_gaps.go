@@ -1,0 +1,94 @@
+package tools
+
+import (
+	"fmt"
+	"hash/maphash"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/google/uuid"
+
+	"sierradb/client"
+	"sierradb/cmd/sierradb/internal/cmdline"
+)
+
+// An import numbers the events of a stream anew, so its target does not show that some are missing, and an aggregate
+// would take the rest for the whole history. Only the export can tell, from the versions.
+
+// A gapList names the streams of which an export lacks events.
+type gapList struct {
+	Count   int         `json:"count"`
+	Streams []streamGap `json:"streams"` // the first listedGapsMax
+}
+
+// listedGapsMax keeps the header of a framed export at a few megabytes.
+const listedGapsMax = 10_000
+
+// A streamGap names the event that shows the last gap of a stream: an erased one, or the first after trimmed ones.
+type streamGap struct {
+	Stream  string    `json:"stream"`
+	Key     uuid.UUID `json:"key"`
+	Version uint64    `json:"version"`
+	ID      uuid.UUID `json:"id"`
+}
+
+// IsZero leaves an empty list out of JSON.
+func (l gapList) IsZero() bool { return l.Count == 0 }
+
+func (l gapList) equal(other gapList) bool {
+	return l.Count == other.Count && slices.Equal(l.Streams, other.Streams)
+}
+
+// String counts the streams, and names the first ones.
+func (l gapList) String() string {
+	const examples = 20
+	var names []string
+	for _, s := range l.Streams[:min(len(l.Streams), examples)] {
+		names = append(names, strconv.Quote(s.Stream))
+	}
+	if more := l.Count - len(names); more > 0 {
+		names = append(names, fmt.Sprintf("%d not shown", more))
+	}
+	return fmt.Sprintf("%s (%s)", cmdline.Plural(l.Count, "stream"), strings.Join(names, ", "))
+}
+
+// A gapFinder follows the versions of all streams through a read. It knows a stream by a hash, to save memory.
+type gapFinder struct {
+	seed     maphash.Seed
+	next     map[uint64]uint64 // the version that continues each stream
+	index    map[uint64]int    // in gaps.Streams, or beyond its end
+	gaps     gapList
+	versions int64 // how many events the streams have had, with deleted ones
+}
+
+func newGapFinder() *gapFinder {
+	return &gapFinder{seed: maphash.MakeSeed(), next: make(map[uint64]uint64), index: make(map[uint64]int)}
+}
+
+func (f *gapFinder) take(e *client.Event) {
+	stream := maphash.Comparable(f.seed, client.StreamID{ID: e.Stream, PartitionKey: e.PartitionKey})
+	next := f.next[stream]
+	f.next[stream] = e.Version + 1
+	f.versions += int64(e.Version + 1 - next)
+	if !e.IsErased() && (e.Version == next || isSnapshot(e)) {
+		return
+	}
+	i, known := f.index[stream]
+	if !known {
+		i = f.gaps.Count
+		f.index[stream] = i
+		f.gaps.Count++
+	}
+	found := streamGap{strings.Clone(e.Stream), e.PartitionKey, e.Version, e.ID} // the event shares its page's memory
+	if i < len(f.gaps.Streams) {
+		f.gaps.Streams[i] = found
+	} else if i < listedGapsMax {
+		f.gaps.Streams = append(f.gaps.Streams, found)
+	}
+}
+
+// isSnapshot reports whether an event is the snapshot of an aggregate, which does not depend on the events before it.
+func isSnapshot(e *client.Event) bool {
+	return e.Name == "Snapshot" && strings.HasPrefix(e.Stream, "snapshot-")
+}
