@@ -2,9 +2,12 @@ package client_test
 
 import (
 	"errors"
+	"slices"
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/google/uuid"
 
 	"sierradb/client"
 	"sierradb/client/clienttest"
@@ -89,4 +92,66 @@ func TestLoad_ReturnsTheErrorOfEvolve(t *testing.T) {
 	a := client.Aggregate[int]{Evolve: func(int, client.Event) (int, error) { return 1, unknown }}
 	_, err = client.Load(within(t), db, client.StreamID{ID: "a"}, a)
 	wantError(t, err, unknown, "")
+}
+
+// isSnapshotted reports whether a decision stores a state, which is also the initial one.
+func isSnapshotted[S any](t *testing.T, db *client.Client, state func() S) bool {
+	t.Helper()
+	ctx, stream := within(t), client.StreamID{ID: uuid.NewString()}
+	_, err := db.Append(ctx, client.NewEvent{Stream: stream.ID, Name: "N"})
+	noError(t, err)
+	a := client.Aggregate[S]{Initial: state, Evolve: unchanged[S], Snapshots: everyEvent}
+	_, err = client.DecideAggregate(ctx, db, stream, a, func(S) ([]client.NewEvent, error) { return nil, nil })
+	noError(t, err)
+	_, found, err := db.StreamVersion(ctx, "snapshot-{"+stream.ID+"}")
+	noError(t, err)
+	return found
+}
+
+// A ring points to itself, also after decoding.
+type ring struct{ next *ring }
+
+func (*ring) MarshalJSON() ([]byte, error) { return []byte("{}"), nil }
+
+func (r *ring) UnmarshalJSON([]byte) error {
+	r.next = r
+	return nil
+}
+
+func TestDecideAggregate_SnapshotSplitsNoObject(t *testing.T) {
+	type state struct {
+		Open       *int
+		All, Some  []int
+		Pointers   map[string]*int
+		Anything   []any
+		Ring       *ring
+		WithNoSize []*struct{}
+	}
+	var log strings.Builder
+	db := open(t, serve(t).addr, loggingTo(&log))
+	f := func(want bool, change func(*state)) {
+		t.Helper()
+		got := isSnapshotted(t, db, func() state {
+			s := state{Open: new(1), All: []int{1, 2, 3}}
+			change(&s)
+			return s
+		})
+		if got != want {
+			t.Errorf("a snapshot is written: %t, expected %t", got, want)
+		}
+	}
+	f(false, func(s *state) { s.Pointers = map[string]*int{"a": s.Open} })
+	f(false, func(s *state) { s.Open = &s.All[2] })
+	f(false, func(s *state) { s.Some = s.All[1:] })
+	f(false, func(s *state) { s.Anything = slices.Repeat([]any{map[string]any{}}, 2) })
+	wantLog(t, &log, "holds one object twice")
+
+	f(true, func(s *state) { s.Pointers = map[string]*int{"a": new(1), "b": nil, "c": nil} })
+	f(true, func(s *state) { s.All, s.Some = s.All[:1:1], s.All[1:] })
+	f(true, func(s *state) { s.All, s.Some = []int{}, []int{} })
+	f(true, func(s *state) { s.WithNoSize = []*struct{}{{}, {}} })
+	f(true, func(s *state) {
+		s.Ring = new(ring)
+		s.Ring.next = s.Ring
+	})
 }

@@ -14,7 +14,8 @@ import (
 )
 
 // Snapshots are the settings for the snapshots of an [Aggregate]. Its state must come back from JSON as it is, so its
-// fields are exported and its times are in UTC.
+// fields are exported and its times are in UTC. A state in which two pointers, maps or slices lead to the same memory
+// gets no snapshot.
 type Snapshots struct {
 	// Revision has a name and a number, such as "balance-1". Only snapshots with the same revision are used, so raise
 	// the number whenever the type of the state, Initial or Evolve changes.
@@ -34,10 +35,15 @@ type lastSnapshot[S any] struct {
 	snapshot[S]
 	isRead   bool
 	expected Expected // for the next snapshot
-	revision string   // of the last event, even if that does not fit
+	other    string   // the revision of a recent snapshot, if none has the wanted one
 }
 
 const snapshotName = "Snapshot"
+
+// recentSnapshots is among how many a load looks for its revision, since two revisions take turns during a deployment.
+const recentSnapshots = 4
+
+const snapshotUnreadable = "a snapshot can't be read, so the whole stream is read"
 
 // snapshotsOf returns the stream for the snapshots of another. With one key, no restore leaves a snapshot ahead of its
 // events.
@@ -67,68 +73,92 @@ func (c *Client) EraseSnapshots(ctx context.Context, stream StreamID) (Trimmed, 
 
 // readSnapshot only warns if the snapshots can't be read, because they only save time.
 func readSnapshot[S any](ctx context.Context, c *Client, s StreamID, revision string) (lastSnapshot[S], error) {
-	const message = "a snapshot can't be read, so the whole stream is read"
+	var stored lastSnapshot[S]
 	from := snapshotsOf(s)
-	onlyLast := ScanOptions{PartitionKey: from.PartitionKey, Backwards: true, Limit: 1}
-	page, err := c.WithStrict(false).StreamPage(ctx, from.ID, onlyLast)
-	if code := codeOf(err); code == "NOPERM" || code == "INVALIDARG" || code == "READERR" { // INVALIDARG: a long id
-		c.logOnce(message, fmt.Sprintf("the node refuses to read a snapshot; %q: %v", from.ID, err))
-		return lastSnapshot[S]{}, nil
+	one := ScanOptions{PartitionKey: from.PartitionKey, Backwards: true, Limit: 1} // a snapshot may be large
+	for range recentSnapshots {
+		page, err := c.WithStrict(false).StreamPage(ctx, from.ID, one)
+		if code := codeOf(err); code == "NOPERM" || code == "INVALIDARG" || code == "READERR" { // INVALIDARG: a long id
+			c.logOnce(snapshotUnreadable, fmt.Sprintf("the node refuses to read a snapshot; %q: %v", from.ID, err))
+			break
+		}
+		if !stored.isRead {
+			stored.isRead = true
+			stored.expected = expectedBefore(page.FirstVersion)
+			if len(page.Events) > 0 {
+				stored.expected = Exactly(page.Events[0].Version)
+			}
+		}
+		if len(page.Events) == 0 || page.Events[0].Name != snapshotName { // Reset and $erased hide older snapshots
+			return stored, err
+		}
+		e := &page.Events[0]
+		stored.other = objectOf(e.Metadata).text("revision")
+		if stored.other == revision {
+			stored.other = ""
+			stored.snapshot = decodeSnapshot[S](c, e, s.ID)
+		}
+		if stored.other == "" || e.Version == 0 {
+			break
+		}
+		one.Before = e.Version
 	}
-	if len(page.Events) == 0 {
-		return lastSnapshot[S]{isRead: true, expected: expectedBefore(page.FirstVersion)}, err
-	}
-	e := &page.Events[0]
-	stored := lastSnapshot[S]{isRead: true, expected: Exactly(e.Version)}
-	about := objectOf(e.Metadata)
-	stored.revision = about.text("revision")
-	version, err := strconv.ParseUint(string(about["version"]), 10, 53)
-	fits := err == nil && e.Name == snapshotName && about.text("stream") == s.ID && stored.revision == revision
-	if !fits || !json.Valid(e.Payload) {
-		return stored, nil
-	}
-	if stored.state, err = decodeState[S](e.Payload); err != nil {
-		c.logOnce(message, fmt.Sprintf("a snapshot does not fit the type of the state; change the revision %q: %v",
-			revision, err))
-		return stored, nil
-	}
-	stored.last = &anchor{version, about.text("id")}
 	return stored, nil
 }
 
+// decodeSnapshot returns the zero value if the event does not fit.
+func decodeSnapshot[S any](c *Client, e *Event, stream string) snapshot[S] {
+	about := objectOf(e.Metadata)
+	version, err := strconv.ParseUint(string(about["version"]), 10, 53)
+	if err != nil || about.text("stream") != stream || !json.Valid(e.Payload) {
+		return snapshot[S]{}
+	}
+	state, err := decodeState[S](e.Payload)
+	if err != nil {
+		c.logOnce(snapshotUnreadable, fmt.Sprintf("a snapshot does not fit the type of the state; change the revision "+
+			"%q: %v", about.text("revision"), err))
+		return snapshot[S]{}
+	}
+	return snapshot[S]{state, &anchor{version, about.text("id")}}
+}
+
 // write only warns of a failure. A wrong version is none: another client has just written a snapshot.
-func (p *snapshot[S]) write(ctx context.Context, c *Client, s StreamID, revision string, replaced *lastSnapshot[S]) {
+func (p *snapshot[S]) write(ctx context.Context, c *Client, s StreamID, revision string, stored *lastSnapshot[S]) {
 	to := snapshotsOf(s)
-	payload, err := encodeState(p.state)
+	payload, decoded, err := encodeState(p.state)
+	if err == nil && sharedParts(p.state) > sharedParts(decoded) {
+		err = errors.New("the state holds one object twice, and JSON would make two of it: in place of the second " +
+			"pointer, map or slice, keep an id or a copy, and change the revision")
+	}
 	if err == nil {
 		metadata := fmt.Appendf(nil, `{"stream":%s,"revision":%s,"version":%d,"id":"%s"}`,
 			jsonString(s.ID), jsonString(revision), p.last.version, p.last.id)
 		_, err = c.WithStrict(false).Append(ctx, NewEvent{
-			Stream: to.ID, PartitionKey: to.PartitionKey, Name: snapshotName, Expected: replaced.expected,
+			Stream: to.ID, PartitionKey: to.PartitionKey, Name: snapshotName, Expected: stored.expected,
 			Payload: payload, Metadata: metadata,
 		})
 	}
-	if err == nil && replaced.revision != "" && replaced.revision != revision {
-		c.logOnce("loads get slower without snapshots", fmt.Sprintf("a snapshot has replaced one of another revision; "+
-			"that is expected once for each stream after a new revision, but only one aggregate of a stream can have "+
-			"snapshots: %q had %q, and now has %q", to.ID, replaced.revision, revision))
+	if err == nil && stored.other != "" {
+		c.logOnce("loads get slower without snapshots", fmt.Sprintf("the last snapshots were of another revision; that "+
+			"is expected once for each stream after a new revision, and otherwise let retention keep %d snapshots: "+
+			"%q had %q, and now has %q", recentSnapshots, to.ID, stored.other, revision))
 	}
 	if err != nil && ctx.Err() == nil && !errors.Is(err, ErrWrongVersion) && !errors.Is(err, ErrClosed) {
 		c.logOnce("loads get slower without snapshots", fmt.Sprintf("a snapshot can't be written; %q: %v", to.ID, err))
 	}
 }
 
-// encodeState fails if the state would not come back as it is.
-func encodeState[S any](state S) ([]byte, error) {
-	payload, err := json.Marshal(&state)
+// encodeState also returns what a load would decode, and fails if that has other values than the state.
+func encodeState[S any](state S) (payload []byte, decoded S, err error) {
+	payload, err = json.Marshal(&state)
 	if err != nil {
-		return nil, err
+		return nil, decoded, err
 	}
-	if again, err := decodeState[S](payload); err != nil || !reflect.DeepEqual(state, again) {
-		return nil, errors.New("the state does not come back from JSON as it is: avoid fields of an interface type, " +
-			"fields that JSON leaves out, and times that are not in UTC")
+	if decoded, err = decodeState[S](payload); err != nil || !reflect.DeepEqual(state, decoded) {
+		return nil, decoded, errors.New("the state does not come back from JSON as it is: avoid fields of an interface " +
+			"type, fields that JSON leaves out, and times that are not in UTC")
 	}
-	return payload, nil
+	return payload, decoded, nil
 }
 
 // decodeState refuses unknown fields, because a field with another name would silently stay zero.
@@ -147,7 +177,7 @@ func checkSnapshots[S any](settings Snapshots, initial S) error {
 	if field := unexportedField(reflect.TypeFor[S](), make(map[reflect.Type]bool)); field != "" {
 		return invalidArg("a snapshot would lose the field %s of the state, because JSON leaves it out: export it", field)
 	}
-	if _, err := encodeState(initial); err != nil {
+	if _, _, err := encodeState(initial); err != nil {
 		return invalidArg("the initial state can't be stored in a snapshot: %v", err)
 	}
 	return nil

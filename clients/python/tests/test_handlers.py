@@ -133,6 +133,23 @@ def test_an_aggregate_shares_no_state_and_writes_no_snapshot_that_would_change_i
         db.load(stream, Aggregate(0, lambda *_: None))
 
 
+def test_a_snapshot_splits_no_object(store: TemporaryServer, stream: str, caplog: pytest.LogCaptureFixture) -> None:
+    def add(state: dict[str, Any], _: Event) -> dict[str, Any]:
+        state["open"]["cents"] += 100
+        return state
+
+    db, invoice = store.connect(), {"cents": 0}
+    aggregate = with_snapshots({"open": invoice, "all": [invoice]}, add)
+    for _ in range(3):
+        db.decide_stream(stream, lambda _: [New(stream, "Added")], aggregate=aggregate)
+    assert db.load(stream, aggregate).state["all"] == [{"cents": 300}]
+    assert ["holds one object twice" in text for text in logged(caplog)] == [True]
+
+    only_equal = with_snapshots({"open": {"cents": 0}, "all": [[], [], "a", "a"]}, add)
+    db.decide_stream(stream, lambda _: [], aggregate=only_equal)
+    assert db.version(f"snapshot-{stream}") == 0
+
+
 def test_the_fixtures_notice_a_state_that_is_shared_or_changed(store: TemporaryServer, stream: str) -> None:
     db, query = store.connect(), Query(prefixes=[stream])
     db.append(stream, "Sold", 1)

@@ -6,16 +6,20 @@ import { trim, type Trimmed } from './forget.js';
 import type { Anchor, Source } from './history.js';
 import type { Word } from './link.js';
 import { hasHashTag, keyOf } from './selection.js';
-import { isCopyOf } from './state.js';
+import { checkShape, isCopyOf } from './state.js';
 import { bytesOf, fieldsOf, quoted, valueOf } from './values.js';
 
 /** A state, and the last event in it. */
 export type Snapshot = { state: unknown; last: Anchor };
 
-/** The stream of snapshots as it was read. `snapshot` is its last event if that fits, `expected` its version, and `revision` its revision. */
-export type Snapshots = { snapshot: Snapshot | undefined; expected: number | 'empty'; revision?: unknown };
+/**
+ * The stream of snapshots as it was read. `snapshot` is the last one of the wanted revision if that is recent and fits, and
+ * `expected` the version of the stream. `other` is the revision of a recent snapshot, if none has the wanted one.
+ */
+export type Snapshots = { snapshot?: Snapshot | undefined; expected: number | 'empty'; other?: string };
 
 const name = 'Snapshot';
+const recent = 4; // among so many snapshots a load looks for its revision, since two take turns during a deployment
 // The user lacks the right, the id of the stream is too long, or the snapshot is corrupt.
 const unreadable = ['NOPERM', 'INVALIDARG', 'READERR'];
 
@@ -39,21 +43,30 @@ export function payloadOf(state: unknown, what: string): Buffer {
 
 /** The result is undefined if the snapshots can't be read. They only save time, so that is no error. */
 export async function readSnapshots(connection: Connection, source: Source, revision: string): Promise<Snapshots | undefined> {
+  let stored: Snapshots | undefined;
+  let start: Word = '+';
   try {
-    const words = ['ESCAN', streamOf(source), '+', '-', 'COUNT', 1, ...keyWords(source)];
-    const { events: [last], first_version: first } = await connection.ask<{ events: Stored[]; first_version?: number }>(words);
-    if (!last) return { snapshot: undefined, expected: first ? first - 1 : 'empty' };
-    return { snapshot: snapshotOf(last, source, revision), expected: last.stream_version, revision: fieldsOf(valueOf(last.metadata))?.revision };
+    for (let i = 0; i < recent; i++) {
+      const words: Word[] = ['ESCAN', streamOf(source), start, '-', 'COUNT', 1, ...keyWords(source)]; // a snapshot may be large
+      const { events: [e], first_version: first } = await connection.ask<{ events: Stored[]; first_version?: number }>(words);
+      stored ??= { expected: e?.stream_version ?? (first ? first - 1 : 'empty') };
+      if (e?.event_name.toString() !== name) break; // Reset and $erased hide older snapshots
+      const found = fieldsOf(valueOf(e.metadata))?.revision;
+      if (found === revision) return { snapshot: snapshotOf(e, source), expected: stored.expected };
+      stored.other = typeof found === 'string' ? found : '';
+      if (!stored.other || e.stream_version === 0) break;
+      start = e.stream_version - 1;
+    }
   } catch (e) {
     if (!(e instanceof SierraError && unreadable.includes(e.code))) throw e;
     connection.mistakes.warn(`a snapshot can't be read, so the whole stream is read; "${streamOf(source)}": ${e.message}`);
-    return undefined;
   }
+  return stored;
 }
 
-function snapshotOf(e: Stored, source: Source, wanted: string): Snapshot | undefined {
-  const { stream, revision, version, id } = fieldsOf(valueOf(e.metadata)) ?? {};
-  if (e.event_name.toString() !== name || stream !== source.stream || revision !== wanted) return undefined;
+function snapshotOf(e: Stored, source: Source): Snapshot | undefined {
+  const { stream, version, id } = fieldsOf(valueOf(e.metadata)) ?? {};
+  if (stream !== source.stream) return undefined;
   if (typeof version !== 'number' || !Number.isSafeInteger(version) || version < 0 || typeof id !== 'string') return undefined;
   const state = valueOf(e.payload);
   return state === undefined || Buffer.isBuffer(state) ? undefined : { state, last: { version, id } };
@@ -61,15 +74,16 @@ function snapshotOf(e: Stored, source: Source, wanted: string): Snapshot | undef
 
 /** A failure only warns. WRONGVER is none: another client has just written a snapshot. */
 export async function writeSnapshot(
-  connection: Connection, source: Source, revision: string, { state, last }: Snapshot, { expected, revision: replaced }: Snapshots,
+  connection: Connection, source: Source, revision: string, { state, last }: Snapshot, { expected, other }: Snapshots,
 ): Promise<void> {
   try {
     const metadata = Buffer.from(`{"stream":${quoted(source.stream)},"revision":${quoted(revision)},"version":${last.version},"id":"${last.id}"}`);
     const one = sent({ stream: streamOf(source), name, data: payloadOf(state, 'state'), metadata, expected });
+    checkShape(state);
     await connection.ask(['EAPPEND', ...one.words, ...keyWords(source)], [one]);
-    if (typeof replaced === 'string' && replaced !== '' && replaced !== revision) {
-      connection.mistakes.warn('a snapshot has replaced one of another revision; that is expected once for each stream after a new revision, ' +
-        `but only one aggregate of a stream can have snapshots: "${streamOf(source)}" had "${replaced}", and now has "${revision}"`);
+    if (other) {
+      connection.mistakes.warn('the last snapshots were of another revision; that is expected once for each stream after a new revision, ' +
+        `and otherwise let retention keep ${recent} snapshots: "${streamOf(source)}" had "${other}", and now has "${revision}"`);
     }
   } catch (e) {
     if (e instanceof WrongVersion || connection.closed) return;

@@ -16,6 +16,26 @@ export function isCopyOf(state: unknown, copy: unknown): boolean {
   return Object.entries(state).every(([name, value]) => isCopyOf(value, (copy as Record<string, unknown>)[name]));
 }
 
+/** Throws if a copy with the same values, as JSON makes it, would still behave differently. */
+export function checkShape(state: unknown, seen = new Set<object>()): void {
+  if (typeof state !== 'object' || state === null) return;
+  const refusal = (fault: string) => new TypeError(`the state ${fault}, and change the revision`);
+  // Even a frozen object counts, because indexOf and === tell it from its copy.
+  if (seen.has(state)) throw refusal('holds one object twice, and JSON would make two of it: keep an id or a copy in the second place');
+  seen.add(state);
+  const isArray = Array.isArray(state);
+  if (isArray && Object.keys(state).length < state.length) throw refusal('has an array with holes, which JSON would fill: fill it with null');
+  for (const key of Reflect.ownKeys(state)) {
+    const field = Object.getOwnPropertyDescriptor(state, key)!;
+    if (key === 'toJSON' && !field.enumerable) continue; // `printable` adds it to data with a bigint
+    if (key === 'length' && isArray) continue;
+    if (typeof key === 'symbol' || !field.enumerable || !('value' in field)) {
+      throw refusal(`has ${String(key)} as a getter or a hidden field, which JSON would lose: make it a plain field`);
+    }
+    checkShape(field.value, seen);
+  }
+}
+
 // Some test runners have an Object of their own, so classes are compared by name.
 const classOf = (value: object): string | undefined => (Object.getPrototypeOf(value) as object | null)?.constructor.name;
 

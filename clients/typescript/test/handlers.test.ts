@@ -60,6 +60,28 @@ test('an aggregate shares no state, and writes no snapshot that would change it'
   assert.match(warnings.join(), /^a snapshot can't be written.*does not come back from JSON/);
 });
 
+test('a state gets no snapshot if its copy would behave differently', async (t) => {
+  const warnings = warningsOf(t);
+  const { url } = await Server.start(t);
+  const invoice = { cents: 0 };
+  const shared = { open: invoice, all: [invoice] };
+  const states: [state: (data: unknown) => unknown, warning?: RegExp][] = [
+    [() => shared, /holds one object twice/],
+    [() => Object.assign([], { 2: 'sold' }), /array with holes/],
+    [() => ({ get total() { return invoice.cents; } }), /has total as a getter/],
+    [() => ({ [Symbol('seen')]: 1 }), /has Symbol\(seen\)/],
+    [(data) => ({ open: invoice, all: [{ ...invoice }], data })],
+  ];
+  for (const [state, warning] of states) {
+    const db = open(t, url);
+    const stream = randomUUID();
+    await db.append(stream, 'Made', { id: 2n ** 60n });
+    await db.decideStream(stream, () => [], { aggregate: new Aggregate<unknown>({ initial: shared, snapshot, evolve: (_, e) => state(e.data) }) });
+    assert.match(warnings.splice(0).join(), warning ?? /^$/);
+    assert.equal(await db.version(`snapshot-{${stream}}`), warning ? undefined : 0);
+  }
+});
+
 test('a handler is warned of results and causes that do not mean what they seem to', async (t) => {
   const warnings = warningsOf(t);
   const db = open(t, (await Server.start(t)).url);

@@ -27,6 +27,7 @@ from ._history import Anchor
 from ._selection import partition_key_of
 
 NAME = "Snapshot"
+RECENT = 4  # among so many snapshots a load looks for its revision, since two take turns during a deployment
 # The user lacks the right, the id of the stream is too long, or the snapshot is corrupt.
 UNREADABLE = ("NOPERM", "INVALIDARG", "READERR")
 
@@ -47,26 +48,40 @@ class Snapshots:
         self._key = keyed(partition_key_of(stream, key))  # with one key, no restore leaves a snapshot ahead
         self._is_readable = False
         self._version: int | None = None
-        self._last_revision: object = None
+        self._other = ""  # the revision of a recent snapshot, if none has the wanted one
 
     def read(self) -> Asked:
-        """Returns the last snapshot, if that fits."""
+        """Returns the last snapshot of the revision, if that is recent and fits."""
+        start: int | str = "+"
+        for _ in range(RECENT):
+            e = yield from self._read_one(start)
+            if e is None or e.name != NAME:  # Reset and $erased hide older snapshots
+                break
+            revision = e.metadata.get("revision") if isinstance(e.metadata, dict) else None
+            if revision == self._revision:
+                self._other = ""
+                return self._snapshot_of(e)
+            self._other = revision if isinstance(revision, str) else ""
+            if not self._other or e.version == 0:
+                break
+            start = e.version - 1
+        return None
+
+    def _read_one(self, start: int | str) -> Asking[Event | None]:
+        """Reads no more than it must, because a snapshot may be large."""
         try:
-            page = yield from self._commands.ask(["ESCAN", self._stream, "+", "-", "COUNT", 1, *self._key])
+            page = yield from self._commands.ask(["ESCAN", self._stream, start, "-", "COUNT", 1, *self._key])
         except SierraError as e:
             if e.code not in UNREADABLE:
                 raise
             self._warn("a snapshot can't be read, so the whole stream is read", e)
             return None
-        self._is_readable = True
-        if page[b"events"]:
-            last = event(page[b"events"][0])
-            self._version = last.version
-            self._last_revision = last.metadata.get("revision") if isinstance(last.metadata, dict) else None
-            return self._snapshot_of(last)
-        if first := page.get(b"first_version"):
-            self._version = first - 1
-        return None
+        found = event(page[b"events"][0]) if page[b"events"] else None
+        if not self._is_readable:
+            self._is_readable = True
+            length = found.version + 1 if found else page.get(b"first_version")
+            self._version = length - 1 if length else None
+        return found
 
     def write(self, snapshot: Snapshot) -> Asked:
         if not self._is_readable:
@@ -76,23 +91,25 @@ class Snapshots:
             f'"version":{snapshot.last.version},"id":"{snapshot.last.id}"}}'
         )
         try:
-            new = named(New(self._stream, NAME, payload_of(snapshot.state, "state"), self._version, metadata.encode()))
+            payload = payload_of(snapshot.state, "state")
+            _check_unshared(snapshot.state)
+            new = named(New(self._stream, NAME, payload, self._version, metadata.encode()))
             yield from self._commands.ask(["EAPPEND", *words(new), *self._key], [new])
         except (WrongVersion, Closed):
             pass  # another client has just written a snapshot, or the program is ending
         except (TypeError, SierraError, Unknown, redis.RedisError) as e:
             self._warn("a snapshot can't be written, so loads get slower", e)
         else:
-            if isinstance(self._last_revision, str) and self._last_revision not in ("", self._revision):
+            if self._other:
                 self._commands.strictness.doubt(
-                    "a snapshot has replaced one of another revision; that is expected once for each stream after a "
-                    "new revision, but only one aggregate of a stream can have snapshots: "
-                    f'"{self._stream}" had "{self._last_revision}", and now has "{self._revision}"'
+                    "the last snapshots were of another revision; that is expected once for each stream after a new "
+                    f"revision, and otherwise let retention keep {RECENT} snapshots: "
+                    f'"{self._stream}" had "{self._other}", and now has "{self._revision}"'
                 )
 
     def _snapshot_of(self, e: Event) -> Snapshot | None:
         fields = e.metadata if isinstance(e.metadata, dict) else {}
-        if (e.name, fields.get("stream"), fields.get("revision")) != (NAME, self._source, self._revision):
+        if fields.get("stream") != self._source:
             return None
         version, id = fields.get("version"), fields.get("id")
         if type(version) is not int or not 0 <= version < 1 << 53 or not isinstance(id, str):
@@ -128,6 +145,22 @@ def payload_of(state: Any, what: str) -> bytes:
         f"{what} does not come back from JSON as it is: with snapshots, a state consists of dict with str keys, list, "
         "str, int, float, bool and None, and has no subclass of them"
     )
+
+
+def _check_unshared(state: Any) -> None:
+    seen = set()
+    parts = [state]
+    while parts:
+        part = parts.pop()
+        if not isinstance(part, dict | list):
+            continue
+        if id(part) in seen:
+            raise TypeError(
+                "the state holds one object twice, and JSON would make two of it: keep an id or a copy in the second "
+                "place, and change the revision"
+            )
+        seen.add(id(part))
+        parts.extend(part.values() if isinstance(part, dict) else part)
 
 
 def _is_copy(state: Any, copy: Any) -> bool:

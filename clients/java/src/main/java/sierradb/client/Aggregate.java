@@ -47,7 +47,7 @@ public final class Aggregate<S> {
 
     /**
      * Lets loads begin at a snapshot. The initial state passes through JSON, too, so that a state which can't be stored
-     * fails in the first test.
+     * fails in the first test. A state that holds one mutable object twice gets no snapshot.
      *
      * @param revision only snapshots with this text are used. Give it a name and a number, as in {@code balance-1}, and
      *     raise the number whenever the state or the way to it changes.
@@ -60,8 +60,11 @@ public final class Aggregate<S> {
     public Aggregate<S> snapshots(String revision, int every, Function<S, String> toJson,
             Function<String, S> fromJson) {
         Snapshotting<S> settings = new Snapshotting<>(revision, every, toJson, fromJson);
-        String json = settings.jsonOf(initial.get());
-        return new Aggregate<>(() -> fromJson.apply(json), evolve, settings, allowsDeleted);
+        S first = initial.get();
+        String json = settings.jsonOf(first);
+        // A constant needs the copy, or all loads would share it.
+        boolean keepsInitial = first != sample && SharedParts.areSplit(first, fromJson.apply(json));
+        return new Aggregate<>(keepsInitial ? initial : () -> fromJson.apply(json), evolve, settings, allowsDeleted);
     }
 
     /** Passes over trimmed and erased events, in place of throwing {@link IncompleteHistoryException}. */

@@ -20,6 +20,8 @@ import java.util.Set;
  */
 final class Snapshots<S> {
     private static final String NAME = "Snapshot";
+    // Among so many snapshots a load looks for its revision, since two take turns during a deployment.
+    private static final int RECENT = 4;
     // The user lacks the right, the id of the stream is too long, or the snapshot is corrupt.
     private static final Set<String> UNREADABLE = Set.of(NOPERM, INVALIDARG, READERR);
 
@@ -36,7 +38,7 @@ final class Snapshots<S> {
     private final StreamId stream;
     private final Snapshotting<S> settings;
     private Expected expected; // null unless the stream of snapshots was read
-    private String lastRevision = "";
+    private String other = ""; // the revision of a recent snapshot, if none has the wanted one
 
     Snapshots(Pool pool, StreamId source, Snapshotting<S> settings) {
         this.pool = pool;
@@ -61,11 +63,33 @@ final class Snapshots<S> {
         return new StreamId(id, source.withKey().partitionKey());
     }
 
-    /** Returns the last snapshot, if it fits. */
+    /** Returns the last snapshot of the revision, if that is recent and fits. */
     Optional<Snapshot<S>> read() {
+        String start = "+";
+        for (int i = 0; i < RECENT; i++) {
+            Event e = readOne(start).orElse(null);
+            if (e == null || !e.name().equals(NAME)) { // Reset and $erased hide older snapshots
+                break;
+            }
+            JsonObject fields = Json.parseObject(e.metadata()).orElseGet(JsonObject::new);
+            other = Json.text(fields, "revision");
+            if (other.equals(settings.revision())) {
+                other = "";
+                return decode(e, fields);
+            }
+            if (other.isEmpty() || e.version() == 0) {
+                break;
+            }
+            start = Long.toString(e.version() - 1);
+        }
+        return Optional.empty();
+    }
+
+    /** Reads no more than it must, because a snapshot may be large. */
+    private Optional<Event> readOne(String start) {
         Reply page;
         try {
-            page = pool.call(stream.command("ESCAN", "+", "-", "COUNT", 1));
+            page = pool.call(stream.command("ESCAN", start, "-", "COUNT", 1));
         } catch (SierraException e) {
             if (!UNREADABLE.contains(e.code())) {
                 throw e;
@@ -73,9 +97,11 @@ final class Snapshots<S> {
             return unreadable(e);
         }
         Optional<Event> last = Events.ofPage(page, false).stream().findFirst();
-        long version = last.map(Event::version).orElse(page.get("first_version").numberOr(0) - 1);
-        expected = version < 0 ? Expected.EMPTY : Expected.version(version);
-        return last.flatMap(this::decode);
+        if (expected == null) {
+            long version = last.map(Event::version).orElse(page.get("first_version").numberOr(0) - 1);
+            expected = version < 0 ? Expected.EMPTY : Expected.version(version);
+        }
+        return last;
     }
 
     /** WRONGVER is no failure: another client has just written a snapshot. */
@@ -84,15 +110,20 @@ final class Snapshots<S> {
             return;
         }
         try {
+            String json = settings.jsonOf(state);
+            if (SharedParts.areSplit(state, settings.fromJson().apply(json))) {
+                throw new IllegalArgumentException("the state holds one object twice, and JSON would make two of it: "
+                        + "keep an id or a copy in the second place, and change the revision");
+            }
             String metadata = "{\"stream\":" + Json.quote(source) + ",\"revision\":" + Json.quote(settings.revision())
                     + ",\"version\":" + last.version() + ",\"id\":\"" + last.id() + "\"}";
-            NewEvent snapshot = NewEvent.of(stream.id(), NAME, settings.jsonOf(state)).metadata(metadata)
+            NewEvent snapshot = NewEvent.of(stream.id(), NAME, json).metadata(metadata)
                     .partitionKey(stream.partitionKey()).expected(expected);
             new Append(List.of(snapshot), Strictness.LENIENT).run(pool);
-            if (!lastRevision.isEmpty() && !lastRevision.equals(settings.revision())) {
-                pool.mistakes().warn("a snapshot has replaced one of another revision; that is expected once for each "
-                        + "stream after a new revision, but only one aggregate of a stream can have snapshots: \""
-                        + stream.id() + "\" had \"" + lastRevision + "\", and now has \"" + settings.revision() + "\"");
+            if (!other.isEmpty()) {
+                pool.mistakes().warn("the last snapshots were of another revision; that is expected once for each "
+                        + "stream after a new revision, and otherwise let retention keep " + RECENT + " snapshots: \""
+                        + stream.id() + "\" had \"" + other + "\", and now has \"" + settings.revision() + "\"");
             }
         } catch (RuntimeException e) {
             if (!(e instanceof SierraException refusal && (refusal.is(WRONGVER) || refusal.is(CLOSED)))) {
@@ -101,12 +132,9 @@ final class Snapshots<S> {
         }
     }
 
-    private Optional<Snapshot<S>> decode(Event e) {
-        JsonObject fields = Json.parseObject(e.metadata()).orElseGet(JsonObject::new);
+    private Optional<Snapshot<S>> decode(Event e, JsonObject fields) {
         double version = fields.get("version") instanceof JsonPrimitive n && n.isNumber() ? n.getAsDouble() : -1;
-        lastRevision = Json.text(fields, "revision");
-        boolean fits = e.name().equals(NAME) && Json.text(fields, "stream").equals(source)
-                && lastRevision.equals(settings.revision());
+        boolean fits = Json.text(fields, "stream").equals(source);
         if (!fits || version < 0 || version != (long) version || Json.parse(e.payload()).isEmpty()) {
             return Optional.empty();
         }
@@ -118,7 +146,7 @@ final class Snapshots<S> {
         }
     }
 
-    private Optional<Snapshot<S>> unreadable(RuntimeException e) {
+    private <T> Optional<T> unreadable(RuntimeException e) {
         pool.mistakes().warn("a snapshot can't be read, so the whole stream is read; \"" + stream.id() + "\": " + e);
         return Optional.empty();
     }

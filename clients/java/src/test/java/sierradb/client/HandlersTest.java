@@ -6,6 +6,7 @@ import static org.junit.jupiter.api.Assertions.assertFalse;
 import static org.junit.jupiter.api.Assertions.assertThrows;
 import static org.junit.jupiter.api.Assertions.assertTrue;
 
+import com.google.gson.Gson;
 import java.io.IOException;
 import java.net.InetAddress;
 import java.nio.file.Path;
@@ -41,6 +42,20 @@ class HandlersTest {
 
         Counter add(Event e) {
             count++;
+            return this;
+        }
+    }
+
+    private record Invoice(List<String> lines) {
+    }
+
+    private record Customer(Invoice open, List<Invoice> all) {
+        static Customer of(Invoice open) {
+            return new Customer(open, List.of(open));
+        }
+
+        Customer add(Event e) {
+            open.lines().add(e.name());
             return this;
         }
     }
@@ -115,6 +130,25 @@ class HandlersTest {
             assertEquals(2, db.load("lossy", COUNT.snapshots("count-1", 1, String::valueOf, Integer::valueOf)).state());
             assertWarned(warnings, "can't be written", "can't be read");
         }
+    }
+
+    @Test
+    void aSnapshotSplitsNoMutableObject() {
+        Gson gson = new Gson();
+        Aggregate<Customer> mutable = new Aggregate<>(() -> Customer.of(new Invoice(new ArrayList<>())), Customer::add)
+                .snapshots("mutable-1", 1, gson::toJson, json -> gson.fromJson(json, Customer.class));
+        try (Warnings warnings = new Warnings()) {
+            for (int i = 0; i < 3; i++) {
+                db.decideStream("split", mutable, state -> List.of(NewEvent.of("split", "Added")));
+            }
+            assertEquals(3, db.load("split", mutable).state().all().get(0).lines().size());
+            assertWarned(warnings, "holds one object twice");
+        }
+        Customer constant = Customer.of(new Invoice(List.of("Added")));
+        Aggregate<Customer> immutable = new Aggregate<>(() -> constant, (state, e) -> constant)
+                .snapshots("immutable-1", 1, gson::toJson, json -> gson.fromJson(json, Customer.class));
+        db.decideStream("split", immutable, state -> List.of());
+        assertEquals(OptionalLong.of(0), db.version("snapshot-{split}"));
     }
 
     @Test

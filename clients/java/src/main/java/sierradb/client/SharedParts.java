@@ -1,0 +1,93 @@
+package sierradb.client;
+
+import java.lang.reflect.Field;
+import java.lang.reflect.Modifier;
+import java.util.ArrayList;
+import java.util.Arrays;
+import java.util.Collection;
+import java.util.Collections;
+import java.util.IdentityHashMap;
+import java.util.List;
+import java.util.Map;
+import java.util.Optional;
+import java.util.Set;
+
+/** Finds the mutable objects that a state holds twice, as far as reflection may read it. */
+final class SharedParts {
+    // The mutable objects so far, and the others on the way to the current one.
+    private final Set<Object> seen = Collections.newSetFromMap(new IdentityHashMap<>());
+    private int count;
+
+    private SharedParts() {
+    }
+
+    /** Whether a copy has two objects where the state has one that can change. */
+    static boolean areSplit(Object state, Object copy) {
+        return countIn(state) > countIn(copy);
+    }
+
+    private static int countIn(Object state) {
+        SharedParts shared = new SharedParts();
+        shared.visit(state);
+        return shared.count;
+    }
+
+    private void visit(Object value) {
+        if (value == null || value instanceof Enum) {
+            return;
+        }
+        if (!seen.add(value)) {
+            count++;
+            return;
+        }
+        partsOf(value).forEach(this::visit);
+        if (!isMutable(value)) {
+            seen.remove(value);
+        }
+    }
+
+    private static boolean isMutable(Object value) {
+        Class<?> type = value.getClass();
+        if (value instanceof Collection || value instanceof Map) {
+            // The results of List.of and the like have hidden classes, and need no clone.
+            return Modifier.isPublic(type.getModifiers()) || value instanceof Cloneable;
+        }
+        return type.isArray() || fieldsOf(type).stream().anyMatch(field -> !Modifier.isFinal(field.getModifiers()));
+    }
+
+    private static Collection<?> partsOf(Object value) {
+        if (value instanceof Collection<?> elements) {
+            return elements;
+        }
+        if (value instanceof Map<?, ?> map) {
+            return map.values();
+        }
+        if (value instanceof Object[] elements) {
+            return Arrays.asList(elements);
+        }
+        if (value instanceof Optional<?> optional) {
+            return optional.stream().toList();
+        }
+        return fieldsOf(value.getClass()).stream().map(field -> read(field, value)).toList();
+    }
+
+    /** Classes of the JDK, such as String, count as values without fields. */
+    private static List<Field> fieldsOf(Class<?> type) {
+        List<Field> fields = new ArrayList<>();
+        for (Class<?> owner = type; owner.getClassLoader() != null; owner = owner.getSuperclass()) {
+            fields.addAll(Arrays.asList(owner.getDeclaredFields()));
+        }
+        fields.removeIf(field -> field.isSynthetic()
+                || (field.getModifiers() & (Modifier.STATIC | Modifier.TRANSIENT)) != 0);
+        return fields;
+    }
+
+    /** Returns null for a field that its module hides. */
+    private static Object read(Field field, Object owner) {
+        try {
+            return field.trySetAccessible() ? field.get(owner) : null;
+        } catch (IllegalAccessException e) {
+            return null;
+        }
+    }
+}
