@@ -46,7 +46,7 @@ export function toReadEvent<E extends Event = Event>(e: Stored): SierraDBReadEve
 }
 
 export class SierraDBEventStore implements EventStore<SierraDBReadEventMetadata> {
-  private hasWarned = false;
+  private readonly warned = new Set<string>();
 
   constructor(
     private readonly db: SierraDB,
@@ -81,6 +81,11 @@ export class SierraDBEventStore implements EventStore<SierraDBReadEventMetadata>
     // A read with an end is a window, which may well lie beyond the stream.
     const isOpenEnded = read?.to === undefined && read?.maxCount === undefined;
     if (events.length === 0 && read?.from !== undefined && isOpenEnded) await this.checkReached(streamName, BigInt(read.from) - 1n);
+    const firstRead = Number(stream.currentStreamVersion) - events.length + 1;
+    if (firstRead > Math.max(Number(read?.from ?? 1n), 1)) {
+      this.warnOnce('trimmed', `the events of stream ${streamName} before position ${firstRead} are trimmed, so its state may be wrong. ` +
+        'If the state does not depend on them, begin after them with `read.from`');
+    }
     return { ...stream, state: events.reduce((state, e) => evolve(state, e), initialState()) };
   }
 
@@ -122,8 +127,12 @@ export class SierraDBEventStore implements EventStore<SierraDBReadEventMetadata>
       `stream ${streamName} ends at position ${length}, but is aggregated from ${position + 1n}. A snapshot at position ${position} is from ` +
       'another store, or from before a restore: discard the snapshot, and aggregate the stream from its start. If the read is intended, give it a `to`';
     if (this.options?.strict) throw new EmmettError(text);
-    if (this.hasWarned) return;
-    this.hasWarned = true;
+    this.warnOnce('beyond the end', text);
+  }
+
+  private warnOnce(cause: string, text: string): void {
+    if (this.warned.has(cause)) return;
+    this.warned.add(cause);
     process.emitWarning(text, 'SierraDBWarning');
   }
 

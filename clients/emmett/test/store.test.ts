@@ -100,6 +100,21 @@ test('a trimmed stream keeps its version', async () => {
   assert.equal((await store.appendToStream('trimmed', added(8), { expectedStreamVersion: 3n })).nextExpectedStreamVersion, 4n);
 });
 
+test('a state that lacks trimmed events gets one warning', async (t) => {
+  const warn = t.mock.method(process, 'emitWarning', () => {});
+  await store.appendToStream('shortened', added(1, 2, 4));
+  for (const before of [2, 3]) {
+    const strict = getSierraDBEventStore(db, { strict: true });
+    warn.mock.resetCalls();
+    await db.trim('shortened', { before });
+    await strict.aggregateStream('shortened', { ...sum, read: { from: BigInt(before + 1) } });
+    assert.equal(warn.mock.callCount(), 0);
+    for (const read of [{}, { from: 2n }]) await strict.aggregateStream('shortened', { ...sum, read });
+    assert.equal(warn.mock.callCount(), 1);
+    assert.match(String(warn.mock.calls[0]?.arguments[0]), new RegExp(`before position ${before + 1} are trimmed`));
+  }
+});
+
 test('options that would be ignored are refused', async () => {
   for (const options of [{ projections: [{}] }, { hooks: { onBeforeCommit() {} } }]) assert.throws(() => getSierraDBEventStore(db, options as never), /no inline projections/);
   getSierraDBEventStore(db, { projections: [] } as never);
