@@ -48,7 +48,7 @@ const (
 
 // TestStores opens the stores that a release has written, and wants all that the release itself read of them.
 func TestStores(t *testing.T) {
-	for _, name := range []string{"format2", "format3", "format4", "format5", "format6"} {
+	for _, name := range []string{"format2", "format3", "format4", "format5", "format6", "format7"} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			dir, want := unpackStore(t, name)
@@ -60,7 +60,9 @@ func TestStores(t *testing.T) {
 		eraseUnsynced(t, dir, want)
 		wantWhole(t, dir, want)
 	})
-	for _, c := range []struct{ name, from string }{{"format5", "backup"}, {"format6", "backup"}, {"format6", "archive"}} {
+	for _, c := range []struct{ name, from string }{
+		{"format5", "backup"}, {"format6", "backup"}, {"format6", "archive"}, {"format7", "backup"}, {"format7", "archive"},
+	} {
 		t.Run(c.name+" from its "+c.from, func(t *testing.T) {
 			t.Parallel()
 			dir, want := unpackStore(t, c.name)

@@ -79,27 +79,47 @@ func TestStores_Write(t *testing.T) {
 		wantTool(t, 0, "copied", "backup", "--dir", w.s.dir, beside(w.s.dir, "backup"))
 	})
 	write(6, func(w *storeWriter) {
-		w.withTags = true
-		w.reason = "no such customer: Zoë"
-		w.begin("--zone", "east")
-		w.moveToAnotherNode("--zone", "west")
-		w.s.stop(t)
-		archive := beside(w.s.dir, "archive")
-		w.ok(nil, os.Mkdir(archive, 0o700))
-		w.use(start(t, w.s.dir, append(w.s.args, "--set", "backup.to="+archive, "--set", "backup.interval_ms=1000",
-			"--set", "pack.after_segments=1")...))
-		w.keepStream("user-4", 5) // before the file of deletions is written, as is the purge
-		w.purge("user-5")
-		w.saveDeletions()
-		w.deleteAndDeal()
-		w.keepStream("user-4", 3)
-		c := dial(t, w.s.addr)
-		c.must(t, strings.Fields("EGROUP CREATE audit PREFIX order- PREFIX user- TAG seat:1")...)
-		c.must(t, strings.Fields("EGROUP UPDATE audit TAG seat:2 OR EVENTS Step0")...)
-		w.s.stop(t) // stores the progress of the groups, which the next life ships
-		w.s.restart(t).stop(t)
-		wantTool(t, 0, "copied", "backup", "--dir", w.s.dir, beside(w.s.dir, "backup"))
+		w.useFormat6(w.saveDeletions)
+		w.shipAndBackUp()
 	})
+	write(7, func(w *storeWriter) {
+		w.useFormat6(w.saveTable)
+		c := dial(t, w.s.addr)
+		position, _ := c.must(t, "ETRIM", "order-{1}", "MAXLEN", "1", "ERASE").Get("position")
+		awaitDeleted(t, c, position.Text(), "NOW", "ERASED")
+		c.must(t, "ETRIM", "order-{2}", "MAXLEN", "1", "ERASE")
+		c.must(t, strings.Fields("EGROUP CREATE timeouts TAG seat:3 AFTER 60000")...)
+		w.shipAndBackUp()
+	})
+}
+
+// useFormat6 makes a store with zones, an archive, packed segments, and the policies and filters of that format.
+func (w *storeWriter) useFormat6(saveDeletions func()) {
+	t := w.T
+	w.withTags = true
+	w.reason = "no such customer: Zoë"
+	w.begin("--zone", "east")
+	w.moveToAnotherNode("--zone", "west")
+	w.s.stop(t)
+	archive := beside(w.s.dir, "archive")
+	w.ok(nil, os.Mkdir(archive, 0o700))
+	w.use(start(t, w.s.dir, append(w.s.args, "--set", "backup.to="+archive, "--set", "backup.interval_ms=1000",
+		"--set", "pack.after_segments=1")...))
+	w.keepStream("user-4", 5) // before the file of deletions is written, as is the purge
+	w.purge("user-5")
+	saveDeletions()
+	w.deleteAndDeal()
+	w.keepStream("user-4", 3)
+	c := dial(t, w.s.addr)
+	c.must(t, strings.Fields("EGROUP CREATE audit PREFIX order- PREFIX user- TAG seat:1")...)
+	c.must(t, strings.Fields("EGROUP UPDATE audit TAG seat:2 OR EVENTS Step0")...)
+}
+
+func (w *storeWriter) shipAndBackUp() {
+	t := w.T
+	w.s.stop(t) // stores the progress of the groups, which the next life ships
+	w.s.restart(t).stop(t)
+	wantTool(t, 0, "copied", "backup", "--dir", w.s.dir, beside(w.s.dir, "backup"))
 }
 
 type storeWriter struct {
@@ -184,6 +204,25 @@ func (w *storeWriter) saveDeletions() {
 	eventually(w.T, "the deletions are saved", func() bool {
 		files, _ := filepath.Glob(filepath.Join(w.s.dir, "buckets", "*", "deletions"))
 		return len(files) > 0
+	})
+}
+
+// saveTable trims streams with long ids until their bucket moves its deletions from memory to a table.
+func (w *storeWriter) saveTable() {
+	w.s.stop(w.T)
+	w.use(start(w.T, w.s.dir, append(w.s.args, "--set", "limits.memory=256MiB")...))
+	eventually(w.T, "a table is written", func() bool {
+		var commands [][]any
+		for range 100 {
+			w.appended++
+			stream := fmt.Sprintf("{table}%0240d", w.appended)
+			commands = append(commands, []any{"EAPPEND", stream, "T"}, []any{"ETRIM", stream, "MAXLEN", 0})
+		}
+		for _, r := range w.db.Pipeline(w.Context(), commands...) {
+			w.ok(r.Value, r.Err)
+		}
+		tables, _ := filepath.Glob(filepath.Join(w.s.dir, "buckets", "*", "*.del"))
+		return len(tables) > 0
 	})
 }
 
