@@ -85,6 +85,18 @@ var scenes = []struct {
 			s.EndDemotions()
 			s.until("the node leads again", func() bool { return s.LeaderOf(0) == old })
 		}},
+	{"a zone is lost while a drain reduces bucket 0", setting{nodes: 5, founders: 3, replicas: 3, zones: "cabcb"}, "",
+		func(s *stage) {
+			s.Operator.Demotes[1] = true
+			s.Pass(world.HeardWithin)
+			s.Operator.Leaves[2] = true
+			s.until("the map has three replicas", func() bool { return len(s.Placed.Buckets[0].Homes) == 3 })
+			s.Operator.Demotes[1] = false
+			s.Machines[1].Lose()
+			s.Pass(plan.LongAbsence)
+			s.expect(len(s.Groups[0].Last.Voters) == 5, "bucket 0 gives up working voters, and keeps a silent one")
+			s.expect(strings.Contains(s.state(s.Machines[0], "waiting"), "surplus"), "nobody says that the drain waits")
+		}},
 	{"the syncs of a follower hang", fiveByThree, "", func(s *stage) {
 		m := s.follower(1)
 		m.SyncsHang, m.StalledUntil = true, s.Sched.Now()+world.ForGood

@@ -25,6 +25,7 @@ type setting struct {
 	noCopies                  bool          // no message arrives twice
 	noScrub                   bool          // a repeated scrub would wake the replicas
 	archiveInterval           actor.Instant // 0: no archive
+	zones                     string        // as the knob Zones
 }
 
 // stage is a world in which only the scene acts.
@@ -53,7 +54,11 @@ func newStage(t *testing.T, seed uint64, s setting) *stage {
 	if s.noCopies {
 		k.LinkCopyOneIn = 0
 	}
-	k.Zones, k.HollowReserve = "", false
+	k.Zones, k.HollowReserve = s.zones, false
+	if s.zones != "" {
+		k.Ordered = true
+		k.ZonesLate = false
+	}
 	if s.replicas > 0 {
 		k.Founders, k.RepairAfter = s.founders, 6*actor.Second
 	}
@@ -104,6 +109,16 @@ func (s *stage) answer(req *world.Request) string {
 
 func (s *stage) command(m *world.Machine, verb string, n int) *world.Request {
 	return s.start(m, &world.Request{Workload: world.ChangeWork, Args: world.Argv("ECLUSTER", verb, strconv.Itoa(n))})
+}
+
+// state returns the texts of a list in a node's reply to ECLUSTER STATE.
+func (s *stage) state(m *world.Machine, list string) (texts string) {
+	req := s.start(m, &world.Request{Workload: world.ChangeWork, Args: world.Argv("ECLUSTER", "STATE")})
+	s.expect(s.answer(req) == "", "%s fails", req)
+	for _, text := range world.FieldList(&req.Reply, list) {
+		texts += text.Text() + "\n"
+	}
+	return texts
 }
 
 func (s *stage) append(m *world.Machine, bucket int) *world.Request {

@@ -88,6 +88,7 @@ func Plan(m *Map, v *View) (next *Map, held []string) {
 		p.spreadLeaders()
 	}
 	p.holdLeaderless()
+	p.holdSurplusVotes()
 	if !p.changed {
 		return nil, p.held
 	}
@@ -264,7 +265,7 @@ func (p *planning) dropSurplus(b int) {
 	}
 	silent := slices.IndexFunc(assigned, func(node int) bool { return !p.view.Nodes[node].Up })
 	if dropsWorking && silent >= 0 {
-		p.hold("buckets keep their surplus replicas until node %d is back, or is replaced", assigned[silent])
+		p.holdSurplus(assigned[silent])
 		return
 	}
 	// The move of a replica that is still being filled has to stay in the map, or it could not be taken back.

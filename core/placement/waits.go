@@ -63,3 +63,25 @@ func (p *planning) holdLeaderless() {
 		p.hold("replicas move when bucket %s has a leader", List(buckets))
 	}
 }
+
+func (p *planning) holdSurplus(silent int) {
+	p.hold("buckets keep their surplus replicas until node %d is back, or is replaced", silent)
+}
+
+// holdSurplusVotes says so if a node has failed after the map took replicas from a bucket, and before the leader took
+// their votes. The leader does that only while all remaining voters answer.
+func (p *planning) holdSurplusVotes() {
+	for b := range p.Buckets {
+		voters := 0
+		for _, m := range p.view.Buckets[b].Members {
+			if m.Role == Voter {
+				voters++
+			}
+		}
+		remaining := p.Buckets[b].Voting()
+		silent := slices.IndexFunc(remaining, func(node int) bool { return !p.view.Nodes[node].Up })
+		if voters > len(remaining) && silent >= 0 {
+			p.holdSurplus(remaining[silent])
+		}
+	}
+}

@@ -198,6 +198,18 @@ func TestZones_SurplusWaitsForSilentNode(t *testing.T) {
 	c.wantSpread()
 }
 
+func TestZones_DrainSaysThatItWaitsForANodeThatFailedLate(t *testing.T) {
+	c := grown(t, "cabcb", 3)
+	c.mustChange(Change{Kind: DrainNode, Nodes: []int{2}})
+	c.m, _ = Plan(c.m, &c.v)
+	if len(c.m.Buckets[0].Homes) != 3 || len(c.v.Buckets[0].Members) != 5 {
+		t.Fatalf("bucket 0 is assigned to %v, and has the members %v", c.m.Buckets[0].Homes, c.v.Buckets[0].Members)
+	}
+	c.v.Nodes[1].Up = false
+	_, c.held = Plan(c.m, &c.v)
+	c.wantHeld("surplus replicas until node 1 is back")
+}
+
 func TestZones_RollingRestart(t *testing.T) {
 	c := grown(t, "      ", 32)
 	wantNoMove := func(held string) {

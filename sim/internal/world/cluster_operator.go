@@ -64,11 +64,16 @@ func (w *World) order(f *plan.Fault) {
 		o.Leaves[m.Index] = true
 		undo(func() { o.Leaves[m.Index] = m.diskLost })
 	case f.Kind == plan.Lose && mayGo && !o.Single && !slices.ContainsFunc(w.Machines, (*Machine).IsMissed):
-		w.Counters.Add("machines lost", 1)
-		m.SwitchOff()
-		m.diskLost = true
+		m.Lose()
 		undo(func() { o.Leaves[m.Index] = true })
 	}
+}
+
+// Lose switches the machine off for good.
+func (m *Machine) Lose() {
+	m.World.Counters.Add("machines lost", 1)
+	m.SwitchOff()
+	m.diskLost = true
 }
 
 // IsMissed says whether the machine is lost, and its node is not removed yet.

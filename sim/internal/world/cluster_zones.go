@@ -91,18 +91,30 @@ func (w *World) keepNodesForZones() {
 }
 
 // giveUpLostZone lets the operator drain the lost only node of a zone, once another drain waits for that. Bucket 0 does
-// not go from five replicas to three while one of the three would be on that node.
+// not go from five replicas to three while one of the three would be on that node. Its votes count too,
+// since the map may have changed just before the node was missed.
 func (w *World) giveUpLostZone() {
 	p := w.Placed
 	lost := slices.IndexFunc(w.Machines, (*Machine).IsMissed)
-	if !w.Healed || lost < 0 || !p.Zoned() || !p.IsHome(0, lost) || len(p.Buckets[0].Homes) <= p.Factor {
+	if !w.Healed || lost < 0 || !p.Zoned() || !p.IsHome(0, lost) {
 		return
 	}
 	active := activeNodes(p)
 	sharesZone := func(node int) bool { return node != lost && p.Zone(node) == p.Zone(lost) }
-	waits := func(node int) bool { return p.State(node) == placement.Draining && p.Loads()[node] == 1 }
-	mustShrink := !hasSafePlacement(p, active, len(p.Buckets[0].Homes))
-	if mustShrink && !slices.ContainsFunc(active, sharesZone) && slices.ContainsFunc(p.Buckets[0].Homes, waits) {
+	holders := slices.Clone(p.Buckets[0].Homes)
+	for _, m := range w.Groups[0].Last.Voters {
+		if len(w.Groups[0].Last.Voters) > len(p.Buckets[0].Homes) && !p.IsHome(0, int(m.Node)) {
+			holders = append(holders, int(m.Node))
+		}
+	}
+	waits := func(node int) bool {
+		hasOthers := slices.ContainsFunc(p.Buckets[1:], func(b placement.Bucket) bool {
+			return slices.Contains(b.Homes, node)
+		})
+		return p.State(node) == placement.Draining && !hasOthers
+	}
+	mustShrink := len(holders) > p.Factor && !hasSafePlacement(p, active, len(holders))
+	if mustShrink && !slices.ContainsFunc(active, sharesZone) && slices.ContainsFunc(holders, waits) {
 		w.Operator.Leaves[lost] = true
 	}
 }
