@@ -134,7 +134,7 @@ func (b *Page) End(q *event.Query) {
 		pairs++
 	}
 	if q.Pull != nil && q.Limit > 0 {
-		c.s.notePull(q.Pull)
+		c.s.notePull(*q.Pull, c.guarded)
 	}
 	head := resp3.AppendMap(room[:0], c.proto, pairs)
 	head = resp3.AppendSimple(head, "has_more")

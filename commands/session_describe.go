@@ -53,7 +53,10 @@ func (s *Session) describe() *event.Client {
 }
 
 // notePull remembers where a page with a position has ended.
-func (s *Session) notePull(p *event.Pull) {
+func (s *Session) notePull(p event.Pull, isOfModule bool) {
+	if isOfModule {
+		unsharePull(&p)
+	}
 	if from := hashOf(&p.At); from != s.pulledTo && p.At.Places != nil {
 		copy(s.tookOver[1:], s.tookOver[:])
 		s.tookOver[0] = from

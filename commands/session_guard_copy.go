@@ -108,7 +108,18 @@ func (c *Call) copyAnswer() {
 		r.ownQuery.Partition = r.query.Partition
 		r.ownQuery.Sink = own.Sink
 		r.ownQuery.Filter = own.Filter
+		if r.query.Pull != nil {
+			unsharePull(r.query.Pull)
+		}
 	}
+}
+
+// unsharePull gives a pull its own slices. Replicas, the reporter and the connection's next page read those of a page
+// that has ended, while a module may reuse its own.
+func unsharePull(p *event.Pull) {
+	p.Sources = cloneSources(p.Sources)
+	p.Next.Places = slices.Clone(p.Next.Places)
+	p.Numbers = slices.Clone(p.Numbers)
 }
 
 // endAtBound corrects the answer to a scan that the store has continued beyond To.

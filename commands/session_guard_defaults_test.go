@@ -353,3 +353,16 @@ func TestGuard_LikelyMistakesAreLoggedOnce(t *testing.T) {
 		}
 	}
 }
+
+// The connection remembers where its last page has ended, and must not do so in the memory of the module.
+func TestModule_MayReuseThePullOfAPage(t *testing.T) {
+	n := newModuleNode(t, nil)
+	q := &event.Query{Selection: event.Selection{Kind: event.PullEvents, Limit: 1}}
+	q.Pull = createGroup(0, event.Filter{}).Pull
+	n.wantNames(q, "Opened")
+	q.Pull.At = q.Pull.Next
+	for i := range q.Pull.Numbers {
+		q.Pull.Numbers[i] *= 2
+	}
+	n.wantNames(q, "Closed")
+}

@@ -9,7 +9,8 @@ import (
 // Host runs the actors of one node: the [Runner] on goroutines, or the
 // scheduler of the simulator. Its methods are not called from inside a Step.
 type Host interface {
-	// Add puts an actor to work; its first event is actor.Start.
+	// Add puts an actor to work; its first event is actor.Start. [New] adds actors that ask each other, so
+	// none of them may take a step before the last one is added.
 	Add(id actor.ID, a actor.Actor)
 	// Remove ends an actor. It gets no further event, and none of its effects is carried
 	// out after Remove has returned.
@@ -22,6 +23,19 @@ type Host interface {
 type clockHost interface {
 	// ResumeClock sets that clock forward to the highest tick that the node has stored.
 	ResumeClock(tick int64)
+}
+
+// addTogether calls add. On the runner, no actor that it adds takes a step before it has returned. The simulator runs
+// no actor meanwhile in any case.
+func addTogether(host Host, add func()) {
+	switch h := host.(type) {
+	case *Runner:
+		h.inner.AddTogether(add)
+	case *runner.Runner:
+		h.AddTogether(add)
+	default:
+		add()
+	}
 }
 
 // Runner is the Host of production: it gives each actor a mailbox and a goroutine, and lets event loops run actors

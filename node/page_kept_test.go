@@ -56,3 +56,29 @@ func TestPage_KeptCursors(t *testing.T) {
 	}
 	expect(add(0), "secret")
 }
+
+// The cursors that EGROUP CREATE has left to the next page must not read with the filter of a later EGROUP.
+func TestPage_KeptCursorsOutlastAGroupCommand(t *testing.T) {
+	db, err := Open(t.TempDir(), Options{Buckets: 4, Partitions: 4, Memory: 1 << 30})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer db.Close()
+	reader, writer := connect(t, db), connect(t, db)
+	writer.do("EAPPEND", "first", "Placed")
+	from := textOf(reader.do("EPREAD", "*", "FROM", "LATEST"), "position")
+	reader.do("EGROUP", "CREATE", "billing", "FROM", from)
+	reader.send("EGROUP", "CREATE", "mail", "EVENTS", "Shipped", "TRIES", "many")
+	if reply := reader.next(); !reply.IsError() { // a refused command keeps what it has parsed
+		t.Fatalf("the mistyped command is answered %s", reply)
+	}
+	command := []string{"EMAPPEND", "{shop}"}
+	for range 50 {
+		command = append(command, "{shop}order", "Placed")
+	}
+	writer.do(command...)
+	page := reader.do("EPREAD", "*", "FROM", from)
+	if events, _ := page.Get("events"); len(events.Elems) != 50 {
+		t.Errorf("the page has %d of 50 events", len(events.Elems))
+	}
+}

@@ -27,6 +27,7 @@ const (
 // or merged later.
 type lookahead struct {
 	of      *event.Transaction // nil once all its events were looked up
+	id      uuid.UUID          // of that transaction, since a session reuses its memory for the next one
 	ids     idPass
 	next    int    // event whose stream is to be looked up
 	through uint64 // entry
@@ -67,7 +68,7 @@ func (x *Index) LookAhead(t *event.Transaction, beginsTurn bool) bool {
 	if beginsTurn {
 		a.turnEnd = x.Cost() + x.shape.turnReads
 	}
-	if a.of != t || t == nil {
+	if a.of != t || t == nil || a.id != t.ID {
 		*a = lookahead{turnEnd: a.turnEnd}
 		if t == nil || len(t.Events)*len(x.files) <= x.shape.smallProbes {
 			return x.Cost() < a.turnEnd
@@ -82,6 +83,7 @@ func (x *Index) LookAhead(t *event.Transaction, beginsTurn bool) bool {
 			}
 		}
 		a.of = t
+		a.id = t.ID
 		a.through = x.Written()
 		a.ids = newIDPass(t)
 		a.streams = make(map[streamKey]uint64)

@@ -54,4 +54,17 @@ func TestLookAhead_SharesReads(t *testing.T) {
 	if reads := x.finder.Reads; reads > events/100 {
 		t.Errorf("%d new ids took %d reads", events, reads)
 	}
+
+	// A transaction is given up halfway, and its session puts the next one into the same memory.
+	x.shape.turnReads = 4
+	if x.LookAhead(tx, true) {
+		t.Fatal("the lookups take only one turn")
+	}
+	tx.ID = newID()
+	tx.Events[1].ID = newID()
+	for !x.LookAhead(tx, true) {
+	}
+	if x.ahead.ids.absentThrough(0, tx.Events[1].ID) == 0 {
+		t.Error("the next transaction has inherited the lookups of the one before")
+	}
 }

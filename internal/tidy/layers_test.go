@@ -17,7 +17,7 @@ var layers = [][]string{
 	0: {"vfs", "core/actor", "core/route", "core/access", "core/placement", "core/varint", "commands/resp3", "node/loop",
 		"internal/heavy", "internal/porttest", "internal/base/shares", "internal/tidy", "cmd/chaos/internal/strace"},
 	1: {"core/event", "internal/base/ticks", "internal/base/allowance", "internal/base/deferred",
-		"internal/base/reserve",
+		"internal/base/reserve", "internal/base/mail",
 		"core/machinetest", "netsim", "vfs/vfstest", "vfs/packed", "cmd/chaos/internal/replay", "node/internal/timing"},
 	2: {"core/segment", "core/journal", "core/index", "core/deletion", "internal/base/guard", "internal/base/sorted",
 		"internal/base/progress", "sim/sched", "sim/plan", "sim/rights", "client"},

@@ -60,3 +60,19 @@ func TestLookup_WaitedElsewhere(t *testing.T) {
 		t.Errorf("after a tick without a leader: the fresh one %v, the old one %v", fresh.Err, old.Err)
 	}
 }
+
+// unsortedLog is a log with so many streams that their sort goes on.
+type unsortedLog struct{ Log }
+
+func (unsortedLog) SortStreams(int) bool { return false }
+
+func TestLookup_ListingEndsWithItsReplica(t *testing.T) {
+	n := newTestCluster(t).nodes[0]
+	r, l := n.replica, &Lookup{Selection: event.Selection{Kind: event.ListStreams}}
+	r.log = unsortedLog{r.log}
+	r.serveBatch(n.env, []request{{from: asker, lookup: l}})
+	r.Retire(n.env)
+	if l.Err == nil {
+		t.Error("the listing still waits for a replica that gets no further turn")
+	}
+}

@@ -175,7 +175,7 @@ var properties = []Property{
 	{"S15 order", "Appends of one connection to one bucket land in the order in which they were sent."},
 	{"S16 pages", "The pages of a scan that follows has_more join without gap or repeat, and end."},
 	{"S2 hint", "The commit index that an entry names is below its own."},
-	{"S21 credits", "A session consumes no more input than it was given."},
+	{"S21 credits", "A session consumes no more input than it was given, and no event between actors is dropped."},
 	{"S26 cluster", "ECLUSTER names only leaders that there were, the last that the node knew or a later one; " +
 		"soon after all is well it shows that, and a node that died is missed."},
 	{"S26 survey",

@@ -4,6 +4,7 @@ import (
 	"fmt"
 
 	"sierradb/core/actor"
+	"sierradb/internal/base/mail"
 )
 
 // runTurn gives an actor its turn: a batch of its mail, then Flush.
@@ -130,6 +131,9 @@ func (s *Sched) applyEffects(a *hostedActor) bool {
 	for i := range out.Tells {
 		t := &out.Tells[i]
 		t.Ev.From = a.id
+		if p.alive && p.Actor(t.To) == nil {
+			mail.ReportDrop(p.Hooks(), t)
+		}
 		p.Post(t.To, t.Ev)
 	}
 	for i := range out.Sends {

@@ -21,6 +21,7 @@ import (
 	"sierradb/core/journal"
 	"sierradb/internal/archive"
 	"sierradb/internal/base/guard"
+	"sierradb/internal/base/mail"
 	"sierradb/node/internal/archiver"
 	"sierradb/node/internal/idle"
 	"sierradb/node/replica"
@@ -104,6 +105,9 @@ func (j *EventLogger) Observe(fact any) {
 		j.loginRefused(f, time.Now())
 	case *commands.ModuleFault:
 		j.moduleFault(f, time.Now())
+	case *mail.Dropped:
+		j.log.Error("an internal request was lost, so some work may never end: restart the node, and report this bug",
+			"from", f.From.String(), "to", f.To.String(), "kind", f.Kind)
 	case *guard.Warning:
 		j.likelyMistake(*f)
 	case *archiver.Leaving:

@@ -6,6 +6,8 @@ import (
 	"testing"
 
 	"sierradb/core/actor"
+	"sierradb/internal/base/mail"
+	"sierradb/node/loop"
 	"sierradb/vfs"
 )
 
@@ -196,3 +198,37 @@ func TestRunner_PanicOfActor(t *testing.T) {
 	}()
 	r.Input(id, []byte("PING"))
 }
+
+func TestRunner_AddTogetherLosesNoRequest(t *testing.T) {
+	dropped := make(drops, 1)
+	r := New(vfs.NewMem(vfs.MemOptions{}), actor.NewRand(1), dropHooks{drops: dropped}, func(why string) { t.Error(why) })
+	defer r.Close()
+	asker, pacer := actor.ID{Role: actor.Indexer}, actor.ID{Role: actor.Pacer}
+	done := make(chan int, 1)
+	r.AddTogether(func() {
+		r.Add(asker, &relay{to: pacer, bad: t.Errorf})
+		r.Post(asker, actor.Event{Kind: ping, Token: 1})
+		r.find(asker).Run(loop.Turn{}) // as a goroutine would that is faster than the start
+		r.Add(pacer, &relay{left: 1, done: done, bad: t.Errorf})
+	})
+	select {
+	case <-done:
+	case d := <-dropped:
+		t.Fatalf("the request is dropped: %+v", d)
+	}
+
+	r.Remove(pacer)
+	r.Post(asker, actor.Event{Kind: ping, Token: 2})
+	if got, want := <-dropped, (mail.Dropped{From: asker, To: pacer, Kind: ping}); got != want {
+		t.Errorf("the runner reports %+v, want %+v", got, want)
+	}
+}
+
+type drops chan mail.Dropped
+
+type dropHooks struct {
+	actor.NoHooks
+	drops
+}
+
+func (h dropHooks) Observe(fact any) { h.drops <- *fact.(*mail.Dropped) }

@@ -107,6 +107,7 @@ func (t *Team) addGroup(g *event.Group) {
 		left: make(map[event.StreamKey]bool), batched: make(map[int][]batched),
 	}
 	t.made = append(t.made, t.groups[g.ID])
+	t.w.StoredGroup = g.Name
 }
 
 // numbered returns all events that a group has parked in a bucket according to its last progress, replayed or not.

@@ -178,8 +178,8 @@ func (p *pagedRead) checkAll(w *world.World, req *world.Request) *model.Violatio
 // projection reads everything from the beginning on, page by page, as a read model does that is built anew. It leaves
 // out what is corrupt. Each page is checked on its own, with what is known of the position that it begins at.
 //
-// Its connection keeps cursors from page to page, so much should happen between two pages: the client appends or
-// deletes, and asks for some more pages after the last event.
+// Its connection keeps cursors from page to page, so much should happen between two pages: the client appends,
+// deletes or sends any other command, and asks for some more pages after the last event.
 type projection struct {
 	at          string // position of the last page; "": the beginning
 	limit       int
@@ -188,6 +188,7 @@ type projection struct {
 	triesLeft   int
 	pollsLeft   int  // pages that it asks for after one has said that there are no more events
 	interrupted bool // its last request was no page
+	mistypes    bool // its next request is an EGROUP that is refused after its filter was parsed
 	done        bool
 }
 
@@ -204,9 +205,9 @@ func (p *projection) Next(g *world.Gen) *world.Request {
 	if p.done || p.triesLeft < 0 || p.pages > 50 {
 		return nil
 	}
-	p.interrupted = !p.interrupted && p.pages > 1 && g.Chance(1, 3)
+	p.interrupted = p.mistypes || !p.interrupted && p.pages > 0 && g.Chance(1, 3)
 	if p.interrupted {
-		return betweenPages(g)
+		return p.betweenPages(g)
 	}
 	req := g.NewRead("EPREAD", event.Selection{Kind: event.PullEvents, Limit: p.limit})
 	req.Pulled = &world.Pulled{Text: p.at, From: g.World.Positions.Known[p.at], Filter: p.filter}
@@ -220,8 +221,23 @@ func (p *projection) Next(g *world.Gen) *world.Request {
 	return req
 }
 
-// betweenPages draws a request that changes what the next page has to show, of the kinds that the run has.
-func betweenPages(g *world.Gen) *world.Request {
+// refusedGroupWork is for an EGROUP command that must not succeed.
+var refusedGroupWork = &world.Workload{Name: "EGROUP", Fails: func(*world.Request) bool { return true }}
+
+// betweenPages draws any request. It prefers those that use the cursors, or change what the next page has to show.
+func (p *projection) betweenPages(g *world.Gen) *world.Request {
+	switch w := g.World; {
+	case p.mistypes:
+		p.mistypes = false
+		return &world.Request{Workload: refusedGroupWork, Args: world.Argv("EGROUP", "CREATE", "g", "EVENTS", "x", "TRIES")}
+	case w.StoredGroup != "" && w.Plan.Strict() && !w.Healed && g.Chance(2, 3):
+		// The group exists with other settings, which shows only after a page has found its beginning.
+		p.mistypes = true
+		words := world.Argv("EGROUP", "CREATE", w.StoredGroup, "TRIES", "99", "FROM", p.at)
+		return &world.Request{Workload: refusedGroupWork, Args: append(words, world.FilterWords(p.filter)...)}
+	case g.Chance(1, 2):
+		return drawRequest(g)
+	}
 	work := g.WorkloadOf(world.Choose(g.Rand, "EAPPEND", "EMAPPEND", "ETRIM", "EERASE"))
 	if g.Knobs.Weights[slices.Index(g.World.Traffic.Workloads, work)] == 0 {
 		work = g.WorkloadOf("EAPPEND")

@@ -11,6 +11,7 @@ import (
 	"sierradb/core/event"
 	"sierradb/core/journal"
 	"sierradb/core/segment"
+	"sierradb/internal/base/mail"
 	"sierradb/netsim"
 	"sierradb/node"
 	"sierradb/node/coordinator"
@@ -74,6 +75,7 @@ type World struct {
 	Proofs        []Proof
 	Observers     []func(m *Machine, fact any) // get each fact that a node reports, after the world has checked it
 	HasGroups     bool                         // workers consume groups
+	StoredGroup   string                       // the name of a group that the log has; "": none yet
 	GroupsDropped bool                         // the groups are being dropped, so a worker may find its group gone
 	HasScenario   bool                         // the commands of another module append what the model does not expect
 	lines         []*Line
@@ -454,6 +456,9 @@ func (w *World) Observe(p *sched.Process, fact any) {
 		w.Violate(w.checkFormat(f))
 		w.Violate(m.checkClockPassed(f))
 		w.noteRemovals(m, f)
+	case *mail.Dropped:
+		w.Violate(model.Violated("S21 credits", "%s sends an event of kind %d to %s, which does not exist",
+			f.From, f.Kind, f.To))
 	case *event.Served:
 		if m.Counted != nil {
 			m.Counted[[2]string{f.Command, f.Code}]++
