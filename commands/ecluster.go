@@ -50,7 +50,8 @@ var ECluster = Module{
 			"STATE returns a map with `node`, the index of the node that answers; the lists `nodes` and `buckets`; " +
 				"`factor`, the target replication factor; `settled`, 1 if no replica is moving, is about to move or has " +
 				"yet to compare its log after a start, and no demoted node has yet to transfer a leadership; " +
-				"`waiting`, a text for each move that is blocked, with the reason; and `ordered`, 1 if every bucket is " +
+				"`waiting`, a text for each move that is blocked, with the reason; `stalled`, texts about moves and " +
+				"compactions that are due, and have made no progress for a minute; and `ordered`, 1 if every bucket is " +
 				"ordered, 0 if one is not, and otherwise null. All times are in milliseconds.",
 			"With backup.to, STATE also has the map `backup`. The archive has all that was acknowledged more than `age_ms` " +
 				"ago; until the node knows of such a moment, the age counts from its start. `error` says why the archive does " +
@@ -79,8 +80,7 @@ var ECluster = Module{
 				"replica or is assigned one. `ordered` is 1 if its new events are ordered with those of other buckets, 0 if " +
 				"that needs UPGRADE, and null if unknown. `zone_at_risk` is a zone without which the voters that are up " +
 				"have no quorum. It is null if there is no such zone, or if the quorum is lost already. " +
-				"`commit_time_ahead_ms` says how far the last commit time is ahead of the clock. It is null if the node that " +
-				"answers has no replica.",
+				"`commit_time_ahead_ms` says how far the last commit time is ahead of the clock, or is null if unknown.",
 			"Each of the `replicas` has `node` and `state`. The state is that of a bucket, or one of these: " +
 				"voteless while the replica does not count towards the quorum yet, because it is joining or may have lost " +
 				"entries that it had confirmed; mending while it repairs corruption from other nodes; filling for a learner " +
@@ -99,6 +99,7 @@ var ECluster = Module{
 		History: []Change{
 			{"0.5.0", "Added DEMOTE and UNDEMOTE."},
 			{"0.6.0", "UPGRADE goes up to format 7. Added state and warnings to backup in the reply of STATE."},
+			{"0.7.0", "Added stalled and commit_time_ahead_ms in the reply of STATE."},
 		},
 		Examples: []string{"ECLUSTER", "ECLUSTER STATE"},
 		Errors:   inTableOrder([]Code{Syntax, InvalidArg, Err}, recordErrors),

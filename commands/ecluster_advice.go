@@ -133,14 +133,17 @@ func adviceLines(c *event.Cluster, outlook *event.Outlook) (lines []string) {
 	return lines
 }
 
-// commitsAhead returns by how many milliseconds the commit times of a bucket are ahead of the clock. A node knows that
-// only of its own replicas.
+// commitsAhead returns by how many milliseconds the commit times of a bucket are ahead of the clock. A node without a
+// replica goes by the report of the leader.
 func commitsAhead(c *event.Cluster, bucket int) (millis int64, isKnown bool) {
-	own := c.Nodes[c.Node].Buckets
-	if bucket >= len(own) || own[bucket].Absent {
-		return 0, false
+	const reportsIt = 9 // the version of the peer protocol
+	if own := c.Nodes[c.Node].Buckets; bucket < len(own) && !own[bucket].Absent {
+		return own[bucket].CommitsAhead, true
 	}
-	return own[bucket].CommitsAhead, true
+	if l := c.Leading(bucket); l != nil && c.Nodes[l.Leader].Speaks >= reportsIt {
+		return l.CommitsAhead, true
+	}
+	return 0, false
 }
 
 // lateBuckets returns the buckets whose commit times are ahead of a trusted clock, and the largest such difference.

@@ -40,6 +40,9 @@ func clusterLines(c *event.Cluster) []string {
 	for _, text := range outlook.Waiting {
 		lines = append(lines, "waiting: "+text)
 	}
+	for _, text := range stalledWork(c) {
+		lines = append(lines, "stalled: "+text)
+	}
 	return slices.Concat(lines, archiveLines(c.Archive), formatLines(c), oldIndexLines(c), adviceLines(c, &outlook),
 		zoneAdvice(c))
 }

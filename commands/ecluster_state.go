@@ -14,9 +14,9 @@ import (
 func replyCluster(call *Call, c *event.Cluster) {
 	outlook := c.Outlook()
 	if c.Archive == nil {
-		call.Map(7)
-	} else {
 		call.Map(8)
+	} else {
+		call.Map(9)
 	}
 	call.Simple("node")
 	call.Int(int64(c.Node))
@@ -41,16 +41,22 @@ func replyCluster(call *Call, c *event.Cluster) {
 		call.Int(0)
 	}
 	call.Simple("waiting")
-	call.Array(len(outlook.Waiting))
-	for _, text := range outlook.Waiting {
-		call.BulkString(text)
-	}
+	call.textList(outlook.Waiting)
 	call.Simple("ordered")
 	unordered, unknown := bucketsWithout(c, isOrdered)
 	call.flagOrNull(len(unordered) == 0, len(unordered) > 0 || unknown == 0)
 	if c.Archive != nil {
 		call.Simple("backup")
 		replyArchive(call, c.Archive)
+	}
+	call.Simple("stalled")
+	call.textList(stalledWork(c))
+}
+
+func (c *Call) textList(texts []string) {
+	c.Array(len(texts))
+	for _, text := range texts {
+		c.BulkString(text)
 	}
 }
 

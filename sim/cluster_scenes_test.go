@@ -97,6 +97,18 @@ var scenes = []struct {
 			s.expect(len(s.Groups[0].Last.Voters) == 5, "bucket 0 gives up working voters, and keeps a silent one")
 			s.expect(strings.Contains(s.state(s.Machines[0], "waiting"), "surplus"), "nobody says that the drain waits")
 		}},
+	{"a move is stalled", fourByThree, "stalled-move-unreported", func(s *stage) {
+		s.expectStall(s.stranger(1), "should move", func() { s.Operator.Leaves[s.follower(1).Index] = true })
+	}},
+	{"a compaction is stalled", setting{nodes: 3, founders: 3, replicas: 3, deletes: true}, "stalled-erasure-unreported",
+		func(s *stage) {
+			s.expectStall(s.follower(1), "compaction", func() {
+				for range 5 {
+					s.answer(s.append(s.LeaderOf(1), 1))
+					s.answer(s.start(s.LeaderOf(1), s.WorkloadOf("EERASE").Gen(&s.c.Gen)))
+				}
+			})
+		}},
 	{"the syncs of a follower hang", fiveByThree, "", func(s *stage) {
 		m := s.follower(1)
 		m.SyncsHang, m.StalledUntil = true, s.Sched.Now()+world.ForGood

@@ -25,6 +25,7 @@ type setting struct {
 	noCopies                  bool          // no message arrives twice
 	noScrub                   bool          // a repeated scrub would wake the replicas
 	archiveInterval           actor.Instant // 0: no archive
+	deletes                   bool          // with a compaction soon after each deletion
 	zones                     string        // as the knob Zones
 }
 
@@ -55,6 +56,11 @@ func newStage(t *testing.T, seed uint64, s setting) *stage {
 		k.LinkCopyOneIn = 0
 	}
 	k.Zones, k.HollowReserve = s.zones, false
+	if s.deletes {
+		k.SweepAfter = actor.Second
+		k.KeepEvery = actor.Second
+		k.DeletionMemory = 0
+	}
 	if s.zones != "" {
 		k.Ordered = true
 		k.ZonesLate = false
@@ -205,4 +211,28 @@ func (s *stage) loseAndCorrupt(corruption func(m *world.Machine, last uint64)) {
 	s.Pass(plan.LongAbsence)
 	s.abandon(s.c, []*world.Machine{lost})
 	s.expect(s.Counters["entries given up"] == 0, "entries are lost")
+}
+
+// mute is an actor that answers nothing.
+type mute struct{}
+
+func (mute) Step(*actor.Env, *actor.Event) {}
+func (mute) Flush(*actor.Env)              {}
+
+// expectStall lets the pacers of a node lose all requests, and begins some work. Another node has to report that with a
+// text after a minute, until a restart has ended it.
+func (s *stage) expectStall(m *world.Machine, text string, begin func()) {
+	for id := (actor.ID{Role: actor.Pacer}); m.Process.Actor(id) != nil; id.N++ {
+		m.Process.Remove(id)
+		m.Process.Add(id, mute{})
+	}
+	begin()
+	asked := s.NextMember(m, 1)
+	s.Pass(50 * actor.Second)
+	s.expect(s.state(asked, "stalled") == "", "a stall is reported before a minute has passed")
+	s.Pass(30 * actor.Second)
+	s.expect(strings.Contains(s.state(asked, "stalled"), text), "the stall is not reported")
+	m.Restart()
+	s.Pass(80 * actor.Second)
+	s.expect(s.state(asked, "stalled") == "", "the stall is still reported after a restart")
 }

@@ -66,6 +66,7 @@ var exempt = []exemption{
 	{"internal/base/sorted/file.go", "a file points to its root in that cache through an atomic"},
 	{"internal/base/sorted/node.go", "a key block points to those below it in the same way"},
 	{"node/internal/idle/table.go", "actors read the rows of replicas under locks; the simulator runs them in turn"},
+	{"node/internal/upkeep/stall.go", "workers note their last step in an atomic; the simulator runs them in turn"},
 	{"node/feed/waiting.go", "sessions read the progress of a feed through atomics; the simulator runs them in turn"},
 	{"node/internal/router/readers.go", "sessions borrow read buffers under a lock; the simulator runs them in turn"},
 	{"core/segment/reader.go", "readers go on with the file that takes the place of a swept one, and reads the same"},

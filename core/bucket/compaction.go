@@ -50,19 +50,32 @@ func (b *Bucket) countBacklog(bytes int64) {
 // operator acts.
 func (b *Bucket) Overdue(wall, patience int64) bool {
 	d := &b.deletions
+	hasLeftovers := d.left != "" && d.left != notLooked
+	needsOperator := !b.IsWhole() || hasLeftovers
+	return d.state.Any() && needsOperator || b.hasLateDebt(wall, patience, 0)
+}
+
+// IsCompactionAwaited says whether a compaction has failed, is late, or was asked for with NOW. In a log with a corrupt
+// range it waits for the repair instead.
+func (b *Bucket) IsCompactionAwaited(wall, patience int64) bool {
+	return b.IsWhole() && b.hasLateDebt(wall, patience, b.deletions.hurry)
+}
+
+// hasLateDebt says whether a file has deleted content after a failure, for longer than patience, or of a record up to
+// hurry.
+func (b *Bucket) hasLateDebt(wall, patience int64, hurry deletion.Mark) bool {
+	d := &b.deletions
 	late := func(o debt) bool {
 		tooOld := o.since > 0 && wall-o.since > patience
-		return o.first > 0 && (d.failed != nil || tooOld)
+		return o.first > 0 && (d.failed != nil || tooOld || o.first <= hurry)
 	}
 	for o := range b.index.Debts() {
 		if late(debt{first: o.First, since: o.Since}) {
 			return true
 		}
 	}
-	hasLeftovers := d.left != "" && d.left != notLooked
-	needsOperator := !b.IsWhole() || hasLeftovers
 	all := b.total()
-	return d.state.Any() && (needsOperator || all.indebted > 0 && late(debt{first: all.first, since: all.oldestKnown}))
+	return d.state.Any() && all.indebted > 0 && late(debt{first: all.first, since: all.oldestKnown})
 }
 
 // NeedsSeal says whether the last segment has to be compacted. The last segment is never compacted, so a seal has to

@@ -52,8 +52,10 @@ type BucketState struct {
 	// SweepOverdue says that compaction takes longer than it may, or needs an operator. A node says that only of
 	// itself.
 	SweepOverdue bool
+	// CompactionStalled says that a compaction is due, and has made no progress for a minute.
+	CompactionStalled bool
 	// Clock says why the node, which leads the bucket, has paused retention by age. CommitsAhead is by how many
-	// milliseconds the last commit time is ahead of the bucket's time: a node says that only of its own replicas.
+	// milliseconds the last commit time is ahead of the bucket's time.
 	Clock        ClockDoubt
 	CommitsAhead int64
 
@@ -174,6 +176,8 @@ type Cluster struct {
 	RepairAfter actor.Instant  // how long a node may be silent before its replicas are made anew
 
 	Archive *ArchiveState // nil: the node has no backup.to
+
+	StalledMoves []int // buckets whose moves nothing blocks, and have made no progress for a minute
 }
 
 // ClockDoubt says why the leader of a bucket has paused retention by age, as far as that is known.

@@ -11,6 +11,7 @@ import (
 	"sierradb/core/placement"
 	"sierradb/internal/base/shares"
 	"sierradb/node/internal/idle"
+	"sierradb/node/internal/upkeep"
 	"sierradb/vfs"
 )
 
@@ -29,15 +30,16 @@ type Options struct {
 
 	FeedBytes int64 // memory of the feed beyond its subscribers themselves; 0: the most that is of use
 
-	LeaderTimeout   actor.Instant // after which a follower suspects a silent leader; 0: DefaultLeaderTimeout
-	CompactionAfter actor.Instant // how long deleted content may stay in the files
-	ScrubEvery      actor.Instant // from one round of the scrub to the next; 0: only a start brings a round
-	KeepEvery       actor.Instant // how often retention policies are applied
-	KeepPaused      bool          // or not at all
-	ClockJump       actor.Instant // the largest jump of the clock that is trusted
-	Clocks          *Clocks       // of the other nodes
-	Table           *idle.Table   // of the node; nil: the replica has no row
-	Archived        bool          // the node ships the buckets that it leads to an archive
+	LeaderTimeout   actor.Instant    // after which a follower suspects a silent leader; 0: DefaultLeaderTimeout
+	CompactionAfter actor.Instant    // how long deleted content may stay in the files
+	ScrubEvery      actor.Instant    // from one round of the scrub to the next; 0: only a start brings a round
+	KeepEvery       actor.Instant    // how often retention policies are applied
+	KeepPaused      bool             // or not at all
+	ClockJump       actor.Instant    // the largest jump of the clock that is trusted
+	Activity        *upkeep.Activity // of the workers of the node
+	Clocks          *Clocks          // of the other nodes
+	Table           *idle.Table      // of the node; nil: the replica has no row
+	Archived        bool             // the node ships the buckets that it leads to an archive
 
 	Members []event.Member // with which the Raft group was founded; nil: this replica alone
 	ID      uint64         // Raft id of the replica; 0: that of the member on its node

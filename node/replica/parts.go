@@ -24,7 +24,7 @@ func (r *Replica) makeParts() {
 	r.leadership = leadership.New(leadershipFacts{h}, o.LeaderTimeout, r.lastIndex == 0 && r.term == 0)
 	r.sleeper = idle.NewSleeper(o.Table, o.Bucket, sleepHost{h})
 	r.upkeep = upkeep.NewPlanner(r.log, upkeepHost{h}, upkeep.Options{
-		Bucket: o.Bucket, Patience: o.patience(), ScrubEvery: o.ScrubEvery,
+		Bucket: o.Bucket, Patience: o.patience(), ScrubEvery: o.ScrubEvery, Activity: o.Activity,
 	})
 	r.repairer = logrepair.New(r.log, repairHost{h}, o.Bucket, o.Node)
 	r.divergence = divergence.NewDetector(r.log, divergenceHost{h}, o.Bucket, event.Member{ID: r.group.self, Node: o.Node})

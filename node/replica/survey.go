@@ -79,6 +79,7 @@ func (r *Replica) State(now actor.Instant) event.BucketState {
 	}
 	s.Swept = uint64(compacted)
 	s.Unswept = left
+	s.CompactionStalled = r.halted == "" && r.upkeep.IsCompactionStalled(now)
 	s.SweepOverdue = r.upkeep.IsCompactionOverdue()
 	s.Clock, s.CommitsAhead = r.time.Shown()
 	s.AppendsWait, s.ReadsWait = r.waitsAt(now)

@@ -63,6 +63,7 @@ const ReportBucketsMax = 64
 //	zone      since version 7: with its length before it
 //	differs   since version 8: for each bucket the first entry that differs, the flags Diverged and Uncompared,
 //	          and the count of its index files of an older format
+//	stalled   since version 9: for each bucket the flag CompactionStalled, and CommitsAhead
 //
 // and a bucket as
 //
@@ -140,6 +141,10 @@ func AppendReport(dst []byte, m *Report) (report []byte, basic int) {
 		b := &m.Buckets[i]
 		dst = appendFlag(appendFlag(varint.Append(dst, b.DiffersAt), b.Diverged), b.Uncompared)
 		dst = varint.Append(dst, uint64(b.OldIndexFiles))
+	}
+	for i := range m.Buckets {
+		b := &m.Buckets[i]
+		dst = varint.Append(appendFlag(dst, b.CompactionStalled), uint64(max(b.CommitsAhead, 0)))
 	}
 	return dst, basic
 }
@@ -281,6 +286,12 @@ func DecodeReport(b []byte) (Report, error) {
 			m.Buckets[i].Diverged = r.byte() != 0
 			m.Buckets[i].Uncompared = r.byte() != 0
 			m.Buckets[i].OldIndexFiles = int(r.AtMost(math.MaxInt32))
+		}
+	}
+	if len(r.Rest) > 0 {
+		for i := range m.Buckets {
+			m.Buckets[i].CompactionStalled = r.byte() != 0
+			m.Buckets[i].CommitsAhead = int64(r.AtMost(math.MaxInt64))
 		}
 	}
 	return m, r.end()

@@ -175,6 +175,7 @@ func TestReport_Diverged(t *testing.T) {
 	sent := report
 	sent.Buckets = []event.BucketState{
 		{Bucket: 7, DiffersAt: 300, Diverged: true}, {Bucket: 8, DiffersAt: 2, Uncompared: true, OldIndexFiles: 300},
+		{Bucket: 9, CompactionStalled: true, CommitsAhead: 7_200_000},
 	}
 	got, err := DecodeReport(reportOf(&sent))
 	if err != nil || !reflect.DeepEqual(got.Buckets, sent.Buckets) {
@@ -194,7 +195,7 @@ func TestReport_MalformedZone(t *testing.T) {
 func TestReport_Golden(t *testing.T) {
 	const want = reportVersion1 + reportVersion2 + "ac02" + "808080808020" + "0200c801" +
 		"01" + "8827" + "05" + "0d" + "ab02" + "02" + "0202" + "c80101" + "00" + "0000" + reportVersion4 +
-		reportVersion6 + reportStored + reportDisk + reportZone + reportVersion8
+		reportVersion6 + reportStored + reportDisk + reportZone + reportVersion8 + reportVersion9
 	if got := hex.EncodeToString(reportOf(&report)); got != want {
 		t.Errorf("%s, want %s", got, want)
 	}
@@ -211,6 +212,7 @@ const (
 	reportDisk     = "ac0201d00f"
 	reportZone     = "0161"
 	reportVersion8 = "00000000" + "00000000"
+	reportVersion9 = "0000" + "0000"
 )
 
 func TestReport_RoundTrip(t *testing.T) {
@@ -219,10 +221,13 @@ func TestReport_RoundTrip(t *testing.T) {
 	if err != nil || !reflect.DeepEqual(got, report) {
 		t.Errorf("got  %+v, %v\nwant %+v", got, err, report)
 	}
-	seventh := len(b) - len(reportVersion8)/2
+	eighth := len(b) - len(reportVersion9)/2
+	seventh := eighth - len(reportVersion8)/2
 	sixth := seventh - len(reportDisk+reportZone)/2
 	second, fourth := basic+len(reportVersion2)/2, sixth-len(reportVersion6+reportStored)/2
-	ends := []int{basic, second, fourth - len(reportVersion4)/2, fourth, sixth - len(reportStored)/2, sixth, seventh}
+	ends := []int{
+		basic, second, fourth - len(reportVersion4)/2, fourth, sixth - len(reportStored)/2, sixth, seventh, eighth,
+	}
 	for n := range len(b) {
 		if _, err := DecodeReport(b[:n]); err == nil && !slices.Contains(ends, n) {
 			t.Errorf("%d of %d bytes are taken for the whole message", n, len(b))

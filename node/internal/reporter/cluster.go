@@ -52,7 +52,7 @@ func (r *Reporter) cluster(env *actor.Env) *event.Cluster {
 	c := &event.Cluster{
 		Map: placed, RepairAfter: r.o.RepairAfter,
 		Node: r.o.Node, Nodes: make([]event.NodeState, len(r.others)), Connections: r.roster.connections,
-		Clients: len(r.roster.sessions), Archive: r.archiveState(now),
+		Clients: len(r.roster.sessions), Archive: r.archiveState(now), StalledMoves: r.moves.stalled,
 	}
 	for i := range r.others {
 		h, n := &r.others[i], &c.Nodes[i]

@@ -101,7 +101,9 @@ func (r *Reporter) review(env *actor.Env) {
 	r.reviewAgain = r.reviewing
 	if !r.reviewing {
 		r.reviewing = true
-		env.Tell(event.Planner, actor.Event{Kind: planner.Review, Body: router.WithOwn(r.cluster(env), r.self.Buckets)})
+		c := router.WithOwn(r.cluster(env), r.self.Buckets)
+		r.moves.look(c, env.Now)
+		env.Tell(event.Planner, actor.Event{Kind: planner.Review, Body: c})
 	}
 }
 

@@ -71,6 +71,7 @@ type Reporter struct {
 	archiveAt actor.Instant
 
 	roster roster
+	moves  moveWatch
 }
 
 // heard is what another node said last.

@@ -21,6 +21,10 @@ const (
 	ElectTicks = RoundTripTicks + 3
 )
 
+// StalledAfter is how long a move or a compaction may make no progress before it is reported. It exceeds the pauses
+// between their tries, and the time of a step at the lowest rate.
+const StalledAfter = 60 * actor.Second
+
 // tickMargin is the shortest time to the next timer tick. An actor's clock may have been read just before its timer
 // fired, and the same tick must not come twice. Nor should a late tick shorten a timeout by much.
 const tickMargin = TickEvery / 2

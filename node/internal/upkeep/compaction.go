@@ -53,6 +53,7 @@ func (p *Planner) lookForWork(env *actor.Env) {
 		work = p.log.NextPacking()
 	}
 	p.sendWork(env, work)
+	p.noteDue(env)
 }
 
 func (p *Planner) sendWork(env *actor.Env, work deletion.Work) {
@@ -106,6 +107,9 @@ func (p *Planner) packingEnded(env *actor.Env, err error) {
 
 // compactionEnded decides when to look for work again, after a part of the work for deletions.
 func (p *Planner) compactionEnded(env *actor.Env, err error) {
+	if p.compaction.pause == 0 {
+		p.dueSince = env.Now
+	}
 	p.compaction.noteResult(p.replica.Ticks(), err)
 	if err == nil {
 		p.compaction.setDue(p.replica.Ticks())
@@ -133,6 +137,9 @@ func (p *Planner) IsCompactionOverdue() bool { return p.compactionOverdue }
 func (w *Worker) workOn(env *actor.Env) {
 	if w.work == nil {
 		return
+	}
+	if deletion.PurposeOf(w.work) != deletion.ForLeftovers { // that search may repeat for good
+		w.Activity.note(env.Now)
 	}
 	n := int64(compactionBytes)
 	if env.Hooks.Buggify("indexer/small-steps") {

@@ -34,6 +34,8 @@ type Log interface {
 	NextUnpacking() deletion.Work
 	// Overdue says whether something deleted is in the files for too long, or stays until somebody helps.
 	Overdue(wall, patience int64) bool
+	// IsCompactionAwaited says whether a compaction should be under way that needs no operator.
+	IsCompactionAwaited(wall, patience int64) bool
 	// AwaitArchive says that the archive lacks the entries from an index on; with 0 it lacks none.
 	AwaitArchive(first uint64)
 
@@ -69,6 +71,7 @@ type Options struct {
 	Bucket     event.BucketID
 	Patience   int64         // for how many milliseconds deleted content may stay in the files
 	ScrubEvery actor.Instant // from one round of the scrub to the next; 0: only a start brings a round
+	Activity   *Activity
 }
 
 // Planner decides when each kind of upkeep begins. Its methods run in the steps of the replica.
@@ -86,6 +89,9 @@ type Planner struct {
 	compactionOverdue bool // the log's last answer: deleted content has stayed too long
 	isWorking         bool // the worker has one of these three
 	permit            permit
+
+	isDue    bool          // see stall.go
+	dueSince actor.Instant // or since the last try that followed a success
 
 	scrub scrubbing
 }

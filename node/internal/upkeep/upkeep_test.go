@@ -50,6 +50,8 @@ func (b *bucket) LimitRewrites(may func() bool)    { b.mayRewrite = may }
 func (b *bucket) NextPacking() deletion.Work       { return b.take(b.packing) }
 func (b *bucket) NextUnpacking() deletion.Work     { return b.take(b.unpacking) }
 
+func (b *bucket) IsCompactionAwaited(int64, int64) bool { return b.compaction != nil }
+
 func (b *bucket) NextWork(int64, int64) deletion.Work {
 	if b.running == nil && b.compaction == nil && b.rewrite != nil && b.mayRewrite() {
 		return b.take(b.rewrite)

@@ -13,6 +13,7 @@ import (
 // away, since it knows when nothing more is written there.
 type Worker struct {
 	Bucket     event.BucketID
+	Activity   *Activity
 	jobs       []*index.Job
 	awake      bool          // a Resume event is on its way
 	scrub      ScrubStep     // see scrub.go

@@ -244,7 +244,7 @@ func checkSurvey(w *world.World, req *world.Request, info string) *model.Violati
 }
 
 // clusterStateFields is how many fields the reply to ECLUSTER STATE has in a run without an archive.
-const clusterStateFields = 7
+const clusterStateFields = 8
 
 // checkCluster checks what must hold for ECLUSTER STATE at any time. The reply covers all nodes and buckets. Each
 // leader in the reply has really led in the given term, and that term is not before the last term that the node knew.

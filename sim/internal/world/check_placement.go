@@ -295,6 +295,9 @@ func (w *World) WrongInCluster(r *resp3.Value, down *Machine) string {
 	if nodes := FieldList(r, "nodes"); len(nodes) != len(w.Members) {
 		return fmt.Sprintf("there are %d nodes, not %d", len(w.Members), len(nodes))
 	}
+	if stalled := FieldList(r, "stalled"); len(stalled) > 0 {
+		return stalled[0].Text()
+	}
 	for _, n := range FieldList(r, "nodes") {
 		i, want := int(Field64(&n, "node")), "up"
 		if down != nil && i == down.Index {

@@ -32,7 +32,8 @@ The exit code is 3 if:
   - a replica has failed, does not vote yet, is being repaired, differs from
     other replicas, or lags by more than 10 seconds;
   - the clients of a node have not been served for 5 seconds;
-  - retention is paused because a clock can't be trusted; or
+  - retention is paused because a clock can't be trusted;
+  - a move or an erasure is stalled, unless --wait is given; or
   - the archive of backup.to does not work, or is not known to be restorable,
     unless --wait is given.
 
@@ -136,8 +137,11 @@ func (c *statusCall) judge(state client.Value, digest string) (code int, differe
 	}
 	// While backup.to is being set node by node, the archive fails until the last node has it.
 	failsForArchive := c.wait <= 0 && archiveFails(state)
+	// A restart is the remedy for stalled work, so that must not hold up a rolling restart.
+	stalled, _ := state.Get("stalled")
+	isStalled := c.wait <= 0 && len(stalled.Elems) > 0
 	isUnsettled := c.wait > 0 && !isRecent(state)
-	if len(differences) > 0 || !isWhole(state) || isUnsettled || failsForArchive {
+	if len(differences) > 0 || !isWhole(state) || isUnsettled || failsForArchive || isStalled {
 		return cmdline.ExitCorruption, differences
 	}
 	return cmdline.ExitOK, nil

@@ -92,6 +92,15 @@ func TestStatus_WaitsForMoves(t *testing.T) {
 	}
 }
 
+func TestStatus_StalledWorkFailsOnlyWithoutWait(t *testing.T) {
+	state := mapOf("stalled", listOf(mapOf()))
+	plain, _ := new(statusCall).judge(state, "")
+	waiting, _ := (&statusCall{wait: statusMax}).judge(state, "")
+	if plain != cmdline.ExitCorruption || waiting != cmdline.ExitOK {
+		t.Errorf("the exit code is %d, and with --wait %d", plain, waiting)
+	}
+}
+
 // deniedStore is an archive with the wrong keys.
 type deniedStore struct{ archivetest.Memory }
 
