@@ -277,6 +277,7 @@ func (s *Store) openBucket(id event.BucketID, existing bool) (*bucket.Bucket, er
 		Format: s.format.ofLogs(), RaiseFormat: s.format.raiseLogs, CurrentFormat: s.format.ofLogs,
 		Journalled: s.journal != nil, Reserve: s.reserve, PlainSegments: s.o.PlainSegments, Blocks: &s.blocks,
 		ParentRestoredAt: parentRestoredAt(s.Cluster(), s.RestoredAt()), Backlog: &s.backlog, Keys: s.keys,
+		Buckets: s.identity.buckets,
 	})
 }
 

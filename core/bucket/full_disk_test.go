@@ -41,6 +41,22 @@ func TestReserve_InAClusterWithoutDeletions(t *testing.T) {
 	must(t, b.Close())
 }
 
+func TestReserve_HasRoomForTheMovesOfAllBuckets(t *testing.T) {
+	fs, o := vfs.NewMem(vfs.MemOptions{}), options
+	o.Voters = 3
+	o.Buckets = 320
+	o.SegmentSize = 1 << 20
+	o.Reserve = reserve.New(fs)
+	b, err := bucket.Open(fs, dir, o)
+	must(t, err)
+	b.NextWork(0, 0)
+	fs.SetCapacity(fs.Used())
+	if !o.Reserve.Spend(int64(o.Buckets)*3*4096, 0) {
+		t.Error("the reserve lacks room for a file and a new segment in each bucket")
+	}
+	must(t, b.Close())
+}
+
 // Whatever has used the reserve, or has tried to, ordinary events don't get it when the disk is full the next time.
 func TestReserve_IsGrantedForOneCall(t *testing.T) {
 	for name, use := range map[string]func(*bucket.Bucket, segment.Entry) error{

@@ -45,7 +45,7 @@ func (w *World) hollowBytes() int64 {
 	if !w.Knobs.HollowReserve {
 		return 0
 	}
-	return max(w.Knobs.SegmentSize, 256<<10)
+	return max(w.Knobs.SegmentSize, 256<<10, int64(w.Knobs.Buckets)*32<<10)
 }
 
 // fillBucket appends to a bucket until the space that it has preallocated is used up.
