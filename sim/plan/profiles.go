@@ -3,7 +3,8 @@ package plan
 import "sierradb/core/actor"
 
 // profiles are all profiles. Their order and their shares are part of what a seed means. In each column, the shares
-// add up to 50 at most, since a bug that no profile expects needs the general plans.
+// add up to 50 at most, since a bug that no profile expects needs the general plans. Few runs have 16 or 32
+// buckets, because the cost of a run grows with their number.
 var profiles = []Profile{
 	{
 		Name: "full-disk", Meaning: "disks fill up while clients delete, and compactions fail",
@@ -37,7 +38,8 @@ var profiles = []Profile{
 		Name: "retention", Meaning: "policies trim many streams with little memory, beside packing and crashes",
 		Shares: Shares{Single: 5, Cluster: 2},
 		Knobs: "SweepAfter=200ms KeepEvery=1s DeletionMemory=40|200 PlainSegments=0|1 Streams=30 Skew=0|1 Tags=5|20 " +
-			"PayloadMax=40|200 Depth=4|16 Workers=0 Sites=bucket/early-seal,replica/commit-unsaved,compaction/one-rewrite",
+			"Buckets=1|1|2|2|4|32 PayloadMax=40|200 Depth=4|16 Workers=0 " +
+			"Sites=bucket/early-seal,replica/commit-unsaved,compaction/one-rewrite",
 		Weights: "EKEEP=120 EAPPEND=120 EMAPPEND=60",
 		Faults:  []string{"power-loss", "process-death", "in-sweep"},
 		Within:  4 * actor.Second,
@@ -127,15 +129,15 @@ var profiles = []Profile{
 	{
 		Name: "workers", Meaning: "many workers hold leases while nodes stop in order, leaders change and filters change",
 		Shares: Shares{Single: 3, Cluster: 4},
-		Knobs: "Workers=4|6 Buckets=1|2|4 Streams=30 SweepAfter=0s|0s|3s Ordered=true Drill=groups " +
-			"Sites=router/keep-watches,router/peek-early,router/short-round",
+		Knobs: "Workers=4|6 Buckets=1|1|2|2|4|4|16|32 Streams=30 SweepAfter=0s|0s|3s Ordered=true Drill=groups " +
+			"DialogueOneIn=5|30 Sites=router/keep-watches,router/peek-early,router/short-round",
 		Faults: []string{"orderly-stop", "orderly-stop", "leader-cut", "link-clog", "pause"},
 		Within: 3 * actor.Second,
 	},
 	{
 		Name: "idle-buckets", Meaning: "readers merge buckets that are mostly idle, beside slow links and coarse clocks",
 		Shares: Shares{Cluster: 5},
-		Knobs: "Buckets=4 Ordered=true Streams=1|3 Keys=1 Chain=40 ChainLag=40ms|150ms TickStep=0s|1s TellMax=2ms " +
+		Knobs: "Buckets=4|4|4|16 Ordered=true Streams=1|3 Keys=1 Chain=40 ChainLag=40ms|150ms TickStep=0s|1s TellMax=2ms " +
 			"SweepAfter=0s Workers=0",
 		Weights: "EPSUB=20 EPREAD=30",
 		Faults:  []string{"link-clog", "leader-cut", "tick-clock"},
@@ -159,8 +161,8 @@ var profiles = []Profile{
 	{
 		Name: "sleep", Meaning: "clients are so slow that replicas sleep, and faults strike then",
 		Shares: Shares{Cluster: 4, Spread: 3},
-		Knobs: "Buckets=4 Ordered=true ThinkMax=1s|3s Requests=16 Depth=1 Chain=0 ChainLag=0s Workers=0 " +
-			"Sites=idle/sleep-soon",
+		Knobs: "Buckets=4|4|4|4|4|16 Ordered=true ThinkMax=1s|3s Requests=16 Depth=1 Chain=0 ChainLag=0s " +
+			"Workers=0|2 Sites=idle/sleep-soon",
 		Weights: "EPSUB=30 EPREAD=30",
 		Faults:  []string{"pause", "link-cut", "link-clog", "leader-cut"},
 		Within:  20 * actor.Second,
@@ -176,8 +178,8 @@ var profiles = []Profile{
 	{
 		Name: "moves", Meaning: "replicas move back and forth between zones, slowly, and nodes stop or are demoted",
 		Shares: Shares{Spread: 23},
-		Knobs: "Buckets=4 Zones=|abc|aab Ordered=true NoTransfers=false|false|false|true SweepAfter=0s Workers=0 " +
-			"Sites=indexer/slow-transfer",
+		Knobs: "Buckets=4|4|4|4|4|4|4|16 Zones=|abc|aab Ordered=true NoTransfers=false|false|false|true " +
+			"SweepAfter=0s Workers=0|0|2 Sites=indexer/slow-transfer",
 		Faults: []string{
 			"join-and-stop", "drain-taken-back", "factor-twice", "starved-copy", "demote", "zones", "map-corruption",
 			"remote-reads",

@@ -232,6 +232,8 @@ type Sizes struct {
 	LargestEvent  int   // of an event in a reply
 	AllEvents     int   // of all events in replies, retries included
 	LargestReply  int   // of the reply to an append, or SmallReplyMax
+
+	places int // what the positions of an event and of its page take for the buckets beyond four
 }
 
 // EventOverhead is more than an event takes in a reply in addition to its stream id,
@@ -254,6 +256,7 @@ func (s *Sizes) Add(ap *Append) {
 		n := len(ev.Stream) + max(len(ev.Name), len(plan.EventName(ap.N, i))) + len(ev.Payload) + len(ev.Metadata)
 		n += len(ev.Tags)
 		size += int64(n) + queuedEventOverhead
+		n += s.places
 		s.LargestEvent = max(s.LargestEvent, n+EventOverhead)
 		s.AllEvents += n + EventOverhead
 	}

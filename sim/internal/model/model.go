@@ -103,6 +103,7 @@ func New(nodes, buckets, partitions int) *Model {
 		Streams:   make(map[event.StreamKey]*streamLog),
 		Namesakes: make(map[string]bool), ByID: make(map[uuid.UUID][]*Record),
 	}
+	m.Largest.places = 2 * 16 * max(0, buckets-4)
 	for range buckets {
 		b := new(BucketLog)
 		for range nodes {

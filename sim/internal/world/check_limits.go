@@ -144,11 +144,16 @@ func (w *World) checkHeld(id actor.ID, r *replica.Replica) *model.Violation {
 	return nil
 }
 
+// lightReplyMax bounds a reply without events. ECLUSTER describes each bucket with its replicas.
+func (w *World) lightReplyMax() int {
+	return max(model.SmallReplyMax, w.Model.Largest.LargestReply, w.Knobs.Buckets*2<<10)
+}
+
 // checkSize checks the size of a reply: a scan has at most ReplyMax bytes, or a single
 // event; all other replies are small.
 func (w *World) checkSize(req *Request) *model.Violation {
 	w.Checked("D7 limits")
-	most := max(model.SmallReplyMax, w.Model.Largest.LargestReply)
+	most := w.lightReplyMax()
 	if req.Selection.Kind != 0 {
 		lost := 64 * len(FieldList(&req.Reply, "lost")) // RESUME adds that to a page with a single event, too
 		most = max(w.Knobs.ReplyMax, w.Model.Largest.LargestEvent+lost) + 128
@@ -182,7 +187,7 @@ const largeReadsMax = 16
 // to commands that were taken before: small ones for each, large ones for a few reads.
 func (w *World) checkSession(cn *Conn, h *commands.Usage, sent int) *model.Violation {
 	w.Checked("D7 limits")
-	k, light := w.Knobs, max(model.SmallReplyMax, w.Model.Largest.LargestReply)
+	k, light := w.Knobs, w.lightReplyMax()
 	before := max(0, cn.Held.Output()-sent)
 	taken := h.Commands > cn.Held.Commands && !h.Ended // that ends with an error, which counts as one
 	large := min(w.Model.Largest.AllEvents, max(k.ReplyMax, w.Model.Largest.LargestEvent)) + 128

@@ -45,8 +45,15 @@ func (w *World) gateMayBeClosed(req *Request) bool {
 
 // checkGate checks that no leader has begun the own partition of a bucket while another node has an old program. The
 // old programs of the simulator differ in their messages only, so the leader may have one. So may the one that has
-// stored the groups, for whose progress that was the gate.
-func (w *World) checkGate(bucket int) *model.Violation {
+// stored the groups, for whose progress that was the gate, and the one that has begun format 5, which opens all gates.
+func (w *World) checkGate(f *event.Applied) *model.Violation {
+	entry := segment.Entry{Kind: segment.EntryKind(f.Kind), Index: f.Index, Data: f.Data}
+	w.hasFormat5 = w.hasFormat5 || segment.FormatOf(entry) >= segment.FormatUpgraded
+	firstOld := slices.IndexFunc(w.Machines, (*Machine).isOld)
+	if w.hasFormat5 && !slices.ContainsFunc(w.Machines[firstOld+1:], (*Machine).isOld) {
+		return nil
+	}
+	bucket := int(f.Bucket)
 	b := w.Model.Buckets[bucket]
 	began := func(m *Machine, b *model.BucketLog) bool {
 		return len(b.Own) > 0 && slices.ContainsFunc(b.Leaders, func(l model.Leader) bool {

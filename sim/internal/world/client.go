@@ -166,7 +166,7 @@ func (c *Client) thinkTime() actor.Instant {
 		return actor.Instant(c.Rand.Uint64n(uint64(c.World.Knobs.IdleMax) + 1))
 	}
 	most := c.World.Knobs.ThinkMax
-	if c.World.Healed { // the later phases have time limits
+	if c.World.Healed || !c.World.Begun { // the other phases have time limits
 		most = min(most, 100*actor.Millisecond)
 	}
 	return actor.Instant(c.Rand.Uint64n(uint64(most)+1)) + actor.Microsecond

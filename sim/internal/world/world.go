@@ -79,6 +79,7 @@ type World struct {
 	GroupsDropped bool                         // the groups are being dropped, so a worker may find its group gone
 	HasScenario   bool                         // the commands of another module append what the model does not expect
 	lines         []*Line
+	hasFormat5    bool // some log has an entry of that format, or a later one
 	dialled       map[session]bool
 
 	ChainLeft           int // unsent appends of the chain, in which each append waits for the reply to the last
@@ -229,7 +230,7 @@ func (w *World) Over() bool { return w.Violation != nil }
 func (w *World) RunUntil(t actor.Instant, done func() bool) {
 	w.Sched.Run(t, func() bool {
 		w.Model.Step = w.Sched.Steps()
-		if w.Sched.Steps() > stepsMax {
+		if w.Sched.Steps() > stepsMax*uint64(max(1, w.Knobs.Buckets/4)) {
 			w.Violate(model.Violated("liveness", "the run does not end: %d steps", w.Sched.Steps()))
 		}
 		return w.Over() || done()
@@ -241,7 +242,7 @@ func (w *World) Pass(t actor.Instant) {
 	w.RunUntil(w.Sched.Now()+t, func() bool { return false })
 }
 
-// stepsMax ends a run in which actors keep each other busy for ever.
+// stepsMax ends a run in which actors keep each other busy for ever. It is for each four buckets.
 const stepsMax = 3_000_000
 
 // ClientsDone says whether all clients have finished.
@@ -452,7 +453,7 @@ func (w *World) Observe(p *sched.Process, fact any) {
 		v := w.Model.Apply(p.Node(), f)
 		w.recorder.applied(p, f, v)
 		w.Violate(v)
-		w.Violate(w.checkGate(int(f.Bucket)))
+		w.Violate(w.checkGate(f))
 		w.Violate(w.checkFormat(f))
 		w.Violate(m.checkClockPassed(f))
 		w.noteRemovals(m, f)
