@@ -50,6 +50,9 @@ func (s *shipper) Frame(off int64, f *segment.Frame) error {
 		Segment: s.segment.Number, First: f.Entry.Index, Last: f.Entry.Index, Offset: off - s.segment.Start, Bytes: f.Size,
 		Prev: f.PrevCRC, CRC: f.CRC,
 	}
+	if f.Entry.HasTombstones() { // as after a purge
+		p.Clean = 1
+	}
 	s.end = p.End()
 	from := off
 	if p.Offset == 0 {
@@ -224,6 +227,25 @@ func TestRestore_KeepsOnlyWhatFits(t *testing.T) {
 	}
 }
 
+func TestRestore_ReplacesAPurgedSegment(t *testing.T) {
+	h := newHistory(t, 1)
+	private := h.append("private", 1)
+	h.append("a", 22)
+	var o backup.PlanOptions
+	first := nearlyRestored(t, h.archived(), o)
+	h.erase(private)
+	h.compact()
+	purged := h.archived()
+	disk := first.Clone()
+	if kept, err := restoreInto(disk, purged, o); err != nil || kept != 1 {
+		t.Fatalf("%d segments are kept, want the one in the middle: %v", kept, err)
+	}
+	wantStreams(t, disk, map[string]string{"private": "e", "a": strings.Repeat("k", 22)})
+	if !testing.Short() {
+		cutPowerAtEachStep(t, first, purged, o)
+	}
+}
+
 func TestRestore_ReplacesACorruptSegment(t *testing.T) {
 	from := withDeletions(t).archived()
 	disk := nearlyRestored(t, from, compact)
@@ -238,24 +260,29 @@ func TestRestore_ReplacesACorruptSegment(t *testing.T) {
 func TestRestore_ResumesAfterEachPowerCut(t *testing.T) {
 	from := withDeletions(t).archived()
 	for _, o := range []backup.PlanOptions{{}, compact} {
-		other := nearlyRestored(t, from, backup.PlanOptions{Compact: !o.Compact})
-		for op, isReached := 1, true; isReached; op++ {
-			disk := other.Clone()
-			to, reached := storetest.Meanwhile(disk, op, func() {
-				for mode := range vfs.CutModes {
-					left := disk.Clone()
-					left.PowerCut(actor.NewRand(uint64(op)), vfs.CutMode(mode))
-					if exists, _ := core.Exists(left); !exists {
-						_, err := restoreInto(left, from, o)
-						must(t, err)
-					}
-					wantAsFresh(t, left, from, o)
+		cutPowerAtEachStep(t, nearlyRestored(t, from, backup.PlanOptions{Compact: !o.Compact}), from, o)
+	}
+}
+
+// cutPowerAtEachStep interrupts a restore into the disk of another run, and resumes it.
+func cutPowerAtEachStep(t *testing.T, other *vfs.Mem, from []backup.Source, o backup.PlanOptions) {
+	t.Helper()
+	for op, isReached := 1, true; isReached; op++ {
+		disk := other.Clone()
+		to, reached := storetest.Meanwhile(disk, op, func() {
+			for mode := range vfs.CutModes {
+				left := disk.Clone()
+				left.PowerCut(actor.NewRand(uint64(op)), vfs.CutMode(mode))
+				if exists, _ := core.Exists(left); !exists {
+					_, err := restoreInto(left, from, o)
+					must(t, err)
 				}
-			})
-			_, err := restoreInto(to, from, o)
-			must(t, err)
-			isReached = reached()
-		}
+				wantAsFresh(t, left, from, o)
+			}
+		})
+		_, err := restoreInto(to, from, o)
+		must(t, err)
+		isReached = reached()
 	}
 }
 

@@ -9,7 +9,9 @@ import (
 
 	"sierradb/core"
 	"sierradb/core/event"
+	"sierradb/core/inspect"
 	"sierradb/internal/archive"
+	"sierradb/internal/archive/archivefs"
 	"sierradb/vfs"
 )
 
@@ -70,24 +72,43 @@ func bytesBelow(fs vfs.FS, dir string) (bytes uint64) {
 	return bytes
 }
 
-// resume deletes the buckets of an earlier run unless this one can use them, and marks the target as unfinished.
+// resume deletes what this run can't use of an earlier one, and marks the target as unfinished.
 func (p *Plan) resume(to vfs.FS) error {
-	isContinued, err := p.continuesMarker(to)
-	if err == nil && !isContinued {
+	marker, err := vfs.ReadFile(to, markerName, 1<<30)
+	if err != nil && !errors.Is(err, vfs.ErrNotExist) {
+		return err
+	}
+	lines := slices.Collect(strings.Lines(string(marker)))
+	isContinued, err := p.continuesMarker(lines)
+	if err != nil {
+		return err
+	}
+	if isContinued {
+		err = p.removeOutdated(to, lines)
+	} else {
 		err = removeTree(to, "buckets")
 	}
 	if err != nil {
 		return err
 	}
-	var marker []byte
-	if p.copiesSegments() {
-		marker = []byte(p.markerHead())
-		for b := range p.Choices {
-			end := p.archive.End(event.BucketID(b))
-			marker = fmt.Appendf(marker, markerLine, end.Index, end.CRC)
+	return vfs.WriteFile(to, markerName, p.marker())
+}
+
+// marker returns a head, a line for each log, and a line for each segment.
+func (p *Plan) marker() []byte {
+	if !p.copiesSegments() {
+		return nil
+	}
+	var ofLogs, ofSegments []byte
+	for b := range event.BucketID(len(p.Choices)) {
+		end := p.archive.End(b)
+		ofLogs = fmt.Appendf(ofLogs, markerLine, end.Index, end.CRC)
+		segments, _ := p.archive.Segments(b)
+		for _, s := range segments {
+			ofSegments = append(ofSegments, segmentLine(s)...)
 		}
 	}
-	return vfs.WriteFile(to, markerName, marker)
+	return slices.Concat([]byte(p.markerHead()), ofLogs, ofSegments)
 }
 
 // markerLine has the end of a log.
@@ -97,18 +118,38 @@ func (p *Plan) markerHead() string {
 	return fmt.Sprintf("cluster %s, compact %t\n", p.Identity.Cluster, p.compacts)
 }
 
+func segmentLine(s archivefs.Segment) string {
+	return fmt.Sprintf("%d %d %x\n", s.Bucket, s.Number, s.Pieces)
+}
+
+// removeOutdated durably deletes the segments whose pieces have changed since the lines of a marker were written. Such
+// a segment may have content that a purge has removed from the archive.
+func (p *Plan) removeOutdated(to vfs.FS, lines []string) error {
+	lines = slices.Sorted(slices.Values(lines))
+	for b := range event.BucketID(len(p.Choices)) {
+		segments, _ := p.archive.Segments(b)
+		for _, s := range segments {
+			if _, isSame := slices.BinarySearch(lines, segmentLine(s)); isSame {
+				continue
+			}
+			if err := to.Remove(inspect.SegmentPath(b, s.Number)); err != nil && !errors.Is(err, vfs.ErrNotExist) {
+				return err
+			}
+		}
+		if err := to.SyncDir(core.BucketDir(b)); err != nil && !errors.Is(err, vfs.ErrNotExist) {
+			return err
+		}
+	}
+	return nil
+}
+
 // continuesMarker reports whether an earlier run had the same options, and logs of which the plan has all entries. The
 // checksums of a segment don't show that: it may have tombstones for records that only the earlier logs had.
-func (p *Plan) continuesMarker(to vfs.FS) (bool, error) {
-	marker, err := vfs.ReadFile(to, markerName, 1<<30)
-	if err != nil && !errors.Is(err, vfs.ErrNotExist) {
-		return false, err
-	}
-	lines := slices.Collect(strings.Lines(string(marker)))
-	if !p.copiesSegments() || len(lines) != 1+len(p.Choices) || lines[0] != p.markerHead() {
+func (p *Plan) continuesMarker(lines []string) (bool, error) {
+	if !p.copiesSegments() || len(lines) <= len(p.Choices) || lines[0] != p.markerHead() {
 		return false, nil
 	}
-	for b, line := range lines[1:] {
+	for b, line := range lines[1:][:len(p.Choices)] {
 		var end archive.End
 		if _, err := fmt.Sscanf(line, markerLine, &end.Index, &end.CRC); err != nil {
 			return false, nil

@@ -1,6 +1,7 @@
 package archivefs
 
 import (
+	"crypto/sha256"
 	"slices"
 
 	"sierradb/core/event"
@@ -19,6 +20,8 @@ type Segment struct {
 	SegmentID
 	Before, End archive.End // the entry before its first one, and its last one
 	Bytes       int64       // of its frames
+	// Pieces is a hash of the names of its pieces. A purge changes these names, but no checksum of a frame.
+	Pieces [sha256.Size]byte
 }
 
 // Segments returns the segments of a log in ascending order, and whether no gap is known in it. It sends no request.
@@ -32,7 +35,9 @@ func (fs *FS) Segments(b event.BucketID) (list []Segment, isWhole bool) {
 			list = append(list, Segment{SegmentID: SegmentID{b, p.Segment}, End: end, Bytes: p.Offset + p.used})
 		}
 		end = p.Before()
-		list[len(list)-1].Before = end
+		s := &list[len(list)-1]
+		s.Before = end
+		s.Pieces = sha256.Sum256(append(s.Pieces[:], p.Name()...))
 	}
 	slices.Reverse(list)
 	return list, len(l.gaps) == 0

@@ -344,6 +344,9 @@ func (c *storeClient) Probe(name string) error {
 // HasVersions implements [archive.Inspector].
 func (*storeClient) HasVersions() bool { return false }
 
+// Expiry implements [archive.Inspector].
+func (*storeClient) Expiry() string { return "" }
+
 // ListCold implements [archive.Inspector].
 func (c *storeClient) ListCold(dir string) (names, cold []string, err error) {
 	names, err = c.List(dir)
@@ -429,6 +432,7 @@ func (c *storeClient) Delete(name string) error {
 		if o == nil {
 			return
 		}
+		c.keepPastState(name, o.dir)
 		delete(c.objects, name)
 		if at := c.shownAt(shownBy); at > c.w.Sched.Now() {
 			c.unlisted[name] = at

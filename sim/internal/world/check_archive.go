@@ -40,6 +40,7 @@ type directory struct {
 	logs         []*archivedLog // by bucket
 	hasLostPoint bool           // by a fault
 	hadPoint     bool
+	past         pastStates
 	activity
 }
 

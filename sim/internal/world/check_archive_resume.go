@@ -1,15 +1,17 @@
 package world
 
 import (
-	"errors"
+	"bytes"
 	"fmt"
 	"reflect"
+	"strings"
 
 	"sierradb/core/backup"
 	"sierradb/core/event"
 	"sierradb/core/inspect"
 	"sierradb/internal/archive"
 	"sierradb/internal/archive/archivefs"
+	"sierradb/internal/archive/archivetest"
 	"sierradb/sim/internal/model"
 	"sierradb/vfs"
 )
@@ -43,14 +45,17 @@ func (a *Archive) runRestore(r restoreRun, disk vfs.FS) (kept uint64, _ error) {
 	return kept, err
 }
 
-// checkResumed interrupts a restore, which may have had an earlier point or other options, and resumes it. whole is the
-// directory at its last point.
+// checkResumed interrupts a restore, which may have had an earlier point, other pieces or other options, and resumes
+// it. whole is the directory at its last point.
 func (a *Archive) checkResumed(d *directory, whole *archivefs.FS) *model.Violation {
 	second := restoreRun{from: whole, compacts: a.rand.Chance(1, 2), isTight: a.rand.Chance(1, 4)}
 	first := second
 	first.compacts = second.compacts != a.rand.Chance(1, 4)
-	if a.rand.Chance(1, 2) {
+	switch a.rand.Uint64() % 3 {
+	case 0:
 		first.from = a.atEarlierPoint(d, whole)
+	case 1:
+		first.from = a.inPastState(d, whole)
 	}
 	a.w.Checked("D15 restorable")
 	disk, err := a.interrupt(first)
@@ -71,6 +76,43 @@ func (a *Archive) atEarlierPoint(d *directory, whole *archivefs.FS) *archivefs.F
 	for _, p := range whole.Points[1+a.rand.Uint64()%uint64(len(whole.Points)):] {
 		_ = store.Delete(archive.PointDirectory(d.name) + p.String()) // it never fails
 	}
+	return d.openOr(store, whole)
+}
+
+// pastStates has the objects that a directory had before the first, second, fourth, eighth ... deletion of a piece.
+type pastStates struct {
+	deletions int
+	stores    []*archivetest.Memory
+}
+
+// keepPastState is called before an object is deleted.
+func (a *Archive) keepPastState(name string, d *directory) {
+	if d == nil || !strings.Contains(name, "/log/") {
+		return
+	}
+	d.past.deletions++
+	if d.past.deletions == 1<<len(d.past.stores) {
+		d.past.stores = append(d.past.stores, a.snapshot(d))
+	}
+}
+
+// inPastState opens a directory as it was before some joins and purges. It may return whole.
+func (a *Archive) inPastState(d *directory, whole *archivefs.FS) *archivefs.FS {
+	if len(d.past.stores) == 0 {
+		return whole
+	}
+	store := d.past.stores[a.rand.Uint64()%uint64(len(d.past.stores))]
+	// A piece that was shipped again under its name may have more tombstones than that name promises.
+	for name, o := range a.objects { //det:ok the store has no order
+		if data, err := store.Get(name); err == nil && !bytes.Equal(data, o.data) {
+			_ = store.Put(name, o.data) // it never fails
+		}
+	}
+	return d.openOr(store, whole)
+}
+
+// openOr opens the directory in a store, or returns whole if its logs can't be read there.
+func (d *directory) openOr(store archive.Store, whole *archivefs.FS) *archivefs.FS {
 	fs, err := archivefs.Open(store, d.name, archivefs.Options{})
 	for b := 0; b < len(d.logs) && err == nil; b++ {
 		_, err = readLog(fs, fs.Identity, b)
@@ -119,13 +161,12 @@ func (a *Archive) resume(first, second restoreRun, disk *vfs.Mem) error {
 	return nil
 }
 
-// compareResumed compares a restored log with the archive. An event has no tombstone but the one that a run has found
-// or was to make. That of a client must have it, unless its segment may come from an earlier point.
+// compareResumed compares a restored log with the archive. An event has the tombstone that it has there, and no other
+// but that of --compact. The event of a client must have that one, unless its segment may come from an earlier point.
 func compareResumed(first, second restoreRun, b int, restored *frameList) error {
 	id := second.from.Identity
-	earlier, earlierErr := readLog(first.from, id, b)
 	source, err := readLog(second.from, id, b)
-	if err = errors.Join(err, earlierErr); err != nil {
+	if err != nil {
 		return err
 	}
 	if len(restored.frames) != len(source.frames) {
@@ -142,17 +183,12 @@ func compareResumed(first, second restoreRun, b int, restored *frameList) error 
 		if len(got) != len(want) {
 			return fmt.Errorf("entry %d has %d events of %d", i+1, len(got), len(want))
 		}
-		var before []event.Event
-		if first.from != second.from && i < len(earlier.frames) {
-			before = earlier.frames[i].events()
-		}
+		isEarlier := first.from != second.from && uint64(i) < first.from.End(event.BucketID(b)).Index
 		for j := range want {
 			most := max(want[j].Fate, deletions.Fate(&want[j], restored.frames[i].at.Place(0)))
 			least := most
-			if j < len(before) {
-				least, most = min(want[j].Fate, before[j].Fate), max(most, before[j].Fate)
-			} else if event.IsOwn(want[j].Partition, id.Partitions) {
-				least = want[j].Fate // a reason may follow the record that deletes it
+			if isEarlier || event.IsOwn(want[j].Partition, id.Partitions) { // a reason may follow the record that deletes it
+				least = want[j].Fate
 			}
 			if fate := got[j].Fate; fate < least || fate > most {
 				return fmt.Errorf("event %d of entry %d has the fate %d, expected %d to %d", j, i+1, fate, least, most)
