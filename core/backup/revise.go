@@ -19,7 +19,8 @@ import (
 
 // Revised says what an undo or a restore to a moment changes.
 type Revised struct {
-	// Records are the deletions and retention policies since the time, in the order of their commit times.
+	// Records are the deletions and retention policies since the time, in the order of their commit times. A trim
+	// is not listed as undone if other trims keep all its events deleted.
 	Records []Reviewed
 	// Unrelated counts the records that an undo leaves out of Records, because none of their streams has the prefix.
 	Unrelated int
@@ -241,6 +242,16 @@ func isOfClients(record *deletion.Record, partitions int) bool {
 		return true
 	}
 	return false
+}
+
+// dropIdleTrims takes those undone trims of a bucket out of the report that delete no more than the records which stay.
+// Even a trim that deletes nothing has a record, which repeats the first version of its stream.
+func (r *Revised) dropIdleTrims(b event.BucketID, stay *deletion.State) {
+	deletesMore := func(f deletion.First) bool { return f.Version > stay.First(f.Partition, f.Stream) }
+	r.Records = slices.DeleteFunc(r.Records, func(one Reviewed) bool {
+		isUndoneTrim := one.Bucket == b && one.Verdict == Undone && one.Kind == deletion.Trim
+		return isUndoneTrim && !slices.ContainsFunc(one.Firsts, deletesMore)
+	})
 }
 
 // emptiesStream says whether a record leaves a stream without events. next has the next versions at the record's place.

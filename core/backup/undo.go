@@ -90,6 +90,9 @@ func (p *Plan) planUndo(logs []*revision, u *Undo) error {
 	if !slices.ContainsFunc(p.Revised.Records, func(r Reviewed) bool { return r.Verdict == Undone }) {
 		return &NothingToUndoError{Spared: p.Revised.Records, Unrelated: p.Revised.Unrelated}
 	}
+	for _, r := range logs {
+		p.Revised.dropIdleTrims(r.source.bucket, r.kept)
+	}
 	p.Revised.Appended = sortedSet(p.Revised.Appended)
 	return nil
 }

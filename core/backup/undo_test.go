@@ -7,6 +7,7 @@ import (
 
 	"sierradb/core/actor"
 	"sierradb/core/backup"
+	"sierradb/core/deletion"
 	"sierradb/core/event"
 	"sierradb/core/inspect"
 	"sierradb/core/storetest"
@@ -64,6 +65,30 @@ func TestUndo_BringsBackCompactedEvents(t *testing.T) {
 	want["order-3"] = "kk"
 	_, to = restore(t, backup.PlanOptions{Undo: undo, Older: older}, h.sources()...)
 	wantStreams(t, to, want)
+}
+
+// Clients check a stream with a trim that deletes nothing, before they erase its snapshots.
+func TestRevised_OmitsTrimsThatBringNothingBack(t *testing.T) {
+	h := newHistory(t, 1)
+	h.append("order", 2)
+	h.append("customer", 2)
+	since := h.pause()
+	w := h.append("customer", 1)
+	h.trim(0, "customer")
+	h.record(0, deletion.Record{Kind: deletion.TrimErase, Firsts: []deletion.First{
+		{Partition: w.Partition, Stream: event.StreamKey{Key: w.Key, ID: "customer"}, Version: 3},
+	}})
+	h.trim(3, "customer")
+	h.trim(1, "order")
+	for _, o := range []backup.PlanOptions{
+		{Undo: &backup.Undo{Since: since, Emptied: true}}, {Until: &backup.Until{Before: &w.ID}},
+	} {
+		p, _ := restore(t, o, h.sources()...)
+		if !slices.Equal(verdicts(p.Revised), []backup.Verdict{backup.SparedErasure, backup.Undone}) ||
+			p.Revised.Records[1].Firsts[0].Stream.ID != "order" {
+			t.Errorf("the report is %+v", p.Revised)
+		}
+	}
 }
 
 // Each older source has only some of the events, and the first one is corrupt.

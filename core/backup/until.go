@@ -115,14 +115,23 @@ func (c *cutter) cut() error {
 			c.report.Records = append(c.report.Records, r)
 		}
 	}
+	stay := c.kept.Snapshot()
+	for _, r := range c.pending {
+		if isFinal(r) { // kept has it only up to the end of the log
+			stay.Apply(&r.Record)
+		}
+	}
+	c.report.dropIdleTrims(c.source.bucket, stay)
 	return nil
 }
+
+// isFinal says whether a record is a trim or an expiry that no restore undoes.
+func isFinal(r Reviewed) bool { return r.Verdict == SparedPurged || r.Kind == deletion.TrimErase }
 
 // readPurged returns the next versions, at the end, of the streams that a final trim behind the end names. It also
 // works out what was asked for. As in an undo, nobody asks for a stream that was emptied and purged, because that is
 // how customers are forgotten.
 func (c *cutter) readPurged() (atEnd map[event.StreamKey]event.Version, _ error) {
-	isFinal := func(r Reviewed) bool { return r.Verdict == SparedPurged || r.Kind == deletion.TrimErase }
 	if !slices.ContainsFunc(c.pending[c.earlier:], isFinal) {
 		return nil, nil
 	}

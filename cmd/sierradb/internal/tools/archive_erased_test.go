@@ -50,7 +50,7 @@ func TestArchive_ErasureEndsNoUndo(t *testing.T) {
 	undo := fmt.Sprintf("restore --undo-since %d --undo-prefix order- --undo-emptied", since)
 	for i, restore := range []string{undo, "restore --before " + last} {
 		dir := fmt.Sprint("new", i)
-		wantRun(t, restore+" --undo-from to data "+dir, cmdline.ExitOK, `an erasure is never undone: trimerase "order-1"`)
+		wantRun(t, restore+" --undo-from to data "+dir, cmdline.ExitOK, `is never undone: trim and erase "order-1"`)
 		wantRun(t, "verify --dir "+dir, cmdline.ExitOK, "(5 deleted and compacted)")
 	}
 }
