@@ -72,6 +72,7 @@ type Plan struct {
 	o        Options
 	source   core.Identity           // of the source
 	isCut    map[event.BucketID]bool // the buckets whose logs were cut before lost entries
+	corrupt  []event.BucketID        // the buckets whose logs needed a repair, set by New
 
 	isIdentityCopied bool // store.state is lost, so identity does not show whether the store was restored since
 }
@@ -88,7 +89,7 @@ func New(fs vfs.FS, o Options) (*Plan, error) {
 	}
 	for b := range p.identity.Buckets {
 		b := event.BucketID(b)
-		left := len(p.Left)
+		left, actions := len(p.Left), len(p.Actions)
 		look, err := inspect.LookAt(fs, p.identity, b)
 		if err != nil {
 			return nil, err
@@ -104,6 +105,9 @@ func New(fs vfs.FS, o Options) (*Plan, error) {
 		}
 		if err := p.bucket(b, look.Holding); err != nil {
 			return nil, err
+		}
+		if len(p.Left) > left || len(p.Actions) > actions {
+			p.corrupt = append(p.corrupt, b)
 		}
 		if len(p.Left) > left {
 			continue // the index may know of events that the log has lost

@@ -5,6 +5,7 @@ import (
 	"io"
 	"math/bits"
 
+	"sierradb/core/event"
 	"sierradb/core/inspect"
 	"sierradb/core/segment"
 	"sierradb/vfs"
@@ -57,6 +58,32 @@ func (r *repairer) committed(d *inspect.Corruption, parts []inspect.Part) ([]ins
 		return nil, err
 	}
 	return parts, nil
+}
+
+// Uncopied returns the corrupt buckets of a single server whose repaired logs lack the last entry of its backup. A
+// backup can't show that its last entries are committed, although clients may have been told so. Uncopied must be
+// called before [Plan.Apply].
+func (p *Plan) Uncopied() (buckets []event.BucketID, _ error) {
+	if p.o.From == nil || p.source.Node != p.identity.Node || p.identity.HasPeers() {
+		return nil, nil
+	}
+	for _, b := range p.corrupt {
+		newest, err := inspect.ReadNewest(p.o.From, p.identity, b, 0)
+		if err != nil {
+			return buckets, err
+		}
+		if newest.Last.Index == 0 {
+			continue
+		}
+		has, err := newest.Last.IsIn(p.view, p.identity, b)
+		if err != nil {
+			return buckets, err
+		}
+		if !has {
+			buckets = append(buckets, b)
+		}
+	}
+	return buckets, nil
 }
 
 // mayBeUndone reports whether the source's parts may mean something else than the frames that the log has lost. An undo

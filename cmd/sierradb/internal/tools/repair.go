@@ -190,6 +190,7 @@ func (c *repairCall) run() (int, error) {
 		return 0, storeError(c.dir, err)
 	}
 	c.warnOfMissingObjects(c.archives)
+	c.warnOfUncopied(p)
 	if c.yes {
 		if err := p.Apply(); err != nil {
 			return 0, storeError(c.dir, err)
@@ -211,6 +212,19 @@ func (c *repairCall) run() (int, error) {
 	}
 	printRepair(c, p, lost)
 	return code, nil
+}
+
+// warnOfUncopied says where a restore of --from has entries that the repair does without.
+func (c *repairCall) warnOfUncopied(p *repair.Plan) {
+	buckets, err := p.Uncopied()
+	for _, b := range buckets {
+		c.warnf("repair does not copy the last entries that %s has of bucket %d, since nothing proves that they "+
+			"were committed in this log. They may be acknowledged events: 'sierradb restore' of that source keeps them, "+
+			"but lacks all that was appended later", c.from, b)
+	}
+	if err != nil {
+		c.warnf("%s may have later entries, which only 'sierradb restore' keeps: %v", c.from, err)
+	}
 }
 
 func printRepair(c *repairCall, p *repair.Plan, lost *givenUp) {

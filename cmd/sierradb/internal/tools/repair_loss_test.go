@@ -8,8 +8,11 @@ import (
 	"testing"
 
 	"sierradb/cmd/sierradb/internal/cmdline"
+	"sierradb/core"
 	"sierradb/core/event"
+	"sierradb/core/inspect"
 	"sierradb/core/route"
+	"sierradb/core/segment"
 	"sierradb/node"
 )
 
@@ -49,5 +52,35 @@ func TestRepair_NamesWhatItGivesUp(t *testing.T) {
 				t.Errorf("a second repair says %q", again.stdout)
 			}
 		})
+	}
+}
+
+func TestRepair_NamesWhatOnlyARestoreKeeps(t *testing.T) {
+	t.Chdir(t.TempDir())
+	db, err := node.Open("db", node.Options{Buckets: 1, Partitions: 1, SegmentSize: 1 << 20})
+	must(t, err)
+	for range 5 {
+		_, err := db.Append(t.Context(), event.Transaction{
+			Key: route.KeyOf("s"), Events: []event.NewEvent{{Stream: "s", Name: "E"}},
+		})
+		must(t, err)
+	}
+	must(t, db.Close())
+	wantRun(t, "backup --dir db whole", cmdline.ExitOK)
+	wantRun(t, "backup --dir db crashed", cmdline.ExitOK)
+	fs, err := openDir("crashed")
+	must(t, err)
+	id, _, err := core.ReadIdentity(fs)
+	must(t, err)
+	state, err := inspect.ReadState(fs, id, 0)
+	must(t, err)
+	behind := segment.EncodeState(segment.Seed(id.Salt, 0, 0), segment.State{Term: state.Term, Commit: state.Commit - 1})
+	must(t, os.WriteFile("crashed/"+inspect.StatePath(0), behind, 0o600))
+	must(t, os.RemoveAll("db/buckets/00000"))
+	for _, flags := range []string{"whole", "crashed", "crashed --json", "crashed --accept-loss --yes"} {
+		got := runTool(strings.Fields("repair --dir db --from " + flags)...)
+		if strings.Contains(got.stderr, "'sierradb restore' of that source keeps them") == (flags == "whole") {
+			t.Errorf("--from %s: %+v", flags, got)
+		}
 	}
 }
