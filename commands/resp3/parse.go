@@ -68,6 +68,10 @@ func (r *Reader) command() (ready bool, err *ProtocolError) {
 		KindBulkError, KindVerbatim, KindMap, KindSet, KindAttribute, KindPush:
 		// Redis would read these as inline commands, and the rest of the value as commands too.
 		return false, protocolError("expected '*' or an inline command, got %s", printByte(c))
+	case 0:
+		// Only this byte may have arrived, so the rest of the signature can't be checked.
+		return false, protocolError("expected '*' or an inline command, got %s; if a load balancer sends version 2 of the "+
+			"PROXY protocol, turn that off", printByte(c))
 	default:
 		// A control character means another protocol, mostly TLS, which may never send the end
 		// of a line.

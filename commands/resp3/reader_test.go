@@ -203,7 +203,8 @@ func TestReader_ProtocolErrors(t *testing.T) {
 		f(string(c)+"1\r\n", fmt.Sprintf("expected '*' or an inline command, got '%c'", c))
 	}
 	f("\x16\x03\x01\x02\x00", `expected '*' or an inline command, got '\x16'`)
-	f("\x00", `expected '*' or an inline command, got '\x00'`)
+	f("\x00", `expected '*' or an inline command, got '\x00'; if a load balancer sends version 2 of the PROXY protocol, `+
+		"turn that off")
 	f("POST / HTTP/1.1\r\n", "an HTTP request is no command")
 	f("host: example.org\r\n", "an HTTP request is no command")
 	for _, quotes := range []string{`"`, `a "b`, `"a"b`, `'a'b`, `'a`, `"a\"`, `"a\`, `'a\'`, `a"b"c`, `""''`} {

@@ -115,6 +115,8 @@ func TestPort_Protocols(t *testing.T) {
 	f("HTTP/1.0 200", "GET / HTTP/1.0\r\n\r\n")
 	f("-ERR Protocol error: an HTTP", "POST / HTTP/1.0\r\n\r\nEAPPEND a b\r\n")
 	f("-ERR Protocol error: the PROXY", "PROXY TCP4 192.0.2.1 192.0.2.2 1 2\r\nPING\r\n")
+	f(`-ERR Protocol error: expected '*' or an inline command, got '\x00'; if a load balancer`,
+		"\r\n\r\n\x00\r\nQUIT\n\x20\x00\x00\x00PING\r\n")
 }
 
 func TestPort_Screen(t *testing.T) {
