@@ -7,6 +7,7 @@ import (
 	"github.com/google/uuid"
 
 	"sierradb/core/event"
+	"sierradb/internal/base/guard"
 )
 
 // EMAppend is the EMAPPEND module: it appends events to streams of one partition, all or none.
@@ -33,6 +34,8 @@ var EMAppend = Module{
 				"be read without a PARTITION_KEY.",
 			"Where the next event could begin, the name of an option is read as that option. So a stream called PAYLOAD can " +
 				"only belong to the first event.",
+			"**Tags and conditions need ETAPPEND.** With a UUID as the key, `TAG x` is read as a further event x in the " +
+				"stream TAG, and the node only logs a warning.",
 			noteRetry,
 			noteAppended,
 			noteAfterTick,
@@ -156,7 +159,26 @@ func (c *emappend) Run(call *Call) {
 	if c.strict && call.Failed(call.CheckCondition(&c.req.Transaction)) {
 		return
 	}
+	c.warnOfKeywords(call)
 	call.Append(&c.req)
+}
+
+// warnOfKeywords reports stream ids that were probably meant as keywords. They are valid, so they can't be refused.
+func (c *emappend) warnOfKeywords(call *Call) {
+	for i := range c.events {
+		var cause string
+		switch c.events[i].Stream {
+		case "TAG", "tag", "TAGS", "UNLESS", "unless":
+			cause = "TAG, TAGS or UNLESS is read as the stream id of an event: use ETAPPEND, with TAG after an event's " +
+				"name, and UNLESS before the partition key"
+		case "AFTER_TICK", "after_tick", "WITHPOSITION", "withposition":
+			cause = "AFTER_TICK or WITHPOSITION is read as the stream id of an event: put it before the partition key"
+		default:
+			continue
+		}
+		call.s.env.Hooks.Observe(&guard.Warning{Caller: call.spec().Name, Cause: cause})
+		return
+	}
 }
 
 func (c *emappend) Done(call *Call) {

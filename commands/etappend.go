@@ -72,7 +72,7 @@ var ETAppend = Module{
 
 var argTags = Arg{
 	Name: "tag", Token: "TAG", Type: "string", Optional: true, Multiple: true,
-	About: "a tag of the event, 1 to 255 bytes of UTF-8 without NUL",
+	About: "a tag of the event, 1 to 255 bytes of UTF-8 without NUL; EMAPPEND takes none",
 }
 
 const noteTags = "An event may have 32 tags, each with its own keyword: `TAG a TAG b`. A repeated tag counts once. " +
