@@ -56,11 +56,12 @@ const (
 	ArchiveLost     ArchiveWarning = "lost"     // objects had to be written again
 	ArchiveVersions ArchiveWarning = "versions" // the target keeps old versions of deleted objects
 	ArchiveSide     ArchiveWarning = "side"     // another directory was written after this one began, and is silent now
+	ArchiveExpiry   ArchiveWarning = "expiry"   // a lifecycle rule of the target will delete objects
 )
 
 // ArchiveWarnings returns all of them, in the order that they have in the peer protocol.
 func ArchiveWarnings() []ArchiveWarning {
-	return []ArchiveWarning{ArchiveLocked, ArchiveUpkeep, ArchiveLost, ArchiveVersions, ArchiveSide}
+	return []ArchiveWarning{ArchiveLocked, ArchiveUpkeep, ArchiveLost, ArchiveVersions, ArchiveSide, ArchiveExpiry}
 }
 
 // ArchiveProof says which deletions of a bucket have reached the archive.

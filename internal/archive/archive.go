@@ -53,6 +53,8 @@ type Inspector interface {
 	Probe(name string) error
 	// HasVersions says whether any answer so far has shown that the store keeps old versions of deleted objects.
 	HasVersions() bool
+	// Expiry returns a warning if recent answers have announced that a rule of the store will delete objects, or "".
+	Expiry() string
 }
 
 // ErrRefused matches the errors of a store that last until an operator acts, such as a missing right or a cold object.

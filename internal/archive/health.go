@@ -173,6 +173,7 @@ func (w *PointWriter) describe(a *Ask, now actor.Instant) {
 		ws = w.o.warningsOf(w.deleting.err, w.checking.err, now < w.lostUntil)
 	}
 	w.warnOfHistories(&ws)
+	ws.add(event.ArchiveExpiry, w.expiry)
 	if w.hasVersions {
 		ws.add(event.ArchiveVersions, versionsText)
 	}

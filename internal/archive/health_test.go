@@ -171,3 +171,13 @@ func TestWarnings_AreNoErrors(t *testing.T) {
 		r.want(event.ArchiveOK, "", event.ArchiveVersions)
 	}
 }
+
+func TestWarnings_Expiry(t *testing.T) {
+	r := newRig(t, 5)
+	r.store.expiry = "a rule"
+	r.grow()
+	r.want(event.ArchiveOK, "", event.ArchiveExpiry)
+	r.store.expiry = ""
+	r.grow()
+	r.want(event.ArchiveOK, "")
+}

@@ -41,7 +41,9 @@ type Job struct {
 	ran   bool
 	err   error
 
-	hasVersions bool // see [Inspector]
+	// See [Inspector].
+	hasVersions bool
+	expiry      string
 }
 
 // Run does the job.
@@ -50,6 +52,7 @@ func (j *Job) Run(store Store) {
 	j.ran = true
 	if inspector, ok := store.(Inspector); ok {
 		j.hasVersions = inspector.HasVersions()
+		j.expiry = inspector.Expiry()
 	}
 }
 

@@ -18,6 +18,7 @@ type refusingStore struct {
 	refused     []string // each is a method and a kind of object, such as "get log" or "put points"
 	isCold      bool
 	hasVersions bool
+	expiry      string
 	listedMax   int // the most names that ListAfter has returned
 }
 
@@ -74,6 +75,8 @@ func (s *refusingStore) ListAfter(dir, after string) ([]string, error) {
 }
 
 func (s *refusingStore) HasVersions() bool { return s.hasVersions }
+
+func (s *refusingStore) Expiry() string { return s.expiry }
 
 type tickClock struct{ actor.Clock }
 

@@ -47,6 +47,7 @@ type PointWriter struct {
 	isPointLost bool          // the last one, and no round has ended since
 	lostUntil   actor.Instant // the end of the warning about that
 	hasVersions bool
+	expiry      string // see [Inspector]
 
 	histories histories
 
@@ -136,6 +137,9 @@ func (w *PointWriter) IsForeign() bool {
 // Finish takes a job back.
 func (w *PointWriter) Finish(job *Job, now actor.Instant) {
 	w.hasVersions = w.hasVersions || job.hasVersions
+	if job.ran {
+		w.expiry = job.expiry
+	}
 	job.end(w, now)
 }
 

@@ -16,6 +16,7 @@ import (
 	"os"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"time"
 
 	"github.com/minio/minio-go/v7"
@@ -35,6 +36,7 @@ type s3 struct {
 	server    string // for errors; it names the endpoint, which the URL may lack
 	transport *http.Transport
 	answers   answerChecker
+	hasProbed atomic.Bool // a put has read its object back, to see whether that has a version
 	listsV1   bool
 	sse       encrypt.ServerSide // nil leaves the encryption to the bucket
 	// The writer never tries again. Otherwise a Put could succeed while its first try is still on its way, and that one
@@ -139,9 +141,14 @@ func dial(ctx context.Context, network, address string) (net.Conn, error) {
 func (s *s3) put(r request, name string, data []byte) error {
 	// All vendors check Content-MD5, and the signature covers it. Some refuse the newer checksums.
 	sum := md5.Sum(data)
-	_, err := s.writer.PutObject(r, s.bucket, s.prefix+name, bytes.NewReader(data), int64(len(data)),
+	info, err := s.writer.PutObject(r, s.bucket, s.prefix+name, bytes.NewReader(data), int64(len(data)),
 		base64.StdEncoding.EncodeToString(sum[:]), "",
 		minio.PutObjectOptions{DisableContentSha256: true, ServerSideEncryption: s.sse})
+	if isVersion(info.VersionID) && !s.hasVersions() && !s.hasProbed.Swap(true) {
+		// Only a read confirms the version, and the proof of an erasure may come before the next one. If this read fails,
+		// the regular check of the points makes up for it.
+		_ = s.probe(r, name)
+	}
 	return s.explain(err, "PutObject", name)
 }
 

@@ -10,14 +10,16 @@ import (
 	"net/http"
 	"regexp"
 	"sync/atomic"
+	"time"
 )
 
 // answerChecker is an [http.RoundTripper] that sees what the S3 library hides: the pages of a listing, whether an
-// answer comes from S3 at all, and whether the bucket has versions.
+// answer comes from S3 at all, whether the bucket has versions, and whether its objects expire.
 type answerChecker struct {
 	next            http.RoundTripper
 	hasVersions     atomic.Bool
 	hasNullVersions atomic.Bool
+	expiry          expiry
 }
 
 // An answerError says what is wrong with an answer, and what to do about it.
@@ -53,8 +55,10 @@ func (c *answerChecker) RoundTrip(request *http.Request) (*http.Response, error)
 		_ = response.Body.Close() // nothing was written to it
 		return nil, err
 	}
+	c.expiry.note(response.Header.Get("X-Amz-Expiration"), time.Now())
 	version := response.Header.Get("X-Amz-Version-Id")
-	if version != "" && version != "null" || response.Header.Get("X-Amz-Delete-Marker") == "true" {
+	// Cloudflare R2 has no versions, but names one in its answer to each PUT.
+	if isVersion(version) && request.Method != http.MethodPut || response.Header.Get("X-Amz-Delete-Marker") == "true" {
 		c.hasVersions.Store(true)
 	}
 	if version == "null" {
@@ -62,6 +66,8 @@ func (c *answerChecker) RoundTrip(request *http.Request) (*http.Response, error)
 	}
 	return response, nil
 }
+
+func isVersion(id string) bool { return id != "" && id != "null" }
 
 func checkAnswer(request *http.Request, response *http.Response) error {
 	query := request.URL.Query()

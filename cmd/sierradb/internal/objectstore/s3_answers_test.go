@@ -9,6 +9,7 @@ import (
 	"sync/atomic"
 	"testing"
 
+	"sierradb/internal/archive"
 	"sierradb/vfs"
 )
 
@@ -90,4 +91,50 @@ func TestListing_Ends(t *testing.T) {
 		must(t, l.notePage(strconv.Itoa(page)))
 	}
 	expectError(t, l.notePage("more"), "more than 100000 pages")
+}
+
+func TestS3_OnlyAReadConfirmsTheVersionOfAPut(t *testing.T) {
+	useKeys(t)
+	for _, isVersioned := range []bool{false, true} {
+		b := new(bucket)
+		var reads atomic.Int32
+		s := open(t, urlOf(serve(t, func(w http.ResponseWriter, r *http.Request) {
+			if r.Method == http.MethodGet {
+				reads.Add(1)
+			}
+			if r.Method == http.MethodPut || isVersioned {
+				w.Header().Set("X-Amz-Version-Id", "7")
+			}
+			b.ServeHTTP(w, r)
+		})), Options{Limit: forever})
+		for range 2 {
+			must(t, s.Put("x", []byte("content")))
+			if s.HasVersions() != isVersioned || reads.Load() != 1 {
+				t.Errorf("versions: %t after %d reads, want %t after one", s.HasVersions(), reads.Load(), isVersioned)
+			}
+		}
+	}
+}
+
+func TestS3_ThrottlingIsNoRefusal(t *testing.T) {
+	useKeys(t)
+	f := func(status int, code string, lasts bool) {
+		t.Helper()
+		err := open(t, urlOf(serve(t, func(w http.ResponseWriter, _ *http.Request) {
+			w.WriteHeader(status)
+			fmt.Fprintf(w, "<Error><Code>%s</Code></Error>", code)
+		})), Options{Limit: forever}).Delete("x")
+		if errors.Is(err, archive.ErrRefused) != lasts {
+			t.Errorf("%d %s: %v, want a refusal: %t", status, code, err, lasts)
+		}
+		if !lasts {
+			expectError(t, err, "too busy")
+		}
+	}
+	f(400, "ThrottlingException", false)
+	f(400, "RequestTimeout", false)
+	f(403, "RequestThrottled", false)
+	f(408, "Other", false)
+	f(400, "ExpiredToken", true)
+	f(403, "AccessDenied", true)
 }

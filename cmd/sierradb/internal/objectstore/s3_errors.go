@@ -28,14 +28,30 @@ func (s *s3) explain(err error, action, name string) error {
 	explained := errors.New(s.cause(err, action, name))
 	_, lacksKeys := errors.AsType[*keysError](err)
 	refusal, isRefusal := errors.AsType[minio.ErrorResponse](err)
-	isBusy := refusal.StatusCode >= http.StatusInternalServerError || refusal.StatusCode == http.StatusTooManyRequests
 	switch {
 	case refusal.Code == coldCode:
 		return coldError{explained}
-	case lacksKeys || isRefusal && !isBusy:
+	case lacksKeys || isRefusal && refusal.StatusCode < http.StatusInternalServerError && !isBusy(refusal):
 		return refusalError{explained}
 	}
 	return explained
+}
+
+// statusClientClosed is what nginx answers for a request that was given up.
+const statusClientClosed = 499
+
+// isBusy reports whether an answer asks for a later try. Some vendors throttle with the status 400 or 403. The S3
+// library also tries an expired token again, but that error lasts until somebody replaces the keys.
+func isBusy(e minio.ErrorResponse) bool {
+	switch e.StatusCode {
+	case http.StatusRequestTimeout, http.StatusTooManyRequests, statusClientClosed:
+		return true
+	}
+	switch e.Code {
+	case "InternalError", "OperationAborted", "RequestError", "RequestLimitExceeded", "RequestTimeout":
+		return true
+	}
+	return strings.Contains(e.Code, "Throttl") || strings.HasPrefix(e.Code, "SlowDown")
 }
 
 func (s *s3) cause(err error, action, name string) string {
@@ -101,6 +117,9 @@ func (s *s3) refused(e minio.ErrorResponse, action, name string) string {
 	case e.StatusCode == http.StatusInsufficientStorage || strings.Contains(e.Code, "Quota") ||
 		strings.Contains(e.Code, "StorageFull"):
 		return fmt.Sprintf("it is full (%s): raise its quota or add storage, but delete no object of the archive", e.Code)
+	case e.StatusCode < http.StatusInternalServerError && isBusy(e):
+		return fmt.Sprintf("the server is too busy for %s (%s): if that lasts, check its limits and the connection",
+			action, e.Code)
 	case e.StatusCode == http.StatusForbidden && (action == "PutObject" || action == "DeleteObject"):
 		return fmt.Sprintf("it is read-only for the keys from %s (%s): allow them s3:%s, unless another cause is named",
 			s.keys.origin(), e.Code, action)

@@ -212,6 +212,9 @@ func (c *verifyCall) run() (int, error) {
 		if doubt := c.audit.versionsDoubt; doubt != nil {
 			c.warnf("if the bucket has ever had versioning, its old versions are not checked: %v", doubt)
 		}
+		if expiry := c.audit.store.Expiry(); expiry != "" {
+			c.warnf("%s", expiry)
+		}
 		result.Archive = new(c.audit.asJSON())
 	}
 	if position != "" {
