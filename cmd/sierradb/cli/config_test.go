@@ -274,4 +274,27 @@ func TestFile_WrongSection(t *testing.T) {
 	f("[buckets]\ncount = 3", "did you mean bucket?")
 	f("tls_cert = 'x'", "did you mean tls.cert?")
 	f("buckets.count = 3", "did you mean bucket.count?")
+
+	// The settings of the original SierraDB belong nowhere.
+	f("[sync]\ninterval_ms = 5", "each append is synced before its reply")
+	f("sync.interval_ms = 5", "each append is synced before its reply")
+	f("[heartbeat]\ninterval_ms = 1\ntimeout_ms = 6", "when a leader counts as lost")
+	f("[cache]\ncapacity_bytes = 1", "bounds all caches")
+	f("[network]\ncluster_enabled = false", "make a cluster")
+	f("[replication]\ncatchup_timeout_ms = 1", "without a time limit")
+	f("[[nodes]]\ndir = 'a'\nnetwork.client_address = ':1'", nodesAdvice)
+	f("replication_factor = 3", "did you mean replication.factor?")
+}
+
+func TestFile_NamesWholeCharacters(t *testing.T) {
+	const space = "U+00A0 is a no-break"
+	for text, want := range map[string]string{
+		"\u00a0dir = 'a'": space, "dir\u00a0= 'a'": space, "\ndir =\u00a0'a'": space, "dir = 'ä'\u00a0": space,
+		"[log\u00a0]": space, "scan.count = 1\u00a0000": space, "dir = “a”": "U+201C '“'",
+	} {
+		_, problems := parseFile("f", []byte(text))
+		if len(problems) != 1 || !strings.Contains(problems[0].String(), want) {
+			t.Errorf("%q: got %q, want %q", text, problems, want)
+		}
+	}
 }

@@ -8,6 +8,8 @@ import (
 	"os"
 	"slices"
 	"strings"
+	"unicode"
+	"unicode/utf8"
 
 	"github.com/pelletier/go-toml/v2"
 	"github.com/pelletier/go-toml/v2/unstable"
@@ -83,10 +85,29 @@ func syntaxProblem(name string, data []byte, err error) problem {
 	p := problem{origin{source: byFile, name: name}, strings.TrimPrefix(err.Error(), "toml: ")}
 	if e := new(toml.DecodeError); errors.As(err, &e) {
 		p.from.line, p.from.column = e.Position()
+		p.text = withWholeCharacter(p.text, data, p.from)
 		// At the end of the text, the parser's position is after the last line.
 		p.from.line = min(p.from.line, 1+strings.Count(string(data), "\n"))
 	}
 	return p
+}
+
+// withWholeCharacter corrects a message of the parser, which takes the first byte of a character for the character.
+func withWholeCharacter(text string, data []byte, at origin) string {
+	lines := strings.Split(string(data), "\n")
+	if at.line < 1 || at.line > len(lines) || at.column < 1 || at.column > len(lines[at.line-1]) {
+		return text
+	}
+	rest := lines[at.line-1][at.column-1:]
+	c, size := utf8.DecodeRuneInString(rest)
+	if size == 1 {
+		return text
+	}
+	text = strings.Replace(text, fmt.Sprintf("%#U", rest[0]), fmt.Sprintf("%#U", c), 1)
+	if unicode.IsSpace(c) {
+		text += fmt.Sprintf(" (%U is a no-break or other special space: replace it by a plain one)", c)
+	}
+	return text
 }
 
 // fileReader collects the settings in a file, expression by expression.
@@ -107,7 +128,9 @@ func (r *fileReader) expression(e *unstable.Node) {
 		path, at := r.path(nil, e.Key())
 		r.table = path
 		r.skip = e.Kind == unstable.ArrayTable || !isSection(path)
-		if r.skip {
+		if e.Kind == unstable.ArrayTable && slices.Equal(path, []string{"nodes"}) {
+			r.refuse(at, nodesAdvice)
+		} else if r.skip {
 			r.value(path, at, at)
 		}
 	case unstable.KeyValue:
@@ -170,7 +193,8 @@ func (r *fileReader) value(path []string, at, valueAt origin) {
 // the section is only misspelled.
 func belongs(path []string) string {
 	last, table := path[len(path)-1], path[:len(path)-1]
-	if hasDot(path) || keyNamed(strings.Join(path, ".")) != nil ||
+	name := strings.Join(path, ".")
+	if hasDot(path) || keyNamed(name) != nil || originalAdvice(name) != "" ||
 		len(table) > 0 && !isSection(table[:1]) && cmdline.Nearest(table[0], sections()) != "" {
 		return ""
 	}

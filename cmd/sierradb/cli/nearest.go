@@ -10,6 +10,9 @@ import (
 // names it recognises "segment.size", which is incomplete, "client_address", whose section is
 // missing, and "server.client_address", whose section is wrong.
 func nearestKey(name string) string {
+	if originalAdvice(name) != "" {
+		return ""
+	}
 	var names []string
 	for i := range keys {
 		names = append(names, keys[i].name)
@@ -33,6 +36,9 @@ func nearestKey(name string) string {
 
 // unknownKey is the text of an error about an unknown key.
 func unknownKey(shown, name string) string {
+	if advice := originalAdvice(name); advice != "" {
+		return "unknown key " + shown + "; " + advice
+	}
 	if near := nearestKey(name); near != "" {
 		return "unknown key " + shown + cmdline.DidYouMean(near)
 	}
