@@ -13,7 +13,7 @@ import (
 var clusterBugs = []string{
 	"waiter-outlives-leader", "leader-knows-best", "number-taken-twice", "resent-too-early",
 	"no-dedup", "dedup-committed", "timeout-refuses", "push-before-commit", "check-committed-only",
-	"condition-skips-uncommitted",
+	"condition-skips-uncommitted", "queue-dropped-early", "progress-passes-read-ahead",
 }
 
 // powerBugs returns the planted bugs that only power cuts find.

@@ -26,6 +26,9 @@
 // the readings from 0 must agree. Cause and effect are two operations through one life of a node, or through any nodes
 // when the faults are over.
 //
+// Workers share a consumer group of all events. It must deliver each event until that is acknowledged or parked, park
+// none twice, and keep the order of each stream. No leader may let two workers hold one stream.
+//
 // With --power-cuts, strace records short rounds of one node and of three, with and without the journal and the event
 // loops. No event may be sent to a client before a majority has synced it, and servers that start on the disks of a
 // random moment must have all that clients were told until then.

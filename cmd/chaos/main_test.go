@@ -30,6 +30,9 @@ func TestChaos(t *testing.T) {
 	if !strings.Contains(out.String(), "appends done") {
 		t.Error("no append was done")
 	}
+	if !strings.Contains(out.String(), "jobs delivered") {
+		t.Error("no job was delivered")
+	}
 }
 
 // TestBugs shows that a planted bug is found.

@@ -68,15 +68,11 @@ func (p *pager) page(count int, options ...string) (more bool, err error) {
 		}
 		p.conn = conn
 	}
-	v, err := p.conn.Do(append([]string{"EPREAD", "*", "FROM", p.position, "COUNT", strconv.Itoa(count)}, options...)...)
-	if err == nil && v.IsError() {
-		err = fmt.Errorf("EPREAD is answered with %s", v)
-	}
+	f, err := ask(p.conn, append([]string{"EPREAD", "*", "FROM", p.position, "COUNT", strconv.Itoa(count)}, options...)...)
 	if err != nil {
 		p.disconnect()
 		return false, err
 	}
-	f := fields{v: v}
 	flag := f.get("has_more")
 	more, _ = flag.Bool()
 	p.position = f.text("position")
@@ -86,7 +82,7 @@ func (p *pager) page(count int, options ...string) (more bool, err error) {
 		f.keep(part.err)
 	}
 	if f.err != nil {
-		p.r.violate("%s gets a malformed page %s: %v", p.reader, v, f.err)
+		p.r.violate("%s gets a malformed page %s: %v", p.reader, f.v, f.err)
 	}
 	return more, f.err
 }

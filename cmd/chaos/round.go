@@ -38,6 +38,7 @@ type round struct {
 	struck      map[string]int
 	recoveries  []recovery
 	subscribers []*subscriber
+	group       *groupJudge
 	following   context.Context // ends the subscribers
 	followers   sync.WaitGroup
 	steps       []*step
@@ -57,6 +58,7 @@ func prepareRound(ctx context.Context, o *options, seed uint64, dir string) *rou
 	partitions := o.partitions()
 	r := &round{options: o, ctx: ctx, seed: seed, dir: dir, history: newHistory(partitions), struck: make(map[string]int)}
 	r.rand = rand.New(rand.NewPCG(seed, 0))
+	r.group = newGroupJudge()
 	r.keys = keysFor(partitions, r.rand)
 	for _, key := range r.keys {
 		for _, name := range streamNames {
@@ -104,6 +106,9 @@ func (r *round) run(ctx context.Context, lasts time.Duration) error {
 	following, unfollow := context.WithCancel(ctx)
 	defer unfollow()
 	r.following = following
+	if err := r.startGroup(following); err != nil {
+		return err
+	}
 	var clients sync.WaitGroup
 	all := make([]*client, r.clients)
 	for i := range all {
@@ -141,6 +146,7 @@ func (r *round) run(ctx context.Context, lasts time.Duration) error {
 	final := r.settle(ctx)
 	if final != nil {
 		r.awaitSubscribers(ctx, final)
+		r.awaitGroup(ctx, final)
 	}
 	unfollow()
 	r.followers.Wait()

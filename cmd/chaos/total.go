@@ -28,6 +28,7 @@ func (t *total) add(r *round) {
 	for what, n := range r.history.counts() {
 		t.operations[what] += n
 	}
+	r.group.count(t.operations)
 	for what, n := range r.struck {
 		t.struck[what] += n
 	}
