@@ -57,6 +57,7 @@ type PolicyEffect struct {
 	Overrules       []string // the prefixes and stream ids of the narrower policies that it would overrule
 	OverruledBy     []string // the prefixes of wider policies that keep less, and so delete more than is counted
 	Complete        bool     // false if the node has stopped counting after 5 s
+	MissedBy        []string // the groups whose events would expire before their After has passed
 }
 
 // DryRun counts what [Client.SetPolicy] would delete, and changes nothing. The policy must have a limit.
@@ -77,6 +78,9 @@ func (c *Client) DryRun(ctx context.Context, p Policy) (PolicyEffect, error) {
 		Streams: r.count("streams"), Events: r.count("events"), Matched: r.count("matched"),
 		Examples: r.texts("examples"), Overrules: r.texts("overrules"), OverruledBy: r.texts("overruled_by"),
 		Complete: r.flag("complete"),
+	}
+	if _, has := v.Get("missed_by"); has {
+		effect.MissedBy = r.texts("missed_by")
 	}
 	return effect, r.err
 }

@@ -28,6 +28,11 @@ func TestDryRun_NamesStreamsAndPolicies(t *testing.T) {
 	if err != nil || !reflect.DeepEqual(got.OverruledBy, []string{"log-"}) {
 		t.Errorf("got %+v, %v; want a policy that log- overrules", got, err)
 	}
+	noError(t, db.CreateGroup(ctx, client.Group{Name: "expire", After: 2 * time.Hour}))
+	got, err = db.DryRun(ctx, client.Policy{Prefix: "trial-", MaxAge: time.Hour})
+	if err != nil || !reflect.DeepEqual(got.MissedBy, []string{"expire"}) {
+		t.Errorf("got %+v, %v; want a policy whose events the group misses", got, err)
+	}
 }
 
 func TestPolicies_ReturnsWhatWasSet(t *testing.T) {

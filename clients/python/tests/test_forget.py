@@ -90,3 +90,5 @@ def test_dry_run_and_policies(server: Server) -> None:
         assert db.policies() == [sierradb.Policy(None, "cart-1", timedelta(days=30), None, True, [])]
         db.keep("log-", max_length=1)
         assert db.dry_run("log-audit-", max_length=5).overruled_by == ["log-"]
+        db.create_group("expire", prefix="trial-", after=timedelta(days=30))
+        assert db.dry_run("trial-", max_age=timedelta(days=14)).missed_by == ["expire"]

@@ -43,6 +43,7 @@ export type Policy = Scope & {
  * `overrules` has the prefixes and stream ids of the narrower policies that it would overrule. `overruledBy` has the
  * prefixes of the wider policies that keep less, and so delete more than is counted. Unless the count is
  * `complete`, the server has stopped after 5 seconds or has met corruption, and the numbers are too low.
+ * `missedBy` has the groups whose events would expire before their `after` has passed, and is absent if there are none.
  */
 export type DryRun = {
   streams: number;
@@ -52,6 +53,7 @@ export type DryRun = {
   overrules: string[];
   overruledBy: string[];
   complete: boolean;
+  missedBy?: string[];
 };
 
 type Listed = { prefix: Buffer | null; max_age: number | null; max_length: number | null; complete: boolean };
@@ -81,7 +83,8 @@ export async function keep(node: Connection, target: Target, retention: Retentio
 
 /** It sends no STRICT, because its result names the policies that would be overruled. */
 export async function dryRun(node: Connection, target: Target, retention: Retention): Promise<DryRun> {
-  type Reply = Omit<DryRun, 'examples' | 'overrules' | 'overruledBy'> & { examples: Buffer[]; overrules: Buffer[]; overruled_by: Buffer[] };
+  type Lists = { examples: Buffer[]; overrules: Buffer[]; overruled_by: Buffer[]; missed_by?: Buffer[] };
+  type Reply = Pick<DryRun, 'streams' | 'events' | 'matched' | 'complete'> & Lists;
   const scope = scopeOf('dryRun', target);
   const limits = limitsOf('dryRun', target, retention, node.mistakes);
   if (limits.length === 0) throw new SierraError('INVALIDARG a dry run needs a policy with maxAge or maxLength');
@@ -95,6 +98,7 @@ export async function dryRun(node: Connection, target: Target, retention: Retent
       overrules: reply.overrules.map(String),
       overruledBy: reply.overruled_by.map(String),
       complete: reply.complete,
+      ...(reply.missed_by?.length ? { missedBy: reply.missed_by.map(String) } : {}),
     };
   } catch (e) {
     throw explained(e, 'a dry run');

@@ -109,6 +109,8 @@ test('a dry run names streams and policies', async (t) => {
   assert.deepEqual(await db.dryRun({ prefix: 'cart-' }, { maxLength: 1 }), { streams: 1, events: 2, matched: 1, examples: ['cart-10'], overrules: ['cart-1'], overruledBy: [], complete: true });
   await db.keep({ prefix: 'log-' }, { maxLength: 1 });
   assert.deepEqual((await db.dryRun({ prefix: 'log-audit-' }, { maxLength: 5 })).overruledBy, ['log-']);
+  await db.createGroup('expire', { prefix: 'trial-', after: { days: 30 } });
+  assert.deepEqual((await db.dryRun({ prefix: 'trial-' }, { maxAge: { days: 14 } })).missedBy, ['expire']);
 });
 
 test('an age needs its unit', async (t) => {

@@ -1,6 +1,6 @@
 """The commands of retention policies. They are generators like those of `_core`."""
 
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from datetime import timedelta
 from typing import Any
 
@@ -29,7 +29,8 @@ class PolicyEffect:
     """What a policy would delete now. `matched` counts the streams that it applies to, also those that lose nothing
     now. `examples` has the ids of up to ten of the streams, and `overrules` the prefixes and stream ids of the policies
     that it would overrule. `overruled_by` has the prefixes of wider policies that keep less, and so delete more than is
-    counted. `complete` is false if the server has stopped counting."""
+    counted. `complete` is false if the server has stopped counting. `missed_by` has the groups whose events would
+    expire before their `after` has passed."""
 
     streams: int
     events: int
@@ -38,6 +39,7 @@ class PolicyEffect:
     overrules: list[str]
     overruled_by: list[str]
     complete: bool
+    missed_by: list[str] = field(default_factory=list)
 
 
 @dataclass(frozen=True)
@@ -92,6 +94,7 @@ def dry_run(
         overrules=_texts(r[b"overrules"]),
         overruled_by=_texts(r[b"overruled_by"]),
         complete=bool(r[b"complete"]),
+        missed_by=_texts(r.get(b"missed_by", [])),
     )
     yield Give(effect)
 

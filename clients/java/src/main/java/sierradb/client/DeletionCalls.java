@@ -84,7 +84,10 @@ abstract class DeletionCalls {
         keep(policy.toPolicy());
     }
 
-    /** Counts what a policy would delete now, which can take 5 seconds. It stores and deletes nothing. */
+    /**
+     * Counts what a policy would delete now, which can take 5 seconds. It stores and deletes nothing. It logs a warning
+     * if events would expire before they are due in a group with a delay.
+     */
     public DryRun dryRun(Policy policy) {
         return Retention.dryRun(pool, policy);
     }

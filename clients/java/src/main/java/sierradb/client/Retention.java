@@ -1,5 +1,6 @@
 package sierradb.client;
 
+import java.lang.System.Logger.Level;
 import java.util.List;
 
 /** The calls about retention policies. */
@@ -35,9 +36,20 @@ final class Retention {
             throw SierraException.invalid("a dry run needs a policy with maxAge or maxLength");
         }
         try {
-            return DryRun.of(pool.call(policy.command().add("DRYRUN").takesUpTo(DRY_RUN_MILLIS).seekNewer()));
+            Reply reply = pool.call(policy.command().add("DRYRUN").takesUpTo(DRY_RUN_MILLIS).seekNewer());
+            warnOfGroups(reply.get("missed_by"));
+            return DryRun.of(reply);
         } catch (SierraException e) {
             throw explained(e, "a dry run", "");
+        }
+    }
+
+    /** The groups are no component of {@link DryRun}, because another component would break record patterns. */
+    private static void warnOfGroups(Reply missedBy) {
+        List<String> groups = missedBy.isNull() ? List.of() : missedBy.list(Reply::text);
+        if (!groups.isEmpty()) {
+            SierraDB.LOG.log(Level.WARNING, "the policy would delete events before they are due in the groups " + groups
+                    + ": raise maxAge above their delay");
         }
     }
 

@@ -55,6 +55,18 @@ class StrictTest {
     }
 
     @Test
+    void aDryRunWarnsOfGroupsThatWouldMissEvents() throws IOException {
+        String reply = FakeNode.encode(Map.of("streams", 0, "events", 0, "matched", 0, "examples", List.of(),
+                "overrules", List.of(), "overruled_by", List.of(), "complete", 1, "missed_by", List.of("end-trial")));
+        try (Warnings warnings = new Warnings();
+                Listener node = answering(reply);
+                SierraDB db = SierraDB.connect(node.address(), STRICT)) {
+            db.dryRun(Policy.ofPrefix("trial-").maxAge(Duration.ofDays(14)));
+            assertTrue(warnings.texts().get(0).contains("end-trial"));
+        }
+    }
+
+    @Test
     void aVerdictSaysNothingAboutATryWithoutTheWord() throws IOException {
         try (Listener node = answering(UNKNOWN_WORD, LOST, VERDICT, LOST, VERDICT);
                 SierraDB db = SierraDB.connect(node.address(), STRICT)) {
