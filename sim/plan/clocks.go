@@ -44,9 +44,9 @@ func (p *Plan) drawClockFaults(r *actor.Rand) {
 	}
 }
 
-// addClockErrors lets all clocks be wrong together by less than keep.clock_jump_ms, in a third of the plans whose
+// AddClockErrors lets all clocks be wrong together by less than keep.clock_jump_ms, in a third of the plans whose
 // groups may have AFTER. No node doubts such clocks.
-func (p *Plan) addClockErrors() {
+func (p *Plan) AddClockErrors() {
 	d := faultGen{actor.NewRand(actor.Mix(p.Seed) + 0xaf7e), &p.Knobs}
 	if p.Mode == "calm" || d.k.Workers == 0 || !d.k.Ordered || p.Has(WrongClock, Suspend) || d.Chance(2, 3) {
 		return

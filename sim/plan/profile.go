@@ -110,7 +110,7 @@ func Draw(seed uint64, shares []Share, c Choice) *Plan {
 	if profile != nil {
 		profile.apply(p, shares)
 	}
-	p.addClockErrors()
+	p.AddClockErrors()
 	return p
 }
 
