@@ -83,7 +83,7 @@ var ECluster = Module{
 				"`commit_time_ahead_ms` says how far the last commit time is ahead of the clock, or is null if unknown.",
 			"Each of the `replicas` has `node` and `state`. The state is that of a bucket, or one of these: " +
 				"voteless while the replica does not count towards the quorum yet, because it is joining or may have lost " +
-				"entries that it had confirmed; mending while it repairs corruption from other nodes; filling for a learner " +
+				"entries that it had confirmed; mending while it repairs its log, or rebuilds a file; filling for a learner " +
 				"that is catching up; standby for a learner that has caught up; leaving once the replica has moved to " +
 				"another node; diverged if its log differs from those of a majority; and disputed if logs differ and no " +
 				"majority agrees. `differs_at` is the first entry that differs, or null. " +

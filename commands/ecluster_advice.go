@@ -43,8 +43,8 @@ func adviceLines(c *event.Cluster, outlook *event.Outlook) (lines []string) {
 	for i := range c.Nodes {
 		if slices.ContainsFunc(c.Nodes[i].Buckets, func(b event.BucketState) bool { return b.Mending }) &&
 			c.Nodes[i].Condition == event.Up {
-			say("node %d needs events from other nodes to repair corruption. If the repair does not finish, start any node "+
-				"that is down; if no node has them, see Corruption in docs/operating/failures.md", i)
+			say("node %d is repairing corruption. If the repair does not finish, start any node that is down, read the "+
+				"node's log, and see Corruption in docs/operating/failures.md", i)
 		}
 	}
 	const divergence = "see A replica has diverged in docs/operating/failures.md"

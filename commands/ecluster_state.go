@@ -361,7 +361,7 @@ const (
 // stateVoteless is the state of a replica that does its part but does not count towards a majority yet.
 const stateVoteless = "voteless"
 
-// stateRepairing is the state of a replica that does its part, and gets what is corrupt in its log from others.
+// stateRepairing is the state of a replica that does its part, and repairs its log or rebuilds a file.
 const stateRepairing = "mending"
 
 // The states of replicas that no majority counts on.

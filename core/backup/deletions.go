@@ -57,7 +57,7 @@ func (c *Copy) copyDeletions(b event.BucketID, last uint64) error {
 // copyTable copies a table, unless it is gone or corrupt.
 func (c *Copy) copyTable(dir string, table *deletion.TableInfo) (isCopied bool, _ error) {
 	name := dir + "/" + table.Name()
-	if err := c.copyFile(name); errors.Is(err, vfs.ErrNotExist) {
+	if err := c.copyFile(name); errors.Is(err, vfs.ErrNotExist) || errors.Is(err, event.ErrCorrupt) {
 		return false, nil
 	} else if err != nil {
 		return false, err

@@ -65,6 +65,20 @@ func TestCopy_CorruptTableOfDeletions(t *testing.T) {
 	wantAll(t, s, out)
 }
 
+func TestCopy_LeavesOutUnreadableFilesThatTheLogRebuilds(t *testing.T) {
+	for _, end := range []string{".idx", deletion.TableExt, bucket.DeletionsName} {
+		s, out := withSnapshot(t)
+		noError(t, s.WriteIndex())
+		bad := vfs.On(vfs.OpRead).In("*"+end).From(1, vfs.Verdict{Err: vfs.ErrIO})
+		run(t, vfs.Inject(s.FS, bad), out, backup.Options{}, nil)
+		isBad := func(name string) bool { return strings.HasSuffix(name, end) }
+		if !slices.ContainsFunc(s.FS.Names(), isBad) || slices.ContainsFunc(out.Names(), isBad) {
+			t.Errorf("%s: the store has %v, and the backup %v", end, s.FS.Names(), out.Names())
+		}
+		wantAll(t, s, out)
+	}
+}
+
 // snapshotAfterRestore returns what a backup has of its snapshot once a restored store is backed up into it.
 func snapshotAfterRestore(t *testing.T) []string {
 	s, out := withSnapshot(t)

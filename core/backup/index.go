@@ -9,6 +9,7 @@ import (
 	"sierradb/core/bucket"
 	"sierradb/core/event"
 	"sierradb/core/index"
+	"sierradb/internal/base/sorted"
 	"sierradb/vfs"
 )
 
@@ -92,7 +93,7 @@ func (c *Copy) removeWhere(b event.BucketID, isUnwanted func(name string) bool) 
 	return err
 }
 
-// copyFile copies a file that does not change.
+// copyFile copies a file that does not change, and that the log can rebuild. It reports a bad sector as corruption.
 func (c *Copy) copyFile(name string) error {
 	from, err := c.from.Open(name, vfs.Read)
 	if err != nil {
@@ -104,7 +105,9 @@ func (c *Copy) copyFile(name string) error {
 			b := make([]byte, min(size, writeMax))
 			for off := int64(0); off < size; off += int64(len(b)) {
 				b = b[:min(size-off, writeMax)]
-				if n, err := from.ReadAt(b, off); n < len(b) {
+				if n, err := from.ReadAt(b, off); n < len(b) && sorted.IsUnreadable(err) {
+					return &event.CorruptionError{File: name, Offset: off, Reason: err.Error()}
+				} else if n < len(b) {
 					return err
 				}
 				if _, err := to.WriteAt(b, off); err != nil {

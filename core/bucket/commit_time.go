@@ -7,6 +7,7 @@ import (
 	"sierradb/core/deletion"
 	"sierradb/core/event"
 	"sierradb/core/segment"
+	"sierradb/internal/base/sorted"
 )
 
 // Stored returns the stored time of the last applied transaction, 0 if it has none. The stored time is the commit time
@@ -77,6 +78,9 @@ func (r *recovery) findCommitTimes() error {
 			break
 		}
 		mayHaveSkipped := len(b.corruptRanges) == 0 && r.from < indexInMemory
+		if errors.Is(err, sorted.ErrRebuildable) && mayHaveSkipped {
+			return errIndexMismatch // the entry is intact, and only the index can't find it
+		}
 		if errors.Is(err, event.ErrCorrupt) && b.replicated() && mayHaveSkipped {
 			// A recovery that reads the whole log finds the corrupt range, which the other replicas repair before this
 			// replica leads.

@@ -138,6 +138,7 @@ func (b *Bucket) nextWork(wall, patience int64) deletion.Work {
 	}
 	// A repair must find the files as they were.
 	if len(b.CorruptRanges()) > 0 {
+		b.blockTableRebuilds(true)
 		return nil
 	}
 	// Work on the snapshot comes first, since it frees memory. After a failure it misses a turn, or it could starve the
@@ -199,6 +200,11 @@ func (b *Bucket) mayRewrite(removesDeleted bool) bool {
 func (b *Bucket) nextSnapshotWork() deletion.Work {
 	if w := b.nextTableRemoval(); w != nil { // it may free the space that a saving lacks
 		return w
+	}
+	if b.deletions.tables.isUnwritable { // a rebuild can do without new tables
+		if w := b.nextRereading(); w != nil {
+			return w
+		}
 	}
 	if w := b.nextSaving(); w != nil {
 		return w
@@ -274,7 +280,7 @@ func (b *Bucket) WorkDone(w deletion.Work, failed error) (next deletion.Work, er
 		next, failed = b.replaceUnpacked(w, failed)
 	case *reindex:
 		outdated := b.index.Outdated()
-		failed = cmp.Or(failed, b.index.Done(w.job))
+		failed = cmp.Or(failed, b.endIndexJob(w.job))
 		if b.index.Outdated() < outdated {
 			b.opts.Hooks.Observe(&event.IndexUpgraded{Bucket: b.opts.Bucket, Left: b.index.Outdated()})
 		}

@@ -13,6 +13,7 @@ import (
 	"sierradb/core/deletion"
 	"sierradb/core/event"
 	"sierradb/core/segment"
+	"sierradb/internal/base/sorted"
 	"sierradb/vfs"
 )
 
@@ -244,10 +245,10 @@ func TestFirstVersion_FailedRead(t *testing.T) {
 		must(t, err)
 	}
 	failing = true
-	if first, err := f.FirstVersion(1, keyOf("a"), eachStream); !errors.Is(err, vfs.ErrIO) {
+	if first, err := f.FirstVersion(1, keyOf("a"), eachStream); !errors.Is(err, sorted.ErrRebuildable) {
 		t.Errorf("the stream begins at %d, %v", first, err)
 	}
-	if first, err := f.FirstSequence(1, nil); !errors.Is(err, vfs.ErrIO) {
+	if first, err := f.FirstSequence(1, nil); !errors.Is(err, sorted.ErrRebuildable) {
 		t.Errorf("the partition begins at %d, %v", first, err)
 	}
 	failing = false

@@ -186,7 +186,12 @@ func VerifyDeletions(fs vfs.FS, dir string, seed uint32) (corruption []event.Cor
 func readSavedDeletions(fs vfs.FS, dir string, seed uint32) (*SavedDeletions, error) {
 	name := dir + "/" + DeletionsName
 	data, err := vfs.ReadFile(fs, name, math.MaxInt64)
-	if err != nil {
+	if errors.Is(err, vfs.ErrIO) { // one failed read must not cost all tables
+		data, err = vfs.ReadFile(fs, name, math.MaxInt64)
+	}
+	if errors.Is(err, vfs.ErrIO) {
+		return nil, corrupt(name, 0, "the disk can't read it: "+err.Error())
+	} else if err != nil {
 		return nil, err
 	}
 	s := decodeDeletions(data, seed)
@@ -203,18 +208,10 @@ func (b *Bucket) readDeletions() error {
 			s.compacted = deletion.MarkOf(at)
 		}
 	}
-	isMissing := false
-	adopt := func() error {
-		s, err := readSavedDeletions(b.fs, b.dir, b.deletionsSeed())
-		isMissing = errors.Is(err, vfs.ErrNotExist)
-		if err != nil {
-			return err
-		}
-		return b.adoptDeletions(s)
-	}
-	err := adopt()
-	if errors.Is(err, vfs.ErrIO) { // one failed read must not cost all tables
-		err = adopt()
+	s, err := readSavedDeletions(b.fs, b.dir, b.deletionsSeed())
+	isMissing := errors.Is(err, vfs.ErrNotExist)
+	if err == nil {
+		err = b.adoptDeletions(s)
 	}
 	switch {
 	case isMissing:

@@ -28,6 +28,11 @@ type saving struct {
 	merge *deletion.Merge // nil: the tables stay as they are
 }
 
+// fillsTable says whether the trims and erasures in memory take that part.
+func (b *Bucket) fillsTable() bool {
+	return b.deletions.state.Bytes() >= max(1, cmp.Or(b.opts.TableBytes, tableBytesDefault)/tableShare)
+}
+
 // needsTable says whether trims and erasures have to leave the memory. Before format 7 they stay, and count against
 // their limit, since another replica may be an older release that keeps all of them in memory.
 func (b *Bucket) needsTable() bool {
@@ -35,7 +40,7 @@ func (b *Bucket) needsTable() bool {
 	if b.Format() < segment.Format7 || set.Bytes() == 0 {
 		return false
 	}
-	isFull := set.Bytes() >= cmp.Or(b.opts.TableBytes, tableBytesDefault)/tableShare
+	isFull := b.fillsTable()
 	return (isFull || set.IsSealed() || b.opts.Hooks.Buggify("bucket/deletion-table")) && b.opts.Reserve.Fits(set.Bytes())
 }
 
@@ -43,10 +48,11 @@ func (b *Bucket) needsTable() bool {
 func (b *Bucket) nextSaving() deletion.Work {
 	d := &b.deletions
 	w := &saving{fs: b.fs, name: b.name(DeletionsName), seed: b.deletionsSeed()}
+	isForRebuild := d.tables.fillsMemory && b.mayCompact() // no compaction can do without the corrupt table
 	switch {
-	case b.opts.Reserve.IsShort(): // the space is for compaction, which frees more
+	case b.opts.Reserve.IsShort() && !isForRebuild: // the space is for compaction, which frees more
 		return nil
-	case b.needsTable():
+	case isForRebuild || b.needsTable():
 		d.state.Seal()
 		d.tables.last++
 		w.merge = d.state.NewMerge(deletion.MergeOptions{
@@ -95,6 +101,7 @@ func (w *saving) Abandon() {
 
 // endSaving lets the set use the new table. After a failure the sealed deletions stay in memory for the next try.
 func (b *Bucket) endSaving(w *saving, failed error) {
+	b.deletions.tables.isUnwritable = failed != nil
 	switch {
 	case w.merge == nil:
 	case failed != nil:
@@ -105,6 +112,7 @@ func (b *Bucket) endSaving(w *saving, failed error) {
 		if len(w.merge.Merged()) > 0 {
 			b.opts.Hooks.Sometimes("deletion: tables merged")
 		}
+		b.deletions.tables.fillsMemory = false
 		b.deletions.state.Use(w.merge)
 		b.retireTables(w.merge.Merged()...)
 	}

@@ -1,7 +1,7 @@
 package bucket
 
 import (
-	"cmp"
+	"errors"
 	"fmt"
 	"io"
 	"math"
@@ -19,14 +19,16 @@ import (
 
 // tables is the state of that work.
 type tables struct {
-	last      uint64 // the highest number that a table has had
-	retired   []retiredTable
-	hasFailed bool // the last work was on the snapshot, and has failed
+	last         uint64 // the highest number that a table has had
+	retired      []retiredTable
+	hasFailed    bool // the last work was on the snapshot, and has failed
+	isUnwritable bool // the last saving has failed, and no rereading since
 
 	// A corrupt table is rebuilt by applying the records again, from which new tables follow as usual.
-	corrupt    *deletion.Table
-	next, upTo uint64           // the versions of the records that are left
-	searched   index.Checkpoint // none of them stands up to this entry
+	corrupt     *deletion.Table
+	next, upTo  uint64           // the versions of the records that are left
+	searched    index.Checkpoint // none of them stands up to this entry
+	fillsMemory bool             // the rebuild has reached the limit of the memory, so the next table may claim the reserve
 }
 
 // retiredTable is a table that the set no longer has. It stays open for the jobs of the index that were under way then,
@@ -178,20 +180,44 @@ type rereading struct {
 	records   []deletion.Record
 }
 
-// nextRereading returns that work, or nil if no table is corrupt. While no table can be written, the rebuild waits
-// for memory.
+// corruptTable returns the oldest table that has to be rebuilt, or nil.
+func (b *Bucket) corruptTable() *deletion.Table {
+	for _, t := range b.deletions.state.Tables() {
+		if t.IsCorrupt() {
+			return t
+		}
+	}
+	return nil
+}
+
+// blockTableRebuilds says whether corruption of the log hides records. A table without them would let deleted events be
+// read again.
+func (b *Bucket) blockTableRebuilds(isBlocked bool) {
+	for _, t := range b.deletions.state.Tables() {
+		t.SetRebuildBlocked(isBlocked)
+	}
+}
+
+// lacksDeletionMemory says whether deletions have used up their memory, and this bucket has enough of them for a table.
+func (b *Bucket) lacksDeletionMemory() bool {
+	return b.opts.DeletionMemory.IsFull(deletion.Trim) && b.fillsTable()
+}
+
+// nextRereading returns that work, or nil if no table is corrupt. While no table can be written, the rebuild uses the
+// memory of deletions, and waits at its limit.
 func (b *Bucket) nextRereading() deletion.Work {
 	d := &b.deletions
 	t := &d.tables
-	if d.state.Bytes() >= cmp.Or(b.opts.TableBytes, tableBytesDefault) {
+	corrupt := b.corruptTable()
+	if corrupt == nil {
+		return nil
+	}
+	t.fillsMemory = b.lacksDeletionMemory()
+	if t.fillsMemory {
 		return nil
 	}
 	if !slices.Contains(d.state.Tables(), t.corrupt) {
-		i := slices.IndexFunc(d.state.Tables(), (*deletion.Table).IsCorrupt)
-		if i < 0 {
-			return nil
-		}
-		t.corrupt = d.state.Tables()[i]
+		t.corrupt = corrupt
 		t.next = 0
 		t.upTo = d.records
 		t.searched = index.Checkpoint{}
@@ -293,6 +319,9 @@ func (b *Bucket) endRereading(w *rereading, failed error) {
 	}
 	t.next += uint64(len(w.records))
 	b.publishDeletions()
+	t.fillsMemory = b.lacksDeletionMemory()
+	t.isUnwritable = t.isUnwritable && failed == nil
+	b.blockTableRebuilds(errors.Is(failed, event.ErrCorrupt) && !errors.Is(failed, sorted.ErrRebuildable))
 	if failed != nil || t.next < t.upTo {
 		return
 	}

@@ -167,12 +167,10 @@ func TestTables_CorruptTogetherWithTheIndex(t *testing.T) {
 	if _, err := f.FirstVersion(1, keyOf("a"), eachStream); !errors.Is(err, vfs.ErrIO) {
 		t.Fatalf("a read ends with %v", err)
 	}
-	_, err := f.work(1000)
-	f.Distrust(err)
+	f.Distrust(&event.CorruptionError{File: f.firstIndexFile()})
 	if _, err := doJobs(f.Bucket); !errors.Is(err, vfs.ErrIO) {
 		t.Fatalf("the rebuild of the index ends with %v", err)
 	}
-	f.wantWork() // after a failure, the table misses a turn
 	f.settle(1000)
 	if f.IndexCorrupt() {
 		t.Error("the index is still corrupt")

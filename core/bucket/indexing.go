@@ -291,7 +291,11 @@ func (b *Bucket) NextIndexJob(merges bool) *index.Job {
 	}
 	if before, found := b.index.Corrupt(); found && !b.suspected {
 		b.opts.Hooks.Sometimes("index: a corrupt file is made anew")
-		return b.index.Remake(b.suspectIfCorrupt(b.reread(before)))
+		j := b.index.Remake(b.suspectIfCorrupt(b.reread(before)))
+		if flaw := j.Flaw(); flaw != nil { // its finder may have gone on without a word
+			b.opts.Hooks.Observe(&event.Unreadable{Err: flaw})
+		}
+		return j
 	}
 	return b.index.NextMerge()
 }
@@ -322,11 +326,7 @@ func (b *Bucket) reread(before index.Checkpoint) index.Reread {
 // IndexJobDone takes a job back, done or not. The index uses the new file from then on, and at the next start if
 // raft.state says that its entries are committed.
 func (b *Bucket) IndexJobDone(j *index.Job) error {
-	wasCorrupt := b.index.IsCorrupt()
-	err := b.index.Done(j)
-	if wasCorrupt && !b.index.IsCorrupt() {
-		b.opts.Hooks.Observe(&Rebuilt{Bucket: b.opts.Bucket, What: "the corrupt index files were rebuilt from the log"})
-	}
+	err := b.endIndexJob(j)
 	if j.Hopeless() && b.remakeSuspected != nil {
 		b.suspected = *b.remakeSuspected
 	}
@@ -336,6 +336,16 @@ func (b *Bucket) IndexJobDone(j *index.Job) error {
 		if s := b.segs[i-1]; len(s.offsets) > 0 {
 			s.known, s.offsets = b.segs[i].base, nil // the index can find them
 		}
+	}
+	return err
+}
+
+// endIndexJob gives a job back to the index, and reports the end of its corruption.
+func (b *Bucket) endIndexJob(j *index.Job) error {
+	wasCorrupt := b.index.IsCorrupt()
+	err := b.index.Done(j)
+	if wasCorrupt && !b.index.IsCorrupt() {
+		b.opts.Hooks.Observe(&Rebuilt{Bucket: b.opts.Bucket, What: "the corrupt index files were rebuilt from the log"})
 	}
 	return err
 }

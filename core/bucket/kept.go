@@ -9,6 +9,7 @@ import (
 	"sierradb/core/event"
 	"sierradb/core/index"
 	"sierradb/core/segment"
+	"sierradb/internal/base/sorted"
 	"sierradb/vfs"
 )
 
@@ -57,7 +58,7 @@ func (b *Bucket) gone() index.Gone {
 
 // unlessCorruptRange returns the error of a search in the index, unless a corrupt range explains it.
 func (b *Bucket) unlessCorruptRange(err error) error {
-	if !b.IsWhole() && !errors.Is(err, vfs.ErrIO) {
+	if !b.IsWhole() && !errors.Is(err, vfs.ErrIO) && !errors.Is(err, sorted.ErrRebuildable) {
 		return nil
 	}
 	return err

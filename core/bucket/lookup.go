@@ -68,6 +68,11 @@ func (b *Bucket) CandidatesBefore(
 	return b.index.CandidatesBefore(dst, p, f, from, before, limit, lookups)
 }
 
+// NeedTerms says whether a search was long because an index file lacks its terms: see [index.Index.NeedTerms].
+func (b *Bucket) NeedTerms(p event.PartitionID, from, before uint64) bool {
+	return b.index.NeedTerms(p, from, before)
+}
+
 // SortStreams makes the list of streams ready for Streams, in steps of n streams. It returns true once that is done.
 func (b *Bucket) SortStreams(n int) bool { return b.index.SortStreams(n) }
 

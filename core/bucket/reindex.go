@@ -23,7 +23,7 @@ func (b *Bucket) nextReindex(wall, patience int64) deletion.Work {
 	if !b.index.NeedsRebuild(isDue, hasRoom) {
 		return nil
 	}
-	owes := slices.ContainsFunc(slices.Collect(b.index.Debts()), isDue)
+	owes := slices.ContainsFunc(slices.Collect(b.index.Debts()), isDue) || b.index.LacksSpace()
 	if !b.mayRewrite(owes) || owes && !b.mayCompact() {
 		return nil
 	}

@@ -197,3 +197,20 @@ func BenchmarkSet_Fate(b *testing.B) {
 		})
 	}
 }
+
+// The lookup for a late event skips the older table, so its answer must not serve an early event of the same stream.
+func TestSet_LateEventThenEarlyOne(t *testing.T) {
+	s := newTabled(t)
+	s.trim("a", 3)
+	s.trim("b", 1)
+	s.mustMerge()
+	s.trim("c", 1)
+	s.mustMerge()
+	late := event.Place{Segment: 2, Offset: 8 * s.records}
+	if fate, err := s.set.Fate(&event.Event{Stream: "a", Version: 3}, late); fate != event.Kept || err != nil {
+		t.Fatalf("the late event has the fate %d: %v", fate, err)
+	}
+	if fate, err := s.set.Fate(&event.Event{Stream: "a"}, firstFrame); fate != event.Trimmed || err != nil {
+		t.Errorf("the trimmed event has the fate %d: %v", fate, err)
+	}
+}

@@ -100,10 +100,8 @@ func DecodeTables(b []byte) (tables []TableInfo, rest []byte, ok bool) {
 // Table is an open table. Any goroutine may read it.
 type Table struct {
 	TableInfo
-	path      sorted.Path
-	file      *sorted.File
-	isCorrupt atomic.Bool
-	failures  atomic.Int32 // reads that the disk has failed
+	path sorted.Path
+	file *sorted.File
 }
 
 // OpenTable opens a table in a directory. It reads only the footer.
@@ -122,7 +120,10 @@ func (t *Table) Size() int64 { return t.file.Size() }
 func (t *Table) Close() error { return t.file.Close() }
 
 // IsCorrupt says whether a lookup, a merge or a check has found the table corrupt, or unreadable again and again.
-func (t *Table) IsCorrupt() bool { return t.isCorrupt.Load() }
+func (t *Table) IsCorrupt() bool { return t.file.Flaw() != nil }
+
+// SetRebuildBlocked says whether corruption of the log keeps the table from being rebuilt.
+func (t *Table) SetRebuildBlocked(isBlocked bool) { t.file.SetRebuildBlocked(isBlocked) }
 
 // Scrub returns the steps that read all blocks of the table. Each step reads [sorted.CheckBytes].
 func (t *Table) Scrub() func() (done bool, err error) {
@@ -133,20 +134,24 @@ func (t *Table) Scrub() func() (done bool, err error) {
 	}
 }
 
-// failuresMax is after how many failed reads a table is rebuilt like a corrupt one.
-const failuresMax = 3
-
-// failed notes an error of a read. It reports corruption as a failed read, since a caller that is told of corruption
-// concludes that events are lost, whereas a table can be rebuilt from the log.
-func (t *Table) failed(err error) error {
-	hasBadSector := errors.Is(err, vfs.ErrIO) && t.failures.Add(1) >= failuresMax
-	if !hasBadSector && !errors.Is(err, event.ErrCorrupt) && !errors.Is(err, vfs.ErrNotExist) {
-		return err
+// failed returns the error of a read. It reports corruption as a failed read, since a caller that is told of corruption
+// concludes that events are lost.
+func (*Table) failed(err error) error {
+	switch {
+	case errors.Is(err, sorted.ErrRebuildable):
+		return unreadableError{err.Error()}
+	case errors.Is(err, event.ErrCorrupt):
+		return fmt.Errorf("%w: a table of deletions can't be rebuilt until the log is repaired: %v", vfs.ErrIO, err)
 	}
-	t.isCorrupt.Store(true)
-	return fmt.Errorf("%w: the server rebuilds a corrupt table of deletions from the log, so try again later: %v",
-		vfs.ErrIO, err)
+	return err
 }
+
+// unreadableError is the corruption of a table that will be rebuilt.
+type unreadableError struct{ text string }
+
+func (e unreadableError) Error() string { return e.text }
+
+func (unreadableError) Unwrap() []error { return []error{vfs.ErrIO, sorted.ErrRebuildable} }
 
 // tableList is the tables of a [Set], by ascending Through. The list never changes.
 type tableList struct {

@@ -32,7 +32,7 @@ type BucketState struct {
 	// the scrub does not repeat. A node says that only of itself.
 	ScrubAge   actor.Instant
 	KeepPaused bool   // the node has the setting keep.paused, so it applies no retention policy when it leads
-	Mending    bool   // under repair: the log is corrupt, and other nodes are asked for what it lacks
+	Mending    bool   // under repair: other nodes are asked for corrupt entries, or a file is rebuilt from the log
 	Events     uint64 // committed events, lost ones included
 	QueueBytes int64  // appends that wait for the disk
 	IndexBytes int64  // memory of the index and of deletions, about

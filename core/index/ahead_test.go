@@ -68,3 +68,34 @@ func TestLookAhead_SharesReads(t *testing.T) {
 		t.Error("the next transaction has inherited the lookups of the one before")
 	}
 }
+
+// An id in a file that could not be read ahead must not count as new.
+func TestLookAhead_UnreadableFileMayHaveTheID(t *testing.T) {
+	o := Options{
+		FS: vfs.NewMem(vfs.MemOptions{}), Dir: "bucket", Partitions: 1, TableEvents: 1, Small: true,
+		IsFormat7: func() bool { return true },
+	}
+	if err := o.FS.MkdirAll(o.Dir); err != nil {
+		t.Fatal(err)
+	}
+	x, id, at := New(o), uuid.UUID{1}, Location{Offset: 8}
+	x.Note(1, at)
+	if err := x.Add(&event.Event{ID: id, Stream: "a"}, at); err != nil {
+		t.Fatal(err)
+	}
+	x.Seal(Checkpoint{Entry: 1, Segments: []Segment{{Base: 1}}})
+	j := x.NextFlush()
+	for !healthy(j.Step(100)) {
+	}
+	if err := x.Done(j); err != nil {
+		t.Fatal(err)
+	}
+	_ = x.files[0].records.Close() // so that its reads fail
+
+	tx := &event.Transaction{Events: []event.NewEvent{{Stream: "a"}, {ID: id, GivenID: true, Stream: "a"}}}
+	for !x.LookAhead(tx, true) {
+	}
+	if _, found, err := x.Find(id, 0, false); !found && err == nil {
+		t.Error("a stored id counts as new")
+	}
+}

@@ -7,9 +7,10 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/bits-and-blooms/bloom/v3"
+
 	"sierradb/core/event"
 	"sierradb/internal/base/sorted"
-	"sierradb/vfs"
 )
 
 // file is the index of a range of entries on the disk. Its name says which entries it covers.
@@ -22,15 +23,16 @@ type file struct {
 	name    string
 	format  int
 	records *sorted.File
-	terms   *sorted.File // the same as records before format 3; nil if the terms file can't be used
-	nameFilter
+	terms   *sorted.File       // the same as records before format 3; nil if the terms file can't be used
+	names   *bloom.BloomFilter // before format 3, over the ids of its streams with a key of their own
 
-	job      *Job // that merges, purges or rebuilds it
-	corrupt  bool // see Distrust
-	doubted  bool // see Verify
-	remade   bool // a rebuild has begun at least once, so there may be terms on the disk although it has none
-	hopeless bool // it could not be rebuilt, since the log is corrupt
-	debt     Debt
+	job        *Job // that merges, purges or rebuilds it
+	distrusted bool // see Distrust and NeedTerms
+	doubted    bool // see Verify
+	remade     bool // a rebuild has begun at least once, so there may be terms on the disk although it has none
+	hopeless   bool // it could not be rebuilt, since the log is corrupt
+	lacksSpace bool // see LacksSpace
+	debt       Debt
 	// passedGone counts the streams without events that lists have walked over, and that a purge would let them skip.
 	passedGone uint64
 }
@@ -89,7 +91,7 @@ func openFile(o *Options, first, last uint64) (*file, error) {
 }
 
 func newFile(records *sorted.File) *file {
-	f := &file{name: records.Name(), format: records.Format(), records: records, corrupt: records.Lost() != nil}
+	f := &file{name: records.Name(), format: records.Format(), records: records}
 	if !f.hasTermsFile() {
 		f.terms = records
 	}
@@ -98,13 +100,21 @@ func newFile(records *sorted.File) *file {
 
 func (f *file) hasTermsFile() bool { return f.format >= sorted.Format }
 
+// flaw returns the corruption that some reader has found in one of its parts, or nil.
+func (f *file) flaw() error {
+	if flaw := f.records.Flaw(); flaw != nil || f.terms == nil {
+		return flaw
+	}
+	return f.terms.Flaw()
+}
+
+// isCorrupt says whether lookups fail until the file is rebuilt.
+func (f *file) isCorrupt() bool { return f.distrusted || f.flaw() != nil }
+
 // openTerms opens the terms file. After an error the file is doubted.
 func (f *file) openTerms(o *Options) error {
 	f.doubted = true
 	terms, b, err := sorted.Open(o.path(termsName(f.name)))
-	if errors.Is(err, vfs.ErrIO) { // one failed read must not cost a rebuild from the log
-		terms, b, err = sorted.Open(o.path(termsName(f.name)))
-	}
 	if err != nil {
 		return err
 	}

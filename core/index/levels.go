@@ -93,7 +93,7 @@ func (x *Index) readNames() (flaws []error) {
 	}
 	for _, f := range x.files {
 		if err := f.readNames(); err != nil && f.records.Lost() == nil {
-			f.corrupt = true
+			f.distrusted = true
 			flaws = append(flaws, err)
 		}
 		x.o.Names.addFile(f)

@@ -119,7 +119,7 @@ func (x *Index) mergeableOf(level []*file) []*file {
 	first, events := 0, uint64(0)
 	for i, f := range level {
 		// A merged file would lack the terms that one of its inputs lacks.
-		if f.corrupt || x.isOutdated(f) || f.doubted || f.job != nil {
+		if f.isCorrupt() || x.isOutdated(f) || f.doubted || f.job != nil {
 			first, events = i+1, 0
 			continue
 		}

@@ -2,7 +2,6 @@ package index
 
 import (
 	"bytes"
-	"errors"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -10,7 +9,6 @@ import (
 	"github.com/bits-and-blooms/bloom/v3"
 	"github.com/google/uuid"
 
-	"sierradb/core/event"
 	"sierradb/internal/base/sorted"
 )
 
@@ -27,12 +25,6 @@ type Names struct {
 	filesMu sync.RWMutex
 	files   []*file   // those that list any such stream
 	readers sync.Pool // of *sorted.Reader
-}
-
-// nameFilter is the part of a file that lookups of names use, on any goroutine.
-type nameFilter struct {
-	names        *bloom.BloomFilter // before format 3, over the ids of its streams with a key of their own
-	namesCorrupt atomic.Bool        // a lookup has found corruption
 }
 
 // recentName is a stream id that tables in memory have.
@@ -83,9 +75,6 @@ func (n *Names) Find(id string) (key uuid.UUID, ok bool, failed error) {
 		switch key, ok, err := f.keyOf(r, prefix.Key); {
 		case ok:
 			return key, true, nil
-		case errors.Is(err, event.ErrCorrupt):
-			f.namesCorrupt.Store(true)
-			fallthrough
 		case err != nil:
 			failed = err
 		}

@@ -60,11 +60,12 @@ func TestNames_AreFoundInFiles(t *testing.T) {
 	}
 }
 
-// offsetOf returns where the block begins that has the first record from a key on.
+// offsetOf returns where the block begins that has the first record from a key on. The file then counts as corrupt.
 func offsetOf(f *file, key string) int64 {
 	var r sorted.Reader
 	healthy(r.Ceiling(f.records, []byte(key)))
-	return r.Corruption("").(*event.CorruptionError).Offset
+	flaw, _ := errors.AsType[*event.CorruptionError](r.Corruption(""))
+	return flaw.Offset
 }
 
 // A stream must not count as absent because its record cannot be read: an append would begin a second one.
@@ -73,7 +74,8 @@ func TestNames_CorruptFile(t *testing.T) {
 	x := keyedIndex(t, &names, "order-", 1000)
 	f := x.files[0]
 	h := healthy(x.o.FS.Open(f.name, vfs.Write))
-	healthy(h.WriteAt([]byte("wrong"), offsetOf(f, "korder-5\x00\x01")))
+	twin := keyedIndex(t, new(Names), "order-", 1000).files[0]
+	healthy(h.WriteAt([]byte("wrong"), offsetOf(twin, "korder-5\x00\x01")))
 	if _, ok, err := names.Find("order-5"); ok || !errors.Is(err, event.ErrCorrupt) {
 		t.Errorf("a stream in a corrupt block is found: %t, %v", ok, err)
 	}

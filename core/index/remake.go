@@ -27,18 +27,32 @@ type remake struct {
 	job  *Job       // writes or merges files of made
 	at   int64      // offset of the entry that was read last
 
-	done      bool
-	hopeless  bool
-	scattered bool // the disk has no room to merge the new files
+	done       bool
+	hopeless   bool
+	lacksSpace bool
+	scattered  bool // the disk has no room to merge the new files
 }
 
 // Hopeless says whether the job was to make a corrupt file anew, but the log is corrupt, too.
 func (j *Job) Hopeless() bool { return j.remake != nil && j.remake.hopeless }
 
+// Flaw returns the corruption of a file that the job replaces, or nil.
+func (j *Job) Flaw() error {
+	for _, f := range j.files {
+		if flaw := f.flaw(); flaw != nil {
+			return flaw
+		}
+	}
+	return nil
+}
+
+// HasCorruptInput says whether the job merges a file that has to be rebuilt first.
+func (j *Job) HasCorruptInput() bool { return j.remake == nil && j.Flaw() != nil }
+
 // Distrust notes that a file is corrupt, if it is in use.
 func (x *Index) Distrust(name string) {
 	for _, f := range x.files {
-		f.corrupt = f.corrupt || f.uses(name)
+		f.distrusted = f.distrusted || f.uses(name)
 	}
 }
 
@@ -49,15 +63,21 @@ func (x *Index) Remakes() bool {
 
 // IsCorrupt says whether some file can't be used, so that events are not found.
 func (x *Index) IsCorrupt() bool {
-	return slices.ContainsFunc(x.files, func(f *file) bool { return f.corrupt })
+	return slices.ContainsFunc(x.files, (*file).isCorrupt)
+}
+
+// LacksSpace says whether the disk was too full for the rebuild of a corrupt file. [Index.NextRebuild] then returns one
+// more try, for which the caller can make room.
+func (x *Index) LacksSpace() bool {
+	return slices.ContainsFunc(x.files, func(f *file) bool { return f.lacksSpace })
 }
 
 // Corrupt returns what comes before the oldest corrupt file, or false if there is none, or another job has to end
 // first.
 func (x *Index) Corrupt() (before Checkpoint, found bool) {
 	for i, f := range x.files {
-		f.corrupt = f.corrupt || f.namesCorrupt.Load()
-		if f.corrupt && f.job == nil && !x.Remakes() {
+		f.distrusted = f.isCorrupt() // other goroutines find corruption, too, and Remake must choose the same file
+		if f.distrusted && f.job == nil && !x.Remakes() {
 			return x.before(i), true
 		}
 	}
@@ -75,7 +95,7 @@ func (x *Index) before(i int) Checkpoint {
 // Remake returns the work of rebuilding the oldest corrupt file. read must begin with the entry after the checkpoint
 // that Corrupt returned.
 func (x *Index) Remake(read Reread) *Job {
-	i := slices.IndexFunc(x.files, func(f *file) bool { return f.corrupt && f.job == nil })
+	i := slices.IndexFunc(x.files, func(f *file) bool { return f.distrusted && f.job == nil })
 	return x.start(x.newRemake(i, read))
 }
 
@@ -102,7 +122,8 @@ func (x *Index) newRemake(i int, read Reread) *Job {
 // step does a part of the work, as [Job.Step] does.
 func (r *remake) step(n int) (done bool, err error) {
 	if r.done, err = r.advance(n); err != nil {
-		r.hopeless = errors.Is(err, event.ErrCorrupt)
+		r.hopeless = errors.Is(err, event.ErrCorrupt) && !errors.Is(err, sorted.ErrRebuildable)
+		r.lacksSpace = errors.Is(err, vfs.ErrNoSpace)
 		err = fmt.Errorf("make %s anew: %w", r.old.name, err)
 	}
 	return r.done, err
@@ -181,6 +202,10 @@ func (x *Index) remade(j *Job) error {
 	isNew := func(f *file) bool { return f.name == r.old.name } // a single new file has the name of the old one
 	if !r.done {
 		r.old.hopeless = r.hopeless
+		r.old.lacksSpace = r.lacksSpace && !j.isRebuild
+		for _, part := range r.old.parts() {
+			part.SetRebuildBlocked(r.hopeless)
+		}
 		var errs []error
 		if r.job != nil {
 			errs = append(errs, r.made.Done(r.job))

@@ -216,7 +216,7 @@ func TestCandidates_Format1(t *testing.T) {
 func TestRebuild_CorruptFileWithADebt(t *testing.T) {
 	x := newTagged(t, 1)
 	x.add(0, "s", "A", "x")
-	x.files[0].debt, x.files[0].corrupt = Debt{First: 1}, true
+	x.files[0].debt, x.files[0].distrusted = Debt{First: 1}, true
 	j := x.NextRebuild(func(Debt) bool { return true }, false, x.reread)
 	if _, again := x.Corrupt(); j == nil || again {
 		t.Fatalf("the rebuild is %v; a second job would make the file anew: %t", j, again)

@@ -61,6 +61,23 @@ func (x *Index) Verify(hasRecord func(event.Place) bool) (doubted bool) {
 	return doubted
 }
 
+// NeedTerms is for a search that has used up its lookups on the sequences of a partition from from up to before. It
+// reports whether a doubted file explains that. Such a file counts as corrupt from then on, since a request waits for
+// its rebuild.
+func (x *Index) NeedTerms(p event.PartitionID, from, before uint64) (areMissing bool) {
+	if int(p) >= x.o.Partitions {
+		return false
+	}
+	for _, f := range x.files {
+		if f.doubted && !f.hopeless && from < min(before, f.next[p]) {
+			f.distrusted = true
+			areMissing = true
+		}
+		from = max(from, f.next[p])
+	}
+	return areMissing
+}
+
 // Owe notes that records from d.First up to last have deleted events in the segment with a number, counted from 1.
 func (x *Index) Owe(segment uint64, d Debt, last deletion.Mark) {
 	var before deletion.Mark // the end of the previous part. No record deletes events that come after it
@@ -122,10 +139,12 @@ func (x *Index) needsRebuild(f *file, isDue func(Debt) bool, upgrades bool) bool
 	case f.debt.First > 0 && isDue(f.debt):
 		// A debt counts in a corrupt file, too: a single server tries only once to make that anew for its corruption.
 		return true
+	case f.lacksSpace:
+		return true
 	case f.canBePurged():
 		return upgrades && f.passedGone >= max(x.shape.goneWalk, f.streams/goneWalkShare)
 	}
-	return upgrades && (x.isOutdated(f) || f.doubted) && !f.hopeless && !f.corrupt
+	return upgrades && (x.isOutdated(f) || f.doubted) && !f.hopeless && !f.isCorrupt()
 }
 
 // NextRebuild returns the work of purging or rebuilding a file whose debt is due. If upgrades is set, the disk also
@@ -158,7 +177,7 @@ func (x *Index) NextRebuild(isDue func(Debt) bool, upgrades bool, reread func(be
 const goneWalkShare = 4
 
 // canBePurged says whether the file can lose terms without a look at the log.
-func (f *file) canBePurged() bool { return f.hasTermsFile() && !f.doubted && !f.corrupt }
+func (f *file) canBePurged() bool { return f.hasTermsFile() && !f.doubted && !f.isCorrupt() }
 
 // purged puts the new terms file in the place of the old one, whose name it has.
 func (x *Index) purged(j *Job) error {

@@ -110,7 +110,12 @@ func (r *Replica) searchLog(
 ) (err error) {
 	s := &r.search
 	// The error does not say where the search has ended, which would tell of events that the user may not read.
-	tooLong := func() error {
+	tooLong := func(before uint64) error {
+		if r.log.NeedTerms(p, uint64(c.From), before) {
+			env.Hooks.Sometimes("replica: condition waits for a terms file")
+			return fmt.Errorf("bucket %d: %w for this condition until an index file is rebuilt from the log: try again",
+				r.o.Bucket, event.ErrUnavailable)
+		}
 		env.Hooks.Sometimes("replica: condition needs too long a search")
 		return fmt.Errorf("%w: the condition needs too long a search: "+
 			"read with the same filter first, and give next_sequence as FROM", event.ErrTooLarge)
@@ -118,7 +123,7 @@ func (r *Replica) searchLog(
 	// The first candidate mostly matches, and a search for more would be in vain.
 	for from, limit := uint64(c.From), 1; from < uint64(end); limit = min(4*limit, 64) {
 		if s.lookups <= 0 {
-			return tooLong()
+			return tooLong(from)
 		}
 		s.candidates, from, err = r.log.Candidates(s.candidates[:0], p, &c.Filter, from, limit, &s.lookups)
 		if err != nil {
@@ -126,7 +131,7 @@ func (r *Replica) searchLog(
 		}
 		for i, sequence := range s.candidates {
 			if i > 0 && s.lookups <= 0 {
-				return tooLong()
+				return tooLong(from)
 			}
 			switch matches, err := r.candidateMatches(p, &c.Filter, sequence); {
 			case err != nil:

@@ -22,7 +22,7 @@ func (f leadershipFacts) Health() leadership.Health {
 	r := f.r
 	return leadership.Health{
 		IsShort:        r.disk.full || r.disk.shortage != nil,
-		IsCorrupt:      r.storage.unreadable > 0 || r.hasCorruptRange || r.log.IndexCorrupt(),
+		IsCorrupt:      r.storage.unreadable > 0 || r.hasCorruptRange || r.log.AwaitsRebuild(),
 		MayLackEntries: r.amnesia != nil || r.group.mayHaveOthers(),
 		SyncHangs:      r.disk.syncHangs(),
 		HasDiverged:    r.divergence.HasDiverged(),

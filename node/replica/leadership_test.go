@@ -68,6 +68,9 @@ func TestLeadership_LeavesCorruptIndex(t *testing.T) {
 	if c.nodes[0].replica.isLeader {
 		t.Error("the node leads again")
 	}
+	if r := c.nodes[0].replica; r.Serves() || !r.State(0).Mending {
+		t.Errorf("the replica serves its node: %t; it reports the repair: %t", r.Serves(), r.State(0).Mending)
+	}
 	c.nodes[0].log.badIndex = false
 	c.leaderWithin(t, 2*moveTicks, func(node int) bool { return node == 0 })
 }

@@ -57,8 +57,11 @@ type indexLog interface {
 
 	// IsGivenUp says whether a frame that can't be read is among the entries whose loss an operator has accepted.
 	IsGivenUp(pos segment.Position) bool
-	// IndexCorrupt says whether a file of the index can't be used until it is made anew.
-	IndexCorrupt() bool
+	// AwaitsRebuild says whether some requests fail until a file is rebuilt from the log.
+	AwaitsRebuild() bool
+	// NeedTerms says whether a search of some sequences was long because an index file lacks its terms. If so, the log
+	// awaits the rebuild of that file.
+	NeedTerms(p event.PartitionID, from, before uint64) bool
 	// IndexBytes estimates the memory that the index takes.
 	IndexBytes() int64
 	// OldIndexFiles returns how many index files wait to be rebuilt in the format that the store allows.

@@ -5,6 +5,7 @@ import (
 
 	"sierradb/core/actor"
 	"sierradb/core/event"
+	"sierradb/internal/base/sorted"
 	"sierradb/node/wire"
 )
 
@@ -15,7 +16,7 @@ import (
 // themselves.
 func ReportUnreadable(env *actor.Env, b event.BucketID, err error) {
 	env.Hooks.Observe(&event.Unreadable{Err: err})
-	if errors.Is(err, event.ErrCorrupt) {
+	if errors.Is(err, event.ErrCorrupt) || errors.Is(err, sorted.ErrRebuildable) {
 		env.Tell(ID(b), actor.Event{Kind: CorruptionFound, Err: err})
 	}
 }

@@ -58,8 +58,9 @@ func WaitReason(node uint32, awaited []int) string {
 // State says how the bucket is doing here.
 func (r *Replica) State(now actor.Instant) event.BucketState {
 	end := r.logEnd()
+	isRepairing := r.repairer.IsBusy() || r.log.AwaitsRebuild()
 	s := event.BucketState{
-		Bucket: r.o.Bucket, Served: true, Voteless: !r.Votes(), Mending: r.repairer.IsBusy() && r.halted == "",
+		Bucket: r.o.Bucket, Served: true, Voteless: !r.Votes(), Mending: isRepairing && r.halted == "",
 		QueueBytes: r.queuedBytes, IndexBytes: r.log.IndexBytes() + r.log.DeletionBytes(), Leadership: r.leadershipAt(now),
 		Bytes: r.log.Bytes(), LastTerm: end.term, LastIndex: end.index, Members: r.members(),
 		Ordered: r.log.Upgraded(), Format6: r.log.Format() >= segment.Format6, Stored: r.log.StoredBytes(),

@@ -48,7 +48,7 @@ func (r *Replica) Serves() bool {
 	if r.disk.full {
 		keepsUp = r.fullEverywhere() != nil
 	}
-	takesPart := r.isLeader || r.group.votes(r.group.self) && keepsUp
+	takesPart := r.isLeader || r.group.votes(r.group.self) && keepsUp && !r.log.AwaitsRebuild()
 	return r.group.alone() || r.halted == "" && takesPart && !r.divergence.HasDiverged()
 }
 

@@ -6,6 +6,7 @@ import (
 
 	"sierradb/core/event"
 	"sierradb/core/varint"
+	"sierradb/internal/base/sorted"
 	"sierradb/vfs"
 )
 
@@ -143,6 +144,9 @@ func DecodeAnswer(b []byte) (Answer, error) {
 
 // codeOf returns the code of an error.
 func codeOf(err error) byte {
+	if errors.Is(err, sorted.ErrRebuildable) {
+		err = event.ErrUnavailable
+	}
 	for i, cause := range errorCodes {
 		if cause != nil && errors.Is(err, cause) {
 			return byte(i + 1)

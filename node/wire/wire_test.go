@@ -15,6 +15,7 @@ import (
 	"sierradb/core/actor"
 	"sierradb/core/event"
 	"sierradb/core/placement"
+	"sierradb/internal/base/sorted"
 )
 
 var transaction = event.Transaction{
@@ -302,5 +303,12 @@ func TestReport_Format(t *testing.T) {
 		if b := got.Buckets[i]; b.Format != want.Format || b.Format6 != want.Format6 {
 			t.Errorf("format %d is read as %+v", want.Format, b)
 		}
+	}
+}
+
+func TestAnswer_RebuildArrivesAsUnavailable(t *testing.T) {
+	a, err := DecodeAnswer(AppendAnswer(nil, &Answer{Err: errors.Join(event.ErrCorrupt, sorted.ErrRebuildable)}))
+	if err != nil || !errors.Is(a.Err, event.ErrUnavailable) {
+		t.Errorf("it arrives as %#v, %v", a.Err, err)
 	}
 }

@@ -7,7 +7,6 @@ import (
 	"io"
 	"slices"
 
-	"sierradb/core/event"
 	"sierradb/vfs"
 )
 
@@ -71,10 +70,14 @@ func (w *blockWriter) flush() error {
 
 // blockReader reads the blocks of a file.
 type blockReader struct {
-	file vfs.File
-	name string
-	seed uint32
+	file   vfs.File
+	name   string
+	seed   uint32
+	health *health
 }
+
+// readTries is how often a read has to fail in a row to count as corruption. One failure must not cost a rebuild.
+const readTries = 3
 
 // read fills buf with the blocks from number n on and checks them. buf is a multiple of BlockSize. The blocks lie in it
 // with their checksums.
@@ -86,17 +89,14 @@ func (r *blockReader) read(buf []byte, n int64) error {
 			bad, err = r.try(buf, n)
 		}
 	}
-	switch {
-	case err != nil:
-		return err
-	case bad >= 0:
+	if err == nil && bad >= 0 {
 		return r.corruption(bad, "a block has a wrong checksum")
 	}
-	return nil
+	return err
 }
 
 func (r *blockReader) try(buf []byte, n int64) (bad int64, err error) {
-	if _, err := r.file.ReadAt(buf, n*BlockSize); errors.Is(err, io.EOF) {
+	if err := r.fill(buf, n); errors.Is(err, io.EOF) {
 		return n, nil
 	} else if err != nil {
 		return -1, err
@@ -110,6 +110,16 @@ func (r *blockReader) try(buf []byte, n int64) (bad int64, err error) {
 	return -1, nil
 }
 
+// fill reads blocks without checking them. A sector that stays unreadable is corruption.
+func (r *blockReader) fill(buf []byte, n int64) (err error) {
+	for range readTries {
+		if _, err = r.file.ReadAt(buf, n*BlockSize); !IsUnreadable(err) || errors.Is(err, io.EOF) {
+			return err
+		}
+	}
+	return r.corruption(n, "the disk can't read it: "+err.Error())
+}
+
 // section reads what blockWriter.bytes wrote from block n on.
 func (r *blockReader) section(n, size int64) ([]byte, error) {
 	buf := make([]byte, (size+blockRoom-1)/blockRoom*BlockSize)
@@ -121,8 +131,4 @@ func (r *blockReader) section(n, size int64) ([]byte, error) {
 		out = append(out, b[:blockRoom]...)
 	}
 	return out[:size], nil
-}
-
-func (r *blockReader) corruption(block int64, reason string) error {
-	return &event.CorruptionError{File: r.name, Offset: block * BlockSize, Reason: reason}
 }

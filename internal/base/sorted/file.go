@@ -90,7 +90,7 @@ func openFooter(p Path) (*File, footer, error) {
 	if err != nil {
 		return nil, footer{}, err
 	}
-	f := &File{blocks: blockReader{file: h, name: p.Name, seed: p.Seed}, cache: p.Cache}
+	f := &File{blocks: blockReader{file: h, name: p.Name, seed: p.Seed, health: new(health)}, cache: p.Cache}
 	foot, err := f.readFooter()
 	if err != nil {
 		return nil, foot, errors.Join(err, h.Close())
@@ -190,7 +190,8 @@ func Edition(p Path) (uint32, error) {
 type Check struct {
 	path    Path
 	edition uint32
-	next    int64 // block
+	health  *health // of the open file
+	next    int64   // block
 	buf     []byte
 }
 
@@ -198,7 +199,9 @@ type Check struct {
 const CheckBytes = 32 * BlockSize
 
 // Check returns the check of a file that was opened or created with a path.
-func (f *File) Check(p Path) *Check { return &Check{path: p, edition: f.blocks.seed} }
+func (f *File) Check(p Path) *Check {
+	return &Check{path: p, edition: f.blocks.seed, health: f.blocks.health}
+}
 
 // Step reads some blocks. It returns true once the file was read, or if it is gone or replaced.
 func (c *Check) Step() (done bool, err error) {
@@ -215,7 +218,7 @@ func (c *Check) Step() (done bool, err error) {
 			return false, err
 		}
 	}
-	f := File{blocks: blockReader{file: h, name: c.path.Name, seed: c.path.Seed}}
+	f := File{blocks: blockReader{file: h, name: c.path.Name, seed: c.path.Seed, health: c.health}}
 	if _, err := f.readFooter(); err != nil || f.blocks.seed != c.edition {
 		return err == nil, err
 	}

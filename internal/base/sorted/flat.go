@@ -35,7 +35,7 @@ func (f *File) loadFlat(foot *footer) (err error) {
 	var sections [3][]byte
 	for i := range sections {
 		if sections[i], err = f.readSection(foot.sections[i]); isCorrupt(err) {
-			f.lost = err // the facts are known, so that the caller need not wait until the file is made anew
+			f.lost = f.Flaw() // the facts are known, so that the caller need not wait until the file is made anew
 			return nil
 		} else if err != nil {
 			return err
@@ -50,7 +50,12 @@ func (f *File) loadFlat(foot *footer) (err error) {
 }
 
 // Lost returns why no record of a flat file can be found, or nil.
-func (f *File) Lost() error { return f.lost }
+func (f *File) Lost() error {
+	if f.lost == nil {
+		return nil
+	}
+	return f.blocks.health.errorFor(f.lost)
+}
 
 // PinnedBytes returns the memory that the file takes outside the cache. It is 0 in format 3.
 func (f *File) PinnedBytes() int64 {

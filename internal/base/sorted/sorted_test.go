@@ -213,3 +213,25 @@ func BenchmarkMayHave(b *testing.B) {
 		})
 	}
 }
+
+func TestFile_OnlyLastingReadErrorsAreCorruption(t *testing.T) {
+	const first = 3 // read behind those of Open
+	reads := vfs.On(vfs.OpRead)
+	f := func(fault vfs.Injector, want error) {
+		t.Helper()
+		p := newPath(1 << 20)
+		must(t, write(t, p, Layout{}, evenKeys(10)).Close())
+		p.FS = vfs.Inject(p.FS, fault)
+		file, _, err := Open(p)
+		must(t, err)
+		_, err = new(Reader).Floor(file, keyOf(2, 1))
+		if !errors.Is(err, want) || (file.Flaw() != nil) != (want == ErrRebuildable) {
+			t.Errorf("%v: the lookup ends with %v, and the file has the flaw %v", fault, err, file.Flaw())
+		}
+	}
+	f(reads.Nth(first, vfs.Verdict{Err: vfs.ErrIO}), nil)
+	f(reads.From(first, vfs.Verdict{Err: vfs.ErrIO}), ErrRebuildable)
+	f(reads.From(first, vfs.Verdict{Err: errors.New("bad message")}), ErrRebuildable)
+	f(reads.From(first, vfs.Verdict{Err: vfs.ErrOpenFiles}), vfs.ErrOpenFiles)
+	f(reads.From(first, vfs.Verdict{Err: vfs.ErrClosed}), vfs.ErrClosed)
+}

@@ -198,7 +198,8 @@ func (w *Writer) Finish() (_ *File, err error) {
 		return nil, err
 	}
 	f := &File{
-		blocks: blockReader{file: w.blocks.file, name: w.path.Name, seed: seed}, size: w.Size(), cache: w.path.Cache,
+		blocks: blockReader{file: w.blocks.file, name: w.path.Name, seed: seed, health: new(health)},
+		size:   w.Size(), cache: w.path.Cache,
 		flat: w.flat,
 	}
 	f.takeFooter(&foot)

@@ -11,6 +11,7 @@ import (
 	"sierradb/core/event"
 	"sierradb/core/route"
 	"sierradb/core/segment"
+	"sierradb/internal/base/sorted"
 	"sierradb/node/replica"
 	"sierradb/vfs"
 )
@@ -223,7 +224,7 @@ func (r *Router) read(env *actor.Env, q *activeQuery, positions []segment.Positi
 				in = q.foundIn
 			}
 			replica.ReportUnreadable(env, r.Bucket(in), err)
-			if !r.o.HasOtherReplicas() { // otherwise no client should skip events that other replicas have
+			if r.isLost(err) {
 				err = q.nameNext(err, positions[i:])
 			}
 			q.fail(err)
@@ -252,6 +253,12 @@ func (r *Router) read(env *actor.Env, q *activeQuery, positions []segment.Positi
 // wants reports whether an event is for the sink of the query.
 func (q *activeQuery) wants(ev *event.Event) bool {
 	return ev.Fate != event.Trimmed && q.Filter.Wants(ev) && (q.MayReach == nil || q.MayReach(ev.Stream))
+}
+
+// isLost says whether an error means that events stay unreadable, so that a client may be told how to skip them. A
+// failed read may succeed later, and other replicas have what is corrupt here.
+func (r *Router) isLost(err error) bool {
+	return errors.Is(err, event.ErrCorrupt) && !r.o.HasOtherReplicas()
 }
 
 // nameNext adds to the error of a scan the version or sequence at which the client could go on. positions begin with
@@ -384,7 +391,7 @@ func (r *Router) finishSearch(env *actor.Env, q *activeQuery) {
 	var silent []string
 	var why, lost error
 	for b, l := range q.searches[:r.o.Buckets] {
-		if errors.Is(l.Err, event.ErrCorrupt) {
+		if errors.Is(l.Err, event.ErrCorrupt) && !errors.Is(l.Err, sorted.ErrRebuildable) {
 			lost = l.Err
 			continue
 		}

@@ -22,6 +22,7 @@ import (
 	"sierradb/core/event"
 	"sierradb/core/route"
 	"sierradb/core/segment"
+	"sierradb/internal/base/sorted"
 	"sierradb/node/coordinator"
 	"sierradb/node/feed"
 	"sierradb/node/planner"
@@ -239,8 +240,12 @@ func (r *Router) deliver(env *actor.Env, ev *actor.Event) *event.Query {
 
 // orElsewhere turns an error about corruption into event.ErrUnavailable, after which clients try again, if the bucket
 // has other replicas: those replicas have the data, and this node repairs its own replica from them. An event.LostError
-// stays, because a bucket is served with lost events only after no replica could supply them.
+// stays, because a bucket is served with lost events only after no replica could supply them. A file that the log
+// can rebuild needs no other replica.
 func (r *Router) orElsewhere(err error) error {
+	if errors.Is(err, sorted.ErrRebuildable) {
+		return fmt.Errorf("%w on this node while %v: try again: %v", event.ErrUnavailable, sorted.ErrRebuildable, err)
+	}
 	if !errors.Is(err, event.ErrCorrupt) {
 		return err
 	}

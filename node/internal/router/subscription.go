@@ -313,7 +313,7 @@ func (r *Router) end(env *actor.Env, c *bucketCursor, why error, behind event.Pl
 		return true
 	case c.sub.Behind != nil:
 		why = skipping(why, c.sub.Behind, c.bucket, behind)
-	case c.sub.page != nil && c.remaining() > 0 && !r.o.HasOtherReplicas():
+	case c.sub.page != nil && c.remaining() > 0 && r.isLost(why):
 		n := c.sub.Next[0] + c.fetch.Events[c.delivered].Skipped
 		why = sayWhereToGoOn(why, c.sub.Sources[0].Stream != nil, n, c.unread())
 	}

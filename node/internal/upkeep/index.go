@@ -29,8 +29,11 @@ func (p *Planner) stepIndexed(env *actor.Env, j *index.Job, failure error) {
 	if failure != nil || err != nil {
 		// The index has all that the job was to write. A disk that is full, or fails, is noticed by appends.
 		env.Hooks.Sometimes("replica: index file not written")
-		if errors.Is(failure, event.ErrCorrupt) { // of a file that was to be merged
+		if errors.Is(failure, event.ErrCorrupt) || failure != nil && j.Flaw() != nil { // requests wait for a rebuild
 			p.replica.Unreadable(env, failure)
+		}
+		if j.HasCorruptInput() { // a pause would delay the rebuild
+			return
 		}
 		p.mergePause = p.replica.Ticks() + indexRetryTicks
 		if !j.IsMerge() {

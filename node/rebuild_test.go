@@ -1,0 +1,88 @@
+package node
+
+import (
+	"context"
+	"strings"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"sierradb/core/index"
+	"sierradb/vfs"
+)
+
+// failingDisk fails the operations that a test has selected.
+type failingDisk struct{ selected atomic.Pointer[vfs.Selector] }
+
+func (d *failingDisk) fail(s vfs.Selector) { d.selected.Store(&s) }
+
+func (d *failingDisk) Before(op vfs.Op) vfs.Verdict {
+	if s := d.selected.Load(); s != nil && s.Match(op) {
+		return vfs.Verdict{Err: vfs.ErrIO}
+	}
+	return vfs.Verdict{}
+}
+
+func (*failingDisk) After(vfs.Op) {}
+
+// reopenIndexed stores more events than a condition may read, and opens the store again.
+func reopenIndexed(t *testing.T, d *failingDisk) *talker {
+	files := vfs.NewMem(vfs.MemOptions{})
+	open := func() *DB {
+		db, err := openIn(context.Background(), vfs.Inject(files, d), "", Options{Buckets: 1, Partitions: 1})
+		if err != nil {
+			t.Fatal(err)
+		}
+		return db
+	}
+	db := open()
+	c := connect(t, db)
+	c.want("", "ECLUSTER UPGRADE")
+	for range 3 {
+		c.want("", "EMAPPEND {k}"+strings.Repeat(" k Made", 500))
+	}
+	if err := db.Close(); err != nil {
+		t.Fatal(err)
+	}
+	db = open()
+	t.Cleanup(func() { _ = db.Close() })
+	return connect(t, db)
+}
+
+func TestRebuild_ClientsRetryAfterABadSector(t *testing.T) {
+	d := new(failingDisk)
+	c := reopenIndexed(t, d)
+	d.fail(vfs.On(vfs.OpRead).In("*" + index.Ext))
+	if reply := c.want("UNAVAILABLE", "EAPPEND k Made"); !strings.Contains(reply.Text(), index.Ext) {
+		t.Errorf("the error names no file: %s", reply.Text())
+	}
+}
+
+func TestRebuild_ConditionWaitsForItsTermsFile(t *testing.T) {
+	d := new(failingDisk)
+	d.fail(vfs.On(vfs.OpRead).In("*.terms" + index.Ext))
+	c := reopenIndexed(t, d)
+	d.selected.Store(nil)
+	for end := time.Now().Add(time.Minute); time.Now().Before(end); {
+		c.send(strings.Fields("ETAPPEND UNLESS TAG mail:x {k} k Made")...)
+		reply := c.next()
+		if !reply.IsError() {
+			return
+		}
+		if !strings.HasPrefix(reply.Text(), "UNAVAILABLE") {
+			t.Fatalf("the condition is answered %s", reply.Text())
+		}
+	}
+	t.Fatal("the file is not rebuilt")
+}
+
+func TestScan_ReadErrorOfASegmentSkipsNothing(t *testing.T) {
+	d := new(failingDisk)
+	c := reopenIndexed(t, d)
+	d.fail(vfs.On(vfs.OpRead).In("*.seg"))
+	for _, read := range []string{"EPSCAN 0 - +", "EPSCAN 0 + -", "EPREAD 0 FROM 1 EVENTS Made", "EPREAD * FROM 0"} {
+		if reply := c.want("READERR", read); strings.Contains(reply.Text(), "go on from") {
+			t.Errorf("%s is answered %s", read, reply.Text())
+		}
+	}
+}
