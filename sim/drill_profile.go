@@ -21,6 +21,11 @@ var singleDrills = map[string]func(w *runner, c *world.Client){
 			w.flipBitOfIndex(w.Machines[0])
 		}
 	},
+	"rebuilds": func(w *runner, c *world.Client) {
+		if len(w.Machines) == 1 && w.breakTablesOnFullDisk(c) {
+			w.loseTermsFiles()
+		}
+	},
 	"full-disks": func(w *runner, c *world.Client) {
 		if !w.Knobs.Deletes() {
 			return

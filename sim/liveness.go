@@ -80,6 +80,9 @@ func (w *runner) demandLiveness() bool {
 		o.strike(m, w.Sched.Now()+world.ForGood)
 		w.Checked("D8 majority")
 	}
+	if !w.DemandRebuilds() {
+		return false
+	}
 	if !w.Strict && !w.repairOnlyReplica() {
 		return !w.Over()
 	}

@@ -28,7 +28,7 @@ type tables struct {
 	corrupt     *deletion.Table
 	next, upTo  uint64           // the versions of the records that are left
 	searched    index.Checkpoint // none of them stands up to this entry
-	fillsMemory bool             // the rebuild has reached the limit of the memory, so the next table may claim the reserve
+	fillsMemory bool             // the rebuild has used up the memory, so the next table may claim the reserve
 }
 
 // retiredTable is a table that the set no longer has. It stays open for the jobs of the index that were under way then,

@@ -144,6 +144,7 @@ var properties = []Property{
 	{"D6 last batches", "The commit index in raft.state of a single node covers all but its last two batches."},
 	{"D6 no false damage", "Damage is reported only where the world did some."},
 	{"D6 reads", "A read by id returns only what was in the log."},
+	{"D6 rebuild", "A node replaces an index file or a table of deletions in which it has met a bad sector."},
 	{"D6 repair", "A repair writes no byte that is not right."},
 	{"D6 scrub", "A node of a cluster finds and repairs corruption that no client reads, also after the first scrub."},
 	{"D7 limits", "Queues, mailboxes, output and the memory of an index stay within what the settings allow."},

@@ -36,7 +36,7 @@ var files embed.FS
 var groups = []string{
 	"log", "index", "recovery", "raft", "replication", "placement", "formation", "session", "subscription",
 	"position", "order", "retry", "conditions", "memory", "deletion", "clock", "tools", "users", "groups", "journal",
-	"loops", "power", "restore", "archive", "histories", "erasure", "idle", "other",
+	"loops", "power", "restore", "archive", "histories", "erasure", "idle", "rebuild", "other",
 }
 
 // Bug is a planted bug.

@@ -29,6 +29,16 @@ var aimedClasses = []FaultClass{
 	{"table-corruption", "tables of deletions are corrupted under a running process", func(d faultGen) []Fault {
 		return d.corruptions(3, ".del", true)
 	}},
+	{"bad-sectors", "sectors of index files and tables of deletions stay unreadable, on any nodes",
+		func(d faultGen) (out []Fault) {
+			for range 8 + 2*d.k.NodeCount() {
+				out = append(out, Fault{
+					Kind: BadSector, Node: d.Intn(d.k.NodeCount()), File: choose(d.Rand, ".idx", ".idx", ".del"),
+					Live: d.Chance(4, 5), Arg: d.place(), At: 300*actor.Millisecond + d.duration(2500),
+				})
+			}
+			return out
+		}},
 	{"journal-corruption", "the journal is corrupted between a power cut and the next start", func(d faultGen) []Fault {
 		return d.corruptions(5, "journal", false)
 	}},

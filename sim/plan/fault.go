@@ -34,6 +34,8 @@ const (
 	DiskErrors FaultKind = "disk-errors" // for For every change of a file fails; with Drop every read, too
 
 	ReadErrors FaultKind = "read-errors" // for For many reads of the running process fail
+	// BadSector fails every read of a sector until its file is replaced. File, Arg and Live are as for BitFlip.
+	BadSector FaultKind = "bad-sector"
 
 	SyncError  FaultKind = "sync-error"  // a sync fails; with Drop its pages are dropped
 	SyncErrors FaultKind = "sync-errors" // for For every sync fails
@@ -195,7 +197,7 @@ type faultTraits struct {
 var faultKinds = map[FaultKind]faultTraits{
 	Kill: kills, Down: kills, KillThenPower: cuts, KillInRoll: cuts, PowerInSync: cuts, PowerInBatch: cuts,
 	Power: cuts, Shutdown: kills, KillAtOp: kills, PowerAtOp: cuts,
-	WriteError: {}, ReadError: {}, DiskErrors: {}, ReadErrors: {},
+	WriteError: {}, ReadError: {}, DiskErrors: {}, ReadErrors: {}, BadSector: {},
 	SyncError: {}, SyncErrors: {}, SyncStall: {}, SyncHang: kills, SlowDisk: {}, DiskFull: {}, NoRoom: {},
 	BitFlip: {}, ZeroSector: {}, LostWrite: {}, MisdirectedWrite: {}, MisdirectedRead: {}, BitFlipRead: {},
 	MisdirectedReads: {}, ClockJump: {}, ClockDrift: {}, TickDrift: {},

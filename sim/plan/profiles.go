@@ -53,7 +53,7 @@ var profiles = []Profile{
 	},
 	{
 		Name: "memory", Meaning: "slow readers and waiting reads share a small memory budget",
-		Shares: Shares{Single: 7},
+		Shares: Shares{Single: 6},
 		Knobs: "MemoryBudget=1024|4096 FreeBytes=600 PayloadMax=800 Depth=16|40 Clients=5 Inflight=1024 " +
 			"OutputTimeout=60s ChunkMax=0 ReadMax=0 SweepAfter=0s Workers=0 OutputMax=1048576 InflightBytes=8388608",
 		Weights: "EREAD=140 EPREAD=40 ESCAN=60 EPSCAN=40",
@@ -107,13 +107,23 @@ var profiles = []Profile{
 	},
 	{
 		Name: "index", Meaning: "index files are corrupt or have no terms while filters search them and the scrub reads them",
-		Shares: Shares{Single: 4, Cluster: 2},
+		Shares: Shares{Single: 3, Cluster: 1},
 		Knobs: "Tags=0|0|5|20 ScrubEvery=0s|3s Workers=0 Depth=1|4 ThinkMax=100ms Buckets=1|2 " +
 			"Sites=bucket/early-seal,bucket/index-format-1,indexer/small-steps,index/small-shapes,bucket/save-inventory " +
 			"Drill=index",
 		Weights: "EGET=40 ESVER=30 EPSCAN=60 EPREAD=60 EPSUB=15 EAPPEND=120",
 		Faults:  []string{"index-corruption", "process-death"},
 		Excuses: []string{"files beside corruption"},
+		Within:  3 * actor.Second,
+	},
+	{
+		Name: "bad-sectors", Meaning: "sectors of index files and tables stay unreadable; then on a full disk",
+		Shares: Shares{Single: 2, Cluster: 2},
+		Knobs: "Ordered=true SweepAfter=200ms|3600s|3600s DeletionMemory=0 DeletionTables=true Buckets=1|2 Streams=30 " +
+			"Tags=0|5 PayloadMax=40 Depth=1|4 ThinkMax=100ms|300ms Workers=0|0|2 ScrubEvery=0s|3s " +
+			"Sites=bucket/early-seal,replica/short-search Drill=rebuilds",
+		Weights: "EAPPEND=120 ETRIM=40 EERASE=20 ESCAN=40 EPSCAN=60 EPREAD=30 EGET=30",
+		Faults:  []string{"bad-sectors"},
 		Within:  3 * actor.Second,
 	},
 	{
@@ -152,7 +162,7 @@ var profiles = []Profile{
 	},
 	{
 		Name: "corruption", Meaning: "the journal and segments of one node are corrupted; then those of two nodes",
-		Shares: Shares{Cluster: 6},
+		Shares: Shares{Cluster: 5},
 		Knobs: "Buckets=2|4 SweepAfter=3600s PlainSegments=0|0|1 ScrubEvery=0s|3s Workers=0 Depth=4 ThinkMax=100ms " +
 			"Sites=journal/crowded,replica/heal-in-pieces,bucket/save-inventory Drill=corruption",
 		Faults: []string{"journal-corruption", "segment-corruption"},

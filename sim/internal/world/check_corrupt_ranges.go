@@ -168,9 +168,9 @@ func (m *Machine) checkCorruptRanges(i int) *model.Violation {
 	return nil
 }
 
-// corruptionExplains says whether corruption explains that a request is answered with READERR: what it
-// asks for first is corrupt, or may be.
-func (m *Machine) corruptionExplains(req *Request) bool {
+// rebuildExplains says whether a request may have needed a corrupt file that the log can rebuild, or one that has just
+// been repaired.
+func (m *Machine) rebuildExplains(req *Request) bool {
 	logs := m.World.Model
 	if slices.ContainsFunc(m.Disk.CorruptIndexes(),
 		func(name string) bool { return req.concerns(logs, damage.BucketOf(name)) }) {
@@ -181,7 +181,16 @@ func (m *Machine) corruptionExplains(req *Request) bool {
 			return true
 		}
 	}
+	return false
+}
+
+// corruptionExplains says whether corruption explains that a request is answered with READERR: what it
+// asks for first is corrupt, or may be.
+func (m *Machine) corruptionExplains(req *Request) bool {
+	logs := m.World.Model
 	switch {
+	case m.rebuildExplains(req):
+		return true
 	case req.Append != nil:
 		return m.logIsCorrupt(req) // a retry reads its original
 	case req.Deletion != nil:

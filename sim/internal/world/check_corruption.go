@@ -90,7 +90,8 @@ func (m *Machine) checkVote(bucket int) *model.Violation {
 func (w *World) checkUnreadable(m *Machine, err error) *model.Violation {
 	w.Checked("D6 no false damage")
 	if !errors.Is(err, event.ErrCorrupt) || slices.ContainsFunc(w.Machines, func(o *Machine) bool {
-		return o.wasCorrupt() || slices.ContainsFunc(o.failures, func(f ioFailures) bool { return f.ever })
+		return o.wasCorrupt() || o.hadBadSectors() ||
+			slices.ContainsFunc(o.failures, func(f ioFailures) bool { return f.ever })
 	}) {
 		return nil
 	}
@@ -106,7 +107,7 @@ func (m *Machine) checkSkip(
 	reason string, want *Pulled, was string, from *PullPosition,
 ) (text string, v *model.Violation) {
 	w := m.World
-	_, text, _ = strings.Cut(reason, ", go on from ")
+	_, text, _ = strings.Cut(reason, goOnFrom)
 	text, _, _ = strings.Cut(text, ":")
 	if !strings.HasPrefix(text, string(event.PositionBegins)) || w.Model.SkipsAfterLoss() {
 		return "", nil

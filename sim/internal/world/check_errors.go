@@ -20,6 +20,9 @@ import (
 // WRONGVER, is compared with the model. Any other error needs a fault, a setting or an excuse that explains it.
 func (w *World) checkError(req *Request) *model.Violation {
 	w.Checked("I15 errors")
+	if v := w.checkNoSkip(req); v != nil {
+		return v
+	}
 	v := w.checkCause(req)
 	if v == nil || !w.keyWasUnreadable(req) {
 		return v
@@ -177,7 +180,7 @@ func (m *Machine) faultExplains(req *Request, code string) bool {
 		return write && (touched(m.IsHalted) || slow && req.ReturnAt-req.CallAt >= w.Knobs.AppendTimeout)
 	case "UNAVAILABLE":
 		return touched(m.CorruptBuckets) || write && touched(m.IsHalted) || m.Stopping || m.failuresExplainRead(req) ||
-			slow && req.ReturnAt-req.CallAt >= w.Knobs.AppendTimeout
+			m.badSectorExplains(req) || m.rebuildExplains(req) || slow && req.ReturnAt-req.CallAt >= w.Knobs.AppendTimeout
 	case "READERR":
 		return touched(m.CorruptBuckets) || m.failuresExplainRead(req) || m.corruptionExplains(req) ||
 			req.Code() == code && (req.Sub != nil || req.Pulled != nil) && m.logIsCorrupt(req) &&

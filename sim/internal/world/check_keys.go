@@ -93,6 +93,7 @@ func (w *World) keyWasUnreadable(req *Request) bool {
 	}
 	failed := func(f ioFailures) bool { return f.ever && f.readAt >= req.CallAt }
 	return slices.ContainsFunc(w.Machines, func(m *Machine) bool { return slices.ContainsFunc(m.failures, failed) }) ||
+		w.keysHadBadSector(req.CallAt) ||
 		slices.ContainsFunc(w.Machines, (*Machine).wasCorrupt) && w.Excuse("namesake that can't be read")
 }
 

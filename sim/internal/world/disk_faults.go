@@ -50,6 +50,9 @@ func (m *Machine) verdict(op vfs.Op) vfs.Verdict {
 		v, _ := m.injectIntoOp(&plan.Fault{Kind: plan.KillAtOp, Node: m.Index, Where: "mid"}, op)
 		return v
 	}
+	if err := m.meetBadSector(op); err != nil {
+		return vfs.Verdict{Err: err}
+	}
 	if m.World.Healed {
 		return vfs.Verdict{}
 	}
@@ -164,6 +167,7 @@ func (m *Machine) After(op vfs.Op) {
 	m.opFault = nil
 	if changes(op.Kind) {
 		m.Disk.NoteChange(op, m.Booting)
+		m.noteReplacement(op)
 	}
 	m.watchJournal(op)
 	if f != nil && !m.World.Healed && f.Where != "before" && (f.Kind == plan.KillAtOp || f.Kind == plan.PowerAtOp) {

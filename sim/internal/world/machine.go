@@ -41,6 +41,8 @@ type Machine struct {
 
 	forgery *forgery // nil: its logs are those of the other nodes
 
+	bad badSectors
+
 	usersFiles
 	compactions
 

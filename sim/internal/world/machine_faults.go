@@ -159,6 +159,8 @@ func (m *Machine) injectIntoProcess(f *plan.Fault) {
 		}
 		m.CorruptAtRest(f)
 		m.RebootIn(m.Downtime())
+	case plan.BadSector:
+		m.breakSector(f)
 	case plan.Amnesia:
 		m.causeAmnesia(f)
 	case plan.LinkCut, plan.LinkClog, plan.LinkFlap, plan.Isolate, plan.CutLeader, plan.LinkEcho, plan.Depose:
