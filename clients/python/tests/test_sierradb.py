@@ -101,7 +101,7 @@ def test_cluster(tmp_path):
     ]
 
     def whole():
-        state = db._nodes[0].execute_command("ECLUSTER", "STATE")
+        state = db._shared.nodes[0].execute_command("ECLUSTER", "STATE")
         return all(r[b"state"] == b"ok" for b in state[b"buckets"] for r in b[b"replicas"])
 
     try:

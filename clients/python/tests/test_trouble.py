@@ -243,7 +243,7 @@ def test_options_of_the_url(client: Any, server: Server) -> None:
 # Following -------------------------------------------------------------------
 
 
-def test_follow_goes_on(server: Server) -> None:
+def test_follow_goes_on(server: Server, caplog: pytest.LogCaptureFixture) -> None:
     """The server is away for longer than a request would wait."""
     first, second = str(uuid.uuid4()), str(uuid.uuid4())  # an append that took too long is sent again
     with sierradb.SierraDB(f"127.0.0.1:{server.port}", patience=0.1) as db:
@@ -256,7 +256,7 @@ def test_follow_goes_on(server: Server) -> None:
         reader.start()
         with pytest.raises(redis.ConnectionError):
             db.version("a")
-        wait_for(lambda: db._commands.node > 5)
+        wait_for(lambda: "still waiting" in caplog.text)
         server.start()
         wait_for(lambda: attempt(lambda: db.append("a", "B", 2, id=second)))
         reader.join()
@@ -329,7 +329,7 @@ def test_follow_from_a_version_while_others_write(server: Server) -> None:
                     seen += len(versions)
                 else:
                     db.append("a", "B")
-                    reply = db._nodes[0].execute_command(*step.words)
+                    reply = db._shared.nodes[0].execute_command(*step.words)
             position = str(seen)
         assert seen > 100
 

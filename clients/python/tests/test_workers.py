@@ -35,7 +35,7 @@ class Node:
         self.slow_ack = case.get("slow_ack")
         self.release_fails = case.get("release_fails")
 
-    def execute_command(self, name, _group, *words):
+    def answer(self, name, _group, *words):
         if name == "EGREAD":
             return self.deal()
         if name == "EGACK" and self.slow_ack:
@@ -125,21 +125,23 @@ class Node:
         self.slow = self.slow or job.version == self.case.get("slow")
         return job.version == self.case.get("slow")
 
-    def close(self):
+    async def send(self, step: sierradb._core.Send) -> object:
+        return self.answer(*step.words)
+
+    async def close(self) -> None:
         pass
+
+    ping = end_pings = close
 
 
 class AsyncNode(Node):
-    async def execute_command(self, *words):
-        return await asyncio.to_thread(super().execute_command, *words)
-
-    async def aclose(self):
-        pass
+    async def send(self, step: sierradb._core.Send) -> object:
+        return await asyncio.to_thread(self.answer, *step.words)
 
 
 def blocking(case, settings):
     db, node = sierradb.SierraDB(), Node(case)
-    db._open = lambda _: [node]
+    db._open = lambda _: node
 
     def handle(job: sierradb.Job) -> Exception | None:
         if node.begins(job):
@@ -153,7 +155,7 @@ def blocking(case, settings):
 
 def awaiting(case, settings):
     db, node = sierradb.asyncio.SierraDB(), AsyncNode(case)
-    db._open = lambda _: [node]
+    db._open = lambda _: node
 
     async def handle(job):
         if node.begins(job):

@@ -1,12 +1,12 @@
 """Events in SierraDB: append, read, follow."""
 
 import threading
+import time as _time
 import uuid
 from collections.abc import Callable, Generator, Iterable, Iterator, Sequence
 from contextlib import AbstractContextManager, closing, nullcontext, suppress
 from datetime import timedelta
 from typing import Any, Self, overload
-from weakref import WeakKeyDictionary
 
 import redis
 from redis.backoff import NoBackoff
@@ -16,6 +16,7 @@ from . import (
     _addresses,
     _aggregate,
     _cluster,
+    _connections,
     _core,
     _decide,
     _decide_stream,
@@ -31,6 +32,7 @@ from ._cache import Cache
 from ._callbacks import refuse_deferred, refuse_unfinished
 from ._cause import cause_of
 from ._cluster import Cluster, ClusterBucket, ClusterMove, ClusterNode, ClusterReplica
+from ._connections import Connections, Greet, WorkerConnections, finish
 from ._core import LATEST, Asking, CertificateRefused, Commands, Result
 from ._decide import Decider, Found, Returned
 from ._events import (
@@ -56,7 +58,7 @@ from ._id_from import id_from
 from ._lineage import Correlating, TraceContext, Tracing
 from ._once import Handled, View
 from ._outcome import Later, Park
-from ._pages import Page, offers_packed
+from ._pages import Page
 from ._positions import reached, refilter, since
 from ._query import Query, QueryItem, narrowing
 from ._retention import Policy, PolicyEffect, Rule
@@ -160,18 +162,12 @@ class SierraDB:
         tracing: Tracing | None = None,
     ) -> None:
         self._correlating = Correlating(correlation_tag, tracing)
-        # Its own retries are off: they know nothing of ids, and their number depends on its version.
-        more: dict[str, Any] = {"retry": Retry(NoBackoff(), 0), "redis_connect_func": self._greet}
-        urls = _addresses.nodes(url, user, password, tls, tls_ca, name)
-        self._commands = Commands(patience, len(urls), strict)
+        self._urls = _addresses.nodes(url, user, password, tls, tls_ca, name)
+        self._commands = Commands(patience, len(self._urls), strict)
         self._commands.check_options(_addresses.ignored_options(url))
-        self._packs: WeakKeyDictionary[Any, bool] = WeakKeyDictionary()  # by connection: whether it has packed pages
         self._usual, hasty, self._waiting = self._commands.options()
-        self._open: Callable[[dict[str, Any]], list[redis.Redis]] = lambda options: [
-            redis.Redis.from_url(node, **options, **more) for node in urls
-        ]
-        self._nodes, self._hasty = self._open(self._usual), self._open(hasty)
-        self._following: set[redis.Redis] = set()
+        self._shared, self._hasty = self._open(self._usual), self._open(hasty)
+        self._following: set[Connections] = set()
         self._closed = threading.Event()
 
     def append(
@@ -593,30 +589,30 @@ class SierraDB:
         worker = _worker.Worker(
             self._commands, self._correlating.tracing, group, name, count, delay, max_lease, until_end, ids_of
         )
-        own, ended, fatal = self._open(self._waiting), threading.Event(), False
+        own = WorkerConnections(self._open(self._waiting), self._open(self._waiting), threading.Lock())
+        ended, fatal = threading.Event(), False
 
         def run(steps: _core.Steps) -> Any:
             return next(self._drive(steps, own), None)
 
-        def close() -> None:
-            for node in own:
-                node.close()
-
         def keep_alive() -> None:
             while not ended.wait(worker.every / 2):
-                # A connection that is closed under it makes redis-py raise whatever it trips over.
-                with suppress(Exception):
+                with suppress(Closed):
                     run(worker.keep_alive())
-            close()  # a request that was under way may have connected again
+
+        def ping() -> None:
+            while not ended.wait(_connections.PING_EVERY):
+                finish(own.ping())
 
         beside = threading.Thread(target=keep_alive, name="sierradb leases", daemon=True)
         try:
+            threading.Thread(target=ping, name="sierradb pings", daemon=True).start()
             while (job := run(worker.take())) is not None:
                 if beside.ident is None:  # only now the worker knows how often it has to
                     beside.start()
                 result, error = None, None
                 try:
-                    with worker.handling(job) as handling:
+                    with self._commands.in_handler(), worker.handling(job) as handling:
                         result = handle(job)
                         handling.take(result)
                 except Exception as e:
@@ -631,7 +627,7 @@ class SierraDB:
                 run(worker.leave(fatal))
             finally:
                 ended.set()
-                close()
+                finish(own.close())
 
     def group_position(self, group: str) -> str:
         """A position up to which a group has done or parked all events. Another group or `follow` with the same filter
@@ -697,11 +693,12 @@ class SierraDB:
 
     def close(self) -> None:
         """Ends `follow` and `work`. What else waits in other threads, or is called later, raises `Closed`. A worker
-        finishes the event that it is at and gives the others back, so let its thread end before the program does."""
+        finishes the event that it is at and gives the others back, so let its thread end before the program does. The
+        calls of its handler are served until the handler returns."""
         self._commands.closed = True
         self._closed.set()
-        for node in self._nodes + self._hasty + list(self._following):
-            node.close()
+        for connections in self._shared, self._hasty, *self._following:
+            finish(connections.close())
 
     def __enter__(self) -> Self:
         return self
@@ -726,16 +723,13 @@ class SierraDB:
         result: Result = step
         return result
 
-    def _greet(self, connection: Any) -> None:
-        """What redis-py does with a new connection. Nothing was sent if it fails, nor after `close`."""
-        try:
-            if self._commands.closed:
-                raise redis.ConnectionError("closed")
-            self._packs.pop(connection, None)  # the node may now be of another release
-            self._commands.strictness.older.discard(connection)
-            connection.on_connect()
-        except _core.LOST as e:
-            raise _core.unmet(e) from e
+    def _open(self, options: dict[str, Any]) -> Connections:
+        def open_nodes(greet: Greet) -> list[redis.Redis]:
+            # Its own retries are off: they know nothing of ids, and their number depends on its version.
+            more = {"retry": Retry(NoBackoff(), 0), "redis_connect_func": lambda new: finish(greet(new))}
+            return [redis.Redis.from_url(url, **options, **more) for url in self._urls]
+
+        return Connections(self._commands, open_nodes)
 
     def _follow(
         self, steps: _core.Steps, until_end: bool, on_passed: Callable[[str], object] | None
@@ -743,7 +737,7 @@ class SierraDB:
         with closing(self._pages(steps, until_end)) as pages:
             for page in pages:
                 for e in page.events:
-                    if self._commands.closed:
+                    if self._commands.has_ended(endless=not until_end):
                         if until_end:  # what is there has not all been seen
                             raise Closed
                         return
@@ -754,7 +748,7 @@ class SierraDB:
     def _pages(self, steps: _core.Steps, until_end: bool) -> Generator[Page, None, None]:
         """The server counts lag by connection, so each loop has its own for as long as it lasts."""
         own = self._open(self._usual if until_end else self._waiting)
-        self._following.update(own)
+        self._following.add(own)
         try:
             for page in self._drive(steps, own):
                 if isinstance(page, _follow.Loss):
@@ -762,11 +756,10 @@ class SierraDB:
                 else:
                     yield page
         finally:
-            self._following.difference_update(own)
-            for node in own:
-                node.close()
+            self._following.discard(own)
+            finish(own.close())
 
-    def _drive(self, steps: _core.Steps, own: Sequence[redis.Redis] = ()) -> Iterator[Any]:
+    def _drive(self, steps: _core.Steps, own: Connections | WorkerConnections | None = None) -> Iterator[Any]:
         reply, fault = None, None
         while True:
             try:
@@ -779,43 +772,11 @@ class SierraDB:
             elif isinstance(step, _core.GiveEach):
                 yield from step.values
             elif isinstance(step, float):
-                self._closed.wait(step)
+                pause = _time.sleep if self._commands.is_in_handler() else self._closed.wait
+                pause(step)
             else:
-                nodes = own or (self._hasty if step.hasty else self._nodes)
+                to = own or (self._hasty if step.hasty else self._shared)
                 try:
-                    reply = self._execute(nodes[self._commands.node % len(nodes)], step)
+                    reply = finish(to.send(step))
                 except redis.RedisError as e:
                     fault = e
-                except Exception as e:
-                    if not self._commands.closed:
-                        raise
-                    fault = redis.ConnectionError(e)  # redis-py trips over a connection that is closed while it reads
-
-    def _execute(self, node: redis.Redis, step: _core.Send) -> Any:
-        if not (step.packed or step.check):
-            return node.execute_command(*step.words)
-        connection = node.connection_pool.get_connection(*_core.FROM_POOL)
-        try:
-            if step.check:
-                try:
-                    return _exchange(connection, step.check.words(step.words, connection))
-                except redis.ResponseError as e:
-                    if not step.check.repeats(e, connection):
-                        raise
-                return _exchange(connection, step.words)
-            if connection not in self._packs:
-                self._packs[connection] = offers_packed(_exchange(connection, ["HELLO"]))
-            return _exchange(connection, [*step.words, *(step.packed if self._packs[connection] else ())])
-        finally:
-            node.connection_pool.release(connection)
-
-
-def _exchange(connection: Any, words: list[Any]) -> Any:
-    """Sends a command, and returns its reply."""
-    try:
-        connection.send_command(*words)
-        return connection.read_response()
-    except BaseException as e:
-        if not isinstance(e, redis.RedisError):  # after an interrupt, the next command would get this reply
-            connection.disconnect()
-        raise

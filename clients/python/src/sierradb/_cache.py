@@ -6,6 +6,7 @@ import re
 import threading
 from collections.abc import Callable, Iterable
 from typing import Generic, NamedTuple
+from weakref import WeakValueDictionary
 
 from ._callbacks import refuse_deferred, refuse_unfinished
 from ._events import Event, SierraError
@@ -38,7 +39,7 @@ class Cache(Generic[State]):
         self._last: Checkpoint | None = None
         self._changes = 0  # threads and tasks take turns only among themselves, so each looks for changes by the others
         self._thread_turn = threading.RLock()
-        self._task_turn = asyncio.Lock()
+        self._task_turns: WeakValueDictionary[asyncio.AbstractEventLoop, asyncio.Lock] = WeakValueDictionary()
 
     def snapshot(self) -> tuple[State, str]:
         """A copy of the state, and its checkpoint. Store both, and give them to `restore` at the next start."""
@@ -56,6 +57,10 @@ class Cache(Generic[State]):
             self._changes += 1
             self._state = copy.deepcopy(state)
             self._last = Checkpoint(int(match[1]), match[2], match[3]) if match else None
+
+    def _task_turn(self) -> asyncio.Lock:
+        """A lock of asyncio works in only one event loop."""
+        return self._task_turns.setdefault(asyncio.get_running_loop(), asyncio.Lock())
 
     def _content(self) -> tuple[State, Checkpoint | None, int]:
         with self._thread_turn:

@@ -11,7 +11,9 @@ import re
 import socket
 import ssl
 import time
-from collections.abc import Callable, Generator, Sequence
+from collections.abc import Callable, Generator, Iterator, Sequence
+from contextlib import contextmanager
+from contextvars import ContextVar
 from typing import Any, NamedTuple, TypeAlias, TypeVar
 
 import redis
@@ -55,7 +57,6 @@ class Send(NamedTuple):
     waits: bool = False  # for events that may come, and holds up its connection
     hasty: bool = False  # another node may answer sooner
     since: float = 0.0  # when its first try began to wait
-    parting: bool = False  # it is sent after `close`, too, if its connection is still there
     packed: Sequence[str] = ()  # further words if the connection has packed pages
     check: ConditionCheck | None = None  # of the condition that `words` have
 
@@ -102,6 +103,7 @@ OPTIONS: dict[str, Any] = {
 # Before redis-py 5.3, a pool wants the name of a command for a connection. Later versions warn of one.
 FROM_POOL = ("EPREAD",) if redis.VERSION < (5, 3) else ()
 _NOT_UP = "to wait longer for a server that is not up yet, call wait_for_cluster first"
+_handler: ContextVar[object] = ContextVar("sierradb handler", default=None)  # stands for one call of a handler
 
 
 class Overdue(redis.TimeoutError):
@@ -133,14 +135,34 @@ class Commands:
         patience = seconds(patience)
         self.patience = patience
         self.nodes = nodes
-        self.node = 0  # counts on when one does not answer
+        self.node = 0  # counts on when one does not serve, which retires the connections made before
         self.met = False  # a server has answered
         self.silent_since = math.inf  # when the first try began that none has answered since
         self.closed = False
+        self._handlers: set[object] = set()  # the values of `_handler` whose calls have not returned
         self.watches_states = False  # only the fixtures set it, because the checks are slow
         parts = max(math.ceil(min(patience, 1e6) / LONGEST), min(nodes, 2))
         self.limit = min(LONGEST, max(SHORTEST, patience / parts))
         self.hasty = min(HASTY, max(SHORTEST, patience / nodes))
+
+    @contextmanager
+    def in_handler(self) -> Iterator[None]:
+        """Surrounds a call of a handler. `close` spares the calls of its thread or task, and of the tasks it starts."""
+        call, outer = object(), _handler.get()
+        try:
+            _handler.set(call)
+            self._handlers.add(call)
+            yield
+        finally:
+            self._handlers.discard(call)
+            _handler.set(outer)
+
+    def is_in_handler(self) -> bool:
+        return _handler.get() in self._handlers
+
+    def has_ended(self, endless: bool = False) -> bool:
+        """Whether `close` applies to the caller. An endless loop ends in a handler, too."""
+        return self.closed and (endless or not self.is_in_handler())
 
     def check_options(self, ignored: list[str]) -> None:
         """Takes the options of the URL that have no effect."""
@@ -184,7 +206,7 @@ class Commands:
         older = _OlderNodes(self.nodes if seeks_newer or events else 1)
         since = time.monotonic() if timeout is None and not endless else math.inf
         while True:
-            if self.closed:
+            if self.has_ended(endless):
                 raise _outcome(Closed(), events, landed, effect)
             node, asked = self.node, time.monotonic()
             hasty = self.nodes > 1 and not (landed or follows or once)
@@ -201,10 +223,13 @@ class Commands:
                 if _is_answer(e):
                     self.met, self.silent_since = True, math.inf
                 landed = landed or code in ("TIMEOUT", "DBOPFAILED") or not (code or unsent(e))
+            if code in ELSEWHERE | REFUSED and not needs_upgrade(error):
+                self._leave(node, error)
             if (once and landed) or (has_fallback and needs_upgrade(error)):
                 raise error
             if older.passes_over(code, error):
                 code, error = "UNAVAILABLE", older.waiting or error
+                self._leave(node, error)
             elif landed and events and self._may_differ(code, error, check):
                 raise Unknown([str(e.id) for e in events], error)
             refusing.discard(node % self.nodes)
@@ -232,17 +257,21 @@ class Commands:
                     raise _outcome(error, events, landed, effect)
                 log.warning("still waiting for a server that answers: %s", error)
                 began, silence = time.monotonic(), 0.0
-            if code in ELSEWHERE | REFUSED and self.node == node:  # else another thread has gone on
-                self.node += 1
             yield pause
             pause = min(2 * pause, 1.0)
+
+    def _leave(self, node: int, error: Exception) -> None:
+        """Fails over, unless another thread has done so. If the only address takes no new connection, the present ones
+        are the best there are."""
+        if self.node == node and (self.nodes > 1 or not unsent(error)):
+            self.node = node + 1
 
     def _patience_now(self) -> float:
         return self.patience if self.met else min(self.patience, FIRST_CONTACT)
 
     def _may_differ(self, code: str, error: Exception, check: ConditionCheck | None) -> bool:
         """Whether a node of another release may have stored an append that this node refuses."""
-        return (self.nodes > 1 and _is_unknown(code, error)) or (check is not None and check.refused_late)
+        return _is_unknown(code, error) or (check is not None and check.refused_late)
 
     def _check_new(self, new: New, strict: bool | None) -> None:
         self.strictness.check_list("tags", new.tags, strict)

@@ -46,7 +46,7 @@ def pages(
     """Gives the pages after a position. With `singly`, the client passes on their events one by one."""
     # A program that stores the empty position of an event would begin again at each start.
     positions = singly or commands.strictness.refuses(strict)
-    if commands.closed:
+    if commands.has_ended(endless=not until_end):
         raise Closed
     followed = what.command[1:2] if what.command[0] == "EREAD" else [id for id, _ in what.streams]
     commands.strictness.check_stream_ids(followed, strict)

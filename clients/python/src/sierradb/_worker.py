@@ -16,7 +16,7 @@ from typing import Any
 import redis
 
 from ._core import Asked, Commands, Give, Send, Steps, needs_upgrade
-from ._events import Closed, Duration, SierraError, cut, seconds
+from ._events import Closed, Duration, SierraError, Unknown, cut, seconds
 from ._groups import Job, Lease, job, state_of
 from ._lineage import Tracing
 from ._outcome import Handling, Later, Park
@@ -165,6 +165,9 @@ class Worker:
             b.began = None
             if error is None:
                 b.done.append(e[b"receipt"])
+            elif self._commands.closed and isinstance(error, Closed | Unknown | redis.ConnectionError):
+                b.give_up(b.next - 1)  # `close` has ended a call that the handler has left to another thread
+                return
             else:  # the later events of its stream go back with it
                 b.lost.update(other[b"receipt"] for other in b.events[b.next :] if _stream(other) == _stream(e))
         with suppress(Closed):
@@ -190,7 +193,7 @@ class Worker:
         for name, receipts in ("EGACK", b.done), ("EGFAIL", failed), ("EGRELEASE", b.unwanted):
             if receipts:
                 with suppress(redis.RedisError):
-                    yield Send([name, self._group, *receipts], waits=True, parting=True)
+                    yield Send([name, self._group, *receipts], waits=True)
 
     def _ends(self) -> bool:
         return self.stopping or self._commands.closed
@@ -200,10 +203,10 @@ class Worker:
         return state.lag == 0 and state.delayed == 0 and state.due is None
 
     def _ask(self, words: list[Any], endless: bool = True, has_fallback: bool = False) -> Asked:
-        """After `close` there is one try, on the connection that the worker has."""
+        """After `close` there is one try."""
         if self._commands.closed:
             try:
-                return (yield Send(words, waits=True, parting=True))
+                return (yield Send(words, waits=True))
             except redis.RedisError as e:
                 if str(e).startswith("SYNTAX") or (has_fallback and _lacks_delay(e)):
                     raise SierraError(str(e)) from e

@@ -7,7 +7,6 @@ import uuid
 from collections.abc import AsyncGenerator, AsyncIterator, Callable, Coroutine, Iterable, Mapping, Sequence
 from datetime import timedelta
 from typing import Any, Self, overload
-from weakref import WeakKeyDictionary
 
 import redis.asyncio
 from redis.asyncio.retry import Retry
@@ -18,6 +17,7 @@ from . import (
     _addresses,
     _aggregate,
     _cluster,
+    _connections,
     _core,
     _decide,
     _decide_stream,
@@ -33,6 +33,7 @@ from ._cache import Cache
 from ._callbacks import refuse_deferred, refuse_unfinished
 from ._cause import cause_of
 from ._cluster import Cluster
+from ._connections import Connections, Greet, WorkerConnections
 from ._core import Asking, Commands, Result
 from ._decide import AsyncDecider, AsyncReturned, Found
 from ._events import OMITTED, Appended, Closed, Duration, Event, Expected, Key, New, Stream, Time
@@ -40,7 +41,7 @@ from ._forget import Deletion, Erased, Trimmed
 from ._groups import Group, GroupConsumer, GroupState, Job, PendingEvent
 from ._lineage import Correlating, Tracing
 from ._once import Handled, View
-from ._pages import Page, offers_packed
+from ._pages import Page
 from ._query import Query, narrowing
 from ._retention import Policy, PolicyEffect, Rule
 from ._selection import select
@@ -71,22 +72,17 @@ class SierraDB:
         tracing: Tracing | None = None,
     ) -> None:
         self._correlating = Correlating(correlation_tag, tracing)
-        more: dict[str, Any] = {"retry": Retry(NoBackoff(), 0), "redis_connect_func": self._greet}
-        urls = _addresses.nodes(url, user, password, tls, tls_ca, name)
-        self._commands = Commands(patience, len(urls), strict)
+        self._urls = _addresses.nodes(url, user, password, tls, tls_ca, name)
+        self._commands = Commands(patience, len(self._urls), strict)
         self._commands.check_options(_addresses.ignored_options(url))
-        self._packs: WeakKeyDictionary[Any, bool] = WeakKeyDictionary()  # by connection: whether it has packed pages
         self._usual, self._hasty_options, self._waiting = self._commands.options()
-        self._open: Callable[[dict[str, Any]], list[redis.asyncio.Redis]] = lambda options: [
-            _node(node, options | more) for node in urls
-        ]
         self._loop: asyncio.AbstractEventLoop | None = None
         self._begin()
 
     def _begin(self) -> None:
         """Makes all that belongs to one event loop."""
-        self._nodes, self._hasty = self._open(self._usual), self._open(self._hasty_options)
-        self._following: set[redis.asyncio.Redis] = set()
+        self._shared, self._hasty = self._open(self._usual), self._open(self._hasty_options)
+        self._following: set[Connections] = set()
         self._free = asyncio.Semaphore(CONNECTIONS)
         self._closed = asyncio.Event()
 
@@ -422,7 +418,8 @@ class SierraDB:
         worker = _worker.Worker(
             self._commands, self._correlating.tracing, group, name, count, delay, max_lease, until_end, ids_of
         )
-        own, ended, fatal = self._open(self._waiting), asyncio.Event(), False
+        own = WorkerConnections(self._open(self._waiting), self._open(self._waiting), asyncio.Lock())
+        ended, fatal = asyncio.Event(), False
 
         async def run(steps: _core.Steps) -> Any:
             async with contextlib.aclosing(self._drive(steps, own)) as given:
@@ -431,6 +428,10 @@ class SierraDB:
         async def keep_alive() -> None:
             while not await _comes(ended, worker.every / 2):
                 await run(worker.keep_alive())
+
+        async def ping() -> None:
+            while not await _comes(ended, _connections.PING_EVERY):
+                await own.ping()
 
         async def leave() -> None:
             """It waits for a read that is under way: to cancel that would close the connection, and fail its events."""
@@ -441,13 +442,13 @@ class SierraDB:
                     await run(worker.leave(fatal))
 
         tasks: set[asyncio.Task[Any]] = set()
-        beside = None
+        beside, pinging = None, asyncio.create_task(ping())
         try:
             while (job := await _shielded(run(worker.take()), tasks)) is not None:
                 beside = beside or asyncio.create_task(keep_alive())  # only now the worker knows how often it has to
                 result, error = None, None
                 try:
-                    with worker.handling(job) as handling:
+                    with self._commands.in_handler(), worker.handling(job) as handling:
                         returned = handle(job)
                         result = await returned if inspect.isawaitable(returned) else returned
                         handling.take(result)
@@ -465,10 +466,9 @@ class SierraDB:
             try:
                 await leave()
             finally:
-                for task in filter(None, [*tasks, beside]):
+                for task in filter(None, [*tasks, beside, pinging]):
                     task.cancel()
-                for node in own:
-                    await node.aclose()
+                await own.close()
 
     async def group_position(self, group: str) -> str:
         at: str = await anext(self._drive(_groups.position(self._commands, group)))
@@ -522,8 +522,8 @@ class SierraDB:
         self._enter_loop()
         self._commands.closed = True
         self._closed.set()
-        for node in self._nodes + self._hasty + list(self._following):
-            await node.aclose()
+        for connections in self._shared, self._hasty, *self._following:
+            await connections.close()
 
     async def __aenter__(self) -> Self:
         return self
@@ -550,7 +550,7 @@ class SierraDB:
         with holding or contextlib.nullcontext():
             refuse_deferred("decider", decider, awaits=True)
             steps = self._drive(_core.giving(asking))
-            async with cache._task_turn if cache else contextlib.nullcontext():
+            async with cache._task_turn() if cache else contextlib.nullcontext():
                 while isinstance(step := await anext(steps), _decide.Decision):
                     with step:
                         returned = step.call(decider)
@@ -558,15 +558,12 @@ class SierraDB:
         result: Result = step
         return result
 
-    async def _greet(self, connection: Any) -> None:
-        try:
-            if self._commands.closed:
-                raise redis.ConnectionError("closed")
-            self._packs.pop(connection, None)  # the node may now be of another release
-            self._commands.strictness.older.discard(connection)
-            await connection.on_connect()
-        except _core.LOST as e:
-            raise _core.unmet(e) from e
+    def _open(self, options: dict[str, Any]) -> Connections:
+        def open_nodes(greet: Greet) -> list[redis.asyncio.Redis]:
+            more = {"retry": Retry(NoBackoff(), 0), "redis_connect_func": greet}
+            return [_node(url, options | more) for url in self._urls]
+
+        return Connections(self._commands, open_nodes)
 
     async def _follow(
         self, steps: _core.Steps, until_end: bool, on_passed: Callable[[str], object] | None
@@ -574,7 +571,7 @@ class SierraDB:
         async with contextlib.aclosing(self._pages(steps, until_end)) as pages:
             async for page in pages:
                 for e in page.events:
-                    if self._commands.closed:
+                    if self._commands.has_ended(endless=not until_end):
                         if until_end:  # what is there has not all been seen
                             raise Closed
                         return
@@ -587,7 +584,7 @@ class SierraDB:
         """The server counts lag by connection, so each loop has its own for as long as it lasts."""
         self._enter_loop()
         own = self._open(self._usual if until_end else self._waiting)
-        self._following.update(own)
+        self._following.add(own)
         try:
             async for page in self._drive(steps, own):
                 if isinstance(page, _follow.Loss):
@@ -596,11 +593,12 @@ class SierraDB:
                 else:
                     yield page
         finally:
-            self._following.difference_update(own)
-            for node in own:
-                await node.aclose()
+            self._following.discard(own)
+            await own.close()
 
-    async def _drive(self, steps: _core.Steps, own: Sequence[redis.asyncio.Redis] = ()) -> AsyncGenerator[Any, None]:
+    async def _drive(
+        self, steps: _core.Steps, own: Connections | WorkerConnections | None = None
+    ) -> AsyncGenerator[Any, None]:
         reply: Any = None
         fault: Exception | None = None
         while True:
@@ -616,53 +614,28 @@ class SierraDB:
                 for value in step.values:
                     yield value
             elif isinstance(step, float):
-                await _comes(self._closed, step)
+                await (asyncio.sleep(step) if self._commands.is_in_handler() else _comes(self._closed, step))
             else:
                 queued = not step.waits and self._free.locked()
                 async with contextlib.nullcontext() if step.waits else self._free:
                     if queued and self._commands.is_overdue(step):
                         fault = _core.Overdue("No server has answered the calls before this one")
                     else:
-                        reply, fault = await self._send(step, own)
+                        reply, fault = await self._send(step, own or (self._hasty if step.hasty else self._shared))
 
-    async def _send(self, step: _core.Send, own: Sequence[redis.asyncio.Redis]) -> tuple[Any, Exception | None]:
+    async def _send(self, step: _core.Send, to: Connections | WorkerConnections) -> tuple[Any, Exception | None]:
         """The reply to a command, or why there is none."""
         task = asyncio.current_task()
         canceled = task.cancelling() if task else 0
         reply, fault = None, None
         try:
-            if self._commands.closed and not step.parting:
-                raise redis.ConnectionError("Closed before connecting to the server")
-            nodes = own or (self._hasty if step.hasty else self._nodes)
-            reply = await self._execute(nodes[self._commands.node % len(nodes)], step)
+            reply = await to.send(step)
         except redis.RedisError as e:
             fault = e
-        except Exception as e:
-            if not self._commands.closed:
-                raise
-            fault = redis.ConnectionError(e)
         # In Python 3.11 wait_for, which redis-py uses, forgets a cancellation that comes together with the reply.
         if task and task.cancelling() > canceled:
             raise asyncio.CancelledError
         return reply, fault
-
-    async def _execute(self, node: redis.asyncio.Redis, step: _core.Send) -> Any:
-        if not (step.packed or step.check):
-            return await node.execute_command(*step.words)
-        connection = await node.connection_pool.get_connection(*_core.FROM_POOL)
-        try:
-            if step.check:
-                try:
-                    return await _exchange(connection, step.check.words(step.words, connection))
-                except redis.ResponseError as e:
-                    if not step.check.repeats(e, connection):
-                        raise
-                return await _exchange(connection, step.words)
-            if connection not in self._packs:
-                self._packs[connection] = offers_packed(await _exchange(connection, ["HELLO"]))
-            return await _exchange(connection, [*step.words, *(step.packed if self._packs[connection] else ())])
-        finally:
-            await node.connection_pool.release(connection)
 
 
 def _copy_docstrings() -> None:
@@ -673,12 +646,6 @@ def _copy_docstrings() -> None:
 
 
 _copy_docstrings()
-
-
-async def _exchange(connection: Any, words: list[Any]) -> Any:
-    """Sends a command, and returns its reply. redis-py closes the connection if the task is canceled meanwhile."""
-    await connection.send_command(*words)
-    return await connection.read_response()
 
 
 def _node(url: str, options: dict[str, Any]) -> redis.asyncio.Redis:
