@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"io"
 	"log"
-	"net"
 	"reflect"
 	"slices"
 	"strings"
@@ -17,6 +16,7 @@ import (
 
 	"sierradb/client"
 	"sierradb/client/clienttest"
+	"sierradb/internal/proxytest"
 )
 
 // TestWork has three workers share streams of which one event fails, and goes on after a restart of the node.
@@ -200,29 +200,11 @@ func TestWork_LogsWithoutALogger(t *testing.T) {
 
 // refusing returns the address of a proxy that answers the requests with some word by UNAVAILABLE.
 func refusing(t *testing.T, addr, word string) string {
-	ln, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() { ln.Close() })
-	pass := func(from, to net.Conn) {
-		defer to.Close()
-		buf := make([]byte, 64<<10)
-		for n, err := from.Read(buf); err == nil; n, err = from.Read(buf) {
-			if bytes.Contains(buf[:n], []byte(word)) {
-				io.WriteString(from, "-UNAVAILABLE no leader is known\r\n")
-			} else {
-				to.Write(buf[:n])
-			}
+	return proxytest.Start(t, addr, func(c *proxytest.Conn, data []byte, isRequest bool) []byte {
+		if isRequest && bytes.Contains(data, []byte(word)) {
+			io.WriteString(c.Client, "-UNAVAILABLE no leader is known\r\n")
+			return nil
 		}
-	}
-	go func() {
-		for front, err := ln.Accept(); err == nil; front, err = ln.Accept() {
-			if back, err := net.Dial("tcp", addr); err == nil {
-				go pass(front, back)
-				go pass(back, front)
-			}
-		}
-	}()
-	return ln.Addr().String()
+		return data
+	})
 }

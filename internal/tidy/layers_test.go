@@ -15,7 +15,8 @@ const module = "sierradb"
 // that ends in "/..." stands for all packages below.
 var layers = [][]string{
 	0: {"vfs", "core/actor", "core/route", "core/access", "core/placement", "core/varint", "commands/resp3", "node/loop",
-		"internal/heavy", "internal/porttest", "internal/base/shares", "internal/tidy", "cmd/chaos/internal/strace"},
+		"internal/heavy", "internal/porttest", "internal/proxytest",
+		"internal/base/shares", "internal/tidy", "cmd/chaos/internal/strace"},
 	1: {"core/event", "internal/base/ticks", "internal/base/allowance", "internal/base/deferred",
 		"internal/base/reserve", "internal/base/mail",
 		"core/machinetest", "netsim", "vfs/vfstest", "vfs/packed", "cmd/chaos/internal/replay", "node/internal/timing"},

@@ -3,8 +3,6 @@ package e2e
 import (
 	"encoding/json"
 	"fmt"
-	"io"
-	"net"
 	"os"
 	"path/filepath"
 	"strconv"
@@ -15,6 +13,7 @@ import (
 	"time"
 
 	"sierradb/internal/heavy"
+	"sierradb/internal/proxytest"
 )
 
 // service is one of the examples beside the clients: writers who want the same streams, and a read model that counts
@@ -142,42 +141,11 @@ func (s *server) stored(t *testing.T) (n int) {
 // its connection with it: the server has done what was asked, and nobody hears of it.
 func lossyWire(t *testing.T, to string) string {
 	t.Helper()
-	ln, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() { ln.Close() })
 	var pieces atomic.Int64
-	go func() {
-		for {
-			client, err := ln.Accept()
-			if err != nil {
-				return
-			}
-			server, err := net.Dial("tcp", to)
-			if err != nil {
-				client.Close()
-				continue
-			}
-			go func() {
-				_, _ = io.Copy(server, client) // it ends with either connection
-				server.Close()
-			}()
-			go func() {
-				defer client.Close()
-				defer server.Close()
-				buf := make([]byte, 64<<10)
-				for {
-					n, err := server.Read(buf)
-					if err != nil || pieces.Add(1)%500 == 0 {
-						return
-					}
-					if _, err := client.Write(buf[:n]); err != nil {
-						return
-					}
-				}
-			}()
+	return proxytest.Start(t, to, func(c *proxytest.Conn, data []byte, isRequest bool) []byte {
+		if !isRequest && pieces.Add(1)%500 == 0 {
+			c.Close()
 		}
-	}()
-	return ln.Addr().String()
+		return data
+	})
 }
