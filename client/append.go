@@ -263,8 +263,7 @@ func (c *Client) append(ctx context.Context, key uuid.UUID, cmd *command, events
 		a.n++
 		a.uncertain = true
 	}
-	severalNodes := len(c.nodes.addrs) > 1 || atLeader.sent
-	mayBeOlder := severalNodes && isUnknownToNode(err) // than the node that may have stored the events
+	mayBeOlder := isUnknownToNode(err) // than the node that may have stored the events
 	if err == nil || !a.uncertain || !mayBeOlder && provesNotAppended(err, cmd, events) {
 		return v, err
 	}

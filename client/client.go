@@ -44,6 +44,7 @@ import (
 	"log/slog"
 	"sync"
 	"sync/atomic"
+	"time"
 )
 
 // A Client talks to a node, and to another one of the same cluster if that fails.
@@ -58,6 +59,8 @@ type shared struct {
 	o     Options
 	nodes nodes
 	pool  pool
+
+	firstTimeout time.Duration // replaces Options.ReplyTimeout for hasty calls
 
 	leaders leaders // for Options.AppendToLeaders, as is ticks
 	ticks   ticks
@@ -93,6 +96,7 @@ func New(o Options) (*Client, error) {
 		return nil, fmt.Errorf("client: %w", err)
 	}
 	c.life, c.end = context.WithCancel(context.Background())
+	c.firstTimeout = o.firstTimeout(given.ReplyTimeout)
 	c.pool = newPool(c, o.Connections)
 	c.leaders.conns = map[string]*conn{}
 	c.ticks.asking = make(chan struct{}, 1)

@@ -8,6 +8,7 @@ import (
 	"io"
 	"net"
 	"os"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -34,6 +35,7 @@ type conn struct {
 	credits chan struct{} // one element for each command without a reply
 	load    atomic.Int64  // number of commands without a reply
 	retired atomic.Bool   // no more commands come: see retire
+	pooled  atomic.Bool   // its failures make the client leave the node
 
 	lacksStrict atomic.Bool // the node does not know UNLESS STRICT
 
@@ -57,6 +59,7 @@ type call struct {
 	reply    chan result // receives the reply; nil: nobody waits for it
 	read     replyReader // of the command
 	getsTick bool        // a reply that is no error has a tick
+	isHasty  bool        // the command is repeated if the connection is given up early
 }
 
 // result is a reply, or the reason why there is none.
@@ -131,7 +134,7 @@ func (n *conn) begin(ctx context.Context, cmd *command) (chan result, error) {
 	}
 	reply := make(chan result, 1)
 	n.load.Add(1)
-	if err := n.send(cmd, reply); err != nil {
+	if err := n.send(cmd, reply, ctx.Value(hastyKey{}) != nil); err != nil {
 		n.load.Add(-1)
 		<-n.credits
 		return nil, err
@@ -155,29 +158,52 @@ func (n *conn) await(ctx context.Context, reply chan result) (v Value, sent bool
 }
 
 // post sends a command and ignores its reply.
-func (n *conn) post(cmd *command) error { return n.send(cmd, nil) }
+func (n *conn) post(cmd *command) error { return n.send(cmd, nil, true) }
 
-func (n *conn) send(cmd *command, reply chan result) error {
+// pingWhileIdle keeps a load balancer from closing the connection. Its PING has no deadline, which would close it too.
+func (n *conn) pingWhileIdle() {
+	for tick := time.Tick(heartbeat); ; {
+		select {
+		case <-n.dead:
+			return
+		case <-tick:
+		}
+		n.mu.Lock()
+		if n.err == nil && len(n.waiting) == 0 {
+			n.enqueue(newCommand("PING"), nil, true)
+		}
+		n.mu.Unlock()
+	}
+}
+
+func (n *conn) send(cmd *command, reply chan result, isHasty bool) error {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	if n.err != nil {
 		return n.err
 	}
+	n.enqueue(cmd, reply, isHasty)
+	if !n.hasDeadline {
+		n.expectReply()
+	}
+	return nil
+}
+
+// enqueue passes a command to writeLoop. The caller holds mu.
+func (n *conn) enqueue(cmd *command, reply chan result, isHasty bool) {
 	if cmd.packed != nil && n.node.PackedPages {
 		cmd = cmd.packed
 	}
 	before := len(n.out)
 	n.out = cmd.appendTo(n.out)
 	n.queued += uint64(len(n.out) - before)
-	n.waiting = append(n.waiting, &call{end: n.queued, reply: reply, read: cmd.read, getsTick: cmd.hasTick})
-	if !n.hasDeadline {
-		n.expectReply()
-	}
+	n.waiting = append(n.waiting, &call{
+		end: n.queued, reply: reply, read: cmd.read, getsTick: cmd.hasTick, isHasty: isHasty,
+	})
 	select {
 	case n.wake <- struct{}{}:
 	default:
 	}
-	return nil
 }
 
 // writeLoop writes queued commands, all at once, until the connection fails.
@@ -321,7 +347,15 @@ func (n *conn) dispatch(v Value) error {
 	return nil
 }
 
+// complete passes on the result of a call. It fails over itself, because callers with short deadlines see no result.
 func (n *conn) complete(c *call, r result) {
+	failure := r.err
+	if r.v.IsError() {
+		failure = parseError(r.v.Text())
+	}
+	if failure != nil && n.pooled.Load() {
+		n.c.nodes.leaveAfter(failure, n)
+	}
 	if c.reply != nil {
 		c.reply <- r
 		<-n.credits
@@ -363,19 +397,23 @@ func (n *conn) patience() time.Duration {
 	if len(n.c.nodes.addrs) > 1 {
 		return n.c.o.quiet()
 	}
-	return n.c.o.ReplyTimeout
+	return n.c.firstTimeout
 }
 
 // staysSilent decides after a read deadline whether the connection is lost. A node that is only slow answers on a new
-// connection, and has until Options.ReplyTimeout.
+// connection. With a single address that proves nothing, since a load balancer may choose another node.
 func (n *conn) staysSilent() bool {
 	n.mu.Lock()
-	since := n.silentSince
+	limit := n.c.firstTimeout
+	if slices.ContainsFunc(n.waiting, func(c *call) bool { return !c.isHasty }) {
+		limit = n.c.o.ReplyTimeout
+	}
+	left := limit - time.Since(n.silentSince)
 	n.mu.Unlock()
-	if time.Since(since) >= n.c.o.ReplyTimeout || !n.c.answers(n.addr) {
+	if left <= 0 || len(n.c.nodes.addrs) > 1 && !n.c.answers(n.addr) {
 		return true
 	}
-	n.nc.SetReadDeadline(time.Now().Add(n.patience()))
+	n.nc.SetReadDeadline(time.Now().Add(min(left, n.patience())))
 	return false
 }
 

@@ -93,14 +93,14 @@ func TestConn_LostInPipeline(t *testing.T) {
 }
 
 // What is answered BUSY, UNAVAILABLE, NOTLEADER, TIMEOUT or DBOPFAILED is tried
-// again with the same id; a refusal is not.
+// again with the same id; a refusal is not. UNAVAILABLE and TIMEOUT also end the connection.
 func TestConn_Retries(t *testing.T) {
 	refusals := []string{
 		"SYNTAX", "INVALIDARG", "WRONGVER", "IDCONFLICT", "TOOLARGE", "DISKFULL", "READONLY", "READERR", "NOTFOUND", "ERR",
 	}
-	node := play(t, func(c *fakeConn) {
-		id := ""
-		for _, code := range []string{"BUSY", "UNAVAILABLE", "NOTLEADER", "TIMEOUT", "DBOPFAILED", ""} {
+	id := ""
+	answer := func(c *fakeConn, codes ...string) {
+		for _, code := range codes {
 			cmd := c.want("EAPPEND", "s", "N", "EVENT_ID", "")
 			if id != "" && id != cmd[4] {
 				t.Errorf("before %s the id was %s, now it is %s", code, id, cmd[4])
@@ -112,6 +112,15 @@ func TestConn_Retries(t *testing.T) {
 			}
 			c.write("-" + code + " for a while\r\n")
 		}
+	}
+	node := play(t, func(c *fakeConn) {
+		answer(c, "BUSY", "UNAVAILABLE")
+		c.awaitClose()
+	}, func(c *fakeConn) {
+		answer(c, "NOTLEADER", "TIMEOUT")
+		c.awaitClose()
+	}, func(c *fakeConn) {
+		answer(c, "DBOPFAILED", "")
 		for _, code := range refusals {
 			c.want("EAPPEND", "s", code, "EVENT_ID", "")
 			c.write("-" + code + " for good\r\n")

@@ -25,7 +25,9 @@ func (c *Client) dial(ctx context.Context, f *pushQueue) (n *conn, err error) {
 			if n, err = c.dialNode(ctx, addr, turn, limit, f); err == nil || !errors.Is(err, ErrConnection) || ctx.Err() != nil {
 				return n, err
 			}
-			c.nodes.leave(turn)
+			if len(c.nodes.addrs) > 1 { // else the present connections are the best there are
+				c.nodes.leave(turn)
+			}
 			c.leaders.dropAll() // they may be why a node has no room for another connection
 			if isRefusal(err) {
 				refusal = err

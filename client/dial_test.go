@@ -41,6 +41,8 @@ func TestWaitForCluster_OutwaitsLoadingButNotARefusal(t *testing.T) {
 	c := play(t, func(c *fakeConn) {
 		c.want("PING")
 		c.write("-LOADING the database is being opened\r\n")
+		c.awaitClose()
+	}, func(c *fakeConn) {
 		c.want("PING")
 		c.write("-NOAUTH log in first\r\n")
 		c.awaitClose()

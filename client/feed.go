@@ -186,10 +186,6 @@ func (f *feed) nextDelivery(ctx context.Context) (*delivery, error) {
 // stored what the events before it have brought.
 func (l *link) more() bool { return l.at < len(l.batch) || l.passed == "" && l.pushes.hasEvents() }
 
-// heartbeat is how long the loop waits for events before it sends a PING. If the node doesn't
-// answer for Options.ReplyTimeout, it counts as lost.
-const heartbeat = 5 * time.Second
-
 // await waits until there may be events, or the connection is lost.
 func (f *feed) await(ctx context.Context) error {
 	quiet := time.NewTimer(min(heartbeat, f.c.o.ReplyTimeout))

@@ -10,7 +10,8 @@ import (
 )
 
 // nodes are the addresses of a cluster's nodes. All connections go to the same one, until it fails
-// or says that it can't serve; then all go to the next.
+// or says that it can't serve; then all go to the next. A single address may be that of a load balancer, so the next
+// node is then wherever a new connection leads.
 type nodes struct {
 	addrs []string
 	turn  atomic.Uint64 // the node is addrs[turn modulo their number]
@@ -44,15 +45,11 @@ func nodesOf(o *Options) ([]string, error) {
 func (n *nodes) at(turn uint64) string { return n.addrs[turn%uint64(len(n.addrs))] }
 
 // leave goes on to the next node, unless somebody has done so since turn.
-func (n *nodes) leave(turn uint64) {
-	if len(n.addrs) > 1 {
-		n.turn.CompareAndSwap(turn, turn+1)
-	}
-}
+func (n *nodes) leave(turn uint64) { n.turn.CompareAndSwap(turn, turn+1) }
 
 // leaveAfter leaves the node of a connection if err says so.
 func (n *nodes) leaveAfter(err error, c *conn) {
-	if saysLeave(err) {
+	if saysLeave(err) && !needsUpgrade(err) {
 		n.leave(c.turn)
 	}
 }
@@ -65,7 +62,10 @@ func saysLeave(err error) bool {
 }
 
 // quietMax is how long a node may be silent before the client looks whether it is still there, and how long it may then
-// take to say anything. It matters only if there is another node.
+// take to say anything. It matters only if there is another address.
 const quietMax = 2 * time.Second
+
+// heartbeat is how long the connection of a subscription or a worker is idle before it gets a PING.
+const heartbeat = 3 * time.Second
 
 var errLeft = errors.New("the client has gone on to another node")

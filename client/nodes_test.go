@@ -1,6 +1,8 @@
 package client_test
 
 import (
+	"context"
+	"errors"
 	"net"
 	"sync"
 	"testing"
@@ -31,6 +33,30 @@ func TestNodes_GoesOnElsewhere(t *testing.T) {
 		if a, err := c.Append(within(t), client.NewEvent{Stream: "s", Name: "N"}); err != nil || a.Version != version {
 			t.Fatalf("append %d: %+v, %v", version, a, err)
 		}
+	}
+}
+
+// TestNodes_LeavesAfterTheCallerHasGone: callers whose deadlines are shorter than the node's never see its refusals.
+func TestNodes_LeavesAfterTheCallerHasGone(t *testing.T) {
+	ctx, cancel := context.WithCancel(within(t))
+	defer cancel()
+	c := play(t, func(c *fakeConn) {
+		c.want("ESVER", "s")
+		cancel()
+		c.want("PING")
+		c.write("-UNAVAILABLE bucket 1: no leader is known\r\n+PONG\r\n")
+		c.awaitClose()
+	}, func(c *fakeConn) {
+		c.want("ESVER", "s")
+		c.write(":2\r\n")
+		c.awaitClose()
+	}).client()
+	if _, _, err := c.StreamVersion(ctx, "s"); !errors.Is(err, context.Canceled) {
+		t.Fatalf("got %v, want a cancellation", err)
+	}
+	noError(t, c.Ping(within(t)))
+	if v, _, err := c.StreamVersion(within(t), "s"); err != nil || v != 2 {
+		t.Errorf("the version is %d, %v", v, err)
 	}
 }
 

@@ -41,7 +41,8 @@ type Options struct {
 	// ReplyTimeout is how long a node may be silent while it owes a reply, 30 s. After that the
 	// connection counts as lost. It should be longer than the node's append.timeout_ms, which
 	// is 10 s by default. If Addr names several nodes, one that is out of reach is left after
-	// some 4 s.
+	// some 4 s. Unless ReplyTimeout is set, the first attempt at a read or an append gets half of
+	// Retry.For, if that is 4 s or more, so that there is time for one on a new connection.
 	ReplyTimeout time.Duration
 	// Retry says how long and how often a command is retried.
 	Retry Retry
@@ -97,6 +98,14 @@ func (o Options) withDefaults() (Options, error) {
 
 // quiet is quietMax, or less if the program is less patient.
 func (o *Options) quiet() time.Duration { return min(quietMax, o.ReplyTimeout/4) }
+
+// firstTimeout returns the ReplyTimeout of a first attempt. given is the ReplyTimeout that the program has set.
+func (o *Options) firstTimeout(given time.Duration) time.Duration {
+	if half := o.Retry.For / 2; given == 0 && half >= 2*quietMax {
+		return min(half, o.ReplyTimeout)
+	}
+	return o.ReplyTimeout
+}
 
 func orDefault[T int | time.Duration](v, d T) T {
 	if v == 0 {

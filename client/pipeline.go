@@ -98,8 +98,5 @@ func (c *Client) pipeline(
 			v, err = Value{}, parseError(v.Text())
 		}
 		take(i, v, err)
-		if err != nil {
-			c.nodes.leaveAfter(err, n)
-		}
 	}
 }

@@ -22,7 +22,7 @@ type slot struct {
 	dialErr error         // of the last dial; guarded by dialing, as are the fields below
 	backoff backoff
 	retryAt time.Time // after dialErr, don't dial before
-	// keeps says that a connection which is replaced stays open, in left, because the node's leases end with it.
+	// keeps says that leases end with the connection. So it is never idle, and stays open, in left, if it is replaced.
 	keeps bool
 	left  []*conn
 }
@@ -57,24 +57,27 @@ func (p *pool) do(ctx context.Context, cmd *command) attempt {
 	a.v, a.sent, a.err = cmd.sendOn(ctx, n)
 	if errors.Is(a.err, errLate) {
 		cmd.late++
+		p.c.nodes.leave(n.turn)
 	}
-	if a.err == nil && a.v.IsError() {
-		refusal := parseError(a.v.Text())
-		if cmd.hasFallback && needsUpgrade(refusal) {
+	if a.err == nil && a.v.IsError() && cmd.hasFallback {
+		if refusal := parseError(a.v.Text()); needsUpgrade(refusal) {
 			a.err = errors.New(refusal.Error()) // an error without a code is not retried
-			return a
 		}
-		p.c.nodes.leaveAfter(refusal, n)
-	} else if a.err != nil {
-		p.c.nodes.leaveAfter(a.err, n)
 	}
 	return a
 }
 
+// hastyKey marks the context of an attempt that can be repeated with the full Options.ReplyTimeout.
+type hastyKey struct{}
+
 // run sends a command on the pool, and retries it until it succeeds or fails for good.
 func (p *pool) run(ctx context.Context, k retryMode, cmd *command) (Value, attempts, error) {
-	older := olderNodes{}
+	older, began := olderNodes{}, time.Now()
 	return p.c.runBy(ctx, k, func() (Value, bool, error) {
+		ctx := ctx
+		if k != retryUnsent && time.Since(began) < p.c.firstTimeout/2 {
+			ctx = context.WithValue(ctx, hastyKey{}, true)
+		}
 		for {
 			a := p.do(ctx, cmd)
 			if a.err != nil || !a.v.IsError() {
@@ -134,6 +137,11 @@ func (s *slot) get(ctx context.Context, c *Client) (*conn, error) {
 	if s.dialErr != nil && time.Now().Before(s.retryAt) {
 		return nil, s.dialErr
 	}
+	if old := s.current.Swap(nil); old != nil && s.keeps {
+		s.left = append(slices.DeleteFunc(s.left, (*conn).isDead), old)
+	} else if old != nil {
+		old.retire() // before the dial, since the node may have no room for both
+	}
 	n, err := c.dial(ctx, nil)
 	if err != nil {
 		s.dialErr = nil
@@ -145,11 +153,11 @@ func (s *slot) get(ctx context.Context, c *Client) (*conn, error) {
 	}
 	s.backoff.reset()
 	s.dialErr = nil
-	if old := s.current.Swap(n); old != nil && s.keeps {
-		s.left = append(slices.DeleteFunc(s.left, (*conn).isDead), old)
-	} else if old != nil {
-		old.retire()
+	n.pooled.Store(true)
+	if s.keeps {
+		go n.pingWhileIdle()
 	}
+	s.current.Store(n)
 	return n, nil
 }
 
