@@ -50,6 +50,8 @@ export class Connection {
   #link?: Link;
   #turn = 0; // of the nodes, when the link was made
   #left?: Link[]; // see keepLinks
+  #failed?: Link; // the last one on which a try has made the client leave its node
+  #sending = 0; // tries that are under way
 
   /**
    * What can pass is tried again for `patience` milliseconds, or for `firstContact` if no node has ever
@@ -178,7 +180,7 @@ export class Connection {
       }
       if (this.closed) error = this.#end.signal.reason;
       else if (!awaitsNode) this.#adviseWaiting(error, code);
-      const mayBeOlder = this.#nodes.count > 1 && isUnknownToNode(error); // than the node that may have stored the events
+      const mayBeOlder = isUnknownToNode(error); // than the node that may have stored the events
       const certain = isSure(code, words) && !mayBeOlder && !check?.wasEscaped(error);
       if (events.length > 0 && landed && !certain && !passed(error, events)) throw new Unknown(events.map((e) => e.id), error);
       throw effect && landed && !certain ? withEffect(error, effect) : error;
@@ -195,15 +197,25 @@ export class Connection {
     await sleep(milliseconds, undefined, { signal: this.#end.signal }).catch(() => {});
   }
 
+  /** Whether the next try needs another link. Calls keep their order only on one link, so a busy one stays if it may. */
+  #isSpent(link: Link, silence: number): boolean {
+    const isLeft = this.#turn !== this.#nodes.turn;
+    if (link.dead || link === this.#failed || (isLeft && this.#nodes.count > 1)) return true;
+    // A link that was made during an outage waits longer, and would notice the next outage too late.
+    return this.#sending === 0 && (isLeft || link.silence > silence);
+  }
+
   async #send(request: Request, overdue: Promise<never>): Promise<unknown> {
     const { packed, check } = request;
-    if (!this.#link || this.#link.dead || this.#turn !== this.#nodes.turn) {
+    const silence = this.#nodes.silence(this.#patience, this.#extra);
+    if (!this.#link || this.#isSpent(this.#link, silence)) {
       if (this.#left && this.#link && !this.#link.dead) this.#left.push(this.#link);
       else this.#link?.retire();
       this.#turn = this.#nodes.turn;
-      this.#link = this.#nodes.connect(this.#patience, this.#extra);
+      this.#link = this.#nodes.connect(silence);
     }
     const [link, turn] = [this.#link, this.#turn];
+    this.#sending++;
     try {
       const words = packed && (await link.packs(overdue)) ? [...request.words, ...packed] : request.words;
       const key = () => request.key ?? keyIn(words);
@@ -219,9 +231,14 @@ export class Connection {
       }
       // An older node can't parse what another has refused until the upgrade, and only that refusal names the cause.
       const error = request.refusal && unparsed.includes(codeOf(e)) ? request.refusal : e;
-      if (link.dead) link.noteFailure();
-      if (error instanceof Lost || elsewhere.includes(codeOf(error))) this.#nodes.leave(turn, error instanceof Lost && error.sent);
+      // If the only address takes no new connection, the present ones are the best there are.
+      const leaves = error instanceof Lost ? error.sent || this.#nodes.count > 1 : elsewhere.includes(codeOf(error));
+      if (link.dead || leaves) link.noteFailure();
+      if (leaves) this.#nodes.leave(turn, error instanceof Lost && error.sent);
+      if (leaves && link === this.#link) this.#failed = link;
       throw error;
+    } finally {
+      this.#sending--;
     }
   }
 }

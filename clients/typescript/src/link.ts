@@ -22,6 +22,7 @@ export class Lost extends Error {
   }
 }
 
+const pingEvery = 3000; // milliseconds; less than the idle timeout of a load balancer
 const settled = () => {};
 const bytes = { typeMapping: { [RESP_TYPES.BLOB_STRING]: Buffer } }; // given with each command: some versions forget it otherwise
 
@@ -35,7 +36,7 @@ export class Link {
   readonly #client;
   readonly #opened: Promise<unknown>;
   readonly #connecting = new AbortController();
-  readonly #silence: number;
+  readonly silence: number;
   /** Makes the next link to the node begin with another IP address of its name. */
   readonly noteFailure: () => void;
   /** False once the node has refused the word STRICT. A node that is upgraded gets new links. */
@@ -49,7 +50,7 @@ export class Link {
   constructor({ host, port, ...url }: Address, login: Login, silence: number, lookup: LookupFunction, noteFailure: () => void) {
     const { user: username = url.username, password = url.password, tls, name } = login;
     const secure = { ...(isIP(host) === 0 && { servername: host }), ...(typeof tls === 'object' && tls) };
-    this.#silence = silence;
+    this.silence = silence;
     this.noteFailure = noteFailure;
     const socket = { host, port, connectTimeout: Math.min(silence, 5000), socketTimeout: silence, autoSelectFamily: true, reconnectStrategy: false, signal: this.#connecting.signal } as const;
     original ??= createOriginal();
@@ -59,7 +60,7 @@ export class Link {
       ...(username !== undefined && { username }),
       ...(password !== undefined && { password }),
       disableOfflineQueue: true,
-      pingInterval: silence / 3, // an idle connection is one on which nothing comes, too
+      pingInterval: Math.min(silence / 3, pingEvery), // an idle connection is one on which nothing comes, too
     }).on('error', settled); // whoever has asked hears of it
     this.#opened = this.#client.connect();
     this.#opened.catch(settled);
@@ -76,7 +77,7 @@ export class Link {
       await Promise.race([this.#opened, overdue]);
       // Each request starts the time-out of node-redis anew. Replies come in order, so while one is overdue, others lose
       // nothing if they wait for it.
-      while (this.#owed > 0 && performance.now() - this.#heard > this.#silence / 3) await Promise.race([this.#last, overdue]);
+      while (this.#owed > 0 && performance.now() - this.#heard > this.silence / 3) await Promise.race([this.#last, overdue]);
       sent = this.#client.isReady;
       const reply = this.#client.sendCommand(words.map((w) => (Buffer.isBuffer(w) ? w : `${w}`)), bytes);
       if (this.#owed++ === 0) this.#heard = performance.now();

@@ -6,7 +6,10 @@ import { Link, type Login } from './link.js';
 /** The milliseconds that a node has for a reply, however short the patience. */
 export const shortest = 1000;
 
-/** The nodes of a cluster. All connections go to the same one, until it fails or can't serve; then all go to the next. */
+/**
+ * The nodes of a cluster. All connections go to the same one, until it fails or can't serve; then all go to the next. A single
+ * address may be that of a load balancer, so the next node is then wherever a new connection leads.
+ */
 export class Nodes {
   readonly #addresses;
   readonly #login: Login;
@@ -33,15 +36,19 @@ export class Nodes {
    * With others to ask, nobody waits for long. It gets longer if all are silent: they may only be slow. A command that is
    * known to be slow gets `extra` milliseconds.
    */
-  connect(patience: number, extra: number): Link {
+  silence(patience: number, extra: number): number {
+    const longest = this.count > 1 ? Math.min(Math.max(patience / this.count, shortest), 5000) : Math.min(Math.max(patience, 5000), 15_000);
+    return longest * 2 ** Math.min(this.#silent, 2) + extra;
+  }
+
+  connect(silence: number): Link {
     const node = this.#turn % this.count;
     const rotation = this.#rotations[node]!;
-    const longest = this.count > 1 ? Math.min(Math.max(patience / this.count, shortest), 5000) : Math.min(Math.max(patience, 5000), 15_000);
     // An IP address that accepts connections may still not serve them, so the next link begins with another one.
     const onFailure = () => {
       this.#rotations[node] = rotation + 1;
     };
-    return new Link(this.#addresses[node]!, this.#login, longest * 2 ** Math.min(this.#silent, 2) + extra, rotated(rotation), onFailure);
+    return new Link(this.#addresses[node]!, this.#login, silence, rotated(rotation), onFailure);
   }
 
   answered(): void {
@@ -53,7 +60,7 @@ export class Nodes {
   leave(turn: number, silent: boolean): void {
     if (turn !== this.#turn) return;
     if (silent) this.#silent++;
-    if (this.count > 1) this.#turn++;
+    this.#turn++;
   }
 
   /** The addresses, without credentials. */
