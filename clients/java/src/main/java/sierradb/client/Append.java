@@ -101,7 +101,7 @@ final class Append {
             // How long the search for a condition takes depends on the leader's index, so another try may have passed.
             boolean mayVary = conditional && e.is(TOOLARGE);
             // A node that does not know the command may be older than the one that has stored the events.
-            boolean mayBeOlder = call.hasSeveralNodes() && Call.isUnknownToNode(e);
+            boolean mayBeOlder = Call.isUnknownToNode(e);
             boolean certain = CERTAIN.contains(e.code()) && !mayVary && !mayBeOlder
                     && !(check != null && check.wasEscaped(e));
             throw call.isUncertain() && !certain && !isOvertaken(e) ? new UnknownOutcomeException(events, e) : e;

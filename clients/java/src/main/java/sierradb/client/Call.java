@@ -80,6 +80,7 @@ final class Call {
     private Duration patience;
     private Duration firstContact;
     private Deadline deadline;
+    private Connection tried; // by the last try, or null if that has got none
     private boolean uncertain;
     private boolean uncertainAtLeader;
     private SierraException needsUpgrade;
@@ -133,11 +134,6 @@ final class Call {
         return uncertain || uncertainAtLeader;
     }
 
-    /** Returns whether the tries may have gone to different nodes. */
-    boolean hasSeveralNodes() {
-        return pool.nodes() > 1 || uncertainAtLeader;
-    }
-
     /**
      * Returns nothing if the append has to take the usual way, which its event ids make safe. That includes a refusal
      * such as WRONGVER, which tells of an event but has no tick.
@@ -168,19 +164,19 @@ final class Call {
         Deadline contact = Deadline.after(firstContact);
         long pause = 10;
         for (long tries = 1;; tries++) {
-            int node = pool.node();
+            long generation = pool.generation();
             try {
-                return attempt(node);
+                return attempt(generation);
             } catch (SierraException failure) {
                 pool.checkOpen();
                 if (failure.is(INTERRUPTED)) {
                     throw failure;
                 }
-                note(node, failure);
+                note(generation, failure);
                 SierraException e = isFromOlderNode(failure) ? needsUpgrade : failure;
                 boolean late = deadline.passed() || (!pool.wasAnswered() && contact.passed());
                 if (seeksNewerAfter(e)) {
-                    pool.leave(node);
+                    pool.leave(generation);
                 } else if (isFinal(e) || (late && tries > pool.nodes() && !keepsWaiting(e))) {
                     throw explained(e);
                 }
@@ -193,9 +189,11 @@ final class Call {
         }
     }
 
-    private Reply attempt(int node) {
+    private Reply attempt(long generation) {
         int timeout = timeoutMillis();
-        Connection connection = pool.take(node, timeout);
+        tried = null;
+        Connection connection = pool.take(generation, timeout);
+        tried = connection;
         boolean sent = false;
         try {
             if (kind == Kind.AT_MOST_ONCE) {
@@ -211,7 +209,7 @@ final class Call {
             if (kind == Kind.AT_MOST_ONCE && STATEFUL.contains(command.name())) {
                 pool.discard(connection);
             } else {
-                pool.giveBack(node, connection);
+                pool.giveBack(pool.node(generation), connection);
             }
         }
     }
@@ -226,7 +224,8 @@ final class Call {
         return (int) Math.max(timeout, TIMEOUT_MIN_MILLIS);
     }
 
-    private void note(int node, SierraException e) {
+    private void note(long generation, SierraException e) {
+        int node = pool.node(generation);
         boolean answered = !e.is(CONNECTION) && !e.is(CERTIFICATE);
         lastErrors.put(node, answered ? "node " + pool.address(node) + ": " + e.getMessage() : e.text());
         if (REFUSALS.contains(e.code())) {
@@ -240,10 +239,20 @@ final class Call {
         if (needsUpgrade(e)) {
             needsUpgrade = e;
         } else if (refusing.contains(node) || FAIL_OVER.contains(e.code()) || isFromOlderNode(e)) {
-            pool.leave(node);
+            leave(generation);
         }
         if (answered) {
             pool.noteAnswer();
+        }
+    }
+
+    private void leave(long generation) {
+        if (tried != null) {
+            tried.noteFailure();
+        }
+        // If the only address takes no new connection, the present ones are the best there are.
+        if (tried != null || pool.nodes() > 1) {
+            pool.leave(generation);
         }
     }
 

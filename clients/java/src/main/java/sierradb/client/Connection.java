@@ -12,6 +12,8 @@ import java.security.cert.CertificateException;
 import java.util.List;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.TimeUnit;
+import java.util.concurrent.locks.Lock;
+import java.util.concurrent.locks.ReentrantLock;
 import javax.net.ssl.SSLContext;
 import javax.net.ssl.SSLParameters;
 import javax.net.ssl.SSLSocket;
@@ -19,7 +21,7 @@ import redis.clients.jedis.exceptions.JedisConnectionException;
 import redis.clients.jedis.exceptions.JedisDataException;
 
 /**
- * A connection to one node, for one thread at a time. Any thread may close it.
+ * A connection to one node, for one thread at a time. Any thread may ping or close it.
  *
  * <p>This is the only class that uses Jedis, and it uses only the part that is the same in Jedis 5 to 8.
  */
@@ -33,6 +35,10 @@ final class Connection {
     private final Host host;
     private final Address address;
     private final Ticks ticks;
+    private final long generation;
+    private final Lock inUse = new ReentrantLock(); // guards the wire and the next two fields
+    private boolean hasServed;
+    private int unreadPings;
     private volatile Socket socket = new Socket();
     private volatile boolean closed;
     private InetAddress ip;
@@ -45,7 +51,8 @@ final class Connection {
     private long argumentMax = Long.MAX_VALUE;
     private long commandMax = Long.MAX_VALUE;
 
-    Connection(Host host, Ticks ticks) {
+    Connection(Host host, Ticks ticks, long generation) {
+        this.generation = generation;
         this.host = host;
         this.ticks = ticks;
         address = host.address();
@@ -120,6 +127,11 @@ final class Connection {
         return address;
     }
 
+    /** Returns the generation of its pool in which the connection was made. */
+    long generation() {
+        return generation;
+    }
+
     String nodeId() {
         return nodeId;
     }
@@ -175,11 +187,14 @@ final class Connection {
         List<byte[]> words = command.words(packs);
         long size = checkSize(words);
         boolean answered = false;
+        inUse.lock();
         try {
             socket.setSoTimeout(timeoutMillis + command.blockMillis());
+            readPings();
             write(words, size > UNBLOCKED_BYTES, timeoutMillis);
             Reply reply = new Reply(wire.getOne());
             answered = true;
+            hasServed = true;
             return reply;
         } catch (JedisDataException e) {
             answered = !e.getMessage().startsWith("ERR Protocol error");
@@ -187,8 +202,36 @@ final class Connection {
         } catch (IOException | JedisConnectionException e) {
             throw lost(e);
         } finally {
+            inUse.unlock();
             if (!answered) {
                 close();
+            }
+        }
+    }
+
+    /** Sends PING unless a command is under way. To wait for the reply could time out, and close the connection. */
+    void ping() {
+        if (!inUse.tryLock()) {
+            return;
+        }
+        try {
+            if (hasServed && !closed) {
+                wire.send(new Command("PING").words(false));
+                unreadPings++;
+            }
+        } catch (JedisConnectionException e) {
+            close();
+        } finally {
+            inUse.unlock();
+        }
+    }
+
+    private void readPings() {
+        for (; unreadPings > 0; unreadPings--) {
+            try {
+                wire.getOne();
+            } catch (JedisDataException e) {
+                SierraDB.LOG.log(Level.DEBUG, "node " + address + " has refused a PING", e);
             }
         }
     }

@@ -9,17 +9,20 @@ import java.util.function.Function;
 /** Renews a worker's leases from a second thread and connection, while the worker is busy with a handler or a node. */
 final class Leases {
     private static final int CONFIRMATIONS_MAX = 3;
+    private static final int PING_MILLIS = 3000; // less than the idle timeout of a load balancer
 
     private final Pool pool;
+    private final Pool reading; // has the connection with which the leases end
     private final String group;
     private final long renewalNanos;
     private volatile Batch current;
     private volatile long timeoutNanos; // of the group; 0 until a node has told it
     private volatile boolean guessed; // an older release can't tell the timeout
-    private Thread thread;
+    private boolean started;
 
-    Leases(Pool pool, String group, Duration renewal) {
+    Leases(Pool pool, Pool reading, String group, Duration renewal) {
         this.pool = pool;
+        this.reading = reading;
         this.group = group;
         renewalNanos = renewal.toNanos();
     }
@@ -42,10 +45,22 @@ final class Leases {
         for (int i = 0; i < CONFIRMATIONS_MAX && batch.nanosSinceRenewal() >= timeoutNanos / 3 * 2; i++) {
             renew(batch, node);
         }
-        if (thread == null) { // only now it is known how often to renew
-            thread = new Thread(this::run, "sierradb-leases-" + group);
-            thread.setDaemon(true);
-            thread.start();
+        if (!started) { // only now it is known how often to renew
+            started = true;
+            start(this::run, "sierradb-leases-");
+            start(this::ping, "sierradb-pings-"); // a renewal may wait for longer than an idle timeout
+        }
+    }
+
+    private void start(Runnable task, String prefix) {
+        Thread thread = new Thread(task, prefix + group);
+        thread.setDaemon(true);
+        thread.start();
+    }
+
+    private void ping() {
+        while (pool.pause(PING_MILLIS)) {
+            reading.ping();
         }
     }
 

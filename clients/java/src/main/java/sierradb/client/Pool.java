@@ -12,34 +12,38 @@ import java.util.concurrent.CountDownLatch;
 import java.util.concurrent.Semaphore;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.atomic.AtomicBoolean;
-import java.util.concurrent.atomic.AtomicInteger;
+import java.util.concurrent.atomic.AtomicLong;
 
-/** Connections to the nodes of a cluster, and the choice of the node that gets the next request. */
+/**
+ * Connections to the nodes of a cluster, and the choice of the node that gets the next request. Each failover begins a
+ * generation, and retires the connections of earlier ones: behind a load balancer, only a new one reaches another node.
+ */
 final class Pool {
     private final List<Host> hosts;
     private final Options options;
     private final Mistakes mistakes;
     private final AtomicBoolean answered;
-    private final AtomicInteger current;
+    private final AtomicLong generation; // shared by all pools of a client
     private final Semaphore turns;
     private final List<Deque<Connection>> idle = new ArrayList<>();
     private final Set<Connection> open = ConcurrentHashMap.newKeySet();
     private final CountDownLatch stopped = new CountDownLatch(1);
     private final Leaders leaders;
     private volatile boolean closed;
+    private volatile boolean holdsLeases;
 
     Pool(List<Host> hosts, Options options) {
-        this(hosts, options, new Mistakes(options.isStrict()), new AtomicBoolean(), 0, null);
+        this(hosts, options, new Mistakes(options.isStrict()), new AtomicBoolean(), new AtomicLong(), null);
     }
 
-    private Pool(List<Host> hosts, Options options, Mistakes mistakes, AtomicBoolean answered, int node,
+    private Pool(List<Host> hosts, Options options, Mistakes mistakes, AtomicBoolean answered, AtomicLong generation,
             Leaders shared) {
         this.hosts = hosts;
         this.options = options;
         this.mistakes = mistakes;
         this.answered = answered;
         leaders = shared == null ? new Leaders(this) : shared;
-        current = new AtomicInteger(node);
+        this.generation = generation;
         turns = new Semaphore(options.maxConnections(), true);
         hosts.forEach(host -> idle.add(new ConcurrentLinkedDeque<>()));
     }
@@ -47,7 +51,7 @@ final class Pool {
     /** Returns a pool for one loop. The server ties lag and leases to a connection, and a blocking read occupies it. */
     Pool dedicated() {
         checkOpen();
-        return new Pool(hosts, options, mistakes, answered, current.get(), leaders);
+        return new Pool(hosts, options, mistakes, answered, generation, leaders);
     }
 
     /** Sends a command that is safe to repeat until it is answered, or the patience is used up. */
@@ -115,13 +119,32 @@ final class Pool {
         return hosts.size();
     }
 
-    int node() {
-        return current.get();
+    long generation() {
+        return generation.get();
+    }
+
+    int node(long in) {
+        return (int) (in % nodes());
     }
 
     /** Fails over to the next node, unless another thread has done so. */
-    void leave(int node) {
-        current.compareAndSet(node, (node + 1) % nodes());
+    void leave(long from) {
+        generation.compareAndSet(from, from + 1);
+    }
+
+    /** Keeps retired connections open until {@link #endLeases}, because leases end with their connection. */
+    void beginLeases() {
+        holdsLeases = true;
+    }
+
+    void endLeases() {
+        holdsLeases = false;
+        open.stream().filter(connection -> connection.generation() < generation()).forEach(this::discard);
+    }
+
+    /** Keeps a load balancer from closing the connections as idle. */
+    void ping() {
+        open.forEach(Connection::ping);
     }
 
     /** Returns whether a node has ever answered this client. */
@@ -144,14 +167,19 @@ final class Pool {
         turns.release();
     }
 
-    Connection take(int node, int timeoutMillis) {
+    Connection take(long in, int timeoutMillis) {
         checkOpen();
-        Connection connection = idle.get(node).pollFirst();
-        if (connection != null) {
-            return connection;
+        Deque<Connection> unused = idle.get(node(in));
+        for (Connection c = unused.pollFirst(); c != null; c = unused.pollFirst()) {
+            if (c.generation() >= in) {
+                return c;
+            }
+            if (!holdsLeases) {
+                discard(c);
+            }
         }
         try {
-            return connect(hosts.get(node), timeoutMillis);
+            return connect(hosts.get(node(in)), timeoutMillis);
         } catch (SierraException e) {
             leaders.dropAll(); // they may be why the node has no room for another connection
             throw e;
@@ -160,7 +188,7 @@ final class Pool {
 
     /** Opens a connection, which is closed with the pool at the latest. */
     Connection connect(Host host, int timeoutMillis) {
-        Connection connection = new Connection(host, leaders.ticks());
+        Connection connection = new Connection(host, leaders.ticks(), generation());
         open.add(connection);
         try {
             checkOpen(); // close may have missed the new connection

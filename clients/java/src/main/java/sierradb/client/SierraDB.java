@@ -10,6 +10,7 @@ import java.util.Optional;
 import java.util.OptionalLong;
 import java.util.Set;
 import java.util.UUID;
+import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.ConcurrentHashMap;
 import java.util.function.Function;
 import java.util.stream.Stream;
@@ -424,7 +425,8 @@ public final class SierraDB extends DeletionCalls implements AutoCloseable {
 
     /**
      * Stops all followers and workers, waits for their handlers, and then closes the connections. Calls that are still
-     * running, and all later ones, fail with {@code CLOSED}. A handler's call does not wait.
+     * running, and all later ones, fail with {@code CLOSED}. A handler or an interrupted thread does not wait, and the
+     * connections then close after the last handler.
      */
     @Override
     public void close() {
@@ -433,8 +435,12 @@ public final class SierraDB extends DeletionCalls implements AutoCloseable {
         }
         loops.forEach(Loop::requestStop);
         loops.forEach(Loop::awaitEnd);
-        pool.close();
-        readers.forEach(Pages::abort);
+        readers.forEach(Pages::abort); // a handler may wait for one
+        CompletableFuture.allOf(loops.stream().map(Loop::done).toArray(CompletableFuture<?>[]::new))
+                .whenComplete((nothing, error) -> {
+                    pool.close();
+                    readers.forEach(Pages::abort);
+                });
     }
 
     private void start(Loop loop) {

@@ -75,15 +75,15 @@ final class Ticks {
     }
 
     private boolean askCurrentNode(Pool pool) {
-        int node = pool.node();
-        Connection connection = pool.take(node, Leaders.PATIENCE_MILLIS);
+        long generation = pool.generation();
+        Connection connection = pool.take(generation, Leaders.PATIENCE_MILLIS);
         try {
             if (connection.usesTicks()) {
                 ask(connection, request(), Leaders.PATIENCE_MILLIS);
             }
             return connection.usesTicks();
         } finally {
-            pool.giveBack(node, connection);
+            pool.giveBack(pool.node(generation), connection);
         }
     }
 

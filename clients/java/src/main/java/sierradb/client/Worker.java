@@ -39,7 +39,7 @@ public final class Worker implements AutoCloseable {
         this.untilEnd = untilEnd;
         consumer = options.consumerName();
         pool = shared.dedicated();
-        leases = new Leases(shared.dedicated(), group, options.renewal());
+        leases = new Leases(shared.dedicated(), pool, group, options.renewal());
         loop = new Loop("sierradb-worker-" + group, this::run, pool::stop);
     }
 
@@ -81,10 +81,12 @@ public final class Worker implements AutoCloseable {
         Batch batch = new Batch(List.of());
         try {
             while (!pool.isStopped()) {
+                pool.endLeases();
                 List<Job> jobs = read();
                 if (untilEnd && jobs.isEmpty() && hasEnded()) {
                     return null;
                 }
+                pool.beginLeases();
                 batch = leases.keep(jobs);
                 work(batch);
             }

@@ -131,6 +131,9 @@ class WorkerCasesTest {
         }
 
         String answer(List<String> words) throws InterruptedException {
+            if (words.get(0).equals("PING")) {
+                return FakeNode.encode("PONG");
+            }
             List<String> arguments = words.subList(2, words.size());
             String reply = switch (words.get(0)) {
                 case "EGROUP" ->
