@@ -11,30 +11,6 @@ import (
 	"sierradb/cmd/process"
 )
 
-// detoursVariable tells a server where it dials in place of other addresses: address=proxy, with commas.
-const detoursVariable = "CHAOS_DETOURS"
-
-// detours makes a server dial proxies. No setting does that: nodes tell each other where they listen, and go there.
-var detours = process.Patch{
-	File:  "node/peer/listen.go",
-	Edits: map[string]string{`DialContext(ctx, "tcp", address)`: `DialContext(ctx, "tcp", detour(address))`},
-	Source: `package peer
-
-import (
-	"os"
-	"strings"
-)
-
-func detour(address string) string {
-	for pair := range strings.SplitSeq(os.Getenv("` + detoursVariable + `"), ",") {
-		if proxy, ok := strings.CutPrefix(pair, address+"="); ok {
-			return proxy
-		}
-	}
-	return address
-}
-`}
-
 // build builds o.binary from the module that the working directory is in, with all planted bugs or with none.
 func (o *options) build(ctx context.Context) error {
 	var base string
@@ -54,7 +30,7 @@ func (o *options) build(ctx context.Context) error {
 		return err
 	}
 	defer os.RemoveAll(dir)
-	overlay, err := detours.Overlay(ctx, dir, base)
+	overlay, err := process.Detours.Overlay(ctx, dir, base)
 	if err != nil {
 		return err
 	}

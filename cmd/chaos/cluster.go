@@ -88,7 +88,7 @@ func prepareCluster(o *options, dir, data string, settings []string) (*cluster, 
 		// detector reports to the log.
 		s.env = append(process.Environ(), mutants.Variable+"="+o.bug, "XDG_RUNTIME_DIR=", "GORACE=", "TMPDIR="+s.temp)
 		if o.cutsLinks() {
-			s.env = append(s.env, detoursVariable+"="+c.network.detours(i))
+			s.env = append(s.env, process.DetoursVariable+"="+c.network.detours(i))
 		}
 		c.servers = append(c.servers, s)
 	}

@@ -82,7 +82,7 @@ func (n *network) addresses(of int) []string {
 	return list
 }
 
-// detours returns the value of detoursVariable for a node.
+// detours returns the value of process.DetoursVariable for a node.
 func (n *network) detours(of int) string {
 	var pairs []string
 	for i, address := range n.addresses(of) {

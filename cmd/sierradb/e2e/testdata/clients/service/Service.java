@@ -1,0 +1,68 @@
+import java.time.Duration;
+import java.util.Scanner;
+import java.util.concurrent.CountDownLatch;
+import sierradb.client.Expected;
+import sierradb.client.NewEvent;
+import sierradb.client.Options;
+import sierradb.client.Page;
+import sierradb.client.Position;
+import sierradb.client.Selection;
+import sierradb.client.SierraDB;
+import sierradb.client.UnknownOutcomeException;
+import sierradb.client.WrongVersionException;
+
+/** The service of clients/cases/connections.json in Java. */
+public final class Service {
+    public static void main(String[] args) throws InterruptedException {
+        SierraDB db = SierraDB.connect(args[0], Options.defaults().strict(true));
+        String stream = args[1];
+        CountDownLatch finish = new CountDownLatch(1);
+        db.waitForCluster(Duration.ofMinutes(1));
+        new Thread(() -> {
+            for (Page page : db.pages(Selection.streams(stream), Position.START)) {
+                page.events().forEach(e -> System.out.println("event " + e.name()));
+            }
+        }).start();
+        db.group(stream).work(job -> {
+            String name = job.event().name();
+            System.out.println("begun " + name);
+            if (name.equals("Slow")) {
+                finish.await();
+            }
+            db.once(job).append(NewEvent.of("done-" + stream, name));
+            System.out.println("done " + name);
+        }).done().thenRun(() -> System.out.println("stopped"));
+        for (Scanner in = new Scanner(System.in); in.hasNext();) {
+            switch (in.next()) {
+                case "append" -> append(db, stream, in.next(), Expected.ANY);
+                case "create" -> append(db, stream, in.next(), Expected.EMPTY);
+                case "abandon" -> {
+                    String name = in.next();
+                    Thread call = Thread.startVirtualThread(() -> append(db, "other", name, Expected.ANY));
+                    call.join(200);
+                    call.interrupt();
+                    call.join();
+                    System.out.println("abandoned");
+                }
+                case "finish" -> finish.countDown();
+                case "stop" -> {
+                    Thread.currentThread().interrupt(); // so that close does not wait for the handler
+                    db.close();
+                    System.out.println("stopping");
+                }
+                default -> throw new IllegalArgumentException("unknown command");
+            }
+        }
+    }
+
+    private static void append(SierraDB db, String stream, String name, Expected expected) {
+        try {
+            db.append(NewEvent.of(stream, name).expected(expected));
+            System.out.println("stored " + name);
+        } catch (WrongVersionException e) {
+            System.out.println("refused " + name);
+        } catch (UnknownOutcomeException e) {
+            System.out.println("unknown " + name);
+        }
+    }
+}
