@@ -1,12 +1,12 @@
 // The service of clients/cases/connections.json in JavaScript.
-const { once } = require('node:events');
+const events = require('node:events');
 const { createInterface } = require('node:readline');
 const { SierraDB, Unknown, WrongVersion } = require(process.argv[2]);
 
 const [address, stream] = process.argv.slice(3);
 const db = new SierraDB(address, { strict: true });
 const [finish, stop] = [new AbortController(), new AbortController()];
-const finished = once(finish.signal, 'abort');
+const finished = events.once(finish.signal, 'abort');
 
 async function follow() {
   for await (const e of db.follow('', { stream })) console.log('event', e.name);
