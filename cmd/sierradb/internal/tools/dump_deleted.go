@@ -58,10 +58,7 @@ func describeRecord(r deletion.Record) string {
 		for _, f := range r.Firsts {
 			streams = append(streams, fmt.Sprintf("%q before version %d", f.Stream.ID, f.Version))
 		}
-		if r.Kind == deletion.TrimErase {
-			return "trim and erase " + strings.Join(streams, ", ")
-		}
-		return "trim " + strings.Join(streams, ", ")
+		return string(r.Kind) + " " + strings.Join(streams, ", ")
 	case deletion.Erase:
 		return fmt.Sprintf("erase sequence %d of partition %d", r.Event.Sequence, r.Event.Partition)
 	case deletion.Expire:

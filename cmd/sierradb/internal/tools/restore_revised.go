@@ -170,8 +170,12 @@ func isSamePolicy(a, b *backup.Reviewed) bool {
 func describeReviewed(r *backup.Reviewed) string {
 	record := r.Record
 	record.Firsts = record.Firsts[:min(len(record.Firsts), namedMax)]
+	says := describeRecord(record)
+	if r.Kind == deletion.TrimErase { // dump and JSON keep the name of the format, which programs may search for
+		says = "trim and erase" + strings.TrimPrefix(says, string(r.Kind))
+	}
 	return fmt.Sprintf("%s bucket %d: %s: %s%s", commitTimeText(r.Time), r.Bucket, verdictTexts[r.Verdict],
-		describeRecord(record), describeOthers(len(r.Firsts), "stream"))
+		says, describeOthers(len(r.Firsts), "stream"))
 }
 
 // describeOthers counts what a text leaves out of a list.
