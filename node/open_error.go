@@ -41,7 +41,7 @@ func openError(dir string, err error) error {
 		return because("open directory %s: %v If this node is new, add --set existing=false for its first start", dir, err)
 	case errors.Is(err, syscall.ENOTDIR):
 		return because("%s is not a directory", notDirectory(dir))
-	case errors.Is(err, syscall.EROFS), errors.Is(err, vfs.ErrNoSpace):
+	case vfs.IsErrno(err, syscall.EROFS), errors.Is(err, vfs.ErrNoSpace):
 		return because("directory %s can't be written: %v", dir, cause)
 	case errors.Is(err, fs.ErrPermission):
 		text := fmt.Sprintf("directory %s can't be written: %v", dir, cause)

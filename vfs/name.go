@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"slices"
 	"strings"
 	"syscall"
 )
@@ -35,19 +36,25 @@ func fail(op, name string, err error) error {
 	return &fileError{op: op, name: name, kind: sentinel(err), err: err}
 }
 
+// IsErrno is [errors.Is] for an error number of Unix. It also knows the numbers that Windows has for the same cause.
+func IsErrno(err error, number syscall.Errno) bool {
+	is := func(target error) bool { return errors.Is(err, target) }
+	return is(number) || slices.ContainsFunc(errnoAliases[number], is)
+}
+
 func sentinel(err error) error {
 	switch {
-	case errors.Is(err, syscall.ENOSPC), errors.Is(err, syscall.EDQUOT):
+	case IsErrno(err, syscall.ENOSPC), IsErrno(err, syscall.EDQUOT):
 		return ErrNoSpace
-	case errors.Is(err, syscall.EMFILE), errors.Is(err, syscall.ENFILE):
+	case IsErrno(err, syscall.EMFILE), IsErrno(err, syscall.ENFILE):
 		return ErrOpenFiles
-	case errors.Is(err, syscall.ENOMEM):
+	case IsErrno(err, syscall.ENOMEM):
 		return ErrNoMemory
-	case errors.Is(err, syscall.EIO):
+	case IsErrno(err, syscall.EIO):
 		return ErrIO
 	case errors.Is(err, fs.ErrNotExist):
 		return ErrNotExist
-	case errors.Is(err, syscall.ENOTEMPTY):
+	case IsErrno(err, syscall.ENOTEMPTY):
 		return nil // package os treats it as ErrExist, but no name was taken
 	case errors.Is(err, fs.ErrExist):
 		return ErrExist

@@ -1,7 +1,8 @@
+//go:build !portable
+
 package vfs
 
 import (
-	"cmp"
 	"errors"
 	"os"
 
@@ -52,34 +53,6 @@ func evict(f *os.File) error {
 	return control(f, func(fd int) error { return unix.Fadvise(fd, 0, 0, unix.FADV_DONTNEED) })
 }
 
-// syncDir keeps the directory open for the next sync, which must not fail because the process
-// has run out of descriptors.
-func (o *osFS) syncDir(path string) error {
-	o.mu.Lock()
-	d := o.dirs[path]
-	if d != nil {
-		// An operator may have removed it, and another one may have its name by now.
-		if deleted, _ := isDeleted(d); deleted { // with an error, the sync tells more
-			d.Close()
-			delete(o.dirs, path)
-			d = nil
-		}
-	}
-	if d == nil {
-		err := o.reserve.open(func() (err error) {
-			d, err = os.OpenFile(path, os.O_RDONLY|unix.O_DIRECTORY, 0)
-			return err
-		})
-		if err != nil {
-			o.mu.Unlock()
-			return err
-		}
-		o.dirs[path] = d
-	}
-	o.mu.Unlock()
-	return d.Sync()
-}
-
 // isDeleted reports whether the file has no name any more. It asks for nothing else: once a program has seen
 // the times of a file, Linux (6.13) gives the next write a time of its own. Appends took 17 % longer with that.
 func isDeleted(f *os.File) (bool, error) {
@@ -89,9 +62,7 @@ func isDeleted(f *os.File) (bool, error) {
 	})
 	if errors.Is(err, unix.ENOSYS) || errors.Is(err, unix.EPERM) {
 		// The kernel is old, or a sandbox does not know the call.
-		var old unix.Stat_t
-		err = control(f, func(fd int) error { return unix.Fstat(fd, &old) })
-		return err == nil && old.Nlink == 0, err
+		return isUnlinked(f)
 	}
 	return err == nil && st.Nlink == 0, err
 }
@@ -112,6 +83,3 @@ func identify(f *os.File) (id identity) {
 	})
 	return id
 }
-
-// blockSize returns the unit in which a file system counts its blocks.
-func blockSize(st *unix.Statfs_t) uint64 { return uint64(cmp.Or(st.Frsize, st.Bsize)) }

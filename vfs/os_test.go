@@ -44,9 +44,6 @@ func locker(root string) {
 // TestOS_LockAndOtherProcess: another process keeps us out, and its death by
 // SIGKILL lets us in.
 func TestOS_LockAndOtherProcess(t *testing.T) {
-	if runtime.GOOS != "linux" {
-		t.Skip("os_other.go does not promise to exclude other processes")
-	}
 	root := t.TempDir()
 	fs, err := vfs.OpenOS(root)
 	if err != nil {

@@ -6,7 +6,6 @@ import (
 	"io"
 	"os"
 	"path/filepath"
-	"runtime"
 	"strings"
 	"sync"
 	"testing"
@@ -352,10 +351,10 @@ func TestPool_OtherPrograms(t *testing.T) {
 	gone("removed before another one got its name", removed)
 	blind.says(last, "last")
 
-	if runtime.GOOS != "linux" {
-		t.Skip("only Linux tells files apart")
-	}
 	dir := t.TempDir()
+	if !vfs.HasIdentity(dir) {
+		t.Skip("only Linux tells files apart, and only where they have a time of birth")
+	}
 	fs, err := vfs.OpenOS(dir)
 	b.ok(err)
 	disk := pooled{box: b, pool: vfs.NewPool(fs, 1)}
