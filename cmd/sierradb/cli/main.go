@@ -86,6 +86,7 @@ func run(o Options, args, env []string, stdout, stderr io.Writer) int {
 	case command != "" && in.temporary:
 		return badUsage(stderr, fmt.Sprintf("--temporary runs a server for tests, and can't be used with %s", command))
 	}
+	maintainHugePages := hugepages.Prepare()
 	if command != "config" {
 		if err := leaveRoot(in, env); err != nil {
 			fmt.Fprintln(stderr, err)
@@ -119,7 +120,7 @@ func run(o Options, args, env []string, stdout, stderr io.Writer) int {
 	outliveHangups(log)
 	ctx, cancel := context.WithCancel(context.Background())
 	defer cancel()
-	go hugepages.Maintain(ctx)
+	go maintainHugePages(ctx)
 	if in.temporary {
 		leaveProcessGroup(os.Stdin)
 		return serveTemporary(c, log, realDependencies(), os.Stdin, stdout)

@@ -1,10 +1,14 @@
+//go:build unix
+
 package e2e
 
 import (
 	"errors"
+	"fmt"
 	"io/fs"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"syscall"
 	"testing"
@@ -100,4 +104,35 @@ func TestOwner_Denied(t *testing.T) {
 	f("type as root: install -d -m 700 -o ", data)
 	start(t, data).stop(t) // by root, in a folder of root's
 	f(data+" belongs to root, and this process runs as ", "type as root: chown -R ", data)
+}
+
+// TestOwner_HugePages: a server that has left root can still read the map of its pages, without which it asks for no
+// huge ones. Whether it gets any depends on the machine's free memory.
+func TestOwner_HugePages(t *testing.T) {
+	if os.Geteuid() != 0 {
+		t.Skip("only root can start a server as another user")
+	}
+	hasPagemap := func(user int) bool {
+		dir := t.TempDir()
+		if err := os.Chmod(filepath.Dir(dir), 0o755); err != nil {
+			t.Fatal(err)
+		}
+		s := launchIn(t, []string{"env", fmt.Sprint("SIERRADB_RUN_AS=", user)}, freeAddr(t), filepath.Join(dir, "data"))
+		s.await(t)
+		links, _ := filepath.Glob(fmt.Sprintf("/proc/%d/fd/*", s.Cmd.Process.Pid))
+		return slices.ContainsFunc(links, func(link string) bool {
+			file, err := os.Readlink(link)
+			if errors.Is(err, fs.ErrPermission) {
+				t.Skip("root may not see the files of other users' processes here")
+			}
+			return filepath.Base(file) == "pagemap"
+		})
+	}
+	if hasPagemap(owner) {
+		return
+	}
+	if !hasPagemap(0) {
+		t.Skip("the server asks for no huge pages on this system")
+	}
+	t.Error("the server asks for huge pages only as root")
 }

@@ -42,16 +42,20 @@ const (
 	stepBytes = 4 << 20
 )
 
-// Maintain collapses the small pages of the heap and the program into huge ones until ctx ends. It returns early if the
-// system does not need or allow that.
-func Maintain(ctx context.Context) {
-	if !isOnRequest(os.DirFS(settingsDir)) {
-		return
+// Prepare returns a function that collapses the small pages of the heap and the program into huge ones until its
+// context ends. That function returns early if the system does not need or allow huge pages.
+//
+// A process must call Prepare before it changes its user, because Linux then gives pagemapFile to root.
+func Prepare() func(context.Context) {
+	if isOnRequest(os.DirFS(settingsDir)) {
+		if pagemap, err := os.Open(pagemapFile); err == nil {
+			return func(ctx context.Context) { maintain(ctx, pagemap) }
+		}
 	}
-	pagemap, err := os.Open(pagemapFile)
-	if err != nil {
-		return
-	}
+	return func(context.Context) {}
+}
+
+func maintain(ctx context.Context, pagemap *os.File) {
 	defer pagemap.Close()
 	h := heap{pagemap: pagemap, start: heapStart}
 	maps, _ := os.ReadFile(mapsFile) // without either, the program keeps its small pages

@@ -4,5 +4,5 @@ package hugepages
 
 import "context"
 
-// Maintain does nothing on this system.
-func Maintain(context.Context) {}
+// Prepare returns a function that does nothing on this system.
+func Prepare() func(context.Context) { return func(context.Context) {} }
