@@ -9,7 +9,6 @@ import (
 	"slices"
 	"strconv"
 	"strings"
-	"syscall"
 	"time"
 
 	"sierradb/cmd/process"
@@ -183,7 +182,7 @@ func (c *cluster) heal() error {
 			s.kill()
 		}
 		s.release()
-		s.signal(syscall.SIGCONT)
+		s.signal(process.Resume)
 		if s.told() && s.await(stopMax) {
 			all = errors.Join(all, s.start())
 		}

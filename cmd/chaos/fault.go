@@ -8,6 +8,8 @@ import (
 	"slices"
 	"syscall"
 	"time"
+
+	"sierradb/cmd/process"
 )
 
 // A fault strikes one node, its zone, or all nodes, and may last for a while.
@@ -30,7 +32,7 @@ var faults = []fault{
 		return r.cluster.others(zone...), nil
 	}, 4 * time.Second},
 	{"pause", "SIGSTOP of a node, SIGCONT later", func(r *round, node int) ([]int, error) {
-		r.cluster.servers[node].signal(syscall.SIGSTOP)
+		r.cluster.servers[node].signal(process.Suspend)
 		return r.cluster.others(node), nil
 	}, 6 * time.Second},
 	{"isolate", "no link between a node, with its zone, and all others", func(r *round, node int) ([]int, error) {

@@ -194,7 +194,7 @@ func (rec *recording) trace() error {
 	})...)
 	cmd.Env = rec.cluster.servers[0].env
 	// Linux schedules each session as a group. Otherwise every traced call would queue behind other work, twice.
-	cmd.SysProcAttr = &syscall.SysProcAttr{Setsid: true}
+	process.LeadGroup(cmd)
 	input, err := cmd.StdinPipe()
 	if err != nil {
 		return err
@@ -205,7 +205,7 @@ func (rec *recording) trace() error {
 	}
 	defer func() {
 		if !tracer.Ended(0) {
-			syscall.Kill(-cmd.Process.Pid, syscall.SIGKILL) // the servers would outlive strace
+			process.KillGroup(cmd) // the servers would outlive strace
 		}
 	}()
 	for _, s := range rec.cluster.servers {

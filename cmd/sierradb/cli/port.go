@@ -151,9 +151,9 @@ func listenError(flag, addr string, err error) string {
 	}
 	advice := ""
 	switch {
-	case errors.Is(err, syscall.EADDRINUSE):
+	case vfs.IsErrno(err, syscall.EADDRINUSE):
 		advice = ": another program serves there; choose another with " + flag
-	case errors.Is(err, syscall.EADDRNOTAVAIL):
+	case vfs.IsErrno(err, syscall.EADDRNOTAVAIL):
 		advice = ": no interface of this machine has it; choose another with " + flag
 	case errors.Is(err, syscall.EACCES):
 		advice = ": ports below 1024 are for privileged users; choose another with " + flag

@@ -8,6 +8,7 @@ import (
 	"net"
 	"os"
 	"os/signal"
+	"runtime"
 	"strings"
 	"syscall"
 	"time"
@@ -108,6 +109,9 @@ func serve(c *config, log *slog.Logger, m dependencies) int {
 	s.memory = c.divideMemory(m.memory)
 	begin := time.Now()
 	log.Info("sierradb starts", "version", node.Version, "pid", os.Getpid(), "config", cmp.Or(c.File, "none"))
+	if runtime.GOOS == "windows" {
+		log.Warn("Windows is for development only, and not for production: keep real data on Linux")
+	}
 	for _, w := range c.Warnings {
 		log.Warn(w)
 	}

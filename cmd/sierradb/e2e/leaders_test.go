@@ -14,7 +14,6 @@ import (
 	"strings"
 	"sync"
 	"sync/atomic"
-	"syscall"
 	"testing"
 
 	"github.com/google/uuid"
@@ -223,7 +222,7 @@ func TestAppendToLeaders_ThreeNodes(t *testing.T) {
 
 	// A leader hangs, and then dies with appends that it has not read.
 	reported.awaitRouting(t, c.nodes[:])
-	c.nodes[2].Signal(syscall.SIGSTOP)
+	c.nodes[2].Signal(process.Suspend)
 	reported.round(t)
 	c.nodes[2].Kill()
 	reported.round(t)

@@ -59,18 +59,17 @@ func TestProductExamples(t *testing.T) {
 	}
 }
 
-// redisCLI finds redis-cli, without which this test proves nothing.
+// redisCLI finds a redis-cli that has the option --json, which the manual uses.
 func redisCLI(t *testing.T) string {
 	t.Helper()
-	path, err := exec.LookPath("redis-cli")
-	if err == nil {
-		return path
+	const program, missing = "redis-cli", "redis-cli 7 or newer is not installed (package redis-tools)"
+	if exec.Command(program, "--json", "--version").Run() != nil {
+		if clientsWanted() {
+			t.Fatal(missing)
+		}
+		t.Skip(missing)
 	}
-	if clientsWanted() {
-		t.Fatal("redis-cli is not installed (package redis-tools)")
-	}
-	t.Skip("redis-cli is not installed (package redis-tools), into which the examples are typed")
-	return ""
+	return program
 }
 
 // typeInto gives redis-cli one line, as typed at its prompt, and returns what it

@@ -26,7 +26,7 @@ func TestREADME(t *testing.T) {
 			scripts = append(scripts, block[2])
 		}
 	}
-	if !slices.Equal(languages, []string{"sh", "text", "go", "sh"}) ||
+	if !slices.Equal(languages, []string{"sh", "sh", "text", "go"}) ||
 		!slices.Equal(scripts, []string{"go run ./cmd/sierradb --client-address 127.0.0.1:9090\n", "make test\n"}) {
 		t.Errorf("the README has commands that no test runs: blocks of %v, with %q", languages, scripts)
 	}

@@ -7,6 +7,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"runtime"
 	"slices"
 	"strings"
 	"sync"
@@ -60,6 +61,9 @@ func binary(t *testing.T) string {
 			return
 		}
 		built.path = filepath.Join(built.dir, "sierradb")
+		if runtime.GOOS == "windows" {
+			built.path += ".exe"
+		}
 		built.err = build(built.path, process.Server)
 	})
 	if built.err != nil {

@@ -18,6 +18,7 @@ import (
 
 	"sierradb/client"
 	"sierradb/cmd/sierradb/internal/cmdline"
+	"sierradb/vfs"
 )
 
 const tailHead = `Print events as they are appended.
@@ -149,7 +150,7 @@ func tail(ctx context.Context, args []string, stdout, stderr io.Writer) int {
 		}
 		switch {
 		case err == nil:
-		case ctx.Err() != nil || errors.Is(err, syscall.EPIPE) || errors.Is(err, io.ErrClosedPipe):
+		case ctx.Err() != nil || vfs.IsErrno(err, syscall.EPIPE) || errors.Is(err, io.ErrClosedPipe):
 			return cmdline.ExitOK
 		default:
 			return tailFailed(stderr, err)
