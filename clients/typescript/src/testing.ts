@@ -129,6 +129,10 @@ function resolved(file: string, paths: string[]): string | undefined {
 function whyMissing(named: string | undefined, program: string, cause: NodeJS.ErrnoException): string {
   if (named) return `SIERRA_SERVER is "${named}", which is no program: set it to the path of sierradb`;
   if (cause.code !== 'ENOENT') return `can't start ${program}: ${cause.message}`;
+  if (process.platform === 'win32') {
+    return 'found no SierraDB server, and Windows has no package of it: run `go install ./cmd/sierradb` in a clone, ' +
+      'and put sierradb.exe on the PATH or set SIERRA_SERVER to its path (see docs/guides/testing.md)';
+  }
   return `found no SierraDB server: install the package ${platformPackage} from the folder server of a release, set ` +
     'SIERRA_SERVER to the path of the program, or put sierradb on the PATH (see docs/guides/testing.md)';
 }

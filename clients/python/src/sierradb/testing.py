@@ -3,10 +3,11 @@
 import contextlib
 import importlib.metadata
 import os
-import selectors
 import shutil
 import subprocess
+import sys
 import tempfile
+import threading
 from typing import Any, Self
 
 from . import SierraDB
@@ -61,7 +62,8 @@ class TemporaryServer:
     def close(self) -> None:
         for client in self._clients:
             client.close()
-        self._process.terminate()  # a forked child of this process would keep the server's input open
+        if sys.platform != "win32":  # there this would kill the server before it has deleted its events
+            self._process.terminate()  # a forked child of this process would keep the server's input open
         for pipe in self._process.stdin, self._process.stdout:
             if pipe:
                 pipe.close()
@@ -80,9 +82,13 @@ class TemporaryServer:
         """The line that the server prints when it is ready, or nothing if it ends or hangs."""
         output = self._process.stdout
         assert output is not None
-        with selectors.DefaultSelector() as selector:
-            selector.register(output, selectors.EVENT_READ)
-            return output.readline().decode().strip() if selector.select(_PATIENCE) else ""
+        timer = threading.Timer(_PATIENCE, self._process.kill)  # Windows can't select on a pipe
+        timer.start()
+        try:
+            return output.readline().decode().strip()
+        finally:
+            timer.cancel()
+            timer.join()
 
 
 def _find_program() -> str:
@@ -94,6 +100,11 @@ def _find_program() -> str:
         return program
     # The scripts of a virtual environment are not on the PATH unless it is activated.
     program = _packaged_program() or shutil.which("sierradb")
+    if not program and sys.platform == "win32":
+        raise RuntimeError(
+            "found no SierraDB server, and Windows has no package of it: run `go install ./cmd/sierradb` in a clone, "
+            "and put sierradb.exe on the PATH or set SIERRA_SERVER to its path (see docs/guides/testing.md)"
+        )
     if not program:
         raise RuntimeError(
             "found no SierraDB server: install the wheel sierradb_server from the folder server of a release, set "

@@ -24,6 +24,9 @@ final class ServerProgram {
 
     /** Returns the program that SIERRA_SERVER names, or that of the artifact sierradb-server, or one on the PATH. */
     static Path find(Map<String, String> environment) {
+        if (System.getProperty("os.name").startsWith("Windows")) {
+            throw new IllegalStateException("this fixture does not run on Windows: run the tests in WSL");
+        }
         String named = environment.getOrDefault("SIERRA_SERVER", "");
         if (!named.isEmpty()) {
             return locate(named, environment).orElseThrow(() -> new IllegalStateException(
