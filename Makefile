@@ -30,11 +30,12 @@ release: ## build the server for Linux and macOS, and all packages for pip, npm 
 # when a test builds the server, and the tests of the development tools are left to test-all.
 # Many tests wait for a server or a timer, so more packages run at once than two cores would get by default.
 # The property tests draw the same cases each time.
-tools := cmd/(bench|chaos|detlint|mutants|simrun).*|netsim|sim/.*
+tools := cmd/(bench|chaos|detlint|mutants|simrun|testreport|typecheck).*|netsim|sim/.*
 test: ## test the product's packages, a real server and some seeds, without the heavy tests
 	RAPID_SEED=1 GOGC=400 GOFLAGS="$$($(GO) env GOFLAGS) -gcflags=sierradb/...=-dwarf=false" \
-		$(GO) test -short -tags short -count=1 -vet=off -p 4 -exec 'env -u GOGC' \
+		$(GO) run ./cmd/testreport -short -tags short -count=1 -vet=off -p 4 -exec 'env -u GOGC' \
 		$$($(GO) list ./... | grep -vxE 'sierradb/($(tools))') ./sim/crashenum ./sim/simtest
+	@echo "The tests of the development tools were left out: make test-all runs them."
 
 test-all: ## run all tests in full (several minutes)
 	$(GO) test -count=1 -timeout 20m ./...
@@ -84,12 +85,13 @@ chaos: ## kill, stop and cut off the nodes of a real cluster under load for HOUR
 quickstart: ## start a server on PORT with its data in ./data
 	$(GO) run ./cmd/sierradb --dir ./data --client-address 127.0.0.1:$(PORT)
 
-lint: ## gofmt, go.mod, vet, staticcheck, detlint
+lint: ## gofmt, go.mod, vet, staticcheck, detlint, and the types for macOS and Windows
 	@test -z "$$(gofmt -l .)" || { gofmt -l .; echo "gofmt: the files above are not formatted"; exit 1; }
 	$(GO) mod tidy -diff
 	$(GO) vet ./...
 	$(GO) tool -modfile=tools.mod staticcheck ./...
 	$(GO) run ./cmd/detlint ./...
+	$(GO) run ./cmd/typecheck darwin/arm64 windows/amd64
 	$(GO) -C client/clientotel mod tidy -diff
 	$(GO) -C client/clientotel vet ./...
 	staticcheck=$$($(GO) tool -modfile=tools.mod -n staticcheck) && cd client/clientotel && "$$staticcheck" ./...
