@@ -10,7 +10,6 @@ import (
 	"slices"
 	"strings"
 	"sync"
-	"syscall"
 	"testing"
 	"time"
 
@@ -86,7 +85,7 @@ func behindHAProxy(t *testing.T, patched, language string, sagas, programs sagaP
 	cut.Unlock()
 	c.awaitWell(t)
 	measureService(r, services, "Healed", patience, func() {})
-	measureService(r, services, "Silent", 20*time.Second, func() { c.nodes[1].Signal(syscall.SIGSTOP) })
+	measureService(r, services, "Silent", 20*time.Second, func() { c.nodes[1].Signal(process.Suspend) })
 
 	for _, s := range services {
 		r.awaitDone(s.stream)
