@@ -199,13 +199,13 @@ def test_decision_costs_what_it_reads(recorder: SierraDBDCBRecorder, monkeypatch
     """Counts what the server is asked and sends, since a time would depend on the machine."""
     first_term(recorder)
     recorder.append([DCBEvent("Joined", b"", [f"course:x{n}", f"student:x{n}"]) for n in range(3000)])
-    execute, sent = redis.Redis.execute_command, []
+    parse, sent = redis.Redis.parse_response, []
 
-    def counted(node: redis.Redis, *words: Any) -> Any:
-        reply = execute(node, *words)
-        sent.append((words[0], len(reply[b"events"])))
+    def counted(node: redis.Redis, connection: Any, name: str) -> Any:
+        reply = parse(node, connection, name)
+        sent.append((name, len(reply[b"events"])))
         return reply
 
-    monkeypatch.setattr(redis.Redis, "execute_command", counted)
+    monkeypatch.setattr(redis.Redis, "parse_response", counted)
     join(recorder, "course:1", "student:Zoë")
     assert sent == [("EPREAD", 3), ("ETAPPEND", 1)]

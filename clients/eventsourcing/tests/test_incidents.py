@@ -110,14 +110,15 @@ def test_subscription_gives_each_event_once_when_it_has_caught_up() -> None:
 
 def fail(monkeypatch: pytest.MonkeyPatch, command: str, errors: list[Exception]) -> None:
     """Makes the next tries of a command fail. The errors are taken from the list."""
-    send = redis.Redis.execute_command
+    parse = redis.Redis.parse_response
 
-    def failing(node: redis.Redis, *words: Any) -> Any:
-        if errors and words[0] == command:
+    def failing(node: redis.Redis, connection: Any, name: str) -> Any:
+        reply = parse(node, connection, name)
+        if errors and name == command:
             raise errors.pop()
-        return send(node, *words)  # type: ignore[no-untyped-call]
+        return reply
 
-    monkeypatch.setattr(redis.Redis, "execute_command", failing)
+    monkeypatch.setattr(redis.Redis, "parse_response", failing)
 
 
 def impatient_subscription() -> Any:
@@ -134,6 +135,7 @@ def test_subscription_waits_beyond_its_patience(
     command: str, error: Exception, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     with impatient_subscription() as subscription:
+        subscription._db.wait_for_cluster(60)  # a client does not wait for a server that has never answered
         errors = [error] * 5
         fail(monkeypatch, command, errors)
         assert next(subscription).originator_version == 2
