@@ -139,7 +139,7 @@ func (w *Worker) workOn(env *actor.Env) {
 		return
 	}
 	if deletion.PurposeOf(w.work) != deletion.ForLeftovers { // that search may repeat for good
-		w.Activity.note(env.Now)
+		w.Activity.note(w.Bucket, env.Now)
 	}
 	n := int64(compactionBytes)
 	if env.Hooks.Buggify("indexer/small-steps") {

@@ -49,6 +49,7 @@ func (p *Planner) announcePermit(env *actor.Env, state permit) {
 func (p *Planner) stepGranted(env *actor.Env) {
 	if p.permit == permitRequested { // else it was meant for an earlier replica of the bucket
 		p.permit = permitGranted
+		p.o.Activity.note(p.o.Bucket, env.Now)
 		p.useOrReturnPermit(env, nil)
 	}
 }

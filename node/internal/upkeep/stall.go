@@ -4,24 +4,25 @@ import (
 	"sync/atomic"
 
 	"sierradb/core/actor"
+	"sierradb/core/event"
 	"sierradb/node/internal/timing"
 )
 
-// Activity says when a worker of the node last took a step of a compaction. A bucket may wait long for its turn, and
-// is not stalled while another one is at work. All workers write it, and all planners read it. It may be nil.
-type Activity struct{ last atomic.Int64 }
-
-func (a *Activity) note(now actor.Instant) {
-	if a != nil {
-		a.last.Store(int64(now))
-	}
+// Activity has the time of each worker's last step of a compaction, or of the turn that it has been given. The workers
+// and planners of a node share it. It may be nil.
+type Activity struct {
+	latest   atomic.Int64 // of any bucket
+	byBucket []atomic.Int64
 }
 
-func (a *Activity) lastStep() actor.Instant {
-	if a == nil {
-		return 0
+// NewActivity returns the activity of a node with so many buckets.
+func NewActivity(buckets int) *Activity { return &Activity{byBucket: make([]atomic.Int64, buckets)} }
+
+func (a *Activity) note(b event.BucketID, at actor.Instant) {
+	if a != nil {
+		a.latest.Store(int64(at))
+		a.byBucket[b].Store(int64(at))
 	}
-	return actor.Instant(a.last.Load())
 }
 
 // noteDue notes whether the bucket waits for a compaction. It asks the log too, which knows of a deletion for which no
@@ -34,12 +35,16 @@ func (p *Planner) noteDue(env *actor.Env) {
 	p.isDue = isDue
 }
 
-// IsCompactionStalled says whether a compaction has been due for [timing.StalledAfter] without progress. After a
-// failure, steps are no progress until one try has succeeded.
+// IsCompactionStalled says whether a compaction has been due for [timing.StalledAfter] without progress.
 func (p *Planner) IsCompactionStalled(now actor.Instant) bool {
 	progress := p.dueSince
-	if p.compaction.pause == 0 {
-		progress = max(progress, p.o.Activity.lastStep())
+	switch a := p.o.Activity; {
+	case a == nil:
+	case p.compaction.pause > firstPauseTicks: // the steps of tries that keep failing are no progress
+	case p.isWorking:
+		progress = max(progress, actor.Instant(a.byBucket[p.o.Bucket].Load()))
+	default: // the bucket may wait for a permit or the reserve, which another one has
+		progress = max(progress, actor.Instant(a.latest.Load()))
 	}
 	return p.isDue && now-progress >= timing.StalledAfter
 }

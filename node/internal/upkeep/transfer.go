@@ -58,6 +58,9 @@ func (w *Worker) awaitTurn(env *actor.Env, wait actor.Instant, token uint64) {
 	if token == w.transferToken() && w.slowSteps > 0 {
 		w.slowSteps, wait = w.slowSteps-1, wait+slowPause
 	}
+	if token == compactionToken {
+		w.Activity.note(w.Bucket, env.Now+wait)
+	}
 	env.After(wait, token)
 }
 
