@@ -56,6 +56,8 @@ func TestRebuild_ClientsRetryAfterABadSector(t *testing.T) {
 	if reply := c.want("UNAVAILABLE", "EAPPEND k Made"); !strings.Contains(reply.Text(), index.Ext) {
 		t.Errorf("the error names no file: %s", reply.Text())
 	}
+	d.selected.Store(nil)
+	retryUntilRebuilt(t, c, "EAPPEND k Made")
 }
 
 func TestRebuild_ConditionWaitsForItsTermsFile(t *testing.T) {
@@ -63,14 +65,19 @@ func TestRebuild_ConditionWaitsForItsTermsFile(t *testing.T) {
 	d.fail(vfs.On(vfs.OpRead).In("*.terms" + index.Ext))
 	c := reopenIndexed(t, d)
 	d.selected.Store(nil)
+	retryUntilRebuilt(t, c, "ETAPPEND UNLESS TAG mail:x {k} k Made")
+}
+
+func retryUntilRebuilt(t *testing.T, c *talker, command string) {
+	t.Helper()
 	for end := time.Now().Add(time.Minute); time.Now().Before(end); {
-		c.send(strings.Fields("ETAPPEND UNLESS TAG mail:x {k} k Made")...)
+		c.send(strings.Fields(command)...)
 		reply := c.next()
 		if !reply.IsError() {
 			return
 		}
 		if !strings.HasPrefix(reply.Text(), "UNAVAILABLE") {
-			t.Fatalf("the condition is answered %s", reply.Text())
+			t.Fatalf("%s is answered %s", command, reply.Text())
 		}
 	}
 	t.Fatal("the file is not rebuilt")

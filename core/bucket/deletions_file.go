@@ -4,12 +4,14 @@ import (
 	"encoding/binary"
 	"errors"
 	"hash/crc32"
+	iofs "io/fs"
 	"math"
 	"slices"
 
 	"sierradb/core/deletion"
 	"sierradb/core/event"
 	"sierradb/core/segment"
+	"sierradb/internal/base/sorted"
 	"sierradb/vfs"
 	"sierradb/vfs/packed"
 )
@@ -186,10 +188,11 @@ func VerifyDeletions(fs vfs.FS, dir string, seed uint32) (corruption []event.Cor
 func readSavedDeletions(fs vfs.FS, dir string, seed uint32) (*SavedDeletions, error) {
 	name := dir + "/" + DeletionsName
 	data, err := vfs.ReadFile(fs, name, math.MaxInt64)
-	if errors.Is(err, vfs.ErrIO) { // one failed read must not cost all tables
+	isUnreadable := func() bool { return sorted.IsUnreadable(err) && !errors.Is(err, vfs.ErrNotExist) }
+	if isUnreadable() { // one failed read must not cost all tables
 		data, err = vfs.ReadFile(fs, name, math.MaxInt64)
 	}
-	if errors.Is(err, vfs.ErrIO) {
+	if isUnreadable() && !errors.Is(err, iofs.ErrPermission) {
 		return nil, corrupt(name, 0, "the disk can't read it: "+err.Error())
 	} else if err != nil {
 		return nil, err

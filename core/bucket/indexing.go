@@ -289,7 +289,9 @@ func (b *Bucket) NextIndexJob(merges bool) *index.Job {
 		}
 		return j
 	}
-	if before, found := b.index.Corrupt(); found && !b.suspected {
+	if before, found := b.index.Corrupt(); found && b.suspected {
+		b.index.BlockRebuilds()
+	} else if found {
 		b.opts.Hooks.Sometimes("index: a corrupt file is made anew")
 		j := b.index.Remake(b.suspectIfCorrupt(b.reread(before)))
 		if flaw := j.Flaw(); flaw != nil { // its finder may have gone on without a word

@@ -196,16 +196,30 @@ func takeUpTo[T any](list *[]T, entry uint64, begins func(T) uint64) []T {
 	return taken
 }
 
+// BlockRebuilds notes that no corrupt file will be rebuilt, because the log is corrupt too. Their readers are then not
+// told to try again.
+func (x *Index) BlockRebuilds() {
+	for _, f := range x.files {
+		if f.isCorrupt() {
+			f.setHopeless(true)
+		}
+	}
+}
+
+func (f *file) setHopeless(is bool) {
+	f.hopeless = is
+	for _, part := range f.parts() {
+		part.SetRebuildBlocked(is)
+	}
+}
+
 // remade puts the new files in the place of the old one. If they are not whole, it removes them.
 func (x *Index) remade(j *Job) error {
 	r := j.remake
 	isNew := func(f *file) bool { return f.name == r.old.name } // a single new file has the name of the old one
 	if !r.done {
-		r.old.hopeless = r.hopeless
+		r.old.setHopeless(r.hopeless)
 		r.old.lacksSpace = r.lacksSpace && !j.isRebuild
-		for _, part := range r.old.parts() {
-			part.SetRebuildBlocked(r.hopeless)
-		}
 		var errs []error
 		if r.job != nil {
 			errs = append(errs, r.made.Done(r.job))

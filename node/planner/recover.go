@@ -138,8 +138,8 @@ func checkCorruption(c *event.Cluster, removesNodes bool) error {
 				return needsAcceptedLoss(i, b)
 			case s.Mending && removesNodes && !lacksLeader(c):
 				return fmt.Errorf("%w: each bucket has a leader, but node %d can't repair corruption in bucket %d, of which a "+
-					"node that you name may have the only intact replica: see Corruption in docs/operating/failures.md",
-					placement.ErrNotYet, i, b)
+					"node that you name may have the only intact replica. If it only rebuilds a file, try again later: see "+
+					"Corruption in docs/operating/failures.md", placement.ErrNotYet, i, b)
 			}
 		}
 	}

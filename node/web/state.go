@@ -118,7 +118,7 @@ func (s scrape) buckets(c *event.Cluster) {
 	s.gauge("buckets_leaderless", "Buckets of which this node knows no leader.", leaderless)
 	s.gauge("buckets_voteless", "Buckets that count on a vote of this node, which it does not have yet.", voteless)
 	s.gauge("buckets_waiting", "Buckets that wait for a node which may have the only replica with some events.", waiting)
-	s.gauge("buckets_mending", "Replicas that are being repaired from other nodes.", repairing)
+	s.gauge("buckets_mending", "Replicas that are being repaired, or rebuild a corrupt file.", repairing)
 	s.gauge("buckets_unswept", "Buckets whose deleted events stay in files here for longer than they may.", overdue)
 	s.gauge("index_files_old", "Index files here that wait to be rebuilt after an upgrade.", oldIndexFiles)
 	s.gauge("scrub_age_seconds", "Longest time for which the scrub may not have read a file here.", seconds(scrubAge))

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"errors"
 	"math"
+	"path"
 	"slices"
 	"strings"
 
@@ -89,8 +90,10 @@ func (m *Machine) checkVote(bucket int) *model.Violation {
 // checkUnreadable checks that a node finds events corrupt only after some disk was corrupt, or has misread.
 func (w *World) checkUnreadable(m *Machine, err error) *model.Violation {
 	w.Checked("D6 no false damage")
+	at, hasPlace := errors.AsType[*event.CorruptionError](err)
+	isInSegment := hasPlace && path.Ext(at.File) == ".seg"
 	if !errors.Is(err, event.ErrCorrupt) || slices.ContainsFunc(w.Machines, func(o *Machine) bool {
-		return o.wasCorrupt() || o.hadBadSectors() ||
+		return o.wasCorrupt() || o.hadBadSectors() && !isInSegment ||
 			slices.ContainsFunc(o.failures, func(f ioFailures) bool { return f.ever })
 	}) {
 		return nil

@@ -145,9 +145,8 @@ func (s *s3) put(r request, name string, data []byte) error {
 		base64.StdEncoding.EncodeToString(sum[:]), "",
 		minio.PutObjectOptions{DisableContentSha256: true, ServerSideEncryption: s.sse})
 	if isVersion(info.VersionID) && !s.hasVersions() && !s.hasProbed.Swap(true) {
-		// Only a read confirms the version, and the proof of an erasure may come before the next one. If this read fails,
-		// the regular check of the points makes up for it.
-		_ = s.probe(r, name)
+		// Only a read confirms the version, and the proof of an erasure may come before the next one.
+		s.hasProbed.Store(s.probe(r, name) == nil)
 	}
 	return s.explain(err, "PutObject", name)
 }
