@@ -65,6 +65,7 @@ var exempt = []exemption{
 	{"internal/base/shares/pool.go", "the takers of memory add it up in atomics; the simulator runs them in turn"},
 	{"internal/base/sorted/file.go", "a file points to its root in that cache through an atomic"},
 	{"internal/base/sorted/node.go", "a key block points to those below it in the same way"},
+	{"internal/base/sorted/corruption.go", "readers note corruption through atomics; each would find the same"},
 	{"node/internal/idle/table.go", "actors read the rows of replicas under locks; the simulator runs them in turn"},
 	{"node/internal/upkeep/stall.go", "workers note their last step in an atomic; the simulator runs them in turn"},
 	{"node/feed/waiting.go", "sessions read the progress of a feed through atomics; the simulator runs them in turn"},
