@@ -48,7 +48,7 @@ func isBusy(e minio.ErrorResponse) bool {
 		return true
 	}
 	switch e.Code {
-	case "InternalError", "OperationAborted", "RequestError", "RequestLimitExceeded", "RequestTimeout":
+	case "OperationAborted", "RequestError", "RequestLimitExceeded", "RequestTimeout":
 		return true
 	}
 	return strings.Contains(e.Code, "Throttl") || strings.HasPrefix(e.Code, "SlowDown")
