@@ -232,6 +232,14 @@ func (s *stage) expectStall(m *world.Machine, text string, begin func()) {
 	s.expect(s.state(asked, "stalled") == "", "a stall is reported before a minute has passed")
 	s.Pass(30 * actor.Second)
 	s.expect(strings.Contains(s.state(asked, "stalled"), text), "the stall is not reported")
+	bystander := s.Members[slices.IndexFunc(s.Members, func(o *world.Machine) bool {
+		return o != m && o != asked && o.Holds(1)
+	})]
+	bystander.Kill("beside a stall")
+	s.Pass(4 * actor.Second)
+	bystander.Boot()
+	s.Pass(world.HeardWithin)
+	s.expect(strings.Contains(s.state(asked, "stalled"), text), "the restart of another node hides the stall")
 	m.Restart()
 	s.Pass(80 * actor.Second)
 	s.expect(s.state(asked, "stalled") == "", "the stall is still reported after a restart")
