@@ -98,6 +98,32 @@ def test_close_spares_only_the_handler(server: Server) -> None:
         assert [e.name for e in other.read("a")] == ["Requested", "RequestedAgain"]
 
 
+def closed_during_a_call() -> sierradb.SierraDB:
+    """A client that is closed while it waits for the reply to ESVER from the first of two nodes."""
+
+    def answer(words: list[bytes]) -> bytes:
+        if words[0] == b"ESVER":
+            db.close()
+        return echo(words) if words[-1] != b"unanswered" else b""
+
+    db = sierradb.SierraDB(f"{Mock(answer).address},{Mock(echo).address}")
+    return db
+
+
+def test_close_causes_no_failover() -> None:
+    """A worker has one try for its last acknowledgment, and the next node may be down."""
+    db = closed_during_a_call()
+    with pytest.raises(sierradb.Closed):
+        db.version("unanswered")
+    assert db._commands.node == 0
+
+
+def test_close_spares_the_running_call_of_a_handler() -> None:
+    db = closed_during_a_call()
+    with db._commands.in_handler():
+        assert db.execute("ESVER", "7") == 7
+
+
 def test_cache_in_one_loop_after_the_other(server: Server) -> None:
     db = sierradb.asyncio.SierraDB(server.url)
     cache = sierradb.Cache(0, lambda count, _: count + 1)

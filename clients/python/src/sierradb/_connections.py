@@ -50,6 +50,7 @@ class Connections:
     def __init__(self, commands: Commands, open_nodes: Callable[[Greet], list[Any]]) -> None:
         self._commands = commands
         self._states: WeakKeyDictionary[Any, _State] = WeakKeyDictionary()
+        self._spared: dict[Any, bool] = {}  # for each connection, whether the call of a handler is using it
         self._closed = False
         self._last: Any = None  # the connection of the last command
         self.nodes = open_nodes(self._greet)
@@ -65,10 +66,11 @@ class Connections:
             raise
 
     async def close(self) -> None:
-        """Ends all tries. From now on only a running handler gets a connection, for one command at a time."""
+        """Ends all tries but those of running handlers. Only they still get a connection, for one command at a time."""
         self._closed = True
-        for node in self.nodes:
-            await _done(node.connection_pool.disconnect())
+        for connection in self._spared.copy():
+            if not self._spared[connection]:
+                await _done(connection.disconnect())
 
     async def ping(self) -> None:
         """Sends PING on the connection of the last command. To wait for the reply could time out, and close it."""
@@ -98,6 +100,7 @@ class Connections:
         """What redis-py does with a new connection. Nothing was sent if it fails."""
         self._states.pop(connection, None)
         self._commands.strictness.older.discard(connection)  # the node may now be of another release
+        self._spared[connection] = self._commands.is_in_handler()
         self._check_open()
         state = _State(self._commands.node)
         try:
@@ -121,10 +124,12 @@ class Connections:
                 await self._drop(connection)
                 await _done(connection.connect())
                 state = self._states[connection]
+            self._spared[connection] = self._commands.is_in_handler() and not step.waits
             self._last = connection
             return await _converse(node, connection, state, step)
         finally:
             try:
+                self._spared[connection] = False
                 if self._closed or state is None or state.owed:
                     await self._drop(connection)
             finally:

@@ -223,7 +223,7 @@ class Commands:
                 if _is_answer(e):
                     self.met, self.silent_since = True, math.inf
                 landed = landed or code in ("TIMEOUT", "DBOPFAILED") or not (code or unsent(e))
-            if code in ELSEWHERE | REFUSED and not needs_upgrade(error):
+            if code in ELSEWHERE | REFUSED and not needs_upgrade(error) and not self.has_ended(endless):
                 self._leave(node, error)
             if (once and landed) or (has_fallback and needs_upgrade(error)):
                 raise error
