@@ -60,6 +60,24 @@ func TestNodes_LeavesAfterTheCallerHasGone(t *testing.T) {
 	}
 }
 
+// TestNodes_WorkerClosesRefusedConnections: the node serves the second connection only after the first has closed.
+func TestNodes_WorkerClosesRefusedConnections(t *testing.T) {
+	refuse := func(reply string) func(*fakeConn) {
+		return func(c *fakeConn) {
+			c.want("EGREAD", "g", "", "COUNT", "", "BLOCK", "")
+			c.write(reply)
+			c.awaitClose()
+		}
+	}
+	c := play(t, refuse("-UNAVAILABLE no leader is known\r\n"), refuse("-NOTFOUND no such group\r\n")).client()
+	err := c.Work(within(t), client.Worker{
+		Group: "g", UntilEnd: true, Handle: func(context.Context, client.Job) error { return nil },
+	})
+	if !errors.Is(err, client.ErrNotFound) {
+		t.Errorf("got %v, want the reply on the second connection", err)
+	}
+}
+
 // TestNodes_FollowGoesOnElsewhere: a loop over new events goes on at its position.
 func TestNodes_FollowGoesOnElsewhere(t *testing.T) {
 	key := uuid.UUID{1}

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"slices"
 	"sync/atomic"
 	"time"
 )
@@ -22,9 +21,9 @@ type slot struct {
 	dialErr error         // of the last dial; guarded by dialing, as are the fields below
 	backoff backoff
 	retryAt time.Time // after dialErr, don't dial before
-	// keeps says that leases end with the connection. So it is never idle, and stays open, in left, if it is replaced.
-	keeps bool
-	left  []*conn
+	// keeps says that the connections are those of a worker, and so must never be idle.
+	keeps   bool
+	leasing *conn // has read the worker's events; it stays open if it is replaced, because their leases end with it
 }
 
 func newPool(c *Client, n int) pool {
@@ -137,9 +136,7 @@ func (s *slot) get(ctx context.Context, c *Client) (*conn, error) {
 	if s.dialErr != nil && time.Now().Before(s.retryAt) {
 		return nil, s.dialErr
 	}
-	if old := s.current.Swap(nil); old != nil && s.keeps {
-		s.left = append(slices.DeleteFunc(s.left, (*conn).isDead), old)
-	} else if old != nil {
+	if old := s.current.Swap(nil); old != nil && old != s.leasing {
 		old.retire() // before the dial, since the node may have no room for both
 	}
 	n, err := c.dial(ctx, nil)
@@ -161,12 +158,14 @@ func (s *slot) get(ctx context.Context, c *Client) (*conn, error) {
 	return n, nil
 }
 
-// closeLeft closes the connections that were kept. Nobody may use the slot meanwhile.
-func (s *slot) closeLeft() {
-	for _, n := range s.left {
-		n.close(ErrClosed)
+// beginLeases keeps the connection of the last command open until endLeases. Nobody may use the slot in either call.
+func (s *slot) beginLeases() { s.leasing = s.current.Load() }
+
+func (s *slot) endLeases() {
+	if s.leasing != nil && s.leasing != s.current.Load() {
+		s.leasing.close(ErrClosed)
 	}
-	s.left = nil
+	s.leasing = nil
 }
 
 // alive returns the slot's connection, or nil if it is lost or leads to a node that was left.

@@ -97,11 +97,12 @@ func (c *Client) Work(ctx context.Context, w Worker) error {
 	defer context.AfterFunc(ctx, func() { time.AfterFunc(2*workWait*time.Millisecond, cancel) })()
 	at := &working{Worker: &w, c: c, ctx: context.WithoutCancel(ctx), ask: ask, aside: aside}
 	for ctx.Err() == nil {
-		own.slots[0].closeLeft()
+		own.slots[0].endLeases()
 		v, err := ask(reading, read)
 		r := fieldReader{v: v, err: err}
 		jobs := r.jobs()
 		if err = r.err; err == nil {
+			own.slots[0].beginLeases()
 			err = at.handle(jobs)
 		}
 		switch {

@@ -47,9 +47,10 @@ export class Connection {
   readonly #extra: number;
   readonly #end = new AbortController();
   readonly #order = new Order();
+  readonly #appends = new Map<Promise<unknown>, Link>(); // tries that are under way
   #link?: Link;
   #turn = 0; // of the nodes, when the link was made
-  #left?: Link[]; // see keepLinks
+  #leasing: Link | undefined; // has read a worker's events, and stays open until the next read: their leases end with it
   #failed?: Link; // the last one on which a try has made the client leave its node
   #sending = 0; // tries that are under way
 
@@ -72,13 +73,8 @@ export class Connection {
   close(why: unknown): void {
     this.#end.abort(why);
     this.#link?.close();
-    this.#left?.splice(0).forEach((link) => link.close());
-  }
-
-  /** From now on, a link that is replaced stays open until the next call: the leases of a worker end with its link. */
-  #keepLinks(): void {
-    this.#left?.forEach((link) => link.retire());
-    this.#left = [];
+    this.#leasing?.close();
+    this.#appends.forEach((link) => link.close());
   }
 
   /**
@@ -103,7 +99,6 @@ export class Connection {
    */
   async askAsWorker<Reply>(words: Word[], stop: AbortSignal | undefined): Promise<Reply> {
     const reads = words[0] === 'EGREAD';
-    if (reads) this.#keepLinks();
     let waited = 0;
     // Node.js would warn of a leak if each of many workers listened to one signal.
     const timer = setInterval(() => {
@@ -205,21 +200,38 @@ export class Connection {
     return this.#sending === 0 && (isLeft || link.silence > silence);
   }
 
+  #replaceLink(silence: number): Link {
+    const old = this.#link;
+    // A single address may lead to the same node again, where a call could overtake the appends on the old link.
+    const earlier = Promise.allSettled(this.#nodes.count === 1 ? this.#appends.keys() : []);
+    if (old !== this.#leasing) void earlier.then(() => old?.retire());
+    this.#turn = this.#nodes.turn;
+    this.#link = this.#nodes.connect(silence);
+    this.#link.sendAfter(earlier);
+    return this.#link;
+  }
+
+  #endLeases(): void {
+    if (this.#leasing !== this.#link) this.#leasing?.retire();
+    this.#leasing = undefined;
+  }
+
   async #send(request: Request, overdue: Promise<never>): Promise<unknown> {
     const { packed, check } = request;
     const silence = this.#nodes.silence(this.#patience, this.#extra);
-    if (!this.#link || this.#isSpent(this.#link, silence)) {
-      if (this.#left && this.#link && !this.#link.dead) this.#left.push(this.#link);
-      else this.#link?.retire();
-      this.#turn = this.#nodes.turn;
-      this.#link = this.#nodes.connect(silence);
-    }
-    const [link, turn] = [this.#link, this.#turn];
+    const leases = request.words[0] === 'EGREAD';
+    if (leases) this.#endLeases();
+    const link = !this.#link || this.#isSpent(this.#link, silence) ? this.#replaceLink(silence) : this.#link;
+    const turn = this.#turn;
+    if (leases) this.#leasing = link;
+    let sent: Promise<unknown> | undefined;
     this.#sending++;
     try {
       const words = packed && (await link.packs(overdue)) ? [...request.words, ...packed] : request.words;
       const key = () => request.key ?? keyIn(words);
-      const reply = await this.#order.send(link, words, overdue, key, check);
+      sent = this.#order.send(link, words, overdue, key, check);
+      if (request.events.length > 0) this.#appends.set(sent, link);
+      const reply = await sent;
       this.#nodes.answered();
       return reply;
     } catch (e) {
@@ -239,6 +251,7 @@ export class Connection {
       throw error;
     } finally {
       this.#sending--;
+      if (sent) this.#appends.delete(sent);
     }
   }
 }

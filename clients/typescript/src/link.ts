@@ -34,7 +34,7 @@ let original: ReturnType<typeof createOriginal> | undefined;
 /** One connection to a node, which is never made again once it is lost. */
 export class Link {
   readonly #client;
-  readonly #opened: Promise<unknown>;
+  #opened: Promise<unknown>;
   readonly #connecting = new AbortController();
   readonly silence: number;
   /** Makes the next link to the node begin with another IP address of its name. */
@@ -68,6 +68,12 @@ export class Link {
 
   get dead(): boolean {
     return !this.#client.isOpen;
+  }
+
+  /** Makes all commands wait for `earlier`, in the order of their calls. */
+  sendAfter(earlier: Promise<unknown>): void {
+    this.#opened = this.#opened.then(() => earlier);
+    this.#opened.catch(settled);
   }
 
   /** What has not been sent when `overdue` fails is never sent. */

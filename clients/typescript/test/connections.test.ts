@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict';
 import dns from 'node:dns';
 import { EventEmitter, once } from 'node:events';
-import { createServer } from 'node:net';
+import { createServer, type AddressInfo, type Socket } from 'node:net';
 import { test, type TestContext } from 'node:test';
 import { SierraDB, Unknown } from 'sierradb';
 import { connected, list, Server, wire } from './server.js';
@@ -126,4 +126,52 @@ test('a connection with other options builds no new class', async (t) => {
   t.after(() => db.close());
   assert.match(String(await db.execute('CLIENT', 'GETNAME')), /tenant-2/);
   assert.deepEqual(stringify.mock.calls.filter((call) => call.result?.includes('"name":"tenant-2"')).length, 0);
+});
+
+/** A node that answers the greeting and PING, and shows each command to `serve`. Returns its address. */
+async function fakeNode(t: TestContext, serve: (command: string, socket: Socket) => void): Promise<string> {
+  const node = createServer((socket) => socket.on('error', () => {}).on('data', (data) => {
+    for (const [, command = ''] of data.toString().matchAll(/\*\d+\r\n\$\d+\r\n(\w+)/g)) {
+      if (!command.startsWith('E')) socket.write(command === 'HELLO' ? '%1\r\n+proto\r\n:3\r\n' : '+OK\r\n');
+      serve(command, socket);
+    }
+  }));
+  await once(node.listen(0, '127.0.0.1'), 'listening');
+  t.after(() => node.close());
+  return `127.0.0.1:${(node.address() as AddressInfo).port}`;
+}
+
+test('a worker closes the link of a refused read', { timeout: 20_000 }, async (t) => {
+  let closed: Promise<unknown> | undefined;
+  const address = await fakeNode(t, (command, socket) => {
+    if (command !== 'EGREAD') return;
+    if (closed) void closed.then(() => socket.write('-NOTFOUND no such group\r\n'));
+    else socket.write('-UNAVAILABLE no leader is known\r\n');
+    closed ??= new Promise((resolve) => socket.on('close', resolve));
+  });
+  await assert.rejects(open(t, address).work('g', () => {}), { code: 'NOTFOUND' });
+});
+
+test('a new link to the only address waits for the appends on the old one', async (t) => {
+  const appended = '%1\r\n+stream_version\r\n:0\r\n';
+  const news = new EventEmitter();
+  let old: Socket | undefined;
+  let version = 0;
+  const address = await fakeNode(t, (command, socket) => {
+    old ??= socket;
+    if (command === 'ESVER') socket.write(socket === old ? '-UNAVAILABLE no leader is known\r\n' : `:${version}\r\n`);
+    if (socket === old) return;
+    if (command === 'EAPPEND') socket.write(appended.replace(':0', `:${version}`));
+    news.emit(command);
+  });
+  const db = open(t, address);
+  const earlier = Promise.all([db.version('b'), db.append('a', 'First')]);
+  await once(news, 'HELLO');
+  const second = db.append('a', 'Second');
+  const other = open(t, address);
+  for (let trip = 0; trip < 5; trip++) await other.version('b'); // time for the second append to overtake
+  version++;
+  old?.write(appended);
+  await earlier;
+  assert.equal(await second, 1);
 });

@@ -30,7 +30,8 @@ final class Pool {
     private final CountDownLatch stopped = new CountDownLatch(1);
     private final Leaders leaders;
     private volatile boolean closed;
-    private volatile boolean holdsLeases;
+    private volatile Connection lastUsed;
+    private volatile Connection leasing;
 
     Pool(List<Host> hosts, Options options) {
         this(hosts, options, new Mistakes(options.isStrict()), new AtomicBoolean(), new AtomicLong(), null);
@@ -132,13 +133,13 @@ final class Pool {
         generation.compareAndSet(from, from + 1);
     }
 
-    /** Keeps retired connections open until {@link #endLeases}, because leases end with their connection. */
+    /** Keeps the connection of the last call open until {@link #endLeases}, because its leases end with it. */
     void beginLeases() {
-        holdsLeases = true;
+        leasing = lastUsed;
     }
 
     void endLeases() {
-        holdsLeases = false;
+        leasing = null;
         open.stream().filter(connection -> connection.generation() < generation()).forEach(this::discard);
     }
 
@@ -174,7 +175,7 @@ final class Pool {
             if (c.generation() >= in) {
                 return c;
             }
-            if (!holdsLeases) {
+            if (c != leasing) {
                 discard(c);
             }
         }
@@ -208,6 +209,7 @@ final class Pool {
     /** Takes a connection back. If it has broken by itself, the idle ones to its node probably have, too. */
     void giveBack(int node, Connection connection) {
         if (!connection.isClosed()) {
+            lastUsed = connection;
             idle.get(node).addFirst(connection);
             return;
         }

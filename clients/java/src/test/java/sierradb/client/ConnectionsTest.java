@@ -156,7 +156,7 @@ class ConnectionsTest {
         }
     }
 
-    private static Host host(Listener node) {
+    static Host host(Listener node) {
         return new Host(Address.parseAll(node.address()).get(0), InetAddress::getAllByName);
     }
 

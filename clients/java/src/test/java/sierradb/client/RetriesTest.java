@@ -8,6 +8,7 @@ import static org.junit.jupiter.api.Assertions.assertTrue;
 
 import java.io.IOException;
 import java.time.Duration;
+import java.util.ArrayList;
 import java.util.List;
 import java.util.Map;
 import java.util.Optional;
@@ -60,6 +61,28 @@ class RetriesTest {
                     () -> db.pages(resuming, Position.parse("AQAAAAEAAAEa-_--AQ")).close());
             assertEquals("WRONGPOS", e.code());
             assertTrue(e.getMessage().contains("release 0.5.0"), e.getMessage());
+        }
+    }
+
+    @Test
+    void onlyTheConnectionWithLeasesOutlastsAFailover() throws IOException {
+        List<Connection> used = new ArrayList<>();
+        Call.Exchange noting = (connection, command, timeout) -> {
+            used.add(connection);
+            return connection.exchange(command, timeout);
+        };
+        String refusal = FakeNode.error("UNAVAILABLE no leader is known");
+        String done = FakeNode.encode(1);
+        Queue<String> replies = new LinkedBlockingQueue<>(List.of(done, refusal, refusal, refusal, done));
+        try (Listener node = FakeNode.start(words -> replies.poll())) {
+            Pool pool = new Pool(List.of(ConnectionsTest.host(node)), Options.defaults());
+            pool.call(new Command("EGREAD"));
+            pool.beginLeases();
+            new Call(pool, new Command("EGACK"), Call.Kind.LEASED, noting).run();
+            assertEquals(List.of(false, true, true, false), used.stream().map(Connection::isClosed).toList());
+            pool.endLeases();
+            assertTrue(used.get(0).isClosed());
+            pool.close();
         }
     }
 
