@@ -14,6 +14,7 @@ func Traffic() *world.Traffic {
 			etrimWork, eeraseWork, ekeepWork, edeletedWork, etappendWork, etickWork,
 		},
 		AfterMulti:         []*world.Workload{afterMulti, execMulti, discardMulti},
+		InDialogues:        []*world.Workload{refusedGroupWork},
 		Request:            drawRequest,
 		BesideEvents:       requestBesideEvents,
 		Dialogue:           newDialogue,

@@ -39,6 +39,8 @@ type Traffic struct {
 	Workloads []*Workload
 	// AfterMulti has the workloads of requests that follow MULTI, which only a script names.
 	AfterMulti []*Workload
+	// InDialogues has the workloads that only dialogues send.
+	InDialogues []*Workload
 
 	// Request draws the next request of a client.
 	Request func(*Gen) *Request
@@ -62,7 +64,7 @@ func (t *Traffic) Shares() (all []plan.Share) {
 
 // Find returns the workload with a name, or nil.
 func (t *Traffic) Find(name string) *Workload {
-	for _, list := range [][]*Workload{t.Workloads, t.AfterMulti} {
+	for _, list := range [][]*Workload{t.Workloads, t.AfterMulti, t.InDialogues} {
 		for _, wl := range list {
 			if wl.Name == name {
 				return wl
