@@ -299,6 +299,9 @@ func (n *conn) readReplies() error {
 				continue
 			}
 			return errSilent
+		case err != nil && n.hasOwedFor(2*n.c.o.quiet()):
+			// A load balancer has given up on the node, to which the other connections probably lead too.
+			return fmt.Errorf("%w, and the connection has ended: %w", errSilent, err)
 		case errors.Is(err, io.EOF):
 			return errors.New("closed by the node")
 		case err != nil:
@@ -390,6 +393,13 @@ func (n *conn) setDeadline() {
 func (n *conn) expectReply() {
 	n.hasDeadline, n.silentSince = true, time.Now()
 	n.nc.SetReadDeadline(n.silentSince.Add(n.patience()))
+}
+
+// hasOwedFor reports whether the node has owed a reply for so long, and has sent nothing meanwhile.
+func (n *conn) hasOwedFor(d time.Duration) bool {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	return n.hasDeadline && len(n.waiting) > 0 && time.Since(n.silentSince) >= d
 }
 
 // patience is how long the node may be silent before staysSilent is asked.

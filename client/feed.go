@@ -199,7 +199,8 @@ func (f *feed) await(ctx context.Context) error {
 		case <-ctx.Done():
 			return context.Cause(ctx)
 		case <-quiet.C:
-			if f.link.conn.post(newCommand("PING")) != nil {
+			// A further PING would keep a load balancer from closing the connection to a silent node.
+			if n := f.link.conn; !n.hasOwedFor(0) && n.post(newCommand("PING")) != nil {
 				return nil
 			}
 			quiet.Reset(min(heartbeat, f.c.o.ReplyTimeout))
