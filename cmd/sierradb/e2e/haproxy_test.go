@@ -62,6 +62,14 @@ func behindHAProxy(t *testing.T, patched, language string, sagas, programs sagaP
 	var cut sync.RWMutex
 	c := startCuttable(t, patched, &cut)
 	r, address := newSagaRun(t, c.nodes[2].addr), freeAddr(t)
+	r.await("the first hand-overs, which would end leases, are over", func() bool {
+		state, err := r.db.Cluster(r.Context())
+		isSpread := err == nil
+		for b := range state.Buckets {
+			isSpread = isSpread && state.Buckets[b].Leader == b%len(c.nodes)
+		}
+		return isSpread
+	})
 	config := writeConfig(t, fmt.Sprintf(haproxyConfig, address, c.nodes[0].addr, c.nodes[1].addr, c.nodes[2].addr))
 	r.workers["haproxy"] = startWorker(t, "haproxy", exec.Command("haproxy", "-db", "-f", config))
 
