@@ -203,7 +203,8 @@ export class Connection {
   #replaceLink(silence: number): Link {
     const old = this.#link;
     // A single address may lead to the same node again, where a call could overtake the appends on the old link.
-    const earlier = Promise.allSettled(this.#nodes.count === 1 ? this.#appends.keys() : []);
+    const appends: Promise<unknown>[] = this.#nodes.count === 1 ? [...this.#appends.keys()] : [];
+    const earlier = Promise.allSettled(appends);
     if (old !== this.#leasing) void earlier.then(() => old?.retire());
     this.#turn = this.#nodes.turn;
     this.#link = this.#nodes.connect(silence);
