@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"regexp"
 	"slices"
+	"strconv"
 	"strings"
 	"unicode"
 	"unicode/utf8"
@@ -23,6 +24,7 @@ const (
 	nameMax = 64
 	// hashesMax lets an old and a new password work side by side.
 	hashesMax = 2
+	limitMax  = 1_000_000_000
 )
 
 // Parse reads a file of users, which has a line for each:
@@ -30,6 +32,7 @@ const (
 //	# a comment
 //	app    #<sha256>  read=order-*,prices,"a, b"*  write=order-*  groups=billing,mail-*
 //	desk   #<sha256>  read=order-*  delete=order-*  inspect=*
+//	batch  #<sha256>  write=import-*  connections=8  rate=5000
 //	admin  #<sha256> #<sha256>  read=*  write=*  admin=yes
 //
 // A file without a user or without the last line feed may be half written, so both are mistakes. The error is a
@@ -129,6 +132,8 @@ func (l *line) user() (*User, error) {
 			l.at = len(l.text)
 		case strings.HasPrefix(word, "#"):
 			err = l.hash(u, at, word[1:])
+		case slices.Contains(rights, word) && (word == "connections" || word == "rate"):
+			err = l.mistake(at, "this limit is given twice")
 		case slices.Contains(rights, word):
 			err = l.mistake(at, "this right is given twice; write all of its streams with commas between them")
 		default:
@@ -177,6 +182,10 @@ func (l *line) right(u *User, at int, name string) (err error) {
 		} else {
 			u.Groups, err = l.streams()
 		}
+	case hasValue && name == "connections":
+		u.Connections, err = l.limit()
+	case hasValue && name == "rate":
+		u.Rate, err = l.limit()
 	case hasValue && name == "admin":
 		value := strings.ToLower(l.word(""))
 		u.Admin = value == "yes"
@@ -185,9 +194,19 @@ func (l *line) right(u *User, at int, name string) (err error) {
 		}
 	default:
 		err = l.mistake(at, "expected #HASH (never the password itself), read=STREAMS, write=STREAMS, delete=STREAMS, "+
-			"groups=NAMES, inspect=NAMES or admin=yes")
+			"groups=NAMES, inspect=NAMES, admin=yes, connections=NUMBER or rate=NUMBER")
 	}
 	return err
+}
+
+// limit refuses 0, which some would take for "none" and others for "no limit".
+func (l *line) limit() (int, error) {
+	begin := l.at
+	n, err := strconv.Atoi(l.word(""))
+	if err != nil || n < 1 || n > limitMax {
+		return 0, l.mistake(begin, fmt.Sprintf("expected a number from 1 to %d; for no limit, leave it out", limitMax))
+	}
+	return n, nil
 }
 
 // patterns is streams for the rights that people take for switches like admin=. As a name, yes would allow nothing.

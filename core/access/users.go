@@ -86,7 +86,10 @@ type User struct {
 	Delete Streams
 	// Inspect has the names of further consumer groups, which the user may look at but not use.
 	Inspect Streams
-	hashes  []Hash // none: the user is the default one, and needs no password
+	// Connections limits the user's connections to each node, and Rate its work in a second there. 0 is no limit.
+	Connections, Rate int
+
+	hashes []Hash // none: the user is the default one, and needs no password
 }
 
 // MayUseGroup says whether groups= allows a group. The user must be allowed to read its streams, too.
@@ -142,7 +145,8 @@ func (u *Users) Changed(earlier *Users) (names []string) {
 	for _, users := range []*Users{u, earlier} {
 		for name := range users.byName { //det:ok sorted below
 			a, b := u.byName[name], earlier.byName[name]
-			if a == nil || b == nil || !slices.Equal(a.hashes, b.hashes) || !a.mayAllOf(b) || !b.mayAllOf(a) {
+			if a == nil || b == nil || !slices.Equal(a.hashes, b.hashes) || !a.mayAllOf(b) || !b.mayAllOf(a) ||
+				a.Connections != b.Connections || a.Rate != b.Rate {
 				names = append(names, name)
 			}
 		}

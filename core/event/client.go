@@ -51,6 +51,15 @@ type Progress struct {
 	Unacked uint64   // events that were delivered and wait for their acknowledgement
 }
 
+// BusyClient sums up the connections to a node that have the same user, name and host.
+type BusyClient struct {
+	User, Name, Host string
+	Connections      int
+	// Work is in the units of a user's rate, and Appended and Read count events. All are for one second, on average over
+	// the last five to ten.
+	Work, Appended, Read uint64
+}
+
 // ClientFilter selects the connections that match all of its fields that are set.
 type ClientFilter struct {
 	ID, NotID     uint32

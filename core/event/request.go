@@ -92,6 +92,8 @@ type Query struct {
 	// MayReach limits the search of GetEvent and EraseEvent to some streams: an event of any other stream is passed over
 	// like a trimmed one. The session sets it from the rights of its user; nil is no limit.
 	MayReach func(stream string) bool
+	// Prompt lets SurveyCluster take the last known state of a bucket that is slow to answer: see BucketState.Age.
+	Prompt bool
 
 	// Err and the fields below it are the result.
 	Err     error

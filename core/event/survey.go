@@ -66,6 +66,10 @@ type BucketState struct {
 	// Uncompared says that the replica has not compared its log with those of all other voters since it has started.
 	Uncompared bool
 
+	// Age is how old this state is, if the bucket has not answered a Prompt survey in time; else 0. Hung is for how long
+	// that bucket has done no other work either, once that is five seconds. A node says both only of itself.
+	Age, Hung actor.Instant
+
 	// Absent says that the node has no replica, and serves the bucket through other nodes. What follows is zero then, and
 	// so are Events and IndexBytes.
 	Absent              bool
@@ -150,6 +154,8 @@ type NodeState struct {
 	// SlowSync is how long a sync of more than a second has waited there, or took in the last minute; else 0.
 	SlowSync actor.Instant
 	SyncWait actor.Instant // how long its oldest unfinished sync has waited; a node says that only of itself
+
+	Busiest []BusyClient // for admins only; read-only
 }
 
 // ClockOffMax is how much the clocks of two nodes may differ before that is worth a word. A report may be late by some
