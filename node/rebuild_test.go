@@ -25,17 +25,17 @@ func (d *failingDisk) Before(op vfs.Op) vfs.Verdict {
 
 func (*failingDisk) After(vfs.Op) {}
 
-// reopenIndexed stores more events than a condition may read, and opens the store again.
+// reopenIndexed stores more events than a condition may read, and opens the store again on a disk that may fail.
 func reopenIndexed(t *testing.T, d *failingDisk) *talker {
 	files := vfs.NewMem(vfs.MemOptions{})
-	open := func() *DB {
-		db, err := openIn(context.Background(), vfs.Inject(files, d), "", Options{Buckets: 1, Partitions: 1})
+	open := func(fs vfs.FS) *DB {
+		db, err := openIn(context.Background(), fs, "", Options{Buckets: 1, Partitions: 1})
 		if err != nil {
 			t.Fatal(err)
 		}
 		return db
 	}
-	db := open()
+	db := open(files)
 	c := connect(t, db)
 	c.want("", "ECLUSTER UPGRADE")
 	for range 3 {
@@ -44,7 +44,7 @@ func reopenIndexed(t *testing.T, d *failingDisk) *talker {
 	if err := db.Close(); err != nil {
 		t.Fatal(err)
 	}
-	db = open()
+	db = open(vfs.Inject(files, d))
 	t.Cleanup(func() { _ = db.Close() })
 	return connect(t, db)
 }
@@ -61,11 +61,14 @@ func TestRebuild_ClientsRetryAfterABadSector(t *testing.T) {
 }
 
 func TestRebuild_ConditionWaitsForItsTermsFile(t *testing.T) {
+	const claim = "ETAPPEND UNLESS TAG mail:x {k} k Made"
 	d := new(failingDisk)
-	d.fail(vfs.On(vfs.OpRead).In("*.terms" + index.Ext))
+	// Writes fail too, so that no rebuild ends before the first reply.
+	d.fail(vfs.On(vfs.OpRead, vfs.OpWrite).In("*.terms" + index.Ext + "*"))
 	c := reopenIndexed(t, d)
+	c.want("UNAVAILABLE", claim)
 	d.selected.Store(nil)
-	retryUntilRebuilt(t, c, "ETAPPEND UNLESS TAG mail:x {k} k Made")
+	retryUntilRebuilt(t, c, claim)
 }
 
 func retryUntilRebuilt(t *testing.T, c *talker, command string) {
