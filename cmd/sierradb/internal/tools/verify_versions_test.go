@@ -2,6 +2,7 @@ package tools
 
 import (
 	"fmt"
+	"maps"
 	"net/http"
 	"net/http/httptest"
 	"slices"
@@ -26,10 +27,15 @@ const refusedPage = "refused"
 
 // serveWithID is serveVersioned with the version id of the current objects, and the status of versioning.
 func serveWithID(t *testing.T, id, versioning string, old ...string) (url string) {
+	return serveWithHeader(t, http.Header{"X-Amz-Version-Id": {id}}, versioning, old...)
+}
+
+// serveWithHeader is serveWithID with any header in each answer.
+func serveWithHeader(t *testing.T, header http.Header, versioning string, old ...string) (url string) {
 	files, err := objectstore.Open(objectstore.Target{Dir: "."}, objectstore.Options{Limit: time.Hour})
 	must(t, err)
 	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		w.Header().Set("X-Amz-Version-Id", id)
+		maps.Copy(w.Header(), header)
 		switch query := r.URL.Query(); {
 		case query.Has("versioning") && versioning == refusedPage:
 			w.WriteHeader(http.StatusForbidden)
@@ -93,4 +99,13 @@ func TestVerify_OldVersions(t *testing.T) {
 	wantRun(t, verify+serveVersioned(t, erased), cmdline.ExitCorruption, "expires them: 1")
 	wantRun(t, verifyErased+serveVersioned(t, erased), cmdline.ExitOK)
 	wantRun(t, verifyErased+serveVersioned(t, own+earlier), cmdline.ExitCorruption, "expires them: 1")
+}
+
+func TestVerify_WarnsOfARuleThatExpiresCurrentVersions(t *testing.T) {
+	t.Chdir(t.TempDir())
+	t.Setenv("AWS_ACCESS_KEY_ID", "the-id")
+	t.Setenv("AWS_SECRET_ACCESS_KEY", "the-secret")
+	withArchive(t, "data", func(c *client.Client) { appendShipped(t, c, 2, "to", 2) })
+	expires := http.Header{"X-Amz-Expiration": {`expiry-date="Tue, 01 Jan 2030 00:00:00 GMT", rule-id="month"`}}
+	wantRun(t, "verify --dir "+serveWithHeader(t, expires, ""), cmdline.ExitOK, `lifecycle rule "month"`, "2030-01-01")
 }
