@@ -76,6 +76,22 @@ def test_execute_converts_as_redis_py_does(server: Server) -> None:
         assert db.execute("INFO", "clients")["connected_clients"] >= 1
 
 
+def test_a_worker_makes_no_spans_of_redis_py(server: Server, monkeypatch: pytest.MonkeyPatch) -> None:
+    """OpenTelemetry's instrumentation wraps `execute_command`, where each read of an idle worker would be a trace."""
+    traced: list[object] = []
+    execute: Any = redis.Redis.execute_command
+
+    def instrumented(node: object, *words: object, **options: object) -> object:
+        traced.append(words[0])
+        return execute(node, *words, **options)
+
+    with sierradb.SierraDB(server.url) as db:
+        db.create_group("g")
+        monkeypatch.setattr(redis.Redis, "execute_command", instrumented)
+        db.work("g", lambda _: None, until_end=True)
+    assert traced == []
+
+
 def test_close_spares_only_the_handler(server: Server) -> None:
     """The call of another thread fails, but that costs the job no try."""
     db = sierradb.SierraDB(server.url)
