@@ -5,15 +5,12 @@ package process
 import (
 	"bytes"
 	"context"
-	"errors"
 	"fmt"
-	"net"
 	"os"
 	"os/exec"
 	"path/filepath"
 	"strconv"
 	"strings"
-	"sync"
 	"time"
 )
 
@@ -39,36 +36,6 @@ func Environ() []string {
 		}
 	}
 	return env
-}
-
-// ports hands out ports below those that the kernel gives to outgoing connections, so that none takes the port of a
-// server while that is down. Processes that run at the same time begin far from each other.
-var ports struct {
-	mu   sync.Mutex
-	next int
-}
-
-// FreeAddresses returns loopback addresses where nobody listens. No address is returned twice soon.
-func FreeAddresses(n int) ([]string, error) {
-	ports.mu.Lock()
-	defer ports.mu.Unlock()
-	const first, count = 10000, 20000
-	if ports.next == 0 {
-		ports.next = os.Getpid() * 12361 % count
-	}
-	var free []string
-	for range count {
-		if len(free) == n {
-			return free, nil
-		}
-		ports.next = (ports.next + 1) % count
-		address := net.JoinHostPort("127.0.0.1", strconv.Itoa(first+ports.next))
-		if ln, err := net.Listen("tcp", address); err == nil {
-			ln.Close()
-			free = append(free, address)
-		}
-	}
-	return nil, errors.New("no port is free on the loopback interface")
 }
 
 // A Process is a program that was started.

@@ -67,16 +67,19 @@ func TestProcess(t *testing.T) {
 	}
 }
 
-func TestFreeAddresses_Differ(t *testing.T) {
-	free, err := FreeAddresses(50)
-	more, err2 := FreeAddresses(50)
-	free = append(free, more...)
-	if err != nil || err2 != nil || len(free) != 100 {
-		t.Fatalf("%d addresses, %v, %v", len(free), err, err2)
+func TestFreeAddresses_DifferBetweenProcesses(t *testing.T) {
+	var all []string
+	pools := make([]portPool, 2) // both begin at the same block
+	for i := range 4 {
+		free, err := pools[i%2].take(60)
+		if err != nil {
+			t.Fatal(err)
+		}
+		all = append(all, free...)
 	}
-	slices.Sort(free)
-	if len(slices.Compact(free)) != 100 {
-		t.Error("an address came twice")
+	slices.Sort(all)
+	if n := len(slices.Compact(all)); n != 240 {
+		t.Errorf("%d of 240 addresses differ", n)
 	}
 }
 
