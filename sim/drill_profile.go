@@ -16,8 +16,8 @@ var singleDrills = map[string]func(w *runner, c *world.Client){
 		}
 	},
 	"clone": func(w *runner, _ *world.Client) { w.startClone() },
-	"index": func(w *runner, _ *world.Client) {
-		if len(w.Machines) == 1 {
+	"index": func(w *runner, c *world.Client) {
+		if len(w.Machines) == 1 && w.breakIndexOnFullDisk(c) {
 			w.flipBitOfIndex(w.Machines[0])
 		}
 	},
@@ -45,6 +45,7 @@ var singleDrills = map[string]func(w *runner, c *world.Client){
 			w.checkFiles()
 		}
 	},
+	"first-group":    (*runner).createFirstGroup,
 	"term-won-twice": (*runner).winTermTwice,
 	"divergence":     (*runner).divergeReplica,
 	"lost-majority": func(w *runner, c *world.Client) {

@@ -17,11 +17,28 @@ import (
 
 // breakTablesOnFullDisk demands that tables of deletions are rebuilt although no new one can be written.
 func (w *runner) breakTablesOnFullDisk(c *world.Client) bool {
+	return w.breakOnFullDisk(c, func(name string) bool { return strings.HasSuffix(name, deletion.TableExt) })
+}
+
+// breakIndexOnFullDisk demands that the reserve has room for the rebuild of an index file.
+func (w *runner) breakIndexOnFullDisk(c *world.Client) bool {
+	w.Pass(2 * actor.Second) // the reserve is filled
+	names := slices.DeleteFunc(w.Machines[0].Disk.Names(), func(name string) bool {
+		return !strings.HasSuffix(name, index.Ext) || index.IsTerms(name)
+	})
+	if len(names) == 0 || w.Knobs.HollowReserve {
+		return !w.Over()
+	}
+	chosen := world.Choose(w.Rand, names...)
+	return w.breakOnFullDisk(c, func(name string) bool { return name == chosen })
+}
+
+func (w *runner) breakOnFullDisk(c *world.Client, isChosen func(name string) bool) bool {
 	m := w.Machines[0]
 	m.FillDisk()
 	w.Pass(2 * actor.Second)
 	for _, name := range m.Disk.Names() {
-		if strings.HasSuffix(name, deletion.TableExt) {
+		if isChosen(name) {
 			m.BreakSectors(name, 0, math.MaxInt64)
 		}
 	}
@@ -29,7 +46,7 @@ func (w *runner) breakTablesOnFullDisk(c *world.Client) bool {
 		req.NoExcuse = false
 		return req.Selection.Kind != event.ScanPartition
 	})
-	isRebuilt := w.RunClient(c, "D8 liveness", "reading beside unreadable tables does not end") && w.DemandRebuilds()
+	isRebuilt := w.RunClient(c, "D8 liveness", "reading beside unreadable files does not end") && w.DemandRebuilds()
 	w.emptyDisks()
 	return isRebuilt
 }

@@ -130,9 +130,7 @@ func (b *Bucket) nextWork(wall, patience int64) deletion.Work {
 	all := b.total()
 	b.countBacklog(all.indebtedBytes + b.index.StaleBytes(all.bytes))
 	if d.records == 0 {
-		if b.replicated() {
-			b.opts.Reserve.Refill()
-		}
+		b.opts.Reserve.Refill()
 		d.work = b.nextReindex(wall, patience)
 		return d.work
 	}

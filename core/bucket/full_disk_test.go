@@ -102,7 +102,7 @@ func TestReserve_IsGrantedForOneCall(t *testing.T) {
 	}
 }
 
-func TestReserve_NoneForASingleServer(t *testing.T) {
+func TestReserve_NoneForAnEmptySingleServer(t *testing.T) {
 	fs, o := vfs.NewMem(vfs.MemOptions{}), options
 	o.Reserve = reserve.New(fs)
 	b, err := bucket.Open(fs, dir, o)

@@ -90,17 +90,24 @@ func TestRebuild_BadSectorAtStartKeepsTheLastTick(t *testing.T) {
 }
 
 func TestRebuild_IndexClaimsTheReserve(t *testing.T) {
-	f, o := newIndexedLog(t, func(f *deletingLog) { f.record(trim("b", 1), hurry, seal) })
-	o.Reserve = reserve.New(f.fs)
-	f.reopenWith(f.fs, o)
-	f.settle(1000)
-	f.fs.SetCapacity(f.fs.Used())
-	f.Distrust(&event.CorruptionError{File: f.firstIndexFile()})
-	if _, err := doJobs(f.Bucket); !errors.Is(err, vfs.ErrNoSpace) {
-		t.Fatalf("without the reserve, the rebuild ends with %v", err)
+	for name, prepare := range map[string]func(*deletingLog){
+		"with deletions":    func(f *deletingLog) { f.record(trim("b", 1), hurry, seal) },
+		"without deletions": func(*deletingLog) {},
+	} {
+		t.Run(name, func(t *testing.T) {
+			f, o := newIndexedLog(t, prepare)
+			o.Reserve = reserve.New(f.fs)
+			f.reopenWith(f.fs, o)
+			f.settle(1000)
+			f.fs.SetCapacity(f.fs.Used())
+			f.Distrust(&event.CorruptionError{File: f.firstIndexFile()})
+			if _, err := doJobs(f.Bucket); !errors.Is(err, vfs.ErrNoSpace) {
+				t.Fatalf("without the reserve, the rebuild ends with %v", err)
+			}
+			f.wantWork()
+			f.wantIndexed()
+		})
 	}
-	f.wantWork()
-	f.wantIndexed()
 }
 
 // newLongRebuild returns a log with a corrupt table whose rebuild takes two steps, of which the first fills a memtable.

@@ -253,9 +253,9 @@ func TestLimitRewrites_RebuildAfterAFullDisk(t *testing.T) {
 	asks := 0
 	f.LimitRewrites(func() bool {
 		asks++
+		f.fs.SetCapacity(f.fs.Used()) // such a rebuild does not begin on a disk that is full already
 		return asks == 1
 	})
-	f.fs.SetCapacity(f.fs.Used())
 	_, err := f.work(0)
 	f.fs.SetCapacity(1 << 30)
 	if w := f.NextWork(0, week); err == nil || w != nil || asks != 2 {

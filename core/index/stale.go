@@ -214,11 +214,7 @@ func (x *Index) debtAfter(j *Job, err error) (Debt, error) {
 // and terms.
 func (x *Index) RebuildBytes() (n int64) {
 	for _, f := range x.files {
-		if f.canBePurged() {
-			n = max(n, 2*f.terms.Size())
-		} else {
-			n = max(n, 2*f.size())
-		}
+		n = max(n, 2*f.size())
 	}
 	return n
 }

@@ -148,7 +148,7 @@ var profiles = []Profile{
 		Name: "idle-buckets", Meaning: "readers merge buckets that are mostly idle, beside slow links and coarse clocks",
 		Shares: Shares{Cluster: 5},
 		Knobs: "Buckets=4|4|4|16 Ordered=true Streams=1|3 Keys=1 Chain=40 ChainLag=40ms|150ms TickStep=0s|1s TellMax=2ms " +
-			"SweepAfter=0s Workers=0",
+			"SweepAfter=0s Workers=0 Drill=first-group",
 		Weights: "EPSUB=20 EPREAD=30",
 		Faults:  []string{"link-clog", "leader-cut", "tick-clock"},
 		Within:  3 * actor.Second,
@@ -187,7 +187,7 @@ var profiles = []Profile{
 	},
 	{
 		Name: "moves", Meaning: "replicas move back and forth between zones, slowly, and nodes stop or are demoted",
-		Shares: Shares{Spread: 23},
+		Shares: Shares{Spread: 22},
 		Knobs: "Buckets=4|4|4|4|4|4|4|16 Zones=|abc|aab Ordered=true NoTransfers=false|false|false|true " +
 			"SweepAfter=0s Workers=0|0|2 Sites=indexer/slow-transfer",
 		Faults: []string{
@@ -195,6 +195,13 @@ var profiles = []Profile{
 			"remote-reads",
 		},
 		Within: 12 * actor.Second,
+	},
+	{
+		Name: "many-buckets", Meaning: "a cluster with 32 buckets and small segments grows, in some runs on full disks",
+		Shares: Shares{Spread: 1},
+		Knobs:  "Buckets=32 SegmentSize=4096|5000 PayloadMax=200 Requests=16 Depth=1 SweepAfter=0s Workers=0",
+		Faults: []string{"process-death"},
+		Within: 3 * actor.Second,
 	},
 	{
 		Name: "remote-buckets", Meaning: "nodes misread for nodes without a replica; then a bucket loses its majority",

@@ -1,4 +1,4 @@
-// Package reserve keeps disk space for deletions and for moves of replicas, so that a full disk can free itself.
+// Package reserve keeps disk space for deletions, moves of replicas and rebuilds, so that a full disk can free itself.
 //
 // The space belongs to a preallocated file, where no other program can take it. It is released for as long as a record
 // of a deletion, a compaction, a change of members or a map needs it. Meanwhile the appends of clients have to leave
@@ -25,7 +25,7 @@ const (
 )
 
 // Reserve is that of a store. It is safe for concurrent use. A nil Reserve has no space, and must not be
-// given Want, WantForMoves or Claim.
+// given Want, WantWithoutDeletions or Claim.
 type Reserve struct {
 	// OnUnallocated is called once if the file turns out to hold no space. It may be nil.
 	OnUnallocated func()
@@ -59,11 +59,11 @@ func New(fs vfs.FS) *Reserve { return &Reserve{fs: fs, byBucket: make(map[int]in
 // now and then, with the bytes that it has stored.
 func (r *Reserve) Want(bytes int64, bucket int, stored int64) {
 	r.forDeletions.Store(true)
-	r.WantForMoves(bytes, bucket, stored)
+	r.WantWithoutDeletions(bytes, bucket, stored)
 }
 
-// WantForMoves is Want for a bucket of a cluster that has no deletions.
-func (r *Reserve) WantForMoves(bytes int64, bucket int, stored int64) {
+// WantWithoutDeletions is Want for a bucket that needs the space only for moves and rebuilds.
+func (r *Reserve) WantWithoutDeletions(bytes int64, bucket int, stored int64) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.open()
