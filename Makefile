@@ -27,15 +27,17 @@ release: ## build the server for Linux and macOS, and all packages for pip, npm 
 	@GO=$(GO) deploy/release
 
 # Compiling takes most of the time. So the compiler collects garbage less often and writes no data for debuggers, also
-# when a test builds the server, and the tests of the development tools are left to test-all.
+# when a test builds the server.
 # Many tests wait for a server or a timer, so more packages run at once than two cores would get by default.
 # The property tests draw the same cases each time.
-tools := cmd/(bench|chaos|detlint|mutants|simrun|testreport|typecheck).*|netsim|sim/.*
-test: ## test the product's packages, a real server and some seeds, without the heavy tests
-	RAPID_SEED=1 GOGC=400 GOFLAGS="$$($(GO) env GOFLAGS) -gcflags=sierradb/...=-dwarf=false" \
-		$(GO) run ./cmd/testreport -short -tags short -count=1 -vet=off -p 4 -exec 'env -u GOGC' \
-		$$($(GO) list ./... | grep -vxE 'sierradb/($(tools))') ./sim/crashenum ./sim/simtest
-	@echo "The tests of the development tools were left out: make test-all runs them."
+quick_test = RAPID_SEED=1 GOGC=400 GOFLAGS="$$($(GO) env GOFLAGS) -gcflags=sierradb/...=-dwarf=false" \
+	$(GO) run ./cmd/testreport -short -tags short -count=1 -vet=off -p 4 -exec 'env -u GOGC'
+left_out := cmd/.*|netsim|sim/.*|client.*|core/(backup|inspect|repair)|internal/(archive.*|tidy)|node/console
+real_server_tests := ^Test(README|EverySystem|KillNine|Amnesia_CrashNeedsNoThirdNode)$$
+test: ## test the server's packages, some seeds, and a real server and cluster with crashes
+	@$(quick_test) $$($(GO) list ./... | grep -vxE 'sierradb/($(left_out))') ./client/clienttest
+	@$(quick_test) -run '$(real_server_tests)' ./cmd/sierradb/e2e
+	@echo "Left out: the tools, backups, the console, the Go client and most tests of real servers. make test-all runs them."
 
 test-all: ## run all tests in full (several minutes)
 	$(GO) test -count=1 -timeout 20m ./...

@@ -51,6 +51,7 @@ jobs:
         with:
           go-version-file: go.mod
       - run: make test
+      - run: go test -short ./client/... ./cmd/sierradb/...
 
   windows:
     runs-on: windows-latest

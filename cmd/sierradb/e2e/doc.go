@@ -13,7 +13,7 @@
 //   - SIERRADB_E2E_CLIENTS=1, for the client libraries of other languages;
 //     .ci/clients installs those and says which variables to set
 //
-// With -short, as in "make test", the tests that take seconds are skipped.
+// With -short, the tests that take seconds are skipped. The Makefile names the few that "make test" runs.
 //
 // SIERRADB_KILL_ROUNDS sets the rounds of the kill -9 test:
 //
