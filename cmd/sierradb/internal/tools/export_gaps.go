@@ -13,7 +13,7 @@ import (
 	"sierradb/cmd/sierradb/internal/cmdline"
 )
 
-// An import numbers the events of a stream anew, so its target does not show that some are missing, and an aggregate
+// An import renumbers the events of a stream, so its target does not show that some are missing, and an aggregate
 // would take the rest for the whole history. Only the export can tell, from the versions.
 
 // A gapList names the streams of which an export lacks events.
