@@ -21,6 +21,7 @@ const settleMax = time.Minute
 type cluster struct {
 	binary, dir string
 	settings    []string // of all nodes
+	peers       []string // where the nodes listen for each other; nil: anywhere
 	nodes       []*server
 }
 
@@ -73,11 +74,12 @@ func (c *cluster) startSingle(ctx context.Context, settings ...string) error {
 }
 
 func (c *cluster) startTogether(ctx context.Context, nodes int) error {
-	peers, err := process.FreeAddresses(nodes)
+	free, err := process.FreeAddresses(nodes)
 	if err != nil {
 		return err
 	}
-	if err := os.Mkdir(c.dir, 0o700); err != nil {
+	peers := orElse(c.peers, free...)
+	if err := os.MkdirAll(c.dir, 0o700); err != nil {
 		return err
 	}
 	secretFile := filepath.Join(c.dir, "secret") // a secret brings TLS

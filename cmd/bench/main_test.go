@@ -107,6 +107,10 @@ func TestRun_ErrFlags(t *testing.T) {
 	}
 	one("--rows all", "--rows", "all")
 	one("--costs all: expected pages, ", "--costs", "all")
+	one("--overloads all: expected pipelines, ", "--overloads", "all")
+	one("--nodes [2]: expected 1 or 3", "--nodes", "2")
+	one("--overload-scale 0: expected", "--overload-scale", "0")
+	one("--out replaces whole tables", "--out", "x.md", "--overloads", "cold")
 	one("--age-sizes [9999]: expected two sizes", "--age-sizes", "9999")
 	one("--events 5: expected a multiple", "--events", "5")
 	one("--archive-events 5: expected 10000 to", "--archive-events", "5")

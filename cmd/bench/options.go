@@ -31,6 +31,9 @@ type options struct {
 
 	binPath, beforePath, redisPath, postgresPath, weedPath string
 
+	overloads       []string
+	nodeCounts      []int // nil: one node and three
+	overloadScale   float64
 	ageSizes        []int
 	ageStores       string
 	packStreams     int
@@ -38,6 +41,7 @@ type options struct {
 	archiveEvents   int
 	archiveInterval time.Duration
 
+	args   []string
 	method string // the flags that were given and that affect the figures
 }
 
@@ -49,6 +53,9 @@ func (o *options) flags() *pflag.FlagSet {
 		"connections x pipeline, such as 64x16, in place of those of append and replication")
 	f.IntSliceVar(&o.buckets, "buckets", nil, "bucket counts in place of those of append, buckets and replication")
 	f.StringSliceVar(&o.costs, "costs", bucketCosts, "which rows of buckets")
+	f.StringSliceVar(&o.overloads, "overloads", overloadNames(), "which rows of overload")
+	f.IntSliceVar(&o.nodeCounts, "nodes", nil, "1 or 3: only the rows of overload with so many nodes")
+	f.Float64Var(&o.overloadScale, "overload-scale", 1, "factor for the times and sizes of overload")
 	f.Float64Var(&o.seconds, "seconds", 0.4, "length of each measurement")
 	f.Float64Var(&o.warmup, "warmup", 0.1, "seconds of load before each measurement")
 	f.IntVar(&o.rounds, "rounds", 11, "measurements of each cell; reads have at most 5, and PostgreSQL and starts 3")
@@ -58,7 +65,7 @@ func (o *options) flags() *pflag.FlagSet {
 	f.StringVar(&o.parent, "dir", "", "existing directory on the disk to measure (default: that for temporary files)")
 	f.StringVar(&o.binPath, "sierradb", "auto", "server binary; auto: build ./cmd/sierradb")
 	f.StringVar(&o.beforePath, "before", "",
-		"older server binary that takes turns in replication, or else in append; its figures are only printed")
+		"older server binary that takes turns in overload, and in replication or else append; its figures are only printed")
 	f.StringVar(&o.redisPath, "redis", "auto", "redis-server to compare with; auto: the one in PATH, none: no comparison")
 	f.StringVar(&o.postgresPath, "postgres", "auto",
 		"directory with initdb, postgres, psql and pgbench; auto: in PATH or /usr/lib/postgresql, none: no comparison")
@@ -98,6 +105,7 @@ func (o *options) parse(args []string, stderr io.Writer) error {
 		}
 		o.loads = append(o.loads, s)
 	}
+	o.args = args
 	o.method = methodOf(flags)
 	return errors.Join(o.checkSelection(), o.checkSizes())
 }
@@ -118,11 +126,21 @@ func (o *options) checkSelection() error {
 			return fmt.Errorf("--buckets %d: expected 1 to %d", n, manyPartitions)
 		}
 	}
-	isPart := o.loads != nil || o.buckets != nil || !slices.Equal(o.costs, bucketCosts)
-	if isPart && o.out != "" {
-		return errors.New("--out replaces whole tables: leave it out, or leave out --loads, --buckets and --costs")
+	for _, name := range o.overloads {
+		if !slices.Contains(overloadNames(), name) {
+			return fmt.Errorf("--overloads %s: expected %s", name, strings.Join(overloadNames(), ", "))
+		}
 	}
-	if o.binPath != "auto" && slices.Contains(o.rows, ageRows) {
+	if slices.ContainsFunc(o.nodeCounts, func(n int) bool { return n != 1 && n != 3 }) {
+		return fmt.Errorf("--nodes %d: expected 1 or 3", o.nodeCounts)
+	}
+	isPart := o.loads != nil || o.buckets != nil || !slices.Equal(o.costs, bucketCosts) ||
+		o.nodeCounts != nil || !slices.Equal(o.overloads, overloadNames())
+	if isPart && o.out != "" {
+		return errors.New(
+			"--out replaces whole tables: leave it out, or leave out --loads, --buckets, --costs, --overloads and --nodes")
+	}
+	if o.binPath != "auto" && !isIsolated() && slices.Contains(o.rows, ageRows) {
 		return errors.New("--rows age needs a server that is built here, with small index tables; expected --sierradb auto")
 	}
 	return nil
@@ -136,6 +154,8 @@ func (o *options) checkSizes() error {
 		return fmt.Errorf("--seconds %g: expected above 0, up to 3600", o.seconds)
 	case !(o.warmup >= 0 && o.warmup <= 3600):
 		return fmt.Errorf("--warmup %g: expected 0 to 3600", o.warmup)
+	case !(o.overloadScale >= 0.01 && o.overloadScale <= 100):
+		return fmt.Errorf("--overload-scale %g: expected 0.01 to 100", o.overloadScale)
 	case o.rounds < 1:
 		return fmt.Errorf("--rounds %d: expected at least 1", o.rounds)
 	case o.events < 1 || o.events%filterSizeUnit != 0:

@@ -2,6 +2,9 @@ package main
 
 import (
 	"context"
+	"crypto/ecdsa"
+	"crypto/elliptic"
+	"crypto/rand"
 	"errors"
 	"fmt"
 	"os"
@@ -48,7 +51,11 @@ func startNATS(ctx context.Context, c *cluster) error {
 	if err != nil {
 		return err
 	}
-	certificate, err := writeCertificate(c.dir)
+	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
+	if err != nil {
+		return err
+	}
+	certificate, err := process.WriteCertificate(c.dir, key)
 	if err != nil {
 		return err
 	}

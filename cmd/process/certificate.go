@@ -1,8 +1,7 @@
-package main
+package process
 
 import (
-	"crypto/ecdsa"
-	"crypto/elliptic"
+	"crypto"
 	"crypto/rand"
 	"crypto/x509"
 	"encoding/pem"
@@ -12,12 +11,8 @@ import (
 	"time"
 )
 
-// writeCertificate writes a key for loopback and a certificate that is its own authority, both into one file.
-func writeCertificate(dir string) (path string, err error) {
-	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
-	if err != nil {
-		return "", err
-	}
+// WriteCertificate writes a key, and a certificate for loopback that is its own authority, both into one file.
+func WriteCertificate(dir string, key crypto.Signer) (path string, err error) {
 	template := &x509.Certificate{
 		NotAfter: time.Now().Add(24 * time.Hour), IPAddresses: []net.IP{net.IPv4(127, 0, 0, 1)},
 		IsCA: true, BasicConstraintsValid: true,
