@@ -66,7 +66,7 @@ func (w *chainWriter) link(node int) bool {
 	}
 	events := make([]event.NewEvent, 1+w.rand.IntN(3))
 	for i := range events {
-		events[i] = c.event("chains", false)
+		events[i] = c.event(chainStream, false)
 	}
 	w.partition = (w.partition + 1 + w.rand.IntN(len(w.r.keys)-1)) % len(w.r.keys)
 	op := attempt(w.r.history.newAppend(w.r.keys[w.partition], events))

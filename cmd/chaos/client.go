@@ -305,6 +305,12 @@ func firstWord(s string) string {
 // streamNames are the ids of the streams under each key.
 var streamNames = []string{"orders", "payments", "stock"}
 
+// Probes and chains have streams of their own under each key.
+const (
+	probeStream = "probes"
+	chainStream = "chains"
+)
+
 // keysFor returns one partition key for each partition.
 func keysFor(partitions int, r *rand.Rand) []uuid.UUID {
 	keys := make([]uuid.UUID, partitions)

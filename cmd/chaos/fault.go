@@ -103,11 +103,13 @@ var faults = []fault{
 	}, 4 * time.Second},
 	{"sync-fails", "all syncs of a node fail, until it restarts", failSyncs, 4 * time.Second},
 	{"sync-hangs", "all syncs of a node hang", hangSyncs, 6 * time.Second},
+	{overloadFault, "pipelines append as fast as they can", overload, 0},
 }
 
 // firstOnly are the faults that strike no cluster which has another one. Without the other nodes, a node can't end in
-// order, two replicas would be corrupt, and nobody would serve in the place of a node without syncs.
-var firstOnly = []string{"stop", "damage", "sync-fails", "sync-hangs"}
+// order, two replicas would be corrupt, nobody would serve in the place of a node without syncs, and pipelines would
+// have nothing acknowledged.
+var firstOnly = []string{"stop", "damage", "sync-fails", "sync-hangs", overloadFault}
 
 // linkFaults are those that need a server which dials proxies.
 var linkFaults = []string{"isolate", "mute", "deaf", "split", "slow", "reset"}
@@ -148,10 +150,16 @@ func (r *round) strike(ctx context.Context, f *fault, node int, lasts time.Durat
 	if err := r.cluster.died(); err != nil {
 		return err
 	}
-	if err := r.cluster.heal(); err != nil || f.name != "damage" {
+	if err := r.cluster.heal(); err != nil {
 		return err
 	}
-	return r.awaitRepaired()
+	switch f.name {
+	case "damage":
+		return r.awaitRepaired()
+	case overloadFault:
+		return r.awaitRelief()
+	}
+	return nil
 }
 
 // awaitRecovery waits until all buckets take appends through some nodes, and notes how long that took since a fault.
@@ -207,7 +215,7 @@ func (r *round) trouble(ctx context.Context, lasts time.Duration) error {
 	for ctx.Err() == nil && len(kinds) > 0 {
 		f := kinds[r.rand.IntN(len(kinds))]
 		var also *fault
-		if r.rand.IntN(3) == 0 {
+		if r.rand.IntN(3) == 0 || f.name == overloadFault {
 			also = kinds[r.rand.IntN(len(kinds))]
 		}
 		if err := r.strike(ctx, f, pick(r.rand, r.cluster.others()), upTo(r.rand, f.lasts), also); err != nil {

@@ -11,7 +11,7 @@ import (
 	"sierradb/sim/linear"
 )
 
-// Each round has one consumer group of all events.
+// Each round has one consumer group of all events of its history.
 const (
 	groupName    = "everything"
 	groupWorkers = 4
@@ -23,7 +23,8 @@ const (
 func (r *round) startGroup(ctx context.Context) error {
 	create := func(conn *process.Conn) error {
 		lease := strconv.FormatInt(groupLease.Milliseconds(), 10)
-		_, err := ask(conn, "EGROUP", "CREATE", groupName, "TIMEOUT", lease, "TRIES", groupTries)
+		command := append([]string{"EGROUP", "CREATE", groupName}, r.judgedStreams()...)
+		_, err := ask(conn, append(command, "TIMEOUT", lease, "TRIES", groupTries)...)
 		return err
 	}
 	end := time.Now().Add(agreeMax)

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"math/rand/v2"
+	"slices"
 	"strconv"
 	"time"
 
@@ -44,7 +45,7 @@ func (w *worker) run(ctx context.Context) {
 
 // step reads some jobs, and answers for them.
 func (w *worker) step(ctx context.Context, conn *process.Conn) error {
-	reply, err := ask(conn, "EGREAD", groupName, w.name, "COUNT", strconv.Itoa(1+w.rand.IntN(50)), "BLOCK", "200")
+	reply, err := w.ask(conn, "EGREAD", groupName, w.name, "COUNT", strconv.Itoa(1+w.rand.IntN(50)), "BLOCK", "200")
 	if err != nil {
 		return err
 	}
@@ -69,7 +70,7 @@ func (w *worker) step(ctx context.Context, conn *process.Conn) error {
 	}
 	for _, command := range w.answers(jobs) {
 		w.r.history.note("%s sends %s", w.name, command)
-		if _, err := ask(conn, command...); err != nil {
+		if _, err := w.ask(conn, command...); err != nil {
 			return err
 		}
 	}
@@ -79,11 +80,27 @@ func (w *worker) step(ctx context.Context, conn *process.Conn) error {
 // extend renews the lease of a job. The worker also answers for a job that it has lost, so that late receipts occur.
 func (w *worker) extend(conn *process.Conn, j job) error {
 	isTaken := w.r.group.isTaken(j)
-	reply, err := ask(conn, "EGEXTEND", groupName, j.receipt)
-	if err == nil && isTaken && len(reply.list("receipts")) > 0 {
+	reply, err := w.ask(conn, "EGEXTEND", groupName, j.receipt)
+	if err != nil {
+		return err
+	}
+	renewed := reply.list("receipts")
+	if reply.err != nil {
+		w.r.violate("%s gets a malformed answer to EGEXTEND: %v", w.name, reply.err)
+	}
+	if isTaken && len(renewed) > 0 {
 		w.r.violate("%s of the consumer group keeps a stream that the same leader has delivered again: %+v", w.name, j)
 	}
-	return err
+	return nil
+}
+
+// ask sends a command. Faults explain most errors, but not those that would end a real worker.
+func (w *worker) ask(conn *process.Conn, args ...string) (*fields, error) {
+	reply, err := ask(conn, args...)
+	if reply.v.IsError() && slices.Contains([]string{"INVALIDARG", "NOTFOUND"}, firstWord(reply.v.Text())) {
+		w.r.violate("%s of the consumer group: %v", w.name, err)
+	}
+	return reply, err
 }
 
 // answers decides about the jobs of a reply, and returns the commands that say so.

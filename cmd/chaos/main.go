@@ -1,9 +1,10 @@
 // Command chaos runs a cluster of real server processes, lets clients work with it while nodes are
-// killed, stopped and cut off from each other, and then judges what the clients were told.
+// killed, stopped, overloaded and cut off from each other, and then judges what the clients were told.
 //
 //	chaos                            two minutes of three nodes
 //	chaos --hours 8 --nodes 5        until morning
 //	chaos --seed 17 --faults kill    one round with the same faults as before
+//	chaos --faults overload,kill     nodes are killed under 48 pipelines
 //	chaos --scale 1,3,5,12,5         nodes join and leave, and faults strike while copies move
 //	chaos --scale 1,3 --faults none  the same without faults: no request may fail
 //	chaos --scale 3,6,9 --zones 3    each zone in turn is killed and cut off, during moves and after them
@@ -150,7 +151,7 @@ func parse(args []string, stdout io.Writer) (*options, error) {
 	f.DurationVar(&o.round, "round", 30*time.Second, "how long faults strike one cluster")
 	f.Uint64Var(&o.seed, "seed", 0, "hold one round, with this seed; 0: many rounds with new ones")
 	f.IntVar(&o.clients, "clients", 8, "clients that append and read; with --scale at least one for each node")
-	f.Float64Var(&o.rate, "rate", 100, "what all clients do in a second; with --power-cuts "+fmt.Sprint(powerRate))
+	f.Float64Var(&o.rate, "rate", usualRate, "what all clients do in a second; with --power-cuts "+fmt.Sprint(powerRate))
 	f.StringSliceVar(&o.only, "faults", nil, "only these faults, or "+noFaults+": "+strings.Join(faultNames(), ", "))
 	f.StringSliceVar(&o.without, "without", nil, "all faults but these")
 	f.StringVar(&o.dir, "dir", "", "where to put clusters; by default a temporary folder")
@@ -196,6 +197,9 @@ func parse(args []string, stdout io.Writer) (*options, error) {
 	return o, nil
 }
 
+// usualRate is the default of --rate.
+const usualRate = 100
+
 // noFaults is the word for --faults that names none.
 const noFaults = "none"
 
@@ -218,7 +222,8 @@ func (o *options) takeScale(f *pflag.FlagSet) error {
 	case slices.Max(o.scale) > nodesMax || o.scale[0]+joiners(o.scale) > nodesMax:
 		return fmt.Errorf("--scale must start at most %d nodes in all, got %v", nodesMax, o.scale)
 	}
-	o.without = append(o.without, "disk-full") // the small disk is too small for many buckets
+	o.without = append(o.without, "disk-full")   // the small disk is too small for many buckets
+	o.without = append(o.without, overloadFault) // it needs other settings, which a node that joins must not get
 	o.nodes = o.scale[0]
 	if !f.Changed("buckets") {
 		o.buckets = 32

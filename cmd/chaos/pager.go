@@ -68,7 +68,8 @@ func (p *pager) page(count int, options ...string) (more bool, err error) {
 		}
 		p.conn = conn
 	}
-	f, err := ask(p.conn, append([]string{"EPREAD", "*", "FROM", p.position, "COUNT", strconv.Itoa(count)}, options...)...)
+	command := []string{"EPREAD", p.r.judgedPartitions(), "FROM", p.position, "COUNT", strconv.Itoa(count)}
+	f, err := ask(p.conn, append(command, options...)...)
 	if err != nil {
 		p.disconnect()
 		return false, err

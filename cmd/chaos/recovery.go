@@ -55,13 +55,23 @@ func (r *round) awaitAppends(ctx context.Context, since time.Time, nodes []int) 
 	return longest, nil
 }
 
+// insistOnAppends repeats awaitAppends for some time, until it succeeds.
+func (r *round) insistOnAppends(patience time.Duration, nodes []int) error {
+	for end := time.Now().Add(patience); ; {
+		_, err := r.awaitAppends(r.ctx, time.Now(), nodes)
+		if err == nil || r.ctx.Err() != nil || time.Now().After(end) {
+			return err
+		}
+	}
+}
+
 // probe appends to a bucket through a node until that succeeds. It returns 0 if it never does.
 func (r *round) probe(ctx context.Context, since time.Time, node, bucket int) time.Duration {
 	number := int(r.connections.Add(1))
 	c := &client{r: r, number: r.clients + number, node: node, rand: rand.New(rand.NewPCG(r.seed, uint64(number)))}
 	defer c.disconnect()
 	for ctx.Err() == nil {
-		a := r.history.newAppend(r.keys[bucket], []event.NewEvent{c.event("probes", false)})
+		a := r.history.newAppend(r.keys[bucket], []event.NewEvent{c.event(probeStream, false)})
 		if c.do(attempt(a)) && a.Attempts[0].Outcome == linear.Done {
 			return time.Since(since)
 		}

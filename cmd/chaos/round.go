@@ -39,6 +39,7 @@ type round struct {
 	recoveries  []recovery
 	subscribers []*subscriber
 	group       *groupJudge
+	bulk        bulkLoad
 	following   context.Context // ends the subscribers
 	followers   sync.WaitGroup
 	steps       []*step
@@ -60,6 +61,10 @@ func prepareRound(ctx context.Context, o *options, seed uint64, dir string) *rou
 	r.rand = rand.New(rand.NewPCG(seed, 0))
 	r.group = newGroupJudge()
 	r.keys = keysFor(partitions, r.rand)
+	if o.hasOverload(seed) { // a key of the first half has the same partition with either count
+		all := keysFor(2*partitions, r.rand)
+		r.keys, r.bulk.keys = all[:partitions], all[partitions:]
+	}
 	for _, key := range r.keys {
 		for _, name := range streamNames {
 			r.streams = append(r.streams, event.StreamKey{Key: key, ID: name})
@@ -77,6 +82,9 @@ func newRound(ctx context.Context, o *options, seed uint64, dir string) (*round,
 	settings := []string{fmt.Sprintf("segment.size_bytes=%d", 64<<10<<r.rand.IntN(5))}
 	if len(o.scale) == 0 { // a short one would hide how long clients have to wait
 		settings = append(settings, fmt.Sprintf("append.timeout_ms=%d", 500<<r.rand.IntN(5)))
+	}
+	if r.bulk.keys != nil {
+		settings = append(settings, fmt.Sprint("partition.count=", len(r.keys)+len(r.bulk.keys)))
 	}
 	settings = append(settings, o.set...)
 	r.history.note("settings %s", strings.Join(settings, " "))
@@ -135,6 +143,7 @@ func (r *round) run(ctx context.Context, lasts time.Duration) error {
 		r.violate("%v", err)
 	}
 	r.history.note("the faults are over")
+	r.bulk.running.Wait()
 	clients.Wait()
 	if ctx.Err() != nil {
 		return ctx.Err()
@@ -154,6 +163,7 @@ func (r *round) run(ctx context.Context, lasts time.Duration) error {
 	if final != nil {
 		r.readAgain(ctx, live)
 		r.judge(final)
+		r.judgeBulk(ctx)
 	}
 	return ctx.Err()
 }

@@ -131,10 +131,5 @@ func hangSyncs(r *round, node int) ([]int, error) {
 	}
 	rest(r.ctx, hangNoticed) // by now a sync of each bucket hangs
 	// The node counts that time in ticks, which strace stretches, and an append that comes too early may time out.
-	for end := time.Now().Add(serviceMax); ; {
-		_, err := r.awaitAppends(r.ctx, time.Now(), []int{node})
-		if err == nil || r.ctx.Err() != nil || time.Now().After(end) {
-			return nil, err
-		}
-	}
+	return nil, r.insistOnAppends(serviceMax, []int{node})
 }

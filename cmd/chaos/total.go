@@ -29,6 +29,7 @@ func (t *total) add(r *round) {
 		t.operations[what] += n
 	}
 	r.group.count(t.operations)
+	r.bulk.count(t.operations)
 	for what, n := range r.struck {
 		t.struck[what] += n
 	}
