@@ -37,6 +37,12 @@ func TestDocs_WriteACommand(t *testing.T) {
 	})
 }
 
+func TestDocs_Embedding(t *testing.T) {
+	wantListings(t, "../docs/guides/embedding.md", []listing{
+		{"../cmd/sierradb/examples/embedded/main.go", strings.NewReplacer()},
+	})
+}
+
 func TestDocs_AddACommand(t *testing.T) {
 	wantListings(t, "../docs/internals/add-a-command.md", []listing{
 		{"example_module_test.go", strings.NewReplacer("XLast", "ELast", "xlast", "elast", "XLAST", "ELAST")},

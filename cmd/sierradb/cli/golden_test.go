@@ -8,7 +8,7 @@ import (
 	"testing"
 )
 
-var update = flag.Bool("update", false, "rewrite testdata and docs/reference/config.md")
+var update = flag.Bool("update", false, "rewrite testdata and the generated pages of docs/reference")
 
 // here is the folder of the package; tests change the working directory.
 var here, _ = os.Getwd()

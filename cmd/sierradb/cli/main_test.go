@@ -35,6 +35,7 @@ func TestHelp_Tools(t *testing.T) {
 		all.WriteString(got.stdout + "\n")
 	}
 	golden(t, "testdata/help_tools.txt", all.String())
+	golden(t, "../../../docs/reference/tools.md", toolsPage())
 }
 
 func TestHelp_Config(t *testing.T) {

@@ -1,0 +1,45 @@
+package cli
+
+import (
+	"fmt"
+	"strings"
+
+	"sierradb/cmd/sierradb/internal/tools"
+)
+
+const toolsHead = `<!-- Printed by "go test ./cmd/sierradb/cli -update" from the help of the tools. -->
+# Tools
+
+The tools are subcommands of the server's binary, and ` + "`sierradb help TOOL`" + ` prints the same texts.
+[config.md](config.md) has the flags of the server itself.
+
+`
+
+// exitCodes is the paragraph that the page has once, and not with each tool.
+const exitCodes = `Exit codes: 0 on success, 1 after an error, 2 for an invalid command line, 3 if
+data is corrupt.`
+
+// toolsPage returns docs/reference/tools.md.
+func toolsPage() string {
+	var index, sections strings.Builder
+	for _, name := range tools.Names() {
+		help := strings.TrimSpace(runWith(nil, name, "--help").stdout)
+		summary, _, _ := strings.Cut(strings.ReplaceAll(help, "\n", " "), ". ")
+		fmt.Fprintf(&index, "| [`%s`](#%[1]s) | %s. |\n", name, summary)
+		fmt.Fprintf(&sections, "\n## %s\n", name)
+		for paragraph := range strings.SplitSeq(help, "\n\n") {
+			if paragraph != exitCodes {
+				fmt.Fprintf(&sections, "\n%s\n", helpMarkdown(paragraph))
+			}
+		}
+	}
+	return toolsHead + "| tool | purpose |\n| --- | --- |\n" + index.String() + "\n" + exitCodes + "\n" + sections.String()
+}
+
+// helpMarkdown converts a paragraph of help. Indented lines are aligned in columns, unless they are a list.
+func helpMarkdown(paragraph string) string {
+	if strings.Contains(paragraph, "\n  ") && !strings.Contains(paragraph, ":\n  - ") {
+		return "```text\n" + paragraph + "\n```"
+	}
+	return strings.NewReplacer(":\n  - ", ":\n\n- ", "\n  ", "\n", "*", `\*`, "<", `\<`).Replace(paragraph)
+}
