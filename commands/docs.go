@@ -49,7 +49,8 @@ A connection starts in RESP2, the older Redis protocol, and HELLO 3 switches it 
 | null | null | null bulk string |
 
 The names in a map come in the order given below. Payload and metadata are returned byte for byte, and are empty if an
-event has none. In a terminal, run redis-cli with -3 and --json, or else null looks like an empty string in a pipe.
+event has none. Run redis-cli with -3 and --json to see maps as such. Without --json, it writes both null and the empty
+string to a pipe as an empty line.
 
 The appends of a **pipeline** are separate transactions. A pipeline must not begin with [MULTI](#multi), which some
 libraries add by default. If a client writes a whole pipeline before it reads, keep it below 10,000 commands and its

@@ -52,7 +52,8 @@ var ETAppend = Module{
 			"A condition may have 256 names and tags. Its search is [limited](limits.md), too.",
 			"UNLESS needs the right to read what EPREAD would read with the same filter.",
 			"The notes of EMAPPEND apply. TAG and UNLESS count as options there, so a stream with such an id can only " +
-				"belong to the first event. The same holds for TAGS if the key is a UUID.",
+				"belong to the first event. There is no option TAGS. To catch that mistake, an append whose key is a UUID " +
+				"refuses TAGS as the stream id of a later event.",
 			noteTags,
 			noteRetry,
 			noteAppended,

@@ -60,7 +60,7 @@ var notesFilter = []string{
 
 const noteTime = "FROM TIME starts at the first event whose commit time is at or after the given time, in " +
 	"milliseconds since 1970. If there is no such event yet, it is the same as LATEST. Events without a " +
-	"[commit time](../guides/deletion-and-retention.md#commit-times), as in a new store, go by their timestamps. " +
+	"[commit time](../guides/deletion-and-retention.md#commit-times) go by their timestamps. " +
 	"If clients set those timestamps out of order, the read starts at any one of the points where they cross the " +
 	"given time, and may skip newer events that were stored earlier."
 

@@ -110,16 +110,16 @@ var Unwatch = Module{
 	New: plain(func(call *Call) { call.OK() }).command,
 }
 
-// ReadOnlyMode is the READONLY module: the client accepts reads from a replica that may lag.
+// ReadOnlyMode is the READONLY module: it only sets a flag, since every replica serves linearizable reads.
 var ReadOnlyMode = Module{
 	Spec: Spec{
 		Name:    "READONLY",
-		Summary: "Allow stale reads on this connection.",
+		Summary: "Accepted for Redis libraries; reads stay linearizable.",
 		Group:   "connection",
 		Flags:   Connection,
 		Right:   NeedsLogin,
 		Notes: []string{
-			"This sets flags=r in CLIENT INFO. Reads are still linearizable.",
+			"This only sets flags=r in CLIENT INFO. The connection can still write.",
 		},
 		Returns:  "OK.",
 		Examples: []string{"READONLY"},
@@ -135,7 +135,7 @@ var ReadOnlyMode = Module{
 var ReadWriteMode = Module{
 	Spec: Spec{
 		Name:     "READWRITE",
-		Summary:  "Make reads on this connection linearizable again, after READONLY.",
+		Summary:  "Clear the flag that READONLY has set; nothing else changes.",
 		Group:    "connection",
 		Flags:    Connection,
 		Right:    NeedsLogin,
