@@ -285,4 +285,5 @@ func markdownCodes(b *strings.Builder) {
 	for _, c := range Codes {
 		fmt.Fprintf(b, "| `%s` | %s | %s |\n", c.Code, c.Outcome, c.Meaning)
 	}
+	b.WriteString("\nThe text after the code may change, except for [the parts that clients parse](error-texts.md).\n")
 }
