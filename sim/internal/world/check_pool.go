@@ -46,7 +46,7 @@ func (m *Machine) checkPool(b *node.MemoryBudget) *model.Violation {
 	if m.Node == nil {
 		return nil
 	}
-	w, pool := m.World, m.Node.MemoryPool()
+	w, pool := m.World, m.memoryPool()
 	w.Checked("D7 memory")
 	lasting, queued := b.Lasting(), int64(0)
 	for i := range event.BucketID(w.Knobs.Buckets) {
@@ -78,14 +78,19 @@ const groupsGranted = 2 * 2 * 16 * 512
 
 // checkReadAhead checks that the groups of a bucket keep to the pool.
 func (m *Machine) checkReadAhead(id actor.ID, c *coordinator.Coordinator) *model.Violation {
-	if m.Node == nil || m.Node.MemoryPool() == nil {
+	if m.Node == nil || m.memoryPool() == nil {
 		return nil
 	}
 	m.World.Checked("D7 memory")
-	has, most := c.EventMemory(), m.Node.MemoryPool().Size()+groupsGranted
+	has, most := c.EventMemory(), m.memoryPool().Size()+groupsGranted
 	m.World.Peak("bytes of the groups of a bucket, % of their bound", uint64(has), uint64(most))
 	if has > most {
 		return model.Violated("D7 memory", "the groups of %s have %d bytes of events, expected at most %d", id, has, most)
 	}
 	return nil
+}
+
+func (m *Machine) memoryPool() *shares.Pool {
+	//lint:ignore SA1019 it is deprecated only outside this module
+	return m.Node.MemoryPool()
 }
