@@ -28,11 +28,12 @@ const (
 	OpSync
 	OpEvict
 	OpClose
+	OpPrefetch
 )
 
 var opKinds = [...]string{
 	"open", "rename", "remove", "mkdir", "list", "syncdir", "lock", "unlock", "free",
-	"read", "write", "truncate", "preallocate", "size", "sync", "evict", "close",
+	"read", "write", "truncate", "preallocate", "size", "sync", "evict", "close", "prefetch",
 }
 
 func (k OpKind) String() string {
@@ -50,13 +51,14 @@ type Op struct {
 	Offset int64  // of a read or write; the size of a truncate or preallocate
 	Size   int    // of a read or write, in bytes
 	Flag   Flag   // of an open
+	NoWait bool   // of a read: it is a [ReadNow], which a verdict may fail with ErrCold
 }
 
 func (o Op) String() string {
 	switch o.Kind {
 	case OpRename:
 		return fmt.Sprintf("rename %s to %s", o.Name, o.To)
-	case OpRead, OpWrite:
+	case OpRead, OpWrite, OpPrefetch:
 		return fmt.Sprintf("%v %s [%d,+%d)", o.Kind, o.Name, o.Offset, o.Size)
 	case OpTruncate, OpPreallocate:
 		return fmt.Sprintf("%v %s to %d", o.Kind, o.Name, o.Offset)

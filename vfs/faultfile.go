@@ -17,6 +17,18 @@ func (f *faultFile) ReadAt(p []byte, off int64) (int, error) {
 	return f.transfer(Op{Kind: OpRead, Name: f.name, Offset: off, Size: len(p)}, p, f.file.ReadAt)
 }
 
+// ReadNow leaves it to the injector alone which reads are cold.
+func (f *faultFile) ReadNow(p []byte, off int64) (int, error) {
+	return f.transfer(Op{Kind: OpRead, Name: f.name, Offset: off, Size: len(p), NoWait: true}, p, f.file.ReadAt)
+}
+
+func (f *faultFile) Prefetch(off int64, size int) {
+	_ = f.fs.do(Op{Kind: OpPrefetch, Name: f.name, Offset: off, Size: size}, func() error {
+		Prefetch(f.file, off, size)
+		return nil
+	})
+}
+
 func (f *faultFile) WriteAt(p []byte, off int64) (int, error) {
 	return f.transfer(Op{Kind: OpWrite, Name: f.name, Offset: off, Size: len(p)}, p, f.file.WriteAt)
 }

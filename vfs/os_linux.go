@@ -4,6 +4,7 @@ package vfs
 
 import (
 	"errors"
+	"io"
 	"os"
 
 	"golang.org/x/sys/unix"
@@ -51,6 +52,40 @@ func reserveInPieces(fd int, size int64, allocate func(off, n int64) error) erro
 
 func evict(f *os.File) error {
 	return control(f, func(fd int) error { return unix.Fadvise(fd, 0, 0, unix.FADV_DONTNEED) })
+}
+
+// readWithoutWait fills p from the page cache, or returns ErrCold. Its io.EOF proves nothing, because Linux 5.9 and
+// 5.10 may report the end of the file for a cold page.
+func readWithoutWait(f *os.File, p []byte, off int64) (n int, err error) {
+	if off < 0 { // -1 would mean the position of the descriptor
+		return 0, errNegative
+	}
+	err = control(f, func(fd int) error {
+		for n < len(p) {
+			got, err := unix.Preadv2(fd, [][]byte{p[n:]}, off+int64(n), unix.RWF_NOWAIT)
+			if err != nil {
+				return err
+			}
+			if got == 0 {
+				return io.EOF
+			}
+			n += got
+		}
+		return nil
+	})
+	switch err {
+	case unix.EAGAIN:
+		err = ErrCold
+	case unix.EOPNOTSUPP, unix.ENOSYS, unix.EINVAL, unix.EPERM: // from the file system, an old kernel or a sandbox
+		err = errors.ErrUnsupported
+	}
+	return n, err
+}
+
+func prefetch(f *os.File, off int64, size int) {
+	if size > 0 { // 0 would mean the rest of the file
+		control(f, func(fd int) error { return unix.Fadvise(fd, off, int64(size), unix.FADV_WILLNEED) })
+	}
 }
 
 // isDeleted reports whether the file has no name any more. It asks for nothing else: once a program has seen

@@ -16,6 +16,7 @@ import (
 //   - that Evict drops anything from the page cache: recovery after a failed sync may read
 //     data that never reached the medium
 //   - that Direct reads past the page cache
+//   - that ReadNow never waits, and that Prefetch does anything
 //   - that a Pool notices a file that was replaced
 
 func syncData(f *os.File) error { return f.Sync() }
@@ -34,3 +35,7 @@ func Direct(fs FS) FS { return fs }
 func isDeleted(f *os.File) (bool, error) { return isUnlinked(f) }
 
 func identify(*os.File) identity { return identity{} }
+
+func readWithoutWait(*os.File, []byte, int64) (int, error) { return 0, errors.ErrUnsupported }
+
+func prefetch(*os.File, int64, int) {}

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"io"
 	"os"
+	"time"
 )
 
 // osFile is an open file of the operating system.
@@ -14,7 +15,11 @@ type osFile struct {
 	writable bool
 	unlock   func() // after TryLock
 	view     view
+	guess    coldGuess
 }
+
+// readCall reads with a system call.
+type readCall func(f *os.File, p []byte, off int64) (int, error)
 
 func (f *osFile) ReadAt(p []byte, off int64) (int, error) {
 	if len(p) == 0 {
@@ -23,7 +28,15 @@ func (f *osFile) ReadAt(p []byte, off int64) (int, error) {
 	if f.ReadCached(p, off) {
 		return len(p), nil
 	}
-	n, err := f.view.readAt(f.f, p, off)
+	return f.readBySystem(p, off)
+}
+
+func (f *osFile) readBySystem(p []byte, off int64) (int, error) {
+	if f.guess.isUsed.Load() {
+		began := time.Now()
+		defer func() { f.guess.note(len(p), time.Since(began)) }()
+	}
+	n, err := f.view.readAt(f.f, p, off, (*os.File).ReadAt)
 	if err != nil && err != io.EOF {
 		err = fail("read", f.name, err)
 	}
