@@ -55,6 +55,10 @@ func (b *Page) Event(ev *event.Event) bool {
 		b.events++ // there is no client any more: accept the one event that always fits
 		return b.events == 1
 	}
+	if c.s.hasGivenUp && b.events >= abandonedPageMax {
+		b.cutByBytes = true
+		return false
+	}
 	if b.events == 0 && cap(c.buf) < c.s.expectedReply {
 		c.buf = append(c.s.env.Buffer(c.s.expectedReply+c.s.expectedReply/8), c.buf...)
 	}

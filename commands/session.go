@@ -54,6 +54,7 @@ type Session struct {
 	closing      bool   // no more commands are run: after QUIT, a protocol error, a revocation or a panic
 	closeReason  *Error // with closing: the error that has caused the closing, nil after QUIT
 	inputClosed  bool   // the client has closed its side of the connection
+	hasGivenUp   bool   // it has probably timed out: see gaveUpAfter
 	draining     bool   // no more commands are run: the node is shutting down
 	hungUp       bool   // Hangup was sent to the runner
 	disconnected bool   // the connection is lost: pipeline and reader are empty
@@ -129,6 +130,7 @@ func (s *Session) handle(ev *actor.Event) {
 		s.mayStartWaiting = true
 	case ev.Kind == actor.Closed && ev.Err == nil:
 		s.inputClosed = true
+		s.noteClosed()
 		s.store.CancelWaits(s.env, true) // such a client is mostly gone: nothing would ever end its waits
 	case ev.Kind == actor.Closed:
 		s.disconnect()
@@ -198,6 +200,7 @@ func (s *Session) input(p []byte) {
 // disconnect frees everything when the connection is lost. The store still completes the requests that it has started.
 func (s *Session) disconnect() {
 	s.disconnected = true
+	s.noteClosed()
 	s.unsubscribeAll()
 	s.pipeline = pipeline{}
 	s.spare = nil

@@ -1,6 +1,9 @@
 package vfs
 
-import "errors"
+import (
+	"errors"
+	"slices"
+)
 
 // ErrCold is returned by [ReadNow] when the bytes are not in the page cache. Nothing is wrong with the file.
 var ErrCold = errors.New("the read would wait for the disk")
@@ -59,14 +62,9 @@ func (a *Attempt) ReadAt(f File, p []byte, off int64) (int, error) {
 	if a == nil {
 		return f.ReadAt(p, off)
 	}
-	if len(a.missed) == PrefetchMax {
-		return 0, ErrCold
-	}
 	wanted := byteRange{f, off, len(p)}
-	for _, r := range a.missed {
-		if r == wanted {
-			return 0, ErrCold
-		}
+	if len(a.missed) == PrefetchMax || slices.Contains(a.missed, wanted) {
+		return 0, ErrCold
 	}
 	a.Reads++
 	if a.loaded != nil && (a.loaded[wanted] || len(a.loaded) >= loadedMax) {
@@ -78,6 +76,13 @@ func (a *Attempt) ReadAt(f File, p []byte, off int64) (int, error) {
 		return 0, ErrCold
 	}
 	return n, err
+}
+
+// Want adds bytes to the next Load that the repeated work will probably read.
+func (a *Attempt) Want(f File, off int64, size int) {
+	if wanted := (byteRange{f, off, size}); len(a.missed) < PrefetchMax && !slices.Contains(a.missed, wanted) {
+		a.missed = append(a.missed, wanted)
+	}
 }
 
 // Misses returns how many cold reads wait for Load.

@@ -26,7 +26,7 @@ func (b *Bucket) entry(i uint64) (e segment.Entry, at event.Place, err error) {
 	if err != nil {
 		return e, at, err
 	}
-	e, frame, err := s.reader().ReadFrame(off, nil)
+	e, frame, err := s.reader().With(b.attempt).ReadFrame(off, nil)
 	if err != nil {
 		return e, at, err
 	}
@@ -74,7 +74,7 @@ func (b *Bucket) locateBy(nearest func(uint64) (uint64, index.Location, error), 
 	if at.entry == i {
 		return s, at.off, nil
 	}
-	scan, err := segment.NewScanner(s.reader(), int64(segment.FrameHead+b.DataMax()))
+	scan, err := segment.NewScanner(s.reader().With(b.attempt), int64(segment.FrameHead+b.DataMax()))
 	if err != nil {
 		return nil, 0, err
 	}

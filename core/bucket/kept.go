@@ -49,7 +49,7 @@ func (b *Bucket) gone() index.Gone {
 		stream := event.StreamEnd{Stream: s.Stream, Partition: s.Partition}
 		first, isKnown := firsts[stream]
 		if !isKnown {
-			first, _ = state.First(s.Partition, s.Stream) // the stream is listed, and FirstVersion then has the error
+			first, _ = state.TryFirst(b.attempt, s.Partition, s.Stream) // FirstVersion reports an error
 			firsts[stream] = first
 		}
 		return first > s.Last

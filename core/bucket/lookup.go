@@ -6,9 +6,17 @@ import (
 	"sierradb/core/event"
 	"sierradb/core/index"
 	"sierradb/core/segment"
+	"sierradb/vfs"
 )
 
 // How a bucket finds applied events.
+
+// UseAttempt lets lookups read through an attempt, until it is called with nil. Nothing may change the bucket
+// meanwhile.
+func (b *Bucket) UseAttempt(a *vfs.Attempt) {
+	b.attempt = a
+	b.index.UseAttempt(a)
+}
 
 // NextSequence returns the sequence of the next event of p, counting applied entries only.
 func (b *Bucket) NextSequence(p event.PartitionID) event.Sequence { return b.index.NextSequence(p) }

@@ -78,7 +78,7 @@ func (b *Bucket) hasFrame(p event.Place) (bool, error) {
 	if p.CRC == 0 {
 		return true, b.checkSkipping(s, p)
 	}
-	if crc, err := s.reader().CRC(p.Offset); err == nil && crc == p.CRC {
+	if crc, err := s.reader().With(b.attempt).CRC(p.Offset); err == nil && crc == p.CRC {
 		return true, b.checkNotPassed(s, p)
 	} else if err != nil && !errors.Is(err, event.ErrCorrupt) {
 		return false, err

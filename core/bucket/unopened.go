@@ -8,6 +8,7 @@ import (
 	"path"
 	"slices"
 	"sync"
+	"sync/atomic"
 
 	"sierradb/core/deletion"
 	"sierradb/core/event"
@@ -30,6 +31,8 @@ type unopened struct {
 	name   string
 	fs     vfs.FS
 	blocks *packed.Cache
+
+	isOpened atomic.Bool // file is set, and needs no lock, which is held while the disk is read
 
 	mu       sync.Mutex
 	file     vfs.File // nil until it is opened
@@ -73,6 +76,7 @@ func (u *unopened) open() (vfs.File, error) {
 			return nil, errors.Join(err, file.Close())
 		}
 		u.file = file
+		u.isOpened.Store(true)
 	}
 	return u.file, nil
 }
@@ -140,6 +144,19 @@ func (u *unopened) IsPacked() bool { return packed.Is(opened(u)) }
 
 func (u *unopened) ReadCached(p []byte, off int64) bool { return vfs.ReadCached(opened(u), p, off) }
 
+func (u *unopened) ReadNow(p []byte, off int64) (int, error) {
+	if !u.isOpened.Load() {
+		return 0, vfs.ErrCold
+	}
+	return vfs.ReadNow(u.file, p, off)
+}
+
+func (u *unopened) Prefetch(off int64, size int) {
+	if file, err := u.open(); err == nil { // the read that follows reports an error
+		vfs.Prefetch(file, off, size)
+	}
+}
+
 func (u *unopened) WriteAt(p []byte, off int64) (int, error) {
 	file, err := u.open()
 	if err != nil {
@@ -184,8 +201,9 @@ func opened(f vfs.File) vfs.File {
 	if !ok {
 		return f
 	}
-	u.mu.Lock()
-	defer u.mu.Unlock()
+	if !u.isOpened.Load() {
+		return nil
+	}
 	return u.file
 }
 

@@ -5,6 +5,7 @@ import (
 	"sync/atomic"
 
 	"sierradb/core/event"
+	"sierradb/vfs"
 )
 
 // Current is the newest deletions of a bucket, for those who read its frames. The bucket's replica sets them before it
@@ -22,8 +23,13 @@ func (c *Current) Any() bool {
 
 // Fate says what became of an event whose frame is at a place.
 func (c *Current) Fate(ev *event.Event, at event.Place) (event.Fate, error) {
+	return c.TryFate(nil, ev, at)
+}
+
+// TryFate is Fate with the reads of an attempt.
+func (c *Current) TryFate(a *vfs.Attempt, ev *event.Event, at event.Place) (event.Fate, error) {
 	for s := c.set.Load(); s != nil; {
-		fate, err := s.Fate(ev, at)
+		fate, err := s.tryFate(a, ev, at)
 		if err == nil {
 			return fate, nil
 		}

@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"sierradb/core/event"
+	"sierradb/vfs"
 )
 
 // A Set is all deletions of an open bucket. Its [State] has only the newest trims and erasures, and the others are in
@@ -42,7 +43,12 @@ func (s *Set) Bytes() int64 {
 // First returns the version below which a stream was trimmed by itself. Later events may have expired. With an error it
 // may be too low.
 func (s *Set) First(p event.PartitionID, stream event.StreamKey) (event.Version, error) {
-	first, err := s.list.first(p, stream, 0)
+	return s.TryFirst(nil, p, stream)
+}
+
+// TryFirst is First with the reads of an attempt.
+func (s *Set) TryFirst(a *vfs.Attempt, p event.PartitionID, stream event.StreamKey) (event.Version, error) {
+	first, err := s.list.first(a, p, stream, 0)
 	if s.sealed != nil {
 		first = max(first, s.sealed.First(p, stream))
 	}
@@ -54,11 +60,15 @@ func (s *Set) IsErased(n Numbered) (bool, error) {
 	if s.State.IsErased(n) || s.sealed != nil && s.sealed.IsErased(n) {
 		return true, nil
 	}
-	return s.list.isErased(n, 0)
+	return s.list.isErased(nil, n, 0)
 }
 
 // Fate says what became of an event whose frame is at a place.
 func (s *Set) Fate(ev *event.Event, at event.Place) (event.Fate, error) {
+	return s.tryFate(nil, ev, at)
+}
+
+func (s *Set) tryFate(a *vfs.Attempt, ev *event.Event, at event.Place) (event.Fate, error) {
 	fate := s.State.Fate(ev, at)
 	if s.sealed != nil {
 		fate = max(fate, s.sealed.Fate(ev, at))
@@ -72,7 +82,7 @@ func (s *Set) Fate(ev *event.Event, at event.Place) (event.Fate, error) {
 	if fate == event.Trimmed {
 		return fate, nil
 	}
-	first, err := s.list.first(ev.Partition, event.StreamKey{Key: ev.Key, ID: ev.Stream}, MarkOf(at))
+	first, err := s.list.first(a, ev.Partition, event.StreamKey{Key: ev.Key, ID: ev.Stream}, MarkOf(at))
 	if err != nil {
 		return fate, err
 	} else if ev.Version < first {
@@ -90,7 +100,7 @@ func (s *Set) Fate(ev *event.Event, at event.Place) (event.Fate, error) {
 	if fate == event.Erased {
 		return fate, nil
 	}
-	isErased, err := s.list.isErased(Numbered{ev.Partition, ev.Sequence}, MarkOf(at))
+	isErased, err := s.list.isErased(a, Numbered{ev.Partition, ev.Sequence}, MarkOf(at))
 	if isErased {
 		fate = event.Erased
 	}

@@ -171,11 +171,13 @@ type lookup struct {
 	first event.Version
 }
 
-func (l *tableList) take() *lookup {
-	if k := l.spare.Swap(nil); k != nil {
-		return k
+func (l *tableList) take(a *vfs.Attempt) *lookup {
+	k := l.spare.Swap(nil)
+	if k == nil {
+		k = new(lookup)
 	}
-	return new(lookup)
+	k.reader.Attempt = a
+	return k
 }
 
 // behind returns the index of the first table that may concern a frame: no record deletes events that follow it.
@@ -187,12 +189,14 @@ func (l *tableList) behind(frame Mark) (i int) {
 }
 
 // first returns the highest first version of a stream in the tables that may concern a frame.
-func (l *tableList) first(p event.PartitionID, stream event.StreamKey, frame Mark) (first event.Version, _ error) {
+func (l *tableList) first(
+	a *vfs.Attempt, p event.PartitionID, stream event.StreamKey, frame Mark,
+) (first event.Version, _ error) {
 	from := l.behind(frame)
 	if from == len(l.tables) {
 		return 0, nil
 	}
-	k := l.take()
+	k := l.take(a)
 	defer l.spare.Store(k)
 	k.key = appendTrimKey(k.key[:0], p, stream)
 	if k.from <= from && bytes.Equal(k.key, k.trim) {
@@ -217,7 +221,7 @@ func (l *tableList) first(p event.PartitionID, stream event.StreamKey, frame Mar
 }
 
 // isErased says whether a table that may concern a frame has the erasure of an event.
-func (l *tableList) isErased(n Numbered, frame Mark) (found bool, err error) {
+func (l *tableList) isErased(a *vfs.Attempt, n Numbered, frame Mark) (found bool, err error) {
 	var k *lookup
 	var key sorted.Prefix
 	for _, t := range l.tables[l.behind(frame):] {
@@ -225,7 +229,7 @@ func (l *tableList) isErased(n Numbered, frame Mark) (found bool, err error) {
 			continue
 		}
 		if k == nil {
-			k = l.take()
+			k = l.take(a)
 			k.key = appendErasureKey(k.key[:0], n)
 			key.Key = k.key
 		}

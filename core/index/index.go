@@ -112,6 +112,9 @@ func New(o Options) *Index {
 	return x
 }
 
+// UseAttempt lets lookups read through an attempt, until it is called with nil.
+func (x *Index) UseAttempt(a *vfs.Attempt) { x.finder.Attempt = a }
+
 // Add indexes an event of the log. The event's sequence and version must be the next of its partition and stream;
 // otherwise nothing changes and the error says what was expected. (The version of a stream that is not in memory is not
 // checked here: the leader did that before the append.) The index keeps no reference to the memory of ev.

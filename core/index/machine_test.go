@@ -458,7 +458,7 @@ func (m *machine) check(t *rapid.T) {
 		}
 	}
 	for _, e := range m.log {
-		key, ok, err := m.o.Names.Find(e.key.ID)
+		key, ok, err := m.o.Names.Find(nil, e.key.ID)
 		if !ok || err != nil ||
 			!slices.ContainsFunc(m.log, func(o indexed) bool { return o.key == event.StreamKey{Key: key, ID: e.key.ID} }) {
 			t.Fatalf("stream %q lives under key %v, %v", e.key.ID, key, ok)

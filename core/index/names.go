@@ -10,6 +10,7 @@ import (
 	"github.com/google/uuid"
 
 	"sierradb/internal/base/sorted"
+	"sierradb/vfs"
 )
 
 // Names finds the streams of a store that have an explicit partition key, by their ids, so that a client that omits the
@@ -41,8 +42,8 @@ const (
 )
 
 // Find returns a key under which a stream with an id lives. An error says that a file which probably lists the stream
-// cannot be read. If that file is corrupt, its index makes it anew.
-func (n *Names) Find(id string) (key uuid.UUID, ok bool, failed error) {
+// cannot be read. If that file is corrupt, its index makes it anew. a may be nil.
+func (n *Names) Find(a *vfs.Attempt, id string) (key uuid.UUID, ok bool, failed error) {
 	if n == nil || !n.some.Load() {
 		return key, false, nil
 	}
@@ -64,6 +65,7 @@ func (n *Names) Find(id string) (key uuid.UUID, ok bool, failed error) {
 		r = new(sorted.Reader)
 	}
 	defer n.readers.Put(r)
+	r.Attempt = a
 	r.Reset() // the pool is not deterministic, so no read may depend on which reader it returns
 	for _, f := range n.files {
 		if f.names != nil && probes == nil {

@@ -47,12 +47,12 @@ func TestNames_AreFoundInFiles(t *testing.T) {
 		t.Errorf("%d of %d streams are in memory, and the index takes %d bytes", len(names.recent), n, x.Bytes())
 	}
 	for i := range 2 * n {
-		key, ok, err := names.Find(fmt.Sprint("order-", i))
+		key, ok, err := names.Find(nil, fmt.Sprint("order-", i))
 		if err != nil || ok != (i < n) || ok && key != keyOfStream(i) {
 			t.Fatalf("order-%d has the key %s: %t, %v", i, key, ok, err)
 		}
 	}
-	if _, ok, _ := names.Find("order-"); ok {
+	if _, ok, _ := names.Find(nil, "order-"); ok {
 		t.Error("the beginning of an id is found")
 	}
 	if err := x.Close(); err != nil || len(names.files) > 0 {
@@ -76,10 +76,10 @@ func TestNames_CorruptFile(t *testing.T) {
 	h := healthy(x.o.FS.Open(f.name, vfs.Write))
 	twin := keyedIndex(t, new(Names), "order-", 1000).files[0]
 	healthy(h.WriteAt([]byte("wrong"), offsetOf(twin, "korder-5\x00\x01")))
-	if _, ok, err := names.Find("order-5"); ok || !errors.Is(err, event.ErrCorrupt) {
+	if _, ok, err := names.Find(nil, "order-5"); ok || !errors.Is(err, event.ErrCorrupt) {
 		t.Errorf("a stream in a corrupt block is found: %t, %v", ok, err)
 	}
-	if _, ok, err := names.Find("invoice-5"); ok || err != nil {
+	if _, ok, err := names.Find(nil, "invoice-5"); ok || err != nil {
 		t.Errorf("a stream that the file does not list is found: %t, %v", ok, err)
 	}
 	if _, found := x.Corrupt(); !found {
@@ -96,7 +96,7 @@ func BenchmarkNames_Absent(b *testing.B) {
 		}
 		b.Run(fmt.Sprint(len(names.files), " files"), func(b *testing.B) {
 			for i := 0; b.Loop(); i++ {
-				if _, ok, _ := names.Find(fmt.Sprint("invoice-", i)); ok {
+				if _, ok, _ := names.Find(nil, fmt.Sprint("invoice-", i)); ok {
 					b.Fatal("a stream is found that nobody has added")
 				}
 			}

@@ -26,6 +26,8 @@ type Reader struct {
 	number uint64
 	seed   uint32
 	frames []Excerpt // if there is no file
+
+	attempt *vfs.Attempt // see With
 }
 
 // Excerpt is a frame of a segment that another node has.
@@ -57,6 +59,16 @@ func NewReader(file vfs.File, name string, number uint64, seed uint32) *Reader {
 		r.Replace(file)
 	}
 	return r
+}
+
+// With returns a reader of the present file that reads through an attempt, or r if that is nil.
+func (r *Reader) With(a *vfs.Attempt) *Reader {
+	if a == nil {
+		return r
+	}
+	with := &Reader{Judge: r.Judge, Outlines: r.Outlines, name: r.name, number: r.number, seed: r.seed, attempt: a}
+	with.file.Store(r.file.Load())
+	return with
 }
 
 // Replace makes r read another file, which has every frame in the same place. The old one may be closed at once.
@@ -123,7 +135,7 @@ func (r *Reader) completeFrame(off int64, buf []byte, n int) (Entry, []byte, err
 		return Entry{}, buf, r.corruption(off, err)
 	}
 	if size > int64(n) {
-		if buf, n, err = r.readMore(buf, off, size); err != nil {
+		if buf, n, err = r.readMore(r.read, buf, off, size); err != nil {
 			return Entry{}, buf, err
 		}
 	}
@@ -202,7 +214,7 @@ func (r *Reader) outline(off int64, b []byte) (frameID, *outline) {
 
 // readMore reads a frame that is longer than the first read. It checks the frame's length against
 // the size of the file first, so that a flipped bit can't make it allocate a gigabyte.
-func (r *Reader) readMore(buf []byte, off, size int64) ([]byte, int, error) {
+func (r *Reader) readMore(read func([]byte, int64) (int, error), buf []byte, off, size int64) ([]byte, int, error) {
 	if int64(cap(buf)) < size {
 		end, err := r.size()
 		if err != nil {
@@ -214,14 +226,16 @@ func (r *Reader) readMore(buf []byte, off, size int64) ([]byte, int, error) {
 		buf = make([]byte, size)
 	}
 	buf = buf[:size]
-	n, err := r.read(buf, off)
+	n, err := read(buf, off)
 	return buf, n, err
 }
 
 // read fills p from off on, as far as the file goes.
-func (r *Reader) read(p []byte, off int64) (n int, err error) {
+func (r *Reader) read(p []byte, off int64) (int, error) { return r.readBy(r.attempt.ReadAt, p, off) }
+
+func (r *Reader) readBy(read func(vfs.File, []byte, int64) (int, error), p []byte, off int64) (n int, err error) {
 	err = r.use(func(f vfs.File) (err error) {
-		n, err = f.ReadAt(p, off)
+		n, err = read(f, p, off)
 		return err
 	})
 	if err != nil && !errors.Is(err, io.EOF) {

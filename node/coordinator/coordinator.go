@@ -128,7 +128,7 @@ func New(o Options) *Coordinator {
 
 // Step takes one event.
 func (c *Coordinator) Step(env *actor.Env, ev *actor.Event) {
-	c.cursor.BeforeLarge = env.BeforeLarge
+	c.cursor.BeforeLarge, c.cursor.Turn = env.BeforeLarge, env.Turn
 	switch ev.Kind {
 	case actor.Start:
 		c.nonce = env.Rand.Uint64()

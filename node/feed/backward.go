@@ -41,6 +41,7 @@ func (f *Feed) LocateBackward(
 // locateEach appends to dst the positions of the events with some sequences, which descend.
 func (f *Feed) locateEach(dst []segment.Position, p event.PartitionID, sequences []uint64) ([]segment.Position, error) {
 	defer func() { clear(f.span[:cap(f.span)]) }()
+	var cold error
 	for len(sequences) > 0 {
 		n := 1
 		for n < len(sequences) && sequences[0]-sequences[n] < spanMax {
@@ -49,6 +50,10 @@ func (f *Feed) locateEach(dst []segment.Position, p event.PartitionID, sequences
 		first := sequences[n-1]
 		var err error
 		f.span, err = f.log.PartitionPositions(f.span[:0], p, first, sequences[0], spanMax, false)
+		if isCold(err) { // the other blocks are asked for at the same time
+			cold, sequences = err, sequences[n:]
+			continue
+		}
 		if err != nil {
 			return dst, err
 		}
@@ -57,5 +62,5 @@ func (f *Feed) locateEach(dst []segment.Position, p event.PartitionID, sequences
 		}
 		sequences = sequences[n:]
 	}
-	return dst, nil
+	return dst, cold
 }

@@ -18,14 +18,19 @@ func (f *Feed) beginBehind(want *Subscription) (err error) {
 	if err != nil || want.Known {
 		return err
 	}
+	var cold error
 	for i, src := range want.Sources {
 		next, err := f.firstBehind(src, *want.Behind, want.AtEnd)
+		if isCold(err) { // the blocks of the other sources are asked for at the same time
+			cold = err
+			continue
+		}
 		if err != nil {
 			return err
 		}
 		want.Next[i] = next
 	}
-	return nil
+	return cold
 }
 
 // SequenceBehind returns the sequence of the first event of a partition that stands behind a place, or will.

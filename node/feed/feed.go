@@ -79,13 +79,14 @@ type Log interface {
 //
 // Each source of a subscriber is in one of two places: in Subscriber.ready if it has events that the subscriber has not
 // got, or in watches if it has none. Only between Applied and Wake may a watched source have events; its list is marked
-// then.
+// then. While a fetch with a filter waits, a source may also be in filterWait.passed.
 type Feed struct {
 	log     Log
 	corrupt func(env *actor.Env, found error) // is told of lost events that a subscriber comes upon
 
 	subscribers map[actor.ID]*Subscriber // the newest of each session; Subscriber.next leads to the others
 	watches     watches
+	filtering   filtering
 	recent      recentEntries
 	locatable   int // how many more events may be located for subscribers; below 0 each still gets locatedMin
 
@@ -97,7 +98,7 @@ type Feed struct {
 	lookups         int   // in the index, that are left for the request or the commit that is being served
 	indexCorruption error // that a search has found, until corrupt is told
 
-	woken  []*Subscriber      // scratch of Wake, empty outside of it
+	woken  []*Subscriber      // whose fetches the next Wake serves
 	span   []segment.Position // scratch of locateCandidates and locateEach
 	spares []*ahead           // for reuse
 }
@@ -120,8 +121,9 @@ func (f *Feed) Watches() int { return f.watches.live }
 func (f *Feed) Applied(e segment.Entry) {
 	if e.Kind == segment.Transaction {
 		f.changes++
+		f.applyFilters(e)
 	}
-	if f.watches.live == 0 {
+	if f.watches.live == 0 && !f.NeedsTicks() {
 		f.recent.clear()
 		return
 	}
@@ -151,7 +153,7 @@ func (f *Feed) Applied(e segment.Entry) {
 func (f *Feed) Wake(env *actor.Env) {
 	f.applied = env.NextTick()
 	f.publishApplied()
-	if len(f.watches.marked) == 0 {
+	if len(f.watches.marked)+len(f.woken) == 0 {
 		return
 	}
 	f.lookups = lookupsMax
@@ -162,12 +164,12 @@ func (f *Feed) Wake(env *actor.Env) {
 			if !ok {
 				break
 			}
+			if f.passes(w) {
+				continue
+			}
 			sub := w.subscriber
 			f.enqueueSource(sub, w.source)
-			if !sub.woken {
-				sub.woken = true
-				f.woken = append(f.woken, sub)
-			}
+			f.noteWoken(sub)
 		}
 	}
 	for _, sub := range f.woken {
@@ -179,6 +181,13 @@ func (f *Feed) Wake(env *actor.Env) {
 	f.watches.dropEmpty()
 }
 
+func (f *Feed) noteWoken(sub *Subscriber) {
+	if !sub.woken {
+		sub.woken = true
+		f.woken = append(f.woken, sub)
+	}
+}
+
 // End answers all fetches with the reason why no events will come. Subscribers stay until they are dropped.
 func (f *Feed) End(env *actor.Env, why error) {
 	f.publishEnd()
@@ -187,6 +196,7 @@ func (f *Feed) End(env *actor.Env, why error) {
 	})
 	for _, id := range sessions {
 		for sub := f.subscribers[id]; sub != nil; sub = sub.next {
+			f.enqueuePassed(sub)
 			sub.end(env, why)
 		}
 	}

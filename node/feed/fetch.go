@@ -90,6 +90,7 @@ func (f *Feed) Fetch(env *actor.Env, q *Fetch, over error) {
 	f.lookups = lookupsMax
 	f.serveFetch(env, sub)
 	if over != nil {
+		f.endFiltering(sub, nil)
 		sub.end(env, over)
 	}
 }
@@ -97,12 +98,19 @@ func (f *Feed) Fetch(env *actor.Env, q *Fetch, over error) {
 // serveFetch answers the Fetch of a subscriber, if it has one and there are events.
 func (f *Feed) serveFetch(env *actor.Env, sub *Subscriber) {
 	q := sub.fetch
-	if q == nil {
+	if q == nil || sub.isPostponed {
 		return
 	}
-	if f.fill(env, sub, q) || q.AtOnce {
+	f.enqueuePassed(sub)
+	f.repeatCold(sub)
+	switch hasAnswer := f.fill(env, sub, q); {
+	case isCold(q.Err):
+		env.Hooks.Sometimes("subscription: cold fetch postponed")
+		q.Err, sub.isPostponed = nil, true
+	case hasAnswer || q.AtOnce:
 		sub.answer(env)
-	} else {
+	default:
+		f.beginFiltering(env, sub)
 		q.at.Store(&f.current)
 	}
 }
@@ -111,7 +119,7 @@ func (f *Feed) serveFetch(env *actor.Env, sub *Subscriber) {
 func (sub *Subscriber) answer(env *actor.Env) {
 	sub.fetch.at.Store(answered)
 	env.Tell(sub.session, actor.Event{Kind: FetchReply, Body: sub.fetch})
-	sub.fetch = nil
+	sub.fetch, sub.isPostponed = nil, false
 }
 
 // end answers the Fetch of a subscriber, if it has one, with the reason why no events will come.
@@ -156,6 +164,9 @@ func (f *Feed) fill(env *actor.Env, sub *Subscriber, q *Fetch) bool {
 				continue
 			}
 			q.Err = first.lost
+			if isCold(q.Err) {
+				break
+			}
 			if q.Err != nil {
 				q.Behind = first.at
 				f.corrupt(env, q.Err)

@@ -78,7 +78,7 @@ func termsOf(f *event.Filter) int {
 }
 
 // locateCandidates fills a with the next candidates of a partition, which has the events below end. It returns false if
-// the next events have to be read one by one.
+// the next events have to be read one by one. After a cold read, a has only that error.
 func (f *Feed) locateCandidates(sub *Subscriber, a *ahead, end uint64, limit int) bool {
 	s := &sub.sources[a.source]
 	// In a log with a corrupt range, a subscriber has to come upon each lost event.
@@ -96,6 +96,10 @@ func (f *Feed) locateCandidates(sub *Subscriber, a *ahead, end uint64, limit int
 	budget := f.lookups
 	found, next, err := f.log.Candidates(a.sequences, s.partition, sub.filter, s.next, max(limit, candidatesMin),
 		&f.lookups)
+	if isCold(err) {
+		a.lost = err
+		return true
+	}
 	used := uint64(budget - f.lookups)
 	skipped := next - s.next - uint64(len(found))
 	indexLacksTerms := used == 0 && len(found) > 0
@@ -119,9 +123,17 @@ func (f *Feed) locateCandidates(sub *Subscriber, a *ahead, end uint64, limit int
 		for i := 0; i < n && err == nil; i++ {
 			a.places = append(a.places, f.span[rest[i]-first])
 		}
+		if isCold(err) { // the other blocks are asked for at the same time
+			a.lost, err = err, nil
+		}
 		rest = rest[n:]
 	}
 	clear(f.span)
+	if a.lost != nil {
+		clear(a.places)
+		a.places = a.places[:0]
+		return true
+	}
 	if err != nil { // the events may be readable all the same
 		if errors.Is(err, event.ErrCorrupt) {
 			f.indexCorruption = err

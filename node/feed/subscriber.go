@@ -23,19 +23,22 @@ const (
 // Each source is in ready or is watched, never both. So all that a subscriber waits for is an event of a watched
 // source.
 type Subscriber struct {
-	session    actor.ID
-	prev, next *Subscriber // of the same session
-	sources    []subscribedSource
-	filter     *event.Filter // see skip.go
-	at         *event.Place  // in a log with corrupt ranges: where the subscriber is, or began; else nil
-	ready      aheadHeap     // sources that have events
-	fetch      *Fetch        // the one that waits for events, nil if there is none
-	located    int32         // events of its last answer, which count in Feed.locatable
-	resets     uint32        // with ofPage: those of the Feed when it was made, plus 1; else 0
-	ofPage     bool          // it serves a page of a session on this node, or several in a row
-	takesEnds  bool          // see End
-	woken      bool          // the subscriber is in Feed.woken
-	gone       bool          // the subscriber was dropped; all other fields are zero
+	session     actor.ID
+	prev, next  *Subscriber // of the same session
+	sources     []subscribedSource
+	filter      *event.Filter // see skip.go
+	at          *event.Place  // in a log with corrupt ranges: where the subscriber is, or began; else nil
+	ready       aheadHeap     // sources that have events
+	fetch       *Fetch        // the one that waits for events, nil if there is none
+	located     int32         // events of its last answer, which count in Feed.locatable
+	resets      uint32        // with ofPage: those of the Feed when it was made, plus 1; else 0
+	ofPage      bool          // it serves a page of a session on this node, or several in a row
+	takesEnds   bool          // see End
+	isPostponed bool          // fetch waits for the replica, and not for events
+	woken       bool          // the subscriber is in Feed.woken
+	gone        bool          // the subscriber was dropped; all other fields are zero
+
+	wait *filterWait // nil until a fetch waits with a filter
 }
 
 // subscribedSource is a stream or partition, and how far a subscriber is in it.
@@ -189,6 +192,7 @@ func (f *Feed) Unsubscribe(sub *Subscriber) {
 	if sub.next != nil {
 		sub.next.prev = sub.prev
 	}
+	f.endFiltering(sub, nil)
 	sub.gone = true
 	if sub.fetch != nil {
 		sub.fetch.at.Store(answered) // it must not count as waiting at a Feed that no longer looks at it

@@ -131,7 +131,7 @@ const (
 )
 
 // Progress may be called by the session while the replica has the Fetch. If that is Parked, the subscriber has got all
-// of its events that were committed before the tick current.
+// events that it wants and that were committed before the tick current.
 func (q *Fetch) Progress() (p Progress, current int64) {
 	at := q.at.Load()
 	if at == nil {

@@ -11,6 +11,7 @@ import (
 	"sierradb/node/feed"
 	"sierradb/node/replica"
 	"sierradb/node/wire"
+	"sierradb/vfs"
 )
 
 // ReadServer is the actor that reads a bucket for other nodes. It runs beside the replica, which would hold up appends
@@ -25,6 +26,7 @@ type ReadServer struct {
 	timed    bool       // the timer is set
 	asked    int        // lookups and surveys that the replica has not answered
 	cursor   segment.Cursor
+	attempt  vfs.Attempt        // of readEvents
 	plan     []segment.Position // scratch of appendEvents, with events
 	events   []byte
 }
@@ -40,6 +42,7 @@ type inbound struct {
 	// the rest, so that they don't wait for the frames of hundreds of subscribers. A read index stays behind the fetches.
 	lookups, answered []*request
 	lookupsTurn       bool
+	coldFetches       int // that have left answered, and return to it when their loads end
 	heard             actor.Instant
 	owesWord          bool   // the reader wants to hear how far this side is
 	nudged            uint64 // the last packet after which it was told that the window is full
@@ -61,6 +64,7 @@ type request struct {
 	events       []feed.FetchedEvent
 	fetch        bool // the ask is one
 	overtakes    bool // see inbound.lookups
+	hasWaited    bool // for a load
 	bytesMax     int  // see wire.Ask.FetchBytes
 	previewAbove int  // see wire.Ask.PreviewAbove
 }
@@ -93,6 +97,8 @@ func (rs *ReadServer) Step(env *actor.Env, ev *actor.Event) {
 	case feed.FetchReply:
 		f := ev.Body.(*feed.Fetch)
 		f.Owner.(*request).takeFetch(f).done()
+	case actor.Loaded:
+		ev.Body.(*request).loaded()
 	case replica.SurveyReply:
 		rs.asked--
 		s := ev.Body.(*replica.Survey)
@@ -278,12 +284,37 @@ func (req *request) done() {
 	}
 }
 
-func (in *inbound) waiting() int { return len(in.lookups) + len(in.answered) }
+// awaitLoad lets other requests go first while the disk reads the frames of this one.
+func (req *request) awaitLoad(env *actor.Env, a vfs.Attempt) {
+	env.Hooks.Sometimes("remote: cold reply postponed")
+	env.Out.Loads = append(env.Out.Loads, actor.Load{Attempt: &a, Body: req})
+	req.hasWaited = true
+	if req.fetch {
+		req.inbound.coldFetches++
+	}
+}
+
+func (req *request) loaded() {
+	if in := req.inbound; req.fetch && !in.over {
+		in.coldFetches--
+		in.answered = slices.Insert(in.answered, 0, req)
+		return
+	}
+	req.done()
+}
+
+// waiting returns how many requests wait for the line.
+func (in *inbound) waiting() int {
+	if in.coldFetches > 0 && len(in.answered) > 0 && !in.answered[0].fetch { // a read index stays behind those, too
+		return len(in.lookups)
+	}
+	return len(in.lookups) + len(in.answered)
+}
 
 // next takes the request whose reply is sent next.
 func (in *inbound) next() *request {
 	queue := &in.answered
-	in.lookupsTurn = len(in.lookups) > 0 && (!in.lookupsTurn || len(in.answered) == 0)
+	in.lookupsTurn = len(in.lookups) > 0 && (!in.lookupsTurn || in.waiting() == len(in.lookups))
 	if in.lookupsTurn {
 		queue = &in.lookups
 	}

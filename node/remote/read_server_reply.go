@@ -23,7 +23,14 @@ func (rs *ReadServer) reply(env *actor.Env, in *inbound) {
 		for in.waiting() > 0 && len(body) < most {
 			req := in.next()
 			events := rs.readEvents(env, req, min(most, cmp.Or(req.bytesMax, most)))
+			if rs.mustLoad(req) {
+				req.awaitLoad(env, rs.attempt)
+				continue
+			}
 			body = wire.AppendItem(body, wire.AppendReply(make([]byte, 0, len(events)+64), &req.reply, events))
+		}
+		if body == nil {
+			break
 		}
 		in.send(env, body)
 		in.owesWord = false
@@ -38,8 +45,12 @@ func (rs *ReadServer) reply(env *actor.Env, in *inbound) {
 	}
 }
 
+// mustLoad says whether readEvents has come upon a cold frame, and has left the request as it was.
+func (rs *ReadServer) mustLoad(req *request) bool { return rs.attempt.Misses() > 0 && !req.hasWaited }
+
 // readEvents encodes the first events of a request with their frames: about so many bytes, and one event at least. A
-// scan asks for the others itself; those of a subscriber are kept for its next fetch.
+// scan asks for the others itself; those of a subscriber are kept for its next fetch. After a load, the reply ends
+// before the next cold frame.
 func (rs *ReadServer) readEvents(env *actor.Env, req *request, most int) []byte {
 	rs.plan, rs.events = rs.plan[:0], rs.events[:0]
 	for i := range req.events {
@@ -47,8 +58,14 @@ func (rs *ReadServer) readEvents(env *actor.Env, req *request, most int) []byte 
 	}
 	rs.cursor.Plan(rs.plan)
 	defer rs.cursor.Plan(nil)
+	rs.attempt, rs.cursor.Attempt = vfs.Attempt{}, nil
+	if !req.hasWaited {
+		rs.cursor.Attempt = &rs.attempt
+	}
 	if req.previewAbove > 0 && req.subscriber != nil && len(rs.plan) > 0 {
-		if p := rs.cursor.Preview(rs.plan[0], int64(req.previewAbove)); p != nil {
+		if p := rs.cursor.Preview(rs.plan[0], int64(req.previewAbove)); rs.mustLoad(req) {
+			return nil
+		} else if p != nil {
 			req.reply.Preview, req.reply.PreviewSource = p, req.events[0].Source
 			req.noteSkips(1)
 			req.keep(req.events)
@@ -65,7 +82,12 @@ func (rs *ReadServer) readEvents(env *actor.Env, req *request, most int) []byte 
 				break
 			}
 			var err error
-			if located.Frame, err = rs.cursor.Frame(p); err != nil {
+			located.Frame, err = rs.cursor.Frame(p)
+			rs.cursor.Attempt = &rs.attempt
+			if rs.mustLoad(req) {
+				return nil
+			}
+			if err != nil {
 				req.keep(req.events[i:])
 				if i == 0 {
 					req.fail(rs.unreadable(env, err))

@@ -173,7 +173,7 @@ func (r *Replica) assignVersions(env *actor.Env, a *event.Append, index uint64) 
 // checkNoOtherKey is for a stream that a client named without a partition key, and that is empty under its default key.
 // It returns an error if a stream with this id exists under another key, which the client probably meant.
 func (r *Replica) checkNoOtherKey(env *actor.Env, stream string) error {
-	switch key, ok, err := r.o.Names.Find(stream); {
+	switch key, ok, err := r.o.Names.Find(r.postponed.attempt, stream); {
 	case ok:
 		return &event.ElsewhereError{Stream: strings.Clone(stream), Key: key}
 	case err != nil: // not wrapped, since the file may be one of another bucket

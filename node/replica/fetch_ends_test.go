@@ -29,7 +29,7 @@ func TestFetch_Ends(t *testing.T) {
 		}
 		r.subscribe(env, asker, l)
 		f := &feed.Fetch{Subscriber: l.Subscriber, Limit: 9}
-		r.stepFetch(env, f)
+		r.stepFetch(env, asker, f)
 		ends(r, env)
 		for range 2 * leaderlessTicks {
 			r.Flush(env)
@@ -55,7 +55,7 @@ func TestFetch_EndsInOrder(t *testing.T) {
 				Subscription: feed.Subscription{Sources: []event.Source{{Partition: 1}}, Next: []uint64{0}},
 			}
 			r.subscribe(env, id, l)
-			r.stepFetch(env, &feed.Fetch{Subscriber: l.Subscriber, Limit: 9})
+			r.stepFetch(env, asker, &feed.Fetch{Subscriber: l.Subscriber, Limit: 9})
 		}
 		r.halt(env, vfs.ErrIO)
 		r.Flush(env)

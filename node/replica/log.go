@@ -14,6 +14,7 @@ import (
 	"sierradb/node/replica/internal/logrepair"
 	"sierradb/node/replica/internal/retention"
 	"sierradb/node/replica/internal/timekeeping"
+	"sierradb/vfs"
 )
 
 // Log is what a replica needs of its bucket's storage; core/bucket provides
@@ -51,6 +52,8 @@ type indexLog interface {
 	// LookAhead has to return true before the ids and streams of a transaction are looked up. It returns false if the
 	// lookups of this turn are used up. beginsTurn is set for the first call of a turn. A nil transaction frees memory.
 	LookAhead(t *event.Transaction, beginsTurn bool) bool
+	// UseAttempt lets all lookups read through an attempt, until it is called with nil.
+	UseAttempt(a *vfs.Attempt)
 	// Transaction reads the whole transaction that an event at pos belongs to;
 	// for telling a retry from a conflict.
 	Transaction(pos segment.Position) (segment.Stored, error)

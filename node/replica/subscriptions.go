@@ -40,12 +40,11 @@ func (r *Replica) subscribe(env *actor.Env, from actor.ID, l *Lookup) {
 }
 
 // stepFetch takes a Fetch.
-func (r *Replica) stepFetch(env *actor.Env, f *feed.Fetch) {
-	var over error
-	if r.halted != "" && !r.group.alone() {
-		over = r.haltedError()
-	} else if r.divergence.HasDiverged() {
-		over = r.divergence.Refusal()
+func (r *Replica) stepFetch(env *actor.Env, from actor.ID, f *feed.Fetch) {
+	over := r.whyNoReads()
+	if over == nil && r.feed.Postpone(f) {
+		r.serveRead(env, request{from: from}, f.Subscriber)
+		return
 	}
 	r.feed.Fetch(env, f, over)
 }
@@ -74,5 +73,6 @@ func (r *Replica) closeSession(session actor.ID) {
 		}
 		return false
 	})
+	r.postponed.dropSession(session)
 	r.feed.CloseSession(session)
 }

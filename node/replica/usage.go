@@ -75,9 +75,11 @@ func (r *Replica) Waiting(visit func(from actor.ID, isAppend bool)) {
 		}
 		return false
 	})
-	for _, q := range r.listings {
-		visit(q.from, false)
-	}
+	r.postponed.each(func(p *postponedRead) {
+		if p.lookup != nil {
+			visit(p.from, false)
+		}
+	})
 }
 
 // Feed returns the subscriptions of the replica.

@@ -194,6 +194,7 @@ var properties = []Property{
 	{"S28 zones", "A map has the zones of all nodes or of none, and no move puts a safe bucket at risk needlessly."},
 	{"S29 true time", "While a minority of clocks is wrong, no stamp is ahead and no event expires early."},
 	{"S30 no sync in a step", "No step of an actor that clients wait for waits for a sync."},
+	{"S32 lookups", "No lookup or fetch lets its replica wait for the index, and those of a turn keep to their budget."},
 	{"S6 durable before sent", "No message of Raft leaves a node before its term, vote or confirmed entry is durable."},
 	{"conversations",
 		"A node that reads through another one takes the replies of one read server only in a conversation."},

@@ -35,6 +35,7 @@ var files embed.FS
 // groups are the files, in the order of --mutants --list.
 var groups = []string{
 	"log", "index", "recovery", "raft", "replication", "placement", "formation", "session", "subscription",
+	"readers",
 	"position", "order", "retry", "conditions", "memory", "deletion", "clock", "tools", "users", "groups", "journal",
 	"loops", "power", "restore", "archive", "histories", "erasure", "idle", "rebuild", "other",
 }

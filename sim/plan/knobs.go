@@ -53,7 +53,9 @@ type Knobs struct {
 	// Of the disk.
 	Sector           int
 	SyncMin, SyncMax actor.Instant
-	HollowReserve    bool // the file of the reserve gets its length, but no blocks
+	HollowReserve    bool          // the file of the reserve gets its length, but no blocks
+	ColdOneIn        int           // of so many reads one is cold while faults strike; 0: none
+	LoadMax          actor.Instant // the time for the cold reads of one load
 
 	// Of the cluster.
 	Nodes         int           // 0: one

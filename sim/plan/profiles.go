@@ -128,13 +128,23 @@ var profiles = []Profile{
 	},
 	{
 		Name: "aged", Meaning: "index files have many levels and deep trees, and are purged while clients delete and list",
-		Shares: Shares{Single: 4, Cluster: 2},
+		Shares: Shares{Single: 3, Cluster: 2},
 		Knobs: "Ordered=true SweepAfter=200ms KeepEvery=1s DeletionMemory=0 Buckets=1|2 Streams=30|100 Skew=0 Tags=5|20 " +
 			"PayloadMax=40 Depth=4|16 ThinkMax=100ms Workers=0 " +
 			"SegmentSize=4096|5000 Sites=bucket/early-seal,index/small-shapes,indexer/small-steps,bucket/save-inventory",
 		Weights: "EAPPEND=120 EMAPPEND=120 ETRIM=40 EERASE=20 EDELETED=15 ESTREAMS=30 EPREAD=30 ESVER=20 EGET=20",
 		Faults:  []string{"power-loss", "process-death", "in-sweep"},
 		Within:  4 * actor.Second,
+	},
+	{
+		Name: "cold", Meaning: "reads of the index and the log are cold, and feeds apply the filters of waiting readers",
+		Shares: Shares{Single: 1, Cluster: 1, Spread: 1},
+		Knobs: "ColdOneIn=1|2|8 LoadMax=100us|2ms AppendTimeout=10s Ordered=true SweepAfter=0s|200ms DeletionMemory=0 " +
+			"Buckets=1|2|4 Streams=5|30 Tags=0|5 PayloadMax=40 Depth=4|16 ThinkMax=100ms Workers=0|0|2 " +
+			"SegmentSize=4096|5000 Sites=bucket/early-seal,index/small-shapes,subscription/filter-in-feed",
+		Weights: "EAPPEND=120 EMAPPEND=120 EPSUB=30 EPREAD=60 EPSCAN=30 ESCAN=30 EGET=30",
+		Faults:  []string{"connection-loss", "process-death", "leader-cut", "remote-reads"},
+		Within:  3 * actor.Second,
 	},
 	{
 		Name: "workers", Meaning: "many workers hold leases while nodes stop in order, leaders change and filters change",
@@ -179,7 +189,7 @@ var profiles = []Profile{
 	},
 	{
 		Name: "divergence", Meaning: "replicas compare their logs often; then one of them gets another history",
-		Shares: Shares{Cluster: 4, Spread: 3},
+		Shares: Shares{Cluster: 3, Spread: 3},
 		Knobs: "Buckets=1|2 SweepAfter=3600s DeletionMemory=0 Workers=0 Depth=4 ThinkMax=100ms " +
 			"Sites=replica/compare-soon Drill=divergence",
 		Faults: []string{"process-death", "leader-cut", "segment-corruption"},
@@ -205,7 +215,7 @@ var profiles = []Profile{
 	},
 	{
 		Name: "remote-buckets", Meaning: "nodes misread for nodes without a replica; then a bucket loses its majority",
-		Shares:  Shares{Spread: 21},
+		Shares:  Shares{Spread: 20},
 		Knobs:   "Buckets=4 SweepAfter=0s Workers=0 Depth=4 ThinkMax=100ms Drill=lost-majority",
 		Faults:  []string{"remote-reads", "map-corruption"},
 		Excuses: []string{"loss accepted", "fork that the store does not know", "numbers reused after a loss"},

@@ -128,6 +128,9 @@ func (s *Sched) applyEffects(a *hostedActor) bool {
 	for i := range out.Barriers {
 		s.startSync(a, &out.Barriers[i])
 	}
+	for _, l := range out.Loads {
+		s.startLoad(a, l)
+	}
 	for i := range out.Tells {
 		t := &out.Tells[i]
 		t.Ev.From = a.id

@@ -57,6 +57,8 @@ type Options struct {
 	// WorkTime says how long the work of a barrier waits for the disk. It is called before the work runs, and again
 	// afterwards. nil: work takes only the time of its own waits.
 	WorkTime func(p *Process, id actor.ID) actor.Instant
+	// LoadTime says how long a load waits for the disk; nil: not at all.
+	LoadTime func(p *Process, id actor.ID) actor.Instant
 	// Text gets the lines of the trace; nil: no text is made.
 	Text func(line string)
 	// Wants says whether Text gets the records whose first word is kind; nil: all.

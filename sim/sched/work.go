@@ -46,6 +46,19 @@ func (s *Sched) startWork(a *hostedActor, work func() error, token uint64, asked
 	})
 }
 
+// startLoad makes the cold reads of an actor, and then tells the actor.
+func (s *Sched) startLoad(a *hostedActor, l actor.Load) {
+	asked := s.now
+	s.startCoroutine(a, func() {
+		if s.o.LoadTime != nil {
+			s.Wait(s.o.LoadTime(a.process, a.id))
+		}
+		l.Attempt.Load()
+	}, func() {
+		a.arrive(actor.Event{Kind: actor.Loaded, Body: l.Body}, asked)
+	})
+}
+
 func (s *Sched) startCoroutine(owner *hostedActor, work, done func()) {
 	c := &coroutine{owner: owner, done: done}
 	c.next, c.stop = iter.Pull(func(yield func(actor.Instant) bool) {

@@ -80,13 +80,13 @@ type blockReader struct {
 const readTries = 3
 
 // read fills buf with the blocks from number n on and checks them. buf is a multiple of BlockSize. The blocks lie in it
-// with their checksums.
-func (r *blockReader) read(buf []byte, n int64) error {
-	bad, err := r.try(buf, n)
+// with their checksums. a may be nil.
+func (r *blockReader) read(a *vfs.Attempt, buf []byte, n int64) error {
+	bad, err := r.try(a, buf, n)
 	if err == nil && bad >= 0 {
 		// A read can return wrong bytes although the right ones are stored.
 		if err = r.file.Evict(); err == nil {
-			bad, err = r.try(buf, n)
+			bad, err = r.try(nil, buf, n)
 		}
 	}
 	if err == nil && bad >= 0 {
@@ -95,8 +95,8 @@ func (r *blockReader) read(buf []byte, n int64) error {
 	return err
 }
 
-func (r *blockReader) try(buf []byte, n int64) (bad int64, err error) {
-	if err := r.fill(buf, n); errors.Is(err, io.EOF) {
+func (r *blockReader) try(a *vfs.Attempt, buf []byte, n int64) (bad int64, err error) {
+	if err := r.fill(a, buf, n); errors.Is(err, io.EOF) {
 		return n, nil
 	} else if err != nil {
 		return -1, err
@@ -111,9 +111,9 @@ func (r *blockReader) try(buf []byte, n int64) (bad int64, err error) {
 }
 
 // fill reads blocks without checking them. A sector that stays unreadable is corruption.
-func (r *blockReader) fill(buf []byte, n int64) (err error) {
+func (r *blockReader) fill(a *vfs.Attempt, buf []byte, n int64) (err error) {
 	for range readTries {
-		if _, err = r.file.ReadAt(buf, n*BlockSize); !IsUnreadable(err) || errors.Is(err, io.EOF) {
+		if _, err = a.ReadAt(r.file, buf, n*BlockSize); !IsUnreadable(err) || errors.Is(err, io.EOF) {
 			return err
 		}
 	}
@@ -123,7 +123,7 @@ func (r *blockReader) fill(buf []byte, n int64) (err error) {
 // section reads what blockWriter.bytes wrote from block n on.
 func (r *blockReader) section(n, size int64) ([]byte, error) {
 	buf := make([]byte, (size+blockRoom-1)/blockRoom*BlockSize)
-	if err := r.read(buf, n); err != nil {
+	if err := r.read(nil, buf, n); err != nil {
 		return nil, err
 	}
 	out := buf[:0]

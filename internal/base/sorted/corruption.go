@@ -54,5 +54,8 @@ func (h *health) errorFor(flaw error) error {
 // IsUnreadable says whether a read has failed because of the file or the disk, and not because of the process. Devices
 // and file systems report a bad sector with many error numbers besides EIO.
 func IsUnreadable(err error) bool {
-	return err != nil && !vfs.IsShortage(err) && !errors.Is(err, vfs.ErrClosed) && !errors.Is(err, fs.ErrClosed)
+	if err == nil || errors.Is(err, vfs.ErrCold) {
+		return false
+	}
+	return !vfs.IsShortage(err) && !errors.Is(err, vfs.ErrClosed) && !errors.Is(err, fs.ErrClosed)
 }

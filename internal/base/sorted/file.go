@@ -224,7 +224,7 @@ func (c *Check) Step() (done bool, err error) {
 	}
 	left := max(0, f.size/BlockSize-1-c.next)
 	n := min(CheckBytes/BlockSize, left)
-	if err := f.blocks.read(c.buf[:n*BlockSize], c.next); err != nil {
+	if err := f.blocks.read(nil, c.buf[:n*BlockSize], c.next); err != nil {
 		return false, err
 	}
 	c.next += n

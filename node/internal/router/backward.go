@@ -28,14 +28,14 @@ func (q *activeQuery) skipDownTo(lowest uint64) {
 
 // endPiece skips what the replica has searched below the last of its candidates, if all of these were read. It reports
 // whether the page has passed over enough.
-func (q *activeQuery) endPiece(env *actor.Env, l *replica.Lookup) bool {
+func (q *activeQuery) endPiece(env *actor.Env, l *replica.Lookup, passedMax int) bool {
 	if candidates := len(l.Next) - 1; candidates == len(l.Positions) && !q.moved {
 		q.skipDownTo(l.Next[candidates])
 		if candidates < l.Limit {
 			q.cost += searchCost
 		}
 	}
-	return q.cost >= PassedMax || q.cost > 0 && env.Hooks.Buggify("page/pass-few")
+	return q.cost >= passedMax || q.cost > 0 && env.Hooks.Buggify("page/pass-few")
 }
 
 // endBackwardSearch adds to the answer where the scan has begun, and where the next page begins.

@@ -151,6 +151,7 @@ func (m *merge) readerOf(c *bucketCursor) *reader {
 		h.reset()
 		h.of = c
 		h.BeforeLarge = m.env.BeforeLarge
+		h.Turn, h.Siblings = m.env.Turn, len(m.sub.cursors)-1
 		h.Span = spanOf(len(m.sub.cursors))
 		if m.env.Hooks.Buggify("subscription/small-span") {
 			h.Span = 256
@@ -166,7 +167,7 @@ func (h *reader) reset() {
 	}
 	h.Plan(nil)
 	clear(h.plan)
-	h.BeforeLarge = nil
+	h.BeforeLarge, h.Turn = nil, nil
 	*h = reader{Cursor: h.Cursor, plan: h.plan[:0]}
 }
 

@@ -178,8 +178,8 @@ func (c *bucketCursor) noteAppended(env *actor.Env, asked int64) bool {
 	env.Hooks.Sometimes("page: bucket of a kept cursor has new entries")
 	if c.requested && c.caughtUp { // its fetch comes back only with an event
 		switch progress, current := c.spare.Progress(); progress {
-		case feed.Parked:
-			return current >= asked
+		case feed.Parked: // a feed keeps unwanted events from it, behind which the page has to end
+			return current >= asked && c.sub.filter == nil
 		case feed.Sent:
 			return false
 		}

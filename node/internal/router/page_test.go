@@ -38,7 +38,7 @@ func TestPage_EndsAfterPassingForLong(t *testing.T) {
 		p := &page{Query: &event.Query{Pull: new(event.Pull), Wait: blocks}}
 		p.Limit = 1
 		passes := func(at actor.Instant) bool {
-			return p.pass(&actor.Env{Now: at, Hooks: actor.NoHooks{}}, &event.Event{Fate: event.Trimmed})
+			return p.pass(&actor.Env{Now: at, Hooks: actor.NoHooks{}}, &event.Event{Fate: event.Trimmed}, PassedMax)
 		}
 		if first := 100 * actor.Second; !passes(first) || !passes(first+passingMax-1) || passes(first+passingMax) == blocks {
 			t.Errorf("BLOCK is %t: only a page with BLOCK must end by the time, and not before it is up", blocks)

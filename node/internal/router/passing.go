@@ -12,6 +12,8 @@ const (
 	// PassedMax is how many bytes of events a page passes over. It ends then, so that its client keeps what is gained,
 	// and is answered within its time-out however rare the wanted events are.
 	PassedMax = 32 << 20
+	// passedAfterClose takes the place of PassedMax once the client has closed its side of the connection.
+	passedAfterClose = 256 << 10
 	// passingMax is for how long a page with BLOCK does so. Trimmed events come without their content, whose size is
 	// therefore unknown, but cost as much to read. Without BLOCK there is no such limit: released Go clients, which
 	// never send it, take an empty page with has_more for an error.
@@ -23,6 +25,17 @@ const (
 	// passedDelay is how long a subscriber may not know that its position has moved. It bounds the pushes for that, too.
 	passedDelay = 100 * actor.Millisecond
 )
+
+// InputClosed lets pages pass over few events from now on. Most such clients are gone, and any other one goes on with
+// the next page.
+func (r *Router) InputClosed() { r.inputClosed = true }
+
+func (r *Router) passedMax() int {
+	if r.inputClosed {
+		return passedAfterClose
+	}
+	return PassedMax
+}
 
 // wants reports whether an event is for the sink of a subscription.
 func (sub *subscription) wants(ev *event.Event) bool {
@@ -47,7 +60,7 @@ func (r *Router) offer(env *actor.Env, sub *subscription, source int, ev *event.
 		sub.untold = sub.untold && !taken
 		return taken
 	case sub.page != nil:
-		return sub.page.pass(env, ev)
+		return sub.page.pass(env, ev, r.passedMax())
 	case sub.Behind != nil:
 		sub.untold = true
 		r.tellLater(env, sub)
@@ -71,11 +84,11 @@ func (c *bucketCursor) passEnds(env *actor.Env) {
 
 // pass counts an event that is not for the page. It returns false if the page ends before it. One that has all its
 // events does not search for another just to tell whether there is one.
-func (p *page) pass(env *actor.Env, ev *event.Event) bool {
+func (p *page) pass(env *actor.Env, ev *event.Event, passedMax int) bool {
 	if p.passesUntil == 0 {
 		p.passesUntil = env.Now + passingMax
 	}
-	if p.taken == max(p.Limit, 0) || p.hasMoved() && p.hasPassedEnough(env) {
+	if p.taken == max(p.Limit, 0) || p.hasMoved() && p.hasPassedEnough(env, passedMax) {
 		p.full = true
 		return false
 	}
@@ -88,10 +101,10 @@ func passingCost(ev *event.Event) int {
 	return passedEach + len(ev.Tags) + len(ev.Metadata) + len(ev.Payload)
 }
 
-// hasPassedEnough reports whether the page has reached PassedMax or passingMax.
-func (p *page) hasPassedEnough(env *actor.Env) bool {
+// hasPassedEnough reports whether the page has reached passedMax or passingMax.
+func (p *page) hasPassedEnough(env *actor.Env, passedMax int) bool {
 	late := p.Wait && env.Now >= p.passesUntil
-	if p.passed >= PassedMax || late {
+	if p.passed >= passedMax || late {
 		return true
 	}
 	return p.passed > 0 && env.Hooks.Buggify("page/pass-few")

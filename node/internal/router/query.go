@@ -38,6 +38,8 @@ type activeQuery struct {
 	foundIn    event.PartitionID // of GetEvent: the partition that has the event
 	searches   []*replica.Lookup // of GetEvent and ListStreams: one for each bucket
 	unanswered int               // of searches
+	attempt    vfs.Attempt       // of GetEvent: makes the reads until hasWaited
+	hasWaited  bool              // see awaitLoad
 }
 
 // startQuery begins a query that needs only lookups: a scan, a search for an event id, a list of streams, or the
@@ -149,7 +151,7 @@ func (r *Router) locatedPiece(env *actor.Env, q *activeQuery, l *replica.Lookup)
 		return true
 	}
 	if !full && q.searchesBackward() {
-		full = q.endPiece(env, l)
+		full = q.endPiece(env, l, r.passedMax())
 	}
 	if q.left() == 0 && q.endLost != nil {
 		q.fail(q.endLost)
@@ -210,7 +212,10 @@ func (r *Router) read(env *actor.Env, q *activeQuery, positions []segment.Positi
 		if sequences := q.lookup.Next; len(sequences) > 0 && q.searchesBackward() {
 			q.skipDownTo(sequences[i] + 1)
 		}
-		err := r.cursor.Event(pos, &ev)
+		err := r.readEvent(q, pos, &ev)
+		if q.isCold() {
+			return false
+		}
 		if err == nil && !q.isNext(&ev) {
 			err = pos.Misplaced()
 		}
@@ -234,7 +239,7 @@ func (r *Router) read(env *actor.Env, q *activeQuery, positions []segment.Positi
 			q.passOver(&ev)
 			q.passed++
 			q.cost += passingCost(&ev)
-			if q.searchesBackward() && q.cost >= PassedMax {
+			if q.searchesBackward() && q.cost >= r.passedMax() {
 				return true
 			}
 			continue
@@ -326,6 +331,10 @@ func (r *Router) locatedEvent(env *actor.Env, q *activeQuery, l *replica.Lookup)
 		if l.Err == nil && l.Found {
 			q.Found, q.foundIn = true, l.Partition
 			r.read(env, q, l.Positions)
+			if q.isCold() {
+				q.awaitLoad(env, l)
+				return false
+			}
 			if !q.moved && q.passed == 0 {
 				return true
 			}
@@ -339,6 +348,11 @@ func (r *Router) locatedEvent(env *actor.Env, q *activeQuery, l *replica.Lookup)
 			return false
 		}
 		r.finishSearch(env, q)
+		if q.isCold() {
+			q.Found, q.unanswered = false, 1
+			q.awaitLoad(env, l)
+			return false
+		}
 		if !q.moved {
 			return q.unanswered == 0
 		}
@@ -405,7 +419,10 @@ func (r *Router) finishSearch(env *actor.Env, q *activeQuery) {
 		}
 		var ev event.Event
 		r.cursor.Plan(l.Positions)
-		err := r.cursor.Event(l.Positions[0], &ev)
+		err := r.readEvent(q, l.Positions[0], &ev)
+		if q.isCold() {
+			return
+		}
 		if err == nil && ev.ID != q.ID {
 			err = l.Positions[0].Misplaced()
 		}

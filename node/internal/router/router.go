@@ -73,6 +73,7 @@ type Router struct {
 	timerAt       actor.Instant   // when the router's only timer fires; 0: the timer is not set
 	endingPage    bool            // a waitOver event is on its way
 	waitsCanceled bool            // no query waits for events any more
+	inputClosed   bool            // see InputClosed
 
 	groups *groupUse // nil until the session uses a consumer group
 }
@@ -89,7 +90,7 @@ func (r *Router) Bucket(p event.PartitionID) event.BucketID {
 
 // Idle frees the memory that the router keeps for reuse.
 func (r *Router) Idle() {
-	r.cursor = segment.Cursor{BeforeLarge: r.cursor.BeforeLarge}
+	r.cursor = segment.Cursor{BeforeLarge: r.cursor.BeforeLarge, Turn: r.cursor.Turn}
 	r.spareQueries = nil
 	r.reached.isIdle = true
 	if r.kept.sub == nil { // else it goes with the cursors
@@ -135,7 +136,7 @@ func (r *Router) appendTo(env *actor.Env, a *event.Append, b event.BucketID) {
 
 // Query starts a query. The answer comes to [Router.Deliver].
 func (r *Router) Query(env *actor.Env, q *event.Query) {
-	r.cursor.BeforeLarge = env.BeforeLarge
+	r.cursor.BeforeLarge, r.cursor.Turn = env.BeforeLarge, env.Turn
 	switch q.Kind {
 	case event.Subscribe:
 		r.subscribe(env, q)
@@ -196,7 +197,7 @@ func (r *Router) Deliver(env *actor.Env, ev *actor.Event) (*event.Append, *event
 // deliver hands an event to the part of the router that waits for it, and returns the query that is done, or nil.
 func (r *Router) deliver(env *actor.Env, ev *actor.Event) *event.Query {
 	switch ev.Kind {
-	case replica.LookupReply:
+	case replica.LookupReply, actor.Loaded:
 		l := ev.Body.(*replica.Lookup)
 		return l.Owner.(lookupOwner).lookedUp(r, env, l)
 	case replica.SurveyReply:

@@ -168,7 +168,7 @@ func (w *worker) fitsOn(l *loop.Loop) bool {
 func (w *worker) yields(turn loop.Turn, batches int) bool {
 	switch l := turn.Loop(); {
 	case l == nil:
-		return false
+		return w.leavesReader()
 	case batches >= loopBatches, batches > 0 && w.resumesItself():
 		w.rouse(w)
 	case w.socket != nil && !w.fitsOn(l):

@@ -30,6 +30,9 @@ func (m *Machine) verdict(op vfs.Op) vfs.Verdict {
 	if m.inspected || m.looksForJournal(op) {
 		return vfs.Verdict{}
 	}
+	if m.isCold(op) {
+		return vfs.Verdict{Err: vfs.ErrCold}
+	}
 	m.fileOps++
 	m.World.Counters.Add("file operations", 1)
 	m.noteOperation(op)

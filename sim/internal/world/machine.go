@@ -46,7 +46,8 @@ type Machine struct {
 	usersFiles
 	compactions
 
-	fileOps         int           // file operations of this life
+	fileOps         int // file operations of this life
+	cold            coldDisk
 	syncsOfLife     int           // restarts at 0 with fileOps
 	startedAt       actor.Instant // when this life began to serve
 	heardAt         actor.Instant // when this life first knew whom it may serve; 0: it does not yet

@@ -55,6 +55,7 @@ type World struct {
 	Begun         bool          // the machines have booted, and clients may make requests
 	SettledAt     actor.Instant // since then the cluster has had no fault, and each bucket a leader; 0: not settled
 	Healed        bool          // the faults of the plan are over
+	IsAllCold     bool          // each read is cold that may be refused
 	InSecondBurst bool          // clients send the second burst: more requests, after all faults have ended
 	Leaving       bool          // clients don't subscribe again
 	Counters      Counters
@@ -118,6 +119,7 @@ func New(p *plan.Plan, traffic *Traffic, o Options) *World {
 		Text: o.Text, Wants: o.Level.wants, MailArrived: w.checkMailbox, Stepped: w.actorStepped,
 		WorkTime: w.workTime,
 	}
+	options.LoadTime = w.loadTime
 	if w.recorder != nil {
 		options.Watcher = w.recorder
 	}

@@ -1,0 +1,23 @@
+package commands
+
+import "sierradb/core/actor"
+
+// A client that has timed out closes its connection, and sends the command again on another one. If its first reads ran
+// to their end, the retries would keep the node overloaded. But a session can't tell such a client from a script that
+// has closed only its sending side. So all commands are still answered, and their pages end early, with has_more.
+
+const (
+	// gaveUpAfter is how long after its last command a client must close to count as one that has timed out. A script
+	// closes at once.
+	gaveUpAfter = 100 * actor.Millisecond
+	// abandonedPageMax is how many events the pages of such a client have at most.
+	abandonedPageMax = 100
+)
+
+// noteClosed shortens the reads of a client that sends nothing more.
+func (s *Session) noteClosed() {
+	s.hasGivenUp = s.env.Now-s.lastInput >= gaveUpAfter
+	if store, ok := s.store.(interface{ InputClosed() }); ok { // not a method of Store, which programs implement
+		store.InputClosed()
+	}
+}

@@ -1,0 +1,33 @@
+package router
+
+import (
+	"sierradb/core/actor"
+	"sierradb/core/event"
+	"sierradb/core/segment"
+	"sierradb/node/replica"
+	"sierradb/vfs"
+)
+
+// A session does not wait for the disk to read an event by its id. So the reads of a pipeline are under way together,
+// and an event loop can go on with other sessions.
+
+// readEvent reads an event for a query. If q.isCold afterwards, the caller has to call awaitLoad.
+func (r *Router) readEvent(q *activeQuery, pos segment.Position, ev *event.Event) error {
+	if q.Kind != event.GetEvent || q.hasWaited {
+		return r.cursor.Event(pos, ev)
+	}
+	r.cursor.Attempt = &q.attempt
+	err := r.cursor.Event(pos, ev)
+	r.cursor.Attempt = nil
+	return err
+}
+
+func (q *activeQuery) isCold() bool { return q.attempt.Misses() > 0 }
+
+// awaitLoad lets the answer to a lookup come again when the cold bytes have been read. The query does so only once.
+func (q *activeQuery) awaitLoad(env *actor.Env, l *replica.Lookup) {
+	env.Hooks.Sometimes("router: cold event postponed")
+	env.Out.Loads = append(env.Out.Loads, actor.Load{Attempt: new(q.attempt), Body: l})
+	q.attempt = vfs.Attempt{}
+	q.hasWaited = true
+}
