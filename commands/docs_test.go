@@ -2,6 +2,7 @@ package commands
 
 import (
 	"os"
+	"regexp"
 	"strings"
 	"testing"
 )
@@ -20,6 +21,28 @@ func TestDocs_Commands(t *testing.T) {
 		t.Fatal(err)
 	}
 	diffLines(t, path, got, string(want))
+}
+
+// The test reads the source, because no single reply has all fields.
+func TestDocs_ClusterState(t *testing.T) {
+	read := func(path string) string {
+		text, err := os.ReadFile(path)
+		if err != nil {
+			t.Fatal(err)
+		}
+		return string(text)
+	}
+	page := read("../docs/reference/cluster-state.md")
+	source := read("ecluster_state.go") + read("ecluster_archive.go")
+	fields := regexp.MustCompile(`call\.Simple\("(\w+)"\)`).FindAllStringSubmatch(source, -1)
+	if len(fields) < 60 {
+		t.Errorf("only %d fields were found", len(fields))
+	}
+	for _, field := range fields {
+		if !strings.Contains(page, "`"+field[1]+"`") {
+			t.Errorf("cluster-state.md lacks the field %s", field[1])
+		}
+	}
 }
 
 // A listing is a file that a page shows. A test file has names that a reader of the page doesn't give away again.

@@ -47,53 +47,7 @@ var ECluster = Module{
 				"correct](../operating/troubleshooting.md#wrong-clocks), so retention then deletes the events that " +
 				"are too old by it. Both are safe to repeat, and fail with UNAVAILABLE unless the clocks of a " +
 				"majority of each bucket's voters agree.",
-			"STATE returns a map with `node`, the index of the node that answers; the lists `nodes` and `buckets`; " +
-				"`factor`, the target replication factor; `settled`, 1 if no replica is moving, is about to move or has " +
-				"yet to compare its log after a start, and no demoted node has yet to transfer a leadership; " +
-				"`waiting`, a text for each move that is blocked, with the reason; `stalled`, texts about moves and " +
-				"compactions that are due, and have made no progress for a minute; and `ordered`, 1 if every bucket is " +
-				"ordered, 0 if one is not, and otherwise null. All times are in milliseconds.",
-			"With backup.to, STATE also has the map `backup`. The archive has all that was acknowledged more than `age_ms` " +
-				"ago; until the node knows of such a moment, the age counts from its start. `error` says why the archive does " +
-				"not work, or is null. `directory` is its name in the target, or null while unknown, and `other_directories` " +
-				"lists up to eight other archives of the store. `state`, and `warnings` with a `kind` and a `cause` each, are " +
-				"[those of the archive](../operating/backup-and-restore.md#state-and-warnings).",
-			"Each of the `nodes` has `node`, its index. Removed nodes are omitted. A node's `state` is up, lost " +
-				"(unreachable), stopped (shut down gracefully) or unheard (no contact since the answering node " +
-				"started). Its `role` is joining, active, draining or drained (ready to be removed). `node_id`, " +
-				"`address` (for clients) and `version` are null if unknown. `protocol` is its version of the peer " +
-				"protocol. `up_ms` is its uptime at the last contact, and `heard_ms` the time since that contact. " +
-				"`reason` says why it is unreachable, or is null. `clock_ahead_ms` is the offset of its clock from " +
-				"that of the answering node: negative if it is behind, null if unknown. `users` is the digest of " +
-				"its users file, or null. `holes` counts corrupt ranges as in INFO store, and is null except for " +
-				"the answering node. `leads` is the number of buckets that it leads. `copies` and `bytes` are the " +
-				"number and size of the replicas that it holds or is receiving. `free_bytes` is its free disk " +
-				"space, or null. `appends_wait_ms` and `reads_wait_ms` are the longest waits of its clients. " +
-				"`zone` is its [zone](../operating/cluster.md#zones), or null. `demoted` is 1 after DEMOTE, or " +
-				"else 0.",
-			"Each of the `buckets` has `bucket`, its number, and a `state` as in INFO store, which is unavailable if no " +
-				"leader has been known for a second. `leader` is the index of the leading node, or null, and `leader_ms` the " +
-				"time since that last changed. `term` is the Raft term, and `reason` the cause of the last change of leader, " +
-				"or null. `clock` is ok, or the reason why the leader has paused retention by age: disagree, jumped or " +
-				"behind. `move` is null, or a map with `from` (null for an additional replica), `to`, `reason` (balance, " +
-				"drain, loss, factor or zone), `bytes` and `bytes_done`. `replicas` has an entry for each node that holds a " +
-				"replica or is assigned one. `ordered` is 1 if its new events are ordered with those of other buckets, 0 if " +
-				"that needs UPGRADE, and null if unknown. `zone_at_risk` is a zone without which the voters that are up " +
-				"have no quorum. It is null if there is no such zone, or if the quorum is lost already. " +
-				"`commit_time_ahead_ms` says how far the last commit time is ahead of the clock, or is null if unknown.",
-			"Each of the `replicas` has `node` and `state`. The state is that of a bucket, or one of these: " +
-				"voteless while the replica does not count towards the quorum yet, because it is joining or may have lost " +
-				"entries that it had confirmed; mending while it repairs its log, or rebuilds a file; filling for a learner " +
-				"that is catching up; standby for a learner that has caught up; leaving once the replica has moved to " +
-				"another node; diverged if its log differs from those of a majority; and disputed if logs differ and no " +
-				"majority agrees. `differs_at` is the first entry that differs, or null. " +
-				"`waiting` is 1 while the bucket has no leader because this replica waits for a node that is " +
-				"down. `partitions_damaged` is the number of partitions in which the replica has lost events. " +
-				"`entries_behind` is the number of committed transactions that it has not stored, and it has every " +
-				"transaction that was committed more than `behind_ms` ago. The leader measures both from the start of its " +
-				"leadership, and they are null while unknown. `appends_wait_ms` and `reads_wait_ms` say how long the clients " +
-				"of that node have gone unserved. They are the age of the oldest request that is still waiting there, or " +
-				"that was abandoned in the last 30 seconds with no later request served.",
+			"STATE returns [the state of the nodes, buckets, replicas and archive](cluster-state.md) for programs.",
 		},
 		Returns: "Lines of text, also for ACCEPT-LOSS and RECOVER. STATE: a map. All others: OK.",
 		History: []Change{

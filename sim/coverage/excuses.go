@@ -136,7 +136,7 @@ var excuses = []Excuse{
 	{Name: "dry run that counts", Property: "D8 liveness", Budget: 0.5, Strict: true, Optional: true,
 		Page: "reference/commands.md", Sentence: "which is false if the count has stopped after 5 seconds"},
 	{Name: "lag of a new entry", Property: "S26 cluster", Budget: 0.5, Strict: true, Optional: true,
-		Page:     "reference/commands.md",
+		Page:     "reference/cluster-state.md",
 		Sentence: "`entries_behind` is the number of committed transactions that it has not stored"},
 	{Name: "policy held up by a wrong clock", Property: "D15 liveness", Budget: 0.5, Strict: true, Optional: true,
 		Page: "operating/failures.md",
