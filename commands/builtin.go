@@ -15,7 +15,7 @@ func Builtin() *Set {
 		EGroup, EGRead, EGAck, EGFail, EGExtend, EGRelease,
 		Hello, Ping, Echo, Auth, Select, Client, ReadOnlyMode, ReadWriteMode, Reset, Quit,
 		Multi, Exec, Discard, Watch, Unwatch,
-		InfoText, ECluster, Cluster, CommandList, Time, ETick,
+		InfoText, ECluster, Cluster, CommandList, Time, ETick, SlowLog,
 	)
 	s.builtin = len(s.modules)
 	return s

@@ -30,7 +30,11 @@ var Client = Module{
 				"(its subscriptions) and user. A consumer also has lag: the events that its subscriptions have not delivered, " +
 				"those that it has not acknowledged if it uses WINDOW or EACK, and those after the position of its last EREAD or " +
 				"EPREAD.",
-			"INFO returns the line of this connection, without lag but with the other fields that Redis libraries expect. " +
+			"In LIST, work is the connection's [work](../operating/security.md#limit-a-user) in a second, on average over " +
+				"the last 5 to 10 seconds. Its totals are tot-work, tot-cmds, tot-appended and tot-read (events), tot-net-in " +
+				"and tot-net-out (bytes), and tot-delay-ms (waits for its user's rate).",
+			"INFO returns the line of this connection, without lag and work but with the other fields that Redis libraries " +
+				"expect. " +
 				"Five fields count bytes: qbuf is unparsed input, argv-mem is unanswered commands, obl is unsent output, " +
 				"omem is obl plus the replies that wait for earlier replies, and tot-mem is the total. oll is the number of " +
 				"earlier unanswered commands. psub and qbuf-free are always 0.",
@@ -44,7 +48,10 @@ var Client = Module{
 			"the name, or null. All others: OK.",
 		Examples: []string{"CLIENT SETNAME projector", "CLIENT GETNAME", "CLIENT LIST", "CLIENT KILL USER app"},
 		Errors:   []Code{Syntax, InvalidArg, Err},
-		History:  []Change{{"0.2.0", "Added the subcommands KILL and KEEP-SUBSCRIPTIONS."}},
+		History: []Change{
+			{"0.2.0", "Added the subcommands KILL and KEEP-SUBSCRIPTIONS."},
+			{"0.7.0", "Added work and the totals in the reply of LIST."},
+		},
 	},
 	New: func() Command { return new(client) },
 }

@@ -53,6 +53,7 @@ func (c *client) Done(call *Call) {
 		var text []byte
 		for i := range clients {
 			text = appendClient(text, &clients[i], call.Env().Now)
+			text = call.s.appendWork(text, clients[i].ID)
 			if clients[i].IsConsumer() {
 				text = fmt.Appendf(text, " lag=%d", clients[i].Behind)
 			}
@@ -82,11 +83,24 @@ func appendClient(b []byte, c *event.Client, now actor.Instant) []byte {
 		c.User, c.Proto, c.LibName, c.LibVersion)
 }
 
+// appendWork appends what a connection has caused. CLIENT INFO lacks these fields, since go-redis would refuse them.
+func (s *Session) appendWork(b []byte, id uint32) []byte {
+	total, work := s.meter.Ledger().Connection(id, s.env.Now)
+	return fmt.Appendf(b,
+		" work=%d tot-work=%d tot-cmds=%d tot-appended=%d tot-read=%d tot-net-in=%d tot-net-out=%d tot-delay-ms=%d",
+		work, total.Work, total.Commands, total.Appended, total.Read, total.BytesIn, total.BytesOut,
+		total.Delayed/actor.Millisecond)
+}
+
+// workFieldsSize is the most bytes that appendWork adds.
+const workFieldsSize = 200
+
 // clientListSize returns the most bytes that the reply to LIST takes.
 func clientListSize(clients []event.Client) (n int) {
 	const namesAndNumbers = 160
 	for i := range clients {
 		c := &clients[i]
+		n += workFieldsSize
 		n += namesAndNumbers + len(c.Address) + len(c.Name) + len(c.User) + len(c.LibName) + len(c.LibVersion)
 	}
 	return n

@@ -147,7 +147,7 @@ func TestSpecs(t *testing.T) {
 		group, groups[s.Group] = s.Group, true
 		line, ok := render(s.Args)
 		if ok && line != s.Usage && s.Name != "HELLO" && s.Name != "EPSUB" && s.Name != "EPREAD" && s.Name != "EREAD" &&
-			s.Name != "ECLUSTER" && s.Name != "ETRIM" && s.Name != "EKEEP" && s.Group != "group" {
+			s.Name != "ECLUSTER" && s.Name != "ETRIM" && s.Name != "EKEEP" && s.Name != "SLOWLOG" && s.Group != "group" {
 			t.Errorf("%s: usage is %q, its Args say %q", s.Name, s.Usage, line)
 		}
 		for _, a := range s.Args {

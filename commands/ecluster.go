@@ -11,7 +11,7 @@ var ECluster = Module{
 		Name: "ECLUSTER",
 		Usage: "[STATE] | DRAIN <node> [<node> ...] | UNDRAIN <node> [<node> ...] | REMOVE <node> [<node> ...] | " +
 			"DEMOTE <node> [<node> ...] | UNDEMOTE <node> [<node> ...] | FACTOR <copies> | ACCEPT-LOSS | " +
-			"RECOVER [<node> ...] | UPGRADE | ACCEPT-CLOCK | REWIND",
+			"RECOVER [<node> ...] | UPGRADE | ACCEPT-CLOCK | REWIND | CLIENTS",
 		Summary: "Show the state of the nodes and buckets, or change the cluster.",
 		Group:   "server",
 		Since:   "0.2.0",
@@ -20,7 +20,7 @@ var ECluster = Module{
 		SubRights: map[string]Right{
 			"DRAIN": NeedsAdmin, "UNDRAIN": NeedsAdmin, "REMOVE": NeedsAdmin, "FACTOR": NeedsAdmin,
 			"RECOVER": NeedsAdmin, "UPGRADE": NeedsAdmin, "ACCEPT-CLOCK": NeedsAdmin, "REWIND": NeedsAdmin,
-			"ACCEPT-LOSS": NeedsAdmin, "DEMOTE": NeedsAdmin, "UNDEMOTE": NeedsAdmin,
+			"ACCEPT-LOSS": NeedsAdmin, "DEMOTE": NeedsAdmin, "UNDEMOTE": NeedsAdmin, "CLIENTS": NeedsAdmin,
 		},
 		Args: []Arg{
 			{Name: "subcommand", Type: "string", Optional: true, About: "one of those in the usage line"},
@@ -47,13 +47,17 @@ var ECluster = Module{
 				"correct](../operating/troubleshooting.md#wrong-clocks), so retention then deletes the events that " +
 				"are too old by it. Both are safe to repeat, and fail with UNAVAILABLE unless the clocks of a " +
 				"majority of each bucket's voters agree.",
+			"CLIENTS lists up to five clients of each node that is up, the busiest first. A client is all connections to a " +
+				"`node` with the same `user`, `name` and `host`, of which the last two may be null. `connections` counts the " +
+				"open ones. [`work`](../operating/security.md#limit-a-user) and the events `appended` and `read` are for one " +
+				"second, on average over the last 5 to 10. A client is listed from a work of 10, or from 100 connections.",
 			"STATE returns [the state of the nodes, buckets, replicas and archive](cluster-state.md) for programs.",
 		},
-		Returns: "Lines of text, also for ACCEPT-LOSS and RECOVER. STATE: a map. All others: OK.",
+		Returns: "Lines of text, also for ACCEPT-LOSS and RECOVER. STATE: a map. CLIENTS: a list of maps. All others: OK.",
 		History: []Change{
 			{"0.5.0", "Added DEMOTE and UNDEMOTE."},
 			{"0.6.0", "UPGRADE goes up to format 7. Added state and warnings to backup in the reply of STATE."},
-			{"0.7.0", "Added stalled and commit_time_ahead_ms in the reply of STATE."},
+			{"0.7.0", "Added CLIENTS, and stalled and commit_time_ahead_ms in the reply of STATE."},
 		},
 		Examples: []string{"ECLUSTER", "ECLUSTER STATE"},
 		Errors:   inTableOrder([]Code{Syntax, InvalidArg, Err}, recordErrors),
@@ -68,7 +72,7 @@ type ecluster struct {
 
 var eclusterSubs = Keywords{
 	"STATE", "DRAIN", "UNDRAIN", "REMOVE", "DEMOTE", "UNDEMOTE", "FACTOR", "ACCEPT-LOSS", "RECOVER", "UPGRADE",
-	"ACCEPT-CLOCK", "REWIND",
+	"ACCEPT-CLOCK", "REWIND", "CLIENTS",
 }
 
 // clusterRecords are the subcommands that append a record to each bucket, and what the node's log says of them.
@@ -82,7 +86,7 @@ var clusterRecords = map[string]struct {
 }
 
 func (c *ecluster) Parse(a *Args) error {
-	*c = ecluster{query: event.Query{Selection: event.Selection{Kind: event.SurveyCluster}}}
+	*c = ecluster{query: event.Query{Selection: event.Selection{Kind: event.SurveyCluster}, Prompt: true}}
 	if a.More() {
 		c.sub = a.subcommand(eclusterSubs)
 		if kind, changes := clusterChanges[c.sub]; changes {
@@ -105,6 +109,8 @@ func (c *ecluster) Done(call *Call) {
 	case call.Failed(q.Err):
 	case c.sub == "STATE":
 		replyCluster(call, q.Cluster)
+	case c.sub == "CLIENTS":
+		replyBusiest(call, q.Cluster)
 	case q.Kind == event.AcceptLoss:
 		replyAccepted(call, q.Cluster)
 	case q.Deletion != nil:

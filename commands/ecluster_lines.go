@@ -43,6 +43,7 @@ func clusterLines(c *event.Cluster) []string {
 	for _, text := range stalledWork(c) {
 		lines = append(lines, "stalled: "+text)
 	}
+	lines = append(lines, lateLines(c)...)
 	return slices.Concat(lines, archiveLines(c.Archive), formatLines(c), oldIndexLines(c), adviceLines(c, &outlook),
 		zoneAdvice(c))
 }

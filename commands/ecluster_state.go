@@ -35,7 +35,7 @@ func replyCluster(call *Call, c *event.Cluster) {
 	call.Simple("factor")
 	call.Int(int64(factorOf(c)))
 	call.Simple("settled")
-	if outlook.Settled {
+	if outlook.Settled && stateAge(c.Nodes[c.Node].Buckets) == 0 {
 		call.Int(1)
 	} else {
 		call.Int(0)

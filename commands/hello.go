@@ -95,6 +95,10 @@ func (c *hello) Run(call *Call) {
 		call.Fail(errNoAuth)
 		return
 	}
+	if why := call.s.admitGreeter(c.name); why != nil {
+		call.Fail(why)
+		return
+	}
 	conn := call.Conn()
 	conn.SaidHello = true
 	if c.proto != 0 {

@@ -32,7 +32,8 @@ var InfoText = Module{
 			"In Store, copies is the number of replicas on this node, and events counts only theirs. Each bucket is ok, full " +
 				"(reads work), read_only, damaged or unavailable, and one that is not ok has a line with the reason. holes " +
 				"counts the corrupt ranges found since the start, partitions_damaged the partitions that refuse appends because " +
-				"they may have lost events, and buckets_mending the buckets under repair, whose state stays ok.",
+				"they may have lost events, and buckets_mending the buckets under repair, whose state stays ok. A bucket that " +
+				"does not answer within half a second is shown as it last was, and state_age_ms is then the age of that state.",
 			"Memory shows the [memory budget](limits.md#memory). used_memory is the bytes that the Go runtime " +
 				"holds.",
 			"Replication has nodes, nodes_up, buckets_led (by this node) and buckets_without_leader. entries_behind and " +
@@ -69,7 +70,7 @@ func (c *infoText) Parse(a *Args) error {
 }
 
 func (c *infoText) Run(call *Call) {
-	c.survey = event.Query{Selection: event.Selection{Kind: event.SurveyCluster}}
+	c.survey = event.Query{Selection: event.Selection{Kind: event.SurveyCluster}, Prompt: true}
 	call.Query(&c.survey)
 }
 
@@ -239,6 +240,7 @@ func storeFields(buckets []event.BucketState, corruptRanges int) [][2]string {
 	fields = append(fields, [2]string{"partitions_damaged", strconv.Itoa(partitions)},
 		[2]string{"buckets_mending", strconv.Itoa(repairing)})
 	fields = append(fields, [2]string{"holes", strconv.Itoa(corruptRanges)})
+	fields = append(fields, [2]string{"state_age_ms", strconv.FormatInt(int64(stateAge(buckets)/actor.Millisecond), 10)})
 	return append(fields, trouble...)
 }
 

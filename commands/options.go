@@ -20,6 +20,7 @@ type Options struct {
 	Subscriptions int           // session.subscriptions: most subscriptions of a connection; 16384
 	Count         int           // scan.count: events of a scan without COUNT; 100
 	Proto         int           // network.default_protocol: 2 or 3; 0: auto
+	Slow          actor.Instant // log.slow_ms: a command that takes this long goes into the slow log; 100 ms
 	Limits        resp3.Limits  // of a single command
 
 	Budget    bool // what a client needs beyond FreeBytes is borrowed from event.MemoryBudget
@@ -28,6 +29,7 @@ type Options struct {
 	// The node sets these.
 	Policy  *access.Current // who may do what; nil: everybody may do everything
 	Address string          // of the client
+	Spare   bool            // the connection exceeds the node's limit, and serves only an admin who looks into that
 }
 
 func (o Options) withDefaults() Options {
@@ -37,6 +39,7 @@ func (o Options) withDefaults() Options {
 	o.ReplyMax = orDefault(o.ReplyMax, 8<<20)
 	o.OutputTimeout = orDefault(o.OutputTimeout, 60*actor.Second)
 	o.Subscriptions = orDefault(o.Subscriptions, 16384)
+	o.Slow = orDefault(o.Slow, 100*actor.Millisecond)
 	o.Count = orDefault(o.Count, 100)
 	o.FreeBytes = orDefault(o.FreeBytes, 32<<10)
 	return o

@@ -36,6 +36,8 @@ type Session struct {
 
 	identity    // who the client is
 	description // what CLIENT LIST shows of the client
+	account     // what the client has caused
+	delays      // what waits for the rate of its user
 	pipeline    // commands in flight
 	memory      // what is borrowed from the memory budget, and the limits that follow
 
@@ -75,6 +77,7 @@ func NewSession(set *Set, store Store, o Options) *Session {
 		reader: resp3.NewReader(o.Limits),
 		spare:  make([][]Command, len(set.modules)),
 	}
+	s.meter = meterOf(store, o.Address)
 	s.conn.reset(&s.o)
 	s.limited = s.o.Budget
 	if s.limited {
@@ -96,6 +99,9 @@ func (s *Session) Step(env *actor.Env, ev *actor.Event) {
 		if s.busy && (s.lent > 0 || !s.idleSet) {
 			s.settle()
 		}
+		if s.commandsAt != 0 || s.pushesAt != 0 {
+			s.reviewDelays()
+		}
 		s.flushReplies()
 		s.startWaiting()
 		s.runCommands()
@@ -108,8 +114,10 @@ func (s *Session) Step(env *actor.Env, ev *actor.Event) {
 	s.env = nil
 }
 
-// Flush implements [actor.Actor]. It tells the reporter if the description of the client has changed.
+// Flush implements [actor.Actor]. It publishes the work of the batch, and tells the reporter if the description of
+// the client has changed.
 func (s *Session) Flush(env *actor.Env) {
+	s.meter.Publish(s.conn.Name, env.Now)
 	if s.hasNews {
 		s.hasNews = false
 		env.Tell(event.Reporter, actor.Event{Kind: event.Described, Body: s.describe()})
@@ -152,6 +160,7 @@ func (s *Session) handle(ev *actor.Event) {
 		s.recall()
 	case ev.Kind == event.DescribeRequest:
 		s.env.Tell(ev.From, actor.Event{Kind: event.Described, Token: 1, Body: s.describe()})
+	case ev.Kind == actor.Tick && ev.Token == delayToken: // Step reviews the delays
 	case ev.Kind == event.PolicyChanged: // Step has adopted the new access policy already
 	case ev.Kind == event.Dismiss:
 		if !s.closing && !s.hungUp && !s.disconnected {
@@ -210,7 +219,7 @@ func (s *Session) disconnect() {
 // runCommands runs the commands in the input, as far as the limits allow.
 func (s *Session) runCommands() {
 	incomplete, wants := false, false
-	for s.hasCredit() && !incomplete && !wants {
+	for s.hasCredit() && !s.awaitsRate() && !incomplete && !wants {
 		before := s.reader.Buffered()
 		words, ok, err := s.reader.Next()
 		switch {
@@ -236,7 +245,7 @@ func (s *Session) runCommands() {
 		}
 		s.flushReplies()
 	}
-	if !incomplete && !wants && !s.closing && !s.draining {
+	if !incomplete && !wants && !s.awaitsRate() && !s.closing && !s.draining {
 		s.env.Hooks.Sometimes("commands/out-of-credit")
 		s.wantPipeline()
 		if s.reader.Buffered() > 0 && s.loanFor == forNothing && s.outstanding() > 0 && s.at(s.head).waitsForEvents() {
@@ -286,6 +295,7 @@ func (s *Session) hasCredit() bool {
 // run starts a command that took n bytes of input. words is valid until run returns.
 func (s *Session) run(words [][]byte, n int) {
 	c := s.push(s, n)
+	s.meter.Pending.BytesIn += uint64(n)
 	s.recognise(words[0])
 	module, ok := s.set.find(words[0])
 	if ok {

@@ -60,6 +60,7 @@ func (s *Session) dispatch(c *Call) {
 		s.countBytes(c, copiedBytes(&c.req.append.Transaction)-c.countedEarly)
 		c.countedEarly = 0
 	}
+	s.chargeRate(c)
 	blocked := s.requests.blocks(&c.req)
 	s.requests.count(&c.req, 1)
 	if blocked || s.awaitsPolicy(&c.req) || !s.fitsOutput(c, s.waitingHeavy > 0) {
@@ -105,12 +106,16 @@ func (s *Session) refuseWaiting() {
 	for seq := s.head; seq != s.tail; seq++ {
 		c := s.at(seq)
 		if why := s.policyRefusal(&c.req); why != nil && c.state == callWaiting {
-			s.endWait(c)
-			s.requests.count(&c.req, -1)
-			c.missing = 0
-			s.refuse(c, why)
+			s.refuseHeldBack(c, why)
 		}
 	}
+}
+
+func (s *Session) refuseHeldBack(c *Call, why error) {
+	s.endWait(c)
+	s.requests.count(&c.req, -1)
+	c.missing = 0
+	s.refuse(c, why)
 }
 
 func (s *Session) endWait(c *Call) {
@@ -219,6 +224,7 @@ func (s *Session) requestDone(a *event.Append, q *event.Query) {
 	}
 	switch {
 	case q == nil:
+		s.countAppend(a)
 	case s.revoked && c.req.heavy():
 		q.Err = errRevoked // the query may have found events that came after the client lost its right
 	case q.Kind == event.Delete && errors.Is(q.Err, event.ErrDiskFull):
@@ -237,11 +243,13 @@ func (s *Session) requestDone(a *event.Append, q *event.Query) {
 	s.mayStartWaiting = true
 	err := *c.req.err()
 	c.wrote = c.req.writes() && (err == nil || Coded(err).Code.outcome() == Unknown)
+	slow := s.slowEntry(c) // before Done, which may clear the request
 	c.done()
 	if c.req.heavy() {
 		s.noteReplySize(len(c.buf) - c.start)
 	}
 	s.proceed(c)
+	s.logSlow(c, slow)
 }
 
 // done gives the command the answer to its request.

@@ -32,7 +32,11 @@ func (s *Session) logIn(name, password string) *Error {
 	users := s.policy.Users
 	name = cmp.Or(name, access.DefaultName) // redis-cli sends an empty name for redis://:password@host
 	if login := users.Login(name, password); login.User != nil {
+		if why := s.admit(login.User); why != nil {
+			return why
+		}
 		s.become(login)
+		s.admitted = true
 		return nil
 	}
 	refused := &event.LoginRefused{Address: s.o.Address}
@@ -51,6 +55,7 @@ func (s *Session) become(login access.Login) {
 	if login == s.login {
 		return
 	}
+	s.admitted = false
 	if s.outstanding() == 1 && len(s.subs.list) == 0 && login.User != nil {
 		s.earlier = nil
 	} else if s.login.User != nil && !slices.Contains(s.earlier, s.login) {
@@ -66,7 +71,9 @@ func (s *Session) setLogin(login access.Login) {
 		return
 	}
 	s.reader.SetLimits(s.o.Limits)
-	s.env.Out.LoggedIn = true
+	if !s.o.Spare {
+		s.env.Out.LoggedIn = true
+	}
 }
 
 // adopt takes a new access policy. A session that has lost a password or a right ends; a session that has gained a
@@ -84,6 +91,9 @@ func (s *Session) adopt(p *access.Policy) {
 	login, ok := p.Users.Renew(s.login)
 	if ok && valid {
 		s.setLogin(login)
+		if s.admitted {
+			s.meter.Admit(login.User, s.env.Now) // for the new rate; a connection that counts already is never refused
+		}
 	} else {
 		s.revoke()
 	}
@@ -111,5 +121,7 @@ func (s *Session) policyRefusal(r *request) error {
 	return nil
 }
 
-// awaitsPolicy reports whether a request has to wait until the node knows whom it may serve.
-func (s *Session) awaitsPolicy(r *request) bool { return s.policy.Undecided && r.concernsEvents() }
+// awaitsPolicy reports whether a request has to wait for its user's rate, or until the node knows whom it may serve.
+func (s *Session) awaitsPolicy(r *request) bool {
+	return r.isDelayed || s.policy.Undecided && r.concernsEvents()
+}

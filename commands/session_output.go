@@ -14,6 +14,8 @@ func (s *Session) finish(c *Call) {
 	}
 	c.state = callDone
 	s.count(c)
+	s.meter.Pending.Commands++
+	s.meter.Pending.Work++
 	if c.reserved > 0 {
 		c.release()
 	}
@@ -45,6 +47,7 @@ func (s *Session) flushReplies() {
 			out.Output = append(out.Output, reply...)
 		}
 		s.unsent += len(reply)
+		s.meter.Pending.BytesOut += uint64(len(reply))
 		s.heldBytes -= len(reply)
 		s.pushProto = c.protoAfter
 		if c.subscription != nil {

@@ -29,8 +29,13 @@ func (s *Session) pushBuffer() []byte {
 	return out.Output
 }
 
-// notePushes updates the estimate of how much output the next step will have.
-func (s *Session) notePushes() { s.expectedPushes = max(len(s.env.Out.Output), s.expectedPushes/2) }
+// notePushes updates the estimate of how much output the next step will have, and charges the user's rate.
+func (s *Session) notePushes() {
+	s.expectedPushes = max(len(s.env.Out.Output), s.expectedPushes/2)
+	if s.meter.Rate() > 0 && s.meter.Owed() > 0 {
+		s.chargePushes()
+	}
+}
 
 // pushWritten stores the output after a push was appended to it.
 func (s *Session) pushWritten(b []byte) {
@@ -40,6 +45,7 @@ func (s *Session) pushWritten(b []byte) {
 	n := len(b) - len(s.env.Out.Output)
 	s.env.Out.Output = b
 	s.unsent += n
+	s.meter.Pending.BytesOut += uint64(n)
 	s.turnBytes += n
 }
 
@@ -85,7 +91,7 @@ func (s *Session) eventsAcked(u *subscription) {
 
 // resumeBlocked resumes subscriptions that wait for room in the output, until it is half full.
 func (s *Session) resumeBlocked() {
-	for n := len(s.subs.blocked); n > 0 && s.unsent < s.pushRoom && s.loanFor != forPushes; n-- {
+	for n := len(s.subs.blocked); n > 0 && s.unsent < s.pushRoom && s.loanFor != forPushes && s.pushesAt == 0; n-- {
 		u := s.subs.blocked[0]
 		left := copy(s.subs.blocked, s.subs.blocked[1:])
 		s.subs.blocked[left] = nil

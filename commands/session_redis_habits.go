@@ -23,7 +23,7 @@ var redisHabits = []struct{ names, instead string }{
 	{" DBSIZE ", "INFO store counts the events"},
 	{" SAVE BGSAVE LASTSAVE ", "'sierradb backup' copies a running database"},
 	{" CONFIG ", "settings are in the server's configuration file and flags"},
-	{" MONITOR SLOWLOG ", "INFO and the server's log say how it is doing"},
+	{" MONITOR ", "CLIENT LIST and SLOWLOG say what clients are doing"},
 	{" ACL ", "users are in the file auth.users, and CLIENT INFO says who you are"},
 	{" SHUTDOWN ", "SIGTERM stops the server"},
 	{" EVAL EVALSHA FCALL SCRIPT FUNCTION ",

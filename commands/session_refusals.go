@@ -15,6 +15,9 @@ func (s *Session) refusal(module int, words [][]byte) *Error {
 		return s.set.unknown(words)
 	}
 	spec := &s.set.modules[module].Spec
+	if why := s.admissionRefusal(spec); why != nil {
+		return why
+	}
 	switch {
 	case s.conn.Multi && spec.Flags&InMulti == 0:
 		return afterMulti(spec.Name)

@@ -12,6 +12,7 @@ type request struct {
 	bucket int // or allBuckets
 
 	sequential bool // its command may make further requests
+	isDelayed  bool // it waits for the rate of its user
 	catchesUp  bool // it is that of a catchUp: the client learns nothing from it, and so needs no right
 
 	before replyMark // what earlier requests of its command have built of the reply

@@ -48,7 +48,8 @@ func TestRights_Examples(t *testing.T) {
 				h := guarded(t, Builtin(), policy)
 				h.do("AUTH", user, "pw")
 				h.input(line + "\r\n")
-				want := m.Spec.Flags&(Read|Write) != 0 || line == "CLIENT LIST" || strings.HasPrefix(line, "CLIENT KILL")
+				want := m.Spec.Flags&(Read|Write) != 0 || line == "CLIENT LIST" || strings.HasPrefix(line, "CLIENT KILL") ||
+					m.Spec.Name == "SLOWLOG"
 				code := "-NOPERM"
 				if user == "" {
 					code, want = "-NOAUTH", !strings.Contains("AUTH QUIT RESET", m.Spec.Name)

@@ -86,6 +86,9 @@ func (u *subscription) Room() int {
 		u.windowFull = true
 		s.env.Hooks.Sometimes("commands/window-full")
 		return 0
+	case s.pushesAwaitRate():
+		s.subs.addBlocked(u)
+		return 0
 	case s.pushesMustWait() || s.waitsForLoan(u):
 		s.wantPushRoom()
 		s.env.Hooks.Sometimes("commands/pushes-wait")

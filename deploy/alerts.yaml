@@ -120,6 +120,16 @@ groups:
         annotations:
           summary: "The disk of {{ $labels.instance }} is slow"
 
+      # Reads are left out, because their duration includes BLOCK. A delay by a user's rate does not count.
+      - alert: SierraAppendsSlow
+        expr: >
+          histogram_quantile(0.9, sum without (command)
+            (rate(sierradb_command_duration_seconds_bucket{command=~"E[MT]?APPEND"}[2m]))) > 0.25
+        for: 5m
+        labels: {severity: ticket}
+        annotations:
+          summary: "Appends are slow on {{ $labels.instance }}: sierradb status shows an admin the busiest clients"
+
       # A sync that never ends is in no histogram.
       - alert: SierraDiskHangs
         expr: sierradb_sync_waiting_seconds > 10

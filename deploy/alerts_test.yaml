@@ -556,6 +556,35 @@ tests:
           - exp_labels: {severity: ticket, job: sierradb, instance: "a"}
             exp_annotations: {summary: "Timeouts and expiry are late on a: if its clock is right, send ECLUSTER REWIND"}
 
+  - name: appends are slow on one node, and reads block on another
+    interval: 1m
+    input_series:
+      - series: 'sierradb_command_duration_seconds_bucket{job="sierradb",instance="a",command="EMAPPEND",le="0.25"}'
+        values: 0+50x12
+      - series: 'sierradb_command_duration_seconds_bucket{job="sierradb",instance="a",command="EMAPPEND",le="0.5"}'
+        values: 0+100x12
+      - series: 'sierradb_command_duration_seconds_bucket{job="sierradb",instance="a",command="EMAPPEND",le="+Inf"}'
+        values: 0+100x12
+      - series: 'sierradb_command_duration_seconds_bucket{job="sierradb",instance="b",command="EAPPEND",le="0.25"}'
+        values: 0+95x12
+      - series: 'sierradb_command_duration_seconds_bucket{job="sierradb",instance="b",command="EAPPEND",le="0.5"}'
+        values: 0+100x12
+      - series: 'sierradb_command_duration_seconds_bucket{job="sierradb",instance="b",command="EAPPEND",le="+Inf"}'
+        values: 0+100x12
+      - series: 'sierradb_command_duration_seconds_bucket{job="sierradb",instance="b",command="EREAD",le="0.25"}'
+        values: 0+0x12
+      - series: 'sierradb_command_duration_seconds_bucket{job="sierradb",instance="b",command="EREAD",le="0.5"}'
+        values: 0+100x12
+      - series: 'sierradb_command_duration_seconds_bucket{job="sierradb",instance="b",command="EREAD",le="+Inf"}'
+        values: 0+100x12
+    alert_rule_test:
+      - {alertname: SierraAppendsSlow, eval_time: 4m, exp_alerts: []}
+      - alertname: SierraAppendsSlow
+        eval_time: 8m
+        exp_alerts:
+          - exp_labels: {severity: ticket, job: sierradb, instance: "a"}
+            exp_annotations: {summary: "Appends are slow on a: sierradb status shows an admin the busiest clients"}
+
   - name: a journal has failed
     interval: 1m
     input_series:

@@ -145,7 +145,7 @@ func openIn(ctx context.Context, disk vfs.FS, dir string, o Options) (*DB, error
 	startup := Startup{
 		Rand: seed, LockOwner: lockOwner(), Boot: vfs.Boot(disk), Version: Version, Hooks: hooks,
 		Found: hooks.Found, Maps: new(placement.Current), usage: &usage{commands: hooks.Served}, syncs: syncs,
-		overlap: o.overlapRecovery,
+		overlap: o.overlapRecovery, clock: db.runner.Now,
 	}
 	onOwnHistory := markClone(files, o.Logger)
 	startup.TuneArchive = func(a *archive.Options) {

@@ -60,7 +60,8 @@ func (db *DB) Connect(conn Conn) (actor.ID, error) {
 	if c, ok := conn.(GuardedConn); ok {
 		address = c.Address()
 	}
-	id, s := db.node.session(address)
+	spare, maySpare := conn.(interface{ IsSpare() bool }) // see commands.Options.Spare
+	id, s := db.node.session(address, maySpare && spare.IsSpare())
 	db.runner.AddSession(id, s, conn)
 	return id, nil
 }
@@ -113,10 +114,14 @@ func (db *DB) CheckLogin(name, password, address string) bool {
 	return false
 }
 
-// State says how this node is, and what it knows of the others.
+// Usage returns what each user who has logged in has caused, by name.
+func (db *DB) Usage() []UserUsage { return db.node.Usage() }
+
+// State says how this node is, and what it knows of the others. It does not wait for a bucket that is busy or hangs:
+// see [event.BucketState.Age].
 func (db *DB) State(ctx context.Context) (*event.Cluster, event.MemoryState, error) {
-	q := &event.Query{Selection: event.Selection{Kind: event.SurveyCluster}}
-	if err := db.survey(ctx, q); err != nil {
+	q := &event.Query{Selection: event.Selection{Kind: event.SurveyCluster}, Prompt: true}
+	if err := db.ask(ctx, q); err != nil {
 		return nil, event.MemoryState{}, err
 	}
 	return q.Cluster, q.Memory, nil
@@ -125,7 +130,7 @@ func (db *DB) State(ctx context.Context) (*event.Cluster, event.MemoryState, err
 // Clients lists the connections, and how far consumers are behind. The list is read-only.
 func (db *DB) Clients(ctx context.Context) ([]event.Client, error) {
 	q := &event.Query{Selection: event.Selection{Kind: event.ListClients}}
-	if err := db.survey(ctx, q); err != nil {
+	if err := db.ask(ctx, q); err != nil {
 		return nil, err
 	}
 	return q.Clients, nil
@@ -173,7 +178,7 @@ func (db *DB) Groups(ctx context.Context) (reports []event.GroupReport) {
 // requests, so asking one group after the other would take quadratic time.
 const describedAtOnce = 128
 
-// surveysMax is how many of those queries may be unanswered.
+// surveysMax is how many queries about groups may be unanswered.
 const surveysMax = 8
 
 // survey asks one of them.

@@ -42,7 +42,7 @@ func runOutage(t *testing.T, greeting []string, test func(o *outage)) {
 			}
 			defer db.Close()
 			o := &outage{t: t, db: db, env: actor.Env{Now: actor.Second, Rand: actor.NewRand(1), Hooks: actor.NoHooks{}}}
-			o.env.Self, o.session = db.node.session("")
+			o.env.Self, o.session = db.node.session("", false)
 			db.runner.Add(o.env.Self, o)
 			o.run()
 			for _, command := range append([]string{"HELLO 3"}, greeting...) {

@@ -3,11 +3,12 @@ package node
 import (
 	"sierradb/core/actor"
 	"sierradb/core/event"
+	"sierradb/node/gateway"
 	"sierradb/node/internal/reporter"
 	"sierradb/node/wire"
 )
 
-func newReporter(n *Node) *reporter.Reporter {
+func newReporter(n *Node, gateways []*gateway.Gateway) *reporter.Reporter {
 	o := &n.o
 	return reporter.New(reporter.Options{
 		Node: o.Node, Nodes: n.nodes(), Promised: max(o.Nodes, len(n.store.Members())), Buckets: o.Buckets,
@@ -16,7 +17,8 @@ func newReporter(n *Node) *reporter.Reporter {
 		},
 		RepairAfter: actor.Instant(o.RepairAfter), HasArchive: o.Archive != nil,
 		ArchiveInterval: actor.Instant(o.ArchiveInterval), ArchiveUndo: actor.Instant(o.ArchiveUndo),
-		Router: n.router(), Maps: n.maps, Policy: &n.policy, Clocks: &n.clocks,
+		Router: n.router(), Maps: n.maps, Policy: &n.policy, Clocks: &n.clocks, Ledger: n.ledger,
+		LastTurn:  func(bucket int) actor.Instant { return gateways[bucket].LastTurn() },
 		HasOthers: n.hasOthers, CorruptPlaces: n.corruptPlaces, SyncTimes: n.syncs.times,
 	})
 }

@@ -5,6 +5,7 @@ import (
 	"sierradb/core/actor"
 	"sierradb/core/event"
 	"sierradb/core/placement"
+	"sierradb/internal/base/load"
 	"sierradb/node/internal/reporter"
 )
 
@@ -33,3 +34,9 @@ func (n *Node) SetUsers(users *access.Users) {
 
 // Policy says whom the node serves now. It may be called from any goroutine.
 func (n *Node) Policy() *access.Policy { return n.policy.Get() }
+
+// UserUsage is what a user has caused on a node since its start.
+type UserUsage = load.Usage
+
+// Usage returns that of each user who has logged in, by name. It may be called from any goroutine.
+func (n *Node) Usage() []UserUsage { return n.ledger.Users() }

@@ -9,6 +9,7 @@ import "sierradb/sim/internal/world"
 var singleDrills = map[string]func(w *runner, c *world.Client){
 	"groups": func(*runner, *world.Client) {}, // a run with workers has their drill before any other
 	"users":  func(w *runner, _ *world.Client) { w.runWithUsers() },
+	"limits": (*runner).drillLimits,
 	"restore": func(w *runner, c *world.Client) {
 		if len(w.Machines) == 1 && !w.SkipsPlaces() {
 			w.restoreOlder(c)

@@ -25,12 +25,7 @@ func (w *runner) runWithUsers() {
 	for range 6 {
 		file = file.Changed(w.Rand)
 	}
-	for _, m := range w.Members {
-		m.Files, m.FileAtAppend = []rights.File{file}, make(map[int]int)
-		m.Kill("to get users")
-		m.RebootIn(m.Downtime())
-	}
-	if !w.AwaitStart() {
+	if !w.restartWithUsers(file) {
 		return
 	}
 	w.Counters.Add("runs with users", 1)
@@ -41,6 +36,16 @@ func (w *runner) runWithUsers() {
 			scene()
 		}
 	}
+}
+
+// restartWithUsers gives all nodes their first file. It returns false when the run is over.
+func (w *runner) restartWithUsers(file rights.File) bool {
+	for _, m := range w.Members {
+		m.Files, m.FileAtAppend = []rights.File{file}, make(map[int]int)
+		m.Kill("to get users")
+		m.RebootIn(m.Downtime())
+	}
+	return w.AwaitStart()
 }
 
 // visitAsRoot connects a visitor who may do everything.

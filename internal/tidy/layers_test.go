@@ -21,7 +21,7 @@ var layers = [][]string{
 		"internal/base/reserve", "internal/base/mail",
 		"core/machinetest", "netsim", "vfs/vfstest", "vfs/packed", "cmd/chaos/internal/replay", "node/internal/timing"},
 	2: {"core/segment", "core/journal", "core/index", "core/deletion", "internal/base/guard", "internal/base/sorted",
-		"internal/base/progress", "sim/sched", "sim/plan", "sim/rights", "client"},
+		"internal/base/progress", "internal/base/load", "sim/sched", "sim/plan", "sim/rights", "client"},
 	3: {"sim/timeline", "sim/damage", "sim/fullscan", "sim/linear", "core/bucket", "node/feed", "node/wire",
 		"node/group", "internal/archive", "client/examples/...", "node/console", "node/internal/upkeep",
 		"node/replica/internal/timekeeping", "node/internal/idle"},

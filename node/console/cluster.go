@@ -28,6 +28,9 @@ type clusterPage struct {
 	AtZoneRisk                 int // buckets that the loss of one zone would stop, in a cluster with several
 	NoAdmin                    bool
 	NoConsumers                string // why the consumers are not known
+
+	Busiest   []busyClient
+	NoBusiest string // why those are not known
 }
 
 // A nodeRow is a node with the sum of its replicas.
@@ -76,6 +79,7 @@ func (p *clusterPage) load(ctx context.Context, v *visit) error {
 	}
 	ctx, cancel := context.WithTimeout(ctx, turnTime)
 	defer cancel()
+	p.loadBusiest(ctx, v)
 	switch list, err := v.db.Do(ctx, "CLIENT", "LIST"); {
 	case codeOf(err) == "NOPERM":
 		p.NoAdmin = true

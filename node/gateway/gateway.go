@@ -52,6 +52,7 @@ type Gateway struct {
 	wait         RepairWait
 	lossAccepted bool // an operator has ended that wait; the order also holds for the repaired replica
 	since        actor.Instant
+	turned       turnClock
 	local        replicaState
 
 	relay  *replica.Relay // the remote side; nil, like reader, while other nodes are not needed
@@ -260,6 +261,7 @@ func (g *Gateway) Flush(env *actor.Env) {
 	}
 	g.loopBack(env)
 	g.o.QueueMemory.Set(g.QueueMemory())
+	g.turned.note(env.Now)
 	if !g.timed && (g.relay != nil || g.replicaNeedsTicks()) {
 		g.timed = true
 		env.After(replica.UntilTick(env.Now), tickToken)

@@ -36,6 +36,8 @@ type conn struct {
 	raw net.Conn // as it was accepted, or a loop's socket in its place
 	nc  net.Conn // raw, or TLS on it; neither changes once there is a session
 
+	isSpare bool // it exceeds the limit; only its own goroutine uses this
+
 	// Server.mu guards these.
 	stage     stage
 	anonymous *list.Element // in Server.anonymous; nil if the client has logged in, or has lost its slot

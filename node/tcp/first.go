@@ -76,8 +76,12 @@ func (c *conn) shakeHands(first []byte) bool {
 	c.encrypted.Store(true)
 	ctx, cancel := context.WithTimeout(context.Background(), c.s.o.LoginTimeout)
 	defer cancel()
-	secured := tls.Server(&belowTLS{begun{c.raw, first}, c}, c.s.o.TLS)
-	if err := secured.HandshakeContext(ctx); err != nil {
+	below := &belowTLS{begun{c.raw, first}, c, &handshake{ctx: ctx, all: c.s.shaking}}
+	secured := tls.Server(below, c.s.o.TLS)
+	err := secured.HandshakeContext(ctx)
+	below.handshake.release()
+	below.handshake = nil
+	if err != nil {
 		c.s.warn("TLS handshake with a client failed", c.raw, "error", err)
 		return false
 	}
@@ -105,10 +109,22 @@ func (b *begun) Read(p []byte) (int, error) {
 // more after a timeout.
 type belowTLS struct {
 	begun
-	c *conn
+	c         *conn
+	handshake *handshake // nil once that has ended
+}
+
+func (b *belowTLS) Read(p []byte) (int, error) {
+	if b.handshake != nil {
+		return b.handshake.read(&b.begun, p)
+	}
+	return b.begun.Read(p)
 }
 
 func (b *belowTLS) Write(p []byte) (int, error) {
+	if h := b.handshake; h != nil {
+		h.release()
+		h.isAnswered = true
+	}
 	due := b.c.writeDue.Load()
 	if due == nil {
 		return b.Conn.Write(p)

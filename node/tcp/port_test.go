@@ -173,7 +173,7 @@ func (w way) anonymousLockNobodyOut(t *testing.T) {
 		}
 		anonymous[0].wantEnd("")
 		dial(t, addr).want("AUTH pw", "OK")
-		dial(t, addr).want("AUTH pw", "max number of clients")
+		dial(t, addr).want("PING", "max number of clients")
 		member.want("PING", "PONG")
 		probe := dial(t, addr)
 		probe.send("GET /healthz HTTP/1.0\r\n\r\n")

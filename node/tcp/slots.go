@@ -1,36 +1,40 @@
 package tcp
 
 import (
+	"log/slog"
 	"net"
 	"slices"
 	"time"
 
 	"sierradb/commands"
-	"sierradb/core/actor"
 	"sierradb/internal/base/shares"
 	"sierradb/node"
 )
 
 // Which connections get a slot, one of the limited places of the server. A client that has logged in keeps its slot.
 // All other connections are in Server.anonymous, and the oldest of them makes room for a newcomer: so connections that
-// send nothing lock nobody out.
+// send nothing lock nobody out. When all slots are taken, a newcomer gets a spare one, in which only an admin may stay.
 
 // stage is how far a connection has come.
 type stage uint8
 
 const (
-	unknown   stage = iota // its first bytes have not come yet
-	browsing               // it speaks HTTP
-	welcomed               // it speaks HTTP, and has made a request that was allowed
-	anonymous              // it has a session, which waits for a login
-	loggedIn               // it has a session, and has logged in or needs not
+	unknown    stage = iota // its first bytes have not come yet
+	browsing                // it speaks HTTP
+	welcomed                // it speaks HTTP, and has made a request that was allowed
+	anonymous               // it has a session, which waits for a login
+	loggedIn                // it has a session, and has logged in or needs not
+	spare                   // it has a session beyond the limit, which waits for the login of an admin
+	spareAdmin              // that login has come
 	stages
 )
 
 const (
-	// spareMax is how many connections there may be beyond Options.MaxConnections. They get no session, but probes of
-	// health are answered: otherwise a node would be restarted for being busy.
+	// spareMax is how many connections there may be beyond Options.MaxConnections. They are for admins, and for probes
+	// of health: otherwise a node would be restarted for being busy.
 	spareMax = 16
+	// spareAdminsMax is how many of them admins may keep. The oldest makes room, since an admin may leak them, too.
+	spareAdminsMax = 4
 	// browsingMax is how many connections may speak HTTP.
 	browsingMax = 128
 )
@@ -68,10 +72,26 @@ func (s *Server) slots() int {
 // warnFull logs that a connection gets no slot. The caller holds s.mu.
 func (s *Server) warnFull(c *conn) {
 	if slots := s.slots(); slots < s.o.MaxConnections {
-		s.warn(noMemoryMessage, c.raw, "limit", slots)
+		s.warn(noMemoryMessage, c.raw, "limit", slots, "most_held_by", holder{s})
 	} else {
-		s.warn(fullMessage, c.raw, "limit", slots)
+		s.warn(fullMessage, c.raw, "limit", slots, "most_held_by", holder{s})
 	}
+}
+
+// holder finds the user with the most connections, but only for a warning that is logged.
+type holder struct{ s *Server }
+
+// LogValue implements [slog.LogValuer].
+func (h holder) LogValue() slog.Value {
+	var most node.UserUsage
+	if db := h.s.db.Load(); db != nil {
+		for _, u := range db.Usage() {
+			if u.Connections > most.Connections {
+				most = u
+			}
+		}
+	}
+	return slog.StringValue(most.User)
 }
 
 // begin gives a new connection a slot.
@@ -82,7 +102,7 @@ func (s *Server) begin(nc net.Conn) {
 		nc.Close()
 		return
 	}
-	if len(s.conns) >= s.slots()+spareMax && !s.evict(unknown, browsing, anonymous) {
+	if len(s.conns) >= s.slots()+spareMax && !s.evict(unknown, browsing, anonymous, spare) {
 		s.evict(welcomed)
 	}
 	c := &conn{s: s, raw: nc, nc: nc}
@@ -105,7 +125,7 @@ func (s *Server) evict(of ...stage) bool {
 				s.warnFull(c)
 				refuse(c.raw)
 			} else {
-				s.warn("a connection of HTTP, or without a login, is closed to make room", c.raw)
+				s.warn("a connection of HTTP, a spare one or one without a login is closed to make room", c.raw)
 			}
 			c.Abort()
 			return true
@@ -172,26 +192,29 @@ func (s *Server) connect(c *conn) error {
 	if err := s.screen(c, db); err != nil {
 		return err
 	}
+	if !s.seat(c, db) {
+		return errTooMany
+	}
 	s.adopt(c)
 	id, err := db.Connect(c) // not under s.mu, which a running session takes
 	if err != nil {
 		return commands.Coded(err)
 	}
-	if !s.seat(c, db, id) {
-		db.Disconnect(id)
-		return errTooMany
-	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	c.db, c.id = db, id
 	return nil
 }
 
-func (s *Server) seat(c *conn, db *node.DB, id actor.ID) bool {
+// seat decides which kind of session a connection gets. It returns false if the connection has lost its slot.
+func (s *Server) seat(c *conn, db *node.DB) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if c.anonymous == nil || s.count[anonymous]+s.count[loggedIn] >= s.slots() && !s.evict(anonymous) {
 		s.warnFull(c)
-		return false
+		c.isSpare = true
+		return s.advance(c, spare)
 	}
-	c.db, c.id = db, id
 	if needsLogin(db) {
 		return s.advance(c, anonymous)
 	}
@@ -204,10 +227,19 @@ func needsLogin(db *node.DB) bool { return db.Policy().Users.Anonymous().User ==
 func (c *conn) LoggedIn() {
 	c.s.mu.Lock()
 	defer c.s.mu.Unlock()
-	if c.stage == anonymous {
+	switch {
+	case c.stage == anonymous:
 		c.s.advance(c, loggedIn)
+	case c.stage == spare && c.anonymous != nil:
+		if c.s.count[spareAdmin] >= spareAdminsMax {
+			c.s.evict(spareAdmin)
+		}
+		c.s.advance(c, spareAdmin)
 	}
 }
+
+// IsSpare tells [node.DB.Connect] whether the session is for an admin only.
+func (c *conn) IsSpare() bool { return c.isSpare }
 
 // expire ends a connection that has not logged in in time. Where nobody has to, pools may keep connections on which
 // they have sent nothing yet. One that is silent gets no word: it may be a browser's, which would show it as a page.
@@ -215,7 +247,9 @@ func (s *Server) expire(c *conn) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	switch db := s.db.Load(); {
-	case c.anonymous == nil || c.stage == browsing || c.stage == welcomed:
+	case c.anonymous == nil || c.stage == browsing || c.stage == welcomed || c.stage == spareAdmin:
+	case c.stage == spare:
+		c.Abort()
 	case db == nil || !needsLogin(db):
 		c.timer.Reset(s.o.LoginTimeout)
 	case c.stage == anonymous:

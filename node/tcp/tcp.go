@@ -53,6 +53,7 @@ type Server struct {
 	o       Options
 	machine machine
 	log     rareLog
+	shaking handshakes
 	done    sync.WaitGroup // the accept loop and the readers
 
 	mu        sync.Mutex // guards the fields below, and those that say so in each conn
@@ -73,7 +74,7 @@ func Serve(db *node.DB, ln net.Listener, o Options) *Server {
 	o.LoginTimeout = cmp.Or(o.LoginTimeout, 10*time.Second)
 	o.Loops = cmp.Or(o.Loops, DefaultLoops(runtime.GOMAXPROCS(0)))
 	o.Logger = cmp.Or(o.Logger, slog.New(slog.DiscardHandler))
-	s := &Server{ln: ln, o: o, conns: make(map[*conn]struct{})}
+	s := &Server{ln: ln, o: o, shaking: newHandshakes(), conns: make(map[*conn]struct{})}
 	s.Open(db)
 	s.done.Add(1)
 	go s.accept(func() (io.Closer, error) { return os.Open(os.DevNull) })

@@ -1,6 +1,7 @@
 package web
 
 import (
+	"cmp"
 	"context"
 	"slices"
 	"strconv"
@@ -48,7 +49,13 @@ func (sc *stateCollector) Collect(out chan<- prometheus.Metric) {
 	s.counter("events_total", "Committed events of all buckets, as far as this node knows.",
 		float64(sc.events.total(cluster)))
 	s.consumers(clients)
-	if n, ok := sc.node().(groupNode); ok && cluster.Nodes[cluster.Node].Buckets[0].Leader == cluster.Node {
+	if n, ok := sc.node().(meteredNode); ok {
+		s.users(n.Usage(), sc.user)
+	}
+	own := cluster.Nodes[cluster.Node].Buckets
+	age := slices.MaxFunc(own, func(a, b event.BucketState) int { return cmp.Compare(a.Age, b.Age) }).Age
+	s.gauge("state_age_seconds", "Age of the oldest state in this scrape, if a bucket is slow to answer.", seconds(age))
+	if n, ok := sc.node().(groupNode); ok && own[0].Leader == cluster.Node && age == 0 { // groups need all buckets
 		s.groups(ctx, n, sc.user)
 	}
 	s.gauge("open_connections", "Connections of clients.", float64(cluster.Clients))

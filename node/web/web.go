@@ -177,6 +177,20 @@ func (s *Server) ready(w http.ResponseWriter, r *http.Request) {
 	fmt.Fprintln(w, "ok")
 }
 
+// AwaitReady returns once the node has caught up, or stop is closed. A busy follower always lacks the newest events, so
+// the first probe must not be the first look at it.
+func (s *Server) AwaitReady(stop <-chan struct{}) {
+	for tick := time.Tick(readyEvery); s.notReady(context.Background()) != ""; {
+		select {
+		case <-stop:
+			return
+		case <-tick:
+		}
+	}
+}
+
+const readyEvery = 250 * time.Millisecond
+
 // hangsAfter is how long a sync may wait before the node is not ready.
 const hangsAfter = 5 * time.Second
 
@@ -196,7 +210,13 @@ func (s *Server) notReady(ctx context.Context) string {
 	defer cancel()
 	cluster, _, err := (*n).State(ctx)
 	if err != nil {
-		return "a bucket does not answer: its disk may hang"
+		return "the node does not say how it is: " + err.Error()
+	}
+	for _, b := range cluster.Nodes[cluster.Node].Buckets {
+		if b.Hung > 0 {
+			return fmt.Sprintf("bucket %d has done no work for %s: its disk may hang", b.Bucket,
+				time.Duration(b.Hung).Round(time.Second))
+		}
 	}
 	if waited := time.Duration(cluster.Nodes[cluster.Node].SyncWait); waited >= hangsAfter {
 		return fmt.Sprintf("a sync has been waiting for %s: the disk hangs", waited.Round(time.Second))

@@ -228,6 +228,8 @@ func TestReady(t *testing.T) {
 	f(event.BucketState{Events: 10, Err: event.ErrDiskFull}, 503, "takes no appends")
 	f(event.BucketState{Events: 10}, 200, "ok")
 	f(event.BucketState{Events: 9}, 200, "ok")
+	f(event.BucketState{Age: 20 * actor.Second}, 200, "ok")
+	f(event.BucketState{Age: 20 * actor.Second, Hung: 6 * actor.Second}, 503, "no work for 6s")
 	s.Open(follower{Node: s.db, own: event.BucketState{Events: 10}, syncWait: 8 * actor.Second})
 	if got := s.get(503, "/readyz"); !strings.Contains(got, "for 8s: the disk hangs") {
 		t.Errorf("while a sync hangs: %q", got)
@@ -235,6 +237,26 @@ func TestReady(t *testing.T) {
 	f(leaderless, 503, "no bucket has a leader")
 	s.Stopping()
 	f(event.BucketState{Events: 10}, 503, "stopping")
+}
+
+func TestReady_FirstProbeComesUnderLoad(t *testing.T) {
+	s := newSite(t, "app #\n")
+	s.Open(follower{Node: s.db, own: event.BucketState{Events: 10}})
+	s.AwaitReady(t.Context().Done())
+	s.Open(follower{Node: s.db, own: event.BucketState{Events: 9}})
+	s.get(200, "/readyz")
+}
+
+func TestMetrics_OfUsers(t *testing.T) {
+	s := newSite(t, "app # write=*\nother # read=*\nroot # read=* admin=yes\nmonitor #\n")
+	if _, err := io.ReadAll(s.send("AUTH app pw\r\nEAPPEND a 1\r\nEAPPEND a 2\r\nQUIT\r\n")); err != nil {
+		t.Fatal(err)
+	}
+	for user, sees := range map[string]bool{"app": true, "other": false, "root": true, "monitor": true} {
+		if strings.Contains(s.get(200, "/metrics", as(user+":pw")), `user_appended_events_total{user="app"} 2`) != sees {
+			t.Errorf("the metrics show the appends to %s: %t", user, !sees)
+		}
+	}
 }
 
 func TestProbes_Options(t *testing.T) {

@@ -34,6 +34,8 @@ type Report struct {
 	SlowSync   actor.Instant // see event.NodeState
 
 	Zone string // "" if it has none
+
+	Busiest []event.BusyClient
 }
 
 // ReportBucketsMax is the largest number of buckets in a report.
@@ -64,6 +66,8 @@ const ReportBucketsMax = 64
 //	differs   since version 8: for each bucket the first entry that differs, the flags Diverged and Uncompared,
 //	          and the count of its index files of an older format
 //	stalled   since version 9: for each bucket the flag CompactionStalled, and CommitsAhead
+//	busiest   since version 9: the count of clients, and for each: user, name and host, each with
+//	          its length before it; connections, work, appended, read
 //
 // and a bucket as
 //
@@ -146,7 +150,7 @@ func AppendReport(dst []byte, m *Report) (report []byte, basic int) {
 		b := &m.Buckets[i]
 		dst = varint.Append(appendFlag(dst, b.CompactionStalled), uint64(max(b.CommitsAhead, 0)))
 	}
-	return dst, basic
+	return appendBusiest(dst, m.Busiest), basic
 }
 
 func appendReplica(dst []byte, b *event.BucketState) []byte {
@@ -293,6 +297,7 @@ func DecodeReport(b []byte) (Report, error) {
 			m.Buckets[i].CompactionStalled = r.byte() != 0
 			m.Buckets[i].CommitsAhead = int64(r.AtMost(math.MaxInt64))
 		}
+		m.Busiest = r.busiest()
 	}
 	return m, r.end()
 }

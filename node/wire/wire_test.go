@@ -184,6 +184,19 @@ func TestReport_Diverged(t *testing.T) {
 	}
 }
 
+func TestReport_Busiest(t *testing.T) {
+	sent := report
+	sent.Busiest = []event.BusyClient{{User: "büro", Name: "a", Host: "h", Connections: 2, Work: 9, Appended: 3, Read: 4}}
+	got, err := DecodeReport(reportOf(&sent))
+	if err != nil || !reflect.DeepEqual(got.Busiest, sent.Busiest) {
+		t.Errorf("the clients are read as %+v, %v", got.Busiest, err)
+	}
+	sent.Busiest[0].User = "two\nlines"
+	if _, err := DecodeReport(reportOf(&sent)); err == nil {
+		t.Error("a name is accepted that no user can have")
+	}
+}
+
 func TestReport_MalformedZone(t *testing.T) {
 	sent := report
 	sent.Zone = "eu 1a"
@@ -213,7 +226,7 @@ const (
 	reportDisk     = "ac0201d00f"
 	reportZone     = "0161"
 	reportVersion8 = "00000000" + "00000000"
-	reportVersion9 = "0000" + "0000"
+	reportVersion9 = "0000" + "0000" + "00"
 )
 
 func TestReport_RoundTrip(t *testing.T) {

@@ -35,7 +35,10 @@ func isRareOfDeletion(command string, code commands.Code) bool {
 }
 
 // rareChecks are properties that are checked in fewer than one seed of a hundred.
-var rareChecks = []string{"D6 accepted loss", "D8 bad links", "D8 disks", "D8 waits", "S27 ready", "S28 recovery"}
+var rareChecks = []string{
+	"D6 accepted loss", "D8 bad links", "D8 disks", "D8 waits", "S27 ready", "S28 recovery",
+	"S26 late", "S27 work", "S33 connections", "S33 rate",
+}
 
 // rareSites are the same for the sites of Buggify.
 var rareSites = []string{"replica/heal-in-pieces", "roster/measure-few"}

@@ -32,7 +32,8 @@ func TestProperties(t *testing.T) {
 		}
 		return names
 	}
-	broken, judged := found(`Violated\("([^"]+)"`), found(`[cC]hecked(?:Times|AfterRun)?\("([^"]+)"`)
+	broken := found(`(?:Violated|w\.demand)\("([^"]+)"`)
+	judged := found(`(?:[cC]hecked(?:Times|AfterRun)?|w\.demand)\("([^"]+)"`)
 	var listed []string
 	for _, p := range Properties() {
 		listed = append(listed, p.Name)

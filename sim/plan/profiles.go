@@ -36,7 +36,7 @@ var profiles = []Profile{
 	},
 	{
 		Name: "retention", Meaning: "policies trim many streams with little memory, beside packing and crashes",
-		Shares: Shares{Single: 5, Cluster: 2},
+		Shares: Shares{Single: 4, Cluster: 2},
 		Knobs: "SweepAfter=200ms KeepEvery=1s DeletionMemory=40|200 PlainSegments=0|1 Streams=30 Skew=0|1 Tags=5|20 " +
 			"Buckets=1|1|2|2|4|32 PayloadMax=40|200 Depth=4|16 Workers=0 " +
 			"Sites=bucket/early-seal,replica/commit-unsaved,compaction/one-rewrite",
@@ -46,10 +46,18 @@ var profiles = []Profile{
 	},
 	{
 		Name: "users", Meaning: "users lose rights while they subscribe, consume groups and delete",
-		Shares: Shares{Single: 3, Cluster: 2},
+		Shares: Shares{Single: 3, Cluster: 1},
 		Knobs:  "Sites=roster/measure-few Drill=users",
 		Faults: []string{"connection-loss", "process-death"},
 		Within: 3 * actor.Second,
+	},
+	{
+		Name: "limits", Meaning: "an operator finds and limits a busy user, and watches a bucket that is busy or hangs",
+		Shares:  Shares{Single: 1, Cluster: 1},
+		Knobs:   "AppendTimeout=10s Workers=0 ArgsMax=0 TellMax=20us|200us Drill=limits",
+		Weights: "SLOWLOG=10",
+		Faults:  []string{"connection-loss", "sync-stall"},
+		Within:  3 * actor.Second,
 	},
 	{
 		Name: "memory", Meaning: "slow readers and waiting reads share a small memory budget",

@@ -80,12 +80,13 @@ func (r Rights) Cover(other Rights) bool {
 // Login is what a client has shown.
 type Login struct{ Name, Password string }
 
-// Anonymous has shown nothing. Root and Clerk are in every file. Root may do everything. Clerk may read everything and
-// inspect all groups, and may delete in the second of Streams.
+// Anonymous has shown nothing. The others are in every file. Root may do everything. Clerk may read everything and
+// inspect all groups, and may delete in the second of Streams. Batch may read and write everything.
 var (
 	Anonymous = Login{Name: "default"}
 	Root      = Login{"root", "root's"}
 	Clerk     = Login{"clerk", "clerk's"}
+	Batch     = Login{"batch", "batch's"}
 )
 
 var (
@@ -98,8 +99,12 @@ func DrawLogin(r *actor.Rand) Login {
 	return Login{names[r.Intn(len(names))], passwords[r.Intn(len(passwords))]}
 }
 
-// File is a file of users. The zero File has only Root and Clerk.
-type File struct{ users [len(names)]user }
+// File is a file of users. The zero File has only Root, Clerk and Batch.
+type File struct {
+	users [len(names)]user
+
+	Connections, Rate int // the limits of Batch; 0: none
+}
 
 type user struct {
 	exists          bool
@@ -143,6 +148,8 @@ func (f File) Changed(r *actor.Rand) File {
 func (f File) String() string {
 	text := fmt.Sprintf("%s #%x read=* write=* admin=yes\n", Root.Name, sha256.Sum256([]byte(Root.Password)))
 	text += fmt.Sprintf("%s #%x read=* delete={u}ab inspect=*\n", Clerk.Name, sha256.Sum256([]byte(Clerk.Password)))
+	text += fmt.Sprintf("%s #%x read=* write=*%s%s\n", Batch.Name, sha256.Sum256([]byte(Batch.Password)),
+		limitText(" connections=", f.Connections), limitText(" rate=", f.Rate))
 	for i, u := range f.users {
 		if !u.exists {
 			continue
@@ -166,6 +173,13 @@ func (f File) String() string {
 	return text
 }
 
+func limitText(name string, limit int) string {
+	if limit == 0 {
+		return ""
+	}
+	return fmt.Sprint(name, limit)
+}
+
 func rightText(name string, of []int) string {
 	var texts []string
 	for _, p := range of {
@@ -184,6 +198,9 @@ func (f File) Of(l Login) (r Rights, ok bool) {
 			Read: everything, Write: everything, Delete: everything, Use: allGroups, Inspect: allGroups, Admin: true,
 			DeletesSome: true,
 		}, true
+	}
+	if l == Batch {
+		return Rights{Read: everything, Write: everything, Use: allGroups, Inspect: allGroups}, true
 	}
 	if l == Clerk {
 		return Rights{Read: everything, Delete: streamAB, Inspect: allGroups, DeletesSome: true}, true

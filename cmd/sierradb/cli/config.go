@@ -91,7 +91,10 @@ type config struct {
 	Reply struct{ MaxBytes int64 }
 	Scan  struct{ Count int }
 
-	Log     struct{ Level, Format string }
+	Log struct {
+		Level, Format string
+		Slow          time.Duration
+	}
 	Journal struct{ SizeBytes int64 }
 	Threads struct{ Loops, Read, Write int }
 
@@ -420,6 +423,7 @@ func (c *config) nodeOptions() node.Options {
 			OutputMax:     int(c.Session.OutputMax),
 			OutputTimeout: actor.Instant(c.Session.OutputTimeout),
 			Subscriptions: c.Session.Subscriptions,
+			Slow:          actor.Instant(c.Log.Slow),
 			ReplyMax:      int(c.Reply.MaxBytes),
 			Count:         c.Scan.Count,
 			Proto:         protocols[c.Network.DefaultProtocol],

@@ -32,6 +32,8 @@ func (busyNode) Clients(context.Context) ([]event.Client, error) {
 	return []event.Client{{User: "app", Subscriptions: make([]event.Progress, 1)}}, nil
 }
 
+func (busyNode) Usage() []node.UserUsage { return []node.UserUsage{{User: "app"}} }
+
 func (busyNode) Groups(context.Context) []event.GroupReport {
 	return []event.GroupReport{{Name: "mail"}}
 }

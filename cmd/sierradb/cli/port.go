@@ -56,6 +56,7 @@ func (p *port) Open(opened database) {
 	p.pages.Open(db)
 	p.web.Open(db)
 	p.clients.Open(db)
+	go p.web.AwaitReady(p.closing)
 	go func() {
 		for tick := time.Tick(reloadEvery); ; {
 			p.credentials.reload(time.Now(), db.SetUsers)

@@ -96,6 +96,9 @@ func (r *Reporter) cluster(env *actor.Env) *event.Cluster {
 		n.Zone = h.report.Zone
 		n.DiskSize, n.MapUnsaved = h.report.DiskSize, h.report.MapUnsaved
 		n.SlowSync = h.report.SlowSync
+		if n.Condition == event.Up {
+			n.Busiest = h.report.Busiest
+		}
 		if h.report.Wall > 0 && !h.clock.suspected {
 			n.Wall = h.report.Wall + int64(n.Heard/actor.Millisecond)
 		}

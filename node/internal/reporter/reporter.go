@@ -14,6 +14,7 @@ import (
 	"sierradb/core/actor"
 	"sierradb/core/event"
 	"sierradb/core/placement"
+	"sierradb/internal/base/load"
 	"sierradb/node/formation"
 	"sierradb/node/internal/archiver"
 	"sierradb/node/internal/router"
@@ -39,11 +40,14 @@ type Options struct {
 	Maps   *placement.Current
 	Policy *access.Current // the reporter writes it, and sessions read it
 	Clocks *replica.Clocks // the reporter writes them, and replicas read them
+	Ledger *load.Ledger    // sessions write it
 
 	// HasOthers reports whether the cluster has other nodes now.
 	HasOthers func() bool
 	// CorruptPlaces counts the corrupt places that are known in the node's logs.
 	CorruptPlaces func() int
+	// LastTurn returns when the gateway of a bucket has last had a turn.
+	LastTurn func(bucket int) actor.Instant
 	// SyncTimes returns how long the oldest unfinished sync has waited, and how long a recent slow sync has taken.
 	SyncTimes func() (waiting, slow actor.Instant)
 }
@@ -71,6 +75,7 @@ type Reporter struct {
 	archiveAt actor.Instant
 
 	roster roster
+	states states
 	moves  moveWatch
 }
 
@@ -106,7 +111,8 @@ var errUnheard = fmt.Errorf("%w: its node has not said how it is", event.ErrUnav
 func New(o Options) *Reporter {
 	return &Reporter{
 		o: o, self: o.Self, others: make([]heard, o.Nodes), disks: make([]replica.Disks, o.Buckets),
-		roster: roster{buckets: o.Buckets, sessions: make(map[uint32]*rostered)},
+		roster: roster{sessions: make(map[uint32]*rostered), measuring: make([]*measurement, o.Buckets)},
+		states: newStates(o.Buckets, o.LastTurn),
 	}
 }
 
@@ -126,13 +132,7 @@ func (r *Reporter) Step(env *actor.Env, ev *actor.Event) {
 	case planner.Reviewed:
 		r.reviewed(env, ev.Body.(planner.DiskState))
 	case actor.Tick:
-		if ev.Token > 0 {
-			r.roster.timerFired(env, ev.Token)
-			return
-		}
-		r.endUndecided(env)
-		r.timed = false
-		r.begin(env)
+		r.timerFired(env, ev.Token)
 	case replica.HandOver:
 		r.stopping = true
 		r.send(env)
@@ -152,6 +152,11 @@ func (r *Reporter) Step(env *actor.Env, ev *actor.Event) {
 		}
 	case router.ClusterRequest:
 		s := ev.Body.(*router.ClusterSurvey)
+		if s.Prompt {
+			r.states.nextAskers = append(r.states.nextAskers, stateAsker{ev.From, s})
+			r.askStates(env)
+			return
+		}
 		s.Cluster = r.cluster(env)
 		env.Tell(ev.From, actor.Event{Kind: router.ClusterReply, Body: s})
 	case archiver.Changed:
@@ -171,6 +176,13 @@ func (r *Reporter) Step(env *actor.Env, ev *actor.Event) {
 			r.roster.measured(env, s.Owner.(*measurement), s)
 			return
 		}
+		if s, ok := ev.Body.(*replica.Survey); ok {
+			r.states.note(&s.State, env.Now)
+			if k, isOfRound := s.Owner.(*knownState); isOfRound {
+				r.stateAnswered(env, k)
+				return
+			}
+		}
 		if _, q := r.o.Router.Deliver(env, ev); q != nil {
 			r.asked, r.self.Buckets = false, q.Buckets
 			r.tellDisks(env)
@@ -189,6 +201,25 @@ func (r *Reporter) Step(env *actor.Env, ev *actor.Event) {
 
 // Flush implements [actor.Actor].
 func (*Reporter) Flush(*actor.Env) {}
+
+func (r *Reporter) timerFired(env *actor.Env, token uint64) {
+	switch {
+	case token > statesToken:
+		r.roundTicked(env, token-statesToken)
+	case token > 0:
+		if awaitsBuckets := r.roster.timerFired(env, token); awaitsBuckets {
+			r.askStates(env)
+		}
+	default:
+		if r.asked { // other nodes should hear if a bucket hangs
+			r.askStates(env)
+		}
+		r.self.Busiest = r.o.Ledger.Busiest(env.Now)
+		r.endUndecided(env)
+		r.timed = false
+		r.begin(env)
+	}
+}
 
 // leaderlessMax is how long a bucket may be without a leader before that is worth a word.
 const leaderlessMax = 3 * actor.Second
@@ -273,6 +304,7 @@ func (r *Reporter) send(env *actor.Env) {
 		}
 	}
 	left := r.withReported(env.Now, placed)
+	r.states.addHangs(left, env.Now)
 	for first := true; first || len(left) > 0; first = false {
 		n := min(len(left), wire.ReportBucketsMax)
 		m.Buckets, left = left[:n], left[n:]
@@ -302,7 +334,7 @@ func (r *Reporter) receive(env *actor.Env, from uint64, body []byte) {
 	}
 	buckets := make([]event.BucketState, r.o.Buckets)
 	for b := range buckets {
-		buckets[b] = event.BucketState{Bucket: event.BucketID(b), Err: errUnheard, Leadership: event.Leadership{Leader: -1}}
+		buckets[b] = unheardState(b)
 	}
 	if sameLife {
 		copy(buckets, h.report.Buckets)

@@ -10,6 +10,7 @@ import (
 	"sierradb/core/actor"
 	"sierradb/core/event"
 	"sierradb/core/placement"
+	"sierradb/internal/base/load"
 	"sierradb/node/internal/router"
 	"sierradb/node/replica"
 	"sierradb/node/wire"
@@ -23,7 +24,8 @@ func reporterOf(t *testing.T, nodes int) (*Reporter, *actor.Env) {
 	r := New(Options{
 		Nodes: nodes, Promised: nodes, Buckets: 2, Self: wire.Report{Life: 1, ID: uuid.UUID{99}, Version: "1"},
 		Router: router.New(&router.Options{Buckets: 2, Partitions: 4}),
-		Maps:   new(placement.Current), Policy: policy, Clocks: new(replica.Clocks),
+		Maps:   new(placement.Current), Policy: policy, Clocks: new(replica.Clocks), Ledger: load.NewLedger(nil),
+		LastTurn:      func(int) actor.Instant { return 0 },
 		HasOthers:     func() bool { return nodes > 1 },
 		CorruptPlaces: func() int { return 0 },
 		SyncTimes:     func() (waiting, slow actor.Instant) { return 0, 0 },

@@ -14,7 +14,6 @@ import (
 // roster is the part of the reporter that knows the clients of the node. A list is made in a round: the sessions say
 // how far they are, then the replicas say where the logs end. One round runs at a time, for all who asked before it.
 type roster struct {
-	buckets     int
 	sessions    map[uint32]*rostered // by the number of their connection
 	connections uint64               // since the node started
 
@@ -23,6 +22,8 @@ type roster struct {
 	unanswered         int     // sessions that the round waits for
 	list               []event.Client
 	unmeasured         int // buckets that the round waits for
+
+	measuring []*measurement // by bucket: what its gateway has not answered yet, or nil
 }
 
 type rostered struct {
@@ -127,17 +128,30 @@ func (r *roster) beginRound(env *actor.Env) {
 			env.Tell(sessionID(id), actor.Event{Kind: event.DescribeRequest})
 		}
 	}
+	env.After(describeMax, r.round)
 	if r.unanswered == 0 {
 		r.measure(env)
-		return
 	}
-	env.After(describeMax, r.round)
 }
 
-func (r *roster) timerFired(env *actor.Env, round uint64) {
-	if round == r.round && r.unanswered > 0 {
+// timerFired ends the wait for sessions, and reports whether the round waits for buckets.
+func (r *roster) timerFired(env *actor.Env, round uint64) (awaitsBuckets bool) {
+	if round != r.round || len(r.askers) == 0 {
+		return false
+	}
+	env.After(describeMax, r.round)
+	if r.unanswered > 0 {
 		r.unanswered = 0
 		r.measure(env)
+	}
+	return r.unmeasured > 0
+}
+
+// giveUp lets the lags of the round leave out a bucket whose gateway is late.
+func (r *roster) giveUp(env *actor.Env, bucket int) {
+	if m := r.measuring[bucket]; m != nil && len(m.sources) > 0 {
+		m.sources = nil
+		r.measureMore(env, m)
 	}
 }
 
@@ -179,13 +193,13 @@ type measurement struct {
 // measure asks the replicas how many events lie ahead of the consumers.
 func (r *roster) measure(env *actor.Env) {
 	r.list = r.clients()
-	buckets := make([]measurement, r.buckets)
+	buckets := make([]measurement, len(r.measuring))
 	for i := range r.list {
 		c := &r.list[i]
 		for _, p := range append(slices.Clip(c.Subscriptions), c.Pulled) {
 			c.Behind += p.Unacked
 			for j, source := range p.Sources {
-				m := &buckets[route.BucketOf(source.Partition, r.buckets)]
+				m := &buckets[route.BucketOf(source.Partition, len(buckets))]
 				m.sources = append(m.sources, source)
 				m.next = append(m.next, p.Next[j])
 				m.clients = append(m.clients, c)
@@ -200,7 +214,8 @@ func (r *roster) measure(env *actor.Env) {
 }
 
 func (r *roster) measureMore(env *actor.Env, m *measurement) {
-	if n := min(len(m.sources), measuredAtOnce); n > 0 {
+	if n := min(len(m.sources), measuredAtOnce); n > 0 && r.measuring[m.bucket] == nil {
+		r.measuring[m.bucket] = m
 		if env.Hooks.Buggify("roster/measure-few") {
 			n = (n + 1) / 2
 		}
@@ -221,6 +236,10 @@ func (r *roster) measureMore(env *actor.Env, m *measurement) {
 }
 
 func (r *roster) measured(env *actor.Env, m *measurement, answer *replica.Survey) {
+	r.measuring[m.bucket] = nil
+	if len(m.sources) == 0 { // its round has given up
+		return
+	}
 	for i, end := range answer.Next {
 		m.clients[i].Behind += end - min(end, m.next[i])
 	}

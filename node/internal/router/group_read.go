@@ -295,6 +295,7 @@ func (c *groupCall) lookedUp(r *Router, env *actor.Env, _ *replica.Lookup) *even
 			}
 			c.taken++
 		}
+		r.meter.Read(ev.Event)
 		c.at++
 		return true
 	})

@@ -49,6 +49,7 @@ func (r *Router) listed(env *actor.Env, q *activeQuery) bool {
 			q.More = true
 			return true
 		}
+		r.meter.Read(&ev)
 		q.delivered++
 	}
 	if more := len(all) == asked; !more || q.delivered > 0 {

@@ -219,6 +219,8 @@ func (m *merge) deliver(c *bucketCursor, h *reader) bool {
 		}
 		return false
 	}
+	m.r.meter.Read(h.ev)
+	m.r.meter.Searched(int(f.Lookups))
 	sub.Next[source] += f.Skipped + 1
 	if sub.page != nil {
 		sub.page.passed += lookupBytes * int(f.Lookups)
@@ -226,7 +228,7 @@ func (m *merge) deliver(c *bucketCursor, h *reader) bool {
 	if f.Skipped > 0 {
 		m.env.Hooks.Sometimes("subscription: events skipped by the index")
 	}
-	c.passEnds(m.env)
+	c.passEnds(m.r, m.env)
 	c.delivered++
 	c.last = max(c.last, deletion.MarkOf(behind))
 	c.unrank()

@@ -69,13 +69,14 @@ func (r *Router) offer(env *actor.Env, sub *subscription, source int, ev *event.
 }
 
 // passEnds moves the numbers of the sources that end before the event which a cursor delivers now.
-func (c *bucketCursor) passEnds(env *actor.Env) {
+func (c *bucketCursor) passEnds(r *Router, env *actor.Env) {
 	f := c.fetch
 	for len(f.Ends) > 0 && f.Ends[0].Before <= c.delivered {
 		env.Hooks.Sometimes("subscription: last event of a partition not read")
 		end := f.Ends[0]
 		f.Ends = f.Ends[1:]
 		c.sub.Next[c.source(end.Source)] += end.Skipped
+		r.meter.Searched(int(end.Lookups))
 		if p := c.sub.page; p != nil {
 			p.passed += lookupBytes * int(end.Lookups)
 		}

@@ -237,6 +237,7 @@ func (r *Router) read(env *actor.Env, q *activeQuery, positions []segment.Positi
 		}
 		if !q.wants(&ev) {
 			q.passOver(&ev)
+			r.meter.Read(&ev)
 			q.passed++
 			q.cost += passingCost(&ev)
 			if q.searchesBackward() && q.cost >= r.passedMax() {
@@ -247,6 +248,7 @@ func (r *Router) read(env *actor.Env, q *activeQuery, positions []segment.Positi
 		if !q.Sink.Event(&ev) {
 			return true
 		}
+		r.meter.Read(&ev)
 		q.delivered++
 		if q.delivered == q.Limit {
 			return true

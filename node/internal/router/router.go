@@ -22,6 +22,7 @@ import (
 	"sierradb/core/event"
 	"sierradb/core/route"
 	"sierradb/core/segment"
+	"sierradb/internal/base/load"
 	"sierradb/internal/base/sorted"
 	"sierradb/node/coordinator"
 	"sierradb/node/feed"
@@ -75,13 +76,20 @@ type Router struct {
 	waitsCanceled bool            // no query waits for events any more
 	inputClosed   bool            // see InputClosed
 
-	groups *groupUse // nil until the session uses a consumer group
+	groups *groupUse   // nil until the session uses a consumer group
+	meter  *load.Meter // nil unless the router is that of a session
 }
 
 var _ commands.Store = (*Router)(nil)
 
 // New returns a router. The options must not change afterwards.
 func New(o *Options) *Router { return &Router{o: o} }
+
+// SetMeter lets the router count the events that it reads for a client.
+func (r *Router) SetMeter(m *load.Meter) { r.meter = m }
+
+// Meter returns that meter, on which the session counts all else.
+func (r *Router) Meter() *load.Meter { return r.meter }
 
 // Bucket is the bucket of a partition.
 func (r *Router) Bucket(p event.PartitionID) event.BucketID {
@@ -210,6 +218,9 @@ func (r *Router) deliver(env *actor.Env, ev *actor.Event) *event.Query {
 	case ClusterReply:
 		answer := ev.Body.(*ClusterSurvey)
 		answer.owner.cluster = answer.Cluster
+		if answer.Prompt {
+			answer.owner.query.Buckets = answer.Buckets
+		}
 		return answer.owner.surveyed(nil)
 	case ClientsReply, planner.ChangeReply:
 		return ev.Body.(*event.Query)

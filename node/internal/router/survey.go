@@ -20,6 +20,9 @@ type survey struct {
 type ClusterSurvey struct {
 	owner   *survey
 	Cluster *event.Cluster
+	// Prompt asks for Buckets, too, the states of the node's own buckets.
+	Prompt  bool
+	Buckets []event.BucketState
 }
 
 // MemorySurvey asks the memory budget for its state. The budget fills it in and sends it back.
@@ -28,13 +31,20 @@ type MemorySurvey struct {
 	Memory event.MemoryState
 }
 
-// startSurvey asks the gateways of all buckets, and the reporter if the query is about the cluster.
+// startSurvey asks the gateways of all buckets, and the reporter if the query is about the cluster. A prompt
+// survey leaves the gateways to the reporter.
 func (r *Router) startSurvey(env *actor.Env, q *event.Query) {
-	s := &survey{query: q, unanswered: r.o.Buckets}
+	s := &survey{query: q}
 	if r.o.HasBudget {
 		s.unanswered++
 		env.Tell(event.MemoryBudget, actor.Event{Kind: MemoryRequest, Body: &MemorySurvey{owner: s}})
 	}
+	if q.Prompt && q.Kind == event.SurveyCluster {
+		s.unanswered++
+		env.Tell(event.Reporter, actor.Event{Kind: ClusterRequest, Body: &ClusterSurvey{owner: s, Prompt: true}})
+		return
+	}
+	s.unanswered += r.o.Buckets
 	q.Buckets, q.Cluster = make([]event.BucketState, r.o.Buckets), nil
 	for b := range q.Buckets {
 		request := &replica.Survey{Owner: s, AcceptLoss: q.Kind == event.AcceptLoss}

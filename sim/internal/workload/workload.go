@@ -11,7 +11,7 @@ func Traffic() *world.Traffic {
 			quitWork, resetWork, timeWork, readonlyWork, readwriteWork,
 			multiWork, execWork, discardWork, watchWork, unwatchWork,
 			esubWork, epsubWork, eackWork, eunsubWork, ereadWork, epreadWork, eclusterWork, estreamsWork, clusterWork,
-			etrimWork, eeraseWork, ekeepWork, edeletedWork, etappendWork, etickWork,
+			etrimWork, eeraseWork, ekeepWork, edeletedWork, etappendWork, etickWork, slowlogWork,
 		},
 		AfterMulti:         []*world.Workload{afterMulti, execMulti, discardMulti},
 		InDialogues:        []*world.Workload{refusedGroupWork},

@@ -18,6 +18,8 @@ type Visitor struct {
 	since  int               // which of m.files was in use when it connected
 	logins []rights.Login    // all that it has had according to its replies, the present one last
 	subs   map[string]*Order // by the id of their subscription
+
+	isTurnedAway bool // a login has got the code of its Expect, which the sender judges
 }
 
 // Visit connects a visitor.
@@ -61,7 +63,7 @@ func (v *Visitor) sessionOutput(out *actor.Effects) {
 		return
 	}
 	if out.Hangup {
-		if !out.Abort {
+		if !out.Abort && !v.isTurnedAway {
 			w.Violate(v.checkHangup())
 		}
 		v.Leave()
@@ -127,6 +129,10 @@ func (v *Visitor) checkReply(c *Order) *model.Violation {
 			return model.Violated("D10 rights", "node %d has no users, though the others have, and answers %s with %s",
 				m.Index, c, Shorten(c.Reply.String()))
 		}
+		return nil
+	}
+	if code != "" && code == c.Expect {
+		v.isTurnedAway = true
 		return nil
 	}
 	login, verdict := c.login, ""

@@ -75,6 +75,7 @@ type World struct {
 	Positions     HandedOut
 	Proofs        []Proof
 	Observers     []func(m *Machine, fact any) // get each fact that a node reports, after the world has checked it
+	AfterStep     func(*Machine, actor.ID)     // is called after each step of an actor; may be nil
 	HasGroups     bool                         // workers consume groups
 	StoredGroup   string                       // the name of a group that the log has; "": none yet
 	GroupsDropped bool                         // the groups are being dropped, so a worker may find its group gone
@@ -326,6 +327,9 @@ func (w *World) Output(p *sched.Process, id actor.ID, out *actor.Effects) {
 func (w *World) actorStepped(p *sched.Process, id actor.ID, ev *actor.Event) {
 	if w.Archive != nil {
 		w.Archive.actorStepped(w.machineOf(p), id, ev)
+	}
+	if w.AfterStep != nil {
+		w.AfterStep(w.machineOf(p), id)
 	}
 	if id == event.Reporter {
 		w.machineOf(p).noteHeard()

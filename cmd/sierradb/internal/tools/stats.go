@@ -13,16 +13,20 @@ import (
 var statsTool = tool{
 	name: "stats",
 	about: `Print how many events and streams a database holds, how long the streams are,
-and which are the longest. A server may be using the database. Nothing is
-changed.
+which are the longest, and which categories take the most bytes. A server may
+be using the database. Nothing is changed.
 
 Usage:
   sierradb stats --dir DIR
 `,
 	notes: `
-stats reads the index, and the part of the log that is not indexed yet. Trimmed
-events are not counted, nor are streams whose events are all trimmed. On a node
-of a cluster, stats counts the buckets of which the node has a replica.
+Trimmed events are not counted, nor are streams whose events are all trimmed. On
+a node of a cluster, stats counts the buckets of which the node has a replica.
+
+A category is a stream id up to its first - or }. Its bytes are those of stream
+ids, names, tags, metadata and payloads before compression, including deleted
+ones that compaction has yet to remove. In a large store they are estimated from
+the last segment of each bucket and about 32 others.
 
 To list the streams of a running server, use ESTREAMS.
 `,
@@ -41,6 +45,10 @@ type measured struct {
 	Bytes    int64            `json:"bytes"` // of the segment files
 	Lengths  streamLengths    `json:"stream_events"`
 	Longest  []measuredStream `json:"longest"`
+
+	Categories   []measuredCategory `json:"categories"`    // the largest
+	ContentBytes int64              `json:"content_bytes"` // of all categories
+	IsEstimate   bool               `json:"categories_estimated"`
 }
 
 // streamLengths says how many events streams have.
@@ -72,6 +80,7 @@ func (c *statsCall) run() (int, error) {
 	var lengths []uint64
 	var longest []countedStream
 	var has holdings
+	categories := make(categorySums)
 	code := cmdline.ExitOK
 	for b := range id.Buckets {
 		var of bucketStats
@@ -79,6 +88,9 @@ func (c *statsCall) run() (int, error) {
 			of = bucketStats{holding: h, lengths: lengths}
 			if h.HasLog() {
 				of.events, of.corruption, err = inspect.KeptStreams(fs, id, event.BucketID(b), of.add)
+			}
+			if h.HasLog() && err == nil {
+				of.categories, err = inspect.MeasureCategories(fs, id, event.BucketID(b), max(sampledSegments/id.Buckets, 1))
 			}
 			return err
 		})
@@ -89,10 +101,13 @@ func (c *statsCall) run() (int, error) {
 		lengths = of.lengths
 		longest = keepLongest(append(longest, of.longest...))
 		r.Events += of.events
-		if len(of.corruption) > 0 || of.holding == inspect.ReplicaLost {
+		categories.add(of.categories)
+		r.IsEstimate = r.IsEstimate || of.categories.IsEstimate
+		if len(of.corruption) > 0 || of.categories.IsCorrupt || of.holding == inspect.ReplicaLost {
 			code = cmdline.ExitCorruption
 		}
 	}
+	r.Categories, r.ContentBytes = categories.largest()
 	r.Replicas = has.asJSON()
 	for _, s := range longest {
 		r.Longest = append(r.Longest, measuredStream{s.Stream.ID, s.Stream.Key.String(), s.Partition, s.events})
@@ -117,6 +132,7 @@ func (c *statsCall) run() (int, error) {
 		c.printf("  %-12s %s (partition key %s)", cmdline.Plural(s.Events, "event"),
 			appendPrintable(nil, []byte(s.Stream)), s.Key)
 	}
+	c.printCategories(&r)
 	if code == cmdline.ExitCorruption {
 		c.printf("some events are corrupt, and were not counted: see 'sierradb verify'")
 	}
@@ -130,6 +146,7 @@ type bucketStats struct {
 	corruption []inspect.Corruption
 	lengths    []uint64 // behind those of the buckets before it
 	longest    []countedStream
+	categories inspect.Categories
 }
 
 type countedStream struct {

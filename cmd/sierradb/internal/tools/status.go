@@ -21,6 +21,7 @@ var statusTool = tool{
 	name: "status",
 	about: `Print the state of each node, and the buckets that need attention, as one node
 sees them. With --all, print the lines that Redis clients get with ECLUSTER.
+For an admin, also print the busiest clients of all nodes.
 
 Usage:
   sierradb status [HOST:PORT] [flags]
@@ -173,8 +174,13 @@ func (c *statusCall) askStatus(db commandSender, digest string, last bool) (int,
 	for _, line := range differences {
 		fmt.Fprintln(c.stderr, "sierradb status:", line)
 	}
+	busiest, hasBusiest := askBusiest(db)
 	if c.json {
-		return code, c.printJSON(plainValue(state))
+		report := plainValue(state)
+		if fields, isMap := report.(map[string]any); isMap && hasBusiest {
+			fields["clients"] = plainValue(busiest)
+		}
+		return code, c.printJSON(report)
 	}
 	var lines []string
 	for _, line := range reply.Elems {
@@ -183,7 +189,7 @@ func (c *statusCall) askStatus(db commandSender, digest string, last bool) (int,
 	if !c.all {
 		lines = summarizeBuckets(lines, state)
 	}
-	for _, line := range lines {
+	for _, line := range append(lines, clientLines(busiest, c.all)...) {
 		c.printf("%s", line)
 	}
 	return code, nil

@@ -143,7 +143,7 @@ func TestStatus_WaitsOnIfTheStateChangesDuringItsReport(t *testing.T) {
 		var out strings.Builder
 		c := statusCall{serverCall: serverCall{toolCall: &toolCall{meter: new(meter)}}, wait: time.Minute, all: true}
 		c.stdout = &cmdline.Output{To: &out}
-		server := replies{mapOf("settled", 1), listOf(valueOf("a line")), mapOf("settled", settled)}
+		server := replies{mapOf("settled", 1), listOf(valueOf("a line")), mapOf("settled", settled), listOf()}
 		code, err := c.askStatus(&server, "", false)
 		if err != nil || code != want || (out.Len() > 0) != (want == cmdline.ExitOK) {
 			t.Errorf("settled %d afterwards: exit code %d, %v, output %q", settled, code, err, out.String())

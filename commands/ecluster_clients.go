@@ -1,0 +1,43 @@
+package commands
+
+import (
+	"cmp"
+	"slices"
+
+	"sierradb/core/event"
+)
+
+// replyBusiest answers ECLUSTER CLIENTS.
+func replyBusiest(call *Call, c *event.Cluster) {
+	type row struct {
+		node int
+		event.BusyClient
+	}
+	var rows []row
+	for node := range c.Nodes {
+		for _, client := range c.Nodes[node].Busiest {
+			rows = append(rows, row{node, client})
+		}
+	}
+	slices.SortStableFunc(rows, func(a, b row) int { return cmp.Compare(b.Work, a.Work) })
+	call.Array(len(rows))
+	for _, r := range rows {
+		call.Map(8)
+		call.Simple("node")
+		call.Int(int64(r.node))
+		call.Simple("user")
+		call.BulkString(r.User)
+		call.Simple("name")
+		call.textOrNull(r.Name)
+		call.Simple("host")
+		call.textOrNull(r.Host)
+		call.Simple("connections")
+		call.Int(int64(r.Connections))
+		call.Simple("work")
+		call.Uint(r.Work)
+		call.Simple("appended")
+		call.Uint(r.Appended)
+		call.Simple("read")
+		call.Uint(r.Read)
+	}
+}

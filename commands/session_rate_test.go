@@ -1,0 +1,69 @@
+package commands
+
+import (
+	"strings"
+	"testing"
+
+	"sierradb/core/actor"
+)
+
+// inDebt returns a session whose second append waits for 9 seconds, with a PING behind it.
+func inDebt(t *testing.T) *harness {
+	h := guarded(t, Builtin(), usersOf(t, "default read=* write=* admin=yes rate=1"))
+	h.wantBegin("EAPPEND a Large PAYLOAD "+strings.Repeat("x", 9<<10), "*")
+	h.wantBegin("INFO", "$") // it does not concern events
+	h.input(lines("EAPPEND a Small\nPING"))
+	h.wantReplies(0)
+	return h
+}
+
+func (h *harness) wantReplies(n int) {
+	h.t.Helper()
+	h.settle()
+	if got := h.frames(); len(got) != n || n > 0 && got[0][0] == '-' {
+		h.t.Errorf("the replies are %q, want %d without an error", got, n)
+	}
+}
+
+func (h *harness) wakeAt(t actor.Instant) {
+	h.env.Now = t
+	h.step(actor.Event{Kind: actor.Tick, Token: delayToken})
+}
+
+func TestRate_Delays(t *testing.T) {
+	h := inDebt(t)
+	h.wakeAt(9*actor.Second - 1)
+	h.wantReplies(0)
+	h.wakeAt(9 * actor.Second)
+	h.wantReplies(2)
+	h.wantBegin("SLOWLOG LEN", ":0")
+}
+
+func TestRate_HoldsUpNoShutdown(t *testing.T) {
+	h := inDebt(t)
+	h.step(actor.Event{Kind: actor.Stop})
+	h.wantReplies(1)
+}
+
+func TestRate_KeepsNoMemoryFromOthers(t *testing.T) {
+	h := inDebt(t)
+	h.s.recalled = true
+	h.wakeAt(actor.Second)
+	h.s.recalled = false
+	h.wantReplies(1)
+	h.wakeAt(9 * actor.Second)
+	h.wantReplies(1)
+}
+
+func TestRate_ClosedInput(t *testing.T) {
+	h := inDebt(t)
+	h.step(actor.Event{Kind: actor.Closed})
+	if got := h.take(); !strings.HasPrefix(got, "-UNAVAILABLE the command was not run") || !h.closed {
+		t.Errorf("long before its turn, the client gets %q, and is closed: %t", got, h.closed)
+	}
+	h = inDebt(t)
+	h.wakeAt(5 * actor.Second)
+	h.step(actor.Event{Kind: actor.Closed})
+	h.wakeAt(9 * actor.Second)
+	h.wantReplies(2)
+}

@@ -1,0 +1,92 @@
+package inspect
+
+import (
+	"errors"
+	"strings"
+
+	"sierradb/core"
+	"sierradb/core/event"
+	"sierradb/core/index"
+	"sierradb/core/segment"
+	"sierradb/vfs"
+)
+
+// CategorySize is what the events of one category take in a log.
+type CategorySize struct {
+	Events uint64
+	Bytes  int64 // of stream ids, names, tags, metadata and payloads, before compression
+}
+
+// Categories are the sizes of a bucket's categories. Deleted content counts until compaction has removed it.
+type Categories struct {
+	Sizes      map[string]*CategorySize // by [index.CategoryOf]
+	IsEstimate bool                     // some segments were not read
+	IsCorrupt  bool                     // some events could not be read
+}
+
+// MeasureCategories reads the last segment of a bucket, and up to samples others at even distances. Each of those
+// stands for the segments that were skipped before it. The store may be in use.
+func MeasureCategories(fs vfs.FS, id core.Identity, b event.BucketID, samples int) (Categories, error) {
+	log, err := Open(fs, id, b)
+	if err != nil {
+		return Categories{}, err
+	}
+	m := categoryCounter{partitions: id.Partitions, keys: log.keys}
+	m.Sizes = make(map[string]*CategorySize)
+	stride := (len(log.files) - 1 + samples - 1) / samples
+	for more := true; more; {
+		// The last segment is partly empty, so it can't stand for another one.
+		for m.weight = 1; m.weight < stride && len(log.files) > 2 && log.CanSkip(); m.weight++ {
+			if _, err := log.Skip(); errors.Is(err, event.ErrCorrupt) {
+				break // the next steps find the corruption
+			} else if err != nil {
+				return Categories{}, err
+			}
+			m.IsEstimate = true
+		}
+		if more, err = log.Step(&m); err != nil {
+			return Categories{}, err
+		}
+	}
+	return m.Categories, nil
+}
+
+// categoryCounter is the [Visitor] of MeasureCategories.
+type categoryCounter struct {
+	Categories
+	partitions int
+	keys       *segment.KeyCache
+	weight     int // for how many segments the present one stands
+}
+
+func (*categoryCounter) Segment(*Segment) error { return nil }
+
+func (m *categoryCounter) Corruption(*Corruption) error {
+	m.IsCorrupt = true
+	return nil
+}
+
+func (m *categoryCounter) Frame(_ int64, f *segment.Frame) error {
+	if p, ok := f.Entry.Partition(); !ok || event.IsOwn(p, m.partitions) {
+		return nil
+	}
+	body, err := segment.DecodeBodyWith(f.Entry.Index, f.Entry.Data, m.keys)
+	if err != nil {
+		return err
+	}
+	var ev event.Event
+	for body.Next(&ev) {
+		if ev.Fate == event.Trimmed {
+			continue
+		}
+		category := index.CategoryOf(ev.Stream)
+		size := m.Sizes[category]
+		if size == nil {
+			size = new(CategorySize)
+			m.Sizes[strings.Clone(category)] = size
+		}
+		size.Events += uint64(m.weight)
+		size.Bytes += int64(m.weight) * int64(len(ev.Stream)+len(ev.Name)+len(ev.Tags)+len(ev.Metadata)+len(ev.Payload))
+	}
+	return nil
+}

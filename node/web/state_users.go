@@ -1,0 +1,38 @@
+package web
+
+import (
+	"github.com/prometheus/client_golang/prometheus"
+
+	"sierradb/core/access"
+	"sierradb/internal/base/load"
+)
+
+// meteredNode is a Node that counts the work of its users.
+type meteredNode interface{ Usage() []load.Usage }
+
+// users reports the usage of all users to an admin, and to a user without a right to any stream, who exists for
+// monitoring. Any other user sees only its own.
+func (s scrape) users(all []load.Usage, viewer *access.User) {
+	if viewer == nil {
+		return
+	}
+	seesAll := viewer.Admin || len(viewer.Read)+len(viewer.Write)+len(viewer.Delete) == 0
+	for _, u := range all {
+		if !seesAll && u.User != viewer.Name {
+			continue
+		}
+		counter := func(name, help string, v float64) {
+			desc := prometheus.NewDesc(prefix+name, help, []string{"user"}, nil)
+			s <- prometheus.MustNewConstMetric(desc, prometheus.CounterValue, v, u.User)
+		}
+		counter("user_work_total", "Work that a user has caused, in the units of rate=.", float64(u.Work))
+		counter("user_commands_total", "Commands of a user that were answered.", float64(u.Commands))
+		counter("user_appended_events_total", "Events that a user has appended.", float64(u.Appended))
+		counter("user_read_events_total", "Events that were read for a user, or for its filters.", float64(u.Read))
+		counter("user_received_bytes_total", "Bytes of a user's commands.", float64(u.BytesIn))
+		counter("user_sent_bytes_total", "Bytes of the replies and pushes for a user.", float64(u.BytesOut))
+		counter("user_delayed_seconds_total", "Time that a user's connections have waited for rate=.", seconds(u.Delayed))
+		counter("user_refused_connections_total", "Connections beyond a user's connections=.", float64(u.Refused))
+		s.gaugeBy("user", u.User, "user_connections", "Open connections of a user.", float64(u.Connections))
+	}
+}
