@@ -28,6 +28,7 @@ type Call struct {
 	protoAfter   resp3.Proto   // of the connection after this command
 	bytes        int           // of the command on the wire
 	countedEarly int           // the part of bytes that is for an append whose request has not been made yet
+	eventBytes   int           // see countEvents
 	buf          []byte
 	start        int // the reply is buf[start:]
 

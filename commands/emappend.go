@@ -222,7 +222,7 @@ func (c *emappend) reset() {
 	if cap(c.events) > keepEvents {
 		c.events = nil
 		c.ids = nil
-		c.req.Assigned = nil
+		c.req = event.Append{}
 	}
 	c.req.Transaction = event.Transaction{}
 	c.req.Err = nil

@@ -4,6 +4,7 @@ import (
 	"sierradb/commands/resp3"
 	"sierradb/core/actor"
 	"sierradb/core/event"
+	"sierradb/internal/base/flow"
 )
 
 // Session is the actor of one client connection. It receives bytes as [actor.Input], sends bytes with
@@ -40,6 +41,9 @@ type Session struct {
 	delays      // what waits for the rate of its user
 	pipeline    // commands in flight
 	memory      // what is borrowed from the memory budget, and the limits that follow
+
+	flowStore flow.Store // the store, if it has flow control
+	credits   flow.Credits
 
 	// Subscriptions.
 	subs           subscriptions
@@ -78,6 +82,7 @@ func NewSession(set *Set, store Store, o Options) *Session {
 		spare:  make([][]Command, len(set.modules)),
 	}
 	s.meter = meterOf(store, o.Address)
+	s.flowStore, _ = store.(flow.Store)
 	s.conn.reset(&s.o)
 	s.limited = s.o.Budget
 	if s.limited {
@@ -154,6 +159,9 @@ func (s *Session) handle(ev *actor.Event) {
 		s.checkOutput()
 	case ev.Kind == actor.Tick && ev.Token == idleToken:
 		s.idle()
+	case ev.Kind == flow.Credit:
+		s.credits.Return(s.env.Now, ev.Token)
+		s.mayStartWaiting = true
 	case ev.Kind == event.LoanReply:
 		s.lentMemory()
 	case ev.Kind == event.LoanRecall:
@@ -219,7 +227,7 @@ func (s *Session) disconnect() {
 // runCommands runs the commands in the input, as far as the limits allow.
 func (s *Session) runCommands() {
 	incomplete, wants := false, false
-	for s.hasCredit() && !s.awaitsRate() && !incomplete && !wants {
+	for s.isWithinLimits() && s.credits.AreLeft() && !s.awaitsRate() && !incomplete && !wants {
 		before := s.reader.Buffered()
 		words, ok, err := s.reader.Next()
 		switch {
@@ -245,7 +253,8 @@ func (s *Session) runCommands() {
 		}
 		s.flushReplies()
 	}
-	if !incomplete && !wants && !s.awaitsRate() && !s.closing && !s.draining {
+	isAtLimit := !s.isWithinLimits() && !s.awaitsRate() // a pause for credits or for a rate ends by itself
+	if !incomplete && !wants && isAtLimit && !s.closing && !s.draining {
 		s.env.Hooks.Sometimes("commands/out-of-credit")
 		s.wantPipeline()
 		if s.reader.Buffered() > 0 && s.loanFor == forNothing && s.outstanding() > 0 && s.at(s.head).waitsForEvents() {
@@ -284,12 +293,12 @@ func (s *Session) reportConsumed(all bool) {
 	}
 }
 
-// hasCredit reports whether the limits allow another command.
-func (s *Session) hasCredit() bool {
+// isWithinLimits reports whether the limits allow another command.
+func (s *Session) isWithinLimits() bool {
 	output := s.unsent + s.heldBytes
 	return !s.closing && !s.draining &&
 		s.outstanding() < s.callsMax && s.bytes < s.o.InflightBytes &&
-		output <= s.o.OutputMax && output+s.bytes <= s.room
+		output <= s.o.OutputMax && output+s.bytes+s.eventBytes <= s.room
 }
 
 // run starts a command that took n bytes of input. words is valid until run returns.

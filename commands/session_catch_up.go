@@ -41,6 +41,7 @@ func (u *catchUp) Run(call *Call) {
 func (u *catchUp) countEarly(call *Call, t *event.Transaction) {
 	call.countedEarly = copiedBytes(t)
 	call.s.countBytes(call, call.countedEarly)
+	call.s.countEvents(call, t)
 }
 
 // read asks for the last sequence of a partition. The first partitions are in one bucket each.

@@ -59,6 +59,7 @@ func (s *Session) dispatch(c *Call) {
 	if c.req.append != nil {
 		s.countBytes(c, copiedBytes(&c.req.append.Transaction)-c.countedEarly)
 		c.countedEarly = 0
+		s.countEvents(c, &c.req.append.Transaction)
 	}
 	s.chargeRate(c)
 	blocked := s.requests.blocks(&c.req)
@@ -133,7 +134,7 @@ func (s *Session) startWaiting() {
 	s.mayStartWaiting = false
 	s.requestsBefore.clear()
 	late := false // an earlier heavy request is held back
-	for seq := s.head; seq != s.tail && s.waiting > 0; seq++ {
+	for seq := s.head; seq != s.tail && s.waiting > 0 && s.credits.AreLeft(); seq++ {
 		c := s.at(seq)
 		if c.state == callDone {
 			continue
@@ -192,7 +193,7 @@ func (s *Session) noteReplySize(size int) {
 func (s *Session) sendRequest(c *Call) {
 	c.state = callSent
 	if c.req.append != nil {
-		s.store.Append(s.env, c.req.append)
+		s.sendAppend(c)
 		return
 	}
 	if c.req.heavy() {
@@ -241,6 +242,7 @@ func (s *Session) requestDone(a *event.Append, q *event.Query) {
 		s.heavy--
 	}
 	s.mayStartWaiting = true
+	s.credits.Refund(c.req.refund)
 	err := *c.req.err()
 	c.wrote = c.req.writes() && (err == nil || Coded(err).Code.outcome() == Unknown)
 	slow := s.slowEntry(c) // before Done, which may clear the request

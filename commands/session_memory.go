@@ -10,7 +10,7 @@ import (
 // memory is the session's account of what it holds for its client, in bytes. Options.FreeBytes are
 // its own; the rest is borrowed from the node's memory budget (event.MemoryBudget), if there is one.
 //
-// Ordinary commands pay nothing for it: hasCredit compares two more numbers, and no message is sent.
+// Ordinary commands pay nothing for it: isWithinLimits compares two more numbers, and no message is sent.
 // The session borrows for
 //
 //   - a command that is longer than half of FreeBytes, before it is received. Until then its input is not
@@ -109,7 +109,7 @@ func (s *Session) setRoom() {
 
 // held returns how many bytes the session holds or has set aside.
 func (s *Session) held() int {
-	return s.bytes + s.heldBytes + s.unsent + s.claimed + s.reserved + s.calls
+	return s.bytes + s.eventBytes + s.heldBytes + s.unsent + s.claimed + s.reserved + s.calls
 }
 
 // spareMemory returns how many more bytes the session may hold.
@@ -196,7 +196,7 @@ func (s *Session) wantPipeline() {
 		s.growCalls()
 	}
 	full := s.outstanding() >= s.callsMax && s.callsMax < s.o.Inflight
-	if s.env.Now >= s.refused && (full || s.bytes+s.heldBytes+s.unsent > s.room) {
+	if s.env.Now >= s.refused && (full || s.bytes+s.eventBytes+s.heldBytes+s.unsent > s.room) {
 		want := max(2*s.held(), 4*s.o.FreeBytes)
 		if full {
 			want = max(want, s.callsMax*callSize) // what growCalls takes: with less it would ask for ever

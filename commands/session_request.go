@@ -10,6 +10,7 @@ type request struct {
 	append *event.Append
 	query  *event.Query
 	bucket int // or allBuckets
+	refund int // credits that return with the answer
 
 	sequential bool // its command may make further requests
 	isDelayed  bool // it waits for the rate of its user

@@ -6,6 +6,7 @@ type Usage struct {
 	Open     int    // those whose replies are not with the runner yet
 	Bytes    int    // size of the open commands as received
 	Newest   int    // size of the newest of them
+	Events   int    // of the appends among them, but for the newest command and the first event of each
 	Complete int    // size of complete replies that wait for an earlier one
 	Unsent   int    // size of the replies that the runner has not sent yet
 	Building int    // size of replies that are not complete
@@ -36,6 +37,9 @@ func (s *Session) Usage() Usage {
 		c := s.at(seq)
 		h.Bytes += c.bytes
 		h.Newest = c.bytes
+		if a := c.req.append; a != nil && seq+1 != s.tail {
+			h.Events += max(len(a.Transaction.Events)-1, 0)
+		}
 		if c.state == callDone {
 			h.Complete += len(c.buf) - c.start
 		} else {

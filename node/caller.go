@@ -19,6 +19,7 @@ type caller struct {
 	router  *router.Router
 	appends map[*event.Append]*call
 	queries map[*event.Query]*call
+	sent    uint64 // appends so far
 }
 
 // call is one request of the embedding program.
@@ -38,6 +39,8 @@ func (c *caller) Step(env *actor.Env, ev *actor.Event) {
 	case callRequest:
 		req := ev.Body.(*call)
 		if req.append != nil {
+			c.sent++
+			req.append.Token = c.sent // flow control tells the calls apart by it
 			c.appends[req.append] = req
 			c.router.Append(env, req.append)
 		} else {

@@ -36,6 +36,8 @@ type BucketState struct {
 	Events     uint64 // committed events, lost ones included
 	QueueBytes int64  // appends that wait for the disk
 	IndexBytes int64  // memory of the index and of deletions, about
+	// AppendsDelayed is how many appends flow control has delayed since the node started. A node says that only of itself.
+	AppendsDelayed uint64
 	// OldIndexFiles is how many index files wait to be rebuilt in the format that the store allows.
 	OldIndexFiles int
 	// AppendsWait and ReadsWait are how long clients of this node have not been served: since the oldest request came

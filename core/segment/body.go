@@ -267,6 +267,18 @@ func DecodeTransaction(index uint64, data []byte) (uuid.UUID, error) {
 	return uuid.UUID(data[first.start : first.start+16]), nil
 }
 
+// CountEvents returns how many events a body has, without looking at them, or 0 if its head is malformed.
+func CountEvents(index uint64, data []byte) int {
+	if len(data) > 0 && data[0]&bodySingle != 0 {
+		return 1
+	}
+	var b Body
+	if b.decodeHead(index, data) != nil {
+		return 0
+	}
+	return b.Count
+}
+
 // eventHead says where the parts of an event are, as offsets into the body, and how long they
 // are.
 type eventHead struct {

@@ -21,7 +21,8 @@ var layers = [][]string{
 		"internal/base/reserve", "internal/base/mail",
 		"core/machinetest", "netsim", "vfs/vfstest", "vfs/packed", "cmd/chaos/internal/replay", "node/internal/timing"},
 	2: {"core/segment", "core/journal", "core/index", "core/deletion", "internal/base/guard", "internal/base/sorted",
-		"internal/base/progress", "internal/base/load", "sim/sched", "sim/plan", "sim/rights", "client"},
+		"internal/base/progress", "internal/base/load", "internal/base/flow",
+		"sim/sched", "sim/plan", "sim/rights", "client"},
 	3: {"sim/timeline", "sim/damage", "sim/fullscan", "sim/linear", "core/bucket", "node/feed", "node/wire",
 		"node/group", "internal/archive", "client/examples/...", "node/console", "node/internal/upkeep",
 		"node/replica/internal/timekeeping", "node/internal/idle"},
@@ -43,6 +44,7 @@ var layers = [][]string{
 // layerExceptions are imports that are allowed although the layers forbid them.
 var layerExceptions = []struct{ from, to, why string }{
 	{"core/actor", "vfs", "a barrier names files"},
+	{"internal/base/mail", "core/event", "appends overtake a backlog of reads"},
 	{"core/placement", "core/varint", "a map is encoded in uvarints"},
 	{"core/index", "core/deletion", "an index file says up to which deletion it has no terms of deleted events"},
 	{"core/index", "internal/base/sorted", "an index file is a sorted file"},

@@ -7,7 +7,8 @@
 // it was created), halted, out of space or being repaired.
 //
 // Clients don't notice a change of sides. A session's appends wait until its earlier appends on the other side are
-// answered, and its subscribers are told to subscribe again (sides.go).
+// answered, and its subscribers are told to subscribe again (sides.go). Flow control decides when a side gets an
+// append (appends.go).
 //
 // The gateway also creates the node's replica when the map assigns the bucket to the node (transfer.go), and deletes
 // the replica when the bucket's leader says so (replica.go).
@@ -18,6 +19,7 @@ import (
 	"sierradb/core/actor"
 	"sierradb/core/event"
 	"sierradb/core/placement"
+	"sierradb/internal/base/flow"
 	"sierradb/internal/base/shares"
 	"sierradb/node/feed"
 	"sierradb/node/internal/upkeep"
@@ -57,10 +59,14 @@ type Gateway struct {
 
 	relay  *replica.Relay // the remote side; nil, like reader, while other nodes are not needed
 	reader *remote.Reader
-	away   bool          // new requests go to the remote side
-	held   []actor.Event // appends that wait for earlier ones on the other side, or behind a held one
-	timed  bool          // the timer is set
+	away   bool           // new requests go to the remote side
+	held   []flow.Request // appends that wait for earlier ones on the other side, or behind a held one
+	timed  bool           // the timer is set
 	ticks  int
+
+	queue   *flow.Queue  // appends that wait until the bucket has room for them
+	callers replica.Room // for those of the embedding program
+	resumes bool         // a flow.Resume is on its way
 }
 
 const (
@@ -71,7 +77,7 @@ const (
 // New returns the gateway of a bucket. It opens the store's replica, if there is a usable one. With repairing set, it
 // waits for Arrived instead.
 func New(store *core.Store, maps *placement.Current, o replica.Options, repairing bool) (*Gateway, error) {
-	g := &Gateway{o: o, store: store, maps: maps, repairing: repairing}
+	g := &Gateway{o: o, store: store, maps: maps, repairing: repairing, queue: flow.NewQueue(o.Buckets, o.Scale)}
 	switch _, err := store.Bucket(o.Bucket); {
 	case repairing:
 		g.broken = beingRepaired(o.Bucket)
@@ -113,11 +119,10 @@ func (g *Gateway) Usage() (queued int64, subscribers int) {
 func (g *Gateway) Step(env *actor.Env, ev *actor.Event) {
 	switch ev.Kind {
 	case event.AppendRequest:
-		if len(g.held) > 0 || g.otherSideWaits() {
-			g.held = append(g.held, *ev)
-		} else {
-			g.append(env, ev)
-		}
+		g.stepAppend(env, ev)
+		return
+	case flow.Resume:
+		g.resumes = false // Flush does the rest
 		return
 	case replica.LookupRequest:
 		g.lookUp(env, ev)
@@ -190,6 +195,7 @@ func (g *Gateway) stepOther(env *actor.Env, ev *actor.Event) bool {
 		}
 		return false
 	case feed.SessionClosed:
+		g.dropAppends(ev.From)
 		if g.reader != nil {
 			g.reader.CloseSession(env, ev.From)
 		}
@@ -246,6 +252,7 @@ func (g *Gateway) receive(env *actor.Env, node uint32, body []byte) bool {
 
 // Flush ends a batch of events. It flushes both sides, changes sides if necessary, and releases held appends.
 func (g *Gateway) Flush(env *actor.Env) {
+	g.admit(env)
 	if g.replica != nil {
 		g.replica.Flush(env)
 	}
@@ -259,10 +266,11 @@ func (g *Gateway) Flush(env *actor.Env) {
 	if g.relay != nil {
 		g.reader.Flush(env)
 	}
+	g.flushQueue(env)
 	g.loopBack(env)
 	g.o.QueueMemory.Set(g.QueueMemory())
 	g.turned.note(env.Now)
-	if !g.timed && (g.relay != nil || g.replicaNeedsTicks()) {
+	if !g.timed && (g.relay != nil || !g.queue.IsEmpty() || g.replicaNeedsTicks()) {
 		g.timed = true
 		env.After(replica.UntilTick(env.Now), tickToken)
 	}
@@ -276,14 +284,15 @@ func (g *Gateway) QueueMemory() (bytes int64) {
 	if g.relay != nil {
 		bytes += g.relay.QueuedBytes()
 	}
-	return bytes * shares.QueueCopies
+	return bytes*shares.QueueCopies + g.queue.CallerBytes()
 }
 
-// tick handles the gateway's timer, which runs only while there is a remote side or work on the replica's files. A
-// remote side that is no longer needed is dropped.
+// tick handles the gateway's timer, which runs only while there is a remote side, a waiting append or work on the
+// replica's files. A remote side that is no longer needed is dropped.
 func (g *Gateway) tick(env *actor.Env) {
 	g.timed = false
 	g.ticks++
+	g.tickQueue(env)
 	if g.relay != nil {
 		g.relay.Tick(env, g.reader.Busy())
 		g.reader.Tick(env)

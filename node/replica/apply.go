@@ -14,12 +14,12 @@ import (
 const turnApplyReads = 256
 
 // apply adds committed entries to the index, which makes their events visible. It answers the appends that wait for
-// these entries, and wakes subscriptions. The entries for which the turn has no reads left stay in m.
+// these entries, and wakes subscriptions. The entries for which the turn has no room left stay in m.
 func (r *Replica) apply(env *actor.Env, m *pb.Message) {
 	// The node's logical clock must pass these entries before any answer tells of them (contract D13).
 	env.PassTick(r.log.LastTick())
 	entries, n := m.GetEntries(), 0
-	for ; n < len(entries) && r.disk.applyReads < turnApplyReads; n++ {
+	for ; n < len(entries) && r.mayApplyMore(); n++ {
 		entry := toLog(entries[n])
 		err := r.log.Apply(entry)
 		if err == nil && entry.Kind == segment.ConfChange {
@@ -31,6 +31,7 @@ func (r *Replica) apply(env *actor.Env, m *pb.Message) {
 			r.halt(env, fmt.Errorf("apply entry %d: %w", entry.Index, err))
 			return
 		}
+		r.countApplied(entry)
 		r.countApplyReads(env)
 		r.completeWaiters(env, entry)
 		r.answerLanded(env, entry)

@@ -7,6 +7,7 @@ import (
 
 	"sierradb/core/actor"
 	"sierradb/core/event"
+	"sierradb/internal/base/flow"
 	"sierradb/node/wire"
 )
 
@@ -64,6 +65,7 @@ func (r *Replica) takeForwarded(env *actor.Env, node uint32, m *wire.Forward) {
 		n := &m.Appends[i]
 		q := request{
 			append: n.Append, deadline: env.Now + n.Left, origin: &origin{node: node, stream: m.Stream, number: n.Number},
+			hasHeavySender: n.HasHeavySender,
 		}
 		switch {
 		case n.Number <= f.taken:
@@ -94,7 +96,7 @@ func (f *follower) keepEarly(q request, bytesMax int64) {
 	at, found := slices.BinarySearchFunc(f.early, q.origin.number, func(e request, number uint64) int {
 		return cmp.Compare(e.origin.number, number)
 	})
-	q.size = sizeOf(q.append)
+	q.size = flow.SizeOf(q.append)
 	if found || f.earlyBytes+q.size > bytesMax {
 		return
 	}

@@ -104,13 +104,16 @@ const forwardMax = 1 << 20
 func (f *forwarding) send(env *actor.Env, node uint32, kind byte, s wire.Stream, from uint64) {
 	var b []byte
 	ticks := make([]uint64, 0, 16)
+	heavy := make([]bool, 0, 16)
 	send := func() {
-		message := actor.Send{Node: node, To: env.Self, Body: wire.AppendTicks(b, ticks), Basic: len(b), Bulk: true}
+		body := wire.AppendHeavySenders(wire.AppendTicks(b, ticks), heavy)
+		message := actor.Send{Node: node, To: env.Self, Body: body, Basic: len(b), Bulk: true}
 		if _, relayed := s.Relay(); relayed {
 			message.Since = wire.Placing
 		}
 		env.Send(message)
 		b, ticks = nil, ticks[:0]
+		heavy = heavy[:0]
 	}
 	for number := max(from, f.first); number < f.first+uint64(len(f.open)); number++ {
 		q := f.get(number)
@@ -123,6 +126,7 @@ func (f *forwarding) send(env *actor.Env, node uint32, kind byte, s wire.Stream,
 		t := &q.append.Transaction
 		b = wire.AppendNumbered(b, number, q.deadline-env.Now, t)
 		ticks = append(ticks, uint64(tickOf(env, t)))
+		heavy = append(heavy, q.hasHeavySender)
 		if len(b) >= forwardMax || env.Hooks.Buggify("replica/forward-in-pieces") {
 			send()
 		}

@@ -9,6 +9,7 @@ import (
 	"sierradb/core/index"
 	"sierradb/core/journal"
 	"sierradb/core/placement"
+	"sierradb/internal/base/flow"
 	"sierradb/internal/base/shares"
 	"sierradb/node/internal/idle"
 	"sierradb/node/internal/upkeep"
@@ -27,6 +28,8 @@ type Options struct {
 	Timeout     actor.Instant    // after which an append or a lookup that still waits is answered with an error
 
 	DeletionMemory *deletion.Memory // of all buckets of the node; nil: deletions have no limit
+
+	Scale flow.Scale // of the work of appends
 
 	FeedBytes int64 // memory of the feed beyond its subscribers themselves; 0: the most that is of use
 

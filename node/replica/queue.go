@@ -6,27 +6,46 @@ import (
 
 	"sierradb/core/actor"
 	"sierradb/core/event"
+	"sierradb/internal/base/flow"
 )
 
+// Append takes an append that the gateway has admitted. Like Step, it needs a Flush.
+func (r *Replica) Append(env *actor.Env, admitted *flow.Request) {
+	r.sleeper.BeginStep()
+	r.sleeper.Wake(env)
+	r.stepAppend(env, r.o.requestOf(admitted))
+}
+
+func (o *Options) requestOf(r *flow.Request) request {
+	return request{
+		from: r.From, append: r.Append, deadline: r.Deadline, ticket: r.Ticket,
+		hasHeavySender: o.isHeavy(int64(r.SenderBytes)),
+	}
+}
+
+// RefusesAppends says whether a new append would be refused without waiting for those before it.
+func (r *Replica) RefusesAppends(now actor.Instant) bool {
+	return r.halted != "" || r.isCutOff(now) || r.disk.full || r.fullEverywhere() != nil
+}
+
 // stepAppend takes an append into the queue, or refuses it at once.
-func (r *Replica) stepAppend(env *actor.Env, from actor.ID, a *event.Append) {
+func (r *Replica) stepAppend(env *actor.Env, q request) {
 	if r.halted != "" {
-		answerAppend(env, from, a, r.haltedError())
+		answerAppend(env, q, r.haltedError())
 		return
 	}
 	if r.isCutOff(env.Now) { // whatever else is wrong here, another node may be able to serve
 		r.unservedAppends.Fail(env.Now, env.Now)
-		answerAppend(env, from, a, cmp.Or(r.fullEverywhere(), LeaderlessError(r.o.Bucket)))
+		answerAppend(env, q, cmp.Or(r.fullEverywhere(), LeaderlessError(r.o.Bucket)))
 		return
 	}
-	r.enqueue(env, request{from: from, append: a, deadline: env.Now + r.o.Timeout})
+	r.enqueue(env, q)
 }
 
-// enqueue takes an append into the queue, unless the queue is full. A single append is always admitted, however large
-// it is.
+// enqueue takes an append into the queue, unless the queue has no room for it.
 func (r *Replica) enqueue(env *actor.Env, q request) {
-	size := sizeOf(q.append)
-	if r.queuedBytes+size > r.o.queueMax() && r.queuedBytes > 0 {
+	size := flow.SizeOf(q.append)
+	if !r.room.takes(&r.o, r.queuedBytes, size, q.hasHeavySender) {
 		env.Hooks.Sometimes("replica: busy")
 		busy := fmt.Errorf("bucket %d: %w: %d bytes are waiting for the disk, of %d (bucket.queue_bytes, limits.memory)",
 			r.o.Bucket, event.ErrBusy, r.queuedBytes, r.o.queueMax())
@@ -39,20 +58,12 @@ func (r *Replica) enqueue(env *actor.Env, q request) {
 	r.queue = append(r.queue, q)
 }
 
-// sizeOf returns what an append counts in queuedBytes: its bytes, plus an overhead for itself and for each event.
-func sizeOf(a *event.Append) int64 {
-	n := int64(128 + a.Transaction.Unless.Bytes())
-	for i := range a.Transaction.Events {
-		ev := &a.Transaction.Events[i]
-		n += int64(len(ev.Stream) + len(ev.Name) + len(ev.Payload) + len(ev.Metadata) + len(ev.Tags) + 64)
-	}
-	return n
-}
-
 // answerAppend sends an append back to its session; err is nil if it is committed.
-func answerAppend(env *actor.Env, from actor.ID, a *event.Append, err error) {
+func answerAppend(env *actor.Env, q request, err error) {
+	a := q.append
 	a.Err = err
-	env.Tell(from, actor.Event{Kind: event.AppendReply, Token: a.Token, Body: a})
+	q.ticket.Answer(env.Now, a)
+	env.Tell(q.from, actor.Event{Kind: event.AppendReply, Token: a.Token, Body: a})
 }
 
 // replyAppend answers an append and takes it out of queuedBytes. The answer goes to the session, or to the node that
@@ -68,7 +79,7 @@ func (r *Replica) replyAppend(env *actor.Env, q request, err error) {
 	if !r.recordKind(&q.append.Transaction).SetsTime() {
 		r.unservedAppends.noteAppend(q.deadline-r.o.Timeout, err, env.Now)
 	}
-	answerAppend(env, q.from, q.append, err)
+	answerAppend(env, q, err)
 }
 
 // leaderlessMax is how long requests wait while this replica knows no leader: longer than an election takes on a slow

@@ -6,6 +6,7 @@ import (
 
 	"sierradb/core/actor"
 	"sierradb/core/event"
+	"sierradb/internal/base/flow"
 	"sierradb/node/replica/internal/leadership"
 	"sierradb/node/wire"
 )
@@ -23,6 +24,7 @@ type Relay struct {
 
 	queue       []request // appends that nobody was given yet
 	queuedBytes int64     // of these and of those in given
+	room        Room
 	arrivals    uint64
 	given       forwarding
 	missing     map[uint64]bool // by number: appends of an earlier term that are not in the log
@@ -42,12 +44,12 @@ func NewRelay(env *actor.Env, o *Options) *Relay {
 }
 
 // Append takes an append, or refuses it at once.
-func (y *Relay) Append(env *actor.Env, from actor.ID, a *event.Append) {
-	q := request{from: from, append: a, deadline: env.Now + y.o.Timeout}
-	switch size := sizeOf(a); {
+func (y *Relay) Append(env *actor.Env, admitted *flow.Request) {
+	q := y.o.requestOf(admitted)
+	switch size := flow.SizeOf(q.append); {
 	case y.IsCutOff(env.Now):
 		y.replyAppend(env, q, LeaderlessError(y.o.Bucket))
-	case y.queuedBytes+size > y.o.queueMax() && y.queuedBytes > 0:
+	case !y.room.takes(y.o, y.queuedBytes, size, q.hasHeavySender):
 		y.replyAppend(env, q,
 			fmt.Errorf("bucket %d: %w: %d bytes are waiting for its leader", y.o.Bucket, event.ErrBusy, y.queuedBytes))
 	default:
@@ -63,7 +65,7 @@ func (y *Relay) replyAppend(env *actor.Env, q request, err error) {
 	if !recordKind(&q.append.Transaction, y.o.Partitions).SetsTime() { // see Replica.replyAppend
 		y.unserved.noteAppend(q.deadline-y.o.Timeout, err, env.Now)
 	}
-	answerAppend(env, q.from, q.append, err)
+	answerAppend(env, q, err)
 }
 
 // QueuedBytes is the size of the appends that have no answer.
@@ -80,6 +82,9 @@ func (y *Relay) each(visit func(*request)) {
 		visit(&y.queue[i])
 	}
 }
+
+// Term returns the term of the last known leader.
+func (y *Relay) Term() uint64 { return y.finder.term }
 
 // Contact returns the node that the leader is reached through, which is mostly its own.
 func (y *Relay) Contact() (node uint32, ok bool) { return y.finder.contact, y.finder.known }

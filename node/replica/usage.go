@@ -27,8 +27,20 @@ func (r *Replica) Usage() (bytes int64, appends int) {
 	return bytes, appends
 }
 
+// LargestQueued returns the size of the largest of those appends.
+func (r *Replica) LargestQueued() (bytes int64) {
+	r.filterRequests(func(_ list, q *request) bool {
+		bytes = max(bytes, q.size)
+		return false
+	})
+	return bytes
+}
+
 // Term returns the present term.
 func (r *Replica) Term() uint64 { return r.term }
+
+// SyncTime returns how long the syncs of entries take.
+func (r *Replica) SyncTime() actor.Instant { return r.disk.syncs.Time() }
 
 // Halted says whether the replica has stopped for good.
 func (r *Replica) Halted() bool { return r.halted != "" }

@@ -93,7 +93,7 @@ func (s scrape) gaugeWith(labels, values []string, name, help string, v float64)
 func (s scrape) buckets(c *event.Cluster) {
 	states := map[string]float64{"ok": 0, "full": 0, "read_only": 0, "damaged": 0, "unavailable": 0}
 	var replicas, bytes, queued, corrupt, leading, leaderless, voteless, waiting, repairing, overdue float64
-	var oldIndexFiles float64
+	var oldIndexFiles, delayed float64
 	var unserved, scrubAge actor.Instant
 	for i, b := range c.Nodes[c.Node].Buckets {
 		if !b.Absent {
@@ -102,6 +102,7 @@ func (s scrape) buckets(c *event.Cluster) {
 		}
 		bytes += float64(b.OnDisk())
 		queued += float64(b.QueueBytes)
+		delayed += float64(b.AppendsDelayed)
 		corrupt += float64(b.Damaged)
 		leading += one(b.Leader == c.Node)
 		leaderless += one(b.Leader < 0)
@@ -119,6 +120,7 @@ func (s scrape) buckets(c *event.Cluster) {
 	s.gauge("copies", "Replicas on this node.", replicas)
 	s.gauge("copies_bytes", "Bytes on disk of the replicas on this node.", bytes)
 	s.gauge("queue_bytes", "Appends that wait for the disk.", queued)
+	s.counter("appends_delayed_total", "Appends that flow control has made wait for their turn.", delayed)
 	s.gauge("partitions_damaged", "Partitions that take no appends here, because events may be lost.", corrupt)
 	s.gauge("holes", "Corrupt ranges that were found in the logs of this node.", float64(c.Nodes[c.Node].Holes))
 	s.gauge("buckets_leading", "Buckets that this node leads.", leading)

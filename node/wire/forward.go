@@ -3,6 +3,7 @@ package wire
 import (
 	"encoding/binary"
 	"math"
+	"slices"
 
 	"sierradb/core/actor"
 	"sierradb/core/event"
@@ -29,6 +30,8 @@ type Numbered struct {
 	Number uint64
 	Left   actor.Instant // time until the client gets an answer in any case
 	Append *event.Append // only its Transaction
+	// HasHeavySender says that its client has many bytes in flight, so that a full queue refuses it.
+	HasHeavySender bool
 }
 
 // An append is encoded as
@@ -55,7 +58,8 @@ type Numbered struct {
 // A node before version 6 takes the last two flags for an unknown kind of expectation, and refuses the message. It
 // would ignore a condition at the end.
 //
-// Since version 6, a zero and the tick of each append follow the last one.
+// Since version 6, a zero and the tick of each append follow the last one. Since version 9, a byte for each append
+// may follow those: 1 if it has a heavy sender.
 const (
 	eventGivenID = 1 << iota
 	eventGivenTime
@@ -106,6 +110,17 @@ func AppendNumbered(dst []byte, number uint64, left actor.Instant, t *event.Tran
 // AppendTicks ends a Forward with the ticks of its appends.
 func AppendTicks(dst []byte, ticks []uint64) []byte { return varint.Append(append(dst, 0), ticks...) }
 
+// AppendHeavySenders adds to the ticks which appends have heavy senders, if any has.
+func AppendHeavySenders(dst []byte, heavy []bool) []byte {
+	if !slices.Contains(heavy, true) {
+		return dst
+	}
+	for _, is := range heavy {
+		dst = appendFlag(dst, is)
+	}
+	return dst
+}
+
 func appendEvent(dst []byte, ev *event.NewEvent) []byte {
 	flags := byte(ev.Expected.Kind) << eventKindShift
 	if ev.GivenID {
@@ -146,6 +161,9 @@ func DecodeForward(b []byte) (Forward, error) {
 		r.byte()
 		for _, n := range f.Appends {
 			n.Append.Transaction.Tick = int64(r.AtMost(math.MaxInt64))
+		}
+		for i := range min(len(f.Appends), len(r.Rest)) {
+			f.Appends[i].HasHeavySender = r.byte() == 1
 		}
 	}
 	return f, r.end()

@@ -30,7 +30,7 @@ import (
 //	6  a store may be of format 5: see Rewinding, Ticking and Tagging
 //	7  a store may be of format 6: see Format6
 //	8  a store may be of format 7: see Format7
-//	9  reports name stalled compactions, and commit times that are ahead
+//	9  reports name stalled compactions, and commit times that are ahead; forwarded appends name heavy senders
 //
 // So a later version adds a field at the end of a message, behind all others, and names in actor.Send.Basic how much of
 // it was there in version 1. If the message ends with a list of unknown length, a zero comes first, where the next item

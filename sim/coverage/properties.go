@@ -161,6 +161,8 @@ var properties = []Property{
 		"When everything has healed, every request is answered in bounded time; before, in the time of the timeouts."},
 	{"D8 majority", "Whatever is wrong with a minority of the nodes, each of the others takes appends and answers reads."},
 	{"D8 recovery", "The node starts on every disk that a crash can leave."},
+	{"D8 overload", "Beside clients that ask for too much work, no leader changes, and a light client is served in a " +
+		"time that does not depend on their pipelines. A lone pipeline shares its slow syncs."},
 	{"D8 slow disk", "A node whose syncs take seconds soon leads no bucket that has two other replicas, " +
 		"and can still elect a leader."},
 	{"D8 votes",
@@ -197,6 +199,7 @@ var properties = []Property{
 	{"S28 zones", "A map has the zones of all nodes or of none, and no move puts a safe bucket at risk needlessly."},
 	{"S29 true time", "While a minority of clocks is wrong, no stamp is ahead and no event expires early."},
 	{"S30 no sync in a step", "No step of an actor that clients wait for waits for a sync."},
+	{"S31 bounded turn", "One turn of a replica has a bounded number of reads, and of events to evaluate or apply."},
 	{"S32 lookups", "No lookup or fetch lets its replica wait for the index, and those of a turn keep to their budget."},
 	{"S33 connections", "A user can have as many connections to a node as its limit says, and no more."},
 	{"S33 rate", "A rate bounds the appends, reads and pushes of its user on a node, and delays nobody for longer."},

@@ -50,6 +50,11 @@ type Knobs struct {
 	HoldEffects      bool   // effects leave at the end of a batch
 	Sites            string // of Buggify, with commas, that are switched on beside those that the seed chooses
 
+	// Of work. It costs time only in the drill "overload".
+	EventWork int           // flow control counts an event as so many, so that few events reach its limits; 0: one
+	EventCost actor.Instant // for a replica to evaluate an event, to apply one, or to take a lookup
+	ReadCost  actor.Instant // of a read within a step of a replica
+
 	// Of the disk.
 	Sector           int
 	SyncMin, SyncMax actor.Instant

@@ -109,6 +109,7 @@ func draw(seed uint64, shares []Share, nodes, replicas int) *Plan {
 	if replicas > 0 {
 		p.Knobs.drawSpread(cluster, replicas)
 	}
+	p.Knobs.EventWork = choose(actor.NewRand(actor.Mix(seed)+0xf10), 0, 16, 64)
 	corrupt := 0
 	if p.Mode != "calm" {
 		p.Knobs.drawMemory(actor.NewRand(actor.Mix(seed) + 0x3e3))

@@ -8,7 +8,7 @@ import "sierradb/core/actor"
 var profiles = []Profile{
 	{
 		Name: "full-disk", Meaning: "disks fill up while clients delete, and compactions fail",
-		Shares: Shares{Single: 3, Cluster: 5},
+		Shares: Shares{Single: 3, Cluster: 4},
 		Knobs: "SweepAfter=200ms|3s DeletionMemory=0 Buckets=1|2 SegmentSize=4096|5000 PayloadMax=200|800 Workers=0 " +
 			"Depth=4 ThinkMax=100ms Sites=bucket/early-seal,replica/commit-unsaved Drill=full-disks",
 		Weights: "ETRIM=10 EERASE=10 EDELETED=6 EAPPEND=90",
@@ -61,7 +61,7 @@ var profiles = []Profile{
 	},
 	{
 		Name: "memory", Meaning: "slow readers and waiting reads share a small memory budget",
-		Shares: Shares{Single: 6},
+		Shares: Shares{Single: 5},
 		Knobs: "MemoryBudget=1024|4096 FreeBytes=600 PayloadMax=800 Depth=16|40 Clients=5 Inflight=1024 " +
 			"OutputTimeout=60s ChunkMax=0 ReadMax=0 SweepAfter=0s Workers=0 OutputMax=1048576 InflightBytes=8388608",
 		Weights: "EREAD=140 EPREAD=40 ESCAN=60 EPSCAN=40",
@@ -204,8 +204,19 @@ var profiles = []Profile{
 		Within: 2 * actor.Second,
 	},
 	{
+		Name: "overload", Meaning: "flow control holds pipelines back beside faults; then work costs time, and is too much",
+		Shares: Shares{Single: 1, Cluster: 1, Spread: 1},
+		Knobs: "EventWork=32 EventCost=200us ReadCost=20us Buckets=1|2 SegmentSize=262144 Ordered=true Depth=40|200 " +
+			"SweepAfter=0s Workers=0 MemoryBudget=0 FreeBytes=0 ChunkMax=0 ReadMax=0 TellMax=20us|200us TurnMax=10us|100us " +
+			"BatchMax=64 LateOneIn=0 SyncMin=50us SyncMax=2ms LinkDelayMax=200us|2ms LinkLateOneIn=0 LinkBytes=0 " +
+			"LinkInOrder=true Drill=overload",
+		Weights: "EAPPEND=200 EMAPPEND=60",
+		Faults:  []string{"sync-stall", "leader-cut", "connection-loss"},
+		Within:  actor.Second,
+	},
+	{
 		Name: "moves", Meaning: "replicas move back and forth between zones, slowly, and nodes stop or are demoted",
-		Shares: Shares{Spread: 22},
+		Shares: Shares{Spread: 21},
 		Knobs: "Buckets=4|4|4|4|4|4|4|16 Zones=|abc|aab Ordered=true NoTransfers=false|false|false|true " +
 			"SweepAfter=0s Workers=0|0|2 Sites=indexer/slow-transfer",
 		Faults: []string{

@@ -18,6 +18,9 @@ func (s *Sched) runTurn(a *hostedActor) {
 	a.env.Now = s.now - a.process.started
 	a.env.Wall = a.process.Wall()
 	a.env.Peers = a.process.peers
+	if len(a.mail) >= backlogMin && a.id.Role == actor.Replica {
+		a.sortBacklog()
+	}
 	batch := a.mail[:n:n]
 	if n == len(a.mail) {
 		a.mail = nil
@@ -35,6 +38,9 @@ func (s *Sched) runTurn(a *hostedActor) {
 	if !s.guard(a.process, a.id, func() { a.actor.Flush(&a.env) }) {
 		return
 	}
+	if s.o.Flushed != nil {
+		s.o.Flushed(a.process, a.id)
+	}
 	if !s.applyEffects(a) {
 		return
 	}
@@ -43,6 +49,23 @@ func (s *Sched) runTurn(a *hostedActor) {
 	} else if cap(a.mail) == 0 {
 		clear(batch)
 		a.mail = batch[:0] // nothing arrived meanwhile: use the slice again
+	}
+}
+
+// backlogMin is from how many events on the mail of a replica is a backlog. Batches are smaller here than in
+// production, and so is this number.
+const backlogMin = 128
+
+// sortBacklog moves the events that overtake the clients' requests to the front of the mailbox.
+func (a *hostedActor) sortBacklog() {
+	front := 0
+	for i := range a.mail {
+		if mail.Overtakes(a.id, &a.mail[i].ev) {
+			msg := a.mail[i]
+			copy(a.mail[front+1:], a.mail[front:i])
+			a.mail[front] = msg
+			front++
+		}
 	}
 }
 

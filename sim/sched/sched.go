@@ -54,6 +54,8 @@ type Options struct {
 	// Stepped is called after each event that an actor took, before its effects are
 	// carried out. It must not change the actor. nil: unused.
 	Stepped func(p *Process, id actor.ID, ev *actor.Event)
+	// Flushed is called at the end of each turn, like Stepped. nil: unused.
+	Flushed func(p *Process, id actor.ID)
 	// WorkTime says how long the work of a barrier waits for the disk. It is called before the work runs, and again
 	// afterwards. nil: work takes only the time of its own waits.
 	WorkTime func(p *Process, id actor.ID) actor.Instant

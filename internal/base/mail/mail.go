@@ -1,4 +1,4 @@
-// Package mail has what the runner and the simulator do with an event for an actor that does not exist.
+// Package mail has the rules for mailboxes that the runner and the simulator share.
 package mail
 
 import "sierradb/core/actor"

@@ -11,6 +11,7 @@ import (
 	"sierradb/core/deletion"
 	"sierradb/core/event"
 	"sierradb/core/segment"
+	"sierradb/internal/base/flow"
 	"sierradb/node/replica"
 )
 
@@ -209,7 +210,7 @@ func (r *Router) appendRecord(env *actor.Env, f *deleting, record *deletion.Reco
 	a := &event.Append{Transaction: record.Transaction(event.PartitionID(r.o.Partitions))}
 	f.unanswered++
 	r.awaited = append(r.awaited, awaited{deleting: f, append: a})
-	r.appendTo(env, a, b)
+	r.appendTo(env, a, b, flow.Note{})
 }
 
 // recorded takes the answer to an append of appendRecord.

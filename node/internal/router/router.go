@@ -22,6 +22,7 @@ import (
 	"sierradb/core/event"
 	"sierradb/core/route"
 	"sierradb/core/segment"
+	"sierradb/internal/base/flow"
 	"sierradb/internal/base/load"
 	"sierradb/internal/base/sorted"
 	"sierradb/node/coordinator"
@@ -35,6 +36,7 @@ import (
 type Options struct {
 	Buckets     int
 	Partitions  int
+	Scale       flow.Scale    // of the work of appends
 	HasBudget   bool          // the node has a memory budget
 	FetchedFree int           // bytes of other nodes' frames that a session may keep without an allowance
 	Info        commands.Info // for HELLO and INFO
@@ -110,13 +112,21 @@ func (r *Router) Idle() {
 func (r *Router) Info() commands.Info { return r.o.Info }
 
 // Append sends a transaction to the gateway of its bucket. The answer comes to [Router.Deliver].
-func (r *Router) Append(env *actor.Env, a *event.Append) {
-	r.appendTo(env, a, r.Bucket(a.Transaction.Partition))
+func (r *Router) Append(env *actor.Env, a *event.Append) { r.AppendWith(env, a, flow.Note{}) }
+
+var _ flow.Store = (*Router)(nil)
+
+// AppendWith implements [flow.Store].
+func (r *Router) AppendWith(env *actor.Env, a *event.Append, n flow.Note) {
+	r.appendTo(env, a, r.Bucket(a.Transaction.Partition), n)
 }
+
+// Scale implements [flow.Store].
+func (r *Router) Scale() flow.Scale { return r.o.Scale }
 
 // appendTo sends a transaction to the gateway of bucket b, whose actor id is replica.ID(b). The ids and timestamps that
 // the client left open are filled in here, once, because the leader may evaluate the transaction more than once.
-func (r *Router) appendTo(env *actor.Env, a *event.Append, b event.BucketID) {
+func (r *Router) appendTo(env *actor.Env, a *event.Append, b event.BucketID, n flow.Note) {
 	t := &a.Transaction
 	// A tick orders the transaction among those of other buckets (internal/base/ticks). Ticks that are taken on arrival
 	// keep a pipeline in order. But the ticks of a node that has not heard from another node yet may be far behind.
@@ -139,7 +149,7 @@ func (r *Router) appendTo(env *actor.Env, a *event.Append, b event.BucketID) {
 	} else {
 		t.ID = event.NewTransactionID(env.Rand)
 	}
-	env.Tell(replica.ID(b), actor.Event{Kind: event.AppendRequest, Token: a.Token, Body: a})
+	env.Tell(replica.ID(b), actor.Event{Kind: event.AppendRequest, Token: n.Token(), Body: a})
 }
 
 // Query starts a query. The answer comes to [Router.Deliver].

@@ -66,11 +66,17 @@ func (w *worker) countMail(ev *actor.Event) {
 
 // takeMail empties the mailbox. It returns the events, and their bytes for peerMail.release. The caller holds w.mu.
 func (w *worker) takeMail() (events []actor.Event, bytes int64) {
-	events, bytes = w.mailbox, w.received
+	events = w.mailbox
 	w.mailbox, w.spare = w.spare[:0], nil
+	return events, w.takeReceived()
+}
+
+// takeReceived returns the bytes of the messages in the mailbox, all of which the caller takes out. It holds w.mu.
+func (w *worker) takeReceived() (bytes int64) {
+	bytes = w.received
 	w.received = 0
 	w.small.Store(0)
-	return events, bytes
+	return bytes
 }
 
 // release notes that an actor has finished with so many bytes of messages.

@@ -1,6 +1,7 @@
 package runner
 
 import (
+	"slices"
 	"time"
 
 	"sierradb/core/actor"
@@ -183,7 +184,8 @@ func (w *worker) yields(turn loop.Turn, batches int) bool {
 // resumesItself reports whether a replica has left work for a later turn, which its replies should not wait for. The
 // caller holds w.mu.
 func (w *worker) resumesItself() bool {
-	return w.env.Self.Role == actor.Replica && len(w.mailbox) == 1 && w.mailbox[0].From == w.env.Self
+	isOfOther := func(ev actor.Event) bool { return ev.From != w.env.Self }
+	return w.env.Self.Role == actor.Replica && !slices.ContainsFunc(w.mailbox, isOfOther)
 }
 
 // write sends the output of a session, and leaves the loop if it has to wait for the client.

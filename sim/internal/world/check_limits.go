@@ -46,6 +46,9 @@ func (w *World) checkMailbox(p *sched.Process, to, from actor.ID, n int) {
 		most, who = w.readServerMailMax(), "between a read server and its replica"
 	case from.Role != 0 && (w.hasDialled(p, from) || w.hasDialled(p, to)):
 		most, who = workerMailMax, "of a worker's session, or for it"
+		if w.HasDeepLines {
+			most = 2*w.Knobs.Inflight + 1 // an answer and credits for each command, or the end of the session
+		}
 	case w.HasGroups && len(w.machineOf(p).Files) > 0 && from.Role != 0 && asked[from]+asked[to] > 0:
 		most, who = (asked[from]+asked[to])*workerMailMax, "of a visitor's session, or for it" // each visit may read a group
 	case from.Role == actor.Coordinator || to.Role == actor.Coordinator && from.Role == actor.Replica:
@@ -60,7 +63,7 @@ func (w *World) checkMailbox(p *sched.Process, to, from actor.ID, n int) {
 	case to.Role == actor.Session && from == to:
 		most, who = requestsInFlightMax(w.Knobs)*w.Knobs.Buckets, "of a session in itself"
 	case to.Role == actor.Replica && from == to:
-		most, who = 1, "of a replica in itself" // a reminder to continue
+		most, who = 2, "of a replica in itself" // reminders to continue, of the replica and of its gateway
 		if len(w.Model.Buckets[to.N].Own) > 0 {
 			most++ // the answer to a record that it has appended
 		}
@@ -100,6 +103,9 @@ func (w *World) readServerMailMax() int {
 			most += 2 * n
 		}
 	}
+	if w.HasDeepLines {
+		most += len(w.lines) * w.Knobs.Inflight
+	}
 	for i := range w.Plan.Faults {
 		if f := &w.Plan.Faults[i]; f.Kind == plan.Pause || f.Kind == plan.LinkClog {
 			held = max(held, f.For)
@@ -111,20 +117,24 @@ func (w *World) readServerMailMax() int {
 }
 
 // checkQueue checks what a replica counts as queued: at most the limit, or a single
-// append.
+// append, and the headroom for light senders.
 func (w *World) checkQueue(id actor.ID, r *replica.Replica) *model.Violation {
 	if r == nil {
 		return nil
 	}
 	w.Checked("D7 limits")
 	limit := w.queueLimit()
-	queued, most := r.QueuedBytes(), max(limit, w.Model.Largest.LargestAppend)
-	w.Peak("bytes queued in a replica, % of its bound", uint64(queued), uint64(most))
-	if queued <= limit {
+	queued, headroom := r.QueuedBytes(), limit/replica.QueueHeadroom
+	w.Peak("bytes queued in a replica, % of its bound", uint64(queued),
+		uint64(max(limit, w.Model.Largest.LargestAppend)+headroom))
+	if queued <= limit+headroom {
 		return nil
 	}
-	ownAppends := w.Knobs.Workers > 0 || w.Knobs.Deletes() // no client has chosen their size
-	if _, appends := r.Usage(); appends == 1 && (queued <= most || ownAppends && queued <= 2*w.Knobs.SegmentSize) {
+	largestMax := w.Model.Largest.LargestAppend
+	if w.Knobs.Workers > 0 || w.Knobs.Deletes() { // no client has chosen the size of the store's own appends
+		largestMax = max(largestMax, 2*w.Knobs.SegmentSize)
+	}
+	if queued <= min(r.LargestQueued(), largestMax)+headroom {
 		return nil
 	}
 	return model.Violated("D7 limits", "%s holds %d bytes of appends, the limit is %d", id, queued, limit)

@@ -89,6 +89,9 @@ func (w *World) CheckSettled(deadline actor.Instant) {
 	}
 }
 
+// parsedEventMin is the least memory that an event of an append takes in its session, beside its input.
+const parsedEventMin = 160
+
 // checkShare checks what a session holds after a Step; sent is how many bytes of output that Step reported as
 // read. It takes another command only while it holds no more than its own memory and what is lent to it,
 // and it makes no reply from events that is longer than that.
@@ -102,7 +105,7 @@ func (w *World) checkShare(cn *Conn, h *commands.Usage, ev *actor.Event, sent in
 		received++ // there was memory for this one before others waited for it
 	}
 	taken := h.Commands > received && h.Open > 0 && !h.Ended
-	held := h.Bytes - h.Newest + max(0, cn.Held.Output()-sent)
+	held := h.Bytes - h.Newest + h.Events*parsedEventMin + max(0, cn.Held.Output()-sent)
 	most := w.Knobs.FreeBytes + max(h.Lent, cn.Held.Lent)
 	w.Peak("bytes of a session, % of its share", uint64(h.Bytes-h.Newest+h.Building), uint64(most))
 	switch {

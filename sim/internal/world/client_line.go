@@ -72,12 +72,19 @@ func (w *World) Dial(r *actor.Rand) *Line {
 	if !m.Up() || m.Off || m.Faulty {
 		return nil
 	}
-	l := m.openLine()
-	w.dialled[session{m.Process, m.Process.Life, l.ID}] = true
-	w.lines = append(slices.DeleteFunc(w.lines, (*Line).Lost), l)
+	l := m.Dial()
 	if r.Chance(1, 2) {
 		l.Send(nil, "HELLO", "3")
 	}
+	return l
+}
+
+// Dial connects to the node, which must be up.
+func (m *Machine) Dial() *Line {
+	w := m.World
+	l := m.openLine()
+	w.dialled[session{m.Process, m.Process.Life, l.ID}] = true
+	w.lines = append(slices.DeleteFunc(w.lines, (*Line).Lost), l)
 	return l
 }
 

@@ -36,6 +36,7 @@ func (m *Machine) verdict(op vfs.Op) vfs.Verdict {
 	m.fileOps++
 	m.World.Counters.Add("file operations", 1)
 	m.noteOperation(op)
+	m.noteRead(op)
 	m.noteUnpacking(op)
 	m.World.Violate(m.checkCodec(op))
 	m.World.Violate(m.checkRename(op))

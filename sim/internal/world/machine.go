@@ -13,6 +13,7 @@ import (
 	"sierradb/core/deletion"
 	"sierradb/core/event"
 	"sierradb/core/placement"
+	"sierradb/internal/base/flow"
 	"sierradb/node"
 	"sierradb/sim/damage"
 	"sierradb/sim/internal/model"
@@ -209,7 +210,7 @@ func (m *Machine) Boot() {
 		n, err = node.New(m.Process, fs, m.options(), node.Startup{
 			Rand: m.Process.Rand().Fork(1), LockOwner: fmt.Sprintf("life %d", m.Process.Life), Hooks: m.Process.Hooks(),
 			Boot: m.Disk.Boot(), Version: "sim", FilesOf: m.filesOf(), DialFiles: m.transferDialer(),
-			TuneArchive: w.Archive.tune, TuneMemory: w.tuneMemory,
+			TuneArchive: w.Archive.tune, TuneMemory: w.tuneMemory, WorkScale: flow.Scale(w.Knobs.EventWork),
 		})
 		if err != nil {
 			return

@@ -84,6 +84,10 @@ type World struct {
 	hasFormat5    bool // some log has an entry of that format, or a later one
 	dialled       map[session]bool
 
+	turn         turnWork
+	WorkCosts    bool // the knobs EventCost and ReadCost apply
+	HasDeepLines bool // lines pipeline as many commands as a session takes
+
 	ChainLeft           int // unsent appends of the chain, in which each append waits for the reply to the last
 	erasedInCompactions int // events that clients erased because their segment was being compacted
 }
@@ -118,7 +122,7 @@ func New(p *plan.Plan, traffic *Traffic, o Options) *World {
 		},
 		Environment: w, Digest: digest, Describe: describe, Entropy: o.Entropy, Stack: o.Stack, Record: o.Record,
 		Text: o.Text, Wants: o.Level.wants, MailArrived: w.checkMailbox, Stepped: w.actorStepped,
-		WorkTime: w.workTime,
+		WorkTime: w.workTime, Flushed: w.turnEnded,
 	}
 	options.LoadTime = w.loadTime
 	if w.recorder != nil {
@@ -339,6 +343,7 @@ func (w *World) actorStepped(p *sched.Process, id actor.ID, ev *actor.Event) {
 		m.renewed(int(id.N))
 	}
 	if g, ok := p.Actor(id).(*gateway.Gateway); ok {
+		w.noteRequest(ev)
 		w.machineOf(p).noteReplies(ev)
 		w.Violate(w.machineOf(p).checkAbsentIsEmpty(ev))
 		w.machineOf(p).noteSide(int(id.N), g)
@@ -454,6 +459,7 @@ func (w *World) Observe(p *sched.Process, fact any) {
 				p.ID, p.Life, f.Bucket, f.Index, f.Term, w.Model.Describe(f.Index, f.Data))
 		}, sched.NoteEntry, uint64(f.Bucket), f.Index, f.Term, sched.DigestBytes(uint64(f.Kind), f.Data))
 		w.Counters.Add("entries applied", 1)
+		w.noteApplied(f)
 		w.Model.EntryAt = m.entryAt
 		f = m.unforged(f)
 		v := w.Model.Apply(p.Node(), f)

@@ -1,0 +1,66 @@
+package commands
+
+import (
+	"strings"
+	"testing"
+
+	"sierradb/core/actor"
+	"sierradb/core/event"
+	"sierradb/internal/base/flow"
+)
+
+// creditStore owes credits until a test returns them. Two events use up those that a session has at first.
+type creditStore struct {
+	*fakeStore
+	queue *flow.Queue
+}
+
+func (creditStore) Scale() flow.Scale { return 128 }
+
+func (s creditStore) AppendWith(env *actor.Env, a *event.Append, n flow.Note) {
+	s.queue.ReturnCredits(&flow.Request{Note: n, Append: a})
+	s.Append(env, a)
+}
+
+func TestSession_AppendsWaitForCredits(t *testing.T) {
+	set := Builtin()
+	set.Add(scripted("MINE", Write, func(c *Call) {
+		events := []event.NewEvent{{Stream: "orders", Name: "Made"}}
+		c.Append(&event.Append{Transaction: event.Transaction{Home: true, Events: events}})
+	}, func(c *Call) { c.Simple("OK") }))
+	f := func(first, command string) {
+		t.Helper()
+		h := newHarness(t, set, newFakeStore(), Options{})
+		store := creditStore{h.store, flow.NewQueue(1, creditStore{}.Scale())}
+		h.s.flowStore = store
+		h.input(lines(first) + strings.Repeat(lines(command), 10))
+		if first != "PING" {
+			h.answer(0)
+		}
+		before := len(h.store.pending)
+		var gateway actor.Env
+		store.queue.Flush(&gateway)
+		for _, tell := range gateway.Out.Tells {
+			h.step(tell.Ev)
+		}
+		if after := len(h.store.pending); before != 2 || after != 10 {
+			t.Errorf("%s behind %s: %d are sent, and %d after the credits; want 2 and 10", command, first, before, after)
+		}
+	}
+	f("PING", "EAPPEND orders Made")
+	f("ESVER orders", "EAPPEND orders Made")
+	f("PING", "MINE")
+}
+
+func TestSession_CountsParsedEvents(t *testing.T) {
+	h := newHarness(t, Builtin(), newFakeStore(), Options{})
+	command := lines("EMAPPEND {k}" + strings.Repeat(" k E", 100))
+	h.input(command)
+	if held := h.s.held(); held < 10*len(command) {
+		t.Errorf("100 events in %d bytes count as %d", len(command), held)
+	}
+	h.settle()
+	if h.s.eventBytes != 0 {
+		t.Errorf("after the reply, the events count as %d bytes", h.s.eventBytes)
+	}
+}

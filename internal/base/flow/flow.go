@@ -1,0 +1,108 @@
+// Package flow is the flow control of appends (decision 0274). It keeps a backlog in the connection that causes it, so
+// that the queues which all clients share stay short.
+//
+//	connection --> session ------> Queue of the gateway ------> replica or relay
+//	               Credits <------ one list for each sender <-- Ticket.Answer
+//
+// A gateway admits only as many appends as its bucket can answer in time (limit.go). The others wait in its [Queue],
+// where senders take turns. A session takes no command while its waiting appends have used up its [Credits], and TCP
+// then slows its client down. Each gateway goes by the answers that it sees, wherever the leader is.
+package flow
+
+import (
+	"sierradb/core/actor"
+	"sierradb/core/event"
+)
+
+// The kinds of events.
+const (
+	// Credit returns credits to a session. Its Token is for [Credits.Return].
+	Credit actor.Kind = iota + 18
+	// Resume is from a gateway to itself: answers have made room for appends that wait.
+	Resume
+)
+
+// Work is measured in what a small event costs a bucket.
+const (
+	// TurnWork is after how much work a replica leaves the evaluating of appends to its next turn, and likewise the
+	// applying of entries (rule S31). So much takes a few milliseconds.
+	TurnWork = 4096
+	// workBytes of payloads and metadata count as one event.
+	workBytes = 1 << 10
+	// conditionWork is what a condition adds. Most cost far less, and then the limit grows to match. But only the leader
+	// knows the cost, so the least limit must be safe for conditions that search for milliseconds.
+	conditionWork = 64
+)
+
+// Scale is the work of one event, with 0 for 1. The simulator raises it, to reach the limits with few events.
+type Scale int
+
+// Work returns the work of so many events, which have so many bytes together.
+func (s Scale) Work(events, bytes int) int { return events*max(int(s), 1) + bytes/workBytes }
+
+// WorkOf returns the work of a transaction, without that of its condition.
+func (s Scale) WorkOf(t *event.Transaction) int {
+	bytes := 0
+	for i := range t.Events {
+		bytes += len(t.Events[i].Payload) + len(t.Events[i].Metadata)
+	}
+	return s.Work(len(t.Events), bytes)
+}
+
+// SizeOf returns what an append counts in a queue: its bytes, plus an overhead for itself and for each event.
+func SizeOf(a *event.Append) int64 {
+	n := int64(128 + a.Transaction.Unless.Bytes())
+	for i := range a.Transaction.Events {
+		ev := &a.Transaction.Events[i]
+		n += int64(len(ev.Stream) + len(ev.Name) + len(ev.Payload) + len(ev.Metadata) + len(ev.Tags) + 64)
+	}
+	return n
+}
+
+// Note is what a session tells the gateway about an append. It travels as the Token of the request's event.
+type Note struct {
+	WantsCredit bool // the gateway has to return the credits of the append, exactly once
+	SenderBytes int  // of all commands that the session has not answered
+}
+
+const wantsCreditBit = 1 << 63
+
+// Token encodes the note.
+func (n Note) Token() uint64 {
+	if n.WantsCredit {
+		return uint64(n.SenderBytes) | wantsCreditBit
+	}
+	return uint64(n.SenderBytes)
+}
+
+// NoteOf decodes a note.
+func NoteOf(token uint64) Note {
+	return Note{WantsCredit: token&wantsCreditBit != 0, SenderBytes: int(token &^ wantsCreditBit)}
+}
+
+// Store is a store whose appends reach a gateway. A session has flow control only with such a store.
+type Store interface {
+	// Scale returns the scale of the gateways.
+	Scale() Scale
+	// AppendWith starts an append.
+	AppendWith(env *actor.Env, a *event.Append, n Note)
+}
+
+// Request is an append on its way through a gateway.
+type Request struct {
+	Note
+	From     actor.ID
+	Append   *event.Append
+	Deadline actor.Instant
+	Ticket   Ticket // set when a Queue admits the append
+
+	work int // without that of the condition; set by a Queue
+}
+
+// weight is the work of the append with that of its condition.
+func (r *Request) weight() int {
+	if r.Append.Transaction.Unless != nil {
+		return r.work + conditionWork
+	}
+	return r.work
+}

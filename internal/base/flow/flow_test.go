@@ -1,0 +1,195 @@
+package flow
+
+import (
+	"slices"
+	"testing"
+
+	"sierradb/core/actor"
+	"sierradb/core/event"
+)
+
+const ms = actor.Millisecond
+
+var manyEvents = make([]event.NewEvent, 1<<12)
+
+func sessionID(n uint32) actor.ID { return actor.ID{Role: actor.Session, N: n} }
+
+func request(session uint32, events int) *Request {
+	a := &event.Append{Transaction: event.Transaction{Events: manyEvents[:events]}}
+	return &Request{From: sessionID(session), Append: a, Deadline: 10 * actor.Second, Note: Note{WantsCredit: true}}
+}
+
+// fullQueue returns a queue that has no room, and owes no credits.
+func fullQueue() *Queue {
+	q := NewQueue(1, 0)
+	q.Offer(0, request(0, len(manyEvents)))
+	returned(q)
+	return q
+}
+
+// returned ends a turn, and says how many credits return to all sessions.
+func returned(q *Queue) int {
+	var env actor.Env
+	var c Credits
+	q.Flush(&env)
+	for _, tell := range env.Out.Tells {
+		c.Return(0, tell.Ev.Token)
+	}
+	return -c.spent
+}
+
+func TestQueue_SmallAppendPassesPipelines(t *testing.T) {
+	q := fullQueue()
+	for n := range uint32(1200) {
+		q.Offer(0, request(1+n%400, 100))
+	}
+	q.Offer(0, request(999, 1))
+	if r := q.Next(0); r.From != sessionID(999) || q.Delayed() != 1201 {
+		t.Errorf("%s comes first, and %d appends count as delayed", r.From, q.Delayed())
+	}
+}
+
+func TestQueue_SendersShareTheWorkAndKeepTheirOrder(t *testing.T) {
+	q := fullQueue()
+	for n := range uint64(2000) {
+		for session, events := range []int{1, 100} {
+			r := request(uint32(session), events)
+			r.Append.Token = n
+			q.Offer(0, r)
+		}
+	}
+	var next [2]uint64
+	for next[1] < 10 {
+		r := q.Next(0)
+		if r.Append.Token != next[r.From.N] {
+			t.Fatalf("append %d of %s comes in place of %d", r.Append.Token, r.From, next[r.From.N])
+		}
+		next[r.From.N]++
+	}
+	if next[0] < 500 || next[0] > 2000 {
+		t.Errorf("%d single events were admitted beside 1000 in transactions", next[0])
+	}
+}
+
+func TestQueue_CallsOfAProgramAreSendersOfTheirOwn(t *testing.T) {
+	q := fullQueue()
+	for call, events := range []int{100, 100, 1} {
+		r := request(0, events)
+		r.From = actor.ID{Role: actor.Caller}
+		r.Append.Token = uint64(call)
+		q.Offer(0, r)
+	}
+	if r := q.Next(0); r.Append.Token != 2 || q.CallerBytes() != 2*SizeOf(request(0, 100).Append) {
+		t.Errorf("call %d comes first, and %d bytes wait", r.Append.Token, q.CallerBytes())
+	}
+}
+
+func TestQueue_CreditsReturnOnce(t *testing.T) {
+	f := func(when string, want int, do func(q *Queue)) {
+		t.Helper()
+		q := fullQueue()
+		q.Offer(0, request(1, 7))
+		do(q)
+		got := returned(q)
+		q.Reset()
+		if later := returned(q); got != want || got+later != 7 {
+			t.Errorf("%s, %d credits return, and %d later; want %d of 7", when, got, later, want)
+		}
+	}
+	f("while the bucket is busy", 0, func(q *Queue) { q.Tick(stalledAfter) })
+	f("when the bucket is unavailable", 7, func(q *Queue) { q.Tick(stalledAfter + 1) })
+	f("with the admission", 7, func(q *Queue) { q.Next(0) })
+	f("at the deadline", 7, func(q *Queue) { q.Tick(10 * actor.Second) })
+}
+
+func TestCredits_ShareEnds(t *testing.T) {
+	var c Credits
+	if c.Spend(0, 1) || !c.Spend(0, creditsMin) || c.AreLeft() {
+		t.Fatalf("after the first appends: %+v", c)
+	}
+	c.Return(0, creditsMin<<shareBits|creditsShared)
+	c.Spend(shareLasts, creditsMin)
+	if !c.AreLeft() {
+		t.Error("the session can't use its share")
+	}
+	c.Spend(shareLasts+1, 1)
+	if c.AreLeft() {
+		t.Error("the session uses an old share")
+	}
+}
+
+// bucketModel does work at a fixed rate, in the order of arrival, for gateways with endless backlogs. Those start one
+// after the other.
+type bucketModel struct {
+	perUnit    actor.Instant
+	sync, link actor.Instant // what these add to the latency
+	from       actor.Instant // since when they do
+	err        error         // of each answer
+}
+
+func (m bucketModel) delayAt(now actor.Instant) actor.Instant {
+	if now < m.from {
+		return ms
+	}
+	return ms + m.sync + m.link
+}
+
+// run returns the share of the bucket's rate that is used in the last half of a minute, and the longest latency then.
+func (m bucketModel) run(gateways int) (used float64, longest actor.Instant) {
+	type open struct {
+		Ticket
+		admitted, done actor.Instant
+	}
+	const work, half = 100, 30 * actor.Second
+	var limits []*limit
+	var opens []open
+	var free actor.Instant
+	for now := ms; now < 2*half; now += ms {
+		for ; len(opens) > 0 && opens[0].done <= now; opens = opens[1:] {
+			opens[0].Answer(now, &event.Append{Err: m.err})
+			if now > half {
+				used += float64(work*m.perUnit) / float64(half)
+				longest = max(longest, now-opens[0].admitted)
+			}
+		}
+		if len(limits) < gateways && now%(1700*ms) == ms {
+			l := newLimit(4)
+			if gateways > 3 { // it has seen an append before the load; with fewer, its first latency includes a queue
+				l.admit(0, 1).Answer(m.delayAt(0), &event.Append{Err: m.err})
+			}
+			limits = append(limits, l)
+		}
+		slices.Reverse(limits)
+		for _, l := range limits {
+			if now >= m.from {
+				l.sync = m.sync
+			}
+			for l.hasRoom(now) {
+				free = max(free, now) + work*m.perUnit
+				opens = append(opens, open{l.admit(now, work), now, free + m.delayAt(now)})
+			}
+		}
+	}
+	return used, longest
+}
+
+func TestLimit_KeepsTheRateWithShortQueues(t *testing.T) {
+	f := func(name string, m bucketModel, latencyMax actor.Instant) {
+		t.Helper()
+		for _, gateways := range []int{1, 3, 9} {
+			used, longest := m.run(gateways)
+			t.Logf("%s, %d gateways: %.2f of the rate, with latencies up to %d ms", name, gateways, used, longest/ms)
+			if used < 0.8 || longest > latencyMax {
+				t.Errorf("want 0.8 and %d ms", latencyMax/ms)
+			}
+		}
+	}
+	const quick = 5 * actor.Microsecond
+	f("quick disk", bucketModel{perUnit: quick}, 150*ms)
+	f("slow processor", bucketModel{perUnit: 10 * quick}, 5000*ms) // the floors of nine gateways alone take 270 ms
+	f("slow disk", bucketModel{perUnit: quick, sync: 50 * ms}, 2000*ms)
+	f("far nodes", bucketModel{perUnit: quick, link: 150 * ms}, 2500*ms)
+	f("refusals", bucketModel{perUnit: quick, link: 150 * ms, err: event.ErrMatched}, 2500*ms)
+	f("disk that becomes slow", bucketModel{perUnit: quick, sync: 50 * ms, from: 29 * actor.Second}, 1500*ms)
+	f("link that becomes slow", bucketModel{perUnit: quick, link: 150 * ms, from: 24 * actor.Second}, 2500*ms)
+}

@@ -1,0 +1,156 @@
+package flow
+
+import (
+	"errors"
+
+	"sierradb/core/actor"
+	"sierradb/core/event"
+)
+
+// How much work a gateway admits. A fixed amount would either starve a bucket whose disk is slow or whose nodes are far
+// apart, or let a queue build up in a fast one. So the limit follows the latency of the answers.
+
+const (
+	// A gateway admits its floor of work however late the answers are. The buckets of a node share its processors, and
+	// so divide floorOfNode.
+	floorOfNode        = 2048
+	floorMin, floorMax = 128, 512
+	// startFloors is the limit, in floors, of a gateway that has no recent measurement.
+	startFloors = 4
+	// growthMax is how many times the work that was seen in flight the limit can be.
+	growthMax = 8
+	// measurementLasts is for how many times the latency of a late append a measurement counts.
+	measurementLasts = 20
+
+	// stalledAfter is how long a bucket may decide no append before it counts as unavailable, rather than as busy.
+	stalledAfter = actor.Second
+)
+
+// limit is the account of the appends that were admitted and are not answered.
+type limit struct {
+	floor int
+	work  int // of the open appends
+
+	open       []admission // a ring, whose length is a power of two: append n is at n modulo that length
+	head, tail uint64      // the number of the oldest open append, and the next number
+
+	measured   int // the work that the bucket can take
+	measuredAt actor.Instant
+
+	// Refusals and retries need no sync, so their latency counts only until an append is stored.
+	stored, unstored latency
+	sync             actor.Instant // see Syncs; 0 for a relay
+	term             uint64        // in which the latency was measured
+	decidedAt        actor.Instant // when a leader's decision on an append was last seen
+}
+
+type admission struct {
+	at       actor.Instant
+	work     int // 0 once the append is answered
+	inFlight int // the open work when the append was admitted, with its own
+}
+
+func newLimit(buckets int) *limit {
+	return &limit{floor: min(max(floorOfNode/max(buckets, 1), floorMin), floorMax)}
+}
+
+func (l *limit) at(number uint64) *admission { return &l.open[number&uint64(len(l.open)-1)] }
+
+func (l *limit) lateAfter() actor.Instant {
+	if l.stored.unloaded == 0 {
+		return l.unstored.lateAfter(l.sync)
+	}
+	return l.stored.lateAfter(l.sync)
+}
+
+// most returns the work that may be open while no append is late.
+func (l *limit) most(now actor.Instant) int {
+	if l.measured == 0 || now-l.measuredAt > measurementLasts*l.lateAfter() {
+		return startFloors * l.floor
+	}
+	return l.measured
+}
+
+// hasRoom says whether another append may be admitted. Once one is late, the queues drain down to the floor, or to
+// the work that keeps a slow disk busy. That also corrects a latency without load that was estimated too high.
+func (l *limit) hasRoom(now actor.Instant) bool {
+	if l.work < l.floor {
+		return true
+	}
+	most := int64(l.most(now))
+	if late := l.lateAfter(); now-l.at(l.head).at > late {
+		most = most * int64(waitedSyncs*l.sync) / int64(late+late/2)
+	}
+	return int64(l.work) < most
+}
+
+func (l *limit) isStalled(now actor.Instant) bool {
+	return l.work > 0 && now-max(l.at(l.head).at, l.decidedAt) > stalledAfter
+}
+
+func (l *limit) admit(now actor.Instant, work int) Ticket {
+	if int(l.tail-l.head) == len(l.open) {
+		l.grow()
+	}
+	work = max(work, 1)
+	l.work += work
+	*l.at(l.tail) = admission{at: now, work: work, inFlight: l.work}
+	l.tail++
+	return Ticket{l, l.tail - 1}
+}
+
+func (l *limit) grow() {
+	old := *l
+	l.open = make([]admission, max(2*len(old.open), 8))
+	for n := l.head; n < l.tail; n++ {
+		*l.at(n) = *old.at(n)
+	}
+}
+
+// Ticket stands for an append in the limit of its gateway. The zero Ticket stands for none.
+type Ticket struct {
+	limit  *limit
+	number uint64
+}
+
+// Answer has to be called once, when the append has its result.
+func (t Ticket) Answer(now actor.Instant, a *event.Append) {
+	l := t.limit
+	if l == nil {
+		return
+	}
+	admitted, isOldest := *l.at(t.number), t.number == l.head
+	l.work -= admitted.work
+	l.at(t.number).work = 0
+	for l.head < l.tail && l.at(l.head).work == 0 {
+		l.head++
+	}
+	if a.Err != nil && isUndecided(a.Err) {
+		return
+	}
+	l.decidedAt = now
+	took := max(now-admitted.at, 1)
+	if a.Err == nil && !a.Repeated {
+		l.stored.note(now, took, l.sync, admitted.inFlight >= l.floor)
+	} else {
+		l.unstored.note(now, took, l.sync, admitted.inFlight >= l.floor)
+	}
+	if isOldest { // an answer that overtakes others does not show how long their work takes
+		l.measure(now, admitted.inFlight, took)
+	}
+}
+
+func isUndecided(err error) bool {
+	return errors.Is(err, event.ErrTimeout) || errors.Is(err, event.ErrUnavailable) || errors.Is(err, event.ErrBusy)
+}
+
+// measure takes the time in which some work was done. The limit is half as much again as the bucket does at that rate
+// before an append is late. Little work says little about the rate, so only a late append lowers the limit.
+func (l *limit) measure(now actor.Instant, work int, took actor.Instant) {
+	late := l.lateAfter()
+	fits := int(min(int64(work)*int64(late+late/2)/int64(took), int64(work)*growthMax))
+	if took > late || fits >= l.most(now) {
+		l.measured = max(fits, l.floor)
+		l.measuredAt = now
+	}
+}

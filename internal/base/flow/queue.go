@@ -1,0 +1,213 @@
+package flow
+
+import (
+	"container/heap"
+	"slices"
+
+	"sierradb/core/actor"
+)
+
+// Queue has the appends that a gateway has not admitted yet. It keeps the order of each sender, and gives the senders
+// about equal shares of the work, by fair queueing: the next append is the one that would be done first if the bucket
+// served all senders at once. So a small append waits for no pipeline, and a large one is not passed over for ever.
+type Queue struct {
+	scale   Scale
+	buckets int
+	limit   *limit
+	debts   debts
+
+	senders senders
+	byKey   map[senderKey]*sender
+	served  uint64 // the work that a sender would have got which had always waited, times servedUnit
+
+	callerBytes int64  // of the waiting appends of the embedding program
+	delayed     uint64 // appends that have had to wait
+}
+
+const servedUnit = 1 << 16
+
+// senderKey names a sender. The calls of an embedding program have no order, so each is a sender of its own.
+type senderKey struct {
+	from actor.ID
+	call uint64
+}
+
+func keyOf(r *Request) senderKey {
+	if r.From.Role == actor.Caller {
+		return senderKey{r.From, r.Append.Token}
+	}
+	return senderKey{from: r.From}
+}
+
+type sender struct {
+	key      senderKey
+	waiting  []Request // never empty
+	credited int       // so many of the first ones are known to want no credits any more
+	due      uint64    // the value of Queue.served at which the first one would be done
+	index    int       // in the heap
+}
+
+// NewQueue returns the queue of one of so many buckets.
+func NewQueue(buckets int, scale Scale) *Queue {
+	return &Queue{
+		scale: scale, buckets: buckets, limit: newLimit(buckets), byKey: make(map[senderKey]*sender),
+		debts: debts{at: make(map[actor.ID]int), paid: make(map[actor.ID]bool)},
+	}
+}
+
+// Offer takes an append. It returns true if the append is admitted at once. Otherwise Next returns it later.
+func (q *Queue) Offer(now actor.Instant, r *Request) (isAdmitted bool) {
+	r.work = q.scale.WorkOf(&r.Append.Transaction)
+	if q.IsEmpty() && q.HasRoom(now) {
+		q.debts.add(r)
+		r.Ticket = q.limit.admit(now, r.weight())
+		return true
+	}
+	q.delayed++
+	if q.limit.isStalled(now) {
+		q.debts.add(r)
+	}
+	if r.From.Role == actor.Caller {
+		q.callerBytes += SizeOf(r.Append)
+	}
+	key := keyOf(r)
+	s := q.byKey[key]
+	if s == nil {
+		s = &sender{key: key, due: q.dueOf(r)}
+		q.byKey[key] = s
+		heap.Push(&q.senders, s)
+	}
+	s.waiting = append(s.waiting, *r)
+	return false
+}
+
+func (q *Queue) dueOf(r *Request) uint64 { return q.served + uint64(r.weight())*servedUnit }
+
+// NoteBucket takes the term of the bucket's leader, and the time of a sync on this node. Another leader may be further
+// away, so the latency is measured anew.
+func (q *Queue) NoteBucket(term uint64, sync actor.Instant) {
+	l := q.limit
+	l.sync = sync
+	if term != l.term {
+		l.term = term
+		l.stored, l.unstored = latency{}, latency{}
+	}
+}
+
+// IsEmpty says whether no append waits.
+func (q *Queue) IsEmpty() bool { return len(q.senders) == 0 }
+
+// HasRoom says whether the bucket can take more work.
+func (q *Queue) HasRoom(now actor.Instant) bool { return q.limit.hasRoom(now) }
+
+// Next admits the append whose turn it is, with or without room. The queue must not be empty.
+func (q *Queue) Next(now actor.Instant) Request {
+	s := q.senders[0]
+	sharing := max(len(q.senders), q.debts.sessions()) // a session that waits for its credits is about to return
+	q.served += uint64(s.waiting[0].weight())*servedUnit/uint64(sharing) + 1
+	r := q.take(s)
+	r.Ticket = q.limit.admit(now, r.weight())
+	return r
+}
+
+// take removes the first append of a sender, and returns its credits.
+func (q *Queue) take(s *sender) Request {
+	r := s.waiting[0]
+	s.waiting[0] = Request{}
+	s.waiting = s.waiting[1:]
+	s.credited = max(s.credited-1, 0)
+	q.debts.add(&r)
+	if r.From.Role == actor.Caller {
+		q.callerBytes -= SizeOf(r.Append)
+	}
+	if len(s.waiting) == 0 {
+		q.remove(s)
+		return r
+	}
+	s.due = q.dueOf(&s.waiting[0])
+	heap.Fix(&q.senders, s.index)
+	return r
+}
+
+func (q *Queue) remove(s *sender) {
+	heap.Remove(&q.senders, s.index)
+	delete(q.byKey, s.key)
+	if q.IsEmpty() {
+		q.served = 0
+	}
+}
+
+// Drop drops the appends of a session that has ended. Its client can't know whether they were stored, and no
+// session counts their memory any more.
+func (q *Queue) Drop(session actor.ID) {
+	if s := q.byKey[senderKey{from: session}]; s != nil {
+		q.remove(s)
+	}
+}
+
+// Tick removes and returns the appends whose deadline has passed. If the bucket is unavailable, the credits of the
+// others return, so that their sessions can go on with commands for other buckets.
+func (q *Queue) Tick(now actor.Instant) (expired []Request) {
+	isStalled := q.limit.isStalled(now)
+	for _, s := range slices.Clone(q.senders) {
+		for len(s.waiting) > 0 && now >= s.waiting[0].Deadline {
+			expired = append(expired, q.take(s))
+		}
+		for ; isStalled && s.credited < len(s.waiting); s.credited++ {
+			q.debts.add(&s.waiting[s.credited])
+		}
+	}
+	return expired
+}
+
+// Reset removes and returns all appends, and starts with a new limit. It is for a gateway that changes sides: the open
+// appends of the former side may never be answered, and the latency is another one.
+func (q *Queue) Reset() (waiting []Request) {
+	for !q.IsEmpty() {
+		waiting = append(waiting, q.take(q.senders[0]))
+	}
+	q.limit = newLimit(q.buckets)
+	return waiting
+}
+
+// ReturnCredits returns the credits of an append that is not offered now.
+func (q *Queue) ReturnCredits(r *Request) {
+	r.work = q.scale.WorkOf(&r.Append.Transaction)
+	q.debts.add(r)
+}
+
+// Flush sends the credits that return in this turn.
+func (q *Queue) Flush(env *actor.Env) { q.debts.pay(env, len(q.senders)) }
+
+// CallerBytes returns the size of the waiting appends of the embedding program. Those of sessions are
+// part of what the sessions hold.
+func (q *Queue) CallerBytes() int64 { return q.callerBytes }
+
+// Delayed returns how many appends have had to wait.
+func (q *Queue) Delayed() uint64 { return q.delayed }
+
+// senders is a heap, with the sender that is due first at its top.
+type senders []*sender
+
+func (h senders) Len() int { return len(h) }
+
+func (h senders) Less(i, j int) bool { return h[i].due < h[j].due }
+
+func (h senders) Swap(i, j int) {
+	h[i], h[j] = h[j], h[i]
+	h[i].index = i
+	h[j].index = j
+}
+
+func (h *senders) Push(x any) {
+	s := x.(*sender)
+	s.index = len(*h)
+	*h = append(*h, s)
+}
+
+func (h *senders) Pop() any {
+	last := len(*h) - 1
+	s := (*h)[last]
+	*h = slices.Delete(*h, last, last+1)
+	return s
+}
