@@ -12,7 +12,7 @@ import (
 var Client = Module{
 	Spec: Spec{
 		Name: "CLIENT",
-		Usage: "ID | INFO | LIST | KILL <address> | KILL [ID <id>] [ADDR <address>] [USER <username>] " +
+		Usage: "ID | INFO | LIST | CONSUMERS | KILL <address> | KILL [ID <id>] [ADDR <address>] [USER <username>] " +
 			"[SKIPME YES] | GETNAME | " +
 			"SETNAME <name> | SETINFO LIB-NAME <name> | SETINFO LIB-VER <version> " +
 			"| KEEP-SUBSCRIPTIONS ON|OFF | NO-EVICT ON|OFF | NO-TOUCH ON|OFF | REPLY ON",
@@ -20,7 +20,7 @@ var Client = Module{
 		Group:     "connection",
 		Flags:     Connection,
 		Right:     NeedsLogin,
-		SubRights: map[string]Right{"LIST": NeedsAdmin, "KILL": NeedsAdmin},
+		SubRights: map[string]Right{"LIST": NeedsAdmin, "CONSUMERS": NeedsAdmin, "KILL": NeedsAdmin},
 		Args: []Arg{
 			{Name: "subcommand", Type: "string", About: "one of those in the usage line"},
 			{Name: "argument", Type: "string", Optional: true, Multiple: true, About: "arguments of the subcommand"},
@@ -28,8 +28,11 @@ var Client = Module{
 		Notes: []string{
 			"LIST returns a line for each connection to this node, with id, addr, name, age and idle (both in seconds), sub " +
 				"(its subscriptions) and user. A consumer also has lag: the events that its subscriptions have not delivered, " +
-				"those that it has not acknowledged if it uses WINDOW or EACK, and those after the position of its last EREAD or " +
-				"EPREAD.",
+				"those that it has not acknowledged if it uses WINDOW or EACK, and those after the position from which it last " +
+				"asked EREAD or EPREAD for a page.",
+			"CONSUMERS returns a line for each consumer of this node, with id, addr, name, user, idle, lag, stalled (the " +
+				"seconds for which it has confirmed none of the events that it was sent) and state. That is connected, or " +
+				"reconnecting for the closed connection of a [stuck reader](../operating/monitoring.md#stuck-readers).",
 			"In LIST, work is the connection's [work](../operating/security.md#limit-a-user) in a second, on average over " +
 				"the last 5 to 10 seconds. Its totals are tot-work, tot-cmds, tot-appended and tot-read (events), tot-net-in " +
 				"and tot-net-out (bytes), and tot-delay-ms (waits for its user's rate).",
@@ -44,13 +47,13 @@ var Client = Module{
 			"NO-EVICT and NO-TOUCH have no effect, and every command gets a reply. Names must be printable ASCII without " +
 				"spaces.",
 		},
-		Returns: "ID: a number. INFO and LIST: text. KILL with ID, ADDR or USER: how many were closed. GETNAME: " +
+		Returns: "ID: a number. INFO, LIST and CONSUMERS: text. KILL with ID, ADDR or USER: how many were closed. GETNAME: " +
 			"the name, or null. All others: OK.",
 		Examples: []string{"CLIENT SETNAME projector", "CLIENT GETNAME", "CLIENT LIST", "CLIENT KILL USER app"},
 		Errors:   []Code{Syntax, InvalidArg, Err},
 		History: []Change{
 			{"0.2.0", "Added the subcommands KILL and KEEP-SUBSCRIPTIONS."},
-			{"0.7.0", "Added work and the totals in the reply of LIST."},
+			{"0.7.0", "Added the subcommand CONSUMERS, and work and the totals in the reply of LIST."},
 		},
 	},
 	New: func() Command { return new(client) },
@@ -61,14 +64,15 @@ type client struct {
 	key   string // of SETINFO
 	value string
 
-	req       event.Query // of LIST and KILL
+	req       event.Query // of LIST, CONSUMERS and KILL
 	kill      event.ClientFilter
 	byAddress bool // KILL has nothing but an address
 }
 
 var (
 	clientSubs = Keywords{
-		"ID", "INFO", "LIST", "KILL", "GETNAME", "SETNAME", "SETINFO", "KEEP-SUBSCRIPTIONS", "NO-EVICT", "NO-TOUCH", "REPLY",
+		"ID", "INFO", "LIST", "CONSUMERS", "KILL", "GETNAME", "SETNAME", "SETINFO", "KEEP-SUBSCRIPTIONS", "NO-EVICT",
+		"NO-TOUCH", "REPLY",
 	}
 	clientKeys = Keywords{"LIB-NAME", "LIB-VER"}
 	onOff      = Keywords{"ON", "OFF"}
@@ -137,7 +141,7 @@ func (c *client) Run(call *Call) {
 	case "INFO":
 		call.Bulk(call.s.clientInfo())
 		return
-	case "LIST":
+	case "LIST", "CONSUMERS":
 		c.req.Kind = event.ListClients
 		call.Query(&c.req)
 		return

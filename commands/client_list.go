@@ -8,7 +8,7 @@ import (
 	"sierradb/core/event"
 )
 
-// The subcommands of CLIENT that concern other connections: LIST and KILL.
+// The subcommands of CLIENT that concern other connections: LIST, CONSUMERS and KILL.
 
 var killOptions = Keywords{"ID", "ADDR", "USER", "SKIPME"}
 
@@ -60,6 +60,9 @@ func (c *client) Done(call *Call) {
 			text = append(text, '\n')
 		}
 		call.Bulk(text)
+	case c.sub == "CONSUMERS":
+		text := appendConsumers(nil, clients, "connected", call.Env().Now)
+		call.Bulk(appendConsumers(text, c.req.Reconnecting, "reconnecting", call.Env().Now))
 	case !c.byAddress:
 		call.Int(int64(len(clients)))
 	case len(clients) == 0:
@@ -95,7 +98,18 @@ func (s *Session) appendWork(b []byte, id uint32) []byte {
 // workFieldsSize is the most bytes that appendWork adds.
 const workFieldsSize = 200
 
-// clientListSize returns the most bytes that the reply to LIST takes.
+// appendConsumers appends a line for each client that is a consumer.
+func appendConsumers(b []byte, clients []event.Client, state string, now actor.Instant) []byte {
+	for i := range clients {
+		if c := &clients[i]; c.IsConsumer() {
+			b = fmt.Appendf(b, "id=%d addr=%s name=%s user=%s idle=%d lag=%d stalled=%d state=%s\n",
+				c.ID, c.Address, c.Name, c.User, (now-c.LastInput)/actor.Second, c.Behind, c.Stalled/actor.Second, state)
+		}
+	}
+	return b
+}
+
+// clientListSize returns the most bytes that the reply to LIST or CONSUMERS takes.
 func clientListSize(clients []event.Client) (n int) {
 	const namesAndNumbers = 160
 	for i := range clients {

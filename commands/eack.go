@@ -47,7 +47,11 @@ func (c *eack) Run(call *Call) {
 		call.Fail(noSubscription(c.id))
 		return
 	}
+	before := u.acked
 	u.ack(c.cursor)
+	if u.acked > before {
+		u.noteAcked()
+	}
 	call.OK()
 	call.s.eventsAcked(u)
 }

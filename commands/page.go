@@ -44,6 +44,7 @@ func (b *Page) Begin(c *Call) {
 // BeginPull is Begin for a reply with positions.
 func (b *Page) BeginPull(c *Call, p *event.Pull) {
 	b.pull, b.position = p, c.s.positionMax(p.Sources)
+	c.s.notePageRequest(p)
 	b.Begin(c)
 }
 
@@ -138,7 +139,7 @@ func (b *Page) End(q *event.Query) {
 		pairs++
 	}
 	if q.Pull != nil && q.Limit > 0 {
-		c.s.notePull(*q.Pull, c.guarded)
+		c.s.notePage(*q.Pull, b.events, q.More || b.cutByBytes, c.guarded)
 	}
 	head := resp3.AppendMap(room[:0], c.proto, pairs)
 	head = resp3.AppendSimple(head, "has_more")

@@ -7,6 +7,7 @@ import (
 	"github.com/google/uuid"
 
 	"sierradb/commands/resp3"
+	"sierradb/core/actor"
 	"sierradb/core/event"
 )
 
@@ -23,6 +24,9 @@ type subscription struct {
 	runs  []run  // with a single source: of the events that may still be acknowledged, oldest first
 	sent  uint64 // events delivered
 	acked uint64 // of these, events that were acknowledged
+
+	origin uint64 // see event.Progress, as for since
+	since  actor.Instant
 
 	epoch      uint64 // subscriptions.epoch when the command was run
 	index      int    // in subscriptions.list
@@ -130,6 +134,7 @@ func (u *subscription) Event(_ int, ev *event.Event, cache *event.EncodingCache)
 	}
 	s.pushWritten(b)
 	u.noteCursor()
+	u.notePush(ev)
 	u.sent++
 	return true
 }

@@ -193,6 +193,13 @@ groups:
         annotations:
           summary: "A consumer of {{ $labels.user }} is behind, and does not catch up"
 
+      # The range bridges the pauses of a program that is restarted again and again.
+      - alert: SierraConsumerStuck
+        expr: max by (job, user, name) (max_over_time(sierradb_reader_stalled_seconds[5m])) > 300
+        labels: {severity: ticket}
+        annotations:
+          summary: "The reader {{ $labels.name }} of {{ $labels.user }} gets events, and does not get past them"
+
       # A node that is cut off hears nothing of the archive, so all have to say so.
       - alert: SierraBackupFailing
         expr: min by (job) (sierradb_backup_failing) > 0

@@ -321,6 +321,21 @@ tests:
           - exp_labels: {severity: ticket, job: sierradb, user: "mail"}
             exp_annotations: {summary: "A consumer of mail is behind, and does not catch up"}
 
+  - name: one reader fails after each restart, and one is only slow
+    interval: 1m
+    input_series:
+      - series: 'sierradb_reader_stalled_seconds{job="sierradb",instance="a",user="app",name="sales"}'
+        values: 150 stale _x3 450 stale _x10
+      - {series: 'sierradb_reader_stalled_seconds{job="sierradb",instance="a",user="app",name="search"}', values: 40x20}
+    alert_rule_test:
+      - {alertname: SierraConsumerStuck, eval_time: 4m, exp_alerts: []}
+      - alertname: SierraConsumerStuck
+        eval_time: 9m
+        exp_alerts:
+          - exp_labels: {severity: ticket, job: sierradb, user: app, name: sales}
+            exp_annotations: {summary: "The reader sales of app gets events, and does not get past them"}
+      - {alertname: SierraConsumerStuck, eval_time: 12m, exp_alerts: []}
+
   - name: one group is stuck and has parked an event, and one catches up
     interval: 1m
     input_series:

@@ -136,6 +136,21 @@ func (db *DB) Clients(ctx context.Context) ([]event.Client, error) {
 	return q.Clients, nil
 }
 
+// Consumers returns the clients that follow events: those that are connected, and those that keep reconnecting at the
+// same position.
+func (db *DB) Consumers(ctx context.Context) (connected, reconnecting []event.Client, err error) {
+	q := &event.Query{Selection: event.Selection{Kind: event.ListClients}}
+	if err := db.survey(ctx, q); err != nil {
+		return nil, nil, err
+	}
+	for i := range q.Clients {
+		if q.Clients[i].IsConsumer() {
+			connected = append(connected, q.Clients[i])
+		}
+	}
+	return connected, q.Reconnecting, nil
+}
+
 // Groups says how far each group is, but for those of which that can't be found out before ctx ends. A node without a
 // replica of bucket 0 may know of none.
 func (db *DB) Groups(ctx context.Context) (reports []event.GroupReport) {

@@ -30,7 +30,7 @@ func (w *runner) runWithUsers() {
 	}
 	w.Counters.Add("runs with users", 1)
 	for _, scene := range []func(){
-		w.watchConsumers, w.changeUsers, w.revokeReading, w.awaitReady, w.startWithoutUsers,
+		w.watchConsumers, w.watchStuckReader, w.changeUsers, w.revokeReading, w.awaitReady, w.startWithoutUsers,
 	} {
 		if !w.Over() {
 			scene()
@@ -361,7 +361,10 @@ func (w *runner) watchConsumers() {
 		}
 		events, _ := page.Get("events")
 		position, _ := page.Get("position")
-		unread, from = unread-len(events.Elems), position.Text()
+		from = position.Text()
+		if v == first { // no request confirms the second page
+			unread -= len(events.Elems)
+		}
 	}
 	ask(admin, command("CLIENT", "LIST")) // a session that is too slow for this list is right in the next
 	w.Pass(actor.Second)

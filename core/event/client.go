@@ -2,6 +2,7 @@ package event
 
 import (
 	"slices"
+	"strings"
 
 	"sierradb/core/actor"
 )
@@ -36,10 +37,16 @@ type Client struct {
 	// Pulled. TookOver are those of the last positions that were brought here from elsewhere.
 	PulledTo uint64
 	TookOver [4]uint64
+	Awaits   uint64 // the hash of such a position, while the page behind it is not answered
 
 	// Behind counts the events that a consumer has not got, or not acknowledged. The reporter fills it in.
 	Behind uint64
+	// Stalled is for how long it has confirmed none of the events that it was sent. The reporter fills it in.
+	Stalled actor.Instant
 }
+
+// HasOwnName reports whether the program has named the connection, rather than a tool or a library's default.
+func (c *Client) HasOwnName() bool { return c.Name != "" && !strings.HasPrefix(c.Name, "sierradb-") }
 
 // IsConsumer reports whether the client follows events.
 func (c *Client) IsConsumer() bool { return len(c.Subscriptions)+len(c.Pulled.Sources) > 0 }
@@ -48,7 +55,11 @@ func (c *Client) IsConsumer() bool { return len(c.Subscriptions)+len(c.Pulled.So
 type Progress struct {
 	Sources []Source
 	Next    []uint64 // by source: the version or sequence that is delivered next
-	Unacked uint64   // events that were delivered and wait for their acknowledgement
+	Unacked uint64   // events that were delivered and wait for their acknowledgement, or for the request of the next page
+
+	// These two are valid while Unacked is not 0.
+	Origin uint64        // a hash of where the consumer last had no such events; it is the same for each retry from there
+	Since  actor.Instant // when the consumer last got further
 }
 
 // BusyClient sums up the connections to a node that have the same user, name and host.

@@ -107,6 +107,10 @@ type Query struct {
 	Cluster *Cluster      // SurveyCluster
 	Clients []Client      // ListClients, KillClients: by ID; read-only
 
+	// Reconnecting has, for ListClients, the last closed connection of each consumer that keeps coming back to the same
+	// position. It is read-only.
+	Reconnecting []Client
+
 	Map       *placement.Map // ChangeCluster: a map that contains the change
 	Recovered []Recovery     // ChangeCluster: the buckets that had lost their majority
 }

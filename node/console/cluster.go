@@ -4,8 +4,6 @@ import (
 	"cmp"
 	"context"
 	"slices"
-	"strconv"
-	"strings"
 	"time"
 
 	"sierradb/client"
@@ -57,12 +55,6 @@ func isSpare(r client.ClusterReplica) bool {
 	return r.State == "filling" || r.State == "standby" || r.State == "leaving"
 }
 
-type consumer struct {
-	Name, User, Address string
-	Lag                 uint64
-	Idle                time.Duration
-}
-
 func parseCluster(*query) page { return new(clusterPage) }
 
 func (p *clusterPage) Title() string { return "Cluster" }
@@ -80,7 +72,7 @@ func (p *clusterPage) load(ctx context.Context, v *visit) error {
 	ctx, cancel := context.WithTimeout(ctx, turnTime)
 	defer cancel()
 	p.loadBusiest(ctx, v)
-	switch list, err := v.db.Do(ctx, "CLIENT", "LIST"); {
+	switch list, err := v.db.Do(ctx, "CLIENT", "CONSUMERS"); {
 	case codeOf(err) == "NOPERM":
 		p.NoAdmin = true
 	case err != nil:
@@ -175,22 +167,4 @@ func oneIf(b bool) int {
 		return 1
 	}
 	return 0
-}
-
-// consumersIn returns the connections in a CLIENT LIST that have a lag, the largest first.
-func consumersIn(list string) (all []consumer) {
-	for line := range strings.Lines(list) {
-		fields := make(map[string]string)
-		for word := range strings.FieldsSeq(line) {
-			name, value, _ := strings.Cut(word, "=")
-			fields[name] = strings.Clone(value[:min(len(value), nameMax)])
-		}
-		if lag, err := strconv.ParseUint(fields["lag"], 10, 64); err == nil {
-			idle, _ := time.ParseDuration(fields["idle"] + "s")
-			name := cmp.Or(fields["name"], "connection "+fields["id"])
-			all = append(all, consumer{name, fields["user"], fields["addr"], lag, idle})
-		}
-	}
-	slices.SortStableFunc(all, func(a, b consumer) int { return cmp.Compare(b.Lag, a.Lag) })
-	return all
 }

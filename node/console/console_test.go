@@ -218,8 +218,12 @@ func TestWhoIsBehindComesFirst(t *testing.T) {
 			t.Errorf("place %d: node %d, bucket %d", i, p.Nodes[i].Index, p.Buckets[i].Bucket)
 		}
 	}
-	got := consumersIn("id=1 name=a lag=9\nid=2 name=lag=99\nid=3 name= lag=10\n")
-	if !slices.Equal(got, []consumer{{Name: "connection 3", Lag: 10}, {Name: "a", Lag: 9}}) {
+	got := consumersIn("id=1 name=a lag=2\nid=2 name=a lag=9\nid=3 name= lag=10\nid=4 name=b lag=1 state=reconnecting\n")
+	if !slices.Equal(got, []consumer{
+		{Name: "b", Lag: 1, Reconnects: true},
+		{Name: "connection 3", Lag: 10, Connections: 1},
+		{Name: "a", Lag: 9, Connections: 2},
+	}) {
 		t.Errorf("consumers: %+v", got)
 	}
 }

@@ -57,6 +57,21 @@ func (a address) get(ctx context.Context, v *visit) (client.Event, error) {
 	return p.Events[0], nil
 }
 
+// getOrEffect also accepts the id of a request, and then returns the first event that the request has caused.
+func (a address) getOrEffect(ctx context.Context, v *visit) (client.Event, error) {
+	e, err := a.get(ctx, v)
+	if err == nil || a.stream.ID != "" {
+		return e, err
+	}
+	if effect, found, _ := v.db.Get(ctx, v.db.OnceForRequest(a.id).ID()); found {
+		return effect, nil
+	}
+	if f := failureOf(err); f.Status == http.StatusNotFound {
+		f.Text += " If it is that of a request with named steps, search for it as a correlation id."
+	}
+	return e, err
+}
+
 // lineage is what the metadata of an event says of where it comes from.
 type lineage struct {
 	Causation   reference `json:"$causationId"`
@@ -104,7 +119,7 @@ func (p *eventPage) Title() string   { return p.Name }
 func (p *eventPage) Related() string { return link("related?"+p.Stream.Query(), "version", p.Version) }
 
 func (p *eventPage) load(ctx context.Context, v *visit) error {
-	e, err := p.address.get(ctx, v)
+	e, err := p.address.getOrEffect(ctx, v)
 	if err != nil {
 		return err
 	}

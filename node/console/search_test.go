@@ -83,7 +83,7 @@ func TestSearch_IDWithFewRights(t *testing.T) {
 	own := s.append(client.NewEvent{Stream: "order-2", Name: "Paid", Metadata: causedBy(cause)})
 	app := s.as("app")
 	app.get("/search", 200, `action="event"`)
-	app.get("/?prefix="+own, 200, "Open the event with this id")
+	app.get("/?prefix="+own, 200, "Open the event or request with this id")
 	app.get("/event?id=+"+own, 200, "Paid", "Placed")
 }
 

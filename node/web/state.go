@@ -17,7 +17,7 @@ import (
 // stateCollector asks the node how it is. A node reports itself; of the others only their roles, whether it hears them
 // and, as a leader, how far they are behind. So sums over all nodes are right, but for what is said of the whole
 // cluster. No label names a bucket, of which there may be thousands, or anything that a client chooses
-// but the names of groups, which are few.
+// but the names of groups, which are few, and a limited number of clients' names.
 type stateCollector struct {
 	node   func() Node
 	events *eventCount
@@ -32,9 +32,9 @@ func (sc *stateCollector) Collect(out chan<- prometheus.Metric) {
 	ctx, cancel := context.WithTimeout(context.Background(), askMax)
 	defer cancel()
 	cluster, memory, err := sc.node().State(ctx)
-	var clients []event.Client
+	var connected, reconnecting []event.Client
 	if err == nil {
-		clients, err = sc.node().Clients(ctx)
+		connected, reconnecting, err = sc.node().Consumers(ctx)
 	}
 	if err != nil {
 		out <- prometheus.NewInvalidMetric(prometheus.NewInvalidDesc(err), err)
@@ -48,7 +48,8 @@ func (sc *stateCollector) Collect(out chan<- prometheus.Metric) {
 	s.archive(cluster.Archive)
 	s.counter("events_total", "Committed events of all buckets, as far as this node knows.",
 		float64(sc.events.total(cluster)))
-	s.consumers(clients)
+	s.consumers(connected, reconnecting)
+	s.readers(slices.Concat(connected, reconnecting), sc.user)
 	if n, ok := sc.node().(meteredNode); ok {
 		s.users(n.Usage(), sc.user)
 	}
@@ -162,21 +163,6 @@ func (s scrape) clocks(buckets []event.BucketState) {
 	}
 	s.gauge("commit_time_ahead_seconds", "How far commit times are ahead of the clock in the replicas of this node.",
 		float64(ahead)/1000)
-}
-
-func (s scrape) consumers(clients []event.Client) {
-	count, behind := make(map[string]int), make(map[string]uint64)
-	for i := range clients {
-		if c := &clients[i]; c.IsConsumer() {
-			count[c.User]++
-			behind[c.User] = max(behind[c.User], c.Behind)
-		}
-	}
-	for user, n := range count {
-		s.gaugeBy("user", user, "consumers", "Connections that subscribe, or read on from positions.", float64(n))
-		s.gaugeBy("user", user, "consumer_lag_events", "Events that the slowest consumer of a user is behind.",
-			float64(behind[user]))
-	}
 }
 
 // groupNode is a Node that has groups.

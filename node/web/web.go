@@ -23,7 +23,7 @@ import (
 // Node is what the server asks of its database. *node.DB is one.
 type Node interface {
 	State(ctx context.Context) (*event.Cluster, event.MemoryState, error)
-	Clients(ctx context.Context) ([]event.Client, error)
+	Consumers(ctx context.Context) (connected, reconnecting []event.Client, err error)
 	Policy() *access.Policy
 	CheckLogin(name, password, address string) bool
 }

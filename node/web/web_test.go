@@ -181,7 +181,7 @@ func TestMetrics(t *testing.T) {
 	text := s.get(200, "/metrics", as("app:pw"))
 	for _, line := range []string{
 		`command_duration_seconds_count{command="EAPPEND"} 4`, `command_errors_total{code="NOPERM",command="EAPPEND"} 1`,
-		`command_errors_total{code="ERR",command="unknown"} 1`, `events_total 3`, `consumer_lag_events{user="app"} 2`,
+		`command_errors_total{code="ERR",command="unknown"} 1`, `events_total 3`, `consumer_lag_events{user="app"} 3`,
 		`buckets{state="ok"} 4`, `open_connections 1`, `node_up{node="0"} 1`, `build_info{version="1.2.3"} 1`,
 		`group_lag_events{group="g"} 3`, `group_pending_events{group="g"} 2`, `group_parked_events{group="g"} 0`,
 		`group_missed_events{group="g"} 0`,

@@ -28,8 +28,8 @@ func (n busyNode) State(context.Context) (*event.Cluster, event.MemoryState, err
 	return &event.Cluster{Nodes: []event.NodeState{self}, Archive: new(event.ArchiveState)}, event.MemoryState{}, nil
 }
 
-func (busyNode) Clients(context.Context) ([]event.Client, error) {
-	return []event.Client{{User: "app", Subscriptions: make([]event.Progress, 1)}}, nil
+func (busyNode) Consumers(context.Context) (connected, reconnecting []event.Client, err error) {
+	return []event.Client{{User: "app", Name: "sales"}}, nil, nil
 }
 
 func (busyNode) Usage() []node.UserUsage { return []node.UserUsage{{User: "app"}} }

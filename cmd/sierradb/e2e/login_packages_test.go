@@ -177,14 +177,14 @@ func (p *stepper) fallBehind(s *guardedServer) {
 		appendTo(p.t, s.admin, "order-1", "")
 	}
 	p.begin(loginStep{Do: "next", Name: "app", Stream: "order-2"})
-	p.awaitLags(s, "0", "[56]") // a subscriber has not acknowledged the event in its hand
+	p.awaitLags(s, "0", "6") // the loop has not confirmed the event in its hand
 	appendTo(p.t, s.admin, "order-2", "")
 	p.await("0")
 	for version := 3; version < 8; version++ {
 		p.want(fmt.Sprint(version), "app", "next", "order-1")
 	}
 	p.begin(loginStep{Do: "next", Name: "app", Stream: "order-1"})
-	p.awaitLags(s, "0", "[01]")
+	p.awaitLags(s, "0", "1")
 	appendTo(p.t, s.admin, "order-1", "")
 	p.await("8")
 }

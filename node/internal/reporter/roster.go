@@ -16,11 +16,13 @@ import (
 type roster struct {
 	sessions    map[uint32]*rostered // by the number of their connection
 	connections uint64               // since the node started
+	reconnects  reconnects
 
 	askers, nextAskers []asker // of this round, and of the one after it; without the former none runs
 	round              uint64  // counts from 1, and is the token of the round's timer
 	unanswered         int     // sessions that the round waits for
 	list               []event.Client
+	connected          int // the list begins with so many connections, and ends with the consumers that reconnect
 	unmeasured         int // buckets that the round waits for
 
 	measuring []*measurement // by bucket: what its gateway has not answered yet, or nil
@@ -60,6 +62,7 @@ func (r *roster) began(env *actor.Env, c *event.Client) {
 func (r *roster) ended(env *actor.Env, id uint32) {
 	if s := r.sessions[id]; s != nil {
 		delete(r.sessions, id)
+		r.reconnects.noteClosed(env.Now, s.client)
 		r.answered(env, s)
 	}
 }
@@ -91,7 +94,7 @@ func (r *roster) answered(env *actor.Env, s *rostered) {
 
 // query takes a query about clients.
 func (r *roster) query(env *actor.Env, from actor.ID, q *event.Query) {
-	q.Clients = nil
+	q.Clients, q.Reconnecting = nil, nil
 	if q.Kind == event.KillClients {
 		r.kill(env, from, q)
 		return
@@ -157,14 +160,18 @@ func (r *roster) giveUp(env *actor.Env, bucket int) {
 
 // clients returns what is known of all clients. A consumer that has gone on from its position on another connection of
 // its pool counts there alone.
-func (r *roster) clients() (list []event.Client) {
+func (r *roster) clients(now actor.Instant) (list []event.Client) {
 	type consumer struct {
 		user, name string
 		at         uint64
 	}
 	ids, moved := r.ids(), make(map[consumer]bool)
+	confirmed := make(map[consumer]bool)
 	for _, id := range ids {
 		c := r.sessions[id].client
+		if c.Awaits != 0 {
+			confirmed[consumer{c.User, c.Name, c.Awaits}] = true
+		}
 		for _, at := range c.TookOver {
 			if at != 0 && at != c.PulledTo {
 				moved[consumer{c.User, c.Name, at}] = true
@@ -176,6 +183,12 @@ func (r *roster) clients() (list []event.Client) {
 		c := *s.client
 		if s.left == c.PulledTo || moved[consumer{c.User, c.Name, c.PulledTo}] {
 			s.left, c.Pulled = c.PulledTo, event.Progress{}
+		}
+		if confirmed[consumer{c.User, c.Name, c.PulledTo}] {
+			c.Pulled.Unacked = 0
+		}
+		if p := longestStalled(&c); p != nil {
+			c.Stalled = max(now-p.Since, 0)
 		}
 		list = append(list, c)
 	}
@@ -192,7 +205,9 @@ type measurement struct {
 
 // measure asks the replicas how many events lie ahead of the consumers.
 func (r *roster) measure(env *actor.Env) {
-	r.list = r.clients()
+	r.list = r.clients(env.Now)
+	r.connected = len(r.list)
+	r.list = append(r.list, r.reconnects.stuck(env.Now, r.list)...)
 	buckets := make([]measurement, len(r.measuring))
 	for i := range r.list {
 		c := &r.list[i]
@@ -228,7 +243,7 @@ func (r *roster) measureMore(env *actor.Env, m *measurement) {
 		return
 	}
 	for _, a := range r.askers {
-		a.query.Clients = r.list
+		a.query.Clients, a.query.Reconnecting = slices.Clip(r.list[:r.connected]), r.list[r.connected:]
 		env.Tell(a.id, actor.Event{Kind: router.ClientsReply, Body: a.query})
 	}
 	r.askers, r.list = nil, nil

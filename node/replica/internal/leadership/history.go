@@ -43,7 +43,7 @@ func (c Cause) of(node uint32) string { return fmt.Sprintf(string(c), node) }
 // The reasons for a leader that follows no other leader.
 const (
 	reasonFounded   = "first start"
-	reasonStarted   = "no leader since this node started"
+	reasonStarted   = "first election since the node started"
 	reasonReelected = "another node began an election"
 )
 
@@ -165,7 +165,7 @@ func (p *Policy) DescribeLeaderless(now actor.Instant) event.Leadership {
 	h := &p.history
 	reason := h.nextReason
 	if reason == "" && h.leader == 0 {
-		reason = reasonStarted
+		reason = "no leader since this node started"
 	}
 	return event.Leadership{Leader: -1, Term: p.facts.Status().Term, For: now - h.goneAt, Reason: reason}
 }

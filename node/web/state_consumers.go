@@ -1,0 +1,66 @@
+package web
+
+import (
+	"cmp"
+	"maps"
+	"slices"
+
+	"sierradb/core/access"
+	"sierradb/core/actor"
+	"sierradb/core/event"
+)
+
+// readersMax is how many names of consumers a scrape has.
+const readersMax = 100
+
+// consumers reports them by user.
+func (s scrape) consumers(connected, reconnecting []event.Client) {
+	count, behind := make(map[string]int), make(map[string]uint64)
+	for i := range connected {
+		count[connected[i].User]++
+	}
+	for _, c := range slices.Concat(connected, reconnecting) {
+		behind[c.User] = max(behind[c.User], c.Behind)
+	}
+	for user, n := range count {
+		s.gaugeBy("user", user, "consumers", "Connections that subscribe, or read on from positions.", float64(n))
+	}
+	for user, n := range behind {
+		s.gaugeBy("user", user, "consumer_lag_events", "Events that the slowest consumer of a user is behind.", float64(n))
+	}
+}
+
+// A reader has the worst figures of the consumers with one user and name.
+type reader struct {
+	labels  [2]string
+	behind  uint64
+	stalled actor.Instant
+}
+
+// readers reports the consumers that have a name, the worst first. A tenant sees only its own.
+func (s scrape) readers(consumers []event.Client, asker *access.User) {
+	if asker == nil {
+		return
+	}
+	monitors := len(asker.Read)+len(asker.Write)+len(asker.Delete) == 0
+	seesAll := monitors || asker.Admin || asker.Read.Cover(access.AllStreams)
+	byName := make(map[[2]string]reader)
+	for i := range consumers {
+		if c := &consumers[i]; c.HasOwnName() && (seesAll || c.User == asker.Name) {
+			labels := [2]string{c.User, c.Name}
+			r := byName[labels]
+			byName[labels] = reader{labels, max(r.behind, c.Behind), max(r.stalled, c.Stalled)}
+		}
+	}
+	worst := slices.SortedFunc(maps.Values(byName), func(a, b reader) int {
+		return cmp.Or(cmp.Compare(b.stalled, a.stalled), cmp.Compare(b.behind, a.behind),
+			slices.Compare(a.labels[:], b.labels[:]))
+	})
+	labels := []string{"user", "name"}
+	for _, r := range worst[:min(len(worst), readersMax)] {
+		s.gaugeWith(labels, r.labels[:], "reader_lag_events", "Events that the slowest consumer with a name is behind.",
+			float64(r.behind))
+		s.gaugeWith(labels, r.labels[:], "reader_stalled_seconds",
+			"How long a consumer with a name has confirmed none of the events that it was sent.", seconds(r.stalled))
+	}
+}

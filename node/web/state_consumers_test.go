@@ -1,0 +1,42 @@
+package web
+
+import (
+	"context"
+	"fmt"
+	"strings"
+	"testing"
+
+	"sierradb/core/actor"
+	"sierradb/core/event"
+)
+
+// manyReaders is a node with more named consumers than a scrape takes, and a stuck one that is not connected.
+type manyReaders struct{ Node }
+
+func (manyReaders) Consumers(context.Context) (connected, reconnecting []event.Client, err error) {
+	for i := range 2 * readersMax {
+		connected = append(connected, event.Client{User: "shop", Name: fmt.Sprint("pod-", i), Behind: 500})
+	}
+	return connected, []event.Client{{User: "hr", Name: "layoffs", Behind: 83, Stalled: 7 * actor.Second}}, nil
+}
+
+func TestMetrics_StuckReaderAmongMany(t *testing.T) {
+	s := newSite(t, "monitor #\nshop # read=shop-*\n")
+	s.Open(manyReaders{s.db})
+	text := s.get(200, "/metrics", as("monitor:pw"))
+	for _, line := range []string{
+		`reader_lag_events{name="layoffs",user="hr"} 83`, `reader_stalled_seconds{name="layoffs",user="hr"} 7`,
+		`consumer_lag_events{user="hr"} 83`,
+	} {
+		if !strings.Contains(text, prefix+line+"\n") {
+			t.Errorf("the metrics lack %s", line)
+		}
+	}
+	if n := strings.Count(text, "reader_lag_events{"); n != readersMax {
+		t.Errorf("the metrics have %d readers", n)
+	}
+	text = s.get(200, "/metrics", as("shop:pw"))
+	if strings.Contains(text, "layoffs") || !strings.Contains(text, "pod-") {
+		t.Error("a tenant must see its own readers, and no others")
+	}
+}

@@ -1,0 +1,113 @@
+package sim
+
+import (
+	"slices"
+	"strconv"
+	"strings"
+
+	"sierradb/core/actor"
+	"sierradb/sim/internal/model"
+	"sierradb/sim/internal/world"
+	"sierradb/sim/rights"
+)
+
+// A stuckReader is a read model that fails on the events behind its checkpoint, and the operator who watches it.
+type stuckReader struct {
+	w           *runner
+	admin, conn *world.Visitor
+	failed      bool // the shortest time-outs pass even without a fault, and then the scene proves nothing
+}
+
+// watchStuckReader lets a read model retry on one connection, then on new ones, and at last recover.
+func (w *runner) watchStuckReader() {
+	m := w.AnyMachine()
+	r := &stuckReader{w: w, admin: m.Visit()}
+	defer r.admin.Leave()
+	r.ask(r.admin, logIn(rights.Root))
+	stream := rights.Streams[1] // no earlier scene appends to it
+	checkpoint := r.positionOf(r.admin, command("EREAD", stream, "FROM", "LATEST", "COUNT", "0"))
+	r.ask(r.admin, w.appendVisit(1, 1))
+	read := func(from string) string { return r.positionOf(r.conn, command("EREAD", stream, "FROM", from)) }
+
+	r.connect()
+	defer func() { r.conn.Leave() }()
+	read(checkpoint)
+	w.Pass(4 * actor.Second)
+	read(checkpoint)
+	r.expect(4, "connected 2")
+	r.conn.Leave()
+	r.expect(0)
+
+	subscribes := w.Rand.Chance(1, 2)
+	for range 2 {
+		r.connect()
+		if subscribes {
+			sub := r.ask(r.conn, command("ESUB", stream, "FROM", checkpoint, "WINDOW", "2"))
+			w.RunUntil(w.Sched.Now()+world.ServeMax, func() bool { return r.failed || sub.Pushes > 0 })
+			r.failed = r.failed || sub.Pushes == 0
+		} else {
+			read(checkpoint)
+		}
+		w.Pass(3 * actor.Second)
+		r.conn.Leave()
+	}
+	r.ask(r.admin, w.appendVisit(1))
+	r.ask(r.admin, command("EREAD", stream, "FROM", "LATEST", "COUNT", "0")) // so that this node has the event
+	r.expect(2, "reconnecting 3")
+
+	r.connect()
+	for more := true; more && !r.failed; {
+		page := r.ask(r.conn, command("EREAD", stream, "FROM", checkpoint))
+		checkpoint = world.FieldText(&page.Reply, "position")
+		more = world.FieldBool(&page.Reply, "has_more")
+	}
+	if !r.failed {
+		r.conn.Send(command("EREAD", stream, "FROM", checkpoint, "BLOCK", "10000"))
+	}
+	r.expect(0, "connected 0")
+}
+
+func (r *stuckReader) connect() {
+	r.conn = r.admin.Machine.Visit()
+	r.ask(r.conn, logIn(rights.Root))
+	r.ask(r.conn, command("CLIENT", "SETNAME", "model"))
+}
+
+func (r *stuckReader) ask(v *world.Visitor, c *world.Order) *world.Order {
+	r.failed = r.failed || r.w.Over() || v.Ask(c).Code() != "" || v.Closed
+	return c
+}
+
+func (r *stuckReader) positionOf(v *world.Visitor, c *world.Order) string {
+	return world.FieldText(&r.ask(v, c).Reply, "position")
+}
+
+// expect checks the state and the lag in each line about the model, which has stalled for at least so many seconds.
+func (r *stuckReader) expect(stalledMin int, want ...string) {
+	r.w.Pass(actor.Second)
+	r.ask(r.admin, command("CLIENT", "CONSUMERS")) // a session that is too slow for this list is right in the next
+	r.w.Pass(actor.Second)
+	list := r.ask(r.admin, command("CLIENT", "CONSUMERS")).Reply.Text()
+	if r.failed {
+		return
+	}
+	r.w.Checked("S27 lag")
+	var got []string
+	for line := range strings.Lines(list) {
+		field := func(name string) string {
+			_, rest, _ := strings.Cut(strings.TrimSpace(line), " "+name+"=")
+			value, _, _ := strings.Cut(rest, " ")
+			return value
+		}
+		if field("name") != "model" {
+			continue
+		}
+		got = append(got, field("state")+" "+field("lag"))
+		if stalled, _ := strconv.Atoi(field("stalled")); stalled < stalledMin || stalledMin == 0 && stalled > 0 {
+			r.w.Violate(model.Violated("S27 lag", "a reader that has stalled for %d s is listed as %s", stalledMin, line))
+		}
+	}
+	if !slices.Equal(got, want) {
+		r.w.Violate(model.Violated("S27 lag", "CLIENT CONSUMERS has %q for the model, expected %q:\n%s", got, want, list))
+	}
+}
