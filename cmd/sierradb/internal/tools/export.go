@@ -2,6 +2,7 @@ package tools
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	"iter"
@@ -21,10 +22,11 @@ import (
 var exportTool = tool{
 	name: "export",
 	about: `Print the events of a running server as JSON Lines, in the format that import
-reads.
+reads. With --rows, add the events since the last run to files for analysts.
 
 Usage:
   sierradb export --framed [flags] > FILE
+  sierradb export --rows --out DIR [flags]
 `,
 	notes: `
 Events are printed in the order in which EPREAD * returns them. The export ends
@@ -34,6 +36,9 @@ for import, so the events are read twice.
 
 Without --framed, every line is an event, and nothing in the file shows whether
 the export was interrupted.
+
+With --rows, each run continues behind the last one, also after a kill. A row
+has the event's version, and its JSON on one line. Snapshots are omitted.
 `,
 	extraAdvice: ": export prints to standard output, so write > before the name of a file",
 	newRun:      func(c *toolCall) toolRun { return &exportCall{serverCall: serverCall{toolCall: c}} },
@@ -45,15 +50,35 @@ type exportCall struct {
 	framed bool
 	filter filterFlags
 	since  string
+	rows   bool
+	out    string
 }
 
 func (c *exportCall) defineFlags(fs *pflag.FlagSet) {
 	fs.BoolVar(&c.framed, "framed", false,
 		"add a header line and an end line, with which import detects an incomplete file")
+	fs.BoolVar(&c.rows, "rows", false, "write the events since the last run as rows for analysts; needs --out")
+	fs.StringVar(&c.out, "out", "", "`DIR` for the files of --rows, which also keeps their checkpoint")
 	c.filter.flags(fs)
 	fs.StringVar(&c.since, "since", "", "only events with this `TIME` or a later one, such as 2026-03-01T14:30:00Z")
 	c.serverCall.defineFlags(fs)
 }
+
+func (c *exportCall) checkFlags(fs *pflag.FlagSet) error {
+	switch {
+	case c.rows && c.out == "":
+		return errors.New("--rows writes its own files, so that it can continue after a kill: add --out DIR")
+	case !c.rows && c.out != "":
+		return errors.New("--out needs --rows: for a file that import reads, write > FILE")
+	case c.rows && c.framed:
+		return errors.New("--framed is for import, which does not read rows: leave out --framed or --rows")
+	case c.rows && c.since != "":
+		return errors.New("--rows continues behind its last run: leave out --since, and select by time in the query")
+	}
+	return c.serverCall.checkFlags(fs)
+}
+
+func (c *exportCall) pathFlags() []*string { return []*string{&c.out} }
 
 func (c *exportCall) run() (int, error) {
 	defer runtime.KeepAlive(newBallast())
@@ -73,12 +98,16 @@ func (c *exportCall) run() (int, error) {
 		return 0, err
 	}
 	defer db.Close()
+	if c.rows {
+		return cmdline.ExitOK, withLoginAdvice(c.exportRows(ctx, db))
+	}
 	state, err := db.Do(ctx, "ECLUSTER", "STATE")
 	if err != nil {
 		return 0, withLoginAdvice(err)
 	}
 	unused := c.filter.unused()
-	tooOld := 0
+	tooOld, late := 0, 0
+	hasBegun := false
 	pages := c.filter.reader(db).Pages(ctx, c.filter.narrow(client.All()).UntilEnd(), client.Start)
 	found := newGapFinder()
 	events := exportedEvents(pages, func(e *client.Event) bool {
@@ -89,8 +118,12 @@ func (c *exportCall) run() (int, error) {
 		unused.remove(e)
 		if e.Time.Before(since) { // FROM TIME would be faster, but may skip newer events in front of imported ones
 			tooOld++
+			if hasBegun {
+				late++
+			}
 			return false
 		}
+		hasBegun = true
 		found.take(e)
 		return true
 	})
@@ -124,6 +157,10 @@ func (c *exportCall) run() (int, error) {
 		}
 	}
 	c.warnOfUnused(unused, out.count, tooOld, filtered)
+	if late > 0 {
+		c.warnf("--since goes by timestamps, and leaves out %s stored after exported ones: for increments without "+
+			"gaps, use --rows", cmdline.Plural(late, "event"))
+	}
 	c.warnOfGaps(found, out.total)
 	return cmdline.ExitOK, nil
 }
