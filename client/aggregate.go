@@ -37,7 +37,9 @@ func (l Loaded[S]) Expected() Expected {
 
 // Load returns the state of a stream, which it reads from its last snapshot on. It writes nothing. If events that it
 // needs are trimmed or erased, the error is [ErrIncompleteHistory].
-func Load[S any](ctx context.Context, c *Client, stream StreamID, a Aggregate[S]) (Loaded[S], error) {
+func Load[S any](ctx context.Context, c *Client, stream StreamID, a Aggregate[S]) (_ Loaded[S], err error) {
+	ctx, span := c.startCall(ctx, "load", stream.ID)
+	defer span.end(&err)
 	state, next, err := a.load(ctx, c.strictByDefault(), stream, false)
 	if err != nil {
 		return Loaded[S]{}, err
@@ -58,14 +60,16 @@ func (o *Once) writer() (*Client, *Once)   { return o.c, o }
 // WithStrict(false), so the decision must expect a version of each other stream to which it appends.
 func DecideAggregate[S any](
 	ctx context.Context, w Writer, stream StreamID, a Aggregate[S], decide func(state S) ([]NewEvent, error),
-) (Outcome, error) {
+) (_ Outcome, err error) {
 	c, once := w.writer()
+	ctx, span := c.startCall(ctx, "decide", stream.ID)
+	defer span.end(&err)
 	load := func() (S, uint64, error) { return a.load(ctx, c, stream, true) }
-	run := func(decide decider[S]) (Outcome, error) {
+	run := func(ctx context.Context, decide decider[S]) (Outcome, error) {
 		return outcomeOf(decideStreamOn(ctx, c, stream, load, decide))
 	}
 	if once == nil {
-		return run(decide)
+		return run(ctx, decide)
 	}
 	return decideOnce(ctx, once, stream.scope(), decide, run)
 }

@@ -247,7 +247,9 @@ func (e *NewEvent) options(cmd *command) {
 }
 
 // append sends an append. It returns an [*UnknownError] if the outcome is unknown.
-func (c *Client) append(ctx context.Context, key uuid.UUID, cmd *command, events []NewEvent) (Value, error) {
+func (c *Client) append(ctx context.Context, key uuid.UUID, cmd *command, events []NewEvent) (_ Value, err error) {
+	ctx, span := c.startCall(ctx, "append", firstStreamOf(events))
+	defer span.end(&err)
 	if err := c.checkEvents(events); err != nil {
 		return Value{}, err
 	}

@@ -136,7 +136,9 @@ func basisOf(found Found, err error) (basis[[]Event], error) {
 // decideOn is the loop of [Client.Decide], with any kind of search.
 func decideOn[T any](
 	ctx context.Context, c *Client, key string, q Query, search func() (basis[T], error), decide decider[T],
-) (_ []Appended, position string, _ error) {
+) (_ []Appended, position string, err error) {
+	ctx, span := c.startCall(ctx, "decide", key)
+	defer span.end(&err)
 	var (
 		from     uint64 // where the last search has ended
 		decision []NewEvent

@@ -44,7 +44,9 @@ func (c *Client) DecideStream(
 // decideStreamOn is the loop of [Client.DecideStream]. read also returns the version of the stream's next event.
 func decideStreamOn[T any](
 	ctx context.Context, c *Client, stream StreamID, read func() (T, uint64, error), decide decider[T],
-) (_ []Appended, position string, _ error) {
+) (_ []Appended, position string, err error) {
+	ctx, span := c.startCall(ctx, "decide", stream.ID)
+	defer span.end(&err)
 	var pauses backoff
 	for {
 		input, next, err := read()

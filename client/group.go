@@ -3,6 +3,7 @@ package client
 import (
 	"context"
 	"errors"
+	"fmt"
 	"slices"
 	"strconv"
 	"strings"
@@ -49,7 +50,36 @@ func (c *Client) CreateGroup(ctx context.Context, g Group) error {
 	if g.After != 0 {
 		cmd.word("AFTER").word(millisOf(g.After))
 	}
-	return c.runWithSettings(ctx, cmd, g.Timeout, g.Tries)
+	if g.After == 0 && g.Timeout >= longTimeout {
+		c.warn("the Timeout of a group delays no event, and only says how long those of a silent worker wait; for a " +
+			"delay, set After. Workers extend their leases, so a slow handler needs no long Timeout")
+	}
+	getsHistory, err := c.wouldGetHistory(ctx, &g)
+	if err == nil {
+		err = c.runWithSettings(ctx, cmd, g.Timeout, g.Tries)
+	}
+	if err == nil && getsHistory {
+		if state, _ := c.GroupState(ctx, g.Name); state.Lag >= longHistory {
+			c.warn(fmt.Sprintf("a new group begins at the start of the store; %q gets up to %d earlier events. If it "+
+				"must not act on them, drop it, and create it with From: Latest", g.Name, state.Lag))
+		}
+	}
+	return err
+}
+
+// From these limits on, a group is probably not what its program means.
+const (
+	longTimeout = 5 * time.Minute
+	longHistory = 100 // events
+)
+
+// wouldGetHistory reports whether a group is new, and begins at the start.
+func (c *Client) wouldGetHistory(ctx context.Context, g *Group) (bool, error) {
+	if g.From != Start || c.strictness == ignoreMistakes {
+		return false, nil
+	}
+	groups, err := c.Groups(ctx)
+	return !slices.ContainsFunc(groups, func(o Group) bool { return o.Name == g.Name }), err
 }
 
 // Groups returns the groups that the user may use. Their From is empty. A group has a Query only if Prefix and

@@ -18,6 +18,7 @@ type lineage struct {
 	id          uuid.UUID // of the cause
 	correlation string
 	trace       TraceContext
+	requestHash string // "" without [Once.WithContent]
 }
 
 const (
@@ -53,6 +54,7 @@ func (l lineage) addTo(e *NewEvent, isTagged bool) (namesOtherCause bool) {
 // insertInto adds the fields that an object lacks before its closing brace. To encode it again could change its bytes.
 func (l lineage) insertInto(object []byte, own jsonObject) []byte {
 	wanted := [][2]string{{"$correlationId", l.correlation}, {"$causationId", l.id.String()}}
+	wanted = append(wanted, [2]string{requestHashField, l.requestHash})
 	if own["traceparent"] == nil { // a state belongs to its parent
 		wanted = append(wanted, [2]string{"traceparent", l.trace.Parent}, [2]string{"tracestate", l.trace.State})
 	}

@@ -20,6 +20,8 @@ type Once struct {
 	c     *Client
 	cause *cause
 	step  string
+	// content is that of WithContent, or nil. It is a pointer so that a Once stays comparable.
+	content *string
 }
 
 // An Outcome is the result of a call of [Once], or of [DecideAggregate]. It is zero if a decision has had no events.
@@ -58,11 +60,13 @@ func (c *Client) OnceForRequest(request uuid.UUID) *Once {
 }
 
 // Step returns another transaction of the same cause. Its name must be the same in each try.
-func (o *Once) Step(name string) *Once { return &Once{c: o.c, cause: o.cause, step: name} }
+func (o *Once) Step(name string) *Once {
+	return &Once{c: o.c, cause: o.cause, step: name, content: o.content}
+}
 
 // WithStrict is [Client.WithStrict] for the same transaction.
 func (o *Once) WithStrict(strict bool) *Once {
-	return &Once{c: o.c.WithStrict(strict).strictByDefault(), cause: o.cause, step: o.step}
+	return &Once{c: o.c.WithStrict(strict).strictByDefault(), cause: o.cause, step: o.step, content: o.content}
 }
 
 // ID returns the id of the transaction's first event.
@@ -70,9 +74,12 @@ func (o *Once) ID() uuid.UUID { return o.cause.idOf(o.step, 0) }
 
 // Commit is [Client.Commit]. If a job comes again, its first events stand. If a request comes again with other events,
 // the error is [ErrIDConflict], because its id was probably used for two requests.
-func (o *Once) Commit(ctx context.Context, events ...NewEvent) (Outcome, error) {
-	return o.inStep(ctx, func(func()) (Outcome, error) {
-		effects, err := o.effectsOf(ctx, events)
+func (o *Once) Commit(ctx context.Context, events ...NewEvent) (_ Outcome, err error) {
+	target := firstStreamOf(events)
+	ctx, span := o.c.startCall(ctx, "append", target)
+	defer span.end(&err)
+	return o.inStep(ctx, target, func(func()) (Outcome, error) {
+		effects, err := o.effectsOf(ctx, target, events)
 		if err != nil {
 			return Outcome{}, err
 		}
@@ -89,27 +96,30 @@ func (o *Once) Commit(ctx context.Context, events ...NewEvent) (Outcome, error) 
 func (o *Once) Decide(
 	ctx context.Context, key string, q Query, decide func(matching []Event) ([]NewEvent, error),
 ) (Outcome, error) {
-	return decideOnce(ctx, o, scopeOf(key, q), decide, func(watched decider[[]Event]) (Outcome, error) {
+	run := func(ctx context.Context, watched decider[[]Event]) (Outcome, error) {
 		return outcomeOf(o.c.Decide(ctx, key, q, watched))
-	})
+	}
+	return decideOnce(ctx, o, scopeOf(key, q), decide, run)
 }
 
 // DecideLast is [Once.Decide] for [Client.DecideLast]. The query may have only one item.
 func (o *Once) DecideLast(
 	ctx context.Context, key string, q Query, n int, decide func(last []Event) ([]NewEvent, error),
 ) (Outcome, error) {
-	return decideOnce(ctx, o, scopeOf(key, q), decide, func(watched decider[[]Event]) (Outcome, error) {
+	run := func(ctx context.Context, watched decider[[]Event]) (Outcome, error) {
 		return outcomeOf(o.c.DecideLast(ctx, key, q, n, watched))
-	})
+	}
+	return decideOnce(ctx, o, scopeOf(key, q), decide, run)
 }
 
 // DecideCachedOnce is [Once.Decide] for [DecideCached].
 func DecideCachedOnce[S any](
 	ctx context.Context, o *Once, key string, q Query, cache *Cache[S], decide func(state S) ([]NewEvent, error),
 ) (Outcome, error) {
-	return decideOnce(ctx, o, scopeOf(key, q), decide, func(watched decider[S]) (Outcome, error) {
+	run := func(ctx context.Context, watched decider[S]) (Outcome, error) {
 		return outcomeOf(DecideCached(ctx, o.c, key, q, cache, watched))
-	})
+	}
+	return decideOnce(ctx, o, scopeOf(key, q), decide, run)
 }
 
 // DecideStream is [Once.Decide] for [Client.DecideStream]. If events of the stream are trimmed or erased, the error is
@@ -117,30 +127,34 @@ func DecideCachedOnce[S any](
 func (o *Once) DecideStream(
 	ctx context.Context, stream StreamID, decide func(history []Event) ([]NewEvent, error),
 ) (Outcome, error) {
-	return decideOnce(ctx, o, stream.scope(), decide, func(watched decider[[]Event]) (Outcome, error) {
+	run := func(ctx context.Context, watched decider[[]Event]) (Outcome, error) {
 		return outcomeOf(o.c.DecideStream(ctx, stream, watched))
-	})
+	}
+	return decideOnce(ctx, o, stream.scope(), decide, run)
 }
 
 // A scope is where the events of a decision lie.
 type scope struct {
-	key uuid.UUID
-	has func(stream string) bool
+	target string // the stream or the key, as the program has given it
+	key    uuid.UUID
+	has    func(stream string) bool
 }
 
 func scopeOf(key string, q Query) scope {
 	id, _, _ := parseScope(key, q) // the decision reports the error
-	return scope{id, q.hasPrefixOf}
+	return scope{key, id, q.hasPrefixOf}
 }
 
 func (s StreamID) scope() scope {
-	return scope{s.source().key, func(stream string) bool { return stream == s.ID }}
+	return scope{s.ID, s.source().key, func(stream string) bool { return stream == s.ID }}
 }
 
 // decideOnce has run make a decision. If that appends nothing, its own earlier effect may be why.
 func decideOnce[T any](
-	ctx context.Context, o *Once, in scope, decide decider[T], run func(decider[T]) (Outcome, error),
-) (Outcome, error) {
+	ctx context.Context, o *Once, in scope, decide decider[T], run func(context.Context, decider[T]) (Outcome, error),
+) (_ Outcome, err error) {
+	ctx, span := o.c.startCall(ctx, "decide", in.target)
+	defer span.end(&err)
 	hasRefused := false
 	watched := func(input T) ([]NewEvent, error) {
 		decision, err := decide(input)
@@ -148,10 +162,10 @@ func decideOnce[T any](
 			hasRefused = true
 			return nil, err
 		}
-		return o.effectsOf(ctx, decision)
+		return o.effectsOf(ctx, in.target, decision)
 	}
-	return o.inStep(ctx, func(keepStep func()) (Outcome, error) {
-		outcome, err := run(watched)
+	return o.inStep(ctx, in.target, func(keepStep func()) (Outcome, error) {
+		outcome, err := run(ctx, watched)
 		switch {
 		case hasRefused: // the error may be a conflict of another append
 		case differsIn(err, "metadata") || differsIn(err, "content"):
@@ -194,7 +208,9 @@ func (o *Once) isStored(ctx context.Context, in scope) (bool, error) {
 // inStep runs a call that takes the step. A second transaction of a step would be taken for a repeat of the first, or
 // the first for a repeat of the second. So only an error that proves that nothing was stored frees the step, and none
 // does once a decision has looked for its earlier effect.
-func (o *Once) inStep(ctx context.Context, call func(keepStep func()) (Outcome, error)) (outcome Outcome, err error) {
+func (o *Once) inStep(
+	ctx context.Context, target string, call func(keepStep func()) (Outcome, error),
+) (outcome Outcome, err error) {
 	if o.cause.mistake != "" {
 		return Outcome{}, invalidArg("%s", o.cause.mistake)
 	}
@@ -209,7 +225,7 @@ func (o *Once) inStep(ctx context.Context, call func(keepStep func()) (Outcome, 
 	}
 	isKept := false
 	isLate := o.cause.track(func() error {
-		outcome, err = call(func() { isKept = true })
+		outcome, err = o.checkingReuse(ctx, target, func() (Outcome, error) { return call(func() { isKept = true }) })
 		return err
 	})
 	if _, hasCode := errors.AsType[*Error](err); hasCode && !isKept && !errors.Is(err, ErrUnknown) {
@@ -223,8 +239,9 @@ func (o *Once) inStep(ctx context.Context, call func(keepStep func()) (Outcome, 
 }
 
 // effectsOf returns copies of the events, with their ids and their lineage.
-func (o *Once) effectsOf(ctx context.Context, events []NewEvent) ([]NewEvent, error) {
+func (o *Once) effectsOf(ctx context.Context, target string, events []NewEvent) ([]NewEvent, error) {
 	from := o.cause.lineage
+	from.requestHash = o.hashFor(target)
 	if tracing := o.c.o.Tracing; tracing != nil {
 		if current := tracing.Current(ctx); current.Parent != "" {
 			from.trace = current
@@ -244,6 +261,10 @@ func (o *Once) effectsOf(ctx context.Context, events []NewEvent) ([]NewEvent, er
 				return nil, err
 			}
 		}
+	}
+	if o.content != nil && len(events) > 0 && objectOf(events[0].Metadata).text(requestHashField) != from.requestHash {
+		return nil, invalidArg("WithContent can't store its hash: give the first event metadata that is a JSON object "+
+			"without %s, or none", requestHashField)
 	}
 	return events, nil
 }

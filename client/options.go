@@ -63,6 +63,7 @@ type Options struct {
 	// request. It leaves room for 31 other tags.
 	CorrelationTag bool
 	// Tracing, if not nil, runs each handler in a span, and writes the current span into the events of [Once].
+	// See also [CallTracing].
 	Tracing Tracing
 }
 

@@ -34,6 +34,9 @@ type AppendReply struct {
 // the transaction again.
 func (c *Client) PipelineAppends(ctx context.Context, transactions ...[]NewEvent) []AppendReply {
 	replies := make([]AppendReply, len(transactions))
+	var firstErr error
+	ctx, span := c.startCall(ctx, "append", "")
+	defer span.end(&firstErr)
 	// The connection fills these, perhaps after ctx has ended.
 	keys, placed := make([]uuid.UUID, len(transactions)), make([][]Appended, len(transactions))
 	var room []byte // sending copies a command, so the next one can have its memory
@@ -60,6 +63,9 @@ func (c *Client) PipelineAppends(ctx context.Context, transactions ...[]NewEvent
 				placed[i][j].Stream = transactions[i][j].Stream
 			}
 			replies[i].Events = placed[i]
+		}
+		if firstErr == nil {
+			firstErr = replies[i].Err
 		}
 	})
 	return replies

@@ -39,6 +39,9 @@ func (c *Client) SetPolicy(ctx context.Context, p Policy) error {
 		remedy = "the check of a strict client needs release 0.5.0: upgrade the node, or use WithStrict(false)"
 	}
 	_, tries, err := c.runKeep(ctx, cmd, remedy)
+	if err == nil && p.MaxAge != 0 {
+		c.checkSnapshotsUnder(ctx, p)
+	}
 	if err == nil || !tries.uncertain {
 		return err
 	}

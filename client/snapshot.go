@@ -138,6 +138,11 @@ func (p *snapshot[S]) write(ctx context.Context, c *Client, s StreamID, revision
 			Payload: payload, Metadata: metadata,
 		})
 	}
+	if err == nil {
+		if _, isChecked := c.revisions.LoadOrStore(revision, true); !isChecked {
+			c.checkSnapshotsExpire(ctx, []string{s.ID})
+		}
+	}
 	if err == nil && stored.other != "" {
 		c.logOnce("loads get slower without snapshots", fmt.Sprintf("the last snapshots were of another revision; that "+
 			"is expected once for each stream after a new revision, and otherwise let retention keep %d snapshots: "+

@@ -6,8 +6,10 @@ import (
 	"testing"
 	"time"
 
+	"go.opentelemetry.io/otel/attribute"
 	"go.opentelemetry.io/otel/codes"
 	sdktrace "go.opentelemetry.io/otel/sdk/trace"
+	"go.opentelemetry.io/otel/sdk/trace/tracetest"
 	"go.opentelemetry.io/otel/trace"
 
 	"sierradb/client"
@@ -44,5 +46,24 @@ func TestStart_ContinuesOnlyTheTraceOfItsEvent(t *testing.T) {
 
 	if got := tracing.Current(t.Context()); got != (client.TraceContext{}) {
 		t.Errorf("Current = %+v without a span", got)
+	}
+}
+
+func TestFailedSpansHaveTheRequiredAttributes(t *testing.T) {
+	spans := tracetest.NewSpanRecorder()
+	tracing := clientotel.Tracing{Provider: sdktrace.NewTracerProvider(sdktrace.WithSpanProcessor(spans))}
+	ctx, end := tracing.Start(t.Context(), "billing", client.Job{}, client.TraceContext{})
+	tracing.StartCall(ctx, client.TracedCall{Operation: "append", Host: "db1"})(client.ErrIDConflict)
+	end(errors.New("no address"))
+	for i, want := range []map[attribute.Key]string{
+		{"db.system.name": "sierradb", "db.operation.name": "append", "server.address": "db1", "error.type": "IDCONFLICT"},
+		{"messaging.system": "sierradb", "messaging.operation.name": "process", "error.type": "*errors.errorString"},
+	} {
+		have := attribute.NewSet(spans.Ended()[i].Attributes()...)
+		for key, value := range want {
+			if got, _ := have.Value(key); got.AsString() != value {
+				t.Errorf("span %d has %s = %q, want %q", i, key, got.AsString(), value)
+			}
+		}
 	}
 }

@@ -44,6 +44,8 @@ class HttpBank:
 
 class SpanPrinter(SpanProcessor):
     def on_end(self, span: ReadableSpan) -> None:
+        if span.kind == trace.SpanKind.CLIENT:  # only the steps of the saga are printed
+            return
         assert span.context is not None
         ids = {"trace": f"{span.context.trace_id:032x}", "span": f"{span.context.span_id:016x}"}
         parent = f"{span.parent.span_id:016x}" if span.parent else ""

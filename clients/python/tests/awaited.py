@@ -30,6 +30,9 @@ class Awaited:
     def step(self, name: str) -> "Awaited":
         return self.around(self.db.step(name))
 
+    def with_content(self, content: str) -> "Awaited":
+        return self.around(self.db.with_content(content))
+
     @property
     def id(self) -> str:
         return self.db.id

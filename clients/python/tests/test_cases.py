@@ -5,8 +5,8 @@ import itertools
 import json
 import math
 import time
-from collections.abc import Callable, Sequence
-from contextlib import AbstractContextManager, closing, nullcontext
+from collections.abc import Callable, Iterator, Sequence
+from contextlib import AbstractContextManager, closing, contextmanager, nullcontext
 from datetime import timedelta
 from pathlib import Path
 from subprocess import CalledProcessError
@@ -87,6 +87,7 @@ class FakeTracing:
     def __init__(self) -> None:
         self.context: TraceContext | None = None
         self.parent: str | None = None
+        self.spans: list[str] = []
 
     def current(self) -> TraceContext | None:
         return self.context
@@ -94,6 +95,15 @@ class FakeTracing:
     def wrap(self, group: str, job: Job, parent: TraceContext | None) -> AbstractContextManager[None]:
         self.parent = parent.traceparent if parent else ""
         return nullcontext()
+
+    @contextmanager
+    def wrap_call(self, call: sierradb.TracedCall) -> Iterator[None]:
+        outcome = " failed"
+        try:
+            yield
+            outcome = ""
+        finally:
+            self.spans.append(f"{call.operation} {call.target}{outcome}")
 
 
 class Run:
@@ -119,8 +129,17 @@ class Run:
     def append_all(self, events: list[dict[str, Any]]) -> Any:
         return self.db.append_all([new(e) for e in events])
 
-    def once(self, then: list[Any], request: str = "", step: str = "", trace: dict[str, str] | None = None) -> str:
+    def once(
+        self,
+        then: list[Any],
+        request: str = "",
+        step: str = "",
+        trace: dict[str, str] | None = None,
+        content: str | None = None,
+    ) -> str:
         view = self.db.once(request or self.job, step)
+        if content is not None:
+            view = view.with_content(content)
         self.view, self.tracing.context = view, trace and TraceContext(**trace)
         self.steps(then)
         self.view, self.tracing.context = None, None
@@ -295,6 +314,9 @@ class Run:
 
     def await_deleted(self, after: str) -> None:
         assert self.db.await_deleted(self.kept[after]).done
+
+    def spans(self) -> list[str]:
+        return self.tracing.spans
 
     def warnings(self) -> int:
         return sum(

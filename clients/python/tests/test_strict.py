@@ -159,7 +159,7 @@ MISTAKES: list[tuple[str, Callable[[Any], object]]] = [
     ("line break", lambda db: db.version("cart-1\r")),
     ("in 1970", lambda db: list(db.follow(sierradb.since(3600), until_end=True))),
     ("in 1970", lambda db: db.create_group("recent", start=sierradb.since(3600))),
-    ("in milliseconds", lambda db: db.create_group("slow", timeout=30000)),
+    ("in milliseconds", lambda db: db.create_group("slow", timeout=30000, after=timedelta(hours=1))),
     ("removes the policy", lambda db: (db.keep("tmp-", max_length=1), db.keep("tmp-", max_age=None))),
 ]
 
@@ -189,7 +189,7 @@ def test_what_is_meant_is_not_reported(client: Any, server: Server, caplog: pyte
     for partition in ("{t}", 3, "550e8400-e29b-41d4-a716-446655440000"):
         assert not list(db.read_partition(partition, prefix="log-{t}"))
     db.append("old", "Born", time=datetime(1970, 8, 23))
-    db.create_group("g", start=sierradb.since(0), timeout=timedelta(hours=8))
+    db.create_group("g", start=sierradb.since(0), timeout=timedelta(hours=8), after=timedelta(hours=1))
     db.keep("log-", max_age=None, max_length=1)
     db.keep("log-")
     assert not logged(caplog)
@@ -229,7 +229,7 @@ def test_wrong_types_name_the_remedy(client: Any) -> None:
 def test_durations(client: Any) -> None:
     address, got = scripted(b"+OK\r\n")
     db = client(address, strict=True, patience=timedelta(minutes=1))
-    db.create_group("g", timeout=timedelta(minutes=2))
+    db.create_group("g", start=sierradb.LATEST, timeout=timedelta(minutes=2))
     db.update_group("g", timeout=timedelta(minutes=3))
-    db.keep(stream="a", max_age=timedelta(days=1))
+    db.keep(stream="a", max_age=timedelta(days=1), strict=False)
     assert [got[0][-3], got[1][-1], got[2][-1]] == [b"120000", b"180000", b"86400000"]

@@ -10,7 +10,7 @@
  * The bank answers `POST /charge` of {"key","cents"} with {"ok":true}, {"ok":false} or {"retryAt":MILLISECONDS_SINCE_1970}, and
  * `POST /refund` of {"key"} with {}. In both, the key is the id of the payment's stream.
  */
-import { trace } from '@opentelemetry/api';
+import { SpanKind, trace } from '@opentelemetry/api';
 import { NodeTracerProvider, type ReadableSpan } from '@opentelemetry/sdk-trace-node';
 import { SierraDB } from 'sierradb';
 import { tracing } from 'sierradb/otel';
@@ -33,6 +33,7 @@ const bank: Bank = {
 
 function printSpans(): void {
   const onEnd = (span: ReadableSpan) => {
+    if (span.kind === SpanKind.CLIENT) return; // only the steps of the saga are printed
     const { traceId, spanId } = span.spanContext();
     console.log(JSON.stringify({ trace: traceId, span: spanId, parent: span.parentSpanContext?.spanId ?? '', name: span.name }));
   };

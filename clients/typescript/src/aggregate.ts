@@ -5,7 +5,7 @@ import { ERASED } from './forget.js';
 import { visitHistory, type Anchor, type Source } from './history.js';
 import { checkCallback, checkFlag, checkOptions, kindOf } from './options.js';
 import { payloadOf, readSnapshots, revisionOf, writeSnapshot, type Snapshot } from './snapshot.js';
-import { evolved, isCopyOf } from './state.js';
+import { checkNumbers, evolved, isCopyOf } from './state.js';
 
 /**
  * A decision that has read `every` events since the last snapshot writes a new one. Only snapshots with the same `revision` are
@@ -84,6 +84,7 @@ export async function load<State, E extends Events>(
   const stored = settings && (await readSnapshots(connection, source, revision));
   const resumed = stored?.snapshot && (await fold(connection, source, aggregate, stored.snapshot));
   const { state, version, count, last } = resumed ?? (await fold(connection, source, aggregate))!;
+  checkNumbers(connection.mistakes, state, source.stream);
   if (saves && stored && last && count >= settings.every) {
     await writeSnapshot(connection, source, revision, { state, last }, stored);
   }

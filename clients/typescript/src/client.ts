@@ -8,7 +8,7 @@ import { checkData, checkEvent, checkMissing, decoded, event, keyed, sent, type 
 import { decideStream } from './decide-stream.js';
 import { behind, LATEST, type Batch, type Following, type Form, type Paging } from './follow.js';
 import * as forget from './forget.js';
-import { checkDelay, checkLease, consumersOf, groupsOf, parkedOf, pendingOf, positionOf, settings, stateOf, unpark, update } from './groups.js';
+import { checkDelay, checkLease, consumersOf, create, groupsOf, parkedOf, pendingOf, positionOf, stateOf, unpark, update } from './groups.js';
 import type { Group, GroupChanges, GroupConsumer, GroupState, Job, Leased, ListedGroup, Parked, PendingEvent } from './groups.js';
 import type { Login, Word } from './link.js';
 import { Mistakes, strictOf, type Strictness } from './mistakes.js';
@@ -19,8 +19,9 @@ import { lazy, type Page } from './page.js';
 import { checkStart } from './position.js';
 import type { Query } from './query.js';
 import * as retention from './retention.js';
-import { checkFilter, checkHashTags, checkPrefix, checkSelection, checkStream, checkUndefined, narrowing, select, type Narrowed } from './selection.js';
+import { checkFilter, checkHashTags, checkPrefix, checkSelection, checkStream, checkUndefined, narrowing, select, type Filter } from './selection.js';
 import { eraseSnapshots } from './snapshot.js';
+import { firstStream, spansOf } from './spans.js';
 import { watchesStates } from './state.js';
 import { transaction, type Appended, type Writer } from './transaction.js';
 import { work, type Client, type Working } from './worker.js';
@@ -65,7 +66,7 @@ export class SierraDB<E extends Events = Events> {
     if (url.includes('?')) this.#mistakes.report('the options after the ? of an address have no effect; pass them after the URL, as in { tls: true }');
     this.#patience = patience === undefined ? 30_000 : Number(patience);
     this.#shared = new Connection(this.#nodes, this.#mistakes, this.#patience);
-    this.#writer = { connection: this.#shared, patience: this.#patience, watchesStates: watchesStates in options };
+    this.#writer = { connection: this.#shared, inSpan: spansOf(tracing, url), patience: this.#patience, watchesStates: watchesStates in options };
     this.#correlating = { correlationTag, tracing: tracing || undefined };
   }
 
@@ -84,7 +85,8 @@ export class SierraDB<E extends Events = Events> {
     checkEvent(this.#mistakes, 'append', options ?? {}, []);
     checkMissing(this.#mistakes, stream, options ?? {});
     const one = sent({ ...options, stream, name, data });
-    return (await this.#shared.ask<{ stream_version: number }>(['EAPPEND', ...one.words, ...keyed(options ?? {})], [one])).stream_version;
+    const ask = () => this.#shared.ask<{ stream_version: number }>(['EAPPEND', ...one.words, ...keyed(options ?? {})], [one]);
+    return (await this.#writer.inSpan('append', stream, ask)).stream_version;
   }
 
   /**
@@ -102,7 +104,7 @@ export class SierraDB<E extends Events = Events> {
 
   async #commit(options: string[], events: New<E>[], more: never[]): Promise<Appended> {
     if (typeof more[0] === 'object') throw new TypeError('appendAll takes no options: each event has its own, as in { stream, name, expected }');
-    return transaction(this.#writer, events, options);
+    return this.#writer.inSpan('append', firstStream(events), () => transaction(this.#writer, events, options));
   }
 
   /**
@@ -129,7 +131,7 @@ export class SierraDB<E extends Events = Events> {
    * only about other events, as in "ship unless cancelled".
    */
   appendUnless(key: string, query: Query, events: New<E>[], start = 0, options: Strictness = {}): Promise<Appended> {
-    return appendUnless(this.#writer, key, query, events, start, options);
+    return this.#writer.inSpan('append', firstStream(events), () => appendUnless(this.#writer, key, query, events, start, options));
   }
 
   /**
@@ -143,7 +145,7 @@ export class SierraDB<E extends Events = Events> {
   decide<State>(key: string, query: Query, decider: Decider<E, State>, options: Strictness & { cache: Cache<State, E> }): Promise<Appended | undefined>;
   decide(key: string, query: Query, decider: Decider<E>, options?: Finding): Promise<Appended | undefined>;
   decide<Input>(key: string, query: Query, decider: Decider<E, Input>, options: Finding = {}): Promise<Appended | undefined> {
-    return decide(this.#writer, key, query, decider, options);
+    return this.#writer.inSpan('decide', key, () => decide(this.#writer, key, query, decider, options));
   }
 
   /** The events of a stream, from a version on, or back from it. */
@@ -182,18 +184,18 @@ export class SierraDB<E extends Events = Events> {
   ): Promise<Appended | undefined>;
   decideStream(stream: string, decider: Decider<E>, options?: Keyed & Strictness): Promise<Appended | undefined>;
   decideStream<Input>(stream: string, decider: Decider<E, Input>, options: Keyed & Strictness = {}): Promise<Appended | undefined> {
-    return decideStream(this.#writer, stream, decider, options);
+    return this.#writer.inSpan('decide', stream, () => decideStream(this.#writer, stream, decider, options));
   }
 
   /** The state of a stream, from its last snapshot on. It throws `IncompleteHistory` if events that it needs are trimmed or erased. */
   async load<State>(stream: string, aggregate: Aggregate<State, E>, options: Keyed & Strictness = {}): Promise<Loaded<State>> {
     checkOptions(true, 'load', options, ['partitionKey', 'strict']);
     checkStream(this.#mistakes, stream, { strict: strictOf(options) ?? true });
-    return load(this.#shared, { stream, partitionKey: options.partitionKey }, aggregate, false);
+    return this.#writer.inSpan('load', stream, () => load(this.#shared, { stream, partitionKey: options.partitionKey }, aggregate, false));
   }
 
   /** The events of a partition with sequences from `start` up to, but not including, `stop`. */
-  async *readPartition(partition: number | string, start = 0, stop = Infinity, filter: Narrowed = {}): AsyncGenerator<Event<E>> {
+  async *readPartition(partition: number | string, start = 0, stop = Infinity, filter: Filter = {}): AsyncGenerator<Event<E>> {
     if (Number.isNaN(stop - start) || stop === null) throw new TypeError('start and stop must be numbers: readPartition(partition, start, stop, filter)');
     this.#checkOptions('readPartition', filter, ['prefix', 'events', 'query', 'strict']);
     checkFilter(this.#mistakes, filter, filter);
@@ -405,7 +407,7 @@ export class SierraDB<E extends Events = Events> {
     checkUndefined(this.#mistakes, what);
     checkStart(this.#mistakes, what.from);
     checkLease(this.#mistakes, 'timeout', what.timeout);
-    await this.#shared.ask(['EGROUP', 'CREATE', group, ...settings(what)]);
+    await create((...words) => this.#shared.ask(words), this.#mistakes, group, what);
   }
 
   /**

@@ -9,7 +9,7 @@ import { strictOf, type Mistakes, type Strictness } from './mistakes.js';
 import { checkCallback, checkOptions, kindOf, texts } from './options.js';
 import { filterOf, hasPrefixOf, itemsOf, matches, type Query } from './query.js';
 import { checkFilter, checkHashTags, isInBraces } from './selection.js';
-import { watch } from './state.js';
+import { checkNumbers, watch } from './state.js';
 import { doubtAbout, StrictCheck } from './strict.js';
 import { transaction, type Appended, type Writer } from './transaction.js';
 
@@ -130,6 +130,7 @@ export async function decide<E extends Events, Input>(
     const checkInitial = cache[watchInitial]();
     const watched = async (state: Input) => {
       checkInitial();
+      checkNumbers(connection.mistakes, state, key);
       const checkState = watch(state, 'the decider has changed the state of the cache, which only evolve may do: change a copy');
       const decision = await decider(state);
       checkState();

@@ -1,9 +1,9 @@
 import { millisecondsOf, type Duration } from './duration.js';
 import { SierraError } from './errors.js';
 import { event, type Event, type Events, type Stored } from './event.js';
-import { narrowing, type Narrowed } from './selection.js';
+import { narrowing, type Filter } from './selection.js';
 import type { Word } from './link.js';
-import type { Mistakes } from './mistakes.js';
+import { strictOf, type Mistakes } from './mistakes.js';
 import { itemsOf, type Query } from './query.js';
 
 /**
@@ -11,7 +11,7 @@ import { itemsOf, type Query } from './query.js';
  * 30,000. After `tries`, 5, an event is parked. With `after`, the group delivers each event only that long after it was stored, which
  * makes timeouts. That delay can't be changed.
  */
-export type Group = Narrowed & { from?: string; after?: Duration; timeout?: number; tries?: number };
+export type Group = Filter & { from?: string; after?: Duration; timeout?: number; tries?: number };
 
 /**
  * `events`, or the items of `query`, replace all names and tags of a group's filter; the query `{}` selects every event of
@@ -73,6 +73,27 @@ export function checkLease(mistakes: Mistakes, option: string, milliseconds: num
   }
 }
 
+// From these limits on, a group is probably not what its program means.
+const longTimeout = 300_000; // milliseconds
+const longHistory = 100; // events
+
+export async function create(ask: Ask, mistakes: Mistakes, group: string, what: Group): Promise<void> {
+  const words = settings(what);
+  if (what.after === undefined && (what.timeout ?? 0) >= longTimeout) {
+    mistakes.doubt('the timeout of a group delays no event, and only says how long those of a silent worker wait; for a delay, pass after. ' +
+      'Workers extend their leases, so a slow handler needs no long timeout', what);
+  }
+  // Both commands are sent at once, so that the creation keeps its place among the calls of the program.
+  const listing = !what.from && strictOf(what) !== false ? groupsOf(ask).catch(() => undefined) : undefined;
+  await ask('EGROUP', 'CREATE', group, ...words);
+  if (!(await listing)?.every(({ name }) => name !== group)) return;
+  const lag = await stateOf(ask, group).then((state) => state.lag, () => 0);
+  if (lag >= longHistory) {
+    mistakes.warn(`a new group begins at the start of the store; "${group}" gets up to ${lag} earlier events. If it must not act on them, ` +
+      'drop it, and create it with { from: LATEST }');
+  }
+}
+
 /** Only warns, like `checkLease`. */
 export function checkDelay(mistakes: Mistakes, milliseconds: number | undefined): void {
   if (milliseconds !== undefined && milliseconds > 0 && milliseconds < 50) {
@@ -83,7 +104,7 @@ export function checkDelay(mistakes: Mistakes, milliseconds: number | undefined)
   }
 }
 
-export function settings(what: Group): Word[] {
+function settings(what: Group): Word[] {
   const { from, after, timeout = 30_000, tries = 5, ...filter } = what;
   // If `after` is there but undefined, as a misspelt setting is, all timeouts would fire at once.
   const delay = 'after' in what ? ['AFTER', millisecondsOf('after', after)] : [];
@@ -104,7 +125,7 @@ export async function update(ask: Ask, mistakes: Mistakes, group: string, what: 
 }
 
 /** The names that a filter selects, or undefined if it may select any. */
-function namesOf({ events, query }: Narrowed): string[] | undefined {
+function namesOf({ events, query }: Filter): string[] | undefined {
   const items = itemsOf(query ?? { items: [{ names: events }] });
   return items.length > 0 && items.every(({ names }) => names.length > 0) ? items.flatMap(({ names }) => names) : undefined;
 }

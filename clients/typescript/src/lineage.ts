@@ -2,6 +2,7 @@
 import type { Options } from './event.js';
 import type { Job } from './groups.js';
 import { texts } from './options.js';
+import type { TracedCall } from './spans.js';
 import { bytesOf, cut, fieldsOf, quoted, valueOf } from './values.js';
 
 /** A span, in the form of W3C Trace Context. */
@@ -13,10 +14,12 @@ export type Tracing = {
   current(): TraceContext | undefined;
   /** Runs a handler in a span of its own. `parent` is the span in which the job's event was appended. */
   wrap(group: string, job: Job, parent: TraceContext | undefined, handle: () => Promise<void>): Promise<void>;
+  /** Runs an append, a load or a decision in a span. That should not become the active one, which `once` stores. */
+  wrapCall?<Result>(call: TracedCall, run: () => Promise<Result>): Promise<Result>;
 };
 
 /** What an effect takes over from its cause. `id` is that of the cause. */
-export type Lineage = { id: string; correlation: string; trace: TraceContext | undefined };
+export type Lineage = { id: string; correlation: string; trace: TraceContext | undefined; requestHash?: string | undefined };
 
 const tagMax = 255; // bytes
 
@@ -34,7 +37,7 @@ export function lineageOf(id: string, metadata: unknown): Lineage {
  */
 export function withLineage(
   e: Options, lineage: Lineage, tagged: boolean, at: string, onOtherCause: () => void,
-): Pick<Options, 'metadata' | 'tags'> {
+): Pick<Options, 'tags'> & { metadata: Buffer } {
   const given = Buffer.from(e.metadata === undefined ? '' : bytesOf(e.metadata, `${at}metadata`));
   const bytes = given.length > 0 ? given : Buffer.from('{}');
   const own = fieldsOf(valueOf(bytes));
@@ -46,13 +49,16 @@ export function withLineage(
 }
 
 /** Inserts the fields that a JSON object lacks before its closing brace. To parse and write it again could change its numbers. */
-function spliced(object: Buffer, own: Record<string, unknown>, { id, correlation, trace }: Lineage): Buffer {
+function spliced(object: Buffer, own: Record<string, unknown>, { id, correlation, trace, requestHash }: Lineage): Buffer {
   const span = 'traceparent' in own ? undefined : trace; // a state belongs to its parent
-  const wanted = { $correlationId: correlation, $causationId: id, traceparent: span?.traceparent, tracestate: span?.tracestate };
+  const wanted = { $correlationId: correlation, $causationId: id, $requestHash: requestHash, traceparent: span?.traceparent, tracestate: span?.tracestate };
   const added = Object.entries(wanted).flatMap(([name, value]) => (value && !(name in own) ? [`,"${name}":${quoted(value)}`] : [])).join('');
   const end = object.lastIndexOf('}');
   const text = Object.keys(own).length > 0 ? added : added.slice(1);
   return Buffer.concat([object.subarray(0, end), Buffer.from(text), object.subarray(end)]);
 }
+
+/** The hash that `withContent` has put into metadata. */
+export const requestHashIn = (metadata: Buffer): string | undefined => textOf(fieldsOf(valueOf(metadata))?.$requestHash);
 
 const textOf = (value: unknown): string | undefined => (typeof value === 'string' && value !== '' ? value : undefined);

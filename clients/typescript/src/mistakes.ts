@@ -10,6 +10,10 @@ const causesMax = 100;
 
 /** Reports what is probably a mistake of the program, but may be intended. Each client has one. */
 export class Mistakes {
+  /** The stream or key of recent requests, by the id of their first event. */
+  readonly requests = new Map<string, string>();
+  /** The revisions of the snapshots that were compared with the retention policies. */
+  readonly revisions = new Set<string>();
   readonly #logged = new Set<string>();
 
   constructor(readonly strict: boolean) {}

@@ -6,11 +6,13 @@ import { decideStream } from './decide-stream.js';
 import { decide, type Decider, type Finding } from './decide.js';
 import { IncompleteHistory, SierraError } from './errors.js';
 import type { Events, Keyed, New, Stored } from './event.js';
-import { withLineage, type Tracing } from './lineage.js';
+import { requestHashIn, withLineage, type Tracing } from './lineage.js';
 import { strictOf, type Strictness } from './mistakes.js';
 import { checkCallback, checkNoMore, checkOptions, kindOf } from './options.js';
 import { hasPrefixOf, type Query } from './query.js';
+import { checkContent, hashOf, noteTarget } from './reuse.js';
 import { canonical, keyOf } from './selection.js';
+import { firstStream } from './spans.js';
 import { transaction, type Appended, type Writer } from './transaction.js';
 
 /**
@@ -26,6 +28,9 @@ export type Correlating = {
   /** Runs each handler in a span, and writes the current span into the events of `once`. See `sierradb/otel`. */
   tracing?: Tracing | undefined;
 };
+
+/** A call of `once`. Its target is the stream or the key, as the program has given it. */
+type Call = { operation: 'append' | 'decide'; target: string; how: Strictness };
 
 /** Where the events of a decision lie: their partition key, and a test of their stream ids. */
 type Scope = { key: string; has: (stream: string) => boolean };
@@ -43,19 +48,33 @@ export class Once<E extends Events = Events> {
   readonly #options: Correlating;
   readonly #cause: Cause;
   readonly #step: string;
+  readonly #content: Buffer | undefined;
 
-  constructor(client: Writer, options: Correlating, cause: Cause, step: string) {
+  constructor(client: Writer, options: Correlating, cause: Cause, step: string, content?: Buffer) {
     if (typeof step !== 'string') throw new TypeError(`a step must be a text that is the same in each try, such as 'invoice', got ${kindOf(step)}`);
     this.id = cause.idOf(step, 0);
     this.#client = client;
     this.#options = options;
     this.#cause = cause;
     this.#step = step;
+    this.#content = content;
   }
 
   /** Another transaction of the same cause. */
   step(name: string): Once<E> {
-    return new Once(this.#client, this.#options, this.#cause, name);
+    return new Once(this.#client, this.#options, this.#cause, name, this.#content);
+  }
+
+  /**
+   * The same transaction for a request with some content, such as its path and its body. A call then fails with IDCONFLICT if the
+   * id was used with other content, or for another stream or key. It stores a hash in the metadata, and first looks for that in all
+   * partitions.
+   */
+  withContent(content: string | Uint8Array): Once<E> {
+    if (typeof content !== 'string' && !ArrayBuffer.isView(content)) {
+      throw new TypeError(`content must be a text or bytes that each try repeats, got ${kindOf(content)}`);
+    }
+    return new Once(this.#client, this.#options, this.#cause, this.#step, Buffer.from(content));
   }
 
   /**
@@ -64,9 +83,10 @@ export class Once<E extends Events = Events> {
    */
   async commit(events: New<E>[], ...more: never[]): Promise<Handled> {
     checkNoMore(more, 'commit takes no options: each event has its own, as in { stream, name, expected }');
-    return this.#inStep(async () => {
+    const call: Call = { operation: 'append', target: firstStream(events), how: {} };
+    return this.#inStep<Handled>(call, async () => {
       try {
-        return { ...(await transaction(this.#writer({}), events, ['WITHPOSITION'], undefined, undefined, { strict: true })), repeated: false };
+        return { ...(await transaction(this.#writer(call), events, ['WITHPOSITION'], undefined, undefined, { strict: true })), repeated: false };
       } catch (e) {
         const difference = differenceOf(e);
         if (difference === 'metadata' || (difference === 'content' && this.#cause.isJob)) return { repeated: true };
@@ -81,7 +101,8 @@ export class Once<E extends Events = Events> {
   async decide<Input>(key: string, query: Query, decider: Decider<E, Input>, options: Finding = {}): Promise<Handled | undefined> {
     checkOptions(true, 'decide', options, ['cache', 'last', 'strict']);
     const scope = { key, has: (stream: string) => hasPrefixOf(query, stream) };
-    return this.#decide(scope, decider, (watched) => decide(this.#writer(options), key, query, watched, strictly(options)));
+    const call: Call = { operation: 'decide', target: key, how: options };
+    return this.#decide(call, scope, decider, (watched) => decide(this.#writer(call), key, query, watched, strictly(options)));
   }
 
   /** `decideStream` of the client. The first outcome stands, even if `decider` now throws or returns something else. */
@@ -92,12 +113,13 @@ export class Once<E extends Events = Events> {
   async decideStream<Input>(stream: string, decider: Decider<E, Input>, options: Keyed & Strictness = {}): Promise<Handled | undefined> {
     checkOptions(true, 'decideStream', options, ['aggregate', 'partitionKey', 'strict']);
     const scope = { key: options.partitionKey || keyOf(stream), has: (other: string) => other === stream };
-    return this.#decide(scope, decider, (watched) => decideStream(this.#writer(options), stream, watched, strictly(options)));
+    const call: Call = { operation: 'decide', target: stream, how: options };
+    return this.#decide(call, scope, decider, (watched) => decideStream(this.#writer(call), stream, watched, strictly(options)));
   }
 
   /** If a decision appends nothing, its own earlier effect may be why. */
   async #decide<Input>(
-    scope: Scope, decider: Decider<E, Input>, run: (decider: Decider<E, Input>) => Promise<Appended | undefined>,
+    call: Call, scope: Scope, decider: Decider<E, Input>, run: (decider: Decider<E, Input>) => Promise<Appended | undefined>,
   ): Promise<Handled | undefined> {
     checkCallback('decider', decider ?? false);
     let hasRefused = false;
@@ -109,7 +131,7 @@ export class Once<E extends Events = Events> {
         throw e;
       }
     };
-    return this.#inStep(async (keepStep) => {
+    return this.#inStep<Handled | undefined>(call, async (keepStep) => {
       const isStored = () => {
         keepStep();
         return this.#isStored(scope);
@@ -143,7 +165,7 @@ export class Once<E extends Events = Events> {
    * A second transaction of a step would be taken for a repeat of the first, or the first for a repeat of the second. So only an
    * error that proves that nothing was stored frees the step, and none does once a decision has looked for its earlier effect.
    */
-  async #inStep<Result>(call: (keepStep: () => void) => Promise<Result>): Promise<Result> {
+  async #inStep<Result extends Handled | undefined>(call: Call, run: (keepStep: () => void) => Promise<Result>): Promise<Result> {
     const { steps, calls } = this.#cause;
     if (steps.has(this.#step)) {
       throw new SierraError(`INVALIDARG the step "${this.#step}" of this cause is taken by an earlier call, even if that has failed: ` +
@@ -152,7 +174,7 @@ export class Once<E extends Events = Events> {
     }
     steps.add(this.#step);
     let isKept = false;
-    const result = call(() => (isKept = true));
+    const result = this.#client.inSpan(call.operation, call.target, () => this.#checkingReuse(call, () => run(() => (isKept = true))));
     calls.add(result);
     try {
       return await result;
@@ -164,11 +186,23 @@ export class Once<E extends Events = Events> {
     }
   }
 
-  #writer(how: Strictness): Writer {
-    return { ...this.#client, asEffects: (events) => events.map((e, n) => this.#asEffect(e, n, how)) };
+  async #checkingReuse<Result extends Handled | undefined>({ target, how }: Call, run: () => Promise<Result>): Promise<Result> {
+    const { connection } = this.#client;
+    const requestHash = hashOf(this.id, target, this.#content);
+    if (requestHash) await checkContent(connection, this.id, requestHash);
+    const handled = await run();
+    // The other request may have come after the first check.
+    if (requestHash && handled?.repeated) await checkContent(connection, this.id, requestHash);
+    if (handled && !this.#cause.isJob) noteTarget(connection.mistakes, this.id, target, how);
+    return handled;
   }
 
-  #asEffect(e: New, n: number, how: Strictness): New {
+  #writer({ target, how }: Call): Writer {
+    const requestHash = hashOf(this.id, target, this.#content);
+    return { ...this.#client, asEffects: (events) => events.map((e, n) => this.#asEffect(e, n, how, requestHash)) };
+  }
+
+  #asEffect(e: New, n: number, how: Strictness, requestHash: string | undefined): New {
     if (e.id !== undefined) throw new SierraError(`INVALIDARG event ${n} has an id, which once sets itself: leave it out`);
     const { lineage } = this.#cause;
     const trace = this.#options.tracing?.current() ?? lineage.trace;
@@ -176,7 +210,10 @@ export class Once<E extends Events = Events> {
       "the metadata of an event names another cause; once sets $causationId itself, so copy only your own fields from the cause's metadata",
       { strict: e.strict ?? how.strict ?? true },
     );
-    const added = withLineage(e, { ...lineage, trace }, this.#options.correlationTag ?? false, `events[${n}].`, onOtherCause);
+    const added = withLineage(e, { ...lineage, trace, requestHash }, this.#options.correlationTag ?? false, `events[${n}].`, onOtherCause);
+    if (n === 0 && requestHash && requestHashIn(added.metadata) !== requestHash) {
+      throw new SierraError("INVALIDARG withContent can't store its hash: give the first event metadata that is a JSON object without $requestHash, or none");
+    }
     return { ...e, ...added, id: this.#cause.idOf(this.#step, n) };
   }
 }

@@ -1,11 +1,13 @@
 /** Tracing by OpenTelemetry: `new SierraDB(url, { tracing })`. The program installs `@opentelemetry/api`, and sets up an SDK. */
-import { createTraceState, isSpanContextValid, ROOT_CONTEXT, SpanKind, SpanStatusCode, trace, type Context } from '@opentelemetry/api';
+import { createTraceState, isSpanContextValid, ROOT_CONTEXT, SpanKind, SpanStatusCode, trace, type Context, type Span } from '@opentelemetry/api';
+import { SierraError } from './errors.js';
 import type { TraceContext, Tracing } from './lineage.js';
 import { Later } from './outcome.js';
 
 /**
  * Writes the active span into the events of `once`, and runs each handler in a span named `process GROUP`. That span is a child of
  * the one in its event, however old the event is. The form is always W3C Trace Context, whatever propagator the program has.
+ * Each append, load and decision gets a span, too.
  */
 export const tracing: Tracing = {
   current() {
@@ -18,28 +20,53 @@ export const tracing: Tracing = {
   wrap(group, job, parent, handle) {
     const attributes = {
       'messaging.system': 'sierradb',
+      'messaging.operation.name': 'process',
       'messaging.operation.type': 'process',
       'messaging.consumer.group.name': group,
       'messaging.destination.name': job.stream,
       'messaging.message.id': job.id,
     };
-    const options = { kind: SpanKind.CONSUMER, attributes };
-    return trace.getTracer('sierradb').startActiveSpan(`process ${group}`, options, contextOf(parent), async (span) => {
-      try {
-        await handle();
-      } catch (e) {
-        if (!(e instanceof Later)) span.setStatus({ code: SpanStatusCode.ERROR, message: String(e) });
-        throw e;
-      } finally {
-        span.end();
-      }
-    });
+    const context = contextOf(parent);
+    const cause = trace.getSpanContext(context);
+    const options = { kind: SpanKind.CONSUMER, attributes, links: cause ? [{ context: cause }] : [] };
+    return trace.getTracer('sierradb').startActiveSpan(`process ${group}`, options, context, (span) => ending(span, handle));
+  },
+
+  wrapCall({ operation, target, host, port }, run) {
+    const attributes = {
+      'db.system.name': 'sierradb',
+      'db.operation.name': operation,
+      'server.address': host,
+      'server.port': port,
+      'sierradb.target': target,
+    };
+    const span = trace.getTracer('sierradb').startSpan(operation, { kind: SpanKind.CLIENT, attributes });
+    return ending(span, () => run().catch((e: unknown) => {
+      if (e instanceof SierraError) span.setAttribute('db.response.status_code', e.code);
+      throw e;
+    }));
   },
 };
 
+async function ending<Result>(span: Span, run: () => Promise<Result>): Promise<Result> {
+  try {
+    return await run();
+  } catch (e) {
+    if (e instanceof Later) throw e;
+    const kind = e instanceof Error ? e.constructor.name : '_OTHER';
+    span.setStatus({ code: SpanStatusCode.ERROR, message: String(e) });
+    span.setAttribute('error.type', e instanceof SierraError ? e.code : kind);
+    span.recordException(e instanceof Error ? e : String(e));
+    throw e;
+  } finally {
+    span.end();
+  }
+}
+
 /** An event without a valid span begins a trace. It does not join the one in which the worker was started. */
 function contextOf(parent: TraceContext | undefined): Context {
-  const [, traceId, spanId, flags] = /^[\da-f]{2}-([\da-f]{32})-([\da-f]{16})-([\da-f]{2})(?:-|$)/.exec(parent?.traceparent ?? '') ?? [];
+  // The version ff is invalid, and 00 has no further fields.
+  const [, traceId, spanId, flags] = /^(?!ff|00.{54})[\da-f]{2}-([\da-f]{32})-([\da-f]{16})-([\da-f]{2})(?:-|$)/.exec(parent?.traceparent ?? '') ?? [];
   if (!traceId || !spanId || !flags) return ROOT_CONTEXT;
   const traceState = createTraceState(parent?.tracestate);
   return trace.setSpanContext(ROOT_CONTEXT, { traceId, spanId, traceFlags: parseInt(flags, 16), traceState, isRemote: true });

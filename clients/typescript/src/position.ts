@@ -55,6 +55,9 @@ type Position = { store: number; partition?: number; places: bigint[] };
 const [ofReader, ofAppend] = [1, 2]; // the first byte
 
 function parse(text: string): Position {
+  if (typeof text !== 'string' && !Buffer.isBuffer(text)) {
+    throw new TypeError(`expected a position, got ${String(text)}: append returns a version, and only commit has a position, unless it is repeated`);
+  }
   const b = Buffer.from(text, 'base64url');
   const wrong = () => new SierraError(`INVALIDARG expected a position that the server has returned, got ${JSON.stringify(text)}`);
   let at = 5;

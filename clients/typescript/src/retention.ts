@@ -4,6 +4,7 @@ import { millisecondsOf, type Duration } from './duration.js';
 import { SierraError } from './errors.js';
 import type { Word } from './link.js';
 import { strictOf, type Mistakes, type Strictness } from './mistakes.js';
+import { checkSnapshotsUnder } from './snapshot-expiry.js';
 
 /**
  * The streams of a policy: all whose ids begin with a prefix, or the one with exactly an id. A string is a prefix, so
@@ -79,6 +80,7 @@ export async function keep(node: Connection, target: Target, retention: Retentio
     if (scope[0] === 'STREAM') throw explained(e, 'a policy for one stream');
     throw strict ? explained(e, 'a strict policy', ', or pass { strict: false } to keep') : e;
   }
+  if (retention.maxAge !== undefined && strictOf(retention) !== false) await checkSnapshotsUnder(node, String(scope[1]));
 }
 
 /** It sends no STRICT, because its result names the policies that would be overruled. */

@@ -6,17 +6,17 @@ import type { Word } from './link.js';
 import type { Mistakes, Strictness } from './mistakes.js';
 import { filterOf, nameList, type Query } from './query.js';
 
-/** Of which streams, by the beginning of their ids, and with which names events are wanted. The server passes over the others. */
-export type Filter = { prefix?: string; events?: readonly string[] } & Strictness;
-
-/** A filter, or a query in its place. */
-export type Narrowed = Filter & { query?: Query | undefined };
+/**
+ * Of which streams, by the beginning of their ids, and with which names events are wanted. A `query` takes the place of both. The
+ * server passes over the other events.
+ */
+export type Filter = { prefix?: string; events?: readonly string[]; query?: Query | undefined } & Strictness;
 
 /**
  * What to follow: the whole store, a stream, several streams or a partition. One of `streams` is an id, or an id with a
  * partition key, as `streams()` lists it. A partition is a number, or '{9}' for the one in which order-{9} lives.
  */
-export type Selected = Narrowed & Keyed & {
+export type Selected = Filter & Keyed & {
   stream?: string;
   streams?: readonly (string | { id: string; key?: string | undefined })[] | undefined;
   partition?: number | string;
@@ -26,7 +26,7 @@ export type Selected = Narrowed & Keyed & {
 export type Selection = { command: Word[]; filter: Word[]; picks: ((e: { stream: string; key: string }) => boolean) | undefined };
 
 /** The options of EPREAD for a filter. */
-export function narrowing({ prefix, events, query }: Narrowed): Word[] {
+export function narrowing({ prefix, events, query }: Filter): Word[] {
   if (query !== undefined) {
     if (prefix || events) throw new TypeError('query goes with neither prefix nor events: put them into the query');
     return filterOf(query);
@@ -51,7 +51,7 @@ export function checkStream(mistakes: Mistakes, id: unknown, call: Strictness): 
 }
 
 /** Reports a prefix or an event name that looks like a pattern or a list, and a tag with white space around it. */
-export function checkFilter(mistakes: Mistakes, filter: Narrowed, call: Strictness): void {
+export function checkFilter(mistakes: Mistakes, filter: Filter, call: Strictness): void {
   const { prefix, events, query } = filter;
   checkPrefix(mistakes, prefix, call);
   const prefixes = prefixesOf(filter);
@@ -77,10 +77,10 @@ export const hasHashTag = (id: string): boolean => Boolean(hashTag.exec(id)?.[1]
 /** Whether a key is a name in braces. Any other key may hold streams with any id. */
 export const isInBraces = (key: unknown): key is string => typeof key === 'string' && /^\{.+\}$/s.test(key);
 
-const prefixesOf = ({ prefix, query }: Narrowed): string[] => [prefix || query?.prefixes].flat().filter((one) => typeof one === 'string');
+const prefixesOf = ({ prefix, query }: Filter): string[] => [prefix || query?.prefixes].flat().filter((one) => typeof one === 'string');
 
 /** Reports a prefix that no stream of a key can have. The number of a partition may come from a loop over all of them. */
-export function checkHashTags(mistakes: Mistakes, key: unknown, filter: Narrowed, call: Strictness): void {
+export function checkHashTags(mistakes: Mistakes, key: unknown, filter: Filter, call: Strictness): void {
   if (!isInBraces(key)) return;
   checkMissing(mistakes, key, call);
   const apart = prefixesOf(filter).find((prefix) => hasHashTag(prefix) && keyOf(prefix) !== canonical(key));

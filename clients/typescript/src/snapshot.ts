@@ -5,7 +5,8 @@ import { sent, type Stored } from './event.js';
 import { trim, type Trimmed } from './forget.js';
 import type { Anchor, Source } from './history.js';
 import type { Word } from './link.js';
-import { hasHashTag, keyOf } from './selection.js';
+import { keyOf } from './selection.js';
+import { checkSnapshotsExpire, snapshotsOf } from './snapshot-expiry.js';
 import { checkShape, isCopyOf } from './state.js';
 import { bytesOf, fieldsOf, quoted, valueOf } from './values.js';
 
@@ -23,7 +24,7 @@ const recent = 4; // among so many snapshots a load looks for its revision, sinc
 // The user lacks the right, the id of the stream is too long, or the snapshot is corrupt.
 const unreadable = ['NOPERM', 'INVALIDARG', 'READERR'];
 
-const streamOf = ({ stream }: Source): string => (hasHashTag(stream) ? `snapshot-${stream}` : `snapshot-{${stream}}`);
+const streamOf = ({ stream }: Source): string => snapshotsOf(stream);
 
 // With one key, no restore leaves a snapshot ahead of its events.
 const partitionKeyOf = ({ stream, partitionKey }: Source): string => partitionKey || keyOf(stream);
@@ -81,6 +82,10 @@ export async function writeSnapshot(
     const one = sent({ stream: streamOf(source), name, data: payloadOf(state, 'state'), metadata, expected });
     checkShape(state);
     await connection.ask(['EAPPEND', ...one.words, ...keyWords(source)], [one]);
+    if (!connection.mistakes.revisions.has(revision)) {
+      connection.mistakes.revisions.add(revision);
+      await checkSnapshotsExpire(connection, [source.stream]);
+    }
     if (other) {
       connection.mistakes.warn('the last snapshots were of another revision; that is expected once for each stream after a new revision, ' +
         `and otherwise let retention keep ${recent} snapshots: "${streamOf(source)}" had "${other}", and now has "${revision}"`);

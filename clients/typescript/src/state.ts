@@ -1,5 +1,6 @@
 /** Checks of the states that caches and aggregates build from events. */
 import { inspect } from 'node:util';
+import type { Mistakes } from './mistakes.js';
 
 /** Calls `evolve`, and refuses a result that is no state. */
 export function evolved<State, Event>(evolve: (state: State, event: Event) => State, state: State, e: Event): State {
@@ -7,6 +8,29 @@ export function evolved<State, Event>(evolve: (state: State, event: Event) => St
   if (next instanceof Promise) throw new TypeError('evolve has returned a Promise: it must not be async');
   if (next === undefined && state !== undefined) throw new TypeError('evolve has returned undefined: return the state, or null for none');
   return next;
+}
+
+const partsMax = 200; // of a state that are searched for NaN, so that a large state does not slow each decision
+
+/** Each comparison with NaN is false, so a rule such as `balance < amount` would refuse nothing. */
+export function checkNumbers(mistakes: Mistakes, state: unknown, target: string): void {
+  const parts = [state];
+  for (const part of parts) {
+    if (typeof part !== 'object' || part === null || ArrayBuffer.isView(part)) continue;
+    for (const value of valuesOf(part)) {
+      if (parts.length === partsMax) break;
+      parts.push(value);
+    }
+  }
+  if (parts.includes(NaN)) {
+    mistakes.warn(`a state has NaN, so comparisons with it are false; let evolve handle the older shapes of the events of "${target}"`);
+  }
+}
+
+/** It calls no getter. */
+function* valuesOf(part: object): Generator<unknown> {
+  if (part instanceof Map || Array.isArray(part)) yield* part.values();
+  else for (const name of Object.keys(part)) yield Object.getOwnPropertyDescriptor(part, name)?.value;
 }
 
 /** Whether a copy has the classes and the values of a state. A field that is undefined may be missing. */

@@ -3,6 +3,7 @@ import { SierraError } from './errors.js';
 import { checkEvent, sent, type Events, type New } from './event.js';
 import type { Word } from './link.js';
 import type { Strictness } from './mistakes.js';
+import type { InSpan } from './spans.js';
 import type { StrictCheck } from './strict.js';
 
 /**
@@ -14,6 +15,7 @@ export type Appended = { versions: number[]; partition: number; sequence: number
 /** What the calls that append share. */
 export type Writer = {
   connection: Connection;
+  inSpan: InSpan;
   /** The milliseconds for which a decision is repeated while other writers win. */
   patience: number;
   /** Whether a decision checks that nothing changes a state that it shares. */

@@ -59,6 +59,7 @@ type Step = {
   on_lost?: string[];
   request?: string;
   step?: string;
+  content?: string;
   then?: Step[];
   trace?: TraceContext;
   repeated?: boolean;
@@ -76,7 +77,7 @@ type Step = {
 type Context = { job?: Job; trace?: TraceContext; parent?: string; view?: Once };
 
 /** What the steps of a case share. */
-type Run = Context & { url: string; nodes: Server[]; kept: Map<string | undefined, string>; warnings: number; lost: string[]; caches: Map<string, Cache<number>>; folded: number[]; backup: string; steps: (steps: Step[]) => Promise<void> };
+type Run = Context & { url: string; nodes: Server[]; kept: Map<string | undefined, string>; spans: string[]; warnings: number; lost: string[]; caches: Map<string, Cache<number>>; folded: number[]; backup: string; steps: (steps: Step[]) => Promise<void> };
 
 function raw(text: Text): Buffer {
   if (typeof text === 'string') return Buffer.from(text);
@@ -154,7 +155,8 @@ async function run(db: SierraDB, shared: Run, { do: what, ...step }: Step): Prom
     case 'append_all':
       return db.appendAll(step.events!.map(added));
     case 'once': {
-      const view = db.once(step.request ?? shared.job!, step.step);
+      const plain = db.once(step.request ?? shared.job!, step.step);
+      const view = step.content === undefined ? plain : plain.withContent(step.content);
       Object.assign(shared, { view, trace: step.trace });
       for (const inner of step.then!) await check(inner, run(db, shared, inner));
       Object.assign(shared, { view: undefined, trace: undefined });
@@ -276,6 +278,8 @@ async function run(db: SierraDB, shared: Run, { do: what, ...step }: Step): Prom
       return (await db.policies()).map((p) => [
         p.stream === undefined ? `prefix:${p.prefix}` : `stream:${p.stream}`, p.maxAge?.milliseconds ?? 0, p.maxLength ?? 0, p.overruledBy.join(),
       ].join('/'));
+    case 'spans':
+      return shared.spans;
     case 'warnings':
       return shared.warnings;
     case 'rules':
@@ -420,7 +424,7 @@ const known = ['do', 'gives', 'fails', 'current', 'event', 'events', 'stream', '
   'prefix', 'names', 'thousands', 'partition', 'after', 'keep', 'count', 'versions', 'receipts',
   'key', 'query', 'rivals', 'last', 'cache', 'snapshot', 'lost', 'next', 'sequence', 'stop', 'limit', 'words',
   'streams', 'since', 'meanwhile', 'reader', 'wanted', 'max_age', 'max_length', 'tries', 'delay', 'transactions', 'strict', 'on_lost',
-  'request', 'step', 'then', 'trace', 'repeated', 'refuses', 'aggregate', 'group', 'ids_of', 'after_ms', 'until_end', 'later', 'parent'];
+  'request', 'step', 'content', 'then', 'trace', 'repeated', 'refuses', 'aggregate', 'group', 'ids_of', 'after_ms', 'until_end', 'later', 'parent'];
 
 /** Compares the outcome of a step with what the case says. */
 async function check(step: Step, outcome: Promise<unknown>): Promise<void> {
@@ -475,6 +479,11 @@ for (const { name, steps, buckets = 1, nodes: count = 1, strict, archive, rights
         shared.parent = parent?.traceparent ?? '';
         return handle();
       },
+      wrapCall({ operation, target }, call) {
+        const result = call();
+        result.then(() => shared.spans.push(`${operation} ${target}`), () => shared.spans.push(`${operation} ${target} failed`));
+        return result;
+      },
     };
     const options = { strict, tracing, correlationTag: correlation_tag };
     const [direct, unlucky] = [new SierraDB(url, options), new SierraDB(lossy, options)];
@@ -484,6 +493,7 @@ for (const { name, steps, buckets = 1, nodes: count = 1, strict, archive, rights
       url,
       nodes,
       kept: new Map([['start', ''], ['latest', LATEST]]),
+      spans: [],
       warnings: 0,
       lost: [],
       caches: new Map(),

@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict';
 import { randomUUID } from 'node:crypto';
 import { test, type TestContext } from 'node:test';
-import { Aggregate, Later, SierraDB, Unknown, type Job } from 'sierradb';
+import { Aggregate, Later, reached, SierraDB, Unknown, type Job } from 'sierradb';
 import { stateOf, type Ask } from '../src/groups.js';
 import { list, Server, wire } from './server.js';
 
@@ -32,6 +32,8 @@ test('wrong arguments are refused before anything is sent', async (t) => {
     [() => db.decideStream('a', () => [], { aggregate: undefined as never }), /must be a new Aggregate/],
     [() => db.createGroup('g', { after: 600 as never }), /after needs a unit/],
     [() => db.createGroup('g', { after: undefined }), /after needs a unit/],
+    [() => db.once(randomUUID()).withContent(undefined as never), /content must be a text/],
+    [() => reached('AnfTyzEfAVYSugL1', 7 as never), /append returns a version/],
     [() => new Later(5000), /Later takes a Date/],
     [() => new Later(new Date(NaN)), /Later takes a Date/],
     [() => new Later('120' as never), /Later needs a unit/],
@@ -162,4 +164,16 @@ test('a step stays taken after an unknown outcome', async (t) => {
   const once = db.once(randomUUID());
   await assert.rejects(once.commit([{ stream: 'a', name: 'Placed' }]), Unknown);
   await assert.rejects(once.commit([{ stream: 'a', name: 'Rejected' }]), /is taken by an earlier call/);
+});
+
+test('a state that an older shape has made NaN gets a warning', async (t) => {
+  const [node] = await Server.cluster(t, 1);
+  const [db, warnings] = [open(t, node!.url), warningsOf(t)];
+  const aggregate = new Aggregate({ initial: { sums: [0] }, evolve: ({ sums }, e) => ({ sums: [sums[0]! + (e.data as { cents: number }).cents] }) });
+  await db.append('account-1', 'Paid', { cents: 5 });
+  await db.load('account-1', aggregate);
+  assert.equal(warnings.length, 0);
+  await db.append('account-1', 'Paid', { euros: 5 });
+  await db.load('account-1', aggregate);
+  assert.match(warnings.join(), /a state has NaN.*account-1/);
 });

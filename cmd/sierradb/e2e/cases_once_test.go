@@ -3,6 +3,7 @@ package e2e
 import (
 	"context"
 	"errors"
+	"sync"
 	"testing"
 
 	"sierradb/client"
@@ -13,6 +14,9 @@ func (s *caseStep) once(t *testing.T, db *client.Client) (any, error) {
 	view := db.Once(s.job)
 	if s.Request != nil {
 		view = db.OnceForRequest(*s.Request)
+	}
+	if s.Content != nil {
+		view = view.WithContent([]byte(*s.Content))
 	}
 	if s.Step != nil {
 		view = view.Step(*s.Step)
@@ -52,6 +56,21 @@ func (s *caseStep) versionsIn(outcome client.Outcome, err error) ([]uint64, erro
 type caseTracing struct {
 	current client.TraceContext
 	parent  string // that the last handler has got
+
+	mu    sync.Mutex
+	spans []string
+}
+
+func (c *caseTracing) StartCall(_ context.Context, call client.TracedCall) func(error) {
+	return func(err error) {
+		span := call.Operation + " " + call.Target
+		if err != nil {
+			span += " failed"
+		}
+		c.mu.Lock()
+		defer c.mu.Unlock()
+		c.spans = append(c.spans, span)
+	}
 }
 
 func (c *caseTracing) Current(context.Context) client.TraceContext { return c.current }

@@ -107,7 +107,7 @@ type caseStep struct {
 	OnLost         []string `json:"on_lost"`
 
 	Request           *uuid.UUID
-	Step              *string
+	Step, Content     *string
 	Then              []caseStep
 	Trace             struct{ Traceparent, Tracestate string }
 	Repeated, Refuses bool
@@ -290,6 +290,8 @@ func (s *caseStep) run(t *testing.T, db *client.Client) (any, error) {
 		return s.runRetention(t, db)
 	case "decide_stream":
 		return s.decideStream(t, db, key)
+	case "spans":
+		return s.tracing.spans, nil
 	case "warnings":
 		return strings.Count(s.log.String(), " reason="), nil
 	case "fill":

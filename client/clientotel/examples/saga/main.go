@@ -24,6 +24,7 @@ import (
 	"github.com/google/uuid"
 	"go.opentelemetry.io/otel"
 	sdktrace "go.opentelemetry.io/otel/sdk/trace"
+	"go.opentelemetry.io/otel/trace"
 
 	"sierradb/client"
 	"sierradb/client/clientotel"
@@ -122,6 +123,9 @@ func (spanPrinter) Shutdown(context.Context) error { return nil }
 
 func (spanPrinter) ExportSpans(_ context.Context, spans []sdktrace.ReadOnlySpan) error {
 	for _, span := range spans {
+		if span.SpanKind() == trace.SpanKindClient { // only the steps of the saga are printed
+			continue
+		}
 		ids, parent := span.SpanContext(), ""
 		if span.Parent().IsValid() {
 			parent = span.Parent().SpanID().String()

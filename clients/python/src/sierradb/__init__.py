@@ -63,6 +63,7 @@ from ._positions import reached, refilter, since
 from ._query import Query, QueryItem, narrowing
 from ._retention import Policy, PolicyEffect, Rule
 from ._selection import select
+from ._spans import CallTracing, Spans, TracedCall, first_stream
 from ._state import State
 
 __all__ = [
@@ -71,6 +72,7 @@ __all__ = [
     "Aggregate",
     "Appended",
     "Cache",
+    "CallTracing",
     "CertificateRefused",
     "Closed",
     "Cluster",
@@ -108,6 +110,7 @@ __all__ = [
     "Stream",
     "Time",
     "TraceContext",
+    "TracedCall",
     "Tracing",
     "Trimmed",
     "Unknown",
@@ -163,7 +166,7 @@ class SierraDB:
     ) -> None:
         self._correlating = Correlating(correlation_tag, tracing)
         self._urls = _addresses.nodes(url, user, password, tls, tls_ca, name)
-        self._commands = Commands(patience, len(self._urls), strict)
+        self._commands = Commands(patience, len(self._urls), strict, Spans(tracing, self._urls[0]))
         self._commands.check_options(_addresses.ignored_options(url))
         self._usual, hasty, self._waiting = self._commands.options()
         self._shared, self._hasty = self._open(self._usual), self._open(hasty)
@@ -186,18 +189,21 @@ class SierraDB:
     ) -> int:
         """Appends an event and returns its version. Bytes are stored as they are, all else as JSON."""
         new = New(stream, name, data, expected, metadata, id, time, tags=tags, partition_key=partition_key)
-        version: int = next(self._drive(self._commands.append(new, strict)))
+        with self._commands.spans.around("append", stream):
+            version: int = next(self._drive(self._commands.append(new, strict)))
         return version
 
     def append_all(self, events: Sequence[New], *, strict: bool | None = None) -> list[int]:
         """Appends all events or none, and returns their versions. The streams have to live
         together: `order-{9}` and `invoice-{9}` do."""
-        appended: Appended = next(self._drive(self._commands.commit(events, strict=strict)))
+        with self._commands.spans.around("append", first_stream(events)):
+            appended: Appended = next(self._drive(self._commands.commit(events, strict=strict)))
         return appended.versions
 
     def commit(self, events: Sequence[New], *, strict: bool | None = None) -> Appended:
         """The same as `append_all`, but says where the events stand."""
-        appended: Appended = next(self._drive(self._commands.commit(events, "WITHPOSITION", strict=strict)))
+        with self._commands.spans.around("append", first_stream(events)):
+            appended: Appended = next(self._drive(self._commands.commit(events, "WITHPOSITION", strict=strict)))
         return appended
 
     def once(self, cause: Job | str | uuid.UUID, step: str = "") -> Once:
@@ -224,7 +230,10 @@ class SierraDB:
         The server checks that the condition can see its own rule: the key is a hash tag, the query has prefixes with
         that hash tag, and one of the events matches the query. `strict` overrides the option of the client, and False
         switches the check off."""
-        appended: Appended = next(self._drive(_decide.append_unless(self._commands, key, query, events, start, strict)))
+        with self._commands.spans.around("append", first_stream(events)):
+            appended: Appended = next(
+                self._drive(_decide.append_unless(self._commands, key, query, events, start, strict))
+            )
         return appended
 
     @overload
@@ -261,7 +270,8 @@ class SierraDB:
         and `decider` gets the state of the cache, which it must not change."""
         _decide.check_cache(cache, last)
         deciding = _decide.decide(self._commands, key, query, last, cache, strict)
-        return self._result(deciding, decider, cache)
+        with self._commands.spans.around("decide", key):
+            return self._result(deciding, decider, cache)
 
     def read(
         self,
@@ -307,14 +317,16 @@ class SierraDB:
         `patience`, `WrongVersion` is raised. With an `aggregate`, `decider` gets the state that `load` would return,
         and the call is strict."""
         deciding = _decide_stream.decide_stream(self._commands, stream, aggregate, partition_key, strict)
-        return self._result(deciding, decider)
+        with self._commands.spans.around("decide", stream):
+            return self._result(deciding, decider)
 
     def load(
         self, stream: str, aggregate: Aggregate[State], *, partition_key: Key = None, strict: bool | None = None
     ) -> Loaded[State]:
         """The state of a stream, from its last snapshot on. It raises `IncompleteHistory` if events that it needs are
         trimmed or erased."""
-        return self._result(_aggregate.load(self._commands, stream, aggregate, partition_key, strict))
+        with self._commands.spans.around("load", stream):
+            return self._result(_aggregate.load(self._commands, stream, aggregate, partition_key, strict))
 
     def read_partition(
         self,

@@ -17,6 +17,7 @@ from ._events import Closed
 from ._pages import offers_packed
 
 PING_EVERY = 3.0  # seconds; less than the idle timeout of a load balancer
+_UNSENT = "Closed before connecting to the server"  # `unsent` knows these words
 
 Greet: TypeAlias = Callable[[Any], Coroutine[Any, Any, None]]
 
@@ -44,6 +45,15 @@ class _State:
     packs: bool | None = None  # whether the node has packed pages, once it was asked
 
 
+@dataclass
+class _Attempt:
+    """`close` may be about to end any connection that it has found idle. So an attempt that it overtakes sends nothing,
+    and a handler's later ones have connections of their own."""
+
+    is_after_close: bool
+    has_connection: bool = False
+
+
 class Connections:
     """A pool of redis-py for each address."""
 
@@ -53,14 +63,18 @@ class Connections:
         self._spared: dict[Any, bool] = {}  # for each connection, whether the call of a handler is using it
         self._closed = False
         self._last: Any = None  # the connection of the last command
+        self._open_nodes = open_nodes
         self.nodes = open_nodes(self._greet)
 
     async def send(self, step: Send) -> Any:
         """Makes one try at the current node, and returns the reply."""
         self._check_open()
+        attempt = _Attempt(is_after_close=self._closed)
         try:
-            return await self._send(step)
+            return await self._send(step, attempt)
         except Exception as e:
+            if self._closed and not attempt.is_after_close and not attempt.has_connection:
+                raise redis.ConnectionError(_UNSENT) from e
             if self._closed and not isinstance(e, redis.RedisError):
                 raise redis.ConnectionError(e) from e  # redis-py trips over a connection that is closed while it reads
             raise
@@ -70,7 +84,7 @@ class Connections:
         self._closed = True
         for connection in self._spared.copy():
             if not self._spared[connection]:
-                await _done(connection.disconnect())
+                await self._drop(connection)
 
     async def ping(self) -> None:
         """Sends PING on the connection of the last command. To wait for the reply could time out, and close it."""
@@ -94,7 +108,7 @@ class Connections:
 
     def _check_open(self) -> None:
         if self._closed and not self._commands.is_in_handler():
-            raise redis.ConnectionError("Closed before connecting to the server")
+            raise redis.ConnectionError(_UNSENT)
 
     async def _greet(self, connection: Any) -> None:
         """What redis-py does with a new connection. Nothing was sent if it fails."""
@@ -111,11 +125,13 @@ class Connections:
 
     async def _drop(self, connection: Any) -> None:
         self._states.pop(connection, None)
-        await _done(connection.disconnect())
+        with suppress(AttributeError):  # redis-py trips if `close` and a call disconnect at once
+            await _done(connection.disconnect())
 
-    async def _send(self, step: Send) -> Any:
+    async def _send(self, step: Send, attempt: _Attempt) -> Any:
         current = self._commands.node
-        node = self.nodes[current % len(self.nodes)]
+        nodes = self._open_nodes(self._greet) if attempt.is_after_close else self.nodes
+        node = nodes[current % len(nodes)]
         connection = await _done(node.connection_pool.get_connection(*FROM_POOL))
         state = self._states.get(connection)
         try:
@@ -125,6 +141,9 @@ class Connections:
                 await _done(connection.connect())
                 state = self._states[connection]
             self._spared[connection] = self._commands.is_in_handler() and not step.waits
+            if self._closed and not attempt.is_after_close:
+                raise redis.ConnectionError(_UNSENT)
+            attempt.has_connection = True
             self._last = connection
             return await _converse(node, connection, state, step)
         finally:

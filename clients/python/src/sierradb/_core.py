@@ -41,6 +41,7 @@ from ._events import (
 )
 from ._pages import PACKED, events_of
 from ._query import check_prefix
+from ._spans import Spans
 from ._strict import ConditionCheck, Strictness, log
 
 LATEST = "latest"  # a position: behind all that is there
@@ -130,8 +131,9 @@ class _OlderNodes:
 
 
 class Commands:
-    def __init__(self, patience: Duration, nodes: int, strict: bool = False) -> None:
+    def __init__(self, patience: Duration, nodes: int, strict: bool = False, spans: Spans | None = None) -> None:
         self.strictness = Strictness(strict)
+        self.spans = spans or Spans(None, "")
         patience = seconds(patience)
         self.patience = patience
         self.nodes = nodes

@@ -4,15 +4,22 @@ import math
 import re
 import time
 from collections.abc import Callable, Iterable, Sequence
+from contextlib import suppress
 from dataclasses import dataclass, fields
 from datetime import timedelta
 from functools import cached_property
 from typing import Any
 
+import redis
+
 from ._core import Asking, Commands, Give, Steps
-from ._events import OMITTED, Duration, Event, SierraError, event, seconds
+from ._events import OMITTED, Closed, Duration, Event, SierraError, event, seconds
 from ._positions import check_since
 from ._query import Query, QueryItem, narrowing
+
+# From these limits on, a group is probably not what its program means.
+LONG_TIMEOUT = 300  # seconds
+LONG_HISTORY = 100  # events
 
 
 @dataclass
@@ -112,7 +119,19 @@ def create_group(
     only = narrowing(commands.strictness, None, prefix, events, query, strict)
     check_since(commands.strictness, start, strict)
     settings = ["FROM", *(start or "0").split(), *_after(after), *_timeout(commands, timeout, strict), "TRIES", tries]
+    if after is OMITTED and seconds(timeout) >= LONG_TIMEOUT:
+        cause = "the timeout of a group delays no event, and only says how long those of a silent worker wait"
+        remedy = "for a delay, pass after. Workers extend their leases, so a slow handler needs no long timeout"
+        commands.strictness.doubt(f"{cause}; {remedy}", strict)
+    gets_history = not start and strict is not False and all(g.name != group for g in (yield from groups(commands)))
     yield from commands.ask(["EGROUP", "CREATE", group, *only, *settings])
+    if gets_history:
+        with suppress(SierraError, Closed, redis.RedisError):  # the group exists all the same
+            if (lag := (yield from group_state(commands, group)).lag) >= LONG_HISTORY:
+                commands.strictness.doubt(
+                    f'a new group begins at the start of the store; "{group}" gets up to {lag} earlier events. If it '
+                    "must not act on them, drop it, and create it with start=LATEST"
+                )
 
 
 def _after(after: timedelta) -> list[Any]:

@@ -48,6 +48,7 @@ class Lineage(NamedTuple):
     id: str  # of the cause
     correlation: str
     trace: TraceContext | None
+    request_hash: str = ""  # of `with_content`
 
 
 def lineage_of(id: str, raw_metadata: bytes) -> Lineage:
@@ -56,6 +57,10 @@ def lineage_of(id: str, raw_metadata: bytes) -> Lineage:
     traceparent = _text(metadata, "traceparent")
     trace = TraceContext(traceparent, _text(metadata, "tracestate")) if traceparent else None
     return Lineage(id, _text(metadata, "$correlationId") or id, trace)
+
+
+def request_hash_in(raw_metadata: bytes) -> str:
+    return _text(_parsed(raw_metadata), "$requestHash")
 
 
 def names_other_cause(e: New, lineage: Lineage) -> bool:
@@ -85,7 +90,7 @@ def _parsed(metadata: bytes) -> Any:
 
 def _spliced(metadata: bytes, own: dict[str, Any], lineage: Lineage) -> bytes:
     """Inserts the fields that a JSON object lacks. To parse and write it again could change its numbers."""
-    wanted = {"$correlationId": lineage.correlation, "$causationId": lineage.id}
+    wanted = {"$correlationId": lineage.correlation, "$causationId": lineage.id, "$requestHash": lineage.request_hash}
     if lineage.trace and "traceparent" not in own:  # a state belongs to its parent
         wanted |= lineage.trace._asdict()
     added = "".join(f',"{name}":{quoted(value)}' for name, value in wanted.items() if value and name not in own)

@@ -1,20 +1,22 @@
 """Transactions that are stored once, however often their cause is handled. Both clients use the same view."""
 
 import re
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Iterator, Sequence
+from contextlib import contextmanager
 from dataclasses import dataclass, replace
 from functools import partial
 from typing import Any, Generic, Self, TypeVar, overload
 
-from . import _decide, _decide_stream
+from . import _decide, _decide_stream, _reuse
 from ._aggregate import Aggregate
 from ._cache import Cache
 from ._cause import Cause
 from ._core import Asked, Commands
-from ._events import Appended, Event, IncompleteHistory, Key, New, SierraError, compact
-from ._lineage import Correlating, names_other_cause, with_lineage
+from ._events import Appended, Event, IncompleteHistory, Key, New, SierraError, compact, listed
+from ._lineage import Correlating, names_other_cause, request_hash_in, with_lineage
 from ._query import Query, has_prefix_of
 from ._selection import partition_key_of
+from ._spans import first_stream
 from ._state import State
 
 # What the calls of a view return, and what its deciders return. With asyncio, they can be awaited.
@@ -72,7 +74,13 @@ class View(Generic[Committed, Decided, Returned]):
     """The calls of `once`. `run` is the client's function that carries one out."""
 
     def __init__(
-        self, commands: Commands, options: Correlating, run: Callable[..., Any], cause: Cause, step: str
+        self,
+        commands: Commands,
+        options: Correlating,
+        run: Callable[..., Any],
+        cause: Cause,
+        step: str,
+        content: bytes | None = None,
     ) -> None:
         if not isinstance(step, str):
             raise TypeError(f'step is a {type(step).__name__}, expected a text that each try repeats, as "invoice"')
@@ -81,6 +89,7 @@ class View(Generic[Committed, Decided, Returned]):
         self._run = run
         self._cause = cause
         self._step = step
+        self._content = content
 
     @property
     def id(self) -> str:
@@ -89,12 +98,22 @@ class View(Generic[Committed, Decided, Returned]):
 
     def step(self, name: str) -> Self:
         """Another transaction of the same cause."""
-        return type(self)(self._commands, self._options, self._run, self._cause, name)
+        return type(self)(self._commands, self._options, self._run, self._cause, name, self._content)
+
+    def with_content(self, content: str | bytes) -> Self:
+        """The same transaction for a request with some content, such as its path and its body. A call then fails with
+        IDCONFLICT if the id was used with other content, or for another stream or key. It stores a hash in the
+        metadata, and first looks for that in all partitions."""
+        if not isinstance(content, str | bytes):
+            raise TypeError(f"content is a {type(content).__name__}, expected a text or bytes that each try repeats")
+        raw = content.encode() if isinstance(content, str) else content
+        return type(self)(self._commands, self._options, self._run, self._cause, self._step, raw)
 
     def commit(self, events: Sequence[New], *, strict: bool | None = None) -> Committed:
         """Appends all events or none. If a job comes again, its first events stand. If a request comes again with other
         events, the call fails with IDCONFLICT, because its id was probably used for two requests."""
-        committed: Committed = self._run(self._commit(events, _strictly(strict)), holding=Call(self._cause, self._step))
+        holding = self._holding(Call(self._cause, self._step), "append", first_stream(events))
+        committed: Committed = self._run(self._commit(events, _strictly(strict)), holding=holding)
         return committed
 
     @overload
@@ -132,9 +151,9 @@ class View(Generic[Committed, Decided, Returned]):
         """`decide` of the client. The first outcome stands, even if `decider` now raises or returns something else."""
         _decide.check_cache(cache, last)
         strict = _strictly(strict)
-        deciding = _decide.decide(self._commands, key, query, last, cache, strict, partial(self._effects, strict))
+        deciding = _decide.decide(self._commands, key, query, last, cache, strict, partial(self._effects, key, strict))
         is_stored = self._is_stored("", key, partial(has_prefix_of, query))
-        decided: Decided = self._decide(deciding, is_stored, decider, cache)
+        decided: Decided = self._decide(key, strict, deciding, is_stored, decider, cache)
         return decided
 
     @overload
@@ -170,18 +189,39 @@ class View(Generic[Committed, Decided, Returned]):
         """`decide_stream` of the client. The first outcome stands, as in `decide`. Even without an aggregate, it raises
         `IncompleteHistory` if events of the stream are deleted, unless `strict` is False."""
         strict = _strictly(strict)
-        effects = partial(self._effects, strict)
+        effects = partial(self._effects, stream, strict)
         deciding = _decide_stream.decide_stream(self._commands, stream, aggregate, partition_key, strict, effects)
         is_stored = self._is_stored(stream, partition_key, lambda other: other == stream)
-        decided: Decided = self._decide(deciding, is_stored, decider)
+        decided: Decided = self._decide(stream, strict, deciding, is_stored, decider)
         return decided
 
-    def _decide(self, deciding: Asked, is_stored: Asked, *arguments: Any) -> Any:
+    def _decide(self, target: str, strict: bool, deciding: Asked, is_stored: Asked, *arguments: Any) -> Any:
         call = Call(self._cause, self._step)
-        return self._run(_decide_once(call, deciding, is_stored), *arguments, holding=call)
+        checked = self._checking_reuse(target, strict, _decide_once(call, deciding, is_stored))
+        return self._run(checked, *arguments, holding=self._holding(call, "decide", target))
+
+    @contextmanager
+    def _holding(self, call: Call, operation: str, target: str) -> Iterator[None]:
+        with call, self._commands.spans.around(operation, target):
+            yield
+
+    def _checking_reuse(self, target: str, strict: bool, asking: Asked) -> Asked:
+        id = self.id
+        request_hash = _reuse.hash_of(id, target, self._content)
+        yield from _reuse.check_content(self._commands, id, request_hash)
+        handled = yield from asking
+        if handled and handled.repeated:  # the other request may have come after the first check
+            yield from _reuse.check_content(self._commands, id, request_hash)
+        if handled and not self._cause.group:
+            _reuse.note_target(self._commands.strictness, id, target, strict)
+        return handled
 
     def _commit(self, events: Sequence[New], strict: bool) -> Asked:
-        effects = partial(self._effects, strict)
+        events = listed(events)
+        return (yield from self._checking_reuse(events[0].stream, strict, self._append(events, strict)))
+
+    def _append(self, events: list[New], strict: bool) -> Asked:
+        effects = partial(self._effects, events[0].stream, strict)
         try:
             return Handled((yield from self._commands.transaction(events, ["WITHPOSITION"], strict, effects=effects)))
         except SierraError as e:
@@ -189,8 +229,8 @@ class View(Generic[Committed, Decided, Returned]):
                 return Handled(None)
             raise
 
-    def _effects(self, strict: bool, events: list[New]) -> list[New]:
-        lineage = self._cause.lineage
+    def _effects(self, target: str, strict: bool, events: list[New]) -> list[New]:
+        lineage = self._cause.lineage._replace(request_hash=_reuse.hash_of(self.id, target, self._content))
         if self._options.tracing is not None:
             lineage = lineage._replace(trace=self._options.tracing.current() or lineage.trace)
         effects = []
@@ -203,6 +243,11 @@ class View(Generic[Committed, Decided, Returned]):
             # A request may come again to a client in another language, whose JSON has no white space.
             effect = replace(e, id=self._cause.id_of(self._step, n), data=compact(e.data))
             effects.append(with_lineage(effect, lineage, self._options.correlation_tag))
+        if lineage.request_hash and request_hash_in(effects[0].metadata) != lineage.request_hash:
+            raise SierraError(
+                "INVALIDARG with_content can't store its hash: give the first event metadata that is a JSON object "
+                "without $requestHash, or none"
+            )
         return effects
 
     def _is_stored(self, stream: str, key: Key, is_in_scope: Callable[[str], bool]) -> Asked:

@@ -71,6 +71,8 @@ class _Position(NamedTuple):
 
 
 def _parse(text: str | bytes) -> _Position:
+    if not isinstance(text, str | bytes | bytearray):
+        raise TypeError(f"expected a position, got {text!r}: append returns a version, and only commit has a position")
     try:
         b = base64.urlsafe_b64decode((text.encode() if isinstance(text, str) else text) + b"==")
         rest = deque(b[5:])

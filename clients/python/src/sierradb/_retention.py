@@ -7,6 +7,7 @@ from typing import Any
 from ._core import Asked, Commands, Give, Steps
 from ._events import OMITTED, Duration, SierraError
 from ._query import check_prefix
+from ._snapshot_expiry import check_snapshots_under
 
 _LONGEST = timedelta.max // timedelta(milliseconds=1)
 
@@ -75,6 +76,8 @@ def keep(
         remedy = "the check of a strict client needs release 0.5.0: upgrade the node, or call keep with strict=False"
     effect = f"the policy may have been {'set' if limits else 'removed'} by a try without a reply: look at policies()"
     yield from _ask(commands, [*words, *limits], remedy, effect)
+    if age is not None and strict is not False:
+        yield from check_snapshots_under(commands, words[1])
     yield Give(None)
 
 

@@ -16,7 +16,6 @@ from ._events import (
     WrongVersion,
     compact,
     event,
-    hash_tag,
     keyed,
     named,
     quoted,
@@ -25,6 +24,7 @@ from ._events import (
 from ._forget import Trimmed, trim
 from ._history import Anchor
 from ._selection import partition_key_of
+from ._snapshot_expiry import check_snapshots_expire, snapshots_of
 
 NAME = "Snapshot"
 RECENT = 4  # among so many snapshots a load looks for its revision, since two take turns during a deployment
@@ -44,7 +44,7 @@ class Snapshots:
         self._commands = commands
         self._source = stream
         self._revision = revision
-        self._stream = _stream_of(stream)
+        self._stream = snapshots_of(stream)
         self._key = keyed(partition_key_of(stream, key))  # with one key, no restore leaves a snapshot ahead
         self._is_readable = False
         self._version: int | None = None
@@ -100,6 +100,9 @@ class Snapshots:
         except (TypeError, SierraError, Unknown, redis.RedisError) as e:
             self._warn("a snapshot can't be written, so loads get slower", e)
         else:
+            if self._revision not in self._commands.strictness.revisions:
+                self._commands.strictness.revisions.add(self._revision)
+                yield from check_snapshots_expire(self._commands, [self._source])
             if self._other:
                 self._commands.strictness.doubt(
                     "the last snapshots were of another revision; that is expected once for each stream after a new "
@@ -124,13 +127,9 @@ def erase_snapshots(commands: Commands, stream: str, *, partition_key: Key) -> A
     # This deletes nothing, but fails for a wrong stream or key, which would leave the real snapshots.
     yield from trim(commands, stream, before=0, partition_key=partition_key)
     key = partition_key_of(stream, partition_key)
-    reset = named(New(_stream_of(stream), "Reset", None, "any"))
+    reset = named(New(snapshots_of(stream), "Reset", None, "any"))
     yield from commands.ask(["EAPPEND", *words(reset), *keyed(key)], [reset])
     return (yield from trim(commands, reset.stream, keep=0, partition_key=key, erase=True))
-
-
-def _stream_of(stream: str) -> str:
-    return f"snapshot-{{{stream}}}" if hash_tag(stream) == stream else f"snapshot-{stream}"
 
 
 def payload_of(state: Any, what: str) -> bytes:

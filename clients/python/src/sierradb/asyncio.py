@@ -45,6 +45,7 @@ from ._pages import Page
 from ._query import Query, narrowing
 from ._retention import Policy, PolicyEffect, Rule
 from ._selection import select
+from ._spans import Spans, first_stream
 from ._state import State
 
 CONNECTIONS = 32  # for all that is asked at the same time; a loop of `follow` has one of its own
@@ -73,7 +74,7 @@ class SierraDB:
     ) -> None:
         self._correlating = Correlating(correlation_tag, tracing)
         self._urls = _addresses.nodes(url, user, password, tls, tls_ca, name)
-        self._commands = Commands(patience, len(self._urls), strict)
+        self._commands = Commands(patience, len(self._urls), strict, Spans(tracing, self._urls[0]))
         self._commands.check_options(_addresses.ignored_options(url))
         self._usual, self._hasty_options, self._waiting = self._commands.options()
         self._loop: asyncio.AbstractEventLoop | None = None
@@ -101,15 +102,18 @@ class SierraDB:
         strict: bool | None = None,
     ) -> int:
         new = New(stream, name, data, expected, metadata, id, time, tags=tags, partition_key=partition_key)
-        version: int = await anext(self._drive(self._commands.append(new, strict)))
+        with self._commands.spans.around("append", stream):
+            version: int = await anext(self._drive(self._commands.append(new, strict)))
         return version
 
     async def append_all(self, events: Sequence[New], *, strict: bool | None = None) -> list[int]:
-        appended: Appended = await anext(self._drive(self._commands.commit(events, strict=strict)))
+        with self._commands.spans.around("append", first_stream(events)):
+            appended: Appended = await anext(self._drive(self._commands.commit(events, strict=strict)))
         return appended.versions
 
     async def commit(self, events: Sequence[New], *, strict: bool | None = None) -> Appended:
-        appended: Appended = await anext(self._drive(self._commands.commit(events, "WITHPOSITION", strict=strict)))
+        with self._commands.spans.around("append", first_stream(events)):
+            appended: Appended = await anext(self._drive(self._commands.commit(events, "WITHPOSITION", strict=strict)))
         return appended
 
     def once(self, cause: Job | str | uuid.UUID, step: str = "") -> Once:
@@ -124,9 +128,10 @@ class SierraDB:
     async def append_unless(
         self, key: str, query: Query, events: Sequence[New], start: int = 0, *, strict: bool | None = None
     ) -> Appended:
-        appended: Appended = await anext(
-            self._drive(_decide.append_unless(self._commands, key, query, events, start, strict))
-        )
+        with self._commands.spans.around("append", first_stream(events)):
+            appended: Appended = await anext(
+                self._drive(_decide.append_unless(self._commands, key, query, events, start, strict))
+            )
         return appended
 
     @overload
@@ -157,7 +162,8 @@ class SierraDB:
     ) -> Appended | None:
         _decide.check_cache(cache, last)
         deciding = _decide.decide(self._commands, key, query, last, cache, strict)
-        return await self._result(deciding, decider, cache)
+        with self._commands.spans.around("decide", key):
+            return await self._result(deciding, decider, cache)
 
     def read(
         self,
@@ -198,12 +204,14 @@ class SierraDB:
         strict: bool | None = None,
     ) -> Appended | None:
         deciding = _decide_stream.decide_stream(self._commands, stream, aggregate, partition_key, strict)
-        return await self._result(deciding, decider)
+        with self._commands.spans.around("decide", stream):
+            return await self._result(deciding, decider)
 
     async def load(
         self, stream: str, aggregate: Aggregate[State], *, partition_key: Key = None, strict: bool | None = None
     ) -> Loaded[State]:
-        return await self._result(_aggregate.load(self._commands, stream, aggregate, partition_key, strict))
+        with self._commands.spans.around("load", stream):
+            return await self._result(_aggregate.load(self._commands, stream, aggregate, partition_key, strict))
 
     def read_partition(
         self,

@@ -2,11 +2,8 @@ package sierradb.client;
 
 import static java.nio.charset.StandardCharsets.UTF_8;
 
-import java.security.MessageDigest;
-import java.security.NoSuchAlgorithmException;
 import java.util.ArrayList;
 import java.util.Collections;
-import java.util.HexFormat;
 import java.util.List;
 import java.util.Objects;
 import java.util.Optional;
@@ -133,12 +130,7 @@ final class Decisions {
     }
 
     private static String digest(String text) {
-        try {
-            byte[] hash = MessageDigest.getInstance("SHA-256").digest(text.getBytes(UTF_8));
-            return HexFormat.of().formatHex(hash, 0, SCOPE_BYTES);
-        } catch (NoSuchAlgorithmException e) {
-            throw new IllegalStateException("every Java platform must have SHA-256", e);
-        }
+        return Sha256.hex(SCOPE_BYTES, text.getBytes(UTF_8));
     }
 
     private <T> Optional<Commit> decideOn(Supplier<Basis<T>> search, Function<T, List<NewEvent>> decider,

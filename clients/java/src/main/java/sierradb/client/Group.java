@@ -19,6 +19,9 @@ import java.util.stream.Stream;
  */
 public final class Group {
     private static final int RECEIPTS_MAX = 10_000;
+    // From these limits on, a group is probably not what its program means.
+    private static final Duration LONG_TIMEOUT = Duration.ofMinutes(5);
+    private static final int LONG_HISTORY = 100;
     private static final Pattern NAME_IN_LIST = Pattern.compile("(?:,,|[^,])++");
 
     private final Pool pool;
@@ -111,9 +114,31 @@ public final class Group {
     }
 
     private Group send(Command create, GroupSettings settings, Long afterMillis, Position from) {
+        if (afterMillis == null && settings.timeout().compareTo(LONG_TIMEOUT) >= 0) {
+            pool.mistakes().warn("the timeout of a group delays no event, and only says how long those of a silent "
+                    + "worker wait; for a delay, use createDelayed. Workers extend their leases, so a slow handler "
+                    + "needs no long timeout");
+        }
+        boolean getsHistory = from.equals(Position.START) && !list(pool).containsKey(name);
         pool.call(create.add("FROM", from.words()).option("AFTER", afterMillis)
                 .add("TIMEOUT", settings.timeout().toMillis(), "TRIES", settings.tries()));
+        if (getsHistory) {
+            checkHistory();
+        }
         return this;
+    }
+
+    private void checkHistory() {
+        long lag;
+        try {
+            lag = state().lag();
+        } catch (SierraException e) {
+            return; // the group exists all the same
+        }
+        if (lag >= LONG_HISTORY) {
+            pool.mistakes().warn("a new group begins at the start of the store; \"" + name + "\" gets up to " + lag
+                    + " earlier events. If it must not act on them, drop it, and create it at Position.LATEST");
+        }
     }
 
     /** Returns the whole filter of the group. */

@@ -8,9 +8,10 @@ import java.util.StringJoiner;
 import java.util.UUID;
 
 /** What an effect takes over from its cause. clients/cases/README.md specifies the bytes, which all clients share. */
-record Lineage(String cause, String correlation, Optional<TraceContext> trace) {
+record Lineage(String cause, String correlation, Optional<TraceContext> trace, String requestHash) {
     private static final String CORRELATION = "$correlationId";
     private static final String CAUSATION = "$causationId";
+    private static final String REQUEST_HASH = "$requestHash";
     private static final String TRACEPARENT = "traceparent";
     private static final String TRACESTATE = "tracestate";
     private static final int TAG_BYTES_MAX = 255;
@@ -19,11 +20,19 @@ record Lineage(String cause, String correlation, Optional<TraceContext> trace) {
         JsonObject fields = Json.parseObject(metadata).orElseGet(JsonObject::new);
         TraceContext span = new TraceContext(Json.text(fields, TRACEPARENT), Json.text(fields, TRACESTATE));
         return new Lineage(cause.toString(), correlationIn(fields).orElse(cause.toString()),
-                span.traceparent().isEmpty() ? Optional.empty() : Optional.of(span));
+                span.traceparent().isEmpty() ? Optional.empty() : Optional.of(span), "");
     }
 
     Lineage inSpan(TraceContext span) {
-        return new Lineage(cause, correlation, Optional.of(span));
+        return new Lineage(cause, correlation, Optional.of(span), requestHash);
+    }
+
+    Lineage withRequestHash(String hash) {
+        return new Lineage(cause, correlation, trace, hash);
+    }
+
+    static String requestHashIn(byte[] metadata) {
+        return Json.parseObject(metadata).map(fields -> Json.text(fields, REQUEST_HASH)).orElse("");
     }
 
     /** Returns an event with the lineage. Its own fields stay, and onOtherCause runs if they name another cause. */
@@ -45,6 +54,7 @@ record Lineage(String cause, String correlation, Optional<TraceContext> trace) {
         StringJoiner added = new StringJoiner(",", own.size() == 0 ? "" : ",", "").setEmptyValue("");
         addField(added, own, CORRELATION, correlation);
         addField(added, own, CAUSATION, cause);
+        addField(added, own, REQUEST_HASH, requestHash);
         if (trace.isPresent() && !own.has(TRACEPARENT)) { // a state belongs to its parent
             addField(added, own, TRACEPARENT, trace.get().traceparent());
             addField(added, own, TRACESTATE, trace.get().tracestate());

@@ -2,9 +2,12 @@ package sierradb.client;
 
 import java.lang.System.Logger.Level;
 import java.time.Duration;
+import java.util.HashMap;
 import java.util.HashSet;
 import java.util.List;
+import java.util.Map;
 import java.util.Set;
+import java.util.UUID;
 import java.util.function.Predicate;
 import java.util.regex.Pattern;
 import java.util.stream.Collectors;
@@ -12,12 +15,15 @@ import java.util.stream.Collectors;
 /** Reports what is probably a mistake of the program, but may be intended. Each client has one. */
 final class Mistakes {
     private static final int CAUSES_MAX = 100;
+    private static final int REQUESTS_MAX = 1000;
     // What the languages of the clients print for a missing value: as a hash tag, or as the last part of a text.
     private static final Pattern MISSING =
             Pattern.compile("\\{(undefined|null|None|<nil>)}|[-:=](undefined|null|None|<nil>)\\z");
 
     private final boolean strict;
     private final Set<String> logged = new HashSet<>();
+    private final Set<String> revisions = new HashSet<>();
+    private final Map<UUID, String> requests = new HashMap<>(); // the stream or key, by the id of the first event
 
     Mistakes(boolean strict) {
         this.strict = strict;
@@ -96,6 +102,24 @@ final class Mistakes {
         if (isNew(text.split(";", 2)[0])) {
             SierraDB.LOG.log(Level.WARNING, text);
         }
+    }
+
+    /** Takes a transaction of a request that is stored. */
+    synchronized void checkRequest(UUID id, String target, Strictness strictness) {
+        String first = requests.getOrDefault(id, target);
+        if (requests.size() == REQUESTS_MAX) {
+            requests.clear();
+        }
+        requests.put(id, first);
+        if (!first.equals(target)) {
+            doubt("one request id is used for two streams or keys, so a transaction can be lost or stored twice; "
+                    + "give \"" + first + "\" and \"" + target + "\" a step each", strictness, false);
+        }
+    }
+
+    /** Returns true for the first snapshot of a revision that the client writes. */
+    synchronized boolean isNewRevision(String revision) {
+        return revisions.add(revision);
     }
 
     private synchronized boolean isNew(String cause) {

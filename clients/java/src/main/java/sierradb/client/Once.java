@@ -1,5 +1,7 @@
 package sierradb.client;
 
+import static java.nio.charset.StandardCharsets.UTF_8;
+
 import com.google.errorprone.annotations.CheckReturnValue;
 import java.util.ArrayList;
 import java.util.List;
@@ -10,6 +12,7 @@ import java.util.concurrent.atomic.AtomicBoolean;
 import java.util.function.BooleanSupplier;
 import java.util.function.Function;
 import java.util.function.Predicate;
+import java.util.function.UnaryOperator;
 
 /**
  * One transaction, which is stored once however often its cause is handled. Its events get their ids from the cause and
@@ -21,16 +24,31 @@ import java.util.function.Predicate;
  * from the cause.
  */
 public final class Once {
+    /** Where the events of a decision lie. The target is the stream or the key, as the program has given it. */
+    private record Scope(String target, String key, Predicate<String> has) {
+        Scope(String key, Query query) {
+            this(key, key, query::hasPrefixOf);
+        }
+
+        Scope(StreamId stream) {
+            this(stream.id(), stream.withKey().partitionKey().toString(), stream.id()::equals);
+        }
+    }
+
+    private static final int HASH_BYTES = 16;
+
     private final Pool pool;
     private final Cause cause;
     private final String step;
     private final Strictness strictness;
+    private final byte[] content; // null without withContent
 
-    Once(Pool pool, Cause cause, String step, Strictness strictness) {
+    Once(Pool pool, Cause cause, String step, Strictness strictness, byte[] content) {
         this.pool = pool;
         this.cause = cause;
         this.step = step;
         this.strictness = strictness;
+        this.content = content;
     }
 
     /** Returns the id of the transaction's first event. */
@@ -41,13 +59,29 @@ public final class Once {
     /** Returns the view for another transaction of the same cause. Its name must be the same in each try. */
     @CheckReturnValue
     public Once step(String name) {
-        return new Once(pool, cause, Objects.requireNonNull(name, "name"), Strictness.STRICT);
+        return new Once(pool, cause, Objects.requireNonNull(name, "name"), Strictness.STRICT, content);
     }
 
     /** Returns a view of the same transaction whose call is taken as intended, as with {@link Strictness#LENIENT}. */
     @CheckReturnValue
     public Once lenient() {
-        return new Once(pool, cause, step, Strictness.LENIENT);
+        return new Once(pool, cause, step, Strictness.LENIENT, content);
+    }
+
+    /**
+     * Returns the same transaction for a request with some content, such as its path and its body. A call then fails
+     * with {@code IDCONFLICT} if the id was used with other content, or for another stream or key. It stores a hash in
+     * the metadata, and first looks for that in all partitions.
+     */
+    @CheckReturnValue
+    public Once withContent(byte[] bytes) {
+        return new Once(pool, cause, step, strictness, bytes.clone());
+    }
+
+    /** Works like {@link #withContent(byte[])} for a text. */
+    @CheckReturnValue
+    public Once withContent(String text) {
+        return withContent(text.getBytes(UTF_8));
     }
 
     /** Appends one or more events: see {@link #append(List)}. */
@@ -62,9 +96,10 @@ public final class Once {
      *     probably used for two requests, or if an event of another stream has one of the ids
      */
     public Handled append(List<NewEvent> events) {
-        return cause.inStep(step, pool.mistakes(), keepStep -> {
+        String target = Spans.firstStream(events);
+        return inStep("append", target, keepStep -> {
             try {
-                return new Handled(Optional.of(new Append(events, strictness, this::asEffects).run(pool)), false);
+                return new Handled(Optional.of(new Append(events, strictness, effectsFor(target)).run(pool)), false);
             } catch (SierraException e) {
                 if (differsIn(e, "metadata") || (differsIn(e, "content") && cause.isJob())) {
                     return Handled.REPEAT;
@@ -76,14 +111,14 @@ public final class Once {
 
     /** Works like {@link SierraDB#decide(String, Query, Function)}. */
     public Handled decide(String key, Query query, Function<List<Event>, List<NewEvent>> decider) {
-        Decisions decisions = new Decisions(pool, key, query, this::asEffects);
-        return settle(key, query::hasPrefixOf, decider, watched -> decisions.decide(watched, strictness));
+        Decisions decisions = new Decisions(pool, key, query, effectsFor(key));
+        return settle(new Scope(key, query), decider, watched -> decisions.decide(watched, strictness));
     }
 
     /** Works like {@link SierraDB#decideLast(String, Query, int, Function)}, for a query with one item. */
     public Handled decideLast(String key, Query query, int count, Function<List<Event>, List<NewEvent>> decider) {
-        Decisions decisions = new Decisions(pool, key, query, this::asEffects);
-        return settle(key, query::hasPrefixOf, decider, watched -> decisions.decideLast(count, watched, strictness));
+        Decisions decisions = new Decisions(pool, key, query, effectsFor(key));
+        return settle(new Scope(key, query), decider, watched -> decisions.decideLast(count, watched, strictness));
     }
 
     /**
@@ -92,8 +127,8 @@ public final class Once {
      * @param <S> the type of the state
      */
     public <S> Handled decideCached(String key, Query query, Cache<S> cache, Function<S, List<NewEvent>> decider) {
-        Decisions decisions = new Decisions(pool, key, query, this::asEffects);
-        return settle(key, query::hasPrefixOf, decider, watched -> decisions.decideCached(cache, watched, strictness));
+        Decisions decisions = new Decisions(pool, key, query, effectsFor(key));
+        return settle(new Scope(key, query), decider, watched -> decisions.decideCached(cache, watched, strictness));
     }
 
     /**
@@ -107,8 +142,8 @@ public final class Once {
 
     /** Works like {@link #decideStream(String, Function)} for a stream that may have a partition key. */
     public Handled decideStream(StreamId stream, Function<List<Event>, List<NewEvent>> decider) {
-        StreamDecisions decisions = new StreamDecisions(pool, stream, strictness, this::asEffects);
-        return settle(keyOf(stream), stream.id()::equals, decider, decisions::decide);
+        StreamDecisions decisions = new StreamDecisions(pool, stream, strictness, effectsFor(stream.id()));
+        return settle(new Scope(stream), decider, decisions::decide);
     }
 
     /**
@@ -126,12 +161,12 @@ public final class Once {
      * @param <S> the type of the state
      */
     public <S> Handled decideStream(StreamId stream, Aggregate<S> aggregate, Function<S, List<NewEvent>> decider) {
-        StreamDecisions decisions = new StreamDecisions(pool, stream, strictness, this::asEffects);
-        return settle(keyOf(stream), stream.id()::equals, decider, watched -> decisions.decide(aggregate, watched));
+        StreamDecisions decisions = new StreamDecisions(pool, stream, strictness, effectsFor(stream.id()));
+        return settle(new Scope(stream), decider, watched -> decisions.decide(aggregate, watched));
     }
 
     /** Runs a decision. If that appends nothing, its own earlier effect may be why. */
-    private <T> Handled settle(String key, Predicate<String> inScope, Function<T, List<NewEvent>> decider,
+    private <T> Handled settle(Scope scope, Function<T, List<NewEvent>> decider,
             Function<Function<T, List<NewEvent>>, Optional<Commit>> decision) {
         Objects.requireNonNull(decider, "decider");
         AtomicBoolean refused = new AtomicBoolean();
@@ -141,10 +176,10 @@ public final class Once {
             refused.set(false);
             return events;
         };
-        return cause.inStep(step, pool.mistakes(), keepStep -> {
+        return inStep("decide", scope.target(), keepStep -> {
             BooleanSupplier wasStored = () -> {
                 keepStep.run();
-                return isStored(key, inScope);
+                return isStored(scope.key(), scope.has());
             };
             Optional<Commit> commit;
             try {
@@ -160,6 +195,36 @@ public final class Once {
             }
             return new Handled(commit, commit.isEmpty() && wasStored.getAsBoolean());
         });
+    }
+
+    /** Runs a call in its step and its span, and notices if its id is that of another request. */
+    private Handled inStep(String operation, String target, Function<Runnable, Handled> call) {
+        return cause.inStep(step, pool.mistakes(), keepStep -> Spans.around(pool, operation, target, () -> {
+            checkContent(target);
+            Handled handled = call.apply(keepStep);
+            if (handled.repeated()) { // the other request may have come after the first check
+                checkContent(target);
+            }
+            if (!cause.isJob() && (handled.repeated() || handled.commit().isPresent())) {
+                pool.mistakes().checkRequest(id(), target, strictness);
+            }
+            return handled;
+        }));
+    }
+
+    private void checkContent(String target) {
+        String stored = content == null ? ""
+                : lookUp(id(), null).map(e -> Lineage.requestHashIn(e.metadata())).orElse("");
+        if (!stored.isEmpty() && !stored.equals(hashFor(target))) {
+            throw new SierraException(SierraException.IDCONFLICT, "the id of this request was used with other "
+                    + "content, or for another stream or key: give each request an id of its own, and each of its "
+                    + "transactions a step");
+        }
+    }
+
+    /** The hash is empty without content. clients/cases/README.md specifies its bytes. */
+    private String hashFor(String target) {
+        return content == null ? "" : Sha256.hex(HASH_BYTES, (id() + " " + target + "\0").getBytes(UTF_8), content);
     }
 
     /** Anybody who can read the cause can compute the ids, so only an event within the decision's scope counts. */
@@ -189,8 +254,12 @@ public final class Once {
         }
     }
 
-    private List<NewEvent> asEffects(List<NewEvent> events) {
-        Lineage ofCause = cause.lineage();
+    private UnaryOperator<List<NewEvent>> effectsFor(String target) {
+        return events -> asEffects(events, hashFor(target));
+    }
+
+    private List<NewEvent> asEffects(List<NewEvent> events, String requestHash) {
+        Lineage ofCause = cause.lineage().withRequestHash(requestHash);
         Lineage lineage = pool.tracing().flatMap(Tracing::current).map(ofCause::inSpan).orElse(ofCause);
         Runnable onOtherCause = () -> pool.mistakes().report("the metadata of an event names another cause; once sets "
                 + "$causationId itself, so copy only your own fields from the cause's metadata", strictness);
@@ -202,11 +271,11 @@ public final class Once {
             }
             effects.add(lineage.addTo(e, pool.addsCorrelationTag(), onOtherCause).id(cause.idOf(step, index)));
         }
+        if (content != null && !Lineage.requestHashIn(effects.get(0).metadata()).equals(requestHash)) {
+            throw SierraException.invalid("withContent can't store its hash: give the first event metadata that is a "
+                    + "JSON object without $requestHash, or none");
+        }
         return effects;
-    }
-
-    private static String keyOf(StreamId stream) {
-        return stream.withKey().partitionKey().toString();
     }
 
     private static boolean isConflict(Exception e) {

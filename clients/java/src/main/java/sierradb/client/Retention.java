@@ -29,6 +29,9 @@ final class Retention {
             }
             throw strict ? explained(e, "a strict policy", ", or pass Strictness.LENIENT to keep") : e;
         }
+        if (policy.maxAge().isPresent() && strictness != Strictness.LENIENT) {
+            SnapshotExpiry.checkUnder(pool, policy.target());
+        }
     }
 
     static DryRun dryRun(Pool pool, Policy policy) {

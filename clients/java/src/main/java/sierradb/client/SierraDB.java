@@ -86,12 +86,13 @@ public final class SierraDB extends DeletionCalls implements AutoCloseable {
      * @throws UnknownOutcomeException if the events may have been stored; after any other error they were not
      */
     public Commit append(List<NewEvent> events) {
-        return new Append(events, null).run(pool);
+        return Spans.ofAppend(pool, events, () -> new Append(events, null).run(pool));
     }
 
     /** Works like {@link #append(List)}, whether or not the client is strict. */
     public Commit append(List<NewEvent> events, Strictness strictness) {
-        return new Append(events, Objects.requireNonNull(strictness, "strictness")).run(pool);
+        return Spans.ofAppend(pool, events,
+                () -> new Append(events, Objects.requireNonNull(strictness, "strictness")).run(pool));
     }
 
     /**
@@ -100,7 +101,7 @@ public final class SierraDB extends DeletionCalls implements AutoCloseable {
      */
     @CheckReturnValue
     public Once once(Job job) {
-        return new Once(pool, job.cause(), "", Strictness.STRICT);
+        return new Once(pool, job.cause(), "", Strictness.STRICT, null);
     }
 
     /**
@@ -110,7 +111,7 @@ public final class SierraDB extends DeletionCalls implements AutoCloseable {
     @CheckReturnValue
     public Once once(UUID request) {
         Cause cause = Cause.ofRequest(Objects.requireNonNull(request, "request"), pool.mistakes());
-        return new Once(pool, cause, "", Strictness.STRICT);
+        return new Once(pool, cause, "", Strictness.STRICT, null);
     }
 
     /** Returns the events of a stream. Like all reads that return a stream, it reads pages as they are consumed. */
@@ -142,14 +143,16 @@ public final class SierraDB extends DeletionCalls implements AutoCloseable {
 
     /** Works like {@link #decideStream(String, Function)} for a stream that may have a partition key. */
     public Optional<Commit> decideStream(StreamId stream, Function<List<Event>, List<NewEvent>> decider) {
-        return new StreamDecisions(pool, stream, null, null).decide(decider);
+        return Spans.around(pool, "decide", stream.id(),
+                () -> new StreamDecisions(pool, stream, null, null).decide(decider));
     }
 
     /** Works like {@link #decideStream(StreamId, Function)}, whether or not the client is strict. */
     public Optional<Commit> decideStream(StreamId stream, Function<List<Event>, List<NewEvent>> decider,
             Strictness strictness) {
         Objects.requireNonNull(strictness, "strictness");
-        return new StreamDecisions(pool, stream, strictness, null).decide(decider);
+        return Spans.around(pool, "decide", stream.id(),
+                () -> new StreamDecisions(pool, stream, strictness, null).decide(decider));
     }
 
     /**
@@ -181,7 +184,8 @@ public final class SierraDB extends DeletionCalls implements AutoCloseable {
     public <S> Optional<Commit> decideStream(StreamId stream, Aggregate<S> aggregate,
             Function<S, List<NewEvent>> decider, Strictness strictness) {
         Objects.requireNonNull(strictness, "strictness");
-        return new StreamDecisions(pool, stream, strictness, null).decide(aggregate, decider);
+        return Spans.around(pool, "decide", stream.id(),
+                () -> new StreamDecisions(pool, stream, strictness, null).decide(aggregate, decider));
     }
 
     /**
@@ -200,7 +204,7 @@ public final class SierraDB extends DeletionCalls implements AutoCloseable {
      * @param <S> the type of the state
      */
     public <S> Loaded<S> load(StreamId stream, Aggregate<S> aggregate) {
-        return aggregate.load(pool, stream, false);
+        return Spans.around(pool, "load", stream.id(), () -> aggregate.load(pool, stream, false));
     }
 
     /** Returns the events in a range of a partition that match a query. Only {@link Query#all()} can go backwards. */
@@ -319,13 +323,14 @@ public final class SierraDB extends DeletionCalls implements AutoCloseable {
      * @throws MatchedException if an event matches
      */
     public Commit appendUnless(String key, Query query, long from, List<NewEvent> events) {
-        return new Decisions(pool, key, query).appendUnless(from, events, null);
+        return Spans.ofAppend(pool, events, () -> new Decisions(pool, key, query).appendUnless(from, events, null));
     }
 
     /** Works like {@link #appendUnless(String, Query, long, List)}, whether or not the client is strict. */
     public Commit appendUnless(String key, Query query, long from, List<NewEvent> events, Strictness strictness) {
         Objects.requireNonNull(strictness, "strictness");
-        return new Decisions(pool, key, query).appendUnless(from, events, strictness);
+        return Spans.ofAppend(pool, events,
+                () -> new Decisions(pool, key, query).appendUnless(from, events, strictness));
     }
 
     /**
@@ -337,14 +342,14 @@ public final class SierraDB extends DeletionCalls implements AutoCloseable {
      * @throws MatchedException if other writers have kept winning for the whole patience
      */
     public Optional<Commit> decide(String key, Query query, Function<List<Event>, List<NewEvent>> decider) {
-        return new Decisions(pool, key, query).decide(decider, null);
+        return Spans.around(pool, "decide", key, () -> new Decisions(pool, key, query).decide(decider, null));
     }
 
     /** Works like {@link #decide(String, Query, Function)}, whether or not the client is strict. */
     public Optional<Commit> decide(String key, Query query, Function<List<Event>, List<NewEvent>> decider,
             Strictness strictness) {
         Objects.requireNonNull(strictness, "strictness");
-        return new Decisions(pool, key, query).decide(decider, strictness);
+        return Spans.around(pool, "decide", key, () -> new Decisions(pool, key, query).decide(decider, strictness));
     }
 
     /**
@@ -366,14 +371,16 @@ public final class SierraDB extends DeletionCalls implements AutoCloseable {
     /** Works like {@link #decide(String, Query, Function)} with the events of {@link #findLast(String, Query, int)}. */
     public Optional<Commit> decideLast(String key, Query query, int count,
             Function<List<Event>, List<NewEvent>> decider) {
-        return new Decisions(pool, key, query).decideLast(count, decider, null);
+        return Spans.around(pool, "decide", key,
+                () -> new Decisions(pool, key, query).decideLast(count, decider, null));
     }
 
     /** Works like {@link #decideLast(String, Query, int, Function)}, whether or not the client is strict. */
     public Optional<Commit> decideLast(String key, Query query, int count,
             Function<List<Event>, List<NewEvent>> decider, Strictness strictness) {
         Objects.requireNonNull(strictness, "strictness");
-        return new Decisions(pool, key, query).decideLast(count, decider, strictness);
+        return Spans.around(pool, "decide", key,
+                () -> new Decisions(pool, key, query).decideLast(count, decider, strictness));
     }
 
     /**
@@ -384,7 +391,8 @@ public final class SierraDB extends DeletionCalls implements AutoCloseable {
      */
     public <S> Optional<Commit> decideCached(String key, Query query, Cache<S> cache,
             Function<S, List<NewEvent>> decider) {
-        return new Decisions(pool, key, query).decideCached(cache, decider, null);
+        return Spans.around(pool, "decide", key,
+                () -> new Decisions(pool, key, query).decideCached(cache, decider, null));
     }
 
     /**
@@ -395,7 +403,8 @@ public final class SierraDB extends DeletionCalls implements AutoCloseable {
     public <S> Optional<Commit> decideCached(String key, Query query, Cache<S> cache,
             Function<S, List<NewEvent>> decider, Strictness strictness) {
         Objects.requireNonNull(strictness, "strictness");
-        return new Decisions(pool, key, query).decideCached(cache, decider, strictness);
+        return Spans.around(pool, "decide", key,
+                () -> new Decisions(pool, key, query).decideCached(cache, decider, strictness));
     }
 
     /** Returns the consumer group with a name, which need not exist yet. No node is asked. */

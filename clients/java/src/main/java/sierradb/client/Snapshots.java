@@ -57,10 +57,13 @@ final class Snapshots<S> {
         return Trimmed.of(pool.call(stream.command("ETRIM", "MAXLEN", 0, "ERASE")));
     }
 
+    static String idOf(String source) {
+        return "snapshot-" + (Route.hashTag(source).isPresent() ? source : "{" + source + "}");
+    }
+
     private static StreamId streamOf(StreamId source) {
-        String id = "snapshot-" + (Route.hashTag(source.id()).isPresent() ? source.id() : "{" + source.id() + "}");
         // With one key, no restore leaves a snapshot ahead of its events.
-        return new StreamId(id, source.withKey().partitionKey());
+        return new StreamId(idOf(source.id()), source.withKey().partitionKey());
     }
 
     /** Returns the last snapshot of the revision, if that is recent and fits. */
@@ -120,6 +123,9 @@ final class Snapshots<S> {
             NewEvent snapshot = NewEvent.of(stream.id(), NAME, json).metadata(metadata)
                     .partitionKey(stream.partitionKey()).expected(expected);
             new Append(List.of(snapshot), Strictness.LENIENT).run(pool);
+            if (pool.mistakes().isNewRevision(settings.revision())) {
+                SnapshotExpiry.check(pool, List.of(source));
+            }
             if (!other.isEmpty()) {
                 pool.mistakes().warn("the last snapshots were of another revision; that is expected once for each "
                         + "stream after a new revision, and otherwise let retention keep " + RECENT + " snapshots: \""

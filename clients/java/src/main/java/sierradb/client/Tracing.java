@@ -1,6 +1,7 @@
 package sierradb.client;
 
 import java.util.Optional;
+import java.util.function.Supplier;
 
 /** Connects a client with a tracer. {@link sierradb.client.otel.OpenTelemetryTracing} does that for OpenTelemetry. */
 public interface Tracing {
@@ -13,4 +14,14 @@ public interface Tracing {
      * @param parent the span in which the job's event was appended
      */
     void wrap(String group, Job job, Optional<TraceContext> parent, Handler<Job> handler) throws Exception;
+
+    /**
+     * Runs an append, a load or a decision in a span, and passes on any exception. The span should not become the
+     * active one, which {@link Once} stores.
+     *
+     * @param <T> the type of the result
+     */
+    default <T> T wrapCall(TracedCall call, Supplier<T> run) {
+        return run.get();
+    }
 }

@@ -1,9 +1,13 @@
 package sierradb.client;
 
+import java.util.List;
 import java.util.Optional;
+import java.util.concurrent.CopyOnWriteArrayList;
+import java.util.function.Supplier;
 
 /** Gives the span that a test has set, and notes the parent of the last handler. */
 final class FakeTracing implements Tracing {
+    private final List<String> spans = new CopyOnWriteArrayList<>();
     private volatile TraceContext current;
     private volatile String parent;
 
@@ -14,6 +18,22 @@ final class FakeTracing implements Tracing {
 
     String parent() {
         return parent;
+    }
+
+    List<String> spans() {
+        return spans;
+    }
+
+    @Override
+    public <T> T wrapCall(TracedCall call, Supplier<T> run) {
+        String outcome = " failed";
+        try {
+            T result = run.get();
+            outcome = "";
+            return result;
+        } finally {
+            spans.add(call.operation() + " " + call.target() + outcome);
+        }
     }
 
     @Override

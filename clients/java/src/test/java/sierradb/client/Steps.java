@@ -112,6 +112,7 @@ final class Steps implements AutoCloseable {
             case "pages" -> pages(s);
             case "find" -> find(s);
             case "append_unless" -> appendUnless(s).versions();
+            case "spans" -> tracing.spans();
             case "warnings" -> (long) warnings.texts().size();
             case "decide" -> decisions.decide(db, viewFor(s), s);
             case "snapshot" -> decisions.snapshot(s);
@@ -174,6 +175,7 @@ final class Steps implements AutoCloseable {
 
     private Object once(Fields s) throws IOException {
         Once first = s.has("request") ? db.once(s.uuid("request")) : db.once(job);
+        first = s.has("content") ? first.withContent(s.text("content")) : first;
         view = s.has("step") ? first.step(s.text("step")) : first;
         if (s.has("trace")) {
             Fields trace = new Fields(s.get("trace"));

@@ -5,6 +5,7 @@ import static java.nio.charset.StandardCharsets.UTF_8;
 import com.google.gson.Gson;
 import io.opentelemetry.api.OpenTelemetry;
 import io.opentelemetry.api.trace.Span;
+import io.opentelemetry.api.trace.SpanKind;
 import io.opentelemetry.context.Context;
 import io.opentelemetry.sdk.OpenTelemetrySdk;
 import io.opentelemetry.sdk.trace.ReadWriteSpan;
@@ -121,6 +122,9 @@ public final class SagaMain {
     private static final class SpanPrinter implements SpanProcessor {
         @Override
         public void onEnd(ReadableSpan span) {
+            if (span.getKind() == SpanKind.CLIENT) { // only the steps of the saga are printed
+                return;
+            }
             String parent = span.getParentSpanContext().isValid() ? span.getParentSpanContext().getSpanId() : "";
             System.out.println(GSON.toJson(Map.of("trace", span.getSpanContext().getTraceId(),
                     "span", span.getSpanContext().getSpanId(), "parent", parent, "name", span.getName())));

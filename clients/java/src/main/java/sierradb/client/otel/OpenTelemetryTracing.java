@@ -13,16 +13,19 @@ import io.opentelemetry.context.propagation.TextMapPropagator;
 import java.util.HashMap;
 import java.util.Map;
 import java.util.Optional;
+import java.util.function.Supplier;
 import sierradb.client.Handler;
 import sierradb.client.Job;
 import sierradb.client.LaterException;
+import sierradb.client.SierraException;
 import sierradb.client.TraceContext;
+import sierradb.client.TracedCall;
 import sierradb.client.Tracing;
 
 /**
  * Writes the active span into the events of {@link sierradb.client.Once}, and runs each handler in a span named
  * {@code process GROUP}. That span is a child of the one in its event, however old the event is. The form is always W3C
- * Trace Context, whatever propagator the program has.
+ * Trace Context, whatever propagator the program has. Each append, load and decision gets a span, too.
  */
 public final class OpenTelemetryTracing implements Tracing {
     private static final TextMapPropagator W3C = W3CTraceContextPropagator.getInstance();
@@ -58,7 +61,9 @@ public final class OpenTelemetryTracing implements Tracing {
         // An event without a valid span begins a trace. It does not join the one in which the worker was started.
         Context context = parent.map(cause -> W3C.extract(Context.root(), cause, FIELDS)).orElse(Context.root());
         Span span = tracer.spanBuilder("process " + group).setParent(context).setSpanKind(SpanKind.CONSUMER)
+                .addLink(Span.fromContext(context).getSpanContext())
                 .setAttribute("messaging.system", "sierradb")
+                .setAttribute("messaging.operation.name", "process")
                 .setAttribute("messaging.operation.type", "process")
                 .setAttribute("messaging.consumer.group.name", group)
                 .setAttribute("messaging.destination.name", job.event().stream())
@@ -68,12 +73,40 @@ public final class OpenTelemetryTracing implements Tracing {
         try (scope) {
             handler.handle(job);
         } catch (Exception | Error e) {
-            if (!(e instanceof LaterException)) {
-                span.setStatus(StatusCode.ERROR, e.toString());
-            }
+            noteFailure(span, e);
             throw e;
         } finally {
             span.end();
+        }
+    }
+
+    @Override
+    public <T> T wrapCall(TracedCall call, Supplier<T> run) {
+        Span span = tracer.spanBuilder(call.operation()).setSpanKind(SpanKind.CLIENT)
+                .setAttribute("db.system.name", "sierradb")
+                .setAttribute("db.operation.name", call.operation())
+                .setAttribute("server.address", call.host())
+                .setAttribute("server.port", call.port())
+                .setAttribute("sierradb.target", call.target())
+                .startSpan();
+        try {
+            return run.get();
+        } catch (Exception | Error e) {
+            if (e instanceof SierraException failure) {
+                span.setAttribute("db.response.status_code", failure.code());
+            }
+            noteFailure(span, e);
+            throw e;
+        } finally {
+            span.end();
+        }
+    }
+
+    private static void noteFailure(Span span, Throwable e) {
+        if (!(e instanceof LaterException)) {
+            span.setStatus(StatusCode.ERROR, e.toString());
+            span.setAttribute("error.type", e instanceof SierraException known ? known.code() : e.getClass().getName());
+            span.recordException(e);
         }
     }
 }

@@ -1,0 +1,41 @@
+"""Notices that the id of a request is used for another request. These are generators like those of `_core`."""
+
+import hashlib
+
+from ._core import Asking, Commands
+from ._events import SierraError
+from ._lineage import request_hash_in
+from ._strict import Strictness
+
+RECENT = 1000  # requests that a client remembers at most
+
+
+def hash_of(id: str, target: str, content: bytes | None) -> str:
+    """It is empty without content. clients/cases/README.md specifies the bytes."""
+    return "" if content is None else hashlib.sha256(f"{id} {target}\0".encode() + content).hexdigest()[:32]
+
+
+def check_content(commands: Commands, id: str, request_hash: str) -> Asking[None]:
+    if not request_hash:
+        return
+    try:
+        stored = yield from commands.ask(["EGET", id])
+    except SierraError as e:
+        if e.code != "NOPERM":  # a user who may read only some streams gets that in place of null
+            raise
+        return
+    if stored and request_hash_in(stored[b"metadata"]) not in ("", request_hash):
+        raise SierraError(
+            "IDCONFLICT the id of this request was used with other content, or for another stream or key: give each "
+            "request an id of its own, and each of its transactions a step"
+        )
+
+
+def note_target(strictness: Strictness, id: str, target: str, strict: bool) -> None:
+    first = strictness.requests.get(id, target)
+    if len(strictness.requests) >= RECENT:
+        strictness.requests.clear()
+    strictness.requests[id] = first
+    if first != target:
+        cause = "one request id is used for two streams or keys, so a transaction can be lost or stored twice"
+        strictness.doubt(f'{cause}; give "{first}" and "{target}" a step each', strict)

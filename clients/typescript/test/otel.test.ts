@@ -1,0 +1,36 @@
+// The spans that the real SDK of OpenTelemetry gets.
+import assert from 'node:assert/strict';
+import { randomUUID } from 'node:crypto';
+import { test } from 'node:test';
+import { trace } from '@opentelemetry/api';
+import { InMemorySpanExporter, NodeTracerProvider, SimpleSpanProcessor } from '@opentelemetry/sdk-trace-node';
+import { SierraDB, type Job } from 'sierradb';
+import { tracing } from 'sierradb/otel';
+import { Server } from './server.js';
+
+const spans = new InMemorySpanExporter();
+new NodeTracerProvider({ spanProcessors: [new SimpleSpanProcessor(spans)] }).register();
+
+test('a request and its failing handler', async (t) => {
+  const [node] = await Server.cluster(t, 1);
+  const db = new SierraDB(node!.url, { tracing });
+  t.after(() => db.close());
+  await db.createGroup('g', { tries: 1 });
+  const request = await trace.getTracer('test').startActiveSpan('request', async (span) => {
+    await db.once(randomUUID()).decideStream('a', () => [{ stream: 'a', name: 'Placed' }]);
+    return span.spanContext().spanId;
+  });
+  await db.work('g', () => db.append('a', 'Paid', {}, { expected: 7 }), { untilEnd: true, onError: () => {} });
+  const [decide, append, handler] = spans.getFinishedSpans();
+  assert.deepEqual([decide!.parentSpanContext?.spanId, handler!.parentSpanContext?.spanId, handler!.links[0]?.context.spanId], [request, request, request]);
+  assert.deepEqual([append!.attributes['db.system.name'], append!.attributes['error.type']], ['sierradb', 'WRONGVER']);
+  assert.deepEqual([handler!.attributes['messaging.operation.name'], handler!.attributes['error.type']], ['process', 'WRONGVER']);
+});
+
+test('a traceparent that W3C forbids begins a trace', async () => {
+  const ids = `${'a'.repeat(32)}-${'b'.repeat(16)}-01`;
+  for (const [traceparent, isValid] of [[`00-${ids}`, true], [`01-${ids}-x`, true], [`00-${ids}-x`, false], [`ff-${ids}`, false]] as const) {
+    await tracing.wrap('g', {} as Job, { traceparent }, () => Promise.resolve());
+    assert.equal(spans.getFinishedSpans().at(-1)?.parentSpanContext !== undefined, isValid, traceparent);
+  }
+});
