@@ -28,8 +28,8 @@ var Client = Module{
 		Notes: []string{
 			"LIST returns a line for each connection to this node, with id, addr, name, age and idle (both in seconds), sub " +
 				"(its subscriptions) and user. A consumer also has lag: the events that its subscriptions have not delivered, " +
-				"those that it has not acknowledged if it uses WINDOW or EACK, and those after the position from which it last " +
-				"asked EREAD or EPREAD for a page.",
+				"those that it has not acknowledged if it uses WINDOW or EACK, and those from its last page of EREAD or EPREAD " +
+				"on. The page before that counts, too, if it had has_more.",
 			"CONSUMERS returns a line for each consumer of this node, with id, addr, name, user, idle, lag, stalled (the " +
 				"seconds for which it has confirmed none of the events that it was sent) and state. That is connected, or " +
 				"reconnecting for the closed connection of a [stuck reader](../operating/monitoring.md#stuck-readers).",

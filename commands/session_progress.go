@@ -14,7 +14,7 @@ import (
 const (
 	// pullExpiry is how long a connection has to do other things after a page until it is no consumer any more.
 	pullExpiry = 60 * actor.Second
-	// probeSuffix ends the name of a connection whose pages only show what a consumer lacks.
+	// probeSuffix ends the name of a connection that need not confirm what it reads.
 	probeSuffix = ":probe"
 )
 
@@ -26,6 +26,7 @@ type pageProgress struct {
 	awaits   uint64
 	sentAt   actor.Instant
 	hasMore  bool
+	inHand   int // the events of the last page that had some, while the client may be reading ahead of it
 
 	// A client may read several pages before it fails and returns to Origin. depth counts the pages since Origin, and
 	// only a page beyond the deepest one of all tries is progress.
@@ -48,13 +49,14 @@ func (s *Session) reportProgress(p reportedProgress) {
 }
 
 func (s *Session) describeProgress(c *event.Client) {
+	isProbe := strings.HasSuffix(c.Name, probeSuffix)
 	c.TookOver, c.Awaits = s.pages.tookOver, s.pages.awaits
-	if s.lastInput-s.pages.sentAt < pullExpiry && !strings.HasSuffix(c.Name, probeSuffix) {
+	if s.lastInput-s.pages.sentAt < pullExpiry && !isProbe {
 		c.Pulled, c.PulledTo = s.pages.Progress, s.pages.end
 	}
 	for _, u := range s.subs.list {
 		p := event.Progress{Sources: u.request.Sources, Next: slices.Clone(u.request.Next), Origin: u.origin, Since: u.since}
-		if u.window > 0 || u.acked > 0 { // other subscribers need not acknowledge anything
+		if !isProbe && (u.window > 0 || u.acked > 0) { // other subscribers need not acknowledge anything
 			p.Unacked = u.sent - u.acked
 		}
 		c.Subscriptions = append(c.Subscriptions, p)
@@ -90,16 +92,20 @@ func (s *Session) notePage(p event.Pull, events int, hasMore, isOfModule bool) {
 		at.Origin = origin
 		at.depth, at.deepest = 0, 0
 	}
+	if from != at.end || !at.hasMore {
+		at.inHand = 0
+	}
 	at.depth++
 	if at.depth > at.deepest {
 		at.deepest, at.Since = at.depth, s.env.Now
 	}
 	s.hasNews = s.hasNews || at.Sources == nil
 	at.Sources, at.Next = p.Sources, p.Numbers
-	at.Unacked = uint64(events)
+	at.Unacked = uint64(at.inHand + events)
 	at.end, at.awaits = hashOf(&p.Next), 0
 	at.sentAt, at.hasMore = s.env.Now, hasMore
 	if events > 0 {
+		at.inHand = events
 		s.reportProgress(reportedUnconfirmed)
 	}
 }

@@ -42,7 +42,7 @@ func (c *exportCall) exportRows(ctx context.Context, db *client.Client) error {
 		return fmt.Errorf("%s has events that this store lacks, so it is another store or a restored one: check "+
 			"--address, or export into a new directory (%w)", c.out, err)
 	case err != nil:
-		return fmt.Errorf("the export is not complete, and the same command continues it: %w", err)
+		return fmt.Errorf("the export is not complete, and its next run continues behind the last file: %w", err)
 	}
 	if before == 0 { // in a later run, a filter may well match nothing
 		c.warnOfUnused(w.unused, int64(w.rows), 0, c.filter.isSet())
@@ -100,7 +100,8 @@ func (w *rowWriter) writeEvents(ctx context.Context, db *client.Client, what cli
 			lines = lines[:0]
 		}
 		transaction, position = e.TransactionID, e.Position
-		if !e.IsErased() && !isSnapshot(&e) {
+		isReset := e.Name == "Reset" && strings.HasPrefix(e.Stream, "snapshot-")
+		if !e.IsErased() && !isSnapshot(&e) && !isReset {
 			w.unused.remove(&e)
 			lines = w.appendRow(lines, &e)
 		}
