@@ -70,8 +70,8 @@ type shared struct {
 	givenLog *slog.Logger // Options.Logger as it was given
 	warned   sync.Map     // the causes of the mistakes that were logged
 	requests recentRequests
-	// revisions has those of the snapshots that the client has compared with the retention policies.
-	revisions sync.Map
+
+	snapshotKinds snapshotKinds
 
 	life   context.Context // canceled by Close
 	end    context.CancelFunc

@@ -79,6 +79,9 @@ func (c *Client) wouldGetHistory(ctx context.Context, g *Group) (bool, error) {
 		return false, nil
 	}
 	groups, err := c.Groups(ctx)
+	if codeOf(err) != "" { // a node has answered, and may still create the group
+		return false, nil
+	}
 	return !slices.ContainsFunc(groups, func(o Group) bool { return o.Name == g.Name }), err
 }
 

@@ -138,10 +138,8 @@ func (p *snapshot[S]) write(ctx context.Context, c *Client, s StreamID, revision
 			Payload: payload, Metadata: metadata,
 		})
 	}
-	if err == nil {
-		if _, isChecked := c.revisions.LoadOrStore(revision, true); !isChecked {
-			c.checkSnapshotsExpire(ctx, []string{s.ID})
-		}
+	if err == nil && c.snapshotKinds.isNew(s.ID, revision) {
+		c.checkSnapshotsExpire(ctx, []string{s.ID})
 	}
 	if err == nil && stored.other != "" {
 		c.logOnce("loads get slower without snapshots", fmt.Sprintf("the last snapshots were of another revision; that "+

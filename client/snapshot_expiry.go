@@ -6,10 +6,31 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"sync"
 )
 
 // Snapshots have streams of their own, so they outlive the events that a policy expires. Whichever of the two comes
 // second causes a warning. The reads for it make no call fail, since the user may lack the rights for them.
+
+const snapshotKindsMax = 100
+
+// snapshotKinds has those that a client has written. A kind is a revision, and a stream id up to its first hyphen.
+type snapshotKinds struct {
+	mu   sync.Mutex
+	seen [][2]string
+}
+
+func (k *snapshotKinds) isNew(stream, revision string) bool {
+	category, _, _ := strings.Cut(stream, "-")
+	kind := [2]string{category, revision}
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	if len(k.seen) == snapshotKindsMax || slices.Contains(k.seen, kind) {
+		return false
+	}
+	k.seen = append(k.seen, kind)
+	return true
+}
 
 // checkSnapshotsUnder checks some of the streams of a new policy that have snapshots.
 func (c *Client) checkSnapshotsUnder(ctx context.Context, p Policy) {

@@ -12,8 +12,8 @@ const causesMax = 100;
 export class Mistakes {
   /** The stream or key of recent requests, by the id of their first event. */
   readonly requests = new Map<string, string>();
-  /** The revisions of the snapshots that were compared with the retention policies. */
-  readonly revisions = new Set<string>();
+  /** The kinds of snapshots that were compared with the retention policies. */
+  readonly snapshotKinds = new Set<string>();
   readonly #logged = new Set<string>();
 
   constructor(readonly strict: boolean) {}

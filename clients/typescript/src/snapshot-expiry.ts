@@ -7,6 +7,16 @@ import { hasHashTag } from './selection.js';
 
 export const snapshotsOf = (stream: string): string => (hasHashTag(stream) ? `snapshot-${stream}` : `snapshot-{${stream}}`);
 
+const kindsMax = 100;
+
+/** Checks the first snapshot of each kind. That is a revision, and a stream id up to its first hyphen. */
+export async function checkNewSnapshot(node: Connection, stream: string, revision: string): Promise<void> {
+  const [kind, seen] = [`${stream.split('-', 1)[0]!}-${revision}`, node.mistakes.snapshotKinds];
+  if (seen.has(kind) || seen.size === kindsMax) return;
+  seen.add(kind);
+  await checkSnapshotsExpire(node, [stream]);
+}
+
 /** Checks some of the streams of a new policy that have snapshots. */
 export async function checkSnapshotsUnder(node: Connection, prefix: string): Promise<void> {
   const streams: string[] = [];
@@ -22,7 +32,7 @@ export async function checkSnapshotsUnder(node: Connection, prefix: string): Pro
 }
 
 /** Takes streams that have snapshots. */
-export async function checkSnapshotsExpire(node: Connection, streams: string[]): Promise<void> {
+async function checkSnapshotsExpire(node: Connection, streams: string[]): Promise<void> {
   type Listed = { prefix: Buffer | null; stream: Buffer | null; max_age: number | null };
   const policies = await node.ask<Listed[]>(['EKEEP', 'LIST']).catch(() => []);
   const expires = (id: string) => policies.some((p) => p.max_age && (p.stream ? id === String(p.stream) : id.startsWith(String(p.prefix))));

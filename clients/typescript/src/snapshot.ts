@@ -6,7 +6,7 @@ import { trim, type Trimmed } from './forget.js';
 import type { Anchor, Source } from './history.js';
 import type { Word } from './link.js';
 import { keyOf } from './selection.js';
-import { checkSnapshotsExpire, snapshotsOf } from './snapshot-expiry.js';
+import { checkNewSnapshot, snapshotsOf } from './snapshot-expiry.js';
 import { checkShape, isCopyOf } from './state.js';
 import { bytesOf, fieldsOf, quoted, valueOf } from './values.js';
 
@@ -82,10 +82,7 @@ export async function writeSnapshot(
     const one = sent({ stream: streamOf(source), name, data: payloadOf(state, 'state'), metadata, expected });
     checkShape(state);
     await connection.ask(['EAPPEND', ...one.words, ...keyWords(source)], [one]);
-    if (!connection.mistakes.revisions.has(revision)) {
-      connection.mistakes.revisions.add(revision);
-      await checkSnapshotsExpire(connection, [source.stream]);
-    }
+    await checkNewSnapshot(connection, source.stream, revision);
     if (other) {
       connection.mistakes.warn('the last snapshots were of another revision; that is expected once for each stream after a new revision, ' +
         `and otherwise let retention keep ${recent} snapshots: "${streamOf(source)}" had "${other}", and now has "${revision}"`);

@@ -123,7 +123,10 @@ def create_group(
         cause = "the timeout of a group delays no event, and only says how long those of a silent worker wait"
         remedy = "for a delay, pass after. Workers extend their leases, so a slow handler needs no long timeout"
         commands.strictness.doubt(f"{cause}; {remedy}", strict)
-    gets_history = not start and strict is not False and all(g.name != group for g in (yield from groups(commands)))
+    gets_history = False
+    if not start and strict is not False:
+        with suppress(SierraError):  # a node has answered, and may still create the group
+            gets_history = all(g.name != group for g in (yield from groups(commands)))
     yield from commands.ask(["EGROUP", "CREATE", group, *only, *settings])
     if gets_history:
         with suppress(SierraError, Closed, redis.RedisError):  # the group exists all the same

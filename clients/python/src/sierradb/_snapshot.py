@@ -24,7 +24,7 @@ from ._events import (
 from ._forget import Trimmed, trim
 from ._history import Anchor
 from ._selection import partition_key_of
-from ._snapshot_expiry import check_snapshots_expire, snapshots_of
+from ._snapshot_expiry import check_new_snapshot, snapshots_of
 
 NAME = "Snapshot"
 RECENT = 4  # among so many snapshots a load looks for its revision, since two take turns during a deployment
@@ -100,9 +100,7 @@ class Snapshots:
         except (TypeError, SierraError, Unknown, redis.RedisError) as e:
             self._warn("a snapshot can't be written, so loads get slower", e)
         else:
-            if self._revision not in self._commands.strictness.revisions:
-                self._commands.strictness.revisions.add(self._revision)
-                yield from check_snapshots_expire(self._commands, [self._source])
+            yield from check_new_snapshot(self._commands, self._source, self._revision)
             if self._other:
                 self._commands.strictness.doubt(
                     "the last snapshots were of another revision; that is expected once for each stream after a new "

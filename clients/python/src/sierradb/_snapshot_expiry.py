@@ -8,9 +8,19 @@ import redis
 from ._core import Asked, Asking, Commands
 from ._events import Closed, SierraError, hash_tag
 
+KINDS_MAX = 100
+
 
 def snapshots_of(stream: str) -> str:
     return f"snapshot-{{{stream}}}" if hash_tag(stream) == stream else f"snapshot-{stream}"
+
+
+def check_new_snapshot(commands: Commands, stream: str, revision: str) -> Asking[None]:
+    """Checks the first snapshot of each kind. That is a revision, and a stream id up to its first hyphen."""
+    kind, seen = (stream.partition("-")[0], revision), commands.strictness.snapshot_kinds
+    if kind not in seen and len(seen) < KINDS_MAX:
+        seen.add(kind)
+        yield from check_snapshots_expire(commands, [stream])
 
 
 def check_snapshots_under(commands: Commands, prefix: str) -> Asking[None]:

@@ -22,7 +22,7 @@ class Strictness:
         self._strict = bool(check_flag("strict", strict))
         self._warned: dict[str, object] = {}  # by cause
         self.requests: dict[str, str] = {}  # the stream or key of recent requests, by the id of their first event
-        self.revisions: set[str] = set()  # of the snapshots that were compared with the retention policies
+        self.snapshot_kinds: set[tuple[str, str]] = set()  # those that were compared with the retention policies
         self.older: WeakSet[Any] = WeakSet()  # the connections to nodes that don't know UNLESS STRICT
 
     def refuses(self, strict: bool | None) -> bool:

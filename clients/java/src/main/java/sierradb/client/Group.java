@@ -119,13 +119,24 @@ public final class Group {
                     + "worker wait; for a delay, use createDelayed. Workers extend their leases, so a slow handler "
                     + "needs no long timeout");
         }
-        boolean getsHistory = from.equals(Position.START) && !list(pool).containsKey(name);
+        boolean getsHistory = from.equals(Position.START) && isNew();
         pool.call(create.add("FROM", from.words()).option("AFTER", afterMillis)
                 .add("TIMEOUT", settings.timeout().toMillis(), "TRIES", settings.tries()));
         if (getsHistory) {
             checkHistory();
         }
         return this;
+    }
+
+    private boolean isNew() {
+        try {
+            return !list(pool).containsKey(name);
+        } catch (SierraException e) {
+            if (e.is(SierraException.CONNECTION)) {
+                throw e;
+            }
+            return false; // a node has answered, and may still create the group
+        }
     }
 
     private void checkHistory() {

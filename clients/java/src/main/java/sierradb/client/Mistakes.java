@@ -16,13 +16,14 @@ import java.util.stream.Collectors;
 final class Mistakes {
     private static final int CAUSES_MAX = 100;
     private static final int REQUESTS_MAX = 1000;
+    private static final int KINDS_MAX = 100;
     // What the languages of the clients print for a missing value: as a hash tag, or as the last part of a text.
     private static final Pattern MISSING =
             Pattern.compile("\\{(undefined|null|None|<nil>)}|[-:=](undefined|null|None|<nil>)\\z");
 
     private final boolean strict;
     private final Set<String> logged = new HashSet<>();
-    private final Set<String> revisions = new HashSet<>();
+    private final Set<String> snapshotKinds = new HashSet<>();
     private final Map<UUID, String> requests = new HashMap<>(); // the stream or key, by the id of the first event
 
     Mistakes(boolean strict) {
@@ -117,9 +118,9 @@ final class Mistakes {
         }
     }
 
-    /** Returns true for the first snapshot of a revision that the client writes. */
-    synchronized boolean isNewRevision(String revision) {
-        return revisions.add(revision);
+    /** Returns true for the first snapshot of a revision and a stream id up to its first hyphen. */
+    synchronized boolean isNewSnapshotKind(String stream, String revision) {
+        return snapshotKinds.size() < KINDS_MAX && snapshotKinds.add(stream.split("-", 2)[0] + "-" + revision);
     }
 
     private synchronized boolean isNew(String cause) {

@@ -123,7 +123,7 @@ final class Snapshots<S> {
             NewEvent snapshot = NewEvent.of(stream.id(), NAME, json).metadata(metadata)
                     .partitionKey(stream.partitionKey()).expected(expected);
             new Append(List.of(snapshot), Strictness.LENIENT).run(pool);
-            if (pool.mistakes().isNewRevision(settings.revision())) {
+            if (pool.mistakes().isNewSnapshotKind(source, settings.revision())) {
                 SnapshotExpiry.check(pool, List.of(source));
             }
             if (!other.isEmpty()) {
