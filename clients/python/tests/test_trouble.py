@@ -120,6 +120,16 @@ def test_patience_is_shared(monkeypatch: pytest.MonkeyPatch, patience: float, no
     assert patience <= clock < 1.4 * patience
 
 
+def test_retries_are_spread() -> None:
+    def first_pause() -> Any:
+        steps = _core.Commands(3600, nodes=1).ask(["PING"])
+        next(steps)
+        return steps.throw(redis.ResponseError("BUSY the queue is full"))
+
+    pauses = [first_pause() for _ in range(20)]
+    assert 0.005 <= min(pauses) < max(pauses) <= 0.01
+
+
 @pytest.mark.parametrize("fault", ["silent", "TIMEOUT", "UNAVAILABLE"])
 def test_next_node(server: Server, fault: str) -> None:
     """The first node passes on the append and never says so. The next one is asked, and the event is there once."""

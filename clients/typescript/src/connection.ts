@@ -48,6 +48,8 @@ export class Connection {
   readonly #end = new AbortController();
   readonly #order = new Order();
   readonly #appends = new Map<Promise<unknown>, Link>(); // tries that are under way
+  // Clients that fail together must not retry together. A factor for each call would change the order of the calls.
+  readonly #jitter = (1 + Math.random()) / 2;
   #link?: Link;
   #turn = 0; // of the nodes, when the link was made
   #leasing: Link | undefined; // has read a worker's events, and stays open until the next read: their leases end with it
@@ -169,7 +171,7 @@ export class Connection {
       // Time alone says nothing: the program may have been busy with other things.
       const late = performance.now() - began > patience && tries > (this.#nodes.met ? 1 : this.#nodes.count);
       if (!(this.closed || limit.over || (once && landed)) && (passesOver || !(late || final))) {
-        if (!stop?.aborted) await this.pause(pause);
+        if (!stop?.aborted) await this.pause(Math.ceil(pause * this.#jitter));
         if (stop?.aborted) this.close(stop.reason);
         if (!limit.over) continue; // a later try would get no time for its reply
       }

@@ -5,6 +5,7 @@ import { EventEmitter, once } from 'node:events';
 import { createServer, type AddressInfo, type Socket } from 'node:net';
 import { test, type TestContext } from 'node:test';
 import { SierraDB, Unknown } from 'sierradb';
+import { Connection } from '../src/connection.js';
 import { connected, list, Server, wire } from './server.js';
 
 const needsUpgrade = '-UNAVAILABLE bucket 0: tags and conditions need format 5, and node 1 has not said that it reads that\r\n';
@@ -45,6 +46,20 @@ test('a loop that is cancelled moves no other call to another node', async (t) =
   await assert.rejects(loop, { name: 'AbortError' });
   await db.version('a');
   assert.equal(elsewhere, 0);
+});
+
+test('each client shortens its pauses by a random part', async (t) => {
+  const server = await Server.start(t);
+  await open(t, `127.0.0.1:${server.port}`).waitForCluster(60_000);
+  let refusals = 3;
+  const busy = await wire(t, server, (request) => (request.includes('ESVER') && refusals-- > 0 ? '-BUSY the queue is full\r\n' : undefined));
+  const random = t.mock.method(Math, 'random', () => 0);
+  const db = open(t, busy);
+  random.mock.restore();
+  await db.waitForCluster(60_000);
+  const pause = t.mock.method(Connection.prototype, 'pause');
+  await db.version('a');
+  assert.deepEqual(pause.mock.calls.slice(0, 3).map((call) => call.arguments[0]), [5, 10, 20]);
 });
 
 test('only waitForCluster waits for a node that has never answered', async (t) => {

@@ -7,6 +7,7 @@ A client only drives it, blocking or not, so that both clients are the same.
 
 import itertools
 import math
+import random
 import re
 import socket
 import ssl
@@ -259,7 +260,7 @@ class Commands:
                     raise _outcome(error, events, landed, effect)
                 log.warning("still waiting for a server that answers: %s", error)
                 began, silence = time.monotonic(), 0.0
-            yield pause
+            yield random.uniform(pause / 2, pause)  # so that calls which fail together don't come back together
             pause = min(2 * pause, 1.0)
 
     def _leave(self, node: int, error: Exception) -> None:
