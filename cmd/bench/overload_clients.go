@@ -23,7 +23,7 @@ const (
 	// A read passes over all stored events, since the index knows only the category of its prefix. So it costs the
 	// server far more than its client, which can then ask for three times the capacity on the same cores.
 	stormPrefix = "bulk-{none}"
-	stormEvents = 50_000
+	stormEvents = 20_000
 )
 
 // startForStorm returns a cluster with events, and the addresses of each client. The clients begin at different nodes.

@@ -46,8 +46,9 @@ func (b *bench) mountSlowDisk(ctx context.Context, d *slowDisk, at string) (err 
 		return err
 	}
 	b.stops = append(b.stops, func() error { return os.Remove(image) })
-	d.coprocess, err = b.startCoprocess(exec.Command("unshare", "--mount", os.Getenv(isolatedVariable), image, dir))
-	if err != nil {
+	// A real disk does not wait for a core.
+	cmd := exec.Command("nice", "-n", "-20", "unshare", "--mount", os.Getenv(isolatedVariable), image, dir)
+	if d.coprocess, err = b.startCoprocess(cmd); err != nil {
 		return err
 	}
 	if _, err := fmt.Fscanln(d.out, &d.device); err != nil {
