@@ -296,7 +296,7 @@ func (s *Session) reportConsumed(all bool) {
 // isWithinLimits reports whether the limits allow another command.
 func (s *Session) isWithinLimits() bool {
 	output := s.unsent + s.heldBytes
-	return !s.closing && !s.draining &&
+	return !s.closing && !s.draining && !s.awaitsCost() &&
 		s.outstanding() < s.callsMax && s.bytes < s.o.InflightBytes &&
 		output <= s.o.OutputMax && output+s.bytes+s.eventBytes <= s.room
 }

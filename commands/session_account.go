@@ -1,6 +1,7 @@
 package commands
 
 import (
+	"cmp"
 	"errors"
 
 	"sierradb/core/access"
@@ -15,7 +16,11 @@ type account struct {
 	// admitted says that the connection counts for the user of its login. A client that needs no password is admitted
 	// by its first command, and not on arrival, since it may yet log in as another user.
 	admitted bool
-	slowAt   actor.Instant // the batch in which a command was last added to the slow log
+	// isSurplus says that the connection exceeds the limit of its user, who is an admin. The server hears of no login,
+	// so it closes such a connection soon, and a leak can't fill the node.
+	isSurplus bool
+	lookups   int           // that the last condition took of which that is known
+	slowAt    actor.Instant // the batch in which a command was last added to the slow log
 }
 
 // meterOf returns the meter that a node has given to a store. Programs implement Store without one.
@@ -36,18 +41,23 @@ var (
 		"CLIENT and INFO. Close other connections with CLIENT KILL, and connect again")
 )
 
-// admit counts the connection for a user, or returns why it may not be one of that user's.
-func (s *Session) admit(u *access.User) *Error {
-	if s.o.Spare && !u.Admin {
+// admit counts the connection for a user, or returns why it may not be one of that user's. An admin who may be an
+// operator gets past both limits of connections, but then has only the commands that concern no events.
+func (s *Session) admit(u *access.User, mayBeOperator bool) *Error {
+	mayExceed := u.Admin && mayBeOperator
+	if s.o.Spare && !mayExceed {
 		return s.turnAway(errNodeFull)
 	}
-	if !s.meter.Admit(u, s.env.Now) {
+	isSurplus := !s.meter.Admit(u, s.env.Now)
+	if isSurplus && !mayExceed {
 		s.env.Hooks.Sometimes("commands/too-many-connections")
 		return s.turnAway(Errorf(Err, "%s: user %s has connections=%d on each node. Close some, or raise the limit in "+
 			"the users file", tooManyClients, u.Name, u.Connections))
 	}
-	s.admitted = true
-	s.env.Out.LoggedIn = true
+	if s.o.Spare && !s.admitted || !s.o.Spare && !isSurplus {
+		s.env.Out.LoggedIn = true
+	}
+	s.admitted, s.isSurplus = true, isSurplus
 	return nil
 }
 
@@ -59,41 +69,42 @@ func (s *Session) turnAway(why *Error) *Error {
 }
 
 // admissionRefusal returns the error for a command on a connection that is one too many, or nil.
-func (s *Session) admissionRefusal(spec *Spec) *Error {
+func (s *Session) admissionRefusal(spec *Spec, args [][]byte) *Error {
 	switch {
-	case s.admitted && s.o.Spare && spec.Flags&Connection == 0:
+	case s.admitted && !s.o.Spare && !s.isSurplus:
+	case s.admitted && spec.Flags&Connection == 0:
 		return s.turnAway(errOnlyForOperators)
-	case s.admitted || spec.Right == NeedsNothing && spec.Flags&Connection != 0:
-		return nil
-	case s.o.Spare && (s.login.User == nil || !isOfOperators(spec)):
+	case s.admitted:
+		s.env.Out.LoggedIn = s.env.Out.LoggedIn || s.o.Spare && isOfOperators(spec, args)
+	case spec.Right == NeedsNothing && spec.Flags&Connection != 0:
+	case s.login.User != nil:
+		return s.admit(s.login.User, isOfOperators(spec, args))
+	case s.o.Spare:
 		return s.turnAway(errNodeFull)
-	case s.login.User == nil:
-		return nil
 	}
-	return s.admit(s.login.User)
+	return nil
 }
 
-// Where the default user is an admin without a password, only the first command tells an operator from an application.
-// The application has to be refused while it connects, so that it tries another node.
-
-func isOfOperators(spec *Spec) bool { return spec.Group == "server" || spec.Name == "CLIENT" }
+// isOfOperators reports whether a command looks at the node or at other clients. Where the default user is an admin
+// without a password, only the first command tells an operator from an application. The application has to be refused
+// while it connects, so that it tries another node.
+func isOfOperators(spec *Spec, args [][]byte) bool {
+	if spec.Name == "CLIENT" {
+		return len(args) > 0 && (isWord(args[0], "LIST") || isWord(args[0], "KILL"))
+	}
+	return spec.Group == "server" && spec.Flags&Connection != 0
+}
 
 // statusName is what `sierradb status` calls its connection.
 const statusName = "sierradb-status"
 
 // admitGreeter admits a client that has a login, and whose HELLO gives the connection a name, or "".
 func (s *Session) admitGreeter(name string) *Error {
-	switch {
-	case s.admitted:
+	if s.admitted {
 		return nil
-	case s.o.Spare && name != statusName:
-		return s.turnAway(errNodeFull)
 	}
-	return s.admit(s.login.User)
+	return s.admit(s.login.User, name == statusName)
 }
-
-// conditionLookupsMax is after how many lookups a leader gives up a condition. It does not tell what others have cost.
-const conditionLookupsMax = 1024
 
 // countAppend counts an append that the store has answered. Its command counts as the first unit of its work.
 func (s *Session) countAppend(a *event.Append) {
@@ -101,7 +112,20 @@ func (s *Session) countAppend(a *event.Append) {
 	if a.Err == nil && !a.Repeated {
 		s.meter.Pending.Appended += uint64(len(a.Transaction.Events))
 	}
-	if a.Transaction.Unless != nil && errors.Is(a.Err, event.ErrTooLarge) {
-		s.meter.Searched(conditionLookupsMax)
+	if a.Transaction.Unless != nil {
+		s.meter.Searched(s.lookupsOf(a))
 	}
+}
+
+// A leader gives up a condition after lookupsMax. lookupsAssumed stands for a cost that nobody has told.
+const lookupsMax, lookupsAssumed = 1024, 128
+
+// lookupsOf returns what the condition of an append has cost. A leader on another node does not tell that, so the
+// connection's last condition with a known cost stands in.
+func (s *Session) lookupsOf(a *event.Append) int {
+	if a.Lookups == 0 && errors.Is(a.Err, event.ErrTooLarge) {
+		return lookupsMax
+	}
+	s.lookups = cmp.Or(a.Lookups, s.lookups, lookupsAssumed)
+	return s.lookups
 }

@@ -32,7 +32,7 @@ func (s *Session) logIn(name, password string) *Error {
 	users := s.policy.Users
 	name = cmp.Or(name, access.DefaultName) // redis-cli sends an empty name for redis://:password@host
 	if login := users.Login(name, password); login.User != nil {
-		if why := s.admit(login.User); why != nil {
+		if why := s.admit(login.User, true); why != nil {
 			return why
 		}
 		s.become(login)
@@ -71,7 +71,7 @@ func (s *Session) setLogin(login access.Login) {
 		return
 	}
 	s.reader.SetLimits(s.o.Limits)
-	if !s.o.Spare {
+	if !s.o.Spare && !s.isSurplus {
 		s.env.Out.LoggedIn = true
 	}
 }

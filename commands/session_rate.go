@@ -62,10 +62,17 @@ func (s *Session) wakeAt(t actor.Instant) {
 	s.env.After(max(t-s.env.Now, actor.Millisecond), delayToken)
 }
 
-// awaitsRate reports whether the rate keeps the session from taking a command. The cost of a read is known only at its
-// end, so a pipeline has one read at a time. A read that waits for events may never end, and holds up nothing.
-func (s *Session) awaitsRate() bool {
-	return s.commandsAt != 0 || s.meter.Rate() > 0 && s.heavy+s.waitingHeavy > 0 && !s.at(s.head).waitsForEvents()
+// awaitsRate reports whether a delay keeps the session from taking a command.
+func (s *Session) awaitsRate() bool { return s.commandsAt != 0 }
+
+// awaitsCost reports whether the next command has to wait for a read, whose cost is known only at its end. A read that
+// waits for events may never end, and so holds up nothing.
+func (s *Session) awaitsCost() bool {
+	if s.meter.Rate() == 0 || s.outstanding() == 0 {
+		return false
+	}
+	last := s.at(s.tail - 1)
+	return last.state != callDone && last.req.heavy() && !last.req.query.Wait
 }
 
 // pushesAwaitRate reports whether the rate keeps subscriptions from reading another event.

@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"sierradb/core/actor"
+	"sierradb/core/event"
 )
 
 // inDebt returns a session whose second append waits for 9 seconds, with a PING behind it.
@@ -66,4 +67,22 @@ func TestRate_ClosedInput(t *testing.T) {
 	h.step(actor.Event{Kind: actor.Closed})
 	h.wakeAt(9 * actor.Second)
 	h.wantReplies(2)
+}
+
+func TestRate_ConditionsCountTheirLookups(t *testing.T) {
+	h := newHarness(t, Builtin(), newFakeStore(), Options{})
+	f := func(lookups int, err error, want uint64) {
+		t.Helper()
+		h.s.meter.Pending.Work = 0
+		conditional := event.Transaction{Unless: new(event.AppendCondition)}
+		h.s.countAppend(&event.Append{Transaction: conditional, Lookups: lookups, Err: err})
+		if got := h.s.meter.Pending.Work; got != want {
+			t.Errorf("%d lookups and %v count as %d, want %d", lookups, err, got, want)
+		}
+	}
+	f(0, nil, 8)
+	f(800, nil, 50)
+	f(0, event.ErrTooLarge, 64)
+	f(0, nil, 50)
+	f(1, nil, 0)
 }

@@ -15,7 +15,7 @@ func (s *Session) refusal(module int, words [][]byte) *Error {
 		return s.set.unknown(words)
 	}
 	spec := &s.set.modules[module].Spec
-	if why := s.admissionRefusal(spec); why != nil {
+	if why := s.admissionRefusal(spec, words[1:]); why != nil {
 		return why
 	}
 	switch {

@@ -68,6 +68,7 @@ func (s *Session) prepare(c *Call) {
 		a.First = 0
 		a.Assigned = a.Assigned[:0]
 		a.Repeated = false
+		a.Lookups = 0
 		t := &a.Transaction
 		t.Home = t.Home || t.Derived && len(t.Events) == 1 && t.Key == route.HomeOf(t.Events[0].Stream)
 		t.Partition = route.PartitionOf(t.Key, s.partitions)

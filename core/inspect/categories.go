@@ -1,7 +1,10 @@
 package inspect
 
 import (
+	"cmp"
 	"errors"
+	"maps"
+	"slices"
 	"strings"
 
 	"sierradb/core"
@@ -20,8 +23,48 @@ type CategorySize struct {
 // Categories are the sizes of a bucket's categories. Deleted content counts until compaction has removed it.
 type Categories struct {
 	Sizes      map[string]*CategorySize // by [index.CategoryOf]
-	IsEstimate bool                     // some segments were not read
+	Bytes      int64                    // of all categories, also those that Sizes lacks
+	IsEstimate bool                     // some segments were not read, or small categories were dropped
 	IsCorrupt  bool                     // some events could not be read
+}
+
+// categoriesMax bounds the memory for a store in which each stream has a category of its own, as with UUIDs for ids.
+const categoriesMax = 1 << 16
+
+func (c *Categories) add(name string, more CategorySize) {
+	size := c.Sizes[name]
+	if size == nil {
+		if c.Sizes == nil {
+			c.Sizes = make(map[string]*CategorySize)
+		}
+		if len(c.Sizes) == categoriesMax {
+			c.IsEstimate = true
+			for _, small := range c.Names()[categoriesMax/4:] {
+				delete(c.Sizes, small)
+			}
+		}
+		size = new(CategorySize)
+		c.Sizes[strings.Clone(name)] = size
+	}
+	size.Events += more.Events
+	size.Bytes += more.Bytes
+}
+
+// Names returns the categories, the largest first.
+func (c *Categories) Names() []string {
+	return slices.SortedFunc(maps.Keys(c.Sizes), func(a, b string) int {
+		return cmp.Or(cmp.Compare(c.Sizes[b].Bytes, c.Sizes[a].Bytes), strings.Compare(a, b))
+	})
+}
+
+// Merge adds the categories of another bucket.
+func (c *Categories) Merge(other *Categories) {
+	for _, name := range other.Names() {
+		c.add(name, *other.Sizes[name])
+	}
+	c.Bytes += other.Bytes
+	c.IsEstimate = c.IsEstimate || other.IsEstimate
+	c.IsCorrupt = c.IsCorrupt || other.IsCorrupt
 }
 
 // MeasureCategories reads the last segment of a bucket, and up to samples others at even distances. Each of those
@@ -32,7 +75,6 @@ func MeasureCategories(fs vfs.FS, id core.Identity, b event.BucketID, samples in
 		return Categories{}, err
 	}
 	m := categoryCounter{partitions: id.Partitions, keys: log.keys}
-	m.Sizes = make(map[string]*CategorySize)
 	stride := (len(log.files) - 1 + samples - 1) / samples
 	for more := true; more; {
 		// The last segment is partly empty, so it can't stand for another one.
@@ -79,14 +121,9 @@ func (m *categoryCounter) Frame(_ int64, f *segment.Frame) error {
 		if ev.Fate == event.Trimmed {
 			continue
 		}
-		category := index.CategoryOf(ev.Stream)
-		size := m.Sizes[category]
-		if size == nil {
-			size = new(CategorySize)
-			m.Sizes[strings.Clone(category)] = size
-		}
-		size.Events += uint64(m.weight)
-		size.Bytes += int64(m.weight) * int64(len(ev.Stream)+len(ev.Name)+len(ev.Tags)+len(ev.Metadata)+len(ev.Payload))
+		bytes := int64(m.weight) * int64(len(ev.Stream)+len(ev.Name)+len(ev.Tags)+len(ev.Metadata)+len(ev.Payload))
+		m.Bytes += bytes
+		m.add(index.CategoryOf(ev.Stream), CategorySize{uint64(m.weight), bytes})
 	}
 	return nil
 }

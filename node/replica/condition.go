@@ -38,7 +38,9 @@ func (r *Replica) admitCondition(env *actor.Env, q request) bool {
 	if t.Unless == nil {
 		return true
 	}
+	spent := r.search.spent
 	dependsOn, refusal := r.checkCondition(env, t.Partition, t.Unless)
+	q.append.Lookups = max(r.search.spent-spent, 1)
 	if r.isDeleting() && deletionMatters(t.Unless, refusal) {
 		// Another node may have acknowledged the deletion already. Later appends wait, too, to keep their order.
 		env.Hooks.Sometimes("replica: condition waits for a deletion")

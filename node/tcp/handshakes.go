@@ -16,8 +16,11 @@ import (
 // newcomers their clients would give up after the costly part.
 type handshakes struct{ fresh, answered chan struct{} }
 
+// cores is how many the process has, before a server raises GOMAXPROCS.
+var cores = runtime.GOMAXPROCS(0)
+
 func newHandshakes() handshakes {
-	places := max(runtime.GOMAXPROCS(0)/2, 1)
+	places := max(cores/2, 1)
 	return handshakes{fresh: make(chan struct{}, places), answered: make(chan struct{}, places)}
 }
 

@@ -19,13 +19,14 @@ import (
 type stage uint8
 
 const (
-	unknown    stage = iota // its first bytes have not come yet
-	browsing                // it speaks HTTP
-	welcomed                // it speaks HTTP, and has made a request that was allowed
-	anonymous               // it has a session, which waits for a login
-	loggedIn                // it has a session, and has logged in or needs not
-	spare                   // it has a session beyond the limit, which waits for the login of an admin
-	spareAdmin              // that login has come
+	unknown       stage = iota // its first bytes have not come yet
+	browsing                   // it speaks HTTP
+	welcomed                   // it speaks HTTP, and has made a request that was allowed
+	anonymous                  // it has a session, which waits for a login
+	loggedIn                   // it has a session, and has logged in or needs not
+	spare                      // it has a session beyond the limit, which waits for the login of an admin
+	spareAdmin                 // that login has come
+	spareOperator              // and after it a command of operators, so the client is no application that has admin rights
 	stages
 )
 
@@ -223,7 +224,8 @@ func (s *Server) seat(c *conn, db *node.DB) bool {
 
 func needsLogin(db *node.DB) bool { return db.Policy().Users.Anonymous().User == nil }
 
-// LoggedIn implements [node.GuardedConn].
+// LoggedIn implements [node.GuardedConn]. The session of a spare connection calls it again for each command of
+// operators.
 func (c *conn) LoggedIn() {
 	c.s.mu.Lock()
 	defer c.s.mu.Unlock()
@@ -231,10 +233,12 @@ func (c *conn) LoggedIn() {
 	case c.stage == anonymous:
 		c.s.advance(c, loggedIn)
 	case c.stage == spare && c.anonymous != nil:
-		if c.s.count[spareAdmin] >= spareAdminsMax {
-			c.s.evict(spareAdmin)
+		if c.s.count[spareAdmin]+c.s.count[spareOperator] >= spareAdminsMax && !c.s.evict(spareAdmin) {
+			c.s.evict(spareOperator)
 		}
 		c.s.advance(c, spareAdmin)
+	case c.stage == spareAdmin:
+		c.s.advance(c, spareOperator)
 	}
 }
 
@@ -247,7 +251,8 @@ func (s *Server) expire(c *conn) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	switch db := s.db.Load(); {
-	case c.anonymous == nil || c.stage == browsing || c.stage == welcomed || c.stage == spareAdmin:
+	case c.anonymous == nil || c.stage == browsing || c.stage == welcomed || c.stage == spareAdmin,
+		c.stage == spareOperator:
 	case c.stage == spare:
 		c.Abort()
 	case db == nil || !needsLogin(db):

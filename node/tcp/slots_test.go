@@ -22,8 +22,9 @@ func TestSpare_AdminLogsIn(t *testing.T) {
 	for range 2 * spareMax { // admins leak connections, too
 		dial(t, addr).want("AUTH root pw", "OK")
 	}
-	operator := dial(t, addr).want("HELLO 3 AUTH root pw", "sierradb")
+	operator := dial(t, addr).want("HELLO 3 AUTH root pw", "sierradb").want("CLIENT LIST", "user=app")
 	for range 2 * spareMax {
+		dial(t, addr).want("AUTH root pw", "OK").want("CLIENT SETNAME pool", "OK")
 		dial(t, addr).want("HELLO 3 AUTH app pw", tooMany).wantEnd("")
 	}
 	dial(t, addr).want("CLIENT LIST", tooMany)
@@ -35,6 +36,7 @@ func TestSpare_WithoutUsers(t *testing.T) {
 	_, addr := byDefault.servePort(t, Options{MaxConnections: 1, LoginTimeout: time.Hour}, "", "")
 	dial(t, addr).want("HELLO 3 SETNAME leaky", "sierradb")
 	dial(t, addr).want("HELLO 3", tooMany)
+	dial(t, addr).want("CLIENT SETINFO LIB-NAME redis-py", tooMany)
 	dial(t, addr).want("EAPPEND a One", tooMany)
 	dial(t, addr).want("CLIENT LIST", "name=leaky")
 	dial(t, addr).want("HELLO 3 SETNAME sierradb-status", "sierradb").want("ECLUSTER", "nodes up")
@@ -46,4 +48,17 @@ func TestConnections_OfTheDefaultUserLockNobodyOut(t *testing.T) {
 	dial(t, addr).want("PING", "PONG")
 	dial(t, addr).want("PING", "user default has connections=1").wantEnd("")
 	dial(t, addr).want("AUTH app pw", "OK").want("AUTH app pw", "OK").want("RESET", "RESET").want("PING", tooMany)
+}
+
+func TestConnections_LockNoAdminOut(t *testing.T) {
+	users := withPasswords("default # write=* admin=yes connections=1\n")
+	s, addr := byDefault.servePort(t, Options{LoginTimeout: time.Hour}, users, "")
+	first := dial(t, addr).want("AUTH pw", "OK")
+	dial(t, addr).want("AUTH pw", "OK").want("EAPPEND a One", "UNAVAILABLE max number")
+	surplus := dial(t, addr).want("AUTH pw", "OK").want("CLIENT LIST", "user=default")
+	for _, c := range s.all() {
+		s.expire(c)
+	}
+	surplus.wantEnd("")
+	first.want("EAPPEND a One", "event_id")
 }

@@ -42,9 +42,6 @@ func WorkOf(t *event.Transaction) (work uint64) {
 		ev := &t.Events[i]
 		work += eventWork(len(ev.Payload) + len(ev.Metadata))
 	}
-	if t.Unless != nil {
-		work++
-	}
 	return max(work, 1)
 }
 

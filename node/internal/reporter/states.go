@@ -82,7 +82,7 @@ func (s *states) hungFor(bucket int, now actor.Instant) actor.Instant {
 func (s *states) addHangs(all []event.BucketState, now actor.Instant) {
 	for b := range all {
 		state := &all[b]
-		state.Hung = s.hungFor(b, now)
+		state.Hung = max(state.Hung, s.hungFor(b, now))
 		state.AppendsWait, state.ReadsWait = max(state.AppendsWait, state.Hung), max(state.ReadsWait, state.Hung)
 	}
 }

@@ -80,7 +80,7 @@ func (c *statsCall) run() (int, error) {
 	var lengths []uint64
 	var longest []countedStream
 	var has holdings
-	categories := make(categorySums)
+	var categories inspect.Categories
 	code := cmdline.ExitOK
 	for b := range id.Buckets {
 		var of bucketStats
@@ -101,13 +101,12 @@ func (c *statsCall) run() (int, error) {
 		lengths = of.lengths
 		longest = keepLongest(append(longest, of.longest...))
 		r.Events += of.events
-		categories.add(of.categories)
-		r.IsEstimate = r.IsEstimate || of.categories.IsEstimate
+		categories.Merge(&of.categories)
 		if len(of.corruption) > 0 || of.categories.IsCorrupt || of.holding == inspect.ReplicaLost {
 			code = cmdline.ExitCorruption
 		}
 	}
-	r.Categories, r.ContentBytes = categories.largest()
+	r.setCategories(&categories)
 	r.Replicas = has.asJSON()
 	for _, s := range longest {
 		r.Longest = append(r.Longest, measuredStream{s.Stream.ID, s.Stream.Key.String(), s.Partition, s.events})

@@ -2,9 +2,6 @@ package tools
 
 import (
 	"cmp"
-	"maps"
-	"slices"
-	"strings"
 
 	"sierradb/cmd/sierradb/internal/cmdline"
 	"sierradb/core/inspect"
@@ -22,25 +19,13 @@ type measuredCategory struct {
 	Bytes    int64  `json:"bytes"`
 }
 
-// categorySums adds up the categories of all buckets.
-type categorySums map[string]measuredCategory
-
-func (sums categorySums) add(of inspect.Categories) {
-	for name, size := range of.Sizes {
-		sum := sums[name]
-		sums[name] = measuredCategory{name, sum.Events + size.Events, sum.Bytes + size.Bytes}
+func (r *measured) setCategories(all *inspect.Categories) {
+	r.ContentBytes, r.IsEstimate = all.Bytes, all.IsEstimate
+	r.Categories = []measuredCategory{}
+	names := all.Names()
+	for _, name := range names[:min(len(names), categoriesShown)] {
+		r.Categories = append(r.Categories, measuredCategory{name, all.Sizes[name].Events, all.Sizes[name].Bytes})
 	}
-}
-
-// largest returns the categories that are named, and the bytes of all.
-func (sums categorySums) largest() (largest []measuredCategory, total int64) {
-	sorted := slices.SortedFunc(maps.Values(sums), func(a, b measuredCategory) int {
-		return cmp.Or(cmp.Compare(b.Bytes, a.Bytes), strings.Compare(a.Category, b.Category))
-	})
-	for _, c := range sorted {
-		total += c.Bytes
-	}
-	return append([]measuredCategory{}, sorted[:min(len(sorted), categoriesShown)]...), total
 }
 
 func (c *statsCall) printCategories(r *measured) {
@@ -49,7 +34,7 @@ func (c *statsCall) printCategories(r *measured) {
 	}
 	how := ""
 	if r.IsEstimate {
-		how = ", estimated from a sample"
+		how = ", estimated"
 	}
 	c.printf("the largest categories, of %s before compression%s:", bytesText(r.ContentBytes), how)
 	for _, m := range r.Categories {

@@ -47,3 +47,15 @@ func TestStats_Categories(t *testing.T) {
 		t.Errorf("a sample gives %+v with the photos %+v, %v", sample, sample.Sizes["photo-"], err)
 	}
 }
+
+func TestStats_CategoriesTakeBoundedMemory(t *testing.T) {
+	var all inspect.Categories
+	const entities = 70_000
+	all.Merge(&inspect.Categories{Sizes: map[string]*inspect.CategorySize{"photo-": {Bytes: 100}}})
+	for i := range entities {
+		all.Merge(&inspect.Categories{Sizes: map[string]*inspect.CategorySize{fmt.Sprint(i, "-"): {Bytes: 1}}})
+	}
+	if len(all.Sizes) >= entities || !all.IsEstimate || all.Sizes["photo-"] == nil {
+		t.Errorf("%d categories are kept, and the largest is %v", len(all.Sizes), all.Sizes["photo-"])
+	}
+}
