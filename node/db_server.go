@@ -140,7 +140,7 @@ func (db *DB) Clients(ctx context.Context) ([]event.Client, error) {
 // same position.
 func (db *DB) Consumers(ctx context.Context) (connected, reconnecting []event.Client, err error) {
 	q := &event.Query{Selection: event.Selection{Kind: event.ListClients}}
-	if err := db.survey(ctx, q); err != nil {
+	if err := db.ask(ctx, q); err != nil {
 		return nil, nil, err
 	}
 	for i := range q.Clients {

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"net/http"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
@@ -126,6 +127,7 @@ const scrapesMax = 8
 
 func (m *Metrics) handler(node func() Node) http.Handler {
 	events, running := new(eventCount), make(chan struct{}, scrapesMax)
+	lastLags := new(atomic.Pointer[lags])
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		select {
 		case running <- struct{}{}:
@@ -135,7 +137,8 @@ func (m *Metrics) handler(node func() Node) http.Handler {
 			return
 		}
 		state := prometheus.NewRegistry() // for this request, since not every user sees every group
-		state.MustRegister(&stateCollector{node: node, events: events, user: userOf(r, node().Policy().Users)})
+		user := userOf(r, node().Policy().Users)
+		state.MustRegister(&stateCollector{node: node, events: events, lastLags: lastLags, user: user})
 		promhttp.HandlerFor(prometheus.Gatherers{m.registry, state}, promhttp.HandlerOpts{}).ServeHTTP(w, r)
 	})
 }

@@ -1,10 +1,10 @@
 package web
 
 import (
-	"cmp"
 	"context"
 	"slices"
 	"strconv"
+	"sync/atomic"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
@@ -19,9 +19,10 @@ import (
 // cluster. No label names a bucket, of which there may be thousands, or anything that a client chooses
 // but the names of groups, which are few, and a limited number of clients' names.
 type stateCollector struct {
-	node   func() Node
-	events *eventCount
-	user   *access.User
+	node     func() Node
+	events   *eventCount
+	lastLags *atomic.Pointer[lags]
+	user     *access.User
 }
 
 // Describe sends nothing, since the series depend on the cluster.
@@ -32,9 +33,9 @@ func (sc *stateCollector) Collect(out chan<- prometheus.Metric) {
 	ctx, cancel := context.WithTimeout(context.Background(), askMax)
 	defer cancel()
 	cluster, memory, err := sc.node().State(ctx)
-	var connected, reconnecting []event.Client
+	var behind *lags
 	if err == nil {
-		connected, reconnecting, err = sc.node().Consumers(ctx)
+		behind, err = sc.askLags(ctx, cluster)
 	}
 	if err != nil {
 		out <- prometheus.NewInvalidMetric(prometheus.NewInvalidDesc(err), err)
@@ -48,17 +49,13 @@ func (sc *stateCollector) Collect(out chan<- prometheus.Metric) {
 	s.archive(cluster.Archive)
 	s.counter("events_total", "Committed events of all buckets, as far as this node knows.",
 		float64(sc.events.total(cluster)))
-	s.consumers(connected, reconnecting)
-	s.readers(slices.Concat(connected, reconnecting), sc.user)
+	s.consumers(behind.connected, behind.reconnecting)
+	s.readers(slices.Concat(behind.connected, behind.reconnecting), sc.user)
+	s.groups(behind.groups, sc.user)
 	if n, ok := sc.node().(meteredNode); ok {
 		s.users(n.Usage(), sc.user)
 	}
-	own := cluster.Nodes[cluster.Node].Buckets
-	age := slices.MaxFunc(own, func(a, b event.BucketState) int { return cmp.Compare(a.Age, b.Age) }).Age
-	s.gauge("state_age_seconds", "Age of the oldest state in this scrape, if a bucket is slow to answer.", seconds(age))
-	if n, ok := sc.node().(groupNode); ok && own[0].Leader == cluster.Node && age == 0 { // groups need all buckets
-		s.groups(ctx, n, sc.user)
-	}
+	s.gauge("state_age_seconds", "Age of the oldest state here, if a bucket is slow to answer.", stateAge(cluster))
 	s.gauge("open_connections", "Connections of clients.", float64(cluster.Clients))
 	s.counter("connections_total", "Connections of clients since the start.", float64(cluster.Connections))
 	s.gauge("memory_lent_bytes", "Memory that is reserved for clients.", float64(memory.Lent))
@@ -170,12 +167,8 @@ type groupNode interface {
 	Groups(ctx context.Context) []event.GroupReport
 }
 
-// groups reports those of the whole store, so only the node does it that leads bucket 0. It has half of the time of a
-// scrape: a bucket without a leader must not make this node count as down.
-func (s scrape) groups(ctx context.Context, n groupNode, user *access.User) {
-	ctx, cancel := context.WithTimeout(ctx, askMax/2)
-	defer cancel()
-	for _, g := range n.Groups(ctx) {
+func (s scrape) groups(all []event.GroupReport, user *access.User) {
+	for _, g := range all {
 		isHidden := func(prefix string) bool { return user == nil || !user.SeesGroup(g.Name, prefix) }
 		if isHidden(g.Prefix) || slices.ContainsFunc(g.OtherPrefixes, isHidden) {
 			continue

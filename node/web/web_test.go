@@ -259,6 +259,23 @@ func TestMetrics_OfUsers(t *testing.T) {
 	}
 }
 
+func TestMetrics_LateBucketKeepsTheLags(t *testing.T) {
+	s := newSite(t, "")
+	if _, err := io.ReadAll(s.send("EAPPEND a 1\r\nEGROUP CREATE g\r\nQUIT\r\n")); err != nil {
+		t.Fatal(err)
+	}
+	const lag = `group_lag_events{group="g"} 1`
+	for try := 0; try < 10; try++ { // a stalled process leaves the groups out
+		if text := s.get(200, "/metrics"); strings.Contains(text, lag) {
+			break
+		}
+	}
+	s.Open(follower{Node: s.db, own: event.BucketState{Age: 2 * actor.Second}})
+	if text := s.get(200, "/metrics"); !strings.Contains(text, lag) || !strings.Contains(text, "state_age_seconds 2\n") {
+		t.Errorf("the metrics are\n%s", text)
+	}
+}
+
 func TestProbes_Options(t *testing.T) {
 	s := newSite(t, "app #\n")
 	f := func(path string, status int) {
