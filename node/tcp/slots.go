@@ -26,7 +26,7 @@ const (
 	loggedIn                   // it has a session, and has logged in or needs not
 	spare                      // it has a session beyond the limit, which waits for the login of an admin
 	spareAdmin                 // that login has come
-	spareOperator              // and after it a command of operators, so the client is no application that has admin rights
+	spareOperator              // and after it a command of operators, so the client is no mere application
 	stages
 )
 
