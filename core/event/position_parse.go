@@ -54,6 +54,16 @@ func Reached(reader, wanted string) (bool, error) {
 	return true, nil
 }
 
+// PlacesOf returns the places of a reader's position, one for each bucket of its store.
+func PlacesOf(reader string) ([]Place, error) {
+	const most = 1 << 16
+	p, appended, err := decodePosition([]byte(reader), most, most)
+	if err == nil && appended {
+		return nil, fmt.Errorf("%w: expected the position of a reader, got that of an append", ErrInvalid)
+	}
+	return p.Places, err
+}
+
 func (p Place) reached(wanted Place) bool { return p.Compare(wanted) >= 0 }
 
 var errCutOff = fmt.Errorf("%w: the position is cut off, or that of a store with other counts", ErrInvalid)
