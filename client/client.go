@@ -35,6 +35,7 @@
 // connection is lost, the client reconnects and the loop continues after the last event, without
 // gaps or duplicates. The client checks versions and sequences itself and reports an error if the
 // node should ever skip an event. [Client.Pages] yields the same events in pages, which is faster.
+// [NewReadModel] applies them to an SQL database.
 package client
 
 import (
@@ -51,7 +52,8 @@ import (
 type Client struct {
 	*shared
 	strictness    strictness
-	refusesDoubts bool // see [Client.doubt]
+	refusesDoubts bool   // see [Client.doubt]
+	name          string // replaces Options.Name: see [Client.named]
 }
 
 // shared is what a client has in common with those that [Client.WithStrict] derives from it.
@@ -59,6 +61,8 @@ type shared struct {
 	o     Options
 	nodes nodes
 	pool  pool
+
+	probes pool // for the read models that look for missing events
 
 	firstTimeout time.Duration // replaces Options.ReplyTimeout for hasty calls
 
@@ -101,6 +105,7 @@ func New(o Options) (*Client, error) {
 	c.life, c.end = context.WithCancel(context.Background())
 	c.firstTimeout = o.firstTimeout(given.ReplyTimeout)
 	c.pool = newPool(c, o.Connections)
+	c.probes = newPool(c.named(probeName), o.Connections)
 	c.leaders.conns = map[string]*conn{}
 	c.ticks.asking = make(chan struct{}, 1)
 	return c, nil

@@ -151,6 +151,10 @@ func (c *Client) AwaitDeleted(ctx context.Context, position string, o AwaitOptio
 	if o.Backup {
 		cmd.word("BACKUP")
 	}
+	return c.pollDeleted(ctx, cmd, o)
+}
+
+func (c *Client) pollDeleted(ctx context.Context, cmd *command, o AwaitOptions) (Deletion, error) {
 	began, pauses := time.Now(), c.o.Retry.forever()
 	for {
 		d, err := c.deleted(ctx, cmd)

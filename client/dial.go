@@ -76,7 +76,7 @@ func (c *Client) dialNode(
 	if err != nil {
 		return nil, err
 	}
-	hello := []string{"HELLO", "3", "SETNAME", c.o.Name}
+	hello := []string{"HELLO", "3", "SETNAME", cmp.Or(c.name, c.o.Name)}
 	if c.o.User != "" || c.o.Password != "" {
 		hello = append(hello, "AUTH", cmp.Or(c.o.User, "default"), c.o.Password)
 	}

@@ -1,9 +1,11 @@
 package client
 
 import (
+	"cmp"
 	"context"
 	"iter"
 	"slices"
+	"time"
 )
 
 // A puller reads a selection page by page with EREAD or EPREAD, on a connection of its own.
@@ -14,6 +16,9 @@ type puller struct {
 	positions  bool // each event needs its position
 	isFollow   bool // the last page needs no position
 	partitions int  // of the store
+
+	count uint64        // of the events in a page; 0: pageDefault
+	block time.Duration // how long a request waits for an event
 }
 
 // pulled is the reply to one request, or the reason why there is none.
@@ -99,7 +104,7 @@ func (p *puller) request(ctx context.Context, at string) (r pulled) {
 		cmd = p.what.filter(newCommand("EPREAD", p.what.selector(p.partitions), "FROM", at))
 	}
 	// With BLOCK, a node answers in time however many trimmed events it has to pass over.
-	cmd.word("COUNT").number(pageDefault).word("BLOCK").number(1)
+	cmd.word("COUNT").number(cmp.Or(p.count, pageDefault)).word("BLOCK").number(uint64(max(p.block.Milliseconds(), 1)))
 	plain := new(Page)
 	cmd.read = plain.read
 	cmd.packed = cmd.clone().word("PACKED")

@@ -1,23 +1,30 @@
 import { load, type Aggregate, type Loaded } from './aggregate.js';
 import type { Cache } from './cache.js';
 import { causeOf } from './cause.js';
+import { Checkpoint } from './checkpoint.js';
 import { clusterOf, type Cluster } from './cluster.js';
 import { Connection } from './connection.js';
+import type { Database } from './database.js';
 import { appendUnless, decide, find, type Decider, type Finding, type Found } from './decide.js';
 import { checkData, checkEvent, checkMissing, decoded, event, keyed, sent, type Event, type Events, type Keyed, type New, type Options, type Stored } from './event.js';
 import { decideStream } from './decide-stream.js';
+import { millisecondsOf } from './duration.js';
 import { behind, LATEST, type Batch, type Following, type Form, type Paging } from './follow.js';
 import * as forget from './forget.js';
 import { checkDelay, checkLease, consumersOf, create, groupsOf, parkedOf, pendingOf, positionOf, stateOf, unpark, update } from './groups.js';
+import { forgetStream, type ForgetOptions } from './forget-stream.js';
 import type { Group, GroupChanges, GroupConsumer, GroupState, Job, Leased, ListedGroup, Parked, PendingEvent } from './groups.js';
 import type { Login, Word } from './link.js';
 import { Mistakes, strictOf, type Strictness } from './mistakes.js';
+import { ModelState, probeName } from './model-state.js';
 import { Nodes } from './nodes.js';
 import { Once, type Correlating } from './once.js';
 import { checkCallback, checkFlag, checkNoMore, checkOptions } from './options.js';
 import { lazy, type Page } from './page.js';
 import { checkStart } from './position.js';
+import { Projector, type Projection } from './projection.js';
 import type { Query } from './query.js';
+import { ReadModel } from './read-model.js';
 import * as retention from './retention.js';
 import { checkFilter, checkHashTags, checkPrefix, checkSelection, checkStream, checkUndefined, narrowing, select, type Filter } from './selection.js';
 import { eraseSnapshots } from './snapshot.js';
@@ -48,6 +55,7 @@ export class SierraDB<E extends Events = Events> {
   readonly #mistakes: Mistakes;
   readonly #patience: number;
   readonly #shared: Connection;
+  readonly #probes: Connection;
   readonly #writer: Writer;
   readonly #correlating: Correlating;
   readonly #following = new Set<Connection>();
@@ -65,6 +73,7 @@ export class SierraDB<E extends Events = Events> {
     this.#nodes = new Nodes(url, { user, password, tls, name });
     if (url.includes('?')) this.#mistakes.report('the options after the ? of an address have no effect; pass them after the URL, as in { tls: true }');
     this.#patience = patience === undefined ? 30_000 : Number(patience);
+    this.#probes = new Connection(this.#nodes, this.#mistakes, this.#patience, 0, probeName);
     this.#shared = new Connection(this.#nodes, this.#mistakes, this.#patience);
     this.#writer = { connection: this.#shared, inSpan: spansOf(tracing, url), patience: this.#patience, watchesStates: watchesStates in options };
     this.#correlating = { correlationTag, tracing: tracing || undefined };
@@ -265,6 +274,13 @@ export class SierraDB<E extends Events = Events> {
     return this.#loop(what, (connection) => this.#pages(connection, position, what));
   }
 
+  /** Defines a read model in an SQL database, which also gets its checkpoint. A new name begins at the first event. */
+  readModel<Sql>(name: string, database: Database<Sql>, projection: Projection<Sql, E>): ReadModel {
+    const checkpoint = new Checkpoint(name, database, millisecondsOf('idleTimeout', projection?.idleTimeout ?? { seconds: 10 }));
+    const projector = new Projector(this.#mistakes, projection as Projection<unknown>, database.dialect === 'sqlite');
+    return new ReadModel(new ModelState(checkpoint, projector, this.#probes, (use) => this.#aside(this.#patience, 1000, use, name)));
+  }
+
   /** Gives a loop its own connection, because a read that waits holds up what comes behind it. */
   #loop<T>(what: Paging, read: (connection: Connection) => AsyncGenerator<T>): AsyncGenerator<T> {
     const connection = new Connection(this.#nodes, this.#mistakes, what.untilEnd ? this.#patience : Infinity);
@@ -341,6 +357,14 @@ export class SierraDB<E extends Events = Events> {
   async erase(id: string, ...more: unknown[]): Promise<forget.Erased> {
     checkNoMore(more, 'erase takes one event id, and has no options');
     return forget.erase(this.#shared, id);
+  }
+
+  /**
+   * Appends the notice `FORGOTTEN` for read models, erases the stream's earlier events and its snapshots, and waits until they
+   * have left all nodes and the archive. Repeat a call that has not succeeded.
+   */
+  forget(stream: string, options: ForgetOptions = {}): Promise<forget.Deletion> {
+    return forgetStream(this.#shared, stream, options);
   }
 
   /**
@@ -548,13 +572,13 @@ export class SierraDB<E extends Events = Events> {
 
   /** Ends all loops and requests. Later ones fail. */
   close(): void {
-    for (const connection of [this.#shared, ...this.#following]) connection.close(closed());
+    for (const connection of [this.#shared, this.#probes, ...this.#following]) connection.close(closed());
   }
 
   /** Runs a call on a connection of its own. The numbers are those of `Connection`. */
-  async #aside<T>(patience: number, extra: number, call: (connection: Connection) => Promise<T>): Promise<T> {
+  async #aside<T>(patience: number, extra: number, call: (connection: Connection) => Promise<T>, name?: string): Promise<T> {
     if (this.#shared.closed) throw closed();
-    const connection = new Connection(this.#nodes, this.#mistakes, patience, extra);
+    const connection = new Connection(this.#nodes, this.#mistakes, patience, extra, name);
     this.#following.add(connection);
     try {
       return await call(connection);

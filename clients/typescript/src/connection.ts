@@ -58,9 +58,9 @@ export class Connection {
 
   /**
    * What can pass is tried again for `patience` milliseconds, or for `firstContact` if no node has ever
-   * answered. A reply is waited for until then, too, and `extra` milliseconds longer.
+   * answered. A reply is waited for until then, too, and `extra` milliseconds longer. `name` replaces that of the client.
    */
-  constructor(nodes: Nodes, readonly mistakes: Mistakes, patience: number, extra = 0) {
+  constructor(nodes: Nodes, readonly mistakes: Mistakes, patience: number, extra = 0, readonly name?: string) {
     this.#extra = extra;
     this.#nodes = nodes;
     this.#patience = patience;
@@ -209,7 +209,7 @@ export class Connection {
     const earlier = Promise.allSettled(appends);
     if (old !== this.#leasing) void earlier.then(() => old?.retire());
     this.#turn = this.#nodes.turn;
-    this.#link = this.#nodes.connect(silence);
+    this.#link = this.#nodes.connect(silence, this.name);
     this.#link.sendAfter(earlier);
     return this.#link;
   }

@@ -6,6 +6,9 @@ import { checkOptions } from './options.js';
 /** The name of an event that has lost its content. */
 export const ERASED = '$erased';
 
+/** The name of the notice that `forget` appends. */
+export const FORGOTTEN = 'Forgotten';
+
 /** How many of the last events of a stream stay, or the version before which all are deleted. With `erase`, no restore undoes that. */
 export type Trim = ({ keep: number; before?: never } | { before: number; keep?: never }) & Keyed & { erase?: boolean | undefined };
 
@@ -65,13 +68,13 @@ export async function erase(node: Connection, id: string): Promise<Erased> {
   return { stream: reply.stream_id.toString(), version: reply.stream_version, position: reply.position.toString() };
 }
 
-export async function awaitDeleted(node: Connection, position: string, options: AwaitDeletedOptions): Promise<Deletion> {
+export async function awaitDeleted(node: Connection, position: string, options: AwaitDeletedOptions, now = true): Promise<Deletion> {
   checkOptions(true, 'awaitDeleted', options, ['erased', 'backup', 'signal']);
   const { erased, backup, signal } = options;
   const began = performance.now();
   for (let pause = 10; ; pause = Math.min(2 * pause, 1000)) {
     signal?.throwIfAborted();
-    const state = await deleted(node, position, { now: true, erased, backup });
+    const state = await deleted(node, position, { now, erased, backup });
     const reasons = state.waiting.map((waiting) => `node ${waiting.node}: ${waiting.reason}`);
     if (erased && !state.erasedDone) reasons.push(`the archive: ${state.erasedReason}`);
     if (backup && !state.backupDone) reasons.push(`the archive: ${state.backupReason}`);

@@ -41,14 +41,14 @@ export class Nodes {
     return longest * 2 ** Math.min(this.#silent, 2) + extra;
   }
 
-  connect(silence: number): Link {
+  connect(silence: number, name = this.#login.name): Link {
     const node = this.#turn % this.count;
     const rotation = this.#rotations[node]!;
     // An IP address that accepts connections may still not serve them, so the next link begins with another one.
     const onFailure = () => {
       this.#rotations[node] = rotation + 1;
     };
-    return new Link(this.#addresses[node]!, this.#login, silence, rotated(rotation), onFailure);
+    return new Link(this.#addresses[node]!, { ...this.#login, name }, silence, rotated(rotation), onFailure);
   }
 
   answered(): void {

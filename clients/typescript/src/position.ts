@@ -49,6 +49,9 @@ export function unfiltered(position: string): string {
   return Buffer.concat([b.subarray(0, digest), b.subarray(digest + 4)]).toString('base64url');
 }
 
+/** How far a reader has come in each bucket. */
+export const placesOf = (position: string): bigint[] => parse(position).places;
+
 /** Segment, offset and item in the log of each bucket are one number. That of an append has a partition, and only the place of that. */
 type Position = { store: number; partition?: number; places: bigint[] };
 

@@ -6,6 +6,7 @@ import uuid
 from collections.abc import Callable, Generator, Iterable, Iterator, Sequence
 from contextlib import AbstractContextManager, closing, nullcontext, suppress
 from datetime import timedelta
+from functools import cached_property
 from typing import Any, Self, overload
 
 import redis
@@ -22,8 +23,10 @@ from . import (
     _decide_stream,
     _follow,
     _forget,
+    _forget_stream,
     _groups,
     _retention,
+    _runner,
     _snapshot,
     _worker,
 )
@@ -31,6 +34,7 @@ from ._aggregate import Aggregate, Loaded
 from ._cache import Cache
 from ._callbacks import refuse_deferred, refuse_unfinished
 from ._cause import cause_of
+from ._checkpoints import Checkpoint
 from ._cluster import Cluster, ClusterBucket, ClusterMove, ClusterNode, ClusterReplica
 from ._connections import Connections, Greet, WorkerConnections, finish
 from ._core import LATEST, Asking, CertificateRefused, Commands, Result
@@ -52,7 +56,7 @@ from ._events import (
     Unknown,
     WrongVersion,
 )
-from ._forget import ERASED, Deletion, Erased, Trimmed
+from ._forget import ERASED, FORGOTTEN, Deletion, Erased, Trimmed
 from ._groups import Group, GroupConsumer, GroupState, Job, PendingEvent
 from ._id_from import id_from
 from ._lineage import Correlating, TraceContext, Tracing
@@ -60,7 +64,9 @@ from ._once import Handled, View
 from ._outcome import Later, Park
 from ._pages import Page
 from ._positions import reached, refilter, since
+from ._projection import Apply, ApplyBatch, Projection, query_of
 from ._query import Query, QueryItem, narrowing
+from ._read_model import ReadModel
 from ._retention import Policy, PolicyEffect, Rule
 from ._selection import select
 from ._spans import CallTracing, Spans, TracedCall, first_stream
@@ -68,6 +74,7 @@ from ._state import State
 
 __all__ = [
     "ERASED",
+    "FORGOTTEN",
     "LATEST",
     "Aggregate",
     "Appended",
@@ -104,6 +111,7 @@ __all__ = [
     "PolicyEffect",
     "Query",
     "QueryItem",
+    "ReadModel",
     "Rule",
     "SierraDB",
     "SierraError",
@@ -420,6 +428,33 @@ class SierraDB:
         steps = _follow.pages(self._commands, position, what, until_end, on_lost, singly=False, strict=strict)
         return self._pages(steps, until_end)
 
+    def read_model(
+        self,
+        name: str,
+        connect: Callable[[], Any],
+        apply: Apply | None = None,
+        *,
+        apply_batch: ApplyBatch | None = None,
+        on_forgotten: Apply | None = None,
+        prefix: str = "",
+        events: Iterable[str] | None = None,
+        query: Query | None = None,
+        erased: bool = False,
+        idle_timeout: Duration = 10,
+        strict: bool | None = None,
+    ) -> ReadModel:
+        """Defines a read model in an SQL database, which also gets its checkpoint. A new name begins at the first
+        event. `connect()` returns a new connection, or a context manager that lends one, as `pool.connection` does.
+
+        `apply(connection, event)` or `apply_batch(connection, events)` runs in a transaction, which it must neither
+        commit nor roll back. `on_forgotten(connection, event)` gets the notice of `forget` for each stream with the
+        model's prefixes. Erased events are left out without `erased`, and snapshots unless a prefix begins with
+        "snapshot-". PostgreSQL ends a transaction that is idle for `idle_timeout`, as that of a frozen instance is."""
+        query = query_of(self._commands.strictness, prefix, events, query, strict)
+        projection = Projection(query, apply, apply_batch, on_forgotten, erased, awaits=False)
+        checkpoint = Checkpoint(name, connect, idle_timeout, awaits=False)
+        return ReadModel(_runner.Model(self._for_models, checkpoint, projection))
+
     def wait_for_cluster(self, patience: Duration) -> None:
         """Waits until a node answers and has opened its database. After `patience`, it raises the last error.
         A program that may start before its cluster calls it first, because other calls give up after 2 seconds."""
@@ -452,6 +487,11 @@ class SierraDB:
     def erase(self, id: str) -> Erased:
         """Deletes the content of an event. Readers get one with the name `ERASED` in its place."""
         return self._result(_forget.erase(self._commands, id))
+
+    def forget(self, stream: str, *, partition_key: Key = None) -> Deletion:
+        """Appends the notice `FORGOTTEN` for read models, erases the stream's earlier events and its snapshots, and
+        waits until they have left all nodes and the archive. Repeat a call that has not returned."""
+        return self._result(_forget_stream.forget(self._commands, stream, partition_key))
 
     def erase_snapshots(self, stream: str, *, partition_key: Key = None) -> Trimmed:
         """Erases the snapshots of a stream, if it has any. Call it after erasing events of that stream. It first
@@ -735,11 +775,23 @@ class SierraDB:
         result: Result = step
         return result
 
-    def _open(self, options: dict[str, Any]) -> Connections:
+    @cached_property
+    def _for_models(self) -> _runner.Client:
+        return _runner.Client(self._commands, self._ask, self._sleep, self._open, lambda: self._following)
+
+    async def _ask(self, asking: _core.Asked, own: Connections) -> Any:
+        return next(self._drive(_core.giving(asking), own))
+
+    async def _sleep(self, seconds: float) -> None:
+        self._closed.wait(seconds)
+
+    def _open(self, options: dict[str, Any], name: str = "") -> Connections:
+        urls = [_addresses.renamed(url, name) if name else url for url in self._urls]
+
         def open_nodes(greet: Greet) -> list[redis.Redis]:
             # Its own retries are off: they know nothing of ids, and their number depends on its version.
             more = {"retry": Retry(NoBackoff(), 0), "redis_connect_func": lambda new: finish(greet(new))}
-            return [redis.Redis.from_url(url, **options, **more) for url in self._urls]
+            return [redis.Redis.from_url(url, **options, **more) for url in urls]
 
         return Connections(self._commands, open_nodes)
 

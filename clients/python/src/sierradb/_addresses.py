@@ -53,6 +53,12 @@ def nodes(
     return [f"{url}?{urlencode(secure if url.startswith('rediss') else options)}" for url in urls]
 
 
+def renamed(url: str, name: str) -> str:
+    """A URL of `nodes` whose connections have another name."""
+    address, _, query = url.rpartition("?")
+    return f"{address}?{urlencode({**dict(parse_qsl(query)), 'client_name': name})}"
+
+
 def ignored_options(typed: str) -> list[str]:
     """The names of the options behind the addresses that `nodes` leaves out."""
     return [name for name in re.findall(r"[?&](\w+)=", typed) if not OPTIONS.fullmatch(name)]

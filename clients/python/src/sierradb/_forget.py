@@ -8,6 +8,7 @@ from ._core import Asking, Commands
 from ._events import Key, keyed
 
 ERASED = "$erased"  # the name of an event that has lost its content
+FORGOTTEN = "Forgotten"  # the name of the notice that `forget` appends
 QUIET_MAX = 60  # seconds after which await_deleted says what it waits for
 
 
@@ -90,10 +91,12 @@ def deleted(commands: Commands, position: str, *, now: bool, backup: bool, erase
     )
 
 
-def await_deleted(commands: Commands, position: str, *, backup: bool, erased: bool) -> Asking[Deletion]:
+def await_deleted(
+    commands: Commands, position: str, *, backup: bool, erased: bool, now: bool = True
+) -> Asking[Deletion]:
     began = time.monotonic()
     pause = 0.01
-    while not (deletion := (yield from deleted(commands, position, now=True, backup=backup, erased=erased))):
+    while not (deletion := (yield from deleted(commands, position, now=now, backup=backup, erased=erased))):
         if time.monotonic() - began > QUIET_MAX:
             reasons = [f"node {node}: {reason}" for node, reason in deletion.waiting.items()]
             if reason := deletion.erased_reason or (backup and deletion.backup_reason):

@@ -64,6 +64,11 @@ def unfiltered(position: str) -> str:
     return base64.urlsafe_b64encode(b[:5] + bytes([b[5] - 1]) + b[6:digest] + b[digest + 4 :]).decode().rstrip("=")
 
 
+def places_of(position: str) -> list[tuple[int, int, int]]:
+    """How far a reader has come in each bucket."""
+    return _parse(position).places
+
+
 class _Position(NamedTuple):
     store: bytes
     partition: int | None  # of an append, which has only the place of that

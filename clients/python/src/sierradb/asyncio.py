@@ -6,6 +6,7 @@ import inspect
 import uuid
 from collections.abc import AsyncGenerator, AsyncIterator, Callable, Coroutine, Iterable, Mapping, Sequence
 from datetime import timedelta
+from functools import cached_property
 from typing import Any, Self, overload
 
 import redis.asyncio
@@ -23,8 +24,10 @@ from . import (
     _decide_stream,
     _follow,
     _forget,
+    _forget_stream,
     _groups,
     _retention,
+    _runner,
     _snapshot,
     _worker,
 )
@@ -32,6 +35,7 @@ from ._aggregate import Aggregate, Loaded
 from ._cache import Cache
 from ._callbacks import refuse_deferred, refuse_unfinished
 from ._cause import cause_of
+from ._checkpoints import Checkpoint
 from ._cluster import Cluster
 from ._connections import Connections, Greet, WorkerConnections
 from ._core import Asking, Commands, Result
@@ -42,7 +46,9 @@ from ._groups import Group, GroupConsumer, GroupState, Job, PendingEvent
 from ._lineage import Correlating, Tracing
 from ._once import Handled, View
 from ._pages import Page
+from ._projection import Apply, ApplyBatch, Projection, query_of
 from ._query import Query, narrowing
+from ._read_model import AsyncReadModel
 from ._retention import Policy, PolicyEffect, Rule
 from ._selection import select
 from ._spans import Spans, first_stream
@@ -53,6 +59,10 @@ CONNECTIONS = 32  # for all that is asked at the same time; a loop of `follow` h
 
 class Once(View[Coroutine[Any, Any, Handled], Coroutine[Any, Any, Handled | None], AsyncReturned]):
     """`sierradb.Once` for asyncio. A handler that returns without having awaited a call has failed."""
+
+
+class ReadModel(AsyncReadModel):
+    """`sierradb.ReadModel` for asyncio. `start` makes a task. Cancelling `run` rolls its batch back."""
 
 
 class SierraDB:
@@ -287,6 +297,26 @@ class SierraDB:
         steps = _follow.pages(self._commands, position, what, until_end, on_lost, singly=False, strict=strict)
         return self._pages(steps, until_end)
 
+    def read_model(
+        self,
+        name: str,
+        connect: Callable[[], Any],
+        apply: Apply | None = None,
+        *,
+        apply_batch: ApplyBatch | None = None,
+        on_forgotten: Apply | None = None,
+        prefix: str = "",
+        events: Iterable[str] | None = None,
+        query: Query | None = None,
+        erased: bool = False,
+        idle_timeout: Duration = 10,
+        strict: bool | None = None,
+    ) -> ReadModel:
+        query = query_of(self._commands.strictness, prefix, events, query, strict)
+        projection = Projection(query, apply, apply_batch, on_forgotten, erased, awaits=True)
+        checkpoint = Checkpoint(name, connect, idle_timeout, awaits=True)
+        return ReadModel(_runner.Model(self._for_models, checkpoint, projection))
+
     async def wait_for_cluster(self, patience: Duration) -> None:
         await anext(self._drive(self._commands.wait_for_cluster(patience)))
 
@@ -312,6 +342,9 @@ class SierraDB:
 
     async def erase(self, id: str) -> Erased:
         return await self._result(_forget.erase(self._commands, id))
+
+    async def forget(self, stream: str, *, partition_key: Key = None) -> Deletion:
+        return await self._result(_forget_stream.forget(self._commands, stream, partition_key))
 
     async def erase_snapshots(self, stream: str, *, partition_key: Key = None) -> Trimmed:
         return await self._result(_snapshot.erase_snapshots(self._commands, stream, partition_key=partition_key))
@@ -566,10 +599,23 @@ class SierraDB:
         result: Result = step
         return result
 
-    def _open(self, options: dict[str, Any]) -> Connections:
+    @cached_property
+    def _for_models(self) -> _runner.Client:
+        return _runner.Client(self._commands, self._ask, asyncio.sleep, self._open, self._own_connections)
+
+    async def _ask(self, asking: _core.Asked, own: Connections) -> Any:
+        return await anext(self._drive(_core.giving(asking), own))
+
+    def _own_connections(self) -> set[Connections]:
+        self._enter_loop()
+        return self._following
+
+    def _open(self, options: dict[str, Any], name: str = "") -> Connections:
+        urls = [_addresses.renamed(url, name) if name else url for url in self._urls]
+
         def open_nodes(greet: Greet) -> list[redis.asyncio.Redis]:
             more = {"retry": Retry(NoBackoff(), 0), "redis_connect_func": greet}
-            return [_node(url, options | more) for url in self._urls]
+            return [_node(url, options | more) for url in urls]
 
         return Connections(self._commands, open_nodes)
 

@@ -60,6 +60,32 @@ abstract class DeletionCalls {
     }
 
     /**
+     * Appends the notice {@link Event#FORGOTTEN} for read models, erases the stream's earlier events and its snapshots,
+     * and waits until they have left all nodes and the archive. Repeat a call that has not succeeded.
+     *
+     * @throws SierraException {@code TIMEOUT} if that proof takes longer than the given time
+     */
+    public void forget(StreamId stream, Duration timeout) throws InterruptedException {
+        Deadline deadline = Deadline.after(timeout);
+        // This deletes no event, but fails for a wrong stream or key, or a missing right, before read models are told.
+        trimBeforeAndErase(stream, 0);
+        NewEvent notice = NewEvent.of(stream.id(), Event.FORGOTTEN).partitionKey(stream.withKey().partitionKey());
+        Commit placed = new Append(List.of(notice.expected(Expected.ANY)), Strictness.LENIENT).run(pool);
+        trimBeforeAndErase(stream, placed.version());
+        // The snapshots are in the bucket of their stream, so this position covers both erasures.
+        Position last = eraseSnapshots(stream).position();
+        boolean hasArchive = !pool.call(new Command("EDELETED", last)).get("backup_done").isNull();
+        // NOW could compact the trims of others before the archive has their events.
+        ErasedDeletion proof = deadline.poll(
+                () -> hasArchive ? purgeErased(last) : new ErasedDeletion(deleted(last, true), true, "", false),
+                ErasedDeletion::done, DELETION_POLL_MILLIS);
+        if (!proof.done()) {
+            throw new SierraException(SierraException.TIMEOUT,
+                    "the stream is erased, but its data has not left all files yet, so repeat the call: " + proof);
+        }
+    }
+
+    /**
      * Sets the retention policy of a prefix or a stream, or removes it if the policy has no limit.
      *
      * @throws SierraException {@code INVALIDARG} if the policy would overrule another or be overruled, and either the

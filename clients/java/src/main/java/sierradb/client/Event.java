@@ -29,6 +29,8 @@ public record Event(UUID id, String stream, String name, long version, Instant t
         Optional<Position> position) {
     /** The name of an event whose content was {@link SierraDB#erase erased}. */
     public static final String ERASED = "$erased";
+    /** The name of the notice that {@code forget} appends. */
+    public static final String FORGOTTEN = "Forgotten";
 
     /** Begins an event for a test that needs no server. It gets the stream, name and content of a new event. */
     public static EventBuilder builder(NewEvent content) {

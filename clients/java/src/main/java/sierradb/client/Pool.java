@@ -51,8 +51,13 @@ final class Pool {
 
     /** Returns a pool for one loop. The server ties lag and leases to a connection, and a blocking read occupies it. */
     Pool dedicated() {
+        return dedicated(options.name());
+    }
+
+    /** Returns such a pool whose connections have another name. */
+    Pool dedicated(String name) {
         checkOpen();
-        return new Pool(hosts, options, mistakes, answered, generation, leaders);
+        return new Pool(hosts, options.name(name), mistakes, answered, generation, leaders);
     }
 
     /** Sends a command that is safe to repeat until it is answered, or the patience is used up. */

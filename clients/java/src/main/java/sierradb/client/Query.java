@@ -105,8 +105,12 @@ public record Query(List<String> prefixes, List<Item> items) {
 
     /** Returns whether the query would find an event in its partition. */
     boolean matches(NewEvent e) {
-        return hasPrefixOf(e.stream()) && (items.isEmpty() || items.stream().anyMatch(item ->
-                (item.names.isEmpty() || item.names.contains(e.name())) && e.tags().containsAll(item.tags)));
+        return matches(e.stream(), e.name(), e.tags());
+    }
+
+    boolean matches(String stream, String name, List<String> tags) {
+        return hasPrefixOf(stream) && (items.isEmpty() || items.stream().anyMatch(item ->
+                (item.names.isEmpty() || item.names.contains(name)) && tags.containsAll(item.tags)));
     }
 
     /** Returns the names that the query selects, or nothing if it may select any. */

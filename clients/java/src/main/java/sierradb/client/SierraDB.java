@@ -14,6 +14,7 @@ import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.ConcurrentHashMap;
 import java.util.function.Function;
 import java.util.stream.Stream;
+import javax.sql.DataSource;
 
 /**
  * A client of a node or a cluster. A program needs only one: it is safe for any number of threads.
@@ -33,6 +34,7 @@ public final class SierraDB extends DeletionCalls implements AutoCloseable {
     static final System.Logger LOG = System.getLogger("sierradb");
 
     private final Pool pool;
+    private final Pool probes;
     private final Set<Pages> readers = ConcurrentHashMap.newKeySet();
     private final Set<Loop> loops = ConcurrentHashMap.newKeySet();
     private boolean closing; // guarded by loops
@@ -40,6 +42,7 @@ public final class SierraDB extends DeletionCalls implements AutoCloseable {
     private SierraDB(Pool pool) {
         super(pool);
         this.pool = pool;
+        probes = pool.dedicated(Backlog.PROBE_NAME);
     }
 
     /** Returns a client with the default options: see {@link #connect(String, Options)}. */
@@ -275,8 +278,8 @@ public final class SierraDB extends DeletionCalls implements AutoCloseable {
     }
 
     /**
-     * Starts a thread that passes the same pages as {@link #pages} to a handler. If the handler stores each page's
-     * position atomically with its effects, and the program resumes from there, each event takes effect exactly once.
+     * Starts a thread that passes the same pages as {@link #pages} to a handler, which keeps its own checkpoint.
+     * For tables in an SQL database, use {@link #readModel}.
      */
     public Follower follow(Selection selection, Position from, Handler<Page> handler) {
         return follow(selection, from, FollowerOptions.defaults(), handler);
@@ -289,6 +292,13 @@ public final class SierraDB extends DeletionCalls implements AutoCloseable {
         Follower follower = new Follower(pages(selection, from), options, handler);
         start(follower.loop());
         return follower;
+    }
+
+    /** Defines a read model in an SQL database, which also gets its checkpoint. A new name begins at the start. */
+    @CheckReturnValue
+    public ReadModel readModel(String name, DataSource database, Projection projection) {
+        Objects.requireNonNull(database, "database");
+        return new ReadModel(probes, this::start, new Checkpoint(name, database, projection.idleTimeout()), projection);
     }
 
     /** Returns all events that match a query in the partition of a key: see {@link #find(String, Query, long, int)}. */
@@ -448,6 +458,7 @@ public final class SierraDB extends DeletionCalls implements AutoCloseable {
         CompletableFuture.allOf(loops.stream().map(Loop::done).toArray(CompletableFuture<?>[]::new))
                 .whenComplete((nothing, error) -> {
                     pool.close();
+                    probes.close();
                     readers.forEach(Pages::abort);
                 });
     }

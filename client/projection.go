@@ -1,0 +1,80 @@
+package client
+
+import (
+	"context"
+	"slices"
+	"strings"
+	"time"
+)
+
+// A Projection says which events a [ReadModel] gets, and what it makes of them. The handlers run in a transaction,
+// which they must neither commit nor roll back. Their events share memory, as those of [Client.Pages] do.
+type Projection[Tx any] struct {
+	// Query selects the events. Snapshots are left out, unless a prefix begins with "snapshot-".
+	Query Query
+	// Apply gets each event, or ApplyBatch many at once. Set one of them.
+	Apply      func(ctx context.Context, tx Tx, e Event) error
+	ApplyBatch func(ctx context.Context, tx Tx, events []Event) error
+	// OnForgotten, if not nil, gets the notice of [Client.Forget] for each stream with the prefixes of Query.
+	OnForgotten func(ctx context.Context, tx Tx, notice Event) error
+	// Erased also passes on the erased events of those streams.
+	Erased bool
+	// IdleTimeout is how long PostgreSQL lets the transaction be idle, as that of a frozen instance is, 10 s.
+	IdleTimeout time.Duration
+}
+
+// filter returns the query for the node. A checkpoint is valid with one filter only, so the filter has the notice even
+// before a handler wants it.
+func (p *Projection[Tx]) filter() Query {
+	if len(p.Query.Items) == 0 {
+		return p.Query
+	}
+	notices := QueryItem{Names: []string{ForgottenName}}
+	if p.Erased {
+		notices.Names = append(notices.Names, ErasedName)
+	}
+	return Query{Prefixes: p.Query.Prefixes, Items: append(slices.Clip(p.Query.Items), notices)}
+}
+
+// selects reports whether a handler gets an event that has passed the filter.
+func (p *Projection[Tx]) selects(e *Event) bool {
+	switch e.Name {
+	case ForgottenName:
+		return p.OnForgotten != nil || p.Query.matches(NewEvent{Stream: e.Stream, Name: e.Name, Tags: e.Tags})
+	case ErasedName, snapshotName, "Reset":
+		isOfSnapshots := func(id string) bool { return strings.HasPrefix(id, "snapshot-") }
+		wantsStream := !isOfSnapshots(e.Stream) || slices.ContainsFunc(p.Query.Prefixes, isOfSnapshots)
+		return wantsStream && (p.Erased || e.Name != ErasedName)
+	}
+	return true
+}
+
+// apply passes events to their handlers. It returns the event that a handler got last, or the first of those that it
+// got together.
+func (p *Projection[Tx]) apply(ctx context.Context, handle any, events []Event) (last *Event, err error) {
+	tx := handle.(Tx)
+	isNotice := func(e *Event) bool { return p.OnForgotten != nil && e.Name == ForgottenName }
+	for i := 0; i < len(events) && err == nil; {
+		e := &events[i]
+		i++
+		if !p.selects(e) {
+			continue
+		}
+		last = e
+		switch {
+		case isNotice(e):
+			err = p.OnForgotten(ctx, tx, *e)
+		case p.Apply != nil:
+			err = p.Apply(ctx, tx, *e)
+		default:
+			batch := append(make([]Event, 0, len(events)-i+1), *e) // a copy, since the handler may sort it
+			for ; i < len(events) && !isNotice(&events[i]); i++ {
+				if p.selects(&events[i]) {
+					batch = append(batch, events[i])
+				}
+			}
+			err = p.ApplyBatch(ctx, tx, batch)
+		}
+	}
+	return last, err
+}

@@ -1,0 +1,179 @@
+package sierradb.client;
+
+import java.lang.System.Logger.Level;
+import java.sql.SQLException;
+import java.util.ArrayList;
+import java.util.List;
+import java.util.Set;
+import java.util.concurrent.CountDownLatch;
+import java.util.concurrent.TimeUnit;
+import java.util.concurrent.atomic.AtomicReference;
+
+/** One instance of a read model. docs/decisions/0277 explains the algorithm. */
+final class ModelRunner {
+    // A standby takes over once the checkpoint has stood still for so many looks.
+    private static final int LOOKS = 3;
+    private static final long LOOK_MILLIS = 500;
+    private static final int TRIES_UNTIL_END = 3;
+    private static final Set<String> FINAL = Set.of(SierraException.WRONGPOS, ReadModel.INCONSISTENT,
+            SierraException.INVALIDARG, SierraException.SYNTAX, SierraException.NOPERM, SierraException.NOAUTH,
+            SierraException.WRONGPASS);
+
+    private final Pool pool;
+    private final Checkpoint checkpoint;
+    private final Projection projection;
+    private final AtomicReference<String> failure;
+    private final Backlog goal; // null if the runner does not end when it has caught up
+    private final CountDownLatch stopping = new CountDownLatch(1);
+    private volatile Pool own;
+    private Position at; // the checkpoint, as this instance has last seen it
+    private Event last; // that a handler has got in the current try
+    private int failures; // since the last progress
+
+    ModelRunner(Pool pool, Checkpoint checkpoint, Projection projection, AtomicReference<String> failure,
+            Backlog goal) {
+        this.pool = pool;
+        this.checkpoint = checkpoint;
+        this.projection = projection;
+        this.failure = failure;
+        this.goal = goal;
+    }
+
+    Void run() throws Exception {
+        while (!isStopping()) {
+            own = pool.dedicated(checkpoint.name());
+            try {
+                if (follow() || standBy()) {
+                    return null;
+                }
+            } catch (Exception e) {
+                backOff(e);
+            } finally {
+                own.close();
+            }
+        }
+        if (goal != null) {
+            throw SierraException.closed();
+        }
+        return null;
+    }
+
+    void stop() {
+        stopping.countDown();
+        if (own != null) {
+            own.close();
+        }
+    }
+
+    private boolean isStopping() {
+        return stopping.getCount() == 0;
+    }
+
+    /** Applies events until another instance is faster, and returns whether it has reached the goal. */
+    private boolean follow() throws Exception {
+        at = checkpoint.load();
+        Selection selection = Selection.all().matching(projection.filter()).withEventPositions();
+        Pages pages = new Pages(own, goal == null ? selection : selection.untilEnd(), at, Pages::abort);
+        List<Event> events = new ArrayList<>(); // between pages, those of a transaction that may go on
+        while (!isStopping()) {
+            Page page = pages.read(true);
+            if (page == null) {
+                return goal != null;
+            }
+            events.addAll(page.events());
+            boolean whole = page.caughtUp() || events.isEmpty();
+            List<Event> batch = whole ? events : events.subList(0, startOfTransaction(events, events.size() - 1));
+            if (!whole && batch.isEmpty()) {
+                continue;
+            }
+            if (!commit(batch, whole ? page.position() : endOf(batch))) {
+                return false;
+            }
+            batch.clear();
+        }
+        return false;
+    }
+
+    /** Returns false if the checkpoint was elsewhere. It halves a batch that fails, down to one transaction. */
+    private boolean commit(List<Event> events, Position to) throws Exception {
+        last = null;
+        try {
+            // An idle instance looks, too: the database may have lost commits, in a failover or a restore.
+            boolean won = to.equals(at) ? checkpoint.load().equals(at)
+                    : checkpoint.swap(at, to, sql -> projection.apply(sql, events, e -> last = e));
+            at = to;
+            failures = 0;
+            failure.set(null);
+            return won;
+        } catch (Exception e) {
+            if (!checkpoint.load().equals(at)) { // a conflict, or a commit whose reply was lost
+                return false;
+            }
+            if (last == null) {
+                throw e;
+            }
+            int middle = startOfTransaction(events, events.size() / 2);
+            int cut = middle > 0 ? middle : startOfTransaction(events, events.size() - 1);
+            if (cut == 0) {
+                throw new SierraException(ReadModel.STUCK,
+                        "the read model " + checkpoint.name() + " can't apply " + describe(last) + ": " + e, e);
+            }
+            List<Event> first = events.subList(0, cut);
+            return commit(first, endOf(first)) && commit(events.subList(cut, events.size()), to);
+        }
+    }
+
+    /** Waits while another instance moves the checkpoint, and returns whether that one has reached the goal. */
+    private boolean standBy() throws SQLException, InterruptedException {
+        own.close(); // the node would report an idle connection as a stuck reader
+        Position seen = null;
+        int looks = 0;
+        while (!isStopping()) {
+            Position now = checkpoint.load();
+            if (goal != null && goal.firstAfter(now, projection::selects).isEmpty()) {
+                return true;
+            }
+            looks = now.equals(seen) ? looks + 1 : 0;
+            seen = now;
+            if (looks == LOOKS) {
+                break;
+            }
+            stopping.await(LOOK_MILLIS, TimeUnit.MILLISECONDS);
+        }
+        return false;
+    }
+
+    /** Logs a failure and pauses, or throws the error that ends the runner. */
+    private void backOff(Exception error) throws Exception {
+        if (isStopping()) {
+            return;
+        }
+        String before = failure.getAndSet(error.toString());
+        boolean news = !error.toString().equals(before) || failures % 30 == 0;
+        failures++;
+        boolean incurable = error instanceof SierraException e && FINAL.contains(e.code());
+        if (incurable || error instanceof InterruptedException || (goal != null && failures == TRIES_UNTIL_END)) {
+            throw error;
+        }
+        if (news) {
+            SierraDB.LOG.log(Level.WARNING, "the read model " + checkpoint.name() + " will try again", error);
+        }
+        stopping.await(Math.min(50L << Math.min(failures, 6), 2000), TimeUnit.MILLISECONDS);
+    }
+
+    private static Position endOf(List<Event> events) {
+        return events.get(events.size() - 1).position().orElseThrow();
+    }
+
+    private static int startOfTransaction(List<Event> events, int inside) {
+        int i = inside;
+        while (i > 0 && events.get(i - 1).transaction().equals(events.get(i).transaction())) {
+            i--;
+        }
+        return i;
+    }
+
+    static String describe(Event e) {
+        return "the event " + e.id() + " (" + e.name() + ", version " + e.version() + " of " + e.stream() + ")";
+    }
+}

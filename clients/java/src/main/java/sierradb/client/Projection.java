@@ -1,0 +1,143 @@
+package sierradb.client;
+
+import com.google.errorprone.annotations.CheckReturnValue;
+import java.sql.Connection;
+import java.time.Duration;
+import java.util.ArrayList;
+import java.util.List;
+import java.util.Objects;
+import java.util.function.Consumer;
+
+/**
+ * Says which events a {@link ReadModel} gets, and what it makes of them. Snapshots are left out, unless a prefix of the
+ * query begins with {@code snapshot-}.
+ */
+@CheckReturnValue
+public final class Projection {
+    private static final String SNAPSHOTS = "snapshot-";
+
+    private final Query query;
+    private final Apply<Event> each; // null if there is a handler for batches
+    private final Apply<List<Event>> batch;
+    private Apply<Event> onForgotten;
+    private boolean erased;
+    private boolean lenient;
+    private Duration idleTimeout = Duration.ofSeconds(10);
+
+    /**
+     * A handler of a read model.
+     *
+     * @param <T> an event, or a list of them
+     */
+    @FunctionalInterface
+    public interface Apply<T> {
+        /** Changes the tables. It must not commit, roll back or close the connection. */
+        void apply(Connection sql, T item) throws Exception;
+    }
+
+    private Projection(Query query, Apply<Event> each, Apply<List<Event>> batch) {
+        this.query = Objects.requireNonNull(query, "query");
+        this.each = each;
+        this.batch = batch;
+    }
+
+    /** Passes each event that matches a query to a handler. */
+    public static Projection of(Query query, Apply<Event> handler) {
+        return new Projection(query, Objects.requireNonNull(handler, "handler"), null);
+    }
+
+    /** Passes the events that match a query to a handler, many at once. */
+    public static Projection ofBatches(Query query, Apply<List<Event>> handler) {
+        return new Projection(query, null, Objects.requireNonNull(handler, "handler"));
+    }
+
+    /** Sets the handler that gets the notice of {@code forget} for each stream with the prefixes of the query. */
+    public Projection onForgotten(Apply<Event> handler) {
+        return with(p -> p.onForgotten = Objects.requireNonNull(handler, "handler"));
+    }
+
+    /** Also passes on the erased events of the streams with the prefixes of the query. */
+    public Projection withErased() {
+        return with(p -> p.erased = true);
+    }
+
+    /** Says that the query is intended, although it may look like a mistake. */
+    public Projection lenient() {
+        return with(p -> p.lenient = true);
+    }
+
+    /** Sets how long PostgreSQL lets the transaction be idle, as that of a frozen instance is; 10 s by default. */
+    public Projection idleTimeout(Duration time) {
+        if (time.compareTo(Duration.ofMillis(1)) < 0 || time.compareTo(Duration.ofDays(1)) > 0) {
+            throw new IllegalArgumentException("idleTimeout must be between a millisecond and a day, got " + time);
+        }
+        return with(p -> p.idleTimeout = time);
+    }
+
+    private Projection with(Consumer<Projection> change) {
+        Projection p = new Projection(query, each, batch);
+        p.onForgotten = onForgotten;
+        p.erased = erased;
+        p.lenient = lenient;
+        p.idleTimeout = idleTimeout;
+        change.accept(p);
+        return p;
+    }
+
+    Duration idleTimeout() {
+        return idleTimeout;
+    }
+
+    void check(Mistakes mistakes) {
+        if (!lenient) {
+            query.mistake().ifPresent(mistakes::report);
+            query.checkMissing(mistakes, null);
+        }
+    }
+
+    /** A checkpoint is valid with one filter only, so the filter has the notice even before a handler wants it. */
+    Query filter() {
+        if (query.items().isEmpty()) {
+            return query;
+        }
+        Query notices = query.or().names(Event.FORGOTTEN);
+        return erased ? notices.names(Event.ERASED) : notices;
+    }
+
+    /** Returns whether a handler gets an event that has passed the filter. */
+    boolean selects(Event e) {
+        return switch (e.name()) {
+            case Event.FORGOTTEN -> onForgotten != null || query.matches(e.stream(), e.name(), e.tags());
+            case Event.ERASED -> erased && wantsStreamOf(e);
+            case "Snapshot", "Reset" -> wantsStreamOf(e);
+            default -> true;
+        };
+    }
+
+    private boolean wantsStreamOf(Event e) {
+        return !e.stream().startsWith(SNAPSHOTS) || query.prefixes().stream().anyMatch(p -> p.startsWith(SNAPSHOTS));
+    }
+
+    /** Calls the handlers. Before each call, {@code progress} gets its event, or the first of its events. */
+    void apply(Connection sql, List<Event> read, Consumer<Event> progress) throws Exception {
+        List<Event> events = read.stream().filter(this::selects).toList();
+        int next = 0;
+        while (next < events.size()) {
+            int first = next++;
+            Event e = events.get(first);
+            progress.accept(e);
+            if (handlerOf(e) != null) {
+                handlerOf(e).apply(sql, e);
+                continue;
+            }
+            while (next < events.size() && handlerOf(events.get(next)) == null) {
+                next++;
+            }
+            batch.apply(sql, new ArrayList<>(events.subList(first, next)));
+        }
+    }
+
+    private Apply<Event> handlerOf(Event e) {
+        return onForgotten != null && e.name().equals(Event.FORGOTTEN) ? onForgotten : each;
+    }
+}

@@ -1,0 +1,89 @@
+"""Which events a read model gets, and which of its handlers gets each."""
+
+import inspect
+from collections.abc import Callable, Iterable
+from itertools import groupby
+from typing import Any, TypeAlias
+
+from ._callbacks import refuse_deferred, refuse_unfinished
+from ._events import Event, New, texts
+from ._forget import ERASED, FORGOTTEN
+from ._query import Query, QueryItem, filter_of, matches, narrowing
+from ._strict import Strictness
+
+Apply: TypeAlias = Callable[[Any, Event], object]
+ApplyBatch: TypeAlias = Callable[[Any, list[Event]], object]
+
+_SNAPSHOTS = "snapshot-"
+_SPECIAL = frozenset([FORGOTTEN, ERASED, "Snapshot", "Reset"])  # the names that `selects` may refuse
+
+
+def query_of(
+    strictness: Strictness, prefix: str, events: Iterable[str] | None, query: Query | None, strict: bool | None
+) -> Query:
+    names = None if events is None else texts("events", events)
+    narrowing(strictness, None, prefix, names, query, strict)
+    return query or Query([QueryItem(names)] if names else [], [prefix] if prefix else [])
+
+
+class Projection:
+    def __init__(
+        self,
+        query: Query,
+        apply: Apply | None,
+        apply_batch: ApplyBatch | None,
+        on_forgotten: Apply | None,
+        erased: bool,
+        awaits: bool,
+    ) -> None:
+        if (apply is None) == (apply_batch is None):
+            raise TypeError("a read model takes either apply or apply_batch")
+        for name, handler in ("apply", apply), ("apply_batch", apply_batch), ("on_forgotten", on_forgotten):
+            refuse_deferred(name, handler, awaits=awaits)
+        self._query = query
+        self._apply, self._apply_batch, self._on_forgotten = apply, apply_batch, on_forgotten
+        self._erased = erased
+        self.awaits = awaits
+        self._snapshots = any(prefix.startswith(_SNAPSHOTS) for prefix in query.prefixes)
+        # A checkpoint is valid with one filter only, so the filter has the notice even before a handler wants it.
+        notices = QueryItem([FORGOTTEN, ERASED] if erased else [FORGOTTEN])
+        self.filter = filter_of(Query([*query.items, notices], query.prefixes) if query.items else query)
+
+    def selects(self, e: Event) -> bool:
+        """Whether a handler gets an event that has passed the filter."""
+        if e.name not in _SPECIAL:
+            return True
+        if e.name == FORGOTTEN:
+            return self._on_forgotten is not None or matches(self._query, New(e.stream, e.name, tags=e.tags))
+        return (self._snapshots or not e.stream.startswith(_SNAPSHOTS)) and (self._erased or e.name != ERASED)
+
+    def calls(self, events: list[Event]) -> Iterable[tuple[Any, Iterable[Any]]]:
+        """The handlers for some events in their order, each with the arguments of its calls."""
+        runs: Iterable[tuple[bool, Iterable[Event]]] = [(False, events)] if events else []
+        if not _SPECIAL.isdisjoint([e.name for e in events]):
+            has_callback = self._on_forgotten is not None
+            runs = groupby(filter(self.selects, events), lambda e: has_callback and e.name == FORGOTTEN)
+        for is_notice, run in runs:
+            each = self._on_forgotten if is_notice else self._apply
+            yield (self._apply_batch, [list(run)]) if each is None else (each, run)
+
+
+class Work:
+    """One try at a batch. `event` is the one that a handler got last, or the first of those that it got together."""
+
+    def __init__(self, projection: Projection, events: list[Event]) -> None:
+        self._calls = projection.calls(events)
+        self._awaits = projection.awaits
+        self.event: Event | None = None
+
+    async def __call__(self, connection: Any) -> None:
+        for handler, arguments in self._calls:
+            for argument in arguments:
+                self.event = argument[0] if type(argument) is list else argument
+                result = handler(connection, argument)
+                if self._awaits:
+                    if not inspect.isawaitable(result):
+                        raise TypeError("a handler can't have awaited its statements: define it with `async def`")
+                    result = await result
+                if result is not None:
+                    refuse_unfinished("a handler", result)

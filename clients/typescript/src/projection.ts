@@ -1,0 +1,81 @@
+/** Which events a read model gets, and which of its handlers gets each. */
+import { types } from 'node:util';
+import { isThenable, mustBlock, type Steps } from './database.js';
+import type { Duration } from './duration.js';
+import type { Event, Events, Undecoded } from './event.js';
+import { ERASED, FORGOTTEN } from './forget.js';
+import type { Word } from './link.js';
+import type { Mistakes } from './mistakes.js';
+import { checkCallback, checkFlag, checkOptions } from './options.js';
+import { lazy } from './page.js';
+import { filterOf, itemsOf, matches, type Query } from './query.js';
+import { checkFilter, checkUndefined, narrowing, type Narrowed } from './selection.js';
+
+/**
+ * The filter and the handlers of a read model. Snapshots are left out, unless a prefix begins with 'snapshot-'. The handlers
+ * run in a transaction, which they must neither commit nor roll back.
+ */
+export type Projection<Sql, E extends Events = Events> = Narrowed & {
+  /** Gets each event. Give this or `applyBatch`. */
+  apply?(this: void, sql: Sql, e: Event<E>): unknown;
+  applyBatch?(this: void, sql: Sql, events: Event<E>[]): unknown;
+  /** Gets the notice of `forget` for each stream with the model's prefixes. */
+  onForgotten?(this: void, sql: Sql, notice: Event): unknown;
+  /** Also passes on the erased events of those streams. */
+  erased?: boolean | undefined;
+  /** How long PostgreSQL lets the transaction be idle, as that of a frozen instance is: 10 seconds by default. */
+  idleTimeout?: Duration | undefined;
+};
+
+const handlers = ['apply', 'applyBatch', 'onForgotten'] as const;
+const isOfSnapshots = (id: string): boolean => id.startsWith('snapshot-');
+
+export class Projector {
+  readonly filter: Word[];
+  readonly #given: Projection<unknown>;
+  readonly #query: Query;
+  readonly #snapshots: boolean;
+
+  constructor(mistakes: Mistakes, given: Projection<unknown>, blocks: boolean) {
+    checkOptions(true, 'readModel', given, [...handlers, 'prefix', 'events', 'query', 'erased', 'idleTimeout', 'strict']);
+    if (!given.apply === !given.applyBatch) throw new TypeError('a read model takes either apply or applyBatch');
+    for (const name of handlers) {
+      checkCallback(name, given[name]);
+      if (blocks && types.isAsyncFunction(given[name])) throw new TypeError(mustBlock);
+    }
+    checkFlag('erased', given.erased);
+    narrowing(given);
+    checkFilter(mistakes, given, given);
+    checkUndefined(mistakes, given);
+    const { prefix, events, query = { prefixes: prefix ? [prefix] : [], items: events ? [{ names: events }] : [] } } = given;
+    this.#given = given;
+    this.#query = query;
+    this.#snapshots = [query.prefixes ?? []].flat().some(isOfSnapshots);
+    // A checkpoint is valid with one filter only, so the filter has the notice even before a handler wants it.
+    const notices = { names: given.erased ? [FORGOTTEN, ERASED] : [FORGOTTEN] };
+    const items = itemsOf(query);
+    this.filter = filterOf(items.length > 0 ? { ...query, items: [...items, notices] } : query);
+  }
+
+  /** Whether a handler gets an event that has passed the filter. */
+  readonly selects = (e: Undecoded): boolean => {
+    if (e.name === FORGOTTEN) return Boolean(this.#given.onForgotten) || matches(this.#query, e);
+    if (e.name === ERASED && !this.#given.erased) return false;
+    return this.#snapshots || !isOfSnapshots(e.stream) || ![ERASED, 'Snapshot', 'Reset'].includes(e.name);
+  };
+
+  /** Calls the handlers. `progress` gets the event that a handler got last, or the first of those that it got together. */
+  *apply(sql: unknown, batch: Undecoded[], progress: { last?: Undecoded }): Steps<void> {
+    const { apply, applyBatch, onForgotten } = this.#given;
+    const handlerOf = (e: Undecoded) => (e.name === FORGOTTEN && onForgotten) || apply;
+    const events = batch.filter(this.selects);
+    for (let i = 0, next = 1; i < events.length; i = next++) {
+      const first = events[i]!;
+      const each = handlerOf(first);
+      while (!each && next < events.length && !handlerOf(events[next]!)) next++;
+      progress.last = first;
+      const result = each ? each(sql, lazy(first, first.position)) : applyBatch!(sql, events.slice(i, next).map((e) => lazy(e, e.position)));
+      if (isThenable(result)) yield result;
+    }
+  }
+}

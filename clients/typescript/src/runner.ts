@@ -1,0 +1,122 @@
+/** One instance of a read model. docs/decisions/0277 explains the algorithm. */
+import type { Connection } from './connection.js';
+import { mustBlock } from './database.js';
+import { SierraError } from './errors.js';
+import type { Undecoded } from './event.js';
+import { described, type ModelState } from './model-state.js';
+
+const block = 1000; // less than a standby waits, since a read that skips events moves the checkpoint only then
+const [lookEvery, looksMax] = [500, 3]; // a standby takes over once the checkpoint has stood still for so many looks
+const triesUntilEnd = 3;
+const finalCodes = ['WRONGPOS', 'INCONSISTENT', 'INVALIDARG', 'SYNTAX', 'NOPERM', 'NOAUTH', 'WRONGPASS'];
+
+export class Runner {
+  readonly #model: ModelState;
+  readonly #ends: bigint[] | undefined;
+  #own: Connection | undefined;
+  #at = ''; // the checkpoint, as this instance has last seen it
+  #failures = 0; // since the last progress
+  #stopping = false;
+
+  /** With `ends`, the runner ends when the model has caught up. */
+  constructor(model: ModelState, ends?: bigint[]) {
+    this.#model = model;
+    this.#ends = ends;
+  }
+
+  async run(): Promise<void> {
+    let caughtUp: boolean;
+    do {
+      caughtUp = await this.#model.connect((own) => this.#takeTurn(own)); // throws once the client is closed
+    } while (!caughtUp && (this.#ends || !this.#hasEnded()));
+  }
+
+  stop(): void {
+    this.#stopping = true;
+    this.#own?.close(new Error('the read model was stopped'));
+  }
+
+  #hasEnded(): boolean {
+    return this.#stopping || this.#model.probes.closed;
+  }
+
+  /** Applies events for as long as it can, and then waits until another try makes sense. It says whether the ends are reached. */
+  async #takeTurn(own: Connection): Promise<boolean> {
+    this.#own = own;
+    try {
+      if (await this.#follow(own)) return true;
+      own.close(new Error('another instance is faster')); // the node would report an idle connection as a stuck reader
+      return await this.#standBy();
+    } catch (e) {
+      if (!this.#hasEnded()) await (own.closed ? this.#model.probes : own).pause(this.#delayAfter(e));
+      return false;
+    }
+  }
+
+  async #follow(own: Connection): Promise<boolean> {
+    this.#at = await this.#model.checkpoint.load();
+    let position = this.#at;
+    let held: Undecoded[] = []; // the events of a transaction that may go on in the next page
+    for (;;) {
+      const page = await this.#model.read(own, '*', position, 'COUNT', 1000, 'BLOCK', this.#ends ? 1 : block);
+      const events = held.concat(page.events);
+      position = page.position;
+      held = page.more ? events.splice(startOfTransaction(events, events.length - 1)) : [];
+      const to = held.length > 0 ? events.at(-1)?.position : position;
+      if (to && !(await this.#commit(events, to))) return false;
+      if (this.#ends && !page.more) return true;
+    }
+  }
+
+  /** Returns false if the checkpoint was elsewhere. It halves a batch that fails, down to one transaction. */
+  async #commit(events: Undecoded[], to: string): Promise<boolean> {
+    const { checkpoint, projector } = this.#model;
+    const progress: { last?: Undecoded } = {};
+    try {
+      const won = to === this.#at
+        ? (await checkpoint.load()) === to // the database may have lost commits, in a failover or a restore
+        : await checkpoint.swap(this.#at, to, (sql) => projector.apply(sql, events, progress));
+      this.#at = to;
+      this.#failures = 0;
+      this.#model.failure = undefined;
+      return won;
+    } catch (e) {
+      if (e instanceof SierraError && e.message.endsWith(mustBlock)) throw e; // each try would write outside its transaction
+      if ((await checkpoint.load()) !== this.#at) return false; // a conflict, or a commit whose reply was lost
+      if (!progress.last) throw e;
+      const cut = startOfTransaction(events, events.length >> 1) || startOfTransaction(events, events.length - 1);
+      if (cut > 0) return (await this.#commit(events.slice(0, cut), events[cut - 1]!.position)) && this.#commit(events.slice(cut), to);
+      throw Object.assign(new SierraError(`STUCK the read model ${checkpoint.name} can't apply ${described(progress.last)}: ${String(e)}`), { cause: e });
+    }
+  }
+
+  /** Waits while another instance moves the checkpoint, and says whether that one has reached the ends. */
+  async #standBy(): Promise<boolean> {
+    for (let looks = 0; !this.#hasEnded(); looks++) {
+      if (this.#ends && !(await this.#model.firstMissing(this.#ends))) return true;
+      const at = await this.#model.checkpoint.load();
+      if (at !== this.#at) looks = 0;
+      if (looks === looksMax) break;
+      this.#at = at;
+      await this.#model.probes.pause(lookEvery);
+    }
+    return false;
+  }
+
+  /** Logs a failure and returns the milliseconds until the next try, or throws the error if there is none. */
+  #delayAfter(error: unknown): number {
+    const text = String(error);
+    const isNews = text !== this.#model.failure || this.#failures % 30 === 0;
+    this.#model.failure = text;
+    this.#failures++;
+    if ((error instanceof SierraError && finalCodes.includes(error.code)) || (this.#ends && this.#failures === triesUntilEnd)) throw error;
+    const detail = error instanceof Error && error.cause instanceof Error ? error.cause.stack : undefined;
+    if (isNews) process.emitWarning(`the read model ${this.#model.checkpoint.name} will try again: ${text}`, { type: 'SierraDBWarning', detail });
+    return Math.min(50 * 2 ** this.#failures, 2000);
+  }
+}
+
+function startOfTransaction(events: Undecoded[], i: number): number {
+  while (i > 0 && events[i - 1]!.transaction === events[i]!.transaction) i--;
+  return i;
+}
