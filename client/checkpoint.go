@@ -27,8 +27,8 @@ const (
 	planAsUsual = "; SET LOCAL enable_seqscan TO DEFAULT"
 )
 
-// A checkpoint is the row of a read model in the table sierradb_checkpoints.
-type checkpoint struct {
+// A checkpointRow is the row of a read model in the table sierradb_checkpoints.
+type checkpointRow struct {
 	db            sqlDatabase
 	name          string
 	idleTimeout   time.Duration
@@ -36,7 +36,7 @@ type checkpoint struct {
 }
 
 // load returns the stored position, or [Start] for a new read model.
-func (c *checkpoint) load(ctx context.Context) (string, error) {
+func (c *checkpointRow) load(ctx context.Context) (string, error) {
 	query := "SELECT COALESCE(MAX(position), '') FROM sierradb_checkpoints WHERE name = '" + c.name + "'"
 	position, err := c.db.text(ctx, query)
 	if err != nil {
@@ -49,7 +49,7 @@ func (c *checkpoint) load(ctx context.Context) (string, error) {
 	return position, c.check(position)
 }
 
-func (c *checkpoint) check(position string) error {
+func (c *checkpointRow) check(position string) error {
 	if strings.HasPrefix(position, applyingMark) {
 		return fmt.Errorf("%w a handler of the read model %s has ended its transaction, so the tables may have part of "+
 			"a batch: remove its commit or rollback, and rebuild the model under a new name", ErrInconsistent, c.name)
@@ -61,7 +61,7 @@ func (c *checkpoint) check(position string) error {
 }
 
 // swap does the work and moves the checkpoint in one transaction, unless another instance has moved the checkpoint.
-func (c *checkpoint) swap(ctx context.Context, from, to string, work func(tx any) error) (won bool, err error) {
+func (c *checkpointRow) swap(ctx context.Context, from, to string, work func(tx any) error) (won bool, err error) {
 	if err := c.check(to); err != nil {
 		return false, err
 	}
@@ -109,7 +109,7 @@ func (c *checkpoint) swap(ctx context.Context, from, to string, work func(tx any
 }
 
 // configure gives a transaction the settings for PostgreSQL, and reports whether the database has accepted them.
-func (c *checkpoint) configure(ctx context.Context, tx sqlTransaction) bool {
+func (c *checkpointRow) configure(ctx context.Context, tx sqlTransaction) bool {
 	if c.isNotPostgres.Load() {
 		return false
 	}
@@ -118,7 +118,7 @@ func (c *checkpoint) configure(ctx context.Context, tx sqlTransaction) bool {
 	return err == nil
 }
 
-func (c *checkpoint) update(from, to string) string {
+func (c *checkpointRow) update(from, to string) string {
 	const form = "UPDATE sierradb_checkpoints SET position = '%s' WHERE name = '%s' AND position = '%s'"
 	return fmt.Sprintf(form, to, c.name, from)
 }

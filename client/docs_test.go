@@ -13,7 +13,7 @@ func TestDocs(t *testing.T) {
 		t.Fatal(err)
 	}
 	var code strings.Builder
-	for _, name := range []string{"example_test.go", "examples/balances/main.go"} {
+	for _, name := range []string{"example_test.go", "read_model_test.go"} {
 		text, err := os.ReadFile(name)
 		if err != nil {
 			t.Fatal(err)

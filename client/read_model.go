@@ -30,7 +30,7 @@ const probeName = "read-models:probe"
 type ReadModel struct {
 	c          *Client
 	what       Selection
-	checkpoint *checkpoint
+	checkpoint *checkpointRow
 	selects    func(*Event) bool
 	apply      func(ctx context.Context, tx any, events []Event) (last *Event, err error)
 	failure    atomic.Pointer[string] // of the last try in this process
@@ -54,7 +54,7 @@ func NewReadModel[Tx any](c *Client, name string, in Database[Tx], p Projection[
 	if err := what.check(c); err != nil {
 		return nil, err
 	}
-	row := &checkpoint{db: in.db, name: name, idleTimeout: idle}
+	row := &checkpointRow{db: in.db, name: name, idleTimeout: idle}
 	return &ReadModel{c: c, what: what, checkpoint: row, selects: p.selects, apply: p.apply}, nil
 }
 

@@ -72,38 +72,6 @@ func sell(ctx context.Context, db *client.Client, order string, seats ...int) (b
 	return len(placed) > 0, err
 }
 
-// A readModel is a number. A real one has tables of its own, and stores its position in the same transaction as its
-// rows.
-type readModel struct {
-	evolve   func(total int, e client.Event) (int, error)
-	total    int
-	position string
-}
-
-func (m *readModel) catchUp(ctx context.Context, db *client.Client) error {
-	for page, err := range db.Pages(ctx, client.All().Prefix("sale-").UntilEnd(), m.position) {
-		if err != nil {
-			return err
-		}
-		total := m.total
-		for _, e := range page.Events {
-			if total, err = m.evolve(total, e); err != nil {
-				return err
-			}
-		}
-		m.total = total
-		m.position = page.Position
-	}
-	return nil
-}
-
-func (m *readModel) canReplace(other *readModel) (bool, error) {
-	if other.position == client.Start {
-		return true, nil
-	}
-	return client.Reached(m.position, other.position)
-}
-
 func register(ctx context.Context, db *client.Client, user int, email string) (bool, error) {
 	mac := hmac.New(sha256.New, []byte(secret))
 	mac.Write([]byte(strings.ToLower(email)))
@@ -179,20 +147,6 @@ func main() {
 	fmt.Println("order a:", sale[must(sell(ctx, db, "a", 1, 2))])
 	fmt.Println("order b:", sale[must(sell(ctx, db, "b", 2, 3))])
 	fmt.Println("order c:", sale[must(sell(ctx, db, "c", 3, 4))])
-
-	count := func(total int, _ client.Event) (int, error) { return total + 1, nil }
-	blue := &readModel{evolve: count, position: client.Start}
-	green := &readModel{evolve: plusAmount, position: client.Start}
-	answer := map[bool]string{true: "yes", false: "no"}
-	must(db.Append(ctx, client.NewEvent{Stream: "sale-1", Name: "Paid", Payload: withAmount(10)}))
-	must(db.Append(ctx, client.NewEvent{Stream: "sale-2", Name: "Paid", Payload: withAmount(20)}))
-	check(green.catchUp(ctx, db))
-	must(db.Append(ctx, client.NewEvent{Stream: "sale-3", Name: "Paid", Payload: withAmount(30)}))
-	check(blue.catchUp(ctx, db))
-	fmt.Println("green can serve:", answer[must(green.canReplace(blue))])
-	check(green.catchUp(ctx, db))
-	fmt.Println("green can serve:", answer[must(green.canReplace(blue))])
-	fmt.Printf("blue counts %d orders, green sums %d\n", blue.total, green.total)
 
 	trial := map[bool]string{true: "registered", false: "refused"}
 	fmt.Println("user 1:", trial[must(register(ctx, db, 1, "ada@example.com"))])

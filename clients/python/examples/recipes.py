@@ -3,10 +3,8 @@
 import hmac
 import sys
 import uuid
-from collections.abc import Callable
-from dataclasses import dataclass
 
-from sierradb import Aggregate, Event, New, Query, QueryItem, SierraDB, reached
+from sierradb import Aggregate, Event, New, Query, QueryItem, SierraDB
 
 SECRET = b"a secret of the application"
 BALANCE = Aggregate(0, lambda balance, e: balance + e.data["amount"], revision="balance-1", snapshot_every=100)
@@ -39,23 +37,6 @@ def sell(db: SierraDB, order: str, seats: list[int]) -> bool:
     return db.decide("{hall}", any_seat, lambda taken: [] if taken else [sold]) is not None
 
 
-@dataclass
-class ReadModel:
-    """A real one has tables of its own, and stores its position in the same transaction as its rows."""
-
-    value_of: Callable[[Event], int]
-    total: int = 0
-    position: str | None = None
-
-    def catch_up(self, db: SierraDB) -> None:
-        for page in db.pages(self.position, prefix="sale-", until_end=True):
-            self.total += sum(map(self.value_of, page.events))
-            self.position = page.position
-
-    def can_replace(self, other: "ReadModel") -> bool:
-        return other.position is None or reached(self.position, other.position)
-
-
 def register(db: SierraDB, user: int, email: str) -> bool:
     tag = "email:" + hmac.new(SECRET, email.lower().encode(), "sha256").hexdigest()
     events = [
@@ -84,18 +65,6 @@ def main(db: SierraDB) -> None:
 
     for order, seats in ("a", [1, 2]), ("b", [2, 3]), ("c", [3, 4]):
         print(f"order {order}:", "sold" if sell(db, order, seats) else "refused")
-
-    blue = ReadModel(lambda e: 1)
-    green = ReadModel(lambda e: int(e.data["amount"]))
-    db.append("sale-1", "Paid", {"amount": 10})
-    db.append("sale-2", "Paid", {"amount": 20})
-    green.catch_up(db)
-    db.append("sale-3", "Paid", {"amount": 30})
-    blue.catch_up(db)
-    print("green can serve:", "yes" if green.can_replace(blue) else "no")
-    green.catch_up(db)
-    print("green can serve:", "yes" if green.can_replace(blue) else "no")
-    print(f"blue counts {blue.total} orders, green sums {green.total}")
 
     print("user 1:", "registered" if register(db, 1, "ada@example.com") else "refused")
     delete_personal_data(db, 1)

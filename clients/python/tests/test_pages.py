@@ -162,7 +162,7 @@ def test_heads_may_grow() -> None:
 
 def test_readme_rebuilds_a_read_model(server: Server, tmp_path: Path) -> None:
     text = (PACKAGE / "README.md").read_text("utf-8")
-    code = re.findall(r"## Rebuild a read model.*?```python\n(.*?)```", text, re.S)[0]
+    code = re.findall(r"## Read models.*?```python\n(.*?)```", text, re.S)[0]
     program = [sys.executable, "-c", code.replace("localhost:9090", f"127.0.0.1:{server.port}")]
     with direct(server) as db:
         for run in 1, 2:

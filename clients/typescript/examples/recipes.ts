@@ -1,6 +1,6 @@
 /** The recipes of docs/guides/recipes.md that need a client. Run it on an empty store: node recipes.js localhost:9090 */
 import { createHmac, randomUUID } from 'node:crypto';
-import { Aggregate, reached, SierraDB, type Event, type New } from 'sierradb';
+import { Aggregate, SierraDB, type Event, type New } from 'sierradb';
 
 type Amount = { amount: number };
 type Name = { first: string; last: string };
@@ -36,25 +36,6 @@ async function sell(db: SierraDB, order: string, seats: number[]): Promise<boole
   const anySeat = { prefixes: ['{hall}'], items: tags.map((tag) => ({ names: ['Sold'], tags: [tag] })) };
   const sold = { stream: `{hall}order-${order}`, name: 'Sold', tags };
   return (await db.decide('{hall}', anySeat, (taken) => (taken.length > 0 ? [] : [sold]))) !== undefined;
-}
-
-/** A real one has tables of its own, and stores its position in the same transaction as its rows. */
-class ReadModel {
-  total = 0;
-  position: string | undefined;
-
-  constructor(readonly numberOf: (e: Event) => number) {}
-
-  async catchUp(db: SierraDB): Promise<void> {
-    for await (const page of db.pages(this.position, { prefix: 'sale-', untilEnd: true })) {
-      for (const e of page.events) this.total += this.numberOf(e);
-      this.position = page.position;
-    }
-  }
-
-  canReplace(other: ReadModel): boolean {
-    return other.position === undefined || reached(this.position, other.position);
-  }
 }
 
 async function register(db: SierraDB, user: number, email: string): Promise<boolean> {
@@ -93,18 +74,6 @@ async function main(db: SierraDB): Promise<void> {
   for (const [order, seats] of Object.entries({ a: [1, 2], b: [2, 3], c: [3, 4] })) {
     console.log(`order ${order}:`, (await sell(db, order, seats)) ? 'sold' : 'refused');
   }
-
-  const blue = new ReadModel(() => 1);
-  const green = new ReadModel(amountOf);
-  await db.append('sale-1', 'Paid', { amount: 10 });
-  await db.append('sale-2', 'Paid', { amount: 20 });
-  await green.catchUp(db);
-  await db.append('sale-3', 'Paid', { amount: 30 });
-  await blue.catchUp(db);
-  console.log('green can serve:', green.canReplace(blue) ? 'yes' : 'no');
-  await green.catchUp(db);
-  console.log('green can serve:', green.canReplace(blue) ? 'yes' : 'no');
-  console.log(`blue counts ${blue.total} orders, green sums ${green.total}`);
 
   console.log('user 1:', (await register(db, 1, 'ada@example.com')) ? 'registered' : 'refused');
   await deletePersonalData(db, 1);

@@ -134,13 +134,14 @@ test('heads may grow', () => {
 
 test('the README rebuilds a read model', async (t) => {
   const { url, port } = await Server.start(t);
-  const [db, env] = [client(t, url), { ...process.env, MODEL: join(folder(), 'counts.json') }];
+  const [db, env] = [client(t, url), { ...process.env, MODEL: join(folder(), 'counts.db') }];
   const node = async (...words: string[]) => (await promisify(execFile)(process.execPath, words, { env })).stdout;
-  const code = /## Rebuild a read model.*?```js\n(.*?)```/s.exec(readFileSync('README.md', 'utf8'))![1]!;
+  const code = /## Read models.*?```js\n(.*?)```/s.exec(readFileSync('README.md', 'utf8'))![1]!
+    .replace("{ DatabaseSync } from 'node:sqlite'", "wasm from 'node-sqlite3-wasm'; const DatabaseSync = wasm.Database"); // for Node.js 20
   for (const run of [1, 2]) {
     await db.appendAll(many(1000, 'Added'));
     await db.append('d', 'Removed');
     const printed = await node('--input-type=module', '-e', code.replace('localhost:9090', `127.0.0.1:${port}`));
-    assert.equal(printed, `Map(2) { 'Added' => ${1000 * run}, 'Removed' => ${run} }\n`);
+    assert.equal(printed, `Added ${1000 * run}\nRemoved ${run}\n`);
   }
 });

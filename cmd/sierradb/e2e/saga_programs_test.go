@@ -49,8 +49,11 @@ func compile(t *testing.T, line ...string) {
 }
 
 // compileJava compiles a program with the client, and returns its command.
-func compileJava(t *testing.T, file, class string) []string {
+func compileJava(t *testing.T, file, class string, moreLibraries ...string) []string {
 	out, jdk, libraries := t.TempDir(), clientTool(t, "JDK"), filepath.Join(clientTool(t, "JAVA_LIBRARIES"), "*")
+	for _, path := range moreLibraries {
+		libraries += ":" + path
+	}
 	compile(t, jdk+"/bin/javac", "-J-XX:TieredStopAtLevel=1", "-J-XX:+UseSerialGC", "-proc:none", "-encoding", "UTF-8",
 		"-cp", libraries, "-sourcepath", javaSources+"main/java:"+javaSources+"test/java", "-d", out, file)
 	return []string{jdk + "/bin/java", "-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC", "-cp", out + ":" + libraries, class}

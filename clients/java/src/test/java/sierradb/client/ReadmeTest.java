@@ -26,20 +26,14 @@ class ReadmeTest {
                     try (var sql = dataSource.getConnection();
                             var db = SierraDB.connect(args[0], Options.defaults().strict(true))) {
                         sql.createStatement().execute("CREATE TABLE history (stream TEXT, event TEXT)");
-                        sql.createStatement().execute("CREATE TABLE checkpoint (name TEXT PRIMARY KEY, position TEXT)");
-                        String saved = null;
                         UUID requestId = UUID.randomUUID();
                         db.append(NewEvent.of("account-1", "Moved", "100"));
                         %s
-                        follower.close();
+                        history.close();
                         var rows = sql.createStatement().executeQuery("SELECT event FROM history");
-                        System.out.println(rows.next() ? "first row: " + rows.getString(1) : "no row");
-                        rows = sql.createStatement().executeQuery("SELECT position FROM checkpoint");
-                        rows.next();
-                        System.out.println("stored: " + Position.parse(rows.getString(1)).reached(paid.position()));
-                        var again = sql.prepareStatement(upsert);
-                        again.setString(1, rows.getString(1));
-                        System.out.println("updated by a retry: " + again.executeUpdate());
+                        while (rows.next()) {
+                            System.out.println("row: " + rows.getString(1));
+                        }
                     }
                 }
             }
@@ -68,9 +62,9 @@ class ReadmeTest {
                     .map(block -> block.contains("billing.work") ? WORK_TWICE.formatted(block) : block)
                     .collect(Collectors.joining("\n")));
             List<String> output = run(dir, snippets, server);
-            assertTrue(output.containsAll(List.of("visible: true", "registered: true",
-                    "first row: BookingMade", "delivery 1: 0 failed, 1 issued", "delivery 2: 0 failed, 1 issued",
-                    "stored: true", "updated by a retry: 0", "balance: 70")), output::toString);
+            assertTrue(output.containsAll(List.of("row: PaymentReceived", "registered: true",
+                    "row: BookingMade", "delivery 1: 0 failed, 1 issued", "delivery 2: 0 failed, 1 issued",
+                    "balance: 70")), output::toString);
         }
     }
 

@@ -11,7 +11,6 @@ import java.util.HexFormat;
 import java.util.List;
 import java.util.Locale;
 import java.util.UUID;
-import java.util.function.ToIntFunction;
 import java.util.stream.Stream;
 import javax.crypto.Mac;
 import javax.crypto.spec.SecretKeySpec;
@@ -19,11 +18,7 @@ import sierradb.client.Aggregate;
 import sierradb.client.Event;
 import sierradb.client.Expected;
 import sierradb.client.NewEvent;
-import sierradb.client.Page;
-import sierradb.client.Pages;
-import sierradb.client.Position;
 import sierradb.client.Query;
-import sierradb.client.Selection;
 import sierradb.client.SierraDB;
 
 /** The recipes of docs/guides/recipes.md that need a client. */
@@ -71,30 +66,6 @@ public final class Recipes {
         return db.decide("{hall}", anySeat, taken -> taken.isEmpty() ? List.of(sold) : List.of()).isPresent();
     }
 
-    /** A real one has tables of its own, and stores its position in the same transaction as its rows. */
-    static final class ReadModel {
-        private final ToIntFunction<Event> numberOf;
-        private int total;
-        private Position position = Position.START;
-
-        ReadModel(ToIntFunction<Event> numberOf) {
-            this.numberOf = numberOf;
-        }
-
-        void catchUp(SierraDB db) {
-            try (Pages pages = db.pages(Selection.all().prefixes("sale-").untilEnd(), position)) {
-                for (Page page : pages) {
-                    total += page.events().stream().mapToInt(numberOf).sum();
-                    position = page.position();
-                }
-            }
-        }
-
-        boolean canReplace(ReadModel other) {
-            return other.position.equals(Position.START) || position.reached(other.position);
-        }
-    }
-
     static boolean register(SierraDB db, int user, String email) throws GeneralSecurityException {
         Mac mac = Mac.getInstance("HmacSHA256");
         mac.init(new SecretKeySpec(SECRET, "HmacSHA256"));
@@ -127,18 +98,6 @@ public final class Recipes {
         out.println("order a: " + (sell(db, "a", 1, 2) ? "sold" : "refused"));
         out.println("order b: " + (sell(db, "b", 2, 3) ? "sold" : "refused"));
         out.println("order c: " + (sell(db, "c", 3, 4) ? "sold" : "refused"));
-
-        ReadModel blue = new ReadModel(e -> 1);
-        ReadModel green = new ReadModel(Recipes::amountOf);
-        db.append(NewEvent.of("sale-1", "Paid", amount(10)));
-        db.append(NewEvent.of("sale-2", "Paid", amount(20)));
-        green.catchUp(db);
-        db.append(NewEvent.of("sale-3", "Paid", amount(30)));
-        blue.catchUp(db);
-        out.println("green can serve: " + (green.canReplace(blue) ? "yes" : "no"));
-        green.catchUp(db);
-        out.println("green can serve: " + (green.canReplace(blue) ? "yes" : "no"));
-        out.println("blue counts " + blue.total + " orders, green sums " + green.total);
 
         out.println("user 1: " + (register(db, 1, "ada@example.com") ? "registered" : "refused"));
         deletePersonalData(db, 1);

@@ -1,0 +1,71 @@
+package client_test
+
+import (
+	"context"
+	"database/sql"
+	"errors"
+	"fmt"
+	"log"
+	"strings"
+	"testing"
+
+	"sierradb/client"
+	"sierradb/client/clienttest"
+)
+
+// TestReadModels in cmd/sierradb/e2e has the cases that need a database driver.
+
+func ExampleNewReadModel() {
+	db, ctx, stop := exampleClient()
+	defer stop()
+	pool, err := sql.Open("pgx", "dbname=shop") // the program imports its driver
+	if err != nil {
+		log.Fatal(err)
+	}
+	sales, err := client.NewReadModel(db, "sales", client.SQL(pool), client.Projection[*sql.Tx]{
+		Query: client.Query{Prefixes: []string{"order-"}},
+		Apply: func(ctx context.Context, tx *sql.Tx, e client.Event) error {
+			_, err := tx.ExecContext(ctx, "INSERT INTO sales VALUES ($1, $2)", e.Stream, e.Name)
+			return err
+		},
+	})
+	if err != nil {
+		log.Fatal(err)
+	}
+	go func() { log.Print(sales.Run(ctx)) }()
+	err = sales.Wait(ctx) // the table now has all that was acknowledged before
+	fmt.Println(err)
+}
+
+func ExampleClient_Forget() {
+	db, ctx, stop := exampleClient()
+	defer stop()
+	if _, err := db.Append(ctx, client.NewEvent{Stream: "customer-7", Name: "Registered"}); err != nil {
+		log.Fatal(err)
+	}
+	proof, err := db.Forget(ctx, client.StreamID{ID: "customer-7"})
+	fmt.Println(proof.Done, err)
+	for e, err := range db.ScanStream(ctx, "customer-7", client.ScanOptions{}) {
+		fmt.Println(e.Name, err)
+	}
+	// Output:
+	// true <nil>
+	// Forgotten <nil>
+}
+
+func TestNewReadModel_ErrInvalidArg(t *testing.T) {
+	type projection = client.Projection[*sql.Tx]
+	db, in := clienttest.NewStrict(t), client.SQL(new(sql.DB))
+	apply := func(context.Context, *sql.Tx, client.Event) error { return nil }
+	f := func(name string, in client.Database[*sql.Tx], p projection, want string) {
+		t.Helper()
+		_, err := client.NewReadModel(db, name, in, p)
+		if !errors.Is(err, client.ErrInvalidArg) || !strings.Contains(err.Error(), want) {
+			t.Errorf("NewReadModel(%q) = %v, want INVALIDARG with %q", name, err, want)
+		}
+	}
+	f("", in, projection{Apply: apply}, "name")
+	f("sales", client.Database[*sql.Tx]{}, projection{Apply: apply}, "database")
+	f("sales", in, projection{}, "either Apply or ApplyBatch")
+	f("sales", in, projection{Apply: apply, IdleTimeout: 10}, "IdleTimeout")
+}

@@ -1,0 +1,38 @@
+// The mistakes with read models that only JavaScript allows. clients/cases/read-models.json has what all clients share.
+import assert from 'node:assert/strict';
+import { EventEmitter } from 'node:events';
+import { test, type TestContext } from 'node:test';
+import { setImmediate } from 'node:timers/promises';
+import { postgres, SierraDB, sqlite } from 'sierradb';
+import { Server } from './server.js';
+
+async function withOneEvent(t: TestContext): Promise<SierraDB> {
+  const db = new SierraDB((await Server.start(t)).url, { strict: true });
+  t.after(() => db.close());
+  await db.append('a', 'One');
+  return db;
+}
+
+test('a statement that a handler does not await is not committed', async (t) => {
+  const sent: string[] = [];
+  const query = (text: string) => {
+    sent.push(text);
+    return setImmediate({ rowCount: 1, rows: [] });
+  };
+  const pool = { totalCount: 0, query, connect: () => Promise.resolve(Object.assign(new EventEmitter(), { query, release() {} })) };
+  const model = (await withOneEvent(t)).readModel('m', postgres(pool), {
+    apply: (sql) => void sql.query('first').then(() => sql.query('second')).catch(() => sent.push('refused')),
+  });
+  await assert.rejects(model.catchUp(), /STUCK .*await each statement/);
+  assert.deepEqual(['first', 'refused', 'second', 'COMMIT'].filter((text) => sent.includes(text)), ['first', 'refused']);
+  assert.throws(() => postgres({ query } as typeof pool), /takes a Pool/);
+});
+
+test('a handler for SQLite must not be async', async (t) => {
+  const db = await withOneEvent(t);
+  const sent: string[] = [];
+  const file = sqlite({ exec: (text: string) => sent.push(text), prepare: () => ({ all: () => [{ count: 1 }] }) });
+  assert.throws(() => db.readModel('m', file, { apply: async () => await setImmediate() }), /must not be async/);
+  await assert.rejects(db.readModel('m', file, { apply: () => setImmediate() }).run(), /must not be async/);
+  assert.equal(sent.at(-1), 'ROLLBACK');
+});

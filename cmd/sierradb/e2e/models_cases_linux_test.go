@@ -1,0 +1,240 @@
+package e2e
+
+import (
+	"bytes"
+	"cmp"
+	"encoding/json"
+	"fmt"
+	"maps"
+	"os"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	"sierradb/client"
+)
+
+// A modelCase is one of clients/cases/read-models.json.
+type modelCase struct {
+	Name    string
+	Drivers string
+	Archive bool
+	Steps   []modelStep
+}
+
+type modelStep struct {
+	modelRequest
+	Send        []string
+	Name        string
+	Count       int
+	Gives       string
+	Fails       string
+	Least, Most float64
+}
+
+func runModelCases(t *testing.T, programs modelPrograms, pg *postgresServer) {
+	text, err := os.ReadFile("../../../clients/cases/read-models.json")
+	if err != nil {
+		t.Fatal(err)
+	}
+	var cases []modelCase
+	decoder := json.NewDecoder(bytes.NewReader(text))
+	decoder.DisallowUnknownFields()
+	if err := decoder.Decode(&cases); err != nil {
+		t.Fatal(err)
+	}
+	var drivers sync.WaitGroup // they wait most of their time, so -parallel should not limit them
+	defer drivers.Wait()
+	for driver := range programs {
+		drivers.Go(func() {
+			t.Run(driver, func(t *testing.T) { runDriverCases(t, programs, driver, pg, cases) })
+		})
+	}
+}
+
+func runDriverCases(t *testing.T, programs modelPrograms, driver string, pg *postgresServer, cases []modelCase) {
+	r := modelCaseRun{program: programs.start(t, driver), database: pg.url("postgres"), concat: "string_agg"}
+	isSQLite, runsAll := strings.Contains(driver, "sqlite"), slices.Contains(clientDrivers, driver)
+	if isSQLite {
+		r.database = filepath.Join(t.TempDir(), "models.db")
+		r.concat = "group_concat"
+	}
+	if runsAll {
+		r.waiter = programs.start(t, driver)
+		r.archived = launch(t, filepath.Join(t.TempDir(), "data"), "--set", "bucket.count=1",
+			"--set", "backup.to="+t.TempDir(), "--set", "backup.interval_ms=200")
+	}
+	for i, c := range cases {
+		if runsAll || c.Drivers == "all" || c.Drivers == "postgres" && !isSQLite {
+			r.prefix = fmt.Sprint(driver, "_", i)
+			t.Run(c.Name, func(t *testing.T) { r.run(t, c) })
+		}
+	}
+}
+
+type modelCaseRun struct {
+	program, waiter *modelProgram
+	database        string
+	concat          string  // the function of SQL that joins texts
+	prefix          string  // of the names of the case's models
+	archived        *server // starts early, because an archive proves nothing in its first 20 seconds
+	server          *server
+	db              *client.Client
+	defined         modelRequest // last
+}
+
+func (r *modelCaseRun) run(t *testing.T, c modelCase) {
+	if c.Archive {
+		r.archived.await(t)
+		r.connect(t, r.archived)
+	} else {
+		r.connect(t, start(t, "", "--set", "segment.size_bytes=1048576"))
+	}
+	defer r.program.must(t, modelRequest{Do: "close"})
+	for i, s := range c.Steps {
+		s.Database = r.database
+		s.Model = r.prefix + s.Model
+		s.SQL = strings.ReplaceAll(s.SQL, "MODEL", s.Model)
+		reply := r.take(t, s)
+		if !regexp.MustCompile(cmp.Or(s.Fails, "^$")).MatchString(reply.Error) {
+			t.Fatalf("step %d, %s: got the error %q, want %q", i, s.Do, reply.Error, s.Fails)
+		}
+		if got, _ := reply.Gives.(string); got != s.Gives {
+			t.Fatalf("step %d, %s: got %q, want %q", i, s.Do, got, s.Gives)
+		}
+		if lag, _ := reply.Gives.(float64); lag < s.Least || lag > s.Most {
+			t.Fatalf("step %d: the lag is %v s, want %v to %v", i, lag, s.Least, s.Most)
+		}
+	}
+}
+
+func (r *modelCaseRun) connect(t *testing.T, s *server) {
+	r.server = s
+	r.db = newModelWriter(t, s.addr)
+	r.program.must(t, modelRequest{Do: "connect", Address: s.addr})
+}
+
+func (r *modelCaseRun) take(t *testing.T, s modelStep) modelReply {
+	switch s.Do {
+	case "":
+		r.send(t, s.Send)
+	case "fill":
+		events := slices.Repeat([]client.NewEvent{{Stream: s.Stream, Name: "Filled"}}, s.Count)
+		events[s.Count-1].Name = cmp.Or(s.Name, "Filled")
+		if _, err := r.db.AppendAll(t.Context(), events...); err != nil {
+			t.Fatal(err)
+		}
+	case "define":
+		if s.Fails == "" {
+			const form = "CREATE TABLE IF NOT EXISTS %s (stream TEXT, version INT, name TEXT CHECK (name <> 'Poison'))"
+			r.program.must(t, modelRequest{Do: "execute", Database: r.database, SQL: fmt.Sprintf(form, s.Model)})
+		}
+		r.defined = s.modelRequest
+		return r.program.ask(s.modelRequest)
+	case "rows":
+		query := fmt.Sprintf("SELECT %s(stream || ':' || name, ' ') FROM %s", r.concat, s.Model)
+		rows := r.program.must(t, modelRequest{Do: "query", Database: r.database, SQL: query})
+		return modelReply{Gives: summarizeRows(strings.Fields(rows))}
+	case "stored":
+		return modelReply{Gives: r.stored(t)}
+	case "named":
+		awaitModels(t, "a connection has the model's name", func() bool {
+			list, _ := r.db.Do(t.Context(), "CLIENT", "LIST")
+			return strings.Contains(list.Text(), " name="+s.Model+" ")
+		})
+	case "restore":
+		r.server.stop(t)
+		to := filepath.Join(t.TempDir(), "restored")
+		wantTool(t, 0, "", "restore", "--before", markedEvent, r.server.dir, to)
+		r.program.must(t, modelRequest{Do: "close"})
+		r.connect(t, start(t, to, r.server.args...))
+	case "begin_wait":
+		r.beginWait(t)
+	case "end_wait":
+		defer r.waiter.must(t, modelRequest{Do: "close"})
+		return r.waiter.receive()
+	case "wait":
+		// On a slow machine, a short wait may end before it has learnt what the step expects of its error.
+		for s.Millis > 0 && s.Millis < patience.Milliseconds() {
+			reply := r.program.ask(s.modelRequest)
+			if reply.Error == "" || regexp.MustCompile(s.Fails).MatchString(reply.Error) {
+				return reply
+			}
+			s.Millis *= 2
+		}
+		fallthrough
+	default:
+		return r.program.ask(s.modelRequest)
+	}
+	return modelReply{}
+}
+
+const markedEvent = "3f2b8c1e-5d0b-4a53-9f0e-2f1d6a7b9c44"
+
+func (r *modelCaseRun) send(t *testing.T, commands []string) {
+	values := strings.NewReplacer("MARKED", markedEvent, "HOUR_AGO", fmt.Sprint(time.Now().Add(-time.Hour).UnixMilli()))
+	c := dial(t, r.server.addr)
+	defer c.Close()
+	for _, command := range commands {
+		if v, err := c.Do(strings.Fields(values.Replace(command))...); err != nil || v.IsError() {
+			t.Fatalf("%s: %s, %v", command, v.Text(), err)
+		}
+	}
+}
+
+func (r *modelCaseRun) stored(t *testing.T) string {
+	var rows []string
+	for e, err := range r.db.Follow(t.Context(), client.All().UntilEnd(), client.Start) {
+		if err != nil {
+			t.Fatal(err)
+		}
+		rows = append(rows, e.Stream+":"+e.Name)
+	}
+	end, err := r.db.End(t.Context())
+	if err != nil {
+		t.Fatal(err)
+	}
+	if proof, err := r.db.Deleted(t.Context(), end, false); err != nil || !proof.Done {
+		t.Errorf("deleted events are still in the files: %+v, %v", proof, err)
+	}
+	return summarizeRows(rows)
+}
+
+// beginWait returns once another process has sent so many commands that its wait must have fixed its end.
+func (r *modelCaseRun) beginWait(t *testing.T) {
+	own := 0
+	commandsOfOthers := func() int {
+		info, err := r.db.Info(t.Context(), "stats")
+		if err != nil {
+			t.Fatal(err)
+		}
+		total, _ := strconv.Atoi(regexp.MustCompile(`total_commands_processed:(\d+)`).FindStringSubmatch(info)[1])
+		own++
+		return total - own
+	}
+	before := commandsOfOthers()
+	r.waiter.must(t, modelRequest{Do: "connect", Address: r.server.addr})
+	r.waiter.must(t, r.defined)
+	r.waiter.send(modelRequest{Do: "wait", Model: r.defined.Model})
+	awaitModels(t, "the wait polls", func() bool { return commandsOfOthers() >= before+10 })
+}
+
+// summarizeRows sorts rows, and writes three equal ones as row*3.
+func summarizeRows(rows []string) string {
+	counts := map[string]int{}
+	for _, row := range rows {
+		counts[row]++
+	}
+	rows = slices.Sorted(maps.Keys(counts))
+	for i, row := range rows {
+		if counts[row] > 1 {
+			rows[i] = fmt.Sprint(row, "*", counts[row])
+		}
+	}
+	return strings.Join(rows, " ")
+}

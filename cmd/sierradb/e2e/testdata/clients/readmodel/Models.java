@@ -1,0 +1,132 @@
+import com.google.gson.Gson;
+import com.zaxxer.hikari.HikariDataSource;
+import java.net.URI;
+import java.sql.Connection;
+import java.sql.SQLException;
+import java.time.Duration;
+import java.util.*;
+import java.util.concurrent.ExecutionException;
+import javax.sql.DataSource;
+import sierradb.client.*;
+
+/** Runs read models for the tests. clients/cases/README.md has the contract. */
+public final class Models {
+    record Request(@com.google.gson.annotations.SerializedName("do") String action, String address, String database,
+            String model, String prefix, String handler, String stream, String sql, UUID key, List<String> names,
+            List<String> tags, boolean erased, boolean notices, long millis) {
+    }
+
+    private final Map<String, DataSource> databases = new HashMap<>();
+    private final Map<String, ReadModel> models = new HashMap<>();
+    private SierraDB db;
+
+    public static void main(String[] args) {
+        Gson json = new Gson();
+        Models program = new Models();
+        for (Scanner in = new Scanner(System.in); in.hasNextLine();) {
+            Map<String, Object> reply = new HashMap<>();
+            try {
+                reply.put("gives", program.serve(json.fromJson(in.nextLine(), Request.class)));
+            } catch (Exception e) {
+                reply.put("error", String.valueOf((e instanceof ExecutionException ? e.getCause() : e).getMessage()));
+            }
+            System.out.println(json.toJson(reply));
+        }
+        System.exit(0);
+    }
+
+    private Object serve(Request r) throws Exception {
+        ReadModel model = models.get(r.model);
+        switch (r.action) {
+            case "connect" -> db = SierraDB.connect(r.address, Options.defaults().strict(true));
+            case "close" -> db.close();
+            case "define" -> models.put(r.model, db.readModel(r.model, databaseOf(r), projectionOf(r)));
+            case "start" -> model.start();
+            case "stop" -> model.close();
+            case "run" -> model.start().done().get();
+            case "catch_up" -> model.catchUp();
+            case "wait" -> model.await(Duration.ofMillis(r.millis));
+            case "forget" -> db.forget(new StreamId(r.stream, r.key), Duration.ofMillis(r.millis));
+            case "loop" -> loop(r);
+            case "lag" -> {
+                return model.lag().toMillis() / 1000.0;
+            }
+            case "execute", "query" -> {
+                try (Connection sql = databaseOf(r).getConnection()) {
+                    return execute(sql, r.sql);
+                }
+            }
+            default -> throw new AssertionError(r.action);
+        }
+        return null;
+    }
+
+    private DataSource databaseOf(Request r) {
+        return databases.computeIfAbsent(r.database, text -> {
+            URI url = URI.create(text);
+            HikariDataSource pool = new HikariDataSource();
+            pool.setJdbcUrl("jdbc:postgresql://" + url.getHost() + ":" + url.getPort() + url.getPath());
+            pool.setUsername(url.getUserInfo());
+            pool.setMaximumPoolSize(2);
+            return pool;
+        });
+    }
+
+    private static Projection projectionOf(Request r) {
+        Query query = r.prefix == null ? Query.all() : Query.all().prefixes(r.prefix);
+        for (String name : Objects.requireNonNullElse(r.names, List.<String>of())) {
+            query = query.names(name);
+        }
+        for (String tag : Objects.requireNonNullElse(r.tags, List.<String>of())) {
+            query = query.tags(tag);
+        }
+        Projection p = r.handler == null ? Projection.of(query, (sql, e) -> apply(r, sql, List.of(e)))
+                : Projection.ofBatches(query, (sql, events) -> apply(r, sql, events));
+        if (r.notices) {
+            String delete = "DELETE FROM %s WHERE stream = '%s'";
+            p = p.onForgotten((sql, e) -> execute(sql, delete.formatted(r.model, e.stream())));
+        }
+        return (r.erased ? p.withErased() : p).idleTimeout(Duration.ofMillis(r.millis));
+    }
+
+    private static void apply(Request r, Connection sql, List<Event> events) throws SQLException {
+        if ("count".equals(r.handler)) {
+            execute(sql, "INSERT INTO " + r.model + " VALUES ('', " + events.size() + ", '')");
+            return;
+        }
+        StringJoiner rows = new StringJoiner(",");
+        for (Event e : events) {
+            if (!e.name().equals("Execute")) {
+                rows.add("('" + e.stream() + "', " + e.version() + ", '" + e.name() + "')");
+                continue;
+            }
+            try {
+                execute(sql, e.text());
+            } catch (SQLException hidden) {
+                System.err.println(hidden);
+            }
+        }
+        if (rows.length() > 0) {
+            execute(sql, "INSERT INTO " + r.model + " VALUES " + rows);
+        }
+    }
+
+    private static String execute(Connection sql, String text) throws SQLException {
+        try (var statement = sql.createStatement()) {
+            var rows = statement.execute(text) ? statement.getResultSet() : null;
+            return rows != null && rows.next() ? rows.getString(1) : null;
+        }
+    }
+
+    private void loop(Request r) throws SQLException {
+        try (Pages pages = db.pages(Selection.all().untilEnd(), Position.START);
+                Connection sql = databaseOf(r).getConnection()) {
+            sql.setAutoCommit(false);
+            for (Page page : pages) {
+                apply(r, sql, page.events());
+                execute(sql, "UPDATE by_hand SET position = '" + page.position() + "'");
+                sql.commit();
+            }
+        }
+    }
+}

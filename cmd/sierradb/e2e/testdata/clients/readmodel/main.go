@@ -1,0 +1,186 @@
+// Command readmodel runs read models for the tests. clients/cases/README.md has its contract.
+package main
+
+import (
+	"context"
+	"database/sql"
+	"encoding/json"
+	"fmt"
+	"log"
+	"os"
+	"strings"
+	"time"
+
+	"github.com/google/uuid"
+	"github.com/jackc/pgx/v5"
+	"github.com/jackc/pgx/v5/pgxpool"
+	_ "github.com/jackc/pgx/v5/stdlib"
+
+	"sierradb/client"
+)
+
+type request struct {
+	Do, Address, Database, Model, Prefix, Handler, Stream, SQL string
+	Key                                                        uuid.UUID
+	Names, Tags                                                []string
+	Erased, Notices                                            bool
+	Millis                                                     time.Duration
+}
+
+type pools struct {
+	sql *sql.DB
+	pgx *pgxpool.Pool
+}
+
+var (
+	ctx       = context.Background()
+	usesPgx   = os.Args[1] == "pgx"
+	db        *client.Client
+	databases = map[string]pools{}
+	models    = map[string]*client.ReadModel{}
+	stops     = map[string]func(){}
+)
+
+func main() {
+	in, out := json.NewDecoder(os.Stdin), json.NewEncoder(os.Stdout)
+	for {
+		var r request
+		if in.Decode(&r) != nil {
+			return
+		}
+		if result, err := r.serve(); err != nil {
+			out.Encode(map[string]any{"error": err.Error()})
+		} else {
+			out.Encode(map[string]any{"gives": result})
+		}
+	}
+}
+
+func must[T any](v T, err error) T {
+	if err != nil {
+		log.Fatal(err)
+	}
+	return v
+}
+
+func (r *request) serve() (result any, err error) {
+	model := models[r.Model]
+	switch r.Do {
+	case "connect":
+		db, err = client.New(client.Options{Addr: r.Address, Strict: true})
+	case "close":
+		err = db.Close()
+	case "define":
+		if usesPgx {
+			return nil, define(r, client.Pgx(r.pools().pgx))
+		}
+		err = define(r, client.SQL(r.pools().sql))
+	case "start":
+		running, cancel := context.WithCancel(ctx)
+		ended := make(chan error, 1)
+		go func() { ended <- model.Run(running) }()
+		stops[r.Model] = func() {
+			cancel()
+			<-ended
+		}
+	case "stop":
+		stops[r.Model]()
+	case "run":
+		err = model.Run(ctx)
+	case "catch_up":
+		err = model.CatchUp(ctx)
+	case "wait":
+		limited, cancel := context.WithTimeout(ctx, r.Millis*time.Millisecond)
+		defer cancel()
+		err = model.Wait(limited)
+	case "lag":
+		lag, err := model.Lag(ctx)
+		return lag.Seconds(), err
+	case "forget":
+		_, err = db.Forget(ctx, client.StreamID{ID: r.Stream, PartitionKey: r.Key})
+	case "execute":
+		_, err = r.pools().sql.Exec(r.SQL)
+	case "query":
+		err = r.pools().sql.QueryRow(r.SQL).Scan(&result)
+	case "loop":
+		err = r.loop()
+	default:
+		log.Fatal("unknown request ", r.Do)
+	}
+	return result, err
+}
+
+func (r *request) pools() pools {
+	if _, isOpen := databases[r.Database]; !isOpen {
+		databases[r.Database] = pools{must(sql.Open("pgx", r.Database)), must(pgxpool.New(ctx, r.Database))}
+	}
+	return databases[r.Database]
+}
+
+func define[Tx any](r *request, in client.Database[Tx]) (err error) {
+	p := client.Projection[Tx]{Erased: r.Erased, IdleTimeout: r.Millis * time.Millisecond}
+	if r.Prefix != "" {
+		p.Query.Prefixes = []string{r.Prefix}
+	}
+	if len(r.Names)+len(r.Tags) > 0 {
+		p.Query.Items = []client.QueryItem{{Names: r.Names, Tags: r.Tags}}
+	}
+	if r.Handler == "" {
+		p.Apply = func(_ context.Context, tx Tx, e client.Event) error { return r.apply(tx, []client.Event{e}) }
+	} else {
+		p.ApplyBatch = func(_ context.Context, tx Tx, events []client.Event) error { return r.apply(tx, events) }
+	}
+	if r.Notices {
+		p.OnForgotten = func(_ context.Context, tx Tx, e client.Event) error {
+			return execute(tx, fmt.Sprintf("DELETE FROM %s WHERE stream = '%s'", r.Model, e.Stream))
+		}
+	}
+	models[r.Model], err = client.NewReadModel(db, r.Model, in, p)
+	return err
+}
+
+func (r *request) apply(tx any, events []client.Event) error {
+	if r.Handler == "count" {
+		return execute(tx, fmt.Sprintf("INSERT INTO %s VALUES ('', %d, '')", r.Model, len(events)))
+	}
+	var rows []string
+	for _, e := range events {
+		if e.Name == "Execute" {
+			execute(tx, string(e.Payload))
+		} else {
+			rows = append(rows, fmt.Sprintf("('%s', %d, '%s')", e.Stream, e.Version, e.Name))
+		}
+	}
+	if len(rows) == 0 {
+		return nil
+	}
+	return execute(tx, "INSERT INTO "+r.Model+" VALUES "+strings.Join(rows, ","))
+}
+
+func execute(tx any, statement string) (err error) {
+	switch tx := tx.(type) {
+	case pgx.Tx:
+		_, err = tx.Exec(ctx, statement)
+	case *sql.Tx:
+		_, err = tx.Exec(statement)
+	}
+	return err
+}
+
+func (r *request) loop() error {
+	for page, err := range db.Pages(ctx, client.All().UntilEnd(), client.Start) {
+		if err != nil {
+			return err
+		}
+		err = pgx.BeginFunc(ctx, r.pools().pgx, func(tx pgx.Tx) error {
+			if err := r.apply(tx, page.Events); err != nil {
+				return err
+			}
+			return execute(tx, "UPDATE by_hand SET position = '"+page.Position+"'")
+		})
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}

@@ -1,0 +1,93 @@
+// Runs read models for the tests. clients/cases/README.md has the contract. The last argument is the client's folder.
+const { createInterface } = require('node:readline');
+
+const [driver, folder] = process.argv.slice(2);
+const { SierraDB, postgres, sqlite } = require(folder);
+const blocks = driver === 'sqlite';
+const [databases, models] = [new Map(), new Map()];
+let db;
+
+function open(url) {
+  if (!blocks) return new (require('pg').Pool)({ connectionString: url, max: 3 }).on('error', console.error);
+  const file = new (require('node-sqlite3-wasm').Database)(url); // it needs no compiler, and runs on Node.js 20
+  file.exec('PRAGMA busy_timeout = 60000');
+  return file;
+}
+
+const execute = (sql, statement) => (blocks ? sql.exec(statement) : sql.query(statement));
+const ordersIn = (events) => events.filter((e) => e.name === 'Execute').map((e) => e.payload.toString());
+
+function insert(r, sql, events) {
+  const rows = r.handler === 'count' ? [`('', ${events.length}, '')`]
+    : events.filter((e) => e.name !== 'Execute').map((e) => `('${e.stream}', ${e.version}, '${e.name}')`);
+  return rows.length > 0 && execute(sql, `INSERT INTO ${r.model} VALUES ${rows.join()}`);
+}
+
+function applyBlocking(r, sql, events) {
+  try {
+    for (const statement of ordersIn(events)) sql.exec(statement);
+  } catch (e) {
+    console.error(e);
+  }
+  insert(r, sql, events);
+}
+
+async function applyAsync(r, sql, events) {
+  for (const statement of ordersIn(events)) await sql.query(statement).catch(console.error);
+  await insert(r, sql, events);
+}
+
+function define(r, database) {
+  const applyBatch = (sql, events) => (blocks ? applyBlocking : applyAsync)(r, sql, events);
+  models.set(r.model, db.readModel(r.model, (blocks ? sqlite : postgres)(database), {
+    ...(r.handler ? { applyBatch } : { apply: (sql, e) => applyBatch(sql, [e]) }),
+    ...(r.notices && { onForgotten: (sql, e) => execute(sql, `DELETE FROM ${r.model} WHERE stream = '${e.stream}'`) }),
+    ...(r.tags ? { query: { prefixes: [r.prefix], items: [{ tags: r.tags }] } } : r.prefix && { prefix: r.prefix, events: r.names }),
+    erased: r.erased,
+    idleTimeout: { milliseconds: r.millis },
+  }));
+}
+
+async function loop(r, pool) {
+  const sql = await pool.connect();
+  for await (const { events, position } of db.pages(undefined, { untilEnd: true })) {
+    await sql.query('BEGIN');
+    await applyAsync(r, sql, events);
+    await sql.query(`UPDATE by_hand SET position = '${position}'`);
+    await sql.query('COMMIT');
+  }
+  sql.release();
+}
+
+const requests = {
+  connect(r) {
+    db = new SierraDB(r.address, { strict: true });
+  },
+  close: () => db.close(),
+  define,
+  start: (r) => models.get(r.model).start(),
+  stop: (r) => models.get(r.model).stop(),
+  run: (r) => models.get(r.model).run(),
+  catch_up: (r) => models.get(r.model).catchUp(),
+  wait: (r) => models.get(r.model).wait({ milliseconds: r.millis }),
+  lag: async (r) => (await models.get(r.model).lag()) / 1000,
+  forget: (r) => db.forget(r.stream, { partitionKey: r.key }),
+  execute: async (r, database) => void (await execute(database, r.sql)),
+  query: async (r, database) => Object.values((blocks ? database.all(r.sql) : (await database.query(r.sql)).rows)[0])[0],
+  loop,
+};
+
+async function main() {
+  for await (const line of createInterface({ input: process.stdin })) {
+    const r = JSON.parse(line);
+    if (r.database && !databases.has(r.database)) databases.set(r.database, open(r.database));
+    try {
+      console.log(JSON.stringify({ gives: await requests[r.do](r, databases.get(r.database)) }));
+    } catch (e) {
+      console.log(JSON.stringify({ error: e.message || String(e) }));
+    }
+  }
+  process.exit();
+}
+
+void main();

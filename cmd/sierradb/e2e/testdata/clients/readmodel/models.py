@@ -1,0 +1,139 @@
+"""Runs read models for the tests. clients/cases/README.md has the contract."""
+
+import asyncio
+import inspect
+import json
+import os
+import sys
+from collections.abc import Iterator
+from contextlib import AsyncExitStack, nullcontext, suppress
+from functools import partial
+from importlib import import_module
+from typing import Any
+
+import sierradb
+import sierradb.asyncio
+
+DRIVER = sys.argv[1]
+AWAITS = DRIVER in ("psycopg_async", "asyncpg", "aiosqlite")
+Request = dict[str, Any]
+
+
+async def done(result: Any) -> Any:
+    return await result if inspect.isawaitable(result) else result
+
+
+async def open_database(url: str) -> Any:
+    match DRIVER:
+        case "psycopg":
+            return import_module("psycopg_pool").ConnectionPool(url, min_size=1, max_size=3, open=True).connection
+        case "psycopg_autocommit":
+            return partial(import_module("psycopg").connect, url, autocommit=True)
+        case "psycopg_async":
+            pool = import_module("psycopg_pool").AsyncConnectionPool(url, min_size=1, max_size=3, open=False)
+            await pool.open()
+            return pool.connection
+        case "asyncpg":
+            return (await import_module("asyncpg").create_pool(url, min_size=1, max_size=3)).acquire
+    return partial(import_module(DRIVER).connect, url, timeout=60)
+
+
+def statements(r: Request, events: list[sierradb.Event]) -> Iterator[tuple[str, Any]]:
+    if r.get("handler") == "count":
+        yield f"INSERT INTO {r['model']} VALUES ('', {len(events)}, '')", nullcontext()
+        return
+    yield from ((e.payload.decode(), suppress(Exception)) for e in events if e.name == "Execute")
+    if rows := [f"('{e.stream}', {e.version}, '{e.name}')" for e in events if e.name != "Execute"]:
+        yield f"INSERT INTO {r['model']} VALUES {','.join(rows)}", nullcontext()
+
+
+def apply_blocking(r: Request, sql: Any, events: list[sierradb.Event]) -> None:
+    for statement, errors in statements(r, events):
+        with errors:
+            sql.execute(statement)
+
+
+async def apply_async(r: Request, sql: Any, events: list[sierradb.Event]) -> None:
+    for statement, errors in statements(r, events):
+        with errors:
+            await sql.execute(statement)
+
+
+def define(db: Any, r: Request, connect: Any) -> Any:
+    apply = partial(apply_async if AWAITS else apply_blocking, r)
+    options: Request = {"apply_batch": apply} if "handler" in r else {"apply": lambda sql, e: apply(sql, [e])}
+    if r.get("notices"):
+        options["on_forgotten"] = lambda sql, e: sql.execute(f"DELETE FROM {r['model']} WHERE stream = '{e.stream}'")
+    if "tags" in r:
+        options["query"] = sierradb.Query([sierradb.QueryItem(tags=r["tags"])], [r["prefix"]])
+    else:
+        options |= {"prefix": r.get("prefix", ""), "events": r.get("names")}
+    return db.read_model(r["model"], connect, erased="erased" in r, idle_timeout=r["millis"] / 1000, **options)
+
+
+async def ask(r: Request, connect: Any) -> Any:
+    async with AsyncExitStack() as stack:
+        sql = await done((stack.enter_async_context if AWAITS else stack.enter_context)(connect()))
+        if DRIVER == "asyncpg":
+            return await sql.fetchval(r["sql"])
+        cursor = await done(sql.execute(r["sql"]))
+        return (await done(cursor.fetchall()))[0][0] if r["do"] == "query" else await done(sql.commit())
+
+
+async def loop(db: Any, r: Request, connect: Any) -> None:
+    if AWAITS:
+        async for page in db.pages(until_end=True):
+            async with connect() as sql, sql.transaction():
+                await apply_async(r, sql, page.events)
+                await sql.execute(f"UPDATE by_hand SET position = '{page.position}'")
+        return
+    for page in db.pages(until_end=True):
+        with connect() as sql:
+            apply_blocking(r, sql, page.events)
+            sql.execute(f"UPDATE by_hand SET position = '{page.position}'")
+
+
+class Program:
+    def __init__(self) -> None:
+        self.db: Any = None
+        self.databases: Request = {}
+        self.models: Request = {}
+
+    async def serve(self, r: Request) -> Any:
+        if "database" in r and r["database"] not in self.databases:
+            self.databases[r["database"]] = await open_database(r["database"])
+        connect = self.databases.get(r.get("database", ""))
+        match r["do"]:
+            case "connect":
+                self.db = (sierradb.asyncio if AWAITS else sierradb).SierraDB(r["address"], strict=True)
+            case "close":
+                await done(self.db.close())
+            case "define":
+                self.models[r["model"]] = define(self.db, r, connect)
+            case "start":
+                self.models[r["model"]].start()
+            case "wait":
+                await done(self.models[r["model"]].wait(r["millis"] / 1000))
+            case "forget":
+                await done(self.db.forget(r["stream"], partition_key=r.get("key")))
+            case "execute" | "query":
+                return await ask(r, connect)
+            case "loop":
+                await loop(self.db, r, connect)
+            case method:
+                return await done(getattr(self.models[r["model"]], method)())
+        return None
+
+
+async def main() -> None:
+    program = Program()
+    while line := await asyncio.to_thread(sys.stdin.readline):
+        try:
+            reply = {"gives": await program.serve(json.loads(line))}
+        except Exception as e:
+            reply = {"error": str(e) or repr(e)}
+        print(json.dumps(reply), flush=True)
+    os._exit(0)  # the pools are still open
+
+
+asyncio.run(main())
