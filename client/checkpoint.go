@@ -94,8 +94,12 @@ func (c *checkpointRow) swap(ctx context.Context, from, to string, work func(tx 
 		return false, err
 	}
 	if _, err := tx.exec(ctx, after); err != nil {
-		// After a handler's rollback, this lasts exactly if the handler's later statements have lasted.
-		tx.exec(ctx, claim)
+		// Without the savepoint, a handler has ended the transaction, or the connection is lost.
+		if _, err := tx.exec(ctx, "ROLLBACK TO SAVEPOINT sierradb"); err != nil {
+			for _, statement := range []string{"ROLLBACK", claim, "COMMIT"} {
+				tx.exec(ctx, statement)
+			}
+		}
 		return false, err
 	}
 	rows, err := tx.exec(ctx, c.update(mark, to))
@@ -106,6 +110,13 @@ func (c *checkpointRow) swap(ctx context.Context, from, to string, work func(tx 
 		return false, errors.New("the handler has changed the checkpoint")
 	}
 	return true, tx.commit()
+}
+
+// awaitLock waits for the transaction of another instance. Only load tells what has come of it.
+func (c *checkpointRow) awaitLock(ctx context.Context, at string) {
+	if at != Start {
+		c.swap(ctx, at, at, func(any) error { return nil })
+	}
 }
 
 // configure gives a transaction the settings for PostgreSQL, and reports whether the database has accepted them.

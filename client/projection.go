@@ -2,6 +2,8 @@ package client
 
 import (
 	"context"
+	"fmt"
+	"runtime/debug"
 	"slices"
 	"strings"
 	"time"
@@ -52,6 +54,11 @@ func (p *Projection[Tx]) selects(e *Event) bool {
 // apply passes events to their handlers. It returns the event that a handler got last, or the first of those that it
 // got together.
 func (p *Projection[Tx]) apply(ctx context.Context, handle any, events []Event) (last *Event, err error) {
+	defer func() {
+		if v := recover(); v != nil { // one event must not end all instances of a service
+			err = fmt.Errorf("panic: %v\n%s", v, debug.Stack())
+		}
+	}()
 	tx := handle.(Tx)
 	isNotice := func(e *Event) bool { return p.OnForgotten != nil && e.Name == ForgottenName }
 	for i := 0; i < len(events) && err == nil; {

@@ -15,7 +15,7 @@ import (
 var (
 	// ErrStuck is returned by [ReadModel.CatchUp] when a handler keeps failing. It also wraps the handler's error.
 	ErrStuck error = &Error{Code: "STUCK"}
-	// ErrBehind is returned by [ReadModel.Wait] when its context ends while an event is missing.
+	// ErrBehind is returned by [ReadModel.Wait] when its context ends first. It also wraps the context's error.
 	ErrBehind error = &Error{Code: "BEHIND"}
 	// ErrInconsistent is returned once a handler has ended its transaction. The read model needs a rebuild.
 	ErrInconsistent error = &Error{Code: "INCONSISTENT"}
@@ -79,23 +79,31 @@ func (m *ReadModel) CatchUp(ctx context.Context) error {
 // Wait returns once the tables have each selected event that was acknowledged before this call, whichever process
 // applies it. Give ctx a deadline.
 func (m *ReadModel) Wait(ctx context.Context) error {
-	ends, err := m.readEnds(ctx)
-	if err != nil {
+	missing, err := m.awaitEnds(ctx)
+	if err == nil || ctx.Err() == nil {
 		return err
 	}
-	missing, err := m.firstMissing(ctx, ends, m.selects)
-	for pause := 2 * time.Millisecond; missing != nil && err == nil; pause = min(2*pause, 200*time.Millisecond) {
-		known := missing
-		if err = m.c.wait(ctx, pause); err == nil {
-			missing, err = m.firstMissing(ctx, ends, m.selects)
-		}
-		if err != nil && ctx.Err() != nil {
-			advice := "check that an instance runs, and read its log"
-			return fmt.Errorf("%w the read model %s still lacks %s: %s (%w)", ErrBehind, m.checkpoint.name,
-				describeEvent(known), *cmp.Or(m.failure.Load(), &advice), context.Cause(ctx))
-		}
+	state := "may lack events: SierraDB or its database has not answered in time"
+	if missing != nil {
+		advice := "check that an instance runs, and read its log"
+		state = "still lacks " + describeEvent(missing) + ": " + *cmp.Or(m.failure.Load(), &advice)
 	}
-	return err
+	return fmt.Errorf("%w the read model %s %s (%w)", ErrBehind, m.checkpoint.name, state, context.Cause(ctx))
+}
+
+// awaitEnds also returns the event that was missing at its last look.
+func (m *ReadModel) awaitEnds(ctx context.Context) (last *Event, err error) {
+	ends, err := m.readEnds(ctx)
+	for pause := 2 * time.Millisecond; err == nil; pause = min(2*pause, 200*time.Millisecond) {
+		var missing *Event
+		missing, err = m.firstMissing(ctx, ends, m.selects)
+		if missing == nil {
+			break
+		}
+		last = missing
+		err = m.c.wait(ctx, pause)
+	}
+	return last, err
 }
 
 // Lag returns how long ago the Time of the first missing event is, or 0. It works while no instance runs.

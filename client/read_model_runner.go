@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 
 	"sierradb/core/event"
@@ -90,6 +91,11 @@ func (r *modelRunner) follow(ctx context.Context, ask asker) (err error) {
 				return err
 			}
 			events = slices.Delete(events, 0, cut)
+			if page.More && r.hasPassedAnEnd() {
+				if err := r.checkEnds(ctx); err != nil {
+					return err
+				}
+			}
 		}
 		if r.ends != nil {
 			return errCaughtUp
@@ -114,7 +120,8 @@ func (r *modelRunner) commit(ctx context.Context, events []Event, to string) err
 	}
 	cut := cmp.Or(startOfTransaction(events, len(events)/2), startOfTransaction(events, len(events)-1))
 	if cut == 0 {
-		return fmt.Errorf("%w the read model %s can't apply %s: %w", ErrStuck, r.checkpoint.name, describeEvent(last), err)
+		return fmt.Errorf("%w the read model %s can't apply the transaction of %s: %w",
+			ErrStuck, r.checkpoint.name, describeEvent(last), err)
 	}
 	if err := r.commit(ctx, events[:cut], events[cut-1].Position); err != nil {
 		return err
@@ -149,24 +156,41 @@ func (r *modelRunner) confirm(ctx context.Context) error {
 // standBy waits while another instance moves the checkpoint.
 func (r *modelRunner) standBy(ctx context.Context) error {
 	for looks := 0; ; looks++ {
-		if r.ends != nil {
-			missing, err := r.firstMissing(ctx, r.ends, r.selects)
-			if missing == nil {
-				return cmp.Or(err, errCaughtUp)
-			}
+		if err := r.checkEnds(ctx); err != nil {
+			return err
 		}
 		at, err := r.checkpoint.load(ctx)
 		if at != r.at {
 			r.at = at
 			looks = 0
 		}
-		if err != nil || looks == standbyLooks {
+		if err != nil || looks > standbyLooks {
 			return err
 		}
-		if err := r.c.wait(ctx, standbyInterval); err != nil {
+		if looks == standbyLooks {
+			r.checkpoint.awaitLock(ctx, at) // the other instance may only be slow
+		} else if err := r.c.wait(ctx, standbyInterval); err != nil {
 			return err
 		}
 	}
+}
+
+// hasPassedAnEnd reports whether the runner is applying events that came after the call of CatchUp.
+func (r *modelRunner) hasPassedAnEnd() bool {
+	places, _ := event.PlacesOf(r.at) // checkEnds reports a wrong position
+	return !slices.EqualFunc(places, r.ends, func(at, end event.Place) bool { return at.Compare(end) <= 0 })
+}
+
+// checkEnds returns errCaughtUp if the runner has ends, and the model has all events before them.
+func (r *modelRunner) checkEnds(ctx context.Context) error {
+	if r.ends == nil {
+		return nil
+	}
+	missing, err := r.firstMissing(ctx, r.ends, r.selects)
+	if missing != nil {
+		return nil
+	}
+	return cmp.Or(err, errCaughtUp)
 }
 
 // backOff logs a failure and pauses, or returns the error that ends the runner.
@@ -177,7 +201,7 @@ func (r *modelRunner) backOff(ctx context.Context, err error) error {
 	if r.c.life.Err() != nil {
 		return ErrClosed
 	}
-	text := err.Error()
+	text, _, _ := strings.Cut(err.Error(), "\n") // without the stack of a panic
 	before := r.failure.Swap(&text)
 	isNews := before == nil || *before != text || r.failures%30 == 0
 	r.failures++

@@ -5,11 +5,12 @@ import sqlite3
 from functools import partial
 from pathlib import Path
 
+import aiosqlite
 import pytest
 
 import sierradb.asyncio
 from servers import Server
-from sierradb import Event, SierraDB, SierraError
+from sierradb import Event, New, SierraDB, SierraError
 
 
 async def deferred(sql: object, e: Event) -> None:
@@ -51,3 +52,29 @@ def test_a_blocking_driver_is_refused_by_asyncio(server: Server, tmp_path: Path)
 
     with pytest.raises(SierraError, match="does not fit"):
         asyncio.run(run())
+
+
+def test_a_missing_await_skips_nothing(server: Server, tmp_path: Path) -> None:
+    async def apply(sql: aiosqlite.Connection, e: Event) -> None:
+        sql.execute("SELECT 1")
+
+    async def run() -> None:
+        async with sierradb.asyncio.SierraDB(f"127.0.0.1:{server.port}") as db:
+            await db.append("a", "One")
+            await db.read_model("m", partial(aiosqlite.connect, tmp_path / "m.db"), apply).catch_up()
+
+    with pytest.raises(SierraError, match=r"^STUCK .*without awaiting"):
+        asyncio.run(run())
+
+
+def test_catch_up_ends_although_writers_are_faster(server: Server, tmp_path: Path) -> None:
+    with SierraDB(f"127.0.0.1:{server.port}") as db:
+
+        def write_more(*batch: object) -> None:
+            for _ in range(3):
+                assert db.append_all([New("a", "One")] * 500)[-1] < 10_000
+
+        write_more()
+        model = db.read_model("m", partial(sqlite3.connect, tmp_path / "m.db"), apply_batch=write_more)
+        model.catch_up()
+        assert model.lag() > 0

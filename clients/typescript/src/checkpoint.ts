@@ -38,6 +38,11 @@ export class Checkpoint {
     return this.#database.use((session) => this.#swap(session, from, this.#checked(to), work));
   }
 
+  /** Waits for the transaction of another instance. Only `load` tells what has come of it. */
+  async awaitLock(at: string): Promise<void> {
+    if (at) await this.swap(at, at, function* () {}).catch(() => {});
+  }
+
   *#select(session: Session<unknown>): Steps<unknown> {
     const query = `SELECT position FROM sierradb_checkpoints WHERE name = '${this.name}'`;
     try {
@@ -66,8 +71,10 @@ export class Checkpoint {
       try {
         yield session.execute('RELEASE SAVEPOINT sierradb' + inPostgres(byIndex));
       } catch (e) {
-        // After a handler's rollback, this lasts exactly if the handler's later statements have lasted.
-        yield* errorOf(session, claim);
+        // Without the savepoint, a handler has ended the transaction, or the connection is lost.
+        if (yield* errorOf(session, 'ROLLBACK TO SAVEPOINT sierradb')) {
+          for (const statement of ['ROLLBACK', claim]) yield* errorOf(session, statement);
+        }
         throw e;
       }
       if ((yield session.execute(this.#update(mark, to))) !== 1) throw new Error('the handler has changed the checkpoint');

@@ -9,13 +9,13 @@ import type { Mistakes } from './mistakes.js';
 import { checkCallback, checkFlag, checkOptions } from './options.js';
 import { lazy } from './page.js';
 import { filterOf, itemsOf, matches, type Query } from './query.js';
-import { checkFilter, checkUndefined, narrowing, type Narrowed } from './selection.js';
+import { checkFilter, checkUndefined, narrowing, type Filter } from './selection.js';
 
 /**
  * The filter and the handlers of a read model. Snapshots are left out, unless a prefix begins with 'snapshot-'. The handlers
  * run in a transaction, which they must neither commit nor roll back.
  */
-export type Projection<Sql, E extends Events = Events> = Narrowed & {
+export type Projection<Sql, E extends Events = Events> = Filter & {
   /** Gets each event. Give this or `applyBatch`. */
   apply?(this: void, sql: Sql, e: Event<E>): unknown;
   applyBatch?(this: void, sql: Sql, events: Event<E>[]): unknown;

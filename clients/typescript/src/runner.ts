@@ -4,6 +4,7 @@ import { mustBlock } from './database.js';
 import { SierraError } from './errors.js';
 import type { Undecoded } from './event.js';
 import { described, type ModelState } from './model-state.js';
+import { placesOf } from './position.js';
 
 const block = 1000; // less than a standby waits, since a read that skips events moves the checkpoint only then
 const [lookEvery, looksMax] = [500, 3]; // a standby takes over once the checkpoint has stood still for so many looks
@@ -65,6 +66,8 @@ export class Runner {
       const to = held.length > 0 ? events.at(-1)?.position : position;
       if (to && !(await this.#commit(events, to))) return false;
       if (this.#ends && !page.more) return true;
+      const places = placesOf(position);
+      if (this.#ends?.some((end, bucket) => places[bucket]! > end) && !(await this.#model.firstMissing(this.#ends))) return true;
     }
   }
 
@@ -86,7 +89,7 @@ export class Runner {
       if (!progress.last) throw e;
       const cut = startOfTransaction(events, events.length >> 1) || startOfTransaction(events, events.length - 1);
       if (cut > 0) return (await this.#commit(events.slice(0, cut), events[cut - 1]!.position)) && this.#commit(events.slice(cut), to);
-      throw Object.assign(new SierraError(`STUCK the read model ${checkpoint.name} can't apply ${described(progress.last)}: ${String(e)}`), { cause: e });
+      throw Object.assign(new SierraError(`STUCK the read model ${checkpoint.name} can't apply the transaction of ${described(progress.last)}: ${String(e)}`), { cause: e });
     }
   }
 
@@ -96,9 +99,10 @@ export class Runner {
       if (this.#ends && !(await this.#model.firstMissing(this.#ends))) return true;
       const at = await this.#model.checkpoint.load();
       if (at !== this.#at) looks = 0;
-      if (looks === looksMax) break;
+      if (looks > looksMax) break;
       this.#at = at;
-      await this.#model.probes.pause(lookEvery);
+      if (looks === looksMax) await this.#model.checkpoint.awaitLock(at); // the other instance may only be slow
+      else await this.#model.probes.pause(lookEvery);
     }
     return false;
   }

@@ -43,7 +43,13 @@ func startPostgres(t *testing.T) *postgresServer {
 // leaveRoot prepares for the user nobody, because PostgreSQL refuses root. That user may not enter root's folders.
 func (p *postgresServer) leaveRoot(t *testing.T) {
 	const nobody = 65534
-	dir, err := os.MkdirTemp("/tmp", "sierradb-postgres-")
+	open := os.TempDir()
+	for at := open; at != filepath.Dir(at); at = filepath.Dir(at) {
+		if info, err := os.Stat(at); err == nil && info.Mode()&0o001 == 0 {
+			open = filepath.Dir(at)
+		}
+	}
+	dir, err := os.MkdirTemp(open, "sierradb-postgres-")
 	if err != nil {
 		t.Fatal(err)
 	}

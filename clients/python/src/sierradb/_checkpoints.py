@@ -70,13 +70,21 @@ class Checkpoint:
             try:
                 await session.execute("RELEASE SAVEPOINT sierradb" + (f"; {_BY_INDEX}" if is_postgres else ""))
             except Exception:
-                # After a handler's rollback, this lasts exactly if the handler's later statements have lasted.
-                await session.succeeds(claim)
+                # Without the savepoint, a handler has ended the transaction, or the connection is lost.
+                if not await session.succeeds("ROLLBACK TO SAVEPOINT sierradb"):
+                    for statement in "ROLLBACK", claim, "COMMIT":
+                        await session.succeeds(statement)
                 raise
             if await session.execute(self._update(mark, self._checked(new))) != 1:
                 raise RuntimeError("the handler has changed the checkpoint")
             await session.commit()
         return True
+
+    async def await_lock(self, at: str) -> None:
+        """Waits for the transaction of another instance. Only `load` tells what has come of it."""
+        if at:
+            with suppress(Exception):
+                await self.swap(at, at, lambda _: _result(None))
 
     def _update(self, old: str, new: str) -> str:
         return f"UPDATE sierradb_checkpoints SET position = '{new}' WHERE name = '{self.name}' AND position = '{old}'"

@@ -77,6 +77,8 @@ class Work:
         self.event: Event | None = None
 
     async def __call__(self, connection: Any) -> None:
+        if self._awaits:
+            connection = _Watched(connection)
         for handler, arguments in self._calls:
             for argument in arguments:
                 self.event = argument[0] if type(argument) is list else argument
@@ -85,5 +87,37 @@ class Work:
                     if not inspect.isawaitable(result):
                         raise TypeError("a handler can't have awaited its statements: define it with `async def`")
                     result = await result
+                    connection._check_awaited()
                 if result is not None:
                     refuse_unfinished("a handler", result)
+
+
+class _Watched:
+    """A connection for asyncio. A statement that nobody awaits never runs, and its event would count as applied."""
+
+    def __init__(self, connection: Any) -> None:
+        self._connection = connection
+        self._calls: list[Any] = []
+
+    def __getattr__(self, name: str) -> Any:
+        attribute = getattr(self._connection, name)
+        if not inspect.ismethod(attribute):
+            return attribute
+
+        def call(*args: Any, **options: Any) -> Any:
+            result = attribute(*args, **options)
+            coroutine = getattr(result, "_coro", result)  # aiosqlite wraps it
+            if inspect.iscoroutine(coroutine):
+                self._calls.append(coroutine)
+            return result
+
+        return call
+
+    def _check_awaited(self) -> None:
+        calls, self._calls = self._calls, []
+        unfinished = [call for call in calls if inspect.getcoroutinestate(call) != inspect.CORO_CLOSED]
+        for call in unfinished:
+            if inspect.getcoroutinestate(call) == inspect.CORO_CREATED:
+                call.close()  # a task would run it outside the transaction
+        if unfinished:
+            raise TypeError(f"a handler has returned without awaiting {unfinished[0].__qualname__}")

@@ -15,7 +15,7 @@ from ._core import LATEST, PAGE, Asked, Commands
 from ._events import Closed, Event, SierraError
 from ._forget import ERASED
 from ._pages import PACKED_WITH_POSITIONS, Page, events_of
-from ._positions import places_of
+from ._positions import places_of, reached
 from ._projection import Projection, Work
 from ._strict import log
 
@@ -135,7 +135,7 @@ class Runner:
         while not self._has_ended():
             async with self._client.connect(self._model.name) as own:
                 try:
-                    if await self._follow(own):
+                    if await self._follow(own, end):
                         return
                 except Exception as e:
                     await self._back_off(e)
@@ -148,8 +148,8 @@ class Runner:
         if self._until_end:
             raise Closed
 
-    async def _follow(self, own: Connections) -> bool:
-        """Applies events until another instance is faster. It returns True at the end that `until_end` asks for."""
+    async def _follow(self, own: Connections, end: str) -> bool:
+        """Applies events until another instance is faster. It returns True once the model has reached a given end."""
         self._at = position = await self._checkpoint.load()
         held: list[Event] = []  # the events of a transaction that may go on in the next page
         block, patience = (1, None) if self._until_end else (_BLOCK, 1.0)
@@ -166,7 +166,7 @@ class Runner:
                 continue
             if not await self._commit(whole, whole[-1].position if held else position):
                 return False
-            if self._until_end and not page.more:
+            if end and (not page.more or (not reached(end, position) and await self._has_all(end))):
                 return True
         return False
 
@@ -185,7 +185,7 @@ class Runner:
                 raise
             cut = _start_of_transaction(events, len(events) // 2) or _start_of_transaction(events, len(events) - 1)
             if cut == 0:
-                where = f"the read model {self._model.name} can't apply {_described(work.event)}"
+                where = f"the read model {self._model.name} can't apply the transaction of {_described(work.event)}"
                 raise SierraError(f"STUCK {where}: {type(e).__name__}: {e}") from e
         else:
             self._at, self._failures, self._model.failure = to, 0, None
@@ -196,14 +196,20 @@ class Runner:
         """Waits while another instance moves the checkpoint. It returns True if that one has reached a given end."""
         looks, seen = 0, None
         while not self._has_ended():
-            if end and not await self._model.first_missing(end, self._model.projection.selects):
+            if end and await self._has_all(end):
                 return True
             at = await self._checkpoint.load()
             looks, seen = looks + 1 if at == seen else 0, at
-            if looks == _LOOKS:
+            if looks > _LOOKS:
                 break
-            await self._pause(_LOOK_EVERY)
+            if looks == _LOOKS:
+                await self._checkpoint.await_lock(at)  # the other instance may only be slow
+            else:
+                await self._pause(_LOOK_EVERY)
         return False
+
+    async def _has_all(self, end: str) -> bool:
+        return not await self._model.first_missing(end, self._model.projection.selects)
 
     async def _back_off(self, error: Exception) -> None:
         if isinstance(error, Closed):

@@ -126,7 +126,12 @@ func define[Tx any](r *request, in client.Database[Tx]) (err error) {
 		p.Query.Items = []client.QueryItem{{Names: r.Names, Tags: r.Tags}}
 	}
 	if r.Handler == "" {
-		p.Apply = func(_ context.Context, tx Tx, e client.Event) error { return r.apply(tx, []client.Event{e}) }
+		p.Apply = func(_ context.Context, tx Tx, e client.Event) error {
+			if err := r.apply(tx, []client.Event{e}); err != nil {
+				panic(err) // counts as an error, which the other handler returns
+			}
+			return nil
+		}
 	} else {
 		p.ApplyBatch = func(_ context.Context, tx Tx, events []client.Event) error { return r.apply(tx, events) }
 	}

@@ -49,6 +49,12 @@ final class Backlog {
         }
     }
 
+    /** Returns whether a position has passed the end of some bucket. */
+    boolean endsBefore(Position position) {
+        List<Places.Place> places = placesOf(position);
+        return IntStream.range(0, ends.size()).anyMatch(bucket -> !ends.get(bucket).reached(placeOf(bucket, places)));
+    }
+
     private boolean isDue(Event e) {
         return placeOf(e.partition(), ends).reached(placeOf(e.partition(), placesOf(e.position().orElseThrow())));
     }

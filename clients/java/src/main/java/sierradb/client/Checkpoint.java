@@ -79,6 +79,17 @@ record Checkpoint(String name, DataSource database, Duration idleTimeout) {
         }
     }
 
+    /** Waits for the transaction of another instance. Only {@link #load} tells what has come of it. */
+    void awaitLock(Position at) throws Exception {
+        try {
+            if (at.isExact()) {
+                swap(at, at, sql -> { });
+            }
+        } catch (SQLException e) {
+            SierraDB.LOG.log(System.Logger.Level.DEBUG, "a standby has not got the checkpoint's lock", e);
+        }
+    }
+
     private boolean move(Connection connection, Statement statement, Position from, Position to,
             Handler<Connection> work) throws Exception {
         String mark = APPLYING + from;
@@ -97,8 +108,12 @@ record Checkpoint(String name, DataSource database, Duration idleTimeout) {
         try {
             statement.execute("RELEASE SAVEPOINT sierradb" + (postgres ? "; " + BY_INDEX : ""));
         } catch (SQLException e) {
-            // After a handler's rollback, this lasts exactly if the handler's later statements have lasted.
-            attempt(() -> statement.execute(claim), e);
+            // Without the savepoint, a handler has ended the transaction, or the connection is lost.
+            if (!attempt(() -> statement.execute("ROLLBACK TO SAVEPOINT sierradb"), e)) {
+                attempt(connection::rollback, e);
+                attempt(() -> statement.execute(claim), e);
+                attempt(connection::commit, e);
+            }
             throw e;
         }
         if (statement.executeUpdate(update(mark, checked(to.toString()))) != 1) {
@@ -116,14 +131,16 @@ record Checkpoint(String name, DataSource database, Duration idleTimeout) {
         void run() throws SQLException;
     }
 
-    /** Takes a step after a failure, which the step's own error must not hide. */
-    private static void attempt(Step step, Throwable failure) {
+    /** Takes a step after a failure, which the step's own error must not hide. Returns whether it has succeeded. */
+    private static boolean attempt(Step step, Throwable failure) {
         try {
             step.run();
+            return true;
         } catch (SQLException e) {
             if (e != failure) {
                 failure.addSuppressed(e);
             }
+            return false;
         }
     }
 }

@@ -1,7 +1,6 @@
 package sierradb.client;
 
 import java.lang.System.Logger.Level;
-import java.sql.SQLException;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.Set;
@@ -90,6 +89,9 @@ final class ModelRunner {
                 return false;
             }
             batch.clear();
+            if (goal != null && goal.endsBefore(at) && goal.firstAfter(at, projection::selects).isEmpty()) {
+                return true;
+            }
         }
         return false;
     }
@@ -115,8 +117,8 @@ final class ModelRunner {
             int middle = startOfTransaction(events, events.size() / 2);
             int cut = middle > 0 ? middle : startOfTransaction(events, events.size() - 1);
             if (cut == 0) {
-                throw new SierraException(ReadModel.STUCK,
-                        "the read model " + checkpoint.name() + " can't apply " + describe(last) + ": " + e, e);
+                throw new SierraException(ReadModel.STUCK, "the read model " + checkpoint.name()
+                        + " can't apply the transaction of " + describe(last) + ": " + e, e);
             }
             List<Event> first = events.subList(0, cut);
             return commit(first, endOf(first)) && commit(events.subList(cut, events.size()), to);
@@ -124,7 +126,7 @@ final class ModelRunner {
     }
 
     /** Waits while another instance moves the checkpoint, and returns whether that one has reached the goal. */
-    private boolean standBy() throws SQLException, InterruptedException {
+    private boolean standBy() throws Exception {
         own.close(); // the node would report an idle connection as a stuck reader
         Position seen = null;
         int looks = 0;
@@ -135,10 +137,14 @@ final class ModelRunner {
             }
             looks = now.equals(seen) ? looks + 1 : 0;
             seen = now;
-            if (looks == LOOKS) {
+            if (looks > LOOKS) {
                 break;
             }
-            stopping.await(LOOK_MILLIS, TimeUnit.MILLISECONDS);
+            if (looks == LOOKS) {
+                checkpoint.awaitLock(now); // the other instance may only be slow
+            } else {
+                stopping.await(LOOK_MILLIS, TimeUnit.MILLISECONDS);
+            }
         }
         return false;
     }
