@@ -37,7 +37,7 @@ var groups = []string{
 	"log", "index", "recovery", "raft", "replication", "placement", "formation", "session", "subscription",
 	"readers",
 	"position", "order", "retry", "conditions", "memory", "deletion", "clock", "tools", "users", "groups", "journal",
-	"limits",
+	"limits", "flow",
 	"loops", "power", "restore", "archive", "histories", "erasure", "idle", "rebuild", "other",
 }
 
