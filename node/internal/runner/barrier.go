@@ -19,8 +19,9 @@ const (
 
 // logSyncs is what is known of the barriers of replicas and of their journal.
 type logSyncs struct {
-	open atomic.Int32 // asked for, and not done
-	pace pace
+	open  atomic.Int32 // asked for, and not done
+	pace  pace
+	loads loadPace
 
 	onLoops, onGoroutines atomic.Int64 // how many have run there
 }
@@ -43,6 +44,7 @@ func (s *logSyncs) begins(turn loop.Turn) {
 func (s *logSyncs) ended(took time.Duration) {
 	s.open.Add(-1)
 	s.pace.note(took)
+	s.loads.noteSync(time.Now(), took, s.pace.usual())
 }
 
 // fitLoop reports whether a loop should wait for a sync itself. It does so for a single quick one, since handing it to

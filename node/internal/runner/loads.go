@@ -1,6 +1,10 @@
 package runner
 
-import "sierradb/core/actor"
+import (
+	"time"
+
+	"sierradb/core/actor"
+)
 
 // loadsMax is how many loads of a node wait for the disk at the same time. Each takes a thread.
 const loadsMax = 64
@@ -10,10 +14,12 @@ func (w *worker) startLoad(l actor.Load) {
 	r := w.runner
 	r.running.Go(func() {
 		r.loads <- struct{}{}
+		reads, began := l.Attempt.Misses(), time.Now()
 		if !w.isGone() {
 			l.Attempt.Load()
 		}
 		<-r.loads
+		time.Sleep(r.syncs.loads.delay(time.Now(), reads, time.Since(began)))
 		w.post(actor.Event{Kind: actor.Loaded, Body: l.Body})
 	})
 }
