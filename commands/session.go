@@ -143,7 +143,7 @@ func (s *Session) handle(ev *actor.Event) {
 		s.mayStartWaiting = true
 	case ev.Kind == actor.Closed && ev.Err == nil:
 		s.inputClosed = true
-		s.noteClosed()
+		s.noteClosed(actor.Instant(ev.Token))
 		s.store.CancelWaits(s.env, true) // such a client is mostly gone: nothing would ever end its waits
 	case ev.Kind == actor.Closed:
 		s.disconnect()
@@ -217,7 +217,7 @@ func (s *Session) input(p []byte) {
 // disconnect frees everything when the connection is lost. The store still completes the requests that it has started.
 func (s *Session) disconnect() {
 	s.disconnected = true
-	s.noteClosed()
+	s.noteClosed(0)
 	s.unsubscribeAll()
 	s.pipeline = pipeline{}
 	s.spare = nil

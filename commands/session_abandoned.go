@@ -1,6 +1,10 @@
 package commands
 
-import "sierradb/core/actor"
+import (
+	"cmp"
+
+	"sierradb/core/actor"
+)
 
 // A client that has timed out closes its connection, and sends the command again on another one. If its first reads ran
 // to their end, the retries would keep the node overloaded. But a session can't tell such a client from a script that
@@ -14,9 +18,9 @@ const (
 	abandonedPageMax = 100
 )
 
-// noteClosed shortens the reads of a client that sends nothing more.
-func (s *Session) noteClosed() {
-	s.hasGivenUp = s.env.Now-s.lastInput >= gaveUpAfter
+// noteClosed shortens the reads of a client that sends nothing more. at is when the runner has seen that; 0: now.
+func (s *Session) noteClosed(at actor.Instant) {
+	s.hasGivenUp = cmp.Or(at, s.env.Now)-s.lastInput >= gaveUpAfter
 	if store, ok := s.store.(interface{ InputClosed() }); ok { // not a method of Store, which programs implement
 		store.InputClosed()
 	}

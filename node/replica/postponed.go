@@ -37,14 +37,14 @@ type postponedRead struct {
 	subscriber *feed.Subscriber // nil for a lookup; the feed keeps the fetch
 	attempt    vfs.Attempt
 	number     uint64           // in the order of arrival
-	checks     []*postponedRead // lookups of kind ReadIndex, whose answers must come behind that of this fetch
+	followers  []*postponedRead // later requests of its sender that wait for its answer: see mustFollow
 	isOver     bool             // it is answered or dropped, although a list may still have it
 }
 
 // postponedReads has the postponed reads of a replica.
 type postponedReads struct {
 	due, cold, loading []*postponedRead
-	fetches            map[actor.ID][]*postponedRead // those that are fetches, by sender and in order
+	bySender           map[actor.ID][]*postponedRead // all that are not over, in order
 	arrivals           uint64
 
 	spent       int // of TurnLookupReads
@@ -62,40 +62,51 @@ func (w *postponedReads) isEmpty() bool { return len(w.due)+len(w.cold)+len(w.lo
 func (w *postponedReads) each(visit func(*postponedRead)) {
 	for _, list := range [...][]*postponedRead{w.loading, w.cold, w.due} {
 		for _, p := range list {
-			for _, check := range p.checks {
-				if !check.isOver {
-					visit(check)
-				}
-			}
-			if !p.isOver {
-				visit(p)
-			}
+			p.each(visit)
 		}
+	}
+}
+
+func (p *postponedRead) each(visit func(*postponedRead)) {
+	for _, follower := range p.followers {
+		follower.each(visit)
+	}
+	if !p.isOver {
+		visit(p)
 	}
 }
 
 // end notes that a request is answered or dropped.
 func (w *postponedReads) end(p *postponedRead) {
 	p.isOver = true
-	if p.subscriber == nil {
-		return
+	w.bySender[p.from] = slices.DeleteFunc(w.bySender[p.from], func(o *postponedRead) bool { return o == p })
+	if len(w.bySender[p.from]) == 0 {
+		delete(w.bySender, p.from)
 	}
-	w.fetches[p.from] = slices.DeleteFunc(w.fetches[p.from], func(o *postponedRead) bool { return o == p })
-	if len(w.fetches[p.from]) == 0 {
-		delete(w.fetches, p.from)
-	}
-	w.due = append(w.due, p.checks...)
-	p.checks = nil
+	w.due = append(w.due, p.followers...)
+	p.followers = nil
 }
 
-// fetchBefore returns a postponed fetch that a request must not overtake, or nil.
-func (w *postponedReads) fetchBefore(p *postponedRead) *postponedRead {
-	if p.lookup == nil || p.lookup.Kind != ReadIndex {
+// mustFollow says whether a request must be answered after an earlier one of its sender. A read index vouches for the
+// fetches before it. The lookups of a pipeline must not go back in time, but those of ids may wait side by side.
+func (p *postponedRead) mustFollow(earlier *postponedRead) bool {
+	switch {
+	case p.lookup.Kind == ReadIndex:
+		return earlier.subscriber != nil
+	case earlier.lookup == nil || earlier.lookup.Kind == ReadIndex:
+		return false
+	}
+	return p.lookup.Kind != event.GetEvent || earlier.lookup.Kind != event.GetEvent
+}
+
+// awaitedBy returns the last postponed request that another one must follow, or nil. Only a session has a pipeline.
+func (w *postponedReads) awaitedBy(p *postponedRead) *postponedRead {
+	if p.lookup == nil || p.lookup.Kind != ReadIndex && p.from.Role != actor.Session {
 		return nil
 	}
-	for _, fetch := range slices.Backward(w.fetches[p.from]) {
-		if fetch.number < p.number {
-			return fetch
+	for _, earlier := range slices.Backward(w.bySender[p.from]) {
+		if earlier.number < p.number && p.mustFollow(earlier) {
+			return earlier
 		}
 	}
 	return nil
@@ -103,9 +114,9 @@ func (w *postponedReads) fetchBefore(p *postponedRead) *postponedRead {
 
 // put adds a request to the list in which it has to wait.
 func (w *postponedReads) put(p *postponedRead) {
-	switch fetch := w.fetchBefore(p); {
-	case fetch != nil:
-		fetch.checks = append(fetch.checks, p)
+	switch earlier := w.awaitedBy(p); {
+	case earlier != nil:
+		earlier.followers = append(earlier.followers, p)
 	case p.attempt.Misses() > 0:
 		w.cold = append(w.cold, p)
 	default:
@@ -139,9 +150,7 @@ func (r *Replica) serveRead(env *actor.Env, q request, subscriber *feed.Subscrib
 	if !mayBegin || !r.tryRead(env, &w.fresh) {
 		p := new(w.fresh)
 		w.put(p)
-		if subscriber != nil {
-			w.fetches[q.from] = append(w.fetches[q.from], p)
-		}
+		w.bySender[q.from] = append(w.bySender[q.from], p)
 	}
 	w.fresh = postponedRead{}
 }
@@ -149,8 +158,8 @@ func (r *Replica) serveRead(env *actor.Env, q request, subscriber *feed.Subscrib
 // tryRead makes one attempt at a request, and reports whether the request is done.
 func (r *Replica) tryRead(env *actor.Env, p *postponedRead) (isDone bool) {
 	w := &r.postponed
-	if w.fetchBefore(p) != nil {
-		env.Hooks.Sometimes("replica: a check waits for a postponed fetch")
+	if w.awaitedBy(p) != nil {
+		env.Hooks.Sometimes("replica: a lookup waits for an earlier read")
 		return false
 	}
 	if p.lookup != nil && !r.sortStreamsFor(env, p.lookup) {
@@ -271,6 +280,14 @@ func (w *postponedReads) loaded(p *postponedRead) {
 	}
 }
 
+// hungFor returns for how long the disk has ended no load, once that is too long for a busy one; else 0.
+func (w *postponedReads) hungFor() actor.Instant {
+	if w.silentTicks < loadTicks/2 {
+		return 0
+	}
+	return actor.Instant(w.silentTicks) * tickEvery
+}
+
 // tickPostponed refuses the requests that wait for a disk that hangs.
 func (r *Replica) tickPostponed(env *actor.Env) {
 	w := &r.postponed
@@ -278,8 +295,7 @@ func (r *Replica) tickPostponed(env *actor.Env) {
 		return
 	}
 	w.silentTicks++
-	if w.silentTicks >= loadTicks {
-		w.silentTicks = 0
+	if w.silentTicks%loadTicks == 0 {
 		r.refusePostponed(env, fmt.Errorf("bucket %d: %w on this node, whose disk does not answer reads",
 			r.o.Bucket, event.ErrUnavailable))
 	}
@@ -300,9 +316,8 @@ func (r *Replica) refusePostponed(env *actor.Env, why error) {
 
 // dropSession drops the requests of a session that is gone.
 func (w *postponedReads) dropSession(session actor.ID) {
-	w.each(func(p *postponedRead) {
-		if p.from == session {
-			w.end(p)
-		}
-	})
+	for _, p := range w.bySender[session] {
+		p.isOver, p.followers = true, nil
+	}
+	delete(w.bySender, session)
 }

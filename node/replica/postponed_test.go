@@ -36,6 +36,7 @@ func (l *coldLog) PartitionPositions(
 // newColdBench returns a replica with two events in partition 1.
 func newColdBench(t *testing.T) *bench {
 	b := newBench(t, 1<<20)
+	b.r.o.Buckets = 1
 	b.r.log = &coldLog{fakeLog: b.log}
 	b.r.feed = feed.New(b.r.log, 0, b.r.noteCorruption)
 	b.turn(appending(appendTo("s", event.Expected{})), appending(appendTo("s", event.Expected{})))
@@ -44,9 +45,9 @@ func newColdBench(t *testing.T) *bench {
 	return b
 }
 
-func coldScan() actor.Event {
+func coldScan(session uint32) actor.Event {
 	l := &Lookup{Selection: event.Selection{Kind: event.ScanPartition, Partition: 1, Limit: 1}}
-	return actor.Event{From: asker, Kind: LookupRequest, Body: l}
+	return actor.Event{From: actor.ID{Role: actor.Session, N: session}, Kind: LookupRequest, Body: l}
 }
 
 // endLoads lets the disk answer until no read waits.
@@ -75,8 +76,8 @@ func (b *bench) replies() (replies []actor.Event) {
 
 func TestPostponed_AppendPassesColdLookups(t *testing.T) {
 	b := newColdBench(t)
-	for range 2 * loadsMax {
-		b.turn(coldScan())
+	for n := range uint32(2 * loadsMax) {
+		b.turn(coldScan(n))
 	}
 	b.turn(appending(appendTo("s", event.Expected{})))
 	b.syncAll()
@@ -95,10 +96,10 @@ func TestPostponed_AppendPassesColdLookups(t *testing.T) {
 
 func TestPostponed_EndsWithItsSession(t *testing.T) {
 	b := newColdBench(t)
-	for range 2 * loadsMax {
-		b.turn(coldScan())
+	for n := range uint32(2 * loadsMax) {
+		b.turn(coldScan(n))
+		b.turn(actor.Event{From: coldScan(n).From, Kind: feed.SessionClosed})
 	}
-	b.turn(actor.Event{From: asker, Kind: feed.SessionClosed})
 	if loads, got := b.endLoads(), b.replies(); loads != loadsMax || len(got) > 0 {
 		t.Errorf("%d loads and %d replies, want only the %d loads that had begun", loads, len(got), loadsMax)
 	}
@@ -108,17 +109,20 @@ func TestPostponed_IsRefusedOnce(t *testing.T) {
 	f := func(why string, end func(*bench)) {
 		t.Helper()
 		b := newColdBench(t)
-		b.turn(coldScan())
+		b.turn(coldScan(1), coldScan(1))
 		end(b)
 		b.endLoads()
-		if got := b.replies(); len(got) != 1 || !errors.Is(got[0].Body.(*Lookup).Err, event.ErrUnavailable) {
-			t.Errorf("%s: replies %v, want one with ErrUnavailable", why, got)
+		if got := b.replies(); len(got) != 2 || !errors.Is(got[0].Body.(*Lookup).Err, event.ErrUnavailable) {
+			t.Errorf("%s: replies %v, want two with ErrUnavailable", why, got)
 		}
 	}
 	f("the replica moves away", func(b *bench) { b.r.Retire(b.env) })
 	f("the disk hangs", func(b *bench) {
 		for range loadTicks {
 			b.turn(actor.Event{Kind: actor.Tick, Token: tickToken})
+		}
+		if b.r.State(b.env.Now).Hung == 0 {
+			t.Error("the state does not say that the disk hangs")
 		}
 	})
 }
@@ -141,5 +145,25 @@ func TestPostponed_CheckComesBehindFetch(t *testing.T) {
 	b.endLoads()
 	if got := b.replies(); len(got) != 2 || got[0].Kind != feed.FetchReply || len(f.Events) != 1 || !f.HasAll() {
 		t.Errorf("replies %v, want the fetch with the second event, and then the read index", got)
+	}
+}
+
+func TestPostponed_PipelineKeepsItsOrder(t *testing.T) {
+	b := newColdBench(t)
+	cached := &Lookup{Selection: event.Selection{Kind: event.LastSequence, Partition: 1}}
+	b.turn(coldScan(asker.N), actor.Event{From: asker, Kind: LookupRequest, Body: cached})
+	b.endLoads()
+	if got := b.replies(); len(got) != 2 || got[1].Body != cached {
+		t.Errorf("replies %v, want that of the cached lookup last", got)
+	}
+}
+
+func TestPostponed_SubscribesOnce(t *testing.T) {
+	b := newColdBench(t)
+	l := &Lookup{Selection: event.Selection{Kind: event.Subscribe}}
+	l.Sources, l.Next = []event.Source{{Partition: 1}, {Partition: 2}}, []uint64{0, 0}
+	b.turn(actor.Event{From: asker, Kind: LookupRequest, Body: l})
+	if loads := b.endLoads(); loads != 1 || l.Err != nil || b.r.Watches() != 1 {
+		t.Errorf("%d loads, %d watches and the error %v, want one of each and none", loads, b.r.Watches(), l.Err)
 	}
 }

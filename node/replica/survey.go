@@ -66,7 +66,7 @@ func (r *Replica) State(now actor.Instant) event.BucketState {
 		Ordered: r.log.Upgraded(), Format6: r.log.Format() >= segment.Format6, Stored: r.log.StoredBytes(),
 		KeepPaused: r.o.KeepPaused, ScrubAge: r.upkeep.ScrubAge(now), OldIndexFiles: r.log.OldIndexFiles(),
 		DiffersAt: r.divergence.FirstEntry(), Diverged: r.divergence.HasDiverged(),
-		Uncompared: r.divergence.IsUncompared(),
+		Uncompared: r.divergence.IsUncompared(), Hung: r.postponed.hungFor(),
 	}
 	if s.Ordered {
 		s.Format = int(r.log.Format())

@@ -65,6 +65,11 @@ func (r *Replica) waitsAt(now actor.Instant) (appends, reads actor.Instant) {
 		}
 		return false
 	})
+	r.postponed.each(func(p *postponedRead) {
+		if p.lookup != nil {
+			oldestRead = min(oldestRead, p.deadline-r.o.Timeout)
+		}
+	})
 	return r.unservedAppends.Waits(oldestAppend, now), r.unservedReads.Waits(oldestRead, now)
 }
 

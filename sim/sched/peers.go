@@ -33,11 +33,16 @@ func (p *Process) meet(o *Process) {
 	}
 }
 
+// Loads is in whose name the ends of loads count in a mailbox.
+var Loads = actor.ID{N: 1 << 31}
+
 // senderOf is in whose name an event counts in a mailbox.
 func senderOf(ev *actor.Event) actor.ID {
 	switch ev.Kind {
 	case actor.Received, actor.PeerLost, actor.Undelivered:
 		return PeerID(int(ev.Token))
+	case actor.Loaded:
+		return Loads
 	}
 	return ev.From
 }

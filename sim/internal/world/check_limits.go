@@ -36,6 +36,8 @@ func (w *World) checkMailbox(p *sched.Process, to, from actor.ID, n int) {
 		return min(w.Knobs.Buckets-1, 1) * (requestsInFlightMax(w.Knobs) + asked[session])
 	}
 	switch {
+	case from == sched.Loads:
+		return // at most one for each open request
 	case from.Role == 0 && from.N > 0:
 		return // of another node: what does not fit is dropped
 	case from.Role == actor.Planner:
