@@ -52,6 +52,11 @@ var neighbours = []neighbour{
 		name: "a lone pipeline with slow syncs", connections: 1, depth: 100, command: transactionOf(2),
 		prepare: slowDownSyncs, check: checkLoneRate, waitMax: 24 * slowSync, lasts: 60 * slowSync,
 	},
+	{name: "cold reads", connections: 128, depth: 4, command: readStoredStream, prepare: coolDisks, check: checkColdRate},
+	{
+		name: "waiting filters", connections: 200, depth: 1, command: awaitOtherTenant, prepare: storeStreams,
+		check: func(o *overload) *model.Violation { return cmp.Or(checkFewWoken(o), checkAbandoned(o)) },
+	},
 }
 
 // overload is the drill under way.
@@ -74,6 +79,9 @@ func (w *runner) overloadNodes(c *world.Client) {
 	}
 	if o.prepare != nil {
 		o.prepare(o)
+	}
+	if w.Over() {
+		return
 	}
 	w.Logf("overload: %s", o.name)
 	w.Counters.Add("overloads by "+o.name, 1)

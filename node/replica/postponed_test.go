@@ -167,3 +167,15 @@ func TestPostponed_SubscribesOnce(t *testing.T) {
 		t.Errorf("%d loads, %d watches and the error %v, want one of each and none", loads, b.r.Watches(), l.Err)
 	}
 }
+
+func TestPostponed_TurnHasABudget(t *testing.T) {
+	b := newColdBench(t)
+	var scans []actor.Event
+	for n := range uint32(loadsMax) {
+		scans = append(scans, coldScan(n))
+	}
+	b.turn(scans...)
+	if got, want := len(b.r.postponed.loading), TurnLookupReads/ColdReadWeight; got != want {
+		t.Errorf("%d cold lookups were tried in one turn, want %d", got, want)
+	}
+}

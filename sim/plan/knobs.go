@@ -151,10 +151,13 @@ func choose[T any](r *actor.Rand, values ...T) T { return values[r.Intn(len(valu
 func (k *Knobs) SiteLists() (on, off []string) {
 	const tables = "bucket/deletion-table"
 	on = strings.Split(k.Sites, ",")
-	if k.DeletionTables && k.DeletionMemory == 0 {
-		return append(on, tables), nil
+	if k.Drill == "overload" { // it counts the work of readers, which these sites change
+		off = []string{"subscription/skip-nothing", "page/pass-few", "commands/cut-page"}
 	}
-	return on, []string{tables}
+	if k.DeletionTables && k.DeletionMemory == 0 {
+		return append(on, tables), off
+	}
+	return on, append(off, tables)
 }
 
 // drawMemory gives a third of the runs a small memory budget, and a quarter little memory for deletions. Most of the

@@ -5,6 +5,7 @@ import (
 	"sierradb/core/event"
 	"sierradb/core/segment"
 	"sierradb/internal/base/flow"
+	"sierradb/node/feed"
 	"sierradb/node/replica"
 	"sierradb/sim/internal/model"
 	"sierradb/sim/sched"
@@ -70,6 +71,9 @@ func (w *World) noteApplied(f *event.Applied) {
 
 // noteRequest counts an event that a gateway has taken.
 func (w *World) noteRequest(ev *actor.Event) {
+	if ev.Kind == feed.FetchRequest && w.WorkCosts {
+		w.Fetches++
+	}
 	if ev.Kind == replica.LookupRequest {
 		w.turnOfStep().requests++
 	}

@@ -86,6 +86,7 @@ type World struct {
 
 	turn         turnWork
 	WorkCosts    bool // the knobs EventCost and ReadCost apply
+	Fetches      int  // that gateways have taken meanwhile
 	HasDeepLines bool // lines pipeline as many commands as a session takes
 
 	ChainLeft           int // unsent appends of the chain, in which each append waits for the reply to the last
