@@ -6,6 +6,7 @@ import (
 	"errors"
 	"io"
 	"os"
+	"sync"
 
 	"golang.org/x/sys/unix"
 )
@@ -60,19 +61,17 @@ func readWithoutWait(f *os.File, p []byte, off int64) (n int, err error) {
 	if off < 0 { // -1 would mean the position of the descriptor
 		return 0, errNegative
 	}
-	err = control(f, func(fd int) error {
-		for n < len(p) {
-			got, err := unix.Preadv2(fd, [][]byte{p[n:]}, off+int64(n), unix.RWF_NOWAIT)
-			if err != nil {
-				return err
-			}
-			if got == 0 {
-				return io.EOF
-			}
-			n += got
-		}
-		return nil
-	})
+	conn, err := f.SyscallConn()
+	if err != nil {
+		return 0, err
+	}
+	r := noWaitReads.Get().(*noWaitRead)
+	r.rest, r.off, r.err = p, off, nil
+	if err = conn.Control(r.run); err == nil {
+		err = r.err
+	}
+	n, r.rest = len(p)-len(r.rest), nil
+	noWaitReads.Put(r)
 	switch err {
 	case unix.EAGAIN:
 		err = ErrCold
@@ -80,6 +79,33 @@ func readWithoutWait(f *os.File, p []byte, off int64) (n int, err error) {
 		err = errors.ErrUnsupported
 	}
 	return n, err
+}
+
+// noWaitRead is a call of readWithoutWait. It is reused, because a closure would allocate for each event of a scan.
+type noWaitRead struct {
+	rest []byte
+	off  int64
+	err  error
+	run  func(fd uintptr) // its method read
+}
+
+var noWaitReads = sync.Pool{New: func() any {
+	r := new(noWaitRead)
+	r.run = r.read
+	return r
+}}
+
+func (r *noWaitRead) read(fd uintptr) {
+	for len(r.rest) > 0 && r.err == nil {
+		switch n, err := unix.Preadv2(int(fd), [][]byte{r.rest}, r.off, unix.RWF_NOWAIT); {
+		case err != nil:
+			r.err = err
+		case n == 0:
+			r.err = io.EOF
+		default:
+			r.rest, r.off = r.rest[n:], r.off+int64(n)
+		}
+	}
 }
 
 func prefetch(f *os.File, off int64, size int) {
