@@ -17,7 +17,9 @@ func (c *Cursor) read(p []byte, off int64) (int, error) {
 	}
 	c.useTurn(len(p))
 	n, err := c.reader.readBy(vfs.ReadNow, p, off)
-	if err != nil && errors.Is(err, vfs.ErrCold) {
+	isCold := err != nil && errors.Is(err, vfs.ErrCold)
+	c.reader.noteRead(isCold)
+	if isCold {
 		return c.readCold(p, off)
 	}
 	return n, err
@@ -26,6 +28,7 @@ func (c *Cursor) read(p []byte, off int64) (int, error) {
 // tryRead is read through the attempt, which is also told of the frames that follow a cold one.
 func (c *Cursor) tryRead(p []byte, off int64) (int, error) {
 	n, err := c.reader.readBy(c.Attempt.ReadAt, p, off)
+	c.reader.noteRead(c.Attempt.Misses() > 0)
 	if c.Attempt.Misses() > 0 {
 		for _, r := range c.rangesAhead(off, len(p)) {
 			c.Attempt.Want(*r.segment.file.Load(), r.from, int(r.to-r.from))
@@ -113,6 +116,7 @@ func (c *Cursor) rangesAhead(off int64, size int) []fileRange {
 		if p.Segment.file.Load() == nil {
 			continue
 		}
+		p.Segment.noteRead(true)
 		end := p.Offset + c.likelyAt(p.Segment, p.Offset)
 		if p.Segment != last.segment || p.Offset < last.from-gapMax || p.Offset > last.to+gapMax {
 			ranges = append(ranges, fileRange{p.Segment, p.Offset, end})
@@ -130,8 +134,12 @@ func (c *Cursor) rangesAhead(off int64, size int) []fileRange {
 }
 
 // likelyAt returns how many bytes are read of a frame of unknown size: up to the end of the page in which it probably
-// ends. Each further page may have to come from the disk, and then takes room in the cache.
+// ends. Each further page may have to come from the disk, and then takes room in the cache. In a cached segment,
+// a further page saves its next reader a system call.
 func (c *Cursor) likelyAt(r *Reader, off int64) int64 {
+	if !r.wasCold() {
+		return r.firstReadAt(off)
+	}
 	end := (off + cmp.Or(c.frameSize, cachedGap) + cachedSlack + firstRead - 1) &^ (firstRead - 1)
 	return min(end-off, r.firstReadAt(off))
 }

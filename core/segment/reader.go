@@ -28,6 +28,7 @@ type Reader struct {
 	frames []Excerpt // if there is no file
 
 	attempt *vfs.Attempt // see With
+	coldFor atomic.Int32 // so many further reads of cursors expect to be cold
 }
 
 // Excerpt is a frame of a segment that another node has.
@@ -243,6 +244,17 @@ func (r *Reader) readBy(read func(vfs.File, []byte, int64) (int, error), p []byt
 	}
 	return n, nil
 }
+
+// noteRead notes whether a cursor has found a read cold. That outlasts the cached reads which follow a prefetch.
+func (r *Reader) noteRead(isCold bool) {
+	if isCold {
+		r.coldFor.Store(2 * vfs.PrefetchMax)
+	} else if r.wasCold() {
+		r.coldFor.Add(-1)
+	}
+}
+
+func (r *Reader) wasCold() bool { return r.coldFor.Load() > 0 }
 
 // readCached fills p from off on if that takes no system call, and reports whether it has.
 func (r *Reader) readCached(p []byte, off int64) bool { return vfs.ReadCached(*r.file.Load(), p, off) }
