@@ -160,9 +160,9 @@ var properties = []Property{
 	{"D8 liveness",
 		"When everything has healed, every request is answered in bounded time; before, in the time of the timeouts."},
 	{"D8 majority", "Whatever is wrong with a minority of the nodes, each of the others takes appends and answers reads."},
-	{"D8 recovery", "The node starts on every disk that a crash can leave."},
 	{"D8 overload", "Beside clients that ask for too much work, no leader changes, and a light client is served in a " +
 		"time that does not depend on their pipelines. A lone pipeline shares its slow syncs."},
+	{"D8 recovery", "The node starts on every disk that a crash can leave."},
 	{"D8 slow disk", "A node whose syncs take seconds soon leads no bucket that has two other replicas, " +
 		"and can still elect a leader."},
 	{"D8 votes",
