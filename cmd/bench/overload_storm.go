@@ -32,7 +32,7 @@ func (t *trial) storm(ctx context.Context, label string, c *cluster, do call) er
 	perSecond := capacity * second.Seconds()
 	var completed [stormSeconds + calmSeconds]atomic.Int64
 	var running sync.WaitGroup
-	w := watchAll(c)
+	w := &watch{cluster: c} // a probe would measure its wait behind the goroutines of the calls
 	err = w.during(ctx, func() error {
 		began := time.Now()
 		for number, at := 0, 0.0; at < stormSeconds+calmSeconds && ctx.Err() == nil; number++ {

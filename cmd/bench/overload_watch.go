@@ -61,10 +61,9 @@ func (t *tally) millis(quantile float64) string {
 
 // A watch is what a cluster and its other clients go through during a load.
 type watch struct {
-	cluster    *cluster
-	withLight  bool // a light client appends at each node
-	withProbes bool
-	lightUser  string // "" if there are no users
+	cluster     *cluster
+	withClients bool   // each node has a light client and probes
+	lightUser   string // "" if there are no users
 
 	load, light, probes tally
 	elections           []string // lines of the logs
@@ -72,7 +71,7 @@ type watch struct {
 }
 
 // watchAll returns a watch with light clients and probes.
-func watchAll(c *cluster) *watch { return &watch{cluster: c, withLight: true, withProbes: true} }
+func watchAll(c *cluster) *watch { return &watch{cluster: c, withClients: true} }
 
 // during watches a load, and then waits for the requests under way. The results of several calls add up.
 func (w *watch) during(ctx context.Context, load func() error) error {
@@ -108,19 +107,18 @@ func (w *watch) accompany(ctx context.Context, load func() error) error {
 		})
 	}
 	repeat(memoryPause, w.sampleMemory)
+	if !w.withClients {
+		return load()
+	}
 	for _, n := range w.cluster.nodes {
-		if w.withLight {
-			conn, err := n.connectAs(ctx, w.lightUser)
-			if err != nil {
-				return err
-			}
-			repeat(lightPause, lightClient(conn, &w.light))
+		conn, err := n.connectAs(ctx, w.lightUser)
+		if err != nil {
+			return err
 		}
-		if w.withProbes {
-			repeat(probePause, func() { w.probes.measure(n.probeInfo) })
-			for _, path := range []string{"/metrics", "/readyz"} {
-				repeat(probePause, func() { w.probes.measure(func() error { return n.probeHTTP(ctx, path) }) })
-			}
+		repeat(lightPause, lightClient(conn, &w.light))
+		repeat(probePause, func() { w.probes.measure(n.probeInfo) })
+		for _, path := range []string{"/metrics", "/readyz"} {
+			repeat(probePause, func() { w.probes.measure(func() error { return n.probeHTTP(ctx, path) }) })
 		}
 	}
 	return load()
@@ -209,7 +207,7 @@ func (w *watch) cells() []string {
 	if w.light.latency.n > 0 {
 		light = w.light.millis(0.5) + " / " + w.light.millis(1)
 	}
-	if w.withProbes {
+	if w.withClients {
 		probes = fmt.Sprintf("%d / %s", w.probes.failed, w.probes.millis(1))
 	}
 	return []string{
