@@ -49,24 +49,6 @@ func (t *trial) stormOfGoAppends(ctx context.Context) error {
 		one := client.NewEvent{Stream: bulkStream(key), Name: "Bench", Payload: []byte(bulkPayload)}
 		transactions[key] = slices.Repeat([]client.NewEvent{one}, bulkEvents)
 	}
-	return t.stormFromGo(ctx, "transactions", func(ctx context.Context, db *client.Client, number int) error {
-		_, err := db.AppendAll(ctx, transactions[number%bulkKeys]...)
-		return err
-	})
-}
-
-func (t *trial) stormOfGoReads(ctx context.Context) error {
-	return t.stormFromGo(ctx, "reads", func(ctx context.Context, db *client.Client, _ int) error {
-		for _, err := range db.Pages(ctx, client.All().Prefix(stormPrefix).UntilEnd(), client.Start) {
-			if err != nil {
-				return err
-			}
-		}
-		return nil
-	})
-}
-
-func (t *trial) stormFromGo(ctx context.Context, of string, do func(context.Context, *client.Client, int) error) error {
 	c, addresses, err := t.startForStorm(ctx)
 	if err != nil {
 		return err
@@ -78,10 +60,11 @@ func (t *trial) stormFromGo(ctx context.Context, of string, do func(context.Cont
 		}
 		defer clients[i].Close()
 	}
-	return t.storm(ctx, "a storm of "+of+" from Go", c, func(number int) error {
+	return t.storm(ctx, "a storm of transactions from Go", c, func(number int) error {
 		ctx, cancel := context.WithTimeout(ctx, callMax)
 		defer cancel()
-		return do(ctx, clients[number%len(clients)], number)
+		_, err := clients[number%len(clients)].AppendAll(ctx, transactions[number%bulkKeys]...)
+		return err
 	})
 }
 
