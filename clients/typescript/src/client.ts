@@ -277,7 +277,7 @@ export class SierraDB<E extends Events = Events> {
   /** Defines a read model in an SQL database, which also gets its checkpoint. A new name begins at the first event. */
   readModel<Sql>(name: string, database: Database<Sql>, projection: Projection<Sql, E>): ReadModel {
     const checkpoint = new Checkpoint(name, database, millisecondsOf('idleTimeout', projection?.idleTimeout ?? { seconds: 10 }));
-    const projector = new Projector(this.#mistakes, projection as Projection<unknown>, database.dialect === 'sqlite');
+    const projector = new Projector(this.#mistakes, projection, database.dialect === 'sqlite');
     return new ReadModel(new ModelState(checkpoint, projector, this.#probes, (use) => this.#aside(this.#patience, 1000, use, name)));
   }
 

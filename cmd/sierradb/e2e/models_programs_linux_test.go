@@ -41,10 +41,9 @@ func buildModelPrograms(t *testing.T) modelPrograms {
 	compile(t, "go", "-C", dir, "build", "-o", out, ".")
 	java := compileJava(t, dir+"Models.java", "Models", os.Getenv("CLASSPATH"))
 	programs := modelPrograms{
-		"go_sql": {out, "sql"},
-		"go_pgx": {out, "pgx"},
-		// The driver sends its time zone, and only this one needs none of PostgreSQL's files.
-		"java_jdbc": slices.Insert(java, 1, "-Xmx128m", "-Duser.timezone=GMT"),
+		"go_sql":    {out, "sql"},
+		"go_pgx":    {out, "pgx"},
+		"java_jdbc": slices.Insert(java, 1, "-Xmx128m"),
 	}
 	for _, driver := range []string{"psycopg", "psycopg_autocommit", "psycopg_async", "asyncpg", "sqlite3", "aiosqlite"} {
 		programs["python_"+driver] = []string{python, "-B", dir + "models.py", driver}

@@ -59,10 +59,6 @@ func (p *postgresServer) leaveRoot(t *testing.T) {
 	}
 	p.dir = dir
 	p.user = &syscall.Credential{Uid: nobody, Gid: nobody}
-	if p.command("initdb", "--version").Run() != nil {
-		compile(t, "cp", "-a", filepath.Dir(p.bin), filepath.Join(dir, "programs"))
-		p.bin = filepath.Join(dir, "programs", "bin")
-	}
 }
 
 func (p *postgresServer) command(name string, args ...string) *exec.Cmd {
