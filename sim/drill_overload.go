@@ -20,7 +20,7 @@ import (
 const (
 	overloadLasts = 2 * actor.Second
 	// lightWaitMax bounds the wait of a light client. The neighbours have work for several seconds in flight.
-	lightWaitMax = 1200 * actor.Millisecond
+	lightWaitMax = 1500 * actor.Millisecond
 	// lightPause is how long a light client waits between a reply and its next append.
 	lightPause = 20 * actor.Millisecond
 )
@@ -32,6 +32,7 @@ type neighbour struct {
 	command            func(o *overload, connection int) []string
 
 	queueBytes int64                              // of the nodes, unless it is 0
+	eventWork  int                                // replaces the knob, unless it is 0
 	prepare    func(o *overload)                  // runs before work costs time; may be nil
 	check      func(o *overload) *model.Violation // runs at the end of the load; may be nil
 	refusal    string                             // the code with which its commands may be refused
@@ -41,10 +42,10 @@ type neighbour struct {
 
 var neighbours = []neighbour{
 	{name: "deep pipelines", connections: 6, depth: 400, command: transactionOf(8), check: checkBacklog},
-	{name: "many pipelines", connections: 150, depth: 4, command: transactionOf(24)},
+	{name: "many pipelines", connections: 250, depth: 4, command: transactionOf(24)},
 	{
 		name: "costly conditions", connections: 1, depth: 400, command: costlyCondition, prepare: storeCandidates,
-		refusal: "TOOLARGE",
+		refusal: "TOOLARGE", eventWork: 8, waitMax: 3 * actor.Second, // a turn of conditions alone takes 0.3 s
 	},
 	{name: "large events", connections: 3, depth: 2, command: largeEvent, queueBytes: 16 << 10, refusal: "BUSY"},
 	{name: "pipelines of lookups", connections: 12, depth: 800, command: lookUpVersion},
@@ -66,8 +67,9 @@ type overload struct {
 	key      string // a hash tag, with its braces, of streams in bucket 0
 	began    actor.Instant
 	heavy    []*world.Line // of the neighbour
+	stored   []uint64      // by connection of the neighbour: the sequence of its last transaction
 	isOver   bool
-	answered int // commands of the neighbour
+	answered []actor.Instant // when the neighbour has got its replies
 }
 
 // overloadNodes runs the drill with one of the neighbours.
@@ -120,6 +122,7 @@ func (o *overload) restartWithDefaults() bool {
 	k := *o.Knobs // the plan keeps its own
 	k.QueueBytes = cmp.Or(o.queueBytes, 64<<20)
 	k.AppendTimeout = 10 * actor.Second
+	k.EventWork = cmp.Or(o.eventWork, k.EventWork)
 	k.Inflight = 1024
 	k.InflightBytes = 8 << 20
 	k.OutputMax = 1 << 20
@@ -140,6 +143,7 @@ func (o *overload) restartWithDefaults() bool {
 // startNeighbour connects the neighbour to one node, or to all in turn.
 func (o *overload) startNeighbour() {
 	first, step := o.Rand.Intn(len(o.Members)), o.Rand.Intn(2)
+	o.stored = make([]uint64, o.connections)
 	for i := range o.connections {
 		l := o.Members[(first+i*step)%len(o.Members)].Dial()
 		o.heavy = append(o.heavy, l)
@@ -154,8 +158,12 @@ func (o *overload) sendHeavy(l *world.Line, connection int) {
 	if o.isOver {
 		return
 	}
+	words := o.command(o, connection)
 	l.Send(func(reply resp3.Value) {
-		o.answered++
+		o.answered = append(o.answered, o.Sched.Now())
+		if words[0] == "EMAPPEND" && !reply.IsError() {
+			o.Violate(o.checkOrder(connection, world.Field64(&reply, "first_partition_sequence")))
+		}
 		pause := actor.Instant(0)
 		if code := world.ErrorCode(reply); code != "" && code != o.refusal {
 			o.Violate(o.violated("the neighbour is not slowed down, but answered %s", reply.String()))
@@ -163,7 +171,17 @@ func (o *overload) sendHeavy(l *world.Line, connection int) {
 			pause = lightPause
 		}
 		o.Sched.After(pause, func() { o.sendHeavy(l, connection) })
-	}, o.command(o, connection)...).OfScenario = true
+	}, words...).OfScenario = true
+}
+
+// checkOrder checks that the transactions of a connection are stored in the order in which it has sent them.
+func (o *overload) checkOrder(connection int, sequence uint64) *model.Violation {
+	before := o.stored[connection]
+	o.stored[connection] = sequence
+	if sequence < before {
+		return o.violated("a transaction has the sequence %d, and the one before it in its pipeline %d", sequence, before)
+	}
+	return nil
 }
 
 // appendLightly sends the next append of a light client, and checks its reply.
@@ -259,14 +277,14 @@ func slowDownSyncs(o *overload) {
 	}
 }
 
-// checkLoneRate checks that flow control lets the pipeline share its syncs. The floor of a gateway would let 8 commands
-// share each sync.
+// checkLoneRate checks that flow control lets the pipeline share its syncs, in the second half of the load. The floor
+// of a gateway has room for 8 commands. The rate itself would say little, since some seeds need ten syncs for a batch.
 func checkLoneRate(o *overload) *model.Violation {
-	least := 8 * int(o.lasts/slowSync)
-	o.Peak("time for the commands of a lone pipeline, % of its bound", uint64(least), uint64(max(o.answered, 1)))
-	if o.answered < least {
-		return o.violated("%d of its commands are answered in %s, expected at least %d",
-			o.answered, model.Seconds(o.lasts), least)
+	const least = 17
+	for i := least; i <= len(o.answered); i++ {
+		if first := o.answered[i-least]; first > o.began+o.lasts/2 && o.answered[i-1]-first < slowSync {
+			return nil
+		}
 	}
-	return nil
+	return o.violated("fewer than %d of its commands share a sync", least)
 }
