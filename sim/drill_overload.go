@@ -44,11 +44,11 @@ var neighbours = []neighbour{
 	{name: "deep pipelines", connections: 6, depth: 400, command: transactionOf(8), check: checkBacklog},
 	{name: "many pipelines", connections: 250, depth: 4, command: transactionOf(24)},
 	{
-		name: "costly conditions", connections: 1, depth: 400, command: costlyCondition, prepare: storeCandidates,
-		refusal: "TOOLARGE", eventWork: 8, waitMax: 3 * actor.Second, // a turn of conditions alone takes 0.3 s
+		name: "costly conditions", connections: 1, depth: 800, command: costlyCondition, prepare: storeCandidates,
+		refusal: "TOOLARGE", eventWork: 2, waitMax: 3 * actor.Second, // a turn of conditions alone takes 0.3 s
 	},
 	{name: "large events", connections: 3, depth: 2, command: largeEvent, queueBytes: 16 << 10, refusal: "BUSY"},
-	{name: "pipelines of lookups", connections: 12, depth: 800, command: lookUpVersion},
+	{name: "pipelines of lookups", connections: 12, depth: 800, command: lookUpVersion, waitMax: actor.Second / 2},
 	{
 		name: "a lone pipeline with slow syncs", connections: 1, depth: 100, command: transactionOf(2),
 		prepare: slowDownSyncs, check: checkLoneRate, waitMax: 24 * slowSync, lasts: 60 * slowSync,

@@ -56,8 +56,8 @@ func readStoredStream(o *overload, connection int) []string {
 // checkColdRate checks that the reads have waited side by side: one after another, a few dozen would have ended.
 func checkColdRate(o *overload) *model.Violation {
 	o.IsAllCold = false
-	if least := 200; o.answered < least {
-		return o.violated("%d of its commands are answered, expected at least %d", o.answered, least)
+	if least := 200; len(o.answered) < least {
+		return o.violated("%d of its commands are answered, expected at least %d", len(o.answered), least)
 	}
 	return nil
 }
