@@ -38,7 +38,7 @@ func (p *loadPace) noteSync(now time.Time, took, usual time.Duration) {
 	case now.Sub(p.loadedAt) > pacedFor && now.After(p.next):
 		p.depth, p.calmSync = 0, usual
 	case isSlow && p.depth == 0:
-		p.depth = loadsMax / 4
+		p.depth = 2 // each further halving would cost a slow append
 	case isSlow && p.depth == 1: // if syncs stay slow even so, the readers are not the cause
 		p.calmSync += (took - p.calmSync) / 64
 	case isSlow:
