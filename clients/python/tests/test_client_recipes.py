@@ -51,6 +51,16 @@ def test_decide_stream_with_rivals_and_strict_versioning(monkeypatch: pytest.Mon
         assert [e.data for e in db.read("s")] == list(range(24))
 
 
+def test_forget_with_strict_versioning(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setenv("SIERRA_SERVER", BINARY)
+    with TemporaryServer("--set", "append.strict_versioning=true") as server:
+        db = server.connect()
+        db.append("s", "Registered", expected="empty")
+        assert db.erase_snapshots("s").count == 1
+        assert db.forget("s").done
+        assert [(e.version, e.name) for e in db.read("s")] == [(1, "Forgotten")]
+
+
 def test_decide_stream_gives_up_after_its_patience(server: Server) -> None:
     with SierraDB(f"127.0.0.1:{server.port}") as db:
 

@@ -1,7 +1,8 @@
 /** Forgets a stream. Each step may be repeated, and so may the whole. */
 import type { Connection } from './connection.js';
-import { keyed, sent, type Keyed } from './event.js';
+import { keyed, type Keyed } from './event.js';
 import { awaitDeleted, deleted, FORGOTTEN, trim, type Deletion } from './forget.js';
+import { appendNotice } from './notice.js';
 import { checkOptions } from './options.js';
 import { eraseSnapshots } from './snapshot.js';
 
@@ -13,9 +14,8 @@ export async function forgetStream(node: Connection, stream: string, options: Fo
   const { partitionKey, signal } = options;
   // This deletes no event, but fails for a wrong stream or key, or a missing right, before read models are told.
   await trim(node, stream, { before: 0, partitionKey, erase: true });
-  const notice = sent({ stream, name: FORGOTTEN, expected: 'any' });
-  const placed = await node.ask<{ stream_version: number }>(['EAPPEND', ...notice.words, ...keyed(options)], [notice]);
-  await trim(node, stream, { before: placed.stream_version, partitionKey, erase: true });
+  const version = await appendNotice(node, stream, FORGOTTEN, keyed(options));
+  await trim(node, stream, { before: version, partitionKey, erase: true });
   // The snapshots are in the bucket of their stream, so this position covers both erasures.
   const { position } = await eraseSnapshots(node, { stream, partitionKey });
   const hasArchive = (await deleted(node, position, {})).backupDone !== undefined;

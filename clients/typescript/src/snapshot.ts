@@ -5,6 +5,7 @@ import { sent, type Stored } from './event.js';
 import { trim, type Trimmed } from './forget.js';
 import type { Anchor, Source } from './history.js';
 import type { Word } from './link.js';
+import { appendNotice } from './notice.js';
 import { keyOf } from './selection.js';
 import { checkNewSnapshot, snapshotsOf } from './snapshot-expiry.js';
 import { checkShape, isCopyOf } from './state.js';
@@ -98,7 +99,6 @@ export async function eraseSnapshots(connection: Connection, source: Source): Pr
   // This deletes nothing, but fails for a wrong stream or key, which would leave the real snapshots.
   await trim(connection, source.stream, { before: 0, partitionKey: source.partitionKey });
   const stream = streamOf(source);
-  const reset = sent({ stream, name: 'Reset', expected: 'any' });
-  await connection.ask(['EAPPEND', ...reset.words, ...keyWords(source)], [reset]);
+  await appendNotice(connection, stream, 'Reset', keyWords(source));
   return trim(connection, stream, { keep: 0, erase: true, partitionKey: partitionKeyOf(source) });
 }

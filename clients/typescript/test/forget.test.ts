@@ -16,6 +16,15 @@ test('deletions in the archive', async (t) => {
   await assert.rejects(plain.deleted(await plain.end(), { backup: true }), /no backup\.to/);
 });
 
+test('forget with strict versioning', async (t) => {
+  const db = new SierraDB((await Server.start(t, '--set', 'append.strict_versioning=true')).url);
+  t.after(() => db.close());
+  await db.append('s', 'Registered', null, { expected: 'empty' });
+  assert.equal((await db.eraseSnapshots('s')).count, 1);
+  assert.equal((await db.forget('s')).done, true);
+  assert.deepEqual((await list(db.read('s'))).map((e) => [e.version, e.name]), [[1, 'Forgotten']]);
+});
+
 test('deletions', async (t) => {
   const db = new SierraDB((await Server.start(t)).url);
   t.after(() => db.close());

@@ -23,6 +23,7 @@ from ._events import (
 )
 from ._forget import Trimmed, trim
 from ._history import Anchor
+from ._notice import append_notice
 from ._selection import partition_key_of
 from ._snapshot_expiry import check_new_snapshot, snapshots_of
 
@@ -125,9 +126,9 @@ def erase_snapshots(commands: Commands, stream: str, *, partition_key: Key) -> A
     # This deletes nothing, but fails for a wrong stream or key, which would leave the real snapshots.
     yield from trim(commands, stream, before=0, partition_key=partition_key)
     key = partition_key_of(stream, partition_key)
-    reset = named(New(snapshots_of(stream), "Reset", None, "any"))
-    yield from commands.ask(["EAPPEND", *words(reset), *keyed(key)], [reset])
-    return (yield from trim(commands, reset.stream, keep=0, partition_key=key, erase=True))
+    snapshots = snapshots_of(stream)
+    yield from append_notice(commands, snapshots, "Reset", key)
+    return (yield from trim(commands, snapshots, keep=0, partition_key=key, erase=True))
 
 
 def payload_of(state: Any, what: str) -> bytes:

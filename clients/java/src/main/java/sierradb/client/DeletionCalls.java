@@ -70,8 +70,8 @@ abstract class DeletionCalls {
         // This deletes no event, but fails for a wrong stream or key, or a missing right, before read models are told.
         trimBeforeAndErase(stream, 0);
         NewEvent notice = NewEvent.of(stream.id(), Event.FORGOTTEN).partitionKey(stream.withKey().partitionKey());
-        Commit placed = new Append(List.of(notice.expected(Expected.ANY)), Strictness.LENIENT).run(pool);
-        trimBeforeAndErase(stream, placed.version());
+        long version = Notices.append(pool, notice);
+        trimBeforeAndErase(stream, version);
         // The snapshots are in the bucket of their stream, so this position covers both erasures.
         Position last = eraseSnapshots(stream).position();
         boolean hasArchive = !pool.call(new Command("EDELETED", last)).get("backup_done").isNull();

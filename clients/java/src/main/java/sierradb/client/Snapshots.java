@@ -53,7 +53,7 @@ final class Snapshots<S> {
         pool.call(source.command("ETRIM", "MINVERSION", 0));
         StreamId stream = streamOf(source);
         NewEvent reset = NewEvent.of(stream.id(), "Reset", "").partitionKey(stream.partitionKey());
-        new Append(List.of(reset.expected(Expected.ANY)), Strictness.LENIENT).run(pool);
+        Notices.append(pool, reset);
         return Trimmed.of(pool.call(stream.command("ETRIM", "MAXLEN", 0, "ERASE")));
     }
 
