@@ -1,6 +1,9 @@
 package client
 
-import "context"
+import (
+	"context"
+	"errors"
+)
 
 // ForgottenName is the name of the notice that [Client.Forget] appends.
 const ForgottenName = "Forgotten"
@@ -13,11 +16,11 @@ func (c *Client) Forget(ctx context.Context, stream StreamID) (Deletion, error) 
 		return Deletion{}, err
 	}
 	notice := NewEvent{Stream: stream.ID, PartitionKey: stream.PartitionKey, Name: ForgottenName}
-	placed, err := c.WithStrict(false).Append(ctx, notice)
+	version, err := c.appendNotice(ctx, notice)
 	if err != nil {
 		return Deletion{}, err
 	}
-	if _, err := c.TrimBeforeAndErase(ctx, stream, placed.Version); err != nil {
+	if _, err := c.TrimBeforeAndErase(ctx, stream, version); err != nil {
 		return Deletion{}, err
 	}
 	// The snapshots are in the bucket of their stream, so this position covers both erasures.
@@ -34,4 +37,22 @@ func (c *Client) Forget(ctx context.Context, stream StreamID) (Deletion, error) 
 	}
 	// NOW could compact the trims of others before the archive has their events.
 	return c.pollDeleted(ctx, newCommand("EDELETED", last.Position, "ERASED"), AwaitOptions{Erased: true})
+}
+
+// appendNotice appends at any version, and returns it. If append.strict_versioning demands an exact one, WRONGVER
+// supplies that, because the user may lack the right to read.
+func (c *Client) appendNotice(ctx context.Context, notice NewEvent) (uint64, error) {
+	const maxTries = 10
+	for tries := 1; ; tries++ {
+		placed, err := c.WithStrict(false).Append(ctx, notice)
+		wrong, isWrong := errors.AsType[*VersionError](err)
+		switch {
+		case isWrong && !wrong.Empty && tries < maxTries:
+			notice.Expected = Exactly(wrong.Version)
+		case codeOf(err) == "INVALIDARG" && tries == 1:
+			notice.Expected = Empty
+		default:
+			return placed.Version, err
+		}
+	}
 }

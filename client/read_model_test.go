@@ -11,6 +11,8 @@ import (
 
 	"sierradb/client"
 	"sierradb/client/clienttest"
+	"sierradb/commands"
+	"sierradb/node"
 )
 
 // TestReadModels in cmd/sierradb/e2e has the cases that need a database driver.
@@ -51,6 +53,24 @@ func ExampleClient_Forget() {
 	// Output:
 	// true <nil>
 	// Forgotten <nil>
+}
+
+func TestForget_StrictVersioning(t *testing.T) {
+	db := clienttest.NewWith(t, node.Options{Session: commands.Options{Strict: true}})
+	ctx, stream := t.Context(), client.StreamID{ID: "s"}
+	if _, err := db.Append(ctx, client.NewEvent{Stream: "s", Name: "Registered", Expected: client.Empty}); err != nil {
+		t.Fatal(err)
+	}
+	if erased, err := db.EraseSnapshots(ctx, stream); err != nil || erased.Count != 1 {
+		t.Fatalf("EraseSnapshots() = %+v, %v; want a count of 1", erased, err)
+	}
+	if proof, err := db.Forget(ctx, stream); err != nil || !proof.Done {
+		t.Fatalf("Forget() = %+v, %v; want a proof", proof, err)
+	}
+	page, err := db.StreamPage(ctx, "s", client.ScanOptions{})
+	if err != nil || len(page.Events) != 1 || page.Events[0].Name != client.ForgottenName {
+		t.Errorf("StreamPage() = %+v, %v; want only the notice", page, err)
+	}
 }
 
 func TestNewReadModel_ErrInvalidArg(t *testing.T) {

@@ -65,7 +65,7 @@ func (c *Client) EraseSnapshots(ctx context.Context, stream StreamID) (Trimmed, 
 	}
 	of := snapshotsOf(stream)
 	reset := NewEvent{Stream: of.ID, PartitionKey: of.PartitionKey, Name: "Reset"}
-	if _, err := c.WithStrict(false).Append(ctx, reset); err != nil {
+	if _, err := c.appendNotice(ctx, reset); err != nil {
 		return Trimmed{}, err
 	}
 	return c.KeepLastAndErase(ctx, of, 0)
