@@ -98,6 +98,10 @@ func (g *Gateway) mayAdmit(env *actor.Env) bool {
 func (g *Gateway) admit(env *actor.Env) {
 	for g.mayAdmit(env) {
 		r := g.queue.Next(env.Now)
+		if env.Now >= r.Deadline { // the side would notice that only at its next tick
+			g.refuseLate(env, &r)
+			continue
+		}
 		g.append(env, &r)
 	}
 }
@@ -125,8 +129,12 @@ func (g *Gateway) dropAppends(session actor.ID) {
 // tickQueue refuses the appends that have waited until their deadline.
 func (g *Gateway) tickQueue(env *actor.Env) {
 	for _, r := range g.queue.Tick(env.Now) {
-		refuse(env, &r, fmt.Errorf("bucket %d: %w: no leader took the append in time", g.o.Bucket, event.ErrUnavailable))
+		g.refuseLate(env, &r)
 	}
+}
+
+func (g *Gateway) refuseLate(env *actor.Env, r *flow.Request) {
+	refuse(env, r, fmt.Errorf("bucket %d: %w: no leader took the append in time", g.o.Bucket, event.ErrUnavailable))
 }
 
 // append gives an append to the current side, or refuses it if neither side can serve.

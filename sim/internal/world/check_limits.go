@@ -60,6 +60,7 @@ func (w *World) checkMailbox(p *sched.Process, to, from actor.ID, n int) {
 		w.Violate(w.checkQueue(to, ReplicaAt(p, to)))
 	case to.Role == actor.Session && from.Role == actor.Replica:
 		most, who = 2*requestsInFlightMax(w.Knobs)+asked[to]+checks(to), "of a replica in a session"
+		most++ // credits follow the answers of their turn, which the session may have taken already
 	case to.Role == actor.Checker && from.Role == actor.Session:
 		most, who = w.Knobs.Buckets*checks(from), "of a session in the checker"
 	case to.Role == actor.Session && from == to:

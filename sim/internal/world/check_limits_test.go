@@ -23,8 +23,8 @@ func TestCheck_Mail(t *testing.T) {
 	}
 	f(re, se, 21, "")
 	f(re, se, 22, "D7 limits")
-	f(se, re, 12, "")
-	f(se, re, 13, "D7 limits")
+	f(se, re, 13, "")
+	f(se, re, 14, "D7 limits")
 	f(se, se, 8, "")
 	f(se, se, 9, "D7 limits")
 	f(re, actor.ID{}, 4, "")
