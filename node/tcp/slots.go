@@ -57,7 +57,6 @@ func (s *Server) useMemory(db *node.DB) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.memory.Set(0)
-	//lint:ignore SA1019 it is deprecated only outside this module
 	s.memory = db.ConnectionMemory()
 	s.countMemory()
 }

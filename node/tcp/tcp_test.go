@@ -239,7 +239,6 @@ func (w way) refusesTooManyConnections(t *testing.T) {
 // has ended counts no more.
 func TestServer_ConnectionsCountInMemory(t *testing.T) {
 	s, addr := way(0).serveNode(t, Options{}, node.Options{Memory: shares.MemoryMin})
-	//lint:ignore SA1019 it is deprecated only outside this module
 	others := s.db.Load().ConnectionMemory()
 	whole := others.Most()
 	ping := func() string {

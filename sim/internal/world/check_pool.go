@@ -91,6 +91,5 @@ func (m *Machine) checkReadAhead(id actor.ID, c *coordinator.Coordinator) *model
 }
 
 func (m *Machine) memoryPool() *shares.Pool {
-	//lint:ignore SA1019 it is deprecated only outside this module
 	return m.Node.MemoryPool()
 }
