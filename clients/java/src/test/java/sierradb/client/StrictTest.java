@@ -247,8 +247,8 @@ class StrictTest {
             Class<?> type = Class.forName("sierradb.client." + source.getFileName().toString().replace(".java", ""));
             boolean copies = Stream.of(type.getMethods()).filter(m -> !m.isAnnotationPresent(CheckReturnValue.class))
                     .anyMatch(m -> m.getReturnType() == type && !Modifier.isStatic(m.getModifiers()));
-            // Group.create and an EventBuilder return the same object, and Reply.get a part of the reply.
-            if (copies && type != Group.class && type != EventBuilder.class && type != Reply.class) {
+            // Group.create, ReadModel.start and an EventBuilder return the same object, and Reply.get a part of it.
+            if (copies && !List.of(Group.class, ReadModel.class, EventBuilder.class, Reply.class).contains(type)) {
                 assertTrue(type.isAnnotationPresent(CheckReturnValue.class), type::getName);
             }
         }
