@@ -31,13 +31,12 @@ release: ## build the server for Linux and macOS, and all packages for pip, npm 
 # Many tests wait for a server or a timer, so more packages run at once than two cores would get by default.
 # The property tests draw the same cases each time.
 quick_test = RAPID_SEED=1 GOGC=400 GOFLAGS="$$($(GO) env GOFLAGS) -gcflags=sierradb/...=-dwarf=false" \
-	$(GO) run ./cmd/testreport -short -tags short -count=1 -vet=off -p 4 -exec 'env -u GOGC'
-left_out := cmd/.*|netsim|sim/.*|client.*|core/(backup|inspect|repair)|internal/(archive.*|tidy)|node/console
+	$(GO) run ./cmd/testreport -tags short -count=1 -vet=off -p 4 -exec 'env -u GOGC'
 real_server_tests := ^Test(README|EverySystem|KillNine|Amnesia_CrashNeedsNoThirdNode)$$
-test: ## test the server's packages, some seeds, and a real server and cluster with crashes
-	@$(quick_test) $$($(GO) list ./... | grep -vxE 'sierradb/($(left_out))') ./client/clienttest
-	@$(quick_test) -run '$(real_server_tests)' ./cmd/sierradb/e2e
-	@echo "Left out: the tools, backups, the console, the Go client and most tests of real servers. make test-all runs them."
+test: ## test the commands, the log, replication, some seeds, and a real server and cluster with crashes
+	@$(quick_test) -short ./sim ./commands/... ./core/bucket ./core/segment ./node/replica
+	@SIERRADB_KILL_ROUNDS=2 $(quick_test) -run '$(real_server_tests)' ./cmd/sierradb/e2e
+	@echo "The other packages, and most tests of real servers, were left out: make test-all runs them."
 
 test-all: ## run all tests in full (several minutes)
 	$(GO) test -count=1 -timeout 20m ./...

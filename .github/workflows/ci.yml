@@ -51,7 +51,7 @@ jobs:
         with:
           go-version-file: go.mod
       - run: make test
-      - run: go test -short ./client/... ./cmd/sierradb/...
+      - run: go test -short ./client/... ./cmd/sierradb/... ./core/... ./node/... ./vfs/...
 
   windows:
     runs-on: windows-latest

@@ -1,3 +1,7 @@
+// This file uses go-redis, which is slow to compile.
+
+//go:build !short
+
 package e2e
 
 import (
