@@ -2,70 +2,108 @@ package main
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"slices"
-	"strconv"
 )
 
-// appendTable compares durable appends to one server with Redis and PostgreSQL, and many buckets with few.
-func (b *bench) appendTable(ctx context.Context) (string, error) {
-	buckets := orElse(b.buckets, 4, 64)
-	loads := orElse(b.loads, oneClient, manyClients, pipelining)
-	rows, err := b.appendRows(ctx, buckets, loads)
-	if err != nil {
-		return "", err
-	}
-	if err := b.stopAll(); err != nil {
-		return "", err
-	}
-	if err := b.addPostgres(ctx, rows); err != nil {
-		return "", err
-	}
-	if len(rows[0].before) > 0 {
-		fmt.Fprintln(b.stdout, olderAppends(buckets[0], rows))
-	}
-	return appendGrid(buckets, rows), nil
-}
-
-// An appendRow has the samples of one load.
+// An appendRow has the samples of one load in one setup.
 type appendRow struct {
-	load            shape
-	redis, postgres series
-	before          series   // with the first number of buckets
-	sierra          []series // for each number of buckets
+	load                    shape
+	setup                   setup
+	sierra, redis, postgres series
+	before                  series // the older server in the same setup
+	first                   series // SierraDB in the first setup, unless this is that
 }
 
-// appendRows measures all servers but PostgreSQL.
-func (b *bench) appendRows(ctx context.Context, buckets []int, loads []shape) (rows []appendRow, err error) {
-	redis, err := b.startRedis(ctx)
-	if err != nil {
-		return nil, err
+// appendTable compares durable appends to one server with Redis and PostgreSQL, in several setups.
+func (b *bench) appendTable(ctx context.Context) (string, error) {
+	loads := orElse(b.loads, oneClient, manyClients, pipelining)
+	inTurns := slices.DeleteFunc(b.selectedSetups(), func(s setup) bool { return s.isSustained })
+	rows, err := b.appendRows(ctx, inTurns, loads)
+	if err = errors.Join(err, b.stopAll()); err != nil {
+		return "", err
 	}
-	var before *cluster
-	if !slices.Contains(b.rows, "replication") { // that table has the same comparison
-		if before, err = b.startBefore(ctx, withBuckets(buckets[0])...); err != nil {
-			return nil, err
+	if b.before != "" {
+		fmt.Fprintln(b.stdout, olderAppends(rows))
+	}
+	for _, s := range b.selectedSetups() {
+		if !s.isSustained {
+			continue
 		}
-	}
-	clusters := []*cluster{before, redis}
-	for _, n := range buckets {
-		c, err := b.startNodes(ctx, 1, withBuckets(n)...)
+		more, err := b.sustainedRows(ctx, s, loads)
 		if err != nil {
-			return nil, err
+			return "", fmt.Errorf("%s: %w", s.label, err)
 		}
-		clusters = append(clusters, c)
+		rows = append(rows, more...)
+	}
+	if len(rows) > 0 && !rows[0].setup.isSecure {
+		err = b.addPostgres(ctx, rows[:len(loads)])
+	}
+	return appendGrid(rows), err
+}
+
+// appendRows lets all servers but PostgreSQL take turns. The rows are ordered by their setup.
+func (b *bench) appendRows(ctx context.Context, setups []setup, loads []shape) ([]appendRow, error) {
+	var clusters []*cluster
+	redisAt := make(map[bool]int)        // in clusters, with TLS and without
+	sierraAt := make([]int, len(setups)) // the older server follows
+	for i, s := range setups {
+		if _, ok := redisAt[s.isSecure]; !ok {
+			c, err := b.startRedis(ctx, s.isSecure)
+			if err != nil {
+				return nil, err
+			}
+			redisAt[s.isSecure] = len(clusters)
+			clusters = append(clusters, c)
+		}
+		sierraAt[i] = len(clusters)
+		for _, binary := range []string{b.binary, b.before} {
+			c, err := b.startSetup(ctx, binary, s)
+			if err != nil {
+				return nil, fmt.Errorf("%s: %w", s.label, err)
+			}
+			clusters = append(clusters, c)
+		}
 	}
 	if err := b.warmUp(ctx, clusters...); err != nil {
 		return nil, err
 	}
+	rows := make([][]appendRow, len(setups))
 	for _, load := range loads {
 		all, err := b.appendInTurns(ctx, b.rounds, load, clusters...)
 		if err != nil {
 			return nil, err
 		}
-		rows = append(rows, appendRow{load: load, before: all[0], redis: all[1], sierra: all[2:]})
+		for i, s := range setups {
+			at := sierraAt[i]
+			row := appendRow{load: load, setup: s, sierra: all[at], before: all[at+1], redis: all[redisAt[s.isSecure]]}
+			if i > 0 {
+				row.first = all[sierraAt[0]]
+			}
+			rows[i] = append(rows[i], row)
+		}
 	}
-	return rows, nil
+	return slices.Concat(rows...), nil
+}
+
+// sustainedRows runs each load for two intervals of the archive, and measures the second.
+func (b *bench) sustainedRows(ctx context.Context, s setup, loads []shape) (rows []appendRow, _ error) {
+	c, err := b.startSetup(ctx, b.binary, s)
+	if err != nil {
+		return nil, err
+	}
+	for _, shape := range loads {
+		run := b.newRun()
+		l := load{nodes: c.nodes, shape: shape, warm: b.archiveInterval, window: b.archiveInterval}
+		l.script = func(conn int) script { return newAppends(run, conn) }
+		got, err := l.run(ctx)
+		if err != nil {
+			return nil, err
+		}
+		rows = append(rows, appendRow{load: shape, setup: s, sierra: series{got}})
+	}
+	return rows, b.stopAll()
 }
 
 // addPostgres measures PostgreSQL, if it is there. Its rounds take seconds, so it does not take turns with the others.
@@ -87,42 +125,25 @@ func (b *bench) addPostgres(ctx context.Context, rows []appendRow) error {
 	return nil
 }
 
-func appendGrid(buckets []int, rows []appendRow) string {
-	heads := []string{"appends a second", "Redis", "PostgreSQL"}
-	costHead := "µs: Redis"
-	for _, n := range buckets {
-		heads = append(heads, fmt.Sprint(n, " buckets"))
-		costHead += " / " + strconv.Itoa(n)
-	}
-	heads = append(heads, fmt.Sprint(buckets[0], " over Redis"))
-	for _, n := range buckets[1:] {
-		heads = append(heads, fmt.Sprint(n, " over ", buckets[0]))
-	}
-	g := newGrid(append(heads, costHead)...)
+func appendGrid(rows []appendRow) string {
+	g := newGrid("appends a second", "setup", "PostgreSQL", "Redis", sierraColumn, "over Redis", "µs: Redis / SierraDB",
+		"over the first setup: rate / µs")
 	for _, row := range rows {
-		cells := []string{row.load.String(), medians(row.redis.rates()), medians(row.postgres.rates())}
-		costs := [][]float64{row.redis.costs()}
-		for _, s := range row.sierra {
-			cells = append(cells, medians(s.rates()))
-			costs = append(costs, s.costs())
-		}
-		few := row.sierra[0].rates()
-		cells = append(cells, spread(ratios(few, row.redis.rates())))
-		for _, s := range row.sierra[1:] {
-			cells = append(cells, spread(ratios(s.rates(), few)))
-		}
-		g.add(append(cells, medians(costs...))...)
+		rates := row.sierra.rates()
+		costs := row.sierra.costs()
+		g.add(row.load.String(), row.setup.label, medians(row.postgres.rates()), medians(row.redis.rates()),
+			medians(rates), spread(ratios(rates, row.redis.rates())), medians(row.redis.costs(), costs),
+			medians(ratios(rates, row.first.rates()), ratios(costs, row.first.costs())))
 	}
 	return g.String()
 }
 
 // olderAppends compares the server with the older one.
-func olderAppends(buckets int, rows []appendRow) string {
-	g := newGrid(fmt.Sprint("one node, ", buckets, " buckets"), "rate over --before", "processor time over --before")
+func olderAppends(rows []appendRow) string {
+	g := newGrid("over --before", "setup", "rate", "processor time")
 	for _, row := range rows {
-		now := row.sierra[0]
-		g.add(row.load.String(), spread(ratios(now.rates(), row.before.rates())),
-			spread(ratios(now.costs(), row.before.costs())))
+		g.add(row.load.String(), row.setup.label, spread(ratios(row.sierra.rates(), row.before.rates())),
+			spread(ratios(row.sierra.costs(), row.before.costs())))
 	}
 	return g.String()
 }

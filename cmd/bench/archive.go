@@ -69,8 +69,8 @@ func (a *archiving) startS3(ctx context.Context) (place string, err error) {
 }
 
 // shippingTo returns the settings that give a server an archive.
-func (a *archiving) shippingTo(t *archiveTarget) []string {
-	return []string{"backup.to=" + t.to, fmt.Sprint("backup.interval_ms=", a.archiveInterval.Milliseconds())}
+func (o *options) shippingTo(t *archiveTarget) []string {
+	return []string{"backup.to=" + t.to, fmt.Sprint("backup.interval_ms=", o.archiveInterval.Milliseconds())}
 }
 
 // restored is what a restore has made, and what that took.

@@ -27,7 +27,7 @@ func (a *archiving) size(ctx context.Context) (string, error) {
 	}
 	s, events := c.nodes[0], a.packStreams*packStreamEvents
 	payloads := 0
-	err = appendPackEvents(ctx, s.addr, a.packStreams, counted(order, &payloads))
+	_, err = a.packDataset(counted(order, &payloads)).store(ctx, s)
 	if err != nil {
 		return "", err
 	}

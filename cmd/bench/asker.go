@@ -10,17 +10,7 @@ import (
 )
 
 // greet connects to a server and asks it for RESP3.
-func greet(addr string) (*process.Conn, error) {
-	c, err := process.Dial(addr, silenceMax)
-	if err != nil {
-		return nil, fmt.Errorf("connect: %w", err)
-	}
-	if _, _, err := ask(c, resp3.AppendCommand(nil, "HELLO", "3")); err != nil {
-		c.Close()
-		return nil, fmt.Errorf("greet the server: %w", err)
-	}
-	return c, nil
-}
+func greet(addr string) (*process.Conn, error) { return (&server{addr: addr}).dial() }
 
 // ask returns the reply to a command, which is valid until the next call, and how long the reply took. An error reply
 // is returned as an error.

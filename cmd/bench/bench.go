@@ -27,6 +27,7 @@ type bench struct {
 
 	runs   int            // the last number that was given to a directory or to the streams of a measurement
 	stops  []func() error // end the servers that run, and delete their data
+	table  string         // the name of the current table
 	beside []string       // the other programs in the current table
 }
 

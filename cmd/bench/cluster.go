@@ -21,6 +21,7 @@ const settleMax = time.Minute
 type cluster struct {
 	binary, dir string
 	settings    []string // of all nodes
+	env         []string // added to their environment
 	peers       []string // where the nodes listen for each other; nil: anywhere
 	nodes       []*server
 }
@@ -33,13 +34,13 @@ func (b *bench) newCluster(binary string, settings ...string) *cluster {
 }
 
 // startRedis returns a Redis server, or nil if there is none.
-func (b *bench) startRedis(ctx context.Context) (*cluster, error) {
+func (b *bench) startRedis(ctx context.Context, withTLS bool) (*cluster, error) {
 	if b.redis == "" {
 		return nil, nil
 	}
 	b.beside = append(b.beside, redisVersion(b.redis))
 	c := b.newCluster(b.redis)
-	s, err := startRedis(ctx, b.redis, c.dir)
+	s, err := startRedis(ctx, b.redis, c.dir, withTLS)
 	if err != nil {
 		return nil, err
 	}
@@ -49,11 +50,7 @@ func (b *bench) startRedis(ctx context.Context) (*cluster, error) {
 
 // startBefore returns a single server of the older binary, or nil if there is none.
 func (b *bench) startBefore(ctx context.Context, settings ...string) (*cluster, error) {
-	if b.before == "" {
-		return nil, nil
-	}
-	c := b.newCluster(b.before, settings...)
-	return c, c.startSingle(ctx)
+	return b.startSetup(ctx, b.before, setup{settings: settings})
 }
 
 // startNodes starts a single server, or a cluster whose nodes use TLS between them.
@@ -100,7 +97,7 @@ func (c *cluster) startTogether(ctx context.Context, nodes int) error {
 
 // start starts the node with an index, and does not wait for it.
 func (c *cluster) start(index int, settings ...string) error {
-	n, err := beginSierra(c.binary, c.nodeDir(index), slices.Concat(c.settings, settings))
+	n, err := beginSierra(c.binary, c.nodeDir(index), slices.Concat(c.settings, settings), c.env...)
 	if err == nil {
 		c.nodes = append(c.nodes, n)
 	}

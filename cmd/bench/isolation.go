@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -18,20 +19,19 @@ import (
 // isolatedVariable marks that copy, and has the path of the program slowdisk.
 const isolatedVariable = "BENCH_ISOLATED"
 
+// tableVariable names the table that the copy measures.
+const tableVariable = "BENCH_TABLE"
+
 func isIsolated() bool { return os.Getenv(isolatedVariable) != "" }
 
-// isolate returns the table of overloads from that copy.
+// isolate returns the current table from that copy.
 func (b *bench) isolate(ctx context.Context) (string, error) {
 	enter := []string{"unshare", "--net", "--mount", "sh", "-c", `ip link set lo up && exec "$@"`, "sh"}
 	if err := runProgram(ctx, append(enter, "true")...); err != nil {
 		return "", fmt.Errorf("%w: it needs root on Linux, unshare and ip (%w)", errSkipped, err)
 	}
-	source, err := inModule(ctx, "cmd/bench/slowdisk")
+	slowdisk, _, err := b.buildModule(ctx, "slowdisk")
 	if err != nil {
-		return "", err
-	}
-	slowdisk := filepath.Join(b.dir, "slowdisk")
-	if err := runProgram(ctx, "go", "-C", source, "build", "-o", slowdisk, "."); err != nil {
 		return "", err
 	}
 	self, err := os.Executable()
@@ -39,9 +39,9 @@ func (b *bench) isolate(ctx context.Context) (string, error) {
 		return "", err
 	}
 	words := slices.Concat(enter, []string{self}, b.args,
-		[]string{"--sierradb", b.binary, "--dir", b.dir, "--redis", "none", "--postgres", "none"})
+		[]string{"--sierradb", b.binary, "--redis", "none", "--postgres", cmp.Or(b.postgres, "none")})
 	cmd := exec.CommandContext(ctx, words[0], words[1:]...)
-	cmd.Env = append(os.Environ(), isolatedVariable+"="+slowdisk)
+	cmd.Env = append(os.Environ(), isolatedVariable+"="+slowdisk, tableVariable+"="+b.table)
 	cmd.Cancel = func() error { return cmd.Process.Signal(syscall.SIGTERM) }
 	cmd.Stderr = b.stderr
 	text, err := cmd.Output()
@@ -50,9 +50,22 @@ func (b *bench) isolate(ctx context.Context) (string, error) {
 
 // runIsolated is all that the copy does.
 func (b *bench) runIsolated(ctx context.Context) error {
-	text, err := b.overloadTable(ctx)
+	at := slices.Index(tableNames(), os.Getenv(tableVariable))
+	if at < 0 {
+		return fmt.Errorf("%s names no table: unset %s", tableVariable, isolatedVariable)
+	}
+	text, err := tables[at].measure(b, ctx)
 	fmt.Fprint(b.stdout, text)
 	return errors.Join(err, b.stopAll())
+}
+
+// buildModule builds a program that has its own module below cmd/bench, and also returns that directory.
+func (b *bench) buildModule(ctx context.Context, name string) (binary, source string, err error) {
+	if source, err = inModule(ctx, "cmd/bench/"+name); err != nil {
+		return "", "", err
+	}
+	binary = filepath.Join(b.dir, name)
+	return binary, source, runProgram(ctx, "go", "-C", source, "build", "-o", binary, ".")
 }
 
 // inModule returns the path of a file in the module of the working directory.

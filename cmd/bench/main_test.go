@@ -43,14 +43,15 @@ func TestRun_WritesTheTablesThatSucceed(t *testing.T) {
 	}
 	status, stdout, stderr := runBench(t, "--sierradb", os.Args[0], "--before", os.Args[0], "--redis", os.Args[0],
 		"--postgres", "none", "--out", doc, "--dir", dir, "--rows", "append,read", "--events", "10000",
-		"--seconds", "0.001", "--warmup", "0", "--rounds", "1")
+		"--seconds", "0.001", "--warmup", "0", "--rounds", "1", "--archive-interval", "100ms")
 	if status != 1 || !strings.Contains(stderr, "measure read: ") || strings.Contains(stderr, "measure append") {
 		t.Fatalf("status %d, errors\n%s", status, stderr)
 	}
 	written := readText(t, doc)
-	wantRows(t, written, "1 connection | N | – | N | N | N | N", "64 connections, pipeline 16 | N | – | N | N | N | N")
-	wantRows(t, stdout, "one node, 4 buckets | rate over --before")
-	const command = "`go run ./cmd/bench --rows append --events 10000 --seconds 0.001 --warmup 0 --rounds 1`"
+	wantRows(t, written, "1 connection | default | – | N | N | N", "64 connections | TLS and users | – | N | N | N",
+		"1 connection | "+sustainedLabel+" | – | – | N")
+	wantRows(t, stdout, "over --before | setup | rate", "1 connection | the checklist | N")
+	const command = "`go run ./cmd/bench --rows append --events 10000 --seconds 0.001 --warmup 0 --rounds 1 "
 	if !strings.Contains(written, command) || strings.Contains(written, "before") || !strings.Contains(written, oldReads) {
 		t.Errorf("want the command, no older server, and the old table of reads in\n%s", written)
 	}
@@ -68,7 +69,8 @@ func TestRun_RealServer(t *testing.T) {
 		t.Fatalf("status %d, errors\n%s", status, stderr)
 	}
 	wantRows(t, stdout, "a start, ms | N", "three nodes: from an append to a subscriber, ms | N",
-		"`ESCAN` of 100 events, 16 connections | – | N", subscriberRow+" | – | N", pagesRow+" | – | N")
+		"`ESCAN` of 100 events, 16 connections | – | N", subscriberRow+" | – | N", pagesRow+" | – | N",
+		"the first 300 `EGET`s after a start | – | N")
 	if runtime.GOOS == "linux" { // which has the processor time
 		wantRows(t, stdout, "the same with a position for each event | N", "three idle nodes, % of a core | N",
 			"3 connections, pipeline 2 | 3 | N | N / N | N / N")
@@ -106,6 +108,8 @@ func TestRun_ErrFlags(t *testing.T) {
 		}
 	}
 	one("--rows all", "--rows", "all")
+	one("--setups all: expected default, ", "--setups", "all")
+	one("--out replaces whole tables", "--out", "x.md", "--setups", "tls")
 	one("--costs all: expected pages, ", "--costs", "all")
 	one("--overloads all: expected pipelines, ", "--overloads", "all")
 	one("--nodes [2]: expected 1 or 3", "--nodes", "2")

@@ -22,6 +22,7 @@ type options struct {
 	loadNames       []string
 	loads           []shape // nil: those of the table
 	buckets         []int   // nil: those of the table
+	setups          []string
 	costs           []string
 	seconds, warmup float64
 	rounds          int
@@ -51,21 +52,23 @@ func (o *options) flags() *pflag.FlagSet {
 	f.StringSliceVar(&o.rows, "rows", defaultRows, "which tables: "+strings.Join(tableNames(), ", "))
 	f.StringSliceVar(&o.loadNames, "loads", nil,
 		"connections x pipeline, such as 64x16, in place of those of append and replication")
-	f.IntSliceVar(&o.buckets, "buckets", nil, "bucket counts in place of those of append, buckets and replication")
+	f.IntSliceVar(&o.buckets, "buckets", nil,
+		"bucket counts in place of those of buckets and replication, and of the setups of append")
+	f.StringSliceVar(&o.setups, "setups", setupNames(), "which rows of append")
 	f.StringSliceVar(&o.costs, "costs", bucketCosts, "which rows of buckets")
 	f.StringSliceVar(&o.overloads, "overloads", overloadNames(), "which rows of overload")
 	f.IntSliceVar(&o.nodeCounts, "nodes", nil, "1 or 3: only the rows of overload with so many nodes")
 	f.Float64Var(&o.overloadScale, "overload-scale", 1, "factor for the times and sizes of overload")
 	f.Float64Var(&o.seconds, "seconds", 0.4, "length of each measurement")
 	f.Float64Var(&o.warmup, "warmup", 0.1, "seconds of load before each measurement")
-	f.IntVar(&o.rounds, "rounds", 11, "measurements of each cell; reads have at most 5, and PostgreSQL and starts 3")
-	f.IntVar(&o.events, "events", 100_000, "events of the stores that buckets, read and postgres read")
+	f.IntVar(&o.rounds, "rounds", 11, "measurements of each cell; the slowest rows have at most 3 or 5")
+	f.IntVar(&o.events, "events", 100_000, "events of the stores of buckets, read, cold, postgres and cycle")
 	f.StringArrayVar(&o.settings, "set", nil, "setting key=value for all SierraDB servers, repeatable")
 	f.StringVar(&o.out, "out", "", "document whose tables are replaced")
 	f.StringVar(&o.parent, "dir", "", "existing directory on the disk to measure (default: that for temporary files)")
 	f.StringVar(&o.binPath, "sierradb", "auto", "server binary; auto: build ./cmd/sierradb")
 	f.StringVar(&o.beforePath, "before", "",
-		"older server binary that takes turns in overload, and in replication or else append; its figures are only printed")
+		"older server that takes turns in append, replication, read, cold and overload; its figures are only printed")
 	f.StringVar(&o.redisPath, "redis", "auto", "redis-server to compare with; auto: the one in PATH, none: no comparison")
 	f.StringVar(&o.postgresPath, "postgres", "auto",
 		"directory with initdb, postgres, psql and pgbench; auto: in PATH or /usr/lib/postgresql, none: no comparison")
@@ -116,6 +119,11 @@ func (o *options) checkSelection() error {
 			return fmt.Errorf("--rows %s: expected %s", name, strings.Join(tableNames(), ", "))
 		}
 	}
+	for _, name := range o.setups {
+		if !slices.Contains(setupNames(), name) {
+			return fmt.Errorf("--setups %s: expected %s", name, strings.Join(setupNames(), ", "))
+		}
+	}
 	for _, name := range o.costs {
 		if !slices.Contains(bucketCosts, name) {
 			return fmt.Errorf("--costs %s: expected %s", name, strings.Join(bucketCosts, ", "))
@@ -135,10 +143,10 @@ func (o *options) checkSelection() error {
 		return fmt.Errorf("--nodes %d: expected 1 or 3", o.nodeCounts)
 	}
 	isPart := o.loads != nil || o.buckets != nil || !slices.Equal(o.costs, bucketCosts) ||
-		o.nodeCounts != nil || !slices.Equal(o.overloads, overloadNames())
+		o.nodeCounts != nil || !slices.Equal(o.overloads, overloadNames()) || !slices.Equal(o.setups, setupNames())
 	if isPart && o.out != "" {
-		return errors.New(
-			"--out replaces whole tables: leave it out, or leave out --loads, --buckets, --costs, --overloads and --nodes")
+		return errors.New("--out replaces whole tables: leave it out, or leave out " +
+			"--loads, --setups, --buckets, --costs, --overloads and --nodes")
 	}
 	if o.binPath != "auto" && !isIsolated() && slices.Contains(o.rows, ageRows) {
 		return errors.New("--rows age needs a server that is built here, with small index tables; expected --sierradb auto")

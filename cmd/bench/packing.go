@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"iter"
 	"path/filepath"
 	"slices"
 	"strconv"
@@ -20,9 +19,7 @@ import (
 )
 
 const (
-	// packDepth is the pipeline with which the events are stored.
-	packDepth = 256
-	// packStreamEvents is the length of each stream. The streams take turns, so a stream's events lie far apart.
+	// packStreamEvents is the length of each stream.
 	packStreamEvents = 20
 	// packWaitMax is how long a server may take to compress its segments.
 	packWaitMax = 10 * time.Minute
@@ -41,16 +38,9 @@ func reading(r *actor.Rand) string {
 		r.Uint64(), r.Uint64(), r.Intn(1e6), r.Intn(1e6), 1+r.Intn(9), r.Intn(500), r.Intn(100))
 }
 
-// packEvents returns the stream and the payload of each event. They are the same at each call.
-func packEvents(streams int, next payloadMaker) iter.Seq2[string, string] {
-	return func(yield func(stream, payload string) bool) {
-		chance := actor.NewRand(1)
-		for i := range streams * packStreamEvents {
-			if !yield(packStream(i%streams), next(chance)) {
-				return
-			}
-		}
-	}
+// packDataset returns the events of --pack-streams.
+func (o *options) packDataset(payload payloadMaker) dataset {
+	return dataset{streams: o.packStreams, length: packStreamEvents, payload: payload}
 }
 
 // packTable compares a store whose segments are all compressed with a plain one and with PostgreSQL.
@@ -64,7 +54,7 @@ func (b *bench) packTable(ctx context.Context) (_ string, err error) {
 			return "", err
 		}
 		defer func() { err = errors.Join(err, servers[i].discard()) }()
-		if err := appendPackEvents(ctx, servers[i].addr, b.packStreams, reading); err != nil {
+		if _, err := b.packDataset(reading).store(ctx, servers[i]); err != nil {
 			return "", err
 		}
 	}
@@ -103,30 +93,6 @@ func (b *bench) packTable(ctx context.Context) (_ string, err error) {
 	fmt.Fprintf(&text, "| disk for each event, with indexes | %.0f bytes | PostgreSQL: %.0f bytes | %.2f |\n",
 		float64(size)/events, theirs/events, float64(size)/theirs)
 	return text.String(), err
-}
-
-func appendPackEvents(ctx context.Context, addr string, streams int, next payloadMaker) error {
-	c, err := greet(addr)
-	if err != nil {
-		return err
-	}
-	defer c.Close()
-	open, left := 0, streams*packStreamEvents
-	for stream, payload := range packEvents(streams, next) {
-		c.Add("EAPPEND", stream, "Recorded", "PAYLOAD", payload)
-		open++
-		left--
-		if open < packDepth && left > 0 {
-			continue
-		}
-		for err = errors.Join(c.Flush(), ctx.Err()); open > 0 && err == nil; open-- {
-			_, err = c.Result()
-		}
-		if err != nil {
-			return err
-		}
-	}
-	return nil
 }
 
 // packAll waits until all events are in compressed segments. The last segment is not full, so an erasure has it
@@ -237,15 +203,7 @@ func (b *bench) postgresSize(ctx context.Context) (size float64, err error) {
 	if err != nil {
 		return 0, err
 	}
-	var script strings.Builder
-	script.WriteString(streamTable("jsonb") + "COPY events (stream, version, name, payload) FROM STDIN;\n")
-	n := 0
-	for stream, payload := range packEvents(b.packStreams, reading) {
-		fmt.Fprintf(&script, "%s\t%d\tRecorded\t%s\n", stream, n/b.packStreams, payload)
-		n++
-	}
-	script.WriteString("\\.\nVACUUM events;\nSELECT pg_total_relation_size('events');\n")
-	out, err := pg.sql(ctx, "postgres", script.String())
+	out, err := pg.sql(ctx, "postgres", b.packDataset(reading).sql("jsonb")+"SELECT pg_total_relation_size('events');")
 	if err != nil {
 		return 0, err
 	}

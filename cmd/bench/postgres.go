@@ -32,6 +32,7 @@ type postgres struct {
 	bin string   // directory of its programs
 	dir string   // of the cluster, and of scripts and logs
 	env []string // with which its clients connect
+	url string   // the same for drivers
 }
 
 // findPostgres returns the directory of PostgreSQL's programs, or "" if there is none.
@@ -67,15 +68,19 @@ func postgresVersion(bin string) string {
 }
 
 // startPostgres starts a server, which ends with the table at the latest. It returns nil if there is no PostgreSQL.
-func (b *bench) startPostgres(ctx context.Context) (p *postgres, err error) {
+func (b *bench) startPostgres(ctx context.Context) (*postgres, error) {
+	// The server may run as another user, who can't enter the directory of the run.
+	return b.startPostgresIn(ctx, filepath.Dir(b.dir))
+}
+
+func (b *bench) startPostgresIn(ctx context.Context, parent string) (p *postgres, err error) {
 	if b.postgres == "" {
 		return nil, nil
 	}
 	b.beside = append(b.beside, postgresVersion(b.postgres))
 	p = &postgres{bin: b.postgres}
 	b.stops = append(b.stops, p.stop)
-	// The server may run as another user, who can't enter the directory of the run.
-	if p.dir, err = os.MkdirTemp(filepath.Dir(b.dir), "sierradb-bench-postgres-"); err != nil {
+	if p.dir, err = os.MkdirTemp(parent, "sierradb-bench-postgres-"); err != nil {
 		return p, fmt.Errorf("make a directory for PostgreSQL: %w", err)
 	}
 	free, err := process.FreeAddresses(1)
@@ -90,6 +95,7 @@ func (b *bench) startPostgres(ctx context.Context) (p *postgres, err error) {
 	passwordFile := filepath.Join(p.dir, "password")
 	data := filepath.Join(p.dir, "data")
 	p.env = []string{"PGHOST=" + host, "PGPORT=" + port, "PGUSER=bench", "PGPASSWORD=" + password, "LC_ALL=C"}
+	p.url = fmt.Sprintf("postgres://bench:%s@%s/postgres?sslmode=disable", password, free[0])
 	if err := os.WriteFile(passwordFile, []byte(password), 0o600); err != nil {
 		return p, err
 	}
@@ -106,15 +112,45 @@ func (b *bench) startPostgres(ctx context.Context) (p *postgres, err error) {
 	if _, err := outputOf(initdb); err != nil {
 		return p, err
 	}
+	return p, p.start(ctx, server)
+}
+
+func (p *postgres) start(ctx context.Context, server *exec.Cmd) (err error) {
 	if p.Process, err = process.Start(server, filepath.Join(p.dir, "output")); err != nil {
-		return p, err
+		return err
 	}
 	ctx, cancel := context.WithTimeout(ctx, startMax)
 	defer cancel()
-	return p, p.Await(ctx, func() error {
+	return p.Await(ctx, func() error {
 		_, err := p.sql(ctx, "postgres", "SELECT 1")
 		return err
 	})
+}
+
+// restart shuts the server down cleanly, and starts it again.
+func (p *postgres) restart(ctx context.Context) error {
+	p.Signal(syscall.SIGINT)
+	if !p.Ended(stopMax) {
+		return fmt.Errorf("PostgreSQL did not end within %s", stopMax)
+	}
+	server := p.command(context.WithoutCancel(ctx), "postgres", p.Cmd.Args[1:]...)
+	server.SysProcAttr = p.Cmd.SysProcAttr
+	return p.start(ctx, server)
+}
+
+// processes returns the ids of the server's processes, without those that are about to end.
+func (p *postgres) processes(ctx context.Context) ([]int, error) {
+	out, err := p.sql(ctx, "postgres",
+		"SELECT pid FROM pg_stat_activity WHERE application_name <> 'psql' AND backend_type NOT LIKE '% worker'")
+	ids := []int{p.Cmd.Process.Pid}
+	for word := range strings.FieldsSeq(out) {
+		id, err := strconv.Atoi(word)
+		if err != nil {
+			return nil, err
+		}
+		ids = append(ids, id)
+	}
+	return ids, err
 }
 
 // stop ends the server and deletes its data.

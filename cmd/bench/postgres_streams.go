@@ -43,3 +43,24 @@ func (p *postgres) appends(ctx context.Context, l shape) (*sample, error) {
 	}
 	return s, err
 }
+
+func selectStream(stream string) string {
+	return fmt.Sprintf("SELECT * FROM events WHERE stream = '%s' ORDER BY version;\n", stream)
+}
+
+// timeStream measures one read of a stream. The new session first reads the last stream, to load the catalog.
+func (p *postgres) timeStream(ctx context.Context, d dataset, n int) (*sample, error) {
+	out, err := p.sql(ctx, "postgres", selectStream(d.stream(d.streams-1))+"\\timing on\n"+selectStream(d.stream(n)))
+	if err != nil {
+		return nil, err
+	}
+	rows, took, _ := strings.Cut(out, "\nTime: ")
+	if got := strings.Count(rows, "|"+d.stream(n)+"|"); got != d.length {
+		return nil, fmt.Errorf("a stream has %d events in PostgreSQL, expected %d", got, d.length)
+	}
+	var millis float64
+	if _, err := fmt.Sscan(took, &millis); err != nil {
+		return nil, fmt.Errorf("psql has printed the time %q: %w", took, err)
+	}
+	return &sample{count: uint64(d.length), elapsed: seconds(millis / 1000), cpu: -1}, nil
+}

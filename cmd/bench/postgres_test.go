@@ -34,6 +34,7 @@ func TestRun_BesidePostgres(t *testing.T) {
 		}
 	}
 	status, stdout, stderr := runBench(t, "--rows", "append,postgres,pack", "--pack-streams", "50", "--events", "20000",
+		"--setups", "default,checklist",
 		"--loads", "2x2", "--dir", dir, "--redis", "none", "--seconds", "0.05", "--warmup", "0", "--rounds", "1")
 	if status != 0 {
 		t.Fatalf("status %d:\n%s", status, stderr)
@@ -42,7 +43,8 @@ func TestRun_BesidePostgres(t *testing.T) {
 	if strings.Contains(stderr, "no initdb") {
 		theirs = absent
 	}
-	wantRows(t, stdout, "2 connections, pipeline 2 | – | "+theirs+" | N",
+	wantRows(t, stdout, "2 connections, pipeline 2 | default | "+theirs+" | – | N",
+		"2 connections, pipeline 2 | the checklist | – | – | N",
 		"50 events by name, 1 in a transaction | "+theirs+" | N", "50 events by tag, 100 in a transaction | "+theirs+" | N",
 		"conditional appends, 64 connections | "+theirs+" | N",
 		"processor time to read a stream of 20 events | N µs | plain: N µs")

@@ -3,17 +3,9 @@ package main
 import (
 	"context"
 	"fmt"
-	"strconv"
 	"time"
 
-	"sierradb/commands/resp3"
-)
-
-const (
-	// scanStreams is the number of streams that are scanned. They take turns in the log.
-	scanStreams = 64
-	// scanLength is the number of events in each of them. It is above shortPage, so no scan reaches the end.
-	scanLength = 128
+	"sierradb/core/actor"
 )
 
 // The labels that the README's table refers to.
@@ -29,59 +21,82 @@ type readServer struct {
 	scans, gets [][]byte
 }
 
-// readTable compares the reads of one server with those of Redis.
-func (b *bench) readTable(ctx context.Context) (string, error) {
-	var theirs, ours readServer
-	var err error
-	if theirs.cluster, err = b.startRedis(ctx); err != nil {
+// A readRow says how a row is measured.
+type readRow struct {
+	label   string
+	inRedis bool // Redis can do the same
+	measure func(readServer) (*sample, error)
+}
+
+// of returns the row's measurement of a server, or nil if it has none.
+func (r readRow) of(s readServer) measurement {
+	if s.cluster == nil || s.nodes[0].kind == redis && !r.inRedis {
+		return nil
+	}
+	return func() (*sample, error) { return r.measure(s) }
+}
+
+// readTable compares the cached reads of one server with those of Redis.
+func (b *bench) readTable(ctx context.Context) (_ string, err error) {
+	var theirs, ours, before readServer
+	if theirs.cluster, err = b.startRedis(ctx, false); err != nil {
 		return "", err
 	}
 	if ours.cluster, err = b.startNodes(ctx, 1); err != nil {
 		return "", err
 	}
-	for _, s := range []*readServer{&theirs, &ours} {
-		if err := s.preload(ctx); err != nil {
+	if before.cluster, err = b.startBefore(ctx); err != nil {
+		return "", err
+	}
+	d := b.streamsOf(shortPage, func(*actor.Rand) string { return payload })
+	for _, s := range []*readServer{&theirs, &ours, &before} {
+		if err := s.preload(ctx, d); err != nil {
 			return "", fmt.Errorf("store what will be read: %w", err)
 		}
 	}
-	if err := fill(ctx, ours.nodes, b.events, scatteredAppends()); err != nil {
-		return "", err
-	}
-	awaitIdle(ctx, ours.nodes, 100*time.Millisecond, 2*time.Second)
-
 	g := newGrid("events a second", "Redis", sierraColumn, "over Redis")
-	for _, row := range b.readRows(ctx, theirs, ours) {
-		all, err := alternate(b.readRounds(), row.redis, row.sierra)
+	older := newGrid("over --before", "time", "processor time")
+	for _, row := range b.readRows(ctx) {
+		all, err := alternate(b.rounds, row.of(theirs), row.of(ours), row.of(before))
 		if err != nil {
 			return "", fmt.Errorf("%s: %w", row.label, err)
 		}
-		g.add(row.label, medians(all[0].rates()), medians(all[1].rates()), spread(ratios(all[1].rates(), all[0].rates())))
+		rates := all[1].rates()
+		g.add(row.label, medians(all[0].rates()), medians(rates), spread(ratios(rates, all[0].rates())))
+		older.add(row.label, spread(ratios(all[2].rates(), rates)), spread(ratios(all[1].costs(), all[2].costs())))
+	}
+	if b.before != "" {
+		fmt.Fprintln(b.stdout, older.String())
 	}
 	return g.String(), nil
 }
 
-// A readRow says how a row is measured. Redis has no measurement where it can't do the same.
-type readRow struct {
-	label         string
-	redis, sierra measurement
-}
-
-func (b *bench) readRows(ctx context.Context, theirs, ours readServer) (rows []readRow) {
+func (b *bench) readRows(ctx context.Context) (rows []readRow) {
 	for _, load := range []shape{oneClient, {16, 1}} {
-		rows = append(rows, readRow{"`ESCAN` of 100 events, " + load.String(),
-			inEvents(shortPage, b.choosing(ctx, theirs.cluster, load, theirs.scans, shortPage)),
-			inEvents(shortPage, b.choosing(ctx, ours.cluster, load, ours.scans, shortPage))})
+		rows = append(rows, readRow{"`ESCAN` of 100 events, " + load.String(), true, func(s readServer) (*sample, error) {
+			return inEvents(b.choosing(ctx, s.cluster, load, s.scans, shortPage)())
+		}})
 	}
 	for _, load := range []shape{oneClient, pipelining} {
-		rows = append(rows, readRow{"`EGET`, " + load.String(),
-			b.choosing(ctx, theirs.cluster, load, theirs.gets, 1), b.choosing(ctx, ours.cluster, load, ours.gets, -1)})
+		rows = append(rows, readRow{"`EGET`, " + load.String(), true, func(s readServer) (*sample, error) {
+			items := int64(-1)
+			if s.nodes[0].kind == redis {
+				items = 1
+			}
+			return b.choosing(ctx, s.cluster, load, s.gets, items)()
+		}})
 	}
-	s := ours.nodes[0]
-	events := b.events + scanStreams*scanLength
 	return append(rows,
-		readRow{label: subscriberRow, sierra: func() (*sample, error) { return s.catchUp(ctx, events) }},
-		readRow{label: pagesRow, sierra: func() (*sample, error) {
-			return pageReader{size: longPage}.read(ctx, s, events, time.Minute)
+		readRow{subscriberRow, false, func(s readServer) (*sample, error) { return s.nodes[0].catchUp(ctx, b.events) }},
+		readRow{pagesRow, false, func(s readServer) (*sample, error) {
+			return pageReader{size: longPage}.read(ctx, s.nodes[0], b.events, time.Minute)
+		}},
+		// These are so few that they don't share the pages of their events.
+		readRow{"the first 16 `ESCAN`s after a start", false, func(s readServer) (*sample, error) {
+			return inEvents(s.firstReads(ctx, spaced(s.scans, 16), shortPage))
+		}},
+		readRow{"the first 300 `EGET`s after a start", false, func(s readServer) (*sample, error) {
+			return s.firstReads(ctx, spaced(s.gets, 300), -1)
 		}})
 }
 
@@ -92,61 +107,57 @@ func (b *bench) choosing(ctx context.Context, c *cluster, s shape, commands [][]
 	})
 }
 
-// inEvents makes a measurement count events, of which each reply has so many.
-func inEvents(each uint64, measure measurement) measurement {
-	if measure == nil {
-		return nil
+// inEvents makes a sample of scans count their events.
+func inEvents(scans *sample, err error) (*sample, error) {
+	if err == nil {
+		scans.count *= shortPage
 	}
-	return func() (*sample, error) {
-		got, err := measure()
-		if err == nil {
-			got.count *= each
-		}
-		return got, err
-	}
+	return scans, err
 }
 
-// preload stores the streams that are scanned, and makes the commands.
-func (s *readServer) preload(ctx context.Context) error {
+// spaced returns n of some commands, at equal distances.
+func spaced(commands [][]byte, n int) (some [][]byte) {
+	for i := range n {
+		some = append(some, commands[i*len(commands)/n])
+	}
+	return some
+}
+
+// preload stores the events, makes the commands, and reads each stream once.
+func (s *readServer) preload(ctx context.Context, d dataset) (err error) {
 	if s.cluster == nil {
 		return nil
 	}
-	ctx, cancel := context.WithCancel(ctx)
-	defer cancel()
-	c, err := s.nodes[0].connect(ctx)
-	if err != nil {
+	s.scans = d.scans(s.nodes[0].kind)
+	if s.gets, err = d.store(ctx, s.nodes[0]); err != nil || s.nodes[0].kind == redis {
 		return err
 	}
-	isRedis := s.nodes[0].kind == redis
-	var streams []string
-	var appends []byte // one for each stream
-	for i := range scanStreams {
-		stream := fmt.Sprint("scanned-", i)
-		streams = append(streams, stream)
-		scan := "ESCAN"
-		if isRedis {
-			scan = "XRANGE"
-			appends = resp3.AppendCommand(appends, "XADD", stream, "*", "payload", payload)
-		} else {
-			appends = append(appends, appendTo(stream)...)
-		}
-		s.scans = append(s.scans, resp3.AppendCommand(nil, scan, stream, "-", "+", "COUNT", strconv.Itoa(shortPage)))
+	_, err = s.firstReads(ctx, s.scans, int64(d.length))
+	return err
+}
+
+// firstReads restarts the server, which leaves its whole index in files, and then measures some commands.
+func (s readServer) firstReads(ctx context.Context, commands [][]byte, items int64) (*sample, error) {
+	if _, err := s.restart(ctx); err != nil {
+		return nil, err
 	}
-	for range scanLength {
-		if err := c.Send(appends); err != nil {
-			return err
-		}
-		for _, stream := range streams {
-			v, err := c.Result()
-			if err != nil {
-				return err
-			}
-			if isRedis {
-				s.gets = append(s.gets, resp3.AppendCommand(nil, "XRANGE", stream, v.Text(), v.Text()))
-			} else {
-				s.gets = append(s.gets, resp3.AppendCommand(nil, "EGET", field(v, "event_id").Text()))
-			}
+	awaitIdle(ctx, s.nodes, 20*time.Millisecond, 2*time.Second)
+	return s.readEach(ctx, commands, items, 1)
+}
+
+// readEach measures one connection that sends each command once, in pipelines of a depth that divides their number.
+func (s readServer) readEach(ctx context.Context, commands [][]byte, items int64, depth int) (*sample, error) {
+	conn, err := s.nodes[0].connect(ctx)
+	if err != nil {
+		return nil, err
+	}
+	defer conn.Close()
+	w := worker{conn: conn, script: &sequence{choices{commands: commands, items: items}}}
+	m := startMeter(s.nodes[0].pid())
+	for range len(commands) / depth {
+		if err := w.exchange(depth); err != nil {
+			return nil, err
 		}
 	}
-	return nil
+	return m.sample(uint64(len(commands))), nil
 }

@@ -1,12 +1,17 @@
 package main
 
 import (
+	"bufio"
 	"bytes"
+	"crypto/tls"
 	"fmt"
+	"log"
 	"net"
 	"os"
+	"path/filepath"
 	"slices"
 	"strconv"
+	"strings"
 	"sync/atomic"
 	"testing"
 
@@ -31,7 +36,17 @@ func TestMain(m *testing.M) {
 		fmt.Fprintln(os.Stderr, err)
 		os.Exit(1)
 	}
-	new(responder).serve(ln)
+	r := new(responder)
+	for _, arg := range os.Args {
+		if path := strings.TrimPrefix(arg, "tls.key="); filepath.IsAbs(path) && filepath.Ext(path) == ".pem" {
+			pair, err := tls.LoadX509KeyPair(path, path)
+			if err != nil {
+				log.Fatal(err)
+			}
+			r.tls = &tls.Config{Certificates: []tls.Certificate{pair}}
+		}
+	}
+	r.serve(ln)
 }
 
 // responderAddr reads where to listen.
@@ -39,7 +54,7 @@ func responderAddr(args []string) string {
 	if i := slices.Index(args, "--client-address"); i >= 0 {
 		return args[i+1]
 	}
-	return "127.0.0.1:" + args[slices.Index(args, "--port")+1]
+	return "127.0.0.1:" + args[max(slices.Index(args, "--port"), slices.Index(args, "--tls-port"))+1]
 }
 
 // A responder answers the commands of the bench. Streams belong to one connection, so it keeps
@@ -47,7 +62,16 @@ func responderAddr(args []string) string {
 type responder struct {
 	refuse  string        // a command that is answered by an error
 	appends atomic.Uint64 // that it has answered
+	tls     *tls.Config   // if it is set, connections without TLS can only PING
 }
+
+// A peekedConn is a connection whose first bytes are in a buffer.
+type peekedConn struct {
+	net.Conn
+	in *bufio.Reader
+}
+
+func (c peekedConn) Read(p []byte) (int, error) { return c.in.Read(p) }
 
 func (r *responder) serve(ln net.Listener) {
 	for {
@@ -61,6 +85,14 @@ func (r *responder) serve(ln net.Listener) {
 
 func (r *responder) converse(conn net.Conn) {
 	defer conn.Close()
+	if r.tls != nil {
+		in := bufio.NewReader(conn)
+		if first, _ := in.Peek(1); string(first) == "*" {
+			conn.Write(resp3.AppendSimple(nil, "PONG"))
+			return
+		}
+		conn = tls.Server(peekedConn{conn, in}, r.tls)
+	}
 	commands := resp3.NewReader(resp3.Limits{})
 	versions := make(map[string]int)
 	buf := make([]byte, 64<<10)
@@ -94,7 +126,7 @@ func (r *responder) answer(out []byte, args [][]byte, versions map[string]int) [
 		return resp3.AppendError(out, "BUSY not now")
 	}
 	switch name {
-	case "PING":
+	case "PING", "EPREAD": // which show that a server has started
 		return resp3.AppendSimple(out, "PONG")
 	case "HELLO":
 		return resp3.AppendSimple(resp3.AppendSimple(resp3.AppendMap(out, resp3.RESP3, 1), "proto"), string(args[1]))

@@ -11,7 +11,11 @@ type sample struct {
 	count   uint64 // replies, or events where a row counts those
 	elapsed time.Duration
 	cpu     time.Duration // processor time of all nodes; negative if it is unknown
-	latency histogram     // only where a row shows it
+
+	// Only where a row shows them:
+	latency   histogram
+	pages     float64       // read from the disk
+	clientCPU time.Duration // the part of cpu that an application has used
 }
 
 // rate returns the count of one second.
@@ -43,6 +47,15 @@ func (all series) each(f func(*sample) float64) (values []float64) {
 
 func (all series) rates() []float64 { return all.each((*sample).rate) }
 func (all series) costs() []float64 { return all.each((*sample).cost) }
+
+func (all series) millis() []float64 {
+	return all.each(func(s *sample) float64 { return inMillis(s.elapsed) })
+}
+
+// pages returns the pages from the disk for one of the count.
+func (all series) pages() []float64 {
+	return all.each(func(s *sample) float64 { return s.pages / float64(s.count) })
+}
 
 // ratios divides the values of two cells round by round, so that a drift of the machine cancels out.
 func ratios(over, under []float64) (values []float64) {

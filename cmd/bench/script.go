@@ -155,6 +155,17 @@ func (s *choices) check(r reply) string {
 	return ""
 }
 
+// sequence is the script that sends the commands of [choices] in their order, each once.
+type sequence struct{ choices }
+
+func (s *sequence) batch(dst []byte, n int) []byte {
+	for _, command := range s.commands[:n] {
+		dst = append(dst, command...)
+	}
+	s.commands = s.commands[n:]
+	return dst
+}
+
 // scatteredAppends returns scripts that append each event to any of thousands of streams, so that neighbours in the
 // store's order are in different buckets.
 func scatteredAppends() scriptMaker {

@@ -2,16 +2,19 @@ package main
 
 import (
 	"context"
+	"crypto/tls"
 	"errors"
 	"fmt"
 	"net"
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"syscall"
 	"time"
 
 	"sierradb/cmd/process"
+	"sierradb/commands/resp3"
 )
 
 const (
@@ -34,7 +37,9 @@ type server struct {
 	*process.Process
 	kind     kind
 	addr     string
-	profiles string // address of its profiles, if it was built with profileSource
+	profiles string      // address of its profiles, if it was built with profileSource
+	tls      *tls.Config // of its clients; nil: they use none
+	user     string      // of [writeUsers], as whom its clients log in; "": they don't
 }
 
 // startSierra starts SierraDB with its data below dir.
@@ -47,7 +52,7 @@ func startSierra(ctx context.Context, binary, dir string, settings []string) (*s
 }
 
 // beginSierra is startSierra without waiting for the server.
-func beginSierra(binary, dir string, settings []string) (*server, error) {
+func beginSierra(binary, dir string, settings []string, env ...string) (*server, error) {
 	free, err := process.FreeAddresses(2)
 	if err != nil {
 		return nil, err
@@ -57,7 +62,7 @@ func beginSierra(binary, dir string, settings []string) (*server, error) {
 		args = append(args, "--set", s)
 	}
 	cmd := exec.Command(binary, args...)
-	cmd.Env = append(process.Environ(), profileVariable+"="+free[1])
+	cmd.Env = slices.Concat(process.Environ(), env, []string{profileVariable + "=" + free[1]})
 	p, err := process.Start(cmd, filepath.Join(dir, "output"))
 	return &server{Process: p, kind: sierra, addr: free[0], profiles: free[1]}, err
 }
@@ -65,7 +70,7 @@ func beginSierra(binary, dir string, settings []string) (*server, error) {
 // startRedis starts redis-server with the same durability as SierraDB: every append is synced
 // before its reply. Rewriting the log is disabled, since it would slow down some rounds and not
 // others.
-func startRedis(ctx context.Context, binary, dir string) (*server, error) {
+func startRedis(ctx context.Context, binary, dir string, withTLS bool) (*server, error) {
 	free, err := process.FreeAddresses(1)
 	if err != nil {
 		return nil, err
@@ -74,15 +79,28 @@ func startRedis(ctx context.Context, binary, dir string) (*server, error) {
 	if err != nil {
 		return nil, fmt.Errorf("free address %s: %w", free[0], err)
 	}
-	p, err := process.Start(exec.Command(binary, "--bind", "127.0.0.1", "--port", port, "--dir", dir,
-		"--daemonize", "no", "--save", "", "--appendonly", "yes", "--appendfsync", "always",
-		"--auto-aof-rewrite-percentage", "0"),
-		filepath.Join(dir, "output"))
-	if err != nil {
+	s := &server{kind: redis, addr: free[0]}
+	listen := []string{"--port", port}
+	if withTLS {
+		var certificate string
+		if certificate, s.tls, err = newCertificate(dir); err != nil {
+			return nil, err
+		}
+		listen = []string{"--port", "0", "--tls-port", port, "--tls-cert-file", certificate,
+			"--tls-key-file", certificate, "--tls-auth-clients", "no"}
+	}
+	cmd := exec.Command(binary, append(listen, "--bind", "127.0.0.1", "--dir", dir, "--daemonize", "no", "--save", "",
+		"--appendonly", "yes", "--appendfsync", "always", "--auto-aof-rewrite-percentage", "0")...)
+	if s.Process, err = process.Start(cmd, filepath.Join(dir, "output")); err != nil {
 		return nil, err
 	}
-	s := &server{Process: p, kind: redis, addr: free[0]}
-	return s.ready(ctx, startMax, s.ping)
+	return s.ready(ctx, startMax, func() error {
+		c, err := s.dial()
+		if err == nil {
+			c.Close()
+		}
+		return err
+	})
 }
 
 // ready waits until ask, which asks the server for something, returns no error. If that takes
@@ -99,16 +117,35 @@ func (s *server) ready(ctx context.Context, most time.Duration, ask func() error
 func (s *server) ping() error { return process.Ping(s.addr) }
 
 // connect opens a connection, which is closed when ctx ends. With SierraDB it speaks RESP3.
-func (s *server) connect(ctx context.Context) (c *process.Conn, err error) {
-	if s.kind == redis {
-		c, err = process.Dial(s.addr, silenceMax)
-	} else {
-		c, err = greet(s.addr)
-	}
+func (s *server) connect(ctx context.Context) (*process.Conn, error) {
+	c, err := s.dial()
 	if err != nil {
 		return nil, err
 	}
 	context.AfterFunc(ctx, func() { c.Close() })
+	return c, nil
+}
+
+// dial opens a connection, and waits for the reply to a greeting.
+func (s *server) dial() (*process.Conn, error) {
+	c, err := process.Dial(s.addr, silenceMax)
+	if err != nil {
+		return nil, fmt.Errorf("connect: %w", err)
+	}
+	if s.tls != nil {
+		c.SetReadDeadline(time.Now().Add(silenceMax)) // the first write reads the handshake
+		c.Conn = tls.Client(c.Conn, s.tls)
+	}
+	greeting := []string{"HELLO", "3"}
+	if s.kind == redis {
+		greeting = []string{"PING"}
+	} else if s.user != "" {
+		greeting = append(greeting, "AUTH", s.user, s.user)
+	}
+	if _, _, err := ask(c, resp3.AppendCommand(nil, greeting...)); err != nil {
+		c.Close()
+		return nil, fmt.Errorf("greet the server: %w", err)
+	}
 	return c, nil
 }
 

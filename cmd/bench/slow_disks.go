@@ -72,13 +72,19 @@ func (all slowDisks) delay(read, sync time.Duration) error {
 }
 
 // reads returns how many reads the devices have served, or NaN.
-func (all slowDisks) reads() (sum float64) {
+func (all slowDisks) reads() float64 { return all.statistic(0) }
+
+// pages returns how many pages of 4 KiB the devices have read, or NaN. The kernel counts sectors of 512 bytes.
+func (all slowDisks) pages() float64 { return all.statistic(2) / 8 }
+
+func (all slowDisks) statistic(column int) (sum float64) {
 	for _, d := range all {
-		var n float64
-		if _, err := fmt.Sscan(readProc(filepath.Join("/sys/block", filepath.Base(d.device), "stat")), &n); err != nil {
+		var n [3]float64
+		line := readProc(filepath.Join("/sys/block", filepath.Base(d.device), "stat"))
+		if _, err := fmt.Sscan(line, &n[0], &n[1], &n[2]); err != nil {
 			return math.NaN()
 		}
-		sum += n
+		sum += n[column]
 	}
 	return sum
 }

@@ -81,13 +81,10 @@ func testSeries(counts ...uint64) (all series) {
 
 // The ratio over Redis is the median of 2, 0.5 and 2, where the ratio of the medians would be 1.
 func TestAppendGrid(t *testing.T) {
-	row := appendRow{load: pipelining, redis: testSeries(1000, 2000, 4000),
-		sierra: []series{testSeries(2000, 1000, 8000), testSeries(1000, 500, 4000)}}
-	compare(t, appendGrid([]int{4, 64}, []appendRow{row}), `
-| appends a second | Redis | PostgreSQL | 4 buckets | 64 buckets | 4 over Redis | 64 over 4 | µs: Redis / 4 / 64 |
-| --- | ---: | ---: | ---: | ---: | ---: | ---: | ---: |
-| 64 connections, pipeline 16 | 2,000 | – | 2,000 | 1,000 | 2.00 [0.50..2.00] | 0.50 [0.50..0.50] | 500 / 500 / 1,000 |
-`)
+	rows := []appendRow{{load: manyClients, setup: setup{label: "TLS"}, redis: testSeries(1000, 2000, 4000),
+		sierra: testSeries(2000, 1000, 8000), first: testSeries(8000), before: testSeries(1000)}}
+	wantRows(t, appendGrid(rows), "64 connections | TLS | – | 2,000 | 2,000 | 2.00 [0.50..2.00] | 500 / 500 | 0.25 / 4.00")
+	wantRows(t, olderAppends(rows), "64 connections | TLS | 2.00 | 0.50")
 }
 
 func TestReplicationGrid(t *testing.T) {

@@ -94,7 +94,7 @@ var dependencies = []dependency{
 	{path: "github.com/minio/minio-go/v7", folders: []string{"cmd/sierradb/internal/objectstore", "cmd/sierradb/e2e"}},
 	{path: "github.com/prometheus/client_golang", folders: []string{"node/web"}},
 	{path: "golang.org/x/sync", folders: []string{"node/internal/runner"}},
-	{path: "golang.org/x/sys", folders: []string{"vfs", "node/loop", "cmd/sierradb/internal/hugepages"}},
+	{path: "golang.org/x/sys", folders: []string{"vfs", "node/loop", "cmd/bench", "cmd/sierradb/internal/hugepages"}},
 	{path: "pgregory.net/rapid", folders: []string{"sim/...", "core/machinetest", "vfs/vfstest"}, tests: true},
 	{path: "github.com/anishathalye/porcupine", folders: []string{"sim/..."}, tests: true},
 	{path: "github.com/redis/go-redis/v9", folders: []string{"cmd/sierradb/e2e"}},
