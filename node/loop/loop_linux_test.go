@@ -106,7 +106,11 @@ func TestLoop_CloseDropsNoTask(t *testing.T) {
 // pair returns a socket of a loop, and the connection at its other end.
 func pair(t *testing.T) (*Socket, net.Conn) {
 	t.Helper()
-	l := start(t)
+	return pairOn(t, start(t))
+}
+
+func pairOn(t *testing.T, l *Loop) (*Socket, net.Conn) {
+	t.Helper()
 	ln, err := net.ListenTCP("tcp", &net.TCPAddr{IP: net.IPv4(127, 0, 0, 1)})
 	if err != nil {
 		t.Fatal(err)
@@ -169,6 +173,11 @@ func TestSocket_ReaderWaitsOffTheLoop(t *testing.T) {
 }
 
 func TestSocket_WaitsEnd(t *testing.T) {
+	t.Run("on the loop", func(t *testing.T) { testWaitsEnd(t, false) })
+	t.Run("handed over", func(t *testing.T) { testWaitsEnd(t, true) })
+}
+
+func testWaitsEnd(t *testing.T, handedOver bool) {
 	for name, c := range map[string]struct {
 		end  func(s *Socket, other net.Conn)
 		want error // nil: any
@@ -178,6 +187,8 @@ func TestSocket_WaitsEnd(t *testing.T) {
 		"reset":    {func(_ *Socket, other net.Conn) { other.Close() }, nil},
 	} {
 		s, other := pair(t)
+		s.Feed(&choosy{})
+		s.Loop().HandOver(handedOver)
 		ended := make(chan error)
 		go func() { _, err := s.Read(make([]byte, 1)); ended <- err }()
 		go func() { _, err := s.Write(make([]byte, 64<<20)); ended <- err }()

@@ -18,6 +18,8 @@ func (*poller) wake()             {}
 func (*poller) close()            {}
 func blocksRead() int64           { return 0 }
 
+func readCoreTimes() coreTimes { return coreTimes{} }
+
 // Socket is a connection that a loop watches.
 type Socket struct{ net.Conn }
 

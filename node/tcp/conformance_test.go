@@ -2,11 +2,16 @@ package tcp
 
 import (
 	"bytes"
+	"net"
 	"os"
 	"os/exec"
 	"runtime"
+	"runtime/debug"
+	"slices"
 	"strings"
+	"sync"
 	"testing"
+	"time"
 
 	"sierradb/commands"
 	"sierradb/core/event"
@@ -15,17 +20,78 @@ import (
 	"sierradb/sim/mutants"
 )
 
-// A way is a way to serve connections: a value of Options.Loops.
-type way int
+// A way is a way to serve connections.
+type way struct {
+	loops      int // Options.Loops
+	hasTLS     bool
+	handedOver bool // from the start
+	changes    bool // the loop hands its connections over and takes them back all the time
+}
 
-const byDefault way = 0
+var byDefault way
 
-// conformance is what clients can rely on either way. Each case names the planted bug that it has to find, if any.
-var conformance = []struct {
+var ways = map[string]way{
+	"goroutines":     {loops: NoLoops},
+	"loop":           {loops: 1},
+	"loops":          {loops: 3},
+	"handed-over":    {loops: 1, handedOver: true},
+	"tls-goroutines": {loops: NoLoops, hasTLS: true},
+	"tls-loop":       {loops: 1, hasTLS: true},
+	"tls-changing":   {loops: 1, hasTLS: true, changes: true},
+}
+
+var sharedTLS = sync.OnceValues(testTLS)
+
+func (w way) start(t *testing.T, db *node.DB, ln net.Listener, o Options) *Server {
+	o.Loops = w.loops
+	if w.hasTLS {
+		o.TLS, _ = sharedTLS()
+	}
+	s := Serve(db, ln, o)
+	s.handOver(w.handedOver)
+	if w.changes {
+		go func() {
+			ticks := time.Tick(time.Millisecond)
+			for i := 0; t.Context().Err() == nil; i++ {
+				s.handOver(i%2 == 0)
+				<-ticks
+			}
+		}()
+	}
+	return s
+}
+
+func (s *Server) handOver(toGoroutines bool) {
+	for _, l := range s.loops {
+		l.HandOver(toGoroutines)
+	}
+}
+
+func (w way) dial(t *testing.T, addr string) *client {
+	t.Helper()
+	if !w.hasTLS {
+		return dial(t, addr)
+	}
+	_, trust := sharedTLS()
+	return dial(t, addr).secured(trust)
+}
+
+// A conformanceCase names the planted bug that it has to find on a loop, if any.
+type conformanceCase struct {
 	name  string
 	run   func(way, *testing.T)
 	finds string
-}{
+}
+
+func (w way) cases() []conformanceCase {
+	if w.hasTLS {
+		return slices.Concat(conformance, conformanceOfTLS)
+	}
+	return conformance
+}
+
+// conformance is what clients can rely on in each way.
+var conformance = []conformanceCase{
 	{"ManyConnections", way.manyConnections, "input-is-overwritten"},
 	{"ShutdownFinishesWhatIsInFlight", way.shutdownFinishesWhatIsInFlight, ""},
 	{"HalfClose", way.halfClose, "end-goes-unnoticed"},
@@ -44,13 +110,13 @@ var conformance = []struct {
 }
 
 func TestConformance(t *testing.T) {
-	for name, w := range map[string]way{"goroutines": NoLoops, "loop": 1, "loops": 3} {
+	for name, w := range ways {
 		t.Run(name, func(t *testing.T) {
-			if w != NoLoops && runtime.GOOS != "linux" {
+			if w.loops != NoLoops && runtime.GOOS != "linux" {
 				t.Skip("loops need epoll")
 			}
 			t.Parallel()
-			for _, c := range conformance {
+			for _, c := range w.cases() {
 				t.Run(c.name, func(t *testing.T) { c.run(w, t) })
 			}
 		})
@@ -62,43 +128,65 @@ func TestConformance_FindsBugs(t *testing.T) {
 	if !mutants.Built || runtime.GOOS != "linux" {
 		t.Skip("planted bugs of loops need Linux, and go test " + mutants.BuildFlag)
 	}
-	for _, c := range conformance {
+	findBugs(t, "loop", conformance)
+	findBugs(t, "tls-loop", conformanceOfTLS)
+}
+
+func findBugs(t *testing.T, way string, cases []conformanceCase) {
+	for _, c := range cases {
 		if c.finds == "" {
 			continue
 		}
 		t.Run(c.finds, func(t *testing.T) {
 			t.Parallel()
-			cmd := exec.Command(os.Args[0], "-test.v", "-test.timeout=4s", "-test.run=^TestConformance$/^loop$/^"+c.name+"$")
+			only := "-test.run=^TestConformance$/^" + way + "$/^" + c.name + "$"
+			cmd := exec.Command(os.Args[0], "-test.v", "-test.timeout=4s", only)
 			cmd.Env = append(os.Environ(), mutants.Variable+"="+c.finds, "TMPDIR="+t.TempDir())
-			if out, err := cmd.CombinedOutput(); err == nil || !bytes.Contains(out, []byte("loop/"+c.name)) {
+			if out, err := cmd.CombinedOutput(); err == nil || !bytes.Contains(out, []byte(way+"/"+c.name)) {
 				t.Errorf("%s does not find it: %v\n%s", c.name, err, out)
 			}
 		})
 	}
 }
 
-// TestLoops_AdoptPlainConnections shows that the conformance test does try loops.
-func TestLoops_AdoptPlainConnections(t *testing.T) {
-	server, trust := testTLS()
-	for _, c := range []struct {
-		loops        way
-		secured, has bool
-	}{{1, false, runtime.GOOS == "linux"}, {1, true, false}, {NoLoops, false, false}} {
-		s, addr := c.loops.servePort(t, Options{TLS: server}, "", "")
-		client := dial(t, addr)
-		if c.secured {
-			client = client.secured(trust)
+// TestLoops_AdoptConnections shows that the conformance test does try loops.
+func TestLoops_AdoptConnections(t *testing.T) {
+	for name, w := range ways {
+		s, addr := w.servePort(t, Options{}, "", "")
+		w.dial(t, addr).want("PING", "PONG")
+		if has := s.all()[0].Socket() != nil; has != (w.loops > 0 && runtime.GOOS == "linux") {
+			t.Errorf("%s: the connection has a loop: %t", name, has)
 		}
-		client.want("PING", "PONG")
-		if (s.all()[0].Socket() != nil) != c.has {
-			t.Errorf("%d loops, TLS %t: the connection is on a loop: %t", c.loops, c.secured, !c.has)
+	}
+}
+
+// TestLoops_SessionsFollowHandOver looks at which goroutine runs a command.
+func TestLoops_SessionsFollowHandOver(t *testing.T) {
+	if runtime.GOOS != "linux" {
+		t.Skip("loops need epoll")
+	}
+	for _, hasTLS := range []bool{false, true} {
+		w, isOnLoop := way{loops: DefaultLoops(64), hasTLS: hasTLS}, make(chan bool, 1)
+		s, addr := w.serveNode(t, Options{}, withHook(func() {
+			isOnLoop <- bytes.Contains(debug.Stack(), []byte("loop.(*Loop)"))
+		}))
+		c := w.dial(t, addr)
+		for _, handedOver := range []bool{false, true, false} {
+			s.handOver(handedOver)
+			for inARow := 0; inARow < 10; { // the client's deadline ends this
+				c.want("HOOK", "OK")
+				inARow++
+				if <-isOnLoop == handedOver {
+					inARow = 0
+				}
+			}
 		}
 	}
 }
 
 func (w way) longReplyIsWhole(t *testing.T) {
 	_, addr := w.serve(t, Options{})
-	c, text := dial(t, addr), strings.Repeat("0123456789", 100_000)
+	c, text := w.dial(t, addr), strings.Repeat("0123456789", 100_000)
 	c.send(command("ECHO", text))
 	if v, err := c.reply(); err != nil || v.Text() != text {
 		t.Errorf("%d of %d bytes, or other ones: %v", len(v.Text()), len(text), err)
@@ -108,7 +196,7 @@ func (w way) longReplyIsWhole(t *testing.T) {
 // stuckClientHoldsUpNobody: a client reads nothing, and sends until the server takes no more.
 func (w way) stuckClientHoldsUpNobody(t *testing.T) {
 	_, addr := w.serve(t, Options{})
-	other, stuck := dial(t, addr).want("PING", "PONG"), dial(t, addr).want("PING", "PONG")
+	other, stuck := w.dial(t, addr).want("PING", "PONG"), w.dial(t, addr).want("PING", "PONG")
 	stuck.send(command("ECHO", strings.Repeat("x", largeReply)))
 	if _, err := stuck.nc.Read(make([]byte, 1)); err != nil {
 		t.Fatal(err)
@@ -117,14 +205,14 @@ func (w way) stuckClientHoldsUpNobody(t *testing.T) {
 		stuck.send("PING\r\n")
 		other.want("EAPPEND a One", "event_id")
 	}
-	stuck.nc.Close()
+	stuck.socket.Close()
 }
 
 // stuckCommandHoldsUpNobody: a command waits in its session, as a read does on a disk that hangs.
 func (w way) stuckCommandHoldsUpNobody(t *testing.T) {
 	began, goOn := make(chan struct{}), make(chan struct{})
 	_, addr := w.serveNode(t, Options{}, withHook(func() { close(began); <-goOn }))
-	other, stuck := dial(t, addr).want("PING", "PONG"), dial(t, addr)
+	other, stuck := w.dial(t, addr).want("PING", "PONG"), w.dial(t, addr)
 	stuck.send("HOOK\r\n")
 	<-began
 	defer close(goOn)
@@ -134,7 +222,7 @@ func (w way) stuckCommandHoldsUpNobody(t *testing.T) {
 // pushesReachASilentClient: what makes a session speak need not come from any socket.
 func (w way) pushesReachASilentClient(t *testing.T) {
 	s, addr := w.serve(t, Options{})
-	c := dial(t, addr).want("HELLO 3", "sierradb").want("ESUB a", "-").want("", "subscribe")
+	c := w.dial(t, addr).want("HELLO 3", "sierradb").want("ESUB a", "-").want("", "subscribe")
 	for range 20 {
 		happened := event.Transaction{Key: route.HomeOf("a"), Events: []event.NewEvent{{Stream: "a", Name: "Happened"}}}
 		if _, err := s.db.Load().Append(t.Context(), happened); err != nil {

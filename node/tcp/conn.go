@@ -2,11 +2,11 @@ package tcp
 
 import (
 	"container/list"
-	"crypto/tls"
 	"errors"
 	"io"
 	"net"
 	"os"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -36,6 +36,8 @@ type conn struct {
 	raw net.Conn // as it was accepted, or a loop's socket in its place
 	nc  net.Conn // raw, or TLS on it; neither changes once there is a session
 
+	records *records // nil without TLS, and before the session
+
 	isSpare bool // it exceeds the limit; only its own goroutine uses this
 
 	// Server.mu guards these.
@@ -51,9 +53,8 @@ type conn struct {
 	long    int       // for so many more reads, the client counts as one with a long pipeline
 	closed  bool
 
-	recalled  atomic.Bool               // other sessions wait for the memory that Write may hold: see Recall
-	encrypted atomic.Bool               // the client has begun with TLS
-	writeDue  atomic.Pointer[time.Time] // with TLS, during Write: the argument due for conn.write
+	recalled  atomic.Bool // other sessions wait for the memory that Write may hold: see Recall
+	encrypted atomic.Bool // the client has begun with TLS
 }
 
 var _ node.GuardedConn = (*conn)(nil)
@@ -67,29 +68,42 @@ func (c *conn) read(first []byte) {
 	if socket := c.Socket(); socket != nil {
 		socket.Feed(c)
 	}
+	read := c.readPlain
+	if c.records != nil {
+		read = c.readRecords
+	}
+	if err := read(first); err != io.EOF {
+		c.s.o.Logger.Debug("connection lost", "remote", c.Address(), "error", err)
+		return
+	}
+	// The client has closed its side and may still read: what it sent is carried out
+	// and answered before the session hangs up.
+	c.db.InputClosed(c.id)
+	c.awaitHangup()
+}
+
+// readPlain moves input to the session, and returns why there is no more.
+func (c *conn) readPlain(first []byte) error {
 	slab, size := first[:cap(first)], slabMin
-	for n, err := len(first), error(nil); ; n, err = c.nc.Read(slab) {
-		if n > 0 && c.admit(n, n == len(slab) || n >= loop.ReadMax) {
-			if n == len(slab) {
-				size = min(2*size, slabMax)
-			}
-			c.db.Input(c.id, slab[:n:n])
-			slab = slab[n:]
-		}
-		if err == io.EOF {
-			// The client has closed its side and may still read: what it sent is carried out
-			// and answered before the session hangs up.
-			c.db.InputClosed(c.id)
-			c.awaitHangup()
-			return
-		}
+	for n, err := len(first), error(nil); ; n, err = c.raw.Read(slab) {
+		c.input(slab[:n], n == len(slab) || n >= loop.ReadMax)
 		if err != nil {
-			c.s.o.Logger.Debug("connection lost", "remote", c.Address(), "error", err)
-			return
+			return err
 		}
+		if n == len(slab) {
+			size = min(2*size, slabMax)
+		}
+		slab = slab[n:]
 		if len(slab) < readMin {
 			slab = make([]byte, size)
 		}
+	}
+}
+
+// input gives p to the session, which keeps it. See admit for long.
+func (c *conn) input(p []byte, long bool) {
+	if len(p) > 0 && c.admit(len(p), long) {
+		c.db.Input(c.id, slices.Clip(p))
 	}
 }
 
@@ -147,21 +161,47 @@ const (
 
 // Write sends p to the client, however slowly the client reads. It closes the connection if the client has read nothing
 // for Options.WriteTimeout, or for recallTimeout while other sessions wait for memory.
-func (c *conn) Write(p []byte) error {
-	c.recalled.Store(false)
-	due := time.Now().Add(recallTimeout + time.Duration(len(p))*time.Second/recallRate)
-	if !c.encrypted.Load() {
-		return c.write(p, due)
+func (c *conn) Write(p []byte) error { return c.WriteInTurn(p, loop.Turn{}) }
+
+// WriteInTurn is Write for a session that may be on a loop. It leaves the loop before it waits.
+func (c *conn) WriteInTurn(p []byte, turn loop.Turn) error {
+	if c.records != nil {
+		return c.writeRecords(p, turn)
 	}
-	c.writeDue.Store(new(due))
-	defer c.writeDue.Store(nil)
-	defer c.raw.SetWriteDeadline(time.Time{}) // TLS also writes by itself, when the client changes its key
-	_, err := c.nc.Write(p)
-	return err
+	w := c.beginWrite(len(p), turn)
+	return w.send(p)
 }
 
-// write writes p to the socket. While other sessions wait for memory, write gives up at the time due.
-func (c *conn) write(p []byte, due time.Time) error {
+// write is one call of Write, which reaches the socket in several pieces if the connection has TLS.
+type write struct {
+	c    *conn
+	turn loop.Turn
+	size int
+	due  time.Time // see conn.writeWaiting; zero until a piece has to wait
+}
+
+func (c *conn) beginWrite(size int, turn loop.Turn) write {
+	c.recalled.Store(false)
+	return write{c: c, turn: turn, size: size}
+}
+
+// send writes a piece to the socket.
+func (w *write) send(p []byte) error {
+	if socket := w.c.Socket(); socket != nil {
+		p = p[socket.WriteNow(p):]
+		if len(p) == 0 {
+			return nil
+		}
+	}
+	w.turn.Leave()
+	if w.due.IsZero() {
+		w.due = time.Now().Add(recallTimeout + time.Duration(w.size)*time.Second/recallRate)
+	}
+	return w.c.writeWaiting(p, w.due)
+}
+
+// writeWaiting writes p to the socket. While other sessions wait for memory, it gives up at the time due.
+func (c *conn) writeWaiting(p []byte, due time.Time) error {
 	for progress := time.Now(); len(p) > 0; {
 		now := time.Now()
 		wait := c.s.o.WriteTimeout / writeTries
@@ -212,16 +252,16 @@ func (c *conn) Abort() {
 // Hangup ends the connection after the last Write. Where possible it closes only the sending side, so that the client
 // still gets the last reply: see admit.
 func (c *conn) Hangup() {
+	if c.records != nil {
+		c.closeRecords()
+	}
 	c.mu.Lock()
 	c.closed = true
 	c.mu.Unlock()
 	c.room.Signal()
-	if t, ok := c.nc.(*tls.Conn); ok {
-		t.CloseWrite()
-	}
 	if t, ok := c.raw.(interface{ CloseWrite() error }); ok {
 		t.CloseWrite()
-		c.nc.SetReadDeadline(time.Now().Add(lingerMax))
+		c.raw.SetReadDeadline(time.Now().Add(lingerMax))
 		return
 	}
 	c.raw.Close()

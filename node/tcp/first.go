@@ -105,8 +105,7 @@ func (b *begun) Read(p []byte) (int, error) {
 	return n, nil
 }
 
-// belowTLS is the socket as TLS sees it. The tries that a slow reader needs are made here, because TLS writes nothing
-// more after a timeout.
+// belowTLS is the socket as TLS sees it. Once the connection has a session, TLS sees only memory: see [records].
 type belowTLS struct {
 	begun
 	c         *conn
@@ -117,6 +116,9 @@ func (b *belowTLS) Read(p []byte) (int, error) {
 	if b.handshake != nil {
 		return b.handshake.read(&b.begun, p)
 	}
+	if b.c.records != nil && len(b.first) == 0 {
+		return 0, errNoInput
+	}
 	return b.begun.Read(p)
 }
 
@@ -125,13 +127,10 @@ func (b *belowTLS) Write(p []byte) (int, error) {
 		h.release()
 		h.isAnswered = true
 	}
-	due := b.c.writeDue.Load()
-	if due == nil {
+	if b.c.records == nil {
 		return b.Conn.Write(p)
 	}
-	if err := b.c.write(p, *due); err != nil {
-		return 0, err
-	}
+	b.c.records.addOutput(p)
 	return len(p), nil
 }
 

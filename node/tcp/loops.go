@@ -14,10 +14,10 @@ import (
 // NoLoops as Options.Loops gives each session goroutines of its own.
 const NoLoops = -1
 
-// DefaultLoops returns Options.Loops for a process with so many cores. With more than two, nobody has measured that
-// loops are no slower.
+// DefaultLoops returns Options.Loops for a process with so many cores. One loop suits any number of them, because a
+// saturated loop hands its connections over to goroutines while cores are free.
 func DefaultLoops(cores int) int {
-	if runtime.GOOS == "linux" && cores <= 2 {
+	if runtime.GOOS == "linux" {
 		return 1
 	}
 	return NoLoops
@@ -34,18 +34,23 @@ func (s *Server) useLoops(db *node.DB) {
 	s.loops = loops
 }
 
-// adopt gives a connection without TLS to the next loop, before it has a session. One that no loop can take, for lack
-// of a second descriptor, is served without.
+// adopt gives a connection to the next loop, after its handshake and before it has a session. One that no loop can
+// take, for lack of a second descriptor, is served without.
 func (s *Server) adopt(c *conn) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	plain, ok := c.nc.(*net.TCPConn)
+	accepted, ok := c.raw.(*net.TCPConn)
 	if !ok || len(s.loops) == 0 {
 		return
 	}
 	s.adopted++
-	if socket, err := s.loops[s.adopted%uint(len(s.loops))].Adopt(plain); err == nil {
-		c.raw, c.nc = socket, socket
+	socket, err := s.loops[s.adopted%uint(len(s.loops))].Adopt(accepted)
+	if err != nil {
+		return
+	}
+	c.raw = socket
+	if !c.encrypted.Load() {
+		c.nc = socket
 	}
 }
 
@@ -65,9 +70,18 @@ func (c *conn) Wants() bool {
 	return c.waiting == 0 && c.long == 0 && !c.closed
 }
 
-// Take implements [loop.Taker]. It need not wait in admit: Wants has found room, and the only other reader sleeps.
+// Take implements [loop.Taker].
 func (c *conn) Take(p []byte) {
-	if c.admit(len(p), len(p) == loop.ReadMax) {
+	if c.records != nil {
+		c.takeRecords(p)
+		return
+	}
+	c.inputOnLoop(p, len(p) == loop.ReadMax)
+}
+
+// inputOnLoop is input for a loop. It need not wait in admit: Wants has found room, and the only other reader sleeps.
+func (c *conn) inputOnLoop(p []byte, long bool) {
+	if c.admit(len(p), long) && len(p) > 0 {
 		c.db.InputOnLoop(c.id, p)
 	}
 }

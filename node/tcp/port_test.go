@@ -64,8 +64,7 @@ func (w way) servePort(t *testing.T, o Options, users, clientsFrom string) (*Ser
 	}
 	o.HTTP = NewLocal()
 	go http.Serve(o.HTTP, http.HandlerFunc(func(http.ResponseWriter, *http.Request) {}))
-	o.Loops = int(w)
-	s := Serve(db, disguised{ln, clientsFrom}, o)
+	s := w.start(t, db, disguised{ln, clientsFrom}, o)
 	t.Cleanup(func() {
 		s.Shutdown(context.Background())
 		o.HTTP.Close()
@@ -75,7 +74,7 @@ func (w way) servePort(t *testing.T, o Options, users, clientsFrom string) (*Ser
 }
 
 func (c *client) secured(config *tls.Config) *client {
-	return &client{t: c.t, nc: tls.Client(c.nc, config)}
+	return &client{t: c.t, nc: tls.Client(c.nc, config), socket: c.socket}
 }
 
 // want sends a line, and demands that the reply has some text.
@@ -231,12 +230,12 @@ func TestTLS_SlowReader(t *testing.T) {
 // stuckConsumerIsListed: the session of a client that reads nothing waits in a write, and takes no event.
 func (w way) stuckConsumerIsListed(t *testing.T) {
 	_, addr := w.servePort(t, Options{}, "", "")
-	stuck := dial(t, addr).want("HELLO 3 SETNAME stuck", "sierradb").want("ESUB a", "-").want("", "subscribe")
+	stuck := w.dial(t, addr).want("HELLO 3 SETNAME stuck", "sierradb").want("ESUB a", "-").want("", "subscribe")
 	stuck.send(command("ECHO", strings.Repeat("x", largeReply)))
 	if _, err := stuck.nc.Read(make([]byte, 1)); err != nil {
 		t.Fatal(err)
 	}
-	dial(t, addr).want("EAPPEND a One", "event_id").want("CLIENT LIST", "name=stuck").want("CLIENT LIST", "lag=1").
+	w.dial(t, addr).want("EAPPEND a One", "event_id").want("CLIENT LIST", "name=stuck").want("CLIENT LIST", "lag=1").
 		want("CLIENT KILL "+stuck.nc.LocalAddr().String(), "OK")
 	if n, _ := io.Copy(io.Discard, stuck.nc); n >= largeReply {
 		t.Error("the connection was closed only after its client had read")

@@ -196,8 +196,10 @@ func (s *Server) connect(c *conn) error {
 		return errTooMany
 	}
 	s.adopt(c)
+	undo := c.useRecords()
 	id, err := db.Connect(c) // not under s.mu, which a running session takes
 	if err != nil {
+		undo()
 		return commands.Coded(err)
 	}
 	s.mu.Lock()

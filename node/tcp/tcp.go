@@ -31,8 +31,7 @@ type Options struct {
 	WriteTimeout   time.Duration // session.output_timeout_ms: 60 s without progress end a connection
 	LoginTimeout   time.Duration // from the start of a connection to its login, where one is needed: 10 s
 	Logger         *slog.Logger  // nil drops the log
-	// Loops is threads.loops: how many event loops serve the clients without TLS, or [NoLoops]. The default is
-	// [DefaultLoops] of GOMAXPROCS.
+	// Loops is threads.loops: how many event loops serve the clients, or [NoLoops]. The default is [DefaultLoops].
 	Loops int
 
 	TLS         *tls.Config // with it, other machines have to use TLS

@@ -36,8 +36,7 @@ func (w way) serveNode(t *testing.T, o Options, settings node.Options) (*Server,
 	if err != nil {
 		t.Fatal(err)
 	}
-	o.Loops = int(w)
-	s := Serve(db, ln, o)
+	s := w.start(t, db, ln, o)
 	t.Cleanup(func() {
 		ctx, cancel := context.WithTimeout(context.Background(), 10*time.Second)
 		defer cancel()
@@ -54,9 +53,10 @@ const patience = 20 * time.Second
 
 // client speaks RESP on one connection.
 type client struct {
-	t   *testing.T
-	nc  net.Conn
-	buf []byte
+	t      *testing.T
+	nc     net.Conn
+	socket *net.TCPConn // nc, or what is below its TLS
+	buf    []byte
 }
 
 func dial(t *testing.T, addr string) *client {
@@ -67,7 +67,7 @@ func dial(t *testing.T, addr string) *client {
 	}
 	nc.SetDeadline(time.Now().Add(patience))
 	t.Cleanup(func() { nc.Close() })
-	return &client{t: t, nc: nc}
+	return &client{t: t, nc: nc, socket: nc.(*net.TCPConn)}
 }
 
 func command(args ...string) string {
@@ -111,7 +111,7 @@ func (w way) manyConnections(t *testing.T) {
 	const conns, rounds, depth = 8, 10, 16
 	var wg sync.WaitGroup
 	for i := range conns {
-		c := dial(t, addr)
+		c := w.dial(t, addr)
 		wg.Go(func() {
 			stream := fmt.Sprintf("stream-%d", i)
 			next := 0
@@ -156,7 +156,7 @@ func (w way) manyConnections(t *testing.T) {
 // every append that gets a reply must have one, whole, before the end.
 func (w way) shutdownFinishesWhatIsInFlight(t *testing.T) {
 	s, addr := w.serve(t, Options{})
-	c := dial(t, addr)
+	c := w.dial(t, addr)
 	c.send(command("PING"))
 	if v, err := c.reply(); err != nil || string(v.Str) != "PONG" {
 		t.Fatalf("PING: %v, %v", v, err)
@@ -172,9 +172,8 @@ func (w way) shutdownFinishesWhatIsInFlight(t *testing.T) {
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), 10*time.Second)
 	defer cancel()
-	if err := s.Shutdown(ctx); err != nil {
-		t.Fatalf("shutdown: %v", err)
-	}
+	ended := make(chan error, 1)
+	go func() { ended <- s.Shutdown(ctx) }()
 	replies := 1
 	for {
 		v, err := c.reply()
@@ -189,6 +188,10 @@ func (w way) shutdownFinishesWhatIsInFlight(t *testing.T) {
 		}
 		replies++
 	}
+	c.socket.Close()
+	if err := <-ended; err != nil {
+		t.Fatalf("shutdown: %v", err)
+	}
 }
 
 // halfClose: a client that closes its side has said all, and gets the
@@ -196,13 +199,13 @@ func (w way) shutdownFinishesWhatIsInFlight(t *testing.T) {
 func (w way) halfClose(t *testing.T) {
 	_, addr := w.serve(t, Options{})
 	for i := range 20 {
-		c := dial(t, addr)
+		c := w.dial(t, addr)
 		if i%2 == 1 { // a loop reads only what comes after the first input
 			c.want("PING", "PONG")
 		}
 		const depth = 20
 		c.send(strings.Repeat(command("EAPPEND", fmt.Sprint("half-", i), "Happened"), depth))
-		if err := c.nc.(*net.TCPConn).CloseWrite(); err != nil {
+		if err := c.nc.(interface{ CloseWrite() error }).CloseWrite(); err != nil {
 			t.Fatal(err)
 		}
 		for k := range depth {
@@ -219,12 +222,12 @@ func (w way) halfClose(t *testing.T) {
 
 func (w way) refusesTooManyConnections(t *testing.T) {
 	_, addr := w.serve(t, Options{MaxConnections: 1})
-	first := dial(t, addr)
+	first := w.dial(t, addr)
 	first.send(command("PING"))
 	if _, err := first.reply(); err != nil {
 		t.Fatal(err)
 	}
-	second := dial(t, addr)
+	second := w.dial(t, addr)
 	second.send(command("PING"))
 	if v, err := second.reply(); err != nil || !strings.Contains(string(v.Str), "max number of clients") {
 		t.Fatalf("second connection got %v, %v", v, err)
@@ -238,7 +241,7 @@ func (w way) refusesTooManyConnections(t *testing.T) {
 // TestServer_ConnectionsCountInMemory: with a full pool only the fixed connections get a session, and a connection that
 // has ended counts no more.
 func TestServer_ConnectionsCountInMemory(t *testing.T) {
-	s, addr := way(0).serveNode(t, Options{}, node.Options{Memory: shares.MemoryMin})
+	s, addr := byDefault.serveNode(t, Options{}, node.Options{Memory: shares.MemoryMin})
 	others := s.db.Load().ConnectionMemory()
 	whole := others.Most()
 	ping := func() string {
@@ -269,7 +272,7 @@ func TestServer_ConnectionsCountInMemory(t *testing.T) {
 // reply: its output is bounded, its connection ends, others go on.
 func (w way) clientThatNeverReads(t *testing.T) {
 	_, addr := w.serve(t, Options{WriteTimeout: 200 * time.Millisecond})
-	c := dial(t, addr)
+	c := w.dial(t, addr)
 	request := command("ECHO", strings.Repeat("x", 60_000))
 	for i := 0; i < 2000; i++ {
 		if _, err := io.WriteString(c.nc, request); err != nil {
@@ -279,7 +282,7 @@ func (w way) clientThatNeverReads(t *testing.T) {
 			t.Fatal("120 MB of unread replies, and the server still takes requests")
 		}
 	}
-	other := dial(t, addr)
+	other := w.dial(t, addr)
 	other.send(command("PING"))
 	if v, err := other.reply(); err != nil || string(v.Str) != "PONG" {
 		t.Fatalf("another client: %v, %v", v, err)
@@ -294,8 +297,8 @@ func (w way) slowReaderIsServed(t *testing.T) {
 	const timeout = 400 * time.Millisecond
 	_, addr := w.serveNode(t, Options{WriteTimeout: timeout},
 		node.Options{Session: commands.Options{OutputTimeout: actor.Instant(timeout)}})
-	c := dial(t, addr)
-	if err := c.nc.(*net.TCPConn).SetReadBuffer(64 << 10); err != nil {
+	c := w.dial(t, addr)
+	if err := c.socket.SetReadBuffer(64 << 10); err != nil {
 		t.Fatal(err)
 	}
 	c.send(command("ECHO", strings.Repeat("x", 8<<20)))
@@ -324,7 +327,7 @@ func (w way) slowReaderIsServed(t *testing.T) {
 
 func (w way) lastReplyReachesTheClient(t *testing.T) {
 	_, addr := w.serve(t, Options{})
-	c := dial(t, addr)
+	c := w.dial(t, addr)
 	c.send("*1\r\n$99999999999999999999\r\n" + strings.Repeat("garbage", 20_000))
 	v, err := c.reply()
 	if err != nil || !strings.Contains(string(v.Str), "Protocol error") {
@@ -338,11 +341,11 @@ func (w way) lastReplyReachesTheClient(t *testing.T) {
 // closedWhileItWaits: a client gives up a read that blocks, and closes. Nothing is left of it.
 func (w way) closedWhileItWaits(t *testing.T) {
 	_, addr := w.serve(t, Options{MaxConnections: 1})
-	c := dial(t, addr)
+	c := w.dial(t, addr)
 	c.send(command("EREAD", "s", "FROM", "0", "BLOCK", "0"))
 	c.nc.Close()
 	for end := time.Now().Add(patience); ; { // until there is room for another one
-		c := dial(t, addr)
+		c := w.dial(t, addr)
 		c.send(command("PING"))
 		if v, err := c.reply(); err == nil && !v.IsError() {
 			return

@@ -154,9 +154,15 @@ func (w *worker) leaveLoop() {
 	w.aside.Store(true)
 }
 
+// isOnLoop reports whether the actor is a session whose mail goes to its loop. A loop that has handed its clients over
+// runs a session once more if that needs a goroutine.
+func (w *worker) isOnLoop() bool {
+	return w.socket != nil && !w.aside.Load() && (!w.socket.Loop().HandedOver() || !w.hasGoroutine.Load())
+}
+
 // fitsOn reports whether a loop may take the session's mail itself. The caller holds w.mu.
 func (w *worker) fitsOn(l *loop.Loop) bool {
-	if len(w.mailbox) > workMax {
+	if len(w.mailbox) > workMax || l.HandedOver() {
 		return false
 	}
 	read, _ := eventsToRead(w.mailbox)
@@ -188,14 +194,16 @@ func (w *worker) resumesItself() bool {
 	return w.env.Self.Role == actor.Replica && !slices.ContainsFunc(w.mailbox, isOfOther)
 }
 
-// write sends the output of a session, and leaves the loop if it has to wait for the client.
+// loopWriter is a [Conn] that can write on a loop, which it leaves before it waits for the client.
+type loopWriter interface {
+	WriteInTurn(p []byte, turn loop.Turn) error
+}
+
+// write sends the output of a session. The runner never writes to the socket, since the connection may have TLS.
 func (w *worker) write(p []byte) error {
-	if w.socket != nil {
-		p = p[w.socket.WriteNow(p):]
-		if len(p) == 0 {
-			return nil
-		}
-		w.turn.Leave()
+	if c, ok := w.conn.(loopWriter); ok {
+		return c.WriteInTurn(p, w.turn)
 	}
+	w.turn.Leave()
 	return w.conn.Write(p)
 }
