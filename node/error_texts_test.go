@@ -12,11 +12,9 @@ import (
 
 	"sierradb/commands"
 	"sierradb/core/access"
-	"sierradb/core/segment"
+	"sierradb/internal/base/feature"
 	"sierradb/node"
-	"sierradb/node/replica"
 	"sierradb/node/tcp"
-	"sierradb/node/wire"
 )
 
 // Released clients parse errors by these patterns. If a test of them fails, change the error, and not the pattern.
@@ -97,11 +95,18 @@ func TestErrorTexts_Upgrades(t *testing.T) {
 			}
 		}
 	}
-	older := replica.OldestNode{Version: 1}
-	f(older.RewindGate(), false)
-	f(older.DryRunGate(), false)
-	f(older.NeedsFormat(segment.Format7, "ERASE"), false)
-	f(replica.OldestNode{Version: wire.Version}.NeedsFormat(segment.Format7, "ERASE"), true)
+	for _, row := range feature.All {
+		f(row.Check(row.Format-1, feature.Node{Reads: row.Format - 1}), false)
+		err := row.Check(row.Format-1, feature.Node{Reads: row.Format})
+		if !row.Raises && row.Release == "" {
+			f(err, true)
+		} else if err != nil {
+			t.Errorf("all nodes read the format: %v", err)
+		}
+		if err := row.Check(row.Format, feature.Node{}); err != nil {
+			t.Errorf("the store has the format: %v", err)
+		}
+	}
 }
 
 // serveLines opens a store. The result sends an inline command on a new connection, and returns the first line of the

@@ -8,7 +8,7 @@ import (
 	"sierradb/core/event"
 	"sierradb/core/placement"
 	"sierradb/core/route"
-	"sierradb/core/segment"
+	"sierradb/internal/base/feature"
 )
 
 // What recovery has found, for the operator.
@@ -59,7 +59,7 @@ func formatWarnings(store *core.Store, packs bool) (warnings []string) {
 		_, err := store.Bucket(event.BucketID(i))
 		hasReplicas = hasReplicas || err != core.ErrNoReplica
 	}
-	if hasReplicas && packs && store.Format() < segment.Format6 {
+	if hasReplicas && packs && store.Format() < feature.Packing.Format {
 		warnings = append(warnings, "pack.after_segments has no effect until the store has format 6: run ECLUSTER UPGRADE "+
 			"once all nodes run this release")
 	}

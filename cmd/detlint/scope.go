@@ -10,6 +10,7 @@ var deterministicRoots = []string{
 	"internal/base/allowance",
 	"internal/archive",
 	"internal/base/deferred",
+	"internal/base/feature",
 	"internal/base/flow",
 	"internal/base/guard",
 	"internal/base/load",

@@ -10,7 +10,7 @@ import (
 var (
 	joinedLiterals = regexp.MustCompile(`"\s*\+\s*"`)
 	errorfCall     = regexp.MustCompile(`Errorf\((?:[\w.]+,\s*)?"((?:[^"\\]|\\.)*)"[^)]*`)
-	needsNewer     = regexp.MustCompile(`\bneeds? (format|version) (\d|%d)`)
+	needsNewer     = regexp.MustCompile(`\bneeds? (format|version) (\d|%[ds])`)
 	needsOperator  = regexp.MustCompile(`\bneeds format (\d+|%d): send ECLUSTER UPGRADE`)
 	strictCause    = regexp.MustCompile(`^(%w: )?STRICT: [^;%]+;`)
 )

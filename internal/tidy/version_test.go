@@ -10,7 +10,7 @@ import (
 	"testing"
 )
 
-var update = flag.Bool("update", false, "copy the version of node/db.go, and write THIRD_PARTY_LICENSES")
+var update = flag.Bool("update", false, "copy the version of node/db.go, and write the generated texts")
 
 // versionPlaces are the files that repeat the version, each with a pattern for the text before it. The manifests can't
 // read it from elsewhere, because pip, npm and Maven build each package from its own folder.

@@ -10,6 +10,7 @@ import (
 	"sierradb/core/actor"
 	"sierradb/core/event"
 	"sierradb/core/segment"
+	"sierradb/internal/base/feature"
 	"sierradb/node/group"
 	"sierradb/node/replica"
 )
@@ -40,15 +41,15 @@ const (
 	catalogOverhead = 256
 )
 
-// Format returns the format that the change needs, or 0 if any format will do.
-func (c *Catalog) Format() segment.StoreFormat {
+// Feature returns the newest feature that the change uses.
+func (c *Catalog) Feature() feature.Feature {
 	switch {
 	case c.Create != nil:
-		return group.FormatOf(c.Create)
+		return group.FeatureOf(c.Create)
 	case c.Refilter:
-		return segment.Format6
+		return feature.Refilter
 	}
-	return 0
+	return feature.Feature{}
 }
 
 // Find searches groups that are sorted by name. It returns the group with a name or nil, and the index for that name.
@@ -131,7 +132,7 @@ func (c *Coordinator) storeCatalog(env *actor.Env, req *Catalog, then afterDone)
 		id := event.NewTransactionID(env.Rand)
 		c.appendOwn(env, 0, group.CatalogStream, "groups", req.Version, id, [][]byte{payload}, then)
 	}
-	if format := req.Format(); format > 0 {
+	if format := req.Feature().Format; format > 0 {
 		c.checkFormat(env, format, store)
 	} else {
 		store(env, nil)

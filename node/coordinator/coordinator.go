@@ -38,6 +38,7 @@ import (
 	"sierradb/core/actor"
 	"sierradb/core/event"
 	"sierradb/core/segment"
+	"sierradb/internal/base/feature"
 	"sierradb/internal/base/shares"
 	"sierradb/node/feed"
 	"sierradb/node/internal/idle"
@@ -284,7 +285,7 @@ func (c *Coordinator) survey(env *actor.Env) {
 		c.knowsLead = c.hasTimer || c.isBusy() // without a timer, no tick would notice that lead is old
 		c.time = s.Time
 		c.upgraded = s.Upgraded
-		c.usesBatches = c.usesBatches || s.Format >= segment.Format7
+		c.usesBatches = c.usesBatches || s.Format >= feature.Batches.Format
 		if previous.Leader != c.lead.Leader || previous.Term != c.lead.Term {
 			c.leaderChanged(env)
 		}

@@ -6,23 +6,25 @@ import (
 
 	"sierradb/core/actor"
 	"sierradb/core/event"
-	"sierradb/core/segment"
 	"sierradb/core/varint"
+	"sierradb/internal/base/feature"
 )
 
 // This file encodes and decodes the catalog: the settings of all groups. The settings that need a later store format
 // follow after all groups, in one extension for each group that has such settings.
 
-// FormatOf returns the format that a store needs for a group, or 0 if any format will do. Releases before that format
-// would deliver the wrong events or deliver events early, and would drop the extensions when they edit the catalog.
-func FormatOf(g *event.Group) segment.StoreFormat {
+// FeatureOf returns the newest feature that a group uses. Releases before its format would deliver the wrong events or
+// deliver events early, and would drop the extensions when they edit the catalog.
+func FeatureOf(g *event.Group) feature.Feature {
 	switch {
 	case g.After > 0:
-		return segment.Format7
-	case !g.Filter.IsSimple() || g.Revision > 0:
-		return segment.Format6
+		return feature.GroupAfter
+	case !g.Filter.IsSimple():
+		return feature.GroupFilter
+	case g.Revision > 0:
+		return feature.Refilter
 	}
-	return 0
+	return feature.Feature{}
 }
 
 // EncodeCatalog returns groups as they are stored.
@@ -39,7 +41,7 @@ func EncodeCatalog(groups []*event.Group) []byte {
 		}
 	}
 	for i, g := range groups {
-		if FormatOf(g) > 0 {
+		if FeatureOf(g).Format > 0 {
 			b = varint.Append(b, uint64(i))
 			b = varint.AppendBytes(b, encodeExtension(g))
 		}

@@ -11,7 +11,7 @@ import (
 	"sierradb/core/actor"
 	"sierradb/core/event"
 	"sierradb/core/placement"
-	"sierradb/core/segment"
+	"sierradb/internal/base/feature"
 	"sierradb/node/replica"
 	"sierradb/node/wire"
 )
@@ -208,7 +208,7 @@ func (p *Planner) decide(env *actor.Env, from int, req *wire.ChangeRequest) {
 		return
 	default:
 		view := p.cluster.View(len(m.Nodes))
-		view.Format6 = p.o.Format() >= segment.Format6 // the last review may be older than the reply to an UPGRADE
+		view.Format6 = p.o.Format() >= feature.Zones.Format // the last review may be older than the reply to an UPGRADE
 		if next, err = m.With(&req.Change, view); err == nil {
 			err = cmp.Or(p.checkSize(next), p.checkLogsAgree(m, next))
 		}

@@ -2,8 +2,8 @@ package replica
 
 import (
 	"sierradb/core/actor"
-	"sierradb/core/segment"
 	"sierradb/internal/archive"
+	"sierradb/internal/base/feature"
 )
 
 // ShipsLog says whether this replica is the one that ships its bucket. The only replica of a bucket also does so when
@@ -15,7 +15,7 @@ func (r *Replica) ShipsLog() bool {
 
 // unshipped returns the first entry that this replica should keep whole for the archive, or 0.
 func (r *Replica) unshipped() uint64 {
-	if !r.o.Archived || !r.ShipsLog() || r.log.Format() < segment.Format6 {
+	if !r.o.Archived || !r.ShipsLog() || r.log.Format() < feature.Archive.Format {
 		return 0
 	}
 	return r.cuts.FirstUnshipped()

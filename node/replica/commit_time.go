@@ -11,6 +11,7 @@ import (
 	"sierradb/core/deletion"
 	"sierradb/core/event"
 	"sierradb/core/segment"
+	"sierradb/internal/base/feature"
 	"sierradb/node/wire"
 )
 
@@ -65,7 +66,7 @@ func (r *Replica) admitTime(env *actor.Env, t *event.Transaction) error {
 		return fmt.Errorf("bucket %d: %w: %s", r.o.Bucket, event.ErrUnavailable, doubt.Explain())
 	}
 	if kind == deletion.Rewind {
-		return r.o.OldestNode(env.Peers).RewindGate()
+		return feature.Rewind.Check(0, r.o.OldestNode(env.Peers))
 	}
 	return nil
 }

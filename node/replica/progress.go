@@ -5,7 +5,7 @@ import (
 	"fmt"
 
 	"sierradb/core/event"
-	"sierradb/core/segment"
+	"sierradb/internal/base/feature"
 	"sierradb/internal/base/progress"
 	groups "sierradb/node/group"
 )
@@ -32,7 +32,7 @@ func (r *Replica) SurveyProgress(s *Survey) {
 // noticed the upgrade, and the expected version of the batches would not show it to the others.
 func (r *Replica) admitProgress(t *event.Transaction) error {
 	isOwn := event.IsOwn(t.Partition, r.o.Partitions)
-	if !isOwn || r.log.Format() < segment.Format7 || !groups.IsProgressStream(t.Events[0].Stream) {
+	if !isOwn || r.log.Format() < feature.Batches.Format || !groups.IsProgressStream(t.Events[0].Stream) {
 		return nil
 	}
 	return fmt.Errorf("bucket %d: %w: format 7 stores the progress of groups in batches", r.o.Bucket, event.ErrUnavailable)

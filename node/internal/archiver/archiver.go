@@ -11,6 +11,7 @@ import (
 	"sierradb/core/event"
 	"sierradb/core/segment"
 	"sierradb/internal/archive"
+	"sierradb/internal/base/feature"
 	"sierradb/node/internal/idle"
 	"sierradb/node/replica"
 	"sierradb/node/wire"
@@ -179,7 +180,7 @@ func (a *Archiver) timerFired(env *actor.Env) {
 	}
 }
 
-func (a *Archiver) hasFormat() bool { return a.o.Format() >= segment.Format6 }
+func (a *Archiver) hasFormat() bool { return a.o.Format() >= feature.Archive.Format }
 
 // message is an ask or a report.
 type message interface{ Encode() []byte }

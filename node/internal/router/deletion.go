@@ -11,6 +11,7 @@ import (
 	"sierradb/core/deletion"
 	"sierradb/core/event"
 	"sierradb/core/segment"
+	"sierradb/internal/base/feature"
 	"sierradb/internal/base/flow"
 	"sierradb/node/replica"
 )
@@ -192,7 +193,7 @@ func (r *Router) setTime(env *actor.Env, f *deleting) {
 		r.appendEverywhere(env, f, &deletion.Record{Kind: deletion.Accept})
 	default:
 		// The leaders check this, too, but a leader of an older release would append the record and change nothing.
-		f.Err = r.o.OldestNode(env.Peers).RewindGate()
+		f.Err = feature.Rewind.Check(0, r.o.OldestNode(env.Peers))
 		if f.Err == nil {
 			r.appendEverywhere(env, f, &deletion.Record{Kind: deletion.Rewind})
 		}

@@ -4,7 +4,7 @@ import (
 	"sierradb/core/actor"
 	"sierradb/core/deletion"
 	"sierradb/core/event"
-	"sierradb/core/segment"
+	"sierradb/internal/base/feature"
 	"sierradb/node/replica"
 )
 
@@ -26,8 +26,8 @@ func (t erasingTrim) lookedUp(r *Router, env *actor.Env, l *replica.Lookup) *eve
 	switch {
 	case l.Err != nil:
 		t.Err = ofOlderNode(env, l.Err)
-	case l.Format < segment.Format7:
-		t.Err = r.o.OldestNode(env.Peers).NeedsFormat(segment.Format7, "ERASE")
+	case l.Format < feature.ErasingTrim.Format:
+		t.Err = r.lacksFormat(env, feature.ErasingTrim)
 	default:
 		r.askEnds(env, t.deleting)
 		return nil

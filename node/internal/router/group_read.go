@@ -5,6 +5,7 @@ import (
 
 	"sierradb/core/actor"
 	"sierradb/core/event"
+	"sierradb/internal/base/feature"
 	"sierradb/node/coordinator"
 	"sierradb/node/group"
 	"sierradb/node/replica"
@@ -206,7 +207,7 @@ func (r *Router) takeAnswer(env *actor.Env, c *groupCall, e *coordinator.Request
 		r.finishGroupCall(env, c, a.Err)
 		return
 	case e.Op == wire.OpPending && !a.Format6:
-		r.finishGroupCall(env, c, r.needsFormat6(env, "EGROUP PENDING"))
+		r.finishGroupCall(env, c, r.lacksFormat(env, feature.Pending))
 		return
 	case a.Err != nil:
 		c.failed = a.Err

@@ -9,7 +9,7 @@ import (
 	"sierradb/core/bucket"
 	"sierradb/core/deletion"
 	"sierradb/core/event"
-	"sierradb/core/segment"
+	"sierradb/internal/base/feature"
 	"sierradb/node/replica"
 )
 
@@ -79,10 +79,10 @@ func (p *proof) lookedUp(r *Router, env *actor.Env, l *replica.Lookup) *event.Qu
 func (r *Router) prove(env *actor.Env, f *deleting, c *event.Cluster) {
 	d := f.Deletion
 	if d.Purge {
-		f.Err = cmp.Or(f.Err, r.purgeGate(env, f, c, "BACKUP", segment.Format6))
+		f.Err = cmp.Or(f.Err, r.admitPurge(env, f, c, feature.Purge))
 	}
 	if d.PurgeErased {
-		f.Err = cmp.Or(f.Err, r.purgeGate(env, f, c, "ERASED", segment.Format7))
+		f.Err = cmp.Or(f.Err, r.admitPurge(env, f, c, feature.PurgeErased))
 	}
 	waits := make([]bool, len(f.proofs)) // by bucket
 	for node := range c.Nodes {

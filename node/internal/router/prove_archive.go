@@ -8,26 +8,21 @@ import (
 	"sierradb/core/actor"
 	"sierradb/core/deletion"
 	"sierradb/core/event"
-	"sierradb/core/segment"
 	"sierradb/internal/archive"
+	"sierradb/internal/base/feature"
 	"sierradb/node/internal/archiver"
 )
 
 // How the same query finds out whether the archive has lost the deleted content, and asks for that. The leader of each
 // bucket says up to which mark the bucket's objects are clean, and all nodes hear it from the leader of bucket 0.
 
-// purgeGate refuses a purge before any of its records is appended. option is the word that asks for it.
-func (r *Router) purgeGate(
-	env *actor.Env, f *deleting, c *event.Cluster, option string, format segment.StoreFormat,
-) error {
-	switch {
-	case c.Archive == nil:
+// admitPurge refuses a purge before any of its records is appended.
+func (r *Router) admitPurge(env *actor.Env, f *deleting, c *event.Cluster, purge feature.Feature) error {
+	if c.Archive == nil {
 		return fmt.Errorf("%w: %s removes deleted content from the archive, and this node has no backup.to: send NOW "+
-			"instead; a directory backup loses the content at its next run", event.ErrInvalid, option)
-	case f.format < format:
-		return r.o.OldestNode(env.Peers).NeedsFormat(format, option)
+			"instead; a directory backup loses the content at its next run", event.ErrInvalid, purge.Name)
 	}
-	return nil
+	return purge.Check(f.format, r.o.OldestNode(env.Peers))
 }
 
 // proveArchived appends the purge records that are asked for and that the buckets lack, and says what is left.

@@ -22,6 +22,7 @@ import (
 	"sierradb/core/event"
 	"sierradb/core/route"
 	"sierradb/core/segment"
+	"sierradb/internal/base/feature"
 	"sierradb/internal/base/flow"
 	"sierradb/internal/base/load"
 	"sierradb/internal/base/sorted"
@@ -49,7 +50,7 @@ type Options struct {
 	// HasOtherReplicas reports whether other nodes have replicas from which corrupt data can be repaired.
 	HasOtherReplicas func() bool
 	// OldestNode returns the node of the cluster with the oldest release.
-	OldestNode func(peers actor.Versions) replica.OldestNode
+	OldestNode func(peers actor.Versions) feature.Node
 }
 
 // Router is the [commands.Store] of one session. It is not safe for concurrent use.
@@ -276,4 +277,9 @@ func (r *Router) orElsewhere(err error) error {
 	}
 	return fmt.Errorf("%w on this node, which is repairing its replica from the others: try again: %v",
 		event.ErrUnavailable, err)
+}
+
+// lacksFormat returns the error for a feature whose format a bucket has said that it lacks.
+func (r *Router) lacksFormat(env *actor.Env, f feature.Feature) error {
+	return f.Check(0, r.o.OldestNode(env.Peers))
 }

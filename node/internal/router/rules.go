@@ -8,7 +8,7 @@ import (
 	"sierradb/core/actor"
 	"sierradb/core/deletion"
 	"sierradb/core/event"
-	"sierradb/core/segment"
+	"sierradb/internal/base/feature"
 )
 
 // listedRules goes on with the retention policies of all buckets: it lists them, or checks a new one and stores or
@@ -63,12 +63,11 @@ func (r *Router) checkRule(env *actor.Env, f *deleting, known bool) error {
 		}
 	}
 	switch {
-	case f.format >= segment.Format6: // no older node can be in the cluster, so a node that is down stops nothing
 	case d.Kind == event.TryRule:
-		return r.o.OldestNode(env.Peers).DryRunGate()
+		return feature.DryRun.Check(f.format, r.o.OldestNode(env.Peers))
 	case d.Rule.Exact:
 		// The leaders ask this, too, but an older one would append the record and never apply it.
-		return r.o.OldestNode(env.Peers).NeedsFormat(segment.Format6, "a retention policy for one stream")
+		return feature.StreamPolicy.Check(f.format, r.o.OldestNode(env.Peers))
 	}
 	return nil
 }

@@ -98,7 +98,7 @@ func (g *groupModel) wants(r *model.Record) bool { return g.mustWant(r, true) }
 // checkFilter checks a group in a new version of the catalog, and notes its filter if that is new.
 func (t *Team) checkFilter(g *groupModel, def *event.Group) *model.Violation {
 	t.w.Checked("D12 filter")
-	if stored.FormatOf(def) > 0 && !t.w.MayHaveFormat6() {
+	if stored.FeatureOf(def).Format > 0 && !t.w.MayHaveFormat6() {
 		return model.Violated("D12 filter", "the filter of group %s needs format 6, which no node has", g.Name)
 	}
 	var items []model.FilterItem
