@@ -5,10 +5,9 @@ import (
 	"math"
 	"slices"
 
-	"sierradb/core/actor"
 	"sierradb/core/event"
 	"sierradb/core/segment"
-	"sierradb/core/varint"
+	"sierradb/internal/base/codec"
 )
 
 // An Ask goes from the point writer to all nodes: at the start of a round, while it waits, and at its end. Nobody
@@ -103,194 +102,123 @@ const (
 	kindReport
 )
 
-func number(b bool) uint64 {
-	if b {
-		return 1
-	}
-	return 0
-}
-
 // Encode returns the message with the ask.
 func (a *Ask) Encode() []byte {
-	b := varint.Append([]byte{kindAsk}, a.Term, a.Serial, a.History, number(a.Ready), uint64(a.Tick),
-		uint64(a.SavedTick))
-	b = appendEnds(b, a.Saved)
-	s := &a.State
-	b = varint.AppendBytes(varint.AppendBytes(b, s.Directory), s.Err)
-	b = varint.Append(b, uint64(s.Age), uint64(len(s.Others)))
-	for _, other := range s.Others {
-		b = varint.AppendBytes(b, other)
-	}
-	b = varint.Append(b, uint64(len(s.Proofs)))
-	for _, proof := range s.Proofs {
-		b = appendProof(b, proof)
-	}
-	b = varint.Append(b, a.Doubt, number(a.Ships), s.Shipped, s.Entries)
-	for _, proof := range s.Proofs {
-		b = appendErased(b, proof)
-	}
-	b = appendHealth(b, Verdict{Condition: s.Condition, Flaw: a.Flaw}, s.Warnings)
-	return appendEnds(b, a.Lost)
-}
-
-func appendEnds(b []byte, ends []End) []byte {
-	b = varint.Append(b, uint64(len(ends)))
-	for _, end := range ends {
-		b = varint.Append(b, end.Index, uint64(end.CRC))
-	}
-	return b
+	c := codec.Writer([]byte{kindAsk})
+	a.layout(c, 0)
+	return c.Out
 }
 
 // Encode returns the message with the report.
 func (r *Report) Encode() []byte {
-	b := varint.Append([]byte{kindReport}, uint64(r.Wanted), number(r.WantsListing), uint64(len(r.Buckets)))
-	for i := range r.Buckets {
-		p := &r.Buckets[i]
-		b = varint.Append(b, uint64(p.Bucket), p.Term, p.History, uint64(p.Tick), p.Cut.Index, uint64(p.Cut.CRC),
-			number(p.TooLate), p.Shipped, p.Least, number(p.Foreign))
-		b = appendProof(varint.AppendBytes(b, p.Err), p.Proof)
-	}
-	b = varint.Append(b, uint64(r.Format))
-	for i := range r.Buckets {
-		p := &r.Buckets[i]
-		b = appendErased(b, p.Proof)
-		b = appendHealth(varint.Append(b, p.Doubt, p.Entries), p.Verdict, p.Warnings)
-	}
-	return b
-}
-
-func appendHealth(b []byte, v Verdict, ws warnings) []byte {
-	b = varint.AppendBytes(varint.AppendBytes(b, string(v.Condition)), v.Flaw)
-	kinds := event.ArchiveWarnings()
-	b = varint.Append(b, uint64(len(kinds)))
-	for _, kind := range kinds {
-		b = varint.AppendBytes(b, ws[kind])
-	}
-	return b
-}
-
-func appendProof(b []byte, p event.ArchiveProof) []byte {
-	return varint.Append(b, p.Term, p.Clean, uint64(p.Why), p.Purged)
-}
-
-// appendErased appends the part of a proof that protocol version 7 lacks.
-func appendErased(b []byte, p event.ArchiveProof) []byte {
-	return varint.Append(b, p.Erased, uint64(p.ErasedWhy))
+	c := codec.Writer([]byte{kindReport})
+	r.layout(c, 0)
+	return c.Out
 }
 
 var errMalformed = errors.New("the message is malformed")
 
 // Decode returns the *Ask or the *Report of a message, in a store with so many buckets.
 func Decode(message []byte, buckets int) (decoded any, err error) {
-	r := &reader{Reader: varint.Reader{Rest: message}, buckets: buckets}
-	switch r.Uint() {
+	var m interface{ layout(*codec.Coder, int) }
+	c := codec.Reader(message)
+	switch c.Uint() {
 	case kindAsk:
-		decoded = r.ask()
+		m = new(Ask)
 	case kindReport:
-		decoded = r.report()
+		m = new(Report)
 	default:
-		r.Fail()
-	}
-	if r.Bad {
 		return nil, errMalformed
 	}
-	return decoded, nil
+	m.layout(c, buckets)
+	if c.Bad {
+		return nil, errMalformed
+	}
+	return m, nil
 }
 
-type reader struct {
-	varint.Reader
-	buckets int
+// layout states the bytes of an ask. Only a reader needs the number of buckets.
+func (a *Ask) layout(c *codec.Coder, buckets int) {
+	s := &a.State
+	codec.Numbers(c, &a.Term, &a.Serial, &a.History)
+	c.Bool(math.MaxUint64, &a.Ready)
+	codec.Numbers(c, &a.Tick, &a.SavedTick)
+	perBucket(c, buckets, &a.Saved, endLayout)
+	codec.Texts(c, &s.Directory, &s.Err)
+	codec.UpTo(c, math.MaxInt64/2, &s.Age)
+	codec.List(c, &s.Others, 1, func(other *string) { codec.Texts(c, other) })
+	perBucket(c, buckets, &s.Proofs, proofLayout)
+	if c.More(true) { // since protocol version 8
+		codec.Numbers(c, &a.Doubt)
+		c.Bool(math.MaxUint64, &a.Ships)
+		codec.Numbers(c, &s.Shipped, &s.Entries)
+		codec.Each(s.Proofs, func(p *event.ArchiveProof) { erasedLayout(c, p) })
+		healthLayout(c, &s.Condition, &a.Flaw, (*warnings)(&s.Warnings))
+		perBucket(c, buckets, &a.Lost, endLayout)
+	}
 }
 
-func (r *reader) tick() int64 { return int64(r.AtMost(math.MaxInt64)) }
-
-func (r *reader) text() string { return string(r.Bytes()) }
-
-func (r *reader) end() End { return End{Index: r.Uint(), CRC: uint32(r.AtMost(math.MaxUint32))} }
-
-func (r *reader) proof() event.ArchiveProof {
-	return event.ArchiveProof{Term: r.Uint(), Clean: r.Uint(), Why: event.ArchiveWait(r.AtMost(math.MaxUint8)),
-		Purged: r.Uint()}
+func (r *Report) layout(c *codec.Coder, buckets int) {
+	codec.Numbers(c, &r.Wanted)
+	c.Bool(math.MaxUint64, &r.WantsListing)
+	codec.List(c, &r.Buckets, 15, func(p *Progress) {
+		codec.UpTo(c, uint64(buckets-1), &p.Bucket)
+		codec.Numbers(c, &p.Term, &p.History)
+		codec.Numbers(c, &p.Tick)
+		endLayout(c, &p.Cut)
+		c.Bool(math.MaxUint64, &p.TooLate)
+		codec.Numbers(c, &p.Shipped, &p.Least)
+		c.Bool(math.MaxUint64, &p.Foreign)
+		codec.Texts(c, &p.Err)
+		proofLayout(c, &p.Proof)
+	})
+	if c.More(true) { // since protocol version 8
+		codec.UpTo(c, uint64(segment.FormatNewest), &r.Format)
+		codec.Each(r.Buckets, func(p *Progress) {
+			erasedLayout(c, &p.Proof)
+			codec.Numbers(c, &p.Doubt, &p.Entries)
+			healthLayout(c, &p.Condition, &p.Flaw, (*warnings)(&p.Warnings))
+		})
+	}
 }
 
-func (r *reader) erased(p *event.ArchiveProof) {
-	p.Erased, p.ErasedWhy = r.Uint(), event.ArchiveWait(r.AtMost(math.MaxUint8))
+// perBucket is a list that is empty or has an item for each bucket.
+func perBucket[T any](c *codec.Coder, buckets int, items *[]T, layout func(*codec.Coder, *T)) {
+	codec.ListUpTo(c, buckets, items, 2, func(item *T) { layout(c, item) })
+	c.Require(len(*items) == 0 || len(*items) == buckets)
 }
 
-// health passes over the conditions and the warnings of a later version.
-func (r *reader) health() (v Verdict, ws warnings) {
-	v = Verdict{Condition: event.ArchiveCondition(r.text()), Flaw: r.text()}
-	if !slices.Contains(event.ArchiveConditions(), v.Condition) {
-		v.Condition = ""
+func endLayout(c *codec.Coder, e *End) {
+	codec.Numbers(c, &e.Index)
+	codec.Numbers(c, &e.CRC)
+}
+
+func proofLayout(c *codec.Coder, p *event.ArchiveProof) {
+	codec.Numbers(c, &p.Term, &p.Clean)
+	codec.Numbers(c, &p.Why)
+	codec.Numbers(c, &p.Purged)
+}
+
+func erasedLayout(c *codec.Coder, p *event.ArchiveProof) {
+	codec.Numbers(c, &p.Erased)
+	codec.Numbers(c, &p.ErasedWhy)
+}
+
+// healthLayout passes over the conditions and the warnings of a later version.
+func healthLayout(c *codec.Coder, condition *event.ArchiveCondition, flaw *string, ws *warnings) {
+	codec.Texts(c, (*string)(condition), flaw)
+	if !slices.Contains(event.ArchiveConditions(), *condition) {
+		codec.Set(c, condition, "")
 	}
 	kinds := event.ArchiveWarnings()
-	for i := range r.Count(1) {
-		if cause := r.text(); i < len(kinds) {
+	for i := range c.Length(len(kinds), 1) {
+		var cause string
+		if c.Writes {
+			cause = (*ws)[kinds[i]]
+		}
+		codec.Texts(c, &cause)
+		if !c.Writes && i < len(kinds) {
 			ws.add(kinds[i], cause)
 		}
 	}
-	return v, ws
-}
-
-// perBucket reads the length of a list that is empty or has an item for each bucket.
-func (r *reader) perBucket() int {
-	n := r.Count(2)
-	if n != 0 && n != r.buckets {
-		r.Fail()
-		return 0
-	}
-	return n
-}
-
-func (r *reader) ask() *Ask {
-	a := &Ask{Term: r.Uint(), Serial: r.Uint(), History: r.Uint(), Ready: r.Uint() > 0, Tick: r.tick(),
-		SavedTick: r.tick()}
-	for range r.perBucket() {
-		a.Saved = append(a.Saved, r.end())
-	}
-	a.State = event.ArchiveState{Directory: r.text(), Err: r.text(), Age: actor.Instant(r.AtMost(math.MaxInt64 / 2))}
-	for range r.Count(1) {
-		a.State.Others = append(a.State.Others, r.text())
-	}
-	for range r.perBucket() {
-		a.State.Proofs = append(a.State.Proofs, r.proof())
-	}
-	if len(r.Rest) == 0 { // of protocol version 7
-		return a
-	}
-	a.Doubt, a.Ships = r.Uint(), r.Uint() > 0
-	a.State.Shipped, a.State.Entries = r.Uint(), r.Uint()
-	for b := range a.State.Proofs {
-		r.erased(&a.State.Proofs[b])
-	}
-	verdict, ws := r.health()
-	a.State.Condition, a.Flaw = verdict.Condition, verdict.Flaw
-	a.State.Warnings = ws
-	for range r.perBucket() {
-		a.Lost = append(a.Lost, r.end())
-	}
-	return a
-}
-
-func (r *reader) report() *Report {
-	const progressMin = 15 // bytes
-	report := &Report{Wanted: r.tick(), WantsListing: r.Uint() > 0}
-	for range r.Count(progressMin) {
-		report.Buckets = append(report.Buckets, Progress{
-			Bucket: event.BucketID(r.AtMost(uint64(r.buckets - 1))), Term: r.Uint(), History: r.Uint(),
-			Tick: r.tick(), Cut: r.end(), TooLate: r.Uint() > 0,
-			Shipped: r.Uint(), Least: r.Uint(), Foreign: r.Uint() > 0, Err: r.text(), Proof: r.proof(),
-		})
-	}
-	if len(r.Rest) == 0 { // of protocol version 7
-		return report
-	}
-	report.Format = segment.StoreFormat(r.AtMost(uint64(segment.FormatNewest)))
-	for i := range report.Buckets {
-		p := &report.Buckets[i]
-		r.erased(&p.Proof)
-		p.Doubt, p.Entries = r.Uint(), r.Uint()
-		p.Verdict, p.Warnings = r.health()
-	}
-	return report
 }

@@ -52,7 +52,7 @@ func (o *outbox) endMessage() {
 	if len(o.message.Numbers) == 0 {
 		return
 	}
-	o.encoded = append(o.encoded, o.message.Encode())
+	o.encoded = append(o.encoded, wire.Encode(o.message))
 	o.message.Numbers = nil
 	o.message.Asks = nil
 	o.message.Answers = nil

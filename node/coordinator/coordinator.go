@@ -144,7 +144,7 @@ func (c *Coordinator) Step(env *actor.Env, ev *actor.Event) {
 	case idle.Nudge: // the replica has woken, and Flush sets the timer
 	case actor.Received:
 		body, _ := ev.Body.([]byte)
-		if talk, err := wire.DecodeTalk(body); err == nil {
+		if talk, err := wire.Decode[wire.Talk](body); err == nil {
 			c.receive(env, uint32(ev.Token), &talk)
 		}
 	case AskRequest:

@@ -205,7 +205,7 @@ func (r *rig) carryOut(id actor.ID, out *actor.Effects) {
 		}})
 	}
 	for _, s := range out.Sends {
-		talk, _ := wire.DecodeTalk(s.Body)
+		talk, _ := wire.Decode[wire.Talk](s.Body)
 		r.sent = append(r.sent, talk)
 	}
 }
@@ -356,7 +356,7 @@ func TestInbound_EachAskOnceAndInOrder(t *testing.T) {
 	for _, n := range []uint64{2, 3, 1, 3} {
 		asks[n-1].Group = r.group.ID
 		talk := wire.Talk{Conversation: 7, Floor: 1, Numbers: []uint64{n}, Asks: asks[n-1 : n]}
-		r.tell(ID(0), actor.Received, talk.Encode())
+		r.tell(ID(0), actor.Received, wire.Encode(talk))
 	}
 	if len(r.sent) != 2 || !slices.Equal(r.sent[0].Numbers, []uint64{1, 2, 3}) {
 		t.Fatalf("answered %+v, want all three and the third again", r.sent)
@@ -373,7 +373,7 @@ func TestInbound_AskIsNotRepeatedInALaterTerm(t *testing.T) {
 	fail := about(wire.OpFail, r.deal(0, 1, 2)[0])
 	fail.Group = r.group.ID
 	talk := wire.Talk{Conversation: 7, Floor: 1, Numbers: []uint64{1}, Asks: []wire.GroupAsk{fail}, Term: 4}
-	r.tell(ID(0), actor.Received, talk.Encode())
+	r.tell(ID(0), actor.Received, wire.Encode(talk))
 	if len(r.sent) != 1 {
 		t.Fatalf("answered %+v, want one answer", r.sent)
 	}
@@ -382,7 +382,7 @@ func TestInbound_AskIsNotRepeatedInALaterTerm(t *testing.T) {
 	r.startCoordinator(ID(0))
 	fail.Time = 60 * actor.Second
 	r.ask(fail)
-	r.tell(ID(0), actor.Received, talk.Encode())
+	r.tell(ID(0), actor.Received, wire.Encode(talk))
 	r.deal() // the first failure had no delay, and must not end that of the second
 }
 

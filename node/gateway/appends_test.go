@@ -21,7 +21,7 @@ func (r *rig) appendEvents(from actor.ID, p event.PartitionID, events int) *even
 // newBusyRig returns a gateway whose relay has sent as much as flow control admits.
 func newBusyRig(t *testing.T) *rig {
 	r := newRig(t, 0, false)
-	r.receive(1, wire.Leader{Term: 1, Node: 1}.Encode())
+	r.receive(1, wire.Encode(wire.Leader{Term: 1, Node: 1}))
 	r.appendEvents(session, 1, 3000)
 	return r
 }

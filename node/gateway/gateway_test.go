@@ -100,18 +100,18 @@ func TestReplica_OnlyTheLeaderLetsItGo(t *testing.T) {
 	if !asks || r.replicaID() != id {
 		t.Fatalf("after a map without it, the copy asks to leave: %t; it is deleted: %t", asks, r.replicaID() != id)
 	}
-	r.receive(2, wire.Removed{Replica: id + 1}.Encode())
+	r.receive(2, wire.Encode(wire.Removed{Replica: id + 1}))
 	r.pass(2)
 	if r.replicaID() != id {
 		t.Fatal("the copy is deleted when another one was removed")
 	}
 	r.change(func(m *placement.Map) { m.Nodes[3].State = placement.Removed })
-	r.receive(3, wire.Removed{Replica: id}.Encode())
+	r.receive(3, wire.Encode(wire.Removed{Replica: id}))
 	r.pass(2)
 	if r.replicaID() != id {
 		t.Fatal("the copy is deleted at the word of a node that is removed")
 	}
-	r.receive(2, wire.Removed{Replica: id}.Encode())
+	r.receive(2, wire.Encode(wire.Removed{Replica: id}))
 	r.pass(2)
 	if r.replicaID() != 0 || r.Replica() != nil {
 		t.Error("the copy stays after its leader has removed it")
@@ -126,7 +126,7 @@ func TestReplica_StaysWhileItsFilesAreInUse(t *testing.T) {
 		if !repairing {
 			r.step(actor.Event{Kind: actor.Stop})
 		}
-		r.receive(2, wire.Removed{Replica: id}.Encode())
+		r.receive(2, wire.Encode(wire.Removed{Replica: id}))
 		r.pass(2)
 		if r.replicaID() != id {
 			t.Errorf("the copy is deleted while it is mended (%t), or else while the store is closed", repairing)
@@ -137,7 +137,7 @@ func TestReplica_StaysWhileItsFilesAreInUse(t *testing.T) {
 func TestReplica_ThatIsStillWantedJoinsAnewWithItsLog(t *testing.T) {
 	r := newRig(t, 1, false)
 	id := r.replicaID()
-	r.receive(2, wire.Removed{Replica: id}.Encode())
+	r.receive(2, wire.Encode(wire.Removed{Replica: id}))
 	r.pass(retiredTicks + 2)
 	log, err := r.node.Bucket(1)
 	if err != nil || r.Replica() == nil || r.replicaID() == id || log.LastIndex() == 0 {
@@ -169,7 +169,7 @@ func TestReplica_ThatReturnsHasAnotherID(t *testing.T) {
 		r.pass(failedTicks)
 		ids[i] = r.replicaID()
 		r.moveTo(1, 2, 3)
-		r.receive(2, wire.Removed{Replica: ids[i]}.Encode())
+		r.receive(2, wire.Encode(wire.Removed{Replica: ids[i]}))
 		r.pass(retiredTicks + 2)
 	}
 	if ids[0] == 0 || ids[1] == 0 || ids[0] == ids[1] {

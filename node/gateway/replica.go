@@ -174,7 +174,7 @@ func (g *Gateway) askToLeave(env *actor.Env) {
 	}
 	if g.ticks%askTicks == 0 || m.Ready && !g.local.ready {
 		for node := range g.o.Others() {
-			env.Send(actor.Send{Node: node, To: env.Self, Body: m.Encode(), Since: wire.Placing})
+			env.Send(actor.Send{Node: node, To: env.Self, Body: wire.Encode(m), Since: wire.Placing})
 		}
 	}
 	g.local.ready = m.Ready
@@ -186,14 +186,14 @@ func (g *Gateway) receiveForReplica(env *actor.Env, node uint32, body []byte) bo
 	switch {
 	case g.o.Map == nil:
 	case body[0] == wire.KindRemoved:
-		m, err := wire.DecodeRemoved(body[1:])
+		m, err := wire.Decode[wire.Removed](body)
 		if err == nil && g.hasReplica() && !g.repairing && m.Replica == g.store.Replica(g.o.Bucket).ID {
 			g.local.removed = true
 		}
 		return false
 	case body[0] == wire.KindAskVotes && !g.hasReplica():
-		if m, err := wire.DecodeAskVotes(body[1:]); err == nil {
-			env.Send(actor.Send{Node: node, To: env.Self, Body: wire.Join{Nonce: m.Nonce}.Encode()})
+		if m, err := wire.Decode[wire.AskVotes](body); err == nil {
+			env.Send(actor.Send{Node: node, To: env.Self, Body: wire.Encode(wire.Join{Nonce: m.Nonce})})
 		}
 	}
 	return true

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"sierradb/core"
+	"sierradb/internal/base/codec"
 	"sierradb/vfs"
 	"sierradb/vfs/packed"
 )
@@ -37,6 +38,33 @@ const (
 	namesMax     = 16 << 20 // bytes of the names in a directory
 )
 
+// A questionHead stands before the name of a file.
+type questionHead struct {
+	what     byte
+	nameSize uint16
+	count    uint32
+	offset   uint64
+}
+
+func (h *questionHead) layout(c *codec.Coder) {
+	codec.Fixed(c, &h.what, new(byte))
+	codec.Fixed(c, &h.nameSize)
+	codec.Fixed(c, &h.count)
+	codec.Fixed(c, &h.offset)
+}
+
+// An answerHead stands before the bytes of an answer.
+type answerHead struct {
+	status byte
+	size   uint32
+}
+
+func (h *answerHead) layout(c *codec.Coder) {
+	codec.Fixed(c, &h.status)
+	c.Array(make([]byte, 3))
+	codec.Fixed(c, &h.size)
+}
+
 // readersMax is how many connections may read files at the same time.
 const readersMax = 8
 
@@ -57,22 +85,21 @@ func (t *Transport) serveFiles(c net.Conn) {
 	}
 	shelf := shelf{fs: t.o.Files}
 	defer shelf.putBack()
-	le := binary.LittleEndian
 	question, buf := make([]byte, questionSize+nameMax), make([]byte, answerSize, answerSize+partMax)
 	for {
 		c.SetDeadline(time.Now().Add(filesIdleMax))
 		if _, err := io.ReadFull(c, question[:questionSize]); err != nil {
 			return
 		}
-		size, count := int(le.Uint16(question[2:])), int64(le.Uint32(question[4:]))
-		if size > nameMax || count > partMax {
+		var q questionHead
+		if !codec.Read(question, q.layout) || q.nameSize > nameMax || q.count > partMax {
 			return
 		}
-		name := question[questionSize:][:size]
+		name := question[questionSize:][:q.nameSize]
 		if _, err := io.ReadFull(c, name); err != nil {
 			return
 		}
-		b, err := shelf.answer(buf, question[0], string(name), int(count), int64(le.Uint64(question[8:])))
+		b, err := shelf.answer(buf, q.what, string(name), int(q.count), int64(q.offset))
 		status := byte(answerDone)
 		if err != nil {
 			b = append(buf, err.Error()...)
@@ -81,8 +108,8 @@ func (t *Transport) serveFiles(c net.Conn) {
 				status = answerNone
 			}
 		}
-		b[0] = status
-		le.PutUint32(b[4:], uint32(len(b)-answerSize))
+		head := answerHead{status, uint32(len(b) - answerSize)}
+		copy(b, codec.Append(nil, head.layout))
 		if _, err := c.Write(b); err != nil {
 			return
 		}

@@ -3,11 +3,10 @@ package peer
 import (
 	"bytes"
 	"crypto/rand"
-	"encoding/binary"
 	"fmt"
 	"math"
 
-	"github.com/google/uuid"
+	"sierradb/internal/base/codec"
 )
 
 // protocolVersion is the version of the preamble, the handshake and the frames. Nodes with another one can't talk to
@@ -27,30 +26,27 @@ const (
 )
 
 // A preamble is the first thing that each side sends, in the clear, so that both can say why
-// they don't understand each other:
-//
-//	 0  magic     8    "SDB-PEER"
-//	 8  version   u16  protocolVersion
-//	10  security  u8   see security
-//	11  zero      u8
+// they don't understand each other.
 type preamble struct {
 	version  uint16
 	security security
 }
 
-func (p preamble) encode() []byte {
-	b := make([]byte, 0, preambleSize)
-	b = append(b, preambleMagic...)
-	b = binary.LittleEndian.AppendUint16(b, p.version)
-	return append(b, byte(p.security), 0)
+func (p *preamble) layout(c *codec.Coder) {
+	magic := []byte(preambleMagic)
+	c.Array(magic)
+	c.Require(string(magic) == preambleMagic)
+	codec.Fixed(c, &p.version)
+	codec.Fixed(c, &p.security)
+	codec.Fixed(c, new(byte))
 }
+
+func (p preamble) encode() []byte { return codec.Append(nil, p.layout) }
 
 // decodePreamble reports false if b is not the preamble of a node.
 func decodePreamble(b []byte) (p preamble, ok bool) {
-	if len(b) != preambleSize || !bytes.HasPrefix(b, []byte(preambleMagic)) {
-		return preamble{}, false
-	}
-	return preamble{version: binary.LittleEndian.Uint16(b[8:]), security: security(b[10])}, true
+	ok = len(b) == preambleSize && codec.Read(b, p.layout)
+	return p, ok
 }
 
 // purpose is what a connection is for.
@@ -73,27 +69,13 @@ func (p purpose) String() string {
 const anyNode = math.MaxUint32
 
 // A hello says who a side is. It follows the preambles, on the encrypted connection if it is
-// encrypted:
-//
-//	 0  cluster  16   uuid; zeros: in no cluster yet
-//	16  node     16   uuid
-//	32  life     u64  greater in each life of the node
-//	40  index    u32  of the node in its cluster
-//	44  peer     u32  index of the node that the sender wants to talk to; 2^32-1: any
-//	48  purpose  u8   0 control, 1 bulk, 2 stream, 3 files, 4 knock: the dialer's choice, repeated
-//	49  zeros    7
-//	56  process  u64  random, the same in all hellos of a process
-//	64  random   8    makes each handshake unique
-//	72  mark     7    "version"
-//	79  speaks   u8   the highest version of the protocol that the sender speaks
-//
-// Nodes of version 1 have 16 random bytes at 64. The proofs of the handshake cover the hellos, so nobody in between can
-// make two nodes take each other for older ones than they are.
+// encrypted. The proofs of the handshake cover the hellos, so nobody in between can make two nodes take each other for
+// older ones than they are.
 type hello struct {
 	Node
-	peer    uint32
-	purpose purpose
-	random  [randomSize]byte
+	peer    uint32           // the index of the node that the sender wants to talk to, or anyNode
+	purpose purpose          // the dialer's choice, which the acceptor repeats
+	random  [randomSize]byte // makes each handshake unique; see also speaksMark
 }
 
 // newHello returns what a node says of itself.
@@ -120,37 +102,25 @@ func speaksOf(random []byte) uint8 {
 	return 1
 }
 
-func (h *hello) encode() []byte {
-	b := make([]byte, helloSize)
-	le := binary.LittleEndian
-	copy(b, h.Cluster[:])
-	copy(b[16:], h.ID[:])
-	le.PutUint64(b[32:], h.Life)
-	le.PutUint32(b[40:], h.Index)
-	le.PutUint32(b[44:], h.peer)
-	b[48] = byte(h.purpose)
-	le.PutUint64(b[56:], h.process)
-	copy(b[64:], h.random[:])
-	return b
+func (h *hello) layout(c *codec.Coder) {
+	var zeros [7]byte
+	c.Array(h.Cluster[:])
+	c.Array(h.ID[:])
+	codec.Fixed(c, &h.Life)
+	codec.Fixed(c, &h.Index, &h.peer)
+	codec.Fixed(c, &h.purpose)
+	c.Array(zeros[:])
+	c.Require(h.purpose < purposes && zeros == [7]byte{})
+	codec.Fixed(c, &h.process)
+	c.Array(h.random[:])
+	codec.Set(c, &h.speaks, speaksOf(h.random[:]))
 }
 
+func (h *hello) encode() []byte { return codec.Append(nil, h.layout) }
+
 // decodeHello decodes helloSize bytes.
-func decodeHello(b []byte) (hello, error) {
-	le := binary.LittleEndian
-	h := hello{
-		Node: Node{
-			Cluster: uuid.UUID(b[:16]),
-			ID:      uuid.UUID(b[16:32]),
-			Life:    le.Uint64(b[32:]),
-			Index:   le.Uint32(b[40:]),
-			process: le.Uint64(b[56:]),
-			speaks:  speaksOf(b[64:]),
-		},
-		peer:    le.Uint32(b[44:]),
-		purpose: purpose(b[48]),
-		random:  [randomSize]byte(b[64:]),
-	}
-	if h.purpose >= purposes || !bytes.Equal(b[49:56], make([]byte, 7)) {
+func decodeHello(b []byte) (h hello, err error) {
+	if !codec.Read(b, h.layout) {
 		return hello{}, fmt.Errorf("a hello is malformed: % x at byte 48", b[48:56])
 	}
 	return h, nil

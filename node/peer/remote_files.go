@@ -12,6 +12,7 @@ import (
 	"sync"
 	"time"
 
+	"sierradb/internal/base/codec"
 	"sierradb/vfs"
 )
 
@@ -116,9 +117,8 @@ func (r *RemoteFiles) Close() error {
 }
 
 func appendQuestion(b []byte, what byte, name string, count int, off int64) []byte {
-	le := binary.LittleEndian
-	b = le.AppendUint16(append(b, what, 0), uint16(len(name)))
-	return append(le.AppendUint64(le.AppendUint32(b, uint32(count)), uint64(off)), name...)
+	head := questionHead{what, uint16(len(name)), uint32(count), uint64(off)}
+	return append(codec.Append(b, head.layout), name...)
 }
 
 func (r *RemoteFiles) send(questions []byte) error {
@@ -148,9 +148,11 @@ func (r *RemoteFiles) hear(q *question) error {
 	if _, err := io.ReadFull(r.conn, head); err != nil {
 		return err
 	}
-	n := int(binary.LittleEndian.Uint32(head[4:]))
-	isPart := q.into != nil && head[0] == answerDone
-	q.status = head[0]
+	var h answerHead
+	codec.Read(head, h.layout)
+	n := int(h.size)
+	isPart := q.into != nil && h.status == answerDone
+	q.status = h.status
 	switch {
 	case n > namesMax || isPart && n > len(q.into):
 		return fmt.Errorf("an answer has %d bytes", n)

@@ -143,7 +143,7 @@ func (p *Planner) sendRequest(env *actor.Env, req *changeRequest) {
 		p.answer(env, req, fmt.Errorf("%w: %v", event.ErrInvalid, err)) // the leader may be the old node, and say nothing
 		return
 	}
-	p.send(env, leader, m.Encode())
+	p.send(env, leader, wire.Encode(m))
 }
 
 // checkReleases refuses a change that a running node does not know. As the leader, that node would not answer.
@@ -220,7 +220,7 @@ func (p *Planner) decide(env *actor.Env, from int, req *wire.ChangeRequest) {
 		env.Tell(replica.ID(0), actor.Event{Kind: replica.ProposeMap, Body: next})
 		return
 	}
-	p.send(env, from, v.Encode())
+	p.send(env, from, wire.Encode(v))
 }
 
 // checkLogsAgree refuses a lower replication factor while logs differ, because only the wrong log might stay.

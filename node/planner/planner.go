@@ -107,11 +107,11 @@ func (p *Planner) receive(env *actor.Env, from int, body []byte) {
 			p.offer(env, m, false)
 		}
 	case wire.PlanChangeRequest:
-		if w, err := wire.DecodeChangeRequest(body[1:]); err == nil {
+		if w, err := wire.Decode[wire.ChangeRequest](body); err == nil {
 			p.decide(env, from, &w)
 		}
 	case wire.PlanVerdict:
-		if v, err := wire.DecodeVerdict(body[1:]); err == nil {
+		if v, err := wire.Decode[wire.Verdict](body); err == nil {
 			p.takeVerdict(env, &v)
 		}
 	}

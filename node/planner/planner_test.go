@@ -94,9 +94,9 @@ func (r *rig) changeRequest(c placement.Change) *event.Query {
 // decide gives the planner a request of its own node, as the leader. It returns the map that it proposes or its
 // verdict.
 func (r *rig) decide(w wire.ChangeRequest) (proposed *placement.Map, verdict *wire.Verdict) {
-	for _, t := range r.step(actor.Received, w.Encode()).Tells {
+	for _, t := range r.step(actor.Received, wire.Encode(w)).Tells {
 		if body, ok := t.Ev.Body.([]byte); ok {
-			v, _ := wire.DecodeVerdict(body[1:])
+			v, _ := wire.Decode[wire.Verdict](body)
 			verdict = &v
 		} else if t.Ev.Kind == replica.ProposeMap {
 			proposed = t.Ev.Body.(*placement.Map)
@@ -227,7 +227,7 @@ func TestChangeRequest_AnsweredWhenTheOwnMapShowsIt(t *testing.T) {
 	q := r.changeRequest(placement.Change{Kind: placement.SetFactor, Factor: 1})
 	next := r.stored.Next()
 	next.Factor = 1
-	r.step(actor.Received, (&wire.Verdict{Nonce: r.requests[0].nonce, Number: next.Number}).Encode())
+	r.step(actor.Received, wire.Encode(wire.Verdict{Nonce: r.requests[0].nonce, Number: next.Number}))
 	if q.Map != nil {
 		t.Fatal("it is answered before this node goes by the new map")
 	}

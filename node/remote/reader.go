@@ -19,15 +19,16 @@ type Reader struct {
 	relay *replica.Relay // knows who leads
 	salt  uint64
 
-	line       *line    // nil between two conversations
-	readServer uint64   // what the other side calls it, 0 until it has spoken
-	asks       []byte   // for the next packet
-	contact    uint32   // of the relay, when the conversation began
-	failed     []uint32 // hosts that could not serve since the last one did
-	quiet      int      // ticks since the conversation last got on
-	unsaid     int      // ticks since this side last sent anything
-	patience   int      // how often in a row a conversation has ended by silence
-	resting    bool     // all hosts have failed: none is asked before the next tick
+	line       *line     // nil between two conversations
+	readServer uint64    // what the other side calls it, 0 until it has spoken
+	asks       []byte    // for the next packet
+	room       [128]byte // in which an ask is encoded
+	contact    uint32    // of the relay, when the conversation began
+	failed     []uint32  // hosts that could not serve since the last one did
+	quiet      int       // ticks since the conversation last got on
+	unsaid     int       // ticks since this side last sent anything
+	patience   int       // how often in a row a conversation has ended by silence
+	resting    bool      // all hosts have failed: none is asked before the next tick
 
 	lastID      uint64
 	questions   map[uint64]*question
@@ -165,8 +166,7 @@ func (r *Reader) askOf(id uint64, q *question) *wire.Ask {
 
 // say adds an ask to the next packet.
 func (r *Reader) say(env *actor.Env, a *wire.Ask) {
-	var room [128]byte
-	r.asks = wire.AppendItem(r.asks, wire.AppendAsk(room[:0], a))
+	r.asks = wire.AppendItem(r.asks, wire.AppendAsk(r.room[:0], a))
 	if len(r.asks) >= packetBytes {
 		r.send(env)
 	}

@@ -176,7 +176,7 @@ func (r *Replica) tickAmnesia(env *actor.Env) {
 	}
 	r.askEnds(env, a.term)
 	if r.votersAreHidden() { // a node without a replica answers only this question
-		r.sendToOthers(env, wire.AskVotes{Nonce: r.readNonce}.Encode())
+		r.sendToOthers(env, wire.Encode(wire.AskVotes{Nonce: r.readNonce}))
 	}
 	if a.accepted {
 		r.AcceptLoss(env)
@@ -369,7 +369,7 @@ func (a *amnesia) indexOf(replica uint64) int {
 // askEnds asks the other members where their logs end. From then on they confirm nothing to leaders of terms before
 // term.
 func (r *Replica) askEnds(env *actor.Env, term uint64) {
-	r.sendToOthers(env, wire.AskEnd{Nonce: r.readNonce, Replica: r.group.self, Term: term}.Encode())
+	r.sendToOthers(env, wire.Encode(wire.AskEnd{Nonce: r.readNonce, Replica: r.group.self, Term: term}))
 }
 
 // stepAskEnd tells another replica where this log ends. Before it answers, this replica has to be durably in the term
@@ -386,10 +386,10 @@ func (r *Replica) stepAskEnd(env *actor.Env, node uint32, m *wire.AskEnd) {
 		if m.Term == 0 && !r.mayVote(end) { // a follower asks whether it would be elected: see package leadership
 			end = r.amnesia.lostUpTo
 		}
-		body := wire.End{
+		body := wire.Encode(wire.End{
 			Nonce: m.Nonce, Replica: r.group.self, Led: r.leadership.LedIn(), Term: end.term, Index: end.index,
 			Unsure: r.amnesia != nil && !r.disk.saved.Precaution, Voters: r.toldVoters(),
-		}.Encode()
+		})
 		env.Send(actor.Send{Node: node, To: env.Self, Body: body, Basic: wire.EndBasic})
 	}
 }

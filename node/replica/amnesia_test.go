@@ -295,7 +295,7 @@ func TestAmnesia_OnlyVoterBesideFormerVoter(t *testing.T) {
 	c.pass(2 * electTicks)
 	r := c.nodes[0].replica
 	end := wire.End{Nonce: r.readNonce, Replica: c.nodes[2].replica.ID(), Term: 1, Index: 1}
-	c.turn(0, actor.Event{Kind: actor.Received, Token: 2, Body: end.Encode()})
+	c.turn(0, actor.Event{Kind: actor.Received, Token: 2, Body: wire.Encode(end)})
 	c.pass(10 * electTicks)
 	if !r.isLeader {
 		t.Errorf("node 0 does not lead: %+v", r.State(c.nodes[0].env.Now))

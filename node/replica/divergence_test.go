@@ -125,7 +125,7 @@ func TestDivergence_WrongEntriesStayHere(t *testing.T) {
 		n.replica.stepAskEntries(n.env, 1, &wire.AskEntries{First: first, Bytes: 1 << 20})
 		var got []segment.Entry
 		for _, s := range n.env.Out.Sends {
-			got, _ = wire.DecodeEntries(s.Body[1:])
+			got, _ = wire.Decode[wire.Entries](s.Body)
 		}
 		if len(got) != want {
 			t.Errorf("a repair from entry %d on gets %d entries, want %d", first, len(got), want)

@@ -32,12 +32,12 @@ func (r *Replica) askToJoin(env *actor.Env) {
 
 // joinRequest is the message that this replica has no vote. nonce is that of the question, 0 if nobody has asked.
 func (r *Replica) joinRequest(nonce uint64) []byte {
-	return wire.Join{Replica: r.group.self, Last: r.log.LastIndex(), Nonce: nonce}.Encode()
+	return wire.Encode(wire.Join{Replica: r.group.self, Last: r.log.LastIndex(), Nonce: nonce})
 }
 
 // askVotes asks who has no vote. What the others have said before this life may not be true any more.
 func (r *Replica) askVotes(env *actor.Env) {
-	r.sendToOthers(env, wire.AskVotes{Nonce: r.readNonce}.Encode())
+	r.sendToOthers(env, wire.Encode(wire.AskVotes{Nonce: r.readNonce}))
 	if r.o.Map.Known() { // the nodes that have not answered may be removed by now
 		r.countNewcomers(env)
 	}
@@ -136,7 +136,7 @@ func (r *Replica) sendRemoved(env *actor.Env, m event.Member) {
 		len(r.group.conf.Voters) < len(r.o.Map.Buckets[b].Voting()) {
 		return
 	}
-	env.Send(actor.Send{Node: m.Node, To: env.Self, Body: wire.Removed{Replica: m.ID, Term: r.term}.Encode()})
+	env.Send(actor.Send{Node: m.Node, To: env.Self, Body: wire.Encode(wire.Removed{Replica: m.ID, Term: r.term})})
 }
 
 // tickMembership does what is next.

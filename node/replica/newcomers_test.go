@@ -180,7 +180,7 @@ func TestNewcomers_OldChangeRequest(t *testing.T) {
 	for i := 1; i < nodeCount; i++ {
 		n := c.nodes[i]
 		// The replica joins with an empty log, and nobody had asked.
-		c.deliver(i, 0, actor.Send{Body: wire.Join{Replica: n.replica.group.self}.Encode()})
+		c.deliver(i, 0, actor.Send{Body: wire.Encode(wire.Join{Replica: n.replica.group.self})})
 	}
 	if !c.nodes[0].replica.group.mayHaveOthers() {
 		t.Error("the node takes itself for the only voter")

@@ -109,7 +109,7 @@ func (y *Relay) Lost(env *actor.Env, node uint32) { y.finder.lose(env, node) }
 // Receive takes a message of a replica.
 func (y *Relay) Receive(env *actor.Env, node uint32, body []byte) {
 	if body[0] == wire.KindLeader {
-		if m, err := wire.DecodeLeader(body[1:]); err == nil {
+		if m, err := wire.Decode[wire.Leader](body); err == nil {
 			y.finder.hear(env, node, m)
 		}
 		return

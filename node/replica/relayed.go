@@ -31,7 +31,7 @@ func (r *Replica) sendLeader(env *actor.Env, node uint32) {
 	if at, ok := r.group.nodeOf(r.leader); ok && !r.group.forced {
 		m.Node = int(at)
 	}
-	sendPlacing(env, node, m.Encode(), false)
+	sendPlacing(env, node, wire.Encode(m), false)
 }
 
 // answerRelay adds an answer to those that leave at the end of the batch.

@@ -70,5 +70,5 @@ func (r *Replica) stepAskEntries(env *actor.Env, node uint32, m *wire.AskEntries
 		r.unreadable(env, err)
 		return
 	}
-	env.Send(actor.Send{Node: node, To: env.Self, Body: wire.AppendEntries([]byte{wire.KindEntries}, entries), Bulk: true})
+	env.Send(actor.Send{Node: node, To: env.Self, Body: wire.Encode(wire.Entries(entries)), Bulk: true})
 }

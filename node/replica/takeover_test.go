@@ -111,8 +111,8 @@ func TestTakeover_CountsNoWithheldVote(t *testing.T) {
 	c.pass(2)
 	asker := c.nodes[2].replica
 	ask := wire.AskEnd{Nonce: asker.readNonce, Replica: asker.ID()}
-	c.turn(1, actor.Event{Kind: actor.Received, Token: 2, Body: ask.Encode()})
-	answer, err := wire.DecodeEnd(c.links[1][2][0].Body[1:])
+	c.turn(1, actor.Event{Kind: actor.Received, Token: 2, Body: wire.Encode(ask)})
+	answer, err := wire.Decode[wire.End](c.links[1][2][0].Body)
 	if err != nil || !asker.logEnd().isBefore(position{answer.Term, answer.Index}) {
 		t.Errorf("the log of node 2 ends at %v, and node 1 answers %+v: %v", asker.logEnd(), answer, err)
 	}

@@ -3,6 +3,7 @@ package wire
 import (
 	"encoding/binary"
 	"errors"
+	"math"
 
 	"sierradb/core/event"
 	"sierradb/core/varint"
@@ -46,7 +47,8 @@ const (
 	codeIDConflict   = 2
 	codeOther        = 14
 	codeMatched      = 17
-	assignedMin      = 18 // fewest bytes of an assigned event
+	codeLost         = 255 // see failure; no answer has it
+	assignedMin      = 18  // fewest bytes of an assigned event
 )
 
 // Error is an error that another node returned. It matches the error of the store that it was
@@ -118,9 +120,9 @@ func DecodeAnswer(b []byte) (Answer, error) {
 			a.Assigned[i] = event.Assigned{ID: r.id(), Version: event.Version(r.Uint()), Timestamp: int64(r.Uint())}
 		}
 		if len(r.Rest) > 0 {
-			a.Place = r.place()
+			a.Place = readPlace(&r.Reader)
 		}
-		return a, r.end()
+		return a, end(&r.Coder)
 	}
 	text := string(r.Bytes())
 	switch {
@@ -139,7 +141,18 @@ func DecodeAnswer(b []byte) (Answer, error) {
 	default:
 		a.Err = errorOf(code, text)
 	}
-	return a, r.end()
+	return a, end(&r.Coder)
+}
+
+func appendPlace(dst []byte, p event.Place) []byte {
+	return varint.Append(dst, p.Segment, uint64(p.Offset), uint64(p.Item), uint64(p.CRC))
+}
+
+func readPlace(r *varint.Reader) event.Place {
+	return event.Place{
+		Segment: r.Uint(), Offset: int64(r.AtMost(1 << 62)), Item: uint16(r.AtMost(math.MaxUint16)),
+		CRC: uint32(r.AtMost(math.MaxUint32)),
+	}
 }
 
 // codeOf returns the code of an error.

@@ -4,7 +4,7 @@ import (
 	"math"
 
 	"sierradb/core/segment"
-	"sierradb/core/varint"
+	"sierradb/internal/base/codec"
 )
 
 // Comparing is the version that brought the comparison of logs.
@@ -17,6 +17,11 @@ type AskFingerprint struct {
 	After, Index uint64 // see [segment.Fingerprint]
 }
 
+func (m *AskFingerprint) layout(c *codec.Coder) {
+	codec.Numbers(c.Kind(KindAskFingerprint), &m.Nonce, &m.Replica)
+	codec.UpTo(c, math.MaxInt64, &m.After, &m.Index)
+}
+
 // Fingerprint answers an AskFingerprint.
 type Fingerprint struct {
 	Nonce   uint64 // of the question
@@ -25,35 +30,12 @@ type Fingerprint struct {
 	Fork uint64 // see [segment.Divergence]
 }
 
-// Encode returns the message with its kind.
-func (m AskFingerprint) Encode() []byte {
-	return varint.Append([]byte{KindAskFingerprint}, m.Nonce, m.Replica, m.After, m.Index)
+func (m *Fingerprint) layout(c *codec.Coder) {
+	codec.Numbers(c.Kind(KindFingerprint), &m.Nonce, &m.Replica)
+	codec.UpTo(c, math.MaxInt64, &m.After, &m.Index)
+	codec.Numbers(c, &m.Terms)
+	c.Bool(1, &m.IsRead)
+	codec.Numbers(c, &m.Term)
+	codec.Numbers(c, &m.CRC)
+	codec.UpTo(c, math.MaxInt64, &m.Fork)
 }
-
-// Encode returns the message with its kind.
-func (m Fingerprint) Encode() []byte {
-	b := varint.Append([]byte{KindFingerprint}, m.Nonce, m.Replica, m.After, m.Index, m.Terms)
-	return varint.Append(appendFlag(b, m.IsRead), m.Term, uint64(m.CRC), m.Fork)
-}
-
-// DecodeAskFingerprint decodes an AskFingerprint.
-func DecodeAskFingerprint(b []byte) (AskFingerprint, error) {
-	r := readerOf(b)
-	m := AskFingerprint{Nonce: r.Uint(), Replica: r.Uint(), After: r.entry(), Index: r.entry()}
-	return m, r.end()
-}
-
-// DecodeFingerprint decodes a Fingerprint.
-func DecodeFingerprint(b []byte) (Fingerprint, error) {
-	r := readerOf(b)
-	m := Fingerprint{Nonce: r.Uint(), Replica: r.Uint()}
-	m.Fingerprint = segment.Fingerprint{
-		After: r.entry(), Index: r.entry(), Terms: r.Uint(),
-		IsRead: r.AtMost(1) == 1, Term: r.Uint(), CRC: uint32(r.AtMost(math.MaxUint32)),
-	}
-	m.Fork = r.entry()
-	return m, r.end()
-}
-
-// entry reads the index of an entry.
-func (r *reader) entry() uint64 { return r.AtMost(math.MaxInt64) }

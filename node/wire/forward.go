@@ -8,6 +8,7 @@ import (
 	"sierradb/core/actor"
 	"sierradb/core/event"
 	"sierradb/core/varint"
+	"sierradb/internal/base/codec"
 )
 
 // Forward is what a follower sends to the leader: appends of its clients, in order.
@@ -101,7 +102,9 @@ func AppendNumbered(dst []byte, number uint64, left actor.Instant, t *event.Tran
 		dst = appendEvent(dst, &t.Events[i])
 		if i == 0 && t.Unless != nil {
 			dst[flags] |= eventUnless
-			dst = appendFilter(varint.Append(dst, uint64(t.Unless.From)), &t.Unless.Filter)
+			c := codec.Writer(varint.Append(dst, uint64(t.Unless.From)))
+			filter(c, &t.Unless.Filter)
+			dst = c.Out
 		}
 	}
 	return dst
@@ -166,7 +169,7 @@ func DecodeForward(b []byte) (Forward, error) {
 			f.Appends[i].HasHeavySender = r.byte() == 1
 		}
 	}
-	return f, r.end()
+	return f, end(&r.Coder)
 }
 
 func (r *reader) stream() Stream {
@@ -193,7 +196,8 @@ func (r *reader) transaction(t *event.Transaction) {
 	t.Events = make([]event.NewEvent, count)
 	for i := range t.Events {
 		if flags := r.event(&t.Events[i]); flags&eventUnless != 0 {
-			t.Unless = &event.AppendCondition{From: event.Sequence(r.Uint()), Filter: *r.filter()}
+			t.Unless = &event.AppendCondition{From: event.Sequence(r.Uint())}
+			filter(&r.Coder, &t.Unless.Filter)
 			if i > 0 || t.Unless.Check() != nil {
 				r.Fail()
 			}

@@ -6,7 +6,7 @@ import (
 
 	"sierradb/core/actor"
 	"sierradb/core/event"
-	"sierradb/core/varint"
+	"sierradb/internal/base/codec"
 )
 
 // GroupOp is what is asked of the coordinator on the node that leads a bucket.
@@ -52,6 +52,22 @@ type GroupAsk struct {
 	Reason       string // OpFail; since version 6
 }
 
+func (m *GroupAsk) layout(c *codec.Coder) {
+	codec.Fixed(c, &m.Op)
+	c.Bits(&m.First, &m.Park, &m.Orderly)
+	codec.Texts(c, &m.Consumer)
+	codec.Numbers(c, &m.Group)
+	codec.Numbers(c, &m.Holder, &m.Call)
+	codec.UpTo(c, event.DealMax, &m.Count)
+	codec.UpTo(c, math.MaxInt32, &m.Bytes)
+	codec.UpTo(c, math.MaxInt32*uint64(actor.Millisecond), &m.Time)
+	codec.Numbers(c, &m.Skip)
+	codec.List(c, &m.Receipts, 5, func(r *event.Receipt) { receipt(c, r) })
+	if c.More(m.Reason != "") {
+		codec.Texts(c, &m.Reason)
+	}
+}
+
 // GroupAnswer is the answer to a GroupAsk.
 type GroupAnswer struct {
 	Err   error
@@ -71,6 +87,52 @@ type GroupAnswer struct {
 	Through *event.Place // OpState: all events up to it are done or parked; nil before version 6
 }
 
+func (m *GroupAnswer) layout(c *codec.Coder) {
+	c.Bits(&m.Gone, &m.Alone, &m.Upgraded, &m.Format6)
+	failure(c, &m.Err)
+	codec.Numbers(c, &m.Count)
+	codec.List(c, &m.Dealt, 6, func(d *event.Dealt) {
+		receipt(c, &d.Receipt)
+		codec.UpTo(c, math.MaxInt32, &d.Tries)
+	})
+	s := &m.State
+	codec.Numbers(c, &s.Lag)
+	codec.Numbers(c, &s.Oldest)
+	codec.Numbers(c, &s.Pending, &s.Delayed, &s.Parked)
+	codec.List(c, &s.Consumers, 2, func(consumer *event.Consumer) {
+		codec.Texts(c, &consumer.Name)
+		codec.Numbers(c, &consumer.Pending)
+	})
+	switch {
+	case m.Format6: // since version 7: pending events, and consumers
+		codec.Each(m.Dealt, func(d *event.Dealt) {
+			codec.Set(c, &d.Pending, true)
+			codec.Fixed(c, &d.Cause)
+			codec.Texts(c, &d.Reason, &d.Consumer)
+			codec.Numbers(c, &d.Due)
+		})
+		codec.Each(s.Consumers, func(consumer *event.Consumer) { codec.Numbers(c, &consumer.Idle) })
+	case len(m.Dealt) == 0: // since version 6: more of the state
+		if c.More(m.Through != nil || s.Age > 0) {
+			codec.Numbers(c, &s.Age)
+		}
+		if c.More(m.Through != nil) {
+			place(c, codec.Alloc(c, &m.Through))
+			codec.Numbers(c, &s.Missed)
+		}
+		if c.More(m.Through != nil && (s.Due > 0 || s.Full > 0)) { // since version 8
+			codec.Numbers(c, &s.Due)
+			codec.Numbers(c, &s.Full)
+		}
+	case c.More(slices.ContainsFunc(m.Dealt, func(d event.Dealt) bool { return d.Number != 0 })):
+		codec.Each(m.Dealt, func(d *event.Dealt) { // since version 6: parked events
+			codec.Numbers(c, &d.Number)
+			codec.Fixed(c, &d.Cause)
+			codec.Texts(c, &d.Reason)
+		})
+	}
+}
+
 // Talk is a message between two coordinators: asks, or answers to such. The asks of a conversation are numbered from 1,
 // and each is carried out once, in order.
 type Talk struct {
@@ -83,186 +145,26 @@ type Talk struct {
 	Term         uint64        // of asks: the term of the leader that they are for; 0 before version 6
 }
 
-// Encode returns the message.
-func (t *Talk) Encode() []byte {
-	b := varint.Append([]byte{flags(t.IsAnswer)}, t.Conversation, t.Floor, uint64(len(t.Numbers)))
-	var item []byte
-	for i, n := range t.Numbers {
-		item = varint.Append(item[:0], n)
-		if t.IsAnswer {
-			item = appendGroupAnswer(item, &t.Answers[i])
-		} else {
-			item = appendGroupAsk(item, &t.Asks[i])
-		}
-		b = varint.AppendBytes(b, item)
+func (m *Talk) layout(c *codec.Coder) {
+	c.Bits(&m.IsAnswer)
+	codec.Numbers(c, &m.Conversation, &m.Floor)
+	for i, count := 0, c.Length(len(m.Numbers), 10); i < count && !c.Bad; i++ {
+		c.Sized(func() {
+			codec.Numbers(c, codec.Item(c, &m.Numbers, i))
+			if m.IsAnswer {
+				codec.Item(c, &m.Answers, i).layout(c)
+			} else {
+				codec.Item(c, &m.Asks, i).layout(c)
+			}
+		})
 	}
-	if t.Term > 0 {
-		b = varint.Append(b, t.Term)
-	}
-	return b
-}
-
-// DecodeTalk decodes a Talk. It shares no memory with b.
-func DecodeTalk(b []byte) (t Talk, err error) {
-	r := readerOf(b)
-	r.flags(&t.IsAnswer)
-	t.Conversation, t.Floor = r.Uint(), r.Uint()
-	for range r.Count(10) {
-		item := readerOf(r.Bytes())
-		t.Numbers = append(t.Numbers, item.Uint())
-		if t.IsAnswer {
-			t.Answers = append(t.Answers, item.groupAnswer())
-		} else {
-			t.Asks = append(t.Asks, item.groupAsk())
-		}
-		if item.Bad {
-			return t, ErrMalformed
-		}
-	}
-	if len(r.Rest) > 0 {
-		t.Term = r.Uint()
-	}
-	return t, r.end()
-}
-
-func appendGroupAsk(b []byte, a *GroupAsk) []byte {
-	b = varint.AppendBytes(append(b, byte(a.Op), flags(a.First, a.Park, a.Orderly)), a.Consumer)
-	b = varint.Append(b, uint64(a.Group), a.Holder, a.Call, uint64(a.Count), uint64(a.Bytes), uint64(a.Time), a.Skip)
-	b = varint.Append(b, uint64(len(a.Receipts)))
-	for i := range a.Receipts {
-		b = appendReceipt(b, &a.Receipts[i])
-	}
-	if a.Reason != "" {
-		b = varint.AppendBytes(b, a.Reason)
-	}
-	return b
-}
-
-func (r *reader) groupAsk() GroupAsk {
-	a := GroupAsk{Op: GroupOp(r.byte())}
-	r.flags(&a.First, &a.Park, &a.Orderly)
-	a.Consumer = string(r.Bytes())
-	a.Group = r.uint32()
-	a.Holder = r.Uint()
-	a.Call = r.Uint()
-	a.Count, a.Bytes = int(r.AtMost(event.DealMax)), int(r.AtMost(math.MaxInt32))
-	a.Time, a.Skip = actor.Instant(r.AtMost(math.MaxInt32*uint64(actor.Millisecond))), r.Uint()
-	for range r.Count(5) {
-		a.Receipts = append(a.Receipts, r.receipt())
-	}
-	if len(r.Rest) > 0 {
-		a.Reason = string(r.Bytes())
-	}
-	return a
-}
-
-func appendGroupAnswer(b []byte, a *GroupAnswer) []byte {
-	b = appendError(append(b, flags(a.Gone, a.Alone, a.Upgraded, a.Format6)), a.Err)
-	b = varint.Append(b, a.Count, uint64(len(a.Dealt)))
-	for i := range a.Dealt {
-		b = varint.Append(appendReceipt(b, &a.Dealt[i].Receipt), uint64(a.Dealt[i].Tries))
-	}
-	s := &a.State
-	b = varint.Append(b, s.Lag, uint64(s.Oldest), s.Pending, s.Delayed, s.Parked, uint64(len(s.Consumers)))
-	for _, c := range s.Consumers {
-		b = varint.Append(varint.AppendBytes(b, c.Name), c.Pending)
-	}
-	// Since version 6, an answer ends with the numbers and causes of its parked events, or else with more of the state.
-	switch {
-	case a.Format6:
-		b = appendPending(b, a)
-	case slices.ContainsFunc(a.Dealt, func(d event.Dealt) bool { return d.Number != 0 }):
-		for i := range a.Dealt {
-			d := &a.Dealt[i]
-			b = varint.AppendBytes(append(varint.Append(b, d.Number), byte(d.Cause)), d.Reason)
-		}
-	case len(a.Dealt) > 0:
-	case a.Through != nil:
-		b = varint.Append(appendPlace(varint.Append(b, uint64(s.Age)), *a.Through), s.Missed)
-		if s.Due > 0 || s.Full > 0 {
-			b = varint.Append(b, uint64(s.Due), s.Full)
-		}
-	case s.Age > 0:
-		b = varint.Append(b, uint64(s.Age))
-	}
-	return b
-}
-
-func (r *reader) groupAnswer() (a GroupAnswer) {
-	r.flags(&a.Gone, &a.Alone, &a.Upgraded, &a.Format6)
-	a.Err, a.Count = r.error(), r.Uint()
-	for range r.Count(6) {
-		a.Dealt = append(a.Dealt, event.Dealt{Receipt: r.receipt(), Tries: int(r.AtMost(math.MaxInt32))})
-	}
-	s := &a.State
-	s.Lag, s.Oldest = r.Uint(), int64(r.AtMost(math.MaxInt64))
-	s.Pending = r.Uint()
-	s.Delayed = r.Uint()
-	s.Parked = r.Uint()
-	for range r.Count(2) {
-		s.Consumers = append(s.Consumers, event.Consumer{Name: string(r.Bytes()), Pending: r.Uint()})
-	}
-	if a.Format6 {
-		r.pending(&a)
-		return a
-	}
-	if len(r.Rest) > 0 && len(a.Dealt) > 0 {
-		for i := range a.Dealt {
-			d := &a.Dealt[i]
-			d.Number = r.Uint()
-			d.Cause = event.Cause(r.byte())
-			d.Reason = string(r.Bytes())
-		}
-		return a
-	}
-	if len(r.Rest) > 0 {
-		s.Age = int64(r.AtMost(math.MaxInt64))
-	}
-	if len(r.Rest) > 0 {
-		through := r.place()
-		a.Through, s.Missed = &through, r.Uint()
-	}
-	if len(r.Rest) > 0 { // since version 8
-		s.Due = int64(r.AtMost(math.MaxInt64))
-		s.Full = r.Uint()
-	}
-	return a
-}
-
-// appendPending appends the end of an answer that has Format6: more about each event, and about each consumer.
-func appendPending(b []byte, a *GroupAnswer) []byte {
-	for i := range a.Dealt {
-		d := &a.Dealt[i]
-		b = varint.AppendBytes(append(b, byte(d.Cause)), d.Reason)
-		b = varint.Append(varint.AppendBytes(b, d.Consumer), uint64(d.Due))
-	}
-	for _, c := range a.State.Consumers {
-		b = varint.Append(b, uint64(c.Idle))
-	}
-	return b
-}
-
-func (r *reader) pending(a *GroupAnswer) {
-	for i := range a.Dealt {
-		d := &a.Dealt[i]
-		d.Pending = true
-		d.Cause = event.Cause(r.byte())
-		d.Reason = string(r.Bytes())
-		d.Consumer = string(r.Bytes())
-		d.Due = actor.Instant(r.AtMost(math.MaxInt64))
-	}
-	for i := range a.State.Consumers {
-		a.State.Consumers[i].Idle = actor.Instant(r.AtMost(math.MaxInt64))
+	if c.More(m.Term > 0) {
+		codec.Numbers(c, &m.Term)
 	}
 }
 
-func appendReceipt(b []byte, c *event.Receipt) []byte {
-	return varint.Append(b, uint64(c.Partition), uint64(c.Sequence), uint64(c.Group), uint64(c.CRC), uint64(c.Lease))
+func receipt(c *codec.Coder, r *event.Receipt) {
+	codec.Numbers(c, &r.Partition)
+	codec.Numbers(c, &r.Sequence)
+	codec.Numbers(c, &r.Group, &r.CRC, &r.Lease)
 }
-
-func (r *reader) receipt() event.Receipt {
-	ref := event.Ref{Partition: r.partition(), Sequence: event.Sequence(r.Uint())}
-	return event.Receipt{Ref: ref, Group: r.uint32(), CRC: r.uint32(), Lease: r.uint32()}
-}
-
-func (r *reader) uint32() uint32 { return uint32(r.AtMost(math.MaxUint32)) }

@@ -10,7 +10,7 @@ import (
 	"sierradb/core/event"
 )
 
-var receipt = event.Receipt{Ref: event.Ref{Partition: 3, Sequence: 300}, Group: 7, CRC: 8, Lease: 9}
+var sentReceipt = event.Receipt{Ref: event.Ref{Partition: 3, Sequence: 300}, Group: 7, CRC: 8, Lease: 9}
 
 var talks = []struct {
 	Talk
@@ -18,10 +18,10 @@ var talks = []struct {
 }{
 	{Talk{Conversation: 5, Floor: 2, Numbers: []uint64{4}, Asks: []GroupAsk{{
 		Op: OpFail, Group: 7, Holder: 1, Call: 2, Consumer: "w", Count: 10, Bytes: 11, Park: true, Time: actor.Microsecond,
-		Skip: 12, Receipts: []event.Receipt{receipt},
+		Skip: 12, Receipts: []event.Receipt{sentReceipt},
 	}}}, "000502011404050201770701020a0be8070c0103ac02070809"},
 	{Talk{Conversation: 5, IsAnswer: true, Numbers: []uint64{4}, Answers: []GroupAnswer{{
-		Alone: true, Count: 1, Dealt: []event.Dealt{{Receipt: receipt, Tries: 2}},
+		Alone: true, Count: 1, Dealt: []event.Dealt{{Receipt: sentReceipt, Tries: 2}},
 		State: event.GroupState{
 			Lag: 1, Oldest: 2, Pending: 3, Delayed: 4, Parked: 5, Consumers: []event.Consumer{{Name: "w", Pending: 3}},
 		},
@@ -51,12 +51,12 @@ var talks = []struct {
 
 func TestTalk(t *testing.T) {
 	for _, c := range talks {
-		b := c.Encode()
+		b := Encode(c.Talk)
 		if got := hex.EncodeToString(b); got != c.bytes {
 			t.Errorf("%+v is encoded as %s", c.Talk, got)
 		}
 		for n := range len(b) + 1 {
-			if got, err := DecodeTalk(b[:n]); (err == nil && reflect.DeepEqual(got, c.Talk)) != (n == len(b)) {
+			if got, err := Decode[Talk](b[:n]); (err == nil && reflect.DeepEqual(got, c.Talk)) != (n == len(b)) {
 				t.Errorf("%d of %d bytes: %+v, %v", n, len(b), got, err)
 			}
 		}
@@ -65,14 +65,14 @@ func TestTalk(t *testing.T) {
 
 func FuzzDecodeTalk(f *testing.F) {
 	for _, c := range talks {
-		f.Add(c.Encode())
+		f.Add(Encode(c.Talk))
 	}
 	f.Fuzz(func(t *testing.T, b []byte) {
-		m, err := DecodeTalk(b)
+		m, err := Decode[Talk](b)
 		if err != nil {
 			return
 		}
-		if again, err := DecodeTalk(m.Encode()); err != nil || !bytes.Equal(again.Encode(), m.Encode()) {
+		if again, err := Decode[Talk](Encode(m)); err != nil || !bytes.Equal(Encode(again), Encode(m)) {
 			t.Errorf("%+v is encoded as %+v, %v", m, again, err)
 		}
 	})

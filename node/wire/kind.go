@@ -1,7 +1,6 @@
 package wire
 
-// The first byte of a message between the replicas of a bucket is its kind, which says what follows. What is read of a
-// message begins behind its kind.
+// The first byte of a message between the replicas of a bucket is its kind, which says what follows.
 const (
 	KindRaft    byte = iota + 1 // a raftpb.Message, which only node/replica reads
 	KindForward                 // a Forward
@@ -14,7 +13,7 @@ const (
 	KindRemoved    // a Removed
 	KindEnd        // an End
 	KindAskEntries // an AskEntries
-	KindEntries    // entries, see AppendEntries
+	KindEntries    // an Entries
 	KindAskVotes   // an AskVotes
 
 	// Since version 3.

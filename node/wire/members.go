@@ -1,17 +1,22 @@
 package wire
 
 import (
-	"encoding/binary"
-
 	"sierradb/core/event"
+	"sierradb/core/segment"
+	"sierradb/internal/base/codec"
 )
 
-// What the replicas of a bucket tell each other about themselves. Numbers have a fixed size here, with the lowest byte
-// first, and stand in the order of the fields. Replica is the sender's Raft id.
+// What the replicas of a bucket tell each other about themselves. Replica is the sender's Raft id.
 
 // Stopped says that the sender does not lead any more.
 type Stopped struct {
 	NoMajority bool // it reached no majority; else it has halted
+}
+
+func (m *Stopped) layout(c *codec.Coder) {
+	if c.Kind(KindStopped).More(m.NoMajority) {
+		c.Flag(&m.NoMajority)
+	}
 }
 
 // Join says that the sender has no vote: it asks for a vote, or was asked.
@@ -21,16 +26,26 @@ type Join struct {
 	Nonce   uint64 // of the AskVotes that this answers, 0 if nobody has asked
 }
 
+func (m *Join) layout(c *codec.Coder) {
+	codec.Fixed(c.Kind(KindJoin), &m.Replica, &m.Last, &m.Nonce)
+}
+
 // AskVotes asks who has no vote.
 type AskVotes struct {
 	Nonce uint64
 }
+
+func (m *AskVotes) layout(c *codec.Coder) { codec.Fixed(c.Kind(KindAskVotes), &m.Nonce) }
 
 // AskEnd asks where the receiver's log ends.
 type AskEnd struct {
 	Nonce   uint64
 	Replica uint64
 	Term    uint64 // the receiver confirms nothing to leaders of earlier terms from then on
+}
+
+func (m *AskEnd) layout(c *codec.Coder) {
+	codec.Fixed(c.Kind(KindAskEnd), &m.Nonce, &m.Replica, &m.Term)
 }
 
 // End answers an AskEnd.
@@ -45,11 +60,27 @@ type End struct {
 	Voters [][]event.Member
 }
 
-// The flags of an End.
-const (
-	endUnsure = 1 << iota
-	endHasVoters
-)
+func (m *End) layout(c *codec.Coder) {
+	codec.Fixed(c.Kind(KindEnd), &m.Nonce, &m.Replica, &m.Led, &m.Term, &m.Index)
+	hasVoters, sets := len(m.Voters) > 0, uint8(len(m.Voters))
+	if c.More(m.Unsure || hasVoters) {
+		c.Bits(&m.Unsure, &hasVoters)
+	}
+	if hasVoters {
+		codec.Fixed(c, &sets)
+		c.Require(sets > 0)
+	}
+	for i := range int(sets) {
+		set := codec.Item(c, &m.Voters, i)
+		count := uint32(len(*set))
+		codec.Fixed(c, &count)
+		for j := 0; uint32(j) < count && !c.Bad; j++ {
+			voter := codec.Item(c, set, j)
+			codec.Fixed(c, &voter.ID)
+			codec.Fixed(c, &voter.Node)
+		}
+	}
+}
 
 // EndBasic is how many bytes of an End nodes of version 1 read.
 const EndBasic = 1 + 5*8
@@ -60,122 +91,43 @@ type Removed struct {
 	Term    uint64 // of the sender
 }
 
+func (m *Removed) layout(c *codec.Coder) {
+	codec.Fixed(c.Kind(KindRemoved), &m.Replica, &m.Term)
+}
+
 // AskEntries asks for committed entries, since the sender's are corrupt.
 type AskEntries struct {
 	First uint64
 	Bytes uint32 // of the log: about so many, and one entry at least
 }
 
-// Encode returns the message with its kind.
-func (m Stopped) Encode() []byte {
-	if m.NoMajority {
-		return []byte{KindStopped, 1}
-	}
-	return []byte{KindStopped}
+func (m *AskEntries) layout(c *codec.Coder) {
+	codec.Fixed(c.Kind(KindAskEntries), &m.First)
+	codec.Fixed(c, &m.Bytes)
 }
 
-// Encode returns the message with its kind.
-func (m Join) Encode() []byte { return encode(KindJoin, m.Replica, m.Last, m.Nonce) }
+// EntriesBytesMax is how much of the log may be asked for at once: both nodes have it in memory, and do nothing else
+// meanwhile.
+const EntriesBytesMax = 1 << 20
 
-// Encode returns the message with its kind.
-func (m AskVotes) Encode() []byte { return encode(KindAskVotes, m.Nonce) }
+// Entries answers an AskEntries with one or more entries that follow each other.
+type Entries []segment.Entry
 
-// Encode returns the message with its kind.
-func (m AskEnd) Encode() []byte { return encode(KindAskEnd, m.Nonce, m.Replica, m.Term) }
-
-// Encode returns the message with its kind.
-func (m End) Encode() []byte {
-	b := encode(KindEnd, m.Nonce, m.Replica, m.Led, m.Term, m.Index)
-	if !m.Unsure && len(m.Voters) == 0 {
-		return b
+func (m *Entries) layout(c *codec.Coder) {
+	var first uint64
+	if c.Writes {
+		first = (*m)[0].Index
 	}
-	b = append(b, flags(m.Unsure, len(m.Voters) > 0))
-	if len(m.Voters) > 0 {
-		b = append(b, byte(len(m.Voters)))
+	codec.Fixed(c.Kind(KindEntries), &first)
+	for i := 0; c.More(i < len(*m)) && !c.Tag(0, false); i++ { // a zero stands before what a later version adds
+		e := codec.Item(c, (*[]segment.Entry)(m), i)
+		size := uint32(len(e.Data))
+		codec.Set(c, &e.Index, first+uint64(i))
+		codec.Fixed(c, &e.Kind)
+		codec.Fixed(c, &e.Term)
+		codec.Fixed(c, &size)
+		c.Slice(&e.Data, uint64(size))
+		c.Require(i <= EntriesBytesMax/segment.FrameMin)
 	}
-	for _, set := range m.Voters {
-		b = binary.LittleEndian.AppendUint32(b, uint32(len(set)))
-		for _, voter := range set {
-			b = binary.LittleEndian.AppendUint32(binary.LittleEndian.AppendUint64(b, voter.ID), voter.Node)
-		}
-	}
-	return b
-}
-
-// Encode returns the message with its kind.
-func (m Removed) Encode() []byte { return encode(KindRemoved, m.Replica, m.Term) }
-
-// Encode returns the message with its kind.
-func (m AskEntries) Encode() []byte {
-	return binary.LittleEndian.AppendUint32(encode(KindAskEntries, m.First), m.Bytes)
-}
-
-func encode(kind byte, numbers ...uint64) []byte {
-	b := append(make([]byte, 0, 1+8*len(numbers)+4), kind)
-	for _, n := range numbers {
-		b = binary.LittleEndian.AppendUint64(b, n)
-	}
-	return b
-}
-
-// DecodeStopped decodes a Stopped.
-func DecodeStopped(b []byte) Stopped { return Stopped{NoMajority: len(b) > 0 && b[0] != 0} }
-
-// DecodeJoin decodes a Join.
-func DecodeJoin(b []byte) (Join, error) {
-	r := readerOf(b)
-	m := Join{Replica: r.fixed64(), Last: r.fixed64(), Nonce: r.fixed64()}
-	return m, r.end()
-}
-
-// DecodeAskVotes decodes an AskVotes.
-func DecodeAskVotes(b []byte) (AskVotes, error) {
-	r := readerOf(b)
-	m := AskVotes{Nonce: r.fixed64()}
-	return m, r.end()
-}
-
-// DecodeAskEnd decodes an AskEnd.
-func DecodeAskEnd(b []byte) (AskEnd, error) {
-	r := readerOf(b)
-	m := AskEnd{Nonce: r.fixed64(), Replica: r.fixed64(), Term: r.fixed64()}
-	return m, r.end()
-}
-
-// DecodeEnd decodes an End.
-func DecodeEnd(b []byte) (End, error) {
-	r := readerOf(b)
-	m := End{Nonce: r.fixed64(), Replica: r.fixed64(), Led: r.fixed64(), Term: r.fixed64(), Index: r.fixed64()}
-	if len(r.Rest) == 0 {
-		return m, r.end()
-	}
-	has := r.byte()
-	m.Unsure = has&endUnsure != 0
-	if has&endHasVoters == 0 {
-		return m, r.end()
-	}
-	m.Voters = make([][]event.Member, r.byte())
-	if len(m.Voters) == 0 {
-		r.Fail()
-	}
-	for i := range m.Voters {
-		for n := r.fixed32(); n > 0 && !r.Bad; n-- {
-			m.Voters[i] = append(m.Voters[i], event.Member{ID: r.fixed64(), Node: r.fixed32()})
-		}
-	}
-	return m, r.end()
-}
-
-// DecodeRemoved decodes a Removed.
-func DecodeRemoved(b []byte) (Removed, error) {
-	r := readerOf(b)
-	m := Removed{Replica: r.fixed64(), Term: r.fixed64()}
-	return m, r.end()
-}
-
-// DecodeAskEntries decodes an AskEntries.
-func DecodeAskEntries(b []byte) (AskEntries, error) {
-	r := readerOf(b)
-	m := AskEntries{First: r.fixed64(), Bytes: r.fixed32()}
-	return m, r.end()
+	c.Require(len(*m) > 0)
 }

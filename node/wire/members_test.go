@@ -15,7 +15,9 @@ import (
 	"sierradb/core/segment"
 )
 
-var sentEntries = []segment.Entry{
+const entryHead = 1 + 8 + 4
+
+var sentEntries = Entries{
 	{Kind: segment.Transaction, Term: 3, Index: 7, Data: []byte("one")}, {Kind: segment.Empty, Term: 4, Index: 8},
 }
 
@@ -34,31 +36,31 @@ var members = []struct {
 		Assigned: []event.Assigned{{ID: uuid.UUID{8}, Version: 1, Timestamp: 300}},
 	}),
 		"030907ac0206000201" + "0800000000000000000000000000000001ac02"},
-	{"stopped", Stopped{}.Encode(), "04"},
-	{"no majority", Stopped{NoMajority: true}.Encode(), "0401"},
+	{"stopped", Encode(Stopped{}), "04"},
+	{"no majority", Encode(Stopped{NoMajority: true}), "0401"},
 	{"declined", []byte{KindDeclined}, "05"},
-	{"join", Join{Replica: 12, Last: 1, Nonce: 9}.Encode(),
+	{"join", Encode(Join{Replica: 12, Last: 1, Nonce: 9}),
 		"06" + "0c00000000000000" + "0100000000000000" + "0900000000000000"},
-	{"ask end", AskEnd{Nonce: 0x0102030405060708, Replica: 12, Term: 5}.Encode(),
+	{"ask end", Encode(AskEnd{Nonce: 0x0102030405060708, Replica: 12, Term: 5}),
 		"07" + "0807060504030201" + "0c00000000000000" + "0500000000000000"},
-	{"removed", Removed{Replica: 12, Term: 5}.Encode(), "08" + "0c00000000000000" + "0500000000000000"},
-	{"end", End{Nonce: 0x0807060504030201, Replica: 12, Led: 2, Term: 3, Index: 4}.Encode(),
+	{"removed", Encode(Removed{Replica: 12, Term: 5}), "08" + "0c00000000000000" + "0500000000000000"},
+	{"end", Encode(End{Nonce: 0x0807060504030201, Replica: 12, Led: 2, Term: 3, Index: 4}),
 		"09" + "0102030405060708" + "0c00000000000000" + "0200000000000000" + "0300000000000000" + "0400000000000000"},
-	{"unsure end", End{Nonce: 1, Replica: 12, Led: 2, Term: 3, Index: 4, Unsure: true}.Encode(),
+	{"unsure end", Encode(End{Nonce: 1, Replica: 12, Led: 2, Term: 3, Index: 4, Unsure: true}),
 		"09" + "0100000000000000" + "0c00000000000000" + "0200000000000000" + "0300000000000000" + "0400000000000000" +
 			"01"},
-	{"end with voters", End{Nonce: 1, Replica: 12, Voters: [][]event.Member{{{ID: 12, Node: 3}}}}.Encode(),
+	{"end with voters", Encode(End{Nonce: 1, Replica: 12, Voters: [][]event.Member{{{ID: 12, Node: 3}}}}),
 		"09" + "0100000000000000" + "0c00000000000000" + "0000000000000000" + "0000000000000000" + "0000000000000000" +
 			"02" + "01" + "01000000" + "0c00000000000000" + "03000000"},
-	{"ask entries", AskEntries{First: 0x0203, Bytes: 1}.Encode(), "0a" + "0302000000000000" + "01000000"},
-	{"entries", AppendEntries([]byte{KindEntries}, sentEntries),
+	{"ask entries", Encode(AskEntries{First: 0x0203, Bytes: 1}), "0a" + "0302000000000000" + "01000000"},
+	{"entries", Encode(sentEntries),
 		"0b" + "0700000000000000" + "03" + "0300000000000000" + "03000000" + "6f6e65" + "01" +
 			"0400000000000000" + "00000000"},
-	{"ask votes", AskVotes{Nonce: 0x0102030405060708}.Encode(), "0c" + "0807060504030201"},
-	{"ask fingerprint", AskFingerprint{Nonce: 1, Replica: 12, After: 2, Index: 300}.Encode(), "15" + "010c02ac02"},
-	{"fingerprint", Fingerprint{Nonce: 1, Replica: 12, Fork: 6, Fingerprint: segment.Fingerprint{
+	{"ask votes", Encode(AskVotes{Nonce: 0x0102030405060708}), "0c" + "0807060504030201"},
+	{"ask fingerprint", Encode(AskFingerprint{Nonce: 1, Replica: 12, After: 2, Index: 300}), "15" + "010c02ac02"},
+	{"fingerprint", Encode(Fingerprint{Nonce: 1, Replica: 12, Fork: 6, Fingerprint: segment.Fingerprint{
 		After: 2, Index: 300, Terms: 3, IsRead: true, Term: 4, CRC: 5,
-	}}.Encode(), "16" + "010c02ac02" + "03010405" + "06"},
+	}}), "16" + "010c02ac02" + "03010405" + "06"},
 }
 
 func TestMembers_Golden(t *testing.T) {
@@ -71,39 +73,35 @@ func TestMembers_Golden(t *testing.T) {
 
 // recode decodes a message between replicas and encodes it again.
 func recode(b []byte) ([]byte, error) {
-	switch body := b[1:]; b[0] {
+	switch b[0] {
 	case KindJoin:
-		m, err := DecodeJoin(body)
-		return m.Encode(), err
+		return recodeAs[Join](b)
 	case KindAskEnd:
-		m, err := DecodeAskEnd(body)
-		return m.Encode(), err
+		return recodeAs[AskEnd](b)
 	case KindRemoved:
-		m, err := DecodeRemoved(body)
-		return m.Encode(), err
+		return recodeAs[Removed](b)
 	case KindEnd:
-		m, err := DecodeEnd(body)
-		return m.Encode(), err
+		return recodeAs[End](b)
 	case KindAskEntries:
-		m, err := DecodeAskEntries(body)
-		return m.Encode(), err
+		return recodeAs[AskEntries](b)
 	case KindAskVotes:
-		m, err := DecodeAskVotes(body)
-		return m.Encode(), err
+		return recodeAs[AskVotes](b)
 	case KindAskFingerprint:
-		m, err := DecodeAskFingerprint(body)
-		return m.Encode(), err
+		return recodeAs[AskFingerprint](b)
 	case KindFingerprint:
-		m, err := DecodeFingerprint(body)
-		return m.Encode(), err
+		return recodeAs[Fingerprint](b)
 	case KindEntries:
-		entries, err := DecodeEntries(body)
-		if err != nil {
-			return nil, err
-		}
-		return AppendEntries([]byte{KindEntries}, entries), nil
+		return recodeAs[Entries](b)
 	}
 	return b, nil // Forward and Answer have tests of their own, the others have no fields that are needed
+}
+
+func recodeAs[M any, P message[M]](b []byte) ([]byte, error) {
+	m, err := Decode[M, P](b)
+	if err != nil {
+		return nil, err
+	}
+	return Encode[M, P](m), nil
 }
 
 // TestMembers_Cut: what a message says is read whole or not at all, and what a later version adds is passed over.
@@ -128,19 +126,20 @@ func TestMembers_Cut(t *testing.T) {
 			}
 		}
 	}
-	if m := DecodeStopped([]byte{1, 7}); !m.NoMajority || DecodeStopped([]byte{0, 7}).NoMajority ||
-		DecodeStopped(nil).NoMajority {
-		t.Error("Stopped is read wrongly")
+	for b, want := range map[string]bool{"\x04\x01\x07": true, "\x04\x00\x07": false, "\x04": false} {
+		if m, err := Decode[Stopped]([]byte(b)); err != nil || m.NoMajority != want {
+			t.Errorf("%x is read as %+v, %v", b, m, err)
+		}
 	}
 }
 
 func TestEntries_RoundTrip(t *testing.T) {
-	b := AppendEntries(nil, sentEntries)
-	if got, err := DecodeEntries(b); err != nil || !reflect.DeepEqual(got, sentEntries) {
+	b := Encode(sentEntries)
+	if got, err := Decode[Entries](b); err != nil || !reflect.DeepEqual(got, sentEntries) {
 		t.Errorf("%v was sent, %v has arrived, %v", sentEntries, got, err)
 	}
 	empty := append([]byte{byte(segment.Empty)}, make([]byte, entryHead-1)...)
-	if got, err := DecodeEntries(append(b, bytes.Repeat(empty, 300_000)...)); err == nil {
+	if got, err := Decode[Entries](append(b, bytes.Repeat(empty, 300_000)...)); err == nil {
 		t.Errorf("%d entries were taken", len(got))
 	}
 }
@@ -149,14 +148,14 @@ func FuzzDecodeMembers(f *testing.F) {
 	for _, m := range members {
 		f.Add(m.message)
 	}
-	f.Add(append(End{Nonce: 1}.Encode(), 0x65))
+	f.Add(append(Encode(End{Nonce: 1}), 0x65))
 	f.Fuzz(func(t *testing.T, b []byte) {
 		if len(b) == 0 {
 			return
 		}
 		if b[0] == KindEnd && len(b) > EndBasic { // other flags are passed over
 			b = bytes.Clone(b)
-			b[EndBasic] &= endUnsure | endHasVoters
+			b[EndBasic] &= 3
 		}
 		if again, err := recode(b); err == nil && !bytes.HasPrefix(b, again) {
 			t.Errorf("%x is encoded again as %x", b, again)

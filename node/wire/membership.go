@@ -3,14 +3,20 @@ package wire
 import (
 	"sierradb/core/placement"
 	"sierradb/core/varint"
+	"sierradb/internal/base/codec"
 )
 
-// What nodes tell each other about a bucket that not all of them have. Numbers stand in the order of the fields.
+// What nodes tell each other about a bucket that not all of them have.
 
 // Leader says who leads, as far as the sender's replica knows.
 type Leader struct {
 	Term uint64
-	Node int // -1: nobody; it is sent plus 1
+	Node int // -1: nobody
+}
+
+func (m *Leader) layout(c *codec.Coder) {
+	codec.Numbers(c.Kind(KindLeader), &m.Term)
+	plusOne(c, placement.NodesMax, &m.Node)
 }
 
 // Leave asks the leader whether a replica is still a member. The answer is a Removed, or none.
@@ -19,44 +25,20 @@ type Leave struct {
 	Ready   bool // the map no longer assigns the bucket to its node, which needs the replica no more
 }
 
+func (m *Leave) layout(c *codec.Coder) {
+	codec.Numbers(c.Kind(KindLeave), &m.Replica)
+	c.Flag(&m.Ready)
+}
+
 // Force tells a replica to go on alone, if too few of its voters are left.
 type Force struct {
 	LastTerm, LastIndex uint64 // where its log ended when it was found to be the best
 	Absent              []int  // nodes that have no replica
 }
 
-// Encode returns the message with its kind.
-func (m Leader) Encode() []byte { return varint.Append([]byte{KindLeader}, m.Term, uint64(m.Node+1)) }
-
-// Encode returns the message with its kind.
-func (m Leave) Encode() []byte {
-	return appendFlag(varint.Append([]byte{KindLeave}, m.Replica), m.Ready)
-}
-
-// Encode returns the message with its kind.
-func (m Force) Encode() []byte {
-	return appendNodes(varint.Append([]byte{KindForce}, m.LastTerm, m.LastIndex), m.Absent)
-}
-
-// DecodeLeader decodes a Leader.
-func DecodeLeader(b []byte) (Leader, error) {
-	r := readerOf(b)
-	m := Leader{Term: r.Uint(), Node: int(r.AtMost(placement.NodesMax)) - 1}
-	return m, r.end()
-}
-
-// DecodeLeave decodes a Leave.
-func DecodeLeave(b []byte) (Leave, error) {
-	r := readerOf(b)
-	m := Leave{Replica: r.Uint(), Ready: r.byte() != 0}
-	return m, r.end()
-}
-
-// DecodeForce decodes a Force.
-func DecodeForce(b []byte) (Force, error) {
-	r := readerOf(b)
-	m := Force{LastTerm: r.Uint(), LastIndex: r.Uint(), Absent: r.nodes()}
-	return m, r.end()
+func (m *Force) layout(c *codec.Coder) {
+	codec.Numbers(c.Kind(KindForce), &m.LastTerm, &m.LastIndex)
+	nodeList(c, &m.Absent)
 }
 
 // A relay forwards the appends of a node without a replica. In its streams, Replica is no Raft id: it has the highest
@@ -75,7 +57,7 @@ func (s Stream) Relay() (node uint32, ok bool) {
 func DecodeStream(b []byte) (Stream, error) {
 	r := readerOf(b)
 	s := r.stream()
-	return s, r.end()
+	return s, end(&r.Coder)
 }
 
 // Answers to a relay are encoded as their stream, and then each with its length before it, as a byte for Repeated and
@@ -104,5 +86,5 @@ func DecodeAnswers(b []byte) (answers []Answer, err error) {
 		a.Stream, a.Repeated = s, one[0] != 0
 		answers = append(answers, a)
 	}
-	return answers, r.end()
+	return answers, end(&r.Coder)
 }

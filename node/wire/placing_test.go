@@ -18,27 +18,22 @@ import (
 	"sierradb/vfs"
 )
 
-// codec encodes and decodes one type of message.
-type codec struct {
+// coding encodes and decodes one type of message.
+type coding struct {
 	encode func(any) []byte
 	decode func([]byte) (any, error)
 }
 
-func codecOf[M any](encode func(M) []byte, decode func([]byte) (M, error)) codec {
-	return codec{func(m any) []byte { return encode(m.(M)) }, func(b []byte) (any, error) { return decode(b) }}
-}
-
-// kinded is for a message that is encoded with its kind, and decoded without.
-func kinded[M any](encode func(M) []byte, decode func([]byte) (M, error)) codec {
-	return codecOf(encode, func(b []byte) (M, error) { return decode(b[min(1, len(b)):]) })
+func codecOf[M any](encode func(M) []byte, decode func([]byte) (M, error)) coding {
+	return coding{func(m any) []byte { return encode(m.(M)) }, func(b []byte) (any, error) { return decode(b) }}
 }
 
 var (
-	leaderCodec        = kinded(Leader.Encode, DecodeLeader)
-	leaveCodec         = kinded(Leave.Encode, DecodeLeave)
-	forceCodec         = kinded(Force.Encode, DecodeForce)
-	changeRequestCodec = kinded(func(m ChangeRequest) []byte { return m.Encode() }, DecodeChangeRequest)
-	verdictCodec       = kinded(func(m Verdict) []byte { return m.Encode() }, DecodeVerdict)
+	leaderCodec        = codecOf(Encode[Leader], Decode[Leader])
+	leaveCodec         = codecOf(Encode[Leave], Decode[Leave])
+	forceCodec         = codecOf(Encode[Force], Decode[Force])
+	changeRequestCodec = codecOf(Encode[ChangeRequest], Decode[ChangeRequest])
+	verdictCodec       = codecOf(Encode[Verdict], Decode[Verdict])
 	packetCodec        = codecOf(func(p Packet) []byte { return AppendPacket(nil, &p) }, DecodePacket)
 	askCodec           = codecOf(func(a Ask) []byte { return AppendAsk(nil, &a) }, DecodeAsk)
 	answersCodec       = codecOf(encodeAnswers, DecodeAnswers)
@@ -89,7 +84,7 @@ var (
 // may be cut behind an item: ends says where.
 var placing = []struct {
 	name string
-	codec
+	coding
 	message any
 	golden  string
 	ends    []int
@@ -217,7 +212,7 @@ func TestAnswers_LaterField(t *testing.T) {
 func TestPlacing_Refuses(t *testing.T) {
 	subscribe := event.Selection{Kind: event.Subscribe}
 	for what, c := range map[string]struct {
-		codec
+		coding
 		message any
 	}{
 		"a leader that no index names": {leaderCodec, Leader{Node: placement.NodesMax}},

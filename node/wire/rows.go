@@ -4,7 +4,7 @@ import (
 	"math"
 
 	"sierradb/core/event"
-	"sierradb/core/varint"
+	"sierradb/internal/base/codec"
 )
 
 // Tabling is the version that brought the messages of this file, each of which speaks of many buckets.
@@ -23,6 +23,11 @@ type AskRows struct {
 	Buckets []event.BucketID
 }
 
+func (m *AskRows) fields(c *codec.Coder) {
+	codec.Numbers(c, &m.Number)
+	codec.List(c, &m.Buckets, 1, func(id *event.BucketID) { codec.Numbers(c, id) })
+}
+
 // Row is the state of one replica.
 type Row struct {
 	Bucket  event.BucketID
@@ -38,58 +43,43 @@ type Rows struct {
 	Rows   []Row
 }
 
+func (m *Rows) fields(c *codec.Coder) {
+	codec.Numbers(c, &m.Number)
+	codec.ListUpTo(c, math.MaxUint16+1, &m.Rows, 2, func(row *Row) {
+		codec.Numbers(c, &row.Bucket)
+		codec.Numbers(c, &row.Term)
+		if row.Term > 0 {
+			codec.Numbers(c, &row.Replica)
+			codec.UpTo(c, math.MaxInt64, &row.Commit)
+			c.Blob(&row.Voters)
+		}
+	})
+}
+
 // Encode returns the message with its kind.
 func (m *AskRows) Encode() []byte {
-	b := append(make([]byte, 0, 16+2*len(m.Buckets)), KindAskRows)
-	b = varint.Append(b, m.Number, uint64(len(m.Buckets)))
-	for _, id := range m.Buckets {
-		b = varint.Append(b, uint64(id))
-	}
-	return b
+	c := codec.Writer(make([]byte, 0, 16+2*len(m.Buckets)))
+	m.fields(c.Kind(KindAskRows))
+	return c.Out
 }
 
-// Decode fills in the message, and reuses the memory of its list.
+// Decode fills in the message from what follows its kind, and reuses the memory of its list.
 func (m *AskRows) Decode(b []byte) error {
-	r := readerOf(b)
-	m.Number = r.Uint()
-	m.Buckets = m.Buckets[:0]
-	for range r.Count(1) {
-		m.Buckets = append(m.Buckets, event.BucketID(r.AtMost(math.MaxUint16)))
-	}
-	return r.end()
+	c := codec.Reader(b)
+	m.fields(c)
+	return end(c)
 }
 
-// Encode returns the message with a kind.
+// Encode returns the message with its kind.
 func (m *Rows) Encode(kind byte) []byte {
-	b := append(make([]byte, 0, 16+12*len(m.Rows)), kind)
-	b = varint.Append(b, m.Number, uint64(len(m.Rows)))
-	for i := range m.Rows {
-		row := &m.Rows[i]
-		b = varint.Append(b, uint64(row.Bucket), row.Term)
-		if row.Term > 0 {
-			b = varint.AppendBytes(varint.Append(b, row.Replica, row.Commit), row.Voters)
-		}
-	}
-	return b
+	c := codec.Writer(make([]byte, 0, 16+12*len(m.Rows)))
+	m.fields(c.Kind(kind))
+	return c.Out
 }
 
-// Decode fills in the message, and reuses the memory of its list.
+// Decode fills in the message from what follows its kind, and reuses the memory of its list.
 func (m *Rows) Decode(b []byte) error {
-	r := readerOf(b)
-	m.Number = r.Uint()
-	m.Rows = m.Rows[:0]
-	count := r.Count(2)
-	if count > math.MaxUint16+1 {
-		return ErrMalformed
-	}
-	for range count {
-		row := Row{Bucket: event.BucketID(r.AtMost(math.MaxUint16)), Term: r.Uint()}
-		if row.Term > 0 {
-			row.Replica = r.Uint()
-			row.Commit = r.entry()
-			row.Voters = r.Bytes()
-		}
-		m.Rows = append(m.Rows, row)
-	}
-	return r.end()
+	c := codec.Reader(b)
+	m.fields(c)
+	return end(c)
 }

@@ -2,20 +2,21 @@
 // follower forwards to the leader, the leader's answers, what replicas tell each other about their
 // logs and votes, and how each node is.
 //
-// Decoding checks every length before it allocates or slices, and never panics. What is decoded
-// aliases the message. All numbers are unsigned LEB128 in the shortest form unless noted.
+// The method layout of a message states its bytes, both for encoding and for decoding: see package codec. Only what
+// is sent for each append or event has an encoder and a decoder of its own, for speed.
+//
+// Decoding checks every length before it allocates or slices, and never panics. Decoded slices of bytes, and the texts
+// of forwarded events, alias the message. All numbers are unsigned LEB128 in the shortest form unless noted.
 package wire
 
 import (
-	"encoding/binary"
 	"errors"
 	"unsafe"
 
 	"github.com/google/uuid"
 
-	"sierradb/core/placement"
 	"sierradb/core/segment"
-	"sierradb/core/varint"
+	"sierradb/internal/base/codec"
 )
 
 // Version is the version of the protocol that this node speaks: the highest one of which it knows everything that nodes
@@ -92,9 +93,9 @@ func NewestFormat(version uint8) segment.StoreFormat {
 var ErrMalformed = errors.New("malformed message")
 
 // reader takes a message apart. After the first fault everything that it returns is zero.
-type reader struct{ varint.Reader }
+type reader struct{ codec.Coder }
 
-func readerOf(b []byte) reader { return reader{varint.Reader{Rest: b}} }
+func readerOf(b []byte) reader { return reader{*codec.Reader(b)} }
 
 func (r *reader) byte() byte {
 	if len(r.Rest) == 0 {
@@ -104,24 +105,6 @@ func (r *reader) byte() byte {
 	v := r.Rest[0]
 	r.Rest = r.Rest[1:]
 	return v
-}
-
-// fixed64 reads a number of 8 bytes.
-func (r *reader) fixed64() uint64 {
-	b := r.Take(8)
-	if r.Bad {
-		return 0
-	}
-	return binary.LittleEndian.Uint64(b)
-}
-
-// fixed32 reads a number of 4 bytes.
-func (r *reader) fixed32() uint32 {
-	b := r.Take(4)
-	if r.Bad {
-		return 0
-	}
-	return binary.LittleEndian.Uint32(b)
 }
 
 func (r *reader) id() (id uuid.UUID) {
@@ -148,27 +131,16 @@ func (r *reader) text() string {
 }
 
 // end returns ErrMalformed if anything was wrong. What is left over came with a later version.
-func (r *reader) end() error {
-	if r.Bad {
+func end(c *codec.Coder) error {
+	if c.Bad {
 		return ErrMalformed
 	}
 	return nil
 }
 
-// appendNodes appends a count, and as many indexes of nodes.
-func appendNodes(dst []byte, nodes []int) []byte {
-	dst = varint.Append(dst, uint64(len(nodes)))
-	for _, node := range nodes {
-		dst = varint.Append(dst, uint64(node))
+func appendFlag(dst []byte, v bool) []byte {
+	if v {
+		return append(dst, 1)
 	}
-	return dst
-}
-
-func (r *reader) node() int { return int(r.AtMost(placement.NodesMax - 1)) }
-
-func (r *reader) nodes() (nodes []int) {
-	for range r.AtMost(placement.NodesMax) {
-		nodes = append(nodes, r.node())
-	}
-	return nodes
+	return append(dst, 0)
 }

@@ -166,7 +166,7 @@ func reportOf(m *Report) []byte {
 func TestReport_Waiting(t *testing.T) {
 	sent := report
 	sent.Buckets = []event.BucketState{{Bucket: 7, Waiting: true, Leadership: event.Leadership{Leader: -1}}}
-	got, err := DecodeReport(reportOf(&sent))
+	got, err := Decode[Report](reportOf(&sent))
 	if err != nil || !got.Buckets[0].Waiting || got.Buckets[0].Mending {
 		t.Errorf("the report is read as %+v, %v", got, err)
 	}
@@ -178,7 +178,7 @@ func TestReport_Diverged(t *testing.T) {
 		{Bucket: 7, DiffersAt: 300, Diverged: true}, {Bucket: 8, DiffersAt: 2, Uncompared: true, OldIndexFiles: 300},
 		{Bucket: 9, CompactionStalled: true, CommitsAhead: 7_200_000},
 	}
-	got, err := DecodeReport(reportOf(&sent))
+	got, err := Decode[Report](reportOf(&sent))
 	if err != nil || !reflect.DeepEqual(got.Buckets, sent.Buckets) {
 		t.Errorf("the report is read as %+v, %v", got, err)
 	}
@@ -187,12 +187,12 @@ func TestReport_Diverged(t *testing.T) {
 func TestReport_Busiest(t *testing.T) {
 	sent := report
 	sent.Busiest = []event.BusyClient{{User: "büro", Name: "a", Host: "h", Connections: 2, Work: 9, Appended: 3, Read: 4}}
-	got, err := DecodeReport(reportOf(&sent))
+	got, err := Decode[Report](reportOf(&sent))
 	if err != nil || !reflect.DeepEqual(got.Busiest, sent.Busiest) {
 		t.Errorf("the clients are read as %+v, %v", got.Busiest, err)
 	}
 	sent.Busiest[0].User = "two\nlines"
-	if _, err := DecodeReport(reportOf(&sent)); err == nil {
+	if _, err := Decode[Report](reportOf(&sent)); err == nil {
 		t.Error("a name is accepted that no user can have")
 	}
 }
@@ -200,7 +200,7 @@ func TestReport_Busiest(t *testing.T) {
 func TestReport_MalformedZone(t *testing.T) {
 	sent := report
 	sent.Zone = "eu 1a"
-	if _, err := DecodeReport(reportOf(&sent)); err == nil {
+	if _, err := Decode[Report](reportOf(&sent)); err == nil {
 		t.Error("a zone is accepted that would make the next map unreadable")
 	}
 }
@@ -231,7 +231,7 @@ const (
 
 func TestReport_RoundTrip(t *testing.T) {
 	b, basic := AppendReport(nil, &report)
-	got, err := DecodeReport(b)
+	got, err := Decode[Report](b)
 	if err != nil || !reflect.DeepEqual(got, report) {
 		t.Errorf("got  %+v, %v\nwant %+v", got, err, report)
 	}
@@ -243,7 +243,7 @@ func TestReport_RoundTrip(t *testing.T) {
 		basic, second, fourth - len(reportVersion4)/2, fourth, sixth - len(reportStored)/2, sixth, seventh, eighth,
 	}
 	for n := range len(b) {
-		if _, err := DecodeReport(b[:n]); err == nil && !slices.Contains(ends, n) {
+		if _, err := Decode[Report](b[:n]); err == nil && !slices.Contains(ends, n) {
 			t.Errorf("%d of %d bytes are taken for the whole message", n, len(b))
 		}
 	}
@@ -255,28 +255,28 @@ func TestReport_RoundTrip(t *testing.T) {
 	first.Bytes, first.LastTerm, first.LastIndex, first.Placed, first.Members = 0, 0, 0, 0, nil
 	first.Clock, first.Stored = event.ClockTrusted, 0
 	old.Buckets[1].Absent, old.Buckets[1].Swept, old.Buckets[1].Unswept = false, 0, ""
-	if got, err := DecodeReport(b[:second]); err != nil || !reflect.DeepEqual(got, old) {
+	if got, err := Decode[Report](b[:second]); err != nil || !reflect.DeepEqual(got, old) {
 		t.Errorf("what a node of version 2 sends is read as %+v, %v", got, err)
 	}
 	old.Wall, first.AppendsWait, first.ReadsWait = 0, 0, 0
-	if got, err := DecodeReport(b[:basic]); err != nil || !reflect.DeepEqual(got, old) {
+	if got, err := Decode[Report](b[:basic]); err != nil || !reflect.DeepEqual(got, old) {
 		t.Errorf("what an old node sends is read as %+v, %v", got, err)
 	}
-	if got, err := DecodeReport(append(b, "from a later version"...)); err != nil || !reflect.DeepEqual(got, report) {
+	if got, err := Decode[Report](append(b, "from a later version"...)); err != nil || !reflect.DeepEqual(got, report) {
 		t.Errorf("with fields of a later version it is read as %+v, %v", got, err)
 	}
 }
 
 func TestReport_TextsArePrintableAndShort(t *testing.T) {
 	long := Report{Version: strings.Repeat("v", lineMax+1), Address: "a\r\n+OK"}
-	got, err := DecodeReport(reportOf(&long))
+	got, err := Decode[Report](reportOf(&long))
 	if err != nil || got.Version != long.Version[:lineMax] || got.Address != "a??+OK" {
 		t.Errorf("got %+v, %v", got, err)
 	}
 	b := reportOf(&Report{Version: "0.1.0"})
 	at := strings.Index(string(b), "0.1.0")
 	b[at+1] = '\n'
-	if _, err := DecodeReport(b); !errors.Is(err, ErrMalformed) {
+	if _, err := Decode[Report](b); !errors.Is(err, ErrMalformed) {
 		t.Errorf("a line break in a version: %v, want ErrMalformed", err)
 	}
 }
@@ -284,11 +284,11 @@ func TestReport_TextsArePrintableAndShort(t *testing.T) {
 func FuzzDecodeReport(f *testing.F) {
 	f.Add(reportOf(&report))
 	f.Fuzz(func(t *testing.T, b []byte) {
-		m, err := DecodeReport(b)
+		m, err := Decode[Report](b)
 		if err != nil {
 			return
 		}
-		if again, err := DecodeReport(reportOf(&m)); err != nil || !reflect.DeepEqual(again, m) {
+		if again, err := Decode[Report](reportOf(&m)); err != nil || !reflect.DeepEqual(again, m) {
 			t.Errorf("%+v is encoded as %+v, %v", m, again, err)
 		}
 	})
@@ -298,7 +298,7 @@ func FuzzDecodeReport(f *testing.F) {
 func TestReport_KeepPaused(t *testing.T) {
 	plain, _ := AppendReport(nil, &Report{Buckets: []event.BucketState{{}, {}}})
 	paused, _ := AppendReport(nil, &Report{Buckets: []event.BucketState{{}, {KeepPaused: true}}})
-	got, err := DecodeReport(paused)
+	got, err := Decode[Report](paused)
 	if err != nil || got.Buckets[0].KeepPaused || !got.Buckets[1].KeepPaused || len(paused) != len(plain) {
 		t.Errorf("got %+v, %v from %x; without the setting the report is %x", got, err, paused, plain)
 	}
@@ -308,7 +308,7 @@ func TestReport_Format(t *testing.T) {
 	sent := []event.BucketState{
 		{}, {Ordered: true, Format: 5}, {Ordered: true, Format6: true, Format: 6}, {Ordered: true, Format6: true, Format: 7},
 	}
-	got, err := DecodeReport(reportOf(&Report{Buckets: sent}))
+	got, err := Decode[Report](reportOf(&Report{Buckets: sent}))
 	if err != nil {
 		t.Fatal(err)
 	}

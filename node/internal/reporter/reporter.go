@@ -321,7 +321,7 @@ func (r *Reporter) send(env *actor.Env) {
 
 // receive takes a report, unless it is older than what is known.
 func (r *Reporter) receive(env *actor.Env, from uint64, body []byte) {
-	m, err := wire.DecodeReport(body)
+	m, err := wire.Decode[wire.Report](body)
 	if err != nil || from >= placement.NodesMax || int(from) == r.o.Node || !r.compareMaps(env, int(from), &m) {
 		return
 	}

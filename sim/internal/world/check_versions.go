@@ -183,7 +183,7 @@ func (w *World) checkReadable(to actor.ID, ev *actor.Event) *model.Violation {
 	readable := true
 	switch to.Role {
 	case actor.Reporter:
-		m, err := wire.DecodeReport(body)
+		m, err := wire.Decode[wire.Report](body)
 		_, basic := wire.AppendReport(nil, &m)
 		readable = err == nil && basic == len(body)
 	case actor.Replica:

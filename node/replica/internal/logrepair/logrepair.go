@@ -206,7 +206,7 @@ func (r *Repairer) askForEntries(env *actor.Env) {
 			size = fewBytes
 		}
 	}
-	env.Send(actor.Send{Node: r.asked, To: env.Self, Body: wire.AskEntries{First: r.entry, Bytes: size}.Encode()})
+	env.Send(actor.Send{Node: r.asked, To: env.Self, Body: wire.Encode(wire.AskEntries{First: r.entry, Bytes: size})})
 }
 
 // nextToAsk returns the node after the one that was asked last. Nodes without a vote are tried only if the replica
