@@ -18,6 +18,7 @@ var deterministicRoots = []string{
 	"internal/base/reserve",
 	"internal/base/shares",
 	"internal/base/sorted",
+	"internal/base/task",
 	"internal/base/ticks",
 	"netsim/...",
 	"node",
@@ -49,6 +50,7 @@ type exemption struct {
 // what it does can't be seen from outside.
 var exempt = []exemption{
 	{"node/caller.go", "an embedding caller waits for its answers on a channel; the simulator has no such caller"},
+	{"internal/base/task/task.go", "a task has a goroutine, which runs only while its actor waits for it"},
 	{"node/sync_watch.go", "times the syncs of a real disk; the simulator's nodes have no such watch"},
 	{"node/usage.go", "counts for INFO in production; the simulator's nodes have no usage"},
 	{"node/archive_pace.go", "makes the jobs of the archive sleep in production; those of the simulator take no time"},

@@ -15,7 +15,7 @@ const module = "sierradb"
 // that ends in "/..." stands for all packages below.
 var layers = [][]string{
 	0: {"vfs", "core/actor", "core/route", "core/access", "core/placement", "core/varint", "commands/resp3", "node/loop",
-		"internal/heavy", "internal/porttest", "internal/proxytest",
+		"internal/heavy", "internal/porttest", "internal/proxytest", "internal/base/task",
 		"internal/base/shares", "internal/tidy", "cmd/chaos/internal/strace"},
 	1: {"core/event", "internal/base/ticks", "internal/base/allowance", "internal/base/deferred",
 		"internal/base/reserve", "internal/base/mail", "internal/base/codec",
@@ -43,6 +43,7 @@ var layers = [][]string{
 
 // layerExceptions are imports that are allowed although the layers forbid them.
 var layerExceptions = []struct{ from, to, why string }{
+	{"core/actor", "internal/base/task", "tasks end with their actor"},
 	{"core/actor", "vfs", "a barrier names files"},
 	{"internal/base/mail", "core/event", "appends overtake a backlog of reads"},
 	{"core/placement", "core/varint", "a map is encoded in uvarints"},

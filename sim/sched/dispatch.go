@@ -5,6 +5,7 @@ import (
 
 	"sierradb/core/actor"
 	"sierradb/internal/base/mail"
+	"sierradb/internal/base/task"
 )
 
 // runTurn gives an actor its turn: a batch of its mail, then Flush.
@@ -123,16 +124,15 @@ func (s *Sched) guard(m *Process, id actor.ID, f func()) (ok bool) {
 		if ok {
 			return
 		}
-		p := recover()
+		p, stack := task.Cause(recover())
 		m.End()
 		if c, is := p.(*Crash); is {
 			s.o.Environment.Crashed(m, c)
 			return
 		}
-		var stack []byte
-		if s.working != nil {
+		if stack == nil && s.working != nil {
 			stack = s.working.stack
-		} else if s.o.Stack != nil {
+		} else if stack == nil && s.o.Stack != nil {
 			stack = s.o.Stack()
 		}
 		s.o.Environment.Panicked(m, id, fmt.Sprint(p), stack)

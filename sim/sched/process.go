@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"sierradb/core/actor"
+	"sierradb/internal/base/task"
 )
 
 // Process is the process of one machine: actors that live and die together, with a
@@ -192,6 +193,7 @@ func (p *Process) Mail(id actor.ID) int {
 func (a *hostedActor) drop() {
 	a.gone = true
 	a.process.s.stopWork(a)
+	task.StopAll(&a.env)
 	a.actor = nil
 	a.mail = nil
 	a.lastArrival = nil

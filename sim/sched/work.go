@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"sierradb/core/actor"
+	"sierradb/internal/base/task"
 )
 
 // The work of a barrier is sequential code that waits. It runs as a coroutine, so only one of them or the scheduler
@@ -128,10 +129,15 @@ func (s *Sched) stopWork(a *hostedActor) {
 	})
 }
 
-// Close ends all work that still waits, each of which holds a goroutine. Nothing may run afterwards.
+// Close ends all work and all tasks that still wait, each of which holds a goroutine. Nothing may run afterwards.
 func (s *Sched) Close() {
 	for _, c := range s.coroutines {
 		c.stop()
 	}
 	s.coroutines = nil
+	for _, p := range s.processes {
+		for _, a := range p.order {
+			task.StopAll(&a.env)
+		}
+	}
 }
