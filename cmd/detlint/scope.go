@@ -26,6 +26,7 @@ var deterministicRoots = []string{
 	"node/feed/...",
 	"node/group/...",
 	"node/gateway/...",
+	"node/internal/await",
 	"node/internal/budget",
 	"node/internal/archiver/...",
 	"node/internal/idle/...",

@@ -5,6 +5,7 @@ import (
 
 	"sierradb/core/actor"
 	"sierradb/core/event"
+	"sierradb/node/internal/await"
 	"sierradb/node/wire"
 )
 
@@ -28,14 +29,14 @@ func (t *table) carryOut(env *actor.Env, req *Request) {
 	case wire.OpLeave:
 		t.leave(env, req)
 	case wire.OpParked:
-		t.listParked(env, req)
+		t.startAsk(env, req, t.listParked)
 	case wire.OpReplay:
 		req.Answer.Count += t.group.Replay()
 		t.awaitProgress(env, req)
 	case wire.OpRevive, wire.OpDiscard:
-		t.unpark(env, req)
+		t.startAsk(env, req, t.unpark)
 	case wire.OpPending, wire.OpRetry, wire.OpConsumers:
-		t.inspect(env, req)
+		t.startAsk(env, req, t.inspect)
 	case wire.OpUpdate:
 		t.takeUpdate(env, req)
 	default:
@@ -103,29 +104,26 @@ func (t *table) takeUpdate(env *actor.Env, req *Request) {
 	hasNewFilter := req.Call > 0
 	t.update(catalogVersion, req.Time, tries)
 	if hasNewFilter {
-		t.changeFilter(env, req)
+		t.startAsk(env, req, t.changeFilter)
 	} else {
 		t.answer(env, req, nil)
 	}
 }
 
-// awaitGateway keeps a request while its table waits for the gateway. The callback must begin with mayContinue.
-func (t *table) awaitGateway(req *Request) { t.awaitingGateway = append(t.awaitingGateway, req) }
+// startAsk carries out a request in a task, which is obsolete once the request is overdue or the table is closed. The
+// request is answered when run returns, unless run has called awaitProgress.
+func (t *table) startAsk(env *actor.Env, req *Request, run func(*await.Task, *Request) error) {
+	t.awaitingGateway = append(t.awaitingGateway, req)
+	await.Go(env, func(k *await.Task) {
+		k.IsObsolete = func() bool { return !t.awaitsGateway(req) }
+		if err := run(k, req); t.awaitsGateway(req) {
+			t.complete(k.Env, req, err)
+		}
+	})
+}
 
-// mayContinue reports whether a request still waits for the answer that the gateway has given. An error ends the
-// request. A late acknowledgement does not report that error, because the other receipts of its request have counted.
-func (t *table) mayContinue(env *actor.Env, req *Request, err error) bool {
-	if t.closed || !slices.Contains(t.awaitingGateway, req) {
-		return false
-	}
-	if err == nil {
-		return true
-	}
-	if req.Op == wire.OpAck {
-		err = nil
-	}
-	t.complete(env, req, err)
-	return false
+func (t *table) awaitsGateway(req *Request) bool {
+	return !t.closed && slices.Contains(t.awaitingGateway, req)
 }
 
 // complete answers a request that has waited for the gateway.

@@ -12,6 +12,7 @@ import (
 	"sierradb/core/actor"
 	"sierradb/core/event"
 	"sierradb/internal/base/progress"
+	"sierradb/node/internal/await"
 	"sierradb/node/wire"
 )
 
@@ -73,58 +74,58 @@ func (b *batches) drop(id uint32) {
 	}
 }
 
-// dropper returns a function that drops the progress of the groups which a catalog lacks. That catalog has to be read
-// after the call of dropper, because an earlier catalog would also lack the groups that are new.
-func (b *batches) dropper() func(catalog []*event.Group) {
-	if b == nil {
-		return func([]*event.Group) {}
+// dropMissing drops the progress of those of some groups which a catalog lacks.
+func (b *batches) dropMissing(ids []uint32, catalog []*event.Group) {
+	exists := make(map[uint32]bool, len(catalog))
+	for _, g := range catalog {
+		exists[g.ID] = true
 	}
-	known := slices.Sorted(maps.Keys(b.newest))
-	return func(catalog []*event.Group) {
-		exists := make(map[uint32]bool, len(catalog))
-		for _, g := range catalog {
-			exists[g.ID] = true
-		}
-		for _, id := range known {
-			if !exists[id] {
-				b.drop(id)
-			}
+	for _, id := range ids {
+		if !exists[id] {
+			b.drop(id)
 		}
 	}
 }
 
 // dropBatches closes all tables, because another coordinator has appended a batch or may do so.
 func (c *Coordinator) dropBatches(env *actor.Env) {
-	c.batches = nil
+	c.releaseBatches()
 	for _, t := range c.tables {
 		t.reopen(env)
 	}
 }
 
+// releaseBatches also ends the tasks that wait for the search, which nothing would resume.
+func (c *Coordinator) releaseBatches() {
+	if c.batches != nil {
+		for _, w := range c.batches.waiters {
+			w.task.Stop()
+		}
+	}
+	c.batches = nil
+}
+
 // fence prepares a table that was loaded before the first batch for storing batches. The expected version of a batch
 // does not show whether another leader has appended to the group's own stream since the table has read that stream. But
 // no leader appends to that stream after the first batch, so fence reads the stream again once that batch exists.
-func (t *table) fence(env *actor.Env) {
+func (t *table) fence(k *await.Task) {
 	t.isWriting = true
-	t.findInBatches(env, func(env *actor.Env, b *batches, stored *storedProgress, err error) {
-		switch {
-		case err != nil:
-			t.endWrite(env, err)
-		case stored != nil: // another leader has stored a newer progress
-			t.reopen(env)
-		case b.next == 0:
-			t.isWriting = false
-			b.isOwed = true
-		default:
-			t.readOwnStream(env, b, func(env *actor.Env, _ []byte, next uint64, err error) {
-				t.endWrite(env, err)
-				t.isFenced = err == nil
-				if t.isFenced && next != t.nextVersion {
-					t.reopen(env)
-				}
-			})
+	switch stored, err := t.findInBatches(k); {
+	case err != nil:
+		t.endWrite(k.Env, err)
+	case stored != nil: // another leader has stored a newer progress
+		t.reopen(k.Env)
+	case t.batches.next == 0:
+		t.isWriting = false
+		t.batches.isOwed = true
+	default:
+		_, next, err := t.readOwnStream(k)
+		t.endWrite(k.Env, err)
+		t.isFenced = err == nil
+		if t.isFenced && next != t.nextVersion {
+			t.reopen(k.Env)
 		}
-	})
+	}
 }
 
 // saveBatch begins the append of a batch, if a batch is due.
@@ -152,14 +153,7 @@ func (c *Coordinator) saveBatch(env *actor.Env) {
 		b.sent = b.compose(tables, room, repeatAge)
 		b.sent.id = event.NewTransactionID(env.Rand)
 	}
-	b.isAppending = true
-	payloads := [][]byte{b.sent.Encode()}
-	c.appendOwn(env, c.opts.Bucket, progress.Stream, progress.EventName, b.next, b.sent.id, payloads,
-		func(env *actor.Env, err error) {
-			if c.batches == b {
-				c.batchSaved(env, err)
-			}
-		})
+	await.Go(env, c.appendBatch)
 }
 
 // awaitingBatch returns the tables whose progress waits for a batch, in the order in which the tables began to wait.
@@ -220,23 +214,26 @@ func (b *batches) compose(tables []*table, room int, repeatAge uint64) *sentBatc
 	return batch
 }
 
-// batchSaved takes the answer to the append of a batch.
-func (c *Coordinator) batchSaved(env *actor.Env, err error) {
+// appendBatch appends the batch that saveBatch has composed.
+func (c *Coordinator) appendBatch(k *await.Task) {
 	b := c.batches
+	k.IsObsolete = func() bool { return c.batches != b }
+	b.isAppending = true
+	err := c.appendOwn(k, c.opts.Bucket, progress.Stream, progress.EventName, b.next, b.sent.id, b.sent.Encode())
 	b.isAppending = false
 	b.failed = err != nil
-	b.failedAt = env.Now
+	b.failedAt = k.Now
 	switch {
 	case err == nil:
-		c.batchCommitted(env)
+		c.batchCommitted(k.Env)
 	case errors.Is(err, event.ErrWrongVersion):
-		env.Hooks.Sometimes("coordinator: another one has saved the group")
-		c.dropBatches(env)
+		k.Hooks.Sometimes("coordinator: another one has saved the group")
+		c.dropBatches(k.Env)
 	case errors.Is(err, event.ErrIDConflict):
-		c.dropBatches(env)
+		c.dropBatches(k.Env)
 	case errors.Is(err, event.ErrTooLarge): // a retry would be refused, too, and would keep all other groups waiting
 		for _, t := range b.sent.tables {
-			t.fail(env, wire.GroupAnswer{Err: fmt.Errorf("the progress of group %q can't be stored: %w", t.def.Name, err)})
+			t.fail(k.Env, wire.GroupAnswer{Err: fmt.Errorf("the progress of group %q can't be stored: %w", t.def.Name, err)})
 		}
 		b.failed = len(b.sent.tables) == 0 // without the failed tables, the next batch need not wait
 		b.sent = nil

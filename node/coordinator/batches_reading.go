@@ -9,6 +9,7 @@ import (
 	"sierradb/core/event"
 	"sierradb/internal/base/progress"
 	"sierradb/node/group"
+	"sierradb/node/internal/await"
 	"sierradb/node/replica"
 	"sierradb/node/wire"
 )
@@ -22,14 +23,14 @@ type batchReading struct {
 	lostLast   bool   // the loss of the last batch was accepted
 	oldestRead uint64 // the batches from this version on have been read
 	oldestTime int64  // the timestamp of the batch oldestRead
-	isReading  bool   // a step of the search is under way
+	isReading  bool   // the search is under way
 	waiters    []batchWaiter
 }
 
 // A batchWaiter waits until its group is found, or the search ends.
 type batchWaiter struct {
 	group uint32
-	then  afterDone
+	task  *await.Task
 }
 
 // batchesAtOnce is how many batches are looked up at a time.
@@ -38,114 +39,87 @@ const batchesAtOnce = 2 * repeatAfter
 // isComplete reports whether all batches that are needed have been read.
 func (b *batches) isComplete() bool { return b.hasEnd && b.oldestRead <= b.from }
 
-// afterFind gets the newest progress of a group in the batches, or nil if no batch has the group.
-type afterFind func(*actor.Env, *batches, *storedProgress, error)
-
-// findInBatches looks for the progress of the table's group. The callback is not called if the table is closed.
-func (t *table) findInBatches(env *actor.Env, then afterFind) {
+// findInBatches returns the newest progress of the table's group, or nil if no batch has the group.
+func (t *table) findInBatches(k *await.Task) (_ *storedProgress, err error) {
 	if t.batches == nil {
 		t.batches = &batches{newest: make(map[uint32]storedProgress)}
 	}
 	b := t.batches
-	answer := func(env *actor.Env, err error) {
-		switch stored, found := b.newest[t.id]; {
-		case t.closed:
-		case found:
-			then(env, b, &stored, nil)
-		default:
-			then(env, b, nil, err)
+	if _, found := b.newest[t.id]; !found && !b.isComplete() {
+		b.waiters = append(b.waiters, batchWaiter{t.id, k})
+		if !b.isReading {
+			await.Go(k.Env, t.searchBatches)
 		}
+		err, _ = k.Next().(error)
 	}
-	if _, found := b.newest[t.id]; found || b.isComplete() {
-		answer(env, nil)
-		return
+	if stored, found := b.newest[t.id]; found {
+		return &stored, nil
 	}
-	b.waiters = append(b.waiters, batchWaiter{t.id, answer})
-	if !b.isReading {
-		b.isReading = true
-		t.readBatches(env, b)
-	}
+	return nil, err
 }
 
 // readOwnStream reads the progress of a group that no batch has. If the group's own stream is empty, too, and a lost
 // batch may have had the group, the table fails.
-func (t *table) readOwnStream(env *actor.Env, b *batches, then afterLast) {
-	t.readLast(env, t.opts.Bucket, group.ProgressStream(t.def), func(env *actor.Env, last []byte, next uint64, err error) {
-		if err != nil || next > 0 || t.def.Created >= b.lostBefore {
-			then(env, last, next, err)
-			return
-		}
+func (t *table) readOwnStream(k *await.Task) (payload []byte, next uint64, err error) {
+	payload, next, err = t.readLast(k, t.opts.Bucket, group.ProgressStream(t.def))
+	if err == nil && next == 0 && t.def.Created < t.batches.lostBefore {
 		err = fmt.Errorf("bucket %d: %w: the progress of group %q was among the entries whose loss was accepted: "+
 			"drop the group, and create it again", t.opts.Bucket, event.ErrCorrupt, t.def.Name)
-		t.fail(env, wire.GroupAnswer{Err: err})
-	})
-}
-
-// readBatches takes the next step of the search.
-func (c *Coordinator) readBatches(env *actor.Env, b *batches) {
-	switch {
-	case c.batches != b: // the batches were dropped meanwhile
-	case b.isComplete():
-		b.isOwed = b.isOwed || b.lostLast
-		b.endReading(env, nil)
-	case b.hasEnd:
-		c.readOlder(env, b)
-	default:
-		c.readEnd(env, b, func(env *actor.Env, next uint64) {
-			b.next = next
-			b.oldestRead = next
-			b.hasEnd = true
-			c.readBatches(env, b)
-		})
+		t.fail(k.Env, wire.GroupAnswer{Err: err})
 	}
+	return payload, next, err
 }
 
-// endReading ends the search, and calls all waiters.
-func (b *batches) endReading(env *actor.Env, err error) {
-	waiters := b.waiters
-	b.waiters = nil
-	b.isReading = false
-	if !b.hasLast && err != nil {
+// searchBatches reads all batches that are needed, and resumes the waiters.
+func (c *Coordinator) searchBatches(k *await.Task) {
+	b := c.batches
+	k.IsObsolete = func() bool { return c.batches != b }
+	b.isReading = true
+	var err error
+	if !b.hasEnd {
+		b.next, err = c.readEnd(k)
+		b.oldestRead = b.next
+		b.hasEnd = true
+	}
+	for err == nil && !b.isComplete() && c.batches == b {
+		err = c.readOlder(k, b)
+	}
+	if err == nil {
+		b.isOwed = b.isOwed || b.lostLast
+	} else if !b.hasLast {
 		b.hasEnd = false // no table relies on the end yet, and a repair may change the end
 	}
-	for _, w := range waiters {
-		w.then(env, err)
-	}
+	b.isReading = false
+	b.resumeWaiters(k.Env, err)
 }
 
-// answerFound calls the waiters whose groups were found. The rest of the search may take long, because no batch after a
-// corrupt batch is trimmed.
-func (b *batches) answerFound(env *actor.Env) {
+// resumeWaiters resumes the waiters whose groups were found, and all others if the search has ended. The rest of the
+// search may take long, because no batch after a corrupt batch is trimmed.
+func (b *batches) resumeWaiters(env *actor.Env, err error) {
 	waiters := b.waiters
 	b.waiters = nil
 	for _, w := range waiters {
-		if _, found := b.newest[w.group]; found {
-			w.then(env, nil)
+		if _, found := b.newest[w.group]; found || !b.isReading {
+			w.task.Resume(env, err)
 		} else {
 			b.waiters = append(b.waiters, w)
 		}
 	}
 }
 
-// readEnd looks up the version of the next batch. An error ends the search, and the callback is not called.
-func (c *Coordinator) readEnd(env *actor.Env, b *batches, then func(env *actor.Env, next uint64)) {
+// readEnd returns the version of the next batch.
+func (c *Coordinator) readEnd(k *await.Task) (uint64, error) {
 	l := &replica.Lookup{Selection: c.ownStream(progress.Stream)}
 	l.Kind = event.LastVersion
-	lookUp(env, c.opts.Bucket, l, func(env *actor.Env, l *replica.Lookup) {
-		switch {
-		case c.batches != b:
-		case l.Err != nil:
-			b.endReading(env, l.Err)
-		case l.Found:
-			then(env, l.Last+1)
-		default:
-			then(env, 0)
-		}
-	})
+	lookUp(k, c.opts.Bucket, l)
+	if l.Err != nil || !l.Found {
+		return 0, l.Err
+	}
+	return l.Last + 1, nil
 }
 
 // readOlder reads some of the batches before oldestRead.
-func (c *Coordinator) readOlder(env *actor.Env, b *batches) {
+func (c *Coordinator) readOlder(k *await.Task, b *batches) error {
 	s := c.ownStream(progress.Stream)
 	s.Reverse = true
 	s.From = b.from
@@ -154,30 +128,26 @@ func (c *Coordinator) readOlder(env *actor.Env, b *batches) {
 	oldestBefore := b.oldestRead
 	bytesLeft := batchMax
 	var malformed error
-	visit := func(ev group.Event) bool {
+	l := c.scan(k, c.opts.Bucket, s, func(ev group.Event) bool {
 		if ev.Fate != event.Kept {
 			return false
 		}
 		malformed = b.takeOlder(ev.Event)
 		bytesLeft -= len(ev.Payload)
 		return malformed == nil && bytesLeft > 0 && !b.isComplete()
-	}
-	c.scan(env, c.opts.Bucket, s, visit, func(env *actor.Env, l *replica.Lookup) {
-		switch {
-		case c.batches != b:
-		case malformed != nil:
-			b.endReading(env, malformed)
-		case b.oldestRead < oldestBefore:
-			b.answerFound(env)
-			c.readBatches(env, b)
-		case errors.Is(l.Err, event.ErrCorrupt):
-			c.skipCorrupt(env, b, l.Err)
-		case l.Err != nil:
-			b.endReading(env, l.Err)
-		default:
-			c.skipTrimmed(env, b)
-		}
 	})
+	switch {
+	case malformed != nil:
+		return malformed
+	case b.oldestRead < oldestBefore:
+		b.resumeWaiters(k.Env, nil)
+		return nil
+	case errors.Is(l.Err, event.ErrCorrupt):
+		return c.skipCorrupt(k, b, l.Err)
+	case l.Err != nil:
+		return l.Err
+	}
+	return c.skipTrimmed(k, b)
 }
 
 // takeOlder takes the next older batch, and keeps the progress of the groups that no later batch has.
@@ -202,30 +172,27 @@ func (b *batches) takeOlder(ev *event.Event) error {
 }
 
 // skipCorrupt goes on before a corrupt batch if an operator has accepted its loss. Otherwise the search fails.
-func (c *Coordinator) skipCorrupt(env *actor.Env, b *batches, corruption error) {
+func (c *Coordinator) skipCorrupt(k *await.Task, b *batches, corruption error) error {
 	version := b.oldestRead - 1
-	s := &replica.Survey{Batch: &version, Owner: afterSurvey(func(env *actor.Env, s *replica.Survey) {
-		if s.BatchIsGivenUp {
-			b.giveUpFrom(env, version, c.startWall)
-			c.readBatches(env, b)
-		} else if c.batches == b {
-			b.endReading(env, corruption)
-		}
-	})}
-	env.Tell(replica.ID(c.opts.Bucket), actor.Event{Kind: replica.SurveyRequest, Body: s})
+	s := &replica.Survey{Owner: k, Batch: &version}
+	k.Ask(replica.ID(c.opts.Bucket), replica.SurveyRequest, s)
+	if !s.BatchIsGivenUp {
+		return corruption
+	}
+	b.giveUpFrom(k.Env, version, c.startWall)
+	return nil
 }
 
 // skipTrimmed is called if a batch that is needed is trimmed. Either another coordinator has appended batches
 // meanwhile, or the batch that allowed the trim was among the entries whose loss an operator has accepted.
-func (c *Coordinator) skipTrimmed(env *actor.Env, b *batches) {
-	c.readEnd(env, b, func(env *actor.Env, next uint64) {
-		if next != b.next {
-			c.dropBatches(env)
-			return
-		}
-		b.giveUpFrom(env, b.from, c.startWall)
-		c.readBatches(env, b)
-	})
+func (c *Coordinator) skipTrimmed(k *await.Task, b *batches) error {
+	next, err := c.readEnd(k)
+	if err == nil && next != b.next {
+		c.dropBatches(k.Env)
+	} else if err == nil {
+		b.giveUpFrom(k.Env, b.from, c.startWall)
+	}
+	return err
 }
 
 // giveUpFrom gives up the unread batches from a version on, and notes a time after which no group of these batches was

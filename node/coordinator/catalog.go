@@ -12,6 +12,7 @@ import (
 	"sierradb/core/segment"
 	"sierradb/internal/base/feature"
 	"sierradb/node/group"
+	"sierradb/node/internal/await"
 	"sierradb/node/replica"
 )
 
@@ -63,98 +64,70 @@ func Find(groups []*event.Group, name string) (*event.Group, int) {
 	return groups[i], i
 }
 
-// afterCatalog gets all groups, and the version of the catalog, which is how many events the catalog's stream has.
-type afterCatalog func(env *actor.Env, groups []*event.Group, version uint64, err error)
-
-func (c *Coordinator) readCatalog(env *actor.Env, then afterCatalog) {
+// readCatalog returns all groups, and the version of the catalog, which is how many events the catalog's stream has.
+func (c *Coordinator) readCatalog(k *await.Task) (groups []*event.Group, version uint64, err error) {
 	if _, err := event.OwnPartition(c.opts.Partitions); err != nil {
-		then(env, nil, 0, err)
-		return
+		return nil, 0, err
 	}
-	c.readLast(env, 0, group.CatalogStream, func(env *actor.Env, payload []byte, next uint64, err error) {
-		var groups []*event.Group
-		if errors.Is(err, event.ErrInvalid) {
-			err = fmt.Errorf("bucket 0: %w: groups need a newer program on the nodes that have it", event.ErrUnavailable)
-		} else if err == nil && next > 0 {
-			groups, err = group.DecodeCatalog(payload)
-		}
-		then(env, groups, next, err)
-	})
+	payload, version, err := c.readLast(k, 0, group.CatalogStream)
+	if errors.Is(err, event.ErrInvalid) {
+		err = fmt.Errorf("bucket 0: %w: groups need a newer program on the nodes that have it", event.ErrUnavailable)
+	} else if err == nil && version > 0 {
+		groups, err = group.DecodeCatalog(payload)
+	}
+	return groups, version, err
 }
 
 // editCatalog answers a Catalog. If another request changes the groups meanwhile, editCatalog begins again.
-func (c *Coordinator) editCatalog(env *actor.Env, from actor.ID, req *Catalog, deadline actor.Instant) {
-	reply := func(env *actor.Env, err error) {
-		req.Err = err
-		env.Tell(from, actor.Event{Kind: CatalogReply, Body: req})
+func (c *Coordinator) editCatalog(k *await.Task, req *Catalog) (err error) {
+	for deadline := k.Now + c.opts.Timeout; ; {
+		if req.Groups, req.Version, err = c.readCatalog(k); err != nil {
+			return err
+		}
+		if changed, err := req.edit(k.Env); !changed {
+			return err
+		}
+		if err = c.storeCatalog(k, req); !errors.Is(err, event.ErrWrongVersion) {
+			req.Version++
+			req.Changed = err == nil
+			return err
+		}
+		if k.Now >= deadline {
+			return fmt.Errorf("bucket 0: %w: others keep changing the groups", event.ErrBusy)
+		}
 	}
-	c.readCatalog(env, func(env *actor.Env, groups []*event.Group, version uint64, err error) {
-		req.Groups = groups
-		req.Version = version
-		changed := false
-		if err == nil {
-			changed, err = req.edit(env)
-		}
-		if !changed {
-			reply(env, err)
-			return
-		}
-		c.storeCatalog(env, req, func(env *actor.Env, err error) {
-			switch {
-			case !errors.Is(err, event.ErrWrongVersion):
-				req.Version = version + 1
-				req.Changed = err == nil
-				reply(env, err)
-			case env.Now < deadline:
-				c.editCatalog(env, from, req, deadline)
-			default:
-				reply(env, fmt.Errorf("bucket 0: %w: others keep changing the groups", event.ErrBusy))
-			}
-		})
-	})
 }
 
 // storeCatalog appends the groups of a request as the successor of the version that was read.
-func (c *Coordinator) storeCatalog(env *actor.Env, req *Catalog, then afterDone) {
+func (c *Coordinator) storeCatalog(k *await.Task, req *Catalog) error {
 	payload := group.EncodeCatalog(req.Groups)
 	bytesMax := min(catalogMax, c.opts.DataMax-catalogOverhead)
 	mayGrow := req.Create != nil || req.Refilter // other changes must remain possible in a full catalog
 	if mayGrow && len(payload) > bytesMax {
-		then(env, fmt.Errorf("%w: the names, filters and beginnings of all groups may take %d bytes, and %d groups would "+
-			"take %d: drop one, or use shorter filters", event.ErrTooLarge, bytesMax, len(req.Groups), len(payload)))
-		return
-	}
-	store := func(env *actor.Env, err error) {
-		if err != nil {
-			then(env, err)
-			return
-		}
-		id := event.NewTransactionID(env.Rand)
-		c.appendOwn(env, 0, group.CatalogStream, "groups", req.Version, id, [][]byte{payload}, then)
+		return fmt.Errorf("%w: the names, filters and beginnings of all groups may take %d bytes, and %d groups would "+
+			"take %d: drop one, or use shorter filters", event.ErrTooLarge, bytesMax, len(req.Groups), len(payload))
 	}
 	if format := req.Feature().Format; format > 0 {
-		c.checkFormat(env, format, store)
-	} else {
-		store(env, nil)
+		if err := c.checkFormat(k, format); err != nil {
+			return err
+		}
 	}
+	return c.appendOwn(k, 0, group.CatalogStream, "groups", req.Version, event.NewTransactionID(k.Rand), payload)
 }
 
 // checkFormat asks all buckets whether they have a format. The leader of bucket 0 checks the format of that bucket,
 // too, but a leader of an older release would not.
-func (c *Coordinator) checkFormat(env *actor.Env, format segment.StoreFormat, then afterDone) {
-	var failure error
-	unanswered := c.opts.Buckets
+func (c *Coordinator) checkFormat(k *await.Task, format segment.StoreFormat) (err error) {
 	for b := range c.opts.Buckets {
-		l := &replica.Lookup{Selection: event.Selection{Kind: event.AskDeletions}}
-		lookUp(env, event.BucketID(b), l, func(env *actor.Env, l *replica.Lookup) {
-			if l.Err == nil && l.Format < format {
-				failure = ErrLacksFormat
-			}
-			failure = cmp.Or(failure, l.Err)
-			unanswered--
-			if unanswered == 0 {
-				then(env, failure)
-			}
-		})
+		l := &replica.Lookup{Owner: k, Selection: event.Selection{Kind: event.AskDeletions}}
+		k.Tell(replica.ID(event.BucketID(b)), actor.Event{Kind: replica.LookupRequest, Body: l})
 	}
+	for range c.opts.Buckets {
+		l := k.Next().(*replica.Lookup)
+		if l.Err == nil && l.Format < format {
+			err = ErrLacksFormat
+		}
+		err = cmp.Or(err, l.Err)
+	}
+	return err
 }

@@ -20,10 +20,11 @@
 // lead, only one can store progress, and the other closes its tables. A new leader knows no leases: it hands out all
 // events again that are open in the last progress.
 //
-// # Callbacks
+// # Tasks
 //
-// An actor must not wait. Each request to the gateway therefore names a callback, usually called then, which a later
-// Step calls with the answer (gateway.go). The table may have been closed in between, which callbacks have to check.
+// Work that waits for the gateway runs as a task, and a function that may wait takes an *await.Task (gateway.go). A
+// task of a table ends at its next answer if the table has been closed. Fetching and dealing events, acknowledging open
+// ones, and the survey of each tick are frequent, and use no task.
 //
 // # Words
 //
@@ -41,6 +42,7 @@ import (
 	"sierradb/internal/base/feature"
 	"sierradb/internal/base/shares"
 	"sierradb/node/feed"
+	"sierradb/node/internal/await"
 	"sierradb/node/internal/idle"
 	"sierradb/node/replica"
 	"sierradb/node/wire"
@@ -113,7 +115,7 @@ type Coordinator struct {
 	passRoundAt      actor.Instant // the same for the groups that had only passed over unwanted events
 
 	cursor  segment.Cursor
-	appends map[*event.Append]afterAppend // the callbacks of the appends that are under way
+	appends map[*event.Append]*await.Task // who waits for the appends that are under way
 }
 
 // The tokens of the coordinator's timers.
@@ -124,7 +126,7 @@ const (
 
 // New returns the coordinator of a bucket.
 func New(o Options) *Coordinator {
-	return &Coordinator{opts: o, appends: make(map[*event.Append]afterAppend)}
+	return &Coordinator{opts: o, appends: make(map[*event.Append]*await.Task)}
 }
 
 // Step takes one event.
@@ -154,7 +156,11 @@ func (c *Coordinator) Step(env *actor.Env, ev *actor.Event) {
 	case SaveRequest:
 		c.prepareStop(env, ev.From, ev.Body.(*Request))
 	case CatalogRequest:
-		c.editCatalog(env, ev.From, ev.Body.(*Catalog), env.Now+c.opts.Timeout)
+		from, req := ev.From, ev.Body.(*Catalog)
+		await.Go(env, func(k *await.Task) {
+			req.Err = c.editCatalog(k, req)
+			k.Tell(from, actor.Event{Kind: CatalogReply, Body: req})
+		})
 	default:
 		c.takeGatewayAnswer(env, ev)
 	}
@@ -176,7 +182,7 @@ func (c *Coordinator) Flush(env *actor.Env) {
 	c.saveBatch(env)
 	c.tables = slices.DeleteFunc(c.tables, func(t *table) bool { return t.closed })
 	if len(c.tables) == 0 {
-		c.batches = nil
+		c.releaseBatches()
 	}
 	c.opts.Part.Set(c.EventMemory())
 	c.sendMessages(env)
@@ -223,7 +229,7 @@ func (c *Coordinator) route(env *actor.Env) {
 		}
 	}
 	if len(c.tables) > tablesBefore {
-		c.loadTables(env, slices.Clone(c.tables[tablesBefore:]))
+		await.Go(env, func(k *await.Task) { c.loadTables(k, slices.Clone(c.tables[tablesBefore:])) })
 	}
 	c.inbounds = slices.DeleteFunc(c.inbounds, func(in *inbound) bool { return !c.serves(in) })
 }
@@ -262,7 +268,9 @@ func (c *Coordinator) tick(env *actor.Env) {
 	for _, t := range c.tables {
 		t.tick(env)
 	}
-	c.checkCatalog(env)
+	if len(c.tables) > 0 && env.Now-c.catalogCheckedAt >= checkEvery {
+		await.Go(env, c.checkCatalog)
+	}
 	c.knowsLead = c.knowsLead && c.isBusy()
 	if c.knowsLead {
 		c.survey(env)
@@ -273,23 +281,24 @@ func (c *Coordinator) tick(env *actor.Env) {
 
 // survey asks the gateway for the leader, the time and the format of the bucket, unless a survey is under way.
 func (c *Coordinator) survey(env *actor.Env) {
-	if c.isSurveying {
-		return
+	if !c.isSurveying {
+		c.isSurveying = true
+		c.sendSurvey(env, &replica.Survey{Owner: c})
 	}
-	c.isSurveying = true
-	c.askGateway(env, nil, func(env *actor.Env, s *replica.Survey) {
-		previous := c.lead
-		c.isSurveying = false
-		c.surveys++
-		c.lead = s.State.Leadership
-		c.knowsLead = c.hasTimer || c.isBusy() // without a timer, no tick would notice that lead is old
-		c.time = s.Time
-		c.upgraded = s.Upgraded
-		c.usesBatches = c.usesBatches || s.Format >= feature.Batches.Format
-		if previous.Leader != c.lead.Leader || previous.Term != c.lead.Term {
-			c.leaderChanged(env)
-		}
-	})
+}
+
+func (c *Coordinator) takeSurvey(env *actor.Env, s *replica.Survey) {
+	previous := c.lead
+	c.isSurveying = false
+	c.surveys++
+	c.lead = s.State.Leadership
+	c.knowsLead = c.hasTimer || c.isBusy() // without a timer, no tick would notice that lead is old
+	c.time = s.Time
+	c.upgraded = s.Upgraded
+	c.usesBatches = c.usesBatches || s.Format >= feature.Batches.Format
+	if previous.Leader != c.lead.Leader || previous.Term != c.lead.Term {
+		c.leaderChanged(env)
+	}
 }
 
 // leaderChanged drops what was known under the previous leader. The asks without an answer are routed again.

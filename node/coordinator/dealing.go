@@ -4,6 +4,7 @@ import (
 	"sierradb/core/actor"
 	"sierradb/node/feed"
 	"sierradb/node/group"
+	"sierradb/node/internal/await"
 	"sierradb/node/replica"
 	"sierradb/node/wire"
 )
@@ -23,9 +24,14 @@ func (t *table) awaitEvents(env *actor.Env, req *Request) {
 		return
 	}
 	t.surveysSent++
-	number := t.surveysSent
-	req.survey = number
-	t.askGateway(env, nil, func(*actor.Env, *replica.Survey) { t.surveysAnswered = number })
+	req.survey = t.surveysSent
+	t.sendSurvey(env, &replica.Survey{Owner: tableSurvey{t, req.survey}})
+}
+
+// tableSurvey is the owner of such a survey.
+type tableSurvey struct {
+	table  *table
+	number uint64
 }
 
 // canFill reports whether a request is an OpDeal or an OpPeek for which the group has enough events ready.
@@ -43,7 +49,7 @@ func (t *table) answerIfRead(env *actor.Env, req *Request) bool {
 		return false
 	}
 	if req.Op == wire.OpState {
-		t.describe(env, req)
+		await.Go(env, func(k *await.Task) { t.describe(k, req) })
 		return true
 	}
 	if req.Op == wire.OpPeek {

@@ -5,6 +5,7 @@ import (
 	"sierradb/core/deletion"
 	"sierradb/core/event"
 	"sierradb/node/group"
+	"sierradb/node/internal/await"
 	"sierradb/node/replica"
 )
 
@@ -148,13 +149,13 @@ func (t *table) readFirstCommit(env *actor.Env) {
 		return
 	}
 	t.readsFirstCommit = true
-	take := func(env *actor.Env, ev group.Event) {
-		env.Hooks.Sometimes("coordinator: delay counts from the first commit time")
-		t.firstCommit = commitOf(&ev)
-		t.askForTime(env)
-	}
-	t.recall(env, []event.Ref{{Partition: t.ownPartition()}}, take, func(env *actor.Env, err error) {
+	t.start(env, func(k *await.Task) {
+		err := t.recall(k, []event.Ref{{Partition: t.ownPartition()}}, func(_ int, ev group.Event) {
+			k.Hooks.Sometimes("coordinator: delay counts from the first commit time")
+			t.firstCommit = commitOf(&ev)
+			t.askForTime(k.Env)
+		})
 		t.readsFirstCommit = false
-		t.pauseOnError(env, err)
+		t.pauseOnError(k.Env, err)
 	})
 }

@@ -11,48 +11,51 @@ import (
 	"sierradb/core/route"
 	"sierradb/node/feed"
 	"sierradb/node/group"
+	"sierradb/node/internal/await"
 	"sierradb/node/replica"
 	"sierradb/vfs"
 )
 
 // This file has the requests of a coordinator to the gateways on its node.
 
-// The callbacks that get the answers.
-type (
-	afterLookup func(*actor.Env, *replica.Lookup)
-	afterSurvey func(*actor.Env, *replica.Survey)
-	afterFetch  func(*actor.Env, *feed.Fetch)
-	afterAppend func(*actor.Env, *event.Append)
-	afterDone   func(*actor.Env, error)
-	// afterLast gets the payload of a stream's last event, and the stream's next version.
-	afterLast func(env *actor.Env, payload []byte, next uint64, err error)
-)
-
-// takeGatewayAnswer calls the callback of a request that a gateway has answered.
+// takeGatewayAnswer passes an answer to the owner of its request.
 func (c *Coordinator) takeGatewayAnswer(env *actor.Env, ev *actor.Event) {
 	switch body := ev.Body.(type) {
 	case *replica.Lookup:
-		body.Owner.(afterLookup)(env, body)
+		if isTaken := body.Owner.(*await.Task).Resume(env, body); !isTaken {
+			c.dropSubscriber(env, body.Subscriber)
+		}
 	case *replica.Survey:
-		body.Owner.(afterSurvey)(env, body)
+		switch owner := body.Owner.(type) {
+		case *await.Task:
+			owner.Resume(env, body)
+		case tableSurvey:
+			owner.table.surveysAnswered = owner.number
+		default:
+			c.takeSurvey(env, body)
+		}
 	case *feed.Fetch:
-		body.Owner.(afterFetch)(env, body)
+		body.Owner.(*table).takeFetch(env, body)
 	case *event.Append:
-		then := c.appends[body]
+		k := c.appends[body]
 		delete(c.appends, body)
-		then(env, body)
+		k.Resume(env, body)
 	}
 }
 
-// askGateway sends a survey, whose answer also says where each of the sources ends.
-func (c *Coordinator) askGateway(env *actor.Env, sources []event.Source, then afterSurvey) {
-	s := &replica.Survey{Owner: then, Sources: sources}
+func (c *Coordinator) sendSurvey(env *actor.Env, s *replica.Survey) {
 	env.Tell(replica.ID(c.opts.Bucket), actor.Event{Kind: replica.SurveyRequest, Body: s})
 }
 
-func lookUp(env *actor.Env, b event.BucketID, l *replica.Lookup, then afterLookup) {
-	l.Owner = then
-	env.Tell(replica.ID(b), actor.Event{Kind: replica.LookupRequest, Body: l})
+// askGateway returns the answer to a survey, which also says where each of the sources ends.
+func (c *Coordinator) askGateway(k *await.Task, sources []event.Source) *replica.Survey {
+	c.sendSurvey(k.Env, &replica.Survey{Owner: k, Sources: sources})
+	return k.Next().(*replica.Survey)
+}
+
+func lookUp(k *await.Task, b event.BucketID, l *replica.Lookup) {
+	l.Owner = k
+	k.Ask(replica.ID(b), replica.LookupRequest, l)
 }
 
 // ownPartition returns the number that the own partition has in each bucket.
@@ -69,8 +72,8 @@ func (c *Coordinator) ownStream(id string) event.Selection {
 // appendOwn appends one event for each payload to a stream of the own partition, if next is the next version of that
 // stream. An append of one event may be retried with the same id.
 func (c *Coordinator) appendOwn(
-	env *actor.Env, b event.BucketID, stream, name string, next uint64, id uuid.UUID, payloads [][]byte, then afterDone,
-) {
+	k *await.Task, b event.BucketID, stream, name string, next uint64, id uuid.UUID, payloads ...[]byte,
+) error {
 	events := make([]event.NewEvent, len(payloads))
 	for i, payload := range payloads {
 		events[i] = event.NewEvent{Name: name, Payload: payload, Expected: event.Expected{Kind: event.Empty}}
@@ -78,52 +81,62 @@ func (c *Coordinator) appendOwn(
 			events[i].Expected = event.At(event.Version(version - 1))
 		}
 	}
-	c.appendEvents(env, b, stream, id, events, func(env *actor.Env, a *event.Append) { then(env, a.Err) })
+	return c.appendEvents(k, b, stream, id, events).Err
 }
 
 // appendEvents gives events their ids and timestamps, and appends the events to a stream of the own partition.
 func (c *Coordinator) appendEvents(
-	env *actor.Env, b event.BucketID, stream string, id uuid.UUID, events []event.NewEvent, then afterAppend,
-) {
+	k *await.Task, b event.BucketID, stream string, id uuid.UUID, events []event.NewEvent,
+) *event.Append {
 	s := c.ownStream(stream)
 	a := &event.Append{Transaction: event.Transaction{ID: id, Key: s.Stream.Key, Partition: s.Partition, Events: events}}
 	for i := range events {
 		ev := &events[i]
 		ev.Stream = stream
-		ev.Timestamp = min(max(env.Wall, 0), event.TimestampMax)
+		ev.Timestamp = min(max(k.Wall, 0), event.TimestampMax)
 		ev.GivenID = true
 		ev.ID = id // a single event has the id of its transaction (rule S11)
 		if len(events) > 1 {
-			ev.ID = event.NewID(env.Rand, ev.Timestamp, s.Stream.Key)
+			ev.ID = event.NewID(k.Rand, ev.Timestamp, s.Stream.Key)
 		}
 	}
-	c.appends[a] = then
-	env.Tell(replica.ID(b), actor.Event{Kind: event.AppendRequest, Body: a})
+	c.appends[a] = k
+	k.Ask(replica.ID(b), event.AppendRequest, a)
+	return a
 }
 
 // scan reads some events of a stream. visit gets the events until it returns false; each event is valid only during
-// that call. Afterwards done gets the answer of the gateway, with Err set if an event can't be read.
+// that call. scan returns the answer of the gateway, with Err set if an event can't be read.
 func (c *Coordinator) scan(
-	env *actor.Env, b event.BucketID, s event.Selection, visit func(group.Event) bool, done afterLookup,
-) {
-	lookUp(env, b, &replica.Lookup{Selection: s}, func(env *actor.Env, l *replica.Lookup) {
+	k *await.Task, b event.BucketID, s event.Selection, visit func(group.Event) bool,
+) *replica.Lookup {
+	if isObsolete := k.IsObsolete; isObsolete != nil { // an obsolete task ends only after it has read the events
+		k.IsObsolete = nil
+		l := c.scan(k, b, s, visit)
+		k.IsObsolete = isObsolete
+		if isObsolete() {
+			k.Stop()
+			k.Next()
+		}
+		return l
+	}
+	for {
+		l := &replica.Lookup{Selection: s}
+		lookUp(k, b, l)
 		if l.Err != nil || len(l.Positions) == 0 {
 			l.Err = cmp.Or(l.Err, l.EndLost)
-			done(env, l)
-			return
+			return l
 		}
 		visited, err := c.readFound(l, visit)
 		fileWasReplaced := errors.Is(err, vfs.ErrClosed)
-		if fileWasReplaced && visited == 0 {
-			c.scan(env, b, s, visit, done)
-			return
-		}
 		if err != nil && !fileWasReplaced {
-			replica.ReportUnreadable(env, b, err)
+			replica.ReportUnreadable(k.Env, b, err)
 			l.Err = err
 		}
-		done(env, l)
-	})
+		if !fileWasReplaced || visited > 0 {
+			return l
+		}
+	}
 }
 
 // readFound passes the events that the lookup of a stream has found to visit, and returns how many visit has got.
@@ -148,24 +161,22 @@ func (c *Coordinator) readFound(l *replica.Lookup, visit func(group.Event) bool)
 	return len(l.Positions), nil
 }
 
-// readLast reads the last event of a stream of the own partition.
-func (c *Coordinator) readLast(env *actor.Env, b event.BucketID, stream string, then afterLast) {
+// readLast returns the payload of the last event of a stream of the own partition, and the stream's next version.
+func (c *Coordinator) readLast(k *await.Task, b event.BucketID, stream string) ([]byte, uint64, error) {
 	s := c.ownStream(stream)
 	s.Reverse = true
 	s.Limit = 1
-	var last event.Event
-	visit := func(ev group.Event) bool {
-		last = ev.Clone()
-		return false
-	}
-	c.scan(env, b, s, visit, func(env *actor.Env, l *replica.Lookup) {
-		switch err := cmp.Or(l.Err, l.EndLost); {
-		case err != nil || !l.Found:
-			then(env, nil, 0, err)
-		case last.Fate != event.Kept: // the event was trimmed, so the stream has got a later event meanwhile
-			c.readLast(env, b, stream, then)
-		default:
-			then(env, last.Payload, l.Last+1, nil)
+	for {
+		var last event.Event
+		l := c.scan(k, b, s, func(ev group.Event) bool {
+			last = ev.Clone()
+			return false
+		})
+		if err := cmp.Or(l.Err, l.EndLost); err != nil || !l.Found {
+			return nil, 0, err
 		}
-	})
+		if last.Fate == event.Kept { // otherwise it was trimmed, so the stream has got a later event meanwhile
+			return last.Payload, l.Last + 1, nil
+		}
+	}
 }

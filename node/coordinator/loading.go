@@ -1,11 +1,14 @@
 package coordinator
 
 import (
+	"cmp"
+	"maps"
 	"slices"
 
 	"sierradb/core/actor"
 	"sierradb/core/event"
 	"sierradb/node/group"
+	"sierradb/node/internal/await"
 	"sierradb/node/wire"
 )
 
@@ -16,36 +19,32 @@ import (
 const checkEvery = 10 * actor.Second
 
 // loadTables begins to load the groups of some new tables. The tables share one read of the catalog.
-func (c *Coordinator) loadTables(env *actor.Env, tables []*table) {
-	c.readCatalog(env, func(env *actor.Env, groups []*event.Group, version uint64, err error) {
-		for _, t := range tables {
-			if err != nil {
-				t.fail(env, wire.GroupAnswer{Err: err})
-			} else if t.takeSettings(env, groups, version) {
-				t.readProgress(env)
-			}
+func (c *Coordinator) loadTables(k *await.Task, tables []*table) {
+	groups, version, err := c.readCatalog(k)
+	for _, t := range tables {
+		if err != nil {
+			t.fail(k.Env, wire.GroupAnswer{Err: err})
+		} else if t.takeSettings(k.Env, groups, version) {
+			t.start(k.Env, t.load)
 		}
-	})
+	}
 }
 
 // checkCatalog reads the catalog regularly, because the announcement of a drop or an update may have been lost.
-func (c *Coordinator) checkCatalog(env *actor.Env) {
-	if len(c.tables) == 0 || env.Now-c.catalogCheckedAt < checkEvery {
+func (c *Coordinator) checkCatalog(k *await.Task) {
+	c.catalogCheckedAt = k.Now
+	// A group that is loaded or stored later may be newer than the catalog that is read here.
+	loaded := slices.DeleteFunc(slices.Clone(c.tables), func(t *table) bool { return t.group == nil })
+	b := cmp.Or(c.batches, new(batches))
+	stored := slices.Sorted(maps.Keys(b.newest))
+	groups, version, err := c.readCatalog(k)
+	if err != nil {
 		return
 	}
-	c.catalogCheckedAt = env.Now
-	// The group of a table that is still being loaded may be newer than the catalog that is read here.
-	loaded := slices.DeleteFunc(slices.Clone(c.tables), func(t *table) bool { return t.group == nil })
-	dropMissing := c.batches.dropper()
-	c.readCatalog(env, func(env *actor.Env, groups []*event.Group, version uint64, err error) {
-		if err != nil {
-			return
-		}
-		dropMissing(groups)
-		for _, t := range loaded {
-			t.takeSettings(env, groups, version)
-		}
-	})
+	b.dropMissing(stored, groups)
+	for _, t := range loaded {
+		t.takeSettings(k.Env, groups, version)
+	}
 }
 
 // takeSettings takes the settings of the table's group from a version of the catalog. It closes the table if the group
@@ -74,56 +73,50 @@ func (t *table) update(version uint64, timeout actor.Instant, tries int) {
 	}
 }
 
-// readProgress reads the group's newest progress. The group's own stream counts only if no batch has the group.
-func (t *table) readProgress(env *actor.Env) {
-	if !t.usesBatches {
-		t.readLast(env, t.opts.Bucket, group.ProgressStream(t.def), t.resume)
-		return
-	}
-	t.findInBatches(env, func(env *actor.Env, b *batches, stored *storedProgress, err error) {
-		t.isFenced = b.next > 0
-		switch {
-		case err != nil:
-			t.fail(env, wire.GroupAnswer{Err: err})
-		case stored != nil:
-			t.loadedBatch = stored.version + 1
-			t.resume(env, stored.Progress, 0, nil)
-		default:
-			t.readOwnStream(env, b, t.resume)
-		}
-	})
-}
-
-// resume takes the newest progress, if there is one. next is how many events were found in the group's own stream.
-func (t *table) resume(env *actor.Env, payload []byte, next uint64, err error) {
-	if t.closed {
-		return
-	}
-	t.nextVersion = next
+// load loads the group of a table that has its settings.
+func (t *table) load(k *await.Task) {
 	var p *group.Progress
+	payload, next, err := t.readProgress(k)
+	t.nextVersion = next
 	if err == nil && t.hasStoredProgress() {
 		p, err = group.DecodeProgress(payload)
 	}
-	switch {
-	case err != nil:
-		t.fail(env, wire.GroupAnswer{Err: err})
-	case p != nil && p.Revision > t.def.Revision: // the filter has changed since the table has read the catalog
-		t.rereadCatalog(env, func(env *actor.Env, err error) {
-			if err != nil {
-				t.fail(env, wire.GroupAnswer{Err: err})
-			} else {
-				t.load(env, p)
-			}
-		})
-	default:
-		t.load(env, p)
+	if err == nil && p != nil && p.Revision > t.def.Revision { // the filter has changed since the catalog was read
+		err = t.rereadCatalog(k)
+	}
+	if err == nil && !t.closed {
+		err = t.restore(k, p)
+		for err != nil && t.dropForeign(k, p) {
+			err = t.restore(k, p)
+		}
+	}
+	if err != nil {
+		t.fail(k.Env, wire.GroupAnswer{Err: err})
 	}
 }
 
-// load makes the group from a progress, which is nil if none is stored.
-func (t *table) load(env *actor.Env, p *group.Progress) {
-	o := group.Options{Group: t.def, Window: group.WindowFor(t.opts.DataMax), Lease: uint32(env.Rand.Uint64())}
-	if env.Hooks.Buggify("dealer/small-window") {
+// readProgress reads the group's newest progress. The group's own stream counts only if no batch has the group; next is
+// how many events were found there.
+func (t *table) readProgress(k *await.Task) (payload []byte, next uint64, err error) {
+	if !t.usesBatches {
+		return t.readLast(k, t.opts.Bucket, group.ProgressStream(t.def))
+	}
+	stored, err := t.findInBatches(k)
+	t.isFenced = t.batches.next > 0
+	switch {
+	case err != nil:
+		return nil, 0, err
+	case stored != nil:
+		t.loadedBatch = stored.version + 1
+		return stored.Progress, 0, nil
+	}
+	return t.readOwnStream(k)
+}
+
+// restore makes the group from a progress, which is nil if none is stored. It fails if an open event can't be read.
+func (t *table) restore(k *await.Task, p *group.Progress) error {
+	o := group.Options{Group: t.def, Window: group.WindowFor(t.opts.DataMax), Lease: uint32(k.Rand.Uint64())}
+	if k.Hooks.Buggify("dealer/small-window") {
 		o.Window = 4
 	}
 	var g *group.Group
@@ -133,28 +126,24 @@ func (t *table) load(env *actor.Env, p *group.Progress) {
 		g = group.New(o, t.def.Start[t.opts.Bucket])
 		p = new(group.Progress)
 	}
-	open := p.Open
-	refs := make([]event.Ref, len(open))
-	for i := range open {
-		refs[i] = open[i].Ref
+	t.readRecentParked(k, g)
+	refs := make([]event.Ref, len(p.Open))
+	for i := range p.Open {
+		refs[i] = p.Open[i].Ref
 	}
-	restore := func(env *actor.Env, ev group.Event) {
-		env.Hooks.Sometimes("coordinator: open event restored")
-		g.Restore(&open[0], ev, env.Now, t.ageOf(env, p))
-		open = open[1:]
+	err := t.recall(k, refs, func(i int, ev group.Event) {
+		k.Hooks.Sometimes("coordinator: open event restored")
+		g.Restore(&p.Open[i], ev, k.Now, t.ageOf(k.Env, p))
+	})
+	if err != nil {
+		return err
 	}
-	done := func(env *actor.Env, err error) {
-		if err != nil {
-			t.loadWithoutForeign(env, p, err)
-			return
-		}
-		t.group = g
-		t.loadedAt = env.Now
-		env.Hooks.Observe(&Opened{
-			Bucket: t.opts.Bucket, Group: t.id, Saved: t.nextVersion, Batch: t.loadedBatch, Term: t.lead.Term,
-		})
-	}
-	t.readRecentParked(env, g, func(env *actor.Env) { t.recall(env, refs, restore, done) })
+	t.group = g
+	t.loadedAt = k.Now
+	k.Hooks.Observe(&Opened{
+		Bucket: t.opts.Bucket, Group: t.id, Saved: t.nextVersion, Batch: t.loadedBatch, Term: t.lead.Term,
+	})
+	return nil
 }
 
 // ageOf returns how much time has certainly passed since a progress was saved.

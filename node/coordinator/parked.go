@@ -1,10 +1,9 @@
 package coordinator
 
 import (
-	"sierradb/core/actor"
 	"sierradb/core/event"
 	"sierradb/node/group"
-	"sierradb/node/replica"
+	"sierradb/node/internal/await"
 	"sierradb/node/wire"
 )
 
@@ -16,70 +15,54 @@ const (
 )
 
 // readParked reads at least one and at most n records of parked events, beginning with the number from.
-func (t *table) readParked(env *actor.Env, from uint64, n int, then func(*actor.Env, []group.Parked, error)) {
+func (t *table) readParked(k *await.Task, from uint64, n int) (records []group.Parked, err error) {
 	s := t.ownStream(group.ParkedStream(t.def))
 	s.From = from
 	s.Limit = n
-	var records []group.Parked
-	visit := func(ev group.Event) bool {
+	l := t.scan(k, t.opts.Bucket, s, func(ev group.Event) bool {
 		record, err := group.DecodeParked(ev.Payload)
 		if err == nil {
 			records = append(records, record)
 		}
 		return err == nil
-	}
-	t.scan(env, t.opts.Bucket, s, visit, func(env *actor.Env, l *replica.Lookup) {
-		if l.Err == nil && len(records) == 0 {
-			l.Err = group.ErrMalformed
-		}
-		then(env, records, l.Err)
 	})
+	if l.Err == nil && len(records) == 0 {
+		return nil, group.ErrMalformed
+	}
+	return records, l.Err
 }
 
 // readRecentParked reads the last records for a group that is being loaded. An error is ignored: without the records,
 // the group only misses late acknowledgements of these events.
-func (t *table) readRecentParked(env *actor.Env, g *group.Group, then func(*actor.Env)) {
+func (t *table) readRecentParked(k *await.Task, g *group.Group) {
 	numbers := g.MissingRecords()
-	n := int(numbers.To - numbers.From)
-	if n == 0 {
-		then(env)
-		return
-	}
-	t.readParked(env, numbers.From, n, func(env *actor.Env, records []group.Parked, _ error) {
-		if len(records) == n {
+	if n := int(numbers.To - numbers.From); n > 0 {
+		if records, _ := t.readParked(k, numbers.From, n); len(records) == n {
 			g.Remember(records)
 		}
-		if !t.closed {
-			then(env)
-		}
-	})
+	}
 }
 
-// visitParked goes through the beginning of a span of numbers for a request, and passes the events that are still
-// parked to visit, whether or not they are recorded. The callback gets the first number that was not looked at.
+// visitParked goes through the beginning of a span of numbers, and passes the events that are still parked to visit,
+// whether or not they are recorded. It returns the first number that was not looked at.
 func (t *table) visitParked(
-	env *actor.Env, req *Request, numbers group.Span, visit func(number uint64, p *group.Parked),
-	then func(env *actor.Env, next uint64),
-) {
-	visitAll := func(env *actor.Env, records []group.Parked, err error) {
-		if !t.mayContinue(env, req, err) {
-			return
-		}
-		records = append(records, t.group.ParkedFrom(numbers.From+uint64(len(records)))...)
-		records = records[:min(uint64(len(records)), numbers.To-numbers.From)]
-		for i := range records {
-			if number := numbers.From + uint64(i); t.group.IsParked(number) {
-				visit(number, &records[i])
-			}
-		}
-		then(env, numbers.From+uint64(len(records)))
-	}
+	k *await.Task, numbers group.Span, visit func(number uint64, p *group.Parked),
+) (next uint64, err error) {
+	var records []group.Parked
 	_, _, recorded := t.group.Parked()
 	if recordedTo := min(numbers.To, recorded); numbers.From < recordedTo {
-		t.readParked(env, numbers.From, int(min(recordedTo-numbers.From, recordsMax)), visitAll)
-	} else {
-		visitAll(env, nil, nil)
+		if records, err = t.readParked(k, numbers.From, int(min(recordedTo-numbers.From, recordsMax))); err != nil {
+			return 0, err
+		}
 	}
+	records = append(records, t.group.ParkedFrom(numbers.From+uint64(len(records)))...)
+	records = records[:min(uint64(len(records)), numbers.To-numbers.From)]
+	for i := range records {
+		if number := numbers.From + uint64(i); t.group.IsParked(number) {
+			visit(number, &records[i])
+		}
+	}
+	return numbers.From + uint64(len(records)), nil
 }
 
 // A parkedPage collects the answer to an OpParked.
@@ -92,30 +75,21 @@ type parkedPage struct {
 }
 
 // listParked answers an OpParked, perhaps with fewer events than the request asks for.
-func (t *table) listParked(env *actor.Env, req *Request) {
-	t.awaitGateway(req)
-	req.Answer = wire.GroupAnswer{}
+func (t *table) listParked(k *await.Task, req *Request) error {
 	count, _, _ := t.group.Parked()
 	before := t.group.ParkedBefore(req.Call)
 	first := before + min(req.Skip, count-before)
 	numbers := group.Span{From: t.group.NthParked(first), To: t.group.NthParked(first + uint64(req.Count))}
 	var page parkedPage
 	add := func(number uint64, p *group.Parked) { t.addToPage(&page, number, p) }
-	takeReason := func(_ *actor.Env, ev group.Event) {
-		page.events[page.reasonIndexes[0]].Reason = string(ev.Payload)
-		page.reasonIndexes = page.reasonIndexes[1:]
+	if _, err := t.visitParked(k, numbers, add); err != nil {
+		return err
 	}
-	answer := func(env *actor.Env, _ error) { // a corrupt reason must not hide the list
-		if t.mayContinue(env, req, nil) {
-			req.Answer.Count = count - before
-			req.Answer.Dealt = page.events
-			req.Answer.Upgraded = t.upgraded
-			t.complete(env, req, nil)
-		}
-	}
-	t.visitParked(env, req, numbers, add, func(env *actor.Env, _ uint64) {
-		t.recall(env, page.reasonRefs, takeReason, answer)
+	_ = t.recall(k, page.reasonRefs, func(i int, ev group.Event) { // a corrupt reason must not hide the list
+		page.events[page.reasonIndexes[i]].Reason = string(ev.Payload)
 	})
+	req.Answer = wire.GroupAnswer{Count: count - before, Dealt: page.events, Upgraded: t.upgraded}
+	return nil
 }
 
 // addToPage adds a parked event to a page, unless the page has its limit of reasons.
@@ -136,48 +110,37 @@ func (t *table) addToPage(page *parkedPage, number uint64, p *group.Parked) {
 	}
 }
 
-// afterParked gets the numbers of some parked events, and these events without their content.
-type afterParked func(env *actor.Env, numbers []uint64, events []group.Event)
-
-// findParked searches a span of numbers for the parked events that some receipts name. It reads the events to compare
-// their checksums, because after a restore another event may have the sequence of a receipt.
-func (t *table) findParked(env *actor.Env, req *Request, receipts []event.Receipt, among group.Span, then afterParked) {
+// findParked searches a span of numbers for the parked events that some receipts name, and returns them without their
+// content. It compares their checksums, because after a restore another event may have the sequence of a receipt.
+func (t *table) findParked(
+	k *await.Task, receipts []event.Receipt, among group.Span,
+) (numbers []uint64, events []group.Event, err error) {
 	wantedCRC := make(map[event.Ref]uint32, len(receipts))
 	for _, r := range receipts {
 		wantedCRC[r.Ref] = r.CRC
 	}
-	// The candidates. The three lists have the same order.
-	var refs []event.Ref
-	var numbers []uint64
-	var events []group.Event
-	takeRecord := func(number uint64, p *group.Parked) {
-		if _, ok := wantedCRC[p.Ref]; ok {
-			refs = append(refs, p.Ref)
-			numbers = append(numbers, number)
-		}
-	}
-	takeEvent := func(_ *actor.Env, ev group.Event) { events = append(events, ev.Bare()) }
-	compare := func(env *actor.Env, err error) {
-		if !t.mayContinue(env, req, err) {
-			return
-		}
-		matches := 0
-		for i, ev := range events {
-			if ev.Place.CRC == wantedCRC[refs[i]] && t.group.IsParked(numbers[i]) {
-				numbers[matches] = numbers[i]
-				events[matches] = ev
-				matches++
+	var refs []event.Ref // of the candidates, in the order of numbers and events
+	for among.From < among.To && len(refs) < len(wantedCRC) {
+		among.From, err = t.visitParked(k, among, func(number uint64, p *group.Parked) {
+			if _, ok := wantedCRC[p.Ref]; ok {
+				refs = append(refs, p.Ref)
+				numbers = append(numbers, number)
 			}
-		}
-		then(env, numbers[:matches], events[:matches])
-	}
-	var searchFrom func(*actor.Env, uint64)
-	searchFrom = func(env *actor.Env, from uint64) {
-		if from < among.To && len(refs) < len(wantedCRC) {
-			t.visitParked(env, req, group.Span{From: from, To: among.To}, takeRecord, searchFrom)
-		} else {
-			t.recall(env, refs, takeEvent, compare)
+		})
+		if err != nil {
+			return nil, nil, err
 		}
 	}
-	searchFrom(env, among.From)
+	if err := t.recall(k, refs, func(_ int, ev group.Event) { events = append(events, ev.Bare()) }); err != nil {
+		return nil, nil, err
+	}
+	matches := 0
+	for i, ev := range events {
+		if ev.Place.CRC == wantedCRC[refs[i]] && t.group.IsParked(numbers[i]) {
+			numbers[matches] = numbers[i]
+			events[matches] = ev
+			matches++
+		}
+	}
+	return numbers[:matches], events[:matches], nil
 }

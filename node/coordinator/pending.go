@@ -4,35 +4,29 @@ import (
 	"slices"
 
 	"sierradb/core/actor"
-	"sierradb/node/replica"
+	"sierradb/node/internal/await"
 	"sierradb/node/wire"
 )
 
 // This file has the asks by which an operator sees what a group waits for, and ends delays.
 
-// inspect begins an OpPending, an OpRetry or an OpConsumers. Before format 6 the answer is empty, like the answer of a
+// inspect answers an OpPending, an OpRetry or an OpConsumers. Before format 6 the answer is empty, like the answer of a
 // leader that runs an older release.
-func (t *table) inspect(env *actor.Env, req *Request) {
-	t.awaitGateway(req)
-	t.askGateway(env, nil, func(env *actor.Env, s *replica.Survey) {
-		if !t.mayContinue(env, req, nil) {
-			return
-		}
-		req.Answer.Format6 = s.State.Format6
-		t.pruneTrimmed(s)
-		switch {
-		case !s.State.Format6:
-		case req.Op == wire.OpPending:
-			t.listPending(env, req)
-		case req.Op == wire.OpConsumers:
-			t.listConsumers(env, req)
-		default:
-			t.retry(env, req)
-			t.awaitProgress(env, req) // without a new progress, the next leader would restore the delays
-			return
-		}
-		t.complete(env, req, nil)
-	})
+func (t *table) inspect(k *await.Task, req *Request) error {
+	s := t.askGateway(k, nil)
+	req.Answer.Format6 = s.State.Format6
+	t.pruneTrimmed(s)
+	switch {
+	case !s.State.Format6:
+	case req.Op == wire.OpPending:
+		t.listPending(k.Env, req)
+	case req.Op == wire.OpConsumers:
+		t.listConsumers(k.Env, req)
+	default:
+		t.retry(k.Env, req)
+		t.awaitProgress(k.Env, req) // without a new progress, the next leader would restore the delays
+	}
+	return nil
 }
 
 // listPending fills in the answer to an OpPending, perhaps with fewer events than the request asks for.

@@ -11,6 +11,7 @@ import (
 	"sierradb/core/segment"
 	"sierradb/node/feed"
 	"sierradb/node/group"
+	"sierradb/node/internal/await"
 	"sierradb/node/replica"
 	"sierradb/vfs"
 )
@@ -72,8 +73,12 @@ func (t *table) read(env *actor.Env) {
 		return
 	}
 	t.readErr = nil
-	t.refill(env)
-	t.revive(env)
+	if want, ok := t.group.Hungry(); ok && !t.isRefilling {
+		t.start(env, func(k *await.Task) { t.refill(k, want) })
+	}
+	if from, n := t.group.Replaying(); n > 0 && !t.isReviving && t.room() > 0 {
+		t.start(env, func(k *await.Task) { t.revive(k, from, n) })
+	}
 	if t.catchUpWithTime(env) {
 		t.offer(env)
 	}
@@ -82,7 +87,7 @@ func (t *table) read(env *actor.Env) {
 		t.unsubscribeUntilDue(env)
 	case t.isAsking || len(t.fetched) > 0 || t.readErr != nil:
 	case t.subscriber == nil:
-		t.subscribe(env)
+		await.Go(env, t.subscribe)
 	case !t.wantsMore():
 		t.caughtUp = false
 	default:
@@ -109,7 +114,7 @@ func (t *table) subscription(after event.Place) *replica.Lookup {
 }
 
 // subscribe subscribes to the events after the group's head.
-func (t *table) subscribe(env *actor.Env) {
+func (t *table) subscribe(k *await.Task) {
 	t.ignored = nil
 	head := t.group.Head()
 	l := t.subscription(head)
@@ -120,36 +125,25 @@ func (t *table) subscribe(env *actor.Env) {
 	l.ToFork = !atStart
 	t.isAsking = true
 	revision := t.def.Revision
-	lookUp(env, t.opts.Bucket, l, func(env *actor.Env, l *replica.Lookup) {
-		if revision != t.def.Revision { // the filter has changed meanwhile
-			t.dropSubscriber(env, l.Subscriber)
-			return
-		}
-		t.subscribed(env, l, atStart)
-	})
-}
-
-// subscribed takes the answer to a subscription. atStart says that the group had not passed any event.
-func (t *table) subscribed(env *actor.Env, l *replica.Lookup, atStart bool) {
+	k.IsObsolete = func() bool { return t.closed || revision != t.def.Revision }
+	lookUp(k, t.opts.Bucket, l)
 	t.isAsking = false
 	t.subscriber = l.Subscriber
 	lacksHead := errors.Is(l.Err, event.ErrWrongPosition)
 	switch {
-	case t.closed:
-		t.unsubscribe(env)
 	case lacksHead && atStart && !t.byTime:
 		t.byTime = true // bucket 0 was restored to a later state than this bucket
 	case lacksHead && l.Lost != nil:
 		t.subscriber = nil
-		t.pausedUntil = env.Now + retryAfter
-		t.rewind(env, *l.Behind, l.Lost)
+		t.pausedUntil = k.Now + retryAfter
+		t.rewind(k.Env, *l.Behind, l.Lost)
 	case lacksHead: // the progress is in the same log as its head, so no restore can explain the loss
 		t.subscriber = nil
-		t.pauseOnError(env, fmt.Errorf("bucket %d: %w: the checkpoint of group %q is not in the log; sierradb repair may "+
+		t.pauseOnError(k.Env, fmt.Errorf("bucket %d: %w: the checkpoint of group %q is not in the log; sierradb repair may "+
 			"bring back the missing events", t.opts.Bucket, event.ErrCorrupt, t.def.Name))
 	case l.Err != nil:
 		t.subscriber = nil
-		t.pauseOnError(env, l.Err)
+		t.pauseOnError(k.Env, l.Err)
 	default:
 		t.next = slices.Clone(l.Next)
 		t.group.Skip(l.Skipped)
@@ -163,9 +157,9 @@ func (t *table) unsubscribe(env *actor.Env) {
 	t.caughtUp = false
 }
 
-func (t *table) dropSubscriber(env *actor.Env, s *feed.Subscriber) {
+func (c *Coordinator) dropSubscriber(env *actor.Env, s *feed.Subscriber) {
 	if s != nil {
-		env.Tell(replica.ID(t.opts.Bucket), actor.Event{Kind: feed.Unsubscribe, Body: s})
+		env.Tell(replica.ID(c.opts.Bucket), actor.Event{Kind: feed.Unsubscribe, Body: s})
 	}
 }
 
@@ -175,12 +169,7 @@ func (t *table) fetch(env *actor.Env) {
 	if env.Hooks.Buggify("dealer/small-fetch") {
 		f.Limit = 1
 	}
-	revision := t.def.Revision
-	f.Owner = afterFetch(func(env *actor.Env, f *feed.Fetch) {
-		if revision == t.def.Revision { // otherwise the fetch has skipped events by the previous filter
-			t.takeFetch(env, f)
-		}
-	})
+	f.Owner = t
 	t.isAsking = true
 	t.fetching = f
 	env.Tell(replica.ID(t.opts.Bucket), actor.Event{Kind: feed.FetchRequest, Body: f})
@@ -188,11 +177,11 @@ func (t *table) fetch(env *actor.Env) {
 
 // takeFetch takes the answer to a fetch.
 func (t *table) takeFetch(env *actor.Env, f *feed.Fetch) {
-	t.isAsking = false
-	t.fetching = nil
-	if t.closed {
+	if t.closed || f != t.fetching { // an earlier fetch has skipped events by the previous filter
 		return
 	}
+	t.isAsking = false
+	t.fetching = nil
 	for i := range f.Events {
 		f.Events[i].Recent = nil // the content would stay in memory while the group is full
 	}
@@ -246,13 +235,9 @@ func (t *table) offer(env *actor.Env) {
 	t.positions = t.positions[:0]
 }
 
-// refill reads events that a stream has left in the log, if the group wants any.
-func (t *table) refill(env *actor.Env) {
-	want, ok := t.group.Hungry()
-	if t.isRefilling || !ok {
-		return
-	}
-	env.Hooks.Sometimes("coordinator: stream read again after a delay")
+// refill reads events that a stream has left in the log.
+func (t *table) refill(k *await.Task, want group.Refill) {
+	k.Hooks.Sometimes("coordinator: stream read again after a delay")
 	t.isRefilling = true
 	s := event.Selection{
 		Kind: event.ScanStream, Partition: want.Partition, Stream: want.Stream, From: uint64(want.From),
@@ -260,20 +245,18 @@ func (t *table) refill(env *actor.Env) {
 	}
 	var next uint64
 	takesMore := true
-	visit := func(ev group.Event) bool {
+	l := t.scan(k, t.opts.Bucket, s, func(ev group.Event) bool {
 		next = uint64(ev.Version) + 1
 		takesMore = t.group.Refill(ev)
 		return takesMore
-	}
-	t.scan(env, t.opts.Bucket, s, visit, func(env *actor.Env, l *replica.Lookup) {
-		t.isRefilling = false
-		t.pauseOnError(env, l.Err)
-		if l.Err != nil || l.EndLost != nil { // corruption may hide later events of the stream
-			return
-		}
-		reachedEnd := len(l.Positions) == 0 || next > l.Last
-		if takesMore && reachedEnd {
-			t.group.Refilled(want.Stream, event.Version(l.Last+1))
-		}
 	})
+	t.isRefilling = false
+	t.pauseOnError(k.Env, l.Err)
+	if l.Err != nil || l.EndLost != nil { // corruption may hide later events of the stream
+		return
+	}
+	reachedEnd := len(l.Positions) == 0 || next > l.Last
+	if takesMore && reachedEnd {
+		t.group.Refilled(want.Stream, event.Version(l.Last+1))
+	}
 }

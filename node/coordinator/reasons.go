@@ -7,6 +7,7 @@ import (
 	"sierradb/core/deletion"
 	"sierradb/core/event"
 	"sierradb/node/group"
+	"sierradb/node/internal/await"
 	"sierradb/node/replica"
 )
 
@@ -50,24 +51,23 @@ func (t *table) takeFailure(r event.Receipt, again actor.Instant, req *Request) 
 	return true
 }
 
-// storeReasons begins to store some of the reasons of parked events. A survey first shows which reasons to drop.
-func (t *table) storeReasons(env *actor.Env) {
+// storeReasons stores some of the reasons of parked events. A survey first shows which reasons to drop.
+func (t *table) storeReasons(k *await.Task) {
 	t.isWriting = true
-	t.askGateway(env, nil, func(env *actor.Env, s *replica.Survey) {
-		t.isWriting = false
-		t.upgraded = s.Upgraded
-		if t.closed {
-			return
-		}
-		if !s.Upgraded {
-			env.Hooks.Observe(&event.ReasonsDropped{Group: t.def.Name})
-		}
-		if stream, reasons := t.nextReasons(s); len(reasons) > 0 {
-			t.appendReasons(env, stream, reasons)
-		} else {
-			t.reasonFailures = 0
-		}
-	})
+	s := t.askGateway(k, nil)
+	t.isWriting = false
+	t.upgraded = s.Upgraded
+	if t.closed {
+		return
+	}
+	if !s.Upgraded {
+		k.Hooks.Observe(&event.ReasonsDropped{Group: t.def.Name})
+	}
+	if stream, reasons := t.nextReasons(s); len(reasons) > 0 {
+		t.appendReasons(k, stream, reasons)
+	} else {
+		t.reasonFailures = 0
+	}
 }
 
 // nextReasons returns the reasons for one transaction, and their stream. Each segment has a stream for the reasons of
@@ -102,25 +102,23 @@ func (t *table) mustDrop(r *group.Reason, s *replica.Survey) bool {
 	return isDeleted
 }
 
-func (t *table) appendReasons(env *actor.Env, stream event.StreamKey, reasons []group.Reason) {
+func (t *table) appendReasons(k *await.Task, stream event.StreamKey, reasons []group.Reason) {
 	events := make([]event.NewEvent, len(reasons))
 	for i, r := range reasons {
 		events[i] = event.NewEvent{Name: "reason", Metadata: r.Subject.Append(nil), Payload: []byte(r.Text)}
 	}
 	t.isWriting = true
-	id := event.NewTransactionID(env.Rand)
-	t.appendEvents(env, t.opts.Bucket, stream.ID, id, events, func(env *actor.Env, a *event.Append) {
-		t.isWriting = false
-		if a.Err != nil {
-			t.reasonFailures++
-			t.reasonsPausedUntil = env.Now + retryAfter
-			return
-		}
-		env.Hooks.Sometimes("coordinator: reason stored")
-		t.reasonFailures = 0
-		for i, r := range reasons {
-			sequence := uint64(a.First) + uint64(i)
-			t.group.Settled(r.Number, sequence+1)
-		}
-	})
+	a := t.appendEvents(k, t.opts.Bucket, stream.ID, event.NewTransactionID(k.Rand), events)
+	t.isWriting = false
+	if a.Err != nil {
+		t.reasonFailures++
+		t.reasonsPausedUntil = k.Now + retryAfter
+		return
+	}
+	k.Hooks.Sometimes("coordinator: reason stored")
+	t.reasonFailures = 0
+	for i, r := range reasons {
+		sequence := uint64(a.First) + uint64(i)
+		t.group.Settled(r.Number, sequence+1)
+	}
 }

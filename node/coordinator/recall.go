@@ -10,6 +10,7 @@ import (
 	"sierradb/core/route"
 	"sierradb/core/segment"
 	"sierradb/node/group"
+	"sierradb/node/internal/await"
 	"sierradb/node/replica"
 	"sierradb/vfs"
 )
@@ -148,25 +149,18 @@ func readEvent(
 	return group.Event{Event: stored, Place: pos.Place(c.CRC()), Size: c.Size(), Stored: c.Stored()}, err
 }
 
-// recall passes the events of all refs to take, and then calls done. Once the table is closed, neither is called.
-func (t *table) recall(env *actor.Env, refs []event.Ref, take func(*actor.Env, group.Event), done afterDone) {
-	if len(refs) == 0 {
-		done(env, nil)
-		return
-	}
+// recall passes the event of each of refs to take, with its index. The event is valid only during that call.
+func (t *table) recall(k *await.Task, refs []event.Ref, take func(int, group.Event)) (err error) {
 	r := &Recall{Bucket: t.opts.Bucket, Refs: refs}
-	r.Ask(env, afterLookup(func(env *actor.Env, _ *replica.Lookup) {
-		if !r.Answered() || t.closed {
-			return
+	for len(r.Refs) > 0 && err == nil {
+		r.Ask(k.Env, k)
+		for range r.lookups {
+			k.Next()
 		}
-		err := r.Read(env, &t.cursor, func(ev group.Event) bool {
-			take(env, ev)
+		err = r.Read(k.Env, &t.cursor, func(ev group.Event) bool {
+			take(len(refs)-len(r.Refs), ev)
 			return true
 		})
-		if err != nil {
-			done(env, err)
-			return
-		}
-		t.recall(env, r.Refs, take, done)
-	}))
+	}
+	return err
 }

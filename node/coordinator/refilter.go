@@ -3,7 +3,7 @@ package coordinator
 import (
 	"sierradb/core/actor"
 	"sierradb/core/event"
-	"sierradb/node/replica"
+	"sierradb/node/internal/await"
 )
 
 // This file gives a group another filter. Once EGROUP UPDATE is answered, no table may store a progress that has passed
@@ -11,26 +11,23 @@ import (
 // has loaded an earlier progress then fails on its expected version, and a table that loads the new progress sees the
 // revision.
 
-// changeFilter begins an OpUpdate that comes with a new filter.
-func (t *table) changeFilter(env *actor.Env, req *Request) {
-	t.awaitGateway(req)
-	t.rereadCatalog(env, func(env *actor.Env, err error) {
-		if t.mayContinue(env, req, err) {
-			t.awaitProgress(env, req)
-		}
-	})
+// changeFilter carries out an OpUpdate that comes with a new filter.
+func (t *table) changeFilter(k *await.Task, req *Request) error {
+	k.IsObsolete = nil // the table needs the filter even if the request is overdue
+	err := t.rereadCatalog(k)
+	if err == nil && t.awaitsGateway(req) {
+		t.awaitProgress(k.Env, req)
+	}
+	return err
 }
 
-// rereadCatalog takes the group's present settings. The callback is not called if the table is closed.
-func (t *table) rereadCatalog(env *actor.Env, then afterDone) {
-	t.readCatalog(env, func(env *actor.Env, groups []*event.Group, version uint64, err error) {
-		if err == nil {
-			t.takeSettings(env, groups, version)
-		}
-		if !t.closed {
-			then(env, err)
-		}
-	})
+// rereadCatalog takes the group's present settings, which may close the table.
+func (t *table) rereadCatalog(k *await.Task) error {
+	groups, version, err := t.readCatalog(k)
+	if err == nil {
+		t.takeSettings(k.Env, groups, version)
+	}
+	return err
 }
 
 // refilter takes the filter of def, unless the table has that revision or a later revision. The feed skips events by
@@ -57,12 +54,10 @@ func (t *table) refilter(env *actor.Env, def *event.Group) {
 // term. Otherwise the gateway may have forwarded that progress to a new leader, whose table would keep the old filter
 // or the old delays until its next save. The request then waits until the coordinator notices the change of leader, and
 // forwards the request.
-func (t *table) answerIfLeading(env *actor.Env, req *Request) {
-	t.awaitGateway(req)
-	t.askGateway(env, nil, func(env *actor.Env, s *replica.Survey) {
-		stillLeads := s.State.Leader == t.lead.Leader && s.State.Term == t.lead.Term
-		if t.mayContinue(env, req, nil) && stillLeads {
-			t.complete(env, req, nil)
-		}
-	})
+func (t *table) answerIfLeading(k *await.Task, req *Request) {
+	t.awaitingGateway = append(t.awaitingGateway, req)
+	s := t.askGateway(k, nil)
+	if t.awaitsGateway(req) && s.State.Leader == t.lead.Leader && s.State.Term == t.lead.Term {
+		t.complete(k.Env, req, nil)
+	}
 }

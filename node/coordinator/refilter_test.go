@@ -5,7 +5,6 @@ import (
 
 	"sierradb/core/actor"
 	"sierradb/core/event"
-	"sierradb/node/group"
 	"sierradb/node/replica"
 	"sierradb/node/wire"
 )
@@ -63,7 +62,7 @@ func TestRefilter_UpdateWhileATableLoads(t *testing.T) {
 	c := r.actors[ID(0)].(*Coordinator)
 	late := &table{Coordinator: c, id: stale.ID, def: &stale}
 	r.env.Out = actor.Effects{}
-	c.readLast(&r.env, 0, group.ProgressStream(&stale), late.resume)
+	late.start(&r.env, late.load)
 	r.mail = nil
 	r.carryOut(ID(0), &r.env.Out)
 	r.run(r.mail...)

@@ -6,8 +6,7 @@ import (
 	"sierradb/core/actor"
 	"sierradb/core/event"
 	"sierradb/node/group"
-	"sierradb/node/replica"
-	"sierradb/node/wire"
+	"sierradb/node/internal/await"
 )
 
 // A replica that has diverged may have led the bucket, and may have stored a progress that names places and events of
@@ -39,22 +38,16 @@ func (t *table) dropOpenFrom(p *group.Progress, lost []uint64) {
 	})
 }
 
-// loadWithoutForeign is called if the open events of a progress can't be read. If some of these events belong to
-// another history, the group is loaded without them, and its first subscription then rewinds the group. Otherwise the
-// table fails.
-func (t *table) loadWithoutForeign(env *actor.Env, p *group.Progress, failure error) {
+// dropForeign removes the open events of another history from a progress, and reports whether there were any. The group
+// can then be loaded, and its first subscription rewinds it.
+func (t *table) dropForeign(k *await.Task, p *group.Progress) bool {
 	l := t.subscription(p.Head)
 	l.ToFork = true
-	lookUp(env, t.opts.Bucket, l, func(env *actor.Env, l *replica.Lookup) {
-		t.dropSubscriber(env, l.Subscriber)
-		openBefore := len(p.Open)
-		if l.Lost != nil {
-			t.dropOpenFrom(p, l.Lost)
-		}
-		if len(p.Open) == openBefore {
-			t.fail(env, wire.GroupAnswer{Err: failure})
-		} else if !t.closed {
-			t.load(env, p)
-		}
-	})
+	lookUp(k, t.opts.Bucket, l)
+	t.dropSubscriber(k.Env, l.Subscriber)
+	openBefore := len(p.Open)
+	if l.Lost != nil {
+		t.dropOpenFrom(p, l.Lost)
+	}
+	return len(p.Open) < openBefore
 }

@@ -9,6 +9,7 @@ import (
 	"sierradb/core/actor"
 	"sierradb/core/event"
 	"sierradb/node/group"
+	"sierradb/node/internal/await"
 	"sierradb/node/wire"
 )
 
@@ -135,13 +136,19 @@ func (t *table) save(env *actor.Env) {
 	switch {
 	case t.progress == nil:
 	case !t.usesBatches:
-		t.isWriting = true
-		t.savedAt = env.Now
-		t.appendOwn(env, t.opts.Bucket, group.ProgressStream(t.def), "progress", t.nextVersion, t.progressID,
-			[][]byte{t.progress.Encode()}, t.saved)
+		t.start(env, t.appendProgress)
 	case !t.isFenced:
-		t.fence(env)
+		t.start(env, t.fence)
 	}
+}
+
+// appendProgress appends the progress to the group's own stream.
+func (t *table) appendProgress(k *await.Task) {
+	t.isWriting = true
+	t.savedAt = k.Now
+	stream := group.ProgressStream(t.def)
+	err := t.appendOwn(k, t.opts.Bucket, stream, "progress", t.nextVersion, t.progressID, t.progress.Encode())
+	t.saved(k.Env, err)
 }
 
 func (t *table) mayWrite(env *actor.Env) bool {
@@ -154,7 +161,7 @@ func (t *table) mayWrite(env *actor.Env) bool {
 // begins to store those instead.
 func (t *table) prepareProgress(env *actor.Env) {
 	if first, records := t.group.Unrecorded(); len(records) > 0 {
-		t.appendRecords(env, first, records)
+		await.Go(env, func(k *await.Task) { t.appendRecords(k, first, records) })
 		return
 	}
 	isDue := t.isProgressDue(env)
@@ -163,7 +170,7 @@ func (t *table) prepareProgress(env *actor.Env) {
 	if len(t.group.Reasons()) > 0 && !(isDue && hasWaitedEnough) {
 		t.waitedForReasons = true
 		if env.Now >= t.reasonsPausedUntil {
-			t.storeReasons(env)
+			await.Go(env, t.storeReasons)
 		}
 		return
 	}
@@ -211,7 +218,6 @@ func (t *table) endWrite(env *actor.Env, err error) {
 func (t *table) saved(env *actor.Env, err error) {
 	t.endWrite(env, err)
 	switch {
-	case t.closed:
 	case errors.Is(err, event.ErrWrongVersion):
 		env.Hooks.Sometimes("coordinator: another one has saved the group")
 		t.reopen(env)
@@ -222,7 +228,7 @@ func (t *table) saved(env *actor.Env, err error) {
 		t.group.Stored(t.progress)
 		for _, req := range t.awaitingThisSave {
 			if req.Op == wire.OpUpdate || req.Op == wire.OpRetry {
-				t.answerIfLeading(env, req)
+				t.start(env, func(k *await.Task) { t.answerIfLeading(k, req) })
 			} else {
 				t.answer(env, req, nil)
 			}
@@ -235,7 +241,7 @@ func (t *table) saved(env *actor.Env, err error) {
 
 // appendRecords appends as many records of parked events as fit into a transaction. first is the number of the first
 // record. An earlier attempt, or an earlier leader, may have appended the same records.
-func (t *table) appendRecords(env *actor.Env, first uint64, records []group.Parked) {
+func (t *table) appendRecords(k *await.Task, first uint64, records []group.Parked) {
 	countMax := max(t.opts.DataMax/recordBytes-1, 1)
 	records = records[:min(len(records), countMax)]
 	payloads := make([][]byte, len(records))
@@ -246,20 +252,18 @@ func (t *table) appendRecords(env *actor.Env, first uint64, records []group.Park
 	fact := &event.Parked{Group: t.def.Name, Events: len(records)}
 	fact.Last = event.Dealt{Receipt: event.Receipt{Ref: last.Ref}, Tries: last.Tries, Cause: last.Cause}
 	t.isWriting = true
-	id := event.NewTransactionID(env.Rand)
-	t.appendOwn(env, t.opts.Bucket, group.ParkedStream(t.def), "parked", first, id, payloads,
-		func(env *actor.Env, err error) {
-			recorded := first + uint64(len(payloads))
-			if err == nil {
-				env.Hooks.Observe(fact)
-			} else if wrong, ok := errors.AsType[*event.VersionError](err); ok {
-				env.Hooks.Sometimes("coordinator: parked events were recorded before")
-				recorded = uint64(wrong.Next)
-				err = nil
-			}
-			t.endWrite(env, err)
-			if err == nil && !t.closed && !t.group.Recorded(recorded) {
-				t.reopen(env)
-			}
-		})
+	id := event.NewTransactionID(k.Rand)
+	err := t.appendOwn(k, t.opts.Bucket, group.ParkedStream(t.def), "parked", first, id, payloads...)
+	recorded := first + uint64(len(payloads))
+	if err == nil {
+		k.Hooks.Observe(fact)
+	} else if wrong, ok := errors.AsType[*event.VersionError](err); ok {
+		k.Hooks.Sometimes("coordinator: parked events were recorded before")
+		recorded = uint64(wrong.Next)
+		err = nil
+	}
+	t.endWrite(k.Env, err)
+	if err == nil && !t.closed && !t.group.Recorded(recorded) {
+		t.reopen(k.Env)
+	}
 }

@@ -7,6 +7,7 @@ import (
 
 	"sierradb/core/actor"
 	"sierradb/core/event"
+	"sierradb/node/internal/await"
 	"sierradb/node/replica"
 )
 
@@ -16,38 +17,37 @@ import (
 const fullMax = 10 * actor.Second
 
 // describe answers an OpState.
-func (t *table) describe(env *actor.Env, req *Request) {
+func (t *table) describe(k *await.Task, req *Request) {
 	if t.next == nil {
 		notRead := fmt.Errorf("bucket %d: %w: the group is not read yet: try again", t.opts.Bucket, event.ErrUnavailable)
-		t.answer(env, req, cmp.Or(t.readErr, notRead))
+		t.answer(k.Env, req, cmp.Or(t.readErr, notRead))
 		return
 	}
 	awaited := t.awaited // the table may be between two fetches when the gateway answers
-	t.askGateway(env, slices.Concat(t.sources, t.group.Unmeasured()), func(env *actor.Env, s *replica.Survey) {
-		unread := uint64(0)
-		for i, end := range s.Next {
-			if stream := s.Sources[i].Stream; stream != nil {
-				t.group.Measured(*stream, event.Version(end))
-			} else {
-				unread += end - min(end, t.next[i])
-			}
+	s := t.askGateway(k, slices.Concat(t.sources, t.group.Unmeasured()))
+	unread := uint64(0)
+	for i, end := range s.Next {
+		if stream := s.Sources[i].Stream; stream != nil {
+			t.group.Measured(*stream, event.Version(end))
+		} else {
+			unread += end - min(end, t.next[i])
 		}
-		t.pruneTrimmed(s)
-		through := t.group.Through()
-		state := t.group.State(env.Now, func(at event.Place, stored int64) int64 {
-			return max(s.Time.Age(at, stored)-t.afterMillis(), 1)
-		})
-		state.Due = t.dueIn(s, awaited)
-		if state.Due == 0 {
-			state.Lag += unread
-		}
-		if t.isFull() {
-			state.Full = 1
-		}
-		req.Answer.State = state
-		req.Answer.Through = &through
-		t.answer(env, req, nil)
+	}
+	t.pruneTrimmed(s)
+	through := t.group.Through()
+	state := t.group.State(k.Now, func(at event.Place, stored int64) int64 {
+		return max(s.Time.Age(at, stored)-t.afterMillis(), 1)
 	})
+	state.Due = t.dueIn(s, awaited)
+	if state.Due == 0 {
+		state.Lag += unread
+	}
+	if t.isFull() {
+		state.Full = 1
+	}
+	req.Answer.State = state
+	req.Answer.Through = &through
+	t.answer(k.Env, req, nil)
 }
 
 // pruneTrimmed finishes the open events that the deletions in a survey have trimmed.

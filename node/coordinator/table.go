@@ -6,6 +6,7 @@ import (
 	"sierradb/core/actor"
 	"sierradb/core/event"
 	"sierradb/node/group"
+	"sierradb/node/internal/await"
 	"sierradb/node/wire"
 )
 
@@ -62,6 +63,14 @@ func (c *Coordinator) tableOf(id uint32) *table {
 		return c.tables[i]
 	}
 	return nil
+}
+
+// start runs a task that is obsolete once the table is closed.
+func (t *table) start(env *actor.Env, run func(*await.Task)) {
+	await.Go(env, func(k *await.Task) {
+		k.IsObsolete = func() bool { return t.closed }
+		run(k)
+	})
 }
 
 // work ends leases and delays, reads events, and carries out the asks that have arrived. Asks may make room for events

@@ -7,7 +7,7 @@ import (
 	"sierradb/core/actor"
 	"sierradb/core/event"
 	"sierradb/node/group"
-	"sierradb/node/replica"
+	"sierradb/node/internal/await"
 	"sierradb/node/wire"
 )
 
@@ -29,73 +29,61 @@ func (t *table) acknowledge(env *actor.Env, req *Request) {
 		t.answer(env, req, nil)
 		return
 	}
-	t.awaitGateway(req)
+	t.acknowledgeParked(env, req, ofParked, among)
+}
+
+func (t *table) acknowledgeParked(env *actor.Env, req *Request, receipts []event.Receipt, among group.Span) {
 	req.markSent(env.Now)
-	t.findParked(env, req, ofParked, among, func(env *actor.Env, numbers []uint64, _ []group.Event) {
+	t.startAsk(env, req, func(k *await.Task, req *Request) error {
+		numbers, _, _ := t.findParked(k, receipts, among) // no error is reported, because the other receipts have counted
 		for _, number := range numbers {
 			if t.group.Unpark(number) {
-				env.Hooks.Sometimes("coordinator: parked event acknowledged late")
+				k.Hooks.Sometimes("coordinator: parked event acknowledged late")
 				req.Answer.Count++
 			}
 		}
-		t.complete(env, req, nil)
+		return nil
 	})
 }
 
 // revive reads the next parked events that an OpReplay has asked for, and gives these events back to the group.
-func (t *table) revive(env *actor.Env) {
-	from, n := t.group.Replaying()
-	if t.isReviving || n == 0 || t.room() == 0 {
-		return
-	}
-	n = min(n, t.room())
+func (t *table) revive(k *await.Task, from uint64, n int) {
 	t.isReviving = true
-	done := func(env *actor.Env, err error) {
-		t.isReviving = false
-		t.pauseOnError(env, err)
-	}
-	t.readParked(env, from, n, func(env *actor.Env, records []group.Parked, err error) {
-		if err != nil || t.closed {
-			done(env, err)
-			return
-		}
+	records, err := t.readParked(k, from, min(n, t.room()))
+	if err == nil {
 		refs := make([]event.Ref, len(records))
 		for i := range records {
 			refs[i] = records[i].Ref
 		}
-		t.recall(env, refs, func(_ *actor.Env, ev group.Event) { t.group.Revive(ev) }, done)
-	})
+		err = t.recall(k, refs, func(_ int, ev group.Event) { t.group.Revive(ev) })
+	}
+	t.isReviving = false
+	t.pauseOnError(k.Env, err)
 }
 
-// unpark begins an OpRevive or an OpDiscard. Both need format 5, because earlier releases would take the events for
-// still parked.
-func (t *table) unpark(env *actor.Env, req *Request) {
-	t.awaitGateway(req)
-	done := func(env *actor.Env, count uint64) {
-		req.Answer.Count += count
-		req.Answer.Upgraded = true
-		t.awaitProgress(env, req)
+// unpark carries out an OpRevive or an OpDiscard. Both need format 5, because earlier releases would take the events
+// for still parked.
+func (t *table) unpark(k *await.Task, req *Request) error {
+	t.upgraded = t.askGateway(k, nil).Upgraded
+	switch {
+	case !t.upgraded:
+		return nil
+	case len(req.Receipts) == 0 && req.Op == wire.OpDiscard:
+		req.Answer.Count += t.group.Discard()
+	default:
+		_, all, _ := t.group.Parked()
+		numbers, events, err := t.findParked(k, req.Receipts, all)
+		if err != nil {
+			return err
+		}
+		if err := t.unparkFound(k.Env, req, numbers, events); err != nil {
+			return err
+		}
+		req.Answer.Count += uint64(len(numbers))
 	}
-	t.askGateway(env, nil, func(env *actor.Env, s *replica.Survey) {
-		t.upgraded = s.Upgraded
-		if !t.mayContinue(env, req, nil) {
-			return
-		}
-		switch {
-		case !s.Upgraded:
-			t.complete(env, req, nil)
-		case len(req.Receipts) == 0 && req.Op == wire.OpDiscard:
-			done(env, t.group.Discard())
-		default:
-			_, all, _ := t.group.Parked()
-			t.findParked(env, req, req.Receipts, all, func(env *actor.Env, numbers []uint64, events []group.Event) {
-				err := t.unparkFound(env, req, numbers, events)
-				if t.mayContinue(env, req, err) {
-					done(env, uint64(len(numbers)))
-				}
-			})
-		}
-	})
+	req.Answer.Upgraded = true
+	t.awaitProgress(k.Env, req)
+	return nil
 }
 
 // unparkFound discards or replays some parked events. After an error, all of these events are still parked.
