@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
-	"slices"
 	"strings"
 
 	"sierradb/core/actor"
@@ -13,6 +12,7 @@ import (
 	"sierradb/core/segment"
 	"sierradb/internal/base/feature"
 	"sierradb/internal/base/flow"
+	"sierradb/node/internal/await"
 	"sierradb/node/replica"
 )
 
@@ -20,109 +20,92 @@ import (
 // and then appends a record that says so in absolute numbers: see package deletion.
 type deleting struct {
 	*event.Query
-	read           event.Query       // of an event, or of the cluster
-	found          deletion.Numbered // the event
-	rules          [][]event.Rule    // the retention policies, by bucket
-	proofs         []proof           // by bucket
-	unanswered     int               // lookups or appends
-	appended       int
-	hasCommitTimes bool                // some bucket has commit times
+	task           *await.Task
+	found          deletion.Numbered   // the event
+	proofs         []proof             // by bucket
+	sent, appended int                 // records
 	lacksGroups    bool                // the groups could not be read
 	format         segment.StoreFormat // the lowest that a bucket has answered
 }
 
-// startDeletion begins a query of kind event.Delete.
-func (r *Router) startDeletion(env *actor.Env, q *event.Query) {
-	f := &deleting{Query: q, format: segment.FormatNewest}
+// askDeletions asks a bucket for its format and its retention policies.
+var askDeletions = event.Selection{Kind: event.AskDeletions}
+
+// runDeletion completes a query of kind event.Delete.
+func (r *Router) runDeletion(k *await.Task, q *event.Query) {
+	f := &deleting{Query: q, task: k, format: segment.FormatNewest}
 	switch q.Deletion.Kind {
 	case event.TrimToLength, event.TrimToVersion:
-		if q.Deletion.Erase {
-			r.askFormat(env, f)
-		} else {
-			r.askEnds(env, f)
-		}
+		f.Err = r.trim(k, f)
 	case event.EraseEvent:
-		q.Deletion.WasTrimmed = false
-		f.read = event.Query{Selection: event.Selection{Kind: event.GetEvent, ID: q.ID, Limit: 1}, Sink: f}
-		f.read.MayReach = q.MayReach
-		r.startRead(env, f)
+		f.Err = r.erase(k, f)
 	case event.ProveCompacted:
-		r.askPlaces(env, f)
-	case event.ShowRules, event.AcceptClock, event.RewindTimes:
-		r.askEverywhere(env, f, event.Selection{Kind: event.AskDeletions})
-	case event.SetRule, event.TryRule:
-		q.Deletion.PrefixIsStream = false
-		r.askGroups(env, f)
-		r.askEverywhere(env, f, event.Selection{Kind: event.AskDeletions})
-		if d := q.Deletion; d.Rule.Limits() && !d.Rule.Exact && d.Rule.Prefix != "" {
-			r.askEverywhere(env, f, event.Selection{Kind: event.ListStreams, Prefix: d.Rule.Prefix, Limit: 1})
-		}
+		r.proveCompacted(k, f)
+	case event.AcceptClock, event.RewindTimes:
+		f.Err = r.setTime(k, f)
+	case event.ShowRules, event.SetRule, event.TryRule:
+		f.Err = r.useRules(k, f)
 	case event.RaiseFormat:
-		r.appendEverywhere(env, f, &deletion.Record{Kind: deletion.Upgrade})
+		r.appendEverywhere(k.Env, f, &deletion.Record{Kind: deletion.Upgrade})
 	}
-}
-
-// askEnds asks for the first and the last version of the stream that is to be trimmed.
-func (r *Router) askEnds(env *actor.Env, f *deleting) {
-	l := &replica.Lookup{Owner: f, Selection: f.Selection}
-	l.Kind = event.LastVersion
-	r.sendLookup(env, l, r.Bucket(l.Partition))
-}
-
-func (r *Router) askEverywhere(env *actor.Env, f *deleting, s event.Selection) {
-	for b := range r.o.Buckets {
-		f.unanswered++
-		r.sendLookup(env, &replica.Lookup{Owner: f, Selection: s}, event.BucketID(b))
-	}
-}
-
-func (r *Router) startRead(env *actor.Env, f *deleting) {
-	r.awaited = append(r.awaited, awaited{deleting: f, read: &f.read})
-	r.Query(env, &f.read)
-}
-
-// awaited is a read or an append that the router has made itself, for a deletion.
-type awaited struct {
-	*deleting
-	read   *event.Query
-	append *event.Append
-}
-
-// continueDeletion takes every request that is done. A request of the session, such as an ordinary append, is returned
-// unchanged. A request that the router has made itself advances its deletion; the result is then the query of that
-// deletion if the deletion is done, and nil otherwise.
-func (r *Router) continueDeletion(env *actor.Env, a *event.Append, q *event.Query) (*event.Append, *event.Query) {
-	i := slices.IndexFunc(r.awaited, func(w awaited) bool { return w.append == a && w.read == q })
-	if i < 0 {
-		return a, q
-	}
-	f := r.awaited[i].deleting
-	r.awaited = slices.Delete(r.awaited, i, i+1)
-	switch d := f.Deletion; {
-	case a != nil:
-		f.recorded(env, a)
-	case q.Err != nil:
-		f.Err = q.Err
-	case d.Kind == event.ProveCompacted:
-		r.prove(env, f, q.Cluster)
-	case q.Found || d.WasTrimmed:
-		f.Found, d.Partition = q.Found, f.found.Partition
-		r.appendRecord(env, f, &deletion.Record{Kind: deletion.Erase, Event: f.found}, r.Bucket(d.Partition))
-	}
-	return nil, f.ifDone(env)
-}
-
-// ifDone returns the query unless it waits for something.
-func (f *deleting) ifDone(env *actor.Env) *event.Query {
-	if f.unanswered > 0 {
-		return nil
+	for range f.sent {
+		a := k.Next().(*event.Append)
+		f.recorded(k.Env, a)
 	}
 	if f.Err != nil && f.appended > 0 {
-		env.Hooks.Sometimes("router: record in only some buckets")
+		k.Hooks.Sometimes("router: record in only some buckets")
 		// The error is not wrapped: the refusal of one bucket must not tell the client that nothing was done.
 		f.Err = fmt.Errorf("%w: only some buckets have it, so repeat the command: %v", event.ErrTimeout, f.Err)
 	}
-	return f.Query
+	r.completed = q
+}
+
+// trim appends its record even if nothing is trimmed: a client that repeats the command needs a position after its
+// first try.
+func (r *Router) trim(k *await.Task, f *deleting) error {
+	d := f.Deletion
+	if d.Erase { // the leader checks the format, too, but an older one would append the record and delete nothing
+		switch l := r.awaitLookup(k, askDeletions, r.Bucket(f.Partition)); {
+		case l.Err != nil:
+			return ofOlderNode(k.Env, l.Err)
+		case l.Format < feature.ErasingTrim.Format:
+			return r.lacksFormat(k.Env, feature.ErasingTrim)
+		}
+	}
+	ends := f.Selection
+	ends.Kind = event.LastVersion
+	l := r.awaitLookup(k, ends, r.Bucket(f.Partition))
+	f.Found = l.Found
+	if l.Err != nil || !l.Found {
+		return ofOlderNode(k.Env, l.Err)
+	}
+	first, next := d.Number, l.Last+1
+	if d.Kind == event.TrimToLength {
+		first = next - min(d.Number, next)
+	} else if first > next { // a slip must not delete everything
+		return fmt.Errorf("%w: MINVERSION must be at most %d, the next version of the stream, got %d",
+			event.ErrInvalid, next, first)
+	}
+	d.Version = event.Version(max(first, l.First))
+	d.Trimmed = uint64(d.Version) - l.First
+	d.Partition = l.Partition
+	r.appendRecord(k.Env, f, trimRecord(d, l.Stream, event.Version(first)), r.Bucket(l.Partition))
+	return nil
+}
+
+func (r *Router) erase(k *await.Task, f *deleting) error {
+	d := f.Deletion
+	d.WasTrimmed = false
+	q := &event.Query{Selection: event.Selection{Kind: event.GetEvent, ID: f.ID, Limit: 1}, Sink: f}
+	q.MayReach = f.MayReach
+	if err := r.awaitQuery(k, q); err != nil {
+		return err
+	}
+	if q.Found || d.WasTrimmed {
+		f.Found, d.Partition = q.Found, f.found.Partition
+		r.appendRecord(k.Env, f, &deletion.Record{Kind: deletion.Erase, Event: f.found}, r.Bucket(d.Partition))
+	}
+	return nil
 }
 
 // Event takes the event that is to be erased.
@@ -133,71 +116,26 @@ func (f *deleting) Event(ev *event.Event) bool {
 	return true
 }
 
-// lookedUp takes the ends of a stream, or a bucket's answer to askEverywhere.
-func (f *deleting) lookedUp(r *Router, env *actor.Env, l *replica.Lookup) *event.Query {
-	if onlyWarns := l.Kind == event.ListStreams && !f.Deletion.Strict; !onlyWarns {
-		f.Err = cmp.Or(f.Err, ofOlderNode(env, l.Err))
-	}
-	if l.Kind != event.LastVersion {
-		f.noteBucket(l)
-		switch {
-		case f.unanswered > 0 || f.Err != nil:
-		case f.Deletion.Kind == event.AcceptClock || f.Deletion.Kind == event.RewindTimes:
-			r.setTime(env, f)
-		default:
-			r.listedRules(env, f)
-		}
-	} else {
-		f.Found = l.Found
-		if f.Found && f.Err == nil {
-			d, next := f.Deletion, l.Last+1
-			first := d.Number
-			if d.Kind == event.TrimToLength {
-				first = next - min(d.Number, next)
-			} else if first > next { // a slip must not delete everything
-				f.Err = fmt.Errorf("%w: MINVERSION must be at most %d, the next version of the stream, got %d",
-					event.ErrInvalid, next, first)
-				return f.Query
-			}
-			d.Version = event.Version(max(first, l.First))
-			d.Trimmed = uint64(d.Version) - l.First
-			d.Partition = l.Partition
-			// The record is appended even if nothing is trimmed: a client that repeats the command needs a position
-			// after its first try.
-			r.appendRecord(env, f, trimRecord(d, l.Stream, event.Version(first)), r.Bucket(l.Partition))
-		}
-	}
-	return f.ifDone(env)
-}
-
-// noteBucket takes one answer to askEverywhere.
-func (f *deleting) noteBucket(l *replica.Lookup) {
-	f.unanswered--
-	if l.Kind == event.ListStreams {
-		if len(l.Streams) > 0 && l.Streams[0].Stream.ID == l.Prefix {
-			f.Deletion.PrefixIsStream = true
-		}
-		return
-	}
-	f.rules = append(f.rules, l.Rules)
-	f.hasCommitTimes = f.hasCommitTimes || l.Found
-	f.format = min(f.format, l.Format)
-}
-
 // setTime tells all buckets that the clock is right. A store without commit times has nothing to correct, and keeps its
 // format.
-func (r *Router) setTime(env *actor.Env, f *deleting) {
+func (r *Router) setTime(k *await.Task, f *deleting) (err error) {
+	hasCommitTimes := false
+	for range r.askEverywhere(k, askDeletions) {
+		l := k.Next().(*replica.Lookup)
+		err = cmp.Or(err, ofOlderNode(k.Env, l.Err))
+		hasCommitTimes = hasCommitTimes || l.Found
+	}
 	switch {
-	case !f.hasCommitTimes:
+	case err != nil || !hasCommitTimes:
 	case f.Deletion.Kind == event.AcceptClock:
-		r.appendEverywhere(env, f, &deletion.Record{Kind: deletion.Accept})
+		r.appendEverywhere(k.Env, f, &deletion.Record{Kind: deletion.Accept})
 	default:
 		// The leaders check this, too, but a leader of an older release would append the record and change nothing.
-		f.Err = feature.Rewind.Check(0, r.o.OldestNode(env.Peers))
-		if f.Err == nil {
-			r.appendEverywhere(env, f, &deletion.Record{Kind: deletion.Rewind})
+		if err = feature.Rewind.Check(0, r.o.OldestNode(k.Peers)); err == nil {
+			r.appendEverywhere(k.Env, f, &deletion.Record{Kind: deletion.Rewind})
 		}
 	}
+	return err
 }
 
 func (r *Router) appendEverywhere(env *actor.Env, f *deleting, record *deletion.Record) {
@@ -206,17 +144,16 @@ func (r *Router) appendEverywhere(env *actor.Env, f *deleting, record *deletion.
 	}
 }
 
-// appendRecord appends a record to a bucket.
+// appendRecord sends a record to a bucket. runDeletion waits for the answers to all records.
 func (r *Router) appendRecord(env *actor.Env, f *deleting, record *deletion.Record, b event.BucketID) {
 	a := &event.Append{Transaction: record.Transaction(event.PartitionID(r.o.Partitions))}
-	f.unanswered++
-	r.awaited = append(r.awaited, awaited{deleting: f, append: a})
+	f.sent++
+	r.awaited = append(r.awaited, awaited{task: f.task, append: a})
 	r.appendTo(env, a, b, flow.Note{})
 }
 
 // recorded takes the answer to an append of appendRecord.
 func (f *deleting) recorded(env *actor.Env, a *event.Append) {
-	f.unanswered--
 	if a.Err != nil {
 		if f.Err == nil || errors.Is(a.Err, event.ErrTimeout) { // it may commit, whatever other buckets have refused
 			f.Err = ofOlderNode(env, a.Err)

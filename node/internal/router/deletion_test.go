@@ -7,6 +7,7 @@ import (
 
 	"sierradb/core/actor"
 	"sierradb/core/event"
+	"sierradb/internal/base/task"
 )
 
 // markList is hooks that note the marked states.
@@ -23,10 +24,15 @@ func TestDeleting_Refused(t *testing.T) {
 	f := func(appended int, refusal, want error, marks ...string) {
 		t.Helper()
 		hooks := &markList{}
-		env := &actor.Env{Hooks: hooks}
-		d := &deleting{Query: &event.Query{}, unanswered: 1, appended: appended}
-		d.recorded(env, &event.Append{Err: refusal})
-		if q := d.ifDone(env); !errors.Is(q.Err, want) || !slices.Equal(hooks.names, marks) {
+		env := &actor.Env{Hooks: hooks, Rand: actor.NewRand(1)}
+		r := New(&Options{Buckets: appended + 1})
+		r.Query(env, upgradeQuery())
+		env.Out.Tells[appended].Ev.Body.(*event.Append).Err = refusal
+		var q *event.Query
+		for _, tell := range env.Out.Tells {
+			_, q = r.Deliver(env, &actor.Event{Kind: event.AppendReply, Body: tell.Ev.Body})
+		}
+		if !errors.Is(q.Err, want) || !slices.Equal(hooks.names, marks) {
 			t.Errorf("%v after %d records: %v with the marks %q, want %v with %q", refusal, appended, q.Err, hooks.names,
 				want, marks)
 		}
@@ -34,4 +40,19 @@ func TestDeleting_Refused(t *testing.T) {
 	f(0, event.ErrBusy, event.ErrBusy)
 	f(1, event.ErrBusy, event.ErrTimeout, "router: record in only some buckets")
 	f(0, event.ErrInvalid, event.ErrUnavailable, "router: older node refuses a deletion")
+}
+
+func upgradeQuery() *event.Query {
+	return &event.Query{Selection: event.Selection{Kind: event.Delete}, Deletion: &event.Deletion{Kind: event.RaiseFormat}}
+}
+
+func TestRouter_StopTasks(t *testing.T) {
+	env := &actor.Env{Hooks: actor.NoHooks{}, Rand: actor.NewRand(1)}
+	r := New(&Options{Buckets: 1})
+	r.Query(env, upgradeQuery())
+	before := task.Count(env)
+	r.StopTasks()
+	if before != 1 || task.Count(env) != 0 {
+		t.Errorf("%d of %d tasks are left, want 0 of 1", task.Count(env), before)
+	}
 }

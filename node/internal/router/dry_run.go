@@ -7,17 +7,14 @@ import (
 
 	"sierradb/core/actor"
 	"sierradb/core/event"
+	"sierradb/node/internal/await"
 	"sierradb/node/replica"
 )
 
 // dryRun counts what a retention policy would delete. It has one lookup under way at a time, which bounds its memory.
 type dryRun struct {
 	*deleting
-	bucket           event.BucketID
-	before           int64 // events that were stored before this time are too old; 0: none are
-	deadline         actor.Instant
-	hasCorruptRanges bool     // some log has a corrupt range
-	spared           []string // examples of matched streams that lose nothing
+	spared []string // examples of matched streams that lose nothing
 }
 
 const (
@@ -25,53 +22,45 @@ const (
 	dryRunTime    = 5 * actor.Second
 )
 
-func (r *Router) startDryRun(env *actor.Env, f *deleting) {
-	run := &dryRun{deleting: f, deadline: env.Now + dryRunTime}
-	f.Deletion.DryRun = event.DryRun{}
-	if age := f.Deletion.Rule.MaxAge; age > 0 {
-		run.before = min(max(0, env.Wall-age), event.TimestampMax)
+func (r *Router) tryRule(k *await.Task, f *deleting) error {
+	run, rule := &dryRun{deleting: f}, f.Deletion.Rule
+	result := &f.Deletion.DryRun
+	*result = event.DryRun{Complete: !f.lacksGroups}
+	ask := replica.DryRun{Prefix: rule.Prefix, MaxLength: rule.MaxLength}
+	if rule.MaxAge > 0 {
+		ask.Before = min(max(0, k.Wall-rule.MaxAge), event.TimestampMax)
 	}
-	f.unanswered++
-	run.ask(r, env, event.StreamKey{})
-}
-
-// ask asks the present bucket for the streams behind one.
-func (run *dryRun) ask(r *Router, env *actor.Env, after event.StreamKey) {
-	rule := run.Deletion.Rule
-	d := replica.DryRun{
-		Prefix: rule.Prefix, After: after, Limit: dryRunStreams, MaxLength: rule.MaxLength, Before: run.before,
+	for b, deadline := 0, k.Now+dryRunTime; b < r.o.Buckets; {
+		if k.Now >= deadline {
+			k.Hooks.Sometimes("router: dry run stops at its time limit")
+			result.Complete = false
+			break
+		}
+		ask.Limit = dryRunStreams
+		if k.Hooks.Buggify("router/dry-run-few-streams") {
+			ask.Limit = 1
+		}
+		l := replica.DryRunLookup(k, ask)
+		k.Ask(replica.ID(event.BucketID(b)), replica.LookupRequest, l)
+		x := l.Excess()
+		if errors.Is(l.Err, event.ErrInvalid) || l.Err == nil && len(x.Losses) != len(x.Streams) {
+			return fmt.Errorf("%w: DRYRUN needs version 0.5.0 on all nodes, and bucket %d was read on an older one: upgrade it",
+				event.ErrUnavailable, b)
+		}
+		if l.Err != nil {
+			return l.Err
+		}
+		result.Complete = result.Complete && x.IsWhole
+		if run.count(x) && len(x.Streams) == l.Limit {
+			ask.After = x.Streams[l.Limit-1].Stream
+		} else {
+			ask.After = event.StreamKey{}
+			b++
+		}
 	}
-	if env.Hooks.Buggify("router/dry-run-few-streams") {
-		d.Limit = 1
+	for _, id := range run.spared {
+		result.Examples = addExample(result.Examples, id)
 	}
-	r.sendLookup(env, replica.DryRunLookup(run, d), run.bucket)
-}
-
-// lookedUp takes the next streams of a bucket.
-func (run *dryRun) lookedUp(r *Router, env *actor.Env, l *replica.Lookup) *event.Query {
-	x := l.Excess()
-	if errors.Is(l.Err, event.ErrInvalid) || l.Err == nil && len(x.Losses) != len(x.Streams) {
-		l.Err = fmt.Errorf("%w: DRYRUN needs version 0.5.0 on all nodes, and bucket %d was read on an older one: upgrade it",
-			event.ErrUnavailable, run.bucket)
-	}
-	if l.Err != nil {
-		run.Err = l.Err
-		return run.Query
-	}
-	run.hasCorruptRanges = run.hasCorruptRanges || !x.IsWhole
-	var after event.StreamKey
-	if run.count(x) && len(x.Streams) == l.Limit {
-		after = x.Streams[l.Limit-1].Stream
-	} else if int(run.bucket) == r.o.Buckets-1 {
-		return run.finish(!run.hasCorruptRanges)
-	} else {
-		run.bucket++
-	}
-	if env.Now >= run.deadline {
-		env.Hooks.Sometimes("router: dry run stops at its time limit")
-		return run.finish(false)
-	}
-	run.ask(r, env, after)
 	return nil
 }
 
@@ -95,15 +84,6 @@ func (run *dryRun) count(x replica.Excess) bool {
 		result.Examples = addExample(result.Examples, s.Stream.ID)
 	}
 	return true
-}
-
-func (run *dryRun) finish(complete bool) *event.Query {
-	result := &run.Deletion.DryRun
-	result.Complete = complete && !run.lacksGroups
-	for _, id := range run.spared {
-		result.Examples = addExample(result.Examples, id)
-	}
-	return run.Query
 }
 
 func addExample(examples []string, id string) []string {

@@ -7,19 +7,29 @@ import (
 
 	"sierradb/core/actor"
 	"sierradb/core/event"
+	"sierradb/node/internal/await"
 	"sierradb/node/replica"
 )
 
-func newDryRun() *dryRun {
+// dryRunWith returns the result of a dry run whose first lookup gets an answer at a time. Each step has another Env, as
+// it may with a program's own host.
+func dryRunWith(answer *replica.Lookup, now actor.Instant) *event.Query {
 	q := &event.Query{Deletion: &event.Deletion{Kind: event.TryRule, Rule: event.Rule{MaxLength: 1}}}
-	return &dryRun{deleting: &deleting{Query: q}, deadline: dryRunTime}
+	r, env := New(&Options{Buckets: 1}), &actor.Env{Hooks: actor.NoHooks{}}
+	r.startTask(env, func(k *await.Task) {
+		q.Err = r.tryRule(k, &deleting{Query: q})
+		r.completed = q
+	})
+	l := env.Out.Tells[0].Ev.Body.(*replica.Lookup)
+	answer.Owner = l.Owner
+	*l = *answer
+	return r.deliver(&actor.Env{Now: now, Hooks: actor.NoHooks{}}, &actor.Event{Kind: replica.LookupReply, Body: l})
 }
 
 func TestDryRun_StopsAtItsTimeLimit(t *testing.T) {
 	l := &replica.Lookup{Streams: []event.StreamEnd{{Stream: event.StreamKey{ID: "s"}, Last: 3}}}
 	l.Limit, l.Next = 1, []uint64{3}
-	env := &actor.Env{Now: dryRunTime, Hooks: actor.NoHooks{}}
-	q := newDryRun().lookedUp(&Router{o: &Options{Buckets: 1}}, env, l)
+	q := dryRunWith(l, dryRunTime)
 	if q == nil || q.Err != nil || q.Deletion.DryRun.Complete || q.Deletion.DryRun.Events != 3 {
 		t.Errorf("the answer is %+v", q)
 	}
@@ -27,7 +37,7 @@ func TestDryRun_StopsAtItsTimeLimit(t *testing.T) {
 
 func TestDryRun_OnAnOlderNode(t *testing.T) {
 	l := &replica.Lookup{Err: fmt.Errorf("%w: unknown kind of query 254", event.ErrInvalid)}
-	q := newDryRun().lookedUp(&Router{o: &Options{Buckets: 1}}, new(actor.Env), l)
+	q := dryRunWith(l, 0)
 	if !errors.Is(q.Err, event.ErrUnavailable) {
 		t.Errorf("the error is %v", q.Err)
 	}
@@ -36,7 +46,7 @@ func TestDryRun_OnAnOlderNode(t *testing.T) {
 func TestDryRun_IsIncompleteBesideCorruption(t *testing.T) {
 	for _, isWhole := range []bool{true, false} {
 		l := &replica.Lookup{Found: isWhole, Selection: event.Selection{Limit: 1}}
-		q := newDryRun().lookedUp(&Router{o: &Options{Buckets: 1}}, new(actor.Env), l)
+		q := dryRunWith(l, 0)
 		if q.Deletion.DryRun.Complete != isWhole {
 			t.Errorf("the log is whole: %t, and the answer is %+v", isWhole, q.Deletion.DryRun)
 		}

@@ -198,7 +198,7 @@ func (r *Router) takeAnswer(env *actor.Env, c *groupCall, e *coordinator.Request
 	c.asked = nil
 	switch {
 	case a.Gone && !c.fresh: // there may be another one of its name
-		r.askCatalog(env, &coordinator.Catalog{Owner: c})
+		r.findAndUseGroup(env, c)
 		return
 	case a.Gone:
 		r.finishGroupCall(env, c, noGroup(c.def.Name))

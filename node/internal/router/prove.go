@@ -10,6 +10,7 @@ import (
 	"sierradb/core/deletion"
 	"sierradb/core/event"
 	"sierradb/internal/base/feature"
+	"sierradb/node/internal/await"
 	"sierradb/node/replica"
 )
 
@@ -26,33 +27,35 @@ type proof struct {
 	err     error         // why it has said nothing
 }
 
-// askPlaces asks each bucket of the position. After a restore from a snapshot, or the loss of a majority, a log may
-// have gone on without the deletion.
-func (r *Router) askPlaces(env *actor.Env, f *deleting) {
+// proveCompacted first asks each bucket of the position, because after a restore from a snapshot, or the loss of a
+// majority, a log may have gone on without the deletion. It then asks the nodes for their reports.
+func (r *Router) proveCompacted(k *await.Task, f *deleting) {
 	places := f.Deletion.Position.Places
 	f.proofs = make([]proof, len(places))
+	asked := make(map[*replica.Lookup]*proof)
 	for b, at := range places {
 		f.proofs[b] = proof{deleting: f, mark: deletion.MarkOf(at)}
 		if at.Segment > 0 {
-			l := &replica.Lookup{Owner: &f.proofs[b], Selection: event.Selection{Kind: event.AskDeletions}}
+			l := &replica.Lookup{Owner: k, Selection: askDeletions}
 			l.Behind = &at
-			f.unanswered++
-			r.sendLookup(env, l, event.BucketID(b))
+			asked[l] = &f.proofs[b]
+			r.sendLookup(k.Env, l, event.BucketID(b))
 		}
 	}
-	r.askNodes(env, f)
-}
-
-// askNodes asks for their reports, once all buckets have answered.
-func (r *Router) askNodes(env *actor.Env, f *deleting) {
-	if f.unanswered == 0 {
-		f.read = event.Query{Selection: event.Selection{Kind: event.SurveyCluster}}
-		r.startRead(env, f)
+	for range len(asked) {
+		l := k.Next().(*replica.Lookup)
+		asked[l].take(k.Env, l)
 	}
+	survey := &event.Query{Selection: event.Selection{Kind: event.SurveyCluster}}
+	if err := r.awaitQuery(k, survey); err != nil {
+		f.Err = err
+		return
+	}
+	r.prove(k.Env, f, survey.Cluster)
 }
 
-// lookedUp takes the answer of a bucket.
-func (p *proof) lookedUp(r *Router, env *actor.Env, l *replica.Lookup) *event.Query {
+// take takes the answer of a bucket.
+func (p *proof) take(env *actor.Env, l *replica.Lookup) {
 	p.hurried = deletion.Mark(l.Last) >= p.mark
 	p.purged = deletion.Mark(l.Purged)
 	p.erased = deletion.Mark(l.Erased)
@@ -70,9 +73,6 @@ func (p *proof) lookedUp(r *Router, env *actor.Env, l *replica.Lookup) *event.Qu
 	default:
 		p.mark = deletion.Mark(l.First)
 	}
-	p.unanswered--
-	r.askNodes(env, p.deleting)
-	return nil
 }
 
 // prove takes the reports.

@@ -28,6 +28,7 @@ import (
 	"sierradb/internal/base/sorted"
 	"sierradb/node/coordinator"
 	"sierradb/node/feed"
+	"sierradb/node/internal/await"
 	"sierradb/node/planner"
 	"sierradb/node/replica"
 )
@@ -59,7 +60,7 @@ type Router struct {
 	cursor        segment.Cursor // reads events from segments
 	borrowsBuffer bool           // the cursor has given a large buffer to Options.Readers
 	spareQueries  []*activeQuery
-	awaited       []awaited // the router's own requests, for queries of kind event.Delete
+	tasks
 
 	fetched int             // bytes of kept cursors, and of the undelivered frames that other nodes have sent
 	holding []*subscription // the subscriptions that have such frames
@@ -166,7 +167,7 @@ func (r *Router) Query(env *actor.Env, q *event.Query) {
 	case event.ChangeCluster:
 		env.Tell(event.Planner, actor.Event{Kind: planner.ChangeRequest, Body: q})
 	case event.Delete:
-		r.startDeletion(env, q)
+		r.startTask(env, func(k *await.Task) { r.runDeletion(k, q) })
 	case event.UseGroup:
 		r.startGroup(env, q)
 	case event.PullEvents:
@@ -193,24 +194,17 @@ func (r *Router) sendLookup(env *actor.Env, l *replica.Lookup, b event.BucketID)
 
 // Deliver takes an event for the router: the answer of another actor, or the end of the router's timer. It returns the
 // append or the query of the session that the event completes, if any.
-//
-// Every completed request goes through continueDeletion, which picks out the requests that the router has made itself
-// for a deletion. Ordinary appends and queries pass through unchanged.
 func (r *Router) Deliver(env *actor.Env, ev *actor.Event) (*event.Append, *event.Query) {
 	if ev.Kind == event.AppendReply {
 		a := ev.Body.(*event.Append)
 		a.Err = r.orElsewhere(a.Err)
-		return r.continueDeletion(env, a, nil)
+		return r.passToOwner(env, a, nil)
 	}
 	q := r.deliver(env, ev)
-	if q != nil && q.Group != nil && q.Kind == event.PullEvents {
-		r.beginningFound(env, q)
-		return nil, nil
-	}
 	if q != nil {
 		q.Err = r.orElsewhere(q.Err)
 	}
-	return r.continueDeletion(env, nil, q)
+	return r.passToOwner(env, nil, q)
 }
 
 // deliver hands an event to the part of the router that waits for it, and returns the query that is done, or nil.
@@ -218,6 +212,9 @@ func (r *Router) deliver(env *actor.Env, ev *actor.Event) *event.Query {
 	switch ev.Kind {
 	case replica.LookupReply, actor.Loaded:
 		l := ev.Body.(*replica.Lookup)
+		if k, ok := l.Owner.(*await.Task); ok {
+			return r.resumeTask(env, k, l)
+		}
 		return l.Owner.(lookupOwner).lookedUp(r, env, l)
 	case replica.SurveyReply:
 		answer := ev.Body.(*replica.Survey)

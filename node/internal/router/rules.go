@@ -9,29 +9,69 @@ import (
 	"sierradb/core/deletion"
 	"sierradb/core/event"
 	"sierradb/internal/base/feature"
+	"sierradb/node/coordinator"
+	"sierradb/node/internal/await"
+	"sierradb/node/replica"
 )
 
-// listedRules goes on with the retention policies of all buckets: it lists them, or checks a new one and stores or
-// tries it.
-func (r *Router) listedRules(env *actor.Env, f *deleting) {
+// useRules lists the retention policies, or checks a new one and stores or tries it.
+func (r *Router) useRules(k *await.Task, f *deleting) error {
+	byBucket, err := r.readRules(k, f)
+	if err != nil {
+		return err
+	}
 	d := f.Deletion
-	d.AllRules = mergeRules(f.rules)
+	d.AllRules = mergeRules(byBucket)
 	d.Rules = slices.DeleteFunc(slices.Clone(d.AllRules), func(o event.ShownRule) bool { return o.Exact })
 	known := slices.ContainsFunc(d.AllRules, func(o event.ShownRule) bool { return o.CompareScope(d.Rule) == 0 })
 	f.Found = known || d.Rule.Limits()
 	if d.Kind == event.ShowRules || !f.Found {
-		return
+		return nil
 	}
 	if d.Rule.Limits() { // removing a policy is never refused
-		f.Err = r.checkRule(env, f, known)
+		if err := r.checkRule(k.Env, f, known); err != nil {
+			return err
+		}
 	}
-	switch {
-	case f.Err != nil:
-	case d.Kind == event.TryRule:
-		r.startDryRun(env, f)
-	default:
-		r.appendEverywhere(env, f, deletion.RuleRecord(d.Rule))
+	if d.Kind == event.TryRule {
+		return r.tryRule(k, f)
 	}
+	r.appendEverywhere(k.Env, f, deletion.RuleRecord(d.Rule))
+	return nil
+}
+
+// readRules returns the retention policies of all buckets. For a new policy it also finds out, at the same time, which
+// groups would miss events, and whether the prefix is the id of a stream. Without STRICT, both only cause warnings.
+func (r *Router) readRules(k *await.Task, f *deleting) (byBucket [][]event.Rule, err error) {
+	d, asked := f.Deletion, 0
+	d.MissedBy, d.PrefixIsStream = nil, false
+	isNew := d.Kind != event.ShowRules && d.Rule.Limits()
+	if isNew && d.Rule.MaxAge > 0 {
+		k.Tell(coordinator.ID(0), actor.Event{Kind: coordinator.CatalogRequest, Body: &coordinator.Catalog{Owner: k}})
+		asked++
+	}
+	asked += r.askEverywhere(k, askDeletions)
+	if isNew && !d.Rule.Exact && d.Rule.Prefix != "" {
+		asked += r.askEverywhere(k, event.Selection{Kind: event.ListStreams, Prefix: d.Rule.Prefix, Limit: 1})
+	}
+	for range asked {
+		switch a := k.Next().(type) {
+		case *coordinator.Catalog:
+			d.MissedBy = slices.DeleteFunc(a.Groups, func(g *event.Group) bool { return !expiresBeforeDue(d.Rule, g) })
+			f.lacksGroups = a.Err != nil
+		case *replica.Lookup:
+			if a.Kind == event.AskDeletions || d.Strict {
+				err = cmp.Or(err, ofOlderNode(k.Env, a.Err))
+			}
+			if a.Kind == event.AskDeletions {
+				byBucket = append(byBucket, a.Rules)
+				f.format = min(f.format, a.Format)
+			} else if len(a.Streams) > 0 && a.Streams[0].Stream.ID == a.Prefix {
+				d.PrefixIsStream = true
+			}
+		}
+	}
+	return byBucket, err
 }
 
 // mergeRules returns each retention policy that some bucket has, without duplicates.
