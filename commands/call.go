@@ -5,6 +5,7 @@ import (
 	"sierradb/core/access"
 	"sierradb/core/actor"
 	"sierradb/core/event"
+	"sierradb/internal/base/task"
 )
 
 // Call is a command that is being run: it starts the command's requests to the store and builds
@@ -33,6 +34,7 @@ type Call struct {
 	start        int // the reply is buf[start:]
 
 	next     request      // that Run or Done has started, until it returns
+	task     *task.Task   // of a Func
 	requests int          // made so far
 	wrote    bool         // one of them has changed something, or may have
 	guarded  bool         // the module is not a built-in one: see session_guard.go

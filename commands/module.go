@@ -10,9 +10,9 @@
 // A command is a [Module]: a [Spec], from which COMMAND DOCS, docs/reference/commands.md and the
 // program's help are generated, and a [Command], which parses the arguments, runs and replies.
 // [Builtin] returns the commands of SierraDB, to which [Set.Add] can add others.
-// docs/guides/write-a-command.md shows how to write one.
+// [Func] makes a module of one function, as docs/guides/write-a-command.md shows.
 //
-// The package starts no goroutines, reads no clock and does no I/O. Nothing in it is safe for
+// The package does nothing in the background, reads no clock and does no I/O. Nothing in it is safe for
 // concurrent use, except a [Set] to which nothing is added any more.
 package commands
 

@@ -219,6 +219,9 @@ func (s *Session) disconnect() {
 	s.disconnected = true
 	s.noteClosed(0)
 	s.unsubscribeAll()
+	for seq := s.head; seq != s.tail; seq++ {
+		s.at(seq).stopTask()
+	}
 	s.pipeline = pipeline{}
 	s.spare = nil
 	s.reader = nil
@@ -297,7 +300,7 @@ func (s *Session) reportConsumed(all bool) {
 func (s *Session) isWithinLimits() bool {
 	output := s.unsent + s.heldBytes
 	return !s.closing && !s.draining && !s.awaitsCost() &&
-		s.outstanding() < s.callsMax && s.bytes < s.o.InflightBytes &&
+		s.outstanding() < s.callsMax && s.tasks < tasksMax && s.bytes < s.o.InflightBytes &&
 		output <= s.o.OutputMax && output+s.bytes+s.eventBytes <= s.room
 }
 

@@ -43,7 +43,9 @@ func (c *Call) contain() {
 
 func (c *Call) noteFault(f *ModuleFault) {
 	c.fault = f
-	c.s.env.Hooks.Observe(f)
+	if c.s.env != nil { // the deferred calls of a Func also run when the session is removed
+		c.s.env.Hooks.Observe(f)
+	}
 }
 
 // failureCode is the code of an error that the session answers in place of the module.

@@ -22,10 +22,6 @@ func appendOf(stream string) *event.Append {
 	return &event.Append{Transaction: event.Transaction{Key: route.HomeOf(stream), Events: events}}
 }
 
-type sinkFunc func(*event.Event) bool
-
-func (f sinkFunc) Event(ev *event.Event) bool { return f(ev) }
-
 // withModule returns a connection that has the module, to a store with two events in the stream a.
 func withModule(t *testing.T, m Module) *harness {
 	set := Builtin()

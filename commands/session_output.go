@@ -7,6 +7,7 @@ import "sierradb/core/actor"
 // finish marks the reply of c as complete.
 func (s *Session) finish(c *Call) {
 	if c.guarded {
+		c.stopTask()
 		s.checkReply(c)
 	}
 	if len(c.buf) == c.start {

@@ -48,7 +48,7 @@ func TestPage(t *testing.T) {
 	file := filepath.Join(r.dir, "withdraw.go")
 	code, err := os.ReadFile(file)
 	must(t, err)
-	must(t, os.WriteFile(file, regexp.MustCompile(`c\.withdrawn\.Expected = .*`).ReplaceAll(code, nil), 0o644))
+	must(t, os.WriteFile(file, []byte(strings.Replace(string(code), "e.Expected", "_", 1)), 0o644))
 	out, _ := r.command("go", "test", "-failfast", "-run", "TestSimulation").CombinedOutput()
 	if !strings.Contains(string(out), "is overdrawn") {
 		t.Errorf("the simulator does not find the race:\n%s", out)

@@ -1,0 +1,119 @@
+package commands
+
+import (
+	"math"
+
+	"sierradb/core/event"
+	"sierradb/internal/base/task"
+)
+
+// Func returns a [Sequential] module that is written as one function. parse reads the arguments, and returns that
+// function, which runs only if all arguments are valid. The function builds its reply, or returns an error that
+// replaces the reply.
+func Func(spec Spec, parse func(*Args) func(*Steps) error) Module {
+	spec.Flags |= Sequential
+	return Module{Spec: spec, New: func() Command { return &funcCommand{parse: parse} }}
+}
+
+// Steps is a [Call] whose requests return their results. The node does other work meanwhile. If the command ends
+// during a request, as it does with its connection, the request does not return, and only deferred calls still run.
+type Steps struct{ *Call }
+
+// Append appends a transaction, and returns what its events were assigned.
+func (s *Steps) Append(t event.Transaction) ([]event.Assigned, error) {
+	a := &event.Append{Transaction: t}
+	s.Call.Append(a)
+	s.wait(&a.Err)
+	return a.Assigned, a.Err
+}
+
+// Query runs a query, and returns its Err. each, if not nil, becomes its Sink: it gets the events until it returns
+// false. An event and its strings are valid only during that call.
+func (s *Steps) Query(q *event.Query, each func(*event.Event) bool) error {
+	if each != nil {
+		q.Sink = sinkFunc(each)
+	}
+	s.Call.Query(q)
+	s.wait(&q.Err)
+	return q.Err
+}
+
+// Fold passes the events of a stream to each, from the version stream.From to the end, and returns what an append has
+// to expect. It advances stream.From, so that another call passes only newer events. If any of the events is trimmed or
+// erased, Fold still passes on all that it finds, but fails with [NotFound].
+func (s *Steps) Fold(stream *event.Selection, each func(*event.Event)) (event.Expected, error) {
+	q := &event.Query{More: true}
+	isWhole := true
+	for q.More {
+		q.Selection = event.Selection{
+			Kind: event.ScanStream, Stream: stream.Stream, Home: stream.Home, From: stream.From, To: event.NoVersion,
+			Limit: math.MaxInt,
+		}
+		err := s.Query(q, func(ev *event.Event) bool {
+			isWhole = isWhole && ev.Fate == event.Kept && uint64(ev.Version) == stream.From
+			stream.From = uint64(ev.Version) + 1
+			each(ev)
+			return true
+		})
+		if err != nil {
+			return event.Expected{}, err
+		}
+	}
+	switch {
+	case !isWhole || q.First > stream.From:
+		return event.Expected{}, Errorf(NotFound, "events of stream %q are deleted, so its state is unknown", q.Stream.ID)
+	case stream.From == 0:
+		return event.Expected{Kind: event.Empty}, nil
+	}
+	return event.At(event.Version(stream.From - 1)), nil
+}
+
+// wait returns when the request is complete. A sink can't wait, and its request has been refused as a misuse.
+func (s *Steps) wait(err *error) {
+	if s.state == callRunning {
+		s.task.Pause()
+	} else {
+		*err = errModuleFailed
+	}
+}
+
+type sinkFunc func(*event.Event) bool
+
+func (f sinkFunc) Event(ev *event.Event) bool { return f(ev) }
+
+// tasksMax is how many commands of a connection may have a task. They run one after the other in any case.
+const tasksMax = 2
+
+// funcCommand runs the function of a [Func] as a task of its call.
+type funcCommand struct {
+	parse func(*Args) func(*Steps) error
+	run   func(*Steps) error
+}
+
+func (f *funcCommand) Parse(a *Args) error {
+	f.run = f.parse(a)
+	return a.End()
+}
+
+func (f *funcCommand) Run(c *Call) {
+	run := f.run
+	f.run = nil  // it refers to the client's input
+	c.stopTask() // a module that wraps this one may have run another function before
+	c.s.tasks++
+	task.Go(c.Env(), func(k *task.Task) {
+		defer c.contain() // here, the log gets the stack of the function
+		c.task = k
+		c.Failed(run(&Steps{c}))
+	})
+}
+
+func (f *funcCommand) Done(c *Call) { c.task.Resume() }
+
+// stopTask is called when a command ends, which its function may not have reached.
+func (c *Call) stopTask() {
+	if c.task != nil {
+		c.task.Stop()
+		c.task = nil
+		c.s.tasks--
+	}
+}
