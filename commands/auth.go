@@ -25,33 +25,21 @@ var Auth = Module{
 		Errors:   []Code{Syntax, InvalidArg, WrongPass, Err},
 		History:  []Change{{"0.2.0", "A node that has users checks the password."}},
 	},
-	New: func() Command { return new(auth) },
+	New: immediate(func(a *Args) func(*Call) {
+		named, user := a.Left() > 1, access.DefaultName
+		if named {
+			user = a.Str("username")
+		}
+		password := a.Str("password")
+		return func(call *Call) {
+			if !named && call.s.policy.Users == access.Everybody {
+				call.Fail(Errorf(Err, "AUTH <password> called without any password configured for the default user. "+
+					"Are you sure your configuration is correct?"))
+			} else if why := call.s.logIn(user, password); why != nil {
+				call.Fail(why)
+			} else {
+				call.OK()
+			}
+		}
+	}),
 }
-
-type auth struct {
-	named          bool
-	user, password string
-}
-
-func (c *auth) Parse(a *Args) error {
-	*c = auth{named: a.Left() > 1, user: access.DefaultName}
-	if c.named {
-		c.user = a.Str("username")
-	}
-	c.password = a.Str("password")
-	return a.End()
-}
-
-func (c *auth) Run(call *Call) {
-	if !c.named && call.s.policy.Users == access.Everybody {
-		call.Fail(Errorf(Err, "AUTH <password> called without any password configured for the default user. "+
-			"Are you sure your configuration is correct?"))
-	} else if why := call.s.logIn(c.user, c.password); why != nil {
-		call.Fail(why)
-	} else {
-		call.OK()
-	}
-	*c = auth{}
-}
-
-func (c *auth) Done(*Call) {}

@@ -22,16 +22,10 @@ var Cluster = Module{
 		Examples: []string{"CLUSTER SLOTS"},
 		Errors:   []Code{Err},
 	},
-	New: func() Command { return cluster{} },
+	New: immediate(func(a *Args) func(*Call) {
+		a.next = len(a.words) // no subcommand is better than another
+		return func(call *Call) {
+			call.Fail(Errorf(Err, "This instance has cluster support disabled"))
+		}
+	}),
 }
-
-type cluster struct{}
-
-// Parse takes anything: no subcommand is better than another.
-func (cluster) Parse(*Args) error { return nil }
-
-func (cluster) Run(call *Call) {
-	call.Fail(Errorf(Err, "This instance has cluster support disabled"))
-}
-
-func (cluster) Done(*Call) {}

@@ -20,7 +20,7 @@ var CommandList = Module{
 		Examples: []string{"COMMAND COUNT", "COMMAND DOCS EAPPEND"},
 		Errors:   []Code{Syntax, InvalidArg, Err},
 	},
-	New: func() Command { return new(commandList) },
+	New: immediate(parseCommandList),
 }
 
 type commandList struct {
@@ -34,21 +34,21 @@ var commandSubs = Keywords{"COUNT", "LIST", "INFO", "DOCS"}
 // request.
 const commandNamesMax = 256
 
-func (c *commandList) Parse(a *Args) error {
-	c.sub, c.names = "", c.names[:0]
+func parseCommandList(a *Args) func(*Call) {
+	c := new(commandList)
 	if a.More() {
 		c.sub = a.subcommand(commandSubs)
 	}
 	for (c.sub == "INFO" || c.sub == "DOCS") && a.More() {
 		if len(c.names) == commandNamesMax {
-			return Errorf(InvalidArg, "command names must be at most %d, got %d", commandNamesMax, len(c.names)+a.Left())
+			a.Fail(Errorf(InvalidArg, "command names must be at most %d, got %d", commandNamesMax, len(c.names)+a.Left()))
 		}
 		c.names = append(c.names, a.Bytes("command"))
 	}
-	return a.End()
+	return c.reply
 }
 
-func (c *commandList) Run(call *Call) {
+func (c *commandList) reply(call *Call) {
 	modules := call.Set().All()
 	switch c.sub {
 	case "COUNT":
@@ -63,7 +63,6 @@ func (c *commandList) Run(call *Call) {
 	default:
 		c.info(call)
 	}
-	c.names = nil
 }
 
 // info describes all commands, or the named ones, with null for a name that is unknown.
@@ -106,8 +105,6 @@ func (c *commandList) docs(call *Call) {
 		replyDocs(call, spec)
 	}
 }
-
-func (c *commandList) Done(*Call) {}
 
 // replyInfo adds the ten fields of COMMAND INFO: name, arity, flags, first key, last key, key
 // step, categories, tips, key specifications and subcommands. Stream ids are not declared as

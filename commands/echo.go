@@ -14,19 +14,8 @@ var Echo = Module{
 		Examples: []string{"ECHO hello"},
 		Errors:   []Code{Syntax, InvalidArg},
 	},
-	New: func() Command { return new(echo) },
+	New: immediate(func(a *Args) func(*Call) {
+		message := a.Bytes("message")
+		return func(call *Call) { call.Bulk(message) }
+	}),
 }
-
-type echo struct{ message []byte }
-
-func (c *echo) Parse(a *Args) error {
-	c.message = a.Bytes("message")
-	return a.End()
-}
-
-func (c *echo) Run(call *Call) {
-	call.Bulk(c.message)
-	c.message = nil
-}
-
-func (c *echo) Done(*Call) {}

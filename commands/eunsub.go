@@ -1,7 +1,5 @@
 package commands
 
-import "github.com/google/uuid"
-
 // EUnsub is the EUNSUB module: it ends a subscription.
 var EUnsub = Module{
 	Spec: Spec{
@@ -19,24 +17,16 @@ var EUnsub = Module{
 		Examples: []string{"EUNSUB 550e8400-e29b-41d4-a716-446655440000"},
 		Errors:   []Code{Syntax, InvalidArg, NotFound},
 	},
-	New: func() Command { return new(eunsub) },
+	New: immediate(func(a *Args) func(*Call) {
+		id := a.UUID("subscription id")
+		return func(call *Call) {
+			u := call.s.subs.byID[id]
+			if u == nil {
+				call.Fail(noSubscription(id))
+				return
+			}
+			call.s.unsubscribe(u)
+			call.OK()
+		}
+	}),
 }
-
-type eunsub struct{ id uuid.UUID }
-
-func (c *eunsub) Parse(a *Args) error {
-	c.id = a.UUID("subscription id")
-	return a.End()
-}
-
-func (c *eunsub) Run(call *Call) {
-	u := call.s.subs.byID[c.id]
-	if u == nil {
-		call.Fail(noSubscription(c.id))
-		return
-	}
-	call.s.unsubscribe(u)
-	call.OK()
-}
-
-func (c *eunsub) Done(*Call) {}

@@ -117,3 +117,25 @@ func (c *Call) stopTask() {
 		c.s.tasks--
 	}
 }
+
+// immediate is like [Func] for a built-in command that asks nothing of the store, and so needs no task.
+func immediate(parse func(*Args) func(*Call)) func() Command {
+	return func() Command { return &immediateCommand{parse: parse} }
+}
+
+type immediateCommand struct {
+	parse func(*Args) func(*Call)
+	reply func(*Call)
+}
+
+func (f *immediateCommand) Parse(a *Args) error {
+	f.reply = f.parse(a)
+	return a.End()
+}
+
+func (f *immediateCommand) Run(c *Call) {
+	f.reply(c)
+	f.reply = nil // it refers to the client's input
+}
+
+func (*immediateCommand) Done(*Call) {}

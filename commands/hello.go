@@ -33,7 +33,7 @@ var Hello = Module{
 		Errors:   []Code{Syntax, InvalidArg, NoProto, WrongPass},
 		History:  []Change{{"0.2.0", "A node that has users checks the password of AUTH."}},
 	},
-	New: func() Command { return new(hello) },
+	New: immediate(parseHello),
 }
 
 type hello struct {
@@ -46,12 +46,11 @@ type hello struct {
 
 var helloOptions = Keywords{"AUTH", "SETNAME"}
 
-func (c *hello) Parse(a *Args) error {
-	*c = hello{}
-	if !a.More() {
-		return nil
+func parseHello(a *Args) func(*Call) {
+	c := new(hello)
+	if a.More() {
+		c.proto = a.protocol()
 	}
-	c.proto = a.protocol()
 	for a.Option(helloOptions) {
 		switch a.Keyword {
 		case "AUTH":
@@ -62,7 +61,7 @@ func (c *hello) Parse(a *Args) error {
 			c.name, c.hasName = a.clientWord("name"), true
 		}
 	}
-	return a.End()
+	return c.reply
 }
 
 // protocol reads a protocol version. An unsupported one has its own error code, which tells
@@ -83,8 +82,7 @@ func (a *Args) protocol() uint64 {
 	return n
 }
 
-func (c *hello) Run(call *Call) {
-	defer func() { *c = hello{} }()
+func (c *hello) reply(call *Call) {
 	if c.hasUser {
 		if why := call.s.logIn(c.user, c.password); why != nil {
 			call.Fail(why)
@@ -136,5 +134,3 @@ func (c *hello) Run(call *Call) {
 	call.BulkString("packed_pages")
 	call.Int(packedVersion)
 }
-
-func (c *hello) Done(*Call) {}

@@ -4,19 +4,10 @@ import "strconv"
 
 // The commands that have no arguments and ask nothing of the store.
 
-// plain runs such a command.
-type plain func(call *Call)
-
-// Parse implements [Command].
-func (plain) Parse(a *Args) error { return a.End() }
-
-// Run implements [Command].
-func (run plain) Run(call *Call) { run(call) }
-
-// Done implements [Command].
-func (plain) Done(*Call) {}
-
-func (run plain) command() Command { return run }
+// plain returns the New of such a command.
+func plain(reply func(*Call)) func() Command {
+	return immediate(func(*Args) func(*Call) { return reply })
+}
 
 // Multi is the MULTI module: it begins a transaction in which every command is refused.
 //
@@ -44,7 +35,7 @@ var Multi = Module{
 	New: plain(func(call *Call) {
 		call.Conn().Multi = true
 		call.OK()
-	}).command,
+	}),
 }
 
 // Exec is the EXEC module: it ends what MULTI began, with an error, since no command was run.
@@ -67,7 +58,7 @@ var Exec = Module{
 		}
 		conn.Multi = false
 		call.Fail(Errorf(ExecAbort, "nothing was run: %s", useEMAppend))
-	}).command,
+	}),
 }
 
 // Discard is the DISCARD module: it ends what MULTI began. No command was run in it,
@@ -91,7 +82,7 @@ var Discard = Module{
 		}
 		conn.Multi = false
 		call.OK()
-	}).command,
+	}),
 }
 
 // Unwatch is the UNWATCH module. WATCH is refused, so nothing is watched, and UNWATCH has nothing to do:
@@ -107,7 +98,7 @@ var Unwatch = Module{
 		Examples: []string{"UNWATCH"},
 		Errors:   []Code{Syntax},
 	},
-	New: plain(func(call *Call) { call.OK() }).command,
+	New: plain(func(call *Call) { call.OK() }),
 }
 
 // ReadOnlyMode is the READONLY module: it only sets a flag, since every replica serves linearizable reads.
@@ -128,7 +119,7 @@ var ReadOnlyMode = Module{
 	New: plain(func(call *Call) {
 		call.Conn().ReadOnly = true
 		call.OK()
-	}).command,
+	}),
 }
 
 // ReadWriteMode is the READWRITE module: it undoes READONLY.
@@ -146,7 +137,7 @@ var ReadWriteMode = Module{
 	New: plain(func(call *Call) {
 		call.Conn().ReadOnly = false
 		call.OK()
-	}).command,
+	}),
 }
 
 // Reset is the RESET module: it puts the connection into its initial state.
@@ -166,7 +157,7 @@ var Reset = Module{
 		call.Conn().reset(call.Options())
 		call.s.become(call.s.policy.Users.Anonymous())
 		call.Simple("RESET")
-	}).command,
+	}),
 }
 
 // Quit is the QUIT module: it closes the connection after its reply.
@@ -185,7 +176,7 @@ var Quit = Module{
 	New: plain(func(call *Call) {
 		call.OK()
 		call.Quit()
-	}).command,
+	}),
 }
 
 // Time is the TIME module.
@@ -206,5 +197,5 @@ var Time = Module{
 		call.Array(2)
 		call.BulkString(strconv.FormatInt(millis/1000, 10))
 		call.BulkString(strconv.FormatInt(millis%1000*1000, 10))
-	}).command,
+	}),
 }

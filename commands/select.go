@@ -15,22 +15,14 @@ var Select = Module{
 		Examples: []string{"SELECT 0"},
 		Errors:   []Code{Syntax, InvalidArg, Err},
 	},
-	New: func() Command { return new(selectDB) },
+	New: immediate(func(a *Args) func(*Call) {
+		index := a.Uint("index")
+		return func(call *Call) {
+			if index != 0 {
+				call.Fail(Errorf(Err, "DB index is out of range"))
+				return
+			}
+			call.OK()
+		}
+	}),
 }
-
-type selectDB struct{ index uint64 }
-
-func (c *selectDB) Parse(a *Args) error {
-	c.index = a.Uint("index")
-	return a.End()
-}
-
-func (c *selectDB) Run(call *Call) {
-	if c.index != 0 {
-		call.Fail(Errorf(Err, "DB index is out of range"))
-		return
-	}
-	call.OK()
-}
-
-func (c *selectDB) Done(*Call) {}

@@ -37,50 +37,39 @@ var SlowLog = Module{
 		Examples: []string{"SLOWLOG GET 5", "SLOWLOG LEN", "SLOWLOG RESET"},
 		Errors:   []Code{Syntax, InvalidArg, Err},
 	},
-	New: func() Command { return new(slowLog) },
-}
-
-type slowLog struct {
-	sub   string
-	count int
+	New: immediate(func(a *Args) func(*Call) {
+		sub, count := a.subcommand(slowLogSubs), 10
+		if sub == "GET" && a.More() {
+			count = load.SlowMax
+			if all := a.Word(allEntries); all == "" {
+				count = a.Int("count", math.MaxInt)
+			}
+		}
+		return func(call *Call) {
+			switch ledger := call.s.meter.Ledger(); sub {
+			case "GET":
+				entries := ledger.Slow()
+				entries = entries[:min(len(entries), count)]
+				call.Array(len(entries))
+				for i := range entries {
+					replySlow(call, &entries[i])
+				}
+			case "LEN":
+				call.Int(int64(len(ledger.Slow())))
+			case "RESET":
+				ledger.ResetSlow()
+				call.OK()
+			default:
+				replyLines(call, []string{call.spec().usageLine(), call.spec().Summary})
+			}
+		}
+	}),
 }
 
 var (
 	slowLogSubs = Keywords{"GET", "LEN", "RESET", "HELP"}
 	allEntries  = Keywords{"-1"}
 )
-
-func (c *slowLog) Parse(a *Args) error {
-	*c = slowLog{sub: a.subcommand(slowLogSubs), count: 10}
-	if c.sub == "GET" && a.More() {
-		c.count = load.SlowMax
-		if all := a.Word(allEntries); all == "" {
-			c.count = a.Int("count", math.MaxInt)
-		}
-	}
-	return a.End()
-}
-
-func (c *slowLog) Run(call *Call) {
-	switch ledger := call.s.meter.Ledger(); c.sub {
-	case "GET":
-		entries := ledger.Slow()
-		entries = entries[:min(len(entries), c.count)]
-		call.Array(len(entries))
-		for i := range entries {
-			replySlow(call, &entries[i])
-		}
-	case "LEN":
-		call.Int(int64(len(ledger.Slow())))
-	case "RESET":
-		ledger.ResetSlow()
-		call.OK()
-	default:
-		replyLines(call, []string{call.spec().usageLine(), call.spec().Summary})
-	}
-}
-
-func (c *slowLog) Done(*Call) {}
 
 func replySlow(call *Call, e *load.SlowCommand) {
 	words := []string{e.Command}

@@ -19,22 +19,14 @@ var Watch = Module{
 		Examples: []string{"WATCH my-stream"},
 		Errors:   []Code{Syntax, InvalidArg, Err},
 	},
-	New: func() Command { return watch{} },
-}
-
-type watch struct{}
-
-func (watch) Parse(a *Args) error {
-	a.Bytes("key")
-	for a.More() {
+	New: immediate(func(a *Args) func(*Call) {
 		a.Bytes("key")
-	}
-	return a.End()
+		for a.More() {
+			a.Bytes("key")
+		}
+		return func(call *Call) {
+			call.Fail(Errorf(Err, "WATCH is not supported: %s. An append with EXPECTED_VERSION fails if the stream has "+
+				"changed since it was read", useEMAppend))
+		}
+	}),
 }
-
-func (watch) Run(call *Call) {
-	call.Fail(Errorf(Err, "WATCH is not supported: %s. An append with EXPECTED_VERSION fails if the stream has "+
-		"changed since it was read", useEMAppend))
-}
-
-func (watch) Done(*Call) {}
