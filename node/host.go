@@ -2,6 +2,7 @@ package node
 
 import (
 	"sierradb/core/actor"
+	"sierradb/internal/base/shares"
 	"sierradb/node/internal/runner"
 	"sierradb/vfs"
 )
@@ -25,13 +26,14 @@ type clockHost interface {
 	ResumeClock(tick int64)
 }
 
-// addTogether calls add. On the runner, no actor that it adds takes a step before it has returned. The simulator runs
-// no actor meanwhile in any case.
-func addTogether(host Host, add func()) {
+// addTogether calls add. On the runner, no actor that it adds takes a step before it has returned, and tasks count in
+// the pool. The simulator runs no actor meanwhile in any case.
+func addTogether(host Host, pool *shares.Pool, add func()) {
 	switch h := host.(type) {
 	case *Runner:
-		h.inner.AddTogether(add)
+		addTogether(h.inner, pool, add)
 	case *runner.Runner:
+		h.SetPool(pool)
 		h.AddTogether(add)
 	default:
 		add()

@@ -13,7 +13,7 @@ type Rank int
 const (
 	// Lasting is for memory that stays as long as a client wants: connections, subscriptions, groups and deletions.
 	Lasting Rank = iota
-	// Queued is for appends, which the disk soon takes.
+	// Queued is for appends, which the disk soon takes, and for the stacks of tasks.
 	Queued
 	// Lent is for the memory budget, which recalls its loans.
 	Lent

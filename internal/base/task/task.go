@@ -13,7 +13,7 @@ import (
 	"runtime/debug"
 )
 
-// Bytes is what a task counts for in the memory limit, if clients can multiply it. Most of it is the stack.
+// Bytes is what a task counts for in the memory limit. Most of it is the stack.
 const Bytes = 16 << 10
 
 // Task is a function that can pause.
