@@ -186,7 +186,7 @@ func TestSaveMap_FullDisk(t *testing.T) {
 	s := open(t, fs, settings(1))
 	b, err := s.Bucket(0)
 	must(t, err)
-	b.NextWork(0, 0)
+	b.Compactor().Next(0, 0)
 	fs.SetCapacity(fs.Used())
 	must(t, s.SaveMap(numbered(1)))
 	must(t, s.SaveMap(numbered(2)))

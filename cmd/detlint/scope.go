@@ -14,6 +14,7 @@ var deterministicRoots = []string{
 	"internal/base/feature",
 	"internal/base/flow",
 	"internal/base/guard",
+	"internal/base/job",
 	"internal/base/load",
 	"internal/base/reserve",
 	"internal/base/shares",

@@ -2,7 +2,6 @@ package backup
 
 import (
 	"errors"
-	"math"
 
 	"sierradb/core"
 	"sierradb/core/actor"
@@ -10,6 +9,7 @@ import (
 	"sierradb/core/deletion"
 	"sierradb/core/event"
 	"sierradb/core/segment"
+	"sierradb/internal/base/job"
 	"sierradb/vfs"
 )
 
@@ -90,11 +90,7 @@ func (l *newLog) write() error {
 	}
 	l.waiting, l.data = l.waiting[:0], l.data[:0]
 	for j := l.bucket.NextIndexJob(true); j != nil; j = l.bucket.NextIndexJob(true) {
-		var err error
-		for done := false; !done && err == nil; {
-			done, err = j.Step(math.MaxInt)
-		}
-		if err = errors.Join(err, l.bucket.IndexJobDone(j)); err != nil {
+		if err := errors.Join(j.Run(job.Unpaced()), l.bucket.IndexJobDone(j)); err != nil {
 			return err
 		}
 	}

@@ -74,12 +74,3 @@ func (b *Bucket) Records(behind deletion.Mark, limit int) ([]segment.Position, e
 	}
 	return b.StreamPositions(nil, own, deletion.Stream, uint64(first), uint64(count)-1, limit, false)
 }
-
-// AwaitArchive says that the archive lacks the entries from an index on; with 0 it lacks none. Their segments are then
-// compacted only when that is due or the disk is short, so that an undo finds their content in the archive.
-func (b *Bucket) AwaitArchive(first uint64) { b.unshipped = first }
-
-// awaitsArchive says whether the early compaction of segs[i] has to wait. That of all later segments then has to, too.
-func (b *Bucket) awaitsArchive(i int) bool {
-	return b.unshipped > 0 && (i+1 == len(b.segs) || b.unshipped < b.segs[i+1].base) && !b.opts.Reserve.IsShort()
-}

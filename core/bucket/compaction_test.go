@@ -340,12 +340,12 @@ func TestCompaction_NamesMisfiledWithoutDeletions(t *testing.T) {
 		}
 	}
 	must(t, fs.Remove(seg1+".misfiled"))
-	search := b.NextWork(0, 0)
+	search := b.Compactor().Next(0, 0)
 	_, err = search.Step(0)
 	if _, why := b.Compacted(); why == "" {
 		t.Error("the removal counts before the bucket has heard that it is durable")
 	}
-	_, err = b.WorkDone(search, err)
+	_, err = b.Compactor().End(search, err)
 	if _, why := b.Compacted(); why != "" || err != nil {
 		t.Errorf("the file is removed, and what is left is %q", why)
 	}

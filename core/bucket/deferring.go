@@ -1,7 +1,6 @@
 package bucket
 
 import (
-	"sierradb/core/deletion"
 	"sierradb/internal/base/deferred"
 	"sierradb/vfs"
 )
@@ -51,40 +50,4 @@ func (b *Bucket) prepareChange(s *logFile, from int64) error {
 		return b.later(drain, nil)
 	}
 	return nil
-}
-
-// leftoverSearch is the work of calling [Leftovers].
-type leftoverSearch struct {
-	fs    vfs.FS
-	dir   string
-	found string
-}
-
-// Purpose implements [deletion.Purposeful].
-func (*leftoverSearch) Purpose() deletion.Purpose { return deletion.ForLeftovers }
-
-// Step implements [deletion.Work].
-func (w *leftoverSearch) Step(int64) (bool, error) {
-	w.found = Leftovers(w.fs, w.dir)
-	return true, nil
-}
-
-// Abandon implements [deletion.Work].
-func (*leftoverSearch) Abandon() {}
-
-// nextLeftoverSearch returns that work once no leftover file is listed any more. It takes turns with other work, in
-// case its syncs keep failing.
-func (b *Bucket) nextLeftoverSearch() deletion.Work {
-	d := &b.deletions
-	isDue := d.left != "" && (d.records > 0 || NamesMisfiled(d.left)) && !d.searched
-	d.searched = false
-	if !isDue {
-		return nil
-	}
-	if _, why := findLeftovers(b.fs, b.dir); why != "" {
-		d.left = why
-		return nil
-	}
-	d.searched = true
-	return &leftoverSearch{fs: b.fs, dir: b.dir}
 }

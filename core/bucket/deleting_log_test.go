@@ -83,7 +83,7 @@ var hurry, seal = deletion.Record{Kind: deletion.Hurry}, deletion.Record{Kind: d
 // work does all that is due at a time, and returns how many segments were compacted.
 func (f *deletingLog) work(wall int64) (compacted int, err error) {
 	for err == nil {
-		w := f.NextWork(wall, week)
+		w := f.Compactor().Next(wall, week)
 		if w == nil {
 			break
 		}
@@ -91,7 +91,7 @@ func (f *deletingLog) work(wall int64) (compacted int, err error) {
 			for done := false; !done && err == nil; {
 				done, err = w.Step(500)
 			}
-			if w, err = f.WorkDone(w, err); !first {
+			if w, err = f.Compactor().End(w, err); !first {
 				compacted++
 			}
 		}

@@ -15,30 +15,19 @@ import (
 
 // deletions holds what the records in the bucket's own partition have deleted, and which segments still contain it.
 type deletions struct {
-	state    *deletion.Set
-	tables   tables
-	current  *deletion.Current              // a snapshot of state, for all who read frames
-	counted  int64                          // of its bytes, in Options.DeletionMemory
-	backlog  int64                          // what is counted in Options.Backlog
-	loaded   bool                           // records count from now on: recovery is over
-	records  uint64                         // how many of them state has
-	last     event.Place                    // of the last one
-	hurry    deletion.Mark                  // of the last record that asks for compaction at once
-	clients  deletion.Mark                  // no event of a client stands behind it
-	firsts   map[expiredPart]event.Sequence // what FirstSequence has found since the last expiry
-	rounds   []round                        // in the order of the log
-	debts    []debt                         // by segment, counted from 0
-	reads    int                            // see AppliedReads
-	unsaved  int                            // streams and records that the file DeletionsName lacks
-	left     string                         // what Leftovers has said last
-	searched bool                           // the last work was the search for leftovers
-	failed   error                          // why the last work for deletions has failed, until some succeeds
-	turn     int                            // the segment that was looked at last
-	work     deletion.Work                  // that is under way
-	mayBegin func() bool                    // see LimitRewrites; may be nil
-	heldBack bool                           // mayBegin has refused in this call of NextWork
-	claims   bool                           // work has claimed the store's reserve
-	probed   bool                           // a segment had nothing to remove, and that is not saved
+	state   *deletion.Set
+	current *deletion.Current              // a snapshot of state, for all who read frames
+	counted int64                          // of its bytes, in Options.DeletionMemory
+	loaded  bool                           // records count from now on: recovery is over
+	records uint64                         // how many of them state has
+	last    event.Place                    // of the last one
+	hurry   deletion.Mark                  // of the last record that asks for compaction at once
+	clients deletion.Mark                  // no event of a client stands behind it
+	firsts  map[expiredPart]event.Sequence // what FirstSequence has found since the last expiry
+	rounds  []round                        // in the order of the log
+	debts   []debt                         // by segment, counted from 0
+	reads   int                            // see AppliedReads
+	unsaved int                            // streams and records that the file DeletionsName lacks
 }
 
 // debt says which deletions a segment's file does not reflect yet. A compaction settles the debt.
@@ -365,13 +354,13 @@ func (r *recovery) loadDeletions() error {
 	d := &b.deletions
 	d.loaded = true
 	d.clients = deletion.MarkOf(b.End())
-	d.left = notLooked
+	b.compactor.left = notLooked
 	b.verifyIndex()
 	own, used := b.own()
 	if !used {
 		r.removeUnusedTables()
 		if r.setAside {
-			_, d.left = findLeftovers(b.fs, b.dir)
+			_, b.compactor.left = findLeftovers(b.fs, b.dir)
 		}
 		return nil
 	}
@@ -381,9 +370,9 @@ func (r *recovery) loadDeletions() error {
 	r.removeUnusedTables()
 	b.oweIndex()
 	if b.opts.ReadOnly {
-		_, d.left = findLeftovers(b.fs, b.dir)
+		_, b.compactor.left = findLeftovers(b.fs, b.dir)
 	} else {
-		d.left = Leftovers(b.fs, b.dir)
+		b.compactor.left = Leftovers(b.fs, b.dir)
 	}
 	err := b.replayRecords(own, r.mayWriteTables())
 	switch {
@@ -424,7 +413,7 @@ func (b *Bucket) replayRecords(own event.PartitionID, writesTables bool) error {
 			b.delete(&appliedRecord{Record: record, at: pos.Place(cursor.CRC()), stored: cursor.Stored()})
 			d.records++
 		}
-		writesTables = writesTables && b.saveNow()
+		writesTables = writesTables && b.compactor.saver.saveNow()
 	}
 	return nil
 }

@@ -251,7 +251,7 @@ func (b *Bucket) adoptDeletions(s *SavedDeletions) error {
 	if state == nil {
 		return errOtherDeletions
 	}
-	tables, err := b.openTables(s.Tables)
+	tables, err := b.compactor.saver.openTables(s.Tables)
 	if err != nil {
 		return err
 	}

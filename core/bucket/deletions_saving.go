@@ -5,7 +5,9 @@ import (
 	"slices"
 
 	"sierradb/core/deletion"
+	"sierradb/core/index"
 	"sierradb/core/segment"
+	"sierradb/internal/base/job"
 	"sierradb/internal/base/sorted"
 	"sierradb/vfs"
 )
@@ -17,103 +19,139 @@ const unsavedMin = 4096
 // default is for a store without a limit.
 const tableShare, tableBytesDefault = 4, 16 << 20
 
-// saving is the work of writing the file DeletionsName, and before that a table if one is due. The set uses the table
-// only once the file names it.
-type saving struct {
-	fs    vfs.FS
-	name  string
-	seed  uint32
-	saved SavedDeletions
-	set   *deletion.Set
-	merge *deletion.Merge // nil: the tables stay as they are
+// saver is the part of the compactor that keeps the file DeletionsName and its tables up to date.
+type saver struct {
+	b            *Bucket
+	d            *deletions // of b
+	last         uint64     // the highest number that a table has had
+	retired      []retiredTable
+	hasFailed    bool // the compactor's last job was one of these, and has failed
+	isUnwritable bool // the last saving has failed, and no rereading since
+
+	// A corrupt table is rebuilt by applying the records again, from which new tables follow as usual.
+	corrupt     *deletion.Table
+	from, upTo  uint64           // the versions of the records that are left
+	searched    index.Checkpoint // none of them stands up to this entry
+	fillsMemory bool             // the rebuild has used up the memory, so the next table may claim the reserve
 }
 
-// fillsTable says whether the trims and erasures in memory take that part.
-func (b *Bucket) fillsTable() bool {
-	return b.deletions.state.Bytes() >= max(1, cmp.Or(b.opts.TableBytes, tableBytesDefault)/tableShare)
+// next returns the next job, or nil. After a failure the saver misses a turn, or it could starve compactions.
+func (s *saver) next() *job.Job {
+	if s.hasFailed {
+		return nil
+	}
+	j := s.nextTableRemoval()       // it may free the space that a saving lacks
+	if j == nil && s.isUnwritable { // a rebuild can do without new tables
+		j = s.nextRereading()
+	}
+	if j == nil {
+		j = s.nextSaving()
+	}
+	if j == nil {
+		j = s.nextRereading()
+	}
+	return j
+}
+
+// saveNow writes a table if one is due, so that a start which reads all records needs no more memory than a running
+// bucket. It returns false after a failure.
+func (s *saver) saveNow() bool {
+	if !s.needsTable() {
+		return true
+	}
+	var err error
+	if j := s.nextSaving(); j != nil {
+		_, err = j.End(j.Run(job.Unpaced()))
+		removeTables(s.b.fs, s.b.dir, s.takeRetired(nil))
+	}
+	return err == nil
+}
+
+// fillsTable says whether the trims and erasures in memory take their part of a memtable's memory.
+func (s *saver) fillsTable() bool {
+	return s.d.state.Bytes() >= max(1, cmp.Or(s.b.opts.TableBytes, tableBytesDefault)/tableShare)
 }
 
 // needsTable says whether trims and erasures have to leave the memory. Before format 7 they stay, and count against
 // their limit, since another replica may be an older release that keeps all of them in memory.
-func (b *Bucket) needsTable() bool {
-	set := b.deletions.state
+func (s *saver) needsTable() bool {
+	b, set := s.b, s.d.state
 	if b.Format() < segment.Format7 || set.Bytes() == 0 {
 		return false
 	}
-	isFull := b.fillsTable()
+	isFull := s.fillsTable()
 	return (isFull || set.IsSealed() || b.opts.Hooks.Buggify("bucket/deletion-table")) && b.opts.Reserve.Fits(set.Bytes())
 }
 
-// nextSaving returns the work of writing the file DeletionsName if a table is due or enough is unsaved, else nil.
-func (b *Bucket) nextSaving() deletion.Work {
-	d := &b.deletions
-	w := &saving{fs: b.fs, name: b.name(DeletionsName), seed: b.deletionsSeed()}
-	isForRebuild := d.tables.fillsMemory && b.mayCompact() // no compaction can do without the corrupt table
+// nextSaving returns the job of writing the file DeletionsName, and before that a table if one is due. It returns nil
+// if little is unsaved.
+func (s *saver) nextSaving() *job.Job {
+	b, d := s.b, s.d
+	j, seed := &job.Job{Purpose: job.Snapshot}, b.deletionsSeed()
+	var merge *deletion.Merge
+	isForRebuild := s.fillsMemory && b.compactor.mayCompact() // no compaction can do without the corrupt table
 	switch {
 	case b.opts.Reserve.IsShort() && !isForRebuild: // the space is for compaction, which frees more
 		return nil
-	case isForRebuild || b.needsTable():
+	case isForRebuild || s.needsTable():
 		d.state.Seal()
-		d.tables.last++
-		w.merge = d.state.NewMerge(deletion.MergeOptions{
+		s.last++
+		merge = d.state.NewMerge(deletion.MergeOptions{
 			FS: b.fs, Dir: b.dir, Cache: b.opts.Keys, Layout: sorted.Layout{Sparse: b.hasSmallIndex},
-			Seed: w.seed, Number: d.tables.last, Last: d.last,
+			Seed: seed, Number: s.last, Last: d.last,
 			Fits: func(bytes int64) bool { return b.opts.Reserve.Fits(2 * bytes) },
 		})
+		j.Abandon = merge.Abandon
 	case d.state.IsSealed(), d.unsaved == 0:
 		return nil
 	case d.unsaved < max(unsavedMin, d.state.Len()/32) && !b.opts.Hooks.Buggify("bucket/save-deletions"):
 		return nil
 	}
 	d.unsaved = 0
-	w.set = d.state.Snapshot()
-	w.saved = SavedDeletions{Last: d.last, records: d.records, hurry: d.hurry, rounds: slices.Clone(d.rounds)}
-	w.saved.isFormat7 = b.Format() >= segment.Format7 || len(d.state.Tables()) > 0
-	w.saved.debts = make([]savedDebt, len(d.debts))
+	set := d.state.Snapshot()
+	saved := SavedDeletions{Last: d.last, records: d.records, hurry: d.hurry, rounds: slices.Clone(d.rounds)}
+	saved.isFormat7 = b.Format() >= segment.Format7 || len(d.state.Tables()) > 0
+	saved.debts = make([]savedDebt, len(d.debts))
 	for i, o := range d.debts {
-		w.saved.debts[i] = savedDebt{b.segs[i].compacted, o}
+		saved.debts[i] = savedDebt{b.segs[i].compacted, o}
 	}
-	return w
-}
-
-// Step implements [deletion.Work].
-func (w *saving) Step(n int64) (bool, error) {
-	tables := w.set.Tables()
-	if w.merge != nil {
-		if done, err := w.merge.Step(n); !done || err != nil {
-			return false, err
+	j.Run = func(p *job.Pace) error {
+		tables := set.Tables()
+		if merge != nil {
+			if err := p.Repeat(merge.Step); err != nil {
+				return err
+			}
+			tables = merge.Tables()
 		}
-		tables = w.merge.Tables()
+		for _, t := range tables {
+			saved.Tables = append(saved.Tables, t.TableInfo)
+		}
+		saved.state = set.Append(nil)
+		return vfs.WriteFile(b.fs, b.name(DeletionsName), saved.Encode(seed))
 	}
-	for _, t := range tables {
-		w.saved.Tables = append(w.saved.Tables, t.TableInfo)
+	j.End = func(failed error) (*job.Job, error) {
+		s.endSaving(merge, failed)
+		return nil, failed
 	}
-	w.saved.state = w.set.Append(nil)
-	return true, vfs.WriteFile(w.fs, w.name, w.saved.Encode(w.seed))
+	return j
 }
 
-// Abandon implements [deletion.Work].
-func (w *saving) Abandon() {
-	if w.merge != nil {
-		w.merge.Abandon()
-	}
-}
-
-// endSaving lets the set use the new table. After a failure the sealed deletions stay in memory for the next try.
-func (b *Bucket) endSaving(w *saving, failed error) {
-	b.deletions.tables.isUnwritable = failed != nil
+// endSaving lets the set use the new table, now that the file names it. After a failure the sealed deletions stay in
+// memory for the next try.
+func (s *saver) endSaving(merge *deletion.Merge, failed error) {
+	s.isUnwritable = failed != nil
 	switch {
-	case w.merge == nil:
+	case merge == nil:
 	case failed != nil:
-		b.opts.Hooks.Sometimes("deletion: table not written")
-		w.merge.GiveUp()
+		s.b.opts.Hooks.Sometimes("deletion: table not written")
+		merge.GiveUp()
 	default:
-		b.opts.Hooks.Sometimes("deletion: table written")
-		if len(w.merge.Merged()) > 0 {
-			b.opts.Hooks.Sometimes("deletion: tables merged")
+		s.b.opts.Hooks.Sometimes("deletion: table written")
+		if len(merge.Merged()) > 0 {
+			s.b.opts.Hooks.Sometimes("deletion: tables merged")
 		}
-		b.deletions.tables.fillsMemory = false
-		b.deletions.state.Use(w.merge)
-		b.retireTables(w.merge.Merged()...)
+		s.fillsMemory = false
+		s.d.state.Use(merge)
+		s.retireTables(merge.Merged()...)
 	}
 }

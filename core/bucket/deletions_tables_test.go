@@ -366,7 +366,7 @@ func TestTables_Mutants(t *testing.T) {
 		f := newTabledLog(t, 3)
 		f.record(trim("a", 5))
 		f.trimOthers(12, 12)
-		f.NextWork(1000, week)
+		f.Compactor().Next(1000, week)
 		first, _ := f.FirstVersion(1, keyOf("a"), eachStream)
 		return first != 5
 	})

@@ -19,7 +19,7 @@ func TestReserve_InAClusterWithoutDeletions(t *testing.T) {
 	b, err := bucket.Open(fs, dir, o)
 	must(t, err)
 	must(t, b.SaveState(segment.State{Term: 1}, true))
-	b.NextWork(0, 0)
+	b.Compactor().Next(0, 0)
 	fs.SetCapacity(fs.Used())
 	script := newScript(1, nil)
 	next := func() []segment.Entry { return []segment.Entry{script.txn(1, b.LastIndex()+1, 0, 1, 100<<10)} }
@@ -35,7 +35,7 @@ func TestReserve_InAClusterWithoutDeletions(t *testing.T) {
 	}
 	change := segment.Entry{Kind: segment.ConfChange, Term: 1, Index: b.LastIndex() + 2, Data: make([]byte, 100)}
 	must(t, b.Append(append(entries, change)))
-	b.NextWork(0, 0)
+	b.Compactor().Next(0, 0)
 	change.Index, change.Data = b.LastIndex()+1, make([]byte, 300<<10) // more than a record would get
 	must(t, b.Append([]segment.Entry{change}))
 	must(t, b.Close())
@@ -49,7 +49,7 @@ func TestReserve_HasRoomForTheMovesOfAllBuckets(t *testing.T) {
 	o.Reserve = reserve.New(fs)
 	b, err := bucket.Open(fs, dir, o)
 	must(t, err)
-	b.NextWork(0, 0)
+	b.Compactor().Next(0, 0)
 	fs.SetCapacity(fs.Used())
 	if !o.Reserve.Spend(int64(o.Buckets)*3*4096, 0) {
 		t.Error("the reserve lacks room for a file and a new segment in each bucket")
@@ -77,7 +77,7 @@ func TestReserve_IsGrantedForOneCall(t *testing.T) {
 			must(t, b.SaveState(segment.State{Term: 1}, true))
 			fill := func() {
 				fs.SetCapacity(0)
-				b.NextWork(0, 0) // it fills the reserve
+				b.Compactor().Next(0, 0) // it fills the reserve
 				fs.SetCapacity(fs.Used())
 			}
 			fill()
@@ -107,7 +107,7 @@ func TestReserve_NoneForAnEmptySingleServer(t *testing.T) {
 	o.Reserve = reserve.New(fs)
 	b, err := bucket.Open(fs, dir, o)
 	must(t, err)
-	b.NextWork(0, 0)
+	b.Compactor().Next(0, 0)
 	if _, err := fs.ReadFile(reserve.Name); !errors.Is(err, vfs.ErrNotExist) {
 		t.Errorf("there is a reserve: %v", err)
 	}
@@ -122,7 +122,7 @@ func TestReserve_IndexFilesLeaveItFree(t *testing.T) {
 	o.Reserve = reserve.New(fs)
 	b, err := bucket.Open(fs, dir, o)
 	must(t, err)
-	b.NextWork(0, 0)
+	b.Compactor().Next(0, 0)
 	fs.SetCapacity(fs.Used())
 	if !o.Reserve.Spend(1, 0) {
 		t.Fatal("there is no reserve")

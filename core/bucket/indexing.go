@@ -2,13 +2,13 @@ package bucket
 
 import (
 	"errors"
-	"math"
 	"slices"
 
 	"sierradb/core/deletion"
 	"sierradb/core/event"
 	"sierradb/core/index"
 	"sierradb/core/segment"
+	"sierradb/internal/base/job"
 	"sierradb/internal/base/sorted"
 	"sierradb/vfs"
 )
@@ -220,8 +220,8 @@ func (b *Bucket) Finish() error {
 		b.sealIndex()
 	}
 	err := errors.Join(b.flushSealed(), b.releaseReserved())
-	if w := b.nextInventorySaving(1); w != nil && b.deletions.work == nil {
-		_, _ = w.Step(0)
+	if j := b.inventory.nextSaving(1); j != nil && b.compactor.running == nil {
+		_ = j.Run(job.Unpaced()) // it has no error
 	}
 	return err
 }
@@ -232,13 +232,7 @@ const sealedMax = 2
 
 func (b *Bucket) flushSealed() error {
 	for j := b.index.NextFlush(); j != nil; j = b.index.NextFlush() {
-		for done := false; !done; {
-			var err error
-			if done, err = j.Step(math.MaxInt); err != nil {
-				return errors.Join(err, b.IndexJobDone(j))
-			}
-		}
-		if err := b.IndexJobDone(j); err != nil {
+		if err := errors.Join(j.Run(job.Unpaced()), b.IndexJobDone(j)); err != nil {
 			return err
 		}
 	}

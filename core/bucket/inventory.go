@@ -11,6 +11,7 @@ import (
 	"sierradb/core/index"
 	"sierradb/core/segment"
 	"sierradb/core/varint"
+	"sierradb/internal/base/job"
 	"sierradb/vfs"
 )
 
@@ -35,12 +36,14 @@ const (
 
 // inventory is what a bucket knows about that file.
 type inventory struct {
+	b       *Bucket
 	listed  int  // segments
 	changed int  // of these, since it was written
 	isWrong bool // a segment was not as listed, so the next start has to look at all of them
 
 	// segs[opened:unopened] have yet to be compared with it.
 	opened, unopened int
+	isOpening        bool       // a job is under way for those before them
 	failed           []*logFile // could not be opened, and are tried again when there is no other work
 	failure          error      // the last
 }
@@ -92,19 +95,20 @@ func (b *Bucket) hasFrameOnDisk(at event.Place) bool {
 	return errors.Join(err, s.close()) == nil && crc == at.CRC
 }
 
-// inventorySaving is the work of writing the file.
-type inventorySaving struct {
-	fs   vfs.FS
-	name string
-	data []byte
+// next returns the job of comparing segments with the file, or else of writing it, or nil.
+func (v *inventory) next() *job.Job {
+	if j := v.nextOpening(); j != nil {
+		return j
+	}
+	return v.nextSaving(max(inventoryMin, len(v.b.segs)/inventoryShare))
 }
 
-// nextInventorySaving returns that work if at least so many segments are new or have changed, else nil.
-func (b *Bucket) nextInventorySaving(least int) *inventorySaving {
-	v, c := &b.inventory, b.index.Sealed()
+// nextSaving returns the job of writing the file if at least so many segments are new or have changed, else nil.
+func (v *inventory) nextSaving(least int) *job.Job {
+	b, c := v.b, v.b.index.Sealed()
 	n := len(c.Segments) - 1
 	news := n - v.listed + v.changed
-	if n < 1 || news < 1 || v.isWrong || b.whyUnopened() != "" || b.Format() < segment.Format7 || !b.IsWhole() ||
+	if n < 1 || news < 1 || v.isWrong || v.whyUnopened() != "" || b.Format() < segment.Format7 || !b.IsWhole() ||
 		b.opts.Reserve.IsShort() || b.lowOnSpace {
 		return nil
 	}
@@ -122,28 +126,8 @@ func (b *Bucket) nextInventorySaving(least int) *inventorySaving {
 			uint64(s.compacted))
 	}
 	data = binary.LittleEndian.AppendUint32(data, crc32.Update(b.deletionsSeed(), castagnoli, data))
-	return &inventorySaving{b.fs, b.name(InventoryName), data}
+	return &job.Job{Purpose: job.Inventory, Run: func(*job.Pace) error {
+		_ = vfs.WriteFile(b.fs, b.name(InventoryName), data) // after an error, the next start only takes longer
+		return nil
+	}}
 }
-
-// nextInventoryWork returns the work of comparing segments with the file, or else of writing it, or nil.
-func (b *Bucket) nextInventoryWork() deletion.Work {
-	if w := b.nextOpening(); w != nil {
-		return w
-	}
-	if w := b.nextInventorySaving(max(inventoryMin, len(b.segs)/inventoryShare)); w != nil {
-		return w
-	}
-	return nil
-}
-
-// Step implements [deletion.Work]. After an error the next start only takes longer.
-func (w *inventorySaving) Step(int64) (bool, error) {
-	_ = vfs.WriteFile(w.fs, w.name, w.data)
-	return true, nil
-}
-
-// Abandon implements [deletion.Work].
-func (*inventorySaving) Abandon() {}
-
-// Purpose implements [deletion.Purposeful].
-func (*inventorySaving) Purpose() deletion.Purpose { return deletion.ForInventory }

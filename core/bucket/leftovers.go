@@ -5,6 +5,7 @@ import (
 	"path"
 	"strings"
 
+	"sierradb/internal/base/job"
 	"sierradb/vfs"
 )
 
@@ -70,3 +71,28 @@ func NamesMisfiled(why string) bool { return strings.Contains(why, misfiledSuffi
 
 // notLooked stands for what Leftovers says until it was asked.
 const notLooked = "it has not looked yet for files that repairs have kept"
+
+// nextLeftoverSearch returns the job of calling [Leftovers] once no leftover file is listed any more. It takes turns
+// with other jobs, in case its syncs keep failing.
+func (c *compactor) nextLeftoverSearch() *job.Job {
+	fs, dir := c.b.fs, c.b.dir
+	isDue := c.left != "" && (c.b.deletions.records > 0 || NamesMisfiled(c.left)) && !c.searched
+	c.searched = false
+	if !isDue {
+		return nil
+	}
+	_, why := findLeftovers(fs, dir)
+	if why != "" {
+		c.left = why
+		return nil
+	}
+	c.searched = true
+	run := func(*job.Pace) error {
+		why = Leftovers(fs, dir)
+		return nil
+	}
+	return &job.Job{Purpose: job.Leftovers, Run: run, End: func(error) (*job.Job, error) {
+		c.left = why
+		return nil, nil
+	}}
+}

@@ -1,48 +1,36 @@
 package bucket
 
 import (
-	"sierradb/core/deletion"
 	"sierradb/core/segment"
+	"sierradb/internal/base/job"
 )
 
 // Packing compresses the older segments that were never compacted. It rewrites a segment as compaction does, and so
 // also removes the content that is deleted by then. No client waits for packing. Therefore packing may not use the
 // reserve, only one bucket of a store packs at a time, and a failure does not count as a failed compaction.
 
-// NextPacking returns the work of packing a segment, or nil if none is due or other work is under way. Call it only
-// when NextWork has returned nil. The caller ends the work as it ends that of NextWork.
-func (b *Bucket) NextPacking() deletion.Work {
-	d := &b.deletions
+func (c *compactor) NextPacking() *job.Job {
+	b := c.b
 	older := len(b.segs) - b.opts.PlainSegments
-	if b.opts.PlainSegments == 0 || older <= 0 || b.Format() < segment.Format6 || !b.mayWork() || b.frozen != nil ||
+	if b.opts.PlainSegments == 0 || older <= 0 || b.Format() < segment.Format6 || !c.mayWork() || b.frozen != nil ||
 		len(b.CorruptRanges()) > 0 {
 		return nil
 	}
 	// The search begins after the segment that was tried last, so that a segment which keeps failing starves no other.
 	mayPack := func(first int, t tally) bool {
-		return t.plain > t.plainIndebted || t.plain > 0 && !b.awaitsArchive(first)
+		return t.plain > t.plainIndebted || t.plain > 0 && !c.awaitsArchive(first)
 	}
-	turn := b.packingTurn % older
-	i := b.findSegment(turn, older, mayPack, b.isReplaceable)
+	turn := c.packingTurn % older
+	i := b.findSegment(turn, older, mayPack, c.isReplaceable)
 	if i < 0 {
-		i = b.findSegment(0, turn, mayPack, b.isReplaceable)
+		i = b.findSegment(0, turn, mayPack, c.isReplaceable)
 	}
-	if i < 0 || !b.opts.Reserve.BeginPacking(b.segs[i].end) {
+	if i < 0 || !c.reserve.BeginPacking(b.segs[i].end) {
 		return nil
 	}
-	b.packingTurn = i + 1
-	w := b.newRewrite(b.segs[i])
-	w.needed = true
-	w.purpose = deletion.ForPacking
-	d.work = w
-	return w
-}
-
-// endPacking lets other buckets pack, if w was packing.
-func (b *Bucket) endPacking(w deletion.Work) {
-	if deletion.PurposeOf(w) == deletion.ForPacking {
-		b.opts.Reserve.EndPacking()
-	}
+	c.packingTurn = i + 1
+	c.running = c.newRewrite(b.segs[i], job.Packing)
+	return c.running
 }
 
 // raiseForFiles raises the store to the format that the packed segments need. store.state may be older than these

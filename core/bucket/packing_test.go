@@ -7,9 +7,9 @@ import (
 	"testing"
 
 	"sierradb/core/bucket"
-	"sierradb/core/deletion"
 	"sierradb/core/event"
 	"sierradb/core/segment"
+	"sierradb/internal/base/job"
 	"sierradb/internal/base/reserve"
 	"sierradb/vfs"
 	"sierradb/vfs/packed"
@@ -29,19 +29,19 @@ func (f *deletingLog) reopenPacking(format segment.StoreFormat, plainSegments in
 }
 
 // finish does some work and all that follows from it.
-func (f *deletingLog) finish(w deletion.Work) (err error) {
+func (f *deletingLog) finish(w *job.Job) (err error) {
 	for w != nil {
 		for done := false; !done && err == nil; {
 			done, err = w.Step(500)
 		}
-		w, err = f.WorkDone(w, err)
+		w, err = f.Compactor().End(w, err)
 	}
 	return err
 }
 
 func (f *deletingLog) packAll() {
 	f.t.Helper()
-	for w := f.NextPacking(); w != nil; w = f.NextPacking() {
+	for w := f.Compactor().NextPacking(); w != nil; w = f.Compactor().NextPacking() {
 		must(f.t, f.finish(w))
 	}
 }
@@ -113,12 +113,12 @@ func TestAwaitArchive(t *testing.T) {
 			f.record(trim("a", eachStream), trim("b", eachStream))
 			first, err := f.Extent(1)
 			must(t, err)
-			f.AwaitArchive(first.Last)
+			f.Compactor().AwaitArchive(first.Last)
 			remove(f)
 			if !f.inFiles("a", 0) {
 				t.Fatal("a segment has lost content before its last entry was shipped")
 			}
-			f.AwaitArchive(first.Last + 1)
+			f.Compactor().AwaitArchive(first.Last + 1)
 			remove(f)
 			if f.inFiles("a", 0) || !f.inFiles("a", int(first.Last)/2+1) {
 				t.Error("the content is not removed from just the segment that is shipped")
@@ -130,7 +130,7 @@ func TestAwaitArchive(t *testing.T) {
 func TestPacking_WithoutDeletionsAwaitsNoArchive(t *testing.T) {
 	f := newDeletingLog(t)
 	f.reopenPacking(segment.Format6, 1)
-	f.AwaitArchive(1)
+	f.Compactor().AwaitArchive(1)
 	f.packAll()
 	if got := f.formats(); got[0] != segment.Format6 {
 		t.Errorf("the segments need the formats %v", got)
@@ -178,19 +178,19 @@ func TestPacking_FailsApartFromDeletions(t *testing.T) {
 	f.reopenPacking(segment.Format6, 1)
 	f.record(trim("a", 3))
 	f.wantCompacted(1000, 0)
-	if _, err := f.WorkDone(f.NextPacking(), vfs.ErrIO); !errors.Is(err, vfs.ErrIO) {
+	if _, err := f.Compactor().End(f.Compactor().NextPacking(), vfs.ErrIO); !errors.Is(err, vfs.ErrIO) {
 		t.Fatalf("the packing ends with %v", err)
 	}
-	if _, why := f.Compacted(); f.Overdue(1000, week) || strings.Contains(why, "failed") {
+	if _, why := f.Compacted(); f.Compactor().Overdue(1000, week) || strings.Contains(why, "failed") {
 		t.Errorf("a deletion is overdue, or waits for this: %s", why)
 	}
 	f.record(hurry)
-	_, _ = f.WorkDone(f.NextWork(1000, week), vfs.ErrIO)
-	must(t, f.finish(f.NextPacking()))
+	_, _ = f.Compactor().End(f.Compactor().Next(1000, week), vfs.ErrIO)
+	must(t, f.finish(f.Compactor().NextPacking()))
 	if got := f.formats(); got[0] != 0 || got[1] != segment.Format6 {
 		t.Errorf("after the first segment has failed, the formats are %v", got)
 	}
-	if _, why := f.Compacted(); !f.Overdue(1000, week) || !strings.Contains(why, "failed") {
+	if _, why := f.Compacted(); !f.Compactor().Overdue(1000, week) || !strings.Contains(why, "failed") {
 		t.Errorf("packing hides the failure of a compaction: %s", why)
 	}
 }
@@ -200,7 +200,7 @@ func TestPacking_LeavesTheReserveAlone(t *testing.T) {
 	r := f.reopenPacking(segment.Format6, 1).Reserve
 	f.record(trim("a", 3))
 	f.wantCompacted(1000, 0) // it fills the reserve
-	w := f.NextPacking()
+	w := f.Compactor().NextPacking()
 	if w == nil || r.BeginPacking(1) {
 		t.Fatalf("the work is %v, or another bucket may pack meanwhile", w)
 	}
@@ -210,11 +210,11 @@ func TestPacking_LeavesTheReserveAlone(t *testing.T) {
 		t.Errorf("with only the reserve free, packing ends with %v", err)
 	}
 	r.Return()
-	if f.NextPacking() != nil || slices.Max(f.formats()) != 0 {
+	if f.Compactor().NextPacking() != nil || slices.Max(f.formats()) != 0 {
 		t.Error("packing begins on a full disk")
 	}
 	f.fs.SetCapacity(1 << 30)
-	if f.NextPacking() == nil {
+	if f.Compactor().NextPacking() == nil {
 		t.Error("packing does not go on when there is space")
 	}
 	must(t, f.Close())
@@ -243,8 +243,8 @@ func TestOpen_RaisesTheFormatForPackedSegments(t *testing.T) {
 // repair is Repair, with the unpacking that it may need.
 func (f *deletingLog) repair(entries []segment.Entry) error {
 	_, _, err := f.Repair(entries)
-	if errors.Is(err, deletion.ErrUnpacking) {
-		must(f.t, f.finish(f.NextUnpacking()))
+	if errors.Is(err, job.ErrUnpacking) {
+		must(f.t, f.finish(f.Compactor().NextUnpacking()))
 		_, _, err = f.Repair(entries)
 	}
 	return err
@@ -263,10 +263,10 @@ func TestReplacedSegment_IsDurable(t *testing.T) {
 			must(t, f.fs.Corrupt(firstFile, 100, []byte("rotten")))
 			_, err := f.FindRepairRange(&event.CorruptionError{File: firstFile})
 			must(t, err)
-			if _, _, err := f.Repair(f.log); !errors.Is(err, deletion.ErrUnpacking) {
+			if _, _, err := f.Repair(f.log); !errors.Is(err, job.ErrUnpacking) {
 				t.Fatalf("Repair returns %v", err)
 			}
-			must(t, f.finish(f.NextUnpacking()))
+			must(t, f.finish(f.Compactor().NextUnpacking()))
 		},
 	} {
 		f := newDeletingLog(t)
@@ -288,17 +288,17 @@ func TestRepair_UnpacksBesideTheBucket(t *testing.T) {
 	must(t, f.fs.Corrupt(firstFile, 100, []byte("rotten")))
 	_, err := f.FindRepairRange(&event.CorruptionError{File: firstFile})
 	must(t, err)
-	if _, _, err := f.Repair(f.log); !errors.Is(err, deletion.ErrUnpacking) || f.formats()[0] == 0 {
+	if _, _, err := f.Repair(f.log); !errors.Is(err, job.ErrUnpacking) || f.formats()[0] == 0 {
 		t.Fatalf("Repair has unpacked the segment itself, or: %v", err)
 	}
-	w := f.NextUnpacking()
+	w := f.Compactor().NextUnpacking()
 	_, err = w.Step(500)
 	must(t, err)
 	f.record(trim("a", 3)) // the bucket goes on
-	if f.NextWork(1000, week) != nil || f.NextPacking() != nil {
+	if f.Compactor().Next(1000, week) != nil || f.Compactor().NextPacking() != nil {
 		t.Error("other work begins meanwhile")
 	}
-	if _, err := f.WorkDone(w, vfs.ErrIO); err == nil || f.formats()[0] == 0 {
+	if _, err := f.Compactor().End(w, vfs.ErrIO); err == nil || f.formats()[0] == 0 {
 		t.Fatalf("a failed copy replaces the segment, or: %v", err)
 	}
 	must(t, f.repair(f.log))
@@ -319,15 +319,15 @@ func TestRepair_UnpacksOnlyIfTheCopyFitsBesideTheReserve(t *testing.T) {
 	must(t, err)
 	wantRefused := func(when string) {
 		t.Helper()
-		if _, _, err := f.Repair(f.log); !errors.Is(err, deletion.ErrUnpacking) {
+		if _, _, err := f.Repair(f.log); !errors.Is(err, job.ErrUnpacking) {
 			t.Fatalf("%s, Repair returns %v", when, err)
 		}
-		w := f.NextUnpacking()
+		w := f.Compactor().NextUnpacking()
 		_, err := w.Step(500)
 		if !errors.Is(err, vfs.ErrNoSpace) || slices.Contains(f.fs.Names(), firstFile+vfs.TempSuffix) {
 			t.Fatalf("%s, the copy is begun: %v", when, err)
 		}
-		_, _ = f.WorkDone(w, err)
+		_, _ = f.Compactor().End(w, err)
 	}
 	f.fs.SetCapacity(f.fs.Used())
 	wantRefused("on a full disk")

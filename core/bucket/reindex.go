@@ -1,35 +1,35 @@
 package bucket
 
 import (
+	"cmp"
 	"slices"
 
-	"sierradb/core/deletion"
+	"sierradb/core/event"
 	"sierradb/core/index"
+	"sierradb/internal/base/job"
 )
 
 // Index files lose the terms of deleted events as segments lose their content: when the deletion is due, and at the
 // pace of compactions. Files of older formats are rebuilt in the same way.
 
-// reindex is the work of purging or rebuilding an index file.
-type reindex struct{ job *index.Job }
-
-// nextReindex returns that work, or nil.
-func (b *Bucket) nextReindex(wall, patience int64) deletion.Work {
+// nextReindex returns the job of purging or rebuilding an index file, or nil. The index closes the files of its jobs.
+func (c *compactor) nextReindex(wall, patience int64) *job.Job {
+	b := c.b
 	isDue := func(d index.Debt) bool {
-		return b.isDue(&debt{first: d.First, since: d.Since}, wall, patience) || b.isAsked(d.First) ||
-			b.isPressing(d.Since, wall, patience)
+		return c.isDue(&debt{first: d.First, since: d.Since}, wall, patience) || c.isAsked(d.First) ||
+			c.isPressing(d.Since, wall, patience)
 	}
-	hasRoom := !b.opts.Reserve.IsShort() && !b.lowOnSpace
+	hasRoom := !c.reserve.IsShort() && !b.lowOnSpace
 	if !b.index.NeedsRebuild(isDue, hasRoom) {
 		return nil
 	}
 	owes := slices.ContainsFunc(slices.Collect(b.index.Debts()), isDue) || b.index.LacksSpace()
-	if !b.mayRewrite(owes) || owes && !b.mayCompact() {
+	if !c.mayRewrite(owes) || owes && !c.mayCompact() {
 		return nil
 	}
-	j := b.index.NextRebuild(isDue, hasRoom && !b.deletions.claims, b.reread)
+	j := b.index.NextRebuild(isDue, hasRoom && !c.claims, b.reread)
 	if j == nil {
-		b.returnReserve()
+		c.returnReserve()
 		return nil
 	}
 	if j.IsPurge() {
@@ -37,14 +37,15 @@ func (b *Bucket) nextReindex(wall, patience int64) deletion.Work {
 	} else {
 		b.opts.Hooks.Sometimes("index: a file is rebuilt for its terms")
 	}
-	return &reindex{j}
+	return &job.Job{Purpose: job.Reindexing, Run: j.Run, End: func(failed error) (*job.Job, error) {
+		outdated := b.index.Outdated()
+		err := b.endIndexJob(j)
+		if b.index.Outdated() < outdated {
+			b.opts.Hooks.Observe(&event.IndexUpgraded{Bucket: b.opts.Bucket, Left: b.index.Outdated()})
+		}
+		return nil, cmp.Or(failed, err)
+	}}
 }
-
-// Step implements [deletion.Work].
-func (w *reindex) Step(n int64) (bool, error) { return w.job.Step(1 + int(n/index.RecordBytes)) }
-
-// Abandon implements [deletion.Work]. The index closes the files of its jobs.
-func (*reindex) Abandon() {}
 
 // verifyIndex lets the index compare its files with the records that the log has.
 func (b *Bucket) verifyIndex() {

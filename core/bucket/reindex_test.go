@@ -191,7 +191,7 @@ func (f *deletingLog) takeIndexOf(other *vfs.Mem) {
 func TestLimitRewrites_HoldsBackSegmentsAndIndexFiles(t *testing.T) {
 	f := newTagged(t, 40)
 	var isAllowed, wasAsked bool
-	f.LimitRewrites(func() bool {
+	f.Compactor().LimitRewrites(func() bool {
 		wasAsked = true
 		return isAllowed
 	})
@@ -230,7 +230,7 @@ func TestLimitRewrites_FailingSnapshotDoesNotStarveTheIndex(t *testing.T) {
 	f.trimOthers(0, 12)
 	f.record(eraseSecret, hurry)
 	var hasPermit, wasAsked bool
-	f.LimitRewrites(func() bool {
+	f.Compactor().LimitRewrites(func() bool {
 		wasAsked = true
 		return hasPermit
 	})
@@ -251,14 +251,14 @@ func TestLimitRewrites_RebuildAfterAFullDisk(t *testing.T) {
 	o.TableEvents, o.Reserve = 10, reserve.New(f.fs)
 	f.reopenWith(f.fs, o)
 	asks := 0
-	f.LimitRewrites(func() bool {
+	f.Compactor().LimitRewrites(func() bool {
 		asks++
 		f.fs.SetCapacity(f.fs.Used()) // such a rebuild does not begin on a disk that is full already
 		return asks == 1
 	})
 	_, err := f.work(0)
 	f.fs.SetCapacity(1 << 30)
-	if w := f.NextWork(0, week); err == nil || w != nil || asks != 2 {
+	if w := f.Compactor().Next(0, week); err == nil || w != nil || asks != 2 {
 		t.Fatalf("after the error %v and %d asks for a permit, the work is %T", err, asks, w)
 	}
 }

@@ -7,11 +7,11 @@ import (
 	"path"
 	"sort"
 
-	"sierradb/core/deletion"
 	"sierradb/core/event"
 	"sierradb/core/index"
 	"sierradb/core/segment"
 	"sierradb/internal/base/deferred"
+	"sierradb/internal/base/job"
 	"sierradb/vfs"
 	"sierradb/vfs/packed"
 )
@@ -104,7 +104,7 @@ func (b *Bucket) FindRepairRange(found error) (entry uint64, err error) {
 		log.pass(&f)
 	}
 	if head != nil {
-		b.wantUnpacked(b.segs[i], head)
+		b.compactor.wantUnpacked(b.segs[i], head)
 	}
 	return 0, nil
 }
@@ -252,7 +252,7 @@ func (b *Bucket) lastBefore(segment int, off int64) (entry uint64, at int64, err
 // entry that is intact here or does not belong here. It returns how many entries it has written, and the offset after
 // them.
 //
-// For a packed segment it returns deletion.ErrUnpacking: call it again when the work of NextUnpacking is done. After
+// For a packed segment it returns job.ErrUnpacking: call it again when the job of NextUnpacking is done. After
 // event.ErrInvalid or a shortage (vfs.IsShortage) Repair may be tried again; after any other error the bucket is
 // read-only.
 func (b *Bucket) Repair(entries []segment.Entry) (n int, end int64, err error) {
@@ -292,8 +292,8 @@ func (b *Bucket) Repair(entries []segment.Entry) (n int, end int64, err error) {
 		})
 	}
 	if packed.Is(rr.file.file()) {
-		b.wantUnpacked(rr.file, append(rr.head, patch{rr.off, frames}))
-		return 0, 0, deletion.ErrUnpacking
+		b.compactor.wantUnpacked(rr.file, append(rr.head, patch{rr.off, frames}))
+		return 0, 0, job.ErrUnpacking
 	}
 	written, writtenEnd := n, end
 	synced := func() { b.repairRange.written, b.repairRange.end = written, writtenEnd }

@@ -1,7 +1,7 @@
 package bucket
 
 import (
-	"errors"
+	"cmp"
 	"fmt"
 	"io"
 
@@ -9,7 +9,7 @@ import (
 	"sierradb/core/event"
 	"sierradb/core/index"
 	"sierradb/core/segment"
-	"sierradb/internal/base/reserve"
+	"sierradb/internal/base/job"
 	"sierradb/vfs"
 	"sierradb/vfs/packed"
 )
@@ -18,30 +18,20 @@ import (
 // such files.
 const compactedSuffix = ".swept" + vfs.TempSuffix
 
-// rewrite is the work of copying a segment with tombstones in place of the events that are deleted. It first reads the
-// segment up to an event that has to go: an expiry does not know which segments have events of its prefix.
+// checkFactor is about how much faster a segment is read than copied.
+const checkFactor = 4
+
+// rewrite is a copy of a segment with tombstones in place of the events that are deleted.
 type rewrite struct {
-	fs      vfs.FS
-	temp    string
-	segment *logFile // only for the bucket's goroutine
-	file    vfs.File // that the segment had at the beginning
+	replacement
 	seed    uint32
 	source  walked
-	state   *deletion.Set
-	through event.Place // of the last record in state
+	limit   int64         // of a frame's size
+	judge   countingJudge // of the frames that are copied
+	through event.Place   // of the last record that judge has
 	keys    *segment.KeyCache
 	codec   packed.Codec
 	blocks  *packed.Cache
-	purpose deletion.Purpose
-	reserve *reserve.Reserve // which packing must leave alone
-
-	needed bool     // the copy would differ, or be smaller
-	log    walk     // over the segment, and then over the copy
-	copy   vfs.File // as it is written, and then as it is read
-	writer *packed.Writer
-	crc    uint32 // of the last frame that was copied
-	frame  []byte
-	judge  countingJudge // of the frames that are copied
 }
 
 // countingJudge counts the events of clients whose content a compaction removes.
@@ -59,131 +49,129 @@ func (j *countingJudge) Fate(ev *event.Event, at event.Place) (event.Fate, error
 	return fate, err
 }
 
-func (b *Bucket) newRewrite(s *logFile) *rewrite {
+// newRewrite returns the job of compacting or packing a segment.
+func (c *compactor) newRewrite(s *logFile, purpose job.Purpose) *job.Job {
+	b := c.b
 	log := b.walk([]*logFile{s})
-	state := b.deletions.state.Snapshot()
-	return &rewrite{
-		fs: b.fs, temp: s.name() + compactedSuffix, segment: s, file: s.file(), seed: s.seed, source: log.files[0],
-		log: log, state: state, through: b.deletions.last, judge: countingJudge{Set: state, partitions: b.opts.Partitions},
-		keys: segment.NewKeyCache(keyCacheSize(b.opts)), codec: b.Format().Codec(), reserve: b.opts.Reserve,
-		blocks: b.opts.Blocks,
+	w := &rewrite{
+		replacement: c.newReplacement(s, purpose, compactedSuffix), seed: s.seed, source: log.files[0], limit: log.limit,
+		judge: countingJudge{Set: b.deletions.state.Snapshot(), partitions: b.opts.Partitions}, through: b.deletions.last,
+		keys: segment.NewKeyCache(keyCacheSize(b.opts)), codec: b.Format().Codec(), blocks: b.opts.Blocks,
 	}
+	run := func(p *job.Pace) error { return annotate(w.run(p), "compact", w.source.reader.Name()) }
+	end := func(failed error) (*job.Job, error) { return c.endRewrite(w, failed) }
+	return &job.Job{Purpose: purpose, Run: run, End: end, Abandon: w.abandon}
 }
 
-// Purpose implements [deletion.Purposeful].
-func (w *rewrite) Purpose() deletion.Purpose { return w.purpose }
-
-// Step implements [deletion.Work].
-func (w *rewrite) Step(n int64) (done bool, err error) {
-	switch {
-	case !w.needed:
-		done, err = w.probe(checkFactor * n)
-	case w.takesReserve():
-		err = errReserved
-	case w.copy == nil:
-		if err = w.begin(); err == nil {
-			err = w.write(n)
+func (w *rewrite) run(p *job.Pace) error {
+	if w.purpose == job.Compaction { // an expiry does not know which segments have events of its prefix
+		if isNeeded, err := w.probe(p); !isNeeded {
+			return err
 		}
-	case w.writer != nil:
-		err = w.write(n)
-	default:
-		done, err = w.check(checkFactor * n)
+		p.Pause()
 	}
-	if done && w.needed { // the rename must not wait for the journal
-		if drain := drainFor(w.fs, w.source.reader.Name(), wholeFile); drain != nil {
-			err = drain()
-		}
+	lastCRC, err := w.write(p)
+	if err == nil {
+		err = w.syncAndReopen()
 	}
 	if err != nil {
-		return false, fmt.Errorf("compact %s: %w", w.source.reader.Name(), err)
+		return err
 	}
-	return done, nil
+	p.Pause()
+	if err := w.check(p, lastCRC); err != nil {
+		return err
+	}
+	if drain := drainFor(w.fs, w.source.reader.Name(), wholeFile); drain != nil {
+		return drain() // the rename must not wait for the journal
+	}
+	return nil
 }
 
-// takesReserve says whether packing would write into space that the reserve has released since it began.
-func (w *rewrite) takesReserve() bool {
-	writes := w.copy == nil || w.writer != nil
-	return w.purpose == deletion.ForPacking && writes && !w.reserve.Allows(w.source.end-w.log.off)
-}
-
-// checkFactor is about how much faster a segment is read than copied.
-const checkFactor = 4
-
-// probe reads until it finds a reason for the copy. It is done if there is none. Tombstones that another node has sent
-// take as much space as their events until they are packed. If that was before the first record, the file gets a label
-// now: only the loss of its label shows that a repair has brought the events back.
-func (w *rewrite) probe(n int64) (done bool, err error) {
-	for n > 0 && !w.needed {
-		f, at, err := w.log.next()
+// probe reads until it finds a reason for the copy. Tombstones that another node has sent take as much space as their
+// events until they are packed. If that was before the first record, the file gets a label now: only the loss of its
+// label shows that a repair has brought the events back.
+func (w *rewrite) probe(p *job.Pace) (isNeeded bool, _ error) {
+	log := walk{limit: w.limit, files: []walked{w.source}}
+	for {
+		f, at, err := log.next()
 		if err == io.EOF {
-			return true, nil
+			return false, nil
 		} else if err != nil {
 			return false, err
 		}
-		_, changed, err := segment.Compact(&f, w.placeOf(at), w.state, w.keys)
+		_, changed, err := segment.Compact(&f, w.placeOf(at), w.judge.Set, w.keys)
 		if err != nil {
 			return false, err
 		}
-		w.needed = changed || f.Entry.HasTombstones() && packed.LabelOf(opened(w.file)) == packed.Label{}
-		n -= f.Size
+		if changed || f.Entry.HasTombstones() && packed.LabelOf(opened(w.file)) == (packed.Label{}) {
+			return true, nil
+		}
+		p.Spend(f.Size / checkFactor)
 	}
-	if w.needed {
-		w.log = walk{limit: w.log.limit, files: []walked{w.source}}
-	}
-	return false, nil
 }
 
 func (w *rewrite) placeOf(at index.Location) event.Place {
 	return event.Place{Segment: w.source.reader.Number(), Offset: at.Offset}
 }
 
-// begin makes the file, and copies header and table.
-func (w *rewrite) begin() (err error) {
-	if err := w.log.open(); err != nil {
-		return err
-	}
-	head, err := w.log.scan.Bytes(0, int(w.source.start))
+// write copies the segment, and returns the checksum of its last frame.
+func (w *rewrite) write(p *job.Pace) (crc uint32, _ error) {
+	log := walk{limit: w.limit, files: []walked{w.source}}
+	out, err := w.begin(&log)
 	if err != nil {
-		return err
+		return 0, err
 	}
-	if w.copy, err = w.fs.Open(w.temp, vfs.Write|vfs.Create); err != nil {
-		w.copy = nil
-		return err
-	}
-	w.writer = packed.NewWriter(w.copy, w.source.end, labelOf(w.through), w.codec)
-	return errors.Join(w.copy.Truncate(0), w.writer.Write(head))
-}
-
-// write copies frames.
-func (w *rewrite) write(n int64) error {
-	for n > 0 {
-		f, at, err := w.log.next()
+	var frame []byte
+	for {
+		f, at, err := log.next()
 		if err == io.EOF {
-			return w.finish()
+			return crc, out.Finish()
 		} else if err != nil {
-			return err
+			return 0, err
 		}
 		e, _, err := segment.Compact(&f, w.placeOf(at), &w.judge, w.keys)
 		if err != nil {
-			return err
+			return 0, err
 		}
-		w.frame, w.crc = segment.AppendFrame(w.frame[:0], w.seed, f.PrevCRC, e)
-		if w.crc != f.CRC {
-			return fmt.Errorf("entry %d would get another checksum", e.Index)
+		frame, crc = segment.AppendFrame(frame[:0], w.seed, f.PrevCRC, e)
+		if crc != f.CRC {
+			return 0, fmt.Errorf("entry %d would get another checksum", e.Index)
 		}
-		if err := w.writer.Write(w.frame); err != nil {
-			return err
+		if err := out.Write(frame); err != nil {
+			return 0, err
 		}
-		n -= f.Size
+		if hasPaused := p.Spend(f.Size); hasPaused && w.takesReserve(log.off) {
+			return 0, errReserved
+		}
 	}
-	return nil
 }
 
-// finish makes the copy durable, and opens it for reading.
-func (w *rewrite) finish() error {
-	if err := w.writer.Finish(); err != nil {
-		return err
+// begin makes the file, and copies header and table.
+func (w *rewrite) begin(log *walk) (*packed.Writer, error) {
+	if w.takesReserve(0) {
+		return nil, errReserved
 	}
+	if err := log.open(); err != nil {
+		return nil, err
+	}
+	head, err := log.scan.Bytes(0, int(w.source.start))
+	if err == nil {
+		err = w.create()
+	}
+	if err != nil {
+		return nil, err
+	}
+	out := packed.NewWriter(w.copy, w.source.end, labelOf(w.through), w.codec)
+	return out, out.Write(head)
+}
+
+// takesReserve says whether packing from an offset on would write into space that the reserve has released.
+func (w *rewrite) takesReserve(from int64) bool {
+	return w.purpose == job.Packing && !w.reserve.Allows(w.source.end-from)
+}
+
+// syncAndReopen makes the copy durable, and opens it for reading.
+func (w *rewrite) syncAndReopen() error {
 	if err := w.copy.Sync(); err != nil {
 		return err
 	}
@@ -193,40 +181,63 @@ func (w *rewrite) finish() error {
 	}
 	err = w.copy.Close()
 	w.copy = file
-	w.writer = nil
-	w.frame = nil
-	back := w.source
-	back.reader = segment.NewReader(file, w.temp, back.reader.Number(), w.seed)
-	w.log = walk{limit: w.log.limit, files: []walked{back}}
 	return err
 }
 
 // check reads the copy back from the medium, since it is about to be the only one.
-func (w *rewrite) check(n int64) (done bool, err error) {
-	for n > 0 {
-		f, _, err := w.log.next()
-		if err == io.EOF && w.log.last.CRC == w.crc && placeOf(packed.LabelOf(w.copy)).CRC == w.through.CRC {
-			return true, nil
+func (w *rewrite) check(p *job.Pace, lastCRC uint32) error {
+	back := w.source
+	back.reader = segment.NewReader(w.copy, w.temp, back.reader.Number(), w.seed)
+	log := walk{limit: w.limit, files: []walked{back}}
+	for {
+		f, _, err := log.next()
+		if err == io.EOF && log.last.CRC == lastCRC && placeOf(packed.LabelOf(w.copy)).CRC == w.through.CRC {
+			return nil
 		} else if err != nil {
-			// Not wrapped: no segment is corrupt.
-			return false, fmt.Errorf("its copy does not read as it was written: %v", err)
+			return fmt.Errorf("its copy does not read as it was written: %v", err) // not wrapped: no segment is corrupt
 		}
-		n -= f.Size
-	}
-	return false, nil
-}
-
-// Abandon implements [deletion.Work].
-func (w *rewrite) Abandon() {
-	if w.copy != nil {
-		_ = w.copy.Close() // nobody wants it any more
-		w.copy = nil
+		p.Spend(f.Size / checkFactor)
 	}
 }
 
-// giveUp removes the copy. If that fails, the copy has no deleted event that the segment lacks, so the segment's debt
-// keeps anybody from thinking that nothing is left, and the next compaction writes over it.
-func (w *rewrite) giveUp() {
-	w.Abandon()
-	_ = w.fs.Remove(w.temp)
+func (c *compactor) endRewrite(w *rewrite, failed error) (*job.Job, error) {
+	o := &c.b.opts
+	next, err := w.install(cmp.Or(failed, c.b.writable("sweep")))
+	switch {
+	case err != nil:
+		// A copy that stays has no deleted event that the segment lacks. So the segment's debt keeps anybody from
+		// thinking that nothing is left, and the next compaction writes over the copy.
+		_ = w.giveUp()
+		return nil, err
+	case w.copy == nil:
+		o.Hooks.Sometimes("compaction: nothing to remove")
+	case w.purpose == job.Packing:
+		o.Hooks.Sometimes("compaction: segment packed")
+	}
+	if w.judge.removed > 0 {
+		o.Hooks.Observe(&event.Compacted{Bucket: o.Bucket, Segment: w.segment.number, Events: w.judge.removed})
+	}
+	next.End = func(failed error) (*job.Job, error) {
+		if failed == nil {
+			c.settle(w.segment, deletion.MarkOf(w.through), w.copy != nil)
+		}
+		return nil, failed
+	}
+	return next, nil
+}
+
+// settle notes that a segment's file durably reflects all records up to through. Only a file that was replaced says so
+// in its label. For a segment that had nothing to remove, the file DeletionsName has to remember it.
+func (c *compactor) settle(s *logFile, through deletion.Mark, replaced bool) {
+	c.b.opts.Hooks.Sometimes("compaction: done")
+	o := c.b.debtOf(s.number)
+	if replaced {
+		s.compacted = through
+	} else {
+		c.probed = true
+	}
+	o.restart(through)
+	if o.first > 0 {
+		o.since = c.b.stored // events were deleted while the segment was copied
+	}
 }

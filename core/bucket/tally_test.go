@@ -36,7 +36,8 @@ func (f *deletingLog) reopenWith(fs vfs.FS, o bucket.Options) {
 // tick asks what a replica asks in each tick, and expects no work.
 func (f *deletingLog) tick() {
 	f.t.Helper()
-	if f.Overdue(1000, week) || f.NeedsSeal(1000, week) || f.NextWork(1000, week) != nil || f.NextPacking() != nil {
+	c := f.Compactor()
+	if c.Overdue(1000, week) || f.NeedsSeal(1000, week) || c.Next(1000, week) != nil || c.NextPacking() != nil {
 		f.t.Fatal("there is work")
 	}
 	if _, why := f.Compacted(); !strings.HasPrefix(why, "segments to sweep") || f.Bytes() == 0 || f.StoredBytes() == 0 {
@@ -83,7 +84,7 @@ func TestTally_WorkDoesNotGrowWithSegments(t *testing.T) {
 		if calls.n > 5*segments {
 			t.Errorf("a start with %d segments opens and reads them %d times", segments, calls.n)
 		}
-		f.AwaitArchive(1)
+		f.Compactor().AwaitArchive(1)
 		f.packAll()
 		f.wantCompacted(1000, 0)
 		f.addSegments("d", 1)
@@ -142,9 +143,9 @@ func TestCompaction_BeginsInTimeForTheBacklog(t *testing.T) {
 	if own := o.Backlog.Millis() - 2*day; own < 3000 || own > segment.SizeMin+200 {
 		t.Errorf("a debt of one segment takes %d ms", own)
 	}
-	f.AwaitArchive(1)
+	f.Compactor().AwaitArchive(1)
 	f.wantCompacted(3*day, 0)
-	f.AwaitArchive(0)
+	f.Compactor().AwaitArchive(0)
 	f.wantCompacted(3*day, 1)
 	if o.Backlog.Millis() != 2*day {
 		t.Errorf("%d ms are left, want %d", o.Backlog.Millis(), 2*day)

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"path"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -14,6 +13,7 @@ import (
 	"sierradb/core/event"
 	"sierradb/core/index"
 	"sierradb/core/segment"
+	"sierradb/internal/base/job"
 	"sierradb/vfs"
 	"sierradb/vfs/packed"
 )
@@ -239,104 +239,88 @@ func (b *Bucket) takeOpened(s *logFile) error {
 	return nil
 }
 
-// openingMax is how many segments one piece of work opens. The replica takes them over in one step, in which it reads
+// openingMax is how many segments one job opens. The replica takes them over in one step, in which it reads
 // the record that each label names.
 const openingMax = 32
 
-// opening is the work of opening some segments.
-type opening struct {
-	fs       vfs.FS
-	dir      string
-	segments []*logFile  // only for the bucket's goroutine
-	files    []*unopened // of these
-	flaw     error       // the first
-}
-
-// nextOpening returns that work for the next segments, or nil once it was tried for all.
-func (b *Bucket) nextOpening() deletion.Work {
-	v := &b.inventory
+// nextOpening returns the job of opening the next segments, or nil once that was tried for all.
+func (v *inventory) nextOpening() *job.Job {
 	from := v.opened
 	v.opened = min(v.unopened, from+openingMax)
-	return b.newOpening(b.segs[from:v.opened])
+	return v.newOpening(v.b.segs[from:v.opened])
 }
 
-// nextReopening returns that work for segments at which it has failed, or nil.
-func (b *Bucket) nextReopening() deletion.Work {
-	v := &b.inventory
-	return b.newOpening(v.failed[:min(len(v.failed), openingMax)])
+// nextReopening returns that job for segments at which it has failed, or nil.
+func (v *inventory) nextReopening() *job.Job {
+	return v.newOpening(v.failed[:min(len(v.failed), openingMax)])
 }
 
-func (b *Bucket) newOpening(segments []*logFile) deletion.Work {
+func (v *inventory) newOpening(segments []*logFile) *job.Job {
 	if len(segments) == 0 {
 		return nil
 	}
-	w := &opening{fs: b.fs, dir: b.dir, segments: slices.Clone(segments)}
+	v.isOpening = true
+	segments = slices.Clone(segments)
+	var files []*unopened
 	for _, s := range segments {
 		if u, ok := s.borrow().file.(*unopened); ok {
-			w.files = append(w.files, u)
+			files = append(files, u)
 		}
 	}
-	return w
-}
-
-// Step implements [deletion.Work]. endOpening meets the errors again, unless they have passed.
-func (w *opening) Step(int64) (bool, error) {
-	for _, u := range w.files {
-		switch _, err := u.open(); {
-		case err == nil:
-			w.flaw = cmp.Or(w.flaw, u.flaw)
-		case errors.Is(err, event.ErrCorrupt):
-			w.flaw = cmp.Or(w.flaw, err)
+	var flaw error // the first; endOpening meets other errors again, unless they have passed
+	run := func(*job.Pace) error {
+		for _, u := range files {
+			switch _, err := u.open(); {
+			case err == nil:
+				flaw = cmp.Or(flaw, u.flaw)
+			case errors.Is(err, event.ErrCorrupt):
+				flaw = cmp.Or(flaw, err)
+			}
 		}
+		if flaw != nil { // so that the next start looks at all segments
+			_ = v.b.fs.Remove(v.b.name(InventoryName)) // or else that start finds the flaw in this way again
+		}
+		return nil
 	}
-	if w.flaw != nil { // so that the next start looks at all segments
-		_ = w.fs.Remove(path.Join(w.dir, InventoryName)) // or else that start finds the flaw in this way again
-	}
-	return true, nil
+	end := func(error) (*job.Job, error) { return v.endOpening(segments, flaw) }
+	return &job.Job{Purpose: job.Inventory, Run: run, End: end}
 }
 
-// Abandon implements [deletion.Work]. The bucket closes the files.
-func (*opening) Abandon() {}
-
-// Purpose implements [deletion.Purposeful].
-func (*opening) Purpose() deletion.Purpose { return deletion.ForInventory }
-
-// endOpening takes the segments over. It returns the next such work, or else what was wrong.
-func (b *Bucket) endOpening(w *opening) (next deletion.Work, err error) {
-	v := &b.inventory
-	v.failed = slices.DeleteFunc(v.failed, func(s *logFile) bool { return slices.Contains(w.segments, s) })
-	for _, s := range w.segments {
+// endOpening takes the segments over. It returns the next such job, or else what was wrong.
+func (v *inventory) endOpening(segments []*logFile, flaw error) (next *job.Job, err error) {
+	b := v.b
+	v.isOpening = false
+	v.failed = slices.DeleteFunc(v.failed, func(s *logFile) bool { return slices.Contains(segments, s) })
+	for _, s := range segments {
 		switch failure := b.takeOpened(s); {
 		case errors.Is(failure, event.ErrCorrupt):
 			s.compacted = 0
 			b.debtOf(s.number).restart(0)
-			w.flaw = cmp.Or(w.flaw, failure)
+			flaw = cmp.Or(flaw, failure)
 		case failure != nil:
 			v.failed = append(v.failed, s)
 			err = failure
 		}
 		s.giveBack()
 	}
-	if w.flaw != nil {
+	if flaw != nil {
 		b.opts.Hooks.Sometimes("inventory: a segment is not as listed")
 		v.isWrong = true
-		return nil, w.flaw
+		return nil, flaw
 	}
 	if err != nil {
 		v.failure = err
 		return nil, err
 	}
-	return b.nextOpening(), nil
+	return v.nextOpening(), nil
 }
 
 // whyUnopened says why some segments are only known from the inventory, or returns "".
-func (b *Bucket) whyUnopened() string {
-	v := &b.inventory
-	_, isOpening := b.deletions.work.(*opening)
+func (v *inventory) whyUnopened() string {
 	switch {
 	case len(v.failed) > 0:
 		return "a segment can't be opened: " + v.failure.Error()
-	case isOpening || v.opened < v.unopened:
+	case v.isOpening || v.opened < v.unopened:
 		return "the segments have not been checked since the start"
 	}
 	return ""

@@ -9,6 +9,7 @@ import (
 
 	"sierradb/core/deletion"
 	"sierradb/core/event"
+	"sierradb/internal/base/job"
 	"sierradb/internal/base/sorted"
 	"sierradb/vfs"
 )
@@ -143,6 +144,11 @@ func (j *Job) Step(n int) (done bool, err error) {
 		j.gone = j.isGone() // here, since Index.Done must not wait for a sync
 	}
 	return false, fmt.Errorf("write %s: %w", j.name, err)
+}
+
+// Run does all steps of the job.
+func (j *Job) Run(p *job.Pace) error {
+	return p.Repeat(func(n int64) (bool, error) { return j.Step(1 + int(n/RecordBytes)) })
 }
 
 func (j *Job) advance(n int) (done bool, err error) {

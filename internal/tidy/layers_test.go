@@ -18,7 +18,7 @@ var layers = [][]string{
 		"internal/heavy", "internal/porttest", "internal/proxytest", "internal/base/task",
 		"internal/base/shares", "internal/tidy", "cmd/chaos/internal/strace"},
 	1: {"core/event", "internal/base/ticks", "internal/base/allowance", "internal/base/deferred",
-		"internal/base/reserve", "internal/base/mail", "internal/base/codec", "node/internal/await",
+		"internal/base/reserve", "internal/base/mail", "internal/base/codec", "internal/base/job", "node/internal/await",
 		"core/machinetest", "netsim", "vfs/vfstest", "vfs/packed", "cmd/chaos/internal/replay", "node/internal/timing"},
 	2: {"core/segment", "core/journal", "core/index", "core/deletion", "internal/base/guard", "internal/base/sorted",
 		"internal/base/progress", "internal/base/load", "internal/base/flow", "internal/base/feature",

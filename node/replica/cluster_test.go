@@ -8,10 +8,10 @@ import (
 	"github.com/google/uuid"
 
 	"sierradb/core/actor"
-	"sierradb/core/deletion"
 	"sierradb/core/event"
 	"sierradb/core/route"
 	"sierradb/core/segment"
+	"sierradb/internal/base/job"
 	"sierradb/node/wire"
 )
 
@@ -233,7 +233,7 @@ func (c *cluster) turn(i int, events ...actor.Event) {
 		for _, t := range out.Tells {
 			if t.To == n.env.Self {
 				events = append(events, t.Ev)
-			} else if _, isWork := t.Ev.Body.(deletion.Work); !isWork { // the test gives the work back
+			} else if _, isWork := t.Ev.Body.(*job.Job); !isWork { // the test gives the work back
 				c.answered(t.Ev)
 			}
 		}

@@ -4,8 +4,8 @@ import (
 	"errors"
 
 	"sierradb/core/actor"
-	"sierradb/core/deletion"
 	"sierradb/core/event"
+	"sierradb/internal/base/job"
 )
 
 // Each replica compacts, packs and unpacks its own segments. The work is done by its worker, at the turns that the
@@ -42,24 +42,24 @@ func (p *Planner) TickCompaction(env *actor.Env) {
 
 func (p *Planner) lookForWork(env *actor.Env) {
 	p.compaction.setDue(p.replica.Ticks() + compactionTicks)
-	p.compactionOverdue = p.log.Overdue(env.Wall, p.o.Patience)
-	p.log.AwaitArchive(p.replica.Unshipped())
-	work := p.log.NextWork(env.Wall, p.o.Patience)
+	p.compactionOverdue = p.compactor.Overdue(env.Wall, p.o.Patience)
+	p.compactor.AwaitArchive(p.replica.Unshipped())
+	work := p.compactor.Next(env.Wall, p.o.Patience)
 	if p.permit == permitNeeded {
 		p.announcePermit(env, permitRequested)
 	}
 	isIdle := work == nil && p.permit == permitNone
 	if isIdle && p.packing.isDue(p.replica.Ticks()) && !p.replica.IsRepairing() {
-		work = p.log.NextPacking()
+		work = p.compactor.NextPacking()
 	}
 	p.sendWork(env, work)
 	p.noteDue(env)
 }
 
-func (p *Planner) sendWork(env *actor.Env, work deletion.Work) {
+func (p *Planner) sendWork(env *actor.Env, work *job.Job) {
 	if work != nil {
 		p.isWorking = true
-		if deletion.PurposeOf(work) == deletion.ForDeletions {
+		if work.Purpose.ServesDeletions() {
 			// The files that it writes name the last record, and a start believes them only if it applies that record.
 			p.replica.SaveApplied(env)
 		}
@@ -68,19 +68,19 @@ func (p *Planner) sendWork(env *actor.Env, work deletion.Work) {
 }
 
 // stepWorked takes work back.
-func (p *Planner) stepWorked(env *actor.Env, work deletion.Work, failed error) {
-	next, err := p.log.WorkDone(work, failed)
+func (p *Planner) stepWorked(env *actor.Env, work *job.Job, failed error) {
+	next, err := p.compactor.End(work, failed)
 	p.isWorking = false
 	p.sendWork(env, next)
-	switch purpose := deletion.PurposeOf(work); {
-	case purpose == deletion.ForDeletions || purpose == deletion.ForInventory:
+	switch purpose := work.Purpose; {
+	case purpose.ServesDeletions() || purpose == job.Inventory:
 		p.compactionEnded(env, err)
-	case purpose == deletion.ForLeftovers:
+	case purpose == job.Leftovers:
 		p.compaction.setDue(p.replica.Ticks())
 	case next != nil:
-	case purpose == deletion.ForPacking:
+	case purpose == job.Packing:
 		p.packingEnded(env, err)
-	case purpose == deletion.ForRepair:
+	case purpose == job.Unpacking:
 		p.unpacking.noteResult(p.replica.Ticks(), err)
 		p.replica.UnpackingEnded(env, err)
 	}
@@ -126,7 +126,7 @@ func (p *Planner) compactionEnded(env *actor.Env, err error) {
 // StartUnpacking begins the unpacking that a repair has asked for, unless unpacking pauses after a failure.
 func (p *Planner) StartUnpacking(env *actor.Env) {
 	if p.unpacking.isDue(p.replica.Ticks()) {
-		p.sendWork(env, p.log.NextUnpacking())
+		p.sendWork(env, p.compactor.NextUnpacking())
 	}
 }
 
@@ -138,14 +138,14 @@ func (w *Worker) workOn(env *actor.Env) {
 	if w.work == nil {
 		return
 	}
-	if deletion.PurposeOf(w.work) != deletion.ForLeftovers { // that search may repeat for good
+	if w.work.Purpose != job.Leftovers { // that search may repeat for good
 		w.Activity.note(w.Bucket, env.Now)
 	}
 	n := int64(compactionBytes)
 	if env.Hooks.Buggify("indexer/small-steps") {
 		n = 1 + int64(env.Rand.Intn(1024))
 	}
-	if done, err := w.work.Step(n); done || err != nil {
+	if done, err := w.work.Step(n); done {
 		env.Tell(replicaID(w.Bucket), actor.Event{Kind: WorkReply, Body: w.work, Err: err})
 		w.work = nil
 		return
@@ -153,5 +153,13 @@ func (w *Worker) workOn(env *actor.Env) {
 	if !w.awaitsTurn {
 		w.awaitsTurn = true
 		env.Tell(CompactionPacerID, actor.Event{Kind: turnRequest, Token: compactionBytes, Body: uint64(compactionToken)})
+	}
+}
+
+// dropWork leaves the files of the work to the bucket, which abandons it when it is closed.
+func (w *Worker) dropWork() {
+	if w.work != nil {
+		w.work.Task().Stop()
+		w.work = nil
 	}
 }

@@ -5,6 +5,7 @@ import (
 
 	"sierradb/core/actor"
 	"sierradb/core/event"
+	"sierradb/internal/base/job"
 )
 
 // countedWork never ends.
@@ -13,8 +14,14 @@ type countedWork struct{ steps int }
 func (w *countedWork) Step(int64) (bool, error) { w.steps++; return false, nil }
 func (*countedWork) Abandon()                   {}
 
+func (w *countedWork) job(t *testing.T, purpose job.Purpose) *job.Job {
+	j := &job.Job{Purpose: purpose, Run: func(p *job.Pace) error { return p.Repeat(w.Step) }}
+	t.Cleanup(j.Task().Stop)
+	return j
+}
+
 // compactFor runs the workers of some buckets and their pacer for a second, and returns the steps of each.
-func compactFor(buckets int, step actor.Instant) []countedWork {
+func compactFor(t *testing.T, buckets int, step actor.Instant) []countedWork {
 	pacer, env := &Pacer{Rate: 100 * compactionBytes}, &actor.Env{Hooks: actor.NoHooks{}}
 	workers, work, due := make([]Worker, buckets), make([]countedWork, buckets), make([]actor.Instant, buckets)
 	run := func(i int, ev actor.Event) {
@@ -32,7 +39,7 @@ func compactFor(buckets int, step actor.Instant) []countedWork {
 	}
 	for i := range workers {
 		workers[i].Bucket = event.BucketID(i)
-		run(i, actor.Event{Kind: workRequest, Body: &work[i]})
+		run(i, actor.Event{Kind: workRequest, Body: work[i].job(t, job.Compaction)})
 	}
 	for i := 0; due[i] < actor.Second; i = (i + 1) % buckets {
 		env.Now = max(env.Now, due[i])
@@ -44,7 +51,7 @@ func compactFor(buckets int, step actor.Instant) []countedWork {
 func TestPacer_OneRateForAllBuckets(t *testing.T) {
 	for _, buckets := range []int{1, 4} {
 		for _, step := range []actor.Instant{0, 8 * actor.Millisecond} {
-			for i, w := range compactFor(buckets, step) {
+			for i, w := range compactFor(t, buckets, step) {
 				if want := 100 / buckets; w.steps < want-1 || w.steps > want+1 {
 					t.Errorf("%d buckets, steps of %d ns: bucket %d takes %d steps, want %d", buckets, step, i, w.steps, want)
 				}

@@ -5,8 +5,8 @@ import (
 	"testing"
 
 	"sierradb/core/actor"
-	"sierradb/core/deletion"
 	"sierradb/core/event"
+	"sierradb/internal/base/job"
 	"sierradb/vfs"
 )
 
@@ -23,7 +23,7 @@ func newPermitRig(t *testing.T) *permitRig {
 	r.steps = map[actor.ID]func(*actor.Env, *actor.Event){RewritePacerID: NewRewritePacer(actor.NoHooks{}).Step}
 	for id := range event.BucketID(7) {
 		b := newBucket(Options{Bucket: id})
-		b.rewrite = &countedWork{}
+		b.rewrite = new(countedWork).job(t, job.Compaction)
 		b.awaitWork(1)
 		r.buckets = append(r.buckets, b)
 		r.steps[replicaID(id)] = b.planner.Step
@@ -83,7 +83,7 @@ func TestRewrites_FewAtATime(t *testing.T) {
 func TestRewrites_WaitingBucketRepairsAndKeepsItsPlace(t *testing.T) {
 	r := newPermitRig(t)
 	b := r.buckets[4]
-	b.unpacking = &fakeWork{Work: &countedWork{}, purpose: deletion.ForRepair}
+	b.unpacking = new(countedWork).job(t, job.Unpacking)
 	b.awaitWork(1)
 	if b.running != b.unpacking {
 		t.Fatal("a repair waits for the rewrites of other buckets")
@@ -105,7 +105,7 @@ func TestRewrites_UnusedPermitIsReturned(t *testing.T) {
 
 func TestRewrites_FailingWorkKeepsNoPermit(t *testing.T) {
 	r := newPermitRig(t)
-	r.buckets[4].compaction = &countedWork{}
+	r.buckets[4].compaction = new(countedWork).job(t, job.Compaction)
 	r.buckets[0].endWork(nil)
 	r.wantRewriting(1, 2, 3)
 	r.buckets[4].endWork(vfs.ErrIO)

@@ -28,7 +28,7 @@ func (a *Activity) note(b event.BucketID, at actor.Instant) {
 // noteDue notes whether the bucket waits for a compaction. It asks the log too, which knows of a deletion for which no
 // work was ever begun.
 func (p *Planner) noteDue(env *actor.Env) {
-	isDue := p.isWorking || p.permit == permitRequested || p.log.IsCompactionAwaited(env.Wall, p.o.Patience)
+	isDue := p.isWorking || p.permit == permitRequested || p.compactor.IsAwaited(env.Wall, p.o.Patience)
 	if isDue && !p.isDue {
 		p.dueSince = env.Now
 	}

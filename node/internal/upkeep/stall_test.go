@@ -4,6 +4,7 @@ import (
 	"testing"
 
 	"sierradb/core/actor"
+	"sierradb/internal/base/job"
 	"sierradb/node/internal/timing"
 	"sierradb/vfs"
 )
@@ -25,7 +26,7 @@ func TestStall(t *testing.T) {
 			t.Errorf("%s: stalled is %t, want %t", name, got, want)
 		}
 	}
-	work := &fakeWork{}
+	work := &job.Job{}
 	f("nothing is due", false, func(*bucket) {})
 	f("the worker never answers, beside a busy one", true, func(b *bucket) {
 		b.compaction = work

@@ -4,12 +4,12 @@ import (
 	"errors"
 
 	"sierradb/core/actor"
-	"sierradb/core/deletion"
 )
 
 // Transfer is the work of making a replica from the files of another node.
 type Transfer interface {
-	deletion.Work
+	Step(n int64) (done bool, err error)
+	Abandon()
 	// Bytes returns how many bytes the files have so far.
 	Bytes() int64
 	// Received returns how many bytes the last step has copied. Only those count towards the rate.

@@ -9,9 +9,9 @@ import (
 	"math"
 
 	"sierradb/core/actor"
-	"sierradb/core/deletion"
 	"sierradb/core/event"
 	"sierradb/core/index"
+	"sierradb/internal/base/job"
 )
 
 // Log is what a planner needs of its bucket's log.
@@ -21,23 +21,7 @@ type Log interface {
 	NextIndexJob(merges bool) *index.Job
 	IndexJobDone(j *index.Job) error
 
-	// NextWork returns what deletions need next, nil if nothing. Another actor can do it; then it is given back with
-	// WorkDone, which may return more.
-	NextWork(wall, patience int64) deletion.Work
-	WorkDone(w deletion.Work, failed error) (next deletion.Work, err error)
-	// LimitRewrites makes NextWork call mayBegin before it returns the rewrite of a segment or an index file.
-	LimitRewrites(mayBegin func() bool)
-	// NextPacking is NextWork for segments that are compressed only to save space.
-	NextPacking() deletion.Work
-	// NextUnpacking returns the work of making a plain file of a packed segment that has to be repaired, nil if there is
-	// none. Another actor can do it; then it is given back with WorkDone.
-	NextUnpacking() deletion.Work
-	// Overdue says whether something deleted is in the files for too long, or stays until somebody helps.
-	Overdue(wall, patience int64) bool
-	// IsCompactionAwaited says whether a compaction should be under way that needs no operator.
-	IsCompactionAwaited(wall, patience int64) bool
-	// AwaitArchive says that the archive lacks the entries from an index on; with 0 it lacks none.
-	AwaitArchive(first uint64)
+	Compactor() job.Compactor
 
 	// WasSkipped says whether recovery has left a part of the log unread.
 	WasSkipped() bool
@@ -76,9 +60,10 @@ type Options struct {
 
 // Planner decides when each kind of upkeep begins. Its methods run in the steps of the replica.
 type Planner struct {
-	o       Options
-	log     Log
-	replica Replica
+	o         Options
+	log       Log
+	compactor job.Compactor
+	replica   Replica
 
 	indexPause int // up to this timer tick, no work on the index is begun
 	mergePause int // up to this timer tick, no index files are merged
@@ -99,12 +84,12 @@ type Planner struct {
 // NewPlanner returns the planner of a replica.
 func NewPlanner(log Log, replica Replica, o Options) *Planner {
 	p := &Planner{
-		o: o, log: log, replica: replica,
+		o: o, log: log, compactor: log.Compactor(), replica: replica,
 		compaction: backoff{pauseMax: compactionRetryMax},
 		packing:    backoff{pauseMax: packingRetryMax},
 		unpacking:  backoff{pauseMax: unpackingRetryMax},
 	}
-	log.LimitRewrites(p.mayRewrite)
+	p.compactor.LimitRewrites(p.mayRewrite)
 	return p
 }
 
@@ -116,7 +101,7 @@ func (p *Planner) Step(env *actor.Env, ev *actor.Event) {
 	case ScrubReply:
 		p.stepScrubbed(env, ev.Err)
 	case WorkReply:
-		if work, ok := ev.Body.(deletion.Work); ok {
+		if work, ok := ev.Body.(*job.Job); ok {
 			p.stepWorked(env, work, ev.Err)
 		} else {
 			p.stepGranted(env)

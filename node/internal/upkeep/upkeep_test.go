@@ -4,16 +4,9 @@ import (
 	"testing"
 
 	"sierradb/core/actor"
-	"sierradb/core/deletion"
+	"sierradb/internal/base/job"
 	"sierradb/vfs"
 )
-
-type fakeWork struct {
-	deletion.Work
-	purpose deletion.Purpose
-}
-
-func (w *fakeWork) Purpose() deletion.Purpose { return w.purpose }
 
 // bucket is the log and the replica of a planner. It always has the work that a test has set, and runs one at a time.
 type bucket struct {
@@ -24,8 +17,8 @@ type bucket struct {
 
 	ticks                                   int
 	isRepairing, isHalted                   bool
-	compaction, packing, unpacking, running deletion.Work
-	rewrite                                 deletion.Work // which needs a permit, and comes after compaction
+	compaction, packing, unpacking, running *job.Job
+	rewrite                                 *job.Job // which needs a permit, and comes after compaction
 	mayRewrite                              func() bool
 	scrubRounds                             int
 }
@@ -47,19 +40,20 @@ func (b *bucket) AwaitArchive(uint64)              {}
 func (b *bucket) WasSkipped() bool                 { return false }
 func (b *bucket) StoredBytes() int64               { return 0 }
 func (b *bucket) LimitRewrites(may func() bool)    { b.mayRewrite = may }
-func (b *bucket) NextPacking() deletion.Work       { return b.take(b.packing) }
-func (b *bucket) NextUnpacking() deletion.Work     { return b.take(b.unpacking) }
+func (b *bucket) NextPacking() *job.Job            { return b.take(b.packing) }
+func (b *bucket) NextUnpacking() *job.Job          { return b.take(b.unpacking) }
 
-func (b *bucket) IsCompactionAwaited(int64, int64) bool { return b.compaction != nil }
+func (b *bucket) Compactor() job.Compactor    { return b }
+func (b *bucket) IsAwaited(int64, int64) bool { return b.compaction != nil }
 
-func (b *bucket) NextWork(int64, int64) deletion.Work {
+func (b *bucket) Next(int64, int64) *job.Job {
 	if b.running == nil && b.compaction == nil && b.rewrite != nil && b.mayRewrite() {
 		return b.take(b.rewrite)
 	}
 	return b.take(b.compaction)
 }
 
-func (b *bucket) take(w deletion.Work) deletion.Work {
+func (b *bucket) take(w *job.Job) *job.Job {
 	if b.running != nil {
 		return nil
 	}
@@ -67,7 +61,7 @@ func (b *bucket) take(w deletion.Work) deletion.Work {
 	return w
 }
 
-func (b *bucket) WorkDone(_ deletion.Work, failed error) (deletion.Work, error) {
+func (b *bucket) End(_ *job.Job, failed error) (*job.Job, error) {
 	b.running = nil
 	return nil, failed
 }
@@ -91,8 +85,8 @@ func (b *bucket) endWork(failed error) {
 }
 
 func TestPacking_ComesLastAndDelaysNoCompaction(t *testing.T) {
-	b, compaction, packing := newBucket(Options{}), &fakeWork{}, &fakeWork{purpose: deletion.ForPacking}
-	want := func(work deletion.Work, ticks int) {
+	b, compaction, packing := newBucket(Options{}), &job.Job{}, &job.Job{Purpose: job.Packing}
+	want := func(work *job.Job, ticks int) {
 		t.Helper()
 		b.awaitWork(ticks)
 		if b.running != work {
@@ -117,11 +111,11 @@ func TestPacking_ComesLastAndDelaysNoCompaction(t *testing.T) {
 }
 
 func TestPlanner_PausesDoubleAfterFailures(t *testing.T) {
-	f := func(purpose deletion.Purpose, want ...int) {
+	f := func(purpose job.Purpose, want ...int) {
 		t.Helper()
-		b, work := newBucket(Options{}), &fakeWork{purpose: purpose}
+		b, work := newBucket(Options{}), &job.Job{Purpose: purpose}
 		b.compaction = work
-		if purpose == deletion.ForRepair {
+		if purpose == job.Unpacking {
 			b.compaction, b.unpacking = nil, work
 		}
 		b.awaitWork(1)
@@ -136,8 +130,8 @@ func TestPlanner_PausesDoubleAfterFailures(t *testing.T) {
 			}
 		}
 	}
-	f(deletion.ForDeletions, 10, 20, 40, 80, 160, 320, 320, 1, 10)
-	f(deletion.ForRepair, 10, 20, 40, 50, 50, 1, 10)
+	f(job.Compaction, 10, 20, 40, 80, 160, 320, 320, 1, 10)
+	f(job.Unpacking, 10, 20, 40, 50, 50, 1, 10)
 }
 
 func TestScrub_RoundsKeepTheirDistance(t *testing.T) {

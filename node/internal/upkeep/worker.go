@@ -2,9 +2,10 @@ package upkeep
 
 import (
 	"sierradb/core/actor"
-	"sierradb/core/deletion"
 	"sierradb/core/event"
 	"sierradb/core/index"
+	"sierradb/internal/base/job"
+	"sierradb/internal/base/task"
 )
 
 // Worker is the actor that does the upkeep of a bucket beside its replica, which would hold up appends if it did that
@@ -15,14 +16,14 @@ type Worker struct {
 	Bucket     event.BucketID
 	Activity   *Activity
 	jobs       []*index.Job
-	awake      bool          // a Resume event is on its way
-	scrub      ScrubStep     // see scrub.go
-	scrubs     uint64        // files that were begun
-	work       deletion.Work // see compaction.go
-	awaitsTurn bool          // for the next step of that
-	transfer   Transfer      // see transfer.go
-	transfers  uint64        // that were begun
-	slowSteps  int           // of the transfer, in the simulator
+	awake      bool      // a Resume event is on its way
+	scrub      ScrubStep // see scrub.go
+	scrubs     uint64    // files that were begun
+	work       *job.Job  // see compaction.go
+	awaitsTurn bool      // for the next step of that
+	transfer   Transfer  // see transfer.go
+	transfers  uint64    // that were begun
+	slowSteps  int       // of the transfer, in the simulator
 	// progressTold says that the gateway has not returned the last TransferProgress.
 	progressTold bool
 	stopped      bool
@@ -42,7 +43,7 @@ const (
 	Discard
 	Discarded // the answer; Err is that of the function
 
-	workRequest // Body deletion.Work or permit, to the worker
+	workRequest // Body *job.Job or permit, to the worker
 	WorkReply   // the same, to the replica; Err is why it is not done
 
 	ScrubReply = scrubRequest // to the replica; Err is what the scrub has found
@@ -67,7 +68,8 @@ func (w *Worker) Step(env *actor.Env, ev *actor.Event) {
 		if state, ok := ev.Body.(permit); ok {
 			w.passPermit(env, state)
 		} else if !w.stopped {
-			w.work = ev.Body.(deletion.Work)
+			w.work = ev.Body.(*job.Job)
+			task.Add(env, w.work.Task())
 			w.workOn(env)
 		}
 	case TransferRequest:
@@ -88,7 +90,7 @@ func (w *Worker) Step(env *actor.Env, ev *actor.Event) {
 		w.awake = false
 	case actor.Stop: // the next start does what is left
 		w.jobs = nil
-		w.work = nil
+		w.dropWork()
 		w.stopped = true
 		w.endScrub(env)
 		w.endTransfer(env, ErrCanceled)
@@ -97,7 +99,7 @@ func (w *Worker) Step(env *actor.Env, ev *actor.Event) {
 			j.Abandon()
 		}
 		w.jobs = nil
-		w.work = nil // the bucket abandons the work when it is closed
+		w.dropWork()
 		w.passPermit(env, permitNone)
 		w.endScrub(env)
 		env.Tell(ScrubPacerID, actor.Event{Kind: rateWanted}) // the bucket has nothing to scrub any more

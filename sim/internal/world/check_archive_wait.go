@@ -7,6 +7,7 @@ import (
 	"sierradb/core/deletion"
 	"sierradb/core/event"
 	"sierradb/core/inspect"
+	"sierradb/internal/base/job"
 	"sierradb/node/gateway"
 	"sierradb/node/replica"
 	"sierradb/sim/internal/model"
@@ -21,7 +22,8 @@ type nodeBucket struct{ node, bucket int }
 
 // noteWork notes how much of a log the archive has when an indexer takes work that has to wait for it.
 func (a *Archive) noteWork(m *Machine, id actor.ID, ev *actor.Event) {
-	if _, isWork := ev.Body.(deletion.Purposeful); !isWork || id.Role != actor.Indexer {
+	j, isJob := ev.Body.(*job.Job)
+	if !isJob || id.Role != actor.Indexer || j.Purpose == job.Snapshot || j.Purpose == job.Reindexing {
 		return
 	}
 	a.mayBeCompacted[int(id.N)] = true

@@ -9,9 +9,9 @@ import (
 	"slices"
 
 	"sierradb/core/actor"
-	"sierradb/core/deletion"
 	"sierradb/core/event"
 	"sierradb/core/segment"
+	"sierradb/internal/base/job"
 	"sierradb/node/internal/timing"
 	"sierradb/node/wire"
 	"sierradb/vfs"
@@ -29,7 +29,7 @@ type Log interface {
 	IsRepairRangePacked() bool
 	// Repair overwrites the run of corrupt entries that begins there with entries from another replica. It returns how
 	// many entries it has written, and the offset in their file at which they end. After
-	// [deletion.ErrUnpacking] it has to be called again, when the segment is unpacked.
+	// [job.ErrUnpacking] it has to be called again, when the segment is unpacked.
 	Repair(entries []segment.Entry) (n int, end int64, err error)
 }
 
@@ -255,7 +255,7 @@ func (r *Repairer) repairSynced(env *actor.Env, err error) {
 
 // repairWritten takes the result of [Log.Repair].
 func (r *Repairer) repairWritten(env *actor.Env, n int, end int64, err error) {
-	if errors.Is(err, deletion.ErrUnpacking) {
+	if errors.Is(err, job.ErrUnpacking) {
 		r.replica.StartUnpacking(env)
 		return
 	}
