@@ -1,6 +1,7 @@
 package tcp
 
 import (
+	"errors"
 	"io"
 	"net"
 	"testing"
@@ -60,4 +61,7 @@ func TestLoading_Closed(t *testing.T) {
 	l := Load(ln)
 	ln.Close()
 	l.done.Wait()
+	if nc, err := l.Accept(); !errors.Is(err, net.ErrClosed) {
+		t.Errorf("accepted %v, %v; want net.ErrClosed", nc, err)
+	}
 }
