@@ -46,7 +46,7 @@ var layerExceptions = []struct{ from, to, why string }{
 	{"core/actor", "internal/base/task", "tasks end with their actor"},
 	{"core/actor", "vfs", "a barrier names files"},
 	{"internal/base/mail", "core/event", "appends overtake a backlog of reads"},
-	{"core/placement", "core/varint", "a map is encoded in uvarints"},
+	{"core/placement", "internal/base/codec", "a map has a layout"},
 	{"internal/base/feature", "core/segment", "a feature needs a format"},
 	{"core/index", "core/deletion", "an index file says up to which deletion it has no terms of deleted events"},
 	{"core/index", "internal/base/sorted", "an index file is a sorted file"},
