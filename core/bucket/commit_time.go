@@ -7,6 +7,7 @@ import (
 	"sierradb/core/deletion"
 	"sierradb/core/event"
 	"sierradb/core/segment"
+	"sierradb/internal/base/feature"
 	"sierradb/internal/base/sorted"
 )
 
@@ -33,7 +34,7 @@ func (b *Bucket) Format() segment.StoreFormat {
 
 // Upgraded says whether the store is of format 5 or later. Events without ticks rank below all others. So once any
 // bucket writes ticks, all buckets must, or an effect could be ordered before its cause.
-func (b *Bucket) Upgraded() bool { return b.Format() >= segment.FormatUpgraded }
+func (b *Bucket) Upgraded() bool { return b.Format() >= feature.Ticks.Format }
 
 // raiseFormat raises the store to a format, unless the store has that format already.
 func (b *Bucket) raiseFormat(to segment.StoreFormat) error {

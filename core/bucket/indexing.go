@@ -8,6 +8,7 @@ import (
 	"sierradb/core/event"
 	"sierradb/core/index"
 	"sierradb/core/segment"
+	"sierradb/internal/base/feature"
 	"sierradb/internal/base/job"
 	"sierradb/internal/base/sorted"
 	"sierradb/vfs"
@@ -32,7 +33,7 @@ func (b *Bucket) indexOptions() index.Options {
 	o.TableBytes = b.opts.TableBytes
 	o.Names = b.opts.Names
 	o.Cache = b.opts.Keys
-	o.IsFormat7 = func() bool { return b.Format() >= segment.Format7 }
+	o.IsFormat7 = func() bool { return b.Format() >= feature.Tables.Format }
 	if b.hasSmallIndex {
 		o.Small, o.Cache = true, sorted.NewCache(3*sorted.BlockSize)
 	}

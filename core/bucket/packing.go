@@ -2,6 +2,7 @@ package bucket
 
 import (
 	"sierradb/core/segment"
+	"sierradb/internal/base/feature"
 	"sierradb/internal/base/job"
 )
 
@@ -12,8 +13,8 @@ import (
 func (c *compactor) NextPacking() *job.Job {
 	b := c.b
 	older := len(b.segs) - b.opts.PlainSegments
-	if b.opts.PlainSegments == 0 || older <= 0 || b.Format() < segment.Format6 || !c.mayWork() || b.frozen != nil ||
-		len(b.CorruptRanges()) > 0 {
+	if b.opts.PlainSegments == 0 || older <= 0 || b.Format() < feature.Packing.Format || !c.mayWork() ||
+		b.frozen != nil || len(b.CorruptRanges()) > 0 {
 		return nil
 	}
 	// The search begins after the segment that was tried last, so that a segment which keeps failing starves no other.

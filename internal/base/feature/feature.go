@@ -27,7 +27,7 @@ var All []Feature
 var (
 	OwnEvents = row(3, Feature{Name: "a deletion or a group", Manual: "deletion, retention, groups", Raises: true})
 
-	Tags    = row(5, Feature{Name: "a tag or a condition", Raises: true})
+	Tags    = row(5, Feature{Name: "a tag or a condition", Manual: "tags", Raises: true})
 	Rewind  = row(5, Feature{Name: "REWIND", Manual: "`ECLUSTER REWIND`", Raises: true})
 	Ticks   = row(5, Feature{Manual: "the order across buckets, backups of one moment, restores to a moment"})
 	Reasons = row(5, Feature{Manual: "failure reasons, `EGROUP DISCARD`, replay of single events"})
