@@ -116,6 +116,10 @@ func eventsFrom(v Value) ([]Event, error) {
 // node has passed over events that are trimmed or that a filter does not want.
 func pageFrom(v Value) (Page, error) {
 	p, err := pageHeadFrom(v)
+	if _, isPacked := v.Get("heads"); isPacked && err == nil {
+		p.Events, err = unpack(v)
+		return p, err
+	}
 	list, ok := v.Get("events")
 	if err != nil || !ok {
 		return Page{}, unexpected("has_more and events", v)

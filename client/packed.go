@@ -6,6 +6,8 @@ import (
 	"time"
 
 	"github.com/google/uuid"
+
+	"sierradb/commands/resp3"
 )
 
 // packedHeadMin is the part of an event's head that this client knows. docs/reference/packed-pages.md has the format.
@@ -58,6 +60,23 @@ func unpack(v Value) ([]Event, error) {
 		return nil, unexpected("a packed page whose strings match its heads", field("texts"))
 	}
 	return events, nil
+}
+
+// readPacked is the [replyReader] of a packed page whose events get memory of their own.
+func (p *Page) readPacked(_ *messageReader, reply []byte) bool {
+	v, _, err := resp3.Parse(reply)
+	if err != nil {
+		return false
+	}
+	page, err := pageFrom(v)
+	if err != nil || page.More && len(page.Events) == 0 {
+		return false
+	}
+	for i := range page.Events {
+		page.Events[i].detach()
+	}
+	*p = page
+	return true
 }
 
 // A textReader splits a field in which each text ends with a zero byte.

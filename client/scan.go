@@ -105,6 +105,9 @@ func (c *Client) page(
 	}
 	p := new(Page)
 	cmd.read = p.read
+	if cmd.packed != nil {
+		cmd.packed.read = p.readPacked
+	}
 	v, _, err := c.run(ctx, retryRead, cmd.key(key).word("COUNT").number(uint64(count)))
 	if err != nil {
 		return Page{}, err
