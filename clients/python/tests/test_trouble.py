@@ -455,7 +455,9 @@ def test_values(server: Server) -> None:
         b"[" * 100_000,
         b"9" * 5000,
         b'{"a": 1} x',
-        b"\xef\xbb\xbf12",
+        b" ",
+        b"\x0c1",
+        b"\xef\xbb\xbf \t12\r\n",
         json.dumps({"ü": 2**70}).encode(),
     ]
     with sierradb.SierraDB(f"127.0.0.1:{server.port}") as db:

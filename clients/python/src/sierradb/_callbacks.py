@@ -1,7 +1,9 @@
 """Callbacks that would return without having run. Their events would count as done."""
 
 import inspect
+from types import AsyncGeneratorType, CoroutineType, GeneratorType
 
+_UNFINISHED = (AsyncGeneratorType, CoroutineType, GeneratorType)
 _ADVICE = "use sierradb.asyncio for `async def`, and no `yield`"
 
 
@@ -16,8 +18,8 @@ def refuse_deferred(name: str, callback: object, *, awaits: bool = False) -> Non
 
 def refuse_unfinished(name: str, result: object) -> None:
     """Raises TypeError if a callback, such as a lambda, has returned its work in place of doing it."""
+    if not isinstance(result, _UNFINISHED):
+        return
     if inspect.iscoroutine(result):
         result.close()  # else Python warns of it, too
-    elif not (inspect.isgenerator(result) or inspect.isasyncgen(result)):
-        return
     raise TypeError(f"{name} has returned a {type(result).__name__}, which nobody runs: {_ADVICE}")

@@ -23,6 +23,13 @@ class _Omitted:
 OMITTED: Any = _Omitted()  # the default of an argument for which None may be a setting that is missing
 
 
+class _UnlockedProperty(cached_property[Any]):
+    """A cached_property without the lock that all instances share before Python 3.12."""
+
+    def __get__(self, instance: Any, owner: Any = None) -> Any:
+        return self if instance is None else instance.__dict__.setdefault(self.attrname, self.func(instance))
+
+
 @dataclass(frozen=True)
 class Event:
     """An event as it is stored. `payload` is the bytes, and `data` the value that they mean as JSON: what was appended
@@ -48,7 +55,7 @@ class Event:
     key: str = field(default="", kw_only=True, compare=False)  # the partition key of its stream
     transaction: str = field(default="", kw_only=True, compare=False)  # the id that the events of one append share
 
-    @cached_property
+    @_UnlockedProperty
     def data(self) -> Any:
         return value_of(self.payload)
 
@@ -294,7 +301,12 @@ _json = json.JSONDecoder(parse_constant=_no_number)
 
 def value_of(b: bytes) -> Any:
     """JSON as what it means, anything else as it is: whatever somebody has stored, it ends no reader."""
+    if not b:
+        return None
     try:
-        return _json.decode(b.decode().removeprefix("\ufeff")) if b else None
+        # `_json.decode` would search for the white space with two regular expressions, which is slower.
+        text = b.decode().removeprefix("\ufeff").strip(" \t\n\r")
+        value, end = _json.raw_decode(text)
     except (ValueError, RecursionError):
         return b
+    return value if end == len(text) else b

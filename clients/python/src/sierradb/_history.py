@@ -44,7 +44,9 @@ def visit(
             start += 1
             anchor = None
         for e in events:
-            start = skip_to(e.version) + 1
+            if e.version > start:
+                start = skip_to(e.version)
+            start += 1
             if e.name == ERASED:
                 on_deleted(f'the event with version {e.version} of the stream "{stream}" is erased')
             on_event(e)
