@@ -6,12 +6,13 @@ import { clusterOf, type Cluster } from './cluster.js';
 import { Connection } from './connection.js';
 import type { Database } from './database.js';
 import { appendUnless, decide, find, type Decider, type Finding, type Found } from './decide.js';
-import { checkData, checkEvent, checkMissing, decoded, event, keyed, sent, type Event, type Events, type Keyed, type New, type Options, type Stored } from './event.js';
+import { checkData, checkEvent, checkMissing, decoded, event, keyed, sent, undecoded, type Event, type Events, type Keyed, type New, type Options, type Stored } from './event.js';
 import { decideStream } from './decide-stream.js';
 import { millisecondsOf } from './duration.js';
 import { behind, LATEST, type Batch, type Following, type Form, type Paging } from './follow.js';
 import * as forget from './forget.js';
 import { checkDelay, checkLease, consumersOf, create, groupsOf, parkedOf, pendingOf, positionOf, stateOf, unpark, update } from './groups.js';
+import { streamPage } from './history.js';
 import { forgetStream, type ForgetOptions } from './forget-stream.js';
 import type { Group, GroupChanges, GroupConsumer, GroupState, Job, Leased, ListedGroup, Parked, PendingEvent } from './groups.js';
 import type { Login, Word } from './link.js';
@@ -168,16 +169,21 @@ export class SierraDB<E extends Events = Events> {
       this.#mistakes.report('the range is empty, because a backward read goes down from its start; start at the higher version, and stop at the lower one', options);
     }
     let left = Number(options.limit ?? Infinity);
-    let at: Word = start ?? (backwards ? '+' : '-');
+    let at: Word = start ?? (backwards ? '+' : 0);
     let count = backwards ? 1 : page; // often only the last event is wanted
+    const scan = async (from: Word, most: number) => {
+      // EREAD gives other meanings to a start that is no version.
+      if (!backwards && /^\d+$/.test(String(from))) return streamPage(this.#shared, { stream, partitionKey: options.partitionKey }, from, most);
+      const reply = await this.#shared.ask<Scanned>(['ESCAN', stream, from, backwards ? '-' : '+', 'COUNT', most, ...keyed(options)]);
+      return { ...reply, events: reply.events.map((e) => undecoded(e)) };
+    };
     for (let more = true; more && left !== 0; count = Math.min(10 * count, page)) {
-      const range: Word[] = [at, backwards ? '-' : '+', 'COUNT', Math.min(count, left)];
-      const reply: Scanned = await this.#shared.ask(['ESCAN', stream, ...range, ...keyed(options)]);
+      const reply = await scan(at, Math.min(count, left));
       for (const e of reply.events) {
-        if (backwards ? e.stream_version <= stop : e.stream_version >= stop) return;
+        if (backwards ? e.version <= stop : e.version >= stop) return;
         left--;
-        at = e.stream_version + (backwards ? -1 : 1);
-        yield event(e);
+        at = e.version + (backwards ? -1 : 1);
+        yield decoded(e);
       }
       more = reply.has_more;
     }

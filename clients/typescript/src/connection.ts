@@ -30,6 +30,7 @@ type Request = {
   events: Sent[];
   once?: boolean;
   packed?: Word[];
+  inOrder?: boolean; // the request does not wait to learn whether the node has packed pages
   check?: StrictCheck | undefined;
   key?: string; // of a transaction
   seeksNewer?: boolean; // if a node does not know the command, the other nodes are asked
@@ -131,6 +132,11 @@ export class Connection {
     return this.#ask({ words, events: [], packed });
   }
 
+  /** `askPage` for a read that later calls must not overtake. The first pages of a link are plain. */
+  askPageInOrder<Reply>(words: Word[]): Promise<Reply> {
+    return this.#ask({ words, events: [], packed: ['PACKED'], inOrder: true });
+  }
+
   async #ask<Reply>(request: Request): Promise<Reply> {
     checkWords(request.words);
     const limit = new Limit(Math.max(this.#patience, shortest * this.#nodes.count) + this.#extra);
@@ -230,8 +236,9 @@ export class Connection {
     let sent: Promise<unknown> | undefined;
     this.#sending++;
     try {
-      const words = packed && (await link.packs(overdue)) ? [...request.words, ...packed] : request.words;
-      const key = () => request.key ?? keyIn(words);
+      const packs = packed && (request.inOrder ? link.isKnownToPack(overdue) : await link.packs(overdue));
+      const words = packs ? [...request.words, ...packed] : request.words;
+      const key = () => request.key ?? keyIn(request.words);
       sent = this.#order.send(link, words, overdue, key, check);
       if (request.events.length > 0) this.#appends.set(sent, link);
       const reply = await sent;

@@ -1,7 +1,9 @@
 /** Reads the events of a stream for a decision, and notices those that are deleted. */
 import type { Connection } from './connection.js';
-import { event, keyed, type Event, type Events, type Keyed, type Stored } from './event.js';
+import { decoded, keyed, type Event, type Events, type Keyed, type Undecoded } from './event.js';
 import { ERASED } from './forget.js';
+import type { Word } from './link.js';
+import { eventsOf, type Reply } from './page.js';
 
 /** A stream, with its partition key if it has an explicit one. */
 export type Source = { stream: string } & Keyed;
@@ -12,9 +14,15 @@ export type Anchor = { version: number; id: string };
 /** `onDeleted` gets a phrase that names what is missing. An erased event is passed to `onEvent` after that. */
 export type Visitor<E extends Events> = { onEvent: (e: Event<E>) => void; onDeleted: (what: string) => void };
 
-type Scanned = { events: Stored[]; has_more: boolean; first_version?: number };
-
 const page = 1000; // events that are asked for at once
+
+/** The events of a stream from a version on. A state may keep one, so they are copies. */
+export async function streamPage(
+  connection: Connection, source: Source, start: Word, count: number,
+): Promise<{ events: Undecoded[]; has_more: boolean; first_version?: number }> {
+  const reply = await connection.askPageInOrder<Reply>(['EREAD', source.stream, 'FROM', start, 'COUNT', count, ...keyed(source)]);
+  return { ...reply, events: eventsOf(reply, true) };
+}
 
 /**
  * Visits the events after `anchor`, or all, and returns the version of the stream, which is -1 if it never had an event. The
@@ -23,12 +31,12 @@ const page = 1000; // events that are asked for at once
 export async function visitHistory<E extends Events>(
   connection: Connection, source: Source, visitor: Visitor<E>, anchor?: Anchor,
 ): Promise<number | undefined> {
-  const scan = (start: number) => connection.ask<Scanned>(['ESCAN', source.stream, start, '+', 'COUNT', page, ...keyed(source)]);
+  const scan = (start: number) => streamPage(connection, source, start, page);
   let next = anchor?.version ?? 0;
   let reply = await scan(next);
   if (anchor) {
     const first = reply.events.shift();
-    if (first?.stream_version !== anchor.version || first.event_id !== anchor.id || first.event_name.toString() === ERASED) return undefined;
+    if (first?.version !== anchor.version || first.id !== anchor.id || first.name === ERASED) return undefined;
     next++;
   }
   const skipTo = (version: number) => {
@@ -37,10 +45,10 @@ export async function visitHistory<E extends Events>(
     next = version;
   };
   for (;;) {
-    for (const e of reply.events.map(event<E>)) {
+    for (const e of reply.events) {
       skipTo(e.version);
       if (e.name === ERASED) visitor.onDeleted(`the event with version ${e.version} of the stream "${source.stream}" is erased`);
-      visitor.onEvent(e);
+      visitor.onEvent(decoded(e));
       next++;
     }
     skipTo(reply.first_version ?? 0); // no event may be left to show the gap

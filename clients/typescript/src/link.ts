@@ -45,6 +45,7 @@ export class Link {
   #heard = 0; // when the last one came, or the first of those that are owed was asked for
   #last: Promise<unknown> = Promise.resolve(); // settles when nothing is owed
   #packs?: boolean; // whether the node has packed pages, once it was asked
+  #isAsked = false; // by isKnownToPack
 
   /** A node that owes a reply and sends nothing for `silence` milliseconds counts as lost. */
   constructor({ host, port, ...url }: Address, login: Login, silence: number, lookup: LookupFunction, noteFailure: () => void) {
@@ -101,6 +102,13 @@ export class Link {
   /** Whether the node has packed pages. In a cluster of mixed releases, that differs from link to link. */
   async packs(overdue: Promise<never>): Promise<boolean> {
     return (this.#packs ??= Boolean(((await this.send(['HELLO'], overdue)) as { packed_pages?: number }).packed_pages));
+  }
+
+  /** `packs` without waiting. The first call asks the node, for the sake of later ones. */
+  isKnownToPack(overdue: Promise<never>): boolean {
+    if (!this.#isAsked) this.packs(overdue).catch(() => (this.#isAsked = false));
+    this.#isAsked = true;
+    return this.#packs ?? false;
   }
 
   /** Closes the connection once it owes nothing. */

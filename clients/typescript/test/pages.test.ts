@@ -5,7 +5,7 @@ import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { test, type TestContext } from 'node:test';
 import { promisify } from 'node:util';
-import { SierraDB, type Page } from 'sierradb';
+import { Aggregate, SierraDB, type Event, type Page } from 'sierradb';
 import { eventsOf } from '../src/page.js';
 import { folder, list, Server, wire } from './server.js';
 
@@ -53,6 +53,34 @@ test('both forms give the same events', async (t) => {
     forms.push(followed);
   }
   assert.deepEqual(forms[0], forms[1]);
+});
+
+const history = new Aggregate<Event[]>({ initial: [], evolve: (events, e) => [...events, e] });
+
+test('loads and reads are packed once the node has offered that', async (t) => {
+  const server = await Server.start(t);
+  const [db, node] = [client(t, server.url), await changing(t, server)];
+  const options = { partitionKey: key };
+  await db.appendAll(['Größe', 'Größe', 'Größer', 'Grö'].map((name) => ({ stream: 'a', name, data: name, tags: [name], ...options })));
+  const stored = (await list(db.read('a', undefined, { backwards: true, ...options }))).reverse();
+  for (node.older of [false, true]) {
+    node.packedReads = 0;
+    const reader = client(t, node.url);
+    for (let n = 0; n < 2; n++) assert.deepEqual((await reader.load('a', history, options)).state, stored);
+    assert.deepEqual(await list(reader.read('a', 1, options)), stored.slice(1));
+    assert.deepEqual(await list(reader.read('a', 9, options)), []);
+    assert.equal(node.packedReads, node.older ? 0 : 3);
+  }
+});
+
+test('a later call does not overtake a load', async (t) => {
+  const sent: string[] = [];
+  const db = client(t, await wire(t, await Server.start(t), (request) => {
+    sent.push(...(request.toString().match(/EREAD|ESVER/g) ?? []));
+    return undefined;
+  }));
+  for (let n = 0; n < 2; n++) await Promise.all([db.load('a', history), db.version('a')]);
+  assert.deepEqual(sent, ['EREAD', 'ESVER', 'EREAD', 'ESVER']);
 });
 
 test('data is parsed once, when it is first used', async (t) => {
