@@ -81,11 +81,15 @@ const pipelineMin, pipelinedMax = 4, 192
 // pipelinedMax requests, and the loop would do all the work on one core.
 const pipelinedAll = 4 * pipelinedMax
 
+// scatteredMin is the least share of pipelinedAll if pipelines are scattered over the buckets. All replicas then reach
+// their shares together, late in the round, and smaller batches do not pay for so many wakeups.
+const scatteredMin = 48
+
 // tell hands events to another actor, out of so many that w tells. The caller holds Runner.mu.
 func (w *worker) tell(to *worker, tells []actor.Tell, told int) {
 	limit := 0
 	if l := w.turn.Loop(); l != nil && told >= pipelineMin && to.home() == nil {
-		limit = to.pipelinedLimit(l, tells[0].Ev.Kind)
+		limit = to.pipelinedLimit(l, tells)
 	}
 	before, wake := to.enqueueAll(tells)
 	if wake {
@@ -98,14 +102,17 @@ func (w *worker) tell(to *worker, tells []actor.Tell, told int) {
 	}
 }
 
-// pipelinedLimit returns how many waiting requests make an actor begin beside a loop, when the new requests begin with
-// one of this kind. Only appends are worth the wakeup when there are few, and only if the loop has other work
-// meanwhile. The caller holds Runner.mu.
-func (w *worker) pipelinedLimit(l *loop.Loop, kind actor.Kind) int {
-	if w.env.Self.Role != actor.Replica || kind != event.AppendRequest {
+// pipelinedLimit returns how many waiting requests make an actor begin beside a loop, when it gets some new ones. Only
+// appends are worth the wakeup when there are few, and only if the loop has other work meanwhile. The caller holds
+// Runner.mu.
+func (w *worker) pipelinedLimit(l *loop.Loop, tells []actor.Tell) int {
+	if w.env.Self.Role != actor.Replica || tells[0].Ev.Kind != event.AppendRequest {
 		return pipelinedMax
 	}
 	share := max(pipelinedAll/w.runner.replicas, pipelineMin)
+	if len(tells) < pipelineMin {
+		share = max(share, scatteredMin)
+	}
 	if share >= pipelinedMax || l.Idle() {
 		return pipelinedMax
 	}

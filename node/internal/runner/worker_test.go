@@ -67,7 +67,7 @@ func (p pipeline) wakesGoroutine(t *testing.T) bool {
 			}
 			isAsWanted := loops[0].Idle() != p.isLoopBusy && !loops[0].Cold()
 			session := &worker{runner: r, turn: turn}
-			session.tell(replica, appends, p.requests)
+			session.tell(replica, appends, max(p.requests, pipelineMin)) // the rest is for other replicas
 			isValid <- isAsWanted && turn.Loop() != nil && !loops[0].Cold()
 		}), loop.Soon)
 		if <-isValid { // on a busy machine, the task may have lost the loop
@@ -85,6 +85,9 @@ func TestTell_PipelinesUseAnotherCore(t *testing.T) {
 		{64, 8, true, 0}:                 false,
 		{64, pipelinedMax, false, 0}:     true,
 		{64, 16, true, pipelinedMax - 1}: true,
+		{64, 1, true, 11}:                false,
+		{64, pipelineMin, true, 11}:      true,
+		{64, 1, true, scatteredMin - 1}:  true,
 		{1000, 1, true, 0}:               false,
 	} {
 		if got := p.wakesGoroutine(t); got != want {
