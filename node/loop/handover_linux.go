@@ -12,7 +12,7 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// spareDescriptor is held by whoever needs a further descriptor for a moment, since a server reserves only one.
+// spareDescriptor is held while a socket has two descriptors, since a server reserves only one for that.
 var spareDescriptor sync.Mutex
 
 // followLoop lets Go's runtime watch the input of a socket whose loop has handed it over, so that its requests cost the
@@ -65,8 +65,6 @@ func readCoreTimes() coreTimes {
 	var u unix.Rusage
 	unix.Getrusage(unix.RUSAGE_SELF, &u) // it can't fail with these arguments
 	times := coreTimes{used: time.Duration(u.Utime.Nano() + u.Stime.Nano()).Seconds()}
-	spareDescriptor.Lock()
-	defer spareDescriptor.Unlock()
 	if stat, err := os.Open("/proc/stat"); err == nil {
 		defer stat.Close()
 		times.idle = idleTimeIn(stat)

@@ -39,7 +39,8 @@ type load struct {
 	switches     int64 // writes to another client than the write before
 }
 
-func (l load) rate() float64 { return float64(l.writes) / l.period.Seconds() }
+// rate counts switches, so that neither a single client nor the pieces of a long reply keep the clients off the loop.
+func (l load) rate() float64 { return float64(l.switches) / l.period.Seconds() }
 
 // saturates reports whether clients wait for each other. A single one would be no faster on a goroutine.
 func (l load) saturates() bool {

@@ -10,7 +10,7 @@ func TestSaturation(t *testing.T) {
 	full := load{period: time.Second, busy: time.Second, writes: 1000, switches: 900}
 	half := load{period: time.Second, busy: time.Second / 2, writes: 600, switches: 500}
 	alone := load{period: time.Second, busy: time.Second, writes: 1000, switches: 4}
-	calm := slices.Repeat([]load{{period: time.Second, writes: 400}}, calmPeriods)
+	calm := slices.Repeat([]load{{period: time.Second, writes: 400, switches: 400}}, calmPeriods)
 	f := func(name string, want bool, cores int, each coreTimes, loads ...load) {
 		t.Helper()
 		var sum coreTimes
@@ -36,6 +36,7 @@ func TestSaturation(t *testing.T) {
 	f("busy container", false, 4, coreTimes{used: 3, idle: 60}, full, full)
 	twice := []load{full, full}
 	f("load has fallen", false, 8, free, slices.Concat(twice, calm)...)
+	f("one client is left", false, 8, free, slices.Concat(twice, slices.Repeat([]load{alone}, calmPeriods))...)
 	f("pauses", true, 8, free, slices.Concat(twice, calm[1:], []load{half}, calm[1:])...)
 	f("saturated again", true, 8, free, slices.Concat(twice, calm, twice)...)
 }

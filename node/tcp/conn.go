@@ -251,9 +251,12 @@ func (c *conn) Abort() {
 
 // Hangup ends the connection after the last Write. Where possible it closes only the sending side, so that the client
 // still gets the last reply: see admit.
-func (c *conn) Hangup() {
+func (c *conn) Hangup() { c.HangupInTurn(loop.Turn{}) }
+
+// HangupInTurn is Hangup for a session that may be on a loop. It leaves the loop before it waits.
+func (c *conn) HangupInTurn(turn loop.Turn) {
 	if c.records != nil {
-		c.closeRecords()
+		c.closeRecords(turn)
 	}
 	c.mu.Lock()
 	c.closed = true

@@ -142,10 +142,10 @@ func (c *conn) takeRecords(input []byte) {
 // that does not read holds no second copy of its reply.
 func (c *conn) writeRecords(p []byte, turn loop.Turn) error {
 	r := c.records
-	if len(p) > writeMax || !r.writing.TryLock() {
+	if len(p) > writeMax {
 		turn.Leave()
-		r.writing.Lock()
 	}
+	r.lockWriting(turn)
 	defer r.writing.Unlock()
 	w := c.beginWrite(len(p), turn)
 	for len(p) > 0 {
@@ -162,14 +162,22 @@ func (c *conn) writeRecords(p []byte, turn loop.Turn) error {
 }
 
 // closeRecords tells the client that no more records will come.
-func (c *conn) closeRecords() {
+func (c *conn) closeRecords(turn loop.Turn) {
 	r := c.records
-	r.writing.Lock()
+	r.lockWriting(turn)
 	defer r.writing.Unlock()
 	r.tls.CloseWrite()
-	w := c.beginWrite(0, loop.Turn{})
+	w := c.beginWrite(0, turn)
 	r.flush(&w) // a failure closes the socket
 	r.isShut = true
+}
+
+// lockWriting takes r.writing, and leaves the loop if it has to wait for that.
+func (r *records) lockWriting(turn loop.Turn) {
+	if !r.writing.TryLock() {
+		turn.Leave()
+		r.writing.Lock()
+	}
 }
 
 // flush sends what TLS has written. The caller holds r.writing.

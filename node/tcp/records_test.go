@@ -69,9 +69,6 @@ func dialSealer(t *testing.T, addr string) *sealer {
 	if err := secured.Handshake(); err != nil {
 		t.Fatal(err)
 	}
-	if secured.ConnectionState().CipherSuite != tls.TLS_AES_128_GCM_SHA256 {
-		t.Skip("this processor prefers another cipher than AES")
-	}
 	_, line, _ := strings.Cut(keys.String(), "CLIENT_TRAFFIC_SECRET_0")
 	return &sealer{client: c, wire: wire, secret: must(hex.DecodeString(strings.Fields(line)[1]))}
 }
@@ -91,6 +88,9 @@ func (s *sealer) derive(label string, size byte) []byte {
 
 // seal returns the next record.
 func (s *sealer) seal(kind byte, text string) []byte {
+	if s.nc.(*tls.Conn).ConnectionState().CipherSuite != tls.TLS_AES_128_GCM_SHA256 {
+		s.t.Skip("this processor prefers another cipher than AES")
+	}
 	aead := must(cipher.NewGCM(must(aes.NewCipher(s.derive("key", 16)))))
 	nonce := s.derive("iv", 12)
 	binary.BigEndian.PutUint64(nonce[4:], binary.BigEndian.Uint64(nonce[4:])^s.sequence)

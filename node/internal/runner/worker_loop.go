@@ -204,6 +204,7 @@ func (w *worker) resumesItself() bool {
 // loopWriter is a [Conn] that can write on a loop, which it leaves before it waits for the client.
 type loopWriter interface {
 	WriteInTurn(p []byte, turn loop.Turn) error
+	HangupInTurn(turn loop.Turn)
 }
 
 // write sends the output of a session. The runner never writes to the socket, since the connection may have TLS.
@@ -213,4 +214,13 @@ func (w *worker) write(p []byte) error {
 	}
 	w.turn.Leave()
 	return w.conn.Write(p)
+}
+
+// hangup ends the connection of a session. TLS writes a last record for that.
+func (w *worker) hangup() {
+	if c, ok := w.conn.(loopWriter); ok {
+		c.HangupInTurn(w.turn)
+		return
+	}
+	w.conn.Hangup()
 }
