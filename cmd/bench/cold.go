@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"os"
-	"path/filepath"
 	"slices"
 	"strings"
 	"time"
@@ -120,11 +119,13 @@ func (s *coldServer) reading(ctx context.Context, row coldRow) measurement {
 		if row.isRepeated {
 			warm = slices.Concat(warm, request, request) // the second read uses the mapping
 		}
-		if _, err := s.firstReads(ctx, warm, items); err != nil {
+		if err := s.reopen(ctx); err != nil {
 			return nil, err
 		}
-		files, _ := filepath.Glob(filepath.Join(s.nodeDir(0), "data", "buckets", "*", "*.*"))
-		return s.disks.readCold(s.nodes[0].pid(), files, func() (*sample, error) {
+		if _, err := s.readEach(ctx, warm, items, 1); err != nil {
+			return nil, err
+		}
+		return s.disks.readCold(s.nodes[0].pid(), s.files(), func() (*sample, error) {
 			got, err := s.readEach(ctx, request, items, len(request))
 			if row.isGet {
 				return got, err
@@ -148,8 +149,8 @@ func (all slowDisks) readCold(pid int, files []string, read measurement) (*sampl
 		return nil, err
 	}
 	got.pages = all.pages() - before
-	if got.pages == 0 {
-		return nil, errors.New("nothing was read from the disk, so the events were still in memory")
+	if got.pages < float64(got.count) { // no two of the events share a page
+		return nil, fmt.Errorf("the disk has read %g pages for %d events, so some were still cached", got.pages, got.count)
 	}
 	return got, all.delay(0, 0)
 }

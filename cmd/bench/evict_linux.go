@@ -14,6 +14,17 @@ import (
 
 // evict removes files from the page cache as a lack of memory would, including the pages that a process has mapped.
 func evict(pid int, files []string) error {
+	// The kernel skips pages that another core has just used. A pass makes all cores release those for the next one.
+	const passes = 3
+	for range passes {
+		if err := evictOnce(pid, files); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func evictOnce(pid int, files []string) error {
 	if err := pageOut(pid, files); err != nil {
 		return fmt.Errorf("evict the mapped files of process %d: %w", pid, err)
 	}

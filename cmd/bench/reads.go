@@ -2,7 +2,11 @@ package main
 
 import (
 	"context"
+	"errors"
 	"fmt"
+	"io"
+	"os"
+	"path/filepath"
 	"time"
 
 	"sierradb/core/actor"
@@ -136,13 +140,37 @@ func (s *readServer) preload(ctx context.Context, d dataset) (err error) {
 	return err
 }
 
-// firstReads restarts the server, which leaves its whole index in files, and then measures some commands.
+// firstReads measures some commands after a restart, with all files in the page cache.
 func (s readServer) firstReads(ctx context.Context, commands [][]byte, items int64) (*sample, error) {
-	if _, err := s.restart(ctx); err != nil {
+	if err := s.reopen(ctx); err != nil {
 		return nil, err
 	}
-	awaitIdle(ctx, s.nodes, 20*time.Millisecond, 2*time.Second)
+	for _, path := range s.files() { // a start evicts the segments that it recovers
+		f, err := os.Open(path)
+		if err == nil {
+			_, err = io.Copy(io.Discard, f)
+			f.Close()
+		}
+		if err != nil && !errors.Is(err, os.ErrNotExist) { // index files are merged meanwhile
+			return nil, err
+		}
+	}
 	return s.readEach(ctx, commands, items, 1)
+}
+
+// reopen restarts the server, which leaves its whole index in files, and waits until it is idle.
+func (s readServer) reopen(ctx context.Context) error {
+	_, err := s.restart(ctx)
+	if err == nil {
+		awaitIdle(ctx, s.nodes, 20*time.Millisecond, 2*time.Second)
+	}
+	return err
+}
+
+// files returns the paths of the server's segments and index files.
+func (s readServer) files() []string {
+	paths, _ := filepath.Glob(filepath.Join(s.nodeDir(0), "data", "buckets", "*", "*.*"))
+	return paths
 }
 
 // readEach measures one connection that sends each command once, in pipelines of a depth that divides their number.
