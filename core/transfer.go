@@ -10,6 +10,7 @@ import (
 	"sierradb/core/bucket"
 	"sierradb/core/event"
 	"sierradb/core/segment"
+	"sierradb/internal/base/job"
 	"sierradb/vfs"
 )
 
@@ -18,6 +19,7 @@ import (
 // afterwards. Until the transfer ends, the directory has the file "removed", so a crash leaves no partial replica. The
 // next Transfer continues with the segments that are there.
 type Transfer struct {
+	job.Job
 	store  *Store
 	fs     vfs.FS // without the journal
 	bucket event.BucketID
@@ -25,14 +27,10 @@ type Transfer struct {
 	from   vfs.FS // the source; nil: the replica consists of what earlier transfers have left
 	leader vfs.FS // the files of the probable leader, to see whether the source lags; may be nil
 
-	next  func() error // does the next piece of the work; nil after the last piece
-	spent int64        // bytes that the pieces of this step have read
-	step  int64        // bytes that this step may read
-	kept  int64        // bytes of the files that are complete
-
-	log     transferredLog
-	indexes transferredIndexes
-	out     output
+	pace *job.Pace
+	kept int64 // bytes of the files that are complete
+	log  transferredLog
+	out  output
 }
 
 const (
@@ -50,34 +48,21 @@ var ErrNothingToTransfer = errors.New("there is no committed entry to transfer")
 // transfer has ended.
 func (s *Store) NewTransfer(b event.BucketID, id uint64, from, leader vfs.FS) *Transfer {
 	t := &Transfer{store: s, fs: s.identityFile.fs, bucket: b, id: id, from: from, leader: leader}
-	t.next = t.begin
+	t.Job = job.Job{Purpose: job.Transfer, Run: t.run, Abandon: t.close}
+	t.Bytes = func() int64 { return t.kept + t.out.size }
 	return t
 }
 
-// Step transfers or checks about n bytes, and returns true once the store has the replica. After an error the store has
-// no replica.
-func (t *Transfer) Step(n int64) (done bool, err error) {
-	t.out.received = 0
-	for t.step, t.spent = n, 0; t.spent < n && t.next != nil && err == nil; t.spent += pieceCost {
-		if err = t.next(); err != nil && t.indexes.copying {
-			err = nil
-			t.retryIndexFiles()
-		}
-	}
-	if err != nil || t.next == nil {
-		t.Abandon()
-	}
-	return err == nil && t.next == nil, err
+// run gives the store the replica. After an error the store has no replica.
+func (t *Transfer) run(p *job.Pace) error {
+	t.pace = p
+	err := inTurn(t.begin(), t.resume, t.copyLog, t.copyIndex, t.finish)
+	t.close()
+	return err
 }
 
-// Bytes returns how many bytes the files have so far.
-func (t *Transfer) Bytes() int64 { return t.kept + t.out.size }
-
-// Received returns how many bytes the last step has copied from the other node. Checking them may take further steps.
-func (t *Transfer) Received() int64 { return t.out.received }
-
-// Abandon closes all files, and the connections to other nodes.
-func (t *Transfer) Abandon() {
+// close closes all files, and the connections to other nodes.
+func (t *Transfer) close() {
 	t.log.closeSource()
 	t.out.abandon()
 	hangUp(t.from)
@@ -108,7 +93,6 @@ func (t *Transfer) begin() error {
 	if err != nil && !errors.Is(err, vfs.ErrNotExist) {
 		return err
 	}
-	t.next = t.beginRound
 	if !isTransfer(names) {
 		return nil
 	}
@@ -130,7 +114,7 @@ func (t *Transfer) begin() error {
 		}
 	}
 	t.store.o.Hooks.Sometimes("transfer: continued")
-	t.log.prepared, t.next = true, t.resume
+	t.log.prepared = true
 	return t.fs.SyncDir(bucketDir(t.bucket)) // a segment behind a gap must not come back once the gap is filled
 }
 
@@ -156,7 +140,6 @@ func (t *Transfer) finish() error {
 	s := t.store
 	b := t.bucket
 	last := t.log.last
-	t.next = nil
 	// raft.state gets a valid mark (marks.go). Without it, recovery would suspect that confirmed entries are lost.
 	state := segment.State{Term: last.Term, Commit: last.Index, Batch: segment.Batch{First: last.Index + 1},
 		Mark: s.marks().Running}

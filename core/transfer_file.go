@@ -24,7 +24,6 @@ type output struct {
 	size     int64 // including buf
 	buf      []byte
 	unsynced int
-	received int64 // bytes of this step, for all files
 }
 
 // open opens or creates a file, and truncates it to end bytes.
@@ -37,13 +36,15 @@ func (o *output) open(fs vfs.FS, name string, end int64) error {
 	return f.Truncate(end)
 }
 
-func (o *output) write(b []byte) error {
+// write adds bytes from the source to the output file.
+func (t *Transfer) write(b []byte) error {
+	o := &t.out
 	if len(o.buf)+len(b) > outputBytes {
 		if err := o.flush(); err != nil {
 			return err
 		}
 	}
-	o.received += int64(len(b))
+	t.pace.Count(int64(len(b)))
 	o.size += int64(len(b))
 	if len(b) >= outputBytes {
 		return o.writeEnd(b)
@@ -91,36 +92,31 @@ func (t *Transfer) closeOutput() error {
 	}
 	err := inTurn(o.flush(), o.file.Sync)
 	err = errors.Join(err, o.file.Close())
-	t.kept, *o = t.kept+o.size, output{buf: o.buf, received: o.received}
+	t.kept, *o = t.kept+o.size, output{buf: o.buf}
 	return err
 }
 
-// copyFile begins to copy a file byte for byte, under a temporary name. Once the file is durable, the transfer
-// continues with the function then.
-func (t *Transfer) copyFile(name string, then func() error) error {
+// copyFile copies a file byte for byte, and makes it durable under a temporary name.
+func (t *Transfer) copyFile(name string) error {
 	f, err := t.from.Open(name, vfs.Read)
 	if err != nil {
 		return err
 	}
 	t.log.source = f
+	err = t.out.open(t.fs, name+vfs.TempSuffix, 0)
 	var piece []byte
-	t.next = func() error {
-		size := int(min(t.step, outputBytes))
+	for ended := false; !ended && err == nil; {
+		size := int(min(t.pace.StepBytes, outputBytes))
 		piece = slices.Grow(piece[:0], size)[:size]
-		n, err := f.ReadAt(piece, t.out.size)
-		ended := errors.Is(err, io.EOF)
-		t.spent += int64(n)
+		size, err = f.ReadAt(piece, t.out.size)
+		ended = errors.Is(err, io.EOF)
 		if err == nil || ended {
-			err = t.out.write(piece[:n])
+			err = t.write(piece[:size])
 		}
-		if err != nil || !ended {
-			return err
-		}
-		t.log.closeSource()
-		t.next = then
-		return t.closeOutput()
+		t.pace.Spend(int64(size) + pieceCost)
 	}
-	return t.out.open(t.fs, name+vfs.TempSuffix, 0)
+	t.log.closeSource()
+	return inTurn(err, t.closeOutput)
 }
 
 func evict(fs vfs.FS, name string) error {

@@ -22,9 +22,7 @@ type transferredLog struct {
 	end      int64        // the offset behind that frame
 	isPacked bool         // that segment is packed (compressed), and so takes no further frames
 
-	commit uint64 // up to which entry this round copies
-	rounds int
-	taken  int64 // bytes of the frames of this round, at their full size
+	taken int64 // bytes of the frames of this round, at their full size
 
 	source vfs.File // the segment that is being read: the source's, or a local file that is checked
 	scan   *segment.Scanner
@@ -71,106 +69,123 @@ func (t *Transfer) open(fs vfs.FS, name string, number uint64) (h segment.Header
 	return l.scan.Header()
 }
 
-// take passes the frames that continue the log to keep, until the step's bytes are spent or the entry last is reached.
-// It returns true if the segment has no further frame that continues the log.
-func (t *Transfer) take(last uint64, keep func(frame []byte) error) (ended bool, err error) {
+// take passes the frames that continue the log to keep, up to the entry last or the end of the segment.
+func (t *Transfer) take(last uint64, keep func(frame []byte) error) error {
 	l, format := &t.log, segment.StoreFormat(0)
-	for t.spent < t.step && l.last.Index < last {
+	for l.last.Index < last {
 		f, flaw, err := l.scan.Frame(l.end)
 		if err != nil {
-			return false, err
+			return err
 		}
 		if flaw != nil || !l.last.IsContinuedBy(&f) {
-			return true, nil
+			return nil
 		}
 		if needs := segment.FormatOf(f.Entry); needs > format {
 			format, err = needs, t.store.RaiseFormat(needs)
 			if err != nil {
-				return false, err
+				return err
 			}
 		}
 		if keep != nil {
 			frame, err := l.scan.Bytes(l.end, int(f.Size)) // it is in the scanner's buffer
 			if err = inTurn(err, func() error { return keep(frame) }); err != nil {
-				return false, err
+				return err
 			}
 		}
 		l.taken += f.Size
 		l.last = f.Tail()
 		l.end += f.Size
-		t.spent += f.Size
+		t.pace.Spend(f.Size)
 	}
-	return false, nil
+	return nil
 }
 
 // resume finds the end of the segments that an earlier transfer has left. Only the last segment can be torn.
 func (t *Transfer) resume() error {
+	for l := &t.log; l.number > 0; l.number-- {
+		name := t.path(bucket.SegmentName(l.number))
+		size, err := sizeOf(t.fs, name)
+		if err != nil {
+			return err
+		}
+		isWhole, err := t.reread(name)
+		if err != nil || isWhole && l.isPacked {
+			return err
+		}
+		t.kept -= size
+		if isWhole {
+			return t.out.open(t.fs, name, l.end)
+		}
+		l.last = segment.Tail{}
+		if err := inTurn(t.fs.Remove(name), func() error { return t.fs.SyncDir(bucketDir(t.bucket)) }); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// reread takes the frames of the last local segment, and reports whether the log can go on from there.
+func (t *Transfer) reread(name string) (isWhole bool, err error) {
 	l := &t.log
-	if l.number == 0 {
-		l.last, t.next = segment.Tail{}, t.beginRound
-		return nil
-	}
-	name := t.path(bucket.SegmentName(l.number))
-	size, err := sizeOf(t.fs, name)
-	if err != nil {
-		return err
-	}
 	h, start, flaw, err := t.open(t.fs, name, l.number)
-	t.kept -= size
 	l.last = h.Before()
 	l.end = start
 	l.isPacked = packed.Is(l.source)
-	t.next = func() error {
-		if flaw == nil {
-			if ended, err := t.take(^uint64(0), nil); err != nil || !ended {
-				return err
-			}
-		}
-		whole := flaw == nil && l.end > start && (!l.isPacked || l.end == l.scan.Size())
-		l.closeSource()
-		switch {
-		case !whole:
-			l.number, t.next = l.number-1, t.resume
-			return inTurn(t.fs.Remove(name), func() error { return t.fs.SyncDir(bucketDir(t.bucket)) })
-		case l.isPacked:
-			t.kept, t.next = t.kept+size, t.beginRound
-			return nil
-		}
-		t.next = t.beginRound
-		return t.out.open(t.fs, name, l.end)
+	if err == nil && flaw == nil {
+		err = t.take(^uint64(0), nil)
+		isWhole = l.end > start && (!l.isPacked || l.end == l.scan.Size())
 	}
-	return err
+	l.closeSource()
+	return isWhole, err
 }
 
-// beginRound reads the source's commit index. Frames up to that index that are read afterwards are final.
-func (t *Transfer) beginRound() (err error) {
+// copyLog copies the committed entries of the source.
+func (t *Transfer) copyLog() error {
+	for round := 0; round < roundsMax && t.from != nil; round++ {
+		t.log.taken = 0
+		if err := t.copyRound(); err != nil {
+			return err
+		}
+		t.log.closeSource()
+		if t.log.taken <= min(tailSteps*t.pace.StepBytes, t.store.SegmentSize()) {
+			break
+		}
+	}
+	if t.log.last.Index == 0 {
+		return ErrNothingToTransfer
+	}
+	return t.closeOutput()
+}
+
+// copyRound reads the source's commit index, and then copies the frames up to that index, which are final.
+func (t *Transfer) copyRound() error {
 	l := &t.log
-	l.closeSource()
-	if t.from == nil {
-		return t.endLog()
-	}
-	if l.commit, err = t.commitOf(t.from); err != nil {
-		return err
-	}
-	if t.leader != nil {
+	commit, err := t.commitOf(t.from)
+	if err == nil && t.leader != nil {
 		known, _ := t.commitOf(t.leader) // without an answer, nothing shows that the other node lags
 		hangUp(t.leader)
 		t.leader = nil
-		if l.commit+lagMin < known-known/lagShare {
-			return fmt.Errorf("the other node has only %d of %d entries", l.commit, known)
+		if commit+lagMin < known-known/lagShare {
+			return fmt.Errorf("the other node has only %d of %d entries", commit, known)
 		}
 	}
-	l.rounds = l.rounds + 1
-	l.taken = 0
-	t.next = t.nextSegment
-	if l.last.Index >= l.commit {
-		return t.endLog()
+	if err != nil || l.last.Index >= commit {
+		return err
 	}
 	if l.number > 0 && !l.isPacked {
 		_, _, _, err = t.open(t.from, t.path(bucket.SegmentName(l.number)), l.number)
-		t.next = t.copyFrames
 	}
-	return inTurn(err, t.prepare)
+	err = inTurn(err, t.prepare)
+	for err == nil && l.last.Index < commit {
+		t.pace.Spend(pieceCost)
+		if l.source != nil { // a plain segment is open
+			err = inTurn(t.take(commit, t.write), t.out.flush)
+		}
+		if err == nil && l.last.Index < commit {
+			err = t.nextSegment()
+		}
+	}
+	return err
 }
 
 // commitOf returns the commit index in another node's raft.state.
@@ -193,7 +208,7 @@ func (t *Transfer) commitOf(other vfs.FS) (commit uint64, err error) {
 	return commit, err
 }
 
-// nextSegment begins to copy the next segment. A packed segment has only committed frames, and is copied byte for byte.
+// nextSegment copies the header of the next segment. A packed segment has only committed frames, and is copied whole.
 func (t *Transfer) nextSegment() error {
 	l := &t.log
 	name := t.path(bucket.SegmentName(l.number + 1))
@@ -209,66 +224,26 @@ func (t *Transfer) nextSegment() error {
 	l.isPacked = packed.Is(l.source)
 	if l.isPacked {
 		l.closeSource()
-		return t.copyFile(name, func() error { return t.checkPacked(name) })
+		return inTurn(t.copyFile(name), func() error { return t.checkPacked(name) })
 	}
-	t.next = t.copyFrames
 	header, err := l.scan.Bytes(0, int(start))
-	return inTurn(err, func() error { return t.out.open(t.fs, name, 0) }, func() error { return t.out.write(header) })
-}
-
-func (t *Transfer) copyFrames() error {
-	l := &t.log
-	ended, err := t.take(l.commit, t.out.write)
-	switch {
-	case err != nil:
-		return err
-	case ended:
-		t.next = t.nextSegment
-	case l.last.Index >= l.commit:
-		t.next = t.endRound
-	}
-	return t.out.flush()
+	return inTurn(err, func() error { return t.out.open(t.fs, name, 0) }, func() error { return t.write(header) })
 }
 
 // checkPacked reads the temporary file of a packed segment, and renames the file if all its frames continue the log.
 func (t *Transfer) checkPacked(name string) error {
 	l := &t.log
 	_, start, flaw, err := t.open(t.fs, name+vfs.TempSuffix, l.number)
-	t.next = func() error {
-		if ended, err := t.take(^uint64(0), nil); err != nil || !ended {
-			return err
-		}
-		if flaw != nil || !packed.Is(l.source) || l.end == start || l.end != l.scan.Size() {
-			return fmt.Errorf("%s after entry %d: %w", name, l.last.Index, errOtherLog)
-		}
-		if err := t.store.RaiseFormat(segment.FormatOfFile(l.source)); err != nil {
-			return err
-		}
-		t.store.o.Hooks.Sometimes("transfer: packed segment")
-		l.closeSource()
-		if l.last.Index < l.commit {
-			t.next = t.nextSegment
-		} else {
-			t.next = t.endRound
-		}
-		return t.fs.Rename(name+vfs.TempSuffix, name)
+	if err := inTurn(err, func() error { return t.take(^uint64(0), nil) }); err != nil {
+		return err
 	}
-	return err
-}
-
-func (t *Transfer) endRound() error {
-	if l := &t.log; l.rounds < roundsMax && l.taken > min(tailSteps*t.step, t.store.SegmentSize()) {
-		t.next = t.beginRound
-		return nil
+	if flaw != nil || !packed.Is(l.source) || l.end == start || l.end != l.scan.Size() {
+		return fmt.Errorf("%s after entry %d: %w", name, l.last.Index, errOtherLog)
 	}
-	return t.endLog()
-}
-
-func (t *Transfer) endLog() error {
-	t.log.closeSource()
-	if t.log.last.Index == 0 {
-		return ErrNothingToTransfer
+	if err := t.store.RaiseFormat(segment.FormatOfFile(l.source)); err != nil {
+		return err
 	}
-	t.next = t.copyDeletions
-	return t.closeOutput()
+	t.store.o.Hooks.Sometimes("transfer: packed segment")
+	l.closeSource()
+	return t.fs.Rename(name+vfs.TempSuffix, name)
 }

@@ -15,6 +15,7 @@ import (
 	"sierradb/core/placement"
 	"sierradb/core/segment"
 	"sierradb/core/storetest"
+	"sierradb/internal/base/task"
 	"sierradb/internal/heavy"
 	"sierradb/sim/mutants"
 	"sierradb/vfs"
@@ -168,6 +169,7 @@ func TestTransfer_RaisesTheFormatBeforeAZstdSegment(t *testing.T) {
 		_, err := work.Step(3000)
 		check(t, err)
 	}
+	work.Task().Stop()
 	work.Abandon()
 	if id, _, err := core.ReadIdentity(r.empty); err != nil || id.Format != segment.Format6 {
 		t.Errorf("the store has the segment, and format %d: %v", id.Format, err)
@@ -179,7 +181,7 @@ func TestTransfer_ReceivesEachByteOnce(t *testing.T) {
 	s := r.open(t, r.empty)
 	defer s.Close()
 	work, received := s.NewTransfer(0, 99, r.source, nil), int64(0)
-	for done := false; !done; received += work.Received() {
+	for done := false; !done; received += work.Counted() {
 		var err error
 		done, err = work.Step(3000)
 		check(t, err)
@@ -194,7 +196,7 @@ type killed struct{}
 // isKilled runs f, and reports whether an injector has ended it.
 func isKilled(f func()) (is bool) {
 	defer func() {
-		p := recover()
+		p, _ := task.Cause(recover())
 		is = p != nil
 		if is && p != (killed{}) {
 			panic(p)
@@ -303,7 +305,7 @@ func TestTransfer_RefusesANodeThatLags(t *testing.T) {
 	s, lagging := r.open(t, r.empty), r.source.Clone()
 	state := segment.EncodeState(segment.Seed(s.Salt(), 0, 0), segment.State{Term: 1, Commit: 2})
 	check(t, vfs.WriteFile(lagging, "buckets/00000/raft.state", state))
-	if done, err := s.NewTransfer(0, 99, lagging, r.source).Step(1 << 20); done || err == nil {
+	if done, err := s.NewTransfer(0, 99, lagging, r.source).Step(1 << 20); !done || err == nil {
 		t.Errorf("done: %t, %v", done, err)
 	}
 	if done, err := s.NewTransfer(0, 99, r.source, lagging).Step(1 << 20); !done || err != nil {

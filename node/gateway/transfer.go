@@ -56,7 +56,7 @@ func (g *Gateway) beginReplica(env *actor.Env) {
 	t.hopeless = from == nil
 	g.local.clean = false
 	work := g.store.NewTransfer(g.o.Bucket, core.NewRaftID(env.Rand), from, leader)
-	env.Tell(upkeep.WorkerID(g.o.Bucket), actor.Event{Kind: upkeep.TransferRequest, Body: work})
+	env.Tell(upkeep.WorkerID(g.o.Bucket), actor.Event{Kind: upkeep.TransferRequest, Body: &work.Job})
 }
 
 // cancelTransfer ends the transfer, if one is running. Its segments stay until the replica is dropped.

@@ -22,6 +22,7 @@ const (
 	Unpacking                 // a packed segment becomes a plain one, which a repair can write
 	Inventory                 // segments are opened after a start, or listed for the next one
 	Leftovers                 // files that repairs have kept are looked for, or merged tables are removed
+	Transfer                  // a new replica gets the files of another node
 )
 
 // ServesDeletions says whether deletions wait for a job. The files that it writes name the last applied record.
@@ -36,6 +37,8 @@ type Job struct {
 	End func(failed error) (next *Job, err error)
 	// Abandon closes the files of a job that will not be ended. It may be called more than once.
 	Abandon func()
+	// Bytes returns how many bytes the job has produced so far, for reports of progress.
+	Bytes func() int64
 
 	pace Pace
 	err  error // of Run
@@ -56,12 +59,16 @@ func (j *Job) Step(n int64) (done bool, err error) {
 	return done, j.err
 }
 
+// Counted returns the sum of [Pace.Count] in the last step.
+func (j *Job) Counted() int64 { return j.pace.counted }
+
 // Pace divides the work of a job into steps.
 type Pace struct {
 	StepBytes int64 // the size of the present step
 
-	spent int64
-	task  *task.Task // nil: the job never pauses
+	spent   int64
+	counted int64
+	task    *task.Task // nil: the job never pauses
 }
 
 // Unpaced returns a pace at which work runs to its end on the caller's goroutine.
@@ -83,6 +90,10 @@ func (p *Pace) Spend(bytes int64) (hasPaused bool) {
 	p.Pause()
 	return true
 }
+
+// Count notes bytes that have come from the disk or the network. Only those count towards the rate of the scrub and of
+// transfers, whose steps may instead be spent on decompressing or checking.
+func (p *Pace) Count(bytes int64) { p.counted += bytes }
 
 // Repeat calls part once in each step, with the step's size, until it is done or fails.
 func (p *Pace) Repeat(part func(n int64) (done bool, err error)) error {

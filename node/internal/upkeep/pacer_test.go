@@ -12,7 +12,6 @@ import (
 type countedWork struct{ steps int }
 
 func (w *countedWork) Step(int64) (bool, error) { w.steps++; return false, nil }
-func (*countedWork) Abandon()                   {}
 
 func (w *countedWork) job(t *testing.T, purpose job.Purpose) *job.Job {
 	j := &job.Job{Purpose: purpose, Run: func(p *job.Pace) error { return p.Repeat(w.Step) }}

@@ -4,17 +4,9 @@ import (
 	"errors"
 
 	"sierradb/core/actor"
+	"sierradb/internal/base/job"
+	"sierradb/internal/base/task"
 )
-
-// Transfer is the work of making a replica from the files of another node.
-type Transfer interface {
-	Step(n int64) (done bool, err error)
-	Abandon()
-	// Bytes returns how many bytes the files have so far.
-	Bytes() int64
-	// Received returns how many bytes the last step has copied. Only those count towards the rate.
-	Received() int64
-}
 
 const (
 	// TransferRequest asks a worker to do the Transfer in Body, or to cancel its transfer if Body is nil. It returns
@@ -41,7 +33,8 @@ var ErrCanceled = errors.New("the transfer was canceled")
 // transferToken identifies the timer of the worker's present transfer.
 func (w *Worker) transferToken() uint64 { return compactionToken + w.transfers }
 
-func (w *Worker) beginTransfer(env *actor.Env, t Transfer) {
+func (w *Worker) beginTransfer(env *actor.Env, t *job.Job) {
+	task.Add(env, t.Task())
 	w.transfer = t
 	w.transfers = w.transfers + 1
 	w.slowSteps = 0
@@ -75,7 +68,7 @@ func (w *Worker) transferOn(env *actor.Env) {
 		w.progressTold = true
 		env.Tell(replicaID(w.Bucket), actor.Event{Kind: TransferProgress, Token: uint64(w.transfer.Bytes())})
 	}
-	env.Tell(TransferPacerID, actor.Event{Kind: turnTaken, Token: uint64(w.transfer.Received())})
+	env.Tell(TransferPacerID, actor.Event{Kind: turnTaken, Token: uint64(w.transfer.Counted())})
 	if done || err != nil {
 		w.endTransfer(env, err)
 		return
@@ -88,6 +81,7 @@ func (w *Worker) endTransfer(env *actor.Env, err error) {
 		return
 	}
 	bytes := uint64(w.transfer.Bytes())
+	w.transfer.Task().Stop()
 	w.transfer.Abandon()
 	w.transfer, w.slowSteps = nil, 0
 	env.Tell(TransferPacerID, actor.Event{Kind: turnsEnded})

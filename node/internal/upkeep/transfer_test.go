@@ -5,24 +5,29 @@ import (
 	"testing"
 
 	"sierradb/core/actor"
+	"sierradb/internal/base/job"
 )
 
 // endlessTransfer copies in one of its steps, and checks that in the next nine, as with a compacted segment.
-type endlessTransfer struct{ countedWork }
-
-func (*endlessTransfer) Bytes() int64 { return 0 }
-
-func (e *endlessTransfer) Received() int64 {
-	if e.steps%10 == 1 {
-		return transferBytes
+func endlessTransfer(t *testing.T, steps *int) *job.Job {
+	j := &job.Job{Purpose: job.Transfer, Abandon: func() {}, Bytes: func() int64 { return 0 }}
+	j.Run = func(p *job.Pace) error {
+		for {
+			*steps++
+			if *steps%10 == 1 {
+				p.Count(transferBytes)
+			}
+			p.Pause()
+		}
 	}
-	return 0
+	t.Cleanup(j.Task().Stop)
+	return j
 }
 
 func TestTransfers_OnlyCopiedBytesCount(t *testing.T) {
 	pacer, env := &Pacer{Rate: transferBytes, Most: 1}, &actor.Env{Hooks: actor.NoHooks{}}
-	w, work, reports := new(Worker), new(endlessTransfer), 0
-	w.Step(env, &actor.Event{Kind: TransferRequest, Body: work})
+	w, steps, reports := new(Worker), 0, 0
+	w.Step(env, &actor.Event{Kind: TransferRequest, Body: endlessTransfer(t, &steps)})
 	for env.Now < 5*actor.Second-creditMax {
 		told := env.Out.Tells[0]
 		env.Out.Tells = env.Out.Tells[1:]
@@ -38,8 +43,8 @@ func TestTransfers_OnlyCopiedBytesCount(t *testing.T) {
 	if reports != 1 {
 		t.Errorf("%d reports of progress wait for a home that takes none", reports)
 	}
-	if work.steps != 42 {
-		t.Errorf("%d steps, expected five that copy, one a second, with their checks, and one more", work.steps)
+	if steps != 42 {
+		t.Errorf("%d steps, expected five that copy, one a second, with their checks, and one more", steps)
 	}
 }
 
@@ -63,7 +68,7 @@ func TestTransfers_TakeTurns(t *testing.T) {
 		}
 	}
 	for i := range uint32(3) {
-		send(i, new(endlessTransfer))
+		send(i, endlessTransfer(t, new(int)))
 	}
 	for _, i := range []uint32{1, 0, 0} {
 		send(i, nil)

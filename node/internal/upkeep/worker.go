@@ -21,7 +21,7 @@ type Worker struct {
 	scrubs     uint64    // files that were begun
 	work       *job.Job  // see compaction.go
 	awaitsTurn bool      // for the next step of that
-	transfer   Transfer  // see transfer.go
+	transfer   *job.Job  // see transfer.go
 	transfers  uint64    // that were begun
 	slowSteps  int       // of the transfer, in the simulator
 	// progressTold says that the gateway has not returned the last TransferProgress.
@@ -73,7 +73,7 @@ func (w *Worker) Step(env *actor.Env, ev *actor.Event) {
 			w.workOn(env)
 		}
 	case TransferRequest:
-		if t, ok := ev.Body.(Transfer); !ok {
+		if t, ok := ev.Body.(*job.Job); !ok {
 			w.endTransfer(env, ErrCanceled)
 		} else if !w.stopped {
 			w.beginTransfer(env, t)

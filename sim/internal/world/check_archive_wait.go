@@ -23,7 +23,7 @@ type nodeBucket struct{ node, bucket int }
 // noteWork notes how much of a log the archive has when an indexer takes work that has to wait for it.
 func (a *Archive) noteWork(m *Machine, id actor.ID, ev *actor.Event) {
 	j, isJob := ev.Body.(*job.Job)
-	if !isJob || id.Role != actor.Indexer || j.Purpose == job.Snapshot || j.Purpose == job.Reindexing {
+	if !isJob || id.Role != actor.Indexer || j.Purpose != job.Compaction && j.Purpose != job.Packing {
 		return
 	}
 	a.mayBeCompacted[int(id.N)] = true
