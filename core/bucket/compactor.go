@@ -121,9 +121,6 @@ func (c *compactor) mayRewrite(removesDeleted bool) bool {
 }
 
 func (c *compactor) End(j *job.Job, failed error) (next *job.Job, err error) {
-	if j != c.running {
-		return nil, nil // the job belongs to an earlier replica of the bucket
-	}
 	if j.End != nil {
 		next, failed = j.End(failed)
 	}

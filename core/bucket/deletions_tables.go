@@ -269,12 +269,3 @@ func (s *saver) endRereading(w *rereading, failed error) {
 	s.retireTables(s.corrupt)
 	s.corrupt = nil
 }
-
-// scrubTable returns the steps that read a table.
-func scrubTable(t *deletion.Table) scrubStep {
-	check := t.Scrub()
-	return func(int64) (int64, bool, error) {
-		done, err := check()
-		return sorted.CheckBytes, done, err
-	}
-}

@@ -208,7 +208,7 @@ func TestTables_UnreadableOneIsRebuilt(t *testing.T) {
 
 func TestTables_ScrubFindsCorruption(t *testing.T) {
 	f := newCorruptTable(t)
-	if _, _, err := f.Scrub(0)()(1 << 20); !errors.Is(err, vfs.ErrIO) {
+	if _, err := f.Scrub(0)().Step(1 << 20); !errors.Is(err, vfs.ErrIO) {
 		t.Errorf("the scrub ends with %v", err)
 	}
 	f.wantWork()

@@ -10,6 +10,7 @@ import (
 	"sierradb/core/deletion"
 	"sierradb/core/event"
 	"sierradb/core/segment"
+	"sierradb/internal/base/job"
 	"sierradb/internal/base/reserve"
 	"sierradb/internal/heavy"
 	"sierradb/sim/mutants"
@@ -90,13 +91,12 @@ func TestInventory_OnlyReadersKeepSegmentsOpen(t *testing.T) {
 	must(t, errors.Join(err, f.readFirst()))
 	before := open.n
 	next := f.Scrub(100)
-	for i, step := 0, next(); step != nil; i, step = i+1, next() {
+	for i, j := 0, next(); j != nil; i, j = i+1, next() {
 		if i == 50 { // the comparison with the inventory must not close the segment that the scrub reads
 			_, err := f.work(1000)
 			must(t, err)
 		}
-		_, _, err := step(1 << 30)
-		must(t, err)
+		must(t, j.Run(job.Unpaced()))
 	}
 	if open.n != before {
 		t.Errorf("%d segments are open after the background work, and %d were before it", open.n, before)

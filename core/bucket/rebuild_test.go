@@ -57,7 +57,7 @@ func (f *deletingLog) wantIndexed() {
 func TestRebuild_BadSectorOfIndex(t *testing.T) {
 	for name, meet := range map[string]func(*deletingLog){
 		"lookup": func(f *deletingLog) { _, _ = f.NextVersion(1, keyOf("b")) },
-		"scrub":  func(f *deletingLog) { _, _, _ = f.Scrub(0)()(1 << 20) },
+		"scrub":  func(f *deletingLog) { _, _ = f.Scrub(0)().Step(1 << 20) },
 		"record": func(f *deletingLog) { f.record(trim("b", 1)) },
 	} {
 		t.Run(name, func(t *testing.T) {

@@ -10,29 +10,27 @@ import (
 	"sierradb/core/event"
 	"sierradb/core/index"
 	"sierradb/core/segment"
+	"sierradb/internal/base/job"
+	"sierradb/internal/base/sorted"
 	"sierradb/vfs"
 )
-
-// scrubStep reads about n bytes of a file from the medium, and returns how many it has read. After done or an error it
-// must not be called again. Any goroutine can call it while the bucket is open.
-type scrubStep = func(n int64) (read int64, done bool, err error)
 
 // WasSkipped says whether recovery has left unread the part of the log that the index files cover.
 func (b *Bucket) WasSkipped() bool { return b.skipped }
 
 // Scrub begins a round of the scrub, which reads all index files, the tables of deletions and the applied part of the
-// log, to find corruption before somebody needs what stands there. next returns the work of reading the next file, or
-// nil at the end. The work that it has returned before must have stopped.
+// log, to find corruption before somebody needs what stands there. next returns the job of reading the next file, or
+// nil at the end. The job that it has returned before must have stopped.
 //
 // The round begins at a segment that random chooses, or else a node that is often restarted would never reach the last
 // one. It leaves out the segments with corruption that recovery has reported.
-func (b *Bucket) Scrub(random uint64) (next func() scrubStep) {
+func (b *Bucket) Scrub(random uint64) (next func() *job.Job) {
 	checks := b.index.Checks() // all lookups need them, so they come first
 	tables := b.deletions.state.Tables()
 	segments := uint64(min(b.appliedSeg+1, len(b.segs)))
 	var done uint64
 	var borrowed *logFile
-	return func() scrubStep {
+	return func() *job.Job {
 		if borrowed != nil {
 			borrowed.giveBack()
 			borrowed = nil
@@ -40,12 +38,12 @@ func (b *Bucket) Scrub(random uint64) (next func() scrubStep) {
 		if len(checks) > 0 {
 			check := checks[0]
 			checks = checks[1:]
-			return scrubIndexFile(check)
+			return scrubBlocks(check.Step)
 		}
 		if len(tables) > 0 {
 			table := tables[0]
 			tables = tables[1:]
-			return scrubTable(table)
+			return scrubBlocks(table.Scrub())
 		}
 		for done < segments {
 			i := int((random%segments + done) % segments)
@@ -59,11 +57,14 @@ func (b *Bucket) Scrub(random uint64) (next func() scrubStep) {
 	}
 }
 
-func scrubIndexFile(check *index.Check) scrubStep {
-	return func(int64) (int64, bool, error) {
-		done, err := check.Step()
-		return index.CheckBytes, done, err
-	}
+// scrubBlocks returns the job of reading an index file or a table, of which check reads the next blocks.
+func scrubBlocks(check func() (done bool, err error)) *job.Job {
+	return &job.Job{Purpose: job.Scrub, Run: func(p *job.Pace) error {
+		return p.Repeat(func(int64) (bool, error) {
+			p.Count(sorted.CheckBytes)
+			return check()
+		})
+	}}
 }
 
 func (b *Bucket) isScrubbable(i int) bool {
@@ -78,7 +79,7 @@ func (b *Bucket) isScrubbable(i int) bool {
 	return !s.isLost() && !s.headerIsCorrupt && !s.moved && !slices.ContainsFunc(b.corruptRanges, touches)
 }
 
-func (b *Bucket) scrubSegment(i int, r *segment.Reader) scrubStep {
+func (b *Bucket) scrubSegment(i int, r *segment.Reader) *job.Job {
 	log := b.walk(nil)
 	log.files = []walked{b.segs[i].walkedBy(r)}
 	if i == b.appliedSeg {
@@ -86,19 +87,20 @@ func (b *Bucket) scrubSegment(i int, r *segment.Reader) scrubStep {
 	}
 	fs, name := b.fs, b.segs[i].name()
 	t := b.tallyOf(i)
-	return func(n int64) (read int64, done bool, err error) {
-		for read < n && err == nil {
-			var f segment.Frame
-			if f, _, err = log.next(); err == nil {
-				read += f.Size
+	// The frames bound the work of a step, but only the stored bytes of a packed segment come from the disk.
+	stored := func(off int64) int64 { return int64(float64(off) * float64(t.stored) / float64(max(t.bytes, 1))) }
+	return &job.Job{Purpose: job.Scrub, Run: func(p *job.Pace) error {
+		for {
+			f, at, err := log.next()
+			if err == io.EOF {
+				return checkExists(fs, name)
+			} else if err != nil {
+				return err
 			}
+			p.Count(stored(at.Offset+f.Size) - stored(at.Offset))
+			p.Spend(f.Size)
 		}
-		if err == io.EOF {
-			done, err = true, checkExists(fs, name)
-		}
-		// The frames bound the work of a step, but only the stored bytes of a packed segment come from the disk.
-		return int64(float64(read) * float64(t.stored) / float64(max(t.bytes, 1))), done, err
-	}
+	}}
 }
 
 // checkExists finds a segment that somebody has removed, and that only an open handle still reads.

@@ -14,11 +14,11 @@ import (
 func scrubAll(t *testing.T, b *bucket.Bucket, random uint64) (files []string) {
 	t.Helper()
 	next := b.Scrub(random)
-	for step := next(); step != nil; step = next() {
+	for j := next(); j != nil; j = next() {
 		var done bool
 		var err error
 		for !done && err == nil {
-			_, done, err = step(500)
+			done, err = j.Step(500)
 		}
 		if corruption := new(event.CorruptionError); errors.As(err, &corruption) {
 			files = append(files, corruption.File)
@@ -69,7 +69,7 @@ func TestScrub_FindsARemovedSegment(t *testing.T) {
 	fs, _, _ := written(t, 40, 40, 300, true)
 	b := open(t, fs)
 	must(t, fs.Remove(seg1))
-	if _, _, err := b.Scrub(0)()(1 << 30); err == nil || !strings.Contains(err.Error(), seg1+" was removed") {
+	if _, err := b.Scrub(0)().Step(1 << 30); err == nil || !strings.Contains(err.Error(), seg1+" was removed") {
 		t.Errorf("got %v", err)
 	}
 }

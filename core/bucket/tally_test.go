@@ -190,12 +190,12 @@ func TestScrub_CountsStoredBytes(t *testing.T) {
 	f.packAll()
 	var sum int64
 	next := f.Scrub(0)
-	for step := next(); step != nil; step = next() {
-		read, done, err := step(1 << 20)
+	for j := next(); j != nil; j = next() {
+		done, err := j.Step(1 << 20)
 		if !done || err != nil {
 			t.Fatalf("done: %t, %v", done, err)
 		}
-		sum += read
+		sum += j.Counted()
 	}
 	if stored := f.StoredBytes(); sum > stored || sum < stored/2 || stored > f.Bytes()/2 {
 		t.Errorf("the scrub counts %d bytes of %d, of which %d are stored", sum, f.Bytes(), stored)

@@ -409,9 +409,6 @@ func (j *Job) closePassed() error {
 // IsMerge says whether the job is made from files. Nothing waits for that.
 func (j *Job) IsMerge() bool { return j.table == nil }
 
-// Abandon closes the files of a job that is not done, and will not be given back.
-func (j *Job) Abandon() { _ = j.close() }
-
 // giveUp takes back a job that is not done.
 func (j *Job) giveUp() error {
 	// A deletion waits for a table only while some of it may be on the disk. Otherwise a full disk would hold it up.

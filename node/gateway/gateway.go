@@ -20,6 +20,7 @@ import (
 	"sierradb/core/event"
 	"sierradb/core/placement"
 	"sierradb/internal/base/flow"
+	"sierradb/internal/base/job"
 	"sierradb/internal/base/shares"
 	"sierradb/node/feed"
 	"sierradb/node/internal/upkeep"
@@ -180,13 +181,16 @@ func (g *Gateway) stepOther(env *actor.Env, ev *actor.Event) bool {
 		g.local.dropping = false
 		g.local.afterWork(env, ev.Err)
 		return false
-	case upkeep.TransferRequest:
+	case upkeep.JobReply:
+		if ev.Body.(*job.Job).Purpose != job.Transfer {
+			return true
+		}
 		g.local.transfer.progress(int64(ev.Token))
 		g.transferred(env, ev.Err)
 		return false
-	case upkeep.TransferProgress:
+	case upkeep.Progress:
 		g.local.transfer.progress(int64(ev.Token))
-		env.Tell(ev.From, actor.Event{Kind: upkeep.TransferProgress})
+		env.Tell(ev.From, actor.Event{Kind: upkeep.Progress})
 		return false
 	case replica.Remap:
 		g.remap(env)

@@ -56,7 +56,7 @@ func (g *Gateway) beginReplica(env *actor.Env) {
 	t.hopeless = from == nil
 	g.local.clean = false
 	work := g.store.NewTransfer(g.o.Bucket, core.NewRaftID(env.Rand), from, leader)
-	env.Tell(upkeep.WorkerID(g.o.Bucket), actor.Event{Kind: upkeep.TransferRequest, Body: &work.Job})
+	env.Tell(upkeep.WorkerID(g.o.Bucket), actor.Event{Kind: upkeep.JobRequest, Body: &work.Job})
 }
 
 // cancelTransfer ends the transfer, if one is running. Its segments stay until the replica is dropped.
@@ -65,7 +65,7 @@ func (g *Gateway) cancelTransfer(env *actor.Env) {
 		return
 	}
 	env.Hooks.Sometimes("gateway: transfer canceled")
-	env.Tell(upkeep.WorkerID(g.o.Bucket), actor.Event{Kind: upkeep.TransferRequest})
+	env.Tell(upkeep.WorkerID(g.o.Bucket), actor.Event{Kind: upkeep.CancelTransfer})
 }
 
 // progress notes the size of the files. A transfer that has advanced by tryEach bytes has its failures forgiven.

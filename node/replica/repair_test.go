@@ -69,7 +69,7 @@ func TestRepair_PackedAtOnce(t *testing.T) {
 		t.Fatalf("the replica does not wait for the worker: %d repairs", n.log.repairs)
 	}
 	n.log.packed = false
-	c.turn(1, actor.Event{Kind: upkeep.WorkReply, Body: n.log.running})
+	c.turn(1, actor.Event{Kind: upkeep.JobReply, Body: n.log.running})
 	if n.log.corrupt > 0 || n.log.repairs != 1 {
 		t.Errorf("%d entries are still damaged after %d answers, want none after 1", n.log.corrupt, n.log.repairs)
 	}
@@ -82,7 +82,7 @@ func TestRepair_PausesAfterUnpackingHasFailed(t *testing.T) {
 	c.turn(1, actor.Event{Kind: CorruptionFound, Err: &event.CorruptionError{File: "1.seg"}})
 	c.settle(-1)
 	for _, want := range []int{10, 20, 40, 50, 50} {
-		c.turn(1, actor.Event{Kind: upkeep.WorkReply, Body: n.log.running, Err: vfs.ErrNoSpace})
+		c.turn(1, actor.Event{Kind: upkeep.JobReply, Body: n.log.running, Err: vfs.ErrNoSpace})
 		pause := 0
 		for ; n.log.running == nil && pause < 1000; pause++ {
 			for node := range c.nodes {
@@ -95,7 +95,7 @@ func TestRepair_PausesAfterUnpackingHasFailed(t *testing.T) {
 		}
 	}
 	n.log.packed = false
-	c.turn(1, actor.Event{Kind: upkeep.WorkReply, Body: n.log.running})
+	c.turn(1, actor.Event{Kind: upkeep.JobReply, Body: n.log.running})
 	if n.log.corrupt > 0 {
 		t.Errorf("%d entries are still corrupt", n.log.corrupt)
 	}

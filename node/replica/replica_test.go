@@ -506,7 +506,10 @@ func TestIndexed_Commit(t *testing.T) {
 	b.turn(appending(appendTo("s", event.Expected{})))
 	d := &b.r.disk
 	d.commit, d.synced = b.log.LastIndex(), b.log.LastIndex()
-	b.r.Step(b.env, &actor.Event{Kind: upkeep.IndexReply, Body: new(index.Job)})
+	b.log.indexJob = new(index.Job)
+	b.r.upkeep.TickIndex(b.env)
+	request := b.env.Out.Tells[len(b.env.Out.Tells)-1].Ev
+	b.r.Step(b.env, &actor.Event{Kind: upkeep.JobReply, Body: request.Body})
 	if applied := b.log.Applied(); applied >= b.log.LastIndex() || b.log.state.Commit != applied {
 		t.Errorf("of %d entries %d are applied, and raft.state says that %d are committed",
 			b.log.LastIndex(), applied, b.log.state.Commit)

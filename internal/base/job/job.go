@@ -22,6 +22,8 @@ const (
 	Unpacking                 // a packed segment becomes a plain one, which a repair can write
 	Inventory                 // segments are opened after a start, or listed for the next one
 	Leftovers                 // files that repairs have kept are looked for, or merged tables are removed
+	Indexing                  // an index file is written, or some are merged
+	Scrub                     // a file is read, to find corruption
 	Transfer                  // a new replica gets the files of another node
 )
 

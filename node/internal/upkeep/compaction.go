@@ -12,9 +12,6 @@ import (
 // node's [Pacer] gives.
 
 const (
-	// compactionBytes are copied in one step, which takes some milliseconds.
-	compactionBytes = 256 << 10
-	compactionToken = 1 // of the worker's timer for that
 	// compactionTicks is how often a planner looks for work.
 	compactionTicks = 5
 	// compactionRetryMax is the longest pause after a compaction has failed. A try may copy most of a segment.
@@ -44,47 +41,41 @@ func (p *Planner) lookForWork(env *actor.Env) {
 	p.compaction.setDue(p.replica.Ticks() + compactionTicks)
 	p.compactionOverdue = p.compactor.Overdue(env.Wall, p.o.Patience)
 	p.compactor.AwaitArchive(p.replica.Unshipped())
-	work := p.compactor.Next(env.Wall, p.o.Patience)
+	j := p.compactor.Next(env.Wall, p.o.Patience)
 	if p.permit == permitNeeded {
 		p.announcePermit(env, permitRequested)
 	}
-	isIdle := work == nil && p.permit == permitNone
-	if isIdle && p.packing.isDue(p.replica.Ticks()) && !p.replica.IsRepairing() {
-		work = p.compactor.NextPacking()
+	switch {
+	case j != nil && j.Purpose == job.Leftovers: // its success must not end the pauses of a failing compaction
+		p.sendWork(env, j, func(*actor.Env, error) { p.compaction.setDue(p.replica.Ticks()) })
+	case j != nil:
+		p.sendWork(env, j, p.compactionEnded)
+	case p.permit == permitNone && p.packing.isDue(p.replica.Ticks()) && !p.replica.IsRepairing():
+		p.sendWork(env, p.compactor.NextPacking(), p.packingEnded)
 	}
-	p.sendWork(env, work)
 	p.noteDue(env)
 }
 
-func (p *Planner) sendWork(env *actor.Env, work *job.Job) {
-	if work != nil {
-		p.isWorking = true
-		if work.Purpose.ServesDeletions() {
-			// The files that it writes name the last record, and a start believes them only if it applies that record.
-			p.replica.SaveApplied(env)
+// sendWork has the worker run a job of the compactor, which may be nil, and those that follow from it.
+func (p *Planner) sendWork(env *actor.Env, j *job.Job, ended ending) {
+	if j == nil {
+		return
+	}
+	p.isWorking = true
+	if j.Purpose.ServesDeletions() {
+		// The files that it writes name the last record, and a start believes them only if it applies that record.
+		p.replica.SaveApplied(env)
+	}
+	p.send(env, j, func(env *actor.Env, failed error) {
+		next, err := p.compactor.End(j, failed)
+		if next != nil {
+			p.sendWork(env, next, ended)
+			return
 		}
-		env.Tell(WorkerID(p.o.Bucket), actor.Event{Kind: workRequest, Body: work})
-	}
-}
-
-// stepWorked takes work back.
-func (p *Planner) stepWorked(env *actor.Env, work *job.Job, failed error) {
-	next, err := p.compactor.End(work, failed)
-	p.isWorking = false
-	p.sendWork(env, next)
-	switch purpose := work.Purpose; {
-	case purpose.ServesDeletions() || purpose == job.Inventory:
-		p.compactionEnded(env, err)
-	case purpose == job.Leftovers:
-		p.compaction.setDue(p.replica.Ticks())
-	case next != nil:
-	case purpose == job.Packing:
-		p.packingEnded(env, err)
-	case purpose == job.Unpacking:
-		p.unpacking.noteResult(p.replica.Ticks(), err)
-		p.replica.UnpackingEnded(env, err)
-	}
-	p.useOrReturnPermit(env, err)
+		p.isWorking = false
+		ended(env, err)
+		p.useOrReturnPermit(env, err)
+	})
 }
 
 // packingEnded goes on with the next segment at once, because there may be thousands. A failure delays only packing.
@@ -105,7 +96,7 @@ func (p *Planner) packingEnded(env *actor.Env, err error) {
 	}
 }
 
-// compactionEnded decides when to look for work again, after a part of the work for deletions.
+// compactionEnded decides when to look for work again, after a job for deletions or the inventory.
 func (p *Planner) compactionEnded(env *actor.Env, err error) {
 	if p.compaction.pause == 0 {
 		p.dueSince = env.Now
@@ -126,40 +117,14 @@ func (p *Planner) compactionEnded(env *actor.Env, err error) {
 // StartUnpacking begins the unpacking that a repair has asked for, unless unpacking pauses after a failure.
 func (p *Planner) StartUnpacking(env *actor.Env) {
 	if p.unpacking.isDue(p.replica.Ticks()) {
-		p.sendWork(env, p.compactor.NextUnpacking())
+		p.sendWork(env, p.compactor.NextUnpacking(), p.unpackingEnded)
 	}
+}
+
+func (p *Planner) unpackingEnded(env *actor.Env, err error) {
+	p.unpacking.noteResult(p.replica.Ticks(), err)
+	p.replica.UnpackingEnded(env, err)
 }
 
 // IsCompactionOverdue says whether deleted content had stayed too long when the planner last looked for work.
 func (p *Planner) IsCompactionOverdue() bool { return p.compactionOverdue }
-
-// workOn does a step of the work.
-func (w *Worker) workOn(env *actor.Env) {
-	if w.work == nil {
-		return
-	}
-	if w.work.Purpose != job.Leftovers { // that search may repeat for good
-		w.Activity.note(w.Bucket, env.Now)
-	}
-	n := int64(compactionBytes)
-	if env.Hooks.Buggify("indexer/small-steps") {
-		n = 1 + int64(env.Rand.Intn(1024))
-	}
-	if done, err := w.work.Step(n); done {
-		env.Tell(replicaID(w.Bucket), actor.Event{Kind: WorkReply, Body: w.work, Err: err})
-		w.work = nil
-		return
-	}
-	if !w.awaitsTurn {
-		w.awaitsTurn = true
-		env.Tell(CompactionPacerID, actor.Event{Kind: turnRequest, Token: compactionBytes, Body: uint64(compactionToken)})
-	}
-}
-
-// dropWork leaves the files of the work to the bucket, which abandons it when it is closed.
-func (w *Worker) dropWork() {
-	if w.work != nil {
-		w.work.Task().Stop()
-		w.work = nil
-	}
-}

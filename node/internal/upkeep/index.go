@@ -6,6 +6,7 @@ import (
 	"sierradb/core/actor"
 	"sierradb/core/event"
 	"sierradb/core/index"
+	"sierradb/internal/base/job"
 )
 
 // indexRetryTicks is after how many ticks a job that failed is tried again.
@@ -18,7 +19,8 @@ func (p *Planner) TickIndex(env *actor.Env) {
 	}
 	merges := p.replica.Ticks() >= p.mergePause
 	for j := p.log.NextIndexJob(merges); j != nil; j = p.log.NextIndexJob(merges) {
-		env.Tell(WorkerID(p.o.Bucket), actor.Event{Kind: indexRequest, Body: j})
+		ended := func(env *actor.Env, err error) { p.stepIndexed(env, j, err) }
+		p.send(env, &job.Job{Purpose: job.Indexing, Run: j.Run}, ended) // the index closes the files of its jobs
 	}
 }
 

@@ -21,7 +21,7 @@ func (w *countedWork) job(t *testing.T, purpose job.Purpose) *job.Job {
 
 // compactFor runs the workers of some buckets and their pacer for a second, and returns the steps of each.
 func compactFor(t *testing.T, buckets int, step actor.Instant) []countedWork {
-	pacer, env := &Pacer{Rate: 100 * compactionBytes}, &actor.Env{Hooks: actor.NoHooks{}}
+	pacer, env := &Pacer{Rate: 100 * compactionLane.stepBytes}, &actor.Env{Hooks: actor.NoHooks{}}
 	workers, work, due := make([]Worker, buckets), make([]countedWork, buckets), make([]actor.Instant, buckets)
 	run := func(i int, ev actor.Event) {
 		workers[i].Step(env, &ev)
@@ -38,11 +38,11 @@ func compactFor(t *testing.T, buckets int, step actor.Instant) []countedWork {
 	}
 	for i := range workers {
 		workers[i].Bucket = event.BucketID(i)
-		run(i, actor.Event{Kind: workRequest, Body: work[i].job(t, job.Compaction)})
+		run(i, actor.Event{Kind: JobRequest, Body: work[i].job(t, job.Compaction)})
 	}
 	for i := 0; due[i] < actor.Second; i = (i + 1) % buckets {
 		env.Now = max(env.Now, due[i])
-		run(i, actor.Event{Kind: actor.Tick, Token: compactionToken})
+		run(i, actor.Event{Kind: actor.Tick, Token: workers[i].lastToken})
 	}
 	return work
 }

@@ -43,7 +43,7 @@ func (p *Planner) mayRewrite() bool {
 
 func (p *Planner) announcePermit(env *actor.Env, state permit) {
 	p.permit = state
-	env.Tell(WorkerID(p.o.Bucket), actor.Event{Kind: workRequest, Body: state})
+	env.Tell(WorkerID(p.o.Bucket), actor.Event{Kind: PermitChanged, Body: state})
 }
 
 func (p *Planner) stepGranted(env *actor.Env) {
@@ -72,7 +72,7 @@ func (w *Worker) passPermit(env *actor.Env, state permit) {
 	case state == permitRequested:
 		env.Tell(RewritePacerID, actor.Event{Kind: turnRequest, Body: permitGranted})
 	case state == permitGranted:
-		env.Tell(replicaID(w.Bucket), actor.Event{Kind: WorkReply, Body: state})
+		env.Tell(replicaID(w.Bucket), actor.Event{Kind: PermitChanged, Body: state})
 	default:
 		env.Tell(RewritePacerID, actor.Event{Kind: turnsEnded})
 	}

@@ -6,6 +6,7 @@ import (
 
 	"sierradb/core/actor"
 	"sierradb/core/event"
+	"sierradb/internal/base/job"
 	"sierradb/node/internal/timing"
 )
 
@@ -13,30 +14,23 @@ import (
 // The planner hands its worker one file at a time, because a compaction may replace any file during a round. The
 // workers of a node take turns, at the rate of the node's ScrubPacerID.
 
-// ScrubStep reads about n bytes of a file, and returns how many it has read. After done or an error it is not called
-// again.
-type ScrubStep = func(n int64) (read int64, done bool, err error)
-
 const (
 	// ScrubRate is how many bytes a second the scrub reads on a node, unless a round would then take more than half of
 	// Options.ScrubEvery.
-	ScrubRate  = 10_000_000
-	scrubBytes = 1 << 20 // of one step
+	ScrubRate = 10_000_000
 	// scrubDelay is the time from a start to the round that reads what recovery has skipped.
 	scrubDelay = 60 * actor.Second
 	// scrubRetry is the longest pause after a round in which a file could not be read.
 	scrubRetry = 3600 * actor.Second
-	// firstScrubToken is that of a worker's timer for its first file. The tokens of transfers stay below it.
-	firstScrubToken = 1 << 63
 )
 
 // scrubbing is a planner's progress with the scrub.
 type scrubbing struct {
-	next      func() ScrubStep // of the round under way, or nil
-	began     actor.Instant    // that round
-	hasFailed bool             // in that round, a file could not be read to its end, but a later round may
-	dueAt     actor.Instant    // of the next round; 0: there is none
-	checkedAt actor.Instant    // the beginning of the last whole round, or else the start of the replica
+	next      func() *job.Job // of the round under way, or nil
+	began     actor.Instant   // that round
+	hasFailed bool            // in that round, a file could not be read to its end, but a later round may
+	dueAt     actor.Instant   // of the next round; 0: there is none
+	checkedAt actor.Instant   // the beginning of the last whole round, or else the start of the replica
 }
 
 // Start plans the first round of the scrub.
@@ -92,8 +86,8 @@ func (p *Planner) stepScrubbed(env *actor.Env, err error) {
 
 func (p *Planner) scrubNextFile(env *actor.Env) {
 	s := &p.scrub
-	if step := s.next(); step != nil {
-		env.Tell(WorkerID(p.o.Bucket), actor.Event{Kind: scrubRequest, Body: step})
+	if j := s.next(); j != nil {
+		p.send(env, j, p.stepScrubbed)
 		return
 	}
 	s.next = nil
@@ -112,36 +106,4 @@ func (p *Planner) ScrubAge(now actor.Instant) actor.Instant {
 		return 0
 	}
 	return now - p.scrub.checkedAt
-}
-
-// scrubToken identifies the timer of the file that the worker reads.
-func (w *Worker) scrubToken() uint64 { return firstScrubToken + w.scrubs }
-
-func (w *Worker) beginScrub(env *actor.Env, step ScrubStep) {
-	w.scrub = step
-	w.scrubs++
-	env.Tell(ScrubPacerID, actor.Event{Kind: turnRequest, Body: w.scrubToken()})
-}
-
-// scrubOn reads a part of that file.
-func (w *Worker) scrubOn(env *actor.Env) {
-	n := int64(scrubBytes)
-	if env.Hooks.Buggify("indexer/small-steps") {
-		n = 1 + int64(env.Rand.Intn(4096))
-	}
-	read, done, err := w.scrub(n)
-	env.Tell(ScrubPacerID, actor.Event{Kind: turnTaken, Token: uint64(read)})
-	if !done && err == nil {
-		env.Tell(ScrubPacerID, actor.Event{Kind: turnRequest, Body: w.scrubToken()})
-		return
-	}
-	w.endScrub(env)
-	env.Tell(replicaID(w.Bucket), actor.Event{Kind: ScrubReply, Err: err})
-}
-
-func (w *Worker) endScrub(env *actor.Env) {
-	if w.scrub != nil {
-		w.scrub = nil
-		env.Tell(ScrubPacerID, actor.Event{Kind: turnsEnded})
-	}
 }

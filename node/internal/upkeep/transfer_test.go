@@ -10,12 +10,12 @@ import (
 
 // endlessTransfer copies in one of its steps, and checks that in the next nine, as with a compacted segment.
 func endlessTransfer(t *testing.T, steps *int) *job.Job {
-	j := &job.Job{Purpose: job.Transfer, Abandon: func() {}, Bytes: func() int64 { return 0 }}
+	j := &job.Job{Purpose: job.Transfer, Bytes: func() int64 { return 0 }}
 	j.Run = func(p *job.Pace) error {
 		for {
 			*steps++
 			if *steps%10 == 1 {
-				p.Count(transferBytes)
+				p.Count(transferLane.stepBytes)
 			}
 			p.Pause()
 		}
@@ -25,9 +25,9 @@ func endlessTransfer(t *testing.T, steps *int) *job.Job {
 }
 
 func TestTransfers_OnlyCopiedBytesCount(t *testing.T) {
-	pacer, env := &Pacer{Rate: transferBytes, Most: 1}, &actor.Env{Hooks: actor.NoHooks{}}
+	pacer, env := &Pacer{Rate: transferLane.stepBytes, Most: 1}, &actor.Env{Hooks: actor.NoHooks{}}
 	w, steps, reports := new(Worker), 0, 0
-	w.Step(env, &actor.Event{Kind: TransferRequest, Body: endlessTransfer(t, &steps)})
+	w.Step(env, &actor.Event{Kind: JobRequest, Body: endlessTransfer(t, &steps)})
 	for env.Now < 5*actor.Second-creditMax {
 		told := env.Out.Tells[0]
 		env.Out.Tells = env.Out.Tells[1:]
@@ -35,8 +35,8 @@ func TestTransfers_OnlyCopiedBytesCount(t *testing.T) {
 			pacer.Step(env, &told.Ev)
 		} else if told.Ev.Kind == turnReply {
 			env.Now += actor.Instant(told.Ev.Token)
-			w.Step(env, &actor.Event{Kind: actor.Tick, Token: w.transferToken()})
-		} else if told.Ev.Kind == TransferProgress {
+			w.Step(env, &actor.Event{Kind: actor.Tick, Token: w.lastToken})
+		} else if told.Ev.Kind == Progress {
 			reports++
 		}
 	}
@@ -50,10 +50,10 @@ func TestTransfers_OnlyCopiedBytesCount(t *testing.T) {
 
 // A transfer that is canceled while it waits, and one that runs, both make room for the next.
 func TestTransfers_TakeTurns(t *testing.T) {
-	pacer, env := &Pacer{Rate: transferBytes, Most: 1}, &actor.Env{Hooks: actor.NoHooks{}}
+	pacer, env := &Pacer{Rate: transferLane.stepBytes, Most: 1}, &actor.Env{Hooks: actor.NoHooks{}}
 	workers, turns, canceled := make([]Worker, 3), []uint32(nil), 0
-	send := func(i uint32, body any) {
-		workers[i].Step(env, &actor.Event{Kind: TransferRequest, Body: body})
+	send := func(i uint32, ev actor.Event) {
+		workers[i].Step(env, &ev)
 		for len(env.Out.Tells) > 0 {
 			told := env.Out.Tells[0]
 			env.Out.Tells, told.Ev.From = env.Out.Tells[1:], (actor.ID{Role: actor.Indexer, N: i})
@@ -68,10 +68,10 @@ func TestTransfers_TakeTurns(t *testing.T) {
 		}
 	}
 	for i := range uint32(3) {
-		send(i, endlessTransfer(t, new(int)))
+		send(i, actor.Event{Kind: JobRequest, Body: endlessTransfer(t, new(int))})
 	}
 	for _, i := range []uint32{1, 0, 0} {
-		send(i, nil)
+		send(i, actor.Event{Kind: CancelTransfer})
 	}
 	if len(turns) != 2 || turns[0] != 0 || turns[1] != 2 || canceled != 2 {
 		t.Errorf("the buckets %d get turns, and %d transfers are canceled", turns, canceled)

@@ -1,8 +1,8 @@
 // Package upkeep keeps the files of a bucket in order while its replica serves: it writes and merges index files,
 // compacts, packs and unpacks segments, runs the scrub, and transfers the files of a new replica.
 //
-// A [Planner] is a part of the replica. It asks the log what is due, and sends that work to the bucket's [Worker], an
-// actor of its own. The workers of a node share the disk through one [Pacer] for each kind of work.
+// A [Planner] is a part of the replica. It asks the log what is due, and sends each job to the bucket's [Worker], an
+// actor of its own. The workers of a node share the disk through one [Pacer] for each lane.
 package upkeep
 
 import (
@@ -25,9 +25,9 @@ type Log interface {
 
 	// WasSkipped says whether recovery has left a part of the log unread.
 	WasSkipped() bool
-	// Scrub begins a round at a segment that random chooses. next returns the work of reading the next file, or nil at
-	// the end of the round. Another actor can do that work.
-	Scrub(random uint64) (next func() ScrubStep)
+	// Scrub begins a round at a segment that random chooses. next returns the job of reading the next file, or nil at
+	// the end of the round.
+	Scrub(random uint64) (next func() *job.Job)
 	// StoredBytes is what the log and its index take on disk.
 	StoredBytes() int64
 }
@@ -64,6 +64,7 @@ type Planner struct {
 	log       Log
 	compactor job.Compactor
 	replica   Replica
+	sent      map[*job.Job]ending // the jobs that the worker has
 
 	indexPause int // up to this timer tick, no work on the index is begun
 	mergePause int // up to this timer tick, no index files are merged
@@ -84,7 +85,7 @@ type Planner struct {
 // NewPlanner returns the planner of a replica.
 func NewPlanner(log Log, replica Replica, o Options) *Planner {
 	p := &Planner{
-		o: o, log: log, compactor: log.Compactor(), replica: replica,
+		o: o, log: log, compactor: log.Compactor(), replica: replica, sent: make(map[*job.Job]ending),
 		compaction: backoff{pauseMax: compactionRetryMax},
 		packing:    backoff{pauseMax: packingRetryMax},
 		unpacking:  backoff{pauseMax: unpackingRetryMax},
@@ -93,19 +94,21 @@ func NewPlanner(log Log, replica Replica, o Options) *Planner {
 	return p
 }
 
-// Step takes an IndexReply, a ScrubReply or a WorkReply.
+// ending is what a planner does with the result of a job.
+type ending func(env *actor.Env, err error)
+
+func (p *Planner) send(env *actor.Env, j *job.Job, ended ending) {
+	p.sent[j] = ended
+	env.Tell(WorkerID(p.o.Bucket), actor.Event{Kind: JobRequest, Body: j})
+}
+
+// Step takes a JobReply or a PermitChanged.
 func (p *Planner) Step(env *actor.Env, ev *actor.Event) {
-	switch ev.Kind {
-	case IndexReply:
-		p.stepIndexed(env, ev.Body.(*index.Job), ev.Err)
-	case ScrubReply:
-		p.stepScrubbed(env, ev.Err)
-	case WorkReply:
-		if work, ok := ev.Body.(*job.Job); ok {
-			p.stepWorked(env, work, ev.Err)
-		} else {
-			p.stepGranted(env)
-		}
+	if j, isJob := ev.Body.(*job.Job); !isJob {
+		p.stepGranted(env)
+	} else if ended := p.sent[j]; ended != nil { // else the job belongs to an earlier replica of the bucket
+		delete(p.sent, j)
+		ended(env, ev.Err)
 	}
 }
 

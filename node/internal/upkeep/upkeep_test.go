@@ -66,9 +66,9 @@ func (b *bucket) End(_ *job.Job, failed error) (*job.Job, error) {
 	return nil, failed
 }
 
-func (b *bucket) Scrub(uint64) func() ScrubStep {
+func (b *bucket) Scrub(uint64) func() *job.Job {
 	b.scrubRounds++
-	return func() ScrubStep { return nil }
+	return func() *job.Job { return nil }
 }
 
 // awaitWork lets ticks pass until some work runs, and returns how many that took.
@@ -81,7 +81,7 @@ func (b *bucket) awaitWork(most int) (ticks int) {
 }
 
 func (b *bucket) endWork(failed error) {
-	b.planner.Step(b.env, &actor.Event{Kind: WorkReply, Body: b.running, Err: failed})
+	b.planner.Step(b.env, &actor.Event{Kind: JobReply, Body: b.running, Err: failed})
 }
 
 func TestPacking_ComesLastAndDelaysNoCompaction(t *testing.T) {

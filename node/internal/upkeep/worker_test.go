@@ -1,0 +1,40 @@
+package upkeep
+
+import (
+	"slices"
+	"testing"
+
+	"sierradb/core/actor"
+	"sierradb/internal/base/job"
+	"sierradb/internal/base/task"
+)
+
+func TestWorker_AbandonsJobsWithTheirTasks(t *testing.T) {
+	f := func(kind actor.Kind, want ...job.Purpose) {
+		t.Helper()
+		w, env := new(Worker), &actor.Env{Hooks: actor.NoHooks{}}
+		var abandoned []job.Purpose
+		var work countedWork
+		tickAll := func() {
+			for token := range w.lastToken {
+				w.Step(env, &actor.Event{Kind: actor.Tick, Token: token + 1})
+			}
+		}
+		for _, purpose := range []job.Purpose{job.Indexing, job.Compaction, job.Scrub, job.Transfer} {
+			j := work.job(t, purpose)
+			j.Abandon = func() { abandoned = append(abandoned, purpose) }
+			w.Step(env, &actor.Event{Kind: JobRequest, Body: j})
+		}
+		tickAll()
+		w.Step(env, &actor.Event{Kind: kind, Body: func() error { return nil }})
+		work.steps = 0
+		tickAll()
+		if left := 4 - len(want); !slices.Equal(abandoned, want) || task.Count(env) != left || work.steps != left {
+			t.Errorf("event %d abandons %v, want %v; %d tasks are left, and %d jobs go on",
+				kind, abandoned, want, task.Count(env), work.steps)
+		}
+	}
+	f(CancelTransfer, job.Transfer)
+	f(Discard, job.Indexing, job.Compaction, job.Scrub)
+	f(actor.Stop, job.Indexing, job.Compaction, job.Scrub, job.Transfer)
+}
