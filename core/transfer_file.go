@@ -53,6 +53,14 @@ func (t *Transfer) write(b []byte) error {
 	return nil
 }
 
+// writeFrame also flushes the last frame of a step, so that the next transfer finds it if this one is canceled.
+func (t *Transfer) writeFrame(frame []byte) error {
+	if err := t.write(frame); err != nil || int64(len(frame)) < t.pace.Left() {
+		return err
+	}
+	return t.out.flush()
+}
+
 func (o *output) flush() error {
 	b := o.buf
 	o.buf = o.buf[:0]
@@ -113,7 +121,9 @@ func (t *Transfer) copyFile(name string) error {
 		if err == nil || ended {
 			err = t.write(piece[:size])
 		}
-		t.pace.Spend(int64(size) + pieceCost)
+		if err == nil {
+			t.pace.Spend(int64(size) + pieceCost)
+		}
 	}
 	t.log.closeSource()
 	return inTurn(err, t.closeOutput)

@@ -26,6 +26,7 @@ func (t *Transfer) copyIndex() error {
 	_ = t.copyDeletions() // recovery applies the records instead
 	var copied []string
 	for failures := 0; failures < indexFailuresMax; {
+		t.pace.Spend(pieceCost)
 		names, err := t.from.List(bucketDir(t.bucket))
 		chain := index.Chain(slices.Concat(names, copied), t.log.last.Index)
 		i := slices.IndexFunc(chain, func(name string) bool { return !slices.Contains(copied, name) })
@@ -80,8 +81,8 @@ func (t *Transfer) copyOptional(name string) error {
 // check reads all blocks of a file.
 func (t *Transfer) check(step func() (done bool, err error)) (err error) {
 	for done := false; !done && err == nil; {
-		done, err = step()
 		t.pace.Spend(index.CheckBytes)
+		done, err = step()
 	}
 	return err
 }

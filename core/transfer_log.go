@@ -103,6 +103,7 @@ func (t *Transfer) take(last uint64, keep func(frame []byte) error) error {
 // resume finds the end of the segments that an earlier transfer has left. Only the last segment can be torn.
 func (t *Transfer) resume() error {
 	for l := &t.log; l.number > 0; l.number-- {
+		t.pace.Spend(pieceCost)
 		name := t.path(bucket.SegmentName(l.number))
 		size, err := sizeOf(t.fs, name)
 		if err != nil {
@@ -179,7 +180,7 @@ func (t *Transfer) copyRound() error {
 	for err == nil && l.last.Index < commit {
 		t.pace.Spend(pieceCost)
 		if l.source != nil { // a plain segment is open
-			err = inTurn(t.take(commit, t.write), t.out.flush)
+			err = inTurn(t.take(commit, t.writeFrame), t.out.flush)
 		}
 		if err == nil && l.last.Index < commit {
 			err = t.nextSegment()

@@ -176,6 +176,29 @@ func TestTransfer_RaisesTheFormatBeforeAZstdSegment(t *testing.T) {
 	}
 }
 
+// A canceled transfer must leave its frames to the next one.
+func TestTransfer_WritesFramesBeforeEachPause(t *testing.T) {
+	r := newTransferRig(t)
+	s := r.open(t, r.empty)
+	defer s.Close()
+	work, sizes := s.NewTransfer(0, 99, r.source, nil), make(map[int]bool)
+	for done := false; !done; {
+		var err error
+		done, err = work.Step(300)
+		check(t, err)
+		size := 0
+		for _, name := range r.empty.Names() {
+			if data, err := r.empty.ReadFile(name); err == nil && path.Ext(name) == ".seg" {
+				size += len(data)
+			}
+		}
+		sizes[size] = true
+	}
+	if len(sizes) < 30 {
+		t.Errorf("the segments grow in %d steps, expected one for each of the last 30 frames", len(sizes))
+	}
+}
+
 func TestTransfer_ReceivesEachByteOnce(t *testing.T) {
 	r := newTransferRig(t)
 	s := r.open(t, r.empty)

@@ -4,11 +4,7 @@
 // ends it. Only [Job.Step] needs a task, so opening and closing a bucket use [Unpaced] instead.
 package job
 
-import (
-	"math"
-
-	"sierradb/internal/base/task"
-)
+import "sierradb/internal/base/task"
 
 // Purpose says what a job is for, and so at which rate it runs and whom its failure concerns.
 type Purpose uint8
@@ -35,9 +31,11 @@ type Job struct {
 	Purpose Purpose
 	// Run does the work. It runs beside the bucket, so it must use nothing of the bucket that changes.
 	Run func(*Pace) error
-	// End lets the bucket use the result of Run. It may return a job that has to follow at once.
+	// End lets the bucket use the result of Run, and may return a job that has to follow at once. Only the jobs of a
+	// [Compactor] have it, and that calls it.
 	End func(failed error) (next *Job, err error)
-	// Abandon closes the files of a job that will not be ended. It may be called more than once.
+	// Abandon closes the files of a job that will not be ended. The worker calls it, and so does a bucket that is
+	// closed, since the job may be in the mail.
 	Abandon func()
 	// Bytes returns how many bytes the job has produced so far, for reports of progress.
 	Bytes func() int64
@@ -74,19 +72,23 @@ type Pace struct {
 }
 
 // Unpaced returns a pace at which work runs to its end on the caller's goroutine.
-func Unpaced() *Pace { return &Pace{StepBytes: math.MaxInt} }
+func Unpaced() *Pace { return &Pace{StepBytes: 4 << 20} }
 
 // Pause ends the present step, and returns in the next one.
 func (p *Pace) Pause() {
+	p.spent = 0
 	if p.task != nil {
 		p.task.Pause()
 	}
 }
 
+// Left returns after how many more bytes Spend pauses.
+func (p *Pace) Left() int64 { return p.StepBytes - p.spent }
+
 // Spend notes work on some bytes, and pauses if that has used up the step.
 func (p *Pace) Spend(bytes int64) (hasPaused bool) {
 	p.spent += bytes
-	if p.spent < p.StepBytes {
+	if p.Left() > 0 {
 		return false
 	}
 	p.Pause()
