@@ -121,6 +121,9 @@ func (c *compactor) mayRewrite(removesDeleted bool) bool {
 }
 
 func (c *compactor) End(j *job.Job, failed error) (next *job.Job, err error) {
+	if j != c.running {
+		return nil, nil // close has abandoned it
+	}
 	if j.End != nil {
 		next, failed = j.End(failed)
 	}

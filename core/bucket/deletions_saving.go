@@ -87,7 +87,7 @@ func (s *saver) needsTable() bool {
 // if little is unsaved.
 func (s *saver) nextSaving() *job.Job {
 	b, d := s.b, s.d
-	j, seed := &job.Job{Purpose: job.Snapshot}, b.deletionsSeed()
+	j := &job.Job{Purpose: job.Snapshot}
 	var merge *deletion.Merge
 	isForRebuild := s.fillsMemory && b.compactor.mayCompact() // no compaction can do without the corrupt table
 	switch {
@@ -98,7 +98,7 @@ func (s *saver) nextSaving() *job.Job {
 		s.last++
 		merge = d.state.NewMerge(deletion.MergeOptions{
 			FS: b.fs, Dir: b.dir, Cache: b.opts.Keys, Layout: sorted.Layout{Sparse: b.hasSmallIndex},
-			Seed: seed, Number: s.last, Last: d.last,
+			Seed: b.deletionsSeed(), Number: s.last, Last: d.last,
 			Fits: func(bytes int64) bool { return b.opts.Reserve.Fits(2 * bytes) },
 		})
 		j.Abandon = merge.Abandon
@@ -108,6 +108,17 @@ func (s *saver) nextSaving() *job.Job {
 		return nil
 	}
 	d.unsaved = 0
+	j.Run = s.newWrite(merge)
+	j.End = func(failed error) (*job.Job, error) {
+		s.endSaving(merge, failed)
+		return nil, failed
+	}
+	return j
+}
+
+// newWrite takes a snapshot of the deletions, and returns the work of writing it. Without a merge, the tables stay.
+func (s *saver) newWrite(merge *deletion.Merge) func(*job.Pace) error {
+	b, d := s.b, s.d
 	set := d.state.Snapshot()
 	saved := SavedDeletions{Last: d.last, records: d.records, hurry: d.hurry, rounds: slices.Clone(d.rounds)}
 	saved.isFormat7 = b.Format() >= feature.Tables.Format || len(d.state.Tables()) > 0
@@ -115,7 +126,9 @@ func (s *saver) nextSaving() *job.Job {
 	for i, o := range d.debts {
 		saved.debts[i] = savedDebt{b.segs[i].compacted, o}
 	}
-	j.Run = func(p *job.Pace) error {
+	fs, name := b.fs, b.name(DeletionsName)
+	seed := b.deletionsSeed()
+	return func(p *job.Pace) error {
 		tables := set.Tables()
 		if merge != nil {
 			if err := p.Repeat(merge.Step); err != nil {
@@ -127,13 +140,8 @@ func (s *saver) nextSaving() *job.Job {
 			saved.Tables = append(saved.Tables, t.TableInfo)
 		}
 		saved.state = set.Append(nil)
-		return vfs.WriteFile(b.fs, b.name(DeletionsName), saved.Encode(seed))
+		return vfs.WriteFile(fs, name, saved.Encode(seed))
 	}
-	j.End = func(failed error) (*job.Job, error) {
-		s.endSaving(merge, failed)
-		return nil, failed
-	}
-	return j
 }
 
 // endSaving lets the set use the new table, now that the file names it. After a failure the sealed deletions stay in

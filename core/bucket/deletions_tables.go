@@ -105,12 +105,10 @@ func (s *saver) nextTableRemoval() *job.Job {
 	if len(free) == 0 {
 		return nil
 	}
-	take := func() (tables []*deletion.Table) {
-		tables, free = free, nil
-		return tables
-	}
-	return &job.Job{Purpose: job.Leftovers, Abandon: func() { closeTables(take()) }, Run: func(*job.Pace) error {
-		removeTables(s.b.fs, s.b.dir, take())
+	fs, dir := s.b.fs, s.b.dir
+	return &job.Job{Purpose: job.Leftovers, Abandon: func() { closeTables(free) }, Run: func(*job.Pace) error {
+		removeTables(fs, dir, free)
+		free = nil
 		return nil
 	}}
 }

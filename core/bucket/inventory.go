@@ -126,8 +126,9 @@ func (v *inventory) nextSaving(least int) *job.Job {
 			uint64(s.compacted))
 	}
 	data = binary.LittleEndian.AppendUint32(data, crc32.Update(b.deletionsSeed(), castagnoli, data))
+	fs, name := b.fs, b.name(InventoryName)
 	return &job.Job{Purpose: job.Inventory, Run: func(*job.Pace) error {
-		_ = vfs.WriteFile(b.fs, b.name(InventoryName), data) // after an error, the next start only takes longer
+		_ = vfs.WriteFile(fs, name, data) // after an error, the next start only takes longer
 		return nil
 	}}
 }

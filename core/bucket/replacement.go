@@ -2,6 +2,7 @@ package bucket
 
 import (
 	"fmt"
+	"path"
 
 	"sierradb/internal/base/job"
 	"sierradb/internal/base/reserve"
@@ -46,19 +47,18 @@ func (r *replacement) install(failed error) (*job.Job, error) {
 	if failed != nil {
 		return nil, failed
 	}
-	b := r.segment.bucket
 	var old vfs.File
 	if r.copy != nil {
 		if err := r.fs.Rename(r.temp, r.segment.name()); err != nil {
 			return nil, err
 		}
 		old = r.segment.file()
-		b.use(r.segment, r.copy)
+		r.segment.bucket.use(r.segment, r.copy)
 	}
 	closeOld := func() { closeUnwanted(&old) }
 	return &job.Job{Purpose: r.purpose, Abandon: closeOld, Run: func(*job.Pace) error {
 		defer closeOld()
-		return r.fs.SyncDir(b.dir)
+		return r.fs.SyncDir(path.Dir(r.temp))
 	}}, nil
 }
 

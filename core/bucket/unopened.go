@@ -267,6 +267,7 @@ func (v *inventory) newOpening(segments []*logFile) *job.Job {
 			files = append(files, u)
 		}
 	}
+	fs, name := v.b.fs, v.b.name(InventoryName)
 	var flaw error // the first; endOpening meets other errors again, unless they have passed
 	run := func(*job.Pace) error {
 		for _, u := range files {
@@ -278,7 +279,7 @@ func (v *inventory) newOpening(segments []*logFile) *job.Job {
 			}
 		}
 		if flaw != nil { // so that the next start looks at all segments
-			_ = v.b.fs.Remove(v.b.name(InventoryName)) // or else that start finds the flaw in this way again
+			_ = fs.Remove(name) // or else that start finds the flaw in this way again
 		}
 		return nil
 	}
