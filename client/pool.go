@@ -10,8 +10,9 @@ import (
 
 // A pool holds the connections that commands share.
 type pool struct {
-	c     *Client
-	slots []slot
+	c         *Client
+	slots     []slot
+	admission *admission
 }
 
 // A slot holds one connection of a pool and opens a new one when it is lost.
@@ -27,7 +28,7 @@ type slot struct {
 }
 
 func newPool(c *Client, n int) pool {
-	p := pool{c: c, slots: make([]slot, n)}
+	p := pool{c: c, slots: make([]slot, n), admission: new(admission)}
 	for i := range p.slots {
 		p.slots[i].dialing = make(chan struct{}, 1)
 		p.slots[i].backoff = c.o.Retry.forever()
@@ -43,17 +44,26 @@ type attempt struct {
 
 // do sends a command on the least busy connection and returns its reply.
 func (p *pool) do(ctx context.Context, cmd *command) attempt {
-	n, err := p.pickSlot().get(ctx, p.c)
+	var lateAfter time.Duration
+	if cmd.late >= 0 && len(p.c.nodes.addrs) > 1 {
+		lateAfter = 2 * p.c.o.quiet() << cmd.late
+	}
+	n, err := p.connection(ctx, lateAfter)
 	if err != nil {
 		return attempt{result: result{err: err}}
 	}
-	if cmd.late >= 0 && len(p.c.nodes.addrs) > 1 {
-		limited, cancel := context.WithTimeoutCause(ctx, 2*p.c.o.quiet()<<cmd.late, errLate)
+	if lateAfter > 0 {
+		limited, cancel := context.WithTimeoutCause(ctx, lateAfter, errLate)
 		defer cancel()
 		ctx = limited
 	}
 	a := attempt{turn: n.turn}
+	ahead := n.load.Load()
+	began := time.Now()
 	a.v, a.sent, a.err = cmd.sendOn(ctx, n)
+	if ahead >= backlogMin && a.err == nil {
+		p.admission.note(ahead, time.Since(began))
+	}
 	if errors.Is(a.err, errLate) {
 		cmd.late++
 		p.c.nodes.leave(n.turn)

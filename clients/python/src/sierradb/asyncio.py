@@ -46,6 +46,7 @@ from ._groups import Group, GroupConsumer, GroupState, Job, PendingEvent
 from ._lineage import Correlating, Tracing
 from ._once import Handled, View
 from ._pages import Page
+from ._places import Places
 from ._projection import Apply, ApplyBatch, Projection, query_of
 from ._query import Query, narrowing
 from ._read_model import AsyncReadModel
@@ -94,7 +95,7 @@ class SierraDB:
         """Makes all that belongs to one event loop."""
         self._shared, self._hasty = self._open(self._usual), self._open(self._hasty_options)
         self._following: set[Connections] = set()
-        self._free = asyncio.Semaphore(CONNECTIONS)
+        self._free = Places(CONNECTIONS)
         self._closed = asyncio.Event()
 
     async def append(

@@ -1,0 +1,51 @@
+"""Bounds how many commands an asyncio client has in flight."""
+
+import asyncio
+from collections import OrderedDict
+
+IN_ORDER_EVERY = 4  # one of so many places always goes to the oldest call, so that none waits for ever
+
+
+class Places:
+    """A semaphore that prefers the newest call once a caller has given up, until no call waits any more.
+
+    In a line that is longer than the callers' patience, each call would reach the server just before its timeout.
+    """
+
+    def __init__(self, count: int) -> None:
+        self._free = count
+        self._waiting: OrderedDict[asyncio.Future[None], None] = OrderedDict()
+        self._is_too_long = False
+        self._given = 0
+
+    def locked(self) -> bool:
+        return self._free == 0
+
+    async def __aenter__(self) -> None:
+        if self._free:
+            self._free -= 1
+            return
+        place: asyncio.Future[None] = asyncio.get_running_loop().create_future()
+        self._waiting[place] = None
+        try:
+            await place
+        except asyncio.CancelledError:
+            self._is_too_long = True
+            self._waiting.pop(place, None)
+            if place.done() and not place.cancelled():
+                self._pass_on()
+            raise
+
+    async def __aexit__(self, kind: type[BaseException] | None, *_: object) -> None:
+        self._is_too_long |= kind is asyncio.CancelledError
+        self._pass_on()
+
+    def _pass_on(self) -> None:
+        self._given += 1
+        while self._waiting:
+            place, _ = self._waiting.popitem(last=self._is_too_long and self._given % IN_ORDER_EVERY != 0)
+            if not place.done():
+                place.set_result(None)
+                return
+        self._is_too_long = False
+        self._free += 1
