@@ -22,7 +22,7 @@ func replyBusiest(call *Call, c *event.Cluster) {
 	slices.SortStableFunc(rows, func(a, b row) int { return cmp.Compare(b.Work, a.Work) })
 	call.Array(len(rows))
 	for _, r := range rows {
-		call.Map(8)
+		call.Map(9)
 		call.Simple("node")
 		call.Int(int64(r.node))
 		call.Simple("user")
@@ -39,5 +39,18 @@ func replyBusiest(call *Call, c *event.Cluster) {
 		call.Uint(r.Appended)
 		call.Simple("read")
 		call.Uint(r.Read)
+		call.Simple("limited_by")
+		call.textOrNull(limitOf(&r.BusyClient))
 	}
+}
+
+// limitOf names the limit of the users file that a client has met lately, or returns "".
+func limitOf(c *event.BusyClient) string {
+	switch {
+	case c.IsRefused:
+		return "connections"
+	case c.IsDelayed:
+		return "rate"
+	}
+	return ""
 }

@@ -69,6 +69,8 @@ type BusyClient struct {
 	// Work is in the units of a user's rate, and Appended and Read count events. All are for one second, on average over
 	// the last five to ten.
 	Work, Appended, Read uint64
+	// In that time, the user's rate has delayed the client, or the user's limit of connections has refused a login.
+	IsDelayed, IsRefused bool
 }
 
 // ClientFilter selects the connections that match all of its fields that are set.

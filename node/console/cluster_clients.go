@@ -8,7 +8,7 @@ import (
 
 // A busyClient is a row of ECLUSTER CLIENTS.
 type busyClient struct {
-	User, Name, Host                        string
+	User, Name, Host, LimitedBy             string
 	Node, Connections, Work, Appended, Read int
 }
 
@@ -34,7 +34,7 @@ func busyClientOf(row client.Value) busyClient {
 		return int(v.Int)
 	}
 	return busyClient{
-		User: word("user"), Name: word("name"), Host: word("host"), Node: figure("node"),
+		User: word("user"), Name: word("name"), Host: word("host"), LimitedBy: word("limited_by"), Node: figure("node"),
 		Connections: figure("connections"), Work: figure("work"), Appended: figure("appended"), Read: figure("read"),
 	}
 }

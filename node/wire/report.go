@@ -182,6 +182,7 @@ func busyClient(c *codec.Coder, b *event.BusyClient) {
 	line(c, &b.Host)
 	codec.UpTo(c, math.MaxInt32, &b.Connections)
 	codec.UpTo(c, math.MaxInt64, &b.Work, &b.Appended, &b.Read)
+	c.Bits(&b.IsDelayed, &b.IsRefused)
 }
 
 // millis is a time in milliseconds.

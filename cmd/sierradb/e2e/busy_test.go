@@ -39,9 +39,13 @@ func TestBusyUser(t *testing.T) {
 		t.Fatal(err)
 	}
 	wantTool(t, 0, "", "status", s.addr, "--users", users, "--wait", "60s")
-	if v, _ := dial(t, s.addr).Do("AUTH", "batch", "pw"); !strings.Contains(v.Text(), "user batch has connections=1") {
-		t.Errorf("a second connection gets %s", v.String())
-	}
+	eventually(t, "status shows that a second connection is refused", func() bool {
+		if v, _ := dial(t, s.addr).Do("AUTH", "batch", "pw"); !strings.Contains(v.Text(), "user batch has connections=1") {
+			t.Fatalf("a second connection gets %s", v.String())
+		}
+		_, status, _ := runTool(t, "status", s.addr)
+		return strings.Contains(status, "limited by connections=")
+	})
 	eventually(t, "the rate delays the client", func() bool {
 		batch.must(t, "EAPPEND", "photo-1", "Made", "PAYLOAD", strings.Repeat("x", 50<<10))
 		list := admin.ClientList(t.Context()).Val()

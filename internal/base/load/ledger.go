@@ -36,6 +36,8 @@ type account struct {
 	rate int
 	// paidAt is when the rate will have paid for all work that was charged so far.
 	paidAt actor.Instant
+	// refusedUntil is until when the last refused login counts as recent.
+	refusedUntil actor.Instant
 }
 
 // A client is a program, as far as a node can tell: it may have a pool of connections, or connect for each request.
@@ -115,7 +117,9 @@ func (l *Ledger) notableClients(now actor.Instant) (all []event.BusyClient) {
 	for _, c := range l.clients {
 		b := event.BusyClient{User: c.user, Name: c.name, Host: c.host, Connections: c.connections}
 		b.Work, b.Appended, b.Read = c.recent.perSecond(now)
-		if b.Work >= busyWork || b.Connections >= busyConnections {
+		b.IsDelayed = c.recent.before.Delayed+c.recent.present.Delayed > 0
+		b.IsRefused = c.connections > 0 && now < l.accounts[c.user].refusedUntil
+		if b.Work >= busyWork || b.Connections >= busyConnections || b.IsDelayed || b.IsRefused {
 			all = append(all, b)
 		}
 	}

@@ -80,3 +80,33 @@ func BenchmarkPublish(b *testing.B) {
 		m.Publish("shop", 0)
 	}
 }
+
+func TestBusiest_NamesLimitedClientsWithLittleWork(t *testing.T) {
+	l := NewLedger(nil)
+	connect(l, "pool", "", 1)
+	l.Open(1, "").Admit(&access.User{Name: "pool", Connections: 1}, 0)
+	slow := connect(l, "slow", "", 0)
+	slow.Pending = Counts{Work: 1, Delayed: actor.Second}
+	slow.Publish("", 0)
+	want := []event.BusyClient{
+		{User: "pool", Host: "10.0.0.1", Connections: 1, IsRefused: true},
+		{User: "slow", Host: "10.0.0.1", Connections: 1, IsDelayed: true},
+	}
+	if got := l.Busiest(period); !slices.Equal(got, want) {
+		t.Errorf("the busiest are %+v", got)
+	}
+	if got := l.Busiest(2 * period); len(got) > 0 {
+		t.Errorf("later, the busiest are %+v", got)
+	}
+}
+
+func TestSlow_KeepsTheVictimsOfABulkLoad(t *testing.T) {
+	l := NewLedger(nil)
+	l.AddSlow(SlowCommand{User: "shop"})
+	for range 2 * SlowMax {
+		l.AddSlow(SlowCommand{User: "batch"})
+	}
+	if got := l.Slow(); len(got) != SlowMax || got[SlowMax-1].User != "shop" || got[SlowMax-2].ID != SlowMax+2 {
+		t.Errorf("the log has %+v", got)
+	}
+}

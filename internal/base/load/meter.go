@@ -51,6 +51,7 @@ func (m *Meter) Admit(u *access.User, now actor.Instant) bool {
 	if a != m.account {
 		if u.Connections > 0 && a.Connections >= u.Connections {
 			a.Refused++
+			a.refusedUntil = now + 2*period
 			return false
 		}
 		if m.account != nil {

@@ -36,9 +36,25 @@ func (l *Ledger) AddSlow(c SlowCommand) {
 	c.ID = l.slowID
 	l.slowID++
 	if len(l.slow) == SlowMax {
-		l.slow = l.slow[1:]
+		i := oldestOfMostFrequent(l.slow)
+		l.slow = slices.Delete(l.slow, i, i+1)
 	}
 	l.slow = append(l.slow, c)
+}
+
+// oldestOfMostFrequent returns the oldest entry of the user with the most entries, so that a bulk load does not push
+// the commands of its victims out of the log.
+func oldestOfMostFrequent(entries []SlowCommand) (oldest int) {
+	counts := make(map[string]int)
+	most := 0
+	for i := len(entries) - 1; i >= 0; i-- {
+		user := entries[i].User
+		counts[user]++
+		if counts[user] >= most {
+			oldest, most = i, counts[user]
+		}
+	}
+	return oldest
 }
 
 // Slow returns all entries, the newest first.

@@ -7,8 +7,10 @@ import (
 	"sierradb/cmd/sierradb/internal/cmdline"
 )
 
-// clientLinesMax is how many clients status prints without --all.
-const clientLinesMax = 6
+const (
+	clientLinesMax  = 6   // how many clients status prints for their work, without --all
+	manyConnections = 100 // may be a leak
+)
 
 // askBusiest returns the reply to ECLUSTER CLIENTS, and false if there is none. A node refuses it to a user who is no
 // admin, and an older release to everybody, which says nothing about the health of the cluster.
@@ -17,15 +19,17 @@ func askBusiest(db commandSender) (client.Value, bool) {
 	return busiest, err == nil
 }
 
-// clientLines describes the busiest clients.
+// clientLines describes the busiest clients. Leaked connections and limited users do little work, so they come last,
+// and are never left out.
 func clientLines(busiest client.Value, showsAll bool) (lines []string) {
 	for i, c := range busiest.Elems {
-		if i == clientLinesMax && !showsAll {
-			return append(lines, fmt.Sprintf("more busy clients, which --all prints: %d", len(busiest.Elems)-i))
-		}
 		field := func(name string) *client.Value {
 			v, _ := c.Get(name)
 			return &v
+		}
+		limit, connections := field("limited_by").Str, int(field("connections").Int)
+		if i >= clientLinesMax && !showsAll && len(limit) == 0 && connections < manyConnections {
+			continue
 		}
 		who := "user " + field("user").Text()
 		if name := field("name"); !name.IsNull() {
@@ -34,9 +38,16 @@ func clientLines(busiest client.Value, showsAll bool) (lines []string) {
 		if host := field("host"); !host.IsNull() {
 			who += ", from " + host.Text()
 		}
-		lines = append(lines, fmt.Sprintf("busy client: %s, %s to node %d; a second: work %d, events appended %d, read %d",
-			who, cmdline.Plural(int(field("connections").Int), "connection"), field("node").Int, field("work").Int,
-			field("appended").Int, field("read").Int))
+		line := fmt.Sprintf("busy client: %s, %s to node %d; a second: work %d, events appended %d, read %d", who,
+			cmdline.Plural(connections, "connection"), field("node").Int, field("work").Int, field("appended").Int,
+			field("read").Int)
+		if len(limit) > 0 {
+			line += fmt.Sprintf("; limited by %s= in the users file", limit)
+		}
+		lines = append(lines, line)
+	}
+	if more := len(busiest.Elems) - len(lines); more > 0 {
+		lines = append(lines, fmt.Sprintf("more busy clients, which --all prints: %d", more))
 	}
 	return lines
 }
