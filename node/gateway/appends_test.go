@@ -43,6 +43,20 @@ func TestAppend_WaitsForItsTurnUntilItsDeadline(t *testing.T) {
 	}
 }
 
+func TestAppend_IsNotAdmittedAfterItsDeadline(t *testing.T) {
+	r := newRig(t, 0, false)
+	r.receive(1, wire.Encode(wire.Leader{Term: 1, Node: 1}))
+	large := flow.Request{Append: &event.Append{Transaction: event.Transaction{Events: make([]event.NewEvent, 3000)}}}
+	r.queue.Offer(0, &large)
+	r.o.Timeout = 0
+	a := r.appendEvents(session, 1, 1)
+	large.Ticket.Answer(0, large.Append)
+	r.step(actor.Event{Kind: flow.Resume})
+	if !errors.Is(a.Err, event.ErrUnavailable) || r.relay.QueuedBytes() > 0 {
+		t.Errorf("the append has the error %v, and the relay has %d bytes", a.Err, r.relay.QueuedBytes())
+	}
+}
+
 func TestAppend_DoesNotWaitAtANodeThatIsCutOff(t *testing.T) {
 	r := newBusyRig(t)
 	a := r.appendEvents(session, 1, 1)
