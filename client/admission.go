@@ -2,7 +2,9 @@ package client
 
 import (
 	"context"
-	"sync/atomic"
+	"errors"
+	"fmt"
+	"sync"
 	"time"
 )
 
@@ -10,31 +12,64 @@ import (
 // shared connection, so the node would go on working for callers who have left, and new calls would time out behind
 // that work long after a peak.
 type admission struct {
-	each atomic.Int64 // the nanoseconds that one command of a backlog has taken lately
+	mu       sync.Mutex
+	each     time.Duration // that one command of a backlog has taken lately
+	slowAt   time.Time     // when such a command last took slowReply, or timed out
+	missedAt time.Time     // when one last timed out
 }
 
 const (
-	// backlogMin is from how many commands on a connection has a backlog. The command that makes it so many is always
-	// sent, so the estimate can't stay too high.
+	// backlogMin is from how many commands on a connection has a backlog. The next command is always sent, so the
+	// estimate can't stay too high.
 	backlogMin = 8
-	// backlogPauseMin is the first pause of a call that is held back.
-	backlogPauseMin = 5 * time.Millisecond
+	// The estimate can't tell a backlog from a distant node. So it counts only above harmlessBacklog, and only for
+	// overloadLasts after a slow reply.
+	harmlessBacklog = 250 * time.Millisecond
+	slowReply       = time.Second
+	overloadLasts   = 5 * time.Second
+	// heldPauseMin is the first pause of a call that is held back.
+	heldPauseMin = 20 * time.Millisecond
 )
 
-// note takes the time of a command that was sent behind others. Replies come in batches, so one time says little.
-func (a *admission) note(ahead int64, took time.Duration) {
-	a.each.Store((3*a.each.Load() + int64(took)/(ahead+1)) / 4)
+// note takes the outcome of a command that was sent behind so many others.
+func (a *admission) note(ahead int64, began time.Time, err error) {
+	if ahead < backlogMin {
+		return
+	}
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	now := time.Now()
+	took := now.Sub(began)
+	switch {
+	case errors.Is(err, context.DeadlineExceeded) || errors.Is(err, errLate):
+		a.slowAt, a.missedAt = now, now
+	case err == nil:
+		a.each = (3*a.each + took/time.Duration(ahead+1)) / 4 // replies come in batches, so one time says little
+		if took >= slowReply {
+			a.slowAt = now
+		}
+	}
 }
 
-// fits reports whether so many commands take at most half of a caller's patience.
+// fits reports whether a call should be sent behind so many commands. While calls time out, it leaves them a margin.
 func (a *admission) fits(ahead int64, patience time.Duration) bool {
-	return ahead <= backlogMin || time.Duration(ahead*a.each.Load()) <= patience/2
+	if ahead <= backlogMin {
+		return true
+	}
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	if time.Since(a.missedAt) < overloadLasts {
+		patience /= 2
+	}
+	return time.Since(a.slowAt) > overloadLasts || time.Duration(ahead)*a.each <= max(patience, harmlessBacklog)
 }
 
-// connection returns the least busy connection, as soon as that can answer a command before the deadline of ctx, and
-// before the command is late, unless lateAfter is 0. The pauses grow, so recent calls go first, which can still succeed.
+// connection returns the least busy connection, as soon as that can answer a command before the deadline of ctx. If
+// the command would go to another node after lateAfter, it first waits for a backlog that is shorter than that. The
+// pauses grow, so recent calls go first, which can still succeed.
 func (p *pool) connection(ctx context.Context, lateAfter time.Duration) (*conn, error) {
-	for pause := backlogPauseMin; ; pause *= 2 {
+	var held time.Duration
+	for {
 		n, err := p.pickSlot().get(ctx, p.c)
 		deadline, hasDeadline := ctx.Deadline()
 		if err != nil || !hasDeadline {
@@ -42,14 +77,16 @@ func (p *pool) connection(ctx context.Context, lateAfter time.Duration) (*conn, 
 		}
 		patience := time.Until(deadline)
 		if lateAfter > 0 {
-			patience = min(patience, lateAfter)
+			patience = min(patience, max(lateAfter, held/2))
 		}
 		if p.admission.fits(n.load.Load(), patience) {
 			return n, nil
 		}
-		pause = max(min(pause, patience/4), backlogPauseMin) // the backlog lasts twice as long, so the node stays busy
+		backlog := max(patience/2, harmlessBacklog) // at least, so the node stays busy during the pause
+		pause := min(heldPauseMin+held, backlog/2)
 		if err := p.c.wait(ctx, pause); err != nil {
-			return nil, err
+			return nil, fmt.Errorf("%w (the command was not sent, because the node is still busy with earlier ones)", err)
 		}
+		held += pause
 	}
 }

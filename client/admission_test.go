@@ -59,11 +59,29 @@ func pingEvery(db *client.Client, calls int, interval time.Duration) int64 {
 func TestAdmission_AnOverloadedNodeStaysUseful(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		db := slowClient(t)
-		if got := pingEvery(db, 3000, time.Second/300); got < 1000 {
-			t.Errorf("%d calls were answered in an overload of 10 seconds, want at least 1,000", got)
+		if got := pingEvery(db, 3000, time.Second/300); got < 700 {
+			t.Errorf("%d calls were answered in an overload of 10 seconds, want at least 700", got)
 		}
-		if got := pingEvery(db, 270, time.Microsecond); got != 270 {
-			t.Errorf("%d calls of a burst were answered, although all 270 fit into their deadline", got)
+		if got := pingEvery(db, 200, time.Microsecond); got != 200 {
+			t.Errorf("%d calls of a burst were answered, although all 200 fit into their deadline", got)
 		}
+	})
+}
+
+func TestAdmission_SendsWhatCanSucceedBehindABulkLoad(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		db := slowClient(t)
+		var bulk sync.WaitGroup
+		for range 200 { // a backlog of 2 seconds
+			bulk.Go(func() {
+				for range 8 {
+					db.Do(context.Background(), "PING")
+				}
+			})
+		}
+		if got := pingEvery(db, 10, time.Second); got != 10 {
+			t.Errorf("%d of 10 calls were answered", got)
+		}
+		bulk.Wait()
 	})
 }

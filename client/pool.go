@@ -61,9 +61,7 @@ func (p *pool) do(ctx context.Context, cmd *command) attempt {
 	ahead := n.load.Load()
 	began := time.Now()
 	a.v, a.sent, a.err = cmd.sendOn(ctx, n)
-	if ahead >= backlogMin && a.err == nil {
-		p.admission.note(ahead, time.Since(began))
-	}
+	p.admission.note(ahead, began, a.err)
 	if errors.Is(a.err, errLate) {
 		cmd.late++
 		p.c.nodes.leave(n.turn)

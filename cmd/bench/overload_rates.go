@@ -13,14 +13,14 @@ const (
 )
 
 func (t *trial) usualRates(ctx context.Context) error {
-	return t.rates(ctx, "", t.readRounds(), func(binary string) (*cluster, error) {
+	return t.rates(ctx, "", t.rounds, func(binary string) (*cluster, error) {
 		c := t.newCluster(binary)
 		return c, t.start(ctx, c)
 	})
 }
 
 func (t *trial) ratesWithSlowSyncs(ctx context.Context) error {
-	return t.rates(ctx, ", syncs of 50 ms", t.slowRounds(), func(binary string) (*cluster, error) {
+	return t.rates(ctx, ", syncs of 50 ms", t.readRounds(), func(binary string) (*cluster, error) {
 		c, disks, err := t.startOnSlowDisks(ctx, binary)
 		if err != nil {
 			return nil, err

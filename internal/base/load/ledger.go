@@ -92,8 +92,8 @@ const (
 	busyWork, busyConnections = 10, 100
 )
 
-// Busiest returns the clients with the most recent work, the busiest first. The client with the most connections takes
-// the last place if it has many, since leaked connections do no work.
+// Busiest returns the clients with the most recent work, the busiest first. The last two places go to a client that
+// a limit holds back and to one with many connections, if there are such clients, since those do little work.
 func (l *Ledger) Busiest(now actor.Instant) []event.BusyClient {
 	all := l.notableClients(now)
 	slices.SortFunc(all, func(a, b event.BusyClient) int {
@@ -104,6 +104,11 @@ func (l *Ledger) Busiest(now actor.Instant) []event.BusyClient {
 		return all
 	}
 	busiest := slices.Clone(all[:BusiestMax])
+	limited := slices.IndexFunc(all, func(c event.BusyClient) bool { return c.IsDelayed || c.IsRefused })
+	if limited >= BusiestMax-1 {
+		busiest[BusiestMax-1] = all[BusiestMax-2]
+		busiest[BusiestMax-2] = all[limited]
+	}
 	holder := slices.MaxFunc(all, func(a, b event.BusyClient) int { return a.Connections - b.Connections })
 	if holder.Connections >= busyConnections && !slices.Contains(busiest, holder) {
 		busiest[BusiestMax-1] = holder

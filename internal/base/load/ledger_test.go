@@ -95,6 +95,12 @@ func TestBusiest_NamesLimitedClientsWithLittleWork(t *testing.T) {
 	if got := l.Busiest(period); !slices.Equal(got, want) {
 		t.Errorf("the busiest are %+v", got)
 	}
+	for i := range BusiestMax {
+		connect(l, "shop", fmt.Sprint(i), 500)
+	}
+	if got := l.Busiest(period); !slices.Contains(got, want[0]) {
+		t.Errorf("beside busier clients, the busiest are %+v", got)
+	}
 	if got := l.Busiest(2 * period); len(got) > 0 {
 		t.Errorf("later, the busiest are %+v", got)
 	}

@@ -4,10 +4,11 @@ import asyncio
 from collections import OrderedDict
 
 IN_ORDER_EVERY = 4  # one of so many places always goes to the oldest call, so that none waits for ever
+GIVEN_UP = 8  # the line is too long once so many more calls were canceled than have ended
 
 
 class Places:
-    """A semaphore that prefers the newest call once a caller has given up, until no call waits any more.
+    """A semaphore that prefers the newest call while most callers give up.
 
     In a line that is longer than the callers' patience, each call would reach the server just before its timeout.
     """
@@ -15,7 +16,7 @@ class Places:
     def __init__(self, count: int) -> None:
         self._free = count
         self._waiting: OrderedDict[asyncio.Future[None], None] = OrderedDict()
-        self._is_too_long = False
+        self._canceled = 0
         self._given = 0
 
     def locked(self) -> bool:
@@ -30,22 +31,25 @@ class Places:
         try:
             await place
         except asyncio.CancelledError:
-            self._is_too_long = True
+            self._count(is_canceled=True)
             self._waiting.pop(place, None)
             if place.done() and not place.cancelled():
                 self._pass_on()
             raise
 
     async def __aexit__(self, kind: type[BaseException] | None, *_: object) -> None:
-        self._is_too_long |= kind is asyncio.CancelledError
+        self._count(is_canceled=kind is asyncio.CancelledError)
         self._pass_on()
+
+    def _count(self, is_canceled: bool) -> None:
+        self._canceled = min(self._canceled + 1, 2 * GIVEN_UP) if is_canceled else max(self._canceled - 1, 0)
 
     def _pass_on(self) -> None:
         self._given += 1
         while self._waiting:
-            place, _ = self._waiting.popitem(last=self._is_too_long and self._given % IN_ORDER_EVERY != 0)
+            place, _ = self._waiting.popitem(last=self._canceled >= GIVEN_UP and self._given % IN_ORDER_EVERY != 0)
             if not place.done():
                 place.set_result(None)
                 return
-        self._is_too_long = False
+        self._canceled = 0
         self._free += 1

@@ -20,7 +20,7 @@ func askBusiest(db commandSender) (client.Value, bool) {
 }
 
 // clientLines describes the busiest clients. Leaked connections and limited users do little work, so they come last,
-// and are never left out.
+// and are printed beyond clientLinesMax.
 func clientLines(busiest client.Value, showsAll bool) (lines []string) {
 	for i, c := range busiest.Elems {
 		field := func(name string) *client.Value {
