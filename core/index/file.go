@@ -169,6 +169,7 @@ func (x *Index) remove(f *file) (err error) {
 // large one. So a job closes that, unless it has terms, for whose removal a deletion may wait.
 func (x *Index) retire(f *file) error {
 	x.o.Names.removeFile(f)
+	clear(x.postings[:]) // or they would keep the file in memory
 	if !f.hasTermsFile() || f.records.Size() < x.shape.largeBytes {
 		return f.close()
 	}

@@ -30,15 +30,16 @@ func (r *finder) mayHave(f *sorted.File) bool {
 	return r.MayHave(f, &r.wanted)
 }
 
-// run finds the run of the wanted source that has event n, and appends its locations to dst. first is the number of the
-// first one. It returns false if the file has no event of the source up to n.
-func (r *finder) run(dst []Location, f *file, n uint64) (_ []Location, first uint64, ok bool, err error) {
+// run finds the run of the wanted source that has event n, and appends its locations to dst, up to that of event last,
+// which is at least n. first is the number of the first one. It returns false if the file has no event of the source up
+// to n.
+func (r *finder) run(dst []Location, f *file, n, last uint64) (_ []Location, first uint64, ok bool, err error) {
 	count, first, ok, err := r.holding(f, n)
 	if err != nil || !ok {
 		return dst, 0, false, err
 	}
 	_, size := binary.Uvarint(r.Value)
-	if dst, _, err = decodeLocations(dst, r.Value[size:], count); err != nil {
+	if dst, _, err = decodeLocations(dst, r.Value[size:], min(count-1, last-first)+1); err != nil {
 		err = r.Corruption(err.Error())
 	}
 	return dst, first, err == nil, err

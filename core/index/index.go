@@ -92,7 +92,10 @@ type Index struct {
 	lost          map[event.PartitionID]int // the last corrupt range that took, or may have taken, events of a partition
 	missed        map[event.PartitionID]int // the same without corrupt ranges that are accepted
 
-	finder   finder
+	finder finder
+	// postings read the posting lists, by file. Those of a term follow each other by partition, so the search of the next
+	// partition finds each reader at the right record.
+	postings [4]sorted.Reader
 	ahead    lookahead
 	ordinals []uint32 // reused by lookups, as are listed and search
 	listed   run

@@ -136,6 +136,10 @@ func appendLocations(dst []byte, list []Location) []byte {
 // decodeLocations appends n locations to dst, and returns the bytes behind them.
 func decodeLocations(dst []Location, b []byte, n uint64) (_ []Location, rest []byte, err error) {
 	number := func() (n uint64) {
+		if len(b) > 0 && b[0] < 0x80 { // as within a transaction
+			n, b = uint64(b[0]), b[1:]
+			return n
+		}
 		if n, size := binary.Uvarint(b); size > 0 {
 			b = b[size:]
 			return n

@@ -92,6 +92,10 @@ func (x *Index) run(
 		}
 	}
 	r, source := &x.finder, x.finder.wanted.Key
+	last := n
+	if !reverse {
+		last += limit - 1
+	}
 	i, step := len(x.files)-1, -1
 	if *file >= 0 { // they are not far away
 		i = *file
@@ -108,7 +112,7 @@ func (x *Index) run(
 			continue // an older file has it
 		}
 		had := len(dst)
-		all, first, ok, err := r.run(dst, f, n)
+		all, first, ok, err := r.run(dst, f, n, last)
 		if err != nil {
 			return dst, err
 		}

@@ -236,12 +236,16 @@ func (s *search) read(c *cursor, from uint64) ([]uint64, error) {
 	}
 	*s.lookups--
 	r.key = appendNumber(append(r.key[:0], r.wanted.Key...), from)
-	found, err := r.Ceiling(in, r.key)
-	if err != nil || !found || !bytes.HasPrefix(r.Key, r.wanted.Key) {
+	postings := &x.postings[c.part%len(x.postings)]
+	postings.Attempt, postings.Reads = r.Attempt, 0
+	found, err := postings.Ceiling(in, r.key)
+	postings.Attempt = nil
+	r.Reads += postings.Reads
+	if err != nil || !found || !bytes.HasPrefix(postings.Key, r.wanted.Key) {
 		return run, err
 	}
-	if run, err = decodePostings(run, r.Key, r.Value); err != nil {
-		return run, r.Corruption(err.Error())
+	if run, err = decodePostings(run, postings.Key, postings.Value); err != nil {
+		return run, postings.Corruption(err.Error())
 	}
 	return run, nil
 }

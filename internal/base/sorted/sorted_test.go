@@ -81,7 +81,9 @@ func TestFile_FindsWhatASliceFinds(t *testing.T) {
 				t.Fatalf("the filter denies %x", key)
 			}
 		}
-		for _, key := range rapid.SliceOfN(anyKey, 10, 30).Draw(t, "lookups") {
+		lookups := rapid.SliceOfN(anyKey, 10, 30).Draw(t, "lookups")
+		slices.SortFunc(lookups[len(lookups)/2:], bytes.Compare) // these go on where the reader stands
+		for _, key := range lookups {
 			at, exact := slices.BinarySearchFunc(keys, key, bytes.Compare)
 			want := func(what string, found bool, err error, i int) {
 				if has := i >= 0 && i < len(keys); err != nil || found != has || has && !bytes.Equal(r.Value, keys[i]) {
@@ -102,6 +104,9 @@ func TestFile_FindsWhatASliceFinds(t *testing.T) {
 			}
 			if !slices.EqualFunc(rest, keys[at:], bytes.Equal) {
 				t.Fatalf("a scan from %x has %x", key, rest)
+			}
+			if rapid.Bool().Draw(t, "only the ceiling") {
+				continue
 			}
 			if !exact {
 				at--
