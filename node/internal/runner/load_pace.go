@@ -21,7 +21,9 @@ type loadPace struct {
 const (
 	// pacedFor is for how long a sync or a load counts as recent.
 	pacedFor = 200 * time.Millisecond
-	// depthStep is by how much each sync raises the depth, unless syncs are slow.
+	// depthMin is below 1, because even one read at a time can fill the processors if the disk is quick.
+	depthMin = 1.0 / 4
+	// depthStep is by how much each sync raises the depth, unless syncs are slow. Below 1 it is a part of the depth.
 	depthStep = 1.0 / 8
 	// pacedReadMax is the most that a read counts for, since the time of a slower one is mostly spent in a queue.
 	pacedReadMax = time.Millisecond
@@ -39,14 +41,14 @@ func (p *loadPace) noteSync(now time.Time, took, usual time.Duration) {
 		p.depth, p.calmSync = 0, usual
 	case isSlow && p.depth == 0:
 		p.depth = 2 // each further halving would cost a slow append
-	case isSlow && p.depth == 1: // if syncs stay slow even so, the readers are not the cause
+	case isSlow && p.depth == depthMin: // if syncs stay slow even so, the readers are not the cause
 		p.calmSync += (took - p.calmSync) / 64
 	case isSlow:
-		p.depth = max(p.depth/2, 1)
+		p.depth = max(p.depth/2, depthMin)
 	case p.depth >= loadsMax:
 		p.depth = 0
 	case p.depth > 0:
-		p.depth += depthStep
+		p.depth += depthStep * min(p.depth, 1)
 	}
 }
 

@@ -21,7 +21,7 @@ func TestLoadPace_YieldsToSlowSyncs(t *testing.T) {
 		for range 8 {
 			last = p.delay(now, 1, time.Millisecond)
 		}
-		if isDelayed && last < 7*time.Millisecond || !isDelayed && last > 0 {
+		if isDelayed && last < 28*time.Millisecond || !isDelayed && last > 0 {
 			t.Errorf("%s, the last load is delayed by %v", when, last)
 		}
 	}
