@@ -255,6 +255,14 @@ func (s *Store) Names() *index.Names { return &s.names }
 // defaultCacheBytes is for the tools, which have no memory limit to divide.
 const defaultCacheBytes = 16 << 20
 
+// ResizeCaches divides some memory between the cache for index files and the outlines of medium transactions.
+func ResizeCaches(s *Store, bytes int64) {
+	const outlinesMax = 64 << 20 // the garbage collector has to scan them
+	outlines := min(bytes/8, outlinesMax)
+	s.outlines.Resize(int(outlines))
+	s.keys.Resize(bytes - outlines)
+}
+
 // Cache returns the cache that the index files of all buckets share.
 func (s *Store) Cache() *sorted.Cache { return s.keys }
 

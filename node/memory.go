@@ -1,6 +1,7 @@
 package node
 
 import (
+	"sierradb/core"
 	"sierradb/core/event"
 	"sierradb/internal/base/shares"
 	"sierradb/node/internal/budget"
@@ -22,9 +23,9 @@ func (n *Node) divideMemory(tune func(*shares.Division)) {
 	if tune != nil {
 		tune(&n.division)
 	}
-	cache, least := n.store.Cache(), n.division.Cache
+	store, least := n.store, n.division.Cache
 	// A cache that filled the pool would leave so little room for garbage that the collector took half of the time.
-	n.pool = shares.NewPool(n.division.Pool, func(left int64) { cache.Resize(least + left*2/3) })
+	n.pool = shares.NewPool(n.division.Pool, func(left int64) { core.ResizeCaches(store, least+left*2/3) })
 	n.queues = make(map[event.BucketID]*shares.Part)
 	for b := range o.Buckets {
 		n.queues[event.BucketID(b)] = n.pool.Part(shares.Queued, n.division.Queue)

@@ -28,6 +28,14 @@ func Prefetch(f File, off int64, size int) {
 	}
 }
 
+// Prepare asks the disk for what a [Prefetch] at an offset would have to wait for, such as the header of a closed file
+// or the table of a packed one. A reader of many places prepares them all first.
+func Prepare(f File, off int64) {
+	if c, ok := f.(interface{ Prepare(int64) }); ok {
+		c.Prepare(off)
+	}
+}
+
 // An Attempt lets work that can be repeated read files without waiting for the disk. A cold read fails with [ErrCold],
 // and is noted. If [Attempt.Misses] is not 0 afterwards, the caller discards the result, whether that shows the error
 // or not. It has another goroutine call [Attempt.Load], and then repeats the work.
@@ -94,7 +102,12 @@ func (a *Attempt) Load() {
 	largest := 0
 	for _, r := range a.missed {
 		largest = max(largest, r.size)
-		if len(a.missed) > 1 {
+	}
+	if len(a.missed) > 1 {
+		for _, r := range a.missed {
+			Prepare(r.file, r.off)
+		}
+		for _, r := range a.missed {
 			Prefetch(r.file, r.off, r.size)
 		}
 	}

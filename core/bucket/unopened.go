@@ -34,10 +34,11 @@ type unopened struct {
 
 	isOpened atomic.Bool // file is set, and needs no lock, which is held while the disk is read
 
-	mu       sync.Mutex
-	file     vfs.File // nil until it is opened
-	isClosed bool
-	flaw     error // of its header or its size
+	mu         sync.Mutex
+	file       vfs.File // nil until it is opened
+	isClosed   bool
+	isPrepared bool  // the disk was asked for the header
+	flaw       error // of its header or its size
 	// needsStart says that only a start which reads the whole log can deal with that flaw. It can step over a missing
 	// range, and sets a file of another log aside, whereas a repair of the running replica would overwrite it.
 	needsStart bool
@@ -149,6 +150,19 @@ func (u *unopened) ReadNow(p []byte, off int64) (int, error) {
 		return 0, vfs.ErrCold
 	}
 	return vfs.ReadNow(u.file, p, off)
+}
+
+func (u *unopened) Prepare(off int64) {
+	if u.isOpened.Load() {
+		vfs.Prepare(u.file, off)
+		return
+	}
+	u.mu.Lock()
+	defer u.mu.Unlock()
+	if !u.isClosed && !u.isPrepared {
+		u.isPrepared = true
+		packed.PrepareOpen(u.fs, u.name, u.Start, u.end)
+	}
 }
 
 func (u *unopened) Prefetch(off int64, size int) {

@@ -1,7 +1,6 @@
 package segment
 
 import (
-	"cmp"
 	"errors"
 
 	"sierradb/core/event"
@@ -58,14 +57,16 @@ func (c *Cursor) held() int { return cap(c.buf) * (1 + c.Siblings) }
 // readCold waits for the disk, without the turn.
 func (c *Cursor) readCold(p []byte, off int64) (n int, err error) {
 	reader, ahead := c.reader, c.rangesAhead(off, len(p))
+	c.hasWaited = true
 	c.wait(func() {
-		for _, r := range ahead {
-			vfs.Prefetch(*r.segment.file.Load(), r.from, int(r.to-r.from))
-		}
+		prefetch(ahead)
 		n, err = reader.read(p, off)
 	})
 	return n, err
 }
+
+// HasWaited reports whether a read of the present plan has waited for the disk.
+func (c *Cursor) HasWaited() bool { return c.hasWaited }
 
 // fate is [Reader.Fate], but gives up the turn if a table of deletions is cold.
 func (c *Cursor) fate(pos Position, ev *event.Event) (event.Fate, error) {
@@ -94,52 +95,4 @@ func (c *Cursor) wait(read func()) {
 		return
 	}
 	c.Turn.Wait(c.held(), read)
-}
-
-// fileRange is the bytes of a segment that one read fetches.
-type fileRange struct {
-	segment  *Reader
-	from, to int64
-}
-
-// rangesAhead returns what the disk is asked for together: a cold read, and the next planned frames that the disk was
-// not asked for yet. It returns nil if all of that is one run, which is left to the read-ahead of the system.
-func (c *Cursor) rangesAhead(off int64, size int) []fileRange {
-	if c.prefetched-c.next > vfs.PrefetchMax/2 {
-		return nil
-	}
-	c.prefetched = max(c.prefetched, c.next)
-	room := vfs.PrefetchMax - (c.prefetched - c.next)
-	ranges := []fileRange{{c.reader, off, off + int64(size)}}
-	for ; c.prefetched < len(c.plan) && len(ranges) < room; c.prefetched++ {
-		p, last := c.plan[c.prefetched], &ranges[len(ranges)-1]
-		if p.Segment.file.Load() == nil {
-			continue
-		}
-		p.Segment.noteRead(true)
-		end := p.Offset + c.likelyAt(p.Segment, p.Offset)
-		if p.Segment != last.segment || p.Offset < last.from-gapMax || p.Offset > last.to+gapMax {
-			ranges = append(ranges, fileRange{p.Segment, p.Offset, end})
-			continue
-		}
-		last.from, last.to = min(last.from, p.Offset), max(last.to, end)
-		if last.to-last.from > Lookahead {
-			break
-		}
-	}
-	if len(ranges) == 1 {
-		return nil
-	}
-	return ranges
-}
-
-// likelyAt returns how many bytes are read of a frame of unknown size: up to the end of the page in which it probably
-// ends. Each further page may have to come from the disk, and then takes room in the cache. In a cached segment,
-// a further page saves its next reader a system call.
-func (c *Cursor) likelyAt(r *Reader, off int64) int64 {
-	if !r.wasCold() {
-		return r.firstReadAt(off)
-	}
-	end := (off + cmp.Or(c.frameSize, cachedGap) + cachedSlack + firstRead - 1) &^ (firstRead - 1)
-	return min(end-off, r.firstReadAt(off))
 }

@@ -4,7 +4,6 @@ import (
 	"slices"
 	"testing"
 
-	"sierradb/core/event"
 	"sierradb/vfs"
 )
 
@@ -42,30 +41,14 @@ func (d *coldDisk) Wait(_ int, read func()) {
 
 func TestCursor_ReadsColdFramesTogether(t *testing.T) {
 	const events = 100
-	fs := vfs.NewMem(vfs.MemOptions{})
-	_, all, _ := writeFile(t, fs, "x", slices.Repeat([]int{1, 1}, events), slices.Repeat([]int{230, 17000}, events))
 	for _, isBackward := range []bool{false, true} {
-		disk := &coldDisk{t: t, pages: make(map[int64]bool)}
-		file, err := vfs.Inject(fs, disk).Open("x", vfs.Read)
-		if err != nil {
-			t.Fatal(err)
-		}
-		r := NewReader(file, "x", 1, Seed(1, 1, 1))
-		var plan []Position
-		for i := range events {
-			plan = append(plan, Position{Segment: r, Offset: all[2*i].Offset})
-		}
+		disk, plan := coldPlan(t, events, 230)
 		if isBackward {
 			slices.Reverse(plan)
 		}
 		c := Cursor{Turn: disk}
 		c.Plan(plan)
-		for _, p := range plan {
-			var ev event.Event
-			if err := c.Event(p, &ev); err != nil || len(ev.Payload) != 230 {
-				t.Fatalf("the event at %d has %d bytes: %v", p.Offset, len(ev.Payload), err)
-			}
-		}
+		readPlan(t, &c, 230)
 		if want := events/vfs.PrefetchMax + 1; disk.waits != want || len(disk.pages) > events*5/4 {
 			t.Errorf("%d events took %d waits and %d pages, want %d and about one each", events, disk.waits,
 				len(disk.pages), want)

@@ -29,12 +29,14 @@ type outlined struct {
 	payloads  [][]byte
 }
 
-func newOutlined(t *testing.T) outlined {
-	r, positions, payloads := writeFile(t, vfs.NewMem(vfs.MemOptions{}), "s", []int{5000}, []int{200})
+func newOutlined(t *testing.T) outlined { return newOutlinedWith(t, 5000) }
+
+func newOutlinedWith(t *testing.T, events int) outlined {
+	r, positions, payloads := writeFile(t, vfs.NewMem(vfs.MemOptions{}), "s", []int{events}, []int{200})
 	s := outlined{r, &meteredFile{File: *r.file.Load()}, positions, payloads}
 	r.Replace(s.file)
 	r.Outlines = NewOutlines(SizeMax)
-	if _, err := s.get(0); err != nil {
+	if _, err := s.get(1); err != nil {
 		t.Fatal(err)
 	}
 	s.file.read = 0
@@ -69,7 +71,7 @@ func TestEventOfLargeTransactionCostsOneBlock(t *testing.T) {
 // A node repairs only what it finds, and the heads belong to no event.
 func TestFirstBlockCoversTheHeads(t *testing.T) {
 	s := newOutlined(t)
-	for _, o := range s.Outlines.byFrame {
+	for _, o := range s.Outlines.large.byFrame {
 		for off := range int64(FrameHead + o.blocks[0].start) {
 			flip := func() {
 				var b [1]byte
@@ -163,11 +165,11 @@ func TestOutlinesAreBounded(t *testing.T) {
 	for off := range int64(50) {
 		c.add(s.frameID(off, frame), 0, frame, &body)
 		sum := 0
-		for _, o := range c.byFrame {
+		for _, o := range c.large.byFrame {
 			sum += o.bytes()
 		}
-		if sum != c.bytes || sum == 0 || sum > OutlinesBytes {
-			t.Fatalf("%d bytes are kept, and %d counted", sum, c.bytes)
+		if sum != c.large.bytes || sum == 0 || sum > OutlinesBytes {
+			t.Fatalf("%d bytes are kept, and %d counted", sum, c.large.bytes)
 		}
 	}
 }
@@ -195,6 +197,58 @@ func TestLargeEventIsNotReadWithoutRoom(t *testing.T) {
 		s.file.read = 0
 		if err := c.Event(pos, new(event.Event)); err != ErrNoRoom || sink.asked < size || s.file.read > firstRead {
 			t.Errorf("event %d: room for %d bytes is asked for, and %d are read: %v", i, sink.asked, s.file.read, err)
+		}
+	}
+}
+
+func TestMediumTransactionIsReadInBlocksOnlyForFewEvents(t *testing.T) {
+	s := newOutlinedWith(t, 100)
+	f := func(events int, wantsAll bool) {
+		t.Helper()
+		var c Cursor
+		var ev event.Event
+		c.Plan(s.positions[50 : 50+events])
+		if err := c.Event(s.positions[50], &ev); err != nil || !bytes.Equal(ev.Payload, s.payloads[50]) {
+			t.Fatalf("event 50 is read as %d: %v", ev.Sequence, err)
+		}
+		if (c.Loaded() > firstRead) != wantsAll {
+			t.Errorf("a reader of %d events loads %d of %d bytes", events, c.Loaded(), c.Size())
+		}
+	}
+	f(1, false)
+	f(fewEvents, false)
+	f(fewEvents+1, true)
+	s.Outlines.Resize(0)
+	f(1, true)
+	f(1, true)
+}
+
+func TestFullCacheKeepsMediumOutlinesForAWhile(t *testing.T) {
+	s := newOutlinedWith(t, 100)
+	e, frame, _ := s.ReadFrame(0, nil)
+	body, _ := DecodeBody(e.Index, e.Data)
+	c, old, other := s.Outlines, s.frameID(0, frame), s.frameID(8, frame)
+	c.Resize(c.medium.bytes)
+	tries := 0
+	for ; c.find(other) == nil && tries < 100; tries++ {
+		c.add(other, 0, frame, &body)
+	}
+	if tries != refusedEach+2 || c.find(old) != nil {
+		t.Errorf("the second outline is kept after %d tries, and the cache has %d", tries, len(c.medium.byFrame))
+	}
+}
+
+func TestResizeDropsOnlyTheOutlinesThatDoNotFit(t *testing.T) {
+	s := newOutlinedWith(t, 100)
+	e, frame, _ := s.ReadFrame(0, nil)
+	body, _ := DecodeBody(e.Index, e.Data)
+	c, other := s.Outlines, s.frameID(8, frame)
+	c.add(other, 0, frame, &body)
+	for i, limit := range []int{c.medium.bytes - 1, OutlinesBytes} {
+		c.Resize(limit)
+		c.add(other, 0, frame, &body)
+		if got := len(c.medium.byFrame); got != i+1 || c.find(s.frameID(0, frame)) == nil {
+			t.Errorf("%d bytes hold %d outlines, want %d with the oldest one", limit, got, i+1)
 		}
 	}
 }

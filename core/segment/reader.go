@@ -179,8 +179,10 @@ func (r *Reader) CRC(off int64) (uint32, error) {
 	if err != nil {
 		return 0, err
 	}
-	if _, o := r.outline(off, buf[:n]); o != nil {
-		return o.crc, nil
+	if id := r.frameID(off, buf[:n]); r.Outlines.isLarge(id.size) {
+		if o := r.Outlines.find(id); o != nil {
+			return o.crc, nil
+		}
 	}
 	e, frame, err := r.completeFrame(off, buf, n)
 	if err != nil {
@@ -202,15 +204,6 @@ func (r *Reader) frameID(off int64, b []byte) frameID {
 		return frameID{}
 	}
 	return frameID{seed: r.seed, crc: binary.LittleEndian.Uint32(b[frameCRC:]), offset: off, size: size}
-}
-
-// outline returns that of the frame at off, which begins with b, or nil.
-func (r *Reader) outline(off int64, b []byte) (frameID, *outline) {
-	id := r.frameID(off, b)
-	if !r.Outlines.isLarge(id.size) {
-		return id, nil
-	}
-	return id, r.Outlines.find(id)
 }
 
 // readMore reads a frame that is longer than the first read. It checks the frame's length against

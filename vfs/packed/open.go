@@ -29,6 +29,20 @@ func Open(fs vfs.FS, name string, flag vfs.Flag) (vfs.File, error) {
 	return p, nil
 }
 
+// PrepareOpen asks the disk for what [Open] and a read of the first head bytes will need, of a file whose plain form
+// has a size. It leaves all errors to those.
+func PrepareOpen(fs vfs.FS, name string, head, size int64) {
+	f, err := fs.Open(name, vfs.Read)
+	if err != nil {
+		return
+	}
+	defer f.Close()
+	if stored, err := f.Size(); err == nil && stored%2 == 1 { // see storedSize
+		head += summary{size: size}.blocksStart() + blockSize
+	}
+	vfs.Prefetch(f, 0, int(head))
+}
+
 // load looks for a summary and a table. A file that has the magic is packed, even if both are lost.
 func (p *File) load() (isPacked bool, err error) {
 	if p.stored, err = p.file.Size(); err != nil || p.stored < int64(len(magic)) {

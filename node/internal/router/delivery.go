@@ -122,6 +122,19 @@ func (m *merge) plan(c *bucketCursor, h *reader) {
 	h.Plan(h.plan)
 }
 
+// prefetch asks the disk for the next events of several buckets at once, after h has found those of its bucket cold.
+func (m *merge) prefetch(h *reader, cursors []*bucketCursor) {
+	var others []*segment.Cursor
+	for _, c := range cursors {
+		if !c.ranked && c.remaining() > 0 {
+			other := m.readerOf(c)
+			m.plan(c, other)
+			others = append(others, &other.Cursor)
+		}
+	}
+	h.PrefetchFor(others)
+}
+
 // readLarge reads an event through the cursor of the session, unless the sink has no room for it.
 func (m *merge) readLarge(pos segment.Position, ev *event.Event) error {
 	if m.sub.Sink.Room() == 0 {

@@ -107,6 +107,7 @@ func (m *merge) step() bool {
 // returns nil if none does, or if one can't be read.
 func (m *merge) first() (first *bucketCursor, allShow bool) {
 	sub := m.sub
+	prefetched := 0 // index in sub.due
 	for i, c := range sub.due {
 		if c.ranked || c.remaining() == 0 {
 			continue
@@ -114,6 +115,10 @@ func (m *merge) first() (first *bucketCursor, allShow bool) {
 		if err := m.look(c, false); err != nil {
 			sub.dropDue(i)
 			return nil, m.fail(c, err)
+		}
+		if i >= prefetched && i+1 < len(sub.due) && m.readerOf(c).HasWaited() {
+			prefetched = min(i+1+vfs.PrefetchMax, len(sub.due))
+			m.prefetch(m.readerOf(c), sub.due[i+1:prefetched])
 		}
 	}
 	sub.dropDue(len(sub.due))
