@@ -116,6 +116,9 @@ func New(log Log, memory int64, corrupt func(env *actor.Env, found error)) *Feed
 // Watches is how many sources are watched: those whose subscribers have got all events.
 func (f *Feed) Watches() int { return f.watches.live }
 
+// HasSubscriber reports whether a session has one.
+func (f *Feed) HasSubscriber(session actor.ID) bool { return f.subscribers[session] != nil }
+
 // Applied takes an entry that was applied. It marks the watches that the entry may fire, and keeps the entry in memory
 // for their subscribers.
 func (f *Feed) Applied(e segment.Entry) {

@@ -203,6 +203,10 @@ func (g *Gateway) stepOther(env *actor.Env, ev *actor.Event) bool {
 		if g.reader != nil {
 			g.reader.CloseSession(env, ev.From)
 		}
+	case replica.Abandon:
+		if g.reader != nil {
+			g.reader.Abandon(env, ev.From)
+		}
 	case actor.PeerLost:
 		if g.relay != nil {
 			g.relay.Lost(env, uint32(ev.Token))

@@ -37,7 +37,8 @@ func ReadServerID(b event.BucketID) actor.ID { return actor.ID{Role: actor.ReadS
 // inbound is the read server's side of a conversation.
 type inbound struct {
 	line
-	subscribers map[uint64]*subscriber // by the id of the ask that made them
+	subscribers map[uint64]*subscriber     // by the id of the ask that made them
+	open        map[uint64]*replica.Lookup // those that the replica has, by the id of their asks
 	// The requests that the replica has answered; their frames are read when the line has room. Lookups take turns with
 	// the rest, so that they don't wait for the frames of hundreds of subscribers. A read index stays behind the fetches.
 	lookups, answered []*request
@@ -120,7 +121,7 @@ func (rs *ReadServer) receive(env *actor.Env, node uint32, p *wire.Packet) {
 		rs.inbounds = append(rs.inbounds, &inbound{subscribers: make(map[uint64]*subscriber), line: line{
 			node: node, to: replica.ID(rs.Bucket), kind: []byte{wire.KindReplies},
 			head: wire.Packet{Conversation: p.Conversation, ReadServer: 1 + env.Rand.Uint64n(1<<62)},
-		}})
+		}, open: make(map[uint64]*replica.Lookup)})
 	}
 	in := rs.inbounds[i]
 	if p.Over || p.Acked > in.sent {
@@ -177,6 +178,9 @@ func (rs *ReadServer) ask(env *actor.Env, in *inbound, a *wire.Ask) {
 		req.done()
 	case a.Kind == wire.AskDrop:
 		rs.dropSubscriber(env, in, a.Subscriber)
+		if l := in.open[a.ID]; l != nil {
+			env.Tell(to, actor.Event{Kind: replica.Abandon, Body: l})
+		}
 	case a.Kind == wire.AskNumbers:
 		rs.asked++
 		env.Tell(to, actor.Event{Kind: replica.SurveyRequest, Body: &replica.Survey{Owner: req, Sources: a.Sources}})
@@ -199,6 +203,7 @@ func (rs *ReadServer) ask(env *actor.Env, in *inbound, a *wire.Ask) {
 				l.Fetch = &feed.Fetch{Limit: a.FetchLimit}
 			}
 		}
+		in.open[a.ID] = l
 		rs.asked++
 		env.Tell(to, actor.Event{Kind: replica.LookupRequest, Body: l})
 	}
@@ -231,6 +236,7 @@ func Moved(b event.BucketID) error {
 // lookedUp takes the answer to a lookup.
 func (rs *ReadServer) lookedUp(env *actor.Env, l *replica.Lookup) {
 	req := l.Owner.(*request)
+	delete(req.inbound.open, req.reply.ID)
 	if l.Subscriber != nil {
 		req.subscriber.Subscriber = l.Subscriber
 		if req.subscriber.gone {

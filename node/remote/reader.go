@@ -51,6 +51,8 @@ type question struct {
 	survey *replica.Survey
 	tries  int   // hosts that have failed it
 	why    error // the last of them has
+
+	isAbandoned bool // no other host is asked
 }
 
 // subscription is a subscriber at the read server. The session knows it by a feed.Subscriber that belongs to no feed.
@@ -139,6 +141,17 @@ func (r *Reader) count(session actor.ID, n int) {
 // open returns the ids of all questions, oldest first.
 func (r *Reader) open() []uint64 { return slices.Sorted(maps.Keys(r.questions)) }
 
+// openOf is open for the questions of one session.
+func (r *Reader) openOf(session actor.ID) (ids []uint64) {
+	for id, q := range r.questions { //det:ok they are sorted
+		if q.from == session {
+			ids = append(ids, id)
+		}
+	}
+	slices.Sort(ids)
+	return ids
+}
+
 func (r *Reader) askOf(id uint64, q *question) *wire.Ask {
 	switch {
 	case q.survey != nil:
@@ -204,6 +217,19 @@ func (r *Reader) CloseSession(env *actor.Env, session actor.ID) {
 	}
 }
 
+// Abandon passes [replica.Abandon] on for the lookups of a session.
+func (r *Reader) Abandon(env *actor.Env, session actor.ID) {
+	if r.sessions[session] == 0 || r.line == nil {
+		return
+	}
+	for _, id := range r.openOf(session) {
+		if q := r.questions[id]; q.lookup != nil {
+			q.isAbandoned = true
+			r.say(env, &wire.Ask{Kind: wire.AskDrop, ID: id})
+		}
+	}
+}
+
 // names returns all subscribers, oldest first.
 func (r *Reader) names() []*feed.Subscriber {
 	return slices.SortedFunc(maps.Keys(r.subscribers), func(a, b *feed.Subscriber) int {
@@ -214,8 +240,8 @@ func (r *Reader) names() []*feed.Subscriber {
 // drop removes a question that the read server may still answer.
 func (r *Reader) drop(env *actor.Env, id uint64) *question {
 	q := r.remove(id)
-	if q.lookup != nil && q.lookup.Kind == event.Subscribe && r.line != nil {
-		r.say(env, &wire.Ask{Kind: wire.AskDrop, Subscriber: id})
+	if q.lookup != nil && r.line != nil {
+		r.say(env, &wire.Ask{Kind: wire.AskDrop, ID: id, Subscriber: id})
 	}
 	return q
 }

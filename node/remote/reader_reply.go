@@ -65,6 +65,10 @@ func (r *Reader) takeReply(env *actor.Env, item []byte) {
 	case q == nil: // it was given up
 	case !r.fits(q, m):
 		r.leave(env)
+	case q.isAbandoned && errors.Is(m.Err, event.ErrUnavailable):
+		r.remove(m.ID)
+		q.lookup.Err = m.Err
+		env.Tell(q.from, actor.Event{Kind: replica.LookupReply, Body: q.lookup})
 	case q.lookup != nil && isHostsFault(m.Err):
 		q.tries, q.why = q.tries+1, m.Err
 		if q.tries >= len(r.hosts()) && (env.Now-q.came >= hopeMax || !errors.Is(m.Err, event.ErrUnavailable)) {

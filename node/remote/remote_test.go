@@ -78,6 +78,9 @@ func (r *rig) answer(err error, events ...feed.FetchedEvent) (asks int) {
 	for _, t := range take(&r.there.Out.Tells) {
 		switch body := t.Ev.Body.(type) {
 		case *replica.Lookup:
+			if t.Ev.Kind == replica.Abandon {
+				continue
+			}
 			body.Err = err
 			if body.Fetch != nil {
 				body.Subscriber, body.Fetch.Events = new(feed.Subscriber), events
@@ -160,6 +163,21 @@ func TestReader_AsksEachHostBeforeItGivesUp(t *testing.T) {
 	}
 	if !slices.Equal(hosts, []uint32{1, 2}) || !errors.Is(l.Err, event.ErrCorrupt) {
 		t.Errorf("it has asked the nodes %v, and answers %v", hosts, l.Err)
+	}
+}
+
+func TestReader_AbandonsALookupAtItsHost(t *testing.T) {
+	r := newRig()
+	l := r.lookUp()
+	r.toReadServer()
+	r.reader.Abandon(&r.here, session)
+	r.toReadServer()
+	if got := r.there.Out.Tells; len(got) != 2 || got[1].Ev.Kind != replica.Abandon || got[1].Ev.Body != got[0].Ev.Body {
+		t.Fatalf("the replica is told %v, want a lookup and its end", got)
+	}
+	r.roundTrip(event.ErrUnavailable)
+	if !errors.Is(l.Err, event.ErrUnavailable) || r.reader.line == nil {
+		t.Errorf("the lookup has the error %v, want the refusal, and that the reader stays with its host", l.Err)
 	}
 }
 

@@ -31,6 +31,10 @@ const (
 	loadTicks = int(10 * actor.Second / tickEvery)
 )
 
+// Abandon tells a replica that probably nobody waits for the lookups of the sender any more, or for the one *Lookup
+// that Body names. They are still answered, perhaps with a refusal.
+const Abandon actor.Kind = 52
+
 // postponedRead is a lookup that has its read index, or the fetch of a subscriber.
 type postponedRead struct {
 	request
@@ -147,6 +151,9 @@ func (r *Replica) serveRead(env *actor.Env, q request, subscriber *feed.Subscrib
 	w.arrivals++
 	w.fresh = postponedRead{request: q, subscriber: subscriber, number: w.arrivals}
 	mayBegin := len(w.due) == 0 && w.hasBudget() || q.lookup != nil && q.lookup.Kind == ReadIndex
+	if subscriber != nil && env.Hooks.Buggify("replica/postpone-fetch") {
+		mayBegin, w.spent = false, TurnLookupReads
+	}
 	if !mayBegin || !r.tryRead(env, &w.fresh) {
 		p := new(w.fresh)
 		w.put(p)
@@ -312,6 +319,28 @@ func (r *Replica) refusePostponed(env *actor.Env, why error) {
 		w.end(p)
 	})
 	w.due, w.cold = nil, nil
+}
+
+// abandon refuses the postponed lookups of a sender, or only one of them, if lookups have to wait for room for their
+// loads. Otherwise they delay nobody, and a client that has closed only its sending side gets its answers.
+func (r *Replica) abandon(env *actor.Env, from actor.ID, only *Lookup) {
+	w := &r.postponed
+	w.cold = slices.DeleteFunc(w.cold, func(p *postponedRead) bool { return p.isOver })
+	if len(w.cold)+len(w.loading) <= loadsMax {
+		return
+	}
+	var refused []*postponedRead
+	for _, p := range w.bySender[from] {
+		if p.lookup != nil && (only == nil || p.lookup == only) && p.lookup.Kind != ReadIndex {
+			refused = append(refused, p)
+		}
+	}
+	for _, p := range refused {
+		p.lookup.Err = fmt.Errorf("bucket %d: %w: the read waited for a busy disk, and the client has closed its side "+
+			"of the connection: close it after the last reply", r.o.Bucket, event.ErrUnavailable)
+		env.Tell(from, actor.Event{Kind: LookupReply, Body: p.lookup})
+		w.end(p)
+	}
 }
 
 // dropSession drops the requests of a session that is gone.

@@ -179,3 +179,20 @@ func TestPostponed_TurnHasABudget(t *testing.T) {
 		t.Errorf("%d cold lookups were tried in one turn, want %d", got, want)
 	}
 }
+
+func TestPostponed_AbandonedLookupsEndIfTheDiskIsBusy(t *testing.T) {
+	f := func(sessions uint32, wantRefused int) {
+		t.Helper()
+		b := newColdBench(t)
+		for n := range sessions {
+			b.turn(coldScan(n))
+		}
+		b.turn(actor.Event{From: coldScan(sessions - 1).From, Kind: Abandon})
+		refused, loads := len(b.replies()), b.endLoads()
+		if served := len(b.replies()); refused != wantRefused || loads != served || served+refused != int(sessions) {
+			t.Errorf("of %d lookups, %d are refused and %d served, with %d loads", sessions, refused, served, loads)
+		}
+	}
+	f(loadsMax, 0)
+	f(loadsMax+1, 1)
+}

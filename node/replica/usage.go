@@ -102,3 +102,6 @@ func (r *Replica) Watches() int { return r.feed.Watches() }
 
 // WaitingBytes returns the bytes of the appends and entries that wait here. The entries of a leader are its appends.
 func (r *Replica) WaitingBytes() int64 { return max(r.queuedBytes, r.disk.waitingBytes) }
+
+// HasSubscriber reports whether the feed has a subscriber of a session.
+func (r *Replica) HasSubscriber(session actor.ID) bool { return r.feed.HasSubscriber(session) }

@@ -62,7 +62,7 @@ type AskKind uint8
 const (
 	AskLookup  AskKind = iota + 1 // Selection; with event.Subscribe it makes a subscriber, which the ask's ID names
 	AskFetch                      // the next events of Subscriber
-	AskDrop                       // drop Subscriber; there is no reply
+	AskDrop                       // drop Subscriber, and abandon the lookup with the same ID; there is no reply
 	AskNumbers                    // the numbers of the next events of Sources
 )
 

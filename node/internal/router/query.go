@@ -38,8 +38,8 @@ type activeQuery struct {
 	foundIn    event.PartitionID // of GetEvent: the partition that has the event
 	searches   []*replica.Lookup // of GetEvent and ListStreams: one for each bucket
 	unanswered int               // of searches
-	attempt    vfs.Attempt       // of GetEvent: makes the reads until hasWaited
-	hasWaited  bool              // see awaitLoad
+	attempt    vfs.Attempt       // of GetEvent: see readEvent
+	loads      int               // see awaitLoad
 }
 
 // startQuery begins a query that needs only lookups: a scan, a search for an event id, a list of streams, or the
@@ -340,6 +340,10 @@ func (r *Router) locatedEvent(env *actor.Env, q *activeQuery, l *replica.Lookup)
 			if !q.moved && q.passed == 0 {
 				return true
 			}
+		}
+		if r.isAbandoned && errors.Is(l.Err, event.ErrUnavailable) {
+			q.Err = l.Err
+			return true
 		}
 		if q.InPartition {
 			return r.endSearchOfPartition(env, q)

@@ -79,6 +79,7 @@ type Router struct {
 	endingPage    bool            // a waitOver event is on its way
 	waitsCanceled bool            // no query waits for events any more
 	inputClosed   bool            // see InputClosed
+	isAbandoned   bool            // see AbandonReads
 
 	groups *groupUse   // nil until the session uses a consumer group
 	meter  *load.Meter // nil unless the router is that of a session

@@ -1,0 +1,15 @@
+package router
+
+import (
+	"sierradb/core/actor"
+	"sierradb/core/event"
+	"sierradb/node/replica"
+)
+
+// AbandonReads tells all buckets that the client has probably timed out: see [replica.Abandon].
+func (r *Router) AbandonReads(env *actor.Env) {
+	r.isAbandoned = true
+	for b := range r.o.Buckets {
+		env.Tell(replica.ID(event.BucketID(b)), actor.Event{Kind: replica.Abandon})
+	}
+}
