@@ -53,7 +53,12 @@ var neighbours = []neighbour{
 		name: "a lone pipeline with slow syncs", connections: 1, depth: 100, command: transactionOf(2),
 		prepare: slowDownSyncs, check: checkLoneRate, waitMax: 24 * slowSync, lasts: 60 * slowSync,
 	},
-	{name: "cold reads", connections: 128, depth: 4, command: readStoredStream, prepare: coolDisks, check: checkColdRate},
+	{
+		name: "cold reads", connections: 128, depth: 4, command: readStoredStream, prepare: coolDisks,
+		check: func(o *overload) *model.Violation {
+			return cmp.Or(checkColdRate(o), checkNoSubscriberLeft(o), checkAbandonedLookups(o))
+		},
+	},
 	{
 		name: "waiting filters", connections: 200, depth: 1, command: awaitOtherTenant, prepare: storeStreams,
 		check: func(o *overload) *model.Violation { return cmp.Or(checkFewWoken(o), checkAbandoned(o)) },
@@ -131,10 +136,12 @@ func (o *overload) restartWithDefaults() bool {
 	o.HasDeepLines = true
 	o.Model.TakesAny = true
 	o.Model.Largest.LargestAppend = k.SegmentSize
-	if !o.restart() {
-		return false
-	}
-	for o.began = 0; o.checkLeaders() != nil && !o.Over(); o.Pass(5 * actor.Second) { // preferred leaders take over
+	return o.restart() && o.awaitPreferredLeaders()
+}
+
+// awaitPreferredLeaders waits until they have taken over. It returns false when the run is over.
+func (o *overload) awaitPreferredLeaders() bool {
+	for o.began = 0; o.checkLeaders() != nil && !o.Over(); o.Pass(5 * actor.Second) {
 		o.began = o.Sched.Now()
 	}
 	return !o.Over()

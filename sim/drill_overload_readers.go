@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"sierradb/core/actor"
+	"sierradb/node/replica"
 	"sierradb/sim/internal/model"
 	"sierradb/sim/internal/world"
 )
@@ -21,7 +22,7 @@ const (
 
 func (o *overload) storedStream(n int) string { return "old-" + o.key + strconv.Itoa(n) }
 
-// storeStreams stores them, and restarts the nodes, which write their index files when they stop.
+// storeStreams stores them, and restarts the nodes.
 func storeStreams(o *overload) {
 	l := o.Members[0].Dial()
 	words := []string{"EMAPPEND", o.key}
@@ -41,6 +42,15 @@ func storeStreams(o *overload) {
 // coolDisks lets each read of the stored streams wait for the disk.
 func coolDisks(o *overload) {
 	storeStreams(o)
+	for _, m := range o.Members { // only an orderly stop writes so few events to index files
+		stopped := m.Node
+		m.Stop()
+		o.RunUntil(o.Sched.Now()+world.ServeMax, func() bool { return m.Node != stopped })
+		if !o.AwaitStart() {
+			return
+		}
+	}
+	o.awaitPreferredLeaders()
 	o.IsAllCold = true
 	o.Knobs.LoadMax = 100 * actor.Millisecond
 }
@@ -48,7 +58,7 @@ func coolDisks(o *overload) {
 func readStoredStream(o *overload, connection int) []string {
 	stream := o.storedStream(o.Rand.Range(1, storedStreams))
 	if connection%4 == 0 {
-		return []string{"EREAD", stream, "FROM", "0"}
+		return []string{"EREAD", stream, "FROM", "0", "BLOCK", "1000"}
 	}
 	return []string{"ESVER", stream}
 }
@@ -58,6 +68,46 @@ func checkColdRate(o *overload) *model.Violation {
 	o.IsAllCold = false
 	if least := 200; len(o.answered) < least {
 		return o.violated("%d of its commands are answered, expected at least %d", len(o.answered), least)
+	}
+	return nil
+}
+
+// checkNoSubscriberLeft checks that the repeated lookups of pages have left nothing behind for their open connections.
+func checkNoSubscriberLeft(o *overload) *model.Violation {
+	o.RunUntil(o.Sched.Now()+world.ServeMax, func() bool { return !slices.ContainsFunc(o.heavy, isWaiting) })
+	o.Pass(actor.Second)
+	for _, l := range o.heavy {
+		if r := world.ReplicaAt(l.Machine.Process, replica.ID(0)); r != nil && r.HasSubscriber(l.ID) {
+			return o.violated("%s has got all replies, and still has a subscriber", l.ID)
+		}
+	}
+	return nil
+}
+
+// checkAbandonedLookups lets a crowd of clients time out while their lookups wait for a very slow disk. The lookups
+// must end without that disk, except for those that it works on.
+func checkAbandonedLookups(o *overload) *model.Violation {
+	const clients, loadsMax = 256, 64
+	o.IsAllCold = true
+	o.Knobs.LoadMax = 4 * actor.Second
+	m := o.Members[o.Rand.Intn(len(o.Members))]
+	var lines []*world.Line
+	for range clients {
+		l := m.Dial()
+		l.Send(nil, "ESVER", o.storedStream(o.Rand.Range(1, storedStreams))).OfScenario = true
+		lines = append(lines, l)
+	}
+	o.Pass(actor.Second / 2)
+	for _, l := range lines {
+		m.Process.Post(l.ID, actor.Event{Kind: actor.Closed})
+	}
+	o.Pass(actor.Second / 2)
+	waiting := len(slices.DeleteFunc(lines, func(l *world.Line) bool { return !isWaiting(l) }))
+	o.IsAllCold = false
+	o.Pass(o.Knobs.LoadMax)
+	o.Knobs.LoadMax = o.Plan.Knobs.LoadMax
+	if waiting > loadsMax {
+		return o.violated("%d lookups of clients that have left wait for the disk, expected at most %d", waiting, loadsMax)
 	}
 	return nil
 }

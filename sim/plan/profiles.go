@@ -149,7 +149,8 @@ var profiles = []Profile{
 		Shares: Shares{Single: 1, Cluster: 1, Spread: 1},
 		Knobs: "ColdOneIn=1|2|8 LoadMax=100us|2ms AppendTimeout=10s Ordered=true SweepAfter=0s|200ms DeletionMemory=0 " +
 			"Buckets=1|2|4 Streams=5|30 Tags=0|5 PayloadMax=40 Depth=4|16 ThinkMax=100ms Workers=0|0|2 " +
-			"SegmentSize=4096|5000 Sites=bucket/early-seal,index/small-shapes,subscription/filter-in-feed",
+			"SegmentSize=4096|5000 Sites=bucket/early-seal,index/small-shapes,subscription/filter-in-feed," +
+			"replica/postpone-fetch",
 		Weights: "EAPPEND=120 EMAPPEND=120 EPSUB=30 EPREAD=60 EPSCAN=30 ESCAN=30 EGET=30",
 		Faults:  []string{"connection-loss", "process-death", "leader-cut", "remote-reads"},
 		Within:  3 * actor.Second,
