@@ -109,11 +109,11 @@ func (r *fileRange) rest(head []byte) (from, to int64) {
 
 // likelyAt returns how many bytes are read of a frame of unknown size: up to the end of the page in which it probably
 // ends. Each further page may have to come from the disk, and then takes room in the cache. In a cached segment,
-// a further page saves its next reader a system call.
+// the first byte of a further page saves its next reader a system call.
 func (c *Cursor) likelyAt(r *Reader, off int64) int64 {
-	if !r.wasCold() {
-		return r.firstReadAt(off)
-	}
 	end := (off + cmp.Or(c.frameSize, cachedGap) + cachedSlack + firstRead - 1) &^ (firstRead - 1)
+	if !r.wasCold() {
+		end++
+	}
 	return min(end-off, r.firstReadAt(off))
 }
