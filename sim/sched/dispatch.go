@@ -130,9 +130,7 @@ func (s *Sched) guard(m *Process, id actor.ID, f func()) (ok bool) {
 			s.o.Environment.Crashed(m, c)
 			return
 		}
-		if stack == nil && s.working != nil {
-			stack = s.working.stack
-		} else if stack == nil && s.o.Stack != nil {
+		if stack == nil && s.o.Stack != nil {
 			stack = s.o.Stack()
 		}
 		s.o.Environment.Panicked(m, id, fmt.Sprint(p), stack)

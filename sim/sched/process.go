@@ -192,7 +192,6 @@ func (p *Process) Mail(id actor.ID) int {
 
 func (a *hostedActor) drop() {
 	a.gone = true
-	a.process.s.stopWork(a)
 	task.StopAll(&a.env)
 	a.actor = nil
 	a.mail = nil

@@ -18,6 +18,7 @@ import (
 	"fmt"
 
 	"sierradb/core/actor"
+	"sierradb/internal/base/task"
 )
 
 // Knobs say how a run is scheduled.
@@ -133,8 +134,8 @@ type Sched struct {
 	sent      actor.Instant
 	suspended actor.Instant // see Suspend
 
-	coroutines []*coroutine // that have not ended
-	working    *coroutine   // the one that runs now, or nil
+	tasks   task.Set   // of the coroutines that belong to no process
+	working *coroutine // the one that runs now, or nil
 
 	clocksMoved actor.Instant // when a clock for ticks last started, or a tick of an ended life arrived
 	drifted     bool          // some clock for ticks has changed its speed

@@ -1,28 +1,20 @@
 package sched
 
 import (
-	"iter"
-	"slices"
-
 	"sierradb/core/actor"
 	"sierradb/internal/base/task"
 )
 
-// The work of a barrier is sequential code that waits. It runs as a coroutine, so only one of them or the scheduler
-// runs at any time, and each wait is an entry of the queue.
+// The work of a barrier is sequential code that waits. It runs as a task, so only one of them or the scheduler runs at
+// any time, and each wait is an entry of the queue.
 
 // coroutine is work that has begun, or is about to.
 type coroutine struct {
-	owner *hostedActor // nil: it belongs to no process
-	next  func() (actor.Instant, bool)
-	stop  func()
-	yield func(actor.Instant) bool
+	*task.Task
+	owner *hostedActor  // nil: it belongs to no process
+	wait  actor.Instant // how long its present pause lasts
 	done  func()
-	stack []byte // of its panic
 }
-
-// ended is the panic that unwinds a coroutine whose process is gone.
-type ended struct{}
 
 // Go runs work beside all processes. The work may call [Sched.Wait].
 func (s *Sched) Go(work func()) { s.startCoroutine(nil, work, func() {}) }
@@ -61,34 +53,19 @@ func (s *Sched) startLoad(a *hostedActor, l actor.Load) {
 }
 
 func (s *Sched) startCoroutine(owner *hostedActor, work, done func()) {
-	c := &coroutine{owner: owner, done: done}
-	c.next, c.stop = iter.Pull(func(yield func(actor.Instant) bool) {
-		c.yield = yield
-		defer s.unwind(c)
-		work()
-	})
-	s.coroutines = append(s.coroutines, c)
+	c := &coroutine{Task: task.New(func(*task.Task) { work() }), owner: owner, done: done}
+	if owner != nil {
+		task.Add(&owner.env, c.Task)
+	} else {
+		task.Add(&s.tasks, c.Task)
+	}
 	s.After(s.delay(s.o.Knobs.TurnMax), func() { s.resume(c) })
-}
-
-// unwind ends the panic of a coroutine that was stopped. Any other panic goes on in the scheduler, which has another
-// stack.
-func (s *Sched) unwind(c *coroutine) {
-	p := recover()
-	if p == nil || p == (ended{}) {
-		return
-	}
-	if _, isCrash := p.(*Crash); !isCrash && s.o.Stack != nil {
-		c.stack = s.o.Stack()
-	}
-	panic(p)
 }
 
 // Wait lets virtual time pass for the work that calls it. It does not return if the process ends meanwhile.
 func (s *Sched) Wait(d actor.Instant) {
-	if !s.working.yield(d) {
-		panic(ended{})
-	}
+	s.working.wait = d
+	s.working.Pause()
 }
 
 // resume runs a coroutine until it waits or ends.
@@ -101,9 +78,8 @@ func (s *Sched) resume(c *coroutine) {
 		s.At(min(a.process.pausedUntil, s.now+actor.Second), func() { s.resume(c) }) // a pause may be ended early
 		return
 	}
-	var wait actor.Instant
 	waits := false
-	step := func() { wait, waits = c.next() }
+	step := func() { waits = !c.Resume() }
 	s.working = c
 	defer func() { s.working = nil }()
 	if a == nil {
@@ -112,29 +88,15 @@ func (s *Sched) resume(c *coroutine) {
 		return
 	}
 	if waits {
-		s.After(wait, func() { s.resume(c) })
+		s.After(c.wait, func() { s.resume(c) })
 		return
 	}
-	s.coroutines = slices.DeleteFunc(s.coroutines, func(o *coroutine) bool { return o == c })
 	c.done()
-}
-
-// stopWork ends the coroutines of an actor.
-func (s *Sched) stopWork(a *hostedActor) {
-	s.coroutines = slices.DeleteFunc(s.coroutines, func(c *coroutine) bool {
-		if c.owner == a {
-			c.stop()
-		}
-		return c.owner == a
-	})
 }
 
 // Close ends all work and all tasks that still wait, each of which holds a goroutine. Nothing may run afterwards.
 func (s *Sched) Close() {
-	for _, c := range s.coroutines {
-		c.stop()
-	}
-	s.coroutines = nil
+	task.StopAll(&s.tasks)
 	for _, p := range s.processes {
 		for _, a := range p.order {
 			task.StopAll(&a.env)

@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"sierradb/core/actor"
+	"sierradb/internal/base/task"
 )
 
 // addWorker adds an actor that starts some work, and returns the events in which that has ended.
@@ -78,9 +79,8 @@ func TestWork_EndsWithItsProcess(t *testing.T) {
 		})
 		s.Run(10, never)
 		end(s, p)
-		if !isUnwound || len(s.coroutines) > 0 || len(o.panicked) > 0 {
-			t.Errorf("after %s the work is unwound: %v; %d coroutines are left; panics: %q", name, isUnwound,
-				len(s.coroutines), o.panicked)
+		if !isUnwound || len(o.panicked) > 0 {
+			t.Errorf("after %s the work is unwound: %v; panics: %q", name, isUnwound, o.panicked)
 		}
 	}
 }
@@ -95,9 +95,10 @@ func TestWork_CrashEndsTheProcessAndItsOtherWork(t *testing.T) {
 		t.Error("the other work goes on")
 		return nil
 	})
+	env := &p.order[0].env
 	s.Run(actor.Second, never)
-	if p.Alive() || len(o.crashed) != 1 || len(*ends) > 0 || len(s.coroutines) > 0 {
+	if p.Alive() || len(o.crashed) != 1 || len(*ends) > 0 || task.Count(env) > 0 {
 		t.Errorf("alive: %v; crashes: %v; the actor hears %+v; %d coroutines are left", p.Alive(), o.crashed, *ends,
-			len(s.coroutines))
+			task.Count(env))
 	}
 }
