@@ -5,6 +5,7 @@ import (
 
 	"sierradb/core/actor"
 	"sierradb/core/event"
+	"sierradb/node/internal/await"
 	"sierradb/node/internal/router"
 	"sierradb/node/replica"
 )
@@ -12,20 +13,16 @@ import (
 // departure is the actor that prepares an orderly stop. It has the progress of groups stored, so that nothing comes
 // again that consumers have acknowledged. If that is asked for, it then lets other nodes lead the buckets.
 type departure struct {
-	node   *Node
-	router *router.Router
-	stops  []*stop
-	timed  bool // the timer is set
+	node    *Node
+	router  *router.Router
+	waiting []*await.Task // one for each request; each gets all ticks and answers
+	timed   bool          // the timer is set
 }
 
 // stop is one request to a departure.
 type stop struct {
 	handOver bool
 	done     func()
-
-	query    *event.Query  // that has no answer yet; nil if there is none
-	saved    bool          // the progress of groups is stored, or the time for that is over
-	deadline actor.Instant // of the present stage
 }
 
 var departureID = actor.ID{Role: actor.Caller, N: 1}
@@ -50,66 +47,67 @@ func (d *departure) Step(env *actor.Env, ev *actor.Event) {
 	switch ev.Kind {
 	case actor.Start:
 	case callRequest:
-		s := ev.Body.(*stop)
-		s.deadline, d.stops = env.Now+handOverMax, append(d.stops, s)
-		d.ask(env, s, &event.Query{
-			Selection: event.Selection{Kind: event.UseGroup}, Group: &event.GroupRequest{Op: event.SaveGroups},
-		})
+		await.Go(env, func(k *await.Task) { d.prepare(k, ev.Body.(*stop)) })
 	case actor.Tick:
 		d.timed = false
-		for _, s := range slices.Clone(d.stops) {
-			if env.Now >= s.deadline {
-				d.endStage(env, s)
-			} else if s.query == nil {
-				d.ask(env, s, &event.Query{Selection: event.Selection{Kind: event.SurveyBuckets}})
-			}
-		}
+		d.resumeAll(env, nil)
 	default:
-		_, q := d.router.Deliver(env, ev)
-		if i := slices.IndexFunc(d.stops, func(s *stop) bool { return q != nil && s.query == q }); i >= 0 {
-			d.answered(env, d.stops[i])
+		if _, q := d.router.Deliver(env, ev); q != nil {
+			d.resumeAll(env, q)
 		}
 	}
 }
 
 // Flush implements [actor.Actor].
 func (d *departure) Flush(env *actor.Env) {
-	if len(d.stops) > 0 && !d.timed {
+	if len(d.waiting) > 0 && !d.timed {
 		d.timed = true
 		env.After(handOverPause, 0)
 	}
 }
 
-func (d *departure) ask(env *actor.Env, s *stop, q *event.Query) {
-	s.query = q
-	d.router.Query(env, q)
+func (d *departure) prepare(k *await.Task, s *stop) {
+	save := &event.Query{Selection: event.Selection{Kind: event.UseGroup}}
+	save.Group = &event.GroupRequest{Op: event.SaveGroups}
+	d.router.Query(k.Env, save)
+	d.wait(k, save, k.Now+handOverMax)
+	if s.handOver {
+		d.handOver(k)
+	}
+	s.done()
 }
 
-// answered takes the answer to the query of a stop. The answer about groups names no bucket.
-func (d *departure) answered(env *actor.Env, s *stop) {
-	leads := slices.ContainsFunc(s.query.Buckets, func(b event.BucketState) bool {
-		return b.Leader == d.node.o.Node && len(b.Members) > 1
-	})
-	s.query = nil
-	if leads {
-		env.Hooks.Sometimes("node: stop waits for other leaders")
-	} else {
-		d.endStage(env, s)
-	}
-}
-
-// endStage begins the hand-over after the groups are stored, or ends the request.
-func (d *departure) endStage(env *actor.Env, s *stop) {
-	if s.saved || !s.handOver {
-		d.stops = slices.DeleteFunc(d.stops, func(o *stop) bool { return o == s })
-		s.done()
-		return
-	}
-	s.saved = true
-	s.query = nil
-	s.deadline = env.Now + handOverMax
+func (d *departure) handOver(k *await.Task) {
 	for b := range d.node.o.Buckets {
-		env.Tell(replica.ID(event.BucketID(b)), actor.Event{Kind: replica.HandOver})
+		k.Tell(replica.ID(event.BucketID(b)), actor.Event{Kind: replica.HandOver})
 	}
-	env.Tell(event.Reporter, actor.Event{Kind: replica.HandOver})
+	k.Tell(event.Reporter, actor.Event{Kind: replica.HandOver})
+	leads := func(b event.BucketState) bool { return b.Leader == d.node.o.Node && len(b.Members) > 1 }
+	for deadline := k.Now + handOverMax; d.wait(k, nil, deadline); {
+		survey := &event.Query{Selection: event.Selection{Kind: event.SurveyBuckets}}
+		d.router.Query(k.Env, survey)
+		if !d.wait(k, survey, deadline) || !slices.ContainsFunc(survey.Buckets, leads) {
+			return
+		}
+		k.Hooks.Sometimes("node: stop waits for other leaders")
+	}
+}
+
+// wait waits for the answer to a query, or for the next tick if q is nil. It returns false at the deadline.
+func (d *departure) wait(k *await.Task, q *event.Query, deadline actor.Instant) bool {
+	for {
+		d.waiting = append(d.waiting, k)
+		answer := k.Next().(*event.Query)
+		if isLate := answer == nil && k.Now >= deadline; isLate || answer == q {
+			return !isLate
+		}
+	}
+}
+
+func (d *departure) resumeAll(env *actor.Env, answer *event.Query) {
+	waiting := d.waiting
+	d.waiting = nil
+	for _, k := range waiting {
+		k.Resume(env, answer)
+	}
 }
