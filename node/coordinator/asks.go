@@ -114,8 +114,11 @@ func (t *table) takeUpdate(env *actor.Env, req *Request) {
 // request is answered when run returns, unless run has called awaitProgress.
 func (t *table) startAsk(env *actor.Env, req *Request, run func(*await.Task, *Request) error) {
 	t.awaitingGateway = append(t.awaitingGateway, req)
-	await.Go(env, func(k *await.Task) {
+	t.startInTurn(env, func(k *await.Task) {
 		k.IsObsolete = func() bool { return !t.awaitsGateway(req) }
+		if k.IsObsolete() {
+			return
+		}
 		if err := run(k, req); t.awaitsGateway(req) {
 			t.complete(k.Env, req, err)
 		}

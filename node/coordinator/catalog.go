@@ -79,8 +79,11 @@ func (c *Coordinator) readCatalog(k *await.Task) (groups []*event.Group, version
 }
 
 // editCatalog answers a Catalog. If another request changes the groups meanwhile, editCatalog begins again.
-func (c *Coordinator) editCatalog(k *await.Task, req *Catalog) (err error) {
-	for deadline := k.Now + c.opts.Timeout; ; {
+func (c *Coordinator) editCatalog(k *await.Task, req *Catalog, deadline actor.Instant) (err error) {
+	if k.Now > deadline {
+		return fmt.Errorf("bucket 0: %w: too many clients wait for the list of groups: try again", event.ErrUnavailable)
+	}
+	for {
 		if req.Groups, req.Version, err = c.readCatalog(k); err != nil {
 			return err
 		}

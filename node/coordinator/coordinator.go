@@ -102,6 +102,9 @@ type Coordinator struct {
 	tables   []*table
 	batches  *batches // nil until a table needs the batches
 
+	unstarted []func(*await.Task) // see startInTurn
+	started   int                 // how many such tasks have begun and not ended
+
 	isStopping   bool       // the node is about to stop, so progress is saved at once
 	saveRequests []*Request // these wait until all progress is saved
 
@@ -157,8 +160,9 @@ func (c *Coordinator) Step(env *actor.Env, ev *actor.Event) {
 		c.prepareStop(env, ev.From, ev.Body.(*Request))
 	case CatalogRequest:
 		from, req := ev.From, ev.Body.(*Catalog)
-		await.Go(env, func(k *await.Task) {
-			req.Err = c.editCatalog(k, req)
+		deadline := env.Now + c.opts.Timeout
+		c.startInTurn(env, func(k *await.Task) {
+			req.Err = c.editCatalog(k, req, deadline)
 			k.Tell(from, actor.Event{Kind: CatalogReply, Body: req})
 		})
 	default:
@@ -168,6 +172,7 @@ func (c *Coordinator) Step(env *actor.Env, ev *actor.Event) {
 
 // Flush ends a batch of events: it routes the new asks, lets the tables work and save, and sends the messages.
 func (c *Coordinator) Flush(env *actor.Env) {
+	c.startTasks(env)
 	if c.knowsLead {
 		c.route(env)
 	}

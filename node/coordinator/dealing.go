@@ -49,7 +49,7 @@ func (t *table) answerIfRead(env *actor.Env, req *Request) bool {
 		return false
 	}
 	if req.Op == wire.OpState {
-		await.Go(env, func(k *await.Task) { t.describe(k, req) })
+		t.startInTurn(env, func(k *await.Task) { t.describe(k, req) })
 		return true
 	}
 	if req.Op == wire.OpPeek {

@@ -110,16 +110,6 @@ func (c *Coordinator) appendEvents(
 func (c *Coordinator) scan(
 	k *await.Task, b event.BucketID, s event.Selection, visit func(group.Event) bool,
 ) *replica.Lookup {
-	if isObsolete := k.IsObsolete; isObsolete != nil { // an obsolete task ends only after it has read the events
-		k.IsObsolete = nil
-		l := c.scan(k, b, s, visit)
-		k.IsObsolete = isObsolete
-		if isObsolete() {
-			k.Stop()
-			k.Next()
-		}
-		return l
-	}
 	for {
 		l := &replica.Lookup{Selection: s}
 		lookUp(k, b, l)

@@ -1,6 +1,11 @@
 package coordinator
 
-// This file divides the coordinator's memory among the groups that read ahead.
+import (
+	"sierradb/core/actor"
+	"sierradb/node/internal/await"
+)
+
+// This file limits the coordinator's memory: that of tasks, and that of the groups that read ahead.
 
 const (
 	// aheadMax is how many ready events make a group stop reading.
@@ -9,7 +14,27 @@ const (
 	aheadMin = 16
 	// eventBytes is about how much memory an open event takes, with a stream of its own and its share of garbage.
 	eventBytes = 512
+	// tasksMax is how many tasks run for the requests of clients.
+	tasksMax = 64
 )
+
+// startInTurn starts the task for a client's request, now or once enough earlier ones have ended.
+func (c *Coordinator) startInTurn(env *actor.Env, run func(*await.Task)) {
+	c.unstarted = append(c.unstarted, run)
+	c.startTasks(env)
+}
+
+func (c *Coordinator) startTasks(env *actor.Env) {
+	for len(c.unstarted) > 0 && c.started < tasksMax {
+		run := c.unstarted[0]
+		c.unstarted[0], c.unstarted = nil, c.unstarted[1:]
+		c.started++
+		await.Go(env, func(k *await.Task) {
+			defer func() { c.started-- }()
+			run(k)
+		})
+	}
+}
 
 // countMemory counts the events and reasons that the tables have in memory. Stored progress counts as events.
 func (c *Coordinator) countMemory() {

@@ -57,9 +57,6 @@ func (t *table) storeReasons(k *await.Task) {
 	s := t.askGateway(k, nil)
 	t.isWriting = false
 	t.upgraded = s.Upgraded
-	if t.closed {
-		return
-	}
 	if !s.Upgraded {
 		k.Hooks.Observe(&event.ReasonsDropped{Group: t.def.Name})
 	}

@@ -170,7 +170,7 @@ func (t *table) prepareProgress(env *actor.Env) {
 	if len(t.group.Reasons()) > 0 && !(isDue && hasWaitedEnough) {
 		t.waitedForReasons = true
 		if env.Now >= t.reasonsPausedUntil {
-			await.Go(env, t.storeReasons)
+			t.start(env, t.storeReasons)
 		}
 		return
 	}
