@@ -6,11 +6,14 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 
 	"sierradb/commands"
+	"sierradb/core/actor"
 	"sierradb/core/event"
 	"sierradb/internal/base/shares"
 	"sierradb/internal/base/task"
+	"sierradb/vfs"
 )
 
 // openWithFunc opens a store with the command X, whose argument is a stream.
@@ -103,4 +106,35 @@ func TestFold_NoticesDeletions(t *testing.T) {
 			t.Errorf("with %s events left, the reply is %v, want NOTFOUND", length, v)
 		}
 	}
+}
+
+// idleHost is a program's own host, whose actors take only the steps that a test makes.
+type idleHost map[actor.ID]actor.Actor
+
+func (h idleHost) Add(id actor.ID, a actor.Actor) { h[id] = a }
+func (h idleHost) Remove(id actor.ID)             { delete(h, id) }
+func (idleHost) Post(actor.ID, actor.Event)       {}
+
+// The bubble fails the test if a task stays behind.
+func TestTasks_EndUnderAnOwnHost(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		host, env := idleHost{}, &actor.Env{Rand: actor.NewRand(1), Hooks: actor.NoHooks{}}
+		n, err := New(host, vfs.NewMem(vfs.MemOptions{}), Options{SegmentSize: 64 << 10}, Startup{Rand: env.Rand})
+		if err != nil {
+			t.Fatal(err)
+		}
+		var id actor.ID
+		for range 2 {
+			id = n.Connect()
+			host[id].Step(env, &actor.Event{Kind: actor.Start})
+			host[id].Step(env, &actor.Event{Kind: actor.Input, Body: []byte("ETRIM a MAXLEN 0\r\n")})
+			if got := task.Count(host[id].(task.Owner)); got != 1 {
+				t.Errorf("the session has %d tasks, want 1", got)
+			}
+		}
+		n.Disconnect(id)
+		if err := n.Close(); err != nil {
+			t.Error(err)
+		}
+	})
 }

@@ -156,6 +156,9 @@ func (p *Process) Add(id actor.ID, a actor.Actor) {
 	sl.arrive(actor.Event{Kind: actor.Start}, p.s.now)
 }
 
+// StopsTasks tells a node that the process ends the tasks of its actors.
+func (*Process) StopsTasks() {}
+
 // Remove removes an actor.
 func (p *Process) Remove(id actor.ID) {
 	a := p.actors[idKeyOf(id)]

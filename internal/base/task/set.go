@@ -26,6 +26,15 @@ func Add(o Owner, t *Task) {
 	s.tasks = append(s.tasks, t)
 }
 
+// Move gives all tasks of one owner to another.
+func Move(from, to Owner) {
+	for s := from.taskSet(); len(s.tasks) > 0; {
+		t := s.tasks[0]
+		t.leaveSet()
+		Add(to, t)
+	}
+}
+
 // Count returns how many tasks an actor has.
 func Count(o Owner) int { return len(o.taskSet().tasks) }
 

@@ -7,7 +7,6 @@ import (
 
 	"sierradb/core/actor"
 	"sierradb/core/event"
-	"sierradb/internal/base/task"
 )
 
 // markList is hooks that note the marked states.
@@ -44,15 +43,4 @@ func TestDeleting_Refused(t *testing.T) {
 
 func upgradeQuery() *event.Query {
 	return &event.Query{Selection: event.Selection{Kind: event.Delete}, Deletion: &event.Deletion{Kind: event.RaiseFormat}}
-}
-
-func TestRouter_StopTasks(t *testing.T) {
-	env := &actor.Env{Hooks: actor.NoHooks{}, Rand: actor.NewRand(1)}
-	r := New(&Options{Buckets: 1})
-	r.Query(env, upgradeQuery())
-	before := task.Count(env)
-	r.StopTasks()
-	if before != 1 || task.Count(env) != 0 {
-		t.Errorf("%d of %d tasks are left, want 0 of 1", task.Count(env), before)
-	}
 }

@@ -16,7 +16,7 @@ import (
 func dryRunWith(answer *replica.Lookup, now actor.Instant) *event.Query {
 	q := &event.Query{Deletion: &event.Deletion{Kind: event.TryRule, Rule: event.Rule{MaxLength: 1}}}
 	r, env := New(&Options{Buckets: 1}), &actor.Env{Hooks: actor.NoHooks{}}
-	r.startTask(env, func(k *await.Task) {
+	await.Go(env, func(k *await.Task) {
 		q.Err = r.tryRule(k, &deleting{Query: q})
 		r.completed = q
 	})

@@ -168,7 +168,7 @@ func (r *Router) Query(env *actor.Env, q *event.Query) {
 	case event.ChangeCluster:
 		env.Tell(event.Planner, actor.Event{Kind: planner.ChangeRequest, Body: q})
 	case event.Delete:
-		r.startTask(env, func(k *await.Task) { r.runDeletion(k, q) })
+		await.Go(env, func(k *await.Task) { r.runDeletion(k, q) })
 	case event.UseGroup:
 		r.startGroup(env, q)
 	case event.PullEvents:

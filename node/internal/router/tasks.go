@@ -11,9 +11,8 @@ import (
 
 // tasks is the part of a router that runs deletions and the operators' commands for groups.
 type tasks struct {
-	running   []*await.Task
 	awaited   []awaited
-	completed *event.Query // by the task that has just been resumed
+	completed *event.Query // by the task that has just been resumed; a task that never waited could not return it
 }
 
 // awaited is an append or a query that a task has made. Unlike a lookup, it has no field for its owner.
@@ -21,21 +20,6 @@ type awaited struct {
 	task   *await.Task
 	append *event.Append
 	query  *event.Query
-}
-
-func (r *Router) startTask(env *actor.Env, run func(*await.Task)) {
-	await.Go(env, func(k *await.Task) {
-		r.running = append(r.running, k)
-		run(k)
-		r.running = slices.DeleteFunc(r.running, func(other *await.Task) bool { return other == k })
-	})
-}
-
-// StopTasks is for a session that has been removed by a program's own node.Host, which knows nothing of tasks.
-func (r *Router) StopTasks() {
-	for _, k := range r.running {
-		k.Stop()
-	}
 }
 
 // resumeTask gives a task an answer, and returns the query that this completes, or nil.
