@@ -1,6 +1,7 @@
 package commands
 
 import (
+	"cmp"
 	"math"
 
 	"sierradb/core/event"
@@ -70,11 +71,13 @@ func (s *Steps) Fold(stream *event.Selection, each func(*event.Event)) (event.Ex
 
 // wait returns when the request is complete. A sink can't wait, and its request has been refused as a misuse.
 func (s *Steps) wait(err *error) {
-	if s.state == callRunning {
-		s.task.Pause()
-	} else {
+	if s.state != callRunning {
 		*err = errModuleFailed
+		return
 	}
+	last := s.Env()
+	defer func() { s.s.env = cmp.Or(s.s.env, last) }() // the removal of the session runs deferred calls outside of a step
+	s.task.Pause()
 }
 
 type sinkFunc func(*event.Event) bool

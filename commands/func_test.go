@@ -76,8 +76,8 @@ func TestFunc_EndsWithItsConnection(t *testing.T) {
 		h.input(lines("X a\nX a"))
 		end(h)
 		h.wantStarted("query a")
-		if unwound != 2 {
-			t.Errorf("%d of 2 functions have ended", unwound)
+		if unwound != 2 || len(h.faults) != 2 {
+			t.Errorf("%d of 2 functions have ended, and %d panics are reported", unwound, len(h.faults))
 		}
 	}
 	f(func(h *harness) { task.StopAll(&h.env) })

@@ -43,9 +43,7 @@ func (c *Call) contain() {
 
 func (c *Call) noteFault(f *ModuleFault) {
 	c.fault = f
-	if c.s.env != nil { // the deferred calls of a Func also run when the session is removed
-		c.s.env.Hooks.Observe(f)
-	}
+	c.s.env.Hooks.Observe(f)
 }
 
 // failureCode is the code of an error that the session answers in place of the module.
