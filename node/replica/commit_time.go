@@ -127,7 +127,7 @@ func (r *Replica) nextCommitTime(env *actor.Env, t *event.Transaction) segment.C
 	switch kind := r.recordKind(t); {
 	case kind == deletion.Rewind && last-now.Latest > millis(event.ClockOffMax):
 		s.Stored = max(1, now.Latest)
-		s.Format = max(s.Format, segment.FormatUpgraded)
+		s.Format = max(s.Format, feature.Rewind.Format)
 	case now.Doubt == event.ClockTrusted || kind.SetsTime():
 	case r.group.onlyVoter(), // a sole voter checks its clock against this time, so a high one would end its doubt
 		(r.commitTimes.holding || kind == deletion.Hold) && !slices.ContainsFunc(env.Peers, ignoresHolds):

@@ -124,7 +124,7 @@ func TestTags_OlderNode(t *testing.T) {
 	plain.Transaction.Events[0].Tags, unless.Transaction.Events[0].Tags = "", ""
 	n.env.Peers[2] = wire.Tagging - 1
 	for _, a := range []*event.Append{plain, tagged, unless} {
-		if err := r.tagsGate(n.env, &a.Transaction); errors.Is(err, event.ErrUnavailable) == (a == plain) {
+		if err := r.admitFeature(n.env, &a.Transaction); errors.Is(err, event.ErrUnavailable) == (a == plain) {
 			t.Errorf("the leader answers %+v with %v", a.Transaction, err)
 		}
 	}

@@ -26,7 +26,7 @@ func (r *Replica) evaluate(env *actor.Env, q request) {
 		return
 	}
 	// The first event of the own partition needs a format that all nodes must be able to read.
-	if err := r.format3Gate(env, t); err != nil {
+	if err := r.admitOwnEvent(env, t); err != nil {
 		r.replyAppend(env, q, err)
 		return
 	}
@@ -40,10 +40,10 @@ func (r *Replica) evaluate(env *actor.Env, q request) {
 			"so that versions and event ids can't be checked; repair it first: %v", t.Partition, event.ErrReadOnly, corrupt))
 		return
 	}
-	// The two gates refuse what an older release on some node could not read. The others concern only the own partition:
+	// admitFeature refuses what an older release on some node could not read. The others concern only the own partition:
 	// a progress of an earlier format, a record that sets a time that the leader doubts, a consumer's reason for an event
 	// that may be deleted, and a deletion beyond the memory limit.
-	err := cmp.Or(r.tagsGate(env, t), r.formatGate(env, t), r.admitProgress(t),
+	err := cmp.Or(r.admitFeature(env, t), r.admitProgress(t),
 		r.admitTime(env, t), r.admitReasons(env, t), r.admitDeletion(env, a))
 	if err != nil {
 		r.replyAppend(env, q, err)
