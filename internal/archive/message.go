@@ -159,9 +159,10 @@ func (a *Ask) layout(c *codec.Coder, buckets int) {
 }
 
 func (r *Report) layout(c *codec.Coder, buckets int) {
+	const progressMin = 15 // bytes
 	codec.Numbers(c, &r.Wanted)
 	c.Bool(math.MaxUint64, &r.WantsListing)
-	codec.List(c, &r.Buckets, 15, func(p *Progress) {
+	codec.List(c, &r.Buckets, progressMin, func(p *Progress) {
 		codec.UpTo(c, uint64(buckets-1), &p.Bucket)
 		codec.Numbers(c, &p.Term, &p.History)
 		codec.Numbers(c, &p.Tick)

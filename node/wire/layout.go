@@ -55,7 +55,8 @@ func place(c *codec.Coder, p *event.Place) {
 // failure is an error or nil. What an [event.LostError] adds stands before its cause.
 func failure(c *codec.Coder, err *error) {
 	if lost, isLost := errors.AsType[*event.LostError](*err); c.Tag(codeLost, isLost) {
-		codec.Set[error](c, err, codec.Alloc(c, &lost))
+		codec.Alloc(c, &lost)
+		codec.Set[error](c, err, lost)
 		codec.Texts(c, &lost.What, &lost.Next)
 		err = &lost.Why
 	}
@@ -73,7 +74,7 @@ func codedError(c *codec.Coder, err *error, textLayout func(*string)) {
 	}
 	codec.Fixed(c, &code)
 	textLayout(&text)
-	if !c.Bad {
-		codec.Set(c, err, errorOf(code, text))
+	if !c.Writes && !c.Bad {
+		*err = errorOf(code, text)
 	}
 }

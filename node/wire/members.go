@@ -1,6 +1,8 @@
 package wire
 
 import (
+	"slices"
+
 	"sierradb/core/event"
 	"sierradb/core/segment"
 	"sierradb/internal/base/codec"
@@ -117,6 +119,9 @@ func (m *Entries) layout(c *codec.Coder) {
 	var first uint64
 	if c.Writes {
 		first = (*m)[0].Index
+		room := 0
+		codec.Each(*m, func(e *segment.Entry) { room += segment.FrameMin + len(e.Data) })
+		c.Out = slices.Grow(c.Out, room)
 	}
 	codec.Fixed(c.Kind(KindEntries), &first)
 	for i := 0; c.More(i < len(*m)) && !c.Tag(0, false); i++ { // a zero stands before what a later version adds

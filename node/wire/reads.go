@@ -130,8 +130,9 @@ func (m *Ask) layout(c *codec.Coder) {
 		filter(c, codec.Alloc(c, &m.Filter))
 	}
 	beforeRestore := c.Tag(2, m.Resume && m.BeforeRestore) // since version 7
+	resume := beforeRestore || c.Tag(1, m.Resume)
 	codec.Set(c, &m.BeforeRestore, beforeRestore)
-	codec.Set(c, &m.Resume, beforeRestore || c.Tag(1, m.Resume))
+	codec.Set(c, &m.Resume, resume)
 }
 
 // fetchSizes came with version 6. Zeros are left out unless the message goes on.

@@ -42,6 +42,10 @@ type Report struct {
 const ReportBucketsMax = 64
 
 const (
+	bucketMin     = 10 // fewest bytes of a bucket
+	followerMin   = 3
+	busyClientMin = 8
+
 	lineMax = 200 // bytes of a text
 	nodeMax = 1 << 16
 	sizeMax = 1 << 62
@@ -74,7 +78,7 @@ func (m *Report) basicFields(c *codec.Coder) {
 		next = m.Buckets[0].Bucket
 	}
 	codec.UpTo(c, 1<<16-ReportBucketsMax, &next)
-	codec.ListUpTo(c, ReportBucketsMax, &m.Buckets, 10, func(b *event.BucketState) {
+	codec.ListUpTo(c, ReportBucketsMax, &m.Buckets, bucketMin, func(b *event.BucketState) {
 		codec.Set(c, &b.Bucket, next)
 		next++
 		bucketState(c, b)
@@ -131,7 +135,7 @@ func (m *Report) laterFields(c *codec.Coder) {
 			c.Flag(&b.CompactionStalled)
 			codec.Clamped(c, math.MaxInt64, &b.CommitsAhead)
 		})
-		codec.List(c, &m.Busiest, 8, func(b *event.BusyClient) { busyClient(c, b) })
+		codec.List(c, &m.Busiest, busyClientMin, func(b *event.BusyClient) { busyClient(c, b) })
 	}
 }
 
@@ -154,7 +158,7 @@ func bucketState(c *codec.Coder, b *event.BucketState) {
 	codec.Numbers(c, &b.Term)
 	millis(c, &b.For)
 	line(c, &b.Reason)
-	codec.List(c, &b.Followers, 3, func(f *event.Follower) {
+	codec.List(c, &b.Followers, followerMin, func(f *event.Follower) {
 		codec.UpTo(c, nodeMax, &f.Node)
 		plusOne(c, sizeMax, &f.Behind)
 		millis(c, &f.For)
