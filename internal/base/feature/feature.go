@@ -12,7 +12,7 @@ import (
 // A Feature is a row of the table. The zero Feature needs no format.
 type Feature struct {
 	Format segment.StoreFormat
-	Name   string // in errors, where it must be singular
+	Name   string // in errors, where it must be singular; "" if Check is never asked
 	Manual string // in the manual, if that differs from Name
 	// Raises says that its first use begins the format. Otherwise only ECLUSTER UPGRADE does.
 	Raises bool

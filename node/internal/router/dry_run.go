@@ -7,6 +7,7 @@ import (
 
 	"sierradb/core/actor"
 	"sierradb/core/event"
+	"sierradb/internal/base/feature"
 	"sierradb/node/internal/await"
 	"sierradb/node/replica"
 )
@@ -44,8 +45,8 @@ func (r *Router) tryRule(k *await.Task, f *deleting) error {
 		k.Ask(replica.ID(event.BucketID(b)), replica.LookupRequest, l)
 		x := l.Excess()
 		if errors.Is(l.Err, event.ErrInvalid) || l.Err == nil && len(x.Losses) != len(x.Streams) {
-			return fmt.Errorf("%w: DRYRUN needs version 0.5.0 on all nodes, and bucket %d was read on an older one: upgrade it",
-				event.ErrUnavailable, b)
+			return fmt.Errorf("%w: DRYRUN needs version %s on all nodes, and bucket %d was read on an older one: upgrade it",
+				event.ErrUnavailable, feature.DryRun.Release, b)
 		}
 		if l.Err != nil {
 			return l.Err

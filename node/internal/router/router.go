@@ -277,7 +277,7 @@ func (r *Router) orElsewhere(err error) error {
 		event.ErrUnavailable, err)
 }
 
-// lacksFormat returns the error for a feature whose format a bucket has said that it lacks.
+// lacksFormat returns the error for a feature that waits for ECLUSTER UPGRADE, if a bucket lacks its format.
 func (r *Router) lacksFormat(env *actor.Env, f feature.Feature) error {
 	return f.Check(0, r.o.OldestNode(env.Peers))
 }
