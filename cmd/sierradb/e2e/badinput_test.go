@@ -185,7 +185,7 @@ func TestStalledReaders(t *testing.T) {
 	if err != nil {
 		t.Logf("memory is not checked: %v", err)
 	}
-	for range 16 {
+	for range 8 { // their buffers leave half of memoryMax to the collector
 		stalled := dial(t, s.addr)
 		for range 200 { // 640 MiB of replies each, if they were all made
 			stalled.Add("ESCAN", "big", "-", "+")
