@@ -83,7 +83,7 @@ func (c *Call) startRequest(r request) {
 	case r.none():
 		c.misuse("passed nil to Append or Query")
 	case c.state != callRunning:
-		c.misuse("started a request outside of Run and Done")
+		c.misuse("started a request outside of Run and Done, such as in a callback that gets events")
 	case !c.next.none():
 		c.misuse("started two requests at once: start the second one in Done, with the flag Sequential")
 	case c.requests > 0 && !r.sequential:

@@ -2,6 +2,7 @@ package commands
 
 import (
 	"cmp"
+	"errors"
 	"math"
 
 	"sierradb/core/event"
@@ -18,13 +19,18 @@ func Func(spec Spec, parse func(*Args) func(*Steps) error) Module {
 
 // Steps is a [Call] whose requests return their results. The node does other work meanwhile. If the command ends
 // during a request, as it does with its connection, the request does not return, and only deferred calls still run.
-type Steps struct{ *Call }
+type Steps struct {
+	*Call
+	failure     error // of the last request that has failed
+	hasAppended bool
+}
 
 // Append appends a transaction, and returns what its events were assigned.
 func (s *Steps) Append(t event.Transaction) ([]event.Assigned, error) {
 	a := &event.Append{Transaction: t}
 	s.Call.Append(a)
 	s.wait(&a.Err)
+	s.hasAppended = s.hasAppended || a.Err == nil
 	return a.Assigned, a.Err
 }
 
@@ -53,7 +59,9 @@ func (s *Steps) Fold(stream *event.Selection, each func(*event.Event)) (event.Ex
 		err := s.Query(q, func(ev *event.Event) bool {
 			isWhole = isWhole && ev.Fate == event.Kept && uint64(ev.Version) == stream.From
 			stream.From = uint64(ev.Version) + 1
-			each(ev)
+			if each != nil {
+				each(ev)
+			}
 			return true
 		})
 		if err != nil {
@@ -78,6 +86,22 @@ func (s *Steps) wait(err *error) {
 	last := s.Env()
 	defer func() { s.s.env = cmp.Or(s.s.env, last) }() // the removal of the session runs deferred calls outside of a step
 	s.task.Pause()
+	if *err != nil {
+		s.failure = *err
+	}
+}
+
+// end takes what the function has returned. Clients retry by the code of an error, so the code must be true.
+func (s *Steps) end(err error) {
+	switch {
+	case err == nil || s.fault != nil:
+	case s.hasAppended:
+		s.misuse("failed after its append: %v", err)
+	case Coded(err).Code == DBOpFailed && !errors.Is(err, s.failure):
+		s.misuse("failed: %v", err)
+	default:
+		s.Fail(err)
+	}
 }
 
 type sinkFunc func(*event.Event) bool
@@ -104,9 +128,18 @@ func (f *funcCommand) Run(c *Call) {
 	c.stopTask() // a module that wraps this one may have run another function before
 	c.s.tasks++
 	task.Go(c.Env(), func(k *task.Task) {
+		hasReturned := false
+		defer func() {
+			if !hasReturned && !k.IsStopped() {
+				k.Stop() // or the task would pass a runtime.Goexit on to the session's goroutine
+				c.misuse("ended its goroutine")
+			}
+		}()
 		defer c.contain() // here, the log gets the stack of the function
 		c.task = k
-		c.Failed(run(&Steps{c}))
+		steps := &Steps{Call: c}
+		steps.end(run(steps))
+		hasReturned = true
 	})
 }
 

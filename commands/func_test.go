@@ -2,6 +2,7 @@ package commands
 
 import (
 	"io"
+	"runtime"
 	"runtime/debug"
 	"strings"
 	"testing"
@@ -97,6 +98,16 @@ func TestFunc_Misuse(t *testing.T) {
 		h.wantTasks(0)
 	}
 	f("gave no reply", func(*Steps, *event.Selection) error { return nil })
+	f("-ERR the module X failed: EOF", func(*Steps, *event.Selection) error { return io.EOF })
+	f("-DBOPFAILED the module X failed after its append", func(s *Steps, stream *event.Selection) error {
+		_ = countAndAppend(s, stream)
+		return Errorf(NotFound, "this code would say that nothing was stored")
+	})
+	f("ended its goroutine", func(s *Steps, stream *event.Selection) error {
+		_, _ = s.Fold(stream, nil)
+		runtime.Goexit()
+		return nil
+	})
 	f("a write must be the last", func(s *Steps, stream *event.Selection) error {
 		_ = countAndAppend(s, stream)
 		return countAndAppend(s, stream)

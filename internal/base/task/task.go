@@ -111,6 +111,9 @@ func (t *Task) Stop() {
 	}
 }
 
+// IsStopped reports whether Stop was called.
+func (t *Task) IsStopped() bool { return t.isStopped }
+
 func (t *Task) end() {
 	t.state, t.run = ended, nil
 	t.leaveSet()
