@@ -51,8 +51,8 @@ var ECluster = Module{
 				"`node` with the same `user`, `name` and `host`, of which the last two may be null. `connections` counts the " +
 				"open ones. [`work`](../operating/security.md#limit-a-user) and the events `appended` and `read` are for one " +
 				"second, on average over the last 5 to 10. `limited_by` is `connections` if a login of its user was refused " +
-				"in that time, `rate` if the client was delayed, or null. A client qualifies if it is limited, from a work " +
-				"of 10, or from 100 connections.",
+				"in that time, `rate` if the client was delayed, `connections,rate` for both, or null. A client " +
+				"qualifies if it is limited, from a work of 10, or from 100 connections.",
 			"STATE returns [the state of the nodes, buckets, replicas and archive](cluster-state.md) for programs.",
 		},
 		Returns: "Lines of text, also for ACCEPT-LOSS and RECOVER. STATE: a map. CLIENTS: a list of maps. All others: OK.",

@@ -44,9 +44,11 @@ func replyBusiest(call *Call, c *event.Cluster) {
 	}
 }
 
-// limitOf names the limit of the users file that a client has met lately, or returns "".
+// limitOf names the limits of the users file that a client has met lately, or returns "".
 func limitOf(c *event.BusyClient) string {
 	switch {
+	case c.IsRefused && c.IsDelayed:
+		return "connections,rate"
 	case c.IsRefused:
 		return "connections"
 	case c.IsDelayed:

@@ -223,7 +223,11 @@ func (c *conn) writeWaiting(p []byte, due time.Time) error {
 				"remote", c.Address(), "unread", len(p))
 			c.Abort()
 			return os.ErrDeadlineExceeded
-		case err != nil && (!errors.Is(err, os.ErrDeadlineExceeded) || silent >= c.s.o.WriteTimeout):
+		case errors.Is(err, os.ErrDeadlineExceeded) && silent >= c.s.o.WriteTimeout:
+			c.s.warn("connection closed: its client has read nothing for session.output_timeout_ms", c.raw)
+			c.Abort()
+			return err
+		case err != nil && !errors.Is(err, os.ErrDeadlineExceeded):
 			c.s.o.Logger.Debug("connection closed: output was not taken", "remote", c.Address(), "error", err)
 			c.Abort()
 			return err

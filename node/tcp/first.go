@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"context"
 	"crypto/tls"
+	"errors"
 	"net"
 
 	"sierradb/commands"
@@ -81,6 +82,9 @@ func (c *conn) shakeHands(first []byte) bool {
 	err := secured.HandshakeContext(ctx)
 	below.handshake.release()
 	below.handshake = nil
+	if errors.Is(err, net.ErrClosed) {
+		err = errors.New("the client had not finished it when its time ran out or its place was needed")
+	}
 	if err != nil {
 		c.s.warn("TLS handshake with a client failed", c.raw, "error", err)
 		return false

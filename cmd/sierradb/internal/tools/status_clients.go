@@ -2,6 +2,7 @@ package tools
 
 import (
 	"fmt"
+	"strings"
 
 	"sierradb/client"
 	"sierradb/cmd/sierradb/internal/cmdline"
@@ -42,7 +43,7 @@ func clientLines(busiest client.Value, showsAll bool) (lines []string) {
 			cmdline.Plural(connections, "connection"), field("node").Int, field("work").Int, field("appended").Int,
 			field("read").Int)
 		if len(limit) > 0 {
-			line += fmt.Sprintf("; limited by %s= in the users file", limit)
+			line += fmt.Sprintf("; limited by %s= in the users file", strings.ReplaceAll(string(limit), ",", "= and "))
 		}
 		lines = append(lines, line)
 	}
