@@ -55,3 +55,16 @@ func TestCursor_ReadsColdFramesTogether(t *testing.T) {
 		}
 	}
 }
+
+func TestCursor_ReadsAFrameAgainWhoseHeadIsCutOffInItsBuffer(t *testing.T) {
+	disk, plan := coldPlan(t, 1, 230)
+	for size := range FrameHead + 1 {
+		c := Cursor{Turn: disk}
+		c.Plan(plan)
+		if err := c.fill(plan[0]); err != nil {
+			t.Fatal(err)
+		}
+		c.buf = c.buf[:size] // as if the read of an earlier frame had ended here
+		readPlan(t, &c, 230)
+	}
+}
