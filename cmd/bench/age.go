@@ -44,7 +44,7 @@ var agePatches = []process.Patch{
 // smallCache keeps the cache for index files at 1 MiB. A larger one would hide in the heap what grows with a store.
 var smallCache = process.Patch{
 	File: "node/memory.go", Source: "package node",
-	Edits: map[string]string{"cache.Resize(least + left*2/3)": "cache.Resize(min(least, 1<<20))"},
+	Edits: map[string]string{"(store, least+left*2/3)": "(store, min(least, 1<<20))"},
 }
 
 // An age measures processor time and bytes, which other load on the machine affects less than it does the clock.
