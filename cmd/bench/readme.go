@@ -21,6 +21,7 @@ const (
 // different measurements.
 type headline struct {
 	workload string
+	setup    string
 	heading  string   // of the section whose first table has the cell
 	labels   []string // the first cells of the row
 	column   string
@@ -29,21 +30,28 @@ type headline struct {
 
 // The sections of performance.md that the README quotes.
 const (
+	appendHeading      = "Append"
 	replicationHeading = "The cost of replication"
 	readHeading        = "Reads"
 )
 
 // headlines are the rows of the README's table. Four buckets are the server's default. Readers compare the rates of
 // appends with each other, so those of one node and of three come from the same rounds.
-var headlines = []headline{
-	{"durable appends, 64 pipelining clients, one node",
-		replicationHeading, []string{pipelining.String(), "4"}, replicationRates, 0},
-	{"the same, replicated to three nodes", replicationHeading, []string{pipelining.String(), "4"}, replicationRates, 1},
-	{"durable appends, one client that waits for each reply, one node",
-		replicationHeading, []string{oneClient.String(), "4"}, replicationRates, 0},
-	{"the same, replicated to three nodes", replicationHeading, []string{oneClient.String(), "4"}, replicationRates, 1},
-	{"one subscriber catching up", readHeading, []string{subscriberRow}, sierraColumn, 0},
-	{"the Go client reading the whole store", readHeading, []string{pagesRow}, sierraColumn, 0},
+var headlines = slices.Concat(
+	appendHeadlines("durable appends, 64 pipelining clients", pipelining),
+	appendHeadlines("durable appends, one client that waits for each reply", oneClient),
+	[]headline{
+		{"one subscriber catching up", "default, cached", readHeading, []string{subscriberRow}, sierraColumn, 0},
+		{"the Go client reading the whole store", "default, cached", readHeading, []string{pagesRow}, sierraColumn, 0},
+	})
+
+func appendHeadlines(workload string, load shape) []headline {
+	replicated := []string{load.String(), "4"}
+	return []headline{
+		{workload, "default, one node", replicationHeading, replicated, replicationRates, 0},
+		{"the same", "checklist, one node", appendHeading, []string{load.String(), sustainedLabel}, sierraColumn, 0},
+		{"the same", "default, three nodes", replicationHeading, replicated, replicationRates, 1},
+	}
 }
 
 // figurePattern matches a valid measurement.
@@ -80,13 +88,13 @@ func writeReadme(from, out string) error {
 		return fmt.Errorf("--from: %w", err)
 	}
 	var b strings.Builder
-	b.WriteString("| workload | result |\n| --- | ---: |\n")
+	b.WriteString("| workload | setup | result |\n| --- | --- | ---: |\n")
 	for _, h := range headlines {
 		figure, err := h.figure(string(page))
 		if err != nil {
 			return fmt.Errorf("%s, section %q: %w; measure that table again with its default rows", from, h.heading, err)
 		}
-		fmt.Fprintf(&b, "| %s | %s events/s |\n", h.workload, figure)
+		fmt.Fprintf(&b, "| %s | %s | %s events/s |\n", h.workload, h.setup, figure)
 	}
 	return writeSection(out, readmeSection, b.String())
 }

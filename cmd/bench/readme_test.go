@@ -47,7 +47,12 @@ func measuredPage(t *testing.T, loads ...shape) string {
 	if err != nil {
 		t.Fatal(err)
 	}
-	return page
+	sustained := setup{label: sustainedLabel}
+	return page + "\n## Append\n\n" + appendGrid([]appendRow{
+		{load: oneClient, setup: setups[0], sierra: testSeries(7)},
+		{load: oneClient, setup: sustained, sierra: testSeries(800)},
+		{load: pipelining, setup: sustained, sierra: testSeries(80_000)},
+	})
 }
 
 // runReadmeOn runs the readme command on copies of two documents, and returns what it left of the README.
@@ -83,14 +88,16 @@ func TestReadme_QuotesTheMeasurement(t *testing.T) {
 intro
 <!-- bench:summary begin -->
 
-| workload | result |
-| --- | ---: |
-| durable appends, 64 pipelining clients, one node | 1,024,000 events/s |
-| the same, replicated to three nodes | 409,600 events/s |
-| durable appends, one client that waits for each reply, one node | 1,000 events/s |
-| the same, replicated to three nodes | 400 events/s |
-| one subscriber catching up | 400,000 events/s |
-| the Go client reading the whole store | 500,000 events/s |
+| workload | setup | result |
+| --- | --- | ---: |
+| durable appends, 64 pipelining clients | default, one node | 1,024,000 events/s |
+| the same | checklist, one node | 80,000 events/s |
+| the same | default, three nodes | 409,600 events/s |
+| durable appends, one client that waits for each reply | default, one node | 1,000 events/s |
+| the same | checklist, one node | 800 events/s |
+| the same | default, three nodes | 400 events/s |
+| one subscriber catching up | default, cached | 400,000 events/s |
+| the Go client reading the whole store | default, cached | 500,000 events/s |
 
 <!-- bench:summary end -->
 rest
