@@ -14,7 +14,7 @@ import (
 type admission struct {
 	mu       sync.Mutex
 	each     time.Duration // that one command of a backlog has taken lately
-	slowAt   time.Time     // when such a command last took slowReply, or timed out
+	slowAt   time.Time     // when such a command last took slowReply, timed out, or was held back
 	missedAt time.Time     // when one last timed out
 }
 
@@ -25,8 +25,10 @@ const (
 	// The estimate can't tell a backlog from a distant node. So it counts only above harmlessBacklog, and only for
 	// overloadLasts after a slow reply.
 	harmlessBacklog = 250 * time.Millisecond
-	slowReply       = time.Second
+	slowReply       = 500 * time.Millisecond
 	overloadLasts   = 5 * time.Second
+	// missedMargin is how many times a backlog must fit into the patience of a call, while other calls time out.
+	missedMargin = 4
 	// heldPauseMin is the first pause of a call that is held back.
 	heldPauseMin = 20 * time.Millisecond
 )
@@ -40,28 +42,35 @@ func (a *admission) note(ahead int64, began time.Time, err error) {
 	defer a.mu.Unlock()
 	now := time.Now()
 	took := now.Sub(began)
+	each := took / time.Duration(ahead+1)
 	switch {
 	case errors.Is(err, context.DeadlineExceeded) || errors.Is(err, errLate):
 		a.slowAt, a.missedAt = now, now
+		a.each = max(a.each, each) // or only the quick replies would count
 	case err == nil:
-		a.each = (3*a.each + took/time.Duration(ahead+1)) / 4 // replies come in batches, so one time says little
+		a.each = (3*a.each + each) / 4 // replies come in batches, so one time says little
 		if took >= slowReply {
 			a.slowAt = now
 		}
 	}
 }
 
-// fits reports whether a call should be sent behind so many commands. While calls time out, it leaves them a margin.
-func (a *admission) fits(ahead int64, patience time.Duration) bool {
-	if ahead <= backlogMin {
+// fits reports whether a call should be sent on a connection.
+func (a *admission) fits(n *conn, patience time.Duration) bool {
+	if n.load.Load() <= backlogMin {
 		return true
 	}
 	a.mu.Lock()
 	defer a.mu.Unlock()
+	ahead := n.load.Load() // many calls may have been sent while this one waited for the lock
 	if time.Since(a.missedAt) < overloadLasts {
-		patience /= 2
+		patience /= missedMargin
 	}
-	return time.Since(a.slowAt) > overloadLasts || time.Duration(ahead)*a.each <= max(patience, harmlessBacklog)
+	if time.Since(a.slowAt) > overloadLasts || time.Duration(ahead)*a.each <= max(patience, harmlessBacklog) {
+		return true
+	}
+	a.slowAt = time.Now() // while all calls are held back, none can report that the node is still slow
+	return false
 }
 
 // connection returns the least busy connection, as soon as that can answer a command before the deadline of ctx. If
@@ -79,10 +88,10 @@ func (p *pool) connection(ctx context.Context, lateAfter time.Duration) (*conn, 
 		if lateAfter > 0 {
 			patience = min(patience, max(lateAfter, held/2))
 		}
-		if p.admission.fits(n.load.Load(), patience) {
+		if p.admission.fits(n, patience) {
 			return n, nil
 		}
-		backlog := max(patience/2, harmlessBacklog) // at least, so the node stays busy during the pause
+		backlog := max(patience/missedMargin, harmlessBacklog) // at least, so the node stays busy during the pause
 		pause := min(heldPauseMin+held, backlog/2)
 		if err := p.c.wait(ctx, pause); err != nil {
 			return nil, fmt.Errorf("%w (the command was not sent, because the node is still busy with earlier ones)", err)
