@@ -174,6 +174,7 @@ func TestBadInput(t *testing.T) {
 // TestStalledReaders lets clients ask for much and read nothing.
 func TestStalledReaders(t *testing.T) {
 	heavy.Skip(t)
+	t.Setenv("GOGC", "25") // so the peak shows what the server holds, and not when it collects garbage
 	s := start(t, "")
 	c := dial(t, s.addr)
 	payload := strings.Repeat("p", 32<<10)
@@ -185,7 +186,7 @@ func TestStalledReaders(t *testing.T) {
 	if err != nil {
 		t.Logf("memory is not checked: %v", err)
 	}
-	for range 8 { // their buffers leave half of memoryMax to the collector
+	for range 16 {
 		stalled := dial(t, s.addr)
 		for range 200 { // 640 MiB of replies each, if they were all made
 			stalled.Add("ESCAN", "big", "-", "+")
