@@ -37,7 +37,7 @@ func (r *Replica) apply(env *actor.Env, m *pb.Message) {
 		r.answerLanded(env, entry)
 		r.feed.Applied(entry)
 	}
-	r.uncommitted.dropUpTo(r.log.Applied())
+	r.evaluator.DropApplied()
 	r.feed.Wake(env)
 	if n > 0 {
 		r.storage.dropApplied(entries[n-1].GetIndex())

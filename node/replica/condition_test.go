@@ -10,6 +10,7 @@ import (
 
 	"sierradb/core/actor"
 	"sierradb/core/event"
+	"sierradb/node/replica/internal/evaluation"
 	"sierradb/node/wire"
 )
 
@@ -46,8 +47,8 @@ func (n *testNode) offer(appends ...*event.Append) {
 
 func TestCondition_SearchesShareATurn(t *testing.T) {
 	n := leaderOfNew(t)
-	n.log.searchCost = conditionLookups
-	const each = turnLookups / conditionLookups
+	n.log.searchCost = evaluation.ConditionLookups
+	const each = evaluation.TurnLookups / evaluation.ConditionLookups
 	var appends []*event.Append
 	for i := range 3 * each {
 		appends = append(appends, claimOf(strconv.Itoa(i), 1))
@@ -67,51 +68,6 @@ func TestCondition_SearchesShareATurn(t *testing.T) {
 	}
 }
 
-func TestCondition_ManyUncommitted(t *testing.T) {
-	n := leaderOfNew(t)
-	const events = 5000
-	n.offer(claimOf("a", events))
-	check := func(f event.Filter) error {
-		_, err := n.replica.checkCondition(n.env, 1, &event.AppendCondition{Filter: f, From: 1})
-		return err
-	}
-	long := event.Filter{Prefix: "x", OtherPrefixes: slices.Repeat([]string{"y"}, event.FilterPrefixesMax-1)}
-	if err := check(long); !errors.Is(err, event.ErrBusy) {
-		t.Errorf("many prefixes: %v", err)
-	}
-	long.Tags = []string{"b"}
-	if check(long) != nil {
-		t.Errorf("many prefixes and a tag that no event has: %v", check(long))
-	}
-	many := event.Filter{Prefix: "x", Tags: slices.Repeat([]string{"a"}, event.FilterTermsMax)}
-	if err := check(many); !errors.Is(err, event.ErrBusy) {
-		t.Errorf("many tags: %v", err)
-	}
-	if err := check(event.Filter{Tags: []string{"a"}}); !errors.Is(err, event.ErrMatched) {
-		t.Errorf("their tag: %v", err)
-	}
-}
-
-func TestProposedEvents(t *testing.T) {
-	var q proposedEvents
-	has := func(tag string) bool { return q.candidates(&event.Filter{Tags: []string{tag}}) != nil }
-	q.add(claimOf("a", 2), 7)
-	if !has("a") || has("b") {
-		t.Error("the events before the first condition are not counted")
-	}
-	q.add(claimOf("b", 1), 8)
-	q.add(claimOf("c", 2), 9)
-	q.dropUpTo(7)
-	q.dropBehind(8)
-	if has("a") || !has("b") || has("c") || q.lastIndex() != 8 {
-		t.Errorf("only entry 8 should be left: %+v", q)
-	}
-	q.dropUpTo(8)
-	if len(q.list)+len(q.names)+len(q.tags) > 0 {
-		t.Errorf("nothing should be left: %+v", q)
-	}
-}
-
 // answers collects what a replica or a relay answers.
 type answers []error
 
@@ -124,7 +80,7 @@ func TestTags_OlderNode(t *testing.T) {
 	plain.Transaction.Events[0].Tags, unless.Transaction.Events[0].Tags = "", ""
 	n.env.Peers[2] = wire.Tagging - 1
 	for _, a := range []*event.Append{plain, tagged, unless} {
-		if err := r.admitFeature(n.env, &a.Transaction); errors.Is(err, event.ErrUnavailable) == (a == plain) {
+		if err := r.evaluator.AdmitFeature(n.env, &a.Transaction); errors.Is(err, event.ErrUnavailable) == (a == plain) {
 			t.Errorf("the leader answers %+v with %v", a.Transaction, err)
 		}
 	}

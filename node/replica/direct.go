@@ -46,16 +46,17 @@ func (r *Replica) isRaftAtRest() bool {
 // proposeDirectly copies the entries of the batch into the message that waits for the next write.
 func (r *Replica) proposeDirectly(env *actor.Env) {
 	env.Hooks.Sometimes("replica: batch proposed without Raft")
-	b, d := &r.batch, &r.disk
+	data, ends := r.evaluator.Entries()
+	d := &r.disk
 	if len(d.appends) == d.batch { // the messages of a write that has begun must not change
 		d.appends = append(d.appends, r.direct.newMessage())
 	}
 	m := d.appends[len(d.appends)-1]
 	var copied []byte
 	start := 0
-	for i, end := range b.ends {
+	for i, end := range ends {
 		if len(copied) == 0 {
-			copied = bytes.Clone(b.data[start:sharedEnd(start, b.ends[i:])])
+			copied = bytes.Clone(data[start:sharedEnd(start, ends[i:])])
 		}
 		size := end - start
 		e := addEntryTo(m)
@@ -64,7 +65,7 @@ func (r *Replica) proposeDirectly(env *actor.Env) {
 		e.Data, copied = copied[:size:size], copied[size:]
 		start = end
 	}
-	d.waitingEntries += len(b.ends)
+	d.waitingEntries += len(ends)
 	d.waitingBytes += int64(start)
 }
 

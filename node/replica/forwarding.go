@@ -7,6 +7,7 @@ import (
 
 	"sierradb/core/actor"
 	"sierradb/core/event"
+	"sierradb/node/replica/internal/evaluation"
 	"sierradb/node/wire"
 )
 
@@ -125,7 +126,7 @@ func (f *forwarding) send(env *actor.Env, node uint32, kind byte, s wire.Stream,
 		}
 		t := &q.append.Transaction
 		b = wire.AppendNumbered(b, number, q.deadline-env.Now, t)
-		ticks = append(ticks, uint64(tickOf(env, t)))
+		ticks = append(ticks, uint64(evaluation.TickOf(env, t)))
 		heavy = append(heavy, q.hasHeavySender)
 		if len(b) >= forwardMax || env.Hooks.Buggify("replica/forward-in-pieces") {
 			send()

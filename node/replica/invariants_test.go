@@ -29,11 +29,11 @@ func (r *Replica) broken() string {
 		}
 		attempt = b.attempt
 	}
-	u, stored := &r.uncommitted, r.log.HardState()
+	stored := r.log.HardState()
 	for what, holds := range map[string]bool{ //det:ok any of them
 		"a leader is the leader": !r.isLeader || r.leader == r.group.self,
 		"only a leader has what is a leader's": r.isLeader ||
-			r.termStart+r.changeIndex == 0 && waiting+len(u.streams)+len(u.ids)+len(u.sequences) == 0,
+			r.termStart+r.changeIndex == 0 && waiting == 0 && r.evaluator.IsReset(),
 		"applied entries are committed":                       r.log.Applied() <= d.commit,
 		"applied entries are synced, which sweeps rely on":    r.log.Applied() <= d.synced,
 		"the saved term and vote are those of raft.state":     d.saved.Term == stored.Term && d.saved.Vote == stored.Vote,

@@ -31,6 +31,7 @@ func (r *Replica) makeParts() {
 	r.time = timekeeping.NewKeeper(r.log, timeHost{h}, timekeeping.Options{
 		Bucket: o.Bucket, Jump: o.clockJump(), Clocks: o.Clocks,
 	})
+	r.evaluator = newEvaluator(r)
 	r.retention = retention.NewEnforcer(r.log, r.time, retentionHost{h}, retention.Options{
 		Bucket: o.Bucket, Partitions: o.Partitions, Every: o.KeepEvery, IsPaused: o.KeepPaused, Patience: o.patience(),
 		ClockJump: o.clockJump(), Memory: o.DeletionMemory,
@@ -50,7 +51,7 @@ func (h host) IsSingle() bool { return h.r.group.single() }
 
 func (h host) Unreadable(env *actor.Env, err error) { h.r.unreadable(env, err) }
 
-func (h host) LastCommitTime() int64 { return h.r.lastCommitTime() }
+func (h host) LastCommitTime() int64 { return h.r.evaluator.LastCommitTime() }
 
 // timeHost implements [timekeeping.Replica].
 type timeHost struct{ host }
@@ -70,7 +71,7 @@ func (h retentionHost) MayEvaluate() bool { return h.r.mayEvaluate() }
 func (h retentionHost) IsOnlyVoter() bool { return h.r.group.onlyVoter() }
 
 func (h retentionHost) AppendRecord(env *actor.Env, record *deletion.Record) *event.Append {
-	a := h.r.recordAppend(env, record)
+	a := h.r.evaluator.RecordAppend(env, record)
 	h.r.enqueue(env, request{from: env.Self, append: a, deadline: env.Now + h.r.o.Timeout})
 	return a
 }

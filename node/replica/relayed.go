@@ -3,6 +3,7 @@ package replica
 import (
 	"sierradb/core/actor"
 	"sierradb/core/event"
+	"sierradb/node/replica/internal/evaluation"
 	"sierradb/node/wire"
 )
 
@@ -104,8 +105,8 @@ func (r *Replica) outcomeOf(a *event.Append, term uint64) (wire.Answer, error) {
 	if !found {
 		return wire.Answer{}, err
 	}
-	stored, err := r.transactionWith(t.Events[0].ID, t.Partition, pos)
-	if err != nil || !matchesBody(a, &stored.Body) {
+	stored, err := r.evaluator.TransactionWith(t.Events[0].ID, t.Partition, pos)
+	if err != nil || !evaluation.MatchesBody(a, &stored.Body) {
 		return wire.Answer{}, err
 	}
 	return wire.Answer{

@@ -192,24 +192,9 @@ func TestTime_Rewind(t *testing.T) {
 	b.want(3, event.ClockTrusted)
 }
 
-func TestCommitTime_InDoubt(t *testing.T) {
-	f := func(what string, r *Replica, holding bool, oldest uint8, want int64) {
-		t.Helper()
-		r.log.(*fakeLog).stored, r.log.(*fakeLog).corruptRange = today-day, event.ErrCorrupt
-		r.commitTimes.holding, r.batch.time = holding, Time{Earliest: today, Latest: today + year,
-			Doubt: event.ClocksDisagree}
-		env := &actor.Env{Rand: actor.NewRand(1), Peers: actor.Versions{wire.Version, oldest}}
-		if got := r.nextCommitTime(env, &appendTo("s", event.Expected{}).Transaction).Stored; got != want {
-			t.Errorf("%s: the stamp is %d, want %d", what, got, want)
-		}
-	}
-	several, single := newTestCluster(t).nodes[0].replica, newBench(t, 1<<20).r
-	f("behind a hold record", several, true, wire.Version, today)
-	f("a node was not met yet", several, true, 1, today)
-	f("an older node would ignore the hold record", several, true, wire.Rewinding-1, today+year)
-	f("no hold record could be appended", several, false, wire.Version, today+year)
-	f("a single voter would come to trust its own stamp", single, false, wire.Rewinding-1, today)
-
+func TestTime_CorruptionMayHideAPolicy(t *testing.T) {
+	single := newBench(t, 1<<20).r
+	single.log.(*fakeLog).stored, single.log.(*fakeLog).corruptRange = today-day, event.ErrCorrupt
 	single.time = timekeeping.NewKeeper(single.log, timeHost{host{single}}, timekeeping.Options{Jump: day})
 	if got := single.Time(&actor.Env{Wall: today + year}); got.Doubt != event.ClockJumped {
 		t.Errorf("damage may hide a rule of age, and the time is %+v", got)

@@ -5,6 +5,7 @@ import (
 	"sierradb/core/event"
 	"sierradb/core/segment"
 	"sierradb/internal/base/flow"
+	"sierradb/node/replica/internal/evaluation"
 )
 
 // A turn evaluates and applies a bounded number of events, and leaves the rest to the next one. So heartbeats, votes
@@ -29,7 +30,7 @@ type Evaluated struct {
 func (r *Replica) Flush(env *actor.Env) {
 	wasFull := r.turn.evaluatedWork+r.turn.appliedWork >= flow.TurnWork
 	r.turn = turn{onlyApplies: wasFull && len(r.disk.applies) > 0}
-	r.search.spent = 0
+	r.evaluator.BeginTurn()
 	r.disk.applyReads = 0
 	r.FlushAgain(env)
 }
@@ -42,7 +43,7 @@ func (r *Replica) countEvaluated(t *event.Transaction) {
 
 // mayEvaluateMore says whether the turn has room for another append.
 func (r *Replica) mayEvaluateMore() bool {
-	return !r.turn.onlyApplies && r.turn.evaluatedWork < flow.TurnWork && r.search.spent < turnLookups
+	return !r.turn.onlyApplies && r.turn.evaluatedWork < flow.TurnWork && r.evaluator.Lookups() < evaluation.TurnLookups
 }
 
 func (r *Replica) countApplied(e segment.Entry) {
@@ -59,6 +60,6 @@ func (r *Replica) mayApplyMore() bool {
 // LastTurn returns what the turn has evaluated that has just ended.
 func (r *Replica) LastTurn() Evaluated {
 	evaluated := r.turn.evaluated
-	evaluated.Lookups = r.search.spent
+	evaluated.Lookups = r.evaluator.Lookups()
 	return evaluated
 }

@@ -1,4 +1,4 @@
-package replica
+package evaluation
 
 import (
 	"fmt"
@@ -13,18 +13,18 @@ import (
 // whatever its own limit is.
 
 // admitDeletion refuses such a record of a client. Retention leaves those streams out of its own records.
-func (r *Replica) admitDeletion(env *actor.Env, a *event.Append) error {
-	t, memory := &a.Transaction, r.o.DeletionMemory
-	kind := r.recordKind(t)
+func (e *Evaluator) admitDeletion(env *actor.Env, a *event.Append) error {
+	t, memory := &a.Transaction, e.o.DeletionMemory
+	kind := e.recordKind(t)
 	deletes := kind.Trims() || kind == deletion.Erase
-	if !deletes || !memory.IsFull(kind) || r.retention.HasSent(a) {
+	if !deletes || !memory.IsFull(kind) || e.replica.IsRetentions(a) {
 		return nil
 	}
 	record := deletion.Decode(&event.Event{Name: t.Events[0].Name, Payload: t.Events[0].Payload})
-	if !r.log.Deletions().Grows(&record) {
+	if !e.log.Deletions().Grows(&record) {
 		return nil
 	}
 	env.Hooks.Sometimes("replica: deletion beyond the memory limit")
 	return fmt.Errorf("bucket %d: %w: deletions have used up their share of the memory of node %d: "+
-		"raise limits.memory well above %d MiB", r.o.Bucket, event.ErrBusy, r.o.Node, memory.Needs()>>20+1)
+		"raise limits.memory well above %d MiB", e.o.Bucket, event.ErrBusy, e.o.Node, memory.Needs()>>20+1)
 }

@@ -1,4 +1,4 @@
-package replica
+package evaluation
 
 import (
 	"cmp"
@@ -12,6 +12,7 @@ import (
 	"sierradb/core/event"
 	"sierradb/core/segment"
 	"sierradb/internal/base/feature"
+	"sierradb/node/replica/internal/timekeeping"
 	"sierradb/node/wire"
 )
 
@@ -28,24 +29,25 @@ type proposedTimes struct {
 	holding bool  // a hold record was proposed, and no record has ended the hold
 }
 
-// lastCommitTime returns the stored time of the last transaction, which the next transaction must not fall below.
-func (r *Replica) lastCommitTime() int64 { return cmp.Or(r.commitTimes.last, r.log.Stored()) }
+// LastCommitTime returns the stored time of the last transaction, which the next transaction must not fall below.
+func (e *Evaluator) LastCommitTime() int64 { return cmp.Or(e.commitTimes.last, e.log.Stored()) }
 
 // batchTime returns the time of the batch that is being put together.
-func (r *Replica) batchTime(env *actor.Env) *Time {
-	if r.batch.time.At < 0 {
-		r.batch.time = r.Time(env)
+func (e *Evaluator) batchTime(env *actor.Env) *timekeeping.Time {
+	if e.batch.time.At < 0 {
+		e.batch.time = e.clock.Time(env)
 	}
-	return &r.batch.time
+	return &e.batch.time
 }
 
 // recordKind returns which kind of record a transaction is, or "" if it is no record. A record is an event in the
 // deletion stream of the own partition, and its name is its kind.
-func (r *Replica) recordKind(t *event.Transaction) deletion.Kind {
-	return recordKind(t, r.o.Partitions)
+func (e *Evaluator) recordKind(t *event.Transaction) deletion.Kind {
+	return RecordKind(t, e.o.Partitions)
 }
 
-func recordKind(t *event.Transaction, partitions int) deletion.Kind {
+// RecordKind is the same for a store with so many partitions.
+func RecordKind(t *event.Transaction, partitions int) deletion.Kind {
 	if !event.IsOwn(t.Partition, partitions) || t.Events[0].Stream != deletion.Stream.ID {
 		return ""
 	}
@@ -54,83 +56,80 @@ func recordKind(t *event.Transaction, partitions int) deletion.Kind {
 
 // admitTime refuses a record that sets the time while the leader doubts its clock. The exceptions are an operator's
 // answers to that very doubt: Accept for a clock that has jumped, and Rewind for a clock that is behind the log.
-func (r *Replica) admitTime(env *actor.Env, t *event.Transaction) error {
-	kind := r.recordKind(t)
+func (e *Evaluator) admitTime(env *actor.Env, t *event.Transaction) error {
+	kind := e.recordKind(t)
 	if !kind.SetsTime() {
 		return nil
 	}
-	switch doubt := r.batchTime(env).Doubt; {
+	switch doubt := e.batchTime(env).Doubt; {
 	case doubt == event.ClockTrusted, doubt == event.ClockJumped && kind == deletion.Accept,
 		doubt == event.ClockBehind && kind == deletion.Rewind:
 	default:
-		return fmt.Errorf("bucket %d: %w: %s", r.o.Bucket, event.ErrUnavailable, doubt.Explain())
+		return fmt.Errorf("bucket %d: %w: %s", e.o.Bucket, event.ErrUnavailable, doubt.Explain())
 	}
 	if kind == deletion.Rewind {
-		return feature.Rewind.Check(0, r.o.OldestNode(env.Peers))
+		return feature.Rewind.Check(0, e.replica.OldestNode(env.Peers))
 	}
 	return nil
 }
 
 // ensureHoldRecord adds a hold record to the batch if the append will get a commit time, the clock is in doubt, and no
-// hold has begun yet. If the record can't be added, ensureHoldRecord refuses the append and returns false.
-func (r *Replica) ensureHoldRecord(env *actor.Env, q request) bool {
-	t, own := &q.append.Transaction, event.PartitionID(r.o.Partitions)
-	if r.commitTimes.holding || r.batchTime(env).Doubt == event.ClockTrusted {
-		return true
+// hold has begun yet. The verdict is Undecided unless the record can't be added.
+func (e *Evaluator) ensureHoldRecord(env *actor.Env, a *event.Append) Verdict {
+	t, own := &a.Transaction, event.PartitionID(e.o.Partitions)
+	if e.commitTimes.holding || e.batchTime(env).Doubt == event.ClockTrusted {
+		return Verdict{}
 	}
-	if t.Partition != own && !r.hasCommitTimes() {
-		return true
+	if t.Partition != own && !e.HasCommitTimes() {
+		return Verdict{}
 	}
-	if kind := r.recordKind(t); kind == deletion.Hold || kind.SetsTime() {
-		return true
+	if kind := e.recordKind(t); kind == deletion.Hold || kind.SetsTime() {
+		return Verdict{}
 	}
-	if corrupt, _ := r.log.CorruptRange(own); corrupt != nil {
+	if corrupt, _ := e.log.CorruptRange(own); corrupt != nil {
 		// No record can be appended until a repair, and without one the event could expire as soon as the time is known.
 		env.Hooks.Sometimes("replica: corruption prevents a hold")
-		r.replyAppend(env, q, fmt.Errorf("bucket %d: %w: the time is in doubt, and corruption keeps the bucket from "+
+		return answer(fmt.Errorf("bucket %d: %w: the time is in doubt, and corruption keeps the bucket from "+
 			"recording that, so a new event could expire early; if the clocks are right, only sierradb repair helps: %v",
-			r.o.Bucket, event.ErrUnavailable, corrupt))
-		return false
+			e.o.Bucket, event.ErrUnavailable, corrupt))
 	}
-	a := r.recordAppend(env, &deletion.Record{Kind: deletion.Hold})
-	a.Transaction.Events[0].Expected = event.Expected{} // after a failed read, the expected version would be wrong
-	mark := len(r.uncommitted.versionUndo)
-	index := r.lastIndex + uint64(len(r.batch.ends)) + 1
-	if _, err := r.assignVersions(env, a, index); err != nil { // the index can't be read
-		r.unreadable(env, err)
-		r.delayRefusal(env, q, err, 0)
-		return false
+	hold := e.RecordAppend(env, &deletion.Record{Kind: deletion.Hold})
+	hold.Transaction.Events[0].Expected = event.Expected{} // after a failed read, the expected version would be wrong
+	mark := len(e.uncommitted.versionUndo)
+	index := e.LastIndex() + 1
+	if _, err := e.assignVersions(env, hold, index); err != nil { // the index can't be read
+		e.replica.Unreadable(env, err)
+		return refuse(err, 0)
 	}
-	if err := r.addEntry(env, a, index, mark); err != nil {
-		r.reserveFailed(env, q, err)
-		return false
+	if err := e.addEntry(env, hold, index, mark); err != nil {
+		return Verdict{Outcome: NoSpace, Err: err}
 	}
 	env.Hooks.Sometimes("replica: commit times held")
-	r.addWaiter(index, waiter{}) // nobody waits for it, but only a batch with waiters is proposed
-	return true
+	e.replica.HoldProposed(index)
+	return Verdict{}
 }
 
 // nextCommitTime returns the stored time, logical tick and noise of the next transaction, whose sequences are assigned.
 // Only a rewind record lets the stored time go back. Otherwise one event that seems old would let all events before it
 // expire.
-func (r *Replica) nextCommitTime(env *actor.Env, t *event.Transaction) segment.CommitTime {
-	s := segment.CommitTime{Tick: r.assignTick(env, t)}
-	if s.Tick > 0 || r.hasCommitTimes() {
-		s.Noise = r.noise.next(env)
+func (e *Evaluator) nextCommitTime(env *actor.Env, t *event.Transaction) segment.CommitTime {
+	s := segment.CommitTime{Tick: e.assignTick(env, t)}
+	if s.Tick > 0 || e.HasCommitTimes() {
+		s.Noise = e.noise.next(env)
 	}
-	if !r.hasCommitTimes() {
+	if !e.HasCommitTimes() {
 		return s
 	}
-	now, last := r.batchTime(env), r.lastCommitTime()
+	now, last := e.batchTime(env), e.LastCommitTime()
 	s.Stored = max(1, last, now.Latest)
-	s.Format = r.neededFormat(env, t)
-	switch kind := r.recordKind(t); {
-	case kind == deletion.Rewind && last-now.Latest > millis(event.ClockOffMax):
+	s.Format = e.NeededFormat(env, t)
+	switch kind := e.recordKind(t); {
+	case kind == deletion.Rewind && last-now.Latest > int64(event.ClockOffMax/actor.Millisecond):
 		s.Stored = max(1, now.Latest)
 		s.Format = max(s.Format, feature.Rewind.Format)
 	case now.Doubt == event.ClockTrusted || kind.SetsTime():
-	case r.group.onlyVoter(), // a sole voter checks its clock against this time, so a high one would end its doubt
-		(r.commitTimes.holding || kind == deletion.Hold) && !slices.ContainsFunc(env.Peers, ignoresHolds):
+	case e.replica.IsOnlyVoter(), // a sole voter checks its clock against this time, so a high one would end its doubt
+		(e.commitTimes.holding || kind == deletion.Hold) && !slices.ContainsFunc(env.Peers, ignoresHolds):
 		s.Stored = max(1, last, now.Earliest)
 	}
 	return s
@@ -160,29 +159,29 @@ func ignoresHolds(speaks uint8) bool { return speaks >= wire.Deleting && speaks 
 
 // noteCommitTime updates proposedTimes for a transaction that has joined the batch. After a record that sets the time,
 // the batch has to read the time anew.
-func (r *Replica) noteCommitTime(env *actor.Env, t *event.Transaction, s segment.CommitTime) {
-	r.commitTimes.last, r.commitTimes.tick = s.Stored, s.Tick
-	if kind := r.recordKind(t); kind == deletion.Hold {
-		r.commitTimes.holding = true
+func (e *Evaluator) noteCommitTime(env *actor.Env, t *event.Transaction, s segment.CommitTime) {
+	e.commitTimes.last, e.commitTimes.tick = s.Stored, s.Tick
+	if kind := e.recordKind(t); kind == deletion.Hold {
+		e.commitTimes.holding = true
 	} else if kind.SetsTime() {
-		r.commitTimes.holding = false
-		r.time.NoteSet(env.Now, s.Stored)
-		r.batch.time.At = -1
+		e.commitTimes.holding = false
+		e.clock.NoteSet(env.Now, s.Stored)
+		e.batch.time.At = -1
 	}
 }
 
-// recordAppend returns the append of a record that has to be the next one.
-func (r *Replica) recordAppend(env *actor.Env, record *deletion.Record) *event.Append {
-	own := event.PartitionID(r.o.Partitions)
+// RecordAppend returns the append of a record that has to be the next one.
+func (e *Evaluator) RecordAppend(env *actor.Env, record *deletion.Record) *event.Append {
+	own := event.PartitionID(e.o.Partitions)
 	a := &event.Append{Transaction: record.Transaction(own)}
 	t := &a.Transaction
-	t.ID = event.NewID(env.Rand, r.log.Stored(), t.Key)
-	next, _ := r.log.NextVersion(own, deletion.Stream) // with an error, the append is refused
+	t.ID = event.NewID(env.Rand, e.log.Stored(), t.Key)
+	next, _ := e.log.NextVersion(own, deletion.Stream) // with an error, the append is refused
 	ev := &t.Events[0]
 	ev.ID = t.ID
-	ev.Timestamp = r.log.Stored()
+	ev.Timestamp = e.log.Stored()
 	ev.Expected = event.Expected{Kind: event.Empty}
-	next = max(next, r.uncommitted.streams[streamRef{own, deletion.Stream}].next)
+	next = max(next, e.uncommitted.streams[streamRef{own, deletion.Stream}].next)
 	if next > 0 {
 		ev.Expected = event.At(next - 1)
 	}

@@ -1,4 +1,4 @@
-package replica
+package evaluation
 
 import (
 	"errors"
@@ -16,10 +16,10 @@ import (
 
 // The replica serves nothing else during a search, so the work is limited.
 const (
-	conditionLookups = 1024     // of one condition: lookups in the index, and events that are read
+	ConditionLookups = 1024     // of one condition: lookups in the index, and events that are read
 	conditionBytes   = 16 << 20 // of one condition: bytes of those events
-	turnLookups      = 4096     // of all conditions between two Flushes; the rest of the queue waits for the next one
-	lookupBytes      = conditionBytes / conditionLookups
+	TurnLookups      = 4096     // of all conditions between two Flushes; the rest of the queue waits for the next one
+	lookupBytes      = conditionBytes / ConditionLookups
 	givenUpLookups   = 16 // what it costs to find out that a corrupt frame was given up
 )
 
@@ -31,41 +31,39 @@ type search struct {
 	spent      int // lookups in this Flush
 }
 
-// admitCondition checks the condition of an append, and reports whether it holds. If not, the append is refused or,
-// with r.uncommitted.stalled, has to be evaluated again.
-func (r *Replica) admitCondition(env *actor.Env, q request) bool {
-	t := &q.append.Transaction
+// admitCondition checks the condition of an append. The verdict is Undecided if it holds.
+func (e *Evaluator) admitCondition(env *actor.Env, a *event.Append) Verdict {
+	t := &a.Transaction
 	if t.Unless == nil {
-		return true
+		return Verdict{}
 	}
-	spent := r.search.spent
-	dependsOn, refusal := r.checkCondition(env, t.Partition, t.Unless)
-	q.append.Lookups = max(r.search.spent-spent, 1)
-	if r.isDeleting() && deletionMatters(t.Unless, refusal) {
+	spent := e.search.spent
+	dependsOn, refusal := e.checkCondition(env, t.Partition, t.Unless)
+	a.Lookups = max(e.search.spent-spent, 1)
+	if e.isDeleting() && deletionMatters(t.Unless, refusal) {
 		// Another node may have acknowledged the deletion already. Later appends wait, too, to keep their order.
 		env.Hooks.Sometimes("replica: condition waits for a deletion")
-		r.uncommitted.stalled = true
-		return false
+		e.uncommitted.stalled = true
+		return Verdict{Outcome: Stall}
 	}
 	if refusal == nil {
-		return true
+		return Verdict{}
 	}
 	if errors.Is(refusal, event.ErrCorrupt) {
-		r.unreadable(env, refusal)
+		e.replica.Unreadable(env, refusal)
 	}
-	r.delayRefusal(env, q, refusal, dependsOn)
-	return false
+	return refuse(refusal, dependsOn)
 }
 
 // isDeleting says whether a record is proposed and not applied. It may delete events.
-func (r *Replica) isDeleting() bool {
-	return r.uncommitted.streams[streamRef{event.PartitionID(r.o.Partitions), deletion.Stream}].index > r.log.Applied()
+func (e *Evaluator) isDeleting() bool {
+	return e.uncommitted.streams[streamRef{event.PartitionID(e.o.Partitions), deletion.Stream}].index > e.log.Applied()
 }
 
-// isStalled says whether the first append of the queue waits for such a record.
-func (r *Replica) isStalled() bool {
-	r.uncommitted.stalled = r.uncommitted.stalled && r.isDeleting()
-	return r.uncommitted.stalled
+// IsStalled says whether the first append of the queue waits for such a record.
+func (e *Evaluator) IsStalled() bool {
+	e.uncommitted.stalled = e.uncommitted.stalled && e.isDeleting()
+	return e.uncommitted.stalled
 }
 
 // deletionMatters says whether a deletion could change the verdict on a condition: the event that matches may be gone
@@ -84,39 +82,39 @@ func deletionMatters(c *event.AppendCondition, refusal error) bool {
 
 // checkCondition returns nil if a condition holds behind all that is proposed. A refusal comes with the index of the
 // uncommitted entry that it depends on, 0 for none.
-func (r *Replica) checkCondition(
+func (e *Evaluator) checkCondition(
 	env *actor.Env, p event.PartitionID, c *event.AppendCondition,
 ) (dependsOn uint64, refusal error) {
-	applied := r.log.NextSequence(p)
-	if next := max(applied, r.uncommitted.nextSequence(p)); c.From > next {
-		return r.uncommitted.events.lastIndex(), fmt.Errorf("%w: FROM is %d, but the next sequence of partition %d is %d",
+	applied := e.log.NextSequence(p)
+	if next := max(applied, e.uncommitted.nextSequence(p)); c.From > next {
+		return e.uncommitted.events.lastIndex(), fmt.Errorf("%w: FROM is %d, but the next sequence of partition %d is %d",
 			event.ErrWrongPosition, c.From, p, next)
 	}
-	s := &r.search
-	s.lookups = conditionLookups
+	s := &e.search
+	s.lookups = ConditionLookups
 	if env.Hooks.Buggify("replica/short-search") {
 		s.lookups = 3
 	}
 	budget := s.lookups
-	refusal = r.searchLog(env, p, c, applied)
+	refusal = e.searchLog(env, p, c, applied)
 	if refusal == nil {
-		dependsOn, refusal = r.searchProposed(env, p, c)
+		dependsOn, refusal = e.searchProposed(env, p, c)
 	}
 	s.spent += budget - s.lookups
 	return dependsOn, refusal
 }
 
 // searchLog returns an error unless it has proved that no applied event matches a condition.
-func (r *Replica) searchLog(
+func (e *Evaluator) searchLog(
 	env *actor.Env, p event.PartitionID, c *event.AppendCondition, end event.Sequence,
 ) (err error) {
-	s := &r.search
+	s := &e.search
 	// The error does not say where the search has ended, which would tell of events that the user may not read.
 	tooLong := func(before uint64) error {
-		if r.log.NeedTerms(p, uint64(c.From), before) {
+		if e.log.NeedTerms(p, uint64(c.From), before) {
 			env.Hooks.Sometimes("replica: condition waits for a terms file")
 			return fmt.Errorf("bucket %d: %w for this condition until an index file is rebuilt from the log: try again",
-				r.o.Bucket, event.ErrUnavailable)
+				e.o.Bucket, event.ErrUnavailable)
 		}
 		env.Hooks.Sometimes("replica: condition needs too long a search")
 		return fmt.Errorf("%w: the condition needs too long a search: "+
@@ -127,7 +125,7 @@ func (r *Replica) searchLog(
 		if s.lookups <= 0 {
 			return tooLong(from)
 		}
-		s.candidates, from, err = r.log.Candidates(s.candidates[:0], p, &c.Filter, from, limit, &s.lookups)
+		s.candidates, from, err = e.log.Candidates(s.candidates[:0], p, &c.Filter, from, limit, &s.lookups)
 		if err != nil {
 			return fmt.Errorf("check the condition: %w", err)
 		}
@@ -135,7 +133,7 @@ func (r *Replica) searchLog(
 			if i > 0 && s.lookups <= 0 {
 				return tooLong(from)
 			}
-			switch matches, err := r.candidateMatches(p, &c.Filter, sequence); {
+			switch matches, err := e.candidateMatches(p, &c.Filter, sequence); {
 			case err != nil:
 				return fmt.Errorf("check the condition: %w", err)
 			case matches:
@@ -147,12 +145,12 @@ func (r *Replica) searchLog(
 }
 
 // candidateMatches reads an applied event as a reader would get it.
-func (r *Replica) candidateMatches(p event.PartitionID, f *event.Filter, sequence uint64) (bool, error) {
-	s := &r.search
+func (e *Evaluator) candidateMatches(p event.PartitionID, f *event.Filter, sequence uint64) (bool, error) {
+	s := &e.search
 	s.lookups--
 	var room [1]segment.Position
-	found, err := r.log.PartitionPositions(room[:0], p, sequence, sequence, 1, false)
-	if _, lost := r.log.Behind(err, event.Place{}); lost {
+	found, err := e.log.PartitionPositions(room[:0], p, sequence, sequence, 1, false)
+	if _, lost := e.log.Behind(err, event.Place{}); lost {
 		return false, nil // its loss was accepted, or else the partition would take no appends
 	} else if err != nil {
 		return false, err
@@ -162,7 +160,7 @@ func (r *Replica) candidateMatches(p event.PartitionID, f *event.Filter, sequenc
 	s.cursor.Plan(nil)
 	defer s.cursor.Plan(nil) // it gives up the memory of a large frame
 	var ev event.Event
-	if err := s.cursor.Event(found[0], &ev); errors.Is(err, event.ErrCorrupt) && r.log.IsGivenUp(found[0]) {
+	if err := s.cursor.Event(found[0], &ev); errors.Is(err, event.ErrCorrupt) && e.log.IsGivenUp(found[0]) {
 		s.lookups -= givenUpLookups
 		return false, nil
 	} else if err != nil {
@@ -194,17 +192,17 @@ func costOf(f *event.Filter) filterCost {
 func (c filterCost) with(tags event.Tags) int { return c.perEvent + c.perTag*tags.Len() }
 
 // searchProposed is searchLog for the events that are proposed and not applied.
-func (r *Replica) searchProposed(
+func (e *Evaluator) searchProposed(
 	env *actor.Env, p event.PartitionID, c *event.AppendCondition,
 ) (dependsOn uint64, refusal error) {
-	events := r.uncommitted.events.candidates(&c.Filter)
+	events := e.uncommitted.events.candidates(&c.Filter)
 	cost, comparisons := costOf(&c.Filter), 0
-	defer func() { r.search.lookups -= comparisons / comparisonsPerLookup }()
+	defer func() { e.search.lookups -= comparisons / comparisonsPerLookup }()
 	for i := range events {
 		comparisons += cost.with(events[i].tags)
-		if comparisons > conditionLookups*comparisonsPerLookup {
+		if comparisons > ConditionLookups*comparisonsPerLookup {
 			return 0, fmt.Errorf("bucket %d: %w: the condition would have to be compared with %d events that are not "+
-				"committed yet", r.o.Bucket, event.ErrBusy, len(events))
+				"committed yet", e.o.Bucket, event.ErrBusy, len(events))
 		}
 		ev := &events[i]
 		if ev.partition == p && ev.sequence >= c.From && c.Filter.Matches(ev.stream.ID, ev.name, ev.tags) {

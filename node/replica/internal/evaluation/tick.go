@@ -1,4 +1,4 @@
-package replica
+package evaluation
 
 import (
 	"math"
@@ -16,23 +16,21 @@ import (
 // that it came with, unless the log has passed that tick. An event of the own partition repeats the last tick: no
 // reader merges those events, and a higher tick could push the next append of a pipeline behind its successor in
 // another bucket.
-func (r *Replica) assignTick(env *actor.Env, t *event.Transaction) int64 {
-	if !r.log.Upgraded() && r.commitTimes.tick == 0 && !t.HasTags() {
+func (e *Evaluator) assignTick(env *actor.Env, t *event.Transaction) int64 {
+	if !e.log.Upgraded() && e.commitTimes.tick == 0 && !t.HasTags() {
 		return 0
 	}
-	last := max(r.commitTimes.tick, r.log.LastTick())
-	if event.IsOwn(t.Partition, r.o.Partitions) {
-		if r.o.Archived {
-			r.cuts.NoteOwnProposal(r.lastIndex+1, env.NextTick())
-		}
+	last := max(e.commitTimes.tick, e.log.LastTick())
+	if event.IsOwn(t.Partition, e.o.Partitions) {
+		e.replica.OwnEventProposed(env)
 		return last
 	}
-	return max(min(last, math.MaxInt64-1)+1, tickOf(env, t))
+	return max(min(last, math.MaxInt64-1)+1, TickOf(env, t))
 }
 
-// tickOf returns the logical tick that a transaction came with. A transaction without one gets a tick now, and keeps
+// TickOf returns the logical tick that a transaction came with. A transaction without one gets a tick now, and keeps
 // it.
-func tickOf(env *actor.Env, t *event.Transaction) int64 {
+func TickOf(env *actor.Env, t *event.Transaction) int64 {
 	if t.Tick == 0 {
 		t.Tick = env.NextTick()
 	}

@@ -1,4 +1,4 @@
-package replica
+package evaluation
 
 import (
 	"bytes"
@@ -68,8 +68,8 @@ func compareWithStored(a *event.Append, subject *event.NewEvent, body *segment.B
 	return c.result()
 }
 
-// matchesBody is compareWithStored for an append that may have become the entry with this body.
-func matchesBody(a *event.Append, body *segment.Body) bool {
+// MatchesBody is compareWithStored for an append that may have become the entry with this body.
+func MatchesBody(a *event.Append, body *segment.Body) bool {
 	return body.Count == len(a.Transaction.Events) && compareWithStored(a, nil, body) == 0
 }
 

@@ -1,4 +1,4 @@
-package replica
+package evaluation
 
 import (
 	"cmp"
@@ -20,7 +20,7 @@ type uncommitted struct {
 	mostStreams  int              // that streams has held; a map keeps that size
 	ids          map[idRef]uint64 // index of the entry that carries the event
 	events       proposedEvents
-	stalled      bool             // see Replica.isStalled
+	stalled      bool             // see Evaluator.IsStalled
 	versionUndo  []versionChange  // of the batch, in order
 	sequenceUndo []sequenceChange // of the batch, in order
 }

@@ -1,0 +1,155 @@
+package evaluation
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"slices"
+
+	"sierradb/core/actor"
+	"sierradb/core/event"
+	"sierradb/core/segment"
+)
+
+// Evaluate decides what becomes of one append on the leader. In this order, it checks that the transaction is well
+// formed, that it is no retry, that the bucket can take it now, that its condition holds, and that its streams have the
+// expected versions. An append that passes gets its versions and sequences and joins the batch.
+func (e *Evaluator) Evaluate(env *actor.Env, a *event.Append) Verdict {
+	if e.IsStalled() {
+		return Verdict{Outcome: Stall}
+	}
+	t := &a.Transaction
+	if err := e.validate(t); err != nil {
+		return answer(err)
+	}
+	// The first event of the own partition needs a format that all nodes must be able to read.
+	if err := e.replica.AdmitOwnEvent(env, t); err != nil {
+		return answer(err)
+	}
+	// A retry gets its first result, before the checks that the first attempt would make fail (rule S13).
+	if v := e.CheckRetry(env, a); v.Outcome != Undecided {
+		return v
+	}
+	if corrupt, _ := e.log.CorruptRange(t.Partition); corrupt != nil {
+		env.Hooks.Sometimes("replica: append to a corrupt partition")
+		return answer(fmt.Errorf("partition %d: %w: events of it are lost or may be, "+
+			"so that versions and event ids can't be checked; repair it first: %v", t.Partition, event.ErrReadOnly, corrupt))
+	}
+	// AdmitFeature refuses what an older release on some node could not read. The others concern only the own partition:
+	// a progress of an earlier format, a record that sets a time that the leader doubts, a consumer's reason for an event
+	// that may be deleted, and a deletion beyond the memory limit.
+	err := cmp.Or(e.AdmitFeature(env, t), e.admitProgress(t),
+		e.admitTime(env, t), e.admitReasons(env, t), e.admitDeletion(env, a))
+	if err != nil {
+		return answer(err)
+	}
+	if v := e.admitCondition(env, a); v.Outcome != Undecided {
+		return v
+	}
+	if v := e.ensureHoldRecord(env, a); v.Outcome != Undecided {
+		return v
+	}
+	mark := len(e.uncommitted.versionUndo)
+	index := e.LastIndex() + 1
+	if dependsOn, refusal := e.assignVersions(env, a, index); refusal != nil {
+		e.uncommitted.undoVersionsTo(mark)
+		if errors.Is(refusal, event.ErrCorrupt) {
+			e.replica.Unreadable(env, refusal)
+		}
+		return refuse(refusal, dependsOn)
+	}
+	if err := e.addEntry(env, a, index, mark); err != nil {
+		return Verdict{Outcome: NoSpace, Err: err}
+	}
+	return Verdict{Outcome: Await, Index: index}
+}
+
+// addEntry assigns sequences and a commit time to an append that has its versions, reserves disk space, and adds the
+// entry to the batch. If no space can be reserved, it undoes the sequences, and the versions from mark on in the undo
+// list.
+func (e *Evaluator) addEntry(env *actor.Env, a *event.Append, index uint64, mark int) error {
+	t, b := &a.Transaction, &e.batch
+	a.Repeated = false // the append may have been taken for a retry of an entry that was lost since
+	a.First = e.uncommitted.assignSequences(t.Partition, len(t.Events), e.log.NextSequence(t.Partition))
+	ends, data := len(b.ends), len(b.data)
+	commitTime := e.nextCommitTime(env, t)
+	b.data = slices.Grow(b.data, segment.BodyMax(t)+frameRoom) // at once: growing in steps leaves copies behind
+	b.add(commitTime.AppendBody(b.data, t, a.First, a.Assigned, index, e.log.Applied()))
+	if err := e.replica.Reserve(env, len(b.ends), int64(len(b.data)), e.recordKind(t) != ""); err != nil {
+		b.ends, b.data = b.ends[:ends], b.data[:data]
+		e.uncommitted.undoVersionsTo(mark)
+		e.uncommitted.undoSequences()
+		return err
+	}
+	for i := range t.Events {
+		if t.Events[i].GivenID {
+			e.uncommitted.ids[idRef{t.Partition, t.Events[i].ID}] = index
+		}
+	}
+	e.uncommitted.events.add(a, index)
+	e.noteCommitTime(env, t, commitTime)
+	if e.recordKind(t) != "" {
+		e.replica.RecordProposed(env, a, index)
+	}
+	return nil
+}
+
+// validate refuses what can never be appended.
+func (e *Evaluator) validate(t *event.Transaction) error {
+	if n := len(t.Events); n == 0 || n > event.EventsMax {
+		return fmt.Errorf("%w: a transaction has 1 to %d events, got %d", event.ErrInvalid, event.EventsMax, n)
+	}
+	if size, most := segment.BodyMax(t), e.log.DataMax(); size > most {
+		return fmt.Errorf("%w: the transaction takes up to %d bytes in the log, one segment holds %d (segment.size_bytes)",
+			event.ErrTooLarge, size, most)
+	}
+	if len(t.Events) == 1 {
+		return nil
+	}
+	seen := make(map[[16]byte]bool, len(t.Events))
+	for i := range t.Events {
+		if seen[t.Events[i].ID] {
+			return fmt.Errorf("%w: event id %s stands twice in the transaction", event.ErrInvalid, t.Events[i].ID)
+		}
+		seen[t.Events[i].ID] = true
+	}
+	return nil
+}
+
+// assignVersions checks the expected versions of an append, counting uncommitted entries, and fills in a.Assigned.
+// index is that of the append's entry. With a refusal, dependsOn is the index of the uncommitted entry that caused the
+// refusal, or 0 if there is none.
+func (e *Evaluator) assignVersions(env *actor.Env, a *event.Append, index uint64) (dependsOn uint64, refusal error) {
+	t := &a.Transaction
+	a.Assigned = a.Assigned[:0]
+	mark := len(e.uncommitted.versionUndo)
+	for i := range t.Events {
+		ev := &t.Events[i]
+		key := event.StreamKey{Key: t.Key, ID: ev.Stream}
+		ref := streamRef{t.Partition, key}
+		stream, ok := e.uncommitted.streams[ref]
+		if !ok {
+			next, err := e.log.NextVersion(t.Partition, key)
+			if err != nil {
+				return 0, err
+			}
+			stream = uncommittedVersion{next: next}
+		}
+		if stream.next == 0 && t.Home {
+			if err := e.replica.CheckNoOtherKey(env, ev.Stream); err != nil {
+				return 0, err
+			}
+		}
+		if !ev.Expected.Holds(stream.next) {
+			err := &event.VersionError{Stream: key, Next: stream.next, Expected: ev.Expected}
+			if stream.index == index {
+				// The stream was advanced by earlier events of this very transaction.
+				stream.index = e.uncommitted.dependencyBefore(mark, ref)
+			}
+			return stream.index, err
+		}
+		a.Assigned = append(a.Assigned, event.Assigned{ID: ev.ID, Version: stream.next, Timestamp: ev.Timestamp})
+		e.uncommitted.advance(versionChange{ref, stream, ok}, index)
+	}
+	return 0, nil
+}
