@@ -28,6 +28,7 @@ import (
 	"sierradb/internal/archive"
 	"sierradb/internal/base/guard"
 	"sierradb/node/internal/logging"
+	"sierradb/node/internal/mount"
 	"sierradb/node/internal/runner"
 	"sierradb/node/replica"
 	"sierradb/vfs"
@@ -93,6 +94,9 @@ func Open(dir string, o Options) (*DB, error) { return OpenContext(context.Backg
 func OpenContext(ctx context.Context, dir string, o Options) (*DB, error) {
 	if err := o.Check(); err != nil {
 		return nil, err
+	}
+	if disk := mount.From(ctx); disk != nil {
+		return openIn(ctx, disk, dir, o)
 	}
 	if o.Existing && isBare(dir) { // opening would make the directory, maybe where a volume is to be mounted
 		return nil, openError(dir, core.ErrNoDatabase)

@@ -19,7 +19,8 @@ var layers = [][]string{
 		"internal/base/shares", "internal/tidy", "cmd/chaos/internal/strace"},
 	1: {"core/event", "internal/base/ticks", "internal/base/allowance", "internal/base/deferred",
 		"internal/base/reserve", "internal/base/mail", "internal/base/codec", "internal/base/job", "node/internal/await",
-		"core/machinetest", "netsim", "vfs/vfstest", "vfs/packed", "cmd/chaos/internal/replay", "node/internal/timing"},
+		"core/machinetest", "netsim", "vfs/vfstest", "vfs/packed", "cmd/chaos/internal/replay", "node/internal/timing",
+		"node/internal/mount"},
 	2: {"core/segment", "core/journal", "core/index", "core/deletion", "internal/base/guard", "internal/base/sorted",
 		"internal/base/progress", "internal/base/load", "internal/base/flow", "internal/base/feature",
 		"sim/sched", "sim/plan", "sim/rights", "client"},
@@ -36,7 +37,7 @@ var layers = [][]string{
 	7: {"node", "node/internal/budget", "node/internal/reporter"},
 	8: {"node/tcp", "node/peer", "node/discovery", "sim/mutants", "sim/internal/world"},
 	9: {"sim/internal/workload", "sim/internal/groups", "sim/crashenum", "client/clienttest", "node/web",
-		"cmd/sierradb/internal/tools"},
+		"cmd/sierradb/internal/tools", "node/internal/virtual"},
 	10: {"sim", "sim/shrink", "sim/simtest", "cmd/sierradb/cli"},
 	11: {"cmd/..."},
 }

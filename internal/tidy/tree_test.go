@@ -172,7 +172,7 @@ func goFaults(name, text string) []string {
 	if err != nil {
 		return append(faults, fmt.Sprintf("%s: %v", name, err))
 	}
-	if !strings.HasSuffix(name, "_test.go") {
+	if !strings.HasSuffix(name, "_test.go") || strings.HasPrefix(name, "node/internal/virtual/") { // it has no real clock
 		return faults
 	}
 	ast.Inspect(f, func(n ast.Node) bool {

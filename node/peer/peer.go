@@ -78,6 +78,9 @@ type Options struct {
 	Inbox    Inbox
 	Actors   []actor.ID // whom other nodes may send messages; all of them hear of lost peers
 
+	// Dial opens a connection; nil: a [net.Dialer] does.
+	Dial func(ctx context.Context, network, address string) (net.Conn, error)
+
 	// Files are those that other members of the cluster may read below store.state and buckets; nil: none.
 	Files vfs.FS
 	// WriteFile replaces a file in Files, even if their disk is full; nil: [vfs.WriteFile] is used.
@@ -126,6 +129,9 @@ func (o *Options) setDefaults() {
 	setLimit(&o.Bulk, 32<<20)
 	if o.SilenceMax == 0 {
 		o.SilenceMax = 3 * time.Second
+	}
+	if o.Dial == nil {
+		o.Dial = new(net.Dialer).DialContext
 	}
 	if o.Maps == nil {
 		o.Maps = new(placement.Current)
