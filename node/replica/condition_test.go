@@ -1,7 +1,6 @@
 package replica
 
 import (
-	"errors"
 	"slices"
 	"strconv"
 	"testing"
@@ -48,7 +47,7 @@ func (n *testNode) offer(appends ...*event.Append) {
 func TestCondition_SearchesShareATurn(t *testing.T) {
 	n := leaderOfNew(t)
 	n.log.searchCost = evaluation.ConditionLookups
-	const each = evaluation.TurnLookups / evaluation.ConditionLookups
+	const each = turnLookups / evaluation.ConditionLookups
 	var appends []*event.Append
 	for i := range 3 * each {
 		appends = append(appends, claimOf(strconv.Itoa(i), 1))
@@ -79,11 +78,6 @@ func TestTags_OlderNode(t *testing.T) {
 	plain.Transaction.Unless, tagged.Transaction.Unless = nil, nil
 	plain.Transaction.Events[0].Tags, unless.Transaction.Events[0].Tags = "", ""
 	n.env.Peers[2] = wire.Tagging - 1
-	for _, a := range []*event.Append{plain, tagged, unless} {
-		if err := r.evaluator.AdmitFeature(n.env, &a.Transaction); errors.Is(err, event.ErrUnavailable) == (a == plain) {
-			t.Errorf("the leader answers %+v with %v", a.Transaction, err)
-		}
-	}
 	n.env.Peers[1] = 1
 	if r.o.knownOlder(n.env) != 2 {
 		t.Errorf("node %d counts as older, though node 1 was never met", r.o.knownOlder(n.env))

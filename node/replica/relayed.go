@@ -105,7 +105,7 @@ func (r *Replica) outcomeOf(a *event.Append, term uint64) (wire.Answer, error) {
 	if !found {
 		return wire.Answer{}, err
 	}
-	stored, err := r.evaluator.TransactionWith(t.Events[0].ID, t.Partition, pos)
+	stored, err := evaluation.TransactionWith(r.log, t.Events[0].ID, t.Partition, pos)
 	if err != nil || !evaluation.MatchesBody(a, &stored.Body) {
 		return wire.Answer{}, err
 	}

@@ -5,11 +5,13 @@ import (
 	"sierradb/core/event"
 	"sierradb/core/segment"
 	"sierradb/internal/base/flow"
-	"sierradb/node/replica/internal/evaluation"
 )
 
 // A turn evaluates and applies a bounded number of events, and leaves the rest to the next one. So heartbeats, votes
 // and reads wait for one turn at most, however long the queue or the log's unapplied end is (rule S31).
+
+// turnLookups limits the lookups of all conditions in one turn.
+const turnLookups = 4096
 
 // turn is the account of the present turn, in the units of package flow.
 type turn struct {
@@ -30,7 +32,6 @@ type Evaluated struct {
 func (r *Replica) Flush(env *actor.Env) {
 	wasFull := r.turn.evaluatedWork+r.turn.appliedWork >= flow.TurnWork
 	r.turn = turn{onlyApplies: wasFull && len(r.disk.applies) > 0}
-	r.evaluator.BeginTurn()
 	r.disk.applyReads = 0
 	r.FlushAgain(env)
 }
@@ -43,7 +44,7 @@ func (r *Replica) countEvaluated(t *event.Transaction) {
 
 // mayEvaluateMore says whether the turn has room for another append.
 func (r *Replica) mayEvaluateMore() bool {
-	return !r.turn.onlyApplies && r.turn.evaluatedWork < flow.TurnWork && r.evaluator.Lookups() < evaluation.TurnLookups
+	return !r.turn.onlyApplies && r.turn.evaluatedWork < flow.TurnWork && r.turn.evaluated.Lookups < turnLookups
 }
 
 func (r *Replica) countApplied(e segment.Entry) {
@@ -58,8 +59,4 @@ func (r *Replica) mayApplyMore() bool {
 }
 
 // LastTurn returns what the turn has evaluated that has just ended.
-func (r *Replica) LastTurn() Evaluated {
-	evaluated := r.turn.evaluated
-	evaluated.Lookups = r.evaluator.Lookups()
-	return evaluated
-}
+func (r *Replica) LastTurn() Evaluated { return r.turn.evaluated }

@@ -9,10 +9,19 @@ import (
 
 // followVerdict does with an append what its evaluation says.
 func (r *Replica) followVerdict(env *actor.Env, q request, v evaluation.Verdict) {
+	if v.Hold > 0 {
+		r.addWaiter(v.Hold, waiter{}) // each entry has a waiter, which keeps the waiters in order
+	}
+	if v.Unreadable != nil {
+		r.unreadable(env, v.Unreadable)
+	}
 	switch v.Outcome {
 	case evaluation.Answer:
 		r.replyAppend(env, q, v.Err)
 	case evaluation.Await:
+		if !q.append.Repeated && evaluation.RecordKind(&q.append.Transaction, r.o.Partitions) != "" {
+			r.retention.NoteProposed(env, q.append, r.term, v.Index)
+		}
 		r.addWaiter(v.Index, waiter{request: q})
 	case evaluation.Refuse:
 		r.delayRefusal(env, q, v.Err, v.Index)
@@ -40,13 +49,13 @@ func (r *Replica) delayRefusal(env *actor.Env, q request, refusal error, depends
 
 func newEvaluator(r *Replica) *evaluation.Evaluator {
 	o := &r.o
-	return evaluation.New(r.log, r.time, evaluationHost{host{r}}, evaluation.Options{
+	return evaluation.New(r.log, r.time, evaluationHost{r}, evaluation.Options{
 		Bucket: o.Bucket, Partitions: o.Partitions, Node: o.Node, DeletionMemory: o.DeletionMemory,
 	})
 }
 
 // evaluationHost implements [evaluation.Replica].
-type evaluationHost struct{ host }
+type evaluationHost struct{ r *Replica }
 
 func (h evaluationHost) Pending(index uint64) *event.Append {
 	r := h.r
@@ -93,10 +102,3 @@ func (h evaluationHost) OwnEventProposed(env *actor.Env) {
 		h.r.cuts.NoteOwnProposal(h.r.lastIndex+1, env.NextTick())
 	}
 }
-
-func (h evaluationHost) RecordProposed(env *actor.Env, a *event.Append, index uint64) {
-	h.r.retention.NoteProposed(env, a, h.r.term, index)
-}
-
-// HoldProposed adds a waiter without a request, because only a batch with waiters is proposed.
-func (h evaluationHost) HoldProposed(index uint64) { h.r.addWaiter(index, waiter{}) }

@@ -22,7 +22,7 @@ func (b *batch) add(data []byte) {
 	b.ends = append(b.ends, len(data))
 }
 
-// Begin begins a batch behind an entry. Keep ends it, after an Undo if it is not proposed.
+// Begin begins a batch behind an entry. End ends it, after an Undo if it is not proposed.
 func (e *Evaluator) Begin(behind uint64) {
 	b := &e.batch
 	*b = batch{behind: behind, data: b.data[:0], ends: b.ends[:0], commitTimes: e.commitTimes}
@@ -35,11 +35,15 @@ func (e *Evaluator) LastIndex() uint64 { return e.batch.behind + uint64(len(e.ba
 // Entries returns the data of the batch's entries, and where each ends. Both are valid until the next Begin.
 func (e *Evaluator) Entries() (data []byte, ends []int) { return e.batch.data, e.batch.ends }
 
-// ReleaseBuffer gives up the memory of that data.
-func (e *Evaluator) ReleaseBuffer() { e.batch.data = nil }
-
-// Keep makes the batch final.
-func (e *Evaluator) Keep() { e.uncommitted.keepBatch() }
+// End makes the batch final. If its buffer is larger than keep bytes, End releases the buffer and returns true.
+func (e *Evaluator) End(keep int64) (isReleased bool) {
+	e.uncommitted.keepBatch()
+	if int64(cap(e.batch.data)) <= keep {
+		return false
+	}
+	e.batch.data = nil
+	return true
+}
 
 // Undo takes back all that the batch has assigned.
 func (e *Evaluator) Undo() {

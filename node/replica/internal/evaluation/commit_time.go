@@ -95,18 +95,15 @@ func (e *Evaluator) ensureHoldRecord(env *actor.Env, a *event.Append) Verdict {
 	}
 	hold := e.RecordAppend(env, &deletion.Record{Kind: deletion.Hold})
 	hold.Transaction.Events[0].Expected = event.Expected{} // after a failed read, the expected version would be wrong
-	mark := len(e.uncommitted.versionUndo)
-	index := e.LastIndex() + 1
-	if _, err := e.assignVersions(env, hold, index); err != nil { // the index can't be read
-		e.replica.Unreadable(env, err)
-		return refuse(err, 0)
+	v := e.accept(env, hold)
+	if v.Outcome == Refuse { // the index can't be read
+		v.Unreadable = v.Err
 	}
-	if err := e.addEntry(env, hold, index, mark); err != nil {
-		return Verdict{Outcome: NoSpace, Err: err}
+	if v.Outcome != Await {
+		return v
 	}
 	env.Hooks.Sometimes("replica: commit times held")
-	e.replica.HoldProposed(index)
-	return Verdict{}
+	return Verdict{Hold: v.Index}
 }
 
 // nextCommitTime returns the stored time, logical tick and noise of the next transaction, whose sequences are assigned.
@@ -122,7 +119,7 @@ func (e *Evaluator) nextCommitTime(env *actor.Env, t *event.Transaction) segment
 	}
 	now, last := e.batchTime(env), e.LastCommitTime()
 	s.Stored = max(1, last, now.Latest)
-	s.Format = e.NeededFormat(env, t)
+	s.Format = e.neededFormat(env, t)
 	switch kind := e.recordKind(t); {
 	case kind == deletion.Rewind && last-now.Latest > int64(event.ClockOffMax/actor.Millisecond):
 		s.Stored = max(1, now.Latest)

@@ -18,7 +18,6 @@ import (
 const (
 	ConditionLookups = 1024     // of one condition: lookups in the index, and events that are read
 	conditionBytes   = 16 << 20 // of one condition: bytes of those events
-	TurnLookups      = 4096     // of all conditions between two Flushes; the rest of the queue waits for the next one
 	lookupBytes      = conditionBytes / ConditionLookups
 	givenUpLookups   = 16 // what it costs to find out that a corrupt frame was given up
 )
@@ -28,7 +27,7 @@ type search struct {
 	cursor     segment.Cursor
 	candidates []uint64
 	lookups    int // that the present condition has left
-	spent      int // lookups in this Flush
+	spent      int // lookups that it has taken
 }
 
 // admitCondition checks the condition of an append. The verdict is Undecided if it holds.
@@ -37,9 +36,8 @@ func (e *Evaluator) admitCondition(env *actor.Env, a *event.Append) Verdict {
 	if t.Unless == nil {
 		return Verdict{}
 	}
-	spent := e.search.spent
 	dependsOn, refusal := e.checkCondition(env, t.Partition, t.Unless)
-	a.Lookups = max(e.search.spent-spent, 1)
+	a.Lookups = max(e.search.spent, 1)
 	if e.isDeleting() && deletionMatters(t.Unless, refusal) {
 		// Another node may have acknowledged the deletion already. Later appends wait, too, to keep their order.
 		env.Hooks.Sometimes("replica: condition waits for a deletion")
@@ -48,9 +46,6 @@ func (e *Evaluator) admitCondition(env *actor.Env, a *event.Append) Verdict {
 	}
 	if refusal == nil {
 		return Verdict{}
-	}
-	if errors.Is(refusal, event.ErrCorrupt) {
-		e.replica.Unreadable(env, refusal)
 	}
 	return refuse(refusal, dependsOn)
 }
@@ -100,7 +95,7 @@ func (e *Evaluator) checkCondition(
 	if refusal == nil {
 		dependsOn, refusal = e.searchProposed(env, p, c)
 	}
-	s.spent += budget - s.lookups
+	s.spent = budget - s.lookups
 	return dependsOn, refusal
 }
 

@@ -2,7 +2,6 @@ package evaluation
 
 import (
 	"cmp"
-	"errors"
 	"fmt"
 	"slices"
 
@@ -35,27 +34,33 @@ func (e *Evaluator) Evaluate(env *actor.Env, a *event.Append) Verdict {
 		return answer(fmt.Errorf("partition %d: %w: events of it are lost or may be, "+
 			"so that versions and event ids can't be checked; repair it first: %v", t.Partition, event.ErrReadOnly, corrupt))
 	}
-	// AdmitFeature refuses what an older release on some node could not read. The others concern only the own partition:
+	// admitFeature refuses what an older release on some node could not read. The others concern only the own partition:
 	// a progress of an earlier format, a record that sets a time that the leader doubts, a consumer's reason for an event
 	// that may be deleted, and a deletion beyond the memory limit.
-	err := cmp.Or(e.AdmitFeature(env, t), e.admitProgress(t),
+	err := cmp.Or(e.admitFeature(env, t), e.admitProgress(t),
 		e.admitTime(env, t), e.admitReasons(env, t), e.admitDeletion(env, a))
 	if err != nil {
 		return answer(err)
 	}
-	if v := e.admitCondition(env, a); v.Outcome != Undecided {
-		return v
+	e.search.spent = 0
+	v := e.admitCondition(env, a)
+	if v.Outcome == Undecided {
+		v = e.ensureHoldRecord(env, a)
 	}
-	if v := e.ensureHoldRecord(env, a); v.Outcome != Undecided {
-		return v
+	hold := v.Hold
+	if v.Outcome == Undecided {
+		v = e.accept(env, a)
 	}
+	v.Hold, v.Lookups = hold, e.search.spent
+	return v
+}
+
+// accept adds an append to the batch, if its streams have the expected versions and the disk has room.
+func (e *Evaluator) accept(env *actor.Env, a *event.Append) Verdict {
 	mark := len(e.uncommitted.versionUndo)
 	index := e.LastIndex() + 1
 	if dependsOn, refusal := e.assignVersions(env, a, index); refusal != nil {
 		e.uncommitted.undoVersionsTo(mark)
-		if errors.Is(refusal, event.ErrCorrupt) {
-			e.replica.Unreadable(env, refusal)
-		}
 		return refuse(refusal, dependsOn)
 	}
 	if err := e.addEntry(env, a, index, mark); err != nil {
@@ -88,9 +93,6 @@ func (e *Evaluator) addEntry(env *actor.Env, a *event.Append, index uint64, mark
 	}
 	e.uncommitted.events.add(a, index)
 	e.noteCommitTime(env, t, commitTime)
-	if e.recordKind(t) != "" {
-		e.replica.RecordProposed(env, a, index)
-	}
 	return nil
 }
 

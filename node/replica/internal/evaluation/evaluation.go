@@ -7,6 +7,9 @@
 package evaluation
 
 import (
+	"errors"
+	"fmt"
+
 	"github.com/google/uuid"
 
 	"sierradb/core/actor"
@@ -36,18 +39,32 @@ type Verdict struct {
 	Outcome Outcome
 	Index   uint64
 	Err     error
+
+	Unreadable error  // a read of the log has failed, which may call for a repair
+	Hold       uint64 // the index of a hold record that has joined the batch before the append; 0: none
+	Lookups    int    // that the condition has taken
 }
 
 func answer(err error) Verdict { return Verdict{Outcome: Answer, Err: err} }
 
-func refuse(err error, dependsOn uint64) Verdict { return Verdict{Refuse, dependsOn, err} }
+func refuse(err error, dependsOn uint64) Verdict {
+	v := Verdict{Outcome: Refuse, Index: dependsOn, Err: err}
+	if errors.Is(err, event.ErrCorrupt) {
+		v.Unreadable = err
+	}
+	return v
+}
+
+// readFailed answers an append for which a read of the log has failed.
+func readFailed(purpose string, err error) Verdict {
+	return Verdict{Outcome: Answer, Err: fmt.Errorf("%s: %w", purpose, err), Unreadable: err}
+}
 
 // Log is the applied log, which an evaluation only reads. See replica.Log for the methods.
 type Log interface {
 	Applied() uint64
 	DataMax() int
 	Format() segment.StoreFormat
-	Upgraded() bool
 	Stored() int64
 	LastTick() int64
 	Deletions() *deletion.Current
@@ -84,11 +101,8 @@ type Replica interface {
 	IsRetentions(a *event.Append) bool
 	// Reserve reserves the space for a batch. A record may take it from the reserve.
 	Reserve(env *actor.Env, entries int, bytes int64, isRecord bool) error
-
+	// OwnEventProposed is called before an event of the own partition gets its tick, for the cuts of the archive.
 	OwnEventProposed(env *actor.Env)
-	RecordProposed(env *actor.Env, a *event.Append, index uint64)
-	HoldProposed(index uint64)
-	Unreadable(env *actor.Env, err error)
 }
 
 // Clock is the time of the bucket.
@@ -139,9 +153,3 @@ func (e *Evaluator) IsReset() bool {
 
 // DropApplied drops what the applied log has now.
 func (e *Evaluator) DropApplied() { e.uncommitted.dropUpTo(e.log.Applied()) }
-
-// BeginTurn resets the count of [Evaluator.Lookups].
-func (e *Evaluator) BeginTurn() { e.search.spent = 0 }
-
-// Lookups returns how many lookups the conditions of this turn have taken.
-func (e *Evaluator) Lookups() int { return e.search.spent }

@@ -7,6 +7,8 @@ import (
 	"sierradb/core/actor"
 	"sierradb/core/deletion"
 	"sierradb/core/event"
+	"sierradb/core/segment"
+	"sierradb/internal/base/feature"
 	"sierradb/node/replica/internal/timekeeping"
 	"sierradb/node/wire"
 )
@@ -24,7 +26,7 @@ type emptyLog struct {
 }
 
 func (*emptyLog) Applied() uint64                               { return 0 }
-func (*emptyLog) Upgraded() bool                                { return false }
+func (*emptyLog) Format() segment.StoreFormat                   { return 0 }
 func (*emptyLog) NextSequence(event.PartitionID) event.Sequence { return 0 }
 func (l *emptyLog) Stored() int64                               { return l.stored }
 func (l *emptyLog) IsWhole() bool                               { return !l.isCorrupt }
@@ -32,7 +34,10 @@ func (l *emptyLog) IsWhole() bool                               { return !l.isCo
 type voter struct {
 	Replica
 	isOnly bool
+	oldest feature.Node
 }
+
+func (v voter) OldestNode(actor.Versions) feature.Node { return v.oldest }
 
 func (v voter) IsOnlyVoter() bool { return v.isOnly }
 
@@ -100,5 +105,35 @@ func TestAdmitReasons_RefusesThemBehindAnUnappliedDeletion(t *testing.T) {
 	reason := &event.Transaction{Partition: own, Events: []event.NewEvent{{Stream: deletion.ReasonStream(1).ID}}}
 	if err := e.admitReasons(&actor.Env{Hooks: actor.NoHooks{}}, reason); !errors.Is(err, event.ErrBusy) {
 		t.Errorf("the reason is answered %v", err)
+	}
+}
+
+// The node that receives the command checks the format, too, but its store may be ahead of the leader's.
+func TestGate_FollowsTheStoreAndTheOldestNode(t *testing.T) {
+	e, _ := newEvaluator(false)
+	env := &actor.Env{Hooks: actor.NoHooks{}}
+	record := func(kind deletion.Kind) *event.Transaction {
+		return new((&deletion.Record{Kind: kind}).Transaction(event.PartitionID(e.o.Partitions)))
+	}
+	tagged, conditional := oneEvent(), oneEvent()
+	tagged.Events[0].Tags, _ = event.NewTags("a")
+	conditional.Unless = new(event.AppendCondition)
+	for reads := range segment.FormatNewest + 1 {
+		e.replica = voter{oldest: feature.Node{Reads: reads}}
+		f := func(txn *event.Transaction, passes bool) {
+			t.Helper()
+			if err := e.admitFeature(env, txn); (err == nil) != passes {
+				t.Errorf("beside a node that reads format %d, the gate returns %v", reads, err)
+			}
+		}
+		f(oneEvent(), true)
+		f(tagged, reads >= 5)
+		f(conditional, reads >= 5)
+		f(record(deletion.Erase), true)
+		f(record(deletion.TrimErase), false)
+		f(record(deletion.PurgeErased), false)
+		if got := e.neededFormat(env, record(deletion.Upgrade)); got != reads {
+			t.Errorf("an upgrade leads to format %d beside a node that reads format %d", got, reads)
+		}
 	}
 }

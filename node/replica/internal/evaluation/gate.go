@@ -42,10 +42,10 @@ func (e *Evaluator) HasCommitTimes() bool {
 // NeedsTagging says whether a transaction has tags or a condition.
 func NeedsTagging(t *event.Transaction) bool { return t.Unless != nil || t.HasTags() }
 
-// NeededFormat returns the format to which a transaction raises each store that writes it, 0 for a client's
+// neededFormat returns the format to which a transaction raises each store that writes it, 0 for a client's
 // transaction. An operator's upgrade record raises the stores to the newest format that all nodes read. From then on,
 // own partitions may have events that older releases would misread.
-func (e *Evaluator) NeededFormat(env *actor.Env, t *event.Transaction) segment.StoreFormat {
+func (e *Evaluator) neededFormat(env *actor.Env, t *event.Transaction) segment.StoreFormat {
 	switch {
 	case !event.IsOwn(t.Partition, e.o.Partitions):
 		return 0
@@ -57,8 +57,8 @@ func (e *Evaluator) NeededFormat(env *actor.Env, t *event.Transaction) segment.S
 	return e.log.Format()
 }
 
-// AdmitFeature refuses a transaction whose feature the store and the nodes don't allow yet.
-func (e *Evaluator) AdmitFeature(env *actor.Env, t *event.Transaction) error {
+// admitFeature refuses a transaction whose feature the store and the nodes don't allow yet.
+func (e *Evaluator) admitFeature(env *actor.Env, t *event.Transaction) error {
 	if e.log.Format() >= segment.FormatNewest {
 		return nil
 	}
@@ -68,7 +68,7 @@ func (e *Evaluator) AdmitFeature(env *actor.Env, t *event.Transaction) error {
 	return nil
 }
 
-// featureOf returns the newest feature of a transaction. See also admitOwnEvent, and admitTime for a rewind.
+// featureOf returns the newest feature of a transaction. See also AdmitOwnEvent, and admitTime for a rewind.
 func (e *Evaluator) featureOf(t *event.Transaction) (newest feature.Feature) {
 	switch e.recordKind(t) {
 	case deletion.KeepStream:

@@ -1,8 +1,6 @@
 package evaluation
 
 import (
-	"fmt"
-
 	"sierradb/core/actor"
 	"sierradb/core/event"
 	"sierradb/core/segment"
@@ -23,9 +21,8 @@ func (e *Evaluator) CheckRetry(env *actor.Env, a *event.Append) Verdict {
 		}
 		pos, ok, err := e.log.Find(id, t.Partition, false)
 		if corrupt, _ := e.log.CorruptRange(t.Partition); err != nil && corrupt == nil {
-			// With a corrupt range, the partition takes no appends: see evaluate.
-			e.replica.Unreadable(env, err)
-			return answer(fmt.Errorf("look for an earlier append of this event id: %w", err))
+			// With a corrupt range, the partition takes no appends: see Evaluate.
+			return readFailed("look for an earlier append of this event id", err)
 		}
 		if ok {
 			return e.RetryOfCommitted(env, a, &t.Events[i], pos)
@@ -56,10 +53,9 @@ func (e *Evaluator) retryOfUncommitted(env *actor.Env, a *event.Append, ev *even
 func (e *Evaluator) RetryOfCommitted(
 	env *actor.Env, a *event.Append, ev *event.NewEvent, pos segment.Position,
 ) Verdict {
-	stored, err := e.TransactionWith(ev.ID, a.Transaction.Partition, pos)
+	stored, err := TransactionWith(e.log, ev.ID, a.Transaction.Partition, pos)
 	if err != nil {
-		e.replica.Unreadable(env, err)
-		return answer(fmt.Errorf("compare with the first append of this event id: %w", err))
+		return readFailed("compare with the first append of this event id", err)
 	}
 	if differs := compareWithStored(a, ev, &stored.Body); differs != 0 {
 		return refuse(&event.IDConflictError{ID: ev.ID, Differs: differs}, 0)
@@ -73,8 +69,8 @@ func (e *Evaluator) RetryOfCommitted(
 
 // TransactionWith reads the transaction in which the index has an event. A disk may return another frame, with a right
 // checksum; its partition is compared too, since another one may have an event of the same id.
-func (e *Evaluator) TransactionWith(id [16]byte, p event.PartitionID, pos segment.Position) (segment.Stored, error) {
-	stored, err := e.log.Transaction(pos)
+func TransactionWith(log Log, id [16]byte, p event.PartitionID, pos segment.Position) (segment.Stored, error) {
+	stored, err := log.Transaction(pos)
 	if err == nil && (stored.Partition != p || !containsID(&stored.Body, id)) {
 		err = &event.CorruptionError{
 			File: pos.Segment.Name(), Offset: pos.Offset, Reason: "another transaction stands here than the index says",

@@ -5,6 +5,7 @@ import (
 
 	"sierradb/core/actor"
 	"sierradb/core/event"
+	"sierradb/internal/base/feature"
 )
 
 // How a leader gives logical ticks to transactions, in the manner of a Lamport clock (contract D13). It does so in a
@@ -17,7 +18,7 @@ import (
 // reader merges those events, and a higher tick could push the next append of a pipeline behind its successor in
 // another bucket.
 func (e *Evaluator) assignTick(env *actor.Env, t *event.Transaction) int64 {
-	if !e.log.Upgraded() && e.commitTimes.tick == 0 && !t.HasTags() {
+	if e.log.Format() < feature.Ticks.Format && e.commitTimes.tick == 0 && !t.HasTags() {
 		return 0
 	}
 	last := max(e.commitTimes.tick, e.log.LastTick())
