@@ -18,7 +18,7 @@ func TestParseAddresses(t *testing.T) {
 	}
 	var cases []struct {
 		Input, Error, User, Password string
-		TLS                          bool
+		TLS, Spread                  bool
 		Addresses                    []string
 	}
 	if err := json.Unmarshal(text, &cases); err != nil {
@@ -35,6 +35,9 @@ func TestParseAddresses(t *testing.T) {
 		}
 		if bare, err := ParseAddresses(c.Input, 9090); (c.Password != "" || c.TLS) && err == nil {
 			t.Errorf("%q: ParseAddresses drops the login, and returns %q", c.Input, bare)
+		}
+		if spreads, _ := optionsIn(c.Input); spreads != c.Spread {
+			t.Errorf("%q: got spread=%t", c.Input, spreads)
 		}
 		switch {
 		case !slices.Equal(addresses, c.Addresses):

@@ -79,7 +79,7 @@ func (a *admission) fits(n *conn, patience time.Duration) bool {
 func (p *pool) connection(ctx context.Context, lateAfter time.Duration) (*conn, error) {
 	var held time.Duration
 	for {
-		n, err := p.pickSlot().get(ctx, p.c)
+		n, err := p.get(ctx)
 		deadline, hasDeadline := ctx.Deadline()
 		if err != nil || !hasDeadline {
 			return n, err

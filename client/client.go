@@ -66,10 +66,11 @@ type shared struct {
 
 	firstTimeout time.Duration // replaces Options.ReplyTimeout for hasty calls
 
-	leaders leaders // for Options.AppendToLeaders, as is ticks
+	leaders leaders // for Options.AppendToLeaders and Options.RouteReads, as is ticks
 	ticks   ticks
 
-	reached  atomic.Bool // a node has answered HELLO once
+	reached  atomic.Bool               // a node has answered HELLO once
+	fullAt   atomic.Pointer[time.Time] // when a node last refused a connection because of a limit
 	retries  retries
 	givenLog *slog.Logger // Options.Logger as it was given
 	warned   sync.Map     // the causes of the mistakes that were logged
@@ -96,6 +97,9 @@ func New(o Options) (*Client, error) {
 		return nil, err
 	}
 	c := &Client{shared: &shared{o: o, givenLog: given.Logger, nodes: nodes{addrs: addrs}, conns: map[*conn]struct{}{}}}
+	if spreads, _ := optionsIn(given.Addr); spreads {
+		c.nodes.spread(processSeed, given.Dial == nil)
+	}
 	if o.Strict {
 		c.strictness = refuseMistakes
 	}

@@ -26,7 +26,7 @@ type command struct {
 	seeksNewer  bool // if a node does not know the command, the other nodes are asked
 	hasFallback bool // the caller can do without the command, and does not wait for an upgrade
 	takesTick   bool // the command gets AFTER_TICK on a connection that uses ticks
-	hasTick     bool // the command has AFTER_TICK
+	hasTick     bool // a tick comes with the reply, or right behind it
 
 	check *conditionCheck // nil: the command has no condition, or that is not checked
 }

@@ -30,7 +30,7 @@ type conn struct {
 	node   Node          // the reply to HELLO
 	events messageReader // for replyReaders; owned by readLoop
 
-	usesTicks bool // the client appends at the leaders, and the node knows AFTER_TICK
+	usesTicks bool // the client sends commands to the leaders, and the node knows AFTER_TICK
 
 	credits chan struct{} // one element for each command without a reply
 	load    atomic.Int64  // number of commands without a reply
@@ -135,7 +135,7 @@ func (n *conn) begin(ctx context.Context, cmd *command) (chan result, error) {
 	reply := make(chan result, 1)
 	n.load.Add(1)
 	if err := n.send(cmd, reply, ctx.Value(hastyKey{}) != nil); err != nil {
-		n.load.Add(-1)
+		n.unload()
 		<-n.credits
 		return nil, err
 	}
@@ -355,6 +355,9 @@ func (n *conn) complete(c *call, r result) {
 	failure := r.err
 	if r.v.IsError() {
 		failure = parseError(r.v.Text())
+		if isFull(failure) && n.pooled.Load() { // an admin is refused only after the login
+			n.c.noteFull()
+		}
 	}
 	if failure != nil && n.pooled.Load() {
 		n.c.nodes.leaveAfter(failure, n)
@@ -362,17 +365,24 @@ func (n *conn) complete(c *call, r result) {
 	if c.reply != nil {
 		c.reply <- r
 		<-n.credits
-		if n.load.Add(-1) == 0 && n.retired.Load() {
-			n.fail(errLeft)
-		}
+		n.unload()
+	}
+}
+
+// unload takes a command off the load.
+func (n *conn) unload() {
+	if n.load.Add(-1) == 0 && n.retired.Load() {
+		n.retire()
 	}
 }
 
 // retire closes the connection once all its commands have their replies.
 func (n *conn) retire() {
 	n.retired.Store(true)
+	n.mu.Lock() // so a command that comes now is either answered or not sent
+	defer n.mu.Unlock()
 	if n.load.Load() == 0 {
-		n.fail(errLeft)
+		n.failLocked(errLeft)
 	}
 }
 
@@ -431,6 +441,10 @@ func (n *conn) staysSilent() bool {
 func (n *conn) fail(err error) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
+	n.failLocked(err)
+}
+
+func (n *conn) failLocked(err error) {
 	if n.err != nil {
 		return
 	}

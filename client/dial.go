@@ -10,9 +10,9 @@ import (
 	"time"
 )
 
-// dial opens a connection to the first node that can be reached. f receives pushes; it may be nil. Of several nodes,
-// those that don't answer at once get their full time only if no other one does.
-func (c *Client) dial(ctx context.Context, f *pushQueue) (n *conn, err error) {
+// dial opens a connection to the first node that can be reached. Of several nodes, those that don't answer at once get
+// their full time only if no other one does. The connection is for a subscription with the queue f, or for the pool p.
+func (c *Client) dial(ctx context.Context, f *pushQueue, p *pool) (n *conn, err error) {
 	limits := []time.Duration{c.o.quiet(), c.o.DialTimeout}
 	if len(c.nodes.addrs) == 1 || c.o.DialTimeout <= limits[0] {
 		limits = limits[1:]
@@ -22,10 +22,21 @@ func (c *Client) dial(ctx context.Context, f *pushQueue) (n *conn, err error) {
 		first := c.nodes.turn.Load()
 		for i := range uint64(len(c.nodes.addrs)) {
 			addr, turn := c.nodes.at(first+i), first+i
-			if n, err = c.dialNode(ctx, addr, turn, limit, f); err == nil || !errors.Is(err, ErrConnection) || ctx.Err() != nil {
-				return n, err
+			if n, err = c.dialNode(ctx, addr, turn, limit, f); err == nil {
+				for passed := first; passed < turn; passed++ {
+					c.nodes.leave(passed)
+				}
+				return n, nil
 			}
-			if len(c.nodes.addrs) > 1 { // else the present connections are the best there are
+			if !errors.Is(err, ErrConnection) || ctx.Err() != nil {
+				return nil, err
+			}
+			if isFull(err) { // the client keeps its connections to this node until another node takes one
+				c.noteFull()
+				if p != nil && p.leastBusy() != nil || c.makeRoom() {
+					return nil, err
+				}
+			} else if len(c.nodes.addrs) > 1 { // else the present connections are the best there are
 				c.nodes.leave(turn)
 			}
 			c.leaders.dropAll() // they may be why a node has no room for another connection
@@ -84,15 +95,18 @@ func (c *Client) dialNode(
 	if err == nil {
 		n.node, err = nodeFrom(v)
 	}
-	if err == nil || codeOf(err) == "LOADING" {
+	if err == nil || codeOf(err) == "LOADING" || isFull(err) {
 		c.reached.Store(true)
 	}
-	if err == nil && c.o.AppendToLeaders {
+	if err == nil && c.o.routes() {
 		c.leaders.notePartitions(n.node.Partitions)
 		n.usesTicks, err = n.knowsTicks(ctx)
 	}
 	if err != nil {
 		n.close(err)
+		if !isFull(err) || c.pool.first() == nil {
+			c.noteUnserved(ctx, addr, nc)
+		}
 		return nil, c.dialError(ctx, addr, err)
 	}
 	return n, nil
@@ -120,7 +134,11 @@ func (c *Client) dialError(ctx context.Context, addr string, err error) error {
 
 // open opens a network connection, with TLS if that is configured.
 func (c *Client) open(ctx context.Context, addr string) (net.Conn, error) {
-	nc, err := c.o.Dial(ctx, "tcp", addr)
+	dial := c.o.Dial
+	if h := c.nodes.hosts[addr]; h != nil {
+		dial = h.dial
+	}
+	nc, err := dial(ctx, "tcp", addr)
 	if err != nil || c.o.TLS == nil {
 		return nc, err
 	}
@@ -136,10 +154,19 @@ func (c *Client) open(ctx context.Context, addr string) (net.Conn, error) {
 	secured := tls.Client(nc, config)
 	if err := secured.HandshakeContext(ctx); err != nil {
 		nc.Close()
+		c.noteUnserved(ctx, addr, nc)
 		if errors.As(err, new(*tls.CertificateVerificationError)) {
 			err = fmt.Errorf("%w: %w", ErrCertificate, err)
 		}
 		return nil, err
 	}
 	return secured, nil
+}
+
+// noteUnserved takes a connection that was accepted but not served. The next one goes to another IP address of the
+// name, unless it was the caller who gave up.
+func (c *Client) noteUnserved(ctx context.Context, addr string, nc net.Conn) {
+	if h := c.nodes.hosts[addr]; h != nil && (ctx.Err() == nil || errors.Is(context.Cause(ctx), ErrConnection)) {
+		h.leaveIfAt(nc.RemoteAddr().String())
+	}
 }

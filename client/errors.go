@@ -101,7 +101,8 @@ var (
 	// ErrReply is returned when a reply is not one that the command can have. The server is not
 	// SierraDB, or a newer version.
 	ErrReply = errors.New("client: unexpected reply")
-	// ErrUnknown matches every [*UnknownError].
+	// ErrUnknown matches every [*UnknownError], and the error of any command of [Client.Do] or a pipeline that may have
+	// been carried out.
 	ErrUnknown = errors.New("outcome unknown")
 	// ErrGap is returned by Follow when the node skipped an event that was not trimmed, and did so again
 	// after reconnecting.
@@ -140,12 +141,15 @@ func (e *MatchedError) Unwrap() error { return e.Err }
 // attempts, such as context.Canceled or [ErrConnection], but with no error of a node: those say that nothing was
 // appended.
 type UnknownError struct {
-	IDs      []uuid.UUID // of the events, in order
+	IDs      []uuid.UUID // of the events, in order; none for [Client.DoRepeatable]
 	Attempts int         // how many were made
 	Err      error       // the last failure
 }
 
 func (e *UnknownError) Error() string {
+	if len(e.IDs) == 0 {
+		return fmt.Sprintf("outcome of the command unknown after %d attempts: %v", e.Attempts, e.Err)
+	}
 	return fmt.Sprintf("outcome of the append unknown after %d attempts (first event id %s): %v",
 		e.Attempts, e.IDs[0], e.Err)
 }

@@ -248,7 +248,7 @@ func (f *feed) connect(ctx context.Context) error {
 		return nil
 	}
 	pushes := newPushQueue()
-	n, err := f.c.dial(ctx, pushes)
+	n, err := f.c.dial(ctx, pushes, nil)
 	if err != nil {
 		return err
 	}

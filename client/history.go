@@ -71,13 +71,12 @@ func (c *Client) visitHistory(ctx context.Context, s StreamID, after *anchor, v 
 
 // historyPage is [Client.StreamPage] from a version on, with a packed page if the node has those.
 func (c *Client) historyPage(ctx context.Context, s StreamID, from uint64) (Page, error) {
-	if err := c.checkStream(s.ID); err != nil {
-		return Page{}, err
-	}
-	cmd := newCommand("ESCAN", s.ID)
-	cmd.packed = newCommand("EREAD", s.ID, "FROM").number(from).key(s.PartitionKey)
-	cmd.packed.word("COUNT").number(pageDefault).word("PACKED")
-	return c.page(ctx, cmd, ScanOptions{From: from}, s.PartitionKey, versionOf)
+	return readStream(c, s, func(ask asker) (Page, error) {
+		cmd := newCommand("ESCAN", s.ID)
+		cmd.packed = newCommand("EREAD", s.ID, "FROM").number(from).key(s.PartitionKey)
+		cmd.packed.word("COUNT").number(pageDefault).word("PACKED")
+		return c.page(ctx, ask, cmd, ScanOptions{From: from}, s.PartitionKey, versionOf)
+	})
 }
 
 func anchorOf(e *Event) anchor { return anchor{e.Version, e.ID.String()} }

@@ -30,6 +30,8 @@ type pair struct {
 	effect      int64 // the same of the last other event
 	subscriber  *fakeConn
 	refusesDial bool // node 0 takes no further connection
+	onlyReads   bool // the client routes no appends
+	isMirrored  bool // node 0 has a replica of both buckets
 }
 
 type pairNode struct {
@@ -48,7 +50,8 @@ func newPair(t *testing.T, change func(*pair)) *pair {
 	}
 	change(p)
 	p.db = open(t, "node:0", func(o *client.Options) {
-		o.AppendToLeaders = true
+		o.AppendToLeaders = !p.onlyReads
+		o.RouteReads = true
 		o.Dial = p.dial
 	})
 	return p
@@ -113,13 +116,16 @@ func fields(pairs ...any) string {
 
 func pairNodeID(index int) string { return uuid.UUID{byte(index + 1)}.String() }
 
-func pairState() string {
-	var nodes, buckets []string
+func (p *pair) state() string {
+	var nodes, buckets, replicas []string
+	if p.isMirrored {
+		replicas = []string{fields("node", 0, "state", "ok", "entries_behind", 0, "behind_ms", 0)}
+	}
 	for i := range 2 {
 		nodes = append(nodes, fields("node", i, "state", "up", "node_id", pairNodeID(i), "address", fmt.Sprint("node:", i),
 			"version", "0", "up_ms", 1, "heard_ms", 1, "leads", 1, "reason", ""))
 		buckets = append(buckets, fields("bucket", i, "state", "ok", "leader", i, "leader_ms", 1, "term", 1, "reason", "",
-			"replicas", []string{}))
+			"replicas", replicas))
 	}
 	return fields("node", 0, "nodes", nodes, "buckets", buckets)
 }
@@ -145,12 +151,18 @@ func (p *pair) answer(index int, c *fakeConn, cmd []string) string {
 		return fields("server", "sierradb", "version", "0", "proto", 3, "id", 1, "mode", "cluster", "role", "master",
 			"peer_id", pairNodeID(index), "num_partitions", 2)
 	case "ECLUSTER":
-		return pairState()
+		return p.state()
 	case "ETICK":
 		return fields("tick", node.clock)
 	case "ESVER":
 		p.showCause(node)
 		return ":0\r\n"
+	case "ESCAN":
+		p.showCause(node)
+		if node.refusal != "" {
+			return "-" + node.refusal + "\r\n"
+		}
+		return "%2\r\n+has_more\r\n#f\r\n+events\r\n*1\r\n" + of(0)
 	case "ESUB":
 		p.subscriber = c
 		return "+" + subscription + "\r\n>3\r\n+subscribe\r\n+" + subscription + "\r\n:1\r\n"
@@ -203,6 +215,15 @@ func (p *pair) mustAppend(bucket int, name string) {
 	}
 }
 
+// scan reads a stream of the bucket that node 1 leads.
+func (p *pair) scan() error {
+	page, err := p.db.StreamPage(within(p.t), eventIn(1, "").Stream, client.ScanOptions{})
+	if err == nil && len(page.Events) != 1 {
+		return fmt.Errorf("the page has %d events, want 1", len(page.Events))
+	}
+	return err
+}
+
 var pairCauses = map[string]func(p *pair) error{
 	"append at the current node": func(p *pair) error { return p.append(0, "Cause") },
 	"append at the leader":       func(p *pair) error { return p.append(1, "Cause") },
@@ -221,9 +242,14 @@ var pairCauses = map[string]func(p *pair) error{
 		return p.db.PipelineAppends(within(p.t), []client.NewEvent{eventIn(0, "Cause")})[0].Err
 	},
 	"read": func(p *pair) error {
-		_, _, err := p.db.StreamVersion(within(p.t), "s")
+		_, _, err := p.db.StreamVersion(within(p.t), eventIn(0, "").Stream)
 		return err
 	},
+	"version at the leader": func(p *pair) error {
+		_, _, err := p.db.StreamVersion(within(p.t), eventIn(1, "").Stream)
+		return err
+	},
+	"scan at the leader": (*pair).scan,
 	"push": func(p *pair) error {
 		go func() {
 			var c *fakeConn
@@ -358,4 +384,45 @@ func TestAppendToLeaders_FailedDialGivesUpTheConnections(t *testing.T) {
 		p.locked(func() { closed = len(p.nodes[1].conns) == 0 })
 		return closed
 	})
+}
+
+func TestRouteReads_ReadBeforeEffect(t *testing.T) {
+	for name, effect := range pairEffects {
+		t.Run(name, func(t *testing.T) {
+			p := newPair(t, func(p *pair) { p.onlyReads = true })
+			eventually(t, func() bool { return p.scan() == nil && p.count(1, "ESCAN") > 0 })
+			if err := effect(p); err != nil {
+				t.Fatal(err)
+			}
+			p.locked(func() {
+				if p.effect <= p.cause {
+					t.Errorf("the effect has the tick %d, and the event that was read %d", p.effect, p.cause)
+				}
+			})
+			if n := p.count(1, "EAPPEND"); n > 0 {
+				t.Errorf("the leader has got %d appends", n)
+			}
+		})
+	}
+}
+
+func TestRouteReads_OwnNodeServes(t *testing.T) {
+	for name, c := range map[string]struct {
+		change   func(*pair)
+		atLeader int
+	}{
+		"if it has a replica": {func(p *pair) { p.isMirrored = true }, 0},
+		"if the leader fails": {func(p *pair) { p.nodes[1].refusal = "UNAVAILABLE no quorum" }, 1},
+	} {
+		t.Run(name, func(t *testing.T) {
+			p := newPair(t, c.change)
+			eventually(t, func() bool { return p.append(1, "First") == nil && p.count(1, "EAPPEND") > 0 })
+			if err := errors.Join(p.scan(), p.scan()); err != nil {
+				t.Fatal(err)
+			}
+			if own, leader := p.count(0, "ESCAN"), p.count(1, "ESCAN"); own != 2 || leader != c.atLeader {
+				t.Errorf("the own node has got %d scans and the leader %d, want 2 and %d", own, leader, c.atLeader)
+			}
+		})
+	}
 }

@@ -257,7 +257,7 @@ func (b *batch) renew(ctx context.Context, ask asker) error {
 	sent, receipts := time.Now(), receiptsOf(b.jobs)
 	v, err := ask(ctx, b.about("EGEXTEND", receipts))
 	held := make(map[string]bool)
-	if refusal := (*Error)(nil); errors.As(err, &refusal) && refusal.Code == "ERR" { // an older release can't tell
+	if codeOf(err) == "ERR" && !isFull(err) { // an older release can't tell
 		b.timeout.CompareAndSwap(0, int64(3*renewEvery))
 		receipts = nil
 	} else {

@@ -2,10 +2,7 @@ package client
 
 import (
 	"context"
-	"fmt"
-	"slices"
 	"strconv"
-	"strings"
 	"time"
 
 	"sierradb/commands/resp3"
@@ -91,47 +88,4 @@ func (c *Client) Time(ctx context.Context) (time.Time, error) {
 		}
 	}
 	return time.Time{}, unexpected("two numbers", v)
-}
-
-// notShared lists commands that change the connection, which other goroutines use too.
-var notShared = []string{
-	"HELLO", "RESET", "QUIT", "MULTI", "EXEC", "DISCARD", "SELECT", "AUTH", "ESUB", "EPSUB", "EACK", "EUNSUB",
-}
-
-// Do sends any other command. Words of type []byte are sent as they are, all others as
-// fmt.Sprint formats them. An error reply is returned as an error, any other reply as the node
-// sent it. The command is retried only if it did not reach the node. If it blocks, later
-// commands on the same connection wait too.
-func (c *Client) Do(ctx context.Context, words ...any) (Value, error) {
-	cmd, err := commandOf(words)
-	if err != nil {
-		return Value{}, err
-	}
-	if err := c.tellTick(ctx); err != nil {
-		return Value{}, err
-	}
-	v, _, err := c.run(ctx, retryUnsent, cmd)
-	return v, err
-}
-
-// commandOf encodes the words of a command for a connection that is shared.
-func commandOf(words []any) (*command, error) {
-	if len(words) == 0 {
-		return nil, &Error{Code: "SYNTAX", Text: "no command"}
-	}
-	cmd, name := newCommand(), ""
-	for i, w := range words {
-		text, ok := w.([]byte)
-		if !ok {
-			text = fmt.Append(nil, w)
-		}
-		cmd.bytes(text)
-		if i == 0 {
-			name = strings.ToUpper(string(text))
-		}
-	}
-	if slices.Contains(notShared, name) {
-		return nil, &Error{Code: "INVALIDARG", Text: name + " is not for connections that are shared"}
-	}
-	return cmd, nil
 }

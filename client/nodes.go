@@ -14,7 +14,8 @@ import (
 // node is then wherever a new connection leads.
 type nodes struct {
 	addrs []string
-	turn  atomic.Uint64 // the node is addrs[turn modulo their number]
+	turn  atomic.Uint64    // the node is addrs[turn modulo their number]
+	hosts map[string]*host // by address, if the client chooses among the IP addresses of a name
 }
 
 // nodesOf reads Options.Addr. A program that dials by itself may also use addresses that mean something to it alone,
@@ -45,7 +46,18 @@ func nodesOf(o *Options) ([]string, error) {
 func (n *nodes) at(turn uint64) string { return n.addrs[turn%uint64(len(n.addrs))] }
 
 // leave goes on to the next node, unless somebody has done so since turn.
-func (n *nodes) leave(turn uint64) { n.turn.CompareAndSwap(turn, turn+1) }
+func (n *nodes) leave(turn uint64) {
+	h := n.hosts[n.at(turn)]
+	if h == nil {
+		n.turn.CompareAndSwap(turn, turn+1)
+		return
+	}
+	h.mu.Lock() // so that no connection of the next turn goes to the old IP address
+	defer h.mu.Unlock()
+	if n.turn.CompareAndSwap(turn, turn+1) {
+		h.isLeft = true
+	}
+}
 
 // leaveAfter leaves the node of a connection if err says so.
 func (n *nodes) leaveAfter(err error, c *conn) {

@@ -7,7 +7,6 @@ import (
 	"errors"
 	"log/slog"
 	"net"
-	"strings"
 	"time"
 )
 
@@ -17,6 +16,9 @@ type Options struct {
 	// Addr names the node, or the nodes of a cluster with commas between them: see [ParseAddresses]. The port is 9090
 	// if it is left out. A URL may also have what the next fields say, for all nodes: rediss://app:password@db1:9090.
 	// Fields that are set win.
+	//
+	// The client tries the nodes in the listed order. With ?spread=true at the end, it uses a random order, which is the
+	// same for all clients of the process. That includes the IP addresses of one name, unless Dial is set.
 	Addr string
 	Name string      // name of the connections in CLIENT LIST; "sierradb-go"
 	TLS  *tls.Config // nil: no encryption, unless Addr has rediss://
@@ -25,7 +27,8 @@ type Options struct {
 	User, Password string
 
 	// Connections is how many connections commands share, 4. A new one is opened only when all
-	// others are busy. Subscriptions and reads that block use connections of their own.
+	// others are busy, and all but one are closed when they are idle. Subscriptions and reads that block use
+	// connections of their own.
 	Connections int
 	// Inflight is how many commands may be without a reply on a connection, 1,024. That is also
 	// the default limit of a node. Further commands wait.
@@ -35,6 +38,9 @@ type Options struct {
 	// takes one more connection to each node that leads. If a leader can't be reached, its appends take the usual way,
 	// as pipelines and all other commands do. An append still comes after all that this client has appended or read.
 	AppendToLeaders bool
+	// RouteReads sends the reads of a stream to the leader of its bucket if the client's own node has no replica of it,
+	// on the same connections as AppendToLeaders. That covers scans, versions, aggregates and decisions of one stream.
+	RouteReads bool
 
 	// DialTimeout is the time limit for connecting, including HELLO, 5 s.
 	DialTimeout time.Duration
@@ -69,8 +75,9 @@ type Options struct {
 
 // mistake describes a setting that is valid but probably not meant, or returns "".
 func (o *Options) mistake() string {
-	if strings.Contains(o.Addr, "?") {
-		return "the client ignores what follows a ? in an address; leave it out, and give each setting as an option"
+	if _, hasIgnored := optionsIn(o.Addr); hasIgnored {
+		return "the client ignores what follows a ? in an address, except spread=true; leave it out, and give each " +
+			"setting as an option"
 	}
 	return cmp.Or(missingUnit("Options.DialTimeout", o.DialTimeout), missingUnit("Options.ReplyTimeout", o.ReplyTimeout),
 		missingUnit("Retry.For", o.Retry.For), missingUnit("Retry.Max", o.Retry.Max))
@@ -96,6 +103,9 @@ func (o Options) withDefaults() (Options, error) {
 	}
 	return o, nil
 }
+
+// routes reports whether the client sends commands to other nodes than its own.
+func (o *Options) routes() bool { return o.AppendToLeaders || o.RouteReads }
 
 // quiet is quietMax, or less if the program is less patient.
 func (o *Options) quiet() time.Duration { return min(quietMax, o.ReplyTimeout/4) }

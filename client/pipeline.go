@@ -14,7 +14,7 @@ type Reply struct {
 
 // Pipeline sends commands in order on one connection, without waiting for replies in between, and returns the reply to
 // each. So appends to one bucket are stored in that order, and share syncs of the disk. They are no transaction: one
-// may fail and the next succeed. Nothing is retried, and after [ErrConnection] a command may have been run.
+// may fail and the next succeed. Nothing is retried, and after [ErrUnknown] a command may have been run.
 func (c *Client) Pipeline(ctx context.Context, commands ...[]any) []Reply {
 	replies := make([]Reply, len(commands))
 	c.pipeline(ctx, len(commands), func(i int) (*command, error) { return commandOf(commands[i]) },
@@ -29,9 +29,8 @@ type AppendReply struct {
 }
 
 // PipelineAppends is [Client.Pipeline] for transactions, each of which is as [Client.Commit] takes it. It is the
-// fastest way to append many events on one connection. Nothing is retried: after [ErrConnection], [ErrTimeout],
-// [ErrDatabase] or the end of ctx, a transaction may be stored. So give each event an ID, which makes it safe to append
-// the transaction again.
+// fastest way to append many events on one connection. Nothing is retried: after [ErrUnknown], a transaction may be
+// stored. So give each event an ID, which makes it safe to append the transaction again.
 func (c *Client) PipelineAppends(ctx context.Context, transactions ...[]NewEvent) []AppendReply {
 	replies := make([]AppendReply, len(transactions))
 	var firstErr error
@@ -81,7 +80,11 @@ func (c *Client) pipeline(
 	var n *conn
 	lost := c.tellTick(ctx)
 	if lost == nil {
-		n, lost = c.pool.pickSlot().get(ctx, c)
+		n, lost = c.pool.get(ctx)
+	}
+	if lost == nil {
+		n.load.Add(1) // or a connection that is retired would be closed between two commands
+		defer n.unload()
 	}
 	sent := make([]chan result, count)
 	for i := range sent {
@@ -99,9 +102,13 @@ func (c *Client) pipeline(
 		if reply == nil {
 			continue
 		}
-		v, _, err := n.await(ctx, reply)
+		v, uncertain, err := n.await(ctx, reply)
 		if err == nil && v.IsError() {
 			v, err = Value{}, parseError(v.Text())
+			uncertain = isInconclusive(err)
+		}
+		if err != nil && uncertain {
+			err = unknownOutcome{err}
 		}
 		take(i, v, err)
 	}

@@ -13,6 +13,7 @@ type pool struct {
 	c         *Client
 	slots     []slot
 	admission *admission
+	fallback  *pool // lends its connection if a node has no room for one of this pool; may be nil
 }
 
 // A slot holds one connection of a pool and opens a new one when it is lost.
@@ -106,6 +107,22 @@ func (p *pool) run(ctx context.Context, k retryMode, cmd *command) (Value, attem
 // append.timeout_ms, and each time the client waits twice as long, so that a slow cluster is not flooded.
 var errLate = fmt.Errorf("%w: %w about an append", ErrConnection, errSilent)
 
+// get returns the connection for a command. If the node has no room for another one, that is one of those that are open.
+func (p *pool) get(ctx context.Context) (*conn, error) {
+	if p.c.wasFullLately() {
+		if n := p.leastBusy(); n != nil {
+			return n, nil
+		}
+	}
+	n, err := p.pickSlot().get(ctx, p)
+	if err != nil && isFull(err) {
+		if n := p.leastBusy(); n != nil {
+			return n, nil
+		}
+	}
+	return n, err
+}
+
 // pickSlot returns the first idle slot, so that few callers use few connections, or else the
 // least busy one.
 func (p *pool) pickSlot() *slot {
@@ -126,7 +143,8 @@ func (p *pool) pickSlot() *slot {
 }
 
 // get returns the slot's connection. If it is lost, get opens a new one.
-func (s *slot) get(ctx context.Context, c *Client) (*conn, error) {
+func (s *slot) get(ctx context.Context, p *pool) (*conn, error) {
+	c := p.c
 	if n := s.alive(c); n != nil {
 		return n, nil
 	}
@@ -147,7 +165,7 @@ func (s *slot) get(ctx context.Context, c *Client) (*conn, error) {
 	if old := s.current.Swap(nil); old != nil && old != s.leasing {
 		old.retire() // before the dial, since the node may have no room for both
 	}
-	n, err := c.dial(ctx, nil)
+	n, err := c.dial(ctx, nil, p)
 	if err != nil {
 		s.dialErr = nil
 		if errors.Is(err, ErrConnection) {
@@ -161,6 +179,13 @@ func (s *slot) get(ctx context.Context, c *Client) (*conn, error) {
 	n.pooled.Store(true)
 	if s.keeps {
 		go n.pingWhileIdle()
+	}
+	if len(p.slots) > 1 { // the pool of a loop or a worker has one
+		go n.whenIdle(func() {
+			if n != p.first() {
+				n.retire()
+			}
+		})
 	}
 	s.current.Store(n)
 	return n, nil
@@ -176,10 +201,10 @@ func (s *slot) endLeases() {
 	s.leasing = nil
 }
 
-// alive returns the slot's connection, or nil if it is lost or leads to a node that was left.
+// alive returns the slot's connection, or nil if it is lost, retired or leads to a node that was left.
 func (s *slot) alive(c *Client) *conn {
 	n := s.current.Load()
-	if n == nil || n.turn != c.nodes.turn.Load() || n.isDead() {
+	if n == nil || n.turn != c.nodes.turn.Load() || n.retired.Load() || n.isDead() {
 		return nil
 	}
 	return n

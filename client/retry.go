@@ -12,7 +12,7 @@ import (
 )
 
 // Retry says how long a command is retried. These are retried: any command that did not reach
-// the node; reads and appends whose connection was lost; commands that failed with BUSY,
+// the node, also because of a limit of connections; reads and appends whose connection was lost or that got BUSY,
 // UNAVAILABLE, NOTLEADER or TIMEOUT; appends that failed with DBOPFAILED. All other errors are
 // final, and so is the UNAVAILABLE of a command that needs ECLUSTER UPGRADE for a store format.
 type Retry struct {
@@ -144,6 +144,8 @@ func (k retryMode) allows(err error, sent bool) bool {
 	switch code := codeOf(err); {
 	case isRefusal(err), awaitsOperator(err):
 		return false
+	case isFull(err):
+		return true
 	case code == "" && !errors.Is(err, ErrConnection):
 		return false // the context has ended, the client is closed, or the reply is invalid
 	case code == "":
@@ -194,7 +196,7 @@ func (c *Client) runBy(
 		a.n++
 		if err == nil && v.IsError() {
 			err = parseError(v.Text())
-			sent = sent && (errors.Is(err, ErrTimeout) || errors.Is(err, ErrDatabase))
+			sent = sent && isInconclusive(err)
 		}
 		if err == nil {
 			return v, a, nil

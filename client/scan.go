@@ -65,22 +65,21 @@ func (c *Client) ScanPartition(ctx context.Context, p Partition, o ScanOptions) 
 
 // StreamPage returns the first page of the range that o selects of a stream.
 func (c *Client) StreamPage(ctx context.Context, stream string, o ScanOptions) (Page, error) {
-	if err := c.checkStream(stream); err != nil {
-		return Page{}, err
-	}
-	return c.page(ctx, newCommand("ESCAN", stream), o, o.PartitionKey, versionOf)
+	return readStream(c, StreamID{ID: stream, PartitionKey: o.PartitionKey}, func(ask asker) (Page, error) {
+		return c.page(ctx, ask, newCommand("ESCAN", stream), o, o.PartitionKey, versionOf)
+	})
 }
 
 // PartitionPage returns the first page of the range that o selects of a partition.
 func (c *Client) PartitionPage(ctx context.Context, p Partition, o ScanOptions) (Page, error) {
-	return c.page(ctx, newCommand("EPSCAN", p.selector()), o, uuid.Nil, sequenceOf)
+	return c.page(ctx, c.askOwnNode, newCommand("EPSCAN", p.selector()), o, uuid.Nil, sequenceOf)
 }
 
 func versionOf(e *Event) uint64  { return e.Version }
 func sequenceOf(e *Event) uint64 { return e.Sequence }
 
 func (c *Client) page(
-	ctx context.Context, cmd *command, o ScanOptions, key uuid.UUID, position func(*Event) uint64,
+	ctx context.Context, ask asker, cmd *command, o ScanOptions, key uuid.UUID, position func(*Event) uint64,
 ) (Page, error) {
 	if err := c.suspect(o.mistake()); err != nil {
 		return Page{}, err
@@ -108,7 +107,7 @@ func (c *Client) page(
 	if cmd.packed != nil {
 		cmd.packed.read = p.readPacked
 	}
-	v, _, err := c.run(ctx, retryRead, cmd.key(key).word("COUNT").number(uint64(count)))
+	v, err := ask(ctx, cmd.key(key).word("COUNT").number(uint64(count)))
 	if err != nil {
 		return Page{}, err
 	}

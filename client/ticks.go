@@ -6,7 +6,7 @@ import (
 	"sync/atomic"
 )
 
-// ticks keeps causes before their effects for a client that appends at several nodes. Each append names the highest
+// ticks keeps causes before their effects for a client that uses several nodes. Each append names the highest
 // tick that the client has got, and its reply has a new one. Other replies and pushes have none, so after those the
 // client asks its current node for a tick before it appends elsewhere.
 type ticks struct {
@@ -15,7 +15,7 @@ type ticks struct {
 	below   uint64 // the highest of the ticks that have come since, and were lower
 
 	received  backlog       // replies and pushes that highest may not stand for
-	atLeaders backlog       // appends that the current node may not have heard of
+	atLeaders backlog       // appends and reads that the current node may not have heard of
 	asking    chan struct{} // a lock: holds an element while a goroutine asks for a tick
 }
 
@@ -43,7 +43,7 @@ func (t *ticks) note(named, got uint64) {
 
 // noteReceived is called before the program gets a reply or a push without a tick.
 func (c *Client) noteReceived() {
-	if c.o.AppendToLeaders {
+	if c.o.routes() {
 		c.ticks.received.note()
 	}
 }
@@ -73,6 +73,33 @@ func (n *conn) doAfterTick(ctx context.Context, cmd *command) (v Value, sent boo
 	return v, sent, err
 }
 
+// readWithTick sends a read and ETICK together. A node takes that tick when it sends the reply, so the tick covers the
+// events that were read, and costs no round trip.
+func (n *conn) readWithTick(ctx context.Context, cmd *command) (Value, error) {
+	cmd.hasTick = true
+	if cmd.packed != nil {
+		cmd.packed.hasTick = true
+	}
+	reply, err := n.begin(ctx, cmd)
+	if err != nil {
+		return Value{}, err
+	}
+	request := newCommand("ETICK")
+	request.hasTick = true
+	answer, err := n.ask(ctx, request)
+	r := fieldReader{v: answer, err: err}
+	tick := r.count("tick")
+	if r.err != nil {
+		return Value{}, r.err
+	}
+	n.c.ticks.note(0, tick)
+	v, _, err := n.await(ctx, reply)
+	if err == nil && v.IsError() {
+		err = parseError(v.Text())
+	}
+	return v, err
+}
+
 // askForTick gets a tick for all that the client has received, unless it has one, and reports whether it has one then.
 // Concurrent appends share the request. It neither dials nor retries, since an append can take the usual way instead.
 func (c *Client) askForTick(ctx context.Context) bool {
@@ -93,7 +120,7 @@ func (c *Client) askForTick(ctx context.Context) bool {
 		return true
 	}
 	noted := received.noted.Load()
-	n := c.pool.pickSlot().alive(c)
+	n := c.pool.leastBusy()
 	if n == nil || !n.usesTicks {
 		return false
 	}
@@ -104,8 +131,8 @@ func (c *Client) askForTick(ctx context.Context) bool {
 	return true
 }
 
-// tellTick lets the current node catch up with the appends at other nodes. It precedes the commands that name no tick
-// and may be appends: those of pipelines and of [Client.Do].
+// tellTick lets the current node catch up with the appends and reads at other nodes. It precedes the commands that name
+// no tick and may be appends: those of pipelines and of [Client.Do].
 func (c *Client) tellTick(ctx context.Context) error {
 	appends := &c.ticks.atLeaders
 	noted := appends.noted.Load()

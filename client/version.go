@@ -16,20 +16,19 @@ func (c *Client) StreamVersion(ctx context.Context, stream string) (version uint
 func (c *Client) KeyedStreamVersion(
 	ctx context.Context, stream string, key uuid.UUID,
 ) (version uint64, found bool, err error) {
-	if err := c.checkStream(stream); err != nil {
+	v, err := readStream(c, StreamID{ID: stream, PartitionKey: key}, func(ask asker) (Value, error) {
+		return ask(ctx, newCommand("ESVER", stream).key(key))
+	})
+	if err != nil {
 		return 0, false, err
 	}
-	return c.position(ctx, newCommand("ESVER", stream).key(key))
+	return positionFrom(v)
 }
 
 // PartitionSequence returns the sequence of a partition's last event. found is false if it has
 // none.
 func (c *Client) PartitionSequence(ctx context.Context, p Partition) (sequence uint64, found bool, err error) {
-	return c.position(ctx, newCommand("EPSEQ", p.selector()))
-}
-
-func (c *Client) position(ctx context.Context, cmd *command) (uint64, bool, error) {
-	v, _, err := c.run(ctx, retryRead, cmd)
+	v, err := c.askOwnNode(ctx, newCommand("EPSEQ", p.selector()))
 	if err != nil {
 		return 0, false, err
 	}

@@ -84,7 +84,9 @@ func (c *Client) Work(ctx context.Context, w Worker) error {
 	own.slots[0].keeps = true
 	ask, done := c.askerOf(own)
 	defer done()
-	aside, doneAside := c.consumer() // it connects when a batch first takes long
+	second := newPool(c, 1) // it connects when a batch first takes long
+	second.fallback = &own
+	aside, doneAside := c.askerOf(second)
 	defer doneAside()
 	wait := uint64(workWait)
 	if w.UntilEnd {
