@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"sierradb/core/event"
+	"sierradb/internal/base/split"
 )
 
 // EDeleted is the EDELETED module: it says which nodes have deletions out of their files.
@@ -70,9 +71,9 @@ func (c *edeleted) Parse(a *Args) error {
 
 func (c *edeleted) Run(call *Call) {
 	info := call.Info()
-	p, err := event.ParsePosition(c.position, info.Buckets, call.Partitions())
+	p, err := split.ParsePosition(c.position, info.Cluster, info.Buckets, call.Partitions())
 	switch {
-	case p.Cluster != 0 && p.Cluster != info.Cluster:
+	case p.Cluster != 0 && p.Cluster != info.Cluster && !split.MayPrecede(&p, info.Cluster):
 		call.Fail(Errorf(WrongPos, "the position is one of another store, or of this one before it was restored: "+
 			"delete again, which returns a new one"))
 	case err != nil:

@@ -1,10 +1,9 @@
 package commands
 
 import (
-	"fmt"
-
 	"sierradb/core/actor"
 	"sierradb/core/event"
+	"sierradb/internal/base/split"
 )
 
 // pullCommand is the common part of EREAD and EPREAD: FROM a number, LATEST, a time or a position.
@@ -146,10 +145,9 @@ func (c *pullCommand) readPosition(call *Call, dst *event.Position) bool {
 // then the command is answered.
 func (c *Call) position(dst *event.Position, text []byte) bool {
 	info := c.s.store.Info()
-	p, err := event.ParsePosition(text, info.Buckets, c.s.partitions)
+	p, err := split.ParsePosition(text, info.Cluster, info.Buckets, c.s.partitions)
 	if err != nil && p.Cluster != 0 && info.Cluster != 0 && p.Cluster != info.Cluster {
-		c.Fail(fmt.Errorf("%w: it is that of another store, or of this one before it got other buckets: "+
-			"begin with FROM 0", event.ErrWrongPosition))
+		c.Fail(split.ErrOtherStore)
 		return false
 	}
 	if err != nil {

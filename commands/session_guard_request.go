@@ -8,6 +8,7 @@ import (
 	"sierradb/core/event"
 	"sierradb/core/route"
 	"sierradb/internal/base/guard"
+	"sierradb/internal/base/split"
 )
 
 // The store trusts its requests, since the built-in commands check all that clients send. These are the same checks for
@@ -142,6 +143,7 @@ func (s *Session) wrongDeletion(q *event.Query) error {
 		return nil
 	case d.Position.Places == nil: // every node would seem to be done
 		return guard.Invalidf("ProveSwept needs the Position of a deletion, or one of PullEvents with Latest")
+	case split.MayPrecede(&d.Position, s.store.Info().Cluster):
 	case d.Position.Cluster != s.store.Info().Cluster:
 		return fmt.Errorf("%w: it is one of another store, or of this one before it was restored: "+
 			"delete again, which returns a new one", event.ErrWrongPosition)
@@ -165,6 +167,9 @@ func wrongRule(rule event.Rule) error {
 }
 
 func (s *Session) wrongPosition(p *event.Position) error {
+	if split.MayPrecede(p, s.store.Info().Cluster) { // the router knows how many buckets that store had
+		return nil
+	}
 	if n := len(p.Places); p.Places != nil && n != s.store.Info().Buckets || int(p.Turn) >= max(n, 1) {
 		return guard.Invalidf("the position is that of a store with another number of buckets")
 	}

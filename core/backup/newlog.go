@@ -10,19 +10,21 @@ import (
 	"sierradb/core/event"
 	"sierradb/core/segment"
 	"sierradb/internal/base/job"
+	"sierradb/internal/base/split"
 	"sierradb/vfs"
 )
 
 const (
 	// tableEvents is how many events the index of a new log keeps in memory.
-	tableEvents = 1 << 17
+	tableEvents = 1 << 15
 	// firstTerm is that of all its entries. Nothing that the old logs say of leaders and members is taken over.
-	firstTerm = 1
+	firstTerm = split.Term
 )
 
 // newLog writes the log of a new bucket, and its index.
 type newLog struct {
 	fs          vfs.FS
+	id          event.BucketID
 	bucket      *bucket.Bucket
 	segmentSize int64
 	term        uint64          // of the entries that are added
@@ -32,7 +34,8 @@ type newLog struct {
 
 	rand            *actor.Rand
 	own             event.PartitionID
-	records         uint64 // in the own partition
+	ownEvents       event.Sequence           // how many the own partition has
+	ownVersions     map[string]event.Version // the same by stream
 	firstCommitTime int64
 	isNew           bool                    // it has tombstones, or one of its old logs has commit times
 	stored          int64                   // the latest commit time; 0: there is none yet
@@ -54,8 +57,11 @@ func openLog(fs vfs.FS, id core.Identity, b event.BucketID, r *actor.Rand) (*new
 	}
 	// A log begins with the empty entry of its first leader.
 	first := segment.Entry{Kind: segment.Empty, Term: firstTerm, Index: 1}
-	return &newLog{fs: fs, bucket: opened, segmentSize: id.SegmentSize, term: firstTerm, waiting: []segment.Entry{first},
-		rand: r, own: event.PartitionID(id.Partitions), firstOf: make(map[event.StreamKey]int)}, nil
+	return &newLog{
+		fs: fs, id: b, bucket: opened, segmentSize: id.SegmentSize, term: firstTerm, waiting: []segment.Entry{first},
+		rand: r, own: event.PartitionID(id.Partitions), ownVersions: make(map[string]event.Version),
+		firstOf: make(map[event.StreamKey]int),
+	}, nil
 }
 
 // add adds a transaction. It says that all before it is committed, which is true by the time that anybody reads it, and
@@ -97,11 +103,8 @@ func (l *newLog) write() error {
 	return nil
 }
 
-// finish ends the log with its records, and commits it.
-func (l *newLog) finish(rules []event.Rule) error {
-	if err := l.addRecords(rules); err != nil {
-		return err
-	}
+// finish writes the entries that wait, and commits the log.
+func (l *newLog) finish() error {
 	if err := l.write(); err != nil {
 		return err
 	}

@@ -7,6 +7,7 @@ import (
 
 	"sierradb/core/deletion"
 	"sierradb/core/event"
+	"sierradb/core/route"
 	"sierradb/core/segment"
 )
 
@@ -89,18 +90,26 @@ func (l *newLog) nextCommitTime(stored int64) segment.CommitTime {
 	return segment.CommitTime{Stored: l.stored}
 }
 
-// addRecord adds a record. It repeats the last tick, since recovery looks for that in the last transaction.
 func (l *newLog) addRecord(r *deletion.Record) {
+	var format segment.StoreFormat
+	if r.Kind == deletion.KeepStream {
+		format = segment.Format6
+	}
+	l.addOwn(r.Transaction(l.own).Events[0], format)
+}
+
+// addOwn adds an event that needs a format to the own partition. It repeats the last tick, since recovery looks for
+// that in the last transaction.
+func (l *newLog) addOwn(ev event.NewEvent, format segment.StoreFormat) {
 	commitTime := l.nextCommitTime(1)
 	commitTime.Tick, commitTime.Noise = l.tick, uint32(l.rand.Uint64())
-	if r.Kind == deletion.KeepStream {
-		commitTime.Format = segment.Format6
-	}
-	txn, n := r.Transaction(l.own), l.records
-	l.records++
-	l.add(commitTime, &txn, event.Sequence(n), []event.Assigned{
-		{ID: event.NewID(l.rand, commitTime.Stored, txn.Key), Version: event.Version(n), Timestamp: commitTime.Stored},
-	})
+	commitTime.Format = format
+	txn := event.Transaction{Key: route.HomeOf(ev.Stream), Partition: l.own, Events: []event.NewEvent{ev}}
+	l.add(commitTime, &txn, l.ownEvents, []event.Assigned{{
+		ID: event.NewID(l.rand, commitTime.Stored, txn.Key), Version: l.ownVersions[ev.Stream], Timestamp: commitTime.Stored,
+	}})
+	l.ownEvents++
+	l.ownVersions[ev.Stream]++
 }
 
 // fates are those of the events of one transaction. They are a [segment.Judge] for it.

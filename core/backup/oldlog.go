@@ -12,6 +12,7 @@ import (
 	"sierradb/core/event"
 	"sierradb/core/inspect"
 	"sierradb/core/segment"
+	"sierradb/internal/base/split"
 )
 
 // An oldLog is the log of a source, for a restore that writes new logs instead of copying files.
@@ -25,9 +26,13 @@ type oldLog struct {
 	// What the first reading has found.
 	deletions         *inspect.Deletions
 	timeline          deletion.Timeline
-	first             int64  // the commit time of the first transaction that has one, else 0
-	term              uint64 // the highest one of the log and its raft.state
-	withoutCommitTime bool   // it has transactions without a commit time
+	first             int64         // the commit time of the first transaction that has one, else 0
+	term              uint64        // the highest one of the log and its raft.state
+	withoutCommitTime bool          // it has transactions without a commit time
+	hasGroups         bool          // there are groups, or were
+	last              deletion.Mark // of the last transaction
+	splitEnd          deletion.Mark // of the marker of a split, else 0
+	splitStored       int64         // the stored time of that marker
 }
 
 // logEnd is the last frame of a log. The zero value is the end of an empty log.
@@ -52,37 +57,69 @@ func (p *Plan) oldLog(b event.BucketID) *oldLog {
 
 // survey reads the log for the first time. It shows each transaction to look, unless that is nil.
 func (o *oldLog) survey(look func(event.Place, *segment.Body)) error {
+	return o.surveyFrames(func(at event.Place, _ *segment.Frame, body *segment.Body) error {
+		if look != nil && body != nil {
+			look(at, body)
+		}
+		return nil
+	})
+}
+
+// surveyFrames is survey, but shows all frames, as walkBodies does.
+func (o *oldLog) surveyFrames(look func(event.Place, *segment.Frame, *segment.Body) error) error {
 	o.deletions = inspect.NewDeletions(o.identity)
 	var first deletion.Mark
 	var end logEnd
-	err := o.walk(func(at event.Place, f *segment.Frame) error {
-		e := &f.Entry
+	err := o.walkBodies(func(at event.Place, f *segment.Frame, body *segment.Body) error {
 		end = endAt(at, f)
-		o.term = max(o.term, e.Term)
-		if e.Kind != segment.Transaction {
-			return nil
+		o.term = max(o.term, f.Entry.Term)
+		if body == nil {
+			return look(at, f, nil)
 		}
-		body, err := segment.DecodeBody(e.Index, e.Data)
-		if err != nil {
-			return err
-		}
+		o.last = deletion.MarkOf(at)
 		if o.first == 0 {
-			o.first, first = body.Stored, deletion.MarkOf(at)
+			o.first, first = body.Stored, o.last
 		}
 		o.Stored = body.Stored
 		o.withoutCommitTime = o.withoutCommitTime || body.Stored == 0
-		if r, ok := o.recordOf(&body); ok {
-			o.timeline = o.timeline.With(r.Kind, deletion.MarkOf(at), body.Stored)
+		if o.isOwn(body) {
+			o.noteOwn(o.last, body)
 		}
-		if look != nil {
-			look(at, &body)
+		if err := look(at, f, body); err != nil {
+			return err
 		}
-		return o.deletions.Take(e)
+		return o.deletions.Take(&f.Entry)
 	})
 	o.first = o.timeline.Time(first, o.first)
 	o.end = &end
 	return err
 }
+
+// noteOwn takes in a transaction of the own partition.
+func (o *oldLog) noteOwn(at deletion.Mark, body *segment.Body) {
+	defer body.Reset()
+	var ev event.Event
+	body.Next(&ev)
+	switch {
+	case deletion.IsRecord(&ev):
+		o.timeline = o.timeline.With(deletion.Decode(&ev).Kind, at, body.Stored)
+	case ev.Stream == split.MarkerStream:
+		o.splitEnd, o.splitStored = at, body.Stored
+	case !split.IsStream(ev.Stream):
+		o.hasGroups = true
+	}
+}
+
+// lastTime returns the commit time of the last transaction, 0 if it has none.
+func (o *oldLog) lastTime() int64 { return o.timeline.Time(o.last, o.Stored) }
+
+// splitTime returns the time at which the entries of a split end, 0 if the log has none.
+func (o *oldLog) splitTime() int64 {
+	return min(o.timeline.Time(o.splitEnd, o.splitStored), o.splitStored)
+}
+
+// isOfSplit says whether a split has written the frame at a place.
+func (o *oldLog) isOfSplit(at event.Place) bool { return deletion.MarkOf(at) <= o.splitEnd }
 
 // rules returns the retention policies of a log that was surveyed. A revision may add some behind its end.
 func (o *oldLog) rules() []event.Rule {

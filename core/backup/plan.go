@@ -53,11 +53,24 @@ type PlanOptions struct {
 	Compact bool
 	// StopSpool, if not nil, is called when all sources have been read. Nothing may write to [SpoolDir] afterwards.
 	StopSpool func()
+	// RunJobs, if not nil, lets a split work in parallel. The progress of the restore is then reported concurrently.
+	RunJobs JobRunner
 
 	// At most one of these is set. Each brings back deleted events, whose content the Older sources may still have.
 	Undo  *Undo
 	Until *Until
 	Older []Source
+}
+
+// A JobRunner calls job with each number below count, at most limit at a time. It returns the first error after all
+// calls have ended.
+type JobRunner func(count, limit int, job func(int) error) error
+
+func runInTurn(count, _ int, job func(int) error) (err error) {
+	for i := 0; i < count && err == nil; i++ {
+		err = job(i)
+	}
+	return err
 }
 
 // Choice says where the log of a bucket comes from.
@@ -85,7 +98,8 @@ type Plan struct {
 
 	// What a restore to another number of buckets has left out.
 	LeftRules  []string // the scopes of retention policies that not all old buckets had, in ascending order
-	LeftGroups bool     // there are groups, or were
+	LeftGroups bool     // there are groups, or were; a split leaves them out if their catalog is lost or too large
+	LostGroups []string // the groups of which a split has found no progress in some bucket, in ascending order
 
 	// PacksAll says that the restore has found the disk too small for the plain segments of an archive.
 	PacksAll bool
@@ -100,6 +114,7 @@ type Plan struct {
 	readsArchive bool          // any source is one, so the restore can be resumed
 	compacts     bool
 	stopSpool    func()
+	runJobs      JobRunner
 }
 
 // ErrNoArchive says that [PlanOptions.Compact] is set for other sources than one archive.
@@ -140,6 +155,10 @@ func NewPlan(from []Source, o PlanOptions) (*Plan, error) {
 	}
 	p := &Plan{
 		Identity: id, Buckets: cmp.Or(o.Buckets, id.Buckets), now: o.Now, compacts: o.Compact, stopSpool: o.StopSpool,
+		runJobs: o.RunJobs,
+	}
+	if p.runJobs == nil {
+		p.runJobs = runInTurn
 	}
 	p.readsArchive = slices.ContainsFunc(slices.Concat(from, o.Older), Source.isArchive)
 	if len(from) == 1 {

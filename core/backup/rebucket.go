@@ -7,7 +7,6 @@ import (
 
 	"sierradb/core"
 	"sierradb/core/actor"
-	"sierradb/core/deletion"
 	"sierradb/core/event"
 	"sierradb/core/inspect"
 	"sierradb/core/route"
@@ -26,8 +25,19 @@ const (
 	filesMax = 64
 )
 
-// rebucket makes a store with another number of buckets.
-func (p *Plan) rebucket(to vfs.FS, r *actor.Rand, progress func(int64)) (made []Bucket, bytes int64, err error) {
+// A rebucketing writes the logs of a store with another number of buckets.
+type rebucketing struct {
+	plan     *Plan
+	to       vfs.FS
+	files    *vfs.Pool
+	id       core.Identity // of the new store
+	progress func(int64)
+	rules    []event.Rule
+	made     []Bucket
+	bytes    []int64 // by bucket
+}
+
+func (p *Plan) newRebucketing(to vfs.FS, r *actor.Rand, progress func(int64)) *rebucketing {
 	// Positions name a cluster by the first bytes of its id, and no place in the old logs means anything here. The
 	// version stays: see [core.IsProtected].
 	id, fresh := p.Identity.Alone(0), core.NewFounding(r, 1)
@@ -37,54 +47,86 @@ func (p *Plan) rebucket(to vfs.FS, r *actor.Rand, progress func(int64)) (made []
 	id.Node = core.NewNode(r)
 	id.Buckets = p.Buckets
 	id.Complete = true
+	return &rebucketing{
+		plan: p, to: to, files: vfs.NewPool(to, filesMax), id: id, progress: progress,
+		made: make([]Bucket, id.Buckets), bytes: make([]int64, id.Buckets),
+	}
+}
 
+// rebucket makes a store with another number of buckets, without the positions and groups that a split keeps.
+func (p *Plan) rebucket(to vfs.FS, r *actor.Rand, progress func(int64)) (made []Bucket, bytes int64, err error) {
+	w := p.newRebucketing(to, r, progress)
 	old, err := p.survey()
 	if err != nil {
 		return nil, 0, err
 	}
 	all := p.sourcesOf(old, p.rounds()...)
-	var rules []event.Rule
-	rules, p.LeftRules = carriedRules(all)
-
-	made = make([]Bucket, id.Buckets)
-	files := vfs.NewPool(to, filesMax)
+	w.rules, p.LeftRules = carriedRules(all)
+	p.LeftGroups = slices.ContainsFunc(all, func(o *oldLog) bool { return o.hasGroups })
+	begin := func(l *newLog) {
+		from := p.sourcesOf(old, l.id)
+		l.firstCommitTime = firstCommitTime(all, from)
+		l.isNew = slices.ContainsFunc(from, func(o *oldLog) bool { return o.Stored > 0 })
+	}
+	end := func(l *newLog) error {
+		err := l.addRecords(w.rules)
+		if l.tick > 0 {
+			w.id.Format = max(w.id.Format, segment.FormatUpgraded)
+		} else if l.stored > 0 {
+			w.id.Format = max(w.id.Format, segment.FormatCommitTimes)
+		}
+		return err
+	}
 	for buckets := range slices.Chunk(p.rounds(), logsMax) {
-		d := &distributor{plan: p, progress: progress, logs: make([]*newLog, id.Buckets)}
-		for _, b := range buckets {
-			if err == nil {
-				d.logs[b], err = openLog(files, id, b, r)
-			}
-			if err == nil {
-				from := p.sourcesOf(old, b)
-				d.logs[b].firstCommitTime = firstCommitTime(all, from)
-				d.logs[b].isNew = slices.ContainsFunc(from, func(o *oldLog) bool { return o.Stored > 0 })
-			}
-		}
-		if err == nil {
-			err = merge(p.sourcesOf(old, buckets...), d.deal)
-		}
-		for _, b := range buckets {
-			if l := d.logs[b]; l != nil {
-				if err == nil {
-					err = l.finish(rules)
-				}
-				if l.tick > 0 {
-					id.Format = max(id.Format, segment.FormatUpgraded)
-				} else if l.stored > 0 {
-					id.Format = max(id.Format, segment.FormatCommitTimes)
-				}
-				made[b], bytes = Bucket{ID: b, Entries: l.bucket.LastIndex()}, bytes+l.bucket.Bytes()
-				err = errors.Join(err, l.bucket.Close())
-			}
-		}
-		if err == nil {
-			err = countSegments(to, made, buckets)
-		}
-		if err != nil {
+		if err := w.writeLogs(buckets, p.sourcesOf(old, buckets...), r, begin, end); err != nil {
 			return nil, 0, err
 		}
 	}
-	return made, bytes, p.commit(to, id)
+	return w.commit()
+}
+
+// writeLogs writes some new logs in one reading of their old logs. It calls begin before a log gets the transactions of
+// clients, and end afterwards.
+func (w *rebucketing) writeLogs(
+	buckets []event.BucketID, from []*oldLog, r *actor.Rand, begin func(*newLog), end func(*newLog) error,
+) (err error) {
+	d := &distributor{plan: w.plan, progress: w.progress, logs: make([]*newLog, w.id.Buckets)}
+	for _, b := range buckets {
+		if d.logs[b], err = openLog(w.files, w.id, b, r); err != nil {
+			break
+		}
+		begin(d.logs[b])
+	}
+	if err == nil {
+		err = merge(from, d.deal)
+	}
+	for _, b := range buckets {
+		l := d.logs[b]
+		if l == nil {
+			break
+		}
+		if err == nil {
+			err = end(l)
+		}
+		if err == nil {
+			err = l.finish()
+		}
+		w.made[b] = Bucket{ID: b, Entries: l.bucket.LastIndex()}
+		w.bytes[b] = l.bucket.Bytes()
+		err = errors.Join(err, l.bucket.Close())
+	}
+	if err != nil {
+		return err
+	}
+	return countSegments(w.to, w.made, buckets)
+}
+
+// commit makes the target a store, and returns what [Plan.Restore] does.
+func (w *rebucketing) commit() (made []Bucket, bytes int64, err error) {
+	for _, n := range w.bytes {
+		bytes += n
+	}
+	return w.made, bytes, w.plan.commit(w.to, w.id)
 }
 
 // rounds returns the new buckets in an order in which neighbours get their partitions from the same old ones: those
@@ -152,9 +194,6 @@ type distributor struct {
 func (d *distributor) deal(f *oldFrame) error {
 	body := &f.body
 	if event.IsOwn(body.Partition, d.plan.Identity.Partitions) {
-		for ev := new(event.Event); body.Next(ev); {
-			d.plan.LeftGroups = d.plan.LeftGroups || !deletion.IsRecord(ev)
-		}
 		return nil
 	}
 	l := d.logs[route.BucketOf(body.Partition, len(d.logs))]
@@ -189,8 +228,6 @@ func (d *distributor) deal(f *oldFrame) error {
 	if !l.isDue() {
 		return nil
 	}
-	if d.progress != nil {
-		d.progress(int64(len(l.data) + len(l.waiting)*segment.FrameHead))
-	}
+	d.progress(int64(len(l.data) + len(l.waiting)*segment.FrameHead))
 	return l.write()
 }

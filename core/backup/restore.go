@@ -32,7 +32,12 @@ func (p *Plan) Restore(to vfs.FS, r *actor.Rand, progress func(bytes int64)) (ma
 	if err := p.prepare(to); err != nil {
 		return nil, 0, err
 	}
+	if progress == nil {
+		progress = func(int64) {}
+	}
 	switch {
+	case p.WhyNoSplit() == nil:
+		made, bytes, err = p.split(to, r, progress)
 	case p.Buckets != p.Identity.Buckets:
 		made, bytes, err = p.rebucket(to, r, progress)
 	case p.Revised != nil:

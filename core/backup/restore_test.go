@@ -12,8 +12,8 @@ import (
 	"sierradb/vfs"
 )
 
-// smallPlans returns a restore of two backups that keeps the number of buckets, one that changes it, and one to a
-// moment, which appends an erasure.
+// smallPlans returns a restore of two backups that keeps the number of buckets, one that changes it, one to a
+// moment, which appends an erasure, and a split.
 func smallPlans(t *testing.T) (plans []*backup.Plan) {
 	t.Helper()
 	c := newCluster(t, []int{0}, []int{1})
@@ -29,7 +29,9 @@ func smallPlans(t *testing.T) (plans []*backup.Plan) {
 	h.erase(erased)
 	p, err := backup.NewPlan(h.sources(), backup.PlanOptions{Until: until, Now: h.Now()})
 	must(t, err)
-	return append(plans, p)
+	split, err := backup.NewPlan(splittable(t).sources(), backup.PlanOptions{Buckets: 2})
+	must(t, err, split.WhyNoSplit())
+	return append(plans, p, split)
 }
 
 // TestRestore_PowerCut: whenever the power fails, a server finds all of the store, or refuses the directory, or finds

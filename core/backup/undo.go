@@ -76,7 +76,9 @@ func (p *Plan) planUndo(logs []*revision, u *Undo) error {
 			return err
 		}
 	}
-	switch {
+	switch split := splitError(logs); {
+	case split.Time > 0 && u.Since <= split.Time:
+		return split
 	case end > 0 && u.Since < begin-beginSlack:
 		return &TimeError{Limit: begin}
 	case end > 0 && u.Since > end && len(p.Revised.Records) == 0:
@@ -117,7 +119,7 @@ func (u *undoing) take(at event.Place, f *segment.Frame, body *segment.Body) err
 		return nil
 	}
 	r := Reviewed{Record: record, Bucket: u.source.bucket, Time: u.source.timeOf(at, body)}
-	if r.Time < u.Since || !isOfClients(&record, u.source.identity.Partitions) {
+	if r.Time < u.Since || u.source.isOfSplit(at) || !isOfClients(&record, u.source.identity.Partitions) {
 		u.spare(&record)
 		return nil
 	}

@@ -21,9 +21,6 @@ type Until struct {
 	// Points are those of an archive of the logs, in ascending order. They convert the time to a tick, and the last one
 	// says that the logs are complete up to its time.
 	Points []archive.PointName
-	// DropGroups takes the groups whose progress is lost out of their stored list. It is group.WithoutLost, since the
-	// store does not know what groups are.
-	DropGroups func(catalog []byte, isLost func(id uint32, stream string) bool) (_ []byte, dropped []string, _ error)
 }
 
 // LastEvent is the latest event that a restore keeps.
@@ -54,6 +51,9 @@ func (p *Plan) planUntil(logs []*revision, u *Until) error {
 		if err := c.cut(); err != nil {
 			return err
 		}
+		if c.cutsSplit || m.time < r.source.splitTime() {
+			return splitError(logs)
+		}
 		err := r.review(p.Revised, func(ev *event.Event, _ event.Place, _ uint64, _ int64) {
 			if !r.isOfClient(ev) {
 				groups[i].take(ev)
@@ -66,7 +66,7 @@ func (p *Plan) planUntil(logs []*revision, u *Until) error {
 	if p.Buckets != p.Identity.Buckets {
 		return nil // another number of buckets leaves out all groups
 	}
-	return p.dropGroups(logs, u, groups)
+	return p.dropGroups(logs, groups)
 }
 
 // A cutter finds the end of one log at a moment. The log ends before its first transaction of a client above the tick.
@@ -84,6 +84,8 @@ type cutter struct {
 	earlier int                                  // how many of the first pending records came before the moment
 	isLate  bool                                 // an entry behind the end so far came after the moment
 	isOver  bool                                 // the end is final
+
+	cutsSplit bool // the log ends before the marker of a split
 }
 
 func (c *cutter) cut() error {
@@ -233,6 +235,10 @@ func (c *cutter) take(at event.Place, f *segment.Frame, body *segment.Body) erro
 		c.next[body.Partition] = body.First + event.Sequence(body.Count)
 		c.last = deletion.MarkOf(at)
 		c.noteLast(at, body)
+	}
+	if c.source.isOfSplit(at) { // the progress that a split has written is not ahead of any event
+		c.isLate = false
+		c.cutsSplit = c.isOver
 	}
 	if c.isLate || c.isOver {
 		return nil

@@ -9,13 +9,11 @@ import (
 	"sierradb/core/event"
 	"sierradb/core/route"
 	"sierradb/internal/base/progress"
+	"sierradb/node/group"
 )
 
 // The progress that a consumer group had at a moment may have been trimmed and compacted since then. A restore drops
 // such a group, because it could only begin anew in silence.
-
-// catalogStream is the stream of bucket 0 whose last event has all groups.
-const catalogStream = event.LatestPrefix + "groups"
 
 // groupsAtEnd is what a log has of consumer groups, as far as it is read.
 type groupsAtEnd struct {
@@ -40,7 +38,7 @@ func (g *groupsAtEnd) take(ev *event.Event) {
 	g.lost = slices.DeleteFunc(g.lost, func(id string) bool { return id == ev.Stream })
 	if ev.Fate != event.Kept {
 		g.lost = append(g.lost, strings.Clone(ev.Stream))
-	} else if ev.Stream == catalogStream {
+	} else if ev.Stream == group.CatalogStream {
 		g.catalog = bytes.Clone(ev.Payload)
 	}
 }
@@ -73,7 +71,7 @@ func (g *groupsAtEnd) isLost(id uint32, stream string) bool {
 
 // dropGroups ends bucket 0 with a list of groups that lacks those whose progress is lost. It ends each log that lacks
 // batches with one that no longer needs them.
-func (p *Plan) dropGroups(logs []*revision, u *Until, ends []groupsAtEnd) error {
+func (p *Plan) dropGroups(logs []*revision, ends []groupsAtEnd) error {
 	add := func(r *revision, stream, name string, payload []byte) {
 		r.added = append(r.added, event.Transaction{
 			Key: route.HomeOf(stream), Partition: event.PartitionID(p.Identity.Partitions),
@@ -90,7 +88,7 @@ func (p *Plan) dropGroups(logs []*revision, u *Until, ends []groupsAtEnd) error 
 			batch := progress.Batch{From: g.readable, LostBefore: g.last.LostBefore}
 			add(logs[i], progress.Stream, progress.EventName, batch.Encode())
 		}
-		if slices.Contains(g.lost, catalogStream) {
+		if slices.Contains(g.lost, group.CatalogStream) {
 			isCatalogLost = true
 		} else if g.catalog != nil {
 			catalog = g.catalog
@@ -99,13 +97,13 @@ func (p *Plan) dropGroups(logs []*revision, u *Until, ends []groupsAtEnd) error 
 	if catalog == nil && !isCatalogLost {
 		return nil
 	}
-	edited, dropped, err := u.DropGroups(catalog, func(id uint32, stream string) bool {
+	edited, dropped, err := group.WithoutLost(catalog, func(id uint32, stream string) bool {
 		return slices.ContainsFunc(ends, func(g groupsAtEnd) bool { return g.isLost(id, stream) })
 	})
 	if err != nil || len(dropped) == 0 && !isCatalogLost {
 		return err
 	}
 	p.Revised.Lost.Groups, p.Revised.Lost.AllGroups = dropped, isCatalogLost
-	add(logs[0], catalogStream, "groups", edited)
+	add(logs[0], group.CatalogStream, "groups", edited)
 	return nil
 }

@@ -51,15 +51,11 @@ func SegmentOf(fs vfs.FS, id core.Identity, b event.BucketID, index uint64) (uin
 
 func (l *Log) segmentOf(index uint64) (uint64, error) {
 	for _, number := range slices.Backward(l.files) {
-		f, s, err := l.open(number)
+		h, flaw, err := l.headerOf(number)
 		if errors.Is(err, vfs.ErrNotExist) {
 			continue // a server has removed it since
 		}
 		if err != nil {
-			return 0, err
-		}
-		h, _, flaw, err := s.scan.Header()
-		if err = errors.Join(err, f.Close()); err != nil {
 			return 0, err
 		}
 		if flaw == nil && h.Base <= index {
@@ -67,6 +63,15 @@ func (l *Log) segmentOf(index uint64) (uint64, error) {
 		}
 	}
 	return 0, nil
+}
+
+func (l *Log) headerOf(number uint64) (h segment.Header, flaw, err error) {
+	f, s, err := l.open(number)
+	if err != nil {
+		return h, nil, err
+	}
+	h, _, flaw, err = s.scan.Header()
+	return h, flaw, errors.Join(err, f.Close())
 }
 
 // passer is a [Visitor] that ignores everything.

@@ -83,11 +83,14 @@ func (s *Store) Delete(id event.BucketID, r deletion.Record) (at event.Place, er
 }
 
 // SaveProgress appends the first event of a stream of the own partition, as a consumer group does with its progress.
-func (s *Store) SaveProgress(id event.BucketID, stream string) error {
+func (s *Store) SaveProgress(id event.BucketID, stream string) error { return s.AppendOwn(id, stream, nil) }
+
+// AppendOwn is SaveProgress with a payload.
+func (s *Store) AppendOwn(id event.BucketID, stream string, payload []byte) error {
 	h, commitTime := &s.histories[id], s.nextCommitTime(id, true)
 	txn := event.Transaction{
 		Key: route.HomeOf(stream), Partition: event.PartitionID(s.partitions),
-		Events: []event.NewEvent{{Stream: stream, Name: "progress"}},
+		Events: []event.NewEvent{{Stream: stream, Name: "progress", Payload: payload}},
 	}
 	placed := []event.Assigned{{ID: event.NewID(s.rand, commitTime.Stored, txn.Key)}}
 	err := s.commit(id, commitTime, &txn, event.Sequence(h.events), placed)

@@ -8,6 +8,7 @@ import (
 
 	"sierradb/core/actor"
 	"sierradb/core/event"
+	"sierradb/internal/base/split"
 	"sierradb/vfs"
 )
 
@@ -214,7 +215,7 @@ func otherDirectories(store Store, o *Options, dir string) (others []string, err
 	for _, name := range names {
 		switch cluster, isArchive := ParseDirectory(name); {
 		case !isArchive:
-		case event.ClusterOf(cluster) != event.ClusterOf(o.Cluster):
+		case !split.SameStore(cluster, o.Cluster):
 			stranger = name
 		case name == dir:
 			hasOwn = true

@@ -17,7 +17,10 @@ import (
 // CatalogStream is the stream of bucket 0 whose last event has the settings of all groups.
 const CatalogStream = "latest/groups"
 
-const progressPrefix = "latest/group/"
+const (
+	progressPrefix = "latest/group/"
+	parkedPrefix   = "parked/"
+)
 
 // IsProgressStream reports whether a stream of an own partition is the ProgressStream of some group.
 func IsProgressStream(id string) bool { return strings.HasPrefix(id, progressPrefix) }
@@ -29,7 +32,10 @@ func ProgressStream(g *event.Group) string {
 }
 
 // ParkedStream returns the stream of each bucket that has a record for each event that a group has parked.
-func ParkedStream(g *event.Group) string { return fmt.Sprintf("parked/%s/%08x", g.Name, g.ID) }
+func ParkedStream(g *event.Group) string { return fmt.Sprintf("%s%s/%08x", parkedPrefix, g.Name, g.ID) }
+
+// IsParkedStream reports whether a stream of an own partition is the ParkedStream of some group.
+func IsParkedStream(id string) bool { return strings.HasPrefix(id, parkedPrefix) }
 
 // ErrMalformed is returned for bytes that neither this release nor an earlier release can have stored.
 var ErrMalformed = errors.New("what is stored of a group can't be decoded")

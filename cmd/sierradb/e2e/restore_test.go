@@ -88,7 +88,12 @@ func TestRestore_AllNodes(t *testing.T) {
 		}
 		return v.String()
 	}
-	if reply := readFrom(start(t, wider)); strings.Contains(reply, "WentOn") || !strings.Contains(reply, "WRONGPOS") {
+	if reply := readFrom(start(t, wider)); strings.Count(reply, "event_name") != 1 {
+		t.Errorf("after a split, an old position gets %s", reply)
+	}
+	odd := filepath.Join(t.TempDir(), "odd")
+	wantTool(t, 0, "copied", slices.Concat([]string{"restore", "--set", "bucket.count=12"}, backups, []string{odd})...)
+	if reply := readFrom(start(t, odd)); strings.Contains(reply, "WentOn") || !strings.Contains(reply, "WRONGPOS") {
 		t.Errorf("with other buckets, an old position gets %s", reply)
 	}
 	seed := freeAddr(t)

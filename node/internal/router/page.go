@@ -69,7 +69,8 @@ func (r *Router) startPage(env *actor.Env, q *event.Query) {
 	if q.Kind == event.PullEvents {
 		r.beginBehind(sub, q.Pull)
 		// Only a connection that has gone on from its last page once is likely to do so again.
-		if sub.openErr == nil && r.reached.isBefore(q.Pull) && slices.Equal(r.reached.places, q.Pull.At.Places) {
+		isOwn := sub.openErr == nil && sub.beforeSplit == nil
+		if isOwn && r.reached.isBefore(q.Pull) && slices.Equal(r.reached.places, q.Pull.At.Places) {
 			p.fetchSize = r.fetchSizeOf(env, sub)
 			if r.kept.sub != nil {
 				r.continuePage(env, sub)
@@ -314,7 +315,9 @@ func (r *Router) checkPosition(p *event.Position, sub *subscription) error {
 	if p.Places == nil {
 		return nil
 	}
-	if own := event.ClusterOf(r.o.Cluster()); p.Cluster != own {
+	if r.mayPrecede(p) {
+		sub.beforeSplit = new(*p)
+	} else if own := event.ClusterOf(r.o.Cluster()); p.Cluster != own {
 		return fmt.Errorf("%w: it is one of store %08x, this is %08x", event.ErrWrongPosition, p.Cluster, own)
 	}
 	return p.CoversFiltered(sub.Sources, sub.filter)

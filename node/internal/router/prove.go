@@ -30,6 +30,12 @@ type proof struct {
 // proveCompacted first asks each bucket of the position, because after a restore from a snapshot, or the loss of a
 // majority, a log may have gone on without the deletion. It then asks the nodes for their reports.
 func (r *Router) proveCompacted(k *await.Task, f *deleting) {
+	if p := &f.Deletion.Position; r.mayPrecede(p) {
+		f.Err = r.translateDeletion(k, p)
+		if f.Err != nil {
+			return
+		}
+	}
 	places := f.Deletion.Position.Places
 	f.proofs = make([]proof, len(places))
 	asked := make(map[*replica.Lookup]*proof)

@@ -8,6 +8,7 @@ import (
 	"sierradb/core/event"
 	"sierradb/core/segment"
 	"sierradb/node/feed"
+	"sierradb/node/internal/await"
 	"sierradb/node/replica"
 )
 
@@ -24,6 +25,8 @@ type subscription struct {
 	openErr  error        // why a bucket could not be
 	cursors  []bucketCursor
 	mergeOrder
+
+	beforeSplit *event.Position // where it begins, until that position is translated
 
 	fetchSize int32 // the largest page.fetchSize with which its cursors were kept
 	withheld  int32 // events that are here, and wait for the answer of another bucket
@@ -86,6 +89,10 @@ func (r *Router) subscribe(env *actor.Env, q *event.Query) {
 
 // open subscribes in each bucket that has sources of a subscription.
 func (r *Router) open(env *actor.Env, sub *subscription) {
+	if sub.beforeSplit != nil && sub.openErr == nil {
+		await.Go(env, func(k *await.Task) { r.openTranslated(k, sub) })
+		return
+	}
 	sub.cursors = r.cursorsOf(sub)
 	p := sub.page
 	goesOn := p != nil && p.Pull != nil && r.reached.isBefore(p.Pull)

@@ -109,7 +109,7 @@ func foreign(text string, buckets, partitions int) string {
 	if err != nil {
 		panic("sim: a position of the store can't be read: " + err.Error())
 	}
-	at.Cluster++
+	at.Cluster = ^at.Cluster
 	return at.String()
 }
 

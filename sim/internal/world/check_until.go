@@ -24,7 +24,7 @@ func (c *revisionCheck) checkUntil() *model.Violation {
 		return nil
 	}
 	chosen := Choose(c.rand, events...)
-	u := &backup.Until{Time: chosen.Stored, Points: c.points, DropGroups: group.WithoutLost}
+	u := &backup.Until{Time: chosen.Stored, Points: c.points}
 	if c.rand.Chance(1, 2) {
 		u.Before = &chosen.ID
 	} else if u.Time == 0 {

@@ -15,9 +15,9 @@ import (
 	"sierradb/cmd/sierradb/internal/datadir"
 	"sierradb/cmd/sierradb/internal/objectstore"
 	"sierradb/core"
-	"sierradb/core/event"
 	"sierradb/internal/archive"
 	"sierradb/internal/archive/archivefs"
+	"sierradb/internal/base/split"
 	"sierradb/vfs"
 )
 
@@ -202,7 +202,7 @@ func (a *openedArchive) others() ([]string, error) {
 	dirs, err := archivefs.Directories(a.store)
 	return slices.DeleteFunc(dirs, func(dir string) bool {
 		cluster, _ := archive.ParseDirectory(dir)
-		return dir == a.dir || event.ClusterOf(cluster) != event.ClusterOf(a.Identity.Cluster)
+		return dir == a.dir || !split.SameStore(cluster, a.Identity.Cluster)
 	}), err
 }
 

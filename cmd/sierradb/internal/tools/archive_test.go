@@ -23,10 +23,15 @@ import (
 // withArchive serves a directory with one bucket while use runs, and ships it to the directory "to".
 func withArchive(t *testing.T, dir string, use func(c *client.Client)) {
 	t.Helper()
+	withArchivedBuckets(t, dir, 1, use)
+}
+
+func withArchivedBuckets(t *testing.T, dir string, buckets int, use func(c *client.Client)) {
+	t.Helper()
 	must(t, os.MkdirAll("to", 0o700))
 	store, err := objectstore.Open(objectstore.Target{Dir: "to"}, objectstore.Options{Limit: time.Hour})
 	must(t, err)
-	o := node.Options{Buckets: 1, SegmentSize: 4 << 10, Archive: store, ArchiveInterval: node.ArchiveIntervalMin}
+	o := node.Options{Buckets: buckets, SegmentSize: 4 << 10, Archive: store, ArchiveInterval: node.ArchiveIntervalMin}
 	withOptions(t, dir, o, func(_ string, _ *node.DB, c *client.Client) { use(c) })
 }
 
@@ -39,7 +44,7 @@ func appendShipped(t *testing.T, c *client.Client, events int, archive string, t
 	}
 	pollUntil(t, "shipping", func() bool {
 		return slices.ContainsFunc(glob(t, archive), func(dir string) bool {
-			return strings.Contains(runTool("verify", "--dir", dir).stdout, fmt.Sprintf("1 bucket, %d events", total))
+			return strings.Contains(runTool("verify", "--dir", dir).stdout, fmt.Sprintf(", %d events", total))
 		})
 	})
 	return id

@@ -56,6 +56,9 @@ type copied struct {
 	// What a restore to another number of buckets has left out.
 	LeftRules  []string `json:"rules_left_out,omitempty"`
 	LeftGroups bool     `json:"groups_left_out,omitempty"`
+	LostGroups []string `json:"groups_without_progress,omitempty"`
+
+	Split bool `json:"split,omitempty"`
 
 	Revised *jsonRevised `json:"revised,omitempty"`
 }

@@ -12,10 +12,10 @@ import (
 
 	"sierradb/cmd/sierradb/internal/cmdline"
 	"sierradb/core/event"
-	"sierradb/core/inspect"
 	"sierradb/core/segment"
 	"sierradb/internal/archive"
 	"sierradb/internal/archive/archivefs"
+	"sierradb/internal/base/split"
 	"sierradb/vfs"
 )
 
@@ -139,7 +139,7 @@ func (c *pruneCall) findBoth() (err error) {
 	switch {
 	case c.kept.dir == c.old.dir:
 		return fmt.Errorf("%s is the archive that is to be kept: name another one to delete", c.old)
-	case event.ClusterOf(keptCluster) != event.ClusterOf(oldCluster):
+	case !split.SameStore(keptCluster, oldCluster):
 		return fmt.Errorf("%s and %s are archives of different stores, so one can't replace the other", c.kept, c.old)
 	case !isSameTarget(c.kept.target, c.old.target):
 		return fmt.Errorf("%s and %s are not in the same target, so a running server would give no sign there",
@@ -272,18 +272,6 @@ func (c *pruneCall) findLacking(point *archive.Point, objects *oldObjects) (l la
 		}
 	}
 	return l, nil
-}
-
-func (c *pruneCall) isKept(bucket int, end archive.End) (bool, error) {
-	kept := c.kept.Point.Ends
-	switch {
-	case end.Index == 0:
-		return true, nil
-	case bucket >= len(kept) || end.Index > kept[bucket].Index:
-		return false, nil
-	}
-	crc, found, err := inspect.FrameCRC(c.kept.FS, c.kept.Identity, event.BucketID(bucket), end.Index)
-	return found && crc == end.CRC, err
 }
 
 // watch fails unless a server writes the kept directory for a while, and none writes the old one.

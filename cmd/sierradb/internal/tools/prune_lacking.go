@@ -10,6 +10,7 @@ import (
 	"sierradb/cmd/sierradb/internal/cmdline"
 	"sierradb/core/deletion"
 	"sierradb/core/event"
+	"sierradb/core/inspect"
 	"sierradb/core/segment"
 	"sierradb/internal/archive"
 	"sierradb/vfs"
@@ -39,8 +40,36 @@ func (l *lacking) String() string {
 	return fmt.Sprintf("it has log entries that the kept archive lacks, in bucket %s (%s)", numbersText(l.buckets), counts)
 }
 
+// A keptLog is what the kept archive knows of a log of the old one.
+type keptLog struct {
+	bucket event.BucketID
+	salt   uint64 // of the old store
+	has    func(index uint64, crc uint32) (bool, error)
+}
+
+// findKeptLog compares by the frames of the kept archive or, if its store was split from the old one, by the outline.
+func (c *pruneCall) findKeptLog(b event.BucketID) (keptLog, error) {
+	id := c.kept.Identity
+	old, _ := archive.ParseDirectory(c.old.dir)
+	if int(b) < id.Buckets && event.ClusterOf(old) != event.ClusterOf(id.Cluster) {
+		ancestor, outline, err := inspect.ReadOutline(c.kept.FS, id, b, event.ClusterOf(old))
+		return keptLog{bucket: b, salt: ancestor.Salt, has: outline.Has}, err
+	}
+	return keptLog{bucket: b, salt: id.Salt, has: func(index uint64, crc uint32) (bool, error) {
+		if int(b) >= id.Buckets || index > c.kept.Point.Ends[b].Index {
+			return false, nil
+		}
+		kept, found, err := inspect.FrameCRC(c.kept.FS, id, b, index)
+		return found && kept == crc, err
+	}}, nil
+}
+
 // countLacking reads the pieces of a bucket backwards from some ends, until the kept archive has their entries.
 func (c *pruneCall) countLacking(l *lacking, b int, ends []archive.End, pieces []archive.Piece) error {
+	kept, err := c.findKeptLog(event.BucketID(b))
+	if err != nil {
+		return c.kept.withName(err)
+	}
 	ending := make(map[archive.End]archive.Piece)
 	for _, p := range pieces {
 		ending[p.End()] = p
@@ -48,8 +77,8 @@ func (c *pruneCall) countLacking(l *lacking, b int, ends []archive.End, pieces [
 	counted := make(map[archive.End]bool)
 	slices.SortFunc(ends, func(x, y archive.End) int { return cmp.Compare(y.Index, x.Index) })
 	for _, end := range ends {
-		for !counted[end] {
-			isKept, err := c.isKept(b, end)
+		for end.Index > 0 && !counted[end] {
+			isKept, err := kept.has(end.Index, end.CRC)
 			if err != nil {
 				return c.kept.withName(err)
 			}
@@ -64,7 +93,7 @@ func (c *pruneCall) countLacking(l *lacking, b int, ends []archive.End, pieces [
 				l.isPartial = true
 				break
 			}
-			if err := c.countPiece(l, b, p, counted); err != nil {
+			if err := c.countPiece(l, kept, p, counted); err != nil {
 				return err
 			}
 			end = p.Before()
@@ -73,11 +102,10 @@ func (c *pruneCall) countLacking(l *lacking, b int, ends []archive.End, pieces [
 	return nil
 }
 
-func (c *pruneCall) countPiece(l *lacking, b int, p archive.Piece, counted map[archive.End]bool) error {
+func (c *pruneCall) countPiece(l *lacking, kept keptLog, p archive.Piece, counted map[archive.End]bool) error {
 	l.bytes += p.Bytes
-	id, bucket := c.kept.Identity, event.BucketID(b)
-	seed := segment.Seed(id.Salt, bucket, p.Segment)
-	content, err := archive.FetchPiece(c.old.store, archive.LogDirectory(c.old.dir, bucket), p, seed)
+	seed := segment.Seed(kept.salt, kept.bucket, p.Segment)
+	content, err := archive.FetchPiece(c.old.store, archive.LogDirectory(c.old.dir, kept.bucket), p, seed)
 	if archive.IsCorrupt(err) || errors.Is(err, archive.ErrRefused) || errors.Is(err, vfs.ErrNotExist) {
 		l.isPartial = true
 		return nil
@@ -93,14 +121,14 @@ func (c *pruneCall) countPiece(l *lacking, b int, p archive.Piece, counted map[a
 		return nil
 	})
 	first := sort.Search(len(ends), func(i int) bool {
-		isKept, keptErr := c.isKept(b, ends[i])
+		isKept, keptErr := kept.has(ends[i].Index, ends[i].CRC)
 		err = cmp.Or(err, keptErr)
 		return !isKept
 	})
 	for i := first; i < len(ends); i++ {
 		if !counted[ends[i]] {
 			counted[ends[i]] = true
-			l.count(entries[i], id.Partitions)
+			l.count(entries[i], c.kept.Identity.Partitions)
 		}
 	}
 	return err

@@ -55,8 +55,9 @@ TIME needs a zone, as in 2026-03-01T14:30:00Z, or is milliseconds since 1970.
 policies. Neither undoes an erasure.
 
 bucket.count can be from 1 to the partition.count of the backups. Changing it
-keeps all events and their order, but invalidates the positions that consumers
-have stored, and consumer groups must be created again.
+keeps all events and their order. A multiple of the old count splits the
+buckets: stored positions, consumer groups and backup.to then go on. Any other
+count loses all three, and so does a count with --until, --before or an undo.
 
 Before the first start:
   - deletions: Events that were deleted after the backup was made reappear.
@@ -198,7 +199,7 @@ func (c *restoreCall) planRestore(from []string) (*backup.Plan, error) {
 	}
 	o := backup.PlanOptions{
 		AcceptLoss: c.acceptLoss, Buckets: c.buckets, Now: time.Now().UnixMilli(), Undo: c.undo, Until: c.until,
-		Compact: c.compact, StopSpool: c.spools.stop,
+		Compact: c.compact, StopSpool: c.spools.stop, RunJobs: runJobs,
 	}
 	if id, _, err := core.ReadIdentity(sources[0].FS); err == nil { // otherwise the plan reports the error
 		c.cluster = id.Cluster
@@ -214,6 +215,7 @@ func (c *restoreCall) planRestore(from []string) (*backup.Plan, error) {
 	c.warnOfOlderSources(sources, p)
 	c.warnOfOtherArchives()
 	c.warnOfRevision(p)
+	c.warnOfBuckets(sources, p)
 	return p, nil
 }
 
@@ -350,14 +352,12 @@ func (c *restoreCall) report(p *backup.Plan, buckets []backup.Bucket, bytes int6
 			notes = append(notes, fmt.Sprintf("from %s: bucket %s", dir, numbersText(taken[dir])))
 		}
 	}
-	if p.Buckets != p.Identity.Buckets {
-		notes = append(notes, fmt.Sprintf("%s instead of %d: positions that consumers have stored are refused",
-			cmdline.Plural(p.Buckets, "bucket"), p.Identity.Buckets))
-	}
+	notes = append(notes, describeBuckets(p)...)
 	if p.PacksAll {
 		notes = append(notes, "the disk is small for the logs, so full segments were packed, which makes them slower to read")
 	}
 	result.LeftRules, result.LeftGroups = p.LeftRules, p.LeftGroups
+	result.Split, result.LostGroups = p.WhyNoSplit() == nil, p.LostGroups
 	notes = append(notes, undoneDeletions(p, c.until != nil || len(c.restored) > 0)...)
 	if p.Revised != nil {
 		result.Revised = revisedAsJSON(p.Revised)
@@ -421,10 +421,6 @@ func undoneDeletions(p *backup.Plan, endsAtTime bool) (notes []string) {
 	for _, scope := range p.LeftRules {
 		notes = append(notes, fmt.Sprintf("the retention policy for %s is not restored, since only some "+
 			"buckets had it: set it again with EKEEP", scope))
-	}
-	if p.LeftGroups {
-		notes = append(notes, "consumer groups are not restored, since their progress and parked events refer to "+
-			"positions in the old logs: create them again")
 	}
 	return notes
 }

@@ -10,7 +10,6 @@ import (
 	"github.com/spf13/pflag"
 
 	"sierradb/core/backup"
-	"sierradb/node/group"
 )
 
 // revisionFlags are the flags with which a restore undoes deletions, or ends at an earlier moment.
@@ -77,9 +76,9 @@ func (f *revisionFlags) check(fs *pflag.FlagSet) error {
 	case undoes:
 		f.undo = &backup.Undo{Since: f.time, Prefix: f.prefix, Emptied: f.emptied}
 	case fs.Changed("until"):
-		f.until = &backup.Until{Time: f.time, DropGroups: group.WithoutLost}
+		f.until = &backup.Until{Time: f.time}
 	case fs.Changed("before"):
-		f.until = &backup.Until{Before: &f.before, DropGroups: group.WithoutLost}
+		f.until = &backup.Until{Before: &f.before}
 	}
 	return nil
 }

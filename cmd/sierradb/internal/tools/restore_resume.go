@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"path"
 	"strconv"
+	"sync/atomic"
 
 	"sierradb/cmd/sierradb/internal/objectstore"
 	"sierradb/core/backup"
@@ -21,7 +22,7 @@ const roomEvery = 256 << 10
 type spools struct {
 	target  vfs.FS
 	list    []*objectstore.Spool
-	written int64 // since they last made room
+	written atomic.Int64 // since they last made room
 }
 
 // openSpooled is openArchive with a spool in the target.
@@ -64,11 +65,11 @@ func (s *rereadSpool) Get(name string) ([]byte, error) {
 
 // yield lets the new logs, which have grown by some bytes, take the space of the spools.
 func (s *spools) yield(bytes int64) {
-	s.written += bytes
-	if s.written < roomEvery {
+	written := s.written.Add(bytes)
+	if written < roomEvery {
 		return
 	}
-	s.written = 0
+	s.written.Store(0)
 	for _, spool := range s.list {
 		spool.MakeRoom()
 	}

@@ -234,7 +234,11 @@ func (c *restoreCall) revisionAdvice(err error) error {
 	var mixed *backup.MixedError
 	var policy *backup.PolicyError
 	var nothing *backup.NothingToUndoError
+	var split *backup.SplitError
 	switch {
+	case errors.As(err, &split):
+		return fmt.Errorf("%w, whose logs end at %s: choose a later moment, or restore the archive or a backup from "+
+			"before the split%s", err, timeText(split.Time), c.describeOtherArchives())
 	case errors.As(err, &content) && !content.IsCompacted():
 		return fmt.Errorf("%w: %s can't come back from any source. Go on without them with --accept-loss", err,
 			describeEvents(content.Purged, content.PurgedStreams))

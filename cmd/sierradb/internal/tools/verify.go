@@ -13,6 +13,7 @@ import (
 	"sierradb/core/event"
 	"sierradb/core/inspect"
 	"sierradb/internal/archive/archivefs"
+	"sierradb/internal/base/split"
 )
 
 var verifyTool = tool{
@@ -276,6 +277,10 @@ func (c *verifyCall) deletedUpTo(id core.Identity) (p event.Position, err error)
 		return p, nil
 	}
 	p, err = event.ParsePosition([]byte(position), id.Buckets, id.Partitions)
+	if split.MayPrecede(&p, event.ClusterOf(id.Cluster)) {
+		return p, fmt.Errorf("--%s: the buckets were split between the position and %s: give the position that the "+
+			"servers of these files return for EPREAD * FROM LATEST COUNT 0, which covers all earlier deletions", flag, c.dir)
+	}
 	if err != nil || p.Cluster != event.ClusterOf(id.Cluster) {
 		return p, fmt.Errorf("--%s: the position is not of %s, but of another database, or of one with another "+
 			"number of buckets", flag, c.dir)

@@ -7,9 +7,9 @@ import (
 	"slices"
 	"strings"
 
-	"sierradb/core/event"
 	"sierradb/core/inspect"
 	"sierradb/internal/archive"
+	"sierradb/internal/base/split"
 )
 
 // oldVersions returns where an S3 bucket with versioning may keep deleted content. It has to follow the reading of the
@@ -56,7 +56,7 @@ func (a *audit) mayHaveDeleted(name string) bool {
 	}
 	top := strings.SplitAfter(name, "/")[0]
 	if cluster, isArchive := archive.ParseDirectory(top); isArchive && top != a.dir {
-		return event.ClusterOf(cluster) == event.ClusterOf(a.Identity.Cluster)
+		return split.SameStore(cluster, a.Identity.Cluster)
 	}
 	if a.onlyErasures {
 		return piece.CleanOfErasures() < a.through[dir]

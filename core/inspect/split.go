@@ -1,0 +1,121 @@
+package inspect
+
+import (
+	"errors"
+	"slices"
+	"sort"
+
+	"sierradb/core"
+	"sierradb/core/event"
+	"sierradb/core/segment"
+	"sierradb/internal/base/split"
+	"sierradb/vfs"
+)
+
+// ReadOutline returns the ancestor of a store whose positions name a cluster, and the outline of one of its buckets.
+// Both are zero if the store was not split from that cluster. Only the last segments of the split are read.
+func ReadOutline(fs vfs.FS, id core.Identity, b event.BucketID, cluster uint32) (split.Ancestor, split.Outline, error) {
+	l, err := Open(fs, id, b)
+	if err != nil {
+		return split.Ancestor{}, split.Outline{}, err
+	}
+	isAfterSplit := func(h segment.Header) bool { return h.PrevTerm > split.Term }
+	places, err := l.findOwn(split.MarkerStream, isAfterSplit)
+	if err != nil || len(places) == 0 {
+		return split.Ancestor{}, split.Outline{}, err
+	}
+	payload, err := l.readPayload(places[0])
+	if err != nil {
+		return split.Ancestor{}, split.Outline{}, err
+	}
+	marker, err := split.DecodeMarker(payload)
+	ancestor, found := marker.Find(cluster)
+	if !found {
+		return split.Ancestor{}, split.Outline{}, err
+	}
+	isAfterStart := func(h segment.Header) bool { return h.Base > marker.OutlinesFrom }
+	places, err = l.findOwn(split.OutlineStream(cluster), isAfterStart)
+	read := func(n int) ([]byte, error) { return l.readPayload(places[n]) }
+	return ancestor, split.Outline{Chunks: len(places), Read: read}, err
+}
+
+// findOwn returns where a split has written the events of a stream of the own partition. The search begins two segments
+// before the first one for which isLate reports true, because the term in a header is that of the segment before it.
+func (l *Log) findOwn(stream string, isLate func(segment.Header) bool) ([]place, error) {
+	walk, err := Open(l.fs, l.identity, l.Bucket)
+	if err != nil {
+		return nil, err
+	}
+	late := sort.Search(len(walk.files), func(i int) bool {
+		h, flaw, readErr := walk.headerOf(walk.files[i])
+		err = errors.Join(err, readErr)
+		return readErr != nil || flaw != nil || isLate(h)
+	})
+	if err == nil && late > 2 {
+		err = walk.skipTo(walk.files[late-2])
+	}
+	f := &ownFinder{stream: stream, partitions: l.identity.Partitions}
+	if err == nil {
+		err = walk.Walk(f)
+	}
+	if errors.Is(err, errAfterSplit) {
+		err = nil
+	}
+	return f.places, err
+}
+
+// readPayload returns the payload of the first event of a frame.
+func (l *Log) readPayload(at place) (_ []byte, err error) {
+	file, s, err := l.open(at.segment)
+	if err != nil {
+		return nil, err
+	}
+	defer func() { err = errors.Join(err, file.Close()) }()
+	f, flaw, err := s.scan.Frame(at.off)
+	if err != nil {
+		return nil, err
+	} else if flaw != nil {
+		return nil, &event.CorruptionError{File: s.Name, Offset: at.off, Reason: flaw.Error()}
+	}
+	ev, err := firstEvent(&f.Entry)
+	return slices.Clone(ev.Payload), err
+}
+
+func firstEvent(e *segment.Entry) (ev event.Event, _ error) {
+	body, err := segment.DecodeBody(e.Index, e.Data)
+	if err == nil {
+		body.Next(&ev)
+	}
+	return ev, err
+}
+
+var errAfterSplit = errors.New("no split has written the later entries")
+
+// ownFinder is the [Visitor] of findOwn.
+type ownFinder struct {
+	stream     string
+	partitions int
+	segment    uint64
+	places     []place
+}
+
+func (o *ownFinder) Segment(s *Segment) error {
+	o.segment = s.Number
+	return nil
+}
+
+func (o *ownFinder) Corruption(c *Corruption) error { return &c.CorruptionError }
+
+func (o *ownFinder) Frame(off int64, f *segment.Frame) error {
+	if f.Entry.Term > split.Term {
+		return errAfterSplit
+	}
+	if p, ok := f.Entry.Partition(); !ok || !event.IsOwn(p, o.partitions) {
+		return nil
+	}
+	ev, err := firstEvent(&f.Entry)
+	if ev.Stream == o.stream {
+		o.places = append(o.places, place{o.segment, off})
+	}
+	return err
+}
