@@ -47,7 +47,11 @@ type LoopConn interface {
 
 // Loops returns n event loops for the connections of clients, or fewer with an error. In a cluster they also run the
 // replicas. Each ends when the database and all of its sockets are closed.
-func (db *DB) Loops(n int) ([]*loop.Loop, error) { return db.runner.Loops(n) }
+func (db *DB) Loops(n int) ([]*loop.Loop, error) {
+	loops, err := db.runner.Loops(n)
+	db.node.usage.loops.Store(int64(len(loops)))
+	return loops, err
+}
 
 // Connect adds a session that talks over conn; Input and Closed feed it.
 func (db *DB) Connect(conn Conn) (actor.ID, error) {

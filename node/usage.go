@@ -16,6 +16,7 @@ import (
 type usage struct {
 	commands func() uint64 // returns how many were answered
 	blocked  atomic.Int64  // sessions that have a read with BLOCK in progress
+	loops    atomic.Int64  // event loops that serve clients
 }
 
 // countingStore is the router of a session in a node that counts its usage.
@@ -55,6 +56,7 @@ func (s *countingStore) Usage() []commands.InfoSection {
 	}
 	return []commands.InfoSection{
 		field("clients", "blocked_clients", uint64(s.usage.blocked.Load())),
+		field("clients", "client_event_loops", uint64(s.usage.loops.Load())),
 		field("memory", "used_memory", usedMemory()),
 		field("stats", "total_commands_processed", s.usage.commands()),
 	}

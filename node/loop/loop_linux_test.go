@@ -11,6 +11,8 @@ import (
 	"sync"
 	"testing"
 	"time"
+
+	"golang.org/x/sys/unix"
 )
 
 type taskFunc func(Turn)
@@ -173,11 +175,6 @@ func TestSocket_ReaderWaitsOffTheLoop(t *testing.T) {
 }
 
 func TestSocket_WaitsEnd(t *testing.T) {
-	t.Run("on the loop", func(t *testing.T) { testWaitsEnd(t, false) })
-	t.Run("handed over", func(t *testing.T) { testWaitsEnd(t, true) })
-}
-
-func testWaitsEnd(t *testing.T, handedOver bool) {
 	for name, c := range map[string]struct {
 		end  func(s *Socket, other net.Conn)
 		want error // nil: any
@@ -188,7 +185,6 @@ func testWaitsEnd(t *testing.T, handedOver bool) {
 	} {
 		s, other := pair(t)
 		s.Feed(&choosy{})
-		s.Loop().HandOver(handedOver)
 		ended := make(chan error)
 		go func() { _, err := s.Read(make([]byte, 1)); ended <- err }()
 		go func() { _, err := s.Write(make([]byte, 64<<20)); ended <- err }()
@@ -244,5 +240,30 @@ func TestSocket_InputGoesToTakerOrReader(t *testing.T) {
 	other.Close()
 	if p, open := <-read; open {
 		t.Errorf("Read returns %v after the end", p)
+	}
+}
+
+func TestPoller_ReaderPassesACrowdOfSockets(t *testing.T) {
+	p, err := newPoller()
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(p.close)
+	l := &Loop{poller: p, users: 1}
+	for range len(p.events) + 10 {
+		s, client := pairOn(t, l)
+		s.watch(unix.EPOLLIN)
+		client.Write([]byte("request"))
+	}
+	s, node := pairOn(t, l)
+	s.OnInput(taskFunc(func(Turn) {}))
+	l.queues[Soon].pop().Run(Turn{})
+	node.Write([]byte("heartbeat"))
+	for len(p.ready) < len(p.events) {
+		p.wait(false)
+	}
+	p.serve()
+	if l.Idle() {
+		t.Error("the reader waits behind the input of all clients")
 	}
 }

@@ -16,9 +16,8 @@ func (*poller) wait(bool) bool    { return false }
 func (*poller) serve()            {}
 func (*poller) wake()             {}
 func (*poller) close()            {}
+func (*poller) count() int        { return 0 }
 func blocksRead() int64           { return 0 }
-
-func readCoreTimes() coreTimes { return coreTimes{} }
 
 // Socket is a connection that a loop watches.
 type Socket struct{ net.Conn }

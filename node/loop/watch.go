@@ -5,13 +5,10 @@ import (
 	"time"
 )
 
-// watch looks at a loop while that has work: whether a task is stuck, whether files come from a disk, and whether the
-// loop is saturated.
+// watch looks at a loop while that has work: whether a task is stuck, and whether files come from a disk.
 type watch struct {
 	running atomic.Bool
 	cold    atomic.Int32 // for so many more looks
-
-	saturation saturation // belongs to the goroutine that has set running
 }
 
 // coldLooks is how many looks a loop stays cold. The system counts a read when it begins, and a disk may take its time.
@@ -28,17 +25,8 @@ func (w *watch) start(l *Loop) {
 }
 
 func (w *watch) run(l *Loop) {
-	periodBegan := time.Now()
-	l.meter.take(0)
-	w.saturation.before = nil
 	for turns, blocks, pause := l.turns.Load(), blocksRead(), calmPause; ; {
 		time.Sleep(pause)
-		if period := time.Since(periodBegan); period >= loadPeriod {
-			periodBegan = periodBegan.Add(period)
-			if w.saturation.note(l.meter.take(period)) {
-				l.HandOver(w.saturation.isHandedOver())
-			}
-		}
 		turnsBefore, blocksBefore := turns, blocks
 		turns, blocks = l.turns.Load(), blocksRead()
 		w.cold.Store(max(w.cold.Load()-1, 0))
@@ -53,7 +41,7 @@ func (w *watch) run(l *Loop) {
 		case turns != turnsBefore:
 		case turns%2 == 1:
 			Turn{l, turns}.Leave()
-		case w.cold.Load() > 0, w.saturation.isHandedOver(): // such a loop may get no task that would start the watch again
+		case w.cold.Load() > 0: // such a loop may get no task that would start the watch again
 		default:
 			// A task that has begun just now may have found the watch running.
 			w.running.Store(false)

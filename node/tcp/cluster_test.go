@@ -48,10 +48,10 @@ func openCluster(t *testing.T) (dbs [3]*node.DB) {
 	return dbs
 }
 
-// TestLoops_HandOverInACluster: the clients leave and return, while the replicas and their connections stay.
-func TestLoops_HandOverInACluster(t *testing.T) {
+// TestLoops_InACluster: requests pass between the loops of the clients and that of the replicas.
+func TestLoops_InACluster(t *testing.T) {
 	t.Parallel()
-	w := ways["tls-changing"]
+	w := ways["tls-loops"]
 	var clients []*client
 	for _, db := range openCluster(t) {
 		ln := must(net.Listen("tcp", "127.0.0.1:0"))

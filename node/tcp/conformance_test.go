@@ -2,16 +2,15 @@ package tcp
 
 import (
 	"bytes"
+	"fmt"
 	"net"
 	"os"
 	"os/exec"
 	"runtime"
-	"runtime/debug"
 	"slices"
 	"strings"
 	"sync"
 	"testing"
-	"time"
 
 	"sierradb/commands"
 	"sierradb/core/event"
@@ -22,10 +21,8 @@ import (
 
 // A way is a way to serve connections.
 type way struct {
-	loops      int // Options.Loops
-	hasTLS     bool
-	handedOver bool // from the start
-	changes    bool // the loop hands its connections over and takes them back all the time
+	loops  int // Options.Loops
+	hasTLS bool
 }
 
 var byDefault way
@@ -34,10 +31,9 @@ var ways = map[string]way{
 	"goroutines":     {loops: NoLoops},
 	"loop":           {loops: 1},
 	"loops":          {loops: 3},
-	"handed-over":    {loops: 1, handedOver: true},
 	"tls-goroutines": {loops: NoLoops, hasTLS: true},
 	"tls-loop":       {loops: 1, hasTLS: true},
-	"tls-changing":   {loops: 1, hasTLS: true, changes: true},
+	"tls-loops":      {loops: 3, hasTLS: true},
 }
 
 var sharedTLS = sync.OnceValues(testTLS)
@@ -48,23 +44,14 @@ func (w way) start(t *testing.T, db *node.DB, ln net.Listener, o Options) *Serve
 		o.TLS, _ = sharedTLS()
 	}
 	s := Serve(db, ln, o)
-	s.handOver(w.handedOver)
-	if w.changes {
-		go func() {
-			ticks := time.Tick(time.Millisecond)
-			for i := 0; t.Context().Err() == nil; i++ {
-				s.handOver(i%2 == 0)
-				<-ticks
-			}
-		}()
-	}
+	s.setLoopGroup(1)
 	return s
 }
 
-func (s *Server) handOver(toGoroutines bool) {
-	for _, l := range s.loops {
-		l.HandOver(toGoroutines)
-	}
+func (s *Server) setLoopGroup(n int) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.loopGroup = n
 }
 
 func (w way) dial(t *testing.T, addr string) *client {
@@ -153,35 +140,32 @@ func findBugs(t *testing.T, way string, cases []conformanceCase) {
 func TestLoops_AdoptConnections(t *testing.T) {
 	for name, w := range ways {
 		s, addr := w.servePort(t, Options{}, "", "")
-		w.dial(t, addr).want("PING", "PONG")
+		w.dial(t, addr).want("INFO clients", fmt.Sprint("client_event_loops:", len(s.loops)))
 		if has := s.all()[0].Socket() != nil; has != (w.loops > 0 && runtime.GOOS == "linux") {
 			t.Errorf("%s: the connection has a loop: %t", name, has)
 		}
 	}
 }
 
-// TestLoops_SessionsFollowHandOver looks at which goroutine runs a command.
-func TestLoops_SessionsFollowHandOver(t *testing.T) {
+func TestLoops_FewClientsShareALoopAndManyUseAll(t *testing.T) {
 	if runtime.GOOS != "linux" {
 		t.Skip("loops need epoll")
 	}
-	for _, hasTLS := range []bool{false, true} {
-		w, isOnLoop := way{loops: DefaultLoops(64), hasTLS: hasTLS}, make(chan bool, 1)
-		s, addr := w.serveNode(t, Options{}, withHook(func() {
-			isOnLoop <- bytes.Contains(debug.Stack(), []byte("loop.(*Loop)"))
-		}))
-		c := w.dial(t, addr)
-		for _, handedOver := range []bool{false, true, false} {
-			s.handOver(handedOver)
-			for inARow := 0; inARow < 10; { // the client's deadline ends this
-				c.want("HOOK", "OK")
-				inARow++
-				if <-isOnLoop == handedOver {
-					inARow = 0
-				}
+	s, addr := ways["loops"].servePort(t, Options{}, "", "")
+	s.setLoopGroup(loopGroup)
+	f := func(further int, want ...int) {
+		t.Helper()
+		for range further {
+			dial(t, addr).want("PING", "PONG")
+		}
+		for i, l := range s.loops {
+			if l.Sockets() != want[i] {
+				t.Errorf("loop %d has %d clients, want %d", i, l.Sockets(), want[i])
 			}
 		}
 	}
+	f(2, 2, 0, 0)
+	f(3*loopGroup, loopGroup+2, loopGroup, loopGroup)
 }
 
 func (w way) longReplyIsWhole(t *testing.T) {

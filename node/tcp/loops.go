@@ -3,6 +3,7 @@ package tcp
 import (
 	"net"
 	"runtime"
+	"slices"
 
 	"sierradb/node"
 	"sierradb/node/loop"
@@ -14,11 +15,19 @@ import (
 // NoLoops as Options.Loops gives each session goroutines of its own.
 const NoLoops = -1
 
-// DefaultLoops returns Options.Loops for a process with so many cores. One loop suits any number of them, because a
-// saturated loop hands its connections over to goroutines while cores are free.
+const (
+	// defaultLoopsMax bounds the descriptors that the loops of a large machine take from its clients.
+	defaultLoopsMax = 8
+	// loopGroup is how many connections a loop gets before the next one gets any. A few clients are faster on one loop,
+	// where they share their syncs and wake no thread.
+	loopGroup = 16
+)
+
+// DefaultLoops returns Options.Loops for a process that may use so many cores: one loop for every two of them that the
+// machine has, up to eight. The other cores are for long pipelines, large reads and busy replicas.
 func DefaultLoops(cores int) int {
 	if runtime.GOOS == "linux" {
-		return 1
+		return min(max(min(cores, runtime.NumCPU())/2, 1), defaultLoopsMax)
 	}
 	return NoLoops
 }
@@ -32,9 +41,10 @@ func (s *Server) useLoops(db *node.DB) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.loops = loops
+	s.loopGroup = loopGroup
 }
 
-// adopt gives a connection to the next loop, after its handshake and before it has a session. One that no loop can
+// adopt gives a connection to a loop, after its handshake and before it has a session. One that no loop can
 // take, for lack of a second descriptor, is served without.
 func (s *Server) adopt(c *conn) {
 	s.mu.Lock()
@@ -43,8 +53,8 @@ func (s *Server) adopt(c *conn) {
 	if !ok || len(s.loops) == 0 {
 		return
 	}
-	s.adopted++
-	socket, err := s.loops[s.adopted%uint(len(s.loops))].Adopt(accepted)
+	byGroups := func(a, b *loop.Loop) int { return a.Sockets()/s.loopGroup - b.Sockets()/s.loopGroup }
+	socket, err := slices.MinFunc(s.loops, byGroups).Adopt(accepted)
 	if err != nil {
 		return
 	}

@@ -19,7 +19,7 @@ import (
 
 // conformanceOfTLS is what clients with TLS can rely on in addition.
 var conformanceOfTLS = []conformanceCase{
-	{"NoPlainTextOnTheWire", way.noPlainTextOnTheWire, "plain-text-after-hand-over"},
+	{"NoPlainTextOnTheWire", way.noPlainTextOnTheWire, "plain-text-off-the-loop"},
 	{"HalfAHandshake", way.halfAHandshake, ""},
 	{"HalfARecord", way.halfARecord, ""},
 	{"InputBufferedInTLS", way.inputBufferedInTLS, "command-stays-in-tls"},
@@ -138,11 +138,10 @@ func (s *sealer) settle() *sealer {
 // noPlainTextOnTheWire has replies written by the loop, by a task that has left it, and by goroutines.
 func (w way) noPlainTextOnTheWire(t *testing.T) {
 	const secret = "confidential"
-	s, addr := w.servePort(t, Options{}, "", "")
+	_, addr := w.servePort(t, Options{}, "", "")
 	c, other := dialSealer(t, addr), w.dial(t, addr)
 	c.want("HELLO 3", "sierradb").want("ESUB a", "-").want("", "subscribe")
-	for _, handedOver := range []bool{false, true, false, true} {
-		s.handOver(handedOver)
+	for range 2 {
 		for _, size := range []int{0, 0, loop.ReadMax, 8 * writeMax, 0, 0, 0, 0, 0, 0} {
 			text := strings.Repeat(secret, 1+size/len(secret))
 			other.want("EAPPEND a One PAYLOAD "+secret, "event_id")
@@ -176,7 +175,7 @@ func (w way) halfAHandshake(t *testing.T) {
 
 // halfARecord cuts a record at each byte. The command before it is answered meanwhile, and so are other clients.
 func (w way) halfARecord(t *testing.T) {
-	s, addr := w.servePort(t, Options{}, "", "")
+	_, addr := w.servePort(t, Options{}, "", "")
 	c, other := dialSealer(t, addr), w.dial(t, addr)
 	for cut, size := 1, 2; cut < size; cut++ {
 		whole, record := c.echo("whole"), c.echo("cut")
@@ -184,7 +183,6 @@ func (w way) halfARecord(t *testing.T) {
 		c.write(whole, record[:cut])
 		c.wantEchoes("whole")
 		other.want("PING", "PONG")
-		s.handOver(cut%4 == 3)
 		c.write(record[cut:])
 		c.wantEchoes("cut")
 	}

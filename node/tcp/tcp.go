@@ -62,7 +62,7 @@ type Server struct {
 	anonymous list.List    // the conns that are not loggedIn, the oldest first
 	draining  bool
 	loops     []*loop.Loop
-	adopted   uint // connections that were given to loops
+	loopGroup int // tests lower it
 }
 
 // Serve accepts connections on ln until Shutdown. The database stays the

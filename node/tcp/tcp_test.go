@@ -294,7 +294,7 @@ func (w way) clientThatNeverReads(t *testing.T) {
 // the system tells of room only when there is much of it.
 func (w way) slowReaderIsServed(t *testing.T) {
 	heavy.Skip(t)
-	if w.loops > 1 || w.handedOver || w.changes {
+	if w.loops > 1 {
 		t.Skip("it takes seconds, and a write waits as it does with one loop")
 	}
 	const timeout = 400 * time.Millisecond

@@ -161,15 +161,12 @@ func (w *worker) leaveLoop() {
 	w.aside.Store(true)
 }
 
-// isOnLoop reports whether the actor is a session whose mail goes to its loop. A loop that has handed its clients over
-// runs a session once more if that needs a goroutine.
-func (w *worker) isOnLoop() bool {
-	return w.socket != nil && !w.aside.Load() && (!w.socket.Loop().HandedOver() || !w.hasGoroutine.Load())
-}
+// isOnLoop reports whether the actor is a session whose mail goes to its loop.
+func (w *worker) isOnLoop() bool { return w.socket != nil && !w.aside.Load() }
 
 // fitsOn reports whether a loop may take the session's mail itself. The caller holds w.mu.
 func (w *worker) fitsOn(l *loop.Loop) bool {
-	if len(w.mailbox) > workMax || l.HandedOver() {
+	if len(w.mailbox) > workMax {
 		return false
 	}
 	read, _ := eventsToRead(w.mailbox)
