@@ -94,6 +94,9 @@ func (c *epread) Parse(a *Args) error {
 }
 
 func (c *epread) Run(call *Call) {
+	if meter := call.s.meter; meter.Rate() > 0 && !call.guarded {
+		c.req.Sink = &ratedPage{page: &c.batch, meter: meter}
+	}
 	if c.numbered {
 		c.req.Partition = c.partitions[0]
 		c.run(call)

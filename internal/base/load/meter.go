@@ -17,6 +17,7 @@ type Meter struct {
 	id      uint32
 	host    string
 	lookups uint64 // that don't make a unit of work yet
+	read    uint64 // all work of reads and searches so far
 
 	rate     int           // of the user; 0: none
 	owed     uint64        // work that is not charged to the rate yet
@@ -85,9 +86,13 @@ func (m *Meter) Searched(lookups int) {
 	}
 }
 
+// ReadWork returns the work that Read and Searched have counted so far.
+func (m *Meter) ReadWork() uint64 { return m.read }
+
 // addWork counts work that was not known when its request was charged.
 func (m *Meter) addWork(work uint64) {
 	m.Pending.Work += work
+	m.read += work
 	m.Owe(work)
 }
 

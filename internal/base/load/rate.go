@@ -8,6 +8,9 @@ import "sierradb/core/actor"
 // burst is for how long an unused rate is saved up.
 const burst = actor.Second
 
+// A RatedSink is the sink of a page that should end once it has used its part of a rate.
+type RatedSink interface{ HasUsedRate() bool }
+
 // Rate returns the work that the connection's user may cause in a second, or 0 if there is no limit.
 func (m *Meter) Rate() int { return m.rate }
 

@@ -3,6 +3,7 @@ package router
 import (
 	"sierradb/core/actor"
 	"sierradb/core/event"
+	"sierradb/internal/base/load"
 )
 
 // What becomes of the events that are trimmed, or that a reader's filter does not want although the index could not
@@ -102,10 +103,14 @@ func passingCost(ev *event.Event) int {
 	return passedEach + len(ev.Tags) + len(ev.Metadata) + len(ev.Payload)
 }
 
-// hasPassedEnough reports whether the page has reached passedMax or passingMax.
+// hasPassedEnough reports whether the page has reached passedMax, passingMax or its part of a rate.
 func (p *page) hasPassedEnough(env *actor.Env, passedMax int) bool {
 	late := p.Wait && env.Now >= p.passesUntil
 	if p.passed >= passedMax || late {
+		return true
+	}
+	mayEnd := p.taken > 0 || p.Wait || p.Filter != nil // see passingMax
+	if sink, ok := p.Sink.(load.RatedSink); ok && sink.HasUsedRate() && mayEnd {
 		return true
 	}
 	return p.passed > 0 && env.Hooks.Buggify("page/pass-few")
