@@ -62,6 +62,7 @@ func TestProfiles_LeaveHalfOfTheSeedsGeneral(t *testing.T) {
 			general := NewSpreadPlan(seed, c.Nodes, c.Replicas)
 			general.AddArchive(false)
 			general.AddClockErrors()
+			general.AddColdReads()
 			if (p.Profile == "" || general.Knobs.Drills) && !bytes.Equal(p.Text(), general.Text()) {
 				t.Fatalf("%+v: seed %d does not have its general plan:\n%s", c, seed, p.Text())
 			}

@@ -264,3 +264,13 @@ func drawKnobs(r *actor.Rand, calm bool, shares []Share) Knobs {
 func (p *Plan) AddJournal() {
 	p.Knobs.JournalSize = [...]int64{16 << 10, 16 << 10, 24 << 10, 128 << 10}[actor.Mix(p.Seed)%4]
 }
+
+// AddColdReads gives half of the plans cold reads, which every store has that is larger than its page cache. A profile
+// may have chosen them already, and the drill "overload" makes its own.
+func (p *Plan) AddColdReads() {
+	r := actor.NewRand(actor.Mix(p.Seed) + 0xc01d)
+	if k := &p.Knobs; k.ColdOneIn == 0 && k.Drill != "overload" && r.Chance(1, 2) {
+		k.ColdOneIn = choose(r, 2, 2, 8)
+		k.LoadMax = 100 * actor.Microsecond
+	}
+}

@@ -111,6 +111,7 @@ func Draw(seed uint64, shares []Share, c Choice) *Plan {
 		profile.apply(p, shares)
 	}
 	p.AddClockErrors()
+	p.AddColdReads()
 	return p
 }
 
