@@ -84,11 +84,14 @@ func (w *World) HasOldVersions() bool {
 	return len(w.Machines) > 1 && !w.IsSpread() && actor.Mix(w.Plan.Seed+0x5ea)%3 == 0
 }
 
-// olderRelease returns the version that the first lives of all nodes but one speak, if that is the one before format 6
-// or 7, and else 0.
+// olderRelease returns the version that the first lives of all nodes but one speak, if that is the previous version,
+// or the one before format 6 or 7, and else 0.
 func (w *World) olderRelease() uint8 {
 	switch choice := actor.Mix(w.Plan.Seed+0x5ea) % 6; {
-	case len(w.Machines) == 1 || w.IsSpread():
+	case len(w.Machines) == 1:
+	case choice == 2:
+		return wire.Version - 1
+	case w.IsSpread():
 	case choice == 1:
 		return wire.Format7 - 1
 	case choice == 4 && !w.Knobs.Ordered:
@@ -146,7 +149,7 @@ func (w *World) checkFormatGate(who string, format segment.StoreFormat) *model.V
 	older := slices.DeleteFunc(slices.Clone(w.Machines), func(m *Machine) bool {
 		return formatRead[m.Process.Speaks] >= format
 	})
-	if w.olderRelease() > 0 && !w.alone && len(older) > 1 {
+	if release := w.olderRelease(); release > 0 && formatRead[release] < format && !w.alone && len(older) > 1 {
 		return model.Violated("versions", "%s begins format %d, and nodes %d and %d could not read that",
 			who, format, older[0].Index, older[1].Index)
 	}
