@@ -14,6 +14,7 @@ type Usage struct {
 	Claimed  int    // of that, for a command that is being received
 	Recalled bool   // others wait for that
 	Borrows  bool   // a request for a loan is under way
+	Credits  int    // of flow control, which the session has spent and not got back
 
 	// Because others waited for what it had borrowed, the session
 	Ended      bool // ends the connection
@@ -32,6 +33,7 @@ func (s *Session) Usage() Usage {
 	h := Usage{
 		Commands: s.tail, Open: s.outstanding(), Unsent: s.unsent, Lent: s.lent, Claimed: s.claimed, Recalled: s.recalled,
 		Borrows: s.loanFor != forNothing, Ended: s.calledBack, PollsEnded: s.pollsEnded, WaitsEnded: s.waitsEnded,
+		Credits: s.credits.Spent(),
 	}
 	for seq := s.head; seq != s.tail; seq++ {
 		c := s.at(seq)

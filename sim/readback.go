@@ -85,6 +85,7 @@ func (w *runner) healAll() bool {
 		w.Pass(2 * actor.Second) // what clients left in queues is done
 		w.runSecondBurst()
 	}
+	w.DemandFlowSettled()
 	w.Archive.CatchUp()
 	if !w.Over() {
 		w.endConnections(burst && w.Rand.Chance(2, 3))

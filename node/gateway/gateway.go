@@ -96,6 +96,9 @@ func New(store *core.Store, maps *placement.Current, o replica.Options, repairin
 // Replica returns the node's replica, nil if it has none.
 func (g *Gateway) Replica() *replica.Replica { return g.replica }
 
+// Queue returns the queue of flow control, for checks.
+func (g *Gateway) Queue() *flow.Queue { return g.queue }
+
 // Away says whether sessions are served by other nodes.
 func (g *Gateway) Away() bool { return g.away }
 

@@ -147,6 +147,7 @@ var properties = []Property{
 	{"D6 rebuild", "A node replaces an index file or a table of deletions in which it has met a bad sector."},
 	{"D6 repair", "A repair writes no byte that is not right."},
 	{"D6 scrub", "A node of a cluster finds and repairs corruption that no client reads, also after the first scrub."},
+	{"D7 flow", "When all appends are answered, no gateway counts open work, and each session has its credits back."},
 	{"D7 limits", "Queues, mailboxes, output and the memory of an index stay within what the settings allow."},
 	{"D7 malformed", "A malformed request is refused with an error that says so, and changes nothing."},
 	{"D7 memory", "Clients hold no more than the memory budget lends, a session no more than its share, " +

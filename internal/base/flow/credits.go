@@ -34,6 +34,9 @@ func (c *Credits) Spend(now actor.Instant, work int) (wantsCredit bool) {
 	return c.spent > creditsMin/2
 }
 
+// Spent returns the credits that have not returned yet.
+func (c *Credits) Spent() int { return c.spent }
+
 // Refund returns credits that no gateway returns.
 func (c *Credits) Refund(work int) { c.spent -= work }
 

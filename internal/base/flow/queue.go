@@ -183,6 +183,9 @@ func (q *Queue) Flush(env *actor.Env) { q.debts.pay(env, len(q.senders)) }
 // part of what the sessions hold.
 func (q *Queue) CallerBytes() int64 { return q.callerBytes }
 
+// OpenWork returns the work of the appends that were admitted and are not answered.
+func (q *Queue) OpenWork() int { return q.limit.work }
+
 // Delayed returns how many appends have had to wait.
 func (q *Queue) Delayed() uint64 { return q.delayed }
 

@@ -347,6 +347,7 @@ func (w *World) actorStepped(p *sched.Process, id actor.ID, ev *actor.Event) {
 		w.noteRequest(ev)
 		w.machineOf(p).noteReplies(ev)
 		w.Violate(w.machineOf(p).checkAbsentIsEmpty(ev))
+		w.Violate(w.machineOf(p).checkOpenWork(id, g))
 		w.machineOf(p).noteSide(int(id.N), g)
 		w.Violate(w.machineOf(p).checkLastBatches(int(id.N)))
 		if ev.Kind == actor.Stop {
