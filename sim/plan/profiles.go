@@ -31,7 +31,7 @@ var profiles = []Profile{
 			"PayloadMax=40 Depth=1|4 ThinkMax=100ms Workers=0 ScrubEvery=0s|3s",
 		Weights: "EAPPEND=120 ETRIM=60 EERASE=30 ESCAN=60 EPSCAN=60 EGET=30",
 		Faults:  []string{"table-corruption", "process-death"},
-		Excuses: []string{"files beside corruption"},
+		Excuses: []string{"files beside corruption", "file being rebuilt"},
 		Within:  3 * actor.Second,
 	},
 	{
@@ -121,7 +121,7 @@ var profiles = []Profile{
 			"Drill=index",
 		Weights: "EGET=40 ESVER=30 EPSCAN=60 EPREAD=60 EPSUB=15 EAPPEND=120",
 		Faults:  []string{"index-corruption", "process-death"},
-		Excuses: []string{"files beside corruption"},
+		Excuses: []string{"files beside corruption", "file being rebuilt"},
 		Within:  3 * actor.Second,
 	},
 	{

@@ -43,7 +43,8 @@ func (t *Team) checkNotEarly(g *groupModel, r *model.Record) *model.Violation {
 	age, isTooYoung := w.IsYoungerThan(r, after)
 	if w.ClocksMayStayInDoubt() && (t.timeRestoredAt == 0 || r.Append.FirstSentAt() < t.timeRestoredAt) {
 		// A wrong clock may be trusted, so the event need only be due by some clock.
-		isTooYoung = len(log.Own) > 0 && log.StoredAt(r) > w.LatestTimeSince(r.At)-after
+		isDueByNoClock := len(log.Own) > 0 && log.StoredAt(r) > w.LatestTimeSince(r.At)-after
+		isTooYoung = isDueByNoClock || isTooYoung && !w.Excuse("timeout by a wrong clock")
 	}
 	if isTooYoung || len(log.Own) == 0 || log.StoredAt(r) > w.LatestTime()-after {
 		return model.Violated("D12 early", "group %s has AFTER %d, and hands out %s, which was sent %d ms ago", g.Name,

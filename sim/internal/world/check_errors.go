@@ -180,7 +180,8 @@ func (m *Machine) faultExplains(req *Request, code string) bool {
 		return write && (touched(m.IsHalted) || slow && req.ReturnAt-req.CallAt >= w.Knobs.AppendTimeout)
 	case "UNAVAILABLE":
 		return touched(m.CorruptBuckets) || write && touched(m.IsHalted) || m.Stopping || m.failuresExplainRead(req) ||
-			m.badSectorExplains(req) || m.rebuildExplains(req) || slow && req.ReturnAt-req.CallAt >= w.Knobs.AppendTimeout
+			m.badSectorExplains(req) || slow && req.ReturnAt-req.CallAt >= w.Knobs.AppendTimeout ||
+			m.rebuildExplains(req) && w.Excuse("file being rebuilt")
 	case "READERR":
 		return touched(m.CorruptBuckets) || m.failuresExplainRead(req) || m.corruptionExplains(req) ||
 			req.Code() == code && (req.Sub != nil || req.Pulled != nil) && m.logIsCorrupt(req) &&

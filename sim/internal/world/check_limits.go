@@ -37,7 +37,7 @@ func (w *World) checkMailbox(p *sched.Process, to, from actor.ID, n int) {
 	}
 	switch {
 	case from == sched.Loads:
-		return // at most one for each open request
+		most, who = w.loadsMax(p, to), "of loads"
 	case from.Role == 0 && from.N > 0:
 		return // of another node: what does not fit is dropped
 	case from.Role == actor.Planner:
@@ -94,7 +94,24 @@ const (
 	// coordinatorMailMax bounds those between a coordinator and a gateway. Each of two groups loads at most 256 runs of
 	// events at a time, beside a few reads and an append of its own, and one for each worker.
 	coordinatorMailMax = 2 * (256 + 16)
+	// replicaLoadsMax repeats the limit of a replica, so that a mistake there is found.
+	replicaLoadsMax = 64
 )
+
+// loadsMax bounds the loads of cold bytes that an actor has under way. An open request has at most two.
+func (w *World) loadsMax(p *sched.Process, id actor.ID) int {
+	switch {
+	case id.Role == actor.Replica:
+		return 2 * replicaLoadsMax // an earlier replica of the bucket may have left some
+	case id.Role == actor.ReadServer:
+		return w.readServerMailMax()
+	case id.Role == actor.Coordinator:
+		return coordinatorMailMax
+	case w.hasDialled(p, id):
+		return 2 * max(w.Knobs.Inflight, workerMailMax)
+	}
+	return 2 * requestsInFlightMax(w.Knobs)
+}
 
 // readServerMailMax bounds the events between a read server and its replica: they are what the sessions of other nodes
 // ask. While the plan holds their messages back, these give up and ask again, and all of that arrives at once. A
