@@ -209,3 +209,10 @@ func BenchmarkAdd(b *testing.B) {
 		})
 	}
 }
+
+func (x *Index) nextJob() *Job {
+	if j := x.NextFlush(); j != nil {
+		return j
+	}
+	return x.NextMerge()
+}

@@ -74,13 +74,6 @@ func (x *Index) NextMerge() *Job {
 	return nil
 }
 
-func (x *Index) nextJob() *Job {
-	if j := x.NextFlush(); j != nil {
-		return j
-	}
-	return x.NextMerge()
-}
-
 // start notes that a job is under way.
 func (x *Index) start(j *Job) *Job {
 	x.jobs = append(x.jobs, j)

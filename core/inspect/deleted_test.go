@@ -125,12 +125,12 @@ func TestStreams_NeedNoTermsFile(t *testing.T) {
 	id, _, err := core.ReadIdentity(s.FS)
 	must(t, err)
 	must(t, errors.Join(s.Append(60, 300), s.WriteIndex()))
-	want, _, err := inspect.Streams(s.FS, id, 0, func(event.StreamEnd) {})
+	want, _, err := inspect.KeptStreams(s.FS, id, 0, func(event.StreamEnd, event.Version) {})
 	must(t, err)
 	fs := s.FS.Clone()
 	names := fs.Names()
 	must(t, errors.Join(fs.Remove(names[slices.IndexFunc(names, index.IsTerms)]), fs.Remove(inspect.SegmentPath(0, 1))))
-	got, corruption, err := inspect.Streams(fs, id, 0, func(event.StreamEnd) {})
+	got, corruption, err := inspect.KeptStreams(fs, id, 0, func(event.StreamEnd, event.Version) {})
 	if got != want || corruption != nil || err != nil {
 		t.Errorf("%d events, want %d; %v, %v", got, want, corruption, err)
 	}

@@ -11,13 +11,6 @@ import (
 	"sierradb/vfs"
 )
 
-// Streams is [KeptStreams] without the first versions.
-func Streams(
-	fs vfs.FS, id core.Identity, b event.BucketID, each func(event.StreamEnd),
-) (events uint64, corruption []Corruption, err error) {
-	return KeptStreams(fs, id, b, func(s event.StreamEnd, _ event.Version) { each(s) })
-}
-
 // KeptStreams calls each for every stream of a bucket that has untrimmed events, with the first untrimmed version, in
 // no particular order. It returns the number of untrimmed events. KeptStreams reads the index files, and from the log
 // only the deletion records and the entries that are not indexed yet, so it finds no corruption elsewhere. The store

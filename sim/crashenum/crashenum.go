@@ -58,10 +58,6 @@ type Result struct {
 	Violation *Violation // nil: every state recovered as it should
 }
 
-// Exhaustive says that at every point all subsets of the pending operations
-// were tried.
-func (r *Result) Exhaustive() bool { return r.Sampled == 0 }
-
 // Violation is a state from which recovery went wrong.
 type Violation struct {
 	Script   string

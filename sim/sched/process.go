@@ -185,14 +185,6 @@ func (p *Process) Actor(id actor.ID) actor.Actor {
 	return nil
 }
 
-// Mail is how many events wait for an actor.
-func (p *Process) Mail(id actor.ID) int {
-	if a := p.actors[idKeyOf(id)]; a != nil {
-		return len(a.mail)
-	}
-	return 0
-}
-
 func (a *hostedActor) drop() {
 	a.gone = true
 	task.StopAll(&a.env)
