@@ -7,6 +7,7 @@ import (
 
 	"sierradb/core/actor"
 	"sierradb/core/event"
+	"sierradb/internal/base/optional"
 )
 
 // InfoText is the INFO module: it describes the node as text, for people and for client
@@ -154,9 +155,11 @@ func infoSections(call *Call, survey *event.Query) []InfoSection {
 			{"clients_waiting_for_memory", strconv.Itoa(m.Waiting)},
 		}})
 	}
-	more := info.Sections
-	if store, ok := call.s.store.(interface{ Usage() []InfoSection }); ok { // programs implement Store without it
-		more = slices.Concat(more, store.Usage())
+	more := slices.Clone(info.Sections)
+	if store, ok := call.s.store.(optional.Store); ok {
+		for _, f := range store.Usage() {
+			more = append(more, InfoSection{Name: f.Section, Fields: [][2]string{{f.Name, f.Value}}})
+		}
 	}
 	own := len(sections)
 next:

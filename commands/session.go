@@ -5,6 +5,7 @@ import (
 	"sierradb/core/actor"
 	"sierradb/core/event"
 	"sierradb/internal/base/flow"
+	"sierradb/internal/base/optional"
 )
 
 // Session is the actor of one client connection. It receives bytes as [actor.Input], sends bytes with
@@ -151,7 +152,7 @@ func (s *Session) handle(ev *actor.Event) {
 		s.draining = true
 		s.closeSubscriptions(errClosing)
 		s.store.CancelWaits(s.env, true)
-		if store, ok := s.store.(interface{ Stopping() }); ok { // not a method of Store, which programs implement
+		if store, ok := s.store.(optional.Store); ok {
 			store.Stopping()
 		}
 	case ev.Kind == actor.Tick && ev.Token == timerToken:

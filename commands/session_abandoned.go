@@ -4,6 +4,7 @@ import (
 	"cmp"
 
 	"sierradb/core/actor"
+	"sierradb/internal/base/optional"
 )
 
 // A client that has timed out closes its connection, and sends the command again on another one. If its first reads ran
@@ -22,10 +23,12 @@ const (
 // noteClosed shortens the reads of a client that sends nothing more. at is when the runner has seen that; 0: now.
 func (s *Session) noteClosed(at actor.Instant) {
 	s.hasGivenUp = cmp.Or(at, s.env.Now)-s.lastInput >= gaveUpAfter
-	if store, ok := s.store.(interface{ InputClosed() }); ok { // not a method of Store, which programs implement
-		store.InputClosed()
+	store, ok := s.store.(optional.Store)
+	if !ok {
+		return
 	}
-	if store, ok := s.store.(interface{ AbandonReads(*actor.Env) }); ok && s.hasGivenUp && s.awaitsOnlyReads() {
+	store.InputClosed()
+	if s.hasGivenUp && s.awaitsOnlyReads() {
 		store.AbandonReads(s.env)
 	}
 }

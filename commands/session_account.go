@@ -8,6 +8,7 @@ import (
 	"sierradb/core/actor"
 	"sierradb/core/event"
 	"sierradb/internal/base/load"
+	"sierradb/internal/base/optional"
 )
 
 // account is what a session needs to count its work, and to keep its user's limit of connections.
@@ -25,7 +26,7 @@ type account struct {
 
 // meterOf returns the meter that a node has given to a store. Programs implement Store without one.
 func meterOf(store Store, address string) *load.Meter {
-	if metered, ok := store.(interface{ Meter() *load.Meter }); ok && metered.Meter() != nil {
+	if metered, ok := store.(optional.Store); ok && metered.Meter() != nil {
 		return metered.Meter()
 	}
 	return load.NewLedger(nil).Open(0, address)

@@ -5,9 +5,9 @@ import (
 	"strconv"
 	"sync/atomic"
 
-	"sierradb/commands"
 	"sierradb/core/actor"
 	"sierradb/core/event"
+	"sierradb/internal/base/optional"
 	"sierradb/node/internal/router"
 )
 
@@ -19,16 +19,18 @@ type usage struct {
 	loops    atomic.Int64  // event loops that serve clients
 }
 
-// countingStore is the router of a session in a node that counts its usage.
+// countingStore is the store of a session: its router, and the count of its usage.
 type countingStore struct {
 	*router.Router
-	usage    *usage
-	blocking int32 // queries with Wait that are in progress
+	usage    *usage // nil: nothing is counted
+	blocking int32  // queries with Wait that are in progress
 }
 
-// Query implements [commands.Store].
+var _ optional.Store = (*countingStore)(nil)
+
+// Query implements commands.Store.
 func (s *countingStore) Query(env *actor.Env, q *event.Query) {
-	if q.Wait {
+	if q.Wait && s.usage != nil {
 		s.blocking++
 		if s.blocking == 1 {
 			s.usage.blocked.Add(1)
@@ -37,10 +39,10 @@ func (s *countingStore) Query(env *actor.Env, q *event.Query) {
 	s.Router.Query(env, q)
 }
 
-// Deliver implements [commands.Store].
+// Deliver implements commands.Store.
 func (s *countingStore) Deliver(env *actor.Env, ev *actor.Event) (*event.Append, *event.Query) {
 	a, q := s.Router.Deliver(env, ev)
-	if q != nil && q.Wait {
+	if q != nil && q.Wait && s.usage != nil {
 		s.blocking--
 		if s.blocking == 0 {
 			s.usage.blocked.Add(-1)
@@ -49,12 +51,15 @@ func (s *countingStore) Deliver(env *actor.Env, ev *actor.Event) (*event.Append,
 	return a, q
 }
 
-// Usage returns the fields that it adds to INFO.
-func (s *countingStore) Usage() []commands.InfoSection {
-	field := func(section, name string, value uint64) commands.InfoSection {
-		return commands.InfoSection{Name: section, Fields: [][2]string{{name, strconv.FormatUint(value, 10)}}}
+// Usage implements [optional.Store].
+func (s *countingStore) Usage() []optional.InfoField {
+	if s.usage == nil {
+		return nil
 	}
-	return []commands.InfoSection{
+	field := func(section, name string, value uint64) optional.InfoField {
+		return optional.InfoField{Section: section, Name: name, Value: strconv.FormatUint(value, 10)}
+	}
+	return []optional.InfoField{
 		field("clients", "blocked_clients", uint64(s.usage.blocked.Load())),
 		field("clients", "client_event_loops", uint64(s.usage.loops.Load())),
 		field("memory", "used_memory", usedMemory()),

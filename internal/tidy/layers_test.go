@@ -26,7 +26,7 @@ var layers = [][]string{
 		"internal/base/split", "sim/sched", "sim/plan", "sim/rights", "client"},
 	3: {"sim/timeline", "sim/damage", "sim/fullscan", "sim/linear", "core/bucket", "node/feed", "node/wire",
 		"node/group", "internal/archive", "client/examples/...", "node/console", "node/internal/upkeep",
-		"node/replica/internal/timekeeping", "node/internal/idle"},
+		"node/replica/internal/timekeeping", "node/internal/idle", "internal/base/optional"},
 	4: {"core", "internal/archive/archivetest", "commands", "node/replica/...", "sim/internal/model"},
 	5: {"sim/coverage", "node/remote", "node/planner", "node/coordinator", "core/inspect", "core/storetest",
 		"cmd/bench/bulk",

@@ -13,6 +13,7 @@ import (
 
 	"sierradb/core/access"
 	"sierradb/core/event"
+	"sierradb/internal/base/optional"
 )
 
 // Metrics counts what a node does, as its node.Meter. All else is asked for with each scrape.
@@ -28,6 +29,8 @@ type Metrics struct {
 	lost     prometheus.Counter
 	series   sync.Map // from an outcome to its *series, since finding them by their labels takes longer
 }
+
+var _ optional.Meter = (*Metrics)(nil)
 
 type outcome struct{ command, code string }
 

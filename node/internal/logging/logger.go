@@ -22,6 +22,7 @@ import (
 	"sierradb/internal/archive"
 	"sierradb/internal/base/guard"
 	"sierradb/internal/base/mail"
+	"sierradb/internal/base/optional"
 	"sierradb/node/internal/archiver"
 	"sierradb/node/internal/idle"
 	"sierradb/node/replica"
@@ -115,7 +116,7 @@ func (j *EventLogger) Observe(fact any) {
 	case *archiver.Unfinished:
 		j.archiveUnfinished(f)
 	case *archive.Lost:
-		if m, ok := j.meter.(interface{ ArchiveLost() }); ok {
+		if m, ok := j.meter.(optional.ArchiveMeter); ok {
 			m.ArchiveLost()
 		}
 	case *event.ArchiveState:
@@ -146,7 +147,7 @@ func (j *EventLogger) Observe(fact any) {
 	case *event.Leading:
 		if f.Reason != "" {
 			j.log.Info("this node leads the bucket now", "bucket", f.Bucket, "term", f.Term, "reason", f.Reason)
-			if m, ok := j.meter.(interface{ LeaderChanged() }); ok {
+			if m, ok := j.meter.(optional.LeaderMeter); ok {
 				m.LeaderChanged()
 			}
 		}
@@ -214,7 +215,7 @@ func (j *EventLogger) Served() uint64 { return j.served.Load() }
 
 func (j *EventLogger) repaired(f *event.Repaired) {
 	j.log.Warn("bucket repair finished", "bucket", f.Bucket, "what", f.What)
-	if m, ok := j.meter.(interface{ Repaired() }); ok && !f.Failed {
+	if m, ok := j.meter.(optional.RepairMeter); ok && !f.Failed {
 		m.Repaired()
 	}
 }

@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"sierradb/core/event"
+	"sierradb/internal/base/optional"
 	"sierradb/internal/base/reserve"
 	"sierradb/node/internal/upkeep"
 )
@@ -40,7 +41,7 @@ func (j *EventLogger) retention(fact any) {
 	case *event.Expired:
 		j.log.Info("events expire", "bucket", f.Bucket, "prefix", f.Rule.Prefix, "max_age_ms", f.Rule.MaxAge,
 			"stored_before", time.UnixMilli(f.Before).UTC())
-		if m, ok := j.meter.(interface{ Expired() }); ok {
+		if m, ok := j.meter.(optional.ExpiryMeter); ok {
 			m.Expired()
 		}
 	case *event.StreamTrimmed:
@@ -76,7 +77,7 @@ func (j *EventLogger) retention(fact any) {
 }
 
 func (j *EventLogger) countTrimmed(events uint64) {
-	if m, ok := j.meter.(interface{ Trimmed(events uint64) }); ok {
+	if m, ok := j.meter.(optional.TrimMeter); ok {
 		m.Trimmed(events)
 	}
 }

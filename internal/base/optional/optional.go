@@ -1,0 +1,50 @@
+// Package optional names the methods that the server looks for beyond its public interfaces. Programs implement those
+// interfaces, so they can't grow. The server's own implementations assert the interfaces of this package, so that a
+// renamed method or a new wrapper fails to compile, instead of turning a feature off.
+package optional
+
+import (
+	"sierradb/core/actor"
+	"sierradb/internal/base/load"
+)
+
+// Store is what the store of a node's session has beyond commands.Store.
+type Store interface {
+	// Meter returns the meter of the session, or nil.
+	Meter() *load.Meter
+	// Usage returns the fields that the store adds to INFO.
+	Usage() []InfoField
+	// Stopping says that the node is shutting down.
+	Stopping()
+	// InputClosed says that the client sends nothing more.
+	InputClosed()
+	// AbandonReads says that the client has probably given up on its open reads.
+	AbandonReads(env *actor.Env)
+}
+
+// InfoField is a line of the reply to INFO.
+type InfoField struct{ Section, Name, Value string }
+
+// Meter has all optional methods that node.Meter describes. A program's meter may have any of them.
+type Meter interface {
+	ArchiveMeter
+	ExpiryMeter
+	LeaderMeter
+	RepairMeter
+	TrimMeter
+}
+
+// ArchiveMeter counts lost objects of the archive.
+type ArchiveMeter interface{ ArchiveLost() }
+
+// ExpiryMeter counts how often events expire.
+type ExpiryMeter interface{ Expired() }
+
+// LeaderMeter counts how often the node begins to lead a bucket.
+type LeaderMeter interface{ LeaderChanged() }
+
+// RepairMeter counts repairs.
+type RepairMeter interface{ Repaired() }
+
+// TrimMeter counts trimmed events.
+type TrimMeter interface{ Trimmed(events uint64) }
