@@ -17,6 +17,8 @@ import (
 
 const (
 	resendEvery = 400 * actor.Millisecond
+	// resendWatchEvery takes its place while only watches are open, for which it is usual to have no answer.
+	resendWatchEvery = WatchMax * 6 / 10
 	// earlyMax is how far the number of an ask may be ahead of a missing ask. The receiver drops later asks.
 	earlyMax = 1 << 12
 	// inboundIdleMax is how long the receiver keeps a silent channel. The sender's last messages have arrived by then.
@@ -205,19 +207,31 @@ func (c *Coordinator) tickChannels(env *actor.Env) {
 		return
 	}
 	mustClose := len(out.open) == 0 && env.Now-out.heardAt >= outboundIdleMax
+	resends := slices.ContainsFunc(out.open, func(req *Request) bool { return req.mayBeLost(env.Now) })
 	for i, req := range out.open {
 		switch {
 		case req == nil:
 		case c.refuseIfOverdue(env, req):
 			out.open[i] = nil
 			mustClose = true // the receiver may lack this ask, and would then never take the later asks
-		case env.Now-req.sentAt >= resendEvery:
+		case resends && env.Now-req.sentAt >= resendEvery: // also watches, since a lost one holds up the later asks
 			out.addAsk(env, req)
 		}
 	}
 	if mustClose {
 		c.closeOutbound()
 	}
+}
+
+// mayBeLost reports whether an ask has waited so long for its answer that it has to be repeated. r may be nil.
+func (r *Request) mayBeLost(now actor.Instant) bool {
+	switch {
+	case r == nil:
+		return false
+	case r.isLongWatch():
+		return now-r.sentAt >= resendWatchEvery
+	}
+	return now-r.sentAt >= resendEvery
 }
 
 // sendMessages sends what the outboxes have collected.

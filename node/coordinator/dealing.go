@@ -5,6 +5,7 @@ import (
 	"sierradb/node/feed"
 	"sierradb/node/group"
 	"sierradb/node/internal/await"
+	"sierradb/node/internal/timing"
 	"sierradb/node/replica"
 	"sierradb/node/wire"
 )
@@ -81,6 +82,18 @@ func (t *table) beginWatch(env *actor.Env, req *Request) {
 	}
 }
 
+func (r *Request) isLongWatch() bool { return r.Op == wire.OpWatch && r.Time >= WatchMax }
+
+// endOfWatch returns when the time of a watch is up. The long watches of other nodes all end at the same moments, which
+// differ by bucket, so that the consumers of a node share the messages that renew them.
+func (c *Coordinator) endOfWatch(watch *Request) actor.Instant {
+	end := watch.arrivedAt + min(watch.Time, WatchMax)
+	if watch.inbound != nil && watch.isLongWatch() {
+		end -= (end + actor.Instant(c.opts.Bucket)*timing.TickEvery) % WatchMax
+	}
+	return end
+}
+
 // endWatch answers an OpUnwatch, and the watch that the request names.
 func (t *table) endWatch(env *actor.Env, req *Request) {
 	before := len(t.watches)
@@ -102,7 +115,7 @@ func (t *table) wakeWatches(env *actor.Env) {
 			t.woken++
 			return true
 		}
-		isOver := env.Now-watch.arrivedAt >= min(watch.Time, WatchMax)
+		isOver := env.Now >= t.endOfWatch(watch)
 		if isOver {
 			watch.Answer.Err = t.readErr
 		}

@@ -22,7 +22,7 @@ func (c *Coordinator) rest(env *actor.Env) bool {
 	until := env.Now + restMax
 	for _, t := range c.tables {
 		for _, watch := range t.watches {
-			until = min(until, watch.arrivedAt+WatchMax)
+			until = min(until, c.endOfWatch(watch))
 		}
 	}
 	// The coordinators of a node share the moments of their ticks, so that the process wakes less often.
